@@ -55,14 +55,15 @@ static pid_t *list_dumped_pids(const struct ckpt_job *j)
 /* Repeats the checks now that the processes are frozen, to cover files opened since the first check. */
 static int recheck_frozen(struct ckpt_job *j, const pid_t *pids, const pid_t *others)
 {
-	if (j->root != j->init && !ckpt_can_omit_init(pids, j->init, j->root)) {
+	if (j->root != j->init && !ckpt_can_omit_init_process(pids, j->init, j->root)) {
 		j->needs_all = true;
 		snprintf(j->error, sizeof(j->error),
 			 "the application started a background process just before the freeze");
 		return -EAGAIN;
 	}
 	ckpt_events_frozen(others);
-	return ckpt_check_frozen_app(others, ckpt_data_resolve_path(j->data), j->dir, j->error)
+	return ckpt_save_owners_and_runtime_files(others, data_dirs_resolve_symlinks(j->data), j->dir,
+						  j->error)
 		       ?: (j->streams ? called_accept(others, j->error) : 0);
 }
 
@@ -85,29 +86,30 @@ static int pack_data(struct ckpt_job *j)
 	int err;
 
 	if (j->data_stream)
-		return ckpt_data_mark_streamed(j->dir, j->error);
-	err = j->rounds ? ckpt_data_pack_round(j->dir, j->dir, migrated_dirs(j), false, true, j->error)
-			: ckpt_data_pack(j->dir, migrated_dirs(j), j->error);
-	return err ?: data_links_save(j->dir, migrated_dirs(j), j->error);
+		return data_dirs_mark_streamed(j->dir, j->error);
+	err = j->rounds ? data_dirs_archive_precopy_round(j->dir, j->dir, migrated_dirs(j), false, true,
+							  j->error)
+			: data_dirs_archive_to_images(j->dir, migrated_dirs(j), j->error);
+	return err ?: data_hardlinks_save_across_dirs(j->dir, migrated_dirs(j), j->error);
 }
 
 static int pack_directories(struct ckpt_job *j)
 {
-	const int err = pack_data(j) ?: ckpt_data_save_paths(j->dir, migrated_dirs(j), j->error);
+	const int err = pack_data(j) ?: data_dirs_save_resolved_paths(j->dir, migrated_dirs(j), j->error);
 
-	return err || !j->own_ipc ? err : ckpt_shm_pack(j->dir, j->error);
+	return err || !j->own_ipc ? err : dev_shm_archive_to_images(j->dir, j->error);
 }
 
 static int tell_tracker(struct ckpt_job *j, enum tracker_news news)
 {
-	tracker_send_command(j->memory, news);
+	memory_tracker_notify_dump_phase(j->memory, news);
 	return 0;
 }
 
 static int await_tracker(struct ckpt_job *j)
 {
-	struct tracker_totals totals = {0};
-	const int err = tracker_await_reply(j->memory, &totals, j->error);
+	struct memory_tracker_byte_totals totals = {0};
+	const int err = memory_tracker_await_reply(j->memory, &totals, j->error);
 
 	j->memory_before = totals.before;
 	j->memory_frozen = totals.frozen;
@@ -131,38 +133,38 @@ static void find_watched(struct ckpt_job *j, const pid_t *pids)
 {
 	bool complete;
 
-	j->watched = root_list_watched_paths(pids, j->data, &complete);
+	j->watched = fsnotify_list_overlay_watch_paths(pids, j->data, &complete);
 }
 
 /*
- * Like criu_finish_process(), but returns -EAGAIN if the state of the processes made a step or CRIU give up. The check
+ * Like criu_finish_or_roll_back(), but returns -EAGAIN if the state of the processes made a step or CRIU give up. The check
  * had accepted the processes just before, so that state is new.
  */
-static int end_dump(struct criu *criu, int err)
+static int end_dump(struct criu_process *criu, int err)
 {
-	int result = criu_finish_process(criu, err);
+	int result = criu_finish_or_roll_back(criu, err);
 
 	return err == -EAGAIN || (result == -EIO && !strstr(criu->job->error, strerror(ENOSPC))) ? -EAGAIN
 												 : result;
 }
 
-int ckpt_dump(struct ckpt_job *j)
+int ckpt_dump_app(struct ckpt_job *j)
 {
 	_free_ pid_t *running = list_dumped_pids(j);
 	bool ipc_left_out = spaces_join(j->root, j->fresh_ipc);
-	struct criu criu;
+	struct criu_process criu;
 	int err;
 
 	ckpt_events_before_dump(j, running);
 	find_watched(j, running);
-	tracker_prepare_criu(j->flags_reader);
+	memory_tracker_set_criu_env(j->flags_reader);
 	if (j->workers)
 		setenv(WORKERS_ENV, "1", 1);
-	aio_use_counter(j->aio_counter);
+	aio_set_bpf_counter_program(j->aio_counter);
 	/* CRIU initialises while the application is still running. */
-	err = criu_start(&criu, j, CRIU_DUMP) ?: criu_run_until_event(&criu, CRIU_SET_UP);
+	err = criu_start_process(&criu, j, CRIU_DUMP) ?: criu_run_until_notification(&criu, CRIU_SET_UP);
 	if (j->fastpath)
-		fastpath_load_iterator();
+		fastpath_load_bpf_iterator();
 	ckpt_prefault_memory();
 	/* The second pass writes what has changed during the first. */
 	err = err ?: app_volume_flush(true, j->error) ?: app_volume_flush(true, j->error);
@@ -172,14 +174,14 @@ int ckpt_dump(struct ckpt_job *j)
 		j->frozen_at_ms = realtime_ms();
 	}
 	/* CRIU freezes all processes here. */
-	err = err ?: criu_run_until_event(&criu, CRIU_ALL_STOPPED) ?: aio_await_idle(0, j->error);
+	err = err ?: criu_run_until_notification(&criu, CRIU_ALL_STOPPED) ?: aio_await_idle(0, j->error);
 	err = err ?: tell_tracker(j, TRACKER_FROZEN);
 	/* The supervisor lists the accept queues next, so they must no longer change. */
 	err = err ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH) ?: j->reached(j, CKPT_FROZEN);
 	err = err ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
 	err = err ?: examine_frozen(j) ?: await_tracker(j);
 	/* CRIU dumps the processes, and then we add the data directories. */
-	err = err ?: criu_run_until_event(&criu, CRIU_WRITTEN) ?: tell_tracker(j, TRACKER_DUMPED);
+	err = err ?: criu_run_until_notification(&criu, CRIU_WRITTEN) ?: tell_tracker(j, TRACKER_DUMPED);
 	err = err ?: ckpt_events_save(j) ?: pack_directories(j) ?: await_tracker(j);
 	err = err ?: app_volume_flush(false, j->error); /* CRIU may have created links there */
 	/* The processes stay frozen until it is decided on which node the application resumes. */
@@ -190,9 +192,9 @@ int ckpt_dump(struct ckpt_job *j)
 	return end_dump(&criu, err);
 }
 
-int ckpt_write_round(struct ckpt_job *j, const char *base, bool memory)
+int ckpt_write_precopy_round(struct ckpt_job *j, const char *base, bool memory)
 {
-	struct criu criu;
+	struct criu_process criu;
 	int err = 0;
 
 	if (memory) {
@@ -204,10 +206,10 @@ int ckpt_write_round(struct ckpt_job *j, const char *base, bool memory)
 		find_watched(j, running);
 		spaces_join(j->root, false);
 		ckpt_events_before_round();
-		err = end_dump(&criu, criu_start(&criu, j, CRIU_SINGLE_PRE_DUMP));
+		err = end_dump(&criu, criu_start_process(&criu, j, CRIU_SINGLE_PRE_DUMP));
 	}
 	err = err ?: j->reached(j, CKPT_WRITTEN);
 	return err
-		       ?: ckpt_data_pack_round(j->dir, base, j->data_stream ? NULL : j->data, j->rounds == 0,
-					       false, j->error);
+		       ?: data_dirs_archive_precopy_round(j->dir, base, j->data_stream ? NULL : j->data,
+							  j->rounds == 0, false, j->error);
 }

@@ -35,7 +35,7 @@ enum ckpt_point {
 	CKPT_RUNS,	/* restore: the processes are running */
 };
 
-struct ckpt_pipe {
+struct ckpt_stdio_pipe_replacement {
 	uint64_t inode; /* inode at dump time */
 	int fd;		/* replacement pipe */
 };
@@ -61,15 +61,15 @@ struct ckpt_job {
 	bool workers;	/* dump: hide worker processes from CRIU; see workers/workers.h */
 	/* -1, or in a dump the socket to the tracker, and in a restore the memory stream; see tracker.h */
 	int memory;
-	unsigned int flags_reader; /* dump: for tracker_prepare_criu() */
-	unsigned int aio_counter;  /* dump, pre-copy: for aio_use_counter() */
+	unsigned int flags_reader; /* dump: for memory_tracker_set_criu_env() */
+	unsigned int aio_counter;  /* dump, pre-copy: for aio_set_bpf_counter_program() */
 	int lo_block;		   /* dump: fd that controls the loopback block (lib/loaders/lo_block.h) */
 	bool plain_fds;		   /* dump: ckpt_events_need_fds() was false */
 	json_t *external;	   /* dump: array of CRIU's keys for external files, or NULL */
 	json_t *watched;	   /* set by a dump: paths for CRIU's search; see root/watches.h */
 	json_t *executed;	   /* restore: see root/cache.h; may be NULL */
 	json_t *program;	   /* restore: {name: path} of files that have another path here, or NULL */
-	struct ckpt_pipe pipes[3]; /* restore: replacements for the stdio pipes */
+	struct ckpt_stdio_pipe_replacement pipes[3]; /* restore: replacements for the stdio pipes */
 	/*
 	 * Returns 0 to continue. Any other value aborts the job: dumped processes resume, and restored
 	 * processes are killed.
@@ -78,7 +78,8 @@ struct ckpt_job {
 	/* Results. */
 	int criu_socket;      /* from CKPT_HELD on: connected to CRIU, and hangs up when it exits */
 	int64_t frozen_at_ms; /* dump: CLOCK_REALTIME at the start of the freeze */
-	uint64_t memory_before, memory_frozen, memory_compared; /* dump: as in struct tracker_totals */
+	uint64_t memory_before, memory_frozen,
+		memory_compared; /* dump: as in struct memory_tracker_byte_totals */
 	bool needs_all; /* dump: failed because init or the IPC namespace was omitted; retry with both */
 	/* error message, including CRIU's errors; "" if `reached` aborted the job */
 	char error[CKPT_ERROR_MAX];
@@ -88,32 +89,32 @@ struct ckpt_job {
  * Both return 0, or -errno with a message in j->error. -ECANCELED means that `reached` or a check of the
  * processes aborted the job.
  */
-int ckpt_dump(struct ckpt_job *j);
-int ckpt_restore(struct ckpt_job *j);
+int ckpt_dump_app(struct ckpt_job *j);
+int ckpt_restore_app(struct ckpt_job *j);
 /*
  * Writes one pre-copy iteration. If `memory` is set, which requires ckpt_can_track_dirty(), dumps the memory
  * and clears the soft-dirty bits; the processes pause only briefly. Also writes the changes to the data
  * directories since the previous iteration, whose listing is in `base`. Returns 0, or -errno with a message
  * in j->error.
  */
-int ckpt_write_round(struct ckpt_job *j, const char *base, bool memory);
+int ckpt_write_precopy_round(struct ckpt_job *j, const char *base, bool memory);
 /*
  * On the target, applies the data directory changes of iterations j->rounds + 1 to `upto` to the staging
  * copies. Errors are as above.
  */
-int ckpt_apply_rounds(struct ckpt_job *j, unsigned int upto);
+int ckpt_apply_precopy_data_rounds(struct ckpt_job *j, unsigned int upto);
 /*
  * Called from `reached` during a restore. Waits until `fd` is readable. Returns -ECHILD with a message in
  * j->error if CRIU or a restored process exits first.
  */
-int ckpt_wait_for_restored(struct ckpt_job *j, int fd);
+int ckpt_restore_wait_for_fd_or_exit(struct ckpt_job *j, int fd);
 
 /*
  * Returns true if the application can be restored as the process tree below `cmd`, without its first
  * process `init`. That is impossible once init has adopted an orphan. PIDs are as seen in the caller's
  * /proc.
  */
-bool ckpt_can_omit_init(const pid_t *pids, pid_t init, pid_t cmd);
+bool ckpt_can_omit_init_process(const pid_t *pids, pid_t init, pid_t cmd);
 
 #define HOME_NAMES_TMPFS \
 	"/run/netssi/names" /* tmpfs that backs the private directories away from the home node */

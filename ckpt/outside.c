@@ -36,8 +36,8 @@
 #define RECONNECT	 "clients whose connections are reset must connect again"
 #define RESTART_IF_STUCK "restart the application if it does not recover"
 
-static struct peers *node_sockets; /* listed during the freeze; NULL once inspected */
-static json_t *late_peers;	   /* refusals for connections made since the check; NULL until inspected */
+static struct inet_socket_table *node_sockets; /* listed during the freeze; NULL once inspected */
+static json_t *late_peers; /* refusals for connections made since the check; NULL until inspected */
 
 /* The state of the fast path in the current dump. */
 static enum { FAST_UNUSED, FAST_CHOSEN, FAST_SILENCED } fast;
@@ -53,48 +53,50 @@ static void forget_peers(void)
 {
 	json_decref(late_peers);
 	late_peers = NULL;
-	ckpt_peers_free(take_ptr(node_sockets));
+	ckpt_node_socket_table_free(take_ptr(node_sockets));
 }
 
-static void inspect_peers(const struct ckpt_outside *o, const pid_t *pids)
+static void inspect_peers(const struct ckpt_supervisor_context *o, const pid_t *pids)
 {
-	struct peers *node = take_ptr(node_sockets);
+	struct inet_socket_table *node = take_ptr(node_sockets);
 	json_t *relayed = o->streams ? json_array() : NULL;
 
 	forget_peers();
-	fastpath_omit_sockets(fast == FAST_UNUSED ? NULL : pids, o->dir);
-	late_peers = ckpt_check_socket_peers(pids, node ?: ckpt_peers_list(), relayed);
-	fds_restrict_end();
-	loopback_detach(relayed, o->streams, o->dir, o->relays_pending);
+	fastpath_skip_exported_fds_in_scans(fast == FAST_UNUSED ? NULL : pids, o->dir);
+	late_peers = ckpt_find_external_conn_blockers(pids, node ?: ckpt_node_socket_table_read(), relayed);
+	fds_iteration_filter_clear();
+	loopback_conns_detach_on_source(relayed, o->streams, o->dir, o->relays_pending);
 	json_decref(relayed);
 }
 
-struct ckpt_open *ckpt_outside_list_sockets(const struct ckpt_outside *o, const pid_t *pids)
+struct ckpt_fd_list *ckpt_list_fds_except_exported_conns(const struct ckpt_supervisor_context *o,
+							 const pid_t *pids)
 {
-	struct ckpt_open *all;
+	struct ckpt_fd_list *all;
 
-	fastpath_omit_sockets(pids, o->dir);
-	all = ckpt_open_sockets_read(pids, o->tcp == CKPT_TCP_MODULE ? o->dir : NULL);
-	fds_restrict_end();
+	fastpath_skip_exported_fds_in_scans(pids, o->dir);
+	all = ckpt_fd_list_read(pids, o->tcp == CKPT_TCP_MODULE ? o->dir : NULL);
+	fds_iteration_filter_clear();
 	return all;
 }
 
 /* ---- dump ----------------------------------------------------------------------------------------- */
 
-int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *const *data)
+int ckpt_dump_prepare(const struct ckpt_supervisor_context *o, const pid_t *pids, char *const *data)
 {
-	int err = ckpt_logs_save(pids, data, o->dir);
-	struct fastpath_sockets n;
+	int err = ckpt_save_log_and_pid_file_list(pids, data, o->dir);
+	struct fastpath_socket_counts n;
 
-	err = err ?: ckpt_threads_save(pids, o->dir) ?: home_names_save(pids, o->streams, o->home, data, o->dir);
-	err = err ?: socket_state_prepare(o->dir);
+	err = err ?: ckpt_thread_sched_attrs_save(pids, o->dir) ?: home_sockets_save_list_to_images(pids, o->streams, o->home, data, o->dir);
+	err = err ?: socket_state_prepare_dump(o->dir);
 	if (err < 0)
 		return err;
-	ckpt_socket_options_prepare();
+	ckpt_socket_options_read_defaults();
 	open_sockets_prepare();
-	ckpt_tasks_prepare();
+	ckpt_tasks_load_bpf_programs();
 	forget_peers();
-	fast = o->fastpath && o->tcp != CKPT_TCP_CLOSED && (o->workers || fastpath_is_worthwhile(pids, &n))
+	fast = o->fastpath && o->tcp != CKPT_TCP_CLOSED &&
+			       (o->workers || fastpath_has_enough_connections(pids, &n))
 		       ? FAST_CHOSEN
 		       : FAST_UNUSED;
 	fast_sockets = 0;
@@ -111,32 +113,33 @@ int ckpt_dump_count_fastpath_sockets(void)
 	return fast_sockets;
 }
 
-pid_t *ckpt_dump_criu_pids(const struct ckpt_outside *o, const pid_t *pids)
+pid_t *ckpt_dump_list_pids_for_criu(const struct ckpt_supervisor_context *o, const pid_t *pids)
 {
 	_verdicts_ verdicts = worker_verdicts_load(o->dir);
 
 	return worker_verdicts_list_criu_pids(&verdicts, PIDS_OF_HOST, pids);
 }
 
-void ckpt_dump_inspect(const struct ckpt_outside *o, const pid_t *pids)
+void ckpt_dump_inspect_frozen_processes(const struct ckpt_supervisor_context *o, const pid_t *pids)
 {
-	struct ckpt_open *all;
+	struct ckpt_fd_list *all;
 
 	/* Which sockets remain for CRIU is not known yet in these cases. */
 	if (fast != FAST_UNUSED) {
 		forget_peers();
-		node_sockets = ckpt_peers_list();
+		node_sockets = ckpt_node_socket_table_read();
 		return;
 	}
 	inspect_peers(o, pids);
 	if (o->tcp == CKPT_TCP_MODULE)
 		return;
-	all = ckpt_open_sockets_read(pids, NULL);
+	all = ckpt_fd_list_read(pids, NULL);
 	ckpt_socket_options_read_tcp(all);
-	ckpt_open_sockets_free(all);
+	ckpt_fd_list_free(all);
 }
 
-int ckpt_dump_recheck(const struct ckpt_outside *o, const pid_t *pids, char error[CKPT_ERROR_MAX])
+int ckpt_dump_recheck_blockers(const struct ckpt_supervisor_context *o, const pid_t *pids,
+			       char error[CKPT_ERROR_MAX])
 {
 	char text[CKPT_ERROR_MAX / 2];
 	const char *remedy;
@@ -144,14 +147,14 @@ int ckpt_dump_recheck(const struct ckpt_outside *o, const pid_t *pids, char erro
 	if (!late_peers)
 		inspect_peers(o, pids);
 	if (json_array_size(late_peers) == 0)
-		return ckpt_mounts_recheck(pids, error);
+		return ckpt_check_no_new_mounts(pids, error);
 	remedy = ckpt_format_refusal(late_peers, text, sizeof(text));
 	snprintf(error, CKPT_ERROR_MAX, "%s: %s", text, remedy);
 	return -EISCONN;
 }
 
-static int keep_pipes(const struct ckpt_outside *o, const struct ckpt_open *all, const uint64_t stdio[3],
-		      char error[CKPT_ERROR_MAX])
+static int keep_pipes(const struct ckpt_supervisor_context *o, const struct ckpt_fd_list *all,
+		      const uint64_t stdio[3], char error[CKPT_ERROR_MAX])
 {
 	int err = pipes_keep(all, o->streams, stdio, o->dir);
 
@@ -161,12 +164,13 @@ static int keep_pipes(const struct ckpt_outside *o, const struct ckpt_open *all,
 	return err;
 }
 
-static int save_sockets(const struct ckpt_outside *o, const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
+static int save_sockets(const struct ckpt_supervisor_context *o, const struct ckpt_fd_list *all,
+			char error[CKPT_ERROR_MAX])
 {
 	bool written = ckpt_socket_options_save(all, o->dir) == 0 &&
 		       unassigned_addresses_save(all, o->dir) == 0 &&
-		       ckpt_socket_queues_save(all, o->dir, o->accepts, loopback_take_record) == 0;
-	int err = loopback_send_records(o->streams, o->dir, error);
+		       ckpt_socket_queues_save(all, o->dir, o->accepts, loopback_conns_claim_unaccepted) == 0;
+	int err = loopback_conns_send_unaccepted(o->streams, o->dir, error);
 
 	if (err || written)
 		return err;
@@ -174,50 +178,53 @@ static int save_sockets(const struct ckpt_outside *o, const struct ckpt_open *al
 	return -ENOSPC;
 }
 
-static int save_extra_state(const struct ckpt_outside *o, const struct ckpt_open *all,
+static int save_extra_state(const struct ckpt_supervisor_context *o, const struct ckpt_fd_list *all,
 			    const uint64_t stdio[3], char error[CKPT_ERROR_MAX])
 {
-	int err = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_check_in_flight(all, error) : 0;
+	int err = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_check_no_fds_in_flight(all, error) : 0;
 
 	err = err ?: socket_state_save(all, o->dir, o->streams, error);
-	err = err ?: loopback_detach_result(error) ?: keep_pipes(o, all, stdio, error);
+	err = err ?: loopback_conns_get_detach_result(error) ?: keep_pipes(o, all, stdio, error);
 	if (!err) {
-		dump_losses.listeners = listeners_hand_to_streams(all, o->streams, o->home, o->dir);
-		dump_losses.senders = socket_state_loses_senders();
+		dump_losses.listeners = unix_listeners_hand_over_to_relay(all, o->streams, o->home, o->dir);
+		dump_losses.senders = socket_state_loses_sender_addresses();
 	}
 	return err ?: save_sockets(o, all, error);
 }
 
-static int count_fast_sockets(const struct ckpt_outside *o, const pid_t *pids, char error[CKPT_ERROR_MAX])
+static int count_fast_sockets(const struct ckpt_supervisor_context *o, const pid_t *pids,
+			      char error[CKPT_ERROR_MAX])
 {
-	int n = fast == FAST_UNUSED ? 0 : fastpath_verify(pids, o->dir, error);
+	int n = fast == FAST_UNUSED ? 0 : fastpath_verify_fd_counts(pids, o->dir, error);
 
 	fast_sockets = n < 0 ? 0 : n;
 	return n < 0 ? n : 0;
 }
 
-int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint64_t pipes[3], int users[3],
-		     char error[CKPT_ERROR_MAX])
+int ckpt_dump_verify_and_save_extras(const struct ckpt_supervisor_context *o, const pid_t *pids,
+				     const uint64_t pipes[3], int users[3], char error[CKPT_ERROR_MAX])
 {
 	int n = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_export(pids, o->dir, error) : 0, err;
-	_free_ pid_t *of_criu = ckpt_dump_criu_pids(o, pids);
-	struct ckpt_open *all;
+	_free_ pid_t *of_criu = ckpt_dump_list_pids_for_criu(o, pids);
+	struct ckpt_fd_list *all;
 
 	if (n < 0)
 		return n == -EOPNOTSUPP ? -EAGAIN : n; /* the module accepted all sockets in the check */
-	all = ckpt_outside_list_sockets(o, of_criu);
+	all = ckpt_list_fds_except_exported_conns(o, of_criu);
 	n = count_fast_sockets(o, of_criu, error)
-		    ?: (o->tcp == CKPT_TCP_MODULE ? n : ckpt_count_connections(all, error));
-	err = n < 0 ? n : ckpt_verify(CKPT_AFTER_DUMP, of_criu, all, o->dir, o->tcp, error);
-	err = err ?: ckpt_tasks_save(pids, o->dir, error) ?: save_extra_state(o, all, pipes, error);
-	ckpt_count_pipe_users(all, pipes, users);
-	ckpt_open_sockets_free(all);
+		    ?: (o->tcp == CKPT_TCP_MODULE ? n : ckpt_count_tcp_connections(all, error));
+	err = n < 0 ? n
+		    : ckpt_verify_images_match_processes(CKPT_AFTER_DUMP, of_criu, all, o->dir, o->tcp,
+							 error);
+	err = err ?: ckpt_tasks_save_snapshot(pids, o->dir, error) ?: save_extra_state(o, all, pipes, error);
+	ckpt_count_fds_per_pipe(all, pipes, users);
+	ckpt_fd_list_free(all);
 	if (err < 0)
-		ckpt_dump_undo(o, pids);
+		ckpt_dump_roll_back_connections(o, pids);
 	return err ?: n + (o->tcp == CKPT_TCP_MODULE ? 0 : fast_sockets);
 }
 
-void ckpt_dump_report_losses(const struct ckpt_outside *o)
+void ckpt_dump_report_lost_state(const struct ckpt_supervisor_context *o)
 {
 	if (dump_losses.listeners < 0)
 		o->lost("programs on this node cannot connect to the application's UNIX sockets while it "
@@ -229,44 +236,45 @@ void ckpt_dump_report_losses(const struct ckpt_outside *o)
 	dump_losses = (struct dump_losses){0};
 }
 
-void ckpt_dump_silence_sockets(const struct ckpt_outside *o, const pid_t *pids)
+void ckpt_dump_suppress_fin_and_rst(const struct ckpt_supervisor_context *o, const pid_t *pids)
 {
 	char error[CKPT_ERROR_MAX];
 
 	if (!fast_sockets || o->tcp == CKPT_TCP_MODULE)
 		return;
 	fast = FAST_SILENCED;
-	if (fastpath_silence_sockets(pids, o->dir, error) < 0) /* only if a process has been killed */
+	if (fastpath_sockets_enter_tcp_repair(pids, o->dir, error) <
+	    0) /* only if a process has been killed */
 		o->lost(error, 0, RECONNECT);
 }
 
 /* Lifts the loopback block and recreates the application's unaccepted connections to itself. */
-static void unblock_loopback(const struct ckpt_outside *o, const pid_t *pids)
+static void unblock_loopback(const struct ckpt_supervisor_context *o, const pid_t *pids)
 {
 	struct ckpt_inner *waiting = NULL;
 	_free_ pid_t *own = NULL;
 	int err;
 
-	if (ckpt_inner_connections_pending(o->dir))
-		waiting = ckpt_inner_disconnect(pids ?: (own = o->pids()), o->dir);
+	if (ckpt_has_unaccepted_self_conns(o->dir))
+		waiting = ckpt_self_conns_disconnect(pids ?: (own = o->pids()), o->dir);
 	lo_block_set(lo_block_fd(), LO_BLOCK_OFF);
-	err = waiting ? ckpt_inner_reconnect(waiting) : 0;
+	err = waiting ? ckpt_self_conns_reconnect(waiting) : 0;
 	if (err < 0)
 		o->lost("a connection from the application to itself was lost while waiting for accept()",
 			err, RESTART_IF_STUCK);
 }
 
-void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids)
+void ckpt_dump_roll_back_connections(const struct ckpt_supervisor_context *o, const pid_t *pids)
 {
 	char error[CKPT_ERROR_MAX];
 
 	if (fast == FAST_SILENCED)
-		fastpath_unsilence_sockets(pids, o->dir);
+		fastpath_sockets_leave_tcp_repair(pids, o->dir);
 	fast = FAST_UNUSED;
 	dump_losses = (struct dump_losses){0};
-	ckpt_socket_queues_drop(true);
+	ckpt_close_held_unaccepted_conns(true);
 	unblock_loopback(o, pids);
-	if (socket_state_undo(pids, o->dir) < 0)
+	if (socket_state_put_back_errors(pids, o->dir) < 0)
 		o->lost("pending errors of UDP sockets were lost", 0, RESTART_IF_STUCK);
 	if (o->tcp != CKPT_TCP_MODULE || ckpt_conns_resume(pids, 0, error) >= 0)
 		return;
@@ -279,7 +287,7 @@ void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids)
 static int64_t caught_up_ms; /* amount by which the TCP timestamp clocks have been advanced */
 static bool fds_in_flight;
 
-static int64_t frozen_ms(const struct ckpt_outside *o)
+static int64_t frozen_ms(const struct ckpt_supervisor_context *o)
 {
 	int64_t ms = realtime_ms() - o->frozen_at_ms;
 
@@ -290,32 +298,35 @@ static int64_t frozen_ms(const struct ckpt_outside *o)
  * Advances the TCP timestamp clocks as if the connections had been running here since the freeze. Earlier
  * advances are taken into account.
  */
-static void advance_clocks(const struct ckpt_outside *o, const struct ckpt_open *all)
+static void advance_clocks(const struct ckpt_supervisor_context *o, const struct ckpt_fd_list *all)
 {
 	int64_t ahead = frozen_ms(o) + CLOCK_SLACK_MS + CLOCK_AHEAD_MS;
 
-	ckpt_advance_clock(all, (uint32_t)(ahead - caught_up_ms));
+	ckpt_tcp_advance_timestamps(all, (uint32_t)(ahead - caught_up_ms));
 	caught_up_ms = ahead;
 }
 
-int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all,
-		       char error[CKPT_ERROR_MAX])
+int ckpt_restore_verify_and_import_conns(const struct ckpt_supervisor_context *o, const pid_t *pids,
+					 const struct ckpt_fd_list *all, char error[CKPT_ERROR_MAX])
 {
-	int err = fastpath_verify(pids, o->dir, error);
+	int err = fastpath_verify_fd_counts(pids, o->dir, error);
 
-	err = err < 0 ? err : ckpt_verify(CKPT_AFTER_RESTORE, pids, all, o->dir, o->tcp, error);
-	err = err ?: ckpt_names_verify(pids, o->dir, error) ?: ckpt_tasks_offer_readers(o->dir, error);
-	err = err ?: workers_offer_readers(o->dir, error);
+	err = err < 0 ? err
+		      : ckpt_verify_images_match_processes(CKPT_AFTER_RESTORE, pids, all, o->dir, o->tcp,
+							   error);
+	err = err ?: ckpt_verify_restored_open_files(pids, o->dir, error) ?: ckpt_tasks_pass_bpf_progs_to_criu(o->dir, error);
+	err = err ?: workers_pass_bpf_progs_to_criu(o->dir, error);
 	if (err < 0 || o->tcp != CKPT_TCP_MODULE)
 		return err;
 	err = ckpt_conns_import(pids, o->dir, error);
 	return err < 0 ? err : 0;
 }
 
-void ckpt_restore_finish(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all)
+void ckpt_restore_finish(const struct ckpt_supervisor_context *o, const pid_t *pids,
+			 const struct ckpt_fd_list *all)
 {
 	char error[CKPT_ERROR_MAX];
-	int err = ckpt_socket_options_load(all, pids, o->dir, error);
+	int err = ckpt_socket_options_restore(all, pids, o->dir, error);
 
 	if (err < 0)
 		o->lost(error, err, "give this node the kernel features and network settings of the source");
@@ -326,17 +337,17 @@ void ckpt_restore_finish(const struct ckpt_outside *o, const pid_t *pids, const 
 }
 
 /* Used when the cluster's agreement took longer than the margin. */
-static void advance_clocks_again(const struct ckpt_outside *o)
+static void advance_clocks_again(const struct ckpt_supervisor_context *o)
 {
 	_free_ pid_t *pids = o->pids();
 	/* The clocks of the fast path's connections have been running since they were set. */
-	struct ckpt_open *all = ckpt_outside_list_sockets(o, pids);
+	struct ckpt_fd_list *all = ckpt_list_fds_except_exported_conns(o, pids);
 
 	advance_clocks(o, all);
-	ckpt_open_sockets_free(all);
+	ckpt_fd_list_free(all);
 }
 
-static void activate_connections(const struct ckpt_outside *o)
+static void activate_connections(const struct ckpt_supervisor_context *o)
 {
 	_free_ pid_t *pids = o->pids();
 	char error[CKPT_ERROR_MAX];
@@ -345,21 +356,21 @@ static void activate_connections(const struct ckpt_outside *o)
 		o->lost(error, 0, RECONNECT);
 }
 
-static void activate_passed(const struct ckpt_outside *o)
+static void activate_passed(const struct ckpt_supervisor_context *o)
 {
 	_free_ pid_t *pids = o->pids();
-	struct ckpt_open *all = ckpt_outside_list_sockets(o, pids);
+	struct ckpt_fd_list *all = ckpt_list_fds_except_exported_conns(o, pids);
 
 	passed_activate(all, (uint32_t)caught_up_ms);
-	ckpt_open_sockets_free(all);
+	ckpt_fd_list_free(all);
 }
 
-void ckpt_restore_connect(const struct ckpt_outside *o)
+void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o)
 {
 	int err;
 
 	unblock_loopback(o, NULL);
-	err = ckpt_datagrams_replay(o->dir);
+	err = ckpt_replay_loopback_datagrams(o->dir);
 	if (err < 0)
 		o->lost("unread datagrams from local senders were lost", err, "the senders must repeat them");
 	err = socket_state_restore(o->pids, o->dir);
@@ -375,8 +386,8 @@ void ckpt_restore_connect(const struct ckpt_outside *o)
 		activate_passed(o);
 }
 
-void ckpt_finish_resume(const pid_t *pids, const char *dir)
+void ckpt_restore_sched_after_resume(const pid_t *pids, const char *dir)
 {
 	ckpt_set_realtime_priority(pids, false);
-	ckpt_threads_load(pids, dir);
+	ckpt_thread_sched_attrs_restore(pids, dir);
 }

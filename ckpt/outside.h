@@ -6,14 +6,14 @@
  *            processes         worker      supervisor
  *   dump     running                       ckpt_dump_prepare()
  *                              CKPT_READY
- *            stopped by CRIU               ckpt_dump_inspect(), as soon as all are stopped
+ *            stopped by CRIU               ckpt_dump_inspect_frozen_processes(), as soon as all are stopped
  *                              CKPT_HELD
- *            frozen                        ckpt_dump_recheck(), ckpt_dump_finish()
- *            resume on abort               ckpt_dump_undo()
- *   restore  restored, frozen  CKPT_HELD   ckpt_restore_check(), ckpt_restore_finish()
- *            about to resume               ckpt_restore_connect()
+ *            frozen                        ckpt_dump_recheck_blockers(), ckpt_dump_verify_and_save_extras()
+ *            resume on abort               ckpt_dump_roll_back_connections()
+ *   restore  restored, frozen  CKPT_HELD   ckpt_restore_verify_and_import_conns(), ckpt_restore_finish()
+ *            about to resume               ckpt_restore_activate_connections()
  *                              CKPT_RUNS
- *   both     running                       ckpt_finish_resume()
+ *   both     running                       ckpt_restore_sched_after_resume()
  *
  * Errors are negative errnos, with a message in `error` where that parameter exists. PID lists hold host
  * PIDs and are 0-terminated.
@@ -26,7 +26,7 @@
 #include "ckpt/sockets/sockets.h"
 
 /* All pointers are borrowed. */
-struct ckpt_outside {
+struct ckpt_supervisor_context {
 	const char *dir;     /* image directory */
 	const char *streams; /* dump: the application's name in ssi-streams; NULL disables relaying */
 	const char *home;    /* dump: the application's home node, or "" if unknown */
@@ -48,57 +48,60 @@ struct ckpt_outside {
  * Collects the state that can be read before the freeze. `data` is the NULL-terminated list of data
  * directories. Returns 0 or -errno.
  */
-int ckpt_dump_prepare(const struct ckpt_outside *o, const pid_t *pids, char *const *data);
+int ckpt_dump_prepare(const struct ckpt_supervisor_context *o, const pid_t *pids, char *const *data);
 /* After ckpt_dump_prepare(), returns the value for `fastpath` in struct ckpt_job. */
 bool ckpt_dump_uses_fastpath(void);
 /*
  * Returns the processes that CRIU dumps, which the caller frees. The next two functions take this list, and the
  * others take all processes.
  */
-pid_t *ckpt_dump_criu_pids(const struct ckpt_outside *o, const pid_t *pids);
+pid_t *ckpt_dump_list_pids_for_criu(const struct ckpt_supervisor_context *o, const pid_t *pids);
 /* Does the slow inspections of the frozen processes while CRIU is writing the images. */
-void ckpt_dump_inspect(const struct ckpt_outside *o, const pid_t *pids);
+void ckpt_dump_inspect_frozen_processes(const struct ckpt_supervisor_context *o, const pid_t *pids);
 /*
  * Checks whether the processes have connected to an outside program (-EISCONN) or mounted a file system
  * since ckpt_find_blockers(). On error, the dump must be aborted.
  */
-int ckpt_dump_recheck(const struct ckpt_outside *o, const pid_t *pids, char error[CKPT_ERROR_MAX]);
+int ckpt_dump_recheck_blockers(const struct ckpt_supervisor_context *o, const pid_t *pids,
+			       char error[CKPT_ERROR_MAX]);
 /*
  * Compares CRIU's images with the kernel's state, and saves the state that CRIU does not cover. Returns the
  * number of TCP connections or -errno, with -ENOSPC if the image directory is full. `users` receives the
  * number of fds that refer to each of `pipes`.
  */
-int ckpt_dump_finish(const struct ckpt_outside *o, const pid_t *pids, const uint64_t pipes[3], int users[3],
-		     char error[CKPT_ERROR_MAX]);
+int ckpt_dump_verify_and_save_extras(const struct ckpt_supervisor_context *o, const pid_t *pids,
+				     const uint64_t pipes[3], int users[3], char error[CKPT_ERROR_MAX]);
 /*
  * Keeps the fast path's sockets from sending a FIN or RST. It can overlap with the transfer, but must precede
  * its end, after which the application survives the death of these processes.
  */
-void ckpt_dump_silence_sockets(const struct ckpt_outside *o, const pid_t *pids);
-/* Reports the losses of ckpt_dump_finish(), once the application has left or its checkpoint is written. */
-void ckpt_dump_report_losses(const struct ckpt_outside *o);
-/* Returns how many of the connections that ckpt_dump_finish() counted take the fast path. */
+void ckpt_dump_suppress_fin_and_rst(const struct ckpt_supervisor_context *o, const pid_t *pids);
+/* Reports the losses of ckpt_dump_verify_and_save_extras(), once the application has left or its checkpoint is written. */
+void ckpt_dump_report_lost_state(const struct ckpt_supervisor_context *o);
+/* Returns how many of the connections that ckpt_dump_verify_and_save_extras() counted take the fast path. */
 int ckpt_dump_count_fastpath_sockets(void);
 /*
  * After an aborted dump, resumes the connections that were exported or accepted on the application's
  * behalf.
  */
-void ckpt_dump_undo(const struct ckpt_outside *o, const pid_t *pids);
+void ckpt_dump_roll_back_connections(const struct ckpt_supervisor_context *o, const pid_t *pids);
 
-/* Lists the fds like ckpt_open_sockets_read(), without the connections that the fast path or ssi_core migrates. */
-struct ckpt_open *ckpt_outside_list_sockets(const struct ckpt_outside *o, const pid_t *pids);
+/* Lists the fds like ckpt_fd_list_read(), without the connections that the fast path or ssi_core migrates. */
+struct ckpt_fd_list *ckpt_list_fds_except_exported_conns(const struct ckpt_supervisor_context *o,
+							 const pid_t *pids);
 /*
  * Verifies the restored processes against the images, and then imports their connections, which stay
- * inactive. `all` comes from ckpt_outside_list_sockets().
+ * inactive. `all` comes from ckpt_list_fds_except_exported_conns().
  */
-int ckpt_restore_check(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all,
-		       char error[CKPT_ERROR_MAX]);
+int ckpt_restore_verify_and_import_conns(const struct ckpt_supervisor_context *o, const pid_t *pids,
+					 const struct ckpt_fd_list *all, char error[CKPT_ERROR_MAX]);
 /* Does the restore steps that cannot fail. They overlap with the cluster's agreement on the switchover. */
-void ckpt_restore_finish(const struct ckpt_outside *o, const pid_t *pids, const struct ckpt_open *all);
+void ckpt_restore_finish(const struct ckpt_supervisor_context *o, const pid_t *pids,
+			 const struct ckpt_fd_list *all);
 /* Activates the connections once this node owns the processes, just before they resume. */
-void ckpt_restore_connect(const struct ckpt_outside *o);
+void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o);
 
 /* Restores the scheduling attributes of the threads once the processes are running. */
-void ckpt_finish_resume(const pid_t *pids, const char *dir);
+void ckpt_restore_sched_after_resume(const pid_t *pids, const char *dir);
 
 #endif

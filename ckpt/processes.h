@@ -34,13 +34,13 @@ void ckpt_set_realtime_priority(const pid_t *pids, bool on);
 /* Prefaults the caller's stack and heap before the freeze begins. */
 void ckpt_prefault_memory(void);
 /*
- * Preserve timer slack and I/O priority, which threads would otherwise lose. ckpt_threads_save() writes
- * them to `dir` before the freeze and returns 0 or -errno. ckpt_threads_load() restores them when the
+ * Preserve timer slack and I/O priority, which threads would otherwise lose. ckpt_thread_sched_attrs_save() writes
+ * them to `dir` before the freeze and returns 0 or -errno. ckpt_thread_sched_attrs_restore() restores them when the
  * processes resume, on either node.
  */
-int ckpt_threads_save(const pid_t *pids, const char *dir);
-void ckpt_threads_load(const pid_t *pids, const char *dir);
+int ckpt_thread_sched_attrs_save(const pid_t *pids, const char *dir);
+void ckpt_thread_sched_attrs_restore(const pid_t *pids, const char *dir);
 /* Restores the CPU affinity of a thread that a killed CRIU had bound to its own CPU. */
-void ckpt_threads_release(const pid_t *pids, const char *dir);
+void ckpt_thread_restore_cpu_affinity(const pid_t *pids, const char *dir);
 
 #endif

@@ -65,24 +65,24 @@ const char *ckpt_format_refusal(json_t *list, char *out, size_t size);
  *   *TEXT          something that the target tries out: {"kind"}; see netd/moves/check/move_probes.h
  *   ?PATH          a path that only has to exist: {"reason", "remedy"}, and "inode" if it must be the same
  */
-json_t *ckpt_list_needed_files(const pid_t *pids, char *const *data);
+json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data);
 
 /*
  * Checks that are repeated during the freeze.
  *
- * ckpt_check_socket_peers() returns the ckpt_find_blockers() refusals for connections to outside programs that cannot be
+ * ckpt_find_external_conn_blockers() returns the ckpt_find_blockers() refusals for connections to outside programs that cannot be
  * relayed; the caller frees them. If `follow` is not NULL, it receives the relayable connections in the
- * format of loopback_detach(). It takes `node`, which is the result of ckpt_peers_list().
+ * format of loopback_conns_detach_on_source(). It takes `node`, which is the result of ckpt_node_socket_table_read().
  *
- * ckpt_mounts_recheck() returns -errno with a message in `error` if the program has mounted a file system
+ * ckpt_check_no_new_mounts() returns -errno with a message in `error` if the program has mounted a file system
  * since ckpt_find_blockers(), because that mount would be lost.
  */
-struct peers;
-struct peers *ckpt_peers_list(void);
-void ckpt_peers_free(struct peers *node);
-json_t *ckpt_check_socket_peers(const pid_t *pids, struct peers *node, json_t *follow);
-int ckpt_mounts_recheck(const pid_t *pids, char error[CKPT_ERROR_MAX]);
+struct inet_socket_table;
+struct inet_socket_table *ckpt_node_socket_table_read(void);
+void ckpt_node_socket_table_free(struct inet_socket_table *node);
+json_t *ckpt_find_external_conn_blockers(const pid_t *pids, struct inet_socket_table *node, json_t *follow);
+int ckpt_check_no_new_mounts(const pid_t *pids, char error[CKPT_ERROR_MAX]);
 /* Returns the notes of the checks during the freeze, or NULL if there are none. The caller frees them. */
-json_t *ckpt_collect_frozen_notes(const char *images);
+json_t *ckpt_collect_freeze_warnings(const char *images);
 
 #endif

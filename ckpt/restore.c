@@ -68,10 +68,10 @@ static long skip_pids_past_self(void)
 /* Patches the images for cases that CRIU would restore incorrectly. */
 static int patch_images(struct ckpt_job *j)
 {
-	int err = ckpt_mark_reserved_mappings(j->dir);
+	int err = ckpt_patch_mappings_noreserve(j->dir);
 
-	err = err ?: ckpt_patch_page_counts(j->dir) ?: ckpt_capabilities_patch(j->dir);
-	err = err ?: socket_state_patch(j->dir);
+	err = err ?: ckpt_patch_pagemaps_for_old_criu(j->dir) ?: ckpt_tasks_patch_apparmor_caps(j->dir);
+	err = err ?: socket_state_patch_criu_images(j->dir);
 	err = err ?: (nested_pids() ? 0 : adopt_mark(j->dir, j->root));
 	if (err < 0)
 		snprintf(j->error, sizeof(j->error), "cannot read the process images: %s", strerror(-err));
@@ -90,17 +90,17 @@ static int place_directories(struct ckpt_job *j, pid_t *syncs)
 
 	if (!j->copy_data || !*j->data)
 		return 0;
-	if (!ckpt_data_is_streamed(j->dir))
-		err = j->rounds ? ckpt_data_apply_round(j->dir, j->data, false, true, j->error)
-				: ckpt_data_unpack(j->dir, j->data, j->error);
-	err = err ?: data_links_restore(j->dir, j->data, j->error) ?: j->reached(j, CKPT_UNPACKED);
+	if (!data_dirs_is_marked_streamed(j->dir))
+		err = j->rounds ? data_dirs_apply_precopy_round(j->dir, j->data, false, true, j->error)
+				: data_dirs_extract_to_staging(j->dir, j->data, j->error);
+	err = err ?: data_hardlinks_restore_across_dirs(j->dir, j->data, j->error) ?: j->reached(j, CKPT_UNPACKED);
 	if (err)
 		return err;
 	*syncs = fork();
 	if (*syncs == 0) {
 		close_range(3, ~0U,
 			    0); /* CRIU reads its first image until every writer has closed that FIFO */
-		_exit(ckpt_data_sync(j->data) < 0);
+		_exit(data_dirs_sync_to_disk(j->data) < 0);
 	}
 	return *syncs < 0 ? -errno : 0;
 }
@@ -108,16 +108,16 @@ static int place_directories(struct ckpt_job *j, pid_t *syncs)
 /* After this step, no user can redirect CRIU to other files. */
 static int fix_names(struct ckpt_job *j)
 {
-	int err = ckpt_names_check(j->dir, migrated_dirs(j), j->program, j->error);
+	int err = ckpt_resolve_file_paths_in_images(j->dir, migrated_dirs(j), j->program, j->error);
 
-	err = err ?: workers_resolve_paths(j->dir, migrated_dirs(j), j->program, j->error);
+	err = err ?: workers_resolve_target_file_paths(j->dir, migrated_dirs(j), j->program, j->error);
 	if (!err && j->streams &&
-	    (err = listeners_mark_external(j->dir, j->streams) ?: pipes_mark(j->dir)) < 0)
+	    (err = unix_listeners_mark_criu_external(j->dir, j->streams) ?: pipes_mark(j->dir)) < 0)
 		snprintf(j->error, sizeof(j->error), "cannot update the sockets and pipes in the images: %s",
 			 strerror(-err));
-	err = err ?: ckpt_socket_paths_reserve(j->dir, j->error);
+	err = err ?: ckpt_reserve_unix_socket_paths(j->dir, j->error);
 
-	if (!err && (err = ckpt_set_nofollow(true)) < 0)
+	if (!err && (err = ckpt_set_mounts_nosymfollow(true)) < 0)
 		snprintf(j->error, sizeof(j->error), "cannot disable symbolic links for the restore: %s",
 			 strerror(-err));
 	return err;
@@ -126,7 +126,7 @@ static int fix_names(struct ckpt_job *j)
 /* Without the library, nothing reads the memory stream, and the source would wait for its timeout. */
 static int check_stream_reader(struct ckpt_job *j, pid_t criu)
 {
-	if (j->memory < 0 || !criu_lacks_library(criu))
+	if (j->memory < 0 || !criu_is_preload_library_missing(criu))
 		return 0;
 	snprintf(j->error, sizeof(j->error), PRELOAD_FAILURE "; see `netctl check`");
 	memory_refuse_stream(j->memory, j->error);
@@ -134,14 +134,14 @@ static int check_stream_reader(struct ckpt_job *j, pid_t criu)
 }
 
 /* CRIU creates a nested PID namespace, whose /proc must be mounted before the processes open their files. */
-static int mount_nested_proc(struct ckpt_job *j, struct criu *criu)
+static int mount_nested_proc(struct ckpt_job *j, struct criu_process *criu)
 {
-	int err = nested_pids() ? criu_run_until_event(criu, CRIU_FORKED) : 0;
+	int err = nested_pids() ? criu_run_until_notification(criu, CRIU_FORKED) : 0;
 
 	if (err || !nested_pids())
 		return err;
 	j->init = j->root = criu->root;
-	return root_mount_proc(j->root, true, j->error);
+	return rootfs_mount_proc(j->root, true, j->error);
 }
 
 /* ---- restored, stopped processes ---- */
@@ -205,7 +205,7 @@ static size_t watch_processes(const struct ckpt_job *j, struct pollfd *fd, size_
 	return n;
 }
 
-int ckpt_wait_for_restored(struct ckpt_job *j, int word)
+int ckpt_restore_wait_for_fd_or_exit(struct ckpt_job *j, int word)
 {
 	_free_ struct pollfd *fd = calloc(PIDS_MAX + 2, sizeof(*fd));
 	size_t n = fd ? watch_processes(j, fd + 2, PIDS_MAX) + 2 : 0;
@@ -230,9 +230,9 @@ int ckpt_wait_for_restored(struct ckpt_job *j, int word)
 
 /* ---- the restore sequence ---- */
 
-int ckpt_restore(struct ckpt_job *j)
+int ckpt_restore_app(struct ckpt_job *j)
 {
-	struct criu criu;
+	struct criu_process criu;
 	pid_t syncs = 0;
 	long last_pid;
 	int err;
@@ -242,7 +242,7 @@ int ckpt_restore(struct ckpt_job *j)
 			 strerror(errno));
 		return -EAGAIN;
 	}
-	err = root_prepare(j->error);
+	err = rootfs_prepare_mounts(j->error);
 	if (err)
 		return err;
 	root_cache(j->executed);
@@ -250,7 +250,7 @@ int ckpt_restore(struct ckpt_job *j)
 	ckpt_events_before_restore(j);
 	j->reached(j, CKPT_PREPARED);
 	/* CRIU proceeds as far as it can without images. */
-	err = criu_start(&criu, j, CRIU_RESTORE) ?: check_stream_reader(j, criu.pid);
+	err = criu_start_process(&criu, j, CRIU_RESTORE) ?: check_stream_reader(j, criu.pid);
 	close_fd(&j->memory); /* the source must notice if CRIU exits */
 	ckpt_prefault_memory();
 	err = err ?: j->reached(j, CKPT_READY);
@@ -259,17 +259,17 @@ int ckpt_restore(struct ckpt_job *j)
 	 * image.
 	 */
 	if (!err && j->own_ipc)
-		err = ckpt_shm_unpack(j->dir, j->error);
-	err = err ?: patch_images(j) ?: home_names_place(j);
-	err = err ?: ckpt_runfiles_make(j->dir, j->error);
-	err = err ?: place_directories(j, &syncs) ?: root_mount(j->error) ?: sandbox_bind_mounts(j->error);
-	err = err ?: fix_names(j) ?: ckpt_check_locks_available(j->dir, j->error);
-	err = err ?: peer_plan_prepare(j->dir, criu.pid, j->error);
-	err = err ?: fastpath_restore_begin(j->dir, j->tcp, j->error);
+		err = dev_shm_extract_from_images(j->dir, j->error);
+	err = err ?: patch_images(j) ?: home_sockets_create_proxies(j);
+	err = err ?: ckpt_create_target_runtime_files(j->dir, j->error);
+	err = err ?: place_directories(j, &syncs) ?: rootfs_mount(j->error) ?: sandbox_bind_mounts(j->error);
+	err = err ?: fix_names(j) ?: ckpt_check_file_locks_available(j->dir, j->error);
+	err = err ?: peercred_plan_build_from_images(j->dir, criu.pid, j->error);
+	err = err ?: fastpath_restore_begin_connecting(j->dir, j->tcp, j->error);
 	if (!err)
 		criu_raise_priority(&criu);
 	err = err ?: mount_nested_proc(j, &criu);
-	err = err ?: criu_run_until_event(&criu, CRIU_RESTORED) ?: fastpath_restore_check(j->error);
+	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_wait_and_verify(j->error);
 	err = err ?: ckpt_events_load(j);
 	/*
 	 * The processes are restored and stopped. Once their data is on disk, they wait until this node
@@ -282,28 +282,28 @@ int ckpt_restore(struct ckpt_job *j)
 	err = err ?: j->reached(j, CKPT_HELD);
 	if (!err)
 		value_write(last_pid, LAST_PID);
-	err = err ?: criu_run_until_event(&criu, CRIU_COULD_RUN);
+	err = err ?: criu_run_until_notification(&criu, CRIU_COULD_RUN);
 	/* CRIU unlinks files by path up to this point, but uses no paths after it. */
 	if (!err)
-		ckpt_set_nofollow(false);
-	err = err ?: sandbox_seal_mounts(j->error) ?: j->reached(j, CKPT_COULD_RUN);
+		ckpt_set_mounts_nosymfollow(false);
+	err = err ?: sandbox_apply_mount_attrs(j->error) ?: j->reached(j, CKPT_COULD_RUN);
 	if (!err && j->tcp == CKPT_TCP_IMAGES)
 		windows_announce(j->dir);
 	if (!err)
-		fastpath_activate_sockets();
+		fastpath_activate_restored_sockets();
 	err = err ?: j->reached(j, CKPT_RESUMES);
-	err = err ?: criu_run_until_event(&criu, CRIU_RUNS) ?: j->reached(j, CKPT_RUNS);
-	return criu_finish_process(&criu, err);
+	err = err ?: criu_run_until_notification(&criu, CRIU_RUNS) ?: j->reached(j, CKPT_RUNS);
+	return criu_finish_or_roll_back(&criu, err);
 }
 
-int ckpt_apply_rounds(struct ckpt_job *j, unsigned int upto)
+int ckpt_apply_precopy_data_rounds(struct ckpt_job *j, unsigned int upto)
 {
 	char path[PATH_MAX];
 	int err = 0;
 
 	for (unsigned int i = j->rounds; !err && i < upto; i++) {
-		ckpt_round_path(path, sizeof(path), j->dir, i + 1);
-		err = ckpt_data_apply_round(path, j->data, i == 0, false, j->error);
+		precopy_round_build_dir_path(path, sizeof(path), j->dir, i + 1);
+		err = data_dirs_apply_precopy_round(path, j->data, i == 0, false, j->error);
 	}
 	return err;
 }

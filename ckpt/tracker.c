@@ -23,11 +23,11 @@
 
 struct reply {
 	int err;
-	struct tracker_totals totals;
+	struct memory_tracker_byte_totals totals;
 	char error[CKPT_ERROR_MAX];
 };
 
-static struct tracker_hooks hooks;
+static struct memory_tracker_hooks hooks;
 static int interrupter = -1; /* ends the current round when it becomes readable */
 
 static uint64_t status_bytes(pid_t pid, const char *key)
@@ -50,7 +50,7 @@ static pid_t *pids_without_workers(void)
 {
 	pid_t *pids = must(hooks.pids());
 
-	workers_remove_from_pids(pids);
+	workers_remove_from_pid_list(pids);
 	return pids;
 }
 
@@ -61,9 +61,10 @@ static bool interrupted(int wait_ms)
 	return poll(&(struct pollfd){.fd = interrupter, .events = POLLIN}, 1, wait_ms) > 0;
 }
 
-void tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader, const struct tracker_hooks *caller)
+void memory_tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader,
+			  const struct memory_tracker_hooks *caller)
 {
-	static struct sender_hooks for_sender = {.interrupted = interrupted};
+	static struct memory_sender_hooks for_sender = {.interrupted = interrupted};
 	struct rlimit files;
 
 	hooks = *caller;
@@ -71,9 +72,9 @@ void tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader, const 
 	for_sender.progress = hooks.progress;
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* each process takes several fds */
 		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
-	segment_use_ipc_of(ipc_init);
-	sender_start(stream, &for_sender);
-	sender_signal_target(
+	shm_segment_set_ipc_namespace_pid(ipc_init);
+	memory_sender_begin_stream(stream, &for_sender);
+	memory_sender_send_control_frame(
 		MEMORY_SYNC); /* the target may be slow to start, and a stream that nobody reads times out */
 	private_memory_start_tracking(flags_reader);
 }
@@ -86,40 +87,40 @@ static uint64_t collect(enum tracker_stage stage)
 	return bytes + (interrupted(0) ? 0 : shared_memory_collect_changes(&hooks, stage));
 }
 
-/* A page is read only after every write that began before its protection has ended. Returns as private_memory_send(). */
+/* A page is read only after every write that began before its protection has ended. Returns as private_memory_send_dirty_pages(). */
 static uint64_t running_round(enum tracker_stage stage)
 {
 	_free_ pid_t *pids = must(hooks.pids());
 	uint64_t marked, missed;
 	bool settled;
 
-	workers_precopy(pids, stage == STAGE_ATTACHES, interrupted);
+	workers_precopy_private_pages(pids, stage == STAGE_ATTACHES, interrupted);
 	free(take_ptr(pids));
 	if (interrupted(0))
 		return 0;
 	marked = collect(stage);
-	sender_begin(marked + shared_memory_compared_bytes());
+	memory_sender_begin_round(marked + shared_memory_bytes_to_compare());
 	pids = must(hooks.pids());
 	settled = !interrupted(0) && wait_for_running_syscalls(pids, interrupted) &&
 		  wait_for_aio_requests(pids, stage == STAGE_ATTACHES ? AIO_PAUSE : AIO_LOOK);
-	missed = private_memory_send(stage, !settled);
-	shared_memory_send(!settled);
+	missed = private_memory_send_dirty_pages(stage, !settled);
+	shared_memory_send_dirty_pages(!settled);
 	if (!interrupted(0))
-		sender_signal_target(MEMORY_SYNC);
+		memory_sender_send_control_frame(MEMORY_SYNC);
 	return missed;
 }
 
 static int result(char error[CKPT_ERROR_MAX])
 {
 	const char *text;
-	const int err = sender_error(&text);
+	const int err = memory_sender_get_error(&text);
 
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "%s", text);
 	return err;
 }
 
-int tracker_round(struct tracker_round *round, char error[CKPT_ERROR_MAX])
+int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *round, char error[CKPT_ERROR_MAX])
 {
 	_free_ pid_t *pids = NULL;
 	uint64_t anonymous, shared;
@@ -132,15 +133,17 @@ int tracker_round(struct tracker_round *round, char error[CKPT_ERROR_MAX])
 		const uint64_t missed = running_round(STAGE_ATTACHES);
 
 		round->left = collect(STAGE_FOLLOWS);
-		if (missed + bytes_above_limit(round->left, 2 * sender_read_bytes()) <= MISSED_MAX_BYTES)
+		if (missed + bytes_above_limit(round->left, 2 * memory_sender_bytes_read_in_round()) <=
+		    MISSED_MAX_BYTES)
 			break;
 	}
-	round->bytes = sender_take_bytes();
+	round->bytes = memory_sender_take_sent_byte_count();
 	pids = pids_without_workers();
 	resident_bytes(pids, &anonymous, &shared);
-	round->untracked = bytes_above_limit(anonymous, private_memory_bytes()) +
-			   shared_memory_remaining_bytes(*pids, shared);
-	round->untracked += (shared_memory_compared_bytes() + workers_own_bytes()) / COMPARE_SPEEDUP;
+	round->untracked = bytes_above_limit(anonymous, private_memory_tracked_bytes()) +
+			   shared_memory_bytes_left_to_criu(*pids, shared);
+	round->untracked +=
+		(shared_memory_bytes_to_compare() + workers_private_page_bytes()) / COMPARE_SPEEDUP;
 	return result(error);
 }
 
@@ -150,12 +153,12 @@ static void follow(int worker)
 	int64_t ms;
 
 	interrupter = worker;
-	sender_signal_target(MEMORY_URGENT);
+	memory_sender_send_control_frame(MEMORY_URGENT);
 	do {
 		ms = -clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
 		running_round(STAGE_FOLLOWS);
 		ms = (ms + clock_read_ns(CLOCK_THREAD_CPUTIME_ID)) / 1000000;
-	} while (!sender_error(NULL) && !interrupted(ms < PAUSE_MIN_MS ? PAUSE_MIN_MS : (int)ms));
+	} while (!memory_sender_get_error(NULL) && !interrupted(ms < PAUSE_MIN_MS ? PAUSE_MIN_MS : (int)ms));
 	interrupter = -1;
 }
 
@@ -168,15 +171,15 @@ static int32_t inner_id(pid_t pid, const char *key)
 }
 
 /* The parent of a nested PID 1 has an ID of another namespace. */
-static void add_process(struct plan *plan, pid_t pid)
+static void add_process(struct memory_plan *plan, pid_t pid)
 {
 	const pid_t parent = procfs_stat(pid).parent;
-	struct plan_entry e = {.kind = PLAN_PROCESS, .pid = inner_id(pid, "NSpid")};
+	struct memory_plan_entry e = {.kind = PLAN_PROCESS, .pid = inner_id(pid, "NSpid")};
 
 	e.process.session = inner_id(pid, "NSsid");
 	if (e.pid != 1)
 		e.process.parent = inner_id(parent, "NSpid");
-	plan_add_entry(plan, &e);
+	memory_plan_add_entry(plan, &e);
 	private_memory_add_to_plan(plan, pid);
 }
 
@@ -184,30 +187,31 @@ static void write_plan(const char *images)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_free_ pid_t *pids = pids_without_workers();
-	struct plan plan = {0};
+	struct memory_plan plan = {0};
 	int err;
 
 	private_memory_forget_other_processes(pids);
-	private_memory_skip_forked(pids);
+	private_memory_untrack_after_fork(pids);
 	for (const pid_t *p = pids; *p; p++)
 		add_process(&plan, *p);
-	plan_link_processes(&plan);
-	workers_add_to_plan(&plan);
+	memory_plan_link_process_tree(&plan);
+	workers_add_page_store_to_plan(&plan);
 	shared_memory_add_to_plan(&plan);
-	shared_memory_omit_files(dir);
-	err = dir < 0 ? -ENOENT : plan_save(&plan, dir);
+	shared_memory_omit_from_archive(dir);
+	err = dir < 0 ? -ENOENT : memory_plan_save(&plan, dir);
 	if (err)
-		sender_fail(err, "cannot write %s/" MEMORY_PLAN_FILE ": %s", images, strerror(-err));
-	plan_free(&plan);
+		memory_sender_set_error(err, "cannot write %s/" MEMORY_PLAN_FILE ": %s", images,
+					strerror(-err));
+	memory_plan_free(&plan);
 }
 
 static void last_round(const char *images)
 {
-	sender_begin(collect(STAGE_FROZEN));
-	private_memory_send(STAGE_FROZEN, false);
-	shared_memory_send(false);
+	memory_sender_begin_round(collect(STAGE_FROZEN));
+	private_memory_send_dirty_pages(STAGE_FROZEN, false);
+	shared_memory_send_dirty_pages(false);
 	workers_write_image(images);
-	sender_signal_target(MEMORY_URGENT); /* flushes the stream */
+	memory_sender_send_control_frame(MEMORY_URGENT); /* flushes the stream */
 }
 
 /* The kernel writes to a thread's rseq area whenever CRIU lets the thread run. */
@@ -215,24 +219,24 @@ static void after_dump(const char *images, bool verify)
 {
 	_free_ pid_t *others = pids_without_workers();
 
-	workers_check_dump(images, others);
+	workers_validate_after_criu_dump(images, others);
 	private_memory_collect_changes(NULL, STAGE_DUMPED);
-	private_memory_send(STAGE_DUMPED, false);
-	shared_memory_name_files();
+	private_memory_send_dirty_pages(STAGE_DUMPED, false);
+	shared_memory_link_files_on_target();
 	if (verify) {
 		private_memory_verify_pages();
 		shared_memory_verify_pages();
 	}
-	sender_signal_target(MEMORY_END);
+	memory_sender_send_control_frame(MEMORY_END);
 }
 
 static bool hear(int worker, enum tracker_news expected)
 {
 	char news = 0;
 
-	if (!sender_error(NULL) && (recv(worker, &news, 1, 0) != 1 || news != (char)expected))
-		sender_fail(-ECANCELED, "the dump was aborted");
-	return !sender_error(NULL);
+	if (!memory_sender_get_error(NULL) && (recv(worker, &news, 1, 0) != 1 || news != (char)expected))
+		memory_sender_set_error(-ECANCELED, "the dump was aborted");
+	return !memory_sender_get_error(NULL);
 }
 
 /* Listing takes 0.1 ms for each process, and the list no longer changes. */
@@ -250,17 +254,17 @@ static pid_t *copy_frozen_pids(void)
 /* Returns true when all processes are stopped. */
 static bool serve_offers(int worker, const char *images)
 {
-	struct worker_offer offer;
+	struct worker_candidate_message offer;
 	char kind;
 
-	while (!sender_error(NULL) && recv(worker, &kind, 1, MSG_PEEK) == 1 &&
+	while (!memory_sender_get_error(NULL) && recv(worker, &kind, 1, MSG_PEEK) == 1 &&
 	       (kind == OFFER_CHILD || kind == OFFER_END)) {
 		if (recv(worker, &offer, sizeof(offer), 0) == sizeof(offer))
-			workers_examine_offer(&offer);
+			workers_examine_candidate_child(&offer);
 		else
-			workers_answer_offers(worker, images);
+			workers_tell_criu_pids_to_skip(worker, images);
 	}
-	workers_end_offers();
+	workers_on_all_processes_stopped();
 	if (!hear(worker, TRACKER_FROZEN))
 		return false;
 	frozen_pids = must(hooks.pids());
@@ -274,28 +278,28 @@ static void answer(int worker, struct reply *reply)
 	send(worker, reply, sizeof(*reply), MSG_NOSIGNAL);
 }
 
-int tracker_finish(int worker, const char *images, bool verify, char error[CKPT_ERROR_MAX])
+int memory_tracker_run_final_rounds(int worker, const char *images, bool verify, char error[CKPT_ERROR_MAX])
 {
 	struct reply reply = {0};
 
 	follow(worker);
-	reply.totals.before = sender_take_bytes();
+	reply.totals.before = memory_sender_take_sent_byte_count();
 	if (serve_offers(worker, images))
 		write_plan(images);
 	answer(worker, &reply);
-	if (!sender_error(NULL))
+	if (!memory_sender_get_error(NULL))
 		last_round(images);
-	reply.totals.compared = sender_read_bytes();
+	reply.totals.compared = memory_sender_bytes_read_in_round();
 	if (hear(worker, TRACKER_DUMPED))
 		after_dump(images, verify);
-	reply.totals.frozen = sender_take_bytes();
+	reply.totals.frozen = memory_sender_take_sent_byte_count();
 	answer(worker, &reply);
 	return result(error);
 }
 
 /* ---- the dump worker ---- */
 
-void tracker_prepare_criu(unsigned int flags_reader)
+void memory_tracker_set_criu_env(unsigned int flags_reader)
 {
 	char id[16];
 
@@ -305,13 +309,14 @@ void tracker_prepare_criu(unsigned int flags_reader)
 	setenv(MEMORY_FLAGS_ENV, id, 1);
 }
 
-void tracker_send_command(int tracker, enum tracker_news news)
+void memory_tracker_notify_dump_phase(int tracker, enum tracker_news news)
 {
 	if (tracker >= 0)
 		send(tracker, &(char){(char)news}, 1, MSG_NOSIGNAL);
 }
 
-int tracker_await_reply(int tracker, struct tracker_totals *totals, char error[CKPT_ERROR_MAX])
+int memory_tracker_await_reply(int tracker, struct memory_tracker_byte_totals *totals,
+			       char error[CKPT_ERROR_MAX])
 {
 	struct reply reply;
 	ssize_t n;

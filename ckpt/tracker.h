@@ -9,10 +9,10 @@
  *   worker                      tracker
  *   CRIU stops the processes    examines the children that CRIU offers (workers/offer.h)
  *   tracker_tell(FROZEN)        writes the plan (plan.h), and replies
- *   tracker_await_reply()
+ *   memory_tracker_await_reply()
  *   CRIU dumps the rest         sends the last round, and describes the worker processes
  *   tracker_tell(DUMPED)        sends what CRIU's code in the processes has changed, and replies
- *   tracker_await_reply()             once the target has everything
+ *   memory_tracker_await_reply()             once the target has everything
  */
 #ifndef SSI_CKPT_TRACKER_H
 #define SSI_CKPT_TRACKER_H
@@ -26,34 +26,37 @@
 
 /* ---- in the tracker; the functions return 0, or -errno with a message in `error` ---- */
 
-struct tracker_round {
+struct memory_tracker_round_stats {
 	uint64_t bytes;	    /* sent in this round */
 	uint64_t left;	    /* changed during this round */
 	uint64_t untracked; /* the memory that is left to CRIU, and a share for compared memory */
 };
 
 /* `flags_reader` is the result of task_flags_reader() in the supervisor, whose fds a worker does not have. */
-void tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader, const struct tracker_hooks *hooks);
-int tracker_round(struct tracker_round *result, char error[CKPT_ERROR_MAX]);
+void memory_tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader,
+			  const struct memory_tracker_hooks *hooks);
+int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *result, char error[CKPT_ERROR_MAX]);
 /*
  * Runs rounds until the freeze, and then serves `worker`. With `verify`, the target compares every page in the
  * freeze.
  */
-int tracker_finish(int worker, const char *images, bool verify, char error[CKPT_ERROR_MAX]);
+int memory_tracker_run_final_rounds(int worker, const char *images, bool verify, char error[CKPT_ERROR_MAX]);
 
 /* ---- in the dump worker; `tracker` may be -1 ---- */
 
 enum tracker_news { TRACKER_FROZEN = 'F', TRACKER_DUMPED = 'D' };
 
-struct tracker_totals {
-	uint64_t compared;	 /* the bytes that the last round has read */
-	uint64_t before, frozen; /* the bytes sent since the last tracker_round(), before and in the freeze */
+struct memory_tracker_byte_totals {
+	uint64_t compared; /* the bytes that the last round has read */
+	uint64_t before,
+		frozen; /* the bytes sent since the last memory_tracker_run_precopy_round(), before and in the freeze */
 };
 
 /* Call before CRIU starts. `flags_reader` is 0 if there is no tracker. */
-void tracker_prepare_criu(unsigned int flags_reader);
-void tracker_send_command(int tracker, enum tracker_news news);
+void memory_tracker_set_criu_env(unsigned int flags_reader);
+void memory_tracker_notify_dump_phase(int tracker, enum tracker_news news);
 /* Returns 0, or -errno with a message in `error`. -EAGAIN means that another attempt may succeed. */
-int tracker_await_reply(int tracker, struct tracker_totals *totals, char error[CKPT_ERROR_MAX]);
+int memory_tracker_await_reply(int tracker, struct memory_tracker_byte_totals *totals,
+			       char error[CKPT_ERROR_MAX]);
 
 #endif

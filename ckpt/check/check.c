@@ -43,7 +43,7 @@
 #include "userland/lib/image/root.h"
 
 /* If the refusal was a duplicate, the last entry already has its peer name. */
-void check_set_peer_name(struct check *c, const char *who)
+void check_set_split_conn_peer_name(struct migration_check *c, const char *who)
 {
 	json_t *last = json_array_get(c->split_conns, json_array_size(c->split_conns) - 1);
 
@@ -53,41 +53,43 @@ void check_set_peer_name(struct check *c, const char *who)
 
 /* ---- anonymous inodes ------------------------------------------------------------------------- */
 
-static void check_anon(struct check *c, const struct ckpt_fd *f, const char *kind)
+static void check_anon(struct migration_check *c, const struct ckpt_process_fd *f, const char *kind)
 {
 	static const char *const fine[] = {"[eventfd]", "[eventpoll]", "[signalfd]", "[timerfd]",
 					   "inotify",	"[fanotify]",  "[pidfd]"};
 	char reason[128];
 
-	if (strcmp(kind, "inotify") == 0 && check_inotify_watches(c, f))
-		check_add_fd_refusal(
+	if (strcmp(kind, "inotify") == 0 && check_has_unrestorable_watches(c, f))
+		migration_check_add_fd_refusal(
 			c, f,
 			"an inotify watch on a file system without file handles, such as an overlay "
 			"or /proc, cannot be migrated",
 			"configure the program to poll, or to watch files on another file system");
-	else if (strcmp(kind, "[fanotify]") == 0 && check_inotify_watches(c, f))
-		check_add_fd_refusal(
+	else if (strcmp(kind, "[fanotify]") == 0 && check_has_unrestorable_watches(c, f))
+		migration_check_add_fd_refusal(
 			c, f,
 			"a fanotify mark on a file system without file handles, such as an overlay, "
 			"cannot be migrated",
 			"put the watched files on another file system");
-	else if (strcmp(kind, "inotify") == 0 && watches_deleted_file(f))
-		check_add_fd_refusal(c, f, "an inotify watch on a deleted file of a tmpfs cannot be migrated",
-				     "try again after the program has closed the file");
+	else if (strcmp(kind, "inotify") == 0 && check_is_watching_deleted_file(f))
+		migration_check_add_fd_refusal(
+			c, f, "an inotify watch on a deleted file of a tmpfs cannot be migrated",
+			"try again after the program has closed the file");
 	for (size_t i = 0; i < sizeof(fine) / sizeof(fine[0]); i++)
 		if (strcmp(kind, fine[i]) == 0)
 			return;
 	if (strstr(kind, "io_uring"))
-		check_add_fd_refusal(c, f, "an io_uring instance cannot be migrated",
-				     "restart the application without --calls all");
+		migration_check_add_fd_refusal(c, f, "an io_uring instance cannot be migrated",
+					       "restart the application without --calls all");
 	else if (strstr(kind, "bpf"))
-		check_add_fd_refusal(c, f, "BPF maps, programs and links cannot be migrated",
-				     "run the program without BPF");
+		migration_check_add_fd_refusal(c, f, "BPF maps, programs and links cannot be migrated",
+					       "run the program without BPF");
 	else if (strstr(kind, "perf_event"))
-		check_add_fd_refusal(c, f, "a perf event cannot be migrated", "stop profiling the program");
+		migration_check_add_fd_refusal(c, f, "a perf event cannot be migrated",
+					       "stop profiling the program");
 	else {
 		snprintf(reason, sizeof(reason), "an open file of type %.80s cannot be migrated", kind);
-		check_add_fd_refusal(c, f, reason, "make the program close it");
+		migration_check_add_fd_refusal(c, f, reason, "make the program close it");
 	}
 }
 
@@ -95,36 +97,36 @@ static void check_anon(struct check *c, const struct ckpt_fd *f, const char *kin
 
 static int by_inode(const void *a, const void *b)
 {
-	const struct check_pipe *x = a, *y = b;
+	const struct migration_check_pipe_ends *x = a, *y = b;
 
 	if (x->dev != y->dev)
 		return x->dev < y->dev ? -1 : 1;
 	return (x->inode > y->inode) - (x->inode < y->inode);
 }
 
-static void collect_pipe(void *arg, const struct ckpt_fd *f)
+static void collect_pipe(void *arg, const struct ckpt_process_fd *f)
 {
-	struct check *c = arg;
+	struct migration_check *c = arg;
 	int flags, mode;
 
 	if (!S_ISFIFO(f->st.st_mode))
 		return;
 	c->pipe_ends = grow(c->pipe_ends, &c->room_pipe_ends, c->n_pipe_ends * sizeof(*c->pipe_ends),
 			    sizeof(*c->pipe_ends));
-	flags = fds_read_fdinfo(f, "flags: %o");
+	flags = fds_read_fdinfo_number(f, "flags: %o");
 	mode = flags < 0 ? O_RDWR : flags & O_ACCMODE;
 	if (flags >= 0 && (flags & O_DIRECT))
-		check_add_fd_refusal(c, f, "a pipe in packet mode (O_DIRECT) cannot be migrated",
-				     "make the program use a plain pipe or a socket");
-	c->pipe_ends[c->n_pipe_ends++] = (struct check_pipe){.dev = f->st.st_dev,
-							     .inode = f->st.st_ino,
-							     .named = *f->link == '/',
-							     .readers = mode != O_WRONLY,
-							     .writers = mode != O_RDONLY};
+		migration_check_add_fd_refusal(c, f, "a pipe in packet mode (O_DIRECT) cannot be migrated",
+					       "make the program use a plain pipe or a socket");
+	c->pipe_ends[c->n_pipe_ends++] = (struct migration_check_pipe_ends){.dev = f->st.st_dev,
+									    .inode = f->st.st_ino,
+									    .named = *f->link == '/',
+									    .readers = mode != O_WRONLY,
+									    .writers = mode != O_RDONLY};
 }
 
 /* Builds one entry per pipe, recording which ends the application holds. */
-static void collect_pipes(struct check *c)
+static void collect_pipes(struct migration_check *c)
 {
 	size_t n = 0;
 
@@ -143,9 +145,9 @@ static void collect_pipes(struct check *c)
 }
 
 /* Returns true if any process holds the other end. */
-static bool other_end_held(const struct ckpt_fd *f, int mode)
+static bool other_end_held(const struct ckpt_process_fd *f, int mode)
 {
-	_close_ int fd = fds_duplicate(f);
+	_close_ int fd = fds_dup_from_process(f);
 	struct pollfd p = {.fd = fd, .events = 0};
 
 	if (fd < 0 || poll(&p, 1, 0) < 0)
@@ -154,40 +156,41 @@ static bool other_end_held(const struct ckpt_fd *f, int mode)
 }
 
 /* Names the holder of the other end. ssi-streams holds it on behalf of a program on another node. */
-static void name_other_end(struct check *c, const struct ckpt_fd *f)
+static void name_other_end(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	const struct holder *h = holders_besides(&c->outside, c->pids, f->st.st_ino);
 	char name[64] = "any program that opens the pipe";
 
 	if (h)
-		check_describe_process(h->pid, name, sizeof(name));
-	check_set_peer_name(c, strncmp(name, "ssi-streams ", 12) ? name : "a program on another node");
+		check_format_process_name(h->pid, name, sizeof(name));
+	check_set_split_conn_peer_name(c, strncmp(name, "ssi-streams ", 12) ? name
+									    : "a program on another node");
 }
 
-static void refuse_pipe(struct check *c, const struct ckpt_fd *f)
+static void refuse_pipe(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	json_t *refusals = c->refusals;
 
 	if (c->split_conns)
 		c->refusals = c->split_conns;
-	check_add_fd_refusal(c, f, "the other end of this pipe is held outside the application",
-			     CHECK_FOLLOW);
+	migration_check_add_fd_refusal(c, f, "the other end of this pipe is held outside the application",
+				       CHECK_FOLLOW);
 	if (c->refusals == c->split_conns)
 		name_other_end(c, f);
 	c->refusals = refusals;
 }
 
 /* Returns true if no outside program can open the FIFO: it is unlinked or in a data directory. */
-static bool is_private_fifo(const struct check *c, const struct ckpt_fd *f)
+static bool is_private_fifo(const struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	return !f->st.st_nlink || check_in_data_dirs(c->data, f->link);
+	return !f->st.st_nlink || files_is_in_data_dirs(c->data, f->link);
 }
 
 /*
  * Handles a FIFO of which the application holds both ends, while outside programs may write to it or read
  * from it. If no outside program has it open now, the application is assumed to be waiting for a writer.
  */
-static void check_both_ends(struct check *c, const struct ckpt_fd *f)
+static void check_both_ends(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	bool read, write;
 
@@ -195,7 +198,7 @@ static void check_both_ends(struct check *c, const struct ckpt_fd *f)
 	if (!read && !write)
 		write = pipes_relay_idle && !is_private_fifo(c, f);
 	if (read && write)
-		check_add_fd_refusal(
+		migration_check_add_fd_refusal(
 			c, f, "both the application and outside programs read and write this named pipe",
 			"make the program open only one end, or use a socket");
 	else if (read || write)
@@ -207,7 +210,7 @@ static void check_both_ends(struct check *c, const struct ckpt_fd *f)
  * Handles a FIFO that the application reads and that has no writer yet. Future writers will be on this
  * node.
  */
-static void check_writerless_fifo(struct check *c, const struct ckpt_fd *f)
+static void check_writerless_fifo(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	if (!c->split_conns || !pipes_relay_idle || *f->link != '/' || fds_access_mode(f) != O_RDONLY ||
 	    is_private_fifo(c, f))
@@ -216,9 +219,9 @@ static void check_writerless_fifo(struct check *c, const struct ckpt_fd *f)
 	pipes_note(f->st.st_ino, false, true);
 }
 
-static void check_pipe(struct check *c, const struct ckpt_fd *f)
+static void check_pipe(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	const struct check_pipe key = {.inode = f->st.st_ino, .dev = f->st.st_dev}, *both;
+	const struct migration_check_pipe_ends key = {.inode = f->st.st_ino, .dev = f->st.st_dev}, *both;
 
 	for (int i = 0; i < 3; i++)
 		if (f->st.st_ino == c->pipes[i] && strncmp(f->link, "pipe:", 5) == 0)
@@ -233,21 +236,21 @@ static void check_pipe(struct check *c, const struct ckpt_fd *f)
 		check_writerless_fifo(c, f);
 		return;
 	}
-	if (!check_fds_in_flight(c, f->st.st_ino))
+	if (!check_is_inode_in_scm_rights(c, f->st.st_ino))
 		refuse_pipe(c, f);
 }
 
 /* ---- sockets ---------------------------------------------------------------------------------------- */
 
 /* check_socket_peers() has sorted the sockets. */
-static bool is_own_socket(const struct check *c, ino_t inode)
+static bool is_own_socket(const struct migration_check *c, ino_t inode)
 {
 	return c->n_unix && bsearch(&inode, c->unix_sockets, c->n_unix, sizeof(inode), compare_inodes);
 }
 
-static void collect_unix(void *arg, const struct ckpt_fd *f)
+static void collect_unix(void *arg, const struct ckpt_process_fd *f)
 {
-	struct check *c = arg;
+	struct migration_check *c = arg;
 
 	if (!S_ISSOCK(f->st.st_mode))
 		return;
@@ -272,21 +275,22 @@ static int int_option(int fd, int option)
 }
 
 /* Only data can be relayed to another node; credentials and passed fds cannot. */
-static bool can_relay(const struct ckpt_fd *f, int fd)
+static bool can_relay(const struct ckpt_process_fd *f, int fd)
 {
-	return int_option(fd, SO_PASSCRED) == 0 && fds_read_fdinfo(f, "scm_fds: %u") <= 0;
+	return int_option(fd, SO_PASSCRED) == 0 && fds_read_fdinfo_number(f, "scm_fds: %u") <= 0;
 }
 
 /* Uses the peer recorded at connect time (SO_PEERCRED), which is cheap even with thousands of sockets. */
-static void name_unix_peer(struct check *c, int fd)
+static void name_unix_peer(struct migration_check *c, int fd)
 {
 	struct ucred peer = {0};
 	socklen_t len = sizeof(peer);
 	char name[64] = "a program";
 
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.pid > 0)
-		check_describe_process(peer.pid, name, sizeof(name));
-	check_set_peer_name(c, strncmp(name, "ssi-streams ", 12) ? name : "a program on another node");
+		check_format_process_name(peer.pid, name, sizeof(name));
+	check_set_split_conn_peer_name(c, strncmp(name, "ssi-streams ", 12) ? name
+									    : "a program on another node");
 }
 
 /*
@@ -304,7 +308,7 @@ static bool reconnects_by_name(int fd, bool follow)
 }
 
 /* CRIU connects a datagram socket to its peer by name, unless the two are connected to each other. */
-static void check_own_peer(struct check *c, const struct ckpt_fd *f, int fd, ino_t peer)
+static void check_own_peer(struct migration_check *c, const struct ckpt_process_fd *f, int fd, ino_t peer)
 {
 	struct sockaddr_un name;
 	socklen_t len = sizeof(name);
@@ -312,31 +316,31 @@ static void check_own_peer(struct check *c, const struct ckpt_fd *f, int fd, ino
 	if (unix_pairs_peer(&c->pairs, peer) != f->st.st_ino &&
 	    getpeername(fd, (struct sockaddr *)&name, &len) == 0 &&
 	    len <= offsetof(struct sockaddr_un, sun_path))
-		check_add_fd_refusal(c, f,
-				     "the unnamed peer of this datagram socket has been connected elsewhere",
-				     "make the program close this socket");
+		migration_check_add_fd_refusal(
+			c, f, "the unnamed peer of this datagram socket has been connected elsewhere",
+			"make the program close this socket");
 }
 
-static void check_fd(void *arg, const struct ckpt_fd *f);
+static void check_fd(void *arg, const struct ckpt_process_fd *f);
 
-static void check_unix(struct check *c, const struct ckpt_fd *f, int fd)
+static void check_unix(struct migration_check *c, const struct ckpt_process_fd *f, int fd)
 {
 	int type = int_option(fd, SO_TYPE);
 	json_t *refusals = c->refusals;
 	ino_t peer;
 
-	check_passed_fds(c, f, fd, check_fd);
+	check_unread_scm_rights_fds(c, f, fd, check_fd);
 	if (type == SOCK_DGRAM && reconnects_by_name(fd, c->split_conns))
 		return;
 	peer = unix_pairs_peer(&c->pairs, f->st.st_ino);
 	if (peer && type == SOCK_DGRAM && is_own_socket(c, peer))
 		check_own_peer(c, f, fd, peer);
-	if (!peer || is_own_socket(c, peer) || check_fds_in_flight(c, peer))
+	if (!peer || is_own_socket(c, peer) || check_is_inode_in_scm_rights(c, peer))
 		return;
 	if (c->split_conns && can_relay(f, fd))
 		c->refusals = c->split_conns;
-	check_add_fd_refusal(c, f, "this UNIX socket is connected to a process outside the application",
-			     CHECK_FOLLOW);
+	migration_check_add_fd_refusal(
+		c, f, "this UNIX socket is connected to a process outside the application", CHECK_FOLLOW);
 	if (c->refusals == c->split_conns)
 		name_unix_peer(c, fd);
 	c->refusals = refusals;
@@ -357,15 +361,15 @@ static bool has_unsupported_groups(int fd)
 	return high || (len && !at.nl_pid);
 }
 
-static void check_netlink(struct check *c, const struct ckpt_fd *f, int fd)
+static void check_netlink(struct migration_check *c, const struct ckpt_process_fd *f, int fd)
 {
 	struct pollfd p = {.fd = fd, .events = POLLIN};
 
 	if (poll(&p, 1, 0) > 0)
-		check_add_fd_refusal(c, f, "this netlink socket has unread messages",
-				     "try again after the program has read them");
+		migration_check_add_fd_refusal(c, f, "this netlink socket has unread messages",
+					       "try again after the program has read them");
 	if (has_unsupported_groups(fd))
-		check_add_fd_refusal(
+		migration_check_add_fd_refusal(
 			c, f,
 			"a netlink socket that has joined a group above 32, or any group without "
 			"bind(), cannot be migrated",
@@ -380,22 +384,23 @@ static bool has_deleted_interface(int fd)
 	return getsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, &len) < 0 && errno == ENODEV;
 }
 
-static void check_socket(struct check *c, const struct ckpt_fd *f)
+static void check_socket(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	_close_ int fd = open_socket_is_plain(&f->socket) ? -1 : fds_duplicate(f);
+	_close_ int fd = open_socket_is_plain(&f->socket) ? -1 : fds_dup_from_process(f);
 	char reason[96];
 	int domain;
 
 	if (fd < 0)
 		return;
 	if (has_deleted_interface(fd))
-		check_add_fd_refusal(c, f, "this socket is bound to an interface that has been deleted",
-				     "make the program close it");
+		migration_check_add_fd_refusal(c, f,
+					       "this socket is bound to an interface that has been deleted",
+					       "make the program close it");
 	domain = int_option(fd, SO_DOMAIN);
 	switch (domain) {
 	case AF_INET:
 	case AF_INET6:
-		check_inet_socket(c, f, fd);
+		check_inet_socket_migratable(c, f, fd);
 		return;
 	case AF_UNIX:
 		check_unix(c, f, fd);
@@ -407,22 +412,22 @@ static void check_socket(struct check *c, const struct ckpt_fd *f)
 		return;
 	default:
 		snprintf(reason, sizeof(reason), "a socket of address family %d cannot be migrated", domain);
-		check_add_fd_refusal(c, f, reason, "make the program use TCP, UDP or UNIX sockets");
+		migration_check_add_fd_refusal(c, f, reason, "make the program use TCP, UDP or UNIX sockets");
 	}
 }
 
 /* ---- devices and files ---- */
 
 /* Returns true if this /dev/tty refers to a pseudoterminal that the program created. */
-static bool is_own_terminal(const struct ckpt_fd *f)
+static bool is_own_terminal(const struct ckpt_process_fd *f)
 {
-	_close_ int fd = fds_duplicate(f);
+	_close_ int fd = fds_dup_from_process(f);
 	char path[TERMINAL_NAME];
 
 	return fd >= 0 && terminal_name(fd, f->pid, path);
 }
 
-static void check_char(struct check *c, const struct ckpt_fd *f)
+static void check_char(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	unsigned int major_nr = major(f->st.st_rdev), minor_nr = minor(f->st.st_rdev);
 
@@ -436,37 +441,40 @@ static void check_char(struct check *c, const struct ckpt_fd *f)
 	if (major_nr == 5 && minor_nr == 0 && is_own_terminal(f))
 		return;
 	if (major_nr == 4 || major_nr == 5)
-		check_add_fd_refusal(c, f, "a terminal of this node cannot be migrated",
-				     "redirect this fd; only fds 0 to 2 are migrated automatically");
+		migration_check_add_fd_refusal(
+			c, f, "a terminal of this node cannot be migrated",
+			"redirect this fd; only fds 0 to 2 are migrated automatically");
 	else
-		check_add_fd_refusal(c, f, "an open device cannot be migrated", "make the program close it");
+		migration_check_add_fd_refusal(c, f, "an open device cannot be migrated",
+					       "make the program close it");
 }
 
 /* A private /dev/shm is migrated; the host's is not. */
-static void check_shm(struct check *c, pid_t pid, int fd, const char *path)
+static void check_shm(struct migration_check *c, pid_t pid, int fd, const char *path)
 {
 	if (c->ipc_host && strncmp(image_inner(path) ?: path, CKPT_SHM "/", strlen(CKPT_SHM "/")) == 0)
-		check_add_refusal(c, pid, fd, path,
-				  "POSIX shared memory shared with the host cannot be migrated",
-				  "restart the application without --ipc host");
+		migration_check_add_refusal(c, pid, fd, path,
+					    "POSIX shared memory shared with the host cannot be migrated",
+					    "restart the application without --ipc host");
 }
 
-static void check_secret(struct check *c, pid_t pid, int fd, const char *path)
+static void check_secret(struct migration_check *c, pid_t pid, int fd, const char *path)
 {
 	if (strncmp(path, "/secretmem", strlen("/secretmem")) == 0)
-		check_add_refusal(c, pid, fd, path, "secret memory (memfd_secret) cannot be migrated",
-				  "configure the program not to use memfd_secret");
+		migration_check_add_refusal(c, pid, fd, path,
+					    "secret memory (memfd_secret) cannot be migrated",
+					    "configure the program not to use memfd_secret");
 }
 
-static void check_fd(void *arg, const struct ckpt_fd *f)
+static void check_fd(void *arg, const struct ckpt_process_fd *f)
 {
-	struct check *c = arg;
+	struct migration_check *c = arg;
 
-	if (check_descriptor(c, f))
+	if (check_refuse_unsupported_fd(c, f))
 		return;
 	check_shm(c, f->pid, f->fd, f->link);
 	check_secret(c, f->pid, f->fd, f->link);
-	check_event_fd(c, f);
+	check_notify_timer_fd_migratable(c, f);
 	if (strncmp(f->link, "anon_inode:", 11) == 0)
 		check_anon(c, f, f->link + 11);
 	else if (S_ISFIFO(f->st.st_mode))
@@ -476,12 +484,12 @@ static void check_fd(void *arg, const struct ckpt_fd *f)
 	else if (S_ISCHR(f->st.st_mode))
 		check_char(c, f);
 	else if (S_ISBLK(f->st.st_mode))
-		check_add_fd_refusal(c, f, "an open block device cannot be migrated",
-				     "make the program close it");
+		migration_check_add_fd_refusal(c, f, "an open block device cannot be migrated",
+					       "make the program close it");
 	else if (S_ISREG(f->st.st_mode)) {
-		check_database_file(c, f);
-		check_lease(c, f);
-		check_namespace_fd(c, f);
+		check_sqlite_file_in_data_dir(c, f);
+		check_refuse_file_lease(c, f);
+		check_namespace_fd_migratable(c, f);
 	}
 }
 
@@ -526,10 +534,10 @@ char ckpt_process_state(pid_t tid)
  * CRIU injects its first instructions into the lowest executable mapping. The kernel does not allow that
  * write if the mapping is shared and read-only.
  */
-static void check_code(struct check *c, pid_t pid, const char *rights)
+static void check_code(struct migration_check *c, pid_t pid, const char *rights)
 {
 	if (rights[1] != 'w' && rights[3] == 's')
-		check_add_refusal(
+		migration_check_add_refusal(
 			c, pid, -1, "",
 			"the lowest executable mapping of this process is shared, so CRIU cannot inject "
 			"its code",
@@ -538,7 +546,7 @@ static void check_code(struct check *c, pid_t pid, const char *rights)
 }
 
 /* CRIU takes every mapped socket for a packet socket, and aborts on any other. */
-static void check_mapped_socket(struct check *c, pid_t pid, const struct procfs_map *map)
+static void check_mapped_socket(struct migration_check *c, pid_t pid, const struct procfs_map *map)
 {
 	char path[96], protocol[32] = "";
 
@@ -547,13 +555,13 @@ static void check_mapped_socket(struct check *c, pid_t pid, const struct procfs_
 	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, map->start, map->end);
 	if (getxattr(path, "system.sockprotoname", protocol, sizeof(protocol) - 1) > 0 &&
 	    strcmp(protocol, "PACKET") != 0)
-		check_add_refusal(c, pid, -1, map->path,
-				  "a socket that is mapped into memory cannot be migrated",
-				  "configure the program not to use TCP_ZEROCOPY_RECEIVE");
+		migration_check_add_refusal(c, pid, -1, map->path,
+					    "a socket that is mapped into memory cannot be migrated",
+					    "configure the program not to use TCP_ZEROCOPY_RECEIVE");
 }
 
 /* Checks for memory that is shared with a device or with outside processes. */
-static void check_maps(struct check *c, pid_t pid)
+static void check_maps(struct migration_check *c, pid_t pid)
 {
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
 	struct procfs_map map;
@@ -573,61 +581,64 @@ static void check_maps(struct check *c, pid_t pid)
 		check_mapped_socket(c, pid, &map);
 		if (strncmp(file, "/dev/", 5) == 0 && strncmp(file, "/dev/zero", 9) != 0 &&
 		    strncmp(file, "/dev/shm/", 9) != 0)
-			check_add_refusal(c, pid, -1, file, "mapped device memory cannot be migrated",
-					  "make the program unmap and close the device");
+			migration_check_add_refusal(c, pid, -1, file,
+						    "mapped device memory cannot be migrated",
+						    "make the program unmap and close the device");
 		if (c->ipc_host && strncmp(file, "/SYSV", 5) == 0)
-			check_add_refusal(c, pid, -1, file,
-					  "System V shared memory shared with the host cannot be migrated",
-					  "restart the application without --ipc host");
+			migration_check_add_refusal(
+				c, pid, -1, file,
+				"System V shared memory shared with the host cannot be migrated",
+				"restart the application without --ipc host");
 		if (strstr(file, "io_uring"))
-			check_add_refusal(c, pid, -1, file, "an io_uring instance cannot be migrated",
-					  "restart the application without --calls all");
+			migration_check_add_refusal(c, pid, -1, file,
+						    "an io_uring instance cannot be migrated",
+						    "restart the application without --calls all");
 	}
 }
 
 json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root,
 			   bool ipc_host, json_t *split_conns, json_t *notes)
 {
-	_fds_snapshot_ *snapshot = fds_snapshot(pids);
-	struct check c = {.refusals = json_array(),
-			  .notes = notes,
-			  .pids = pids,
-			  .root = root,
-			  .pipes = pipes,
-			  .data = data,
-			  .ipc_host = ipc_host,
-			  .split_conns = split_conns};
+	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
+	struct migration_check c = {.refusals = json_array(),
+				    .notes = notes,
+				    .pids = pids,
+				    .root = root,
+				    .pipes = pipes,
+				    .data = data,
+				    .ipc_host = ipc_host,
+				    .split_conns = split_conns};
 
-	multicast_groups_read();
-	check_sockets(&c, true);
+	multicast_groups_read_node_list();
+	check_collect_node_inet_sockets(&c, true);
 	fds_for_each(pids, collect_unix, &c);
 	check_socket_peers(&c);
-	check_socket_state(&c);
+	migration_check_socket_state(&c);
 	collect_pipes(&c);
 	check_pipe_count(&c);
 	fds_for_each(pids, check_fd, &c);
-	check_shared_resources(&c);
-	check_ipc(&c);
-	check_process_tree(&c);
-	check_tasks(&c);
-	check_aio_polls(&c);
-	check_links(&c);
+	check_shared_clone_resources(&c);
+	check_ipc_objects_migratable(&c);
+	check_process_tree_restorable(&c);
+	ckpt_tasks_check_restorable(&c);
+	check_pending_aio_poll_requests(&c);
+	check_all_hardlinked_deleted_files(&c);
 	check_files_can_be_reopened(&c);
 	if (notes)
-		json_decref(runfiles_survey_before_freeze(&c));
+		json_decref(runtime_files_list_before_freeze(&c));
 	if (pids && *pids) {
-		check_mounts(&c, *pids, data);
-		check_app_mounts(&c);
-		check_overlay_watches(&c);
+		check_mounts_below_data_dirs(&c, *pids, data);
+		check_app_mounts_migratable(&c);
+		check_overlayfs_inotify_watches(&c);
 	}
 	for (const pid_t *p = pids; p && *p; p++) {
-		check_namespaces(&c, *p);
-		check_limits(&c, *p);
-		check_signals(&c, *p);
-		check_mappings(&c, *p);
+		check_namespaces_migratable(&c, *p);
+		check_process_resource_limits(&c, *p);
+		check_signals_and_timers_migratable(&c, *p);
+		check_memory_mappings_migratable(&c, *p);
 		if (tracer_of(*p))
-			check_add_refusal(&c, *p, -1, "", "a debugger is attached to this process",
-					  "detach gdb or strace first");
+			migration_check_add_refusal(&c, *p, -1, "", "a debugger is attached to this process",
+						    "detach gdb or strace first");
 		check_maps(&c, *p);
 	}
 	holders_free(&c.own);

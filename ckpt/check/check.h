@@ -8,92 +8,92 @@
 #include "ckpt/sockets/socket_checks.h"
 
 /*
- * check_inet.c. check_sockets() must be called first; with `keys` it also finds sockets that use MD5
+ * check_inet.c. check_collect_node_inet_sockets() must be called first; with `keys` it also finds sockets that use MD5
  * signatures. `fd` is our duplicate of the socket.
  */
-int check_sockets(struct check *c, bool keys);
-void check_inet_socket(struct check *c, const struct ckpt_fd *f, int fd);
+int check_collect_node_inet_sockets(struct migration_check *c, bool keys);
+void check_inet_socket_migratable(struct migration_check *c, const struct ckpt_process_fd *f, int fd);
 
 /* check_namespaces.c */
-void check_namespaces(struct check *c, pid_t pid);
-void check_namespace_fd(struct check *c, const struct ckpt_fd *f);
+void check_namespaces_migratable(struct migration_check *c, pid_t pid);
+void check_namespace_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f);
 
 /* Sets the "with" field of the last entry in `split_conns` to the name of the peer. */
-void check_set_peer_name(struct check *c, const char *who);
+void check_set_split_conn_peer_name(struct migration_check *c, const char *who);
 
 /* check_peers.c. Call it after all the application's sockets have been collected. */
-void check_socket_peers(struct check *c);
+void check_socket_peers(struct migration_check *c);
 /* Formats a process for messages, for example "redis-server (pid 12)". */
-void check_describe_process(pid_t pid, char *out, size_t size);
+void check_format_process_name(pid_t pid, char *out, size_t size);
 /*
  * Returns true if this pipe or connection end is in an SCM_RIGHTS message that the application has not
  * read. It then migrates with the application.
  */
-bool check_fds_in_flight(struct check *c, ino_t inode);
-/* Adds the loopback UDP services that the processes send to, for ckpt_list_needed_files(). */
-void check_loopback_services(json_t *files, const pid_t *pids);
+bool check_is_inode_in_scm_rights(struct migration_check *c, ino_t inode);
+/* Adds the loopback UDP services that the processes send to, for ckpt_list_target_requirements(). */
+void target_require_loopback_udp_services(json_t *files, const pid_t *pids);
 
 /* check_reopen.c */
-void check_files_can_be_reopened(struct check *c);
+void check_files_can_be_reopened(struct migration_check *c);
 
 /*
- * needs_kernel.c. All add to a ckpt_list_needed_files() list. target_require_path() returns the new entry, for which the target
+ * needs_kernel.c. All add to a ckpt_list_target_requirements() list. target_require_path() returns the new entry, for which the target
  * refuses with `reason` and `remedy` if `path` does not exist.
  */
-void target_require_kernel_feature(json_t *list, const pid_t *pids);
+void target_require_kernel_features(json_t *list, const pid_t *pids);
 json_t *target_require_path(json_t *list, const char *path, const char *reason, const char *remedy);
-void target_require_limit(json_t *list, const char *sysctl, long least, long granted);
-void target_require_interface(json_t *list, const char *name);
+void target_require_sysctl_minimum(json_t *list, const char *sysctl, long least, long granted);
+void target_require_network_interface(json_t *list, const char *name);
 
 /* needs_network.c */
-void target_require_network(json_t *list, const pid_t *pids);
+void target_require_network_settings(json_t *list, const pid_t *pids);
 
-/* check_descriptors.c. check_descriptor() returns true if it has refused the fd. */
-bool check_descriptor(struct check *c, const struct ckpt_fd *f);
-void check_passed_fds(struct check *c, const struct ckpt_fd *f, int fd,
-		      void (*check_fd)(void *c, const struct ckpt_fd *f));
+/* check_descriptors.c. check_refuse_unsupported_fd() returns true if it has refused the fd. */
+bool check_refuse_unsupported_fd(struct migration_check *c, const struct ckpt_process_fd *f);
+void check_unread_scm_rights_fds(struct migration_check *c, const struct ckpt_process_fd *f, int fd,
+				 void (*check_fd)(void *c, const struct ckpt_process_fd *f));
 
 /* check_epoll.c */
-void check_epoll(struct check *c, const struct ckpt_fd *f);
+void check_epoll_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f);
 
 /* check_signals.c */
-void check_signals(struct check *c, pid_t pid);
+void check_signals_and_timers_migratable(struct migration_check *c, pid_t pid);
 
 /* check_mappings.c */
-void check_mappings(struct check *c, pid_t pid);
+void check_memory_mappings_migratable(struct migration_check *c, pid_t pid);
 
-/* check_aio.c. target_require_aio_rings() adds to a ckpt_list_needed_files() list. */
-void check_aio_polls(struct check *c);
+/* check_aio.c. target_require_aio_rings() adds to a ckpt_list_target_requirements() list. */
+void check_pending_aio_poll_requests(struct migration_check *c);
 void target_require_aio_rings(json_t *list, const pid_t *pids);
 
 /* check_family.c */
-void check_process_tree(struct check *c);
+void check_process_tree_restorable(struct migration_check *c);
 
 /* check_limits.c */
-void check_limits(struct check *c, pid_t pid);
-void check_pipe_count(struct check *c); /* needs pipe_ends */
+void check_process_resource_limits(struct migration_check *c, pid_t pid);
+void check_pipe_count(struct migration_check *c); /* needs pipe_ends */
 
 /*
  * check_shared.c. check_is_zombie() returns true for a zombie, which shares nothing but compares equal to
  * other zombies in kcmp().
  */
-void check_shared_resources(struct check *c);
+void check_shared_clone_resources(struct migration_check *c);
 bool check_is_zombie(pid_t pid);
 
 /*
- * check_files.c. check_stat_in_app_root() resolves `path` in the process's root. check_inotify_watches() returns true if
+ * check_files.c. check_stat_in_app_root() resolves `path` in the process's root. check_has_unrestorable_watches() returns true if
  * an inotify fd has watches that CRIU cannot reopen.
  */
 int check_stat_in_app_root(pid_t pid, const char *path, struct stat *st);
-bool check_inotify_watches(const struct check *c, const struct ckpt_fd *f);
-void check_overlay_watches(struct check *c);
+bool check_has_unrestorable_watches(const struct migration_check *c, const struct ckpt_process_fd *f);
+void check_overlayfs_inotify_watches(struct migration_check *c);
 /*
- * check_is_sqlite() returns true for an SQLite database that is open for writing. check_database_file() refuses
+ * check_is_writable_sqlite_db() returns true for an SQLite database that is open for writing. check_sqlite_file_in_data_dir() refuses
  * one that is in a data directory.
  */
-bool check_is_sqlite(const struct ckpt_fd *f);
-void check_database_file(struct check *c, const struct ckpt_fd *f);
+bool check_is_writable_sqlite_db(const struct ckpt_process_fd *f);
+void check_sqlite_file_in_data_dir(struct migration_check *c, const struct ckpt_process_fd *f);
 /* Refuses mounts below the data directories. */
-void check_mounts(struct check *c, pid_t pid, char *const *data);
+void check_mounts_below_data_dirs(struct migration_check *c, pid_t pid, char *const *data);
 
 #endif

@@ -12,14 +12,14 @@
 #define RING_HEADER_BYTES 32
 
 /* The tracker and the data sender are forked after a check, and so inherit the counter. */
-void check_aio_polls(struct check *c)
+void check_pending_aio_poll_requests(struct migration_check *c)
 {
 	struct aio_counts counts;
 
-	aio_use_counter(aio_requests_load());
+	aio_set_bpf_counter_program(aio_requests_load());
 	for (const pid_t *p = c->pids; p && *p; p++)
 		if (aio_count_requests(*p, &counts) == 0 && counts.polling)
-			check_add_refusal(c, *p, -1, "", AIO_POLL_REASON, AIO_POLL_REMEDY);
+			migration_check_add_refusal(c, *p, -1, "", AIO_POLL_REASON, AIO_POLL_REMEDY);
 }
 
 /* CRIU asks io_setup() for this many requests, which gives a ring of the same size. */

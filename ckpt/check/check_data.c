@@ -40,11 +40,11 @@ struct totals {
 };
 
 static struct survey {
-	struct check check;
+	struct migration_check check;
 	json_t *files;
 	int64_t until_ms;
 	json_int_t entries, recent_bytes;
-	struct data_cost cost;
+	struct data_freeze_cost cost;
 	char *const *names; /* of the directories, as the application has them */
 	void *hard_links;
 	bool is_migration;
@@ -64,7 +64,7 @@ static bool is_per_node(const char *path)
 {
 	static char *const dirs[] = {"/usr", "/etc", "/var/log", "/run", "/dev", "/proc", "/sys", NULL};
 
-	return check_in_data_dirs(dirs, path);
+	return files_is_in_data_dirs(dirs, path);
 }
 
 static bool is_on_shared_storage(const char *path)
@@ -87,15 +87,16 @@ static void check_symlink(const char *path)
 	struct stat st;
 
 	if (image_root.file || survey.links == LINKS_MAX || !realpath(path, real) ||
-	    check_in_data_dirs(survey.check.data, real) || is_per_node(real) || stat(real, &st) < 0 ||
+	    files_is_in_data_dirs(survey.check.data, real) || is_per_node(real) || stat(real, &st) < 0 ||
 	    !(S_ISDIR(st.st_mode) || S_ISREG(st.st_mode)) || json_object_get(survey.files, to))
 		return;
 	survey.links++;
-	if (S_ISDIR(st.st_mode) && !runfiles_relative_path(real)) /* a temporary directory may migrate too */
+	if (S_ISDIR(st.st_mode) &&
+	    !runtime_file_path_below_tmp_dir(real)) /* a temporary directory may migrate too */
 		json_object_set_new(survey.files, to, json_pack("{ss}", "link", path));
 	if (is_on_shared_storage(real))
 		return;
-	check_add_note(
+	migration_check_add_note(
 		&survey.check, 0, -1, path,
 		"this symbolic link leads out of the data directory, and the files there are not migrated",
 		"also pass the linked directory to ssi-run --data, unless it is "
@@ -139,8 +140,9 @@ static void check_flags(const char *path, int fd)
 	snprintf(reason, sizeof(reason),
 		 "the file attributes '%s' are not migrated; other files may have them too", letters);
 	if (n)
-		check_add_note(&survey.check, 0, -1, path, reason,
-			       "list them with `lsattr -R`, and set them on the target node with chattr");
+		migration_check_add_note(
+			&survey.check, 0, -1, path, reason,
+			"list them with `lsattr -R`, and set them on the target node with chattr");
 }
 
 /* data_space.c preserves the preallocation of files without holes. */
@@ -154,10 +156,11 @@ static void check_preallocation(const char *path, int fd, const struct stat *st)
 		written += to - from;
 	survey.holes_noted = allocated > written + DATA_SLACK(written);
 	if (survey.holes_noted)
-		check_add_note(&survey.check, 0, -1, path,
-			       "the preallocated ranges of this sparse file become holes; other files may be "
-			       "affected too",
-			       "keep enough space free on the target node, or run fallocate there");
+		migration_check_add_note(
+			&survey.check, 0, -1, path,
+			"the preallocated ranges of this sparse file become holes; other files may be "
+			"affected too",
+			"keep enough space free on the target node, or run fallocate there");
 }
 
 static void check_attributes(const char *path, const struct stat *st, bool is_top)
@@ -170,7 +173,7 @@ static void check_attributes(const char *path, const struct stat *st, bool is_to
 		return;
 	fd = S_ISDIR(st->st_mode)
 		     ? openat(survey.dir, relative, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-		     : data_open_regular(survey.dir, relative, O_RDONLY);
+		     : data_dir_open_regular_file(survey.dir, relative, O_RDONLY);
 	if (fd >= 0)
 		check_flags(path, fd);
 	if (fd >= 0 && S_ISREG(st->st_mode))
@@ -181,7 +184,8 @@ static void check_attributes(const char *path, const struct stat *st, bool is_to
 
 static void check_hard_link(const char *path, const struct stat *st)
 {
-	const struct data_link *first = data_links_visit(&survey.hard_links, survey.number, path, st);
+	const struct data_hardlink_first_path *first =
+		data_hardlinks_find_or_add_inode(&survey.hard_links, survey.number, path, st);
 
 	if (first)
 		survey.current.linked_with = survey.names[first->dir];
@@ -193,7 +197,7 @@ static int check_entry(const char *path, const struct stat *st, int type, struct
 		return 0;
 	survey.entries++;
 	survey.current.top_entries += where->level == 1;
-	data_cost_add_entry(&survey.cost, st);
+	data_freeze_cost_add_dir_entry(&survey.cost, st);
 	check_hard_link(path, st);
 	survey.current.inodes += S_ISDIR(st->st_mode) || st->st_nlink == 1; /* a lower bound */
 	if (S_ISREG(st->st_mode) && st->st_nlink)
@@ -217,7 +221,7 @@ static void walk_directory(const char *name, const char *real)
 	survey.prefix = strlen(real) + 1;
 	survey.current = (struct totals){0};
 	if (nftw(real, check_entry, WALK_DIRS, FTW_PHYS) > 0)
-		check_add_note(
+		migration_check_add_note(
 			&survey.check, 0, -1, real,
 			"the directory has too many files for a complete check of its size, symbolic links "
 			"and file attributes",
@@ -228,27 +232,28 @@ static void walk_directory(const char *name, const char *real)
 				      "xattrs", t->xattrs, "acls", t->acls, "top_entries", t->top_entries,
 				      "linked_with", t->linked_with));
 	if (survey.is_migration)
-		data_cost_add_directory(&survey.cost, &survey.check, real);
+		data_freeze_cost_finish_directory(&survey.cost, &survey.check, real);
 }
 
 /* The walk itself would put events into the application's fanotify group. */
 static void check_directory(const char *name, const char *real)
 {
 	if (data_mount_is_tampered(real))
-		check_add_refusal(&survey.check, 0, -1, real, DATA_TAMPERED_REASON, DATA_TAMPERED_REMEDY);
+		migration_check_add_refusal(&survey.check, 0, -1, real, DATA_TAMPERED_REASON,
+					    DATA_TAMPERED_REMEDY);
 	switch (data_watch_find(survey.check.pids, real)) {
 	case DATA_UNWATCHED:
 		walk_directory(name, real);
 		break;
 	case DATA_READS_REPORTED:
-		check_add_note(
+		migration_check_add_note(
 			&survey.check, 0, -1, real,
 			"the application watches reads on this file system with fanotify, so the directory "
 			"is not examined, and all of it is copied during the freeze",
 			"put the watched files on another file system if downtime matters");
 		break;
 	case DATA_READS_GUARDED:
-		check_add_refusal(
+		migration_check_add_refusal(
 			&survey.check, 0, -1, real,
 			"copying the directory needs the permission of the application's fanotify group, "
 			"which cannot answer while the application is frozen",
@@ -256,14 +261,14 @@ static void check_directory(const char *name, const char *real)
 	}
 }
 
-void ckpt_check_data(const pid_t *pids, char *const *data, json_t *reply)
+void ckpt_check_data_dirs_migratable(const pid_t *pids, char *const *data, json_t *reply)
 {
 	json_t *refusals = json_object_get(reply, "refusals");
 
 	survey = (struct survey){.check = {.refusals = refusals,
 					   .notes = json_object_get(reply, "notes"),
 					   .pids = pids,
-					   .data = ckpt_data_resolve_path(data)},
+					   .data = data_dirs_resolve_symlinks(data)},
 				 .files = json_object_get(reply, "files"),
 				 .names = data,
 				 .is_migration = json_object_get(reply, "size"),
@@ -272,7 +277,7 @@ void ckpt_check_data(const pid_t *pids, char *const *data, json_t *reply)
 				 .opens = !json_array_size(refusals)};
 	for (; data && survey.check.data && data[survey.number]; survey.number++)
 		check_directory(data[survey.number], survey.check.data[survey.number]);
-	data_links_forget(&survey.hard_links);
+	data_hardlinks_free_seen_inodes(&survey.hard_links);
 	json_object_update_new(json_object_get(reply, "size"),
 			       json_pack("{sI sI sI sI}", "data_files", survey.entries, "data_bytes",
 					 survey.recent_bytes, "data_walked", survey.cost.walked,

@@ -18,6 +18,6 @@
  *            {"linked_with"?}                    a directory with which DIR has files in common
  *   "@PATH"  {"link"}                            a directory outside DIR that a symlink leads to
  */
-void ckpt_check_data(const pid_t *pids, char *const *data, json_t *reply);
+void ckpt_check_data_dirs_migratable(const pid_t *pids, char *const *data, json_t *reply);
 
 #endif

@@ -25,40 +25,41 @@ static bool is_terminal_or_device(const struct stat *st)
  * CRIU treats these as open files. A socket has a path only in such a descriptor, or if the program reused the
  * number of a file while it was being examined.
  */
-static bool is_unusable_path(const struct ckpt_fd *f)
+static bool is_unusable_path(const struct ckpt_process_fd *f)
 {
 	int flags;
 
 	if (!(S_ISSOCK(f->st.st_mode) && *f->link == '/') && !S_ISFIFO(f->st.st_mode) &&
 	    !is_terminal_or_device(&f->st) && strncmp(f->link, "/memfd:", 7) != 0)
 		return false;
-	flags = fds_read_fdinfo(f, "flags: %o");
+	flags = fds_read_fdinfo_number(f, "flags: %o");
 	return flags > 0 && flags & O_PATH;
 }
 
 /* CRIU sets the owner before it creates the threads. */
-static bool signals_other_thread(const struct ckpt_fd *f)
+static bool signals_other_thread(const struct ckpt_process_fd *f)
 {
 	bool signals = S_ISFIFO(f->st.st_mode) || S_ISSOCK(f->st.st_mode) || is_terminal_or_device(&f->st) ||
 		       strcmp(f->link, "anon_inode:inotify") == 0;
-	_close_ int fd = signals && !open_socket_is_plain(&f->socket) ? fds_duplicate(f) : -1;
+	_close_ int fd = signals && !open_socket_is_plain(&f->socket) ? fds_dup_from_process(f) : -1;
 	struct f_owner_ex owner = {0};
 
 	return fd >= 0 && fcntl(fd, F_GETOWN_EX, &owner) == 0 && owner.type == F_OWNER_TID && owner.pid &&
 	       procfs_status(owner.pid, "Tgid", 0, owner.pid) != owner.pid;
 }
 
-bool check_descriptor(struct check *c, const struct ckpt_fd *f)
+bool check_refuse_unsupported_fd(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	if (is_unusable_path(f))
-		check_add_fd_refusal(
+		migration_check_add_fd_refusal(
 			c, f, "an O_PATH descriptor for a socket, pipe, terminal or memfd cannot be migrated",
 			"make the program close it");
 	else if (!*f->link)
-		check_add_fd_refusal(c, f, "a file whose path is longer than 4,095 bytes cannot be migrated",
-				     "make the program close it, or move the file");
+		migration_check_add_fd_refusal(
+			c, f, "a file whose path is longer than 4,095 bytes cannot be migrated",
+			"make the program close it, or move the file");
 	else if (signals_other_thread(f))
-		check_add_fd_refusal(
+		migration_check_add_fd_refusal(
 			c, f,
 			"a descriptor that signals a thread other than the main one (F_OWNER_TID) "
 			"cannot be migrated",
@@ -71,12 +72,12 @@ bool check_descriptor(struct check *c, const struct ckpt_fd *f)
 /* ---- unread messages ---- */
 
 /* Whether a pipe or socket can be migrated depends on its other end, which the other checks examine. */
-static bool passed_fd_blocks(const struct check *c, int fd,
-			     void (*check_fd)(void *c, const struct ckpt_fd *f))
+static bool passed_fd_blocks(const struct migration_check *c, int fd,
+			     void (*check_fd)(void *c, const struct ckpt_process_fd *f))
 {
-	struct check own = {.refusals = json_array(), .pids = c->pids, .data = c->data};
+	struct migration_check own = {.refusals = json_array(), .pids = c->pids, .data = c->data};
 	char link[PATH_MAX] = "";
-	struct ckpt_fd f = {.pid = getpid(), .fd = fd, .link = link};
+	struct ckpt_process_fd f = {.pid = getpid(), .fd = fd, .link = link};
 	bool blocks;
 
 	if (readlink(fd_path(fd).text, link, sizeof(link) - 1) > 0 && fstat(fd, &f.st) == 0 &&
@@ -88,8 +89,8 @@ static bool passed_fd_blocks(const struct check *c, int fd,
 }
 
 /* Peeking leaves a socket unchanged only at its first message, and only without an offset or a pending error. */
-void check_passed_fds(struct check *c, const struct ckpt_fd *f, int fd,
-		      void (*check_fd)(void *c, const struct ckpt_fd *f))
+void check_unread_scm_rights_fds(struct migration_check *c, const struct ckpt_process_fd *f, int fd,
+				 void (*check_fd)(void *c, const struct ckpt_process_fd *f))
 {
 	char control[CMSG_SPACE(FDS_PER_MESSAGE * sizeof(int))] __attribute__((aligned(8))), byte;
 	struct msghdr m = {.msg_iov = &(struct iovec){&byte, 1},
@@ -99,7 +100,7 @@ void check_passed_fds(struct check *c, const struct ckpt_fd *f, int fd,
 	struct pollfd p = {.fd = fd, .events = POLLIN};
 	bool blocks = false;
 
-	if (poll(&p, 1, 0) != 1 || p.revents & POLLERR || fds_read_fdinfo(f, "scm_fds: %u") <= 0 ||
+	if (poll(&p, 1, 0) != 1 || p.revents & POLLERR || fds_read_fdinfo_number(f, "scm_fds: %u") <= 0 ||
 	    sockopt_get(fd, SOL_SOCKET, SO_PEEK_OFF) >= 0 ||
 	    recvmsg(fd, &m, MSG_PEEK | MSG_DONTWAIT | MSG_CMSG_CLOEXEC) < 0)
 		return;
@@ -114,7 +115,7 @@ void check_passed_fds(struct check *c, const struct ckpt_fd *f, int fd,
 		}
 	}
 	if (blocks)
-		check_add_fd_refusal(
+		migration_check_add_fd_refusal(
 			c, f,
 			"an unread message holds a terminal or another descriptor that cannot be "
 			"migrated there",

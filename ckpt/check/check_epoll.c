@@ -49,7 +49,7 @@ static int by_number_and_inode(const void *a, const void *b)
 }
 
 /* Returns the number of entries. The caller frees the list. */
-static size_t read_entries(const struct ckpt_fd *f, struct entry **list)
+static size_t read_entries(const struct ckpt_process_fd *f, struct entry **list)
 {
 	_procfs_ struct procfs info = {0};
 	struct entry e = {.slot.efd = (uint32_t)f->fd};
@@ -115,17 +115,17 @@ static size_t keep_displaced(pid_t pid, struct open_files *open, struct entry *l
 	return kept;
 }
 
-static bool is_inherited(const struct ckpt_fd *f)
+static bool is_inherited(const struct ckpt_process_fd *f)
 {
 	return syscall(SYS_kcmp, f->pid, procfs_stat(f->pid).parent, KCMP_FILE, f->fd, f->fd) == 0;
 }
 
-static void refuse_entry(struct check *c, const struct ckpt_fd *f, const struct entry *e)
+static void refuse_entry(struct migration_check *c, const struct ckpt_process_fd *f, const struct entry *e)
 {
 	char name[64];
 
 	snprintf(name, sizeof(name), "former fd %u, inode %lu", e->slot.tfd, e->inode);
-	check_add_refusal(
+	migration_check_add_refusal(
 		c, f->pid, f->fd, name,
 		"an epoll instance still has a file that its process has closed, because another "
 		"process has it open",
@@ -133,7 +133,7 @@ static void refuse_entry(struct check *c, const struct ckpt_fd *f, const struct 
 }
 
 /* The program keeps adding and closing files, so an entry counts only if it exists before and after the search. */
-void check_epoll(struct check *c, const struct ckpt_fd *f)
+void check_epoll_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	_free_ struct entry *before = NULL, *after = NULL;
 	struct open_files open = {0};

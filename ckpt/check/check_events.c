@@ -25,32 +25,33 @@
 #define OWN_IPC		   "restart the application without --ipc host"
 #define CRIU_MESSAGE_BYTES 8192
 
-static bool has_unread(const struct ckpt_fd *f)
+static bool has_unread(const struct ckpt_process_fd *f)
 {
-	_close_ int fd = fds_duplicate(f);
+	_close_ int fd = fds_dup_from_process(f);
 	struct pollfd p = {.fd = fd, .events = POLLIN};
 
 	return poll(&p, 1, 0) > 0;
 }
 
 /* The application's own queues have no mount point, so their links have a single slash. */
-static void check_mqueue(struct check *c, const struct ckpt_fd *f)
+static void check_mqueue(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	_close_ int queue = mqueue_reopen(f->pid, f->fd);
 
 	if (c->ipc_host || strchr(f->link + 1, '/'))
-		check_add_fd_refusal(c, f, "a POSIX message queue of the node cannot be migrated",
-				     c->ipc_host ? OWN_IPC
-						 : "make the program open its queues with mq_open()");
+		migration_check_add_fd_refusal(
+			c, f, "a POSIX message queue of the node cannot be migrated",
+			c->ipc_host ? OWN_IPC : "make the program open its queues with mq_open()");
 	else if (mqueue_notifies(queue))
-		check_add_fd_refusal(c, f, "a registration with mq_notify() cannot be migrated",
-				     "make the program wait for the queue with poll() or mq_receive()");
+		migration_check_add_fd_refusal(
+			c, f, "a registration with mq_notify() cannot be migrated",
+			"make the program wait for the queue with poll() or mq_receive()");
 }
 
 /* F_NOTIFY makes its caller the owner of the directory's descriptor, and nothing else shows it. */
-static void check_directory(struct check *c, const struct ckpt_fd *f)
+static void check_directory(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	_close_ int fd = c->notes ? fds_duplicate(f) : -1;
+	_close_ int fd = c->notes ? fds_dup_from_process(f) : -1;
 	off_t position = fd < 0 ? 0 : lseek(fd, 0, SEEK_CUR);
 	_close_ int again = position > 0 ? openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
 	struct f_owner_ex owner = {0};
@@ -58,54 +59,57 @@ static void check_directory(struct check *c, const struct ckpt_fd *f)
 
 	if (again >= 0 && lseek(again, position, SEEK_SET) >= 0 &&
 	    getdents64(again, &entry, sizeof(entry)) > 0)
-		check_add_fd_note(c, f,
-				  "the program is reading this directory; unless it is on shared storage, "
-				  "entries may be skipped or repeated",
-				  "migrate after the program has finished reading it");
+		migration_check_add_fd_note(
+			c, f,
+			"the program is reading this directory; unless it is on shared storage, "
+			"entries may be skipped or repeated",
+			"migrate after the program has finished reading it");
 	if (fd >= 0 && fcntl(fd, F_GETOWN_EX, &owner) == 0 && owner.pid)
-		check_add_fd_note(c, f, "notifications requested with F_NOTIFY end",
-				  "restart the application without --calls all");
+		migration_check_add_fd_note(c, f, "notifications requested with F_NOTIFY end",
+					    "restart the application without --calls all");
 }
 
-static void check_pidfd(struct check *c, const struct ckpt_fd *f)
+static void check_pidfd(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	int pid = fds_read_fdinfo(f, "Pid: %u"); /* -1 once the process has been reaped */
+	int pid = fds_read_fdinfo_number(f, "Pid: %u"); /* -1 once the process has been reaped */
 	const pid_t *own = c->pids;
 
 	while (*own && *own != pid)
 		own++;
-	if (fds_read_fdinfo(f, "flags: %o") & O_EXCL) /* PIDFD_THREAD */
-		check_add_fd_refusal(c, f, "a pidfd for a thread cannot be migrated",
-				     "make the program close it");
+	if (fds_read_fdinfo_number(f, "flags: %o") & O_EXCL) /* PIDFD_THREAD */
+		migration_check_add_fd_refusal(c, f, "a pidfd for a thread cannot be migrated",
+					       "make the program close it");
 	else if (pid > 0 && !*own && !strchr("ZX", procfs_stat(pid).state))
-		check_add_fd_refusal(c, f, "a pidfd for a process outside the application cannot be migrated",
-				     "make the program close it");
+		migration_check_add_fd_refusal(
+			c, f, "a pidfd for a process outside the application cannot be migrated",
+			"make the program close it");
 }
 
-void check_event_fd(struct check *c, const struct ckpt_fd *f)
+void check_notify_timer_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	if (strcmp(f->link, "anon_inode:inotify") == 0 && c->notes && has_unread(f))
-		check_add_fd_note(
+		migration_check_add_fd_note(
 			c, f, "unread inotify events are replaced by one IN_Q_OVERFLOW event",
 			"make the program rescan its files after IN_Q_OVERFLOW, as inotify(7) advises");
 	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 && has_unread(f))
-		check_add_fd_refusal(c, f, "this fanotify group has unread events",
-				     "try again after the program has read them");
-	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 && fds_read_fdinfo(f, "fanotify sdev:%x") >= 0)
-		check_add_fd_refusal(
+		migration_check_add_fd_refusal(c, f, "this fanotify group has unread events",
+					       "try again after the program has read them");
+	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 &&
+		 fds_read_fdinfo_number(f, "fanotify sdev:%x") >= 0)
+		migration_check_add_fd_refusal(
 			c, f, "a fanotify mark on a whole file system cannot be migrated",
 			"make the program mark mounts or directories, or restart it on the target node");
 	else if (strcmp(f->link, "anon_inode:[timerfd]") == 0 &&
-		 fds_read_fdinfo(f, "clockid: %u") >= CLOCK_REALTIME_ALARM)
-		check_add_fd_refusal(c, f, "a timerfd on an alarm clock cannot be migrated",
-				     "make the program use CLOCK_REALTIME or CLOCK_BOOTTIME");
+		 fds_read_fdinfo_number(f, "clockid: %u") >= CLOCK_REALTIME_ALARM)
+		migration_check_add_fd_refusal(c, f, "a timerfd on an alarm clock cannot be migrated",
+					       "make the program use CLOCK_REALTIME or CLOCK_BOOTTIME");
 	else if (strcmp(f->link, "anon_inode:[eventpoll]") == 0)
-		check_epoll(c, f);
+		check_epoll_fd_migratable(c, f);
 	else if (strcmp(f->link, "anon_inode:[pidfd]") == 0)
 		check_pidfd(c, f);
 	else if (S_ISCHR(f->st.st_mode) && f->st.st_rdev == makedev(5, 2) &&
-		 fds_read_fdinfo(f, "tty-index: %u") > TERMINALS_MAX)
-		check_add_fd_refusal(
+		 fds_read_fdinfo_number(f, "tty-index: %u") > TERMINALS_MAX)
+		migration_check_add_fd_refusal(
 			c, f, "CRIU cannot migrate a pseudoterminal with a number above 1000",
 			"close some of the node's terminals, and make the program open a new one");
 	else if (S_ISDIR(f->st.st_mode))
@@ -151,25 +155,26 @@ static bool program_started(const pid_t *pids)
 }
 
 /* The kernel does not record who knows an object's ID, so any use during the application's life counts. */
-static void check_host_ipc(struct check *c)
+static void check_host_ipc(struct migration_check *c)
 {
 	int64_t started_ms = (int64_t)procfs_stat(c->root).start_ticks * 1000 / sysconf(_SC_CLK_TCK);
 
 	if (!program_started(c->pids))
 		return;
 	if (used_since((realtime_ms() - boottime_ms() + started_ms) / 1000 - 1))
-		check_add_refusal(
+		migration_check_add_refusal(
 			c, c->root, -1, "",
 			"the application shares the node's System V objects, and some have been used "
 			"since it "
 			"started",
 			OWN_IPC);
 	else
-		check_add_note(c, c->root, -1, "",
-			       "the node's System V objects and POSIX message queues stay here, and the "
-			       "application will "
-			       "see the target's",
-			       OWN_IPC);
+		migration_check_add_note(
+			c, c->root, -1, "",
+			"the node's System V objects and POSIX message queues stay here, and the "
+			"application will "
+			"see the target's",
+			OWN_IPC);
 }
 
 /* Copying a message into a smaller buffer fails with E2BIG or EINVAL, and ENOMSG ends the queue. */
@@ -195,7 +200,7 @@ static bool has_large_message(void)
 	return false;
 }
 
-static void check_own_ipc(struct check *c)
+static void check_own_ipc(struct migration_check *c)
 {
 	_close_ int own = open("/proc/thread-self/ns/ipc", O_RDONLY | O_CLOEXEC);
 	bool empty;
@@ -204,18 +209,20 @@ static void check_own_ipc(struct check *c)
 		return;
 	empty = spaces_ipc_empty();
 	if (!empty && has_large_message())
-		check_add_refusal(c, c->root, -1, "",
-				  "an unread System V message of more than 8,192 bytes cannot be migrated",
-				  "try again after the program has read it");
+		migration_check_add_refusal(
+			c, c->root, -1, "",
+			"an unread System V message of more than 8,192 bytes cannot be migrated",
+			"try again after the program has read it");
 	setns(own, CLONE_NEWIPC);
 	if (!empty)
-		check_add_note(c, c->root, -1, "",
-			       "System V objects get new timestamps, root becomes their creator, and the "
-			       "recorded PIDs of the creator and of the last operation change",
-			       "no action is needed unless the program compares these fields of IPC_STAT");
+		migration_check_add_note(
+			c, c->root, -1, "",
+			"System V objects get new timestamps, root becomes their creator, and the "
+			"recorded PIDs of the creator and of the last operation change",
+			"no action is needed unless the program compares these fields of IPC_STAT");
 }
 
-void check_ipc(struct check *c)
+void check_ipc_objects_migratable(struct migration_check *c)
 {
 	if (c->ipc_host && c->pids)
 		check_host_ipc(c);

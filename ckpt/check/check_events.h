@@ -5,7 +5,7 @@
 
 #include "ckpt/proc/refusal.h"
 
-void check_event_fd(struct check *c, const struct ckpt_fd *f);
-void check_ipc(struct check *c);
+void check_notify_timer_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f);
+void check_ipc_objects_migratable(struct migration_check *c);
 
 #endif

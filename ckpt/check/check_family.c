@@ -30,7 +30,7 @@ static const struct {
 
 static pid_t to_host_pid(const pid_t *pids, pid_t inner)
 {
-	while (*pids && fds_inner_pid(*pids) != inner)
+	while (*pids && process_pid_in_own_namespace(*pids) != inner)
 		pids++;
 	return *pids;
 }
@@ -45,28 +45,28 @@ static pid_t foreground_group(pid_t pid)
 	return fields && sscanf(fields, ") %*c %*d %*d %*d %*d %d", &group) == 1 ? group : 0;
 }
 
-static void check_foreground(struct check *c, pid_t pid)
+static void check_foreground(struct migration_check *c, pid_t pid)
 {
 	pid_t group = getsid(pid) == pid ? foreground_group(pid) : 0;
 
 	if (group > 0 && kill(-group, 0) < 0 && errno == ESRCH)
-		check_add_refusal(c, pid, -1, "",
-				  "the foreground process group of this process's terminal has exited",
-				  "try again after the shell has taken the terminal back");
+		migration_check_add_refusal(
+			c, pid, -1, "", "the foreground process group of this process's terminal has exited",
+			"try again after the shell has taken the terminal back");
 }
 
-void check_process_tree(struct check *c)
+void check_process_tree_restorable(struct migration_check *c)
 {
-	_cleanup_(proctree_free) struct proctree all = {0};
+	_cleanup_(proctree_snapshot_free) struct proctree_snapshot all = {0};
 	const struct proctree_process *who;
 	enum proctree_problem odd;
 
 	for (const pid_t *p = c->pids; p && *p; p++)
 		check_foreground(c, *p);
-	if (proctree_of_processes(&all, c->pids) < 0)
+	if (proctree_snapshot_without_fds(&all, c->pids) < 0)
 		return; /* a process exited during the scan */
-	odd = proctree_find_unrestorable(&all, fds_inner_pid(c->root), &who);
+	odd = proctree_find_unrestorable_process(&all, process_pid_in_own_namespace(c->root), &who);
 	if (odd)
-		check_add_refusal(c, to_host_pid(c->pids, who->pid), -1, who->name, messages[odd].reason,
-				  messages[odd].remedy);
+		migration_check_add_refusal(c, to_host_pid(c->pids, who->pid), -1, who->name,
+					    messages[odd].reason, messages[odd].remedy);
 }

@@ -60,7 +60,7 @@ static bool is_mounted(pid_t pid, unsigned int device)
 	return false;
 }
 
-bool check_inotify_watches(const struct check *c, const struct ckpt_fd *f)
+bool check_has_unrestorable_watches(const struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	unsigned int device, last = 0;
 	unsigned long long inode;
@@ -71,9 +71,9 @@ bool check_inotify_watches(const struct check *c, const struct ckpt_fd *f)
 	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", f->pid, f->fd);
 	info = fopen(path, "re");
 	while (info && !lost && fgets(line, sizeof(line), info)) {
-		if (!root_parse_watch(line, &inode, &device) || device == last)
+		if (!fsnotify_parse_fdinfo_watch(line, &inode, &device) || device == last)
 			continue;
-		lost = !root_is_searched(f->pid, c->data, device) &&
+		lost = !fsnotify_is_overlay_searched(f->pid, c->data, device) &&
 		       (lacks_file_handles(f->pid, device) ||
 			(!is_mounted(*c->pids, device) && !is_mounted(0, device)));
 		last = device;
@@ -83,20 +83,20 @@ bool check_inotify_watches(const struct check *c, const struct ckpt_fd *f)
 	return lost;
 }
 
-void check_overlay_watches(struct check *c)
+void check_overlayfs_inotify_watches(struct migration_check *c)
 {
 	bool complete;
 
-	json_decref(root_list_watched_paths(c->pids, c->data, &complete));
+	json_decref(fsnotify_list_overlay_watch_paths(c->pids, c->data, &complete));
 	if (!complete && !image_root.file)
-		check_add_refusal(
+		migration_check_add_refusal(
 			c, *c->pids, -1, "",
 			"on a file system without file handles, such as an overlay, a file watch "
 			"migrates only "
 			"if it is one of a few hundred in a data directory, and the overlay has xino=on",
 			"configure the program to poll, or to watch files on another file system");
 	else if (!complete)
-		check_add_refusal(
+		migration_check_add_refusal(
 			c, *c->pids, -1, IMAGE_ROOT,
 			"the program has inotify watches on deleted files of the image, or on hundreds of "
 			"its files",
@@ -105,7 +105,7 @@ void check_overlay_watches(struct check *c)
 
 /* ---- data directories ---- */
 
-bool check_is_sqlite(const struct ckpt_fd *f)
+bool check_is_writable_sqlite_db(const struct ckpt_process_fd *f)
 {
 	static const char begins[] = "SQLite format 3";
 	char head[sizeof(begins)] = "";
@@ -114,7 +114,7 @@ bool check_is_sqlite(const struct ckpt_fd *f)
 	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || f->st.st_size < (off_t)sizeof(head) ||
 	    fds_access_mode(f) == O_RDONLY)
 		return false;
-	fd = fds_reopen(f);
+	fd = fds_reopen_for_reading(f);
 	return fd >= 0 && pread(fd, head, sizeof(head), 0) == sizeof(head) &&
 	       memcmp(head, begins, sizeof(head)) == 0;
 }
@@ -124,10 +124,11 @@ bool check_is_sqlite(const struct ckpt_fd *f)
  * then refuses to write. With WAL, connections opened later ignore the locks of earlier ones, and both
  * write.
  */
-void check_database_file(struct check *c, const struct ckpt_fd *f)
+void check_sqlite_file_in_data_dir(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	if (check_in_data_dirs(c->data, f->link) && !app_volume_contains(f->st.st_dev) && check_is_sqlite(f))
-		check_add_fd_refusal(
+	if (files_is_in_data_dirs(c->data, f->link) && !app_volume_is_on_device(f->st.st_dev) &&
+	    check_is_writable_sqlite_db(f))
+		migration_check_add_fd_refusal(
 			c, f,
 			"SQLite would not recognise this open database after migration and could corrupt it",
 			"keep the database on a volume (netctl volume create, --volume), or make the program "
@@ -141,15 +142,15 @@ static bool is_data_dir(char *const *data, const char *path)
 	return *data;
 }
 
-void check_mounts(struct check *c, pid_t pid, char *const *data)
+void check_mounts_below_data_dirs(struct migration_check *c, pid_t pid, char *const *data)
 {
 	_procfs_ struct procfs mounts = procfs_open(pid, "mountinfo");
 	struct procfs_mount mount;
 
 	while (data && *data && procfs_next_mount(&mounts, &mount)) {
-		if (!image_inner(mount.path) && check_in_data_dirs(data, mount.path) &&
+		if (!image_inner(mount.path) && files_is_in_data_dirs(data, mount.path) &&
 		    !is_data_dir(data, mount.path) && !sandbox_has_mount(mount.path))
-			check_add_refusal(
+			migration_check_add_refusal(
 				c, pid, -1, mount.path,
 				"a file system mounted inside a data directory would not be migrated",
 				"unmount it, or pass each of the neighbouring directories to --data "

@@ -19,18 +19,18 @@
 #define NOTES_FILE "notes" /* in the image directory */
 
 struct still {
-	struct check check;
-	struct runfiles runfiles;
+	struct migration_check check;
+	struct runtime_files_save_state runfiles;
 	FILE *out;
 };
 
-static void inspect_file(void *arg, const struct ckpt_file *f)
+static void inspect_file(void *arg, const struct ckpt_used_file *f)
 {
 	struct still *s = arg;
 
-	check_link(&s->check, f);
-	owners_put(s->out, f);
-	runfiles_add_open_file(&s->runfiles, f);
+	check_hardlinked_deleted_file(&s->check, f);
+	file_owners_write_record(s->out, f);
+	runtime_files_add_open_file(&s->runfiles, f);
 }
 
 static int report_first_refusal(json_t *refusals, char error[CKPT_ERROR_MAX])
@@ -43,20 +43,21 @@ static int report_first_refusal(json_t *refusals, char error[CKPT_ERROR_MAX])
 	return first ? -EAGAIN : 0;
 }
 
-int ckpt_check_frozen_app(const pid_t *pids, char *const *data, const char *images,
-			  char error[CKPT_ERROR_MAX])
+int ckpt_save_owners_and_runtime_files(const pid_t *pids, char *const *data, const char *images,
+				       char error[CKPT_ERROR_MAX])
 {
-	struct still s = {
-		.check = {.refusals = json_array(), .notes = json_array(), .pids = pids},
-		.runfiles = {
-			.data = data, .images = images, .created = created_files_read(pids), .contents = -1}};
+	struct still s = {.check = {.refusals = json_array(), .notes = json_array(), .pids = pids},
+			  .runfiles = {.data = data,
+				       .images = images,
+				       .created = created_files_query_list(pids),
+				       .contents = -1}};
 	char path[PATH_MAX];
 	int err, late;
 
 	snprintf(path, sizeof(path), "%s/" OWNERS_FILE, images);
 	s.out = fopen(path, "we");
 	if (s.out)
-		files_for_each(pids, inspect_file, &s);
+		files_for_each_used_by_pids(pids, inspect_file, &s);
 	if (!s.out || ferror(s.out) | (fclose(s.out) != 0)) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot write %.900s: %s", path, strerror(errno));
 		err = -EIO;
@@ -64,8 +65,8 @@ int ckpt_check_frozen_app(const pid_t *pids, char *const *data, const char *imag
 		err = report_first_refusal(s.check.refusals, error);
 	}
 	if (!err)
-		runfiles_add_closed_file(&s.runfiles, &s.check);
-	late = runfiles_finish_list(&s.runfiles, err ? NULL : error);
+		runtime_files_add_closed_files(&s.runfiles, &s.check);
+	late = runtime_files_finish_saving(&s.runfiles, err ? NULL : error);
 	snprintf(path, sizeof(path), "%s/" NOTES_FILE, images);
 	if (json_array_size(s.check.notes))
 		json_dump_file(s.check.notes, path, JSON_COMPACT);
@@ -74,7 +75,7 @@ int ckpt_check_frozen_app(const pid_t *pids, char *const *data, const char *imag
 	return err ?: late;
 }
 
-json_t *ckpt_collect_frozen_notes(const char *images)
+json_t *ckpt_collect_freeze_warnings(const char *images)
 {
 	char path[PATH_MAX];
 

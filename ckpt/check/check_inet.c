@@ -26,7 +26,7 @@
 /* ---- TCP ------------------------------------------------------------------------------------------ */
 
 /* sock_diag reports a socket's MD5 keys to privileged callers. */
-static void take_keys(struct check *c, const struct nlmsghdr *nlh)
+static void take_keys(struct migration_check *c, const struct nlmsghdr *nlh)
 {
 	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
 	const struct nlattr *a;
@@ -41,19 +41,19 @@ static void take_keys(struct check *c, const struct nlmsghdr *nlh)
 	}
 }
 
-static bool is_remote(const struct peer *s)
+static bool is_remote(const struct inet_socket_table_entry *s)
 {
-	return s->rport && !peers_is_loopback(&s->laddr) && !peers_is_loopback(&s->raddr) &&
+	return s->rport && !inet_address_is_loopback(&s->laddr) && !inet_address_is_loopback(&s->raddr) &&
 	       !IN6_ARE_ADDR_EQUAL(&s->laddr, &s->raddr);
 }
 
 /* No check needs the connections to other hosts, of which there may be thousands. */
 static int take_tcp(const struct nlmsghdr *nlh, void *arg)
 {
-	struct check *c = arg;
+	struct migration_check *c = arg;
 	size_t before = c->peers.n;
 
-	peers_add(&c->peers, mnl_nlmsg_get_payload(nlh), IPPROTO_TCP);
+	socket_table_add_from_diag(&c->peers, mnl_nlmsg_get_payload(nlh), IPPROTO_TCP);
 	if (c->peers.n > before && is_remote(&c->peers.sock[before]))
 		c->peers.n = before;
 	take_keys(c, nlh);
@@ -62,9 +62,9 @@ static int take_tcp(const struct nlmsghdr *nlh, void *arg)
 
 static int take_udp(const struct nlmsghdr *nlh, void *arg)
 {
-	struct check *c = arg;
+	struct migration_check *c = arg;
 
-	peers_add(&c->peers, mnl_nlmsg_get_payload(nlh), IPPROTO_UDP);
+	socket_table_add_from_diag(&c->peers, mnl_nlmsg_get_payload(nlh), IPPROTO_UDP);
 	return MNL_CB_OK;
 }
 
@@ -72,7 +72,7 @@ static int take_udp(const struct nlmsghdr *nlh, void *arg)
  * Dumps all sockets of the node at once, because there may be thousands. No socket option reveals an MD5
  * key.
  */
-int check_sockets(struct check *c, bool keys)
+int check_collect_node_inet_sockets(struct migration_check *c, bool keys)
 {
 	int err = sock_diag_for_each(IPPROTO_TCP, ~(1U << TIME_WAIT), keys, take_tcp, c);
 
@@ -80,7 +80,7 @@ int check_sockets(struct check *c, bool keys)
 	return err;
 }
 
-static bool has_md5(const struct check *c, ino_t inode)
+static bool has_md5(const struct migration_check *c, ino_t inode)
 {
 	for (size_t i = 0; i < c->n_signers; i++)
 		if (c->signers[i] == inode)
@@ -96,22 +96,22 @@ static bool has_ao(int fd)
 	return getsockopt(fd, IPPROTO_TCP, TCP_AO_INFO, &info, &len) == 0;
 }
 
-static void check_tcp(struct check *c, const struct ckpt_fd *f, int fd)
+static void check_tcp(struct migration_check *c, const struct ckpt_process_fd *f, int fd)
 {
 	struct pollfd urgent = {.fd = fd, .events = POLLPRI};
 
 	if (has_md5(c, f->st.st_ino))
-		check_add_fd_refusal(c, f, "TCP MD5 signature keys cannot be migrated",
-				     "run the program without TCP MD5 signatures");
+		migration_check_add_fd_refusal(c, f, "TCP MD5 signature keys cannot be migrated",
+					       "run the program without TCP MD5 signatures");
 	if (has_ao(fd))
-		check_add_fd_refusal(c, f, "TCP-AO keys cannot be migrated",
-				     "run the program without TCP-AO");
+		migration_check_add_fd_refusal(c, f, "TCP-AO keys cannot be migrated",
+					       "run the program without TCP-AO");
 	if (poll(&urgent, 1, 0) > 0 && urgent.revents & POLLPRI)
-		check_add_fd_refusal(c, f, "unread TCP urgent data cannot be migrated",
-				     "try again after the program has read the data");
-	if (check_closed_with_unread(fd))
-		check_add_fd_refusal(c, f, "unread data on a closed connection cannot be migrated",
-				     "try again after the program has read the data");
+		migration_check_add_fd_refusal(c, f, "unread TCP urgent data cannot be migrated",
+					       "try again after the program has read the data");
+	if (tcp_is_closed_with_unread_data(fd))
+		migration_check_add_fd_refusal(c, f, "unread data on a closed connection cannot be migrated",
+					       "try again after the program has read the data");
 }
 
 static bool is_supported(int protocol)
@@ -120,25 +120,26 @@ static bool is_supported(int protocol)
 	       protocol == IPPROTO_ICMP || protocol == IPPROTO_ICMPV6;
 }
 
-void check_inet_socket(struct check *c, const struct ckpt_fd *f, int fd)
+void check_inet_socket_migratable(struct migration_check *c, const struct ckpt_process_fd *f, int fd)
 {
 	int protocol = sockopt_get(fd, SOL_SOCKET, SO_PROTOCOL);
 
 	if (protocol == IPPROTO_MPTCP) {
-		check_add_fd_refusal(
+		migration_check_add_fd_refusal(
 			c, f, "an MPTCP socket cannot be migrated",
 			"restart the application without --calls all; it then falls back to TCP");
 		return;
 	}
 	if (protocol == IPPROTO_SCTP) {
-		check_add_fd_refusal(c, f, "an SCTP socket cannot be migrated", "make the program use TCP");
+		migration_check_add_fd_refusal(c, f, "an SCTP socket cannot be migrated",
+					       "make the program use TCP");
 		return;
 	}
 	if (!is_supported(protocol) && sockopt_get(fd, SOL_SOCKET, SO_TYPE) != SOCK_RAW)
-		check_add_fd_refusal(c, f, "CRIU does not support the protocol of this socket",
-				     "make the program use TCP or UDP");
+		migration_check_add_fd_refusal(c, f, "CRIU does not support the protocol of this socket",
+					       "make the program use TCP or UDP");
 	else if (protocol == IPPROTO_TCP)
 		check_tcp(c, f, fd);
 	else
-		check_multicast(c, f, fd);
+		migration_check_raw_multicast(c, f, fd);
 }

@@ -32,13 +32,13 @@ static unsigned long count_fds_below(pid_t pid, unsigned long limit)
 	return n;
 }
 
-static void check_open_files(struct check *c, pid_t pid)
+static void check_open_files(struct migration_check *c, pid_t pid)
 {
 	struct rlimit files;
 
 	if (prlimit(pid, RLIMIT_NOFILE, NULL, &files) < 0) {
 		if (errno == EPERM)
-			check_add_refusal(
+			migration_check_add_refusal(
 				c, pid, -1, "",
 				"cannot read the resource limits of another user's process without "
 				"CAP_SYS_RESOURCE",
@@ -46,7 +46,7 @@ static void check_open_files(struct check *c, pid_t pid)
 				"program as root");
 	} else if (files.rlim_cur != RLIM_INFINITY &&
 		   count_fds_below(pid, files.rlim_cur) + CRIU_FDS > files.rlim_cur) {
-		check_add_refusal(
+		migration_check_add_refusal(
 			c, pid, -1, "",
 			"this process has reached its open file limit, and CRIU needs to open two more "
 			"files in it",
@@ -54,17 +54,17 @@ static void check_open_files(struct check *c, pid_t pid)
 	}
 }
 
-static void check_address_space(struct check *c, pid_t pid)
+static void check_address_space(struct migration_check *c, pid_t pid)
 {
 	struct rlimit space;
 	int64_t needed_kib;
 
 	if (prlimit(pid, RLIMIT_AS, NULL, &space) < 0 || space.rlim_cur == RLIM_INFINITY)
 		return;
-	needed_kib =
-		procfs_status(pid, "VmSize", 0, 0) + criu_parasite_kib(procfs_status(pid, "Threads", 0, 0));
+	needed_kib = procfs_status(pid, "VmSize", 0, 0) +
+		     criu_parasite_size_kib(procfs_status(pid, "Threads", 0, 0));
 	if ((rlim_t)needed_kib > space.rlim_cur / 1024)
-		check_add_refusal(
+		migration_check_add_refusal(
 			c, pid, -1, "",
 			"this process has reached its address space limit, and CRIU needs to map its "
 			"code into it",
@@ -72,7 +72,7 @@ static void check_address_space(struct check *c, pid_t pid)
 }
 
 /* CRIU reads the groups into one page, and their line of the status file into another. */
-static void check_groups(struct check *c, pid_t pid)
+static void check_groups(struct migration_check *c, pid_t pid)
 {
 	_procfs_ struct procfs status = procfs_open(pid, "status");
 	size_t groups = 0;
@@ -83,21 +83,22 @@ static void check_groups(struct check *c, pid_t pid)
 		for (const char *at = status.line; *at; at++)
 			groups += *at == ' ';
 		if (groups > CRIU_GROUPS || strlen(status.line) > CRIU_LINE_BYTES)
-			check_add_refusal(c, pid, -1, "",
-					  "this process has more supplementary groups than CRIU can save",
-					  "run the program as a user with at most 350 groups");
+			migration_check_add_refusal(
+				c, pid, -1, "",
+				"this process has more supplementary groups than CRIU can save",
+				"run the program as a user with at most 350 groups");
 		return;
 	}
 }
 
-void check_limits(struct check *c, pid_t pid)
+void check_process_resource_limits(struct migration_check *c, pid_t pid)
 {
 	check_open_files(c, pid);
 	check_address_space(c, pid);
 	check_groups(c, pid);
 }
 
-void check_pipe_count(struct check *c)
+void check_pipe_count(struct migration_check *c)
 {
 	size_t n[2] = {0};
 	char reason[96];
@@ -110,7 +111,8 @@ void check_pipe_count(struct check *c)
 		snprintf(reason, sizeof(reason),
 			 "the application reads from %zu %spipes, but CRIU supports at most %d", n[named],
 			 named ? "named " : "", CRIU_PIPES);
-		check_add_refusal(c, *c->pids, -1, "", reason,
-				  "make the program use UNIX sockets, or wait until fewer pipes are open");
+		migration_check_add_refusal(
+			c, *c->pids, -1, "", reason,
+			"make the program use UNIX sockets, or wait until fewer pipes are open");
 	}
 }

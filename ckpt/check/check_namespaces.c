@@ -34,12 +34,12 @@ static const struct space {
 	      {"uts", "a UTS (host name)", true}, {"cgroup", "a cgroup", true}};
 
 /* Without --calls all, a program can create only mount namespaces (spaces[0]). See run/app/seccomp.c. */
-static void refuse(struct check *c, pid_t pid, const struct space *s)
+static void refuse(struct migration_check *c, pid_t pid, const struct space *s)
 {
 	char reason[96];
 
 	snprintf(reason, sizeof(reason), "this process has %s namespace of its own", s->words);
-	check_add_refusal(
+	migration_check_add_refusal(
 		c, pid, -1, s->name, reason,
 		s == spaces
 			? "disable the program's sandboxing (PrivateTmp or similar)"
@@ -56,7 +56,7 @@ static bool differs_for_children(pid_t pid, const char *name)
 	return differs(pid, below, pid, name);
 }
 
-void check_namespaces(struct check *c, pid_t pid)
+void check_namespaces_migratable(struct migration_check *c, pid_t pid)
 {
 	for (size_t i = 0; i < sizeof(spaces) / sizeof(spaces[0]); i++) {
 		const struct space *s = &spaces[i];
@@ -68,12 +68,13 @@ void check_namespaces(struct check *c, pid_t pid)
 }
 
 /* CRIU opens a namespace again through a process that is in it. The link has the form "net:[INODE]". */
-void check_namespace_fd(struct check *c, const struct ckpt_fd *f)
+void check_namespace_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	char name[16];
 	ino_t own = sscanf(f->link, "%15[a-z]:[", name) == 1 ? namespace_inode(f->pid, name) : 0;
 
 	if (own && own != f->st.st_ino)
-		check_add_fd_refusal(c, f, "a file descriptor for another namespace cannot be migrated",
-				     "make the program close it");
+		migration_check_add_fd_refusal(c, f,
+					       "a file descriptor for another namespace cannot be migrated",
+					       "make the program close it");
 }

@@ -23,7 +23,7 @@
 	"start both programs as one application (ssi-run sh -c '...'), or run the other " \
 	"program as an application too and connect them through the VIP"
 
-static bool is_own(const struct check *c, ino_t inode)
+static bool is_own(const struct migration_check *c, ino_t inode)
 {
 	return inode && c->n_unix &&
 	       bsearch(&inode, c->unix_sockets, c->n_unix, sizeof(inode), compare_inodes);
@@ -66,9 +66,9 @@ static bool node_has_ipv4(const struct in6_addr *addr)
 	return has;
 }
 
-static bool is_node_local(const struct peer *s)
+static bool is_node_local(const struct inet_socket_table_entry *s)
 {
-	if (peers_is_loopback(&s->laddr) || peers_is_loopback(&s->raddr))
+	if (inet_address_is_loopback(&s->laddr) || inet_address_is_loopback(&s->raddr))
 		return true;
 	if (!IN6_ARE_ADDR_EQUAL(&s->laddr, &s->raddr))
 		return false;
@@ -77,37 +77,38 @@ static bool is_node_local(const struct peer *s)
 
 /* ---- socket ownership ---- */
 
-static bool is_closed(const struct peer *s)
+static bool is_closed(const struct inet_socket_table_entry *s)
 {
 	return !s->inode && s->state != TCP_ESTABLISHED && s->state != TCP_CLOSE_WAIT &&
 	       s->state != TCP_SYN_RECV;
 }
 
 /* A connection that is waiting for accept() belongs to its listener. */
-static const struct peer *holder(const struct check *c, const struct peer *s)
+static const struct inet_socket_table_entry *holder(const struct migration_check *c,
+						    const struct inet_socket_table_entry *s)
 {
-	return s->inode ? s : peers_find_listener(&c->peers, s);
+	return s->inode ? s : socket_table_find_parent_listener(&c->peers, s);
 }
 
 /* Returns the process outside the application that holds the socket, or 0. */
-static pid_t holder_outside(struct check *c, ino_t inode)
+static pid_t holder_outside(struct migration_check *c, ino_t inode)
 {
 	const struct holder *h = holders_besides(&c->outside, c->pids, inode);
 
 	return h ? h->pid : 0;
 }
 
-static void count_sent(void *arg, const struct ckpt_fd *f)
+static void count_sent(void *arg, const struct ckpt_process_fd *f)
 {
 	int n = S_ISSOCK(f->st.st_mode) && !open_socket_is_plain(&f->socket)
-			? fds_read_fdinfo(f, "scm_fds: %u")
+			? fds_read_fdinfo_number(f, "scm_fds: %u")
 			: 0;
 
 	if (n > 0)
 		*(int *)arg += n;
 }
 
-bool check_fds_in_flight(struct check *c, ino_t inode)
+bool check_is_inode_in_scm_rights(struct migration_check *c, ino_t inode)
 {
 	if (!c->sent_known)
 		fds_for_each(c->pids, count_sent, &c->sent);
@@ -115,7 +116,7 @@ bool check_fds_in_flight(struct check *c, ino_t inode)
 	return c->sent && !holder_outside(c, inode);
 }
 
-void check_describe_process(pid_t pid, char *out, size_t size)
+void check_format_process_name(pid_t pid, char *out, size_t size)
 {
 	char path[64], comm[32] = "";
 	FILE *f;
@@ -135,34 +136,34 @@ void check_describe_process(pid_t pid, char *out, size_t size)
  * `own` is a socket of the application, held by a process or queued on its listener. The refusal shows the
  * address of the server side.
  */
-static void refuse(struct check *c, const struct peer *own, ino_t inode, const char *reason,
-		   const char *remedy)
+static void refuse(struct migration_check *c, const struct inet_socket_table_entry *own, ino_t inode,
+		   const char *reason, const char *remedy)
 {
-	bool called = peers_find_server(&c->peers, own->protocol, &own->laddr, own->lport);
+	bool called = socket_table_find_server_at(&c->peers, own->protocol, &own->laddr, own->lport);
 	const struct holder *at = holders_among(&c->own, c->pids, inode);
 	char where[64];
 
-	peers_describe_endpoint(called ? &own->laddr : &own->raddr, called ? own->lport : own->rport, where,
-				sizeof(where));
-	check_add_refusal(c, at ? at->pid : 0, at ? at->fd : -1, where, reason, remedy);
+	inet_format_address_and_port(called ? &own->laddr : &own->raddr, called ? own->lport : own->rport,
+				     where, sizeof(where));
+	migration_check_add_refusal(c, at ? at->pid : 0, at ? at->fd : -1, where, reason, remedy);
 }
 
 /* Packets can be relayed if both addresses are loopback addresses. */
-static bool can_relay(const struct peer *s)
+static bool can_relay(const struct inet_socket_table_entry *s)
 {
-	return peers_is_loopback(&s->laddr) && peers_is_loopback(&s->raddr);
+	return inet_address_is_loopback(&s->laddr) && inet_address_is_loopback(&s->raddr);
 }
 
 /* UDP sockets are skipped here; follow_datagrams() lists them all. */
-static void follow(json_t *list, const struct peer *own)
+static void follow(json_t *list, const struct inet_socket_table_entry *own)
 {
 	char here[64], there[64];
 	json_t *entry;
 
 	if (own->protocol == IPPROTO_UDP)
 		return;
-	peers_describe_endpoint(&own->laddr, own->lport, here, sizeof(here));
-	peers_describe_endpoint(&own->raddr, own->rport, there, sizeof(there));
+	inet_format_address_and_port(&own->laddr, own->lport, here, sizeof(here));
+	inet_format_address_and_port(&own->raddr, own->rport, there, sizeof(there));
 	entry = json_pack("{ss ss}", "own", here, "other", there);
 	if (!own->inode)
 		json_object_update_new(entry, json_pack("{ss sI}", "pending",
@@ -172,7 +173,8 @@ static void follow(json_t *list, const struct peer *own)
 }
 
 /* `holder` is the process that holds the other end, or 0 if that end is on another node. */
-static void refuse_outside(struct check *c, const struct peer *own, ino_t inode, pid_t holder)
+static void refuse_outside(struct migration_check *c, const struct inet_socket_table_entry *own, ino_t inode,
+			   pid_t holder)
 {
 	json_t *refusals = c->refusals;
 	char reason[160], who[64] = "a program on another node";
@@ -182,19 +184,20 @@ static void refuse_outside(struct check *c, const struct peer *own, ino_t inode,
 		return;
 	}
 	if (holder)
-		check_describe_process(holder, who, sizeof(who));
+		check_format_process_name(holder, who, sizeof(who));
 	snprintf(reason, sizeof(reason),
 		 "this node-local connection to %s, outside the application, cannot be migrated", who);
 	if (can_relay(own) && c->split_conns)
 		c->refusals = c->split_conns;
 	refuse(c, own, inode, reason, can_relay(own) ? CHECK_FOLLOW : REMEDY);
 	if (c->refusals == c->split_conns)
-		check_set_peer_name(c, who);
+		check_set_split_conn_peer_name(c, who);
 	c->refusals = refusals;
 }
 
 /* The peer's closed socket stays on this node, so the rest of its data can only arrive through the relay. */
-static void refuse_undelivered(struct check *c, const struct peer *own, ino_t inode)
+static void refuse_undelivered(struct migration_check *c, const struct inet_socket_table_entry *own,
+			       ino_t inode)
 {
 	json_t *refusals = c->refusals;
 
@@ -208,13 +211,13 @@ static void refuse_undelivered(struct check *c, const struct peer *own, ino_t in
 	       "the peer has closed this connection, but some of its data has not been delivered yet",
 	       "try again after the program has read the data");
 	if (c->refusals == c->split_conns)
-		check_set_peer_name(c, "a program that has closed its end");
+		check_set_split_conn_peer_name(c, "a program that has closed its end");
 	c->refusals = refusals;
 }
 
-static void check_one(struct check *c, const struct peer *own, ino_t inode)
+static void check_one(struct migration_check *c, const struct inet_socket_table_entry *own, ino_t inode)
 {
-	const struct peer *other = peers_find_other_end(&c->peers, own), *has;
+	const struct inet_socket_table_entry *other = socket_table_find_other_end(&c->peers, own), *has;
 	pid_t pid;
 
 	/* ssi-streams completes an interrupted handshake, even if the application is its own client. */
@@ -243,7 +246,7 @@ static void check_one(struct check *c, const struct peer *own, ino_t inode)
 		return;
 	}
 	has = holder(c, other);
-	/* A UDP server has no connections, so the target's instance replaces it. See check_loopback_services(). */
+	/* A UDP server has no connections, so the target's instance replaces it. See target_require_loopback_udp_services(). */
 	if (!has || is_own(c, has->inode) || (own->protocol == IPPROTO_UDP && !other->rport))
 		return;
 	pid = holder_outside(c, has->inode);
@@ -251,17 +254,17 @@ static void check_one(struct check *c, const struct peer *own, ino_t inode)
 	 * Without a holder, the socket is in flight between two of the application's processes, or has just
 	 * been closed. In the second case, its last packets still have to be relayed.
 	 */
-	if (!pid && !(c->follow && can_relay(own) && !check_fds_in_flight(c, has->inode)))
+	if (!pid && !(c->follow && can_relay(own) && !check_is_inode_in_scm_rights(c, has->inode)))
 		return;
 	refuse_outside(c, own, inode, pid);
 }
 
 /* Handles another program's UDP socket that is connected to an unconnected socket of the application. */
-static void check_udp_client(struct check *c, const struct peer *s)
+static void check_udp_client(struct migration_check *c, const struct inet_socket_table_entry *s)
 {
-	const struct peer *other = s->protocol == IPPROTO_UDP && s->rport ? peers_find_other_end(&c->peers, s)
-									  : NULL;
-	struct peer own;
+	const struct inet_socket_table_entry *other =
+		s->protocol == IPPROTO_UDP && s->rport ? socket_table_find_other_end(&c->peers, s) : NULL;
+	struct inet_socket_table_entry own;
 	pid_t pid;
 
 	if (!other || other->rport || !is_own(c, other->inode) || !is_node_local(s))
@@ -275,13 +278,13 @@ static void check_udp_client(struct check *c, const struct peer *s)
 	refuse_outside(c, &own, own.inode, pid);
 }
 
-void check_socket_peers(struct check *c)
+void check_socket_peers(struct migration_check *c)
 {
-	peers_sort(&c->peers);
+	socket_table_sort(&c->peers);
 	if (c->n_unix)
 		qsort(c->unix_sockets, c->n_unix, sizeof(*c->unix_sockets), compare_inodes);
 	for (size_t i = 0; i < c->peers.n; i++) {
-		const struct peer *s = &c->peers.sock[i], *has;
+		const struct inet_socket_table_entry *s = &c->peers.sock[i], *has;
 
 		if (s->state == TCP_LISTEN || is_closed(s))
 			continue;
@@ -299,23 +302,23 @@ void check_socket_peers(struct check *c)
  * Lists the application's loopback UDP sockets. Datagrams sent to them are relayed regardless of the
  * sender.
  */
-static void follow_datagrams(const struct check *c)
+static void follow_datagrams(const struct migration_check *c)
 {
 	struct in6_addr four = {.s6_addr = {[10] = 0xff, [11] = 0xff, [12] = IN_LOOPBACKNET, [15] = 1}};
 	char own[64];
 
 	for (size_t i = 0; i < c->peers.n && json_array_size(c->follow) < DATAGRAMS_MAX; i++) {
-		const struct peer *s = &c->peers.sock[i];
+		const struct inet_socket_table_entry *s = &c->peers.sock[i];
 		bool any = IN6_IS_ADDR_UNSPECIFIED(&s->laddr);
 
 		if (s->protocol != IPPROTO_UDP || !is_own(c, s->inode) ||
-		    (!any && !peers_is_loopback(&s->laddr)))
+		    (!any && !inet_address_is_loopback(&s->laddr)))
 			continue;
-		peers_describe_endpoint(any ? &four : &s->laddr, s->lport, own, sizeof(own));
+		inet_format_address_and_port(any ? &four : &s->laddr, s->lport, own, sizeof(own));
 		json_array_append_new(c->follow, json_pack("{ss}", "own", own));
 		if (!any)
 			continue;
-		peers_describe_endpoint(&in6addr_loopback, s->lport, own, sizeof(own));
+		inet_format_address_and_port(&in6addr_loopback, s->lport, own, sizeof(own));
 		json_array_append_new(c->follow, json_pack("{ss}", "own", own));
 	}
 }
@@ -323,15 +326,15 @@ static void follow_datagrams(const struct check *c)
 #define ENTRIES_MAX 4096 /* the limit of ssi-streams */
 
 /* Lists the ports of the TCP listeners that localhost clients can reach, so that these clients wait. */
-static void follow_listeners(const struct check *c)
+static void follow_listeners(const struct migration_check *c)
 {
 	uint16_t last = 0;
 
 	for (size_t i = 0; i < c->peers.n && json_array_size(c->follow) < ENTRIES_MAX; i++) {
-		const struct peer *s = &c->peers.sock[i];
+		const struct inet_socket_table_entry *s = &c->peers.sock[i];
 
 		if (s->state != TCP_LISTEN || s->lport == last || !is_own(c, s->inode) ||
-		    !(IN6_IS_ADDR_UNSPECIFIED(&s->laddr) || peers_is_loopback(&s->laddr)))
+		    !(IN6_IS_ADDR_UNSPECIFIED(&s->laddr) || inet_address_is_loopback(&s->laddr)))
 			continue;
 		last = s->lport;
 		json_array_append_new(c->follow, json_pack("{si}", "listener", ntohs(s->lport)));
@@ -340,9 +343,9 @@ static void follow_listeners(const struct check *c)
 
 /* ---- current connections ---- */
 
-static void collect(void *arg, const struct ckpt_fd *f)
+static void collect(void *arg, const struct ckpt_process_fd *f)
 {
-	struct check *c = arg;
+	struct migration_check *c = arg;
 
 	if (!S_ISSOCK(f->st.st_mode))
 		return;
@@ -350,7 +353,7 @@ static void collect(void *arg, const struct ckpt_fd *f)
 	c->unix_sockets[c->n_unix++] = f->st.st_ino;
 }
 
-static void free_check(struct check *c)
+static void free_check(struct migration_check *c)
 {
 	holders_free(&c->own);
 	holders_free(&c->outside);
@@ -359,28 +362,28 @@ static void free_check(struct check *c)
 	free(c->peers.sock);
 }
 
-struct peers *ckpt_peers_list(void)
+struct inet_socket_table *ckpt_node_socket_table_read(void)
 {
-	struct peers *node = malloc(sizeof(*node));
-	struct check c = {0};
+	struct inet_socket_table *node = malloc(sizeof(*node));
+	struct migration_check c = {0};
 
 	if (!node)
 		abort(); /* as grow() does */
-	check_sockets(&c, false);
+	check_collect_node_inet_sockets(&c, false);
 	*node = c.peers;
 	return node;
 }
 
-void ckpt_peers_free(struct peers *node)
+void ckpt_node_socket_table_free(struct inet_socket_table *node)
 {
 	if (node)
 		free(node->sock);
 	free(node);
 }
 
-json_t *ckpt_check_socket_peers(const pid_t *pids, struct peers *node, json_t *follow)
+json_t *ckpt_find_external_conn_blockers(const pid_t *pids, struct inet_socket_table *node, json_t *follow)
 {
-	struct check c = {.refusals = json_array(), .pids = pids, .follow = follow, .peers = *node};
+	struct migration_check c = {.refusals = json_array(), .pids = pids, .follow = follow, .peers = *node};
 
 	free(node);
 	fds_for_each(pids, collect, &c);
@@ -399,26 +402,26 @@ json_t *ckpt_check_socket_peers(const pid_t *pids, struct peers *node, json_t *f
  * Lists the loopback UDP services in use, such as DNS, syslog or StatsD. Each node runs its own, equivalent
  * instance.
  */
-void check_loopback_services(json_t *files, const pid_t *pids)
+void target_require_loopback_udp_services(json_t *files, const pid_t *pids)
 {
-	struct check c = {.pids = pids};
+	struct migration_check c = {.pids = pids};
 	char where[64], key[80], name[64];
 
-	check_sockets(&c, false);
+	check_collect_node_inet_sockets(&c, false);
 	fds_for_each(pids, collect, &c);
-	peers_sort(&c.peers);
+	socket_table_sort(&c.peers);
 	if (c.n_unix)
 		qsort(c.unix_sockets, c.n_unix, sizeof(*c.unix_sockets), compare_inodes);
 	for (size_t i = 0; i < c.peers.n; i++) {
-		const struct peer *s = &c.peers.sock[i], *other;
+		const struct inet_socket_table_entry *s = &c.peers.sock[i], *other;
 
 		if (s->protocol != IPPROTO_UDP || !s->rport || !is_own(&c, s->inode) || !is_node_local(s))
 			continue;
-		other = peers_find_other_end(&c.peers, s);
+		other = socket_table_find_other_end(&c.peers, s);
 		if (!other || other->rport || is_own(&c, other->inode))
 			continue;
-		peers_describe_endpoint(&s->raddr, s->rport, where, sizeof(where));
-		check_describe_process(holder_outside(&c, other->inode), name, sizeof(name));
+		inet_format_address_and_port(&s->raddr, s->rport, where, sizeof(where));
+		check_format_process_name(holder_outside(&c, other->inode), name, sizeof(name));
 		snprintf(key, sizeof(key), ":%s", where);
 		json_object_set_new(files, key, json_pack("{ss}", "taker", name));
 	}

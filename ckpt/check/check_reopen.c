@@ -19,7 +19,7 @@
 #define CRIU_GHOST_SUFFIX ".cr.FFFF.ghost" /* CRIU recreates a deleted file under such a name */
 
 struct reopening {
-	struct check *check;
+	struct migration_check *check;
 	pid_t viewer; /* a process that sees all mounts of the application */
 };
 
@@ -35,17 +35,18 @@ static bool is_shared_memory(const char *name)
 }
 
 /* `name` lacks the suffix that /proc adds. */
-static void check_deleted(struct check *c, const struct ckpt_file *f, const char *name)
+static void check_deleted(struct migration_check *c, const struct ckpt_used_file *f, const char *name)
 {
 	if (!f->st.st_nlink && !S_ISDIR(f->st.st_mode) && !is_shared_memory(f->name) &&
 	    strlen(basename(name)) > NAME_MAX - strlen(CRIU_GHOST_SUFFIX))
-		check_add_refusal(c, f->pid, f->fd, f->name,
-				  "a deleted file whose name has more than 241 bytes cannot be migrated",
-				  "make the program close it");
+		migration_check_add_refusal(
+			c, f->pid, f->fd, f->name,
+			"a deleted file whose name has more than 241 bytes cannot be migrated",
+			"make the program close it");
 	if (!f->st.st_nlink && f->st.st_blocks > CRIU_GHOST_LIMIT / BLOCK_BYTES && !is_shared_memory(f->name))
-		check_add_refusal(c, f->pid, f->fd, f->name,
-				  "a deleted file of more than 1 GiB cannot be migrated",
-				  "make the program close it, or keep the file's name in a --data directory");
+		migration_check_add_refusal(
+			c, f->pid, f->fd, f->name, "a deleted file of more than 1 GiB cannot be migrated",
+			"make the program close it, or keep the file's name in a --data directory");
 }
 
 static bool links_to(pid_t pid, const char *link, const char *name)
@@ -62,7 +63,7 @@ static bool is_file(const struct statx *sx, const struct stat *st)
 }
 
 /* Returns the ID of the fd's mount, or 0 if the file has been closed, renamed or deleted since it was listed. */
-static uint64_t mount_of_fd(const struct ckpt_file *f)
+static uint64_t mount_of_fd(const struct ckpt_used_file *f)
 {
 	char path[64], link[32];
 	struct statx sx;
@@ -85,7 +86,7 @@ static bool has_mount(pid_t pid, uint64_t id)
 	return false;
 }
 
-static void check_reachable(const struct reopening *r, const struct ckpt_file *f)
+static void check_reachable(const struct reopening *r, const struct ckpt_used_file *f)
 {
 	char path[PATH_MAX + 32];
 	struct statx sx;
@@ -97,45 +98,45 @@ static void check_reachable(const struct reopening *r, const struct ckpt_file *f
 		is_file(&sx, &f->st);
 	mount = f->fd < 0 ? 0 : mount_of_fd(f);
 	if (!found && (f->fd < 0 || mount))
-		check_add_refusal(
+		migration_check_add_refusal(
 			r->check, f->pid, f->fd, f->name,
 			"this path no longer leads to the file that the program uses, because a file "
 			"system was "
 			"mounted over it or unmounted",
 			"undo that change, or make the program close the file");
 	else if (found && mount && mount != sx.stx_mnt_id && !has_mount(r->viewer, mount))
-		check_add_refusal(
+		migration_check_add_refusal(
 			r->check, f->pid, f->fd, f->name,
 			"this file was opened outside the application, or before its file system was "
 			"mounted again",
 			"make the program close it, or open it again by its path");
 }
 
-static void check_file(void *arg, const struct ckpt_file *f)
+static void check_file(void *arg, const struct ckpt_used_file *f)
 {
 	const struct reopening *r = arg;
 	char name[PATH_MAX];
 
 	snprintf(name, sizeof(name), "%s", f->name);
-	if (check_strip_deleted_suffix(name))
+	if (files_strip_deleted_suffix(name))
 		check_deleted(r->check, f, name);
-	else if (r->viewer && f->st.st_nlink && !files_is_virtual(name))
+	else if (r->viewer && f->st.st_nlink && !files_is_on_pseudo_fs(name))
 		check_reachable(r, f);
 }
 
-static void check_working_directory(struct check *c, pid_t pid)
+static void check_working_directory(struct migration_check *c, pid_t pid)
 {
 	char link[64], path[PATH_MAX];
 
 	snprintf(link, sizeof(link), "/proc/%d/cwd", pid);
 	if (readlink(link, path, sizeof(path)) < 0 && errno == ENAMETOOLONG)
-		check_add_refusal(
+		migration_check_add_refusal(
 			c, pid, -1, "",
 			"a working directory whose path is longer than 4,095 bytes cannot be migrated",
 			"make the program leave it, or move the directory");
 }
 
-void check_files_can_be_reopened(struct check *c)
+void check_files_can_be_reopened(struct migration_check *c)
 {
 	struct reopening r = {.check = c};
 
@@ -144,7 +145,7 @@ void check_files_can_be_reopened(struct check *c)
 			r.viewer = *p;
 	if (!r.viewer && c->pids && *c->pids) /* an image's program has no ssi-init, but its parent will do */
 		r.viewer = procfs_stat(*c->pids).parent;
-	files_for_each(c->pids, check_file, &r);
+	files_for_each_used_by_pids(c->pids, check_file, &r);
 	for (const pid_t *p = c->pids; p && *p; p++)
 		check_working_directory(c, *p);
 }

@@ -54,17 +54,18 @@ static bool stays_shared(pid_t a, pid_t b, int what, int *looks)
 }
 
 /* The reason names both PIDs, so that a later child of the same parent counts as a different refusal. */
-static void refuse_shared(struct check *c, pid_t a, pid_t b, const char *name)
+static void refuse_shared(struct migration_check *c, pid_t a, pid_t b, const char *name)
 {
 	char reason[128];
 
 	snprintf(reason, sizeof(reason),
 		 "processes %d and %d share their %s but are not threads of one process", a, b, name);
-	check_add_refusal(c, b, -1, "", reason, "make the program use threads or ordinary processes");
+	migration_check_add_refusal(c, b, -1, "", reason,
+				    "make the program use threads or ordinary processes");
 }
 
 /* CRIU restores a shared fd table by inheritance, so only one of the processes that have it may begin with it. */
-static void check_fd_tables(struct check *c, pid_t *pids, size_t n)
+static void check_fd_tables(struct migration_check *c, pid_t *pids, size_t n)
 {
 	pid_t first = 0;
 
@@ -79,7 +80,7 @@ static void check_fd_tables(struct check *c, pid_t *pids, size_t n)
 	}
 }
 
-void check_shared_resources(struct check *c)
+void check_shared_clone_resources(struct migration_check *c)
 {
 	static const struct {
 		int what;

@@ -35,7 +35,7 @@ static struct signals read_signals(pid_t tid)
  * CRIU's code in a thread ends with a trap. The kernel would deliver a pending SIGTRAP instead, or a fault of that
  * thread, even if the signal is blocked.
  */
-static void check_traps(struct check *c, pid_t pid, const struct signals *s)
+static void check_traps(struct migration_check *c, pid_t pid, const struct signals *s)
 {
 	unsigned long long traps = (((s->own | s->shared) & BIT(SIGTRAP)) | (s->own & FAULTS)) & s->blocked;
 	char reason[96];
@@ -44,12 +44,12 @@ static void check_traps(struct check *c, pid_t pid, const struct signals *s)
 		return;
 	snprintf(reason, sizeof(reason), "a process with a blocked, pending SIG%s cannot be migrated",
 		 sigabbrev_np(ffsll((long long)traps)));
-	check_add_refusal(c, pid, -1, "", reason,
-			  "try again after the program has accepted or unblocked the signal");
+	migration_check_add_refusal(c, pid, -1, "", reason,
+				    "try again after the program has accepted or unblocked the signal");
 }
 
 /* A negative clock ID holds the complement of a process or thread ID, and 0 stands for the caller. */
-static bool clock_has_exited(const struct check *c, int clock)
+static bool clock_has_exited(const struct migration_check *c, int clock)
 {
 	char path[64];
 
@@ -60,7 +60,7 @@ static bool clock_has_exited(const struct check *c, int clock)
 }
 
 /* The kernel keeps these timers, but does not let CRIU create them. Returns true if there are any timers. */
-static bool check_timers(struct check *c, pid_t pid)
+static bool check_timers(struct migration_check *c, pid_t pid)
 {
 	_procfs_ struct procfs timers = procfs_open(pid, "timers");
 	bool any = false;
@@ -69,11 +69,12 @@ static bool check_timers(struct check *c, pid_t pid)
 	while (procfs_next_line(&timers)) {
 		any = true;
 		if (sscanf(timers.line, "notify: %*[a-z]/tid.%d", &id) == 1 && tgkill(pid, id, 0) < 0)
-			check_add_refusal(c, pid, -1, "",
-					  "a POSIX timer that signals an exited thread cannot be migrated",
-					  "make the program call timer_delete() before the thread exits");
+			migration_check_add_refusal(
+				c, pid, -1, "",
+				"a POSIX timer that signals an exited thread cannot be migrated",
+				"make the program call timer_delete() before the thread exits");
 		if (sscanf(timers.line, "ClockID: %d", &id) == 1 && clock_has_exited(c, id))
-			check_add_refusal(
+			migration_check_add_refusal(
 				c, pid, -1, "",
 				"a POSIX timer on the CPU clock of an exited process or thread cannot "
 				"be migrated",
@@ -83,7 +84,7 @@ static bool check_timers(struct check *c, pid_t pid)
 }
 
 /* CRIU queues the signals and creates the timers again under the process's limit. */
-void check_signals(struct check *c, pid_t pid)
+void check_signals_and_timers_migratable(struct migration_check *c, pid_t pid)
 {
 	bool counted = check_timers(c, pid);
 	struct signals s = {0};
@@ -94,7 +95,7 @@ void check_signals(struct check *c, pid_t pid)
 		counted |= (s.own | s.shared) >> STANDARD_SIGNALS != 0;
 	}
 	if (counted && s.queued > s.limit)
-		check_add_refusal(
+		migration_check_add_refusal(
 			c, pid, -1, "",
 			"this process has more pending signals than its limit allows, which also counts "
 			"POSIX timers",

@@ -25,7 +25,7 @@ static json_int_t content_bytes(const struct stat *st)
 	return st->st_blocks * S_BLKSIZE < st->st_size ? st->st_blocks * S_BLKSIZE : st->st_size;
 }
 
-void data_cost_add_entry(struct data_cost *cost, const struct stat *st)
+void data_freeze_cost_add_dir_entry(struct data_freeze_cost *cost, const struct stat *st)
 {
 	cost->entries++;
 	if (S_ISREG(st->st_mode) && st->st_ctime + DATA_SLOW_WRITE_S >= time(NULL))
@@ -44,8 +44,8 @@ static bool is_32_bit(pid_t pid)
 	       head[EI_CLASS] == ELFCLASS32;
 }
 
-static void add_walk(struct data_cost *cost, struct check *c, const char *dir, const char *cause,
-		     const char *remedy)
+static void add_walk(struct data_freeze_cost *cost, struct migration_check *c, const char *dir,
+		     const char *cause, const char *remedy)
 {
 	char reason[256];
 
@@ -55,7 +55,7 @@ static void add_walk(struct data_cost *cost, struct check *c, const char *dir, c
 		 "%s, so the freeze examines %lld entries and compares %lld MB of recently changed files",
 		 cause, cost->entries, cost->recent_bytes >> 20);
 	if (cost->entries >= NOTED_ENTRIES || cost->recent_bytes >= NOTED_BYTES)
-		check_add_note(c, 0, -1, dir, reason, remedy);
+		migration_check_add_note(c, 0, -1, dir, reason, remedy);
 }
 
 /* `sizes` has an entry for each file, however many processes have mapped it. */
@@ -74,7 +74,7 @@ static void find_mapped_files(json_t *sizes, pid_t pid, const char *dir)
 	}
 }
 
-static void add_mapped_files(struct data_cost *cost, struct check *c, const char *dir)
+static void add_mapped_files(struct data_freeze_cost *cost, struct migration_check *c, const char *dir)
 {
 	json_auto_t *sizes = json_object();
 	json_int_t bytes = 0;
@@ -95,17 +95,18 @@ static void add_mapped_files(struct data_cost *cost, struct check *c, const char
 		 "%lld MB of mapped files",
 		 bytes >> 20);
 	if (bytes >= NOTED_BYTES)
-		check_add_note(c, 0, -1, dir, reason, USE_DISK);
+		migration_check_add_note(c, 0, -1, dir, reason, USE_DISK);
 }
 
-void data_cost_add_directory(struct data_cost *cost, struct check *c, const char *dir)
+void data_freeze_cost_finish_directory(struct data_freeze_cost *cost, struct migration_check *c,
+				       const char *dir)
 {
 	const pid_t *narrow = c->pids;
 	enum data_tracking tracking;
 	struct statfs fs = {0};
 
 	statfs(dir, &fs);
-	tracking = data_tracking_method(dir, fs.f_type);
+	tracking = data_dir_change_tracking_method(dir, fs.f_type);
 	while (narrow && *narrow && !is_32_bit(*narrow))
 		narrow++;
 	if (image_is_layer(dir))

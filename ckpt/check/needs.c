@@ -51,11 +51,11 @@
 /* ---- the list --------------------------------------------------------------------------------- */
 
 struct files {
-	json_t *list; /* see ckpt_list_needed_files() */
+	json_t *list; /* see ckpt_list_target_requirements() */
 	char *const *data;
 	bool addresses; /* the list is for the check, and not only for its logs */
 	size_t bytes;	/* estimated size of the file and directory entries */
-	struct created created;
+	struct created_tmp_file_list created;
 	off_t runfiles;	   /* total bytes of runtime files */
 	json_t *databases; /* open SQLite databases */
 	json_t *cwds;	   /* working directories that could be --data directories, as keys */
@@ -66,7 +66,7 @@ struct files {
 static void select_process(struct files *fs, pid_t pid)
 {
 	if (fs->pid != pid)
-		fs->user = fds_process_uid(pid);
+		fs->user = process_effective_uid(pid);
 	fs->pid = pid;
 }
 
@@ -92,8 +92,9 @@ static void add_binary_name(struct files *fs, const char *path, const char *show
 {
 	char key[PATH_MAX + 8], hex[2 * PATH_MAX] = "";
 
-	if (!fs->addresses || image_root.file || runfiles_relative_path(path) || files_is_log(path) ||
-	    files_is_virtual(path) || check_in_data_dirs(fs->data, path) || fs->bytes >= FILES_BYTES)
+	if (!fs->addresses || image_root.file || runtime_file_path_below_tmp_dir(path) ||
+	    files_is_under_var_log(path) || files_is_on_pseudo_fs(path) ||
+	    files_is_in_data_dirs(fs->data, path) || fs->bytes >= FILES_BYTES)
 		return;
 	for (size_t i = 0; i < PATH_MAX - 1 && path[i]; i++)
 		snprintf(hex + 2 * i, 3, "%02x", (unsigned char)path[i]);
@@ -110,9 +111,9 @@ static void add_file(struct files *fs, const char *path, const struct stat *st, 
 
 	if (key && strcmp(key, path) != 0)
 		add_binary_name(fs, path, key);
-	else if (key && path[0] == '/' && !check_in_data_dirs(fs->data, path) && !files_is_virtual(path) &&
-		 (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) && fs->bytes < FILES_BYTES &&
-		 !is_listed(fs, key, grows, log)) {
+	else if (key && path[0] == '/' && !files_is_in_data_dirs(fs->data, path) &&
+		 !files_is_on_pseudo_fs(path) && (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) &&
+		 fs->bytes < FILES_BYTES && !is_listed(fs, key, grows, log)) {
 		fs->bytes += strlen(key) + FILE_BYTES;
 		file = json_pack("{sI sb sI sI}", "size",
 				 (json_int_t)(!S_ISREG(st->st_mode) ? -1
@@ -151,7 +152,7 @@ static bool add_own_dir(struct files *fs, const char *path, const struct stat *s
 		return false;
 	snprintf(inside, sizeof(inside), "%s/", path);
 	if (fs->addresses)
-		runfiles_each_parent(inside, add_dir, fs);
+		runtime_file_for_each_parent_dir(inside, add_dir, fs);
 	return true;
 }
 
@@ -160,7 +161,7 @@ static bool is_gone(const struct files *fs, const char *path, const struct stat 
 {
 	struct stat there;
 
-	return runfiles_relative_path(path) &&
+	return runtime_file_path_below_tmp_dir(path) &&
 	       (check_stat_in_app_root(fs->pid, path, &there) < 0 || there.st_ino != st->st_ino);
 }
 
@@ -173,20 +174,20 @@ static void mark_runtime_file(struct files *fs, const char *key, const char *pat
 
 	if (!file || json_object_get(file, "made") || json_object_get(file, "log"))
 		return;
-	found = runfiles_find(path, st, fs->user, &fs->created, &in);
+	found = runtime_file_open_if_eligible(path, st, fs->user, &fs->created, &in);
 	if (found < 0 && is_gone(fs, path, st))
 		json_object_del(fs->list, key);
 	if (found < 0 || st->st_size > RUNFILES_MAX - fs->runfiles)
 		return;
 	fs->runfiles += st->st_size;
-	runfiles_each_parent(path, add_dir, fs);
+	runtime_file_for_each_parent_dir(path, add_dir, fs);
 	if (fs->bytes >= FILES_BYTES) { /* its parent directory may not have fitted */
 		json_object_del(fs->list, key);
 		return;
 	}
 	json_object_set_new(file, "made",
 			    json_pack("{si sb}", "above", (int)in.st_uid, "numbered",
-				      runfiles_is_named_after_pid(path, fs->pid)));
+				      runtime_file_is_named_after_pid(path, fs->pid)));
 }
 
 /* Outside the temporary directories, a socket's parent directory must exist on the target, with any owner. */
@@ -208,14 +209,15 @@ static void need_dir(struct files *fs, const char *path)
 /* Adds the parent directories that `path` needs. */
 static void add_parent_dirs(void *fs, const char *path)
 {
-	runfiles_relative_path(path) ? runfiles_each_parent(path, add_dir, fs) : need_dir(fs, path);
+	runtime_file_path_below_tmp_dir(path) ? runtime_file_for_each_parent_dir(path, add_dir, fs)
+					      : need_dir(fs, path);
 }
 
 /* Adds a file whose content does not matter, unless it migrates with the application. */
 static void need_name(struct files *fs, const char *path, const char *reason)
 {
-	if (!fs->addresses || image_root.file || fs->bytes >= FILES_BYTES || files_is_virtual(path) ||
-	    check_in_data_dirs(fs->data, path) || json_object_get(fs->created.paths, path))
+	if (!fs->addresses || image_root.file || fs->bytes >= FILES_BYTES || files_is_on_pseudo_fs(path) ||
+	    files_is_in_data_dirs(fs->data, path) || json_object_get(fs->created.paths, path))
 		return;
 	fs->bytes += strlen(path) + 2 * FILE_BYTES;
 	target_require_path(fs->list, path, reason,
@@ -239,7 +241,8 @@ static void add_log_dirs(struct files *fs, const char *log)
 
 	for (const char *at = log; (at = strchr(at + 1, '/'));) {
 		snprintf(dir, sizeof(dir), "%.*s", (int)(at - log), log);
-		if (!files_is_log(dir) || json_object_get(fs->list, dir) || !runfiles_stat(dir, &in, &st))
+		if (!files_is_under_var_log(dir) || json_object_get(fs->list, dir) ||
+		    !runtime_file_stat_with_parent(dir, &in, &st))
 			continue;
 		add_dir(fs, dir, &in, &st);
 		json_object_del(json_object_get(fs->list, dir), "owner");
@@ -260,12 +263,12 @@ static bool unix_path(int fd, const struct sockaddr_un *un, char path[PATH_MAX])
 		return *path == '/';
 	n = readlink(fd_path(file).text, path, PATH_MAX - 1);
 	path[n > 0 ? n : 0] = '\0';
-	check_strip_deleted_suffix(path);
+	files_strip_deleted_suffix(path);
 	return *path == '/';
 }
 
 /* CRIU unlinks every socket's path on the target, even if the socket file was already removed here. */
-static void add_unix(struct files *fs, const struct ckpt_fd *f, int fd, const struct sockaddr_un *un)
+static void add_unix(struct files *fs, const struct ckpt_process_fd *f, int fd, const struct sockaddr_un *un)
 {
 	char key[PATH_MAX + 1] = "=";
 	enum unix_path is = unix_path_find(f->pid, fd, key + 1);
@@ -314,14 +317,14 @@ static void add_abstract(struct files *fs, int fd)
 	json_object_set_new(fs->list, key, json_pack("{so}", "name", jsonline_string(shown, sizeof(shown))));
 }
 
-static void add_socket(struct files *fs, const struct ckpt_fd *f)
+static void add_socket(struct files *fs, const struct ckpt_process_fd *f)
 {
-	_close_ int fd = fds_duplicate(f);
+	_close_ int fd = fds_dup_from_process(f);
 	struct sockaddr_un un = {0};
 	socklen_t len = sizeof(un) - 1;
 
 	if (fs->addresses && fd >= 0)
-		check_add_multicast_groups(fs->list, fd);
+		multicast_add_required_interfaces(fs->list, fd);
 	if (fd < 0 || getsockname(fd, (struct sockaddr *)&un, &len) < 0 || un.sun_family != AF_UNIX)
 		return;
 	if (*un.sun_path && !image_root.file &&
@@ -331,13 +334,13 @@ static void add_socket(struct files *fs, const struct ckpt_fd *f)
 		add_abstract(fs, fd);
 }
 
-static void add_pipe(struct files *fs, const struct ckpt_fd *f)
+static void add_pipe(struct files *fs, const struct ckpt_process_fd *f)
 {
 	char key[PATH_MAX + 1];
 	json_t *pipe;
 
-	if (f->link[0] != '/' || !f->st.st_nlink || check_in_data_dirs(fs->data, f->link) ||
-	    files_is_virtual(f->link))
+	if (f->link[0] != '/' || !f->st.st_nlink || files_is_in_data_dirs(fs->data, f->link) ||
+	    files_is_on_pseudo_fs(f->link))
 		return;
 	snprintf(key, sizeof(key), "|%s", f->link);
 	pipe = json_pack("{sb}", "grows", 1);
@@ -346,13 +349,14 @@ static void add_pipe(struct files *fs, const struct ckpt_fd *f)
 	mark_runtime_file(fs, key, f->link, &f->st);
 }
 
-static bool is_pid_or_lock_file(const struct ckpt_fd *f, char text[PID_MARK_MAX])
+static bool is_pid_or_lock_file(const struct ckpt_process_fd *f, char text[PID_MARK_MAX])
 {
 	_close_ int fd = -1;
 
-	if (f->st.st_size >= PID_MARK_MAX || !S_ISREG(f->st.st_mode) || !runfiles_relative_path(f->link))
+	if (f->st.st_size >= PID_MARK_MAX || !S_ISREG(f->st.st_mode) ||
+	    !runtime_file_path_below_tmp_dir(f->link))
 		return false;
-	fd = fds_reopen(f);
+	fd = fds_reopen_for_reading(f);
 	return fd >= 0 && pid_mark_read(fd, text) == 0;
 }
 
@@ -361,15 +365,16 @@ static bool is_pid_or_lock_file(const struct ckpt_fd *f, char text[PID_MARK_MAX]
  * or PID file also has its content and the owner of its directory. Another program's PID file that is
  * merely being read does not qualify, because its PID is meaningless on the target.
  */
-static json_t *creation_attrs(const struct files *fs, const struct ckpt_fd *f, int flags)
+static json_t *creation_attrs(const struct files *fs, const struct ckpt_process_fd *f, int flags)
 {
 	bool writes = (flags & O_ACCMODE) != O_RDONLY,
-	     log = writes && flags & O_APPEND && files_is_log(f->link),
+	     log = writes && flags & O_APPEND && files_is_under_var_log(f->link),
 	     own = writes || (!f->st.st_size && f->st.st_uid == fs->user);
 	char text[PID_MARK_MAX];
 	struct stat in = {0}, st;
 
-	if (!log && (!own || !is_pid_or_lock_file(f, text) || !runfiles_stat(f->link, &in, &st)))
+	if (!log &&
+	    (!own || !is_pid_or_lock_file(f, text) || !runtime_file_stat_with_parent(f->link, &in, &st)))
 		return NULL;
 	return json_pack(log ? "[iii]" : "[iiisi]", (int)(f->st.st_mode & ALLPERMS), (int)f->st.st_uid,
 			 (int)f->st.st_gid, text, (int)in.st_uid);
@@ -389,8 +394,8 @@ static void need_link_dir(struct files *fs, const char *link, const char *name, 
 	json_t *need;
 
 	snprintf(dir, sizeof(dir), "%.*s/.", (int)(strrchr(name, '/') - name), name);
-	if (image_root.file || files_is_virtual(name) || check_in_data_dirs(programs, name) ||
-	    check_in_data_dirs(fs->data, name) || statfs(link, &type) < 0 ||
+	if (image_root.file || files_is_on_pseudo_fs(name) || files_is_in_data_dirs(programs, name) ||
+	    files_is_in_data_dirs(fs->data, name) || statfs(link, &type) < 0 ||
 	    type.f_type == OVERLAYFS_SUPER_MAGIC || check_stat_in_app_root(fs->pid, dir, &st) < 0)
 		return;
 	if (st.st_dev != device) /* a kernel object, such as the ring "/[aio]", only appears to be there */
@@ -414,16 +419,16 @@ static void add_deleted(struct files *fs, const char *link, const char *name, co
 }
 
 /* A running process may have closed the fd, or reused its number, since it was listed. */
-static bool is_still_open(const char *link, const struct ckpt_fd *f)
+static bool is_still_open(const char *link, const struct ckpt_process_fd *f)
 {
 	struct stat st;
 
 	return stat(link, &st) == 0 && st.st_ino == f->st.st_ino && st.st_dev == f->st.st_dev;
 }
 
-static void add_open_file(struct files *fs, const struct ckpt_fd *f)
+static void add_open_file(struct files *fs, const struct ckpt_process_fd *f)
 {
-	int flags = fds_read_fdinfo(f, "flags: %o");
+	int flags = fds_read_fdinfo_number(f, "flags: %o");
 	char name[PATH_MAX], link[64];
 	json_t *log;
 
@@ -431,31 +436,31 @@ static void add_open_file(struct files *fs, const struct ckpt_fd *f)
 	snprintf(link, sizeof(link), "/proc/%d/fd/%d", f->pid, f->fd);
 	if (flags < 0 || !is_still_open(link, f) || add_own_dir(fs, name, &f->st))
 		return;
-	if (check_strip_deleted_suffix(name))
+	if (files_strip_deleted_suffix(name))
 		add_deleted(fs, link, name, &f->st);
 	if (!f->st.st_nlink || strcmp(name, f->link) != 0)
 		return;
 	/*
 	 * The lease blocks the migration. Checking the file on either node would open it and break the lease.
 	 */
-	if (fds_has_lease(f)) {
+	if (fds_has_file_lease(f)) {
 		json_object_del(fs->list, name);
 		return;
 	}
 	log = creation_attrs(fs, f, flags);
-	if (log && files_is_log(name))
+	if (log && files_is_under_var_log(name))
 		add_log_dirs(fs, name);
 	else if (log)
-		runfiles_each_parent(name, add_dir, fs);
+		runtime_file_for_each_parent_dir(name, add_dir, fs);
 	add_file(fs, name, &f->st, log || (flags & O_ACCMODE) != O_RDONLY, log);
-	check_add_locks(json_object_get(fs->list, name), f);
+	target_require_file_locks(json_object_get(fs->list, name), f);
 	mark_runtime_file(fs, name, name, &f->st);
-	if (fs->addresses && !log && check_is_sqlite(f))
+	if (fs->addresses && !log && check_is_writable_sqlite_db(f))
 		json_array_append_new(fs->databases, json_string(name));
 	json_decref(log);
 }
 
-static void add_fd(void *arg, const struct ckpt_fd *f)
+static void add_fd(void *arg, const struct ckpt_process_fd *f)
 {
 	struct files *fs = arg;
 
@@ -481,7 +486,7 @@ static void add_mapped(struct files *fs, struct procfs_map *map)
 
 	snprintf(link, sizeof(link), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, fs->pid, map->start,
 		 map->end);
-	if (check_strip_deleted_suffix(map->path)) {
+	if (files_strip_deleted_suffix(map->path)) {
 		if (fs->addresses && stat(link, &st) == 0)
 			add_deleted(fs, link, map->path, &st);
 	} else if (check_stat_in_app_root(fs->pid, map->path, &st) == 0) {
@@ -535,7 +540,7 @@ static void add_cwd(struct files *fs, pid_t pid)
 	cwd[n] = '\0';
 	if (fs->addresses && !data_dirs_shared(cwd))
 		json_object_set_new(fs->cwds, cwd, json_true());
-	if (check_strip_deleted_suffix(cwd)) /* CRIU briefly recreates it at its old path */
+	if (files_strip_deleted_suffix(cwd)) /* CRIU briefly recreates it at its old path */
 		add_parent_dirs(fs, cwd);
 	else if (!add_own_dir(fs, cwd, &st))
 		add_file(fs, cwd, &st, false, NULL);
@@ -551,7 +556,7 @@ static bool has_database(const struct files *fs, const char *dir)
 
 	json_array_foreach(fs->databases, i, path)
 	{
-		if (check_in_data_dirs(dirs, json_string_value(path)))
+		if (files_is_in_data_dirs(dirs, json_string_value(path)))
 			return true;
 	}
 	return false;
@@ -623,11 +628,11 @@ static void translate_image_paths(json_t *files)
 
 static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 {
-	_fds_snapshot_ *snapshot = fds_snapshot(pids);
+	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
 	struct files fs = {.list = json_object(),
 			   .data = data,
 			   .addresses = addresses,
-			   .created = created_files_read(pids),
+			   .created = created_files_query_list(pids),
 			   .databases = json_array(),
 			   .cwds = json_object()};
 	const char *path;
@@ -685,13 +690,15 @@ static void add_executable(json_t *files, pid_t pid)
 	snprintf(link, sizeof(link), "/proc/%d/exe", pid);
 	if (readlink(link, key + 1, PATH_MAX - 1) <= 0)
 		return;
-	check_strip_deleted_suffix(key + 1);
+	files_strip_deleted_suffix(key + 1);
 	json_object_set_new(files, key, json_object());
 }
 
 static void add_closed_files(json_t *files, const pid_t *pids, char *const *data)
 {
-	json_t *created = runfiles_survey_before_freeze(&(struct check){.pids = pids, .data = data}), *file;
+	json_t *created = runtime_files_list_before_freeze(
+		       &(struct migration_check){.pids = pids, .data = data}),
+	       *file;
 	char key[PATH_MAX + 1];
 	const char *path;
 
@@ -777,19 +784,19 @@ static void trim_to_size(json_t *files)
 	}
 }
 
-json_t *ckpt_list_needed_files(const pid_t *pids, char *const *data)
+json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data)
 {
 	json_t *files;
 	uid_t last = 0;
 
-	multicast_groups_read();
+	multicast_groups_read_node_list();
 	files = list(pids, data, true);
-	runfiles_unmark_shared(files, pids);
+	runtime_files_exclude_used_by_others(files, pids);
 	add_closed_files(files, pids, data);
 	drop_watched_duplicates(files);
-	target_require_kernel_feature(files, pids);
-	target_require_network(files, pids);
-	check_loopback_services(files, pids);
+	target_require_kernel_features(files, pids);
+	target_require_network_settings(files, pids);
+	target_require_loopback_udp_services(files, pids);
 	for (const pid_t *p = pids; p && *p && !image_root.file; p++) /* an image has its own users */
 		last = add_user(files, *p, last);
 	for (const pid_t *p = pids; p && *p && !image_root.file; p++)
@@ -801,7 +808,7 @@ json_t *ckpt_list_needed_files(const pid_t *pids, char *const *data)
 
 /* ---- logs ------------------------------------------------------------------------------------- */
 
-int ckpt_logs_save(const pid_t *pids, char *const *data, const char *dir)
+int ckpt_save_log_and_pid_file_list(const pid_t *pids, char *const *data, const char *dir)
 {
 	json_t *files = list(pids, data, false), *logs = json_object(), *file, *log;
 	char path[PATH_MAX];

@@ -41,7 +41,7 @@ json_t *target_require_path(json_t *list, const char *path, const char *reason, 
 	return json_object_get(list, key);
 }
 
-void target_require_limit(json_t *list, const char *sysctl, long least, long granted)
+void target_require_sysctl_minimum(json_t *list, const char *sysctl, long least, long granted)
 {
 	char key[64];
 
@@ -62,7 +62,7 @@ static long count_lines(pid_t pid, const char *name, const char *prefix)
 
 static bool is_below(const char *path, const char *dir)
 {
-	return check_in_data_dirs((char *const[]){(char *)dir, NULL}, path);
+	return files_is_in_data_dirs((char *const[]){(char *)dir, NULL}, path);
 }
 
 /* The application's cgroup is created only after the check. */
@@ -76,7 +76,7 @@ static void add_virtual_file(json_t *list, const char *link)
 			"make the program close it, or choose a node with the same devices and modules");
 }
 
-void target_require_interface(json_t *list, const char *name)
+void target_require_network_interface(json_t *list, const char *name)
 {
 	char path[64];
 
@@ -93,7 +93,7 @@ static void add_interface(json_t *list, int fd)
 	socklen_t len = sizeof(name);
 
 	if (getsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, &len) == 0 && *name)
-		target_require_interface(list, name);
+		target_require_network_interface(list, name);
 }
 
 /* Returns "tcp" or "udp" if the restore can find the socket's port taken, else NULL. Connections share any port. */
@@ -101,7 +101,7 @@ static const char *port_protocol(int fd)
 {
 	int protocol = sockopt_get(fd, SOL_SOCKET, SO_PROTOCOL), type = sockopt_get(fd, SOL_SOCKET, SO_TYPE);
 
-	if (protocol == IPPROTO_TCP && type == SOCK_STREAM && !check_socket_had_peer(fd))
+	if (protocol == IPPROTO_TCP && type == SOCK_STREAM && !socket_was_ever_connected(fd))
 		return "tcp";
 	return protocol == IPPROTO_UDP && type == SOCK_DGRAM ? "udp" : NULL;
 }
@@ -144,15 +144,15 @@ static void add_port(struct kernel_needs *k, int fd)
 					sockopt_get(fd, IPPROTO_IPV6, IPV6_V6ONLY) > 0));
 }
 
-static void add_socket(struct kernel_needs *k, const struct ckpt_fd *f)
+static void add_socket(struct kernel_needs *k, const struct ckpt_process_fd *f)
 {
-	_close_ int fd = fds_duplicate(f);
+	_close_ int fd = fds_dup_from_process(f);
 
 	add_interface(k->list, fd);
 	add_port(k, fd);
 }
 
-static void add_fd(void *arg, const struct ckpt_fd *f)
+static void add_fd(void *arg, const struct ckpt_process_fd *f)
 {
 	struct kernel_needs *k = arg;
 	char info[32];
@@ -195,14 +195,14 @@ static long huge_page_kib(void)
 	return value_read("Hugepagesize:", 2048, "/proc/meminfo");
 }
 
-void target_require_kernel_feature(json_t *list, const pid_t *pids)
+void target_require_kernel_features(json_t *list, const pid_t *pids)
 {
 	struct kernel_needs k = {.list = list};
 
 	fds_for_each(pids, add_fd, &k);
 	target_require_aio_rings(list, pids);
 	for (; pids && *pids; pids++) {
-		long mappings = count_lines(*pids, "maps", ""), pid = fds_inner_pid(*pids);
+		long mappings = count_lines(*pids, "maps", ""), pid = process_pid_in_own_namespace(*pids);
 		long huge_kib =
 			procfs_status(*pids, "HugetlbPages", 0, 0); /* processes may share the pages */
 
@@ -211,12 +211,13 @@ void target_require_kernel_feature(json_t *list, const pid_t *pids)
 		k.huge_kib = MAX(k.huge_kib, huge_kib);
 		add_apparmor_profile(list, *pids);
 	}
-	target_require_limit(list, "kernel.pid_max", k.pid + WORKER_PIDS, PIDS_GRANTED);
-	target_require_limit(list, "vm.nr_hugepages", k.huge_kib ? k.huge_kib / huge_page_kib() : 0, 0);
-	target_require_limit(list, "vm.max_map_count", k.mappings + CRIU_MAPPINGS, MAPPINGS_GRANTED);
-	target_require_limit(list, "fs.nr_open", k.fds + CRIU_FDS, FDS_GRANTED);
-	target_require_limit(list, "fs.inotify.max_user_watches", k.watches, 0);
-	target_require_limit(list, "fs.inotify.max_user_instances", k.inotifies, 0);
-	target_require_limit(list, "fs.fanotify.max_user_groups", k.fanotifies, 0);
-	target_require_limit(list, "fs.epoll.max_user_watches", k.epoll_entries, 0);
+	target_require_sysctl_minimum(list, "kernel.pid_max", k.pid + WORKER_PIDS, PIDS_GRANTED);
+	target_require_sysctl_minimum(list, "vm.nr_hugepages", k.huge_kib ? k.huge_kib / huge_page_kib() : 0,
+				      0);
+	target_require_sysctl_minimum(list, "vm.max_map_count", k.mappings + CRIU_MAPPINGS, MAPPINGS_GRANTED);
+	target_require_sysctl_minimum(list, "fs.nr_open", k.fds + CRIU_FDS, FDS_GRANTED);
+	target_require_sysctl_minimum(list, "fs.inotify.max_user_watches", k.watches, 0);
+	target_require_sysctl_minimum(list, "fs.inotify.max_user_instances", k.inotifies, 0);
+	target_require_sysctl_minimum(list, "fs.fanotify.max_user_groups", k.fanotifies, 0);
+	target_require_sysctl_minimum(list, "fs.epoll.max_user_watches", k.epoll_entries, 0);
 }

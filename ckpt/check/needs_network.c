@@ -41,15 +41,15 @@ static const char *address_text(const struct in6_addr *address, char text[INET6_
 
 static int duplicate_socket(const struct network_needs *n, const struct open_socket *s)
 {
-	return fds_duplicate(&(struct ckpt_fd){.pid = n->pid, .fd = s->fd});
+	return fds_dup_from_process(&(struct ckpt_process_fd){.pid = n->pid, .fd = s->fd});
 }
 
 /* The record does not distinguish a connection that has ended from a socket that is only bound. */
 static bool has_ended(const struct network_needs *n, const struct open_socket *s)
 {
-	_close_ int fd = is_tcp(s) && s->state == TCP_CLOSE ? duplicate_socket(n, s) : -1;
+	_close_ int fd = socket_is_tcp(s) && s->state == TCP_CLOSE ? duplicate_socket(n, s) : -1;
 
-	return fd >= 0 && check_socket_had_peer(fd);
+	return fd >= 0 && socket_was_ever_connected(fd);
 }
 
 /* CRIU can bind a listener to ::1 on a node that lacks this address, but not a connection. */
@@ -59,9 +59,9 @@ static void add_address(struct network_needs *n, const struct open_socket *s)
 	struct in6_addr local;
 
 	memcpy(&local, s->local, sizeof(local));
-	if ((address_is_specific(&local) || (IN6_IS_ADDR_LOOPBACK(&local) && s->peer)) &&
+	if ((address_is_node_specific(&local) || (IN6_IS_ADDR_LOOPBACK(&local) && s->peer)) &&
 	    !json_object_get(n->list, address_text(&local, text)) && !has_ended(n, s) &&
-	    !address_is_optional(s))
+	    !socket_can_bind_nonlocal_address(s))
 		json_object_set_new(n->list, text, json_object());
 }
 
@@ -70,7 +70,7 @@ static void add_kind(struct network_needs *n, const struct open_socket *s)
 	int protocol = s->family == AF_PACKET ? 0 : s->protocol; /* the probe must receive no packets */
 	char key[64];
 
-	if (s->family == AF_UNIX || (s->family == AF_INET && (is_tcp(s) || is_udp(s))))
+	if (s->family == AF_UNIX || (s->family == AF_INET && (socket_is_tcp(s) || socket_is_udp(s))))
 		return;
 	snprintf(key, sizeof(key), "*socket(%d, %d, %d)", s->family, s->type, protocol);
 	if (s->family != AF_NETLINK && s->type == SOCK_DGRAM &&
@@ -141,7 +141,7 @@ static void add_route(struct network_needs *n, const struct inet_diag_msg *m)
 	const struct in6_addr from = diag_address(m, m->id.idiag_src), to = diag_address(m, m->id.idiag_dst);
 	char key[1 + INET6_ADDRSTRLEN] = "*", text[INET6_ADDRSTRLEN];
 
-	if (n->routes == ROUTES_MAX || !address_is_specific(&to))
+	if (n->routes == ROUTES_MAX || !address_is_node_specific(&to))
 		return;
 	address_text(&to, key + 1);
 	if (!json_object_get(n->list, key)) {
@@ -163,21 +163,21 @@ static int add_connection(const struct nlmsghdr *nlh, void *arg)
 	if (!m->id.idiag_if) {
 		add_route(n, m);
 	} else if (m->id.idiag_if != n->interface && if_indextoname(m->id.idiag_if, name)) {
-		target_require_interface(n->list, name);
+		target_require_network_interface(n->list, name);
 		n->interface = m->id.idiag_if;
 	}
 	return MNL_CB_OK;
 }
 
-void target_require_network(json_t *list, const pid_t *pids)
+void target_require_network_settings(json_t *list, const pid_t *pids)
 {
 	struct network_needs n = {.list = list};
 
 	for (; pids && *pids; pids++)
 		open_sockets_each(n.pid = *pids, add_socket, &n);
 	/* A queue takes one entry more than its limit. */
-	target_require_limit(list, "net.unix.max_dgram_qlen", n.datagrams - 1, 0);
-	target_require_limit(list, "net.core.somaxconn", n.unaccepted - 1, 0);
+	target_require_sysctl_minimum(list, "net.unix.max_dgram_qlen", n.datagrams - 1, 0);
+	target_require_sysctl_minimum(list, "net.core.somaxconn", n.unaccepted - 1, 0);
 	if (n.n_connected) {
 		qsort(n.connected, n.n_connected, sizeof(ino_t), compare_inodes);
 		sock_diag_for_each(IPPROTO_TCP, ~(1U << TCP_LISTEN | 1U << TCP_TIME_WAIT), false,

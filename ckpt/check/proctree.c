@@ -10,19 +10,19 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
-void proctree_add_process(struct proctree *c, const struct proctree_process *p)
+void proctree_snapshot_add_process(struct proctree_snapshot *c, const struct proctree_process *p)
 {
 	c->process = grow(c->process, &c->process_size, c->processes * sizeof(*p), sizeof(*p));
 	c->process[c->processes++] = *p;
 }
 
-void proctree_add_file(struct proctree *c, const struct proctree_file *f)
+void proctree_snapshot_add_fd(struct proctree_snapshot *c, const struct proctree_open_fd *f)
 {
 	c->file = grow(c->file, &c->file_size, c->files * sizeof(*f), sizeof(*f));
 	c->file[c->files++] = *f;
 }
 
-void proctree_free(struct proctree *c)
+void proctree_snapshot_free(struct proctree_snapshot *c)
 {
 	free(c->process);
 	free(c->file);
@@ -37,13 +37,13 @@ static int by_pid(const void *a, const void *b)
 
 static int by_pid_and_fd(const void *a, const void *b)
 {
-	const struct proctree_file *x = a, *y = b;
+	const struct proctree_open_fd *x = a, *y = b;
 
 	return x->pid != y->pid ? (x->pid > y->pid) - (x->pid < y->pid) : (x->fd > y->fd) - (x->fd < y->fd);
 }
 
 /* Sorts both lists. grow() is called first so that qsort() never gets NULL. */
-static void sort(struct proctree *c)
+static void sort(struct proctree_snapshot *c)
 {
 	c->process =
 		grow(c->process, &c->process_size, c->processes * sizeof(*c->process), sizeof(*c->process));
@@ -101,7 +101,7 @@ static const struct proctree_process *skip_orphan_zombies(const struct proctree_
 	return p;
 }
 
-static int compare_processes(const struct proctree *was, const struct proctree *is,
+static int compare_processes(const struct proctree_snapshot *was, const struct proctree_snapshot *is,
 			     char error[CKPT_ERROR_MAX])
 {
 	const struct proctree_process *a_end = was->process + was->processes,
@@ -124,7 +124,7 @@ static int compare_processes(const struct proctree *was, const struct proctree *
 	return -EXDEV;
 }
 
-static const struct proctree_process *find(const struct proctree *c, pid_t pid)
+static const struct proctree_process *find(const struct proctree_snapshot *c, pid_t pid)
 {
 	const struct proctree_process key = {.pid = pid};
 
@@ -132,7 +132,7 @@ static const struct proctree_process *find(const struct proctree *c, pid_t pid)
 }
 
 /* Mirrors CRIU's search: the session can be restored if the parent is in it or an ancestor leads it. */
-static bool has_session(const struct proctree *c, const struct proctree_process *p, pid_t root)
+static bool has_session(const struct proctree_snapshot *c, const struct proctree_process *p, pid_t root)
 {
 	const struct proctree_process *above = find(c, p->parent);
 
@@ -144,7 +144,8 @@ static bool has_session(const struct proctree *c, const struct proctree_process 
 	return above;
 }
 
-static enum proctree_problem classify_process(const struct proctree *c, const struct proctree_process *p,
+static enum proctree_problem classify_process(const struct proctree_snapshot *c,
+					      const struct proctree_process *p,
 					      const struct proctree_process *root)
 {
 	const struct proctree_process *leader = find(c, p->group);
@@ -160,8 +161,8 @@ static enum proctree_problem classify_process(const struct proctree *c, const st
 	return has_session(c, p, root->pid) ? PROCTREE_RESTORABLE : PROCTREE_STRAY;
 }
 
-enum proctree_problem proctree_find_unrestorable(struct proctree *c, pid_t root,
-						 const struct proctree_process **who)
+enum proctree_problem proctree_find_unrestorable_process(struct proctree_snapshot *c, pid_t root,
+							 const struct proctree_process **who)
 {
 	const struct proctree_process *first;
 	enum proctree_problem is = PROCTREE_RESTORABLE;
@@ -179,13 +180,14 @@ enum proctree_problem proctree_find_unrestorable(struct proctree *c, pid_t root,
 
 static const char *const kinds[] = {"file", "pipe", "socket"};
 
-static int report_file_mismatch(char error[CKPT_ERROR_MAX], const struct proctree_file *f, const char *what)
+static int report_file_mismatch(char error[CKPT_ERROR_MAX], const struct proctree_open_fd *f,
+				const char *what)
 {
 	snprintf(error, CKPT_ERROR_MAX, "fd %d of process %d (a %s) %s", f->fd, f->pid, kinds[f->kind], what);
 	return -EXDEV;
 }
 
-static int compare_file(const struct proctree_file *was, const struct proctree_file *is,
+static int compare_file(const struct proctree_open_fd *was, const struct proctree_open_fd *is,
 			char error[CKPT_ERROR_MAX])
 {
 	if (was->kind != is->kind)
@@ -202,7 +204,7 @@ static int compare_file(const struct proctree_file *was, const struct proctree_f
 }
 
 struct pair {
-	const struct proctree_file *was, *is;
+	const struct proctree_open_fd *was, *is;
 };
 
 static int by_old_identity(const void *a, const void *b)
@@ -237,14 +239,15 @@ static int compare_sharing(struct pair *all, size_t n, char error[CKPT_ERROR_MAX
 	return 0;
 }
 
-static int compare_files(const struct proctree *was, const struct proctree *is, char error[CKPT_ERROR_MAX])
+static int compare_files(const struct proctree_snapshot *was, const struct proctree_snapshot *is,
+			 char error[CKPT_ERROR_MAX])
 {
 	_free_ struct pair *things = calloc(was->files + 1, sizeof(*things));
-	const struct proctree_file *b = is->file, *end = b + is->files;
+	const struct proctree_open_fd *b = is->file, *end = b + is->files;
 	size_t n = 0;
 	int err = things ? 0 : -ENOMEM;
 
-	for (const struct proctree_file *a = was->file; !err && a < was->file + was->files; a++) {
+	for (const struct proctree_open_fd *a = was->file; !err && a < was->file + was->files; a++) {
 		while (b < end && by_pid_and_fd(b, a) < 0)
 			b++;
 		if (b == end || by_pid_and_fd(a, b))
@@ -256,7 +259,8 @@ static int compare_files(const struct proctree *was, const struct proctree *is, 
 	return err ?: compare_sharing(things, n, error);
 }
 
-int proctree_compare(struct proctree *was, struct proctree *is, char error[CKPT_ERROR_MAX])
+int proctree_snapshot_compare(struct proctree_snapshot *was, struct proctree_snapshot *is,
+			      char error[CKPT_ERROR_MAX])
 {
 	sort(was);
 	sort(is);

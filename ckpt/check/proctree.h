@@ -30,7 +30,7 @@ enum proctree_kind { PROCTREE_FILE, PROCTREE_PIPE, PROCTREE_SOCKET };
 /* PROCTREE_LISTENS includes bound datagram sockets */
 enum proctree_state { PROCTREE_OTHER, PROCTREE_LISTENS, PROCTREE_CONNECTED };
 
-struct proctree_file {
+struct proctree_open_fd {
 	pid_t pid;
 	int fd;
 	enum proctree_kind kind;
@@ -39,23 +39,24 @@ struct proctree_file {
 	uint16_t port, peer; /* valid unless state is PROCTREE_OTHER */
 };
 
-struct proctree {
+struct proctree_snapshot {
 	struct proctree_process *process;
-	struct proctree_file *file;
+	struct proctree_open_fd *file;
 	size_t processes, files;
 	size_t process_size, file_size; /* allocated bytes */
 };
 
-void proctree_add_process(struct proctree *c, const struct proctree_process *p);
-void proctree_add_file(struct proctree *c, const struct proctree_file *f);
-void proctree_free(struct proctree *c);
+void proctree_snapshot_add_process(struct proctree_snapshot *c, const struct proctree_process *p);
+void proctree_snapshot_add_fd(struct proctree_snapshot *c, const struct proctree_open_fd *f);
+void proctree_snapshot_free(struct proctree_snapshot *c);
 
 /*
  * Checks that `is` contains everything in `was`, with the same relationships and no additional process.
  * Additional files are allowed, because CRIU keeps its own open until the processes resume. Returns 0, or
  * -EXDEV with the first difference in `error`. Sorts both snapshots.
  */
-int proctree_compare(struct proctree *was, struct proctree *is, char error[CKPT_ERROR_MAX]);
+int proctree_snapshot_compare(struct proctree_snapshot *was, struct proctree_snapshot *is,
+			      char error[CKPT_ERROR_MAX]);
 
 /*
  * Finds a process that CRIU cannot restore below `root`, the root process of the images. Sorts c.
@@ -71,17 +72,19 @@ enum proctree_problem {
 	PROCTREE_HEADLESS,
 	PROCTREE_DESERTED
 };
-enum proctree_problem proctree_find_unrestorable(struct proctree *c, pid_t root,
-						 const struct proctree_process **who);
+enum proctree_problem proctree_find_unrestorable_process(struct proctree_snapshot *c, pid_t root,
+							 const struct proctree_process **who);
 
 /* Takes a snapshot of the processes without their open files. Returns 0 or -errno. */
-int proctree_of_processes(struct proctree *c, const pid_t *pids);
+int proctree_snapshot_without_fds(struct proctree_snapshot *c, const pid_t *pids);
 /*
  * Take a snapshot of frozen processes, from the kernel or from the images. `connections` says whether the
  * images contain the TCP connections. `but` (may be NULL) lists fds to omit and must match those omitted
  * from `all`. Both return 0 or -errno.
  */
-int proctree_of_kernel(struct proctree *c, const pid_t *pids, const struct ckpt_open *all, bool connections);
-int proctree_of_images(struct proctree *c, const char *images, const struct fds_set *but, bool connections);
+int proctree_snapshot_from_kernel(struct proctree_snapshot *c, const pid_t *pids,
+				  const struct ckpt_fd_list *all, bool connections);
+int proctree_snapshot_from_images(struct proctree_snapshot *c, const char *images, const struct fds_set *but,
+				  bool connections);
 
 #endif

@@ -19,11 +19,11 @@ enum tree_field { TREE_PID = 1, TREE_PARENT, TREE_GROUP, TREE_SESSION, TREE_THRE
 enum pipe_field { PIPE_THING = 2 };
 
 struct reading {
-	struct proctree *proctree;
+	struct proctree_snapshot *proctree;
 	const struct fds_set *but;
 	int dir;
 	bool connections;
-	struct proctree_file *known; /* entries of files.img, sorted by file ID, which is stored in `fd` */
+	struct proctree_open_fd *known; /* entries of files.img, sorted by file ID, which is stored in `fd` */
 	size_t n, size;
 	pid_t pid;
 	uint64_t files;
@@ -31,17 +31,17 @@ struct reading {
 
 /* Calls fn for each message of an image. Returns 0 or -errno. */
 static int each_message(struct reading *r, const char *image, uint32_t kind,
-			void (*fn)(struct reading *r, struct rpc_reader m))
+			void (*fn)(struct reading *r, struct protobuf_reader m))
 {
 	_free_ unsigned char *data = NULL;
-	struct rpc_reader file, message;
+	struct protobuf_reader file, message;
 	size_t size = 0;
 	int err = criu_image_load(r->dir, image, &data, &size);
 
 	if (err)
 		return err;
-	file = (struct rpc_reader){data, data + size};
-	err = criu_image_begin(&file, kind);
+	file = (struct protobuf_reader){data, data + size};
+	err = criu_image_check_and_skip_magic(&file, kind);
 	while (!err && (err = criu_image_next_entry(&file, &message)) > 0) {
 		fn(r, message);
 		err = 0;
@@ -51,12 +51,12 @@ static int each_message(struct reading *r, const char *image, uint32_t kind,
 
 /* ---- processes ------------------------------------------------------------------------------------ */
 
-static void take_process(struct reading *r, struct rpc_reader m)
+static void take_process(struct reading *r, struct protobuf_reader m)
 {
 	struct proctree_process p = {0};
-	struct rpc_field f;
+	struct protobuf_field f;
 
-	while (rpc_next_field(&m, &f) > 0)
+	while (protobuf_decode_next_field(&m, &f) > 0)
 		switch (f.number) {
 		case TREE_PID:
 			p.pid = (pid_t)f.value;
@@ -74,7 +74,7 @@ static void take_process(struct reading *r, struct rpc_reader m)
 			p.threads++;
 			break;
 		}
-	proctree_add_process(r->proctree, &p);
+	proctree_snapshot_add_process(r->proctree, &p);
 }
 
 /* ---- files ---------------------------------------------------------------------------------------- */
@@ -85,13 +85,13 @@ static bool has_peer(uint64_t state)
 	return state != TCP_SYN_SENT && state != TCP_CLOSE;
 }
 
-static void take_inet(struct proctree_file *f, struct rpc_reader sock, bool connections)
+static void take_inet(struct proctree_open_fd *f, struct protobuf_reader sock, bool connections)
 {
-	bool stream = criu_read_field(sock, INET_TYPE).value == SOCK_STREAM;
-	uint64_t state = criu_read_field(sock, INET_STATE).value;
+	bool stream = protobuf_get_field(sock, INET_TYPE).value == SOCK_STREAM;
+	uint64_t state = protobuf_get_field(sock, INET_STATE).value;
 
-	f->port = (uint16_t)criu_read_field(sock, INET_PORT).value;
-	f->peer = f->port ? (uint16_t)criu_read_field(sock, INET_PEER).value : 0;
+	f->port = (uint16_t)protobuf_get_field(sock, INET_PORT).value;
+	f->peer = f->port ? (uint16_t)protobuf_get_field(sock, INET_PEER).value : 0;
 	if (f->peer)
 		f->state = !stream || (connections && has_peer(state)) ? PROCTREE_CONNECTED : PROCTREE_OTHER;
 	else if (f->port && (!stream || state == TCP_LISTEN))
@@ -102,20 +102,20 @@ static void take_inet(struct proctree_file *f, struct rpc_reader sock, bool conn
  * A pipe can be reopened and so may have several file IDs; a socket has exactly one. Named pipes get no
  * identity: the images store only part of the inode number, which is also not unique across file systems.
  */
-static void add_file_entry(struct reading *r, struct rpc_reader entry)
+static void add_file_entry(struct reading *r, struct protobuf_reader entry)
 {
-	struct proctree_file f = {.fd = (int)criu_read_field(entry, ENTRY_ID).value};
-	struct rpc_reader inet = criu_read_field(entry, ENTRY_INET).bytes;
-	struct rpc_reader pipe = criu_read_field(entry, ENTRY_PIPE).bytes;
+	struct proctree_open_fd f = {.fd = (int)protobuf_get_field(entry, ENTRY_ID).value};
+	struct protobuf_reader inet = protobuf_get_field(entry, ENTRY_INET).bytes;
+	struct protobuf_reader pipe = protobuf_get_field(entry, ENTRY_PIPE).bytes;
 
-	if (criu_read_field(entry, ENTRY_FIFO).number) {
+	if (protobuf_get_field(entry, ENTRY_FIFO).number) {
 		f.kind = PROCTREE_PIPE;
 	} else if (pipe.at) {
 		f.kind = PROCTREE_PIPE;
-		f.thing = 1ULL << 32 | criu_read_field(pipe, PIPE_THING).value;
-	} else if (inet.at || criu_read_field(entry, ENTRY_UNIX).number ||
-		   criu_read_field(entry, ENTRY_PACKET).number ||
-		   criu_read_field(entry, ENTRY_NETLINK).number) {
+		f.thing = 1ULL << 32 | protobuf_get_field(pipe, PIPE_THING).value;
+	} else if (inet.at || protobuf_get_field(entry, ENTRY_UNIX).number ||
+		   protobuf_get_field(entry, ENTRY_PACKET).number ||
+		   protobuf_get_field(entry, ENTRY_NETLINK).number) {
 		f.kind = PROCTREE_SOCKET;
 		f.thing = (uint32_t)f.fd;
 	}
@@ -127,28 +127,28 @@ static void add_file_entry(struct reading *r, struct rpc_reader entry)
 
 static int by_number(const void *a, const void *b)
 {
-	const struct proctree_file *x = a, *y = b;
+	const struct proctree_open_fd *x = a, *y = b;
 
 	return (x->fd > y->fd) - (x->fd < y->fd);
 }
 
-static void add_open_fd(struct reading *r, struct rpc_reader m)
+static void add_open_fd(struct reading *r, struct protobuf_reader m)
 {
-	struct proctree_file key = {.fd = (int)criu_read_field(m, FD_ID).value}, f = {0};
-	const struct proctree_file *known = r->n ? bsearch(&key, r->known, r->n, sizeof(key), by_number)
-						 : NULL;
+	struct proctree_open_fd key = {.fd = (int)protobuf_get_field(m, FD_ID).value}, f = {0};
+	const struct proctree_open_fd *known = r->n ? bsearch(&key, r->known, r->n, sizeof(key), by_number)
+						    : NULL;
 
 	if (known)
 		f = *known;
 	f.pid = r->pid;
-	f.fd = (int)criu_read_field(m, FD_NUMBER).value;
+	f.fd = (int)protobuf_get_field(m, FD_NUMBER).value;
 	if (!fds_set_contains(r->but, f.pid, f.fd))
-		proctree_add_file(r->proctree, &f);
+		proctree_snapshot_add_fd(r->proctree, &f);
 }
 
-static void take_ids(struct reading *r, struct rpc_reader m)
+static void take_ids(struct reading *r, struct protobuf_reader m)
 {
-	r->files = criu_read_field(m, IDS_FILES).value;
+	r->files = protobuf_get_field(m, IDS_FILES).value;
 }
 
 static int read_fds(struct reading *r, struct proctree_process *p)
@@ -168,7 +168,8 @@ static int read_fds(struct reading *r, struct proctree_process *p)
 	return err == -ENOENT ? 0 : err; /* the process has no open files */
 }
 
-int proctree_of_images(struct proctree *c, const char *images, const struct fds_set *but, bool connections)
+int proctree_snapshot_from_images(struct proctree_snapshot *c, const char *images, const struct fds_set *but,
+				  bool connections)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct reading r = {.proctree = c, .but = but, .dir = dir, .connections = connections};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Takes a process-tree snapshot from /proc. See proctree.h. Open files come from the list that
- * ckpt_open_sockets_read() builds anyway.
+ * ckpt_fd_list_read() builds anyway.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -67,7 +67,7 @@ static int read_process(pid_t pid, struct proctree_process *p)
 }
 
 /* Translates `pid` to the application's namespace. Returns 0 if it is not in the snapshot. */
-static pid_t inner(const struct proctree *c, const pid_t *pids, pid_t pid)
+static pid_t inner(const struct proctree_snapshot *c, const pid_t *pids, pid_t pid)
 {
 	for (size_t i = 0; i < c->processes; i++)
 		if (pids[i] == pid)
@@ -75,13 +75,13 @@ static pid_t inner(const struct proctree *c, const pid_t *pids, pid_t pid)
 	return 0;
 }
 
-int proctree_of_processes(struct proctree *c, const pid_t *pids)
+int proctree_snapshot_without_fds(struct proctree_snapshot *c, const pid_t *pids)
 {
 	struct proctree_process p;
 	int err = 0;
 
 	for (const pid_t *pid = pids; pid && *pid && !(err = read_process(*pid, &p)); pid++)
-		proctree_add_process(c, &p);
+		proctree_snapshot_add_process(c, &p);
 	for (size_t i = 0; !err && i < c->processes; i++)
 		c->process[i].parent = inner(c, pids, c->process[i].parent);
 	return err;
@@ -90,7 +90,7 @@ int proctree_of_processes(struct proctree *c, const pid_t *pids)
 /* ---- files ---------------------------------------------------------------------------------------- */
 
 struct reading {
-	struct proctree *proctree;
+	struct proctree_snapshot *proctree;
 	const pid_t *pids;
 	bool connections;
 	pid_t pid, inner; /* cached PID translation for the previous file */
@@ -117,9 +117,9 @@ static __be16 port(int fd, int (*name)(int, struct sockaddr *, socklen_t *))
 }
 
 /* Queries the same data that bpf/migrate/open_sockets.bpf.c reports, using system calls. */
-static struct open_socket query_socket(const struct ckpt_fd *f)
+static struct open_socket query_socket(const struct ckpt_process_fd *f)
 {
-	_close_ int fd = fds_duplicate(f);
+	_close_ int fd = fds_dup_from_process(f);
 	struct open_socket s = {0};
 
 	if (fd < 0)
@@ -131,7 +131,7 @@ static struct open_socket query_socket(const struct ckpt_fd *f)
 	return s;
 }
 
-static void describe_socket(struct proctree_file *c, const struct ckpt_fd *f, bool connections)
+static void describe_socket(struct proctree_open_fd *c, const struct ckpt_process_fd *f, bool connections)
 {
 	const struct open_socket s = f->socket.family ? f->socket : query_socket(f);
 	bool stream = s.type == SOCK_STREAM;
@@ -144,10 +144,10 @@ static void describe_socket(struct proctree_file *c, const struct ckpt_fd *f, bo
 		c->state = PROCTREE_LISTENS;
 }
 
-static void add_open_file(void *arg, const struct ckpt_fd *f)
+static void add_open_file(void *arg, const struct ckpt_process_fd *f)
 {
 	struct reading *r = arg;
-	struct proctree_file c = {.fd = f->fd};
+	struct proctree_open_fd c = {.fd = f->fd};
 
 	if (f->pid != r->pid)
 		r->inner = inner(r->proctree, r->pids, f->pid);
@@ -161,15 +161,16 @@ static void add_open_file(void *arg, const struct ckpt_fd *f)
 		c.thing = (uint64_t)f->st.st_dev << 40 ^ f->st.st_ino;
 	if (c.kind == PROCTREE_SOCKET)
 		describe_socket(&c, f, r->connections);
-	proctree_add_file(r->proctree, &c);
+	proctree_snapshot_add_fd(r->proctree, &c);
 }
 
-int proctree_of_kernel(struct proctree *c, const pid_t *pids, const struct ckpt_open *all, bool connections)
+int proctree_snapshot_from_kernel(struct proctree_snapshot *c, const pid_t *pids,
+				  const struct ckpt_fd_list *all, bool connections)
 {
 	struct reading r = {c, pids, connections, 0, 0};
-	int err = proctree_of_processes(c, pids);
+	int err = proctree_snapshot_without_fds(c, pids);
 
 	if (!err)
-		open_each(all, add_open_file, &r);
+		ckpt_fd_list_for_each(all, add_open_file, &r);
 	return err;
 }

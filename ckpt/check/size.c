@@ -37,7 +37,7 @@ static void count_process(pid_t pid)
 		open_sockets_each(pid, count_connection, NULL);
 }
 
-json_t *ckpt_estimate_app_size(const pid_t *pids)
+json_t *ckpt_count_app_resources(const pid_t *pids)
 {
 	size = (struct size){0};
 	for (; pids && *pids; pids++)

@@ -10,6 +10,6 @@
  * Returns {"processes", "threads", "mappings", "descriptors", "connections"}. "descriptors" excludes the
  * connections. check_data.h adds the fields for data directories.
  */
-json_t *ckpt_estimate_app_size(const pid_t *pids);
+json_t *ckpt_count_app_resources(const pid_t *pids);
 
 #endif

@@ -11,24 +11,24 @@
 #include "ckpt/check/verify.h"
 #include "userland/lib/util/cleanup.h"
 
-int ckpt_verify(enum ckpt_side side, const pid_t *pids, const struct ckpt_open *all, const char *images,
-		enum ckpt_tcp tcp, char error[CKPT_ERROR_MAX])
+int ckpt_verify_images_match_processes(enum ckpt_side side, const pid_t *pids, const struct ckpt_fd_list *all,
+				       const char *images, enum ckpt_tcp tcp, char error[CKPT_ERROR_MAX])
 {
-	_cleanup_(proctree_free) struct proctree kernel = {0};
-	_cleanup_(proctree_free) struct proctree written = {0};
+	_cleanup_(proctree_snapshot_free) struct proctree_snapshot kernel = {0};
+	_cleanup_(proctree_snapshot_free) struct proctree_snapshot written = {0};
 	struct fds_set carried = {0};
 	int err;
 
 	if (tcp == CKPT_TCP_MODULE)
 		ckpt_conns_plain(images, &carried);
-	err = proctree_of_kernel(&kernel, pids, all, tcp == CKPT_TCP_IMAGES)
-		      ?: proctree_of_images(&written, images, &carried, tcp == CKPT_TCP_IMAGES);
+	err = proctree_snapshot_from_kernel(&kernel, pids, all, tcp == CKPT_TCP_IMAGES)
+		      ?: proctree_snapshot_from_images(&written, images, &carried, tcp == CKPT_TCP_IMAGES);
 	free(carried.names);
 	if (err) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot verify the images against the processes: %s",
 			 strerror(-err));
 		return err;
 	}
-	return side == CKPT_AFTER_DUMP ? proctree_compare(&kernel, &written, error)
-				       : proctree_compare(&written, &kernel, error);
+	return side == CKPT_AFTER_DUMP ? proctree_snapshot_compare(&kernel, &written, error)
+				       : proctree_snapshot_compare(&written, &kernel, error);
 }

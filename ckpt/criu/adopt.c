@@ -18,14 +18,14 @@ int adopt_mark(const char *images, pid_t root)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_free_ unsigned char *data = NULL;
-	struct rpc_reader core;
+	struct protobuf_reader core;
 	char image[32], pid[16];
 	int err;
 
 	snprintf(image, sizeof(image), "core-%d.img", root);
 	snprintf(pid, sizeof(pid), "%d", root);
 	err = dir < 0 ? -errno : criu_image_load_single_entry(dir, image, CRIU_IMAGE_CORE, &data, &core);
-	if (err || !criu_read_field(criu_read_field(core, CORE_TASK).bytes, TASK_ADOPTS).value)
+	if (err || !protobuf_get_field(protobuf_get_field(core, CORE_TASK).bytes, TASK_ADOPTS).value)
 		return err;
 	return symlinkat(pid, dir, ADOPT_LINK) < 0 ? -errno : 0;
 }

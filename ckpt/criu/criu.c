@@ -90,7 +90,7 @@ static void error_from_log(struct ckpt_job *j, const char *log, const char *what
  * Keys that do not fit in the message are dropped. CRIU then saves those files in the images, as it does
  * for all unlinked files.
  */
-static void put_external(struct criu_rpc *m, json_t *keys)
+static void put_external(struct protobuf_writer *m, json_t *keys)
 {
 	json_t *key;
 	size_t i;
@@ -100,45 +100,46 @@ static void put_external(struct criu_rpc *m, json_t *keys)
 		const char *text = json_string_value(key) ?: "";
 
 		if (*text && m->len + strlen(text) + REQUEST_OVERHEAD < sizeof(m->data))
-			rpc_put_text(m, CRIU_OPTS_EXTERNAL, text);
+			protobuf_put_string(m, CRIU_OPTS_EXTERNAL, text);
 	}
 }
 
-static void put_inherited(struct criu_rpc *m, const char *key, int fd)
+static void put_inherited(struct protobuf_writer *m, const char *key, int fd)
 {
-	struct criu_rpc entry = {0};
+	struct protobuf_writer entry = {0};
 
-	rpc_put_text(&entry, CRIU_INHERIT_KEY, key);
-	rpc_put_int(&entry, CRIU_INHERIT_FD, (uint64_t)fd);
-	rpc_put_message(m, CRIU_OPTS_INHERIT_FD, &entry);
+	protobuf_put_string(&entry, CRIU_INHERIT_KEY, key);
+	protobuf_put_varint(&entry, CRIU_INHERIT_FD, (uint64_t)fd);
+	protobuf_put_nested_message(m, CRIU_OPTS_INHERIT_FD, &entry);
 }
 
 /* The image directory is passed as an fd number of this process, which CRIU opens through /proc. */
-static void put_options(struct criu_rpc *m, const struct criu *c)
+static void put_options(struct protobuf_writer *m, const struct criu_process *c)
 {
 	const struct ckpt_job *j = c->job;
 	bool restore = c->type == CRIU_RESTORE;
 
-	rpc_put_int(m, CRIU_OPTS_IMAGES_DIR_FD, (uint64_t)c->dir);
+	protobuf_put_varint(m, CRIU_OPTS_IMAGES_DIR_FD, (uint64_t)c->dir);
 	if (!restore)
-		rpc_put_int(m, CRIU_OPTS_PID, (uint64_t)j->root);
+		protobuf_put_varint(m, CRIU_OPTS_PID, (uint64_t)j->root);
 	if (!restore && j->parent)
-		rpc_put_text(m, CRIU_OPTS_PARENT_IMG, j->parent);
+		protobuf_put_string(m, CRIU_OPTS_PARENT_IMG, j->parent);
 	if (c->type == CRIU_SINGLE_PRE_DUMP || (!restore && j->parent))
-		rpc_put_int(m, CRIU_OPTS_TRACK_MEM, 1);
-	rpc_put_int(m, j->tcp != CKPT_TCP_IMAGES ? CRIU_OPTS_TCP_CLOSE : CRIU_OPTS_TCP_ESTABLISHED, 1);
-	rpc_put_int(m, CRIU_OPTS_TCP_SKIP_IN_FLIGHT, 1); /* see ckpt_socket_queues_save() */
-	rpc_put_int(m, CRIU_OPTS_EXT_UNIX_SK, 1);
-	rpc_put_int(m, CRIU_OPTS_FILE_LOCKS, 1);
-	rpc_put_int(m, CRIU_OPTS_LINK_REMAP, 1);
-	rpc_put_int(m, CRIU_OPTS_LOG_LEVEL, LOG_LEVEL);
-	rpc_put_text(m, CRIU_OPTS_LOG_FILE, restore ? CKPT_LOG_RESTORE : CKPT_LOG_DUMP);
-	rpc_put_int(m, CRIU_OPTS_NOTIFY_SCRIPTS, 1);
-	rpc_put_int(m, CRIU_OPTS_MANAGE_CGROUPS_MODE, CRIU_CG_IGNORE);
-	rpc_put_int(m, CRIU_OPTS_GHOST_LIMIT, CRIU_GHOST_LIMIT);
-	rpc_put_int(m, CRIU_OPTS_NETWORK_LOCK, CRIU_NETWORK_LOCK_SKIP);
+		protobuf_put_varint(m, CRIU_OPTS_TRACK_MEM, 1);
+	protobuf_put_varint(m, j->tcp != CKPT_TCP_IMAGES ? CRIU_OPTS_TCP_CLOSE : CRIU_OPTS_TCP_ESTABLISHED,
+			    1);
+	protobuf_put_varint(m, CRIU_OPTS_TCP_SKIP_IN_FLIGHT, 1); /* see ckpt_socket_queues_save() */
+	protobuf_put_varint(m, CRIU_OPTS_EXT_UNIX_SK, 1);
+	protobuf_put_varint(m, CRIU_OPTS_FILE_LOCKS, 1);
+	protobuf_put_varint(m, CRIU_OPTS_LINK_REMAP, 1);
+	protobuf_put_varint(m, CRIU_OPTS_LOG_LEVEL, LOG_LEVEL);
+	protobuf_put_string(m, CRIU_OPTS_LOG_FILE, restore ? CKPT_LOG_RESTORE : CKPT_LOG_DUMP);
+	protobuf_put_varint(m, CRIU_OPTS_NOTIFY_SCRIPTS, 1);
+	protobuf_put_varint(m, CRIU_OPTS_MANAGE_CGROUPS_MODE, CRIU_CG_IGNORE);
+	protobuf_put_varint(m, CRIU_OPTS_GHOST_LIMIT, CRIU_GHOST_LIMIT);
+	protobuf_put_varint(m, CRIU_OPTS_NETWORK_LOCK, CRIU_NETWORK_LOCK_SKIP);
 	if (j->root != j->init)
-		rpc_put_int(m, restore ? CRIU_OPTS_RST_SIBLING : CRIU_OPTS_SHELL_JOB, 1);
+		protobuf_put_varint(m, restore ? CRIU_OPTS_RST_SIBLING : CRIU_OPTS_SHELL_JOB, 1);
 	for (int i = 0; restore && i < 3; i++) {
 		char key[64];
 
@@ -148,23 +149,24 @@ static void put_options(struct criu_rpc *m, const struct criu *c)
 	if (restore && nested_pids())
 		put_inherited(m, NESTED_WORKER_KEY, WORKER_FD);
 	for (size_t i = 0; i < json_array_size(j->watched); i++)
-		rpc_put_text(m, CRIU_OPTS_IRMAP_SCAN_PATHS, json_string_value(json_array_get(j->watched, i)));
+		protobuf_put_string(m, CRIU_OPTS_IRMAP_SCAN_PATHS,
+				    json_string_value(json_array_get(j->watched, i)));
 }
 
-static int send_message(const struct criu *c, const struct criu_rpc *m)
+static int send_message(const struct criu_process *c, const struct protobuf_writer *m)
 {
 	if (m->failed)
 		return -EMSGSIZE;
 	return send(c->sock, m->data, m->len, MSG_NOSIGNAL) < 0 ? -errno : 0;
 }
 
-static int send_request(const struct criu *c)
+static int send_request(const struct criu_process *c)
 {
-	struct criu_rpc req = {0}, opts = {0};
+	struct protobuf_writer req = {0}, opts = {0};
 
 	put_options(&opts, c);
-	rpc_put_int(&req, CRIU_REQ_TYPE, (uint64_t)c->type);
-	rpc_put_message(&req, CRIU_REQ_OPTS, &opts);
+	protobuf_put_varint(&req, CRIU_REQ_TYPE, (uint64_t)c->type);
+	protobuf_put_nested_message(&req, CRIU_REQ_OPTS, &opts);
 	return send_message(c, &req);
 }
 
@@ -172,18 +174,18 @@ static int send_request(const struct criu *c)
  * Replies to a notification, telling CRIU to continue or to roll back. A dump takes its external files from the
  * reply at CRIU_ALL_STOPPED, when the processes can open no more.
  */
-static int reply_to_notify(struct criu *c, bool go_on)
+static int reply_to_notify(struct criu_process *c, bool go_on)
 {
-	struct criu_rpc req = {0}, opts = {0};
+	struct protobuf_writer req = {0}, opts = {0};
 
 	c->waits = false;
 	if (c->type == CRIU_DUMP) {
-		rpc_put_int(&opts, CRIU_OPTS_IMAGES_DIR_FD, (uint64_t)c->dir); /* a required field */
+		protobuf_put_varint(&opts, CRIU_OPTS_IMAGES_DIR_FD, (uint64_t)c->dir); /* a required field */
 		put_external(&opts, c->job->external);
-		rpc_put_message(&req, CRIU_REQ_OPTS, &opts);
+		protobuf_put_nested_message(&req, CRIU_REQ_OPTS, &opts);
 	}
-	rpc_put_int(&req, CRIU_REQ_TYPE, CRIU_NOTIFY);
-	rpc_put_int(&req, CRIU_REQ_NOTIFY_SUCCESS, go_on);
+	protobuf_put_varint(&req, CRIU_REQ_TYPE, CRIU_NOTIFY);
+	protobuf_put_varint(&req, CRIU_REQ_NOTIFY_SUCCESS, go_on);
 	return send_message(c, &req);
 }
 
@@ -281,7 +283,7 @@ pid_t ckpt_fork_with_pid(pid_t pid)
 	return fork_at(pid, 0);
 }
 
-static int start_program(struct criu *c)
+static int start_program(struct criu_process *c)
 {
 	bool restore = c->type == CRIU_RESTORE;
 	int p[2];
@@ -311,7 +313,7 @@ static void boost_self(void)
 	sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &param);
 }
 
-void criu_raise_priority(const struct criu *c)
+void criu_raise_priority(const struct criu_process *c)
 {
 	const struct sched_param param = {.sched_priority = CKPT_RT_PRIORITY};
 
@@ -324,7 +326,7 @@ void criu_raise_priority(const struct criu *c)
  * The first image that a restore opens is initially a FIFO, so CRIU can finish its start-up long before the
  * images arrive. Returns the write end, or -errno if CRIU has exited.
  */
-static int wait_at_first_image(const struct criu *c)
+static int wait_at_first_image(const struct criu_process *c)
 {
 	struct pollfd p = {.fd = c->sock, .events = POLLIN};
 	int fd = -1;
@@ -352,7 +354,7 @@ static int make_first_fifo(int dir)
 	return mkfifoat(dir, CKPT_FIRST, 0600);
 }
 
-static int give_first_image(struct criu *c)
+static int give_first_image(struct criu_process *c)
 {
 	_close_ int pipe = c->first_image;
 	_close_ int fd = -1;
@@ -371,7 +373,7 @@ static int give_first_image(struct criu *c)
 
 /*
  * For a restore, clones the mount of the image directory so that CRIU can follow symlinks there despite
- * ckpt_set_nofollow().
+ * ckpt_set_mounts_nosymfollow().
  */
 static int open_images(const char *dir, bool restore)
 {
@@ -384,7 +386,7 @@ static int open_images(const char *dir, bool restore)
 	return fd;
 }
 
-bool criu_lacks_library(pid_t criu)
+bool criu_is_preload_library_missing(pid_t criu)
 {
 	_procfs_ struct procfs maps = procfs_open(criu, "maps");
 
@@ -396,12 +398,12 @@ bool criu_lacks_library(pid_t criu)
 
 /* ---- stepping through the points ---- */
 
-int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type type)
+int criu_start_process(struct criu_process *c, struct ckpt_job *j, enum criu_req_type type)
 {
 	bool restore = type == CRIU_RESTORE;
 	int err;
 
-	*c = (struct criu){.job = j, .type = type, .sock = -1, .first_image = -1};
+	*c = (struct criu_process){.job = j, .type = type, .sock = -1, .first_image = -1};
 	c->dir = open_images(j->dir, restore);
 	if (c->dir < 0 || (restore && make_first_fifo(c->dir) < 0)) {
 		err = -errno;
@@ -418,7 +420,7 @@ int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type type)
 	return err;
 }
 
-static int recv_response(const struct criu *c, struct criu_response *r)
+static int recv_response(const struct criu_process *c, struct criu_rpc_response *r)
 {
 	char buf[16384];
 	ssize_t n;
@@ -428,10 +430,10 @@ static int recv_response(const struct criu *c, struct criu_response *r)
 	while (n < 0 && errno == EINTR);
 	if (n <= 0)
 		return -ECONNRESET;
-	return rpc_parse(buf, (size_t)n, r) < 0 ? -EPROTO : 0;
+	return criu_rpc_parse_response(buf, (size_t)n, r) < 0 ? -EPROTO : 0;
 }
 
-static int check_plugin(const struct criu *c)
+static int check_plugin(const struct criu_process *c)
 {
 	ssize_t len = readlinkat(c->dir, CRIU_FAILURE_LINK, c->job->error, CKPT_ERROR_MAX - 1);
 
@@ -442,9 +444,9 @@ static int check_plugin(const struct criu *c)
 }
 
 /* If `point` is NULL, runs CRIU to completion. */
-int criu_run_until_event(struct criu *c, const char *point)
+int criu_run_until_notification(struct criu_process *c, const char *point)
 {
-	struct criu_response r = {0};
+	struct criu_rpc_response r = {0};
 	int err = 0;
 
 	c->touched |= c->waits || c->first_image >= 0;
@@ -466,10 +468,10 @@ int criu_run_until_event(struct criu *c, const char *point)
 }
 
 /* If the worker has replied already, CRIU takes this reply for the one to its next notification. */
-int criu_resume(int sock)
+int criu_complete_orphaned_restore(int sock)
 {
-	struct criu c = {.sock = sock};
-	struct criu_response r = {0};
+	struct criu_process c = {.sock = sock};
+	struct criu_rpc_response r = {0};
 
 	reply_to_notify(&c, true);
 	if (recv_response(&c, &r) < 0)
@@ -499,7 +501,7 @@ static int wait_criu(pid_t pid)
 	return status;
 }
 
-static void explain_exit(const struct criu *c, int status)
+static void explain_exit(const struct criu_process *c, int status)
 {
 	const char *name = c->type == CRIU_RESTORE ? "restore" : c->type == CRIU_DUMP ? "dump" : "pre-dump";
 	char what[128];
@@ -514,7 +516,7 @@ static void explain_exit(const struct criu *c, int status)
 	error_from_log(c->job, c->type == CRIU_RESTORE ? CKPT_LOG_RESTORE : CKPT_LOG_DUMP, what);
 }
 
-int criu_finish_process(struct criu *c, int err)
+int criu_finish_or_roll_back(struct criu_process *c, int err)
 {
 	bool refused = err && (c->waits || c->first_image >= 0); /* one of the caller's steps failed */
 	int status;
@@ -522,9 +524,9 @@ int criu_finish_process(struct criu *c, int err)
 	if (c->pid > 0 && refused && !c->touched)
 		kill(c->pid, SIGKILL);
 	else if (refused && reply_to_notify(c, false) == 0)
-		criu_run_until_event(c, NULL);
+		criu_run_until_notification(c, NULL);
 	else if (!err)
-		err = criu_run_until_event(c, NULL);
+		err = criu_run_until_notification(c, NULL);
 	close_fd(&c->first_image);
 	close_fd(&c->sock);
 	close_fd(&c->dir);

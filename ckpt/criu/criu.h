@@ -3,12 +3,12 @@
  * Drives one CRIU run from one notification point to the next. At each point CRIU waits while the caller
  * does its own work.
  *
- *   criu_start()  starts CRIU; a restore proceeds as far as it can without images
- *   criu_run_until_event()  lets CRIU continue to the given point
- *   criu_finish_process()    lets CRIU finish, or makes it roll back
+ *   criu_start_process()  starts CRIU; a restore proceeds as far as it can without images
+ *   criu_run_until_notification()  lets CRIU continue to the given point
+ *   criu_finish_or_roll_back()    lets CRIU finish, or makes it roll back
  *
  * Errors are negative errnos. When a step of CRIU or of the caller fails, skip the remaining points and
- * pass the error to criu_finish_process().
+ * pass the error to criu_finish_or_roll_back().
  */
 #ifndef SSI_CKPT_CRIU_H
 #define SSI_CKPT_CRIU_H
@@ -33,7 +33,7 @@
 
 /*
  * A symlink in the image directory. It holds the plugin's message if the plugin has killed the restored
- * processes before they ran. criu_until(CRIU_COULD_RUN) and criu_finish_process() then return -ENOTRECOVERABLE.
+ * processes before they ran. criu_until(CRIU_COULD_RUN) and criu_finish_or_roll_back() then return -ENOTRECOVERABLE.
  */
 #define CRIU_FAILURE_LINK "plugin-failure"
 
@@ -47,7 +47,7 @@
 
 #define CRIU_GHOST_LIMIT (1U << 30) /* bytes of a deleted file that a dump copies into the images */
 
-struct criu {
+struct criu_process {
 	struct ckpt_job *job;	 /* borrowed */
 	enum criu_req_type type; /* CRIU_DUMP, CRIU_SINGLE_PRE_DUMP or CRIU_RESTORE */
 	pid_t pid;		 /* 0 if not started */
@@ -59,29 +59,29 @@ struct criu {
 	bool touched;		 /* CRIU has been released from the first point */
 };
 
-int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type type);
-int criu_run_until_event(struct criu *c, const char *point);
+int criu_start_process(struct criu_process *c, struct ckpt_job *j, enum criu_req_type type);
+int criu_run_until_notification(struct criu_process *c, const char *point);
 /*
  * Completes a restore in place of a killed worker that had reached CRIU_COULD_RUN. `sock` is a duplicate of
  * its socket. Returns 0 once the processes run.
  */
-int criu_resume(int sock);
+int criu_complete_orphaned_restore(int sock);
 /* Gives CRIU real-time priority from now on, because its run time counts towards the freeze. */
-void criu_raise_priority(const struct criu *c);
+void criu_raise_priority(const struct criu_process *c);
 /*
  * `err` is 0 or the error of the failed step. On error, restored processes are killed and dumped processes
  * resume. Returns 0 or -errno. If the caller's own step failed, the result is -ECANCELED and job->error is
  * left as it is. Otherwise job->error receives the errors from CRIU's log.
  */
-int criu_finish_process(struct criu *c, int err);
+int criu_finish_or_roll_back(struct criu_process *c, int err);
 
 /* During a dump, CRIU maps its code and a stack for each thread into a process. */
-static inline int64_t criu_parasite_kib(int64_t threads)
+static inline int64_t criu_parasite_size_kib(int64_t threads)
 {
 	return 256 + 32 * threads;
 }
 
 /* Returns true if netssi's library is not preloaded into a CRIU that has opened its first image. */
-bool criu_lacks_library(pid_t criu);
+bool criu_is_preload_library_missing(pid_t criu);
 
 #endif

@@ -14,25 +14,26 @@
 
 #define TREE_PID 1
 
-static int open_image(int dir, const char *name, uint32_t kind, unsigned char **data, struct rpc_reader *out)
+static int open_image(int dir, const char *name, uint32_t kind, unsigned char **data,
+		      struct protobuf_reader *out)
 {
 	size_t size = 0;
 	int err = criu_image_load(dir, name, data, &size);
 
 	if (err)
 		return err;
-	*out = (struct rpc_reader){*data, *data + size};
-	return criu_image_begin(out, kind);
+	*out = (struct protobuf_reader){*data, *data + size};
+	return criu_image_check_and_skip_magic(out, kind);
 }
 
 int criu_processes_each(int dir, int (*fn)(void *arg, pid_t pid), void *arg)
 {
 	_free_ unsigned char *data = NULL;
-	struct rpc_reader tree, process;
+	struct protobuf_reader tree, process;
 	int err = open_image(dir, "pstree.img", CRIU_IMAGE_TREE, &data, &tree);
 
 	while (!err && (err = criu_image_next_entry(&tree, &process)) > 0)
-		err = fn(arg, (pid_t)criu_read_field(process, TREE_PID).value);
+		err = fn(arg, (pid_t)protobuf_get_field(process, TREE_PID).value);
 	return err;
 }
 
@@ -40,11 +41,11 @@ struct search {
 	int dir;
 	struct wanted {
 		uint64_t id;
-		struct rpc_reader entry;
+		struct protobuf_reader entry;
 		bool found;
 	} *list; /* sorted by ID */
 	size_t n, size;
-	int (*fn)(void *arg, struct rpc_reader entry, const struct ckpt_fd *f, int fd);
+	int (*fn)(void *arg, struct protobuf_reader entry, const struct ckpt_process_fd *f, int fd);
 	void *arg;
 };
 
@@ -55,25 +56,25 @@ static int by_id(const void *a, const void *b)
 	return (x->id > y->id) - (x->id < y->id);
 }
 
-static int visit_descriptor(struct search *s, pid_t pid, struct rpc_reader descriptor)
+static int visit_descriptor(struct search *s, pid_t pid, struct protobuf_reader descriptor)
 {
-	const struct ckpt_fd f = {.pid = nested_pid_outer(pid),
-				  .fd = (int)criu_read_field(descriptor, FD_NUMBER).value};
-	const struct wanted key = {.id = criu_read_field(descriptor, FD_ID).value};
+	const struct ckpt_process_fd f = {.pid = nested_pid_outer(pid),
+					  .fd = (int)protobuf_get_field(descriptor, FD_NUMBER).value};
+	const struct wanted key = {.id = protobuf_get_field(descriptor, FD_ID).value};
 	struct wanted *w = bsearch(&key, s->list, s->n, sizeof(key), by_id);
 	_close_ int fd = -1;
 
 	if (!w || w->found)
 		return 0;
 	w->found = true;
-	fd = fds_duplicate(&f);
+	fd = fds_dup_from_process(&f);
 	return fd < 0 ? fd : s->fn(s->arg, w->entry, &f, fd);
 }
 
 static int visit_process(void *arg, pid_t pid)
 {
 	_free_ unsigned char *ids_data = NULL, *data = NULL;
-	struct rpc_reader ids, all, descriptor;
+	struct protobuf_reader ids, all, descriptor;
 	struct search *s = arg;
 	char name[64];
 	int err;
@@ -82,7 +83,7 @@ static int visit_process(void *arg, pid_t pid)
 	err = criu_image_load_single_entry(s->dir, name, CRIU_IMAGE_IDS, &ids_data, &ids);
 	if (!err) {
 		snprintf(name, sizeof(name), "fdinfo-%llu.img",
-			 (unsigned long long)criu_read_field(ids, IDS_FILES).value);
+			 (unsigned long long)protobuf_get_field(ids, IDS_FILES).value);
 		err = open_image(s->dir, name, CRIU_IMAGE_FDINFO, &data, &all);
 	}
 	if (err == -ENOENT) /* a zombie, or a process without open files */
@@ -92,12 +93,13 @@ static int visit_process(void *arg, pid_t pid)
 	return err;
 }
 
-int criu_fds_each(int dir, bool (*wanted)(void *arg, struct rpc_reader entry),
-		  int (*fn)(void *arg, struct rpc_reader entry, const struct ckpt_fd *f, int fd), void *arg)
+int criu_fds_each(int dir, bool (*wanted)(void *arg, struct protobuf_reader entry),
+		  int (*fn)(void *arg, struct protobuf_reader entry, const struct ckpt_process_fd *f, int fd),
+		  void *arg)
 {
 	struct search s = {.dir = dir, .fn = fn, .arg = arg};
 	_free_ unsigned char *data = NULL;
-	struct rpc_reader files, entry;
+	struct protobuf_reader files, entry;
 	int err = open_image(dir, CRIU_FILES_NAME, CRIU_IMAGE_FILES, &data, &files);
 
 	while (!err && (err = criu_image_next_entry(&files, &entry)) > 0) {
@@ -105,7 +107,8 @@ int criu_fds_each(int dir, bool (*wanted)(void *arg, struct rpc_reader entry),
 		if (!wanted(arg, entry))
 			continue;
 		s.list = grow(s.list, &s.size, s.n * sizeof(*s.list), sizeof(*s.list));
-		s.list[s.n++] = (struct wanted){.id = criu_read_field(entry, ENTRY_ID).value, .entry = entry};
+		s.list[s.n++] =
+			(struct wanted){.id = protobuf_get_field(entry, ENTRY_ID).value, .entry = entry};
 	}
 	if (!err && s.n) {
 		qsort(s.list, s.n, sizeof(*s.list), by_id);

@@ -17,12 +17,13 @@
 
 #define WIRE_BYTES 2
 
-char *criu_file_name(struct rpc_reader entry)
+char *criu_files_img_entry_path(struct protobuf_reader entry)
 {
-	struct rpc_field file = criu_read_field(entry, ENTRY_FILE), sock = criu_read_field(entry, ENTRY_UNIX);
-	struct rpc_reader r = file.number ? criu_read_field(file.bytes, FILE_NAME).bytes
-					  : criu_read_field(sock.bytes, UNIX_NAME).bytes;
-	struct rpc_reader dir = criu_read_field(sock.bytes, UNIX_DIR).bytes;
+	struct protobuf_field file = protobuf_get_field(entry, ENTRY_FILE),
+			      sock = protobuf_get_field(entry, ENTRY_UNIX);
+	struct protobuf_reader r = file.number ? protobuf_get_field(file.bytes, FILE_NAME).bytes
+					       : protobuf_get_field(sock.bytes, UNIX_NAME).bytes;
+	struct protobuf_reader dir = protobuf_get_field(sock.bytes, UNIX_DIR).bytes;
 	size_t len = strnlen((const char *)r.at ?: "", (size_t)(r.end - r.at));
 	char *name = NULL;
 
@@ -43,15 +44,15 @@ static void put_varint(FILE *f, uint64_t v)
 	fputc((int)v, f);
 }
 
-char *criu_replace_field(struct rpc_reader m, unsigned int number, const void *value, size_t len,
-			 size_t *size)
+char *protobuf_copy_replacing_field(struct protobuf_reader m, unsigned int number, const void *value,
+				    size_t len, size_t *size)
 {
 	const unsigned char *at = m.at;
 	char *out = NULL;
 	FILE *f = open_memstream(&out, size);
-	struct rpc_field field;
+	struct protobuf_field field;
 
-	for (; f && rpc_next_field(&m, &field) > 0; at = m.at) {
+	for (; f && protobuf_decode_next_field(&m, &field) > 0; at = m.at) {
 		if (field.number != number) {
 			fwrite(at, 1, (size_t)(m.at - at), f);
 			continue;
@@ -70,92 +71,97 @@ char *criu_replace_field(struct rpc_reader m, unsigned int number, const void *v
 /* Returns a copy without the field, and frees `message`. */
 static char *remove_field(char *message, unsigned int number, size_t *len)
 {
-	struct rpc_reader m = {(unsigned char *)message, (unsigned char *)message + *len};
-	char *out = message ? criu_replace_field(m, number, NULL, 0, len) : NULL;
+	struct protobuf_reader m = {(unsigned char *)message, (unsigned char *)message + *len};
+	char *out = message ? protobuf_copy_replacing_field(m, number, NULL, 0, len) : NULL;
 
 	free(message);
 	return out;
 }
 
 /* Stores the new name with its terminating NUL and drops the directory that the old name was relative to. */
-static char *renamed_socket(struct rpc_reader sock, const char *name, size_t *len)
+static char *renamed_socket(struct protobuf_reader sock, const char *name, size_t *len)
 {
 	size_t size = 0;
-	_free_ char *out = criu_replace_field(sock, UNIX_NAME, name, strlen(name) + 1, &size);
+	_free_ char *out = protobuf_copy_replacing_field(sock, UNIX_NAME, name, strlen(name) + 1, &size);
 
-	sock = (struct rpc_reader){(unsigned char *)out, (unsigned char *)out + size};
-	return out ? criu_replace_field(sock, UNIX_DIR, NULL, 0, len) : NULL;
+	sock = (struct protobuf_reader){(unsigned char *)out, (unsigned char *)out + size};
+	return out ? protobuf_copy_replacing_field(sock, UNIX_DIR, NULL, 0, len) : NULL;
 }
 
-static char *changed_file(struct rpc_reader file, const struct criu_file_change *c, size_t *len)
+static char *changed_file(struct protobuf_reader file, const struct criu_files_img_path_change *c,
+			  size_t *len)
 {
-	char *out = remove_field(criu_replace_field(file, FILE_NAME, c->name, strlen(c->name), len),
-				 FILE_EXTERNAL, len);
+	char *out =
+		remove_field(protobuf_copy_replacing_field(file, FILE_NAME, c->name, strlen(c->name), len),
+			     FILE_EXTERNAL, len);
 
 	if (c->any_mode)
 		out = remove_field(out, FILE_MODE, len);
 	return c->any_size ? remove_field(out, FILE_SIZE, len) : out;
 }
 
-static int put_changed(FILE *f, struct rpc_reader entry, const struct criu_file_change *c)
+static int put_changed(FILE *f, struct protobuf_reader entry, const struct criu_files_img_path_change *c)
 {
-	struct rpc_reader file = criu_read_field(entry, ENTRY_FILE).bytes;
-	struct rpc_reader sock = criu_read_field(entry, ENTRY_UNIX).bytes;
+	struct protobuf_reader file = protobuf_get_field(entry, ENTRY_FILE).bytes;
+	struct protobuf_reader sock = protobuf_get_field(entry, ENTRY_UNIX).bytes;
 	size_t len = 0, size = 0;
 	_free_ char *inner = file.at ? changed_file(file, c, &len) : renamed_socket(sock, c->name, &len);
-	_free_ char *whole =
-		inner ? criu_replace_field(entry, file.at ? ENTRY_FILE : ENTRY_UNIX, inner, len, &size)
-		      : NULL;
+	_free_ char *whole = inner ? protobuf_copy_replacing_field(entry, file.at ? ENTRY_FILE : ENTRY_UNIX,
+								   inner, len, &size)
+				   : NULL;
 
-	return whole ? criu_image_put_entry(f, whole, size) : -ENOMEM;
+	return whole ? criu_image_write_entry(f, whole, size) : -ENOMEM;
 }
 
 struct changes {
-	struct rpc_reader entries;
-	struct criu_file_change (*to)(void *arg, uint64_t id);
+	struct protobuf_reader entries;
+	struct criu_files_img_path_change (*to)(void *arg, uint64_t id);
 	void *arg;
 };
 
 static int put_all(FILE *f, const void *arg)
 {
 	const struct changes *c = arg;
-	struct rpc_reader all = c->entries, entry;
-	int err = criu_image_put_head(f, CRIU_IMAGE_FILES);
+	struct protobuf_reader all = c->entries, entry;
+	int err = criu_image_write_magic(f, CRIU_IMAGE_FILES);
 
 	while (!err && (err = criu_image_next_entry(&all, &entry)) > 0) {
-		const struct criu_file_change to = c->to(c->arg, criu_read_field(entry, ENTRY_ID).value);
+		const struct criu_files_img_path_change to =
+			c->to(c->arg, protobuf_get_field(entry, ENTRY_ID).value);
 
 		err = to.name ? put_changed(f, entry, &to)
-			      : criu_image_put_entry(f, entry.at, (size_t)(entry.end - entry.at));
+			      : criu_image_write_entry(f, entry.at, (size_t)(entry.end - entry.at));
 	}
 	return err;
 }
 
-int criu_files_change(int dir, struct criu_file_change (*to)(void *arg, uint64_t id), void *arg)
+int criu_files_img_change_paths(int dir, struct criu_files_img_path_change (*to)(void *arg, uint64_t id),
+				void *arg)
 {
 	_free_ unsigned char *data = NULL;
 	struct changes c = {.to = to, .arg = arg};
 	size_t size = 0;
 	int err = criu_image_load(dir, CRIU_FILES_NAME, &data, &size);
 
-	c.entries = (struct rpc_reader){data, data + size};
-	err = err ?: criu_image_begin(&c.entries, CRIU_IMAGE_FILES);
+	c.entries = (struct protobuf_reader){data, data + size};
+	err = err ?: criu_image_check_and_skip_magic(&c.entries, CRIU_IMAGE_FILES);
 	if (!err && linkat(dir, CRIU_FILES_NAME, dir, CRIU_FILES_ORIGINAL, 0) < 0)
 		err = -errno;
-	return err ?: criu_image_replace(dir, CRIU_FILES_NAME, put_all, &c);
+	return err ?: criu_image_replace_file(dir, CRIU_FILES_NAME, put_all, &c);
 }
 
 /* ---- appending fields ---- */
 
 struct additions {
-	struct rpc_reader entries;
-	const struct criu_extra_fields *more;
+	struct protobuf_reader entries;
+	const struct criu_files_img_extra_fields *more;
 };
 
 /* Returns false if the entry needs no change. */
-static bool get_extra_fields(const struct additions *a, struct rpc_reader entry, struct criu_rpc *out)
+static bool get_extra_fields(const struct additions *a, struct protobuf_reader entry,
+			     struct protobuf_writer *out)
 {
-	struct rpc_reader file = criu_read_field(entry, a->more->of).bytes;
+	struct protobuf_reader file = protobuf_get_field(entry, a->more->of).bytes;
 
 	out->len = 0;
 	out->failed = false;
@@ -164,9 +170,10 @@ static bool get_extra_fields(const struct additions *a, struct rpc_reader entry,
 	return out->len;
 }
 
-static int put_more(FILE *f, struct rpc_reader entry, unsigned int of, const struct criu_rpc *more)
+static int put_more(FILE *f, struct protobuf_reader entry, unsigned int of,
+		    const struct protobuf_writer *more)
 {
-	struct rpc_reader file = criu_read_field(entry, of).bytes;
+	struct protobuf_reader file = protobuf_get_field(entry, of).bytes;
 	size_t had = (size_t)(file.end - file.at), size = 0;
 	_free_ char *inner = more->failed ? NULL : malloc(had + more->len), *whole = NULL;
 
@@ -174,61 +181,61 @@ static int put_more(FILE *f, struct rpc_reader entry, unsigned int of, const str
 		return -ENOMEM;
 	memcpy(inner, file.at, had);
 	memcpy(inner + had, more->data, more->len);
-	whole = criu_replace_field(entry, of, inner, had + more->len, &size);
-	return whole ? criu_image_put_entry(f, whole, size) : -ENOMEM;
+	whole = protobuf_copy_replacing_field(entry, of, inner, had + more->len, &size);
+	return whole ? criu_image_write_entry(f, whole, size) : -ENOMEM;
 }
 
 static int put_additions(FILE *f, const void *arg)
 {
 	const struct additions *a = arg;
-	struct rpc_reader all = a->entries, entry;
-	int err = criu_image_put_head(f, CRIU_IMAGE_FILES);
-	struct criu_rpc more;
+	struct protobuf_reader all = a->entries, entry;
+	int err = criu_image_write_magic(f, CRIU_IMAGE_FILES);
+	struct protobuf_writer more;
 
 	while (!err && (err = criu_image_next_entry(&all, &entry)) > 0)
 		err = get_extra_fields(a, entry, &more)
 			      ? put_more(f, entry, a->more->of, &more)
-			      : criu_image_put_entry(f, entry.at, (size_t)(entry.end - entry.at));
+			      : criu_image_write_entry(f, entry.at, (size_t)(entry.end - entry.at));
 	return err;
 }
 
-int criu_files_add(const char *images, const struct criu_extra_fields *more)
+int criu_files_img_append_fields(const char *images, const struct criu_files_img_extra_fields *more)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_free_ unsigned char *data = NULL;
 	struct additions a = {.more = more};
-	struct rpc_reader rest, entry;
+	struct protobuf_reader rest, entry;
 	size_t size = 0;
 	int err = dir < 0 ? -errno : criu_image_load(dir, CRIU_FILES_NAME, &data, &size);
-	struct criu_rpc first;
+	struct protobuf_writer first;
 	bool any = false;
 
-	a.entries = (struct rpc_reader){data, data + size};
-	err = err ?: criu_image_begin(&a.entries, CRIU_IMAGE_FILES);
+	a.entries = (struct protobuf_reader){data, data + size};
+	err = err ?: criu_image_check_and_skip_magic(&a.entries, CRIU_IMAGE_FILES);
 	rest = a.entries;
 	while (!err && !any && criu_image_next_entry(&rest, &entry) > 0)
 		any = get_extra_fields(&a, entry, &first);
-	return any ? criu_image_replace(dir, CRIU_FILES_NAME, put_additions, &a) : err;
+	return any ? criu_image_replace_file(dir, CRIU_FILES_NAME, put_additions, &a) : err;
 }
 
 /* ---- replacing the message of a file type ---- */
 
-void criu_put_int(FILE *out, unsigned int field, uint64_t value)
+void protobuf_write_varint_to_file(FILE *out, unsigned int field, uint64_t value)
 {
 	put_varint(out, field << 3);
 	put_varint(out, value);
 }
 
 struct rewriting {
-	struct rpc_reader entries;
-	enum entry_field (*put)(void *arg, struct rpc_reader entry, FILE *out);
+	struct protobuf_reader entries;
+	enum entry_field (*put)(void *arg, struct protobuf_reader entry, FILE *out);
 	void *arg;
 	FILE *scratch; /* a memory stream on `text` and `len` */
 	char *text;
 	size_t len;
 };
 
-static enum entry_field rewrite_entry(struct rewriting *r, struct rpc_reader entry)
+static enum entry_field rewrite_entry(struct rewriting *r, struct protobuf_reader entry)
 {
 	enum entry_field type;
 
@@ -241,38 +248,39 @@ static enum entry_field rewrite_entry(struct rewriting *r, struct rpc_reader ent
 static int put_rewritten(FILE *f, const void *arg)
 {
 	struct rewriting *r = (struct rewriting *)arg;
-	struct rpc_reader entry;
-	int err = criu_image_put_head(f, CRIU_IMAGE_FILES);
+	struct protobuf_reader entry;
+	int err = criu_image_write_magic(f, CRIU_IMAGE_FILES);
 
 	while (!err && (err = criu_image_next_entry(&r->entries, &entry)) > 0) {
 		enum entry_field type = rewrite_entry(r, entry);
 		size_t size = (size_t)(entry.end - entry.at);
-		_free_ char *whole = type ? criu_replace_field(entry, type, r->text, r->len, &size) : NULL;
+		_free_ char *whole = type ? protobuf_copy_replacing_field(entry, type, r->text, r->len, &size)
+					  : NULL;
 
 		if (ferror(r->scratch) || (type && !whole))
 			return -ENOMEM;
-		err = criu_image_put_entry(f, type ? (const void *)whole : entry.at, size);
+		err = criu_image_write_entry(f, type ? (const void *)whole : entry.at, size);
 	}
 	return err;
 }
 
-int criu_files_rewrite(int dir, enum entry_field (*put)(void *arg, struct rpc_reader entry, FILE *out),
-		       void *arg)
+int criu_files_img_rewrite_entries(
+	int dir, enum entry_field (*put)(void *arg, struct protobuf_reader entry, FILE *out), void *arg)
 {
 	struct rewriting r = {.put = put, .arg = arg};
 	_free_ unsigned char *data = NULL;
-	struct rpc_reader rest, entry;
+	struct protobuf_reader rest, entry;
 	size_t size = 0;
 	int err = criu_image_load(dir, CRIU_FILES_NAME, &data, &size);
 	bool any = false;
 
-	r.entries = (struct rpc_reader){data, data + size};
-	err = err ?: criu_image_begin(&r.entries, CRIU_IMAGE_FILES);
+	r.entries = (struct protobuf_reader){data, data + size};
+	err = err ?: criu_image_check_and_skip_magic(&r.entries, CRIU_IMAGE_FILES);
 	if (err || !(r.scratch = open_memstream(&r.text, &r.len)))
 		return err ?: -ENOMEM;
 	for (rest = r.entries; !any && criu_image_next_entry(&rest, &entry) > 0;)
 		any = rewrite_entry(&r, entry) != ENTRY_NONE;
-	err = any ? criu_image_replace(dir, CRIU_FILES_NAME, put_rewritten, &r) : 0;
+	err = any ? criu_image_replace_file(dir, CRIU_FILES_NAME, put_rewritten, &r) : 0;
 	fclose(r.scratch);
 	free(r.text);
 	return err;

@@ -71,16 +71,16 @@ enum fifo_field { FIFO_FILE = 3 };
  * Returns a copy of the message with one field replaced, or removed if `value` is NULL. The caller frees
  * it. Returns NULL if out of memory.
  */
-char *criu_replace_field(struct rpc_reader m, unsigned int number, const void *value, size_t len,
-			 size_t *size);
+char *protobuf_copy_replacing_field(struct protobuf_reader m, unsigned int number, const void *value,
+				    size_t len, size_t *size);
 
 /*
  * Returns the path of an entry, or NULL if it has none. The caller frees it. A socket's name may be
  * relative to a directory and may include the terminating NUL.
  */
-char *criu_file_name(struct rpc_reader entry);
+char *criu_files_img_entry_path(struct protobuf_reader entry);
 
-struct criu_file_change {
+struct criu_files_img_path_change {
 	const char *name; /* NULL leaves the entry unchanged */
 	bool any_mode;	  /* disables CRIU's mode check */
 	bool any_size;
@@ -90,28 +90,30 @@ struct criu_file_change {
  * Changes each file entry as `to` specifies and keeps the original image as CRIU_FILES_ORIGINAL. Returns 0 or
  * -errno.
  */
-int criu_files_change(int dir, struct criu_file_change (*to)(void *arg, uint64_t id), void *arg);
+int criu_files_img_change_paths(int dir, struct criu_files_img_path_change (*to)(void *arg, uint64_t id),
+				void *arg);
 
 /* Fields to append to the entries of one file type. If a field occurs twice, the last value wins. */
-struct criu_extra_fields {
+struct criu_files_img_extra_fields {
 	enum entry_field of;
 	/*
 	 * Writes the additional fields, if any, to `more`. `all` holds all entries. May be called twice for
 	 * the same entry.
 	 */
-	void (*put)(void *arg, struct rpc_reader all, struct rpc_reader file, struct criu_rpc *more);
+	void (*put)(void *arg, struct protobuf_reader all, struct protobuf_reader file,
+		    struct protobuf_writer *more);
 	void *arg;
 };
 
 /* Leaves the image untouched if there is nothing to append. Returns 0 or -errno. */
-int criu_files_add(const char *images, const struct criu_extra_fields *more);
+int criu_files_img_append_fields(const char *images, const struct criu_files_img_extra_fields *more);
 
 /*
  * To change an entry, `put` writes a new message for its file type to `out` and returns that type. Otherwise
  * it returns ENTRY_NONE. Leaves the image untouched if no entry changes. Returns 0 or -errno.
  */
-int criu_files_rewrite(int dir, enum entry_field (*put)(void *arg, struct rpc_reader entry, FILE *out),
-		       void *arg);
-void criu_put_int(FILE *out, unsigned int field, uint64_t value);
+int criu_files_img_rewrite_entries(
+	int dir, enum entry_field (*put)(void *arg, struct protobuf_reader entry, FILE *out), void *arg);
+void protobuf_write_varint_to_file(FILE *out, unsigned int field, uint64_t value);
 
 #endif

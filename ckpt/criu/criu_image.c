@@ -33,7 +33,7 @@ int criu_image_load(int dir, const char *name, unsigned char **data, size_t *siz
 	return 0;
 }
 
-int criu_image_begin(struct rpc_reader *file, uint32_t kind)
+int criu_image_check_and_skip_magic(struct protobuf_reader *file, uint32_t kind)
 {
 	const uint32_t magic[2] = {CRIU_IMAGE, kind};
 
@@ -43,7 +43,7 @@ int criu_image_begin(struct rpc_reader *file, uint32_t kind)
 	return 0;
 }
 
-int criu_image_next_entry(struct rpc_reader *file, struct rpc_reader *out)
+int criu_image_next_entry(struct protobuf_reader *file, struct protobuf_reader *out)
 {
 	uint32_t len;
 
@@ -55,39 +55,41 @@ int criu_image_next_entry(struct rpc_reader *file, struct rpc_reader *out)
 	file->at += sizeof(len);
 	if (len > (size_t)(file->end - file->at))
 		return -EPROTO;
-	*out = (struct rpc_reader){file->at, file->at + len};
+	*out = (struct protobuf_reader){file->at, file->at + len};
 	file->at += len;
 	return 1;
 }
 
 int criu_image_load_single_entry(int dir, const char *name, uint32_t kind, unsigned char **data,
-				 struct rpc_reader *message)
+				 struct protobuf_reader *message)
 {
-	struct rpc_reader file;
+	struct protobuf_reader file;
 	size_t size;
 	int err = criu_image_load(dir, name, data, &size);
 
 	if (err)
 		return err;
-	file = (struct rpc_reader){*data, *data + size};
-	return criu_image_begin(&file, kind) < 0 || criu_image_next_entry(&file, message) <= 0 ? -EPROTO : 0;
+	file = (struct protobuf_reader){*data, *data + size};
+	return criu_image_check_and_skip_magic(&file, kind) < 0 || criu_image_next_entry(&file, message) <= 0
+		       ? -EPROTO
+		       : 0;
 }
 
-int criu_image_put_head(FILE *f, uint32_t kind)
+int criu_image_write_magic(FILE *f, uint32_t kind)
 {
 	const uint32_t magic[2] = {CRIU_IMAGE, kind};
 
 	return fwrite(magic, sizeof(magic), 1, f) == 1 ? 0 : -EIO;
 }
 
-int criu_image_put_entry(FILE *f, const void *message, size_t len)
+int criu_image_write_entry(FILE *f, const void *message, size_t len)
 {
 	uint32_t n = (uint32_t)len;
 
 	return fwrite(&n, sizeof(n), 1, f) == 1 && (!len || fwrite(message, len, 1, f) == 1) ? 0 : -EIO;
 }
 
-int criu_image_replace(int dir, const char *name, int (*put)(FILE *f, const void *arg), const void *arg)
+int criu_image_replace_file(int dir, const char *name, int (*put)(FILE *f, const void *arg), const void *arg)
 {
 	char fresh[64];
 	int fd, err;
@@ -118,10 +120,10 @@ static int put_only(FILE *f, const void *arg)
 {
 	const struct only *o = arg;
 
-	return criu_image_put_head(f, o->kind) ?: criu_image_put_entry(f, o->message, o->len);
+	return criu_image_write_magic(f, o->kind) ?: criu_image_write_entry(f, o->message, o->len);
 }
 
 int criu_image_replace_single_entry(int dir, const char *name, uint32_t kind, const void *message, size_t len)
 {
-	return criu_image_replace(dir, name, put_only, &(struct only){kind, message, len});
+	return criu_image_replace_file(dir, name, put_only, &(struct only){kind, message, len});
 }

@@ -24,24 +24,24 @@
 int criu_image_load(int dir, const char *name, unsigned char **data, size_t *size);
 
 /* Checks and skips the magic numbers. Returns -EPROTO if the image is not of this kind. */
-int criu_image_begin(struct rpc_reader *file, uint32_t kind);
+int criu_image_check_and_skip_magic(struct protobuf_reader *file, uint32_t kind);
 /* Reads the next message. Returns 1, 0 at the end, or -EPROTO. */
-int criu_image_next_entry(struct rpc_reader *file, struct rpc_reader *out);
+int criu_image_next_entry(struct protobuf_reader *file, struct protobuf_reader *out);
 
 /*
  * Loads a single-message image. The message points into `data`, which the caller frees even on failure.
  * Returns 0 or -errno.
  */
 int criu_image_load_single_entry(int dir, const char *name, uint32_t kind, unsigned char **data,
-				 struct rpc_reader *message);
+				 struct protobuf_reader *message);
 
 /* Helpers for the `put` callback below. They return 0 or -EIO. */
-int criu_image_put_head(FILE *f, uint32_t kind);
-int criu_image_put_entry(FILE *f, const void *message, size_t len);
+int criu_image_write_magic(FILE *f, uint32_t kind);
+int criu_image_write_entry(FILE *f, const void *message, size_t len);
 
 /* Atomically replaces the named file with the output of `put`. Returns 0 or -errno. */
-int criu_image_replace(int dir, const char *name, int (*put)(FILE *f, const void *arg), const void *arg);
-/* Like criu_image_replace(), for a single-message image. */
+int criu_image_replace_file(int dir, const char *name, int (*put)(FILE *f, const void *arg), const void *arg);
+/* Like criu_image_replace_file(), for a single-message image. */
 int criu_image_replace_single_entry(int dir, const char *name, uint32_t kind, const void *message,
 				    size_t len);
 

@@ -7,7 +7,7 @@
 
 enum { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2, WIRE_FIXED32 = 5 };
 
-static void put_varint(struct criu_rpc *m, uint64_t v)
+static void put_varint(struct protobuf_writer *m, uint64_t v)
 {
 	do {
 		if (m->len >= sizeof(m->data)) {
@@ -19,7 +19,7 @@ static void put_varint(struct criu_rpc *m, uint64_t v)
 	} while (v);
 }
 
-static void put_bytes(struct criu_rpc *m, unsigned int field, const char *data, size_t len)
+static void put_bytes(struct protobuf_writer *m, unsigned int field, const char *data, size_t len)
 {
 	put_varint(m, (uint64_t)field << 3 | WIRE_BYTES);
 	put_varint(m, len);
@@ -31,24 +31,25 @@ static void put_bytes(struct criu_rpc *m, unsigned int field, const char *data, 
 	m->len += len;
 }
 
-void rpc_put_int(struct criu_rpc *m, unsigned int field, uint64_t value)
+void protobuf_put_varint(struct protobuf_writer *m, unsigned int field, uint64_t value)
 {
 	put_varint(m, (uint64_t)field << 3 | WIRE_VARINT);
 	put_varint(m, value);
 }
 
-void rpc_put_text(struct criu_rpc *m, unsigned int field, const char *text)
+void protobuf_put_string(struct protobuf_writer *m, unsigned int field, const char *text)
 {
 	put_bytes(m, field, text, strlen(text));
 }
 
-void rpc_put_message(struct criu_rpc *m, unsigned int field, const struct criu_rpc *inner)
+void protobuf_put_nested_message(struct protobuf_writer *m, unsigned int field,
+				 const struct protobuf_writer *inner)
 {
 	m->failed |= inner->failed;
 	put_bytes(m, field, inner->data, inner->len);
 }
 
-static int get_varint(struct rpc_reader *r, uint64_t *out)
+static int get_varint(struct protobuf_reader *r, uint64_t *out)
 {
 	unsigned int shift;
 
@@ -63,22 +64,22 @@ static int get_varint(struct rpc_reader *r, uint64_t *out)
 	return -EPROTO;
 }
 
-static int get_bytes(struct rpc_reader *r, uint64_t len, struct rpc_reader *out)
+static int get_bytes(struct protobuf_reader *r, uint64_t len, struct protobuf_reader *out)
 {
 	if (len > (uint64_t)(r->end - r->at))
 		return -EPROTO;
-	*out = (struct rpc_reader){r->at, r->at + len};
+	*out = (struct protobuf_reader){r->at, r->at + len};
 	r->at += len;
 	return 0;
 }
 
-int rpc_next_field(struct rpc_reader *r, struct rpc_field *f)
+int protobuf_decode_next_field(struct protobuf_reader *r, struct protobuf_field *f)
 {
 	uint64_t tag, len;
 
 	if (r->at == r->end)
 		return 0;
-	*f = (struct rpc_field){0};
+	*f = (struct protobuf_field){0};
 	if (get_varint(r, &tag) < 0 || tag >> 3 == 0 || tag >> 3 > 1 << 20)
 		return -EPROTO;
 	f->number = (unsigned int)(tag >> 3);
@@ -96,12 +97,12 @@ int rpc_next_field(struct rpc_reader *r, struct rpc_field *f)
 	}
 }
 
-static int parse_notify(struct rpc_reader r, struct criu_response *out)
+static int parse_notify(struct protobuf_reader r, struct criu_rpc_response *out)
 {
-	struct rpc_field f;
+	struct protobuf_field f;
 	int err;
 
-	while ((err = rpc_next_field(&r, &f)) > 0) {
+	while ((err = protobuf_decode_next_field(&r, &f)) > 0) {
 		size_t len = (size_t)(f.bytes.end - f.bytes.at);
 
 		if (f.number == 2)
@@ -116,14 +117,14 @@ static int parse_notify(struct rpc_reader r, struct criu_response *out)
 	return err;
 }
 
-int rpc_parse(const char *data, size_t len, struct criu_response *out)
+int criu_rpc_parse_response(const char *data, size_t len, struct criu_rpc_response *out)
 {
-	struct rpc_reader r = {(const unsigned char *)data, (const unsigned char *)data + len};
-	struct rpc_field f;
+	struct protobuf_reader r = {(const unsigned char *)data, (const unsigned char *)data + len};
+	struct protobuf_field f;
 	int err;
 
-	*out = (struct criu_response){0};
-	while ((err = rpc_next_field(&r, &f)) > 0) {
+	*out = (struct criu_rpc_response){0};
+	while ((err = protobuf_decode_next_field(&r, &f)) > 0) {
 		if (f.number == 1)
 			out->type = f.value;
 		else if (f.number == 2)
@@ -134,11 +135,11 @@ int rpc_parse(const char *data, size_t len, struct criu_response *out)
 	return err;
 }
 
-struct rpc_field criu_read_field(struct rpc_reader message, unsigned int number)
+struct protobuf_field protobuf_get_field(struct protobuf_reader message, unsigned int number)
 {
-	struct rpc_field f, found = {0};
+	struct protobuf_field f, found = {0};
 
-	while (rpc_next_field(&message, &f) > 0)
+	while (protobuf_decode_next_field(&message, &f) > 0)
 		if (f.number == number)
 			found = f;
 	return found;

@@ -36,39 +36,40 @@ enum criu_inherit_field { CRIU_INHERIT_KEY = 1, CRIU_INHERIT_FD = 2 };
 #define CRIU_CG_IGNORE	       0
 #define CRIU_NETWORK_LOCK_SKIP 3
 
-struct criu_rpc {
+struct protobuf_writer {
 	char data[32768];
 	size_t len;
 	bool failed; /* the buffer overflowed */
 };
 
-void rpc_put_int(struct criu_rpc *m, unsigned int field, uint64_t value);
-void rpc_put_text(struct criu_rpc *m, unsigned int field, const char *text);
-void rpc_put_message(struct criu_rpc *m, unsigned int field, const struct criu_rpc *inner);
+void protobuf_put_varint(struct protobuf_writer *m, unsigned int field, uint64_t value);
+void protobuf_put_string(struct protobuf_writer *m, unsigned int field, const char *text);
+void protobuf_put_nested_message(struct protobuf_writer *m, unsigned int field,
+				 const struct protobuf_writer *inner);
 
 /* The unread part of a message, and one decoded field. */
-struct rpc_reader {
+struct protobuf_reader {
 	const unsigned char *at, *end;
 };
 
-struct rpc_field {
+struct protobuf_field {
 	unsigned int number;
-	uint64_t value;		 /* for varint fields */
-	struct rpc_reader bytes; /* for all other wire types */
+	uint64_t value;		      /* for varint fields */
+	struct protobuf_reader bytes; /* for all other wire types */
 };
 
 /* Decodes the next field. Returns 1, 0 at the end, or -EPROTO. */
-int rpc_next_field(struct rpc_reader *r, struct rpc_field *f);
+int protobuf_decode_next_field(struct protobuf_reader *r, struct protobuf_field *f);
 /* Returns a non-repeated field of a message, or all zeros if it is absent. */
-struct rpc_field criu_read_field(struct rpc_reader message, unsigned int number);
+struct protobuf_field protobuf_get_field(struct protobuf_reader message, unsigned int number);
 
-struct criu_response {
+struct criu_rpc_response {
 	uint64_t type;
 	bool success;
 	char script[32]; /* name of the notification point */
 	uint64_t pid;
 };
 
-int rpc_parse(const char *data, size_t len, struct criu_response *out);
+int criu_rpc_parse_response(const char *data, size_t len, struct criu_rpc_response *out);
 
 #endif

@@ -13,8 +13,8 @@
 #define CKPT_POLLS_FILE "polls"
 void ckpt_patch_poll_timeouts(const char *images);
 /* Sets MAP_NORESERVE on large mappings that only reserve address space. */
-int ckpt_mark_reserved_mappings(const char *images);
+int ckpt_patch_mappings_noreserve(const char *images);
 /* Makes the page maps of CRIU 4.2 readable for CRIU 4.1, including those of the pre-copy iterations. */
-int ckpt_patch_page_counts(const char *images);
+int ckpt_patch_pagemaps_for_old_criu(const char *images);
 
 #endif

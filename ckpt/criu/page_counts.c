@@ -14,12 +14,12 @@
 enum pagemap_field { PAGES_OLD = 2, PAGES_NEW = 5 };
 
 /* Returns the number of pages that the entry's old field lacks, or 0. */
-static uint32_t missing_count(struct rpc_reader entry)
+static uint32_t missing_count(struct protobuf_reader entry)
 {
 	uint64_t value[PAGES_NEW + 1] = {0};
-	struct rpc_field f;
+	struct protobuf_field f;
 
-	while (rpc_next_field(&entry, &f) > 0)
+	while (protobuf_decode_next_field(&entry, &f) > 0)
 		if (f.number <= PAGES_NEW)
 			value[f.number] = f.value;
 	return value[PAGES_OLD] || value[PAGES_NEW] > UINT32_MAX ? 0 : (uint32_t)value[PAGES_NEW];
@@ -28,9 +28,9 @@ static uint32_t missing_count(struct rpc_reader entry)
 /* If a field occurs twice, the last value wins. */
 static int put_entries(FILE *to, const void *arg)
 {
-	struct rpc_reader file = *(const struct rpc_reader *)arg, entry;
-	struct criu_rpc patched = {0};
-	int err = criu_image_put_head(to, CRIU_IMAGE_PAGEMAP);
+	struct protobuf_reader file = *(const struct protobuf_reader *)arg, entry;
+	struct protobuf_writer patched = {0};
+	int err = criu_image_write_magic(to, CRIU_IMAGE_PAGEMAP);
 
 	while (!err && (err = criu_image_next_entry(&file, &entry)) > 0) {
 		const uint32_t count = missing_count(entry);
@@ -40,8 +40,8 @@ static int put_entries(FILE *to, const void *arg)
 			return -EPROTO;
 		memcpy(patched.data, entry.at, patched.len);
 		if (count)
-			rpc_put_int(&patched, PAGES_OLD, count);
-		err = patched.failed ? -EPROTO : criu_image_put_entry(to, patched.data, patched.len);
+			protobuf_put_varint(&patched, PAGES_OLD, count);
+		err = patched.failed ? -EPROTO : criu_image_write_entry(to, patched.data, patched.len);
 	}
 	return err;
 }
@@ -50,20 +50,20 @@ static int put_entries(FILE *to, const void *arg)
 static int patch_pagemap(int dir, const char *name)
 {
 	_free_ unsigned char *data = NULL;
-	struct rpc_reader file, rest, entry;
+	struct protobuf_reader file, rest, entry;
 	size_t size;
 	int err = criu_image_load(dir, name, &data, &size);
 
 	if (err)
 		return err;
-	file = (struct rpc_reader){data, data + size};
-	if (criu_image_begin(&file, CRIU_IMAGE_PAGEMAP) < 0)
+	file = (struct protobuf_reader){data, data + size};
+	if (criu_image_check_and_skip_magic(&file, CRIU_IMAGE_PAGEMAP) < 0)
 		return -EPROTO;
 	rest = file;
 	for (int i = 0; i < 2; i++)
 		if ((err = criu_image_next_entry(&rest, &entry)) <= 0)
 			return err;
-	return missing_count(entry) ? criu_image_replace(dir, name, put_entries, &file) : 0;
+	return missing_count(entry) ? criu_image_replace_file(dir, name, put_entries, &file) : 0;
 }
 
 /* A replaced image may be listed again, and then needs no change. */
@@ -78,7 +78,7 @@ static int patch_round(int dir)
 	return err || parent < 0 ? err : patch_round(parent);
 }
 
-int ckpt_patch_page_counts(const char *images)
+int ckpt_patch_pagemaps_for_old_criu(const char *images)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 

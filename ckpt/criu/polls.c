@@ -44,28 +44,28 @@ static void set_register(const struct reg *r, uint64_t value)
 }
 
 /* Returns a nested message. */
-static struct rpc_reader nested_message(struct rpc_reader r, unsigned int field)
+static struct protobuf_reader nested_message(struct protobuf_reader r, unsigned int field)
 {
-	struct rpc_field f;
+	struct protobuf_field f;
 
-	while (rpc_next_field(&r, &f) > 0)
+	while (protobuf_decode_next_field(&r, &f) > 0)
 		if (f.number == field && f.bytes.at)
 			return f.bytes;
-	return (struct rpc_reader){0};
+	return (struct protobuf_reader){0};
 }
 
 /*
  * If the registers show a poll() that CRIU would fail with a spurious EINTR, rewinds them to repeat the
  * call and returns true.
  */
-static bool rewind_poll(struct rpc_reader r, json_t *waits, const char *tid)
+static bool rewind_poll(struct protobuf_reader r, json_t *waits, const char *tid)
 {
 	struct reg reg[REGS_SP + 1] = {0};
-	struct rpc_field f;
+	struct protobuf_field f;
 	unsigned char *at = (unsigned char *)r.at;
 	json_t *sp = json_object_get(waits, tid);
 
-	while (rpc_next_field(&r, &f) > 0) {
+	while (protobuf_decode_next_field(&r, &f) > 0) {
 		/* The tag takes one byte for field numbers below 16, and two bytes below 2048. */
 		if (f.number <= REGS_SP)
 			reg[f.number] = (struct reg){f.value, at + (f.number < 16 ? 1 : 2), r.at};
@@ -83,7 +83,7 @@ static bool rewind_poll(struct rpc_reader r, json_t *waits, const char *tid)
 static void patch_core_image(int dir, const char *name, const char *tid, json_t *waits)
 {
 	_free_ unsigned char *data = NULL;
-	struct rpc_reader core, regs;
+	struct protobuf_reader core, regs;
 
 	if (criu_image_load_single_entry(dir, name, CRIU_IMAGE_CORE, &data, &core) < 0)
 		return;

@@ -26,13 +26,13 @@ enum info_field { INFO_ID = 1, INFO_SESSION = 6, INFO_PTY = 12 };
 enum tty_field { TTY_INFO = 2, TTY_FILE = 6 };
 
 /* Returns the session if this is a pty master, and -1 otherwise. */
-static pid_t session_of(struct rpc_reader infos, uint64_t id)
+static pid_t session_of(struct protobuf_reader infos, uint64_t id)
 {
-	struct rpc_reader m;
+	struct protobuf_reader m;
 
 	while (id & IS_MASTER && criu_image_next_entry(&infos, &m) > 0)
-		if (criu_read_field(m, INFO_ID).value == id && criu_read_field(m, INFO_PTY).number)
-			return (pid_t)criu_read_field(m, INFO_SESSION).value;
+		if (protobuf_get_field(m, INFO_ID).value == id && protobuf_get_field(m, INFO_PTY).number)
+			return (pid_t)protobuf_get_field(m, INFO_SESSION).value;
 	return -1;
 }
 
@@ -43,15 +43,15 @@ static int by_number(const void *a, const void *b)
 	return (x->number > y->number) - (x->number < y->number);
 }
 
-static int load(struct terminals *all, struct rpc_reader infos, struct rpc_reader files)
+static int load(struct terminals *all, struct protobuf_reader infos, struct protobuf_reader files)
 {
-	struct rpc_reader entry;
+	struct protobuf_reader entry;
 	int err;
 
 	while ((err = criu_image_next_entry(&files, &entry)) > 0) {
-		struct rpc_reader tty = criu_read_field(entry, ENTRY_TERMINAL).bytes;
-		uint64_t id = criu_read_field(tty, TTY_INFO).value;
-		struct terminal t = {.file = criu_read_field(tty, TTY_FILE).value,
+		struct protobuf_reader tty = protobuf_get_field(entry, ENTRY_TERMINAL).bytes;
+		uint64_t id = protobuf_get_field(tty, TTY_INFO).value;
+		struct terminal t = {.file = protobuf_get_field(tty, TTY_FILE).value,
 				     .number = (unsigned int)(id / 2),
 				     .session = tty.at ? session_of(infos, id) : -1};
 
@@ -68,18 +68,18 @@ static int load(struct terminals *all, struct rpc_reader infos, struct rpc_reade
 int terminals_load(struct terminals *all, int images)
 {
 	_free_ unsigned char *infos = NULL, *files = NULL;
-	struct rpc_reader in, fs;
+	struct protobuf_reader in, fs;
 	size_t size = 0;
 	int err = criu_image_load(images, CRIU_TERMINALS_NAME, &infos, &size);
 
 	*all = (struct terminals){0};
-	in = (struct rpc_reader){infos, infos + size};
+	in = (struct protobuf_reader){infos, infos + size};
 	if (err == -ENOENT || (!err && !size))
 		return 0;
-	err = err ?: criu_image_begin(&in, CRIU_IMAGE_TERMINALS);
+	err = err ?: criu_image_check_and_skip_magic(&in, CRIU_IMAGE_TERMINALS);
 	err = err ?: criu_image_load(images, CRIU_FILES_NAME, &files, &size);
-	fs = (struct rpc_reader){files, files + size};
-	return err ?: criu_image_begin(&fs, CRIU_IMAGE_FILES) ?: load(all, in, fs);
+	fs = (struct protobuf_reader){files, files + size};
+	return err ?: criu_image_check_and_skip_magic(&fs, CRIU_IMAGE_FILES) ?: load(all, in, fs);
 }
 
 void terminals_free(struct terminals *all)

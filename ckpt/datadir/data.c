@@ -31,7 +31,7 @@
 #define SHM_ARCHIVE "shm.tar"
 #define SHM_SPACE   "shm.space"
 
-void data_archive_path(char *out, size_t size, const char *images, int i)
+void data_dir_build_archive_path(char *out, size_t size, const char *images, int i)
 {
 	snprintf(out, size, "%s/data-%d.tar", images, i);
 }
@@ -41,7 +41,7 @@ static int pack(const char *archive, const char *dir, int omitted, const char *i
 		char error[CKPT_ERROR_MAX])
 {
 	_close_ int fd = safe_path_open(dir, false);
-	struct data_tar t = {.dir = fd, .frozen = true};
+	struct data_tar_invocation t = {.dir = fd, .frozen = true};
 
 	if (fd >= 0 && (omitted < 0 ? data_tar_create(&t, archive, NULL)
 				    : data_tar_create_except(&t, archive, omitted)) == 0)
@@ -54,20 +54,20 @@ static int pack(const char *archive, const char *dir, int omitted, const char *i
 static int pack_space(const char *images, int i, const char *dir, char error[CKPT_ERROR_MAX])
 {
 	_close_ int fd = safe_path_open(dir, false);
-	int err = fd < 0 ? fd : data_reservation_put_all(images, i, fd);
+	int err = fd < 0 ? fd : data_prealloc_list_write_all_files(images, i, fd);
 
 	if (err < 0)
 		snprintf(error, CKPT_ERROR_MAX, "cannot list the files in %s: %s", dir, strerror(-err));
 	return err;
 }
 
-int ckpt_data_pack(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
+int data_dirs_archive_to_images(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
 {
 	char archive[PATH_MAX];
 	int err = 0;
 
 	for (int i = 0; dirs && dirs[i] && !err; i++) {
-		data_archive_path(archive, sizeof(archive), images, i);
+		data_dir_build_archive_path(archive, sizeof(archive), images, i);
 		err = pack(archive, dirs[i], -1, images, error) ?: pack_space(images, i, dirs[i], error);
 	}
 	return err;
@@ -76,7 +76,7 @@ int ckpt_data_pack(const char *images, char *const *dirs, char error[CKPT_ERROR_
 /* `into` is -errno if the directory could not be opened. */
 static int unpack(const char *archive, int into, const char *dir, char error[CKPT_ERROR_MAX])
 {
-	struct data_tar t = {.dir = into, .frozen = true};
+	struct data_tar_invocation t = {.dir = into, .frozen = true};
 
 	if (into >= 0 && data_tar_extract(&t, archive) == 0)
 		return 0;
@@ -87,7 +87,7 @@ static int unpack(const char *archive, int into, const char *dir, char error[CKP
 
 static int unpack_space(const char *images, int i, int into, const char *dir, char error[CKPT_ERROR_MAX])
 {
-	int err = data_reservation_apply(images, i, into);
+	int err = data_prealloc_list_apply(images, i, into);
 
 	if (err < 0)
 		snprintf(error, CKPT_ERROR_MAX,
@@ -95,7 +95,7 @@ static int unpack_space(const char *images, int i, int into, const char *dir, ch
 	return err;
 }
 
-int ckpt_data_unpack(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
+int data_dirs_extract_to_staging(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
 {
 	char archive[PATH_MAX];
 	int err = 0;
@@ -103,13 +103,13 @@ int ckpt_data_unpack(const char *images, char *const *dirs, char error[CKPT_ERRO
 	for (int i = 0; dirs && dirs[i] && !err; i++) {
 		_close_ int copy = data_copy_make(dirs[i]);
 
-		data_archive_path(archive, sizeof(archive), images, i);
+		data_dir_build_archive_path(archive, sizeof(archive), images, i);
 		err = unpack(archive, copy, dirs[i], error) ?: unpack_space(images, i, copy, dirs[i], error);
 	}
 	return err;
 }
 
-int ckpt_data_mark_streamed(const char *images, char error[CKPT_ERROR_MAX])
+int data_dirs_mark_streamed(const char *images, char error[CKPT_ERROR_MAX])
 {
 	char path[PATH_MAX];
 
@@ -120,7 +120,7 @@ int ckpt_data_mark_streamed(const char *images, char error[CKPT_ERROR_MAX])
 	return -EIO;
 }
 
-bool ckpt_data_is_streamed(const char *images)
+bool data_dirs_is_marked_streamed(const char *images)
 {
 	char path[PATH_MAX];
 
@@ -130,14 +130,14 @@ bool ckpt_data_is_streamed(const char *images)
 
 /* ---- resolved paths ---- */
 
-char *data_resolve_path(const char *dir)
+char *data_dir_resolve_root_symlinks(const char *dir)
 {
 	_close_ int fd = safe_path_open(dir, false);
 
 	return (fd < 0 ? NULL : realpath(fd_path(fd).text, NULL)) ?: strdup(dir);
 }
 
-char *const *ckpt_data_resolve_path(char *const *dirs)
+char *const *data_dirs_resolve_symlinks(char *const *dirs)
 {
 	static char **real;
 	size_t n = 0;
@@ -149,13 +149,13 @@ char *const *ckpt_data_resolve_path(char *const *dirs)
 		n++;
 	real = calloc(n + 2, sizeof(*real));
 	for (size_t i = 0; real && i < n; i++)
-		real[i] = data_resolve_path(dirs[i]);
+		real[i] = data_dir_resolve_root_symlinks(dirs[i]);
 	if (real && app_volume.name && !image_root.file)
-		real[n] = data_resolve_path(app_volume.place);
+		real[n] = data_dir_resolve_root_symlinks(app_volume.place);
 	return real;
 }
 
-int ckpt_data_save_paths(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
+int data_dirs_save_resolved_paths(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
 {
 	char path[PATH_MAX];
 	FILE *f;
@@ -164,7 +164,7 @@ int ckpt_data_save_paths(const char *images, char *const *dirs, char error[CKPT_
 	f = dirs && *dirs ? fopen(path, "we") : NULL;
 	if (!dirs || !*dirs)
 		return 0;
-	for (char *const *real = ckpt_data_resolve_path(dirs); f && real && *real; real++)
+	for (char *const *real = data_dirs_resolve_symlinks(dirs); f && real && *real; real++)
 		fprintf(f, "%s%c", *real, 0);
 	if (f && !(ferror(f) | (fclose(f) != 0)))
 		return 0;
@@ -172,7 +172,7 @@ int ckpt_data_save_paths(const char *images, char *const *dirs, char error[CKPT_
 	return -EIO;
 }
 
-int ckpt_data_sync(char *const *dirs)
+int data_dirs_sync_to_disk(char *const *dirs)
 {
 	int err = 0;
 
@@ -193,7 +193,7 @@ int ckpt_data_sync(char *const *dirs)
 static bool is_empty_private_directory(int shm, const char *name)
 {
 	return app_sandbox.n && !strncmp(name, SANDBOX_PRIVATE_PREFIX, strlen(SANDBOX_PRIVATE_PREFIX)) &&
-	       root_is_empty(shm, name);
+	       is_empty_directory_at(shm, name);
 }
 
 static size_t count_shm_entries(void)
@@ -222,7 +222,8 @@ static size_t count_lines(int fd)
 static int save_shm_space(int images, int parent, const char *name, const char *path)
 {
 	dir_each(e, dir_open_at(parent, name)) {
-		_close_ int file = e.type == DT_REG ? data_open_regular(e.dir, e.name, O_RDONLY) : -1;
+		_close_ int file = e.type == DT_REG ? data_dir_open_regular_file(e.dir, e.name, O_RDONLY)
+						    : -1;
 		_free_ char *inner = NULL;
 		int err;
 
@@ -230,7 +231,7 @@ static int save_shm_space(int images, int parent, const char *name, const char *
 			return -ENOMEM;
 		err = e.type == DT_DIR && strlen(inner) < PATH_MAX
 			      ? save_shm_space(images, e.dir, e.name, inner)
-		      : file >= 0 ? preallocated_save(images, SHM_SPACE, file, inner)
+		      : file >= 0 ? fallocated_ranges_save(images, SHM_SPACE, file, inner)
 				  : 0;
 		if (err)
 			return err;
@@ -263,13 +264,13 @@ static bool has_shm_space(const char *images)
 
 static int open_in_shm(void *shm, const char *name)
 {
-	return data_open_regular(*(int *)shm, name, O_WRONLY);
+	return data_dir_open_regular_file(*(int *)shm, name, O_WRONLY);
 }
 
 static int unpack_shm_space(const char *images, int shm, char error[CKPT_ERROR_MAX])
 {
 	_close_ int dir = open(images, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	const int err = preallocated_restore(dir, SHM_SPACE, open_in_shm, &shm);
+	const int err = fallocated_ranges_restore(dir, SHM_SPACE, open_in_shm, &shm);
 
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX,
@@ -278,7 +279,7 @@ static int unpack_shm_space(const char *images, int shm, char error[CKPT_ERROR_M
 	return err;
 }
 
-int ckpt_shm_pack(const char *images, char error[CKPT_ERROR_MAX])
+int dev_shm_archive_to_images(const char *images, char error[CKPT_ERROR_MAX])
 {
 	_close_ int omitted = -1;
 	const size_t entries = count_shm_entries();
@@ -295,7 +296,7 @@ int ckpt_shm_pack(const char *images, char error[CKPT_ERROR_MAX])
 			  : 0;
 }
 
-int ckpt_shm_unpack(const char *images, char error[CKPT_ERROR_MAX])
+int dev_shm_extract_from_images(const char *images, char error[CKPT_ERROR_MAX])
 {
 	_close_ int shm = open(CKPT_SHM, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	char archive[PATH_MAX];

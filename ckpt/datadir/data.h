@@ -19,40 +19,40 @@
 
 #include "ckpt/error.h"
 
-int ckpt_data_pack(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
-int ckpt_data_unpack(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
-int ckpt_data_sync(char *const *dirs);
+int data_dirs_archive_to_images(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
+int data_dirs_extract_to_staging(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
+int data_dirs_sync_to_disk(char *const *dirs);
 
 /*
- * Incremental pack and unpack for pre-copy. On the source, ckpt_data_pack_round() writes the files that changed
+ * Incremental pack and unpack for pre-copy. On the source, data_dirs_archive_precopy_round() writes the files that changed
  * since the previous iteration to `images`, together with a full listing, and keeps its state in `base`.
- * The processes are running except in the last iteration (`frozen`). On the target, ckpt_data_apply_round()
+ * The processes are running except in the last iteration (`frozen`). On the target, data_dirs_apply_precopy_round()
  * applies each iteration on top of the previous ones and removes files that are no longer listed.
  */
-int ckpt_data_pack_round(const char *images, const char *base, char *const *dirs, bool first, bool frozen,
-			 char error[CKPT_ERROR_MAX]);
-int ckpt_data_apply_round(const char *images, char *const *dirs, bool first, bool frozen,
-			  char error[CKPT_ERROR_MAX]);
+int data_dirs_archive_precopy_round(const char *images, const char *base, char *const *dirs, bool first,
+				    bool frozen, char error[CKPT_ERROR_MAX]);
+int data_dirs_apply_precopy_round(const char *images, char *const *dirs, bool first, bool frozen,
+				  char error[CKPT_ERROR_MAX]);
 
 /* A mark in the images says that the staging copies are filled by a stream (datastream/stream.h) instead. */
-int ckpt_data_mark_streamed(const char *images, char error[CKPT_ERROR_MAX]);
-bool ckpt_data_is_streamed(const char *images);
+int data_dirs_mark_streamed(const char *images, char error[CKPT_ERROR_MAX]);
+bool data_dirs_is_marked_streamed(const char *images);
 
 /*
  * Returns the directories as the processes see them, with root-owned symlinks resolved, followed by the place
  * of the application's volume, whose files migrate too. The result is valid until the next call.
  */
-char *const *ckpt_data_resolve_path(char *const *dirs);
-/* Writes the resolved paths to the image directory, for ckpt_names_check(). */
+char *const *data_dirs_resolve_symlinks(char *const *dirs);
+/* Writes the resolved paths to the image directory, for ckpt_resolve_file_paths_in_images(). */
 #define CKPT_DATA_NAMES "data.names"
-int ckpt_data_save_paths(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
+int data_dirs_save_resolved_paths(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
 
 /*
  * Archives the application's private /dev/shm during the freeze, and extracts it into a fresh one on the
  * target. CRIU treats its files as ordinary existing files.
  */
 #define CKPT_SHM "/dev/shm"
-int ckpt_shm_pack(const char *images, char error[CKPT_ERROR_MAX]);
-int ckpt_shm_unpack(const char *images, char error[CKPT_ERROR_MAX]);
+int dev_shm_archive_to_images(const char *images, char error[CKPT_ERROR_MAX]);
+int dev_shm_extract_from_images(const char *images, char error[CKPT_ERROR_MAX]);
 
 #endif

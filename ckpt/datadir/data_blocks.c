@@ -67,7 +67,7 @@ struct data_blocks {
 
 static struct sum checksum(const uint64_t *key, const uint64_t *data, uint64_t block)
 {
-	const struct data_sum sum = data_checksum(key, data);
+	const struct data_block_checksum sum = data_block_compute_checksum(key, data);
 
 	return (struct sum){block, sum.low, sum.high};
 }
@@ -155,7 +155,7 @@ static void put_path(struct data_blocks *b, const char *path, uint64_t n)
 	fwrite(&n, sizeof(n), 1, b->after);
 }
 
-int data_blocks_keep(struct data_blocks *b, const char *path)
+int data_block_delta_keep_unchanged_file(struct data_blocks *b, const char *path)
 {
 	size_t n;
 
@@ -308,7 +308,7 @@ static int put_file(struct data_blocks *b, const char *path, int fd, const struc
 }
 
 /* The program may have replaced the file with a device, and opening one has side effects. */
-int data_open_regular(int dir, const char *path, int flags)
+int data_dir_open_regular_file(int dir, const char *path, int flags)
 {
 	_close_ int at = open_below(dir, path, O_PATH);
 	struct stat st;
@@ -318,9 +318,9 @@ int data_open_regular(int dir, const char *path, int flags)
 	return open(fd_path(at).text, flags | O_NONBLOCK | O_CLOEXEC);
 }
 
-int data_blocks_send(struct data_blocks *b, const char *path, struct stat *st)
+int data_block_delta_send_changed_file(struct data_blocks *b, const char *path, struct stat *st)
 {
-	_close_ int fd = data_open_regular(b->dir, path, O_RDONLY);
+	_close_ int fd = data_dir_open_regular_file(b->dir, path, O_RDONLY);
 
 	if (fd < 0 || fstat(fd, st) < 0) {
 		*st = (struct stat){};
@@ -332,8 +332,8 @@ int data_blocks_send(struct data_blocks *b, const char *path, struct stat *st)
 	return put_file(b, path, fd, st) ?: 1;
 }
 
-struct data_blocks *data_blocks_begin(const char *images, const char *base, int i, const char *dir,
-				      bool first)
+struct data_blocks *data_block_delta_begin_round(const char *images, const char *base, int i, const char *dir,
+						 bool first)
 {
 	struct data_blocks *b = calloc(1, sizeof(*b));
 	char out[PATH_MAX], before[PATH_MAX], after[PATH_MAX];
@@ -358,7 +358,7 @@ struct data_blocks *data_blocks_begin(const char *images, const char *base, int 
 		fwrite(b->key, sizeof(b->key), 1, b->after);
 	if (b->dir >= 0 && b->out && b->after)
 		return b;
-	data_blocks_end(b);
+	data_block_delta_end_round(b);
 	return NULL;
 }
 
@@ -374,7 +374,7 @@ static int end_file(FILE *f, const char *path, off_t empty)
 	return has || unlink(path) == 0 ? 0 : -errno;
 }
 
-int data_blocks_end(struct data_blocks *b)
+int data_block_delta_end_round(struct data_blocks *b)
 {
 	char out[PATH_MAX], before[PATH_MAX], after[PATH_MAX];
 	int err, sums;
@@ -500,7 +500,7 @@ static int apply_file(FILE *in, int dir, void *buf)
 	return apply_pieces(in, fd, f.size, buf) ?: apply_attributes(fd, &f) ?: 1;
 }
 
-int data_blocks_apply(const char *images, int i, int into)
+int data_block_delta_apply(const char *images, int i, int into)
 {
 	_free_ void *buf = malloc(CHUNK_SIZE);
 	char path[PATH_MAX];

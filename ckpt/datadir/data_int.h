@@ -13,17 +13,17 @@
 #include <sys/stat.h>
 
 /* Returns `dir` with root-owned symlinks resolved. The caller frees the result. */
-char *data_resolve_path(const char *dir);
+char *data_dir_resolve_root_symlinks(const char *dir);
 
 /* Builds the path of the archive for directory number i. */
-void data_archive_path(char *out, size_t size, const char *images, int i);
+void data_dir_build_archive_path(char *out, size_t size, const char *images, int i);
 
 /*
  * A run of GNU tar, confined to the directory `dir`. If `frozen` is set, nothing is writing to the
  * directory and every error is fatal. Otherwise files may change or vanish while they are read. `gone` (may
  * be NULL) is called for each vanished name as tar prints it, with some characters escaped as \NNN.
  */
-struct data_tar {
+struct data_tar_invocation {
 	int dir;
 	bool frozen;
 	void (*gone)(void *arg, const char *name);
@@ -32,56 +32,57 @@ struct data_tar {
 	char why[256]; /* error message */
 };
 /* `names` is a file of NUL-terminated names, or NULL to archive everything. Returns 0 or -errno. */
-int data_tar_create(struct data_tar *t, const char *archive, const char *names);
+int data_tar_create(struct data_tar_invocation *t, const char *archive, const char *names);
 /* Archives everything but the files that `omitted` lists as lines "./NAME". */
-int data_tar_create_except(struct data_tar *t, const char *archive, int omitted);
+int data_tar_create_except(struct data_tar_invocation *t, const char *archive, int omitted);
 /* Writes an archive without members, and runs no tar. Returns 0 or -errno. */
 int data_tar_create_empty(const char *archive);
 /* Returns true if tar can parse every member of the archive. This reads only the headers. */
 bool data_tar_is_valid(int dir, const char *archive);
 /* Extracts the archive and then removes it. */
-int data_tar_extract(struct data_tar *t, const char *archive);
+int data_tar_extract(struct data_tar_invocation *t, const char *archive);
 
 /*
  * Files of at least DATA_LARGE bytes are sent as changed blocks.
  *
- * In each iteration, the source calls data_blocks_begin() for directory number i (it returns NULL if out of
- * memory or space). For each large file in strcmp() order, it then calls data_blocks_send() if the file
- * changed or data_blocks_keep() if not, and finally data_blocks_end(). data_blocks_send() returns 1 if it
+ * In each iteration, the source calls data_block_delta_begin_round() for directory number i (it returns NULL if out of
+ * memory or space). For each large file in strcmp() order, it then calls data_block_delta_send_changed_file() if the file
+ * changed or data_block_delta_keep_unchanged_file() if not, and finally data_block_delta_end_round(). data_block_delta_send_changed_file() returns 1 if it
  * sent the file, 0 if tar must handle it, or -errno. It fills in `st`, with zeros if the file is gone. The
  * checksums of the target's copy are kept in `base`.
  *
- * The target calls data_blocks_apply() before extracting the archive. `into` is the staging copy.
+ * The target calls data_block_delta_apply() before extracting the archive. `into` is the staging copy.
  */
 #define DATA_LARGE (1 << 20)
 struct data_blocks;
-struct data_blocks *data_blocks_begin(const char *images, const char *base, int i, const char *dir,
-				      bool first);
-int data_blocks_send(struct data_blocks *b, const char *path, struct stat *st);
-int data_blocks_keep(struct data_blocks *b, const char *path);
-int data_blocks_end(struct data_blocks *b);
-int data_blocks_apply(const char *images, int i, int into);
+struct data_blocks *data_block_delta_begin_round(const char *images, const char *base, int i, const char *dir,
+						 bool first);
+int data_block_delta_send_changed_file(struct data_blocks *b, const char *path, struct stat *st);
+int data_block_delta_keep_unchanged_file(struct data_blocks *b, const char *path);
+int data_block_delta_end_round(struct data_blocks *b);
+int data_block_delta_apply(const char *images, int i, int into);
 
 /* Opens the regular file `path` strictly below `dir`, following no symlinks. Returns the fd or -1. */
-int data_open_regular(int dir, const char *path, int flags);
+int data_dir_open_regular_file(int dir, const char *path, int flags);
 
 /*
  * Preallocated space of directory number i, which is open as `dir`. The source lists the files that it sends
- * with data_reservation_put() and data_reservation_end(), or all files with data_reservation_put_all(). The target calls
- * data_reservation_apply() after extracting the archive. The functions return 0 or -errno.
+ * with data_prealloc_list_add_file() and data_prealloc_list_close(), or all files with data_prealloc_list_write_all_files(). The target calls
+ * data_prealloc_list_apply() after extracting the archive. The functions return 0 or -errno.
  */
 #define DATA_SLACK(size) ((64 << 10) + (size) / 100) /* blocks beyond the content that may be metadata */
-struct data_space {
+struct data_prealloc_list_writer {
 	const char *images;
 	int i, dir;
 	FILE *out;
 	bool failed;
 };
 /* Returns the bytes to preallocate in the copy of the regular file `fd`, or 0. */
-uint64_t data_reserved_bytes(int fd, uint64_t size, uint64_t allocated);
-void data_reservation_put(struct data_space *s, const char *path, uint64_t size, uint64_t allocated);
-int data_reservation_end(struct data_space *s);
-int data_reservation_put_all(const char *images, int i, int dir);
-int data_reservation_apply(const char *images, int i, int into);
+uint64_t data_file_preallocated_bytes(int fd, uint64_t size, uint64_t allocated);
+void data_prealloc_list_add_file(struct data_prealloc_list_writer *s, const char *path, uint64_t size,
+				 uint64_t allocated);
+int data_prealloc_list_close(struct data_prealloc_list_writer *s);
+int data_prealloc_list_write_all_files(const char *images, int i, int dir);
+int data_prealloc_list_apply(const char *images, int i, int into);
 
 #endif

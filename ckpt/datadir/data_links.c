@@ -24,30 +24,31 @@
 
 static int by_inode(const void *a, const void *b)
 {
-	const struct data_link *x = a, *y = b;
+	const struct data_hardlink_first_path *x = a, *y = b;
 
 	if (x->device != y->device)
 		return x->device < y->device ? -1 : 1;
 	return (x->inode > y->inode) - (x->inode < y->inode);
 }
 
-const struct data_link *data_links_visit(void **seen, int dir, const char *path, const struct stat *st)
+const struct data_hardlink_first_path *
+data_hardlinks_find_or_add_inode(void **seen, int dir, const char *path, const struct stat *st)
 {
-	_free_ struct data_link *name = NULL;
-	const struct data_link *first;
+	_free_ struct data_hardlink_first_path *name = NULL;
+	const struct data_hardlink_first_path *first;
 
 	if (S_ISDIR(st->st_mode) || S_ISSOCK(st->st_mode) || st->st_nlink < 2)
 		return NULL;
 	name = must(malloc(sizeof(*name) + strlen(path) + 1));
-	*name = (struct data_link){st->st_dev, st->st_ino, dir};
+	*name = (struct data_hardlink_first_path){st->st_dev, st->st_ino, dir};
 	strcpy(name->path, path);
-	first = *(struct data_link **)must(tsearch(name, seen, by_inode));
+	first = *(struct data_hardlink_first_path **)must(tsearch(name, seen, by_inode));
 	if (first == name)
 		name = NULL;
 	return first->dir == dir ? NULL : first;
 }
 
-void data_links_forget(void **seen)
+void data_hardlinks_free_seen_inodes(void **seen)
 {
 	tdestroy(take_ptr(*seen), free);
 }
@@ -63,13 +64,13 @@ static struct {
 
 static int list_entry(const char *path, const struct stat *st, int type, struct FTW *at)
 {
-	const struct data_link *first;
+	const struct data_hardlink_first_path *first;
 
 	if (type == FTW_NS || !at->level)
 		return FTW_CONTINUE;
 	if (at->level == 1 && data_mount_hides(walk.fd, path + walk.prefix))
 		return FTW_SKIP_SUBTREE;
-	first = data_links_visit(&walk.seen, walk.dir, path + walk.prefix, st);
+	first = data_hardlinks_find_or_add_inode(&walk.seen, walk.dir, path + walk.prefix, st);
 	if (first)
 		fprintf(walk.list, "%d %s%c%d %s%c", first->dir, first->path, 0, walk.dir, path + walk.prefix,
 			0);
@@ -86,7 +87,7 @@ static int list_directory(const char *dir)
 	return fd < 0 ? fd : nftw(top, list_entry, DEPTH, FTW_PHYS | FTW_ACTIONRETVAL) < 0 ? -errno : 0;
 }
 
-int data_links_save(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
+int data_hardlinks_save_across_dirs(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
 {
 	char path[PATH_MAX];
 	int err;
@@ -100,7 +101,7 @@ int data_links_save(const char *images, char *const *dirs, char error[CKPT_ERROR
 		err = list_directory(dirs[walk.dir]);
 	if (walk.list && ferror(walk.list) | (fclose(walk.list) != 0))
 		err = -ENOSPC;
-	data_links_forget(&walk.seen);
+	data_hardlinks_free_seen_inodes(&walk.seen);
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot list the hard links between the data directories: %s",
 			 strerror(-err));
@@ -146,7 +147,7 @@ static int join_names(char *first, char *further, char *const *dirs)
 	return futimens(to, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, before.st_mtim}) < 0 ? -errno : 0;
 }
 
-int data_links_restore(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
+int data_hardlinks_restore_across_dirs(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX])
 {
 	_free_ char *first = NULL, *further = NULL;
 	size_t first_size = 0, further_size = 0;

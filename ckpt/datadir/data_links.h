@@ -8,7 +8,7 @@
 #include "ckpt/error.h"
 
 /* The first name of an inode. `dir` is the number of its directory. */
-struct data_link {
+struct data_hardlink_first_path {
 	dev_t device;
 	ino_t inode;
 	int dir;
@@ -19,11 +19,12 @@ struct data_link {
  * Call for each entry of each directory, with `seen` NULL at first. Returns the inode's first name if that is in
  * another directory, and otherwise NULL.
  */
-const struct data_link *data_links_visit(void **seen, int dir, const char *path, const struct stat *st);
-void data_links_forget(void **seen);
+const struct data_hardlink_first_path *
+data_hardlinks_find_or_add_inode(void **seen, int dir, const char *path, const struct stat *st);
+void data_hardlinks_free_seen_inodes(void **seen);
 
 /* The first lists the links in the images, and the second joins the staging copies. Both return 0 or -errno. */
-int data_links_save(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
-int data_links_restore(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
+int data_hardlinks_save_across_dirs(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
+int data_hardlinks_restore_across_dirs(const char *images, char *const *dirs, char error[CKPT_ERROR_MAX]);
 
 #endif

@@ -227,7 +227,7 @@ static void mark_process(struct list *l, const char *dir, const char *pid)
 
 static void mark_mapped(struct list *l, const char *dir)
 {
-	_free_ char *real = data_resolve_path(dir);
+	_free_ char *real = data_dir_resolve_root_symlinks(dir);
 
 	proc_each_process(e)
 		if (real)
@@ -367,8 +367,8 @@ static int send_large(struct data_blocks *b, struct seen *s)
 	int r;
 
 	if (!s->by_tar)
-		return data_blocks_keep(b, s->path);
-	r = data_blocks_send(b, s->path, &st);
+		return data_block_delta_keep_unchanged_file(b, s->path);
+	r = data_block_delta_send_changed_file(b, s->path, &st);
 	s->by_tar = r == 0;
 	s->again |= st.st_ino != s->ino || ns(&st.st_ctim) != s->ctime_ns;
 	return r < 0 ? r : 0;
@@ -377,24 +377,24 @@ static int send_large(struct data_blocks *b, struct seen *s)
 static int send_blocks(const char *images, const char *base, int i, const char *dir, bool first,
 		       struct list *l)
 {
-	struct data_blocks *b = data_blocks_begin(images, base, i, dir, first);
+	struct data_blocks *b = data_block_delta_begin_round(images, base, i, dir, first);
 	int err = b ? 0 : -ENOSPC;
 
 	for (size_t k = 0; !err && k < l->n; k++)
 		if (S_ISREG(l->v[k].mode) && l->v[k].size >= DATA_LARGE)
 			err = send_large(b, &l->v[k]);
-	return b ? data_blocks_end(b) ?: err : err;
+	return b ? data_block_delta_end_round(b) ?: err : err;
 }
 
 static int send_space(const char *images, int i, const char *dir, const struct list *l)
 {
 	_close_ int fd = safe_path_open(dir, false);
-	struct data_space space = {.images = images, .i = i, .dir = fd};
+	struct data_prealloc_list_writer space = {.images = images, .i = i, .dir = fd};
 
 	for (const struct seen *s = l->v; s < l->v + l->n; s++)
 		if (s->by_tar && S_ISREG(s->mode))
-			data_reservation_put(&space, s->path, s->size, s->allocated);
-	return data_reservation_end(&space);
+			data_prealloc_list_add_file(&space, s->path, s->size, s->allocated);
+	return data_prealloc_list_close(&space);
 }
 
 static void list_path(char *out, size_t size, const char *images, int i, const char *what)
@@ -441,7 +441,8 @@ static bool has_selection(const struct list *l)
 	return false;
 }
 
-static int archive_selection(struct data_tar *t, const char *archive, const char *names, const struct list *l)
+static int archive_selection(struct data_tar_invocation *t, const char *archive, const char *names,
+			     const struct list *l)
 {
 	int err;
 
@@ -472,11 +473,11 @@ static int pack(const char *images, int i, const char *dir, bool frozen, struct 
 		char error[CKPT_ERROR_MAX])
 {
 	_close_ int fd = safe_path_open(dir, false);
-	struct data_tar t = {.dir = fd, .frozen = frozen, .gone = mark_vanished, .arg = l};
+	struct data_tar_invocation t = {.dir = fd, .frozen = frozen, .gone = mark_vanished, .arg = l};
 	char archive[PATH_MAX], names[PATH_MAX];
 	int err;
 
-	data_archive_path(archive, sizeof(archive), images, i);
+	data_dir_build_archive_path(archive, sizeof(archive), images, i);
 	list_path(names, sizeof(names), images, i, "names");
 	err = fd < 0 ? fd : archive_selection(&t, archive, names, l);
 	for (int retry = 0; retry < 2 && !err && t.changed && !data_tar_is_valid(fd, archive); retry++) {
@@ -512,8 +513,8 @@ static int round_one(const char *images, const char *base, int i, const char *di
 	return err;
 }
 
-int ckpt_data_pack_round(const char *images, const char *base, char *const *dirs, bool first, bool frozen,
-			 char error[CKPT_ERROR_MAX])
+int data_dirs_archive_precopy_round(const char *images, const char *base, char *const *dirs, bool first,
+				    bool frozen, char error[CKPT_ERROR_MAX])
 {
 	char why[CKPT_ERROR_MAX] = "";
 
@@ -598,22 +599,22 @@ static int apply_round(const char *images, int i, const char *dir, bool first, b
 		       char error[CKPT_ERROR_MAX])
 {
 	_close_ int copy = first ? data_copy_make(dir) : data_copy_open(dir);
-	struct data_tar t = {.dir = copy, .frozen = frozen};
+	struct data_tar_invocation t = {.dir = copy, .frozen = frozen};
 	char archive[PATH_MAX], all[PATH_MAX];
 	struct list l = {0};
 	int err;
 
-	data_archive_path(archive, sizeof(archive), images, i);
+	data_dir_build_archive_path(archive, sizeof(archive), images, i);
 	list_path(all, sizeof(all), images, i, "list");
 	err = copy < 0 ? copy : load_list(all, &l);
 	if (!err && !first)
 		err = prune_all(copy, &l);
-	err = err ?: data_blocks_apply(images, i, copy);
+	err = err ?: data_block_delta_apply(images, i, copy);
 	if (!err) {
 		err = data_tar_extract(&t, archive);
 		snprintf(error, CKPT_ERROR_MAX, "%s", t.why);
 	}
-	err = err ?: data_reservation_apply(images, i, copy);
+	err = err ?: data_prealloc_list_apply(images, i, copy);
 	if (!err && frozen)
 		err = verify_complete(copy, &l, error);
 	/* Sync now so that the final iteration does not have to wait for this data. */
@@ -624,8 +625,8 @@ static int apply_round(const char *images, int i, const char *dir, bool first, b
 	return err;
 }
 
-int ckpt_data_apply_round(const char *images, char *const *dirs, bool first, bool frozen,
-			  char error[CKPT_ERROR_MAX])
+int data_dirs_apply_precopy_round(const char *images, char *const *dirs, bool first, bool frozen,
+				  char error[CKPT_ERROR_MAX])
 {
 	char why[CKPT_ERROR_MAX] = "";
 

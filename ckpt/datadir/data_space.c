@@ -47,54 +47,55 @@ static bool is_allocated(uint64_t size, uint64_t allocated)
 	return allocated >= size && allocated >= DATA_SLACK(0);
 }
 
-uint64_t data_reserved_bytes(int fd, uint64_t size, uint64_t allocated)
+uint64_t data_file_preallocated_bytes(int fd, uint64_t size, uint64_t allocated)
 {
 	if (!is_allocated(size, allocated))
 		return 0;
 	return allocated >= size + DATA_SLACK(size) && excess_is_reserved(fd) ? allocated : size;
 }
 
-void data_reservation_put(struct data_space *s, const char *path, uint64_t size, uint64_t allocated)
+void data_prealloc_list_add_file(struct data_prealloc_list_writer *s, const char *path, uint64_t size,
+				 uint64_t allocated)
 {
 	_close_ int fd = -1;
 	char list[PATH_MAX];
 
 	if (!is_allocated(size, allocated) || s->failed)
 		return;
-	fd = data_open_regular(s->dir, path, O_RDONLY);
-	allocated = data_reserved_bytes(fd, size, allocated);
+	fd = data_dir_open_regular_file(s->dir, path, O_RDONLY);
+	allocated = data_file_preallocated_bytes(fd, size, allocated);
 	space_path(list, s->images, s->i);
 	s->out = s->out ?: fopen(list, "we");
 	s->failed = !s->out || fprintf(s->out, "%" PRIu64 " %s%c", allocated, path, 0) < 0;
 }
 
-int data_reservation_end(struct data_space *s)
+int data_prealloc_list_close(struct data_prealloc_list_writer *s)
 {
 	return (s->out && fclose(s->out) != 0) || s->failed ? -ENOSPC : 0;
 }
 
 static struct {
-	struct data_space space;
+	struct data_prealloc_list_writer space;
 	size_t prefix;
 } walk; /* static, because nftw() passes no argument */
 
 static int put_entry(const char *path, const struct stat *st, int type, struct FTW *at)
 {
 	if (type == FTW_F && S_ISREG(st->st_mode))
-		data_reservation_put(&walk.space, path + walk.prefix, (uint64_t)st->st_size,
-				     (uint64_t)st->st_blocks * S_BLKSIZE);
+		data_prealloc_list_add_file(&walk.space, path + walk.prefix, (uint64_t)st->st_size,
+					    (uint64_t)st->st_blocks * S_BLKSIZE);
 	return 0;
 }
 
-int data_reservation_put_all(const char *images, int i, int dir)
+int data_prealloc_list_write_all_files(const char *images, int i, int dir)
 {
 	char top[64];
 	int err;
 
 	walk.prefix = (size_t)snprintf(top, sizeof(top), "/proc/self/fd/%d/.", dir) + 1;
-	walk.space = (struct data_space){.images = images, .i = i, .dir = dir};
+	walk.space = (struct data_prealloc_list_writer){.images = images, .i = i, .dir = dir};
 	err = nftw(top, put_entry, DEPTH, FTW_PHYS) < 0 ? -errno : 0;
-	return data_reservation_end(&walk.space) ?: err;
+	return data_prealloc_list_close(&walk.space) ?: err;
 }
 
 /* ---- target ---- */
@@ -102,7 +103,7 @@ int data_reservation_put_all(const char *images, int i, int dir)
 /* A file is missing if it vanished during pre-copy. Some file systems cannot reserve space at all. */
 static int reserve(int into, const char *path, off_t bytes)
 {
-	_close_ int fd = data_open_regular(into, path, O_WRONLY);
+	_close_ int fd = data_dir_open_regular_file(into, path, O_WRONLY);
 	struct stat st;
 
 	if (fd < 0 || fstat(fd, &st) < 0 || (bytes <= st.st_size && lseek(fd, 0, SEEK_HOLE) >= bytes))
@@ -112,7 +113,7 @@ static int reserve(int into, const char *path, off_t bytes)
 	return futimens(fd, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, st.st_mtim}) < 0 ? -errno : 0;
 }
 
-int data_reservation_apply(const char *images, int i, int into)
+int data_prealloc_list_apply(const char *images, int i, int into)
 {
 	char list[PATH_MAX], *path;
 	_free_ char *entry = NULL;

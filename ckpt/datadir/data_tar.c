@@ -116,7 +116,7 @@ static bool is_gone(const char *reason)
  * Parses lines such as "tar: NAME: Cannot open: REASON", "tar: NAME: file changed as we read it" and "tar:
  * Exiting with failure status…".
  */
-static bool is_change(char *line, struct data_tar *t)
+static bool is_change(char *line, struct data_tar_invocation *t)
 {
 	char *name = strstr(line, ": "), *reason = strrchr(line, ':'), *what;
 
@@ -139,7 +139,7 @@ static bool is_change(char *line, struct data_tar *t)
 }
 
 /* Returns true if all errors were caused by files changing. Otherwise t->why holds the real error. */
-static bool only_changes(int errors, struct data_tar *t)
+static bool only_changes(int errors, struct data_tar_invocation *t)
 {
 	FILE *f = fdopen(dup(errors), "r");
 	bool only = f && fseek(f, 0, SEEK_SET) == 0;
@@ -161,7 +161,7 @@ static bool only_changes(int errors, struct data_tar *t)
  * tar only warns if it cannot set an ACL or an extended attribute. The check before the migration has
  * reported a file system that lacks the feature, but other causes, such as a size limit, show only here.
  */
-static bool lost_attribute(int errors, struct data_tar *t)
+static bool lost_attribute(int errors, struct data_tar_invocation *t)
 {
 	FILE *f = fdopen(dup(errors), "r");
 	bool lost = false;
@@ -177,7 +177,7 @@ static bool lost_attribute(int errors, struct data_tar *t)
 	return lost;
 }
 
-static int run(char *const argv[], struct data_tar *t, int in, int out)
+static int run(char *const argv[], struct data_tar_invocation *t, int in, int out)
 {
 	_close_ int errors = memfd_create("errors", MFD_CLOEXEC),
 		    null = open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -198,7 +198,7 @@ static int run(char *const argv[], struct data_tar *t, int in, int out)
 
 /* ---- creating and extracting ---- */
 
-static int create(struct data_tar *t, char *const argv[], int in, const char *archive)
+static int create(struct data_tar_invocation *t, char *const argv[], int in, const char *archive)
 {
 	_close_ int out = open(archive, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
@@ -208,7 +208,7 @@ static int create(struct data_tar *t, char *const argv[], int in, const char *ar
 	return -errno;
 }
 
-int data_tar_create(struct data_tar *t, const char *archive, const char *names)
+int data_tar_create(struct data_tar_invocation *t, const char *archive, const char *names)
 {
 	char *const all[] = {CREATE, ".", NULL};
 	char *const all_of_mount[] = {CREATE, "--anchored", "--exclude=./" DATA_INSIDE, ".", NULL};
@@ -227,7 +227,7 @@ int data_tar_create(struct data_tar *t, const char *archive, const char *names)
 		      in, archive);
 }
 
-int data_tar_create_except(struct data_tar *t, const char *archive, int omitted)
+int data_tar_create_except(struct data_tar_invocation *t, const char *archive, int omitted)
 {
 	char *const argv[] = {CREATE, "--anchored", "--no-wildcards", "--exclude-from=-", ".", NULL};
 
@@ -245,12 +245,12 @@ bool data_tar_is_valid(int dir, const char *archive)
 {
 	char *const argv[] = {"tar", "--list", "--file=-", "--numeric-owner", NULL};
 	_close_ int in = open(archive, O_RDONLY | O_CLOEXEC);
-	struct data_tar t = {.dir = dir, .frozen = true};
+	struct data_tar_invocation t = {.dir = dir, .frozen = true};
 
 	return in >= 0 && run(argv, &t, in, -1) == 0;
 }
 
-int data_tar_extract(struct data_tar *t, const char *archive)
+int data_tar_extract(struct data_tar_invocation *t, const char *archive)
 {
 	char *const argv[] = {"tar",  "--extract", "--file=-", "--same-owner", "--same-permissions",
 			      OWNERS, NULL};

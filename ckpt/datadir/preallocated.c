@@ -101,7 +101,7 @@ static bool find_pages_in_holes(struct writer *w, uint64_t size)
 	return true;
 }
 
-int preallocated_save(int images, const char *list, int file, const char *name)
+int fallocated_ranges_save(int images, const char *list, int file, const char *name)
 {
 	struct writer w = {images, file, list, name};
 	struct statfs fs;
@@ -150,7 +150,7 @@ static int restore_entry(const char *entry, preallocated_open_fn *open_file, voi
 	return file < 0 ? 0 : reserve_range(file, start, bytes);
 }
 
-int preallocated_restore(int images, const char *list, preallocated_open_fn *open_file, void *arg)
+int fallocated_ranges_restore(int images, const char *list, preallocated_open_fn *open_file, void *arg)
 {
 	const int fd = openat(images, list, O_RDONLY | O_CLOEXEC);
 	_fclose_ FILE *in = fd < 0 ? NULL : must(fdopen(fd, "r"));

@@ -10,10 +10,10 @@
 #define SSI_CKPT_DATADIR_PREALLOCATED_H
 
 /* Appends the ranges of `file` to `list`, which it creates if there are any. The file's position changes. */
-int preallocated_save(int images, const char *list, int file, const char *name);
+int fallocated_ranges_save(int images, const char *list, int file, const char *name);
 
 /* `open_file` returns a writable fd, or -1 for a file that needs nothing. A missing list is empty. */
 typedef int preallocated_open_fn(void *arg, const char *name);
-int preallocated_restore(int images, const char *list, preallocated_open_fn *open_file, void *arg);
+int fallocated_ranges_restore(int images, const char *list, preallocated_open_fn *open_file, void *arg);
 
 #endif

@@ -15,7 +15,7 @@ static uint64_t write_bytes(const struct file_write *w)
 	return w->to == FILE_WRITE_END ? 0 : w->to - w->from;
 }
 
-static void add_write(struct write_list *all, const struct file_write *w)
+static void add_write(struct file_write_event_list *all, const struct file_write *w)
 {
 	all->write = grow(all->write, &all->size, all->n * sizeof(*w), sizeof(*w));
 	all->write[all->n++] = *w;
@@ -23,7 +23,7 @@ static void add_write(struct write_list *all, const struct file_write *w)
 }
 
 /* The list stays 0-terminated. */
-static void note_submitter(struct aio_writes *aio, pid_t pid)
+static void note_submitter(struct pending_aio_writes *aio, pid_t pid)
 {
 	for (size_t i = aio->submitters; i--;)
 		if (aio->submitter[i] == pid)
@@ -35,9 +35,9 @@ static void note_submitter(struct aio_writes *aio, pid_t pid)
 }
 
 /* A `submitter` of 0 stands for all threads. */
-static void end_submission(struct aio_writes *aio, uint32_t submitter)
+static void end_submission(struct pending_aio_writes *aio, uint32_t submitter)
 {
-	struct write_list *calls = &aio->submitting;
+	struct file_write_event_list *calls = &aio->submitting;
 	size_t kept = 0;
 
 	for (size_t i = 0; i < calls->n; i++) {
@@ -56,7 +56,7 @@ static void end_submission(struct aio_writes *aio, uint32_t submitter)
 	calls->n = kept;
 }
 
-void aio_writes_hold(struct data_sender *s, const struct file_write *w)
+void aio_writes_defer_until_complete(struct data_dir_stream_sender *s, const struct file_write *w)
 {
 	if (w->kind == FILE_WRITE_SUBMITTED)
 		end_submission(&s->aio, w->submitter);
@@ -65,7 +65,7 @@ void aio_writes_hold(struct data_sender *s, const struct file_write *w)
 }
 
 /* A submitter that is exiting is no longer listed among the application's processes. */
-static bool have_completed(const struct data_sender *s, enum aio_patience patience)
+static bool have_completed(const struct data_dir_stream_sender *s, enum aio_patience patience)
 {
 	_free_ pid_t *all = s->aio.incomplete ? s->source.pids() : NULL;
 
@@ -74,24 +74,24 @@ static bool have_completed(const struct data_sender *s, enum aio_patience patien
 }
 
 /* The dump waits for all requests before it announces the freeze. */
-void aio_writes_release(struct data_sender *s, enum aio_patience patience)
+void aio_writes_apply_completed(struct data_dir_stream_sender *s, enum aio_patience patience)
 {
 	const bool is_frozen = s->pass >= DATA_PASS_FROZEN;
-	struct aio_writes *aio = &s->aio;
+	struct pending_aio_writes *aio = &s->aio;
 
 	if (is_frozen)
 		end_submission(aio, 0);
 	if ((!aio->in_flight.n && !aio->incomplete) || (!is_frozen && !have_completed(s, patience)))
 		return;
 	for (size_t i = 0; i < aio->in_flight.n; i++)
-		changes_apply_write(s, &aio->in_flight.write[i]);
+		file_changes_record_write(s, &aio->in_flight.write[i]);
 	if (aio->incomplete)
-		changes_mark_all_suspect(s);
+		file_changes_queue_all_for_compare(s);
 	aio->in_flight.n = aio->in_flight.bytes = aio->submitters = 0;
 	aio->incomplete = false;
 }
 
-void aio_writes_free(struct data_sender *s)
+void aio_writes_free(struct data_dir_stream_sender *s)
 {
 	free(s->aio.submitting.write);
 	free(s->aio.in_flight.write);

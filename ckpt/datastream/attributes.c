@@ -54,12 +54,13 @@ static ssize_t put_xattr(const char *path, const char *name, char *out, size_t r
 	return (ssize_t)head + n;
 }
 
-ssize_t attributes_read(int fd, const struct stat *st, char *payload)
+ssize_t file_attrs_serialize(int fd, const struct stat *st, char *payload)
 {
-	const struct stream_record_attrs attrs = {
-		.reserved = S_ISREG(st->st_mode) ? data_reserved_bytes(fd, (uint64_t)st->st_size,
-								       (uint64_t)st->st_blocks * S_BLKSIZE)
-						 : 0,
+	const struct data_stream_file_attrs attrs = {
+		.reserved = S_ISREG(st->st_mode)
+				    ? data_file_preallocated_bytes(fd, (uint64_t)st->st_size,
+								   (uint64_t)st->st_blocks * S_BLKSIZE)
+				    : 0,
 		.mtime_s = st->st_mtim.tv_sec,
 		.mtime_ns = (uint32_t)st->st_mtim.tv_nsec,
 		.uid = st->st_uid,
@@ -83,7 +84,7 @@ ssize_t attributes_read(int fd, const struct stat *st, char *payload)
 	return len;
 }
 
-uint64_t attributes_digest(int fd)
+uint64_t file_attrs_hash_xattrs(int fd)
 {
 	static char value[XATTR_SIZE_MAX];
 	const struct fd_path path = fd_path(fd);
@@ -158,11 +159,11 @@ static int reserve(int fd, const struct stat *st, uint64_t bytes)
 }
 
 /* A change of owner clears the set-user-ID bit and the capabilities, so it comes first. */
-int attributes_apply(int fd, const char *payload, size_t len, bool *unsupported)
+int file_attrs_apply_serialized(int fd, const char *payload, size_t len, bool *unsupported)
 {
 	const struct fd_path path = fd_path(fd);
 	struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}};
-	struct stream_record_attrs attrs;
+	struct data_stream_file_attrs attrs;
 	struct stat st;
 	int err;
 

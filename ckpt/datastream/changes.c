@@ -38,19 +38,21 @@ static int64_t ctime_ns(const struct stat *st)
 }
 
 /* A mapping that began during this pass may be unknown, and its further writes leave the ctime unchanged. */
-void changes_record_node_state(const struct sent_directory *d, struct tree_node *n, const struct stat *st)
+void file_changes_record_inode_stat(const struct data_sender_dir_state *d, struct file_tree_inode *n,
+				    const struct stat *st)
 {
 	n->ctime_ns = ctime_ns(st);
 	n->age_s = (uint8_t)MIN(MAX(d->sender->began_ns - n->ctime_ns, 0) / 1000000000, DATA_SLOW_WRITE_S);
 }
 
 /* In memory, a write through a short-lived mapping leaves the ctime unchanged, and on ramfs truncate() does too. */
-static bool keeps_ctime(const struct sent_directory *d)
+static bool keeps_ctime(const struct data_sender_dir_state *d)
 {
 	return d->fs_type != TMPFS_MAGIC && d->fs_type != RAMFS_MAGIC;
 }
 
-bool changes_file_may_differ(const struct sent_directory *d, const struct tree_node *n, const struct stat *st)
+bool file_changes_is_comparison_needed(const struct data_sender_dir_state *d, const struct file_tree_inode *n,
+				       const struct stat *st)
 {
 	const bool recent = n->age_s < (d->untracked && n->type == S_IFREG ? DATA_SLOW_WRITE_S : SAME_TIME_S);
 
@@ -60,14 +62,14 @@ bool changes_file_may_differ(const struct sent_directory *d, const struct tree_n
 
 /* ---- the tracer ---- */
 
-static void suspect(struct sent_directory *d, struct tree_node *n)
+static void suspect(struct data_sender_dir_state *d, struct file_tree_inode *n)
 {
 	if (n->type == S_IFREG)
-		tree_mark_all_changed(&d->tree, n);
+		file_tree_mark_whole_inode_changed(&d->tree, n);
 }
 
 /* A file that has the size of a new truncate() may have been its object; see the map `lengths` of the tracer. */
-static bool may_be_truncated(struct tree_node *n, uint32_t truncation)
+static bool may_be_truncated(struct file_tree_inode *n, uint32_t truncation)
 {
 	const bool is_new = truncation && truncation != n->truncation;
 
@@ -75,62 +77,62 @@ static bool may_be_truncated(struct tree_node *n, uint32_t truncation)
 	return is_new;
 }
 
-void changes_check_size(struct sent_directory *d, struct tree_node *n, uint64_t size)
+void file_changes_detect_truncation(struct data_sender_dir_state *d, struct file_tree_inode *n, uint64_t size)
 {
 	if (d->sender->tracer && n->modified)
 		n->pending.all |= may_be_truncated(n, file_writes_truncation(d->sender->tracer, size));
 }
 
-void changes_apply_write(struct data_sender *s, const struct file_write *w)
+void file_changes_record_write(struct data_dir_stream_sender *s, const struct file_write *w)
 {
 	for_each_dir(d, s)
 		index_for_each(l, &d->tree.by_inode, w->inode) {
-			struct tree_node *n = link_owner(l, struct tree_node, by_inode);
+			struct file_tree_inode *n = link_owner(l, struct file_tree_inode, by_inode);
 
 			d->tree.changed += w->to == FILE_WRITE_END ? 0 : w->to - w->from;
 			if (may_be_truncated(n, w->truncation) || w->kind != FILE_WRITE_RANGE)
 				suspect(d, n);
 			else
-				tree_mark_range_changed(&d->tree, n, w->from, w->to);
+				file_tree_mark_byte_range_changed(&d->tree, n, w->from, w->to);
 		}
 }
 
 static void on_write(void *sender, const struct file_write *w)
 {
 	if (w->submitter)
-		aio_writes_hold(sender, w);
+		aio_writes_defer_until_complete(sender, w);
 	else if (w->kind == FILE_WRITE_MAPPED_READ_ONLY)
-		mappings_note(sender, w->inode, MAPPING_READS);
+		mapped_files_record_access_mode(sender, w->inode, MAPPING_READS);
 	else if (w->kind == FILE_WRITE_MAPPED)
-		mappings_note(sender, w->inode, MAPPING_WRITES);
+		mapped_files_record_access_mode(sender, w->inode, MAPPING_WRITES);
 	else if (w->kind == FILE_WRITE_UNTRACKED)
-		mappings_note(sender, w->inode, MAPPING_UNTRACKED);
+		mapped_files_record_access_mode(sender, w->inode, MAPPING_UNTRACKED);
 	else
-		changes_apply_write(sender, w);
+		file_changes_record_write(sender, w);
 }
 
-void changes_mark_all_suspect(struct data_sender *s)
+void file_changes_queue_all_for_compare(struct data_dir_stream_sender *s)
 {
 	for_each_dir(d, s)
 		index_for_all(l, &d->tree.by_handle)
-			suspect(d, link_owner(l, struct tree_node, by_handle));
+			suspect(d, link_owner(l, struct file_tree_inode, by_handle));
 }
 
-static void suspect_modified(struct sent_directory *d)
+static void suspect_modified(struct data_sender_dir_state *d)
 {
 	index_for_all(l, &d->tree.by_handle) {
-		if (link_owner(l, struct tree_node, by_handle)->modified)
-			suspect(d, link_owner(l, struct tree_node, by_handle));
+		if (link_owner(l, struct file_tree_inode, by_handle)->modified)
+			suspect(d, link_owner(l, struct file_tree_inode, by_handle));
 	}
 }
 
-static void on_doubts(struct data_sender *s, unsigned int doubts)
+static void on_doubts(struct data_dir_stream_sender *s, unsigned int doubts)
 {
 	s->aio.incomplete |= doubts & 1U << FILE_DOUBT_SUBMITTED;
 	if (doubts & 1U << FILE_DOUBT_UNPROTECTED)
-		mappings_assume_writable(s);
+		mapped_files_mark_all_writable(s);
 	if (doubts & 1U << FILE_DOUBT_LOST)
-		mappings_forget_tracking(s);
+		mapped_files_reset_dirty_tracking(s);
 	for_each_dir(d, s) {
 		d->untracked |= doubts & 1U << FILE_DOUBT_BLIND;
 		d->missed |= doubts & 1U << FILE_DOUBT_LOST;
@@ -141,17 +143,17 @@ static void on_doubts(struct data_sender *s, unsigned int doubts)
 
 /* ---- fanotify ---- */
 
-static void on_inode_event(struct sent_directory *d, struct tree_node *n,
+static void on_inode_event(struct data_sender_dir_state *d, struct file_tree_inode *n,
 			   const struct fanotify_event_metadata *e)
 {
-	tree_queue_node(&d->tree, n, QUEUE_CONTENT);
+	file_tree_enqueue_inode(&d->tree, n, QUEUE_CONTENT);
 	n->modified |= e->mask & FAN_MODIFY;
 	if (e->mask & WRITE_EVENTS && !file_writes_traces(d->sender->tracer, e->pid))
 		suspect(d, n);
 }
 
 /* An event about a file names both the file and its directory. An event about a directory has the name ".". */
-static void on_record(struct sent_directory *d, const struct fanotify_event_metadata *e,
+static void on_record(struct data_sender_dir_state *d, const struct fanotify_event_metadata *e,
 		      const struct fanotify_event_info_fid *record)
 {
 	const struct file_handle *handle = (const void *)record->handle;
@@ -161,17 +163,17 @@ static void on_record(struct sent_directory *d, const struct fanotify_event_meta
 				   : ".";
 
 	index_for_each(l, &d->tree.by_handle, key) {
-		struct tree_node *n = link_owner(l, struct tree_node, by_handle);
+		struct file_tree_inode *n = link_owner(l, struct file_tree_inode, by_handle);
 
 		if (strcmp(name, ".") == 0)
 			on_inode_event(d, n, e);
 		else if (e->mask & NAME_EVENTS && n->type == S_IFDIR)
-			tree_mark_name_changed(&d->tree, n, name);
+			file_tree_mark_dentry_changed(&d->tree, n, name);
 	}
 }
 
 /* Events are aligned to only four bytes. */
-static size_t on_event(struct sent_directory *d, const char *event)
+static size_t on_event(struct data_sender_dir_state *d, const char *event)
 {
 	const struct fanotify_event_info_fid *record;
 	struct fanotify_event_metadata e;
@@ -185,7 +187,7 @@ static size_t on_event(struct sent_directory *d, const char *event)
 	return e.event_len;
 }
 
-static void read_events(struct sent_directory *d)
+static void read_events(struct data_sender_dir_state *d)
 {
 	static char events[1 << 16] __attribute__((aligned(8)));
 
@@ -202,7 +204,7 @@ static void read_events(struct sent_directory *d)
 }
 
 /* A doubt is raised after the events that it refers to, so those are read before it is applied. */
-void changes_collect(struct data_sender *s)
+void file_changes_collect_events(struct data_dir_stream_sender *s)
 {
 	const unsigned int doubts = s->tracer ? file_writes_read(s->tracer) : 0;
 
@@ -211,11 +213,11 @@ void changes_collect(struct data_sender *s)
 			read_events(d);
 	}
 	on_doubts(s, doubts);
-	aio_writes_release(s, AIO_LOOK);
+	aio_writes_apply_completed(s, AIO_LOOK);
 }
 
 /* A mark on the directory alone would miss a write through a hard link elsewhere. */
-void changes_watch_file(struct sent_directory *d, int fd, mode_t type)
+void file_changes_watch_inode(struct data_sender_dir_state *d, int fd, mode_t type)
 {
 	if (d->marks_inodes && !d->untracked &&
 	    fanotify_mark(d->notify, FAN_MARK_ADD, type == S_IFDIR ? ALL_EVENTS : FILE_EVENTS, AT_FDCWD,
@@ -228,7 +230,7 @@ void changes_watch_file(struct sent_directory *d, int fd, mode_t type)
  * writable layer of an image through other inodes. Pages in memory are never written back, and those of an overlay
  * belong to another inode.
  */
-enum data_tracking data_tracking_method(const char *dir, long fs_type)
+enum data_tracking data_dir_change_tracking_method(const char *dir, long fs_type)
 {
 	if (image_is_layer(dir))
 		return DATA_TRACKS_NOTHING;
@@ -245,13 +247,13 @@ enum data_tracking data_tracking_method(const char *dir, long fs_type)
 	}
 }
 
-static bool is_trackable(const struct sent_directory *d)
+static bool is_trackable(const struct data_sender_dir_state *d)
 {
-	return d->device && data_tracking_method(d->name, d->fs_type) != DATA_TRACKS_NOTHING;
+	return d->device && data_dir_change_tracking_method(d->name, d->fs_type) != DATA_TRACKS_NOTHING;
 }
 
 /* Overlays and Btrfs subvolumes accept no mark on the whole file system. */
-static void watch_dir(struct sent_directory *d)
+static void watch_dir(struct data_sender_dir_state *d)
 {
 	if (d->sender->tracer && is_trackable(d))
 		d->notify = fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK | FAN_UNLIMITED_MARKS | FAN_REPORT_FID |
@@ -260,14 +262,14 @@ static void watch_dir(struct sent_directory *d)
 	d->untracked = d->notify < 0;
 	d->marks_inodes = !d->untracked && fanotify_mark(d->notify, FAN_MARK_ADD | FAN_MARK_FILESYSTEM,
 							 ALL_EVENTS, AT_FDCWD, fd_path(d->fd).text) < 0;
-	changes_watch_file(d, d->fd, S_IFDIR);
+	file_changes_watch_inode(d, d->fd, S_IFDIR);
 	if (d->untracked) { /* the kernel may have no file handles for it either */
 		close_fd(&d->notify);
 		d->notify = -1;
 	}
 }
 
-void changes_begin_tracking(struct data_sender *s)
+void file_changes_begin_tracking(struct data_dir_stream_sender *s)
 {
 	bool any = false;
 
@@ -278,14 +280,14 @@ void changes_begin_tracking(struct data_sender *s)
 	for_each_dir(d, s)
 		watch_dir(d);
 	s->aio.incomplete = s->tracer; /* the requests in flight are older than the tracer */
-	mappings_find(s, true);
+	mapped_files_scan_processes(s, true);
 }
 
-void changes_end_tracking(struct data_sender *s)
+void file_changes_end_tracking(struct data_dir_stream_sender *s)
 {
 	for_each_dir(d, s)
 		close_fd(&d->notify);
 	file_writes_close(s->tracer);
-	mappings_free(s);
+	mapped_files_free_index(s);
 	aio_writes_free(s);
 }

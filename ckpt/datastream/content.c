@@ -13,7 +13,7 @@
 #include "userland/lib/util/cleanup.h"
 
 struct file {
-	struct sent_directory *dir;
+	struct data_sender_dir_state *dir;
 	int fd;
 	uint64_t size;
 };
@@ -27,38 +27,40 @@ static uint64_t min(uint64_t a, uint64_t b)
 
 static int put_data(const struct file *f, uint64_t at, size_t len)
 {
-	char *payload = wire_reserve_space(f->dir->sender);
-	const ssize_t n = payload ? file_read(f->fd, payload, len, at) : -ECONNRESET;
+	char *payload = data_stream_reserve_payload(f->dir->sender);
+	const ssize_t n = payload ? file_pread_full(f->fd, payload, len, at) : -ECONNRESET;
 
 	if (n > 0)
-		wire_append_bytes(f->dir->sender,
-				  (struct stream_record){RECORD_DATA, f->dir->number, (uint32_t)n, at, 0});
+		data_stream_finish_reserved_record(
+			f->dir->sender,
+			(struct data_stream_record_header){RECORD_DATA, f->dir->number, (uint32_t)n, at, 0});
 	return n < 0 ? (int)n : 0;
 }
 
 static int put_sums(const struct file *f, uint64_t at, size_t len)
 {
-	struct data_sender *s = f->dir->sender;
-	struct data_sum sums[CHUNK_BLOCKS];
-	const int n = file_compute_checksums(&s->summer, f->fd, at, len, sums);
+	struct data_dir_stream_sender *s = f->dir->sender;
+	struct data_block_checksum sums[CHUNK_BLOCKS];
+	const int n = file_compute_block_checksums(&s->summer, f->fd, at, len, sums);
 
 	s->summed += len;
 	return n < 0 ? n
-		     : wire_put_record(s,
-				       (struct stream_record){RECORD_SUMS, f->dir->number,
-							      (uint32_t)n * sizeof(*sums), at, len},
-				       sums);
+		     : data_stream_write_record(
+			       s,
+			       (struct data_stream_record_header){RECORD_SUMS, f->dir->number,
+								  (uint32_t)n * sizeof(*sums), at, len},
+			       sums);
 }
 
 static int put_chunks(const struct file *f, uint64_t at, uint64_t end, chunk_fn *put)
 {
-	struct data_sender *s = f->dir->sender;
+	struct data_dir_stream_sender *s = f->dir->sender;
 	int err = 0;
 
 	for (; !err && at < end; at += RECORD_CHUNK) {
 		err = put(f, at, min(end - at, RECORD_CHUNK));
 		s->in_progress -= min(s->in_progress, min(end - at, RECORD_CHUNK));
-		sender_report_progress(s);
+		data_sender_poll_and_report_progress(s);
 	}
 	return err;
 }
@@ -69,11 +71,12 @@ static int put_range(const struct file *f, uint64_t at, uint64_t end, chunk_fn *
 
 	for (uint64_t from, to = 0; !err && at < end; at = to) {
 		from = at;
-		err = file_seek_next_data(f->fd, &from, &to, end, f->size);
+		err = file_find_next_data_range(f->fd, &from, &to, end, f->size);
 		if (!err && from > at)
-			err = wire_put_record(
-				f->dir->sender,
-				(struct stream_record){RECORD_HOLE, f->dir->number, 0, at, from - at}, NULL);
+			err = data_stream_write_record(f->dir->sender,
+						       (struct data_stream_record_header){
+							       RECORD_HOLE, f->dir->number, 0, at, from - at},
+						       NULL);
 		err = err ?: put_chunks(f, from, to, put);
 	}
 	return err;
@@ -83,19 +86,20 @@ static int put_range(const struct file *f, uint64_t at, uint64_t end, chunk_fn *
  * What lies beyond the end of the target's copy is always sent, so appending needs no range. A report that is
  * collected after `size` was read must stay pending, so this takes the changes before it writes to the stream.
  */
-static int put_changes(const struct file *f, struct tree_node *n, struct stream_record open, const char *path)
+static int put_changes(const struct file *f, struct file_tree_inode *n, struct data_stream_record_header open,
+		       const char *path)
 {
-	struct data_sender *s = f->dir->sender;
+	struct data_dir_stream_sender *s = f->dir->sender;
 	const uint64_t size = open.b, kept = min(n->size, size);
-	struct pending_changes p;
+	struct inode_pending_changes p;
 	int err;
 
 	s->in_progress = n->expected;
-	p = tree_take_queued_node(&f->dir->tree, n);
+	p = file_tree_take_pending_changes(&f->dir->tree, n);
 	n->size = size;
 	n->modified &= !p.all && kept;
-	mappings_write_back(f->dir, n, f->fd, p.all || s->in_progress > WRITE_BACK_BYTES);
-	err = wire_put_record(s, open, path);
+	mapped_files_write_back_dirty_pages(f->dir, n, f->fd, p.all || s->in_progress > WRITE_BACK_BYTES);
+	err = data_stream_write_record(s, open, path);
 	for (size_t i = 0; !err && i < p.len / sizeof(struct byte_range); i++) {
 		const struct byte_range *r = (struct byte_range *)p.list + i;
 
@@ -109,57 +113,60 @@ static int put_changes(const struct file *f, struct tree_node *n, struct stream_
 	return err;
 }
 
-static int put_attributes(struct sent_directory *d, int fd, const struct stat *st)
+static int put_attributes(struct data_sender_dir_state *d, int fd, const struct stat *st)
 {
-	char *payload = wire_reserve_space(d->sender);
-	const ssize_t len = payload ? attributes_read(fd, st, payload) : -ECONNRESET;
+	char *payload = data_stream_reserve_payload(d->sender);
+	const ssize_t len = payload ? file_attrs_serialize(fd, st, payload) : -ECONNRESET;
 
 	if (len > 0)
-		wire_append_bytes(d->sender, (struct stream_record){.type = RECORD_ATTRS,
-								    .dir = d->number,
-								    .len = (uint32_t)len});
+		data_stream_finish_reserved_record(
+			d->sender, (struct data_stream_record_header){
+					   .type = RECORD_ATTRS, .dir = d->number, .len = (uint32_t)len});
 	return len < 0 ? (int)len : 0;
 }
 
 /* Returns -ESTALE if the node has to wait for a later pass. */
-static int put_node(struct sent_directory *d, struct tree_node *n)
+static int put_node(struct data_sender_dir_state *d, struct file_tree_inode *n)
 {
 	char path[PATH_MAX];
 	struct stat st;
-	_close_ int found = sender_open_node(d, n, path, &st);
-	_close_ int fd = found >= 0 && n->type == S_IFREG ? file_reopen(found, O_RDONLY) : take_fd(found);
+	_close_ int found = data_sender_open_source_inode(d, n, path, &st);
+	_close_ int fd = found >= 0 && n->type == S_IFREG ? file_reopen_o_path_fd(found, O_RDONLY)
+							  : take_fd(found);
 	const struct file f = {d, fd, fd < 0 ? 0 : (uint64_t)st.st_size};
-	struct stream_record open = {.type = RECORD_OPEN, .dir = d->number, .a = n->by_handle.key};
+	struct data_stream_record_header open = {
+		.type = RECORD_OPEN, .dir = d->number, .a = n->by_handle.key};
 	int err;
 
 	if (fd == -ESTALE || fd == -EAGAIN) /* -EAGAIN: the file has a lease */
 		return -ESTALE;
 	if (fd < 0)
-		return sender_record_failure(d, path, fd);
+		return data_sender_record_path_error(d, path, fd);
 	if (n->type == S_IFREG) {
 		n->stored = min(f.size, (uint64_t)st.st_blocks * S_BLKSIZE);
-		changes_check_size(d, n, f.size);
-		mappings_begin_tracking(d, n, fd);
+		file_changes_detect_truncation(d, n, f.size);
+		mapped_files_start_dirty_tracking(d, n, fd);
 	}
 	if (n->type != S_IFREG || n->pending.all || !n->size || !st.st_size)
-		changes_record_node_state(d, n, &st);
+		file_changes_record_inode_stat(d, n, &st);
 	open.len = (uint32_t)strlen(path) + 1;
 	open.b = (uint64_t)st.st_size;
-	err = n->type == S_IFREG ? put_changes(&f, n, open, path) : wire_put_record(d->sender, open, path);
+	err = n->type == S_IFREG ? put_changes(&f, n, open, path)
+				 : data_stream_write_record(d->sender, open, path);
 	err = err ?: put_attributes(d, fd, &st);
-	return err ? sender_record_failure(d, path, err == -ESTALE ? -EIO : err) : 0;
+	return err ? data_sender_record_path_error(d, path, err == -ESTALE ? -EIO : err) : 0;
 }
 
-int sender_send_file_content(struct sent_directory *d)
+int data_sender_send_changed_content(struct data_sender_dir_state *d)
 {
-	struct tree_node *n;
+	struct file_tree_inode *n;
 
 	d->tree.epoch++;
-	while ((n = tree_next_node(&d->tree, QUEUE_CONTENT))) {
+	while ((n = file_tree_dequeue_inode(&d->tree, QUEUE_CONTENT))) {
 		const int err = put_node(d, n);
 
 		if (err == -ESTALE)
-			tree_queue_node(&d->tree, n, QUEUE_CONTENT);
+			file_tree_enqueue_inode(&d->tree, n, QUEUE_CONTENT);
 		else if (err)
 			return err;
 	}

@@ -17,7 +17,7 @@
 #define PROBE_BYTES    4096
 #define PROBE_SLOWNESS 32 /* SEEK_HOLE passes about this many blocks in the time of one system call */
 
-int file_open_below(int dir, const char *path, int flags)
+int file_open_beneath_dir(int dir, const char *path, int flags)
 {
 	struct open_how how = {.flags = (unsigned int)(flags | O_NOFOLLOW | O_CLOEXEC),
 			       .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
@@ -26,14 +26,14 @@ int file_open_below(int dir, const char *path, int flags)
 	return fd < 0 ? -errno : fd;
 }
 
-int file_reopen(int fd, int flags)
+int file_reopen_o_path_fd(int fd, int flags)
 {
 	int opened = open(fd_path(fd).text, flags | O_NOATIME | O_NONBLOCK | O_CLOEXEC);
 
 	return opened < 0 ? -errno : opened;
 }
 
-ssize_t file_read(int fd, void *buf, size_t len, uint64_t at)
+ssize_t file_pread_full(int fd, void *buf, size_t len, uint64_t at)
 {
 	size_t done = 0;
 
@@ -56,7 +56,7 @@ static off_t find_hole(int fd, uint64_t data, uint64_t end, uint64_t size)
 	return (off_t)data;
 }
 
-int file_seek_next_data(int fd, uint64_t *from, uint64_t *to, uint64_t end, uint64_t size)
+int file_find_next_data_range(int fd, uint64_t *from, uint64_t *to, uint64_t end, uint64_t size)
 {
 	off_t data = lseek(fd, (off_t)*from, SEEK_DATA);
 	off_t hole = data < 0 || (uint64_t)data >= end ? data : find_hole(fd, (uint64_t)data, end, size);
@@ -68,17 +68,17 @@ int file_seek_next_data(int fd, uint64_t *from, uint64_t *to, uint64_t end, uint
 	return 0;
 }
 
-int file_compute_checksums(struct checksum_state *s, int fd, uint64_t at, size_t len,
-			   struct data_sum sums[CHUNK_BLOCKS])
+int file_compute_block_checksums(struct block_checksum_context *s, int fd, uint64_t at, size_t len,
+				 struct data_block_checksum sums[CHUNK_BLOCKS])
 {
 	const size_t blocks = (len + DATA_BLOCK - 1) / DATA_BLOCK;
-	const ssize_t n = file_read(fd, s->chunk, len, at);
+	const ssize_t n = file_pread_full(fd, s->chunk, len, at);
 
 	if (n < 0)
 		return (int)n;
 	memset((char *)s->chunk + n, 0, blocks * DATA_BLOCK - (size_t)n);
 	for (size_t i = 0; i < blocks; i++)
-		sums[i] = data_checksum(s->key, s->chunk + i * DATA_WORDS);
+		sums[i] = data_block_compute_checksum(s->key, s->chunk + i * DATA_WORDS);
 	return (int)blocks;
 }
 
@@ -89,10 +89,11 @@ static bool is_zero(const uint64_t *block)
 	return !*block && !memcmp(block, block + 1, DATA_BLOCK - sizeof(*block));
 }
 
-static int digest_chunk(struct checksum_state *s, int fd, uint64_t at, struct data_sum *content)
+static int digest_chunk(struct block_checksum_context *s, int fd, uint64_t at,
+			struct data_block_checksum *content)
 {
-	struct data_sum sums[CHUNK_BLOCKS];
-	const int n = file_compute_checksums(s, fd, at, RECORD_CHUNK, sums);
+	struct data_block_checksum sums[CHUNK_BLOCKS];
+	const int n = file_compute_block_checksums(s, fd, at, RECORD_CHUNK, sums);
 
 	for (int i = 0; i < n; i++) {
 		const uint64_t offset = at + (uint64_t)i * DATA_BLOCK;
@@ -105,14 +106,14 @@ static int digest_chunk(struct checksum_state *s, int fd, uint64_t at, struct da
 	return n < 0 ? n : 0;
 }
 
-static int digest_regular(struct checksum_state *s, int path_fd, struct data_digest *d,
+static int digest_regular(struct block_checksum_context *s, int path_fd, struct file_verification_digest *d,
 			  void (*progress)(void *arg), void *arg)
 {
-	_close_ int fd = file_reopen(path_fd, O_RDONLY);
+	_close_ int fd = file_reopen_o_path_fd(path_fd, O_RDONLY);
 	uint64_t at = 0, to = 0;
 	int err = fd < 0 ? fd : 0;
 
-	while (!err && at < d->size && !(err = file_seek_next_data(fd, &at, &to, d->size, d->size)) &&
+	while (!err && at < d->size && !(err = file_find_next_data_range(fd, &at, &to, d->size, d->size)) &&
 	       at < d->size)
 		for (at -= at % RECORD_CHUNK; !err && at < to; at += RECORD_CHUNK) {
 			err = digest_chunk(s, fd, at, &d->content);
@@ -125,7 +126,7 @@ static int digest_regular(struct checksum_state *s, int path_fd, struct data_dig
 /* Sockets are not copied, because CRIU binds them again. */
 static int count_entries(int path_fd, uint64_t *n)
 {
-	const int fd = file_reopen(path_fd, O_RDONLY | O_DIRECTORY);
+	const int fd = file_reopen_o_path_fd(path_fd, O_RDONLY | O_DIRECTORY);
 	_cleanup_(close_dir) DIR *dir = fd < 0 ? NULL : must(fdopendir(fd));
 	struct dirent *e;
 	struct stat st;
@@ -136,8 +137,8 @@ static int count_entries(int path_fd, uint64_t *n)
 	return fd < 0 ? fd : 0;
 }
 
-int file_digest(struct checksum_state *s, int fd, struct data_digest *d, void (*progress)(void *arg),
-		void *arg)
+int file_compute_digest(struct block_checksum_context *s, int fd, struct file_verification_digest *d,
+			void (*progress)(void *arg), void *arg)
 {
 	char target[PATH_MAX];
 	struct stat st;
@@ -145,11 +146,11 @@ int file_digest(struct checksum_state *s, int fd, struct data_digest *d, void (*
 
 	if (fstat(fd, &st) < 0)
 		return -errno;
-	*d = (struct data_digest){.mode = st.st_mode,
-				  .uid = st.st_uid,
-				  .gid = st.st_gid,
-				  .mtime_s = (uint64_t)st.st_mtime,
-				  .attributes = attributes_digest(fd)};
+	*d = (struct file_verification_digest){.mode = st.st_mode,
+					       .uid = st.st_uid,
+					       .gid = st.st_gid,
+					       .mtime_s = (uint64_t)st.st_mtime,
+					       .attributes = file_attrs_hash_xattrs(fd)};
 	switch (st.st_mode & S_IFMT) {
 	case S_IFREG:
 		d->size = (uint64_t)st.st_size;

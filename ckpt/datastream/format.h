@@ -24,8 +24,8 @@ enum record_type {
 	RECORD_DATA,	  /* a: offset; payload: content */
 	RECORD_HOLE,	  /* a: offset; b: length */
 	RECORD_SUMS,	  /* a: offset; b: length; payload: a checksum for each block */
-	RECORD_ATTRS,	  /* struct stream_record_attrs, and then the extended attributes (attributes.h) */
-	RECORD_VERIFY,	  /* struct data_digest and PATH */
+	RECORD_ATTRS,	  /* struct data_stream_file_attrs, and then the extended attributes (attributes.h) */
+	RECORD_VERIFY,	  /* struct file_verification_digest and PATH */
 	RECORD_COMMIT,	  /* a: 1 to flush the copies to disk */
 	RECORD_END,
 	/* From the receiver. */
@@ -37,14 +37,14 @@ enum record_type {
 
 #define RECORD_LINKS_ACROSS 1 /* the feature that RECORD_LINK can name another directory; 0.3 lacks it */
 
-struct stream_record {
+struct data_stream_record_header {
 	uint16_t type;
 	uint16_t dir; /* the number of the data directory */
 	uint32_t len;
 	uint64_t a, b;
 };
 
-struct stream_record_attrs {
+struct data_stream_file_attrs {
 	uint64_t reserved; /* bytes to preallocate */
 	int64_t mtime_s;
 	uint32_t mtime_ns, uid, gid, mode;

@@ -21,26 +21,27 @@
 
 /* A file_key() that has had a shared mapping at some time during the migration. */
 struct mapping {
-	struct tree_index_link link;
+	struct hash_multimap_link link;
 	enum mapping_access access;
 };
 
 /* ---- finding the mappings ---- */
 
-void mappings_note(struct data_sender *s, uint64_t inode, enum mapping_access access)
+void mapped_files_record_access_mode(struct data_dir_stream_sender *s, uint64_t inode,
+				     enum mapping_access access)
 {
-	struct tree_index_link *l = tree_index_find(&s->mappings, inode, NULL);
+	struct hash_multimap_link *l = hash_multimap_find_next(&s->mappings, inode, NULL);
 	struct mapping *m = l ? link_owner(l, struct mapping, link) : must(calloc(1, sizeof(*m)));
 
 	if (!l)
-		tree_index_add(&s->mappings, &m->link, inode);
+		hash_multimap_add(&s->mappings, &m->link, inode);
 	m->access = access > m->access ? access : m->access;
 }
 
-void mappings_assume_writable(struct data_sender *s)
+void mapped_files_mark_all_writable(struct data_dir_stream_sender *s)
 {
 	index_for_all(m, &s->mappings)
-		mappings_note(s, m->key, MAPPING_WRITES);
+		mapped_files_record_access_mode(s, m->key, MAPPING_WRITES);
 }
 
 static bool may_become_writable(pid_t pid, const struct procfs_map *map)
@@ -56,7 +57,7 @@ static bool may_become_writable(pid_t pid, const struct procfs_map *map)
  * The inode of a mapping is not that of the tree in an image's writable layer, and before Linux 6.8 in any overlay.
  * Other paths are not looked up, because an unreachable file server would block that.
  */
-static void note_by_path(struct sent_directory *d, const char *mapped, enum mapping_access access)
+static void note_by_path(struct data_sender_dir_state *d, const char *mapped, enum mapping_access access)
 {
 	char stored[PATH_MAX];
 	const char *path = image_node_path(mapped, stored);
@@ -64,11 +65,11 @@ static void note_by_path(struct sent_directory *d, const char *mapped, enum mapp
 
 	if ((path == stored || (d->fs_type == OVERLAYFS_SUPER_MAGIC && data_dirs_overlap(path, d->name))) &&
 	    lstat(path, &st) == 0)
-		mappings_note(d->sender, file_key(d->device, st.st_ino), access);
+		mapped_files_record_access_mode(d->sender, file_key(d->device, st.st_ino), access);
 }
 
 /* The tracer does not see the mprotect() calls of other programs. */
-static void find_mappings_of(struct data_sender *s, pid_t pid, bool is_own)
+static void find_mappings_of(struct data_dir_stream_sender *s, pid_t pid, bool is_own)
 {
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
 	struct procfs_map map;
@@ -79,7 +80,7 @@ static void find_mappings_of(struct data_sender *s, pid_t pid, bool is_own)
 
 		if (map.perms[3] != 's' || (!writes && !may_become_writable(pid, &map)))
 			continue;
-		mappings_note(s, file_key(map.device, map.inode), access);
+		mapped_files_record_access_mode(s, file_key(map.device, map.inode), access);
 		for_each_dir(d, s)
 			note_by_path(d, map.path, access);
 	}
@@ -95,7 +96,7 @@ static bool is_own_process(const pid_t *own, pid_t pid)
 	return own && *own;
 }
 
-void mappings_find(struct data_sender *s, bool of_others)
+void mapped_files_scan_processes(struct data_dir_stream_sender *s, bool of_others)
 {
 	_free_ pid_t *own = s->source.pids();
 
@@ -108,10 +109,10 @@ void mappings_find(struct data_sender *s, bool of_others)
 			find_mappings_of(s, e.number, false);
 }
 
-void mappings_free(struct data_sender *s)
+void mapped_files_free_index(struct data_dir_stream_sender *s)
 {
 	for (size_t i = 0; i < s->mappings.size; i++)
-		for (struct tree_index_link *l = s->mappings.slots[i], *next; l; l = next) {
+		for (struct hash_multimap_link *l = s->mappings.slots[i], *next; l; l = next) {
 			next = l->next;
 			free(link_owner(l, struct mapping, link));
 		}
@@ -120,7 +121,7 @@ void mappings_free(struct data_sender *s)
 
 /* ---- comparing or tracking their files ---- */
 
-static bool changes_unseen(const struct tree_index_link *mapping, const struct tree_node *n)
+static bool changes_unseen(const struct hash_multimap_link *mapping, const struct file_tree_inode *n)
 {
 	const enum mapping_access access = link_owner(mapping, struct mapping, link)->access;
 
@@ -128,30 +129,31 @@ static bool changes_unseen(const struct tree_index_link *mapping, const struct t
 	       (access == MAPPING_UNTRACKED || (access == MAPPING_WRITES && !n->reports_dirty_pages));
 }
 
-void mappings_suspect_files(struct sent_directory *d)
+void mapped_files_queue_untracked(struct data_sender_dir_state *d)
 {
 	index_for_all(m, &d->sender->mappings)
 		index_for_each(l, &d->tree.by_inode, m->key)
-			if (changes_unseen(m, link_owner(l, struct tree_node, by_inode)))
-				tree_mark_all_changed(&d->tree, link_owner(l, struct tree_node, by_inode));
+			if (changes_unseen(m, link_owner(l, struct file_tree_inode, by_inode)))
+				file_tree_mark_whole_inode_changed(
+					&d->tree, link_owner(l, struct file_tree_inode, by_inode));
 }
 
-uint64_t mappings_suspected_bytes(struct sent_directory *d)
+uint64_t mapped_files_count_untracked_bytes(struct data_sender_dir_state *d)
 {
 	uint64_t bytes = 0;
 
 	index_for_all(m, &d->sender->mappings)
 		index_for_each(l, &d->tree.by_inode, m->key)
-			if (changes_unseen(m, link_owner(l, struct tree_node, by_inode)))
-				bytes += link_owner(l, struct tree_node, by_inode)->stored;
+			if (changes_unseen(m, link_owner(l, struct file_tree_inode, by_inode)))
+				bytes += link_owner(l, struct file_tree_inode, by_inode)->stored;
 	return bytes;
 }
 
-void mappings_forget_tracking(struct data_sender *s)
+void mapped_files_reset_dirty_tracking(struct data_dir_stream_sender *s)
 {
 	for_each_dir(d, s)
 		index_for_all(l, &d->tree.by_handle)
-			link_owner(l, struct tree_node, by_handle)->reports_dirty_pages = false;
+			link_owner(l, struct file_tree_inode, by_handle)->reports_dirty_pages = false;
 }
 
 /* Persistent memory is mapped without the page cache. */
@@ -162,21 +164,22 @@ static bool has_page_cache(int fd)
 	return statx(fd, "", AT_EMPTY_PATH, 0, &sx) == 0 && !(sx.stx_attributes & STATX_ATTR_DAX);
 }
 
-void mappings_begin_tracking(struct sent_directory *d, struct tree_node *n, int fd)
+void mapped_files_start_dirty_tracking(struct data_sender_dir_state *d, struct file_tree_inode *n, int fd)
 {
-	struct data_sender *s = d->sender;
-	struct tree_index_link *m = tree_index_find(&s->mappings, n->by_inode.key, NULL);
+	struct data_dir_stream_sender *s = d->sender;
+	struct hash_multimap_link *m = hash_multimap_find_next(&s->mappings, n->by_inode.key, NULL);
 
 	if (!m || link_owner(m, struct mapping, link)->access != MAPPING_WRITES || n->reports_dirty_pages ||
 	    d->untracked || s->pass != DATA_PASS_ROUND ||
-	    data_tracking_method(d->name, d->fs_type) != DATA_TRACKS_MAPPINGS)
+	    data_dir_change_tracking_method(d->name, d->fs_type) != DATA_TRACKS_MAPPINGS)
 		return;
 	n->reports_dirty_pages = has_page_cache(fd) && file_writes_report_dirty_pages(s->tracer, m->key);
 	n->pending.all |= n->reports_dirty_pages; /* for the writes so far */
 }
 
 /* An error stays pending for the application's own descriptors. */
-void mappings_write_back(struct sent_directory *d, struct tree_node *n, int fd, bool may_be_much)
+void mapped_files_write_back_dirty_pages(struct data_sender_dir_state *d, struct file_tree_inode *n, int fd,
+					 bool may_be_much)
 {
 	const unsigned int flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
 				   SYNC_FILE_RANGE_WAIT_AFTER;
@@ -187,6 +190,6 @@ void mappings_write_back(struct sent_directory *d, struct tree_node *n, int fd, 
 	for (uint64_t at = 0; n->reports_dirty_pages && at < size; at += step) {
 		if (sync_file_range(fd, (off_t)at, (off_t)step, flags) < 0)
 			n->reports_dirty_pages = false;
-		sender_report_progress(d->sender);
+		data_sender_poll_and_report_progress(d->sender);
 	}
 }

@@ -34,7 +34,8 @@ static uint64_t overlay_inode(int fd)
 	return inode;
 }
 
-int sender_identify_name(const struct sent_directory *d, int fd, struct file_identity *id, struct stat *st)
+int data_sender_read_file_identity(const struct data_sender_dir_state *d, int fd, struct file_identity *id,
+				   struct stat *st)
 {
 	union {
 		struct file_handle handle;
@@ -68,29 +69,29 @@ static bool is_gone(int err)
 	return err == -ENOENT || err == -ENOTDIR || err == -ELOOP || err == -EXDEV || err == -ESTALE;
 }
 
-static int open_name(struct sent_directory *d, const struct tree_node *n, const struct tree_name *name,
-		     char path[PATH_MAX], struct stat *st)
+static int open_name(struct data_sender_dir_state *d, const struct file_tree_inode *n,
+		     const struct file_tree_dentry *name, char path[PATH_MAX], struct stat *st)
 {
-	const int len = tree_node_path(&d->tree, name, path);
+	const int len = file_tree_build_dentry_path(&d->tree, name, path);
 	_close_ int fd = -1;
 	struct file_identity id;
 	int err;
 
 	if (len < 0)
-		return sender_record_failure(d, RECORD_COPY, len);
+		return data_sender_record_path_error(d, RECORD_COPY, len);
 	if (*path != *RECORD_COPY)
 		return -ESTALE;
-	fd = file_open_below(d->fd, path + (name ? 2 : 1), O_PATH);
-	err = fd < 0 ? fd : sender_identify_name(d, fd, &id, st);
-	if (is_gone(err) || (!err && !tree_node_has_identity(n, &id)))
+	fd = file_open_beneath_dir(d->fd, path + (name ? 2 : 1), O_PATH);
+	err = fd < 0 ? fd : data_sender_read_file_identity(d, fd, &id, st);
+	if (is_gone(err) || (!err && !file_tree_inode_has_identity(n, &id)))
 		return -ESTALE;
-	return err ? sender_record_failure(d, path, err) : take_fd(fd);
+	return err ? data_sender_record_path_error(d, path, err) : take_fd(fd);
 }
 
-int sender_open_node(struct sent_directory *d, const struct tree_node *n, char path[PATH_MAX],
-		     struct stat *st)
+int data_sender_open_source_inode(struct data_sender_dir_state *d, const struct file_tree_inode *n,
+				  char path[PATH_MAX], struct stat *st)
 {
-	const struct tree_name *name = LIST_FIRST(&n->names);
+	const struct file_tree_dentry *name = LIST_FIRST(&n->names);
 	int fd;
 
 	do
@@ -102,51 +103,51 @@ int sender_open_node(struct sent_directory *d, const struct tree_node *n, char p
 /* ---- changing the target's copy ---- */
 
 /* The payload is the PATH of `first`, and then that of `second` or else `text`. */
-static int put(struct sent_directory *d, struct stream_record head, const struct tree_name *first,
-	       const struct tree_name *second, const char *text)
+static int put(struct data_sender_dir_state *d, struct data_stream_record_header head,
+	       const struct file_tree_dentry *first, const struct file_tree_dentry *second, const char *text)
 {
-	char *payload = wire_reserve_space(d->sender);
+	char *payload = data_stream_reserve_payload(d->sender);
 	int len, more;
 
 	if (!payload)
 		return -ECONNRESET;
-	len = tree_node_path(&d->tree, first, payload);
+	len = file_tree_build_dentry_path(&d->tree, first, payload);
 	if (len < 0)
-		return sender_record_failure(d, RECORD_COPY, len);
-	more = second ? tree_node_path(&d->tree, second, payload + len + 1)
+		return data_sender_record_path_error(d, RECORD_COPY, len);
+	more = second ? file_tree_build_dentry_path(&d->tree, second, payload + len + 1)
 		      : sprintf(payload + len + 1, "%s", text);
 	if (more < 0)
-		return sender_record_failure(d, RECORD_COPY, more);
+		return data_sender_record_path_error(d, RECORD_COPY, more);
 	head.dir = d->number;
 	head.len = (uint32_t)(len + more + 2);
-	wire_append_bytes(d->sender, head);
+	data_stream_finish_reserved_record(d->sender, head);
 	/* This changes the modification times of the target's directories. */
-	tree_queue_node(&d->tree, first->dir, QUEUE_CONTENT);
-	tree_queue_node(&d->tree, (second ?: first)->dir, QUEUE_CONTENT);
+	file_tree_enqueue_inode(&d->tree, first->dir, QUEUE_CONTENT);
+	file_tree_enqueue_inode(&d->tree, (second ?: first)->dir, QUEUE_CONTENT);
 	return 0;
 }
 
-static int remove_name(struct sent_directory *d, struct tree_name *name)
+static int remove_name(struct data_sender_dir_state *d, struct file_tree_dentry *name)
 {
-	const int err = put(d, (struct stream_record){.type = RECORD_REMOVE}, name, NULL, "");
+	const int err = put(d, (struct data_stream_record_header){.type = RECORD_REMOVE}, name, NULL, "");
 
-	tree_remove_name(&d->tree, name);
+	file_tree_remove_dentry(&d->tree, name);
 	return err;
 }
 
 /* Gives the inode of `old` another name. With RECORD_RENAME it loses the old one. */
-static int add_name(struct sent_directory *d, enum record_type how, struct tree_name *old,
-		    struct tree_node *dir, const char *text)
+static int add_name(struct data_sender_dir_state *d, enum record_type how, struct file_tree_dentry *old,
+		    struct file_tree_inode *dir, const char *text)
 {
-	const struct tree_name *added = tree_add_name(&d->tree, dir, text, old->node);
-	const int err = put(d, (struct stream_record){.type = how}, old, added, NULL);
+	const struct file_tree_dentry *added = file_tree_add_dentry(&d->tree, dir, text, old->node);
+	const int err = put(d, (struct data_stream_record_header){.type = how}, old, added, NULL);
 
 	if (how == RECORD_RENAME)
-		tree_remove_name(&d->tree, old);
+		file_tree_remove_dentry(&d->tree, old);
 	return err;
 }
 
-static int detach(struct sent_directory *d, struct tree_name *name)
+static int detach(struct data_sender_dir_state *d, struct file_tree_dentry *name)
 {
 	char text[16];
 
@@ -156,25 +157,28 @@ static int detach(struct sent_directory *d, struct tree_name *name)
 	return add_name(d, RECORD_RENAME, name, d->tree.spare, text);
 }
 
-static int attach(struct sent_directory *d, struct tree_node *n, struct tree_node *dir, const char *text)
+static int attach(struct data_sender_dir_state *d, struct file_tree_inode *n, struct file_tree_inode *dir,
+		  const char *text)
 {
-	struct tree_name *old = LIST_FIRST(&n->names);
+	struct file_tree_dentry *old = LIST_FIRST(&n->names);
 
 	if (n->type != S_IFDIR)
 		return add_name(d, old->dir == d->tree.spare ? RECORD_RENAME : RECORD_LINK, old, dir, text);
-	if (tree_node_is_below(dir, n)) { /* renames since `dir` was opened have reversed their order */
-		tree_mark_name_changed(&d->tree, dir, text);
+	if (file_tree_is_below_ancestor(dir,
+					n)) { /* renames since `dir` was opened have reversed their order */
+		file_tree_mark_dentry_changed(&d->tree, dir, text);
 		return 0;
 	}
 	return add_name(d, RECORD_RENAME, old, dir, text);
 }
 
 /* Returns the node that another data directory has for the same inode, and sets *other. */
-static struct tree_node *find_elsewhere(const struct sent_directory *d, const struct file_identity *id,
-					struct sent_directory **other)
+static struct file_tree_inode *find_elsewhere(const struct data_sender_dir_state *d,
+					      const struct file_identity *id,
+					      struct data_sender_dir_state **other)
 {
 	for_each_dir(o, d->sender) {
-		struct tree_node *n = o == d ? NULL : tree_find_node(&o->tree, id);
+		struct file_tree_inode *n = o == d ? NULL : file_tree_find_inode(&o->tree, id);
 
 		*other = o;
 		if (n)
@@ -184,11 +188,11 @@ static struct tree_node *find_elsewhere(const struct sent_directory *d, const st
 }
 
 /* Both trees then have a node for the one copy, and each of them sends the changes. */
-static int link_across(struct sent_directory *other, const struct tree_node *existing,
-		       struct sent_directory *d, const struct tree_name *name)
+static int link_across(struct data_sender_dir_state *other, const struct file_tree_inode *existing,
+		       struct data_sender_dir_state *d, const struct file_tree_dentry *name)
 {
-	struct data_sender *s = d->sender;
-	char *payload = wire_reserve_space(s);
+	struct data_dir_stream_sender *s = d->sender;
+	char *payload = data_stream_reserve_payload(s);
 	int len, more;
 
 	if (!payload)
@@ -200,99 +204,105 @@ static int link_across(struct sent_directory *other, const struct tree_node *exi
 			 other->name, d->name);
 		return -EXDEV;
 	}
-	len = tree_node_path(&other->tree, LIST_FIRST(&existing->names), payload);
-	more = len < 0 ? len : tree_node_path(&d->tree, name, payload + len + 1);
+	len = file_tree_build_dentry_path(&other->tree, LIST_FIRST(&existing->names), payload);
+	more = len < 0 ? len : file_tree_build_dentry_path(&d->tree, name, payload + len + 1);
 	if (more < 0)
-		return sender_record_failure(d, RECORD_COPY, more);
-	wire_append_bytes(s, (struct stream_record){RECORD_LINK, d->number, (uint32_t)(len + more + 2),
-						    other->number + 1U});
-	tree_queue_node(&d->tree, name->dir, QUEUE_CONTENT);
+		return data_sender_record_path_error(d, RECORD_COPY, more);
+	data_stream_finish_reserved_record(s, (struct data_stream_record_header){RECORD_LINK, d->number,
+										 (uint32_t)(len + more + 2),
+										 other->number + 1U});
+	file_tree_enqueue_inode(&d->tree, name->dir, QUEUE_CONTENT);
 	return 0;
 }
 
-static int create(struct sent_directory *d, int fd, const struct file_identity *id, const struct stat *st,
-		  struct tree_node *dir, const char *text)
+static int create(struct data_sender_dir_state *d, int fd, const struct file_identity *id,
+		  const struct stat *st, struct file_tree_inode *dir, const char *text)
 {
-	struct tree_node *n = tree_add_node(&d->tree, id, st->st_mode & S_IFMT);
-	const struct tree_name *name = tree_add_name(&d->tree, dir, text, n);
+	struct file_tree_inode *n = file_tree_add_inode(&d->tree, id, st->st_mode & S_IFMT);
+	const struct file_tree_dentry *name = file_tree_add_dentry(&d->tree, dir, text, n);
 	const uint64_t size = (uint64_t)st->st_size, allocated = (uint64_t)st->st_blocks * S_BLKSIZE;
-	struct sent_directory *other = NULL;
-	const struct tree_node *existing =
+	struct data_sender_dir_state *other = NULL;
+	const struct file_tree_inode *existing =
 		n->type != S_IFDIR && st->st_nlink > 1 ? find_elsewhere(d, id, &other) : NULL;
 	char target[PATH_MAX] = "";
 
-	changes_watch_file(d, fd, n->type);
-	tree_queue_node(&d->tree, n, QUEUE_CONTENT);
+	file_changes_watch_inode(d, fd, n->type);
+	file_tree_enqueue_inode(&d->tree, n, QUEUE_CONTENT);
 	if (existing)
 		return link_across(other, existing, d, name);
 	if (n->type == S_IFLNK && readlinkat(fd, "", target, sizeof(target) - 1) < 0)
-		return sender_record_failure(d, RECORD_COPY, -errno);
+		return data_sender_record_path_error(d, RECORD_COPY, -errno);
 	if (n->type == S_IFDIR) {
-		tree_mark_all_changed(&d->tree, n);
-		tree_queue_node_first(&d->tree, n, QUEUE_NAMES);
+		file_tree_mark_whole_inode_changed(&d->tree, n);
+		file_tree_enqueue_inode_at_front(&d->tree, n, QUEUE_NAMES);
 	} else if (n->type == S_IFREG) {
-		tree_expect_bytes(&d->tree, n, size < allocated ? size : allocated);
+		file_tree_set_expected_send_bytes(&d->tree, n, size < allocated ? size : allocated);
 		n->size = d->has_old ? size : 0;
 		n->pending.all = d->has_old;
 	}
-	return put(d, (struct stream_record){.type = RECORD_MAKE, .a = n->type, .b = st->st_rdev ?: n->size},
+	return put(d,
+		   (struct data_stream_record_header){
+			   .type = RECORD_MAKE, .a = n->type, .b = st->st_rdev ?: n->size},
 		   name, NULL, target);
 }
 
 /* ---- examining names ---- */
 
-static int fail_at(struct sent_directory *d, const struct tree_node *dir, int err)
+static int fail_at(struct data_sender_dir_state *d, const struct file_tree_inode *dir, int err)
 {
 	char path[PATH_MAX];
 
-	return sender_record_failure(
-		d, tree_node_path(&d->tree, LIST_FIRST(&dir->names), path) < 0 ? RECORD_COPY : path, err);
+	return data_sender_record_path_error(
+		d,
+		file_tree_build_dentry_path(&d->tree, LIST_FIRST(&dir->names), path) < 0 ? RECORD_COPY : path,
+		err);
 }
 
 /* Saves a walk most of its system calls. Any other inode under this name would have a later ctime. */
-static bool is_untouched(const struct sent_directory *d, const struct tree_name *name, int dir_fd)
+static bool is_untouched(const struct data_sender_dir_state *d, const struct file_tree_dentry *name,
+			 int dir_fd)
 {
 	struct stat st;
 
 	return name && d->walking && fstatat(dir_fd, name->text, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
 	       file_key(d->device, st.st_ino) == name->node->by_inode.key &&
-	       !changes_file_may_differ(d, name->node, &st);
+	       !file_changes_is_comparison_needed(d, name->node, &st);
 }
 
-static int examine(struct sent_directory *d, struct tree_node *dir, int dir_fd, const char *text)
+static int examine(struct data_sender_dir_state *d, struct file_tree_inode *dir, int dir_fd, const char *text)
 {
-	struct tree_name *name = tree_find_name(&d->tree, dir, text);
+	struct file_tree_dentry *name = file_tree_find_dentry(&d->tree, dir, text);
 	_close_ int fd = -1;
 	struct file_identity id;
-	struct tree_node *n;
+	struct file_tree_inode *n;
 	struct stat st;
 	int err;
 
 	d->sender->examined++;
-	sender_report_progress(d->sender);
+	data_sender_poll_and_report_progress(d->sender);
 	if (is_untouched(d, name, dir_fd) || (!name && data_mount_hides(dir_fd, text)))
 		return 0;
-	fd = file_open_below(dir_fd, text, O_PATH);
-	err = fd < 0 ? fd : sender_identify_name(d, fd, &id, &st);
+	fd = file_open_beneath_dir(dir_fd, text, O_PATH);
+	err = fd < 0 ? fd : data_sender_read_file_identity(d, fd, &id, &st);
 	if (err && !is_gone(err))
 		return fail_at(d, dir, err);
 	if (err || S_ISSOCK(st.st_mode)) /* CRIU binds a socket again */
 		return name ? detach(d, name) : 0;
-	n = tree_find_node(&d->tree, &id);
-	if (n && d->walking && n->type != S_IFDIR && changes_file_may_differ(d, n, &st))
-		tree_mark_all_changed(&d->tree, n);
+	n = file_tree_find_inode(&d->tree, &id);
+	if (n && d->walking && n->type != S_IFDIR && file_changes_is_comparison_needed(d, n, &st))
+		file_tree_mark_whole_inode_changed(&d->tree, n);
 	if (name && name->node == n)
 		return 0;
 	err = name ? detach(d, name) : 0;
 	return err ?: n ? attach(d, n, dir, text) : create(d, fd, &id, &st, dir, text);
 }
 
-static int examine_all(struct sent_directory *d, struct tree_node *dir, int path_fd)
+static int examine_all(struct data_sender_dir_state *d, struct file_tree_inode *dir, int path_fd)
 {
-	const int fd = file_reopen(path_fd, O_RDONLY | O_DIRECTORY);
+	const int fd = file_reopen_o_path_fd(path_fd, O_RDONLY | O_DIRECTORY);
 	_cleanup_(close_dir) DIR *entries = fd < 0 ? NULL : must(fdopendir(fd));
 	const uint32_t reading = ++d->serial;
-	struct tree_name *name, *next;
+	struct file_tree_dentry *name, *next;
 	struct dirent *e;
 	int err = 0;
 
@@ -302,7 +312,7 @@ static int examine_all(struct sent_directory *d, struct tree_node *dir, int path
 		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, ".."))
 			continue;
 		err = examine(d, dir, fd, e->d_name);
-		name = tree_find_name(&d->tree, dir, e->d_name);
+		name = file_tree_find_dentry(&d->tree, dir, e->d_name);
 		if (name)
 			name->seen = reading;
 	}
@@ -316,33 +326,33 @@ static int examine_all(struct sent_directory *d, struct tree_node *dir, int path
 	return err;
 }
 
-static int examine_pending(struct sent_directory *d, struct tree_node *dir, int fd)
+static int examine_pending(struct data_sender_dir_state *d, struct file_tree_inode *dir, int fd)
 {
-	const struct pending_changes p = tree_take_queued_node(&d->tree, dir);
+	const struct inode_pending_changes p = file_tree_take_pending_changes(&d->tree, dir);
 	_free_ char *list = p.list;
 	int err = p.all ? examine_all(d, dir, fd) : 0;
 
 	for (size_t at = 0; !err && at < p.len; at += strlen(list + at) + 1)
 		err = examine(d, dir, fd, list + at);
-	tree_queue_node(&d->tree, dir, QUEUE_CONTENT);
+	file_tree_enqueue_inode(&d->tree, dir, QUEUE_CONTENT);
 	return err;
 }
 
 /* Returns 1 if some directories had to wait and others did not, 0 otherwise, or -errno. */
-static int examine_queue(struct sent_directory *d)
+static int examine_queue(struct data_sender_dir_state *d)
 {
 	bool waits = false, advanced = false;
 	char path[PATH_MAX];
-	struct tree_node *dir;
+	struct file_tree_inode *dir;
 	struct stat st;
 
 	d->tree.epoch++;
-	while ((dir = tree_next_node(&d->tree, QUEUE_NAMES))) {
-		_close_ int fd = sender_open_node(d, dir, path, &st);
+	while ((dir = file_tree_dequeue_inode(&d->tree, QUEUE_NAMES))) {
+		_close_ int fd = data_sender_open_source_inode(d, dir, path, &st);
 		const int err = fd < 0 ? fd : examine_pending(d, dir, fd);
 
 		if (fd == -ESTALE)
-			tree_queue_node(&d->tree, dir, QUEUE_NAMES);
+			file_tree_enqueue_inode(&d->tree, dir, QUEUE_NAMES);
 		else if (err)
 			return err;
 		waits |= fd < 0;
@@ -352,26 +362,26 @@ static int examine_queue(struct sent_directory *d)
 }
 
 /* Deleting a large file takes time, so near the freeze that is left to the removal of the staging directory. */
-static int empty_spare(struct sent_directory *d)
+static int empty_spare(struct data_sender_dir_state *d)
 {
-	struct tree_node *dir = d->tree.spare;
+	struct file_tree_inode *dir = d->tree.spare;
 	int err = 0;
 
 	while (!err && (dir != d->tree.spare || !LIST_EMPTY(&dir->children))) {
-		struct tree_name *name = LIST_FIRST(&dir->children) ?: LIST_FIRST(&dir->names);
+		struct file_tree_dentry *name = LIST_FIRST(&dir->children) ?: LIST_FIRST(&dir->names);
 
 		dir = LIST_EMPTY(&name->node->children) ? name->dir : name->node;
 		if (dir == name->node)
 			continue;
 		if (dir == d->tree.spare && d->sender->pass != DATA_PASS_ROUND)
-			tree_remove_name(&d->tree, name);
+			file_tree_remove_dentry(&d->tree, name);
 		else
 			err = remove_name(d, name);
 	}
 	return err;
 }
 
-int sender_send_names(struct sent_directory *d)
+int data_sender_send_changed_dir_entries(struct data_sender_dir_state *d)
 {
 	int result = 1;
 

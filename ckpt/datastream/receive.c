@@ -16,25 +16,25 @@
 #include "userland/lib/util/write_all.h"
 
 struct data_receiver {
-	const struct data_target *targets;
+	const struct data_receiver_target_dir *targets;
 	unsigned int n;
 	void (*complete)(void);
 	int stream;
 	bool written;	  /* since the last flush to disk */
-	bool unsupported; /* see attributes_apply() */
+	bool unsupported; /* see file_attrs_apply_serialized() */
 	const char *difference;
 	/* The file of the last RECORD_OPEN. */
 	int file;
 	uint64_t tag, size;
 	/* The current record. */
-	struct stream_record record;
+	struct data_stream_record_header record;
 	char path[PATH_MAX]; /* the last path, for messages */
 	char payload[RECORD_PAYLOAD_MAX + 1];
 	char buffer[1 << 16];
-	struct checksum_state summer;
+	struct block_checksum_context summer;
 };
 
-static int reply(int stream, struct stream_record head, const void *payload)
+static int reply(int stream, struct data_stream_record_header head, const void *payload)
 {
 	char message[sizeof(head) + CKPT_ERROR_MAX];
 
@@ -57,7 +57,7 @@ static const char *second_string(const struct data_receiver *r, const char *firs
 /* Returns the directory that `*path` starts at, and advances *path past that component. */
 static int top_of(struct data_receiver *r, const char **path)
 {
-	const struct data_target *t = &r->targets[r->record.dir];
+	const struct data_receiver_target_dir *t = &r->targets[r->record.dir];
 	const char *p = *path;
 
 	if ((*p != *RECORD_COPY && *p != *RECORD_SPARE) || (p[1] && p[1] != '/') || strlen(p) >= PATH_MAX)
@@ -71,7 +71,7 @@ static int open_path(struct data_receiver *r, const char *path)
 {
 	const int top = top_of(r, &path);
 
-	return top < 0 ? top : file_open_below(top, path, O_PATH);
+	return top < 0 ? top : file_open_beneath_dir(top, path, O_PATH);
 }
 
 /* Opens the directory that contains `path`, and points *name to the last component. */
@@ -85,7 +85,7 @@ static int open_parent(struct data_receiver *r, const char *path, const char **n
 	if (top < 0 || !**name || !strcmp(*name, ".") || !strcmp(*name, ".."))
 		return -EBADMSG;
 	snprintf(above, sizeof(above), "%.*s", (int)(*name - path), path);
-	return file_open_below(top, above, O_PATH | O_DIRECTORY);
+	return file_open_beneath_dir(top, above, O_PATH | O_DIRECTORY);
 }
 
 /* ---- names ---- */
@@ -96,14 +96,14 @@ static int open_parent(struct data_receiver *r, const char *path, const char **n
  */
 static void fill_from_old(int old, const char *path, int to, uint64_t size)
 {
-	_close_ int found = file_open_below(old, path, O_PATH);
+	_close_ int found = file_open_beneath_dir(old, path, O_PATH);
 	struct stat st;
 	_close_ int from = found >= 0 && fstat(found, &st) == 0 && S_ISREG(st.st_mode)
-				   ? file_reopen(found, O_RDONLY)
+				   ? file_reopen_o_path_fd(found, O_RDONLY)
 				   : -1;
 	uint64_t at = 0, end;
 
-	while (from >= 0 && at < size && file_seek_next_data(from, &at, &end, size, size) == 0) {
+	while (from >= 0 && at < size && file_find_next_data_range(from, &at, &end, size, size) == 0) {
 		off_t in = (off_t)at, out = in;
 
 		/* XFS and Btrfs share the blocks instead of copying them. */
@@ -209,7 +209,7 @@ static int on_open(struct data_receiver *r)
 		return -EBADMSG;
 	r->tag = r->record.a;
 	r->size = S_ISREG(st.st_mode) ? r->record.b : 0;
-	r->file = S_ISREG(st.st_mode) ? file_reopen(fd, O_RDWR) : take_fd(fd);
+	r->file = S_ISREG(st.st_mode) ? file_reopen_o_path_fd(fd, O_RDWR) : take_fd(fd);
 	if (r->file < 0)
 		return r->file;
 	/* Even a truncation to the same size frees the space that is reserved beyond it. */
@@ -231,7 +231,7 @@ static int write_at(int fd, const void *data, size_t len, uint64_t at)
 
 static int on_data(struct data_receiver *r)
 {
-	const struct stream_record *h = &r->record;
+	const struct data_stream_record_header *h = &r->record;
 	const int err = is_within_file(r, h->len) ? write_at(r->file, r->payload, h->len, h->a) : -EBADMSG;
 
 	if (!err && h->len == RECORD_CHUNK) /* keep the disk busy while the rest arrives */
@@ -256,7 +256,7 @@ static int on_hole(struct data_receiver *r)
 	int err = is_within_file(r, r->record.b) ? 0 : -EBADMSG;
 
 	for (uint64_t at = r->record.a, to = 0; !err && at < end; at = to) {
-		err = file_seek_next_data(r->file, &at, &to, end, r->size);
+		err = file_find_next_data_range(r->file, &at, &to, end, r->size);
 		if (!err && at < to &&
 		    fallocate(r->file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)at,
 			      (off_t)(to - at)) < 0)
@@ -267,23 +267,24 @@ static int on_hole(struct data_receiver *r)
 
 static int need(struct data_receiver *r, uint64_t from, uint64_t to)
 {
-	const struct stream_record *h = &r->record;
+	const struct data_stream_record_header *h = &r->record;
 
 	to = to < h->b ? to : h->b;
 	return reply(r->stream,
-		     (struct stream_record){RECORD_NEED, h->dir, sizeof(r->tag), h->a + from, to - from},
+		     (struct data_stream_record_header){RECORD_NEED, h->dir, sizeof(r->tag), h->a + from,
+							to - from},
 		     &r->tag);
 }
 
 static int on_sums(struct data_receiver *r)
 {
-	const struct stream_record *h = &r->record;
-	struct data_sum own[CHUNK_BLOCKS];
+	const struct data_stream_record_header *h = &r->record;
+	struct data_block_checksum own[CHUNK_BLOCKS];
 	int n, err = 0;
 
 	if (!is_within_file(r, h->b) || h->b > RECORD_CHUNK)
 		return -EBADMSG;
-	n = file_compute_checksums(&r->summer, r->file, h->a, h->b, own);
+	n = file_compute_block_checksums(&r->summer, r->file, h->a, h->b, own);
 	if (n < 0 || h->len != (size_t)n * sizeof(*own))
 		return n < 0 ? n : -EBADMSG;
 	for (size_t first = 0, i = 0; !err && i <= (size_t)n; i++) {
@@ -298,12 +299,14 @@ static int on_sums(struct data_receiver *r)
 
 static int on_attrs(struct data_receiver *r)
 {
-	return r->file < 0 ? -EBADMSG : attributes_apply(r->file, r->payload, r->record.len, &r->unsupported);
+	return r->file < 0 ? -EBADMSG
+			   : file_attrs_apply_serialized(r->file, r->payload, r->record.len, &r->unsupported);
 }
 
 /* ---- checking mode ---- */
 
-static const char *difference(const struct data_digest *a, const struct data_digest *b, bool unsupported)
+static const char *difference(const struct file_verification_digest *a,
+			      const struct file_verification_digest *b, bool unsupported)
 {
 	if (a->uid != b->uid || a->gid != b->gid)
 		return "owner";
@@ -320,10 +323,10 @@ static const char *difference(const struct data_digest *a, const struct data_dig
 
 static int on_verify(struct data_receiver *r)
 {
-	struct data_digest theirs, own;
+	struct file_verification_digest theirs, own;
 	_close_ int fd = r->record.len > sizeof(theirs) ? open_path(r, r->payload + sizeof(theirs))
 							: -EBADMSG;
-	int err = fd < 0 ? fd : file_digest(&r->summer, fd, &own, NULL, NULL);
+	int err = fd < 0 ? fd : file_compute_digest(&r->summer, fd, &own, NULL, NULL);
 
 	memcpy(&theirs, r->payload, sizeof(theirs));
 	r->difference = err == -ENOENT ? "existence" : err ? NULL : difference(&theirs, &own, r->unsupported);
@@ -334,7 +337,8 @@ static int on_verify(struct data_receiver *r)
 
 static int reply_done(struct data_receiver *r)
 {
-	return reply(r->stream, (struct stream_record){.type = RECORD_DONE, .a = RECORD_LINKS_ACROSS}, NULL);
+	return reply(r->stream,
+		     (struct data_stream_record_header){.type = RECORD_DONE, .a = RECORD_LINKS_ACROSS}, NULL);
 }
 
 static int on_hello(struct data_receiver *r)
@@ -346,7 +350,8 @@ static int on_hello(struct data_receiver *r)
 	memcpy(r->summer.key, r->payload, sizeof(r->summer.key));
 	for (uint16_t i = 0; !err && i < r->n; i++)
 		if (r->targets[i].old >= 0)
-			err = reply(r->stream, (struct stream_record){.type = RECORD_OLD, .dir = i}, NULL);
+			err = reply(r->stream,
+				    (struct data_stream_record_header){.type = RECORD_OLD, .dir = i}, NULL);
 	return err ?: reply_done(r);
 }
 
@@ -396,7 +401,7 @@ static int apply(struct data_receiver *r)
 
 static int read_record(struct data_receiver *r, FILE *in)
 {
-	struct stream_record h;
+	struct data_stream_record_header h;
 
 	if (fread(&h, sizeof(h), 1, in) != 1)
 		return -ECONNRESET;
@@ -425,17 +430,19 @@ static void describe(const struct data_receiver *r, int err, char error[CKPT_ERR
 }
 
 /* Closing a stream with unread data would discard the message. */
-void data_refuse_stream(int stream, const char *error)
+void data_stream_refuse_with_error(int stream, const char *error)
 {
 	char unread[4096];
 
-	reply(stream, (struct stream_record){.type = RECORD_ERROR, .len = (uint32_t)strlen(error)}, error);
+	reply(stream,
+	      (struct data_stream_record_header){.type = RECORD_ERROR, .len = (uint32_t)strlen(error)},
+	      error);
 	while (read(stream, unread, sizeof(unread)) > 0)
 		;
 }
 
-int data_receive_stream(const struct data_target *targets, unsigned int n, int stream, void (*complete)(void),
-			char error[CKPT_ERROR_MAX])
+int data_stream_receive_directories(const struct data_receiver_target_dir *targets, unsigned int n,
+				    int stream, void (*complete)(void), char error[CKPT_ERROR_MAX])
 {
 	_free_ struct data_receiver *r = must(calloc(1, sizeof(*r)));
 	_fclose_ FILE *in = must(fdopen(stream, "r"));
@@ -453,7 +460,7 @@ int data_receive_stream(const struct data_target *targets, unsigned int n, int s
 	close_fd(&r->file);
 	if (err) {
 		describe(r, err, error);
-		data_refuse_stream(stream, error);
+		data_stream_refuse_with_error(stream, error);
 	}
 	return err;
 }

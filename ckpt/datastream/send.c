@@ -15,9 +15,9 @@
 #define REPORT_MS   250
 #define LAST_SWEEPS 6 /* a frozen directory needs two: one to compare, and one to send the differences */
 
-int sender_record_failure(struct sent_directory *d, const char *path, int err)
+int data_sender_record_path_error(struct data_sender_dir_state *d, const char *path, int err)
 {
-	struct data_sender *s = d->sender;
+	struct data_dir_stream_sender *s = d->sender;
 
 	if (!*s->error)
 		snprintf(s->error, sizeof(s->error), "cannot read %.300s%.500s: %s", d->name, path + 1,
@@ -25,20 +25,20 @@ int sender_record_failure(struct sent_directory *d, const char *path, int err)
 	return err;
 }
 
-static int result(const struct data_sender *s, int err, char error[CKPT_ERROR_MAX])
+static int result(const struct data_dir_stream_sender *s, int err, char error[CKPT_ERROR_MAX])
 {
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "%s", *s->error ? s->error : strerror(-err));
 	return err;
 }
 
-struct data_stats data_sender_stats(const struct data_sender *s)
+struct data_transfer_stats data_sender_get_transfer_stats(const struct data_dir_stream_sender *s)
 {
-	struct data_stats stats = {.sent = s->sent,
-				   .left = s->in_progress + s->aio.in_flight.bytes,
-				   .summed = s->summed,
-				   .examined = s->examined,
-				   .compared = s->compared};
+	struct data_transfer_stats stats = {.sent = s->sent,
+					    .left = s->in_progress + s->aio.in_flight.bytes,
+					    .summed = s->summed,
+					    .examined = s->examined,
+					    .compared = s->compared};
 
 	for_each_dir(d, s) {
 		stats.left += d->tree.expected;
@@ -48,27 +48,27 @@ struct data_stats data_sender_stats(const struct data_sender *s)
 	return stats;
 }
 
-void data_sender_collect_changes(struct data_sender *s)
+void data_sender_collect_file_changes(struct data_dir_stream_sender *s)
 {
-	changes_collect(s);
+	file_changes_collect_events(s);
 	s->collected_ms = monotonic_ms();
 }
 
-void data_sender_settle_aio(struct data_sender *s, enum aio_patience patience)
+void data_sender_wait_for_aio_writes(struct data_dir_stream_sender *s, enum aio_patience patience)
 {
-	data_sender_collect_changes(s);
-	aio_writes_release(s, patience);
+	data_sender_collect_file_changes(s);
+	aio_writes_apply_completed(s, patience);
 }
 
 /* In the freeze, only other programs can cause further reports, and a pass that followed them might never end. */
-void sender_report_progress(struct data_sender *s)
+void data_sender_poll_and_report_progress(struct data_dir_stream_sender *s)
 {
 	const int64_t now = monotonic_ms();
 
 	if (s->pass < DATA_PASS_FROZEN && now - s->collected_ms >= DATA_COLLECT_MS)
-		data_sender_collect_changes(s);
+		data_sender_collect_file_changes(s);
 	if (now - s->reported_ms >= REPORT_MS) {
-		const struct data_stats stats = data_sender_stats(s);
+		const struct data_transfer_stats stats = data_sender_get_transfer_stats(s);
 
 		s->reported_ms = now;
 		s->source.progress(&stats);
@@ -78,7 +78,7 @@ void sender_report_progress(struct data_sender *s)
 /* ---- planning a pass ---- */
 
 /* Reading the directory would put events into the application's fanotify group, which blocks the dump. */
-static void postpone_if_watched(struct data_sender *s)
+static void postpone_if_watched(struct data_dir_stream_sender *s)
 {
 	_free_ pid_t *pids = s->source.pids();
 
@@ -86,7 +86,7 @@ static void postpone_if_watched(struct data_sender *s)
 		d->postponed |= data_watch_find(pids, d->name) != DATA_UNWATCHED;
 }
 
-static bool has_untracked(const struct data_sender *s)
+static bool has_untracked(const struct data_dir_stream_sender *s)
 {
 	for_each_dir(d, s)
 		if (d->untracked || d->missed)
@@ -94,7 +94,7 @@ static bool has_untracked(const struct data_sender *s)
 	return false;
 }
 
-static bool takes_part(const struct sent_directory *d)
+static bool takes_part(const struct data_sender_dir_state *d)
 {
 	switch (d->sender->pass) {
 	case DATA_PASS_ROUND:
@@ -107,18 +107,19 @@ static bool takes_part(const struct sent_directory *d)
 	}
 }
 
-static void begin_walk(struct sent_directory *d)
+static void begin_walk(struct data_sender_dir_state *d)
 {
-	mappings_find(d->sender, false);
+	mapped_files_scan_processes(d->sender, false);
 	d->walking = true;
 	d->missed = false;
 	index_for_all(l, &d->tree.by_handle) {
-		if (link_owner(l, struct tree_node, by_handle)->type == S_IFDIR)
-			tree_mark_all_changed(&d->tree, link_owner(l, struct tree_node, by_handle));
+		if (link_owner(l, struct file_tree_inode, by_handle)->type == S_IFDIR)
+			file_tree_mark_whole_inode_changed(&d->tree,
+							   link_owner(l, struct file_tree_inode, by_handle));
 	}
 }
 
-static int check_not_replaced(struct sent_directory *d)
+static int check_not_replaced(struct data_sender_dir_state *d)
 {
 	_close_ int fd = safe_path_open(d->name, false);
 	struct stat now, then;
@@ -131,7 +132,7 @@ static int check_not_replaced(struct sent_directory *d)
 	return -ESTALE;
 }
 
-static int plan(struct sent_directory *d)
+static int plan(struct data_sender_dir_state *d)
 {
 	const enum data_pass pass = d->sender->pass;
 
@@ -140,15 +141,15 @@ static int plan(struct sent_directory *d)
 		begin_walk(d);
 	/* DATA_PASS_FROZEN has already compared the mapped files of a tracked directory. */
 	if (pass == DATA_PASS_LAST ? d->walking || d->postponed : pass != DATA_PASS_FOLLOW)
-		mappings_suspect_files(d);
+		mapped_files_queue_untracked(d);
 	return check_not_replaced(d);
 }
 
 /* ---- running a pass ---- */
 
-static uint64_t suspected_bytes(const struct sent_directory *d)
+static uint64_t suspected_bytes(const struct data_sender_dir_state *d)
 {
-	const struct tree_node *n;
+	const struct file_tree_inode *n;
 	uint64_t bytes = 0;
 
 	TAILQ_FOREACH(n, &d->tree.queue[QUEUE_CONTENT], queue[QUEUE_CONTENT]) {
@@ -157,13 +158,14 @@ static uint64_t suspected_bytes(const struct sent_directory *d)
 	return bytes;
 }
 
-static int commit(struct data_sender *s, bool durably)
+static int commit(struct data_dir_stream_sender *s, bool durably)
 {
-	return wire_request_reply(s, (struct stream_record){.type = RECORD_COMMIT, .a = durably}, NULL);
+	return data_stream_send_and_await_ack(
+		s, (struct data_stream_record_header){.type = RECORD_COMMIT, .a = durably}, NULL);
 }
 
 /* Sends what is queued. Afterwards the blocks that the receiver has asked for are queued. */
-static int sweep(struct data_sender *s, uint64_t *compared)
+static int sweep(struct data_dir_stream_sender *s, uint64_t *compared)
 {
 	int err = 0;
 
@@ -171,17 +173,17 @@ static int sweep(struct data_sender *s, uint64_t *compared)
 	for_each_dir(d, s) {
 		if (err || !takes_part(d))
 			continue;
-		err = sender_send_names(d);
+		err = data_sender_send_changed_dir_entries(d);
 		/* A directory that was renamed during the walk is still unread. */
 		d->missed |= d->walking && !TAILQ_EMPTY(&d->tree.queue[QUEUE_NAMES]);
 		d->walking = false;
 		*compared += suspected_bytes(d);
-		err = err ?: sender_send_file_content(d);
+		err = err ?: data_sender_send_changed_content(d);
 	}
 	return err ?: s->unconfirmed ? commit(s, false) : 0;
 }
 
-static struct sent_directory *find_unfinished(struct data_sender *s)
+static struct data_sender_dir_state *find_unfinished(struct data_dir_stream_sender *s)
 {
 	for_each_dir(d, s) {
 		if (!TAILQ_EMPTY(&d->tree.queue[QUEUE_NAMES]) || !TAILQ_EMPTY(&d->tree.queue[QUEUE_CONTENT]))
@@ -191,10 +193,10 @@ static struct sent_directory *find_unfinished(struct data_sender *s)
 }
 
 /* Work remains if another program has renamed something in the freeze. */
-static int finish_queues(struct data_sender *s)
+static int finish_queues(struct data_dir_stream_sender *s)
 {
 	uint64_t compared = 0;
-	struct sent_directory *d;
+	struct data_sender_dir_state *d;
 	int err = 0;
 
 	for (int i = 0; !err && (d = find_unfinished(s)); i++) {
@@ -212,16 +214,16 @@ static int finish_queues(struct data_sender *s)
 	return err;
 }
 
-static int run_pass(struct data_sender *s)
+static int run_pass(struct data_dir_stream_sender *s)
 {
 	uint64_t compared = 0, again = 0, mapped = 0;
 	int err = 0;
 
 	if (s->pass == DATA_PASS_ROUND) {
 		postpone_if_watched(s);
-		mappings_find(s, has_untracked(s));
+		mapped_files_scan_processes(s, has_untracked(s));
 	}
-	data_sender_collect_changes(s);
+	data_sender_collect_file_changes(s);
 	for_each_dir(d, s)
 		err = err ?: takes_part(d) ? plan(d) : 0;
 	err = err ?: sweep(s, &compared);
@@ -232,14 +234,15 @@ static int run_pass(struct data_sender *s)
 	if (err || s->pass != DATA_PASS_ROUND)
 		return err;
 	err = commit(s, true);
-	data_sender_collect_changes(s);
+	data_sender_collect_file_changes(s);
 	for_each_dir(d, s) /* the tracking of mapped files may have ended during this pass */
-		mapped += mappings_suspected_bytes(d);
+		mapped += mapped_files_count_untracked_bytes(d);
 	s->compared = compared > mapped ? compared : mapped;
 	return err;
 }
 
-int data_sender_send_pass(struct data_sender *s, enum data_pass pass, char error[CKPT_ERROR_MAX])
+int data_sender_run_sync_pass(struct data_dir_stream_sender *s, enum data_pass pass,
+			      char error[CKPT_ERROR_MAX])
 {
 	s->pass = pass;
 	s->began_ns = clock_read_ns(CLOCK_REALTIME);
@@ -247,44 +250,47 @@ int data_sender_send_pass(struct data_sender *s, enum data_pass pass, char error
 	return result(s, run_pass(s), error);
 }
 
-int data_sender_finish(struct data_sender *s, bool verify, char error[CKPT_ERROR_MAX])
+int data_sender_finish_transfer(struct data_dir_stream_sender *s, bool verify, char error[CKPT_ERROR_MAX])
 {
 	int err = 0;
 
 	for_each_dir(d, s)
-		err = err ?: verify ? sender_send_verification(d) : 0;
-	return result(s, err ?: wire_request_reply(s, (struct stream_record){.type = RECORD_END}, NULL),
+		err = err ?: verify ? data_sender_send_file_digests(d) : 0;
+	return result(s,
+		      err
+			      ?: data_stream_send_and_await_ack(
+					 s, (struct data_stream_record_header){.type = RECORD_END}, NULL),
 		      error);
 }
 
 /* ---- lifetime ---- */
 
-static int open_dir(struct sent_directory *d)
+static int open_dir(struct data_sender_dir_state *d)
 {
 	struct statfs fs;
 	struct statx sx;
 
 	d->fd = safe_path_open(d->name, false);
 	if (d->fd < 0 || fstatfs(d->fd, &fs) < 0 || statx(d->fd, "", AT_EMPTY_PATH, STATX_MNT_ID, &sx) < 0)
-		return sender_record_failure(d, RECORD_COPY, d->fd < 0 ? d->fd : -errno);
+		return data_sender_record_path_error(d, RECORD_COPY, d->fd < 0 ? d->fd : -errno);
 	d->fs_type = fs.f_type;
 	d->device = procfs_mount_device(0, sx.stx_mnt_id);
 	return 0;
 }
 
-static int make_tree(struct sent_directory *d)
+static int make_tree(struct data_sender_dir_state *d)
 {
 	struct file_identity id;
 	struct stat st;
-	const int err = sender_identify_name(d, d->fd, &id, &st);
+	const int err = data_sender_read_file_identity(d, d->fd, &id, &st);
 
 	if (err)
-		return sender_record_failure(d, RECORD_COPY, err);
-	tree_init(&d->tree, &id);
+		return data_sender_record_path_error(d, RECORD_COPY, err);
+	file_tree_init(&d->tree, &id);
 	return 0;
 }
 
-static int begin(struct data_sender *s)
+static int begin(struct data_dir_stream_sender *s)
 {
 	int err = 0;
 
@@ -292,21 +298,22 @@ static int begin(struct data_sender *s)
 		err = err ?: open_dir(d);
 	if (err)
 		return err;
-	changes_begin_tracking(s);
+	file_changes_begin_tracking(s);
 	for_each_dir(d, s)
 		err = err ?: make_tree(d);
 	arc4random_buf(s->summer.key, sizeof(s->summer.key));
 	return err
-		       ?: wire_request_reply(s,
-					     (struct stream_record){.type = RECORD_HELLO,
-								    .len = sizeof(s->summer.key),
-								    .a = s->n},
-					     s->summer.key);
+		       ?: data_stream_send_and_await_ack(
+				  s,
+				  (struct data_stream_record_header){
+					  .type = RECORD_HELLO, .len = sizeof(s->summer.key), .a = s->n},
+				  s->summer.key);
 }
 
-struct data_sender *data_sender_new(const struct data_source *source, int stream, char error[CKPT_ERROR_MAX])
+struct data_dir_stream_sender *data_sender_new(const struct data_sender_config *source, int stream,
+					       char error[CKPT_ERROR_MAX])
 {
-	struct data_sender *s = must(calloc(1, sizeof(*s)));
+	struct data_dir_stream_sender *s = must(calloc(1, sizeof(*s)));
 
 	s->source = *source;
 	s->stream = stream;
@@ -315,7 +322,7 @@ struct data_sender *data_sender_new(const struct data_source *source, int stream
 		s->n++;
 	s->dirs = must(calloc(s->n + 1U, sizeof(*s->dirs)));
 	for (uint16_t i = 0; i < s->n; i++)
-		s->dirs[i] = (struct sent_directory){
+		s->dirs[i] = (struct data_sender_dir_state){
 			.sender = s, .number = i, .name = source->dirs[i], .fd = -1, .notify = -1};
 	if (result(s, begin(s), error) == 0)
 		return s;
@@ -323,11 +330,11 @@ struct data_sender *data_sender_new(const struct data_source *source, int stream
 	return NULL;
 }
 
-void data_sender_free(struct data_sender *s)
+void data_sender_free(struct data_dir_stream_sender *s)
 {
-	changes_end_tracking(s);
+	file_changes_end_tracking(s);
 	for_each_dir(d, s) {
-		tree_free(&d->tree);
+		file_tree_free(&d->tree);
 		close_fd(&d->fd);
 	}
 	close(s->stream);

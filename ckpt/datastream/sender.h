@@ -22,8 +22,8 @@
 
 #define WIRE_BUFFER (RECORD_PAYLOAD_MAX + RECORD_CHUNK)
 
-struct sent_directory {
-	struct data_sender *sender;
+struct data_sender_dir_state {
+	struct data_dir_stream_sender *sender;
 	uint16_t number;
 	const char *name;
 	int fd;
@@ -41,22 +41,22 @@ struct sent_directory {
 	bool walking;	   /* the current pass does */
 };
 
-struct write_list {
+struct file_write_event_list {
 	struct file_write *write;
 	size_t n, size;
 	uint64_t bytes;
 };
 
-struct aio_writes {
-	struct write_list submitting, in_flight;
+struct pending_aio_writes {
+	struct file_write_event_list submitting, in_flight;
 	pid_t *submitter; /* the processes of `in_flight` */
 	size_t submitters, submitter_size;
 	bool incomplete; /* other writes may be in flight too */
 };
 
-struct data_sender {
-	struct data_source source;
-	struct sent_directory *dirs;
+struct data_dir_stream_sender {
+	struct data_sender_config source;
+	struct data_sender_dir_state *dirs;
 	uint16_t n;
 	enum data_pass pass;
 	char error[CKPT_ERROR_MAX]; /* the first error */
@@ -64,12 +64,12 @@ struct data_sender {
 	int64_t collected_ms, reported_ms;
 	uint64_t in_progress;	   /* the expected bytes of the current file that are still to be read */
 	uint64_t compared;	   /* the size of the files that the last full pass had to suspect */
-	uint64_t summed, examined; /* see struct data_stats */
-	struct checksum_state summer;
+	uint64_t summed, examined; /* see struct data_transfer_stats */
+	struct block_checksum_context summer;
 	/* changes.c */
 	struct write_tracer *tracer;
-	struct tree_index mappings;
-	struct aio_writes aio;
+	struct hash_multimap mappings;
+	struct pending_aio_writes aio;
 	/* wire.c */
 	int stream;
 	uint64_t sent;
@@ -81,50 +81,53 @@ struct data_sender {
 	char in[1 << 16], out[WIRE_BUFFER];
 };
 
-#define for_each_dir(d, s) for (struct sent_directory *d = (s)->dirs; d < (s)->dirs + (s)->n; d++)
+#define for_each_dir(d, s) for (struct data_sender_dir_state *d = (s)->dirs; d < (s)->dirs + (s)->n; d++)
 
 /* ---- send.c ---- */
 
 /* Call often during a pass. Collects changes and reports progress when that is due. */
-void sender_report_progress(struct data_sender *s);
+void data_sender_poll_and_report_progress(struct data_dir_stream_sender *s);
 /* Records a message about `path`, a PATH of format.h, unless there is one already. Returns `err`. */
-int sender_record_failure(struct sent_directory *d, const char *path, int err);
+int data_sender_record_path_error(struct data_sender_dir_state *d, const char *path, int err);
 
 /* ---- names.c ---- */
 
 /* `fd` may have O_PATH. */
-int sender_identify_name(const struct sent_directory *d, int fd, struct file_identity *id, struct stat *st);
+int data_sender_read_file_identity(const struct data_sender_dir_state *d, int fd, struct file_identity *id,
+				   struct stat *st);
 /*
  * Opens the original of a node with O_PATH. Returns -ESTALE if it has none of the names that the tree knows. The
  * report of that change is then still to come.
  */
-int sender_open_node(struct sent_directory *d, const struct tree_node *n, char path[PATH_MAX],
-		     struct stat *st);
+int data_sender_open_source_inode(struct data_sender_dir_state *d, const struct file_tree_inode *n,
+				  char path[PATH_MAX], struct stat *st);
 /* Handles the directories that are in QUEUE_NAMES. Those that cannot be opened stay there. */
-int sender_send_names(struct sent_directory *d);
+int data_sender_send_changed_dir_entries(struct data_sender_dir_state *d);
 
 /* ---- content.c ---- */
 
 /* The same for QUEUE_CONTENT. */
-int sender_send_file_content(struct sent_directory *d);
+int data_sender_send_changed_content(struct data_sender_dir_state *d);
 
 /* ---- changes.c ---- */
 
-void changes_begin_tracking(struct data_sender *s);
-void changes_end_tracking(struct data_sender *s);
+void file_changes_begin_tracking(struct data_dir_stream_sender *s);
+void file_changes_end_tracking(struct data_dir_stream_sender *s);
 /* Call for each new node, before reading it. */
-void changes_watch_file(struct sent_directory *d, int fd, mode_t type);
-void changes_collect(struct data_sender *s);
-void changes_apply_write(struct data_sender *s, const struct file_write *w);
+void file_changes_watch_inode(struct data_sender_dir_state *d, int fd, mode_t type);
+void file_changes_collect_events(struct data_dir_stream_sender *s);
+void file_changes_record_write(struct data_dir_stream_sender *s, const struct file_write *w);
 /* Queues all regular files for a comparison. */
-void changes_mark_all_suspect(struct data_sender *s);
+void file_changes_queue_all_for_compare(struct data_dir_stream_sender *s);
 /* Call with a file's present size, before its pending changes are taken. */
-void changes_check_size(struct sent_directory *d, struct tree_node *n, uint64_t size);
+void file_changes_detect_truncation(struct data_sender_dir_state *d, struct file_tree_inode *n,
+				    uint64_t size);
 /* Returns true if a walk that finds this state must compare the file. */
-bool changes_file_may_differ(const struct sent_directory *d, const struct tree_node *n,
-			     const struct stat *st);
+bool file_changes_is_comparison_needed(const struct data_sender_dir_state *d, const struct file_tree_inode *n,
+				       const struct stat *st);
 /* Records the state of a node before all of it is read. A walk trusts a node that is still in that state. */
-void changes_record_node_state(const struct sent_directory *d, struct tree_node *n, const struct stat *st);
+void file_changes_record_inode_stat(const struct data_sender_dir_state *d, struct file_tree_inode *n,
+				    const struct stat *st);
 
 /* ---- mappings.c ---- */
 
@@ -136,40 +139,45 @@ enum mapping_access {
 	MAPPING_UNTRACKED, /* the file also gets AIO writes of another program, which may bypass the page cache */
 };
 
-void mappings_note(struct data_sender *s, uint64_t inode, enum mapping_access access);
-void mappings_assume_writable(struct data_sender *s);
+void mapped_files_record_access_mode(struct data_dir_stream_sender *s, uint64_t inode,
+				     enum mapping_access access);
+void mapped_files_mark_all_writable(struct data_dir_stream_sender *s);
 /* Looks for mappings that the tracer has not reported. Those of other programs take too long for the freeze. */
-void mappings_find(struct data_sender *s, bool of_others);
+void mapped_files_scan_processes(struct data_dir_stream_sender *s, bool of_others);
 /* Queues the files that can change without a report. */
-void mappings_suspect_files(struct sent_directory *d);
+void mapped_files_queue_untracked(struct data_sender_dir_state *d);
 /* Returns their size. */
-uint64_t mappings_suspected_bytes(struct sent_directory *d);
+uint64_t mapped_files_count_untracked_bytes(struct data_sender_dir_state *d);
 /* Call before a file's pending changes are taken, and the second one between that and reading them. */
-void mappings_begin_tracking(struct sent_directory *d, struct tree_node *n, int fd);
-void mappings_write_back(struct sent_directory *d, struct tree_node *n, int fd, bool may_be_much);
+void mapped_files_start_dirty_tracking(struct data_sender_dir_state *d, struct file_tree_inode *n, int fd);
+void mapped_files_write_back_dirty_pages(struct data_sender_dir_state *d, struct file_tree_inode *n, int fd,
+					 bool may_be_much);
 /* Call after reports were lost. */
-void mappings_forget_tracking(struct data_sender *s);
-void mappings_free(struct data_sender *s);
+void mapped_files_reset_dirty_tracking(struct data_dir_stream_sender *s);
+void mapped_files_free_index(struct data_dir_stream_sender *s);
 
 /* ---- aio_writes.c ---- */
 
-void aio_writes_hold(struct data_sender *s, const struct file_write *w);
+void aio_writes_defer_until_complete(struct data_dir_stream_sender *s, const struct file_write *w);
 /* Applies the held writes if they have completed. */
-void aio_writes_release(struct data_sender *s, enum aio_patience patience);
-void aio_writes_free(struct data_sender *s);
+void aio_writes_apply_completed(struct data_dir_stream_sender *s, enum aio_patience patience);
+void aio_writes_free(struct data_dir_stream_sender *s);
 
 /* ---- wire.c ---- */
 
 /* Returns RECORD_PAYLOAD_MAX bytes for the payload of the next record, or NULL after an error. */
-char *wire_reserve_space(struct data_sender *s);
+char *data_stream_reserve_payload(struct data_dir_stream_sender *s);
 /* Completes the record whose payload is in that space. */
-void wire_append_bytes(struct data_sender *s, struct stream_record head);
-int wire_put_record(struct data_sender *s, struct stream_record head, const void *payload);
+void data_stream_finish_reserved_record(struct data_dir_stream_sender *s,
+					struct data_stream_record_header head);
+int data_stream_write_record(struct data_dir_stream_sender *s, struct data_stream_record_header head,
+			     const void *payload);
 /* Sends a record that the receiver confirms, and waits for that. */
-int wire_request_reply(struct data_sender *s, struct stream_record head, const void *payload);
+int data_stream_send_and_await_ack(struct data_dir_stream_sender *s, struct data_stream_record_header head,
+				   const void *payload);
 
 /* ---- verify.c ---- */
 
-int sender_send_verification(struct sent_directory *d);
+int data_sender_send_file_digests(struct data_sender_dir_state *d);
 
 #endif

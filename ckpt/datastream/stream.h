@@ -28,9 +28,9 @@ enum data_tracking {
 	DATA_TRACKS_MAPPINGS, /* the writes through such mappings are tracked too */
 };
 
-enum data_tracking data_tracking_method(const char *dir, long fs_type);
+enum data_tracking data_dir_change_tracking_method(const char *dir, long fs_type);
 
-struct data_stats {
+struct data_transfer_stats {
 	uint64_t sent;		   /* bytes on the stream so far */
 	uint64_t left;		   /* bytes that are known to have changed since they were sent */
 	uint64_t changed;	   /* bytes that have changed so far, counting repetitions */
@@ -40,11 +40,12 @@ struct data_stats {
 	uint64_t walked;   /* entries that it examines */
 };
 
-struct data_source {
+struct data_sender_config {
 	char *const *dirs;    /* NULL-terminated */
 	const char *cgroup;   /* the path of the application's cgroup; NULL disables the tracking */
 	pid_t *(*pids)(void); /* returns the application's processes, 0-terminated, for free() */
-	void (*progress)(const struct data_stats *stats); /* called a few times a second during a long pass */
+	void (*progress)(
+		const struct data_transfer_stats *stats); /* called a few times a second during a long pass */
 	bool (*settle_aio)(const pid_t *pids, enum aio_patience patience); /* needed only with `cgroup` */
 };
 
@@ -55,25 +56,27 @@ enum data_pass {
 	DATA_PASS_LAST,	  /* follows DATA_PASS_FROZEN; afterwards the copy is complete */
 };
 
-struct data_sender;
+struct data_dir_stream_sender;
 
 /* Returns NULL after an error. The sender owns `stream`. */
-struct data_sender *data_sender_new(const struct data_source *source, int stream, char error[CKPT_ERROR_MAX]);
-void data_sender_free(struct data_sender *s);
+struct data_dir_stream_sender *data_sender_new(const struct data_sender_config *source, int stream,
+					       char error[CKPT_ERROR_MAX]);
+void data_sender_free(struct data_dir_stream_sender *s);
 /* Reads the kernel's reports. Call it every DATA_COLLECT_MS between passes, or they may overflow. */
 #define DATA_COLLECT_MS 10
-void data_sender_collect_changes(struct data_sender *s);
+void data_sender_collect_file_changes(struct data_dir_stream_sender *s);
 /* Call before a round, so that it includes the AIO writes so far even if the program always has some in flight. */
-void data_sender_settle_aio(struct data_sender *s, enum aio_patience patience);
-int data_sender_send_pass(struct data_sender *s, enum data_pass pass, char error[CKPT_ERROR_MAX]);
+void data_sender_wait_for_aio_writes(struct data_dir_stream_sender *s, enum aio_patience patience);
+int data_sender_run_sync_pass(struct data_dir_stream_sender *s, enum data_pass pass,
+			      char error[CKPT_ERROR_MAX]);
 /* Ends the transfer after the last pass. With `verify`, both nodes first read and compare all of their copy. */
-int data_sender_finish(struct data_sender *s, bool verify, char error[CKPT_ERROR_MAX]);
-struct data_stats data_sender_stats(const struct data_sender *s);
+int data_sender_finish_transfer(struct data_dir_stream_sender *s, bool verify, char error[CKPT_ERROR_MAX]);
+struct data_transfer_stats data_sender_get_transfer_stats(const struct data_dir_stream_sender *s);
 
 /* ---- target ---- */
 
 /* The fds are directories, which the receiver borrows. */
-struct data_target {
+struct data_receiver_target_dir {
 	const char *name;
 	int copy;  /* empty at first */
 	int spare; /* empty, and on the same file system; holds entries in the middle of a rename */
@@ -81,9 +84,9 @@ struct data_target {
 };
 
 /* Applies the records of `stream`, and closes it. `complete` is called before the sender learns of success. */
-int data_receive_stream(const struct data_target *targets, unsigned int n, int stream, void (*complete)(void),
-			char error[CKPT_ERROR_MAX]);
+int data_stream_receive_directories(const struct data_receiver_target_dir *targets, unsigned int n,
+				    int stream, void (*complete)(void), char error[CKPT_ERROR_MAX]);
 /* Sends the message to the sender instead, and waits until the sender has closed the stream. */
-void data_refuse_stream(int stream, const char *error);
+void data_stream_refuse_with_error(int stream, const char *error);
 
 #endif

@@ -8,26 +8,28 @@
 
 #include "ckpt/datastream/sender.h"
 
-static int broken(struct data_sender *s, const char *how)
+static int broken(struct data_dir_stream_sender *s, const char *how)
 {
 	if (!*s->error)
 		snprintf(s->error, sizeof(s->error), "the stream of the data directories %s", how);
 	return -ECONNRESET;
 }
 
-static void on_need(struct sent_directory *d, const struct stream_record *h, const char *payload)
+static void on_need(struct data_sender_dir_state *d, const struct data_stream_record_header *h,
+		    const char *payload)
 {
 	uint64_t tag;
 
 	memcpy(&tag, payload, sizeof(tag));
 	index_for_each(l, &d->tree.by_handle, tag) {
-		tree_mark_range_changed(&d->tree, link_owner(l, struct tree_node, by_handle), h->a,
-					h->a + h->b);
+		file_tree_mark_byte_range_changed(&d->tree, link_owner(l, struct file_tree_inode, by_handle),
+						  h->a, h->a + h->b);
 	}
 	d->sender->needed = true;
 }
 
-static int on_reply(struct data_sender *s, const struct stream_record *h, const char *payload)
+static int on_reply(struct data_dir_stream_sender *s, const struct data_stream_record_header *h,
+		    const char *payload)
 {
 	if (h->type == RECORD_DONE && s->awaited) {
 		s->awaited--;
@@ -44,10 +46,10 @@ static int on_reply(struct data_sender *s, const struct stream_record *h, const 
 	return 0;
 }
 
-static int read_replies(struct data_sender *s)
+static int read_replies(struct data_dir_stream_sender *s)
 {
 	const ssize_t n = recv(s->stream, s->in + s->in_len, sizeof(s->in) - s->in_len, MSG_DONTWAIT);
-	struct stream_record h;
+	struct data_stream_record_header h;
 	size_t at = 0;
 	int err = 0;
 
@@ -68,7 +70,7 @@ static int read_replies(struct data_sender *s)
 }
 
 /* Writes the buffer, and waits for the confirmations that are due. */
-static int flush(struct data_sender *s)
+static int flush(struct data_dir_stream_sender *s)
 {
 	size_t done = 0;
 	int err = 0;
@@ -86,42 +88,45 @@ static int flush(struct data_sender *s)
 			err = read_replies(s) ?: broken(s, "was interrupted");
 		done += n > 0 ? (size_t)n : 0;
 		s->sent += n > 0 ? (size_t)n : 0;
-		sender_report_progress(s);
+		data_sender_poll_and_report_progress(s);
 	}
 	s->out_len = 0;
 	return err;
 }
 
 /* Checksums are small, but the receiver should compute its own at the same time as the sender. */
-char *wire_reserve_space(struct data_sender *s)
+char *data_stream_reserve_payload(struct data_dir_stream_sender *s)
 {
 	if (s->out_len >= RECORD_CHUNK / 16 && flush(s) < 0)
 		return NULL;
-	return s->out + s->out_len + sizeof(struct stream_record);
+	return s->out + s->out_len + sizeof(struct data_stream_record_header);
 }
 
-void wire_append_bytes(struct data_sender *s, struct stream_record head)
+void data_stream_finish_reserved_record(struct data_dir_stream_sender *s,
+					struct data_stream_record_header head)
 {
 	memcpy(s->out + s->out_len, &head, sizeof(head));
 	s->out_len += sizeof(head) + head.len;
 	s->unconfirmed = true;
 }
 
-int wire_put_record(struct data_sender *s, struct stream_record head, const void *payload)
+int data_stream_write_record(struct data_dir_stream_sender *s, struct data_stream_record_header head,
+			     const void *payload)
 {
-	char *space = wire_reserve_space(s);
+	char *space = data_stream_reserve_payload(s);
 
 	if (!space)
 		return -ECONNRESET;
 	if (head.len)
 		memcpy(space, payload, head.len);
-	wire_append_bytes(s, head);
+	data_stream_finish_reserved_record(s, head);
 	return 0;
 }
 
-int wire_request_reply(struct data_sender *s, struct stream_record head, const void *payload)
+int data_stream_send_and_await_ack(struct data_dir_stream_sender *s, struct data_stream_record_header head,
+				   const void *payload)
 {
-	const int err = wire_put_record(s, head, payload);
+	const int err = data_stream_write_record(s, head, payload);
 
 	s->awaited++;
 	s->unconfirmed = false;

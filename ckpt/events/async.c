@@ -17,24 +17,27 @@
 #define PIPE_FLAGS     3
 #define TERMINAL_FLAGS 3
 
-enum entry_field fasync_strip_flag(struct rpc_reader entry, FILE *out)
+enum entry_field fasync_strip_from_image_entry(struct protobuf_reader entry, FILE *out)
 {
-	enum entry_field type = criu_read_field(entry, ENTRY_TERMINAL).number ? ENTRY_TERMINAL : ENTRY_FILE;
+	enum entry_field type = protobuf_get_field(entry, ENTRY_TERMINAL).number ? ENTRY_TERMINAL
+										 : ENTRY_FILE;
 	unsigned int field = type == ENTRY_TERMINAL ? TERMINAL_FLAGS : FILE_FLAGS;
-	struct rpc_reader file = criu_read_field(entry, type).bytes;
-	uint64_t flags = criu_read_field(file, field).value;
+	struct protobuf_reader file = protobuf_get_field(entry, type).bytes;
+	uint64_t flags = protobuf_get_field(file, field).value;
 
-	if (!(flags & O_ASYNC) || (type == ENTRY_FILE && !S_ISFIFO(criu_read_field(file, FILE_MODE).value)))
+	if (!(flags & O_ASYNC) ||
+	    (type == ENTRY_FILE && !S_ISFIFO(protobuf_get_field(file, FILE_MODE).value)))
 		return ENTRY_NONE;
 	fwrite(file.at, 1, (size_t)(file.end - file.at), out);
-	criu_put_int(out, field, flags & ~(uint64_t)O_ASYNC);
+	protobuf_write_varint_to_file(out, field, flags & ~(uint64_t)O_ASYNC);
 	return type;
 }
 
-bool fasync_is_set(struct rpc_reader entry)
+bool fasync_is_set_in_image_entry(struct protobuf_reader entry)
 {
-	return criu_read_field(criu_read_field(entry, ENTRY_PIPE).bytes, PIPE_FLAGS).value & O_ASYNC ||
-	       criu_read_field(criu_read_field(entry, ENTRY_INOTIFY).bytes, INOTIFY_FLAGS).value & O_ASYNC;
+	return protobuf_get_field(protobuf_get_field(entry, ENTRY_PIPE).bytes, PIPE_FLAGS).value & O_ASYNC ||
+	       protobuf_get_field(protobuf_get_field(entry, ENTRY_INOTIFY).bytes, INOTIFY_FLAGS).value &
+		       O_ASYNC;
 }
 
 static int register_again(int fd)

@@ -41,7 +41,7 @@
 /* ---- the noted calls ---- */
 
 struct noted {
-	struct blocked_call call;
+	struct blocked_syscall call;
 	int64_t at_ns; /* when left_ns was measured */
 };
 
@@ -61,7 +61,7 @@ static struct noted *lookup(pid_t tid)
 	return found ? *found : NULL;
 }
 
-static void remember(const struct blocked_call *call)
+static void remember(const struct blocked_syscall *call)
 {
 	struct noted *n = malloc(sizeof(*n));
 
@@ -71,25 +71,25 @@ static void remember(const struct blocked_call *call)
 	tsearch(n, &noted, by_thread);
 }
 
-void blocked_call_record(pid_t tid)
+void blocked_syscall_save_for_thread(pid_t tid)
 {
 	struct user_regs_struct regs;
-	struct blocked_call call;
+	struct blocked_syscall call;
 
 	if (!getenv(EVENTS_DEADLINES_ENV) || lookup(tid) || registers_get(tid, &regs) < 0)
 		return;
-	call = blocked_call_find(tid, regs);
+	call = blocked_syscall_inspect_thread(tid, regs);
 	remember(&call);
 	call.tid = nested_pid_inner(tid);
 	if (call.method != RESUME_NOTHING)
-		tracee_save(BLOCKED_CALLS_FILE, &call, sizeof(call));
+		tracee_append_record_to_image(BLOCKED_CALLS_FILE, &call, sizeof(call));
 }
 
 /* The application's monotonic clock does not count the freeze, so the remaining times do not either. */
 static void load_saved_calls(void)
 {
 	const char *dir = getenv(EVENTS_LOAD_ENV);
-	struct blocked_call call;
+	struct blocked_syscall call;
 	char path[PATH_MAX];
 	static bool loaded;
 	FILE *f;
@@ -120,7 +120,7 @@ static unsigned long long milliseconds(int64_t ns)
  * Writes a timespec to the unused part of the thread's stack. Returns its address, or 0. Unlike
  * process_vm_writev(), ptrace grows the stack.
  */
-static unsigned long long push_timespec(const struct blocked_call *call, int64_t ns)
+static unsigned long long push_timespec(const struct blocked_syscall *call, int64_t ns)
 {
 	unsigned long long at = (call->sp - RED_ZONE - sizeof(struct timespec)) & ~7ULL;
 
@@ -130,9 +130,9 @@ static unsigned long long push_timespec(const struct blocked_call *call, int64_t
 	return at;
 }
 
-static bool shorten(const struct blocked_call *call, int64_t ns, struct user_regs_struct *regs)
+static bool shorten(const struct blocked_syscall *call, int64_t ns, struct user_regs_struct *regs)
 {
-	unsigned long long *timeout = blocked_call_timeout(call->number, regs);
+	unsigned long long *timeout = blocked_syscall_timeout_register(call->number, regs);
 
 	if (timeout && (call->number == SYS_epoll_wait || call->number == SYS_epoll_pwait)) {
 		*timeout = milliseconds(ns);
@@ -153,8 +153,8 @@ static bool run_interrupted(pid_t tid, struct user_regs_struct *regs)
 	if (trace(PTRACE_GETSIGMASK, tid, sizeof(mask), &mask) < 0)
 		return false;
 	trace(PTRACE_SETSIGMASK, tid, sizeof(all), &all);
-	done = registers_set(tid, regs) == 0 && remote_run_to_syscall(tid, &stop_owed) == 0 &&
-	       trace(PTRACE_INTERRUPT, tid, 0, 0) == 0 && remote_run_to_syscall(tid, &stop_owed) == 0 &&
+	done = registers_set(tid, regs) == 0 && tracee_run_to_syscall_stop(tid, &stop_owed) == 0 &&
+	       trace(PTRACE_INTERRUPT, tid, 0, 0) == 0 && tracee_run_to_syscall_stop(tid, &stop_owed) == 0 &&
 	       registers_get(tid, regs) == 0;
 	trace(PTRACE_SETSIGMASK, tid, sizeof(mask), &mask);
 	if (stop_owed)
@@ -166,7 +166,8 @@ static bool run_interrupted(pid_t tid, struct user_regs_struct *regs)
  * Starts the call with the remaining time and interrupts it, which fills in the restart block. The program's
  * own arguments stay as they are. Returns the result of the call, which may also have completed.
  */
-static long long make_restart_block(const struct blocked_call *call, int64_t ns, struct user_regs_struct regs)
+static long long make_restart_block(const struct blocked_syscall *call, int64_t ns,
+				    struct user_regs_struct regs)
 {
 	if (call->number == SYS_poll) {
 		REG_ARG3(&regs) = milliseconds(ns);
@@ -186,9 +187,9 @@ static long long make_restart_block(const struct blocked_call *call, int64_t ns,
 /* ---- resuming ---- */
 
 /* Sets the registers to those with which the program started the call. */
-static void rewind_call(const struct blocked_call *call, struct user_regs_struct *regs)
+static void rewind_call(const struct blocked_syscall *call, struct user_regs_struct *regs)
 {
-	registers_exit_syscall(regs);
+	registers_cancel_syscall_restart(regs);
 	REG_IP(regs) = call->ip - SYSCALL_BYTES;
 	REG_NUMBER(regs) = (unsigned long long)call->number;
 #ifdef __aarch64__
@@ -197,7 +198,7 @@ static void rewind_call(const struct blocked_call *call, struct user_regs_struct
 }
 
 /* Makes the rewound call end with this result. */
-static void set_result(const struct blocked_call *call, long long result, struct user_regs_struct regs)
+static void set_result(const struct blocked_syscall *call, long long result, struct user_regs_struct regs)
 {
 #ifdef __x86_64__
 	regs.rip = call->ip;
@@ -211,7 +212,7 @@ static void set_result(const struct blocked_call *call, long long result, struct
 		return;
 	REG_NUMBER(&regs) = (unsigned long long)call->number;
 	REG_RESULT(&regs) = (unsigned long long)result;
-	register_set_io(PTRACE_SETREGSET, call->tid, NT_PRSTATUS, &regs, sizeof(regs));
+	registers_ptrace_regset(PTRACE_SETREGSET, call->tid, NT_PRSTATUS, &regs, sizeof(regs));
 #endif
 }
 
@@ -230,7 +231,7 @@ static bool has_connected(pid_t tid, int fd)
 
 static void resume(const struct noted *n, struct user_regs_struct regs)
 {
-	const struct blocked_call *call = &n->call;
+	const struct blocked_syscall *call = &n->call;
 	int64_t ns = call->left_ns - (monotonic_ns() - n->at_ns);
 	long long result = call->result;
 
@@ -248,7 +249,7 @@ static void resume(const struct noted *n, struct user_regs_struct regs)
 	set_result(call, result, regs);
 }
 
-void blocked_call_resume(pid_t tid)
+void blocked_syscall_prepare_restart(pid_t tid)
 {
 	struct user_regs_struct regs;
 	const struct noted *n;
@@ -259,7 +260,7 @@ void blocked_call_resume(pid_t tid)
 		return;
 	/* A pre-copy iteration only stops most threads, and their restart blocks are intact. */
 	if (!lookup(tid) && (long long)REG_RESULT(&regs) == -EINTR)
-		blocked_call_record(tid);
+		blocked_syscall_save_for_thread(tid);
 	n = lookup(tid);
 	if (n)
 		resume(n, regs);

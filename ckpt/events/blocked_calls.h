@@ -22,7 +22,7 @@ enum resume_method {
 };
 
 /* This is an image format. */
-struct blocked_call {
+struct blocked_syscall {
 	int32_t tid;
 	int32_t method;	 /* enum resume_method */
 	int32_t number;	 /* of the system call */
@@ -43,8 +43,8 @@ struct blocked_call {
 #endif
 
 /* blocked_calls_find.c: describes the call of a stopped thread that CRIU has not changed yet. */
-struct blocked_call blocked_call_find(pid_t tid, struct user_regs_struct regs);
+struct blocked_syscall blocked_syscall_inspect_thread(pid_t tid, struct user_regs_struct regs);
 /* Returns the register with the relative timeout of a call that has no restart block, or NULL. */
-unsigned long long *blocked_call_timeout(int number, struct user_regs_struct *regs);
+unsigned long long *blocked_syscall_timeout_register(int number, struct user_regs_struct *regs);
 
 #endif

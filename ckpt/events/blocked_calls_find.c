@@ -48,13 +48,13 @@ static bool read_deadline(pid_t tid, struct deadline *out)
 
 /* ---- calls with a restart block ---- */
 
-static void continue_for(struct blocked_call *call, int64_t left_ns)
+static void continue_for(struct blocked_syscall *call, int64_t left_ns)
 {
 	call->method = left_ns == DEADLINE_UNKNOWN ? RESUME_NOTHING : RESUME_RESTART_BLOCK;
 	call->left_ns = left_ns;
 }
 
-static void repeat(struct blocked_call *call)
+static void repeat(struct blocked_syscall *call)
 {
 	call->method = RESUME_REPEAT;
 	call->result = -ERESTARTNOHAND;
@@ -76,7 +76,7 @@ static int original_call(const struct deadline *d, const struct user_regs_struct
 	return SYS_restart_syscall;
 }
 
-static void find_restart_block(struct blocked_call *call, const struct user_regs_struct *regs)
+static void find_restart_block(struct blocked_syscall *call, const struct user_regs_struct *regs)
 {
 	struct deadline d;
 	bool known = read_deadline(call->tid, &d);
@@ -98,7 +98,7 @@ static void find_restart_block(struct blocked_call *call, const struct user_regs
 
 /* ---- calls that fail with EINTR after any stop; see signal(7) ---- */
 
-unsigned long long *blocked_call_timeout(int number, struct user_regs_struct *regs)
+unsigned long long *blocked_syscall_timeout_register(int number, struct user_regs_struct *regs)
 {
 	switch (number) {
 	case SYS_epoll_wait:
@@ -156,9 +156,9 @@ static bool called_by_libc(pid_t tid, uint64_t ip)
 	return false;
 }
 
-static void find_failed_call(struct blocked_call *call, struct user_regs_struct regs)
+static void find_failed_call(struct blocked_syscall *call, struct user_regs_struct regs)
 {
-	const unsigned long long *timeout = blocked_call_timeout(call->number, &regs);
+	const unsigned long long *timeout = blocked_syscall_timeout_register(call->number, &regs);
 	bool in_ms = call->number == SYS_epoll_wait || call->number == SYS_epoll_pwait;
 	struct deadline d;
 
@@ -177,7 +177,7 @@ static void find_failed_call(struct blocked_call *call, struct user_regs_struct 
 /* interrupted_call() sets the call's number, which is negative if there is no call, and returns its result. */
 #ifdef __x86_64__
 
-static long long interrupted_call(struct blocked_call *call, struct user_regs_struct *regs)
+static long long interrupted_call(struct blocked_syscall *call, struct user_regs_struct *regs)
 {
 	call->number = (int32_t)regs->orig_rax;
 	return (long long)regs->rax;
@@ -189,7 +189,7 @@ static long long interrupted_call(struct blocked_call *call, struct user_regs_st
  * Before an arm64 thread stops, the kernel forgets its call, and rewinds it if it is to be restarted. A tracepoint has
  * recorded the call. The record does not apply if the thread has entered a signal handler since.
  */
-static long long interrupted_call(struct blocked_call *call, struct user_regs_struct *regs)
+static long long interrupted_call(struct blocked_syscall *call, struct user_regs_struct *regs)
 {
 	struct deadline d;
 
@@ -205,9 +205,9 @@ static long long interrupted_call(struct blocked_call *call, struct user_regs_st
 
 #endif
 
-struct blocked_call blocked_call_find(pid_t tid, struct user_regs_struct regs)
+struct blocked_syscall blocked_syscall_inspect_thread(pid_t tid, struct user_regs_struct regs)
 {
-	struct blocked_call call = {.tid = tid, .ip = REG_IP(&regs), .sp = REG_SP(&regs)};
+	struct blocked_syscall call = {.tid = tid, .ip = REG_IP(&regs), .sp = REG_SP(&regs)};
 	const long long result = interrupted_call(&call, &regs);
 
 	call.result = (int32_t)result;

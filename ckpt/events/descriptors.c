@@ -32,9 +32,9 @@
 
 enum eventfd_field { EVENTFD_FLAGS = 2, EVENTFD_COUNTER = 4 };
 
-static struct rpc_reader part(struct rpc_reader entry, enum entry_field kind)
+static struct protobuf_reader part(struct protobuf_reader entry, enum entry_field kind)
 {
-	return criu_read_field(entry, kind).bytes;
+	return protobuf_get_field(entry, kind).bytes;
 }
 
 /*
@@ -50,16 +50,16 @@ static json_t *saved_id(json_t *saved, uint64_t id, json_t *fresh)
 	return json_object_get(saved, key);
 }
 
-static json_t *saved_file(json_t *saved, struct rpc_reader entry, json_t *fresh)
+static json_t *saved_file(json_t *saved, struct protobuf_reader entry, json_t *fresh)
 {
-	return saved_id(saved, criu_read_field(entry, ENTRY_ID).value, fresh);
+	return saved_id(saved, protobuf_get_field(entry, ENTRY_ID).value, fresh);
 }
 
 /* ---- timerfd ---- */
 
-static int64_t timer_ns(struct rpc_reader timer, enum timer_field s, enum timer_field ns)
+static int64_t timer_ns(struct protobuf_reader timer, enum timer_field s, enum timer_field ns)
 {
-	return (int64_t)(criu_read_field(timer, s).value * NS_PER_S + criu_read_field(timer, ns).value);
+	return (int64_t)(protobuf_get_field(timer, s).value * NS_PER_S + protobuf_get_field(timer, ns).value);
 }
 
 static struct timespec timespec_of(int64_t ns)
@@ -68,18 +68,19 @@ static struct timespec timespec_of(int64_t ns)
 }
 
 /* Returns true for an armed timer whose deadline is a time of day. The freeze must not postpone it. */
-static bool follows_wall_clock(struct rpc_reader timer)
+static bool follows_wall_clock(struct protobuf_reader timer)
 {
-	uint64_t clock = criu_read_field(timer, TIMER_CLOCK).value;
+	uint64_t clock = protobuf_get_field(timer, TIMER_CLOCK).value;
 
 	return (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_ALARM) &&
-	       criu_read_field(timer, TIMER_SET_FLAGS).value & TFD_TIMER_ABSTIME &&
-	       timer_ns(timer, TIMER_S, TIMER_NS) > 0 && criu_read_field(timer, TIMER_S).value < UINT32_MAX;
+	       protobuf_get_field(timer, TIMER_SET_FLAGS).value & TFD_TIMER_ABSTIME &&
+	       timer_ns(timer, TIMER_S, TIMER_NS) > 0 &&
+	       protobuf_get_field(timer, TIMER_S).value < UINT32_MAX;
 }
 
-static int save_deadline(json_t *saved, struct rpc_reader entry, int fd)
+static int save_deadline(json_t *saved, struct protobuf_reader entry, int fd)
 {
-	struct rpc_reader timer = part(entry, ENTRY_TIMER);
+	struct protobuf_reader timer = part(entry, ENTRY_TIMER);
 	struct itimerspec now;
 	int64_t left;
 
@@ -93,14 +94,14 @@ static int save_deadline(json_t *saved, struct rpc_reader entry, int fd)
 	return 0;
 }
 
-static int load_deadline(struct rpc_reader timer, int fd, int64_t deadline)
+static int load_deadline(struct protobuf_reader timer, int fd, int64_t deadline)
 {
 	const struct itimerspec value = {.it_value = timespec_of(deadline),
 					 .it_interval =
 						 timespec_of(timer_ns(timer, TIMER_EACH_S, TIMER_EACH_NS))};
-	uint64_t ticks = criu_read_field(timer, TIMER_TICKS).value;
+	uint64_t ticks = protobuf_get_field(timer, TIMER_TICKS).value;
 
-	if (timerfd_settime(fd, (int)criu_read_field(timer, TIMER_SET_FLAGS).value, &value, NULL) < 0)
+	if (timerfd_settime(fd, (int)protobuf_get_field(timer, TIMER_SET_FLAGS).value, &value, NULL) < 0)
 		return -errno;
 	return ticks && ioctl(fd, TFD_IOC_SET_TICKS, &ticks) < 0 ? -errno : 0;
 }
@@ -109,18 +110,18 @@ static int load_deadline(struct rpc_reader timer, int fd, int64_t deadline)
  * Makes an absolute timer relative, which CRIU restores correctly. A periodic timer that expired while CRIU
  * was reading it shows no remaining time, and gets the shortest.
  */
-static bool patch_timer(json_t *saved, struct rpc_reader entry, FILE *out)
+static bool patch_timer(json_t *saved, struct protobuf_reader entry, FILE *out)
 {
-	struct rpc_reader timer = part(entry, ENTRY_TIMER);
-	bool absolute = criu_read_field(timer, TIMER_SET_FLAGS).value && !saved_file(saved, entry, NULL);
-	bool expired = criu_read_field(timer, TIMER_TICKS).value && !timer_ns(timer, TIMER_S, TIMER_NS) &&
+	struct protobuf_reader timer = part(entry, ENTRY_TIMER);
+	bool absolute = protobuf_get_field(timer, TIMER_SET_FLAGS).value && !saved_file(saved, entry, NULL);
+	bool expired = protobuf_get_field(timer, TIMER_TICKS).value && !timer_ns(timer, TIMER_S, TIMER_NS) &&
 		       timer_ns(timer, TIMER_EACH_S, TIMER_EACH_NS);
 
 	fwrite(timer.at, 1, (size_t)(timer.end - timer.at), out);
 	if (absolute)
-		criu_put_int(out, TIMER_SET_FLAGS, 0);
+		protobuf_write_varint_to_file(out, TIMER_SET_FLAGS, 0);
 	if (expired)
-		criu_put_int(out, TIMER_NS, 1);
+		protobuf_write_varint_to_file(out, TIMER_NS, 1);
 	return absolute || expired;
 }
 
@@ -130,64 +131,69 @@ static bool patch_timer(json_t *saved, struct rpc_reader entry, FILE *out)
  * The source marks a semaphore with a flag that no eventfd can have. An older target then fails to restore
  * it, instead of losing the mode.
  */
-static enum entry_field mark_semaphore(void *saved, struct rpc_reader entry, FILE *out)
+static enum entry_field mark_semaphore(void *saved, struct protobuf_reader entry, FILE *out)
 {
-	struct rpc_reader counter = part(entry, ENTRY_EVENTFD);
+	struct protobuf_reader counter = part(entry, ENTRY_EVENTFD);
 
 	if (!counter.at || !saved_file(saved, entry, NULL))
 		return ENTRY_NONE;
 	fwrite(counter.at, 1, (size_t)(counter.end - counter.at), out);
-	criu_put_int(out, EVENTFD_FLAGS, criu_read_field(counter, EVENTFD_FLAGS).value | O_DIRECT);
+	protobuf_write_varint_to_file(out, EVENTFD_FLAGS,
+				      protobuf_get_field(counter, EVENTFD_FLAGS).value | O_DIRECT);
 	return ENTRY_EVENTFD;
 }
 
 /* Makes CRIU create the eventfd empty, and notes the count for load_one(). */
-static bool patch_eventfd(json_t *saved, struct rpc_reader entry, FILE *out)
+static bool patch_eventfd(json_t *saved, struct protobuf_reader entry, FILE *out)
 {
-	struct rpc_reader counter = part(entry, ENTRY_EVENTFD);
-	uint64_t flags = criu_read_field(counter, EVENTFD_FLAGS).value,
-		 count = criu_read_field(counter, EVENTFD_COUNTER).value;
+	struct protobuf_reader counter = part(entry, ENTRY_EVENTFD);
+	uint64_t flags = protobuf_get_field(counter, EVENTFD_FLAGS).value,
+		 count = protobuf_get_field(counter, EVENTFD_COUNTER).value;
 
 	if (!(flags & O_DIRECT) && count < EVENTFD_SEMAPHORE_MARK)
 		return false;
 	saved_file(saved, entry, json_pack("{sI}", "count", (json_int_t)count));
 	fwrite(counter.at, 1, (size_t)(counter.end - counter.at), out);
-	criu_put_int(out, EVENTFD_FLAGS, flags & ~(uint64_t)O_DIRECT);
-	criu_put_int(out, EVENTFD_COUNTER, flags & O_DIRECT ? EVENTFD_SEMAPHORE_MARK : 0);
+	protobuf_write_varint_to_file(out, EVENTFD_FLAGS, flags & ~(uint64_t)O_DIRECT);
+	protobuf_write_varint_to_file(out, EVENTFD_COUNTER, flags & O_DIRECT ? EVENTFD_SEMAPHORE_MARK : 0);
 	return true;
 }
 
 /* ---- all descriptors ---- */
 
-static bool may_need_saving(void *saved, struct rpc_reader entry)
+static bool may_need_saving(void *saved, struct protobuf_reader entry)
 {
 	return part(entry, ENTRY_INOTIFY).at || part(entry, ENTRY_EVENTFD).at ||
-	       follows_wall_clock(part(entry, ENTRY_TIMER)) || epoll_has_edges(part(entry, ENTRY_EPOLL));
+	       follows_wall_clock(part(entry, ENTRY_TIMER)) ||
+	       epoll_has_edge_triggered_entries(part(entry, ENTRY_EPOLL));
 }
 
-static int save_one(void *saved, struct rpc_reader entry, const struct ckpt_fd *f, int fd)
+static int save_one(void *saved, struct protobuf_reader entry, const struct ckpt_process_fd *f, int fd)
 {
 	int unread = 0;
 
 	if (part(entry, ENTRY_TIMER).at)
 		return save_deadline(saved, entry, fd);
 	if (part(entry, ENTRY_EPOLL).at)
-		saved_file(saved, entry, epoll_received_edges(part(entry, ENTRY_EPOLL), f->pid, fd));
+		saved_file(saved, entry,
+			   epoll_get_delivered_edge_events(part(entry, ENTRY_EPOLL), f->pid, fd));
 	else if (part(entry, ENTRY_INOTIFY).at && ioctl(fd, FIONREAD, &unread) == 0 && unread)
 		saved_file(saved, entry, json_pack("{si}", "unread", unread));
-	else if (fds_read_fdinfo(&(struct ckpt_fd){.pid = getpid(), .fd = fd}, "eventfd-semaphore: %u") > 0)
+	else if (fds_read_fdinfo_number(&(struct ckpt_process_fd){.pid = getpid(), .fd = fd},
+					"eventfd-semaphore: %u") > 0)
 		saved_file(saved, entry, json_pack("{sb}", "semaphore", true));
 	return 0;
 }
 
-int descriptors_save(int dir, json_t *saved)
+int event_fds_save_state(int dir, json_t *saved)
 {
 	int err = criu_fds_each(dir, may_need_saving, save_one, saved);
 
-	return err || !json_object_size(saved) ? err : criu_files_rewrite(dir, mark_semaphore, saved);
+	return err || !json_object_size(saved) ? err
+					       : criu_files_img_rewrite_entries(dir, mark_semaphore, saved);
 }
 
-static enum entry_field patch_one(void *saved, struct rpc_reader entry, FILE *out)
+static enum entry_field patch_one(void *saved, struct protobuf_reader entry, FILE *out)
 {
 	enum entry_field stripped;
 
@@ -196,17 +202,17 @@ static enum entry_field patch_one(void *saved, struct rpc_reader entry, FILE *ou
 	if (part(entry, ENTRY_EVENTFD).at && patch_eventfd(saved, entry, out))
 		return ENTRY_EVENTFD;
 	if (part(entry, ENTRY_EPOLL).at &&
-	    epoll_patch(part(entry, ENTRY_EPOLL), saved_file(saved, entry, NULL), out))
+	    epoll_patch_image_entry(part(entry, ENTRY_EPOLL), saved_file(saved, entry, NULL), out))
 		return ENTRY_EPOLL;
-	stripped = fasync_strip_flag(entry, out);
+	stripped = fasync_strip_from_image_entry(entry, out);
 	if (stripped)
 		saved_file(saved, entry, json_pack("{sb}", "async", true));
 	return stripped;
 }
 
-int descriptors_patch(int dir, json_t *saved)
+int event_fds_patch_images(int dir, json_t *saved)
 {
-	return criu_files_rewrite(dir, patch_one, saved);
+	return criu_files_img_rewrite_entries(dir, patch_one, saved);
 }
 
 struct loading {
@@ -215,16 +221,16 @@ struct loading {
 };
 
 /* The flags of a named pipe are in the entry of its path. */
-static bool is_async(json_t *saved, struct rpc_reader entry)
+static bool is_async(json_t *saved, struct protobuf_reader entry)
 {
-	struct rpc_reader fifo = part(entry, ENTRY_FIFO);
-	uint64_t id = fifo.at ? criu_read_field(fifo, FIFO_FILE).value
-			      : criu_read_field(entry, ENTRY_ID).value;
+	struct protobuf_reader fifo = part(entry, ENTRY_FIFO);
+	uint64_t id = fifo.at ? protobuf_get_field(fifo, FIFO_FILE).value
+			      : protobuf_get_field(entry, ENTRY_ID).value;
 
-	return fasync_is_set(entry) || json_object_get(saved_id(saved, id, NULL), "async");
+	return fasync_is_set_in_image_entry(entry) || json_object_get(saved_id(saved, id, NULL), "async");
 }
 
-static bool needs_loading(void *arg, struct rpc_reader entry)
+static bool needs_loading(void *arg, struct protobuf_reader entry)
 {
 	const struct loading *l = arg;
 
@@ -232,7 +238,7 @@ static bool needs_loading(void *arg, struct rpc_reader entry)
 	       (saved_file(l->saved, entry, NULL) && !part(entry, ENTRY_EPOLL).at);
 }
 
-static int load_one(void *arg, struct rpc_reader entry, const struct ckpt_fd *f, int fd)
+static int load_one(void *arg, struct protobuf_reader entry, const struct ckpt_process_fd *f, int fd)
 {
 	const struct loading *l = arg;
 	json_t *file = saved_file(l->saved, entry, NULL);
@@ -249,7 +255,7 @@ static int load_one(void *arg, struct rpc_reader entry, const struct ckpt_fd *f,
 		       : 0;
 }
 
-int descriptors_load(int dir, json_t *saved)
+int event_fds_restore_state(int dir, json_t *saved)
 {
 	return criu_fds_each(dir, needs_loading, load_one, &(struct loading){saved, dir});
 }

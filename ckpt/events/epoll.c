@@ -25,37 +25,37 @@
 enum epoll_field { EPOLL_TARGET = 4 };
 enum target_field { TARGET_FD = 2, TARGET_EVENTS = 3 };
 
-static uint32_t events_of(const struct rpc_field *f)
+static uint32_t events_of(const struct protobuf_field *f)
 {
-	return f->number == EPOLL_TARGET ? (uint32_t)criu_read_field(f->bytes, TARGET_EVENTS).value : 0;
+	return f->number == EPOLL_TARGET ? (uint32_t)protobuf_get_field(f->bytes, TARGET_EVENTS).value : 0;
 }
 
-static bool is_edge_triggered(const struct rpc_field *f)
+static bool is_edge_triggered(const struct protobuf_field *f)
 {
 	return (events_of(f) & (EPOLLET | EPOLLONESHOT)) == EPOLLET;
 }
 
-static const char *key_of(const struct rpc_field *f, char key[16])
+static const char *key_of(const struct protobuf_field *f, char key[16])
 {
-	snprintf(key, 16, "%d", (int)criu_read_field(f->bytes, TARGET_FD).value);
+	snprintf(key, 16, "%d", (int)protobuf_get_field(f->bytes, TARGET_FD).value);
 	return key;
 }
 
-bool epoll_has_edges(struct rpc_reader epoll)
+bool epoll_has_edge_triggered_entries(struct protobuf_reader epoll)
 {
-	struct rpc_field f;
+	struct protobuf_field f;
 	size_t n = 0;
 
-	while (n <= EDGES_MAX && rpc_next_field(&epoll, &f) > 0)
+	while (n <= EDGES_MAX && protobuf_decode_next_field(&epoll, &f) > 0)
 		n += is_edge_triggered(&f);
 	return n > 0 && n <= EDGES_MAX;
 }
 
 /* Returns the events that are ready on the entry's file, or 0 for a network socket. */
-static int ready_events(pid_t pid, const struct rpc_field *f)
+static int ready_events(pid_t pid, const struct protobuf_field *f)
 {
-	_close_ int fd = fds_duplicate(
-		&(struct ckpt_fd){.pid = pid, .fd = (int)criu_read_field(f->bytes, TARGET_FD).value});
+	_close_ int fd = fds_dup_from_process(&(struct ckpt_process_fd){
+		.pid = pid, .fd = (int)protobuf_get_field(f->bytes, TARGET_FD).value});
 	struct pollfd p = {.fd = fd, .events = (short)(events_of(f) & EPOLL_READY_MASK)};
 	int domain = AF_UNIX;
 
@@ -63,15 +63,15 @@ static int ready_events(pid_t pid, const struct rpc_field *f)
 	return domain == AF_UNIX && poll(&p, 1, 0) > 0 ? p.revents & EPOLL_READY_MASK : 0;
 }
 
-json_t *epoll_received_edges(struct rpc_reader epoll, pid_t pid, int fd)
+json_t *epoll_get_delivered_edge_events(struct protobuf_reader epoll, pid_t pid, int fd)
 {
 	struct pollfd instance = {.fd = fd, .events = POLLIN};
 	json_t *edges = json_object();
-	struct rpc_field f;
+	struct protobuf_field f;
 	char key[16];
 	int ready;
 
-	while (rpc_next_field(&epoll, &f) > 0)
+	while (protobuf_decode_next_field(&epoll, &f) > 0)
 		if (is_edge_triggered(&f) && (ready = ready_events(pid, &f)))
 			json_object_set_new(edges, key_of(&f, key), json_integer(ready));
 	if (json_object_size(edges) && poll(&instance, 1, 0) == 0)
@@ -80,7 +80,7 @@ json_t *epoll_received_edges(struct rpc_reader epoll, pid_t pid, int fd)
 	return NULL;
 }
 
-static uint32_t received(const struct rpc_field *f, json_t *edges)
+static uint32_t received(const struct protobuf_field *f, json_t *edges)
 {
 	char key[16];
 
@@ -89,12 +89,12 @@ static uint32_t received(const struct rpc_field *f, json_t *edges)
 }
 
 /* Appends the received events to the entry; if a field occurs twice, the last value wins. */
-static void put_marked(const struct rpc_field *f, uint32_t ready, FILE *out)
+static void put_marked(const struct protobuf_field *f, uint32_t ready, FILE *out)
 {
-	struct criu_rpc target = {0}, field = {0};
+	struct protobuf_writer target = {0}, field = {0};
 
-	rpc_put_int(&target, TARGET_EVENTS, events_of(f) | ready << EPOLL_RECEIVED_SHIFT);
-	rpc_put_int(&field, EPOLL_TARGET, (uint64_t)(f->bytes.end - f->bytes.at) + target.len);
+	protobuf_put_varint(&target, TARGET_EVENTS, events_of(f) | ready << EPOLL_RECEIVED_SHIFT);
+	protobuf_put_varint(&field, EPOLL_TARGET, (uint64_t)(f->bytes.end - f->bytes.at) + target.len);
 	field.data[0] |= 2; /* the wire type of a message */
 	fwrite(field.data, 1, field.len, out);
 	fwrite(f->bytes.at, 1, (size_t)(f->bytes.end - f->bytes.at), out);
@@ -104,15 +104,15 @@ static void put_marked(const struct rpc_field *f, uint32_t ready, FILE *out)
 /* The order in the patched image. An edge that turns out to be new must not precede a one-shot entry. */
 enum group { FIRED, RECEIVED, OTHER };
 
-static bool copy_group(struct rpc_reader epoll, json_t *edges, enum group group, FILE *out)
+static bool copy_group(struct protobuf_reader epoll, json_t *edges, enum group group, FILE *out)
 {
-	struct rpc_field f;
+	struct protobuf_field f;
 	bool any = false;
 
-	for (const unsigned char *at = epoll.at; rpc_next_field(&epoll, &f) > 0; at = epoll.at) {
+	for (const unsigned char *at = epoll.at; protobuf_decode_next_field(&epoll, &f) > 0; at = epoll.at) {
 		uint32_t ready = received(&f, edges);
 
-		if (group != (ready ? RECEIVED : epoll_has_fired(events_of(&f)) ? FIRED : OTHER))
+		if (group != (ready ? RECEIVED : epoll_has_oneshot_fired(events_of(&f)) ? FIRED : OTHER))
 			continue;
 		any = true;
 		if (ready)
@@ -123,7 +123,7 @@ static bool copy_group(struct rpc_reader epoll, json_t *edges, enum group group,
 	return any;
 }
 
-bool epoll_patch(struct rpc_reader epoll, json_t *edges, FILE *out)
+bool epoll_patch_image_entry(struct protobuf_reader epoll, json_t *edges, FILE *out)
 {
 	bool spent = copy_group(epoll, edges, FIRED, out);
 

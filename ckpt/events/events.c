@@ -56,13 +56,13 @@ void ckpt_events_before_round(void)
 	setenv(EVENTS_DEADLINES_ENV, id, 1);
 }
 
-static void expect_descriptor(void *arg, const struct ckpt_fd *f)
+static void expect_descriptor(void *arg, const struct ckpt_process_fd *f)
 {
-	pty_data_prepare_restore(f);
+	pty_unread_data_note_pty_fd(f);
 }
 
 /* Major number 1 has /dev/null and the like; other devices may be terminals. */
-static void find_special_fd(void *found, const struct ckpt_fd *f)
+static void find_special_fd(void *found, const struct ckpt_process_fd *f)
 {
 	if (S_ISCHR(f->st.st_mode) && major(f->st.st_rdev) != 1)
 		*(bool *)found = true;
@@ -70,7 +70,7 @@ static void find_special_fd(void *found, const struct ckpt_fd *f)
 
 bool ckpt_events_need_fds(const pid_t *pids)
 {
-	_fds_snapshot_ *snapshot = fds_snapshot(pids);
+	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
 	bool found = false;
 
 	fds_for_each(pids, find_special_fd, &found);
@@ -80,12 +80,12 @@ bool ckpt_events_need_fds(const pid_t *pids)
 void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids)
 {
 	const pid_t *examined = j->plain_fds ? NULL : pids;
-	_fds_snapshot_ *snapshot = fds_snapshot(examined);
+	_fds_snapshot_ *snapshot = fds_snapshot_begin(examined);
 
 	ckpt_events_before_round();
 	setenv(EVENTS_SAVE_ENV, j->dir, 1);
 	if (j->own_ipc)
-		in_ipc_namespace(j, mqueues_mount); /* fails if the kernel has no such queues */
+		in_ipc_namespace(j, mqueues_mount_filesystem); /* fails if the kernel has no such queues */
 	if (!json_is_array(j->external))
 		j->external = json_array();
 	external = j->external;
@@ -93,22 +93,22 @@ void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids)
 	fds_for_each(examined, expect_descriptor, NULL);
 }
 
-static void find_external(void *arg, const struct ckpt_fd *f)
+static void find_external(void *arg, const struct ckpt_process_fd *f)
 {
-	mqueues_find(f, external);
-	proc_files_save(f, external, saved);
+	mqueues_mark_fd_external(f, external);
+	procfs_fds_save_as_external(f, external, saved);
 }
 
 void ckpt_events_frozen(const pid_t *pids)
 {
-	pty_data_take(pids);
+	pty_unread_data_capture(pids);
 	fds_for_each(pids, find_external, NULL);
 }
 
 static int save_ipc(void)
 {
-	sysv_save(saved);
-	return mqueues_save(saved);
+	sysv_ipc_save_state(saved);
+	return mqueues_save_queues(saved);
 }
 
 static int write_saved(int dir)
@@ -126,9 +126,9 @@ int ckpt_events_save(struct ckpt_job *j)
 	_close_ int dir = open_images(j);
 	int err;
 
-	err = report(j, "save the unread data of a terminal", pty_data_save(saved));
-	err = err ?: report(j, "save an event descriptor", descriptors_save(dir, saved));
-	err = err ?: report(j, "save a ping socket", ping_sockets_patch(dir));
+	err = report(j, "save the unread data of a terminal", pty_unread_data_save(saved));
+	err = err ?: report(j, "save an event descriptor", event_fds_save_state(dir, saved));
+	err = err ?: report(j, "save a ping socket", ping_sockets_patch_images(dir));
 	if (!err && j->own_ipc)
 		err = report(j, "save the application's message queues", in_ipc_namespace(j, save_ipc));
 	return err ?: report(j, "write to the image directory", write_saved(dir));
@@ -154,25 +154,25 @@ static int read_saved(int dir)
 int ckpt_events_patch(struct ckpt_job *j)
 {
 	_close_ int dir = open_images(j);
-	int err = read_saved(dir) ?: descriptors_patch(dir, saved) ?: mqueues_patch(dir, saved) ?: timers_patch(dir);
+	int err = read_saved(dir) ?: event_fds_patch_images(dir, saved) ?: mqueues_patch_images(dir, saved) ?: process_timers_patch_images(dir);
 
-	err = err ?: proc_files_patch(dir, saved);
-	pty_data_patch(dir, saved);
+	err = err ?: procfs_fds_patch_images(dir, saved);
+	pty_unread_data_patch_images(dir, saved);
 	return report(j, "read the timers and file descriptors in the images", err);
 }
 
 static int load_ipc(void)
 {
-	return sysv_load(saved) ?: mqueues_load(saved);
+	return sysv_ipc_restore_state(saved) ?: mqueues_restore_queues(saved);
 }
 
 int ckpt_events_load(struct ckpt_job *j)
 {
 	_close_ int dir = open_images(j);
-	int err = report(j, "restore an event descriptor", descriptors_load(dir, saved));
+	int err = report(j, "restore an event descriptor", event_fds_restore_state(dir, saved));
 
-	err = err ?: report(j, "bind a ping socket", ping_sockets_load(dir));
-	err = err ?: report(j, "restore the unread data of a terminal", pty_data_load(saved));
+	err = err ?: report(j, "bind a ping socket", ping_sockets_rebind_after_restore(dir));
+	err = err ?: report(j, "restore the unread data of a terminal", pty_unread_data_restore(saved));
 	if (!err && j->own_ipc && json_object_size(saved))
 		err = report(j, "restore the application's IPC objects", in_ipc_namespace(j, load_ipc));
 	return err;

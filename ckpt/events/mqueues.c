@@ -32,7 +32,7 @@ static int queues = -1;	    /* mount of the application's queues */
 static json_t *open_queues; /* {INODE: {"key": CRIU's key, "fd": our descriptor}} */
 
 /* Unmounting is slow, so the mount is made before the freeze and kept until the worker exits. */
-int mqueues_mount(void)
+int mqueues_mount_filesystem(void)
 {
 	_close_ int context = fsopen("mqueue", FSOPEN_CLOEXEC);
 
@@ -47,7 +47,7 @@ static const char *inode_text(ino_t inode, char text[KEY_MAX])
 	return text;
 }
 
-void mqueues_find(const struct ckpt_fd *f, json_t *external)
+void mqueues_mark_fd_external(const struct ckpt_process_fd *f, json_t *external)
 {
 	char inode[KEY_MAX];
 	struct stat own;
@@ -57,7 +57,7 @@ void mqueues_find(const struct ckpt_fd *f, json_t *external)
 		return;
 	open_queues = open_queues ?: json_object();
 	json_object_set_new(open_queues, inode,
-			    json_pack("{sO si}", "key", saved_state_external_key(f, external), "fd",
+			    json_pack("{sO si}", "key", saved_state_mark_fd_external(f, external), "fd",
 				      mqueue_reopen(f->pid, f->fd)));
 }
 
@@ -128,7 +128,7 @@ static int save_named(json_t *saved)
 	return err;
 }
 
-int mqueues_save(json_t *saved)
+int mqueues_save_queues(json_t *saved)
 {
 	int err = queues < 0 ? 0 : save_named(saved);
 	const char *inode;
@@ -157,36 +157,36 @@ static bool name_of(json_t *q, char path[NAME_MAX + 2])
 	return name && len <= NAME_MAX && snprintf(path, NAME_MAX + 2, "/%.*s", (int)len, name) > 1;
 }
 
-static enum entry_field describe_queue(void *by_key, struct rpc_reader entry, FILE *out)
+static enum entry_field describe_queue(void *by_key, struct protobuf_reader entry, FILE *out)
 {
-	struct rpc_reader file = criu_read_field(entry, ENTRY_FILE).bytes,
-			  key = criu_read_field(file, FILE_NAME).bytes;
+	struct protobuf_reader file = protobuf_get_field(entry, ENTRY_FILE).bytes,
+			       key = protobuf_get_field(file, FILE_NAME).bytes;
 	json_t *q = key.at ? json_object_getn(by_key, (const char *)key.at, (size_t)(key.end - key.at))
 			   : NULL;
 	char name[NAME_MAX + 2], path[NAME_MAX + 2 * KEY_MAX];
-	struct criu_rpc more;
+	struct protobuf_writer more;
 
 	if (!q || !name_of(q, name))
 		return ENTRY_NONE;
 	/* CRIU drops the first character, which is normally a slash. */
 	snprintf(path, sizeof(path), "?" MQUEUE_PREFIX "%ld:%ld:%o:%s", (long)field_int(q, "capacity"),
 		 (long)field_int(q, "size"), (unsigned int)field_int(q, "mode"), name);
-	more = (struct criu_rpc){0};
-	rpc_put_text(&more, FILE_NAME, path);
-	rpc_put_int(&more, FILE_EXTERNAL, 0);
+	more = (struct protobuf_writer){0};
+	protobuf_put_string(&more, FILE_NAME, path);
+	protobuf_put_varint(&more, FILE_EXTERNAL, 0);
 	fwrite(file.at, 1, (size_t)(file.end - file.at), out);
 	fwrite(more.data, 1, more.len, out);
 	return ENTRY_FILE;
 }
 
-int mqueues_patch(int dir, json_t *saved)
+int mqueues_patch_images(int dir, json_t *saved)
 {
 	json_t *all = json_object_get(saved, "mqueues"), *by_key = json_object();
 	int err;
 
 	for (size_t i = 0; i < json_array_size(all); i++)
 		json_object_set(by_key, field_string(json_array_get(all, i), "key"), json_array_get(all, i));
-	err = json_object_size(by_key) ? criu_files_rewrite(dir, describe_queue, by_key) : 0;
+	err = json_object_size(by_key) ? criu_files_img_rewrite_entries(dir, describe_queue, by_key) : 0;
 	json_decref(by_key);
 	return err;
 }
@@ -207,7 +207,7 @@ static int load_queue(json_t *q)
 	return send_all(queue, json_object_get(q, "messages"));
 }
 
-int mqueues_load(json_t *saved)
+int mqueues_restore_queues(json_t *saved)
 {
 	const struct rlimit unlimited = {RLIM_INFINITY, RLIM_INFINITY};
 	json_t *all = json_object_get(saved, "mqueues");

@@ -18,62 +18,62 @@
 #include "ckpt/proc/fds.h"
 
 /* descriptors.c: eventfd, epoll, timerfd and inotify. */
-int descriptors_save(int dir, json_t *saved);
-int descriptors_patch(int dir, json_t *saved);
-int descriptors_load(int dir, json_t *saved);
+int event_fds_save_state(int dir, json_t *saved);
+int event_fds_patch_images(int dir, json_t *saved);
+int event_fds_restore_state(int dir, json_t *saved);
 
 /*
- * epoll.c. `epoll` is the message in files.img. epoll_received_edges() returns {FD: EVENTS} or NULL, and
- * epoll_patch() returns true if it has written a new message.
+ * epoll.c. `epoll` is the message in files.img. epoll_get_delivered_edge_events() returns {FD: EVENTS} or NULL, and
+ * epoll_patch_image_entry() returns true if it has written a new message.
  */
-bool epoll_has_edges(struct rpc_reader epoll);
-json_t *epoll_received_edges(struct rpc_reader epoll, pid_t pid, int fd);
-bool epoll_patch(struct rpc_reader epoll, json_t *edges, FILE *out);
+bool epoll_has_edge_triggered_entries(struct protobuf_reader epoll);
+json_t *epoll_get_delivered_edge_events(struct protobuf_reader epoll, pid_t pid, int fd);
+bool epoll_patch_image_entry(struct protobuf_reader epoll, json_t *edges, FILE *out);
 
-/* async.c. fasync_strip_flag() is a callback for criu_files_rewrite(); fasync_is_set() covers the other files. */
-enum entry_field fasync_strip_flag(struct rpc_reader entry, FILE *out);
-bool fasync_is_set(struct rpc_reader entry);
+/* async.c. fasync_strip_from_image_entry() is a callback for criu_files_img_rewrite_entries(); fasync_is_set_in_image_entry() covers the other files. */
+enum entry_field fasync_strip_from_image_entry(struct protobuf_reader entry, FILE *out);
+bool fasync_is_set_in_image_entry(struct protobuf_reader entry);
 int fasync_enable(int fd, int number);
 
 /* inotify.c: queues IN_Q_OVERFLOW, using a temporary file in `dir`. */
 int inotify_queue_overflow_event(int inotify, int dir);
 
 /* timers.c: interval timers and POSIX timers. */
-int timers_patch(int dir);
+int process_timers_patch_images(int dir);
 
-/* pty_data.c. The other steps do nothing unless pty_data_prepare_restore() finds a pseudoterminal. */
-void pty_data_prepare_restore(const struct ckpt_fd *f);
-void pty_data_take(const pid_t *pids);
-int pty_data_save(json_t *saved);
-void pty_data_patch(int dir, json_t *saved);
-int pty_data_load(json_t *saved);
+/* pty_data.c. The other steps do nothing unless pty_unread_data_note_pty_fd() finds a pseudoterminal. */
+void pty_unread_data_note_pty_fd(const struct ckpt_process_fd *f);
+void pty_unread_data_capture(const pid_t *pids);
+int pty_unread_data_save(json_t *saved);
+void pty_unread_data_patch_images(int dir, json_t *saved);
+int pty_unread_data_restore(json_t *saved);
 
 /*
- * mqueues.c. mqueues_mount() and mqueues_load() act on the caller's IPC namespace. mqueues_find() adds
+ * mqueues.c. mqueues_mount_filesystem() and mqueues_restore_queues() act on the caller's IPC namespace. mqueues_mark_fd_external() adds
  * CRIU's key to `external` if the descriptor is a queue.
  */
-int mqueues_mount(void);
-void mqueues_find(const struct ckpt_fd *f, json_t *external);
-int mqueues_save(json_t *saved);
-int mqueues_patch(int dir, json_t *saved);
-int mqueues_load(json_t *saved);
+int mqueues_mount_filesystem(void);
+void mqueues_mark_fd_external(const struct ckpt_process_fd *f, json_t *external);
+int mqueues_save_queues(json_t *saved);
+int mqueues_patch_images(int dir, json_t *saved);
+int mqueues_restore_queues(json_t *saved);
 
-/* proc_files.c. proc_files_save() adds CRIU's key to `external` if CRIU could not open the file again. */
-void proc_files_save(const struct ckpt_fd *f, json_t *external, json_t *saved);
-int proc_files_patch(int dir, json_t *saved);
+/* proc_files.c. procfs_fds_save_as_external() adds CRIU's key to `external` if CRIU could not open the file again. */
+void procfs_fds_save_as_external(const struct ckpt_process_fd *f, json_t *external, json_t *saved);
+int procfs_fds_patch_images(int dir, json_t *saved);
 
 /* ping_sockets.c */
-int ping_sockets_patch(int dir);
-int ping_sockets_load(int dir);
+int ping_sockets_patch_images(int dir);
+int ping_sockets_rebind_after_restore(int dir);
 
 /* sysv.c, in the caller's IPC namespace. */
-void sysv_save(json_t *saved);
-int sysv_load(json_t *saved);
+void sysv_ipc_save_state(json_t *saved);
+int sysv_ipc_restore_state(json_t *saved);
 
 /* saved.c: helpers for `saved`. saved_state_append() takes the reference to `item`. */
 void saved_state_append(json_t *saved, const char *key, json_t *item);
 /* Makes CRIU dump the file as an external one. Returns the key, which `external` owns. */
-json_t *saved_state_external_key(const struct ckpt_fd *f, json_t *external);
+json_t *saved_state_mark_fd_external(const struct ckpt_process_fd *f, json_t *external);
 json_t *saved_state_encode_bytes(const void *data, size_t len);
 /* The caller frees the result. Returns NULL if `text` is invalid. */
 unsigned char *saved_state_decode_bytes(const json_t *text, size_t *len);

@@ -11,11 +11,11 @@
 #define EVENTS_SAVE_ENV	     "SSI_EVENTS_SAVE" /* dump: the image directory */
 #define EVENTS_LOAD_ENV	     "SSI_EVENTS_LOAD" /* restore: the image directory */
 
-/* An array of struct blocked_call; see ckpt/events/blocked_calls.h. */
+/* An array of struct blocked_syscall; see ckpt/events/blocked_calls.h. */
 #define BLOCKED_CALLS_FILE "blocked-calls"
 /* The SVE registers of arm64 threads; see ckpt/events/vectors.c. */
 #define VECTORS_FILE "vectors"
-/* An array of struct timer_signal: the timers that expired after CRIU had saved the pending signals. */
+/* An array of struct expired_timer_signal: the timers that expired after CRIU had saved the pending signals. */
 #define TIMER_SIGNALS_FILE "timer-signals"
 /* The processes that a signal has stopped; see ckpt/preload/stop_reports.c. */
 #define STOPPED_FILE "stopped"
@@ -26,7 +26,7 @@
 
 #define TIMER_SIGNAL_ALARM (-1) /* stands for ITIMER_REAL */
 
-struct timer_signal {
+struct expired_timer_signal {
 	int32_t pid;
 	int32_t timer; /* ID of a POSIX timer, or TIMER_SIGNAL_ALARM */
 };
@@ -44,7 +44,7 @@ struct timer_signal {
 #define EPOLL_RECEIVED_SHIFT 16
 
 /* The kernel clears all events of a one-shot entry when it fires, even the two that it always adds. */
-static inline bool epoll_has_fired(uint32_t events)
+static inline bool epoll_has_oneshot_fired(uint32_t events)
 {
 	return (events & (EPOLLONESHOT | EPOLLERR | EPOLLHUP)) == EPOLLONESHOT;
 }

@@ -28,7 +28,7 @@
 /* ---- dump ---- */
 
 /* A new process with the same PID has other inodes. */
-static bool has_exited(const struct ckpt_fd *f)
+static bool has_exited(const struct ckpt_process_fd *f)
 {
 	struct stat st;
 
@@ -50,7 +50,7 @@ static bool is_thread(const char *dir, int id)
 }
 
 /* `path` is the part of the link after PROC. */
-static bool criu_can_open(const struct ckpt_fd *f, const char *path)
+static bool criu_can_open(const struct ckpt_process_fd *f, const char *path)
 {
 	char dir[PATH_MAX];
 	int id, tid, end;
@@ -65,7 +65,7 @@ static bool criu_can_open(const struct ckpt_fd *f, const char *path)
 	return !is_thread(dir, id);
 }
 
-void proc_files_save(const struct ckpt_fd *f, json_t *external, json_t *saved)
+void procfs_fds_save_as_external(const struct ckpt_process_fd *f, json_t *external, json_t *saved)
 {
 	const char *inner = image_inner(f->link) ?: f->link, *path = inner + strlen(PROC);
 	_close_ int fd = -1;
@@ -73,35 +73,35 @@ void proc_files_save(const struct ckpt_fd *f, json_t *external, json_t *saved)
 
 	if (strncmp(inner, PROC, strlen(PROC)) != 0 || criu_can_open(f, path))
 		return;
-	fd = fds_duplicate(f);
-	key = saved_state_external_key(f, external);
+	fd = fds_dup_from_process(f);
+	key = saved_state_mark_fd_external(f, external);
 	saved_state_append(saved, "proc-files",
 			   json_pack("{sO ss% ss si si si sI}", "key", key, "proc", f->link,
 				     (size_t)(path - f->link - 1), "path", has_exited(f) ? "" : path, "pid",
-				     fds_inner_pid(f->pid), "fd", f->fd, "flags",
-				     fds_read_fdinfo(f, "flags: %o") |
+				     process_pid_in_own_namespace(f->pid), "fd", f->fd, "flags",
+				     fds_read_fdinfo_number(f, "flags: %o") |
 					     (S_ISDIR(f->st.st_mode) ? O_DIRECTORY : 0),
 				     "position", (json_int_t)lseek(fd, 0, SEEK_CUR)));
 }
 
 /* ---- restore ---- */
 
-static enum entry_field put_directory(void *by_key, struct rpc_reader entry, FILE *out)
+static enum entry_field put_directory(void *by_key, struct protobuf_reader entry, FILE *out)
 {
-	struct rpc_reader file = criu_read_field(entry, ENTRY_FILE).bytes,
-			  key = criu_read_field(file, FILE_NAME).bytes;
+	struct protobuf_reader file = protobuf_get_field(entry, ENTRY_FILE).bytes,
+			       key = protobuf_get_field(file, FILE_NAME).bytes;
 	json_t *proc = key.at ? json_object_getn(by_key, (const char *)key.at, (size_t)(key.end - key.at))
 			      : NULL;
-	struct criu_rpc more;
+	struct protobuf_writer more;
 
 	if (!json_is_string(proc))
 		return ENTRY_NONE;
-	more = (struct criu_rpc){0};
-	rpc_put_text(&more, FILE_NAME, json_string_value(proc));
-	rpc_put_int(&more, FILE_EXTERNAL, 0);
-	rpc_put_int(&more, FILE_FLAGS, O_RDONLY | O_DIRECTORY);
-	rpc_put_int(&more, FILE_POSITION, 0);
-	rpc_put_int(&more, FILE_MODE, S_IFDIR | 0555);
+	more = (struct protobuf_writer){0};
+	protobuf_put_string(&more, FILE_NAME, json_string_value(proc));
+	protobuf_put_varint(&more, FILE_EXTERNAL, 0);
+	protobuf_put_varint(&more, FILE_FLAGS, O_RDONLY | O_DIRECTORY);
+	protobuf_put_varint(&more, FILE_POSITION, 0);
+	protobuf_put_varint(&more, FILE_MODE, S_IFDIR | 0555);
 	fwrite(file.at, 1, (size_t)(file.end - file.at), out);
 	fwrite(more.data, 1, more.len, out);
 	return ENTRY_FILE;
@@ -112,10 +112,10 @@ static int put_list(FILE *out, const void *all)
 	for (size_t i = 0; i < json_array_size(all); i++) {
 		json_t *saved = json_array_get(all, i);
 		const char *path = field_string(saved, "path");
-		struct proc_file file = {.pid = (int32_t)field_int(saved, "pid"),
-					 .fd = (int32_t)field_int(saved, "fd"),
-					 .flags = (int32_t)field_int(saved, "flags"),
-					 .position = field_int(saved, "position")};
+		struct saved_procfs_fd file = {.pid = (int32_t)field_int(saved, "pid"),
+					       .fd = (int32_t)field_int(saved, "fd"),
+					       .flags = (int32_t)field_int(saved, "flags"),
+					       .position = field_int(saved, "position")};
 
 		if (!path || strlen(path) >= sizeof(file.path))
 			return -EPROTO;
@@ -126,7 +126,7 @@ static int put_list(FILE *out, const void *all)
 	return 0;
 }
 
-int proc_files_patch(int dir, json_t *saved)
+int procfs_fds_patch_images(int dir, json_t *saved)
 {
 	json_t *all = json_object_get(saved, "proc-files"), *by_key, *file;
 	size_t i;
@@ -139,8 +139,8 @@ int proc_files_patch(int dir, json_t *saved)
 	{
 		json_object_set(by_key, field_string(file, "key"), json_object_get(file, "proc"));
 	}
-	err = criu_files_rewrite(dir, put_directory, by_key)
-		      ?: criu_image_replace(dir, PROC_FILES_FILE, put_list, all);
+	err = criu_files_img_rewrite_entries(dir, put_directory, by_key)
+		      ?: criu_image_replace_file(dir, PROC_FILES_FILE, put_list, all);
 	json_decref(by_key);
 	return err;
 }

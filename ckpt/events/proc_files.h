@@ -7,9 +7,9 @@
 
 #include "ckpt/error.h"
 
-#define PROC_FILES_FILE "proc-files" /* in the image directory: an array of struct proc_file */
+#define PROC_FILES_FILE "proc-files" /* in the image directory: an array of struct saved_procfs_fd */
 
-struct proc_file {
+struct saved_procfs_fd {
 	int32_t pid, fd, flags;
 	int64_t position;
 	char path[128]; /* relative to /proc; "" if the process or thread has exited */
@@ -19,6 +19,6 @@ struct proc_file {
  * Runs inside CRIU before the restored processes resume. `images` is a directory fd. Returns 0, or -errno with
  * a message in `error`.
  */
-int proc_files_open(int images, char error[CKPT_ERROR_MAX]);
+int procfs_fds_reopen_after_restore(int images, char error[CKPT_ERROR_MAX]);
 
 #endif

@@ -245,9 +245,9 @@ static bool is_empty(json_t *data)
 /* Replaces the contents of the terminal that `data` names. */
 static int refill(json_t *data)
 {
-	const struct ckpt_fd f = {.pid = nested_pid_outer((pid_t)field_int(data, "pid")),
-				  .fd = (int)field_int(data, "fd")};
-	_close_ int master = fds_duplicate(&f), slave = master < 0 ? -1 : open_slave(master);
+	const struct ckpt_process_fd f = {.pid = nested_pid_outer((pid_t)field_int(data, "pid")),
+					  .fd = (int)field_int(data, "fd")};
+	_close_ int master = fds_dup_from_process(&f), slave = master < 0 ? -1 : open_slave(master);
 
 	if (slave < 0)
 		return master < 0 ? master : -errno;
@@ -269,14 +269,14 @@ static struct {
 } ends;
 static json_t *taken; /* array of the results of take() that are not empty */
 
-static void note_end(void *arg, const struct ckpt_fd *f)
+static void note_end(void *arg, const struct ckpt_process_fd *f)
 {
 	struct end e = {f->pid, f->fd, 0, minor(f->st.st_rdev), f->st.st_rdev == PTMX};
 	_close_ int fd = -1;
 
 	if (!S_ISCHR(f->st.st_mode) || (!e.master && major(f->st.st_rdev) != SLAVE_MAJOR))
 		return;
-	fd = fds_duplicate(f);
+	fd = fds_dup_from_process(f);
 	if (fd < 0 || (e.master && ioctl(fd, TIOCGPTN, &e.number) < 0))
 		return;
 	e.flags = fcntl(fd, F_GETFL);
@@ -293,7 +293,7 @@ static int by_terminal(const void *a, const void *b)
 				      : y->master - x->master;
 }
 
-void pty_data_prepare_restore(const struct ckpt_fd *f)
+void pty_unread_data_note_pty_fd(const struct ckpt_process_fd *f)
 {
 	note_end(NULL, f);
 }
@@ -301,7 +301,7 @@ void pty_data_prepare_restore(const struct ckpt_fd *f)
 /* Closing a slave that nobody else has opened yet would hang up the master, so that case is left alone. */
 static void take_terminal(const struct end *e, bool slave_open)
 {
-	_close_ int master = fds_duplicate(&(struct ckpt_fd){.pid = e->pid, .fd = e->fd});
+	_close_ int master = fds_dup_from_process(&(struct ckpt_process_fd){.pid = e->pid, .fd = e->fd});
 	_close_ int slave = master >= 0 && (slave_open || is_readable(master)) ? open_slave(master) : -1;
 	json_t *data = slave < 0 ? NULL : take(master, slave);
 
@@ -309,12 +309,12 @@ static void take_terminal(const struct end *e, bool slave_open)
 		json_object_update_new(data,
 				       json_pack("{si si}", "pid", nested_pid_inner(e->pid), "fd", e->fd));
 		json_array_append(taken, data);
-		put(master, slave, data); /* pty_data_save() repeats this and reports errors */
+		put(master, slave, data); /* pty_unread_data_save() repeats this and reports errors */
 	}
 	json_decref(data);
 }
 
-void pty_data_take(const pid_t *pids)
+void pty_unread_data_capture(const pid_t *pids)
 {
 	if (!ends.n)
 		return;
@@ -331,16 +331,16 @@ void pty_data_take(const pid_t *pids)
 	}
 }
 
-int pty_data_save(json_t *saved)
+int pty_unread_data_save(json_t *saved)
 {
 	int err;
 
 	if (json_array_size(taken))
 		json_object_set(saved, "terminals", taken);
-	err = pty_data_load(saved);
+	err = pty_unread_data_restore(saved);
 	for (size_t i = 0; i < ends.n; i++) {
-		_close_ int fd =
-			fds_duplicate(&(struct ckpt_fd){.pid = ends.list[i].pid, .fd = ends.list[i].fd});
+		_close_ int fd = fds_dup_from_process(
+			&(struct ckpt_process_fd){.pid = ends.list[i].pid, .fd = ends.list[i].fd});
 
 		if (fd >= 0)
 			fcntl(fd, F_SETFL, ends.list[i].flags);
@@ -350,13 +350,13 @@ int pty_data_save(json_t *saved)
 	return err;
 }
 
-void pty_data_patch(int dir, json_t *saved)
+void pty_unread_data_patch_images(int dir, json_t *saved)
 {
 	if (json_object_get(saved, "terminals"))
 		unlinkat(dir, "tty-data.img", 0);
 }
 
-int pty_data_load(json_t *saved)
+int pty_unread_data_restore(json_t *saved)
 {
 	json_t *all = json_object_get(saved, "terminals");
 	int err = 0;

@@ -43,9 +43,9 @@ unsigned char *saved_state_decode_bytes(const json_t *text, size_t *len)
 }
 
 /* The key goes first, because a dump drops the keys that do not fit in its message to CRIU. */
-json_t *saved_state_external_key(const struct ckpt_fd *f, json_t *external)
+json_t *saved_state_mark_fd_external(const struct ckpt_process_fd *f, json_t *external)
 {
-	json_t *key = json_sprintf("file[%x:%llx]", (unsigned int)fds_read_fdinfo(f, "mnt_id: %u"),
+	json_t *key = json_sprintf("file[%x:%llx]", (unsigned int)fds_read_fdinfo_number(f, "mnt_id: %u"),
 				   (unsigned long long)f->st.st_ino);
 
 	json_array_insert_new(external, 0, key);

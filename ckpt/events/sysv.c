@@ -10,7 +10,7 @@
 
 #include "ckpt/events/parts.h"
 
-void sysv_save(json_t *saved)
+void sysv_ipc_save_state(json_t *saved)
 {
 	struct shmid_ds segment;
 	struct shm_info shm;
@@ -58,7 +58,7 @@ static int each_id(json_t *ids, int (*fn)(int id))
 	return 0;
 }
 
-int sysv_load(json_t *saved)
+int sysv_ipc_restore_state(json_t *saved)
 {
 	return each_id(json_object_get(saved, "locked_segments"), lock) ?: each_id(json_object_get(saved, "removed_segments"), remove_segment)
 		       ?: each_id(json_object_get(saved, "used_semaphores"), touch);

@@ -23,21 +23,22 @@ enum time_offset { EACH_S, EACH_FRACTION, LEFT_S, LEFT_FRACTION };
 
 struct patching {
 	int dir;
-	const struct timer_signal *late;
+	const struct expired_timer_signal *late;
 	size_t n_late;
 };
 
-static bool is_zero(struct rpc_reader timer, unsigned int seconds)
+static bool is_zero(struct protobuf_reader timer, unsigned int seconds)
 {
-	return !criu_read_field(timer, seconds).value && !criu_read_field(timer, seconds + 1).value;
+	return !protobuf_get_field(timer, seconds).value && !protobuf_get_field(timer, seconds + 1).value;
 }
 
 /* Overwrites a field in place, keeping its encoded length. `value` is below 128. */
-static void overwrite(struct rpc_reader message, unsigned int number, unsigned char value)
+static void overwrite(struct protobuf_reader message, unsigned int number, unsigned char value)
 {
-	struct rpc_field f;
+	struct protobuf_field f;
 
-	for (const unsigned char *at = message.at; rpc_next_field(&message, &f) > 0; at = message.at)
+	for (const unsigned char *at = message.at; protobuf_decode_next_field(&message, &f) > 0;
+	     at = message.at)
 		for (unsigned char *to = (unsigned char *)at + 1; f.number == number && to < message.at; to++)
 			*to = (unsigned char)((to == at + 1 ? value : 0) | (to + 1 < message.at ? 0x80 : 0));
 }
@@ -50,7 +51,7 @@ static bool expired_late(const struct patching *p, pid_t pid, int64_t timer)
 	return false;
 }
 
-static bool patch_timer(const struct patching *p, pid_t pid, const struct rpc_field *timer)
+static bool patch_timer(const struct patching *p, pid_t pid, const struct protobuf_field *timer)
 {
 	bool posix = timer->number == TIMERS_POSIX;
 	unsigned int times = posix ? POSIX_TIMES : ITIMER_TIMES;
@@ -65,7 +66,7 @@ static bool patch_timer(const struct patching *p, pid_t pid, const struct rpc_fi
 		return true;
 	}
 	if (!expired_late(p, pid,
-			  posix ? (int64_t)criu_read_field(timer->bytes, POSIX_ID).value
+			  posix ? (int64_t)protobuf_get_field(timer->bytes, POSIX_ID).value
 				: TIMER_SIGNAL_ALARM))
 		return false;
 	overwrite(timer->bytes, times + LEFT_FRACTION, 1);
@@ -76,8 +77,8 @@ static int patch_process(void *arg, pid_t pid)
 {
 	const struct patching *p = arg;
 	_free_ unsigned char *data = NULL;
-	struct rpc_reader core, timers;
-	struct rpc_field timer;
+	struct protobuf_reader core, timers;
+	struct protobuf_field timer;
 	bool changed = false;
 	char name[32];
 	int err;
@@ -86,8 +87,8 @@ static int patch_process(void *arg, pid_t pid)
 	err = criu_image_load_single_entry(p->dir, name, CRIU_IMAGE_CORE, &data, &core);
 	if (err)
 		return err;
-	timers = criu_read_field(criu_read_field(core, CORE_TASK).bytes, TASK_TIMERS).bytes;
-	while (rpc_next_field(&timers, &timer) > 0)
+	timers = protobuf_get_field(protobuf_get_field(core, CORE_TASK).bytes, TASK_TIMERS).bytes;
+	while (protobuf_decode_next_field(&timers, &timer) > 0)
 		changed |= patch_timer(p, pid, &timer);
 	if (!changed)
 		return 0;
@@ -95,12 +96,12 @@ static int patch_process(void *arg, pid_t pid)
 					       (size_t)(core.end - core.at));
 }
 
-int timers_patch(int dir)
+int process_timers_patch_images(int dir)
 {
 	_free_ unsigned char *late = NULL;
 	size_t size = 0;
 	int err = criu_image_load(dir, TIMER_SIGNALS_FILE, &late, &size);
-	struct patching p = {dir, (const struct timer_signal *)late, size / sizeof(*p.late)};
+	struct patching p = {dir, (const struct expired_timer_signal *)late, size / sizeof(*p.late)};
 
 	return err && err != -ENOENT ? err : criu_processes_each(dir, patch_process, &p);
 }

@@ -10,11 +10,11 @@
 #include "ckpt/task/registers.h"
 
 /* Appends a record to a file in the image directory. Does nothing unless CRIU is writing a dump. */
-void tracee_save(const char *file, const void *record, size_t size);
+void tracee_append_record_to_image(const char *file, const void *record, size_t size);
 
-/* blocked_calls.c. blocked_call_resume() is the last change before a detach, and includes vector_registers_restore(). */
-void blocked_call_record(pid_t tid);
-void blocked_call_resume(pid_t tid);
+/* blocked_calls.c. blocked_syscall_prepare_restart() is the last change before a detach, and includes vector_registers_restore(). */
+void blocked_syscall_save_for_thread(pid_t tid);
+void blocked_syscall_prepare_restart(pid_t tid);
 
 /* vectors.c. If vector_registers_save() returns false, the thread has registers that cannot be saved and must not be changed. */
 bool vector_registers_save(pid_t tid);

@@ -66,7 +66,7 @@ static struct header header_of(pid_t tid, int set)
 {
 	struct header header = {0};
 
-	register_set_io(PTRACE_GETREGSET, tid, set, &header, sizeof(header));
+	registers_ptrace_regset(PTRACE_GETREGSET, tid, set, &header, sizeof(header));
 	return header;
 }
 
@@ -105,12 +105,13 @@ bool vector_registers_save(pid_t tid)
 	v = remember(tid, &header);
 	if (!v || !header.size)
 		return v;
-	if (register_set_io(PTRACE_GETREGSET, tid, NT_ARM_SVE, &v->header, header.size) != header.size) {
+	if (registers_ptrace_regset(PTRACE_GETREGSET, tid, NT_ARM_SVE, &v->header, header.size) !=
+	    header.size) {
 		v->header.size = 0;
 		return false;
 	}
 	v->tid = nested_pid_inner(tid);
-	tracee_save(VECTORS_FILE, v, offsetof(struct vectors, header) + header.size);
+	tracee_append_record_to_image(VECTORS_FILE, v, offsetof(struct vectors, header) + header.size);
 	v->tid = tid;
 	return true;
 }
@@ -140,7 +141,7 @@ static bool put_back(pid_t tid, struct vectors *v)
 {
 	if (!v || !v->header.size)
 		return true;
-	return register_set_io(PTRACE_SETREGSET, tid, NT_ARM_SVE, &v->header, v->header.size) >= 0 &&
+	return registers_ptrace_regset(PTRACE_SETREGSET, tid, NT_ARM_SVE, &v->header, v->header.size) >= 0 &&
 	       header_of(tid, NT_ARM_SVE).length == v->header.length;
 }
 

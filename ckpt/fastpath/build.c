@@ -57,7 +57,7 @@ void builder_init(struct builder *b, const struct fastpath_image *im)
 
 /* ---- options ---- */
 
-static bool has_value(int fd, const struct fastpath_option *o)
+static bool has_value(int fd, const struct fastpath_sockopt *o)
 {
 	uint8_t value[FASTPATH_OPTION_SIZE] = {0};
 	socklen_t len = sizeof(value);
@@ -69,12 +69,13 @@ static bool has_value(int fd, const struct fastpath_option *o)
  * The first socket of a profile shows which options have to be set. As in sockets/options.c, a value that
  * this kernel does not support, such as a congestion control algorithm, is ignored.
  */
-static void set_options(int fd, const struct fastpath_profile *p, struct builder_profile *here, bool with_tcp)
+static void set_options(int fd, const struct fastpath_sockopt_set *p, struct builder_profile *here,
+			bool with_tcp)
 {
 	socklen_t len = sizeof(here->rcvbuf);
 
 	for (int i = 0; i < FASTPATH_OPTIONS; i++) {
-		const struct fastpath_option *o = &p->option[i];
+		const struct fastpath_sockopt *o = &p->option[i];
 
 		if (!here->known && o->len && (with_tcp || o->level != SOL_TCP) && !has_value(fd, o))
 			here->options |= 1U << i;
@@ -89,14 +90,14 @@ static void set_options(int fd, const struct fastpath_profile *p, struct builder
 /* The kernel doubles the values. */
 static int force_buffers(int fd, uint32_t sndbuf, uint32_t rcvbuf)
 {
-	return set_int_option(fd, SOL_SOCKET, SO_SNDBUFFORCE, sndbuf / 2)
-		       ?: set_int_option(fd, SOL_SOCKET, SO_RCVBUFFORCE, rcvbuf / 2);
+	return setsockopt_uint(fd, SOL_SOCKET, SO_SNDBUFFORCE, sndbuf / 2)
+		       ?: setsockopt_uint(fd, SOL_SOCKET, SO_RCVBUFFORCE, rcvbuf / 2);
 }
 
 static int restore_buffers(int fd, const struct tcp_export_state *s)
 {
 	return force_buffers(fd, s->sndbuf, s->rcvbuf)
-		       ?: set_int_option(fd, SOL_SOCKET, SO_BUF_LOCK, s->buffer_locks);
+		       ?: setsockopt_uint(fd, SOL_SOCKET, SO_BUF_LOCK, s->buffer_locks);
 }
 
 /* ---- the connection ---- */
@@ -126,9 +127,9 @@ static int bind_local(int fd, const struct tcp_export_state *s)
 
 	if (err != -EADDRNOTAVAIL || !(s->flags & TCP_EXPORT_IPV6))
 		return err;
-	set_int_option(fd, SOL_IP, IP_FREEBIND, 1);
+	setsockopt_uint(fd, SOL_IP, IP_FREEBIND, 1);
 	err = bind(fd, &local.any, sizeof(local)) < 0 ? -errno : 0;
-	return err ?: set_int_option(fd, SOL_IP, IP_FREEBIND, 0);
+	return err ?: setsockopt_uint(fd, SOL_IP, IP_FREEBIND, 0);
 }
 
 /* Leaves the receive queue selected. */
@@ -158,7 +159,7 @@ static int set_negotiated(int fd, const struct tcp_export_state *s, uint32_t ela
 	if (setsockopt(fd, SOL_TCP, TCP_REPAIR_OPTIONS, opt, n * sizeof(*opt)) < 0)
 		return -errno;
 	/* The lowest bit would select a microsecond clock. */
-	return set_int_option(fd, SOL_TCP, TCP_TIMESTAMP, (s->timestamp + elapsed_ms) & ~1U);
+	return setsockopt_uint(fd, SOL_TCP, TCP_TIMESTAMP, (s->timestamp + elapsed_ms) & ~1U);
 }
 
 static int fill_queue(int fd, const char *data, size_t len)
@@ -189,17 +190,17 @@ static int set_windows(int fd, const struct tcp_export_state *s)
 
 	if (setsockopt(fd, SOL_TCP, TCP_REPAIR_WINDOW, &w, sizeof(w)) < 0)
 		return -errno;
-	return s->window_clamp ? set_int_option(fd, SOL_TCP, TCP_WINDOW_CLAMP, s->window_clamp) : 0;
+	return s->window_clamp ? setsockopt_uint(fd, SOL_TCP, TCP_WINDOW_CLAMP, s->window_clamp) : 0;
 }
 
-static int restore_connection(const struct builder *b, int fd, const struct fastpath_connection *c)
+static int restore_connection(const struct builder *b, int fd, const struct fastpath_image_tcp_connection *c)
 {
 	const struct tcp_export_state *s = &c->state;
 	bool large = s->unread + s->unacked > SMALL_QUEUES;
 	int err;
 
 	/* connect() computes the segment size before TCP_REPAIR_OPTIONS can set the peer's MSS. */
-	set_int_option(fd, SOL_TCP, TCP_MAXSEG, s->mss < USER_MSS_MAX ? s->mss : USER_MSS_MAX);
+	setsockopt_uint(fd, SOL_TCP, TCP_MAXSEG, s->mss < USER_MSS_MAX ? s->mss : USER_MSS_MAX);
 	err = connect_silently(fd, s) ?: set_negotiated(fd, s, b->elapsed_ms);
 	if (!err && large)
 		err = force_buffers(fd, FILLING_BUFFER, FILLING_BUFFER);
@@ -209,7 +210,8 @@ static int restore_connection(const struct builder *b, int fd, const struct fast
 	return err ?: set_windows(fd, s);
 }
 
-static int restore_file(struct builder *b, int fd, const struct fastpath_connection *c, bool with_tcp)
+static int restore_file(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c,
+			bool with_tcp)
 {
 	const struct tcp_export_state *s = &c->state;
 
@@ -224,15 +226,15 @@ static int restore_file(struct builder *b, int fd, const struct fastpath_connect
  * A process may add the socket to an epoll set while it is being connected, and repair mode changes the
  * state and fills the queues without a wakeup. Setting a low-water mark makes the kernel send one.
  */
-static void wake_waiters(int fd, const struct fastpath_profile *p, bool unread)
+static void wake_waiters(int fd, const struct fastpath_sockopt_set *p, bool unread)
 {
-	for (const struct fastpath_option *o = p->option; o < p->option + FASTPATH_OPTIONS; o++)
+	for (const struct fastpath_sockopt *o = p->option; o < p->option + FASTPATH_OPTIONS; o++)
 		if ((o->level == SOL_TCP && o->name == TCP_NOTSENT_LOWAT) ||
 		    (o->level == SOL_SOCKET && o->name == SO_RCVLOWAT && unread))
 			setsockopt(fd, o->level, o->name, o->value, o->len);
 }
 
-int builder_connect(struct builder *b, int fd, const struct fastpath_connection *c)
+int builder_connect(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c)
 {
 	int err = restore_file(b, fd, c, true) ?: restore_connection(b, fd, c);
 
@@ -245,18 +247,18 @@ int builder_connect(struct builder *b, int fd, const struct fastpath_connection 
  * Repair mode has replaced SO_REUSEADDR, and ssi_core keeps what it finds. The option stays on until the
  * activation, because CRIU could not bind the listener otherwise.
  */
-int builder_prepare_import(struct builder *b, int fd, const struct fastpath_connection *c)
+int builder_prepare_import(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c)
 {
 	return restore_file(b, fd, c, false) ?: connect_silently(fd, &c->state)
-		       ?: set_int_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+		       ?: setsockopt_uint(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 }
 
 /* As with CRIU's --tcp-close, poll() reports a hangup, and reading and writing fail. */
-int builder_shut_down(struct builder *b, int fd, const struct fastpath_connection *c)
+int builder_shut_down(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c)
 {
 	int err = restore_file(b, fd, c, true);
 
 	if (!err && c->state.flags & TCP_EXPORT_REUSEADDR)
-		err = set_int_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+		err = setsockopt_uint(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 	return err ?: (shutdown(fd, SHUT_RDWR) < 0 && errno != ENOTCONN ? -errno : 0);
 }

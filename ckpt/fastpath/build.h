@@ -24,10 +24,10 @@ int builder_new_socket(bool ipv6);
 /* The image must be valid. */
 void builder_init(struct builder *b, const struct fastpath_image *im);
 /* Restores the connection, and leaves the socket in repair mode. */
-int builder_connect(struct builder *b, int fd, const struct fastpath_connection *c);
+int builder_connect(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c);
 /* Sets the options that ssi_core does not import, and connects the socket in repair mode. */
-int builder_prepare_import(struct builder *b, int fd, const struct fastpath_connection *c);
+int builder_prepare_import(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c);
 /* Restores only the options. The connection is lost, or an older ssi_core imports it later. */
-int builder_shut_down(struct builder *b, int fd, const struct fastpath_connection *c);
+int builder_shut_down(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c);
 
 #endif

@@ -25,22 +25,22 @@
 
 /* A line of an fdinfo file. */
 struct line {
-	size_t set;		  /* index in the epolls */
-	size_t at, len;		  /* range in the text */
-	uint64_t inode;		  /* of the socket; 0 if this is not the entry of a socket */
-	struct export_fd *socket; /* NULL if the fast path cannot add the entry */
-	struct fastpath_entry entry;
+	size_t set;			   /* index in the epolls */
+	size_t at, len;			   /* range in the text */
+	uint64_t inode;			   /* of the socket; 0 if this is not the entry of a socket */
+	struct fastpath_export_fd *socket; /* NULL if the fast path cannot add the entry */
+	struct fastpath_image_epoll_entry entry;
 };
 
 struct reading {
-	struct export_state *x;
-	struct export_list text, lines;
+	struct fastpath_export_state *x;
+	struct fastpath_export_buffer text, lines;
 	unsigned long socket_device; /* as fdinfo shows it */
 };
 
 /* ---- finding the sets ---- */
 
-static bool is_epoll(const struct export_fd *f)
+static bool is_epoll(const struct fastpath_export_fd *f)
 {
 	char path[64], link[32] = "";
 
@@ -52,26 +52,27 @@ static bool is_epoll(const struct export_fd *f)
 
 static int by_file(const void *a, const void *b)
 {
-	const struct fastpath_epoll *x = a, *y = b;
+	const struct fastpath_image_epoll_set *x = a, *y = b;
 
-	return fastpath_compare_files(x->pid, x->fd, y->pid, y->fd);
+	return fastpath_kcmp_open_files(x->pid, x->fd, y->pid, y->fd);
 }
 
 /* Lists the fds of all sets, with those of the same set next to each other. */
-static void list_holders(const struct export_state *x, struct export_list *holders)
+static void list_holders(const struct fastpath_export_state *x, struct fastpath_export_buffer *holders)
 {
-	for (const struct export_fd *f = x->fd; f < x->fd + x->fds; f++)
+	for (const struct fastpath_export_fd *f = x->fd; f < x->fd + x->fds; f++)
 		if (is_epoll(f))
-			export_append_fd(holders, &(struct fastpath_epoll){.pid = f->pid, .fd = f->is.fd},
-					 sizeof(struct fastpath_epoll));
+			fastpath_export_buffer_append(
+				holders, &(struct fastpath_image_epoll_set){.pid = f->pid, .fd = f->is.fd},
+				sizeof(struct fastpath_image_epoll_set));
 	if (holders->len)
-		qsort(holders->data, holders->len / sizeof(struct fastpath_epoll),
-		      sizeof(struct fastpath_epoll), by_file);
+		qsort(holders->data, holders->len / sizeof(struct fastpath_image_epoll_set),
+		      sizeof(struct fastpath_image_epoll_set), by_file);
 }
 
 /* ---- reading the entries ---- */
 
-static int read_fdinfo(const struct fastpath_epoll *set, struct export_list *text)
+static int read_fdinfo(const struct fastpath_image_epoll_set *set, struct fastpath_export_buffer *text)
 {
 	_close_ int fd = -1;
 	char path[64];
@@ -82,7 +83,7 @@ static int read_fdinfo(const struct fastpath_epoll *set, struct export_list *tex
 	if (fd < 0)
 		return -errno;
 	do {
-		n = read(fd, export_append_fd(text, NULL, READ_SIZE), READ_SIZE);
+		n = read(fd, fastpath_export_buffer_append(text, NULL, READ_SIZE), READ_SIZE);
 		text->len -= READ_SIZE - (size_t)(n > 0 ? n : 0);
 	} while (n > 0);
 	return n < 0 ? -errno : 0;
@@ -113,7 +114,7 @@ static void parse_entry(const struct reading *r, char *text, struct line *l)
 
 static int by_pid_and_fd(const void *a, const void *b)
 {
-	const struct export_fd *x = a, *y = b;
+	const struct fastpath_export_fd *x = a, *y = b;
 
 	return x->pid != y->pid ? nested_pid_inner(x->pid) - nested_pid_inner(y->pid) : x->is.fd - y->is.fd;
 }
@@ -122,12 +123,12 @@ static int by_pid_and_fd(const void *a, const void *b)
  * Finds the process that can add the entry. A one-shot entry that has fired has no events, which
  * epoll_ctl() cannot express, so it is left to CRIU.
  */
-static void find_socket(const struct export_state *x, const struct fastpath_epoll *holder, size_t holders,
-			struct line *l)
+static void find_socket(const struct fastpath_export_state *x, const struct fastpath_image_epoll_set *holder,
+			size_t holders, struct line *l)
 {
 	for (size_t i = 0; l->inode && l->entry.events & ~MODE_BITS && !l->socket && i < holders; i++) {
-		const struct export_fd key = {.pid = holder[i].pid, .is.fd = l->entry.fd};
-		struct export_fd *f = bsearch(&key, x->fd, x->fds, sizeof(key), by_pid_and_fd);
+		const struct fastpath_export_fd key = {.pid = holder[i].pid, .is.fd = l->entry.fd};
+		struct fastpath_export_fd *f = bsearch(&key, x->fd, x->fds, sizeof(key), by_pid_and_fd);
 
 		if (!f || f->is.inode != l->inode)
 			continue;
@@ -137,12 +138,12 @@ static void find_socket(const struct export_state *x, const struct fastpath_epol
 	}
 }
 
-static int read_set(struct reading *r, const struct fastpath_epoll *holder, size_t holders)
+static int read_set(struct reading *r, const struct fastpath_image_epoll_set *holder, size_t holders)
 {
 	struct line l = {.set = r->x->epolls.len / sizeof(*holder), .at = r->text.len};
 	int err = read_fdinfo(holder, &r->text);
 
-	export_append_fd(&r->x->epolls, holder, sizeof(*holder));
+	fastpath_export_buffer_append(&r->x->epolls, holder, sizeof(*holder));
 	while (!err && l.at < r->text.len) {
 		char *text = (char *)r->text.data + l.at, *end = memchr(text, '\n', r->text.len - l.at);
 
@@ -153,7 +154,7 @@ static int read_set(struct reading *r, const struct fastpath_epoll *holder, size
 		parse_entry(r, text, &l);
 		*end = '\n';
 		find_socket(r->x, holder, holders, &l);
-		export_append_fd(&r->lines, &l, sizeof(l));
+		fastpath_export_buffer_append(&r->lines, &l, sizeof(l));
 		l = (struct line){.set = l.set, .at = l.at + l.len};
 	}
 	return err;
@@ -161,8 +162,8 @@ static int read_set(struct reading *r, const struct fastpath_epoll *holder, size
 
 static int read_sets(struct reading *r)
 {
-	struct export_list holders = {0};
-	const struct fastpath_epoll *all;
+	struct fastpath_export_buffer holders = {0};
+	const struct fastpath_image_epoll_set *all;
 	size_t n;
 	int err = 0;
 
@@ -181,19 +182,19 @@ static int read_sets(struct reading *r)
 /* ---- dividing the entries ---- */
 
 /* CRIU must see each socket of which it migrates an entry. */
-static void reveal_sockets(struct export_state *x, const struct line *lines, size_t n)
+static void reveal_sockets(struct fastpath_export_state *x, const struct line *lines, size_t n)
 {
-	struct export_list inodes = {0};
+	struct fastpath_export_buffer inodes = {0};
 	size_t count;
 
 	for (size_t i = 0; i < n; i++)
 		if (lines[i].inode && !lines[i].socket)
-			export_append_fd(&inodes, &lines[i].inode, sizeof(uint64_t));
+			fastpath_export_buffer_append(&inodes, &lines[i].inode, sizeof(uint64_t));
 	count = inodes.len / sizeof(uint64_t);
 	if (!count)
 		return;
 	qsort(inodes.data, count, sizeof(uint64_t), compare_inodes);
-	for (struct export_fd *f = x->fd; f < x->fd + x->fds; f++)
+	for (struct fastpath_export_fd *f = x->fd; f < x->fd + x->fds; f++)
 		if (f->hidden && bsearch(&f->is.inode, inodes.data, count, sizeof(uint64_t), compare_inodes))
 			f->hidden = false;
 	free(inodes.data);
@@ -201,28 +202,31 @@ static void reveal_sockets(struct export_state *x, const struct line *lines, siz
 
 static int by_process(const void *a, const void *b)
 {
-	return ((const struct fastpath_entry *)a)->pid - ((const struct fastpath_entry *)b)->pid;
+	return ((const struct fastpath_image_epoll_entry *)a)->pid -
+	       ((const struct fastpath_image_epoll_entry *)b)->pid;
 }
 
-static void divide_lines(struct export_state *x, const struct line *lines, size_t n, const char *text)
+static void divide_lines(struct fastpath_export_state *x, const struct line *lines, size_t n,
+			 const char *text)
 {
 	for (const struct line *l = lines; l < lines + n; l++) {
-		struct fastpath_epoll *set = (struct fastpath_epoll *)x->epolls.data + l->set;
+		struct fastpath_image_epoll_set *set =
+			(struct fastpath_image_epoll_set *)x->epolls.data + l->set;
 
-		if (export_is_hidden(l->socket)) {
-			export_append_fd(&x->entries, &l->entry, sizeof(l->entry));
+		if (fastpath_is_fd_hidden_from_criu(l->socket)) {
+			fastpath_export_buffer_append(&x->entries, &l->entry, sizeof(l->entry));
 			continue;
 		}
 		set->text = set->len ? set->text : x->bytes.len;
 		set->len += l->len;
-		export_append_fd(&x->bytes, text + l->at, l->len);
+		fastpath_export_buffer_append(&x->bytes, text + l->at, l->len);
 	}
 	if (x->entries.len)
 		qsort(x->entries.data, x->entries.len / sizeof(lines->entry), sizeof(lines->entry),
 		      by_process);
 }
 
-int export_epolls(struct export_state *x)
+int fastpath_export_epoll_entries(struct fastpath_export_state *x)
 {
 	_close_ int any = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	struct reading r = {.x = x};

@@ -24,7 +24,7 @@
 #define SEND_QUEUE_READ (FASTPATH_QUEUE_MAX + (64 << 10))
 #define NO_PROFILE	UINT32_MAX
 
-void *export_append_fd(struct export_list *l, const void *data, size_t len)
+void *fastpath_export_buffer_append(struct fastpath_export_buffer *l, const void *data, size_t len)
 {
 	char *at;
 
@@ -41,18 +41,18 @@ static int by_pid(const void *a, const void *b)
 	return nested_pid_inner(*(const pid_t *)a) - nested_pid_inner(*(const pid_t *)b);
 }
 
-static int list_processes(struct export_state *x, const pid_t *pids)
+static int list_processes(struct fastpath_export_state *x, const pid_t *pids)
 {
-	struct export_list sorted = {0}, fds = {0};
+	struct fastpath_export_buffer sorted = {0}, fds = {0};
 	size_t n = 0;
 	int err = 0;
 
 	while (pids[n])
 		n++;
-	export_append_fd(&sorted, pids, n * sizeof(*pids));
+	fastpath_export_buffer_append(&sorted, pids, n * sizeof(*pids));
 	qsort(sorted.data, n, sizeof(*pids), by_pid);
 	for (size_t i = 0; !err && i < n; i++)
-		err = export_list_fds(((pid_t *)sorted.data)[i], &fds);
+		err = fastpath_export_list_process_fds(((pid_t *)sorted.data)[i], &fds);
 	free(sorted.data);
 	x->fd = fds.data;
 	x->fds = fds.len / sizeof(*x->fd);
@@ -60,9 +60,9 @@ static int list_processes(struct export_state *x, const pid_t *pids)
 }
 
 /* An application with workers has no nested PID namespace, so both lists ascend. */
-static void mark_workers(struct export_state *x, const pid_t *workers)
+static void mark_workers(struct fastpath_export_state *x, const pid_t *workers)
 {
-	for (struct export_fd *f = x->fd; f < x->fd + x->fds; f++) {
+	for (struct fastpath_export_fd *f = x->fd; f < x->fd + x->fds; f++) {
 		while (*workers && *workers < f->pid)
 			workers++;
 		f->is_of_worker = *workers == f->pid;
@@ -70,14 +70,14 @@ static void mark_workers(struct export_state *x, const pid_t *workers)
 }
 
 /* Links the fds of each connection to the first one, using a hash table of inode numbers. */
-static int join_shared(struct export_state *x)
+static int join_shared(struct fastpath_export_state *x)
 {
 	size_t slots = 2 * x->fds + 1;
-	_free_ struct export_fd **table = calloc(slots, sizeof(struct export_fd *));
+	_free_ struct fastpath_export_fd **table = calloc(slots, sizeof(struct fastpath_export_fd *));
 
 	if (!table)
 		return -ENOMEM;
-	for (struct export_fd *f = x->fd; f < x->fd + x->fds; f++) {
+	for (struct fastpath_export_fd *f = x->fd; f < x->fd + x->fds; f++) {
 		size_t at = f->is.inode * 2654435761U % slots;
 
 		if (f->is.kind != TCP_EXPORT_CONNECTION)
@@ -97,7 +97,8 @@ static bool is_local(const struct tcp_export_state *s)
 
 	memcpy(&local, s->local, sizeof(local));
 	memcpy(&remote, s->remote, sizeof(remote));
-	return peers_is_loopback(&local) || peers_is_loopback(&remote) || IN6_ARE_ADDR_EQUAL(&local, &remote);
+	return inet_address_is_loopback(&local) || inet_address_is_loopback(&remote) ||
+	       IN6_ARE_ADDR_EQUAL(&local, &remote);
 }
 
 /* The peer of such a connection needs a window update after the restore; see sockets/windows.c. */
@@ -112,13 +113,13 @@ static bool is_simple(const struct tcp_export_state *s)
 	       s->unacked <= FASTPATH_QUEUE_MAX;
 }
 
-static void select_connections(struct export_state *x, bool connected)
+static void select_connections(struct fastpath_export_state *x, bool connected)
 {
 	/* The restore worker holds all sockets at once. It probably has the same limit as this worker. */
 	size_t room = fastpath_make_room(x->fds);
 
 	for (size_t i = 0; i < x->fds; i++) {
-		struct export_fd *f = &x->fd[i];
+		struct fastpath_export_fd *f = &x->fd[i];
 		struct tcp_export_state *s = &f->is.state;
 
 		if (!connected)
@@ -143,19 +144,20 @@ struct known_options {
 	} list[FASTPATH_PROFILES];
 };
 
-static uint32_t read_profile(struct export_state *x, const struct export_fd *f, struct lender *l)
+static uint32_t read_profile(struct fastpath_export_state *x, const struct fastpath_export_fd *f,
+			     struct pidfd_cache *l)
 {
-	_close_ int fd = lender_borrow_fd(l, f->pid, f->is.fd);
-	struct fastpath_profile p;
+	_close_ int fd = pidfd_cache_dup_process_fd(l, f->pid, f->is.fd);
+	struct fastpath_sockopt_set p;
 
-	if (fd < 0 || !export_socket_profile(fd, f->is.state.flags & TCP_EXPORT_IPV6, &p))
+	if (fd < 0 || !fastpath_export_socket_options(fd, f->is.state.flags & TCP_EXPORT_IPV6, &p))
 		return NO_PROFILE;
-	export_append_fd(&x->profiles, &p, sizeof(p));
+	fastpath_export_buffer_append(&x->profiles, &p, sizeof(p));
 	return (uint32_t)(x->profiles.len / sizeof(p) - 1);
 }
 
-static uint32_t find_profile(struct export_state *x, struct known_options *known, const struct export_fd *f,
-			     struct lender *l)
+static uint32_t find_profile(struct fastpath_export_state *x, struct known_options *known,
+			     const struct fastpath_export_fd *f, struct pidfd_cache *l)
 {
 	size_t i = 0;
 
@@ -186,7 +188,7 @@ static bool peek_unacked(int fd, const struct tcp_export_state *s, char *to)
 	return true;
 }
 
-static bool peek_queues(struct export_state *x, struct export_fd *f, struct lender *l)
+static bool peek_queues(struct fastpath_export_state *x, struct fastpath_export_fd *f, struct pidfd_cache *l)
 {
 	const struct tcp_export_state *s = &f->is.state;
 	_close_ int fd = -1;
@@ -195,8 +197,8 @@ static bool peek_queues(struct export_state *x, struct export_fd *f, struct lend
 	f->queues = x->bytes.len;
 	if (!s->unread && !s->unacked)
 		return true;
-	fd = lender_borrow_fd(l, f->pid, f->is.fd);
-	to = export_append_fd(&x->bytes, NULL, s->unread + s->unacked);
+	fd = pidfd_cache_dup_process_fd(l, f->pid, f->is.fd);
+	to = fastpath_export_buffer_append(&x->bytes, NULL, s->unread + s->unacked);
 	if (fd >= 0 && (!s->unread || recv(fd, to, s->unread, MSG_PEEK | MSG_DONTWAIT) == s->unread) &&
 	    (!s->unacked || peek_unacked(fd, s, to + s->unread)))
 		return true;
@@ -204,12 +206,12 @@ static bool peek_queues(struct export_state *x, struct export_fd *f, struct lend
 	return false;
 }
 
-static void read_sockets(struct export_state *x)
+static void read_sockets(struct fastpath_export_state *x)
 {
 	struct known_options known = {0};
 	LENDER(l);
 
-	for (struct export_fd *f = x->fd; f < x->fd + x->fds; f++) {
+	for (struct fastpath_export_fd *f = x->fd; f < x->fd + x->fds; f++) {
 		if (!f->hidden)
 			continue;
 		f->profile = find_profile(x, &known, f, &l);
@@ -217,17 +219,17 @@ static void read_sockets(struct export_state *x)
 	}
 }
 
-bool fastpath_can_hide(pid_t pid, const int *fds, size_t n)
+bool fastpath_can_hide_fds_from_criu(pid_t pid, const int *fds, size_t n)
 {
 	static struct known_options known;
-	static struct export_state profiles;
-	struct export_list all = {0};
+	static struct fastpath_export_state profiles;
+	struct fastpath_export_buffer all = {0};
 	size_t found = 0;
 	LENDER(l);
 
-	export_list_fds(pid, &all);
-	for (size_t i = 0; found < n && i < all.len / sizeof(struct export_fd); i++) {
-		const struct export_fd *f = (struct export_fd *)all.data + i;
+	fastpath_export_list_process_fds(pid, &all);
+	for (size_t i = 0; found < n && i < all.len / sizeof(struct fastpath_export_fd); i++) {
+		const struct fastpath_export_fd *f = (struct fastpath_export_fd *)all.data + i;
 
 		found += f->is.fd == fds[found] && f->is.kind == TCP_EXPORT_CONNECTION &&
 			 is_simple(&f->is.state) && find_profile(&profiles, &known, f, &l) != NO_PROFILE;
@@ -238,46 +240,48 @@ bool fastpath_can_hide(pid_t pid, const int *fds, size_t n)
 
 /* ---- the image ---- */
 
-static void put_fd(struct export_fd *f, struct export_list *fds, struct export_list *connections)
+static void put_fd(struct fastpath_export_fd *f, struct fastpath_export_buffer *fds,
+		   struct fastpath_export_buffer *connections)
 {
-	struct fastpath_fd out = {nested_pid_inner(f->pid), f->is.fd, FASTPATH_VISIBLE, f->is.cloexec,
-				  f->is_of_worker};
+	struct fastpath_image_fd out = {nested_pid_inner(f->pid), f->is.fd, FASTPATH_VISIBLE, f->is.cloexec,
+					f->is_of_worker};
 
 	if (f->hidden) {
-		struct fastpath_connection c = {f->is.state, f->profile, (uint32_t)(fds->len / sizeof(out)),
-						f->queues};
+		struct fastpath_image_tcp_connection c = {f->is.state, f->profile,
+							  (uint32_t)(fds->len / sizeof(out)), f->queues};
 
 		f->index = (uint32_t)(connections->len / sizeof(c));
-		export_append_fd(connections, &c, sizeof(c));
+		fastpath_export_buffer_append(connections, &c, sizeof(c));
 	}
-	if (export_is_hidden(f))
+	if (fastpath_is_fd_hidden_from_criu(f))
 		out.connection = f->first->index;
-	export_append_fd(fds, &out, sizeof(out));
+	fastpath_export_buffer_append(fds, &out, sizeof(out));
 }
 
 /* Omits the processes that have no hidden fd. */
-static void put_processes(struct export_state *x, struct export_list *fds, struct export_list *connections)
+static void put_processes(struct fastpath_export_state *x, struct fastpath_export_buffer *fds,
+			  struct fastpath_export_buffer *connections)
 {
 	for (size_t from = 0, to; from < x->fds; from = to) {
 		bool any = false;
 
 		for (to = from; to < x->fds && x->fd[to].pid == x->fd[from].pid; to++)
-			any |= export_is_hidden(&x->fd[to]);
+			any |= fastpath_is_fd_hidden_from_criu(&x->fd[to]);
 		for (size_t i = from; any && i < to; i++)
 			put_fd(&x->fd[i], fds, connections);
 	}
 }
 
 /* Returns the number of ports, or 0 if there are too many or a message may hold further sockets. */
-static size_t list_visible_ports(const struct export_state *x, uint16_t ports[FASTPATH_PORTS_MAX])
+static size_t list_visible_ports(const struct fastpath_export_state *x, uint16_t ports[FASTPATH_PORTS_MAX])
 {
 	size_t n = 0;
 
-	for (const struct export_fd *f = x->fd; f < x->fd + x->fds; f++) {
+	for (const struct fastpath_export_fd *f = x->fd; f < x->fd + x->fds; f++) {
 		uint16_t port = ntohs(f->is.state.remote_port); /* 0 for listeners and for other files */
 		size_t i = 0;
 
-		if (export_is_hidden(f) || f->is_of_worker)
+		if (fastpath_is_fd_hidden_from_criu(f) || f->is_of_worker)
 			continue;
 		while (i < n && ports[i] != port)
 			i++;
@@ -290,7 +294,7 @@ static size_t list_visible_ports(const struct export_state *x, uint16_t ports[FA
 }
 
 /* Without the file, the dump only takes longer. */
-static void write_ports(const struct export_state *x, const char *dir)
+static void write_ports(const struct fastpath_export_state *x, const char *dir)
 {
 	uint16_t ports[FASTPATH_PORTS_MAX];
 	size_t size = list_visible_ports(x, ports) * sizeof(*ports);
@@ -304,14 +308,14 @@ static void write_ports(const struct export_state *x, const char *dir)
 		unlink(path);
 }
 
-static int write_image(struct export_state *x, int64_t exported_ms, const char *dir)
+static int write_image(struct fastpath_export_state *x, int64_t exported_ms, const char *dir)
 {
 	struct fastpath_image im = {.header.exported_ms = exported_ms,
 				    .profile = x->profiles.data,
 				    .entry = x->entries.data,
 				    .epoll = x->epolls.data,
 				    .byte = x->bytes.data};
-	struct export_list fds = {0}, connections = {0};
+	struct fastpath_export_buffer fds = {0}, connections = {0};
 	uint64_t *count = im.header.count;
 	int err;
 
@@ -337,7 +341,7 @@ int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char 
 			    char error[CKPT_ERROR_MAX])
 {
 	int64_t exported_ms = realtime_ms();
-	struct export_state x = {0};
+	struct fastpath_export_state x = {0};
 	int err = 0;
 
 	/* If the processes cannot be examined, CRIU migrates all connections. */
@@ -345,14 +349,14 @@ int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char 
 		mark_workers(&x, workers);
 		select_connections(&x, connected);
 		read_sockets(&x);
-		if (export_epolls(&x) == 0)
+		if (fastpath_export_epoll_entries(&x) == 0)
 			err = write_image(&x, exported_ms, dir);
 	}
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot write the TCP connections to the image directory: %s",
 			 strerror(-err));
 	else
-		fastpath_omit_sockets(pids, dir);
+		fastpath_skip_exported_fds_in_scans(pids, dir);
 	free(x.fd);
 	free(x.profiles.data);
 	free(x.entries.data);

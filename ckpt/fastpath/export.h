@@ -8,19 +8,19 @@
 #include "ckpt/fastpath/image.h"
 
 /* An array that grows. */
-struct export_list {
+struct fastpath_export_buffer {
 	void *data;
 	size_t len, size; /* used and allocated bytes */
 };
 
 /* Returns the address of the copy. If `data` is NULL, the new bytes are not initialised. */
-void *export_append_fd(struct export_list *l, const void *data, size_t len);
+void *fastpath_export_buffer_append(struct fastpath_export_buffer *l, const void *data, size_t len);
 
-struct export_fd {
+struct fastpath_export_fd {
 	struct tcp_export is;
 	pid_t pid;
 	bool is_of_worker;
-	struct export_fd *first; /* the first fd of the same connection; NULL for other files */
+	struct fastpath_export_fd *first; /* the first fd of the same connection; NULL for other files */
 	/* The remaining fields are valid in the first fd. */
 	uint32_t holders; /* number of fds */
 	bool hidden;	  /* each step clears this for the connections that it cannot handle */
@@ -28,27 +28,27 @@ struct export_fd {
 	uint64_t queues;
 };
 
-struct export_state {
-	struct export_fd *fd; /* sorted by PID and number */
+struct fastpath_export_state {
+	struct fastpath_export_fd *fd; /* sorted by PID and number */
 	size_t fds;
-	struct export_list profiles, entries, epolls, bytes; /* sections of the image */
+	struct fastpath_export_buffer profiles, entries, epolls, bytes; /* sections of the image */
 };
 
-static inline bool export_is_hidden(const struct export_fd *f)
+static inline bool fastpath_is_fd_hidden_from_criu(const struct fastpath_export_fd *f)
 {
 	return f && f->first && f->first->hidden;
 }
 
-/* iterator.c: appends a struct export_fd for each fd of the process. Returns 0 or -errno. */
-int export_list_fds(pid_t pid, struct export_list *fds);
+/* iterator.c: appends a struct fastpath_export_fd for each fd of the process. Returns 0 or -errno. */
+int fastpath_export_list_process_fds(pid_t pid, struct fastpath_export_buffer *fds);
 
 /*
  * profile.c: reads the options of the socket. Returns false if it has an option that the fast path does not
  * migrate.
  */
-bool export_socket_profile(int fd, bool ipv6, struct fastpath_profile *p);
+bool fastpath_export_socket_options(int fd, bool ipv6, struct fastpath_sockopt_set *p);
 
 /* epoll.c: the last step, which fills `entries` and `epolls`. Returns 0 or -errno. */
-int export_epolls(struct export_state *x);
+int fastpath_export_epoll_entries(struct fastpath_export_state *x);
 
 #endif

@@ -3,19 +3,19 @@
  * The fast path migrates established TCP connections in bulk. CRIU spends more than fifty system calls on
  * each socket, and its check of epoll entries is quadratic, so these connections are hidden from it.
  *
- *   source  supervisor  fastpath_is_worthwhile()             before the freeze
- *           worker      fastpath_load_iterator()             before the freeze
+ *   source  supervisor  fastpath_has_enough_connections()             before the freeze
+ *           worker      fastpath_load_bpf_iterator()             before the freeze
  *                       fastpath_export_sockets()           writes FASTPATH_IMAGE when the processes are frozen
  *           CRIU        preload/hide.c              omits the exported fds and their epoll entries
  *                       preload/hide_diag.c         omits their sockets from sock_diag
- *           supervisor  fastpath_verify(), fastpath_silence_sockets(); on an abort, fastpath_unsilence_sockets()
- *   target  worker      fastpath_restore_prepare()  creates unconnected sockets before the freeze
- *                       fastpath_restore_early()    connects them in repair mode during the dump
- *                       fastpath_restore_begin()    connects the rest while CRIU restores
+ *           supervisor  fastpath_verify_fd_counts(), fastpath_sockets_enter_tcp_repair(); on an abort, fastpath_sockets_leave_tcp_repair()
+ *   target  worker      fastpath_restore_precreate_sockets()  creates unconnected sockets before the freeze
+ *                       fastpath_restore_connect_during_dump()    connects them in repair mode during the dump
+ *                       fastpath_restore_begin_connecting()    connects the rest while CRIU restores
  *           processes   preload/install.c           takes the sockets, and adds their epoll entries
- *           worker      fastpath_restore_check()
- *           supervisor  fastpath_verify()
- *           worker      fastpath_activate_sockets()         when the processes are about to resume
+ *           worker      fastpath_restore_wait_and_verify()
+ *           supervisor  fastpath_verify_fd_counts()
+ *           worker      fastpath_activate_restored_sockets()         when the processes are about to resume
  *
  * If both nodes have ssi_core, the sockets are hidden and created in the same way, but the worker only
  * binds and connects them. The module exports, silences, imports and activates their state together with that
@@ -33,46 +33,46 @@
 
 #include "ckpt/job.h"
 
-struct fastpath_sockets {
+struct fastpath_socket_counts {
 	unsigned int ipv4, ipv6;
 };
 
 /* Counts the connections of running processes approximately. Returns true if there are enough of them. */
-bool fastpath_is_worthwhile(const pid_t *pids, struct fastpath_sockets *n);
+bool fastpath_has_enough_connections(const pid_t *pids, struct fastpath_socket_counts *n);
 /* Loads the BPF iterator. Without it, fastpath_export_sockets() exports nothing. */
-int fastpath_load_iterator(void);
+int fastpath_load_bpf_iterator(void);
 /* Predicts whether the export hides all these fds, which ascend and which only this stopped process has. */
-bool fastpath_can_hide(pid_t pid, const int *fds, size_t n);
+bool fastpath_can_hide_fds_from_criu(pid_t pid, const int *fds, size_t n);
 /*
  * `workers` ascend, and are the members of `pids` that CRIU does not see. `connected` is false if ssi_core exports
- * the connections. It ends with fastpath_omit_sockets().
+ * the connections. It ends with fastpath_skip_exported_fds_in_scans().
  */
 int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char *dir, bool connected,
 			    char error[CKPT_ERROR_MAX]);
 
-/* Makes this process skip the exported fds when it lists fds, until fds_restrict_end(). */
-void fastpath_omit_sockets(const pid_t *pids, const char *dir);
+/* Makes this process skip the exported fds when it lists fds, until fds_iteration_filter_clear(). */
+void fastpath_skip_exported_fds_in_scans(const pid_t *pids, const char *dir);
 /*
  * Checks that the processes have no fewer fds than at the export. The comparison with CRIU's images covers the
  * ones that were not exported. Returns the number of exported fds.
  */
-int fastpath_verify(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
+int fastpath_verify_fd_counts(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
 /*
  * Puts the exported sockets into repair mode, so that they send no FIN or RST when the processes are killed.
- * The processes must not run until fastpath_unsilence_sockets(), which is also needed after an error.
+ * The processes must not run until fastpath_sockets_leave_tcp_repair(), which is also needed after an error.
  */
-int fastpath_silence_sockets(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
-void fastpath_unsilence_sockets(const pid_t *pids, const char *dir);
+int fastpath_sockets_enter_tcp_repair(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
+void fastpath_sockets_leave_tcp_repair(const pid_t *pids, const char *dir);
 
 /* Sockets that are missing later are created during the freeze. */
-void fastpath_restore_prepare(struct fastpath_sockets expected);
+void fastpath_restore_precreate_sockets(struct fastpath_socket_counts expected);
 /* Optional: waits for the image to arrive in `dir`, and works on it until the fd `until` is readable. */
-void fastpath_restore_early(const char *dir, enum ckpt_tcp tcp, int until);
-/* Validates the image. The caller must not fork with a copy of its fds until fastpath_activate_sockets(). */
-int fastpath_restore_begin(const char *dir, enum ckpt_tcp tcp, char error[CKPT_ERROR_MAX]);
+void fastpath_restore_connect_during_dump(const char *dir, enum ckpt_tcp tcp, int until);
+/* Validates the image. The caller must not fork with a copy of its fds until fastpath_activate_restored_sockets(). */
+int fastpath_restore_begin_connecting(const char *dir, enum ckpt_tcp tcp, char error[CKPT_ERROR_MAX]);
 /* Waits for the connections, and checks that every restored process has completed its part. */
-int fastpath_restore_check(char error[CKPT_ERROR_MAX]);
+int fastpath_restore_wait_and_verify(char error[CKPT_ERROR_MAX]);
 /* Takes the restored connections out of repair mode. */
-void fastpath_activate_sockets(void);
+void fastpath_activate_restored_sockets(void);
 
 #endif

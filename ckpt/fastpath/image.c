@@ -18,15 +18,15 @@
 #include "userland/lib/util/cleanup.h"
 
 static const size_t element_size[FASTPATH_SECTIONS] = {
-	[FASTPATH_PROFILE] = sizeof(struct fastpath_profile),
-	[FASTPATH_CONNECTION] = sizeof(struct fastpath_connection),
-	[FASTPATH_FD] = sizeof(struct fastpath_fd),
-	[FASTPATH_ENTRY] = sizeof(struct fastpath_entry),
-	[FASTPATH_EPOLL] = sizeof(struct fastpath_epoll),
+	[FASTPATH_PROFILE] = sizeof(struct fastpath_sockopt_set),
+	[FASTPATH_CONNECTION] = sizeof(struct fastpath_image_tcp_connection),
+	[FASTPATH_FD] = sizeof(struct fastpath_image_fd),
+	[FASTPATH_ENTRY] = sizeof(struct fastpath_image_epoll_entry),
+	[FASTPATH_EPOLL] = sizeof(struct fastpath_image_epoll_set),
 	[FASTPATH_BYTE] = 1,
 };
 
-_Static_assert(sizeof(struct fastpath_connection) == 120, "checkpoints contain this structure");
+_Static_assert(sizeof(struct fastpath_image_tcp_connection) == 120, "checkpoints contain this structure");
 
 int fastpath_image_parse(struct fastpath_image *im, const void *data, size_t size)
 {
@@ -116,11 +116,11 @@ int fastpath_image_write(const struct fastpath_image *im, const char *dir)
 
 static bool in_bytes(const struct fastpath_image *im, uint64_t offset, uint64_t len)
 {
-	return offset <= fastpath_count_connections(im, FASTPATH_BYTE) &&
-	       len <= fastpath_count_connections(im, FASTPATH_BYTE) - offset;
+	return offset <= fastpath_image_count_section_items(im, FASTPATH_BYTE) &&
+	       len <= fastpath_image_count_section_items(im, FASTPATH_BYTE) - offset;
 }
 
-static bool is_before(const struct fastpath_fd *f, int pid, int fd)
+static bool is_before(const struct fastpath_image_fd *f, int pid, int fd)
 {
 	return f->pid != pid ? f->pid < pid : f->fd < fd;
 }
@@ -135,20 +135,21 @@ static bool profile_valid(const struct fastpath_image *im, size_t i)
 
 static bool connection_valid(const struct fastpath_image *im, size_t i)
 {
-	const struct fastpath_connection *c = &im->connection[i];
+	const struct fastpath_image_tcp_connection *c = &im->connection[i];
 
-	return c->profile < fastpath_count_connections(im, FASTPATH_PROFILE) &&
-	       c->first < fastpath_count_connections(im, FASTPATH_FD) && im->fd[c->first].connection == i &&
+	return c->profile < fastpath_image_count_section_items(im, FASTPATH_PROFILE) &&
+	       c->first < fastpath_image_count_section_items(im, FASTPATH_FD) &&
+	       im->fd[c->first].connection == i &&
 	       in_bytes(im, c->queues, (uint64_t)c->state.unread + c->state.unacked);
 }
 
 static bool fd_valid(const struct fastpath_image *im, size_t i)
 {
-	const struct fastpath_fd *f = &im->fd[i];
+	const struct fastpath_image_fd *f = &im->fd[i];
 
 	return f->pid > 0 && f->fd >= 0 && (!i || is_before(f - 1, f->pid, f->fd)) &&
 	       (f->connection == FASTPATH_VISIBLE ||
-		(f->connection < fastpath_count_connections(im, FASTPATH_CONNECTION) &&
+		(f->connection < fastpath_image_count_section_items(im, FASTPATH_CONNECTION) &&
 		 im->connection[f->connection].first <= i));
 }
 
@@ -171,14 +172,14 @@ bool fastpath_image_is_valid(const struct fastpath_image *im)
 		for (size_t i = 0; i < im->header.count[section]; i++)
 			if (!valid[section](im, i))
 				return false;
-	return fastpath_count_connections(im, FASTPATH_PROFILE) <= FASTPATH_PROFILES;
+	return fastpath_image_count_section_items(im, FASTPATH_PROFILE) <= FASTPATH_PROFILES;
 }
 
 /* ---- searching ---- */
 
-size_t fastpath_image_find(const struct fastpath_image *im, int pid, int fd)
+size_t fastpath_image_find_fd_index(const struct fastpath_image *im, int pid, int fd)
 {
-	size_t low = 0, high = fastpath_count_connections(im, FASTPATH_FD);
+	size_t low = 0, high = fastpath_image_count_section_items(im, FASTPATH_FD);
 
 	while (low < high) {
 		size_t middle = low + (high - low) / 2;
@@ -191,16 +192,17 @@ size_t fastpath_image_find(const struct fastpath_image *im, int pid, int fd)
 	return low;
 }
 
-uint32_t fastpath_image_connection(const struct fastpath_image *im, int pid, int fd)
+uint32_t fastpath_image_connection_of_fd(const struct fastpath_image *im, int pid, int fd)
 {
-	const size_t i = fastpath_image_find(im, pid, fd);
+	const size_t i = fastpath_image_find_fd_index(im, pid, fd);
 
-	return i < fastpath_count_connections(im, FASTPATH_FD) && im->fd[i].pid == pid && im->fd[i].fd == fd
+	return i < fastpath_image_count_section_items(im, FASTPATH_FD) && im->fd[i].pid == pid &&
+			       im->fd[i].fd == fd
 		       ? im->fd[i].connection
 		       : FASTPATH_VISIBLE;
 }
 
-int fastpath_compare_files(int pid, int fd, int other_pid, int other_fd)
+int fastpath_kcmp_open_files(int pid, int fd, int other_pid, int other_fd)
 {
 	long order = syscall(SYS_kcmp, pid, other_pid, KCMP_FILE, fd, other_fd);
 

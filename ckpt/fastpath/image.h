@@ -16,7 +16,7 @@
 #define FASTPATH_IMAGE CKPT_FASTPATH
 #define FASTPATH_MAGIC "SSIFAST1"
 /*
- * The restore worker writes a struct fastpath_handover to this file. Each process appends one byte when it has
+ * The restore worker writes a struct fastpath_fd_handover_table to this file. Each process appends one byte when it has
  * installed its sockets and epoll entries.
  */
 #define FASTPATH_HANDOVER "fastpath.handover"
@@ -40,24 +40,24 @@ enum fastpath_section {
 	FASTPATH_SECTIONS
 };
 
-struct fastpath_header {
+struct fastpath_image_header {
 	char magic[8];
 	int64_t exported_ms; /* CLOCK_REALTIME */
 	uint64_t count[FASTPATH_SECTIONS];
 };
 
-struct fastpath_option {
+struct fastpath_sockopt {
 	uint16_t level, name;
 	uint32_t len; /* 0 in unused elements */
 	uint8_t value[FASTPATH_OPTION_SIZE];
 };
 
 /* Socket options. The connections of a server have few different sets of them. */
-struct fastpath_profile {
-	struct fastpath_option option[FASTPATH_OPTIONS];
+struct fastpath_sockopt_set {
+	struct fastpath_sockopt option[FASTPATH_OPTIONS];
 };
 
-struct fastpath_connection {
+struct fastpath_image_tcp_connection {
 	struct tcp_export_state state;
 	uint32_t profile;
 	uint32_t first;	 /* index of the first fd that refers to the socket */
@@ -65,7 +65,7 @@ struct fastpath_connection {
 };
 
 /* An fd of a process that has exported connections. They are sorted by PID and number. */
-struct fastpath_fd {
+struct fastpath_image_fd {
 	int32_t pid, fd;
 	uint32_t connection;
 	uint16_t cloexec;
@@ -73,44 +73,45 @@ struct fastpath_fd {
 };
 
 /* An epoll entry of an exported connection, with the fds that `pid` has for both. They are sorted by PID. */
-struct fastpath_entry {
+struct fastpath_image_epoll_entry {
 	int32_t pid, epoll, fd;
 	uint32_t events;
 	uint64_t data;
 };
 
 /* An epoll set, with the text that CRIU gets in place of its fdinfo. They are sorted by kcmp(2). */
-struct fastpath_epoll {
+struct fastpath_image_epoll_set {
 	int32_t pid, fd;
 	uint64_t text, len; /* a range in the bytes */
 };
 
 struct fastpath_image {
-	struct fastpath_header header;
-	const struct fastpath_profile *profile;
-	const struct fastpath_connection *connection;
-	const struct fastpath_fd *fd;
-	const struct fastpath_entry *entry;
-	const struct fastpath_epoll *epoll;
+	struct fastpath_image_header header;
+	const struct fastpath_sockopt_set *profile;
+	const struct fastpath_image_tcp_connection *connection;
+	const struct fastpath_image_fd *fd;
+	const struct fastpath_image_epoll_entry *entry;
+	const struct fastpath_image_epoll_set *epoll;
 	const char *byte;
 	void *map;
 	size_t map_size;
 };
 
-static inline size_t fastpath_count_connections(const struct fastpath_image *im, enum fastpath_section of)
+static inline size_t fastpath_image_count_section_items(const struct fastpath_image *im,
+							enum fastpath_section of)
 {
 	return im->header.count[of];
 }
 
-struct fastpath_handover {
+struct fastpath_fd_handover_table {
 	int32_t pid;  /* of the worker */
 	int32_t fd[]; /* its socket for each connection */
 };
 
-static inline size_t fastpath_handover_size(const struct fastpath_image *im)
+static inline size_t fastpath_fd_handover_table_size(const struct fastpath_image *im)
 {
-	return sizeof(struct fastpath_handover) +
-	       fastpath_count_connections(im, FASTPATH_CONNECTION) * sizeof(int32_t);
+	return sizeof(struct fastpath_fd_handover_table) +
+	       fastpath_image_count_section_items(im, FASTPATH_CONNECTION) * sizeof(int32_t);
 }
 
 /* These return 0 or -errno. fastpath_image_parse() only finds the sections in 8-byte aligned `data`. */
@@ -122,10 +123,10 @@ void fastpath_image_close(struct fastpath_image *im);
 /* Returns true if all indexes, offsets and lengths are in range, and the fds are sorted. */
 bool fastpath_image_is_valid(const struct fastpath_image *im);
 /* Returns the index of the first fd that is not before (pid, fd). It may be the number of fds. */
-size_t fastpath_image_find(const struct fastpath_image *im, int pid, int fd);
+size_t fastpath_image_find_fd_index(const struct fastpath_image *im, int pid, int fd);
 /* Returns the connection of an fd, or FASTPATH_VISIBLE. A closed image has none. */
-uint32_t fastpath_image_connection(const struct fastpath_image *im, int pid, int fd);
+uint32_t fastpath_image_connection_of_fd(const struct fastpath_image *im, int pid, int fd);
 /* Orders two open files as kcmp(2) does. Returns -1, 0 or 1, or -2 if they cannot be compared. */
-int fastpath_compare_files(int pid, int fd, int other_pid, int other_fd);
+int fastpath_kcmp_open_files(int pid, int fd, int other_pid, int other_fd);
 
 #endif

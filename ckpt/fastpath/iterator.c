@@ -16,7 +16,7 @@
 
 static struct tcp_connections *loaded;
 
-int fastpath_load_iterator(void)
+int fastpath_load_bpf_iterator(void)
 {
 	loaded = loaded ?: light_skeleton_share(tcp_connections);
 	return loaded ? 0 : -errno;
@@ -34,7 +34,7 @@ static int open_iterator(pid_t pid)
 	return link < 0 ? link : bpf_iter_create(link);
 }
 
-int export_list_fds(pid_t pid, struct export_list *fds)
+int fastpath_export_list_process_fds(pid_t pid, struct fastpath_export_buffer *fds)
 {
 	struct tcp_export some[BATCH_SIZE];
 	_close_ int list = open_iterator(pid);
@@ -47,8 +47,9 @@ int export_list_fds(pid_t pid, struct export_list *fds)
 		size_t whole = (had + (size_t)n) / sizeof(*some);
 
 		for (size_t i = 0; i < whole; i++)
-			export_append_fd(fds, &(struct export_fd){.is = some[i], .pid = pid},
-					 sizeof(struct export_fd));
+			fastpath_export_buffer_append(fds,
+						      &(struct fastpath_export_fd){.is = some[i], .pid = pid},
+						      sizeof(struct fastpath_export_fd));
 		had = (had + (size_t)n) % sizeof(*some);
 		memmove(some, some + whole, had);
 	}

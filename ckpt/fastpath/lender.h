@@ -10,30 +10,30 @@
 #include "userland/lib/util/cleanup.h"
 
 /* Keeps the pidfd of the process whose fds were duplicated last. Initialise it with LENDER. */
-struct lender {
+struct pidfd_cache {
 	pid_t pid;
 	int pidfd;
 };
 
-static inline void lender_close(struct lender *l)
+static inline void pidfd_cache_close(struct pidfd_cache *l)
 {
 	close_fd(&l->pidfd);
 }
 
-#define LENDER(name) _cleanup_(lender_close) struct lender name = {.pidfd = -1}
+#define LENDER(name) _cleanup_(pidfd_cache_close) struct pidfd_cache name = {.pidfd = -1}
 
 /* Duplicates an fd of a process. Like the function below, it returns -errno on failure. */
-static inline int lender_borrow_fd(struct lender *l, pid_t pid, int fd)
+static inline int pidfd_cache_dup_process_fd(struct pidfd_cache *l, pid_t pid, int fd)
 {
 	if (l->pid != pid || l->pidfd < 0) {
-		lender_close(l);
-		*l = (struct lender){pid, pidfd_open(pid, 0)};
+		pidfd_cache_close(l);
+		*l = (struct pidfd_cache){pid, pidfd_open(pid, 0)};
 	}
 	fd = l->pidfd < 0 ? -1 : pidfd_getfd(l->pidfd, fd, 0);
 	return fd < 0 ? -errno : fd;
 }
 
-static inline int set_int_option(int fd, int level, int name, unsigned int value)
+static inline int setsockopt_uint(int fd, int level, int name, unsigned int value)
 {
 	return setsockopt(fd, level, name, &value, sizeof(value)) < 0 ? -errno : 0;
 }

@@ -20,7 +20,7 @@
 #define INODE_BITS (1 << 20) /* sockets have consecutive inode numbers, so few of them collide */
 
 struct census {
-	struct fastpath_sockets *n;
+	struct fastpath_socket_counts *n;
 	uint8_t *seen;
 };
 
@@ -44,11 +44,11 @@ static bool has_many_fds(const pid_t *pids)
 	return n >= CONNECTIONS_MIN;
 }
 
-bool fastpath_is_worthwhile(const pid_t *pids, struct fastpath_sockets *n)
+bool fastpath_has_enough_connections(const pid_t *pids, struct fastpath_socket_counts *n)
 {
 	_free_ uint8_t *seen = has_many_fds(pids) ? calloc(INODE_BITS / 8, 1) : NULL;
 
-	*n = (struct fastpath_sockets){0};
+	*n = (struct fastpath_socket_counts){0};
 	if (!seen)
 		return false;
 	open_sockets_prepare();
@@ -69,22 +69,22 @@ static int report_unreadable(int err, char error[CKPT_ERROR_MAX])
 /* ---- the fds of each process ---- */
 
 struct range {
-	const struct fastpath_fd *from, *to;
+	const struct fastpath_image_fd *from, *to;
 };
 
 static struct range fds_of(const struct fastpath_image *im, pid_t pid)
 {
-	pid_t inner = fds_inner_pid(pid);
+	pid_t inner = process_pid_in_own_namespace(pid);
 
-	return (struct range){im->fd + fastpath_image_find(im, inner, 0),
-			      im->fd + fastpath_image_find(im, inner + 1, 0)};
+	return (struct range){im->fd + fastpath_image_find_fd_index(im, inner, 0),
+			      im->fd + fastpath_image_find_fd_index(im, inner + 1, 0)};
 }
 
 static size_t count_hidden(struct range r)
 {
 	size_t n = 0;
 
-	for (const struct fastpath_fd *f = r.from; f < r.to; f++)
+	for (const struct fastpath_image_fd *f = r.from; f < r.to; f++)
 		n += f->connection != FASTPATH_VISIBLE;
 	return n;
 }
@@ -94,14 +94,14 @@ static void restrict_to_visible(pid_t pid, struct range r)
 	_free_ int *visible = r.from < r.to ? malloc((size_t)(r.to - r.from) * sizeof(*visible)) : NULL;
 	size_t n = 0;
 
-	for (const struct fastpath_fd *f = r.from; visible && f < r.to; f++)
+	for (const struct fastpath_image_fd *f = r.from; visible && f < r.to; f++)
 		if (f->connection == FASTPATH_VISIBLE)
 			visible[n++] = f->fd;
 	if (visible)
-		fds_restrict(pid, visible, n);
+		fds_iteration_filter_set(pid, visible, n);
 }
 
-void fastpath_omit_sockets(const pid_t *pids, const char *dir)
+void fastpath_skip_exported_fds_in_scans(const pid_t *pids, const char *dir)
 {
 	_image_ im;
 
@@ -111,7 +111,7 @@ void fastpath_omit_sockets(const pid_t *pids, const char *dir)
 		restrict_to_visible(*pids, fds_of(&im, *pids));
 }
 
-int fastpath_verify(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
+int fastpath_verify_fd_counts(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
 {
 	_image_ im;
 	int err = fastpath_image_open(&im, dir);
@@ -119,9 +119,10 @@ int fastpath_verify(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MA
 
 	if (err)
 		return report_unreadable(err, error);
-	exported = count_hidden((struct range){im.fd, im.fd + fastpath_count_connections(&im, FASTPATH_FD)});
-	for (const struct fastpath_fd *f = im.fd; f < im.fd + fastpath_count_connections(&im, FASTPATH_FD);
-	     f++)
+	exported = count_hidden(
+		(struct range){im.fd, im.fd + fastpath_image_count_section_items(&im, FASTPATH_FD)});
+	for (const struct fastpath_image_fd *f = im.fd;
+	     f < im.fd + fastpath_image_count_section_items(&im, FASTPATH_FD); f++)
 		found += f->is_of_worker &&
 			 f->connection != FASTPATH_VISIBLE; /* workers have their own comparison */
 	for (; pids && *pids; pids++) {
@@ -150,14 +151,14 @@ static int each_socket(const struct fastpath_image *im, const pid_t *pids,
 	for (; pids && *pids; pids++) {
 		struct range r = fds_of(im, *pids);
 
-		for (const struct fastpath_fd *f = r.from; f < r.to; f++) {
+		for (const struct fastpath_image_fd *f = r.from; f < r.to; f++) {
 			uint32_t c = f->connection;
 			_close_ int fd = -1;
 			int err;
 
 			if (c == FASTPATH_VISIBLE || im->fd + im->connection[c].first != f)
 				continue;
-			fd = lender_borrow_fd(&l, *pids, f->fd);
+			fd = pidfd_cache_dup_process_fd(&l, *pids, f->fd);
 			err = fd < 0 ? fd : fn(fd, &im->connection[c].state);
 			first_error = first_error ?: err;
 		}
@@ -175,7 +176,7 @@ static int leave_repair(int fd, const struct tcp_export_state *s)
 	return tcp_repair_end(fd, s->flags & TCP_EXPORT_REUSEADDR);
 }
 
-int fastpath_silence_sockets(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
+int fastpath_sockets_enter_tcp_repair(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
 {
 	_image_ im;
 	int err = fastpath_image_open(&im, dir);
@@ -189,7 +190,7 @@ int fastpath_silence_sockets(const pid_t *pids, const char *dir, char error[CKPT
 	return err;
 }
 
-void fastpath_unsilence_sockets(const pid_t *pids, const char *dir)
+void fastpath_sockets_leave_tcp_repair(const pid_t *pids, const char *dir)
 {
 	_image_ im;
 

@@ -132,7 +132,7 @@ static int exchange_bytes(struct probe *p, const char *what)
 		if (send(reply.fd, &byte, 1, MSG_NOSIGNAL) != 1 || poll(&reply, 1, TIMEOUT_MS) != 1 ||
 		    read(reply.fd, &byte, 1) != 1)
 			return fail(p, -ECONNRESET, what);
-		set_int_option(reply.fd, SOL_TCP, TCP_QUICKACK, 1);
+		setsockopt_uint(reply.fd, SOL_TCP, TCP_QUICKACK, 1);
 	}
 	return 0;
 }
@@ -143,8 +143,8 @@ static int check_exported(struct probe *p)
 {
 	struct fastpath_image im;
 	bool all = fastpath_image_open(&im, IMAGES) == 0 &&
-		   fastpath_count_connections(&im, FASTPATH_CONNECTION) == CONNECTIONS - 1 &&
-		   fastpath_count_connections(&im, FASTPATH_ENTRY) == CONNECTIONS - 1;
+		   fastpath_image_count_section_items(&im, FASTPATH_CONNECTION) == CONNECTIONS - 1 &&
+		   fastpath_image_count_section_items(&im, FASTPATH_ENTRY) == CONNECTIONS - 1;
 
 	fastpath_image_close(&im);
 	return all ? 0 : fail(p, -ENOTSUP, "cannot export plain TCP connections on this kernel");
@@ -154,12 +154,13 @@ static int check_exported(struct probe *p)
 static int dump(struct probe *p)
 {
 	const pid_t pids[] = {p->job.root, 0};
-	struct criu criu;
-	int err = criu_start(&criu, &p->job, CRIU_DUMP) ?: criu_run_until_event(&criu, CRIU_ALL_STOPPED);
+	struct criu_process criu;
+	int err = criu_start_process(&criu, &p->job, CRIU_DUMP)
+			  ?: criu_run_until_notification(&criu, CRIU_ALL_STOPPED);
 
 	err = err ?: fastpath_export_sockets(pids, (pid_t[]){0}, IMAGES, true, p->job.error) ?: check_exported(p);
-	err = err ?: criu_run_until_event(&criu, CRIU_WRITTEN) ?: fastpath_silence_sockets(pids, IMAGES, p->job.error);
-	err = criu_finish_process(&criu, err);
+	err = err ?: criu_run_until_notification(&criu, CRIU_WRITTEN) ?: fastpath_sockets_enter_tcp_repair(pids, IMAGES, p->job.error);
+	err = criu_finish_or_roll_back(&criu, err);
 	if (!err)
 		waitpid(p->job.root, NULL, 0);
 	return err;
@@ -168,22 +169,22 @@ static int dump(struct probe *p)
 /* If CRIU has dumped the hidden sockets as well, it fails because their fd numbers are in use. */
 static int restore(struct probe *p)
 {
-	struct criu criu;
+	struct criu_process criu;
 	int err;
 
 	for (int i = 0; i < 3; i++)
 		p->job.pipes[i].fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-	err = criu_start(&criu, &p->job, CRIU_RESTORE)
-		      ?: fastpath_restore_begin(IMAGES, CKPT_TCP_IMAGES, p->job.error);
-	err = err ?: criu_run_until_event(&criu, CRIU_RESTORED) ?: fastpath_restore_check(p->job.error);
+	err = criu_start_process(&criu, &p->job, CRIU_RESTORE)
+		      ?: fastpath_restore_begin_connecting(IMAGES, CKPT_TCP_IMAGES, p->job.error);
+	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_wait_and_verify(p->job.error);
 	if (!err)
-		fastpath_activate_sockets();
-	return criu_finish_process(&criu, err);
+		fastpath_activate_restored_sockets();
+	return criu_finish_or_roll_back(&criu, err);
 }
 
 static int run_probe(struct probe *p)
 {
-	int err = fastpath_load_iterator();
+	int err = fastpath_load_bpf_iterator();
 
 	if (err)
 		return fail(p, err, "cannot load the BPF iterator");
@@ -210,7 +211,7 @@ static int enter_mount_namespace(const char *criu)
 	return execl(self, self, FASTPATH_PROBE_OPTION, criu, NULL);
 }
 
-int fastpath_probe(const char *criu, const char *preload, char error[CKPT_ERROR_MAX])
+int fastpath_self_test_dump_restore(const char *criu, const char *preload, char error[CKPT_ERROR_MAX])
 {
 	struct probe *p = mmap(NULL, sizeof(*p), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	struct pollfd exited = {.events = POLLIN};

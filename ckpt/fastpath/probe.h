@@ -10,6 +10,6 @@
  * The program is executed again with FASTPATH_PROBE_OPTION, which must lead back to this call. The caller is
  * left in new mount and PID namespaces, so it should exit.
  */
-int fastpath_probe(const char *criu, const char *preload, char error[CKPT_ERROR_MAX]);
+int fastpath_self_test_dump_restore(const char *criu, const char *preload, char error[CKPT_ERROR_MAX]);
 
 #endif

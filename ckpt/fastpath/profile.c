@@ -111,11 +111,11 @@ static bool is_among(const struct option_name *list, size_t n, int level, int na
 }
 
 /* Returns 0 or errno. The length is 0 after an error. */
-static int read_option(int fd, int level, int name, struct fastpath_option *o)
+static int read_option(int fd, int level, int name, struct fastpath_sockopt *o)
 {
 	socklen_t len = sizeof(o->value);
 
-	*o = (struct fastpath_option){.level = (uint16_t)level, .name = (uint16_t)name};
+	*o = (struct fastpath_sockopt){.level = (uint16_t)level, .name = (uint16_t)name};
 	if (getsockopt(fd, level, name, o->value, &len) < 0)
 		return errno;
 	o->len = len < sizeof(o->value) ? len : sizeof(o->value);
@@ -124,7 +124,7 @@ static int read_option(int fd, int level, int name, struct fastpath_option *o)
 
 static bool differs(int fd, int fresh, int level, int name)
 {
-	struct fastpath_option is, usual;
+	struct fastpath_sockopt is, usual;
 
 	if (is_among(migrated, COUNT(migrated), level, name) ||
 	    is_among(not_compared, COUNT(not_compared), level, name))
@@ -133,7 +133,7 @@ static bool differs(int fd, int fresh, int level, int name)
 	       memcmp(&is, &usual, sizeof(is)) != 0;
 }
 
-bool export_socket_profile(int fd, bool ipv6, struct fastpath_profile *p)
+bool fastpath_export_socket_options(int fd, bool ipv6, struct fastpath_sockopt_set *p)
 {
 	_close_ int fresh = socket(ipv6 ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
@@ -143,7 +143,7 @@ bool export_socket_profile(int fd, bool ipv6, struct fastpath_profile *p)
 		for (int name = 1; name <= last[i].name && (ipv6 || last[i].level != SOL_IPV6); name++)
 			if (differs(fd, fresh, last[i].level, name))
 				return false;
-	*p = (struct fastpath_profile){0};
+	*p = (struct fastpath_sockopt_set){0};
 	for (size_t i = 0; i < COUNT(migrated); i++)
 		read_option(fd, migrated[i].level, migrated[i].name, &p->option[i]);
 	return true;

@@ -28,10 +28,10 @@
 
 /* A worker runs one restore. The image stays mapped, so that the activation cannot fail to read it. */
 static struct fastpath_image image;
-static struct fastpath_handover *handover;
+static struct fastpath_fd_handover_table *handover;
 static int handover_file = -1;
 static enum ckpt_tcp connections;
-static int assign_error; /* of fastpath_restore_early() */
+static int assign_error; /* of fastpath_restore_connect_during_dump() */
 
 /* ---- unconnected sockets ---- */
 
@@ -41,7 +41,7 @@ static struct spare {
 	size_t n;
 } spare[2];
 
-void fastpath_restore_prepare(struct fastpath_sockets expected)
+void fastpath_restore_precreate_sockets(struct fastpath_socket_counts expected)
 {
 	const struct sched_param priority = {.sched_priority = CKPT_RT_PRIORITY};
 	size_t room = fastpath_make_room((size_t)expected.ipv4 + expected.ipv6);
@@ -74,14 +74,15 @@ static bool is_ipv6(size_t connection)
 /* Sockets that are left over are closed first, because the others may need their numbers. */
 static int assign_sockets(void)
 {
-	size_t n = fastpath_count_connections(&image, FASTPATH_CONNECTION), needed[2] = {0}, taken[2] = {0};
+	size_t n = fastpath_image_count_section_items(&image, FASTPATH_CONNECTION), needed[2] = {0},
+	       taken[2] = {0};
 
 	for (size_t i = 0; i < n; i++)
 		needed[is_ipv6(i)]++;
 	close_spare(&spare[0], needed[0]);
 	close_spare(&spare[1], needed[1]);
 	fastpath_make_room(n);
-	handover = malloc(fastpath_handover_size(&image));
+	handover = malloc(fastpath_fd_handover_table_size(&image));
 	if (!handover)
 		return -ENOMEM;
 	handover->pid = getpid();
@@ -98,7 +99,7 @@ static int assign_sockets(void)
 
 static int write_handover(const char *dir)
 {
-	size_t size = fastpath_handover_size(&image);
+	size_t size = fastpath_fd_handover_table_size(&image);
 	char path[PATH_MAX];
 	ssize_t n;
 
@@ -110,7 +111,7 @@ static int write_handover(const char *dir)
 
 /* ---- running a step for all connections ---- */
 
-typedef int step_fn(struct builder *b, int fd, const struct fastpath_connection *c);
+typedef int step_fn(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c);
 
 static struct {
 	step_fn *step;
@@ -124,7 +125,7 @@ static struct {
 
 static void *do_work(void *arg)
 {
-	size_t n = fastpath_count_connections(&image, FASTPATH_CONNECTION), from;
+	size_t n = fastpath_image_count_section_items(&image, FASTPATH_CONNECTION), from;
 	struct builder b;
 
 	builder_init(&b, &image);
@@ -162,7 +163,7 @@ static void join_threads(void)
 
 static size_t extra_threads(void)
 {
-	return fastpath_count_connections(&image, FASTPATH_CONNECTION) / (16 * BATCH);
+	return fastpath_image_count_section_items(&image, FASTPATH_CONNECTION) / (16 * BATCH);
 }
 
 static int finish_work(void)
@@ -213,7 +214,7 @@ static bool await_image(int watch, int until)
 }
 
 /* The threads end before this returns, because the worker's next steps fork. */
-void fastpath_restore_early(const char *dir, enum ckpt_tcp tcp, int until)
+void fastpath_restore_connect_during_dump(const char *dir, enum ckpt_tcp tcp, int until)
 {
 	/* This stays open, because closing it takes milliseconds. */
 	int watch = spare[0].n || spare[1].n ? inotify_init1(IN_CLOEXEC) : -1;
@@ -238,7 +239,7 @@ static int replace_failed_sockets(void)
 	struct builder b;
 
 	builder_init(&b, &image);
-	for (size_t i = 0; i < fastpath_count_connections(&image, FASTPATH_CONNECTION); i++) {
+	for (size_t i = 0; i < fastpath_image_count_section_items(&image, FASTPATH_CONNECTION); i++) {
 		if (handover->fd[i] >= 0)
 			continue;
 		handover->fd[i] = builder_new_socket(is_ipv6(i));
@@ -249,7 +250,7 @@ static int replace_failed_sockets(void)
 	return 0;
 }
 
-int fastpath_restore_begin(const char *dir, enum ckpt_tcp tcp, char error[CKPT_ERROR_MAX])
+int fastpath_restore_begin_connecting(const char *dir, enum ckpt_tcp tcp, char error[CKPT_ERROR_MAX])
 {
 	bool early = image.map;
 	int err = early ? 0 : load_image(dir, tcp);
@@ -265,36 +266,36 @@ int fastpath_restore_begin(const char *dir, enum ckpt_tcp tcp, char error[CKPT_E
 	err = err ?: write_handover(dir);
 	if (err) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot create %zu TCP sockets: %s%s",
-			 fastpath_count_connections(&image, FASTPATH_CONNECTION), strerror(-err),
+			 fastpath_image_count_section_items(&image, FASTPATH_CONNECTION), strerror(-err),
 			 err == -EMFILE ? "; raise the limit on open files of netd" : "");
 		return err;
 	}
-	if (work.next < fastpath_count_connections(&image, FASTPATH_CONNECTION))
+	if (work.next < fastpath_image_count_section_items(&image, FASTPATH_CONNECTION))
 		start_threads(1 + extra_threads());
 	return 0;
 }
 
 static bool all_processes_installed(void)
 {
-	size_t size = fastpath_handover_size(&image);
+	size_t size = fastpath_fd_handover_table_size(&image);
 	struct stat st;
 
-	for (size_t i = 0; i < fastpath_count_connections(&image, FASTPATH_FD); i++)
+	for (size_t i = 0; i < fastpath_image_count_section_items(&image, FASTPATH_FD); i++)
 		size += !image.fd[i].is_of_worker && (!i || image.fd[i].pid != image.fd[i - 1].pid);
 	return fstat(handover_file, &st) == 0 && (size_t)st.st_size == size;
 }
 
-static int release(struct builder *b, int fd, const struct fastpath_connection *c)
+static int release(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c)
 {
 	if (connections == CKPT_TCP_IMAGES)
 		tcp_repair_end(fd, c->state.flags & TCP_EXPORT_REUSEADDR);
 	else if (connections == CKPT_TCP_MODULE && !(c->state.flags & TCP_EXPORT_REUSEADDR))
-		set_int_option(fd, SOL_SOCKET, SO_REUSEADDR, 0); /* see builder_prepare_import() */
+		setsockopt_uint(fd, SOL_SOCKET, SO_REUSEADDR, 0); /* see builder_prepare_import() */
 	close(fd);
 	return 0;
 }
 
-int fastpath_restore_check(char error[CKPT_ERROR_MAX])
+int fastpath_restore_wait_and_verify(char error[CKPT_ERROR_MAX])
 {
 	int err = handover ? finish_work() : 0;
 
@@ -310,7 +311,7 @@ int fastpath_restore_check(char error[CKPT_ERROR_MAX])
 }
 
 /* A reference that remained here would keep a connection open after the program has closed it. */
-void fastpath_activate_sockets(void)
+void fastpath_activate_restored_sockets(void)
 {
 	if (!handover)
 		return;

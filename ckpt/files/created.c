@@ -23,7 +23,7 @@
 
 #define ANSWER_MS 5000
 
-struct created_shared *created_shared;
+struct created_files_shared_state *created_shared;
 
 static char *put_hex(char *to, const unsigned char *bytes, size_t n)
 {
@@ -35,13 +35,13 @@ static char *put_hex(char *to, const unsigned char *bytes, size_t n)
 	return to;
 }
 
-void created_key(char key[CREATED_KEY_SIZE], const void *fsid, const struct file_handle *h)
+void created_file_key_from_handle(char key[CREATED_KEY_SIZE], const void *fsid, const struct file_handle *h)
 {
 	put_hex(put_hex(key, fsid, sizeof(fsid_t)), h->f_handle, MIN(h->handle_bytes, MAX_HANDLE_SZ));
 }
 
 /* Overlayfs has handles only with AT_HANDLE_FID, which Linux before 6.5 rejects. */
-bool created_file_key_of(char key[CREATED_KEY_SIZE], int fd)
+bool created_file_key_from_fd(char key[CREATED_KEY_SIZE], int fd)
 {
 	_free_ struct file_handle *h = calloc(1, sizeof(*h) + MAX_HANDLE_SZ);
 	struct statfs fs;
@@ -53,7 +53,7 @@ bool created_file_key_of(char key[CREATED_KEY_SIZE], int fd)
 	if (name_to_handle_at(fd, "", h, &mount, AT_EMPTY_PATH | AT_HANDLE_FID) < 0 &&
 	    name_to_handle_at(fd, "", h, &mount, AT_EMPTY_PATH) < 0)
 		return false;
-	created_key(key, &fs.f_fsid, h);
+	created_file_key_from_handle(key, &fs.f_fsid, h);
 	return true;
 }
 
@@ -62,7 +62,7 @@ bool created_file_is_listed(json_t *paths, const char *path, int fd)
 	const char *listed = field_string(paths, path);
 	char key[CREATED_KEY_SIZE];
 
-	return listed && created_file_key_of(key, fd) && strcmp(key, listed) == 0;
+	return listed && created_file_key_from_fd(key, fd) && strcmp(key, listed) == 0;
 }
 
 /* The first process is skipped, because it can be PID 1 of a nested namespace. */
@@ -70,7 +70,7 @@ static pid_t find_init(const pid_t *pids)
 {
 	pid_t pid = pids && *pids ? procfs_stat(*pids).parent : 0;
 
-	while (pid > 0 && fds_inner_pid(pid) != 1)
+	while (pid > 0 && process_pid_in_own_namespace(pid) != 1)
 		pid = procfs_stat(pid).parent;
 	return pid;
 }
@@ -81,7 +81,7 @@ static bool send_request(int sock, const int *fds, int n)
 }
 
 /* json_loadfd() would read one byte per system call. */
-json_t *created_files_load(int fd)
+json_t *created_files_read_json_memfd(int fd)
 {
 	off_t size = lseek(fd, 0, SEEK_END);
 	_free_ char *text = size > 0 ? malloc((size_t)size) : NULL;
@@ -90,7 +90,7 @@ json_t *created_files_load(int fd)
 								: NULL;
 }
 
-bool created_files_store(int fd, json_t *value)
+bool created_files_write_json_memfd(int fd, json_t *value)
 {
 	_free_ char *text = json_dumps(value, JSON_COMPACT);
 
@@ -111,49 +111,50 @@ static json_t *ask(int sock)
 	do
 		n = sent ? poll(&(struct pollfd){.fd = done}, 1, ANSWER_MS) : 0;
 	while (n < 0 && errno == EINTR);
-	return n > 0 ? created_files_load(answer) : NULL;
+	return n > 0 ? created_files_read_json_memfd(answer) : NULL;
 }
 
 /*
  * An event passes through the group, ssi-tmpwatch, the connection and PID 1. Each stage shows the event before
  * the previous one stops showing it, so the stages are tested in that order.
  */
-static bool is_known_empty(const struct created_shared *s)
+static bool is_known_empty(const struct created_files_shared_state *s)
 {
 	struct pollfd stages[] = {{s->fanotify, POLLIN, 0}, {s->busy, POLLIN, 0}, {s->events, POLLIN, 0}};
 
 	return poll(stages, sizeof(stages) / sizeof(*stages), 0) == 0 && s->empty;
 }
 
-struct created created_files_read(const pid_t *pids)
+struct created_tmp_file_list created_files_query_list(const pid_t *pids)
 {
-	struct created c = {.since_ns = INT64_MAX, .incomplete = true};
+	struct created_tmp_file_list c = {.since_ns = INT64_MAX, .incomplete = true};
 	_close_ int sock = -1;
 	json_t *answer;
 
 	if (created_shared && is_known_empty(created_shared))
-		return (struct created){.since_ns = created_shared->since_ns};
+		return (struct created_tmp_file_list){.since_ns = created_shared->since_ns};
 	if (!created_shared)
-		sock = fds_duplicate(&(struct ckpt_fd){.pid = find_init(pids), .fd = CREATED_REQUEST_FD});
+		sock = fds_dup_from_process(
+			&(struct ckpt_process_fd){.pid = find_init(pids), .fd = CREATED_REQUEST_FD});
 	answer = ask(created_shared ? CREATED_REQUEST_FD : sock);
 	if (answer)
-		c = (struct created){field_int(answer, "since"),
-				     json_incref(json_object_get(answer, "paths")),
-				     field_true(answer, "incomplete")};
+		c = (struct created_tmp_file_list){field_int(answer, "since"),
+						   json_incref(json_object_get(answer, "paths")),
+						   field_true(answer, "incomplete")};
 	json_decref(answer);
 	return c;
 }
 
-void created_files_add(json_t *paths)
+void created_files_add_paths(json_t *paths)
 {
 	_close_ int list = created_shared && json_array_size(paths) ? memfd_create("created", MFD_CLOEXEC)
 								    : -1;
 
-	if (list >= 0 && created_files_store(list, paths))
+	if (list >= 0 && created_files_write_json_memfd(list, paths))
 		send_request(CREATED_REQUEST_FD, &list, 1);
 }
 
-const char *created_files_app_name(void)
+const char *created_files_get_app_name(void)
 {
 	return created_shared ? created_shared->app : "";
 }

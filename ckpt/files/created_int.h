@@ -20,7 +20,7 @@
 #define CREATED_REQUEST_FD 5
 
 /* Memory that PID 1 shares with the workers that it forks. */
-struct created_shared {
+struct created_files_shared_state {
 	char app[NAME_MAX + 1];
 	int64_t since_ns;
 	int fanotify, busy, events; /* the fds from ssi-tmpwatch and the connection to it, or -1 */
@@ -28,16 +28,16 @@ struct created_shared {
 		empty; /* the list is empty and complete, and PID 1 has processed every event that it has read */
 };
 
-extern struct created_shared *created_shared; /* NULL outside PID 1 and the workers */
+extern struct created_files_shared_state *created_shared; /* NULL outside PID 1 and the workers */
 
 /* A key identifies a file by its file system and its handle. Unlike an inode number, it is not reused. */
 #define CREATED_KEY_SIZE (2 * (sizeof(fsid_t) + MAX_HANDLE_SZ) + 1)
 
-void created_key(char key[CREATED_KEY_SIZE], const void *fsid, const struct file_handle *h);
-bool created_file_key_of(char key[CREATED_KEY_SIZE], int fd);
+void created_file_key_from_handle(char key[CREATED_KEY_SIZE], const void *fsid, const struct file_handle *h);
+bool created_file_key_from_fd(char key[CREATED_KEY_SIZE], int fd);
 
 /* Read or write one JSON value as the whole content of a memfd. */
-json_t *created_files_load(int fd);
-bool created_files_store(int fd, json_t *value);
+json_t *created_files_read_json_memfd(int fd);
+bool created_files_write_json_memfd(int fd, json_t *value);
 
 #endif

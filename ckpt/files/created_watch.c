@@ -74,7 +74,7 @@ static bool watch_directory(int fd, const char *path)
 		return false;
 	if (whole_root(&fs.f_fsid))
 		return true;
-	return created_file_key_of(key, fd) &&
+	return created_file_key_from_fd(key, fd) &&
 	       fanotify_mark(created_shared->fanotify, FAN_MARK_ADD, EVENTS, fd, NULL) == 0 &&
 	       json_object_set_new(list.dirs, key, json_string(path)) == 0;
 }
@@ -85,7 +85,7 @@ static void watch_root(struct root *r)
 	_close_ int fd = open(r->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
 	struct statfs fs;
 
-	if (fd < 0 || !runfiles_is_local(fd) || fstatfs(fd, &fs) < 0)
+	if (fd < 0 || !runtime_file_is_on_local_fs(fd) || fstatfs(fd, &fs) < 0)
 		return;
 	r->fsid = fs.f_fsid;
 	r->whole = fs.f_type == TMPFS_MAGIC &&
@@ -117,7 +117,7 @@ static bool path_of_event(struct fanotify_event_info_fid *info, char path[PATH_M
 	if (r) {
 		dir = path_by_handle(r, h, found) ? found : NULL;
 	} else {
-		created_key(key, &info->fsid, h);
+		created_file_key_from_handle(key, &info->fsid, h);
 		dir = field_string(list.dirs, key);
 	}
 	return dir && snprintf(path, PATH_MAX, "%s/%s", dir, name) < PATH_MAX;
@@ -163,7 +163,7 @@ static void prune(void)
 /* CRIU runs in the same namespace, and its files belong to the node. */
 static bool is_tracked_place(const char *path)
 {
-	return runfiles_relative_path(path) && strncmp(path, "/run/netssi/", 12) != 0 &&
+	return runtime_file_path_below_tmp_dir(path) && strncmp(path, "/run/netssi/", 12) != 0 &&
 	       strncmp(path, "/run/criu", 9) != 0;
 }
 
@@ -177,7 +177,7 @@ static bool add_path(const char *path, const char *expected)
 	_close_ int above = safe_path_above(path, &last, false);
 	_close_ int fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	char key[CREATED_KEY_SIZE];
-	bool known = fd >= 0 && created_file_key_of(key, fd);
+	bool known = fd >= 0 && created_file_key_from_fd(key, fd);
 
 	if (fd < 0 || (known && expected && strcmp(key, expected) != 0))
 		return false;
@@ -237,7 +237,7 @@ static void handle_event(struct fanotify_event_metadata *event)
 	}
 	if (!path_of_event(name, path) || !is_tracked_place(path))
 		return;
-	created_key(key, &file->fsid, (struct file_handle *)file->handle);
+	created_file_key_from_handle(key, &file->fsid, (struct file_handle *)file->handle);
 	if (add_path(path, key) && event->mask & FAN_ONDIR &&
 	    (event->mask & FAN_MOVED_TO || !whole_root(&name->fsid)))
 		add_entries(path, 0);
@@ -248,7 +248,7 @@ static void handle_event(struct fanotify_event_metadata *event)
 /* ---- the connection to ssi-tmpwatch ---- */
 
 /* Without a reader, the group would only collect events. */
-static void disconnect(struct created_shared *s)
+static void disconnect(struct created_files_shared_state *s)
 {
 	list.incomplete = true;
 	close_fd(&s->fanotify);
@@ -257,7 +257,7 @@ static void disconnect(struct created_shared *s)
 	s->fanotify = s->busy = s->events = -1;
 }
 
-static void connect_to_watcher(struct created_shared *s)
+static void connect_to_watcher(struct created_files_shared_state *s)
 {
 	int fds[TMPWATCH_FDS];
 
@@ -322,7 +322,7 @@ static void add_restored(const char *path)
 
 static void add_requested(int from)
 {
-	json_t *paths = created_files_load(from), *path;
+	json_t *paths = created_files_read_json_memfd(from), *path;
 	size_t i;
 
 	json_array_foreach(paths, i, path) add_restored(json_string_value(path));
@@ -337,7 +337,7 @@ static void answer(int to)
 	prune();
 	o = json_pack("{sI sO sb}", "since", (json_int_t)created_shared->since_ns, "paths", list.paths,
 		      "incomplete", list.incomplete || !current);
-	created_files_store(to, o);
+	created_files_write_json_memfd(to, o);
 	json_decref(o);
 }
 
@@ -358,7 +358,7 @@ static void handle_request(int sock)
 
 /* ---- entry points ---- */
 
-void created_watch_serve(struct pollfd polls[CREATED_POLLS])
+void created_files_watcher_handle_events(struct pollfd polls[CREATED_POLLS])
 {
 	if (!polls[0].revents && !polls[1].revents)
 		return;
@@ -371,9 +371,9 @@ void created_watch_serve(struct pollfd polls[CREATED_POLLS])
 	polls[0].fd = created_shared->events;
 }
 
-void created_watch_start(const char *app, struct pollfd polls[CREATED_POLLS])
+void created_files_watcher_start(const char *app, struct pollfd polls[CREATED_POLLS])
 {
-	struct created_shared *s =
+	struct created_files_shared_state *s =
 		mmap(NULL, sizeof(*s), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	int ends[2];
 

@@ -6,26 +6,27 @@
 #include "ckpt/proc/refusal.h"
 
 /*
- * locks.c. check_lease() refuses an fd with a lease. check_add_locks() adds the fd's locks to `file`, an
- * entry of ckpt_list_needed_files(), or NULL if the file is not listed.
+ * locks.c. check_refuse_file_lease() refuses an fd with a lease. target_require_file_locks() adds the fd's locks to `file`, an
+ * entry of ckpt_list_target_requirements(), or NULL if the file is not listed.
  */
-void check_lease(struct check *c, const struct ckpt_fd *f);
+void check_refuse_file_lease(struct migration_check *c, const struct ckpt_process_fd *f);
 
-void check_add_locks(json_t *file, const struct ckpt_fd *f);
+void target_require_file_locks(json_t *file, const struct ckpt_process_fd *f);
 
 /*
  * watches.c. check_for_each_watched_file() calls fn for each file that the inotify or fanotify fd watches. The path
- * of a directory ends with a slash. watches_deleted_file() considers only a tmpfs, where CRIU needs a path.
+ * of a directory ends with a slash. check_is_watching_deleted_file() considers only a tmpfs, where CRIU needs a path.
  */
-void check_for_each_watched_file(const struct ckpt_fd *f, void (*fn)(void *arg, const char *path), void *arg);
-bool watches_deleted_file(const struct ckpt_fd *f);
+void check_for_each_watched_file(const struct ckpt_process_fd *f, void (*fn)(void *arg, const char *path),
+				 void *arg);
+bool check_is_watching_deleted_file(const struct ckpt_process_fd *f);
 
 /* mounts.c */
-void check_app_mounts(struct check *c);
+void check_app_mounts_migratable(struct migration_check *c);
 
-/* links.c. check_link() checks a single file; `arg` is the struct check. */
-void check_links(struct check *c);
+/* links.c. check_hardlinked_deleted_file() checks a single file; `arg` is the struct migration_check. */
+void check_all_hardlinked_deleted_files(struct migration_check *c);
 
-void check_link(void *arg, const struct ckpt_file *f);
+void check_hardlinked_deleted_file(void *arg, const struct ckpt_used_file *f);
 
 #endif

@@ -24,7 +24,7 @@
 #define STEP_US	    5000
 
 static struct {
-	struct task_lock *lock;
+	struct task_file_lock *lock;
 	pid_t *owner; /* the host PID for each lock */
 	size_t n;
 } selected;
@@ -48,7 +48,7 @@ static bool is_exclusive(json_t *dirs, const char *path)
 	return false;
 }
 
-void handover_omit_locks(json_t *dirs, json_t *files)
+void lock_handover_omit_from_target_check(json_t *dirs, json_t *files)
 {
 	const char *path;
 	json_t *file;
@@ -60,14 +60,14 @@ void handover_omit_locks(json_t *dirs, json_t *files)
 	}
 }
 
-static void keep_exclusive(json_t *dirs, pid_t pid, const struct task_lock *all, size_t n)
+static void keep_exclusive(json_t *dirs, pid_t pid, const struct task_file_lock *all, size_t n)
 {
-	const pid_t inner = fds_inner_pid(pid);
+	const pid_t inner = process_pid_in_own_namespace(pid);
 	char path[PATH_MAX];
 
 	for (size_t i = 0, count; i < n; i += count) {
-		count = task_locks_of_fd(all + i, n - i);
-		if (all[i].pid != inner || !is_exclusive(dirs, task_lock_path(pid, &all[i], path)))
+		count = task_file_locks_count_same_fd(all + i, n - i);
+		if (all[i].pid != inner || !is_exclusive(dirs, task_file_lock_path(pid, &all[i], path)))
 			continue;
 		for (size_t k = 0; k < count && selected.n < n; k++) {
 			selected.owner[selected.n] = pid;
@@ -81,19 +81,20 @@ static int put_selected(FILE *to, const void *unused)
 	return fwrite(selected.lock, sizeof(*selected.lock), selected.n, to) == selected.n ? 0 : -EIO;
 }
 
-int handover_select_locks(json_t *dirs, const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
+int lock_handover_select_locks(json_t *dirs, const pid_t *pids, const char *images,
+			       char error[CKPT_ERROR_MAX])
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	_free_ struct task_lock *all = NULL;
+	_free_ struct task_file_lock *all = NULL;
 	size_t n;
-	int err = task_locks_load(dir, CRIU_LOCKS_NAME, &all, &n);
+	int err = task_file_locks_load_image(dir, CRIU_LOCKS_NAME, &all, &n);
 
 	selected.n = 0;
 	selected.lock = must(reallocarray(selected.lock, n + 1, sizeof(*selected.lock)));
 	selected.owner = must(reallocarray(selected.owner, n + 1, sizeof(*selected.owner)));
 	for (; !err && *pids; pids++)
 		keep_exclusive(dirs, *pids, all, n);
-	err = err ?: criu_image_replace(dir, LOCKS_HANDED_FILE, put_selected, NULL);
+	err = err ?: criu_image_replace_file(dir, LOCKS_HANDED_FILE, put_selected, NULL);
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot list the locks in the --exclusive directories: %s",
 			 strerror(-err));
@@ -110,7 +111,8 @@ static int write_back(const char *dir, char error[CKPT_ERROR_MAX])
 {
 	_close_ int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct stat st;
-	const int err = fd < 0 || fstat(fd, &st) < 0 || (!app_volume_contains(st.st_dev) && syncfs(fd) < 0)
+	const int err = fd < 0 || fstat(fd, &st) < 0 ||
+					(!app_volume_is_on_device(st.st_dev) && syncfs(fd) < 0)
 				? -errno
 				: 0;
 
@@ -120,7 +122,7 @@ static int write_back(const char *dir, char error[CKPT_ERROR_MAX])
 	return err;
 }
 
-int handover_flush_files(json_t *dirs, char error[CKPT_ERROR_MAX])
+int lock_handover_flush_cached_data(json_t *dirs, char error[CKPT_ERROR_MAX])
 {
 	int err = 0;
 
@@ -129,9 +131,9 @@ int handover_flush_files(json_t *dirs, char error[CKPT_ERROR_MAX])
 	return err;
 }
 
-int handover_release_locks(json_t *dirs, int criu_socket, char error[CKPT_ERROR_MAX])
+int lock_handover_release_locks(json_t *dirs, int criu_socket, char error[CKPT_ERROR_MAX])
 {
-	int err = handover_flush_files(dirs, error);
+	int err = lock_handover_flush_cached_data(dirs, error);
 
 	if (err)
 		return err;
@@ -164,23 +166,23 @@ static int attach(pid_t pid)
 	return TEMP_FAILURE_RETRY(waitpid(pid, NULL, __WALL)) < 0 ? -errno : 0;
 }
 
-static int take_back(pid_t pid, const struct task_lock *lock, int64_t deadline)
+static int take_back(pid_t pid, const struct task_file_lock *lock, int64_t deadline)
 {
-	struct remote r = {.tid = pid};
+	struct tracee_syscall_context r = {.tid = pid};
 	int err = attach(pid), late;
 
 	if (err)
 		return err;
-	while ((err = task_lock_set(&r, lock, lock->type)) == -EAGAIN && monotonic_ms() < deadline)
+	while ((err = task_file_lock_set(&r, lock, lock->type)) == -EAGAIN && monotonic_ms() < deadline)
 		usleep(STEP_US);
-	late = remote_detach(&r);
+	late = tracee_restore_saved_state(&r);
 	/* A killed process cannot be detached, and its parent learns of the exit only after its tracer. */
 	if (ptrace(PTRACE_DETACH, pid, 0L, 0L) < 0)
 		waitpid(pid, NULL, __WALL);
 	return err ?: late;
 }
 
-int handover_reacquire_locks(char error[CKPT_ERROR_MAX])
+int lock_handover_reacquire_locks(char error[CKPT_ERROR_MAX])
 {
 	const int64_t deadline = monotonic_ms() + CONFLICT_MS;
 	char path[PATH_MAX];
@@ -190,8 +192,8 @@ int handover_reacquire_locks(char error[CKPT_ERROR_MAX])
 		err = take_back(selected.owner[i], &selected.lock[i], deadline);
 		if (err)
 			snprintf(error, CKPT_ERROR_MAX, "the lock on %.800s could not be taken back: %s",
-				 task_lock_path(selected.owner[i], &selected.lock[i], path),
-				 task_lock_error(err));
+				 task_file_lock_path(selected.owner[i], &selected.lock[i], path),
+				 task_file_lock_strerror(err));
 	}
 	return err;
 }

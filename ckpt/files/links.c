@@ -41,29 +41,29 @@ static bool is_safe(const char *name)
 	return stat(*at ? at : "/", &st) == 0 && !(st.st_mode & (S_IWGRP | S_IWOTH));
 }
 
-void check_link(void *arg, const struct ckpt_file *f)
+void check_hardlinked_deleted_file(void *arg, const struct ckpt_used_file *f)
 {
 	char name[PATH_MAX], stored[PATH_MAX];
 
 	snprintf(name, sizeof(name), "%s", f->name);
-	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || !check_strip_deleted_suffix(name))
+	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || !files_strip_deleted_suffix(name))
 		return;
 	if (image_in_overlay(name)) /* the image keeps its link, and CRIU cannot add another */
-		check_add_refusal(
+		migration_check_add_refusal(
 			arg, f->pid, f->fd, name,
 			"this file of the image was deleted or replaced while the program was using it",
 			"make the program close it, or change the file before the program starts");
 	else if (!is_safe(image_node_path(name, stored)))
-		check_add_refusal(
+		migration_check_add_refusal(
 			arg, f->pid, f->fd, name,
 			"this deleted file has other hard links, and its former directory is writable by "
 			"users other than root",
 			"remove its other hard links, or make the program close it");
 }
 
-void check_links(struct check *c)
+void check_all_hardlinked_deleted_files(struct migration_check *c)
 {
-	files_for_each(c->pids, check_link, c);
+	files_for_each_used_by_pids(c->pids, check_hardlinked_deleted_file, c);
 }
 
 /* ---- links left by a killed CRIU ---- */
@@ -105,18 +105,18 @@ static void clean_parent_dir(struct left *l, const char *link)
 	DIR *d = NULL;
 
 	snprintf(name, sizeof(name), "%s", link);
-	if (!check_strip_deleted_suffix(name))
+	if (!files_strip_deleted_suffix(name))
 		return;
 	while (!d) {
 		*strrchr(name, '/') = '\0';
-		if (!check_in_data_dirs(l->data, name))
+		if (!files_is_in_data_dirs(l->data, name))
 			return;
 		d = open_inside(l->pid, name);
 	}
 	remove_links(d);
 }
 
-static void clean_for_fd(void *arg, const struct ckpt_fd *f)
+static void clean_for_fd(void *arg, const struct ckpt_process_fd *f)
 {
 	struct left *l = arg;
 
@@ -125,9 +125,9 @@ static void clean_for_fd(void *arg, const struct ckpt_fd *f)
 		clean_parent_dir(l, f->link);
 }
 
-void ckpt_links_remove(const pid_t *pids, char *const *data)
+void ckpt_remove_criu_link_remap_files(const pid_t *pids, char *const *data)
 {
-	_fds_snapshot_ *snapshot = data && *data ? fds_snapshot(pids) : NULL;
+	_fds_snapshot_ *snapshot = data && *data ? fds_snapshot_begin(pids) : NULL;
 	struct left l = {.data = data};
 
 	if (data && *data)

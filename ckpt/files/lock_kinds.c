@@ -13,7 +13,7 @@
 #include "userland/lib/util/cleanup.h"
 
 struct locks {
-	struct task_lock *list;
+	struct task_file_lock *list;
 	size_t n;
 };
 
@@ -21,9 +21,9 @@ struct locks {
  * `locks` are those of one fd. Only a lock that belongs to the open file is also listed for a duplicate in another
  * process. Returns true if a lock was corrected.
  */
-static bool correct_fd(pid_t pid, struct task_lock *locks, size_t n)
+static bool correct_fd(pid_t pid, struct task_file_lock *locks, size_t n)
 {
-	_close_ int fd = fds_duplicate(&(struct ckpt_fd){.pid = pid, .fd = locks->fd});
+	_close_ int fd = fds_dup_from_process(&(struct ckpt_process_fd){.pid = pid, .fd = locks->fd});
 	_procfs_ struct procfs info = {0};
 	struct file_lock listed;
 	bool any = false;
@@ -36,7 +36,7 @@ static bool correct_fd(pid_t pid, struct task_lock *locks, size_t n)
 	while (procfs_next_line(&info)) {
 		if (!strstr(info.line, "POSIX") || !file_lock_parse(info.line, &listed))
 			continue;
-		for (struct task_lock *l = locks; l < locks + n; l++) {
+		for (struct task_file_lock *l = locks; l < locks + n; l++) {
 			if (l->kind == LOCK_KIND_POSIX && l->start == listed.start &&
 			    l->length == listed.len) {
 				l->kind = LOCK_KIND_OFD;
@@ -48,13 +48,13 @@ static bool correct_fd(pid_t pid, struct task_lock *locks, size_t n)
 	return any;
 }
 
-static bool correct_process(pid_t pid, struct task_lock *all, size_t n)
+static bool correct_process(pid_t pid, struct task_file_lock *all, size_t n)
 {
-	const pid_t inner = fds_inner_pid(pid);
+	const pid_t inner = process_pid_in_own_namespace(pid);
 	bool any = false;
 
 	for (size_t i = 0, count; i < n; i += count) {
-		count = task_locks_of_fd(all + i, n - i);
+		count = task_file_locks_count_same_fd(all + i, n - i);
 		any |= all[i].pid == inner && correct_fd(pid, all + i, count);
 	}
 	return any;
@@ -63,34 +63,34 @@ static bool correct_process(pid_t pid, struct task_lock *all, size_t n)
 static int put_locks(FILE *to, const void *arg)
 {
 	const struct locks *all = arg;
-	int err = criu_image_put_head(to, CRIU_IMAGE_LOCKS);
-	struct criu_rpc m = {0};
+	int err = criu_image_write_magic(to, CRIU_IMAGE_LOCKS);
+	struct protobuf_writer m = {0};
 
-	for (const struct task_lock *l = all->list; !err && l < all->list + all->n; l++) {
+	for (const struct task_file_lock *l = all->list; !err && l < all->list + all->n; l++) {
 		m.len = 0;
-		rpc_put_int(&m, LOCK_KIND, (uint64_t)l->kind);
-		rpc_put_int(&m, LOCK_TYPE, (uint64_t)l->type);
-		rpc_put_int(&m, LOCK_PID, (uint64_t)l->pid);
-		rpc_put_int(&m, LOCK_FD, (uint64_t)l->fd);
-		rpc_put_int(&m, LOCK_START, (uint64_t)l->start);
-		rpc_put_int(&m, LOCK_LENGTH, (uint64_t)l->length);
-		err = criu_image_put_entry(to, m.data, m.len);
+		protobuf_put_varint(&m, LOCK_KIND, (uint64_t)l->kind);
+		protobuf_put_varint(&m, LOCK_TYPE, (uint64_t)l->type);
+		protobuf_put_varint(&m, LOCK_PID, (uint64_t)l->pid);
+		protobuf_put_varint(&m, LOCK_FD, (uint64_t)l->fd);
+		protobuf_put_varint(&m, LOCK_START, (uint64_t)l->start);
+		protobuf_put_varint(&m, LOCK_LENGTH, (uint64_t)l->length);
+		err = criu_image_write_entry(to, m.data, m.len);
 	}
 	return err;
 }
 
-int lock_kinds_correct(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
+int nfs_ofd_locks_fix_type_in_image(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	_free_ struct task_lock *all = NULL;
+	_free_ struct task_file_lock *all = NULL;
 	bool any = false;
 	size_t n;
-	int err = task_locks_load(dir, CRIU_LOCKS_NAME, &all, &n);
+	int err = task_file_locks_load_image(dir, CRIU_LOCKS_NAME, &all, &n);
 
 	for (; !err && n && *pids; pids++)
 		any |= correct_process(*pids, all, n);
 	if (any)
-		err = criu_image_replace(dir, CRIU_LOCKS_NAME, put_locks, &(struct locks){all, n});
+		err = criu_image_replace_file(dir, CRIU_LOCKS_NAME, put_locks, &(struct locks){all, n});
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot record the file locks: %s", strerror(-err));
 	return err;

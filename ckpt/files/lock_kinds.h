@@ -11,6 +11,6 @@
 #include "ckpt/error.h"
 
 /* Corrects CRIU's image of locks while the processes are frozen. Returns 0, or -errno with a message. */
-int lock_kinds_correct(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
+int nfs_ofd_locks_fix_type_in_image(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
 
 #endif

@@ -27,7 +27,7 @@
 
 /* ---- before the freeze ---- */
 
-static FILE *open_info(const struct ckpt_fd *f)
+static FILE *open_info(const struct ckpt_process_fd *f)
 {
 	char path[64];
 
@@ -35,7 +35,7 @@ static FILE *open_info(const struct ckpt_fd *f)
 	return fopen(path, "re");
 }
 
-void check_add_locks(json_t *file, const struct ckpt_fd *f)
+void target_require_file_locks(json_t *file, const struct ckpt_process_fd *f)
 {
 	json_t *all = json_object_get(file, "locks") ? json_incref(json_object_get(file, "locks"))
 						     : json_array();
@@ -53,14 +53,14 @@ void check_add_locks(json_t *file, const struct ckpt_fd *f)
 	json_decref(all);
 }
 
-void check_lease(struct check *c, const struct ckpt_fd *f)
+void check_refuse_file_lease(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	FILE *info = open_info(f);
 	char line[512];
 
 	while (info && fgets(line, sizeof(line), info))
 		if (strncmp(line, "lock:", 5) == 0 && strstr(line, "LEASE"))
-			check_add_fd_refusal(
+			migration_check_add_fd_refusal(
 				c, f, "a file lease (F_SETLEASE) cannot be migrated",
 				"restart the application without --calls all; it then runs without leases");
 	if (info)
@@ -71,7 +71,7 @@ void check_lease(struct check *c, const struct ckpt_fd *f)
 
 struct image {
 	unsigned char *data;
-	struct rpc_reader messages;
+	struct protobuf_reader messages;
 };
 
 static void image_free(struct image *i)
@@ -90,14 +90,14 @@ static int image_open(struct image *i, int dir, const char *name, uint32_t kind)
 	err = criu_image_load(dir, name, &i->data, &size);
 	if (err)
 		return err;
-	i->messages = (struct rpc_reader){i->data, i->data + size};
-	return criu_image_begin(&i->messages, kind);
+	i->messages = (struct protobuf_reader){i->data, i->data + size};
+	return criu_image_check_and_skip_magic(&i->messages, kind);
 }
 
 /* Index entry. It maps a file ID to its image entry, or an fd number to its file ID. */
 struct known {
 	uint64_t number, file;
-	struct rpc_reader entry; /* valid while the image is loaded */
+	struct protobuf_reader entry; /* valid while the image is loaded */
 };
 
 struct index {
@@ -126,14 +126,14 @@ static int by_number(const void *a, const void *b)
 	return (x->number > y->number) - (x->number < y->number);
 }
 
-static void index_messages(struct index *index, struct rpc_reader messages, unsigned int number,
+static void index_messages(struct index *index, struct protobuf_reader messages, unsigned int number,
 			   unsigned int file)
 {
-	struct rpc_reader m;
+	struct protobuf_reader m;
 
 	index->n = 0;
 	while (criu_image_next_entry(&messages, &m) > 0) {
-		struct known k = {criu_read_field(m, number).value, criu_read_field(m, file).value, m};
+		struct known k = {protobuf_get_field(m, number).value, protobuf_get_field(m, file).value, m};
 
 		index->list = grow(index->list, &index->size, index->n * sizeof(k), sizeof(k));
 		index->list[index->n++] = k;
@@ -156,7 +156,7 @@ static const struct known *find(const struct index *index, uint64_t number)
 static void open_process(struct opened *o, uint64_t pid)
 {
 	_image_ ids = {0}, fds = {0};
-	struct rpc_reader m;
+	struct protobuf_reader m;
 	char image[64];
 
 	if (o->pid == pid)
@@ -167,7 +167,7 @@ static void open_process(struct opened *o, uint64_t pid)
 	if (image_open(&ids, o->dir, image, CRIU_IMAGE_IDS) < 0 ||
 	    criu_image_next_entry(&ids.messages, &m) <= 0)
 		return;
-	snprintf(image, sizeof(image), "fdinfo-%u.img", (unsigned int)criu_read_field(m, IDS_FILES).value);
+	snprintf(image, sizeof(image), "fdinfo-%u.img", (unsigned int)protobuf_get_field(m, IDS_FILES).value);
 	if (image_open(&fds, o->dir, image, CRIU_IMAGE_FDINFO) == 0)
 		index_messages(&o->fds, fds.messages, FD_NUMBER, FD_ID);
 }
@@ -176,13 +176,13 @@ static void open_process(struct opened *o, uint64_t pid)
 static bool name_of(struct opened *o, uint64_t pid, uint64_t fd, char name[PATH_MAX])
 {
 	const struct known *k;
-	struct rpc_reader text;
+	struct protobuf_reader text;
 
 	open_process(o, pid);
 	k = find(&o->fds, fd);
 	k = k ? find(&o->files, k->file) : NULL;
-	text = k ? criu_read_field(criu_read_field(k->entry, ENTRY_FILE).bytes, FILE_NAME).bytes
-		 : (struct rpc_reader){0};
+	text = k ? protobuf_get_field(protobuf_get_field(k->entry, ENTRY_FILE).bytes, FILE_NAME).bytes
+		 : (struct protobuf_reader){0};
 	return text.at && snprintf(name, PATH_MAX, "%.*s", (int)(text.end - text.at), text.at) < PATH_MAX;
 }
 
@@ -198,13 +198,13 @@ static int defer_locks(int dir, char error[CKPT_ERROR_MAX])
 	return -EIO;
 }
 
-int ckpt_check_locks_available(const char *images, char error[CKPT_ERROR_MAX])
+int ckpt_check_file_locks_available(const char *images, char error[CKPT_ERROR_MAX])
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_cleanup_(opened_free) struct opened o = {.dir = dir};
 	_image_ locks = {0};
 	char name[PATH_MAX];
-	struct rpc_reader m;
+	struct protobuf_reader m;
 
 	if (faccessat(dir, LOCKS_HANDED_FILE, F_OK, 0) == 0)
 		return defer_locks(dir, error);
@@ -215,12 +215,12 @@ int ckpt_check_locks_available(const char *images, char error[CKPT_ERROR_MAX])
 		return 0;
 	index_messages(&o.files, o.files_image.messages, ENTRY_ID, ENTRY_ID);
 	while (criu_image_next_entry(&locks.messages, &m) > 0) {
-		struct file_lock l = {.whole = criu_read_field(m, LOCK_KIND).value & LOCK_KIND_FLOCK,
-				      .write = criu_read_field(m, LOCK_TYPE).value == F_WRLCK,
-				      .start = (int64_t)criu_read_field(m, LOCK_START).value,
-				      .len = (int64_t)criu_read_field(m, LOCK_LENGTH).value};
+		struct file_lock l = {.whole = protobuf_get_field(m, LOCK_KIND).value & LOCK_KIND_FLOCK,
+				      .write = protobuf_get_field(m, LOCK_TYPE).value == F_WRLCK,
+				      .start = (int64_t)protobuf_get_field(m, LOCK_START).value,
+				      .len = (int64_t)protobuf_get_field(m, LOCK_LENGTH).value};
 
-		if (!name_of(&o, criu_read_field(m, LOCK_PID).value, criu_read_field(m, LOCK_FD).value,
+		if (!name_of(&o, protobuf_get_field(m, LOCK_PID).value, protobuf_get_field(m, LOCK_FD).value,
 			     name) ||
 		    !file_lock_taken(name, &l))
 			continue;

@@ -77,7 +77,7 @@ static const char *home_tmpfs_key(json_t *app)
 	return NULL;
 }
 
-static void compare_mounts(struct check *c, pid_t pid)
+static void compare_mounts(struct migration_check *c, pid_t pid)
 {
 	json_t *app = read_mounts(pid), *node = read_mounts(0), *at;
 	const char *key, *names = home_tmpfs_key(app);
@@ -88,8 +88,8 @@ static void compare_mounts(struct check *c, pid_t pid)
 
 		if (json_object_get(node, key) || is_ours(path, key, names) || sandbox_has_mount(path))
 			continue;
-		if (!check_in_data_dirs(c->data, path)) /* check_mounts() reports those */
-			check_add_refusal(c, pid, -1, path, OWN_MOUNT, REMEDY);
+		if (!files_is_in_data_dirs(c->data, path)) /* check_mounts_below_data_dirs() reports those */
+			migration_check_add_refusal(c, pid, -1, path, OWN_MOUNT, REMEDY);
 	}
 	json_decref(node);
 	json_decref(app);
@@ -114,15 +114,16 @@ static bool has_own_proc(pid_t pid)
 	return stat(own, &a) < 0 || (stat(first, &b) == 0 && a.st_ino == b.st_ino);
 }
 
-static void refuse_unmounted(struct check *c, const char *path)
+static void refuse_unmounted(struct migration_check *c, const char *path)
 {
-	check_add_refusal(c, *c->pids, -1, path,
-			  "the program has unmounted or covered this file system, which a migration needs",
-			  "make the program leave it mounted, or restart the application on the target node");
+	migration_check_add_refusal(
+		c, *c->pids, -1, path,
+		"the program has unmounted or covered this file system, which a migration needs",
+		"make the program leave it mounted, or restart the application on the target node");
 }
 
 /* The dump runs in the application's mount namespace, where it also writes the images. */
-static void check_needed_mounts(struct check *c)
+static void check_needed_mounts(struct migration_check *c)
 {
 	static const char *const of_node[] = {"/dev", "/run"};
 	const pid_t init = *c->pids;
@@ -137,7 +138,7 @@ static void check_needed_mounts(struct check *c)
 		refuse_unmounted(c, CKPT_SHM); /* the node's objects would be copied */
 }
 
-void check_app_mounts(struct check *c)
+void check_app_mounts_migratable(struct migration_check *c)
 {
 	if (image_root.file) /* the program lacks the capability to mount */
 		return;
@@ -147,10 +148,10 @@ void check_app_mounts(struct check *c)
 	check_needed_mounts(c);
 }
 
-int ckpt_mounts_recheck(const pid_t *pids, char error[CKPT_ERROR_MAX])
+int ckpt_check_no_new_mounts(const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
 	struct pollfd changed = {.fd = watch, .events = POLLPRI};
-	struct check c = {.refusals = json_array(), .pids = pids};
+	struct migration_check c = {.refusals = json_array(), .pids = pids};
 	const char *at;
 
 	if (pids && *pids && poll(&changed, 1, 0) > 0)

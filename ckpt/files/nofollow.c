@@ -44,7 +44,7 @@ static void save_nosymfollow_mounts(void)
 	}
 }
 
-int ckpt_set_nofollow(bool on)
+int ckpt_set_mounts_nosymfollow(bool on)
 {
 	int err;
 

@@ -22,11 +22,11 @@
  */
 #define ANYBODY ((uid_t) - 1)
 
-void owners_put(FILE *f, const struct ckpt_file *file)
+void file_owners_write_record(FILE *f, const struct ckpt_used_file *file)
 {
-	uid_t uid = file->user == 0 && files_is_log(file->name) ? ANYBODY : file->st.st_uid;
+	uid_t uid = file->user == 0 && files_is_under_var_log(file->name) ? ANYBODY : file->st.st_uid;
 
-	if (files_is_virtual(file->name))
+	if (files_is_on_pseudo_fs(file->name))
 		return;
 	fprintf(f, "%u %u %s%c", uid, file->st.st_gid, file->name, 0);
 	if (file->user == file->st.st_uid) /* either record may match */
@@ -44,7 +44,7 @@ static int by_name(const void *a, const void *b)
 	return strcmp(((const struct owner *)a)->name, ((const struct owner *)b)->name);
 }
 
-int owners_load(struct owners *o, int images)
+int file_owners_load_from_images(struct saved_file_owners *o, int images)
 {
 	int fd = openat(images, OWNERS_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	FILE *f = fd < 0 ? NULL : fdopen(fd, "r");
@@ -52,7 +52,7 @@ int owners_load(struct owners *o, int images)
 	size_t room = 0;
 	int at;
 
-	*o = (struct owners){0};
+	*o = (struct saved_file_owners){0};
 	if (!f)
 		return -errno;
 	while (getdelim(&line, &room, 0, f) > 0) {
@@ -70,7 +70,7 @@ int owners_load(struct owners *o, int images)
 	return 0;
 }
 
-void owners_free(struct owners *o)
+void file_owners_free(struct saved_file_owners *o)
 {
 	for (size_t i = 0; i < o->n; i++)
 		free(o->list[i].name);
@@ -78,7 +78,8 @@ void owners_free(struct owners *o)
 }
 
 /* Several deleted files may have the same name. */
-int owners_fit(const struct owners *o, const char *name, const struct stat *st, bool writes)
+int file_owners_match_saved_owner(const struct saved_file_owners *o, const char *name, const struct stat *st,
+				  bool writes)
 {
 	const struct owner key = {.name = (char *)name}, *end = o->list + o->n;
 	const struct owner *at = o->n ? bsearch(&key, o->list, o->n, sizeof(key), by_name) : NULL;

@@ -65,31 +65,32 @@ struct names {
 
 /* ---- reading the images ---- */
 
-static char *text_of(struct rpc_reader r)
+static char *text_of(struct protobuf_reader r)
 {
 	return r.at < r.end ? strndup((const char *)r.at, (size_t)(r.end - r.at)) : NULL;
 }
 
-static void add(struct names *names, struct rpc_reader entry)
+static void add(struct names *names, struct protobuf_reader entry)
 {
-	struct rpc_reader file = criu_read_field(entry, ENTRY_FILE).bytes,
-			  sock = criu_read_field(entry, ENTRY_UNIX).bytes;
-	uint64_t flags = criu_read_field(file, FILE_FLAGS).value;
+	struct protobuf_reader file = protobuf_get_field(entry, ENTRY_FILE).bytes,
+			       sock = protobuf_get_field(entry, ENTRY_UNIX).bytes;
+	uint64_t flags = protobuf_get_field(file, FILE_FLAGS).value;
 	struct name n = {
-		.id = criu_read_field(entry, ENTRY_ID).value,
-		.file = criu_read_field(criu_read_field(entry, ENTRY_FIFO).bytes, FIFO_FILE).value,
+		.id = protobuf_get_field(entry, ENTRY_ID).value,
+		.file = protobuf_get_field(protobuf_get_field(entry, ENTRY_FIFO).bytes, FIFO_FILE).value,
 		.is_socket = sock.at,
-		.external = criu_read_field(sock, UNIX_USE).value & UNIX_USE_EXTERNAL,
-		.owner = (uid_t)criu_read_field(criu_read_field(sock, UNIX_PERMS).bytes, PERMS_UID).value,
+		.external = protobuf_get_field(sock, UNIX_USE).value & UNIX_USE_EXTERNAL,
+		.owner =
+			(uid_t)protobuf_get_field(protobuf_get_field(sock, UNIX_PERMS).bytes, PERMS_UID).value,
 		.writes = flags & O_ACCMODE,
-		.mode = (uint32_t)criu_read_field(file, FILE_MODE).value,
-		.text = criu_file_name(entry)};
+		.mode = (uint32_t)protobuf_get_field(file, FILE_MODE).value,
+		.text = criu_files_img_entry_path(entry)};
 
 	if (!n.text && file.at) /* an external file has a key instead of a path */
-		n.text = text_of(criu_read_field(file, FILE_NAME).bytes);
+		n.text = text_of(protobuf_get_field(file, FILE_NAME).bytes);
 	if (!n.text && !n.file)
 		return;
-	n.log = flags & O_APPEND && (flags & O_ACCMODE) == O_RDWR && n.text && files_is_log(n.text);
+	n.log = flags & O_APPEND && (flags & O_ACCMODE) == O_RDWR && n.text && files_is_under_var_log(n.text);
 	names->list = grow(names->list, &names->size, names->n * sizeof(n), sizeof(n));
 	names->list[names->n++] = n;
 }
@@ -116,15 +117,15 @@ static void names_free(struct names *names)
 
 /* Calls fn for each message of an image. Returns 0 or -errno. */
 static int each_message(struct names *names, const char *image, uint32_t kind,
-			void (*fn)(void *arg, struct rpc_reader m), void *arg)
+			void (*fn)(void *arg, struct protobuf_reader m), void *arg)
 {
 	_free_ unsigned char *data = NULL;
-	struct rpc_reader file, message;
+	struct protobuf_reader file, message;
 	size_t size = 0;
 	int err = criu_image_load(names->dir, image, &data, &size);
 
-	file = (struct rpc_reader){data, data + size};
-	err = err ?: criu_image_begin(&file, kind);
+	file = (struct protobuf_reader){data, data + size};
+	err = err ?: criu_image_check_and_skip_magic(&file, kind);
 	while (!err && (err = criu_image_next_entry(&file, &message)) > 0) {
 		fn(arg, message);
 		err = 0;
@@ -132,7 +133,7 @@ static int each_message(struct names *names, const char *image, uint32_t kind,
 	return err;
 }
 
-static void add_entry(void *arg, struct rpc_reader m)
+static void add_entry(void *arg, struct protobuf_reader m)
 {
 	add(arg, m);
 }
@@ -264,13 +265,13 @@ static bool has_other_mode(const struct name *n, const char *real)
 	       !((st.st_mode ^ n->mode) & S_IFMT);
 }
 
-static struct criu_file_change change(void *arg, uint64_t id)
+static struct criu_files_img_path_change change(void *arg, uint64_t id)
 {
 	const struct name *n = find(arg, id);
 
 	if (!n || (!n->real && !n->other_mode && !n->log))
-		return (struct criu_file_change){};
-	return (struct criu_file_change){n->real ?: n->text, n->other_mode, n->log};
+		return (struct criu_files_img_path_change){};
+	return (struct criu_files_img_path_change){n->real ?: n->text, n->other_mode, n->log};
 }
 
 /*
@@ -457,8 +458,8 @@ static int resolve_names(struct names *names, char *const *data, json_t *program
 	return fix_names(names, error);
 }
 
-int ckpt_names_resolve(const char *images, char *const *data, json_t *program, char **paths,
-		       char error[CKPT_ERROR_MAX])
+int ckpt_resolve_path_list_on_target(const char *images, char *const *data, json_t *program, char **paths,
+				     char error[CKPT_ERROR_MAX])
 {
 	_names_ names = {.dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
 	int err;
@@ -474,7 +475,8 @@ int ckpt_names_resolve(const char *images, char *const *data, json_t *program, c
 	return err;
 }
 
-int ckpt_names_check(const char *images, char *const *data, json_t *program, char error[CKPT_ERROR_MAX])
+int ckpt_resolve_file_paths_in_images(const char *images, char *const *data, json_t *program,
+				      char error[CKPT_ERROR_MAX])
 {
 	_names_ names;
 	int err = names_load(&names, images, CRIU_FILES_NAME, error);
@@ -486,7 +488,7 @@ int ckpt_names_check(const char *images, char *const *data, json_t *program, cha
 		return err;
 	err = name_terminals(&names);
 	if (!err && has_changed(&names))
-		err = criu_files_change(names.dir, change, &names);
+		err = criu_files_img_change_paths(names.dir, change, &names);
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot update the file table in the images: %s",
 			 strerror(-err));
@@ -496,8 +498,8 @@ int ckpt_names_check(const char *images, char *const *data, json_t *program, cha
 /* ---- after the restore ---- */
 
 struct opened {
-	struct names *names, *were; /* were holds the original paths; empty if none changed */
-	struct owners *owners;	    /* NULL if the images have no owners file */
+	struct names *names, *were;	  /* were holds the original paths; empty if none changed */
+	struct saved_file_owners *owners; /* NULL if the images have no owners file */
 	struct last_dir last_dir;
 	pid_t pid;
 	struct procfs maps;
@@ -519,15 +521,15 @@ static void verify_owner(struct opened *o, const struct name *n, const struct st
 	char name[PATH_MAX + sizeof(DELETED)];
 	int fits;
 
-	if (!o->owners || files_is_virtual(n->text) ||
+	if (!o->owners || files_is_on_pseudo_fs(n->text) ||
 	    !(S_ISREG(st->st_mode) || S_ISDIR(st->st_mode) || S_ISFIFO(st->st_mode)))
 		return;
 	snprintf(name, sizeof(name), "%s%s", was->text, removed ? DELETED : "");
-	fits = owners_fit(o->owners, name, st, n->writes);
+	fits = file_owners_match_saved_owner(o->owners, name, st, n->writes);
 	if (fits < 0 && S_ISDIR(st->st_mode) &&
 	    !removed) { /* CRIU recreates a deleted directory under its old name */
 		strcat(name, DELETED);
-		fits = owners_fit(o->owners, name, st, n->writes);
+		fits = file_owners_match_saved_owner(o->owners, name, st, n->writes);
 	}
 	if (fits == 0 || (fits < 0 && n->way == LOOSE))
 		record_mismatch(o, n,
@@ -599,18 +601,18 @@ static void verify_link(struct opened *o, uint64_t id, const char *in)
 		compare(o, n, link);
 }
 
-static void verify_fd(void *arg, struct rpc_reader m)
+static void verify_fd(void *arg, struct protobuf_reader m)
 {
 	char in[32];
 
-	snprintf(in, sizeof(in), "fd/%d", (int)criu_read_field(m, FD_NUMBER).value);
-	verify_link(arg, criu_read_field(m, FD_ID).value, in);
+	snprintf(in, sizeof(in), "fd/%d", (int)protobuf_get_field(m, FD_NUMBER).value);
+	verify_link(arg, protobuf_get_field(m, FD_ID).value, in);
 }
 
-static void verify_cwd_and_root(void *arg, struct rpc_reader m)
+static void verify_cwd_and_root(void *arg, struct protobuf_reader m)
 {
-	verify_link(arg, criu_read_field(m, FS_CWD).value, "cwd");
-	verify_link(arg, criu_read_field(m, FS_ROOT).value, "root");
+	verify_link(arg, protobuf_get_field(m, FS_CWD).value, "cwd");
+	verify_link(arg, protobuf_get_field(m, FS_ROOT).value, "root");
 }
 
 /*
@@ -627,10 +629,10 @@ static void mapped_at(struct opened *o, uint64_t address, char link[96])
 		*link = '\0';
 }
 
-static void verify_mapping(struct opened *o, struct rpc_reader m)
+static void verify_mapping(struct opened *o, struct protobuf_reader m)
 {
-	const struct name *n = criu_read_field(m, MAPPING_STATUS).value & STATUS_FILE
-				       ? untrusted_name(o, criu_read_field(m, MAPPING_FILE).value)
+	const struct name *n = protobuf_get_field(m, MAPPING_STATUS).value & STATUS_FILE
+				       ? untrusted_name(o, protobuf_get_field(m, MAPPING_FILE).value)
 				       : NULL;
 	char link[96];
 
@@ -640,27 +642,27 @@ static void verify_mapping(struct opened *o, struct rpc_reader m)
 		o->maps = procfs_open(o->pid, "maps");
 	if (!o->maps.file)
 		return;
-	mapped_at(o, criu_read_field(m, MAPPING_START).value, link);
+	mapped_at(o, protobuf_get_field(m, MAPPING_START).value, link);
 	compare(o, n, link);
 }
 
-static void verify_mappings(void *arg, struct rpc_reader mm)
+static void verify_mappings(void *arg, struct protobuf_reader mm)
 {
-	struct rpc_field f;
+	struct protobuf_field f;
 
-	while (rpc_next_field(&mm, &f) > 0)
+	while (protobuf_decode_next_field(&mm, &f) > 0)
 		if (f.number == MM_MAPPING)
 			verify_mapping(arg, f.bytes);
 }
 
-static void take_id(void *arg, struct rpc_reader m)
+static void take_id(void *arg, struct protobuf_reader m)
 {
-	*(uint64_t *)arg = criu_read_field(m, IDS_FILES).value;
+	*(uint64_t *)arg = protobuf_get_field(m, IDS_FILES).value;
 }
 
 static int verify_process(struct opened *o, pid_t pid)
 {
-	pid_t inner = fds_inner_pid(pid);
+	pid_t inner = process_pid_in_own_namespace(pid);
 	uint64_t files = 0;
 	char image[64];
 	int err;
@@ -683,16 +685,16 @@ static int verify_process(struct opened *o, pid_t pid)
 	return err;
 }
 
-int ckpt_names_verify(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
+int ckpt_verify_restored_open_files(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
 {
 	_names_ names, were = {.dir = -1};
-	_cleanup_(owners_free) struct owners owners = {0};
+	_cleanup_(file_owners_free) struct saved_file_owners owners = {0};
 	struct opened o = {.names = &names, .were = &were};
 	int err = names_load(&names, images, CRIU_FILES_NAME, error), has;
 
 	if (!err && faccessat(names.dir, CRIU_FILES_ORIGINAL, F_OK, 0) == 0)
 		err = names_load(&were, images, CRIU_FILES_ORIGINAL, error);
-	has = err ?: owners_load(&owners, names.dir);
+	has = err ?: file_owners_load_from_images(&owners, names.dir);
 	if (!err && has < 0 && has != -ENOENT)
 		snprintf(error, CKPT_ERROR_MAX, "cannot read the saved file owners: %s",
 			 strerror(-(err = has)));

@@ -20,19 +20,19 @@
  * directory.
  */
 #define CKPT_LOGS_FILE "logs"
-int ckpt_logs_save(const pid_t *pids, char *const *data, const char *images);
+int ckpt_save_log_and_pid_file_list(const pid_t *pids, char *const *data, const char *images);
 /*
  * Called during the freeze, before CRIU dumps. Saves the owners of the open files, and the runtime files
  * (see below), to the image directory. Returns -EPERM if CRIU, as root, would create a link in a directory
  * that a user can tamper with.
  */
-int ckpt_check_frozen_app(const pid_t *pids, char *const *data, const char *images,
-			  char error[CKPT_ERROR_MAX]);
+int ckpt_save_owners_and_runtime_files(const pid_t *pids, char *const *data, const char *images,
+				       char error[CKPT_ERROR_MAX]);
 /*
  * Removes link_remap.N files below `data`. CRIU creates these temporary hard links for open files that were
  * unlinked but have other links. If CRIU is killed they remain and make the next dump fail.
  */
-void ckpt_links_remove(const pid_t *pids, char *const *data);
+void ckpt_remove_criu_link_remap_files(const pid_t *pids, char *const *data);
 
 /* ---- target ------------------------------------------------------------------------------------------ */
 
@@ -40,40 +40,41 @@ void ckpt_links_remove(const pid_t *pids, char *const *data);
  * Protection against symlink attacks: a user with write access to a directory can plant a symlink to any
  * file on the node at any time.
  *
- * ckpt_names_check() runs before the restore. It replaces the paths in the images with symlink-free ones,
- * and translates paths that differ on this node because of `data` or `program` (job.h). ckpt_set_nofollow()
+ * ckpt_resolve_file_paths_in_images() runs before the restore. It replaces the paths in the images with symlink-free ones,
+ * and translates paths that differ on this node because of `data` or `program` (job.h). ckpt_set_mounts_nosymfollow()
  * disables symlink resolution in the application's mount namespace until the processes resume.
- * ckpt_names_verify() checks that the restored, still stopped processes have the expected files with the
+ * ckpt_verify_restored_open_files() checks that the restored, still stopped processes have the expected files with the
  * expected owners.
  */
-int ckpt_names_check(const char *images, char *const *data, json_t *program, char error[CKPT_ERROR_MAX]);
+int ckpt_resolve_file_paths_in_images(const char *images, char *const *data, json_t *program,
+				      char error[CKPT_ERROR_MAX]);
 /* Replaces each allocated path of a NULL-terminated list in the same way. */
-int ckpt_names_resolve(const char *images, char *const *data, json_t *program, char **paths,
-		       char error[CKPT_ERROR_MAX]);
-int ckpt_set_nofollow(bool on);
-int ckpt_names_verify(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
+int ckpt_resolve_path_list_on_target(const char *images, char *const *data, json_t *program, char **paths,
+				     char error[CKPT_ERROR_MAX]);
+int ckpt_set_mounts_nosymfollow(bool on);
+int ckpt_verify_restored_open_files(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
 /* Checks that every file lock in the images can be acquired here. CRIU would block on a conflict. */
 #define CKPT_LOCKED "another process holds the lock on the target node"
-int ckpt_check_locks_available(const char *images, char error[CKPT_ERROR_MAX]);
+int ckpt_check_file_locks_available(const char *images, char error[CKPT_ERROR_MAX]);
 
 /*
  * Runtime files are small files and named pipes that the program created in /run, /tmp and similar
- * directories (runfiles.c). ckpt_check_frozen_app() saves them with the images.
+ * directories (runfiles.c). ckpt_save_owners_and_runtime_files() saves them with the images.
  *
- * ckpt_runfiles_make() creates the missing ones on the target, and made_files_undo() in
+ * ckpt_create_target_runtime_files() creates the missing ones on the target, and made_files_undo() in
  * lib/appfiles/made_files.h reverts that. It returns -EEXIST if another program uses a path or, before
- * creating anything, if the files to overwrite are too large to back up. ckpt_runfiles_leave() removes the
+ * creating anything, if the files to overwrite are too large to back up. ckpt_remove_source_runtime_files() removes the
  * migrated files from the source after the processes have exited.
  */
 #define CKPT_TOO_LARGE "the existing file has grown too large to be overwritten safely"
-int ckpt_runfiles_make(const char *images, char error[CKPT_ERROR_MAX]);
-void ckpt_runfiles_leave(const char *images);
+int ckpt_create_target_runtime_files(const char *images, char error[CKPT_ERROR_MAX]);
+void ckpt_remove_source_runtime_files(const char *images);
 /*
  * CRIU unlinks whatever is at a UNIX socket's path before binding it (unix_paths.c).
- * ckpt_socket_paths_reserve() checks that the paths are unused and reserves them. ckpt_socket_paths_release()
+ * ckpt_reserve_unix_socket_paths() checks that the paths are unused and reserves them. ckpt_release_unix_socket_paths()
  * removes the leftover socket files.
  */
-int ckpt_socket_paths_reserve(const char *images, char error[CKPT_ERROR_MAX]);
-void ckpt_socket_paths_release(const char *images);
+int ckpt_reserve_unix_socket_paths(const char *images, char error[CKPT_ERROR_MAX]);
+void ckpt_release_unix_socket_paths(const char *images);
 
 #endif

@@ -34,7 +34,7 @@
 #define SECOND	 1000000000LL /* ns */
 #define SLACK_NS 20000000     /* file timestamps lag behind the clock */
 
-const char *runfiles_relative_path(const char *path)
+const char *runtime_file_path_below_tmp_dir(const char *path)
 {
 	static const char *const roots[] = {"/run/", "/tmp/", "/var/tmp/", "/var/run/"};
 
@@ -46,7 +46,7 @@ const char *runfiles_relative_path(const char *path)
 	return NULL;
 }
 
-bool runfiles_stat(const char *path, struct stat *in, struct stat *st)
+bool runtime_file_stat_with_parent(const char *path, struct stat *in, struct stat *st)
 {
 	const char *last;
 	_close_ int above = safe_path_above(path, &last, false);
@@ -55,9 +55,9 @@ bool runfiles_stat(const char *path, struct stat *in, struct stat *st)
 	       fstatat(above, last, st, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-void runfiles_each_parent(const char *path, runfiles_dir_fn *fn, void *arg)
+void runtime_file_for_each_parent_dir(const char *path, runfiles_dir_fn *fn, void *arg)
 {
-	const char *at = runfiles_relative_path(path);
+	const char *at = runtime_file_path_below_tmp_dir(path);
 	char dir[PATH_MAX];
 	struct stat in, st;
 
@@ -65,7 +65,7 @@ void runfiles_each_parent(const char *path, runfiles_dir_fn *fn, void *arg)
 		if (at[-1] == '/')
 			continue;
 		snprintf(dir, sizeof(dir), "%.*s", (int)(at - path), path);
-		if (!runfiles_stat(dir, &in, &st) || !S_ISDIR(st.st_mode))
+		if (!runtime_file_stat_with_parent(dir, &in, &st) || !S_ISDIR(st.st_mode))
 			return;
 		fn(arg, dir, &in, &st);
 	}
@@ -73,7 +73,7 @@ void runfiles_each_parent(const char *path, runfiles_dir_fn *fn, void *arg)
 
 /* ---- ownership ---- */
 
-bool runfiles_is_local(int fd)
+bool runtime_file_is_on_local_fs(int fd)
 {
 	static const long types[] = {TMPFS_MAGIC,	EXT4_SUPER_MAGIC,      XFS_SUPER_MAGIC,
 				     BTRFS_SUPER_MAGIC, OVERLAYFS_SUPER_MAGIC, F2FS_SUPER_MAGIC,
@@ -90,46 +90,47 @@ bool runfiles_is_local(int fd)
  * A restore may have overwritten a file that predates the application, so its mark is checked as well. The
  * timestamp of a file that was created around the application's start does not show which came first.
  */
-static bool created_since(int fd, const char *path, const struct created *c)
+static bool created_since(int fd, const char *path, const struct created_tmp_file_list *c)
 {
 	int64_t slack = c->incomplete || json_object_get(c->paths, path) ? SLACK_NS : 0;
 	struct made_mark m;
 
-	return runfiles_birth_time(fd) >= c->since_ns - slack ||
+	return runtime_file_birth_time_ns(fd) >= c->since_ns - slack ||
 	       (made_mark_read_fd(fd, &m) && m.since >= c->since_ns);
 }
 
-int runfiles_find(const char *path, const struct stat *st, uid_t user, const struct created *created,
-		  struct stat *in)
+int runtime_file_open_if_eligible(const char *path, const struct stat *st, uid_t user,
+				  const struct created_tmp_file_list *created, struct stat *in)
 {
 	const char *last;
 	_close_ int above = -1, fd = -1;
 	struct stat there;
 
-	if (!runfiles_relative_path(path) || st->st_uid != user || st->st_nlink != 1 ||
+	if (!runtime_file_path_below_tmp_dir(path) || st->st_uid != user || st->st_nlink != 1 ||
 	    !(S_ISREG(st->st_mode) || S_ISFIFO(st->st_mode)))
 		return -1;
 	above = safe_path_above(path, &last, false);
 	fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	if (fd < 0 || fstat(above, in) < 0 || fstat(fd, &there) < 0 || there.st_ino != st->st_ino ||
-	    there.st_dev != st->st_dev || !runfiles_is_local(fd) || !created_since(fd, path, created))
+	    there.st_dev != st->st_dev || !runtime_file_is_on_local_fs(fd) ||
+	    !created_since(fd, path, created))
 		return -1;
 	return take_fd(fd);
 }
 
-bool runfiles_is_named_after_pid(const char *path, pid_t pid)
+bool runtime_file_is_named_after_pid(const char *path, pid_t pid)
 {
 	const char *last = strrchr(path, '/') + 1;
 	size_t digits = strspn(last, "0123456789");
 	const char *rest = last + digits;
 
 	return digits && (!*rest || (*rest == '.' && !rest[1 + strspn(rest + 1, "0123456789")])) &&
-	       strtol(last, NULL, 10) == fds_inner_pid(pid);
+	       strtol(last, NULL, 10) == process_pid_in_own_namespace(pid);
 }
 
 /* ---- saving to the image directory ---- */
 
-static int open_contents(struct runfiles *b)
+static int open_contents(struct runtime_files_save_state *b)
 {
 	char path[PATH_MAX];
 
@@ -141,9 +142,9 @@ static int open_contents(struct runfiles *b)
 
 static void put_dir(void *arg, const char *dir, const struct stat *in, const struct stat *st)
 {
-	struct runfiles *b = arg;
+	struct runtime_files_save_state *b = arg;
 
-	if (!json_object_get(b->list, dir) && !check_in_data_dirs(b->data, dir))
+	if (!json_object_get(b->list, dir) && !files_is_in_data_dirs(b->data, dir))
 		json_object_set_new(b->list, dir,
 				    json_pack("{si si si si}", "mode", (int)st->st_mode, "uid",
 					      (int)st->st_uid, "gid", (int)st->st_gid, "above",
@@ -151,7 +152,7 @@ static void put_dir(void *arg, const char *dir, const struct stat *in, const str
 }
 
 /* Copies a whole file. Its writers are frozen. */
-static int copy_contents(struct runfiles *b, int from, off_t size)
+static int copy_contents(struct runtime_files_save_state *b, int from, off_t size)
 {
 	int err = open_contents(b);
 	_close_ int fd = -1;
@@ -169,33 +170,35 @@ static int copy_contents(struct runfiles *b, int from, off_t size)
 	return err;
 }
 
-static json_t *describe(const struct runfiles *b, const struct ckpt_file *f, int fd, const struct stat *in)
+static json_t *describe(const struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
+			const struct stat *in)
 {
 	return json_pack("{si si si si sI sI sI sI sI}", "mode", (int)f->st.st_mode, "uid", (int)f->st.st_uid,
 			 "gid", (int)f->st.st_gid, "above", (int)in->st_uid, "inode",
-			 (json_int_t)f->st.st_ino, "born", (json_int_t)runfiles_birth_time(fd), "at",
+			 (json_int_t)f->st.st_ino, "born", (json_int_t)runtime_file_birth_time_ns(fd), "at",
 			 (json_int_t)b->bytes, "size", (json_int_t)f->st.st_size, "written",
 			 (json_int_t)(f->st.st_mtim.tv_sec * SECOND + f->st.st_mtim.tv_nsec));
 }
 
 /* Steals `o`. Parents come first in the list, which is the order in which the target creates the entries. */
-static void put_entry(struct runfiles *b, const char *path, json_t *o)
+static void put_entry(struct runtime_files_save_state *b, const char *path, json_t *o)
 {
 	b->list = b->list ?: json_object();
-	runfiles_each_parent(path, put_dir, b);
+	runtime_file_for_each_parent_dir(path, put_dir, b);
 	json_object_set_new(b->list, path, o);
 }
 
-static void put_found(struct runfiles *b, const struct ckpt_file *f, int fd, const struct stat *in)
+static void put_found(struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
+		      const struct stat *in)
 {
 	json_t *o = describe(b, f, fd, in);
 	int err;
 
-	json_object_set_new(o, "numbered", json_boolean(runfiles_is_named_after_pid(f->name, f->pid)));
+	json_object_set_new(o, "numbered", json_boolean(runtime_file_is_named_after_pid(f->name, f->pid)));
 	put_entry(b, f->name, o);
 	if (!S_ISREG(f->st.st_mode))
 		return;
-	made_app_set(fd, created_files_app_name());
+	made_app_set(fd, created_files_get_app_name());
 	err = f->st.st_size > RUNFILES_MAX - b->bytes ? -EFBIG : copy_contents(b, fd, f->st.st_size);
 	if (err)
 		snprintf(b->wrong, sizeof(b->wrong), "cannot migrate runtime file %.160s: %s", f->name,
@@ -213,7 +216,8 @@ static bool describe_link(json_t *o, int fd)
 }
 
 /* A file that the application has only renamed or found unchanged may be another program's, and is kept. */
-static const char *put_closed(struct runfiles *b, const struct ckpt_file *f, int fd, const struct stat *in)
+static const char *put_closed(struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
+			      const struct stat *in)
 {
 	json_t *o = describe(b, f, fd, in);
 	bool own = created_since(fd, f->name, &b->created);
@@ -224,7 +228,7 @@ static const char *put_closed(struct runfiles *b, const struct ckpt_file *f, int
 		return "this temporary file is not migrated, because it could not be copied";
 	}
 	if (own && S_ISREG(f->st.st_mode))
-		made_app_set(fd, created_files_app_name());
+		made_app_set(fd, created_files_get_app_name());
 	json_object_set_new(o, "closed", json_true());
 	if (!own)
 		json_object_set_new(o, "keep", json_true());
@@ -232,27 +236,27 @@ static const char *put_closed(struct runfiles *b, const struct ckpt_file *f, int
 	return NULL;
 }
 
-void runfiles_add_closed_file(struct runfiles *b, struct check *c)
+void runtime_files_add_closed_files(struct runtime_files_save_state *b, struct migration_check *c)
 {
-	runfiles_each_created(b, c, put_closed);
+	runtime_files_for_each_created(b, c, put_closed);
 }
 
 /*
  * The search for outside users (runfiles_in_use.c) is not repeated here, because scanning every process on
  * the node would add to the freeze. A file that another process has opened since the check is left in place for
- * that process (ckpt_runfiles_leave()).
+ * that process (ckpt_remove_source_runtime_files()).
  */
-void runfiles_add_open_file(struct runfiles *b, const struct ckpt_file *f)
+void runtime_files_add_open_file(struct runtime_files_save_state *b, const struct ckpt_used_file *f)
 {
 	struct stat in;
 	_close_ int fd = -1;
 	json_t *key;
 
-	if (!runfiles_relative_path(f->name) || f->st.st_uid != f->user || *b->wrong ||
+	if (!runtime_file_path_below_tmp_dir(f->name) || f->st.st_uid != f->user || *b->wrong ||
 	    S_ISDIR(f->st.st_mode) || json_object_get(b->list, f->name) ||
-	    check_in_data_dirs(b->data, f->name))
+	    files_is_in_data_dirs(b->data, f->name))
 		return;
-	fd = runfiles_find(f->name, &f->st, f->user, &b->created, &in);
+	fd = runtime_file_open_if_eligible(f->name, &f->st, f->user, &b->created, &in);
 	key = fd < 0 ? NULL : jsonline_string(f->name, PATH_MAX);
 	/* skip names that JSON cannot hold; CRIU reports them as missing */
 	if (key && strcmp(json_string_value(key), f->name) == 0)
@@ -260,7 +264,7 @@ void runfiles_add_open_file(struct runfiles *b, const struct ckpt_file *f)
 	json_decref(key);
 }
 
-static int write_list(const struct runfiles *b, char error[CKPT_ERROR_MAX])
+static int write_list(const struct runtime_files_save_state *b, char error[CKPT_ERROR_MAX])
 {
 	char path[PATH_MAX];
 
@@ -275,7 +279,7 @@ static int write_list(const struct runfiles *b, char error[CKPT_ERROR_MAX])
 	return -EIO;
 }
 
-int runfiles_finish_list(struct runfiles *b, char error[CKPT_ERROR_MAX])
+int runtime_files_finish_saving(struct runtime_files_save_state *b, char error[CKPT_ERROR_MAX])
 {
 	int err = error ? write_list(b, error) : 0;
 

@@ -27,31 +27,31 @@
  * If `path` is below a node-local temporary directory such as /run/ or /tmp/, returns the rest of the path.
  * Otherwise returns NULL.
  */
-const char *runfiles_relative_path(const char *path);
+const char *runtime_file_path_below_tmp_dir(const char *path);
 
 /*
  * Returns true if the file is on a node-local file system. A file on shared storage already exists on the
  * target and must not be removed.
  */
-bool runfiles_is_local(int fd);
+bool runtime_file_is_on_local_fs(int fd);
 
 /* Stats `path` and its parent directory. Rejects user-owned symlinks and a final "..". */
-bool runfiles_stat(const char *path, struct stat *in, struct stat *st);
+bool runtime_file_stat_with_parent(const char *path, struct stat *in, struct stat *st);
 
 /*
  * Calls fn, top down, for each directory between the temporary directory and `path`. `in` is the stat of
  * its parent and `st` its own.
  */
 typedef void runfiles_dir_fn(void *arg, const char *dir, const struct stat *in, const struct stat *st);
-void runfiles_each_parent(const char *path, runfiles_dir_fn *fn, void *arg);
+void runtime_file_for_each_parent_dir(const char *path, runfiles_dir_fn *fn, void *arg);
 
 /* An extended attribute of the directories that were created for an application on this node. */
 #define RUNFILES_MADE_DIR "trusted.netssi.directory"
 /* Creates a directory as a restore does, unless it exists. */
-void runfiles_make_dir(const char *path, mode_t mode, uid_t uid, gid_t gid);
+void runtime_files_make_dir(const char *path, mode_t mode, uid_t uid, gid_t gid);
 
 /* Returns the file's birth time in ns, or -1 if the file system does not report it. */
-static inline int64_t runfiles_birth_time(int fd)
+static inline int64_t runtime_file_birth_time_ns(int fd)
 {
 	struct statx sx;
 
@@ -65,52 +65,53 @@ static inline int64_t runfiles_birth_time(int fd)
  * and created since the application arrived. `st` describes the file that the process has open, and `in`
  * receives the parent directory. Returns an O_PATH fd, or -1 if it is not a runtime file.
  */
-int runfiles_find(const char *path, const struct stat *st, uid_t user, const struct created *created,
-		  struct stat *in);
+int runtime_file_open_if_eligible(const char *path, const struct stat *st, uid_t user,
+				  const struct created_tmp_file_list *created, struct stat *in);
 
 /*
- * In a ckpt_list_needed_files() list, removes "made" from the files that processes other than `pids` also use
+ * In a ckpt_list_target_requirements() list, removes "made" from the files that processes other than `pids` also use
  * (runfiles_in_use.c).
  */
-void runfiles_unmark_shared(json_t *files, const pid_t *pids);
+void runtime_files_exclude_used_by_others(json_t *files, const pid_t *pids);
 
 /*
  * Returns true if the file is named after the process's PID in its own namespace, optionally followed by
  * .1, .2, and so on.
  */
-bool runfiles_is_named_after_pid(const char *path, pid_t pid);
+bool runtime_file_is_named_after_pid(const char *path, pid_t pid);
 
 /*
  * State for saving the runtime files of frozen processes to the image directory. It costs nothing if there
- * are none. All pointers are borrowed except `list` and `created`, which runfiles_finish_list() releases.
- * runfiles_finish_list() returns 0, or -errno with a message in `error`; if `error` is NULL, it only cleans up.
+ * are none. All pointers are borrowed except `list` and `created`, which runtime_files_finish_saving() releases.
+ * runtime_files_finish_saving() returns 0, or -errno with a message in `error`; if `error` is NULL, it only cleans up.
  */
-struct runfiles {
+struct runtime_files_save_state {
 	char *const *data; /* data directories, which are migrated separately */
 	const char *images;
 	json_t *list;
-	struct created created;
+	struct created_tmp_file_list created;
 	int contents; /* fd of RUNFILES_CONTENTS, or -1 */
 	off_t bytes;
 	char wrong[256]; /* error message, or "" */
 };
-void runfiles_add_open_file(struct runfiles *b, const struct ckpt_file *f);
-/* Call after runfiles_add_open_file() has seen every open file. Adds notes to `c` for the files that stay behind. */
-void runfiles_add_closed_file(struct runfiles *b, struct check *c);
-int runfiles_finish_list(struct runfiles *b, char error[CKPT_ERROR_MAX]);
+void runtime_files_add_open_file(struct runtime_files_save_state *b, const struct ckpt_used_file *f);
+/* Call after runtime_files_add_open_file() has seen every open file. Adds notes to `c` for the files that stay behind. */
+void runtime_files_add_closed_files(struct runtime_files_save_state *b, struct migration_check *c);
+int runtime_files_finish_saving(struct runtime_files_save_state *b, char error[CKPT_ERROR_MAX]);
 
 /*
  * runfiles_closed.c: calls fn for each entry of b->created that can migrate and is not in b->list yet. `fd`
  * is an O_PATH fd, and `in` describes the parent directory. fn returns NULL, or the reason why the file
  * stays.
  */
-typedef const char *runfiles_created_fn(struct runfiles *b, const struct ckpt_file *f, int fd,
-					const struct stat *in);
-void runfiles_each_created(struct runfiles *b, struct check *c, runfiles_created_fn *fn);
+typedef const char *runfiles_created_fn(struct runtime_files_save_state *b, const struct ckpt_used_file *f,
+					int fd, const struct stat *in);
+void runtime_files_for_each_created(struct runtime_files_save_state *b, struct migration_check *c,
+				    runfiles_created_fn *fn);
 /*
  * Before the freeze, adds the same notes to `c`. Returns {PATH: {"size"}} for the regular files that would
  * migrate. The caller frees it.
  */
-json_t *runfiles_survey_before_freeze(struct check *c);
+json_t *runtime_files_list_before_freeze(struct migration_check *c);
 
 #endif

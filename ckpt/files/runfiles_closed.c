@@ -33,12 +33,12 @@ static bool is_data_copy(char *const *data, const char *path)
 	return false;
 }
 
-static bool is_handled_elsewhere(const struct runfiles *b, const char *path)
+static bool is_handled_elsewhere(const struct runtime_files_save_state *b, const char *path)
 {
 	char *const images[] = {(char *)b->images, NULL};
 
-	return check_in_data_dirs(b->data, path) || is_data_copy(b->data, path) ||
-	       check_in_data_dirs(images, path);
+	return files_is_in_data_dirs(b->data, path) || is_data_copy(b->data, path) ||
+	       files_is_in_data_dirs(images, path);
 }
 
 /* CRIU binds sockets again, and home_place.c makes its mount points on each node. */
@@ -72,7 +72,7 @@ static bool is_own_user(json_t *known, const pid_t *pids, uid_t owner)
 }
 
 /* Returns NULL if the file can migrate. */
-static const char *why_it_stays(const struct runfiles *b, const struct stat *st, size_t files)
+static const char *why_it_stays(const struct runtime_files_save_state *b, const struct stat *st, size_t files)
 {
 	if (files >= FILES_MAX)
 		return "this temporary file is not migrated, because the application has more than 4096 of "
@@ -94,12 +94,13 @@ static int open_entry(const char *path, struct stat *in, struct stat *st)
 	_close_ int fd = above < 0 ? -1 : openat(above, last, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 
 	if (fd < 0 || fstat(above, in) < 0 || fstat(fd, st) < 0 || !is_migratable_type(st) ||
-	    !runfiles_is_local(fd))
+	    !runtime_file_is_on_local_fs(fd))
 		return -1;
 	return take_fd(fd);
 }
 
-void runfiles_each_created(struct runfiles *b, struct check *c, runfiles_created_fn *fn)
+void runtime_files_for_each_created(struct runtime_files_save_state *b, struct migration_check *c,
+				    runfiles_created_fn *fn)
 {
 	const char *path, *why;
 	size_t files = 0;
@@ -107,7 +108,7 @@ void runfiles_each_created(struct runfiles *b, struct check *c, runfiles_created
 
 	json_object_foreach(b->created.paths, path, value)
 	{
-		struct ckpt_file f = {.fd = -1, .name = path};
+		struct ckpt_used_file f = {.fd = -1, .name = path};
 		_close_ int fd = -1;
 		struct stat in;
 
@@ -120,13 +121,13 @@ void runfiles_each_created(struct runfiles *b, struct check *c, runfiles_created
 		else
 			why = "this temporary file is not migrated, because another user owns it";
 		if (why)
-			check_add_note(c, 0, -1, path, why, USE_DATA);
+			migration_check_add_note(c, 0, -1, path, why, USE_DATA);
 		else
 			files++;
 	}
 	json_decref(owners);
 	if (b->created.incomplete)
-		check_add_note(
+		migration_check_add_note(
 			c, 0, -1, "",
 			"temporary files that the application has closed may not be migrated, because not "
 			"all of "
@@ -134,7 +135,8 @@ void runfiles_each_created(struct runfiles *b, struct check *c, runfiles_created
 			USE_DATA);
 }
 
-static const char *count_file(struct runfiles *b, const struct ckpt_file *f, int fd, const struct stat *in)
+static const char *count_file(struct runtime_files_save_state *b, const struct ckpt_used_file *f, int fd,
+			      const struct stat *in)
 {
 	if (!S_ISREG(f->st.st_mode))
 		return NULL;
@@ -143,11 +145,12 @@ static const char *count_file(struct runfiles *b, const struct ckpt_file *f, int
 	return NULL;
 }
 
-json_t *runfiles_survey_before_freeze(struct check *c)
+json_t *runtime_files_list_before_freeze(struct migration_check *c)
 {
-	struct runfiles b = {.data = c->data, .list = json_object(), .created = created_files_read(c->pids)};
+	struct runtime_files_save_state b = {
+		.data = c->data, .list = json_object(), .created = created_files_query_list(c->pids)};
 
-	runfiles_each_created(&b, c, count_file);
+	runtime_files_for_each_created(&b, c, count_file);
 	json_decref(b.created.paths);
 	return b.list;
 }

@@ -46,10 +46,10 @@ static pid_t *list_other_pids(const pid_t *pids)
 }
 
 /* Read-only users do not block migration: they can keep reading the old copy. */
-static void check_outside_user(void *arg, const struct ckpt_file *f)
+static void check_outside_user(void *arg, const struct ckpt_used_file *f)
 {
-	json_t *file = runfiles_relative_path(f->name) ? json_object_get(arg, f->name) : NULL;
-	const struct ckpt_fd fd = {.pid = f->pid, .fd = f->fd};
+	json_t *file = runtime_file_path_below_tmp_dir(f->name) ? json_object_get(arg, f->name) : NULL;
+	const struct ckpt_process_fd fd = {.pid = f->pid, .fd = f->fd};
 
 	if (!json_object_get(file, "made") || (ino_t)field_int(file, "inode") != f->st.st_ino ||
 	    (f->fd >= 0 && fds_access_mode(&fd) == O_RDONLY))
@@ -63,7 +63,7 @@ static void check_outside_user(void *arg, const struct ckpt_file *f)
 			(int)f->pid));
 }
 
-void runfiles_unmark_shared(json_t *files, const pid_t *pids)
+void runtime_files_exclude_used_by_others(json_t *files, const pid_t *pids)
 {
 	_free_ pid_t *others = NULL;
 	const char *path;
@@ -74,5 +74,5 @@ void runfiles_unmark_shared(json_t *files, const pid_t *pids)
 	if (!any)
 		return;
 	others = list_other_pids(pids);
-	files_for_each(others, check_outside_user, files);
+	files_for_each_used_by_pids(others, check_outside_user, files);
 }

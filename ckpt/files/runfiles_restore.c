@@ -43,7 +43,7 @@ struct how {
 	const char *text; /* content of a PID or lock file, otherwise NULL */
 	const char *link; /* target of a symlink, otherwise NULL */
 	bool closed;	  /* no process has the file open */
-	bool numbered;	  /* see runfiles_is_named_after_pid() */
+	bool numbered;	  /* see runtime_file_is_named_after_pid() */
 	json_int_t inode, born, at, size, written;
 };
 
@@ -161,7 +161,7 @@ static void make_dir(struct making *m, const char *name, int above, const struct
 		json_array_append_new(m->files, json_string(name));
 }
 
-void runfiles_make_dir(const char *path, mode_t mode, uid_t uid, gid_t gid)
+void runtime_files_make_dir(const char *path, mode_t mode, uid_t uid, gid_t gid)
 {
 	const struct how h = {.mode = (int)mode, .uid = (int)uid, .gid = (int)gid};
 	const char *last;
@@ -270,8 +270,8 @@ static bool is_original_file(int fd, const struct stat *st, const struct how *h)
 {
 	struct made_mark m;
 
-	return ((ino_t)h->inode == st->st_ino && h->born == runfiles_birth_time(fd)) ||
-	       (h->inode && made_app_is_fd(fd, created_files_app_name())) ||
+	return ((ino_t)h->inode == st->st_ino && h->born == runtime_file_birth_time_ns(fd)) ||
+	       (h->inode && made_app_is_fd(fd, created_files_get_app_name())) ||
 	       (h->inode && made_mark_read_fd(fd, &m) && m.inode == (uint64_t)h->inode && m.born == h->born);
 }
 
@@ -342,7 +342,7 @@ static bool take_over(const struct making *m, const char *name, int above, const
 	if (found == FOUND_OTHER)
 		return false;
 	if (found == FOUND_OURS) {
-		if (!pid_mark_unused(fd) && !(only_read && made_app_is_fd(fd, created_files_app_name())))
+		if (!pid_mark_unused(fd) && !(only_read && made_app_is_fd(fd, created_files_get_app_name())))
 			return false;
 		if (!write_over(m, name, fd, &st, h))
 			return false;
@@ -377,7 +377,7 @@ static int create(struct making *m, const char *name, int above, const char *las
 		fchmod(fd, (mode_t)h->mode & ACCESSPERMS);
 	if (h->inode) {
 		made_mark_set(fd, (uint64_t)h->inode, h->born);
-		made_app_set(fd, created_files_app_name());
+		made_app_set(fd, created_files_get_app_name());
 	}
 	if (err || named)
 		return err;
@@ -537,7 +537,7 @@ static json_t *load(const char *images, const char *name)
  */
 static void drop_closed_marks(json_t *early, int images)
 {
-	_cleanup_(owners_free) struct owners open_files = {0};
+	_cleanup_(file_owners_free) struct saved_file_owners open_files = {0};
 	bool loaded = false;
 	const char *name;
 	struct how h;
@@ -548,10 +548,10 @@ static void drop_closed_marks(json_t *early, int images)
 	{
 		if (!read_how(o, &h) || !h.text || S_ISDIR(h.mode))
 			continue;
-		if (!loaded && owners_load(&open_files, images) < 0)
+		if (!loaded && file_owners_load_from_images(&open_files, images) < 0)
 			return;
 		loaded = true;
-		if (owners_fit(&open_files, name, &(struct stat){0}, false) == -ENOENT)
+		if (file_owners_match_saved_owner(&open_files, name, &(struct stat){0}, false) == -ENOENT)
 			json_object_del(early, name);
 	}
 }
@@ -568,7 +568,7 @@ static void log_directories(const struct making *m)
 }
 
 /* Merges both lists. The second takes precedence because it was written during the freeze. */
-int ckpt_runfiles_make(const char *images, char error[CKPT_ERROR_MAX])
+int ckpt_create_target_runtime_files(const char *images, char error[CKPT_ERROR_MAX])
 {
 	json_t *all = load(images, CKPT_LOGS_FILE), *late = load(images, RUNFILES_FILE), *how;
 	struct making m = {.files = json_array(), .dirs = json_array(), .error = error};
@@ -585,7 +585,7 @@ int ckpt_runfiles_make(const char *images, char error[CKPT_ERROR_MAX])
 		err = err ?: make_one(&m, name, how);
 	}
 	log_directories(&m);
-	created_files_add(m.files);
+	created_files_add_paths(m.files);
 	if (m.renamed && fclose(m.renamed) != 0)
 		err = refuse(&m, images, strerror(errno));
 	close_fd(&m.contents);
@@ -612,7 +612,7 @@ static bool is_used(const char *name)
 }
 
 /* Removes the entries in reverse order, so that directories are empty when their turn comes. */
-void ckpt_runfiles_leave(const char *images)
+void ckpt_remove_source_runtime_files(const char *images)
 {
 	json_t *went = load(images, RUNFILES_FILE), *names = json_array(), *o;
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

@@ -61,15 +61,15 @@ static void seen_free(struct seen *s)
  * Returns false if the entry is not one of the application's socket paths or was already handled. The
  * caller closes `above`.
  */
-static bool read_socket_path(struct rpc_reader entry, struct seen *seen, struct place *p)
+static bool read_socket_path(struct protobuf_reader entry, struct seen *seen, struct place *p)
 {
-	struct rpc_reader sock = criu_read_field(entry, ENTRY_UNIX).bytes;
-	_free_ char *name = sock.at ? criu_file_name(entry) : NULL;
+	struct protobuf_reader sock = protobuf_get_field(entry, ENTRY_UNIX).bytes;
+	_free_ char *name = sock.at ? criu_files_img_entry_path(entry) : NULL;
 
-	if (!name || criu_read_field(sock, UNIX_USE).value & UNIX_USE_EXTERNAL ||
+	if (!name || protobuf_get_field(sock, UNIX_USE).value & UNIX_USE_EXTERNAL ||
 	    snprintf(p->path, sizeof(p->path), "%s", name) >= (int)sizeof(p->path) || is_seen(seen, name))
 		return false;
-	p->owner = (uid_t)criu_read_field(criu_read_field(sock, UNIX_PERMS).bytes, PERMS_UID).value;
+	p->owner = (uid_t)protobuf_get_field(protobuf_get_field(sock, UNIX_PERMS).bytes, PERMS_UID).value;
 	p->above = safe_path_above(p->path, &p->last, false);
 	if (p->above == -ELOOP)
 		p->above = safe_path_above_of(p->path, &p->last, p->owner);
@@ -82,13 +82,13 @@ static int each_socket_path(const char *images, int (*fn)(const struct place *p,
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_free_ unsigned char *data = NULL;
 	_cleanup_(seen_free) struct seen seen = {0};
-	struct rpc_reader all, entry;
+	struct protobuf_reader all, entry;
 	size_t size = 0;
 	int err = dir < 0 ? -errno : criu_image_load(dir, CRIU_FILES_NAME, &data, &size);
 	struct place p;
 
-	all = (struct rpc_reader){data, data + size};
-	err = err ?: criu_image_begin(&all, CRIU_IMAGE_FILES);
+	all = (struct protobuf_reader){data, data + size};
+	err = err ?: criu_image_check_and_skip_magic(&all, CRIU_IMAGE_FILES);
 	while (!err && (err = criu_image_next_entry(&all, &entry)) > 0) {
 		err = 0;
 		if (!read_socket_path(entry, &seen, &p))
@@ -146,7 +146,7 @@ static int reserve_path(const struct place *p, char *error)
 	return err;
 }
 
-int ckpt_socket_paths_reserve(const char *images, char error[CKPT_ERROR_MAX])
+int ckpt_reserve_unix_socket_paths(const char *images, char error[CKPT_ERROR_MAX])
 {
 	int err = each_socket_path(images, reserve_path, error);
 
@@ -165,7 +165,7 @@ static int release_path(const struct place *p, char *error)
 	return 0;
 }
 
-void ckpt_socket_paths_release(const char *images)
+void ckpt_release_unix_socket_paths(const char *images)
 {
 	if (!image_root.file) /* its names are not the node's, and disappear with its root */
 		each_socket_path(images, release_path, NULL);

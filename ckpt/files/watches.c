@@ -77,14 +77,14 @@ static bool resolve_watch(const char *line, char path[PATH_MAX])
 	if (n <= 0 || *path != '/')
 		return false;
 	path[n] = '\0';
-	if (check_strip_deleted_suffix(path))
+	if (files_strip_deleted_suffix(path))
 		return false;
 	if (S_ISDIR(st.st_mode))
 		strcat(path, "/");
 	return S_ISDIR(st.st_mode) || n > 1;
 }
 
-static struct procfs open_info(const struct ckpt_fd *f)
+static struct procfs open_info(const struct ckpt_process_fd *f)
 {
 	char name[32];
 
@@ -92,7 +92,8 @@ static struct procfs open_info(const struct ckpt_fd *f)
 	return procfs_open(f->pid, name);
 }
 
-void check_for_each_watched_file(const struct ckpt_fd *f, void (*fn)(void *arg, const char *path), void *arg)
+void check_for_each_watched_file(const struct ckpt_process_fd *f, void (*fn)(void *arg, const char *path),
+				 void *arg)
 {
 	_procfs_ struct procfs info = open_info(f);
 	char path[PATH_MAX];
@@ -102,7 +103,7 @@ void check_for_each_watched_file(const struct ckpt_fd *f, void (*fn)(void *arg, 
 			fn(arg, path);
 }
 
-bool watches_deleted_file(const struct ckpt_fd *f)
+bool check_is_watching_deleted_file(const struct ckpt_process_fd *f)
 {
 	_procfs_ struct procfs info = open_info(f);
 

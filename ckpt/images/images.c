@@ -311,7 +311,8 @@ static int send_files(struct transfer *t, const char *path, bool images)
 }
 
 /* Flushes first, so that buffered data is transmitted while we wait for permission. */
-static int ask_to_continue(struct transfer *t, const struct ckpt_gate *gate, enum ckpt_pause before)
+static int ask_to_continue(struct transfer *t, const struct ckpt_image_send_gate *gate,
+			   enum ckpt_pause before)
 {
 	int err = gate && before != CKPT_IMAGES ? flush(t) : 0;
 
@@ -320,15 +321,15 @@ static int ask_to_continue(struct transfer *t, const struct ckpt_gate *gate, enu
 		       : fail(t, -ECANCELED, "the image transfer was cancelled");
 }
 
-int ckpt_send_images(int fd, const char *dir, const struct ckpt_gate *gate, ckpt_progress_fn *progress,
-		     void *arg, char error[CKPT_ERROR_MAX])
+int ckpt_send_images(int fd, const char *dir, const struct ckpt_image_send_gate *gate,
+		     ckpt_progress_fn *progress, void *arg, char error[CKPT_ERROR_MAX])
 {
 	/* Closing this takes milliseconds, so it stays open until the transfer is complete. */
 	_close_ int watch = gate ? inotify_init1(IN_NONBLOCK | IN_CLOEXEC) : -1;
 	_free_ char *buf = malloc(BUFFER);
 	struct transfer t = {.fd = fd,
 			     .buf = buf,
-			     .of = ckpt_dir_count_bytes(dir),
+			     .of = ckpt_image_dir_count_bytes(dir),
 			     .progress = progress,
 			     .arg = arg,
 			     .error = error};
@@ -534,7 +535,7 @@ static void add_size(int dir, const char *name, void *arg)
 		*(uint64_t *)arg += (uint64_t)st.st_size;
 }
 
-int ckpt_dir_make(const char *dir)
+int ckpt_image_dir_create(const char *dir)
 {
 	char path[4096];
 
@@ -547,11 +548,11 @@ int ckpt_dir_make(const char *dir)
 			return -errno;
 		*at = '/';
 	}
-	ckpt_dir_remove(dir);
+	ckpt_image_dir_remove(dir);
 	return mkdir(dir, 0700) < 0 ? -errno : 0;
 }
 
-void ckpt_dir_remove(const char *dir)
+void ckpt_image_dir_remove(const char *dir)
 {
 	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
 	int depth = 1; /* pre-copy iterations are subdirectories */
@@ -562,7 +563,7 @@ void ckpt_dir_remove(const char *dir)
 		unlink(dir);
 }
 
-uint64_t ckpt_dir_count_bytes(const char *dir)
+uint64_t ckpt_image_dir_count_bytes(const char *dir)
 {
 	uint64_t bytes = 0;
 

@@ -20,13 +20,13 @@
 #define CKPT_SHM_OMITTED   "shm-omitted"   /* the files in /dev/shm that the memory stream carries */
 
 /* Creates an empty directory and any missing parents. Returns 0 or -errno. */
-int ckpt_dir_make(const char *dir);
+int ckpt_image_dir_create(const char *dir);
 /*
  * Removes a directory with its files and pre-copy iterations. If `dir` is a symlink, removes only the link.
  */
-void ckpt_dir_remove(const char *dir);
+void ckpt_image_dir_remove(const char *dir);
 /* Returns the number of bytes that ckpt_send_images() would send. */
-uint64_t ckpt_dir_count_bytes(const char *dir);
+uint64_t ckpt_image_dir_count_bytes(const char *dir);
 
 /* ---- streaming ---- */
 
@@ -38,7 +38,7 @@ typedef void ckpt_progress_fn(void *arg, uint64_t bytes, uint64_t of);
  * the end marker.
  */
 enum ckpt_pause { CKPT_IMAGES, CKPT_OTHERS, CKPT_END };
-struct ckpt_gate {
+struct ckpt_image_send_gate {
 	bool (*may)(void *arg, enum ckpt_pause before);
 	int fd; /* becomes readable when may(CKPT_IMAGES) has its answer */
 };
@@ -51,8 +51,8 @@ struct ckpt_gate {
  * `gate` and `progress` may be NULL. Both functions return 0, or -errno with a message in `error`;
  * -ECANCELED means that the gate refused.
  */
-int ckpt_send_images(int fd, const char *dir, const struct ckpt_gate *gate, ckpt_progress_fn *progress,
-		     void *arg, char error[CKPT_ERROR_MAX]);
+int ckpt_send_images(int fd, const char *dir, const struct ckpt_image_send_gate *gate,
+		     ckpt_progress_fn *progress, void *arg, char error[CKPT_ERROR_MAX]);
 int ckpt_receive_images(int fd, const char *dir, ckpt_progress_fn *progress, void *arg, uint64_t *bytes,
 			char error[CKPT_ERROR_MAX]);
 
@@ -63,22 +63,22 @@ int ckpt_receive_images(int fd, const char *dir, ckpt_progress_fn *progress, voi
  * stored in DIR/1, DIR/2, and so on. Each is the parent of the next, and the last is the parent of the
  * final images in DIR, which are incomplete without them.
  */
-#define CKPT_PARENT "parent" /* symlink created by CRIU or ckpt_round_link_parent() */
+#define CKPT_PARENT "parent" /* symlink created by CRIU or precopy_round_link_parent_dir() */
 /* Builds the path of an iteration's directory. Iteration 0 is DIR itself. */
-void ckpt_round_path(char *out, size_t size, const char *dir, unsigned int round);
+void precopy_round_build_dir_path(char *out, size_t size, const char *dir, unsigned int round);
 /*
  * Builds the relative parent path that CRIU needs for images in DIR or, if `inner` is set, in an
  * iteration's directory.
  */
-void ckpt_round_parent_path(char *out, size_t size, unsigned int before, bool inner);
+void precopy_round_build_parent_path(char *out, size_t size, unsigned int before, bool inner);
 /* Returns true if the iteration has memory images and not just data directories. */
-bool ckpt_round_has_memory(const char *dir, unsigned int round);
+bool precopy_round_has_memory_images(const char *dir, unsigned int round);
 /* Makes iteration `before` the parent of `round`. Returns 0 or -errno. */
-int ckpt_round_link_parent(const char *dir, unsigned int round, unsigned int before);
+int precopy_round_link_parent_dir(const char *dir, unsigned int round, unsigned int before);
 /*
  * Truncates the bulk data of an iteration that has been sent. It can still be the parent of a dump, but not
  * of a restore.
  */
-void ckpt_round_blank_pages(const char *dir, unsigned int round);
+void precopy_round_truncate_sent_data(const char *dir, unsigned int round);
 
 #endif

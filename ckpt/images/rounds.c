@@ -10,7 +10,7 @@
 #include "ckpt/images/images.h"
 #include "userland/lib/util/dirs.h"
 
-void ckpt_round_path(char *out, size_t size, const char *dir, unsigned int round)
+void precopy_round_build_dir_path(char *out, size_t size, const char *dir, unsigned int round)
 {
 	if (round)
 		snprintf(out, size, "%s/%u", dir, round);
@@ -18,35 +18,35 @@ void ckpt_round_path(char *out, size_t size, const char *dir, unsigned int round
 		snprintf(out, size, "%s", dir);
 }
 
-void ckpt_round_parent_path(char *out, size_t size, unsigned int before, bool inner)
+void precopy_round_build_parent_path(char *out, size_t size, unsigned int before, bool inner)
 {
 	snprintf(out, size, "%s%u", inner ? "../" : "", before);
 }
 
-bool ckpt_round_has_memory(const char *dir, unsigned int round)
+bool precopy_round_has_memory_images(const char *dir, unsigned int round)
 {
 	char path[PATH_MAX], image[PATH_MAX + 16];
 
-	ckpt_round_path(path, sizeof(path), dir, round);
+	precopy_round_build_dir_path(path, sizeof(path), dir, round);
 	snprintf(image, sizeof(image), "%s/inventory.img", path);
 	return round && access(image, F_OK) == 0;
 }
 
-int ckpt_round_link_parent(const char *dir, unsigned int round, unsigned int before)
+int precopy_round_link_parent_dir(const char *dir, unsigned int round, unsigned int before)
 {
 	char path[PATH_MAX], link[PATH_MAX + sizeof(CKPT_PARENT)], parent[16];
 
-	ckpt_round_path(path, sizeof(path), dir, round);
-	ckpt_round_parent_path(parent, sizeof(parent), before, round != 0);
+	precopy_round_build_dir_path(path, sizeof(path), dir, round);
+	precopy_round_build_parent_path(parent, sizeof(parent), before, round != 0);
 	snprintf(link, sizeof(link), "%s/" CKPT_PARENT, path);
 	return symlink(parent, link) < 0 ? -errno : 0;
 }
 
-void ckpt_round_blank_pages(const char *dir, unsigned int round)
+void precopy_round_truncate_sent_data(const char *dir, unsigned int round)
 {
 	char path[PATH_MAX];
 
-	ckpt_round_path(path, sizeof(path), dir, round);
+	precopy_round_build_dir_path(path, sizeof(path), dir, round);
 	dir_each(e, opendir(path)) {
 		int fd = strncmp(e.name, "pages-", 6) == 0 || strncmp(e.name, "data-", 5) == 0
 				 ? openat(e.dir, e.name, O_WRONLY | O_TRUNC | O_CLOEXEC | O_NOFOLLOW)

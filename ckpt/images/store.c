@@ -186,7 +186,8 @@ static int sum_rounds(const char *dir, json_t *manifest, uint64_t *bytes, char *
 	rounds = json_object_get(manifest, "rounds");
 	rounds = rounds ? json_incref(rounds) : json_array();
 	for (;;) {
-		ckpt_round_path(path, sizeof(path), dir, (unsigned int)json_array_size(rounds) + 1);
+		precopy_round_build_dir_path(path, sizeof(path), dir,
+					     (unsigned int)json_array_size(rounds) + 1);
 		if (lstat(path, &st) < 0)
 			break;
 		images = sum_files(path, bytes, error);
@@ -289,7 +290,7 @@ static void remove_version(const char *dir, const char *app, unsigned int n)
 	snprintf(path, sizeof(path), "%s/%u", dir, n);
 	snprintf(aside, sizeof(aside), "%s/.%.200s", dir, app);
 	if (rename(path, aside) == 0)
-		ckpt_dir_remove(aside);
+		ckpt_image_dir_remove(aside);
 }
 
 /* The directory may hold checkpoints of several applications. */
@@ -438,8 +439,8 @@ static int load_round(const char *from, const char *dir, unsigned int k, unsigne
 	json_t *version = json_object_get(round, "version");
 	_close_ int in = -1, out = -1;
 
-	ckpt_round_path(there, sizeof(there), from, k);
-	ckpt_round_path(here, sizeof(here), dir, k);
+	precopy_round_build_dir_path(there, sizeof(there), from, k);
+	precopy_round_build_dir_path(here, sizeof(here), dir, k);
 	if (k && mkdir(here, 0700) < 0)
 		return fail(error, -errno, "%s: %s", here, strerror(errno));
 	if (version)
@@ -449,7 +450,7 @@ static int load_round(const char *from, const char *dir, unsigned int k, unsigne
 	if (in < 0 || out < 0)
 		return fail(error, -errno, "the checkpoint is incomplete: %s%s: %s", in < 0 ? there : here,
 			    of, strerror(errno));
-	if (ckpt_round_has_memory(dir, before) && ckpt_round_link_parent(dir, k, before) < 0)
+	if (precopy_round_has_memory_images(dir, before) && precopy_round_link_parent_dir(dir, k, before) < 0)
 		return fail(error, -EIO, "%s: cannot create a symbolic link in this directory", here);
 	return load_images(json_object_get(round, "images"), in, out, of, bytes, error);
 }

@@ -123,11 +123,11 @@ static int link_rounds(const char *before, const char *dir, json_t *rounds)
 	int err = link_all_scan_state(before, dir);
 
 	for (unsigned int k = 1; k <= n && !err; k++) {
-		ckpt_round_path(from, sizeof(from), before, k < n ? k : 0);
-		ckpt_round_path(to, sizeof(to), dir, k);
+		precopy_round_build_dir_path(from, sizeof(from), before, k < n ? k : 0);
+		precopy_round_build_dir_path(to, sizeof(to), dir, k);
 		err = link_images(from, to, json_object_get(json_array_get(rounds, k - 1), "images"));
-		if (!err && ckpt_round_has_memory(dir, k - 1))
-			err = ckpt_round_link_parent(dir, k, k - 1);
+		if (!err && precopy_round_has_memory_images(dir, k - 1))
+			err = precopy_round_link_parent_dir(dir, k, k - 1);
 	}
 	return err;
 }
@@ -156,7 +156,7 @@ int ckpt_share(const char *before, uint32_t crc, const char *dir)
 			: 0;
 
 	json_decref(manifest);
-	return n < 0 ? ckpt_dir_make(dir) : n;
+	return n < 0 ? ckpt_image_dir_create(dir) : n;
 }
 
 bool ckpt_links(const char *dir)

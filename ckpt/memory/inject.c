@@ -40,12 +40,13 @@ static bool may_be_in_sequence(pid_t tid)
 /* If this process is killed after all, the application must not continue with changed registers. */
 static bool create_in(pid_t tid, int process, int *fds, int n)
 {
-	struct remote r = {.tid = tid};
+	struct tracee_syscall_context r = {.tid = tid};
 	bool created = vector_registers_save(tid) &&
 		       trace(PTRACE_SETOPTIONS, tid, 0, REMOTE_OPTIONS | PTRACE_O_EXITKILL) == 0;
 
 #ifdef __aarch64__
-	blocked_call_record(tid); /* remote_detach() cannot put back a call that the registers do not show */
+	blocked_syscall_save_for_thread(
+		tid); /* tracee_restore_saved_state() cannot put back a call that the registers do not show */
 #endif
 	for (int i = 0; created && i < n; i++) {
 		/* This kind of userfaultfd needs no privilege. */
@@ -56,10 +57,10 @@ static bool create_in(pid_t tid, int process, int *fds, int n)
 		if (theirs >= 0)
 			remote_call(&r, SYS_close, theirs);
 	}
-	return remote_detach(&r) == 0 && created;
+	return tracee_restore_saved_state(&r) == 0 && created;
 }
 
-static bool create_userfaultfds(const struct paused *process, int *fds, int n)
+static bool create_userfaultfds(const struct paused_process *process, int *fds, int n)
 {
 	size_t i = 0;
 
@@ -68,14 +69,14 @@ static bool create_userfaultfds(const struct paused *process, int *fds, int n)
 	return i < process->n && create_in(process->tid[i], pidfd_open(process->pid, 0), fds, n);
 }
 
-bool write_protect_attach(pid_t pid, uint64_t features, int *fds, int n)
+bool write_protect_create_remote_uffds(pid_t pid, uint64_t features, int *fds, int n)
 {
 	bool enabled = true;
 
-	if (!pause_process(pid, create_userfaultfds, fds, n))
+	if (!pause_process_and_call(pid, create_userfaultfds, fds, n))
 		return false;
 	for (int i = 0; i < n; i++)
-		enabled = enabled && write_protect_enable(fds[i], features);
+		enabled = enabled && write_protect_enable_uffd_features(fds[i], features);
 	for (int i = 0; !enabled && i < n; i++)
 		close_fd(&fds[i]);
 	return enabled;

@@ -88,7 +88,7 @@ static bool await_fault(const struct keeper *k)
 	return false;
 }
 
-struct keeper *memory_keeper_start(pid_t pid)
+struct keeper *address_space_hold_reference(pid_t pid)
 {
 	struct keeper *k = open_notifications() ? must(malloc(sizeof(*k))) : NULL;
 	pthread_t thread;
@@ -113,7 +113,7 @@ struct keeper *memory_keeper_start(pid_t pid)
 	return k;
 }
 
-void memory_keeper_stop(struct keeper *k)
+void address_space_release_reference(struct keeper *k)
 {
 	struct uffdio_range buffer = {0, MEMORY_PAGE};
 

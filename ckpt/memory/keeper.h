@@ -10,8 +10,8 @@
 #include <sys/types.h>
 
 /* Returns NULL on failure. Calls must not overlap. */
-struct keeper *memory_keeper_start(pid_t pid);
+struct keeper *address_space_hold_reference(pid_t pid);
 /* Accepts NULL. The thread then frees the address space in the background. */
-void memory_keeper_stop(struct keeper *k);
+void address_space_release_reference(struct keeper *k);
 
 #endif

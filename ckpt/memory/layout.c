@@ -16,33 +16,33 @@
 enum pagemap_field { PAGEMAP_ADDRESS = 1, PAGEMAP_PAGES = 2, PAGEMAP_PAGES_64 = 5 };
 
 struct preparation {
-	struct layout *layout;
-	const struct plan *plan;
+	struct vma_protection_list *layout;
+	const struct memory_plan *plan;
 	int images;
 	bool has_task_state; /* it restores the locks; the images of the first releases lack it */
 	bool overcommits;
 	/* The rest belongs to the current process, and advances with the addresses. */
 	pid_t pid;
-	const struct plan_entry *range;
+	const struct memory_plan_entry *range;
 	unsigned char *pagemap; /* it is loaded on demand */
-	struct rpc_reader unread;
+	struct protobuf_reader unread;
 	uint64_t data_start, data_end;
 };
 
 static void begin_process(struct preparation *p, pid_t pid)
 {
-	const struct plan_entry *process = plan_find_process(p->plan, pid);
+	const struct memory_plan_entry *process = memory_plan_find_process(p->plan, pid);
 
 	p->pid = pid;
 	p->range = process ? process + 1 : NULL;
 	free(take_ptr(p->pagemap));
-	p->unread = (struct rpc_reader){0};
+	p->unread = (struct protobuf_reader){0};
 	p->data_start = p->data_end = 0;
 }
 
-static void protect_later(struct preparation *p, const struct mm_mapping *m)
+static void protect_later(struct preparation *p, const struct mm_image_mapping *m)
 {
-	struct layout *l = p->layout;
+	struct vma_protection_list *l = p->layout;
 
 	l->list = grow(l->list, &l->size, l->n * sizeof(*l->list), sizeof(*l->list));
 	l->list[l->n++] = (struct layout_protection){p->pid, m->start, m->end, m->was.protection};
@@ -53,7 +53,7 @@ static void protect_later(struct preparation *p, const struct mm_mapping *m)
 /* CRIU reports a damaged image. */
 static void load_pagemap(struct preparation *p)
 {
-	struct rpc_reader file, head;
+	struct protobuf_reader file, head;
 	char name[32];
 	size_t size;
 
@@ -62,27 +62,29 @@ static void load_pagemap(struct preparation *p)
 		p->pagemap = p->pagemap ?: must(malloc(1));
 		return;
 	}
-	file = (struct rpc_reader){p->pagemap, p->pagemap + size};
-	if (criu_image_begin(&file, CRIU_IMAGE_PAGEMAP) == 0 && criu_image_next_entry(&file, &head) > 0)
+	file = (struct protobuf_reader){p->pagemap, p->pagemap + size};
+	if (criu_image_check_and_skip_magic(&file, CRIU_IMAGE_PAGEMAP) == 0 &&
+	    criu_image_next_entry(&file, &head) > 0)
 		p->unread = file;
 }
 
 static bool read_extent(struct preparation *p)
 {
-	struct rpc_reader entry;
+	struct protobuf_reader entry;
 	uint64_t pages;
 
 	if (!p->pagemap)
 		load_pagemap(p);
 	if (p->unread.at == p->unread.end || criu_image_next_entry(&p->unread, &entry) <= 0)
 		return false;
-	pages = criu_read_field(entry, PAGEMAP_PAGES_64).value ?: criu_read_field(entry, PAGEMAP_PAGES).value;
-	p->data_start = criu_read_field(entry, PAGEMAP_ADDRESS).value;
+	pages = protobuf_get_field(entry, PAGEMAP_PAGES_64).value
+			?: protobuf_get_field(entry, PAGEMAP_PAGES).value;
+	p->data_start = protobuf_get_field(entry, PAGEMAP_ADDRESS).value;
 	p->data_end = p->data_start + pages * (uint64_t)getpagesize();
 	return true;
 }
 
-static uint64_t data_bytes(struct preparation *p, const struct mm_mapping *m)
+static uint64_t data_bytes(struct preparation *p, const struct mm_image_mapping *m)
 {
 	uint64_t bytes = 0;
 
@@ -97,12 +99,12 @@ static uint64_t data_bytes(struct preparation *p, const struct mm_mapping *m)
 
 /* ---- the kinds of runs ---- */
 
-static bool is_writable(const struct mm_mapping *m)
+static bool is_writable(const struct mm_image_mapping *m)
 {
 	return m->was.protection & PROT_WRITE;
 }
 
-static bool has_inner_protection(const struct mm_mapping *run, size_t n)
+static bool has_inner_protection(const struct mm_image_mapping *run, size_t n)
 {
 	for (size_t i = 1; i + 1 < n; i++)
 		if (!is_writable(&run[i]))
@@ -111,7 +113,7 @@ static bool has_inner_protection(const struct mm_mapping *run, size_t n)
 }
 
 /* With overcommit, the kernel still refuses a single mapping that is larger than the memory. */
-static bool can_be_writable(const struct preparation *p, const struct mm_mapping *m)
+static bool can_be_writable(const struct preparation *p, const struct mm_image_mapping *m)
 {
 	const uint64_t size = m->end - m->start;
 
@@ -125,11 +127,11 @@ static bool can_be_writable(const struct preparation *p, const struct mm_mapping
  * CRIU does not make an empty piece writable while it fills the others, so such a piece separates them. Stacks and other
  * sparse pieces stay separate, because together they would be filled with huge pages.
  */
-static void bridge_empty_pieces(struct preparation *p, struct mm_mapping *run, size_t n)
+static void bridge_empty_pieces(struct preparation *p, struct mm_image_mapping *run, size_t n)
 {
-	struct mm_mapping *full = NULL;
+	struct mm_image_mapping *full = NULL;
 
-	for (struct mm_mapping *m = run; m < run + n; m++) {
+	for (struct mm_image_mapping *m = run; m < run + n; m++) {
 		const uint64_t size = m->end - m->start, data = data_bytes(p, m);
 
 		if (!data && can_be_writable(p, m))
@@ -145,7 +147,7 @@ static void bridge_empty_pieces(struct preparation *p, struct mm_mapping *run, s
  * CRIU creates a locked piece with MAP_LOCKED, which fills it before its neighbours exist. That flag would also fill an
  * empty piece that has been made writable, however large it is.
  */
-static void defer_locks(struct mm_mapping *run, size_t n)
+static void defer_locks(struct mm_image_mapping *run, size_t n)
 {
 	bool defers = false;
 
@@ -156,19 +158,20 @@ static void defer_locks(struct mm_mapping *run, size_t n)
 }
 
 /* The memory stream's areas are readable and writable. */
-static void prepare_anonymous(struct preparation *p, struct mm_mapping *run, size_t n)
+static void prepare_anonymous(struct preparation *p, struct mm_image_mapping *run, size_t n)
 {
 	if (p->has_task_state && has_inner_protection(run, n))
 		bridge_empty_pieces(p, run, n);
-	for (struct mm_mapping *m = run; m < run + n; m++) {
-		const bool is_streamed = p->range && plan_covered_bytes(p->plan, &p->range, m->start, m->end);
+	for (struct mm_image_mapping *m = run; m < run + n; m++) {
+		const bool is_streamed = p->range &&
+					 memory_plan_covered_bytes(p->plan, &p->range, m->start, m->end);
 
 		if (m->was.protection != (is_streamed ? READ_WRITE : m->is.protection))
 			protect_later(p, m);
 	}
 }
 
-static void prepare_run(void *arg, pid_t pid, struct mm_mapping *run, size_t n)
+static void prepare_run(void *arg, pid_t pid, struct mm_image_mapping *run, size_t n)
 {
 	const uint64_t kind = run->status & ~(uint64_t)(MM_REGULAR | MM_HEAP);
 	struct preparation *p = arg;
@@ -181,11 +184,11 @@ static void prepare_run(void *arg, pid_t pid, struct mm_mapping *run, size_t n)
 		defer_locks(run, n);
 }
 
-int memory_layout_prepare(struct layout *layout, int images, const struct plan *plan)
+int vma_merge_pieces_in_images(struct vma_protection_list *layout, int images, const struct memory_plan *plan)
 {
 	struct preparation p = {layout, plan, images, faccessat(images, TASKS_FILE, F_OK, 0) == 0,
 				overcommit_is_allowed()};
-	const int err = mm_images_patch(images, prepare_run, &p);
+	const int err = mm_images_patch_mappings(images, prepare_run, &p);
 
 	free(p.pagemap);
 	return err;

@@ -35,7 +35,7 @@ struct pending_fork {
 
 /* The lock protects all of these, and makes reading an event and handling it one step. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct mapper *mappers; /* the thread only adds to its head */
+static struct write_tracked_mm *mappers; /* the thread only adds to its head */
 static void *by_pid;
 static VECTOR(struct pending_fork) forks;
 static unsigned int recent_forks;
@@ -52,24 +52,24 @@ static void unlock(pthread_mutex_t **mutex)
 
 /* ---- the table; the caller holds the lock ---- */
 
-static struct mapper *lookup(pid_t pid)
+static struct write_tracked_mm *lookup(pid_t pid)
 {
-	struct mapper **m = tfind(&pid, &by_pid, tracker_compare_pids);
+	struct write_tracked_mm **m = tfind(&pid, &by_pid, tracker_compare_pids);
 
 	return m ? *m : NULL;
 }
 
-static void close_mapper(struct mapper *m)
+static void close_mapper(struct write_tracked_mm *m)
 {
-	memory_keeper_stop(m->keeper);
+	address_space_release_reference(m->keeper);
 	close_fd(&m->pagemap);
 	close_fd(&m->maps);
 }
 
 /* The mapper gets `uffd` only after a success. */
-static struct mapper *add_mapper(struct mapper fresh, int uffd)
+static struct write_tracked_mm *add_mapper(struct write_tracked_mm fresh, int uffd)
 {
-	_free_ struct mapper *m = memcpy(must(malloc(sizeof(*m))), &fresh, sizeof(*m));
+	_free_ struct write_tracked_mm *m = memcpy(must(malloc(sizeof(*m))), &fresh, sizeof(*m));
 
 	if (epoll_ctl(sources, EPOLL_CTL_ADD, uffd, &(struct epoll_event){EPOLLIN, {.ptr = m}}) < 0)
 		return NULL;
@@ -81,11 +81,11 @@ static struct mapper *add_mapper(struct mapper fresh, int uffd)
 
 static uint64_t registered_bytes(int maps, int pagemap)
 {
-	struct shared_mappings list = {maps};
+	struct shared_mappings_iterator list = {maps};
 	uint64_t bytes = 0;
 
 	while (shared_mappings_next(&list))
-		if (pagemap_is_registered(pagemap, list.map.start))
+		if (pagemap_is_uffd_registered(pagemap, list.map.start))
 			bytes += list.map.end - list.map.start;
 	return bytes;
 }
@@ -95,11 +95,12 @@ static uint64_t registered_bytes(int maps, int pagemap)
 /* The files are opened before the keeper's, so an exec in between shows as an address space that has ended. */
 static bool adopt_child(pid_t pid, int uffd)
 {
-	struct mapper fresh = {.pid = pid, .pagemap = pagemap_open(pid), .maps = maps_open(pid)};
+	struct write_tracked_mm fresh = {
+		.pid = pid, .pagemap = pagemap_open(pid), .maps = proc_maps_open(pid)};
 
 	fresh.registered = registered_bytes(fresh.maps, fresh.pagemap);
-	if (fresh.registered && !tracker_borrows_memory(pid)) {
-		fresh.keeper = memory_keeper_start(pid);
+	if (fresh.registered && !tracker_is_vfork_child(pid)) {
+		fresh.keeper = address_space_hold_reference(pid);
 		if (add_mapper(fresh, uffd))
 			return true;
 	}
@@ -164,7 +165,7 @@ static long handle_event(void)
 	HOLD_LOCK();
 	struct epoll_event source;
 	struct uffd_msg event;
-	const struct mapper *m = epoll_wait(sources, &source, 1, 0) == 1 ? source.data.ptr : NULL;
+	const struct write_tracked_mm *m = epoll_wait(sources, &source, 1, 0) == 1 ? source.data.ptr : NULL;
 
 	if (!m || read(m->uffd, &event, sizeof(event)) < 0)
 		resolve_forks(0);
@@ -201,7 +202,7 @@ static bool start_thread(void)
 
 /* ---- the rounds ---- */
 
-const struct mapper *mappers_find(pid_t pid)
+const struct write_tracked_mm *tracked_mm_find_by_pid(pid_t pid)
 {
 	HOLD_LOCK();
 
@@ -210,24 +211,26 @@ const struct mapper *mappers_find(pid_t pid)
 	return lookup(pid);
 }
 
-static const struct mapper *add_attached(struct mapper *fresh, int uffd)
+static const struct write_tracked_mm *add_attached(struct write_tracked_mm *fresh, int uffd)
 {
 	HOLD_LOCK();
 
 	if (lookup(fresh->pid))
 		return NULL;
-	fresh->keeper = memory_keeper_start(fresh->pid);
+	fresh->keeper = address_space_hold_reference(fresh->pid);
 	return add_mapper(*fresh, uffd);
 }
 
 /* The lock is free while the process stops, because it may be waiting for the thread. */
-const struct mapper *mappers_attach(pid_t pid)
+const struct write_tracked_mm *tracked_mm_attach_process(pid_t pid)
 {
-	struct mapper fresh = {.pid = pid, .pagemap = pagemap_open(pid), .maps = maps_open(pid)};
-	const struct mapper *m = NULL;
+	struct write_tracked_mm fresh = {
+		.pid = pid, .pagemap = pagemap_open(pid), .maps = proc_maps_open(pid)};
+	const struct write_tracked_mm *m = NULL;
 	_close_ int uffd = -1;
 
-	if (fresh.pagemap >= 0 && start_thread() && write_protect_attach(pid, EVENTS, &fresh.uffd, 1))
+	if (fresh.pagemap >= 0 && start_thread() &&
+	    write_protect_create_remote_uffds(pid, EVENTS, &fresh.uffd, 1))
 		m = add_attached(&fresh, uffd = fresh.uffd);
 	if (m)
 		take_fd(uffd);
@@ -236,19 +239,19 @@ const struct mapper *mappers_attach(pid_t pid)
 	return m;
 }
 
-static struct mapper *first_mapper(void)
+static struct write_tracked_mm *first_mapper(void)
 {
 	HOLD_LOCK();
 
 	return mappers;
 }
 
-bool mappers_exist(void)
+bool tracked_mm_any_exist(void)
 {
 	return first_mapper();
 }
 
-bool mapper_lacks_main_thread(pid_t pid)
+bool tracked_mm_has_main_thread_exited(pid_t pid)
 {
 	const struct procfs_stat stat = procfs_stat(pid);
 
@@ -256,23 +259,23 @@ bool mapper_lacks_main_thread(pid_t pid)
 }
 
 /* A process that has called exec has no registered view, and neither has one whose registrations have failed. */
-static bool is_current(const struct mapper *m)
+static bool is_current(const struct write_tracked_mm *m)
 {
 	_close_ int pagemap = pagemap_open(m->pid);
 
 	return pagemap >= 0 && registered_bytes(m->maps, pagemap);
 }
 
-static void remove_mapper(struct mapper *m)
+static void remove_mapper(struct write_tracked_mm *m)
 {
 	HOLD_LOCK();
-	struct mapper **link = &mappers;
+	struct write_tracked_mm **link = &mappers;
 
 	while (*link != m)
 		link = &(*link)->next;
 	*link = m->next;
 	tdelete(m, &by_pid, tracker_compare_pids);
-	is_lost |= !pagemap_is_alive(m->pagemap); /* it had no keeper */
+	is_lost |= !pagemap_is_address_space_alive(m->pagemap); /* it had no keeper */
 	epoll_ctl(sources, EPOLL_CTL_DEL, m->uffd, NULL);
 	close(m->uffd);
 	close_mapper(m);
@@ -286,15 +289,15 @@ static void reset_fork_count(void)
 	recent_forks = 0;
 }
 
-void mappers_retire(void (*scan)(const struct mapper *m))
+void tracked_mm_scan_and_drop_exited(void (*scan)(const struct write_tracked_mm *m))
 {
-	for (struct mapper *m = first_mapper(), *next; m; m = next) {
+	for (struct write_tracked_mm *m = first_mapper(), *next; m; m = next) {
 		const bool has_ended = !is_current(m);
 		const uint64_t registered = registered_bytes(m->maps, m->pagemap);
 
 		next = m->next;
 		/* The kernel withdraws the unread report of an munmap() if it kills the process. */
-		if (registered < m->registered || (has_ended && mapper_lacks_main_thread(m->pid)))
+		if (registered < m->registered || (has_ended && tracked_mm_has_main_thread_exited(m->pid)))
 			write_tracking_set_lost();
 		m->registered = registered;
 		if (!has_ended)
@@ -305,7 +308,7 @@ void mappers_retire(void (*scan)(const struct mapper *m))
 	reset_fork_count();
 }
 
-void mappers_end_forks(void)
+void tracked_mm_drop_unmatched_forks(void)
 {
 	HOLD_LOCK();
 
@@ -328,7 +331,7 @@ bool write_tracking_is_lost(void)
 	return is_lost;
 }
 
-bool write_tracking_take_lost(void)
+bool write_tracking_test_and_clear_lost(void)
 {
 	HOLD_LOCK();
 	const bool was_lost = is_lost;

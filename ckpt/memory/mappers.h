@@ -13,29 +13,29 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-struct mapper {
+struct write_tracked_mm {
 	pid_t pid;
 	int uffd, pagemap, maps;
 	/* The rest is private. */
-	struct mapper *next;
+	struct write_tracked_mm *next;
 	struct keeper *keeper;
 	uint64_t registered; /* the size of its registered views at the last look */
 };
 
-/* Both return NULL if the process is not a mapper. A mapper stays valid until mappers_retire(). */
-const struct mapper *mappers_find(pid_t pid);
+/* Both return NULL if the process is not a mapper. A mapper stays valid until tracked_mm_scan_and_drop_exited(). */
+const struct write_tracked_mm *tracked_mm_find_by_pid(pid_t pid);
 /* Stops the process for a moment. */
-const struct mapper *mappers_attach(pid_t pid);
-bool mappers_exist(void);
+const struct write_tracked_mm *tracked_mm_attach_process(pid_t pid);
+bool tracked_mm_any_exist(void);
 /* Returns true if only the main thread has exited. /proc then shows no mappings, but the others can write. */
-bool mapper_lacks_main_thread(pid_t pid);
+bool tracked_mm_has_main_thread_exited(pid_t pid);
 /* Forgets the mappers whose processes have exited or called exec, after a last call of `scan` for each. */
-void mappers_retire(void (*scan)(const struct mapper *m));
+void tracked_mm_scan_and_drop_exited(void (*scan)(const struct write_tracked_mm *m));
 /* Call when all processes are stopped. A child that has not been found by now has ended unseen. */
-void mappers_end_forks(void);
+void tracked_mm_drop_unmatched_forks(void);
 
 void write_tracking_set_lost(void);
 bool write_tracking_is_lost(void);
-bool write_tracking_take_lost(void); /* also clears the flag */
+bool write_tracking_test_and_clear_lost(void); /* also clears the flag */
 
 #endif

@@ -14,27 +14,28 @@ enum vma_field { VMA_START = 1, VMA_END, VMA_OFFSET, VMA_OBJECT, VMA_PROT, VMA_F
 
 /* ---- reading ---- */
 
-static struct mm_mapping parse_mapping(struct rpc_reader vma)
+static struct mm_image_mapping parse_mapping(struct protobuf_reader vma)
 {
 	uint64_t value[VMA_STATUS + 1] = {0};
 	struct mm_settings settings;
-	struct rpc_field f;
+	struct protobuf_field f;
 
-	while (rpc_next_field(&vma, &f) > 0)
+	while (protobuf_decode_next_field(&vma, &f) > 0)
 		if (f.number <= VMA_STATUS)
 			value[f.number] = f.value;
 	settings = (struct mm_settings){value[VMA_PROT], value[VMA_FLAGS]};
-	return (struct mm_mapping){value[VMA_START],  value[VMA_END], value[VMA_OFFSET], value[VMA_OBJECT],
-				   value[VMA_STATUS], settings,	      settings};
+	return (struct mm_image_mapping){value[VMA_START],  value[VMA_END],    value[VMA_OFFSET],
+					 value[VMA_OBJECT], value[VMA_STATUS], settings,
+					 settings};
 }
 
-static int parse_mappings(struct rpc_reader mm, struct mm_mapping **list, size_t *n)
+static int parse_mappings(struct protobuf_reader mm, struct mm_image_mapping **list, size_t *n)
 {
-	struct rpc_field f;
+	struct protobuf_field f;
 	size_t size = 0;
 	int more;
 
-	while ((more = rpc_next_field(&mm, &f)) > 0) {
+	while ((more = protobuf_decode_next_field(&mm, &f)) > 0) {
 		if (f.number != MM_VMA)
 			continue;
 		*list = grow(*list, &size, *n * sizeof(**list), sizeof(**list));
@@ -43,7 +44,7 @@ static int parse_mappings(struct rpc_reader mm, struct mm_mapping **list, size_t
 	return more;
 }
 
-static bool continues(const struct mm_mapping *a, const struct mm_mapping *b)
+static bool continues(const struct mm_image_mapping *a, const struct mm_image_mapping *b)
 {
 	return a->end == b->start && !((a->status ^ b->status) & ~(uint64_t)MM_HEAP) &&
 	       (a->status & MM_ANONYMOUS_PRIVATE ||
@@ -52,38 +53,38 @@ static bool continues(const struct mm_mapping *a, const struct mm_mapping *b)
 
 /* ---- writing ---- */
 
-static bool is_changed(const struct mm_mapping *m)
+static bool is_changed(const struct mm_image_mapping *m)
 {
 	return memcmp(&m->is, &m->was, sizeof(m->is)) != 0;
 }
 
-static void put_change(struct criu_rpc *vma, enum vma_field field, uint64_t was, uint64_t is)
+static void put_change(struct protobuf_writer *vma, enum vma_field field, uint64_t was, uint64_t is)
 {
 	if (is != was)
-		rpc_put_int(vma, field, is);
+		protobuf_put_varint(vma, field, is);
 }
 
 /* The new values are appended. If a field occurs twice, the last value wins. */
-static int put_mapping(FILE *to, struct rpc_reader vma, const struct mm_mapping *m)
+static int put_mapping(FILE *to, struct protobuf_reader vma, const struct mm_image_mapping *m)
 {
-	struct criu_rpc inner = {.len = (size_t)(vma.end - vma.at)}, outer = {0};
+	struct protobuf_writer inner = {.len = (size_t)(vma.end - vma.at)}, outer = {0};
 
 	if (!vma.at || inner.len > sizeof(inner.data))
 		return -EPROTO;
 	memcpy(inner.data, vma.at, inner.len);
 	put_change(&inner, VMA_PROT, m->was.protection, m->is.protection);
 	put_change(&inner, VMA_FLAGS, m->was.flags, m->is.flags);
-	rpc_put_message(&outer, MM_VMA, &inner);
+	protobuf_put_nested_message(&outer, MM_VMA, &inner);
 	return outer.failed || fwrite(outer.data, outer.len, 1, to) != 1 ? -EIO : 0;
 }
 
-static int put_message(FILE *to, struct rpc_reader mm, const struct mm_mapping *next)
+static int put_message(FILE *to, struct protobuf_reader mm, const struct mm_image_mapping *next)
 {
-	struct rpc_field f;
+	struct protobuf_field f;
 	int err = 0;
 
-	for (const unsigned char *at = mm.at; !err && rpc_next_field(&mm, &f) > 0; at = mm.at) {
-		const struct mm_mapping *m = f.number == MM_VMA ? next++ : NULL;
+	for (const unsigned char *at = mm.at; !err && protobuf_decode_next_field(&mm, &f) > 0; at = mm.at) {
+		const struct mm_image_mapping *m = f.number == MM_VMA ? next++ : NULL;
 
 		if (!m || !is_changed(m))
 			err = fwrite(at, (size_t)(mm.at - at), 1, to) == 1 ? 0 : -EIO;
@@ -93,7 +94,8 @@ static int put_message(FILE *to, struct rpc_reader mm, const struct mm_mapping *
 	return err;
 }
 
-static int replace_image(int images, const char *name, struct rpc_reader mm, const struct mm_mapping *list)
+static int replace_image(int images, const char *name, struct protobuf_reader mm,
+			 const struct mm_image_mapping *list)
 {
 	_free_ char *text = NULL;
 	size_t len = 0;
@@ -112,9 +114,9 @@ static int replace_image(int images, const char *name, struct rpc_reader mm, con
 
 static int patch_image(int images, const char *name, mm_patch_fn *patch, void *arg)
 {
-	_free_ struct mm_mapping *list = NULL;
+	_free_ struct mm_image_mapping *list = NULL;
 	_free_ unsigned char *data = NULL;
-	struct rpc_reader mm;
+	struct protobuf_reader mm;
 	bool changed = false;
 	size_t n = 0;
 	const int err = criu_image_load_single_entry(images, name, CRIU_IMAGE_MM, &data, &mm)
@@ -137,7 +139,7 @@ static int is_mm_image(const struct dirent *e)
 	return sscanf(e->d_name, "mm-%d.img%n", &pid, &end) == 1 && end && !e->d_name[end];
 }
 
-int mm_images_patch(int images, mm_patch_fn *patch, void *arg)
+int mm_images_patch_mappings(int images, mm_patch_fn *patch, void *arg)
 {
 	_free_ struct dirent **list = NULL;
 	const int n = scandirat(images, ".", &list, is_mm_image, NULL);

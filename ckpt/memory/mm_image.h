@@ -10,7 +10,7 @@
 
 enum mm_status { MM_REGULAR = 1 << 0, MM_HEAP = 1 << 5, MM_ANONYMOUS_PRIVATE = 1 << 9 };
 
-struct mm_mapping {
+struct mm_image_mapping {
 	uint64_t start, end, offset, object, status;
 	struct mm_settings {
 		uint64_t protection, flags;
@@ -21,7 +21,7 @@ struct mm_mapping {
  * Calls `patch` for each run of adjacent mappings that may be the pieces of one, in the order of the addresses, and
  * writes the images that it has changed.
  */
-typedef void mm_patch_fn(void *arg, pid_t pid, struct mm_mapping *run, size_t n);
-int mm_images_patch(int images, mm_patch_fn *patch, void *arg);
+typedef void mm_patch_fn(void *arg, pid_t pid, struct mm_image_mapping *run, size_t n);
+int mm_images_patch_mappings(int images, mm_patch_fn *patch, void *arg);
 
 #endif

@@ -14,13 +14,13 @@
 
 typedef unsigned __int128 page_hash_t;
 
-struct page_key {
+struct page_hash_key {
 	uint64_t word[PAGE_WORDS]; /* random */
 	page_hash_t of_zeros;
 };
 
 /* A page of zeros has the hash 0. */
-static inline page_hash_t page_hash(const struct page_key *key, const void *page)
+static inline page_hash_t page_hash(const struct page_hash_key *key, const void *page)
 {
 	const uint64_t *word = page;
 	page_hash_t sum = 0;
@@ -31,7 +31,7 @@ static inline page_hash_t page_hash(const struct page_key *key, const void *page
 }
 
 /* Call after filling in `word`. */
-static inline void page_key_complete(struct page_key *key)
+static inline void page_hash_key_precompute(struct page_hash_key *key)
 {
 	key->of_zeros = 0;
 	for (size_t i = 0; i < PAGE_WORDS; i += 2)

@@ -47,7 +47,7 @@ static bool await_stop(pid_t tid)
 }
 
 /* Each listing has the threads in the same order, so the search continues from the last result. */
-static bool is_seized(const struct paused *all, size_t known, size_t *at, pid_t tid)
+static bool is_seized(const struct paused_process *all, size_t known, size_t *at, pid_t tid)
 {
 	for (size_t i = 0; i < known; i++, *at = (*at + 1) % known)
 		if (all->tid[*at] == tid)
@@ -56,7 +56,7 @@ static bool is_seized(const struct paused *all, size_t known, size_t *at, pid_t 
 }
 
 /* The tracker and the data sender may both want to stop a process. Its first thread decides which of them waits. */
-static bool seize(const struct paused *all, pid_t tid)
+static bool seize(const struct paused_process *all, pid_t tid)
 {
 	while (trace(PTRACE_SEIZE, tid, 0, REMOTE_OPTIONS) < 0) {
 		if (errno != EPERM || all->n || is_late)
@@ -66,7 +66,7 @@ static bool seize(const struct paused *all, pid_t tid)
 	return true;
 }
 
-static bool interrupt_new(struct paused *all)
+static bool interrupt_new(struct paused_process *all)
 {
 	const size_t known = all->n;
 	size_t at = 0;
@@ -94,7 +94,7 @@ static void on_alarm(int sig)
 	alarm(STOP_LIMIT_S); /* the signal may have come just before waitpid() */
 }
 
-static bool stop_all(struct paused *all)
+static bool stop_all(struct paused_process *all)
 {
 	bool stopped = true;
 	size_t known;
@@ -112,10 +112,10 @@ static bool stop_all(struct paused *all)
 }
 
 /* The first thread is released last; see seize(). */
-static void resume_all(const struct paused *all)
+static void resume_all(const struct paused_process *all)
 {
 	for (size_t i = all->n; i--;) {
-		blocked_call_resume(all->tid[i]);
+		blocked_syscall_prepare_restart(all->tid[i]);
 		trace(PTRACE_DETACH, all->tid[i], 0, 0);
 	}
 }
@@ -136,7 +136,7 @@ static void avoid_being_killed(void)
 
 static void __attribute__((noreturn)) run_child(pid_t pid, int parent, pause_work_fn *work, int *fds, int n)
 {
-	struct paused all = {pid};
+	struct paused_process all = {pid};
 	bool done;
 
 	avoid_being_killed();
@@ -150,7 +150,7 @@ static void __attribute__((noreturn)) run_child(pid_t pid, int parent, pause_wor
 	_exit(!done || fdpass_send(parent, "", 1, fds, n, 0) < 0);
 }
 
-bool pause_process(pid_t pid, pause_work_fn *work, int *fds, int n)
+bool pause_process_and_call(pid_t pid, pause_work_fn *work, int *fds, int n)
 {
 	pid_t child;
 	int ends[2];

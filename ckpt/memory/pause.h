@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-struct paused {
+struct paused_process {
 	pid_t pid;
 	pid_t *tid;
 	size_t n, size;
@@ -16,7 +16,7 @@ struct paused {
  * Calls `work` in a child that is the tracer of the stopped threads. If it returns true, the caller gets the `n`
  * descriptors that it has put into `fds`. Returns false otherwise, or if the process could not be stopped.
  */
-typedef bool pause_work_fn(const struct paused *process, int *fds, int n);
-bool pause_process(pid_t pid, pause_work_fn *work, int *fds, int n);
+typedef bool pause_work_fn(const struct paused_process *process, int *fds, int n);
+bool pause_process_and_call(pid_t pid, pause_work_fn *work, int *fds, int n);
 
 #endif

@@ -11,27 +11,27 @@
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/write_all.h"
 
-void plan_add_entry(struct plan *plan, const struct plan_entry *entry)
+void memory_plan_add_entry(struct memory_plan *plan, const struct memory_plan_entry *entry)
 {
 	plan->entry = grow(plan->entry, &plan->size, plan->n * sizeof(*entry), sizeof(*entry));
 	plan->entry[plan->n++] = *entry;
 }
 
-void plan_free(struct plan *plan)
+void memory_plan_free(struct memory_plan *plan)
 {
 	free(plan->entry);
 	free(plan->by_pid);
-	*plan = (struct plan){0};
+	*plan = (struct memory_plan){0};
 }
 
 static int by_pid(const void *a, const void *b)
 {
-	const struct plan_entry *const *x = a, *const *y = b;
+	const struct memory_plan_entry *const *x = a, *const *y = b;
 
 	return ((*x)->pid > (*y)->pid) - ((*x)->pid < (*y)->pid);
 }
 
-static void index_processes(struct plan *plan)
+static void index_processes(struct memory_plan *plan)
 {
 	plan->by_pid = must(calloc(plan->n + 1, sizeof(*plan->by_pid)));
 	plan_each(e, plan)
@@ -40,18 +40,18 @@ static void index_processes(struct plan *plan)
 	qsort(plan->by_pid, plan->processes, sizeof(*plan->by_pid), by_pid);
 }
 
-const struct plan_entry *plan_find_process(const struct plan *plan, int32_t pid)
+const struct memory_plan_entry *memory_plan_find_process(const struct memory_plan *plan, int32_t pid)
 {
-	const struct plan_entry *key = &(struct plan_entry){.pid = pid};
-	const struct plan_entry **found =
+	const struct memory_plan_entry *key = &(struct memory_plan_entry){.pid = pid};
+	const struct memory_plan_entry **found =
 		plan->processes ? bsearch(&key, plan->by_pid, plan->processes, sizeof(*plan->by_pid), by_pid)
 				: NULL;
 
 	return found ? *found : NULL;
 }
 
-uint64_t plan_covered_bytes(const struct plan *plan, const struct plan_entry **range, uint64_t start,
-			    uint64_t end)
+uint64_t memory_plan_covered_bytes(const struct memory_plan *plan, const struct memory_plan_entry **range,
+				   uint64_t start, uint64_t end)
 {
 	uint64_t bytes = 0;
 
@@ -66,17 +66,17 @@ uint64_t plan_covered_bytes(const struct plan *plan, const struct plan_entry **r
 	return bytes;
 }
 
-static int32_t index_of(const struct plan *plan, int32_t pid)
+static int32_t index_of(const struct memory_plan *plan, int32_t pid)
 {
-	const struct plan_entry *e = plan_find_process(plan, pid);
+	const struct memory_plan_entry *e = memory_plan_find_process(plan, pid);
 
 	return e ? (int32_t)(e - plan->entry) : -1;
 }
 
-void plan_link_processes(struct plan *plan)
+void memory_plan_link_process_tree(struct memory_plan *plan)
 {
 	index_processes(plan);
-	for (struct plan_entry *e = plan->entry; e < plan->entry + plan->n; e++) {
+	for (struct memory_plan_entry *e = plan->entry; e < plan->entry + plan->n; e++) {
 		if (e->kind != PLAN_PROCESS)
 			continue;
 		e->process.parent = index_of(plan, e->process.parent);
@@ -84,20 +84,21 @@ void plan_link_processes(struct plan *plan)
 	}
 }
 
-int plan_save(const struct plan *plan, int images)
+int memory_plan_save(const struct memory_plan *plan, int images)
 {
 	_close_ int fd = openat(images, MEMORY_PLAN_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 
 	return fd < 0 ? -errno : write_all(fd, plan->entry, plan->n * sizeof(*plan->entry));
 }
 
-int plan_load(struct plan *plan, int images)
+int memory_plan_load(struct memory_plan *plan, int images)
 {
 	unsigned char *data = NULL;
 	size_t size = 0;
 	int err = criu_image_load(images, MEMORY_PLAN_FILE, &data, &size);
 
-	*plan = (struct plan){(struct plan_entry *)data, err ? 0 : size / sizeof(*plan->entry), size};
+	*plan = (struct memory_plan){(struct memory_plan_entry *)data, err ? 0 : size / sizeof(*plan->entry),
+				     size};
 	index_processes(plan);
 	return err ?: size % sizeof(*plan->entry) ? -EPROTO : 0;
 }
@@ -109,8 +110,8 @@ static bool lies_within(uint64_t offset, uint64_t len, uint64_t size)
 	return offset <= size && len <= size - offset;
 }
 
-static bool range_fits(const struct plan_entry *r, const struct plan_entry *process,
-		       const struct received_area *area)
+static bool range_fits(const struct memory_plan_entry *r, const struct memory_plan_entry *process,
+		       const struct received_memory_area *area)
 {
 	const uint64_t len = r->range.end - r->range.start;
 
@@ -120,9 +121,9 @@ static bool range_fits(const struct plan_entry *r, const struct plan_entry *proc
 	       lies_within(r->range.slot, len, process->process.carrier_size - MEMORY_HUGE);
 }
 
-bool plan_entry_fits(const struct plan *plan, const struct received_area *areas)
+bool memory_plan_fits_received_areas(const struct memory_plan *plan, const struct received_memory_area *areas)
 {
-	const struct plan_entry *process = NULL;
+	const struct memory_plan_entry *process = NULL;
 
 	plan_each(e, plan) {
 		if (e->kind == PLAN_PROCESS) {
@@ -146,14 +147,14 @@ bool plan_entry_fits(const struct plan *plan, const struct received_area *areas)
 
 /* ---- the order of CRIU's forks ---- */
 
-static const struct plan_entry *linked(const struct plan *plan, int32_t index)
+static const struct memory_plan_entry *linked(const struct memory_plan *plan, int32_t index)
 {
 	return (size_t)index < plan->n && plan->entry[index].kind == PLAN_PROCESS ? &plan->entry[index]
 										  : NULL;
 }
 
 /* Returns false if the list has the process already. All additions of one process are consecutive. */
-static bool add_heir(struct plan_heirs *list, const struct plan_entry *process)
+static bool add_heir(struct memory_plan_descendants *list, const struct memory_plan_entry *process)
 {
 	if (list->n && list->process[list->n - 1] == process)
 		return false;
@@ -164,13 +165,13 @@ static bool add_heir(struct plan_heirs *list, const struct plan_entry *process)
 }
 
 /* CRIU creates an orphan through a helper, which is a child of the orphan's session leader if that exists. */
-static void add_to_ancestors(const struct plan *plan, struct plan_heirs *heirs,
-			     const struct plan_entry *process)
+static void add_to_ancestors(const struct memory_plan *plan, struct memory_plan_descendants *heirs,
+			     const struct memory_plan_entry *process)
 {
-	const struct plan_entry *ancestor = process;
+	const struct memory_plan_entry *ancestor = process;
 
 	for (size_t steps = 0; ancestor && steps < plan->n; steps++) {
-		const struct plan_entry *leader = linked(plan, ancestor->process.session);
+		const struct memory_plan_entry *leader = linked(plan, ancestor->process.session);
 
 		add_heir(&heirs[ancestor - plan->entry], process);
 		while (leader && add_heir(&heirs[leader - plan->entry], process))
@@ -179,9 +180,9 @@ static void add_to_ancestors(const struct plan *plan, struct plan_heirs *heirs,
 	}
 }
 
-struct plan_heirs *plan_find_heirs(const struct plan *plan)
+struct memory_plan_descendants *memory_plan_find_descendants(const struct memory_plan *plan)
 {
-	struct plan_heirs *heirs = must(calloc(plan->n + 1, sizeof(*heirs)));
+	struct memory_plan_descendants *heirs = must(calloc(plan->n + 1, sizeof(*heirs)));
 
 	plan_each(p, plan) {
 		if (p->kind != PLAN_PROCESS || !p->process.carrier)

@@ -16,14 +16,14 @@
 #define CARRIERS_START (48ULL << 40)
 #define CARRIERS_END   (80ULL << 40)
 
-static struct process *processes;
+static struct tracked_process *processes;
 static void *processes_by_pid;
 
-#define each_tracked(p) for (struct process *p = processes; p; p = p->next)
+#define each_tracked(p) for (struct tracked_process *p = processes; p; p = p->next)
 
 /* ---- processes ---- */
 
-bool tracker_borrows_memory(pid_t pid)
+bool tracker_is_vfork_child(pid_t pid)
 {
 	return syscall(SYS_kcmp, pid, procfs_stat(pid).parent, KCMP_VM, 0, 0) == 0;
 }
@@ -39,18 +39,18 @@ static uint64_t proportional_bytes(pid_t pid)
 }
 
 /* Only CRIU can restore the sharing of pages after a fork(). Without it, the memory would multiply. */
-uint64_t private_memory_eligible_bytes(pid_t pid, bool may_share)
+uint64_t private_memory_trackable_bytes(pid_t pid, bool may_share)
 {
 	const uint64_t bytes = (uint64_t)procfs_status(pid, "RssAnon", 0, 0) << 10;
 
-	if (bytes < PROCESS_MIN_BYTES || procfs_stat(pid).state == 'T' || tracker_borrows_memory(pid))
+	if (bytes < PROCESS_MIN_BYTES || procfs_stat(pid).state == 'T' || tracker_is_vfork_child(pid))
 		return 0;
 	return !may_share || proportional_bytes(pid) >= bytes / 4 * 3 ? bytes : 0;
 }
 
-static struct process *find_process(pid_t pid)
+static struct tracked_process *find_process(pid_t pid)
 {
-	struct process **p = tfind(&pid, &processes_by_pid, tracker_compare_pids);
+	struct tracked_process **p = tfind(&pid, &processes_by_pid, tracker_compare_pids);
 
 	return p ? *p : NULL;
 }
@@ -62,14 +62,15 @@ bool private_memory_is_tracked(pid_t pid)
 
 static void attach(pid_t pid, bool may_share)
 {
-	struct process fresh = {.next = processes, .pid = pid};
+	struct tracked_process fresh = {.next = processes, .pid = pid};
 	_close_ int pagemap = -1, memory = -1;
 
-	if (find_process(pid) || !private_memory_eligible_bytes(pid, may_share))
+	if (find_process(pid) || !private_memory_trackable_bytes(pid, may_share))
 		return;
 	pagemap = pagemap_open(pid);
-	memory = memory_open(pid);
-	if (pagemap < 0 || memory < 0 || !write_protect_attach(pid, 0, fresh.uffd, PROTECT_FDS_MAX))
+	memory = proc_mem_open(pid);
+	if (pagemap < 0 || memory < 0 ||
+	    !write_protect_create_remote_uffds(pid, 0, fresh.uffd, PROTECT_FDS_MAX))
 		return;
 	fresh.pagemap = take_fd(pagemap);
 	fresh.memory = take_fd(memory);
@@ -77,7 +78,7 @@ static void attach(pid_t pid, bool may_share)
 	must(tsearch(processes, &processes_by_pid, tracker_compare_pids));
 }
 
-void private_memory_attach_parent(pid_t pid)
+void private_memory_track_fork_parent(pid_t pid)
 {
 	attach(pid, false);
 }
@@ -86,17 +87,17 @@ void private_memory_forget_other_processes(const pid_t *pids)
 {
 	each_tracked(p)
 		p->is_listed = !pids;
-	for (struct process *p; pids && *pids; pids++)
+	for (struct tracked_process *p; pids && *pids; pids++)
 		if ((p = find_process(*pids)))
 			p->is_listed = true;
-	for (struct process **link = &processes, *p; (p = *link);) {
-		if (p->is_listed && pagemap_is_alive(p->pagemap)) {
+	for (struct tracked_process **link = &processes, *p; (p = *link);) {
+		if (p->is_listed && pagemap_is_address_space_alive(p->pagemap)) {
 			link = &p->next;
 			continue;
 		}
 		*link = p->next;
 		tdelete(p, &processes_by_pid, tracker_compare_pids);
-		ranges_leave_to_criu(p, true);
+		private_ranges_leave_to_criu(p, true);
 		free(p->ranges.list);
 		free(p->lost.list);
 		for (int i = 0; i < PROTECT_FDS_MAX; i++)
@@ -111,35 +112,37 @@ void private_memory_forget_other_processes(const pid_t *pids)
 
 static void note_region(void *arg, const struct page_region *region)
 {
-	struct range *r = arg;
-	const uint32_t first = area_page(r->area, region->start), end = area_page(r->area, region->end);
+	struct private_memory_range *r = arg;
+	const uint32_t first = memory_area_address_to_page_index(r->area, region->start),
+		       end = memory_area_address_to_page_index(r->area, region->end);
 
 	if (region->categories & PAGE_EXISTS && !(region->categories & PAGE_IS_PFNZERO))
-		area_mark_changed(r->area, first, end);
+		memory_area_mark_dirty(r->area, first, end);
 	else
-		area_discard(r->area, first, end);
+		memory_area_discard_pages(r->area, first, end);
 	if (!(region->categories & PAGE_EXISTS))
 		r->absent += region->end - region->start;
 }
 
-static void scan(const struct process *p, struct range *r, struct pm_scan_arg query, pagemap_fn *fn,
-		 void *arg)
+static void scan(const struct tracked_process *p, struct private_memory_range *r, struct pm_scan_arg query,
+		 pagemap_fn *fn, void *arg)
 {
 	const int err = pagemap_scan(p->pagemap, r->start, r->end, query, fn, arg);
 
-	if (err &&
-	    pagemap_is_alive(p->pagemap)) /* the scan may have protected pages without reporting them */
-		sender_fail(err, "cannot scan the memory of process %d: %s", p->pid, strerror(-err));
+	if (err && pagemap_is_address_space_alive(
+			   p->pagemap)) /* the scan may have protected pages without reporting them */
+		memory_sender_set_error(err, "cannot scan the memory of process %d: %s", p->pid,
+					strerror(-err));
 }
 
 /* Absent pages are not protected, because that would allocate page tables. A new page is unprotected anyway. */
-static void protect_pages(const struct process *p, struct range *r)
+static void protect_pages(const struct tracked_process *p, struct private_memory_range *r)
 {
 	struct pm_scan_arg query = {.flags = PM_SCAN_WP_MATCHING,
 				    .category_mask = PAGE_IS_WRITTEN,
 				    .category_anyof_mask = PAGE_EXISTS,
 				    .return_mask = PAGE_EXISTS | PAGE_IS_PFNZERO};
-	struct range known = *r, added = *r;
+	struct private_memory_range known = *r, added = *r;
 
 	known.end = added.start = r->new_from;
 	scan(p, &known, query, note_region, &known);
@@ -149,7 +152,7 @@ static void protect_pages(const struct process *p, struct range *r)
 }
 
 /* MADV_DONTNEED and MADV_FREE change memory by removing pages. */
-static void find_absent(const struct process *p, struct range *r)
+static void find_absent(const struct tracked_process *p, struct private_memory_range *r)
 {
 	r->absent = 0;
 	scan(p, r,
@@ -161,7 +164,9 @@ static void find_absent(const struct process *p, struct range *r)
 
 /* ---- rounds ---- */
 
-#define pages_of(r) (r)->area, area_page((r)->area, (r)->start), area_page((r)->area, (r)->end)
+#define pages_of(r)                                                          \
+	(r)->area, memory_area_address_to_page_index((r)->area, (r)->start), \
+		memory_area_address_to_page_index((r)->area, (r)->end)
 
 uint64_t private_memory_collect_changes(const pid_t *pids, enum tracker_stage stage)
 {
@@ -173,39 +178,40 @@ uint64_t private_memory_collect_changes(const pid_t *pids, enum tracker_stage st
 		attach(*pids, true);
 	each_tracked(p) {
 		if (stage < STAGE_FROZEN)
-			ranges_update(p, stage);
+			private_ranges_rescan_mappings(p, stage);
 		each_range(r, &p->ranges) {
 			if (stage != STAGE_DUMPED)
 				find_absent(p, r);
 			protect_pages(p, r);
-			bytes += area_marked_bytes(pages_of(r));
+			bytes += memory_area_dirty_bytes(pages_of(r));
 		}
-		if (stage >= STAGE_FROZEN && p->ranges.n && !pagemap_is_alive(p->pagemap))
-			sender_fail(-EAGAIN, "process %d was killed during the dump", p->pid);
+		if (stage >= STAGE_FROZEN && p->ranges.n && !pagemap_is_address_space_alive(p->pagemap))
+			memory_sender_set_error(-EAGAIN, "process %d was killed during the dump", p->pid);
 	}
 	return bytes;
 }
 
-uint64_t private_memory_send(enum tracker_stage stage, bool keep)
+uint64_t private_memory_send_dirty_pages(enum tracker_stage stage, bool keep)
 {
 	uint64_t missed = 0;
 
 	each_tracked(p) {
 		each_range(r, &p->ranges) {
-			if (area_send_pages(pages_of(r), keep))
+			if (memory_area_send_dirty_pages(pages_of(r), keep))
 				continue;
-			r->unreadable |= pagemap_has_guard(p->pagemap, r->start, r->end);
-			missed += r->unreadable ? 0 : area_marked_bytes(pages_of(r));
+			r->unreadable |= pagemap_has_guard_pages(p->pagemap, r->start, r->end);
+			missed += r->unreadable ? 0 : memory_area_dirty_bytes(pages_of(r));
 			if (stage >= STAGE_FROZEN)
-				sender_fail(-EAGAIN,
-					    "the memory of process %d at %#" PRIx64 " became unreadable",
-					    p->pid, r->start);
+				memory_sender_set_error(-EAGAIN,
+							"the memory of process %d at %#" PRIx64
+							" became unreadable",
+							p->pid, r->start);
 		}
 	}
 	return missed;
 }
 
-uint64_t private_memory_bytes(void)
+uint64_t private_memory_tracked_bytes(void)
 {
 	uint64_t bytes = 0;
 
@@ -227,61 +233,62 @@ static uint64_t find_room(pid_t pid, uint64_t size)
 
 	while (procfs_next_map(&maps, &map) && map.start < at + size)
 		if (map.end > at)
-			at = memory_huge_ceil(map.end) + MEMORY_HUGE;
+			at = memory_round_up_to_huge_page(map.end) + MEMORY_HUGE;
 	if (at > CARRIERS_END || size > CARRIERS_END - at)
 		return 0;
 	next = at + size;
 	return at;
 }
 
-void private_memory_skip_forked(const pid_t *pids)
+void private_memory_untrack_after_fork(const pid_t *pids)
 {
 	for (; *pids && processes; pids++) {
-		struct process *parent = find_process(*pids) ? NULL : find_process(procfs_stat(*pids).parent);
+		struct tracked_process *parent =
+			find_process(*pids) ? NULL : find_process(procfs_stat(*pids).parent);
 
 		if (parent && !parent->is_left_to_criu &&
 		    procfs_status(*pids, "RssAnon", 0, 0) > procfs_status(parent->pid, "RssAnon", 0, 0) / 4)
-			ranges_leave_to_criu(parent, true);
+			private_ranges_leave_to_criu(parent, true);
 	}
 }
 
 /* Neighbours in an area become one entry, so the target places them as one mapping. Returns the size of the slots. */
-static uint64_t add_ranges(struct plan *plan, const struct ranges *ranges)
+static uint64_t add_ranges(struct memory_plan *plan, const struct private_memory_range_list *ranges)
 {
-	const struct range *end = ranges->list + ranges->n;
+	const struct private_memory_range *end = ranges->list + ranges->n;
 	uint64_t used = 0;
 
 	each_range(r, ranges) {
-		struct plan_entry e = {.kind = PLAN_RANGE, .area = r->area->id};
+		struct memory_plan_entry e = {.kind = PLAN_RANGE, .area = r->area->id};
 
 		/* A huge page survives mremap() only if it stays aligned. */
 		e.range = (typeof(e.range)){r->start, r->end, r->start - r->area->base,
 					    used + r->start % MEMORY_HUGE};
 		while (r + 1 < end && r[1].start == r->end && r[1].area == r->area)
 			e.range.end = (++r)->end;
-		used = memory_huge_ceil(e.range.slot + e.range.end - e.range.start);
-		plan_add_entry(plan, &e);
+		used = memory_round_up_to_huge_page(e.range.slot + e.range.end - e.range.start);
+		memory_plan_add_entry(plan, &e);
 	}
 	return used;
 }
 
-void private_memory_add_to_plan(struct plan *plan, pid_t pid)
+void private_memory_add_to_plan(struct memory_plan *plan, pid_t pid)
 {
 	const size_t owner = plan->n - 1;
 	uint64_t used, carrier_size, region_size, room;
-	struct process *p = find_process(pid);
+	struct tracked_process *p = find_process(pid);
 
 	if (!p || p->is_left_to_criu)
 		return;
-	ranges_update(p, STAGE_FROZEN);
-	ranges_leave_to_criu(p, false);
+	private_ranges_rescan_mappings(p, STAGE_FROZEN);
+	private_ranges_leave_to_criu(p, false);
 	used = add_ranges(plan, &p->ranges);
 	carrier_size = used + MEMORY_HUGE;
-	region_size = memory_huge_ceil(p->mapped + carrier_size) + MEMORY_HUGE;
+	region_size = memory_round_up_to_huge_page(p->mapped + carrier_size) + MEMORY_HUGE;
 	room = used ? find_room(pid, MEMORY_HUGE + carrier_size + region_size) : 0;
 	if (!room) {
 		plan->n = owner + 1;
-		ranges_leave_to_criu(p, true);
+		private_ranges_leave_to_criu(p, true);
 		return;
 	}
 	plan->entry[owner].process.carrier = room + MEMORY_HUGE;
@@ -292,7 +299,7 @@ void private_memory_add_to_plan(struct plan *plan, pid_t pid)
 /* ---- verification ---- */
 
 struct verification {
-	struct area *area;
+	struct memory_sender_area *area;
 	uint32_t next;
 };
 
@@ -300,9 +307,11 @@ static void verify_region(void *arg, const struct page_region *region)
 {
 	struct verification *v = arg;
 
-	area_verify_zero(v->area, v->next, area_page(v->area, region->start));
-	v->next = area_page(v->area, region->end);
-	area_verify(v->area, area_page(v->area, region->start), v->next);
+	memory_area_verify_zero_on_target(v->area, v->next,
+					  memory_area_address_to_page_index(v->area, region->start));
+	v->next = memory_area_address_to_page_index(v->area, region->end);
+	memory_area_verify_on_target(v->area, memory_area_address_to_page_index(v->area, region->start),
+				     v->next);
 }
 
 void private_memory_verify_pages(void)
@@ -311,10 +320,12 @@ void private_memory_verify_pages(void)
 
 	each_tracked(p) {
 		each_range(r, &p->ranges) {
-			struct verification v = {r->area, area_page(r->area, r->start)};
+			struct verification v = {r->area,
+						 memory_area_address_to_page_index(r->area, r->start)};
 
 			scan(p, r, existing, verify_region, &v);
-			area_verify_zero(r->area, v.next, area_page(r->area, r->end));
+			memory_area_verify_zero_on_target(r->area, v.next,
+							  memory_area_address_to_page_index(r->area, r->end));
 		}
 	}
 }

@@ -36,28 +36,28 @@ static uint64_t sparse_budget; /* for the large, nearly empty mappings in all ru
 
 void private_memory_start_tracking(unsigned int flags_reader_id)
 {
-	flags_reader = tasks_open_program(flags_reader_id);
-	reads_inaccessible = memory_ignores_protection();
-	sparse_budget = sender_target_has_ability(MEMORY_OVERCOMMITS) ? SPARSE_MAX_BYTES : 0;
+	flags_reader = task_snapshot_open_bpf_program(flags_reader_id);
+	reads_inaccessible = proc_mem_can_read_prot_none();
+	sparse_budget = memory_sender_target_has_feature(MEMORY_OVERCOMMITS) ? SPARSE_MAX_BYTES : 0;
 }
 
-static uint64_t size_of(const struct range *r)
+static uint64_t size_of(const struct private_memory_range *r)
 {
 	return r->end - r->start;
 }
 
-static void add_range(struct ranges *to, struct range r)
+static void add_range(struct private_memory_range_list *to, struct private_memory_range r)
 {
 	to->list = grow(to->list, &to->size, to->n * sizeof(r), sizeof(r));
 	to->list[to->n++] = r;
 }
 
-static bool is_sparse(int pagemap, const struct range *r)
+static bool is_sparse(int pagemap, const struct private_memory_range *r)
 {
 	const uint64_t needed = size_of(r) > SPARSE_MAX_BYTES ? size_of(r) / MEMORY_PAGE / SPARSE_MAX_RATIO
 							      : RESIDENT_MIN_PAGES;
 
-	return size_of(r) > LARGE_BYTES && !pagemap_has_pages(pagemap, r->start, r->end, needed);
+	return size_of(r) > LARGE_BYTES && !pagemap_has_at_least_pages(pagemap, r->start, r->end, needed);
 }
 
 /* ---- the list of mappings ---- */
@@ -70,8 +70,8 @@ static bool is_anonymous(const struct procfs_map *map)
 
 static bool allows_protection(const struct procfs_map *map)
 {
-	return strcmp(map->perms, "rw-p") == 0 ||
-	       (sender_target_has_ability(MEMORY_RESHAPES) && (map->perms[0] == 'r' || reads_inaccessible));
+	return strcmp(map->perms, "rw-p") == 0 || (memory_sender_target_has_feature(MEMORY_RESHAPES) &&
+						   (map->perms[0] == 'r' || reads_inaccessible));
 }
 
 /* After a migration between different kernels, ordinary mappings replace the vDSO and its data. CRIU rewrites them. */
@@ -91,25 +91,26 @@ static bool allows_flags(FILE *all, struct task_vm_flags *vm, const struct procf
 }
 
 /* CRIU copies the few pages of a thread's stack faster than a remote call protects its guard. MAP_STACK sets the flag. */
-static bool is_idle_stack(int pagemap, const struct range *r, uint64_t flags, uint64_t guard_end)
+static bool is_idle_stack(int pagemap, const struct private_memory_range *r, uint64_t flags,
+			  uint64_t guard_end)
 {
 	return r->start == guard_end && flags & VM_NOHUGEPAGE && is_sparse(pagemap, r);
 }
 
 /* A new or moved mapping is not registered, even if it has the address of an old one. */
-static struct ranges list_mappings(struct process *p)
+static struct private_memory_range_list list_mappings(struct tracked_process *p)
 {
-	const int iterator = tasks_open_iterator(flags_reader, p->pid);
+	const int iterator = task_snapshot_open_bpf_iterator(flags_reader, p->pid);
 	_fclose_ FILE *flags = iterator < 0 ? NULL : fdopen(iterator, "r");
 	_procfs_ struct procfs maps = procfs_open(p->pid, "maps");
 	_close_ int pagemap = pagemap_open(p->pid); /* the old address space can outlive an exec */
 	struct task_vm_flags vm = {0};
-	struct ranges found = {0};
+	struct private_memory_range_list found = {0};
 	struct procfs_map map;
 	uint64_t end = 0, guard_end = 0;
 
 	for (p->mapped = 0; procfs_next_map(&maps, &map);) {
-		struct range r = {map.start, map.end, map.end};
+		struct private_memory_range r = {map.start, map.end, map.end};
 
 		if (map.perms[3] == 'p')
 			p->mapped += size_of(&r);
@@ -122,19 +123,20 @@ static struct ranges list_mappings(struct process *p)
 		if (!is_anonymous(&map) || !allows_protection(&map))
 			continue;
 		if ((allows_flags(flags, &vm, &map) && !is_idle_stack(pagemap, &r, vm.flags, guard_end)) ||
-		    pagemap_is_registered(pagemap, map.start))
+		    pagemap_is_uffd_registered(pagemap, map.start))
 			add_range(&found, r);
 	}
 	/* This comes last, because a mapping that has moved meanwhile may be listed at both addresses. */
 	each_range(r, &found)
-		r->is_registered = pagemap_is_registered(pagemap, r->start);
+		r->is_registered = pagemap_is_uffd_registered(pagemap, r->start);
 	return found;
 }
 
 /* ---- comparing two sorted lists ---- */
 
 /* Returns the first range from `*next` on that overlaps `r`, or NULL. */
-static const struct range *find_overlap(const struct ranges *in, size_t *next, const struct range *r)
+static const struct private_memory_range *find_overlap(const struct private_memory_range_list *in,
+						       size_t *next, const struct private_memory_range *r)
 {
 	while (*next < in->n && in->list[*next].end <= r->start)
 		++*next;
@@ -142,12 +144,12 @@ static const struct range *find_overlap(const struct ranges *in, size_t *next, c
 }
 
 /* Adds the parts of `r` that `others` do not have in the same area to `parts`. */
-static void add_uncovered(struct ranges *parts, const struct range *r, const struct ranges *others,
-			  size_t *next)
+static void add_uncovered(struct private_memory_range_list *parts, const struct private_memory_range *r,
+			  const struct private_memory_range_list *others, size_t *next)
 {
-	struct range part = *r;
+	struct private_memory_range part = *r;
 
-	for (const struct range *o = find_overlap(others, next, r);
+	for (const struct private_memory_range *o = find_overlap(others, next, r);
 	     o && o < others->list + others->n && o->start < r->end; o++) {
 		if (o->area != r->area)
 			continue;
@@ -161,9 +163,10 @@ static void add_uncovered(struct ranges *parts, const struct range *r, const str
 		add_range(parts, part);
 }
 
-static struct ranges subtract_ranges(const struct ranges *from, const struct ranges *others)
+static struct private_memory_range_list subtract_ranges(const struct private_memory_range_list *from,
+							const struct private_memory_range_list *others)
 {
-	struct ranges parts = {0};
+	struct private_memory_range_list parts = {0};
 	size_t next = 0;
 
 	each_range(r, from)
@@ -173,9 +176,9 @@ static struct ranges subtract_ranges(const struct ranges *from, const struct ran
 
 /* ---- choosing the areas ---- */
 
-static bool join_area(struct range *r, const struct range *other)
+static bool join_area(struct private_memory_range *r, const struct private_memory_range *other)
 {
-	if (!other || !other->area || !area_cover_range(other->area, r->start, r->end))
+	if (!other || !other->area || !memory_area_grow_to_cover(other->area, r->start, r->end))
 		return false;
 	r->area = other->area;
 	r->uffd = other->uffd;
@@ -183,12 +186,13 @@ static bool join_area(struct range *r, const struct range *other)
 }
 
 /* A part that is given back can merge with a large reservation, which only find_run() may admit. */
-static void keep_areas(const struct process *p, struct ranges *found, bool registered)
+static void keep_areas(const struct tracked_process *p, struct private_memory_range_list *found,
+		       bool registered)
 {
 	size_t next = 0;
 
 	each_range(r, found) {
-		const struct range *before = find_overlap(&p->ranges, &next, r);
+		const struct private_memory_range *before = find_overlap(&p->ranges, &next, r);
 
 		if (!before || r->area || r->is_registered != registered)
 			continue;
@@ -200,11 +204,12 @@ static void keep_areas(const struct process *p, struct ranges *found, bool regis
 
 /* The neighbours are NULL unless they are adjacent. */
 struct run {
-	struct range *first, *last, *below, *above;
+	struct private_memory_range *first, *last, *below, *above;
 	uint64_t sparse_bytes;
 };
 
-static struct run run_of(const struct ranges *all, struct range *first, struct range *last)
+static struct run run_of(const struct private_memory_range_list *all, struct private_memory_range *first,
+			 struct private_memory_range *last)
 {
 	return (struct run){first, last,
 			    first > all->list && first[-1].end == first->start ? first - 1 : NULL,
@@ -224,25 +229,27 @@ static int by_falling_size(const void *a, const void *b)
 	return (size_of(a) < size_of(b)) - (size_of(a) > size_of(b));
 }
 
-static uint32_t common_pages(const struct range *a, const struct range *b)
+static uint32_t common_pages(const struct private_memory_range *a, const struct private_memory_range *b)
 {
 	return (uint32_t)((size_of(a) < size_of(b) ? size_of(a) : size_of(b)) / MEMORY_PAGE);
 }
 
 /* The kernel does not report where mremap() has moved a mapping, so the mapping is recognised by its contents. */
-static const struct range *find_origin(const struct ranges *vanished, const struct range *r)
+static const struct private_memory_range *find_origin(const struct private_memory_range_list *vanished,
+						      const struct private_memory_range *r)
 {
-	const struct range *best = NULL;
+	const struct private_memory_range *best = NULL;
 	unsigned int most = 0;
 
 	for (size_t i = 0; i < vanished->n && i < ORIGINS_MAX; i++) {
-		const struct range *v = &vanished->list[i];
+		const struct private_memory_range *v = &vanished->list[i];
 		unsigned int found;
 
 		if (size_of(v) < LARGE_BYTES)
 			break;
-		found = area_count_matching_samples(v->area, area_page(v->area, v->start), common_pages(v, r),
-						    r->start);
+		found = memory_area_count_matching_samples(
+			v->area, memory_area_address_to_page_index(v->area, v->start), common_pages(v, r),
+			r->start);
 		if (found > most || (found && found == most && v->start == r->start)) {
 			best = v;
 			most = found;
@@ -251,36 +258,37 @@ static const struct range *find_origin(const struct ranges *vanished, const stru
 	return best;
 }
 
-static void follow_moves(const struct process *p, struct ranges *found)
+static void follow_moves(const struct tracked_process *p, struct private_memory_range_list *found)
 {
-	struct ranges vanished = subtract_ranges(&p->ranges, found);
+	struct private_memory_range_list vanished = subtract_ranges(&p->ranges, found);
 
 	each_range(r, &p->lost)
 		add_range(&vanished, *r);
 	if (!vanished.n)
 		return;
-	qsort(vanished.list, vanished.n, sizeof(struct range), by_falling_size);
+	qsort(vanished.list, vanished.n, sizeof(struct private_memory_range), by_falling_size);
 	each_range(r, found) {
 		/* Reading samples of a reservation would map huge pages of zeros, so that it looked used. */
 		const bool may_have_moved = !r->area && size_of(r) >= LARGE_BYTES &&
 					    !is_sparse(p->pagemap, r);
-		const struct range *v = may_have_moved ? find_origin(&vanished, r) : NULL;
+		const struct private_memory_range *v = may_have_moved ? find_origin(&vanished, r) : NULL;
 		const struct run alone = run_of(found, r, r);
 
 		if (!v || (v->start == r->start && v->area->ranges)) /* it has not moved */
 			continue;
 		r->uffd = unused_uffd(&alone);
-		r->area = area_move(v->area, area_page(v->area, v->start), common_pages(v, r), r->start,
-				    r->end);
+		r->area = memory_area_move_pages_to_new(v->area,
+							memory_area_address_to_page_index(v->area, v->start),
+							common_pages(v, r), r->start, r->end);
 	}
 	free(vanished.list);
 }
 
 /* Collects the adjacent ranges without an area. Returns false if `first` is not one, or exceeds the budget. */
-static bool find_run(struct run *run, int pagemap, const struct ranges *all, struct range *first,
-		     uint64_t budget)
+static bool find_run(struct run *run, int pagemap, const struct private_memory_range_list *all,
+		     struct private_memory_range *first, uint64_t budget)
 {
-	struct range *r = first;
+	struct private_memory_range *r = first;
 	uint64_t sparse_bytes = 0;
 
 	for (; r < all->list + all->n && !r->area && (r == first || r[-1].end == r->start); r++) {
@@ -297,60 +305,62 @@ static bool find_run(struct run *run, int pagemap, const struct ranges *all, str
 	return true;
 }
 
-static bool deserves_area(int pagemap, const struct range *whole, unsigned int areas)
+static bool deserves_area(int pagemap, const struct private_memory_range *whole, unsigned int areas)
 {
 	const uint64_t needed = areas < MEMORY_AREAS / 4 * 3 ? RESIDENT_MIN_PAGES : SCARCE_MIN_PAGES;
 
 	return areas < MEMORY_AREAS && size_of(whole) >= LARGE_BYTES &&
-	       pagemap_has_pages(pagemap, whole->start, whole->end, needed);
+	       pagemap_has_at_least_pages(pagemap, whole->start, whole->end, needed);
 }
 
 /* A small addition waits, because a registered heap would continue in yet another mapping after each round. */
-static void place_run(const struct process *p, const struct run *run, enum tracker_stage stage)
+static void place_run(const struct tracked_process *p, const struct run *run, enum tracker_stage stage)
 {
-	struct range whole = {run->first->start, run->last->end, .uffd = unused_uffd(run)};
+	struct private_memory_range whole = {run->first->start, run->last->end, .uffd = unused_uffd(run)};
 	const bool may_join = size_of(&whole) >= LARGE_BYTES || stage == STAGE_FROZEN;
 
 	if (!(may_join && (join_area(&whole, run->above) || join_area(&whole, run->below))) &&
-	    deserves_area(p->pagemap, &whole, area_count_all()))
-		whole.area = area_new_private(p->memory, whole.start, whole.end);
+	    deserves_area(p->pagemap, &whole, memory_area_total_count()))
+		whole.area = memory_area_new_private(p->memory, whole.start, whole.end);
 	if (!whole.area)
 		return;
 	sparse_budget -= run->sparse_bytes;
-	for (struct range *r = run->first; r <= run->last; r++)
+	for (struct private_memory_range *r = run->first; r <= run->last; r++)
 		join_area(r, &whole);
 }
 
 /* ---- replacing the list ---- */
 
 /* A mapping that is registered already accepts only the userfaultfd that it has. */
-static int register_range(const struct process *p, struct range *r)
+static int register_range(const struct tracked_process *p, struct private_memory_range *r)
 {
 	int err = -EBUSY;
 
 	for (int i = 0; i < PROTECT_FDS_MAX && err == -EBUSY; i++) {
 		r->uffd = (r->uffd + (i > 0)) % PROTECT_FDS_MAX;
-		err = write_protect_register(p->uffd[r->uffd], p->pid, r->start, r->end, r->limit);
+		err = write_protect_register_mapping(p->uffd[r->uffd], p->pid, r->start, r->end, r->limit);
 	}
 	return err;
 }
 
 /* Returns the first address that no old range has had in the same area. */
-static uint64_t first_uncovered(const struct range *r, const struct ranges *old, size_t *next)
+static uint64_t first_uncovered(const struct private_memory_range *r,
+				const struct private_memory_range_list *old, size_t *next)
 {
 	uint64_t at = r->start;
 
-	for (const struct range *o = find_overlap(old, next, r);
+	for (const struct private_memory_range *o = find_overlap(old, next, r);
 	     o && o < old->list + old->n && at < r->end && o->start <= at && o->area == r->area; o++)
 		at = o->end;
 	return at < r->end ? at : r->end;
 }
 
 /* A mapping that has changed meanwhile keeps its area, and the next update registers it. */
-static struct ranges register_ranges(const struct process *p, const struct ranges *found,
-				     enum tracker_stage stage)
+static struct private_memory_range_list register_ranges(const struct tracked_process *p,
+							const struct private_memory_range_list *found,
+							enum tracker_stage stage)
 {
-	struct ranges now = {0};
+	struct private_memory_range_list now = {0};
 	size_t next = 0;
 
 	each_range(r, found) {
@@ -363,24 +373,24 @@ static struct ranges register_ranges(const struct process *p, const struct range
 		r->unreadable |= err && (err != -EAGAIN || stage == STAGE_FROZEN);
 		if (stage == STAGE_FROZEN &&
 		    r->new_from < r->end) /* a failed read would come after the plan */
-			r->unreadable |= pagemap_has_guard(p->pagemap, r->new_from, r->end);
+			r->unreadable |= pagemap_has_guard_pages(p->pagemap, r->new_from, r->end);
 		add_range(&now, *r);
 	}
 	return now;
 }
 
-static void drop_lost(struct process *p)
+static void drop_lost(struct tracked_process *p)
 {
 	each_range(r, &p->lost)
 		if (--r->area->lost == 0)
-			area_drop(r->area);
+			memory_area_destroy(r->area);
 	p->lost.n = 0;
 }
 
 /* Frees the target's memory for everything that `now` lacks. An area without ranges is kept until the next call. */
-static void replace_ranges(struct process *p, struct ranges now)
+static void replace_ranges(struct tracked_process *p, struct private_memory_range_list now)
 {
-	struct ranges vanished = subtract_ranges(&p->ranges, &now);
+	struct private_memory_range_list vanished = subtract_ranges(&p->ranges, &now);
 
 	drop_lost(p);
 	each_range(r, &now)
@@ -389,7 +399,9 @@ static void replace_ranges(struct process *p, struct ranges now)
 		r->area->ranges--;
 	each_range(v, &vanished) {
 		if (v->area->ranges) {
-			area_discard(v->area, area_page(v->area, v->start), area_page(v->area, v->end));
+			memory_area_discard_pages(v->area,
+						  memory_area_address_to_page_index(v->area, v->start),
+						  memory_area_address_to_page_index(v->area, v->end));
 			continue;
 		}
 		v->area->lost++;
@@ -400,9 +412,9 @@ static void replace_ranges(struct process *p, struct ranges now)
 	p->ranges = now;
 }
 
-void ranges_update(struct process *p, enum tracker_stage stage)
+void private_ranges_rescan_mappings(struct tracked_process *p, enum tracker_stage stage)
 {
-	struct ranges found = list_mappings(p);
+	struct private_memory_range_list found = list_mappings(p);
 	struct run run;
 
 	keep_areas(p, &found, true);
@@ -418,9 +430,9 @@ void ranges_update(struct process *p, enum tracker_stage stage)
 	free(found.list);
 }
 
-void ranges_leave_to_criu(struct process *p, bool all)
+void private_ranges_leave_to_criu(struct tracked_process *p, bool all)
 {
-	struct ranges kept = {0};
+	struct private_memory_range_list kept = {0};
 
 	each_range(r, &p->ranges)
 		if (!all && !r->unreadable)
@@ -432,28 +444,29 @@ void ranges_leave_to_criu(struct process *p, bool all)
 
 /* ---- the forecast ---- */
 
-uint64_t ranges_forecast_left(struct ranges_forecast *f, pid_t pid)
+uint64_t private_ranges_predict_untracked_bytes(struct private_ranges_predicted_usage *f, pid_t pid)
 {
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
 	_close_ int pagemap = pagemap_open(pid);
-	struct ranges found = {0};
+	struct private_memory_range_list found = {0};
 	struct procfs_map map;
 	uint64_t pages = 0;
 
 	while (procfs_next_map(&maps, &map))
 		if (is_anonymous(&map))
-			add_range(&found, (struct range){map.start, map.end});
+			add_range(&found, (struct private_memory_range){map.start, map.end});
 		else if (map.perms[1] == 'w' && map.perms[3] == 'p')
-			pages += pagemap_count_data(pagemap, map.start, map.end);
+			pages += pagemap_count_pages_to_dump(pagemap, map.start, map.end);
 	each_range(r, &found) {
 		struct run run = {r, r};
 		const bool is_run = find_run(&run, pagemap, &found, r, SPARSE_MAX_BYTES - f->sparse_bytes);
-		const struct range whole = {r->start, run.last->end};
+		const struct private_memory_range whole = {r->start, run.last->end};
 
 		if (is_run && deserves_area(pagemap, &whole, f->areas))
-			*f = (struct ranges_forecast){f->areas + 1, f->sparse_bytes + run.sparse_bytes};
+			*f = (struct private_ranges_predicted_usage){f->areas + 1,
+								     f->sparse_bytes + run.sparse_bytes};
 		else
-			pages += pagemap_count_data(pagemap, whole.start, whole.end);
+			pages += pagemap_count_pages_to_dump(pagemap, whole.start, whole.end);
 		r = run.last;
 	}
 	free(found.list);

@@ -14,10 +14,10 @@
 #include "ckpt/memory/sender.h"
 #include "ckpt/memory/tracker_int.h"
 
-struct range {
+struct private_memory_range {
 	uint64_t start, end;
 	uint64_t limit; /* the start of the next mapping */
-	struct area *area;
+	struct memory_sender_area *area;
 	int uffd; /* index in the process's array */
 	bool is_registered;
 	uint64_t new_from; /* from here on, protection proves nothing, so the next scan marks all pages */
@@ -25,37 +25,39 @@ struct range {
 	uint64_t absent; /* bytes without a page */
 };
 
-struct ranges {
-	struct range *list;
+struct private_memory_range_list {
+	struct private_memory_range *list;
 	size_t n, size;
 };
 
-#define each_range(r, ranges) for (struct range *r = (ranges)->list; r < (ranges)->list + (ranges)->n; r++)
+#define each_range(r, ranges) \
+	for (struct private_memory_range *r = (ranges)->list; r < (ranges)->list + (ranges)->n; r++)
 
-struct process {
+struct tracked_process {
 	pid_t pid;
-	struct process *next;
+	struct tracked_process *next;
 	int pagemap, memory; /* of the address space that the userfaultfds belong to */
 	/* Neighbouring areas get different ones, so that their mappings do not merge. */
 	int uffd[PROTECT_FDS_MAX];
-	struct ranges ranges; /* sorted */
-	struct ranges lost;   /* the last update has not found them, but they may have been moving */
-	uint64_t mapped;      /* the size of all private mappings */
+	struct private_memory_range_list ranges; /* sorted */
+	struct private_memory_range_list
+		lost;	 /* the last update has not found them, but they may have been moving */
+	uint64_t mapped; /* the size of all private mappings */
 	bool is_listed, is_left_to_criu;
 };
 
 /* Reads the mappings again, and registers the new ones. */
-void ranges_update(struct process *p, enum tracker_stage stage);
+void private_ranges_rescan_mappings(struct tracked_process *p, enum tracker_stage stage);
 /* Gives up the unreadable ranges, or all of them. */
-void ranges_leave_to_criu(struct process *p, bool all);
+void private_ranges_leave_to_criu(struct tracked_process *p, bool all);
 
 /* What the processes so far would use up. */
-struct ranges_forecast {
+struct private_ranges_predicted_usage {
 	unsigned int areas;
 	uint64_t sparse_bytes;
 };
 
 /* Returns the bytes of a process's private pages that would get no area. This needs no tracker. */
-uint64_t ranges_forecast_left(struct ranges_forecast *f, pid_t pid);
+uint64_t private_ranges_predict_untracked_bytes(struct private_ranges_predicted_usage *f, pid_t pid);
 
 #endif

@@ -33,12 +33,12 @@ static struct procmap_query mapping_from(int maps, uint64_t address)
 	return ioctl(maps, PROCMAP_QUERY, &query) == 0 ? query : (struct procmap_query){0};
 }
 
-int maps_open(pid_t pid)
+int proc_maps_open(pid_t pid)
 {
 	return open_proc(pid, "maps");
 }
 
-bool shared_mappings_next(struct shared_mappings *list)
+bool shared_mappings_next(struct shared_mappings_iterator *list)
 {
 	struct procmap_query q = {.size = sizeof(q),
 				  .query_flags = PROCMAP_QUERY_COVERING_OR_NEXT_VMA |
@@ -61,7 +61,7 @@ bool shared_mappings_next(struct shared_mappings *list)
 	return true;
 }
 
-bool write_protect_enable(int uffd, uint64_t features)
+bool write_protect_enable_uffd_features(int uffd, uint64_t features)
 {
 	struct uffdio_api api = {UFFD_API, WRITE_TRACKING_FEATURES | features};
 
@@ -88,9 +88,9 @@ static int undo_split(int uffd, int maps, uint64_t start, uint64_t end)
  * Registering a part of a mapping would split it, and mremap() fails across two mappings. The request therefore includes
  * the lower half of the free addresses into which the mapping may be growing. New mappings take the upper ones.
  */
-int write_protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t limit)
+int write_protect_register_mapping(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t limit)
 {
-	_close_ int maps = maps_open(pid);
+	_close_ int maps = proc_maps_open(pid);
 	const struct procmap_query now = mapping_from(maps, start);
 	const uint64_t next = limit > end ? mapping_from(maps, now.vma_end).vma_start : 0;
 	const uint64_t free_pages = next > now.vma_end ? (next - now.vma_end) / MEMORY_PAGE : 0;
@@ -113,7 +113,7 @@ bool write_protect_all_pages(int uffd, uint64_t start, uint64_t end)
 
 /* ---- page tables ---- */
 
-bool pagemap_is_alive(int pagemap)
+bool pagemap_is_address_space_alive(int pagemap)
 {
 	uint64_t entry;
 
@@ -124,17 +124,17 @@ int pagemap_open(pid_t pid)
 {
 	_close_ int pagemap = open_proc(pid, "pagemap");
 
-	return pagemap_is_alive(pagemap) ? take_fd(pagemap) : -1;
+	return pagemap_is_address_space_alive(pagemap) ? take_fd(pagemap) : -1;
 }
 
-int memory_open(pid_t pid)
+int proc_mem_open(pid_t pid)
 {
 	return open_proc(pid, "mem");
 }
 
-bool memory_ignores_protection(void)
+bool proc_mem_can_read_prot_none(void)
 {
-	_close_ int memory = memory_open(getpid());
+	_close_ int memory = proc_mem_open(getpid());
 	void *page = mmap(NULL, MEMORY_PAGE, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	const bool readable = pread(memory, &(char){0}, 1, (off_t)(uintptr_t)page) == 1;
 
@@ -175,7 +175,7 @@ static void count_pages(void *pages, const struct page_region *region)
 	*(uint64_t *)pages += (region->end - region->start) / MEMORY_PAGE;
 }
 
-bool pagemap_has_pages(int pagemap, uint64_t start, uint64_t end, uint64_t pages)
+bool pagemap_has_at_least_pages(int pagemap, uint64_t start, uint64_t end, uint64_t pages)
 {
 	const struct pm_scan_arg query = {
 		.max_pages = pages, .category_anyof_mask = PAGE_EXISTS, .return_mask = PAGE_IS_WPALLOWED};
@@ -185,7 +185,7 @@ bool pagemap_has_pages(int pagemap, uint64_t start, uint64_t end, uint64_t pages
 	return found >= pages;
 }
 
-uint64_t pagemap_count_data(int pagemap, uint64_t start, uint64_t end)
+uint64_t pagemap_count_pages_to_dump(int pagemap, uint64_t start, uint64_t end)
 {
 	const struct pm_scan_arg query = {.category_inverted = PAGE_IS_FILE | PAGE_IS_PFNZERO,
 					  .category_mask = PAGE_IS_FILE | PAGE_IS_PFNZERO,
@@ -211,12 +211,12 @@ static bool has_category(int pagemap, uint64_t start, uint64_t end, uint64_t cat
 	return found;
 }
 
-bool pagemap_is_registered(int pagemap, uint64_t address)
+bool pagemap_is_uffd_registered(int pagemap, uint64_t address)
 {
 	return has_category(pagemap, address, address + MEMORY_PAGE, PAGE_IS_WPALLOWED);
 }
 
-bool pagemap_has_guard(int pagemap, uint64_t start, uint64_t end)
+bool pagemap_has_guard_pages(int pagemap, uint64_t start, uint64_t end)
 {
 	return has_category(pagemap, start, end, CATEGORY_GUARD);
 }

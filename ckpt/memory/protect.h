@@ -22,41 +22,41 @@
  * The process stops for a moment. Returns false if that was not possible.
  */
 #define PROTECT_FDS_MAX 3
-bool write_protect_attach(pid_t pid, uint64_t features, int *fds, int n);
-bool write_protect_enable(int uffd, uint64_t features);
+bool write_protect_create_remote_uffds(pid_t pid, uint64_t features, int *fds, int n);
+bool write_protect_enable_uffd_features(int uffd, uint64_t features);
 
 /*
  * Registers one mapping, which may have grown up to `limit`, where the next one begins. Returns 0 or -errno, which is
  * -EAGAIN if the mapping has other bounds by now.
  */
-int write_protect_register(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t limit);
+int write_protect_register_mapping(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t limit);
 /* Also protects the addresses that have no page, which allocates their page tables. */
 bool write_protect_all_pages(int uffd, uint64_t start, uint64_t end);
 
 /* Returns an fd for the process's present address space, or -1. */
 int pagemap_open(pid_t pid);
 /* The same for its contents. */
-int memory_open(pid_t pid);
+int proc_mem_open(pid_t pid);
 /* Returns false if the kernel is configured so that such an fd cannot read a mapping without PROT_READ. */
-bool memory_ignores_protection(void);
+bool proc_mem_can_read_prot_none(void);
 /* Returns false after an exit or an exec. Such an address space scans as unchanged. */
-bool pagemap_is_alive(int pagemap);
-bool pagemap_is_registered(int pagemap, uint64_t address);
+bool pagemap_is_address_space_alive(int pagemap);
+bool pagemap_is_uffd_registered(int pagemap, uint64_t address);
 /* Returns true if at least `pages` pages exist. */
-bool pagemap_has_pages(int pagemap, uint64_t start, uint64_t end, uint64_t pages);
+bool pagemap_has_at_least_pages(int pagemap, uint64_t start, uint64_t end, uint64_t pages);
 /* Counts the pages that a dump would copy. */
-uint64_t pagemap_count_data(int pagemap, uint64_t start, uint64_t end);
+uint64_t pagemap_count_pages_to_dump(int pagemap, uint64_t start, uint64_t end);
 /* Looks for pages that MADV_GUARD_INSTALL has replaced. */
-bool pagemap_has_guard(int pagemap, uint64_t start, uint64_t end);
+bool pagemap_has_guard_pages(int pagemap, uint64_t start, uint64_t end);
 
 /* Lists the shared mappings of an address space, even after its process has exited. Only `maps` must be set. */
-struct shared_mappings {
+struct shared_mappings_iterator {
 	int maps;
 	struct procfs_map map;
 	char path[PATH_MAX];
 };
-int maps_open(pid_t pid);
-bool shared_mappings_next(struct shared_mappings *list);
+int proc_maps_open(pid_t pid);
+bool shared_mappings_next(struct shared_mappings_iterator *list);
 
 /* Calls `fn` for each region that `query` selects. Returns 0 or -errno. */
 typedef void pagemap_fn(void *arg, const struct page_region *region);

@@ -14,7 +14,7 @@
 
 #define NEXT_ID "/proc/sys/kernel/shm_next_id"
 
-int sysv_take_next_id(int replacement)
+int sysv_shm_exchange_next_id(int replacement)
 {
 	_close_ int fd = open(NEXT_ID, O_RDWR | O_CLOEXEC);
 	char text[16] = "";
@@ -44,11 +44,11 @@ static int open_sysv(int id, uint64_t size)
 	return fd;
 }
 
-static int create_sysv(const struct memory_segment *s)
+static int create_sysv(const struct memory_stream_shm_description *s)
 {
 	int id, fd;
 
-	sysv_take_next_id((int)s->inode);
+	sysv_shm_exchange_next_id((int)s->inode);
 	id = shmget(s->key, s->size, IPC_CREAT | IPC_EXCL | 0600);
 	if (id < 0)
 		return -1;
@@ -59,7 +59,7 @@ static int create_sysv(const struct memory_segment *s)
 	return fd;
 }
 
-static int create_file(const struct memory_segment *s, int posix_dir)
+static int create_file(const struct memory_stream_shm_description *s, int posix_dir)
 {
 	const unsigned int huge = s->huge_shift ? MFD_HUGETLB | s->huge_shift << MFD_HUGE_SHIFT : 0;
 	_close_ int fd = s->kind == SEGMENT_POSIX
@@ -70,7 +70,7 @@ static int create_file(const struct memory_segment *s, int posix_dir)
 }
 
 /* hugetlbfs has no write(). The mapping reserves all pages, so a lack of them is an error and not a signal. */
-static int map_huge(struct received_area *area)
+static int map_huge(struct received_memory_area *area)
 {
 	void *base = mmap(NULL, area->segment->size, PROT_READ | PROT_WRITE, MAP_SHARED, area->file, 0);
 
@@ -80,7 +80,7 @@ static int map_huge(struct received_area *area)
 	return 0;
 }
 
-static bool is_valid(const struct memory_segment *s)
+static bool is_valid(const struct memory_stream_shm_description *s)
 {
 	if (!s->size || s->size > MEMORY_AREA_PAGES * MEMORY_PAGE || !memchr(s->name, 0, sizeof(s->name)))
 		return false;
@@ -91,7 +91,8 @@ static bool is_valid(const struct memory_segment *s)
 	return s->kind == SEGMENT_SYSV && !s->huge_shift && s->inode <= INT32_MAX;
 }
 
-int received_segment_create(struct received_area *area, const struct memory_segment *s, int posix_dir)
+int received_shm_create(struct received_memory_area *area, const struct memory_stream_shm_description *s,
+			int posix_dir)
 {
 	int file;
 
@@ -100,13 +101,14 @@ int received_segment_create(struct received_area *area, const struct memory_segm
 	file = s->kind == SEGMENT_SYSV ? create_sysv(s) : create_file(s, posix_dir);
 	if (file < 0)
 		return -errno;
-	*area = (struct received_area){.pages = (uint32_t)((s->size + MEMORY_PAGE - 1) / MEMORY_PAGE),
-				       .file = file,
-				       .segment = memcpy(must(malloc(sizeof(*s))), s, sizeof(*s))};
+	*area = (struct received_memory_area){.pages = (uint32_t)((s->size + MEMORY_PAGE - 1) / MEMORY_PAGE),
+					      .file = file,
+					      .segment = memcpy(must(malloc(sizeof(*s))), s, sizeof(*s))};
 	return s->huge_shift ? map_huge(area) : 0;
 }
 
-int received_segment_link(const struct received_area *area, const struct memory_link *link, int posix_dir)
+int received_shm_link_into_dev_shm(const struct received_memory_area *area,
+				   const struct memory_stream_shm_file_attrs *link, int posix_dir)
 {
 	const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, {link->mtime_s, link->mtime_ns}};
 
@@ -118,7 +120,7 @@ int received_segment_link(const struct received_area *area, const struct memory_
 	return linkat(area->file, "", posix_dir, area->segment->name, AT_EMPTY_PATH) < 0 ? -errno : 0;
 }
 
-void received_segment_close(struct received_area *area)
+void received_shm_close(struct received_memory_area *area)
 {
 	if (area->base)
 		munmap(take_ptr(area->base), area->segment->size);
@@ -126,9 +128,9 @@ void received_segment_close(struct received_area *area)
 	area->file = -1;
 }
 
-void received_segment_remove(struct received_area *area)
+void received_shm_remove(struct received_memory_area *area)
 {
-	received_segment_close(area);
+	received_shm_close(area);
 	if (area->segment->kind == SEGMENT_SYSV)
 		shmctl((int)area->segment->inode, IPC_RMID, NULL);
 	free(area->segment);

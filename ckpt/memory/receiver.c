@@ -22,17 +22,17 @@
 
 struct receiver {
 	int stream, posix_dir;
-	struct memory_frame frame;
-	struct received_area *areas, *area; /* all of them, and the one that the frame names */
-	struct memory_reply reply;
-	struct page_key key;
+	struct memory_stream_frame_header frame;
+	struct received_memory_area *areas, *area; /* all of them, and the one that the frame names */
+	struct memory_stream_reply reply;
+	struct page_hash_key key;
 	union {
 		uint32_t number[MEMORY_BATCH];
 		page_hash_t hash[MEMORY_BATCH];
-		struct memory_segment segment;
-		struct memory_link link;
-		struct memory_origin origin;
-		struct page_key key;
+		struct memory_stream_shm_description segment;
+		struct memory_stream_shm_file_attrs link;
+		struct memory_stream_move_source origin;
+		struct page_hash_key key;
 		char byte[MEMORY_BATCH * sizeof(uint32_t) + BATCH_BYTES];
 	} payload;
 	_Alignas(uint64_t) char pages[BATCH_BYTES];
@@ -80,13 +80,13 @@ static int transfer(struct receiver *r, void *data, size_t len, short direction)
 
 /* ---- areas ---- */
 
-void received_area_free(struct received_area *area)
+void received_area_free(struct received_memory_area *area)
 {
 	if (area->segment)
-		received_segment_remove(area);
+		received_shm_remove(area);
 	else if (area->base)
 		munmap(area->base, area->pages * MEMORY_PAGE);
-	*area = (struct received_area){0};
+	*area = (struct received_memory_area){0};
 }
 
 static int create_private(struct receiver *r)
@@ -101,14 +101,14 @@ static int create_private(struct receiver *r)
 	if (room == MAP_FAILED)
 		return cannot_store(r);
 	/* The upper end is trimmed too, because neighbouring areas must not merge into one mapping. */
-	base = (char *)memory_huge_ceil((uintptr_t)room);
+	base = (char *)memory_round_up_to_huge_page((uintptr_t)room);
 	munmap(room, (size_t)(base - room));
 	munmap(base + size, (size_t)(room + MEMORY_HUGE - base));
-	*r->area = (struct received_area){.pages = r->frame.count, .base = base};
+	*r->area = (struct received_memory_area){.pages = r->frame.count, .base = base};
 	return madvise(base, size, MADV_DONTFORK) < 0 ? cannot_store(r) : 0;
 }
 
-static bool has_private_pages(const struct received_area *area, uint32_t first, uint32_t count)
+static bool has_private_pages(const struct received_memory_area *area, uint32_t first, uint32_t count)
 {
 	return area->pages && !area->segment && first >= area->first &&
 	       (uint64_t)first + count <= area->pages;
@@ -117,7 +117,7 @@ static bool has_private_pages(const struct received_area *area, uint32_t first, 
 /* mremap() extends the mapping itself. A second mapping beside it could not merge with it after a fork(). */
 static int grow_private(struct receiver *r)
 {
-	const struct received_area old = *r->area;
+	const struct received_memory_area old = *r->area;
 	const uint64_t unused = old.first * MEMORY_PAGE;
 	int err;
 
@@ -138,7 +138,7 @@ static int grow_private(struct receiver *r)
 /* MREMAP_DONTUNMAP leaves the old area in one piece. */
 static int move_private(struct receiver *r)
 {
-	const struct memory_origin from = r->payload.origin;
+	const struct memory_stream_move_source from = r->payload.origin;
 	const uint32_t pages = r->frame.count - r->frame.first;
 	int err;
 
@@ -166,14 +166,14 @@ static int create_shared(struct receiver *r)
 {
 	if (r->frame.len != sizeof(r->payload.segment))
 		return malformed(r);
-	return segment_result(r, received_segment_create(r->area, &r->payload.segment, r->posix_dir));
+	return segment_result(r, received_shm_create(r->area, &r->payload.segment, r->posix_dir));
 }
 
 static int link_segment(struct receiver *r)
 {
 	if (r->frame.len != sizeof(r->payload.link))
 		return malformed(r);
-	return segment_result(r, received_segment_link(r->area, &r->payload.link, r->posix_dir));
+	return segment_result(r, received_shm_link_into_dev_shm(r->area, &r->payload.link, r->posix_dir));
 }
 
 /* ---- contents ---- */
@@ -361,7 +361,7 @@ void memory_refuse_stream(int stream, const char *reason)
 	report_error(r);
 }
 
-int memory_receive_stream(int stream, int posix_dir, struct received_area areas[MEMORY_AREAS])
+int memory_receive_stream(int stream, int posix_dir, struct received_memory_area areas[MEMORY_AREAS])
 {
 	_free_ struct receiver *r = must(calloc(1, sizeof(*r)));
 	int err = 0;

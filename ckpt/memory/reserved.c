@@ -15,14 +15,14 @@
 
 #define LARGE (1ULL << 30) /* bytes; smaller mappings are left alone */
 
-static bool is_reservation(const struct mm_mapping *m)
+static bool is_reservation(const struct mm_image_mapping *m)
 {
 	return m->end - m->start >= LARGE && !(m->was.protection & PROT_WRITE) &&
 	       (m->was.flags & (MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE)) ==
 		       (MAP_PRIVATE | MAP_ANONYMOUS);
 }
 
-static void mark_run(void *unused, pid_t pid, struct mm_mapping *run, size_t n)
+static void mark_run(void *unused, pid_t pid, struct mm_image_mapping *run, size_t n)
 {
 	bool found = false;
 
@@ -32,9 +32,9 @@ static void mark_run(void *unused, pid_t pid, struct mm_mapping *run, size_t n)
 		run[i].is.flags |= MAP_NORESERVE;
 }
 
-int ckpt_mark_reserved_mappings(const char *images)
+int ckpt_patch_mappings_noreserve(const char *images)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-	return dir < 0 ? -errno : mm_images_patch(dir, mark_run, NULL);
+	return dir < 0 ? -errno : mm_images_patch_mappings(dir, mark_run, NULL);
 }

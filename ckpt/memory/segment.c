@@ -34,7 +34,7 @@ static dev_t device_of(int fd)
 	return fstat(fd, &st) == 0 ? st.st_dev : 0;
 }
 
-void segment_use_ipc_of(pid_t init)
+void shm_segment_set_ipc_namespace_pid(pid_t init)
 {
 	_close_ int memfd = memfd_create("", MFD_CLOEXEC);
 	char path[64];
@@ -53,19 +53,20 @@ static bool starts_with(const char *text, const char *prefix)
 	return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-dev_t segment_device_of(const struct procfs_map *map)
+dev_t shm_segment_device_of_mapping(const struct procfs_map *map)
 {
 	return makedev(map->device >> 20, map->device & 0xfffff);
 }
 
-enum segment_kind segment_kind_of(const struct procfs_map *map)
+enum segment_kind shm_segment_kind_of_mapping(const struct procfs_map *map)
 {
 	if (map->perms[3] != 's')
 		return 0;
-	if (segment_device_of(map) == posix_device)
+	if (shm_segment_device_of_mapping(map) == posix_device)
 		return SEGMENT_POSIX;
 	if (starts_with(map->path, SYSV))
-		return posix_dir >= 0 && segment_device_of(map) == memfd_device ? SEGMENT_SYSV : 0;
+		return posix_dir >= 0 && shm_segment_device_of_mapping(map) == memfd_device ? SEGMENT_SYSV
+											    : 0;
 	if (starts_with(map->path, MEMFD) || strcmp(map->path, ANONYMOUS DELETED) == 0 ||
 	    strcmp(map->path, ANONYMOUS_HUGE DELETED) == 0)
 		return SEGMENT_MEMFD;
@@ -73,15 +74,15 @@ enum segment_kind segment_kind_of(const struct procfs_map *map)
 }
 
 /* The inode of a System V segment is its ID, which a memfd on the same device may have too. */
-bool segment_is_mapped_by(const struct segment_file *s, const struct procfs_map *map)
+bool shm_segment_backs_mapping(const struct shared_memory_segment *s, const struct procfs_map *map)
 {
-	return s->st.st_ino == map->inode && s->st.st_dev == segment_device_of(map) &&
-	       s->description.kind == segment_kind_of(map);
+	return s->st.st_ino == map->inode && s->st.st_dev == shm_segment_device_of_mapping(map) &&
+	       s->description.kind == shm_segment_kind_of_mapping(map);
 }
 
 /* ---- the kinds ---- */
 
-static bool describe_memfd(struct segment_file *s, const char *path)
+static bool describe_memfd(struct shared_memory_segment *s, const char *path)
 {
 	const char *name = starts_with(path, MEMFD) ? path + strlen(MEMFD) : path;
 	struct statfs fs;
@@ -97,7 +98,7 @@ static bool describe_memfd(struct segment_file *s, const char *path)
 }
 
 /* Other files stay in the archive of /dev/shm, which also preserves hard links and attributes. */
-static bool is_plain_file(const struct segment_file *s)
+static bool is_plain_file(const struct shared_memory_segment *s)
 {
 	struct stat st;
 
@@ -106,7 +107,7 @@ static bool is_plain_file(const struct segment_file *s)
 	       flistxattr(s->fd, NULL, 0) <= 0;
 }
 
-static bool describe_posix(struct segment_file *s, const char *path)
+static bool describe_posix(struct shared_memory_segment *s, const char *path)
 {
 	snprintf(s->description.name, sizeof(s->description.name), "%s", basename(path));
 	/* The list of the omitted files has a name on each line, of which tar removes trailing spaces. */
@@ -134,7 +135,7 @@ static bool shmctl_in(int ipc, int id, int command, void *result)
 }
 
 /* IPC_RMID changes the key. */
-static bool read_key(const struct segment_file *s, int32_t *key)
+static bool read_key(const struct shared_memory_segment *s, int32_t *key)
 {
 	struct shmid_ds status;
 	const bool found = shmctl_in(s->ipc, (int)s->st.st_ino, IPC_STAT, &status) &&
@@ -144,17 +145,19 @@ static bool read_key(const struct segment_file *s, int32_t *key)
 	return found;
 }
 
-static bool describe_sysv(struct segment_file *s, pid_t pid)
+static bool describe_sysv(struct shared_memory_segment *s, pid_t pid)
 {
 	s->ipc = open_ipc(pid);
 	return read_key(s, &s->description.key);
 }
 
-static bool describe(struct segment_file *s, pid_t pid, const struct procfs_map *map, bool takes_small_files)
+static bool describe(struct shared_memory_segment *s, pid_t pid, const struct procfs_map *map,
+		     bool takes_small_files)
 {
-	s->description = (struct memory_segment){
-		.size = (uint64_t)s->st.st_size, .inode = s->st.st_ino, .kind = segment_kind_of(map)};
-	if (!segment_is_mapped_by(s, map) || !S_ISREG(s->st.st_mode) || !s->st.st_size ||
+	s->description = (struct memory_stream_shm_description){.size = (uint64_t)s->st.st_size,
+								.inode = s->st.st_ino,
+								.kind = shm_segment_kind_of_mapping(map)};
+	if (!shm_segment_backs_mapping(s, map) || !S_ISREG(s->st.st_mode) || !s->st.st_size ||
 	    ((uint64_t)s->st.st_blocks * S_BLKSIZE < MIN_BYTES &&
 	     !(takes_small_files && s->description.kind == SEGMENT_POSIX)))
 		return false;
@@ -164,28 +167,29 @@ static bool describe(struct segment_file *s, pid_t pid, const struct procfs_map 
 						    : describe_memfd(s, map->path);
 }
 
-bool segment_open(struct segment_file *s, pid_t pid, const struct procfs_map *map, bool takes_small_files)
+bool shm_segment_open_from_mapping(struct shared_memory_segment *s, pid_t pid, const struct procfs_map *map,
+				   bool takes_small_files)
 {
 	char path[96];
 
-	if (!segment_kind_of(map))
+	if (!shm_segment_kind_of_mapping(map))
 		return false;
 	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, map->start, map->end);
-	*s = (struct segment_file){.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY | O_NOATIME),
-				   .ipc = -1};
+	*s = (struct shared_memory_segment){
+		.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY | O_NOATIME), .ipc = -1};
 	if (fstat(s->fd, &s->st) == 0 && describe(s, pid, map, takes_small_files))
 		return true;
-	segment_close(s);
+	shm_segment_close(s);
 	return false;
 }
 
-void segment_close(struct segment_file *s)
+void shm_segment_close(struct shared_memory_segment *s)
 {
 	close_fd(&s->fd);
 	close_fd(&s->ipc);
 }
 
-uint64_t segment_named_bytes(pid_t pid)
+uint64_t shm_segment_posix_and_sysv_bytes(pid_t pid)
 {
 	_close_ int ipc = posix_dir < 0 ? -1 : open_ipc(pid);
 	struct shm_info sysv = {0};
@@ -198,7 +202,7 @@ uint64_t segment_named_bytes(pid_t pid)
 	       (sysv.shm_rss + sysv.shm_swp) * (uint64_t)getpagesize();
 }
 
-bool segment_has_descriptor(const struct segment_file *s)
+bool shm_segment_is_writable_via_fd(const struct shared_memory_segment *s)
 {
 	if (s->description.kind != SEGMENT_MEMFD)
 		return s->description.kind == SEGMENT_POSIX;
@@ -210,7 +214,7 @@ bool segment_has_descriptor(const struct segment_file *s)
  * The kernel notes the second in which it has last added and removed a mapping. A change is certain to show only if
  * that second had passed at the previous look.
  */
-bool segment_may_have_other_views(struct segment_file *s, unsigned int views)
+bool shm_segment_may_have_other_mappings(struct shared_memory_segment *s, unsigned int views)
 {
 	const time_t now = time(NULL);
 	struct shmid_ds status;
@@ -229,7 +233,7 @@ bool segment_may_have_other_views(struct segment_file *s, unsigned int views)
 	return !is_quiet;
 }
 
-bool segment_is_outdated(const struct segment_file *s)
+bool shm_segment_has_stale_metadata(const struct shared_memory_segment *s)
 {
 	struct stat st;
 	int32_t key;
@@ -241,11 +245,11 @@ bool segment_is_outdated(const struct segment_file *s)
 	return s->description.kind == SEGMENT_POSIX && !is_plain_file(s);
 }
 
-struct memory_link segment_link(const struct segment_file *s)
+struct memory_stream_shm_file_attrs shm_segment_get_file_attrs(const struct shared_memory_segment *s)
 {
 	struct stat st = s->st;
 
 	fstat(s->fd, &st);
-	return (struct memory_link){st.st_mtim.tv_sec, (uint32_t)st.st_mtim.tv_nsec, st.st_uid, st.st_gid,
-				    st.st_mode & ALLPERMS};
+	return (struct memory_stream_shm_file_attrs){st.st_mtim.tv_sec, (uint32_t)st.st_mtim.tv_nsec,
+						     st.st_uid, st.st_gid, st.st_mode & ALLPERMS};
 }

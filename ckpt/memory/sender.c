@@ -23,8 +23,8 @@
 static struct {
 	int stream, err;
 	char error[CKPT_ERROR_MAX];
-	const struct sender_hooks *hooks;
-	struct page_key key;
+	const struct memory_sender_hooks *hooks;
+	struct page_hash_key key;
 	struct pack pack;
 	unsigned int abilities;
 	uint32_t areas, next_id, free_id[MEMORY_AREAS]; /* free_id has next_id - areas entries */
@@ -39,7 +39,7 @@ static struct {
 	_Alignas(MEMORY_PAGE) char page[MEMORY_BATCH][MEMORY_PAGE];
 } batch;
 
-void sender_fail(int err, const char *format, ...)
+void memory_sender_set_error(int err, const char *format, ...)
 {
 	va_list args;
 
@@ -51,7 +51,7 @@ void sender_fail(int err, const char *format, ...)
 	va_end(args);
 }
 
-int sender_error(const char **text)
+int memory_sender_get_error(const char **text)
 {
 	if (text)
 		*text = out.error;
@@ -66,18 +66,19 @@ static short await(short events)
 	struct pollfd p = {.fd = out.stream, .events = events};
 
 	if (TEMP_FAILURE_RETRY(poll(&p, 1, IO_TIMEOUT_MS)) <= 0)
-		sender_fail(-ETIMEDOUT, "the target node stopped accepting the memory");
+		memory_sender_set_error(-ETIMEDOUT, "the target node stopped accepting the memory");
 	return out.err ? 0 : p.revents;
 }
 
 static void lost_target(void)
 {
-	sender_fail(-EPIPE, "the target node closed the memory stream; its CRIU may have run out of memory");
+	memory_sender_set_error(
+		-EPIPE, "the target node closed the memory stream; its CRIU may have run out of memory");
 }
 
 static void read_reply(void)
 {
-	struct memory_reply reply = {0};
+	struct memory_stream_reply reply = {0};
 
 	for (size_t done = 0; done < sizeof(reply) && await(POLLIN);) {
 		ssize_t n = recv(out.stream, (char *)&reply + done, sizeof(reply) - done, MSG_DONTWAIT);
@@ -89,7 +90,8 @@ static void read_reply(void)
 	}
 	out.abilities = reply.abilities;
 	if (*reply.error)
-		sender_fail(-EREMOTEIO, "on the target node, %.*s", (int)sizeof(reply.error), reply.error);
+		memory_sender_set_error(-EREMOTEIO, "on the target node, %.*s", (int)sizeof(reply.error),
+					reply.error);
 }
 
 static void write_now(const char *data, size_t len)
@@ -127,38 +129,38 @@ static void put(const void *data, size_t len)
 	out.buffered += len;
 }
 
-static void put_frame(enum memory_frame_type type, const struct area *a, uint32_t first, uint32_t count,
-		      size_t len)
+static void put_frame(enum memory_frame_type type, const struct memory_sender_area *a, uint32_t first,
+		      uint32_t count, size_t len)
 {
-	const struct memory_frame frame = {type, a ? a->id : 0, first, count, (uint32_t)len};
+	const struct memory_stream_frame_header frame = {type, a ? a->id : 0, first, count, (uint32_t)len};
 
 	put(&frame, sizeof(frame));
 }
 
-void sender_start(int stream, const struct sender_hooks *hooks)
+void memory_sender_begin_stream(int stream, const struct memory_sender_hooks *hooks)
 {
 	out.stream = stream;
 	out.hooks = hooks;
 	if (pack_new(&out.pack) < 0 ||
 	    getrandom(out.key.word, sizeof(out.key.word), 0) != (ssize_t)sizeof(out.key.word))
-		sender_fail(-ENOMEM, "cannot start the memory tracker: %s", strerror(errno));
-	page_key_complete(&out.key);
+		memory_sender_set_error(-ENOMEM, "cannot start the memory tracker: %s", strerror(errno));
+	page_hash_key_precompute(&out.key);
 	put_frame(MEMORY_KEY, NULL, 0, 0, sizeof(out.key));
 	put(&out.key, sizeof(out.key));
 }
 
-bool sender_target_has_ability(enum memory_ability ability)
+bool memory_sender_target_has_feature(enum memory_ability ability)
 {
 	return out.abilities & ability;
 }
 
-void sender_begin(uint64_t expected)
+void memory_sender_begin_round(uint64_t expected)
 {
 	out.expected = expected;
 	out.read = 0;
 }
 
-void sender_signal_target(enum memory_frame_type type)
+void memory_sender_send_control_frame(enum memory_frame_type type)
 {
 	put_frame(type, NULL, 0, 0, 0);
 	flush();
@@ -166,7 +168,7 @@ void sender_signal_target(enum memory_frame_type type)
 		read_reply();
 }
 
-uint64_t sender_take_bytes(void)
+uint64_t memory_sender_take_sent_byte_count(void)
 {
 	const uint64_t bytes = out.bytes;
 
@@ -174,7 +176,7 @@ uint64_t sender_take_bytes(void)
 	return bytes;
 }
 
-uint64_t sender_read_bytes(void)
+uint64_t memory_sender_bytes_read_in_round(void)
 {
 	return out.read;
 }
@@ -231,7 +233,7 @@ static uint64_t *extend_bitmap(uint64_t *old, uint32_t old_bits, uint32_t bits)
 	return map;
 }
 
-static bool extend_state(struct area *a, uint64_t pages)
+static bool extend_state(struct memory_sender_area *a, uint64_t pages)
 {
 	const uint64_t size = pages * sizeof(*a->hash);
 	void *hash;
@@ -249,9 +251,9 @@ static bool extend_state(struct area *a, uint64_t pages)
 	return true;
 }
 
-static struct area *area_new(int file, uint64_t pages)
+static struct memory_sender_area *area_new(int file, uint64_t pages)
 {
-	struct area a = {.file = file};
+	struct memory_sender_area a = {.file = file};
 
 	if (out.areas == MEMORY_AREAS || !extend_state(&a, pages))
 		return NULL;
@@ -260,72 +262,78 @@ static struct area *area_new(int file, uint64_t pages)
 	return memcpy(must(malloc(sizeof(a))), &a, sizeof(a));
 }
 
-static struct area *area_new_at(int memory, uint64_t start, uint64_t end)
+static struct memory_sender_area *area_new_at(int memory, uint64_t start, uint64_t end)
 {
-	struct area *a = area_new(memory, (memory_huge_ceil(end) - memory_huge_floor(start)) / MEMORY_PAGE);
+	struct memory_sender_area *a =
+		area_new(memory, (memory_round_up_to_huge_page(end) - memory_round_down_to_huge_page(start)) /
+					 MEMORY_PAGE);
 
 	if (a)
-		a->base = a->floor = memory_huge_floor(start);
+		a->base = a->floor = memory_round_down_to_huge_page(start);
 	return a;
 }
 
-struct area *area_new_private(int memory, uint64_t start, uint64_t end)
+struct memory_sender_area *memory_area_new_private(int memory, uint64_t start, uint64_t end)
 {
-	struct area *a = area_new_at(memory, start, end);
+	struct memory_sender_area *a = area_new_at(memory, start, end);
 
 	if (a)
 		put_frame(MEMORY_PRIVATE, a, 0, a->pages, 0);
 	return a;
 }
 
-static void forget_page(struct area *a, uint32_t i)
+static void forget_page(struct memory_sender_area *a, uint32_t i)
 {
 	set_bit(a->sent, i, false);
 	set_bit(a->huge, i / MEMORY_HUGE_PAGES, false);
 	a->hash[i] = 0;
 }
 
-struct area *area_move(struct area *from, uint32_t first, uint32_t count, uint64_t start, uint64_t end)
+struct memory_sender_area *memory_area_move_pages_to_new(struct memory_sender_area *from, uint32_t first,
+							 uint32_t count, uint64_t start, uint64_t end)
 {
-	struct area *a = sender_target_has_ability(MEMORY_RESHAPES) ? area_new_at(from->file, start, end)
-								    : NULL;
+	struct memory_sender_area *a = memory_sender_target_has_feature(MEMORY_RESHAPES)
+					       ? area_new_at(from->file, start, end)
+					       : NULL;
 	uint32_t to;
 
 	if (!a)
 		return NULL;
 	a->floor = start;
-	to = area_page(a, start);
+	to = memory_area_address_to_page_index(a, start);
 	each_bit(i, from->sent, first, first + count) {
 		set_bit(a->sent, to + i - first, true);
 		a->hash[to + i - first] = from->hash[i];
 		forget_page(from, i);
 	}
-	put_frame(MEMORY_MOVE, a, to, to + count, sizeof(struct memory_origin));
-	put(&(struct memory_origin){from->id, first}, sizeof(struct memory_origin));
+	put_frame(MEMORY_MOVE, a, to, to + count, sizeof(struct memory_stream_move_source));
+	put(&(struct memory_stream_move_source){from->id, first}, sizeof(struct memory_stream_move_source));
 	if (to + count < a->pages)
 		put_frame(MEMORY_GROW, a, 0, a->pages, 0);
 	return a;
 }
 
-bool area_cover_range(struct area *a, uint64_t start, uint64_t end)
+bool memory_area_grow_to_cover(struct memory_sender_area *a, uint64_t start, uint64_t end)
 {
 	const uint64_t size = end - a->base;
-	const uint64_t headroom = sender_target_has_ability(MEMORY_OVERCOMMITS) ? size / HEADROOM_SHARE : 0;
+	const uint64_t headroom = memory_sender_target_has_feature(MEMORY_OVERCOMMITS) ? size / HEADROOM_SHARE
+										       : 0;
 
 	if (start < a->floor)
 		return false;
 	if (size <= a->pages * MEMORY_PAGE)
 		return true;
-	if (!sender_target_has_ability(MEMORY_RESHAPES) ||
-	    !extend_state(a, memory_huge_ceil(size + headroom) / MEMORY_PAGE))
+	if (!memory_sender_target_has_feature(MEMORY_RESHAPES) ||
+	    !extend_state(a, memory_round_up_to_huge_page(size + headroom) / MEMORY_PAGE))
 		return false;
 	put_frame(MEMORY_GROW, a, 0, a->pages, 0);
 	return true;
 }
 
-struct area *area_new_shared(int file, const struct memory_segment *segment)
+struct memory_sender_area *memory_area_new_shared(int file,
+						  const struct memory_stream_shm_description *segment)
 {
-	struct area *a = area_new(file, (segment->size + MEMORY_PAGE - 1) / MEMORY_PAGE);
+	struct memory_sender_area *a = area_new(file, (segment->size + MEMORY_PAGE - 1) / MEMORY_PAGE);
 
 	if (!a)
 		return NULL;
@@ -335,12 +343,12 @@ struct area *area_new_shared(int file, const struct memory_segment *segment)
 	return a;
 }
 
-unsigned int area_count_all(void)
+unsigned int memory_area_total_count(void)
 {
 	return out.areas;
 }
 
-void area_drop(struct area *a)
+void memory_area_destroy(struct memory_sender_area *a)
 {
 	put_frame(MEMORY_DROP, a, 0, 0, 0);
 	out.free_id[out.next_id - out.areas--] = a->id;
@@ -351,26 +359,27 @@ void area_drop(struct area *a)
 	free(a);
 }
 
-void area_send_link(const struct area *a, const struct memory_link *link)
+void memory_area_send_shm_file_attrs(const struct memory_sender_area *a,
+				     const struct memory_stream_shm_file_attrs *link)
 {
 	put_frame(MEMORY_LINK, a, 0, 0, sizeof(*link));
 	put(link, sizeof(*link));
 }
 
-void area_mark_changed(struct area *a, uint32_t first, uint32_t end)
+void memory_area_mark_dirty(struct memory_sender_area *a, uint32_t first, uint32_t end)
 {
 	for (uint32_t i = first; i < end && i < a->pages; i++)
 		set_bit(a->dirty, i, true);
 }
 
-void area_mark_sent(struct area *a)
+void memory_area_mark_sent_pages_dirty(struct memory_sender_area *a)
 {
 	for (uint64_t i = 0; i < bitmap_words(a->pages); i++)
 		if (a->sent[i])
 			a->dirty[i] |= a->sent[i];
 }
 
-void area_discard(struct area *a, uint32_t first, uint32_t end)
+void memory_area_discard_pages(struct memory_sender_area *a, uint32_t first, uint32_t end)
 {
 	each_bit(i, a->dirty, first, end)
 		set_bit(a->dirty, i, false);
@@ -381,7 +390,7 @@ void area_discard(struct area *a, uint32_t first, uint32_t end)
 	}
 }
 
-uint64_t area_marked_bytes(const struct area *a, uint32_t first, uint32_t end)
+uint64_t memory_area_dirty_bytes(const struct memory_sender_area *a, uint32_t first, uint32_t end)
 {
 	uint64_t pages = 0;
 
@@ -396,7 +405,7 @@ uint64_t area_marked_bytes(const struct area *a, uint32_t first, uint32_t end)
  * Reads consecutive pages into the batch, from position `at`. Returns how many it could read. process_vm_readv()
  * would be faster, but it pins the pages, which duplicates those that a fork() has shared.
  */
-static uint32_t read_run(const struct area *a, uint32_t at, uint32_t count)
+static uint32_t read_run(const struct memory_sender_area *a, uint32_t at, uint32_t count)
 {
 	const uint64_t offset = a->base + batch.number[at] * MEMORY_PAGE, len = count * MEMORY_PAGE;
 	char *to = (char *)batch.page + at * MEMORY_PAGE;
@@ -415,7 +424,7 @@ static void count_batch(void)
 }
 
 /* Returns a mask of the pages in the batch that could not be read. */
-static uint64_t read_batch(const struct area *a)
+static uint64_t read_batch(const struct memory_sender_area *a)
 {
 	uint64_t failed = 0;
 
@@ -430,8 +439,8 @@ static uint64_t read_batch(const struct area *a)
 	return failed;
 }
 
-unsigned int area_count_matching_samples(const struct area *a, uint32_t first, uint32_t count,
-					 uint64_t address)
+unsigned int memory_area_count_matching_samples(const struct memory_sender_area *a, uint32_t first,
+						uint32_t count, uint64_t address)
 {
 	unsigned int found = 0;
 
@@ -449,7 +458,7 @@ unsigned int area_count_matching_samples(const struct area *a, uint32_t first, u
 
 /* ---- sending pages ---- */
 
-static void put_pages(const struct area *a, uint32_t count)
+static void put_pages(const struct memory_sender_area *a, uint32_t count)
 {
 	const size_t head = count * sizeof(*batch.number), size = count * MEMORY_PAGE;
 	const size_t packed = pack_block(&out.pack, (char *)batch.page, size);
@@ -462,7 +471,7 @@ static void put_pages(const struct area *a, uint32_t count)
 }
 
 /* The hashes are computed from the copy that is sent, so they are right even if the application writes. */
-static bool send_batch(struct area *a, uint64_t failed, bool keep)
+static bool send_batch(struct memory_sender_area *a, uint64_t failed, bool keep)
 {
 	uint32_t changed = 0;
 
@@ -487,7 +496,7 @@ static bool send_batch(struct area *a, uint64_t failed, bool keep)
 	return !failed;
 }
 
-static void collapse_if_dense(struct area *a, uint32_t block)
+static void collapse_if_dense(struct memory_sender_area *a, uint32_t block)
 {
 	const uint32_t words = MEMORY_HUGE_PAGES / 64;
 	int pages = 0;
@@ -502,7 +511,7 @@ static void collapse_if_dense(struct area *a, uint32_t block)
 	put_frame(MEMORY_COLLAPSE, a, block * MEMORY_HUGE_PAGES, MEMORY_HUGE_PAGES, 0);
 }
 
-bool area_send_pages(struct area *a, uint32_t first, uint32_t end, bool keep)
+bool memory_area_send_dirty_pages(struct memory_sender_area *a, uint32_t first, uint32_t end, bool keep)
 {
 	uint32_t i = next_bit(a->dirty, first, end), block = UINT32_MAX;
 	bool readable = true;
@@ -519,7 +528,7 @@ bool area_send_pages(struct area *a, uint32_t first, uint32_t end, bool keep)
 }
 
 /* Returns a mask as read_batch() does. */
-static uint64_t read_scattered(int memory, const struct area_page *pages)
+static uint64_t read_scattered(int memory, const struct memory_area_page_ref *pages)
 {
 	uint64_t failed = 0;
 
@@ -535,7 +544,8 @@ static uint64_t read_scattered(int memory, const struct area_page *pages)
 	return failed;
 }
 
-bool area_store_pages(struct area *a, int memory, const struct area_page *pages, size_t n)
+bool memory_area_send_listed_pages(struct memory_sender_area *a, int memory,
+				   const struct memory_area_page_ref *pages, size_t n)
 {
 	bool readable = true;
 
@@ -549,7 +559,7 @@ bool area_store_pages(struct area *a, int memory, const struct area_page *pages,
 
 /* ---- verification ---- */
 
-void area_verify(struct area *a, uint32_t first, uint32_t end)
+void memory_area_verify_on_target(struct memory_sender_area *a, uint32_t first, uint32_t end)
 {
 	page_hash_t hash[MEMORY_BATCH];
 
@@ -557,7 +567,7 @@ void area_verify(struct area *a, uint32_t first, uint32_t end)
 		for (batch.n = 0; batch.n < MEMORY_BATCH && first + batch.n < end; batch.n++)
 			batch.number[batch.n] = first + batch.n;
 		if (read_batch(a))
-			sender_fail(-EIO, "cannot read the application's memory to verify it");
+			memory_sender_set_error(-EIO, "cannot read the application's memory to verify it");
 		for (uint32_t i = 0; i < batch.n; i++)
 			hash[i] = page_hash(&out.key, batch.page[i]);
 		put_frame(MEMORY_VERIFY, a, first, batch.n, batch.n * sizeof(*hash));
@@ -565,7 +575,7 @@ void area_verify(struct area *a, uint32_t first, uint32_t end)
 	}
 }
 
-void area_verify_zero(struct area *a, uint32_t first, uint32_t end)
+void memory_area_verify_zero_on_target(struct memory_sender_area *a, uint32_t first, uint32_t end)
 {
 	for (; first < end; first += MEMORY_RUN)
 		put_frame(MEMORY_VERIFY_ZERO, a, first, end - first < MEMORY_RUN ? end - first : MEMORY_RUN,

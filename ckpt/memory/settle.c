@@ -180,7 +180,7 @@ bool wait_for_running_syscalls(const pid_t *pids, bool (*interrupted)(int wait_m
 
 /* ---- Linux AIO ---- */
 
-static bool await_requests(const struct paused *process, int *fds, int n)
+static bool await_requests(const struct paused_process *process, int *fds, int n)
 {
 	char error[CKPT_ERROR_MAX];
 
@@ -197,7 +197,7 @@ bool wait_for_aio_requests(const pid_t *pids, enum aio_patience patience)
 			pids++;
 		else if (monotonic_ms() < limit)
 			usleep(AIO_STEP_US);
-		else if (patience != AIO_PAUSE || !pause_process(*pids++, await_requests, NULL, 0))
+		else if (patience != AIO_PAUSE || !pause_process_and_call(*pids++, await_requests, NULL, 0))
 			return false;
 	}
 	return true;

@@ -29,8 +29,8 @@
 
 struct segment {
 	struct segment *next;
-	struct area *area;
-	struct segment_file file;
+	struct memory_sender_area *area;
+	struct shared_memory_segment file;
 	enum shared_tracking tracking;
 	bool has_registered_views;
 	bool guarded;  /* it has guard pages, which only CRIU can restore */
@@ -64,15 +64,16 @@ static struct segment *new_segment(pid_t pid, const struct procfs_map *map)
 
 	each_segment(s)
 		n++;
-	if (n == SEGMENTS_MAX || !segment_open(&fresh.file, pid, map, n < SEGMENTS_MAX / 2))
+	if (n == SEGMENTS_MAX || !shm_segment_open_from_mapping(&fresh.file, pid, map, n < SEGMENTS_MAX / 2))
 		return NULL;
-	fresh.tracking = segment_has_descriptor(&fresh.file) ? TRACKING_NONE : TRACKING_DENSE;
-	fresh.area = area_new_shared(fresh.file.fd, &fresh.file.description);
+	fresh.tracking = shm_segment_is_writable_via_fd(&fresh.file) ? TRACKING_NONE : TRACKING_DENSE;
+	fresh.area = memory_area_new_shared(fresh.file.fd, &fresh.file.description);
 	if (!fresh.area) {
-		segment_close(&fresh.file);
+		shm_segment_close(&fresh.file);
 		return NULL;
 	}
-	fresh.area->keeps_zeros = segment_has_descriptor(&fresh.file); /* they may have been preallocated */
+	fresh.area->keeps_zeros =
+		shm_segment_is_writable_via_fd(&fresh.file); /* they may have been preallocated */
 	if (fresh.tracking)
 		write_tracking_set_lost(); /* nothing has been sent yet */
 	return segments = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
@@ -86,15 +87,15 @@ static void drop_segments(bool (*is_obsolete)(const struct segment *s))
 			continue;
 		}
 		*link = s->next;
-		segment_close(&s->file);
-		area_drop(s->area);
+		shm_segment_close(&s->file);
+		memory_area_destroy(s->area);
 		free(s);
 	}
 }
 
 static bool is_outdated(const struct segment *s)
 {
-	return segment_is_outdated(&s->file);
+	return shm_segment_has_stale_metadata(&s->file);
 }
 
 static bool is_unmapped(const struct segment *s)
@@ -110,16 +111,16 @@ static bool is_left_to_criu(const struct segment *s)
 /* Marks the pages that hold data on either node. */
 static void mark_all(const struct segment *s)
 {
-	area_mark_sent(s->area);
+	memory_area_mark_sent_pages_dirty(s->area);
 	for (off_t at = 0, end; (at = lseek(s->area->file, at, SEEK_DATA)) >= 0; at = end) {
 		end = lseek(s->area->file, at, SEEK_HOLE);
 		if (end < 0)
 			break;
-		area_mark_changed(s->area, (uint32_t)((uint64_t)at / MEMORY_PAGE),
-				  (uint32_t)(((uint64_t)end + MEMORY_PAGE - 1) / MEMORY_PAGE));
+		memory_area_mark_dirty(s->area, (uint32_t)((uint64_t)at / MEMORY_PAGE),
+				       (uint32_t)(((uint64_t)end + MEMORY_PAGE - 1) / MEMORY_PAGE));
 	}
 	if (errno != ENXIO)
-		sender_fail(-errno, "cannot read a shared memory segment: %s", strerror(errno));
+		memory_sender_set_error(-errno, "cannot read a shared memory segment: %s", strerror(errno));
 }
 
 /* ---- views ---- */
@@ -136,7 +137,7 @@ static struct segment *find_segment(const struct procfs_map *map)
 {
 	struct segment *s = segments;
 
-	while (s && !segment_is_mapped_by(&s->file, map))
+	while (s && !shm_segment_backs_mapping(&s->file, map))
 		s = s->next;
 	return s;
 }
@@ -144,24 +145,25 @@ static struct segment *find_segment(const struct procfs_map *map)
 /* Returns false if the process has exited. It may have left a child that the listing lacks. */
 static bool list_views_of(pid_t pid, bool may_add)
 {
-	_close_ int maps = maps_open(pid);
-	struct shared_mappings list = {maps};
+	_close_ int maps = proc_maps_open(pid);
+	struct shared_mappings_iterator list = {maps};
 	const struct procfs_map *map = &list.map;
 	const size_t first = views.n;
 
 	while (shared_mappings_next(&list)) {
 		struct segment *s = find_segment(map)
-					    ?: may_add && segment_kind_of(map) ? new_segment(pid, map)
-									       : NULL;
+					    ?: may_add && shm_segment_kind_of_mapping(map)
+					       ? new_segment(pid, map)
+					       : NULL;
 
-		if (!s || (views.n == first && tracker_borrows_memory(pid)))
+		if (!s || (views.n == first && tracker_is_vfork_child(pid)))
 			continue;
 		s->views++;
 		views.list =
 			grow(views.list, &views.size, views.n * sizeof(struct view), sizeof(struct view));
 		views.list[views.n++] = (struct view){pid, s, map->start, map->end, map->offset};
 	}
-	if (views.n == first && has_tracked_segment() && mapper_lacks_main_thread(pid))
+	if (views.n == first && has_tracked_segment() && tracked_mm_has_main_thread_exited(pid))
 		write_tracking_set_lost();
 	return maps >= 0;
 }
@@ -180,20 +182,21 @@ static bool list_views(const pid_t *pids, bool may_add)
 
 static void look_for_guards(const struct view *v, int pagemap, uint64_t start, uint64_t end)
 {
-	v->segment->guarded |= pagemap_has_guard(pagemap, start, end);
+	v->segment->guarded |= pagemap_has_guard_pages(pagemap, start, end);
 }
 
 /* Without page tables, a written huge page could be unmapped without a trace, so dense tracking protects everything. */
 static bool register_view(const struct view *v, enum tracker_stage stage)
 {
-	const struct mapper *m = mappers_find(v->pid)
-					 ?: stage == STAGE_ATTACHES ? mappers_attach(v->pid)
-								    : NULL;
+	const struct write_tracked_mm *m = tracked_mm_find_by_pid(v->pid)
+						   ?: stage == STAGE_ATTACHES
+						      ? tracked_mm_attach_process(v->pid)
+						      : NULL;
 	_close_ int pagemap = pagemap_open(v->pid);
 
 	look_for_guards(v, pagemap, v->start, v->end);
 	return m && stage < STAGE_FROZEN &&
-	       write_protect_register(m->uffd, v->pid, v->start, v->end, v->end) == 0 &&
+	       write_protect_register_mapping(m->uffd, v->pid, v->start, v->end, v->end) == 0 &&
 	       (v->segment->tracking == TRACKING_SPARSE ||
 		write_protect_all_pages(m->uffd, v->start, v->end));
 }
@@ -210,7 +213,8 @@ static bool node_has_huge_shmem(void)
 }
 
 /* The page tables stay until their processes exit, even after a rollback. */
-enum shared_tracking shared_memory_choose_tracking(unsigned int n_views, uint64_t size, bool has_huge_pages)
+enum shared_tracking shared_memory_choose_tracking_mode(unsigned int n_views, uint64_t size,
+							bool has_huge_pages)
 {
 	const uint64_t kb = value_read("MemAvailable:", 0, "/proc/meminfo");
 	const bool fits = n_views * (size / MEMORY_HUGE_PAGES) <= (kb << 10) / AVAILABLE_SHARE;
@@ -241,13 +245,13 @@ static enum coverage register_views(enum tracker_stage stage)
 
 	each_view(v) {
 		struct segment *s = v->segment;
-		const struct mapper *m = s->tracking ? mappers_find(v->pid) : NULL;
+		const struct write_tracked_mm *m = s->tracking ? tracked_mm_find_by_pid(v->pid) : NULL;
 
 		if (s->tracking && !s->has_registered_views)
-			s->tracking = shared_memory_choose_tracking(s->views, s->file.description.size,
-								    s->file.description.huge_shift);
+			s->tracking = shared_memory_choose_tracking_mode(s->views, s->file.description.size,
+									 s->file.description.huge_shift);
 		s->has_registered_views = true;
-		if (!s->tracking || (m && pagemap_is_registered(m->pagemap, v->start)))
+		if (!s->tracking || (m && pagemap_is_uffd_registered(m->pagemap, v->start)))
 			continue;
 		if (!register_view(v, stage))
 			coverage = VIEWS_MISSING;
@@ -264,13 +268,13 @@ static void note_written(void *arg, const struct page_region *region)
 	const uint64_t end = first + (region->end - region->start) / MEMORY_PAGE;
 
 	if (first < v->segment->area->pages)
-		area_mark_changed(v->segment->area, (uint32_t)first,
-				  end < UINT32_MAX ? (uint32_t)end : UINT32_MAX);
+		memory_area_mark_dirty(v->segment->area, (uint32_t)first,
+				       end < UINT32_MAX ? (uint32_t)end : UINT32_MAX);
 	if (region->categories & PAGE_IS_SWAPPED || v->segment->tracking == TRACKING_DENSE)
 		look_for_guards(v, v->pagemap, region->start, region->end);
 }
 
-static void scan_tracked(struct view *v, const struct mapper *m, bool protects)
+static void scan_tracked(struct view *v, const struct write_tracked_mm *m, bool protects)
 {
 	const bool is_sparse = v->segment->tracking == TRACKING_SPARSE;
 	const struct pm_scan_arg written = {.flags = protects ? PM_SCAN_WP_MATCHING : 0,
@@ -285,7 +289,7 @@ static void scan_tracked(struct view *v, const struct mapper *m, bool protects)
 
 static void scan_view(struct view *v, enum tracker_stage stage)
 {
-	const struct mapper *m = v->segment->tracking ? mappers_find(v->pid) : NULL;
+	const struct write_tracked_mm *m = v->segment->tracking ? tracked_mm_find_by_pid(v->pid) : NULL;
 	_close_ int pagemap = v->segment->tracking ? -1 : pagemap_open(v->pid);
 
 	if (m)
@@ -294,15 +298,15 @@ static void scan_view(struct view *v, enum tracker_stage stage)
 		look_for_guards(v, pagemap, v->start, v->end);
 }
 
-static void scan_retired(const struct mapper *m)
+static void scan_retired(const struct write_tracked_mm *m)
 {
-	struct shared_mappings list = {m->maps};
+	struct shared_mappings_iterator list = {m->maps};
 
 	while (shared_mappings_next(&list)) {
 		struct view v = {m->pid, find_segment(&list.map), list.map.start, list.map.end,
 				 list.map.offset};
 
-		if (v.segment && v.segment->tracking && pagemap_is_registered(m->pagemap, v.start))
+		if (v.segment && v.segment->tracking && pagemap_is_uffd_registered(m->pagemap, v.start))
 			scan_tracked(&v, m, false);
 		else if (v.segment && v.segment->tracking)
 			write_tracking_set_lost();
@@ -310,7 +314,7 @@ static void scan_retired(const struct mapper *m)
 }
 
 /* An unregistered process raises no event when it forks. */
-static bool is_still(const struct tracker_hooks *hooks, const pid_t *pids)
+static bool is_still(const struct memory_tracker_hooks *hooks, const pid_t *pids)
 {
 	_free_ pid_t *now = must(hooks->pids());
 	size_t i = 0;
@@ -324,7 +328,7 @@ static bool is_still(const struct tracker_hooks *hooks, const pid_t *pids)
  * Repeats the listing until all views are known, because a process can fork until its views are registered.
  * Returns true if a write may have gone unseen. If that is still possible, the next round learns of it too.
  */
-static bool update_views(const struct tracker_hooks *hooks, enum tracker_stage stage)
+static bool update_views(const struct memory_tracker_hooks *hooks, enum tracker_stage stage)
 {
 	bool unseen = false;
 
@@ -333,16 +337,16 @@ static bool update_views(const struct tracker_hooks *hooks, enum tracker_stage s
 		bool complete = true;
 		enum coverage coverage;
 
-		mappers_retire(scan_retired);
-		unseen |= write_tracking_take_lost();
-		if (unseen && mappers_exist() && stage < STAGE_FROZEN) {
+		tracked_mm_scan_and_drop_exited(scan_retired);
+		unseen |= write_tracking_test_and_clear_lost();
+		if (unseen && tracked_mm_any_exist() && stage < STAGE_FROZEN) {
 			complete = wait_for_running_syscalls(pids, hooks->interrupted);
 			free(pids);
 			pids = must(hooks->pids());
 		}
 		complete &= list_views(pids, stage < STAGE_FROZEN);
 		coverage = register_views(stage);
-		if (unseen && mappers_exist() && stage < STAGE_FROZEN)
+		if (unseen && tracked_mm_any_exist() && stage < STAGE_FROZEN)
 			complete &= is_still(hooks, pids);
 		if (coverage == VIEWS_KNOWN && (complete || !unseen))
 			return unseen;
@@ -364,7 +368,7 @@ static bool has_sparse_segment(void)
 	return false;
 }
 
-uint64_t shared_memory_collect_changes(const struct tracker_hooks *hooks, enum tracker_stage stage)
+uint64_t shared_memory_collect_changes(const struct memory_tracker_hooks *hooks, enum tracker_stage stage)
 {
 	uint64_t bytes = 0;
 	bool unseen;
@@ -375,13 +379,13 @@ uint64_t shared_memory_collect_changes(const struct tracker_hooks *hooks, enum t
 	if (stage < STAGE_FROZEN)
 		drop_segments(is_outdated);
 	else
-		mappers_end_forks();
+		tracked_mm_drop_unmatched_forks();
 	unseen = update_views(hooks, stage);
 	if (stage < STAGE_FROZEN)
 		drop_segments(is_unmapped);
 	for (size_t i = 0; i < views.n && !hooks->interrupted(0); i++)
 		scan_view(&views.list[i], stage);
-	mappers_retire(scan_retired);
+	tracked_mm_scan_and_drop_exited(scan_retired);
 	if (has_sparse_segment() && node_may_have_unmapped())
 		write_tracking_set_lost(); /* also for the next round, because the kernel counts a page before it unmaps it */
 	unseen |= write_tracking_is_lost();
@@ -389,32 +393,33 @@ uint64_t shared_memory_collect_changes(const struct tracker_hooks *hooks, enum t
 		bool whole;
 
 		if (s->guarded && stage == STAGE_FROZEN)
-			sender_fail(-EAGAIN, "the application has added guard pages to its shared memory");
+			memory_sender_set_error(-EAGAIN,
+						"the application has added guard pages to its shared memory");
 		if (stage < STAGE_FROZEN)
-			s->attached = segment_may_have_other_views(&s->file, s->views);
+			s->attached = shm_segment_may_have_other_mappings(&s->file, s->views);
 		whole = unseen || !s->tracking || s->attached;
 		if (!s->guarded && whole)
 			mark_all(s);
-		*(whole ? &compared : &bytes) += area_marked_bytes(s->area, 0, s->area->pages);
+		*(whole ? &compared : &bytes) += memory_area_dirty_bytes(s->area, 0, s->area->pages);
 	}
 	return bytes;
 }
 
-uint64_t shared_memory_compared_bytes(void)
+uint64_t shared_memory_bytes_to_compare(void)
 {
 	return compared;
 }
 
-void shared_memory_send(bool keep)
+void shared_memory_send_dirty_pages(bool keep)
 {
 	each_segment(s)
-		if (!s->guarded && !area_send_pages(s->area, 0, s->area->pages, keep))
-			sender_fail(-EIO, "cannot read a shared memory segment");
+		if (!s->guarded && !memory_area_send_dirty_pages(s->area, 0, s->area->pages, keep))
+			memory_sender_set_error(-EIO, "cannot read a shared memory segment");
 }
 
-uint64_t shared_memory_remaining_bytes(pid_t pid, uint64_t resident)
+uint64_t shared_memory_bytes_left_to_criu(pid_t pid, uint64_t resident)
 {
-	uint64_t named = segment_named_bytes(pid);
+	uint64_t named = shm_segment_posix_and_sysv_bytes(pid);
 
 	each_segment(s) {
 		const uint64_t size = s->guarded ? 0 : s->file.description.size;
@@ -425,18 +430,20 @@ uint64_t shared_memory_remaining_bytes(pid_t pid, uint64_t resident)
 	return named > resident ? named : resident;
 }
 
-void shared_memory_add_to_plan(struct plan *plan)
+void shared_memory_add_to_plan(struct memory_plan *plan)
 {
 	drop_segments(is_left_to_criu);
 	each_segment(s) {
-		s->attached = segment_may_have_other_views(&s->file, s->views); /* before CRIU attaches it */
-		plan_add_entry(plan, &(struct plan_entry){.kind = PLAN_SEGMENT,
+		s->attached =
+			shm_segment_may_have_other_mappings(&s->file, s->views); /* before CRIU attaches it */
+		memory_plan_add_entry(
+			plan, &(struct memory_plan_entry){.kind = PLAN_SEGMENT,
 							  .area = s->area->id,
 							  .segment = {s->file.st.st_dev, s->file.st.st_ino}});
 	}
 }
 
-void shared_memory_omit_files(int images)
+void shared_memory_omit_from_archive(int images)
 {
 	_close_ int list = -1;
 
@@ -447,27 +454,28 @@ void shared_memory_omit_files(int images)
 			list = openat(images, CKPT_SHM_OMITTED, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
 				      0600);
 		if (dprintf(list, "./%s\n", s->file.description.name) < 0)
-			sender_fail(-ENOSPC, "cannot write to the image directory: %s", strerror(errno));
+			memory_sender_set_error(-ENOSPC, "cannot write to the image directory: %s",
+						strerror(errno));
 	}
 }
 
-void shared_memory_name_files(void)
+void shared_memory_link_files_on_target(void)
 {
 	each_segment(s) {
-		const struct memory_link link = segment_link(&s->file);
+		const struct memory_stream_shm_file_attrs link = shm_segment_get_file_attrs(&s->file);
 
 		if (s->file.description.kind != SEGMENT_POSIX)
 			continue;
 		/* CRIU has looked for a build ID, so a preallocated first page now counts as data. */
 		if (lseek(s->area->file, 0, SEEK_DATA) == 0)
-			area_mark_changed(s->area, 0, 1);
-		area_send_pages(s->area, 0, 1, false);
-		area_send_link(s->area, &link);
+			memory_area_mark_dirty(s->area, 0, 1);
+		memory_area_send_dirty_pages(s->area, 0, 1, false);
+		memory_area_send_shm_file_attrs(s->area, &link);
 	}
 }
 
 void shared_memory_verify_pages(void)
 {
 	each_segment(s)
-		area_verify(s->area, 0, s->area->pages);
+		memory_area_verify_on_target(s->area, 0, s->area->pages);
 }

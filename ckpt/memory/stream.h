@@ -22,24 +22,24 @@
 
 enum memory_frame_type {
 	MEMORY_PRIVATE = 1, /* creates an area of `count` pages that begins at a huge page boundary */
-	MEMORY_SHARED,	    /* creates an area; the payload is a struct memory_segment */
+	MEMORY_SHARED,	    /* creates an area; the payload is a struct memory_stream_shm_description */
 	MEMORY_DROP,	    /* removes an area */
 	/* The payload has `count` page numbers of 32 bits, and then the pages, compressed if they are shorter. */
 	MEMORY_PAGES,
 	MEMORY_ZERO,	    /* frees `count` private pages from `first` */
 	MEMORY_COLLAPSE,    /* the huge page at `first` is about to be filled */
-	MEMORY_KEY,	    /* the payload is the struct page_key for the following hashes */
+	MEMORY_KEY,	    /* the payload is the struct page_hash_key for the following hashes */
 	MEMORY_VERIFY,	    /* the payload has the hashes of `count` pages from `first` */
 	MEMORY_VERIFY_ZERO, /* `count` pages from `first` must contain zeros */
 	MEMORY_URGENT,	    /* the freeze is near, so the receiver raises its priority */
 	MEMORY_SYNC,
 	MEMORY_END,
-	MEMORY_LINK, /* gives a file in /dev/shm its name; the payload is a struct memory_link */
+	MEMORY_LINK, /* gives a file in /dev/shm its name; the payload is a struct memory_stream_shm_file_attrs */
 	/* The following frames need MEMORY_RESHAPES. */
 	MEMORY_GROW, /* extends a private area to `count` pages */
 	/*
 	 * Creates a private area of `count` pages, which is used only from `first` on. These pages are taken from the
-	 * struct memory_origin in the payload, where zeros replace them.
+	 * struct memory_stream_move_source in the payload, where zeros replace them.
 	 */
 	MEMORY_MOVE,
 };
@@ -50,7 +50,7 @@ enum memory_ability {
 	MEMORY_OVERCOMMITS = 2, /* the unused parts of an area do not count against a limit */
 };
 
-struct memory_frame {
+struct memory_stream_frame_header {
 	uint32_t type, area, first, count;
 	uint32_t len; /* of the payload */
 };
@@ -61,7 +61,7 @@ enum segment_kind {
 	SEGMENT_SYSV,
 };
 
-struct memory_segment {
+struct memory_stream_shm_description {
 	uint64_t size;	/* in bytes */
 	uint64_t inode; /* on the source; CRIU's images identify a memfd by it, and it is the System V ID */
 	uint32_t kind;
@@ -70,28 +70,28 @@ struct memory_segment {
 	char name[260];	     /* of the memfd or the file */
 };
 
-struct memory_link {
+struct memory_stream_shm_file_attrs {
 	int64_t mtime_s;
 	uint32_t mtime_ns, uid, gid, mode;
 };
 
-struct memory_origin {
+struct memory_stream_move_source {
 	uint32_t area, first;
 };
 
-struct memory_reply {
+struct memory_stream_reply {
 	char error[255]; /* "" after success */
 	uint8_t abilities;
 };
 
-static inline uint64_t memory_huge_floor(uint64_t address)
+static inline uint64_t memory_round_down_to_huge_page(uint64_t address)
 {
 	return address & ~(MEMORY_HUGE - 1);
 }
 
-static inline uint64_t memory_huge_ceil(uint64_t address)
+static inline uint64_t memory_round_up_to_huge_page(uint64_t address)
 {
-	return memory_huge_floor(address + MEMORY_HUGE - 1);
+	return memory_round_down_to_huge_page(address + MEMORY_HUGE - 1);
 }
 
 #endif

@@ -29,7 +29,7 @@ struct segments {
 	void *tree;
 	unsigned int taken;
 	uint64_t in_memfds, tracked;
-	struct survey *survey;
+	struct memory_freeze_estimate *survey;
 };
 
 static int by_key(const void *a, const void *b)
@@ -52,13 +52,14 @@ static struct found_segment *find_segment(struct segments *all, dev_t device, in
 /* A process may not have touched its segments since it was restored, so its RSS says nothing. */
 static void add_view(struct segments *all, pid_t pid, const struct procfs_map *map)
 {
-	struct found_segment *s = find_segment(all, segment_device_of(map), map->inode, segment_kind_of(map));
-	struct segment_file file;
+	struct found_segment *s = find_segment(all, shm_segment_device_of_mapping(map), map->inode,
+					       shm_segment_kind_of_mapping(map));
+	struct shared_memory_segment file;
 	bool is_taken;
 
 	if (s->views++)
 		return;
-	is_taken = segment_open(&file, pid, map, false);
+	is_taken = shm_segment_open_from_mapping(&file, pid, map, false);
 	if (s->kind == SEGMENT_MEMFD)
 		all->in_memfds += (uint64_t)file.st.st_blocks * S_BLKSIZE;
 	if (!is_taken)
@@ -67,12 +68,12 @@ static void add_view(struct segments *all, pid_t pid, const struct procfs_map *m
 		s->size = file.description.size;
 		s->bytes = (uint64_t)file.st.st_blocks * S_BLKSIZE;
 		s->has_huge_pages = file.description.huge_shift;
-		s->has_descriptor = segment_has_descriptor(&file);
+		s->has_descriptor = shm_segment_is_writable_via_fd(&file);
 	}
-	segment_close(&file);
+	shm_segment_close(&file);
 }
 
-static void add_unmapped_memfd(void *arg, const struct ckpt_fd *f)
+static void add_unmapped_memfd(void *arg, const struct ckpt_process_fd *f)
 {
 	struct segments *all = arg;
 
@@ -91,12 +92,12 @@ static void classify_segment(const void *node, VISIT visit, void *arg)
 	all->tracked += s->bytes;
 	if (s->has_descriptor)
 		all->survey->bytes[SURVEY_DESCRIPTOR] += s->bytes;
-	else if (shared_memory_choose_tracking(s->views, s->size, s->has_huge_pages) == TRACKING_NONE)
+	else if (shared_memory_choose_tracking_mode(s->views, s->size, s->has_huge_pages) == TRACKING_NONE)
 		all->survey->bytes[SURVEY_CROWDED] += s->bytes;
 }
 
 /* Returns the bytes that the tracker would take. */
-static uint64_t survey_shared(struct survey *s, const pid_t *pids)
+static uint64_t survey_shared(struct memory_freeze_estimate *s, const pid_t *pids)
 {
 	struct segments all = {.survey = s};
 	struct procfs_map map;
@@ -105,14 +106,14 @@ static uint64_t survey_shared(struct survey *s, const pid_t *pids)
 		_procfs_ struct procfs maps = procfs_open(*pid, "maps");
 
 		while (procfs_next_map(&maps, &map))
-			if (segment_kind_of(&map))
+			if (shm_segment_kind_of_mapping(&map))
 				add_view(&all, *pid, &map);
 	}
 	fds_for_each(pids, add_unmapped_memfd, &all);
 	twalk_r(all.tree, classify_segment, &all);
 	tdestroy(all.tree, free);
 	s->bytes[SURVEY_SEGMENTS] =
-		bytes_above_limit(all.in_memfds + segment_named_bytes(*pids), all.tracked);
+		bytes_above_limit(all.in_memfds + shm_segment_posix_and_sysv_bytes(*pids), all.tracked);
 	return all.tracked;
 }
 
@@ -124,17 +125,17 @@ static uint64_t anonymous_bytes(pid_t pid)
 }
 
 /* Returns the bytes that the tracker would take. */
-static uint64_t survey_private(struct survey *s, const pid_t *pids, uint64_t anonymous)
+static uint64_t survey_private(struct memory_freeze_estimate *s, const pid_t *pids, uint64_t anonymous)
 {
-	struct ranges_forecast forecast = {0};
+	struct private_ranges_predicted_usage forecast = {0};
 	uint64_t tracked = 0;
 
 	for (; *pids; pids++) {
 		const uint64_t own = anonymous_bytes(*pids);
 		/* Measuring the shared part takes time, and only a large relative can hold much of it. */
 		const uint64_t eligible =
-			private_memory_eligible_bytes(*pids, bytes_above_limit(anonymous, own) > own / 4);
-		const uint64_t left = eligible ? ranges_forecast_left(&forecast, *pids) : 0;
+			private_memory_trackable_bytes(*pids, bytes_above_limit(anonymous, own) > own / 4);
+		const uint64_t left = eligible ? private_ranges_predict_untracked_bytes(&forecast, *pids) : 0;
 
 		s->bytes[SURVEY_PROCESSES] += eligible ? 0 : own;
 		s->bytes[SURVEY_MAPPINGS] += left;
@@ -145,24 +146,25 @@ static uint64_t survey_private(struct survey *s, const pid_t *pids, uint64_t ano
 
 /* ---- the result ---- */
 
-static void leave_shared_to_criu(struct survey *s, uint64_t in_segments)
+static void leave_shared_to_criu(struct memory_freeze_estimate *s, uint64_t in_segments)
 {
 	s->bytes[SURVEY_NO_TRACKER] = in_segments;
 	s->bytes[SURVEY_DESCRIPTOR] = s->bytes[SURVEY_CROWDED] = 0;
 }
 
-struct survey survey_memory(const pid_t *pids, const pid_t *others, pid_t ipc_init, bool has_alternative)
+struct memory_freeze_estimate memory_freeze_estimate_compute(const pid_t *pids, const pid_t *others,
+							     pid_t ipc_init, bool has_alternative)
 {
 	uint64_t anonymous = 0, in_segments, tracked = 0;
 	const bool has_workers = others != pids;
-	struct survey s = {0};
+	struct memory_freeze_estimate s = {0};
 	bool can_track;
 
 	for (const pid_t *pid = others; *pid; pid++)
 		anonymous += anonymous_bytes(*pid);
-	segment_use_ipc_of(ipc_init);
+	shm_segment_set_ipc_namespace_pid(ipc_init);
 	in_segments = survey_shared(&s, pids);
-	segment_use_ipc_of(0); /* an open /dev/shm would keep its memory allocated */
+	shm_segment_set_ipc_namespace_pid(0); /* an open /dev/shm would keep its memory allocated */
 	s.total = anonymous + in_segments + s.bytes[SURVEY_SEGMENTS];
 	can_track = (has_workers || s.total >= WORTHWHILE_BYTES) && write_tracking_works() &&
 		    task_flags_reader();
@@ -178,7 +180,7 @@ struct survey survey_memory(const pid_t *pids, const pid_t *others, pid_t ipc_in
 	return s;
 }
 
-void survey_add_notes(const struct survey *s, json_t *notes)
+void memory_freeze_estimate_add_notes(const struct memory_freeze_estimate *s, json_t *notes)
 {
 	static const struct {
 		const char *memory, *remedy;
@@ -207,6 +209,7 @@ void survey_add_notes(const struct survey *s, json_t *notes)
 		snprintf(reason, sizeof(reason), "%llu MB %s are %s during the freeze",
 			 (unsigned long long)s->bytes[c] >> 20, texts[c].memory,
 			 c <= SURVEY_CROWDED ? "compared" : "copied");
-		check_add_note(&(struct check){.notes = notes}, 0, -1, "", reason, texts[c].remedy);
+		migration_check_add_note(&(struct migration_check){.notes = notes}, 0, -1, "", reason,
+					 texts[c].remedy);
 	}
 }

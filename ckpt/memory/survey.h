@@ -19,7 +19,7 @@ enum survey_cause {
 	SURVEY_CAUSES
 };
 
-struct survey {
+struct memory_freeze_estimate {
 	bool pays;	 /* this node can track writes, and the application gains from it */
 	uint64_t total;	 /* includes the shared memory that no process has touched */
 	uint64_t frozen; /* the sum of `bytes`, with a share for compared memory */
@@ -28,11 +28,12 @@ struct survey {
 
 /*
  * Call during a snapshot of the fds of `pids`. `has_alternative` means that CRIU can pre-copy the memory instead.
- * `ipc_init` is as for segment_use_ipc_of(). `others` are the processes that are not workers (workers/workers.h); it is
+ * `ipc_init` is as for shm_segment_set_ipc_namespace_pid(). `others` are the processes that are not workers (workers/workers.h); it is
  * `pids` itself if there are too few workers to start the tracker for.
  */
-struct survey survey_memory(const pid_t *pids, const pid_t *others, pid_t ipc_init, bool has_alternative);
+struct memory_freeze_estimate memory_freeze_estimate_compute(const pid_t *pids, const pid_t *others,
+							     pid_t ipc_init, bool has_alternative);
 /* Adds a note for each cause that matters. `notes` may be NULL. */
-void survey_add_notes(const struct survey *s, json_t *notes);
+void memory_freeze_estimate_add_notes(const struct memory_freeze_estimate *s, json_t *notes);
 
 #endif

@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-struct tracker_hooks {
+struct memory_tracker_hooks {
 	pid_t *(*pids)(void); /* returns the application's processes, which the tracker frees */
 	void (*progress)(uint64_t bytes, uint64_t of);
 	bool (*interrupted)(int wait_ms); /* set by the tracker */

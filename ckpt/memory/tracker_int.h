@@ -2,7 +2,7 @@
 /*
  * The parts of the tracker. One rule makes them right: a page counts as unchanged only if its page table entry
  * is still write-protected. Where a write could bypass the page tables, the pages are compared by their hashes.
- * Failures are reported with sender_fail().
+ * Failures are reported with memory_sender_set_error().
  */
 #ifndef SSI_CKPT_MEMORY_TRACKER_INT_H
 #define SSI_CKPT_MEMORY_TRACKER_INT_H
@@ -33,7 +33,7 @@ static inline int tracker_compare_pids(const void *a, const void *b)
 }
 
 /* private.c. Returns true for a child of vfork(). */
-bool tracker_borrows_memory(pid_t pid);
+bool tracker_is_vfork_child(pid_t pid);
 
 /*
  * private.c and shared.c have the same functions:
@@ -45,38 +45,40 @@ bool tracker_borrows_memory(pid_t pid);
  */
 uint64_t private_memory_collect_changes(const pid_t *pids, enum tracker_stage stage);
 /* Returns the marked bytes of the mappings that have vanished or moved since the collection. */
-uint64_t private_memory_send(enum tracker_stage stage, bool keep);
-void private_memory_add_to_plan(struct plan *plan, pid_t pid); /* the last entry is that of the process */
+uint64_t private_memory_send_dirty_pages(enum tracker_stage stage, bool keep);
+void private_memory_add_to_plan(struct memory_plan *plan,
+				pid_t pid); /* the last entry is that of the process */
 void private_memory_verify_pages(void);
-uint64_t private_memory_bytes(void); /* returns the resident size of the tracked memory */
+uint64_t private_memory_tracked_bytes(void); /* returns the resident size of the tracked memory */
 void private_memory_start_tracking(unsigned int flags_reader_id); /* after the first reply of the target */
 /* Leaves a process to CRIU if it has forked a large child since, which could otherwise not share its pages. */
-void private_memory_skip_forked(const pid_t *pids);
+void private_memory_untrack_after_fork(const pid_t *pids);
 /* Forgets the processes that have exited or called exec, and those that `pids` lacks, unless it is NULL. */
 void private_memory_forget_other_processes(const pid_t *pids);
 bool private_memory_is_tracked(pid_t pid);
 /* Tracks a process although it shares memory with its children, because those will be forked from it again. */
-void private_memory_attach_parent(pid_t pid);
+void private_memory_track_fork_parent(pid_t pid);
 /* Returns the anonymous memory of the process if it would be tracked, and otherwise 0. */
-uint64_t private_memory_eligible_bytes(pid_t pid, bool may_share);
+uint64_t private_memory_trackable_bytes(pid_t pid, bool may_share);
 
-uint64_t shared_memory_collect_changes(const struct tracker_hooks *hooks, enum tracker_stage stage);
-void shared_memory_send(bool keep);
-void shared_memory_add_to_plan(struct plan *plan);
+uint64_t shared_memory_collect_changes(const struct memory_tracker_hooks *hooks, enum tracker_stage stage);
+void shared_memory_send_dirty_pages(bool keep);
+void shared_memory_add_to_plan(struct memory_plan *plan);
 void shared_memory_verify_pages(void);
 /* The files in /dev/shm that the plan has are omitted from its archive, and get their names after their contents. */
-void shared_memory_omit_files(int images);
-void shared_memory_name_files(void);
+void shared_memory_omit_from_archive(int images);
+void shared_memory_link_files_on_target(void);
 /* Returns the bytes that the last collection has marked only for a comparison, and has not counted. */
-uint64_t shared_memory_compared_bytes(void);
+uint64_t shared_memory_bytes_to_compare(void);
 /* Estimates the shared memory that is left to CRIU. `resident` is the largest RssShmem of a process. */
-uint64_t shared_memory_remaining_bytes(pid_t pid, uint64_t resident);
+uint64_t shared_memory_bytes_left_to_criu(pid_t pid, uint64_t resident);
 
 enum shared_tracking {
 	TRACKING_NONE,	 /* the segment is compared in every round */
 	TRACKING_DENSE,	 /* all addresses are protected, which allocates the page tables of each view */
 	TRACKING_SPARSE, /* only the pages that a process has touched are protected */
 };
-enum shared_tracking shared_memory_choose_tracking(unsigned int views, uint64_t size, bool has_huge_pages);
+enum shared_tracking shared_memory_choose_tracking_mode(unsigned int views, uint64_t size,
+							bool has_huge_pages);
 
 #endif

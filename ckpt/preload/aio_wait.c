@@ -13,7 +13,7 @@
 #include "ckpt/preload/plugin.h"
 #include "ckpt/task/aio.h"
 
-bool aio_wait_before_open(const char *path)
+bool aio_wait_idle_on_criu_open(const char *path)
 {
 	const char *counter = strcmp(path, "smaps") == 0 ? getenv(AIO_COUNTER_ENV) : NULL;
 	char error[CKPT_ERROR_MAX];
@@ -21,7 +21,7 @@ bool aio_wait_before_open(const char *path)
 
 	if (!counter || is_idle)
 		return true;
-	aio_use_counter((unsigned int)strtoul(counter, NULL, 10));
+	aio_set_bpf_counter_program((unsigned int)strtoul(counter, NULL, 10));
 	is_idle = aio_await_idle(0, error) == 0;
 	if (!is_idle && print_on_level)
 		print_on_level(CRIU_LOG_ERROR, "Error (netssi): %s\n", error);

@@ -5,6 +5,6 @@
 #include <stdbool.h>
 
 /* Call before CRIU opens a file. Returns false, with errno set, if the pre-dump must fail. */
-bool aio_wait_before_open(const char *path);
+bool aio_wait_idle_on_criu_open(const char *path);
 
 #endif

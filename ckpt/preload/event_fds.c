@@ -79,7 +79,7 @@ static int add_edge_triggered(int epoll, int fd, struct epoll_event event)
 
 EXPORTED int epoll_ctl(int epoll, int op, int fd, struct epoll_event *event)
 {
-	if (op == EPOLL_CTL_ADD && epoll_has_fired(event->events))
+	if (op == EPOLL_CTL_ADD && epoll_has_oneshot_fired(event->events))
 		return add_fired(epoll, fd, event);
 	if (op == EPOLL_CTL_ADD && event->events >> EPOLL_RECEIVED_SHIFT & EPOLL_READY_MASK)
 		return add_edge_triggered(epoll, fd, *event);

@@ -31,7 +31,7 @@ static struct {
 	size_t next; /* index in the image's fds */
 } listing;
 
-pid_t hide_find_process(int dir, const char *rest)
+pid_t proc_dir_fd_to_pid(int dir, const char *rest)
 {
 	char link[64] = "";
 	int pid, end = 0;
@@ -46,7 +46,7 @@ pid_t hide_find_process(int dir, const char *rest)
 
 static bool has_next(void)
 {
-	return listing.next < fastpath_count_connections(&image, FASTPATH_FD) &&
+	return listing.next < fastpath_image_count_section_items(&image, FASTPATH_FD) &&
 	       image.fd[listing.next].pid == listing.pid;
 }
 
@@ -59,7 +59,7 @@ static void begin_listing(DIR *d, pid_t pid)
 		fastpath_image_map(&image, criu_get_image_dir());
 	searched = true;
 	listing.pid = pid;
-	listing.next = fastpath_image_find(&image, pid, 0);
+	listing.next = fastpath_image_find_fd_index(&image, pid, 0);
 	listing.dir = has_next() ? d : NULL;
 }
 
@@ -71,7 +71,7 @@ EXPORTED DIR *fdopendir(int fd)
 
 	real = real ?: (DIR * (*)(int)) dlsym(RTLD_NEXT, "fdopendir");
 	d = real(fd);
-	pid = d && criu_get_image_dir ? hide_find_process(fd, "/fd") : 0;
+	pid = d && criu_get_image_dir ? proc_dir_fd_to_pid(fd, "/fd") : 0;
 	if (pid && pid != getpid())
 		begin_listing(d, nested_pid_inner(pid));
 	return d;
@@ -99,22 +99,23 @@ EXPORTED struct dirent64 *readdir64(DIR *d)
 
 static int by_file(const void *a, const void *b)
 {
-	const struct fastpath_epoll *x = a, *y = b;
+	const struct fastpath_image_epoll_set *x = a, *y = b;
 
-	return fastpath_compare_files(x->pid, x->fd, y->pid, y->fd);
+	return fastpath_kcmp_open_files(x->pid, x->fd, y->pid, y->fd);
 }
 
 /* CRIU reads an fdinfo through the process's fd and through its own duplicate, so the files are compared. */
-int hide_open_fdinfo(int dir, const char *path)
+int open_filtered_epoll_fdinfo(int dir, const char *path)
 {
-	const struct fastpath_epoll *set;
-	struct fastpath_epoll key;
+	const struct fastpath_image_epoll_set *set;
+	struct fastpath_image_epoll_set key;
 	_close_ int fd = -1;
 
-	if (!fastpath_count_connections(&image, FASTPATH_ENTRY) || sscanf(path, "fdinfo/%d", &key.fd) != 1)
+	if (!fastpath_image_count_section_items(&image, FASTPATH_ENTRY) ||
+	    sscanf(path, "fdinfo/%d", &key.fd) != 1)
 		return -1;
-	key.pid = hide_find_process(dir, "");
-	set = key.pid ? bsearch(&key, image.epoll, fastpath_count_connections(&image, FASTPATH_EPOLL),
+	key.pid = proc_dir_fd_to_pid(dir, "");
+	set = key.pid ? bsearch(&key, image.epoll, fastpath_image_count_section_items(&image, FASTPATH_EPOLL),
 				sizeof(key), by_file)
 		      : NULL;
 	if (!set)

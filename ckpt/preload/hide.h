@@ -5,12 +5,12 @@
 #include <sys/types.h>
 
 /* Returns the PID if `dir` is /proc/PID followed by `rest`, and 0 otherwise. */
-pid_t hide_find_process(int dir, const char *rest);
+pid_t proc_dir_fd_to_pid(int dir, const char *rest);
 
 /*
  * If CRIU is opening the fdinfo of an epoll set, returns a file with the entries that CRIU migrates.
  * Otherwise returns -1.
  */
-int hide_open_fdinfo(int dir, const char *path);
+int open_filtered_epoll_fdinfo(int dir, const char *path);
 
 #endif

@@ -17,10 +17,10 @@
 enum mm_field { MM_THP_DISABLED = 17 };
 
 /* Each process opens its own page map before it reads its first page. Its parent's setting may differ. */
-void huge_pages_before_open(int dir, const char *path)
+void thp_restore_disable_on_criu_open(int dir, const char *path)
 {
 	_free_ unsigned char *data = NULL;
-	struct rpc_reader mm;
+	struct protobuf_reader mm;
 	char image[32];
 	int pid;
 
@@ -28,5 +28,5 @@ void huge_pages_before_open(int dir, const char *path)
 		return;
 	snprintf(image, sizeof(image), "mm-%d.img", pid);
 	if (criu_image_load_single_entry(dir, image, CRIU_IMAGE_MM, &data, &mm) == 0)
-		prctl(PR_SET_THP_DISABLE, criu_read_field(mm, MM_THP_DISABLED).value, 0, 0, 0);
+		prctl(PR_SET_THP_DISABLE, protobuf_get_field(mm, MM_THP_DISABLED).value, 0, 0, 0);
 }

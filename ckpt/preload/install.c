@@ -46,10 +46,10 @@ static void check(int err, const char *what, int fd)
 	_exit(1);
 }
 
-static const struct fastpath_handover *map_handover(int dir)
+static const struct fastpath_fd_handover_table *map_handover(int dir)
 {
 	_close_ int fd = openat(dir, FASTPATH_HANDOVER, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	void *map = mmap(NULL, fastpath_handover_size(&image), PROT_READ, MAP_PRIVATE, fd, 0);
+	void *map = mmap(NULL, fastpath_fd_handover_table_size(&image), PROT_READ, MAP_PRIVATE, fd, 0);
 
 	check(map == MAP_FAILED ? -errno : 0, "TCP connections", image.fd[from].fd);
 	return map;
@@ -66,7 +66,7 @@ static int open_worker(pid_t pid)
 }
 
 /* Returns the number at which the socket arrived. It stays open there, even if that is not its own number. */
-static int take_socket(int worker, int its_fd, const struct fastpath_fd *f)
+static int take_socket(int worker, int its_fd, const struct fastpath_image_fd *f)
 {
 	int arrived = pidfd_getfd(worker, its_fd, 0), fd = arrived;
 
@@ -84,13 +84,13 @@ static int take_socket(int worker, int its_fd, const struct fastpath_fd *f)
  */
 static void take_sockets(int dir)
 {
-	const struct fastpath_handover *h = map_handover(dir);
+	const struct fastpath_fd_handover_table *h = map_handover(dir);
 	_close_ int worker = open_worker(h->pid);
 	_free_ int *gaps = malloc((to - from) * sizeof(*gaps));
 	size_t n = 0;
 
 	check(gaps ? 0 : -ENOMEM, "TCP connections", image.fd[from].fd);
-	for (const struct fastpath_fd *f = image.fd + from; f < image.fd + to; f++) {
+	for (const struct fastpath_image_fd *f = image.fd + from; f < image.fd + to; f++) {
 		if (f->connection == FASTPATH_VISIBLE)
 			continue;
 		gaps[n] = take_socket(worker, h->fd[f->connection], f);
@@ -98,12 +98,12 @@ static void take_sockets(int dir)
 	}
 	while (n)
 		close(gaps[--n]);
-	munmap((void *)h, fastpath_handover_size(&image));
+	munmap((void *)h, fastpath_fd_handover_table_size(&image));
 }
 
 static size_t first_entry(void)
 {
-	size_t low = 0, high = fastpath_count_connections(&image, FASTPATH_ENTRY);
+	size_t low = 0, high = fastpath_image_count_section_items(&image, FASTPATH_ENTRY);
 
 	while (low < high) {
 		size_t middle = low + (high - low) / 2;
@@ -118,9 +118,11 @@ static size_t first_entry(void)
 
 static void add_entries(void)
 {
-	const struct fastpath_entry *end = image.entry + fastpath_count_connections(&image, FASTPATH_ENTRY);
+	const struct fastpath_image_epoll_entry *end =
+		image.entry + fastpath_image_count_section_items(&image, FASTPATH_ENTRY);
 
-	for (const struct fastpath_entry *e = image.entry + first_entry(); e < end && e->pid == self; e++) {
+	for (const struct fastpath_image_epoll_entry *e = image.entry + first_entry();
+	     e < end && e->pid == self; e++) {
 		struct epoll_event event = {.events = e->events, .data.u64 = e->data};
 
 		if (epoll_ctl(e->epoll, EPOLL_CTL_ADD, e->fd, &event) < 0)
@@ -134,8 +136,8 @@ static void begin_install(int dir)
 
 	if (self || fastpath_image_map(&image, dir) < 0)
 		return;
-	from = fastpath_image_find(&image, pid, 0);
-	to = fastpath_image_find(&image, pid + 1, 0);
+	from = fastpath_image_find_fd_index(&image, pid, 0);
+	to = fastpath_image_find_fd_index(&image, pid + 1, 0);
 	if (from == to) {
 		fastpath_image_close(&image);
 		return;
@@ -160,7 +162,8 @@ static void finish_install(int dir)
 EXPORTED pid_t getpgrp(void)
 {
 	if (criu_get_image_dir) {
-		check(peers_create(criu_get_image_dir()), "peer credentials of a UNIX socket", -1);
+		check(peercred_recreate_connections(criu_get_image_dir()),
+		      "peer credentials of a UNIX socket", -1);
 		begin_install(criu_get_image_dir());
 	}
 	return (pid_t)syscall(SYS_getpgid, 0);

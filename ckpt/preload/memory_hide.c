@@ -30,7 +30,7 @@
 #define EXPORTED      __attribute__((visibility("default")))
 #define VM_LOCKED_BIT 13
 
-static struct plan plan;
+static struct memory_plan plan;
 
 /* The hidden mappings of the process that CRIU is dumping, sorted by address. */
 static struct {
@@ -77,18 +77,19 @@ static void put_empty(FILE *to, uint64_t start, uint64_t size, const char *flags
 }
 
 /* CRIU collects a stack in its region if another mapping ends where the stack begins. */
-static void put_carrier(FILE *to, const struct plan_entry *p)
+static void put_carrier(FILE *to, const struct memory_plan_entry *p)
 {
 	put_empty(to, p->process.carrier - MEMORY_PAGE, MEMORY_PAGE, "nr");
 	put_empty(to, p->process.carrier, p->process.carrier_size, "gd nr");
 }
 
 /* The mapping is locked when its pages are in place. CRIU would fill it with zeros. */
-static uint64_t hide_mapping(const struct plan_entry **range, const struct procfs_map *map, uint64_t flags)
+static uint64_t hide_mapping(const struct memory_plan_entry **range, const struct procfs_map *map,
+			     uint64_t flags)
 {
 	const bool is_private = map->perms[3] == 'p';
 
-	if (is_private ? plan_covered_bytes(&plan, range, map->start, map->end) < map->end - map->start
+	if (is_private ? memory_plan_covered_bytes(&plan, range, map->start, map->end) < map->end - map->start
 		       : !is_planned_segment(makedev(map->device >> 20, map->device & 0xfffff), map->inode))
 		return flags;
 	hidden.list = grow(hidden.list, &hidden.size, hidden.n * sizeof(struct span), sizeof(struct span));
@@ -98,17 +99,18 @@ static uint64_t hide_mapping(const struct plan_entry **range, const struct procf
 
 static FILE *open_flags(pid_t pid)
 {
-	_close_ int program = tasks_open_program((unsigned int)strtoul(getenv(MEMORY_FLAGS_ENV), NULL, 10));
-	const int iterator = tasks_open_iterator(program, pid);
+	_close_ int program =
+		task_snapshot_open_bpf_program((unsigned int)strtoul(getenv(MEMORY_FLAGS_ENV), NULL, 10));
+	const int iterator = task_snapshot_open_bpf_iterator(program, pid);
 
 	return iterator < 0 ? NULL : fdopen(iterator, "r");
 }
 
-static bool put_smaps(FILE *to, pid_t pid, const struct plan_entry *process)
+static bool put_smaps(FILE *to, pid_t pid, const struct memory_plan_entry *process)
 {
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
 	_fclose_ FILE *all_flags = open_flags(pid);
-	const struct plan_entry *range = process + 1;
+	const struct memory_plan_entry *range = process + 1;
 	bool owes_carrier = process->process.carrier;
 
 	while (all_flags && procfs_next_line(&maps)) {
@@ -133,7 +135,7 @@ static bool put_smaps(FILE *to, pid_t pid, const struct plan_entry *process)
 	return all_flags && maps.file;
 }
 
-static int make_smaps(pid_t pid, const struct plan_entry *process)
+static int make_smaps(pid_t pid, const struct memory_plan_entry *process)
 {
 	_close_ int fd = memfd_create("smaps", MFD_CLOEXEC);
 	_fclose_ FILE *to = fd < 0 ? NULL : fdopen(dup(fd), "w");
@@ -150,12 +152,12 @@ static bool has_segments(void)
 
 static bool hide_pages(pid_t pid, int *fd)
 {
-	const struct plan_entry *process;
+	const struct memory_plan_entry *process;
 
 	hidden.pid = pid;
 	hidden.n = 0;
-	if (plan.n || plan_load(&plan, criu_get_image_dir()) == 0) {
-		process = plan_find_process(&plan, nested_pid_inner(hidden.pid));
+	if (plan.n || memory_plan_load(&plan, criu_get_image_dir()) == 0) {
+		process = memory_plan_find_process(&plan, nested_pid_inner(hidden.pid));
 		if (!process || (!process->process.carrier && !has_segments()))
 			return false;
 		*fd = make_smaps(hidden.pid, process);
@@ -166,15 +168,15 @@ static bool hide_pages(pid_t pid, int *fd)
 }
 
 /* CRIU reads this file first when it dumps a process. */
-bool memory_open_smaps(int dir, const char *path, int *fd)
+bool memory_intercept_smaps_open(int dir, const char *path, int *fd)
 {
-	const pid_t pid = strcmp(path, "smaps") == 0 && !getenv(ADOPT_ENV) ? hide_find_process(dir, "") : 0;
+	const pid_t pid = strcmp(path, "smaps") == 0 && !getenv(ADOPT_ENV) ? proc_dir_fd_to_pid(dir, "") : 0;
 	int err;
 
 	*fd = -1;
 	if (!pid || pid == getpid() || !criu_get_image_dir)
 		return false;
-	err = memory_space_save(criu_get_image_dir(), dir, pid);
+	err = memory_file_preallocation_save(criu_get_image_dir(), dir, pid);
 	if (!err)
 		return getenv(MEMORY_FLAGS_ENV) && hide_pages(pid, fd);
 	errno = -err;
@@ -238,7 +240,7 @@ EXPORTED int ioctl(int fd, unsigned long request, ...)
 	va_start(more, request);
 	arg = va_arg(more, void *);
 	va_end(more);
-	if (request == PAGEMAP_SCAN && hidden.n && hide_find_process(fd, "/pagemap") == hidden.pid)
+	if (request == PAGEMAP_SCAN && hidden.n && proc_dir_fd_to_pid(fd, "/pagemap") == hidden.pid)
 		return (int)scan_gaps(fd, arg);
 	return (int)syscall(SYS_ioctl, fd, request, arg);
 }

@@ -36,14 +36,14 @@
 #define EXPORTED __attribute__((visibility("default")))
 #define MOVE	 (MREMAP_MAYMOVE | MREMAP_FIXED)
 
-static struct received_area *areas; /* NULL without a memory stream */
-static struct plan plan;
-static struct plan_heirs *heirs;
-static struct layout layout;
-static struct received_area store;
+static struct received_memory_area *areas; /* NULL without a memory stream */
+static struct memory_plan plan;
+static struct memory_plan_descendants *heirs;
+static struct vma_protection_list layout;
+static struct received_memory_area store;
 /* Shared with all children, and indexed like the plan: the address of a process's part of the region. */
 static uint64_t *placed;
-static const struct plan_entry *self; /* the process that this one becomes, or NULL */
+static const struct memory_plan_entry *self; /* the process that this one becomes, or NULL */
 
 static void __attribute__((noreturn)) give_up(const char *what)
 {
@@ -66,7 +66,9 @@ static void receive(void)
 
 static void load_plan(void)
 {
-	errno = -(plan_load(&plan, criu_get_image_dir()) ?: plan_entry_fits(&plan, areas) ? 0 : -EPROTO);
+	errno = -(memory_plan_load(&plan, criu_get_image_dir())
+			  ?: memory_plan_fits_received_areas(&plan, areas) ? 0
+									   : -EPROTO);
 	if (errno)
 		give_up(MEMORY_PLAN_FILE);
 	placed = mmap(NULL, (plan.n + 1) * sizeof(*placed), PROT_READ | PROT_WRITE,
@@ -76,10 +78,10 @@ static void load_plan(void)
 	plan_each(e, &plan)
 		if (e->kind == PLAN_STORE) { /* it stays in CRIU */
 			store = areas[e->area];
-			areas[e->area] = (struct received_area){0};
+			areas[e->area] = (struct received_memory_area){0};
 		}
-	heirs = plan_find_heirs(&plan);
-	segments_take_received(&plan, areas);
+	heirs = memory_plan_find_descendants(&plan);
+	shm_segments_adopt_received(&plan, areas);
 }
 
 /* CRIU reads the process tree before any image of a process. */
@@ -92,12 +94,12 @@ static void prepare_restore(void)
 	prepared = true;
 	if (areas)
 		load_plan();
-	errno = -memory_layout_prepare(&layout, criu_get_image_dir(), &plan);
+	errno = -vma_merge_pieces_in_images(&layout, criu_get_image_dir(), &plan);
 	if (errno)
 		give_up("the images of the mappings");
 }
 
-void memory_on_image_opened(const char *path)
+void memory_on_criu_image_opened(const char *path)
 {
 	const int saved = errno;
 
@@ -107,11 +109,11 @@ void memory_on_image_opened(const char *path)
 	else if (strcmp(path, "pstree.img") == 0 && getenv(ADOPT_ENV))
 		prepare_restore();
 	else if (placed)
-		segments_on_image_opened(path);
+		shm_segments_on_criu_image_opened(path);
 	errno = saved;
 }
 
-const struct received_area *memory_workers_store(void)
+const struct received_memory_area *memory_get_worker_pages_area(void)
 {
 	return &store;
 }
@@ -138,9 +140,9 @@ static void pass_area(uint32_t area, enum passing step)
 		inherited_by[area]++;
 }
 
-static void pass_areas(const struct plan_entry *child, enum passing step)
+static void pass_areas(const struct memory_plan_entry *child, enum passing step)
 {
-	const struct plan_heirs *wanting = &heirs[child ? (size_t)(child - plan.entry) : plan.n];
+	const struct memory_plan_descendants *wanting = &heirs[child ? (size_t)(child - plan.entry) : plan.n];
 
 	for (size_t i = 0; i < wanting->n; i++)
 		plan_each_range(r, &plan, wanting->process[i])
@@ -163,7 +165,7 @@ EXPORTED long syscall(long number, ...)
 	struct clone_args *clone;
 	long arg[6], result;
 	va_list more;
-	const struct plan_entry *child;
+	const struct memory_plan_entry *child;
 	int saved;
 
 	real = real ?: (long (*)(long, ...))dlsym(RTLD_NEXT, "syscall");
@@ -174,8 +176,8 @@ EXPORTED long syscall(long number, ...)
 	clone = (void *)arg[0];
 	if (number != SYS_clone3 || !placed || !clone || !clone->set_tid)
 		return real(number, arg[0], arg[1], arg[2], arg[3], arg[4], arg[5]);
-	child = plan_find_process(&plan, *(const pid_t *)clone->set_tid);
-	if (!is_child && segments_need_own_ipc())
+	child = memory_plan_find_process(&plan, *(const pid_t *)clone->set_tid);
+	if (!is_child && shm_segments_need_criu_ipc_ns())
 		clone->flags &= ~(uint64_t)CLONE_NEWIPC;
 	pass_areas(child, PASS_BEFORE_FORK);
 	result = real(number, arg[0], arg[1]);
@@ -199,8 +201,9 @@ static bool fill_carrier(uint64_t part)
 		const uint64_t len = r->range.end - r->range.start;
 		char *base = base_of(r->area);
 
-		if (!base || mremap(base + r->range.offset, len, len, MOVE,
-				    (void *)(memory_huge_ceil(part) + r->range.slot)) == MAP_FAILED)
+		if (!base ||
+		    mremap(base + r->range.offset, len, len, MOVE,
+			   (void *)(memory_round_up_to_huge_page(part) + r->range.slot)) == MAP_FAILED)
 			return false;
 	}
 	plan_each_range(r, &plan, self)
@@ -267,7 +270,7 @@ static int save_rseq(pid_t pid, struct rseq_copies *all)
 	return err;
 }
 
-static long move_ranges(struct remote *r, const struct plan_entry *p)
+static long move_ranges(struct tracee_syscall_context *r, const struct memory_plan_entry *p)
 {
 	const uint64_t part = placed[p - plan.entry], size = p->process.carrier_size;
 	long result = part ? remote_call(r, SYS_madvise, part, size, MADV_DOFORK) : -ENOENT;
@@ -276,7 +279,8 @@ static long move_ranges(struct remote *r, const struct plan_entry *p)
 		const uint64_t len = e->range.end - e->range.start;
 
 		if (result >= 0)
-			result = remote_call(r, SYS_mremap, memory_huge_ceil(part) + e->range.slot, len, len,
+			result = remote_call(r, SYS_mremap,
+					     memory_round_up_to_huge_page(part) + e->range.slot, len, len,
 					     MOVE, e->range.start);
 	}
 	if (result < 0)
@@ -289,7 +293,7 @@ static long move_ranges(struct remote *r, const struct plan_entry *p)
  * The thread that made the calls may have changed its CPU since its area was saved, and newer kernels write the
  * area only after such a change or a registration.
  */
-static long refresh_rseq(struct remote *r)
+static long refresh_rseq(struct tracee_syscall_context *r)
 {
 	struct __ptrace_rseq_configuration c = {0};
 
@@ -301,31 +305,31 @@ static long refresh_rseq(struct remote *r)
 		       ?: remote_call(r, SYS_rseq, c.rseq_abi_pointer, c.rseq_abi_size, 0, c.signature);
 }
 
-static int place_process(const struct plan_entry *p)
+static int place_process(const struct memory_plan_entry *p)
 {
 	struct rseq_copies rseq = {0};
-	struct remote r = {0};
-	long err = remote_select_thread(&r, p->pid) ?: save_rseq(r.tid, &rseq) ?: move_ranges(&r, p);
+	struct tracee_syscall_context r = {0};
+	long err = tracee_select_thread(&r, p->pid) ?: save_rseq(r.tid, &rseq) ?: move_ranges(&r, p);
 	int late;
 
 	for (size_t i = 0; !err && i < rseq.n; i++)
 		err = copy_rseq(r.tid, &rseq.list[i], true) ? 0 : -EFAULT;
 	free(rseq.list);
 	err = err ?: refresh_rseq(&r);
-	late = remote_detach(&r);
+	late = tracee_restore_saved_state(&r);
 	return (int)err ?: late;
 }
 
 static int protect_mappings(char error[CKPT_ERROR_MAX])
 {
-	struct remote r = {0};
+	struct tracee_syscall_context r = {0};
 	long err = 0;
 	int late;
 
 	for (const struct layout_protection *p = layout.list; !err && p < layout.list + layout.n; p++)
-		err = remote_select_thread(&r, p->pid)
+		err = tracee_select_thread(&r, p->pid)
 			      ?: remote_call(&r, SYS_mprotect, p->start, p->end - p->start, p->protection);
-	late = remote_detach(&r);
+	late = tracee_restore_saved_state(&r);
 	err = err ?: late;
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot restore the protection of a mapping: %s",
@@ -333,7 +337,7 @@ static int protect_mappings(char error[CKPT_ERROR_MAX])
 	return (int)err;
 }
 
-int memory_place_pages(int images, char error[CKPT_ERROR_MAX])
+int memory_remap_received_pages(int images, char error[CKPT_ERROR_MAX])
 {
 	if (!placed && faccessat(images, MEMORY_PLAN_FILE, F_OK, 0) == 0) {
 		snprintf(error, CKPT_ERROR_MAX, "the CRIU that received the application's memory has exited");
@@ -348,5 +352,5 @@ int memory_place_pages(int images, char error[CKPT_ERROR_MAX])
 			return err;
 		}
 	}
-	return protect_mappings(error) ?: segments_check(images, error) ?: memory_space_restore(images, error);
+	return protect_mappings(error) ?: shm_segments_verify_restored(images, error) ?: memory_file_preallocation_restore(images, error);
 }

@@ -22,7 +22,7 @@
 
 /* The array is shared with CRIU's children. */
 static struct kept {
-	const struct memory_segment *segment;
+	const struct memory_stream_shm_description *segment;
 	char *anchor; /* a mapping through which a memfd is opened */
 	bool handed_over;
 } *kept;
@@ -33,13 +33,13 @@ static struct {
 	unsigned int flags;
 } newest_memfd = {.fd = -1};
 
-static size_t anchor_size(const struct memory_segment *s)
+static size_t anchor_size(const struct memory_stream_shm_description *s)
 {
 	return s->huge_shift ? 1ULL << s->huge_shift : MEMORY_PAGE;
 }
 
 /* CRIU's children close all fds but inherit mappings. A writable mapping would prevent F_SEAL_WRITE. */
-static char *anchor(const struct received_area *area)
+static char *anchor(const struct received_memory_area *area)
 {
 	_close_ int fd = -1;
 
@@ -47,14 +47,14 @@ static char *anchor(const struct received_area *area)
 	return mmap(NULL, anchor_size(area->segment), PROT_NONE, MAP_SHARED | MAP_NORESERVE, fd, 0);
 }
 
-void segments_take_received(const struct plan *plan, struct received_area *areas)
+void shm_segments_adopt_received(const struct memory_plan *plan, struct received_memory_area *areas)
 {
 	kept = mmap(NULL, (plan->n + 1) * sizeof(*kept), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS,
 		    -1, 0);
 	if (kept == MAP_FAILED)
 		abort();
 	plan_each(e, plan) {
-		const struct received_area *area = e->kind == PLAN_SEGMENT ? &areas[e->area] : NULL;
+		const struct received_memory_area *area = e->kind == PLAN_SEGMENT ? &areas[e->area] : NULL;
 
 		if (area && area->segment->kind != SEGMENT_POSIX)
 			kept[n_kept++] = (struct kept){
@@ -62,7 +62,7 @@ void segments_take_received(const struct plan *plan, struct received_area *areas
 	}
 	for (size_t i = 0; i < MEMORY_AREAS; i++)
 		if (areas[i].segment)
-			received_segment_close(&areas[i]);
+			received_shm_close(&areas[i]);
 }
 
 static struct kept *find(enum segment_kind kind, uint64_t inode)
@@ -98,7 +98,7 @@ static bool replace_memfd(const struct kept *k, int created)
 }
 
 /* CRIU has just created the segment, and now looks for its pages. */
-void segments_on_image_opened(const char *path)
+void shm_segments_on_criu_image_opened(const char *path)
 {
 	uint64_t inode;
 	struct kept *k = sscanf(path, SHMEM_IMAGE, &inode) == 1 ? find(SEGMENT_MEMFD, inode) : NULL;
@@ -109,7 +109,7 @@ void segments_on_image_opened(const char *path)
 
 /* ---- System V ---- */
 
-bool segments_need_own_ipc(void)
+bool shm_segments_need_criu_ipc_ns(void)
 {
 	for (const struct kept *k = kept; k < kept + n_kept; k++)
 		if (k->segment->kind == SEGMENT_SYSV)
@@ -130,7 +130,7 @@ static bool set_mode(int id, int mode)
 /* CRIU has just told the kernel which ID it wants. */
 EXPORTED int shmget(key_t key, size_t size, int flags)
 {
-	const int id = segments_need_own_ipc() ? sysv_take_next_id(-1) : -1;
+	const int id = shm_segments_need_criu_ipc_ns() ? sysv_shm_exchange_next_id(-1) : -1;
 	struct kept *k = id < 0 ? NULL : find(SEGMENT_SYSV, (uint64_t)id);
 
 	if (k && k->segment->key == key && k->segment->size == size && set_mode(id, flags)) {
@@ -138,12 +138,12 @@ EXPORTED int shmget(key_t key, size_t size, int flags)
 		return id;
 	}
 	if (id >= 0)
-		sysv_take_next_id(id);
+		sysv_shm_exchange_next_id(id);
 	return (int)syscall(SYS_shmget, key, size, flags);
 }
 
 /* A memfd has no image if the application has released it since the last round. */
-int segments_check(int images, char error[CKPT_ERROR_MAX])
+int shm_segments_verify_restored(int images, char error[CKPT_ERROR_MAX])
 {
 	for (const struct kept *k = kept; k < kept + n_kept; k++) {
 		char image[64];

@@ -55,7 +55,7 @@ static int save_file(int images, int dir, const char *link, const char *name)
 	if (fstatat(dir, link, &st, 0) < 0 || !S_ISREG(st.st_mode) || st.st_nlink || !is_first_visit(&st))
 		return 0;
 	file = openat(dir, link, O_RDONLY | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
-	return file < 0 ? 0 : preallocated_save(images, LIST, file, name);
+	return file < 0 ? 0 : fallocated_ranges_save(images, LIST, file, name);
 }
 
 /* This listing omits the connections of the fast path, as CRIU's own does (hide.c). */
@@ -75,7 +75,7 @@ static int save_open_files(int images, int process, pid_t inner)
 	return err;
 }
 
-int memory_space_save(int images, int process, pid_t pid)
+int memory_file_preallocation_save(int images, int process, pid_t pid)
 {
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
 	int err = save_open_files(images, process, nested_pid_inner(pid));
@@ -135,10 +135,10 @@ static int open_deleted(void *arg, const char *name)
 							   : -1;
 }
 
-int memory_space_restore(int images, char error[CKPT_ERROR_MAX])
+int memory_file_preallocation_restore(int images, char error[CKPT_ERROR_MAX])
 {
 	struct mapping_reader reader = {0};
-	const int err = preallocated_restore(images, LIST, open_deleted, &reader);
+	const int err = fallocated_ranges_restore(images, LIST, open_deleted, &reader);
 
 	procfs_close(&reader.maps);
 	if (err)

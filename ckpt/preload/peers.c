@@ -24,9 +24,9 @@ static bool is_unix(int sock)
 
 /* ---- dump ---- */
 
-void peers_save(int sock)
+void peercred_save_for_socket(int sock)
 {
-	_free_ struct peer_identity *id = NULL;
+	_free_ struct unix_peer_credentials *id = NULL;
 	struct sockaddr_un peer;
 	socklen_t len = sizeof(peer);
 
@@ -34,28 +34,28 @@ void peers_save(int sock)
 		return;
 	if (getpeername(sock, (struct sockaddr *)&peer, &len) == 0 ||
 	    sockopt_get(sock, SOL_SOCKET, SO_ACCEPTCONN) > 0)
-		id = peer_identity_read(sock);
+		id = peercred_read_from_socket(sock);
 	if (!id)
 		return;
 	id->pid = nested_pid_inner(id->pid);
-	tracee_save(PEERS_FILE, id, peer_identity_size(id));
+	tracee_append_record_to_image(PEERS_FILE, id, peercred_record_size(id));
 }
 
 /* ---- restore ---- */
 
-static struct peer_plan plan;
-static pid_t restoring;	  /* the process that has called peers_create() */
+static struct peercred_restore_plan plan;
+static pid_t restoring;	  /* the process that has called peercred_recreate_connections() */
 static void *stay_active; /* tree of the inodes whose shutdown() is skipped */
 
-int peers_create(int images)
+int peercred_recreate_connections(int images)
 {
 	if (!getenv(EVENTS_LOAD_ENV) || restoring == getpid())
 		return 0;
 	restoring = getpid();
-	return peer_plan_map(&plan, images) ?: peer_plan_execute(&plan, 0, restoring, true) ?: peer_plan_execute(&plan, 1, restoring, true);
+	return peercred_plan_mmap(&plan, images) ?: peercred_plan_run_jobs_for_pid(&plan, 0, restoring, true) ?: peercred_plan_run_jobs_for_pid(&plan, 1, restoring, true);
 }
 
-static const struct peer_job *job_of(int mark)
+static const struct peercred_restore_job *job_of(int mark)
 {
 	return mark & PEER_MARK_BIT && (size_t)PEER_MARK_JOB(mark) < plan.n ? &plan.job[PEER_MARK_JOB(mark)]
 									    : NULL;
@@ -76,9 +76,9 @@ static void *inode_of(int sock)
 	return (void *)(uintptr_t)st.st_ino;
 }
 
-static int take_connection(const struct peer_job *job, int end, int fds[2])
+static int take_connection(const struct peercred_restore_job *job, int end, int fds[2])
 {
-	int ends[2], err = peer_job_take(job, ends);
+	int ends[2], err = peercred_job_take_socket_pair(job, ends);
 
 	if (err)
 		return err;
@@ -97,12 +97,12 @@ static int make_datagram_pair(void *fds)
 /* CRIU also creates each unconnected datagram socket as a pair, which would report root as its peer. */
 EXPORTED int socketpair(int domain, int type, int protocol, int fds[2])
 {
-	const struct peer_job *job = job_of(type);
+	const struct peercred_restore_job *job = job_of(type);
 
 	if (job)
 		return result_of(take_connection(job, PEER_MARK_END(type), fds));
 	if (domain == AF_UNIX && type == SOCK_DGRAM && restoring == getpid())
-		return result_of(peer_identity_call(&peer_nobody, make_datagram_pair, fds));
+		return result_of(peercred_run_with_credentials(&peer_nobody, make_datagram_pair, fds));
 	return (int)syscall(SYS_socketpair, domain, type, protocol, fds);
 }
 
@@ -113,13 +113,13 @@ static int start_listening(void *arguments)
 	return syscall(SYS_listen, sock_and_backlog[0], sock_and_backlog[1]) < 0 ? -errno : 0;
 }
 
-static int listen_as(const struct peer_job *job, int sock)
+static int listen_as(const struct peercred_restore_job *job, int sock)
 {
-	return peer_identity_call(peer_plan_identity(&plan, &job->actor[0]), start_listening,
-				  (int[]){sock, job->argument});
+	return peercred_run_with_credentials(peercred_plan_get_credentials(&plan, &job->actor[0]),
+					     start_listening, (int[]){sock, job->argument});
 }
 
-int peers_listen_again(int sock, unsigned int inode)
+int peercred_restore_on_listener(int sock, unsigned int inode)
 {
 	for (size_t i = 0; i < plan.n; i++)
 		if (plan.job[i].kind == PEER_LISTENER && plan.job[i].inode == inode)
@@ -129,7 +129,7 @@ int peers_listen_again(int sock, unsigned int inode)
 
 EXPORTED int listen(int sock, int backlog)
 {
-	const struct peer_job *job = job_of(backlog);
+	const struct peercred_restore_job *job = job_of(backlog);
 
 	if (!job || !is_unix(sock))
 		return (int)syscall(SYS_listen, sock, backlog);

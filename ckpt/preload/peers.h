@@ -3,10 +3,10 @@
 #define SSI_CKPT_PRELOAD_PEERS_H
 
 /* During a dump, saves the identity that a connected or listening UNIX socket reports. */
-void peers_save(int sock);
+void peercred_save_for_socket(int sock);
 /* In a restored process that has no files yet, creates the connections that must report its PID. */
-int peers_create(int images);
+int peercred_recreate_connections(int images);
 /* Gives a listener from ssi-streams the identity that socket `inode` had on the source. Returns 0 or -errno. */
-int peers_listen_again(int sock, unsigned int inode);
+int peercred_restore_on_listener(int sock, unsigned int inode);
 
 #endif

@@ -59,16 +59,19 @@ static bool is_forking;
 static int fork_workers(char error[CKPT_ERROR_MAX])
 {
 	is_forking = true;
-	return workers_fork(memory_workers_store()->base, memory_workers_store()->pages, workers_hold, error);
+	return workers_fork_from_restored_parents(memory_get_worker_pages_area()->base,
+						  memory_get_worker_pages_area()->pages, workers_keep_stopped,
+						  error);
 }
 
 /* A difference that `verify` has found is a bug, so it does not lead to another attempt. */
 static int restore_tasks(int images, char error[CKPT_ERROR_MAX])
 {
 	char cause[CKPT_ERROR_MAX] = "the images lack its attributes";
-	const int err = tasks_restore(images, &(struct late_tasks){workers_contain_pid, fork_workers}, error);
+	const int err = tasks_finish_restore(
+		images, &(struct late_forked_task_hooks){workers_contain_pid, fork_workers}, error);
 
-	if (err ? !is_forking || err == -EBADMSG : is_forking || !workers_are_described())
+	if (err ? !is_forking || err == -EBADMSG : is_forking || !workers_exist_in_image())
 		return err;
 	if (err)
 		snprintf(cause, sizeof(cause), "%s", error);
@@ -78,7 +81,7 @@ static int restore_tasks(int images, char error[CKPT_ERROR_MAX])
 
 static int complete_processes(int images, char error[CKPT_ERROR_MAX])
 {
-	return memory_place_pages(images, error) ?: proc_files_open(images, error) ?: workers_load(images, error) ?: restore_tasks(images, error);
+	return memory_remap_received_pages(images, error) ?: procfs_fds_reopen_after_restore(images, error) ?: workers_load_descriptions(images, error) ?: restore_tasks(images, error);
 }
 
 /*
@@ -96,7 +99,7 @@ static int resume_late(int pid)
 			perror(error);
 		if (state == FAILED) {
 			silence_sockets();
-			workers_kill();
+			workers_kill_stopped();
 		}
 	}
 	if (state == FAILED)
@@ -108,7 +111,7 @@ static int restore_socket(int inode)
 {
 	_close_ int fd = restore_unix(inode);
 
-	return fd < 0 ? fd : peers_listen_again(fd, (unsigned int)inode) ?: take_fd(fd);
+	return fd < 0 ? fd : peercred_restore_on_listener(fd, (unsigned int)inode) ?: take_fd(fd);
 }
 
 static int begin(int stage)
@@ -120,7 +123,7 @@ static int begin(int stage)
 static void end(int stage, int result)
 {
 	if (getenv(EVENTS_LOAD_ENV))
-		workers_kill();
+		workers_kill_stopped();
 }
 
 EXPORTED struct {

@@ -18,9 +18,11 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
-static long replace(struct remote *r, const struct proc_file *f, const char *path, int flags)
+static long replace(struct tracee_syscall_context *r, const struct saved_procfs_fd *f, const char *path,
+		    int flags)
 {
-	long fd = remote_call(r, SYS_openat, f->fd, remote_copy_argument(r, path, strlen(path) + 1), flags),
+	long fd = remote_call(r, SYS_openat, f->fd, tracee_copy_syscall_argument(r, path, strlen(path) + 1),
+			      flags),
 	     result;
 
 	if (fd < 0)
@@ -58,7 +60,7 @@ static pid_t fork_exited(pid_t beside)
  * The files of an exited process all fail with ESRCH, so any one will do. The child has no exit signal, which
  * keeps CRIU from noticing it.
  */
-static long replace_exited(struct remote *r, const struct proc_file *f)
+static long replace_exited(struct tracee_syscall_context *r, const struct saved_procfs_fd *f)
 {
 	pid_t child = fork_exited(r->tid);
 	char path[32];
@@ -73,22 +75,22 @@ static long replace_exited(struct remote *r, const struct proc_file *f)
 	return err;
 }
 
-int proc_files_open(int images, char error[CKPT_ERROR_MAX])
+int procfs_fds_reopen_after_restore(int images, char error[CKPT_ERROR_MAX])
 {
 	_close_ int list = openat(images, PROC_FILES_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	struct proc_file f = {0};
-	struct remote r = {0};
+	struct saved_procfs_fd f = {0};
+	struct tracee_syscall_context r = {0};
 	long err = 0, late;
 
 	if (list < 0 && errno != ENOENT)
 		err = -errno;
 	while (!err && list >= 0 && read(list, &f, sizeof(f)) == sizeof(f)) {
 		f.path[sizeof(f.path) - 1] = '\0';
-		err = remote_select_thread(&r, f.pid)
+		err = tracee_select_thread(&r, f.pid)
 			      ?: *f.path ? replace(&r, &f, f.path, f.flags)
 					 : replace_exited(&r, &f);
 	}
-	late = remote_detach(&r);
+	late = tracee_restore_saved_state(&r);
 	err = err ?: late;
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot open /proc/%s as fd %d of process %d: %s", f.path,

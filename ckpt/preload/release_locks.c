@@ -22,15 +22,15 @@
 static bool released;
 
 /* If CRIU is killed during the call, the process must not continue with changed registers. */
-static int release(const struct task_lock *lock)
+static int release(const struct task_file_lock *lock)
 {
-	struct remote r = {.tid = nested_pid_outer(lock->pid)};
+	struct tracee_syscall_context r = {.tid = nested_pid_outer(lock->pid)};
 	int err;
 
 	if (trace(PTRACE_SETOPTIONS, r.tid, 0, REMOTE_OPTIONS | PTRACE_O_EXITKILL) < 0)
 		return -errno;
-	err = task_lock_set(&r, lock, F_UNLCK);
-	if (remote_detach(&r) < 0)
+	err = task_file_lock_set(&r, lock, F_UNLCK);
+	if (tracee_restore_saved_state(&r) < 0)
 		kill(r.tid, SIGKILL);
 	return trace(PTRACE_SETOPTIONS, r.tid, 0, REMOTE_OPTIONS) < 0 ? -errno : err;
 }
@@ -43,8 +43,8 @@ static int release_all(void)
 	int err = criu_image_load(images, LOCKS_HANDED_FILE, &data, &size);
 
 	released = true;
-	for (size_t i = 0; !err && i < size / sizeof(struct task_lock); i++)
-		err = release((const struct task_lock *)data + i);
+	for (size_t i = 0; !err && i < size / sizeof(struct task_file_lock); i++)
+		err = release((const struct task_file_lock *)data + i);
 	return err;
 }
 
@@ -69,8 +69,8 @@ EXPORTED ssize_t recv(int fd, void *buf, size_t size, int flags)
  * Continuing the next thread's blocked call consumes the process's SIGSTOP for a moment, in which this thread
  * could run. The thread therefore gets a signal of its own.
  */
-void released_locks_keep_stopped(pid_t tid)
+void keep_thread_stopped_after_unlock(pid_t tid)
 {
-	if (released && pending_signals(tid) & 1ULL << (SIGSTOP - 1))
+	if (released && process_pending_signal_mask(tid) & 1ULL << (SIGSTOP - 1))
 		syscall(SYS_tkill, tid, SIGSTOP);
 }

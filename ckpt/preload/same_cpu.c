@@ -41,7 +41,7 @@ static bool map_record(void)
 	return bound;
 }
 
-void unpin_from_tracee_cpu(void)
+void cpu_unpin_tracer_and_tracee(void)
 {
 	if (!bound || !bound->tid)
 		return;
@@ -50,14 +50,14 @@ void unpin_from_tracee_cpu(void)
 	sched_setaffinity(0, sizeof(own_cpus), &own_cpus);
 }
 
-void same_cpu_registers_set(pid_t tid)
+void cpu_pin_on_ptrace_setregs(pid_t tid)
 {
-	unpin_from_tracee_cpu();
+	cpu_unpin_tracer_and_tracee();
 	prepared = tid;
 }
 
 /* A thread without real-time priority, as in a checkpoint, might wait long for one particular CPU. */
-void pin_to_tracee_cpu(pid_t tid)
+void cpu_pin_tracer_and_tracee(pid_t tid)
 {
 	int cpu = sched_getcpu();
 	cpu_set_t one;

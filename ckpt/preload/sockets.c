@@ -84,7 +84,7 @@ static void present_ping_as_udp(int fd, int *protocol)
 	    fstat(fd, &st) < 0)
 		return;
 	inode = (uint32_t)st.st_ino;
-	tracee_save(PING_SOCKETS_FILE, &inode, sizeof(inode));
+	tracee_append_record_to_image(PING_SOCKETS_FILE, &inode, sizeof(inode));
 	*protocol = IPPROTO_UDP;
 }
 
@@ -102,7 +102,7 @@ EXPORTED int getsockopt(int fd, int level, int name, void *value, socklen_t *len
 		enlarge_peek_buffer(name, value);
 	/* CRIU reads this option once for each socket that it dumps. */
 	if (r == 0 && level == SOL_SOCKET && name == SO_PASSCRED)
-		peers_save(fd);
+		peercred_save_for_socket(fd);
 	if (r == 0 && level == IPPROTO_UDP && name == UDP_CORK && supervisor_saves())
 		memset(value, 0, *len);
 	if (r == 0 && is_mark(level, name, value, *len, DIP_SOURCE_MARK))

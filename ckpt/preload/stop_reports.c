@@ -72,7 +72,7 @@ static bool was_continued(pid_t pid)
 	return info.si_code == CLD_CONTINUED;
 }
 
-void stop_report_record(pid_t tid)
+void job_control_save_stop_state(pid_t tid)
 {
 	static void *noted;
 	bool stopped;
@@ -84,10 +84,11 @@ void stop_report_record(pid_t tid)
 	if (!stopped && !was_continued(tid))
 		return;
 	tsearch((void *)(intptr_t)tid, &noted, compare_addresses);
-	tracee_save(stopped ? STOPPED_FILE : CONTINUED_FILE,
-		    &(struct stopped){nested_pid_inner(tid), nested_pid_inner(procfs_stat(tid).parent),
-				      stopped && was_reported(tid)},
-		    sizeof(struct stopped));
+	tracee_append_record_to_image(stopped ? STOPPED_FILE : CONTINUED_FILE,
+				      &(struct stopped){nested_pid_inner(tid),
+							nested_pid_inner(procfs_stat(tid).parent),
+							stopped && was_reported(tid)},
+				      sizeof(struct stopped));
 }
 
 /* ---- restore ---- */
@@ -111,7 +112,7 @@ static void release_threads(pid_t pid)
 	proc_each_thread(e, pid) {
 		pid_t tid = e.number;
 
-		blocked_call_resume(tid);
+		blocked_syscall_prepare_restart(tid);
 		if (trace(PTRACE_DETACH, tid, 0, 0) < 0)
 			continue;
 		tsearch((void *)(intptr_t)tid, &released, compare_addresses);
@@ -120,7 +121,7 @@ static void release_threads(pid_t pid)
 	}
 }
 
-uint64_t pending_signals(pid_t pid)
+uint64_t process_pending_signal_mask(pid_t pid)
 {
 	_procfs_ struct procfs status = procfs_open(pid, "status");
 	unsigned long long pending = 0;
@@ -131,13 +132,13 @@ uint64_t pending_signals(pid_t pid)
 }
 
 /* Makes the thread consume one pending signal of the set, if there is one. */
-static void consume(struct remote *r, uint64_t signals)
+static void consume(struct tracee_syscall_context *r, uint64_t signals)
 {
 	const struct {
 		uint64_t signals;
 		struct timespec timeout;
 	} args = {.signals = signals};
-	unsigned long at = remote_copy_argument(r, &args, sizeof(args));
+	unsigned long at = tracee_copy_syscall_argument(r, &args, sizeof(args));
 
 	if (at)
 		remote_call(r, SYS_rt_sigtimedwait, at, 0, at + sizeof(args.signals), sizeof(args.signals));
@@ -146,15 +147,15 @@ static void consume(struct remote *r, uint64_t signals)
 /* If the parent is ssi-init and has not been restored, the calls in the parent fail harmlessly. */
 static void release(const struct stopped *s)
 {
-	struct remote parent = {.tid = nested_pid_outer(s->parent)};
-	uint64_t pending = pending_signals(parent.tid);
+	struct tracee_syscall_context parent = {.tid = nested_pid_outer(s->parent)};
+	uint64_t pending = process_pending_signal_mask(parent.tid);
 
 	release_threads(nested_pid_outer(s->pid));
 	if (s->reported)
 		remote_call(&parent, SYS_waitid, P_PID, (unsigned long)s->pid, 0,
 			    WSTOPPED | WNOHANG | __WALL);
 	consume(&parent, BIT(SIGCHLD) & ~pending);
-	remote_detach(&parent);
+	tracee_restore_saved_state(&parent);
 }
 
 /* Runs the thread until it has delivered its pending SIGSTOP and reports the resulting stop. */
@@ -170,21 +171,22 @@ static void deliver_stop(pid_t tid)
 /* The kernel records a continuation only if SIGCONT ends a stop. That also discards blocked stop signals. */
 static void continue_again(const struct stopped *s)
 {
-	struct remote child = {.tid = nested_pid_outer(s->pid)},
-		      parent = {.tid = nested_pid_outer(s->parent)};
-	uint64_t of_child = pending_signals(child.tid), of_parent = pending_signals(parent.tid);
+	struct tracee_syscall_context child = {.tid = nested_pid_outer(s->pid)},
+				      parent = {.tid = nested_pid_outer(s->parent)};
+	uint64_t of_child = process_pending_signal_mask(child.tid),
+		 of_parent = process_pending_signal_mask(parent.tid);
 
 	if (remote_call(&child, SYS_tkill, (unsigned long)s->pid, SIGSTOP) == 0) {
 		deliver_stop(child.tid);
 		kill(child.tid, SIGCONT);
 		consume(&child, BIT(SIGCONT) & ~of_child); /* the child notifies its parent on the way */
 	}
-	remote_detach(&child);
+	tracee_restore_saved_state(&child);
 	for (int signal = SIGTSTP; signal <= SIGTTOU; signal++)
 		if (of_child & BIT(signal))
 			kill(child.tid, signal);
 	consume(&parent, BIT(SIGCHLD) & ~of_parent);
-	remote_detach(&parent);
+	tracee_restore_saved_state(&parent);
 }
 
 /* Calls fn for the records of a file, children first. */
@@ -208,7 +210,7 @@ static void each_process(const char *dir, const char *file, void (*fn)(const str
 		fn(&list[--n]);
 }
 
-bool stop_report_released(pid_t tid)
+bool job_control_restore_and_is_detached(pid_t tid)
 {
 	const char *dir = getenv(EVENTS_LOAD_ENV);
 	static bool done;

@@ -231,13 +231,14 @@ static int open_master(int dir, const char *path, const char *dot, int flags)
 EXPORTED int openat64(int dir, const char *path, int flags, ...)
 {
 	const char *dot = number_in(path);
-	int fd = hide_open_fdinfo(dir, path);
+	int fd = open_filtered_epoll_fdinfo(dir, path);
 	mode_t mode = 0;
 	va_list more;
 
-	if (fd >= 0 || memory_open_smaps(dir, path, &fd) || workers_open_children(dir, path, &fd))
+	if (fd >= 0 || memory_intercept_smaps_open(dir, path, &fd) ||
+	    workers_intercept_children_open(dir, path, &fd))
 		return fd;
-	if (!aio_wait_before_open(path))
+	if (!aio_wait_idle_on_criu_open(path))
 		return -1;
 	if (strncmp(path, MQUEUE_PREFIX, strlen(MQUEUE_PREFIX)) == 0)
 		return mqueue_open(path, flags);
@@ -248,8 +249,8 @@ EXPORTED int openat64(int dir, const char *path, int flags, ...)
 		mode = va_arg(more, mode_t);
 		va_end(more);
 	}
-	huge_pages_before_open(dir, path);
-	fd = (int)syscall(SYS_openat, dir, path, links_adjust_open_flags(dir, path, flags), mode);
-	memory_on_image_opened(path);
+	thp_restore_disable_on_criu_open(dir, path);
+	fd = (int)syscall(SYS_openat, dir, path, inotify_symlink_adjust_open_flags(dir, path, flags), mode);
+	memory_on_criu_image_opened(path);
 	return fd;
 }

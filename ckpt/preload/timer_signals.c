@@ -18,17 +18,17 @@
 
 #define BATCH 32
 
-static void *seen; /* tree of struct timer_signal */
+static void *seen; /* tree of struct expired_timer_signal */
 
 static int compare(const void *a, const void *b)
 {
-	return memcmp(a, b, sizeof(struct timer_signal));
+	return memcmp(a, b, sizeof(struct expired_timer_signal));
 }
 
 /* Returns true if a timer sent the signal and this is the first call for that timer. */
-static bool is_new(pid_t tid, const siginfo_t *info, struct timer_signal *out)
+static bool is_new(pid_t tid, const siginfo_t *info, struct expired_timer_signal *out)
 {
-	struct timer_signal *copy;
+	struct expired_timer_signal *copy;
 
 	if (info->si_code != SI_TIMER && (info->si_code != SI_KERNEL || info->si_signo != SIGALRM))
 		return false;
@@ -41,9 +41,9 @@ static bool is_new(pid_t tid, const siginfo_t *info, struct timer_signal *out)
 	return true;
 }
 
-void timer_signals_dumped(pid_t tid, const siginfo_t *list, long n)
+void timer_signals_mark_dumped(pid_t tid, const siginfo_t *list, long n)
 {
-	struct timer_signal timer;
+	struct expired_timer_signal timer;
 
 	for (long i = 0; i < n; i++)
 		is_new(tid, &list[i], &timer);
@@ -52,18 +52,18 @@ void timer_signals_dumped(pid_t tid, const siginfo_t *list, long n)
 static void note_queue(pid_t tid, uint32_t flags)
 {
 	struct __ptrace_peeksiginfo_args at = {.flags = flags, .nr = BATCH};
-	struct timer_signal timer;
+	struct expired_timer_signal timer;
 	siginfo_t list[BATCH];
 	long n;
 
 	for (; (n = trace(PTRACE_PEEKSIGINFO, tid, &at, list)) > 0; at.off += (uint64_t)n)
 		for (long i = 0; i < n; i++)
 			if (is_new(tid, &list[i], &timer))
-				tracee_save(TIMER_SIGNALS_FILE, &timer, sizeof(timer));
+				tracee_append_record_to_image(TIMER_SIGNALS_FILE, &timer, sizeof(timer));
 }
 
 /* CRIU reads the registers of every thread once more after it has saved the timers. */
-void timer_signals_record(pid_t tid)
+void timer_signals_save_late_arrivals(pid_t tid)
 {
 	if (!getenv(EVENTS_SAVE_ENV))
 		return;

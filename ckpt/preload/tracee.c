@@ -34,18 +34,18 @@ static void before_request(enum __ptrace_request request, pid_t tid, long addr, 
 	int saved = errno;
 
 	if (request == PTRACE_GETREGSET && addr == NT_PRSTATUS) {
-		blocked_call_record(tid);
-		timer_signals_record(tid);
-		stop_report_record(tid);
+		blocked_syscall_save_for_thread(tid);
+		timer_signals_save_late_arrivals(tid);
+		job_control_save_stop_state(tid);
 	} else if (request == PTRACE_SETREGSET && addr == NT_PRSTATUS) {
-		same_cpu_registers_set(tid);
+		cpu_pin_on_ptrace_setregs(tid);
 	} else if (request == PTRACE_CONT && data) {
 		interrupt_again(tid);
 	} else if (request == PTRACE_CONT || request == PTRACE_SYSCALL) {
-		pin_to_tracee_cpu(tid);
+		cpu_pin_tracer_and_tracee(tid);
 	} else if (request == PTRACE_DETACH) {
-		blocked_call_resume(tid);
-		released_locks_keep_stopped(tid);
+		blocked_syscall_prepare_restart(tid);
+		keep_thread_stopped_after_unlock(tid);
 	}
 	errno = saved;
 }
@@ -53,10 +53,10 @@ static void before_request(enum __ptrace_request request, pid_t tid, long addr, 
 /* Returns true if the thread is already detached. Its workers may run only after the stopped processes have stopped. */
 static bool release_early(pid_t tid)
 {
-	const bool is_released = stop_report_released(tid);
+	const bool is_released = job_control_restore_and_is_detached(tid);
 
-	unpin_from_tracee_cpu();
-	workers_release(tid);
+	cpu_unpin_tracer_and_tracee();
+	workers_detach_children_of(tid);
 	return is_released;
 }
 
@@ -76,7 +76,7 @@ EXPORTED long ptrace(enum __ptrace_request request, ...)
 		errno = 0;
 		return trace(request, tid, addr, &result) < 0 ? -1 : result;
 	}
-	if (workers_have_requested(request, tid) || (request == PTRACE_DETACH && release_early(tid)))
+	if (workers_is_ptrace_request_done(request, tid) || (request == PTRACE_DETACH && release_early(tid)))
 		return 0;
 	if (request == PTRACE_GETREGSET && addr == NT_PRSTATUS && !vector_registers_save(tid)) {
 		errno = EOPNOTSUPP;
@@ -85,7 +85,7 @@ EXPORTED long ptrace(enum __ptrace_request request, ...)
 	before_request(request, tid, addr, data);
 	result = trace(request, tid, addr, data);
 	if (request == PTRACE_PEEKSIGINFO)
-		timer_signals_dumped(tid, data, result);
+		timer_signals_mark_dumped(tid, data, result);
 	/*
 	 * A thread that is already detached may have killed this one with exit() or exec(). CRIU would take
 	 * that for a failed restore and kill the whole application.

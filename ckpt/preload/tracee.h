@@ -10,21 +10,21 @@
 #include "ckpt/events/tracee.h"
 
 /* release_locks.c */
-void released_locks_keep_stopped(pid_t tid);
+void keep_thread_stopped_after_unlock(pid_t tid);
 
 /* same_cpu.c */
-void same_cpu_registers_set(pid_t tid);
-void pin_to_tracee_cpu(pid_t tid);
-void unpin_from_tracee_cpu(void);
+void cpu_pin_on_ptrace_setregs(pid_t tid);
+void cpu_pin_tracer_and_tracee(pid_t tid);
+void cpu_unpin_tracer_and_tracee(void);
 
-/* stop_reports.c. stop_report_released() returns true if the thread has already been detached. */
-void stop_report_record(pid_t tid);
-bool stop_report_released(pid_t tid);
+/* stop_reports.c. job_control_restore_and_is_detached() returns true if the thread has already been detached. */
+void job_control_save_stop_state(pid_t tid);
+bool job_control_restore_and_is_detached(pid_t tid);
 /* Returns the mask of the signals that are pending for the whole process. */
-uint64_t pending_signals(pid_t pid);
+uint64_t process_pending_signal_mask(pid_t pid);
 
 /* timer_signals.c */
-void timer_signals_dumped(pid_t tid, const siginfo_t *list, long n);
-void timer_signals_record(pid_t tid);
+void timer_signals_mark_dumped(pid_t tid, const siginfo_t *list, long n);
+void timer_signals_save_late_arrivals(pid_t tid);
 
 #endif

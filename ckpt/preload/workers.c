@@ -38,25 +38,25 @@ static void *workers, *offered_parents, *seized;
 
 /* ---- holding the workers ---- */
 
-void workers_hold(pid_t parent, pid_t pid)
+void workers_keep_stopped(pid_t parent, pid_t pid)
 {
 	vector_push(held, (struct held){parent, pid});
 	must(tree_do(tsearch, workers, pid));
 }
 
-void workers_release(pid_t parent)
+void workers_detach_children_of(pid_t parent)
 {
 	vector_each(w, held) {
 		if (w->parent != parent || !w->pid)
 			continue;
-		blocked_call_resume(w->pid);
-		released_locks_keep_stopped(w->pid);
+		blocked_syscall_prepare_restart(w->pid);
+		keep_thread_stopped_after_unlock(w->pid);
 		trace(PTRACE_DETACH, w->pid, 0, 0);
 		w->pid = 0;
 	}
 }
 
-void workers_kill(void)
+void workers_kill_stopped(void)
 {
 	vector_each(w, held)
 		if (w->pid)
@@ -66,7 +66,7 @@ void workers_kill(void)
 
 /* ---- stopping the children ---- */
 
-bool workers_have_requested(enum __ptrace_request request, pid_t tid)
+bool workers_is_ptrace_request_done(enum __ptrace_request request, pid_t tid)
 {
 	if (request == PTRACE_SEIZE)
 		return tree_do(tfind, seized, tid);
@@ -104,13 +104,13 @@ static enum worker_obstacle await_stop(pid_t pid)
 /* The tracker examines each child while the next one is read here. */
 static void offer_child(pid_t parent, pid_t pid)
 {
-	struct worker_offer offer = {OFFER_CHILD, parent, pid,
-				     tree_do(tfind, seized, pid) ? await_stop(pid) : WORKER_EXITED};
+	struct worker_candidate_message offer = {
+		OFFER_CHILD, parent, pid, tree_do(tfind, seized, pid) ? await_stop(pid) : WORKER_EXITED};
 
-	if (!offer.obstacle && !worker_thread_read(pid, &offer.thread))
+	if (!offer.obstacle && !worker_thread_get_context(pid, &offer.thread))
 		offer.obstacle = WORKER_REGISTERS;
 	if (!offer.obstacle)
-		blocked_call_record(pid);
+		blocked_syscall_save_for_thread(pid);
 	TEMP_FAILURE_RETRY(send(MEMORY_STREAM_FD, &offer, sizeof(offer), MSG_NOSIGNAL));
 }
 
@@ -126,7 +126,7 @@ static void accept_answer(pid_t parent, size_t children)
 	n = TEMP_FAILURE_RETRY(recvfrom(MEMORY_STREAM_FD, answer, size, 0, NULL, NULL));
 	for (ssize_t i = 1; i < n / (ssize_t)sizeof(*answer); i++) {
 		waitpid(answer[i], NULL, __WALL | WNOHANG); /* CRIU also waits for any process */
-		workers_hold(parent, answer[i]);
+		workers_keep_stopped(parent, answer[i]);
 	}
 }
 
@@ -165,7 +165,7 @@ static int list_without_workers(const struct pids *children)
 	return lseek(fd, 0, SEEK_SET) < 0 ? -1 : take_fd(fd);
 }
 
-bool workers_open_children(int dir, const char *path, int *fd)
+bool workers_intercept_children_open(int dir, const char *path, int *fd)
 {
 	static struct pids children;
 	int tid, end = 0;
@@ -174,7 +174,7 @@ bool workers_open_children(int dir, const char *path, int *fd)
 		return false;
 	if (!tree_do(tfind, offered_parents, tid)) {
 		if (!read_children(dir, path, &children) || children.all.n < WORKERS_FAMILY_MIN ||
-		    children.all.n > WORKERS_FAMILY_MAX || hide_find_process(dir, "") != tid)
+		    children.all.n > WORKERS_FAMILY_MAX || proc_dir_fd_to_pid(dir, "") != tid)
 			return false;
 		must(tree_do(tsearch, offered_parents, tid));
 		offer_family(tid, &children);

@@ -8,14 +8,14 @@
 #include <sys/types.h>
 
 /* Returns true if it has replaced the file that CRIU opens. *fd may then be -1, with errno set. */
-bool workers_open_children(int dir, const char *path, int *fd);
+bool workers_intercept_children_open(int dir, const char *path, int *fd);
 /* Returns true if the request of CRIU has already been carried out for this child. */
-bool workers_have_requested(enum __ptrace_request request, pid_t tid);
+bool workers_is_ptrace_request_done(enum __ptrace_request request, pid_t tid);
 
 /* A worker stays stopped until CRIU detaches from its parent. */
-void workers_hold(pid_t parent, pid_t pid);
-void workers_release(pid_t parent);
+void workers_keep_stopped(pid_t parent, pid_t pid);
+void workers_detach_children_of(pid_t parent);
 /* Kills the workers that are still held. */
-void workers_kill(void);
+void workers_kill_stopped(void);
 
 #endif

@@ -44,20 +44,20 @@ bool fds_set_contains(const struct fds_set *set, pid_t inner, int fd)
 
 /* ---- listing ---- */
 
-static void *restrictions; /* tree of struct fds_restriction */
+static void *restrictions; /* tree of struct fds_iteration_filter */
 
 static int by_pid(const void *a, const void *b)
 {
-	return ((const struct fds_restriction *)a)->pid - ((const struct fds_restriction *)b)->pid;
+	return ((const struct fds_iteration_filter *)a)->pid - ((const struct fds_iteration_filter *)b)->pid;
 }
 
-void fds_restrict(pid_t pid, const int *fds, size_t n)
+void fds_iteration_filter_set(pid_t pid, const int *fds, size_t n)
 {
-	struct fds_restriction *r = malloc(sizeof(*r) + n * sizeof(*fds)), **node;
+	struct fds_iteration_filter *r = malloc(sizeof(*r) + n * sizeof(*fds)), **node;
 
 	if (!r)
 		abort(); /* as grow() does */
-	*r = (struct fds_restriction){pid, n};
+	*r = (struct fds_iteration_filter){pid, n};
 	memcpy(r->fd, fds, n * sizeof(*fds));
 	node = tsearch(r, &restrictions, by_pid);
 	if (!node)
@@ -67,22 +67,23 @@ void fds_restrict(pid_t pid, const int *fds, size_t n)
 	*node = r;
 }
 
-const struct fds_restriction *fds_restriction(pid_t pid)
+const struct fds_iteration_filter *fds_iteration_filter_get(pid_t pid)
 {
-	struct fds_restriction **node = tfind(&(struct fds_restriction){.pid = pid}, &restrictions, by_pid);
+	struct fds_iteration_filter **node =
+		tfind(&(struct fds_iteration_filter){.pid = pid}, &restrictions, by_pid);
 
 	return node ? *node : NULL;
 }
 
-void fds_restrict_end(void)
+void fds_iteration_filter_clear(void)
 {
 	tdestroy(restrictions, free);
 	restrictions = NULL;
 }
 
-void fds_for_each_name(pid_t pid, void (*fn)(void *arg, int dir, const char *name), void *arg)
+void fds_for_each_proc_entry(pid_t pid, void (*fn)(void *arg, int dir, const char *name), void *arg)
 {
-	const struct fds_restriction *only = fds_restriction(pid);
+	const struct fds_iteration_filter *only = fds_iteration_filter_get(pid);
 	struct dirent *e;
 	char name[64];
 	DIR *d;
@@ -105,7 +106,7 @@ struct visit {
 	pid_t pid;
 	int pidfd;
 	bool (*leave_out)(void *arg, int fd);
-	void (*fn)(void *arg, const struct ckpt_fd *f);
+	void (*fn)(void *arg, const struct ckpt_process_fd *f);
 	void *arg;
 };
 
@@ -113,7 +114,7 @@ static void visit_fd(void *arg, int dir, const char *name)
 {
 	const struct visit *v = arg;
 	char link[PATH_MAX];
-	struct ckpt_fd f = {.pid = v->pid, .fd = atoi(name), .link = link, .pidfd = &v->pidfd};
+	struct ckpt_process_fd f = {.pid = v->pid, .fd = atoi(name), .link = link, .pidfd = &v->pidfd};
 	ssize_t n = 0;
 
 	if (v->leave_out && v->leave_out(v->arg, f.fd))
@@ -128,15 +129,15 @@ static void visit_fd(void *arg, int dir, const char *name)
 
 /* If `leave_out` is NULL, visits every fd and also reads its link. */
 static void each_fd_of(pid_t pid, bool (*leave_out)(void *arg, int fd),
-		       void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
+		       void (*fn)(void *arg, const struct ckpt_process_fd *f), void *arg)
 {
 	_close_ int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
 
-	fds_for_each_name(pid, visit_fd, &(struct visit){pid, pidfd, leave_out, fn, arg});
+	fds_for_each_proc_entry(pid, visit_fd, &(struct visit){pid, pidfd, leave_out, fn, arg});
 }
 
 void fds_for_each_except(pid_t pid, bool (*leave_out)(void *arg, int fd),
-			 void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
+			 void (*fn)(void *arg, const struct ckpt_process_fd *f), void *arg)
 {
 	each_fd_of(pid, leave_out, fn, arg);
 }
@@ -145,8 +146,8 @@ void fds_for_each_except(pid_t pid, bool (*leave_out)(void *arg, int fd),
 
 struct fds_snapshot {
 	const pid_t *pids;
-	struct ckpt_fd *list; /* owns the links */
-	size_t n, size;	      /* elements used, bytes allocated */
+	struct ckpt_process_fd *list; /* owns the links */
+	size_t n, size;		      /* elements used, bytes allocated */
 	/* while the snapshot is taken: */
 	pid_t pid, previous; /* `previous` is 0 unless it has the same user */
 	size_t *latest;	     /* by fd number: 1 + the index of the latest entry, or 0 */
@@ -155,9 +156,9 @@ struct fds_snapshot {
 
 static struct fds_snapshot *snapshot;
 
-static void add_to_snapshot(struct fds_snapshot *s, const struct ckpt_fd *f)
+static void add_to_snapshot(struct fds_snapshot *s, const struct ckpt_process_fd *f)
 {
-	struct ckpt_fd copy = *f;
+	struct ckpt_process_fd copy = *f;
 
 	copy.link = strdup(f->link);
 	if (!copy.link)
@@ -171,24 +172,24 @@ static void add_to_snapshot(struct fds_snapshot *s, const struct ckpt_fd *f)
 	s->latest[f->fd] = s->n;
 }
 
-static const struct ckpt_fd *latest_at(const struct fds_snapshot *s, int fd)
+static const struct ckpt_process_fd *latest_at(const struct fds_snapshot *s, int fd)
 {
 	return (size_t)fd < s->n_latest && s->latest[fd] ? &s->list[s->latest[fd] - 1] : NULL;
 }
 
 /* POSIX locks belong to one process, even if the open file is shared. */
-static bool is_covered(const struct fds_snapshot *s, const struct ckpt_fd *f)
+static bool is_covered(const struct fds_snapshot *s, const struct ckpt_process_fd *f)
 {
-	const struct ckpt_fd *before = latest_at(s, f->fd);
+	const struct ckpt_process_fd *before = latest_at(s, f->fd);
 
-	return before && (!S_ISREG(before->st.st_mode) || fds_read_fdinfo(f, "lock: %u") < 0);
+	return before && (!S_ISREG(before->st.st_mode) || fds_read_fdinfo_number(f, "lock: %u") < 0);
 }
 
 static void examine_fd(void *arg, int fd, bool shared)
 {
 	struct fds_snapshot *s = arg;
 	char path[64], link[PATH_MAX];
-	struct ckpt_fd f = {.pid = s->pid, .fd = fd, .link = link};
+	struct ckpt_process_fd f = {.pid = s->pid, .fd = fd, .link = link};
 	ssize_t n;
 
 	if (shared && is_covered(s, &f))
@@ -204,7 +205,7 @@ static void examine_fd(void *arg, int fd, bool shared)
 static void examine_listed(void *arg, const struct open_socket *is)
 {
 	struct fds_snapshot *s = arg;
-	const struct ckpt_fd *before = s->previous ? latest_at(s, is->fd) : NULL;
+	const struct ckpt_process_fd *before = s->previous ? latest_at(s, is->fd) : NULL;
 	char link[32];
 
 	if (!open_socket_is_plain(is)) {
@@ -215,13 +216,14 @@ static void examine_listed(void *arg, const struct open_socket *is)
 	if (before && before->socket.inode == is->inode)
 		return;
 	snprintf(link, sizeof(link), "socket:[%llu]", (unsigned long long)is->inode);
-	add_to_snapshot(
-		s,
-		&(struct ckpt_fd){
-			.pid = s->pid, .fd = is->fd, .link = link, .st = fds_socket_stat(is), .socket = *is});
+	add_to_snapshot(s, &(struct ckpt_process_fd){.pid = s->pid,
+						     .fd = is->fd,
+						     .link = link,
+						     .st = fds_stat_from_socket_info(is),
+						     .socket = *is});
 }
 
-struct fds_snapshot *fds_snapshot(const pid_t *pids)
+struct fds_snapshot *fds_snapshot_begin(const pid_t *pids)
 {
 	struct fds_snapshot *s = snapshot || !pids ? NULL : calloc(1, sizeof(*s));
 	uid_t last = (uid_t)-1;
@@ -229,7 +231,7 @@ struct fds_snapshot *fds_snapshot(const pid_t *pids)
 	if (!s)
 		return NULL;
 	for (s->pids = pids; *pids; pids++) {
-		uid_t user = fds_process_uid(*pids);
+		uid_t user = process_effective_uid(*pids);
 
 		s->previous = user == last ? s->pid : 0;
 		s->pid = *pids;
@@ -252,14 +254,14 @@ void fds_snapshot_end(struct fds_snapshot **s)
 	*s = snapshot = NULL;
 }
 
-static void each_in_snapshot(void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
+static void each_in_snapshot(void (*fn)(void *arg, const struct ckpt_process_fd *f), void *arg)
 {
 	for (size_t i = 0; i < snapshot->n;) {
 		pid_t pid = snapshot->list[i].pid;
 		_close_ int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
 
 		for (; i < snapshot->n && snapshot->list[i].pid == pid; i++) {
-			struct ckpt_fd f = snapshot->list[i];
+			struct ckpt_process_fd f = snapshot->list[i];
 
 			f.pidfd = &pidfd;
 			fn(arg, &f);
@@ -267,9 +269,9 @@ static void each_in_snapshot(void (*fn)(void *arg, const struct ckpt_fd *f), voi
 	}
 }
 
-void fds_for_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
+void fds_for_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_process_fd *f), void *arg)
 {
-	if (fds_in_snapshot(pids)) {
+	if (fds_has_snapshot_of_pids(pids)) {
 		each_in_snapshot(fn, arg);
 		return;
 	}
@@ -277,21 +279,21 @@ void fds_for_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_fd 
 		each_fd_of(*pids, NULL, fn, arg);
 }
 
-bool fds_in_snapshot(const pid_t *pids)
+bool fds_has_snapshot_of_pids(const pid_t *pids)
 {
 	return snapshot && snapshot->pids == pids;
 }
 
 /* ---- one fd or process ---- */
 
-struct stat fds_socket_stat(const struct open_socket *s)
+struct stat fds_stat_from_socket_info(const struct open_socket *s)
 {
 	return (struct stat){.st_dev = makedev(s->dev >> 20, s->dev & ((1U << 20) - 1)),
 			     .st_ino = s->inode,
 			     .st_mode = s->mode};
 }
 
-bool fds_has_lease(const struct ckpt_fd *f)
+bool fds_has_file_lease(const struct ckpt_process_fd *f)
 {
 	char name[32];
 	_procfs_ struct procfs info = {};
@@ -304,14 +306,14 @@ bool fds_has_lease(const struct ckpt_fd *f)
 	return false;
 }
 
-int fds_reopen(const struct ckpt_fd *f)
+int fds_reopen_for_reading(const struct ckpt_process_fd *f)
 {
 	char path[64];
 	_close_ int at = -1;
 	struct stat st;
 	int fd;
 
-	if (fds_has_lease(f))
+	if (fds_has_file_lease(f))
 		return -EWOULDBLOCK;
 	snprintf(path, sizeof(path), "/proc/%d/fd/%d", f->pid, f->fd);
 	at = open(path, O_PATH | O_CLOEXEC);
@@ -325,7 +327,7 @@ int fds_reopen(const struct ckpt_fd *f)
 	return fd < 0 ? -errno : fd;
 }
 
-int fds_duplicate(const struct ckpt_fd *f)
+int fds_dup_from_process(const struct ckpt_process_fd *f)
 {
 	_close_ int own = f->pidfd ? -1 : (int)syscall(SYS_pidfd_open, f->pid, 0);
 	int pidfd = f->pidfd ? *f->pidfd : own, fd;
@@ -344,7 +346,7 @@ static pid_t innermost(const char *line)
 	return last ? (pid_t)strtol(last, NULL, 10) : 0;
 }
 
-pid_t fds_inner_ids(pid_t pid, pid_t *group, pid_t *session)
+pid_t process_ns_pid_pgid_sid(pid_t pid, pid_t *group, pid_t *session)
 {
 	_procfs_ struct procfs status = procfs_open(pid, "status");
 	pid_t inner = 0;
@@ -361,20 +363,20 @@ pid_t fds_inner_ids(pid_t pid, pid_t *group, pid_t *session)
 	return inner;
 }
 
-pid_t fds_inner_pid(pid_t pid)
+pid_t process_pid_in_own_namespace(pid_t pid)
 {
 	pid_t group, session;
 
-	return fds_inner_ids(pid, &group, &session);
+	return process_ns_pid_pgid_sid(pid, &group, &session);
 }
 
 /* The owner of /proc/PID cannot be used, because it is root for a non-dumpable process. */
-uid_t fds_process_uid(pid_t pid)
+uid_t process_effective_uid(pid_t pid)
 {
 	return (uid_t)procfs_status(pid, "Uid", 1, -1);
 }
 
-int fds_read_fdinfo(const struct ckpt_fd *f, const char *format)
+int fds_read_fdinfo_number(const struct ckpt_process_fd *f, const char *format)
 {
 	char path[64], line[128];
 	unsigned int value;
@@ -390,9 +392,9 @@ int fds_read_fdinfo(const struct ckpt_fd *f, const char *format)
 	return found ? (int)value : -1;
 }
 
-int fds_access_mode(const struct ckpt_fd *f)
+int fds_access_mode(const struct ckpt_process_fd *f)
 {
-	int flags = fds_read_fdinfo(f, "flags: %o");
+	int flags = fds_read_fdinfo_number(f, "flags: %o");
 
 	return flags < 0 ? O_RDWR : flags & O_ACCMODE;
 }

@@ -23,7 +23,7 @@
 #define LOGS "/var/log"
 
 struct walk {
-	void (*fn)(void *arg, const struct ckpt_file *f);
+	void (*fn)(void *arg, const struct ckpt_used_file *f);
 	void *arg;
 	pid_t pid;
 	uid_t user;
@@ -46,7 +46,7 @@ static bool is_file(const struct stat *st)
 static void visit_link(const struct walk *w, int dir, const char *link, int fd)
 {
 	char name[PATH_MAX];
-	struct ckpt_file f = {.pid = w->pid, .fd = fd, .name = name, .user = w->user};
+	struct ckpt_used_file f = {.pid = w->pid, .fd = fd, .name = name, .user = w->user};
 	ssize_t n = readlinkat(dir, link, name, sizeof(name) - 1);
 
 	if (n <= 0 || name[0] != '/' || fstatat(dir, link, &f.st, 0) < 0)
@@ -90,35 +90,36 @@ static void visit_maps(const struct walk *w)
 	}
 }
 
-static void visit_known_fd(void *arg, const struct ckpt_fd *fd)
+static void visit_known_fd(void *arg, const struct ckpt_process_fd *fd)
 {
 	struct walk *w = arg;
-	struct ckpt_file f = {.pid = fd->pid, .fd = fd->fd, .name = fd->link, .st = fd->st};
+	struct ckpt_used_file f = {.pid = fd->pid, .fd = fd->fd, .name = fd->link, .st = fd->st};
 
 	if (*f.name != '/' || !is_file(&f.st) || is_mqueue(f.pid, f.fd, &f.st))
 		return;
 	if (w->pid != f.pid)
-		w->user = fds_process_uid(f.pid);
+		w->user = process_effective_uid(f.pid);
 	w->pid = f.pid;
 	f.user = w->user;
 	w->fn(w->arg, &f);
 }
 
-void files_for_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file *f), void *arg)
+void files_for_each_used_by_pids(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_used_file *f),
+				 void *arg)
 {
-	bool known = fds_in_snapshot(pids);
+	bool known = fds_has_snapshot_of_pids(pids);
 	json_t *mapped = json_object();
 
 	if (known)
 		fds_for_each(pids, visit_known_fd, &(struct walk){.fn = fn, .arg = arg});
 	for (; pids && *pids; pids++) {
-		struct walk w = {fn, arg, *pids, fds_process_uid(*pids), mapped};
+		struct walk w = {fn, arg, *pids, process_effective_uid(*pids), mapped};
 		_close_ int dir = open_in_proc(*pids, "");
 
 		visit_link(&w, dir, "cwd", -1);
 		visit_link(&w, dir, "root", -1);
 		if (!known)
-			fds_for_each_name(*pids, visit_fd, &w);
+			fds_for_each_proc_entry(*pids, visit_fd, &w);
 		visit_maps(&w);
 	}
 	json_decref(mapped);
@@ -138,7 +139,7 @@ int files_open_in_app_root(pid_t pid, const char *path, int flags)
 	return image_open(root, inner ?: path, flags);
 }
 
-bool files_is_log(const char *path)
+bool files_is_under_var_log(const char *path)
 {
 	char real[PATH_MAX];
 	size_t len;
@@ -149,7 +150,7 @@ bool files_is_log(const char *path)
 	return len > 1 && strncmp(path, real, len) == 0 && path[len] == '/';
 }
 
-bool files_is_virtual(const char *path)
+bool files_is_on_pseudo_fs(const char *path)
 {
 	static const char *const roots[] = {"/proc", "/sys", "/dev"};
 
@@ -164,7 +165,7 @@ bool files_is_virtual(const char *path)
 	return false;
 }
 
-bool check_strip_deleted_suffix(char *path)
+bool files_strip_deleted_suffix(char *path)
 {
 	size_t len = strlen(path), word = strlen(DELETED);
 
@@ -174,7 +175,7 @@ bool check_strip_deleted_suffix(char *path)
 	return true;
 }
 
-bool check_in_data_dirs(char *const *dirs, const char *path)
+bool files_is_in_data_dirs(char *const *dirs, const char *path)
 {
 	if (image_inner(path))
 		return image_migrates(path);

@@ -10,7 +10,7 @@
 /* The suffix that /proc appends to the name of a file that was unlinked. */
 #define DELETED " (deleted)"
 
-struct ckpt_file {
+struct ckpt_used_file {
 	pid_t pid;
 	int fd;		  /* -1 for a mapping, the working directory or the root */
 	const char *name; /* path as shown in /proc */
@@ -22,17 +22,18 @@ struct ckpt_file {
  * Calls fn for each file, directory and named pipe that the processes have open, have mapped, or use as
  * working or root directory. A file with several mappings may be reported more than once.
  */
-void files_for_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_file *f), void *arg);
+void files_for_each_used_by_pids(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_used_file *f),
+				 void *arg);
 
 /* Returns true for paths that the kernel or the supervisor provides on every node: /proc, /sys, /dev, a private /tmp. */
-bool files_is_virtual(const char *path);
+bool files_is_on_pseudo_fs(const char *path);
 /* Returns true if the path is below /var/log, even if /var/log is a symlink to another disk. */
-bool files_is_log(const char *path);
+bool files_is_under_var_log(const char *path);
 
 /* If `path` is an absolute path ending in " (deleted)", strips that suffix and returns true. */
-bool check_strip_deleted_suffix(char *path);
+bool files_strip_deleted_suffix(char *path);
 /* Returns true if `path` is one of `dirs` or is below one. */
-bool check_in_data_dirs(char *const *dirs, const char *path);
+bool files_is_in_data_dirs(char *const *dirs, const char *path);
 
 /* Opens a path that /proc shows for the process. Returns a negative value on failure. */
 int files_open_in_app_root(pid_t pid, const char *path, int flags);

@@ -10,7 +10,7 @@
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/grow.h"
 
-static void add_holder(void *arg, const struct ckpt_fd *f)
+static void add_holder(void *arg, const struct ckpt_process_fd *f)
 {
 	struct holders *h = arg;
 

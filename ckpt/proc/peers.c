@@ -23,9 +23,9 @@ static void take_addr(struct in6_addr *out, int family, const __be32 from[4])
 	}
 }
 
-void peers_add(struct peers *p, const struct inet_diag_msg *m, int protocol)
+void socket_table_add_from_diag(struct inet_socket_table *p, const struct inet_diag_msg *m, int protocol)
 {
-	struct peer *s;
+	struct inet_socket_table_entry *s;
 
 	/* The kernel still lists a connection that has ended if it was bound to its port, as restored ones are. */
 	if (m->idiag_state == TCP_TIME_WAIT ||
@@ -33,21 +33,21 @@ void peers_add(struct peers *p, const struct inet_diag_msg *m, int protocol)
 		return;
 	p->sock = grow(p->sock, &p->size, p->n * sizeof(*p->sock), sizeof(*p->sock));
 	s = &p->sock[p->n++];
-	*s = (struct peer){.lport = m->id.idiag_sport,
-			   .rport = m->id.idiag_dport,
-			   .protocol = (uint8_t)protocol,
-			   .state = m->idiag_state,
-			   .family = m->idiag_family,
-			   .unsent = m->idiag_wqueue,
-			   .unread = m->idiag_rqueue,
-			   .inode = m->idiag_inode};
+	*s = (struct inet_socket_table_entry){.lport = m->id.idiag_sport,
+					      .rport = m->id.idiag_dport,
+					      .protocol = (uint8_t)protocol,
+					      .state = m->idiag_state,
+					      .family = m->idiag_family,
+					      .unsent = m->idiag_wqueue,
+					      .unread = m->idiag_rqueue,
+					      .inode = m->idiag_inode};
 	take_addr(&s->laddr, m->idiag_family, m->id.idiag_src);
 	take_addr(&s->raddr, m->idiag_family, m->id.idiag_dst);
 }
 
 static int by_address(const void *a, const void *b)
 {
-	const struct peer *x = a, *y = b;
+	const struct inet_socket_table_entry *x = a, *y = b;
 
 	if (x->protocol != y->protocol)
 		return x->protocol - y->protocol;
@@ -59,30 +59,35 @@ static int by_address(const void *a, const void *b)
 		       ?: memcmp(&x->raddr, &y->raddr, sizeof(x->raddr));
 }
 
-void peers_sort(struct peers *p)
+void socket_table_sort(struct inet_socket_table *p)
 {
 	if (p->n)
 		qsort(p->sock, p->n, sizeof(*p->sock), by_address);
 }
 
-static const struct peer *find(const struct peers *p, const struct peer *key)
+static const struct inet_socket_table_entry *find(const struct inet_socket_table *p,
+						  const struct inet_socket_table_entry *key)
 {
 	return p->n ? bsearch(key, p->sock, p->n, sizeof(*key), by_address) : NULL;
 }
 
-const struct peer *peers_find_server(const struct peers *p, int protocol, const struct in6_addr *addr,
-				     uint16_t port)
+const struct inet_socket_table_entry *socket_table_find_server_at(const struct inet_socket_table *p,
+								  int protocol, const struct in6_addr *addr,
+								  uint16_t port)
 {
-	struct peer key = {.protocol = (uint8_t)protocol, .lport = port, .laddr = *addr};
+	struct inet_socket_table_entry key = {.protocol = (uint8_t)protocol, .lport = port, .laddr = *addr};
 
 	return find(p, &key) ?: (key.laddr = in6addr_any, find(p, &key));
 }
 
 /* The wildcard addresses of the two families compare equal, but may belong to different programs. */
-const struct peer *peers_find_listener(const struct peers *p, const struct peer *child)
+const struct inet_socket_table_entry *
+socket_table_find_parent_listener(const struct inet_socket_table *p,
+				  const struct inet_socket_table_entry *child)
 {
-	const struct peer *found = peers_find_server(p, child->protocol, &child->laddr, child->lport),
-			  *s = found;
+	const struct inet_socket_table_entry *found = socket_table_find_server_at(
+						     p, child->protocol, &child->laddr, child->lport),
+					     *s = found;
 
 	while (s && s > p->sock && by_address(s - 1, found) == 0)
 		s--;
@@ -92,27 +97,28 @@ const struct peer *peers_find_listener(const struct peers *p, const struct peer 
 	return found;
 }
 
-const struct peer *peers_find_other_end(const struct peers *p, const struct peer *one)
+const struct inet_socket_table_entry *socket_table_find_other_end(const struct inet_socket_table *p,
+								  const struct inet_socket_table_entry *one)
 {
-	const struct peer key = {.protocol = one->protocol,
-				 .laddr = one->raddr,
-				 .raddr = one->laddr,
-				 .lport = one->rport,
-				 .rport = one->lport},
-			  *other = one->rport ? find(p, &key) : NULL;
+	const struct inet_socket_table_entry key = {.protocol = one->protocol,
+						    .laddr = one->raddr,
+						    .raddr = one->laddr,
+						    .lport = one->rport,
+						    .rport = one->lport},
+					     *other = one->rport ? find(p, &key) : NULL;
 
 	if (other || one->protocol == IPPROTO_TCP || !one->rport)
 		return other;
-	return peers_find_server(p, one->protocol, &one->raddr, one->rport);
+	return socket_table_find_server_at(p, one->protocol, &one->raddr, one->rport);
 }
 
-bool peers_is_loopback(const struct in6_addr *addr)
+bool inet_address_is_loopback(const struct in6_addr *addr)
 {
 	return IN6_IS_ADDR_LOOPBACK(addr) ||
 	       (IN6_IS_ADDR_V4MAPPED(addr) && addr->s6_addr[12] == IN_LOOPBACKNET);
 }
 
-void peers_describe_endpoint(const struct in6_addr *addr, uint16_t port, char *out, size_t size)
+void inet_format_address_and_port(const struct in6_addr *addr, uint16_t port, char *out, size_t size)
 {
 	char text[INET6_ADDRSTRLEN] = "";
 	bool four = IN6_IS_ADDR_V4MAPPED(addr);

@@ -13,7 +13,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-struct peer {
+struct inet_socket_table_entry {
 	struct in6_addr laddr, raddr; /* IPv4 is mapped to ::ffff:a.b.c.d; raddr is :: if unconnected */
 	uint16_t lport, rport;	      /* network byte order */
 	uint8_t protocol, state;      /* IPPROTO_TCP or IPPROTO_UDP; TCP_* state */
@@ -23,27 +23,31 @@ struct peer {
 	ino_t inode;	 /* 0 if no process holds the socket */
 };
 
-struct peers {
-	struct peer *sock; /* freed by the caller */
+struct inet_socket_table {
+	struct inet_socket_table_entry *sock; /* freed by the caller */
 	size_t n, size;
 };
 
-void peers_add(struct peers *p, const struct inet_diag_msg *m, int protocol);
-/* Call after the last peers_add() and before any lookup. */
-void peers_sort(struct peers *p);
+void socket_table_add_from_diag(struct inet_socket_table *p, const struct inet_diag_msg *m, int protocol);
+/* Call after the last socket_table_add_from_diag() and before any lookup. */
+void socket_table_sort(struct inet_socket_table *p);
 /*
  * Returns the other end of a node-local connection, or NULL if it is remote or gone. For UDP, returns the
  * socket that receives the datagrams.
  */
-const struct peer *peers_find_other_end(const struct peers *p, const struct peer *one);
+const struct inet_socket_table_entry *socket_table_find_other_end(const struct inet_socket_table *p,
+								  const struct inet_socket_table_entry *one);
 /* Returns the socket that listens or receives datagrams at this address and port, or NULL. */
-const struct peer *peers_find_server(const struct peers *p, int protocol, const struct in6_addr *addr,
-				     uint16_t port);
+const struct inet_socket_table_entry *socket_table_find_server_at(const struct inet_socket_table *p,
+								  int protocol, const struct in6_addr *addr,
+								  uint16_t port);
 /* Returns the listener on which an unaccepted TCP connection waits, or NULL. */
-const struct peer *peers_find_listener(const struct peers *p, const struct peer *child);
+const struct inet_socket_table_entry *
+socket_table_find_parent_listener(const struct inet_socket_table *p,
+				  const struct inet_socket_table_entry *child);
 
-bool peers_is_loopback(const struct in6_addr *addr);
+bool inet_address_is_loopback(const struct in6_addr *addr);
 /* Formats an address as ADDRESS:PORT or [ADDRESS]:PORT. `port` is in network byte order. */
-void peers_describe_endpoint(const struct in6_addr *addr, uint16_t port, char *out, size_t size);
+void inet_format_address_and_port(const struct in6_addr *addr, uint16_t port, char *out, size_t size);
 
 #endif

@@ -34,24 +34,26 @@ static void add_entry(json_t *list, pid_t pid, int fd, const char *path, const c
 					      jsonline_string(path, PATH_MAX), "pid", pid, "remedy", remedy));
 }
 
-void check_add_refusal(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
-		       const char *remedy)
+void migration_check_add_refusal(struct migration_check *c, pid_t pid, int fd, const char *path,
+				 const char *reason, const char *remedy)
 {
 	add_entry(c->refusals, pid, fd, path, reason, remedy);
 }
 
-void check_add_fd_refusal(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy)
+void migration_check_add_fd_refusal(struct migration_check *c, const struct ckpt_process_fd *f,
+				    const char *reason, const char *remedy)
 {
-	check_add_refusal(c, f->pid, f->fd, f->link, reason, remedy);
+	migration_check_add_refusal(c, f->pid, f->fd, f->link, reason, remedy);
 }
 
-void check_add_note(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
-		    const char *remedy)
+void migration_check_add_note(struct migration_check *c, pid_t pid, int fd, const char *path,
+			      const char *reason, const char *remedy)
 {
 	add_entry(c->notes, pid, fd, path, reason, remedy);
 }
 
-void check_add_fd_note(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy)
+void migration_check_add_fd_note(struct migration_check *c, const struct ckpt_process_fd *f,
+				 const char *reason, const char *remedy)
 {
-	check_add_note(c, f->pid, f->fd, f->link, reason, remedy);
+	migration_check_add_note(c, f->pid, f->fd, f->link, reason, remedy);
 }

@@ -13,14 +13,14 @@
 #include "ckpt/proc/peers.h"
 #include "ckpt/proc/unix_pairs.h"
 
-struct check_pipe {
+struct migration_check_pipe_ends {
 	dev_t dev;
 	ino_t inode;
 	bool readers, writers; /* the application holds the read or write end */
 	bool named;
 };
 
-struct check {
+struct migration_check {
 	json_t *refusals;
 	json_t *notes; /* NULL if the caller does not report notes */
 	const pid_t *pids;
@@ -29,13 +29,13 @@ struct check {
 	char *const *data;   /* data directories to migrate */
 	ino_t *unix_sockets; /* inodes of the application's sockets */
 	size_t n_unix, room_unix;
-	struct check_pipe *pipe_ends;	    /* sorted by inode */
-	size_t n_pipe_ends, room_pipe_ends; /* room is in bytes */
-	ino_t *signers;			    /* sockets on this node that use TCP MD5 signatures */
-	size_t n_signers, room_signers;	    /* room is in bytes */
-	struct peers peers;		    /* all TCP and UDP sockets on this node */
-	struct unix_pairs pairs;	    /* all connected UNIX sockets on this node */
-	struct holders own, outside;	    /* processes that hold each socket and pipe */
+	struct migration_check_pipe_ends *pipe_ends; /* sorted by inode */
+	size_t n_pipe_ends, room_pipe_ends;	     /* room is in bytes */
+	ino_t *signers;				     /* sockets on this node that use TCP MD5 signatures */
+	size_t n_signers, room_signers;		     /* room is in bytes */
+	struct inet_socket_table peers;		     /* all TCP and UDP sockets on this node */
+	struct unix_pairs pairs;		     /* all connected UNIX sockets on this node */
+	struct holders own, outside;		     /* processes that hold each socket and pipe */
 	int sent; /* number of fds in unread SCM_RIGHTS messages; valid if sent_known */
 	bool sent_known;
 	bool ipc_host;
@@ -52,17 +52,19 @@ struct check {
  * Records a refusal. Pass -1 for no fd and "" for no path. Begin the remedy with "try again" if the state is
  * usually brief; netd then does so itself for a few seconds.
  */
-void check_add_refusal(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
-		       const char *remedy);
-void check_add_fd_refusal(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy);
+void migration_check_add_refusal(struct migration_check *c, pid_t pid, int fd, const char *path,
+				 const char *reason, const char *remedy);
+void migration_check_add_fd_refusal(struct migration_check *c, const struct ckpt_process_fd *f,
+				    const char *reason, const char *remedy);
 
 /*
  * Records state that is not migrated and that the program can safely run without. The note appears in the
  * output of --dry-run and in the result of a migration or a checkpoint. The arguments are those of
- * check_add_refusal(), and a path is likewise listed only once for each reason.
+ * migration_check_add_refusal(), and a path is likewise listed only once for each reason.
  */
-void check_add_note(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
-		    const char *remedy);
-void check_add_fd_note(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy);
+void migration_check_add_note(struct migration_check *c, pid_t pid, int fd, const char *path,
+			      const char *reason, const char *remedy);
+void migration_check_add_fd_note(struct migration_check *c, const struct ckpt_process_fd *f,
+				 const char *reason, const char *remedy);
 
 #endif

@@ -51,11 +51,11 @@ static unsigned long slack_of(pid_t tid)
 
 static void save_thread(void *arg, pid_t tid)
 {
-	fprintf(arg, "%d %lu %d\n", fds_inner_pid(tid), slack_of(tid),
+	fprintf(arg, "%d %lu %d\n", process_pid_in_own_namespace(tid), slack_of(tid),
 		(int)syscall(SYS_ioprio_get, WHO_PROCESS, tid));
 }
 
-int ckpt_threads_save(const pid_t *pids, const char *dir)
+int ckpt_thread_sched_attrs_save(const pid_t *pids, const char *dir)
 {
 	char path[PATH_MAX];
 	FILE *f;
@@ -79,7 +79,7 @@ static int by_pid(const void *a, const void *b)
 static void load_thread(void *arg, pid_t tid)
 {
 	const struct threads *all = arg;
-	const struct thread key = {.inner = fds_inner_pid(tid)};
+	const struct thread key = {.inner = process_pid_in_own_namespace(tid)};
 	const struct thread *was = all->n ? bsearch(&key, all->list, all->n, sizeof(key), by_pid) : NULL;
 
 	if (was || !slack_of(tid))
@@ -92,11 +92,11 @@ static void release_if_bound(void *arg, pid_t tid)
 {
 	const struct bound_thread *bound = arg;
 
-	if (fds_inner_pid(tid) == bound->tid)
+	if (process_pid_in_own_namespace(tid) == bound->tid)
 		affinity_restore(tid, &bound->cpus);
 }
 
-void ckpt_threads_release(const pid_t *pids, const char *dir)
+void ckpt_thread_restore_cpu_affinity(const pid_t *pids, const char *dir)
 {
 	struct bound_thread bound;
 	char path[PATH_MAX];
@@ -109,7 +109,7 @@ void ckpt_threads_release(const pid_t *pids, const char *dir)
 	unlink(path);
 }
 
-void ckpt_threads_load(const pid_t *pids, const char *dir)
+void ckpt_thread_sched_attrs_restore(const pid_t *pids, const char *dir)
 {
 	struct threads all = {0};
 	struct thread t;

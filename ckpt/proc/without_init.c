@@ -25,7 +25,7 @@ static bool depends_on_init(pid_t pid, pid_t init)
 	return parent == init || (getsid(pid) == init && getsid(parent) != init);
 }
 
-bool ckpt_can_omit_init(const pid_t *pids, pid_t init, pid_t cmd)
+bool ckpt_can_omit_init_process(const pid_t *pids, pid_t init, pid_t cmd)
 {
 	if (init == cmd) /* the program is PID 1 of a nested namespace, and has no ssi-init */
 		return false;

@@ -38,7 +38,7 @@ static int adopt_if_new(void)
 	struct stat st;
 
 	if (image_root.file || !app_volume.uid || stat(CONTENT, &st) < 0 || st.st_uid ||
-	    !root_is_empty(AT_FDCWD, CONTENT))
+	    !is_empty_directory_at(AT_FDCWD, CONTENT))
 		return 0;
 	return chown(CONTENT, app_volume.uid, app_volume.gid) < 0 ? -errno : 0;
 }
@@ -80,7 +80,7 @@ int app_volume_flush(bool empty_journal, char error[CKPT_ERROR_MAX])
 	return 0;
 }
 
-bool app_volume_contains(dev_t device)
+bool app_volume_is_on_device(dev_t device)
 {
 	struct stat st;
 
@@ -96,7 +96,7 @@ static int percent(uint64_t available, uint64_t total)
 	return 100 - (int)(available * 100 / MAX(total, 1));
 }
 
-int app_volume_usage(pid_t pid)
+int app_volume_used_percent(pid_t pid)
 {
 	_close_ int root = -1, place = -1;
 	struct statvfs fs;
@@ -110,7 +110,7 @@ int app_volume_usage(pid_t pid)
 		return place == -ENOENT ? -ENXIO : place;
 	if (fstat(place, &st) < 0 || fstatvfs(place, &fs) < 0)
 		return -errno;
-	return app_volume_contains(st.st_dev)
+	return app_volume_is_on_device(st.st_dev)
 		       ? MAX(percent(fs.f_bavail, fs.f_blocks), percent(fs.f_favail, fs.f_files))
 		       : -ENXIO;
 }

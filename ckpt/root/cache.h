@@ -14,7 +14,7 @@
  * image. `pids` is 0-terminated.
  */
 json_t *root_executed(const pid_t *pids);
-/* Call this after root_prepare(). `files` may be NULL. Errors are ignored. */
+/* Call this after rootfs_prepare_mounts(). `files` may be NULL. Errors are ignored. */
 void root_cache(json_t *files);
 
 #endif

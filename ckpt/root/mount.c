@@ -70,7 +70,7 @@ static int mount_through_loop(const char *file)
 }
 
 /* Since Linux 6.12, EROFS needs no loop device for a file on a disk file system. */
-int root_open_image(const char *file)
+int rootfs_mount_image_detached(const char *file)
 {
 	int fd = mount_erofs(file);
 
@@ -185,7 +185,7 @@ static int make_cgroup(void)
 
 static int make_parts(char error[CKPT_ERROR_MAX])
 {
-	_close_ int image = root_open_image(image_root.file);
+	_close_ int image = rootfs_mount_image_detached(image_root.file);
 	int err;
 
 	if (image < 0)
@@ -203,7 +203,7 @@ static int make_parts(char error[CKPT_ERROR_MAX])
 	return failed(error, "/dev", err) ?: failed(error, "/proc", make_proc()) ?: failed(error, "/sys/fs/cgroup", make_cgroup());
 }
 
-int root_prepare(char error[CKPT_ERROR_MAX])
+int rootfs_prepare_mounts(char error[CKPT_ERROR_MAX])
 {
 	mode_t mask = umask(0);
 	int err = image_root.file ? make_parts(error) : 0;
@@ -354,7 +354,7 @@ static int begin_layer(void)
 	_close_ int dev = -1;
 	char path[PATH_MAX];
 
-	if (image_root.layout == IMAGE_LAYOUT_BASIC || !root_is_empty(AT_FDCWD, image_root.layer))
+	if (image_root.layout == IMAGE_LAYOUT_BASIC || !is_empty_directory_at(AT_FDCWD, image_root.layer))
 		return 0;
 	snprintf(path, sizeof(path), "%s/dev", image_root.layer);
 	dev = mkdir(path, 0755) < 0 ? -1 : open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -385,11 +385,12 @@ static int fill_root(int root, bool is_new, char error[CKPT_ERROR_MAX])
 
 	for (const struct image_mount *m = image_root.mounts;
 	     is_new && !err && m < image_root.mounts + image_root.n_mounts; m++)
-		if (m->kind == IMAGE_VOLUME && (err = root_fill_volume(root, m)) < 0)
+		if (m->kind == IMAGE_VOLUME && (err = rootfs_populate_empty_volume(root, m)) < 0)
 			snprintf(error, CKPT_ERROR_MAX,
 				 "cannot copy the image's %.400s to the empty directory %.400s: %s", m->place,
 				 m->source, strerror(-err));
-	if (!err && image_root.layout != IMAGE_LAYOUT_BASIC && (err = root_provide_files(root, is_new)) < 0)
+	if (!err && image_root.layout != IMAGE_LAYOUT_BASIC &&
+	    (err = rootfs_write_runtime_etc_files(root, is_new)) < 0)
 		snprintf(error, CKPT_ERROR_MAX, "cannot write the node's files to /etc in the image: %s",
 			 strerror(-err));
 	return err;
@@ -412,7 +413,7 @@ static int assemble(char error[CKPT_ERROR_MAX])
 	return err || image_root.nested ? err : bind_proc(root, error);
 }
 
-int root_mount(char error[CKPT_ERROR_MAX])
+int rootfs_mount(char error[CKPT_ERROR_MAX])
 {
 	mode_t mask = umask(0);
 	int err = app_volume_mount(error) ?: image_root.file ? assemble(error) : 0;
@@ -447,7 +448,7 @@ static int mount_proc_of(pid_t program, unsigned long flags)
 	return err ?: WIFEXITED(status) ? -WEXITSTATUS(status) : -ECHILD;
 }
 
-int root_mount_proc(pid_t program, bool nofollow, char error[CKPT_ERROR_MAX])
+int rootfs_mount_proc(pid_t program, bool nofollow, char error[CKPT_ERROR_MAX])
 {
 	unsigned long flags = MS_NOSUID | MS_NODEV | MS_NOEXEC | (nofollow ? MS_NOSYMFOLLOW : 0);
 	_close_ int root = open(IMAGE_ROOT, O_PATH | O_CLOEXEC);

@@ -25,16 +25,16 @@
 #define ROOT_CONFIG "config.json" /* the OCI image configuration */
 
 /* Mounts the parts that do not depend on migrated directories. A restore does this before the freeze. */
-int root_prepare(char error[CKPT_ERROR_MAX]);
+int rootfs_prepare_mounts(char error[CKPT_ERROR_MAX]);
 /* Mounts the application's volume, and assembles the root once the data directories are in place. */
-int root_mount(char error[CKPT_ERROR_MAX]);
+int rootfs_mount(char error[CKPT_ERROR_MAX]);
 /*
  * Completes the root of a program that is PID 1 of a nested PID namespace. `program` is its PID in the outer
  * one, or 0 for the caller. With `nofollow`, the symlinks in /proc stay disabled until ckpt_nofollow(false).
  */
-int root_mount_proc(pid_t program, bool nofollow, char error[CKPT_ERROR_MAX]);
+int rootfs_mount_proc(pid_t program, bool nofollow, char error[CKPT_ERROR_MAX]);
 
 /* Returns an fd for a read-only mount of an EROFS file that is attached nowhere, or -errno. */
-int root_open_image(const char *file);
+int rootfs_mount_image_detached(const char *file);
 
 #endif

@@ -133,7 +133,7 @@ static void mark_as_container(int root, int etc)
 	symlinkat("/proc/mounts", etc, "mtab");
 }
 
-int root_provide_files(int root, bool is_new)
+int rootfs_write_runtime_etc_files(int root, bool is_new)
 {
 	_close_ int etc = open_directory(root, "etc", is_new);
 	int err = etc < 0 ? 0 : describe_node(etc, is_new);

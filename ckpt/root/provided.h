@@ -12,6 +12,6 @@
  * `root` is the overlay, before anything is mounted in it. Unless the layer `is_new`, only the files that
  * describe the node are written, and only if the program has not changed them. Returns 0 or -errno.
  */
-int root_provide_files(int root, bool is_new);
+int rootfs_write_runtime_etc_files(int root, bool is_new);
 
 #endif

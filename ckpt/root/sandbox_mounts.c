@@ -109,7 +109,7 @@ int sandbox_bind_mounts(char error[CKPT_ERROR_MAX])
 /* ---- sealing ---- */
 
 /* A recursive call would fail on the writable mounts below a read-only one. The caller need not be in /proc. */
-int sandbox_seal_mounts(char error[CKPT_ERROR_MAX])
+int sandbox_apply_mount_attrs(char error[CKPT_ERROR_MAX])
 {
 	_procfs_ struct procfs mounts = app_sandbox.n ? procfs_open(1, "mountinfo") : (struct procfs){0};
 	struct procfs_mount mount;
@@ -129,7 +129,7 @@ int sandbox_seal_mounts(char error[CKPT_ERROR_MAX])
 	return 0;
 }
 
-int sandbox_open_unsealed(int dir, const char *path)
+int sandbox_reopen_dir_writable(int dir, const char *path)
 {
 	const struct sandbox_rule *rule = sandbox_nearest_rule(path);
 	struct mount_attr attr = {.attr_clr = MOUNT_ATTR_RDONLY};
@@ -141,7 +141,7 @@ int sandbox_open_unsealed(int dir, const char *path)
 	return mount_setattr(clone, "", AT_EMPTY_PATH, &attr, sizeof(attr)) < 0 ? -1 : take_fd(clone);
 }
 
-int sandbox_open_outside(const char *path)
+int sandbox_open_host_dir(const char *path)
 {
 	const struct sandbox_rule *rule = sandbox_nearest_rule(path);
 	_close_ int inside = -1, dir = -1;

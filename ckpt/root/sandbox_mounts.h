@@ -11,11 +11,11 @@
 /* Creates the mounts. Call it when the data directories and /dev/shm are in place, and before CRIU opens files. */
 int sandbox_bind_mounts(char error[CKPT_ERROR_MAX]);
 /* Applies the attributes. A restore does this last, because CRIU creates files and maps programs. */
-int sandbox_seal_mounts(char error[CKPT_ERROR_MAX]);
+int sandbox_apply_mount_attrs(char error[CKPT_ERROR_MAX]);
 
 /* Returns a new fd for the directory `dir`, through which `path` can be created although it is sealed, or -1. */
-int sandbox_open_unsealed(int dir, const char *path);
+int sandbox_reopen_dir_writable(int dir, const char *path);
 /* Opens the directory that the node has at `path`, even if the sandbox hides or seals it. Returns an fd or -1. */
-int sandbox_open_outside(const char *path);
+int sandbox_open_host_dir(const char *path);
 
 #endif

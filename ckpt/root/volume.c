@@ -37,7 +37,7 @@ static int is_entry(int dir, const char *name, void *arg)
 	return 1;
 }
 
-bool root_is_empty(int at, const char *name)
+bool is_empty_directory_at(int at, const char *name)
 {
 	return each_entry(at, name, is_entry, NULL) == 0;
 }
@@ -117,14 +117,14 @@ static int adopt(int to, const struct stat *wanted)
 	return 0;
 }
 
-int root_fill_volume(int root, const struct image_mount *volume)
+int rootfs_populate_empty_volume(int root, const struct image_mount *volume)
 {
 	struct stat st = {.st_uid = image_root.uid, .st_gid = image_root.gid, .st_mode = DEFAULT_MODE};
 	_close_ int source = safe_path_open(volume->source, false), to = openat(source, ".", DIRECTORY);
 	_close_ int from = image_open_direct(root, volume->place, O_PATH | O_DIRECTORY);
 	int err = 0;
 
-	if (!root_is_empty(to, ".")) /* the mount reports a missing directory */
+	if (!is_empty_directory_at(to, ".")) /* the mount reports a missing directory */
 		return 0;
 	if (from >= 0)
 		err = fstat(from, &st) < 0 ? -errno

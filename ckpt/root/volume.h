@@ -9,8 +9,8 @@
  * `root` is the overlay, before anything is mounted in it. Does nothing if the volume has any file, and leaves
  * it empty after a failure. Returns 0 or -errno.
  */
-int root_fill_volume(int root, const struct image_mount *volume);
+int rootfs_populate_empty_volume(int root, const struct image_mount *volume);
 /* Returns true if `name` in the directory `at` is an empty directory. */
-bool root_is_empty(int at, const char *name);
+bool is_empty_directory_at(int at, const char *name);
 
 #endif

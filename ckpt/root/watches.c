@@ -48,7 +48,7 @@ static bool is_on_overlay(const char *dir)
 	return statfs(dir, &fs) == 0 && fs.f_type == OVERLAYFS_SUPER_MAGIC;
 }
 
-bool root_is_searched(pid_t pid, char *const *data, unsigned int device)
+bool fsnotify_is_overlay_searched(pid_t pid, char *const *data, unsigned int device)
 {
 	struct stat st;
 
@@ -58,13 +58,13 @@ bool root_is_searched(pid_t pid, char *const *data, unsigned int device)
 	return is_image_root(pid, device);
 }
 
-bool root_parse_watch(const char *line, unsigned long long *inode, unsigned int *device)
+bool fsnotify_parse_fdinfo_watch(const char *line, unsigned long long *inode, unsigned int *device)
 {
 	return sscanf(line, "inotify wd:%*x ino:%llx sdev:%x", inode, device) == 2 ||
 	       sscanf(line, "fanotify ino:%llx sdev:%x", inode, device) == 2;
 }
 
-static void collect(void *arg, const struct ckpt_fd *f)
+static void collect(void *arg, const struct ckpt_process_fd *f)
 {
 	_procfs_ struct procfs info = {0};
 	unsigned long long inode;
@@ -76,8 +76,8 @@ static void collect(void *arg, const struct ckpt_fd *f)
 	snprintf(name, sizeof(name), "fdinfo/%d", f->fd);
 	info = procfs_open(f->pid, name);
 	while (procfs_next_line(&info)) {
-		if (!root_parse_watch(info.line, &inode, &device) ||
-		    !root_is_searched(f->pid, search.data, device))
+		if (!fsnotify_parse_fdinfo_watch(info.line, &inode, &device) ||
+		    !fsnotify_is_overlay_searched(f->pid, search.data, device))
 			continue;
 		snprintf(name, sizeof(name), "%x:%llx", device, inode);
 		json_object_set_new(search.inodes, name, json_null());
@@ -113,7 +113,7 @@ static void search_below(const char *top, const char *prefix)
 	nftw(top, visit, DEPTH, FTW_PHYS | FTW_MOUNT);
 }
 
-json_t *root_list_watched_paths(const pid_t *pids, char *const *data, bool *complete)
+json_t *fsnotify_list_overlay_watch_paths(const pid_t *pids, char *const *data, bool *complete)
 {
 	bool possible = image_root.file;
 	_fds_snapshot_ *snapshot = NULL;
@@ -124,7 +124,7 @@ json_t *root_list_watched_paths(const pid_t *pids, char *const *data, bool *comp
 	if (!possible)
 		return NULL;
 	search = (typeof(search)){.data = data, .inodes = json_object()};
-	snapshot = fds_snapshot(pids);
+	snapshot = fds_snapshot_begin(pids);
 	fds_for_each(pids, collect, NULL);
 	if (*search.root)
 		search_below(search.root, IMAGE_ROOT);

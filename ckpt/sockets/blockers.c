@@ -20,7 +20,7 @@
 
 struct flagged {
 	uint32_t flag;
-	struct blocker is;
+	struct migration_blocker is;
 };
 
 /* ---- blockers ---- */
@@ -42,9 +42,10 @@ static const struct flagged blocking[] = {
 	  "define the policy with `ip xfrm policy` on all nodes"}},
 };
 
-static const struct blocker *unix_blocker(const struct sockets *s, const struct ckpt_fd *f)
+static const struct migration_blocker *unix_blocker(const struct app_socket_set *s,
+						    const struct ckpt_process_fd *f)
 {
-	static const struct blocker
+	static const struct migration_blocker
 		backlog = {"a connection that waits for accept() has a large write, urgent data or file "
 			   "descriptors, which cannot be migrated",
 			   "try again after the program has accepted it"},
@@ -59,18 +60,18 @@ static const struct blocker *unix_blocker(const struct sockets *s, const struct 
 		return unix_backlog_is_readable(s, f) ? NULL : &backlog;
 	if (f->socket.error)
 		return &reset;
-	fd = fds_duplicate(f);
+	fd = fds_dup_from_process(f);
 	/* CRIU would take the message for the end of the queue. */
-	if (f->socket.flags & OPEN_SOCKET_EMPTY && !unix_is_relayed(s, f, fd))
+	if (f->socket.flags & OPEN_SOCKET_EMPTY && !unix_socket_is_relayed(s, f, fd))
 		return &empty;
-	return fd >= 0 && unix_passes_credentials(fd) && !unix_senders_are_reachable(s, f, fd) ? &creds
-											       : NULL;
+	return fd >= 0 && unix_socket_has_passcred(fd) && !unix_messages_can_be_resent(s, f, fd) ? &creds
+												 : NULL;
 }
 
 /* OpenSSL attaches the TLS ULP to its sockets even if it never installs keys. The kernel then says EBUSY. */
-static bool ulp_is_in_use(const struct ckpt_fd *f)
+static bool ulp_is_in_use(const struct ckpt_process_fd *f)
 {
-	_close_ int fd = fds_duplicate(f);
+	_close_ int fd = fds_dup_from_process(f);
 
 	for (int direction = TLS_TX; fd >= 0 && direction <= TLS_RX; direction++)
 		if (sockopt_get(fd, SOL_TLS, direction) != -1 || errno != EBUSY)
@@ -78,10 +79,12 @@ static bool ulp_is_in_use(const struct ckpt_fd *f)
 	return false;
 }
 
-const struct blocker *socket_find_blocker(const struct sockets *s, const struct ckpt_fd *f)
+const struct migration_blocker *socket_find_migration_blocker(const struct app_socket_set *s,
+							      const struct ckpt_process_fd *f)
 {
-	static const struct blocker ulp = {"a TCP upper-layer protocol, such as tls, cannot be migrated",
-					   "disable kernel TLS (kTLS) in the program's configuration"};
+	static const struct migration_blocker ulp = {
+		"a TCP upper-layer protocol, such as tls, cannot be migrated",
+		"disable kernel TLS (kTLS) in the program's configuration"};
 
 	if (f->socket.flags & OPEN_SOCKET_ULP && ulp_is_in_use(f))
 		return &ulp;
@@ -110,34 +113,36 @@ static const struct flagged lost[] = {
 	  "restart the program on the target if it needs more than an even distribution"}},
 };
 
-static void note_errors(struct check *c, const struct ckpt_fd *f)
+static void note_errors(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	const struct open_socket *is = &f->socket;
-	_close_ int fd = is->flags & OPEN_SOCKET_ERROR_QUEUE ? fds_duplicate(f) : -1;
-	bool kept = is_tcp(is) || is_udp(is) || (is->family == AF_UNIX && is->type != SOCK_DGRAM);
+	_close_ int fd = is->flags & OPEN_SOCKET_ERROR_QUEUE ? fds_dup_from_process(f) : -1;
+	bool kept = socket_is_tcp(is) || socket_is_udp(is) ||
+		    (is->family == AF_UNIX && is->type != SOCK_DGRAM);
 	char reason[128];
 
 	if (fd >= 0 && (!kept || sockopt_get(fd, SOL_SOCKET, SO_TIMESTAMPING) > 0))
-		check_add_fd_note(c, f, "this socket's error queue is not migrated",
-				  "migrate after the program has read it (MSG_ERRQUEUE)");
-	if (!is->error || (kept && (!is_tcp(is) || tcp_error_is_exact(is->error))))
+		migration_check_add_fd_note(c, f, "this socket's error queue is not migrated",
+					    "migrate after the program has read it (MSG_ERRQUEUE)");
+	if (!is->error || (kept && (!socket_is_tcp(is) || tcp_errno_is_restorable(is->error))))
 		return;
 	snprintf(reason, sizeof(reason), "this socket's pending error %s %s",
 		 strerrorname_np(is->error) ?: "", kept ? "becomes ECONNRESET" : "is not migrated");
-	check_add_fd_note(c, f, reason, "migrate after the program has seen the error");
+	migration_check_add_fd_note(c, f, reason, "migrate after the program has seen the error");
 }
 
-static void note_unread(struct check *c, const struct ckpt_fd *f)
+static void note_unread(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	const struct open_socket *is = &f->socket;
 
 	if (is->family == AF_UNIX && is->flags & OPEN_SOCKET_FOREIGN_SENDER && !c->split_conns)
-		check_add_fd_note(
+		migration_check_add_fd_note(
 			c, f, "unread datagrams from outside the application lose their sender's address",
 			"migrate after the program has read them, or run `netctl set streams auto`");
-	if (is->family != AF_UNIX && is->family != AF_NETLINK && !is_tcp(is) && !is_udp(is))
-		check_add_fd_note(c, f, "the unread packets of a raw, ping or packet socket are not migrated",
-				  "migrate after the program has read them");
+	if (is->family != AF_UNIX && is->family != AF_NETLINK && !socket_is_tcp(is) && !socket_is_udp(is))
+		migration_check_add_fd_note(
+			c, f, "the unread packets of a raw, ping or packet socket are not migrated",
+			"migrate after the program has read them");
 }
 
 /* CRIU derives the directory of a relative name by removing that name from the kernel's path. */
@@ -150,51 +155,52 @@ static bool is_renamed_relative(int fd, int file)
 	if (getsockname(fd, (struct sockaddr *)&bound, &len) < 0 || *bound.sun_path == '/' ||
 	    readlink(fd_path(file).text, kernel, sizeof(kernel) - 1) < 0)
 		return false;
-	check_strip_deleted_suffix(kernel);
+	files_strip_deleted_suffix(kernel);
 	return strcmp(basename(kernel), basename(bound.sun_path)) != 0;
 }
 
-static void check_path(struct check *c, const struct ckpt_fd *f)
+static void check_path(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	_close_ int fd = fds_duplicate(f), file = unix_path_open(fd);
+	_close_ int fd = fds_dup_from_process(f), file = unix_path_open(fd);
 	char path[PATH_MAX];
 	enum unix_path is = unix_path_find(f->pid, fd, path);
 	struct stat st = {0};
 
 	fstat(file, &st);
 	if (is_renamed_relative(fd, file))
-		check_add_fd_refusal(
+		migration_check_add_fd_refusal(
 			c, f, "a socket that was bound to a relative path and renamed cannot be migrated",
 			"configure the program with the socket's absolute path");
 	else if (is == UNIX_PATH_UNKNOWN || st.st_nlink > 1)
-		check_add_fd_note(c, f, "additional hard links to this socket's file are not migrated",
-				  "create them on the target with ln, or use symlinks");
+		migration_check_add_fd_note(c, f,
+					    "additional hard links to this socket's file are not migrated",
+					    "create them on the target with ln, or use symlinks");
 	else if (is == UNIX_PATH_CHROOTED && f->socket.type == SOCK_DGRAM)
-		check_add_fd_note(c, f, "this socket's address will include the path of the chroot",
-				  "make receivers within the chroot reply to a configured path");
+		migration_check_add_fd_note(c, f, "this socket's address will include the path of the chroot",
+					    "make receivers within the chroot reply to a configured path");
 }
 
-static void check_one(struct check *c, const struct sockets *s, struct ckpt_fd f)
+static void check_one(struct migration_check *c, const struct app_socket_set *s, struct ckpt_process_fd f)
 {
-	const struct blocker *b = socket_find_blocker(s, &f);
+	const struct migration_blocker *b = socket_find_migration_blocker(s, &f);
 	char link[32];
 
 	snprintf(link, sizeof(link), "socket:[%llu]", (unsigned long long)f.socket.inode);
 	f.link = link;
 	if (b)
-		check_add_fd_refusal(c, &f, b->reason, b->remedy);
+		migration_check_add_fd_refusal(c, &f, b->reason, b->remedy);
 	if (unix_socket_owns_path(&f.socket))
 		check_path(c, &f);
 	for (size_t i = 0; i < sizeof(lost) / sizeof(lost[0]); i++)
 		if (!b && f.socket.flags & lost[i].flag)
-			check_add_fd_note(c, &f, lost[i].is.reason, lost[i].is.remedy);
+			migration_check_add_fd_note(c, &f, lost[i].is.reason, lost[i].is.remedy);
 	note_errors(c, &f);
 	if (f.socket.flags & OPEN_SOCKET_UNREAD)
 		note_unread(c, &f);
 }
 
 struct listing {
-	struct sockets all;
+	struct app_socket_set all;
 	pid_t pid;
 };
 
@@ -202,22 +208,22 @@ static void add_socket(void *arg, const struct open_socket *s)
 {
 	struct listing *l = arg;
 
-	sockets_add(&l->all, &(struct ckpt_fd){.pid = l->pid, .fd = s->fd, .socket = *s});
+	app_socket_set_add(&l->all, &(struct ckpt_process_fd){.pid = l->pid, .fd = s->fd, .socket = *s});
 }
 
-void check_socket_state(struct check *c)
+void migration_check_socket_state(struct migration_check *c)
 {
 	struct listing l = {.all.relayed = c->split_conns};
 
 	if (!open_sockets_prepare()) {
-		check_add_refusal(c, 0, -1, "", "the application's sockets cannot be examined",
-				  "allow ssi-run to load BPF programs");
+		migration_check_add_refusal(c, 0, -1, "", "the application's sockets cannot be examined",
+					    "allow ssi-run to load BPF programs");
 		return;
 	}
 	for (const pid_t *p = c->pids; p && *p; p++)
 		open_sockets_each(l.pid = *p, add_socket, &l);
-	sockets_sort(&l.all);
+	app_socket_set_sort(&l.all);
 	for (size_t i = 0; i < l.all.n; i++)
 		check_one(c, &l.all, l.all.sock[i]);
-	sockets_free(&l.all);
+	app_socket_set_free(&l.all);
 }

@@ -54,7 +54,7 @@ static void list_unix(struct sent *s)
 }
 
 /* Counts fds that are queued on one of the application's UNIX sockets and so belong to no process. */
-static void count_sent(void *arg, const struct ckpt_fd *f)
+static void count_sent(void *arg, const struct ckpt_process_fd *f)
 {
 	unsigned long inode = f->st.st_ino;
 	struct sent *s = arg;
@@ -73,18 +73,18 @@ static int refuse_sent(struct sent *s, char error[CKPT_ERROR_MAX])
 	return s->fds ? -EBUSY : 0;
 }
 
-int ckpt_conns_check_in_flight(const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
+int ckpt_conns_check_no_fds_in_flight(const struct ckpt_fd_list *all, char error[CKPT_ERROR_MAX])
 {
 	struct sent s = {0};
 
 	list_unix(&s);
-	open_each(all, count_sent, &s);
+	ckpt_fd_list_for_each(all, count_sent, &s);
 	return refuse_sent(&s, error);
 }
 
 static int check_running_in_flight(const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
-	_fds_snapshot_ *snapshot = fds_snapshot(pids);
+	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
 	struct sent s = {0};
 
 	list_unix(&s);
@@ -192,7 +192,7 @@ static int put_tasks(struct nlmsghdr *nlh, const pid_t *pids)
 		if (n == TASKS_MAX)
 			return -E2BIG;
 		tasks[n++] = (struct ssi_conn_task){.pid = (uint32_t)*pids,
-						    .name = (uint32_t)fds_inner_pid(*pids)};
+						    .name = (uint32_t)process_pid_in_own_namespace(*pids)};
 	}
 	mnl_attr_put(nlh, SSI_CORE_A_TASKS, n * sizeof(*tasks), tasks);
 	return 0;
@@ -251,7 +251,7 @@ static int open_file(const char *dir, int flags, char error[CKPT_ERROR_MAX])
 
 /* ---- operations ---- */
 
-int ckpt_conns_try_export(const pid_t *pids, char error[CKPT_ERROR_MAX])
+int ckpt_conns_probe_export_format(const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
 	int format = conns_format(), err;
 

@@ -62,7 +62,7 @@ static int send_again(void *arg, const struct queued *q, const uint8_t *data)
 	return sendmsg(fd, &m, 0) < 0 ? -errno : 0;
 }
 
-int ckpt_datagrams_replay(const char *dir)
+int ckpt_replay_loopback_datagrams(const char *dir)
 {
 	return replay_each(dir, CKPT_DATAGRAMS_FILE, send_again, NULL);
 }

@@ -44,21 +44,22 @@ static struct in6_addr localhost(bool ipv4)
 	return ipv4 ? mapped(htonl(INADDR_LOOPBACK)) : in6addr_loopback;
 }
 
-static struct endpoint endpoint_of(const union address *a)
+static struct ip_port_endpoint endpoint_of(const union address *a)
 {
 	if (a->any.sa_family == AF_INET)
-		return (struct endpoint){.addr = mapped(a->four.sin_addr.s_addr), .port = a->four.sin_port};
-	return (struct endpoint){.addr = a->six.sin6_addr, .port = a->six.sin6_port};
+		return (struct ip_port_endpoint){.addr = mapped(a->four.sin_addr.s_addr),
+						 .port = a->four.sin_port};
+	return (struct ip_port_endpoint){.addr = a->six.sin6_addr, .port = a->six.sin6_port};
 }
 
-static union address address_of(const struct endpoint *e, int family)
+static union address address_of(const struct ip_port_endpoint *e, int family)
 {
 	if (family == AF_INET)
 		return (union address){.four = {AF_INET, e->port, {e->addr.s6_addr32[3]}, {0}}};
 	return (union address){.six = {.sin6_family = AF_INET6, .sin6_port = e->port, .sin6_addr = e->addr}};
 }
 
-static struct endpoint name_of(int fd, int (*name)(int, struct sockaddr *, socklen_t *))
+static struct ip_port_endpoint name_of(int fd, int (*name)(int, struct sockaddr *, socklen_t *))
 {
 	union address a = {.six = {0}};
 	socklen_t len = sizeof(a);
@@ -101,7 +102,7 @@ static int get_former_peer(int fd, struct sockaddr *name, socklen_t *len)
 }
 
 /* Data that arrived before the error is read first. Peeking does not clear the error while there is any. */
-static int save_unread(struct sockets *s, size_t record, int fd, int bytes)
+static int save_unread(struct app_socket_set *s, size_t record, int fd, int bytes)
 {
 	_free_ char *data = malloc((size_t)bytes);
 	int offset;
@@ -119,10 +120,10 @@ static int save_unread(struct sockets *s, size_t record, int fd, int bytes)
 	return 0;
 }
 
-int tcp_closed_save(struct sockets *s, const struct ckpt_fd *f)
+int tcp_closed_socket_save(struct app_socket_set *s, const struct ckpt_process_fd *f)
 {
-	_close_ int fd = fds_duplicate(f);
-	struct flow ends;
+	_close_ int fd = fds_dup_from_process(f);
+	struct ip_flow_endpoints ends;
 	size_t record;
 	int bytes = 0;
 
@@ -131,7 +132,7 @@ int tcp_closed_save(struct sockets *s, const struct ckpt_fd *f)
 	ioctl(fd, FIONREAD, &bytes);
 	if (bytes > 0 && !f->socket.error) /* ssi_core has exported it with its data */
 		return 0;
-	ends = (struct flow){name_of(fd, getsockname), name_of(fd, get_former_peer)};
+	ends = (struct ip_flow_endpoints){name_of(fd, getsockname), name_of(fd, get_former_peer)};
 	if (ends.remote.port)
 		socket_record_append(s, socket_record_begin(s, RECORD_TCP_ENDS, f, NULL), &ends,
 				     sizeof(ends));
@@ -141,12 +142,12 @@ int tcp_closed_save(struct sockets *s, const struct ckpt_fd *f)
 	return bytes > 0 ? save_unread(s, record, fd, bytes) : 0;
 }
 
-bool tcp_error_is_exact(int error)
+bool tcp_errno_is_restorable(int error)
 {
 	struct icmp_error e;
 
-	return error == ECONNRESET || error == EPIPE || icmp_for_errno(error, true, &e) ||
-	       icmp_for_errno(error, false, &e);
+	return error == ECONNRESET || error == EPIPE || icmp_error_from_errno(error, true, &e) ||
+	       icmp_error_from_errno(error, false, &e);
 }
 
 /* Undoes the shutdown that CRIU has restored. The socket stays in repair mode. */
@@ -169,18 +170,18 @@ static bool uses_ipv4(int fd, int error)
 	if (sockopt_get(fd, SOL_SOCKET, SO_DOMAIN) == AF_INET)
 		return true;
 	return sockopt_get(fd, IPPROTO_IPV6, IPV6_V6ONLY) != 1 && /* a node may lack ::1 */
-	       (icmp_for_errno(error, true, &e) || !icmp_for_errno(error, false, &e));
+	       (icmp_error_from_errno(error, true, &e) || !icmp_error_from_errno(error, false, &e));
 }
 
 /* Repair mode lets the socket share its port with any other. */
-static bool bind_local_end(int fd, const struct flow *f)
+static bool bind_local_end(int fd, const struct ip_flow_endpoints *f)
 {
 	union address at = address_of(&f->local, sockopt_get(fd, SOL_SOCKET, SO_DOMAIN));
 
 	return f->remote.port && bind(fd, &at.any, sizeof(at)) == 0;
 }
 
-static bool connect_to(int fd, const struct endpoint *remote)
+static bool connect_to(int fd, const struct ip_port_endpoint *remote)
 {
 	union address to = address_of(remote, sockopt_get(fd, SOL_SOCKET, SO_DOMAIN));
 
@@ -191,13 +192,13 @@ static bool connect_to(int fd, const struct endpoint *remote)
  * Connects the socket to its former peer if `bound`. Otherwise, or if this node has no route to that peer, any
  * peer serves to cause the error. Only a link-local peer needs the socket's interface.
  */
-static int connect_flow(int fd, struct flow *f, bool bound, bool ipv4)
+static int connect_flow(int fd, struct ip_flow_endpoints *f, bool bound, bool ipv4)
 {
 	bool connected = bound && connect_to(fd, &f->remote);
 
 	bind_interface(fd, 0);
 	if (!connected) {
-		f->remote = (struct endpoint){.addr = localhost(ipv4), .port = htons(ANY_PEER_PORT)};
+		f->remote = (struct ip_port_endpoint){.addr = localhost(ipv4), .port = htons(ANY_PEER_PORT)};
 		if (!connect_to(fd, &f->remote))
 			return -errno;
 	}
@@ -206,7 +207,7 @@ static int connect_flow(int fd, struct flow *f, bool bound, bool ipv4)
 }
 
 /* The kernel chooses the first sequence number itself if the connection replaces one in TIME_WAIT. */
-static int fail_handshake(int fd, const struct flow *f, int error, const struct icmp_error *e)
+static int fail_handshake(int fd, const struct ip_flow_endpoints *f, int error, const struct icmp_error *e)
 {
 	int err = tcp_repair_begin(fd) ?: tcp_repair_select_queue(fd, TCP_SEND_QUEUE);
 	uint32_t next = tcp_repair_get_sequence(fd);
@@ -214,8 +215,8 @@ static int fail_handshake(int fd, const struct flow *f, int error, const struct 
 	tcp_repair_end(fd, false);
 	if (err)
 		return err;
-	return error == ECONNREFUSED ? inject_segment(f, TH_RST | TH_ACK, 0, next)
-				     : inject_syn_error(f, e, next - 1);
+	return error == ECONNREFUSED ? inject_empty_tcp_segment(f, TH_RST | TH_ACK, 0, next)
+				     : inject_icmp_error_for_syn(f, e, next - 1);
 }
 
 static int queue_received(int fd, const uint8_t *data, size_t len)
@@ -234,19 +235,21 @@ static int queue_received(int fd, const uint8_t *data, size_t len)
 }
 
 /* A reset that follows the peer's FIN causes EPIPE. */
-static int reset_connection(int fd, const struct flow *f, const struct record *r, const uint8_t *data)
+static int reset_connection(int fd, const struct ip_flow_endpoints *f, const struct socket_state_record *r,
+			    const uint8_t *data)
 {
 	int err = queue_received(fd, data, r->len);
 	uint32_t next = tcp_repair_get_sequence(fd);
 
 	tcp_repair_end(fd, false);
 	if (r->error == EPIPE)
-		inject_segment(f, TH_FIN | TH_ACK, next++, FIRST_SEQ);
-	return inject_segment(f, TH_RST, next, 0) ?: err;
+		inject_empty_tcp_segment(f, TH_FIN | TH_ACK, next++, FIRST_SEQ);
+	return inject_empty_tcp_segment(f, TH_RST, next, 0) ?: err;
 }
 
 /* Returns -EADDRNOTAVAIL if the socket has its error, but not its addresses. */
-static int cause_tcp_error(int fd, const struct flow *ends, const struct record *r, const uint8_t *data)
+static int cause_tcp_error(int fd, const struct ip_flow_endpoints *ends, const struct socket_state_record *r,
+			   const uint8_t *data)
 {
 	static const struct sockaddr none = {.sa_family = AF_UNSPEC};
 	const int error = r->error ?: ECONNREFUSED;
@@ -254,8 +257,8 @@ static int cause_tcp_error(int fd, const struct flow *ends, const struct record 
 	const bool bound = !err && bind_local_end(fd, ends);
 	const bool ipv4 = bound ? IN6_IS_ADDR_V4MAPPED(&ends->local.addr) : uses_ipv4(fd, error);
 	struct icmp_error e;
-	const bool in_handshake = !r->len && icmp_for_errno(error, ipv4, &e);
-	struct flow f = *ends;
+	const bool in_handshake = !r->len && icmp_error_from_errno(error, ipv4, &e);
+	struct ip_flow_endpoints f = *ends;
 
 	/* The handshake is real, so that a program which repeats connect() to learn the result gets the error. */
 	if (in_handshake)
@@ -280,7 +283,8 @@ static int swap_option(int fd, int level, int name, int value)
 }
 
 /* The former peer must see none of this, and the local address need not exist on this node. */
-static int replay_end(int fd, const struct flow *ends, const struct record *r, const uint8_t *data)
+static int replay_end(int fd, const struct ip_flow_endpoints *ends, const struct socket_state_record *r,
+		      const uint8_t *data)
 {
 	const int flags = fcntl(fd, F_GETFL), reuse = sockopt_get(fd, SOL_SOCKET, SO_REUSEADDR);
 	const int interface = sockopt_get(fd, SOL_SOCKET, SO_BINDTOIFINDEX);
@@ -303,10 +307,10 @@ static int replay_end(int fd, const struct flow *ends, const struct record *r, c
 	return err;
 }
 
-int tcp_closed_restore(int fd, const struct record *r, const uint8_t *data)
+int tcp_closed_socket_restore(int fd, const struct socket_state_record *r, const uint8_t *data)
 {
-	static struct flow ends; /* of the record that comes next; older releases save none */
-	struct record end = *r;
+	static struct ip_flow_endpoints ends; /* of the record that comes next; older releases save none */
+	struct socket_state_record end = *r;
 	int err;
 
 	if (r->kind == RECORD_TCP_ENDS) {
@@ -318,7 +322,7 @@ int tcp_closed_restore(int fd, const struct record *r, const uint8_t *data)
 		end.len = 0;
 	}
 	err = replay_end(fd, &ends, &end, data);
-	ends = (struct flow){0};
+	ends = (struct ip_flow_endpoints){0};
 	return err;
 }
 
@@ -326,7 +330,7 @@ int tcp_closed_restore(int fd, const struct record *r, const uint8_t *data)
 
 /* An entry of the error queue, followed by `len` bytes of the datagram that caused it. */
 struct queued_error {
-	struct endpoint to;
+	struct ip_port_endpoint to;
 	struct icmp_error icmp;
 	uint32_t len;
 };
@@ -355,7 +359,7 @@ static bool read_icmp(struct msghdr *m, struct icmp_error *icmp)
 }
 
 /* The error queue cannot be peeked at, so an aborted dump has to restore it too. */
-static bool take_queued_error(struct sockets *s, size_t record, int fd)
+static bool take_queued_error(struct app_socket_set *s, size_t record, int fd)
 {
 	char control[1024] __attribute__((aligned(8))), data[QUOTED_MAX];
 	union address to = {.six = {0}};
@@ -376,9 +380,9 @@ static bool take_queued_error(struct sockets *s, size_t record, int fd)
 	return n >= 0;
 }
 
-int udp_error_save(struct sockets *s, const struct ckpt_fd *f)
+int udp_pending_errors_save(struct app_socket_set *s, const struct ckpt_process_fd *f)
 {
-	_close_ int fd = fds_duplicate(f);
+	_close_ int fd = fds_dup_from_process(f);
 	size_t record;
 
 	if (fd < 0)
@@ -393,11 +397,11 @@ int udp_error_save(struct sockets *s, const struct ckpt_fd *f)
 
 static int report_to(int fd, const struct queued_error *q, const uint8_t *data)
 {
-	struct flow f = {name_of(fd, getsockname), q->to};
+	struct ip_flow_endpoints f = {name_of(fd, getsockname), q->to};
 
 	if (is_wildcard(&f.local.addr))
 		f.local.addr = localhost(IN6_IS_ADDR_V4MAPPED(&q->to.addr));
-	return inject_datagram_error(&f, &q->icmp, data, q->len);
+	return inject_icmp_error_for_datagram(&f, &q->icmp, data, q->len);
 }
 
 static int refill_error_queue(int fd, const uint8_t *data, size_t len)
@@ -420,12 +424,12 @@ static int cause_udp_error(int fd, int error)
 {
 	struct queued_error q = {.to = name_of(fd, getpeername)};
 
-	if (!q.to.port || !icmp_for_errno(error, IN6_IS_ADDR_V4MAPPED(&q.to.addr), &q.icmp))
+	if (!q.to.port || !icmp_error_from_errno(error, IN6_IS_ADDR_V4MAPPED(&q.to.addr), &q.icmp))
 		return -EOPNOTSUPP;
 	return report_to(fd, &q, NULL);
 }
 
-int udp_error_restore(int fd, const struct record *r, const uint8_t *data)
+int udp_pending_errors_restore(int fd, const struct socket_state_record *r, const uint8_t *data)
 {
 	int interface, err;
 

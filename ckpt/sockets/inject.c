@@ -93,7 +93,7 @@ static int deliver(struct packet *p, size_t checksum, const struct in6_addr *fro
 		       : 0;
 }
 
-int inject_segment(const struct flow *f, uint8_t flags, uint32_t seq, uint32_t ack)
+int inject_empty_tcp_segment(const struct ip_flow_endpoints *f, uint8_t flags, uint32_t seq, uint32_t ack)
 {
 	const struct tcphdr tcp = {.th_sport = f->remote.port,
 				   .th_dport = f->local.port,
@@ -108,7 +108,8 @@ int inject_segment(const struct flow *f, uint8_t flags, uint32_t seq, uint32_t a
 }
 
 /* `p` holds the beginning of the flow's packet, from its transport header. */
-static int inject_error(struct packet *p, const struct flow *f, const struct icmp_error *e, uint8_t protocol)
+static int inject_error(struct packet *p, const struct ip_flow_endpoints *f, const struct icmp_error *e,
+			uint8_t protocol)
 {
 	const struct in6_addr *here = p->ipv4 ? &localhost4 : &in6addr_loopback;
 	struct icmp6_hdr icmp = {.icmp6_type = e->type, .icmp6_code = e->code}; /* the same in IPv4 */
@@ -121,7 +122,7 @@ static int inject_error(struct packet *p, const struct flow *f, const struct icm
 		       p->ipv4 ? IPPROTO_ICMP : IPPROTO_ICMPV6);
 }
 
-int inject_syn_error(const struct flow *f, const struct icmp_error *e, uint32_t seq)
+int inject_icmp_error_for_syn(const struct ip_flow_endpoints *f, const struct icmp_error *e, uint32_t seq)
 {
 	const struct tcphdr tcp = {
 		.th_sport = f->local.port, .th_dport = f->remote.port, .th_seq = htonl(seq)};
@@ -131,7 +132,8 @@ int inject_syn_error(const struct flow *f, const struct icmp_error *e, uint32_t 
 	return inject_error(&p, f, e, IPPROTO_TCP);
 }
 
-int inject_datagram_error(const struct flow *f, const struct icmp_error *e, const void *data, size_t len)
+int inject_icmp_error_for_datagram(const struct ip_flow_endpoints *f, const struct icmp_error *e,
+				   const void *data, size_t len)
 {
 	const struct udphdr udp = {.uh_sport = f->local.port,
 				   .uh_dport = f->remote.port,
@@ -144,7 +146,7 @@ int inject_datagram_error(const struct flow *f, const struct icmp_error *e, cons
 }
 
 /* Where several messages cause an error, the table has one that UDP reports without IP_RECVERR. */
-bool icmp_for_errno(int error, bool ipv4, struct icmp_error *e)
+bool icmp_error_from_errno(int error, bool ipv4, struct icmp_error *e)
 {
 	static const struct {
 		int error;

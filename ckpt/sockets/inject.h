@@ -12,14 +12,14 @@
 #include <stdint.h>
 
 /* IPv4 addresses are IPv4-mapped. */
-struct endpoint {
+struct ip_port_endpoint {
 	struct in6_addr addr;
 	uint16_t port; /* network byte order */
 	uint16_t pad;
 };
 
-struct flow {
-	struct endpoint local, remote;
+struct ip_flow_endpoints {
+	struct ip_port_endpoint local, remote;
 };
 
 struct icmp_error {
@@ -30,12 +30,13 @@ struct icmp_error {
 };
 
 /* Stores the ICMP message for which a socket reports `error`. Returns false if there is none. */
-bool icmp_for_errno(int error, bool ipv4, struct icmp_error *e);
+bool icmp_error_from_errno(int error, bool ipv4, struct icmp_error *e);
 
 /* Reports an error about the flow's SYN, or about its datagram that contained `data`. */
-int inject_syn_error(const struct flow *f, const struct icmp_error *e, uint32_t seq);
-int inject_datagram_error(const struct flow *f, const struct icmp_error *e, const void *data, size_t len);
+int inject_icmp_error_for_syn(const struct ip_flow_endpoints *f, const struct icmp_error *e, uint32_t seq);
+int inject_icmp_error_for_datagram(const struct ip_flow_endpoints *f, const struct icmp_error *e,
+				   const void *data, size_t len);
 /* Sends a segment without data from the remote end. */
-int inject_segment(const struct flow *f, uint8_t flags, uint32_t seq, uint32_t ack);
+int inject_empty_tcp_segment(const struct ip_flow_endpoints *f, uint8_t flags, uint32_t seq, uint32_t ack);
 
 #endif

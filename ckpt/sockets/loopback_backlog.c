@@ -55,8 +55,8 @@ struct caller {
 
 struct ckpt_inner {
 	char dir[PATH_MAX];
-	struct ckpt_open *open; /* open fds of the processes */
-	struct caller *caller;	/* one per record */
+	struct ckpt_fd_list *open; /* open fds of the processes */
+	struct caller *caller;	   /* one per record */
 	size_t n, room, next;
 };
 
@@ -84,16 +84,16 @@ static bool is_at(const struct sockaddr_storage *a, uint8_t family, const uint8_
 	return family == DIP_INET6 && !memcmp(&six->sin6_addr, addr, 16);
 }
 
-static bool may_match(const struct caller *c, const struct ckpt_fd *f)
+static bool may_match(const struct caller *c, const struct ckpt_process_fd *f)
 {
 	return c->fd < 0 && S_ISSOCK(f->st.st_mode) &&
 	       (!f->socket.family || (f->socket.port == c->q.rport && f->socket.peer == c->q.lport));
 }
 
-static void match_client(void *arg, const struct ckpt_fd *f)
+static void match_client(void *arg, const struct ckpt_process_fd *f)
 {
 	struct caller *c = arg;
-	_close_ int fd = may_match(c, f) ? fds_duplicate(f) : -1;
+	_close_ int fd = may_match(c, f) ? fds_dup_from_process(f) : -1;
 	socklen_t own = sizeof(c->own), peer = sizeof(c->peer);
 
 	if (fd >= 0 && getsockname(fd, (struct sockaddr *)&c->own, &own) == 0 &&
@@ -209,7 +209,7 @@ static int disconnect_record(void *arg, const struct queued *q, const uint8_t *d
 	struct caller c = {.q = *q, .fd = -1};
 	struct ckpt_inner *inner = arg;
 
-	open_each(inner->open, match_client, &c);
+	ckpt_fd_list_for_each(inner->open, match_client, &c);
 	c.err = c.fd < 0 ? create_substitute(&c) : read_rest(&c);
 	if (!c.err) {
 		c.flags = fcntl(c.fd, F_GETFL);
@@ -244,7 +244,7 @@ static void release_client(struct caller *c)
 
 /* ---- entry points ---- */
 
-bool ckpt_inner_connections_pending(const char *dir)
+bool ckpt_has_unaccepted_self_conns(const char *dir)
 {
 	char path[PATH_MAX];
 
@@ -252,25 +252,25 @@ bool ckpt_inner_connections_pending(const char *dir)
 	return access(path, F_OK) == 0;
 }
 
-struct ckpt_inner *ckpt_inner_disconnect(const pid_t *pids, const char *dir)
+struct ckpt_inner *ckpt_self_conns_disconnect(const pid_t *pids, const char *dir)
 {
 	struct ckpt_inner *inner = calloc(1, sizeof(*inner));
 
 	if (!inner)
 		abort();
 	snprintf(inner->dir, sizeof(inner->dir), "%s", dir);
-	inner->open = ckpt_open_sockets_read(pids, NULL);
+	inner->open = ckpt_fd_list_read(pids, NULL);
 	replay_each(dir, CKPT_INNER_FILE, disconnect_record, inner);
 	return inner;
 }
 
-int ckpt_inner_reconnect(struct ckpt_inner *inner)
+int ckpt_self_conns_reconnect(struct ckpt_inner *inner)
 {
 	int err = replay_each(inner->dir, CKPT_INNER_FILE, reconnect_record, inner);
 
 	for (size_t i = 0; i < inner->n; i++)
 		release_client(&inner->caller[i]);
-	ckpt_open_sockets_free(inner->open);
+	ckpt_fd_list_free(inner->open);
 	free(inner->caller);
 	free(inner);
 	return err;

@@ -83,7 +83,7 @@ static void read_groups(const char *path, int family)
 		fclose(f);
 }
 
-void multicast_groups_read(void)
+void multicast_groups_read_node_list(void)
 {
 	n_groups = 0;
 	read_groups("/proc/self/net/igmp", AF_INET);
@@ -111,7 +111,7 @@ static bool is_member(int fd, const struct group *g, struct filter *f)
 	return getsockopt(fd, level_of(&g->addr), MCAST_MSFILTER, f, &len) == 0;
 }
 
-void check_multicast(struct check *c, const struct ckpt_fd *f, int fd)
+void migration_check_raw_multicast(struct migration_check *c, const struct ckpt_process_fd *f, int fd)
 {
 	struct filter filter;
 	int protocol = 0;
@@ -121,14 +121,14 @@ void check_multicast(struct check *c, const struct ckpt_fd *f, int fd)
 	for (size_t i = 0; protocol != IPPROTO_UDP && i < n_groups; i++) {
 		if (!is_member(fd, &groups[i], &filter))
 			continue;
-		check_add_fd_refusal(c, f,
-				     "the multicast group membership of a raw socket cannot be migrated",
-				     "make the program leave the group, or run it without multicast");
+		migration_check_add_fd_refusal(
+			c, f, "the multicast group membership of a raw socket cannot be migrated",
+			"make the program leave the group, or run it without multicast");
 		return;
 	}
 }
 
-void check_add_multicast_groups(json_t *files, int fd)
+void multicast_add_required_interfaces(json_t *files, int fd)
 {
 	struct filter filter;
 	char key[IF_NAMESIZE + 1] = "%";
@@ -153,12 +153,12 @@ static json_t *text_of(const struct sockaddr_storage *addr)
 	return json_string(text);
 }
 
-void multicast_groups_add_note(const struct ckpt_fd *f, int fd)
+void multicast_groups_record_socket(const struct ckpt_process_fd *f, int fd)
 {
 	struct filter filter;
 
 	if (!saved) {
-		multicast_groups_read();
+		multicast_groups_read_node_list();
 		saved = json_array();
 	}
 	for (size_t i = 0; i < n_groups; i++) {
@@ -170,11 +170,11 @@ void multicast_groups_add_note(const struct ckpt_fd *f, int fd)
 		}
 		for (uint32_t k = 0; k < filter.head.gf_numsrc && k < SOURCES_MAX; k++)
 			json_array_append_new(sources, text_of(&filter.head.gf_slist[k]));
-		json_array_append_new(saved,
-				      json_pack("{si si so so sb so}", "pid", fds_inner_pid(f->pid), "fd",
-						f->fd, "group", text_of(&groups[i].addr), "on",
-						interface_json(groups[i].ifindex), "only",
-						filter.head.gf_fmode == MCAST_INCLUDE, "sources", sources));
+		json_array_append_new(
+			saved, json_pack("{si si so so sb so}", "pid", process_pid_in_own_namespace(f->pid),
+					 "fd", f->fd, "group", text_of(&groups[i].addr), "on",
+					 interface_json(groups[i].ifindex), "only",
+					 filter.head.gf_fmode == MCAST_INCLUDE, "sources", sources));
 	}
 }
 
@@ -233,12 +233,12 @@ static int join(int fd, json_t *g)
 
 static pid_t to_host_pid(const pid_t *pids, json_int_t inner)
 {
-	while (pids && *pids && fds_inner_pid(*pids) != inner)
+	while (pids && *pids && process_pid_in_own_namespace(*pids) != inner)
 		pids++;
 	return pids ? *pids : 0;
 }
 
-int multicast_groups_load(const pid_t *pids, const char *dir)
+int multicast_groups_rejoin(const pid_t *pids, const char *dir)
 {
 	json_t *all, *g;
 	char path[PATH_MAX];
@@ -249,9 +249,9 @@ int multicast_groups_load(const pid_t *pids, const char *dir)
 	all = json_load_file(path, 0, NULL);
 	json_array_foreach(all, i, g)
 	{
-		struct ckpt_fd f = {.pid = to_host_pid(pids, field_int(g, "pid")),
-				    .fd = (int)field_int(g, "fd")};
-		_close_ int fd = f.pid ? fds_duplicate(&f) : -1;
+		struct ckpt_process_fd f = {.pid = to_host_pid(pids, field_int(g, "pid")),
+					    .fd = (int)field_int(g, "fd")};
+		_close_ int fd = f.pid ? fds_dup_from_process(&f) : -1;
 		int failed = fd < 0 ? 0 : join(fd, g);
 
 		err = err ?: failed;

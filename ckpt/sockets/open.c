@@ -17,16 +17,16 @@
 #include "userland/lib/loaders/open_sockets.h"
 
 struct listing {
-	struct ckpt_open *all;
+	struct ckpt_fd_list *all;
 	size_t size;		       /* allocated bytes */
 	const struct fds_set *carried; /* connections exported by ssi_core */
 	pid_t pid, inner;
 	size_t from, to; /* range in `all` of this process's sockets, sorted by fd */
 };
 
-static void put(struct listing *l, const struct ckpt_fd *f)
+static void put(struct listing *l, const struct ckpt_process_fd *f)
 {
-	struct ckpt_open *all = l->all;
+	struct ckpt_fd_list *all = l->all;
 
 	all->fd = grow(all->fd, &l->size, all->n * sizeof(*f), sizeof(*f));
 	all->fd[all->n++] = *f;
@@ -37,21 +37,23 @@ static void list_socket(void *arg, const struct open_socket *s)
 	struct listing *l = arg;
 
 	if (!fds_set_contains(l->carried, l->inner, s->fd))
-		put(l,
-		    &(struct ckpt_fd){
-			    .pid = l->pid, .fd = s->fd, .link = "", .st = fds_socket_stat(s), .socket = *s});
+		put(l, &(struct ckpt_process_fd){.pid = l->pid,
+						 .fd = s->fd,
+						 .link = "",
+						 .st = fds_stat_from_socket_info(s),
+						 .socket = *s});
 }
 
 static int by_number(const void *a, const void *b)
 {
-	const struct ckpt_fd *x = a, *y = b;
+	const struct ckpt_process_fd *x = a, *y = b;
 
 	return (x->fd > y->fd) - (x->fd < y->fd);
 }
 
 static bool is_listed(void *arg, int fd)
 {
-	const struct ckpt_fd key = {.fd = fd};
+	const struct ckpt_process_fd key = {.fd = fd};
 	struct listing *l = arg;
 
 	return fds_set_contains(l->carried, l->inner, fd) ||
@@ -59,17 +61,17 @@ static bool is_listed(void *arg, int fd)
 		bsearch(&key, l->all->fd + l->from, l->to - l->from, sizeof(key), by_number));
 }
 
-static void list_one(void *arg, const struct ckpt_fd *f)
+static void list_one(void *arg, const struct ckpt_process_fd *f)
 {
-	put(arg, &(struct ckpt_fd){.pid = f->pid, .fd = f->fd, .link = "", .st = f->st});
+	put(arg, &(struct ckpt_process_fd){.pid = f->pid, .fd = f->fd, .link = "", .st = f->st});
 }
 
 static void list_process(struct listing *l, pid_t pid)
 {
-	const struct fds_restriction *only = fds_restriction(pid);
+	const struct fds_iteration_filter *only = fds_iteration_filter_get(pid);
 
 	l->pid = pid;
-	l->inner = l->carried->n ? fds_inner_pid(pid) : 0;
+	l->inner = l->carried->n ? process_pid_in_own_namespace(pid) : 0;
 	l->from = l->all->n;
 	if (only)
 		open_sockets_among(pid, only->fd, only->n, list_socket, l);
@@ -79,7 +81,7 @@ static void list_process(struct listing *l, pid_t pid)
 	fds_for_each_except(pid, is_listed, list_one, l);
 }
 
-struct ckpt_open *ckpt_open_sockets_read(const pid_t *pids, const char *dir)
+struct ckpt_fd_list *ckpt_fd_list_read(const pid_t *pids, const char *dir)
 {
 	struct fds_set carried = {0};
 	struct listing l = {.all = calloc(1, sizeof(*l.all)), .carried = &carried};
@@ -94,19 +96,20 @@ struct ckpt_open *ckpt_open_sockets_read(const pid_t *pids, const char *dir)
 	return l.all;
 }
 
-void ckpt_open_sockets_free(struct ckpt_open *all)
+void ckpt_fd_list_free(struct ckpt_fd_list *all)
 {
 	if (all)
 		free(all->fd);
 	free(all);
 }
 
-void open_each(const struct ckpt_open *all, void (*fn)(void *arg, const struct ckpt_fd *f), void *arg)
+void ckpt_fd_list_for_each(const struct ckpt_fd_list *all,
+			   void (*fn)(void *arg, const struct ckpt_process_fd *f), void *arg)
 {
 	int pidfd = -1;
 
 	for (size_t i = 0; i < all->n; i++) {
-		struct ckpt_fd f = all->fd[i];
+		struct ckpt_process_fd f = all->fd[i];
 
 		if (!i || f.pid != all->fd[i - 1].pid) {
 			close_fd(&pidfd);

@@ -251,7 +251,7 @@ static int new_socket(unsigned int kind)
 		      (kind & STREAM ? SOCK_STREAM : SOCK_DGRAM) | SOCK_CLOEXEC, 0);
 }
 
-void ckpt_socket_options_prepare(void)
+void ckpt_socket_options_read_defaults(void)
 {
 	free(saving.record);
 	saving = (struct saving){0};
@@ -280,11 +280,12 @@ static void save(struct saving *s, pid_t pid, int fd, const struct option *o, st
 		.pid = pid, .fd = fd, .level = (uint16_t)o->level, .name = (uint16_t)o->name, .value = v};
 }
 
-static void save_option(struct saving *s, const struct ckpt_fd *f, const struct option *o, struct value v)
+static void save_option(struct saving *s, const struct ckpt_process_fd *f, const struct option *o,
+			struct value v)
 {
 	if (s->pid != f->pid) {
 		s->pid = f->pid;
-		s->inner = fds_inner_pid(f->pid);
+		s->inner = process_pid_in_own_namespace(f->pid);
 	}
 	save(s, s->inner, f->fd, o, v);
 }
@@ -299,23 +300,23 @@ static void save_defaults(struct saving *s)
 }
 
 /* Skips fds that are already known to be of another kind. */
-static bool may_be_of_kind(const struct ckpt_fd *f, unsigned int of)
+static bool may_be_of_kind(const struct ckpt_process_fd *f, unsigned int of)
 {
 	return S_ISSOCK(f->st.st_mode) &&
 	       (!f->socket.family || kind_from_protocol(f->socket.family, f->socket.protocol) & of);
 }
 
-static void save_socket(void *arg, const struct ckpt_fd *f)
+static void save_socket(void *arg, const struct ckpt_process_fd *f)
 {
 	struct saving *s = arg;
-	_close_ int fd = may_be_of_kind(f, s->of) ? fds_duplicate(f) : -1;
+	_close_ int fd = may_be_of_kind(f, s->of) ? fds_dup_from_process(f) : -1;
 	unsigned int kind = fd >= 0 ? kind_of(fd) : 0;
 	const struct value *was = kind & s->of ? fresh_values(kind) : NULL;
 
 	if (!(kind & STREAM) || !f->socket.peer)
 		kind |= IDLE;
 	if (was && kind & DATAGRAM)
-		multicast_groups_add_note(f, fd);
+		multicast_groups_record_socket(f, fd);
 	for (size_t i = 0; i < OPTIONS && was; i++) {
 		struct value v;
 
@@ -328,20 +329,20 @@ static void save_socket(void *arg, const struct ckpt_fd *f)
 	}
 }
 
-static void save_all(const struct ckpt_open *all, unsigned int of)
+static void save_all(const struct ckpt_fd_list *all, unsigned int of)
 {
 	saving.of = of;
-	open_each(all, save_socket, &saving);
+	ckpt_fd_list_for_each(all, save_socket, &saving);
 }
 
-void ckpt_socket_options_read_tcp(const struct ckpt_open *all)
+void ckpt_socket_options_read_tcp(const struct ckpt_fd_list *all)
 {
 	save_defaults(&saving);
 	save_all(all, STREAM);
 	saving.streams = true;
 }
 
-int ckpt_socket_options_save(const struct ckpt_open *all, const char *dir)
+int ckpt_socket_options_save(const struct ckpt_fd_list *all, const char *dir)
 {
 	char path[PATH_MAX];
 	FILE *f;
@@ -371,7 +372,7 @@ static pid_t *inner_pids(const pid_t *pids)
 		n++;
 	inner = calloc(n + 1, sizeof(*inner));
 	for (size_t i = 0; inner && i < n; i++)
-		inner[i] = fds_inner_pid(pids[i]);
+		inner[i] = process_pid_in_own_namespace(pids[i]);
 	return inner;
 }
 
@@ -435,9 +436,9 @@ static void end_port_sharing(int listener)
 }
 
 /* Returns a duplicate of the record's socket, or -1. */
-static int get_socket(const struct ckpt_fd *at)
+static int get_socket(const struct ckpt_process_fd *at)
 {
-	int fd = at->pid ? fds_duplicate(at) : -1;
+	int fd = at->pid ? fds_dup_from_process(at) : -1;
 	unsigned int kind = fd >= 0 ? kind_of(fd) : 0;
 
 	if (kind & LISTENER)
@@ -453,9 +454,9 @@ struct defaults {
 	const struct option *o;
 };
 
-static void load_default(void *arg, const struct ckpt_fd *f)
+static void load_default(void *arg, const struct ckpt_process_fd *f)
 {
-	_close_ int fd = S_ISSOCK(f->st.st_mode) ? fds_duplicate(f) : -1;
+	_close_ int fd = S_ISSOCK(f->st.st_mode) ? fds_dup_from_process(f) : -1;
 	const struct defaults *d = arg;
 
 	if (fd >= 0 && (kind_of(fd) & BASIC) == (unsigned int)d->was->fd)
@@ -463,14 +464,14 @@ static void load_default(void *arg, const struct ckpt_fd *f)
 }
 
 /* If the default differs on this node, applies the source's default to every socket of that kind. */
-static void load_defaults(const struct ckpt_open *all, const struct record *r)
+static void load_defaults(const struct ckpt_fd_list *all, const struct record *r)
 {
 	struct defaults d = {r, r->value.len <= VALUE_MAX ? option_of(r) : NULL};
 	_close_ int fd = d.o ? new_socket((unsigned int)r->fd) : -1;
 	struct value here = fd < 0 ? r->value : value_of(fd, d.o);
 
 	if (!values_equal(&here, &r->value))
-		open_each(all, load_default, &d);
+		ckpt_fd_list_for_each(all, load_default, &d);
 }
 
 /* On a connection that has ended, TCP_MAXSEG reads as the path's segment size, which may be too large to set. */
@@ -485,13 +486,13 @@ static int option_failed(const struct record *r, int err, char error[CKPT_ERROR_
 	return err;
 }
 
-int ckpt_socket_options_load(const struct ckpt_open *all, const pid_t *pids, const char *dir,
-			     char error[CKPT_ERROR_MAX])
+int ckpt_socket_options_restore(const struct ckpt_fd_list *all, const pid_t *pids, const char *dir,
+				char error[CKPT_ERROR_MAX])
 {
 	struct record r, last = {.pid = 0};
 	_free_ pid_t *inner = inner_pids(pids);
 	char path[PATH_MAX];
-	struct ckpt_fd at = {.pid = 0};
+	struct ckpt_process_fd at = {.pid = 0};
 	int fd = -1, err = 0, failed;
 	FILE *f;
 
@@ -518,7 +519,7 @@ int ckpt_socket_options_load(const struct ckpt_open *all, const pid_t *pids, con
 		close(fd);
 	if (f)
 		fclose(f);
-	failed = multicast_groups_load(pids, dir);
+	failed = multicast_groups_rejoin(pids, dir);
 	if (failed && !err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot rejoin a multicast group");
 	return err ?: failed;

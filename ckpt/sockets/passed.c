@@ -19,13 +19,13 @@
 #define FDS_PER_MESSAGE 253 /* the kernel's SCM_MAX_FD */
 #define OTHER_CONTROL	1024
 
-static bool holds_fds(const struct ckpt_fd *f)
+static bool holds_fds(const struct ckpt_process_fd *f)
 {
 	return f->socket.family == AF_UNIX && f->socket.state != TCP_LISTEN &&
-	       f->socket.flags & OPEN_SOCKET_UNREAD && fds_read_fdinfo(f, "scm_fds: %u") > 0;
+	       f->socket.flags & OPEN_SOCKET_UNREAD && fds_read_fdinfo_number(f, "scm_fds: %u") > 0;
 }
 
-bool passed_any(const struct ckpt_open *all)
+bool passed_any(const struct ckpt_fd_list *all)
 {
 	for (size_t i = 0; i < all->n; i++)
 		if (holds_fds(&all->fd[i]))
@@ -36,11 +36,11 @@ bool passed_any(const struct ckpt_open *all)
 /* Repair mode clears SO_REUSEADDR, without which a server could not rebind its port. */
 static void activate(int fd, uint32_t advance_ms)
 {
-	struct ckpt_fd own = {.pid = getpid(), .fd = fd, .st.st_mode = S_IFSOCK};
+	struct ckpt_process_fd own = {.pid = getpid(), .fd = fd, .st.st_mode = S_IFSOCK};
 
 	if (!tcp_repair_is_on(fd))
 		return;
-	ckpt_advance_clock(&(struct ckpt_open){&own, 1}, advance_ms);
+	ckpt_tcp_advance_timestamps(&(struct ckpt_fd_list){&own, 1}, advance_ms);
 	tcp_repair_end(fd, true);
 }
 
@@ -68,9 +68,9 @@ static bool activate_next_message(int sock, uint32_t advance_ms)
 	return n > 0;
 }
 
-static void activate_queue(void *advance_ms, const struct ckpt_fd *f)
+static void activate_queue(void *advance_ms, const struct ckpt_process_fd *f)
 {
-	_close_ int sock = holds_fds(f) ? fds_duplicate(f) : -1;
+	_close_ int sock = holds_fds(f) ? fds_dup_from_process(f) : -1;
 	int offset;
 
 	if (sock < 0)
@@ -82,7 +82,7 @@ static void activate_queue(void *advance_ms, const struct ckpt_fd *f)
 	sockopt_set(sock, SOL_SOCKET, SO_PEEK_OFF, offset);
 }
 
-void passed_activate(const struct ckpt_open *all, uint32_t advance_ms)
+void passed_activate(const struct ckpt_fd_list *all, uint32_t advance_ms)
 {
-	open_each(all, activate_queue, &advance_ms);
+	ckpt_fd_list_for_each(all, activate_queue, &advance_ms);
 }

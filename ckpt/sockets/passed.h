@@ -6,11 +6,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct ckpt_open;
+struct ckpt_fd_list;
 
 /* Returns true if any message holds an fd. */
-bool passed_any(const struct ckpt_open *all);
+bool passed_any(const struct ckpt_fd_list *all);
 /* Advances the timestamp clocks of these connections, and takes them out of repair mode. */
-void passed_activate(const struct ckpt_open *all, uint32_t advance_ms);
+void passed_activate(const struct ckpt_fd_list *all, uint32_t advance_ms);
 
 #endif

@@ -13,13 +13,13 @@
 #define NOBODY	  65534
 #define UNCHANGED (-1L)
 
-const struct peer_identity peer_nobody = {.uid = NOBODY, .gid = NOBODY};
+const struct unix_peer_credentials peer_nobody = {.uid = NOBODY, .gid = NOBODY};
 
-struct peer_identity *peer_identity_read(int sock)
+struct unix_peer_credentials *peercred_read_from_socket(int sock)
 {
 	socklen_t len = sizeof(struct ucred), groups = 0;
 	struct ucred peer = {.uid = (uid_t)-1};
-	struct peer_identity *id;
+	struct unix_peer_credentials *id;
 	struct stat st = {0};
 
 	getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &len);
@@ -30,7 +30,7 @@ struct peer_identity *peer_identity_read(int sock)
 		return NULL;
 	*id = peer.uid == (uid_t)-1
 		      ? peer_nobody
-		      : (struct peer_identity){.pid = peer.pid, .uid = peer.uid, .gid = peer.gid};
+		      : (struct unix_peer_credentials){.pid = peer.pid, .uid = peer.uid, .gid = peer.gid};
 	id->inode = (uint32_t)st.st_ino;
 	if (groups && getsockopt(sock, SOL_SOCKET, SO_PEERGROUPS, id->groups, &groups) == 0)
 		id->n_groups = groups / sizeof(*id->groups);
@@ -38,11 +38,11 @@ struct peer_identity *peer_identity_read(int sock)
 }
 
 /* An ID of -1 would leave root's ID in effect. */
-const struct peer_identity *peer_identity_parse(const void *data, size_t size)
+const struct unix_peer_credentials *peercred_parse(const void *data, size_t size)
 {
-	const struct peer_identity *id = data;
+	const struct unix_peer_credentials *id = data;
 
-	if (size < sizeof(*id) || id->n_groups > NGROUPS_MAX || size < peer_identity_size(id))
+	if (size < sizeof(*id) || id->n_groups > NGROUPS_MAX || size < peercred_record_size(id))
 		return NULL;
 	return id->pid < 0 || id->uid == (uid_t)-1 || id->gid == (gid_t)-1 ? NULL : id;
 }
@@ -58,7 +58,7 @@ static int set_ids(uid_t uid, gid_t gid, const gid_t *groups, size_t n)
 	return 0;
 }
 
-int peer_identity_call(const struct peer_identity *id, int (*fn)(void *arg), void *arg)
+int peercred_run_with_credentials(const struct unix_peer_credentials *id, int (*fn)(void *arg), void *arg)
 {
 	int n = getgroups(0, NULL), result;
 	gid_t gid = getegid(), groups[n + 1];

@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct peer_identity {
+struct unix_peer_credentials {
 	uint32_t inode; /* of the socket that reports this identity, on the source */
 	int32_t pid;	/* in the reader's PID namespace, or 0 */
 	uint32_t uid, gid;
@@ -19,21 +19,21 @@ struct peer_identity {
 };
 
 /* Replaces a missing identity, which cannot be recreated and must not become root's. */
-extern const struct peer_identity peer_nobody;
+extern const struct unix_peer_credentials peer_nobody;
 
-static inline size_t peer_identity_size(const struct peer_identity *id)
+static inline size_t peercred_record_size(const struct unix_peer_credentials *id)
 {
 	return sizeof(*id) + id->n_groups * sizeof(*id->groups);
 }
 
 /* Returns NULL if out of memory. The caller frees the result. A listener reports its own identity. */
-struct peer_identity *peer_identity_read(int sock);
+struct unix_peer_credentials *peercred_read_from_socket(int sock);
 /* Returns the identity at the start of `data`, which must be aligned, or NULL if it is incomplete. */
-const struct peer_identity *peer_identity_parse(const void *data, size_t size);
+const struct unix_peer_credentials *peercred_parse(const void *data, size_t size);
 /*
  * Calls fn with the identity's effective IDs and groups. The caller is root, and keeps root's access to
  * files. Returns the result of fn, or -errno.
  */
-int peer_identity_call(const struct peer_identity *id, int (*fn)(void *arg), void *arg);
+int peercred_run_with_credentials(const struct unix_peer_credentials *id, int (*fn)(void *arg), void *arg);
 
 #endif

@@ -24,7 +24,7 @@ enum { UNIX_BACKLOG = 7, UNIX_SHUTDOWN = 12 }; /* more of enum unix_field */
 
 struct sock {
 	uint32_t inode;
-	struct rpc_reader entry;
+	struct protobuf_reader entry;
 	uint32_t identity; /* as in struct peer_actor */
 	int mark;	   /* 0 if the socket has no job */
 };
@@ -34,7 +34,7 @@ struct planning {
 	unsigned char *files, *identities;
 	struct sock *sock; /* sorted by inode */
 	size_t n, size;
-	struct peer_job *job;
+	struct peercred_restore_job *job;
 	size_t jobs, jobs_size;
 };
 
@@ -47,16 +47,16 @@ static void planning_free(struct planning *p)
 	free(p->job);
 }
 
-static struct peer_plan plan_of(const struct planning *p)
+static struct peercred_restore_plan plan_of(const struct planning *p)
 {
-	return (struct peer_plan){p->job, p->jobs, p->identities};
+	return (struct peercred_restore_plan){p->job, p->jobs, p->identities};
 }
 
 /* ---- reading the images ---- */
 
 static uint64_t field(const struct sock *s, unsigned int number)
 {
-	return criu_read_field(s->entry, number).value;
+	return protobuf_get_field(s->entry, number).value;
 }
 
 /* CRIU describes another program's socket as a listening datagram socket. */
@@ -82,14 +82,14 @@ static struct sock *find(const struct planning *p, uint64_t inode)
 /* Omits the sockets of other programs and the connections that ssi-streams provides. */
 static int read_sockets(struct planning *p)
 {
-	struct rpc_reader all, entry;
+	struct protobuf_reader all, entry;
 	size_t size = 0;
 	int err = criu_image_load(p->dir, CRIU_FILES_NAME, &p->files, &size);
 
-	all = (struct rpc_reader){p->files, p->files + size};
-	err = err ?: criu_image_begin(&all, CRIU_IMAGE_FILES);
+	all = (struct protobuf_reader){p->files, p->files + size};
+	err = err ?: criu_image_check_and_skip_magic(&all, CRIU_IMAGE_FILES);
 	while (!err && criu_image_next_entry(&all, &entry) > 0) {
-		struct sock s = {.entry = criu_read_field(entry, ENTRY_UNIX).bytes,
+		struct sock s = {.entry = protobuf_get_field(entry, ENTRY_UNIX).bytes,
 				 .identity = PEER_IDENTITY_NOBODY};
 
 		if (!s.entry.at || (field(&s, UNIX_USE) && !is_listener(&s)))
@@ -105,12 +105,12 @@ static int read_sockets(struct planning *p)
 
 static int assign_identities(struct planning *p, size_t size)
 {
-	const struct peer_identity *id;
+	const struct unix_peer_credentials *id;
 
-	for (size_t at = 0; at < size; at += peer_identity_size(id)) {
+	for (size_t at = 0; at < size; at += peercred_record_size(id)) {
 		struct sock *s;
 
-		id = peer_identity_parse(p->identities + at, size - at);
+		id = peercred_parse(p->identities + at, size - at);
 		if (!id)
 			return -EPROTO;
 		s = find(p, id->inode);
@@ -125,11 +125,11 @@ static int assign_identities(struct planning *p, size_t size)
 /* Only a live process has this image. A zombie, a thread or one of CRIU's helpers cannot act. */
 static struct peer_actor actor_of(const struct planning *p, const struct sock *s)
 {
-	const struct peer_plan plan = plan_of(p);
+	const struct peercred_restore_plan plan = plan_of(p);
 	struct peer_actor actor = {.identity = s->identity};
 	char image[32];
 
-	actor.pid = peer_plan_identity(&plan, &actor)->pid;
+	actor.pid = peercred_plan_get_credentials(&plan, &actor)->pid;
 	snprintf(image, sizeof(image), "ids-%d.img", actor.pid);
 	actor.restored = faccessat(p->dir, image, F_OK, 0) == 0;
 	return actor;
@@ -138,12 +138,12 @@ static struct peer_actor actor_of(const struct planning *p, const struct sock *s
 /* `second` may be NULL. */
 static int add_job(struct planning *p, enum peer_job_kind kind, struct sock *first, struct sock *second)
 {
-	struct peer_job job = {.kind = kind,
-			       .inode = first->inode,
-			       .argument =
-				       (int)field(first, kind == PEER_LISTENER ? UNIX_BACKLOG : UNIX_TYPE),
-			       .worker = getpid(),
-			       .actor[0] = actor_of(p, first)};
+	struct peercred_restore_job job = {.kind = kind,
+					   .inode = first->inode,
+					   .argument = (int)field(first, kind == PEER_LISTENER ? UNIX_BACKLOG
+											       : UNIX_TYPE),
+					   .worker = getpid(),
+					   .actor[0] = actor_of(p, first)};
 
 	if (kind == PEER_CONNECTION)
 		job.actor[1] = actor_of(p, second);
@@ -159,8 +159,9 @@ static int add_job(struct planning *p, enum peer_job_kind kind, struct sock *fir
 
 static bool same_identity(const struct planning *p, const struct peer_actor *a, const struct peer_actor *b)
 {
-	const struct peer_plan plan = plan_of(p);
-	const struct peer_identity *x = peer_plan_identity(&plan, a), *y = peer_plan_identity(&plan, b);
+	const struct peercred_restore_plan plan = plan_of(p);
+	const struct unix_peer_credentials *x = peercred_plan_get_credentials(&plan, a),
+					   *y = peercred_plan_get_credentials(&plan, b);
 
 	return x->pid == y->pid && x->uid == y->uid && x->gid == y->gid && x->n_groups == y->n_groups &&
 	       memcmp(x->groups, y->groups, x->n_groups * sizeof(*x->groups)) == 0;
@@ -168,7 +169,7 @@ static bool same_identity(const struct planning *p, const struct peer_actor *a, 
 
 static bool has_name(const struct sock *s)
 {
-	struct rpc_reader name = criu_read_field(s->entry, UNIX_NAME).bytes;
+	struct protobuf_reader name = protobuf_get_field(s->entry, UNIX_NAME).bytes;
 
 	return name.at != name.end;
 }
@@ -229,20 +230,21 @@ static int put_jobs(FILE *f, const void *planning)
  * CRIU takes a marked socket for a stream. It binds a stream only if it is not established, and connects one
  * to a closed peer only if it is shut down. The preloaded library skips that shutdown().
  */
-static void put_mark(void *planning, struct rpc_reader all, struct rpc_reader entry, struct criu_rpc *more)
+static void put_mark(void *planning, struct protobuf_reader all, struct protobuf_reader entry,
+		     struct protobuf_writer *more)
 {
 	const struct planning *p = planning;
-	const struct sock *s = find(p, criu_read_field(entry, UNIX_INODE).value);
-	const struct peer_job *job = s && s->mark ? &p->job[PEER_MARK_JOB(s->mark)] : NULL;
+	const struct sock *s = find(p, protobuf_get_field(entry, UNIX_INODE).value);
+	const struct peercred_restore_job *job = s && s->mark ? &p->job[PEER_MARK_JOB(s->mark)] : NULL;
 
 	if (!job)
 		return;
-	rpc_put_int(more, job->kind == PEER_LISTENER ? UNIX_BACKLOG : UNIX_TYPE, (uint64_t)s->mark);
+	protobuf_put_varint(more, job->kind == PEER_LISTENER ? UNIX_BACKLOG : UNIX_TYPE, (uint64_t)s->mark);
 	if (job->kind == PEER_PAIR && job->argument == SOCK_DGRAM)
-		rpc_put_int(more, UNIX_STATE, TCP_CLOSE);
+		protobuf_put_varint(more, UNIX_STATE, TCP_CLOSE);
 	if (job->kind == PEER_CLOSED_PAIR) {
-		rpc_put_int(more, UNIX_STATE, TCP_ESTABLISHED);
-		rpc_put_int(more, UNIX_SHUTDOWN, SHUTDOWN_BOTH);
+		protobuf_put_varint(more, UNIX_STATE, TCP_ESTABLISHED);
+		protobuf_put_varint(more, UNIX_SHUTDOWN, SHUTDOWN_BOTH);
 	}
 }
 
@@ -260,30 +262,30 @@ static pid_t fork_as(pid_t pid)
 	return (pid_t)(child < 0 ? syscall(SYS_clone3, &any, sizeof(any)) : child);
 }
 
-static int act_as(const struct peer_plan *plan, int actor, pid_t pid)
+static int act_as(const struct peercred_restore_plan *plan, int actor, pid_t pid)
 {
 	pid_t child = fork_as(pid);
 	int status = 0;
 
 	if (child == 0)
-		_exit(-peer_plan_execute(plan, actor, pid, false));
+		_exit(-peercred_plan_run_jobs_for_pid(plan, actor, pid, false));
 	if (child < 0 || TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) < 0)
 		return -errno;
 	return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
 }
 
-static bool needs_temporary(const struct peer_job *job, int actor)
+static bool needs_temporary(const struct peercred_restore_job *job, int actor)
 {
-	return peer_job_is_needed(job, actor) && !job->actor[actor].restored;
+	return peercred_job_needs_actor(job, actor) && !job->actor[actor].restored;
 }
 
 /* One process handles all jobs of a PID, when the first of them is reached. */
-static int act_for_absent(const struct peer_plan *plan, int actor)
+static int act_for_absent(const struct peercred_restore_plan *plan, int actor)
 {
 	int err = 0;
 
-	for (const struct peer_job *job = plan->job; !err && job < plan->job + plan->n; job++) {
-		const struct peer_job *first = plan->job;
+	for (const struct peercred_restore_job *job = plan->job; !err && job < plan->job + plan->n; job++) {
+		const struct peercred_restore_job *first = plan->job;
 		pid_t pid = job->actor[actor].pid;
 
 		if (!needs_temporary(job, actor))
@@ -300,13 +302,14 @@ static int act_for_absent(const struct peer_plan *plan, int actor)
 
 static bool all_are_root(const struct planning *p)
 {
-	const struct peer_plan plan = plan_of(p);
+	const struct peercred_restore_plan plan = plan_of(p);
 
 	for (const struct sock *s = p->sock; s < p->sock + p->n; s++) {
 		const struct peer_actor actor = {.identity = s->identity};
 
 		if (s->identity != PEER_IDENTITY_NOBODY &&
-		    (peer_plan_identity(&plan, &actor)->uid || peer_plan_identity(&plan, &actor)->gid))
+		    (peercred_plan_get_credentials(&plan, &actor)->uid ||
+		     peercred_plan_get_credentials(&plan, &actor)->gid))
 			return false;
 	}
 	return true;
@@ -314,7 +317,7 @@ static bool all_are_root(const struct planning *p)
 
 static int prepare(struct planning *p, const char *images, pid_t criu)
 {
-	struct peer_plan plan;
+	struct peercred_restore_plan plan;
 	size_t size = 0;
 	int err = criu_image_load(p->dir, PEERS_FILE, &p->identities, &size);
 
@@ -323,16 +326,18 @@ static int prepare(struct planning *p, const char *images, pid_t criu)
 		return 0;
 	err = err ?: read_sockets(p) ?: assign_identities(p, size) ?: add_jobs(p);
 	/* Without the hooks, CRIU rejects the marks. Its own sockets would show every peer as root. */
-	if (err || !p->jobs || (all_are_root(p) && criu_lacks_library(criu)))
+	if (err || !p->jobs || (all_are_root(p) && criu_is_preload_library_missing(criu)))
 		return err;
 	plan = plan_of(p);
 	err = act_for_absent(&plan, 0) ?: act_for_absent(&plan, 1);
-	err = err ?: criu_image_replace(p->dir, PEER_PLAN_FILE, put_jobs, p);
-	return err ?: criu_files_add(images, &(struct criu_extra_fields){ENTRY_UNIX, put_mark, p});
+	err = err ?: criu_image_replace_file(p->dir, PEER_PLAN_FILE, put_jobs, p);
+	return err
+		       ?: criu_files_img_append_fields(
+				  images, &(struct criu_files_img_extra_fields){ENTRY_UNIX, put_mark, p});
 }
 
 /* The mailboxes stay open until the worker exits. */
-int peer_plan_prepare(const char *images, pid_t criu, char error[CKPT_ERROR_MAX])
+int peercred_plan_build_from_images(const char *images, pid_t criu, char error[CKPT_ERROR_MAX])
 {
 	_cleanup_(planning_free) struct planning p = {
 		.dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};

@@ -31,22 +31,23 @@ static int map_file(int images, const char *name, const void **data, size_t *siz
 	return *data == MAP_FAILED ? -errno : 0;
 }
 
-int peer_plan_map(struct peer_plan *plan, int images)
+int peercred_plan_mmap(struct peercred_restore_plan *plan, int images)
 {
 	const void *jobs = NULL, *identities = NULL;
 	size_t size = 0, unused;
 	int err = map_file(images, PEER_PLAN_FILE, &jobs, &size);
 
-	*plan = (struct peer_plan){0};
+	*plan = (struct peercred_restore_plan){0};
 	if (err)
 		return err == -ENOENT ? 0 : err;
 	err = map_file(images, PEERS_FILE, &identities, &unused);
 	if (!err)
-		*plan = (struct peer_plan){jobs, size / sizeof(*plan->job), identities};
+		*plan = (struct peercred_restore_plan){jobs, size / sizeof(*plan->job), identities};
 	return err;
 }
 
-const struct peer_identity *peer_plan_identity(const struct peer_plan *plan, const struct peer_actor *actor)
+const struct unix_peer_credentials *peercred_plan_get_credentials(const struct peercred_restore_plan *plan,
+								  const struct peer_actor *actor)
 {
 	return actor->identity == PEER_IDENTITY_NOBODY ? &peer_nobody
 						       : (const void *)(plan->identities + actor->identity);
@@ -54,14 +55,14 @@ const struct peer_identity *peer_plan_identity(const struct peer_plan *plan, con
 
 /* ---- the mailbox ---- */
 
-static int open_mailbox(const struct peer_job *job, int end)
+static int open_mailbox(const struct peercred_restore_job *job, int end)
 {
 	_close_ int worker = nested_open_worker(job->worker);
 
 	return worker < 0 ? -1 : pidfd_getfd(worker, job->mailbox[end], 0);
 }
 
-static int send_sockets(const struct peer_job *job, int end, const int *fds, int n)
+static int send_sockets(const struct peercred_restore_job *job, int end, const int *fds, int n)
 {
 	_close_ int mailbox = open_mailbox(job, end);
 	struct msghdr m = {0};
@@ -71,7 +72,7 @@ static int send_sockets(const struct peer_job *job, int end, const int *fds, int
 	return mailbox < 0 || syscall(SYS_sendmsg, mailbox, &m, 0) < 0 ? -errno : 0;
 }
 
-static int receive_sockets(const struct peer_job *job, int end, int flags, int *fds, size_t n)
+static int receive_sockets(const struct peercred_restore_job *job, int end, int flags, int *fds, size_t n)
 {
 	_close_ int mailbox = open_mailbox(job, end);
 	FDPASS_BUFFER(control, 2);
@@ -85,7 +86,7 @@ static int receive_sockets(const struct peer_job *job, int end, int flags, int *
 	return 0;
 }
 
-int peer_job_take(const struct peer_job *job, int ends[2])
+int peercred_job_take_socket_pair(const struct peercred_restore_job *job, int ends[2])
 {
 	return receive_sockets(job, GETS_ENDS, MSG_DONTWAIT, ends, 2);
 }
@@ -150,35 +151,38 @@ static int accept_client(struct making *m)
 	}
 }
 
-static int act(const struct peer_job *job, int actor, const struct peer_identity *id)
+static int act(const struct peercred_restore_job *job, int actor, const struct unix_peer_credentials *id)
 {
 	_cleanup_(making_free) struct making m = {job->argument, -1, {-1, -1}};
 	int err;
 
 	if (job->kind != PEER_CONNECTION)
-		return peer_identity_call(id, make_pair, &m) ?: send_sockets(job, SENDS_ENDS, m.ends, 2);
+		return peercred_run_with_credentials(id, make_pair, &m)
+			       ?: send_sockets(job, SENDS_ENDS, m.ends, 2);
 	if (actor == 0)
-		return peer_identity_call(id, make_listener, &m)
+		return peercred_run_with_credentials(id, make_listener, &m)
 			       ?: send_sockets(job, SENDS_LISTENER, &m.listener, 1);
 	err = receive_sockets(job, GETS_LISTENER, 0, &m.listener, 1);
-	err = err ?: peer_identity_call(id, make_client, &m) ?: accept_client(&m);
+	err = err ?: peercred_run_with_credentials(id, make_client, &m) ?: accept_client(&m);
 	return err ?: send_sockets(job, SENDS_ENDS, m.ends, 2);
 }
 
-bool peer_job_is_needed(const struct peer_job *job, int actor)
+bool peercred_job_needs_actor(const struct peercred_restore_job *job, int actor)
 {
 	return actor == 0 ? job->kind != PEER_LISTENER : job->kind == PEER_CONNECTION;
 }
 
-int peer_plan_execute(const struct peer_plan *plan, int actor, pid_t pid, bool restored)
+int peercred_plan_run_jobs_for_pid(const struct peercred_restore_plan *plan, int actor, pid_t pid,
+				   bool restored)
 {
 	int err = 0;
 
 	for (size_t i = 0; !err && i < plan->n; i++) {
 		const struct peer_actor *a = &plan->job[i].actor[actor];
 
-		if (peer_job_is_needed(&plan->job[i], actor) && a->pid == pid && a->restored == restored)
-			err = act(&plan->job[i], actor, peer_plan_identity(plan, a));
+		if (peercred_job_needs_actor(&plan->job[i], actor) && a->pid == pid &&
+		    a->restored == restored)
+			err = act(&plan->job[i], actor, peercred_plan_get_credentials(plan, a));
 	}
 	return err;
 }

@@ -21,8 +21,8 @@
 #include "ckpt/error.h"
 #include "ckpt/sockets/peer_identity.h"
 
-#define PEERS_FILE     "peer-identities" /* a sequence of struct peer_identity */
-#define PEER_PLAN_FILE "peer-plan"	 /* an array of struct peer_job */
+#define PEERS_FILE     "peer-identities" /* a sequence of struct unix_peer_credentials */
+#define PEER_PLAN_FILE "peer-plan"	 /* an array of struct peercred_restore_job */
 
 /* A mark replaces the type of a connection's end, or the backlog of a listener. */
 #define PEER_MARK_BIT	     (1 << 30)
@@ -38,7 +38,7 @@ enum peer_job_kind {
 	PEER_CONNECTION,  /* the first actor listens, and the second connects and accepts */
 };
 
-struct peer_job {
+struct peercred_restore_job {
 	uint32_t kind;
 	uint32_t inode;	  /* of the first socket, on the source */
 	int32_t argument; /* the value that the mark replaces */
@@ -51,25 +51,27 @@ struct peer_job {
 	} actor[2];
 };
 
-struct peer_plan {
-	const struct peer_job *job;
+struct peercred_restore_plan {
+	const struct peercred_restore_job *job;
 	size_t n;
 	const uint8_t *identities;
 };
 
 /* peer_marks.c. The worker calls this after all other changes to the images. */
-int peer_plan_prepare(const char *images, pid_t criu, char error[CKPT_ERROR_MAX]);
+int peercred_plan_build_from_images(const char *images, pid_t criu, char error[CKPT_ERROR_MAX]);
 
 /* ---- peer_plan.c, which also runs inside CRIU ---- */
 
 /* Maps the files for the rest of the process's life. The plan is empty if there is no PEER_PLAN_FILE. */
-int peer_plan_map(struct peer_plan *plan, int images);
-const struct peer_identity *peer_plan_identity(const struct peer_plan *plan, const struct peer_actor *actor);
+int peercred_plan_mmap(struct peercred_restore_plan *plan, int images);
+const struct unix_peer_credentials *peercred_plan_get_credentials(const struct peercred_restore_plan *plan,
+								  const struct peer_actor *actor);
 /* Returns true if the job needs a call from actor 0 or 1. */
-bool peer_job_is_needed(const struct peer_job *job, int actor);
+bool peercred_job_needs_actor(const struct peercred_restore_job *job, int actor);
 /* Makes the calls of actor 0 or 1 in all jobs in which it has this PID. Actor 1 waits for actor 0. */
-int peer_plan_execute(const struct peer_plan *plan, int actor, pid_t pid, bool restored);
+int peercred_plan_run_jobs_for_pid(const struct peercred_restore_plan *plan, int actor, pid_t pid,
+				   bool restored);
 /* Takes the two ends of a finished job. */
-int peer_job_take(const struct peer_job *job, int ends[2]);
+int peercred_job_take_socket_pair(const struct peercred_restore_job *job, int ends[2]);
 
 #endif

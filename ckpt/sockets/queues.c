@@ -352,7 +352,7 @@ static void save_connections(struct saving *s, int listener)
 	}
 }
 
-void ckpt_socket_queues_drop(bool silent)
+void ckpt_close_held_unaccepted_conns(bool silent)
 {
 	while (n_taken)
 		drop(taken[--n_taken], silent);
@@ -360,7 +360,7 @@ void ckpt_socket_queues_drop(bool silent)
 
 /* ---- entry points ---- */
 
-static void save_socket(void *arg, const struct ckpt_fd *f)
+static void save_socket(void *arg, const struct ckpt_process_fd *f)
 {
 	struct saving *s = arg;
 	_close_ int fd = -1;
@@ -369,7 +369,7 @@ static void save_socket(void *arg, const struct ckpt_fd *f)
 
 	if (!S_ISSOCK(f->st.st_mode) || !holding_take(&s->holding, f->st.st_ino))
 		return;
-	fd = fds_duplicate(f);
+	fd = fds_dup_from_process(f);
 	if (fd < 0 || getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &len) < 0)
 		return;
 	if (type == SOCK_DGRAM)
@@ -390,7 +390,7 @@ static int write_file(const struct records *r, const char *dir, const char *name
 	return fd < 0 || write(fd, r->file, r->len) != (ssize_t)r->len ? -EIO : 0;
 }
 
-int ckpt_socket_queues_save(const struct ckpt_open *all, const char *dir, bool connections,
+int ckpt_socket_queues_save(const struct ckpt_fd_list *all, const char *dir, bool connections,
 			    ckpt_relay_fn *relay)
 {
 	struct saving s = {.connections = connections, .relay = relay};
@@ -402,13 +402,13 @@ int ckpt_socket_queues_save(const struct ckpt_open *all, const char *dir, bool c
 		if (!s.buffer)
 			err = -ENOMEM;
 		else
-			open_each(all, save_socket, &s);
+			ckpt_fd_list_for_each(all, save_socket, &s);
 	}
 	if (!err)
 		err = write_file(&s.all, dir, QUEUED_FILE) ?: write_file(&s.inner, dir, CKPT_INNER_FILE)
 			?: write_file(&s.datagrams, dir, CKPT_DATAGRAMS_FILE);
 	if (err)
-		ckpt_socket_queues_drop(false);
+		ckpt_close_held_unaccepted_conns(false);
 	free(s.buffer);
 	free(s.holding.sock);
 	free(s.all.file);

@@ -16,31 +16,32 @@
 
 static bool is_ordinary(const struct open_socket *is)
 {
-	if (is_tcp(is) && is->state == TCP_CLOSE && is->port) /* it may be a connection that has ended */
+	if (socket_is_tcp(is) && is->state == TCP_CLOSE &&
+	    is->port) /* it may be a connection that has ended */
 		return false;
-	return (is_tcp(is) || is_udp(is)) && !is->error && !(is->flags & ~OPEN_SOCKET_UNREAD);
+	return (socket_is_tcp(is) || socket_is_udp(is)) && !is->error && !(is->flags & ~OPEN_SOCKET_UNREAD);
 }
 
 /* Ordinary IP sockets are omitted, because there may be thousands and no record refers to them. */
-void sockets_add(void *sockets, const struct ckpt_fd *f)
+void app_socket_set_add(void *sockets, const struct ckpt_process_fd *f)
 {
 	const struct open_socket *is = &f->socket;
-	struct sockets *s = sockets;
+	struct app_socket_set *s = sockets;
 
 	if (!is->family || is_ordinary(is))
 		return;
 	s->sock = grow(s->sock, &s->size, s->n * sizeof(*f), sizeof(*f));
-	s->sock[s->n++] = (struct ckpt_fd){.pid = f->pid, .fd = f->fd, .link = "", .socket = *is};
+	s->sock[s->n++] = (struct ckpt_process_fd){.pid = f->pid, .fd = f->fd, .link = "", .socket = *is};
 }
 
 static int by_inode(const void *a, const void *b)
 {
-	const struct ckpt_fd *x = a, *y = b;
+	const struct ckpt_process_fd *x = a, *y = b;
 
 	return (x->socket.inode > y->socket.inode) - (x->socket.inode < y->socket.inode);
 }
 
-void sockets_sort(struct sockets *s)
+void app_socket_set_sort(struct app_socket_set *s)
 {
 	size_t n = 0;
 
@@ -52,14 +53,14 @@ void sockets_sort(struct sockets *s)
 	s->n = n;
 }
 
-const struct ckpt_fd *sockets_find(const struct sockets *s, ino_t inode)
+const struct ckpt_process_fd *app_socket_set_find_by_inode(const struct app_socket_set *s, ino_t inode)
 {
-	const struct ckpt_fd key = {.socket.inode = inode};
+	const struct ckpt_process_fd key = {.socket.inode = inode};
 
 	return s->n ? bsearch(&key, s->sock, s->n, sizeof(key), by_inode) : NULL;
 }
 
-void sockets_free(struct sockets *s)
+void app_socket_set_free(struct app_socket_set *s)
 {
 	free(s->sock);
 	free(s->names);
@@ -68,50 +69,50 @@ void sockets_free(struct sockets *s)
 
 /* ---- writing ---- */
 
-static struct socket_ref ref_of(struct sockets *s, const struct ckpt_fd *f)
+static struct socket_ref ref_of(struct app_socket_set *s, const struct ckpt_process_fd *f)
 {
 	if (!f)
 		return (struct socket_ref){0};
 	if (s->pid != f->pid)
-		s->inner = fds_inner_pid(s->pid = f->pid);
+		s->inner = process_pid_in_own_namespace(s->pid = f->pid);
 	return (struct socket_ref){s->inner, f->fd, (uint32_t)f->socket.inode};
 }
 
-static void put(struct sockets *s, const void *data, size_t len)
+static void put(struct app_socket_set *s, const void *data, size_t len)
 {
 	s->records = grow(s->records, &s->room, s->len, len);
 	memcpy(s->records + s->len, data, len);
 	s->len += len;
 }
 
-size_t record_copy(struct sockets *s, const struct record *r)
+size_t socket_record_begin_from_header(struct app_socket_set *s, const struct socket_state_record *r)
 {
-	struct record empty = *r;
+	struct socket_state_record empty = *r;
 
 	empty.len = 0;
 	put(s, &empty, sizeof(empty));
 	return s->len - sizeof(empty);
 }
 
-size_t socket_record_begin(struct sockets *s, enum record_kind kind, const struct ckpt_fd *f,
-			   const struct ckpt_fd *other)
+size_t socket_record_begin(struct app_socket_set *s, enum record_kind kind, const struct ckpt_process_fd *f,
+			   const struct ckpt_process_fd *other)
 {
-	struct record r = {.kind = kind, .error = f->socket.error};
+	struct socket_state_record r = {.kind = kind, .error = f->socket.error};
 
 	r.socket = ref_of(s, f);
 	r.other = ref_of(s, other);
-	return record_copy(s, &r);
+	return socket_record_begin_from_header(s, &r);
 }
 
-void socket_record_append(struct sockets *s, size_t record, const void *data, size_t len)
+void socket_record_append(struct app_socket_set *s, size_t record, const void *data, size_t len)
 {
-	uint32_t all = (uint32_t)(s->len + len - record - sizeof(struct record));
+	uint32_t all = (uint32_t)(s->len + len - record - sizeof(struct socket_state_record));
 
 	put(s, data, len);
-	memcpy(s->records + record + offsetof(struct record, len), &all, sizeof(all));
+	memcpy(s->records + record + offsetof(struct socket_state_record, len), &all, sizeof(all));
 }
 
-int socket_records_write(const struct sockets *s, const char *dir)
+int socket_records_write(const struct app_socket_set *s, const char *dir)
 {
 	char path[PATH_MAX];
 	_close_ int fd = -1;
@@ -132,7 +133,7 @@ int socket_records_for_each(const char *dir, record_fn *fn, void *arg)
 	_free_ unsigned char *file = NULL;
 	char path[PATH_MAX];
 	size_t size = 0;
-	struct record r;
+	struct socket_state_record r;
 	int err;
 
 	snprintf(path, sizeof(path), "%s/" SOCKET_STATE_FILE, dir);
@@ -161,21 +162,21 @@ static int by_inner(const void *a, const void *b)
 	return (x->inner > y->inner) - (x->inner < y->inner);
 }
 
-struct holders_by_pid record_holders(const pid_t *pids)
+struct ns_to_host_pid_map ns_pid_map_build(const pid_t *pids)
 {
-	struct holders_by_pid h = {0};
+	struct ns_to_host_pid_map h = {0};
 	size_t size = 0;
 
 	for (; pids && *pids; pids++) {
 		h.pair = grow(h.pair, &size, h.n * sizeof(*h.pair), sizeof(*h.pair));
-		h.pair[h.n++] = (struct pid_pair){fds_inner_pid(*pids), *pids};
+		h.pair[h.n++] = (struct pid_pair){process_pid_in_own_namespace(*pids), *pids};
 	}
 	if (h.n)
 		qsort(h.pair, h.n, sizeof(*h.pair), by_inner);
 	return h;
 }
 
-pid_t record_host_pid(const struct holders_by_pid *h, pid_t inner)
+pid_t ns_pid_map_find_host_pid(const struct ns_to_host_pid_map *h, pid_t inner)
 {
 	const struct pid_pair key = {inner, 0};
 	const struct pid_pair *p = h->n && inner ? bsearch(&key, h->pair, h->n, sizeof(key), by_inner) : NULL;
@@ -183,9 +184,9 @@ pid_t record_host_pid(const struct holders_by_pid *h, pid_t inner)
 	return p ? p->host : 0;
 }
 
-int record_open(const struct holders_by_pid *h, struct socket_ref ref)
+int socket_ref_dup_fd(const struct ns_to_host_pid_map *h, struct socket_ref ref)
 {
-	const struct ckpt_fd f = {.pid = record_host_pid(h, ref.pid), .fd = ref.fd};
+	const struct ckpt_process_fd f = {.pid = ns_pid_map_find_host_pid(h, ref.pid), .fd = ref.fd};
 
-	return f.pid ? fds_duplicate(&f) : -ESRCH;
+	return f.pid ? fds_dup_from_process(&f) : -ESRCH;
 }

@@ -10,20 +10,20 @@
  * restore an empty socket. A connection that was reset does not count, because TCP does not guarantee
  * delivery of its data.
  */
-bool check_closed_with_unread(int fd);
+bool tcp_is_closed_with_unread_data(int fd);
 
 /* Returns true if the IP socket is connected, or was until its connection ended. */
-bool check_socket_had_peer(int fd);
+bool socket_was_ever_connected(int fd);
 
 /* blockers.c. Records the refusals and notes for state that the BPF iterator reports. */
-void check_socket_state(struct check *c);
+void migration_check_socket_state(struct migration_check *c);
 
 /*
- * multicast.c; call multicast_groups_read() first. `fd` is our duplicate of a non-TCP socket. check_add_multicast_groups() adds
- * the interfaces that the socket needs to a ckpt_list_needed_files() list.
+ * multicast.c; call multicast_groups_read_node_list() first. `fd` is our duplicate of a non-TCP socket. multicast_add_required_interfaces() adds
+ * the interfaces that the socket needs to a ckpt_list_target_requirements() list.
  */
-void check_multicast(struct check *c, const struct ckpt_fd *f, int fd);
+void migration_check_raw_multicast(struct migration_check *c, const struct ckpt_process_fd *f, int fd);
 
-void check_add_multicast_groups(json_t *files, int fd);
+void multicast_add_required_interfaces(json_t *files, int fd);
 
 #endif

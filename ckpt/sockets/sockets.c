@@ -44,13 +44,13 @@ static bool is_known_tcp(const struct open_socket *s)
 }
 
 /* Returns a duplicate of the fd if it is a TCP socket, and -1 otherwise. */
-static int get_tcp(const struct ckpt_fd *f)
+static int get_tcp(const struct ckpt_process_fd *f)
 {
 	int fd;
 
 	if (!S_ISSOCK(f->st.st_mode) || (f->socket.family && !is_known_tcp(&f->socket)))
 		return -1;
-	fd = fds_duplicate(f);
+	fd = fds_dup_from_process(f);
 	if (fd >= 0 && (f->socket.family || is_tcp(fd)))
 		return fd;
 	if (fd >= 0)
@@ -63,7 +63,7 @@ struct backlog {
 	int waiting;
 };
 
-static void add_backlog(void *arg, const struct ckpt_fd *f)
+static void add_backlog(void *arg, const struct ckpt_process_fd *f)
 {
 	struct backlog *b = arg;
 
@@ -71,12 +71,12 @@ static void add_backlog(void *arg, const struct ckpt_fd *f)
 		b->waiting += (int)holding_take(&b->holding, f->st.st_ino);
 }
 
-int ckpt_count_unaccepted(const pid_t *pids)
+int ckpt_count_unaccepted_connections(const pid_t *pids)
 {
 	struct backlog b = {0};
 
 	if (holding_find(&b.holding, IPPROTO_TCP) == 0 && b.holding.n) {
-		_fds_snapshot_ *snapshot = fds_snapshot(pids);
+		_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
 
 		fds_for_each(pids, add_backlog, &b);
 	}
@@ -100,7 +100,7 @@ static bool has_urgent(int fd)
 	return all != before;
 }
 
-bool check_closed_with_unread(int fd)
+bool tcp_is_closed_with_unread_data(int fd)
 {
 	struct pollfd reset = {.fd = fd};
 	struct tcp_info info;
@@ -111,7 +111,7 @@ bool check_closed_with_unread(int fd)
 }
 
 /* Unlike getpeername(), SO_PEERNAME also reports a former peer. It rejects a buffer that is too large. */
-bool check_socket_had_peer(int fd)
+bool socket_was_ever_connected(int fd)
 {
 	struct sockaddr_in peer;
 	socklen_t len = sizeof(peer);
@@ -129,7 +129,7 @@ static bool is_connection(int state)
 	return state != TCP_LISTEN && state != TCP_CLOSE;
 }
 
-static void add_connection(void *arg, const struct ckpt_fd *f)
+static void add_connection(void *arg, const struct ckpt_process_fd *f)
 {
 	const struct open_socket *s = &f->socket;
 	bool idle = is_known_tcp(s) && is_connection(s->state) && !(s->flags & OPEN_SOCKET_UNREAD);
@@ -144,15 +144,15 @@ static void add_connection(void *arg, const struct ckpt_fd *f)
 		c->n++;
 		c->urgent |= has_urgent(fd);
 	} else {
-		c->unread |= check_closed_with_unread(fd);
+		c->unread |= tcp_is_closed_with_unread_data(fd);
 	}
 }
 
-int ckpt_count_connections(const struct ckpt_open *all, char error[CKPT_ERROR_MAX])
+int ckpt_count_tcp_connections(const struct ckpt_fd_list *all, char error[CKPT_ERROR_MAX])
 {
 	struct connections c = {0};
 
-	open_each(all, add_connection, &c);
+	ckpt_fd_list_for_each(all, add_connection, &c);
 	if (!c.urgent && !c.unread)
 		return c.n;
 	snprintf(error, CKPT_ERROR_MAX, "a %sconnection has %sdata that the program has not read",
@@ -160,7 +160,7 @@ int ckpt_count_connections(const struct ckpt_open *all, char error[CKPT_ERROR_MA
 	return -EBUSY;
 }
 
-static void repair_off(void *arg, const struct ckpt_fd *f)
+static void repair_off(void *arg, const struct ckpt_process_fd *f)
 {
 	_close_ int fd = get_tcp(f);
 
@@ -176,7 +176,7 @@ void ckpt_tcp_repair_disable(const pid_t *pids)
 	fds_for_each(pids, repair_off, NULL);
 }
 
-static void repair_on(void *arg, const struct ckpt_fd *f)
+static void repair_on(void *arg, const struct ckpt_process_fd *f)
 {
 	_close_ int fd = get_tcp(f);
 
@@ -206,7 +206,7 @@ static void recompute_mss(int fd)
  * than the newest it has seen (PAWS). Since Linux 6.7, the lowest bit of the value selects a microsecond
  * clock and must be preserved.
  */
-static void advance_clock(void *arg, const struct ckpt_fd *f)
+static void advance_clock(void *arg, const struct ckpt_process_fd *f)
 {
 	_close_ int fd = get_tcp(f);
 	uint32_t ticks = *(uint32_t *)arg;
@@ -225,9 +225,9 @@ static void advance_clock(void *arg, const struct ckpt_fd *f)
 	setsockopt(fd, IPPROTO_TCP, TCP_TIMESTAMP, &value, sizeof(value));
 }
 
-void ckpt_advance_clock(const struct ckpt_open *all, uint32_t ms)
+void ckpt_tcp_advance_timestamps(const struct ckpt_fd_list *all, uint32_t ms)
 {
-	open_each(all, advance_clock, &ms);
+	ckpt_fd_list_for_each(all, advance_clock, &ms);
 }
 
 struct pipe_count {
@@ -235,7 +235,7 @@ struct pipe_count {
 	int *users;
 };
 
-static void count_pipe(void *arg, const struct ckpt_fd *f)
+static void count_pipe(void *arg, const struct ckpt_process_fd *f)
 {
 	struct pipe_count *c = arg;
 
@@ -244,15 +244,15 @@ static void count_pipe(void *arg, const struct ckpt_fd *f)
 			c->users[i]++;
 }
 
-void ckpt_count_pipe_users(const struct ckpt_open *all, const uint64_t pipes[3], int users[3])
+void ckpt_count_fds_per_pipe(const struct ckpt_fd_list *all, const uint64_t pipes[3], int users[3])
 {
 	struct pipe_count c = {pipes, users};
 
 	memset(users, 0, 3 * sizeof(*users));
-	open_each(all, count_pipe, &c);
+	ckpt_fd_list_for_each(all, count_pipe, &c);
 }
 
-int ckpt_perf_open(void)
+int ckpt_open_warmup_perf_event(void)
 {
 	struct perf_event_attr attr = {
 		.type = PERF_TYPE_SOFTWARE, .size = sizeof(attr), .config = PERF_COUNT_SW_DUMMY};

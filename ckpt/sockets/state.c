@@ -30,7 +30,7 @@ static bool has_file(const char *dir)
 
 static bool consumed; /* the last dump has taken errors out of UDP sockets */
 
-int socket_state_prepare(const char *dir)
+int socket_state_prepare_dump(const char *dir)
 {
 	char path[PATH_MAX];
 	_close_ int fd =
@@ -39,16 +39,16 @@ int socket_state_prepare(const char *dir)
 	return fd < 0 ? -errno : 0;
 }
 
-static int refuse(const struct ckpt_fd *f, const char *reason, char error[CKPT_ERROR_MAX])
+static int refuse(const struct ckpt_process_fd *f, const char *reason, char error[CKPT_ERROR_MAX])
 {
 	snprintf(error, CKPT_ERROR_MAX, "pid %d fd %d: %s", f->pid, f->fd, reason);
 	return -EBUSY;
 }
 
-static int find_blocker(const struct sockets *s, char error[CKPT_ERROR_MAX])
+static int find_blocker(const struct app_socket_set *s, char error[CKPT_ERROR_MAX])
 {
-	for (const struct ckpt_fd *f = s->sock; f < s->sock + s->n; f++) {
-		const struct blocker *b = socket_find_blocker(s, f);
+	for (const struct ckpt_process_fd *f = s->sock; f < s->sock + s->n; f++) {
+		const struct migration_blocker *b = socket_find_migration_blocker(s, f);
 
 		if (b)
 			return refuse(f, b->reason, error);
@@ -56,9 +56,9 @@ static int find_blocker(const struct sockets *s, char error[CKPT_ERROR_MAX])
 	return 0;
 }
 
-static void save_path(struct sockets *s, const struct ckpt_fd *f)
+static void save_path(struct app_socket_set *s, const struct ckpt_process_fd *f)
 {
-	_close_ int fd = fds_duplicate(f);
+	_close_ int fd = fds_dup_from_process(f);
 	char path[PATH_MAX];
 	enum unix_path is = unix_path_find(f->pid, fd, path);
 
@@ -68,32 +68,32 @@ static void save_path(struct sockets *s, const struct ckpt_fd *f)
 }
 
 /* Returns the number of the application's sockets in this socket's accept queue, or -errno. */
-static int save_socket(struct sockets *s, const struct ckpt_fd *f)
+static int save_socket(struct app_socket_set *s, const struct ckpt_process_fd *f)
 {
 	const struct open_socket *is = &f->socket;
 
-	if (is_tcp(is) && is->state == TCP_CLOSE)
-		return tcp_closed_save(s, f);
-	if (is_udp(is) && (is->error || is->flags & OPEN_SOCKET_ERROR_QUEUE)) {
+	if (socket_is_tcp(is) && is->state == TCP_CLOSE)
+		return tcp_closed_socket_save(s, f);
+	if (socket_is_udp(is) && (is->error || is->flags & OPEN_SOCKET_ERROR_QUEUE)) {
 		consumed = true;
-		return udp_error_save(s, f);
+		return udp_pending_errors_save(s, f);
 	}
 	if (is->family != AF_UNIX)
 		return 0;
 	if (unix_socket_owns_path(is))
 		save_path(s, f);
 	if (is->error == ECONNRESET && is->type != SOCK_DGRAM) /* unread data is a blocker */
-		return unix_reset_save(s, f);
+		return unix_pending_reset_save(s, f);
 	if (!(is->flags & OPEN_SOCKET_UNREAD))
 		return 0;
-	return is->state == TCP_LISTEN ? unix_backlog_save(s, f) : unix_senders_save(s, f);
+	return is->state == TCP_LISTEN ? unix_backlog_save(s, f) : unix_message_senders_save(s, f);
 }
 
-static int save_sockets(struct sockets *s, char error[CKPT_ERROR_MAX])
+static int save_sockets(struct app_socket_set *s, char error[CKPT_ERROR_MAX])
 {
 	int outside = 0; /* connections that wait for an outside program to accept them */
 
-	for (const struct ckpt_fd *f = s->sock; f < s->sock + s->n; f++) {
+	for (const struct ckpt_process_fd *f = s->sock; f < s->sock + s->n; f++) {
 		int n = save_socket(s, f);
 
 		if (n < 0)
@@ -113,85 +113,86 @@ static int save_sockets(struct sockets *s, char error[CKPT_ERROR_MAX])
 	return -EBUSY;
 }
 
-int socket_state_save(const struct ckpt_open *all, const char *dir, bool relayed, char error[CKPT_ERROR_MAX])
+int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool relayed,
+		      char error[CKPT_ERROR_MAX])
 {
-	_cleanup_(sockets_free) struct sockets s = {.relayed = relayed};
+	_cleanup_(app_socket_set_free) struct app_socket_set s = {.relayed = relayed};
 	int err;
 
-	unix_backlog_release(false);
-	unix_held_release(false);
+	unix_backlog_close_held_listeners(false);
+	unix_relayed_dgram_release_sockets(false);
 	consumed = false;
-	open_each(all, sockets_add, &s);
-	sockets_sort(&s);
+	ckpt_fd_list_for_each(all, app_socket_set_add, &s);
+	app_socket_set_sort(&s);
 	err = find_blocker(&s, error);
 	if (err)
 		return err;
 	err = save_sockets(&s, error);
-	/* The file is also written after an error, because socket_state_undo() reads it. */
+	/* The file is also written after an error, because socket_state_put_back_errors() reads it. */
 	if (socket_records_write(&s, dir) == 0 || err)
 		return err;
 	snprintf(error, CKPT_ERROR_MAX, "cannot write the socket state to the image directory");
 	return -ENOSPC;
 }
 
-void socket_state_release_source(void)
+void socket_state_drain_source_queues(void)
 {
 	consumed = false;
-	unix_backlog_release(true);
-	unix_held_release(true);
+	unix_backlog_close_held_listeners(true);
+	unix_relayed_dgram_release_sockets(true);
 }
 
 /* ---- restore ---- */
 
-static int restore_record(void *holders, const struct record *r, const uint8_t *data)
+static int restore_record(void *holders, const struct socket_state_record *r, const uint8_t *data)
 {
-	_close_ int fd = record_open(holders, r->socket);
-	_close_ int other = r->other.pid ? record_open(holders, r->other) : -1;
+	_close_ int fd = socket_ref_dup_fd(holders, r->socket);
+	_close_ int other = r->other.pid ? socket_ref_dup_fd(holders, r->other) : -1;
 
 	if (fd < 0)
 		return fd;
 	switch (r->kind) {
 	case RECORD_TCP_ENDS:
 	case RECORD_TCP_ERROR:
-		return tcp_closed_restore(fd, r, data);
+		return tcp_closed_socket_restore(fd, r, data);
 	case RECORD_UDP_ERROR:
-		return udp_error_restore(fd, r, data);
+		return udp_pending_errors_restore(fd, r, data);
 	case RECORD_UNIX_RESET:
-		return unix_reset_restore(fd, r, data);
+		return unix_pending_reset_restore(fd, r, data);
 	case RECORD_UNIX_CLIENT:
-		return unix_client_restore(r, data);
+		return unix_backlog_load_client_creds(r, data);
 	case RECORD_UNIX_WAITING:
 		return unix_backlog_restore(fd, other, r, data);
 	case RECORD_UNIX_SENDER:
-		return unix_sender_restore(holders, fd, other, r, data);
+		return unix_message_sender_restore(holders, fd, other, r, data);
 	case RECORD_UNIX_UNSENT:
-		return unix_unsent_restore(holders, fd, other, r, data);
+		return unix_datagram_resend_from_record(holders, fd, other, r, data);
 	default:
 		return 0;
 	}
 }
 
-static int undo_record(void *holders, const struct record *r, const uint8_t *data)
+static int undo_record(void *holders, const struct socket_state_record *r, const uint8_t *data)
 {
 	return r->kind == RECORD_UDP_ERROR ? restore_record(holders, r, data) : 0;
 }
 
 static int apply(const pid_t *pids, const char *dir, record_fn *fn)
 {
-	struct holders_by_pid h = record_holders(pids);
+	struct ns_to_host_pid_map h = ns_pid_map_build(pids);
 	int err = socket_records_for_each(dir, fn, &h);
 
 	free(h.pair);
 	return err;
 }
 
-int socket_state_undo(const pid_t *pids, const char *dir)
+int socket_state_put_back_errors(const pid_t *pids, const char *dir)
 {
 	bool needed = consumed;
 
 	consumed = false;
-	unix_backlog_release(false);
-	unix_held_release(false);
+	unix_backlog_close_held_listeners(false);
+	unix_relayed_dgram_release_sockets(false);
 	return needed ? apply(pids, dir, undo_record) : 0;
 }
 

@@ -20,29 +20,30 @@
 /* ---- source ---- */
 
 /* Call this before the freeze. The preloaded library tests for the file. */
-int socket_state_prepare(const char *dir);
+int socket_state_prepare_dump(const char *dir);
 /*
  * Call this after CRIU's dump. `relayed` is true if ssi-streams takes over the listening sockets. Returns
  * -EBUSY if a socket has state that cannot be migrated.
  */
-int socket_state_save(const struct ckpt_open *all, const char *dir, bool relayed, char error[CKPT_ERROR_MAX]);
+int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool relayed,
+		      char error[CKPT_ERROR_MAX]);
 /*
  * ssi-streams keeps a datagram socket on the home node, and relays its unread datagrams. That would lose the
  * address of a sender that migrates too. Returns true if the first `n` datagrams, which CRIU has saved, must
- * therefore be restored from the images. socket_state_release_source() then removes them from the socket.
+ * therefore be restored from the images. socket_state_drain_source_queues() then removes them from the socket.
  */
-bool socket_state_takes_datagrams(uint32_t inode, size_t n);
+bool socket_state_claim_saved_datagrams(uint32_t inode, size_t n);
 /* After those calls, returns true if an unread datagram of a relayed socket will lose its sender's address. */
-bool socket_state_loses_senders(void);
+bool socket_state_loses_sender_addresses(void);
 /* After an aborted dump, puts back the errors that saving has consumed. */
-int socket_state_undo(const pid_t *pids, const char *dir);
+int socket_state_put_back_errors(const pid_t *pids, const char *dir);
 /* Once the application runs elsewhere, discards the migrated connections and datagrams, which would also be relayed. */
-void socket_state_release_source(void);
+void socket_state_drain_source_queues(void);
 
 /* ---- target ---- */
 
 /* Patches the images, before their paths are checked. */
-int socket_state_patch(const char *dir);
+int socket_state_patch_criu_images(const char *dir);
 /*
  * CRIU restores no datagrams in a socket that ssi-streams provides. Takes over those of the socket's saved
  * datagrams that the application has sent itself, and sets their iov_base to NULL.

@@ -22,11 +22,11 @@ struct patch {
 struct patches {
 	struct patch *patch; /* sorted by inode */
 	size_t n, size;
-	struct rpc_reader *left; /* the names that the application's sockets no longer have */
+	struct protobuf_reader *left; /* the names that the application's sockets no longer have */
 	size_t n_left, left_size;
 };
 
-static int add_patch(void *arg, const struct record *r, const uint8_t *data)
+static int add_patch(void *arg, const struct socket_state_record *r, const uint8_t *data)
 {
 	struct patch p = {r->kind == RECORD_UNIX_WAITING ? r->other.inode : r->socket.inode, NULL};
 	struct patches *all = arg;
@@ -53,60 +53,62 @@ static int by_inode(const void *a, const void *b)
 	return (x->inode > y->inode) - (x->inode < y->inode);
 }
 
-static const struct patch *patch_of(const struct patches *all, struct rpc_reader sock)
+static const struct patch *patch_of(const struct patches *all, struct protobuf_reader sock)
 {
-	const struct patch key = {(uint32_t)criu_read_field(sock, UNIX_INODE).value,
+	const struct patch key = {(uint32_t)protobuf_get_field(sock, UNIX_INODE).value,
 				  NULL}; /* also for IP sockets */
 
 	return key.inode && all->n ? bsearch(&key, all->patch, all->n, sizeof(key), by_inode) : NULL;
 }
 
-static void list_left_names(struct patches *all, struct rpc_reader entries)
+static void list_left_names(struct patches *all, struct protobuf_reader entries)
 {
-	struct rpc_reader entry;
+	struct protobuf_reader entry;
 
 	all->left = grow(NULL, &all->left_size, 0, all->n * sizeof(*all->left));
 	while (all->n_left < all->n && criu_image_next_entry(&entries, &entry) > 0) {
-		struct rpc_reader sock = criu_read_field(entry, ENTRY_UNIX).bytes;
+		struct protobuf_reader sock = protobuf_get_field(entry, ENTRY_UNIX).bytes;
 		const struct patch *p = patch_of(all, sock);
 
 		if (p && p->path)
-			all->left[all->n_left++] = criu_read_field(sock, UNIX_NAME).bytes;
+			all->left[all->n_left++] = protobuf_get_field(sock, UNIX_NAME).bytes;
 	}
 }
 
-static bool has_left_name(const struct patches *all, struct rpc_reader sock)
+static bool has_left_name(const struct patches *all, struct protobuf_reader sock)
 {
-	struct rpc_reader name = criu_read_field(sock, UNIX_NAME).bytes;
+	struct protobuf_reader name = protobuf_get_field(sock, UNIX_NAME).bytes;
 
-	for (const struct rpc_reader *l = all->left; name.at && l < all->left + all->n_left; l++)
+	for (const struct protobuf_reader *l = all->left; name.at && l < all->left + all->n_left; l++)
 		if (l->end - l->at == name.end - name.at && !memcmp(l->at, name.at, (size_t)(l->end - l->at)))
 			return true;
 	return false;
 }
 
 /* A path that is too long for an address is bound relative to its directory. */
-static void put_path(struct criu_rpc *more, const char *path)
+static void put_path(struct protobuf_writer *more, const char *path)
 {
 	const char *last = strrchr(path, '/') + 1;
 	_free_ char *dir = strndup(path, (size_t)(last - path));
 	bool fits = strlen(path) < sizeof(((struct sockaddr_un *)NULL)->sun_path);
-	struct criu_rpc name = {.len = strlen(fits ? path : last) + 1}; /* CRIU needs the terminating NUL */
+	struct protobuf_writer name = {.len = strlen(fits ? path : last) +
+					      1}; /* CRIU needs the terminating NUL */
 
 	memcpy(name.data, fits ? path : last, name.len);
-	rpc_put_message(more, UNIX_NAME, &name);
-	rpc_put_text(more, UNIX_DIR, fits || !dir ? "/" : dir);
-	rpc_put_int(more, UNIX_DELETED, 0);
+	protobuf_put_nested_message(more, UNIX_NAME, &name);
+	protobuf_put_string(more, UNIX_DIR, fits || !dir ? "/" : dir);
+	protobuf_put_varint(more, UNIX_DELETED, 0);
 }
 
 /* CRIU would unlink the name, although it never binds an accepted connection. */
-static void put_no_name(struct criu_rpc *more)
+static void put_no_name(struct protobuf_writer *more)
 {
-	rpc_put_text(more, UNIX_NAME, "");
-	rpc_put_int(more, UNIX_DELETED, 0);
+	protobuf_put_string(more, UNIX_NAME, "");
+	protobuf_put_varint(more, UNIX_DELETED, 0);
 }
 
-static void patch_socket(void *arg, struct rpc_reader entries, struct rpc_reader sock, struct criu_rpc *more)
+static void patch_socket(void *arg, struct protobuf_reader entries, struct protobuf_reader sock,
+			 struct protobuf_writer *more)
 {
 	struct patches *all = arg;
 	const struct patch *p = patch_of(all, sock);
@@ -116,46 +118,51 @@ static void patch_socket(void *arg, struct rpc_reader entries, struct rpc_reader
 	if (p && p->path) {
 		put_path(more, p->path);
 	} else if (p) {
-		rpc_put_int(more, UNIX_STATE, TCP_CLOSE);
-		rpc_put_int(more, UNIX_PEER, 0);
-		rpc_put_int(more, UNIX_SHUTDOWN, 0);
+		protobuf_put_varint(more, UNIX_STATE, TCP_CLOSE);
+		protobuf_put_varint(more, UNIX_PEER, 0);
+		protobuf_put_varint(more, UNIX_SHUTDOWN, 0);
 		put_no_name(more);
-	} else if (criu_read_field(sock, UNIX_TYPE).value != SOCK_DGRAM &&
-		   criu_read_field(sock, UNIX_STATE).value == TCP_ESTABLISHED && has_left_name(all, sock)) {
+	} else if (protobuf_get_field(sock, UNIX_TYPE).value != SOCK_DGRAM &&
+		   protobuf_get_field(sock, UNIX_STATE).value == TCP_ESTABLISHED &&
+		   has_left_name(all, sock)) {
 		put_no_name(more);
 	}
 }
 
-static bool is_closed_connection(struct rpc_reader sock)
+static bool is_closed_connection(struct protobuf_reader sock)
 {
-	return criu_read_field(sock, INET_STATE).value == TCP_CLOSE &&
-	       criu_read_field(sock, INET_PROTOCOL).value == IPPROTO_TCP &&
-	       criu_read_field(sock, INET_TYPE).value == SOCK_STREAM &&
-	       criu_read_field(sock, INET_PEER).value;
+	return protobuf_get_field(sock, INET_STATE).value == TCP_CLOSE &&
+	       protobuf_get_field(sock, INET_PROTOCOL).value == IPPROTO_TCP &&
+	       protobuf_get_field(sock, INET_TYPE).value == SOCK_STREAM &&
+	       protobuf_get_field(sock, INET_PEER).value;
 }
 
 /*
  * CRIU would bind a closed connection, although this node may lack the address or another program may have the
- * port. It gets its addresses later, from tcp_closed_restore().
+ * port. It gets its addresses later, from tcp_closed_socket_restore().
  */
-static void unbind_closed(void *all, struct rpc_reader entries, struct rpc_reader sock, struct criu_rpc *more)
+static void unbind_closed(void *all, struct protobuf_reader entries, struct protobuf_reader sock,
+			  struct protobuf_writer *more)
 {
 	if (!patch_of(all, sock) && !is_closed_connection(sock))
 		return;
-	rpc_put_int(more, INET_PORT, 0);
-	rpc_put_int(more, INET_PEER, 0);
+	protobuf_put_varint(more, INET_PORT, 0);
+	protobuf_put_varint(more, INET_PEER, 0);
 }
 
-int socket_state_patch(const char *dir)
+int socket_state_patch_criu_images(const char *dir)
 {
 	struct patches all = {0};
 	int err = socket_records_for_each(dir, add_patch, &all);
 
 	if (!err && all.n) {
 		qsort(all.patch, all.n, sizeof(*all.patch), by_inode);
-		err = criu_files_add(dir, &(struct criu_extra_fields){ENTRY_UNIX, patch_socket, &all});
+		err = criu_files_img_append_fields(
+			dir, &(struct criu_files_img_extra_fields){ENTRY_UNIX, patch_socket, &all});
 	}
-	err = err ?: criu_files_add(dir, &(struct criu_extra_fields){ENTRY_INET, unbind_closed, &all});
+	err = err
+		      ?: criu_files_img_append_fields(
+				 dir, &(struct criu_files_img_extra_fields){ENTRY_INET, unbind_closed, &all});
 	while (all.n)
 		free(all.patch[--all.n].path);
 	free(all.patch);

@@ -21,7 +21,7 @@ enum record_kind {
 	RECORD_UNIX_PATH,     /* the path of a socket file that is not at its bound name */
 	RECORD_UNIX_WAITING,  /* a connection in the accept queue of the listener `socket` */
 	RECORD_UNIX_SENDER,   /* the sender of the next unread message */
-	RECORD_UNIX_CLIENT,   /* the struct peer_identity of the next RECORD_UNIX_WAITING */
+	RECORD_UNIX_CLIENT,   /* the struct unix_peer_credentials of the next RECORD_UNIX_WAITING */
 	RECORD_UNIX_UNSENT,   /* written by the target: a datagram that `other` must send */
 	RECORD_TCP_ENDS,      /* the struct flow of a closed connection; it precedes a RECORD_TCP_ERROR */
 };
@@ -32,7 +32,7 @@ struct socket_ref {
 	uint32_t inode; /* on the source */
 };
 
-struct record {
+struct socket_state_record {
 	uint16_t kind;
 	uint16_t error; /* pending errno */
 	uint32_t len;
@@ -40,17 +40,18 @@ struct record {
 	struct socket_ref other; /* the client or the sender */
 };
 
-struct unix_name {
+struct unix_socket_bound_name {
 	socklen_t len;
 	struct sockaddr_un un;
-	const struct ckpt_fd *sock;
+	const struct ckpt_process_fd *sock;
 };
 
 /* The application's sockets, each listed once. */
-struct sockets {
-	struct ckpt_fd *sock; /* sorted by inode */
+struct app_socket_set {
+	struct ckpt_process_fd *sock; /* sorted by inode */
 	size_t n, size;
-	struct unix_name *names; /* the UNIX datagram sockets, sorted by name; listed on first use */
+	struct unix_socket_bound_name
+		*names; /* the UNIX datagram sockets, sorted by name; listed on first use */
 	size_t n_names, names_size;
 	uint8_t *records;
 	size_t len, room;
@@ -58,118 +59,120 @@ struct sockets {
 	pid_t pid, inner; /* cached translation */
 };
 
-void sockets_add(void *sockets, const struct ckpt_fd *f);
-void sockets_sort(struct sockets *s);
-void sockets_free(struct sockets *s);
+void app_socket_set_add(void *sockets, const struct ckpt_process_fd *f);
+void app_socket_set_sort(struct app_socket_set *s);
+void app_socket_set_free(struct app_socket_set *s);
 /* Returns NULL if the socket is not the application's. */
-const struct ckpt_fd *sockets_find(const struct sockets *s, ino_t inode);
+const struct ckpt_process_fd *app_socket_set_find_by_inode(const struct app_socket_set *s, ino_t inode);
 
 /* `f` and `other` are the sockets of the record; `other` may be NULL. socket_record_append() extends the data. */
-size_t socket_record_begin(struct sockets *s, enum record_kind kind, const struct ckpt_fd *f,
-			   const struct ckpt_fd *other);
-void socket_record_append(struct sockets *s, size_t record, const void *data, size_t len);
+size_t socket_record_begin(struct app_socket_set *s, enum record_kind kind, const struct ckpt_process_fd *f,
+			   const struct ckpt_process_fd *other);
+void socket_record_append(struct app_socket_set *s, size_t record, const void *data, size_t len);
 /* Starts a record as a copy of `r`, without its data. */
-size_t record_copy(struct sockets *s, const struct record *r);
-int socket_records_write(const struct sockets *s, const char *dir);
+size_t socket_record_begin_from_header(struct app_socket_set *s, const struct socket_state_record *r);
+int socket_records_write(const struct app_socket_set *s, const char *dir);
 
 /* Calls fn for every record, continuing after errors. Returns the first error. The file may be missing. */
-typedef int record_fn(void *arg, const struct record *r, const uint8_t *data);
+typedef int record_fn(void *arg, const struct socket_state_record *r, const uint8_t *data);
 int socket_records_for_each(const char *dir, record_fn *fn, void *arg);
 
 /* The processes that records refer to. */
-struct holders_by_pid {
+struct ns_to_host_pid_map {
 	struct pid_pair {
 		pid_t inner, host;
 	} *pair; /* sorted; freed by the caller */
 	size_t n;
 };
 
-struct holders_by_pid record_holders(const pid_t *pids);
+struct ns_to_host_pid_map ns_pid_map_build(const pid_t *pids);
 /* Returns 0 if there is no such process. */
-pid_t record_host_pid(const struct holders_by_pid *h, pid_t inner);
+pid_t ns_pid_map_find_host_pid(const struct ns_to_host_pid_map *h, pid_t inner);
 /* Returns a duplicate of the socket, or -errno. */
-int record_open(const struct holders_by_pid *h, struct socket_ref ref);
+int socket_ref_dup_fd(const struct ns_to_host_pid_map *h, struct socket_ref ref);
 
 /* ---- errors.c ---- */
 
 /* Saves the addresses of a TCP connection that has ended, and its pending error. */
-int tcp_closed_save(struct sockets *s, const struct ckpt_fd *f);
-int udp_error_save(struct sockets *s, const struct ckpt_fd *f);
+int tcp_closed_socket_save(struct app_socket_set *s, const struct ckpt_process_fd *f);
+int udp_pending_errors_save(struct app_socket_set *s, const struct ckpt_process_fd *f);
 /* Restores a RECORD_TCP_ENDS or a RECORD_TCP_ERROR. */
-int tcp_closed_restore(int fd, const struct record *r, const uint8_t *data);
-int udp_error_restore(int fd, const struct record *r, const uint8_t *data);
+int tcp_closed_socket_restore(int fd, const struct socket_state_record *r, const uint8_t *data);
+int udp_pending_errors_restore(int fd, const struct socket_state_record *r, const uint8_t *data);
 /* Returns false if the restored socket will report ECONNRESET instead. */
-bool tcp_error_is_exact(int error);
+bool tcp_errno_is_restorable(int error);
 
 /* ---- unix_backlog.c ---- */
 
 /* Returns the number of the application's sockets that wait in this listener's queue, or -errno. */
-int unix_backlog_save(struct sockets *s, const struct ckpt_fd *f);
+int unix_backlog_save(struct app_socket_set *s, const struct ckpt_process_fd *f);
 /* Returns true if unix_backlog_save() can read the queue. */
-bool unix_backlog_is_readable(const struct sockets *s, const struct ckpt_fd *f);
+bool unix_backlog_is_readable(const struct app_socket_set *s, const struct ckpt_process_fd *f);
 /* Closes the listeners that unix_backlog_save() has kept, after removing the saved connections if `drain`. */
-void unix_backlog_release(bool drain);
-int unix_client_restore(const struct record *r, const uint8_t *data);
+void unix_backlog_close_held_listeners(bool drain);
+int unix_backlog_load_client_creds(const struct socket_state_record *r, const uint8_t *data);
 /* `client` is -1 if the client had closed its socket. This changes the IDs of the calling process. */
-int unix_backlog_restore(int listener, int client, const struct record *r, const uint8_t *data);
-int unix_reset_save(struct sockets *s, const struct ckpt_fd *f);
-int unix_reset_restore(int fd, const struct record *r, const uint8_t *data);
+int unix_backlog_restore(int listener, int client, const struct socket_state_record *r, const uint8_t *data);
+int unix_pending_reset_save(struct app_socket_set *s, const struct ckpt_process_fd *f);
+int unix_pending_reset_restore(int fd, const struct socket_state_record *r, const uint8_t *data);
 
 /* The address at which this process reaches a socket. `file` is -1, or an fd that the caller closes. */
-struct unix_address {
+struct unix_reachable_address {
 	struct sockaddr_un un;
 	socklen_t len;
 	int file;
 };
 
-struct unix_address unix_address_of(int fd);
+struct unix_reachable_address unix_get_reachable_address(int fd);
 
 /* ---- unix_senders.c ---- */
 
 /* Returns true if the program receives credentials with this socket's messages. */
-bool unix_passes_credentials(int fd);
+bool unix_socket_has_passcred(int fd);
 /* Returns false if the unread messages cannot be sent again, because their sender is closed or outside. */
-bool unix_senders_are_reachable(const struct sockets *s, const struct ckpt_fd *f, int fd);
+bool unix_messages_can_be_resent(const struct app_socket_set *s, const struct ckpt_process_fd *f, int fd);
 /* Returns true if ssi-streams, and not CRIU, saves the unread messages. */
-bool unix_is_relayed(const struct sockets *s, const struct ckpt_fd *f, int fd);
-int unix_senders_save(struct sockets *s, const struct ckpt_fd *f);
+bool unix_socket_is_relayed(const struct app_socket_set *s, const struct ckpt_process_fd *f, int fd);
+int unix_message_senders_save(struct app_socket_set *s, const struct ckpt_process_fd *f);
 /* `sender` is -1 if it is not one of the application's sockets. */
-int unix_sender_restore(const struct holders_by_pid *h, int fd, int sender, const struct record *r,
-			const uint8_t *data);
+int unix_message_sender_restore(const struct ns_to_host_pid_map *h, int fd, int sender,
+				const struct socket_state_record *r, const uint8_t *data);
 /* Adds a RECORD_UNIX_UNSENT if the RECORD_UNIX_SENDER `r` says that the application sent this datagram. */
-bool unix_unsent_add(struct sockets *s, const struct record *r, const uint8_t *data, struct iovec datagram);
-int unix_unsent_restore(const struct holders_by_pid *h, int fd, int sender, const struct record *r,
-			const uint8_t *data);
+bool unix_datagram_record_for_resend(struct app_socket_set *s, const struct socket_state_record *r,
+				     const uint8_t *data, struct iovec datagram);
+int unix_datagram_resend_from_record(const struct ns_to_host_pid_map *h, int fd, int sender,
+				     const struct socket_state_record *r, const uint8_t *data);
 
 /* ---- unix_held.c ---- */
 
 /* Records which kinds of named senders the unread datagrams of a relayed socket have. */
-void unix_held_add(const struct ckpt_fd *f, bool own, bool foreign);
+void unix_relayed_dgram_note_senders(const struct ckpt_process_fd *f, bool own, bool foreign);
 /* Forgets the sockets, after removing the migrated datagrams from them if `drain`. */
-void unix_held_release(bool drain);
+void unix_relayed_dgram_release_sockets(bool drain);
 
 /* ---- blockers.c ---- */
 
-struct blocker {
+struct migration_blocker {
 	const char *reason, *remedy;
 };
 
 /* Returns the reason why the socket cannot be migrated at this moment, or NULL. */
-const struct blocker *socket_find_blocker(const struct sockets *s, const struct ckpt_fd *f);
+const struct migration_blocker *socket_find_migration_blocker(const struct app_socket_set *s,
+							      const struct ckpt_process_fd *f);
 
-static inline bool is_ip(const struct open_socket *s, int type, int protocol)
+static inline bool socket_is_inet_protocol(const struct open_socket *s, int type, int protocol)
 {
 	return (s->family == AF_INET || s->family == AF_INET6) && s->type == type && s->protocol == protocol;
 }
 
-static inline bool is_tcp(const struct open_socket *s)
+static inline bool socket_is_tcp(const struct open_socket *s)
 {
-	return is_ip(s, SOCK_STREAM, IPPROTO_TCP);
+	return socket_is_inet_protocol(s, SOCK_STREAM, IPPROTO_TCP);
 }
 
-static inline bool is_udp(const struct open_socket *s)
+static inline bool socket_is_udp(const struct open_socket *s)
 {
-	return is_ip(s, SOCK_DGRAM, IPPROTO_UDP);
+	return socket_is_inet_protocol(s, SOCK_DGRAM, IPPROTO_UDP);
 }
 
 /* An accepted connection shares the file of its listener, but does not own it. */

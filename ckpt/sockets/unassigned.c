@@ -11,24 +11,25 @@
 #include "userland/lib/kernel/net/node_address.h"
 #include "userland/lib/util/cleanup.h"
 
-bool address_is_specific(const struct in6_addr *address)
+bool address_is_node_specific(const struct in6_addr *address)
 {
-	return !IN6_IS_ADDR_UNSPECIFIED(address) && !peers_is_loopback(address) &&
+	return !IN6_IS_ADDR_UNSPECIFIED(address) && !inet_address_is_loopback(address) &&
 	       (!IN6_IS_ADDR_V4MAPPED(address) || address->s6_addr32[3]);
 }
 
-bool address_is_optional(const struct open_socket *s)
+bool socket_can_bind_nonlocal_address(const struct open_socket *s)
 {
 	struct in6_addr local;
 
 	if ((s->family != AF_INET && s->family != AF_INET6) ||
-	    (is_tcp(s) && s->state != TCP_LISTEN && s->state != TCP_CLOSE))
+	    (socket_is_tcp(s) && s->state != TCP_LISTEN && s->state != TCP_CLOSE))
 		return false;
 	memcpy(&local, s->local, sizeof(local));
-	return address_is_specific(&local) && (s->flags & OPEN_SOCKET_FREEBIND || node_lacks_address(&local));
+	return address_is_node_specific(&local) &&
+	       (s->flags & OPEN_SOCKET_FREEBIND || node_lacks_address(&local));
 }
 
-int unassigned_addresses_save(const struct ckpt_open *all, const char *dir)
+int unassigned_addresses_save(const struct ckpt_fd_list *all, const char *dir)
 {
 	const struct open_socket *last = NULL; /* thousands of sockets may have the same address */
 	_fclose_ FILE *list = NULL;
@@ -42,7 +43,7 @@ int unassigned_addresses_save(const struct ckpt_open *all, const char *dir)
 		    last->protocol == s->protocol && memcmp(last->local, s->local, sizeof(s->local)) == 0)
 			continue;
 		last = s;
-		if (!address_is_optional(s))
+		if (!socket_can_bind_nonlocal_address(s))
 			continue;
 		list = list ?: fopen(path, "we");
 		if (!list || fwrite(s->local, sizeof(s->local), 1, list) != 1)

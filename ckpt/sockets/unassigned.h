@@ -13,14 +13,14 @@
 /* An array of struct in6_addr, with IPv4 mapped. The file is absent if there are none. */
 #define UNASSIGNED_FILE "unassigned-addresses"
 
-struct ckpt_open;
+struct ckpt_fd_list;
 struct open_socket;
 
 /* Returns false for a wildcard or loopback address, which every node has. */
-bool address_is_specific(const struct in6_addr *address);
+bool address_is_node_specific(const struct in6_addr *address);
 /* Returns true if the socket can be restored on a node that lacks its address. */
-bool address_is_optional(const struct open_socket *s);
+bool socket_can_bind_nonlocal_address(const struct open_socket *s);
 /* Returns 0 or -errno. */
-int unassigned_addresses_save(const struct ckpt_open *all, const char *dir);
+int unassigned_addresses_save(const struct ckpt_fd_list *all, const char *dir);
 
 #endif

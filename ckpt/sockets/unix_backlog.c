@@ -22,9 +22,9 @@
 /* ---- dump ---- */
 
 struct queue {
-	const struct sockets *all;
-	struct sockets *to; /* NULL if the queue is only examined */
-	const struct ckpt_fd *listener;
+	const struct app_socket_set *all;
+	struct app_socket_set *to; /* NULL if the queue is only examined */
+	const struct ckpt_process_fd *listener;
 	unsigned int own;
 	unsigned int drain; /* number of migrated connections at the head of the queue */
 	bool outside;	    /* a connection of an outside program has been seen */
@@ -42,8 +42,8 @@ static size_t n_kept, kept_size;
 static void take_connection(void *arg, const struct waiting_connection *c, const uint8_t *messages)
 {
 	struct queue *q = arg;
-	const struct ckpt_fd *client = sockets_find(q->all, c->client);
-	const struct peer_identity id = {.uid = c->uid, .gid = c->gid, .n_groups = c->groups};
+	const struct ckpt_process_fd *client = app_socket_set_find_by_inode(q->all, c->client);
+	const struct unix_peer_credentials id = {.uid = c->uid, .gid = c->gid, .n_groups = c->groups};
 	size_t record;
 
 	if (c->client && !client) {
@@ -64,7 +64,7 @@ static void take_connection(void *arg, const struct waiting_connection *c, const
 	socket_record_append(q->to, record, messages, c->bytes);
 }
 
-bool unix_backlog_is_readable(const struct sockets *s, const struct ckpt_fd *f)
+bool unix_backlog_is_readable(const struct app_socket_set *s, const struct ckpt_process_fd *f)
 {
 	struct queue q = {.all = s};
 	int err = accept_queue_each(f->pid, f->socket.inode, take_connection, &q);
@@ -72,7 +72,7 @@ bool unix_backlog_is_readable(const struct sockets *s, const struct ckpt_fd *f)
 	return err == -ENOENT || (!err && !q.unreadable); /* a running program may have closed the socket */
 }
 
-int unix_backlog_save(struct sockets *s, const struct ckpt_fd *f)
+int unix_backlog_save(struct app_socket_set *s, const struct ckpt_process_fd *f)
 {
 	struct queue q = {.all = s, .to = s, .listener = f};
 	int err = accept_queue_each(f->pid, f->socket.inode, take_connection, &q);
@@ -81,12 +81,12 @@ int unix_backlog_save(struct sockets *s, const struct ckpt_fd *f)
 		return err ?: -EAGAIN;
 	if (s->relayed && q.drain) {
 		kept = grow(kept, &kept_size, n_kept * sizeof(*kept), sizeof(*kept));
-		kept[n_kept++] = (struct kept){fds_duplicate(f), q.drain};
+		kept[n_kept++] = (struct kept){fds_dup_from_process(f), q.drain};
 	}
 	return (int)q.own;
 }
 
-void unix_backlog_release(bool drain)
+void unix_backlog_close_held_listeners(bool drain)
 {
 	while (n_kept) {
 		struct kept *k = &kept[--n_kept];
@@ -104,9 +104,10 @@ void unix_backlog_release(bool drain)
  * The socket's own path is never used. It is valid only in the application's mount namespace, and its user
  * could replace it with a symlink to a socket of root's. Opening the file needs CAP_NET_ADMIN.
  */
-struct unix_address unix_address_of(int fd)
+struct unix_reachable_address unix_get_reachable_address(int fd)
 {
-	struct unix_address a = {.un.sun_family = AF_UNIX, .len = sizeof(a.un), .file = unix_path_open(fd)};
+	struct unix_reachable_address a = {
+		.un.sun_family = AF_UNIX, .len = sizeof(a.un), .file = unix_path_open(fd)};
 
 	if (a.file >= 0)
 		snprintf(a.un.sun_path, sizeof(a.un.sun_path), "/proc/self/fd/%d", a.file);
@@ -116,16 +117,16 @@ struct unix_address unix_address_of(int fd)
 }
 
 /* The data of a record is not aligned. Returns NULL if it is no identity; the caller frees the result. */
-static struct peer_identity *identity_in(const struct record *r, const uint8_t *data)
+static struct unix_peer_credentials *identity_in(const struct socket_state_record *r, const uint8_t *data)
 {
-	_free_ struct peer_identity *id = malloc(r->len + 1);
+	_free_ struct unix_peer_credentials *id = malloc(r->len + 1);
 
-	return id && peer_identity_parse(memcpy(id, data, r->len), r->len) ? take_ptr(id) : NULL;
+	return id && peercred_parse(memcpy(id, data, r->len), r->len) ? take_ptr(id) : NULL;
 }
 
 struct connecting {
 	int client;
-	struct unix_address to;
+	struct unix_reachable_address to;
 };
 
 static int connect_now(void *connecting)
@@ -135,13 +136,14 @@ static int connect_now(void *connecting)
 	return connect(c->client, (const struct sockaddr *)&c->to.un, c->to.len) < 0 ? -errno : 0;
 }
 
-static int connect_as(int client, int listener, const struct peer_identity *id)
+static int connect_as(int client, int listener, const struct unix_peer_credentials *id)
 {
-	struct connecting c = {client, unix_address_of(listener)}; /* while this process is still root */
+	struct connecting c = {client,
+			       unix_get_reachable_address(listener)}; /* while this process is still root */
 	int flags = fcntl(client, F_GETFL), err;
 
 	fcntl(client, F_SETFL, flags | O_NONBLOCK);
-	err = peer_identity_call(id, connect_now, &c);
+	err = peercred_run_with_credentials(id, connect_now, &c);
 	fcntl(client, F_SETFL, flags);
 	close_fd(&c.to.file);
 	return err;
@@ -175,19 +177,19 @@ static int open_substitute(int listener)
 	return fd;
 }
 
-static struct peer_identity *next_client; /* NULL if an earlier release wrote the records */
+static struct unix_peer_credentials *next_client; /* NULL if an earlier release wrote the records */
 
-int unix_client_restore(const struct record *r, const uint8_t *data)
+int unix_backlog_load_client_creds(const struct socket_state_record *r, const uint8_t *data)
 {
 	free(next_client);
 	next_client = identity_in(r, data);
 	return next_client ? 0 : -EPROTO;
 }
 
-int unix_backlog_restore(int listener, int client, const struct record *r, const uint8_t *data)
+int unix_backlog_restore(int listener, int client, const struct socket_state_record *r, const uint8_t *data)
 {
 	_close_ int substitute = client < 0 ? open_substitute(listener) : -1;
-	_free_ struct peer_identity *id = take_ptr(next_client);
+	_free_ struct unix_peer_credentials *id = take_ptr(next_client);
 	struct waiting_connection c;
 	int err;
 
@@ -198,7 +200,7 @@ int unix_backlog_restore(int listener, int client, const struct record *r, const
 		return -EPROTO;
 	if (client < 0)
 		client = substitute;
-	err = connect_as(client, listener, id ?: &(struct peer_identity){.uid = c.uid, .gid = c.gid});
+	err = connect_as(client, listener, id ?: &(struct unix_peer_credentials){.uid = c.uid, .gid = c.gid});
 	err = err ?: resend(client, &c, data + sizeof(c));
 	if (c.shutdown & WAITING_SHUT_WRITE)
 		shutdown(client, SHUT_WR);
@@ -209,15 +211,15 @@ int unix_backlog_restore(int listener, int client, const struct record *r, const
 
 /* ---- connections that were reset ---- */
 
-int unix_reset_save(struct sockets *s, const struct ckpt_fd *f)
+int unix_pending_reset_save(struct app_socket_set *s, const struct ckpt_process_fd *f)
 {
-	_close_ int fd = fds_duplicate(f);
-	_free_ struct peer_identity *id = fd < 0 ? NULL : peer_identity_read(fd);
+	_close_ int fd = fds_dup_from_process(f);
+	_free_ struct unix_peer_credentials *id = fd < 0 ? NULL : peercred_read_from_socket(fd);
 
 	if (!id)
 		return fd < 0 ? fd : -ENOMEM;
 	socket_record_append(s, socket_record_begin(s, RECORD_UNIX_RESET, f, NULL), id,
-			     peer_identity_size(id));
+			     peercred_record_size(id));
 	return 0;
 }
 
@@ -227,14 +229,14 @@ static int listen_now(void *listener)
 }
 
 /* Closing a listener resets the connections in its queue. An earlier release saved no identity. */
-int unix_reset_restore(int fd, const struct record *r, const uint8_t *data)
+int unix_pending_reset_restore(int fd, const struct socket_state_record *r, const uint8_t *data)
 {
 	static const struct sockaddr any = {.sa_family = AF_UNIX};
 	_close_ int listener = socket(AF_UNIX, sockopt_get(fd, SOL_SOCKET, SO_TYPE) | SOCK_CLOEXEC, 0);
-	_free_ struct peer_identity *peer = identity_in(r, data);
+	_free_ struct unix_peer_credentials *peer = identity_in(r, data);
 
 	if (listener < 0 || bind(listener, &any, sizeof(any.sa_family)) < 0)
 		return -errno;
-	return peer_identity_call(peer ?: &peer_nobody, listen_now, &listener)
+	return peercred_run_with_credentials(peer ?: &peer_nobody, listen_now, &listener)
 		       ?: connect_as(fd, listener, &peer_nobody);
 }

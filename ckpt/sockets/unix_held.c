@@ -20,14 +20,16 @@ static struct queue {
 } *queues;
 static size_t n_queues, queues_size;
 
-void unix_held_add(const struct ckpt_fd *f, bool own, bool foreign)
+void unix_relayed_dgram_note_senders(const struct ckpt_process_fd *f, bool own, bool foreign)
 {
 	queues = grow(queues, &queues_size, n_queues * sizeof(*queues), sizeof(*queues));
-	queues[n_queues++] = (struct queue){
-		.inode = (uint32_t)f->socket.inode, .fd = fds_duplicate(f), .own = own, .foreign = foreign};
+	queues[n_queues++] = (struct queue){.inode = (uint32_t)f->socket.inode,
+					    .fd = fds_dup_from_process(f),
+					    .own = own,
+					    .foreign = foreign};
 }
 
-bool socket_state_takes_datagrams(uint32_t inode, size_t n)
+bool socket_state_claim_saved_datagrams(uint32_t inode, size_t n)
 {
 	for (size_t i = 0; i < n_queues; i++) {
 		struct queue *q = &queues[i];
@@ -41,7 +43,7 @@ bool socket_state_takes_datagrams(uint32_t inode, size_t n)
 	return false;
 }
 
-bool socket_state_loses_senders(void)
+bool socket_state_loses_sender_addresses(void)
 {
 	for (size_t i = 0; i < n_queues; i++)
 		if (queues[i].stays ? queues[i].own : queues[i].foreign)
@@ -49,7 +51,7 @@ bool socket_state_loses_senders(void)
 	return false;
 }
 
-void unix_held_release(bool drain)
+void unix_relayed_dgram_release_sockets(bool drain)
 {
 	while (n_queues) {
 		struct queue *q = &queues[--n_queues];
@@ -63,19 +65,19 @@ void unix_held_release(bool drain)
 /* ---- target ---- */
 
 struct rewriting {
-	struct sockets to;
+	struct app_socket_set to;
 	uint32_t inode;
 	struct iovec *next, *end; /* the datagrams, in the order of the socket's records */
 };
 
-static int rewrite_record(void *rewriting, const struct record *r, const uint8_t *data)
+static int rewrite_record(void *rewriting, const struct socket_state_record *r, const uint8_t *data)
 {
 	struct rewriting *w = rewriting;
 
 	if (r->kind != RECORD_UNIX_SENDER || r->socket.inode != w->inode) {
-		socket_record_append(&w->to, record_copy(&w->to, r), data, r->len);
+		socket_record_append(&w->to, socket_record_begin_from_header(&w->to, r), data, r->len);
 	} else if (w->next < w->end) {
-		if (unix_unsent_add(&w->to, r, data, *w->next))
+		if (unix_datagram_record_for_resend(&w->to, r, data, *w->next))
 			w->next->iov_base = NULL;
 		w->next++;
 	}
@@ -87,6 +89,6 @@ int socket_state_resend_datagrams(const char *dir, uint32_t inode, struct iovec 
 	struct rewriting w = {.inode = inode, .next = datagrams, .end = datagrams + n};
 	int err = socket_records_for_each(dir, rewrite_record, &w) ?: socket_records_write(&w.to, dir);
 
-	sockets_free(&w.to);
+	app_socket_set_free(&w.to);
 	return err;
 }

@@ -30,7 +30,7 @@ struct sent {
 	uint8_t start[START_MAX]; /* identifies a datagram */
 };
 
-bool unix_passes_credentials(int fd)
+bool unix_socket_has_passcred(int fd)
 {
 	return sockopt_get(fd, SOL_SOCKET, SO_PASSCRED) > 0 || sockopt_get(fd, SOL_SOCKET, SO_PASSPIDFD) > 0;
 }
@@ -43,11 +43,11 @@ static bool is_connected(int fd)
 	return getpeername(fd, (struct sockaddr *)&peer, &len) == 0;
 }
 
-static const struct ckpt_fd *own_peer(const struct sockets *s, const struct ckpt_fd *f)
+static const struct ckpt_process_fd *own_peer(const struct app_socket_set *s, const struct ckpt_process_fd *f)
 {
 	ino_t peer;
 
-	return unix_peer(f->socket.inode, &peer) == 0 ? sockets_find(s, peer) : NULL;
+	return unix_peer(f->socket.inode, &peer) == 0 ? app_socket_set_find_by_inode(s, peer) : NULL;
 }
 
 static bool has_address(int fd)
@@ -58,7 +58,7 @@ static bool has_address(int fd)
 	return getsockname(fd, (struct sockaddr *)&own, &len) == 0 && len > sizeof(own.sun_family);
 }
 
-bool unix_senders_are_reachable(const struct sockets *s, const struct ckpt_fd *f, int fd)
+bool unix_messages_can_be_resent(const struct app_socket_set *s, const struct ckpt_process_fd *f, int fd)
 {
 	struct pollfd p = {.fd = fd, .events = POLLRDHUP};
 
@@ -67,7 +67,7 @@ bool unix_senders_are_reachable(const struct sockets *s, const struct ckpt_fd *f
 	return is_connected(fd) ? own_peer(s, f) != NULL : has_address(fd);
 }
 
-bool unix_is_relayed(const struct sockets *s, const struct ckpt_fd *f, int fd)
+bool unix_socket_is_relayed(const struct app_socket_set *s, const struct ckpt_process_fd *f, int fd)
 {
 	return s->relayed && (!is_connected(fd) || !own_peer(s, f));
 }
@@ -76,17 +76,18 @@ bool unix_is_relayed(const struct sockets *s, const struct ckpt_fd *f, int fd)
 
 static int by_name(const void *a, const void *b)
 {
-	const struct unix_name *x = a, *y = b;
+	const struct unix_socket_bound_name *x = a, *y = b;
 
 	return memcmp(&x->un, &y->un, sizeof(x->un)) ?: (int)x->len - (int)y->len;
 }
 
-static void list_names(struct sockets *s)
+static void list_names(struct app_socket_set *s)
 {
-	for (const struct ckpt_fd *f = s->sock; f < s->sock + s->n; f++) {
-		_close_ int fd =
-			f->socket.family == AF_UNIX && f->socket.type == SOCK_DGRAM ? fds_duplicate(f) : -1;
-		struct unix_name n = {.len = sizeof(n.un), .sock = f};
+	for (const struct ckpt_process_fd *f = s->sock; f < s->sock + s->n; f++) {
+		_close_ int fd = f->socket.family == AF_UNIX && f->socket.type == SOCK_DGRAM
+					 ? fds_dup_from_process(f)
+					 : -1;
+		struct unix_socket_bound_name n = {.len = sizeof(n.un), .sock = f};
 
 		if (fd < 0 || getsockname(fd, (struct sockaddr *)&n.un, &n.len) < 0)
 			continue;
@@ -97,9 +98,10 @@ static void list_names(struct sockets *s)
 		qsort(s->names, s->n_names, sizeof(*s->names), by_name);
 }
 
-static const struct ckpt_fd *find_sender(const struct sockets *s, const struct unix_name *from)
+static const struct ckpt_process_fd *find_sender(const struct app_socket_set *s,
+						 const struct unix_socket_bound_name *from)
 {
-	const struct unix_name *n;
+	const struct unix_socket_bound_name *n;
 
 	if (from->len <= sizeof(from->un.sun_family) || !s->n_names)
 		return NULL;
@@ -110,14 +112,14 @@ static const struct ckpt_fd *find_sender(const struct sockets *s, const struct u
 /* Returns the PID in the application's namespace, or 0 for a process in ours. */
 static pid_t inner_sender(pid_t pid)
 {
-	pid_t inner = pid ? fds_inner_pid(pid) : 0;
+	pid_t inner = pid ? process_pid_in_own_namespace(pid) : 0;
 
 	return inner == pid ? 0 : inner;
 }
 
 struct message {
 	struct iovec data;
-	struct unix_name from;
+	struct unix_socket_bound_name from;
 	struct ucred creds;
 	int rights[RIGHTS_MAX];
 	size_t n_rights;
@@ -163,9 +165,10 @@ static size_t start_len(size_t len)
 	return len < START_MAX ? len : START_MAX;
 }
 
-static void save_messages(struct sockets *s, const struct ckpt_fd *f, int fd, struct iovec *iov, bool creds)
+static void save_messages(struct app_socket_set *s, const struct ckpt_process_fd *f, int fd,
+			  struct iovec *iov, bool creds)
 {
-	const struct ckpt_fd *peer = is_connected(fd) ? own_peer(s, f) : NULL;
+	const struct ckpt_process_fd *peer = is_connected(fd) ? own_peer(s, f) : NULL;
 	bool own = false, foreign = false; /* the kinds of named senders */
 
 	if (!peer && !s->names)
@@ -174,7 +177,7 @@ static void save_messages(struct sockets *s, const struct ckpt_fd *f, int fd, st
 		struct message m = {.data = *iov};
 		struct sent sent = {.has_creds = creds};
 		int err = receive(fd, &m, MSG_PEEK);
-		const struct ckpt_fd *sender;
+		const struct ckpt_process_fd *sender;
 
 		close_rights(&m);
 		if (err)
@@ -190,20 +193,20 @@ static void save_messages(struct sockets *s, const struct ckpt_fd *f, int fd, st
 					     sizeof(sent));
 	}
 	if (!peer && s->relayed)
-		unix_held_add(f, own, foreign);
+		unix_relayed_dgram_note_senders(f, own, foreign);
 }
 
-int unix_senders_save(struct sockets *s, const struct ckpt_fd *f)
+int unix_message_senders_save(struct app_socket_set *s, const struct ckpt_process_fd *f)
 {
-	_close_ int fd = fds_duplicate(f);
-	bool creds = unix_passes_credentials(fd);
+	_close_ int fd = fds_dup_from_process(f);
+	bool creds = unix_socket_has_passcred(fd);
 	int offset, passes, bytes = 0;
 	_free_ void *buffer = NULL;
 
 	if (fd < 0)
 		return fd;
 	if ((!creds && (f->socket.type != SOCK_DGRAM || is_connected(fd))) ||
-	    !unix_senders_are_reachable(s, f, fd))
+	    !unix_messages_can_be_resent(s, f, fd))
 		return 0;
 	ioctl(fd, FIONREAD, &bytes); /* for datagrams, only the first one */
 	bytes += MESSAGE_MAX;
@@ -236,7 +239,7 @@ static int send_to(int fd, int sender, struct message *m, const struct ucred *cr
 {
 	char control[CONTROL_MAX] __attribute__((aligned(8))) = {0};
 	struct msghdr h = {.msg_iov = &m->data, .msg_iovlen = 1, .msg_control = control};
-	struct unix_address to = unix_address_of(fd);
+	struct unix_reachable_address to = unix_get_reachable_address(fd);
 	ssize_t n;
 
 	if (sockopt_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM && to.len > sizeof(to.un.sun_family)) {
@@ -296,18 +299,18 @@ static int rotate_all(int fd, int sender, const struct sent *sent)
 	return err;
 }
 
-static struct sent sent_in(const struct holders_by_pid *h, const uint8_t *data)
+static struct sent sent_in(const struct ns_to_host_pid_map *h, const uint8_t *data)
 {
 	struct sent sent;
 
 	memcpy(&sent, data, sizeof(sent));
 	/* The application sees our PID as 0, like that of any outside process. */
-	sent.creds.pid = record_host_pid(h, sent.creds.pid) ?: getpid();
+	sent.creds.pid = ns_pid_map_find_host_pid(h, sent.creds.pid) ?: getpid();
 	return sent;
 }
 
-int unix_sender_restore(const struct holders_by_pid *h, int fd, int sender, const struct record *r,
-			const uint8_t *data)
+int unix_message_sender_restore(const struct ns_to_host_pid_map *h, int fd, int sender,
+				const struct socket_state_record *r, const uint8_t *data)
 {
 	int offset = sockopt_get(fd, SOL_SOCKET, SO_PEEK_OFF),
 	    size = sockopt_get(sender, SOL_SOCKET, SO_SNDBUF);
@@ -330,9 +333,10 @@ int unix_sender_restore(const struct holders_by_pid *h, int fd, int sender, cons
 
 /* ---- datagrams that CRIU does not restore ---- */
 
-bool unix_unsent_add(struct sockets *s, const struct record *r, const uint8_t *data, struct iovec datagram)
+bool unix_datagram_record_for_resend(struct app_socket_set *s, const struct socket_state_record *r,
+				     const uint8_t *data, struct iovec datagram)
 {
-	struct record unsent = *r;
+	struct socket_state_record unsent = *r;
 	struct sent sent;
 	size_t record;
 
@@ -342,14 +346,14 @@ bool unix_unsent_add(struct sockets *s, const struct record *r, const uint8_t *d
 	if (sent.len != datagram.iov_len || memcmp(sent.start, datagram.iov_base, start_len(sent.len)) != 0)
 		return false;
 	unsent.kind = RECORD_UNIX_UNSENT;
-	record = record_copy(s, &unsent);
+	record = socket_record_begin_from_header(s, &unsent);
 	socket_record_append(s, record, &sent, sizeof(sent));
 	socket_record_append(s, record, datagram.iov_base, datagram.iov_len);
 	return true;
 }
 
-int unix_unsent_restore(const struct holders_by_pid *h, int fd, int sender, const struct record *r,
-			const uint8_t *data)
+int unix_datagram_resend_from_record(const struct ns_to_host_pid_map *h, int fd, int sender,
+				     const struct socket_state_record *r, const uint8_t *data)
 {
 	struct message m = {0};
 	struct sent sent;

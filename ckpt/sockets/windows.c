@@ -42,9 +42,9 @@ enum stream_field {
 
 #define NUMBERS_MAX 256 /* maximum size of the header before the queue data */
 
-static uint32_t number(struct rpc_reader stream, enum stream_field field)
+static uint32_t number(struct protobuf_reader stream, enum stream_field field)
 {
-	return (uint32_t)criu_read_field(stream, field).value;
+	return (uint32_t)protobuf_get_field(stream, field).value;
 }
 
 /* Returns true if unread data had shrunk the advertised window to less than two segments. */
@@ -53,10 +53,11 @@ static bool was_closed(int dir, const char *name)
 	_close_ int fd = openat(dir, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	unsigned char head[NUMBERS_MAX];
 	ssize_t n = fd < 0 ? -1 : read(fd, head, sizeof(head));
-	struct rpc_reader file = {head, head + (n < 0 ? 0 : n)}, stream;
+	struct protobuf_reader file = {head, head + (n < 0 ? 0 : n)}, stream;
 	int32_t left;
 
-	if (criu_image_begin(&file, CRIU_IMAGE_STREAM) < 0 || criu_image_next_entry(&file, &stream) <= 0)
+	if (criu_image_check_and_skip_magic(&file, CRIU_IMAGE_STREAM) < 0 ||
+	    criu_image_next_entry(&file, &stream) <= 0)
 		return false;
 	left = (int32_t)(number(stream, STREAM_SINCE) + number(stream, STREAM_WINDOW) -
 			 number(stream, STREAM_NEXT));
@@ -144,11 +145,11 @@ static void send_window_update(int fd)
 	sockopt_set(fd, SOL_SOCKET, SO_PEEK_OFF, peek);
 }
 
-static void update_socket_once(void *arg, const struct ckpt_fd *f)
+static void update_socket_once(void *arg, const struct ckpt_process_fd *f)
 {
 	struct holding *h = arg;
 	const struct holding_sock *is = S_ISSOCK(f->st.st_mode) ? holding_connection(h, f->st.st_ino) : NULL;
-	_close_ int fd = is && is->waiting ? fds_duplicate(f) : -1;
+	_close_ int fd = is && is->waiting ? fds_dup_from_process(f) : -1;
 
 	if (fd < 0)
 		return;

@@ -14,15 +14,15 @@
 
 static unsigned int counter;
 
-void aio_use_counter(unsigned int program_id)
+void aio_set_bpf_counter_program(unsigned int program_id)
 {
 	counter = program_id;
 }
 
 int aio_count_requests(pid_t pid, struct aio_counts *counts)
 {
-	_close_ int program = tasks_open_program(counter);
-	_close_ int list = program < 0 ? -1 : tasks_open_iterator(program, pid);
+	_close_ int program = task_snapshot_open_bpf_program(counter);
+	_close_ int list = program < 0 ? -1 : task_snapshot_open_bpf_iterator(program, pid);
 	struct aio_counts one;
 	ssize_t n;
 

@@ -13,13 +13,13 @@
 #include "bpf/migrate/aio_requests.h"
 #include "ckpt/error.h"
 
-#define AIO_COUNTER_ENV "SSI_AIO_COUNTER" /* pre-dump: the argument for aio_use_counter() */
+#define AIO_COUNTER_ENV "SSI_AIO_COUNTER" /* pre-dump: the argument for aio_set_bpf_counter_program() */
 
 #define AIO_POLL_REASON "a pending poll request of Linux AIO (IOCB_CMD_POLL) cannot be migrated"
 #define AIO_POLL_REMEDY "configure the program to wait with epoll, or restart it on the target node"
 
 /* Call first, with the result of aio_requests_load(). A forked process inherits the choice. */
-void aio_use_counter(unsigned int program_id);
+void aio_set_bpf_counter_program(unsigned int program_id);
 
 /* A `pid` of 0 stands for all processes in the caller's PID namespace. Returns 0 or -errno. */
 int aio_count_requests(pid_t pid, struct aio_counts *counts);

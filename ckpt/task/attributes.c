@@ -21,12 +21,12 @@
 #define NODE_BITS 64
 
 /* Defines a setter that makes one system call. */
-#define SETTER(name, ...)                                                              \
-	static long name(struct remote *r, const struct task_thread *was, __u64 value) \
-	{                                                                              \
-		(void)was;                                                             \
-		(void)value;                                                           \
-		return remote_call(r, __VA_ARGS__);                                    \
+#define SETTER(name, ...)                                                                              \
+	static long name(struct tracee_syscall_context *r, const struct task_thread *was, __u64 value) \
+	{                                                                                              \
+		(void)was;                                                                             \
+		(void)value;                                                                           \
+		return remote_call(r, __VA_ARGS__);                                                    \
 	}
 
 /* The bits of `value` are: disabled, forced, and disabled until exec. */
@@ -61,22 +61,22 @@ SETTER(set_merge_all, SYS_prctl, PRCTL_SET_MEMORY_MERGE, value)
 SETTER(set_mdwe, SYS_prctl, PRCTL_SET_MDWE, value)
 SETTER(set_lock_future, SYS_mlockall, MCL_FUTURE | (value & 2 ? MCL_ONFAULT : 0))
 SETTER(set_policy, SYS_set_mempolicy, was->value[ATTR_POLICY],
-       remote_copy_argument(r, &was->value[ATTR_POLICY_NODES], sizeof(value)), NODE_BITS + 1)
+       tracee_copy_syscall_argument(r, &was->value[ATTR_POLICY_NODES], sizeof(value)), NODE_BITS + 1)
 #ifdef SYS_arch_prctl
 SETTER(set_amx, SYS_arch_prctl, ARCH_REQUEST_FEATURE, FEATURE_AMX)
 #else
 #define set_amx NULL
 #endif
 
-static long set_dump_filter(struct remote *r, const struct task_thread *was, __u64 value)
+static long set_dump_filter(struct tracee_syscall_context *r, const struct task_thread *was, __u64 value)
 {
 	return value_write(value, "/proc/%d/coredump_filter", r->tid);
 }
 
 /* The kernel always allocates the lowest free key, so the unused keys in between are freed afterwards. */
-static long set_pkeys(struct remote *r, const struct task_thread *was, __u64 value)
+static long set_pkeys(struct tracee_syscall_context *r, const struct task_thread *was, __u64 value)
 {
-	long key = remote_save_extended_registers(r);
+	long key = tracee_save_extended_registers(r);
 	__u64 unused = 0;
 
 	while (key >= 0 && key < 63 && value >> (key + 1) && (key = remote_call(r, SYS_pkey_alloc, 0)) >= 0)

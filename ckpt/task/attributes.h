@@ -20,7 +20,7 @@ struct task_attribute_kind {
 	const char *name; /* in messages */
 	enum attribute_rule rule;
 	/* Returns -errno on failure. It is NULL if only CRIU restores the attribute. */
-	long (*set)(struct remote *r, const struct task_thread *was, __u64 value);
+	long (*set)(struct tracee_syscall_context *r, const struct task_thread *was, __u64 value);
 };
 
 extern const struct task_attribute_kind task_attributes[TASK_ATTRIBUTES];

@@ -20,52 +20,55 @@
 #define RESTART_THERE "restart the application on the target node instead"
 
 static const struct {
-	void (*record)(struct check *c, pid_t pid, int fd, const char *path, const char *reason,
+	void (*record)(struct migration_check *c, pid_t pid, int fd, const char *path, const char *reason,
 		       const char *remedy);
 	const char *reason, *remedy;
 } traits[TASK_TRAITS] = {
-	[TRAIT_LANDLOCK] = {check_add_refusal, "a Landlock sandbox cannot be migrated",
+	[TRAIT_LANDLOCK] = {migration_check_add_refusal, "a Landlock sandbox cannot be migrated",
 			    "restart the application without --calls all; it then runs without Landlock"},
-	[TRAIT_OWN_FILES] = {check_add_refusal,
+	[TRAIT_OWN_FILES] = {migration_check_add_refusal,
 			     "a thread with its own file descriptor table cannot be migrated",
 			     "wait until the thread has exited, or " RESTART_THERE},
-	[TRAIT_OWN_ROOT] = {check_add_refusal, "a thread with its own root directory cannot be migrated",
+	[TRAIT_OWN_ROOT] = {migration_check_add_refusal,
+			    "a thread with its own root directory cannot be migrated",
 			    "wait until the thread has exited, or " RESTART_THERE},
-	[TRAIT_OWN_NAMESPACES] = {check_add_refusal, "a thread in its own namespace cannot be migrated",
+	[TRAIT_OWN_NAMESPACES] = {migration_check_add_refusal,
+				  "a thread in its own namespace cannot be migrated",
 				  "wait until the thread has exited, or " RESTART_THERE},
 	[TRAIT_SHARED_UNDO] =
-		{check_add_refusal,
+		{migration_check_add_refusal,
 		 "SEM_UNDO adjustments that do not belong to exactly one process (CLONE_SYSVSEM) "
 		 "cannot be migrated",
 		 "make the program use ordinary threads or processes"},
-	[TRAIT_DEADLINE] = {check_add_refusal,
+	[TRAIT_DEADLINE] = {migration_check_add_refusal,
 			    "a thread with the policy SCHED_DEADLINE or SCHED_EXT cannot be migrated",
 			    "change its policy with chrt first"},
-	[TRAIT_CORE_COOKIE] = {check_add_refusal,
+	[TRAIT_CORE_COOKIE] = {migration_check_add_refusal,
 			       "a core scheduling cookie (PR_SCHED_CORE) cannot be migrated", RESTART_THERE},
-	[TRAIT_DISPATCH] = {check_add_refusal,
+	[TRAIT_DISPATCH] = {migration_check_add_refusal,
 			    "system call interception (PR_SET_SYSCALL_USER_DISPATCH) cannot be migrated",
 			    RESTART_THERE},
-	[TRAIT_IO_PORTS] = {check_add_refusal,
+	[TRAIT_IO_PORTS] = {migration_check_add_refusal,
 			    "access to the node's I/O ports (ioperm, iopl) cannot be migrated",
 			    RESTART_THERE},
-	[TRAIT_LDT] = {check_add_refusal, "a local descriptor table (modify_ldt) cannot be migrated",
-		       RESTART_THERE},
+	[TRAIT_LDT] = {migration_check_add_refusal,
+		       "a local descriptor table (modify_ldt) cannot be migrated", RESTART_THERE},
 	/* The program created this keyring and knows its keys by serial numbers, which the kernel chooses. */
-	[TRAIT_OWN_KEYRING] = {check_add_refusal,
+	[TRAIT_OWN_KEYRING] = {migration_check_add_refusal,
 			       "a process or thread keyring (keyrings(7)) cannot be migrated",
 			       "make the program keep its keys in memory or in files; for Kerberos, use a "
 			       "FILE: credential cache"},
-	[TRAIT_SESSION_KEYS] = {check_add_note, "the keys in the session keyring are not migrated",
+	[TRAIT_SESSION_KEYS] = {migration_check_add_note, "the keys in the session keyring are not migrated",
 				"make the program add them again if it needs them"},
 	[TRAIT_EXIT_SIGNAL] =
-		{check_add_note,
+		{migration_check_add_note,
 		 "a child that was created with another exit signal sends SIGCHLD after migration",
 		 "make its parent wait with __WALL"},
-	[TRAIT_SCHED_HINTS] = {check_add_note,
+	[TRAIT_SCHED_HINTS] = {migration_check_add_note,
 			       "time slices and utilization clamps (sched_setattr) are not migrated",
 			       "set them again with chrt or uclampset"},
-	[TRAIT_CPU_TIME] = {check_add_note, "CPU time (clock(), getrusage(), RLIMIT_CPU) restarts from zero",
+	[TRAIT_CPU_TIME] = {migration_check_add_note,
+			    "CPU time (clock(), getrusage(), RLIMIT_CPU) restarts from zero",
 			    "measure intervals with CLOCK_MONOTONIC if the program cannot tolerate that"},
 };
 
@@ -107,15 +110,15 @@ static bool may_lock_any_amount(pid_t pid)
 }
 
 /* After mlockall(MCL_FUTURE), the code and the stacks that CRIU maps into the process are locked too. */
-static void check_lock_limit(struct check *c, pid_t pid)
+static void check_lock_limit(struct migration_check *c, pid_t pid)
 {
-	int64_t needed_kib =
-		procfs_status(pid, "VmLck", 0, 0) + criu_parasite_kib(procfs_status(pid, "Threads", 0, 0));
+	int64_t needed_kib = procfs_status(pid, "VmLck", 0, 0) +
+			     criu_parasite_size_kib(procfs_status(pid, "Threads", 0, 0));
 	struct rlimit limit;
 
 	if (prlimit(pid, RLIMIT_MEMLOCK, NULL, &limit) == 0 && (rlim_t)needed_kib > limit.rlim_cur / 1024 &&
 	    !may_lock_any_amount(pid))
-		check_add_refusal(
+		migration_check_add_refusal(
 			c, pid, -1, "",
 			"this process has reached its limit of locked memory, and CRIU needs to map its "
 			"code into it",
@@ -124,9 +127,9 @@ static void check_lock_limit(struct check *c, pid_t pid)
 
 /* ---- all tasks ---- */
 
-void tasks_check(struct check *c, const struct tasks *all)
+void task_snapshot_check_restorable(struct migration_check *c, const struct task_snapshot *all)
 {
-	const __u32 landlock = tasks_find_landlock();
+	const __u32 landlock = task_probe_landlock_domain_bit();
 	__s32 last_keyring = 0;
 	__u32 seen = 0;
 
@@ -145,5 +148,5 @@ void tasks_check(struct check *c, const struct tasks *all)
 		if (t->tid == t->pid && t->value[ATTR_LOCK_FUTURE])
 			check_lock_limit(c, t->outer_pid);
 	}
-	tasks_check_locks(c, all);
+	task_snapshot_check_file_locks(c, all);
 }

@@ -18,18 +18,18 @@ enum creds_field { CREDS_PERMITTED = 10, CREDS_EFFECTIVE = 11, CREDS_PROFILE = 1
 /* A set is a repeated field of two words. */
 static void put_set(FILE *to, enum creds_field field, __u64 set)
 {
-	criu_put_int(to, field, (uint32_t)set);
-	criu_put_int(to, field, set >> 32);
+	protobuf_write_varint_to_file(to, field, (uint32_t)set);
+	protobuf_write_varint_to_file(to, field, set >> 32);
 }
 
 /* Returns the new message, which the caller frees. */
-static char *with_sets(struct rpc_reader creds, const struct task_thread *thread, size_t *len)
+static char *with_sets(struct protobuf_reader creds, const struct task_thread *thread, size_t *len)
 {
 	char *text = NULL;
 	FILE *to = must(open_memstream(&text, len));
-	struct rpc_field f;
+	struct protobuf_field f;
 
-	for (const unsigned char *at = creds.at; rpc_next_field(&creds, &f) > 0; at = creds.at)
+	for (const unsigned char *at = creds.at; protobuf_decode_next_field(&creds, &f) > 0; at = creds.at)
 		if (f.number != CREDS_PERMITTED && f.number != CREDS_EFFECTIVE)
 			fwrite(at, (size_t)(creds.at - at), 1, to);
 	put_set(to, CREDS_PERMITTED, thread->value[ATTR_CAP_PERMITTED]);
@@ -38,35 +38,35 @@ static char *with_sets(struct rpc_reader creds, const struct task_thread *thread
 }
 
 /* `saved` is loaded for the first confined thread. The comparison after the restore reports a thread that is skipped. */
-static int patch_core(int dir, const char *name, pid_t tid, struct tasks *saved)
+static int patch_core(int dir, const char *name, pid_t tid, struct task_snapshot *saved)
 {
 	_free_ unsigned char *data = NULL;
 	_free_ char *creds = NULL, *thread = NULL, *whole = NULL;
-	struct rpc_reader core, old_thread, old_creds;
+	struct protobuf_reader core, old_thread, old_creds;
 	const struct task_thread *was;
 	size_t len = 0;
 	int err = criu_image_load_single_entry(dir, name, CRIU_IMAGE_CORE, &data, &core);
 
 	if (err)
 		return err;
-	old_thread = criu_read_field(core, CORE_THREAD).bytes;
-	old_creds = criu_read_field(old_thread, THREAD_CREDS).bytes;
-	if (!criu_read_field(old_creds, CREDS_PROFILE).number)
+	old_thread = protobuf_get_field(core, CORE_THREAD).bytes;
+	old_creds = protobuf_get_field(old_thread, THREAD_CREDS).bytes;
+	if (!protobuf_get_field(old_creds, CREDS_PROFILE).number)
 		return 0;
-	err = saved->threads ? 0 : tasks_load(saved, dir);
-	was = err ? NULL : tasks_find(saved, tid);
+	err = saved->threads ? 0 : task_snapshot_load_from_images(saved, dir);
+	was = err ? NULL : task_snapshot_find_thread(saved, tid);
 	if (!was || was->value[ATTR_CAP_PERMITTED] == TASK_UNKNOWN ||
 	    was->value[ATTR_CAP_EFFECTIVE] == TASK_UNKNOWN)
 		return err;
 	creds = with_sets(old_creds, was, &len);
 	if (len == (size_t)(old_creds.end - old_creds.at) && !memcmp(creds, old_creds.at, len))
 		return 0; /* readdir() may list a replaced image again */
-	thread = must(criu_replace_field(old_thread, THREAD_CREDS, creds, len, &len));
-	whole = must(criu_replace_field(core, CORE_THREAD, thread, len, &len));
+	thread = must(protobuf_copy_replacing_field(old_thread, THREAD_CREDS, creds, len, &len));
+	whole = must(protobuf_copy_replacing_field(core, CORE_THREAD, thread, len, &len));
 	return criu_image_replace_single_entry(dir, name, CRIU_IMAGE_CORE, whole, len);
 }
 
-int ckpt_capabilities_patch(const char *images)
+int ckpt_tasks_patch_apparmor_caps(const char *images)
 {
 	_tasks_ saved = {0};
 	int err = 0, tid;

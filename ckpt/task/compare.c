@@ -9,7 +9,7 @@
 #define VDSO_DATA_MAX (32 << 10)
 
 /* The target may have split the range into several mappings. */
-__u32 task_range_missing_flags(const struct task_range *was, const struct tasks *is)
+__u32 task_vma_missing_flags(const struct task_range *was, const struct task_snapshot *is)
 {
 	const __u32 all = was->flags | (was->pkey ? RANGE_LACKS_PKEY : 0) |
 			  (was->policy ? RANGE_LACKS_POLICY : 0);
@@ -17,7 +17,7 @@ __u32 task_range_missing_flags(const struct task_range *was, const struct tasks 
 	__u32 lacks = 0;
 
 	for (__u64 at = was->start; at < was->end; at = part->end) {
-		part = tasks_range_at(is, was->pid, at);
+		part = task_snapshot_find_memory_range(is, was->pid, at);
 		if (!part)
 			return all;
 		lacks |= ~part->flags & ~(RANGE_LACKS_PKEY | RANGE_LACKS_POLICY);
@@ -33,14 +33,16 @@ __u32 task_range_missing_flags(const struct task_range *was, const struct tasks 
  * On a kernel with a different vDSO, CRIU leaves an ordinary mapping in place of the vDSO's data. Back on the
  * first kernel, it becomes a special mapping again, which has no range.
  */
-static bool may_be_vdso_data(const struct task_range *was, const struct tasks *is)
+static bool may_be_vdso_data(const struct task_range *was, const struct task_snapshot *is)
 {
 	return was->protection == PROT_READ && was->flags & RANGE_DONT_DUMP &&
-	       was->end - was->start <= VDSO_DATA_MAX && !tasks_range_at(is, was->pid, was->start);
+	       was->end - was->start <= VDSO_DATA_MAX &&
+	       !task_snapshot_find_memory_range(is, was->pid, was->start);
 }
 
 /* The other properties of a range affect only performance, and the target's kernel may lack them. */
-static int compare_range(const struct task_range *was, const struct tasks *is, char error[CKPT_ERROR_MAX])
+static int compare_range(const struct task_range *was, const struct task_snapshot *is,
+			 char error[CKPT_ERROR_MAX])
 {
 	static const struct {
 		__u32 flag;
@@ -52,7 +54,7 @@ static int compare_range(const struct task_range *was, const struct tasks *is, c
 			{RANGE_DONT_DUMP, "MADV_DONTDUMP"},
 			{RANGE_LACKS_PKEY, "protection key"},
 			{RANGE_FLOCK, "file lock"}};
-	__u32 lacks = task_range_missing_flags(was, is) & ~(may_be_vdso_data(was, is) ? RANGE_DONT_DUMP : 0);
+	__u32 lacks = task_vma_missing_flags(was, is) & ~(may_be_vdso_data(was, is) ? RANGE_DONT_DUMP : 0);
 
 	for (size_t i = 0; i < sizeof(required) / sizeof(required[0]); i++) {
 		if (!(lacks & required[i].flag))
@@ -83,12 +85,14 @@ static int compare_thread(const struct task_thread *was, const struct task_threa
 	return 0;
 }
 
-int tasks_compare(const struct tasks *was, const struct tasks *is, char error[CKPT_ERROR_MAX])
+int tasks_verify_restored_state(const struct task_snapshot *was, const struct task_snapshot *is,
+				char error[CKPT_ERROR_MAX])
 {
 	int err = 0;
 
 	for (size_t i = 0; !err && i < was->threads; i++)
-		err = compare_thread(&was->thread[i], tasks_find(is, was->thread[i].tid), error);
+		err = compare_thread(&was->thread[i], task_snapshot_find_thread(is, was->thread[i].tid),
+				     error);
 	for (size_t i = 0; !err && i < was->ranges; i++)
 		err = compare_range(&was->range[i], is, error);
 	if (err || was->undos == is->undos)

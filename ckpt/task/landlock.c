@@ -23,8 +23,8 @@ static __u32 own_words(void)
 	struct task_readers readers;
 	_tasks_ self = {0};
 
-	if (task_readers_load(&readers) < 0 || tasks_read(&self, readers.threads, getpid()) < 0 ||
-	    !self.threads)
+	if (task_readers_load(&readers) < 0 ||
+	    task_snapshot_read_from_kernel(&self, readers.threads, getpid()) < 0 || !self.threads)
 		return 0;
 	return self.thread->security_words;
 }
@@ -56,7 +56,7 @@ static int find_position(void)
 	return WIFEXITED(status) ? WEXITSTATUS(status) : NOT_FOUND;
 }
 
-unsigned int tasks_find_landlock(void)
+unsigned int task_probe_landlock_domain_bit(void)
 {
 	static int position = NOT_FOUND;
 

@@ -13,26 +13,26 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
-static struct task_lock parse_lock(struct rpc_reader entry)
+static struct task_file_lock parse_lock(struct protobuf_reader entry)
 {
 	int64_t value[LOCK_LENGTH + 1] = {0};
-	struct rpc_field f;
+	struct protobuf_field f;
 
-	while (rpc_next_field(&entry, &f) > 0)
+	while (protobuf_decode_next_field(&entry, &f) > 0)
 		if (f.number <= LOCK_LENGTH)
 			value[f.number] = (int64_t)f.value;
-	return (struct task_lock){.pid = (int32_t)value[LOCK_PID],
-				  .fd = (int32_t)value[LOCK_FD],
-				  .kind = (int32_t)value[LOCK_KIND],
-				  .type = (int32_t)value[LOCK_TYPE],
-				  .start = value[LOCK_START],
-				  .length = value[LOCK_LENGTH]};
+	return (struct task_file_lock){.pid = (int32_t)value[LOCK_PID],
+				       .fd = (int32_t)value[LOCK_FD],
+				       .kind = (int32_t)value[LOCK_KIND],
+				       .type = (int32_t)value[LOCK_TYPE],
+				       .start = value[LOCK_START],
+				       .length = value[LOCK_LENGTH]};
 }
 
-int task_locks_load(int images, const char *name, struct task_lock **all, size_t *n)
+int task_file_locks_load_image(int images, const char *name, struct task_file_lock **all, size_t *n)
 {
 	_free_ unsigned char *data = NULL;
-	struct rpc_reader file, entry;
+	struct protobuf_reader file, entry;
 	size_t size = 0, allocated = 0;
 	int err = criu_image_load(images, name, &data, &size);
 
@@ -40,8 +40,8 @@ int task_locks_load(int images, const char *name, struct task_lock **all, size_t
 	*n = 0;
 	if (err || !size)
 		return err == -ENOENT ? 0 : err;
-	file = (struct rpc_reader){data, data + size};
-	err = criu_image_begin(&file, CRIU_IMAGE_LOCKS);
+	file = (struct protobuf_reader){data, data + size};
+	err = criu_image_check_and_skip_magic(&file, CRIU_IMAGE_LOCKS);
 	while (err >= 0 && (err = criu_image_next_entry(&file, &entry)) > 0) {
 		*all = grow(*all, &allocated, *n * sizeof(**all), sizeof(**all));
 		(*all)[(*n)++] = parse_lock(entry);
@@ -49,7 +49,7 @@ int task_locks_load(int images, const char *name, struct task_lock **all, size_t
 	return err;
 }
 
-size_t task_locks_of_fd(const struct task_lock *first, size_t n)
+size_t task_file_locks_count_same_fd(const struct task_file_lock *first, size_t n)
 {
 	size_t count = 1;
 
@@ -58,7 +58,7 @@ size_t task_locks_of_fd(const struct task_lock *first, size_t n)
 	return count;
 }
 
-int task_lock_set(struct remote *r, const struct task_lock *lock, int type)
+int task_file_lock_set(struct tracee_syscall_context *r, const struct task_file_lock *lock, int type)
 {
 	const struct flock range = {.l_type = (short)type, .l_start = lock->start, .l_len = lock->length};
 	const int operation = type == F_UNLCK ? LOCK_UN : type == F_WRLCK ? LOCK_EX : LOCK_SH;
@@ -68,10 +68,10 @@ int task_lock_set(struct remote *r, const struct task_lock *lock, int type)
 	if (lock->kind != LOCK_KIND_POSIX && lock->kind != LOCK_KIND_OFD)
 		return -EOPNOTSUPP;
 	return (int)remote_call(r, SYS_fcntl, lock->fd, lock->kind == LOCK_KIND_OFD ? F_OFD_SETLK : F_SETLK,
-				remote_copy_argument(r, &range, sizeof(range)));
+				tracee_copy_syscall_argument(r, &range, sizeof(range)));
 }
 
-const char *task_lock_path(pid_t pid, const struct task_lock *lock, char path[PATH_MAX])
+const char *task_file_lock_path(pid_t pid, const struct task_file_lock *lock, char path[PATH_MAX])
 {
 	char link[64];
 	ssize_t len;
@@ -82,7 +82,7 @@ const char *task_lock_path(pid_t pid, const struct task_lock *lock, char path[PA
 	return path;
 }
 
-const char *task_lock_error(int err)
+const char *task_file_lock_strerror(int err)
 {
 	return err == -EAGAIN ? "another program has taken it" : strerror(-err);
 }
@@ -91,20 +91,21 @@ const char *task_lock_error(int err)
  * A process loses its POSIX locks on a file when it closes any fd of that file. CRIU restores the locks first, and
  * then opens and closes each mapped file, such as SQLite's -shm file, so those locks are always taken again.
  */
-int tasks_restore_locks(struct remote *r, int images, char error[CKPT_ERROR_MAX])
+int tasks_restore_file_locks(struct tracee_syscall_context *r, int images, char error[CKPT_ERROR_MAX])
 {
 	const bool late = faccessat(images, LOCKS_LATE_FILE, F_OK, 0) == 0;
-	_free_ struct task_lock *all = NULL;
+	_free_ struct task_file_lock *all = NULL;
 	char path[PATH_MAX];
 	size_t n;
-	int err = task_locks_load(images, late ? LOCKS_LATE_FILE : CRIU_LOCKS_NAME, &all, &n);
+	int err = task_file_locks_load_image(images, late ? LOCKS_LATE_FILE : CRIU_LOCKS_NAME, &all, &n);
 
 	for (size_t i = 0; !err && i < n; i++) {
 		if (late || all[i].kind == LOCK_KIND_POSIX)
-			err = remote_select_thread(r, all[i].pid) ?: task_lock_set(r, &all[i], all[i].type);
+			err = tracee_select_thread(r, all[i].pid)
+				      ?: task_file_lock_set(r, &all[i], all[i].type);
 		if (err)
 			snprintf(error, CKPT_ERROR_MAX, "cannot restore the lock on %.800s: %s",
-				 task_lock_path(r->tid, &all[i], path), task_lock_error(err));
+				 task_file_lock_path(r->tid, &all[i], path), task_file_lock_strerror(err));
 	}
 	return err;
 }

@@ -20,7 +20,7 @@
 /* This packet on the RPC socket makes a waiting CRIU release the locks. The reply is an int. */
 #define LOCKS_RELEASE_REQUEST "netssi: release the locks"
 
-struct task_lock {
+struct task_file_lock {
 	int32_t pid, fd; /* as in the images */
 	int32_t kind;	 /* enum lock_kind */
 	int32_t type;	 /* F_RDLCK or F_WRLCK */
@@ -28,13 +28,13 @@ struct task_lock {
 };
 
 /* Reads CRIU's image of locks. The caller frees *all, even on failure. A missing image has no locks. */
-int task_locks_load(int images, const char *name, struct task_lock **all, size_t *n);
+int task_file_locks_load_image(int images, const char *name, struct task_file_lock **all, size_t *n);
 /* Counts the consecutive locks, of at most `n`, that have the same process and fd as the first. */
-size_t task_locks_of_fd(const struct task_lock *first, size_t n);
+size_t task_file_locks_count_same_fd(const struct task_file_lock *first, size_t n);
 /* Sets the lock to `type`, which may be F_UNLCK, in the selected thread. A conflict is -EAGAIN. */
-int task_lock_set(struct remote *r, const struct task_lock *lock, int type);
+int task_file_lock_set(struct tracee_syscall_context *r, const struct task_file_lock *lock, int type);
 /* Returns `path` with the name of the locked file, or with "" if the process has exited. */
-const char *task_lock_path(pid_t pid, const struct task_lock *lock, char path[PATH_MAX]);
-const char *task_lock_error(int err);
+const char *task_file_lock_path(pid_t pid, const struct task_file_lock *lock, char path[PATH_MAX]);
+const char *task_file_lock_strerror(int err);
 
 #endif

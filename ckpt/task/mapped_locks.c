@@ -22,7 +22,7 @@ static bool is_same_file(const struct stat *a, const struct stat *b)
 	return a->st_ino == b->st_ino && a->st_dev == b->st_dev;
 }
 
-static void find_locked_fd(void *arg, const struct ckpt_fd *f)
+static void find_locked_fd(void *arg, const struct ckpt_process_fd *f)
 {
 	struct lock_search *search = arg;
 	_procfs_ struct procfs info = {0};
@@ -46,9 +46,10 @@ static bool has_locked_fd(const pid_t *pids, pid_t likely, struct lock_search se
 }
 
 /* Returns the host PID of the range's process if the range has a file lock, and otherwise 0. */
-static pid_t locked_link(const struct tasks *all, const struct task_range *range, char link[96])
+static pid_t locked_link(const struct task_snapshot *all, const struct task_range *range, char link[96])
 {
-	const struct task_thread *t = range->flags & RANGE_FILE_LOCK ? tasks_find(all, range->pid) : NULL;
+	const struct task_thread *t =
+		range->flags & RANGE_FILE_LOCK ? task_snapshot_find_thread(all, range->pid) : NULL;
 
 	if (t)
 		snprintf(link, 96, "/proc/%d/map_files/%llx-%llx", t->outer_pid, range->start, range->end);
@@ -56,7 +57,8 @@ static pid_t locked_link(const struct tasks *all, const struct task_range *range
 }
 
 /* Each restored mapping would get its own open file, and only the first of those could take the lock. */
-static bool is_mapped_twice(const struct tasks *all, const struct task_range *range, const struct stat *file)
+static bool is_mapped_twice(const struct task_snapshot *all, const struct task_range *range,
+			    const struct stat *file)
 {
 	char link[96];
 	struct stat st;
@@ -68,7 +70,7 @@ static bool is_mapped_twice(const struct tasks *all, const struct task_range *ra
 	return false;
 }
 
-void tasks_classify_locks(struct tasks *all, const pid_t *pids)
+void task_snapshot_classify_file_locks(struct task_snapshot *all, const pid_t *pids)
 {
 	bool by_fd = false;
 	struct stat last = {0};
@@ -95,7 +97,7 @@ void tasks_classify_locks(struct tasks *all, const pid_t *pids)
 	}
 }
 
-void tasks_check_locks(struct check *c, const struct tasks *all)
+void task_snapshot_check_file_locks(struct migration_check *c, const struct task_snapshot *all)
 {
 	char link[96], path[256], last[sizeof(path)] = "";
 
@@ -106,8 +108,8 @@ void tasks_check_locks(struct check *c, const struct tasks *all)
 		if (!pid || readlink(link, path, sizeof(path) - 1) <= 0 || strcmp(path, last) == 0)
 			continue;
 		memcpy(last, path, sizeof(last));
-		check_add_refusal(c, pid, -1, path,
-				  "a lock that only a mapping of this file keeps cannot be migrated",
-				  "make the program keep the file open while it holds the lock");
+		migration_check_add_refusal(
+			c, pid, -1, path, "a lock that only a mapping of this file keeps cannot be migrated",
+			"make the program keep the file open while it holds the lock");
 	}
 }

@@ -25,7 +25,7 @@ static void keep_error(int *err, long result)
 }
 
 /* Before Linux 6.11, a mapping can be found only by reading all those before it. */
-static long file_offset(const struct remote *r, const struct task_range *range)
+static long file_offset(const struct tracee_syscall_context *r, const struct task_range *range)
 {
 	_procfs_ struct procfs maps = procfs_open(r->tid, "maps");
 	struct procmap_query query = {.size = sizeof(query), .query_addr = range->start};
@@ -41,7 +41,7 @@ static long file_offset(const struct remote *r, const struct task_range *range)
 }
 
 /* Opens the mapped file in the process, with the process's own permissions and below its root directory. */
-static long open_mapped(struct remote *r, const struct task_range *range)
+static long open_mapped(struct tracee_syscall_context *r, const struct task_range *range)
 {
 	char link[96], path[PATH_MAX] = "", root[PATH_MAX] = "";
 	struct stat st;
@@ -56,12 +56,12 @@ static long open_mapped(struct remote *r, const struct task_range *range)
 		len = 0;
 	/* The link has the mode with which the file was opened. */
 	return remote_call(r, SYS_openat, AT_FDCWD,
-			   remote_copy_argument(r, path + len, strlen(path + len) + 1),
+			   tracee_copy_syscall_argument(r, path + len, strlen(path + len) + 1),
 			   (st.st_mode & S_IWUSR ? O_RDWR : O_RDONLY) | O_NOFOLLOW | O_NONBLOCK);
 }
 
 /* No fd refers to the open file of CRIU's mapping, so the mapping is replaced with one of a locked file. */
-static long map_locked(struct remote *r, const struct task_range *range)
+static long map_locked(struct tracee_syscall_context *r, const struct task_range *range)
 {
 	const long offset = file_offset(r, range), fd = offset < 0 ? offset : open_mapped(r, range);
 	long result;
@@ -75,7 +75,7 @@ static long map_locked(struct remote *r, const struct task_range *range)
 	return result;
 }
 
-int task_range_restore(struct remote *r, const struct task_range *was, __u32 lacks)
+int task_vma_restore_flags(struct tracee_syscall_context *r, const struct task_range *was, __u32 lacks)
 {
 	static const struct {
 		__u32 flag;
@@ -89,18 +89,18 @@ int task_range_restore(struct remote *r, const struct task_range *was, __u32 lac
 
 	if (lacks & RANGE_FLOCK) {
 		keep_error(&err, map_locked(r, was));
-		lacks = task_range_missing_flags(
-			was, &(struct tasks){0}); /* the new mapping has no other property */
+		lacks = task_vma_missing_flags(
+			was, &(struct task_snapshot){0}); /* the new mapping has no other property */
 	}
 	for (size_t i = 0; i < sizeof(advice) / sizeof(advice[0]); i++)
 		if (lacks & advice[i].flag)
 			keep_error(&err, remote_call(r, SYS_madvise, start, len, advice[i].advice));
 	/* The policy applies to new pages. Moving the restored ones would lengthen the freeze. */
 	if (lacks & RANGE_LACKS_POLICY)
-		keep_error(&err,
-			   remote_call(r, SYS_mbind, start, len, was->policy,
-				       remote_copy_argument(r, &was->policy_nodes, sizeof(was->policy_nodes)),
-				       NODE_BITS + 1));
+		keep_error(&err, remote_call(r, SYS_mbind, start, len, was->policy,
+					     tracee_copy_syscall_argument(r, &was->policy_nodes,
+									  sizeof(was->policy_nodes)),
+					     NODE_BITS + 1));
 	if (lacks & (RANGE_LOCKED | RANGE_LOCKED_ON_FAULT))
 		keep_error(&err, remote_call(r, SYS_mlock2, start, len,
 					     was->flags & RANGE_LOCKED_ON_FAULT ? MLOCK_ONFAULT : 0));

@@ -3,7 +3,7 @@
  * The general registers of a stopped thread, and their use in system calls on each architecture.
  *
  * REG_NUMBER selects the call that the instruction SYSCALL_CODE starts. registers_get() and registers_set() return
- * 0, or -1 with errno set. After registers_exit_syscall(), the kernel has no interrupted call to restart.
+ * 0, or -1 with errno set. After registers_cancel_syscall_restart(), the kernel has no interrupted call to restart.
  */
 #ifndef SSI_CKPT_TASK_REGISTERS_H
 #define SSI_CKPT_TASK_REGISTERS_H
@@ -53,7 +53,7 @@ static inline bool registers_are_64_bit(const struct user_regs_struct *regs)
 	return regs->cs == 0x33;
 }
 
-static inline void registers_exit_syscall(struct user_regs_struct *regs)
+static inline void registers_cancel_syscall_restart(struct user_regs_struct *regs)
 {
 	regs->orig_rax = ~0ULL;
 }
@@ -76,7 +76,8 @@ static inline void registers_exit_syscall(struct user_regs_struct *regs)
 #define PSTATE_BRANCH_TYPE 0xc00ULL
 
 /* Returns the number of bytes that the kernel has read or written, or -1. */
-static inline long register_set_io(enum __ptrace_request request, pid_t tid, int set, void *data, size_t size)
+static inline long registers_ptrace_regset(enum __ptrace_request request, pid_t tid, int set, void *data,
+					   size_t size)
 {
 	struct iovec io = {data, size};
 
@@ -86,7 +87,7 @@ static inline long register_set_io(enum __ptrace_request request, pid_t tid, int
 /* A 32-bit thread has a smaller set. */
 static inline long registers_get(pid_t tid, struct user_regs_struct *regs)
 {
-	long size = register_set_io(PTRACE_GETREGSET, tid, NT_PRSTATUS, regs, sizeof(*regs));
+	long size = registers_ptrace_regset(PTRACE_GETREGSET, tid, NT_PRSTATUS, regs, sizeof(*regs));
 
 	if (size >= 0 && size != sizeof(*regs))
 		errno = ENOEXEC;
@@ -106,11 +107,12 @@ static inline long registers_set(pid_t tid, const struct user_regs_struct *regs)
 	int none = -1;
 
 	if (registers_get(tid, &now) < 0 ||
-	    register_set_io(PTRACE_SETREGSET, tid, NT_ARM_SYSTEM_CALL, &none, sizeof(none)) < 0)
+	    registers_ptrace_regset(PTRACE_SETREGSET, tid, NT_ARM_SYSTEM_CALL, &none, sizeof(none)) < 0)
 		return -1;
 	wanted.regs[7] = now.regs[7];
 	wanted.pstate &= ~PSTATE_BRANCH_TYPE;
-	return register_set_io(PTRACE_SETREGSET, tid, NT_PRSTATUS, &wanted, sizeof(wanted)) < 0 ? -1 : 0;
+	return registers_ptrace_regset(PTRACE_SETREGSET, tid, NT_PRSTATUS, &wanted, sizeof(wanted)) < 0 ? -1
+													: 0;
 }
 
 static inline bool registers_are_64_bit(const struct user_regs_struct *regs)
@@ -118,7 +120,7 @@ static inline bool registers_are_64_bit(const struct user_regs_struct *regs)
 	return true;
 }
 
-static inline void registers_exit_syscall(struct user_regs_struct *regs)
+static inline void registers_cancel_syscall_restart(struct user_regs_struct *regs)
 {
 }
 

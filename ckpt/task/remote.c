@@ -88,7 +88,7 @@ static unsigned long instruction_in(pid_t tid)
 	return address;
 }
 
-static int begin(struct remote *r)
+static int begin(struct tracee_syscall_context *r)
 {
 	_free_ struct remote_saved *saved = NULL;
 	const uint64_t all_signals = ~0ULL;
@@ -116,7 +116,7 @@ static unsigned long data_address(const struct remote_saved *saved)
 	return (REG_SP(&saved->regs) - 1) & ~(REMOTE_DATA_MAX - 1UL);
 }
 
-unsigned long remote_copy_argument(struct remote *r, const void *data, size_t size)
+unsigned long tracee_copy_syscall_argument(struct tracee_syscall_context *r, const void *data, size_t size)
 {
 	unsigned long address;
 
@@ -130,7 +130,7 @@ unsigned long remote_copy_argument(struct remote *r, const void *data, size_t si
 	return copy(r->tid, true, address, (void *)data, size) ? address : 0;
 }
 
-int remote_save_extended_registers(struct remote *r)
+int tracee_save_extended_registers(struct tracee_syscall_context *r)
 {
 	size_t size = EXTENDED_MAX;
 	int err = begin(r) ?: registers(r->tid, PTRACE_GETREGSET, EXTENDED_SET, r->saved->extended, &size);
@@ -140,7 +140,7 @@ int remote_save_extended_registers(struct remote *r)
 	return err;
 }
 
-int remote_detach(struct remote *r)
+int tracee_restore_saved_state(struct tracee_syscall_context *r)
 {
 	_free_ struct remote_saved *s = take_ptr(r->saved);
 
@@ -157,10 +157,10 @@ int remote_detach(struct remote *r)
 	return 0;
 }
 
-int remote_select_thread(struct remote *r, pid_t saved_tid)
+int tracee_select_thread(struct tracee_syscall_context *r, pid_t saved_tid)
 {
 	pid_t tid = nested_pid_outer(saved_tid);
-	int err = tid == r->tid ? 0 : remote_detach(r);
+	int err = tid == r->tid ? 0 : tracee_restore_saved_state(r);
 
 	r->tid = tid;
 	return err;
@@ -169,7 +169,7 @@ int remote_select_thread(struct remote *r, pid_t saved_tid)
 /* ---- calling ---- */
 
 /* The preloaded hooks would take a ptrace() call for CRIU's own, so this uses the plain system call. */
-int remote_run_to_syscall(pid_t tid, bool *stop_consumed)
+int tracee_run_to_syscall_stop(pid_t tid, bool *stop_consumed)
 {
 	int status;
 
@@ -192,7 +192,7 @@ int remote_run_to_syscall(pid_t tid, bool *stop_consumed)
 static void set_call(struct user_regs_struct *regs, unsigned long at, long number,
 		     const unsigned long args[6])
 {
-	registers_exit_syscall(regs);
+	registers_cancel_syscall_restart(regs);
 	REG_IP(regs) = at;
 	REG_NUMBER(regs) = (unsigned long)number;
 	REG_ARG1(regs) = args[0];
@@ -203,7 +203,7 @@ static void set_call(struct user_regs_struct *regs, unsigned long at, long numbe
 	REG_ARG6(regs) = args[5];
 }
 
-long remote_syscall(struct remote *r, long number, const unsigned long args[6])
+long tracee_inject_syscall(struct tracee_syscall_context *r, long number, const unsigned long args[6])
 {
 	struct user_regs_struct regs;
 	int err = begin(r);
@@ -216,6 +216,6 @@ long remote_syscall(struct remote *r, long number, const unsigned long args[6])
 	set_call(&regs, r->saved->instruction, number, args);
 	err = registers_set(r->tid, &regs) < 0 ? -errno : 0;
 	for (int stops = 0; !err && stops < 2; stops++) /* the entry and the exit */
-		err = remote_run_to_syscall(r->tid, &r->saved->stop_consumed);
+		err = tracee_run_to_syscall_stop(r->tid, &r->saved->stop_consumed);
 	return err ?: registers_get(r->tid, &regs) < 0 ? -errno : (long)REG_RESULT(&regs);
 }

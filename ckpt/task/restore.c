@@ -15,20 +15,20 @@
 #include "userland/lib/util/cleanup.h"
 
 struct restore {
-	struct tasks was, is;
-	struct tasks postponed; /* the saved state of the late tasks */
+	struct task_snapshot was, is;
+	struct task_snapshot postponed; /* the saved state of the late tasks */
 	bool restores_late;
 	int read_threads, read_ranges; /* BPF programs */
-	struct remote remote;
+	struct tracee_syscall_context remote;
 	bool changed;
 	int refusal; /* the last error of a system call; it matters only if the comparison fails */
 };
 
 static void restore_free(struct restore *s)
 {
-	tasks_free(&s->was);
-	tasks_free(&s->is);
-	tasks_free(&s->postponed);
+	task_snapshot_free(&s->was);
+	task_snapshot_free(&s->is);
+	task_snapshot_free(&s->postponed);
 	close_fd(&s->read_threads);
 	close_fd(&s->read_ranges);
 }
@@ -44,13 +44,13 @@ static int open_readers(struct restore *s, int images)
 	if (readlinkat(images, TASKS_READERS_LINK, ids, sizeof(ids) - 1) < 0 ||
 	    sscanf(ids, "%u %u", &threads, &ranges) != 2)
 		return -ENOENT;
-	s->read_threads = tasks_open_program(threads);
-	s->read_ranges = tasks_open_program(ranges);
+	s->read_threads = task_snapshot_open_bpf_program(threads);
+	s->read_ranges = task_snapshot_open_bpf_program(ranges);
 	return s->read_threads < 0 || s->read_ranges < 0 ? -errno : 0;
 }
 
 /* A thread outside a nested PID namespace can have the same ID as one inside. */
-static void keep_application(struct tasks *all)
+static void keep_application(struct task_snapshot *all)
 {
 	size_t kept = 0;
 
@@ -64,14 +64,15 @@ static int read_restored(struct restore *s)
 {
 	int err;
 
-	tasks_free(&s->is);
-	err = tasks_read(&s->is, s->read_threads, 0);
+	task_snapshot_free(&s->is);
+	err = task_snapshot_read_from_kernel(&s->is, s->read_threads, 0);
 	keep_application(&s->is);
 	s->is.undos = s->restores_late ? 0 : s->is.undos; /* they belong to the other tasks */
 	for (size_t i = 0; !err && i < s->was.ranges; i++)
 		if (!i || s->was.range[i].pid != s->was.range[i - 1].pid)
-			err = tasks_read(&s->is, s->read_ranges, nested_pid_outer(s->was.range[i].pid));
-	tasks_sort(&s->is);
+			err = task_snapshot_read_from_kernel(&s->is, s->read_ranges,
+							     nested_pid_outer(s->was.range[i].pid));
+	task_snapshot_sort(&s->is);
 	return err;
 }
 
@@ -112,8 +113,8 @@ static void correct_attribute(struct restore *s, const struct task_thread *was, 
 
 static int correct_thread(struct restore *s, const struct task_thread *was)
 {
-	const struct task_thread *is = tasks_find(&s->is, was->tid);
-	int err = is ? remote_select_thread(&s->remote, was->tid) : 0;
+	const struct task_thread *is = task_snapshot_find_thread(&s->is, was->tid);
+	int err = is ? tracee_select_thread(&s->remote, was->tid) : 0;
 
 	if (err || !is)
 		return err;
@@ -128,7 +129,7 @@ static int correct_thread(struct restore *s, const struct task_thread *was)
 			correct_attribute(s, was, i);
 	}
 	/* The kernel omits the CPUs that this node lacks. If none remains, the thread may use all. */
-	if (task_is_pinned(was))
+	if (task_has_cpu_affinity(was))
 		sched_setaffinity(s->remote.tid, sizeof(was->cpus), (const cpu_set_t *)was->cpus);
 	return 0;
 }
@@ -153,23 +154,24 @@ static int correct_range(struct restore *s, size_t *next)
 {
 	const struct task_range joined = take_ranges(s, next), *was = &joined;
 	struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
-	__u32 lacks = task_range_missing_flags(was, &s->is);
-	int err = lacks ? remote_select_thread(&s->remote, was->pid) : 0;
+	__u32 lacks = task_vma_missing_flags(was, &s->is);
+	int err = lacks ? tracee_select_thread(&s->remote, was->pid) : 0;
 
 	if (err || !lacks)
 		return err;
 	if (lacks & (RANGE_LOCKED | RANGE_LOCKED_ON_FAULT))
 		limit = lift_lock_limit(s->remote.tid);
-	record(s, task_range_restore(&s->remote, was, lacks));
+	record(s, task_vma_restore_flags(&s->remote, was, lacks));
 	reset_lock_limit(s->remote.tid, limit);
 	return 0;
 }
 
-static int enter_directory(struct remote *r, const struct task_directory *d, char error[CKPT_ERROR_MAX])
+static int enter_directory(struct tracee_syscall_context *r, const struct task_cwd *d,
+			   char error[CKPT_ERROR_MAX])
 {
-	long err =
-		remote_select_thread(r, d->tid)
-			?: remote_call(r, SYS_chdir, remote_copy_argument(r, d->path, strlen(d->path) + 1));
+	long err = tracee_select_thread(r, d->tid)
+			   ?: remote_call(r, SYS_chdir,
+					  tracee_copy_syscall_argument(r, d->path, strlen(d->path) + 1));
 
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX,
@@ -180,7 +182,7 @@ static int enter_directory(struct remote *r, const struct task_directory *d, cha
 
 static int correct(struct restore *s, char error[CKPT_ERROR_MAX])
 {
-	int err = tasks_restore_undo(&s->remote, &s->was, &s->is, error);
+	int err = tasks_restore_sem_undo(&s->remote, &s->was, &s->is, error);
 
 	s->changed = s->was.undos > 0;
 	for (size_t i = 0; !err && i < s->was.threads; i++)
@@ -194,7 +196,7 @@ static int correct(struct restore *s, char error[CKPT_ERROR_MAX])
 
 static int verify(struct restore *s, char error[CKPT_ERROR_MAX])
 {
-	int err = (s->changed ? read_restored(s) : 0) ?: tasks_compare(&s->was, &s->is, error);
+	int err = (s->changed ? read_restored(s) : 0) ?: tasks_verify_restored_state(&s->was, &s->is, error);
 	size_t len = strlen(error);
 
 	if (err == -EXDEV && s->refusal)
@@ -204,19 +206,19 @@ static int verify(struct restore *s, char error[CKPT_ERROR_MAX])
 
 /* ---- the two passes ---- */
 
-static void postpone_late(struct restore *s, const struct late_tasks *late)
+static void postpone_late(struct restore *s, const struct late_forked_task_hooks *late)
 {
-	struct tasks *was = &s->was;
+	struct task_snapshot *was = &s->was;
 	size_t threads = 0, ranges = 0;
 
 	for (size_t i = 0; i < was->threads; i++)
 		if (late->include(was->thread[i].pid))
-			tasks_add_thread(&s->postponed, &was->thread[i]);
+			task_snapshot_add_thread(&s->postponed, &was->thread[i]);
 		else
 			was->thread[threads++] = was->thread[i];
 	for (size_t i = 0; i < was->ranges; i++)
 		if (late->include(was->range[i].pid))
-			tasks_add_range(&s->postponed, &was->range[i]);
+			task_snapshot_add_memory_range(&s->postponed, &was->range[i]);
 		else
 			was->range[ranges++] = was->range[i];
 	was->threads = threads;
@@ -228,28 +230,30 @@ static int run_pass(struct restore *s, char error[CKPT_ERROR_MAX])
 	return read_restored(s) ?: correct(s, error) ?: verify(s, error);
 }
 
-static int restore_late(struct restore *s, const struct late_tasks *late, char error[CKPT_ERROR_MAX])
+static int restore_late(struct restore *s, const struct late_forked_task_hooks *late,
+			char error[CKPT_ERROR_MAX])
 {
 	if (!s->postponed.threads)
 		return 0;
-	tasks_free(&s->was);
+	task_snapshot_free(&s->was);
 	s->was = s->postponed;
-	s->postponed = (struct tasks){0};
+	s->postponed = (struct task_snapshot){0};
 	s->restores_late = true;
-	return remote_detach(&s->remote) ?: late->create(error) ?: run_pass(s, error);
+	return tracee_restore_saved_state(&s->remote) ?: late->create(error) ?: run_pass(s, error);
 }
 
-int tasks_restore(int images, const struct late_tasks *late, char error[CKPT_ERROR_MAX])
+int tasks_finish_restore(int images, const struct late_forked_task_hooks *late, char error[CKPT_ERROR_MAX])
 {
 	_cleanup_(restore_free) struct restore s = {.read_threads = -1, .read_ranges = -1};
 	int err, unfinished;
 
 	*error = '\0';
-	err = tasks_restore_locks(&s.remote, images, error) ?: tasks_load(&s.was, images);
+	err = tasks_restore_file_locks(&s.remote, images, error)
+		      ?: task_snapshot_load_from_images(&s.was, images);
 	postpone_late(&s, late);
 	if (!err && s.was.threads)
 		err = open_readers(&s, images) ?: run_pass(&s, error) ?: restore_late(&s, late, error);
-	unfinished = remote_detach(&s.remote);
+	unfinished = tracee_restore_saved_state(&s.remote);
 	err = err ?: unfinished;
 	if (err && !*error)
 		snprintf(error, CKPT_ERROR_MAX, "cannot restore the attributes of the threads: %s",

@@ -12,29 +12,30 @@
 #include "ckpt/task/state.h"
 
 /* The processes that do not exist until the others are complete, because they inherit their state from those. */
-struct late_tasks {
+struct late_forked_task_hooks {
 	bool (*include)(pid_t pid);
 	int (*create)(char error[CKPT_ERROR_MAX]);
 };
 
 /* Does all of the following. */
-int tasks_restore(int images, const struct late_tasks *late, char error[CKPT_ERROR_MAX]);
+int tasks_finish_restore(int images, const struct late_forked_task_hooks *late, char error[CKPT_ERROR_MAX]);
 
 /* compare.c. Checks that `is` has the state in `was`. Both are sorted. The error is -EXDEV. */
-int tasks_compare(const struct tasks *was, const struct tasks *is, char error[CKPT_ERROR_MAX]);
+int tasks_verify_restored_state(const struct task_snapshot *was, const struct task_snapshot *is,
+				char error[CKPT_ERROR_MAX]);
 /* Returns the flags of `was` that are missing in some part of it, and these two. */
 #define RANGE_LACKS_PKEY   (1U << 30)
 #define RANGE_LACKS_POLICY (1U << 31)
-__u32 task_range_missing_flags(const struct task_range *was, const struct tasks *is);
+__u32 task_vma_missing_flags(const struct task_range *was, const struct task_snapshot *is);
 
 /* ranges.c. Gives a range the properties in `lacks`. Returns 0 or the last -errno. */
-int task_range_restore(struct remote *r, const struct task_range *was, __u32 lacks);
+int task_vma_restore_flags(struct tracee_syscall_context *r, const struct task_range *was, __u32 lacks);
 
 /* locks.c */
-int tasks_restore_locks(struct remote *r, int images, char error[CKPT_ERROR_MAX]);
+int tasks_restore_file_locks(struct tracee_syscall_context *r, int images, char error[CKPT_ERROR_MAX]);
 
 /* undo.c */
-int tasks_restore_undo(struct remote *r, const struct tasks *was, const struct tasks *is,
-		       char error[CKPT_ERROR_MAX]);
+int tasks_restore_sem_undo(struct tracee_syscall_context *r, const struct task_snapshot *was,
+			   const struct task_snapshot *is, char error[CKPT_ERROR_MAX]);
 
 #endif

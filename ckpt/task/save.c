@@ -18,36 +18,37 @@
 #define UNREADABLE "cannot read the attributes of the threads with BPF"
 #define NEEDS_BPF  "use Linux 6.1 or later with BTF, and without lockdown=confidentiality"
 
-void ckpt_tasks_prepare(void)
+void ckpt_tasks_load_bpf_programs(void)
 {
 	if (task_readers_load(NULL) == 0)
-		tasks_find_landlock();
+		task_probe_landlock_domain_bit();
 }
 
-static int read_tasks(struct tasks *all, const pid_t *pids)
+static int read_tasks(struct task_snapshot *all, const pid_t *pids)
 {
 	struct task_readers readers;
 	int err = task_readers_load(&readers);
 
 	for (const pid_t *p = pids; !err && p && *p; p++)
-		err = tasks_read(all, readers.threads, *p) ?: tasks_read(all, readers.ranges, *p);
-	tasks_sort(all);
-	tasks_classify_locks(all, pids);
+		err = task_snapshot_read_from_kernel(all, readers.threads, *p)
+			      ?: task_snapshot_read_from_kernel(all, readers.ranges, *p);
+	task_snapshot_sort(all);
+	task_snapshot_classify_file_locks(all, pids);
 	return err;
 }
 
-void check_tasks(struct check *c)
+void ckpt_tasks_check_restorable(struct migration_check *c)
 {
 	_tasks_ all = {0};
 	int err = read_tasks(&all, c->pids);
 	char reason[128];
 
 	if (!err) {
-		tasks_check(c, &all);
+		task_snapshot_check_restorable(c, &all);
 		return;
 	}
 	snprintf(reason, sizeof(reason), UNREADABLE ": %s", strerror(-err));
-	check_add_refusal(c, c->root, -1, "", reason, NEEDS_BPF);
+	migration_check_add_refusal(c, c->root, -1, "", reason, NEEDS_BPF);
 }
 
 /* ---- CPUs and NUMA nodes ---- */
@@ -56,7 +57,7 @@ void check_tasks(struct check *c)
  * A thread that may use all the CPUs that the node's init may use has not been pinned. It must get the
  * default of the target, which may have more CPUs.
  */
-static void forget_default_affinity(struct tasks *all)
+static void forget_default_affinity(struct task_snapshot *all)
 {
 	__u64 usual[TASK_CPU_WORDS] = {0};
 
@@ -100,7 +101,7 @@ json_t *ckpt_tasks_read_affinity(const pid_t *pids)
 	__u64 cpus[TASK_CPU_WORDS] = {0}, nodes = 0;
 	_tasks_ all = {0};
 
-	read_tasks(&all, pids); /* check_tasks() reports a failure */
+	read_tasks(&all, pids); /* ckpt_tasks_check_restorable() reports a failure */
 	forget_default_affinity(&all);
 	for (size_t i = 0; i < all.threads; i++) {
 		for (int word = 0; word < TASK_CPU_WORDS; word++)
@@ -127,7 +128,7 @@ static ssize_t read_link(pid_t tid, const char *name, char target[PATH_MAX])
 }
 
 /* The thread itself will call chdir(), so the path must be relative to its root directory. */
-static void add_directory(struct tasks *all, const struct task_thread *t)
+static void add_directory(struct task_snapshot *all, const struct task_thread *t)
 {
 	char cwd[PATH_MAX], root[PATH_MAX];
 	ssize_t len = read_link(t->outer_tid, "root", root);
@@ -135,15 +136,15 @@ static void add_directory(struct tasks *all, const struct task_thread *t)
 	read_link(t->outer_tid, "cwd", cwd);
 	if (len <= 1 || strncmp(cwd, root, (size_t)len) != 0)
 		len = 0;
-	tasks_add_directory(all, t->tid, cwd[len] ? cwd + len : "/");
+	task_snapshot_add_cwd(all, t->tid, cwd[len] ? cwd + len : "/");
 }
 
-static int refuse_late(const pid_t *pids, const struct tasks *all, char error[CKPT_ERROR_MAX])
+static int refuse_late(const pid_t *pids, const struct task_snapshot *all, char error[CKPT_ERROR_MAX])
 {
-	struct check c = {.refusals = json_array(), .pids = pids};
+	struct migration_check c = {.refusals = json_array(), .pids = pids};
 	json_t *first;
 
-	tasks_check(&c, all);
+	task_snapshot_check_restorable(&c, all);
 	first = json_array_get(c.refusals, 0);
 	if (first)
 		snprintf(error, CKPT_ERROR_MAX, "%s: %s", field_string(first, "reason"),
@@ -152,7 +153,7 @@ static int refuse_late(const pid_t *pids, const struct tasks *all, char error[CK
 	return first ? -EPERM : 0;
 }
 
-static int write_tasks(const struct tasks *all, const char *images, char error[CKPT_ERROR_MAX])
+static int write_tasks(const struct task_snapshot *all, const char *images, char error[CKPT_ERROR_MAX])
 {
 	char path[PATH_MAX];
 	FILE *file;
@@ -160,14 +161,14 @@ static int write_tasks(const struct tasks *all, const char *images, char error[C
 	snprintf(path, sizeof(path), "%s/" TASKS_FILE, images);
 	file = fopen(path, "we");
 	if (file)
-		tasks_print(all, file);
+		task_snapshot_write_text(all, file);
 	if (file && !(ferror(file) | (fclose(file) != 0)))
 		return 0;
 	snprintf(error, CKPT_ERROR_MAX, "cannot write %.900s: %s", path, strerror(errno));
 	return -ENOSPC;
 }
 
-int ckpt_tasks_save(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
+int ckpt_tasks_save_snapshot(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
 {
 	_tasks_ all = {0};
 	int err = read_tasks(&all, pids);
@@ -196,7 +197,7 @@ static unsigned int program_id(int fd)
 	return bpf_obj_get_info_by_fd(fd, &info, &len) < 0 ? 0 : info.id;
 }
 
-int ckpt_tasks_offer_readers(const char *images, char error[CKPT_ERROR_MAX])
+int ckpt_tasks_pass_bpf_progs_to_criu(const char *images, char error[CKPT_ERROR_MAX])
 {
 	struct task_readers readers;
 	char path[PATH_MAX], ids[32];

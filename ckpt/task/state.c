@@ -14,27 +14,27 @@
 
 #define READ_BYTES 16384
 
-void tasks_add_thread(struct tasks *all, const struct task_thread *thread)
+void task_snapshot_add_thread(struct task_snapshot *all, const struct task_thread *thread)
 {
 	all->thread = grow(all->thread, &all->thread_size, all->threads * sizeof(*thread), sizeof(*thread));
 	all->thread[all->threads++] = *thread;
 }
 
-void tasks_add_undo(struct tasks *all, const struct task_undo *undo)
+void task_snapshot_add_sem_undo(struct task_snapshot *all, const struct task_undo *undo)
 {
 	all->undo = grow(all->undo, &all->undo_size, all->undos * sizeof(*undo), sizeof(*undo));
 	all->undo[all->undos++] = *undo;
 }
 
-void tasks_add_range(struct tasks *all, const struct task_range *range)
+void task_snapshot_add_memory_range(struct task_snapshot *all, const struct task_range *range)
 {
 	all->range = grow(all->range, &all->range_size, all->ranges * sizeof(*range), sizeof(*range));
 	all->range[all->ranges++] = *range;
 }
 
-void tasks_add_directory(struct tasks *all, pid_t tid, const char *path)
+void task_snapshot_add_cwd(struct task_snapshot *all, pid_t tid, const char *path)
 {
-	struct task_directory d = {tid, strdup(path)};
+	struct task_cwd d = {tid, strdup(path)};
 
 	if (!d.path)
 		abort(); /* as grow() does */
@@ -42,7 +42,7 @@ void tasks_add_directory(struct tasks *all, pid_t tid, const char *path)
 	all->directory[all->directories++] = d;
 }
 
-void tasks_free(struct tasks *all)
+void task_snapshot_free(struct task_snapshot *all)
 {
 	for (size_t i = 0; i < all->directories; i++)
 		free(all->directory[i].path);
@@ -50,13 +50,13 @@ void tasks_free(struct tasks *all)
 	free(all->undo);
 	free(all->range);
 	free(all->directory);
-	*all = (struct tasks){0};
+	*all = (struct task_snapshot){0};
 }
 
 /* ---- reading from the kernel ---- */
 
 /* CRIU does not have libbpf. */
-int tasks_open_program(unsigned int id)
+int task_snapshot_open_bpf_program(unsigned int id)
 {
 	union bpf_attr attr;
 
@@ -65,7 +65,7 @@ int tasks_open_program(unsigned int id)
 	return (int)syscall(SYS_bpf, BPF_PROG_GET_FD_BY_ID, &attr, sizeof(attr));
 }
 
-int tasks_open_iterator(int program, pid_t pid)
+int task_snapshot_open_bpf_iterator(int program, pid_t pid)
 {
 	union bpf_iter_link_info of = {.task = {.pid = (__u32)pid}};
 	_close_ int link = -1;
@@ -85,7 +85,7 @@ int tasks_open_iterator(int program, pid_t pid)
 }
 
 /* Returns the size of the record, or 0 if it is incomplete. All sizes are multiples of 8. */
-static size_t take_record(struct tasks *all, const void *record, size_t len)
+static size_t take_record(struct task_snapshot *all, const void *record, size_t len)
 {
 	if (len < sizeof(struct task_undo))
 		return 0;
@@ -93,22 +93,22 @@ static size_t take_record(struct tasks *all, const void *record, size_t len)
 	case TASK_THREAD:
 		if (len < sizeof(struct task_thread))
 			return 0;
-		tasks_add_thread(all, record);
+		task_snapshot_add_thread(all, record);
 		return sizeof(struct task_thread);
 	case TASK_RANGE:
 		if (len < sizeof(struct task_range))
 			return 0;
-		tasks_add_range(all, record);
+		task_snapshot_add_memory_range(all, record);
 		return sizeof(struct task_range);
 	default:
-		tasks_add_undo(all, record);
+		task_snapshot_add_sem_undo(all, record);
 		return sizeof(struct task_undo);
 	}
 }
 
-int tasks_read(struct tasks *all, int program, pid_t pid)
+int task_snapshot_read_from_kernel(struct task_snapshot *all, int program, pid_t pid)
 {
-	_close_ int list = tasks_open_iterator(program, pid);
+	_close_ int list = task_snapshot_open_bpf_iterator(program, pid);
 	_Alignas(__u64) char buffer[READ_BYTES];
 	size_t len = 0;
 	ssize_t n;
@@ -147,7 +147,7 @@ static int by_address(const void *a, const void *b)
 	return (x->start >= y->end) - (x->end <= y->start);
 }
 
-void tasks_sort(struct tasks *all)
+void task_snapshot_sort(struct task_snapshot *all)
 {
 	if (all->threads)
 		qsort(all->thread, all->threads, sizeof(*all->thread), by_tid);
@@ -155,21 +155,22 @@ void tasks_sort(struct tasks *all)
 		qsort(all->range, all->ranges, sizeof(*all->range), by_address);
 }
 
-const struct task_thread *tasks_find(const struct tasks *all, pid_t tid)
+const struct task_thread *task_snapshot_find_thread(const struct task_snapshot *all, pid_t tid)
 {
 	const struct task_thread key = {.tid = tid};
 
 	return all->threads ? bsearch(&key, all->thread, all->threads, sizeof(key), by_tid) : NULL;
 }
 
-const struct task_range *tasks_range_at(const struct tasks *all, pid_t pid, __u64 address)
+const struct task_range *task_snapshot_find_memory_range(const struct task_snapshot *all, pid_t pid,
+							 __u64 address)
 {
 	const struct task_range key = {.pid = pid, .start = address, .end = address + 1};
 
 	return all->ranges ? bsearch(&key, all->range, all->ranges, sizeof(key), by_address) : NULL;
 }
 
-bool task_is_pinned(const struct task_thread *thread)
+bool task_has_cpu_affinity(const struct task_thread *thread)
 {
 	for (int i = 0; i < TASK_CPU_WORDS; i++)
 		if (thread->cpus[i])

@@ -21,51 +21,52 @@
 #define TASKS_READERS_LINK "task-readers" /* a symlink that holds the IDs of the two BPF programs */
 
 /* The working directory of a thread that does not share it with its main thread. */
-struct task_directory {
+struct task_cwd {
 	pid_t tid;
 	char *path;
 };
 
 /* A zeroed structure is empty. The sizes are the allocated bytes. */
-struct tasks {
+struct task_snapshot {
 	struct task_thread *thread;
 	struct task_undo *undo;
 	struct task_range *range;
-	struct task_directory *directory;
+	struct task_cwd *directory;
 	size_t threads, undos, ranges, directories;
 	size_t thread_size, undo_size, range_size, directory_size;
 };
 
-void tasks_add_thread(struct tasks *all, const struct task_thread *thread);
-void tasks_add_undo(struct tasks *all, const struct task_undo *undo);
-void tasks_add_range(struct tasks *all, const struct task_range *range);
-void tasks_add_directory(struct tasks *all, pid_t tid, const char *path);
-void tasks_free(struct tasks *all);
-#define _tasks_ __attribute__((cleanup(tasks_free))) struct tasks
+void task_snapshot_add_thread(struct task_snapshot *all, const struct task_thread *thread);
+void task_snapshot_add_sem_undo(struct task_snapshot *all, const struct task_undo *undo);
+void task_snapshot_add_memory_range(struct task_snapshot *all, const struct task_range *range);
+void task_snapshot_add_cwd(struct task_snapshot *all, pid_t tid, const char *path);
+void task_snapshot_free(struct task_snapshot *all);
+#define _tasks_ __attribute__((cleanup(task_snapshot_free))) struct task_snapshot
 
-/* These return an fd or -1. `pid` is as for tasks_read(). */
-int tasks_open_program(unsigned int id);
-int tasks_open_iterator(int program, pid_t pid);
+/* These return an fd or -1. `pid` is as for task_snapshot_read_from_kernel(). */
+int task_snapshot_open_bpf_program(unsigned int id);
+int task_snapshot_open_bpf_iterator(int program, pid_t pid);
 
 /*
  * Adds the output of a BPF program (lib/loaders/task_state.h) for one process, or for all processes in the
  * caller's PID namespace if `pid` is 0. Returns 0 or -errno.
  */
-int tasks_read(struct tasks *all, int program, pid_t pid);
+int task_snapshot_read_from_kernel(struct task_snapshot *all, int program, pid_t pid);
 
 /* Sorts the threads by ID and the ranges by process and address. The look-ups below need that order. */
-void tasks_sort(struct tasks *all);
-const struct task_thread *tasks_find(const struct tasks *all, pid_t tid);
+void task_snapshot_sort(struct task_snapshot *all);
+const struct task_thread *task_snapshot_find_thread(const struct task_snapshot *all, pid_t tid);
 /* Returns the range of the process that contains `address`, or NULL. */
-const struct task_range *tasks_range_at(const struct tasks *all, pid_t pid, __u64 address);
+const struct task_range *task_snapshot_find_memory_range(const struct task_snapshot *all, pid_t pid,
+							 __u64 address);
 
 /* Returns false if the thread's CPU mask is empty, which stands for the node's default. */
-bool task_is_pinned(const struct task_thread *thread);
+bool task_has_cpu_affinity(const struct task_thread *thread);
 
-/* state_file.c. tasks_parse() sorts the result, and returns 0 or -EPROTO. */
-void tasks_print(const struct tasks *all, FILE *to);
-int tasks_parse(struct tasks *all, FILE *from);
+/* state_file.c. task_snapshot_parse() sorts the result, and returns 0 or -EPROTO. */
+void task_snapshot_write_text(const struct task_snapshot *all, FILE *to);
+int task_snapshot_parse(struct task_snapshot *all, FILE *from);
 /* Parses TASKS_FILE in the directory `images`, if that file exists. Returns 0 or -errno. */
-int tasks_load(struct tasks *all, int images);
+int task_snapshot_load_from_images(struct task_snapshot *all, int images);
 
 #endif

@@ -30,7 +30,7 @@ static void print_thread(const struct task_thread *t, FILE *to)
 	fputc('\n', to);
 }
 
-static void print_directory(const struct task_directory *d, FILE *to)
+static void print_directory(const struct task_cwd *d, FILE *to)
 {
 	fprintf(to, "directory %d ", d->tid);
 	for (const char *c = d->path; *c; c++)
@@ -38,7 +38,7 @@ static void print_directory(const struct task_directory *d, FILE *to)
 	fputc('\n', to);
 }
 
-void tasks_print(const struct tasks *all, FILE *to)
+void task_snapshot_write_text(const struct task_snapshot *all, FILE *to)
 {
 	for (size_t i = 0; i < all->threads; i++)
 		print_thread(&all->thread[i], to);
@@ -72,7 +72,7 @@ static __u64 *value_of(struct task_thread *t, const char *key, int *next)
 	return sscanf(key, "cpus%2u", &word) == 1 && word < TASK_CPU_WORDS ? &t->cpus[word] : NULL;
 }
 
-static bool parse_thread(struct tasks *all, char *text)
+static bool parse_thread(struct task_snapshot *all, char *text)
 {
 	struct task_thread t = {.kind = TASK_THREAD};
 	int used = 0, next = 0;
@@ -96,22 +96,22 @@ static bool parse_thread(struct tasks *all, char *text)
 		if (end == number || *end)
 			return false;
 	}
-	tasks_add_thread(all, &t);
+	task_snapshot_add_thread(all, &t);
 	return true;
 }
 
-static bool parse_undo(struct tasks *all, char *text)
+static bool parse_undo(struct task_snapshot *all, char *text)
 {
 	struct task_undo u = {.kind = TASK_UNDO};
 
 	if (sscanf(text, "%9d %d %5d %6d", &u.pid, &u.set, &u.number, &u.amount) != 4 || u.pid <= 0 ||
 	    u.number < 0 || u.number > USHRT_MAX || u.amount < SHRT_MIN || u.amount > SHRT_MAX)
 		return false;
-	tasks_add_undo(all, &u);
+	task_snapshot_add_sem_undo(all, &u);
 	return true;
 }
 
-static bool parse_range(struct tasks *all, char *text)
+static bool parse_range(struct task_snapshot *all, char *text)
 {
 	struct task_range r = {.kind = TASK_RANGE};
 
@@ -119,11 +119,11 @@ static bool parse_range(struct tasks *all, char *text)
 		   &r.pkey, &r.policy, &r.policy_nodes) != 8 ||
 	    r.pid <= 0 || r.start >= r.end)
 		return false;
-	tasks_add_range(all, &r);
+	task_snapshot_add_memory_range(all, &r);
 	return true;
 }
 
-static bool parse_directory(struct tasks *all, char *text)
+static bool parse_directory(struct task_snapshot *all, char *text)
 {
 	unsigned char path[PATH_MAX] = "";
 	int tid, used = 0;
@@ -134,15 +134,15 @@ static bool parse_directory(struct tasks *all, char *text)
 	for (text += used; *text && *text != '\n'; text += 2)
 		if (len == sizeof(path) - 1 || !text[1] || sscanf(text, "%2hhx", &path[len++]) != 1)
 			return false;
-	tasks_add_directory(all, tid, (const char *)path);
+	task_snapshot_add_cwd(all, tid, (const char *)path);
 	return true;
 }
 
-int tasks_parse(struct tasks *all, FILE *from)
+int task_snapshot_parse(struct task_snapshot *all, FILE *from)
 {
 	static const struct {
 		const char *word;
-		bool (*parse)(struct tasks *all, char *text);
+		bool (*parse)(struct task_snapshot *all, char *text);
 	} records[] = {{"thread ", parse_thread},
 		       {"undo ", parse_undo},
 		       {"range ", parse_range},
@@ -157,14 +157,14 @@ int tasks_parse(struct tasks *all, FILE *from)
 			if (strncmp(line, records[i].word, len) == 0 && !records[i].parse(all, line + len))
 				return -EPROTO;
 		}
-	tasks_sort(all);
+	task_snapshot_sort(all);
 	return 0;
 }
 
-int tasks_load(struct tasks *all, int images)
+int task_snapshot_load_from_images(struct task_snapshot *all, int images)
 {
 	const int fd = openat(images, TASKS_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	_fclose_ FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
 
-	return file ? tasks_parse(all, file) : errno == ENOENT ? 0 : -errno;
+	return file ? task_snapshot_parse(all, file) : errno == ENOENT ? 0 : -errno;
 }

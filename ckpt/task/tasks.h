@@ -10,38 +10,38 @@
 #include "ckpt/proc/refusal.h"
 
 /* Loads the BPF programs. Both nodes call this before the freeze; later steps report a failure. */
-void ckpt_tasks_prepare(void);
+void ckpt_tasks_load_bpf_programs(void);
 /* Records a refusal or a note for each kind of state that cannot be restored. */
-void check_tasks(struct check *c);
+void ckpt_tasks_check_restorable(struct migration_check *c);
 /*
  * Returns {"cpus", "nodes"}: the numbers of the CPUs and NUMA nodes that the processes have selected.
  * "unix_peers" is true if they have UNIX connections or listeners, whose credentials release 0.2 loses.
  */
 json_t *ckpt_tasks_read_affinity(const pid_t *pids);
 /* Writes the state of the frozen processes to `images`. Fails if they have acquired state that is refused. */
-int ckpt_tasks_save(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
+int ckpt_tasks_save_snapshot(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
 /* On the target, makes the BPF programs available to the code that runs in CRIU (restore.h). */
-int ckpt_tasks_offer_readers(const char *images, char error[CKPT_ERROR_MAX]);
+int ckpt_tasks_pass_bpf_progs_to_criu(const char *images, char error[CKPT_ERROR_MAX]);
 /* On the target, corrects the capabilities of threads that AppArmor confines. Returns 0 or -errno. */
-int ckpt_capabilities_patch(const char *images);
+int ckpt_tasks_patch_apparmor_caps(const char *images);
 
 /* The rest is internal to this layer. */
-struct tasks;
+struct task_snapshot;
 
 /* blockers.c */
-void tasks_check(struct check *c, const struct tasks *all);
+void task_snapshot_check_restorable(struct migration_check *c, const struct task_snapshot *all);
 
 /*
- * mapped_locks.c. After tasks_classify_locks(), RANGE_FILE_LOCK marks only the locks that no fd holds, and
- * RANGE_FLOCK those among them that ranges.c can take again. tasks_check_locks() refuses the others.
+ * mapped_locks.c. After task_snapshot_classify_file_locks(), RANGE_FILE_LOCK marks only the locks that no fd holds, and
+ * RANGE_FLOCK those among them that ranges.c can take again. task_snapshot_check_file_locks() refuses the others.
  */
-void tasks_classify_locks(struct tasks *all, const pid_t *pids);
-void tasks_check_locks(struct check *c, const struct tasks *all);
+void task_snapshot_classify_file_locks(struct task_snapshot *all, const pid_t *pids);
+void task_snapshot_check_file_locks(struct migration_check *c, const struct task_snapshot *all);
 
 /*
- * landlock.c. tasks_find_landlock() forks at its first call. It returns the domain's bit in security_words,
+ * landlock.c. task_probe_landlock_domain_bit() forks at its first call. It returns the domain's bit in security_words,
  * or 0.
  */
-unsigned int tasks_find_landlock(void);
+unsigned int task_probe_landlock_domain_bit(void);
 
 #endif

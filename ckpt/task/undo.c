@@ -12,26 +12,26 @@
 
 #include "ckpt/task/restore.h"
 
-static long change_and_return(struct remote *r, const struct task_undo *u, bool raise_first)
+static long change_and_return(struct tracee_syscall_context *r, const struct task_undo *u, bool raise_first)
 {
 	const struct sembuf plain = {(unsigned short)u->number, (short)u->amount, IPC_NOWAIT};
 	const struct sembuf undone = {plain.sem_num, (short)-u->amount, IPC_NOWAIT | SEM_UNDO};
 	const bool plain_first = (u->amount > 0) == raise_first;
 	const struct sembuf both[2] = {plain_first ? plain : undone, plain_first ? undone : plain};
 
-	return remote_call(r, SYS_semop, (unsigned long)u->set, remote_copy_argument(r, both, sizeof(both)),
-			   2);
+	return remote_call(r, SYS_semop, (unsigned long)u->set,
+			   tracee_copy_syscall_argument(r, both, sizeof(both)), 2);
 }
 
-static int restore_one(struct remote *r, const struct task_undo *u)
+static int restore_one(struct tracee_syscall_context *r, const struct task_undo *u)
 {
-	long err = remote_select_thread(r, u->pid) ?: change_and_return(r, u, true);
+	long err = tracee_select_thread(r, u->pid) ?: change_and_return(r, u, true);
 
 	return (int)(err == -ERANGE ? change_and_return(r, u, false) : err);
 }
 
-int tasks_restore_undo(struct remote *r, const struct tasks *was, const struct tasks *is,
-		       char error[CKPT_ERROR_MAX])
+int tasks_restore_sem_undo(struct tracee_syscall_context *r, const struct task_snapshot *was,
+			   const struct task_snapshot *is, char error[CKPT_ERROR_MAX])
 {
 	if (is->undos) /* this version of CRIU has restored them */
 		return 0;

@@ -19,7 +19,7 @@ static struct worker_identity comparable(struct worker_identity identity)
 	return identity;
 }
 
-static bool has_task(const struct worker_record *r, const struct worker_process *is)
+static bool has_task(const struct worker_process_record *r, const struct worker_process *is)
 {
 	const struct worker_identity wanted = comparable(r->task.is), found = comparable(is->task.is);
 
@@ -35,15 +35,15 @@ static bool has_task(const struct worker_record *r, const struct worker_process 
 /* ---- mappings ---- */
 
 /* The cursor advances with the addresses. Returns NULL if the address is not mapped. */
-static const struct worker_vma *vma_at(const struct worker_state *s, const struct worker_vma **cursor,
-				       uint64_t address)
+static const struct worker_vma *vma_at(const struct worker_process_snapshot *s,
+				       const struct worker_vma **cursor, uint64_t address)
 {
 	while (*cursor < vector_end(s->vmas) && (*cursor)->end <= address)
 		++*cursor;
 	return *cursor < vector_end(s->vmas) && (*cursor)->start <= address ? *cursor : NULL;
 }
 
-static bool is_as_described(const struct worker_vma *v, const struct worker_mapping *m)
+static bool is_as_described(const struct worker_vma *v, const struct worker_mapping_record *m)
 {
 	if ((v->flags ^ m->flags) & (VMA_PROTECTION | VMA_SHARED | VMA_GROWS_DOWN | VMA_DROPPABLE))
 		return false;
@@ -61,8 +61,8 @@ static bool is_as_in_parent(const struct worker_vma *v, const struct worker_vma 
 }
 
 /* The described bytes are all mapped, so equal sums show that nothing else is. */
-static bool has_mappings(const struct worker_description *w, const struct worker_state *is,
-			 const struct worker_state *parent)
+static bool has_mappings(const struct worker_description *w, const struct worker_process_snapshot *is,
+			 const struct worker_process_snapshot *parent)
 {
 	const struct worker_vma *own_cursor = is->vmas.at, *parent_cursor = parent->vmas.at;
 	uint64_t described = 0, mapped = 0;
@@ -91,8 +91,9 @@ static bool is_same_file(const struct worker_fd *f, const struct worker_fd *othe
 	return other && other->file == f->file;
 }
 
-static bool has_descriptor(const struct worker_descriptor *d, const struct worker_fd *f,
-			   const struct worker_state *is, const struct worker_state *parent)
+static bool has_descriptor(const struct worker_fd_record *d, const struct worker_fd *f,
+			   const struct worker_process_snapshot *is,
+			   const struct worker_process_snapshot *parent)
 {
 	static const enum worker_file_kind kinds[] = {
 		[DESCRIPTOR_FILE] = WORKER_FILE_NAMED,	    [DESCRIPTOR_CONNECTION] = WORKER_FILE_CONNECTION,
@@ -102,8 +103,9 @@ static bool has_descriptor(const struct worker_descriptor *d, const struct worke
 
 	if (f->fd != d->fd || !f->cloexec != !d->cloexec)
 		return false;
-	if (!descriptor_is_own(d))
-		return is_same_file(f, worker_state_find_fd(d->origin == DESCRIPTOR_INHERITED ? parent : is,
+	if (!worker_fd_needs_own_open_file(d))
+		return is_same_file(f,
+				    worker_snapshot_find_fd(d->origin == DESCRIPTOR_INHERITED ? parent : is,
 							    (uint32_t)d->value));
 	/* The peer may have closed the connection by now. */
 	return (f->kind == kinds[d->origin] ||
@@ -112,8 +114,8 @@ static bool has_descriptor(const struct worker_descriptor *d, const struct worke
 	       (d->origin == DESCRIPTOR_PIPE || f->value == d->value);
 }
 
-static bool has_descriptors(const struct worker_description *w, const struct worker_state *is,
-			    const struct worker_state *parent)
+static bool has_descriptors(const struct worker_description *w, const struct worker_process_snapshot *is,
+			    const struct worker_process_snapshot *parent)
 {
 	bool are_equal = is->fds.n == w->descriptors.n;
 
@@ -122,12 +124,12 @@ static bool has_descriptors(const struct worker_description *w, const struct wor
 	return are_equal;
 }
 
-int worker_compare_with_description(const struct worker_description *w, const struct worker_state *parent,
-				    char error[CKPT_ERROR_MAX])
+int worker_compare_with_description(const struct worker_description *w,
+				    const struct worker_process_snapshot *parent, char error[CKPT_ERROR_MAX])
 {
 	const pid_t pid = w->record->task.is.pid;
-	static struct worker_state is;
-	const char *part = !worker_state_read(&is, pid, WORKER_IS_STOPPED) ||
+	static struct worker_process_snapshot is;
+	const char *part = !worker_snapshot_read_from_kernel(&is, pid, WORKER_IS_STOPPED) ||
 					   !has_task(w->record, &is.process)
 				   ? "attributes"
 			   : !has_mappings(w, &is, parent)    ? "mappings"

@@ -12,7 +12,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
-int worker_fds_by_file(const void *a, const void *b)
+int worker_compare_fds_by_open_file(const void *a, const void *b)
 {
 	const struct worker_fd *x = a, *y = b;
 
@@ -21,35 +21,36 @@ int worker_fds_by_file(const void *a, const void *b)
 
 static int by_file_and_number(const void *a, const void *b)
 {
-	return worker_fds_by_file(a, b)
+	return worker_compare_fds_by_open_file(a, b)
 		       ?: (int)((const struct worker_fd *)a)->fd - (int)((const struct worker_fd *)b)->fd;
 }
 
 /* The draft's descriptors are in the order of its fds. */
-static struct worker_descriptor *descriptor_of(const struct worker_draft *w, uint32_t fd)
+static struct worker_fd_record *descriptor_of(const struct worker_description_draft *w, uint32_t fd)
 {
-	const struct worker_fd *f = worker_state_find_fd(&w->state, fd);
+	const struct worker_fd *f = worker_snapshot_find_fd(&w->state, fd);
 
 	return f ? &w->descriptors.at[f - w->state.fds.at] : NULL;
 }
 
 /* ---- open files ---- */
 
-static enum worker_obstacle describe_named(struct worker_descriptor *d, const struct worker_draft *w,
-					   const struct worker_parent *p, const struct worker_fd *f)
+static enum worker_obstacle describe_named(struct worker_fd_record *d,
+					   const struct worker_description_draft *w,
+					   const struct worker_parent_state *p, const struct worker_fd *f)
 {
-	const struct worker_file *file;
+	const struct worker_file_record *file;
 	char link[32];
 
 	snprintf(link, sizeof(link), "fd/%u", f->fd);
-	file = worker_files_add(&f->name, w->pid, link, p->terms->data, &d->file);
+	file = worker_file_table_add(&f->name, w->pid, link, p->terms->data, &d->file);
 	d->origin = DESCRIPTOR_FILE;
 	/* A position in a directory has a meaning only in its own file system. */
 	return file && (S_ISREG(file->mode) || !f->value) ? WORKER_QUALIFIES : WORKER_FILE;
 }
 
-static enum worker_obstacle describe_own(struct worker_descriptor *d, const struct worker_draft *w,
-					 const struct worker_parent *p, const struct worker_fd *f)
+static enum worker_obstacle describe_own(struct worker_fd_record *d, const struct worker_description_draft *w,
+					 const struct worker_parent_state *p, const struct worker_fd *f)
 {
 	d->value = f->value;
 	d->flags = f->flags & WORKER_OPEN_FLAGS;
@@ -87,7 +88,7 @@ static enum worker_obstacle describe_own(struct worker_descriptor *d, const stru
  * Like CRIU, the target opens a file separately for its mappings. While a process waits in poll() or select(), the call
  * holds another reference for each fd.
  */
-static bool has_other_users(const struct worker_draft *w, const struct worker_parent *p,
+static bool has_other_users(const struct worker_description_draft *w, const struct worker_parent_state *p,
 			    const struct worker_fd *f, size_t fds)
 {
 	size_t references = p->activity == WORKER_IS_RUNNING ? 2 * fds : fds;
@@ -99,21 +100,22 @@ static bool has_other_users(const struct worker_draft *w, const struct worker_pa
 }
 
 /* `f` are the `n` fds of one open file. */
-static enum worker_obstacle describe_open_file(struct worker_draft *w, const struct worker_parent *p,
-					       const struct worker_fd *f, size_t n)
+static enum worker_obstacle describe_open_file(struct worker_description_draft *w,
+					       const struct worker_parent_state *p, const struct worker_fd *f,
+					       size_t n)
 {
 	const struct worker_fd *inherited =
-		bsearch(f, p->by_file.at, p->by_file.n, sizeof(*f), worker_fds_by_file);
+		bsearch(f, p->by_file.at, p->by_file.n, sizeof(*f), worker_compare_fds_by_open_file);
 
 	if (f->has_process_lock)
 		return WORKER_LOCK;
 	if (f->owner == w->record.task.is.pid)
 		return WORKER_DESCRIPTOR;
 	for (size_t i = 0; i < n; i++) {
-		const struct worker_fd *same = worker_state_find_fd(&p->state, f[i].fd);
-		struct worker_descriptor *d = descriptor_of(w, f[i].fd);
+		const struct worker_fd *same = worker_snapshot_find_fd(&p->state, f[i].fd);
+		struct worker_fd_record *d = descriptor_of(w, f[i].fd);
 
-		*d = (struct worker_descriptor){.fd = f[i].fd, .cloexec = f[i].cloexec};
+		*d = (struct worker_fd_record){.fd = f[i].fd, .cloexec = f[i].cloexec};
 		d->origin = inherited ? DESCRIPTOR_INHERITED : DESCRIPTOR_DUPLICATE;
 		d->value = !inherited ? f->fd : same && same->file == f->file ? same->fd : inherited->fd;
 	}
@@ -123,7 +125,8 @@ static enum worker_obstacle describe_open_file(struct worker_draft *w, const str
 					   : describe_own(descriptor_of(w, f->fd), w, p, f);
 }
 
-static enum worker_obstacle describe_open_files(struct worker_draft *w, const struct worker_parent *p)
+static enum worker_obstacle describe_open_files(struct worker_description_draft *w,
+						const struct worker_parent_state *p)
 {
 	const size_t n = w->state.fds.n;
 	_free_ struct worker_fd *sorted =
@@ -141,7 +144,7 @@ static enum worker_obstacle describe_open_files(struct worker_draft *w, const st
 	return obstacle;
 }
 
-static bool pair_pipe(const struct worker_draft *w, struct worker_descriptor *d)
+static bool pair_pipe(const struct worker_description_draft *w, struct worker_fd_record *d)
 {
 	const struct worker_fd *fds = w->state.fds.at;
 
@@ -158,8 +161,8 @@ static bool pair_pipe(const struct worker_draft *w, struct worker_descriptor *d)
 /* ---- epoll entries ---- */
 
 /* An entry keeps the number with which it was added, even if that number now refers to another file. */
-static bool refers_to(const struct worker_draft *w, const struct worker_entry *e, uint64_t inode,
-		      const struct worker_fd *f)
+static bool refers_to(const struct worker_description_draft *w, const struct worker_epoll_entry *e,
+		      uint64_t inode, const struct worker_fd *f)
 {
 	struct kcmp_epoll_slot slot = {e->epoll, e->fd, 0};
 
@@ -174,19 +177,19 @@ static bool refers_to(const struct worker_draft *w, const struct worker_entry *e
 }
 
 /* Adding an entry reports the file's present state again. As in ckpt/events/epoll.c, that is accepted for TCP. */
-static bool may_repeat_event(const struct worker_entry *e, const struct worker_fd *f)
+static bool may_repeat_event(const struct worker_epoll_entry *e, const struct worker_fd *f)
 {
 	const bool is_idle = f->kind == WORKER_FILE_IDLE_PIPE ||
 			     (f->kind == WORKER_FILE_EVENTFD && !f->value);
 
-	if (epoll_has_fired(e->events))
+	if (epoll_has_oneshot_fired(e->events))
 		return true;
 	return e->events & EPOLLET && f->kind != WORKER_FILE_TCP && f->kind != WORKER_FILE_CONNECTION &&
 	       (!is_idle || e->events & EPOLLOUT);
 }
 
 /* Adds the number of the entries for the worker's own files to `watched`. */
-static bool describe_entries(struct worker_draft *w, uint32_t epoll, uint64_t *watched)
+static bool describe_entries(struct worker_description_draft *w, uint32_t epoll, uint64_t *watched)
 {
 	_procfs_ struct procfs info = {0};
 	char name[32];
@@ -194,7 +197,7 @@ static bool describe_entries(struct worker_draft *w, uint32_t epoll, uint64_t *w
 	snprintf(name, sizeof(name), "fdinfo/%u", epoll);
 	info = procfs_open(w->pid, name);
 	while (procfs_next_line(&info)) {
-		struct worker_entry e = {.epoll = epoll};
+		struct worker_epoll_entry e = {.epoll = epoll};
 		unsigned long long data, inode;
 		const struct worker_fd *f;
 
@@ -204,7 +207,7 @@ static bool describe_entries(struct worker_draft *w, uint32_t epoll, uint64_t *w
 			   &data, &inode) != 4)
 			return false;
 		e.data = data;
-		f = worker_state_find_fd(&w->state, e.fd);
+		f = worker_snapshot_find_fd(&w->state, e.fd);
 		if (!f || !refers_to(w, &e, inode, f) || may_repeat_event(&e, f))
 			return false;
 		*watched += descriptor_of(w, e.fd)->origin != DESCRIPTOR_INHERITED;
@@ -214,12 +217,13 @@ static bool describe_entries(struct worker_draft *w, uint32_t epoll, uint64_t *w
 }
 
 /* No set of another process may have an entry for one of the worker's own files. */
-static enum worker_obstacle describe_epolls(struct worker_draft *w)
+static enum worker_obstacle describe_epolls(struct worker_description_draft *w)
 {
 	uint64_t watched = 0, watchers = 0;
 
 	vector_each(d, w->descriptors) {
-		watchers += descriptor_is_own(d) ? w->state.fds.at[d - w->descriptors.at].watchers : 0;
+		watchers += worker_fd_needs_own_open_file(d) ? w->state.fds.at[d - w->descriptors.at].watchers
+							     : 0;
 		if (d->origin == DESCRIPTOR_EPOLL && !describe_entries(w, d->fd, &watched))
 			return WORKER_EPOLL;
 	}
@@ -228,7 +232,7 @@ static enum worker_obstacle describe_epolls(struct worker_draft *w)
 
 /* ---- all descriptors ---- */
 
-static enum worker_obstacle check_own(struct worker_draft *w, const struct worker_parent *p)
+static enum worker_obstacle check_own(struct worker_description_draft *w, const struct worker_parent_state *p)
 {
 	_free_ int *connections = must(calloc(w->descriptors.n + 1, sizeof(*connections)));
 	size_t n = 0, own = 0;
@@ -238,16 +242,18 @@ static enum worker_obstacle check_own(struct worker_draft *w, const struct worke
 			return WORKER_SHARED_FILE;
 		if (d->origin == DESCRIPTOR_CONNECTION)
 			connections[n++] = (int)d->fd;
-		own += descriptor_is_own(d);
+		own += worker_fd_needs_own_open_file(d);
 	}
 	if (own > WORKER_OWN_FDS_MAX)
 		return WORKER_LIMITS;
-	return n && p->activity == WORKER_IS_STOPPED && !fastpath_can_hide(w->pid, connections, n)
+	return n && p->activity == WORKER_IS_STOPPED &&
+			       !fastpath_can_hide_fds_from_criu(w->pid, connections, n)
 		       ? WORKER_SOCKET
 		       : WORKER_QUALIFIES;
 }
 
-enum worker_obstacle worker_describe_descriptors(struct worker_draft *w, const struct worker_parent *p)
+enum worker_obstacle worker_describe_descriptors(struct worker_description_draft *w,
+						 const struct worker_parent_state *p)
 {
 	/* The lists are incomplete, so only the freeze decides. */
 	if (p->activity == WORKER_IS_RUNNING &&

@@ -11,78 +11,83 @@
 #include "ckpt/workers/workers.h"
 
 /* An anonymous page, with its entry in /proc/PID/pagemap. */
-struct page_frame {
+struct anon_pagemap_entry {
 	uint64_t address, entry;
 };
 
-struct page_frames {
-	VECTOR(struct page_frame) all;
+struct anon_pagemap {
+	VECTOR(struct anon_pagemap_entry) all;
 };
 
-struct worker_parent {
+struct worker_parent_state {
 	pid_t pid;
 	enum worker_activity activity;
 	enum worker_obstacle obstacle; /* of all its children */
-	const struct workers_terms *terms;
-	struct worker_state state;
+	const struct worker_migration_options *terms;
+	struct worker_process_snapshot state;
 	struct task_thread attributes;
 	char *status;			  /* the lines that a worker must have too */
 	VECTOR(struct worker_fd) by_file; /* its fds, sorted by their open files */
-	struct page_frames frames;
+	struct anon_pagemap frames;
 };
 
-struct worker_draft {
+struct worker_description_draft {
 	pid_t pid;
-	struct worker_state state;
-	struct worker_record record;
-	VECTOR(struct worker_mapping) mappings;
-	VECTOR(struct worker_descriptor) descriptors;
-	VECTOR(struct worker_entry) entries;
-	VECTOR(struct worker_run) runs;
-	VECTOR(struct area_page) stored; /* its own pages, in ascending order */
+	struct worker_process_snapshot state;
+	struct worker_process_record record;
+	VECTOR(struct worker_mapping_record) mappings;
+	VECTOR(struct worker_fd_record) descriptors;
+	VECTOR(struct worker_epoll_entry) entries;
+	VECTOR(struct worker_page_run) runs;
+	VECTOR(struct memory_area_page_ref) stored; /* its own pages, in ascending order */
 };
 
 /* examine.c */
-void worker_parent_read(struct worker_parent *p, pid_t pid, enum worker_activity activity,
-			const struct workers_terms *terms);
-void worker_parent_free(struct worker_parent *p);
+void worker_parent_state_read(struct worker_parent_state *p, pid_t pid, enum worker_activity activity,
+			      const struct worker_migration_options *terms);
+void worker_parent_state_free(struct worker_parent_state *p);
 /* Replaces the description, except the thread and the pages. */
-enum worker_obstacle worker_examine(struct worker_draft *w, const struct worker_parent *p);
-void worker_draft_free(struct worker_draft *w);
+enum worker_obstacle worker_describe_or_find_obstacle(struct worker_description_draft *w,
+						      const struct worker_parent_state *p);
+void worker_draft_free(struct worker_description_draft *w);
 
 /* survey.c. Calls fn with each running process that has enough children. The list of the children is 0-terminated. */
-typedef void worker_family_fn(void *arg, struct worker_parent *p, const pid_t *children);
-void worker_families_for_each(const pid_t *pids, const struct workers_terms *terms, worker_family_fn *fn,
-			      void *arg);
+typedef void worker_family_fn(void *arg, struct worker_parent_state *p, const pid_t *children);
+void worker_for_each_candidate_parent(const pid_t *pids, const struct worker_migration_options *terms,
+				      worker_family_fn *fn, void *arg);
 
 /* references.c. The answer comes from the last search. */
-void worker_references_find(const pid_t *pids, enum worker_activity activity);
-bool worker_is_referenced(pid_t inner);
+void worker_scan_fds_for_pid_references(const pid_t *pids, enum worker_activity activity);
+bool worker_pid_is_referenced_by_fd(pid_t inner);
 
 /* mappings.c and descriptors.c */
-enum worker_obstacle worker_describe_mappings(struct worker_draft *w, const struct worker_parent *p);
-enum worker_obstacle worker_describe_descriptors(struct worker_draft *w, const struct worker_parent *p);
+enum worker_obstacle worker_describe_mappings(struct worker_description_draft *w,
+					      const struct worker_parent_state *p);
+enum worker_obstacle worker_describe_descriptors(struct worker_description_draft *w,
+						 const struct worker_parent_state *p);
 /* Returns true if the target could not turn a child of this process into a worker. */
-bool worker_mappings_prevent_fork(const struct worker_state *parent);
-int worker_fds_by_file(const void *a, const void *b);
+bool worker_mappings_prevent_fork(const struct worker_process_snapshot *parent);
+int worker_compare_fds_by_open_file(const void *a, const void *b);
 
 /*
- * files.c keeps the table of the files that workers have opened or mapped. worker_files_add() returns NULL if the
+ * files.c keeps the table of the files that workers have opened or mapped. worker_file_table_add() returns NULL if the
  * target could not open the file. `link` is relative to /proc/PID. The result is valid until the next call.
  */
-const struct worker_file *worker_files_add(const struct worker_name *name, pid_t pid, const char *link,
-					   char *const *data, uint32_t *index);
-void worker_files_forget(void);
-uint32_t worker_files_count(void);
+const struct worker_file_record *worker_file_table_add(const struct worker_name *name, pid_t pid,
+						       const char *link, char *const *data, uint32_t *index);
+void worker_file_table_clear(void);
+uint32_t worker_file_table_count(void);
 /* Examines the files again, and writes them. Returns false if one of them can no longer be opened. */
-bool worker_files_write(FILE *to, char *const *data);
+bool worker_file_table_write(FILE *to, char *const *data);
 
 /* pages.c. The first two return false if they cannot read the process. */
-bool worker_frames_read(struct page_frames *frames, pid_t pid, const struct worker_state *s);
+bool worker_read_anon_pagemap(struct anon_pagemap *frames, pid_t pid,
+			      const struct worker_process_snapshot *s);
 /* Sends the worker's own pages to the store, and describes all its pages. */
-bool worker_pages_send(struct worker_draft *w, const struct worker_parent *p, bool with_checksums);
-void worker_pages_release(struct worker_draft *w);
+bool worker_pages_send_to_store(struct worker_description_draft *w, const struct worker_parent_state *p,
+				bool with_checksums);
+void worker_pages_free_store_slots(struct worker_description_draft *w);
 uint64_t worker_pages_stored_bytes(void);
-const struct area *worker_pages_store(void);
+const struct memory_sender_area *worker_pages_get_store_area(void);
 
 #endif

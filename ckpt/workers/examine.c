@@ -47,50 +47,52 @@ static char *read_status(pid_t pid)
 	return must(text);
 }
 
-static enum worker_obstacle examine_parent(struct worker_parent *p)
+static enum worker_obstacle examine_parent(struct worker_parent_state *p)
 {
 	_tasks_ tasks = {0};
 
-	if (!worker_state_read(&p->state, p->pid, p->activity) || !worker_attributes_read(&tasks, p->pid))
+	if (!worker_snapshot_read_from_kernel(&p->state, p->pid, p->activity) ||
+	    !worker_read_threads_and_sem_undo(&tasks, p->pid))
 		return WORKER_EXITED;
 	p->attributes = tasks.thread[0];
 	if (tasks.threads > 1 || p->attributes.value[ATTR_LOCK_FUTURE] ||
 	    worker_mappings_prevent_fork(&p->state))
 		return WORKER_PARENT;
-	if (worker_state_fd_end(&p->state) + HELPER_FDS > p->state.process.task.limit[RLIMIT_NOFILE].soft)
+	if (worker_snapshot_max_fd_plus_one(&p->state) + HELPER_FDS >
+	    p->state.process.task.limit[RLIMIT_NOFILE].soft)
 		return WORKER_LIMITS;
 	p->status = read_status(p->pid);
 	vector_reserve(p->by_file, p->state.fds.n + 1);
 	vector_each(f, p->state.fds)
 		vector_push(p->by_file, *f);
-	qsort(p->by_file.at, p->by_file.n, sizeof(*p->by_file.at), worker_fds_by_file);
+	qsort(p->by_file.at, p->by_file.n, sizeof(*p->by_file.at), worker_compare_fds_by_open_file);
 	return WORKER_QUALIFIES;
 }
 
-void worker_parent_read(struct worker_parent *p, pid_t pid, enum worker_activity activity,
-			const struct workers_terms *terms)
+void worker_parent_state_read(struct worker_parent_state *p, pid_t pid, enum worker_activity activity,
+			      const struct worker_migration_options *terms)
 {
-	*p = (struct worker_parent){.pid = pid, .activity = activity, .terms = terms};
+	*p = (struct worker_parent_state){.pid = pid, .activity = activity, .terms = terms};
 	p->obstacle = examine_parent(p);
 }
 
-void worker_parent_free(struct worker_parent *p)
+void worker_parent_state_free(struct worker_parent_state *p)
 {
-	worker_state_free(&p->state);
+	worker_snapshot_free(&p->state);
 	free(p->status);
 	vector_free(p->by_file);
 	vector_free(p->frames.all);
 }
 
-static bool parent_can(const struct worker_parent *p, int capability)
+static bool parent_can(const struct worker_parent_state *p, int capability)
 {
 	return p->attributes.value[ATTR_CAP_EFFECTIVE] >> capability & 1;
 }
 
 /* ---- attributes ---- */
 
-static bool has_same_credentials(const struct worker_draft *w, const __u64 *own,
-				 const struct worker_parent *p)
+static bool has_same_credentials(const struct worker_description_draft *w, const __u64 *own,
+				 const struct worker_parent_state *p)
 {
 	const struct worker_identity *is = &w->state.process.task.is, *parent = &p->state.process.task.is;
 
@@ -99,7 +101,7 @@ static bool has_same_credentials(const struct worker_draft *w, const __u64 *own,
 }
 
 /* A child of root that is configured to remain root still sets its groups, as in nginx. */
-static bool has_changed_groups(const __u64 *own, const struct worker_parent *p)
+static bool has_changed_groups(const __u64 *own, const struct worker_parent_state *p)
 {
 	const __u64 *parent = p->attributes.value;
 
@@ -110,7 +112,7 @@ static bool has_changed_groups(const __u64 *own, const struct worker_parent *p)
 }
 
 /* The target can only repeat the usual change from root to a user, which drops all capabilities. */
-static bool has_left_root(const __u64 *own, const struct worker_parent *p)
+static bool has_left_root(const __u64 *own, const struct worker_parent_state *p)
 {
 	const __u64 *parent = p->attributes.value;
 
@@ -133,7 +135,7 @@ static bool may_differ(enum task_attribute attribute)
 	case ATTR_ROBUST_LIST:
 	case ATTR_TID_ADDRESS:
 	case ATTR_RSEQ:
-	case ATTR_DEATH_SIGNAL: /* tasks_restore() sets these */
+	case ATTR_DEATH_SIGNAL: /* tasks_finish_restore() sets these */
 	case ATTR_SUBREAPER:
 	case ATTR_UMASK:
 	case ATTR_DUMP_FILTER:
@@ -143,13 +145,14 @@ static bool may_differ(enum task_attribute attribute)
 	}
 }
 
-static enum worker_obstacle compare_attributes(struct worker_draft *w, const struct worker_parent *p)
+static enum worker_obstacle compare_attributes(struct worker_description_draft *w,
+					       const struct worker_parent_state *p)
 {
 	_free_ char *status = read_status(w->pid);
 	const struct task_thread *own;
 	_tasks_ tasks = {0};
 
-	if (!worker_attributes_read(&tasks, w->pid))
+	if (!worker_read_threads_and_sem_undo(&tasks, w->pid))
 		return WORKER_EXITED;
 	own = tasks.thread;
 	if (tasks.undos)
@@ -171,13 +174,14 @@ static enum worker_obstacle compare_attributes(struct worker_draft *w, const str
 
 /* ---- the program, the directory and the limits ---- */
 
-static enum worker_obstacle describe_places(struct worker_draft *w, const struct worker_parent *p)
+static enum worker_obstacle describe_places(struct worker_description_draft *w,
+					    const struct worker_parent_state *p)
 {
 	const struct worker_process *own = &w->state.process, *parent = &p->state.process;
 
 	w->record.program = w->record.directory = WORKER_AS_PARENT;
 	if (memcmp(&own->directory, &parent->directory, sizeof(own->directory)) != 0 &&
-	    !worker_files_add(&own->directory, w->pid, "cwd", p->terms->data, &w->record.directory))
+	    !worker_file_table_add(&own->directory, w->pid, "cwd", p->terms->data, &w->record.directory))
 		return WORKER_FILE;
 	if (own->program_inode == parent->program_inode)
 		return WORKER_QUALIFIES;
@@ -186,15 +190,16 @@ static enum worker_obstacle describe_places(struct worker_draft *w, const struct
 	vector_each(v, w->state.vmas) /* the kernel does not replace an executable that is mapped */
 		if (v->object == parent->program_inode)
 			return WORKER_MAPPING;
-	return worker_files_add(&own->program, w->pid, "exe", p->terms->data, &w->record.program)
+	return worker_file_table_add(&own->program, w->pid, "exe", p->terms->data, &w->record.program)
 		       ? WORKER_QUALIFIES
 		       : WORKER_FILE;
 }
 
 /* While the script runs, it keeps the renumbered descriptors above all others. */
-static uint64_t needed_fds(const struct worker_draft *w, const struct worker_parent *p)
+static uint64_t needed_fds(const struct worker_description_draft *w, const struct worker_parent_state *p)
 {
-	const uint64_t own = worker_state_fd_end(&w->state), parent = worker_state_fd_end(&p->state);
+	const uint64_t own = worker_snapshot_max_fd_plus_one(&w->state),
+		       parent = worker_snapshot_max_fd_plus_one(&p->state);
 	uint64_t n = (own > parent ? own : parent) + HELPER_FDS;
 
 	vector_each(d, w->descriptors)
@@ -202,7 +207,8 @@ static uint64_t needed_fds(const struct worker_draft *w, const struct worker_par
 	return n;
 }
 
-static enum worker_obstacle compare_limits(struct worker_draft *w, const struct worker_parent *p)
+static enum worker_obstacle compare_limits(struct worker_description_draft *w,
+					   const struct worker_parent_state *p)
 {
 	const struct worker_limit *own = w->record.task.limit, *parent = p->state.process.task.limit;
 	const uint64_t fds = needed_fds(w, p);
@@ -219,35 +225,36 @@ static enum worker_obstacle compare_limits(struct worker_draft *w, const struct 
 
 /* ---- all steps ---- */
 
-static bool is_large(const struct worker_draft *w, const struct worker_parent *p)
+static bool is_large(const struct worker_description_draft *w, const struct worker_parent_state *p)
 {
 	if (private_memory_is_tracked(w->pid))
 		return true;
 	return p->activity == WORKER_IS_RUNNING &&
 	       (uint64_t)procfs_status(w->pid, "RssAnon", 0, 0) << 10 > LARGE_BYTES &&
-	       private_memory_eligible_bytes(w->pid, true);
+	       private_memory_trackable_bytes(w->pid, true);
 }
 
-enum worker_obstacle worker_examine(struct worker_draft *w, const struct worker_parent *p)
+enum worker_obstacle worker_describe_or_find_obstacle(struct worker_description_draft *w,
+						      const struct worker_parent_state *p)
 {
 	if (p->obstacle)
 		return p->obstacle;
-	if (!worker_state_read(&w->state, w->pid, p->activity) ||
+	if (!worker_snapshot_read_from_kernel(&w->state, w->pid, p->activity) ||
 	    w->state.process.task.is.parent != p->state.process.task.is.pid)
 		return WORKER_EXITED;
 	if (w->state.process.obstacle)
 		return w->state.process.obstacle;
 	if (is_large(w, p))
 		return WORKER_LARGE;
-	w->record = (struct worker_record){.task = w->state.process.task};
+	w->record = (struct worker_process_record){.task = w->state.process.task};
 	w->mappings.n = w->descriptors.n = w->entries.n = 0;
 	return compare_attributes(w, p) ?: describe_places(w, p) ?: worker_describe_mappings(w, p) ?: worker_describe_descriptors(w, p) ?: compare_limits(w, p)
- ?: worker_is_referenced(w->record.task.is.pid) ? WORKER_REFERENCED : WORKER_QUALIFIES;
+ ?: worker_pid_is_referenced_by_fd(w->record.task.is.pid) ? WORKER_REFERENCED : WORKER_QUALIFIES;
 }
 
-void worker_draft_free(struct worker_draft *w)
+void worker_draft_free(struct worker_description_draft *w)
 {
-	worker_state_free(&w->state);
+	worker_snapshot_free(&w->state);
 	vector_free(w->mappings);
 	vector_free(w->descriptors);
 	vector_free(w->entries);

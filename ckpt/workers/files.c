@@ -20,7 +20,7 @@ struct known_file {
 	char link[48];
 	uint32_t index;
 	bool is_mapped;
-	struct worker_file *file; /* NULL if the target cannot open it */
+	struct worker_file_record *file; /* NULL if the target cannot open it */
 };
 
 static void *by_name;
@@ -41,17 +41,17 @@ static bool is_stateless_device(const struct stat *st)
 /* Only the dump of a process that CRIU migrates carries the contents of a runtime file. */
 static bool can_be_opened_again(const char *path, const struct stat *st, char *const *data)
 {
-	if (runfiles_relative_path(path) && !check_in_data_dirs(data, path))
+	if (runtime_file_path_below_tmp_dir(path) && !files_is_in_data_dirs(data, path))
 		return false;
-	if (files_is_virtual(path) && strncmp(path, SHM, strlen(SHM)) != 0 && !sandbox_is_private(path))
+	if (files_is_on_pseudo_fs(path) && strncmp(path, SHM, strlen(SHM)) != 0 && !sandbox_is_private(path))
 		return is_stateless_device(st);
 	return S_ISREG(st->st_mode) || S_ISDIR(st->st_mode);
 }
 
-static struct worker_file *examine_file(const struct known_file *k, char *const *data)
+static struct worker_file_record *examine_file(const struct known_file *k, char *const *data)
 {
 	char link[80], inside[PATH_MAX + 32], *path = inside + sprintf(inside, "/proc/%d/root", k->pid);
-	struct worker_file *file;
+	struct worker_file_record *file;
 	struct stat st, named;
 	ssize_t len;
 
@@ -64,25 +64,25 @@ static struct worker_file *examine_file(const struct known_file *k, char *const 
 	    named.st_dev != st.st_dev || named.st_ino != st.st_ino)
 		return NULL;
 	file = must(calloc(1, sizeof(*file) + (size_t)len + 8));
-	*file = (struct worker_file){S_ISCHR(st.st_mode) ? st.st_rdev : (uint64_t)st.st_size,
-				     st.st_mode,
-				     st.st_uid,
-				     st.st_gid,
-				     files_is_virtual(path) ? FILE_IS_VIRTUAL
-				     : files_is_log(path)   ? FILE_IS_LOG
-							    : FILE_KEEPS_OWNER,
-				     .path_size = ((uint32_t)len + 8) & ~7U};
+	*file = (struct worker_file_record){S_ISCHR(st.st_mode) ? st.st_rdev : (uint64_t)st.st_size,
+					    st.st_mode,
+					    st.st_uid,
+					    st.st_gid,
+					    files_is_on_pseudo_fs(path)	   ? FILE_IS_VIRTUAL
+					    : files_is_under_var_log(path) ? FILE_IS_LOG
+									   : FILE_KEEPS_OWNER,
+					    .path_size = ((uint32_t)len + 8) & ~7U};
 	if (k->is_mapped && S_ISREG(st.st_mode)) {
 		_close_ int fd = open(link, O_RDONLY | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
 
-		file->build = worker_file_build(fd);
+		file->build = worker_checksum_elf_first_page(fd);
 	}
 	memcpy(file->path, path, (size_t)len);
 	return file;
 }
 
-const struct worker_file *worker_files_add(const struct worker_name *name, pid_t pid, const char *link,
-					   char *const *data, uint32_t *index)
+const struct worker_file_record *worker_file_table_add(const struct worker_name *name, pid_t pid,
+						       const char *link, char *const *data, uint32_t *index)
 {
 	struct known_file **found = tfind(name, &by_name, compare_names), *k = found ? *found : NULL;
 
@@ -106,22 +106,22 @@ static void free_known(void *known)
 	free(known);
 }
 
-void worker_files_forget(void)
+void worker_file_table_clear(void)
 {
 	tdestroy(take_ptr(by_name), free_known);
 	table.n = 0;
 }
 
-uint32_t worker_files_count(void)
+uint32_t worker_file_table_count(void)
 {
 	return (uint32_t)table.n;
 }
 
 /* A process that was still running may have renamed or extended a file since its first examination. */
-bool worker_files_write(FILE *to, char *const *data)
+bool worker_file_table_write(FILE *to, char *const *data)
 {
 	vector_each(k, table) {
-		_free_ struct worker_file *file = examine_file(*k, data);
+		_free_ struct worker_file_record *file = examine_file(*k, data);
 
 		if (!file)
 			return false;

@@ -34,12 +34,12 @@ static int flush_copies(pid_t pid, struct copy_batch *b)
 	return err;
 }
 
-static int copy_pages(struct filling *f, const struct worker_description *w, int memory)
+static int copy_pages(struct page_copy_thread *f, const struct worker_description *w, int memory)
 {
 	static struct copy_batch b;
 	int err = 0;
 
-	for (const struct worker_run *r = w->runs.at; !err && r < vector_end(w->runs); r++) {
+	for (const struct worker_page_run *r = w->runs.at; !err && r < vector_end(w->runs); r++) {
 		const size_t size = r->pages * WORKER_PAGE;
 
 		if (r->kind > RUN_PROTECTED)
@@ -61,12 +61,12 @@ static int copy_pages(struct filling *f, const struct worker_description *w, int
 	return err ?: flush_copies(w->record->task.is.pid, &b);
 }
 
-static int verify_pages(struct filling *f, const struct worker_description *w, int memory)
+static int verify_pages(struct page_copy_thread *f, const struct worker_description *w, int memory)
 {
 	uint32_t checksum;
 
 	vector_each(r, w->runs) {
-		if (worker_run_checksum(memory, r, &checksum) && checksum == r->checksum)
+		if (worker_checksum_page_run(memory, r, &checksum) && checksum == r->checksum)
 			continue;
 		snprintf(f->error, CKPT_ERROR_MAX,
 			 "the memory of process %d at %#llx differs from the source", w->record->task.is.pid,
@@ -76,7 +76,7 @@ static int verify_pages(struct filling *f, const struct worker_description *w, i
 	return 0;
 }
 
-static int fill_memory(struct filling *f, const struct worker_description *w)
+static int fill_memory(struct page_copy_thread *f, const struct worker_description *w)
 {
 	_close_ int memory = -1;
 	char path[32];
@@ -90,7 +90,7 @@ static int fill_memory(struct filling *f, const struct worker_description *w)
 
 static void *serve_requests(void *arg)
 {
-	struct filling *f = arg;
+	struct page_copy_thread *f = arg;
 
 	while (TEMP_FAILURE_RETRY(sem_wait(&f->requested)) == 0 && f->worker) {
 		f->err = fill_memory(f, f->worker);
@@ -100,12 +100,12 @@ static void *serve_requests(void *arg)
 }
 
 /* CRIU's signal handlers expect to run in its only thread. */
-int page_filling_begin(struct filling *f, char *store, size_t store_pages)
+int page_copy_thread_start(struct page_copy_thread *f, char *store, size_t store_pages)
 {
 	sigset_t all, before;
 	int err;
 
-	*f = (struct filling){.store = store, .store_pages = store_pages};
+	*f = (struct page_copy_thread){.store = store, .store_pages = store_pages};
 	sem_init(&f->requested, 0, 0);
 	sem_init(&f->completed, 0, 0);
 	sigfillset(&all);
@@ -115,14 +115,14 @@ int page_filling_begin(struct filling *f, char *store, size_t store_pages)
 	return -err;
 }
 
-void page_filling_request(struct filling *f, const struct worker_description *w)
+void page_copy_thread_submit_worker(struct page_copy_thread *f, const struct worker_description *w)
 {
 	f->worker = w;
 	f->is_pending = true;
 	sem_post(&f->requested);
 }
 
-int page_filling_await(struct filling *f)
+int page_copy_thread_await_result(struct page_copy_thread *f)
 {
 	if (f->is_pending)
 		TEMP_FAILURE_RETRY(sem_wait(&f->completed));
@@ -130,9 +130,9 @@ int page_filling_await(struct filling *f)
 	return f->err;
 }
 
-void page_filling_end(struct filling *f)
+void page_copy_thread_stop(struct page_copy_thread *f)
 {
-	page_filling_await(f);
-	page_filling_request(f, NULL);
+	page_copy_thread_await_result(f);
+	page_copy_thread_submit_worker(f, NULL);
 	pthread_join(f->thread, NULL);
 }

@@ -28,10 +28,10 @@ static VECTOR(pid_t) sorted_pids;
 struct forking {
 	void (*forked)(pid_t parent, pid_t pid);
 	char *error;
-	struct filling filling;
+	struct page_copy_thread filling;
 	/* The rest belongs to the present parent. */
-	struct remote parent;
-	struct script_channel channel;
+	struct tracee_syscall_context parent;
+	struct syscall_script_channel channel;
 	uint64_t instruction;
 };
 
@@ -48,17 +48,18 @@ static int open_readers(int images)
 	size_t size = 0;
 
 	return criu_image_load(images, WORKERS_READERS, &data, &size)
-		       ?: size != sizeof(struct worker_readers) ? -EPROTO
-								: worker_readers_open((void *)data);
+		       ?: size != sizeof(struct worker_readers)
+			  ? -EPROTO
+			  : worker_open_bpf_iterator_programs((void *)data);
 }
 
-int workers_load(int images, char error[CKPT_ERROR_MAX])
+int workers_load_descriptions(int images, char error[CKPT_ERROR_MAX])
 {
 	int err = workers_image_load(&image, images);
 
 	if (err == -ENOENT)
 		return 0;
-	err = err ?: open_readers(images) ?: worker_opening_begin(images, &image);
+	err = err ?: open_readers(images) ?: worker_file_opener_init(images, &image);
 	if (err) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot load the descriptions of the worker processes: %s",
 			 strerror(-err));
@@ -71,7 +72,7 @@ int workers_load(int images, char error[CKPT_ERROR_MAX])
 	return 0;
 }
 
-bool workers_are_described(void)
+bool workers_exist_in_image(void)
 {
 	return image.workers.n;
 }
@@ -104,10 +105,10 @@ static int take_from_parent(struct forking *f, long fd)
 
 static long share_memory(struct forking *f)
 {
-	struct remote *r = &f->parent;
+	struct tracee_syscall_context *r = &f->parent;
 	const size_t size = f->channel.size;
-	const long fd = remote_call(r, SYS_memfd_create, remote_copy_argument(r, "script", sizeof("script")),
-				    MFD_CLOEXEC);
+	const long fd = remote_call(r, SYS_memfd_create,
+				    tracee_copy_syscall_argument(r, "script", sizeof("script")), MFD_CLOEXEC);
 	long err = fd < 0 ? fd
 			  : remote_call(r, SYS_mmap, WORKER_SCRIPT, WORKER_PAGE, PROT_READ | PROT_EXEC,
 					MAP_SHARED | MAP_FIXED_NOREPLACE, (unsigned long)fd);
@@ -124,7 +125,7 @@ static long share_memory(struct forking *f)
 				    : mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, own, 0);
 	if (f->channel.memory == MAP_FAILED)
 		return -errno;
-	f->instruction = WORKER_SCRIPT + interpreter_install(f->channel.memory);
+	f->instruction = WORKER_SCRIPT + syscall_interpreter_install(f->channel.memory);
 	return 0;
 }
 
@@ -141,7 +142,9 @@ static long share_socket(struct forking *f)
 
 static int read_parent(struct forking *f)
 {
-	return worker_state_read(&f->channel.parent, f->parent.tid, WORKER_IS_STOPPED) ? 0 : -ESRCH;
+	return worker_snapshot_read_from_kernel(&f->channel.parent, f->parent.tid, WORKER_IS_STOPPED)
+		       ? 0
+		       : -ESRCH;
 }
 
 static int set_tracer_options(pid_t pid, long more)
@@ -150,7 +153,7 @@ static int set_tracer_options(pid_t pid, long more)
 }
 
 /*
- * If CRIU is killed, an incomplete family must not run; the children inherit that option. remote_detach() puts back the
+ * If CRIU is killed, an incomplete family must not run; the children inherit that option. tracee_restore_saved_state() puts back the
  * parent's stack, whose page the children may inherit.
  */
 static int prepare_parent(struct forking *f, const struct worker_description *first,
@@ -158,22 +161,22 @@ static int prepare_parent(struct forking *f, const struct worker_description *fi
 {
 	long err;
 
-	f->parent = (struct remote){.tid = first->record->task.is.parent};
+	f->parent = (struct tracee_syscall_context){.tid = first->record->task.is.parent};
 	f->channel.size = 0;
 	f->channel.rseq = (struct __ptrace_rseq_configuration){0};
 	trace(PTRACE_GET_RSEQ_CONFIGURATION, f->parent.tid, sizeof(f->channel.rseq), &f->channel.rseq);
 	err = set_tracer_options(f->parent.tid, PTRACE_O_EXITKILL) ?: read_parent(f);
 	for (; first < end; first++)
-		if (f->channel.size < script_size(first, &f->channel.parent))
-			f->channel.size = script_size(first, &f->channel.parent);
-	err = err ?: share_memory(f) ?: share_socket(f) ?: remote_detach(&f->parent) ?: read_parent(f);
+		if (f->channel.size < syscall_script_max_size(first, &f->channel.parent))
+			f->channel.size = syscall_script_max_size(first, &f->channel.parent);
+	err = err ?: share_memory(f) ?: share_socket(f) ?: tracee_restore_saved_state(&f->parent) ?: read_parent(f);
 	return report(f, err, "prepare the parent", f->parent.tid);
 }
 
 static int release_parent(struct forking *f)
 {
 	const long err = remote_call(&f->parent, SYS_close, (unsigned long)f->channel.their_socket)
-				 ?: remote_call(&f->parent, SYS_munmap, WORKER_SCRIPT, f->channel.size) ?: remote_detach(&f->parent);
+				 ?: remote_call(&f->parent, SYS_munmap, WORKER_SCRIPT, f->channel.size) ?: tracee_restore_saved_state(&f->parent);
 
 	close(f->channel.socket);
 	munmap(f->channel.memory, f->channel.size);
@@ -192,7 +195,7 @@ static int await_stop(pid_t pid)
 	return WIFSTOPPED(status) ? WSTOPSIG(status) : -ESRCH;
 }
 
-static int set_scheduling(const struct worker_record *r)
+static int set_scheduling(const struct worker_process_record *r)
 {
 	const struct worker_identity *is = &r->task.is;
 	cpu_set_t all;
@@ -201,7 +204,7 @@ static int set_scheduling(const struct worker_record *r)
 	if (setpriority(PRIO_PROCESS, (id_t)is->pid, is->nice) < 0 ||
 	    sched_setscheduler(is->pid, (int)is->policy, &(struct sched_param){(int)is->priority}) < 0 ||
 	    (r->flags & WORKER_OWN_CPUS &&
-	     sched_setaffinity(is->pid, sizeof(all), &all) < 0)) /* tasks_restore() pins it */
+	     sched_setaffinity(is->pid, sizeof(all), &all) < 0)) /* tasks_finish_restore() pins it */
 		return -errno;
 	return r->flags & WORKER_OWN_OOM_SCORE
 		       ? value_write(r->task.oom_score_adj, "/proc/%d/oom_score_adj", is->pid)
@@ -211,26 +214,26 @@ static int set_scheduling(const struct worker_record *r)
 /* An unprivileged parent cannot choose a PID, but all other processes of the namespace are stopped. */
 static int start_worker(struct forking *f, const struct worker_description *w)
 {
-	long pid = script_write(&f->channel, w, f->error) ?: value_write(pid_of(w) - 1, LAST_PID)
+	long pid = syscall_script_generate(&f->channel, w, f->error) ?: value_write(pid_of(w) - 1, LAST_PID)
 			   ?: remote_call(&f->parent, SYS_clone, CLONE_PTRACE | SIGCHLD);
 	int err;
 
 	if (pid > 0)
 		f->forked(f->parent.tid, (pid_t)pid);
 	err = pid < 0 ? (int)pid : pid != pid_of(w) ? -EEXIST : await_stop((pid_t)pid);
-	err = err < 0 ? err : set_scheduling(w->record) ?: interpreter_start((pid_t)pid, WORKER_SCRIPT, SCRIPT_CALLS);
+	err = err < 0 ? err : set_scheduling(w->record) ?: syscall_interpreter_start((pid_t)pid, WORKER_SCRIPT, SCRIPT_CALLS);
 	return report(f, err, "fork", pid_of(w));
 }
 
 static int await_script(struct forking *f, const struct worker_description *w)
 {
 	const int signal = await_stop(pid_of(w));
-	const struct script_call *last;
+	const struct syscall_script_entry *last;
 	uint64_t address = 0;
 	int64_t result = 0;
 	int err = signal < 0	      ? signal
 		  : signal != SIGSTOP ? -EFAULT
-				      : interpreter_position(pid_of(w), &address, &result);
+				      : syscall_interpreter_get_last_call(pid_of(w), &address, &result);
 
 	if (err || address - WORKER_SCRIPT > f->channel.size - sizeof(*last))
 		return report(f, err ?: -EFAULT, "set up", pid_of(w));
@@ -246,24 +249,24 @@ static int await_script(struct forking *f, const struct worker_description *w)
 
 /* ---- the last calls ---- */
 
-static long queue_signal(struct remote *r, const struct worker_signal *pending)
+static long queue_signal(struct tracee_syscall_context *r, const struct worker_signal *pending)
 {
 	const unsigned long pid = (unsigned long)r->tid;
 	siginfo_t info = {0};
 	unsigned long at;
 
 	memcpy(&info, pending->info, sizeof(pending->info));
-	at = remote_copy_argument(r, &info, sizeof(info));
+	at = tracee_copy_syscall_argument(r, &info, sizeof(info));
 	return pending->is_shared
 		       ? remote_call(r, SYS_rt_sigqueueinfo, pid, (unsigned long)info.si_signo, at)
 		       : remote_call(r, SYS_rt_tgsigqueueinfo, pid, pid, (unsigned long)info.si_signo, at);
 }
 
 /* The kernel writes to the rseq area from its registration on. The script's SIGSTOP would have discarded a SIGCONT. */
-static long finish_thread(const struct forking *f, const struct worker_record *w)
+static long finish_thread(const struct forking *f, const struct worker_process_record *w)
 {
-	struct remote r = {.tid = w->task.is.pid, .instruction = f->instruction};
-	long err = worker_thread_write(r.tid, &w->thread);
+	struct tracee_syscall_context r = {.tid = w->task.is.pid, .instruction = f->instruction};
+	long err = worker_thread_set_context(r.tid, &w->thread);
 	int late;
 
 	for (uint32_t i = 0; !err && i < w->task.signals; i++)
@@ -272,13 +275,13 @@ static long finish_thread(const struct forking *f, const struct worker_record *w
 		err = remote_call(&r, SYS_rseq, w->thread.rseq, w->thread.rseq_size, 0,
 				  w->thread.rseq_signature);
 	err = err ?: remote_call(&r, SYS_munmap, WORKER_SCRIPT, f->channel.size);
-	late = remote_detach(&r);
+	late = tracee_restore_saved_state(&r);
 	return err ?: late;
 }
 
 static int finish_worker(struct forking *f, const struct worker_description *w)
 {
-	const int err = page_filling_await(&f->filling);
+	const int err = page_copy_thread_await_result(&f->filling);
 
 	if (err)
 		snprintf(f->error, CKPT_ERROR_MAX, "%s", f->filling.error);
@@ -298,7 +301,7 @@ static int fork_family(struct forking *f, const struct worker_description *first
 	for (const struct worker_description *w = first; !err && w < end; w++) {
 		err = start_worker(f, w) ?: (w > first ? finish_worker(f, w - 1) : 0) ?: await_script(f, w);
 		if (!err)
-			page_filling_request(&f->filling, w);
+			page_copy_thread_submit_worker(&f->filling, w);
 	}
 	return err ?: finish_worker(f, end - 1) ?: release_parent(f);
 }
@@ -323,8 +326,8 @@ static int fork_families(struct forking *f)
 	return err;
 }
 
-int workers_fork(char *store, size_t store_pages, void (*forked)(pid_t parent, pid_t pid),
-		 char error[CKPT_ERROR_MAX])
+int workers_fork_from_restored_parents(char *store, size_t store_pages,
+				       void (*forked)(pid_t parent, pid_t pid), char error[CKPT_ERROR_MAX])
 {
 	const long long last_pid = value_read("", 0, LAST_PID);
 	struct forking f = {forked, error};
@@ -335,13 +338,13 @@ int workers_fork(char *store, size_t store_pages, void (*forked)(pid_t parent, p
 		return 0;
 	/* The thread must not take the PID of a worker. */
 	err = value_write(sorted_pids.at[sorted_pids.n - 1], LAST_PID)
-		      ?: page_filling_begin(&f.filling, store, store_pages);
+		      ?: page_copy_thread_start(&f.filling, store, store_pages);
 	if (!report(&f, err, "start the thread that copies the memory of", sorted_pids.at[0])) {
 		err = fork_families(&f);
-		page_filling_end(&f.filling);
+		page_copy_thread_stop(&f.filling);
 	}
 	value_write(last_pid, LAST_PID);
-	worker_opening_end();
-	worker_state_free(&f.channel.parent);
+	worker_file_opener_cleanup();
+	worker_snapshot_free(&f.channel.parent);
 	return err;
 }

@@ -13,12 +13,12 @@
 #include "ckpt/error.h"
 
 /* Both return 0, or -errno with a message. `images` is a directory fd. */
-int workers_load(int images, char error[CKPT_ERROR_MAX]);
+int workers_load_descriptions(int images, char error[CKPT_ERROR_MAX]);
 /* `store` has the workers' own pages, which are freed there. `forked` learns of each new process at once. */
-int workers_fork(char *store, size_t store_pages, void (*forked)(pid_t parent, pid_t pid),
-		 char error[CKPT_ERROR_MAX]);
-/* Call after workers_load(). */
-bool workers_are_described(void);
+int workers_fork_from_restored_parents(char *store, size_t store_pages,
+				       void (*forked)(pid_t parent, pid_t pid), char error[CKPT_ERROR_MAX]);
+/* Call after workers_load_descriptions(). */
+bool workers_exist_in_image(void);
 bool workers_contain_pid(pid_t pid);
 
 #endif

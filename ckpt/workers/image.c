@@ -14,17 +14,17 @@
 
 static int by_number(const void *fd, const void *element)
 {
-	const uint64_t wanted = *(const uint64_t *)fd, is = ((const struct worker_descriptor *)element)->fd;
+	const uint64_t wanted = *(const uint64_t *)fd, is = ((const struct worker_fd_record *)element)->fd;
 
 	return (wanted > is) - (wanted < is);
 }
 
-const struct worker_descriptor *worker_find_descriptor(const struct worker_description *w, uint64_t fd)
+const struct worker_fd_record *worker_find_fd_record(const struct worker_description *w, uint64_t fd)
 {
 	return bsearch(&fd, w->descriptors.at, w->descriptors.n, sizeof(*w->descriptors.at), by_number);
 }
 
-uint32_t worker_file_build(int fd)
+uint32_t worker_checksum_elf_first_page(int fd)
 {
 	char page[WORKER_PAGE];
 	const ssize_t n = pread(fd, page, sizeof(page), 0);
@@ -32,7 +32,7 @@ uint32_t worker_file_build(int fd)
 	return n > SELFMAG && memcmp(page, ELFMAG, SELFMAG) == 0 ? ckpt_crc32c(0, page, (size_t)n) : 0;
 }
 
-bool worker_run_checksum(int memory, const struct worker_run *run, uint32_t *checksum)
+bool worker_checksum_page_run(int memory, const struct worker_page_run *run, uint32_t *checksum)
 {
 	char page[WORKER_PAGE];
 
@@ -74,16 +74,16 @@ static bool mappings_are_valid(const struct worker_description *w, size_t files)
 	return true;
 }
 
-static bool descriptor_is_valid(const struct worker_description *w, const struct worker_descriptor *d,
+static bool descriptor_is_valid(const struct worker_description *w, const struct worker_fd_record *d,
 				size_t files)
 {
-	const struct worker_descriptor *other = worker_find_descriptor(w, d->value);
+	const struct worker_fd_record *other = worker_find_fd_record(w, d->value);
 
 	switch (d->origin) {
 	case DESCRIPTOR_INHERITED:
 		return d->value < WORKER_FD_END;
 	case DESCRIPTOR_DUPLICATE:
-		return other && other < d && descriptor_is_own(other);
+		return other && other < d && worker_fd_needs_own_open_file(other);
 	case DESCRIPTOR_FILE:
 		return d->file < files;
 	case DESCRIPTOR_PIPE:
@@ -103,9 +103,9 @@ static bool descriptors_are_valid(const struct worker_description *w, size_t fil
 		if (d->flags & ~(uint32_t)WORKER_OPEN_FLAGS || !descriptor_is_valid(w, d, files))
 			return false;
 	vector_each(e, w->entries) {
-		const struct worker_descriptor *set = worker_find_descriptor(w, e->epoll);
+		const struct worker_fd_record *set = worker_find_fd_record(w, e->epoll);
 
-		if (!set || set->origin != DESCRIPTOR_EPOLL || !worker_find_descriptor(w, e->fd))
+		if (!set || set->origin != DESCRIPTOR_EPOLL || !worker_find_fd_record(w, e->fd))
 			return false;
 	}
 	return true;
@@ -124,7 +124,7 @@ static bool runs_are_valid(const struct worker_description *w)
 	return true;
 }
 
-static bool record_is_valid(const struct worker_record *r, size_t files)
+static bool record_is_valid(const struct worker_process_record *r, size_t files)
 {
 	const struct worker_identity *is = &r->task.is;
 
@@ -160,7 +160,7 @@ static const void *take_array(struct input *in, uint64_t n, size_t element)
 
 static bool parse_file(struct workers_image *image, struct input *in)
 {
-	const struct worker_file *f = take_array(in, 1, sizeof(*f));
+	const struct worker_file_record *f = take_array(in, 1, sizeof(*f));
 
 	if (!f || !f->path_size || f->path_size % 8 || f->path_size > PATH_MAX ||
 	    !take_array(in, f->path_size, 1) || f->path[0] != '/' || f->path[f->path_size - 1] ||
@@ -188,7 +188,7 @@ static bool parse_worker(struct workers_image *image, struct input *in)
 int workers_image_parse(struct workers_image *image, const void *data, size_t size)
 {
 	struct input in = {data, size};
-	const struct workers_header *header = take_array(&in, 1, sizeof(*header));
+	const struct workers_image_header *header = take_array(&in, 1, sizeof(*header));
 	bool is_valid = header && memcmp(header->magic, WORKERS_MAGIC, sizeof(header->magic)) == 0;
 
 	*image = (struct workers_image){0};

@@ -31,17 +31,17 @@
 	(O_ACCMODE | O_APPEND | O_NONBLOCK | O_SYNC | O_DIRECT | O_DIRECTORY | O_NOFOLLOW | O_NOATIME | \
 	 O_CLOEXEC | 0100000)
 
-struct workers_header {
+struct workers_image_header {
 	char magic[8];
 	uint32_t files, workers;
 };
 
 enum worker_file_rule { FILE_KEEPS_OWNER, FILE_IS_LOG, FILE_IS_VIRTUAL };
 
-struct worker_file {
+struct worker_file_record {
 	uint64_t size; /* the device number for a device */
 	uint32_t mode, uid, gid, rule;
-	uint32_t build;	    /* of a mapped file, worker_file_build(); otherwise 0 */
+	uint32_t build;	    /* of a mapped file, worker_checksum_elf_first_page(); otherwise 0 */
 	uint32_t path_size; /* a multiple of 8 that includes at least one NUL */
 	char path[];
 };
@@ -55,7 +55,7 @@ enum mapping_origin {
 	ORIGIN_SPECIAL, /* the parent's mapping with the name in `offset` is moved here */
 };
 
-struct worker_mapping {
+struct worker_mapping_record {
 	uint64_t start, end, offset;
 	uint64_t flags; /* of VMA_CREATED, and VMA_MAY_WRITE for a shared file */
 	uint32_t origin, file;
@@ -74,13 +74,13 @@ enum descriptor_origin {
 	DESCRIPTOR_PIPE,      /* the fd of the other end */
 };
 
-struct worker_descriptor {
+struct worker_fd_record {
 	uint64_t value;
 	uint32_t fd, flags, file;
 	uint16_t origin, cloexec;
 };
 
-struct worker_entry {
+struct worker_epoll_entry {
 	uint64_t data;
 	uint32_t epoll, fd, events, pad;
 };
@@ -92,7 +92,7 @@ enum run_kind {
 	RUN_INHERITED, /* only with `verify` */
 };
 
-struct worker_run {
+struct worker_page_run {
 	uint64_t address;
 	uint32_t pages, slot, kind;
 	uint32_t checksum; /* with `verify`, the CRC-32C of the contents */
@@ -102,9 +102,9 @@ struct worker_run {
 
 enum worker_flag { WORKER_OWN_OOM_SCORE = 1, WORKER_OWN_CPUS = 2, WORKER_VERIFIES = 4 };
 
-struct worker_record {
+struct worker_process_record {
 	struct worker_task task;
-	struct worker_thread thread;
+	struct worker_thread_context thread;
 	uint32_t program, directory;
 	uint32_t own_limits; /* a bit for each limit that differs from the parent's */
 	uint32_t flags;
@@ -114,28 +114,28 @@ struct worker_record {
 /* ---- reading ---- */
 
 struct worker_description {
-	const struct worker_record *record;
+	const struct worker_process_record *record;
 	struct {
-		const struct worker_mapping *at;
+		const struct worker_mapping_record *at;
 		size_t n;
 	} mappings;
 	struct {
-		const struct worker_descriptor *at;
+		const struct worker_fd_record *at;
 		size_t n;
 	} descriptors;
 	struct {
-		const struct worker_entry *at;
+		const struct worker_epoll_entry *at;
 		size_t n;
 	} entries;
 	struct {
-		const struct worker_run *at;
+		const struct worker_page_run *at;
 		size_t n;
 	} runs;
 };
 
 struct workers_image {
 	unsigned char *data;
-	VECTOR(const struct worker_file *) files;
+	VECTOR(const struct worker_file_record *) files;
 	VECTOR(struct worker_description) workers;
 };
 
@@ -148,14 +148,14 @@ int workers_image_load(struct workers_image *image, int images);
 void workers_image_free(struct workers_image *image);
 
 /* Returns NULL if the worker lacks this fd. */
-const struct worker_descriptor *worker_find_descriptor(const struct worker_description *w, uint64_t fd);
+const struct worker_fd_record *worker_find_fd_record(const struct worker_description *w, uint64_t fd);
 
 /* Returns a checksum of the first page of an ELF file, which has its build ID, or 0 for another file. */
-uint32_t worker_file_build(int fd);
+uint32_t worker_checksum_elf_first_page(int fd);
 /* Reads the run's pages from /proc/PID/mem. Returns false if that fails. */
-bool worker_run_checksum(int memory, const struct worker_run *run, uint32_t *checksum);
+bool worker_checksum_page_run(int memory, const struct worker_page_run *run, uint32_t *checksum);
 
-static inline bool descriptor_is_own(const struct worker_descriptor *d)
+static inline bool worker_fd_needs_own_open_file(const struct worker_fd_record *d)
 {
 	return d->origin > DESCRIPTOR_DUPLICATE;
 }

@@ -11,7 +11,7 @@
 #define VMA_SEALED	  (1ULL << 42 | 1ULL << 63)
 /* The program cannot observe these: the tracker's protection, the accounting and the soft-dirty bit. */
 #define VMA_INCIDENTAL (1ULL << 12 | 1ULL << 20 | 1ULL << 27)
-/* The permissions that follow from the file, and the advice that tasks_restore() gives again. */
+/* The permissions that follow from the file, and the advice that tasks_finish_restore() gives again. */
 #define VMA_PERMISSIONS 0x78ULL
 #define VMA_ADVICE	(3ULL << 15 | 1ULL << 26 | 7ULL << 29 | VMA_NOT_INHERITED | VMA_LOCKED)
 #define VMA_KNOWN	(VMA_CREATED | VMA_INCIDENTAL | VMA_PERMISSIONS | VMA_ADVICE)
@@ -23,7 +23,7 @@ static bool is_untouchable(const struct worker_vma *v)
 	       v->end > WORKER_ADDRESSES;
 }
 
-bool worker_mappings_prevent_fork(const struct worker_state *parent)
+bool worker_mappings_prevent_fork(const struct worker_process_snapshot *parent)
 {
 	vector_each(v, parent->vmas)
 		if (is_untouchable(v))
@@ -47,25 +47,26 @@ static bool is_coincidence(const struct worker_vma *own, const struct worker_vma
 	       (!own->lineage || own->lineage != parent->lineage);
 }
 
-static void add_kept(struct worker_draft *w, uint64_t start, uint64_t end)
+static void add_kept(struct worker_description_draft *w, uint64_t start, uint64_t end)
 {
-	struct worker_mapping *last = vector_last(w->mappings);
+	struct worker_mapping_record *last = vector_last(w->mappings);
 
 	if (last && last->origin == ORIGIN_KEPT && last->end == start)
 		last->end = end;
 	else
-		vector_push(w->mappings, (struct worker_mapping){start, end, .origin = ORIGIN_KEPT,
-								 .file = WORKER_AS_PARENT});
+		vector_push(w->mappings, (struct worker_mapping_record){start, end, .origin = ORIGIN_KEPT,
+									.file = WORKER_AS_PARENT});
 }
 
-static enum worker_obstacle describe_file(struct worker_mapping *m, const struct worker_draft *w,
-					  const struct worker_parent *p, const struct worker_vma *v)
+static enum worker_obstacle describe_file(struct worker_mapping_record *m,
+					  const struct worker_description_draft *w,
+					  const struct worker_parent_state *p, const struct worker_vma *v)
 {
-	const struct worker_file *file;
+	const struct worker_file_record *file;
 	char link[64];
 
 	snprintf(link, sizeof(link), "map_files/%llx-%llx", v->start, v->end);
-	file = worker_files_add(&v->name, w->pid, link, p->terms->data, &m->file);
+	file = worker_file_table_add(&v->name, w->pid, link, p->terms->data, &m->file);
 	m->origin = ORIGIN_FILE;
 	m->flags |= v->flags & VMA_SHARED ? v->flags & VMA_MAY_WRITE : 0;
 	return file && S_ISREG(file->mode) ? WORKER_QUALIFIES
@@ -74,15 +75,15 @@ static enum worker_obstacle describe_file(struct worker_mapping *m, const struct
 }
 
 /* A new mapping would not merge with a kept one, and mremap() fails across two. The kept one therefore grows. */
-static enum worker_obstacle add_new(struct worker_draft *w, const struct worker_parent *p,
+static enum worker_obstacle add_new(struct worker_description_draft *w, const struct worker_parent_state *p,
 				    const struct worker_vma *v, uint64_t start, uint64_t end)
 {
-	struct worker_mapping m = {start,
-				   end,
-				   v->object ? v->offset + start - v->start : 0,
-				   v->flags & VMA_CREATED,
-				   ORIGIN_ANONYMOUS,
-				   WORKER_AS_PARENT};
+	struct worker_mapping_record m = {start,
+					  end,
+					  v->object ? v->offset + start - v->start : 0,
+					  v->flags & VMA_CREATED,
+					  ORIGIN_ANONYMOUS,
+					  WORKER_AS_PARENT};
 	enum worker_obstacle obstacle = v->flags & ~VMA_KNOWN ? WORKER_MAPPING : WORKER_QUALIFIES;
 
 	if (start > v->start)
@@ -96,10 +97,11 @@ static enum worker_obstacle add_new(struct worker_draft *w, const struct worker_
 }
 
 /* A child that has called exec has its vDSO at another address. The target can only move the parent's there. */
-static enum worker_obstacle add_special(struct worker_draft *w, const struct worker_parent *p,
-					const struct worker_vma *v)
+static enum worker_obstacle add_special(struct worker_description_draft *w,
+					const struct worker_parent_state *p, const struct worker_vma *v)
 {
-	const struct worker_vma *same = worker_state_find_special(&p->state, v->offset, v->end - v->start);
+	const struct worker_vma *same =
+		worker_snapshot_find_special_vma(&p->state, v->offset, v->end - v->start);
 
 	if (!same)
 		return WORKER_MAPPING;
@@ -110,14 +112,16 @@ static enum worker_obstacle add_special(struct worker_draft *w, const struct wor
 	vector_each(other, p->state.vmas)
 		if (other->is_special && other->start < v->end && v->start < other->end)
 			return WORKER_MAPPING;
-	vector_push(w->mappings, (struct worker_mapping){v->start, v->end, v->offset, v->flags & VMA_CREATED,
-							 ORIGIN_SPECIAL, WORKER_AS_PARENT});
+	vector_push(w->mappings,
+		    (struct worker_mapping_record){v->start, v->end, v->offset, v->flags & VMA_CREATED,
+						   ORIGIN_SPECIAL, WORKER_AS_PARENT});
 	return p->terms->same_kernel ? WORKER_QUALIFIES : WORKER_PROGRAM;
 }
 
 /* `theirs` is the parent's first mapping that may overlap. */
-static enum worker_obstacle add_ordinary(struct worker_draft *w, const struct worker_parent *p,
-					 const struct worker_vma *v, const struct worker_vma *theirs)
+static enum worker_obstacle add_ordinary(struct worker_description_draft *w,
+					 const struct worker_parent_state *p, const struct worker_vma *v,
+					 const struct worker_vma *theirs)
 {
 	enum worker_obstacle obstacle = WORKER_QUALIFIES;
 	uint64_t at = v->start;
@@ -134,7 +138,8 @@ static enum worker_obstacle add_ordinary(struct worker_draft *w, const struct wo
 	return obstacle ?: at < v->end ? add_new(w, p, v, at, v->end) : WORKER_QUALIFIES;
 }
 
-enum worker_obstacle worker_describe_mappings(struct worker_draft *w, const struct worker_parent *p)
+enum worker_obstacle worker_describe_mappings(struct worker_description_draft *w,
+					      const struct worker_parent_state *p)
 {
 	const struct worker_vma *theirs = p->state.vmas.at;
 

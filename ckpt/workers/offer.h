@@ -16,11 +16,11 @@
 /* The values differ from those of enum tracker_news. */
 enum offer_kind { OFFER_CHILD = 'C', OFFER_END = 'E' };
 
-struct worker_offer {
+struct worker_candidate_message {
 	char kind;
 	int32_t parent, pid;
 	uint32_t obstacle; /* the tracer's own finding */
-	struct worker_thread thread;
+	struct worker_thread_context thread;
 };
 
 /* The answer to OFFER_END is an array of int32_t: this mark, and then the workers. */

@@ -21,12 +21,12 @@ static VECTOR(const char *) paths;
 
 /* The restore worker holds the connections of the fast path. */
 static struct fastpath_image connections;
-static struct fastpath_handover *handover;
+static struct fastpath_fd_handover_table *handover;
 static int holder = -1;
 
 /* The second end of each pipe waits here for its descriptor. */
 struct waiting_end {
-	const struct worker_descriptor *descriptor;
+	const struct worker_fd_record *descriptor;
 	int fd;
 };
 static VECTOR(struct waiting_end) waiting;
@@ -51,20 +51,20 @@ static int load_connections(int images)
 	if (err)
 		return err == -ENOENT ? 0 : err;
 	err = criu_image_load(images, FASTPATH_HANDOVER, &data, &size);
-	handover = (struct fastpath_handover *)data;
-	if (err || size < fastpath_handover_size(&connections))
+	handover = (struct fastpath_fd_handover_table *)data;
+	if (err || size < fastpath_fd_handover_table_size(&connections))
 		return err ?: -EPROTO;
 	holder = pidfd_open(handover->pid, 0);
 	return holder < 0 ? -errno : 0;
 }
 
-int worker_opening_begin(int images, const struct workers_image *described)
+int worker_file_opener_init(int images, const struct workers_image *described)
 {
 	image = described;
 	return load_paths(images) ?: load_connections(images);
 }
 
-void worker_opening_end(void)
+void worker_file_opener_cleanup(void)
 {
 	close_fd(&holder);
 	fastpath_image_close(&connections);
@@ -76,7 +76,7 @@ void worker_opening_end(void)
 /* ---- named files ---- */
 
 /* These are the rules of CRIU and of ckpt/files/owners.c. Returns NULL if the file is acceptable. */
-static const char *find_difference(const struct worker_file *was, const struct stat *is, uid_t user,
+static const char *find_difference(const struct worker_file_record *was, const struct stat *is, uid_t user,
 				   uint32_t flags)
 {
 	const bool writes = flags & O_ACCMODE, appends = writes && flags & O_APPEND;
@@ -105,7 +105,7 @@ int worker_open_file(const struct worker_description *w, uint32_t file, uint32_t
 	if (fd < 0 || fstat(fd, &st) < 0 || fcntl(fd, F_SETFL, flags) < 0)
 		problem = strerror(errno);
 	else if (!flags && image->files.at[file]->build &&
-		 worker_file_build(fd) != image->files.at[file]->build)
+		 worker_checksum_elf_first_page(fd) != image->files.at[file]->build)
 		problem = "this program file is another build here than on the node where it was mapped";
 	else
 		problem = find_difference(image->files.at[file], &st, w->record->task.is.uid[1], flags);
@@ -117,15 +117,16 @@ int worker_open_file(const struct worker_description *w, uint32_t file, uint32_t
 
 /* ---- other files; these functions return an fd, or -1 with errno set ---- */
 
-static int take_connection(const struct worker_description *w, const struct worker_descriptor *d)
+static int take_connection(const struct worker_description *w, const struct worker_fd_record *d)
 {
-	const uint32_t index = fastpath_image_connection(&connections, w->record->task.is.pid, (int)d->fd);
+	const uint32_t index =
+		fastpath_image_connection_of_fd(&connections, w->record->task.is.pid, (int)d->fd);
 
 	errno = EPROTO;
 	return index == FASTPATH_VISIBLE ? -1 : pidfd_getfd(holder, handover->fd[index], 0);
 }
 
-static int create_eventfd(const struct worker_descriptor *d)
+static int create_eventfd(const struct worker_fd_record *d)
 {
 	_close_ int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK |
 					    (d->origin == DESCRIPTOR_SEMAPHORE ? EFD_SEMAPHORE : 0));
@@ -133,7 +134,7 @@ static int create_eventfd(const struct worker_descriptor *d)
 	return fd < 0 || (d->value && eventfd_write(fd, d->value) < 0) ? -1 : take_fd(fd);
 }
 
-static int create_pipe_end(const struct worker_description *w, const struct worker_descriptor *d)
+static int create_pipe_end(const struct worker_description *w, const struct worker_fd_record *d)
 {
 	const struct worker_identity *is = &w->record->task.is;
 	const int own = (d->flags & O_ACCMODE) == O_WRONLY;
@@ -148,12 +149,12 @@ static int create_pipe_end(const struct worker_description *w, const struct work
 	}
 	if (pipe2(ends, O_CLOEXEC) < 0 || fchown(ends[0], is->uid[3], is->gid[3]) < 0)
 		return -1;
-	vector_push(waiting, (struct waiting_end){worker_find_descriptor(w, d->value), ends[!own]});
+	vector_push(waiting, (struct waiting_end){worker_find_fd_record(w, d->value), ends[!own]});
 	return ends[own];
 }
 
 /* The library replaces some of these calls for CRIU's own use, so the plain ones are made. */
-static int create_unnamed(const struct worker_description *w, const struct worker_descriptor *d)
+static int create_unnamed(const struct worker_description *w, const struct worker_fd_record *d)
 {
 	switch (d->origin) {
 	case DESCRIPTOR_CONNECTION:
@@ -169,7 +170,7 @@ static int create_unnamed(const struct worker_description *w, const struct worke
 	}
 }
 
-int worker_open_descriptor(const struct worker_description *w, const struct worker_descriptor *d,
+int worker_open_descriptor(const struct worker_description *w, const struct worker_fd_record *d,
 			   char error[CKPT_ERROR_MAX])
 {
 	const bool is_named = d->origin == DESCRIPTOR_FILE;

@@ -17,7 +17,7 @@
 /* ---- frames ---- */
 
 struct frame_listing {
-	struct page_frames *frames;
+	struct anon_pagemap *frames;
 	int pagemap;
 	bool has_failed;
 };
@@ -34,7 +34,8 @@ static void list_region(void *arg, const struct page_region *region)
 		l->has_failed |= pread(l->pagemap, entry, size, (off_t)(page * sizeof(*entry))) !=
 				 (ssize_t)size;
 		for (size_t i = 0; i < n; i++)
-			vector_push(l->frames->all, (struct page_frame){page++ * MEMORY_PAGE, entry[i]});
+			vector_push(l->frames->all,
+				    (struct anon_pagemap_entry){page++ * MEMORY_PAGE, entry[i]});
 	}
 }
 
@@ -44,7 +45,7 @@ static bool has_anonymous_pages(const struct worker_vma *v)
 	return v->has_pages && !(v->flags & (VMA_SHARED | VMA_DROPPABLE));
 }
 
-bool worker_frames_read(struct page_frames *frames, pid_t pid, const struct worker_state *s)
+bool worker_read_anon_pagemap(struct anon_pagemap *frames, pid_t pid, const struct worker_process_snapshot *s)
 {
 	const struct pm_scan_arg anonymous = {.category_inverted = PAGE_IS_FILE | PAGE_IS_PFNZERO,
 					      .category_mask = PAGE_IS_FILE | PAGE_IS_PFNZERO,
@@ -64,12 +65,12 @@ bool worker_frames_read(struct page_frames *frames, pid_t pid, const struct work
 		if (pagemap_scan(pagemap, start, v->end, anonymous, list_region, &l) < 0)
 			return false;
 	}
-	return !l.has_failed && pagemap_is_alive(pagemap);
+	return !l.has_failed && pagemap_is_address_space_alive(pagemap);
 }
 
 /* ---- the store ---- */
 
-static struct area *store;
+static struct memory_sender_area *store;
 static uint32_t slots;
 static VECTOR(uint32_t) free_slots;
 
@@ -78,7 +79,7 @@ static uint32_t take_slot(void)
 	return free_slots.n ? free_slots.at[--free_slots.n] : slots++;
 }
 
-void worker_pages_release(struct worker_draft *w)
+void worker_pages_free_store_slots(struct worker_description_draft *w)
 {
 	while (w->stored.n)
 		vector_push(free_slots, w->stored.at[--w->stored.n].number);
@@ -89,11 +90,12 @@ uint64_t worker_pages_stored_bytes(void)
 	return (slots - free_slots.n) * MEMORY_PAGE;
 }
 
-const struct area *worker_pages_store(void)
+const struct memory_sender_area *worker_pages_get_store_area(void)
 {
-	store = store ?: area_new_private(-1, 0, MEMORY_HUGE);
+	store = store ?: memory_area_new_private(-1, 0, MEMORY_HUGE);
 	if (!store)
-		sender_fail(-ENOMEM, "the memory stream has no area left for the worker processes");
+		memory_sender_set_error(-ENOMEM,
+					"the memory stream has no area left for the worker processes");
 	return store;
 }
 
@@ -101,22 +103,23 @@ const struct area *worker_pages_store(void)
 
 /* All cursors advance with the addresses. */
 struct division {
-	struct worker_draft *w;
-	const struct worker_mapping *mapping;
+	struct worker_description_draft *w;
+	const struct worker_mapping_record *mapping;
 	const struct worker_vma *vma;
-	VECTOR(struct area_page) before; /* the stored pages of the last round */
+	VECTOR(struct memory_area_page_ref) before; /* the stored pages of the last round */
 	size_t next_before;
 };
 
-static void add_to_runs(struct worker_draft *w, uint64_t address, enum run_kind kind, uint32_t slot)
+static void add_to_runs(struct worker_description_draft *w, uint64_t address, enum run_kind kind,
+			uint32_t slot)
 {
-	struct worker_run *last = vector_last(w->runs);
+	struct worker_page_run *last = vector_last(w->runs);
 
 	if (last && last->kind == kind && last->address + last->pages * MEMORY_PAGE == address &&
 	    (kind > RUN_PROTECTED || last->slot + last->pages == slot))
 		last->pages++;
 	else
-		vector_push(w->runs, (struct worker_run){address, 1, slot, kind});
+		vector_push(w->runs, (struct worker_page_run){address, 1, slot, kind});
 }
 
 static bool is_kept(struct division *d, uint64_t address)
@@ -136,7 +139,7 @@ static void release_below(struct division *d, uint64_t address)
 
 static void add_own(struct division *d, uint64_t address)
 {
-	struct area_page page = {address};
+	struct memory_area_page_ref page = {address};
 
 	release_below(d, address);
 	page.number = d->next_before < d->before.n && d->before.at[d->next_before].address == address
@@ -149,16 +152,16 @@ static void add_own(struct division *d, uint64_t address)
 }
 
 /* The kernel may have moved the parent's page since it was listed, and given its frame to the worker. */
-static bool is_same_frame(const struct page_frame *own, const struct page_frame *parent)
+static bool is_same_frame(const struct anon_pagemap_entry *own, const struct anon_pagemap_entry *parent)
 {
 	return !((own->entry ^ parent->entry) & ENTRY_FRAME) && !(own->entry & ENTRY_EXCLUSIVE);
 }
 
-static void divide_pages(struct worker_draft *w, const struct page_frames *all,
-			 const struct page_frames *of_parent, bool lists_inherited)
+static void divide_pages(struct worker_description_draft *w, const struct anon_pagemap *all,
+			 const struct anon_pagemap *of_parent, bool lists_inherited)
 {
 	struct division d = {w, w->mappings.at, w->state.vmas.at, {w->stored.at, w->stored.n}};
-	const struct page_frame *own = all->all.at, *parent = of_parent->all.at;
+	const struct anon_pagemap_entry *own = all->all.at, *parent = of_parent->all.at;
 
 	w->stored = (__typeof__(w->stored)){0};
 	w->runs.n = 0;
@@ -180,20 +183,22 @@ static void divide_pages(struct worker_draft *w, const struct page_frames *all,
 	free(d.before.at);
 }
 
-bool worker_pages_send(struct worker_draft *w, const struct worker_parent *p, bool with_checksums)
+bool worker_pages_send_to_store(struct worker_description_draft *w, const struct worker_parent_state *p,
+				bool with_checksums)
 {
-	static struct page_frames frames;
-	_close_ int memory = memory_open(w->pid);
+	static struct anon_pagemap frames;
+	_close_ int memory = proc_mem_open(w->pid);
 
-	if (!worker_pages_store() || !worker_frames_read(&frames, w->pid, &w->state))
+	if (!worker_pages_get_store_area() || !worker_read_anon_pagemap(&frames, w->pid, &w->state))
 		return false;
 	divide_pages(w, &frames, &p->frames, with_checksums);
-	if (!area_cover_range(store, 0, slots * MEMORY_PAGE))
-		sender_fail(-EFBIG, "the worker processes have too much memory");
-	if (sender_error(NULL) || !area_store_pages(store, memory, w->stored.at, w->stored.n))
+	if (!memory_area_grow_to_cover(store, 0, slots * MEMORY_PAGE))
+		memory_sender_set_error(-EFBIG, "the worker processes have too much memory");
+	if (memory_sender_get_error(NULL) ||
+	    !memory_area_send_listed_pages(store, memory, w->stored.at, w->stored.n))
 		return false;
-	for (struct worker_run *r = w->runs.at; with_checksums && r < vector_end(w->runs); r++)
-		if (!worker_run_checksum(memory, r, &r->checksum))
+	for (struct worker_page_run *r = w->runs.at; with_checksums && r < vector_end(w->runs); r++)
+		if (!worker_checksum_page_run(memory, r, &r->checksum))
 			return false;
 	return true;
 }

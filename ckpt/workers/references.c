@@ -15,13 +15,13 @@ static void add_named(pid_t pid)
 		vector_push(named, pid);
 }
 
-void worker_references_find(const pid_t *pids, enum worker_activity activity)
+void worker_scan_fds_for_pid_references(const pid_t *pids, enum worker_activity activity)
 {
-	_cleanup_(worker_state_free) struct worker_state state = {0};
+	_cleanup_(worker_snapshot_free) struct worker_process_snapshot state = {0};
 
 	vector_reserve(named, 1);
 	for (named.n = 0; *pids; pids++) {
-		worker_state_read_fds(&state, *pids, activity);
+		worker_snapshot_read_fds(&state, *pids, activity);
 		vector_each(f, state.fds) {
 			add_named(f->owner);
 			add_named(f->subject);
@@ -30,7 +30,7 @@ void worker_references_find(const pid_t *pids, enum worker_activity activity)
 	qsort(named.at, named.n, sizeof(*named.at), tracker_compare_pids);
 }
 
-bool worker_is_referenced(pid_t inner)
+bool worker_pid_is_referenced_by_fd(pid_t inner)
 {
 	return named.n && bsearch(&inner, named.at, named.n, sizeof(*named.at), tracker_compare_pids);
 }

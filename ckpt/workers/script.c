@@ -16,14 +16,14 @@
 #include "userland/lib/util/fdpass.h"
 
 #define FIXED_BYTES	   (64 << 10) /* for the calls and arguments whose number does not depend on the worker */
-#define ITEM_BYTES	   (6 * sizeof(struct script_call))
+#define ITEM_BYTES	   (6 * sizeof(struct syscall_script_entry))
 #define FDS_IN_MESSAGE	   253
 #define MAP_TYPE_DROPPABLE 8
 #define NS_PER_US	   1000
 #define US_PER_S	   1000000
 
 struct script {
-	const struct script_channel *channel;
+	const struct syscall_script_channel *channel;
 	const struct worker_description *w;
 	const struct worker_identity *is, *was; /* of the worker and of its parent */
 	size_t calls_end, data_start;		/* offsets; the arguments fill the memory from its end */
@@ -35,7 +35,8 @@ struct script {
 	char *error;
 };
 
-size_t script_size(const struct worker_description *w, const struct worker_state *parent)
+size_t syscall_script_max_size(const struct worker_description *w,
+			       const struct worker_process_snapshot *parent)
 {
 	const size_t items =
 		w->mappings.n + w->descriptors.n + w->entries.n + w->runs.n + parent->vmas.n + parent->fds.n;
@@ -54,7 +55,7 @@ static bool has_room(struct script *s, size_t size)
 	return !s->err;
 }
 
-static void add_call(struct script *s, struct script_call call)
+static void add_call(struct script *s, struct syscall_script_entry call)
 {
 	if (!has_room(s, sizeof(call)))
 		return;
@@ -63,7 +64,7 @@ static void add_call(struct script *s, struct script_call call)
 }
 
 #define expect(s, result, number, ...) \
-	add_call(s, (struct script_call){number, {__VA_ARGS__}, (int64_t)(result)})
+	add_call(s, (struct syscall_script_entry){number, {__VA_ARGS__}, (int64_t)(result)})
 #define call(s, number, ...) expect(s, CALL_SUCCEEDS, number, __VA_ARGS__)
 
 /* Returns the address in the child. Without `data`, the memory is only reserved. */
@@ -102,7 +103,7 @@ static void duplicate(struct script *s, uint32_t from, uint32_t to, bool cloexec
 	set_open(s, to, true);
 }
 
-static void renumber(struct script *s, uint32_t from, bool has_cloexec, const struct worker_descriptor *d)
+static void renumber(struct script *s, uint32_t from, bool has_cloexec, const struct worker_fd_record *d)
 {
 	if (from != d->fd) {
 		duplicate(s, from, d->fd, d->cloexec);
@@ -158,7 +159,7 @@ static uint32_t receive_file(struct script *s, uint32_t file, uint32_t flags)
 
 /* ---- descriptors ---- */
 
-static bool keeps_number(const struct worker_descriptor *d)
+static bool keeps_number(const struct worker_fd_record *d)
 {
 	return d && d->origin == DESCRIPTOR_INHERITED && d->value == d->fd;
 }
@@ -166,10 +167,11 @@ static bool keeps_number(const struct worker_descriptor *d)
 /* The socket and the renumbered descriptors wait above all others. */
 static void arrange_inherited(struct script *s)
 {
-	const struct worker_descriptor *last = vector_last(s->w->descriptors);
-	const struct worker_state *parent = &s->channel->parent;
-	const uint32_t top = last && last->fd >= worker_state_fd_end(parent) ? last->fd + 1
-									     : worker_state_fd_end(parent);
+	const struct worker_fd_record *last = vector_last(s->w->descriptors);
+	const struct worker_process_snapshot *parent = &s->channel->parent;
+	const uint32_t top = last && last->fd >= worker_snapshot_max_fd_plus_one(parent)
+				     ? last->fd + 1
+				     : worker_snapshot_max_fd_plus_one(parent);
 	uint32_t next = top + 1;
 
 	duplicate(s, s->socket, top, true);
@@ -178,7 +180,7 @@ static void arrange_inherited(struct script *s)
 		if (d->origin == DESCRIPTOR_INHERITED && !keeps_number(d))
 			duplicate(s, (uint32_t)d->value, next++, true);
 	vector_each(f, parent->fds) {
-		const struct worker_descriptor *d = worker_find_descriptor(s->w, f->fd);
+		const struct worker_fd_record *d = worker_find_fd_record(s->w, f->fd);
 
 		if (keeps_number(d))
 			renumber(s, f->fd, f->cloexec, d);
@@ -198,11 +200,11 @@ static void receive_own(struct script *s)
 	_free_ uint32_t *arrived = must(calloc(w->descriptors.n + 1, sizeof(*arrived)));
 
 	for (size_t i = 0; i < w->descriptors.n && !s->err; i++)
-		if (descriptor_is_own(&w->descriptors.at[i]))
+		if (worker_fd_needs_own_open_file(&w->descriptors.at[i]))
 			arrived[i] = pass_file(s, worker_open_descriptor(w, &w->descriptors.at[i], s->error));
 	receive_passed(s);
 	for (size_t i = w->descriptors.n; i--;)
-		if (descriptor_is_own(&w->descriptors.at[i]))
+		if (worker_fd_needs_own_open_file(&w->descriptors.at[i]))
 			renumber(s, arrived[i], true, &w->descriptors.at[i]);
 }
 
@@ -224,7 +226,8 @@ static void add_descriptors(struct script *s)
 
 static void unmap_range(struct script *s, uint64_t start, uint64_t end)
 {
-	struct script_call *last = (struct script_call *)(s->channel->memory + s->calls_end) - 1;
+	struct syscall_script_entry *last =
+		(struct syscall_script_entry *)(s->channel->memory + s->calls_end) - 1;
 
 	if (last->number == SYS_munmap && last->arg[0] + last->arg[1] == start)
 		last->arg[1] += end - start;
@@ -235,7 +238,7 @@ static void unmap_range(struct script *s, uint64_t start, uint64_t end)
 /* On another kernel than the source's, CRIU has redirected the parent's vDSO to a special mapping, which stays. */
 static void unmap_unkept(struct script *s)
 {
-	const struct worker_mapping *first = s->w->mappings.at, *end = vector_end(s->w->mappings);
+	const struct worker_mapping_record *first = s->w->mappings.at, *end = vector_end(s->w->mappings);
 
 	vector_each(v, s->channel->parent.vmas) {
 		uint64_t at = v->start;
@@ -244,7 +247,7 @@ static void unmap_unkept(struct script *s)
 			continue;
 		while (first < end && first->end <= v->start)
 			first++;
-		for (const struct worker_mapping *m = first; m < end && m->start < v->end; m++) {
+		for (const struct worker_mapping_record *m = first; m < end && m->start < v->end; m++) {
 			if (m->origin != ORIGIN_KEPT)
 				continue;
 			if (at < m->start)
@@ -256,16 +259,16 @@ static void unmap_unkept(struct script *s)
 	}
 }
 
-static void move_special(struct script *s, const struct worker_mapping *m)
+static void move_special(struct script *s, const struct worker_mapping_record *m)
 {
 	const uint64_t size = m->end - m->start;
-	const struct worker_vma *v = worker_state_find_special(&s->channel->parent, m->offset, size);
+	const struct worker_vma *v = worker_snapshot_find_special_vma(&s->channel->parent, m->offset, size);
 
 	expect(s, m->start, SYS_mremap, v ? v->start : 0, size, size, MREMAP_MAYMOVE | MREMAP_FIXED,
 	       m->start);
 }
 
-static uint64_t mmap_flags(const struct worker_mapping *m)
+static uint64_t mmap_flags(const struct worker_mapping_record *m)
 {
 	const uint64_t type = m->flags & VMA_DROPPABLE ? MAP_TYPE_DROPPABLE
 			      : m->flags & VMA_SHARED  ? MAP_SHARED
@@ -277,7 +280,7 @@ static uint64_t mmap_flags(const struct worker_mapping *m)
 }
 
 /* Returns the last one of the consecutive mappings of the same file. */
-static const struct worker_mapping *map_file(struct script *s, const struct worker_mapping *m)
+static const struct worker_mapping_record *map_file(struct script *s, const struct worker_mapping_record *m)
 {
 	const uint32_t fd = receive_file(s, m->file, m->flags & VMA_MAY_WRITE ? O_RDWR : O_RDONLY);
 
@@ -365,7 +368,7 @@ static void enter_directory(struct script *s)
 
 static void set_task(struct script *s)
 {
-	const struct worker_thread *thread = &s->w->record->thread;
+	const struct worker_thread_context *thread = &s->w->record->thread;
 	const struct worker_identity *is = s->is;
 	const stack_t stack = {(void *)is->stack, is->stack_size ? (int)is->stack_flags : SS_DISABLE,
 			       is->stack_size};
@@ -416,8 +419,8 @@ static void set_alarm(struct script *s)
 		call(s, SYS_setitimer, ITIMER_REAL, argument(s, alarm));
 }
 
-int script_write(const struct script_channel *channel, const struct worker_description *w,
-		 char error[CKPT_ERROR_MAX])
+int syscall_script_generate(const struct syscall_script_channel *channel, const struct worker_description *w,
+			    char error[CKPT_ERROR_MAX])
 {
 	const struct __ptrace_rseq_configuration *rseq = &channel->rseq;
 	struct script s = {channel,

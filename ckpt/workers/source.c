@@ -16,29 +16,29 @@
 #define HOST_PID_REQUEST _IOR(0xb7, 6, int) /* NS_GET_PID_FROM_PIDNS of Linux 6.11 */
 
 struct candidate {
-	struct worker_draft draft; /* it begins with the key, its PID */
+	struct worker_description_draft draft; /* it begins with the key, its PID */
 	enum { CANDIDATE_REJECTED, CANDIDATE_PRECOPIED, CANDIDATE_UNREADABLE, CANDIDATE_FROZEN } state;
-	unsigned int round;		    /* the last one that has seen the process */
-	const struct worker_parent *parent; /* in the freeze */
+	unsigned int round;			  /* the last one that has seen the process */
+	const struct worker_parent_state *parent; /* in the freeze */
 };
 
-static struct workers_terms terms;
+static struct worker_migration_options terms;
 static int pid_namespace = -1; /* -1 if the migration has no workers */
 static void *by_pid;
 static VECTOR(struct candidate *) candidates, frozen;
 static unsigned int round_number;
 static bool offers_have_ended;
 
-void workers_start(const struct workers_terms *agreed, pid_t init)
+void workers_init_migration_source(const struct worker_migration_options *agreed, pid_t init)
 {
 	const struct worker_readers *readers = worker_readers_load();
 	char path[64];
 
 	terms = *agreed;
 	snprintf(path, sizeof(path), "/proc/%d/ns/pid", init);
-	if (readers && worker_readers_open(readers) == 0)
+	if (readers && worker_open_bpf_iterator_programs(readers) == 0)
 		pid_namespace = open(path, O_RDONLY | O_CLOEXEC);
-	terms.has_fastpath = terms.has_fastpath && fastpath_load_iterator() == 0;
+	terms.has_fastpath = terms.has_fastpath && fastpath_load_bpf_iterator() == 0;
 }
 
 static struct candidate *find_candidate(pid_t pid)
@@ -61,7 +61,7 @@ static struct candidate *get_candidate(pid_t pid)
 	return c;
 }
 
-void workers_remove_from_pids(pid_t *pids)
+void workers_remove_from_pid_list(pid_t *pids)
 {
 	pid_t *to = pids;
 
@@ -74,7 +74,7 @@ void workers_remove_from_pids(pid_t *pids)
 	*to = 0;
 }
 
-uint64_t workers_own_bytes(void)
+uint64_t workers_private_page_bytes(void)
 {
 	return worker_pages_stored_bytes();
 }
@@ -87,14 +87,14 @@ struct precopy {
 };
 
 /* A running process can unmap a page while it is read, so only repeated failures show a guard page. */
-static bool precopy_pages(struct candidate *c, const struct worker_parent *p)
+static bool precopy_pages(struct candidate *c, const struct worker_parent_state *p)
 {
 	for (int attempt = 0; attempt < 3; attempt++) {
 		c->state = CANDIDATE_REJECTED;
-		if (worker_examine(&c->draft, p))
+		if (worker_describe_or_find_obstacle(&c->draft, p))
 			return false;
-		c->state = worker_pages_send(&c->draft, p, false) ? CANDIDATE_PRECOPIED
-								  : CANDIDATE_UNREADABLE;
+		c->state = worker_pages_send_to_store(&c->draft, p, false) ? CANDIDATE_PRECOPIED
+									   : CANDIDATE_UNREADABLE;
 		if (c->state == CANDIDATE_PRECOPIED)
 			return true;
 	}
@@ -102,23 +102,23 @@ static bool precopy_pages(struct candidate *c, const struct worker_parent *p)
 }
 
 /* A child that fails for a moment keeps its pages in the store. */
-static void precopy_family(void *arg, struct worker_parent *p, const pid_t *children)
+static void precopy_family(void *arg, struct worker_parent_state *p, const pid_t *children)
 {
 	const struct precopy *precopy = arg;
 	bool has_workers = false;
 
-	if (p->obstacle || !worker_frames_read(&p->frames, p->pid, &p->state))
+	if (p->obstacle || !worker_read_anon_pagemap(&p->frames, p->pid, &p->state))
 		return;
-	for (; *children && !precopy->interrupted(0) && !sender_error(NULL); children++) {
+	for (; *children && !precopy->interrupted(0) && !memory_sender_get_error(NULL); children++) {
 		struct candidate *c = get_candidate(*children);
 
 		has_workers |= precopy_pages(c, p);
 		if (private_memory_is_tracked(*children))
-			worker_pages_release(&c->draft);
+			worker_pages_free_store_slots(&c->draft);
 		c->round = round_number;
 	}
 	if (has_workers && precopy->may_attach)
-		private_memory_attach_parent(p->pid);
+		private_memory_track_fork_parent(p->pid);
 }
 
 static void forget_unseen(void)
@@ -130,42 +130,44 @@ static void forget_unseen(void)
 			continue;
 		candidates.at[i] = candidates.at[--candidates.n];
 		tdelete(c, &by_pid, tracker_compare_pids);
-		worker_pages_release(&c->draft);
+		worker_pages_free_store_slots(&c->draft);
 		worker_draft_free(&c->draft);
 		free(c);
 	}
 }
 
-void workers_precopy(const pid_t *pids, bool may_attach, bool (*interrupted)(int wait_ms))
+void workers_precopy_private_pages(const pid_t *pids, bool may_attach, bool (*interrupted)(int wait_ms))
 {
 	if (pid_namespace < 0)
 		return;
 	round_number++;
-	worker_families_for_each(pids, &terms, precopy_family, &(struct precopy){may_attach, interrupted});
+	worker_for_each_candidate_parent(pids, &terms, precopy_family,
+					 &(struct precopy){may_attach, interrupted});
 	if (!interrupted(0))
 		forget_unseen();
 }
 
 /* ---- the verdicts ---- */
 
-static struct worker_verdicts verdicts;
-static size_t answered;		       /* the verdicts on earlier families */
-static struct worker_parent *offering; /* it stays allocated for its workers */
+static struct worker_eligibility_verdicts verdicts;
+static size_t answered;			     /* the verdicts on earlier families */
+static struct worker_parent_state *offering; /* it stays allocated for its workers */
 
 /* CRIU has not changed the parent's memory yet. */
 static void begin_family(pid_t inner)
 {
 	offering = must(malloc(sizeof(*offering)));
-	worker_parent_read(offering, ioctl(pid_namespace, HOST_PID_REQUEST, inner), WORKER_IS_STOPPED,
-			   &terms);
-	if (!offering->obstacle && !worker_frames_read(&offering->frames, offering->pid, &offering->state))
+	worker_parent_state_read(offering, ioctl(pid_namespace, HOST_PID_REQUEST, inner), WORKER_IS_STOPPED,
+				 &terms);
+	if (!offering->obstacle &&
+	    !worker_read_anon_pagemap(&offering->frames, offering->pid, &offering->state))
 		offering->obstacle = WORKER_EXITED;
 }
 
-static enum worker_obstacle examine_stopped(pid_t pid, const struct worker_offer *offer)
+static enum worker_obstacle examine_stopped(pid_t pid, const struct worker_candidate_message *offer)
 {
 	struct candidate *c = get_candidate(pid);
-	const enum worker_obstacle obstacle = worker_examine(&c->draft, offering);
+	const enum worker_obstacle obstacle = worker_describe_or_find_obstacle(&c->draft, offering);
 
 	if (obstacle || c->state == CANDIDATE_UNREADABLE)
 		return obstacle ?: WORKER_MAPPING;
@@ -176,7 +178,7 @@ static enum worker_obstacle examine_stopped(pid_t pid, const struct worker_offer
 	return WORKER_QUALIFIES;
 }
 
-void workers_examine_offer(const struct worker_offer *offer)
+void workers_examine_candidate_child(const struct worker_candidate_message *offer)
 {
 	const pid_t pid = ioctl(pid_namespace, HOST_PID_REQUEST, offer->pid);
 
@@ -184,39 +186,40 @@ void workers_examine_offer(const struct worker_offer *offer)
 		return;
 	if (!offering)
 		begin_family(offer->parent);
-	vector_push(verdicts.all,
-		    (struct worker_verdict){pid, offer->pid, offer->obstacle ?: examine_stopped(pid, offer)});
+	vector_push(verdicts.all, (struct worker_eligibility_verdict){
+					  pid, offer->pid, offer->obstacle ?: examine_stopped(pid, offer)});
 }
 
-void workers_answer_offers(int criu, const char *images)
+void workers_tell_criu_pids_to_skip(int criu, const char *images)
 {
 	_free_ int32_t *answer = must(calloc(verdicts.all.n - answered + 1, sizeof(*answer)));
 	const int err = worker_verdicts_save(&verdicts, images);
 	size_t n = 0;
 
 	if (err)
-		sender_fail(err, "cannot write to the image directory: %s", strerror(-err));
+		memory_sender_set_error(err, "cannot write to the image directory: %s", strerror(-err));
 	answer[n++] = OFFER_ANSWER_MARK;
 	for (; answered < verdicts.all.n; answered++)
 		if (!verdicts.all.at[answered].obstacle)
 			answer[n++] = verdicts.all.at[answered].inner;
 	if (send(criu, answer, n * sizeof(*answer), MSG_NOSIGNAL) < 0)
-		sender_fail(-ECANCELED, "the dump was aborted");
+		memory_sender_set_error(-ECANCELED, "the dump was aborted");
 	offering = NULL;
 }
 
-void workers_end_offers(void)
+void workers_on_all_processes_stopped(void)
 {
 	offers_have_ended = true;
 }
 
 /* ---- the image ---- */
 
-void workers_add_to_plan(struct plan *plan)
+void workers_add_page_store_to_plan(struct memory_plan *plan)
 {
-	if (frozen.n && worker_pages_store())
-		plan_add_entry(plan,
-			       &(struct plan_entry){.kind = PLAN_STORE, .area = worker_pages_store()->id});
+	if (frozen.n && worker_pages_get_store_area())
+		memory_plan_add_entry(plan,
+				      &(struct memory_plan_entry){.kind = PLAN_STORE,
+								  .area = worker_pages_get_store_area()->id});
 }
 
 /* Other processes could act on the worker until they were stopped themselves. Only their signals are acceptable.
@@ -230,11 +233,11 @@ static bool has_changed(const struct worker_task *was, const struct worker_proce
 
 static bool complete_draft(struct candidate *c)
 {
-	struct worker_draft *w = &c->draft;
+	struct worker_description_draft *w = &c->draft;
 	struct worker_process now;
 
-	if (!worker_process_read(&now, w->pid) || has_changed(&w->record.task, &now) ||
-	    !worker_pages_send(w, c->parent, terms.verify))
+	if (!worker_read_process_attributes(&now, w->pid) || has_changed(&w->record.task, &now) ||
+	    !worker_pages_send_to_store(w, c->parent, terms.verify))
 		return false;
 	w->record.task = now.task;
 	w->record.flags |= terms.verify ? WORKER_VERIFIES : 0;
@@ -249,18 +252,19 @@ static bool complete_draft(struct candidate *c)
 
 static void write_drafts(FILE *to)
 {
-	struct workers_header header = {.files = worker_files_count(), .workers = (uint32_t)frozen.n};
+	struct workers_image_header header = {.files = worker_file_table_count(),
+					      .workers = (uint32_t)frozen.n};
 
 	memcpy(header.magic, WORKERS_MAGIC, sizeof(header.magic));
 	fwrite(&header, sizeof(header), 1, to);
-	if (!worker_files_write(to, terms.data))
-		sender_fail(-EAGAIN, "a file of a worker process was deleted during the dump");
-	for (size_t i = 0; i < frozen.n && !sender_error(NULL); i++) {
-		const struct worker_draft *w = &frozen.at[i]->draft;
+	if (!worker_file_table_write(to, terms.data))
+		memory_sender_set_error(-EAGAIN, "a file of a worker process was deleted during the dump");
+	for (size_t i = 0; i < frozen.n && !memory_sender_get_error(NULL); i++) {
+		const struct worker_description_draft *w = &frozen.at[i]->draft;
 
 		if (!complete_draft(frozen.at[i]))
-			sender_fail(-EAGAIN, "process %d changed or became unreadable during the dump",
-				    w->pid);
+			memory_sender_set_error(
+				-EAGAIN, "process %d changed or became unreadable during the dump", w->pid);
 		fwrite(&w->record, sizeof(w->record), 1, to);
 		write_vector(to, w->mappings);
 		write_vector(to, w->descriptors);
@@ -281,29 +285,31 @@ void workers_write_image(const char *images)
 	if (to)
 		write_drafts(to);
 	if (!to || ferror(to) | (fclose(to) != 0))
-		sender_fail(-ENOSPC, "cannot write %s: %s", path, strerror(errno));
+		memory_sender_set_error(-ENOSPC, "cannot write %s: %s", path, strerror(errno));
 }
 
-void workers_check_dump(const char *images, const pid_t *others)
+void workers_validate_after_criu_dump(const char *images, const pid_t *others)
 {
 	_cleanup_(fastpath_image_close) struct fastpath_image exported = {0};
 
 	if (!frozen.n)
 		return;
 	fastpath_image_open(&exported, images);
-	worker_references_find(others, WORKER_IS_STOPPED);
+	worker_scan_fds_for_pid_references(others, WORKER_IS_STOPPED);
 	vector_each(c, frozen) {
-		const struct worker_draft *w = &(*c)->draft;
+		const struct worker_description_draft *w = &(*c)->draft;
 
-		if (worker_is_referenced(w->record.task.is.pid))
-			sender_fail(-EAGAIN, "another process has just opened a file that names process %d",
-				    w->pid);
+		if (worker_pid_is_referenced_by_fd(w->record.task.is.pid))
+			memory_sender_set_error(
+				-EAGAIN, "another process has just opened a file that names process %d",
+				w->pid);
 		vector_each(d, w->descriptors)
 			if (d->origin == DESCRIPTOR_CONNECTION &&
-			    fastpath_image_connection(&exported, w->record.task.is.pid, (int)d->fd) ==
+			    fastpath_image_connection_of_fd(&exported, w->record.task.is.pid, (int)d->fd) ==
 				    FASTPATH_VISIBLE)
-				sender_fail(-EAGAIN,
-					    "a connection of process %d changed its state during the dump",
-					    w->pid);
+				memory_sender_set_error(
+					-EAGAIN,
+					"a connection of process %d changed its state during the dump",
+					w->pid);
 	}
 }

@@ -10,10 +10,10 @@
 
 static int programs[WORKER_READERS];
 
-int worker_readers_open(const struct worker_readers *readers)
+int worker_open_bpf_iterator_programs(const struct worker_readers *readers)
 {
 	for (int i = 0; i < WORKER_READERS; i++)
-		if ((programs[i] = tasks_open_program(readers->id[i])) < 0)
+		if ((programs[i] = task_snapshot_open_bpf_program(readers->id[i])) < 0)
 			return -errno;
 	return 0;
 }
@@ -32,7 +32,7 @@ static ssize_t read_iterator(int iterator, void *to, size_t size)
 /* Returns the array, which may have moved. `len` is -1 after a failure. */
 static void *read_array(enum worker_reader reader, pid_t pid, void *array, size_t *size, ssize_t *len)
 {
-	_close_ int iterator = tasks_open_iterator(programs[reader], pid);
+	_close_ int iterator = task_snapshot_open_bpf_iterator(programs[reader], pid);
 	ssize_t n = 0;
 
 	*len = 0;
@@ -45,10 +45,10 @@ static void *read_array(enum worker_reader reader, pid_t pid, void *array, size_
 	return array;
 }
 
-bool worker_process_read(struct worker_process *out, pid_t pid)
+bool worker_read_process_attributes(struct worker_process *out, pid_t pid)
 {
 	do {
-		_close_ int iterator = tasks_open_iterator(programs[READER_PROCESS], pid);
+		_close_ int iterator = task_snapshot_open_bpf_iterator(programs[READER_PROCESS], pid);
 
 		if (read_iterator(iterator, out, sizeof(*out)) != sizeof(*out))
 			return false;
@@ -56,7 +56,7 @@ bool worker_process_read(struct worker_process *out, pid_t pid)
 	return true;
 }
 
-bool worker_state_read_fds(struct worker_state *s, pid_t pid, enum worker_activity activity)
+bool worker_snapshot_read_fds(struct worker_process_snapshot *s, pid_t pid, enum worker_activity activity)
 {
 	ssize_t len;
 
@@ -66,23 +66,24 @@ bool worker_state_read_fds(struct worker_state *s, pid_t pid, enum worker_activi
 	return len >= 0;
 }
 
-bool worker_state_read(struct worker_state *s, pid_t pid, enum worker_activity activity)
+bool worker_snapshot_read_from_kernel(struct worker_process_snapshot *s, pid_t pid,
+				      enum worker_activity activity)
 {
 	ssize_t len;
 
-	if (!worker_process_read(&s->process, pid))
+	if (!worker_read_process_attributes(&s->process, pid))
 		return false;
 	s->vmas.at = read_array(READER_VMAS, pid, s->vmas.at, &s->vmas.size, &len);
 	s->vmas.n = len < 0 ? 0 : (size_t)len / sizeof(*s->vmas.at);
-	return len > 0 && worker_state_read_fds(s, pid, activity);
+	return len > 0 && worker_snapshot_read_fds(s, pid, activity);
 }
 
-bool worker_attributes_read(struct tasks *all, pid_t pid)
+bool worker_read_threads_and_sem_undo(struct task_snapshot *all, pid_t pid)
 {
-	return tasks_read(all, programs[READER_ATTRIBUTES], pid) == 0 && all->threads;
+	return task_snapshot_read_from_kernel(all, programs[READER_ATTRIBUTES], pid) == 0 && all->threads;
 }
 
-void worker_state_free(struct worker_state *s)
+void worker_snapshot_free(struct worker_process_snapshot *s)
 {
 	vector_free(s->vmas);
 	vector_free(s->fds);
@@ -95,19 +96,20 @@ static int by_number(const void *a, const void *b)
 	return (x->fd > y->fd) - (x->fd < y->fd);
 }
 
-const struct worker_fd *worker_state_find_fd(const struct worker_state *s, uint32_t fd)
+const struct worker_fd *worker_snapshot_find_fd(const struct worker_process_snapshot *s, uint32_t fd)
 {
 	return s->fds.n ? bsearch(&(struct worker_fd){.fd = fd}, s->fds.at, s->fds.n, sizeof(*s->fds.at),
 				  by_number)
 			: NULL;
 }
 
-uint32_t worker_state_fd_end(const struct worker_state *s)
+uint32_t worker_snapshot_max_fd_plus_one(const struct worker_process_snapshot *s)
 {
 	return s->fds.n ? s->fds.at[s->fds.n - 1].fd + 1 : 0;
 }
 
-const struct worker_vma *worker_state_find_special(const struct worker_state *s, uint64_t name, uint64_t size)
+const struct worker_vma *worker_snapshot_find_special_vma(const struct worker_process_snapshot *s,
+							  uint64_t name, uint64_t size)
 {
 	vector_each(v, s->vmas)
 		if (v->is_special && v->offset == name && v->end - v->start == size)

@@ -24,30 +24,31 @@
 #define VMA_CREATED (VMA_PROTECTION | VMA_SHARED | VMA_GROWS_DOWN | VMA_NO_RESERVE | VMA_DROPPABLE)
 
 /* A zeroed structure is empty. Both arrays ascend. */
-struct worker_state {
+struct worker_process_snapshot {
 	struct worker_process process;
 	VECTOR(struct worker_vma) vmas;
 	VECTOR(struct worker_fd) fds;
 };
 
 /* Each process that reads opens the programs once. Returns 0 or -errno. */
-int worker_readers_open(const struct worker_readers *readers);
+int worker_open_bpf_iterator_programs(const struct worker_readers *readers);
 
 /* These return false if the process has exited. A running process has at most WORKER_RUNNING_FDS_MAX fds. */
 enum worker_activity { WORKER_IS_RUNNING, WORKER_IS_STOPPED };
-bool worker_state_read(struct worker_state *s, pid_t pid, enum worker_activity activity);
-bool worker_state_read_fds(struct worker_state *s, pid_t pid, enum worker_activity activity);
-bool worker_process_read(struct worker_process *out, pid_t pid);
+bool worker_snapshot_read_from_kernel(struct worker_process_snapshot *s, pid_t pid,
+				      enum worker_activity activity);
+bool worker_snapshot_read_fds(struct worker_process_snapshot *s, pid_t pid, enum worker_activity activity);
+bool worker_read_process_attributes(struct worker_process *out, pid_t pid);
 /* Adds the process's threads and SEM_UNDO adjustments. */
-bool worker_attributes_read(struct tasks *all, pid_t pid);
-void worker_state_free(struct worker_state *s);
+bool worker_read_threads_and_sem_undo(struct task_snapshot *all, pid_t pid);
+void worker_snapshot_free(struct worker_process_snapshot *s);
 
 /* Returns NULL if the descriptor is not open. */
-const struct worker_fd *worker_state_find_fd(const struct worker_state *s, uint32_t fd);
+const struct worker_fd *worker_snapshot_find_fd(const struct worker_process_snapshot *s, uint32_t fd);
 /* Returns the first number above all descriptors. */
-uint32_t worker_state_fd_end(const struct worker_state *s);
+uint32_t worker_snapshot_max_fd_plus_one(const struct worker_process_snapshot *s);
 /* Returns the special mapping, such as the vDSO, with this name and size, or NULL. */
-const struct worker_vma *worker_state_find_special(const struct worker_state *s, uint64_t name,
-						   uint64_t size);
+const struct worker_vma *worker_snapshot_find_special_vma(const struct worker_process_snapshot *s,
+							  uint64_t name, uint64_t size);
 
 #endif

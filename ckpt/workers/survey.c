@@ -16,15 +16,15 @@ static int by_parent(const void *a, const void *b)
 	return x->parent - y->parent ?: x->pid - y->pid;
 }
 
-static void visit_family(const struct child *first, size_t n, const struct workers_terms *terms,
+static void visit_family(const struct child *first, size_t n, const struct worker_migration_options *terms,
 			 worker_family_fn *fn, void *arg)
 {
 	_free_ pid_t *children = must(calloc(n + 1, sizeof(*children)));
-	_cleanup_(worker_parent_free) struct worker_parent parent;
+	_cleanup_(worker_parent_state_free) struct worker_parent_state parent;
 
 	for (size_t i = 0; i < n; i++)
 		children[i] = first[i].pid;
-	worker_parent_read(&parent, first->parent, WORKER_IS_RUNNING, terms);
+	worker_parent_state_read(&parent, first->parent, WORKER_IS_RUNNING, terms);
 	fn(arg, &parent, children);
 }
 
@@ -55,31 +55,32 @@ static size_t next_family(size_t at)
 	return at;
 }
 
-static void visit_families(const pid_t *pids, const struct workers_terms *terms, worker_family_fn *fn,
-			   void *arg)
+static void visit_families(const pid_t *pids, const struct worker_migration_options *terms,
+			   worker_family_fn *fn, void *arg)
 {
 	if (next_family(0) < all.n)
-		worker_references_find(pids, WORKER_IS_RUNNING);
+		worker_scan_fds_for_pid_references(pids, WORKER_IS_RUNNING);
 	for (size_t at = next_family(0); at < all.n; at = next_family(at + family_size(at)))
 		visit_family(all.at + at, family_size(at), terms, fn, arg);
-	worker_files_forget();
+	worker_file_table_clear();
 }
 
-void worker_families_for_each(const pid_t *pids, const struct workers_terms *terms, worker_family_fn *fn,
-			      void *arg)
+void worker_for_each_candidate_parent(const pid_t *pids, const struct worker_migration_options *terms,
+				      worker_family_fn *fn, void *arg)
 {
 	list_by_parent(pids);
 	visit_families(pids, terms, fn, arg);
 }
 
-static void survey_family(void *arg, struct worker_parent *p, const pid_t *children)
+static void survey_family(void *arg, struct worker_parent_state *p, const pid_t *children)
 {
-	_cleanup_(worker_draft_free) struct worker_draft w = {0};
-	struct worker_verdicts *verdicts = arg;
+	_cleanup_(worker_draft_free) struct worker_description_draft w = {0};
+	struct worker_eligibility_verdicts *verdicts = arg;
 
 	for (; (w.pid = *children); children++)
 		vector_push(verdicts->all,
-			    (struct worker_verdict){.pid = w.pid, .obstacle = worker_examine(&w, p)});
+			    (struct worker_eligibility_verdict){
+				    .pid = w.pid, .obstacle = worker_describe_or_find_obstacle(&w, p)});
 }
 
 static bool open_readers(void)
@@ -87,18 +88,18 @@ static bool open_readers(void)
 	const struct worker_readers *readers = workers_format() ? worker_readers_load() : NULL;
 	static bool are_open;
 
-	return are_open = are_open || (readers && worker_readers_open(readers) == 0);
+	return are_open = are_open || (readers && worker_open_bpf_iterator_programs(readers) == 0);
 }
 
-struct worker_verdicts workers_survey(const pid_t *pids, char *const *data)
+struct worker_eligibility_verdicts workers_predict_eligibility(const pid_t *pids, char *const *data)
 {
-	struct worker_verdicts verdicts = {0};
+	struct worker_eligibility_verdicts verdicts = {0};
 
 	list_by_parent(pids);
 	if (next_family(0) < all.n && open_readers())
-		visit_families(
-			pids,
-			&(struct workers_terms){.has_fastpath = true, .same_kernel = true, .data = data},
-			survey_family, &verdicts);
+		visit_families(pids,
+			       &(struct worker_migration_options){
+				       .has_fastpath = true, .same_kernel = true, .data = data},
+			       survey_family, &verdicts);
 	return verdicts;
 }

@@ -14,7 +14,7 @@ static int put_readers(FILE *to, const void *readers)
 	return fwrite(readers, sizeof(struct worker_readers), 1, to) == 1 ? 0 : -EIO;
 }
 
-int workers_offer_readers(const char *images, char error[CKPT_ERROR_MAX])
+int workers_pass_bpf_progs_to_criu(const char *images, char error[CKPT_ERROR_MAX])
 {
 	_close_ int dir = open(images, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	const struct worker_readers *readers;
@@ -23,7 +23,7 @@ int workers_offer_readers(const char *images, char error[CKPT_ERROR_MAX])
 	if (faccessat(dir, WORKERS_IMAGE, F_OK, 0) < 0)
 		return 0;
 	readers = worker_readers_load();
-	err = readers ? criu_image_replace(dir, WORKERS_READERS, put_readers, readers) : -EOPNOTSUPP;
+	err = readers ? criu_image_replace_file(dir, WORKERS_READERS, put_readers, readers) : -EOPNOTSUPP;
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX,
 			 "the target node cannot examine worker processes: %s; run `netctl set workers criu`",
@@ -39,7 +39,8 @@ static int put_paths(FILE *to, const void *list)
 	return 0;
 }
 
-int workers_resolve_paths(const char *images, char *const *data, json_t *program, char error[CKPT_ERROR_MAX])
+int workers_resolve_target_file_paths(const char *images, char *const *data, json_t *program,
+				      char error[CKPT_ERROR_MAX])
 {
 	_close_ int dir = open(images, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	_cleanup_(workers_image_free) struct workers_image image;
@@ -50,7 +51,7 @@ int workers_resolve_paths(const char *images, char *const *data, json_t *program
 		return 0;
 	for (size_t i = 0; !err && i < image.files.n; i++)
 		paths[i] = must(strdup(image.files.at[i]->path));
-	err = err ?: ckpt_names_resolve(images, data, program, paths, error) ?: criu_image_replace(dir, WORKERS_PATHS, put_paths, paths);
+	err = err ?: ckpt_resolve_path_list_on_target(images, data, program, paths, error) ?: criu_image_replace_file(dir, WORKERS_PATHS, put_paths, paths);
 	if (err && !*error)
 		snprintf(error, CKPT_ERROR_MAX, "cannot load the descriptions of the worker processes: %s",
 			 strerror(-err));

@@ -51,7 +51,7 @@ static uint64_t copy_components(uint64_t mask, const char *from, char *to)
 }
 
 /* The kernel aborts an interrupted restartable sequence only when the thread resumes. */
-static bool may_be_in_sequence(pid_t pid, const struct worker_thread *t)
+static bool may_be_in_sequence(pid_t pid, const struct worker_thread_context *t)
 {
 	uint64_t sequence = 1;
 
@@ -61,7 +61,7 @@ static bool may_be_in_sequence(pid_t pid, const struct worker_thread *t)
 	return sequence;
 }
 
-bool worker_thread_read(pid_t pid, struct worker_thread *out)
+bool worker_thread_get_context(pid_t pid, struct worker_thread_context *out)
 {
 	struct __ptrace_rseq_configuration rseq = {0};
 
@@ -80,7 +80,7 @@ bool worker_thread_read(pid_t pid, struct worker_thread *out)
 	       !may_be_in_sequence(pid, out);
 }
 
-static int write_extended(pid_t pid, const struct worker_thread *t)
+static int write_extended(pid_t pid, const struct worker_thread_context *t)
 {
 	struct iovec all = {xsave, sizeof(xsave)};
 	uint64_t supported;
@@ -96,7 +96,7 @@ static int write_extended(pid_t pid, const struct worker_thread *t)
 	return trace(PTRACE_SETREGSET, pid, EXTENDED_SET, &all) < 0 ? -errno : 0;
 }
 
-/* As after CRIU's restore, blocked_call_resume() refines this state. */
+/* As after CRIU's restore, blocked_syscall_prepare_restart() refines this state. */
 static struct user_regs_struct rewound(struct user_regs_struct regs)
 {
 	const int64_t error = (int64_t)regs.orig_rax < 0 ? 0 : -(int64_t)regs.rax;
@@ -107,11 +107,11 @@ static struct user_regs_struct rewound(struct user_regs_struct regs)
 		regs.rax = regs.orig_rax;
 		regs.rip -= SYSCALL_BYTES;
 	}
-	registers_exit_syscall(&regs);
+	registers_cancel_syscall_restart(&regs);
 	return regs;
 }
 
-int worker_thread_write(pid_t pid, const struct worker_thread *t)
+int worker_thread_set_context(pid_t pid, const struct worker_thread_context *t)
 {
 	const struct user_regs_struct regs = rewound(t->regs);
 
@@ -159,7 +159,7 @@ __asm__(".pushsection .rodata\n"
 	".popsection");
 /* clang-format on */
 
-size_t interpreter_install(void *page)
+size_t syscall_interpreter_install(void *page)
 {
 	const size_t size = (uintptr_t)interpreter_end - (uintptr_t)interpreter_code;
 
@@ -169,20 +169,20 @@ size_t interpreter_install(void *page)
 }
 
 /* sigaltstack() fails while the stack pointer is in the parent's alternate stack. */
-int interpreter_start(pid_t pid, uint64_t code, uint64_t calls)
+int syscall_interpreter_start(pid_t pid, uint64_t code, uint64_t calls)
 {
 	struct user_regs_struct regs;
 
 	if (registers_get(pid, &regs) < 0)
 		return -errno;
-	registers_exit_syscall(&regs);
+	registers_cancel_syscall_restart(&regs);
 	regs.rip = code;
 	regs.rbx = calls;
 	regs.rsp = 0;
 	return registers_set(pid, &regs) < 0 || trace(PTRACE_CONT, pid, 0, 0) < 0 ? -errno : 0;
 }
 
-int interpreter_position(pid_t pid, uint64_t *call, int64_t *result)
+int syscall_interpreter_get_last_call(pid_t pid, uint64_t *call, int64_t *result)
 {
 	struct user_regs_struct regs;
 
@@ -195,27 +195,27 @@ int interpreter_position(pid_t pid, uint64_t *call, int64_t *result)
 
 #else /* workers_format() is 0, so no node calls these functions */
 
-bool worker_thread_read(pid_t pid, struct worker_thread *out)
+bool worker_thread_get_context(pid_t pid, struct worker_thread_context *out)
 {
 	return false;
 }
 
-int worker_thread_write(pid_t pid, const struct worker_thread *t)
+int worker_thread_set_context(pid_t pid, const struct worker_thread_context *t)
 {
 	return -ENOSYS;
 }
 
-size_t interpreter_install(void *page)
+size_t syscall_interpreter_install(void *page)
 {
 	return 0;
 }
 
-int interpreter_start(pid_t pid, uint64_t code, uint64_t calls)
+int syscall_interpreter_start(pid_t pid, uint64_t code, uint64_t calls)
 {
 	return -ENOSYS;
 }
 
-int interpreter_position(pid_t pid, uint64_t *call, int64_t *result)
+int syscall_interpreter_get_last_call(pid_t pid, uint64_t *call, int64_t *result)
 {
 	return -ENOSYS;
 }

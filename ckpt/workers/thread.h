@@ -9,7 +9,7 @@
 #include <sys/user.h>
 
 /* The positions of the XSAVE components depend on the CPU, so they are packed here. */
-struct worker_thread {
+struct worker_thread_context {
 	struct user_regs_struct regs;
 	uint64_t signal_mask, robust_list, robust_size, rseq;
 	uint32_t rseq_size, rseq_signature;
@@ -18,15 +18,15 @@ struct worker_thread {
 };
 
 /* Returns false if the thread has state that the structure cannot hold. */
-bool worker_thread_read(pid_t pid, struct worker_thread *out);
+bool worker_thread_get_context(pid_t pid, struct worker_thread_context *out);
 /* Sets the registers and the signal mask. An interrupted system call is rewound. Returns 0 or -errno. */
-int worker_thread_write(pid_t pid, const struct worker_thread *t);
+int worker_thread_set_context(pid_t pid, const struct worker_thread_context *t);
 
 /*
  * The interpreter makes the calls of an array until one has the number CALL_END or another result than expected.
  * The process then sends itself SIGSTOP.
  */
-struct script_call {
+struct syscall_script_entry {
 	int64_t number;
 	uint64_t arg[6];
 	int64_t expected;
@@ -36,9 +36,9 @@ struct script_call {
 #define CALL_SUCCEEDS (-1) /* expects any result that is not negative */
 
 /* Copies the interpreter's code to a page. Returns the offset of a system call instruction in it. */
-size_t interpreter_install(void *page);
-/* Both return 0 or -errno. interpreter_position() gets the address of the last call, and its result. */
-int interpreter_start(pid_t pid, uint64_t code, uint64_t calls);
-int interpreter_position(pid_t pid, uint64_t *call, int64_t *result);
+size_t syscall_interpreter_install(void *page);
+/* Both return 0 or -errno. syscall_interpreter_get_last_call() gets the address of the last call, and its result. */
+int syscall_interpreter_start(pid_t pid, uint64_t code, uint64_t calls);
+int syscall_interpreter_get_last_call(pid_t pid, uint64_t *call, int64_t *result);
 
 #endif

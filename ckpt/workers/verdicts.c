@@ -47,7 +47,7 @@ const char *worker_obstacle_text(enum worker_obstacle obstacle)
 	return texts[obstacle];
 }
 
-void worker_verdicts_free(struct worker_verdicts *v)
+void worker_verdicts_free(struct worker_eligibility_verdicts *v)
 {
 	vector_free(v->all);
 }
@@ -60,26 +60,26 @@ static int open_verdicts(const char *images, int flags)
 	return open(path, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
 }
 
-int worker_verdicts_save(const struct worker_verdicts *v, const char *images)
+int worker_verdicts_save(const struct worker_eligibility_verdicts *v, const char *images)
 {
 	_close_ int fd = open_verdicts(images, O_WRONLY | O_CREAT | O_TRUNC);
 
 	return fd < 0 ? -errno : write_all(fd, v->all.at, v->all.n * sizeof(*v->all.at));
 }
 
-struct worker_verdicts worker_verdicts_load(const char *images)
+struct worker_eligibility_verdicts worker_verdicts_load(const char *images)
 {
 	const int fd = open_verdicts(images, O_RDONLY);
 	_fclose_ FILE *file = fd < 0 ? NULL : must(fdopen(fd, "r"));
-	struct worker_verdicts v = {0};
-	struct worker_verdict one;
+	struct worker_eligibility_verdicts v = {0};
+	struct worker_eligibility_verdict one;
 
 	while (file && fread(&one, sizeof(one), 1, file) == 1)
 		vector_push(v.all, one);
 	return v;
 }
 
-size_t worker_verdicts_count_workers(const struct worker_verdicts *v)
+size_t worker_verdicts_count_workers(const struct worker_eligibility_verdicts *v)
 {
 	size_t n = 0;
 
@@ -88,7 +88,7 @@ size_t worker_verdicts_count_workers(const struct worker_verdicts *v)
 	return n;
 }
 
-pid_t *worker_verdicts_list_worker_pids(const struct worker_verdicts *v, enum pid_view view)
+pid_t *worker_verdicts_list_worker_pids(const struct worker_eligibility_verdicts *v, enum pid_view view)
 {
 	pid_t *workers = must(calloc(v->all.n + 1, sizeof(*workers)));
 	size_t n = 0;
@@ -109,7 +109,8 @@ static size_t count_pids(const pid_t *pids)
 	return n;
 }
 
-pid_t *worker_verdicts_list_criu_pids(const struct worker_verdicts *v, enum pid_view view, const pid_t *pids)
+pid_t *worker_verdicts_list_criu_pids(const struct worker_eligibility_verdicts *v, enum pid_view view,
+				      const pid_t *pids)
 {
 	_free_ pid_t *workers = worker_verdicts_list_worker_pids(v, view);
 	pid_t *others = must(calloc(count_pids(pids) + 1, sizeof(*others))), *next = others;
@@ -121,7 +122,7 @@ pid_t *worker_verdicts_list_criu_pids(const struct worker_verdicts *v, enum pid_
 	return others;
 }
 
-json_t *worker_verdicts_report(const struct worker_verdicts *v, const pid_t *pids)
+json_t *worker_verdicts_summary_to_json(const struct worker_eligibility_verdicts *v, const pid_t *pids)
 {
 	const int forked = (int)worker_verdicts_count_workers(v);
 	struct {

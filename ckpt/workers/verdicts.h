@@ -11,31 +11,32 @@
 #include "bpf/migrate/worker_state.h"
 #include "userland/lib/util/vector.h"
 
-struct worker_verdict {
+struct worker_eligibility_verdict {
 	int32_t pid, inner; /* on the host, and in the application's namespace */
 	uint32_t obstacle;
 };
 
-struct worker_verdicts {
-	VECTOR(struct worker_verdict) all;
+struct worker_eligibility_verdicts {
+	VECTOR(struct worker_eligibility_verdict) all;
 };
 
-#define _verdicts_ __attribute__((cleanup(worker_verdicts_free))) struct worker_verdicts
-void worker_verdicts_free(struct worker_verdicts *v);
+#define _verdicts_ __attribute__((cleanup(worker_verdicts_free))) struct worker_eligibility_verdicts
+void worker_verdicts_free(struct worker_eligibility_verdicts *v);
 
 /* Returns 0 or -errno. */
-int worker_verdicts_save(const struct worker_verdicts *v, const char *images);
+int worker_verdicts_save(const struct worker_eligibility_verdicts *v, const char *images);
 /* Returns no verdicts if the dump has examined no child. */
-struct worker_verdicts worker_verdicts_load(const char *images);
+struct worker_eligibility_verdicts worker_verdicts_load(const char *images);
 
 enum pid_view { PIDS_OF_HOST, PIDS_OF_APPLICATION };
 /* Both return a 0-terminated list, which the caller frees. The first one ascends. */
-pid_t *worker_verdicts_list_worker_pids(const struct worker_verdicts *v, enum pid_view view);
-pid_t *worker_verdicts_list_criu_pids(const struct worker_verdicts *v, enum pid_view view, const pid_t *pids);
+pid_t *worker_verdicts_list_worker_pids(const struct worker_eligibility_verdicts *v, enum pid_view view);
+pid_t *worker_verdicts_list_criu_pids(const struct worker_eligibility_verdicts *v, enum pid_view view,
+				      const pid_t *pids);
 
-size_t worker_verdicts_count_workers(const struct worker_verdicts *v);
+size_t worker_verdicts_count_workers(const struct worker_eligibility_verdicts *v);
 /* Returns {"forked", "criu", "reasons": [{"reason", "processes", "pid"}]} for an application with these processes. */
-json_t *worker_verdicts_report(const struct worker_verdicts *v, const pid_t *pids);
+json_t *worker_verdicts_summary_to_json(const struct worker_eligibility_verdicts *v, const pid_t *pids);
 const char *worker_obstacle_text(enum worker_obstacle obstacle);
 
 #endif

@@ -3,18 +3,18 @@
  * A worker process is a child that differs from its parent only in ways that this layer can reproduce. CRIU does
  * not see it. The target forks it from the restored parent, and applies the differences.
  *
- *   source  supervisor  workers_survey()         predicts the verdicts for the check
- *           tracker     workers_precopy()        copies the workers' own pages in each round
+ *   source  supervisor  workers_predict_eligibility()         predicts the verdicts for the check
+ *           tracker     workers_precopy_private_pages()        copies the workers' own pages in each round
  *           CRIU        preload/workers.c        stops the children of each process, and offers them (offer.h)
- *           tracker     workers_examine_offer()  describes a child, or names its obstacle
- *                       workers_answer_offers()  records the verdicts, and tells CRIU whom to omit
+ *           tracker     workers_examine_candidate_child()  describes a child, or names its obstacle
+ *                       workers_tell_criu_pids_to_skip()  records the verdicts, and tells CRIU whom to omit
  *                       workers_write_image()    when all processes are stopped
- *                       workers_check_dump()     after CRIU has dumped the other processes
- *   target  supervisor  workers_offer_readers()
- *           worker      workers_resolve_paths()
- *           CRIU        workers_fork() (fork.h)
+ *                       workers_validate_after_criu_dump()     after CRIU has dumped the other processes
+ *   target  supervisor  workers_pass_bpf_progs_to_criu()
+ *           worker      workers_resolve_target_file_paths()
+ *           CRIU        workers_fork_from_restored_parents() (fork.h)
  *
- * PID lists hold host PIDs and are 0-terminated. The tracker's functions report failures with sender_fail().
+ * PID lists hold host PIDs and are 0-terminated. The tracker's functions report failures with memory_sender_set_error().
  */
 #ifndef SSI_CKPT_WORKERS_WORKERS_H
 #define SSI_CKPT_WORKERS_WORKERS_H
@@ -26,7 +26,7 @@
 #include "ckpt/workers/offer.h"
 #include "ckpt/workers/verdicts.h"
 
-struct workers_terms {
+struct worker_migration_options {
 	bool has_fastpath; /* both nodes have agreed to the fast path for TCP connections */
 	bool same_kernel;  /* they run the same build of the kernel */
 	bool verify;
@@ -36,30 +36,31 @@ struct workers_terms {
 /* ---- survey.c ---- */
 
 /* Returns no verdicts if this node cannot examine workers. */
-struct worker_verdicts workers_survey(const pid_t *pids, char *const *data);
+struct worker_eligibility_verdicts workers_predict_eligibility(const pid_t *pids, char *const *data);
 
 /* ---- source.c ---- */
 
 /* Without this call, the other functions find no workers. `init` is in the application's PID namespace. */
-void workers_start(const struct workers_terms *terms, pid_t init);
+void workers_init_migration_source(const struct worker_migration_options *terms, pid_t init);
 /* With `may_attach`, the memory tracker attaches to their parents. */
-void workers_precopy(const pid_t *pids, bool may_attach, bool (*interrupted)(int wait_ms));
+void workers_precopy_private_pages(const pid_t *pids, bool may_attach, bool (*interrupted)(int wait_ms));
 /* Removes the processes that were workers in the last round, or that are workers in the freeze. */
-void workers_remove_from_pids(pid_t *pids);
+void workers_remove_from_pid_list(pid_t *pids);
 /* Returns the size of the pages that the freeze will compare. */
-uint64_t workers_own_bytes(void);
-void workers_examine_offer(const struct worker_offer *offer);
-void workers_answer_offers(int criu, const char *images);
+uint64_t workers_private_page_bytes(void);
+void workers_examine_candidate_child(const struct worker_candidate_message *offer);
+void workers_tell_criu_pids_to_skip(int criu, const char *images);
 /* Call when CRIU has stopped all processes. It ends the offers. */
-void workers_end_offers(void);
-void workers_add_to_plan(struct plan *plan);
+void workers_on_all_processes_stopped(void);
+void workers_add_page_store_to_plan(struct memory_plan *plan);
 void workers_write_image(const char *images);
-void workers_check_dump(const char *images, const pid_t *others);
+void workers_validate_after_criu_dump(const char *images, const pid_t *others);
 
 /* ---- target.c; both return 0, or -errno with a message in `error` ---- */
 
-int workers_offer_readers(const char *images, char error[CKPT_ERROR_MAX]);
-/* The arguments are those of ckpt_names_check(). */
-int workers_resolve_paths(const char *images, char *const *data, json_t *program, char error[CKPT_ERROR_MAX]);
+int workers_pass_bpf_progs_to_criu(const char *images, char error[CKPT_ERROR_MAX]);
+/* The arguments are those of ckpt_resolve_file_paths_in_images(). */
+int workers_resolve_target_file_paths(const char *images, char *const *data, json_t *program,
+				      char error[CKPT_ERROR_MAX]);
 
 #endif

@@ -96,7 +96,7 @@ static struct dip_bpf *tables(int ifindex, bool front)
 	struct dip_vip_spec vip = {.family = DIP_INET, .addr.a4 = htonl(VIP), .ifindex = ifindex};
 	struct dip_bpf_opts opts = {.no_pin = true};
 	static struct dip_bpf *d;
-	struct dip_mem *m;
+	struct dip_table_pointers *m;
 
 	need(d || !dip_bpf_load(&d, &opts, 2, NULL), "cannot load the BPF programs");
 	m = dip_bpf_get_tables(d);
@@ -105,15 +105,16 @@ static struct dip_bpf *tables(int ifindex, bool front)
 	need(dip_vip_add(m, &vip) == 0, "cannot add the VIP");
 	for (uint8_t node = 1; node <= 3; node++)
 		dip_peer_set(m, 0, node, (uint8_t[]){2, 0, 0, 0, 0, node}, false);
-	dip_slot_set_owner(m, 0, true, PORT, 3, 1, false);
-	dip_lease_set(m, ~0ull);
+	dip_port_slot_set_owner(m, 0, true, PORT, 3, 1, false);
+	dip_set_node_lease_expiry(m, ~0ull);
 	return d;
 }
 
 static void attach(struct dip_bpf *d, int ifindex, const char *path, int links[2])
 {
 	if (!strcmp(path, "netfilter")) {
-		need(!dip_module_attach(d, ifindex, SSI_DIP_INTERFACE), "cannot attach the dip module");
+		need(!dip_module_attach_device(d, ifindex, SSI_DIP_INTERFACE),
+		     "cannot attach the dip module");
 		return;
 	}
 	links[0] = bpf_link_create(dip_bpf_prog_fd(d, DIP_PROG_TC_IN), ifindex, BPF_TCX_INGRESS, NULL);
@@ -125,7 +126,7 @@ static uint64_t count_remote_frames(const struct dip_bpf *d)
 {
 	struct dip_stats stats;
 
-	need(!dip_bpf_read_stats(d, &stats), "cannot read the counters");
+	need(!dip_bpf_read_total_stats(d, &stats), "cannot read the counters");
 	return stats.reason[DIP_IN][DIP_R_REMOTE] + stats.reason[DIP_IN][DIP_R_FORWARD];
 }
 
@@ -202,7 +203,7 @@ static void run(int tap, int ifindex, const char *what, const char *path)
 	if (path && !d)
 		need(!setsockopt(socket(AF_INET, SOCK_DGRAM, 0), IPPROTO_IP, IP_VS_SO_SET_FLUSH, NULL, 0),
 		     "IPVS");
-	dip_module_detach(0);
+	dip_module_detach_device(0);
 	for (int i = 0; i < 2 && links[i] >= 0; i++)
 		close(links[i]);
 }

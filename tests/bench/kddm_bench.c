@@ -236,9 +236,9 @@ static int measure_listen(char **w)
 	size_t n = (size_t)atol(w[0]);
 	uint64_t *ns = calloc(n + 1, sizeof(*ns));
 	struct dip_bpf *bpf;
-	struct dip_mem *mem;
+	struct dip_table_pointers *mem;
 
-	if (dip_bpf_open(&bpf, NULL) < 0)
+	if (dip_bpf_open_tables_readonly(&bpf, NULL) < 0)
 		die("cannot open netd's BPF maps");
 	mem = dip_bpf_get_tables(bpf);
 	for (size_t i = 0; i < n; i++) {
@@ -248,7 +248,7 @@ static int measure_listen(char **w)
 
 		if (listen(fd, 1) < 0)
 			die("listen");
-		while (dip_slot_get(mem, 0, false, port).state != DIP_SLOT_OWNED)
+		while (dip_port_slot_get(mem, 0, false, port).state != DIP_SLOT_OWNED)
 			if (probe_now_ns() - begin > OPEN_LIMIT_NS)
 				die("timed out waiting for the port to open");
 		ns[i] = probe_now_ns() - begin;

@@ -9,19 +9,19 @@
 #define NODES 64
 #define APPS  1000
 
-static struct plan_node nodes[NODES];
-static struct plan_app apps[APPS];
+static struct placement_node nodes[NODES];
+static struct placement_app apps[APPS];
 
 /* Nine in ten applications run on the first half of the nodes. All have a group, and some have a list. */
 static void populate(void)
 {
 	for (int i = 0; i < NODES; i++) {
-		nodes[i] = (struct plan_node){
+		nodes[i] = (struct placement_node){
 			.number = i + 1, .cpus = 16, .memory_total = 64ULL << 30, .hot = 3};
 		snprintf(nodes[i].name, sizeof(nodes[i].name), "n%d", i + 1);
 	}
 	for (int i = 0; i < APPS; i++) {
-		struct plan_app *app = &apps[i];
+		struct placement_app *app = &apps[i];
 
 		app->node = &nodes[i % (NODES / 2) + (i % 10 ? 0 : NODES / 2)];
 		app->node->cpu += app->cpu = 0.2 + drand48();
@@ -37,16 +37,16 @@ static void populate(void)
 
 int main(void)
 {
-	struct plan p = {nodes, apps, NODES, APPS, 85, 85};
-	struct plan_move move;
+	struct placement_snapshot p = {nodes, apps, NODES, APPS, 85, 85};
+	struct placement_move move;
 	int64_t start;
 	int moves = 0;
 
 	populate();
 	start = clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
-	plan_build_index(&p);
-	for (; plan_next_move(&p, &move); moves++)
-		plan_apply_move(&move);
+	placement_sort_and_group_apps(&p);
+	for (; placement_next_balancing_move(&p, &move); moves++)
+		placement_account_for_move(&move);
 	printf("%.2f %d\n", (double)(clock_read_ns(CLOCK_THREAD_CPUTIME_ID) - start) / 1e6, moves);
 	return 0;
 }

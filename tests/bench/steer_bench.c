@@ -107,7 +107,7 @@ static size_t frame6(unsigned char f[96], int udp, unsigned short port)
 
 struct bench {
 	struct steer *skel;
-	struct dip_mem mem;
+	struct dip_table_pointers mem;
 	int six; /* frames are IPv6 */
 };
 
@@ -147,8 +147,8 @@ static struct bench bench_new(unsigned int flows, unsigned int first, int six)
 	vip.addr.a4 = htonl(VIP);
 	if (dip_tables_init(&b.mem, 2) || dip_vip_add(&b.mem, &vip) < 0)
 		die("tables");
-	dip_lease_set(&b.mem, ~0ULL);
-	dip_homes_set(&b.mem, others, 1);
+	dip_set_node_lease_expiry(&b.mem, ~0ULL);
+	dip_assign_default_responders(&b.mem, others, 1);
 	return b;
 }
 
@@ -162,9 +162,9 @@ static void bench_free(struct bench *b)
 }
 
 /* Returns flow n as next_flow() in steer.bpf.c generates it. */
-static struct dip_flow_spec flow(unsigned int n, unsigned short port)
+static struct dip_flow_tuple flow(unsigned int n, unsigned short port)
 {
-	struct dip_flow_spec f = {.family = DIP_INET, .lport = port};
+	struct dip_flow_tuple f = {.family = DIP_INET, .lport = port};
 
 	f.raddr.a4 = htonl(0x0b000000 + n);
 	f.rport = (uint16_t)(1024 + (n & 32767));
@@ -174,9 +174,9 @@ static struct dip_flow_spec flow(unsigned int n, unsigned short port)
 static void add_flows(struct bench *b, unsigned int n, unsigned short port)
 {
 	for (unsigned int i = 0; i < n; i++) {
-		struct dip_flow_spec f = flow(i, port);
+		struct dip_flow_tuple f = flow(i, port);
 
-		if (dip_flow_put(&b->mem, &f, DIP_FLOW_NODE, 3)) {
+		if (dip_flow_exception_set(&b->mem, &f, DIP_FLOW_NODE, 3)) {
 			errno = ENOSPC;
 			die("flows");
 		}
@@ -242,9 +242,9 @@ static void measure(struct bench *b, const char *name, int random, unsigned shor
 /* Add a flow exception to the port that matches none of the benchmark's clients. */
 static void set_exceptions(struct bench *b, unsigned short port)
 {
-	struct dip_flow_spec other = flow(1 << 24, port);
+	struct dip_flow_tuple other = flow(1 << 24, port);
 
-	if (dip_flow_put(&b->mem, &other, DIP_FLOW_NODE, 3))
+	if (dip_flow_exception_set(&b->mem, &other, DIP_FLOW_NODE, 3))
 		die("flows");
 }
 
@@ -256,15 +256,15 @@ static void decide_ports(void)
 {
 	struct bench b = bench_new(1, 0, 0);
 
-	dip_slot_set_owner(&b.mem, 0, false, 1, 2, 1, false);
-	dip_slot_set_owner(&b.mem, 0, false, 2, 3, 1, false);
-	dip_slot_set_owner(&b.mem, 0, false, 4, 2, 1, false);
+	dip_port_slot_set_owner(&b.mem, 0, false, 1, 2, 1, false);
+	dip_port_slot_set_owner(&b.mem, 0, false, 2, 3, 1, false);
+	dip_port_slot_set_owner(&b.mem, 0, false, 4, 2, 1, false);
 	add_flows(&b, 1, 4);
 	measure(&b, "owned", 0, 1, XDP_PASS);
 	measure(&b, "remote", 0, 2, XDP_DROP);
 	measure(&b, "unowned", 0, 3, XDP_DROP);
 	measure(&b, "exception-hit-hot", 0, 4, XDP_DROP);
-	dip_slot_set_owner(&b.mem, 0, false, 5, 2, 1, false);
+	dip_port_slot_set_owner(&b.mem, 0, false, 5, 2, 1, false);
 	set_exceptions(&b, 5);
 	measure(&b, "exception-miss-hot", 0, 5, XDP_PASS);
 	bench_free(&b);
@@ -306,8 +306,8 @@ static int groups(int runs)
 {
 	struct bench b = bench_new(1, 0, 0);
 
-	dip_slot_set_owner(&b.mem, 0, false, 1, 2, 1, false);
-	dip_slot_set_owner(&b.mem, 0, false, 2, 3, 1, false);
+	dip_port_slot_set_owner(&b.mem, 0, false, 1, 2, 1, false);
+	dip_port_slot_set_owner(&b.mem, 0, false, 2, 3, 1, false);
 	share_port(&b, 3, 0);
 	share_port(&b, 4, 1);
 	compare(&b, "share-here", 3, 1, XDP_PASS, runs);
@@ -334,8 +334,8 @@ static void decide_ipv6(void)
 	struct bench b = bench_new(1, 0, 1);
 	unsigned int vip = vip6_add(&b);
 
-	dip_slot_set_owner(&b.mem, vip, false, 1, 2, 1, false);
-	dip_slot_set_owner(&b.mem, vip, false, 2, 3, 1, false);
+	dip_port_slot_set_owner(&b.mem, vip, false, 1, 2, 1, false);
+	dip_port_slot_set_owner(&b.mem, vip, false, 2, 3, 1, false);
 	measure(&b, "owned-ipv6", 0, 1, XDP_PASS);
 	measure(&b, "remote-ipv6", 0, 2, XDP_DROP);
 	measure(&b, "unowned-ipv6", 0, 3, XDP_DROP);
@@ -347,14 +347,14 @@ static void decide_flows(const char *label, unsigned int flows)
 	struct bench b = bench_new(flows, 0, 0);
 	char name[64];
 
-	dip_slot_set_owner(&b.mem, 0, false, 4, 2, 1, false);
+	dip_port_slot_set_owner(&b.mem, 0, false, 4, 2, 1, false);
 	add_flows(&b, flows, 4);
 	snprintf(name, sizeof(name), "exception-hit-%s", label);
 	measure(&b, name, 1, 4, XDP_DROP);
 	bench_free(&b);
 	/* Fill the table equally, but look up flows that are not in it. */
 	b = bench_new(flows, flows, 0);
-	dip_slot_set_owner(&b.mem, 0, false, 4, 2, 1, false);
+	dip_port_slot_set_owner(&b.mem, 0, false, 4, 2, 1, false);
 	add_flows(&b, flows, 4);
 	snprintf(name, sizeof(name), "exception-miss-%s", label);
 	measure(&b, name, 1, 4, XDP_PASS);
@@ -374,7 +374,7 @@ static int decide(void)
 /* Make a frame of frame() or frame6() come from client n. The network stack verifies the IPv4 checksum. */
 static void set_client(unsigned char *f, int six, unsigned int n)
 {
-	const struct dip_flow_spec client = flow(n, 0);
+	const struct dip_flow_tuple client = flow(n, 0);
 	const uint16_t port = htons(client.rport);
 	unsigned int sum = 0;
 
@@ -441,7 +441,7 @@ static int drop_frames(const char *dev, double seconds, int six)
 	int cpus = libbpf_num_possible_cpus();
 	double took;
 
-	dip_slot_set_owner(&b.mem, vip, true, 2, 3, 1, false);
+	dip_port_slot_set_owner(&b.mem, vip, true, 2, 3, 1, false);
 	if (bpf_xdp_attach((int)if_nametoindex(dev), bpf_program__fd(b.skel->progs.steer_same),
 			   XDP_FLAGS_DRV_MODE, NULL))
 		die(dev);

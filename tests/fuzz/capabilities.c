@@ -7,7 +7,7 @@
 static void put_snapshot(const char *dir)
 {
 	struct task_thread thread = {.tid = 3, .pid = 3};
-	const struct tasks all = {.thread = &thread, .threads = 1};
+	const struct task_snapshot all = {.thread = &thread, .threads = 1};
 	char path[128];
 	FILE *f;
 
@@ -15,7 +15,7 @@ static void put_snapshot(const char *dir)
 	snprintf(path, sizeof(path), "%s/" TASKS_FILE, dir);
 	f = fopen(path, "we");
 	fuzz_check(f != NULL);
-	tasks_print(&all, f);
+	task_snapshot_write_text(&all, f);
 	fclose(f);
 }
 
@@ -26,8 +26,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (!fuzz_images(dir, "core-3.img", CRIU_IMAGE_CORE, data, size))
 		return 0;
 	put_snapshot(dir);
-	if (ckpt_capabilities_patch(dir) == 0)
-		fuzz_check(ckpt_capabilities_patch(dir) == 0);
-	ckpt_dir_remove(dir);
+	if (ckpt_tasks_patch_apparmor_caps(dir) == 0)
+		fuzz_check(ckpt_tasks_patch_apparmor_caps(dir) == 0);
+	ckpt_image_dir_remove(dir);
 	return 0;
 }

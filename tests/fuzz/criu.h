@@ -29,7 +29,7 @@ static const uint8_t *fuzz_image(const char *dir, const char *name, uint32_t kin
 	f = fopen(path, "we");
 	if (!f)
 		abort();
-	criu_image_put_head(f, kind);
+	criu_image_write_magic(f, kind);
 	fwrite(data, 1, len, f);
 	fclose(f);
 	return data + len;
@@ -37,7 +37,7 @@ static const uint8_t *fuzz_image(const char *dir, const char *name, uint32_t kin
 
 /*
  * Write the images into a new directory `dir`. `name` and `kind` describe the fuzzer's own image. Returns
- * false if the input is too short. Otherwise the caller must call ckpt_dir_remove().
+ * false if the input is too short. Otherwise the caller must call ckpt_image_dir_remove().
  */
 static bool fuzz_images(char dir[64], const char *name, uint32_t kind, const uint8_t *data, size_t size)
 {
@@ -46,7 +46,7 @@ static bool fuzz_images(char dir[64], const char *name, uint32_t kind, const uin
 	if (size < 3)
 		return false;
 	snprintf(dir, 64, "/dev/shm/fuzz-criu.%d", (int)getpid());
-	fuzz_check(ckpt_dir_make(dir) == 0);
+	fuzz_check(ckpt_image_dir_create(dir) == 0);
 	at = fuzz_image(dir, name, kind, at, end, data[0]);
 	at = fuzz_image(dir, "fdinfo-3.img", CRIU_IMAGE_FDINFO, at, end, data[1]);
 	at = fuzz_image(dir, "ids-3.img", CRIU_IMAGE_IDS, at, end, data[2]);

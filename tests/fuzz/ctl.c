@@ -25,7 +25,7 @@ static void closed(uv_handle_t *h)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static struct ctl c;
+	static struct ctl_server c;
 	const struct ucred peer = {.pid = getpid(), .uid = size % 2 ? 0 : 1000, .gid = 1000};
 	struct fuzz_stream s;
 	uv_loop_t loop;
@@ -51,10 +51,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	fuzz_close(&s);
 	uv_run(&loop, UV_RUN_NOWAIT);
 	while (!LIST_EMPTY(&c.requests))
-		ctl_conn_gone(LIST_FIRST(&c.requests));
+		ctl_conn_close_now(LIST_FIRST(&c.requests));
 	uv_close((uv_handle_t *)&c.tick, closed);
 	uv_run(&loop, UV_RUN_DEFAULT);
-	ctl_watch_exit(&c);
+	ctl_watch_cleanup(&c);
 	free(c.commands);
 	uv_loop_close(&loop);
 	return 0;

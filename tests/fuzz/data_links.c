@@ -44,7 +44,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	put_file("f", "x", 1);
 	put_file("data.links", data, size);
 
-	fuzz_check(!data_links_restore(images, (char *const[]){"a", "b", NULL}, error) == !*error);
+	fuzz_check(!data_hardlinks_restore_across_dirs(images, (char *const[]){"a", "b", NULL}, error) ==
+		   !*error);
 
 	fuzz_check(fstatat(top, "f", &outside, 0) == 0 && outside.st_nlink == 1 && outside.st_size == 1);
 	close(top);

@@ -58,7 +58,7 @@ static void complete(void)
 {
 }
 
-static void progress(const struct data_stats *stats)
+static void progress(const struct data_transfer_stats *stats)
 {
 }
 
@@ -90,12 +90,12 @@ static void send_with_replies(const uint8_t *data, size_t size)
 {
 	char *const dirs[] = {old, NULL}, error[CKPT_ERROR_MAX] = "";
 	struct fuzz_stream s;
-	struct data_sender *sender = data_sender_new(&(struct data_source){dirs, NULL, no_pids, progress},
-						     feed(&s, data, size), error);
+	struct data_dir_stream_sender *sender = data_sender_new(
+		&(struct data_sender_config){dirs, NULL, no_pids, progress}, feed(&s, data, size), error);
 
 	fuzz_check(!sender != !*error);
 	if (sender) {
-		fuzz_check(!data_sender_send_pass(sender, DATA_PASS_LAST, error) == !*error);
+		fuzz_check(!data_sender_run_sync_pass(sender, DATA_PASS_LAST, error) == !*error);
 		data_sender_free(sender);
 	}
 	fuzz_close(&s);
@@ -119,7 +119,7 @@ static void check_unchanged(int fd, const struct stat *before)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct data_target target = {.name = "/srv/db"};
+	struct data_receiver_target_dir target = {.name = "/srv/db"};
 	char error[CKPT_ERROR_MAX] = "";
 	struct fuzz_stream s;
 	struct stat before[3];
@@ -137,7 +137,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		fuzz_check(futimens(outside[i], (struct timespec[2]){}) == 0 &&
 			   fstat(outside[i], &before[i]) == 0);
 
-	fuzz_check(!data_receive_stream(&target, 1, feed(&s, data, size), complete, error) == !*error);
+	fuzz_check(!data_stream_receive_directories(&target, 1, feed(&s, data, size), complete, error) ==
+		   !*error);
 	fuzz_close(&s);
 	send_with_replies(data, size);
 

@@ -15,10 +15,10 @@ static void touch(const char *bytes, size_t len)
 
 static void follow_fd(const struct fastpath_image *im, size_t i)
 {
-	const struct fastpath_fd *f = &im->fd[i];
-	const struct fastpath_connection *c;
+	const struct fastpath_image_fd *f = &im->fd[i];
+	const struct fastpath_image_tcp_connection *c;
 
-	if (fastpath_image_find(im, f->pid, f->fd) != i)
+	if (fastpath_image_find_fd_index(im, f->pid, f->fd) != i)
 		abort();
 	if (f->connection == FASTPATH_VISIBLE)
 		return;
@@ -35,9 +35,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct fastpath_image im = {0};
 
 	if (fastpath_image_parse(&im, aligned, size) == 0 && fastpath_image_is_valid(&im)) {
-		for (size_t i = 0; i < fastpath_count_connections(&im, FASTPATH_FD); i++)
+		for (size_t i = 0; i < fastpath_image_count_section_items(&im, FASTPATH_FD); i++)
 			follow_fd(&im, i);
-		for (size_t i = 0; i < fastpath_count_connections(&im, FASTPATH_EPOLL); i++)
+		for (size_t i = 0; i < fastpath_image_count_section_items(&im, FASTPATH_EPOLL); i++)
 			touch(im.byte + im.epoll[i].text, im.epoll[i].len);
 	}
 	free(aligned);

@@ -23,7 +23,7 @@
 #define TRACE_WHAT(r, where) 0
 #define trace_on(conf)	     0
 #define trace_xdp(...)
-static struct dip_mem mem;
+static struct dip_table_pointers mem;
 static __u64 now = 1000;
 static unsigned int counted;
 
@@ -77,14 +77,15 @@ static void fill_tables(void)
 	for (unsigned int vip = 0; vip < 4; vip++) {
 		for (unsigned int port = 0; port < 64; port++) {
 			if (port % 4 == 1)
-				dip_slot_set_owner(&mem, vip, port & 8, port, 1 + port % 3, 1, port & 16);
+				dip_port_slot_set_owner(&mem, vip, port & 8, port, 1 + port % 3, 1,
+							port & 16);
 			else if (port % 4 == 2)
-				dip_slot_set_hold(&mem, vip, port & 8, port, 1 + port % 3, 1 + port / 4 % 3,
-						  1);
+				dip_port_slot_set_packet_hold(&mem, vip, port & 8, port, 1 + port % 3,
+							      1 + port / 4 % 3, 1);
 		}
 	}
-	dip_homes_set(&mem, live, 3);
-	dip_tables_set_hold(&mem, 1);
+	dip_assign_default_responders(&mem, live, 3);
+	dip_tables_set_hold_ifindex(&mem, 1);
 }
 
 static void make_tables(void)
@@ -172,8 +173,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (size < 2 || size > 65536)
 		return 0;
 	make_tables();
-	dip_lease_set(&mem, data[0] & 1 ? 0 : 2000);
-	dip_tables_set_self(&mem, 1 + (data[0] >> 1 & 3));
+	dip_set_node_lease_expiry(&mem, data[0] & 1 ? 0 : 2000);
+	dip_tables_set_own_node_number(&mem, 1 + (data[0] >> 1 & 3));
 	frame = copy_before_guard_page(data + 1, --size);
 	r = decide(frame, size, DIP_OUT, &f);
 	expect(r.verdict != DIP_HOLD && r.verdict != DIP_FORWARD);

@@ -62,7 +62,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	int err;
 
 	snprintf(path, sizeof(path), "%s/images", parent_dir());
-	fuzz_check(ckpt_dir_make(path) == 0);
+	fuzz_check(ckpt_image_dir_create(path) == 0);
 	if (fuzz_open(&s, data, size, 256) < 0)
 		return 0;
 	while (fuzz_next(&s))
@@ -71,12 +71,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	err = ckpt_receive_images(s.fd, path, NULL, NULL, &bytes, error);
 	fuzz_check(!err == !*error);
 	fuzz_check(bytes <= size * 256 /* maximum LZ4 compression ratio */ &&
-		   (err || ckpt_dir_count_bytes(path) <= bytes));
+		   (err || ckpt_image_dir_count_bytes(path) <= bytes));
 	fuzz_check(entries(parent_dir()) == 1);
 	only_files(path);
 	close(s.fd);
 	fuzz_close(&s);
-	ckpt_dir_remove(path);
+	ckpt_image_dir_remove(path);
 	rmdir(parent_dir());
 	return 0;
 }

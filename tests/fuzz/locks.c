@@ -11,7 +11,8 @@
 #include "criu.h"
 #include "userland/lib/appfiles/file_lock.h"
 
-void check_add_fd_refusal(struct check *c, const struct ckpt_fd *f, const char *reason, const char *remedy)
+void migration_check_add_fd_refusal(struct migration_check *c, const struct ckpt_process_fd *f,
+				    const char *reason, const char *remedy)
 {
 }
 
@@ -39,8 +40,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (!fuzz_images(dir, "filelocks.img", 0x54323616, data, size))
 		return 0;
-	err = ckpt_check_locks_available(dir, error);
+	err = ckpt_check_file_locks_available(dir, error);
 	fuzz_check(!err == !*error);
-	ckpt_dir_remove(dir);
+	ckpt_image_dir_remove(dir);
 	return 0;
 }

@@ -53,9 +53,9 @@ int madvise(void *at, size_t len, int advice)
 	return advice == MADV_COLLAPSE ? 0 : (int)syscall(SYS_madvise, at, len, advice);
 }
 
-static void check_plan(const struct plan *plan, const struct received_area *areas)
+static void check_plan(const struct memory_plan *plan, const struct received_memory_area *areas)
 {
-	struct plan_heirs *heirs = plan_find_heirs(plan);
+	struct memory_plan_descendants *heirs = memory_plan_find_descendants(plan);
 
 	plan_each(p, plan) {
 		if (p->kind != PLAN_PROCESS)
@@ -75,9 +75,9 @@ static void check_plan(const struct plan *plan, const struct received_area *area
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static struct received_area areas[MEMORY_AREAS];
-	struct plan_entry entries[PLAN_MAX];
-	struct plan plan = {entries};
+	static struct received_memory_area areas[MEMORY_AREAS];
+	struct memory_plan_entry entries[PLAN_MAX];
+	struct memory_plan plan = {entries};
 	int ends[2];
 	ssize_t n;
 
@@ -87,7 +87,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (memory_receive_stream(ends[0], -1, areas) == 0 &&
 	    (n = read(ends[0], entries, sizeof(entries))) > 0) {
 		plan.n = (size_t)n / sizeof(*entries);
-		if (plan_entry_fits(&plan, areas))
+		if (memory_plan_fits_received_areas(&plan, areas))
 			check_plan(&plan, areas);
 	}
 	for (size_t i = 0; i < MEMORY_AREAS; i++)

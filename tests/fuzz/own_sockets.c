@@ -6,13 +6,14 @@
 /* The name of an accepted entry must survive a round trip. */
 static void check_entry(const char *key, json_t *value)
 {
-	struct listener_spec first, second;
+	struct unix_listener_spec first, second;
 	char again[OWN_SOCKETS_KEY];
 
-	if (!own_sockets_read(key, value, &first))
+	if (!app_unix_sockets_parse_list_entry(key, value, &first))
 		return;
 	fuzz_check(first.name.len && first.name.len <= STREAMS_NAME_MAX);
-	fuzz_check(own_sockets_read(own_sockets_key(&first.name, again), value, &second));
+	fuzz_check(app_unix_sockets_parse_list_entry(app_unix_sockets_format_name_key(&first.name, again),
+						     value, &second));
 	fuzz_check(memcmp(&first.name, &second.name, sizeof(first.name)) == 0);
 }
 

@@ -9,8 +9,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (!fuzz_images(dir, "pagemap-3.img", CRIU_IMAGE_PAGEMAP, data, size))
 		return 0;
-	if (ckpt_patch_page_counts(dir) == 0)
-		fuzz_check(ckpt_patch_page_counts(dir) == 0);
-	ckpt_dir_remove(dir);
+	if (ckpt_patch_pagemaps_for_old_criu(dir) == 0)
+		fuzz_check(ckpt_patch_pagemaps_for_old_criu(dir) == 0);
+	ckpt_image_dir_remove(dir);
 	return 0;
 }

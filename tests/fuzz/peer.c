@@ -11,41 +11,41 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 /* The only stream. Data sent on it is discarded. */
-static struct secure_stream stream;
+static struct secure_stream_callbacks stream;
 
-int secure_accept(struct secure_conn *c, int *fd)
+int secure_conn_accept_as_fd(struct secure_conn *c, int *fd)
 {
 	return -ENOTSUP;
 }
-int secure_listen(struct secure *s, const char *address, struct secure_listener **out)
+int secure_listen(struct secure_context *s, const char *address, struct secure_listener **out)
 {
 	return -ENOTSUP;
 }
-const char *secure_transport(const struct secure_conn *c)
+const char *secure_conn_transport_name(const struct secure_conn *c)
 {
 	return "tcp";
 }
-struct secure_conn *secure_connect(struct secure *s, const struct secure_connect *c)
+struct secure_conn *secure_connect(struct secure_context *s, const struct secure_connect_params *c)
 {
 	return NULL;
 }
-int secure_stream_begin(struct secure_conn *c, const struct secure_stream *s)
+int secure_stream_begin(struct secure_conn *c, const struct secure_stream_callbacks *s)
 {
 	stream = *s;
 	return 0;
 }
-void secure_send(struct secure_conn *c, const void *data, size_t len)
+void secure_stream_send(struct secure_conn *c, const void *data, size_t len)
 {
 }
-size_t secure_queued_bytes(const struct secure_conn *c)
+size_t secure_stream_unsent_bytes(const struct secure_conn *c)
 {
 	return 0;
 }
-void secure_close_after_flush(struct secure_conn *c)
+void secure_conn_close_after_flush(struct secure_conn *c)
 {
-	stream = (struct secure_stream){0};
+	stream = (struct secure_stream_callbacks){0};
 }
-void secure_cancel(struct secure_conn *c)
+void secure_connect_cancel(struct secure_conn *c)
 {
 }
 void secure_refuse(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
@@ -92,8 +92,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	peers_new(&params, &p);
 	peers_start(p, NULL);
-	peers_set_identity(p, 1);
-	peer_register_handler(p, "f", answer_now, NULL);
+	peers_set_own_node_number(p, 1);
+	peer_register_call_handler(p, "f", answer_now, NULL);
 	link_new(p, 2, NULL);
 	p->next_id = 1; /* a predictable call ID lets the input reply to the call */
 	peer_call(p, 2, "f", json_null(), 1000, ignore_answer, NULL);
@@ -107,7 +107,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	peers_tick(p);
 	if (stream.closed && size & 1) {
 		stream.closed(stream.arg);
-		stream = (struct secure_stream){0};
+		stream = (struct secure_stream_callbacks){0};
 	}
 	peers_stop(p);
 	peers_free(p);

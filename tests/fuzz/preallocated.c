@@ -28,7 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	const int list = memfd_create("", 0);
 
 	fuzz_check(write(list, data, size) == (ssize_t)size);
-	preallocated_restore(AT_FDCWD, fd_path(list).text, open_sealed, NULL);
+	fallocated_ranges_restore(AT_FDCWD, fd_path(list).text, open_sealed, NULL);
 	close(list);
 	return 0;
 }

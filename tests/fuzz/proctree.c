@@ -39,25 +39,26 @@ static void read_ping_sockets(const char *images, const uint8_t *data, size_t si
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
 	fuzz_image(images, PING_SOCKETS_FILE, 0, data, data + size, size);
-	ping_sockets_patch(dir);
-	ping_sockets_load(dir);
+	ping_sockets_patch_images(dir);
+	ping_sockets_rebind_after_restore(dir);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char dir[64], error[CKPT_ERROR_MAX] = "";
-	struct proctree a = {0}, b = {0};
+	struct proctree_snapshot a = {0}, b = {0};
 	const struct proctree_process *who;
 
 	if (!fuzz_images(dir, "pstree.img", CRIU_IMAGE_TREE, data, size))
 		return 0;
-	fuzz_check(proctree_of_images(&a, dir, NULL, true) == proctree_of_images(&b, dir, NULL, true));
+	fuzz_check(proctree_snapshot_from_images(&a, dir, NULL, true) ==
+		   proctree_snapshot_from_images(&b, dir, NULL, true));
 	fuzz_check(a.processes == b.processes && a.files == b.files);
-	fuzz_check(!proctree_compare(&a, &b, error) == !*error);
-	proctree_find_unrestorable(&a, 3, &who);
-	proctree_free(&a);
-	proctree_free(&b);
+	fuzz_check(!proctree_snapshot_compare(&a, &b, error) == !*error);
+	proctree_find_unrestorable_process(&a, 3, &who);
+	proctree_snapshot_free(&a);
+	proctree_snapshot_free(&b);
 	read_ping_sockets(dir, data, size);
-	ckpt_dir_remove(dir);
+	ckpt_image_dir_remove(dir);
 	return 0;
 }

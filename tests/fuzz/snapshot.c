@@ -10,7 +10,7 @@
 
 #include "userland/netd/sets/kddm_fsm.h"
 
-static const struct kddm_type types[] = {
+static const struct kddm_set_descriptor types[] = {
 	{.id = 40, .name = "any"},
 	{.id = 41, .name = "fixed", .key_len = 4},
 };

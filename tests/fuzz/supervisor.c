@@ -40,7 +40,7 @@ void submit_netd_gone(void)
 {
 }
 struct app_volume app_volume;
-int app_volume_usage(pid_t pid)
+int app_volume_used_percent(pid_t pid)
 {
 	return 0;
 }

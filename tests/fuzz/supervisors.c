@@ -11,19 +11,19 @@ static int n_completed; /* completed calls; each must complete once, unless netd
 
 static void on_hello(void *arg, struct supervisor *k)
 {
-	fuzz_check(*supervisor_state_name(supervisor_state(k)));
-	fuzz_check(supervisors_find(arg, supervisor_name(k)) == k);
+	fuzz_check(*supervisor_state_name(supervisor_get_state(k)));
+	fuzz_check(supervisors_find_by_app_name(arg, supervisor_get_app_name(k)) == k);
 }
 
 static void on_event(void *arg, struct supervisor *k, enum supervisor_event what, json_t *event)
 {
-	fuzz_check(json_is_object(supervisor_hello(k)));
+	fuzz_check(json_is_object(supervisor_get_status_json(k)));
 	fuzz_check(*event_names[what] || what == SUPERVISOR_EVENT_UNKNOWN);
 }
 
 static void on_gone(void *arg, struct supervisor *k)
 {
-	fuzz_check(!supervisors_find(arg, supervisor_name(k)));
+	fuzz_check(!supervisors_find_by_app_name(arg, supervisor_get_app_name(k)));
 }
 
 static void on_done(void *arg, int status, json_t *ok, json_t *error)
@@ -39,7 +39,7 @@ static void on_unheard(void *arg, const char *name)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static const struct supervisor_events events = {on_hello, on_event, on_gone, on_unheard};
+	static const struct supervisor_event_callbacks events = {on_hello, on_event, on_gone, on_unheard};
 	struct supervisors *ks = calloc(1, sizeof(*ks));
 	struct fuzz_stream s;
 	struct netd netd = {};
@@ -59,13 +59,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	n_completed = 0;
 	supervisor_add(ks, "app", s.fd);
 	for (int i = 0; i < 3; i++)
-		supervisor_call(LIST_FIRST(&ks->list), json_object(), -1, 100000, on_done, NULL);
+		supervisor_send_request(LIST_FIRST(&ks->list), json_object(), -1, 100000, on_done, NULL);
 	while (!LIST_EMPTY(&ks->list) && fuzz_next(&s)) {
 		uv_run(&loop, UV_RUN_NOWAIT);
 		fuzz_drain(&s);
 	}
 	gone = LIST_EMPTY(&ks->list);
-	supervisors_stop(ks); /* pending calls are dropped without a callback */
+	supervisors_close_all_connections(ks); /* pending calls are dropped without a callback */
 	fuzz_check(gone ? n_completed == 3 : n_completed <= 3);
 	fuzz_close(&s);
 	uv_run(&loop, UV_RUN_DEFAULT);

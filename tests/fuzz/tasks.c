@@ -15,8 +15,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (!file)
 		return 0;
-	if (tasks_parse(&all, file) == 0) {
-		int err = tasks_compare(&all, &all, error);
+	if (task_snapshot_parse(&all, file) == 0) {
+		int err = tasks_verify_restored_state(&all, &all, error);
 
 		assert(!err == !*error);
 	}

@@ -15,15 +15,15 @@ static void follow_worker(const struct workers_image *image, const struct worker
 		if (m->origin == ORIGIN_FILE)
 			sink = strlen(image->files.at[m->file]->path);
 	vector_each(d, w->descriptors) {
-		if (worker_find_descriptor(w, d->fd) != d)
+		if (worker_find_fd_record(w, d->fd) != d)
 			abort();
 		if (d->origin == DESCRIPTOR_FILE)
 			sink = strlen(image->files.at[d->file]->path);
 		if (d->origin == DESCRIPTOR_PIPE || d->origin == DESCRIPTOR_DUPLICATE)
-			sink = worker_find_descriptor(w, d->value)->origin;
+			sink = worker_find_fd_record(w, d->value)->origin;
 	}
 	vector_each(e, w->entries)
-		sink = worker_find_descriptor(w, e->epoll)->fd + worker_find_descriptor(w, e->fd)->fd;
+		sink = worker_find_fd_record(w, e->epoll)->fd + worker_find_fd_record(w, e->fd)->fd;
 	vector_each(r, w->runs)
 		if (r->address + r->pages * WORKER_PAGE > WORKER_ADDRESSES)
 			abort();
@@ -45,8 +45,8 @@ static void parse(const void *head, size_t head_size, const uint8_t *data, size_
 static void parse_as_arrays(const uint8_t *counts, const uint8_t *data, size_t size)
 {
 	struct {
-		struct workers_header header;
-		struct worker_record record;
+		struct workers_image_header header;
+		struct worker_process_record record;
 	} head = {{.workers = 1},
 		  {.task.is = {.pid = 3, .parent = 2},
 		   .program = WORKER_AS_PARENT,
@@ -55,10 +55,10 @@ static void parse_as_arrays(const uint8_t *counts, const uint8_t *data, size_t s
 		   .descriptors = counts[1] % 4U,
 		   .entries = counts[2] % 4U,
 		   .runs = counts[3] % 4U}};
-	const size_t needed = head.record.mappings * sizeof(struct worker_mapping) +
-			      head.record.descriptors * sizeof(struct worker_descriptor) +
-			      head.record.entries * sizeof(struct worker_entry) +
-			      head.record.runs * sizeof(struct worker_run);
+	const size_t needed = head.record.mappings * sizeof(struct worker_mapping_record) +
+			      head.record.descriptors * sizeof(struct worker_fd_record) +
+			      head.record.entries * sizeof(struct worker_epoll_entry) +
+			      head.record.runs * sizeof(struct worker_page_run);
 
 	memcpy(head.header.magic, WORKERS_MAGIC, sizeof(head.header.magic));
 	parse(&head, sizeof(head), data, needed < size ? needed : size);

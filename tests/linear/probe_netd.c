@@ -49,7 +49,7 @@ struct ask { /* a pending request */
 	uint32_t submitted, under_way;
 };
 
-static const struct kddm_type probe_type = {.id = PROBE_TYPE_ID, .name = "probe"};
+static const struct kddm_set_descriptor probe_type = {.id = PROBE_TYPE_ID, .name = "probe"};
 
 /* ---- Replies ---- */
 
@@ -105,7 +105,7 @@ static void look_up(struct ask *a)
 
 /* ---- Single operations ---- */
 
-static void on_written(void *arg, const struct kddm_result *r)
+static void on_written(void *arg, const struct kddm_batch_result *r)
 {
 	struct ask *a = arg;
 
@@ -126,8 +126,8 @@ static int add_one(struct kddm_batch *b, const struct probe_request *q)
 	case PROBE_PUT:
 		return kddm_put(b, probe.set, q->key, key, q->value, value, q->expect);
 	case PROBE_GRAB:
-		return kddm_grab_object(b, probe.set, q->key, key, q->value, value, q->expect,
-					member_own_number(probe.netd->member));
+		return kddm_put_and_take_ownership(b, probe.set, q->key, key, q->value, value, q->expect,
+						   member_own_node_number(probe.netd->member));
 	case PROBE_REMOVE:
 		return kddm_remove(b, probe.set, q->key, key, q->expect);
 	default: /* PROBE_READ: no version matches, so this no-op only orders the read */
@@ -146,7 +146,7 @@ static void write_one(struct ask *a)
 		ask_end(a);
 		return;
 	}
-	kddm_submit(b, on_written, a);
+	kddm_batch_submit(b, on_written, a);
 }
 
 /* ---- Sequential claims ---- */
@@ -194,14 +194,14 @@ static void on_home(void *arg, int status)
 		return;
 	}
 	a->claims[a->done].home_ns = probe_now_ns() - a->step_ns;
-	kddm_wait_applied(probe.netd->kddm, a->answer.version, NULL, 0, WAIT_MS, on_all, a);
+	kddm_wait_applied_on_nodes(probe.netd->kddm, a->answer.version, NULL, 0, WAIT_MS, on_all, a);
 }
 
 /* Pick the node that acts as default responder, rotating through the other nodes. */
 static uint32_t pick_responder(struct ask *a)
 {
-	struct kddm_set *nodes = kddm_nodes(probe.netd->kddm);
-	uint32_t self = member_own_number(probe.netd->member), n = 0, which;
+	struct kddm_set *nodes = kddm_get_nodes_table(probe.netd->kddm);
+	uint32_t self = member_own_node_number(probe.netd->member), n = 0, which;
 	const struct kddm_object *obj;
 
 	kddm_for_each(nodes, obj)
@@ -221,7 +221,7 @@ static uint32_t pick_responder(struct ask *a)
 	return self;
 }
 
-static void on_claimed(void *arg, const struct kddm_result *r)
+static void on_claimed(void *arg, const struct kddm_batch_result *r)
 {
 	struct ask *a = arg;
 	uint32_t home = pick_responder(a);
@@ -232,7 +232,7 @@ static void on_claimed(void *arg, const struct kddm_result *r)
 	}
 	a->claims[a->done].applied_ns = probe_now_ns() - a->step_ns;
 	a->answer.version = r->index;
-	kddm_wait_applied(probe.netd->kddm, r->index, &home, 1, WAIT_MS, on_home, a);
+	kddm_wait_applied_on_nodes(probe.netd->kddm, r->index, &home, 1, WAIT_MS, on_home, a);
 }
 
 static void next_claim(struct ask *a)
@@ -246,17 +246,17 @@ static void next_claim(struct ask *a)
 	}
 	b = kddm_batch_new(probe.netd->kddm, false);
 	snprintf(key, sizeof(key), "%.40s-%u", a->req.key, a->done);
-	kddm_grab_object(b, probe.set, key, strlen(key), key, 16, KDDM_ABSENT,
-			 member_own_number(probe.netd->member));
+	kddm_put_and_take_ownership(b, probe.set, key, strlen(key), key, 16, KDDM_ABSENT,
+				    member_own_node_number(probe.netd->member));
 	a->step_ns = probe_now_ns();
-	kddm_submit(b, on_claimed, a);
+	kddm_batch_submit(b, on_claimed, a);
 }
 
 /* ---- Batches ---- */
 
 static void submit_batches(struct ask *a);
 
-static void on_batch(void *arg, const struct kddm_result *r)
+static void on_batch(void *arg, const struct kddm_batch_result *r)
 {
 	struct ask *a = arg;
 
@@ -284,9 +284,9 @@ static int add_flow_op(struct kddm_batch *b, struct ask *a, uint32_t i)
 	uint64_t value[4] = {1, 2, 3, i};
 
 	if (a->req.op == PROBE_FILL)
-		return kddm_grab_object(b, probe.set, &key, sizeof(key), value, sizeof(value), KDDM_ANY,
-					member_own_number(probe.netd->member));
-	key.vip = member_own_number(probe.netd->member);
+		return kddm_put_and_take_ownership(b, probe.set, &key, sizeof(key), value, sizeof(value),
+						   KDDM_ANY, member_own_node_number(probe.netd->member));
+	key.vip = member_own_node_number(probe.netd->member);
 	key.cport = (uint16_t)(i % 8192); /* overwrite existing keys */
 	key.client = 0;
 	return kddm_put(b, probe.set, &key, sizeof(key), value, 8, KDDM_ANY);
@@ -304,13 +304,13 @@ static void submit_batches(struct ask *a)
 			if (add_flow_op(b, a, a->submitted++) < 0)
 				a->answer.status = -E2BIG;
 		a->under_way++;
-		kddm_submit(b, on_batch, a);
+		kddm_batch_submit(b, on_batch, a);
 	}
 	if (!a->under_way)
 		ask_end(a);
 }
 
-static void on_cleared(void *arg, const struct kddm_result *r);
+static void on_cleared(void *arg, const struct kddm_batch_result *r);
 
 static void clear_some(struct ask *a)
 {
@@ -325,14 +325,14 @@ static void clear_some(struct ask *a)
 		kddm_remove(b, probe.set, obj->key, obj->key_len, KDDM_ANY);
 	}
 	if (n) {
-		kddm_submit(b, on_cleared, a);
+		kddm_batch_submit(b, on_cleared, a);
 		return;
 	}
 	kddm_batch_free(b);
 	ask_end(a);
 }
 
-static void on_cleared(void *arg, const struct kddm_result *r)
+static void on_cleared(void *arg, const struct kddm_batch_result *r)
 {
 	struct ask *a = arg;
 
@@ -348,10 +348,10 @@ static void on_cleared(void *arg, const struct kddm_result *r)
 static void reply_state(struct ask *a)
 {
 	struct probe_state *s = &a->answer.state;
-	struct member_cluster c;
+	struct member_cluster_status c;
 
 	member_describe_cluster(probe.netd->member, &c);
-	s->self = member_own_number(probe.netd->member);
+	s->self = member_own_node_number(probe.netd->member);
 	s->leader = c.leader;
 	s->live = c.up;
 	s->voters = c.voters;
@@ -360,7 +360,7 @@ static void reply_state(struct ask *a)
 	s->removed_ns = probe.removed_ns;
 	s->leader_ns = probe.leader_ns;
 	s->lease_ms = c.lease_ms;
-	s->ready = member_status(probe.netd->member) == MEMBER_LIVE;
+	s->ready = member_get_status(probe.netd->member) == MEMBER_LIVE;
 	ask_end(a);
 }
 
@@ -487,11 +487,11 @@ static void on_remove(void *arg, const struct kddm_object *old)
 	probe.removed_ns = probe_now_ns();
 }
 
-static const struct kddm_linker linker = {.remove = on_remove};
+static const struct kddm_observer_ops linker = {.remove = on_remove};
 
 static void poll_leader(uv_timer_t *t)
 {
-	struct member_cluster c;
+	struct member_cluster_status c;
 
 	(void)t;
 	member_describe_cluster(probe.netd->member, &c);
@@ -503,20 +503,20 @@ static void poll_leader(uv_timer_t *t)
 
 /* ---- Wrappers for netd's startup calls ---- */
 
-int __real_objects_register(struct kddm *k, struct objects *out);
-int __wrap_objects_register(struct kddm *k, struct objects *out);
-int __wrap_objects_register(struct kddm *k, struct objects *out)
+int __real_tables_register_replicated(struct kddm *k, struct replicated_tables *out);
+int __wrap_tables_register_replicated(struct kddm *k, struct replicated_tables *out);
+int __wrap_tables_register_replicated(struct kddm *k, struct replicated_tables *out)
 {
-	int err = __real_objects_register(k, out);
+	int err = __real_tables_register_replicated(k, out);
 
 	if (!err)
 		err = kddm_set_register(k, &probe_type, &probe.set);
 	return err ? err : kddm_add_observer(probe.set, &linker, NULL);
 }
 
-int __real_overview_commands_start(struct netd *n);
-int __wrap_overview_commands_start(struct netd *n);
-int __wrap_overview_commands_start(struct netd *n)
+int __real_cluster_status_commands_register(struct netd *n);
+int __wrap_cluster_status_commands_register(struct netd *n);
+int __wrap_cluster_status_commands_register(struct netd *n)
 {
 	probe.netd = n;
 	uv_timer_init(n->loop, &probe.timer);
@@ -525,5 +525,5 @@ int __wrap_overview_commands_start(struct netd *n)
 	if (listen_here(n) < 0)
 		return -EIO;
 	uv_unref((uv_handle_t *)&probe.listener);
-	return __real_overview_commands_start(n);
+	return __real_cluster_status_commands_register(n);
 }

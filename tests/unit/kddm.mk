@@ -23,7 +23,7 @@ $(call gtest,kddm_history_test,tests/unit/kddm/kddm_history_test.cc,$(KDDM_TEST_
 $(call gtest,kddm_tell_test,tests/unit/kddm/kddm_tell_test.cc userland/lib/util/log.c,$(KDDM_TEST_LIBS))
 # The cluster simulation overrides functions of libuv, libraft and netd at link time.
 WORLD_SRCS := $(addprefix tests/unit/kddm/,kddm_world_loop.cc kddm_world_net.cc kddm_world_messages.cc kddm_world_disk.cc kddm_played_log.cc kddm_world_run.cc kddm_world_faults.cc kddm_world_test.cc) userland/lib/util/log.c
-WORLD_LIBS := $(KDDM_TEST_LIBS) -Wl,-z,muldefs -Wl,--wrap=clock_gettime -Wl,--wrap=kddm_apply
+WORLD_LIBS := $(KDDM_TEST_LIBS) -Wl,-z,muldefs -Wl,--wrap=clock_gettime -Wl,--wrap=kddm_apply_log_entry
 $(call gtest,kddm_world_test,$(WORLD_SRCS),$(WORLD_LIBS))
 # Build the simulation with one product source modified by sed, to verify that it finds the injected bug.
 # Usage: $(call world_mutant,NAME,SOURCE,DESCRIPTION,SED)

@@ -30,7 +30,7 @@ struct Conf {
 
 		std::ofstream(path, std::ios::binary) << text;
 		testing::internal::CaptureStderr();
-		r = conf_read(&c, path.c_str());
+		r = netd_conf_read_file(&c, path.c_str());
 		said = testing::internal::GetCapturedStderr();
 		unlink(path.c_str());
 	}

@@ -155,7 +155,7 @@ static int conf_check(const struct netd_conf *c, const char *path)
 	return 0;
 }
 
-int conf_read(struct netd_conf *c, const char *path)
+int netd_conf_read_file(struct netd_conf *c, const char *path)
 {
 	_fclose_ FILE *f = NULL;
 	_free_ char *line = NULL;

@@ -38,6 +38,6 @@ struct netd_conf {
  * Set the defaults, then read `path`; a missing file is not an error. Returns 0, or -errno after logging
  * the file, the line and a remedy.
  */
-int conf_read(struct netd_conf *c, const char *path);
+int netd_conf_read_file(struct netd_conf *c, const char *path);
 
 #endif

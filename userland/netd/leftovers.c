@@ -86,15 +86,16 @@ static void remove_filters(struct rtnl *r)
 	struct dip_bpf *bpf = NULL;
 	struct dip_vip v;
 
-	if (dip_bpf_open(&bpf, NULL))
+	if (dip_bpf_open_tables_readonly(&bpf, NULL))
 		return;
 	for (unsigned int i = 0; i < DIP_VIPS_MAX; i++) {
 		struct ipaddr addr;
 
-		if (dip_vip_at(dip_bpf_get_tables(bpf), i, &v))
+		if (dip_vip_get_by_index(dip_bpf_get_tables(bpf), i, &v))
 			continue;
 		addr = ipaddr_of(v.family, &v.addr);
-		report(rtnl_set_mac_filter(r, false, (int)v.ifindex, v.mac), "VIP %s", ipaddr_text(&addr));
+		report(rtnl_add_or_del_mac_filter(r, false, (int)v.ifindex, v.mac), "VIP %s",
+		       ipaddr_text(&addr));
 	}
 	dip_bpf_close(bpf);
 }
@@ -132,13 +133,13 @@ static void remove_network(void)
 
 static void remove_tables(void)
 {
-	int err = dip_module_detach(0);
+	int err = dip_module_detach_device(0);
 
 	if (err)
 		report(err, "the netfilter hooks of the dip module");
 	if (access(NETD_BPF_DIR, F_OK))
 		return;
-	err = dip_bpf_unpin(NULL);
+	err = dip_bpf_detach_and_unpin_all(NULL);
 	report(err, "the pinned BPF maps and programs in " NETD_BPF_DIR);
 }
 
@@ -208,12 +209,12 @@ static void remove_cgroups(void)
 /* ---- modules, files --------------------------------------------------------------- */
 static int delete_module(const char *name)
 {
-	const int err = module_unload(name, MODULE_NOTICE_MS);
+	const int err = kernel_module_unload(name, MODULE_NOTICE_MS);
 
 	if (err != -EAGAIN)
 		return err;
 	fprintf(stderr, "netd: waiting for the kernel to release module %s ...\n", name);
-	return module_unload(name, MODULE_WAIT_MS);
+	return kernel_module_unload(name, MODULE_WAIT_MS);
 }
 
 static void remove_modules(void)
@@ -310,15 +311,15 @@ static bool refuse_while_running(void)
 	return runs;
 }
 
-int leftovers_unload_core(void)
+int cleanup_unload_core_module(void)
 {
 	if (refuse_while_running())
 		return 1;
-	report(module_unload_core(MODULE_WAIT_MS), "module ssi_core");
+	report(kernel_module_unload_ssi_core(MODULE_WAIT_MS), "module ssi_core");
 	return failed;
 }
 
-int leftovers_remove_all(void)
+int cleanup_leftover_kernel_state(void)
 {
 	if (refuse_while_running())
 		return 1;

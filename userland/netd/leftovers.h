@@ -7,8 +7,8 @@
  * removed. Refuses to run while netd is running. Returns the exit status: 0 if nothing is left, otherwise
  * 1.
  */
-int leftovers_remove_all(void);
+int cleanup_leftover_kernel_state(void);
 /* Implements `netd --unload-core`, which leaves the data path in place. Returns the exit status. */
-int leftovers_unload_core(void);
+int cleanup_unload_core_module(void);
 
 #endif

@@ -101,20 +101,20 @@ static void on_lease(void *arg, uint64_t expiry_ns)
 {
 	struct netd *n = arg;
 
-	datapath_set_lease(n->datapath, expiry_ns);
-	fence_publish_lease(n, expiry_ns);
+	datapath_set_node_lease_expiry(n->datapath, expiry_ns);
+	fence_set_deadline_from_lease(n, expiry_ns);
 }
 
 static void on_ready(void *arg)
 {
 	struct netd *n = arg;
 
-	moves_hold(n);
-	if (datapath_sync(n->datapath) < 0)
+	moves_defer_packet_release(n);
+	if (datapath_sync_bpf_with_cluster(n->datapath) < 0)
 		log_err("the data path is unavailable: %s", datapath_last_error(n->datapath));
-	apps_reconcile(n);
-	claims_resync(n->claims);
-	ctl_set_ready(n->ctl);
+	apps_reconcile_with_supervisors(n);
+	claims_resync_with_kernel_sockets(n->claims);
+	ctl_server_set_ready(n->ctl);
 	sd_notify(0, "READY=1");
 }
 
@@ -123,8 +123,8 @@ static void on_fenced(void *arg)
 	struct netd *n = arg;
 
 	log_err("this node was declared dead: terminating its applications and connections");
-	datapath_fence(n->datapath);
-	fence_terminate_all(n);
+	datapath_fence_own_node(n->datapath);
+	fence_terminate_all_local_apps(n);
 }
 
 static void on_status(void *arg, enum member_status status)
@@ -132,14 +132,15 @@ static void on_status(void *arg, enum member_status status)
 	struct netd *n = arg;
 
 	sd_notifyf(0, "STATUS=%s", member_status_name(status));
-	ctl_publish_event(n->ctl, "status", json_pack("{ss}", "state", member_status_name(status)));
+	ctl_publish_event_to_watchers(n->ctl, "status",
+				      json_pack("{ss}", "state", member_status_name(status)));
 	if (status == MEMBER_LIVE)
 		ctl_on_quorum_regained(n->ctl);
 	if (status == MEMBER_IDLE) { /* the node left the cluster, which released its application names */
 		datapath_leave_cluster(n->datapath);
-		fence_terminate_all(n);
-		fence_release_guard();
-		apps_leave_cluster(n);
+		fence_terminate_all_local_apps(n);
+		fence_clear_deadline();
+		apps_on_cluster_left(n);
 		streams_leave();
 	}
 }
@@ -148,7 +149,7 @@ static void on_behind(void *arg, bool behind)
 {
 	struct netd *n = arg;
 
-	datapath_set_lagging(n->datapath, behind);
+	datapath_set_node_lagging(n->datapath, behind);
 }
 
 static void on_restart(void *arg)
@@ -158,7 +159,8 @@ static void on_restart(void *arg)
 
 	if (main_state.stopping)
 		return;
-	snprintf(failed, sizeof(failed), "%llu", (unsigned long long)member_log_failed_ms(n->member));
+	snprintf(failed, sizeof(failed), "%llu",
+		 (unsigned long long)member_raft_log_failing_since_ms(n->member));
 	setenv(LOG_FAILED_MS, failed, 1);
 	main_state.stopping = main_state.again = true;
 	member_stop(n->member, false, 0, on_stopped, n);
@@ -168,7 +170,7 @@ static void on_restart(void *arg)
 static bool is_busy(void *arg)
 {
 	struct netd *n = arg;
-	bool busy = datapath_holds_packets(n->datapath);
+	bool busy = datapath_is_holding_packets(n->datapath);
 	static bool logged;
 
 	if (busy && !logged)
@@ -177,7 +179,7 @@ static bool is_busy(void *arg)
 	return busy;
 }
 
-static const struct member_events member_events = {
+static const struct member_callbacks member_events = {
 	.lease = on_lease,
 	.ready = on_ready,
 	.fenced = on_fenced,
@@ -191,41 +193,42 @@ static bool gate_member(void *arg)
 {
 	struct netd *n = arg;
 
-	return member_status(n->member) != MEMBER_IDLE;
+	return member_get_status(n->member) != MEMBER_IDLE;
 }
 
 static bool gate_quorum(void *arg)
 {
 	struct netd *n = arg;
 
-	return member_status(n->member) == MEMBER_LIVE;
+	return member_get_status(n->member) == MEMBER_LIVE;
 }
 
 static bool gate_stale(void *arg)
 {
-	return !member_is_current(((struct netd *)arg)->member);
+	return !member_are_tables_up_to_date(((struct netd *)arg)->member);
 }
 
-static const struct ctl_gate ctl_gate = {.member = gate_member, .quorum = gate_quorum, .stale = gate_stale};
+static const struct ctl_precondition_callbacks ctl_gate = {
+	.member = gate_member, .quorum = gate_quorum, .stale = gate_stale};
 
 /* ---- data path events ---- */
 
 static void on_resync(struct netd *n)
 {
-	claims_resync(n->claims);
+	claims_resync_with_kernel_sockets(n->claims);
 }
 
 static void on_claim_known(struct netd *n)
 {
-	claims_answer_packet(n->claims);
+	claims_on_responder_applied_claim(n->claims);
 }
 
 static void on_settle(struct netd *n, const char *app)
 {
-	claims_prepare_delivery(n->claims, app);
+	claims_rebuild_app_reuseport_groups(n->claims, app);
 }
 
-static const struct datapath_events datapath_events = {
+static const struct datapath_callbacks datapath_events = {
 	.resync = on_resync,
 	.claim_known = on_claim_known,
 	.settle = on_settle,
@@ -243,14 +246,14 @@ static void warn_loopback_only(struct netd *n, const char *app, uint8_t proto, u
 		 "port %u/%s listens on loopback only and is not reachable through the VIP; bind to "
 		 "0.0.0.0 or the VIP to expose it",
 		 port, proto == 17 ? "udp" : "tcp");
-	apps_log_to_app(n, app, text);
+	apps_show_message_to_user(n, app, text);
 }
 
-static const struct claims_events claims_events = {
+static const struct port_claims_callbacks claims_events = {
 	.local = warn_loopback_only,
 	.busy = checkpoint_busy,
-	.refused = apps_refuse_port,
-	.terminated = fence_is_terminating,
+	.refused = apps_report_balanced_port_refused,
+	.terminated = fence_app_is_being_terminated,
 };
 
 /* ---- application events ---- */
@@ -258,9 +261,9 @@ static const struct claims_events claims_events = {
 static void on_supervisor_hello(struct netd *n, struct supervisor *k)
 {
 	if (!restart_hello(n, k))
-		moves_supervisor_hello(n, k);
+		moves_on_supervisor_hello(n, k);
 	services_on_supervisor_changed();
-	jobs_on_supervisor_changed(n, supervisor_name(k));
+	jobs_on_supervisor_changed(n, supervisor_get_app_name(k));
 }
 
 static void on_supervisor_event(struct netd *n, struct supervisor *k, enum supervisor_event what,
@@ -270,14 +273,14 @@ static void on_supervisor_event(struct netd *n, struct supervisor *k, enum super
 		services_on_app_exited(k, event);
 	if (what == SUPERVISOR_EVENT_STAGE)
 		services_on_supervisor_changed();
-	moves_supervisor_event(n, k, what, event);
+	moves_on_supervisor_event(n, k, what, event);
 }
 
 static void on_supervisor_gone(struct netd *n, struct supervisor *k)
 {
-	moves_supervisor_gone(n, k);
+	moves_on_supervisor_gone(n, k);
 	services_on_supervisor_changed();
-	jobs_on_supervisor_changed(n, supervisor_name(k));
+	jobs_on_supervisor_changed(n, supervisor_get_app_name(k));
 }
 
 static bool await_volume(struct netd *n, const char *app, volumes_ready_fn *done, void *arg)
@@ -285,12 +288,12 @@ static bool await_volume(struct netd *n, const char *app, volumes_ready_fn *done
 	return volumes_await_ready(n, app, VOLUME_TO_START, done, arg);
 }
 
-static const struct apps_events apps_events = {
+static const struct apps_supervisor_callbacks apps_events = {
 	.hello = on_supervisor_hello,
 	.event = on_supervisor_event,
 	.gone = on_supervisor_gone,
-	.unheard = moves_supervisor_unheard,
-	.reconcile = moves_reconcile,
+	.unheard = moves_on_supervisor_early_exit,
+	.reconcile = moves_reconcile_with_records,
 	.await_volume = await_volume,
 };
 
@@ -319,13 +322,13 @@ static void on_stopped(void *arg)
 	metrics_stop(n);
 	trace_stop(n);
 	services_stop(n);
-	moves_stop(n);
+	moves_subsystem_stop(n);
 	volumes_stop();
-	fence_stop();
-	apps_stop(n);
-	claims_stop(n);
+	fence_subsystem_stop();
+	apps_subsystem_stop(n);
+	claims_subsystem_stop(n);
 	datapath_stop(n);
-	ctl_stop(take_ptr(n->ctl));
+	ctl_server_stop(take_ptr(n->ctl));
 	uv_close((uv_handle_t *)&main_state.term, NULL);
 	uv_close((uv_handle_t *)&main_state.intr, NULL);
 	uv_close((uv_handle_t *)&main_state.ready_wait, NULL);
@@ -348,7 +351,7 @@ static void on_ready_wait(uv_timer_t *t)
 {
 	struct netd *n = t->data;
 
-	ctl_set_ready(n->ctl);
+	ctl_server_set_ready(n->ctl);
 	sd_notify(0, "READY=1");
 }
 
@@ -415,7 +418,7 @@ static int make_dirs(void)
 
 static int start_ctl(struct netd *n)
 {
-	return ctl_start(n->loop, SOCKET_PATH, &n->ctl);
+	return ctl_server_start(n->loop, SOCKET_PATH, &n->ctl);
 }
 
 static int start_member(struct netd *n)
@@ -434,26 +437,26 @@ static int start_member(struct netd *n)
 
 	if (err < 0)
 		return err;
-	n->kddm = member_get_tables(n->member);
-	n->peers = member_get_peers(n->member);
-	ctl_set_gate(n->ctl, &ctl_gate, n);
-	return objects_register(n->kddm, &n->sets);
+	n->kddm = member_get_replicated_tables(n->member);
+	n->peers = member_get_peer_connections(n->member);
+	ctl_set_precondition_callbacks(n->ctl, &ctl_gate, n);
+	return tables_register_replicated(n->kddm, &n->sets);
 }
 
 static int start_datapath(struct netd *n)
 {
-	modules_replace_outdated();
+	kernel_modules_replace_outdated();
 	return datapath_start(n, &datapath_events);
 }
 
 static int start_claims(struct netd *n)
 {
-	return claims_start(n, &claims_events);
+	return claims_subsystem_start(n, &claims_events);
 }
 
 static int start_apps(struct netd *n)
 {
-	return apps_start(n, &apps_events);
+	return apps_subsystem_start(n, &apps_events);
 }
 
 static int start_parts(struct netd *n)
@@ -462,7 +465,7 @@ static int start_parts(struct netd *n)
 		const char *name;
 		int (*start)(struct netd *n);
 	} parts[] = {
-		{"fencing", fence_start},
+		{"fencing", fence_subsystem_start},
 		{"control socket", start_ctl},
 		{"membership", start_member},
 		{"data path", start_datapath},
@@ -470,24 +473,24 @@ static int start_parts(struct netd *n)
 		{"applications", start_apps},
 		{"volumes", volumes_start},
 		{"streams", streams_start},
-		{"moves", moves_start},
-		{"placement", place_start},
-		{"jobs", jobs_start},
+		{"moves", moves_subsystem_start},
+		{"placement", placement_subsystem_init},
+		{"jobs", jobs_subsystem_init},
 		{"services", services_start},
 		{"checkpoints", checkpoint_start},
-		{"freeze", freeze_commands_start},
+		{"freeze", freeze_commands_register},
 		{"restarts", restart_start},
-		{"membership commands", membership_commands_start},
-		{"setting commands", setting_commands_start},
-		{"overview commands", overview_commands_start},
-		{"key commands", key_commands_start},
+		{"membership commands", membership_commands_register},
+		{"setting commands", cluster_setting_commands_register},
+		{"overview commands", cluster_status_commands_register},
+		{"key commands", cluster_key_commands_register},
 		{"exec", exec_start},
 		{"rolling operations", rolling_state_start},
 		{"explain", explain_start},
 		{"stats", stats_start},
 		{"processes", processes_start},
 		{"trace", trace_start},
-		{"held connections", relayed_queries_start},
+		{"held connections", relay_query_handlers_register},
 		{"metrics", metrics_start},
 	};
 
@@ -500,7 +503,7 @@ static int start_parts(struct netd *n)
 			return err;
 		}
 	}
-	return member_boot(n->member);
+	return member_rejoin_cluster_at_startup(n->member);
 }
 
 static int run(struct netd *n)
@@ -519,7 +522,7 @@ static int run(struct netd *n)
 	uv_signal_start(&main_state.term, on_signal, SIGTERM);
 	uv_signal_start(&main_state.intr, on_signal, SIGINT);
 	uv_timer_start(&main_state.ready_wait, on_ready_wait,
-		       member_status(n->member) == MEMBER_IDLE ? 0 : READY_WAIT_MS, 0);
+		       member_get_status(n->member) == MEMBER_IDLE ? 0 : READY_WAIT_MS, 0);
 	uv_run(n->loop, UV_RUN_DEFAULT);
 	if (main_state.left) /* busy workers still use the memory freed below */
 		return 0;
@@ -559,7 +562,7 @@ int main(int argc, char **argv)
 			break;
 		case 'k':
 		case 'u':
-			instead = opt == 'k' ? leftovers_remove_all : leftovers_unload_core;
+			instead = opt == 'k' ? cleanup_leftover_kernel_state : cleanup_unload_core_module;
 			break;
 		case 'h':
 			fputs(usage, stdout);
@@ -584,7 +587,7 @@ int main(int argc, char **argv)
 	fds_lister = open_sockets_and_files;
 	if (instead)
 		return print_finish(instead(), 1);
-	if (conf_read(&n->conf, conf) < 0)
+	if (netd_conf_read_file(&n->conf, conf) < 0)
 		return 1;
 	n->conf.insecure = insecure;
 	protect_secrets();

@@ -15,29 +15,29 @@
 #include "paths.h"
 #include "userland/netd/sets/objects.h"
 
-struct ctl;	 /* ctl.h: the control socket */
-struct kddm;	 /* kddm.h: replicated tables */
-struct member;	 /* member.h: membership, failure detection, leases */
-struct peers;	 /* peer.h: RPCs and streams between nodes */
-struct datapath; /* datapath.h: tables, programs, addresses, routes */
-struct claims;	 /* claims.h: keeps the `ports` table in sync with sockets */
-struct apps;	 /* apps.h: applications on this node */
-struct moves;	 /* moves.h: migrations */
-struct trace;	 /* trace.h: flows traced on this node */
-struct metrics;	 /* metrics.h: HTTP metrics endpoint */
+struct ctl_server;	      /* ctl.h: the control socket */
+struct kddm;		      /* kddm.h: replicated tables */
+struct member;		      /* member.h: membership, failure detection, leases */
+struct peers;		      /* peer.h: RPCs and streams between nodes */
+struct datapath;	      /* datapath.h: tables, programs, addresses, routes */
+struct port_claims_subsystem; /* claims.h: keeps the `ports` table in sync with sockets */
+struct apps_subsystem;	      /* apps.h: applications on this node */
+struct move_manager;	      /* moves.h: migrations */
+struct trace;		      /* trace.h: flows traced on this node */
+struct metrics;		      /* metrics.h: HTTP metrics endpoint */
 
 struct netd {
 	uv_loop_t *loop;
 	struct netd_conf conf;
-	struct ctl *ctl;
+	struct ctl_server *ctl;
 	struct kddm *kddm;
-	struct objects sets;
+	struct replicated_tables sets;
 	struct member *member;
 	struct peers *peers;
 	struct datapath *datapath;
-	struct claims *claims;
-	struct apps *apps;
-	struct moves *moves;
+	struct port_claims_subsystem *claims;
+	struct apps_subsystem *apps;
+	struct move_manager *moves;
 	struct trace *trace;	 /* NULL if no flow is traced */
 	struct metrics *metrics; /* NULL if metrics are disabled */
 };

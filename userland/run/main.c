@@ -480,7 +480,7 @@ static int test_fast_path(const char *criu)
 {
 	char error[CKPT_ERROR_MAX];
 
-	if (fastpath_probe(criu, installed_helper("ssi-adopt.so"), error) == 0)
+	if (fastpath_self_test_dump_restore(criu, installed_helper("ssi-adopt.so"), error) == 0)
 		return 0;
 	puts(error);
 	return 1;

@@ -164,7 +164,8 @@ static void op_weight(struct supervisor_request rq, json_t *args, int fd)
 /* Deleting the node's own directory detaches the mount. The program must not then store its data on the node. */
 static void op_volume(struct supervisor_request rq, json_t *args, int fd)
 {
-	const int used = app_volume.name && run.state == RUN_RUNNING ? app_volume_usage(run.ns.init) : -ESRCH;
+	const int used = app_volume.name && run.state == RUN_RUNNING ? app_volume_used_percent(run.ns.init)
+								     : -ESRCH;
 
 	if (used == -ENXIO && !app_signals_held()) {
 		run_say("error: terminating %s, because the mount point %s of its volume was removed",

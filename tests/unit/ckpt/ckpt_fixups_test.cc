@@ -70,7 +70,7 @@ TEST_F(Reserved, HugeProtNoneMappingGetsNoreserve)
 		     after = mapping(GB, PROT_READ | PROT_WRITE, USUAL);
 
 	mm(before + mapping(8192 * GB, PROT_NONE, USUAL) + after);
-	ASSERT_EQ(0, ckpt_mark_reserved_mappings(top.c_str()));
+	ASSERT_EQ(0, ckpt_patch_mappings_noreserve(top.c_str()));
 	string found = got(name(top, "mm", 2));
 	/* If a protobuf field occurs twice, the last value wins. */
 	EXPECT_EQ(mm(before + mapping(8192 * GB, PROT_NONE, USUAL, {{6, USUAL | MAP_NORESERVE}}) + after),
@@ -84,17 +84,17 @@ TEST_F(Reserved, OtherMappingsAreUnchanged)
 			mapping(2 * GB, PROT_NONE, MAP_SHARED | MAP_ANONYMOUS) +
 			mapping(2 * GB, PROT_READ, MAP_PRIVATE));
 
-	ASSERT_EQ(0, ckpt_mark_reserved_mappings(top.c_str()));
+	ASSERT_EQ(0, ckpt_patch_mappings_noreserve(top.c_str()));
 	EXPECT_EQ(all, got(name(top, "mm", 2)));
 }
 
 TEST_F(Reserved, Damaged)
 {
 	mm(mapping(4 * GB, PROT_NONE, USUAL) + mapping(4096, PROT_READ, USUAL));
-	damaged(name(top, "mm", 2), [&] { ckpt_mark_reserved_mappings(top.c_str()); });
+	damaged(name(top, "mm", 2), [&] { ckpt_patch_mappings_noreserve(top.c_str()); });
 	mm("");
 	put(name(top, "mm", 2), image(KIND_CORE, {mapping(4 * GB, PROT_NONE, USUAL)}));
-	EXPECT_EQ(-EPROTO, ckpt_mark_reserved_mappings(top.c_str())) << "another kind of image";
+	EXPECT_EQ(-EPROTO, ckpt_patch_mappings_noreserve(top.c_str())) << "another kind of image";
 }
 
 /* ---- the pieces of a mapping ---- */
@@ -107,12 +107,12 @@ class Layout : public Reserved {
 			14, fields({{1, start}, {2, end}, {5, (uint64_t)prot}, {6, USUAL}, {7, 1 | 1 << 9}}));
 	}
 	/* Returns the number of mappings that are protected after the restore. */
-	size_t prepare(struct plan plan = {})
+	size_t prepare(struct memory_plan plan = {})
 	{
-		struct layout layout = {};
+		struct vma_protection_list layout = {};
 
 		put(top + "/tasks", "");
-		EXPECT_EQ(0, memory_layout_prepare(&layout, dirfd(dir(top).get()), &plan));
+		EXPECT_EQ(0, vma_merge_pieces_in_images(&layout, dirfd(dir(top).get()), &plan));
 		free(layout.list);
 		return layout.n;
 	}
@@ -138,13 +138,13 @@ TEST_F(Layout, PieceLargerThanTheMemoryIsNotMadeWritable)
 
 TEST_F(Layout, MappingIsProtectedIfAnyPartIsStreamed)
 {
-	struct plan_entry entries[3] = {{PLAN_PROCESS, {2}}, {PLAN_RANGE}, {PLAN_RANGE}};
-	const struct plan_entry *process = entries, *range = entries + 1;
-	const struct plan plan = {entries, 3, sizeof(entries), &process, 1};
+	struct memory_plan_entry entries[3] = {{PLAN_PROCESS, {2}}, {PLAN_RANGE}, {PLAN_RANGE}};
+	const struct memory_plan_entry *process = entries, *range = entries + 1;
+	const struct memory_plan plan = {entries, 3, sizeof(entries), &process, 1};
 
 	entries[1].range = {GB, 2 * GB};
 	entries[2].range = {2 * GB, 3 * GB};
-	EXPECT_EQ(2 * GB, plan_covered_bytes(&plan, &range, GB, 3 * GB));
+	EXPECT_EQ(2 * GB, memory_plan_covered_bytes(&plan, &range, GB, 3 * GB));
 	for (const uint64_t end : {2 * GB, 3 * GB, 4 * GB}) {
 		mm(piece(0, GB, PROT_READ) + piece(GB, end, PROT_EXEC) + piece(4 * GB, 5 * GB, PROT_READ));
 		EXPECT_EQ(1U, prepare(plan)) << end;
@@ -178,7 +178,7 @@ TEST_F(PageCounts, OldFieldIsFilledInEveryIteration)
 	for (const string &path : paths)
 		put(path, newer);
 	for (int pass = 0; pass < 2; pass++) {
-		ASSERT_EQ(0, ckpt_patch_page_counts(top.c_str()));
+		ASSERT_EQ(0, ckpt_patch_pagemaps_for_old_criu(top.c_str()));
 		for (const string &path : paths)
 			EXPECT_EQ(pagemap(entry(0, {{5, 300}, {2, 300}}), entry(0, {{5, 1}, {2, 1}})),
 				  got(path));
@@ -189,7 +189,7 @@ TEST_F(PageCounts, OlderAndEmptyMapsAreUnchanged)
 {
 	for (const string &before : {pagemap(entry(3), entry(1)), image(KIND_PAGEMAP, {fields({{1, 7}})})}) {
 		put(name(top, "pagemap", 2), before);
-		ASSERT_EQ(0, ckpt_patch_page_counts(top.c_str()));
+		ASSERT_EQ(0, ckpt_patch_pagemaps_for_old_criu(top.c_str()));
 		EXPECT_EQ(before, got(name(top, "pagemap", 2)));
 	}
 }
@@ -197,9 +197,9 @@ TEST_F(PageCounts, OlderAndEmptyMapsAreUnchanged)
 TEST_F(PageCounts, Damaged)
 {
 	put(name(top, "pagemap", 2), image(KIND_PAGEMAP, {fields({{1, 7}}), entry(0, {{5, 300}})}));
-	damaged(name(top, "pagemap", 2), [&] { ckpt_patch_page_counts(top.c_str()); });
+	damaged(name(top, "pagemap", 2), [&] { ckpt_patch_pagemaps_for_old_criu(top.c_str()); });
 	put(name(top, "pagemap", 2), newer.substr(0, newer.size() - 1));
-	EXPECT_EQ(-EPROTO, ckpt_patch_page_counts(top.c_str()));
+	EXPECT_EQ(-EPROTO, ckpt_patch_pagemaps_for_old_criu(top.c_str()));
 }
 
 /* ---- capabilities of confined threads ---- */
@@ -214,7 +214,7 @@ class Capabilities : public PatchedImages {
 	{
 		put(top + "/tasks", "thread 5 5 capprm=1ff00000401 capeff=400\nthread 6 5\n");
 		put(name(top, "core", tid), before);
-		EXPECT_EQ(0, ckpt_capabilities_patch(top.c_str()));
+		EXPECT_EQ(0, ckpt_tasks_patch_apparmor_caps(top.c_str()));
 		return got(name(top, "core", tid));
 	}
 	const string uid = fields({{1, 33}}), profile = inner(15, "named");
@@ -241,10 +241,10 @@ TEST_F(Capabilities, OtherThreadsAreUnchanged)
 TEST_F(Capabilities, Damaged)
 {
 	patched(5, core(uid + reduced + profile));
-	damaged(name(top, "core", 5), [&] { ckpt_capabilities_patch(top.c_str()); });
+	damaged(name(top, "core", 5), [&] { ckpt_tasks_patch_apparmor_caps(top.c_str()); });
 	put(name(top, "core", 5), core(uid + reduced + profile));
 	put(top + "/tasks", "thread five\n");
-	EXPECT_EQ(-EPROTO, ckpt_capabilities_patch(top.c_str()));
+	EXPECT_EQ(-EPROTO, ckpt_tasks_patch_apparmor_caps(top.c_str()));
 }
 
 /* ---- threads blocked in poll() ---- */

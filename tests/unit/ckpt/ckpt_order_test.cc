@@ -69,60 +69,61 @@ bool spaces_ipc_empty(void)
 {
 	return step("the IPC namespace is empty") == 0;
 }
-int criu_start(struct criu *c, struct ckpt_job *j, enum criu_req_type)
+int criu_start_process(struct criu_process *c, struct ckpt_job *j, enum criu_req_type)
 {
 	c->job = j;
 	c->sock = -1;
 	return step("CRIU starts");
 }
-int criu_run_until_event(struct criu *, const char *point)
+int criu_run_until_notification(struct criu_process *, const char *point)
 {
 	return step(point);
 }
-void criu_raise_priority(const struct criu *)
+void criu_raise_priority(const struct criu_process *)
 {
 }
 void ckpt_prefault_memory(void)
 {
 }
-int criu_finish_process(struct criu *, int err)
+int criu_finish_or_roll_back(struct criu_process *, int err)
 {
 	done.push_back(err ? "CRIU undoes" : "CRIU ends");
 	return err ? -ECANCELED : 0;
 }
-int ckpt_check_frozen_app(const pid_t *, char *const *, const char *, char[CKPT_ERROR_MAX])
+int ckpt_save_owners_and_runtime_files(const pid_t *, char *const *, const char *, char[CKPT_ERROR_MAX])
 {
 	return step("files");
 }
-bool ckpt_can_omit_init(const pid_t *, pid_t, pid_t)
+bool ckpt_can_omit_init_process(const pid_t *, pid_t, pid_t)
 {
 	return true;
 }
-char *const *ckpt_data_resolve_path(char *const *dirs)
+char *const *data_dirs_resolve_symlinks(char *const *dirs)
 {
 	return dirs;
 }
-int ckpt_data_pack_round(const char *, const char *, char *const *, bool, bool, char[CKPT_ERROR_MAX])
+int data_dirs_archive_precopy_round(const char *, const char *, char *const *, bool, bool,
+				    char[CKPT_ERROR_MAX])
 {
 	return step("the last round of directories");
 }
-int ckpt_data_pack(const char *, char *const *, char[CKPT_ERROR_MAX])
+int data_dirs_archive_to_images(const char *, char *const *, char[CKPT_ERROR_MAX])
 {
 	return step("directories");
 }
-int ckpt_data_mark_streamed(const char *, char[CKPT_ERROR_MAX])
+int data_dirs_mark_streamed(const char *, char[CKPT_ERROR_MAX])
 {
 	return step("streamed directories");
 }
-bool ckpt_data_is_streamed(const char *)
+bool data_dirs_is_marked_streamed(const char *)
 {
 	return false;
 }
-int ckpt_data_save_paths(const char *, char *const *, char[CKPT_ERROR_MAX])
+int data_dirs_save_resolved_paths(const char *, char *const *, char[CKPT_ERROR_MAX])
 {
 	return step("their names");
 }
-int ckpt_shm_pack(const char *, char[CKPT_ERROR_MAX])
+int dev_shm_archive_to_images(const char *, char[CKPT_ERROR_MAX])
 {
 	return step("shared memory");
 }
@@ -130,7 +131,7 @@ int lo_block_set(int, enum lo_block_mode way)
 {
 	return way ? step("block loopback") : (done.push_back("unblock loopback"), 0);
 }
-int ckpt_shm_unpack(const char *, char[CKPT_ERROR_MAX])
+int dev_shm_extract_from_images(const char *, char[CKPT_ERROR_MAX])
 {
 	return step("shared memory");
 }
@@ -149,18 +150,18 @@ int data_links_restore(const char *, char *const *, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-void tracker_prepare_criu(unsigned int)
+void memory_tracker_set_criu_env(unsigned int)
 {
 }
-void tracker_send_command(int, enum tracker_news news)
+void memory_tracker_notify_dump_phase(int, enum tracker_news news)
 {
 	step(news == TRACKER_FROZEN ? "tracker: frozen" : "tracker: dumped");
 }
-int tracker_await_reply(int, struct tracker_totals *, char[CKPT_ERROR_MAX])
+int memory_tracker_await_reply(int, struct memory_tracker_byte_totals *, char[CKPT_ERROR_MAX])
 {
 	return step(done.back() == "shared memory" ? "the last pages" : "the plan");
 }
-int ckpt_mark_reserved_mappings(const char *)
+int ckpt_patch_mappings_noreserve(const char *)
 {
 	return step("reserved memory");
 }
@@ -216,7 +217,7 @@ int peer_plan_prepare(const char *, pid_t, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-int ckpt_patch_page_counts(const char *)
+int ckpt_patch_pagemaps_for_old_criu(const char *)
 {
 	return 0;
 }
@@ -227,35 +228,35 @@ int ckpt_capabilities_patch(const char *)
 void ckpt_patch_poll_timeouts(const char *)
 {
 }
-int ckpt_runfiles_make(const char *, char[CKPT_ERROR_MAX])
+int ckpt_create_target_runtime_files(const char *, char[CKPT_ERROR_MAX])
 {
 	return step("runtime files");
 }
-int ckpt_data_unpack(const char *, char *const *, char[CKPT_ERROR_MAX])
+int data_dirs_extract_to_staging(const char *, char *const *, char[CKPT_ERROR_MAX])
 {
 	return step("directories");
 }
-int ckpt_data_apply_round(const char *, char *const *, bool, bool, char[CKPT_ERROR_MAX])
+int data_dirs_apply_precopy_round(const char *, char *const *, bool, bool, char[CKPT_ERROR_MAX])
 {
 	return step("the last round of directories");
 }
-int ckpt_data_sync(char *const *)
+int data_dirs_sync_to_disk(char *const *)
 {
 	return fails == "the disk" ? -EIO : 0; /* runs in a child process */
 }
-int ckpt_names_check(const char *, char *const *, json_t *, char[CKPT_ERROR_MAX])
+int ckpt_resolve_file_paths_in_images(const char *, char *const *, json_t *, char[CKPT_ERROR_MAX])
 {
 	return step("names");
 }
-int workers_resolve_paths(const char *, char *const *, json_t *, char[CKPT_ERROR_MAX])
+int workers_resolve_target_file_paths(const char *, char *const *, json_t *, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-int ckpt_socket_paths_reserve(const char *, char[CKPT_ERROR_MAX])
+int ckpt_reserve_unix_socket_paths(const char *, char[CKPT_ERROR_MAX])
 {
 	return step("places");
 }
-int ckpt_set_nofollow(bool on)
+int ckpt_set_mounts_nosymfollow(bool on)
 {
 	return step(on ? "no links" : "links again");
 }
@@ -270,7 +271,7 @@ int sandbox_seal_mounts(char[CKPT_ERROR_MAX])
 	return 0;
 }
 
-bool criu_lacks_library(pid_t)
+bool criu_is_preload_library_missing(pid_t)
 {
 	return false;
 }
@@ -302,11 +303,11 @@ void windows_announce(const char *)
 {
 	done.push_back("windows");
 }
-int ckpt_check_locks_available(const char *, char[CKPT_ERROR_MAX])
+int ckpt_check_file_locks_available(const char *, char[CKPT_ERROR_MAX])
 {
 	return step("locks");
 }
-void ckpt_round_path(char *out, size_t size, const char *dir, unsigned int round)
+void precopy_round_build_dir_path(char *out, size_t size, const char *dir, unsigned int round)
 {
 	snprintf(out, size, "%s/%u", dir, round);
 }
@@ -379,7 +380,7 @@ TEST_F(Order, DumpSteps)
 		"tracker: frozen", "block loopback", "frozen", "the IPC namespace is empty", "files",
 		"who was called", "the plan", CRIU_WRITTEN, "tracker: dumped", "directories", "their names",
 		"shared memory", "the last pages", "word: held"},
-	       ckpt_dump, {"unblock loopback", "CRIU undoes"});
+	       ckpt_dump_app, {"unblock loopback", "CRIU undoes"});
 }
 
 TEST_F(Order, RestoreSteps)
@@ -410,14 +411,14 @@ TEST_F(Order, RestoreSteps)
 		"resumes",
 		CRIU_RUNS,
 		"runs"},
-	       ckpt_restore, {"CRIU undoes"});
+	       ckpt_restore_app, {"CRIU undoes"});
 }
 
 TEST_F(Order, SyncFailureAbortsRestore)
 {
 	done.clear();
 	fails = "the disk";
-	EXPECT_NE(0, ckpt_restore(&j));
+	EXPECT_NE(0, ckpt_restore_app(&j));
 	EXPECT_STREQ("cannot sync the data directories to disk", j.error);
 	EXPECT_EQ("CRIU undoes", done.back());
 	EXPECT_EQ(CRIU_RESTORED, done[done.size() - 2]);
@@ -428,9 +429,9 @@ TEST_F(Order, AfterPreCopyOnlyFinalIterationRemains)
 	j.rounds = 3;
 	done.clear();
 	fails = "the last round of directories";
-	EXPECT_NE(0, ckpt_dump(&j));
+	EXPECT_NE(0, ckpt_dump_app(&j));
 	EXPECT_EQ("the last round of directories", done[done.size() - 3]);
 	done.clear();
-	EXPECT_NE(0, ckpt_restore(&j));
+	EXPECT_NE(0, ckpt_restore_app(&j));
 	EXPECT_EQ("the last round of directories", done[done.size() - 2]);
 }

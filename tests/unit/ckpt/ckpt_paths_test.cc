@@ -70,7 +70,7 @@ class Names : public Images {
 		const pid_t pids[] = {getpid(), 0};
 
 		*why = '\0';
-		return ckpt_names_verify(pids, top.c_str(), why);
+		return ckpt_verify_restored_open_files(pids, top.c_str(), why);
 	}
 };
 
@@ -161,29 +161,31 @@ TEST_F(Names, FileOwnerMustMatch)
  */
 TEST_F(Names, GroupMayDifferForOwner)
 {
-	struct ckpt_file had = {.fd = 3, .name = "/had", .user = 7};
+	struct ckpt_used_file had = {.fd = 3, .name = "/had", .user = 7};
 	struct stat here = {};
-	struct owners o;
+	struct saved_file_owners o;
 	FILE *f = fopen((top + "/owners").c_str(), "w");
 	int images = open(top.c_str(), O_RDONLY | O_DIRECTORY);
 
 	had.st.st_uid = here.st_uid = 7;
 	had.st.st_gid = 7;
 	here.st_gid = 4;
-	owners_put(f, &had);
+	file_owners_write_record(f, &had);
 	had.name = "/had by another";
 	had.user = 8;
-	owners_put(f, &had);
+	file_owners_write_record(f, &had);
 	fclose(f);
-	ASSERT_EQ(0, owners_load(&o, images));
+	ASSERT_EQ(0, file_owners_load_from_images(&o, images));
 	here.st_mode = S_IFREG | 0640;
-	EXPECT_EQ(1, owners_fit(&o, "/had", &here, true));
-	EXPECT_EQ(0, owners_fit(&o, "/had by another", &here, true));
+	EXPECT_EQ(1, file_owners_match_saved_owner(&o, "/had", &here, true));
+	EXPECT_EQ(0, file_owners_match_saved_owner(&o, "/had by another", &here, true));
 	here.st_mode = S_IFREG | 0660;
-	EXPECT_EQ(0, owners_fit(&o, "/had", &here, true)) << "another group can write to the file";
+	EXPECT_EQ(0, file_owners_match_saved_owner(&o, "/had", &here, true))
+		<< "another group can write to the file";
 	here.st_gid = 7;
-	EXPECT_EQ(1, owners_fit(&o, "/had", &here, true)) << "the same group as on the source node";
-	owners_free(&o);
+	EXPECT_EQ(1, file_owners_match_saved_owner(&o, "/had", &here, true))
+		<< "the same group as on the source node";
+	file_owners_free(&o);
 	close(images);
 }
 
@@ -200,7 +202,7 @@ TEST_F(Names, SymlinksAreResolvedBeforeRestore)
 	put(user + "/a", "a");
 	place(link, 2, {file(4, link + "/a"), fields({{1, 5}, {2, 6}}) + sock, file(7, link + "/gone/b")});
 	const string before = got(top + "/files.img");
-	ASSERT_EQ(0, ckpt_names_check(top.c_str(), nullptr, nullptr, why)) << why;
+	ASSERT_EQ(0, ckpt_resolve_file_paths_in_images(top.c_str(), nullptr, nullptr, why)) << why;
 	EXPECT_EQ(before, got(top + "/files.was"));
 	EXPECT_EQ(image(KIND_FILES, {file(2, user), file(3, "/"), file(4, user + "/a"),
 				     fields({{1, 5}, {2, 6}}) +
@@ -229,15 +231,17 @@ TEST_F(Names, SocketPathThroughOwnersSymlink)
 	if (owner(link, 7) < 0 || owner(dir, 7) < 0)
 		GTEST_SKIP() << "only root can give files away";
 	place("/", 2, {sock(link + "/s", 7)});
-	ASSERT_EQ(0, ckpt_names_check(top.c_str(), nullptr, nullptr, why)) << why;
+	ASSERT_EQ(0, ckpt_resolve_file_paths_in_images(top.c_str(), nullptr, nullptr, why)) << why;
 	EXPECT_EQ(image(KIND_FILES, {file(2, "/"), file(3, "/"), sock(dir + "/s", 7)}),
 		  got(top + "/files.img"));
 
 	place("/", 2, {sock(link + "/s", 8)});
-	EXPECT_EQ(-ELOOP, ckpt_names_check(top.c_str(), nullptr, nullptr, why)) << "another user's symlink";
+	EXPECT_EQ(-ELOOP, ckpt_resolve_file_paths_in_images(top.c_str(), nullptr, nullptr, why))
+		<< "another user's symlink";
 	place("/", 2, {sock(link + "/s", 7)});
 	owner(dir, 0);
-	EXPECT_EQ(-ELOOP, ckpt_names_check(top.c_str(), nullptr, nullptr, why)) << "another user's directory";
+	EXPECT_EQ(-ELOOP, ckpt_resolve_file_paths_in_images(top.c_str(), nullptr, nullptr, why))
+		<< "another user's directory";
 }
 
 /*
@@ -259,10 +263,11 @@ TEST_F(Names, RejectsSocketPathThatEscapes)
 	for (const string &led :
 	     {dir + "/../../../run/s", dir + "/../gone/s", string("/proc/self/cwd/run/s")}) {
 		place("/", 2, {sock(led)});
-		EXPECT_EQ(-ELOOP, ckpt_names_check(top.c_str(), nullptr, nullptr, why)) << led;
+		EXPECT_EQ(-ELOOP, ckpt_resolve_file_paths_in_images(top.c_str(), nullptr, nullptr, why))
+			<< led;
 	}
 	place("/", 2, {sock(dir + "/../d/s")});
-	EXPECT_EQ(0, ckpt_names_check(top.c_str(), nullptr, nullptr, why)) << why;
+	EXPECT_EQ(0, ckpt_resolve_file_paths_in_images(top.c_str(), nullptr, nullptr, why)) << why;
 }
 
 /*
@@ -286,7 +291,7 @@ TEST_F(Names, Terminals)
 	place("/", 2,
 	      {file(4, ptmx), tty(5, 7, 4), file(6, "/dev/pts/3"), tty(7, 6, 6), file(8, ptmx),
 	       tty(9, 1, 8)});
-	ASSERT_EQ(0, ckpt_names_check(top.c_str(), nullptr, nullptr, why)) << why;
+	ASSERT_EQ(0, ckpt_resolve_file_paths_in_images(top.c_str(), nullptr, nullptr, why)) << why;
 	EXPECT_EQ("0 0 " + ptmx + "\n3 33 " + ptmx + "\n", got(top + "/" TERMINALS_FILE));
 	const string names = got(top + "/files.img");
 	EXPECT_NE(string::npos, names.find(ptmx + ".3"));
@@ -311,7 +316,7 @@ TEST_F(Names, ProgramFilesAreRedirected)
 	json_object_set_new(program, key.c_str(), json_string(stored.c_str()));
 	json_object_set_new(program, (user + "/gone").c_str(), json_string((user + "/here").c_str()));
 	place("/", 2, {left_out(key, true), file(5, user + "/gone"), file(6, "/dev/null")});
-	ASSERT_EQ(0, ckpt_names_check(top.c_str(), nullptr, program, why)) << why;
+	ASSERT_EQ(0, ckpt_resolve_file_paths_in_images(top.c_str(), nullptr, program, why)) << why;
 	EXPECT_EQ(image(KIND_FILES, {file(2, "/"), file(3, "/"), left_out(stored, false),
 				     file(5, user + "/here"), file(6, "/dev/null")}),
 		  got(top + "/files.img"));

@@ -62,7 +62,7 @@ class Runfiles : public Images {
 		struct stat st;
 
 		EXPECT_EQ(0, fstat(fd, &st));
-		const string born = to_string(runfiles_birth_time(fd));
+		const string born = to_string(runtime_file_birth_time_ns(fd));
 		close(fd);
 		return how(S_IFREG | 0640, getuid(), getuid(),
 			   ",\"inode\":" + to_string(st.st_ino) + ",\"born\":" + born +
@@ -76,7 +76,7 @@ class Runfiles : public Images {
 			list += (list.empty() ? "{\"" : ",\"") + there + one.first + "\":" + one.second;
 		put(top + "/" RUNFILES_FILE, list + "}");
 		put(top + "/" RUNFILES_CONTENTS, contents);
-		return ckpt_runfiles_make(top.c_str(), why);
+		return ckpt_create_target_runtime_files(top.c_str(), why);
 	}
 	int listen_at(const string &path)
 	{
@@ -266,17 +266,17 @@ TEST_F(Runfiles, ListeningSocketPathIsNotReplaced)
 
 	names_socket(path);
 	ASSERT_EQ(0, stat(path.c_str(), &was));
-	EXPECT_EQ(-EADDRINUSE, ckpt_socket_paths_reserve(top.c_str(), why));
-	ckpt_socket_paths_release(top.c_str());
+	EXPECT_EQ(-EADDRINUSE, ckpt_reserve_unix_socket_paths(top.c_str(), why));
+	ckpt_release_unix_socket_paths(top.c_str());
 	ASSERT_EQ(0, stat(path.c_str(), &is));
 	EXPECT_EQ(was.st_ino, is.st_ino);
 
 	close(fd); /* leaves a stale socket file */
-	EXPECT_EQ(0, ckpt_socket_paths_reserve(top.c_str(), why)) << why;
-	ckpt_socket_paths_release(top.c_str());
+	EXPECT_EQ(0, ckpt_reserve_unix_socket_paths(top.c_str(), why)) << why;
+	ckpt_release_unix_socket_paths(top.c_str());
 	EXPECT_FALSE(std::filesystem::exists(path));
 
 	put(path, "a file");
-	EXPECT_EQ(-EADDRINUSE, ckpt_socket_paths_reserve(top.c_str(), why));
+	EXPECT_EQ(-EADDRINUSE, ckpt_reserve_unix_socket_paths(top.c_str(), why));
 	EXPECT_EQ("a file", got(path));
 }

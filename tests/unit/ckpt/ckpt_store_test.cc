@@ -31,7 +31,7 @@ class Kept : public ::testing::Test {
 		top = mkdtemp(name);
 		dir = top + "/.app";
 		to = top + "/to";
-		ASSERT_EQ(0, ckpt_dir_make(dir.c_str()));
+		ASSERT_EQ(0, ckpt_image_dir_create(dir.c_str()));
 	}
 	void TearDown() override
 	{
@@ -76,12 +76,12 @@ class Kept : public ::testing::Test {
 	}
 	int share(unsigned int number)
 	{
-		EXPECT_EQ(0, ckpt_dir_make(dir.c_str()));
+		EXPECT_EQ(0, ckpt_image_dir_create(dir.c_str()));
 		return ckpt_share(version(number).c_str(), sealed.crc, dir.c_str());
 	}
 	int load(unsigned int number)
 	{
-		EXPECT_EQ(0, ckpt_dir_make(to.c_str()));
+		EXPECT_EQ(0, ckpt_image_dir_create(to.c_str()));
 		return ckpt_load(version(number).c_str(), to.c_str(), &rounds, &bytes, error);
 	}
 	/*
@@ -124,8 +124,8 @@ TEST_F(Kept, VersionsAreSelfContained)
 	ASSERT_EQ(0, stat((version(1) + "/1/pages-1.img").c_str(), &a));
 	ASSERT_EQ(0, stat((version(3) + "/1/pages-1.img").c_str(), &b));
 	EXPECT_EQ(a.st_ino, b.st_ino);
-	ckpt_dir_remove(version(1).c_str());
-	ckpt_dir_remove(version(2).c_str());
+	ckpt_image_dir_remove(version(1).c_str());
+	ckpt_image_dir_remove(version(2).c_str());
 	ASSERT_EQ(0, load(3)) << error;
 	EXPECT_EQ(5U, rounds);
 	EXPECT_EQ(std::string(1000, 'a'), got(to + "/1/pages-1.img"));
@@ -186,7 +186,7 @@ TEST_F(Kept, SkipsVersionNumberInUse)
 	next(1, "a");
 	mkdir(version(2).c_str(), 0700);
 	put(version(2) + "/mine", "");
-	ckpt_dir_make(dir.c_str());
+	ckpt_image_dir_create(dir.c_str());
 	images(0, "memory");
 	ASSERT_EQ(0, seal(2)) << error;
 	EXPECT_EQ(3U, sealed.number);
@@ -211,7 +211,7 @@ TEST_F(Kept, LargeFilesAreLinkedNotCopied)
 TEST_F(Kept, PruneKeepsOtherApplications)
 {
 	for (unsigned int n = 1; n <= 5; n++) {
-		ASSERT_EQ(0, ckpt_dir_make(dir.c_str()));
+		ASSERT_EQ(0, ckpt_image_dir_create(dir.c_str()));
 		images(0, "memory");
 		ASSERT_EQ(0, seal(n)) << error;
 	}
@@ -229,9 +229,9 @@ TEST_F(Kept, ALinkIsRemovedAndNotFollowed)
 
 	ASSERT_EQ(0, mkdir(other.c_str(), 0700));
 	put(other + "/mine", "mine");
-	ckpt_dir_remove(dir.c_str());
+	ckpt_image_dir_remove(dir.c_str());
 	ASSERT_EQ(0, symlink(other.c_str(), dir.c_str()));
-	ASSERT_EQ(0, ckpt_dir_make(dir.c_str()));
+	ASSERT_EQ(0, ckpt_image_dir_create(dir.c_str()));
 	EXPECT_EQ("mine", got(other + "/mine"));
 	images(0, "memory");
 	EXPECT_NE(0, access((other + "/pages-1.img").c_str(), F_OK));

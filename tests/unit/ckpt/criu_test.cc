@@ -36,22 +36,22 @@ static void note(const std::string &text)
 
 static void respond(int sock, uint64_t type, bool success, const char *script)
 {
-	struct criu_rpc m = {}, notify = {};
+	struct protobuf_writer m = {}, notify = {};
 
-	rpc_put_int(&m, 1, type);
-	rpc_put_int(&m, 2, success);
-	rpc_put_text(&notify, 1, script);
-	rpc_put_message(&m, 5, &notify);
+	protobuf_put_varint(&m, 1, type);
+	protobuf_put_varint(&m, 2, success);
+	protobuf_put_string(&notify, 1, script);
+	protobuf_put_nested_message(&m, 5, &notify);
 	send(sock, m.data, m.len, 0);
 }
 
 static void play_criu(int sock)
 {
 	char buf[16384];
-	struct criu_response word;
+	struct criu_rpc_response word;
 	ssize_t n = recv(sock, buf, sizeof(buf), 0);
 
-	rpc_parse(buf, (size_t)n, &word);
+	criu_rpc_parse_response(buf, (size_t)n, &word);
 	if (word.type == CRIU_RESTORE) {
 		std::ifstream f(images + "/" CKPT_FIRST);
 
@@ -68,9 +68,9 @@ static void play_criu(int sock)
 		 * The reply is a CRIU request. Its field 3 (notify_success) does not exist in a response,
 		 * so parse it by hand.
 		 */
-		struct rpc_reader r = {(unsigned char *)buf, (unsigned char *)buf + n};
-		struct rpc_field f = {};
-		while (rpc_next_field(&r, &f) > 0 && f.number != CRIU_REQ_NOTIFY_SUCCESS)
+		struct protobuf_reader r = {(unsigned char *)buf, (unsigned char *)buf + n};
+		struct protobuf_field f = {};
+		while (protobuf_decode_next_field(&r, &f) > 0 && f.number != CRIU_REQ_NOTIFY_SUCCESS)
 			;
 		note(point + (f.value ? "+" : "-"));
 		if (!f.value) {
@@ -112,7 +112,7 @@ extern "C" int __wrap_mkfifoat(int dir, const char *name, mode_t mode)
 class Criu : public ::testing::Test {
       protected:
 	struct ckpt_job j = {};
-	struct criu criu;
+	struct criu_process criu;
 
 	void SetUp() override
 	{
@@ -142,34 +142,34 @@ class Criu : public ::testing::Test {
 
 TEST_F(Criu, StopsAtRequestedPoints)
 {
-	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_DUMP));
+	ASSERT_EQ(0, criu_start_process(&criu, &j, CRIU_DUMP));
 	EXPECT_EQ("", heard());
-	EXPECT_EQ(0, criu_run_until_event(&criu, CRIU_SET_UP));
+	EXPECT_EQ(0, criu_run_until_notification(&criu, CRIU_SET_UP));
 	EXPECT_EQ("", heard());
-	EXPECT_EQ(0, criu_run_until_event(&criu, CRIU_WRITTEN));
+	EXPECT_EQ(0, criu_run_until_notification(&criu, CRIU_WRITTEN));
 	EXPECT_EQ("pre-dump+ network-lock+ query-ext-files+ ", heard());
-	EXPECT_EQ(0, criu_finish_process(&criu, 0));
+	EXPECT_EQ(0, criu_finish_or_roll_back(&criu, 0));
 	EXPECT_EQ("pre-dump+ network-lock+ query-ext-files+ post-dump+ network-unlock+ ", heard());
 }
 
 TEST_F(Criu, EarlyAbortKillsCriu)
 {
-	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_run_until_event(&criu, CRIU_SET_UP);
+	int err = criu_start_process(&criu, &j, CRIU_DUMP) ?: criu_run_until_notification(&criu, CRIU_SET_UP);
 
 	ASSERT_EQ(0, err);
 	strcpy(j.error, "ours");
-	EXPECT_EQ(-ECANCELED, criu_finish_process(&criu, -EBUSY));
+	EXPECT_EQ(-ECANCELED, criu_finish_or_roll_back(&criu, -EBUSY));
 	EXPECT_EQ("", heard());
 	EXPECT_STREQ("ours", j.error);
 }
 
 TEST_F(Criu, LateAbortRollsBack)
 {
-	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_run_until_event(&criu, CRIU_SET_UP);
+	int err = criu_start_process(&criu, &j, CRIU_DUMP) ?: criu_run_until_notification(&criu, CRIU_SET_UP);
 
-	ASSERT_EQ(0, err ?: criu_run_until_event(&criu, CRIU_ALL_STOPPED));
+	ASSERT_EQ(0, err ?: criu_run_until_notification(&criu, CRIU_ALL_STOPPED));
 	strcpy(j.error, "ours");
-	EXPECT_EQ(-ECANCELED, criu_finish_process(&criu, -EPERM));
+	EXPECT_EQ(-ECANCELED, criu_finish_or_roll_back(&criu, -EPERM));
 	EXPECT_EQ("pre-dump+ network-lock+ query-ext-files- ", heard());
 	EXPECT_STREQ("ours", j.error);
 }
@@ -179,29 +179,29 @@ TEST_F(Criu, ErrorMessageComesFromLog)
 	std::ofstream(images + "/" CKPT_LOG_DUMP) << "(00.1) Warn  (a.c:1): no matter\n"
 						     "(00.2) Error (a.c:2): no room\n";
 	dies_at = CRIU_WRITTEN;
-	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_run_until_event(&criu, CRIU_SET_UP);
+	int err = criu_start_process(&criu, &j, CRIU_DUMP) ?: criu_run_until_notification(&criu, CRIU_SET_UP);
 
 	ASSERT_EQ(0, err);
-	err = criu_run_until_event(&criu, CRIU_WRITTEN);
+	err = criu_run_until_notification(&criu, CRIU_WRITTEN);
 	EXPECT_EQ(-ECONNRESET, err);
-	EXPECT_EQ(-ECONNRESET, criu_finish_process(&criu, err));
+	EXPECT_EQ(-ECONNRESET, criu_finish_or_roll_back(&criu, err));
 	EXPECT_STREQ("CRIU was killed by signal 9: no room", j.error);
 }
 
 TEST_F(Criu, MissedPointIsAFailure)
 {
 	points = {CRIU_SET_UP};
-	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_DUMP));
-	EXPECT_EQ(-EIO, criu_run_until_event(&criu, CRIU_WRITTEN));
-	EXPECT_EQ(-EIO, criu_finish_process(&criu, -EIO));
+	ASSERT_EQ(0, criu_start_process(&criu, &j, CRIU_DUMP));
+	EXPECT_EQ(-EIO, criu_run_until_notification(&criu, CRIU_WRITTEN));
+	EXPECT_EQ(-EIO, criu_finish_or_roll_back(&criu, -EIO));
 }
 
 TEST_F(Criu, IsNotInstalled)
 {
 	is_missing = true;
-	int err = criu_start(&criu, &j, CRIU_DUMP) ?: criu_run_until_event(&criu, CRIU_SET_UP);
+	int err = criu_start_process(&criu, &j, CRIU_DUMP) ?: criu_run_until_notification(&criu, CRIU_SET_UP);
 
-	EXPECT_GT(0, criu_finish_process(&criu, err));
+	EXPECT_GT(0, criu_finish_or_roll_back(&criu, err));
 	EXPECT_EQ(0, strncmp(j.error, "cannot run CRIU ('criu'); install it", 36)) << j.error;
 }
 
@@ -210,27 +210,27 @@ TEST_F(Criu, FirstImageArrivesWhileTheRestoreStarts)
 {
 	points = {CRIU_RESTORED};
 	image_arrives = true;
-	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_RESTORE)) << j.error;
-	EXPECT_EQ(0, criu_run_until_event(&criu, CRIU_RESTORED));
-	EXPECT_EQ(0, criu_finish_process(&criu, 0));
+	ASSERT_EQ(0, criu_start_process(&criu, &j, CRIU_RESTORE)) << j.error;
+	EXPECT_EQ(0, criu_run_until_notification(&criu, CRIU_RESTORED));
+	EXPECT_EQ(0, criu_finish_or_roll_back(&criu, 0));
 	EXPECT_EQ("inventory post-restore+ ", heard());
 }
 
 TEST_F(Criu, ARestoreWaitsForItsFirstImage)
 {
 	points = {CRIU_RESTORED, CRIU_COULD_RUN, CRIU_RUNS};
-	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_RESTORE));
+	ASSERT_EQ(0, criu_start_process(&criu, &j, CRIU_RESTORE));
 	EXPECT_EQ("", heard());
 	std::ofstream(images + "/" CKPT_FIRST_PENDING) << "inventory";
-	EXPECT_EQ(0, criu_run_until_event(&criu, CRIU_RESTORED));
+	EXPECT_EQ(0, criu_run_until_notification(&criu, CRIU_RESTORED));
 	EXPECT_EQ("inventory ", heard());
-	EXPECT_EQ(0, criu_finish_process(&criu, 0));
+	EXPECT_EQ(0, criu_finish_or_roll_back(&criu, 0));
 	EXPECT_EQ("inventory post-restore+ pre-resume+ post-resume+ ", heard());
 }
 
 TEST_F(Criu, WithoutImagesARestoreIsKilled)
 {
-	ASSERT_EQ(0, criu_start(&criu, &j, CRIU_RESTORE));
-	EXPECT_EQ(-ECANCELED, criu_finish_process(&criu, -ECANCELED));
+	ASSERT_EQ(0, criu_start_process(&criu, &j, CRIU_RESTORE));
+	EXPECT_EQ(-ECANCELED, criu_finish_or_roll_back(&criu, -ECANCELED));
 	EXPECT_EQ("", heard());
 }

@@ -91,7 +91,7 @@ class Blocks : public ::testing::Test {
 	int take()
 	{
 		int into = open(to.c_str(), O_PATH | O_DIRECTORY),
-		    r = data_blocks_apply(images.c_str(), 0, into);
+		    r = data_block_delta_apply(images.c_str(), 0, into);
 
 		close(into);
 		return r;
@@ -104,14 +104,14 @@ class Blocks : public ::testing::Test {
 		return st.st_size;
 	}
 	/*
-	 * Transfers the changed files, with names in byte order. Files that data_blocks_send() declines are
+	 * Transfers the changed files, with names in byte order. Files that data_block_delta_send_changed_file() declines are
 	 * copied whole, as tar would do. Returns the size of the block stream.
 	 */
 	off_t move(const std::vector<string> &changed, const std::vector<string> &same, bool first)
 	{
 		std::vector<string> names = changed, tar;
 		struct data_blocks *b =
-			data_blocks_begin(images.c_str(), top.c_str(), 0, from.c_str(), first);
+			data_block_delta_begin_round(images.c_str(), top.c_str(), 0, from.c_str(), first);
 		struct stat st;
 		off_t bytes;
 
@@ -120,16 +120,16 @@ class Blocks : public ::testing::Test {
 		EXPECT_TRUE(b);
 		for (const string &name : names) {
 			if (std::count(same.begin(), same.end(), name)) {
-				EXPECT_EQ(0, data_blocks_keep(b, name.c_str()));
+				EXPECT_EQ(0, data_block_delta_keep_unchanged_file(b, name.c_str()));
 				continue;
 			}
-			int r = data_blocks_send(b, name.c_str(), &st);
+			int r = data_block_delta_send_changed_file(b, name.c_str(), &st);
 
 			EXPECT_GE(r, 0);
 			if (r == 0)
 				tar.push_back(name);
 		}
-		EXPECT_EQ(0, data_blocks_end(b));
+		EXPECT_EQ(0, data_block_delta_end_round(b));
 		bytes = sent();
 		EXPECT_EQ(0, take());
 		for (const string &name : tar)

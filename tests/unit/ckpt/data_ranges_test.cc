@@ -32,7 +32,7 @@ struct SparseFile : testing::Test {
 	{
 		uint64_t to = 0;
 
-		EXPECT_EQ(file_seek_next_data(fd, &from, &to, end, SIZE), 0);
+		EXPECT_EQ(file_find_next_data_range(fd, &from, &to, end, SIZE), 0);
 		return {from, to};
 	}
 };

@@ -73,7 +73,7 @@ class Data : public Top {
 		dirs[1] = two.data();
 		dirs[2] = nullptr;
 		sh("mkdir -m 750 one && mkdir two && printf packed >one/file");
-		ASSERT_EQ(0, ckpt_data_pack(images.c_str(), dirs, error)) << error;
+		ASSERT_EQ(0, data_dirs_archive_to_images(images.c_str(), dirs, error)) << error;
 		sh("printf later >one/file; printf later >one/more");
 	}
 	void TearDown() override
@@ -86,7 +86,7 @@ class Data : public Top {
 	}
 	void swap()
 	{
-		ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
+		ASSERT_EQ(0, data_dirs_extract_to_staging(images.c_str(), dirs, error)) << error;
 		EXPECT_EQ("later", content(one + "/file"));
 		ASSERT_EQ(0, data_place_swap(dirs, error, sizeof(error))) << error;
 		EXPECT_EQ("packed", content(one + "/file"));
@@ -103,7 +103,7 @@ TEST_F(Data, Commit)
 	EXPECT_EQ(0, stat(one.c_str(), &st));
 	EXPECT_EQ(0750u, st.st_mode & 07777u);
 	EXPECT_TRUE(there(two));
-	EXPECT_EQ(0, ckpt_data_sync(dirs));
+	EXPECT_EQ(0, data_dirs_sync_to_disk(dirs));
 	data_place_settle(dirs);
 	data_place_commit(dirs);
 	EXPECT_EQ("later", content(one + ".before/more")) << "a pre-existing directory must be kept";
@@ -133,7 +133,7 @@ TEST_F(Data, RollbackInterruptedBeforeItsMarkIsRemoved)
 TEST_F(Data, MissingArchive)
 {
 	unlink((images + "/data-1.tar").c_str());
-	EXPECT_EQ(-EIO, ckpt_data_unpack(images.c_str(), dirs, error));
+	EXPECT_EQ(-EIO, data_dirs_extract_to_staging(images.c_str(), dirs, error));
 	EXPECT_STRNE("", error);
 	data_place_forget(dirs);
 }
@@ -144,13 +144,13 @@ TEST_F(Data, InterruptedSwap)
 	swap();
 	EXPECT_TRUE(data_place_unsettled(one.c_str()));
 	/* A later migration to this node must not remove the directory that was there originally. */
-	ASSERT_EQ(0, ckpt_data_pack(images.c_str(), dirs, error)) << error;
-	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
+	ASSERT_EQ(0, data_dirs_archive_to_images(images.c_str(), dirs, error)) << error;
+	ASSERT_EQ(0, data_dirs_extract_to_staging(images.c_str(), dirs, error)) << error;
 	EXPECT_EQ("later", content(one + ".before/more"));
 	data_place_forget(dirs);
 	EXPECT_TRUE(data_place_unsettled(one.c_str())) << "a rollback keeps the unsettled mark";
-	ASSERT_EQ(0, ckpt_data_pack(images.c_str(), dirs, error)) << error;
-	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
+	ASSERT_EQ(0, data_dirs_archive_to_images(images.c_str(), dirs, error)) << error;
+	ASSERT_EQ(0, data_dirs_extract_to_staging(images.c_str(), dirs, error)) << error;
 	ASSERT_EQ(0, data_place_swap(dirs, error, sizeof(error))) << error;
 	data_place_settle(dirs);
 	data_place_commit(dirs);
@@ -173,7 +173,7 @@ TEST_F(Data, SourceLeavesSymlink)
 	EXPECT_TRUE(data_dirs_link(one.c_str(), to));
 	EXPECT_STREQ("n3", to);
 	/* When the directory migrates back, both the symlink and the old copy are removed. */
-	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
+	ASSERT_EQ(0, data_dirs_extract_to_staging(images.c_str(), dirs, error)) << error;
 	ASSERT_EQ(0, data_place_swap(dirs, error, sizeof(error))) << error;
 	data_place_commit(dirs);
 	EXPECT_EQ("packed", content(one + "/file"));
@@ -184,8 +184,8 @@ TEST_F(Data, OperatorClearsUnsettledMark)
 {
 	swap();
 	EXPECT_EQ(0, removexattr(one.c_str(), DATA_UNSETTLED)); /* An operator resolves the conflict. */
-	ASSERT_EQ(0, ckpt_data_pack(images.c_str(), dirs, error)) << error;
-	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
+	ASSERT_EQ(0, data_dirs_archive_to_images(images.c_str(), dirs, error)) << error;
+	ASSERT_EQ(0, data_dirs_extract_to_staging(images.c_str(), dirs, error)) << error;
 	data_place_forget(dirs);
 	EXPECT_EQ("later", content(one + ".before/more")) << "the original directory must still be kept";
 }
@@ -193,7 +193,7 @@ TEST_F(Data, OperatorClearsUnsettledMark)
 /* The owner of the parent directory can replace the staging directory with anything. */
 TEST_F(Data, RejectsForeignStagingDirectory)
 {
-	ASSERT_EQ(0, ckpt_data_unpack(images.c_str(), dirs, error)) << error;
+	ASSERT_EQ(0, data_dirs_extract_to_staging(images.c_str(), dirs, error)) << error;
 	sh("mv one.netssi mine && mkdir -m 700 one.netssi && ln -s /etc one.netssi/copy && chown 1 "
 	   "one.netssi");
 	EXPECT_EQ(-EPERM, data_copy_open(one.c_str()));
@@ -224,7 +224,7 @@ TEST_F(Data, SymlinksInPath)
 TEST_F(Data, TarIsConfinedToDirectory)
 {
 	int dir = open(one.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
-	struct data_tar t = {};
+	struct data_tar_invocation t = {};
 
 	t.dir = dir;
 	t.frozen = true;
@@ -256,10 +256,11 @@ class Rounds : public Top {
 	}
 	void pass(bool first, bool frozen)
 	{
-		ASSERT_EQ(0,
-			  ckpt_data_pack_round(images.c_str(), images.c_str(), source, first, frozen, error))
+		ASSERT_EQ(0, data_dirs_archive_precopy_round(images.c_str(), images.c_str(), source, first,
+							     frozen, error))
 			<< error;
-		ASSERT_EQ(0, ckpt_data_apply_round(images.c_str(), target, first, frozen, error)) << error;
+		ASSERT_EQ(0, data_dirs_apply_precopy_round(images.c_str(), target, first, frozen, error))
+			<< error;
 	}
 	std::string copy()
 	{
@@ -302,8 +303,9 @@ TEST_F(Rounds, DetectsMissingFile)
 	sh("touch -d yesterday from/a; sleep 1.1");
 	pass(true, false);
 	unlink((copy() + "/large").c_str());
-	ASSERT_EQ(0, ckpt_data_pack_round(images.c_str(), images.c_str(), source, false, true, error))
+	ASSERT_EQ(0,
+		  data_dirs_archive_precopy_round(images.c_str(), images.c_str(), source, false, true, error))
 		<< error;
-	EXPECT_EQ(-EIO, ckpt_data_apply_round(images.c_str(), target, false, true, error));
+	EXPECT_EQ(-EIO, data_dirs_apply_precopy_round(images.c_str(), target, false, true, error));
 	EXPECT_NE(nullptr, strstr(error, "large is missing from the transferred data")) << error;
 }

@@ -49,9 +49,9 @@ static void enter_private_network()
 	close(fd);
 }
 
-static fastpath_connection connection_to(uint16_t port)
+static fastpath_image_tcp_connection connection_to(uint16_t port)
 {
-	fastpath_connection c = {};
+	fastpath_image_tcp_connection c = {};
 
 	c.state.local[3] = c.state.remote[3] = htonl(INADDR_LOOPBACK);
 	c.state.local_port = htons(1000);
@@ -74,8 +74,8 @@ static bool is_connected_to(const char *hex_port)
 /* A restored process may add its epoll entry while the builder is at work. */
 TEST(FastpathBuilder, WakesEpollForUnreadData)
 {
-	fastpath_profile profile = {{{SOL_SOCKET, SO_RCVLOWAT, sizeof(int), {}}}};
-	fastpath_connection c = connection_to(2000);
+	fastpath_sockopt_set profile = {{{SOL_SOCKET, SO_RCVLOWAT, sizeof(int), {}}}};
+	fastpath_image_tcp_connection c = connection_to(2000);
 	fastpath_image image = {};
 	const int one = 1;
 	epoll_event event;
@@ -95,9 +95,9 @@ TEST(FastpathBuilder, WakesEpollForUnreadData)
 /* CRIU binds the listener with SO_REUSEADDR, even if the server did not use that option. */
 TEST(FastpathBuilder, LeavesThePortAvailableForTheListener)
 {
-	const fastpath_connection c = connection_to(2000);
+	const fastpath_image_tcp_connection c = connection_to(2000);
 	const sockaddr_in any = {AF_INET, c.state.local_port, {}, {}};
-	const fastpath_profile profile = {};
+	const fastpath_sockopt_set profile = {};
 	fastpath_image image = {};
 	const int one = 1;
 	int listener;
@@ -116,11 +116,11 @@ TEST(FastpathBuilder, LeavesThePortAvailableForTheListener)
 /* The addresses of the first connection are in use during the dump, as by a TIME_WAIT socket. */
 TEST(FastpathBuilder, ConnectsDuringTheDumpAndRepeatsFailures)
 {
-	fastpath_connection c[2] = {connection_to(0x1111), connection_to(0x2222)};
-	const fastpath_fd fds[2] = {{1, 10, 0, 0}, {1, 11, 1, 0}};
+	fastpath_image_tcp_connection c[2] = {connection_to(0x1111), connection_to(0x2222)};
+	const fastpath_image_fd fds[2] = {{1, 10, 0, 0}, {1, 11, 1, 0}};
 	char dir[] = "/tmp/fastpath-XXXXXX", error[CKPT_ERROR_MAX] = "";
 	const std::string path = mkdtemp(dir);
-	const fastpath_profile profile = {};
+	const fastpath_sockopt_set profile = {};
 	fastpath_image image = {};
 	int dumped[2], blocker;
 	bool early = false;
@@ -147,15 +147,15 @@ TEST(FastpathBuilder, ConnectsDuringTheDumpAndRepeatsFailures)
 		}
 		close(dumped[1]);
 	});
-	fastpath_restore_prepare({2, 0});
-	fastpath_restore_early(dir, CKPT_TCP_IMAGES, dumped[0]);
+	fastpath_restore_precreate_sockets({2, 0});
+	fastpath_restore_connect_during_dump(dir, CKPT_TCP_IMAGES, dumped[0]);
 	receiver.join();
 	EXPECT_TRUE(early);
 
 	close(blocker);
-	EXPECT_EQ(0, fastpath_restore_begin(dir, CKPT_TCP_IMAGES, error)) << error;
+	EXPECT_EQ(0, fastpath_restore_begin_connecting(dir, CKPT_TCP_IMAGES, error)) << error;
 	std::ofstream(path + "/" FASTPATH_HANDOVER, std::ios::app) << '\n'; /* the process has its sockets */
-	EXPECT_EQ(0, fastpath_restore_check(error)) << error;
+	EXPECT_EQ(0, fastpath_restore_wait_and_verify(error)) << error;
 	EXPECT_TRUE(is_connected_to(":1111"));
 	EXPECT_EQ(0, system(("rm -r " + path).c_str()));
 }
@@ -163,12 +163,12 @@ TEST(FastpathBuilder, ConnectsDuringTheDumpAndRepeatsFailures)
 /* Compares this process with an image in which `pid` has this many hidden sockets. */
 static int verify_hidden(pid_t pid, int sockets, char error[CKPT_ERROR_MAX])
 {
-	const fastpath_connection c = connection_to(2000);
+	const fastpath_image_tcp_connection c = connection_to(2000);
 	const pid_t pids[] = {getpid(), 0};
 	char dir[] = "/tmp/fastpath-XXXXXX";
 	const std::string path = mkdtemp(dir);
-	const fastpath_profile profile = {};
-	std::vector<fastpath_fd> fds;
+	const fastpath_sockopt_set profile = {};
+	std::vector<fastpath_image_fd> fds;
 	fastpath_image image = {};
 	int result;
 
@@ -181,7 +181,7 @@ static int verify_hidden(pid_t pid, int sockets, char error[CKPT_ERROR_MAX])
 	image.connection = &c;
 	image.fd = fds.data();
 	image.byte = "";
-	result = fastpath_image_write(&image, dir) ?: fastpath_verify(pids, dir, error);
+	result = fastpath_image_write(&image, dir) ?: fastpath_verify_fd_counts(pids, dir, error);
 	EXPECT_EQ(0, system(("rm -r " + path).c_str()));
 	return result;
 }

@@ -28,19 +28,19 @@ using std::string;
 /* Two equivalent snapshots, each with a shell and a daemon that share a pipe and a listening socket. */
 class Proctree : public ::testing::Test {
       protected:
-	struct proctree was = {}, is = {};
+	struct proctree_snapshot was = {}, is = {};
 	char error[CKPT_ERROR_MAX] = "";
 
-	static void fill(struct proctree *c, uint64_t pipe, uint64_t socket)
+	static void fill(struct proctree_snapshot *c, uint64_t pipe, uint64_t socket)
 	{
 		const struct proctree_process all[] = {{2, 0, 2, 2, 1, false, "ssi-init"},
 						       {3, 2, 3, 2, 4, false, "sh"},
 						       {7, 2, 6, 6, 1, false, "daemon"}};
 
 		for (const auto &p : all)
-			proctree_add_process(c, &p);
+			proctree_snapshot_add_process(c, &p);
 		for (pid_t pid : {7, 3}) {
-			const struct proctree_file files[] = {
+			const struct proctree_open_fd files[] = {
 				{pid, 0, PROCTREE_FILE},
 				{pid, 1, PROCTREE_PIPE, pipe},
 				{pid, 5, PROCTREE_SOCKET, socket, PROCTREE_LISTENS, 80, 0},
@@ -48,7 +48,7 @@ class Proctree : public ::testing::Test {
 				 4711}};
 
 			for (const auto &f : files)
-				proctree_add_file(c, &f);
+				proctree_snapshot_add_fd(c, &f);
 		}
 	}
 	void SetUp() override
@@ -58,8 +58,8 @@ class Proctree : public ::testing::Test {
 	}
 	void TearDown() override
 	{
-		proctree_free(&was);
-		proctree_free(&is);
+		proctree_snapshot_free(&was);
+		proctree_snapshot_free(&is);
 	}
 	/*
 	 * Applies `change` to fresh snapshots and expects the comparison to fail with a message that
@@ -71,28 +71,28 @@ class Proctree : public ::testing::Test {
 		was = is = {};
 		SetUp();
 		change();
-		EXPECT_EQ(-EXDEV, proctree_compare(&was, &is, error)) << words;
+		EXPECT_EQ(-EXDEV, proctree_snapshot_compare(&was, &is, error)) << words;
 		EXPECT_NE(string::npos, string(error).find(words)) << error;
 	}
 };
 
 TEST_F(Proctree, EquivalentSnapshotsMatch)
 {
-	EXPECT_EQ(0, proctree_compare(&was, &is, error)) << error;
+	EXPECT_EQ(0, proctree_snapshot_compare(&was, &is, error)) << error;
 	std::swap(is.process[0], is.process[2]);
 	std::swap(is.file[0], is.file[7]);
-	EXPECT_EQ(0, proctree_compare(&was, &is, error)) << error;
+	EXPECT_EQ(0, proctree_snapshot_compare(&was, &is, error)) << error;
 	snprintf(is.process[1].name, sizeof(is.process[1].name), "another");
-	EXPECT_EQ(0, proctree_compare(&was, &is, error)) << "after exec: " << error;
+	EXPECT_EQ(0, proctree_snapshot_compare(&was, &is, error)) << "after exec: " << error;
 }
 
 TEST_F(Proctree, EmptySnapshotsMatch)
 {
-	struct proctree a = {}, b = {};
+	struct proctree_snapshot a = {}, b = {};
 
-	EXPECT_EQ(0, proctree_compare(&a, &b, error));
-	proctree_free(&a);
-	proctree_free(&b);
+	EXPECT_EQ(0, proctree_snapshot_compare(&a, &b, error));
+	proctree_snapshot_free(&a);
+	proctree_snapshot_free(&b);
 }
 
 TEST_F(Proctree, ProcessDifferences)
@@ -120,14 +120,14 @@ TEST_F(Proctree, IgnoresZombiesOfInit)
 	const struct proctree_process ended[] = {{1, 0, 1, 1, 0}, {5, 0, 5, 5, 0}, {9, 0, 9, 9, 0}};
 
 	for (const auto &p : ended)
-		proctree_add_process(&was, &p);
-	EXPECT_EQ(0, proctree_compare(&was, &is, error)) << error;
-	EXPECT_EQ(0, proctree_compare(&is, &was, error)) << error;
+		proctree_snapshot_add_process(&was, &p);
+	EXPECT_EQ(0, proctree_snapshot_compare(&was, &is, error)) << error;
+	EXPECT_EQ(0, proctree_snapshot_compare(&is, &was, error)) << error;
 	differs(
 		[&] {
 			const struct proctree_process waited = {9, 3, 9, 9, 0};
 
-			proctree_add_process(&was, &waited);
+			proctree_snapshot_add_process(&was, &waited);
 		},
 		"process 9, a child of 3, would be missing");
 }
@@ -159,19 +159,19 @@ TEST_F(Proctree, UnknownPipeIdentityMatches)
 {
 	is.file[1].thing = is.file[5].thing = 0;
 	was.file[1].thing = 99;
-	EXPECT_EQ(0, proctree_compare(&was, &is, error)) << error;
-	EXPECT_EQ(0, proctree_compare(&is, &was, error)) << error;
+	EXPECT_EQ(0, proctree_snapshot_compare(&was, &is, error)) << error;
+	EXPECT_EQ(0, proctree_snapshot_compare(&is, &was, error)) << error;
 }
 
 TEST_F(Proctree, IgnoresExtraFilesOfCriu)
 {
-	const struct proctree_file own = {3, 1000, PROCTREE_SOCKET, 55};
+	const struct proctree_open_fd own = {3, 1000, PROCTREE_SOCKET, 55};
 
-	proctree_add_file(&is, &own);
-	EXPECT_EQ(0, proctree_compare(&was, &is, error)) << error;
-	proctree_add_file(&was, &own);
+	proctree_snapshot_add_fd(&is, &own);
+	EXPECT_EQ(0, proctree_snapshot_compare(&was, &is, error)) << error;
+	proctree_snapshot_add_fd(&was, &own);
 	is.files--;
-	EXPECT_EQ(-EXDEV, proctree_compare(&was, &is, error));
+	EXPECT_EQ(-EXDEV, proctree_snapshot_compare(&was, &is, error));
 }
 
 /*
@@ -184,16 +184,16 @@ class UnsupportedTree : public ::testing::Test {
 	{
 		const struct proctree_process first[] = {{2, 0, 2, 2, 1}, {3, 2, 3, 2, 1}};
 		const struct proctree_process *who = NULL;
-		struct proctree c = {};
+		struct proctree_snapshot c = {};
 		enum proctree_problem is;
 
 		for (const auto &p : first)
-			proctree_add_process(&c, &p);
+			proctree_snapshot_add_process(&c, &p);
 		for (const auto &p : more)
-			proctree_add_process(&c, &p);
-		is = proctree_find_unrestorable(&c, root, &who);
+			proctree_snapshot_add_process(&c, &p);
+		is = proctree_find_unrestorable_process(&c, root, &who);
 		EXPECT_TRUE(!is || who->pid == more.back().pid);
-		proctree_free(&c);
+		proctree_snapshot_free(&c);
 		return is;
 	}
 };
@@ -226,7 +226,7 @@ TEST_F(UnsupportedTree, MainThreadExited)
 
 class SnapshotFromImages : public Images {
       protected:
-	struct proctree c = {};
+	struct proctree_snapshot c = {};
 
 	void SetUp() override
 	{
@@ -246,7 +246,7 @@ class SnapshotFromImages : public Images {
 	}
 	void TearDown() override
 	{
-		proctree_free(&c);
+		proctree_snapshot_free(&c);
 		Images::TearDown();
 	}
 	static string fd(uint64_t id, uint64_t number)
@@ -261,7 +261,7 @@ class SnapshotFromImages : public Images {
 
 TEST_F(SnapshotFromImages, ListsProcessesAndFiles)
 {
-	ASSERT_EQ(0, proctree_of_images(&c, top.c_str(), NULL, true));
+	ASSERT_EQ(0, proctree_snapshot_from_images(&c, top.c_str(), NULL, true));
 	ASSERT_EQ(2u, c.processes);
 	EXPECT_EQ(2u, c.process[0].threads);
 	EXPECT_EQ(2, c.process[0].session);
@@ -281,11 +281,11 @@ TEST_F(SnapshotFromImages, ConnectionsSavedOutsideCriu)
 	struct fds_set::fds_name name = {3, 6};
 	const struct fds_set but = {&name, 1};
 
-	ASSERT_EQ(0, proctree_of_images(&c, top.c_str(), &but, false));
+	ASSERT_EQ(0, proctree_snapshot_from_images(&c, top.c_str(), &but, false));
 	EXPECT_EQ(4u, c.files);
-	proctree_free(&c);
+	proctree_snapshot_free(&c);
 	c = {};
-	ASSERT_EQ(0, proctree_of_images(&c, top.c_str(), NULL, false));
+	ASSERT_EQ(0, proctree_snapshot_from_images(&c, top.c_str(), NULL, false));
 	EXPECT_EQ(PROCTREE_OTHER, c.file[4].state);
 	EXPECT_EQ(PROCTREE_LISTENS, c.file[3].state);
 }
@@ -296,9 +296,9 @@ TEST_F(SnapshotFromImages, NotYetOrNoLongerConnected)
 	for (uint64_t state : {TCP_SYN_SENT, TCP_CLOSE}) {
 		put(top + "/files.img",
 		    image(KIND_FILES, {fields({{2, 5}}) + inner(4, inet(1, state, 80, 4711))}));
-		ASSERT_EQ(0, proctree_of_images(&c, top.c_str(), NULL, true));
+		ASSERT_EQ(0, proctree_snapshot_from_images(&c, top.c_str(), NULL, true));
 		EXPECT_EQ(PROCTREE_OTHER, c.file[4].state) << state;
-		proctree_free(&c);
+		proctree_snapshot_free(&c);
 		c = {};
 	}
 }
@@ -308,7 +308,7 @@ TEST_F(SnapshotFromImages, NamedPipes)
 	put(top + "/files.img",
 	    image(KIND_FILES, {fields({{2, 1}}) + inner(17, fields({{1, 1}, {2, 77}, {3, 9}})),
 			       fields({{2, 2}}) + inner(17, fields({{1, 2}, {2, 77}, {3, 8}}))}));
-	ASSERT_EQ(0, proctree_of_images(&c, top.c_str(), NULL, true));
+	ASSERT_EQ(0, proctree_snapshot_from_images(&c, top.c_str(), NULL, true));
 	for (int i : {0, 1}) {
 		EXPECT_EQ(PROCTREE_PIPE, c.file[i].kind);
 		EXPECT_EQ(0u, c.file[i].thing) << "the FIFOs may be on different file systems";
@@ -318,7 +318,7 @@ TEST_F(SnapshotFromImages, NamedPipes)
 TEST_F(SnapshotFromImages, NoOpenFiles)
 {
 	std::filesystem::remove(name(top, "fdinfo", 5));
-	ASSERT_EQ(0, proctree_of_images(&c, top.c_str(), NULL, true));
+	ASSERT_EQ(0, proctree_snapshot_from_images(&c, top.c_str(), NULL, true));
 	EXPECT_EQ(0u, c.files);
 	EXPECT_EQ(2u, c.process[0].threads);
 }
@@ -326,20 +326,21 @@ TEST_F(SnapshotFromImages, NoOpenFiles)
 TEST_F(SnapshotFromImages, Damaged)
 {
 	put(top + "/pstree.img", "?");
-	EXPECT_GT(0, proctree_of_images(&c, top.c_str(), NULL, true));
+	EXPECT_GT(0, proctree_snapshot_from_images(&c, top.c_str(), NULL, true));
 	std::filesystem::remove(top + "/pstree.img");
-	EXPECT_EQ(-ENOENT, proctree_of_images(&c, top.c_str(), NULL, true));
+	EXPECT_EQ(-ENOENT, proctree_snapshot_from_images(&c, top.c_str(), NULL, true));
 }
 
 static bool reads_itself(void)
 {
 	const pid_t pids[] = {getpid(), 0};
-	struct proctree c = {};
-	bool is = proctree_of_processes(&c, pids) == 0 && c.processes == 1 && c.process[0].pid == getpid() &&
-		  c.process[0].group == getpgrp() && c.process[0].session == getsid(0) &&
-		  c.process[0].threads == 1 && string(c.process[0].name) == "proctree_test";
+	struct proctree_snapshot c = {};
+	bool is = proctree_snapshot_without_fds(&c, pids) == 0 && c.processes == 1 &&
+		  c.process[0].pid == getpid() && c.process[0].group == getpgrp() &&
+		  c.process[0].session == getsid(0) && c.process[0].threads == 1 &&
+		  string(c.process[0].name) == "proctree_test";
 
-	proctree_free(&c);
+	proctree_snapshot_free(&c);
 	return is;
 }
 

@@ -32,7 +32,7 @@ class Protect : public testing::Test {
 		if (!write_tracking_works())
 			GTEST_SKIP() << "this kernel cannot track writes";
 		uffd = (int)syscall(SYS_userfaultfd, O_CLOEXEC | UFFD_USER_MODE_ONLY);
-		ASSERT_TRUE(write_protect_enable(uffd, 0));
+		ASSERT_TRUE(write_protect_enable_uffd_features(uffd, 0));
 		base = (char *)mmap(nullptr, PAGES * PAGE, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 		ASSERT_EQ(munmap(at(11), 88 * PAGE), 0);
 		map(1, 10);
@@ -59,8 +59,8 @@ class Protect : public testing::Test {
 	}
 	int register_mapping()
 	{
-		return write_protect_register(uffd, getpid(), (uintptr_t)at(1), (uintptr_t)at(11),
-					      (uintptr_t)at(99));
+		return write_protect_register_mapping(uffd, getpid(), (uintptr_t)at(1), (uintptr_t)at(11),
+						      (uintptr_t)at(99));
 	}
 };
 

@@ -37,16 +37,16 @@ class Images : public ::testing::Test {
 		top = mkdtemp(dir);
 		from = top + "/a/from";
 		to = top + "/b/to";
-		ASSERT_EQ(0, ckpt_dir_make(from.c_str()));
-		ASSERT_EQ(0, ckpt_dir_make(to.c_str()));
+		ASSERT_EQ(0, ckpt_image_dir_create(from.c_str()));
+		ASSERT_EQ(0, ckpt_image_dir_create(to.c_str()));
 		ASSERT_EQ(0, socketpair(AF_UNIX, SOCK_STREAM, 0, fds));
 	}
 	void TearDown() override
 	{
 		close(fds[0]);
 		close(fds[1]);
-		ckpt_dir_remove(from.c_str());
-		ckpt_dir_remove(to.c_str());
+		ckpt_image_dir_remove(from.c_str());
+		ckpt_image_dir_remove(to.c_str());
 		rmdir((top + "/a").c_str());
 		rmdir((top + "/b").c_str());
 		EXPECT_EQ(0, rmdir(top.c_str())) << "left behind";
@@ -115,7 +115,7 @@ TEST_F(Images, RoundTrip)
 	sender.join();
 	EXPECT_EQ(0, sent);
 	EXPECT_EQ(big.size() + 4, bytes);
-	EXPECT_EQ(bytes, ckpt_dir_count_bytes(from.c_str()));
+	EXPECT_EQ(bytes, ckpt_image_dir_count_bytes(from.c_str()));
 	EXPECT_TRUE(got("pages-1.img") == big);
 	EXPECT_EQ("core", got("core-1.img"));
 	EXPECT_EQ(0, access((to + "/empty.img").c_str(), F_OK));
@@ -130,7 +130,8 @@ TEST_F(Images, CancelledSendNeverCompletes)
 	std::thread sender([&] {
 		char e[CKPT_ERROR_MAX];
 		int ready = eventfd(1, 0);
-		ckpt_gate gate = {[](void *, ckpt_pause before) { return before != CKPT_END; }, ready};
+		ckpt_image_send_gate gate = {[](void *, ckpt_pause before) { return before != CKPT_END; },
+					     ready};
 
 		sent = ckpt_send_images(fds[0], from.c_str(), &gate, nullptr, nullptr, e);
 		close(ready);
@@ -157,7 +158,7 @@ class ImagesDuringDump : public Images {
 		for (char &c : pages)
 			c = (char)random();
 		sender = std::thread([this] {
-			ckpt_gate gate = {[](void *, ckpt_pause) { return true; }, done};
+			ckpt_image_send_gate gate = {[](void *, ckpt_pause) { return true; }, done};
 
 			sent = ckpt_send_images(fds[0], from.c_str(), &gate, nullptr, nullptr, send_error);
 			shutdown(fds[0], SHUT_RDWR);
@@ -198,7 +199,7 @@ TEST_F(ImagesDuringDump, EveryFileArrivesOnce)
 	finish();
 	EXPECT_EQ(0, sent) << send_error;
 	EXPECT_EQ(0, received) << error;
-	EXPECT_EQ(ckpt_dir_count_bytes(from.c_str()), bytes);
+	EXPECT_EQ(ckpt_image_dir_count_bytes(from.c_str()), bytes);
 	EXPECT_TRUE(got(early) == pages);
 	EXPECT_EQ("before the watch", got("core-1.img"));
 	EXPECT_EQ("second", got("files.img"));
@@ -304,20 +305,20 @@ TEST_F(Images, IterationsAreChained)
 	for (unsigned int i = 1; i <= 2; i++) {
 		char round[4096];
 
-		ckpt_round_path(round, sizeof(round), from.c_str(), i);
+		precopy_round_build_dir_path(round, sizeof(round), from.c_str(), i);
 		ASSERT_EQ(0, mkdir(round, 0700));
 	}
 	put("1/pages-1.img", "pages");
 	put("1/pagemap-1.img", "map");
 	put("pages-1.img", "last");
-	EXPECT_EQ(0, ckpt_round_link_parent(from.c_str(), 2, 1));
-	EXPECT_EQ(0, ckpt_round_link_parent(from.c_str(), 0, 2));
+	EXPECT_EQ(0, precopy_round_link_parent_dir(from.c_str(), 2, 1));
+	EXPECT_EQ(0, precopy_round_link_parent_dir(from.c_str(), 0, 2));
 	EXPECT_EQ(4, readlink((from + "/2/parent").c_str(), target, sizeof(target)));
 	EXPECT_STREQ("../1", target);
 	EXPECT_EQ(0, stat((from + "/parent/parent/pages-1.img").c_str(), &st));
 	EXPECT_EQ(5, st.st_size);
-	EXPECT_EQ(4u, ckpt_dir_count_bytes(from.c_str()));
-	ckpt_round_blank_pages(from.c_str(), 1);
+	EXPECT_EQ(4u, ckpt_image_dir_count_bytes(from.c_str()));
+	precopy_round_truncate_sent_data(from.c_str(), 1);
 	EXPECT_EQ(0, stat((from + "/1/pages-1.img").c_str(), &st));
 	EXPECT_EQ(0, st.st_size);
 	EXPECT_EQ(0, stat((from + "/1/pagemap-1.img").c_str(), &st));
@@ -326,8 +327,8 @@ TEST_F(Images, IterationsAreChained)
 
 TEST_F(Images, Directories)
 {
-	EXPECT_EQ(-EINVAL, ckpt_dir_make("relative"));
-	EXPECT_EQ(-EINVAL, ckpt_dir_make("/tmp/../tmp/x"));
+	EXPECT_EQ(-EINVAL, ckpt_image_dir_create("relative"));
+	EXPECT_EQ(-EINVAL, ckpt_image_dir_create("/tmp/../tmp/x"));
 }
 
 TEST(Crc32c, KnownValues)
@@ -339,43 +340,43 @@ TEST(Crc32c, KnownValues)
 
 TEST(CriuRpc, WrittenAndRead)
 {
-	struct criu_rpc m = {}, notify = {};
-	struct criu_response r;
+	struct protobuf_writer m = {}, notify = {};
+	struct criu_rpc_response r;
 
-	rpc_put_text(&notify, 1, "post-dump");
-	rpc_put_int(&notify, 2, 4193281);
-	rpc_put_int(&m, 1, CRIU_NOTIFY);
-	rpc_put_int(&m, 2, 1);
-	rpc_put_message(&m, 5, &notify);
-	rpc_put_text(&m, 9, "unknown to us");
+	protobuf_put_string(&notify, 1, "post-dump");
+	protobuf_put_varint(&notify, 2, 4193281);
+	protobuf_put_varint(&m, 1, CRIU_NOTIFY);
+	protobuf_put_varint(&m, 2, 1);
+	protobuf_put_nested_message(&m, 5, &notify);
+	protobuf_put_string(&m, 9, "unknown to us");
 	ASSERT_FALSE(m.failed);
-	ASSERT_EQ(0, rpc_parse(m.data, m.len, &r));
+	ASSERT_EQ(0, criu_rpc_parse_response(m.data, m.len, &r));
 	EXPECT_EQ((uint64_t)CRIU_NOTIFY, r.type);
 	EXPECT_TRUE(r.success);
 	EXPECT_STREQ("post-dump", r.script);
 	EXPECT_EQ(4193281u, r.pid);
 	for (size_t cut = 1; cut < m.len; cut++)
-		rpc_parse(m.data, cut, &r); /* must not read past the end */
+		criu_rpc_parse_response(m.data, cut, &r); /* must not read past the end */
 }
 
 TEST(CriuRpc, TooLong)
 {
-	struct criu_rpc m = {};
+	struct protobuf_writer m = {};
 
-	rpc_put_text(&m, 1, std::string(sizeof(m.data), 'x').c_str());
+	protobuf_put_string(&m, 1, std::string(sizeof(m.data), 'x').c_str());
 	EXPECT_TRUE(m.failed);
 }
 
 TEST(CriuRpc, Garbage)
 {
 	std::mt19937 random(7);
-	struct criu_response r;
+	struct criu_rpc_response r;
 
 	for (int i = 0; i < 20000; i++) {
 		std::string s(random() % 40, '\0');
 
 		for (auto &c : s)
 			c = (char)random();
-		rpc_parse(s.data(), s.size(), &r);
+		criu_rpc_parse_response(s.data(), s.size(), &r);
 	}
 }

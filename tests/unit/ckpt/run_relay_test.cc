@@ -52,7 +52,7 @@ static void on_hung_up(bool)
 	relay_user_log();
 }
 
-static const struct relay_events supervisor_events = {on_hung_up, on_exited, on_signal, on_notify};
+static const struct relay_events supervisor_event_callbacks = {on_hung_up, on_exited, on_signal, on_notify};
 
 static void prepare(void *)
 {
@@ -207,7 +207,7 @@ static int finished(int fd, const std::string &text)
 {
 	int child[3];
 
-	relay_init(RELAY_AWAY, &supervisor_events);
+	relay_init(RELAY_AWAY, &supervisor_event_callbacks);
 	if (relay_pipes(getuid(), getgid(), child) < 0)
 		return 99;
 	if (write(child[1], text.data(), text.size()) != (ssize_t)text.size())
@@ -228,7 +228,7 @@ static int writes_only(int fd, size_t size)
 {
 	int child[3];
 
-	relay_init(RELAY_AWAY, &supervisor_events);
+	relay_init(RELAY_AWAY, &supervisor_event_callbacks);
 	if (relay_pipes(getuid(), getgid(), child) < 0)
 		return 99;
 	if (fork() == 0) {
@@ -316,7 +316,7 @@ static int logged_first(int fd)
 {
 	int child[3];
 
-	relay_init(RELAY_AWAY, &supervisor_events);
+	relay_init(RELAY_AWAY, &supervisor_event_callbacks);
 	if (relay_pipes(getuid(), getgid(), child) < 0 || write(child[1], "missed", 6) != 6)
 		return 99;
 	for (int c : child)

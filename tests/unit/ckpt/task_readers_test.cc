@@ -91,12 +91,13 @@ unsigned int read_self(mode_t mask)
 	if (task_readers_load(&readers) < 0 || setgid(mask) < 0)
 		return 0;
 	for (int i = 0; i < READS; i++) {
-		tasks self = {};
+		task_snapshot self = {};
 
-		right += tasks_read(&self, readers.threads, getpid()) == 0 && self.threads == 1 &&
-			 self.thread->outer_pid == getpid() && self.thread->value[ATTR_GID] == mask &&
-			 self.thread->value[ATTR_UMASK] == mask && self.thread->value[ATTR_MDWE] == 0;
-		tasks_free(&self);
+		right += task_snapshot_read_from_kernel(&self, readers.threads, getpid()) == 0 &&
+			 self.threads == 1 && self.thread->outer_pid == getpid() &&
+			 self.thread->value[ATTR_GID] == mask && self.thread->value[ATTR_UMASK] == mask &&
+			 self.thread->value[ATTR_MDWE] == 0;
+		task_snapshot_free(&self);
 	}
 	return right;
 }

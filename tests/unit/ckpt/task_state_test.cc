@@ -11,19 +11,19 @@ extern "C" {
 }
 
 struct Snapshot {
-	struct tasks all = {};
+	struct task_snapshot all = {};
 	int result;
 
 	explicit Snapshot(std::string text)
 	{
 		FILE *file = fmemopen(text.data(), text.size(), "r");
 
-		result = tasks_parse(&all, file);
+		result = task_snapshot_parse(&all, file);
 		fclose(file);
 	}
 	~Snapshot()
 	{
-		tasks_free(&all);
+		task_snapshot_free(&all);
 	}
 	std::string text() const
 	{
@@ -31,7 +31,7 @@ struct Snapshot {
 		size_t size = 0;
 		FILE *file = open_memstream(&data, &size);
 
-		tasks_print(&all, file);
+		task_snapshot_write_text(&all, file);
 		fclose(file);
 		std::string printed(data, size);
 		free(data);
@@ -43,7 +43,7 @@ static std::string difference(const std::string &was, const std::string &is)
 {
 	char error[CKPT_ERROR_MAX] = "";
 	Snapshot a(was), b(is);
-	int err = tasks_compare(&a.all, &b.all, error);
+	int err = tasks_verify_restored_state(&a.all, &b.all, error);
 
 	EXPECT_EQ(err, *error ? -EXDEV : 0);
 	return error;

@@ -8,39 +8,39 @@ extern "C" {
 #include "ckpt/events/preload.h"
 #include "ckpt/preload/tracee.h"
 
-void blocked_call_record(pid_t)
+void blocked_syscall_save_for_thread(pid_t)
 {
 }
 bool vector_registers_save(pid_t)
 {
 	return true;
 }
-void blocked_call_resume(pid_t)
+void blocked_syscall_prepare_restart(pid_t)
 {
 }
-void released_locks_keep_stopped(pid_t)
+void keep_thread_stopped_after_unlock(pid_t)
 {
 }
-void same_cpu_registers_set(pid_t)
+void cpu_pin_on_ptrace_setregs(pid_t)
 {
 }
-void pin_to_tracee_cpu(pid_t)
+void cpu_pin_tracer_and_tracee(pid_t)
 {
 }
-void unpin_from_tracee_cpu(void)
+void cpu_unpin_tracer_and_tracee(void)
 {
 }
-void stop_report_record(pid_t)
+void job_control_save_stop_state(pid_t)
 {
 }
-bool stop_report_released(pid_t)
+bool job_control_restore_and_is_detached(pid_t)
 {
 	return false;
 }
-void timer_signals_dumped(pid_t, const siginfo_t *, long)
+void timer_signals_mark_dumped(pid_t, const siginfo_t *, long)
 {
 }
-void timer_signals_record(pid_t)
+void timer_signals_save_late_arrivals(pid_t)
 {
 }
 bool workers_have_requested(enum __ptrace_request, pid_t)

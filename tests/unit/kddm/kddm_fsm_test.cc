@@ -15,15 +15,16 @@ extern "C" {
 
 namespace {
 
-const kddm_type plain = {.id = 40, .name = "plain"};
+const kddm_set_descriptor plain = {.id = 40, .name = "plain"};
 
 /* Transfer the objects of a failed owner to node 1 instead of removing them. */
 void inherit(kddm *k, const kddm_object *obj, uint32_t node)
 {
 	if (obj->owner == node)
-		kddm_apply_put(k, 41, obj->key, obj->key_len, obj->value, obj->value_len, 1);
+		kddm_put_during_node_death(k, 41, obj->key, obj->key_len, obj->value, obj->value_len, 1);
 }
-const kddm_type inherited = {.id = 41, .name = "inherited", .on_death = inherit, .on_death_any = true};
+const kddm_set_descriptor inherited = {
+	.id = 41, .name = "inherited", .on_death = inherit, .on_death_any = true};
 
 struct Outcome {
 	uint64_t seq, index;
@@ -72,10 +73,10 @@ struct Replica {
 
 	Replica()
 	{
-		static const kddm_env env = {now_ms, who_leads, quorum, forward, keep, ask, tell};
+		static const kddm_io_callbacks env = {now_ms, who_leads, quorum, forward, keep, ask, tell};
 
 		k = kddm_new(&env, this);
-		f = kddm_fsm_of(k);
+		f = kddm_get_state_machine(k);
 		kddm_set_register(k, &plain, &set);
 		kddm_set_register(k, &inherited, &heirs);
 		kddm_start(k);
@@ -90,7 +91,7 @@ struct Replica {
 		int r;
 
 		memcpy(copy, entry.data(), entry.size());
-		r = kddm_apply(k, ++index, copy, entry.size());
+		r = kddm_apply_log_entry(k, ++index, copy, entry.size());
 		free(copy);
 		return r;
 	}
@@ -305,16 +306,16 @@ TEST_F(KddmFsm, NodeFailureRemovesItsObjectsAndFencesItsRequests)
 	EXPECT_NE(r.find("shared"), nullptr);
 	EXPECT_NE(r.find("mine"), nullptr);
 	EXPECT_EQ(kddm_find(r.heirs, "h", 1)->owner, 1u);
-	EXPECT_EQ(nodes_get(r.f->nodes, 2)->state, NODE_DEAD);
+	EXPECT_EQ(nodes_find_by_number(r.f->nodes, 2)->state, NODE_DEAD);
 	r.apply(Entry(2, 2).op(KDDM_OP_PUT, "late", "").done());
 	EXPECT_EQ(r.find("late"), nullptr);
 	/* A dead node cannot become an owner, and a dead incarnation never comes up again. */
 	r.apply(Entry(1, 2).op(KDDM_OP_GRAB, "x", "", KDDM_ANY, 2).done());
 	EXPECT_EQ(errors_of(1, 2), std::vector<int>{EHOSTDOWN});
 	r.apply(Entry().node(KDDM_OP_NODE_UP, 2).done());
-	EXPECT_EQ(nodes_get(r.f->nodes, 2)->state, NODE_DEAD);
+	EXPECT_EQ(nodes_find_by_number(r.f->nodes, 2)->state, NODE_DEAD);
 	r.apply(Entry().node(KDDM_OP_NODE_UP, 2, "", 201).done());
-	EXPECT_EQ(nodes_get(r.f->nodes, 2)->state, NODE_UP);
+	EXPECT_EQ(nodes_find_by_number(r.f->nodes, 2)->state, NODE_UP);
 }
 
 TEST_F(KddmFsm, NewIncarnationDropsOldObjects)
@@ -328,7 +329,7 @@ TEST_F(KddmFsm, NewIncarnationDropsOldObjects)
 
 TEST_F(KddmFsm, NodeFlagsArePerIncarnation)
 {
-	auto flags = [&] { return nodes_get(r.f->nodes, 2)->flags; };
+	auto flags = [&] { return nodes_find_by_number(r.f->nodes, 2)->flags; };
 
 	r.apply(Entry().node(KDDM_OP_NODE_UP, 2, "", 0, NODE_SERVES).done());
 	EXPECT_EQ(flags(), NODE_SERVES);
@@ -346,7 +347,7 @@ TEST_F(KddmFsm, NodeFlagsArePerIncarnation)
 	r.apply(Entry().node(KDDM_OP_NODE_UP, 2, "", 251, NODE_WITNESS).done());
 	EXPECT_EQ(flags(), 0);
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 9, "w", 0, NODE_WITNESS | NODE_SERVES).done());
-	EXPECT_EQ(nodes_by_name(r.f->nodes, "w")->flags, NODE_WITNESS);
+	EXPECT_EQ(nodes_find_by_name(r.f->nodes, "w")->flags, NODE_WITNESS);
 }
 
 TEST_F(KddmFsm, NamesAreUniqueAndNumbersAreStable)
@@ -357,12 +358,12 @@ TEST_F(KddmFsm, NamesAreUniqueAndNumbersAreStable)
 	EXPECT_EQ(kddm_count_objects(nodes), 3u); /* rejected because n2 is up */
 	r.apply(Entry().node(KDDM_OP_NODE_LEAVE, 2).done());
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 9, "n2").done());
-	EXPECT_EQ(nodes_by_name(nodes, "n2")->number, 2u);
-	EXPECT_EQ(nodes_by_name(nodes, "n2")->raft_id, 1009u);
+	EXPECT_EQ(nodes_find_by_name(nodes, "n2")->number, 2u);
+	EXPECT_EQ(nodes_find_by_name(nodes, "n2")->raft_id, 1009u);
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 9, "n9").done());
-	EXPECT_EQ(nodes_by_name(nodes, "n9"), nullptr); /* n2 already has this Raft ID */
+	EXPECT_EQ(nodes_find_by_name(nodes, "n9"), nullptr); /* n2 already has this Raft ID */
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 11, "n9").done());
-	EXPECT_EQ(nodes_by_name(nodes, "n9")->number, 4u);
+	EXPECT_EQ(nodes_find_by_name(nodes, "n9")->number, 4u);
 	r.apply(Entry().node(KDDM_OP_NODE_JOIN, 10, "../evil name").done());
 	EXPECT_EQ(kddm_count_objects(nodes), 4u);
 }
@@ -398,8 +399,8 @@ struct Log {
 
 TEST_F(KddmFsm, CallbacksSeeEachChangeOnceAndNoRolledBackChange)
 {
-	static const kddm_linker linker = {Log::insert, Log::update, Log::remove, Log::reset,
-					   Log::entry_done};
+	static const kddm_observer_ops linker = {Log::insert, Log::update, Log::remove, Log::reset,
+						 Log::entry_done};
 	Log log;
 
 	kddm_add_observer(r.set, &linker, &log);
@@ -487,7 +488,7 @@ TEST_F(KddmFsm, OutcomeComesFromTheLogAndFromSnapshots)
 {
 	struct Done {
 		int calls = 0, status = 99, op = 99;
-		static void cb(void *arg, const kddm_result *res)
+		static void cb(void *arg, const kddm_batch_result *res)
 		{
 			auto *d = static_cast<Done *>(arg);
 
@@ -500,15 +501,15 @@ TEST_F(KddmFsm, OutcomeComesFromTheLogAndFromSnapshots)
 	kddm_buf snap = {};
 	Replica other;
 
-	kddm_set_identity(r.k, 1, 100);
+	kddm_set_local_node_identity(r.k, 1, 100);
 	r.leader = 2;
 	b = kddm_batch_new(r.k, false);
 	kddm_put(b, r.set, "a", 1, "1", 1, KDDM_ABSENT);
-	kddm_submit(b, Done::cb, &first);
+	kddm_batch_submit(b, Done::cb, &first);
 	b = kddm_batch_new(r.k, false);
 	kddm_put(b, r.set, "a", 1, "2", 1, KDDM_ABSENT);
-	kddm_submit(b, Done::cb, &second);
-	kddm_flush(r.k);
+	kddm_batch_submit(b, Done::cb, &second);
+	kddm_send_queued_requests(r.k);
 	ASSERT_EQ(r.proposed.size(), 1u); /* both requests share one message */
 	kddm_run_done_callbacks(r.k);
 	EXPECT_EQ(first.calls, 0);
@@ -520,7 +521,7 @@ TEST_F(KddmFsm, OutcomeComesFromTheLogAndFromSnapshots)
 	other.index = r.index;
 	ASSERT_EQ(other.apply(r.proposed[0]), 0);
 	kddm_fsm_snapshot(other.f, &snap);
-	ASSERT_EQ(kddm_restore(r.k, snap.data, snap.len), 0);
+	ASSERT_EQ(kddm_restore_snapshot(r.k, snap.data, snap.len), 0);
 	kddm_run_done_callbacks(r.k);
 	EXPECT_EQ(first.calls, 1);
 	EXPECT_EQ(first.status, 0);
@@ -534,18 +535,18 @@ TEST_F(KddmFsm, TimeLimits)
 {
 	struct Done {
 		int status = 99;
-		static void cb(void *arg, const kddm_result *res)
+		static void cb(void *arg, const kddm_batch_result *res)
 		{
 			static_cast<Done *>(arg)->status = res->status;
 		}
 	} unsent, sent;
 	kddm_batch *b;
 
-	kddm_set_identity(r.k, 1, 100);
+	kddm_set_local_node_identity(r.k, 1, 100);
 	b = kddm_batch_new(r.k, false);
 	kddm_put(b, r.set, "a", 1, "1", 1, KDDM_ANY);
-	kddm_submit(b, Done::cb, &unsent);
-	kddm_flush(r.k);
+	kddm_batch_submit(b, Done::cb, &unsent);
+	kddm_send_queued_requests(r.k);
 	r.now += KDDM_UNSENT_MS;
 	kddm_tick(r.k);
 	kddm_run_done_callbacks(r.k);
@@ -554,9 +555,9 @@ TEST_F(KddmFsm, TimeLimits)
 	r.leader = 2;
 	b = kddm_batch_new(r.k, false);
 	kddm_put(b, r.set, "a", 1, "1", 1, KDDM_ANY);
-	kddm_submit(b, Done::cb, &sent);
+	kddm_batch_submit(b, Done::cb, &sent);
 	for (int i = 0; i < 1000 && sent.status == 99; i++) {
-		kddm_flush(r.k);
+		kddm_send_queued_requests(r.k);
 		r.now += 20;
 		kddm_tick(r.k);
 		kddm_run_done_callbacks(r.k);

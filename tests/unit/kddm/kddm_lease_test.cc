@@ -42,7 +42,7 @@ struct Supervisor {
 	}
 	bool round(uint64_t now)
 	{
-		return lease_grantor_start_round(k.get(), voters, 3, LEASE, now);
+		return lease_grantor_start_quorum_round(k.get(), voters, 3, LEASE, now);
 	}
 };
 
@@ -52,24 +52,24 @@ TEST(Lease, GrantNeedsAMajorityOfOurTermInALaterRound)
 	Supervisor supervisor(0);
 	node_info n = up(2);
 	lease_grant g;
-	lease_renew r;
+	lease_renew_request r;
 
 	lease_holder_init(&h, 7);
-	r = lease_holder_renew(&h, 10 * MS);
-	ASSERT_TRUE(lease_grantor_renew(supervisor.k.get(), &n, &r, 12 * MS));
+	r = lease_holder_build_renew_request(&h, 10 * MS);
+	ASSERT_TRUE(lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 12 * MS));
 	EXPECT_FALSE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	ASSERT_TRUE(supervisor.round(13 * MS));
-	EXPECT_FALSE(lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5));
+	EXPECT_FALSE(lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5));
 	EXPECT_FALSE(
-		lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round, 6)); /* wrong term */
-	EXPECT_FALSE(lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round - 1, 5));
-	EXPECT_FALSE(lease_grantor_handle_ack(supervisor.k.get(), 9, supervisor.k->round,
-					      5)); /* node 9 is not a voter */
+		lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 6)); /* wrong term */
+	EXPECT_FALSE(lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round - 1, 5));
+	EXPECT_FALSE(lease_grantor_on_voter_ack(supervisor.k.get(), 9, supervisor.k->round,
+						5)); /* node 9 is not a voter */
 	/* A renewal that arrives during a confirmation round waits for the next round. */
-	r = lease_holder_renew(&h, 14 * MS);
+	r = lease_holder_build_renew_request(&h, 14 * MS);
 	node_info other = up(3);
-	lease_grantor_renew(supervisor.k.get(), &other, &r, 15 * MS);
-	ASSERT_TRUE(lease_grantor_handle_ack(supervisor.k.get(), 3, supervisor.k->round, 5));
+	lease_grantor_on_renew_request(supervisor.k.get(), &other, &r, 15 * MS);
+	ASSERT_TRUE(lease_grantor_on_voter_ack(supervisor.k.get(), 3, supervisor.k->round, 5));
 	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_FALSE(lease_grantor_grant(supervisor.k.get(), &other, LEASE, &g));
 	EXPECT_EQ(g.sent_ns, 10 * MS);
@@ -79,16 +79,16 @@ TEST(Lease, ExtendedLeaseEndsWhenHolderReplacesIt)
 {
 	Supervisor supervisor(0);
 	node_info n = up(2);
-	lease_renew r = {7, 5 * MS, 0, 0, 10000, 0};
+	lease_renew_request r = {7, 5 * MS, 0, 0, 10000, 0};
 	lease_grant g;
 
-	EXPECT_EQ(lease_grantor_away(supervisor.k.get(), &n), -1); /* no renewal received yet */
+	EXPECT_EQ(lease_grantor_node_is_restarting(supervisor.k.get(), &n), -1); /* no renewal received yet */
 	n.lease_ms = 10000;
-	lease_grantor_renew(supervisor.k.get(), &n, &r, 6 * MS);
-	EXPECT_EQ(lease_grantor_away(supervisor.k.get(), &n), 1);
+	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 6 * MS);
+	EXPECT_EQ(lease_grantor_node_is_restarting(supervisor.k.get(), &n), 1);
 	supervisor.round(7 * MS);
-	lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
 	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	ASSERT_EQ(g.lease_ms, 10000u);
 	/*
@@ -96,20 +96,20 @@ TEST(Lease, ExtendedLeaseEndsWhenHolderReplacesIt)
 	 * force.
 	 */
 	r = {7, 100 * MS, 0, 0, 0, 0};
-	lease_grantor_renew(supervisor.k.get(), &n, &r, 101 * MS);
-	EXPECT_EQ(lease_grantor_away(supervisor.k.get(), &n), 0);
-	EXPECT_EQ(lease_grantor_wanted_ms(supervisor.k.get(), &n, LEASE, 102 * MS), 10000u);
-	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 9000 * MS));
+	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 101 * MS);
+	EXPECT_EQ(lease_grantor_node_is_restarting(supervisor.k.get(), &n), 0);
+	EXPECT_EQ(lease_grantor_desired_lease_ms(supervisor.k.get(), &n, LEASE, 102 * MS), 10000u);
+	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 9000 * MS));
 	/* A delayed LEASE_SETTLED renewal from before the stop has no effect. */
 	r = {7, 4 * MS, 0, 0, 0, LEASE_SETTLED};
-	lease_grantor_renew(supervisor.k.get(), &n, &r, 103 * MS);
-	EXPECT_EQ(lease_grantor_wanted_ms(supervisor.k.get(), &n, LEASE, 104 * MS), 10000u);
+	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 103 * MS);
+	EXPECT_EQ(lease_grantor_desired_lease_ms(supervisor.k.get(), &n, LEASE, 104 * MS), 10000u);
 	r = {7, 200 * MS, 0, 0, 0, LEASE_SETTLED};
-	lease_grantor_renew(supervisor.k.get(), &n, &r, 201 * MS);
-	EXPECT_EQ(lease_grantor_wanted_ms(supervisor.k.get(), &n, LEASE, 202 * MS), 0u);
+	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 201 * MS);
+	EXPECT_EQ(lease_grantor_desired_lease_ms(supervisor.k.get(), &n, LEASE, 202 * MS), 0u);
 	n.lease_ms = 0;
-	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 600 * MS));
-	EXPECT_TRUE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 700 * MS));
+	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 600 * MS));
+	EXPECT_TRUE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 700 * MS));
 }
 
 /*
@@ -120,22 +120,22 @@ TEST(Lease, ReorderedRenewalsAreIgnored)
 {
 	Supervisor supervisor(0);
 	node_info n = up(2);
-	lease_renew r = {7, 50 * MS, 0, 0, 10000, 0};
+	lease_renew_request r = {7, 50 * MS, 0, 0, 10000, 0};
 	lease_grant g;
 
 	n.lease_ms = 10000;
-	ASSERT_TRUE(lease_grantor_renew(supervisor.k.get(), &n, &r, 51 * MS));
+	ASSERT_TRUE(lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 51 * MS));
 	supervisor.round(52 * MS);
-	lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
 	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	ASSERT_EQ(g.lease_ms, 10000u);
 	r = {7, 10 * MS, 0, 0, 0, LEASE_SETTLED};
-	lease_grantor_renew(supervisor.k.get(), &n, &r, 53 * MS);
+	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 53 * MS);
 	r = {7, 20 * MS, 0, 0, 0, LEASE_SETTLED};
-	lease_grantor_renew(supervisor.k.get(), &n, &r, 54 * MS);
-	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 5000 * MS));
-	EXPECT_EQ(lease_grantor_wanted_ms(supervisor.k.get(), &n, LEASE, 60 * MS), 10000u);
+	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 54 * MS);
+	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 5000 * MS));
+	EXPECT_EQ(lease_grantor_desired_lease_ms(supervisor.k.get(), &n, LEASE, 60 * MS), 10000u);
 }
 
 /* The node sends a renewal after the leader has proposed its failure, but before that entry is applied. */
@@ -143,21 +143,21 @@ TEST(Lease, NoGrantAfterFailureIsDecided)
 {
 	Supervisor supervisor(0);
 	node_info n = up(2);
-	lease_renew r = {7, 1 * MS, 0, 0, 0, 0};
+	lease_renew_request r = {7, 1 * MS, 0, 0, 0, 0};
 	lease_grant g;
 
-	ASSERT_TRUE(
-		lease_grantor_renew(supervisor.k.get(), &n, &r, 2 * MS)); /* awaits a confirmation round */
-	ASSERT_TRUE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, (LEASE + 100) * MS));
+	ASSERT_TRUE(lease_grantor_on_renew_request(supervisor.k.get(), &n, &r,
+						   2 * MS)); /* awaits a confirmation round */
+	ASSERT_TRUE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, (LEASE + 100) * MS));
 	lease_grantor_stop_granting(supervisor.k.get(), &n);
 	supervisor.round((LEASE + 101) * MS);
-	lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
 	EXPECT_FALSE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	r = {7, (LEASE + 102) * MS, 0, 0, 0, 0};
-	EXPECT_FALSE(lease_grantor_renew(supervisor.k.get(), &n, &r, (LEASE + 103) * MS));
+	EXPECT_FALSE(lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, (LEASE + 103) * MS));
 	n.incarnation = r.incarnation = 8;
-	EXPECT_TRUE(lease_grantor_renew(supervisor.k.get(), &n, &r, (LEASE + 104) * MS));
+	EXPECT_TRUE(lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, (LEASE + 104) * MS));
 }
 
 TEST(Lease, HolderCountsFromSending)
@@ -166,13 +166,13 @@ TEST(Lease, HolderCountsFromSending)
 	lease_grant g = {};
 
 	lease_holder_init(&h, 7);
-	lease_holder_renew(&h, 100 * MS);
+	lease_holder_build_renew_request(&h, 100 * MS);
 	g.incarnation = 7;
 	g.sent_ns = 100 * MS;
 	g.lease_ms = LEASE;
 	EXPECT_TRUE(lease_holder_handle_grant(&h, &g));
-	EXPECT_TRUE(lease_holder_is_valid(&h, (100 + LEASE - 1) * MS));
-	EXPECT_FALSE(lease_holder_is_valid(&h, (100 + LEASE) * MS));
+	EXPECT_TRUE(lease_holder_has_valid_lease(&h, (100 + LEASE - 1) * MS));
+	EXPECT_FALSE(lease_holder_has_valid_lease(&h, (100 + LEASE) * MS));
 	g.sent_ns = 50 * MS; /* an older grant never shortens the lease */
 	EXPECT_FALSE(lease_holder_handle_grant(&h, &g));
 	g.incarnation = 8; /* grant for another incarnation */
@@ -194,14 +194,14 @@ TEST(Lease, ShortLeaseIsRenewedAfterLeaseTimeIsRaised)
 
 	lease_holder_init(&h, 7);
 	EXPECT_TRUE(lease_holder_renewal_is_due(&h, 100 * MS, LEASE));
-	lease_holder_renew(&h, 100 * MS);
+	lease_holder_build_renew_request(&h, 100 * MS);
 	g.incarnation = 7;
 	g.sent_ns = 100 * MS;
 	g.lease_ms = LEASE;
 	ASSERT_TRUE(lease_holder_handle_grant(&h, &g));
 	EXPECT_FALSE(lease_holder_renewal_is_due(&h, (100 + LEASE / 10) * MS, 100 * LEASE));
 	EXPECT_TRUE(lease_holder_renewal_is_due(&h, (100 + LEASE / 4) * MS, 100 * LEASE));
-	lease_holder_renew(&h, 200 * MS);
+	lease_holder_build_renew_request(&h, 200 * MS);
 	g.sent_ns = 200 * MS;
 	g.lease_ms = 100 * LEASE;
 	ASSERT_TRUE(lease_holder_handle_grant(&h, &g));
@@ -218,9 +218,9 @@ TEST(Lease, OutlastsAHolderWhoseClockIsSlowedAsMuchAsLinuxAllows)
 		Supervisor supervisor(1000 * MS);
 		const node_info n = up(2);
 
-		ASSERT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, lease_ms, 1000 * MS));
-		EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, lease_ms,
-							   (1000 + lease_ms / slowest) * MS));
+		ASSERT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, lease_ms, 1000 * MS));
+		EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, lease_ms,
+							    (1000 + lease_ms / slowest) * MS));
 	}
 }
 
@@ -229,10 +229,10 @@ TEST(Lease, NewLeaderWaitsAWholeLease)
 	Supervisor supervisor(1000 * MS);
 	node_info n = up(2);
 
-	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 1001 * MS));
-	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, (1001 + LEASE) * MS));
-	EXPECT_TRUE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE,
-						  (1001 + LEASE + LEASE / 8 + 20) * MS));
+	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 1001 * MS));
+	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, (1001 + LEASE) * MS));
+	EXPECT_TRUE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE,
+						   (1001 + LEASE + LEASE / 8 + 20) * MS));
 }
 
 TEST(Lease, PreviousLeadersLeaseCountsFromItsLastRound)
@@ -241,16 +241,16 @@ TEST(Lease, PreviousLeadersLeaseCountsFromItsLastRound)
 	auto overdue_after = [](uint64_t since_ms, uint32_t own_lease_ms, bool heard) {
 		Supervisor supervisor(5000 * MS);
 		node_info n = up(2);
-		lease_renew r = {};
+		lease_renew_request r = {};
 		uint64_t ms = 0;
 
 		n.lease_ms = own_lease_ms;
 		r.incarnation = n.incarnation;
 		r.sent_ns = 1;
 		if (heard)
-			lease_grantor_renew(supervisor.k.get(), &n, &r, 5000 * MS);
-		lease_grantor_backdate(supervisor.k.get(), &n, since_ms * MS, LEASE, 5000 * MS);
-		while (!lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, (5000 + ms) * MS))
+			lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 5000 * MS);
+		lease_grantor_backdate_lease_start(supervisor.k.get(), &n, since_ms * MS, LEASE, 5000 * MS);
+		while (!lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, (5000 + ms) * MS))
 			ms++;
 		return ms;
 	};
@@ -268,9 +268,9 @@ TEST(Lease, NodeThatComesUpLateIsNotOverdueAtOnce)
 	Supervisor supervisor(0);
 	node_info n = up(2);
 
-	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 100000 * MS));
+	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 100000 * MS));
 	n.incarnation = 8;
-	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 200000 * MS));
+	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 200000 * MS));
 }
 
 TEST(Lease, JoiningNodeIsNeverOverdue)
@@ -279,24 +279,24 @@ TEST(Lease, JoiningNodeIsNeverOverdue)
 	node_info n = up(2);
 
 	n.state = NODE_JOINING;
-	EXPECT_EQ(lease_grantor_wanted_ms(supervisor.k.get(), &n, LEASE, 100 * MS), 0u);
-	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 100 * MS));
+	EXPECT_EQ(lease_grantor_desired_lease_ms(supervisor.k.get(), &n, LEASE, 100 * MS), 0u);
+	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 100 * MS));
 	n.state = NODE_UP;
-	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 9000 * MS));
+	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 9000 * MS));
 }
 
 TEST(Lease, RenewalOfDeadNodeStartsNoFurtherRounds)
 {
 	Supervisor supervisor(0);
 	node_info n = up(2);
-	lease_renew r = {7, 1, 0, 0, 0, 0};
+	lease_renew_request r = {7, 1, 0, 0, 0, 0};
 	lease_grant g;
 
-	lease_grantor_renew(supervisor.k.get(), &n, &r, 1 * MS);
+	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 1 * MS);
 	n.state = NODE_DEAD;
 	ASSERT_TRUE(supervisor.round(2 * MS));
-	lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	ASSERT_TRUE(lease_grantor_handle_ack(supervisor.k.get(), 3, supervisor.k->round, 5));
+	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
+	ASSERT_TRUE(lease_grantor_on_voter_ack(supervisor.k.get(), 3, supervisor.k->round, 5));
 	EXPECT_FALSE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_FALSE(supervisor.round(3 * MS));
 }
@@ -307,50 +307,50 @@ TEST(Lease, PausedLeaderDeclaresNoNodeOverdue)
 	node_info n = up(2);
 
 	for (uint64_t t = 0; t <= 1000; t += 50) {
-		lease_renew r = {7, t * MS + 1, 0, 0, 0, 0};
+		lease_renew_request r = {7, t * MS + 1, 0, 0, 0, 0};
 
 		lease_grantor_tick(supervisor.k.get(), t * MS);
-		lease_grantor_renew(supervisor.k.get(), &n, &r, t * MS);
+		lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, t * MS);
 	}
 	lease_grantor_tick(supervisor.k.get(), 9000 * MS);
-	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 9000 * MS));
+	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 9000 * MS));
 }
 
 TEST(Lease, LongLeaseIsCommittedBeforeItIsGiven)
 {
 	Supervisor supervisor(0);
 	node_info n = up(2);
-	lease_renew r = {7, 5 * MS, 0, 0, 10000, 0};
+	lease_renew_request r = {7, 5 * MS, 0, 0, 10000, 0};
 	lease_grant g;
 
-	lease_grantor_renew(supervisor.k.get(), &n, &r, 6 * MS);
-	EXPECT_EQ(lease_grantor_wanted_ms(supervisor.k.get(), &n, LEASE, 6 * MS), 10000u);
+	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 6 * MS);
+	EXPECT_EQ(lease_grantor_desired_lease_ms(supervisor.k.get(), &n, LEASE, 6 * MS), 10000u);
 	supervisor.round(7 * MS);
-	lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
 	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_EQ(g.lease_ms, LEASE); /* the extension is not committed yet */
 	n.lease_ms = 10000;
 	r.sent_ns = 8 * MS;
-	lease_grantor_renew(supervisor.k.get(), &n, &r, 9 * MS);
+	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 9 * MS);
 	supervisor.round(200 * MS);
-	lease_grantor_handle_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_handle_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
 	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_EQ(g.lease_ms, 10000u);
-	EXPECT_FALSE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 10000 * MS));
-	EXPECT_TRUE(lease_grantor_node_is_overdue(supervisor.k.get(), &n, LEASE, 11400 * MS));
+	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 10000 * MS));
+	EXPECT_TRUE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 11400 * MS));
 	/* The next leader finds the extended lease in the log and counts it from its own election. */
 	Supervisor next(5000 * MS);
-	EXPECT_FALSE(lease_grantor_node_is_overdue(next.k.get(), &n, LEASE, 5000 * MS));
-	EXPECT_FALSE(lease_grantor_node_is_overdue(next.k.get(), &n, LEASE, 15000 * MS));
-	EXPECT_TRUE(lease_grantor_node_is_overdue(next.k.get(), &n, LEASE, 16400 * MS));
+	EXPECT_FALSE(lease_grantor_is_lease_expired(next.k.get(), &n, LEASE, 5000 * MS));
+	EXPECT_FALSE(lease_grantor_is_lease_expired(next.k.get(), &n, LEASE, 15000 * MS));
+	EXPECT_TRUE(lease_grantor_is_lease_expired(next.k.get(), &n, LEASE, 16400 * MS));
 	/* The node is back. It returns to normal leases only after the extended one must have expired. */
 	r.want_ms = 0;
 	r.sent_ns = 6000 * MS;
-	lease_grantor_renew(next.k.get(), &n, &r, 6000 * MS);
-	EXPECT_EQ(lease_grantor_wanted_ms(next.k.get(), &n, LEASE, 6001 * MS), 10000u);
-	EXPECT_EQ(lease_grantor_wanted_ms(next.k.get(), &n, LEASE, 15001 * MS), 0u);
+	lease_grantor_on_renew_request(next.k.get(), &n, &r, 6000 * MS);
+	EXPECT_EQ(lease_grantor_desired_lease_ms(next.k.get(), &n, LEASE, 6001 * MS), 10000u);
+	EXPECT_EQ(lease_grantor_desired_lease_ms(next.k.get(), &n, LEASE, 15001 * MS), 0u);
 }
 
 /*
@@ -365,7 +365,7 @@ int violations(unsigned seed, bool from_receipt)
 		uint64_t at;
 		int kind; // 0 renewal, 1 grant
 		unsigned leader;
-		lease_renew renew;
+		lease_renew_request renew;
 		lease_grant grant;
 		bool operator<(const Message &o) const
 		{
@@ -396,7 +396,8 @@ int violations(unsigned seed, bool from_receipt)
 		if (t % (50 * MS) == 0)
 			lease_grantor_tick(supervisor[leader].get(), t);
 		if (t >= stopped_until && lease_holder_renewal_is_due(&h, t, LEASE) && rng() % 4) {
-			Message m = {t + rng() % 300 * MS, 0, leader, lease_holder_renew(&h, t), {}};
+			Message m = {
+				t + rng() % 300 * MS, 0, leader, lease_holder_build_renew_request(&h, t), {}};
 
 			net.push(m);
 		}
@@ -405,7 +406,7 @@ int violations(unsigned seed, bool from_receipt)
 
 			net.pop();
 			if (m.kind == 0) {
-				lease_grantor_renew(supervisor[m.leader].get(), &n, &m.renew, t);
+				lease_grantor_on_renew_request(supervisor[m.leader].get(), &n, &m.renew, t);
 				continue;
 			}
 			if (t < stopped_until) {
@@ -420,15 +421,15 @@ int violations(unsigned seed, bool from_receipt)
 		}
 		/* Only the current leader can complete a confirmation round. */
 		lease_grantor *k = supervisor[leader].get();
-		if (lease_grantor_start_round(k, voters, 1, LEASE, t) &&
-		    lease_grantor_handle_ack(k, 1, k->round, term)) {
+		if (lease_grantor_start_quorum_round(k, voters, 1, LEASE, t) &&
+		    lease_grantor_on_voter_ack(k, 1, k->round, term)) {
 			Message m = {t + rng() % 300 * MS, 1, leader, {}, {}};
 
 			if (lease_grantor_grant(k, &n, LEASE, &m.grant) && rng() % 4)
 				net.push(m);
 		}
-		if (lease_grantor_node_is_overdue(k, &n, LEASE, t)) {
-			bad += lease_holder_is_valid(&h, t);
+		if (lease_grantor_is_lease_expired(k, &n, LEASE, t)) {
+			bad += lease_holder_has_valid_lease(&h, t);
 			n.incarnation++; /* declared dead; the holder starts a new incarnation */
 			lease_holder_init(&h, n.incarnation);
 		}
@@ -536,7 +537,7 @@ TEST_F(Voters, CountStaysOdd)
 TEST_F(Voters, NoVoteNodeIsNeitherCountedNorPromoted)
 {
 	for (uint32_t n = 1; n <= 5; n++)
-		node(n, NODE_UP, 0, n > 2 ? member_raft_id(n, true) : n);
+		node(n, NODE_UP, 0, n > 2 ? member_make_raft_id(n, true) : n);
 	settle();
 	EXPECT_EQ(count(MEMBER_VOTER), 1u);
 	EXPECT_EQ(count(MEMBER_STANDBY), 4u);
@@ -553,8 +554,8 @@ TEST_F(Voters, NoVoteNodeThatVotesIsDemoted)
 {
 	node(1, NODE_UP);
 	node(2, NODE_UP);
-	node(3, NODE_UP, 0, member_raft_id(3, true));
-	conf = {{1, MEMBER_VOTER}, {2, MEMBER_VOTER}, {member_raft_id(3, true), MEMBER_VOTER}};
+	node(3, NODE_UP, 0, member_make_raft_id(3, true));
+	conf = {{1, MEMBER_VOTER}, {2, MEMBER_VOTER}, {member_make_raft_id(3, true), MEMBER_VOTER}};
 	settle();
 	EXPECT_EQ(count(MEMBER_VOTER), 1u);
 	EXPECT_EQ(role(1), MEMBER_VOTER);

@@ -32,7 +32,7 @@ static struct {
 	char state[200];
 } node;
 
-static const struct kddm_type test_type = {.id = 40, .name = "test"};
+static const struct kddm_set_descriptor test_type = {.id = 40, .name = "test"};
 
 static void say(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 static void say(const char *fmt, ...)
@@ -84,11 +84,11 @@ static void on_restart(void *arg)
 	member_stop(node.member, false, 0, on_stopped, NULL);
 }
 
-static const struct member_events events = {.lease = on_lease,
-					    .ready = on_ready,
-					    .fenced = on_fenced,
-					    .status = on_status,
-					    .restart = on_restart};
+static const struct member_callbacks events = {.lease = on_lease,
+					       .ready = on_ready,
+					       .fenced = on_fenced,
+					       .status = on_status,
+					       .restart = on_restart};
 
 static void on_done(void *arg, const struct member_error *error)
 {
@@ -99,7 +99,7 @@ static void on_done(void *arg, const struct member_error *error)
 		say("ok");
 }
 
-static void on_result(void *arg, const struct kddm_result *r)
+static void on_result(void *arg, const struct kddm_batch_result *r)
 {
 	size_t bad = 0;
 
@@ -126,11 +126,11 @@ static void write_one(const char *op, const char *key, const char *value)
 	if (!strcmp(op, "put"))
 		kddm_put(b, node.set, key, strlen(key), value, strlen(value), KDDM_ANY);
 	else if (!strcmp(op, "claim"))
-		kddm_grab_object(b, node.set, key, strlen(key), value, strlen(value), KDDM_ABSENT,
-				 member_own_number(node.member));
+		kddm_put_and_take_ownership(b, node.set, key, strlen(key), value, strlen(value), KDDM_ABSENT,
+					    member_own_node_number(node.member));
 	else
 		kddm_remove(b, node.set, key, strlen(key), KDDM_ANY);
-	kddm_submit(b, on_result, NULL);
+	kddm_batch_submit(b, on_result, NULL);
 }
 
 /* Claim the `n` keys KEY-0, KEY-1, ... in one batch. */
@@ -141,14 +141,14 @@ static void write_many(const char *key, unsigned int n)
 
 	for (unsigned int i = 0; i < n; i++) {
 		snprintf(name, sizeof(name), "%s-%u", key, i);
-		if (kddm_grab_object(b, node.set, name, strlen(name), name, strlen(name), KDDM_ANY,
-				     member_own_number(node.member)) < 0) {
+		if (kddm_put_and_take_ownership(b, node.set, name, strlen(name), name, strlen(name), KDDM_ANY,
+						member_own_node_number(node.member)) < 0) {
 			say("error batch");
 			kddm_batch_free(b);
 			return;
 		}
 	}
-	kddm_submit(b, on_result, NULL);
+	kddm_batch_submit(b, on_result, NULL);
 }
 
 static struct {
@@ -159,7 +159,7 @@ static struct {
 
 static void next_serial(void);
 
-static void on_serial(void *arg, const struct kddm_result *r)
+static void on_serial(void *arg, const struct kddm_batch_result *r)
 {
 	if (r->status) {
 		say("error status %d", r->status);
@@ -188,7 +188,7 @@ static void next_serial(void)
 	}
 	b = kddm_batch_new(node.kddm, false);
 	kddm_put(b, node.set, serial.key, strlen(serial.key), "x", 1, KDDM_ANY);
-	kddm_submit(b, on_serial, NULL);
+	kddm_batch_submit(b, on_serial, NULL);
 }
 
 static void get(const char *key)
@@ -202,28 +202,28 @@ static void get(const char *key)
 		say("error absent");
 }
 
-static void print_node(void *arg, const struct member_node *n)
+static void print_node(void *arg, const struct member_node_status *n)
 {
 	char *text = arg;
 
 	snprintf(text + strlen(text), 4000 - strlen(text), " %s:%u:%s:%s%s", n->info->name, n->info->number,
-		 nodes_state_name(n->info->state), n->role, n->leader ? ":leader" : "");
+		 node_state_to_string(n->info->state), n->role, n->leader ? ":leader" : "");
 }
 
 static void print_status(void)
 {
-	struct member_cluster c;
+	struct member_cluster_status c;
 
 	member_describe_cluster(node.member, &c);
 	say("ok %s self %u leader %u term %llu applied %llu up %u voters %u lease %llu",
-	    member_status_name(member_status(node.member)), member_own_number(node.member), c.leader,
+	    member_status_name(member_get_status(node.member)), member_own_node_number(node.member), c.leader,
 	    (unsigned long long)c.term, (unsigned long long)c.applied_index, c.up, c.voters,
 	    (unsigned long long)c.lease_left_ms);
 }
 
 static void cluster_command(char **w, int n)
 {
-	struct member_machine machine = {
+	struct member_local_node_config machine = {
 		.name = n > 1 ? w[1] : NULL, .address = n > 2 ? w[2] : NULL, .transport = "tcp"};
 	char secret[512] = "";
 	FILE *f;
@@ -238,14 +238,14 @@ static void cluster_command(char **w, int n)
 			secret[0] = 0;
 		fclose(f);
 	}
-	member_join(node.member, &machine, n > 3 ? w[3] : "", secret, on_done, NULL);
+	member_join_cluster(node.member, &machine, n > 3 ? w[3] : "", secret, on_done, NULL);
 }
 
 static void print_token(unsigned int ttl)
 {
 	char token[300];
 
-	if (member_create_token(node.member, ttl, token, sizeof(token)) < 0)
+	if (member_create_join_token(node.member, ttl, token, sizeof(token)) < 0)
 		say("error no token");
 	else
 		say("ok %s", token);
@@ -276,20 +276,22 @@ static void command(char *line)
 	else if (!strcmp(w[0], "count"))
 		say("ok %zu", kddm_count_objects(node.set));
 	else if (!strcmp(w[0], "digest"))
-		say("ok %016llx", (unsigned long long)kddm_fsm_digest(kddm_fsm_of(node.kddm)));
+		say("ok %016llx", (unsigned long long)kddm_fsm_digest(kddm_get_state_machine(node.kddm)));
 	else if (!strcmp(w[0], "status"))
 		print_status();
 	else if (!strcmp(w[0], "nodes")) {
 		member_for_each_node(node.member, print_node, text);
 		say("ok%s", text);
 	} else if (!strcmp(w[0], "wait"))
-		kddm_wait_applied(node.kddm, strtoull(w[1], NULL, 10), NULL, 0, 5000, on_waited, NULL);
+		kddm_wait_applied_on_nodes(node.kddm, strtoull(w[1], NULL, 10), NULL, 0, 5000, on_waited,
+					   NULL);
 	else if (!strcmp(w[0], "set"))
 		member_set_setting(node.member, w[1], w[2], on_done, NULL);
 	else if (!strcmp(w[0], "token"))
 		print_token((unsigned int)atoi(w[1]));
 	else if (!strcmp(w[0], "leave"))
-		member_leave(node.member, n > 1 ? (uint32_t)atoi(w[1]) : 0, n > 2, on_done, NULL);
+		member_remove_node_from_cluster(node.member, n > 1 ? (uint32_t)atoi(w[1]) : 0, n > 2, on_done,
+						NULL);
 	else
 		say("error unknown %s", w[0]);
 }
@@ -342,12 +344,12 @@ int kddm_node_main(int argc, char **argv)
 	uv_loop_init(&node.loop);
 	if (member_new(&params, &node.member) < 0)
 		return 1;
-	node.kddm = member_get_tables(node.member);
+	node.kddm = member_get_replicated_tables(node.member);
 	kddm_set_register(node.kddm, &test_type, &node.set);
 	uv_pipe_init(&node.loop, &node.in, 0);
 	uv_pipe_open(&node.in, 0);
 	uv_read_start((uv_stream_t *)&node.in, on_alloc, on_read);
-	if (member_boot(node.member) < 0)
+	if (member_rejoin_cluster_at_startup(node.member) < 0)
 		return 1;
 	say("event started");
 	uv_run(&node.loop, UV_RUN_DEFAULT);

@@ -43,10 +43,10 @@ class PlayedCore : public testing::Test {
 		info.raft_id = 7;
 		info.incarnation = 3;
 		snprintf(info.name, sizeof(info.name), "n1");
-		kddm_set_identity(k, 1, 3);
-		kddm_submit_node_op(k, KDDM_OP_NODE_JOIN, &info, nullptr, nullptr);
-		kddm_flush(k);
-		kddm_submit_node_op(k, KDDM_OP_NODE_UP, &info, nullptr, nullptr);
+		kddm_set_local_node_identity(k, 1, 3);
+		kddm_submit_membership_op(k, KDDM_OP_NODE_JOIN, &info, nullptr, nullptr);
+		kddm_send_queued_requests(k);
+		kddm_submit_membership_op(k, KDDM_OP_NODE_UP, &info, nullptr, nullptr);
 		turn();
 	}
 	virtual void more_sets()
@@ -61,7 +61,7 @@ class PlayedCore : public testing::Test {
 	void turn()
 	{
 		kddm_tick(k);
-		kddm_flush(k);
+		kddm_send_queued_requests(k);
 		kddm_run_done_callbacks(k);
 	}
 	void pass(uint64_t ms)
@@ -97,8 +97,8 @@ class PlayedCore : public testing::Test {
 	{
 		auto *c = static_cast<PlayedCore *>(arg);
 
-		kddm_apply(c->k, ++c->index, entry, len);
-		kddm_on_proposed(c->k);
+		kddm_apply_log_entry(c->k, ++c->index, entry, len);
+		kddm_on_proposal_done(c->k);
 		return 0;
 	}
 	static int ask(void *, uint32_t, uint64_t, uint64_t)

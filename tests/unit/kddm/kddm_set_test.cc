@@ -12,7 +12,7 @@ extern "C" {
 
 namespace {
 
-const kddm_type any_type = {.id = 40, .name = "any"};
+const kddm_set_descriptor any_type = {.id = 40, .name = "any"};
 
 std::string text(const void *p, size_t n)
 {
@@ -35,7 +35,7 @@ TEST(KddmSet, AgreesWithMapInContentAndOrder)
 			kddm_object_free(kddm_set_insert(set, obj));
 			model[key] = value;
 		} else {
-			kddm_object *old = kddm_set_take(set, key.data(), key.size());
+			kddm_object *old = kddm_set_detach_object(set, key.data(), key.size());
 
 			EXPECT_EQ(old != nullptr, model.erase(key) == 1);
 			kddm_object_free(old);
@@ -66,7 +66,7 @@ void on_insert(void *arg, const kddm_object *obj)
 
 TEST(KddmSet, NewCallbackSeesExistingObjects)
 {
-	static const kddm_linker linker = {on_insert, nullptr, nullptr, nullptr, nullptr};
+	static const kddm_observer_ops linker = {on_insert, nullptr, nullptr, nullptr, nullptr};
 	kddm_set *set = kddm_set_alloc(&any_type);
 	Seen seen;
 

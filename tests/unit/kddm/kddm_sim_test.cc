@@ -25,7 +25,7 @@ extern "C" {
 
 namespace {
 
-const kddm_type plain = {.id = 40, .name = "plain"};
+const kddm_set_descriptor plain = {.id = 40, .name = "plain"};
 constexpr uint32_t NODES = 4;
 
 struct Sim;
@@ -133,11 +133,11 @@ struct Sim {
 			Node *p = n.get();
 			later(dice(60), [p] {
 				if (p->k)
-					kddm_resend(p->k);
+					kddm_resend_pending_requests(p->k);
 			});
 		}
 		if (node(old).k)
-			kddm_on_proposed(node(old).k);
+			kddm_on_proposal_done(node(old).k);
 	}
 	void crash(Node &n);
 	void submit(Node &n);
@@ -203,7 +203,7 @@ int env_forward(void *arg, uint32_t to, const void *entry, size_t len)
 
 			copy_aligned(bytes, [&](void *p) {
 				if (k && s->leader == to)
-					kddm_receive(k, from, p, bytes.size());
+					kddm_on_forwarded_requests(k, from, p, bytes.size());
 			});
 		});
 	}
@@ -226,7 +226,7 @@ int env_propose(void *arg, const void *entry, size_t len)
 		if (s->term == term || s->dice(3) == 0)
 			s->log.push_back(bytes);
 		if (s->term == term && s->node(number).k)
-			kddm_on_proposed(s->node(number).k);
+			kddm_on_proposal_done(s->node(number).k);
 	});
 	return 0;
 }
@@ -238,7 +238,7 @@ int env_ask(void *arg, uint32_t to, uint64_t index, uint64_t id)
 
 	s->later(s->dice(30), [s, to, from = n->number, index, id] {
 		if (s->node(to).k)
-			kddm_on_applied_request(s->node(to).k, from, index, id);
+			kddm_on_applied_index_query(s->node(to).k, from, index, id);
 	});
 	return 0;
 }
@@ -250,12 +250,12 @@ int env_tell(void *arg, uint32_t to, uint64_t id)
 
 	s->later(s->dice(30), [s, to, from = n->number, id] {
 		if (s->node(to).k)
-			kddm_on_applied_report(s->node(to).k, from, id);
+			kddm_on_applied_index_report(s->node(to).k, from, id);
 	});
 	return 0;
 }
 
-const kddm_env env = {env_now, env_leader, env_quorum, env_forward, env_propose, env_ask, env_tell};
+const kddm_io_callbacks env = {env_now, env_leader, env_quorum, env_forward, env_propose, env_ask, env_tell};
 
 std::string key_of(const kddm_object *o)
 {
@@ -289,7 +289,7 @@ void on_reset(void *arg)
 	}
 }
 
-const kddm_linker linker = {on_insert, on_update, on_remove, on_reset, nullptr};
+const kddm_observer_ops linker = {on_insert, on_update, on_remove, on_reset, nullptr};
 
 void Node::create()
 {
@@ -307,7 +307,7 @@ void Node::destroy()
 	k = nullptr;
 }
 
-void on_done(void *arg, const kddm_result *r)
+void on_done(void *arg, const kddm_batch_result *r)
 {
 	auto *p = static_cast<Pending *>(arg);
 
@@ -325,9 +325,9 @@ void Sim::submit(Node &n)
 	Pending &p = requests.back();
 
 	kddm_put(b, n.set, p.key.data(), p.key.size(), "v", 1, KDDM_ABSENT);
-	kddm_submit(b, on_done, &p);
+	kddm_batch_submit(b, on_done, &p);
 	if (dice(3) == 0)
-		kddm_wait_applied(n.k, n.applied, nullptr, 0, 1000, [](void *, int) {}, nullptr);
+		kddm_wait_applied_on_nodes(n.k, n.applied, nullptr, 0, 1000, [](void *, int) {}, nullptr);
 }
 
 /*
@@ -348,8 +348,8 @@ void Sim::crash(Node &n)
 	if (dice(2) && &donor != &n && donor.applied) {
 		kddm_buf snap = {};
 
-		kddm_fsm_snapshot(kddm_fsm_of(donor.k), &snap);
-		EXPECT_EQ(kddm_restore(n.k, snap.data, snap.len), 0);
+		kddm_fsm_snapshot(kddm_get_state_machine(donor.k), &snap);
+		EXPECT_EQ(kddm_restore_snapshot(n.k, snap.data, snap.len), 0);
 		n.applied = donor.applied;
 		kddm_buf_free(&snap);
 	}
@@ -370,20 +370,22 @@ void Sim::step()
 
 		while (n.applied < log.size() && now >= n.due) {
 			copy_aligned(log[n.applied], [&](void *entry) {
-				EXPECT_EQ(kddm_apply(n.k, n.applied + 1, entry, log[n.applied].size()), 0);
+				EXPECT_EQ(kddm_apply_log_entry(n.k, n.applied + 1, entry,
+							       log[n.applied].size()),
+					  0);
 			});
 			n.applied++;
 			n.due = now + (quiet ? 0 : dice(4) == 0 ? dice(50) : 0);
 		}
-		info = nodes_get(kddm_nodes(n.k), n.number);
+		info = nodes_find_by_number(kddm_get_nodes_table(n.k), n.number);
 		if (info && info->state == NODE_UP && info->incarnation == n.incarnation)
-			kddm_set_identity(n.k, n.number, n.incarnation);
+			kddm_set_local_node_identity(n.k, n.number, n.incarnation);
 		if (!quiet && info && dice(15) == 0)
 			submit(n);
 		if (now % 50 == 0)
 			kddm_tick(n.k);
 		kddm_run_done_callbacks(n.k);
-		kddm_flush(n.k);
+		kddm_send_queued_requests(n.k);
 	}
 	if (!quiet && dice(400) == 0)
 		elect();
@@ -432,7 +434,8 @@ int Sim::violations()
 		       kddm_find(nodes[0]->set, p.key.data(), p.key.size()) != nullptr;
 	}
 	for (auto &n : nodes) {
-		bad += kddm_fsm_digest(kddm_fsm_of(n->k)) != kddm_fsm_digest(kddm_fsm_of(nodes[0]->k));
+		bad += kddm_fsm_digest(kddm_get_state_machine(n->k)) !=
+		       kddm_fsm_digest(kddm_get_state_machine(nodes[0]->k));
 		bad += n->mirror.size() != kddm_count_objects(n->set);
 	}
 	return bad;

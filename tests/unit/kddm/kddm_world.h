@@ -46,7 +46,7 @@ struct Disk : PlayedLog {
 	raft_id id = 0, lost_id = 0;
 	Mark mark, mark_synced;
 	std::vector<std::string> peers;
-	struct generation generation = {}; /* as stored in STATE_DIR/identity */
+	struct cluster_generation generation = {}; /* as stored in STATE_DIR/identity */
 	bool recover = false;
 	std::string diverged;
 };
@@ -89,7 +89,7 @@ struct Process {
 	uint32_t self = 0;
 	std::map<std::string, std::pair<peer_handler_fn *, void *>> handlers;
 	std::map<uint64_t, std::pair<peer_answer_fn *, void *>> calls;
-	std::map<uint64_t, struct secure_connect> connects;
+	std::map<uint64_t, struct secure_connect_params> connects;
 	uint64_t next_call = 1;
 };
 

@@ -335,15 +335,15 @@ bool member_disk_is_full(struct member *)
 {
 	return false;
 }
-void member_log_set_aside(struct member *)
+void member_raft_log_rename_as_damaged(struct member *)
 {
 	the_world->wipe(*cur->node);
 }
-void member_log_remove_damaged(struct member *)
+void member_raft_log_delete_damaged(struct member *)
 {
 }
 
-int member_raft_dir(struct member *m, bool fresh)
+int member_raft_prepare_log_dir(struct member *m, bool fresh)
 {
 	Disk &d = cur->node->disk;
 	Bugs &bugs = the_world->bugs;
@@ -359,7 +359,7 @@ int member_raft_dir(struct member *m, bool fresh)
 	m->id.raft_id = d.id;
 	return d.has_id ? 0 : -ENODATA;
 }
-uint64_t member_incarnation(struct member *, bool next)
+uint64_t member_load_or_bump_incarnation(struct member *, bool next)
 {
 	cur->node->generation += next;
 	return (cur->node->boot << 24 | cur->node->n << 16) | (cur->node->generation & 0xffff);
@@ -374,10 +374,10 @@ int keys_file_write(const char *, const char *text)
 	return 0;
 }
 /* Load the addresses of known peers from the simulated disk. */
-void member_known_load(struct member *m)
+void member_known_addresses_load(struct member *m)
 {
 	for (const std::string &a : cur->node->disk.peers)
-		member_known_add(m, a.c_str());
+		member_known_addresses_add(m, a.c_str());
 }
 
 } // extern "C"

@@ -260,8 +260,9 @@ void World::look_for_left()
 		if (n.p && status(n) == MEMBER_IDLE)
 			enter_anew(n, n.disk.id);
 		for (Node &by : nodes) {
-			info = by.p && member_is_leader(by.p->m) ? nodes_by_raft_id(by.p->m->nodes, n.disk.id)
-								 : nullptr;
+			info = by.p && member_is_leader(by.p->m)
+				       ? nodes_find_by_raft_id(by.p->m->nodes, n.disk.id)
+				       : nullptr;
 			if (info && info->state == NODE_LEFT)
 				enter_anew(n, n.disk.id);
 		}
@@ -276,15 +277,17 @@ void World::leave(Node &n, Node &by)
 	if (!by.p || by.stopped || by.p->m->job || status(by) != MEMBER_LIVE)
 		return;
 	if (!own)
-		number = member_find_node(by.p->m, ("n" + std::to_string(n.n)).c_str());
+		number = member_find_node_by_name(by.p->m, ("n" + std::to_string(n.n)).c_str());
 	if (!own && !number)
 		return;
 	did[own ? "left" : "taken out"]++;
 	whole = false; /* the log has one copy fewer */
 	n.out = true;
 	leaves.push_back({&n, n.disk.id});
-	inside(by.p.get(),
-	       [&] { member_leave(by.p->m, number, !own, own ? on_left : on_taken_out, &leaves.back()); });
+	inside(by.p.get(), [&] {
+		member_remove_node_from_cluster(by.p->m, number, !own, own ? on_left : on_taken_out,
+						&leaves.back());
+	});
 }
 
 /*

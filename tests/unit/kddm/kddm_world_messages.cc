@@ -75,13 +75,13 @@ void member_raft_send(struct member *m, const raft_message *message)
 void member_raft_prioritize_node(struct member *, uint32_t)
 {
 }
-void member_raft_flush(struct member *)
+void member_raft_flush_messages(struct member *)
 {
 }
-void member_raft_tick(struct member *)
+void member_raft_transport_tick(struct member *)
 {
 }
-void member_raft_stop(struct member *)
+void member_raft_transport_stop(struct member *)
 {
 }
 

@@ -5,7 +5,7 @@
  */
 #include "kddm_world_machine.h"
 
-struct secure {
+struct secure_context {
 	int none;
 };
 struct secure_listener {
@@ -84,10 +84,10 @@ int peers_new(const struct peers_params *p, struct peers **out)
 	*out = new peers{cur};
 	return 0;
 }
-void peers_start(struct peers *, struct secure *)
+void peers_start(struct peers *, struct secure_context *)
 {
 }
-void peers_set_identity(struct peers *p, uint32_t self)
+void peers_set_own_node_number(struct peers *p, uint32_t self)
 {
 	p->p->self = self;
 }
@@ -110,14 +110,14 @@ void peers_flush(struct peers *)
 void peers_tick(struct peers *)
 {
 }
-void peers_renew_links(struct peers *)
+void peers_reauthenticate_links(struct peers *)
 {
 }
 bool peers_is_linked(const struct peers *, uint32_t)
 {
 	return false;
 }
-void peers_drop_link(struct peers *, uint32_t)
+void peers_close_links_to_node(struct peers *, uint32_t)
 {
 }
 int64_t peers_latency_us(struct peers *, uint32_t)
@@ -153,7 +153,7 @@ int peers_send(struct peers *p, uint32_t number, uint8_t type, uint64_t id, cons
 	return 0;
 }
 
-int peer_register_handler(struct peers *p, const char *name, peer_handler_fn *fn, void *arg)
+int peer_register_call_handler(struct peers *p, const char *name, peer_handler_fn *fn, void *arg)
 {
 	p->p->handlers[name] = {fn, arg};
 	return 0;
@@ -222,9 +222,9 @@ void member_raft_handle_hello(struct member *, struct secure_conn *c, uint64_t, 
 
 /* dedicated connections for joining */
 
-int secure_new(const struct secure_params *, struct secure **out)
+int secure_context_new(const struct secure_context_params *, struct secure_context **out)
 {
-	*out = new secure();
+	*out = new secure_context();
 	return 0;
 }
 static void connect_done(Process *p, uint64_t id, int status, json_t *reply)
@@ -233,12 +233,12 @@ static void connect_done(Process *p, uint64_t id, int status, json_t *reply)
 
 	if (it == p->connects.end())
 		return;
-	struct secure_connect c = it->second;
+	struct secure_connect_params c = it->second;
 
 	p->connects.erase(it);
 	c.done(c.arg, status, reply, -1);
 }
-void secure_close(struct secure *s, void (*closed)(void *arg), void *arg)
+void secure_context_close(struct secure_context *s, void (*closed)(void *arg), void *arg)
 {
 	while (!cur->connects.empty())
 		connect_done(cur, cur->connects.begin()->first, -ENOTCONN, nullptr);
@@ -247,18 +247,18 @@ void secure_close(struct secure *s, void (*closed)(void *arg), void *arg)
 		closed(arg);
 	});
 }
-int secure_listen(struct secure *, const char *, struct secure_listener **out)
+int secure_listen(struct secure_context *, const char *, struct secure_listener **out)
 {
 	*out = nullptr;
 	return cur->node->listens;
 }
-void secure_unlisten(struct secure_listener *)
+void secure_listener_close(struct secure_listener *)
 {
 }
-void secure_close_by_key(struct secure *, const uint8_t *)
+void secure_close_conns_using_key(struct secure_context *, const uint8_t *)
 {
 }
-void secure_answer(struct secure_conn *c, json_t *reply)
+void secure_conn_reply_and_close(struct secure_conn *c, json_t *reply)
 {
 	std::shared_ptr<json_t> copy(reply ? reply : json_object(), json_decref);
 
@@ -272,19 +272,19 @@ void secure_answer(struct secure_conn *c, json_t *reply)
 }
 void secure_refuse(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
 {
-	secure_answer(c, json_pack("{ss si ss}", "error", fmt, "code", code, "remedy", remedy));
+	secure_conn_reply_and_close(c, json_pack("{ss si ss}", "error", fmt, "code", code, "remedy", remedy));
 }
-const char *secure_peer_address(const struct secure_conn *c)
+const char *secure_conn_peer_address(const struct secure_conn *c)
 {
 	static char address[32];
 
 	snprintf(address, sizeof(address), "10.0.0.%u:50000", c->node);
 	return address;
 }
-void secure_cancel(struct secure_conn *)
+void secure_connect_cancel(struct secure_conn *)
 {
 }
-struct secure_conn *secure_connect(struct secure *, const struct secure_connect *c)
+struct secure_conn *secure_connect(struct secure_context *, const struct secure_connect_params *c)
 {
 	static secure_conn token;
 	uint64_t id = cur->next_call++, serial = cur->serial;

@@ -8,8 +8,8 @@
 
 #include "kddm_world.h"
 
-static const kddm_type port_type = {.id = 40, .name = "port", .key_len = 4};
-static const kddm_type note_type = {.id = 41, .name = "note"};
+static const kddm_set_descriptor port_type = {.id = 40, .name = "port", .key_len = 4};
+static const kddm_set_descriptor note_type = {.id = 41, .name = "note"};
 
 /* A unique value that identifies the writing node, its incarnation and the write. */
 struct Value {
@@ -19,7 +19,7 @@ struct Value {
 
 static struct kddm_set *notes_of(Process *p)
 {
-	return kddm_set_by_id(member_get_tables(p->m), note_type.id);
+	return kddm_find_set_by_id(member_get_replicated_tables(p->m), note_type.id);
 }
 
 static uint32_t port_of(const kddm_object *o)
@@ -46,7 +46,8 @@ static void retable(Process *p)
 	p->node->table.clear();
 	kddm_for_each(p->set, o)
 	{
-		const node_info *info = nodes_get(kddm_nodes(member_get_tables(p->m)), o->owner);
+		const node_info *info = nodes_find_by_number(
+			kddm_get_nodes_table(member_get_replicated_tables(p->m)), o->owner);
 
 		p->node->table[port_of(o)] = info ? static_cast<uint32_t>(atoi(info->name + 1)) : 0;
 	}
@@ -70,7 +71,7 @@ static void on_effect(void *arg, const kddm_object *o)
 	if (at != o->version)
 		w->violation("write %llu took effect at %llu and at %llu", (unsigned long long)v.id,
 			     (unsigned long long)at, (unsigned long long)o->version);
-	info = nodes_get(kddm_nodes(member_get_tables(p->m)), v.node);
+	info = nodes_find_by_number(kddm_get_nodes_table(member_get_replicated_tables(p->m)), v.node);
 	if (!info || info->state != NODE_UP || info->incarnation != v.incarnation)
 		w->violation("n%u sees a write from a dead incarnation of node %u", p->node->n, v.node);
 	if (o->owner && o->key_len == 4) {
@@ -146,8 +147,8 @@ static void note_update(void *arg, const kddm_object *, const kddm_object *o)
 	on_effect(arg, o);
 }
 
-static const kddm_linker port_linker = {port_insert, port_update, port_remove, port_reset, nullptr};
-static const kddm_linker note_linker = {on_effect, note_update, nullptr, nullptr, nullptr};
+static const kddm_observer_ops port_linker = {port_insert, port_update, port_remove, port_reset, nullptr};
+static const kddm_observer_ops note_linker = {on_effect, note_update, nullptr, nullptr, nullptr};
 
 static void ask_for_port(Process *p, uint32_t port);
 
@@ -205,7 +206,7 @@ static void on_restart(void *arg)
 
 	if (p->muted)
 		return;
-	n->log_failed_ms = member_log_failed_ms(p->m);
+	n->log_failed_ms = member_raft_log_failing_since_ms(p->m);
 	n->w->at(p, 0, [n] {
 		World *w = n->w;
 
@@ -216,18 +217,18 @@ static void on_restart(void *arg)
 	});
 }
 
-static member_events events = {};
+static member_callbacks events = {};
 
 /* Check that all nodes apply the same entry at each log index. */
-extern "C" int __real_kddm_apply(struct kddm *k, uint64_t index, const void *data, size_t len);
-extern "C" int __wrap_kddm_apply(struct kddm *k, uint64_t index, const void *data, size_t len)
+extern "C" int __real_kddm_apply_log_entry(struct kddm *k, uint64_t index, const void *data, size_t len);
+extern "C" int __wrap_kddm_apply_log_entry(struct kddm *k, uint64_t index, const void *data, size_t len)
 {
 	uint64_t h = std::hash<std::string_view>()({static_cast<const char *>(data), len});
 	auto known = the_world->entries.emplace(index, h).first->second;
 
 	if (known != h)
 		the_world->violation("two entries were committed at %llu", (unsigned long long)index);
-	return __real_kddm_apply(k, index, data, len);
+	return __real_kddm_apply_log_entry(k, index, data, len);
 }
 
 /* starting and stopping nodes */
@@ -290,8 +291,8 @@ void World::start(Node &n)
 		bool first = !n.disk.has_id && !n.disk.lost_id && n.n == 1;
 
 		member_new(&params, &p->m);
-		kddm_set_register(member_get_tables(p->m), &port_type, &p->set);
-		kddm_set_register(member_get_tables(p->m), &note_type, nullptr);
+		kddm_set_register(member_get_replicated_tables(p->m), &port_type, &p->set);
+		kddm_set_register(member_get_replicated_tables(p->m), &note_type, nullptr);
 		kddm_add_observer(p->set, &port_linker, p);
 		kddm_add_observer(notes_of(p), &note_linker, p);
 		p->m->insecure = true;
@@ -304,11 +305,11 @@ void World::start(Node &n)
 		p->m->id.recover = n.disk.recover;
 		snprintf(p->m->id.diverged, sizeof(p->m->id.diverged), "%s", n.disk.diverged.c_str());
 		if (!first) {
-			member_disk_boot(p->m);
+			member_start_engine_from_disk(p->m);
 			return;
 		}
-		member_raft_dir(p->m, true);
-		member_run(p->m, true);
+		member_raft_prepare_log_dir(p->m, true);
+		member_engine_start(p->m, true);
 	});
 }
 
@@ -349,7 +350,7 @@ void World::power_off(Node &n)
 void World::wipe(Node &n)
 {
 	std::vector<std::string> peers = n.disk.peers;
-	struct generation generation = n.disk.generation;
+	struct cluster_generation generation = n.disk.generation;
 	raft_id id = n.disk.has_id ? n.disk.id : n.disk.lost_id;
 
 	n.disk = Disk();
@@ -404,7 +405,7 @@ void World::renewed(Node &n)
 
 // ---- applications ----
 
-static void on_claimed(void *arg, const kddm_result *r);
+static void on_claimed(void *arg, const kddm_batch_result *r);
 
 struct Claim {
 	Process *p;
@@ -417,14 +418,14 @@ static void ask_for_port(Process *p, uint32_t port)
 {
 	Node *n = p->node;
 	Value v = {p->m->incarnation, n->w->next_id++, p->m->self, 0};
-	kddm_batch *b = kddm_batch_new(member_get_tables(p->m), n->w->dice(2));
+	kddm_batch *b = kddm_batch_new(member_get_replicated_tables(p->m), n->w->dice(2));
 
 	n->sockets[port] = {v.id, false, true};
-	kddm_grab_object(b, p->set, &port, sizeof(port), &v, sizeof(v), KDDM_ABSENT, p->m->self);
-	kddm_submit(b, on_claimed, new Claim{p, p->serial, port, v.id});
+	kddm_put_and_take_ownership(b, p->set, &port, sizeof(port), &v, sizeof(v), KDDM_ABSENT, p->m->self);
+	kddm_batch_submit(b, on_claimed, new Claim{p, p->serial, port, v.id});
 }
 
-static void on_claimed(void *arg, const kddm_result *r)
+static void on_claimed(void *arg, const kddm_batch_result *r)
 {
 	std::unique_ptr<Claim> c(static_cast<Claim *>(arg));
 	Process *p = c->p;
@@ -456,7 +457,7 @@ static void on_claimed(void *arg, const kddm_result *r)
 	n->sockets.erase(s);
 }
 
-static void on_written(void *arg, const kddm_result *r)
+static void on_written(void *arg, const kddm_batch_result *r)
 {
 	auto id = reinterpret_cast<uintptr_t>(arg);
 
@@ -466,12 +467,12 @@ static void on_written(void *arg, const kddm_result *r)
 
 static void write_note(Process *p)
 {
-	kddm_batch *b = kddm_batch_new(member_get_tables(p->m), false);
+	kddm_batch *b = kddm_batch_new(member_get_replicated_tables(p->m), false);
 	Value v = {p->m->incarnation, p->node->w->next_id++, p->m->self, 0};
 	char key = static_cast<char>('a' + p->node->w->dice(8));
 
 	kddm_put(b, notes_of(p), &key, 1, &v, sizeof(v), KDDM_ANY);
-	kddm_submit(b, on_written, reinterpret_cast<void *>(v.id));
+	kddm_batch_submit(b, on_written, reinterpret_cast<void *>(v.id));
 }
 
 void World::act(Node &n)
@@ -498,10 +499,10 @@ void World::act(Node &n)
 
 			n.sockets.erase(s); /* close the socket before releasing the claim */
 			if (o && o->owner == p->m->self) {
-				kddm_batch *b = kddm_batch_new(member_get_tables(p->m), false);
+				kddm_batch *b = kddm_batch_new(member_get_replicated_tables(p->m), false);
 
 				kddm_remove(b, p->set, &port, sizeof(port), o->version);
-				kddm_submit(b, nullptr, nullptr);
+				kddm_batch_submit(b, nullptr, nullptr);
 			}
 		}
 	});
@@ -568,9 +569,9 @@ std::string World::state()
 				std::to_string(kddm_raft_members(m->raft)->n) + " end " +
 				std::to_string(kddm_raft_last_index(m->raft)) + " applied " +
 				std::to_string(kddm_raft_applied(m->raft)) + servers(m) +
-				(member_is_leader(m)	      ? " leads"
-				 : member_disk_must_rejoin(m) ? " rejoins"
-							      : "");
+				(member_is_leader(m)			 ? " leads"
+				 : member_is_rejoining_with_empty_log(m) ? " rejoins"
+									 : "");
 		text += ";";
 	}
 	return text;
@@ -583,7 +584,7 @@ bool World::settled()
 	for (Node &n : nodes) {
 		if (!n.p || n.stopped || status(n) != MEMBER_LIVE)
 			return false;
-		uint64_t d = kddm_fsm_digest(kddm_fsm_of(member_get_tables(n.p->m)));
+		uint64_t d = kddm_fsm_digest(kddm_get_state_machine(member_get_replicated_tables(n.p->m)));
 
 		if (digest && d != digest)
 			return false;

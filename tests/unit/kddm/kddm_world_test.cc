@@ -145,7 +145,7 @@ TEST_F(World_, RecoveryPrefersLogWithLaterTerm)
 	w.run(3000); /* let all leases expire */
 	w.cut(*was, *survivor, false);
 	w.inside(was->p.get(), [&] {
-		member_recover(
+		member_recover_from_quorum_loss(
 			was->p->m, false,
 			[](void *arg, const member_error *e, json_t *, json_t *) {
 				*static_cast<std::string *>(arg) = e ? e->text : "rebuilt";
@@ -242,7 +242,7 @@ TEST_F(World_, DivergedNodeStaysFencedUntilOperatorActs)
 	EXPECT_NE(failure().find("has diverged"), std::string::npos) << failure();
 	EXPECT_NE(w.status(n), MEMBER_LIVE);
 	w.inside(n.p.get(), [&] {
-		member_leave(
+		member_remove_node_from_cluster(
 			n.p->m, 0, false,
 			[](void *arg, const member_error *e) {
 				*static_cast<std::string *>(arg) = e ? e->text : "left";
@@ -336,8 +336,9 @@ bool is_asked_out(World &w, Node &leader, Node &n)
 	struct member *m = leader.p->m;
 	bool asked = false;
 
-	w.inside(leader.p.get(),
-		 [&] { asked = member_leader_removal_is_requested(m, nodes_get(m->nodes, n.p->m->self)); });
+	w.inside(leader.p.get(), [&] {
+		asked = member_leader_removal_is_requested(m, nodes_find_by_number(m->nodes, n.p->m->self));
+	});
 	return asked;
 }
 
@@ -392,7 +393,7 @@ TEST_F(World_, RejoinedNodeIsDeclaredDeadOnFailure)
 	World w(9, 3, Bugs());
 	Node *leader = leader_of(w, nullptr), *n = nullptr;
 	uint32_t number;
-	auto state = [&] { return nodes_get(leader->p->m->nodes, number)->state; };
+	auto state = [&] { return nodes_find_by_number(leader->p->m->nodes, number)->state; };
 
 	if (&world_mutant)
 		GTEST_SKIP();
@@ -420,14 +421,14 @@ TEST_F(World_, LeaderFailureIsDetectedWithinOneLeaseAndItsMargin)
 	for (unsigned seed = 1; seed <= 5; seed++) {
 		World w(seed, 3, Bugs());
 		Node *leader = leader_of(w, nullptr), *n = nullptr;
-		const uint32_t number = leader->p->m->self, lease_ms = member_lease_ms(leader->p->m);
+		const uint32_t number = leader->p->m->self, lease_ms = member_lease_duration_ms(leader->p->m);
 		uint32_t ms = 0;
 
 		for (Node &each : w.nodes)
 			n = &each != leader ? &each : n;
 		w.run(3000);
 		w.power_off(*leader);
-		for (; ms < 10000 && nodes_get(n->p->m->nodes, number)->state == NODE_UP; ms += 10)
+		for (; ms < 10000 && nodes_find_by_number(n->p->m->nodes, number)->state == NODE_UP; ms += 10)
 			w.run(10);
 		EXPECT_GT(ms, lease_ms - lease_ms / RENEWALS_PER_LEASE) << seed;
 		EXPECT_LT(ms, lease_ms + lease_ms / 8 + 300) << seed;
@@ -468,7 +469,9 @@ TEST_F(World_, IdleClusterDetectsFailuresInTime)
 
 			w.run(4000 + 37 * seed);
 			w.power_off(*failed);
-			for (; ms < 10000 && nodes_get(left->p->m->nodes, number)->state == NODE_UP; ms += 5)
+			for (;
+			     ms < 10000 && nodes_find_by_number(left->p->m->nodes, number)->state == NODE_UP;
+			     ms += 5)
 				w.run(5);
 			EXPECT_LT(ms, LEASE_MS_DEFAULT * 9 / 8 + 300u) << seed;
 			sum += ms;
@@ -495,7 +498,7 @@ TEST_F(World_, BriefRepeatedLogFailuresKeepIncarnation)
 		w.act(*leader);
 		w.run(10);
 	}
-	EXPECT_TRUE(member_log_failed_ms(n->p->m));
+	EXPECT_TRUE(member_raft_log_failing_since_ms(n->p->m));
 	n->disk_fails = false;
 	for (int i = 0; i < 500; i++)
 		w.run(10);
@@ -519,7 +522,7 @@ TEST_F(World_, NodePausedBeyondItsLeaseReportsFenced)
 void rebuild(World &w, Node &n, std::string *told)
 {
 	w.inside(n.p.get(), [&] {
-		member_recover(
+		member_recover_from_quorum_loss(
 			n.p->m, true,
 			[](void *arg, const member_error *e, json_t *, json_t *) {
 				*static_cast<std::string *>(arg) = e ? e->text : "rebuilt";
@@ -590,9 +593,9 @@ TEST_F(World_, StartupIsRetriedWhenTheErrorChanges)
 	EXPECT_EQ(w.status(*n), MEMBER_LIVE) << w.state();
 }
 
-struct generation generation_of(uint32_t number, const std::string &lineage)
+struct cluster_generation generation_of(uint32_t number, const std::string &lineage)
 {
-	struct generation g = {};
+	struct cluster_generation g = {};
 
 	g.number = number;
 	snprintf(g.lineage, sizeof(g.lineage), "%s", lineage.c_str());
@@ -602,10 +605,10 @@ struct generation generation_of(uint32_t number, const std::string &lineage)
 TEST(Generation, IsComparedByLineage)
 {
 	std::string a(32, 'a'), b(32, 'b'), c(32, 'c');
-	auto is = [](const struct generation &theirs, const struct generation &ours) {
-		return generation_compare(&theirs, &ours);
+	auto is = [](const struct cluster_generation &theirs, const struct cluster_generation &ours) {
+		return cluster_generation_compare(&theirs, &ours);
 	};
-	struct generation none = {}, one = generation_of(1, a), two = generation_of(2, a + b);
+	struct cluster_generation none = {}, one = generation_of(1, a), two = generation_of(2, a + b);
 
 	EXPECT_EQ(is(none, none), GENERATION_SAME);
 	EXPECT_EQ(is(none, one), GENERATION_OLDER);
@@ -623,24 +626,24 @@ TEST(Generation, IsComparedByLineage)
 
 TEST(Generation, KeepsMostRecentAncestors)
 {
-	struct generation g = {}, back;
+	struct cluster_generation g = {}, back;
 	json_t *obj = json_object();
 
 	for (uint32_t i = 1; i <= 3 * GENERATIONS_KEPT; i++) {
-		struct generation was = g;
+		struct cluster_generation was = g;
 
-		ASSERT_EQ(generation_next(&g), 0);
+		ASSERT_EQ(cluster_generation_advance(&g), 0);
 		EXPECT_EQ(g.number, i);
-		EXPECT_EQ(generation_compare(&was, &g), GENERATION_OLDER);
+		EXPECT_EQ(cluster_generation_compare(&was, &g), GENERATION_OLDER);
 	}
 	EXPECT_EQ(strlen(g.lineage), sizeof(g.lineage) - 1);
-	generation_pack(obj, &g);
-	generation_unpack(obj, &back);
+	cluster_generation_to_json(obj, &g);
+	cluster_generation_from_json(obj, &back);
 	EXPECT_EQ(memcmp(&g, &back, sizeof(g)), 0);
 	for (const char *bad : {"xyz", "A", ""}) {
 		json_object_set_new(obj, "lineage",
 				    json_string((std::string(bad) + std::string(32, 'A')).c_str()));
-		generation_unpack(obj, &back);
+		cluster_generation_from_json(obj, &back);
 		EXPECT_STREQ(back.lineage, "") << bad;
 	}
 	json_decref(obj);

@@ -75,7 +75,7 @@ class Write : public PlayedCore {
 		Lamp lamp = {on};
 
 		ASSERT_EQ(kddm_put(b, lamps, &NUMBER, sizeof(NUMBER), &lamp, sizeof(lamp), KDDM_ANY), 0);
-		kddm_submit(b, nullptr, nullptr);
+		kddm_batch_submit(b, nullptr, nullptr);
 		turn();
 	}
 	uint32_t on()
@@ -106,15 +106,15 @@ class Write : public PlayedCore {
 		w->status = status;
 		w->changed = index;
 	}
-	void light(const kddm_write *how)
+	void light(const kddm_write_retry_ops *how)
 	{
-		kddm_write_begin(k, how, this);
+		kddm_write_with_retry(k, how, this);
 	}
 };
 
 TEST_F(Write, CompletesWhenApplied)
 {
-	static const kddm_write how = {fill, done, 0};
+	static const kddm_write_retry_ops how = {fill, done, 0};
 
 	light(&how);
 	EXPECT_EQ(told, 0);
@@ -127,7 +127,7 @@ TEST_F(Write, CompletesWhenApplied)
 
 TEST_F(Write, CompletesImmediatelyIfAlreadyApplied)
 {
-	static const kddm_write how = {fill, done, 0};
+	static const kddm_write_retry_ops how = {fill, done, 0};
 
 	put(1);
 	light(&how);
@@ -138,7 +138,7 @@ TEST_F(Write, CompletesImmediatelyIfAlreadyApplied)
 
 TEST_F(Write, IsRetriedAfterVersionConflict)
 {
-	static const kddm_write how = {fill, done, 0};
+	static const kddm_write_retry_ops how = {fill, done, 0};
 
 	before = [](Write *w) -> int {
 		return w->fills < 4 ? 1
@@ -154,7 +154,7 @@ TEST_F(Write, IsRetriedAfterVersionConflict)
 
 TEST_F(Write, SurvivesPeriodWithoutLeader)
 {
-	static const kddm_write how = {fill, done, 0};
+	static const kddm_write_retry_ops how = {fill, done, 0};
 
 	leader = 0;
 	light(&how);
@@ -168,7 +168,7 @@ TEST_F(Write, SurvivesPeriodWithoutLeader)
 
 TEST_F(Write, FailsAtDeadline)
 {
-	static const kddm_write how = {fill, done, 5000};
+	static const kddm_write_retry_ops how = {fill, done, 5000};
 
 	leader = 0;
 	light(&how);
@@ -183,19 +183,19 @@ TEST_F(Write, FailsAtDeadline)
 
 TEST_F(Write, FailsWhenNodeLeavesCluster)
 {
-	static const kddm_write how = {fill, done, 0};
+	static const kddm_write_retry_ops how = {fill, done, 0};
 
 	leader = 0;
 	light(&how);
 	turn();
-	kddm_set_identity(k, 0, 0);
+	kddm_set_local_node_identity(k, 0, 0);
 	turn();
 	EXPECT_EQ(status, -ENOTCONN);
 }
 
 TEST_F(Write, ReportsErrorOfFillCallback)
 {
-	static const kddm_write how = {[](void *, kddm_batch *) { return -E2BIG; }, done, 0};
+	static const kddm_write_retry_ops how = {[](void *, kddm_batch *) { return -E2BIG; }, done, 0};
 
 	light(&how);
 	EXPECT_EQ(status, -E2BIG);

@@ -227,37 +227,37 @@ size_t log_lines(const char *part)
 
 TEST(SecureLog, OneLineForEachCauseAndAddress)
 {
-	static struct secure_log l;
+	static struct peer_log_ratelimit l;
 
 	for (uint64_t i = 0; i < 1000; i++)
-		secure_log_message(&l, i, ("10.9.8.7:" + std::to_string(1024 + i)).c_str(), "cause one",
-				   nullptr);
-	secure_log_message(&l, 1000, "10.9.8.7:1", "cause two", "cause two, and how");
-	secure_log_message(&l, 1000, "[fd00::7]:1", "cause one", nullptr);
+		peer_log_ratelimited(&l, i, ("10.9.8.7:" + std::to_string(1024 + i)).c_str(), "cause one",
+				     nullptr);
+	peer_log_ratelimited(&l, 1000, "10.9.8.7:1", "cause two", "cause two, and how");
+	peer_log_ratelimited(&l, 1000, "[fd00::7]:1", "cause one", nullptr);
 	EXPECT_EQ(log_lines("10.9.8.7: cause one"), 1u);
 	EXPECT_EQ(log_lines("10.9.8.7: cause two, and how"), 1u);
 	EXPECT_EQ(log_lines("fd00::7: cause one"), 1u);
-	secure_log_tick(&l, 5000);
+	peer_log_report_suppressed(&l, 5000);
 	EXPECT_EQ(log_lines("(repeated"), 0u);
-	secure_log_tick(&l, 11000);
+	peer_log_report_suppressed(&l, 11000);
 	EXPECT_EQ(log_lines("10.9.8.7: cause one (repeated 999 times in 10 s)"), 1u);
-	secure_log_tick(&l, 40000);
-	secure_log_tick(&l, 60000);
-	secure_log_message(&l, 60000, "10.9.8.7:1", "cause one", nullptr);
+	peer_log_report_suppressed(&l, 40000);
+	peer_log_report_suppressed(&l, 60000);
+	peer_log_ratelimited(&l, 60000, "10.9.8.7:1", "cause one", nullptr);
 	EXPECT_EQ(log_lines("10.9.8.7: cause one"), 3u)
 		<< "the message must be logged again after the rate limit has expired";
 }
 
 TEST(SecureLog, ManyAddressesAreBounded)
 {
-	static struct secure_log l;
+	static struct peer_log_ratelimit l;
 
 	for (int i = 0; i < 5000; i++)
-		secure_log_message(
+		peer_log_ratelimited(
 			&l, 1, ("10.1." + std::to_string(i / 250) + "." + std::to_string(i % 250)).c_str(),
 			"flood", nullptr);
 	EXPECT_LE(log_lines("flood"), static_cast<size_t>(SECURE_LOG_ENTRIES));
-	secure_log_tick(&l, 20000);
+	peer_log_report_suppressed(&l, 20000);
 	EXPECT_EQ(log_lines("other addresses: flood"), 1u);
 }
 

@@ -34,7 +34,7 @@ class Conf : public PlayedCore {
 	void more_sets() override
 	{
 		m->kddm = k;
-		member_conf_new(m);
+		member_settings_init(m);
 	}
 	static void done(void *arg, const struct member_error *error)
 	{
@@ -80,7 +80,7 @@ TEST_F(Conf, LongestLeaseSurvivesConcurrentChange)
 		turn();
 	EXPECT_EQ(longer.code, 0) << longer.text;
 	EXPECT_EQ(shorter.code, 0) << shorter.text;
-	EXPECT_EQ(member_lease_held_ms(m), 9000u);
+	EXPECT_EQ(member_max_outstanding_lease_ms(m), 9000u);
 }
 
 TEST_F(Conf, UnchangedValueIsNotRewritten)

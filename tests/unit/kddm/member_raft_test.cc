@@ -31,8 +31,8 @@ std::string complaint;
 } // namespace
 
 struct secure_conn {
-	secure_stream stream;
-	struct secure_connect connect;
+	secure_stream_callbacks stream;
+	struct secure_connect_params connect;
 	bool streams, ended, refused;
 	size_t sent, stuck; /* bytes that the peer has read and has not read */
 	bool reads;
@@ -62,25 +62,25 @@ int __wrap_clock_gettime(clockid_t, struct timespec *t)
 	t->tv_nsec = static_cast<long>(clock_ms % 1000 * 1000000);
 	return 0;
 }
-int secure_stream_begin(struct secure_conn *c, const struct secure_stream *s)
+int secure_stream_begin(struct secure_conn *c, const struct secure_stream_callbacks *s)
 {
 	c->stream = *s;
 	c->streams = true;
 	return 0;
 }
-void secure_send(struct secure_conn *c, const void *, size_t len)
+void secure_stream_send(struct secure_conn *c, const void *, size_t len)
 {
 	(c->reads ? c->sent : c->stuck) += len;
 }
-size_t secure_queued_bytes(const struct secure_conn *c)
+size_t secure_stream_unsent_bytes(const struct secure_conn *c)
 {
 	return c->stuck;
 }
-void secure_close_after_flush(struct secure_conn *c)
+void secure_conn_close_after_flush(struct secure_conn *c)
 {
 	c->ended = true;
 }
-void secure_cancel(struct secure_conn *c)
+void secure_connect_cancel(struct secure_conn *c)
 {
 	c->ended = true;
 }
@@ -88,11 +88,11 @@ void secure_refuse(struct secure_conn *c, int, const char *, const char *, ...)
 {
 	c->refused = true;
 }
-void secure_log_complaint(struct secure_conn *, const char *what)
+void secure_conn_log_protocol_violation(struct secure_conn *, const char *what)
 {
 	complaint = what;
 }
-struct secure_conn *secure_connect(struct secure *, const struct secure_connect *how)
+struct secure_conn *secure_connect(struct secure_context *, const struct secure_connect_params *how)
 {
 	secure_conn *c = conn_new();
 
@@ -104,7 +104,7 @@ json_t *member_make_hello(void *, const char *)
 {
 	return json_object();
 }
-void member_on_refused(struct member *, json_t *)
+void member_on_hello_refused(struct member *, json_t *)
 {
 }
 void kddm_raft_receive(struct kddm_raft *, struct raft_message *m)
@@ -126,14 +126,14 @@ class Links : public testing::Test {
 	Links()
 	{
 		m->raft = reinterpret_cast<struct kddm_raft *>(m); /* any non-NULL value */
-		member_raft_new(m);
+		member_raft_transport_init(m);
 		received = connects = 0;
 		complaint.clear();
 		conns.clear();
 	}
 	~Links() override
 	{
-		member_raft_stop(m);
+		member_raft_transport_stop(m);
 		free(m->wires);
 		free(m);
 	}
@@ -152,7 +152,7 @@ class Links : public testing::Test {
 	{
 		for (; ms; ms -= 50) {
 			clock_ms += 50;
-			member_raft_tick(m);
+			member_raft_transport_tick(m);
 		}
 	}
 	/* Returns an AppendEntries message for node 2 with `data` as its only entry. */
@@ -189,7 +189,7 @@ class Links : public testing::Test {
 		EXPECT_EQ(connects, 1u);
 		secure_conn *c = conns.back().get();
 		c->connect.done(c->connect.arg, 0, nullptr, -1);
-		member_raft_flush(m);
+		member_raft_flush_messages(m);
 		return c;
 	}
 };
@@ -279,7 +279,7 @@ TEST_F(Links, DropsMessagesForPeerThatDoesNotRead)
 	c->reads = false;
 	for (int i = 0; i < 100; i++) {
 		member_raft_send(m, &a);
-		member_raft_flush(m);
+		member_raft_flush_messages(m);
 	}
 	EXPECT_GE(c->stuck, 16 * MEGABYTE);
 	EXPECT_LE(c->stuck, 18 * MEGABYTE);
@@ -287,7 +287,7 @@ TEST_F(Links, DropsMessagesForPeerThatDoesNotRead)
 	c->stuck = 0;
 	size_t before = c->sent;
 	member_raft_send(m, &a);
-	member_raft_flush(m);
+	member_raft_flush_messages(m);
 	EXPECT_GT(c->sent, before + MEGABYTE);
 }
 
@@ -306,7 +306,7 @@ TEST_F(Links, QueueWhileConnectingIsBoundedAndKeepsNewest)
 	ASSERT_EQ(connects, 2u);
 	c = conns.back().get();
 	c->connect.done(c->connect.arg, 0, nullptr, -1);
-	member_raft_flush(m);
+	member_raft_flush_messages(m);
 	EXPECT_EQ(c->sent, bytes_of(last.size()).size());
 }
 
@@ -318,16 +318,16 @@ TEST_F(Links, FreesLargeBuffersAndReusesSmallOnes)
 	raft_message a = entries(large, e), b = entries(small, f);
 
 	member_raft_send(m, &b);
-	member_raft_flush(m);
+	member_raft_flush_messages(m);
 	size_t idle = __sanitizer_get_current_allocated_bytes();
 	for (int i = 0; i < 100; i++) {
 		member_raft_send(m, &b);
-		member_raft_flush(m);
+		member_raft_flush_messages(m);
 	}
 	EXPECT_EQ(__sanitizer_get_current_allocated_bytes(), idle);
 	member_raft_send(m, &a);
 	EXPECT_GE(__sanitizer_get_current_allocated_bytes(), idle + 8 * MEGABYTE);
-	member_raft_flush(m);
+	member_raft_flush_messages(m);
 	EXPECT_LE(__sanitizer_get_current_allocated_bytes(), idle);
 	EXPECT_GT(c->sent, 8 * MEGABYTE);
 }

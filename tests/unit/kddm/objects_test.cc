@@ -50,17 +50,17 @@ const uint32_t SRC = 1, DST = 2, OTHER = 3;
 class Objects : public ::testing::Test {
       protected:
 	struct kddm *k;
-	struct objects sets;
+	struct replicated_tables sets;
 	uint64_t index = 0, seq[4] = {1, 1, 1, 1};
-	struct port_key port_key = {0, IPPROTO_TCP, 6379, 0, 0};
+	struct port_claim_key port_claim_key = {0, IPPROTO_TCP, 6379, 0, 0};
 
 	void SetUp() override
 	{
-		static const struct kddm_env env = {env_now,	 env_leader, env_quorum, env_forward,
-						    env_propose, env_ask,    env_tell};
+		static const struct kddm_io_callbacks env = {env_now,	  env_leader, env_quorum, env_forward,
+							     env_propose, env_ask,    env_tell};
 
 		k = kddm_new(&env, nullptr);
-		ASSERT_EQ(0, objects_register(k, &sets));
+		ASSERT_EQ(0, tables_register_replicated(k, &sets));
 		kddm_start(k);
 		for (uint32_t n = SRC; n <= OTHER; n++) {
 			node_op(KDDM_OP_NODE_JOIN, n);
@@ -81,7 +81,7 @@ class Objects : public ::testing::Test {
 		kddm_entry_begin(&entry);
 		kddm_entry_add(&entry, &r, ops.data);
 		kddm_entry_end(&entry);
-		ASSERT_EQ(0, kddm_apply(k, ++index, entry.data, entry.len));
+		ASSERT_EQ(0, kddm_apply_log_entry(k, ++index, entry.data, entry.len));
 		kddm_buf_free(&entry);
 	}
 	void node_op(uint8_t kind, uint32_t node)
@@ -128,17 +128,17 @@ class Objects : public ::testing::Test {
 	}
 	void set_port(uint8_t state)
 	{
-		struct port_value v = {};
+		struct port_claim_record v = {};
 
 		v.node = SRC;
 		v.next = state == PORT_HOLD ? DST : 0;
 		v.state = state;
 		strcpy(v.app, app);
-		own(OBJECT_PORTS, &port_key, sizeof(port_key), &v, sizeof(v), SRC);
+		own(OBJECT_PORTS, &port_claim_key, sizeof(port_claim_key), &v, sizeof(v), SRC);
 	}
 	void set_app(uint8_t state)
 	{
-		struct app_value v = {};
+		struct app_record v = {};
 
 		v.node = v.origin = SRC;
 		v.state = state;
@@ -146,7 +146,7 @@ class Objects : public ::testing::Test {
 	}
 	void set_move(uint8_t step)
 	{
-		struct move_value m = {};
+		struct migration_record m = {};
 
 		m.id = 1;
 		m.src = SRC;
@@ -162,14 +162,14 @@ class Objects : public ::testing::Test {
 	}
 	const struct kddm_object *port()
 	{
-		return kddm_find(sets.ports, &port_key, sizeof(port_key));
+		return kddm_find(sets.ports, &port_claim_key, sizeof(port_claim_key));
 	}
 	void expect_port(uint32_t node, uint8_t state)
 	{
-		struct port_value v;
+		struct port_claim_record v;
 
 		ASSERT_NE(nullptr, port());
-		object_read(port(), &v, sizeof(v));
+		tables_copy_value_zero_padded(port(), &v, sizeof(v));
 		EXPECT_EQ(node, v.node);
 		EXPECT_EQ(node, port()->owner);
 		EXPECT_EQ(state, v.state);
@@ -181,10 +181,10 @@ class Objects : public ::testing::Test {
 	}
 	void expect_app(uint32_t node, uint8_t state)
 	{
-		struct app_value v;
+		struct app_record v;
 
 		ASSERT_NE(nullptr, app_object());
-		object_read(app_object(), &v, sizeof(v));
+		tables_copy_value_zero_padded(app_object(), &v, sizeof(v));
 		EXPECT_EQ(node, v.node);
 		EXPECT_EQ(node, app_object()->owner);
 		EXPECT_EQ(state, v.state);
@@ -192,11 +192,11 @@ class Objects : public ::testing::Test {
 	uint8_t step()
 	{
 		const struct kddm_object *o = kddm_find(sets.moves, app, strlen(app));
-		struct move_value m;
+		struct migration_record m;
 
 		if (!o)
 			return 0;
-		object_read(o, &m, sizeof(m));
+		tables_copy_value_zero_padded(o, &m, sizeof(m));
 		return m.step;
 	}
 };
@@ -216,7 +216,8 @@ TEST_F(Objects, FailoverWritesMigrationInOldFormat)
 	moving(MOVE_IMAGE_COMPLETE);
 	die(SRC);
 	ASSERT_EQ(MOVE_FLIPPED, step());
-	EXPECT_EQ(offsetof(struct move_value, still_ms), kddm_find(sets.moves, app, strlen(app))->value_len);
+	EXPECT_EQ(offsetof(struct migration_record, still_ms),
+		  kddm_find(sets.moves, app, strlen(app))->value_len);
 }
 
 TEST_F(Objects, FailoverWritesApplicationInOldFormat)
@@ -224,38 +225,38 @@ TEST_F(Objects, FailoverWritesApplicationInOldFormat)
 	moving(MOVE_IMAGE_COMPLETE);
 	die(SRC);
 	expect_app(DST, APP_RUNNING);
-	EXPECT_EQ(offsetof(struct app_value, home), app_object()->value_len);
+	EXPECT_EQ(offsetof(struct app_record, home), app_object()->value_len);
 }
 
 TEST_F(Objects, AnApplicationOfAnOlderNodeHasNoHome)
 {
-	struct app_value v = {};
+	struct app_record v = {};
 
 	v.node = v.origin = SRC;
 	v.state = APP_RUNNING;
-	own(OBJECT_APPS, app, strlen(app), &v, offsetof(struct app_value, home), SRC);
+	own(OBJECT_APPS, app, strlen(app), &v, offsetof(struct app_record, home), SRC);
 	expect_app(SRC, APP_RUNNING);
 }
 
 TEST_F(Objects, PinnedPortSurvivesNodeFailure)
 {
-	struct port_value v = {};
+	struct port_claim_record v = {};
 	const struct kddm_object *obj;
 
 	v.node = SRC;
 	v.state = PORT_OWNED;
 	v.flags = PORT_PINNED;
-	own(OBJECT_PORTS, &port_key, sizeof(port_key), &v, sizeof(v), SRC);
+	own(OBJECT_PORTS, &port_claim_key, sizeof(port_claim_key), &v, sizeof(v), SRC);
 	die(SRC);
-	obj = kddm_find(sets.ports, &port_key, sizeof(port_key));
+	obj = kddm_find(sets.ports, &port_claim_key, sizeof(port_claim_key));
 	ASSERT_TRUE(obj);
 	EXPECT_EQ(obj->owner, 0u);
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	EXPECT_EQ(v.node, SRC);
 	die(DST);
-	EXPECT_TRUE(kddm_find(sets.ports, &port_key, sizeof(port_key))) << "another node failed";
+	EXPECT_TRUE(kddm_find(sets.ports, &port_claim_key, sizeof(port_claim_key))) << "another node failed";
 	node_op(KDDM_OP_NODE_LEAVE, SRC);
-	EXPECT_FALSE(kddm_find(sets.ports, &port_key, sizeof(port_key))) << "it left for good";
+	EXPECT_FALSE(kddm_find(sets.ports, &port_claim_key, sizeof(port_claim_key))) << "it left for good";
 }
 
 TEST_F(Objects, UnrelatedNodeFailureChangesNothing)
@@ -334,11 +335,11 @@ TEST_F(Objects, ShorterAndLongerValuesAreRead)
 
 	o.value = bytes;
 	o.value_len = 8;
-	object_read(&o, out, sizeof(out));
+	tables_copy_value_zero_padded(&o, out, sizeof(out));
 	EXPECT_EQ(1u, out[0]);
 	EXPECT_EQ(0u, out[1]);
 	o.value_len = 24;
-	object_read(&o, out, sizeof(out));
+	tables_copy_value_zero_padded(&o, out, sizeof(out));
 	EXPECT_EQ(2u, out[1]);
 }
 

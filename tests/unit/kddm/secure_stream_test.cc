@@ -44,7 +44,7 @@ struct End {
 		EXPECT_EQ(reinterpret_cast<uintptr_t>(data) % 8, 0u);
 		e->got.append(static_cast<const char *>(data), len);
 		if (e->echo)
-			secure_send(e->conn, data, len);
+			secure_stream_send(e->conn, data, len);
 		if (e->got.size() >= e->end_at)
 			e->end();
 	}
@@ -58,21 +58,21 @@ struct End {
 	}
 	int begin(secure_conn *c)
 	{
-		const secure_stream s = {on_data, on_closed, this};
+		const secure_stream_callbacks s = {on_data, on_closed, this};
 
 		conn = c;
 		return secure_stream_begin(c, &s);
 	}
 	void send(const std::string &text)
 	{
-		secure_send(conn, text.data(), text.size());
+		secure_stream_send(conn, text.data(), text.size());
 	}
 	void end()
 	{
 		secure_conn *c = conn;
 
 		conn = nullptr;
-		secure_close_after_flush(c);
+		secure_conn_close_after_flush(c);
 	}
 };
 
@@ -91,7 +91,7 @@ struct Stream : testing::TestWithParam<bool> {
 
 	void SetUp() override
 	{
-		secure_params p = {};
+		secure_context_params p = {};
 
 		threads_before = threads();
 		signal(SIGPIPE, SIG_IGN);
@@ -110,14 +110,14 @@ struct Stream : testing::TestWithParam<bool> {
 			auto *t = static_cast<Stream *>(arg);
 
 			if (!t->take)
-				secure_answer(c, json_object());
+				secure_conn_reply_and_close(c, json_object());
 			else if (t->bulk)
-				EXPECT_EQ(secure_accept(c, &t->bulk_fd), 0);
+				EXPECT_EQ(secure_conn_accept_as_fd(c, &t->bulk_fd), 0);
 			else if (!t->server.begin(c) && !t->greeting.empty())
 				t->server.send(t->greeting);
 		};
-		ASSERT_EQ(secure_new(&p, &server_side), 0);
-		ASSERT_EQ(secure_new(&p, &client_side), 0);
+		ASSERT_EQ(secure_context_new(&p, &server_side), 0);
+		ASSERT_EQ(secure_context_new(&p, &client_side), 0);
 		ASSERT_EQ(secure_listen(server_side, own_address().c_str(), &listener), 0);
 	}
 	void TearDown() override
@@ -125,8 +125,8 @@ struct Stream : testing::TestWithParam<bool> {
 		int left = 2;
 		auto closed = [](void *arg) { --*static_cast<int *>(arg); };
 
-		secure_close(server_side, closed, &left);
-		secure_close(client_side, closed, &left);
+		secure_context_close(server_side, closed, &left);
+		secure_context_close(client_side, closed, &left);
 		EXPECT_TRUE(until([&] { return !left; }));
 		uv_run(&loop, UV_RUN_DEFAULT);
 		EXPECT_EQ(uv_loop_close(&loop), 0);
@@ -162,7 +162,7 @@ struct Stream : testing::TestWithParam<bool> {
 	{
 		static std::string address;
 		uint8_t begun_with[SECURE_KEY_BYTES];
-		struct secure_connect c = {};
+		struct secure_connect_params c = {};
 
 		memcpy(begun_with, key, sizeof(key));
 		c.key = begun_with;
@@ -180,7 +180,7 @@ struct Stream : testing::TestWithParam<bool> {
 			if (!result && !t->bulk)
 				t->status = t->client.begin(t->connecting);
 		};
-		connecting = secure_connect(client_side, &c);
+		connecting = secure_connect_params(client_side, &c);
 		json_decref(c.hello);
 		ASSERT_TRUE(until([&] { return status <= 0; }));
 	}
@@ -211,11 +211,11 @@ TEST_P(Stream, SmallAndLargeBothWaysAtOnce)
 	EXPECT_TRUE(until([&] { return client.got == small; }));
 	client.got.clear();
 	client.send(large);
-	EXPECT_GT(secure_queued_bytes(client.conn), 0u) << "the data must exceed the socket buffer";
+	EXPECT_GT(secure_stream_unsent_bytes(client.conn), 0u) << "the data must exceed the socket buffer";
 	client.send(small);
 	EXPECT_TRUE(until([&] { return client.got.size() == large.size() + small.size(); }));
 	EXPECT_TRUE(client.got == large + small);
-	EXPECT_EQ(secure_queued_bytes(client.conn), 0u);
+	EXPECT_EQ(secure_stream_unsent_bytes(client.conn), 0u);
 	EXPECT_FALSE(client.closed || server.closed);
 }
 
@@ -302,9 +302,9 @@ TEST_P(Stream, StalledPeerIsDisconnected)
 	ASSERT_GE(raw, 0);
 	ASSERT_TRUE(until([&] { return write(raw, hello, 6) == 6; }));
 	ASSERT_TRUE(until([&] { return server.conn != nullptr; }));
-	while (!secure_queued_bytes(server.conn))
+	while (!secure_stream_unsent_bytes(server.conn))
 		server.send(pattern(1 << 20));
-	size_t queued = secure_queued_bytes(server.conn);
+	size_t queued = secure_stream_unsent_bytes(server.conn);
 	auto begin = std::chrono::steady_clock::now();
 	EXPECT_TRUE(until([&] { return server.closed; }));
 	EXPECT_GE(std::chrono::steady_clock::now() - begin, std::chrono::milliseconds(SECURE_STALL_MS / 2));
@@ -319,9 +319,9 @@ TEST_P(Stream, ClosesWhenItsKeyIsRevoked)
 	if (GetParam())
 		return; // clear text has no key
 	connected();
-	secure_close_by_key(client_side, other);
+	secure_close_conns_using_key(client_side, other);
 	EXPECT_FALSE(client.closed);
-	secure_close_by_key(client_side, key);
+	secure_close_conns_using_key(client_side, key);
 	EXPECT_TRUE(client.closed);
 	EXPECT_TRUE(until([&] { return server.closed; }));
 }
@@ -342,7 +342,7 @@ TEST_P(Stream, PendingConnectFailsWhenItsKeyIsRevoked)
 	sockaddr_in silent = {
 		.sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}, .sin_zero = {}};
 	socklen_t len = sizeof(silent);
-	struct secure_connect c = {};
+	struct secure_connect_params c = {};
 
 	if (GetParam())
 		return;
@@ -356,11 +356,11 @@ TEST_P(Stream, PendingConnectFailsWhenItsKeyIsRevoked)
 	c.hello = json_object();
 	c.arg = this;
 	c.done = [](void *arg, int result, json_t *, int) { static_cast<Stream *>(arg)->status = result; };
-	secure_connect(client_side, &c);
+	secure_connect_params(client_side, &c);
 	json_decref(c.hello);
 	uv_run(&loop, UV_RUN_NOWAIT);
 	EXPECT_EQ(status, 1);
-	secure_close_by_key(client_side, key);
+	secure_close_conns_using_key(client_side, key);
 	EXPECT_EQ(status, -ECONNRESET);
 }
 

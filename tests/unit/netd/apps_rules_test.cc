@@ -266,8 +266,8 @@ TEST(AppsName, LateGrant)
 
 TEST(AppsElsewhere, FindsNodeThatTookOver)
 {
-	move_value m = {};
-	app_value v = {};
+	migration_record m = {};
+	app_record v = {};
 
 	m.src = SELF;
 	m.dst = OTHER;

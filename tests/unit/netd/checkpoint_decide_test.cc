@@ -69,14 +69,14 @@ TEST(CheckpointDecide, EndStateIsFinal)
 	for (int to = CHECKPOINT_INSPECTS; to <= CHECKPOINT_ENDED; to++)
 		EXPECT_FALSE(checkpoint_transition_is_valid(CHECKPOINT_ENDED, (enum checkpoint_state)to));
 	for (int to = RESTART_READS; to <= RESTART_ENDED; to++)
-		EXPECT_FALSE(restart_transition_is_valid(RESTART_ENDED, (enum restart_state)to));
+		EXPECT_FALSE(restore_transition_is_valid(RESTART_ENDED, (enum restart_state)to));
 }
 
 TEST(RestartDecide, AdvancesOrEnds)
 {
 	for (int from = RESTART_READS; from < RESTART_ENDED; from++)
 		for (int to = RESTART_READS; to <= RESTART_ENDED; to++)
-			EXPECT_EQ(restart_transition_is_valid((enum restart_state)from,
+			EXPECT_EQ(restore_transition_is_valid((enum restart_state)from,
 							      (enum restart_state)to),
 				  to == from + 1 || to == RESTART_ENDED)
 				<< from << " to " << to;
@@ -84,9 +84,11 @@ TEST(RestartDecide, AdvancesOrEnds)
 
 TEST(RestartDecide, StatesThatOwnTheName)
 {
-	EXPECT_FALSE(restart_has_name(RESTART_READS) || restart_has_name(RESTART_CHECKS));
-	EXPECT_TRUE(restart_has_name(RESTART_STARTS) && restart_has_name(RESTART_LOADS));
-	EXPECT_FALSE(restart_has_name(RESTART_ENDED));
+	EXPECT_FALSE(restore_state_owns_app_name(RESTART_READS) ||
+		     restore_state_owns_app_name(RESTART_CHECKS));
+	EXPECT_TRUE(restore_state_owns_app_name(RESTART_STARTS) &&
+		    restore_state_owns_app_name(RESTART_LOADS));
+	EXPECT_FALSE(restore_state_owns_app_name(RESTART_ENDED));
 }
 
 } // namespace

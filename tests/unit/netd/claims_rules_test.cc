@@ -26,24 +26,24 @@ ipaddr addr(const char *text)
 
 /* ---- a port of a VIP ---- */
 
-claims_port free_port()
+port_claim_decision_input free_port()
 {
-	claims_port p = {};
+	port_claim_decision_input p = {};
 
 	p.self = SELF;
 	return p;
 }
 
 /* Adds a local application socket that is bound to the port. */
-claims_port bound(claims_port p)
+port_claim_decision_input bound(port_claim_decision_input p)
 {
 	p.bound = true;
 	return p;
 }
 
-claims_port claimed_by(uint32_t node)
+port_claim_decision_input claimed_by(uint32_t node)
 {
-	claims_port p = free_port();
+	port_claim_decision_input p = free_port();
 
 	p.claimed = true;
 	p.owner = node;
@@ -53,18 +53,18 @@ claims_port claimed_by(uint32_t node)
 }
 
 /* Returns a port that is being migrated between two nodes. */
-claims_port held(uint32_t from, uint32_t to)
+port_claim_decision_input held(uint32_t from, uint32_t to)
 {
-	claims_port p = claimed_by(from);
+	port_claim_decision_input p = claimed_by(from);
 
 	p.claim.state = PORT_HOLD;
 	p.claim.next = to;
 	return p;
 }
 
-claims_port pinned_to(uint32_t node, bool dead)
+port_claim_decision_input pinned_to(uint32_t node, bool dead)
 {
-	claims_port p = claimed_by(node);
+	port_claim_decision_input p = claimed_by(node);
 
 	p.claim.flags = PORT_PINNED;
 	if (dead)
@@ -72,7 +72,7 @@ claims_port pinned_to(uint32_t node, bool dead)
 	return p;
 }
 
-enum claims_verdict rule(const claims_port &p)
+enum claims_verdict rule(const port_claim_decision_input &p)
 {
 	return claims_decide_port_action(&p);
 }
@@ -88,7 +88,7 @@ TEST(ClaimsPort, FirstListenerWins)
 
 TEST(ClaimsPort, ReleasedWithoutListener)
 {
-	claims_port p = claimed_by(SELF);
+	port_claim_decision_input p = claimed_by(SELF);
 
 	EXPECT_EQ(CLAIMS_END_SERVED, rule(p));
 	p.claim.flags = PORT_SOURCE;
@@ -107,7 +107,7 @@ TEST(ClaimsPort, KeptWhileSocketsAreUnknown)
 {
 	for (uint8_t flags : {0, PORT_SOURCE}) {
 		for (bool local : {false, true}) {
-			claims_port p = claimed_by(SELF);
+			port_claim_decision_input p = claimed_by(SELF);
 
 			p.claim.flags = flags;
 			p.local = local;
@@ -134,7 +134,7 @@ TEST(ClaimsPort, RejoinedNodeReclaimsPinnedPort)
 
 TEST(ClaimsPort, UntouchedDuringMigration)
 {
-	claims_port source = claimed_by(SELF), target = held(OTHER, SELF);
+	port_claim_decision_input source = claimed_by(SELF), target = held(OTHER, SELF);
 
 	source.claim_moves = true;
 	EXPECT_EQ(CLAIMS_LEAVE, rule(source)) << "the sockets migrate before the claim";
@@ -146,7 +146,7 @@ TEST(ClaimsPort, UntouchedDuringMigration)
 
 TEST(ClaimsPort, SourceSocketIsLeftToMigration)
 {
-	claims_port p = bound(claimed_by(OTHER));
+	port_claim_decision_input p = bound(claimed_by(OTHER));
 
 	p.sock_moves = true;
 	EXPECT_EQ(CLAIMS_LEAVE, rule(p));
@@ -154,28 +154,28 @@ TEST(ClaimsPort, SourceSocketIsLeftToMigration)
 
 TEST(ClaimsPort, HeldUntilCheckpointEnds)
 {
-	claims_port p = held(SELF, SELF);
+	port_claim_decision_input p = held(SELF, SELF);
 
 	p.claim_busy = true;
-	EXPECT_FALSE(claims_port_must_reopen(&p));
+	EXPECT_FALSE(claims_port_hold_is_stale(&p));
 	EXPECT_EQ(CLAIMS_LEAVE, rule(p));
 	EXPECT_EQ(CLAIMS_LEAVE, rule(bound(p)));
 	p.claim_busy = false;
-	EXPECT_TRUE(claims_port_must_reopen(&p));
+	EXPECT_TRUE(claims_port_hold_is_stale(&p));
 	EXPECT_EQ(CLAIMS_END_SERVED, rule(p));
 	EXPECT_EQ(CLAIMS_RENEW, rule(bound(p)));
 }
 
 /* ---- the result for a program that waits for its claim ---- */
 
-int answer(const claims_port &p, bool lent_used = false)
+int answer(const port_claim_decision_input &p, bool lent_used = false)
 {
-	return claims_decide_answer(&p, lent_used);
+	return claims_decide_bind_result(&p, lent_used);
 }
 
 TEST(ClaimsAnswer, WaitsUntilTheOutcomeIsKnown)
 {
-	claims_port p = bound(free_port());
+	port_claim_decision_input p = bound(free_port());
 
 	EXPECT_EQ(EINPROGRESS, answer(p));
 	p = bound(claimed_by(SELF));
@@ -194,7 +194,7 @@ TEST(ClaimsAnswer, RefusesPortOfAnotherNode)
 
 TEST(ClaimsAnswer, AllowsRestoredSocket)
 {
-	claims_port p = bound(claimed_by(OTHER));
+	port_claim_decision_input p = bound(claimed_by(OTHER));
 
 	EXPECT_EQ(0, answer(bound(held(OTHER, SELF))));
 	p.sock_strange = true;
@@ -211,7 +211,7 @@ TEST(ClaimsAnswer, AllowsRestoredSocket)
 TEST(ClaimsAnswer, ConsistentWithPortVerdict)
 {
 	for (unsigned int bits = 0; bits < 1 << 10; bits++) {
-		claims_port p = bound(free_port());
+		port_claim_decision_input p = bound(free_port());
 
 		p.claimed = bits & 1;
 		if (p.claimed) {
@@ -234,9 +234,9 @@ TEST(ClaimsAnswer, ConsistentWithPortVerdict)
 
 /* ---- the claim record of a socket ---- */
 
-claims_sock sock(const char *text, uint16_t port, uint8_t proto = IPPROTO_TCP)
+claims_listening_socket sock(const char *text, uint16_t port, uint8_t proto = IPPROTO_TCP)
 {
-	claims_sock s = {};
+	claims_listening_socket s = {};
 
 	s.addr = addr(text);
 	s.loopback = ipaddr_loopback(&s.addr);
@@ -250,8 +250,8 @@ claims_sock sock(const char *text, uint16_t port, uint8_t proto = IPPROTO_TCP)
 
 TEST(ClaimsValue, KeepsFieldsUnrelatedToSocket)
 {
-	claims_sock s = sock("::", 80);
-	port_value v = {};
+	claims_listening_socket s = sock("::", 80);
+	port_claim_record v = {};
 
 	v.since_ms = 5;
 	v.share = 6;
@@ -259,7 +259,7 @@ TEST(ClaimsValue, KeepsFieldsUnrelatedToSocket)
 	v.next = SELF;
 	v.addr[0] = 10;
 	v.flags = PORT_SOURCE | PORT_TOLD;
-	claims_build_port_value(&v, &s, SELF);
+	claims_fill_claim_from_socket(&v, &s, SELF);
 	EXPECT_EQ(5u, v.since_ms);
 	EXPECT_EQ(6u, v.share);
 	EXPECT_EQ(PORT_OWNED, v.state);
@@ -273,20 +273,21 @@ TEST(ClaimsValue, KeepsFieldsUnrelatedToSocket)
 
 TEST(ClaimsValue, UdpSocketKeepsSourceFlag)
 {
-	claims_sock s = sock("10.0.0.9", 5000, IPPROTO_UDP);
-	port_value v = {};
+	claims_listening_socket s = sock("10.0.0.9", 5000, IPPROTO_UDP);
+	port_claim_record v = {};
 
 	v.flags = PORT_SOURCE;
-	claims_build_port_value(&v, &s, SELF);
+	claims_fill_claim_from_socket(&v, &s, SELF);
 	EXPECT_EQ(PORT_SOURCE, v.flags);
 	EXPECT_EQ(0, memcmp(v.addr, s.addr.addr, 4));
 }
 
 /* ---- the ports that a socket covers ---- */
 
-bool covers(const claims_sock &s, const char *vip, uint16_t port = 80, uint8_t proto = IPPROTO_TCP)
+bool covers(const claims_listening_socket &s, const char *vip, uint16_t port = 80,
+	    uint8_t proto = IPPROTO_TCP)
 {
-	port_key k = {};
+	port_claim_key k = {};
 	ipaddr a = addr(vip);
 
 	k.proto = proto;
@@ -296,7 +297,7 @@ bool covers(const claims_sock &s, const char *vip, uint16_t port = 80, uint8_t p
 
 TEST(ClaimsSocket, CoversItsAddresses)
 {
-	claims_sock six = sock("::", 80), only6 = six;
+	claims_listening_socket six = sock("::", 80), only6 = six;
 
 	only6.only6 = true;
 	EXPECT_TRUE(covers(sock("0.0.0.0", 80), "10.0.0.9"));
@@ -313,8 +314,8 @@ TEST(ClaimsSocket, CoversItsAddresses)
 
 TEST(ClaimsSocket, LoopbackSocketIsNodeLocal)
 {
-	claims_sock s = sock("127.0.0.1", 80), all = sock("0.0.0.0", 80);
-	port_key k = {};
+	claims_listening_socket s = sock("127.0.0.1", 80), all = sock("0.0.0.0", 80);
+	port_claim_key k = {};
 
 	k.vip = PORT_VIP_LOCAL;
 	k.proto = IPPROTO_TCP;
@@ -348,33 +349,33 @@ dip_event event(const char *text, uint8_t proto = IPPROTO_TCP, uint8_t flags = 0
 TEST(ClaimsSocket, CreatedFromEvent)
 {
 	dip_event ev = event("10.0.0.9");
-	claims_sock s;
+	claims_listening_socket s;
 
-	ASSERT_TRUE(claims_rule_sock_from_event(&ev, NULL, false, &s));
+	ASSERT_TRUE(claims_socket_from_event(&ev, NULL, false, &s));
 	EXPECT_TRUE(covers(s, "10.0.0.9"));
 	EXPECT_EQ(12u, s.cookie);
 	EXPECT_EQ(77u, s.pid);
 	EXPECT_EQ(sizeof(s.comm) - 1, strlen(s.comm));
 	EXPECT_FALSE(s.resolve);
-	ASSERT_TRUE(claims_rule_sock_from_event(&ev, NULL, true, &s));
+	ASSERT_TRUE(claims_socket_from_event(&ev, NULL, true, &s));
 	EXPECT_EQ(0u, s.pid) << "the PID belongs to another namespace";
 	EXPECT_TRUE(s.resolve);
 	ev = event("::1");
-	ASSERT_TRUE(claims_rule_sock_from_event(&ev, NULL, false, &s));
+	ASSERT_TRUE(claims_socket_from_event(&ev, NULL, false, &s));
 	EXPECT_TRUE(s.loopback);
 }
 
 TEST(ClaimsSocket, NoIPv4UntilKnownDualStack)
 {
 	dip_event ev = event("::");
-	claims_sock s, asked = sock("::", 80);
+	claims_listening_socket s, asked = sock("::", 80);
 
-	ASSERT_TRUE(claims_rule_sock_from_event(&ev, NULL, false, &s));
+	ASSERT_TRUE(claims_socket_from_event(&ev, NULL, false, &s));
 	EXPECT_FALSE(covers(s, "10.0.0.9"));
 	EXPECT_TRUE(covers(s, "fd00::9"));
 	EXPECT_TRUE(s.resolve);
 	asked.expected_ms = 1;
-	ASSERT_TRUE(claims_rule_sock_from_event(&ev, &asked, false, &s));
+	ASSERT_TRUE(claims_socket_from_event(&ev, &asked, false, &s));
 	EXPECT_TRUE(covers(s, "10.0.0.9")) << "the claim request showed a dual-stack socket";
 	EXPECT_FALSE(s.resolve);
 	EXPECT_EQ(0u, s.expected_ms);
@@ -383,47 +384,48 @@ TEST(ClaimsSocket, NoIPv4UntilKnownDualStack)
 TEST(ClaimsSocket, IgnoresEphemeralClientSocket)
 {
 	dip_event ev = event("0.0.0.0", IPPROTO_UDP, DIP_EV_EPHEMERAL);
-	claims_sock s;
+	claims_listening_socket s;
 
-	EXPECT_FALSE(claims_rule_sock_from_event(&ev, NULL, false, &s));
+	EXPECT_FALSE(claims_socket_from_event(&ev, NULL, false, &s));
 	ev = event("10.0.0.9", IPPROTO_UDP, DIP_EV_EPHEMERAL);
-	EXPECT_TRUE(claims_rule_sock_from_event(&ev, NULL, false, &s)) << "it is bound to the address";
+	EXPECT_TRUE(claims_socket_from_event(&ev, NULL, false, &s)) << "it is bound to the address";
 	ev = event("0.0.0.0", IPPROTO_UDP);
-	EXPECT_TRUE(claims_rule_sock_from_event(&ev, NULL, false, &s)) << "it asked for this port";
+	EXPECT_TRUE(claims_socket_from_event(&ev, NULL, false, &s)) << "it asked for this port";
 }
 
 /* ---- a port that another node has leased ---- */
 
 TEST(ClaimsLent, AskedOnceThenAnswered)
 {
-	claims_loan l = {};
+	leased_port_loan_request l = {};
 
-	EXPECT_EQ(EAGAIN, claims_decide_loan_action(NULL, OTHER, 0));
+	EXPECT_EQ(EAGAIN, claims_decide_leased_port_access(NULL, OTHER, 0));
 	l.lessee = OTHER;
 	l.state = LENT_ASKED;
-	EXPECT_EQ(EINPROGRESS, claims_decide_loan_action(&l, OTHER, 1000000))
+	EXPECT_EQ(EINPROGRESS, claims_decide_leased_port_access(&l, OTHER, 1000000))
 		<< "the request has its own timeout";
-	EXPECT_EQ(EINPROGRESS, claims_decide_loan_action(&l, THIRD, 0)) << "the answer decides";
-	claims_record_loan_reply(&l, 0, true, 1000);
-	EXPECT_EQ(0, claims_decide_loan_action(&l, OTHER, 1000));
-	EXPECT_EQ(EAGAIN, claims_decide_loan_action(&l, THIRD, 1000)) << "it has another lessee by now";
-	claims_record_loan_reply(&l, 0, false, 1000);
-	EXPECT_EQ(EADDRINUSE, claims_decide_loan_action(&l, OTHER, 1000));
-	claims_record_loan_reply(&l, -ETIMEDOUT, false, 1000);
-	EXPECT_EQ(EINPROGRESS, claims_decide_loan_action(&l, OTHER, 1000));
+	EXPECT_EQ(EINPROGRESS, claims_decide_leased_port_access(&l, THIRD, 0)) << "the answer decides";
+	claims_port_loan_record_reply(&l, 0, true, 1000);
+	EXPECT_EQ(0, claims_decide_leased_port_access(&l, OTHER, 1000));
+	EXPECT_EQ(EAGAIN, claims_decide_leased_port_access(&l, THIRD, 1000))
+		<< "it has another lessee by now";
+	claims_port_loan_record_reply(&l, 0, false, 1000);
+	EXPECT_EQ(EADDRINUSE, claims_decide_leased_port_access(&l, OTHER, 1000));
+	claims_port_loan_record_reply(&l, -ETIMEDOUT, false, 1000);
+	EXPECT_EQ(EINPROGRESS, claims_decide_leased_port_access(&l, OTHER, 1000));
 }
 
 TEST(ClaimsLent, AnswerExpires)
 {
 	for (int status : {0, -ETIMEDOUT}) {
 		for (bool given : {false, true}) {
-			claims_loan l = {};
+			leased_port_loan_request l = {};
 
 			l.lessee = OTHER;
-			claims_record_loan_reply(&l, status, given, 1000);
-			EXPECT_FALSE(claims_loan_has_expired(&l, l.until_ms));
-			EXPECT_TRUE(claims_loan_has_expired(&l, l.until_ms + 1));
-			EXPECT_EQ(EAGAIN, claims_decide_loan_action(&l, OTHER, l.until_ms + 1));
+			claims_port_loan_record_reply(&l, status, given, 1000);
+			EXPECT_FALSE(claims_port_loan_has_expired(&l, l.until_ms));
+			EXPECT_TRUE(claims_port_loan_has_expired(&l, l.until_ms + 1));
+			EXPECT_EQ(EAGAIN, claims_decide_leased_port_access(&l, OTHER, l.until_ms + 1));
 			EXPECT_LT(l.until_ms, 1000u + 10000)
 				<< "after OUTPORTS_GIVEN_MS the lessee reuses the port";
 		}
@@ -432,9 +434,9 @@ TEST(ClaimsLent, AnswerExpires)
 
 /* ---- sockets that share a UDP port (SO_REUSEPORT) ---- */
 
-claims_group group(reuseport_chooser chooser, size_t n = 4)
+reuseport_group_facts group(reuseport_chooser chooser, size_t n = 4)
 {
-	claims_group g = {};
+	reuseport_group_facts g = {};
 
 	g.n = n;
 	g.app = true;
@@ -443,14 +445,14 @@ claims_group group(reuseport_chooser chooser, size_t n = 4)
 	return g;
 }
 
-claims_group_action chosen(const claims_group &g)
+claims_group_action chosen(const reuseport_group_facts &g)
 {
-	return claims_decide_group_action(&g);
+	return claims_decide_reuseport_action(&g);
 }
 
 TEST(ClaimsShared, AttachesSelectorForApplications)
 {
-	claims_group g = group(REUSEPORT_KERNEL);
+	reuseport_group_facts g = group(REUSEPORT_KERNEL);
 
 	EXPECT_EQ(GROUP_REBUILD, chosen(g));
 	g.app = false;
@@ -463,7 +465,7 @@ TEST(ClaimsShared, KeepsApplicationsOwnSelector)
 {
 	for (bool settled : {false, true}) {
 		for (bool came : {false, true}) {
-			claims_group g = group(REUSEPORT_OWN);
+			reuseport_group_facts g = group(REUSEPORT_OWN);
 
 			g.settled = settled;
 			g.came = came;
@@ -474,7 +476,7 @@ TEST(ClaimsShared, KeepsApplicationsOwnSelector)
 
 TEST(ClaimsShared, WaitsForApplicationsOwnSelector)
 {
-	claims_group g = group(REUSEPORT_KERNEL), ours = group(REUSEPORT_OURS);
+	reuseport_group_facts g = group(REUSEPORT_KERNEL), ours = group(REUSEPORT_OURS);
 
 	g.settled = ours.settled = false;
 	EXPECT_EQ(GROUP_WAITS, chosen(g));
@@ -483,7 +485,7 @@ TEST(ClaimsShared, WaitsForApplicationsOwnSelector)
 
 TEST(ClaimsShared, RebuiltAfterMigration)
 {
-	claims_group g = group(REUSEPORT_OURS);
+	reuseport_group_facts g = group(REUSEPORT_OURS);
 
 	g.came = true;
 	EXPECT_EQ(GROUP_REBUILD, chosen(g));
@@ -499,33 +501,33 @@ TEST(ClaimsShared, GroupSizeLimit)
 
 TEST(ClaimsShared, ChecksImmediatelyAndAfterSettling)
 {
-	claims_shared s = {};
+	reuseport_check_schedule s = {};
 
-	EXPECT_FALSE(claims_shared_check_is_due(&s, 1000)) << "nothing changed";
-	claims_rule_shared_changed(&s, 1000);
-	EXPECT_TRUE(claims_shared_check_is_due(&s, 1000)) << "a managed group gained or lost a socket";
+	EXPECT_FALSE(claims_reuseport_check_is_due(&s, 1000)) << "nothing changed";
+	claims_reuseport_note_change(&s, 1000);
+	EXPECT_TRUE(claims_reuseport_check_is_due(&s, 1000)) << "a managed group gained or lost a socket";
 	EXPECT_GT(s.settled_ms, 1000u);
-	claims_rule_shared_checked(&s, true);
-	EXPECT_FALSE(claims_shared_check_is_due(&s, s.settled_ms - 1));
-	EXPECT_TRUE(claims_shared_check_is_due(&s, s.settled_ms));
-	claims_rule_shared_checked(&s, false);
-	EXPECT_FALSE(claims_shared_check_is_due(&s, s.settled_ms));
+	claims_reuseport_note_check_done(&s, true);
+	EXPECT_FALSE(claims_reuseport_check_is_due(&s, s.settled_ms - 1));
+	EXPECT_TRUE(claims_reuseport_check_is_due(&s, s.settled_ms));
+	claims_reuseport_note_check_done(&s, false);
+	EXPECT_FALSE(claims_reuseport_check_is_due(&s, s.settled_ms));
 }
 
 TEST(ClaimsShared, SettlesDespiteContinuousBinds)
 {
-	claims_shared s = {};
+	reuseport_check_schedule s = {};
 	uint64_t now = 1000;
 
 	for (; now < 1000 + 10000; now++) {
-		claims_rule_shared_changed(&s, now);
+		claims_reuseport_note_change(&s, now);
 		if (now >= s.settled_ms)
 			break;
-		claims_rule_shared_checked(&s, true);
+		claims_reuseport_note_check_done(&s, true);
 	}
 	EXPECT_LT(now, 1000u + 1000);
-	claims_rule_shared_checked(&s, false);
-	claims_rule_shared_changed(&s, now);
+	claims_reuseport_note_check_done(&s, false);
+	claims_reuseport_note_change(&s, now);
 	EXPECT_GT(s.settled_ms, now) << "later binds start a new settling period";
 }
 

@@ -45,7 +45,7 @@ static void on_closed(void *arg)
 static void cmd_keep_watched(void *arg, struct ctl_request *r, json_t *args)
 {
 	kept = r;
-	ctl_on_close(r, on_closed, NULL);
+	ctl_set_disconnect_callback(r, on_closed, NULL);
 }
 
 static void cmd_fail(void *arg, struct ctl_request *r, json_t *args)
@@ -61,7 +61,7 @@ static void cmd_many(void *arg, struct ctl_request *r, json_t *args)
 	for (json_int_t i = 0; i < n; i++)
 		json_array_append_new(all,
 				      json_pack("{s:I,s:s}", "i", i, "text", "some words to make it longer"));
-	ctl_send_event(r, json_pack("{s:s}", "what", "counting"));
+	ctl_send_event_to_client(r, json_pack("{s:s}", "what", "counting"));
 	ctl_reply_ok(r, all);
 }
 
@@ -70,26 +70,26 @@ static void cmd_flood(void *arg, struct ctl_request *r, json_t *args)
 	std::string big(10000, 'x');
 
 	for (int i = 0; i < 1000; i++)
-		ctl_send_event(r, json_pack("{s:i,s:s}", "i", i, "text", big.c_str()));
+		ctl_send_event_to_client(r, json_pack("{s:i,s:s}", "i", i, "text", big.c_str()));
 	ctl_reply_ok(r, json_pack("[{s:b}]", "done", 1));
 }
 
 static void cmd_fd(void *arg, struct ctl_request *r, json_t *args)
 {
-	int fd = ctl_take_fd(r);
+	int fd = ctl_take_received_fd(r);
 
 	if (fd < 0) {
 		ctl_fail(r, CTL_USAGE, "send one", "no fd");
 		return;
 	}
-	ctl_send_fd(r, fd);
+	ctl_attach_fd_to_reply(r, fd);
 	close(fd);
 	ctl_reply_ok(r, NULL);
 }
 
 static void cmd_detach(void *arg, struct ctl_request *r, json_t *args)
 {
-	int fd = ctl_detach(r);
+	int fd = ctl_detach_client_socket(r);
 
 	ASSERT_LE(0, fd);
 	EXPECT_EQ(3, write(fd, "raw", 3));
@@ -140,7 +140,7 @@ struct Client {
 
 class CtlServer : public ::testing::Test {
       protected:
-	struct ctl *ctl = NULL;
+	struct ctl_server *ctl = NULL;
 	uv_loop_t loop;
 	char dir[32] = "/tmp/ctl-test-XXXXXX";
 	std::string path;
@@ -153,9 +153,9 @@ class CtlServer : public ::testing::Test {
 		ASSERT_NE(nullptr, mkdtemp(dir));
 		path = std::string(dir) + "/sock";
 		uv_loop_init(&loop);
-		ASSERT_EQ(0, ctl_start(&loop, path.c_str(), &ctl));
-		struct ctl_gate gate = {gate_member, gate_quorum};
-		ctl_set_gate(ctl, &gate, NULL);
+		ASSERT_EQ(0, ctl_server_start(&loop, path.c_str(), &ctl));
+		struct ctl_precondition_callbacks gate = {gate_member, gate_quorum};
+		ctl_set_precondition_callbacks(ctl, &gate, NULL);
 		ctl_register(ctl, "echo", 0, cmd_echo, NULL);
 		ctl_register(ctl, "keep", 0, cmd_keep, NULL);
 		ctl_register(ctl, "keep-watched", 0, cmd_keep_watched, NULL);
@@ -167,11 +167,11 @@ class CtlServer : public ::testing::Test {
 		ctl_register(ctl, "root", CTL_ROOT, cmd_echo, NULL);
 		ctl_register(ctl, "member", CTL_MEMBER, cmd_echo, NULL);
 		ctl_register(ctl, "quorum", CTL_QUORUM | CTL_ROOT, cmd_echo, NULL);
-		ctl_set_ready(ctl);
+		ctl_server_set_ready(ctl);
 	}
 	void TearDown() override
 	{
-		ctl_stop(ctl);
+		ctl_server_stop(ctl);
 		uv_run(&loop, UV_RUN_DEFAULT);
 		EXPECT_EQ(0, uv_loop_close(&loop));
 		EXPECT_NE(0, access(path.c_str(), F_OK)) << "the socket is removed";
@@ -387,19 +387,19 @@ TEST_F(CtlServer, SocketIsNotWorldAccessible)
 
 TEST_F(CtlServer, ASecondDaemonIsRefused)
 {
-	struct ctl *other = NULL;
+	struct ctl_server *other = NULL;
 
-	EXPECT_EQ(-EADDRINUSE, ctl_start(&loop, path.c_str(), &other));
+	EXPECT_EQ(-EADDRINUSE, ctl_server_start(&loop, path.c_str(), &other));
 	EXPECT_EQ(nullptr, other);
 	EXPECT_EQ("{\"result\":[{}]}", call("{\"cmd\":\"echo\"}"));
 }
 
 TEST_F(CtlServer, WaitsUntilReady)
 {
-	struct ctl *late = NULL;
+	struct ctl_server *late = NULL;
 	std::string path2 = std::string(dir) + "/late";
 
-	ASSERT_EQ(0, ctl_start(&loop, path2.c_str(), &late));
+	ASSERT_EQ(0, ctl_server_start(&loop, path2.c_str(), &late));
 	ctl_register(late, "echo", 0, cmd_echo, NULL);
 	Client a(path2), b(path2), gone(path2);
 	a.send("{\"cmd\":\"echo\"}\n");
@@ -410,9 +410,9 @@ TEST_F(CtlServer, WaitsUntilReady)
 		uv_run(&loop, UV_RUN_NOWAIT);
 	shutdown(gone.j.fd, SHUT_RDWR);
 	EXPECT_EQ(-EAGAIN, jsonline_fill(&a.j));
-	ctl_set_ready(late);
+	ctl_server_set_ready(late);
 	EXPECT_EQ("{\"result\":[{}]}", text(a));
-	ctl_stop(late);
+	ctl_server_stop(late);
 	unlink((path2 + ".lock").c_str());
 }
 
@@ -438,7 +438,7 @@ TEST_F(CtlServer, ClientGoesAwayHandlerEndsLater)
 	}
 	for (int i = 0; i < 20; i++)
 		uv_run(&loop, UV_RUN_NOWAIT);
-	ctl_send_event(kept, json_object());
+	ctl_send_event_to_client(kept, json_object());
 	ctl_reply_ok(kept, json_pack("[{}]"));
 }
 
@@ -448,7 +448,7 @@ TEST_F(CtlServer, EndedRequestIsNeverClosedLater)
 
 	c.send("{\"cmd\":\"keep-watched\"}\n");
 	ASSERT_TRUE(until([] { return kept != NULL; }));
-	ctl_send_event(kept, json_pack("{s:i}", "n", 1));
+	ctl_send_event_to_client(kept, json_pack("{s:i}", "n", 1));
 	ctl_reply_ok(kept, NULL);
 	EXPECT_EQ("{\"event\":{\"n\":1}}", text(c));
 	EXPECT_EQ("{\"result\":[]}", text(c));
@@ -458,13 +458,13 @@ TEST_F(CtlServer, EndedRequestIsNeverClosedLater)
 
 TEST_F(CtlServer, StopClosesAllClients)
 {
-	struct ctl *other = NULL;
+	struct ctl_server *other = NULL;
 	std::string path2 = std::string(dir) + "/other";
 
-	ASSERT_EQ(0, ctl_start(&loop, path2.c_str(), &other));
+	ASSERT_EQ(0, ctl_server_start(&loop, path2.c_str(), &other));
 	ctl_register(other, "keep", 0, cmd_keep, NULL);
 	ctl_register(other, "keep-watched", 0, cmd_keep_watched, NULL);
-	ctl_set_ready(other);
+	ctl_server_set_ready(other);
 	Client a(path2), b(path2), idle(path2);
 	a.send("{\"cmd\":\"keep\"}\n");
 	ASSERT_TRUE(until([] { return kept != NULL; }));
@@ -472,7 +472,7 @@ TEST_F(CtlServer, StopClosesAllClients)
 	kept = NULL;
 	b.send("{\"cmd\":\"keep-watched\"}\n");
 	ASSERT_TRUE(until([] { return kept != NULL; }));
-	ctl_stop(other);
+	ctl_server_stop(other);
 	EXPECT_EQ(0, closed_calls);
 	EXPECT_EQ("end", text(a));
 	EXPECT_EQ("end", text(b));
@@ -629,7 +629,7 @@ TEST_F(CtlServer, WatchSeesEventsInOrder)
 		uv_run(&loop, UV_RUN_NOWAIT);
 	json_int_t first = 0;
 	for (int i = 0; i < 10; i++) {
-		ctl_publish_event(ctl, i == 5 ? "move" : "port", json_pack("{s:i}", "n", i));
+		ctl_publish_event_to_watchers(ctl, i == 5 ? "move" : "port", json_pack("{s:i}", "n", i));
 		ASSERT_EQ(1, line(c));
 		json_t *e = json_object_get(c.got, "event");
 		json_int_t seq = json_integer_value(json_object_get(e, "seq"));
@@ -653,12 +653,12 @@ TEST_F(CtlServer, WatchResumes)
 		c.send("{\"cmd\":\"watch\"}\n");
 		for (int i = 0; i < 20; i++)
 			uv_run(&loop, UV_RUN_NOWAIT);
-		ctl_publish_event(ctl, "port", json_pack("{s:i}", "n", 0));
+		ctl_publish_event_to_watchers(ctl, "port", json_pack("{s:i}", "n", 0));
 		ASSERT_EQ(1, line(c));
 		seq = json_integer_value(json_object_get(json_object_get(c.got, "event"), "seq"));
 	}
 	for (int i = 1; i < 4; i++)
-		ctl_publish_event(ctl, "port", json_pack("{s:i}", "n", i));
+		ctl_publish_event_to_watchers(ctl, "port", json_pack("{s:i}", "n", i));
 	Client c(path);
 	c.send("{\"cmd\":\"watch\",\"args\":{\"since\":" + std::to_string(seq) + "}}\n");
 	for (int i = 1; i < 4; i++) {
@@ -673,7 +673,7 @@ TEST_F(CtlServer, WatchReportsLostEvents)
 	int events = 0;
 
 	for (int i = 0; i < 3000; i++)
-		ctl_publish_event(ctl, "port", json_pack("{s:i}", "n", i));
+		ctl_publish_event_to_watchers(ctl, "port", json_pack("{s:i}", "n", i));
 	Client c(path);
 	c.send("{\"cmd\":\"watch\",\"args\":{\"since\":1}}\n");
 	ASSERT_EQ(1, line(c));
@@ -702,7 +702,8 @@ TEST_F(CtlServer, SlowWatcherCostsNoMemoryAndSeesTheGap)
 	for (int i = 0; i < 20; i++)
 		uv_run(&loop, UV_RUN_NOWAIT);
 	for (int i = 0; i < 5000; i++) {
-		ctl_publish_event(ctl, "port", json_pack("{s:i,s:s}", "n", i, "text", big.c_str()));
+		ctl_publish_event_to_watchers(ctl, "port",
+					      json_pack("{s:i,s:s}", "n", i, "text", big.c_str()));
 		uv_run(&loop, UV_RUN_NOWAIT);
 	}
 	while (last < 4999) {
@@ -742,7 +743,7 @@ TEST_F(CtlServer, SurvivesRandomInput)
 		for (int k = rand_r(&seed) % 4; k >= 0; k--)
 			uv_run(&loop, UV_RUN_NOWAIT);
 		if (round % 50 == 0)
-			ctl_publish_event(ctl, "port", json_object());
+			ctl_publish_event_to_watchers(ctl, "port", json_object());
 	}
 	EXPECT_EQ("{\"result\":[{}]}", call("{\"cmd\":\"echo\"}"));
 }

@@ -59,7 +59,7 @@ class World {
 		write(dir("n1"), latest);
 		write(dir("n2"), "own");
 		v.generation = 1;
-		data_record_add_entry(&v, "n1")->state = DATA_ARRIVED;
+		data_record_find_or_add_node_entry(&v, "n1")->state = DATA_ARRIVED;
 	}
 	~World()
 	{
@@ -86,8 +86,8 @@ class World {
 			interrupt();
 		else if (dice < 97)
 			revert(node);
-		else if (step == IDLE && !data_entry_is_current(entry(node)) && entry(node)->old)
-			data_record_add_entry(&v, node.c_str())->old = OLD_PRUNED;
+		else if (step == IDLE && !data_entry_has_current_copy(entry(node)) && entry(node)->old)
+			data_record_find_or_add_node_entry(&v, node.c_str())->old = OLD_PRUNED;
 	}
 
 	void heal()
@@ -108,7 +108,7 @@ class World {
 	const bool mounts;
 	std::string top, latest = "0", source, target, incoming;
 	std::map<std::string, std::string> left; /* the content of each node's copy when it was superseded */
-	struct data_value v = {};
+	struct data_dir_record v = {};
 	Step step = IDLE;
 	bool restores = false;
 	unsigned int writes = 0;
@@ -123,13 +123,13 @@ class World {
 
 		return data_mount_base(dir(node).c_str(), path);
 	}
-	const struct data_entry *entry(const std::string &node)
+	const struct data_dir_node_entry *entry(const std::string &node)
 	{
-		return data_entry(&v, node.c_str());
+		return data_record_entry_for_node(&v, node.c_str());
 	}
 	std::string current()
 	{
-		return data_record_current_entry(&v)->node;
+		return data_record_find_current_copy(&v)->node;
 	}
 	static void write(const std::string &at, const std::string &text)
 	{
@@ -169,11 +169,15 @@ class World {
 		if (step != IDLE || !data_entry_pending_task(entry(node)))
 			return;
 		if (crashes && mounts && random() % 4)
-			crash_in([&] { data_task_run(entry(node), *dirs, current().c_str(), &identity); });
+			crash_in([&] {
+				data_dir_run_pending_disk_task(entry(node), *dirs, current().c_str(),
+							       &identity);
+			});
 		else
-			ASSERT_EQ(0, data_task_run(entry(node), *dirs, current().c_str(), &identity));
+			ASSERT_EQ(0, data_dir_run_pending_disk_task(entry(node), *dirs, current().c_str(),
+								    &identity));
 		if (!crashes)
-			data_entry_complete_task(&v, node.c_str(), identity);
+			data_record_mark_task_done(&v, node.c_str(), identity);
 		for (int i = 0; i < DATA_ASIDES; i++)
 			if (data_place_aside(*dirs, i, aside))
 				fs::remove_all(aside);
@@ -193,7 +197,7 @@ class World {
 		if (step != IDLE)
 			return;
 		if (entry(node)->state == DATA_CURRENT)
-			data_record_add_entry(&v, node.c_str())->state = DATA_ARRIVED;
+			data_record_find_or_add_node_entry(&v, node.c_str())->state = DATA_ARRIVED;
 		for (int i = 0; i < 3; i++)
 			do_task(node, false);
 		ASSERT_EQ(DATA_NO_TASK, data_entry_pending_task(entry(node)));
@@ -205,13 +209,13 @@ class World {
 	{
 		if (step != IDLE || data_entry_pending_task(entry(node)) ||
 		    (!restore &&
-		     (node == current() || data_entry_pending_task(data_record_current_entry(&v)))))
+		     (node == current() || data_entry_pending_task(data_record_find_current_copy(&v)))))
 			return;
 		restores = restore;
 		source = current();
 		target = node;
 		incoming = restore ? "checkpoint" + std::to_string(++writes) : read(dir(source));
-		data_record_add_entry(&v, node.c_str())->incoming = INCOMING_PENDING;
+		data_record_find_or_add_node_entry(&v, node.c_str())->incoming = INCOMING_PENDING;
 		step = ANNOUNCED;
 	}
 
@@ -232,7 +236,7 @@ class World {
 			ASSERT_EQ(0, data_place_swap(dirs, error, sizeof(error))) << error;
 			break;
 		case SWAPPED:
-			data_record_switch_node(&v, target.c_str(), restores, 1);
+			data_record_switch_over_to_node(&v, target.c_str(), restores, 1);
 			left[source] = latest;
 			latest = restores ? incoming : latest;
 			switchovers++;
@@ -265,18 +269,18 @@ class World {
 		if (step == SWITCHED && random() % 2)
 			data_place_settle(dirs);
 		if (step == SWITCHED && !restores && random() % 2)
-			data_record_undo_switch(&v, source.c_str());
+			data_record_undo_switchover(&v, source.c_str());
 		step = IDLE;
 	}
 
 	void revert(const std::string &node)
 	{
-		if (step != IDLE || entry(node)->old != OLD_KEPT || data_entry_is_current(entry(node)) ||
-		    data_entry_pending_task(entry(node)))
+		if (step != IDLE || entry(node)->old != OLD_KEPT ||
+		    data_entry_has_current_copy(entry(node)) || data_entry_pending_task(entry(node)))
 			return;
 		left[current()] = latest;
 		latest = left[node];
-		data_record_revert(&v, node.c_str(), 1);
+		data_record_revert_to_old_copy(&v, node.c_str(), 1);
 		reverts++;
 	}
 
@@ -335,29 +339,29 @@ TEST(DataModel, MountPointsSurviveACrashAtAnyRename)
 
 TEST(DataRecord, NamesAreOrderedByTheirLastUse)
 {
-	struct data_value v = {};
+	struct data_dir_record v = {};
 
 	for (const char *app : {"a", "b", "c", "d", "a", "e"})
-		data_record_note_use(&v, app, 1, nullptr);
+		data_record_set_owner_app(&v, app, 1, nullptr);
 	EXPECT_STREQ("e", v.names[0]);
 	EXPECT_STREQ("a", v.names[1]);
-	EXPECT_FALSE(data_record_has_name(&v, "b"));
-	data_record_drop_name(&v, "e");
+	EXPECT_FALSE(data_record_has_app_name(&v, "b"));
+	data_record_remove_app_name(&v, "e");
 	EXPECT_STREQ("a", v.names[0]);
-	EXPECT_FALSE(data_record_has_name(&v, ""));
+	EXPECT_FALSE(data_record_has_app_name(&v, ""));
 }
 
 TEST(DataRecord, OnlyTheOldestSettledCopyMakesRoom)
 {
-	struct data_value v = {};
+	struct data_dir_record v = {};
 
-	data_record_add_entry(&v, "0")->state = DATA_CURRENT;
+	data_record_find_or_add_node_entry(&v, "0")->state = DATA_CURRENT;
 	for (int i = 1; i < DATA_NODES; i++)
-		data_record_switch_node(&v, std::to_string(i).c_str(), false, 1);
-	EXPECT_EQ(nullptr, data_record_add_entry(&v, "new"));
-	data_entry_complete_task(&v, "5", 1);
-	data_entry_complete_task(&v, "3", 1);
-	data_record_switch_node(&v, "new", false, 1);
-	EXPECT_EQ(OLD_NONE, data_entry(&v, "3")->old);
-	EXPECT_EQ(OLD_KEPT, data_entry(&v, "5")->old);
+		data_record_switch_over_to_node(&v, std::to_string(i).c_str(), false, 1);
+	EXPECT_EQ(nullptr, data_record_find_or_add_node_entry(&v, "new"));
+	data_record_mark_task_done(&v, "5", 1);
+	data_record_mark_task_done(&v, "3", 1);
+	data_record_switch_over_to_node(&v, "new", false, 1);
+	EXPECT_EQ(OLD_NONE, data_record_entry_for_node(&v, "3")->old);
+	EXPECT_EQ(OLD_KEPT, data_record_entry_for_node(&v, "5")->old);
 }

@@ -11,9 +11,9 @@ namespace {
 const uint64_t MB = 1000000;
 
 struct Freeze : testing::Test {
-	freeze_time_work work = {};
-	freeze_time_nodes nodes = {1, 0};
-	freeze_time_history history = {};
+	freeze_time_workload work = {};
+	freeze_time_node_speeds nodes = {1, 0};
+	freeze_time_corrections history = {};
 
 	Freeze()
 	{
@@ -21,21 +21,21 @@ struct Freeze : testing::Test {
 		work.mappings = 25;
 		work.memory = MB / 5;
 	}
-	freeze_time estimate()
+	freeze_time_prediction estimate()
 	{
 		return freeze_time_estimate(&work, &nodes, &history);
 	}
 	std::string dominant()
 	{
-		freeze_time d = estimate();
+		freeze_time_prediction d = estimate();
 
 		return freeze_time_part_name(freeze_time_dominant_part(&d));
 	}
 	void measure(double ms)
 	{
-		freeze_time d = estimate();
+		freeze_time_prediction d = estimate();
 
-		freeze_time_learn(&history, &d, ms);
+		freeze_time_update_corrections(&history, &d, ms);
 	}
 	void settle()
 	{
@@ -60,7 +60,7 @@ TEST_F(Freeze, NamesTheLargestPart)
 TEST_F(Freeze, PartsAddUp)
 {
 	work.connections = work.descriptors = 100;
-	freeze_time d = estimate();
+	freeze_time_prediction d = estimate();
 	double sum = 0;
 
 	for (double ms : d.part_ms)
@@ -72,7 +72,7 @@ TEST_F(Freeze, FastPathAndPreCopyShortenIt)
 {
 	work.connections = 10000;
 	work.memory = 500 * MB;
-	freeze_time before = estimate();
+	freeze_time_prediction before = estimate();
 
 	work.fast_path = true;
 	std::swap(work.memory, work.copied_memory);
@@ -113,7 +113,7 @@ TEST_F(Freeze, ConvergesOnTheMeasurement)
 
 TEST_F(Freeze, FirstMigrationScalesAllParts)
 {
-	freeze_time_work small = work;
+	freeze_time_workload small = work;
 
 	work.memory = 100 * MB;
 	double large_ms = estimate().ms;
@@ -136,7 +136,7 @@ TEST_F(Freeze, OneStalledMigrationDoesNotSpoilIt)
 TEST_F(Freeze, ASlowNetworkDoesNotChangeTheEstimateOfASmallServer)
 {
 	settle();
-	freeze_time_work small = work;
+	freeze_time_workload small = work;
 	double before = estimate().ms;
 
 	work.memory = 1000 * MB;
@@ -151,10 +151,10 @@ TEST_F(Freeze, ASlowNetworkDoesNotChangeTheEstimateOfASmallServer)
 
 TEST_F(Freeze, LearnsNothingWithoutAnEstimate)
 {
-	freeze_time none = {};
+	freeze_time_prediction none = {};
 	double before = estimate().ms;
 
-	freeze_time_learn(&history, &none, 100);
+	freeze_time_update_corrections(&history, &none, 100);
 	measure(0);
 	EXPECT_DOUBLE_EQ(estimate().ms, before);
 }

@@ -27,7 +27,7 @@ Outcome play(uint64_t memory, uint64_t hot, double rate, double speed, double st
 	Outcome o{};
 	uint64_t next = memory;
 
-	while ((o.end = move_check_convergence(memory, o.sent.data(), (unsigned int)o.sent.size())) ==
+	while ((o.end = move_precopy_check_convergence(memory, o.sent.data(), (unsigned int)o.sent.size())) ==
 	       ENOUGH_NOT) {
 		double seconds = start + (double)next / speed;
 
@@ -89,7 +89,8 @@ TEST(MoveEnough, IterationLimit)
 	enum enough e = ENOUGH_NOT;
 
 	for (; sent.size() < 100 &&
-	       (e = move_check_convergence(bytes, sent.data(), (unsigned int)sent.size())) == ENOUGH_NOT;
+	       (e = move_precopy_check_convergence(bytes, sent.data(), (unsigned int)sent.size())) ==
+		       ENOUGH_NOT;
 	     bytes /= 2)
 		sent.push_back(bytes);
 	EXPECT_EQ(e, ENOUGH_LIMIT);
@@ -103,7 +104,8 @@ TEST(MoveEnough, AlwaysTerminates)
 		std::vector<uint64_t> sent;
 		uint64_t memory = (uint64_t)rand() << (rand() % 32);
 
-		while (move_check_convergence(memory, sent.data(), (unsigned int)sent.size()) == ENOUGH_NOT) {
+		while (move_precopy_check_convergence(memory, sent.data(), (unsigned int)sent.size()) ==
+		       ENOUGH_NOT) {
 			sent.push_back((uint64_t)rand() << (rand() % 32));
 			ASSERT_LE(sent.size(), (size_t)ROUNDS_MAX);
 		}
@@ -116,15 +118,15 @@ TEST(MoveThrottle, HalvesUntilNothingIsLeft)
 {
 	std::vector<unsigned int> steps;
 
-	for (unsigned int percent = 0; (percent = move_converge_throttle(percent, 2, 5000, 0));)
+	for (unsigned int percent = 0; (percent = move_precopy_next_cpu_throttle(percent, 2, 5000, 0));)
 		steps.push_back(percent);
 	EXPECT_EQ(steps, (std::vector<unsigned int>{50, 25, 12, 6, 3, 1}));
-	EXPECT_EQ(move_converge_throttle(50, ROUNDS_THROTTLED_MAX, 5000, 0), 0U);
+	EXPECT_EQ(move_precopy_next_cpu_throttle(50, ROUNDS_THROTTLED_MAX, 5000, 0), 0U);
 }
 
 TEST(MoveThrottle, ShortIterationNeedsNoneUnlessMaxPauseIsShorter)
 {
-	EXPECT_EQ(move_converge_throttle(0, 2, 80, 0), 0U);
-	EXPECT_EQ(move_converge_throttle(0, 2, 80, 1000), 0U);
-	EXPECT_EQ(move_converge_throttle(0, 2, 80, 100), 50U);
+	EXPECT_EQ(move_precopy_next_cpu_throttle(0, 2, 80, 0), 0U);
+	EXPECT_EQ(move_precopy_next_cpu_throttle(0, 2, 80, 1000), 0U);
+	EXPECT_EQ(move_precopy_next_cpu_throttle(0, 2, 80, 100), 50U);
 }

@@ -102,12 +102,14 @@ class Moves {
 
 	void become(Moment &m, enum source_state s)
 	{
-		EXPECT_TRUE(source_transition_is_valid(m.source, s)) << m.source << " to " << s << way(m);
+		EXPECT_TRUE(move_source_transition_is_valid(m.source, s))
+			<< m.source << " to " << s << way(m);
 		m.source = s;
 	}
 	void become(Moment &m, enum target_state s)
 	{
-		EXPECT_TRUE(target_transition_is_valid(m.target, s)) << m.target << " to " << s << way(m);
+		EXPECT_TRUE(move_target_transition_is_valid(m.target, s))
+			<< m.target << " to " << s << way(m);
 		m.target = s;
 	}
 
@@ -117,7 +119,7 @@ class Moves {
 
 		if (was.source == SOURCE_ENDED)
 			return;
-		switch (source_decide_action(was.record, was.copy)) {
+		switch (move_source_decide_action(was.record, was.copy)) {
 		case SOURCE_CONTINUES:
 		case SOURCE_TAKES_BACK: /* possible at any time, by timeout or cancellation */
 			if (m.source == SOURCE_MOVES)
@@ -157,7 +159,7 @@ class Moves {
 			m.withdrawn = true;
 			become(m, TARGET_SUSPENDED);
 		}
-		become(m, target_abandon_state(m.target));
+		become(m, move_target_state_after_abandon(m.target));
 		if (m.there != NONE)
 			m.there = ENDED;
 	}
@@ -170,17 +172,18 @@ class Moves {
 			m.seen = MOVE_FLIPPED;
 			next(m, "the target hears of the flip", &was);
 		} else if (was.record == MOVE_PREPARED && was.target >= TARGET_RESTORES &&
-			   target_is_active(was.target)) {
+			   move_target_state_is_active(was.target)) {
 			m.record = m.seen = MOVE_IMAGE_COMPLETE;
 			next(m, "the record says that the image is complete", &was);
 		}
 		m = was;
-		if (was.record == MOVE_ABORTED && was.seen != MOVE_FLIPPED && target_is_active(was.target)) {
+		if (was.record == MOVE_ABORTED && was.seen != MOVE_FLIPPED &&
+		    move_target_state_is_active(was.target)) {
 			give_up(m);
 			next(m, "the target hears of the abort", &was);
 			m = was;
 		}
-		switch (target_decide_action(was.target, was.seen)) {
+		switch (move_target_decide_action(was.target, was.seen)) {
 		case TARGET_FLIPS:
 			if (was.record == MOVE_IMAGE_COMPLETE)
 				m.record = MOVE_FLIPPED;
@@ -195,7 +198,8 @@ class Moves {
 		}
 		m = was;
 		/* The target's supervisor times out, or reports that the copy has died. */
-		if (target_is_active(was.target) && !(was.target == TARGET_HAS_TOKEN && was.there == RUNS)) {
+		if (move_target_state_is_active(was.target) &&
+		    !(was.target == TARGET_HAS_TOKEN && was.there == RUNS)) {
 			give_up(m);
 			next(m, "the target gives it up", &was);
 		}
@@ -292,10 +296,10 @@ class Moves {
 		return m.ran ? SUPERVISOR_EXITED : SUPERVISOR_MOVED;
 	}
 
-	/* Models move_target_reconcile(). */
+	/* Models move_target_reconcile_with_record(). */
 	void restart(Moment &m, enum supervisor_state k)
 	{
-		m.target = target_state_after_restart(k, m.record);
+		m.target = move_target_state_after_restart(k, m.record);
 		m.seen = m.record;
 		if (k == SUPERVISOR_RUNNING)
 			become(m, TARGET_ENDED);

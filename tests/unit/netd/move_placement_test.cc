@@ -14,7 +14,7 @@ static std::string notes(const char *used, const char *online)
 	std::string reasons;
 	size_t i;
 
-	move_placement_check(list, want, have);
+	move_affinity_note_mismatches(list, want, have);
 	json_array_foreach(list, i, note) reasons += json_string_value(json_object_get(note, "reason"));
 	json_decref(want);
 	json_decref(have);
@@ -36,7 +36,7 @@ TEST(Placement, ReportsOnlyWhatIsMissing)
 
 TEST(Placement, ThisNodeHasTheCpuThatRunsTheTest)
 {
-	json_t *online = move_placement_online();
+	json_t *online = move_affinity_list_online_cpus_numa();
 	char *text = json_dumps(online, 0);
 
 	EXPECT_EQ("", notes(("{\"cpus\": [" + std::to_string(sched_getcpu()) + "]}").c_str(), text));

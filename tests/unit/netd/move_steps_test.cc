@@ -36,13 +36,13 @@ bool record_done(void *arg, json_t *)
 
 extern "C" {
 
-#define STEP(name, done, what)                  \
-	static bool begin_##name(void *)        \
-	{                                       \
-		return note(#name);             \
-	}                                       \
-	extern const struct step source_##name; \
-	const struct step source_##name = {begin_##name, done, nullptr, what, 0}
+#define STEP(name, done, what)                            \
+	static bool begin_##name(void *)                  \
+	{                                                 \
+		return note(#name);                       \
+	}                                                 \
+	extern const struct operation_step source_##name; \
+	const struct operation_step source_##name = {begin_##name, done, nullptr, what, 0}
 
 STEP(localhost_target, nullptr, nullptr);
 STEP(localhost_source, nullptr, nullptr);
@@ -78,7 +78,7 @@ STEP(dump, nullptr, "not dumped");
 STEP(pin_flows, nullptr, "no flows");
 STEP(send, nullptr, "not sent");
 
-bool move_fastpath_negotiate(struct steps *, json_t *, uint32_t)
+bool move_fastpath_negotiate(struct step_runner *, json_t *, uint32_t)
 {
 	return false;
 }
@@ -111,39 +111,39 @@ void move_source_fail(struct move_source *s, const char *fmt, ...)
 }
 
 /* Stubs for the linker; the tests never call them. */
-struct supervisors *apps_supervisors(struct apps *)
+struct supervisors *apps_get_supervisor_connections(struct apps_subsystem *)
 {
 	return nullptr;
 }
-struct supervisor *supervisors_find(struct supervisors *, const char *)
+struct supervisor *supervisors_find_by_app_name(struct supervisors *, const char *)
 {
 	return nullptr;
 }
-void supervisor_call(struct supervisor *, json_t *, int, unsigned int, supervisor_done_fn *, void *)
+void supervisor_send_request(struct supervisor *, json_t *, int, unsigned int, supervisor_done_fn *, void *)
 {
 }
 void peer_call(struct peers *, uint32_t, const char *, json_t *, unsigned int, peer_answer_fn *, void *)
 {
 }
-void move_bulk_open(struct netd *, struct move_bulk *, uint32_t, const char *, json_t *, peer_stream_fn *,
-		    void *)
+void move_bulk_open_stream(struct netd *, struct move_bulk_network_path *, uint32_t, const char *, json_t *,
+			   peer_stream_fn *, void *)
 {
 }
-void kddm_submit(struct kddm_batch *, kddm_done_fn *, void *)
+void kddm_batch_submit(struct kddm_batch *, kddm_done_fn *, void *)
 {
 }
 void kddm_batch_free(struct kddm_batch *)
 {
 }
-int kddm_result_error(const struct kddm_result *r)
+int kddm_result_error(const struct kddm_batch_result *r)
 {
 	return r->status;
 }
-void kddm_wait_applied(struct kddm *, uint64_t, const uint32_t *, size_t, unsigned int, void (*)(void *, int),
-		       void *)
+void kddm_wait_applied_on_nodes(struct kddm *, uint64_t, const uint32_t *, size_t, unsigned int,
+				void (*)(void *, int), void *)
 {
 }
-void move_rounds_run(struct move_source *, uint64_t, bool, move_rounds_done_fn *)
+void move_precopy_run_rounds(struct move_source *, uint64_t, bool, move_rounds_done_fn *)
 {
 }
 
@@ -158,7 +158,8 @@ class MoveSteps : public testing::Test {
 
 	void SetUp() override
 	{
-		netd.apps = reinterpret_cast<struct apps *>(this); /* non-NULL: netd is not shutting down */
+		netd.apps = reinterpret_cast<struct apps_subsystem *>(
+			this); /* non-NULL: netd is not shutting down */
 		s.netd = &netd;
 		s.pending = 1;
 		begun.clear();
@@ -172,7 +173,7 @@ class MoveSteps : public testing::Test {
 	void answer(int status)
 	{
 		EXPECT_EQ(s.pending, 2u) << "an answer is awaited";
-		steps_resume_with_answer(&s.steps, status, nullptr, nullptr);
+		step_runner_deliver_reply(&s.steps, status, nullptr, nullptr);
 	}
 	void answer_until(const char *name)
 	{

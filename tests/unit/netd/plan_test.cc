@@ -15,8 +15,8 @@ extern "C" {
 namespace {
 
 constexpr double GIB = 1 << 30;
-using Node = struct plan_node;
-using App = struct plan_app;
+using Node = struct placement_node;
+using App = struct placement_app;
 
 app_rules rules_of(const char *text)
 {
@@ -80,24 +80,24 @@ struct Cluster {
 		p.apps = apps.data();
 		p.n_apps = apps.size();
 		p.cpu_high = p.memory_high = 85;
-		plan_build_index(&p);
+		placement_sort_and_group_apps(&p);
 		return &p;
 	}
 
 	App *app(const char *name)
 	{
-		return plan_app(index(), name);
+		return placement_find_app(index(), name);
 	}
 
 	// Returns all migrations for a sustained load, such as "a>n2 b>n3".
 	std::string balance()
 	{
 		std::string moves;
-		plan_move m;
+		placement_move m;
 
 		for (Node &n : nodes)
 			n.hot = PLAN_SUSTAINED;
-		for (; plan_next_move(index(), &m); plan_apply_move(&m))
+		for (; placement_next_balancing_move(index(), &m); placement_account_for_move(&m))
 			moves += (moves.empty() ? "" : " ") + std::string(m.app->name) + ">" + m.to->name;
 		return moves;
 	}
@@ -105,7 +105,7 @@ struct Cluster {
 	std::string choose(const char *name, rules_occasion occasion)
 	{
 		Node *to;
-		plan_outcome outcome = plan_choose_node(index(), app(name), occasion, &to);
+		plan_outcome outcome = placement_compute_best_node(index(), app(name), occasion, &to);
 
 		return outcome == PLAN_FOUND ? to->name : outcome == PLAN_FULL ? "full" : "never";
 	}
@@ -232,8 +232,10 @@ TEST(Balance, SeparatesCompetitorsButLeavesAnOversizedApplication)
 	one.add("a", 1, 2);
 	one.add("tiny", 1, 0.01);
 	EXPECT_EQ(one.balance(), "");
-	EXPECT_STREQ(plan_why_app_stays(&one.p, one.app("a")), "no permitted node has room for it");
-	EXPECT_STREQ(plan_why_app_stays(&one.p, one.app("tiny")), "it causes too little of its node's load");
+	EXPECT_STREQ(placement_why_app_stays_on_node(&one.p, one.app("a")),
+		     "no permitted node has room for it");
+	EXPECT_STREQ(placement_why_app_stays_on_node(&one.p, one.app("tiny")),
+		     "it causes too little of its node's load");
 }
 
 TEST(Balance, RelievesMemoryIfTheTargetCanHoldTheImages)
@@ -248,13 +250,13 @@ TEST(Balance, RelievesMemoryIfTheTargetCanHoldTheImages)
 TEST(Balance, TriesAnotherTargetAfterARefusal)
 {
 	Cluster c({1, 1, 1});
-	plan_move m;
+	placement_move m;
 
 	c.add("a", 1, 0.5);
 	c.add("b", 1, 0.5, 0.1, R"({"move":"manual"})");
 	c.nodes[0].hot = PLAN_SUSTAINED;
-	ASSERT_TRUE(plan_next_move(c.index(), &m));
-	plan_exclude_node(&m);
+	ASSERT_TRUE(placement_next_balancing_move(c.index(), &m));
+	placement_exclude_move_target(&m);
 	EXPECT_EQ(c.balance(), "a>n3");
 }
 
@@ -346,17 +348,17 @@ struct Simulation {
 	int round(double low, double high)
 	{
 		Cluster now(cpus);
-		plan_move m;
+		placement_move m;
 		int moved = -1;
 
 		for (size_t i = 0; i < programs.size(); i++)
 			now.add(std::to_string(i), programs[i].node, programs[i].cpu * uniform(low, high),
 				programs[i].gib, programs[i].rules);
-		plan_smooth_load(now.index(), &before.p);
-		if (plan_next_move(&now.p, &m)) {
+		placement_smooth_node_loads(now.index(), &before.p);
+		if (placement_next_balancing_move(&now.p, &m)) {
 			migrate(moved = atoi(m.app->name), m.to->number);
 			m.app->node->hot = 0;
-			plan_apply_move(&m);
+			placement_account_for_move(&m);
 		}
 		before = std::move(now);
 		return moved;

@@ -13,7 +13,7 @@ extern "C" {
 class Queue : public testing::Test {
       protected:
 	/* n1 has 4 CPUs and n2 has 2. */
-	struct plan_node nodes[2] = {};
+	struct placement_node nodes[2] = {};
 	std::vector<struct queued_job> jobs;
 
 	Queue()
@@ -45,12 +45,12 @@ class Queue : public testing::Test {
 
 	std::string next_of(const struct queued_job *list, size_t n)
 	{
-		struct plan_node copy[2] = {nodes[0], nodes[1]};
-		struct plan p = {};
+		struct placement_node copy[2] = {nodes[0], nodes[1]};
+		struct placement_snapshot p = {};
 
 		p.nodes = copy;
 		p.n_nodes = 2;
-		const struct queued_job *job = queue_next_job(&p, list, n, 1);
+		const struct queued_job *job = job_queue_next_startable_job(&p, list, n, 1);
 
 		return job ? std::string(job->name) + (copy[0].closed ? "" : " n1") +
 				       (copy[1].closed ? "" : " n2")
@@ -109,42 +109,42 @@ TEST_F(Queue, Format)
 	job.node = job.pin = job.uid = job.rules.cpus = UINT32_MAX;
 	memset(job.rules.nodes, 'n', 128);
 	memset(job.cmd, 'c', sizeof(job.cmd) - 1);
-	EXPECT_EQ(sizeof(text) - 1, queue_format_job(&job, text));
-	ASSERT_TRUE(queue_parse_job(text, &read));
+	EXPECT_EQ(sizeof(text) - 1, job_queue_serialize_job(&job, text));
+	ASSERT_TRUE(job_queue_parse_job(text, &read));
 	EXPECT_EQ(0, memcmp(&job.rules, &read.rules, sizeof(job.rules)));
 	EXPECT_EQ(job.order, read.order);
 	job.rules.nodes[128] = 'n';
 	job.cmd[0] = '\0';
-	queue_format_job(&job, text);
-	ASSERT_TRUE(queue_parse_job(text, &read));
+	job_queue_serialize_job(&job, text);
+	ASSERT_TRUE(job_queue_parse_job(text, &read));
 	EXPECT_STREQ("", read.rules.nodes);
 	EXPECT_STREQ("", read.cmd);
-	EXPECT_FALSE(queue_parse_job("1 2 3", &read));
+	EXPECT_FALSE(job_queue_parse_job("1 2 3", &read));
 }
 
 static size_t n_examined;
 
 class Backlog : public Queue {
       protected:
-	struct backlog backlog;
+	struct job_index backlog;
 
 	Backlog()
 	{
-		backlog_init(&backlog);
+		job_index_init(&backlog);
 	}
 	~Backlog()
 	{
-		backlog_clear(&backlog);
+		job_index_clear(&backlog);
 	}
 
 	std::string indexed_next(bool (*skip)(const struct queued_job *))
 	{
-		struct plan p = {};
+		struct placement_snapshot p = {};
 		size_t n;
 
 		p.nodes = nodes;
 		p.n_nodes = 2;
-		struct queued_job *front = backlog_front_jobs(&backlog, &p, skip, &n);
+		struct queued_job *front = job_index_list_front_jobs(&backlog, &p, skip, &n);
 		std::string result = next_of(front, n);
 
 		free(front);
@@ -168,13 +168,13 @@ TEST_F(Backlog, ChoosesLikeTheWholeQueue)
 			job.order = random() % 8 ? step : random() % step;
 			job.pin = random() % 3;
 			job.node = random() % 8 ? 0 : 1 + random() % 2;
-			backlog_put(&backlog, &job);
+			job_index_put(&backlog, &job);
 		} else {
-			backlog_remove(&backlog, name.c_str());
+			job_index_remove(&backlog, name.c_str());
 		}
 		nodes[0].closed = random() % 8 == 0;
 		nodes[1].cpus = random() % 16 ? nodes[1].cpus : random() % 5;
-		queue_sort(jobs.data(), jobs.size());
+		job_queue_sort(jobs.data(), jobs.size());
 		ASSERT_EQ(next(), indexed_next([](const struct queued_job *) { return false; })) << step;
 		ASSERT_EQ(jobs.size(), backlog.size);
 	}
@@ -186,10 +186,10 @@ TEST_F(Backlog, ExaminesAJobOncePerNode)
 
 	for (uint64_t i = 1; i <= 1000; i++) {
 		add(std::to_string(i).c_str(), 1).order = i;
-		backlog_put(&backlog, &jobs.back());
+		job_index_put(&backlog, &jobs.back());
 		EXPECT_EQ("", indexed_next(skip));
 	}
 	EXPECT_EQ(2000u, n_examined);
-	backlog_rewind(&backlog);
+	job_index_reset_cursors(&backlog);
 	EXPECT_EQ("1 n1 n2", indexed_next([](const struct queued_job *) { return false; }));
 }

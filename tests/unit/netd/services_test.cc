@@ -23,11 +23,11 @@ constexpr uint64_t TICK_MS = 100;
 struct Record {
 	uint64_t version = 0; /* 0: absent */
 	uint32_t owner = 0;
-	instance_value value = {};
+	service_instance_record value = {};
 };
 
 struct Tables {
-	service_value service = {};
+	service_record service = {};
 	uint64_t service_version = 0;
 	Record records[SLOTS];
 	uint32_t apps[SLOTS] = {}; /* the node that has the name */
@@ -88,7 +88,7 @@ class Cluster {
 
 	void command(service_goal goal, unsigned int instances, bool restart)
 	{
-		service_value &s = append().service;
+		service_record &s = append().service;
 
 		log.back().service_version = log.size();
 		s.serial++;
@@ -112,7 +112,7 @@ class Cluster {
 			if (t.records[i].owner != node)
 				continue;
 			if (!t.apps[i])
-				instance_mark_lost(&t.records[i].value, node);
+				service_instance_mark_node_lost(&t.records[i].value, node);
 			t.records[i].owner = t.apps[i];
 			t.records[i].version = log.size();
 		}
@@ -264,21 +264,22 @@ class Cluster {
 		}
 	}
 
-	void submit(uint32_t node, unsigned int i, const Record &was, uint32_t owner, const instance_value *v)
+	void submit(uint32_t node, unsigned int i, const Record &was, uint32_t owner,
+		    const service_instance_record *v)
 	{
 		nodes[node].slots[i].writing = true;
-		writes.push_back({node, i, was.version, {0, owner, v ? *v : instance_value{}}, !v});
+		writes.push_back({node, i, was.version, {0, owner, v ? *v : service_instance_record{}}, !v});
 	}
 
 	void assign(uint32_t self, unsigned int i, const Tables &t, const Record &r)
 	{
-		instance_value v = r.value;
+		service_instance_record v = r.value;
 		uint32_t best = 0;
 
 		for (uint32_t node = 1; node <= NODES; node++)
-			if (nodes[node].up && (!best || v.failed_on & instance_node_bit(best)))
+			if (nodes[node].up && (!best || v.failed_on & instance_failed_node_mask_bit(best)))
 				best = node;
-		instance_assign(&v, &t.service, best, now);
+		instance_mark_assigned_to_node(&v, &t.service, best, now);
 		submit(self, i, r, best, &v);
 	}
 
@@ -292,7 +293,8 @@ class Cluster {
 							 t.records[k].value.state == INSTANCE_RUNNING;
 		}
 		const enum instance_turn turn =
-			i < t.service.instances ? instance_decide_turn(&t.service, all, i) : TURN_LATER;
+			i < t.service.instances ? instance_decide_rolling_restart_turn(&t.service, all, i)
+						: TURN_LATER;
 
 		return turn == TURN_IF_STABLE ? TURN_NOW : turn;
 	}
@@ -302,8 +304,8 @@ class Cluster {
 		const Tables t = log[nodes[node].applied];
 		Slot &s = nodes[node].slots[i];
 		Record r = t.records[i];
-		instance_facts f = {};
-		instance_step step;
+		instance_decision_inputs f = {};
+		instance_next_action step;
 
 		if (s.writing)
 			return;
@@ -328,7 +330,7 @@ class Cluster {
 		f.obstacle = nodes[node].drained ? "drained" : nullptr;
 		f.trial = TRIAL_PASSED;
 		f.turn = turn_of(t, i);
-		instance_decide_step(&f, &step);
+		instance_decide_next_action(&f, &step);
 		if (step.action == ACT_REPLACE) {
 			submit(node, i, r, step.owner, &step.next);
 			writes.back().service_version = t.service_version;
@@ -387,7 +389,7 @@ TEST(ServiceModel, RecoversAfterAnyFaultsAndThenRests)
 		}
 		c.run(2 * BACKOFF_MAX_MS);
 
-		const service_value service = c.tables().service;
+		const service_record service = c.tables().service;
 		const size_t entries = c.log.size();
 
 		for (unsigned int i = 0; i < SLOTS; i++) {
@@ -471,12 +473,12 @@ TEST(ServiceModel, BackoffLimitsTheRateOfStartsUntilACommand)
 
 TEST(ServiceRules, AClockThatIsSetBackDoesNotProlongTheBackoff)
 {
-	instance_value v = {};
+	service_instance_record v = {};
 
 	v.failures = 4000000000;
 	v.since_ms = 5000000;
-	EXPECT_EQ(instance_backoff_left(&v, v.since_ms), (uint64_t)BACKOFF_MAX_MS);
-	EXPECT_EQ(instance_backoff_left(&v, 1000), 0u);
+	EXPECT_EQ(instance_restart_backoff_left_ms(&v, v.since_ms), (uint64_t)BACKOFF_MAX_MS);
+	EXPECT_EQ(instance_restart_backoff_left_ms(&v, 1000), 0u);
 }
 
 } // namespace

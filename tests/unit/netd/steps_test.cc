@@ -21,7 +21,7 @@ extern "C" {
 namespace {
 
 struct request {
-	struct steps steps;
+	struct step_runner steps;
 	std::vector<std::string> begun;
 	std::string end; /* the result; empty while running */
 	bool over;	 /* the request was ended externally */
@@ -30,22 +30,22 @@ struct request {
 
 bool there;		      /* whether the application has a supervisor */
 std::function<void(int)> ask; /* completes the last request with the given status */
-size_t nodes;		      /* number of nodes passed to kddm_wait_applied() */
+size_t nodes;		      /* number of nodes passed to kddm_wait_applied_on_nodes() */
 
 } // namespace
 
 extern "C" {
 
-struct supervisors *apps_supervisors(struct apps *)
+struct supervisors *apps_supervisors(struct apps_subsystem *)
 {
 	return nullptr;
 }
-struct supervisor *supervisors_find(struct supervisors *, const char *)
+struct supervisor *supervisors_find_by_app_name(struct supervisors *, const char *)
 {
 	return there ? reinterpret_cast<struct supervisor *>(&there) : nullptr;
 }
-void supervisor_call(struct supervisor *, json_t *request, int, unsigned int, supervisor_done_fn *done,
-		     void *arg)
+void supervisor_send_request(struct supervisor *, json_t *request, int, unsigned int,
+			     supervisor_done_fn *done, void *arg)
 {
 	json_decref(request);
 	ask = [=](int status) { done(arg, status, nullptr, nullptr); };
@@ -60,10 +60,10 @@ void peer_call(struct peers *, uint32_t, const char *, json_t *, unsigned int, p
 		json_decref(answer);
 	};
 }
-void kddm_submit(struct kddm_batch *, kddm_done_fn *done, void *arg)
+void kddm_batch_submit(struct kddm_batch *, kddm_done_fn *done, void *arg)
 {
 	ask = [=](int status) {
-		struct kddm_result r = {};
+		struct kddm_batch_result r = {};
 
 		r.status = status;
 		r.index = 4711;
@@ -73,12 +73,12 @@ void kddm_submit(struct kddm_batch *, kddm_done_fn *done, void *arg)
 void kddm_batch_free(struct kddm_batch *)
 {
 }
-int kddm_result_error(const struct kddm_result *r)
+int kddm_result_error(const struct kddm_batch_result *r)
 {
 	return r->status;
 }
-void kddm_wait_applied(struct kddm *, uint64_t index, const uint32_t *, size_t n, unsigned int,
-		       void (*done)(void *arg, int status), void *arg)
+void kddm_wait_applied_on_nodes(struct kddm *, uint64_t index, const uint32_t *, size_t n, unsigned int,
+				void (*done)(void *arg, int status), void *arg)
 {
 	EXPECT_EQ(index, 4711u) << "the index of the last submission";
 	nodes = n;
@@ -99,7 +99,7 @@ struct request *of(void *arg, const char *name)
 
 bool look(void *arg)
 {
-	return steps_call_supervisor(&of(arg, "look")->steps, json_object(), 1);
+	return step_runner_call_supervisor(&of(arg, "look")->steps, json_object(), 1);
 }
 bool nothing(void *arg)
 {
@@ -108,17 +108,18 @@ bool nothing(void *arg)
 }
 bool write(void *arg)
 {
-	return steps_submit_batch(&of(arg, "write")->steps, reinterpret_cast<struct kddm_batch *>(&there), 0);
+	return step_runner_submit_table_batch(&of(arg, "write")->steps,
+					      reinterpret_cast<struct kddm_batch *>(&there), 0);
 }
 bool applied(void *arg)
 {
 	const uint32_t self = 1;
 
-	return steps_await_applied(&of(arg, "applied")->steps, &self, 1, 1);
+	return step_runner_await_batch_applied(&of(arg, "applied")->steps, &self, 1, 1);
 }
 bool tell(void *arg)
 {
-	return steps_call_peer(&of(arg, "tell")->steps, 2, "hear", json_object(), 1);
+	return step_runner_call_peer(&of(arg, "tell")->steps, 2, "hear", json_object(), 1);
 }
 
 /* Retry twice, then fail. */
@@ -132,13 +133,13 @@ enum step_failure goes_on(void *, int, json_t *error)
 	return STEP_CONTINUES;
 }
 
-const struct step look_step = {look, nullptr, nullptr, "not looked", 0};
-const struct step nothing_step = {nothing, nullptr, nullptr, nullptr, 0};
-const struct step write_step = {write, nullptr, again, "not written", 1};
-const struct step applied_step = {applied, nullptr, nullptr, "not applied", 0};
-const struct step tell_step = {tell, nullptr, goes_on, nullptr, 0};
-const struct step *const table[] = {&look_step,	   &nothing_step, &write_step,
-				    &applied_step, &tell_step,	  nullptr};
+const struct operation_step look_step = {look, nullptr, nullptr, "not looked", 0};
+const struct operation_step nothing_step = {nothing, nullptr, nullptr, nullptr, 0};
+const struct operation_step write_step = {write, nullptr, again, "not written", 1};
+const struct operation_step applied_step = {applied, nullptr, nullptr, "not applied", 0};
+const struct operation_step tell_step = {tell, nullptr, goes_on, nullptr, 0};
+const struct operation_step *const table[] = {&look_step,    &nothing_step, &write_step,
+					      &applied_step, &tell_step,    nullptr};
 
 void all_done(void *arg)
 {
@@ -149,7 +150,7 @@ void failed(void *arg, const char *what, int status, json_t *)
 	static_cast<struct request *>(arg)->end = std::string(what) + ": " + strerror(-status);
 }
 
-const struct steps_sequence way = {table, all_done, failed, nullptr, nullptr};
+const struct operation_step_sequence way = {table, all_done, failed, nullptr, nullptr};
 
 void tick(uv_timer_t *)
 {
@@ -168,7 +169,8 @@ class Steps : public testing::Test {
 		uv_timer_init(&loop, &netd_lives);
 		uv_timer_start(&netd_lives, tick, 10, 10);
 		netd.loop = &loop;
-		netd.apps = reinterpret_cast<struct apps *>(this); /* non-NULL: netd is not shutting down */
+		netd.apps = reinterpret_cast<struct apps_subsystem *>(
+			this); /* non-NULL: netd is not shutting down */
 		r.steps.netd = &netd;
 		r.steps.app = "redis";
 		r.steps.arg = &r;
@@ -201,7 +203,7 @@ using names = std::vector<std::string>;
 
 TEST_F(Steps, RunInOrder)
 {
-	steps_run(&r.steps, &way);
+	step_runner_start_sequence(&r.steps, &way);
 	for (int i = 0; i < 4; i++) {
 		EXPECT_EQ(r.end, "");
 		answer(0);
@@ -213,7 +215,7 @@ TEST_F(Steps, RunInOrder)
 
 TEST_F(Steps, StopAtFirstFailure)
 {
-	steps_run(&r.steps, &way);
+	step_runner_start_sequence(&r.steps, &way);
 	answer(0);
 	answer(0);
 	answer(-EIO);
@@ -224,13 +226,13 @@ TEST_F(Steps, StopAtFirstFailure)
 TEST_F(Steps, FailWithoutSupervisor)
 {
 	there = false;
-	steps_run(&r.steps, &way);
+	step_runner_start_sequence(&r.steps, &way);
 	EXPECT_EQ(r.end, std::string("not looked: ") + strerror(ENOTCONN));
 }
 
 TEST_F(Steps, AreRetriedAndEventuallyFail)
 {
-	steps_run(&r.steps, &way);
+	step_runner_start_sequence(&r.steps, &way);
 	answer(0);
 	for (int i = 0; i < 3; i++) {
 		EXPECT_EQ(r.steps.tries, (unsigned int)i);
@@ -243,7 +245,7 @@ TEST_F(Steps, AreRetriedAndEventuallyFail)
 
 TEST_F(Steps, ContinueAfterOptionalStepFails)
 {
-	steps_run(&r.steps, &way);
+	step_runner_start_sequence(&r.steps, &way);
 	for (int i = 0; i < 3; i++)
 		answer(0);
 	answer(-1);
@@ -252,7 +254,7 @@ TEST_F(Steps, ContinueAfterOptionalStepFails)
 
 TEST_F(Steps, IgnoreRepliesDuringShutdown)
 {
-	steps_run(&r.steps, &way);
+	step_runner_start_sequence(&r.steps, &way);
 	netd.apps = nullptr;
 	answer(-ENOTCONN);
 	EXPECT_EQ(r.begun, (names{"look"}));
@@ -263,32 +265,32 @@ TEST_F(Steps, IgnoreRepliesDuringShutdown)
 
 bool wait_for_hello(void *arg)
 {
-	return steps_await(&of(arg, "hello")->steps, 1);
+	return step_runner_await_external_reply(&of(arg, "hello")->steps, 1);
 }
 bool look_until(void *arg)
 {
 	struct request *r = of(arg, "until");
 
-	return r->steps.tries < 2 && steps_resume_later(&r->steps);
+	return r->steps.tries < 2 && step_runner_retry_step_later(&r->steps);
 }
-const struct step hello_step = {wait_for_hello, nullptr, nullptr, "no hello", 0};
-const struct step until_step = {look_until, nullptr, nullptr, "not yet", 1};
-const struct step *const waits[] = {&until_step, &hello_step, nullptr};
-const struct steps_sequence waiting = {waits, all_done, failed, nullptr, nullptr};
+const struct operation_step hello_step = {wait_for_hello, nullptr, nullptr, "no hello", 0};
+const struct operation_step until_step = {look_until, nullptr, nullptr, "not yet", 1};
+const struct operation_step *const waits[] = {&until_step, &hello_step, nullptr};
+const struct operation_step_sequence waiting = {waits, all_done, failed, nullptr, nullptr};
 
 TEST_F(Steps, PollUntilConditionHolds)
 {
-	steps_run(&r.steps, &waiting);
+	step_runner_start_sequence(&r.steps, &waiting);
 	while (r.begun.back() != "hello")
 		uv_run(&loop, UV_RUN_ONCE);
 	EXPECT_EQ(r.begun, (names{"until", "until", "until", "hello"}));
-	steps_resume_with_answer(&r.steps, 0, nullptr, nullptr);
+	step_runner_deliver_reply(&r.steps, 0, nullptr, nullptr);
 	EXPECT_EQ(r.end, "done");
 }
 
 TEST_F(Steps, TimeOutWithoutReply)
 {
-	steps_run(&r.steps, &waiting);
+	step_runner_start_sequence(&r.steps, &waiting);
 	wait();
 	EXPECT_EQ(r.end, std::string("no hello: ") + strerror(ETIMEDOUT));
 }
@@ -308,16 +310,16 @@ int halve(void *n)
 }
 bool let_halve(void *arg)
 {
-	return steps_run_in_thread(&of(arg, "halve")->steps, halve, &number);
+	return step_runner_run_in_thread(&of(arg, "halve")->steps, halve, &number);
 }
-const struct step halve_step = {let_halve, nullptr, nullptr, "odd", 0};
-const struct step *const works[] = {&halve_step, &halve_step, &halve_step, nullptr};
-const struct steps_sequence working = {works, all_done, failed, nullptr, nullptr};
+const struct operation_step halve_step = {let_halve, nullptr, nullptr, "odd", 0};
+const struct operation_step *const works[] = {&halve_step, &halve_step, &halve_step, nullptr};
+const struct operation_step_sequence working = {works, all_done, failed, nullptr, nullptr};
 
 TEST_F(Steps, UseResultOfWorkerThread)
 {
 	number = 6;
-	steps_run(&r.steps, &working);
+	step_runner_start_sequence(&r.steps, &working);
 	wait();
 	EXPECT_EQ(r.begun, (names{"halve", "halve"}));
 	EXPECT_EQ(number, 3);
@@ -334,7 +336,7 @@ void release(void *arg)
 {
 	static_cast<struct request *>(arg)->references--;
 }
-const struct steps_sequence referenced = {table, nullptr, failed, is_over, release};
+const struct operation_step_sequence referenced = {table, nullptr, failed, is_over, release};
 
 class StepsWithReference : public Steps {
       protected:
@@ -345,7 +347,7 @@ class StepsWithReference : public Steps {
 	}
 	void run()
 	{
-		steps_run(&r.steps, &referenced);
+		step_runner_start_sequence(&r.steps, &referenced);
 	}
 	void answers(int n)
 	{

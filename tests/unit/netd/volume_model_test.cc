@@ -68,9 +68,9 @@ volume_copy copy_of(const Record &r, int k)
 		.report = {.failed = r.damaged[k] ? COPY_DAMAGED : COPY_WORKS}};
 }
 
-volume_value value_of(const World &w)
+volume_table_record value_of(const World &w)
 {
-	volume_value v = {.bytes = 1, .session = SESSION, .phase = w.record.phase, .copies = 2};
+	volume_table_record v = {.bytes = 1, .session = SESSION, .phase = w.record.phase, .copies = 2};
 
 	if (w.record.parted)
 		v.session = VOLUME_SESSION_ENDS;
@@ -79,7 +79,7 @@ volume_value value_of(const World &w)
 	return v;
 }
 
-Record record_of(const volume_value &v)
+Record record_of(const volume_table_record &v)
 {
 	Record r = {v.phase, (uint8_t)(v.owner.node - 1), v.session == VOLUME_SESSION_ENDS, !v.mirror.bytes};
 
@@ -90,17 +90,17 @@ Record record_of(const volume_value &v)
 	return r;
 }
 
-volume_facts facts_of(const World &w, int i)
+volume_decision_inputs facts_of(const World &w, int i)
 {
 	const Node &n = w.node[i], &peer = w.node[!i];
-	volume_facts f = {.self = i + 1u,
-			  .user = w.user,
-			  .health = n.damaged ? HEALTH_DAMAGED : HEALTH_SOUND,
-			  .offer = n.offer == RECORDED ? SESSION : uint64_t{n.offer},
-			  .isolated = n.isolated,
-			  .mounted = n.app != ABSENT,
-			  .tried = n.primary && (n.tried || n.app != ABSENT),
-			  .other_up = true};
+	volume_decision_inputs f = {.self = i + 1u,
+				    .user = w.user,
+				    .health = n.damaged ? HEALTH_DAMAGED : HEALTH_SOUND,
+				    .offer = n.offer == RECORDED ? SESSION : uint64_t{n.offer},
+				    .isolated = n.isolated,
+				    .mounted = n.app != ABSENT,
+				    .tried = n.primary && (n.tried || n.app != ABSENT),
+				    .other_up = true};
 
 	f.drbd = {.disk = (drbd_disk)n.disk,
 		  .link = n.listening ? DRBD_CONNECTING : DRBD_STANDALONE,
@@ -214,7 +214,7 @@ class Explorer {
 
 	void expand(const World &w)
 	{
-		volume_facts f = facts_of(w, i);
+		volume_decision_inputs f = facts_of(w, i);
 
 		step(w, f, false);
 		f.drbd.unsynced_bytes = 1; /* a verification has found differences */
@@ -404,30 +404,31 @@ class Explorer {
 		}
 	}
 
-	void step(World w, volume_facts f, bool is_fault)
+	void step(World w, volume_decision_inputs f, bool is_fault)
 	{
-		volume_value v = value_of(w);
-		const volume_step step = volume_next_step(&v, &f);
+		volume_table_record v = value_of(w);
+		const volume_step step = volume_decide_next_step(&v, &f);
 		Node &n = w.node[i], &peer = w.node[!i];
 
 		if (step == VOLUME_WAIT)
 			return;
 		if (w.linked && n.primary &&
-		    (defect == NO_PARTING
-			     ? step == VOLUME_PART
-			     : step == VOLUME_ISOLATE && w.record.owner == i && volume_may_consent(&v, &f)))
+		    (defect == NO_PARTING ? step == VOLUME_PART
+					  : step == VOLUME_ISOLATE && w.record.owner == i &&
+						    volume_may_disconnect_gracefully(&v, &f)))
 			return disconnect_with_consent(w, is_fault);
 		if (step != VOLUME_ISOLATE)
 			n.offer = NO_OFFER;
 		if (step == VOLUME_PAIR) {
-			const volume_facts other = facts_of(w, !i);
+			const volume_decision_inputs other = facts_of(w, !i);
 
-			if (peer.primary || peer.damaged || volume_next_step(&v, &other) != VOLUME_WAIT)
+			if (peer.primary || peer.damaged ||
+			    volume_decide_next_step(&v, &other) != VOLUME_WAIT)
 				return;
 			n.offer = peer.offer = PROPOSED;
 			peer.listening = peer.listening ? OLD_SECRET : DEAF;
 		}
-		if (!volume_apply_change(&v, step, &f, 0)) {
+		if (!volume_apply_step_to_record(&v, step, &f, 0)) {
 			const char *event = run(w, step);
 
 			return add(w, event, is_fault);
@@ -458,7 +459,7 @@ class Explorer {
 
 	void give(World &w, volume_phase phase) const
 	{
-		volume_value v = value_of(w);
+		volume_table_record v = value_of(w);
 
 		volume_transfer_ownership(&v, i + 1, phase, 0);
 		write_record(w, record_of(v), false);
@@ -476,8 +477,8 @@ class Explorer {
 
 	void start_or_stop(World w)
 	{
-		const volume_value v = value_of(w);
-		const volume_facts f = facts_of(w, i);
+		const volume_table_record v = value_of(w);
+		const volume_decision_inputs f = facts_of(w, i);
 		Node &n = w.node[i];
 
 		if (n.app != ABSENT && !n.held) {
@@ -494,8 +495,8 @@ class Explorer {
 
 	void migrate(World w)
 	{
-		const volume_value v = value_of(w);
-		const volume_facts f = facts_of(w, i);
+		const volume_table_record v = value_of(w);
+		const volume_decision_inputs f = facts_of(w, i);
 		const bool is_owner = w.record.owner == i, is_target = w.move && w.source != i;
 		Node &n = w.node[i];
 
@@ -505,11 +506,11 @@ class Explorer {
 			w.source = i;
 			add(w, "dumps", true);
 		} else if (is_target && n.app == ABSENT &&
-			   (volume_is_split(&v, &f) || volume_is_writable(&v, &f))) {
+			   (volume_is_split_for_migration(&v, &f) || volume_is_writable(&v, &f))) {
 			n.app = RESTORED;
 			add(w, "restores");
 		} else if (is_target && n.app == RESTORED && w.move != MOVE_FLIPPED &&
-			   (is_owner || volume_is_split(&v, &f))) {
+			   (is_owner || volume_is_split_for_migration(&v, &f))) {
 			if (!is_owner)
 				give(w, VOLUME_HANDOVER);
 			w.move = MOVE_FLIPPED;
@@ -524,8 +525,8 @@ class Explorer {
 
 	void end_migration(World w)
 	{
-		const volume_value v = value_of(w);
-		const volume_facts f = facts_of(w, i);
+		const volume_table_record v = value_of(w);
+		const volume_decision_inputs f = facts_of(w, i);
 		const bool returns = w.move == MOVE_FLIPPED && w.record.owner != i;
 		Node &n = w.node[i];
 
@@ -536,7 +537,7 @@ class Explorer {
 			w.user = f.self;
 			return add(w, "inherits the application from a dead source", true);
 		}
-		if (returns && volume_may_return(&v, &f))
+		if (returns && volume_may_undo_switchover(&v, &f))
 			give(w, VOLUME_ALONE);
 		else if (returns)
 			n.app = ABSENT;

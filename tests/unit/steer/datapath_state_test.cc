@@ -110,7 +110,7 @@ class Netd {
 		return m;
 	}
 
-	/* Models datapath_load(). */
+	/* Models datapath_load_bpf(). */
 	static Moment load(Moment m)
 	{
 		if (m.state == DATAPATH_OUT) {
@@ -120,7 +120,7 @@ class Netd {
 		return step(m, DATAPATH_WANTED);
 	}
 
-	/* Models datapath_unload(). */
+	/* Models datapath_unload_bpf(). */
 	static Moment unload(Moment m)
 	{
 		EXPECT_EQ(Moment::IDLE, m.worker) << "a worker is already running";
@@ -139,7 +139,7 @@ class Netd {
 		next.wanted = true;
 		next.unwanted = false;
 		todo.push_back(next);
-		next = step(m, DATAPATH_UNWANTED); // datapath_detach()
+		next = step(m, DATAPATH_UNWANTED); // datapath_remove_from_kernel()
 		if (!datapath_state_busy(m.state))
 			next = unload(next);
 		next.wanted = false;

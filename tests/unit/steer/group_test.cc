@@ -75,7 +75,7 @@ struct Node : steer::World {
 		vip.ifindex = 1;
 		memcpy(vip.mac, VIP_MAC, 6);
 		dip_vip_add(&mem, &vip);
-		dip_lease_set(&mem, NOW + 1);
+		dip_set_node_lease_expiry(&mem, NOW + 1);
 		for (uint16_t i = 1; i <= NODES; i++)
 			dip_peer_set(&mem, 0, i, Mac(i).b, false);
 	}
@@ -310,8 +310,8 @@ struct Cluster {
 			lose(n);
 			if (rnd() % 2) {
 				end_of(n);
-				dip_slot_free(&node[n - 1]->mem, 0, false,
-					      PORT); /* The node returns with fresh tables. */
+				dip_port_slot_set_free(&node[n - 1]->mem, 0, false,
+						       PORT); /* The node returns with fresh tables. */
 			} else {
 				m->ends = true;
 			}

@@ -46,7 +46,7 @@ struct Loaded {
 	{
 		dip_bpf_close(d);
 	}
-	dip_mem *mem()
+	dip_table_pointers *mem()
 	{
 		return dip_bpf_get_tables(d);
 	}
@@ -60,7 +60,7 @@ static dip_stats stats(Loaded &l)
 {
 	dip_stats s{};
 
-	EXPECT_EQ(dip_bpf_read_stats(l.d, &s), 0);
+	EXPECT_EQ(dip_bpf_read_total_stats(l.d, &s), 0);
 	return s;
 }
 
@@ -222,7 +222,7 @@ TEST(Bpf, VectorsAndEveryReasonIsReached)
 
 		ASSERT_EQ(dip_tables_init(l.mem(), 2), 0);
 		setup(l.mem(), v);
-		dip_lease_set(l.mem(), v.lease ? FOREVER : 0);
+		dip_set_node_lease_expiry(l.mem(), v.lease ? FOREVER : 0);
 		for (auto &s : v.steps) {
 			SCOPED_TRACE(v.file + ":" + std::to_string(s.line) + ": " + v.name + ":" + s.text);
 			if (!runnable(s.frame, false))
@@ -257,7 +257,7 @@ TEST(Bpf, ArpFromVipGetsOnlyItsMacRewritten)
 	auto all = load_all();
 
 	setup(l.mem(), all.front());
-	dip_lease_set(l.mem(), FOREVER);
+	dip_set_node_lease_expiry(l.mem(), FOREVER);
 	for (int op : {1, 2}) {
 		Bytes in = build_frame("arp 10.77.0.100 > 10.77.0.250 smac=02:00:00:00:00:02 "
 				       "dmac=02:00:00:00:00:fa op=" +
@@ -289,7 +289,7 @@ TEST(Bpf, NeighbourDiscoveryFromVipGetsOnlyItsMacRewritten)
 			setup(l.mem(), v);
 			break;
 		}
-	dip_lease_set(l.mem(), FOREVER);
+	dip_set_node_lease_expiry(l.mem(), FOREVER);
 	for (std::string text : {"nd [fd77::100] > [fd77::250] target=fd77::100 tells ll=",
 				 "nd [fe80::2] > [ff02::1] target=fd77::100 tells ll=",
 				 "nd [fd77::100] > [ff02::1:ff00:250] target=fd77::250 ll=",
@@ -317,7 +317,7 @@ struct DirectorMode : testing::Test {
 		for (auto &v : load_all())
 			if (v.name.rfind("other nodes do not reply", 0) == 0)
 				setup(l.mem(), v);
-		dip_lease_set(l.mem(), FOREVER);
+		dip_set_node_lease_expiry(l.mem(), FOREVER);
 	}
 };
 
@@ -364,7 +364,7 @@ TEST(Bpf, ForeignMarkDoesNotBypassSteering)
 	Bytes f = build_frame("tcp 10.77.0.250:40000 > 10.77.0.100:80");
 
 	setup(l.mem(), all.front());
-	dip_lease_set(l.mem(), FOREVER);
+	dip_set_node_lease_expiry(l.mem(), FOREVER);
 	EXPECT_EQ(run_skb(l, DIP_PROG_TC_IN, f, l.mem()->conf->mark).retval, (uint32_t)TC_ACT_UNSPEC);
 	EXPECT_EQ(run_skb(l, DIP_PROG_TC_IN, f, l.mem()->conf->mark + 1).retval, (uint32_t)TC_ACT_SHOT);
 }
@@ -406,7 +406,7 @@ TEST(Bpf, LocalConnectionsToVip)
 	};
 
 	setup(l.mem(), all.front());
-	dip_lease_set(l.mem(), FOREVER);
+	dip_set_node_lease_expiry(l.mem(), FOREVER);
 	Ran here = ran("6379");
 	EXPECT_EQ(here.retval, (uint32_t)TC_ACT_REDIRECT);
 	EXPECT_EQ(here.mark, l.mem()->conf->mark);
@@ -414,7 +414,7 @@ TEST(Bpf, LocalConnectionsToVip)
 	EXPECT_EQ(ran("80").retval, (uint32_t)TC_ACT_UNSPEC);
 	EXPECT_EQ(ran("82").retval, (uint32_t)TC_ACT_UNSPEC);
 	EXPECT_EQ(ran("80").mark, 0u);
-	dip_lease_set(l.mem(), 0);
+	dip_set_node_lease_expiry(l.mem(), 0);
 	EXPECT_EQ(ran("6379").retval, (uint32_t)TC_ACT_UNSPEC) << "no local delivery without a lease";
 }
 
@@ -425,22 +425,22 @@ static std::string random_addr(std::mt19937 &rnd)
 	return "10.77.0." + std::to_string(240 + rnd() % 16);
 }
 
-static void random_tables(dip_mem *m, std::mt19937 &rnd)
+static void random_tables(dip_table_pointers *m, std::mt19937 &rnd)
 {
 	for (int port = 0; port < 400; port++) {
 		uint16_t a = 1 + rnd() % 4, b = 1 + rnd() % 4;
 
 		switch (rnd() % 4) {
 		case 0:
-			dip_slot_set_owner(m, rnd() % 2, rnd() % 2, port, a, 1, rnd() % 4 == 0);
+			dip_port_slot_set_owner(m, rnd() % 2, rnd() % 2, port, a, 1, rnd() % 4 == 0);
 			break;
 		case 1:
-			dip_slot_set_hold(m, rnd() % 2, rnd() % 2, port, a, b, 1);
+			dip_port_slot_set_packet_hold(m, rnd() % 2, rnd() % 2, port, a, b, 1);
 			break;
 		}
 	}
 	for (int i = 0; i < 3000; i++) {
-		dip_flow_spec f{};
+		dip_flow_tuple f{};
 
 		f.vip = rnd() % 2;
 		f.udp = rnd() % 2;
@@ -448,7 +448,7 @@ static void random_tables(dip_mem *m, std::mt19937 &rnd)
 		f.raddr.a4 = htonl(0x0a4d0000 + 240 + rnd() % 16);
 		f.rport = 1 + rnd() % 8;
 		f.lport = rnd() % 400;
-		dip_flow_put(m, &f, (dip_flow_state)(1 + rnd() % 3), 1 + rnd() % 4);
+		dip_flow_exception_set(m, &f, (dip_flow_state)(1 + rnd() % 3), 1 + rnd() % 4);
 	}
 }
 
@@ -490,7 +490,7 @@ TEST(Bpf, RandomFlowsMatchUserSpace)
 
 	setup(l.mem(), all.front());
 	random_tables(l.mem(), rnd);
-	dip_lease_set(l.mem(), FOREVER);
+	dip_set_node_lease_expiry(l.mem(), FOREVER);
 	for (int i = 0; i < 20000; i++) {
 		dip_dir dir = rnd() % 4 ? DIP_IN : DIP_OUT;
 		std::string text = random_packet(rnd, dir);
@@ -523,7 +523,7 @@ TEST(Bpf, TruncatedFramesCauseNoError)
 	Loaded l;
 
 	setup(l.mem(), all.front());
-	dip_lease_set(l.mem(), FOREVER);
+	dip_set_node_lease_expiry(l.mem(), FOREVER);
 	for (auto &v : all) {
 		for (auto &s : v.steps) {
 			for (size_t n = 15; n < s.frame.size(); n += 1 + rnd() % 3) {
@@ -559,9 +559,9 @@ TEST(Bpf, JiffiesConversionIsNeverLate)
 	auto all = load_all();
 	Bytes f = build_frame("tcp 10.77.0.250:40000 > 10.77.0.100:6379");
 	setup(l.mem(), all.front());
-	dip_lease_set(l.mem(), now);
+	dip_set_node_lease_expiry(l.mem(), now);
 	EXPECT_EQ(run_xdp(l, f).retval, (uint32_t)XDP_DROP);
-	dip_lease_set(l.mem(), second);
+	dip_set_node_lease_expiry(l.mem(), second);
 	EXPECT_EQ(run_xdp(l, f).retval, (uint32_t)XDP_PASS);
 }
 
@@ -590,7 +590,7 @@ struct Pinned : ::testing::Test {
 	void TearDown() override
 	{
 		dip_bpf_close(d);
-		EXPECT_EQ(dip_bpf_unpin(dir.c_str()), 0) << dip_bpf_last_error();
+		EXPECT_EQ(dip_bpf_detach_and_unpin_all(dir.c_str()), 0) << dip_bpf_last_error();
 		EXPECT_NE(access(dir.c_str(), F_OK), 0) << "nothing is left";
 	}
 	uint32_t xdp_on_v0()
@@ -609,8 +609,8 @@ TEST_F(Pinned, RestartReusesTablesAndAttachedProgram)
 
 	ASSERT_EQ(load(&reused), 0) << dip_bpf_last_error();
 	EXPECT_FALSE(reused);
-	dip_lease_set(dip_bpf_get_tables(d), 4711);
-	dip_slot_set_owner(dip_bpf_get_tables(d), 1, true, 53, 3, 9, false);
+	dip_set_node_lease_expiry(dip_bpf_get_tables(d), 4711);
+	dip_port_slot_set_owner(dip_bpf_get_tables(d), 1, true, 53, 3, 9, false);
 	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, v0, 0, "xdp-v0"), 0) << dip_bpf_last_error();
 	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_IN, v0, 0, "in-v0"), 0) << dip_bpf_last_error();
 	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_OUT, v0, 0, "out-v0"), 0) << dip_bpf_last_error();
@@ -624,8 +624,8 @@ TEST_F(Pinned, RestartReusesTablesAndAttachedProgram)
 	ASSERT_EQ(load(&reused, 9), 0) << dip_bpf_last_error();
 	EXPECT_TRUE(reused);
 	EXPECT_EQ(dip_bpf_get_tables(d)->flow_mask, 63u) << "the pinned table's size takes precedence";
-	EXPECT_EQ(dip_lease_get(dip_bpf_get_tables(d)), 4711u);
-	EXPECT_EQ(dip_slot_get(dip_bpf_get_tables(d), 1, true, 53).owner, 3);
+	EXPECT_EQ(dip_get_node_lease_expiry(dip_bpf_get_tables(d)), 4711u);
+	EXPECT_EQ(dip_port_slot_get(dip_bpf_get_tables(d), 1, true, 53).owner, 3);
 	EXPECT_EQ(xdp_on_v0(), first);
 	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, v0, 0, "xdp-v0"), 0) << dip_bpf_last_error();
 	EXPECT_EQ(xdp_on_v0(), first) << "replacing the program takes the link down on some NICs";
@@ -686,16 +686,16 @@ TEST_F(Pinned, ToolsReadWithoutNetd)
 {
 	dip_bpf *ro;
 
-	EXPECT_EQ(dip_bpf_open(&ro, dir.c_str()), -ENOENT);
+	EXPECT_EQ(dip_bpf_open_tables_readonly(&ro, dir.c_str()), -ENOENT);
 	EXPECT_NE(strstr(dip_bpf_last_error(), "netd"), nullptr);
 	ASSERT_EQ(load(), 0) << dip_bpf_last_error();
-	dip_slot_set_owner(dip_bpf_get_tables(d), 0, false, 80, 3, 9, false);
+	dip_port_slot_set_owner(dip_bpf_get_tables(d), 0, false, 80, 3, 9, false);
 	dip_bpf_close(d);
 	d = nullptr;
-	ASSERT_EQ(dip_bpf_open(&ro, dir.c_str()), 0) << dip_bpf_last_error();
-	EXPECT_EQ(dip_slot_get(dip_bpf_get_tables(ro), 0, false, 80).owner, 3);
+	ASSERT_EQ(dip_bpf_open_tables_readonly(&ro, dir.c_str()), 0) << dip_bpf_last_error();
+	EXPECT_EQ(dip_port_slot_get(dip_bpf_get_tables(ro), 0, false, 80).owner, 3);
 	dip_stats s;
-	EXPECT_EQ(dip_bpf_read_stats(ro, &s), 0);
+	EXPECT_EQ(dip_bpf_read_total_stats(ro, &s), 0);
 	dip_bpf_close(ro);
 }
 
@@ -705,24 +705,24 @@ TEST_F(Pinned, TablesOfAnotherAbiAreReplaced)
 	dip_bpf *old, *ro;
 
 	ASSERT_EQ(load(), 0) << dip_bpf_last_error();
-	EXPECT_FALSE(dip_bpf_replaced_old_tables(d));
+	EXPECT_FALSE(dip_bpf_has_replaced_old_tables(d));
 	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp-v0"), 0)
 		<< dip_bpf_last_error();
 	const uint32_t first = xdp_on_v0();
 	old = d;
 	dip_bpf_get_tables(old)->conf->abi = DIP_ABI - 1;
-	dip_lease_set(dip_bpf_get_tables(old), 4711);
+	dip_set_node_lease_expiry(dip_bpf_get_tables(old), 4711);
 	d = nullptr;
 	/*
 	 * A read-only open reports the ABI mismatch, and the lease is not written to tables of another ABI.
 	 */
-	EXPECT_EQ(dip_bpf_open(&ro, dir.c_str()), -EPROTO);
+	EXPECT_EQ(dip_bpf_open_tables_readonly(&ro, dir.c_str()), -EPROTO);
 	EXPECT_NE(strstr(dip_bpf_last_error(), "another netssi version"), nullptr);
-	dip_bpf_set_lease(dir.c_str(), 0);
+	dip_bpf_set_lease_in_pinned_tables(dir.c_str(), 0);
 	EXPECT_EQ(dip_bpf_get_tables(old)->conf->lease_expiry, 4711u);
 	ASSERT_EQ(load(&reused), 0) << dip_bpf_last_error();
 	EXPECT_FALSE(reused);
-	EXPECT_TRUE(dip_bpf_replaced_old_tables(d));
+	EXPECT_TRUE(dip_bpf_has_replaced_old_tables(d));
 	EXPECT_EQ(dip_bpf_get_tables(d)->conf->abi, (unsigned)DIP_ABI);
 	EXPECT_EQ(dip_bpf_get_tables(old)->conf->lease_expiry, 4711u); /* the old programs keep their lease */
 	EXPECT_EQ(xdp_on_v0(), first);
@@ -730,7 +730,8 @@ TEST_F(Pinned, TablesOfAnotherAbiAreReplaced)
 		<< dip_bpf_last_error();
 	EXPECT_NE(xdp_on_v0(), first) << "the program for the new tables must be attached";
 	dip_bpf_close(old);
-	ASSERT_EQ(dip_bpf_open(&ro, dir.c_str()), 0) << dip_bpf_last_error(); /* the new tables are pinned */
+	ASSERT_EQ(dip_bpf_open_tables_readonly(&ro, dir.c_str()), 0)
+		<< dip_bpf_last_error(); /* the new tables are pinned */
 	dip_bpf_close(ro);
 }
 

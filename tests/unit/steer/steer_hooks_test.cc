@@ -175,12 +175,12 @@ struct Hooks : ::testing::Test {
 		o.pin_dir = dir.c_str();
 		ASSERT_EQ(dip_bpf_load(&d, &o, 2, nullptr), 0) << dip_bpf_last_error();
 		ASSERT_EQ(getsockopt(any.fd, SOL_SOCKET, SO_NETNS_COOKIE, &cookie, &len), 0);
-		dip_tables_set_netns(mem(), cookie);
+		dip_tables_set_netns_cookie(mem(), cookie);
 		for (int p = DIP_PROG_SOCK_CREATE; p < DIP_PROGS; p++)
 			ASSERT_EQ(dip_bpf_attach(d, (dip_prog)p, cg.fd, 0, dip_bpf_prog_name((dip_prog)p)), 0)
 				<< dip_bpf_last_error();
 		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_SK_LOOKUP, ns.fd, 0, "sk"), 0) << dip_bpf_last_error();
-		ring = ring_buffer__new(dip_bpf_events_fd(d), got, this, nullptr);
+		ring = ring_buffer__new(dip_bpf_event_ringbuf_fd(d), got, this, nullptr);
 		ASSERT_NE(ring, nullptr);
 
 		dip_vip_spec v{};
@@ -196,10 +196,10 @@ struct Hooks : ::testing::Test {
 		into_cgroup(home);
 		ring_buffer__free(ring);
 		dip_bpf_close(d);
-		EXPECT_EQ(dip_bpf_unpin(dir.c_str()), 0) << dip_bpf_last_error();
+		EXPECT_EQ(dip_bpf_detach_and_unpin_all(dir.c_str()), 0) << dip_bpf_last_error();
 		EXPECT_EQ(rmdir(group.c_str()), 0) << strerror(errno);
 	}
-	dip_mem *mem()
+	dip_table_pointers *mem()
 	{
 		return dip_bpf_get_tables(d);
 	}
@@ -344,16 +344,16 @@ TEST_F(Hooks, EphemeralPortsAreFlagged)
 
 TEST_F(Hooks, LeasedPortIsInUseUnlessSpare)
 {
-	dip_slot_set_lessee(mem(), 0, false, 40000, 3);
+	dip_port_slot_set_leased(mem(), 0, false, 40000, 3);
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 40000)), EADDRINUSE);
 	EXPECT_EQ(one(DIP_EV_REFUSED).owner, 3);
-	dip_slot_set_spare(mem(), 0, false, 40000, 3);
+	dip_port_slot_set_leased_releasable(mem(), 0, false, 40000, 3);
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 40000)), 0);
 }
 
 TEST_F(Hooks, APortOfAnotherNodeIsInUse)
 {
-	dip_slot_set_owner(mem(), 0, false, 80, 3, 1, false);
+	dip_port_slot_set_owner(mem(), 0, false, 80, 3, 1, false);
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 80)), EADDRINUSE);
 	dip_event e = one(DIP_EV_REFUSED);
 	EXPECT_EQ(e.owner, 3);
@@ -371,7 +371,7 @@ TEST_F(Hooks, APortOfAnotherNodeIsInUse)
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0x0a4d0002, 80)), 0) << "the node's own address";
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 81)), 0) << "an unowned port";
 
-	dip_slot_set_owner(mem(), 1, true, 53, 4, 1, false);
+	dip_port_slot_set_owner(mem(), 1, true, 53, 4, 1, false);
 	EXPECT_EQ(bind_to(SOCK_DGRAM, in6("fd77::100", 53)), EADDRINUSE);
 	EXPECT_EQ(bind_to(SOCK_DGRAM, in6("::", 53)), EADDRINUSE);
 	EXPECT_EQ(bind_to(SOCK_DGRAM, in4(VIP, 53)), 0);
@@ -393,11 +393,11 @@ TEST_F(Hooks, WildcardCoversTheSocketsAddressFamilies)
 	for (int type : {SOCK_STREAM, SOCK_DGRAM}) {
 		bool udp = type == SOCK_DGRAM;
 
-		dip_slot_set_owner(mem(), 0, udp, 90, 3, 1, false); // on the IPv4 VIP
+		dip_port_slot_set_owner(mem(), 0, udp, 90, 3, 1, false); // on the IPv4 VIP
 		EXPECT_EQ(bind_only6(type, 90), 0);
 		EXPECT_EQ(bind_to(type, in6("::", 90)), EADDRINUSE);
 		EXPECT_EQ(bind_to(type, in6("::ffff:0.0.0.0", 90)), EADDRINUSE);
-		dip_slot_set_owner(mem(), 1, udp, 91, 3, 1, false); // on the IPv6 VIP
+		dip_port_slot_set_owner(mem(), 1, udp, 91, 3, 1, false); // on the IPv6 VIP
 		EXPECT_EQ(bind_only6(type, 91), EADDRINUSE);
 		EXPECT_EQ(bind_to(type, in6("::", 91)), EADDRINUSE);
 		EXPECT_EQ(bind_to(type, in4(0, 91)), 0);
@@ -407,19 +407,19 @@ TEST_F(Hooks, WildcardCoversTheSocketsAddressFamilies)
 
 TEST_F(Hooks, MigratingPorts)
 {
-	dip_slot_set_owner(mem(), 0, false, 80, 2, 1, false);
+	dip_port_slot_set_owner(mem(), 0, false, 80, 2, 1, false);
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 80)), 0) << "this node's port";
-	dip_slot_set_hold(mem(), 0, false, 80, 3, 2, 2);
+	dip_port_slot_set_packet_hold(mem(), 0, false, 80, 3, 2, 2);
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 80)), 0) << "the target restores its socket";
-	dip_slot_set_hold(mem(), 0, false, 80, 3, 4, 3);
+	dip_port_slot_set_packet_hold(mem(), 0, false, 80, 3, 4, 3);
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 80)), EADDRINUSE);
-	dip_slot_free(mem(), 0, false, 80);
+	dip_port_slot_set_free(mem(), 0, false, 80);
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 80)), 0);
 }
 
 TEST_F(Hooks, OtherNetworkNamespacesAreIgnored)
 {
-	dip_slot_set_owner(mem(), 0, false, 80, 3, 1, false);
+	dip_port_slot_set_owner(mem(), 0, false, 80, 3, 1, false);
 	ASSERT_EQ(unshare(CLONE_NEWNET), 0);
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 80)), 0);
 	Fd s = listening(in4(0, 81));
@@ -431,7 +431,7 @@ TEST_F(Hooks, OtherNetworkNamespacesAreIgnored)
 TEST_F(Hooks, ProcessesOutsideTheCgroupAreIgnored)
 {
 	ASSERT_EQ(into_cgroup(home), 0);
-	dip_slot_set_owner(mem(), 0, false, 80, 3, 1, false);
+	dip_port_slot_set_owner(mem(), 0, false, 80, 3, 1, false);
 	EXPECT_EQ(bind_to(SOCK_STREAM, in4(0, 80)), 0);
 	Fd s = listening(in4(0, 81));
 	s.end();
@@ -446,7 +446,7 @@ TEST_F(Hooks, RingBufferOverflowIsCounted)
 
 	for (int i = 0; i < 5000; i++)
 		bind_to(SOCK_DGRAM, in4(0x7f000001, 20000 + i % 1000));
-	ASSERT_EQ(dip_bpf_read_stats(d, &st), 0);
+	ASSERT_EQ(dip_bpf_read_total_stats(d, &st), 0);
 	EXPECT_GT(st.events_lost, 0u);
 	EXPECT_GT(news().size(), 1000u);
 }
@@ -469,11 +469,11 @@ TEST_F(Hooks, OnlyOwnedPortsAreReachedThroughTheVip)
 
 	EXPECT_EQ(connect_to(VIP, 22), ECONNREFUSED);
 	EXPECT_EQ(connect_to(0x0a4d0002, 22), 0) << "the node's own address";
-	dip_slot_set_owner(mem(), 0, false, 22, 2, 1, false);
+	dip_port_slot_set_owner(mem(), 0, false, 22, 2, 1, false);
 	EXPECT_EQ(connect_to(VIP, 22), 0);
-	dip_slot_set_hold(mem(), 0, false, 22, 3, 2, 1);
+	dip_port_slot_set_packet_hold(mem(), 0, false, 22, 3, 2, 1);
 	EXPECT_EQ(connect_to(VIP, 22), 0);
-	dip_slot_set_owner(mem(), 0, false, 22, 3, 1, false);
+	dip_port_slot_set_owner(mem(), 0, false, 22, 3, 1, false);
 	EXPECT_EQ(connect_to(VIP, 22), ECONNREFUSED);
 }
 
@@ -488,9 +488,9 @@ TEST_F(Hooks, OnlyOwnedPortsAreReachedThroughAnIpv6Vip)
 	};
 
 	EXPECT_EQ(result(), ECONNREFUSED);
-	dip_slot_set_owner(mem(), 0, false, 22, 2, 1, false);
+	dip_port_slot_set_owner(mem(), 0, false, 22, 2, 1, false);
 	EXPECT_EQ(result(), ECONNREFUSED) << "only on the IPv4 VIP";
-	dip_slot_set_owner(mem(), 1, false, 22, 2, 1, false);
+	dip_port_slot_set_owner(mem(), 1, false, 22, 2, 1, false);
 	EXPECT_EQ(result(), 0);
 }
 
@@ -505,7 +505,7 @@ TEST_F(Hooks, UdpToAnUnownedPortIsRefused)
 	ASSERT_EQ(send(c.fd, "x", 1, 0), 1);
 	EXPECT_EQ(recv(c.fd, &byte, 1, 0), -1);
 	EXPECT_EQ(errno, ECONNREFUSED);
-	dip_slot_set_owner(mem(), 0, true, 9999, 2, 1, false);
+	dip_port_slot_set_owner(mem(), 0, true, 9999, 2, 1, false);
 	ASSERT_EQ(send(c.fd, "x", 1, 0), 1);
 	EXPECT_EQ(recv(s.fd, &byte, 1, 0), 1);
 }

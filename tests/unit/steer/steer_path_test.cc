@@ -137,7 +137,7 @@ struct Path : ::testing::Test {
 		sscanf(VIP_MAC, "%hhx:%hhx:%hhx:%hhx:%hhx:%hhx", &v.mac[0], &v.mac[1], &v.mac[2], &v.mac[3],
 		       &v.mac[4], &v.mac[5]);
 		ASSERT_EQ(dip_vip_add(mem(), &v), 0);
-		dip_homes_set(mem(), live, 1);
+		dip_assign_default_responders(mem(), live, 1);
 		open_tap();
 		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, e0, 0, "xdp"), 0) << dip_bpf_last_error();
 		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_IN, e0, 0, "in"), 0) << dip_bpf_last_error();
@@ -146,7 +146,7 @@ struct Path : ::testing::Test {
 		int ns = open("/proc/thread-self/ns/net", O_RDONLY);
 		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_SK_LOOKUP, ns, 0, "sk"), 0) << dip_bpf_last_error();
 		close(ns);
-		dip_lease_set(mem(), FOREVER);
+		dip_set_node_lease_expiry(mem(), FOREVER);
 	}
 	void open_tap()
 	{
@@ -157,16 +157,16 @@ struct Path : ::testing::Test {
 		strcpy(r.ifr_name, "hold0");
 		ASSERT_EQ(ioctl(tap, TUNSETIFF, &r), 0);
 		sh("sysctl -qw net.ipv6.conf.hold0.disable_ipv6=1; ip link set hold0 up");
-		dip_tables_set_hold(mem(), if_nametoindex("hold0"));
+		dip_tables_set_hold_ifindex(mem(), if_nametoindex("hold0"));
 	}
 	void TearDown() override
 	{
 		dip_bpf_close(d);
-		EXPECT_EQ(dip_bpf_unpin(dir.c_str()), 0) << dip_bpf_last_error();
+		EXPECT_EQ(dip_bpf_detach_and_unpin_all(dir.c_str()), 0) << dip_bpf_last_error();
 		for (int fd : {wire, tap, node, client})
 			close(fd);
 	}
-	dip_mem *mem()
+	dip_table_pointers *mem()
 	{
 		return dip_bpf_get_tables(d);
 	}
@@ -174,7 +174,7 @@ struct Path : ::testing::Test {
 	{
 		dip_stats s;
 
-		EXPECT_EQ(dip_bpf_read_stats(d, &s), 0);
+		EXPECT_EQ(dip_bpf_read_total_stats(d, &s), 0);
 		return s.reason[way][r];
 	}
 	int udp(uint32_t addr, uint16_t port)
@@ -237,7 +237,7 @@ TEST_F(Path, AcceptsAnyDestinationMac)
 {
 	int s = udp(VIP, 53);
 
-	dip_slot_set_owner(mem(), 0, true, 53, 2, 1, false);
+	dip_port_slot_set_owner(mem(), 0, true, 53, 2, 1, false);
 	for (auto mac : {VIP_MAC, "02:53:53:49:00:99", "02:00:00:00:00:02", "ff:ff:ff:ff:ff:ff"}) {
 		send_frame(datagram(mac, 53, std::string("dmac=") + mac));
 		EXPECT_EQ(text(s, SOON), mac);
@@ -249,7 +249,7 @@ TEST_F(Path, PacketForAnotherNodeIsSilentlyDropped)
 {
 	int s = udp(INADDR_ANY, 53);
 
-	dip_slot_set_owner(mem(), 0, true, 53, 3, 1, false);
+	dip_port_slot_set_owner(mem(), 0, true, 53, 3, 1, false);
 	send_frame(datagram("x", 53));
 	EXPECT_EQ(text(s, QUIET), "(nothing)");
 	EXPECT_TRUE(seen(ETH_P_IP, QUIET).empty()) << "no ICMP error either";
@@ -262,10 +262,10 @@ TEST_F(Path, WithoutALeaseNothingComesInOrOut)
 	int s = udp(VIP, 53);
 	sockaddr_in to = in4(CLIENT, 4000);
 
-	dip_slot_set_owner(mem(), 0, true, 53, 2, 1, false);
+	dip_port_slot_set_owner(mem(), 0, true, 53, 2, 1, false);
 	ASSERT_EQ(sendto(s, "hello", 5, 0, (sockaddr *)&to, sizeof(to)), 5);
 	EXPECT_FALSE(seen(ETH_P_IP, SOON).empty());
-	dip_lease_set(mem(), 1);
+	dip_set_node_lease_expiry(mem(), 1);
 	sendto(s, "hello", 5, 0, (sockaddr *)&to, sizeof(to));
 	EXPECT_TRUE(seen(ETH_P_IP, QUIET).empty());
 	send_frame(datagram("x", 53));
@@ -279,13 +279,13 @@ TEST_F(Path, HeldPacketsAreReinjectedInOrder)
 	int s = udp(VIP, 53);
 	std::vector<Bytes> queue;
 
-	dip_slot_set_hold(mem(), 0, true, 53, 3, 2, 1);
+	dip_port_slot_set_packet_hold(mem(), 0, true, 53, 3, 2, 1);
 	for (int i = 0; i < 5; i++)
 		send_frame(datagram(std::to_string(i), 53));
 	for (int i = 0; i < 5; i++)
 		queue.push_back(held(SOON));
 	EXPECT_EQ(text(s, QUIET), "(nothing)");
-	dip_slot_set_owner(mem(), 0, true, 53, 2, 2, true);
+	dip_port_slot_set_owner(mem(), 0, true, 53, 2, 2, true);
 	send_frame(datagram("5", 53));
 	queue.push_back(held(SOON));
 	for (auto &f : queue) {
@@ -293,7 +293,7 @@ TEST_F(Path, HeldPacketsAreReinjectedInOrder)
 		reinject_saved_packets(f);
 	}
 	EXPECT_TRUE(held(QUIET).empty()) << "not queued twice";
-	dip_slot_set_owner(mem(), 0, true, 53, 2, 2, false);
+	dip_port_slot_set_owner(mem(), 0, true, 53, 2, 2, false);
 	send_frame(datagram("6", 53));
 	for (int i = 0; i < 7; i++)
 		EXPECT_EQ(text(s, SOON), std::to_string(i));
@@ -318,7 +318,7 @@ TEST_F(Path, FragmentsInAnyOrder)
 		return f;
 	};
 
-	dip_slot_set_owner(mem(), 0, true, 53, 2, 1, false);
+	dip_port_slot_set_owner(mem(), 0, true, 53, 2, 1, false);
 	send_frame(first(1));
 	send_frame(later(1));
 	EXPECT_EQ(text(s, SOON).size(), 80u);
@@ -327,7 +327,7 @@ TEST_F(Path, FragmentsInAnyOrder)
 	EXPECT_EQ(text(s, SOON).size(), 80u);
 	EXPECT_EQ(count(DIP_IN, DIP_R_FRAG_HERE), 1u);
 	EXPECT_EQ(count(DIP_IN, DIP_R_FRAG_UNKNOWN), 1u);
-	dip_slot_set_owner(mem(), 0, true, 53, 3, 1, false);
+	dip_port_slot_set_owner(mem(), 0, true, 53, 3, 1, false);
 	send_frame(first(3));
 	send_frame(later(3));
 	send_frame(later(4));
@@ -344,7 +344,7 @@ TEST_F(Path, ArpFromVipCarriesSharedMac)
 	sockaddr_in to = in4(0x0a4d00f9, 4000);
 
 	/* Sending from the VIP to 10.77.0.249 triggers an ARP request. */
-	dip_slot_set_owner(mem(), 0, true, 53, 2, 1, false);
+	dip_port_slot_set_owner(mem(), 0, true, 53, 2, 1, false);
 	sendto(s, "x", 1, 0, (sockaddr *)&to, sizeof(to));
 	Bytes f = seen(ETH_P_ARP, SOON);
 	ASSERT_EQ(f.size(), 42u);
@@ -385,7 +385,7 @@ TEST_F(Path, ArpRepliesToSharedMacAreAccepted)
 	v.ifindex = if_nametoindex("e0");
 	memcpy(v.mac, "\x02\x53\x53\x49\x00\x64", 6);
 	ASSERT_EQ(dip_vip_add(mem(), &v), 0);
-	dip_slot_set_owner(mem(), 0, true, 53, 2, 1, false);
+	dip_port_slot_set_owner(mem(), 0, true, 53, 2, 1, false);
 	sendto(s, "x", 1, 0, (sockaddr *)&to, sizeof(to));
 	ASSERT_EQ(seen(ETH_P_ARP, SOON).size(), 42u);
 	send_frame(build_frame("arp 10.77.0.249 > 10.77.0.100 op=2 smac=02:00:00:00:00:f9 "
@@ -402,7 +402,7 @@ TEST_F(Path, StaleUnicastIsForwardedOnce)
 
 	dip_peer_set(mem(), 0, 2, own, false);
 	dip_peer_set(mem(), 0, 3, three, false);
-	dip_slot_set_owner(mem(), 0, true, 53, 3, 1, false);
+	dip_port_slot_set_owner(mem(), 0, true, 53, 3, 1, false);
 	send_frame(datagram("x", 53, "dmac=02:00:00:00:00:02"));
 	Bytes f = seen(ETH_P_IP, SOON);
 	ASSERT_GE(f.size(), 42u);
@@ -456,11 +456,11 @@ TEST_F(Tcp, OwnedPortAcceptsUnownedResetsRemoteDrops)
 
 	EXPECT_EQ(dial(6379, SOON), -ECONNREFUSED) << "nobody owns it yet";
 	EXPECT_EQ(dial(22, SOON), -ECONNREFUSED) << "the host's own listener is not exposed";
-	dip_slot_set_owner(mem(), 0, false, 6379, 2, 1, false);
+	dip_port_slot_set_owner(mem(), 0, false, 6379, 2, 1, false);
 	int s = dial(6379, SOON);
 	EXPECT_GE(s, 0);
 	close(s);
-	dip_slot_set_owner(mem(), 0, false, 6379, 3, 2, false);
+	dip_port_slot_set_owner(mem(), 0, false, 6379, 3, 2, false);
 	EXPECT_EQ(dial(6379, QUIET), -ETIMEDOUT) << "node 3 answers, not this one";
 	close(l);
 	close(host);
@@ -508,7 +508,7 @@ TEST_F(Tcp, AStreamSurvivesHolds)
 
 	/* Use a small receive buffer, so that the sender always has more data pending. */
 	setsockopt(l, SOL_SOCKET, SO_RCVBUF, &small, sizeof(small));
-	dip_slot_set_owner(mem(), 0, false, 6379, 2, 1, false);
+	dip_port_slot_set_owner(mem(), 0, false, 6379, 2, 1, false);
 	int c = dial(6379, SOON);
 	ASSERT_GE(c, 0);
 	int s = accept(l, nullptr, nullptr);
@@ -516,7 +516,7 @@ TEST_F(Tcp, AStreamSurvivesHolds)
 	while (got < total && drink(s, 10 * SOON, &got, &wrong)) {
 		if (epoch > 8 || got < epoch * total / 10)
 			continue;
-		dip_slot_set_hold(mem(), 0, false, 6379, 2, 3, ++epoch);
+		dip_port_slot_set_packet_hold(mem(), 0, false, 6379, 2, 3, ++epoch);
 		while (drink(s, 0, &got, &wrong))
 			;
 		std::vector<Bytes> queue = {held(10 * SOON)};
@@ -531,12 +531,12 @@ TEST_F(Tcp, AStreamSurvivesHolds)
 		 * Reinject the held frames first, then those queued during the release, then any
 		 * stragglers.
 		 */
-		dip_slot_set_owner(mem(), 0, false, 6379, 2, epoch, true);
+		dip_port_slot_set_owner(mem(), 0, false, 6379, 2, epoch, true);
 		for (auto &f : queue)
 			reinject_saved_packets(f);
 		for (Bytes f; !(f = held(0)).empty();)
 			reinject_saved_packets(f);
-		dip_slot_set_owner(mem(), 0, false, 6379, 2, epoch, false);
+		dip_port_slot_set_owner(mem(), 0, false, 6379, 2, epoch, false);
 		for (Bytes f; !(f = held(0)).empty();)
 			reinject_saved_packets(f);
 	}

@@ -39,9 +39,9 @@ static dip_vip_spec vip6(unsigned n)
 	return s;
 }
 
-static dip_flow_spec flow4(unsigned n, uint16_t port = 80)
+static dip_flow_tuple flow4(unsigned n, uint16_t port = 80)
 {
-	dip_flow_spec f{};
+	dip_flow_tuple f{};
 
 	f.family = DIP_INET;
 	f.raddr.a4 = htonl(0xc0000000 + n / 50000);
@@ -61,17 +61,17 @@ TEST(Tables, NewTablesAreEmpty)
 {
 	Fresh w;
 
-	EXPECT_EQ(dip_tables_check(&w.mem), 0);
+	EXPECT_EQ(dip_tables_check_abi(&w.mem), 0);
 	EXPECT_EQ(w.mem.conf->self, 2u);
-	EXPECT_EQ(dip_lease_get(&w.mem), 0u);
+	EXPECT_EQ(dip_get_node_lease_expiry(&w.mem), 0u);
 	EXPECT_NE(w.mem.conf->mark, 0u);
 	EXPECT_NE(w.mem.conf->flow_key, 0u);
-	EXPECT_EQ(dip_slot_get(&w.mem, 0, false, 80).word, 0u);
+	EXPECT_EQ(dip_port_slot_get(&w.mem, 0, false, 80).word, 0u);
 	EXPECT_EQ(dip_port_default_responder(&w.mem, false, 80), DIP_NOBODY);
 	EXPECT_EQ(dip_tables_init(&w.mem, 0), -EINVAL);
 	EXPECT_EQ(dip_tables_init(&w.mem, DIP_NODES_MAX), -EINVAL);
 	w.mem.conf->abi++;
-	EXPECT_EQ(dip_tables_check(&w.mem), -EPROTO);
+	EXPECT_EQ(dip_tables_check_abi(&w.mem), -EPROTO);
 }
 
 TEST(Tables, VipLookupWorksUpToTheMaximum)
@@ -87,7 +87,7 @@ TEST(Tables, VipLookupWorksUpToTheMaximum)
 		ASSERT_FALSE(by_index.count(index));
 		by_index[index] = s;
 		for (auto &[n, spec] : by_index)
-			EXPECT_EQ(dip_vip_get(&w.mem, spec.family, &spec.addr, nullptr), n);
+			EXPECT_EQ(dip_vip_get_by_address(&w.mem, spec.family, &spec.addr, nullptr), n);
 	}
 	uint32_t used = 0xffff;
 	for (auto &[n, spec] : by_index)
@@ -96,7 +96,7 @@ TEST(Tables, VipLookupWorksUpToTheMaximum)
 
 	dip_vip_spec more = vip4(99);
 	EXPECT_EQ(dip_vip_add(&w.mem, &more), -ENOSPC);
-	EXPECT_EQ(dip_vip_get(&w.mem, more.family, &more.addr, nullptr), -ENOENT);
+	EXPECT_EQ(dip_vip_get_by_address(&w.mem, more.family, &more.addr, nullptr), -ENOENT);
 	EXPECT_EQ(dip_vip_del(&w.mem, more.family, &more.addr), -ENOENT);
 }
 
@@ -112,13 +112,13 @@ TEST(Tables, VipLookupHasNoFalsePositives)
 			dip_vip_spec other = vip6(1);
 
 			other.addr.a32[word] ^= n;
-			ASSERT_EQ(dip_vip_get(&w.mem, DIP_INET6, &other.addr, nullptr), -ENOENT);
+			ASSERT_EQ(dip_vip_get_by_address(&w.mem, DIP_INET6, &other.addr, nullptr), -ENOENT);
 		}
 		dip_vip_spec other = vip4(1);
 		other.addr.a4 ^= n;
-		ASSERT_EQ(dip_vip_get(&w.mem, DIP_INET, &other.addr, nullptr), -ENOENT);
+		ASSERT_EQ(dip_vip_get_by_address(&w.mem, DIP_INET, &other.addr, nullptr), -ENOENT);
 	}
-	EXPECT_EQ(dip_vip_get(&w.mem, DIP_INET6, &four.addr, nullptr), -ENOENT);
+	EXPECT_EQ(dip_vip_get_by_address(&w.mem, DIP_INET6, &four.addr, nullptr), -ENOENT);
 }
 
 TEST(Tables, VipChangesPreserveIndicesAndOtherVipsPorts)
@@ -129,28 +129,28 @@ TEST(Tables, VipChangesPreserveIndicesAndOtherVipsPorts)
 
 	ASSERT_EQ(dip_vip_add(&w.mem, &a), 0);
 	ASSERT_EQ(dip_vip_add(&w.mem, &b), 1);
-	dip_slot_set_owner(&w.mem, 0, false, 80, 2, 1, false);
-	dip_slot_set_owner(&w.mem, 1, false, 80, 3, 1, false);
+	dip_port_slot_set_owner(&w.mem, 0, false, 80, 2, 1, false);
+	dip_port_slot_set_owner(&w.mem, 1, false, 80, 3, 1, false);
 	EXPECT_EQ(dip_vip_add(&w.mem, &none), -EINVAL);
 
 	a = vip4(1, 0x77);
 	uint64_t generation = w.mem.conf->generation;
 	EXPECT_EQ(dip_vip_add(&w.mem, &a), 0) << "another MAC, same VIP";
 	EXPECT_GT(w.mem.conf->generation, generation);
-	ASSERT_EQ(dip_vip_at(&w.mem, 0, &out), 0);
+	ASSERT_EQ(dip_vip_get_by_index(&w.mem, 0, &out), 0);
 	EXPECT_EQ(out.mac[5], 0x77);
-	EXPECT_EQ(dip_slot_get(&w.mem, 0, false, 80).owner, 2);
+	EXPECT_EQ(dip_port_slot_get(&w.mem, 0, false, 80).owner, 2);
 	generation = w.mem.conf->generation;
 	EXPECT_EQ(dip_vip_add(&w.mem, &a), 0) << "unchanged";
 	EXPECT_EQ(w.mem.conf->generation, generation);
 
 	EXPECT_EQ(dip_vip_del(&w.mem, a.family, &a.addr), 0);
-	EXPECT_EQ(dip_vip_at(&w.mem, 0, &out), -ENOENT);
-	EXPECT_EQ(dip_vip_get(&w.mem, b.family, &b.addr, nullptr), 1);
+	EXPECT_EQ(dip_vip_get_by_index(&w.mem, 0, &out), -ENOENT);
+	EXPECT_EQ(dip_vip_get_by_address(&w.mem, b.family, &b.addr, nullptr), 1);
 	dip_vip_spec c = vip4(3);
 	EXPECT_EQ(dip_vip_add(&w.mem, &c), 0);
-	EXPECT_EQ(dip_slot_get(&w.mem, 0, false, 80).word, 0u) << "nothing of the old VIP is left";
-	EXPECT_EQ(dip_slot_get(&w.mem, 1, false, 80).owner, 3);
+	EXPECT_EQ(dip_port_slot_get(&w.mem, 0, false, 80).word, 0u) << "nothing of the old VIP is left";
+	EXPECT_EQ(dip_port_slot_get(&w.mem, 1, false, 80).owner, 3);
 }
 
 static int graces;
@@ -174,27 +174,27 @@ TEST(Tables, ActiveVipTableIsNeverWritten)
 TEST(Tables, SlotsKeepTheExceptionsFlag)
 {
 	Fresh w;
-	dip_flow_spec f = flow4(1);
+	dip_flow_tuple f = flow4(1);
 
-	ASSERT_EQ(dip_flow_put(&w.mem, &f, DIP_FLOW_NODE, 3), 0);
-	EXPECT_EQ(dip_slot_get(&w.mem, 0, false, 80).flags, DIP_SLOT_EXCEPTIONS);
-	dip_slot_set_owner(&w.mem, 0, false, 80, 2, 5, true);
-	dip_slot s = dip_slot_get(&w.mem, 0, false, 80);
+	ASSERT_EQ(dip_flow_exception_set(&w.mem, &f, DIP_FLOW_NODE, 3), 0);
+	EXPECT_EQ(dip_port_slot_get(&w.mem, 0, false, 80).flags, DIP_SLOT_EXCEPTIONS);
+	dip_port_slot_set_owner(&w.mem, 0, false, 80, 2, 5, true);
+	dip_slot s = dip_port_slot_get(&w.mem, 0, false, 80);
 	EXPECT_EQ(s.flags, DIP_SLOT_EXCEPTIONS | DIP_SLOT_RELEASING);
 	EXPECT_EQ(s.owner, 2);
 	EXPECT_EQ(s.epoch, 5);
-	dip_slot_set_hold(&w.mem, 0, false, 80, 2, 3, 6);
-	s = dip_slot_get(&w.mem, 0, false, 80);
+	dip_port_slot_set_packet_hold(&w.mem, 0, false, 80, 2, 3, 6);
+	s = dip_port_slot_get(&w.mem, 0, false, 80);
 	EXPECT_EQ(s.state, DIP_SLOT_HOLD);
 	EXPECT_EQ(s.next, 3);
 	EXPECT_EQ(s.flags, DIP_SLOT_EXCEPTIONS);
-	dip_slot_free(&w.mem, 0, false, 80);
-	s = dip_slot_get(&w.mem, 0, false, 80);
+	dip_port_slot_set_free(&w.mem, 0, false, 80);
+	s = dip_port_slot_get(&w.mem, 0, false, 80);
 	EXPECT_EQ(s.state, DIP_SLOT_FREE);
 	EXPECT_EQ(s.flags, DIP_SLOT_EXCEPTIONS | DIP_SLOT_LEFT);
 	EXPECT_EQ(s.epoch, 6);
-	EXPECT_EQ(dip_flow_flush(&w.mem, 0, false, 80), 1u);
-	EXPECT_EQ(dip_slot_get(&w.mem, 0, false, 80).flags, DIP_SLOT_LEFT);
+	EXPECT_EQ(dip_flow_exception_flush_port(&w.mem, 0, false, 80), 1u);
+	EXPECT_EQ(dip_port_slot_get(&w.mem, 0, false, 80).flags, DIP_SLOT_LEFT);
 }
 
 TEST(Tables, DefaultRespondersAreBalancedStableAndDeterministic)
@@ -204,15 +204,15 @@ TEST(Tables, DefaultRespondersAreBalancedStableAndDeterministic)
 	std::map<uint16_t, int> share;
 	std::vector<uint16_t> before;
 
-	dip_homes_set(&a.mem, live.data(), live.size());
-	dip_homes_set(&b.mem, other.data(), other.size());
+	dip_assign_default_responders(&a.mem, live.data(), live.size());
+	dip_assign_default_responders(&b.mem, other.data(), other.size());
 	EXPECT_EQ(memcmp(a.mem.conf->homes, b.mem.conf->homes, sizeof(a.mem.conf->homes)), 0);
 	for (auto node : a.mem.conf->homes)
 		share[node]++;
 	for (auto node : live)
 		EXPECT_NEAR(share[node], DIP_HOMES / 5, 60);
 	before.assign(a.mem.conf->homes, a.mem.conf->homes + DIP_HOMES);
-	dip_homes_set(&a.mem, less.data(), less.size());
+	dip_assign_default_responders(&a.mem, less.data(), less.size());
 	for (int i = 0; i < DIP_HOMES; i++) {
 		if (before[i] == 3) {
 			EXPECT_NE(a.mem.conf->homes[i], 3);
@@ -221,7 +221,7 @@ TEST(Tables, DefaultRespondersAreBalancedStableAndDeterministic)
 				<< "only the failed node's slots are reassigned";
 		}
 	}
-	dip_homes_set(&a.mem, nullptr, 0);
+	dip_assign_default_responders(&a.mem, nullptr, 0);
 	EXPECT_EQ(dip_port_default_responder(&a.mem, true, 53), DIP_NOBODY);
 }
 
@@ -280,7 +280,7 @@ TEST(Tables, ATableFullOfPeers)
 	}
 }
 
-static bool reader_finds(const World &w, const dip_flow_spec &f, uint16_t *node)
+static bool reader_finds(const World &w, const dip_flow_tuple &f, uint16_t *node)
 {
 	struct dip_tables t = w.view();
 	dip_flow flow{};
@@ -299,21 +299,21 @@ static bool reader_finds(const World &w, const dip_flow_spec &f, uint16_t *node)
 TEST(Tables, FlowsAreFoundByReaderAndWriter)
 {
 	Fresh w;
-	dip_flow_spec f = flow4(1), g = f;
+	dip_flow_tuple f = flow4(1), g = f;
 	dip_flow_state state;
 	uint16_t node;
 
-	dip_flow_spec zero{};
+	dip_flow_tuple zero{};
 	zero.family = DIP_INET;
 	EXPECT_FALSE(reader_finds(w, zero, &node)) << "an empty bucket entry must not match";
-	EXPECT_EQ(dip_flow_get(&w.mem, &f, &state, &node), -ENOENT);
-	EXPECT_EQ(dip_flow_del(&w.mem, &f), -ENOENT);
-	EXPECT_EQ(dip_flow_put(&w.mem, &f, DIP_FLOW_NONE, 3), -EINVAL);
-	ASSERT_EQ(dip_flow_put(&w.mem, &f, DIP_FLOW_HOLD, 3), 0);
-	ASSERT_EQ(dip_flow_get(&w.mem, &f, &state, &node), 0);
+	EXPECT_EQ(dip_flow_exception_get(&w.mem, &f, &state, &node), -ENOENT);
+	EXPECT_EQ(dip_flow_exception_del(&w.mem, &f), -ENOENT);
+	EXPECT_EQ(dip_flow_exception_set(&w.mem, &f, DIP_FLOW_NONE, 3), -EINVAL);
+	ASSERT_EQ(dip_flow_exception_set(&w.mem, &f, DIP_FLOW_HOLD, 3), 0);
+	ASSERT_EQ(dip_flow_exception_get(&w.mem, &f, &state, &node), 0);
 	EXPECT_EQ(state, DIP_FLOW_HOLD);
-	ASSERT_EQ(dip_flow_put(&w.mem, &f, DIP_FLOW_NODE, 4), 0);
-	EXPECT_EQ(dip_flow_count(&w.mem), 1u);
+	ASSERT_EQ(dip_flow_exception_set(&w.mem, &f, DIP_FLOW_NODE, 4), 0);
+	EXPECT_EQ(dip_flow_exception_count(&w.mem), 1u);
 	ASSERT_TRUE(reader_finds(w, f, &node));
 	EXPECT_EQ(node, 4);
 
@@ -330,9 +330,9 @@ TEST(Tables, FlowsAreFoundByReaderAndWriter)
 	g = f, g.family = DIP_INET6;
 	EXPECT_FALSE(reader_finds(w, g, &node));
 
-	EXPECT_EQ(dip_flow_del(&w.mem, &f), 0);
+	EXPECT_EQ(dip_flow_exception_del(&w.mem, &f), 0);
 	EXPECT_FALSE(reader_finds(w, f, &node));
-	EXPECT_EQ(dip_flow_count(&w.mem), 0u);
+	EXPECT_EQ(dip_flow_exception_count(&w.mem), 0u);
 }
 
 TEST(Tables, Ipv6FlowsAreStoredAsDigests)
@@ -341,12 +341,12 @@ TEST(Tables, Ipv6FlowsAreStoredAsDigests)
 	uint16_t node;
 
 	for (int i = 0; i < 500; i++) {
-		dip_flow_spec f = flow4(7);
+		dip_flow_tuple f = flow4(7);
 
 		f.family = DIP_INET6;
 		f.raddr = {};
 		f.raddr.a64[i % 2] = htonl(1u << (i % 31)) + i;
-		ASSERT_EQ(dip_flow_put(&w.mem, &f, DIP_FLOW_NODE, i + 1), 0);
+		ASSERT_EQ(dip_flow_exception_set(&w.mem, &f, DIP_FLOW_NODE, i + 1), 0);
 		ASSERT_TRUE(reader_finds(w, f, &node));
 		EXPECT_EQ(node, i + 1);
 	}
@@ -360,11 +360,12 @@ TEST(Tables, FillsUpToNinetyPercent)
 	uint16_t node;
 
 	for (unsigned i = 0; i < n; i++) {
-		dip_flow_spec f = flow4(i);
+		dip_flow_tuple f = flow4(i);
 
-		ASSERT_EQ(dip_flow_put(&w.mem, &f, DIP_FLOW_NODE, i % 1000 + 1), 0) << i << " of " << ways;
+		ASSERT_EQ(dip_flow_exception_set(&w.mem, &f, DIP_FLOW_NODE, i % 1000 + 1), 0)
+			<< i << " of " << ways;
 	}
-	EXPECT_EQ(dip_flow_count(&w.mem), n);
+	EXPECT_EQ(dip_flow_exception_count(&w.mem), n);
 	for (unsigned i = 0; i < n; i++) {
 		ASSERT_TRUE(reader_finds(w, flow4(i), &node)) << i;
 		ASSERT_EQ(node, i % 1000 + 1);
@@ -376,12 +377,12 @@ TEST(Tables, FillsUpToNinetyPercent)
 TEST(Tables, FullTableReturnsEnospc)
 {
 	Fresh w(1);
-	std::vector<dip_flow_spec> in;
+	std::vector<dip_flow_tuple> in;
 	uint16_t node;
 
 	for (unsigned i = 0; i < 20; i++) {
-		dip_flow_spec f = flow4(i);
-		int err = dip_flow_put(&w.mem, &f, DIP_FLOW_NODE, 3);
+		dip_flow_tuple f = flow4(i);
+		int err = dip_flow_exception_set(&w.mem, &f, DIP_FLOW_NODE, 3);
 
 		if (err)
 			EXPECT_EQ(err, -ENOSPC);
@@ -389,7 +390,7 @@ TEST(Tables, FullTableReturnsEnospc)
 			in.push_back(f);
 	}
 	EXPECT_LE(in.size(), 8u);
-	EXPECT_EQ(dip_flow_count(&w.mem), in.size());
+	EXPECT_EQ(dip_flow_exception_count(&w.mem), in.size());
 	for (auto &f : in)
 		EXPECT_TRUE(reader_finds(w, f, &node));
 }
@@ -404,46 +405,46 @@ TEST(Tables, RandomOperationsMatchStdMap)
 
 	for (int step = 0; step < 20000; step++) {
 		unsigned i = rnd() % 400;
-		dip_flow_spec f = flow4(i, i % 2 ? 80 : 81);
+		dip_flow_tuple f = flow4(i, i % 2 ? 80 : 81);
 
 		if (rnd() % 2 && model.size() < 220) {
 			uint16_t n = rnd() % 1000 + 1;
 
-			ASSERT_EQ(dip_flow_put(&w.mem, &f, DIP_FLOW_NODE, n), 0);
+			ASSERT_EQ(dip_flow_exception_set(&w.mem, &f, DIP_FLOW_NODE, n), 0);
 			model[i] = n;
 		} else {
-			ASSERT_EQ(dip_flow_del(&w.mem, &f), model.erase(i) ? 0 : -ENOENT);
+			ASSERT_EQ(dip_flow_exception_del(&w.mem, &f), model.erase(i) ? 0 : -ENOENT);
 		}
 		if (step % 97)
 			continue;
 		for (unsigned j = 0; j < 400; j++) {
-			dip_flow_spec g = flow4(j, j % 2 ? 80 : 81);
+			dip_flow_tuple g = flow4(j, j % 2 ? 80 : 81);
 			bool there = model.count(j);
 
 			ASSERT_EQ(reader_finds(w, g, &node), there);
-			ASSERT_EQ(dip_flow_get(&w.mem, &g, &state, &node), there ? 0 : -ENOENT);
+			ASSERT_EQ(dip_flow_exception_get(&w.mem, &g, &state, &node), there ? 0 : -ENOENT);
 			ASSERT_TRUE(!there || node == model[j]);
 		}
 	}
 	size_t odd = std::count_if(model.begin(), model.end(), [](auto &e) { return e.first % 2; });
-	EXPECT_EQ(dip_flow_flush(&w.mem, 0, false, 80), odd);
-	EXPECT_EQ(dip_flow_count(&w.mem), model.size() - odd);
+	EXPECT_EQ(dip_flow_exception_flush_port(&w.mem, 0, false, 80), odd);
+	EXPECT_EQ(dip_flow_exception_count(&w.mem), model.size() - odd);
 }
 
 TEST(Tables, FlowsAreListedWithAllFields)
 {
 	Fresh w;
-	dip_flow_spec f = flow4(5, 443), seen{};
+	dip_flow_tuple f = flow4(5, 443), seen{};
 
 	f.vip = 3;
 	f.udp = true;
-	ASSERT_EQ(dip_flow_put(&w.mem, &f, DIP_FLOW_DROP, 9), 0);
-	dip_flow_for_each(
+	ASSERT_EQ(dip_flow_exception_set(&w.mem, &f, DIP_FLOW_DROP, 9), 0);
+	dip_flow_exception_for_each(
 		&w.mem,
-		[](const dip_flow_spec *s, dip_flow_state state, uint16_t node, void *arg) {
+		[](const dip_flow_tuple *s, dip_flow_state state, uint16_t node, void *arg) {
 			EXPECT_EQ(state, DIP_FLOW_DROP);
 			EXPECT_EQ(node, 9);
-			*static_cast<dip_flow_spec *>(arg) = *s;
+			*static_cast<dip_flow_tuple *>(arg) = *s;
 		},
 		&seen);
 	EXPECT_EQ(seen.vip, 3);
@@ -457,5 +458,5 @@ TEST(Tables, FlowsAreListedWithAllFields)
 
 		dip_vip_add(&w.mem, &v);
 	}
-	EXPECT_EQ(dip_flow_count(&w.mem), 0u);
+	EXPECT_EQ(dip_flow_exception_count(&w.mem), 0u);
 }

@@ -21,7 +21,7 @@ struct Steered : World {
 	{
 		EXPECT_EQ(dip_tables_init(&mem, 2), 0);
 		setup(&mem, v);
-		dip_lease_set(&mem, v.lease ? NOW + 1 : NOW);
+		dip_set_node_lease_expiry(&mem, v.lease ? NOW + 1 : NOW);
 	}
 };
 
@@ -87,11 +87,11 @@ TEST(Steer, LeaseEndsAtItsExpiry)
 		return a.decide(w.view(), DIP_IN, f.data(), f.size(), now).reason;
 	};
 
-	dip_lease_set(&w.mem, 500);
+	dip_set_node_lease_expiry(&w.mem, 500);
 	EXPECT_EQ(reason(499), DIP_R_OWNED);
 	EXPECT_EQ(reason(500), DIP_R_LEASE_EXPIRED);
 	EXPECT_EQ(reason(501), DIP_R_LEASE_EXPIRED);
-	dip_lease_set(&w.mem, 0);
+	dip_set_node_lease_expiry(&w.mem, 0);
 	EXPECT_EQ(reason(0), DIP_R_LEASE_EXPIRED);
 }
 

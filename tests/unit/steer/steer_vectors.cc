@@ -446,17 +446,17 @@ struct dip_tables World::view() const
 	return {mem.conf, mem.ports, mem.flows, mem.flow_mask, mem.groups};
 }
 
-static unsigned vip_index(const dip_mem *m, const std::string &s)
+static unsigned vip_index(const dip_table_pointers *m, const std::string &s)
 {
 	Addr a = address(s);
-	int i = dip_vip_get(m, a.family, &a.a, nullptr);
+	int i = dip_vip_get_by_address(m, a.family, &a.a, nullptr);
 
 	if (i < 0)
 		bad("no such VIP: " + s);
 	return i;
 }
 
-static void set_home(dip_mem *m, const Words &w)
+static void set_home(dip_table_pointers *m, const Words &w)
 {
 	unsigned slot;
 	uint16_t node = number(w.back());
@@ -473,12 +473,12 @@ static void set_home(dip_mem *m, const Words &w)
 	m->conf->homes[slot] = node;
 }
 
-static void set_flow(dip_mem *m, const Words &w)
+static void set_flow(dip_table_pointers *m, const Words &w)
 {
 	static const std::map<std::string, dip_flow_state> states = {
 		{"node", DIP_FLOW_NODE}, {"hold", DIP_FLOW_HOLD}, {"drop", DIP_FLOW_DROP}};
 	Addr remote = address(w.at(4));
-	dip_flow_spec f{};
+	dip_flow_tuple f{};
 
 	f.vip = vip_index(m, w.at(1));
 	f.udp = w.at(2) == "udp";
@@ -486,11 +486,11 @@ static void set_flow(dip_mem *m, const Words &w)
 	f.family = remote.family;
 	f.raddr = remote.a;
 	f.rport = remote.port;
-	if (dip_flow_put(m, &f, states.at(w.at(5)), w.size() > 6 ? number(w[6]) : 0))
+	if (dip_flow_exception_set(m, &f, states.at(w.at(5)), w.size() > 6 ? number(w[6]) : 0))
 		bad("flow does not fit");
 }
 
-static void set_group(dip_mem *m, const Words &w)
+static void set_group(dip_table_pointers *m, const Words &w)
 {
 	unsigned port = number(w.at(3)), id = port % DIP_GROUPS;
 	dip_group g{};
@@ -517,13 +517,13 @@ static void set_group(dip_mem *m, const Words &w)
 		       place < 0 ? g.node[0] : (uint16_t)m->conf->self, held ? DIP_SLOT_HELD : 0);
 }
 
-static void set_front(dip_mem *m, const Words &w)
+static void set_front(dip_table_pointers *m, const Words &w)
 {
 	Addr own = address(w.at(2));
 	dip_vip_spec s{};
 	dip_vip v;
 
-	dip_vip_at(m, vip_index(m, w.at(1)), &v);
+	dip_vip_get_by_index(m, vip_index(m, w.at(1)), &v);
 	s.family = v.family;
 	s.addr = v.addr;
 	s.ifindex = v.ifindex;
@@ -533,14 +533,14 @@ static void set_front(dip_mem *m, const Words &w)
 	dip_net_set(m, v.index, &own.a, 0, 0);
 }
 
-static void apply(dip_mem *m, const std::string &line)
+static void apply(dip_table_pointers *m, const std::string &line)
 {
 	Words w = split(line);
 	auto arg = [&](size_t i) -> const std::string & { return w.at(i); };
 	const std::string &cmd = arg(0);
 
 	if (cmd == "self") {
-		dip_tables_set_self(m, number(arg(1)));
+		dip_tables_set_own_node_number(m, number(arg(1)));
 	} else if (cmd == "vip") {
 		Addr a = address(arg(1));
 		dip_vip_spec s{};
@@ -563,13 +563,14 @@ static void apply(dip_mem *m, const std::string &line)
 	} else if (cmd == "front") {
 		set_front(m, w);
 	} else if (cmd == "own") {
-		dip_slot_set_owner(m, vip_index(m, arg(1)), arg(2) == "udp", number(arg(3)), number(arg(4)),
-				   1, w.size() > 5 && w[5] == "releasing");
+		dip_port_slot_set_owner(m, vip_index(m, arg(1)), arg(2) == "udp", number(arg(3)),
+					number(arg(4)), 1, w.size() > 5 && w[5] == "releasing");
 	} else if (cmd == "lease" && w.size() > 4) {
-		dip_slot_set_lessee(m, vip_index(m, arg(1)), arg(2) == "udp", number(arg(3)), number(arg(4)));
+		dip_port_slot_set_leased(m, vip_index(m, arg(1)), arg(2) == "udp", number(arg(3)),
+					 number(arg(4)));
 	} else if (cmd == "move") {
-		dip_slot_set_hold(m, vip_index(m, arg(1)), arg(2) == "udp", number(arg(3)), number(arg(4)),
-				  number(arg(5)), 1);
+		dip_port_slot_set_packet_hold(m, vip_index(m, arg(1)), arg(2) == "udp", number(arg(3)),
+					      number(arg(4)), number(arg(5)), 1);
 	} else if (cmd == "group") {
 		set_group(m, w);
 	} else if (cmd == "goes") {
@@ -577,13 +578,13 @@ static void apply(dip_mem *m, const std::string &line)
 	} else if (cmd == "flow") {
 		set_flow(m, w);
 	} else if (cmd == "queue") {
-		dip_tables_set_hold(m, number(arg(1)));
+		dip_tables_set_hold_ifindex(m, number(arg(1)));
 	} else if (cmd != "lease") {
 		bad("unknown line of tables: " + line);
 	}
 }
 
-void setup(dip_mem *m, const Vector &v)
+void setup(dip_table_pointers *m, const Vector &v)
 {
 	for (auto &line : v.tables)
 		apply(m, line);

@@ -24,7 +24,7 @@ using Bytes = std::vector<uint8_t>;
 struct World {
 	explicit World(unsigned flow_bits = 4);
 	struct dip_tables view() const;
-	dip_mem mem{};
+	dip_table_pointers mem{};
 
       private:
 	std::vector<uint64_t> conf_, ports_;
@@ -57,7 +57,7 @@ std::vector<Vector> load_all();
  * Fill the tables as the vector specifies. They must be initialised for node 2. The caller sets the lease,
  * because its value depends on the caller's clock.
  */
-void setup(dip_mem *m, const Vector &v);
+void setup(dip_table_pointers *m, const Vector &v);
 
 Bytes build_frame(const std::string &spec);
 

@@ -201,8 +201,8 @@ TEST_F(Module, ThroughATunnel)
 	Bytes syn = frame("tcp 10.77.0.100:6379 > 10.77.0.250:1 syn doff=6 payload=4"), lower;
 	dip_addr none{};
 
-	ASSERT_EQ(dip_module_detach(rig.queue), 0);
-	ASSERT_EQ(dip_module_attach(rig.bpf, rig.queue, SSI_DIP_TUNNEL), 0);
+	ASSERT_EQ(dip_module_detach_device(rig.queue), 0);
+	ASSERT_EQ(dip_module_attach_device(rig.bpf, rig.queue, SSI_DIP_TUNNEL), 0);
 	dip_peer_set(rig.mem, 0, 3, mac, true);
 	dip_net_set(rig.mem, 0, &none, rig.queue, 0x0500);
 	EXPECT_EQ(rig.run(From::WIRE, {frame(to_80 + own)}),
@@ -344,7 +344,8 @@ TEST_F(Module, OnlyForRoot)
 	int status;
 
 	if (!fork())
-		_exit(setuid(65534) || dip_module_detach(0) != -EPERM || attach(sound_attrs(rig)) != -EPERM);
+		_exit(setuid(65534) || dip_module_detach_device(0) != -EPERM ||
+		      attach(sound_attrs(rig)) != -EPERM);
 	wait(&status);
 	EXPECT_EQ(status, 0);
 	EXPECT_TRUE(steers());
@@ -366,12 +367,12 @@ TEST_F(Module, TellsOfAWatchedFlow)
 	want.family = DIP_INET;
 	want.proto = DIP_PROTO_TCP;
 	want.on = 7;
-	dip_module_traces(&traces, keep, &told);
+	dip_module_read_trace_events(&traces, keep, &told);
 	dip_bpf_trace_flow(rig.bpf, 0, &want);
 	rig.run(From::WIRE, {frame_for(6379), frame_for(80)});
 	dip_bpf_trace_flow(rig.bpf, 0, nullptr);
 	rig.run(From::WIRE, {frame_for(80)});
-	dip_module_traces(&traces, keep, &told);
+	dip_module_read_trace_events(&traces, keep, &told);
 	nl_close(traces);
 	ASSERT_EQ(told.size(), 1u);
 	EXPECT_EQ(std::make_tuple(told[0].want, told[0].reason, told[0].node, told[0].seq, told[0].tcp_flags),
@@ -384,20 +385,20 @@ TEST_F(Module, HooksEndWithTheirDevice)
 {
 	auto hook = [&] {
 		sh("ip link add v0 type veth peer name v1");
-		ASSERT_EQ(dip_module_attach(rig.bpf, if_nametoindex("v0"), SSI_DIP_INTERFACE), 0);
+		ASSERT_EQ(dip_module_attach_device(rig.bpf, if_nametoindex("v0"), SSI_DIP_INTERFACE), 0);
 		ASSERT_EQ(users(), 3);
 	};
 	int ifindex[4];
 
 	hook();
-	EXPECT_EQ(dip_module_devices(SSI_DIP_INTERFACE, ifindex, 4), 2);
+	EXPECT_EQ(dip_module_list_attached_devices(SSI_DIP_INTERFACE, ifindex, 4), 2);
 	sh("ip link del v0");
 	EXPECT_EQ(users(), 2);
 	hook();
 	sh("ip netns add dip-test && ip link set v0 netns dip-test");
 	EXPECT_EQ(users(), 2);
 	sh("ip netns del dip-test");
-	ASSERT_EQ(dip_module_devices(SSI_DIP_INTERFACE, ifindex, 4), 1);
+	ASSERT_EQ(dip_module_list_attached_devices(SSI_DIP_INTERFACE, ifindex, 4), 1);
 	EXPECT_EQ(ifindex[0], rig.wire);
 }
 
@@ -408,9 +409,9 @@ TEST_F(Module, EachNamespaceHasItsOwn)
 
 		ASSERT_EQ(unshare(CLONE_NEWNET), 0);
 		sh("ip link add v0 type veth peer name v1");
-		EXPECT_EQ(dip_module_devices(SSI_DIP_INTERFACE, ifindex, 4), 0);
-		EXPECT_EQ(dip_module_detach(0), 0);
-		EXPECT_EQ(dip_module_attach(rig.bpf, rig.wire, SSI_DIP_INTERFACE), 0)
+		EXPECT_EQ(dip_module_list_attached_devices(SSI_DIP_INTERFACE, ifindex, 4), 0);
+		EXPECT_EQ(dip_module_detach_device(0), 0);
+		EXPECT_EQ(dip_module_attach_device(rig.bpf, rig.wire, SSI_DIP_INTERFACE), 0)
 			<< "same ifindex in another namespace";
 		EXPECT_EQ(users(), 3);
 	}).join();
@@ -438,8 +439,8 @@ TEST_F(Module, ComesAndGoesUnderTraffic)
 		for (int i = 0; i < 3; i++) {
 			sh("rmmod dip");
 			for (int swap = 0; swap < 4; swap++)
-				EXPECT_EQ(dip_module_attach(rig.bpf, rig.wire, SSI_DIP_INTERFACE), 0);
-			EXPECT_EQ(dip_module_detach(rig.wire), 0);
+				EXPECT_EQ(dip_module_attach_device(rig.bpf, rig.wire, SSI_DIP_INTERFACE), 0);
+			EXPECT_EQ(dip_module_detach_device(rig.wire), 0);
 		}
 		over = true;
 	});
@@ -470,8 +471,8 @@ TEST_F(Module, NoMemory)
 	};
 
 	fail_each([&] {
-		dip_module_detach(rig.wire);
-		dip_module_attach(rig.bpf, rig.wire, SSI_DIP_INTERFACE);
+		dip_module_detach_device(rig.wire);
+		dip_module_attach_device(rig.bpf, rig.wire, SSI_DIP_INTERFACE);
 	});
 	EXPECT_EQ(users(), 2);
 	for (bool six : {false, true})

@@ -144,7 +144,7 @@ void Rig::use(int parts)
 		close(links_.back());
 	}
 	if (parts_ & MODULE)
-		must(dip_module_detach(0), "detach");
+		must(dip_module_detach_device(0), "detach");
 	parts_ = parts;
 	if (parts & XDP)
 		link(DIP_PROG_XDP, wire, BPF_XDP, XDP_FLAGS_DRV_MODE);
@@ -155,8 +155,8 @@ void Rig::use(int parts)
 		link(DIP_PROG_TC_BACK, queue, BPF_TCX_EGRESS);
 	}
 	if (parts & MODULE) {
-		must(dip_module_attach(bpf, wire, SSI_DIP_INTERFACE), "attach");
-		must(dip_module_attach(bpf, queue, SSI_DIP_QUEUE), "attach");
+		must(dip_module_attach_device(bpf, wire, SSI_DIP_INTERFACE), "attach");
+		must(dip_module_attach_device(bpf, queue, SSI_DIP_QUEUE), "attach");
 	}
 	forget();
 }
@@ -181,12 +181,12 @@ void Rig::tables(const steer::Vector &v)
 		steer::setup(mem, v);
 		standing = v.tables;
 	}
-	dip_lease_set(mem, v.lease ? ~0ull : 0);
+	dip_set_node_lease_expiry(mem, v.lease ? ~0ull : 0);
 	for (auto &side : mem->conf->vips)
 		for (auto &vip : side)
 			vip.ifindex = vip.ifindex ? wire : 0;
 	if (mem->conf->hold_ifindex)
-		dip_tables_set_hold(mem, queue);
+		dip_tables_set_hold_ifindex(mem, queue);
 	forget();
 }
 
@@ -236,7 +236,7 @@ Fate Rig::run(From from, const Frames &frames)
 	last_taken();
 	for (int fd : stack_fds_)
 		packets_of(fd);
-	must(dip_bpf_read_stats(bpf, &before), "counters");
+	must(dip_bpf_read_total_stats(bpf, &before), "counters");
 	for (size_t i = 0; i < frames.size(); i++) {
 		put(from, frames[i]);
 		if ((i + 1) % BATCH && i + 1 < frames.size())
@@ -244,7 +244,7 @@ Fate Rig::run(From from, const Frames &frames)
 		drain(wire_fd_, fate.sent);
 		drain(queue_fd_, fate.held);
 	}
-	must(dip_bpf_read_stats(bpf, &after), "counters");
+	must(dip_bpf_read_total_stats(bpf, &after), "counters");
 	for (int fd : stack_fds_)
 		fate.taken += packets_of(fd);
 	for (int dir : {DIP_IN, DIP_OUT})

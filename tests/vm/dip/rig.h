@@ -57,7 +57,7 @@ class Rig {
 	void put(From from, const Bytes &frame);
 
 	dip_bpf *bpf = nullptr;
-	dip_mem *mem = nullptr;
+	dip_table_pointers *mem = nullptr;
 	int wire = 0, queue = 0; // interface indexes
 
       private:

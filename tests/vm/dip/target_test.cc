@@ -210,8 +210,8 @@ TEST_F(Target, TheDataPathChangesUnderARule)
 	restore("nft", "raw", STEERED);
 	std::thread changes([&] {
 		for (int i = 0; i < 10; i++) {
-			EXPECT_EQ(dip_module_attach(rig.bpf, rig.wire, SSI_DIP_INTERFACE), 0);
-			EXPECT_EQ(dip_module_detach(rig.wire), 0);
+			EXPECT_EQ(dip_module_attach_device(rig.bpf, rig.wire, SSI_DIP_INTERFACE), 0);
+			EXPECT_EQ(dip_module_detach_device(rig.wire), 0);
 		}
 		over = true;
 	});
@@ -243,7 +243,7 @@ TEST_F(Target, NotAfterBridgeNetfilter)
 	restore("nft", "raw", STEERED);
 	sh("ip link add name br0 up type bridge mcast_snooping 0 nf_call_iptables 1 && ip link set wire "
 	   "master br0");
-	ASSERT_EQ(dip_module_attach(rig.bpf, if_nametoindex("br0"), SSI_DIP_INTERFACE), 0);
+	ASSERT_EQ(dip_module_attach_device(rig.bpf, if_nametoindex("br0"), SSI_DIP_INTERFACE), 0);
 	EXPECT_EQ(run(From::WIRE, mixed_frames()).fate.counted["in REMOTE"], 10u);
 	sh("ip link del br0");
 	restore("nft", "raw", "");

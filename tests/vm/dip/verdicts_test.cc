@@ -243,7 +243,7 @@ void random_tables(Rig &rig, std::mt19937 &rnd, bool front)
 		}
 	}
 	rig.tables(v);
-	dip_homes_set(rig.mem, nodes, 4);
+	dip_assign_default_responders(rig.mem, nodes, 4);
 }
 
 void put16(Bytes &f, size_t at, unsigned value)

@@ -24,7 +24,7 @@ enum rule_move {
 	RULE_MOVE_NEVER,
 };
 
-/* This is part of a replicated value (struct app_value), so its layout is fixed. */
+/* This is part of a replicated value (struct app_record), so its layout is fixed. */
 struct app_rules {
 	uint8_t move; /* enum rule_move */
 	uint8_t no_checkpoint;

@@ -149,7 +149,7 @@
  *       refusals   blockers: [{"reason","fd","path","pid","remedy"}]
  *       parted     in the same format, what would block the migration without `streams`
  *       notes      in the same format, state that is not migrated; only with `notes`
- *       files      files that must exist on the target node; see ckpt_list_needed_files()
+ *       files      files that must exist on the target node; see ckpt_list_target_requirements()
  *       cpu        CPU features that the application may use
  *       conns      format in which ssi_core can export its connections, or 0 if it cannot
  *       conns_why  the reason if `conns` is 0
@@ -190,7 +190,7 @@
  *
  * data-round  follow?  (after `data-send`; may overlap other requests)
  *     Sends the changes. With `follow`, the supervisor keeps sending them until the freeze.
- *     Reply: {"bytes","left","compared","walked"}; see struct data_stats.
+ *     Reply: {"bytes","left","compared","walked"}; see struct data_transfer_stats.
  *
  * throttle  percent  (running)
  *     Limits the application to this share of the CPU time that it used before. The limit ends with the

@@ -42,7 +42,8 @@ static void try_remove_cgroup(void *arg)
 	const char *root = cgroup_root();
 	char dir[PATH_MAX + 128];
 
-	if (d->netd->apps && root && !supervisors_find(apps_supervisors(d->netd->apps), d->name)) {
+	if (d->netd->apps && root &&
+	    !supervisors_find_by_app_name(apps_get_supervisor_connections(d->netd->apps), d->name)) {
 		snprintf(dir, sizeof(dir), "%s/" NETD_CGROUP "/%s/" SUPERVISOR_FROZEN_GROUP, root,
 			 app_scope(d->name).name);
 		rmdir(dir);
@@ -79,7 +80,7 @@ void app_cgroup_kill(const char *name)
 	kill_scope(dir);
 }
 
-bool app_cgroup_contains(const char *name, pid_t pid)
+bool app_cgroup_contains_pid(const char *name, pid_t pid)
 {
 	_procfs_ struct procfs groups = procfs_open(pid, "cgroup");
 
@@ -89,7 +90,7 @@ bool app_cgroup_contains(const char *name, pid_t pid)
 	return false;
 }
 
-bool app_cgroup_any_exists(void)
+bool app_cgroup_any_is_populated(void)
 {
 	char slice[PATH_MAX];
 

@@ -17,9 +17,9 @@ void app_cgroup_remove(struct netd *n, const char *name);
 
 /* Kill all processes of the application without involving its supervisor. */
 void app_cgroup_kill(const char *name);
-bool app_cgroup_contains(const char *name, pid_t pid);
+bool app_cgroup_contains_pid(const char *name, pid_t pid);
 /* True if any application has a process on this node. */
-bool app_cgroup_any_exists(void);
+bool app_cgroup_any_is_populated(void);
 /* Freeze the scope of every application. `netctl freeze` uses a child cgroup and is not affected. */
 void app_cgroup_freeze_all(void);
 bool app_cgroup_is_frozen(const char *name); /* by app_cgroup_freeze_all() */

@@ -22,14 +22,14 @@ struct settle {
 	char app[APP_NAME_MAX];
 };
 
-const char *app_health_state(const struct app_value *v)
+const char *app_health_state(const struct app_record *v)
 {
 	if (v->flags & APP_CHECKED)
 		return v->flags & APP_FAILING ? "failing" : "ok";
 	return v->flags & APP_FAILING ? "starting" : NULL;
 }
 
-json_t *app_health_reason(const struct app_value *v)
+json_t *app_health_reason(const struct app_record *v)
 {
 	char why[sizeof(v->health_why) + 1] = "";
 
@@ -37,7 +37,7 @@ json_t *app_health_reason(const struct app_value *v)
 	return *why && v->flags & APP_FAILING ? jsonline_string(why, sizeof(why)) : NULL;
 }
 
-static void copy_health(struct app_value *v, const struct supervisor_status *status)
+static void copy_health(struct app_record *v, const struct supervisor_status *status)
 {
 	v->flags = (uint8_t)((v->flags & ~APP_UNCERTAIN) | (status->uncertain ? APP_UNCERTAIN : 0));
 	/* A supervisor that got the application from an older release has no result yet. */
@@ -53,18 +53,19 @@ static void copy_health(struct app_value *v, const struct supervisor_status *sta
  * Compute the updated record of a local application in *v. Returns false if the record is up to date or
  * this node must not change it.
  */
-static bool health_needs_update(struct netd *n, const char *app, struct app_value *v,
+static bool health_needs_update(struct netd *n, const char *app, struct app_record *v,
 				const struct kddm_object **obj)
 {
-	struct supervisor *k = n->apps ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
-	struct app_value was;
+	struct supervisor *k =
+		n->apps ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app) : NULL;
+	struct app_record was;
 
-	if (!k || !objects_read_app(&n->sets, app, v, obj) || v->node != member_own_number(n->member) ||
-	    v->state != APP_RUNNING)
+	if (!k || !tables_read_app_record(&n->sets, app, v, obj) ||
+	    v->node != member_own_node_number(n->member) || v->state != APP_RUNNING)
 		return false;
 	was = *v;
-	copy_health(v, supervisor_status(k));
-	v->modes = app_localhost_modes_from_hello(supervisor_hello(k));
+	copy_health(v, supervisor_get_status(k));
+	v->modes = app_localhost_modes_from_hello(supervisor_get_status_json(k));
 	return v->flags != was.flags || v->modes != was.modes ||
 	       memcmp(v->health_why, was.health_why, sizeof(was.health_why));
 }
@@ -73,7 +74,7 @@ static int fill_health_update(void *arg, struct kddm_batch *b)
 {
 	struct settle *s = arg;
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 
 	if (!health_needs_update(s->netd, s->app, &v, &obj))
 		return KDDM_NO_CHANGE;
@@ -87,16 +88,17 @@ static void on_health_written(void *arg, int status, uint64_t index)
 
 void app_health_settle(struct netd *n, const char *name)
 {
-	static const struct kddm_write write = {.fill = fill_health_update, .done = on_health_written};
+	static const struct kddm_write_retry_ops write = {.fill = fill_health_update,
+							  .done = on_health_written};
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 	struct settle *s;
 
 	if (!health_needs_update(n, name, &v, &obj) || !(s = calloc(1, sizeof(*s))))
 		return;
 	s->netd = n;
 	snprintf(s->app, sizeof(s->app), "%s", name);
-	kddm_write_begin(n->kddm, &write, s);
+	kddm_write_with_retry(n->kddm, &write, s);
 }
 
 void app_health_changed(struct netd *n, const char *name, json_t *event)

@@ -9,16 +9,16 @@
 
 #include <jansson.h>
 
-struct app_value;
+struct app_record;
 struct netd;
 
 /*
  * Returns "ok", "failing", "starting" for a backend that gets no clients because it has no result yet, or
  * NULL for any other application without a result.
  */
-const char *app_health_state(const struct app_value *v);
+const char *app_health_state(const struct app_record *v);
 /* Returns why the last check failed as a new JSON string, or NULL if it passed or the reason is unknown. */
-json_t *app_health_reason(const struct app_value *v);
+json_t *app_health_reason(const struct app_record *v);
 
 /*
  * Handle a health event from the supervisor of the local application `name` and update the `apps` table.

@@ -115,7 +115,7 @@ static void peer_history(void *arg, uint32_t from, json_t *request, struct peer_
 {
 	struct netd *n = arg;
 	json_t *cursor = json_object_get(request, "after");
-	json_t *after = json_object_get(cursor, member_own_name(n->member))
+	json_t *after = json_object_get(cursor, member_own_node_name(n->member))
 				?: json_object_get(cursor, NEWEST);
 	const char *name = field_text(request, "app");
 	_cleanup_(globfree) glob_t found = {0};
@@ -192,14 +192,14 @@ static void on_histories(void *arg, json_t *answers)
 			       m->cursor, "missing", m->missing, "full", full, "omitted", omitted));
 }
 
-static void add_if_down(void *missing, const struct member_node *node)
+static void add_if_down(void *missing, const struct member_node_status *node)
 {
 	if (node->info->state != NODE_UP && !(node->info->flags & NODE_WITNESS))
 		json_array_append_new(missing, json_string(node->info->name));
 }
 
-void app_history_answer_request(struct netd *n, struct ctl_request *r, const char *name, int64_t lines,
-				json_t *after)
+void service_log_reply_with_merged_lines(struct netd *n, struct ctl_request *r, const char *name,
+					 int64_t lines, json_t *after)
 {
 	json_auto_t *request =
 		json_pack("{ss sI sO*}", "app", name, "lines", (json_int_t)lines, "after", after);
@@ -210,17 +210,17 @@ void app_history_answer_request(struct netd *n, struct ctl_request *r, const cha
 	datapath_ask(n->datapath, 0, "app-history", request, ANSWER_MS, on_histories, m);
 }
 
-bool app_history_exists(struct netd *n, const char *name)
+bool service_log_is_service_or_instance(struct netd *n, const char *name)
 {
 	char service[APP_NAME_MAX];
-	struct app_value v;
+	struct app_record v;
 
 	snprintf(service, sizeof(service), "%.*s", (int)strcspn(name, "@/"), name);
 	return service_find(&n->sets, service) &&
-	       (!objects_read_app(&n->sets, name, &v, NULL) || v.flags & APP_SERVICE);
+	       (!tables_read_app_record(&n->sets, name, &v, NULL) || v.flags & APP_SERVICE);
 }
 
-int app_history_start(struct netd *n)
+int service_log_register_peer_handler(struct netd *n)
 {
-	return peer_register_handler(n->peers, "app-history", peer_history, n);
+	return peer_register_call_handler(n->peers, "app-history", peer_history, n);
 }

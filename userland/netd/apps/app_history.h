@@ -11,13 +11,13 @@ struct ctl_request;
 struct netd;
 
 /* Returns true if `name` is a service or one of its instances. */
-bool app_history_exists(struct netd *n, const char *name);
+bool service_log_is_service_or_instance(struct netd *n, const char *name);
 /*
  * Replies with {"lines","state","cursor","missing"}. "missing" lists the nodes that did not contribute. `after` is
  * NULL, or the "cursor" of an earlier reply, whose lines are then left out.
  */
-void app_history_answer_request(struct netd *n, struct ctl_request *r, const char *name, int64_t lines,
-				json_t *after);
-int app_history_start(struct netd *n);
+void service_log_reply_with_merged_lines(struct netd *n, struct ctl_request *r, const char *name,
+					 int64_t lines, json_t *after);
+int service_log_register_peer_handler(struct netd *n);
 
 #endif

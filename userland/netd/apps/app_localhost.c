@@ -14,18 +14,18 @@
 enum { TCP_UNKNOWN, TCP_PLAIN, TCP_AUTO, TCP_SPIN };
 static const char *const local_tcp_names[] = {NULL, "plain", "auto", "spin"};
 
-enum streams_mode localhost_mode(const struct netd *n)
+enum streams_mode node_localhost_mode(const struct netd *n)
 {
 	int own = streams_mode_named(n->conf.streams);
 
 	if (own >= 0)
 		return (enum streams_mode)own;
-	return n->member ? (enum streams_mode)member_setting_uint(n->member, "streams") : STREAMS_AUTO;
+	return n->member ? (enum streams_mode)member_get_setting_uint(n->member, "streams") : STREAMS_AUTO;
 }
 
-enum streams_mode app_localhost_mode(const struct netd *n, const struct app_value *v)
+enum streams_mode app_localhost_mode(const struct netd *n, const struct app_record *v)
 {
-	enum streams_mode mode = localhost_mode(n);
+	enum streams_mode mode = node_localhost_mode(n);
 
 	return mode == STREAMS_AUTO && v->modes & MODES_HOME_ONLY ? STREAMS_FOLLOW : mode;
 }
@@ -39,7 +39,7 @@ uint8_t app_localhost_modes_from_hello(json_t *hello)
 	return (uint8_t)(tcp | (field_contains(hello, "flags", "follows") ? MODES_HOME_ONLY : 0));
 }
 
-void app_localhost_json(const struct netd *n, const struct app_value *v, json_t *to)
+void app_localhost_add_json_fields(const struct netd *n, const struct app_record *v, json_t *to)
 {
 	const char *node = member_node_name(n->member, v->node), *home = app_home_node(n, v);
 	enum streams_mode mode = app_localhost_mode(n, v);

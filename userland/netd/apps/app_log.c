@@ -147,7 +147,7 @@ static void on_log_time_reply(void *arg, int status, json_t *answer)
 	search_unref(s);
 }
 
-static void search_node(void *arg, const struct member_node *node)
+static void search_node(void *arg, const struct member_node_status *node)
 {
 	struct search *s = arg;
 	uint32_t number = node->info->number;
@@ -160,12 +160,12 @@ static void search_node(void *arg, const struct member_node *node)
 	request_log(s, number, 0, on_log_time_reply, q);
 }
 
-void app_log_answer_request(struct netd *n, struct ctl_request *r, const char *app, int64_t lines)
+void app_log_reply_for_exited_app(struct netd *n, struct ctl_request *r, const char *app, int64_t lines)
 {
 	struct search *s = strlen(app) < APP_NAME_MAX ? calloc(1, sizeof(*s)) : NULL;
 
 	if (!s) {
-		apps_fail_unknown(n, r, app);
+		apps_reply_unknown_app_error(n, r, app);
 		return;
 	}
 	s->netd = n;
@@ -186,7 +186,7 @@ static void peer_app_log(void *arg, uint32_t from, json_t *request, struct peer_
 	peer_call_answer(call, answer ?: json_object());
 }
 
-int app_log_start(struct netd *n)
+int app_log_register_peer_handler(struct netd *n)
 {
-	return peer_register_handler(n->peers, "app-log", peer_app_log, n);
+	return peer_register_call_handler(n->peers, "app-log", peer_app_log, n);
 }

@@ -16,7 +16,7 @@ struct app_run {
 	struct netd *netd;
 	uint64_t epoch;
 	bool tried;
-	struct app_value value; /* the record to publish */
+	struct app_record value; /* the record to publish */
 	char name[APP_NAME_MAX];
 };
 
@@ -33,9 +33,9 @@ static struct app_run *run_new(struct netd *n, const char *name, const struct kd
 	return l;
 }
 
-static bool run_is_current(const struct app_run *l, struct app_value *v, const struct kddm_object **obj)
+static bool run_is_current(const struct app_run *l, struct app_record *v, const struct kddm_object **obj)
 {
-	return l->netd->apps && objects_read_app(&l->netd->sets, l->name, v, obj) &&
+	return l->netd->apps && tables_read_app_record(&l->netd->sets, l->name, v, obj) &&
 	       (*obj)->epoch == l->epoch;
 }
 
@@ -55,32 +55,33 @@ static int release_fill(void *arg, struct kddm_batch *b)
 	const struct kddm_object *obj;
 
 	/* If a migration has started in the meantime, its outcome decides who owns the name. */
-	if (!run_is_current(l, NULL, &obj) || (l->tried && objects_read_move(&n->sets, l->name, NULL, NULL)))
+	if (!run_is_current(l, NULL, &obj) ||
+	    (l->tried && tables_read_migration_record(&n->sets, l->name, NULL, NULL)))
 		return KDDM_NO_CHANGE;
 	l->tried = true;
 	return kddm_remove(b, n->sets.apps, l->name, strlen(l->name), obj->version)
-		       ?: claims_remove_app(n->claims, b, l->name);
+		       ?: claims_release_all_app_ports(n->claims, b, l->name);
 }
 
 void apps_release_name(struct netd *n, const char *name)
 {
-	static const struct kddm_write release = {.fill = release_fill, .done = on_run_written};
+	static const struct kddm_write_retry_ops release = {.fill = release_fill, .done = on_run_written};
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 	struct app_run *l;
 
-	if (!objects_read_app(&n->sets, name, &v, &obj) || v.node != member_own_number(n->member))
+	if (!tables_read_app_record(&n->sets, name, &v, &obj) || v.node != member_own_node_number(n->member))
 		return;
 	l = run_new(n, name, obj);
 	if (l)
-		kddm_write_begin(n->kddm, &release, l);
+		kddm_write_with_retry(n->kddm, &release, l);
 }
 
 static int publish_fill(void *arg, struct kddm_batch *b)
 {
 	struct app_run *l = arg;
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 
 	if (!run_is_current(l, &v, &obj) || v.state != APP_STARTING)
 		return KDDM_NO_CHANGE;
@@ -92,13 +93,14 @@ static int publish_fill(void *arg, struct kddm_batch *b)
  * `value` is the record with which the application was started. The PID is known only after the supervisor
  * has started the program.
  */
-void apps_publish_as(struct netd *n, const char *name, const struct app_value *value, uint32_t pid)
+void apps_publish_running_record(struct netd *n, const char *name, const struct app_record *value,
+				 uint32_t pid)
 {
-	static const struct kddm_write write = {.fill = publish_fill, .done = on_run_written};
+	static const struct kddm_write_retry_ops write = {.fill = publish_fill, .done = on_run_written};
 	const struct kddm_object *obj;
 	struct app_run *l;
 
-	if (!objects_read_app(&n->sets, name, NULL, &obj))
+	if (!tables_read_app_record(&n->sets, name, NULL, &obj))
 		return;
 	l = run_new(n, name, obj);
 	if (!l)
@@ -106,13 +108,13 @@ void apps_publish_as(struct netd *n, const char *name, const struct app_value *v
 	l->value = *value;
 	l->value.state = APP_RUNNING;
 	l->value.pid = pid;
-	kddm_write_begin(n->kddm, &write, l);
+	kddm_write_with_retry(n->kddm, &write, l);
 }
 
 void apps_mark_running(struct netd *n, const char *name, uint32_t pid)
 {
-	struct app_value v;
+	struct app_record v;
 
-	if (objects_read_app(&n->sets, name, &v, NULL) && v.node == member_own_number(n->member))
-		apps_publish_as(n, name, &v, pid);
+	if (tables_read_app_record(&n->sets, name, &v, NULL) && v.node == member_own_node_number(n->member))
+		apps_publish_running_record(n, name, &v, pid);
 }

@@ -28,7 +28,8 @@ static struct {
 
 static void search(void *arg)
 {
-	unsigned int count = app_cgroup_any_exists() ? cgroup_return_strays(cgroup_root(), NETD_CGROUP) : 0;
+	unsigned int count = app_cgroup_any_is_populated() ? cgroup_return_strays(cgroup_root(), NETD_CGROUP)
+							   : 0;
 
 	if (count)
 		log_notice("moved %u processes back into the cgroups of their applications", count);
@@ -57,7 +58,7 @@ static void on_writes(uv_poll_t *poll, int status, int events)
 	}
 }
 
-void app_strays_start(uv_loop_t *loop)
+void app_cgroup_escape_monitor_start(uv_loop_t *loop)
 {
 	_close_ int fd = fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY | O_CLOEXEC);
 
@@ -72,7 +73,7 @@ void app_strays_start(uv_loop_t *loop)
 	uv_unref((uv_handle_t *)&strays.poll);
 }
 
-void app_strays_stop(void)
+void app_cgroup_escape_monitor_stop(void)
 {
 	deferred_call_cancel(&strays.due);
 	if (strays.fd >= 0)

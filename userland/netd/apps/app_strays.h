@@ -5,7 +5,7 @@
 
 #include <uv.h>
 
-void app_strays_start(uv_loop_t *loop);
-void app_strays_stop(void);
+void app_cgroup_escape_monitor_start(uv_loop_t *loop);
+void app_cgroup_escape_monitor_stop(void);
 
 #endif

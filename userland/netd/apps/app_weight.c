@@ -28,15 +28,16 @@ static int fill_weight_update(void *arg, struct kddm_batch *b)
 {
 	const struct kddm_object *obj;
 	struct weigh *w = arg;
-	struct app_value v;
+	struct app_record v;
 
-	if (!objects_read_app(&w->netd->sets, w->app, &v, &obj) || !v.share)
+	if (!tables_read_app_record(&w->netd->sets, w->app, &v, &obj) || !v.share)
 		return -ENOENT;
 	if (v.share == w->share)
 		return KDDM_NO_CHANGE;
 	v.share = w->share;
-	if (apps_changes_are_kept(w->netd, &v))
-		kept_state_set_field(b, &w->netd->sets, w->app, "weight", json_integer(w->share - 1));
+	if (apps_must_persist_setting_changes(w->netd, &v))
+		service_state_table_set_field(b, &w->netd->sets, w->app, "weight",
+					      json_integer(w->share - 1));
 	return kddm_put(b, w->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
 }
 
@@ -48,7 +49,7 @@ static void on_weight_written(void *arg, int status, uint64_t index)
 		ctl_fail(w->request, CTL_FAILED, "`netctl apps` lists the applications", "%s has exited",
 			 w->app);
 	else if (status)
-		ctl_fail_status(w->request, status, w->app);
+		ctl_reply_table_write_error(w->request, status, w->app);
 	else
 		ctl_reply_ok(w->request, json_pack("[{ss si sb}]", "app", w->app, "weight", w->share - 1,
 						   "changed", index != 0));
@@ -57,13 +58,13 @@ static void on_weight_written(void *arg, int status, uint64_t index)
 
 static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 {
-	static const struct kddm_write write = {
+	static const struct kddm_write_retry_ops write = {
 		.fill = fill_weight_update, .done = on_weight_written, .limit_ms = WRITE_MS};
 	bool bad = false;
 	const char *app = ctl_arg_string(args, "app", "", &bad);
 	int64_t weight = ctl_arg_int(args, "weight", -1, 0, PORT_WEIGHT_MAX, &bad);
 	struct netd *n = arg;
-	struct app_value v;
+	struct app_record v;
 	struct weigh *w;
 
 	if (bad || weight < 0 || !*app || strlen(app) >= APP_NAME_MAX) {
@@ -71,8 +72,8 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 			 "an application name and a weight from 0 to %d are required", PORT_WEIGHT_MAX);
 		return;
 	}
-	if (!objects_read_app(&n->sets, app, &v, NULL)) {
-		apps_fail_unknown(n, r, app);
+	if (!tables_read_app_record(&n->sets, app, &v, NULL)) {
+		apps_reply_unknown_app_error(n, r, app);
 		return;
 	}
 	if (!v.share) {
@@ -89,19 +90,19 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 	w->request = r;
 	w->share = (uint16_t)(weight + 1);
 	memcpy(w->app, app, strlen(app));
-	kddm_write_begin(n->kddm, &write, w);
+	kddm_write_with_retry(n->kddm, &write, w);
 }
 
 void app_weight_settle(struct netd *n, const char *name)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), name);
-	const struct supervisor_status *status = supervisor_status(k);
-	struct app_value v;
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name);
+	const struct supervisor_status *status = supervisor_get_status(k);
+	struct app_record v;
 
-	if (status->record && objects_read_app(&n->sets, name, &v, NULL) && v.share &&
+	if (status->record && tables_read_app_record(&n->sets, name, &v, NULL) && v.share &&
 	    v.share - 1 != status->weight)
-		supervisor_call(k, json_pack("{ss si}", "op", "weight", "weight", v.share - 1), -1,
-				SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, json_pack("{ss si}", "op", "weight", "weight", v.share - 1), -1,
+					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 void app_weight_start(struct netd *n)

@@ -33,57 +33,58 @@
 
 #define STARTUP_MS 60000 /* a port that is refused this soon after the start fails the start */
 
-bool apps_are_settled(const struct netd *n)
+bool apps_initial_reconcile_is_done(const struct netd *n)
 {
 	return n->apps && n->apps->settled;
 }
 
-struct supervisors *apps_supervisors(struct apps *a)
+struct supervisors *apps_get_supervisor_connections(struct apps_subsystem *a)
 {
 	return a->supervisors;
 }
 
-bool apps_changes_are_kept(struct netd *n, const struct app_value *v)
+bool apps_must_persist_setting_changes(struct netd *n, const struct app_record *v)
 {
-	return v->flags & APP_SERVICE && member_all_have_level(n->member, LEVEL_0_4);
+	return v->flags & APP_SERVICE && member_all_have_feature_level(n->member, LEVEL_0_4);
 }
 
-void apps_log_to_app(struct netd *n, const char *name, const char *text)
+void apps_show_message_to_user(struct netd *n, const char *name, const char *text)
 {
-	struct supervisor *k = n->apps ? supervisors_find(n->apps->supervisors, name) : NULL;
+	struct supervisor *k = n->apps ? supervisors_find_by_app_name(n->apps->supervisors, name) : NULL;
 
 	if (k)
-		supervisor_call(k, json_pack("{ssss}", "op", "say", "text", text), -1, SUPERVISOR_MS,
-				supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, json_pack("{ssss}", "op", "say", "text", text), -1, SUPERVISOR_MS,
+					supervisor_ignore_reply, NULL);
 }
 
-void apps_refuse_port(struct netd *n, const char *name, uint16_t port, const char *why)
+void apps_report_balanced_port_refused(struct netd *n, const char *name, uint16_t port, const char *why)
 {
-	struct supervisor *k = n->apps ? supervisors_find(n->apps->supervisors, name) : NULL;
-	struct app_value v;
+	struct supervisor *k = n->apps ? supervisors_find_by_app_name(n->apps->supervisors, name) : NULL;
+	struct app_record v;
 	bool fatal;
 
-	if (!k || !objects_read_app(&n->sets, name, &v, NULL))
+	if (!k || !tables_read_app_record(&n->sets, name, &v, NULL))
 		return;
-	fatal = supervisor_status(k)->record && (int64_t)(realtime_ms() - v.since_ms) < STARTUP_MS;
-	supervisor_call(k,
-			json_pack("{ss so}", "op", fatal ? "refuse" : "say", "text",
-				  json_sprintf("cannot load-balance port %u: %s; see `netctl ports`, or "
-					       "start the program without --share",
-					       port, why)),
-			-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+	fatal = supervisor_get_status(k)->record && (int64_t)(realtime_ms() - v.since_ms) < STARTUP_MS;
+	supervisor_send_request(
+		k,
+		json_pack("{ss so}", "op", fatal ? "refuse" : "say", "text",
+			  json_sprintf("cannot load-balance port %u: %s; see `netctl ports`, or "
+				       "start the program without --share",
+				       port, why)),
+		-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 void apps_apply_source_address(struct netd *n, struct supervisor *k, bool node)
 {
-	const struct supervisor_status *status = supervisor_status(k);
+	const struct supervisor_status *status = supervisor_get_status(k);
 
 	if (status->source_node && status->cgroup_id)
-		ephemeral_ports_set_for_cgroup(n->datapath, status->cgroup_id, node);
+		ephemeral_ports_set_cgroup_source_ip(n->datapath, status->cgroup_id, node);
 }
 
 /* A node running an older release may have left the home field empty or cleared it. */
-const char *app_home_node(const struct netd *n, const struct app_value *v)
+const char *app_home_node(const struct netd *n, const struct app_record *v)
 {
 	return *v->home ? v->home : member_node_name(n->member, v->origin);
 }
@@ -97,11 +98,11 @@ static enum name_does decide_name_action(struct netd *n, const char *name, enum 
 		.restarts = underway_is(n, name, UNDERWAY_RESTART),
 	};
 
-	starts_facts(n, name, &f);
+	pending_starts_fill_name_facts(n, name, &f);
 	return name_does(event, &f);
 }
 
-void apps_release_ended(struct netd *n, const char *name)
+void apps_release_name_after_exit(struct netd *n, const char *name)
 {
 	if (decide_name_action(n, name, NAME_SUPERVISOR_GONE) == NAME_ENDS)
 		apps_release_name(n, name);
@@ -113,7 +114,7 @@ static void settle_app(struct netd *n, const char *name)
 {
 	app_health_settle(n, name);
 	app_weight_settle(n, name);
-	constraints_sync_rules(n, name);
+	placement_rules_sync_with_supervisor(n, name);
 }
 
 static void on_supervisor_hello(void *arg, struct supervisor *k)
@@ -121,11 +122,11 @@ static void on_supervisor_hello(void *arg, struct supervisor *k)
 	struct netd *n = arg;
 
 	apps_apply_source_address(n, k, true);
-	data_reconcile();
-	if (!starts_hello(n, k))
+	data_dirs_reconcile_with_table();
+	if (!pending_starts_on_supervisor_hello(n, k))
 		n->apps->events->hello(n, k);
-	if (apps_are_settled(n))
-		settle_app(n, supervisor_name(k));
+	if (apps_initial_reconcile_is_done(n))
+		settle_app(n, supervisor_get_app_name(k));
 }
 
 static void log_exit(const char *name, json_t *event)
@@ -148,16 +149,16 @@ static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_ev
 	if (what == SUPERVISOR_EVENT_EXITED) {
 		json_t *publish = json_copy(event);
 
-		log_exit(supervisor_name(k), event);
-		json_object_set_new(publish, "app", json_string(supervisor_name(k)));
-		ctl_publish_event(n->ctl, "app-exited", publish);
-		if (decide_name_action(n, supervisor_name(k), NAME_EXITED) == NAME_ENDS)
-			apps_release_name(n, supervisor_name(k));
+		log_exit(supervisor_get_app_name(k), event);
+		json_object_set_new(publish, "app", json_string(supervisor_get_app_name(k)));
+		ctl_publish_event_to_watchers(n->ctl, "app-exited", publish);
+		if (decide_name_action(n, supervisor_get_app_name(k), NAME_EXITED) == NAME_ENDS)
+			apps_release_name(n, supervisor_get_app_name(k));
 	}
 	if (what == SUPERVISOR_EVENT_HEALTH)
-		app_health_changed(n, supervisor_name(k), event);
+		app_health_changed(n, supervisor_get_app_name(k), event);
 	else if (what == SUPERVISOR_EVENT_UNPAUSED)
-		freeze_reconcile_state(n, supervisor_name(k));
+		freeze_sync_state_from_supervisor(n, supervisor_get_app_name(k));
 	else
 		n->apps->events->event(n, k, what, event);
 }
@@ -168,9 +169,9 @@ static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_ev
  */
 static void kill_orphan(struct supervisor *k)
 {
-	log_warn("application %s was killed together with its supervisor", supervisor_name(k));
-	if (app_cgroup_contains(supervisor_name(k), (pid_t)supervisor_status(k)->pid))
-		app_cgroup_kill(supervisor_name(k));
+	log_warn("application %s was killed together with its supervisor", supervisor_get_app_name(k));
+	if (app_cgroup_contains_pid(supervisor_get_app_name(k), (pid_t)supervisor_get_status(k)->pid))
+		app_cgroup_kill(supervisor_get_app_name(k));
 }
 
 static void supervisor_gone(void *arg, struct supervisor *k)
@@ -178,14 +179,15 @@ static void supervisor_gone(void *arg, struct supervisor *k)
 	struct netd *n = arg;
 
 	/* A standby that takes over closes its socket NAME@, and connects again as NAME. */
-	if ((supervisor_state(k) == SUPERVISOR_RUNNING || supervisor_state(k) == SUPERVISOR_FROZEN_BY_USER) &&
-	    strrchr(supervisor_name(k), '\0')[-1] != '@')
+	if ((supervisor_get_state(k) == SUPERVISOR_RUNNING ||
+	     supervisor_get_state(k) == SUPERVISOR_FROZEN_BY_USER) &&
+	    strrchr(supervisor_get_app_name(k), '\0')[-1] != '@')
 		kill_orphan(k);
 	apps_apply_source_address(n, k, false);
 	n->apps->events->gone(n, k);
-	apps_release_ended(n, supervisor_name(k));
-	app_cgroup_remove(n, supervisor_name(k));
-	if (json_object_get(supervisor_hello(k), "image")) /* it may have been killed */
+	apps_release_name_after_exit(n, supervisor_get_app_name(k));
+	app_cgroup_remove(n, supervisor_get_app_name(k));
+	if (json_object_get(supervisor_get_status_json(k), "image")) /* it may have been killed */
 		layer_sweep(n->loop);
 }
 
@@ -194,14 +196,14 @@ static void supervisor_unheard(void *arg, const char *name)
 {
 	struct netd *n = arg;
 
-	if (!apps_are_settled(n))
-		return; /* apps_reconcile() will handle it */
+	if (!apps_initial_reconcile_is_done(n))
+		return; /* apps_reconcile_with_supervisors() will handle it */
 	n->apps->events->unheard(n, name);
 	if (decide_name_action(n, name, NAME_NO_HELLO) == NAME_ENDS)
 		apps_release_name(n, name);
 }
 
-static const struct supervisor_events supervisor_events = {
+static const struct supervisor_event_callbacks supervisor_events = {
 	.hello = on_supervisor_hello,
 	.event = supervisor_event,
 	.gone = supervisor_gone,
@@ -214,7 +216,7 @@ static void app_changed(void *arg, const struct kddm_object *obj)
 {
 	struct netd *n = arg;
 
-	ctl_publish_event(n->ctl, "app", app_json(n, obj));
+	ctl_publish_event_to_watchers(n->ctl, "app", app_record_to_json(n, obj));
 }
 
 /*
@@ -227,7 +229,7 @@ static void app_granted(struct netd *n, const char *name)
 	case NAME_STAYS:
 		break;
 	case NAME_STARTS:
-		starts_granted(n, name);
+		pending_starts_on_name_granted(n, name);
 		break;
 	case NAME_ENDS:
 		log_notice("application %s: the start was abandoned before the name was granted", name);
@@ -241,8 +243,8 @@ static void app_inserted(void *arg, const struct kddm_object *obj)
 	char name[APP_NAME_MAX];
 
 	app_changed(n, obj);
-	objects_key_to_name(obj, name);
-	if (apps_are_settled(n) && obj->owner == member_own_number(n->member))
+	tables_key_to_app_name(obj, name);
+	if (apps_initial_reconcile_is_done(n) && obj->owner == member_own_node_number(n->member))
 		app_granted(n, name);
 }
 
@@ -252,24 +254,24 @@ static void app_updated(void *arg, const struct kddm_object *old, const struct k
 	char name[APP_NAME_MAX];
 
 	app_changed(n, obj);
-	objects_key_to_name(obj, name);
-	if (apps_are_settled(n) && obj->owner == member_own_number(n->member))
+	tables_key_to_app_name(obj, name);
+	if (apps_initial_reconcile_is_done(n) && obj->owner == member_own_node_number(n->member))
 		settle_app(n, name);
 }
 
-bool apps_is_started_here(struct netd *n, const char *name, struct app_value *out)
+bool apps_lookup_if_started_here(struct netd *n, const char *name, struct app_record *out)
 {
-	uint32_t self = member_own_number(n->member);
+	uint32_t self = member_own_node_number(n->member);
 
-	return objects_read_app(&n->sets, name, out, NULL) && (!self || out->origin == self);
+	return tables_read_app_record(&n->sets, name, out, NULL) && (!self || out->origin == self);
 }
 
-void apps_report_app_lost(struct netd *n, const char *name, uint32_t node)
+void apps_notify_supervisor_app_lost(struct netd *n, const char *name, uint32_t node)
 {
-	struct supervisor *k = supervisors_find(n->apps->supervisors, name);
+	struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, name);
 	char text[128] = "it exited on another node";
 
-	switch (name_loss(supervisor_state(k), node, node && member_node_is_alive(n->member, node))) {
+	switch (name_loss(supervisor_get_state(k), node, node && member_node_is_alive(n->member, node))) {
 	case LOSS_UNREPORTED:
 		return;
 	case LOSS_ELSEWHERE:
@@ -281,46 +283,48 @@ void apps_report_app_lost(struct netd *n, const char *name, uint32_t node)
 		snprintf(text, sizeof(text), "it was running on %s, which failed",
 			 member_node_name(n->member, node));
 	}
-	supervisor_call(k, json_pack("{ss ss}", "op", "lost", "text", text), -1, SUPERVISOR_MS,
-			supervisor_ignore_reply, NULL);
+	supervisor_send_request(k, json_pack("{ss ss}", "op", "lost", "text", text), -1, SUPERVISOR_MS,
+				supervisor_ignore_reply, NULL);
 }
 
 static void app_removed(void *arg, const struct kddm_object *old)
 {
 	struct netd *n = arg;
 	char name[APP_NAME_MAX];
-	struct app_value v;
+	struct app_record v;
 
-	objects_key_to_name(old, name);
-	object_read(old, &v, sizeof(v));
-	if (v.origin == member_own_number(n->member) && !member_node_is_alive(n->member, old->owner))
-		apps_report_app_lost(n, name, old->owner);
-	ctl_publish_event(n->ctl, "app-removed", json_pack("{s:s%}", "app", old->key, old->key_len));
+	tables_key_to_app_name(old, name);
+	tables_copy_value_zero_padded(old, &v, sizeof(v));
+	if (v.origin == member_own_node_number(n->member) && !member_node_is_alive(n->member, old->owner))
+		apps_notify_supervisor_app_lost(n, name, old->owner);
+	ctl_publish_event_to_watchers(n->ctl, "app-removed",
+				      json_pack("{s:s%}", "app", old->key, old->key_len));
 }
 
 static void undrain_supervisor(struct netd *n, const char *name)
 {
-	struct supervisor *k = supervisors_find(n->apps->supervisors, name);
+	struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, name);
 
-	if (supervisor_state(k) == SUPERVISOR_MOVED && supervisor_status(k)->record &&
-	    !member_node_is_drained(n->member, member_own_number(n->member)))
-		supervisor_call(k, json_pack("{ss}", "op", "undrain"), -1, SUPERVISOR_MS,
-				supervisor_ignore_reply, NULL);
+	if (supervisor_get_state(k) == SUPERVISOR_MOVED && supervisor_get_status(k)->record &&
+	    !member_node_is_drained(n->member, member_own_node_number(n->member)))
+		supervisor_send_request(k, json_pack("{ss}", "op", "undrain"), -1, SUPERVISOR_MS,
+					supervisor_ignore_reply, NULL);
 }
 
 static void app_entry_done(void *arg, uint64_t index)
 {
 	struct netd *n = arg;
-	bool drained = member_node_is_drained(n->member, member_own_number(n->member));
+	bool drained = member_node_is_drained(n->member, member_own_node_number(n->member));
 
 	/* Leaving the cluster clears the drain flag too, but the supervisors must then stay drained. */
-	if (n->apps->drained && !drained && member_node_is_alive(n->member, member_own_number(n->member)))
+	if (n->apps->drained && !drained &&
+	    member_node_is_alive(n->member, member_own_node_number(n->member)))
 		supervisors_for_each(n->apps->supervisors, n, undrain_supervisor);
 	n->apps->drained = drained;
-	starts_wake(n);
+	pending_starts_retry_standbys(n);
 }
 
-static const struct kddm_linker app_linker = {
+static const struct kddm_observer_ops app_linker = {
 	.insert = app_inserted,
 	.update = app_updated,
 	.remove = app_removed,
@@ -329,20 +333,20 @@ static const struct kddm_linker app_linker = {
 
 /* ---- startup and shutdown ---- */
 
-void apps_reconcile(struct netd *n)
+void apps_reconcile_with_supervisors(struct netd *n)
 {
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 
 	kddm_for_each(n->sets.apps, obj)
 	{
 		char name[APP_NAME_MAX];
 
-		object_read(obj, &v, sizeof(v));
-		objects_key_to_name(obj, name);
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		tables_key_to_app_name(obj, name);
 		settle_app(n, name);
-		if (v.node != member_own_number(n->member) ||
-		    supervisors_connect(n->apps->supervisors, name) == 0 ||
+		if (v.node != member_own_node_number(n->member) ||
+		    supervisors_connect_by_app_name(n->apps->supervisors, name) == 0 ||
 		    decide_name_action(n, name, NAME_FORGOTTEN) != NAME_ENDS)
 			continue;
 		log_notice("application %s exited while netd was down", name);
@@ -350,46 +354,46 @@ void apps_reconcile(struct netd *n)
 	}
 	n->apps->settled = true;
 	n->apps->events->reconcile(n);
-	data_reconcile();
+	data_dirs_reconcile_with_table();
 	supervisors_for_each(n->apps->supervisors, n, undrain_supervisor);
-	starts_wake(n);
+	pending_starts_retry_standbys(n);
 }
 
-void apps_leave_cluster(struct netd *n)
+void apps_on_cluster_left(struct netd *n)
 {
 	if (n->apps)
 		n->apps->settled = false;
 }
 
-int apps_start(struct netd *n, const struct apps_events *events)
+int apps_subsystem_start(struct netd *n, const struct apps_supervisor_callbacks *events)
 {
-	struct apps *a = calloc(1, sizeof(*a));
+	struct apps_subsystem *a = calloc(1, sizeof(*a));
 	int err;
 
 	if (!a)
 		return -ENOMEM;
 	a->events = events;
 	n->apps = a;
-	err = supervisors_start(n, &supervisor_events, n, &a->supervisors);
+	err = supervisors_start_discovery(n, &supervisor_events, n, &a->supervisors);
 	if (err < 0)
 		return err;
-	starts_start(n);
-	constraints_start(n);
-	app_strays_start(n->loop);
-	err = apps_cmd_start(n) ?: data_start(n);
+	pending_starts_init(n);
+	placement_rules_register_command(n);
+	app_cgroup_escape_monitor_start(n->loop);
+	err = apps_commands_register(n) ?: data_dirs_subsystem_start(n);
 	if (err < 0)
 		return err;
 	return kddm_add_observer(n->sets.apps, &app_linker, n);
 }
 
-void apps_stop(struct netd *n)
+void apps_subsystem_stop(struct netd *n)
 {
 	if (!n->apps)
 		return;
-	supervisors_stop(n->apps->supervisors);
-	starts_stop(n);
-	data_stop();
-	app_strays_stop();
+	supervisors_close_all_connections(n->apps->supervisors);
+	pending_starts_cleanup(n);
+	data_dirs_subsystem_stop();
+	app_cgroup_escape_monitor_stop();
 	free(n->apps);
 	n->apps = NULL;
 }

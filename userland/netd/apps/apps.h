@@ -14,21 +14,21 @@
 #include "userland/lib/proto/supervisor.h"
 #include "userland/netd/sets/objects.h"
 
-struct apps;
+struct apps_subsystem;
 struct ctl_request;
 struct supervisor;
 struct supervisors;
 struct netd;
 
 /* Callbacks that pass events from this node's supervisors (supervisors.h) to higher subsystems. */
-struct apps_events {
+struct apps_supervisor_callbacks {
 	/* A supervisor connected that no pending app-start request is waiting for. */
 	void (*hello)(struct netd *n, struct supervisor *k);
 	void (*event)(struct netd *n, struct supervisor *k, enum supervisor_event what, json_t *event);
 	void (*gone)(struct netd *n, struct supervisor *k);
 	void (*unheard)(struct netd *n, const char *name);
 	/*
-	 * Called by apps_reconcile() after it releases the names of exited applications and before standbys
+	 * Called by apps_reconcile_with_supervisors() after it releases the names of exited applications and before standbys
 	 * claim them.
 	 */
 	void (*reconcile)(struct netd *n);
@@ -37,15 +37,15 @@ struct apps_events {
 			     void *arg);
 };
 
-int apps_start(struct netd *n, const struct apps_events *events);
-void apps_stop(struct netd *n);
+int apps_subsystem_start(struct netd *n, const struct apps_supervisor_callbacks *events);
+void apps_subsystem_stop(struct netd *n);
 
 /* Reconcile the `apps` table with the local supervisors after netd starts or rejoins the cluster. */
-void apps_reconcile(struct netd *n);
-/* Stops acting on the tables until the next apps_reconcile(), because a join replays their history. */
-void apps_leave_cluster(struct netd *n);
-/* True once apps_reconcile() has run. From then on the replicated tables can be trusted. */
-bool apps_are_settled(const struct netd *n);
+void apps_reconcile_with_supervisors(struct netd *n);
+/* Stops acting on the tables until the next apps_reconcile_with_supervisors(), because a join replays their history. */
+void apps_on_cluster_left(struct netd *n);
+/* True once apps_reconcile_with_supervisors() has run. From then on the replicated tables can be trusted. */
+bool apps_initial_reconcile_is_done(const struct netd *n);
 
 /* Release the name if this node still owns it. */
 void apps_release_name(struct netd *n, const char *name);
@@ -53,7 +53,7 @@ void apps_release_name(struct netd *n, const char *name);
  * Release the name of an exited application, unless a migration is in progress or a standby already owns
  * the name.
  */
-void apps_release_ended(struct netd *n, const char *name);
+void apps_release_name_after_exit(struct netd *n, const char *name);
 
 /*
  * Make the application's outgoing connections use the node's address (`node` is true), or undo that.
@@ -71,42 +71,42 @@ void apps_mark_running(struct netd *n, const char *name, uint32_t pid);
  * Tell the local supervisor, if there is one, that its migrated application is gone from `node` (0 if
  * unknown). The supervisor has no other way to find out.
  */
-void apps_report_app_lost(struct netd *n, const char *name, uint32_t node);
+void apps_notify_supervisor_app_lost(struct netd *n, const char *name, uint32_t node);
 
 /*
- * Like objects_read_app(), but matches only applications that were started on this node. Their original
+ * Like tables_read_app_record(), but matches only applications that were started on this node. Their original
  * supervisor stays here wherever they run. If netd does not know its own node number yet, any application
  * matches.
  */
-bool apps_is_started_here(struct netd *n, const char *name, struct app_value *out);
-struct supervisors *apps_supervisors(struct apps *a);
+bool apps_lookup_if_started_here(struct netd *n, const char *name, struct app_record *out);
+struct supervisors *apps_get_supervisor_connections(struct apps_subsystem *a);
 /* Returns true if a change of the application's weight or rules must also go to the table `kept`. */
-bool apps_changes_are_kept(struct netd *n, const struct app_value *v);
+bool apps_must_persist_setting_changes(struct netd *n, const struct app_record *v);
 
 /*
  * Returns the application's home node, whose localhost the application sees wherever it runs. This is the
  * node where it was first started, unless `ssi-run --home` named another. The string is valid as long as
  * `v`.
  */
-const char *app_home_node(const struct netd *n, const struct app_value *v);
+const char *app_home_node(const struct netd *n, const struct app_record *v);
 
 /*
  * Fail a request that names an unknown application. If load-balanced backends called NAME@NODE exist, the
  * remedy suggests one of them.
  */
-void apps_fail_unknown(struct netd *n, struct ctl_request *r, const char *name);
+void apps_reply_unknown_app_error(struct netd *n, struct ctl_request *r, const char *name);
 
 /*
  * Show a one-time message to the application's user, for example a warning that it listens only on
  * loopback.
  */
-void apps_log_to_app(struct netd *n, const char *name, const char *text);
+void apps_show_message_to_user(struct netd *n, const char *name, const char *text);
 
 /*
  * Tell the application's user that a limit prevents load-balancing `port`. An application that has only just
  * started is terminated, so that its ssi-run fails.
  */
-void apps_refuse_port(struct netd *n, const char *name, uint16_t port, const char *why);
+void apps_report_balanced_port_refused(struct netd *n, const char *name, uint16_t port, const char *why);
 
 #define APPS_WAITING_SIZE 256
 /* Returns the names of the applications whose restart waits for `netctl resume` of `node`, or NULL. */

@@ -36,7 +36,7 @@
 
 /* ---- apps -------------------------------------------------------------------- */
 
-void apps_fail_unknown(struct netd *n, struct ctl_request *r, const char *name)
+void apps_reply_unknown_app_error(struct netd *n, struct ctl_request *r, const char *name)
 {
 	char remedy[APP_NAME_MAX + 64] = "`netctl apps` lists the applications", other[APP_NAME_MAX];
 	const size_t len = strlen(name);
@@ -49,7 +49,7 @@ void apps_fail_unknown(struct netd *n, struct ctl_request *r, const char *name)
 	}
 	kddm_for_each(n->sets.apps, obj)
 	{
-		objects_key_to_name(obj, other);
+		tables_key_to_app_name(obj, other);
 		if (len && !strncmp(other, name, len) && other[len] == '@')
 			snprintf(remedy, sizeof(remedy), "name one of its backends, such as %s", other);
 	}
@@ -70,7 +70,8 @@ static void append_unique(json_t *list, const char *text)
 	json_array_append_new(list, json_string(text));
 }
 
-json_t *app_row(struct netd *n, const char *name, const struct app_value *v, const char *state)
+json_t *app_basic_fields_to_json(struct netd *n, const char *name, const struct app_record *v,
+				 const char *state)
 {
 	const struct passwd *pw = getpwuid(v->uid);
 	json_t *flags = json_array();
@@ -97,11 +98,11 @@ static json_t *ports_json(struct netd *n, const char *name)
 
 	kddm_for_each(n->sets.ports, p)
 	{
-		const struct port_key *pk = p->key;
-		struct port_value pv;
+		const struct port_claim_key *pk = p->key;
+		struct port_claim_record pv;
 		char text[32];
 
-		object_read(p, &pv, sizeof(pv));
+		tables_copy_value_zero_padded(p, &pv, sizeof(pv));
 		if (strcmp(pv.app, name))
 			continue;
 		snprintf(text, sizeof(text), "%u/%s", pk->port, pk->proto == 17 ? "udp" : "tcp");
@@ -110,26 +111,26 @@ static json_t *ports_json(struct netd *n, const char *name)
 	return ports;
 }
 
-json_t *app_json(struct netd *n, const struct kddm_object *obj)
+json_t *app_record_to_json(struct netd *n, const struct kddm_object *obj)
 {
 	static const char *const states[] = {"?", "starting", "running", "moving"};
 	char name[APP_NAME_MAX];
-	struct app_value v;
+	struct app_record v;
 	json_t *o;
 
-	object_read(obj, &v, sizeof(v));
-	objects_key_to_name(obj, name);
-	o = app_row(n, name, &v,
-		    v.state == APP_RUNNING && v.flags & APP_FROZEN ? "frozen" : states[v.state & 3]);
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
+	tables_key_to_app_name(obj, name);
+	o = app_basic_fields_to_json(
+		n, name, &v, v.state == APP_RUNNING && v.flags & APP_FROZEN ? "frozen" : states[v.state & 3]);
 	json_object_update_new(o, json_pack("{si so sI}", "pid", (int)v.pid, "ports", ports_json(n, name),
 					    "epoch", (json_int_t)obj->epoch));
-	app_localhost_json(n, &v, o);
+	app_localhost_add_json_fields(n, &v, o);
 	if (app_health_state(&v))
 		json_object_set_new(o, "health", json_string(app_health_state(&v)));
 	json_object_set_new(o, "health_reason", app_health_reason(&v));
 	if (v.share)
 		json_object_set_new(o, "weight", json_integer(v.share - 1));
-	ctl_set_time_field(o, "since", v.since_ms);
+	ctl_json_set_time_field(o, "since", v.since_ms);
 	return o;
 }
 
@@ -168,7 +169,7 @@ static void on_waiting(void *arg, json_t *answers)
 
 static void peer_waiting(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	peer_call_answer(call, json_pack("{so}", "waiting", starts_waiting(arg)));
+	peer_call_answer(call, json_pack("{so}", "waiting", pending_starts_waiting_to_json(arg)));
 }
 
 /*
@@ -187,7 +188,7 @@ static void ctl_apps(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	*l = (struct listing){r, json_array(), json_array(), 1};
-	kddm_for_each(n->sets.apps, obj) json_array_append_new(l->apps, app_json(n, obj));
+	kddm_for_each(n->sets.apps, obj) json_array_append_new(l->apps, app_record_to_json(n, obj));
 	if (json_array_size(l->apps)) {
 		l->pending++;
 		outdated_ask(n, l->apps, outdated ? OUTDATED_MS : OUTDATED_SOON_MS, on_outdated, l);
@@ -213,9 +214,9 @@ static void relay_answer(void *arg, int status, json_t *ok, json_t *error)
 
 static json_t *hello_with_node(struct netd *n, struct supervisor *k)
 {
-	json_t *hello = json_copy(supervisor_hello(k));
+	json_t *hello = json_copy(supervisor_get_status_json(k));
 
-	json_object_set_new(hello, "node", json_string(member_own_name(n->member)));
+	json_object_set_new(hello, "node", json_string(member_own_node_name(n->member)));
 	return hello;
 }
 
@@ -223,7 +224,7 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 {
 	struct netd *n = arg;
 	const char *name = field_string(request, "app");
-	struct supervisor *k = name ? supervisors_find(n->apps->supervisors, name) : NULL;
+	struct supervisor *k = name ? supervisors_find_by_app_name(n->apps->supervisors, name) : NULL;
 	const char *op = field_string(request, "op");
 
 	if (k && op && !strcmp(op, "hello")) {
@@ -234,18 +235,18 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 		peer_call_answer(call, answer_error(NULL, "the application is not running on this node"));
 		return;
 	}
-	supervisor_call(k, json_copy(request), -1, SUPERVISOR_MS, relay_answer, call);
+	supervisor_send_request(k, json_copy(request), -1, SUPERVISOR_MS, relay_answer, call);
 }
 
 static void ctl_app_op(struct netd *n, struct ctl_request *r, json_t *args, const char *op)
 {
 	const char *name = field_string(args, "app");
 	const struct kddm_object *queued = name ? job_entry(n, name) : NULL;
-	struct app_value v = {.node = queued ? (uint16_t)queued->owner : 0};
+	struct app_record v = {.node = queued ? (uint16_t)queued->owner : 0};
 	json_t *request;
 
-	if (!name || (!objects_read_app(&n->sets, name, &v, NULL) && !queued)) {
-		apps_fail_unknown(n, r, name ?: "");
+	if (!name || (!tables_read_app_record(&n->sets, name, &v, NULL) && !queued)) {
+		apps_reply_unknown_app_error(n, r, name ?: "");
 		return;
 	}
 	request = json_copy(args);
@@ -267,13 +268,14 @@ static void ctl_signal(void *arg, struct ctl_request *r, json_t *args)
  */
 static void ctl_app_hello(void *arg, struct ctl_request *r, json_t *args)
 {
-	const uint32_t node = member_find_node(((struct netd *)arg)->member, field_text(args, "node"));
-	struct app_value v;
+	const uint32_t node =
+		member_find_node_by_name(((struct netd *)arg)->member, field_text(args, "node"));
+	struct app_record v;
 
 	if (node)
 		ask_node(arg, r, node, "app-op",
 			 json_pack("{ss ss}", "op", "hello", "app", field_text(args, "app")), HELLO_MS);
-	else if (apps_is_started_here(arg, field_text(args, "app"), &v) && !(v.flags & APP_DETACHED) &&
+	else if (apps_lookup_if_started_here(arg, field_text(args, "app"), &v) && !(v.flags & APP_DETACHED) &&
 		 !v.rules.job && v.state != APP_STARTING)
 		ctl_app_op(arg, r, args, "hello");
 	else
@@ -291,22 +293,22 @@ static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_USAGE, "usage: netctl logs APP [--lines 0..100000]", "logs: bad arguments");
 		return;
 	}
-	if (app_history_exists(n, app))
-		app_history_answer_request(n, r, app, lines, json_object_get(args, "after"));
-	else if (objects_read_app(&n->sets, app, NULL, NULL))
+	if (service_log_is_service_or_instance(n, app))
+		service_log_reply_with_merged_lines(n, r, app, lines, json_object_get(args, "after"));
+	else if (tables_read_app_record(&n->sets, app, NULL, NULL))
 		ctl_app_op(n, r, args, "logs");
 	else if (job_entry(n, app))
-		apps_fail_unknown(n, r, app);
+		apps_reply_unknown_app_error(n, r, app);
 	else
-		app_log_answer_request(n, r, app, lines);
+		app_log_reply_for_exited_app(n, r, app, lines);
 }
 
-int apps_cmd_start(struct netd *n)
+int apps_commands_register(struct netd *n)
 {
 	ctl_register(n->ctl, "apps", CTL_MEMBER, ctl_apps, n);
 	ctl_register(n->ctl, "signal", CTL_ROOT | CTL_MEMBER, ctl_signal, n);
 	ctl_register(n->ctl, "logs", CTL_MEMBER, ctl_logs, n);
 	ctl_register(n->ctl, "app-hello", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_app_hello, n);
 	app_weight_start(n);
-	return peer_register_handler(n->peers, "app-op", peer_app_op, n) ?: peer_register_handler(n->peers, "apps-waiting", peer_waiting, n) ?: app_log_start(n) ?: app_history_start(n) ?: outdated_start(n);
+	return peer_register_call_handler(n->peers, "app-op", peer_app_op, n) ?: peer_register_call_handler(n->peers, "apps-waiting", peer_waiting, n) ?: app_log_register_peer_handler(n) ?: service_log_register_peer_handler(n) ?: outdated_start(n);
 }

@@ -16,40 +16,42 @@
 struct kddm_object;
 struct start;
 
-struct apps {
+struct apps_subsystem {
 	struct supervisors *supervisors;
 	struct start *starts;
-	const struct apps_events *events;
+	const struct apps_supervisor_callbacks *events;
 	bool settled;
 	bool drained;	 /* state of this node after the previous log entry */
 	bool publishing; /* the list of waiting restarts is being written */
 };
 
 /* starts.c: the app-start command */
-void starts_start(struct netd *n);
-void starts_stop(struct netd *n);
+void pending_starts_init(struct netd *n);
+void pending_starts_cleanup(struct netd *n);
 /* A supervisor has connected. Returns true if a pending start was waiting for it. */
-bool starts_hello(struct netd *n, struct supervisor *k);
+bool pending_starts_on_supervisor_hello(struct netd *n, struct supervisor *k);
 /* Fill in the fields of `f` that describe a pending local start of this name. */
-void starts_facts(struct netd *n, const char *name, struct name_facts *f);
+void pending_starts_fill_name_facts(struct netd *n, const char *name, struct name_facts *f);
 /* This node was granted a name that a local standby is waiting for. */
-void starts_granted(struct netd *n, const char *name);
+void pending_starts_on_name_granted(struct netd *n, const char *name);
 /* Returns the standbys and restarts that wait on this node, as rows of the `apps` command. */
-json_t *starts_waiting(struct netd *n);
+json_t *pending_starts_waiting_to_json(struct netd *n);
 /* Retry the waiting standbys because a name was released or the cluster regained its quorum. */
-void starts_wake(struct netd *n);
+void pending_starts_retry_standbys(struct netd *n);
 
 /*
  * app_names.c: like apps_mark_running(), but writes `value` whatever the table holds for the application by
  * then.
  */
-void apps_publish_as(struct netd *n, const char *name, const struct app_value *value, uint32_t pid);
+void apps_publish_running_record(struct netd *n, const char *name, const struct app_record *value,
+				 uint32_t pid);
 
 /* apps_cmd.c */
-int apps_cmd_start(struct netd *n);
+int apps_commands_register(struct netd *n);
 /* Format the fields that an application has even before it starts. */
-json_t *app_row(struct netd *n, const char *name, const struct app_value *v, const char *state);
+json_t *app_basic_fields_to_json(struct netd *n, const char *name, const struct app_record *v,
+				 const char *state);
 /* Format an application for the `apps` command and its events. */
-json_t *app_json(struct netd *n, const struct kddm_object *obj);
+json_t *app_record_to_json(struct netd *n, const struct kddm_object *obj);
 
 #endif

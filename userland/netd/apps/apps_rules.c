@@ -120,7 +120,7 @@ enum name_does name_does(enum name_event event, const struct name_facts *f)
 
 /* ---- applications that ran on another node ---- */
 
-uint32_t name_taken_by(uint32_t self, const struct move_value *m, const struct app_value *v)
+uint32_t name_taken_by(uint32_t self, const struct migration_record *m, const struct app_record *v)
 {
 	if (!self)
 		return 0;

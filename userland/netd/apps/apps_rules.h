@@ -117,7 +117,7 @@ enum name_does name_does(enum name_event event, const struct name_facts *f);
  * Returns the node that has taken over one of this node's applications, or 0 if none is known. `m` and `v`
  * are the migration record and the application record; either may be NULL.
  */
-uint32_t name_taken_by(uint32_t self, const struct move_value *m, const struct app_value *v);
+uint32_t name_taken_by(uint32_t self, const struct migration_record *m, const struct app_record *v);
 
 /* How the supervisor that stayed on this node reports the end of its migrated application. */
 enum name_loss {

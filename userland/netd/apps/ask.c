@@ -23,7 +23,7 @@ static void on_node_reply(void *arg, int status, json_t *answer)
 	struct ask *a = arg;
 
 	if (status < 0)
-		ctl_fail_status(a->request, status, a->node);
+		ctl_reply_table_write_error(a->request, status, a->node);
 	else if (error)
 		ctl_fail(a->request, CTL_FAILED,
 			 remedy && *remedy ? remedy : "see `journalctl -u netd` on that node", "%s", error);

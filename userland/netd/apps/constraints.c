@@ -22,7 +22,7 @@
 
 #define WAIT_MS 2000 /* for the other nodes, and for a quorum */
 
-const char *constraints_read(json_t *desc, struct app_rules *rules)
+const char *placement_rules_from_json(json_t *desc, struct app_rules *rules)
 {
 	/* The first pre-copy iteration sends the whole of a data directory, which can take long. */
 	bool data = json_array_size(json_object_get(desc, "data")) >
@@ -32,9 +32,9 @@ const char *constraints_read(json_t *desc, struct app_rules *rules)
 	return app_rules_parse(json_object_get(desc, "rules"), rules);
 }
 
-uint32_t constraints_find_node(struct netd *n, struct ctl_request *r, const char *name)
+uint32_t placement_find_eligible_node_by_name(struct netd *n, struct ctl_request *r, const char *name)
 {
-	uint32_t node = member_find_node(n->member, name);
+	uint32_t node = member_find_node_by_name(n->member, name);
 
 	if (!node)
 		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "%s: no such node", name);
@@ -46,13 +46,13 @@ uint32_t constraints_find_node(struct netd *n, struct ctl_request *r, const char
 	return 0;
 }
 
-bool constraints_nodes_exist(struct netd *n, struct ctl_request *r, const struct app_rules *rules)
+bool placement_rules_validate_node_names(struct netd *n, struct ctl_request *r, const struct app_rules *rules)
 {
 	struct app_rules copy = *rules;
 	char *list = *copy.nodes ? copy.nodes : NULL;
 
 	while (list)
-		if (!constraints_find_node(n, r, strsep(&list, ",")))
+		if (!placement_find_eligible_node_by_name(n, r, strsep(&list, ",")))
 			return false;
 	return true;
 }
@@ -60,43 +60,43 @@ bool constraints_nodes_exist(struct netd *n, struct ctl_request *r, const struct
 /* ---- enforcement ---- */
 
 /* Returns true if the application runs on the node or claimed it up to log entry `entry`. */
-static bool occupies(struct netd *n, const struct kddm_object *obj, const struct app_value *v, uint32_t node,
+static bool occupies(struct netd *n, const struct kddm_object *obj, const struct app_record *v, uint32_t node,
 		     uint64_t entry)
 {
 	const struct kddm_object *move = kddm_find(n->sets.moves, obj->key, obj->key_len);
-	struct move_value m;
+	struct migration_record m;
 
 	if (v->node == node)
 		return v->state != APP_STARTING || obj->version <= entry;
 	if (!move)
 		return false;
-	object_read(move, &m, sizeof(m));
+	tables_copy_value_zero_padded(move, &m, sizeof(m));
 	/* A record that shows progress was rewritten, so its version is not that of the claim. */
 	return m.dst == node && m.step != MOVE_ABORTED && (move->version <= entry || m.round || m.still_ms);
 }
 
-enum rules_verdict constraints_check(struct netd *n, const char *app, const struct app_rules *rules,
-				     enum rules_occasion occasion, uint32_t node, uint64_t entry)
+enum rules_verdict placement_rules_check_node(struct netd *n, const char *app, const struct app_rules *rules,
+					      enum rules_occasion occasion, uint32_t node, uint64_t entry)
 {
 	const struct kddm_object *obj = *rules->apart ? kddm_first_object(n->sets.apps) : NULL, *own = NULL;
-	struct app_value v;
+	struct app_record v;
 	bool rival = false;
 
-	objects_read_app(&n->sets, app, NULL, &own);
+	tables_read_app_record(&n->sets, app, NULL, &own);
 	for (; obj && !rival; obj = kddm_next_object(n->sets.apps, obj)) {
 		char name[APP_NAME_MAX];
 
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (obj == own || strcmp(v.rules.apart, rules->apart) != 0)
 			continue;
-		objects_key_to_name(obj, name);
+		tables_key_to_app_name(obj, name);
 		/* One entry can have both claims. The lower name then wins. */
 		rival = occupies(n, obj, &v, node, entry ? entry - (strcmp(name, app) > 0) : UINT64_MAX);
 	}
 	return app_rules_check(rules, occasion, member_node_name(n->member, node), rival);
 }
 
-json_t *constraints_format_error(const char *app, enum rules_verdict verdict)
+json_t *placement_verdict_to_error_reply(const char *app, enum rules_verdict verdict)
 {
 	char remedy[APP_NAME_MAX + 80];
 
@@ -105,19 +105,20 @@ json_t *constraints_format_error(const char *app, enum rules_verdict verdict)
 	return verdict == RULES_ALLOW ? NULL : answer_error(remedy, "%s", app_rules_text(verdict));
 }
 
-json_t *constraints_refuse_move(struct netd *n, const char *app, uint32_t node, uint64_t entry)
+json_t *placement_rules_check_migration(struct netd *n, const char *app, uint32_t node, uint64_t entry)
 {
-	const struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+	const struct supervisor *k =
+		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 	enum rules_verdict verdict;
-	struct app_value v;
+	struct app_record v;
 
 	/* An application that is on the way to its --data directories was checked when it was started. */
-	if (!objects_read_app(&n->sets, app, &v, NULL) || *supervisor_status(k)->data_node)
+	if (!tables_read_app_record(&n->sets, app, &v, NULL) || *supervisor_get_status(k)->data_node)
 		return NULL;
-	verdict = constraints_check(n, app, &v.rules, RULES_MIGRATE, node, entry);
+	verdict = placement_rules_check_node(n, app, &v.rules, RULES_MIGRATE, node, entry);
 	if (verdict == RULES_NOT_APART && member_node_is_drained(n->member, v.node))
 		return NULL;
-	return constraints_format_error(app, verdict);
+	return placement_verdict_to_error_reply(app, verdict);
 }
 
 static json_t *broken_rule(const char *app, const char *node, enum rules_verdict verdict, bool movable)
@@ -138,16 +139,16 @@ static void add_problems(struct netd *n, bool movable, json_t *groups, json_t *p
 	char app[APP_NAME_MAX], key[APP_NAME_MAX + 16];
 	const struct kddm_object *obj;
 	enum rules_verdict verdict;
-	struct app_value v;
+	struct app_record v;
 	const char *node;
 
 	kddm_for_each(n->sets.apps, obj)
 	{
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (v.state == APP_STARTING || !app_rules_strict(&v.rules) ||
 		    movable != (v.rules.move != RULE_MOVE_NEVER))
 			continue;
-		objects_key_to_name(obj, app);
+		tables_key_to_app_name(obj, app);
 		node = member_node_name(n->member, v.node);
 		snprintf(key, sizeof(key), "%u %s", v.node, v.rules.apart);
 		verdict = app_rules_check(&v.rules, RULES_START, node, json_object_get(groups, key));
@@ -158,7 +159,7 @@ static void add_problems(struct netd *n, bool movable, json_t *groups, json_t *p
 }
 
 /* The first member of a group on a node keeps it, so those that cannot migrate go first. */
-void constraints_list_problems(struct netd *n, json_t *problems)
+void placement_rules_list_violations(struct netd *n, json_t *problems)
 {
 	json_t *groups = json_object();
 
@@ -176,7 +177,7 @@ struct change {
 	json_t *rules;
 };
 
-static json_t *rules_row(struct netd *n, const char *app, const struct app_value *v)
+static json_t *rules_row(struct netd *n, const char *app, const struct app_record *v)
 {
 	json_t *row = json_pack("{ss ss}", "app", app, "node", member_node_name(n->member, v->node));
 	struct app_rules rules = v->rules;
@@ -188,21 +189,21 @@ static json_t *rules_row(struct netd *n, const char *app, const struct app_value
 
 static void keep_rules(struct change *c, struct kddm_batch *b)
 {
-	json_auto_t *kept = kept_state_get(&c->netd->sets, c->app);
+	json_auto_t *kept = service_state_table_get(&c->netd->sets, c->app);
 	json_t *rules = json_copy(json_object_get(kept, "rules")) ?: json_object();
 
 	json_object_update(rules, c->rules);
-	kept_state_set_field(b, &c->netd->sets, c->app, "rules", rules);
+	service_state_table_set_field(b, &c->netd->sets, c->app, "rules", rules);
 }
 
 static int change_fill(void *arg, struct kddm_batch *b)
 {
 	const struct kddm_object *obj;
 	struct change *c = arg;
-	struct app_value v;
+	struct app_record v;
 	struct app_rules was;
 
-	if (!objects_read_app(&c->netd->sets, c->app, &v, &obj))
+	if (!tables_read_app_record(&c->netd->sets, c->app, &v, &obj))
 		return -ENOENT;
 	if (v.state == APP_STARTING) /* the end of the start overwrites the record */
 		return -EINPROGRESS;
@@ -215,7 +216,7 @@ static int change_fill(void *arg, struct kddm_batch *b)
 	app_rules_parse(c->rules, &v.rules);
 	if (!memcmp(&was, &v.rules, sizeof(was)))
 		return KDDM_NO_CHANGE;
-	if (c->request && apps_changes_are_kept(c->netd, &v))
+	if (c->request && apps_must_persist_setting_changes(c->netd, &v))
 		keep_rules(c, b);
 	return kddm_put(b, c->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
 }
@@ -228,16 +229,16 @@ static void change_free(struct change *c)
 
 static void change_answer(struct change *c, int status, bool changed)
 {
-	struct app_value v;
+	struct app_record v;
 	json_t *row;
 
 	if (status == -EINPROGRESS) {
 		ctl_fail(c->request, CTL_FAILED, "try again when it is running", "%s is still starting",
 			 c->app);
 	} else if (status && status != -ENOENT) {
-		ctl_fail_status(c->request, status, c->app);
-	} else if (!objects_read_app(&c->netd->sets, c->app, &v, NULL)) {
-		apps_fail_unknown(c->netd, c->request, c->app);
+		ctl_reply_table_write_error(c->request, status, c->app);
+	} else if (!tables_read_app_record(&c->netd->sets, c->app, &v, NULL)) {
+		apps_reply_unknown_app_error(c->netd, c->request, c->app);
 	} else {
 		row = rules_row(c->netd, c->app, &v);
 		json_object_set_new(row, "changed", json_boolean(changed));
@@ -257,7 +258,8 @@ static void on_changed(void *arg, int status, uint64_t index)
 /* Steals `rules`. */
 static void change_begin(struct netd *n, struct ctl_request *r, const char *app, json_t *rules)
 {
-	static const struct kddm_write write = {.fill = change_fill, .done = on_changed, .limit_ms = WAIT_MS};
+	static const struct kddm_write_retry_ops write = {
+		.fill = change_fill, .done = on_changed, .limit_ms = WAIT_MS};
 	struct change *c = malloc(sizeof(*c));
 
 	if (!c) {
@@ -268,26 +270,28 @@ static void change_begin(struct netd *n, struct ctl_request *r, const char *app,
 	}
 	*c = (struct change){.netd = n, .request = r, .rules = rules};
 	snprintf(c->app, sizeof(c->app), "%s", app);
-	kddm_write_begin(n->kddm, &write, c);
+	kddm_write_with_retry(n->kddm, &write, c);
 }
 
-void constraints_sync_rules(struct netd *n, const char *app)
+void placement_rules_sync_with_supervisor(struct netd *n, const char *app)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
-	json_t *hello = supervisor_hello(k);
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
+	json_t *hello = supervisor_get_status_json(k);
 	struct app_rules copy;
-	struct app_value v;
+	struct app_record v;
 
-	if (!k || !objects_read_app(&n->sets, app, &v, NULL) || v.node != member_own_number(n->member) ||
-	    v.state == APP_STARTING || constraints_read(hello, &copy))
+	if (!k || !tables_read_app_record(&n->sets, app, &v, NULL) ||
+	    v.node != member_own_node_number(n->member) || v.state == APP_STARTING ||
+	    placement_rules_from_json(hello, &copy))
 		return;
 	if (v.rules.move == RULE_MOVE_UNSET) {
 		if (json_object_get(hello, "rules"))
 			change_begin(n, NULL, app, app_rules_json(&copy));
 	} else if (memcmp(&copy, &v.rules, sizeof(copy))) {
 		json_object_set_new(hello, "rules", app_rules_json(&v.rules));
-		supervisor_call(k, json_pack("{ss so}", "op", "rules", "rules", app_rules_json(&v.rules)), -1,
-				SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+		supervisor_send_request(
+			k, json_pack("{ss so}", "op", "rules", "rules", app_rules_json(&v.rules)), -1,
+			SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	}
 }
 
@@ -299,18 +303,18 @@ static void ctl_rules(void *arg, struct ctl_request *r, json_t *args)
 	const struct kddm_object *obj;
 	char app[APP_NAME_MAX];
 	struct netd *n = arg;
-	struct app_value v;
+	struct app_record v;
 	json_t *list;
 
-	if (only && !objects_read_app(&n->sets, only, NULL, NULL)) {
-		apps_fail_unknown(n, r, only);
+	if (only && !tables_read_app_record(&n->sets, only, NULL, NULL)) {
+		apps_reply_unknown_app_error(n, r, only);
 		return;
 	}
 	list = json_array();
 	kddm_for_each(n->sets.apps, obj)
 	{
-		object_read(obj, &v, sizeof(v));
-		objects_key_to_name(obj, app);
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		tables_key_to_app_name(obj, app);
 		if (!only || !strcmp(only, app))
 			json_array_append_new(list, rules_row(n, app, &v));
 	}
@@ -327,13 +331,13 @@ static void ctl_rules_set(void *arg, struct ctl_request *r, json_t *args)
 
 	if (wrong)
 		ctl_fail(r, CTL_USAGE, "see `netctl rules --help`", "%s", wrong);
-	else if (!objects_read_app(&n->sets, app, NULL, NULL))
-		apps_fail_unknown(n, r, app);
-	else if (constraints_nodes_exist(n, r, &rules))
+	else if (!tables_read_app_record(&n->sets, app, NULL, NULL))
+		apps_reply_unknown_app_error(n, r, app);
+	else if (placement_rules_validate_node_names(n, r, &rules))
 		change_begin(n, r, app, json_deep_copy(given));
 }
 
-void constraints_start(struct netd *n)
+void placement_rules_register_command(struct netd *n)
 {
 	ctl_register(n->ctl, "rules", CTL_MEMBER, ctl_rules, n);
 	ctl_register(n->ctl, "rules-set", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_rules_set, n);

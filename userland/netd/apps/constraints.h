@@ -17,33 +17,34 @@ struct netd;
  * Reads the rules and their defaults from an app-start request, a hello or a checkpoint's description.
  * Returns NULL or an error message.
  */
-const char *constraints_read(json_t *desc, struct app_rules *rules);
+const char *placement_rules_from_json(json_t *desc, struct app_rules *rules);
 
 /* Returns the node with this name if it may run applications. Otherwise fails `r` and returns 0. */
-uint32_t constraints_find_node(struct netd *n, struct ctl_request *r, const char *name);
+uint32_t placement_find_eligible_node_by_name(struct netd *n, struct ctl_request *r, const char *name);
 /*
  * Returns false after failing `r` if --nodes names anything else. Check only what a user has just entered:
  * the removal of a node must not prevent restarts and restores.
  */
-bool constraints_nodes_exist(struct netd *n, struct ctl_request *r, const struct app_rules *rules);
+bool placement_rules_validate_node_names(struct netd *n, struct ctl_request *r,
+					 const struct app_rules *rules);
 
 /*
  * Checks the rules against the tables. Two members of a group may be claiming the same node at once, so
  * check again after the claim is applied, and pass its log index as `entry`. Claims after that entry are
  * ignored, so exactly one wins. `entry` is 0 before the claim.
  */
-enum rules_verdict constraints_check(struct netd *n, const char *app, const struct app_rules *rules,
-				     enum rules_occasion occasion, uint32_t node, uint64_t entry);
+enum rules_verdict placement_rules_check_node(struct netd *n, const char *app, const struct app_rules *rules,
+					      enum rules_occasion occasion, uint32_t node, uint64_t entry);
 /* Returns an error reply for the verdict, or NULL for RULES_ALLOW. */
-json_t *constraints_format_error(const char *app, enum rules_verdict verdict);
+json_t *placement_verdict_to_error_reply(const char *app, enum rules_verdict verdict);
 /* Combines these two for the migration of a local application. */
-json_t *constraints_refuse_move(struct netd *n, const char *app, uint32_t node, uint64_t entry);
+json_t *placement_rules_check_migration(struct netd *n, const char *app, uint32_t node, uint64_t entry);
 
 /* Copies the rules of a local application to its supervisor, or back if the record has lost them. */
-void constraints_sync_rules(struct netd *n, const char *app);
+void placement_rules_sync_with_supervisor(struct netd *n, const char *app);
 /* Appends a warning for `netctl status` for each application that breaks a rule on its node. */
-void constraints_list_problems(struct netd *n, json_t *problems);
+void placement_rules_list_violations(struct netd *n, json_t *problems);
 
-void constraints_start(struct netd *n);
+void placement_rules_register_command(struct netd *n);
 
 #endif

@@ -55,7 +55,7 @@ static void ensure_guard(struct netd *n)
 	if (fence.attempts && uv_now(n->loop) - fence.spawned_ms < CHECK_MS / 2)
 		return;
 	fence.spawned_ms = uv_now(n->loop);
-	err = spawn(n->loop, &(struct spawn){(char *[]){"ssi-fence", NULL}}, NULL);
+	err = spawn_child_process(n->loop, &(struct spawn_options){(char *[]){"ssi-fence", NULL}}, NULL);
 	if (!fence.attempts++ && err < 0)
 		log_err("cannot start ssi-fence: %s; reinstall netssi", strerror(-err));
 }
@@ -75,7 +75,7 @@ static void replace_old_guard(struct netd *n)
 
 static struct kddm_set *nodes_of(struct netd *n)
 {
-	return kddm_set_by_id(n->kddm, NODES_TYPE_ID);
+	return kddm_find_set_by_id(n->kddm, NODES_TYPE_ID);
 }
 
 static bool has_other_members(struct netd *n)
@@ -86,7 +86,7 @@ static bool has_other_members(struct netd *n)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->state != NODE_LEFT && info->number != member_own_number(n->member))
+		if (info->state != NODE_LEFT && info->number != member_own_node_number(n->member))
 			return true;
 	}
 	return false;
@@ -94,8 +94,8 @@ static bool has_other_members(struct netd *n)
 
 static void publish_deadline(struct netd *n)
 {
-	const struct node_info *self = nodes_get(nodes_of(n), member_own_number(n->member));
-	int64_t lead_ns = member_setting_uint(n->member, "lease_ms") * MS_NS / LEAD_SHARE;
+	const struct node_info *self = nodes_find_by_number(nodes_of(n), member_own_node_number(n->member));
+	int64_t lead_ns = member_get_setting_uint(n->member, "lease_ms") * MS_NS / LEAD_SHARE;
 	struct fence_record *r = fence.file.record;
 
 	if (!self || self->flags & NODE_WITNESS || !has_other_members(n)) {
@@ -111,14 +111,14 @@ static void publish_deadline(struct netd *n)
 static unsigned int watchdog_timeout_s(struct netd *n)
 {
 	int64_t left_ms = ((int64_t)fence.expiry_ns - monotonic_ns()) / MS_NS;
-	unsigned int half_s = member_setting_uint(n->member, "lease_ms") / 2000;
+	unsigned int half_s = member_get_setting_uint(n->member, "lease_ms") / 2000;
 
 	return (unsigned int)MIN(half_s, MAX(left_ms * 2 / 3 / 1000, 1));
 }
 
-void fence_publish_lease(struct netd *n, uint64_t expiry_ns)
+void fence_set_deadline_from_lease(struct netd *n, uint64_t expiry_ns)
 {
-	const struct node_info *self = nodes_get(nodes_of(n), member_own_number(n->member));
+	const struct node_info *self = nodes_find_by_number(nodes_of(n), member_own_node_number(n->member));
 	struct fence_record *r = fence.file.record;
 
 	fence.expiry_ns = expiry_ns;
@@ -129,14 +129,14 @@ void fence_publish_lease(struct netd *n, uint64_t expiry_ns)
 	}
 	/* An earlier netd ended the incarnation, and was killed before it had dealt with the applications. */
 	if (r->incarnation && self && self->incarnation != r->incarnation)
-		fence_terminate_all(n);
+		fence_terminate_all_local_apps(n);
 	r->watchdog_s = watchdog_timeout_s(n);
 	publish_deadline(n);
 	ensure_guard(n);
 	replace_old_guard(n);
 }
 
-void fence_release_guard(void)
+void fence_clear_deadline(void)
 {
 	fence.expiry_ns = 0;
 	fence_set_deadline(fence.file.record, FENCE_NO_DEADLINE);
@@ -146,28 +146,29 @@ void fence_release_guard(void)
 
 static const char *new_owner_name(struct netd *n, const char *name)
 {
-	struct move_value m;
-	struct app_value v;
-	bool moves = objects_read_move(&n->sets, name, &m, NULL),
-	     known = objects_read_app(&n->sets, name, &v, NULL);
-	uint32_t node = name_taken_by(member_own_number(n->member), moves ? &m : NULL, known ? &v : NULL);
+	struct migration_record m;
+	struct app_record v;
+	bool moves = tables_read_migration_record(&n->sets, name, &m, NULL),
+	     known = tables_read_app_record(&n->sets, name, &v, NULL);
+	uint32_t node =
+		name_taken_by(member_own_node_number(n->member), moves ? &m : NULL, known ? &v : NULL);
 
 	return node ? member_node_name(n->member, node) : NULL;
 }
 
 static void discard(struct netd *n, const char *name)
 {
-	struct supervisor *k = supervisors_find(n->apps->supervisors, name);
+	struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, name);
 
 	if (!k)
 		return;
 	log_err("terminating application %s: this node was cut off or left the cluster, and another "
 		"node may have taken it over",
 		name);
-	supervisor_call(k,
-			json_pack("{ss ss* ss}", "op", "discard", "node", new_owner_name(n, name), "why",
-				  "this node was declared dead or has left the cluster"),
-			-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+	supervisor_send_request(k,
+				json_pack("{ss ss* ss}", "op", "discard", "node", new_owner_name(n, name),
+					  "why", "this node was declared dead or has left the cluster"),
+				-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 /*
@@ -175,9 +176,9 @@ static void discard(struct netd *n, const char *name)
  * time to inform the user and to retire the data directories. That time is short, because a supervisor may be
  * waiting for a frozen process, and the name cannot be used on this node until the supervisor has exited.
  */
-void fence_terminate_all(struct netd *n)
+void fence_terminate_all_local_apps(struct netd *n)
 {
-	fence.file.record->kill_due = app_cgroup_any_exists();
+	fence.file.record->kill_due = app_cgroup_any_is_populated();
 	app_cgroup_freeze_all();
 	fence.file.record->incarnation = 0;
 	fence.kill_at_ms = uv_now(n->loop) + GRACE_MS;
@@ -185,7 +186,7 @@ void fence_terminate_all(struct netd *n)
 		supervisors_for_each(n->apps->supervisors, n, discard);
 }
 
-bool fence_is_terminating(const char *name)
+bool fence_app_is_being_terminated(const char *name)
 {
 	return fence.file.record->kill_due && app_cgroup_is_frozen(name);
 }
@@ -237,7 +238,7 @@ void fence_list_problems(struct netd *n, json_t *list)
 			    "users such as systemd's RuntimeWatchdogSec");
 }
 
-int fence_start(struct netd *n)
+int fence_subsystem_start(struct netd *n)
 {
 	int err;
 
@@ -261,17 +262,17 @@ void fence_on_netd_started(struct netd *n)
 {
 	struct fence_record *r = fence.file.record;
 
-	if (member_status(n->member) == MEMBER_IDLE) {
+	if (member_get_status(n->member) == MEMBER_IDLE) {
 		if (r->incarnation) /* the node's identity was deleted, and a join would reuse the incarnation */
-			fence_terminate_all(n);
-		fence_release_guard();
-	} else if (fence.is_first && app_cgroup_any_exists()) {
+			fence_terminate_all_local_apps(n);
+		fence_clear_deadline();
+	} else if (fence.is_first && app_cgroup_any_is_populated()) {
 		fence_set_deadline(r, monotonic_ns() + UPGRADE_MS * MS_NS);
 		ensure_guard(n);
 	}
 }
 
-void fence_stop(void)
+void fence_subsystem_stop(void)
 {
 	beat_stop(&fence.check);
 }

@@ -14,22 +14,22 @@
 struct netd;
 
 /* Call before the control socket exists, because ssi-fence recognizes an older netd by that socket. */
-int fence_start(struct netd *n);
+int fence_subsystem_start(struct netd *n);
 /* Call once it is known whether this node belongs to a cluster. */
 void fence_on_netd_started(struct netd *n);
-void fence_stop(void);
+void fence_subsystem_stop(void);
 
 /* The lease now expires at `expiry_ns` (CLOCK_MONOTONIC), or was given up if that is 0. */
-void fence_publish_lease(struct netd *n, uint64_t expiry_ns);
+void fence_set_deadline_from_lease(struct netd *n, uint64_t expiry_ns);
 /*
  * Terminates all local applications after this node was declared dead or has left. Other nodes may have
  * replaced them, so they do not run again, even if this node gets a new lease at once.
  */
-void fence_terminate_all(struct netd *n);
+void fence_terminate_all_local_apps(struct netd *n);
 /* True if the application belongs to an ended incarnation, and its processes may still exist. */
-bool fence_is_terminating(const char *name);
+bool fence_app_is_being_terminated(const char *name);
 /* This node is no longer a member, so ssi-fence can exit. */
-void fence_release_guard(void);
+void fence_clear_deadline(void);
 
 /* Adds to the problem list of `status`. */
 void fence_list_problems(struct netd *n, json_t *list);

@@ -29,7 +29,7 @@ struct freeze {
 
 static bool is_paused(struct supervisor *k)
 {
-	return supervisor_state(k) == SUPERVISOR_FROZEN_BY_USER;
+	return supervisor_get_state(k) == SUPERVISOR_FROZEN_BY_USER;
 }
 
 static void freeze_end(struct freeze *f, json_t *answer)
@@ -43,7 +43,7 @@ static void freeze_end(struct freeze *f, json_t *answer)
 
 static json_t *freeze_answer(struct netd *n, const char *app, bool frozen, bool changed)
 {
-	return json_pack("{s:s s:s s:s s:b}", "app", app, "node", member_own_name(n->member), "state",
+	return json_pack("{s:s s:s s:s s:b}", "app", app, "node", member_own_node_name(n->member), "state",
 			 frozen ? "frozen" : "running", "changed", changed);
 }
 
@@ -51,7 +51,9 @@ static json_t *freeze_answer(struct netd *n, const char *app, bool frozen, bool 
 
 static struct supervisor *freeze_supervisor(const struct freeze *f)
 {
-	return f->netd->apps ? supervisors_find(apps_supervisors(f->netd->apps), f->app) : NULL;
+	return f->netd->apps
+		       ? supervisors_find_by_app_name(apps_get_supervisor_connections(f->netd->apps), f->app)
+		       : NULL;
 }
 
 static int freeze_fill(void *arg, struct kddm_batch *b)
@@ -60,9 +62,10 @@ static int freeze_fill(void *arg, struct kddm_batch *b)
 	struct netd *n = f->netd;
 	struct supervisor *k = freeze_supervisor(f);
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 
-	if (!k || !objects_read_app(&n->sets, f->app, &v, &obj) || v.node != member_own_number(n->member))
+	if (!k || !tables_read_app_record(&n->sets, f->app, &v, &obj) ||
+	    v.node != member_own_node_number(n->member))
 		return -ESRCH;
 	if (!(v.flags & APP_FROZEN) == !is_paused(k))
 		return KDDM_NO_CHANGE;
@@ -90,19 +93,20 @@ static void freeze_written(void *arg, int status, uint64_t index)
  */
 static void freeze_write(struct freeze *f)
 {
-	static const struct kddm_write write = {.fill = freeze_fill, .done = freeze_written};
+	static const struct kddm_write_retry_ops write = {.fill = freeze_fill, .done = freeze_written};
 
-	kddm_write_begin(f->netd->kddm, &write, f);
+	kddm_write_with_retry(f->netd->kddm, &write, f);
 }
 
-void freeze_reconcile_state(struct netd *n, const char *name)
+void freeze_sync_state_from_supervisor(struct netd *n, const char *name)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), name);
-	struct app_value v;
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name);
+	struct app_record v;
 	struct freeze *f;
 
-	if (!k || !objects_read_app(&n->sets, name, &v, NULL) || v.node != member_own_number(n->member) ||
-	    !(v.flags & APP_FROZEN) == !is_paused(k) || !(f = calloc(1, sizeof(*f))))
+	if (!k || !tables_read_app_record(&n->sets, name, &v, NULL) ||
+	    v.node != member_own_node_number(n->member) || !(v.flags & APP_FROZEN) == !is_paused(k) ||
+	    !(f = calloc(1, sizeof(*f))))
 		return;
 	f->netd = n;
 	snprintf(f->app, sizeof(f->app), "%s", name);
@@ -124,10 +128,10 @@ static void freeze_done(void *arg, int status, json_t *ok, json_t *error)
 		freeze_write(f);
 }
 
-static json_t *freeze_refuse(struct netd *n, const char *app, struct app_value *v)
+static json_t *freeze_refuse(struct netd *n, const char *app, struct app_record *v)
 {
-	if (!objects_read_app(&n->sets, app, v, NULL) || v->node != member_own_number(n->member) ||
-	    !supervisors_find(apps_supervisors(n->apps), app))
+	if (!tables_read_app_record(&n->sets, app, v, NULL) || v->node != member_own_node_number(n->member) ||
+	    !supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app))
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
 	if (underway_is(n, app, UNDERWAY_MOVE))
@@ -145,7 +149,7 @@ static void peer_freeze(void *arg, uint32_t from, json_t *request, struct peer_c
 	struct netd *n = arg;
 	const char *app = "";
 	struct freeze *f;
-	struct app_value v;
+	struct app_record v;
 	struct supervisor *k;
 	json_t *refused;
 	int frozen = 0;
@@ -156,7 +160,7 @@ static void peer_freeze(void *arg, uint32_t from, json_t *request, struct peer_c
 		return;
 	}
 	refused = freeze_refuse(n, app, &v);
-	k = refused ? NULL : supervisors_find(apps_supervisors(n->apps), app);
+	k = refused ? NULL : supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 	if (k && is_paused(k) == frozen && !(v.flags & APP_FROZEN) == !frozen)
 		refused = freeze_answer(n, app, frozen, false);
 	f = refused ? NULL : calloc(1, sizeof(*f));
@@ -167,22 +171,22 @@ static void peer_freeze(void *arg, uint32_t from, json_t *request, struct peer_c
 	f->netd = n;
 	f->call = call;
 	snprintf(f->app, sizeof(f->app), "%s", app);
-	supervisor_call(k, json_pack("{ss}", "op", frozen ? "pause" : "unpause"), -1, SUPERVISOR_MS,
-			freeze_done, f);
+	supervisor_send_request(k, json_pack("{ss}", "op", frozen ? "pause" : "unpause"), -1, SUPERVISOR_MS,
+				freeze_done, f);
 }
 
 static void freeze_or_thaw(struct netd *n, struct ctl_request *r, json_t *args, bool frozen)
 {
 	bool bad = false;
 	const char *app = ctl_arg_string(args, "app", "", &bad);
-	struct app_value v;
+	struct app_record v;
 
 	if (bad || !*app) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl freeze|thaw APP", "no application was specified");
 		return;
 	}
-	if (strlen(app) >= APP_NAME_MAX || !objects_read_app(&n->sets, app, &v, NULL)) {
-		apps_fail_unknown(n, r, app);
+	if (strlen(app) >= APP_NAME_MAX || !tables_read_app_record(&n->sets, app, &v, NULL)) {
+		apps_reply_unknown_app_error(n, r, app);
 		return;
 	}
 	ask_node(n, r, v.node, "app-freeze", json_pack("{ss sb}", "app", app, "frozen", frozen), ASK_MS);
@@ -198,9 +202,9 @@ static void ctl_thaw(void *arg, struct ctl_request *r, json_t *args)
 	freeze_or_thaw(arg, r, args, false);
 }
 
-int freeze_commands_start(struct netd *n)
+int freeze_commands_register(struct netd *n)
 {
 	ctl_register(n->ctl, "freeze", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_freeze, n);
 	ctl_register(n->ctl, "thaw", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_thaw, n);
-	return peer_register_handler(n->peers, "app-freeze", peer_freeze, n);
+	return peer_register_call_handler(n->peers, "app-freeze", peer_freeze, n);
 }

@@ -108,14 +108,14 @@ static struct look *start_image_poller(const char *dir)
 
 /* ---- one pause ---- */
 
-unsigned int freeze_watch_limit_ms(struct netd *n)
+unsigned int pause_watchdog_timeout_ms(struct netd *n)
 {
-	return member_setting_uint(n->member, "pause_ms");
+	return member_get_setting_uint(n->member, "pause_ms");
 }
 
 static uint64_t limit_ms(const struct freeze_watch *p)
 {
-	return freeze_watch_limit_ms(p->netd) + p->extra_ms;
+	return pause_watchdog_timeout_ms(p->netd) + p->extra_ms;
 }
 
 static void tick(uv_timer_t *t)
@@ -143,8 +143,8 @@ static void tick(uv_timer_t *t)
 	over(p->arg, why);
 }
 
-struct freeze_watch *freeze_watch_begin(struct netd *n, const char *app, enum freeze_for what,
-					const char *images, freeze_watch_timeout_fn *over, void *arg)
+struct freeze_watch *pause_watchdog_start(struct netd *n, const char *app, enum freeze_for what,
+					  const char *images, freeze_watch_timeout_fn *over, void *arg)
 {
 	struct freeze_watch *p = calloc(1, sizeof(*p));
 
@@ -174,7 +174,7 @@ static void wait_for(struct freeze_watch *p, uint64_t bytes, const char *fmt, va
 	p->waited_ms = 0;
 }
 
-void freeze_watch_until(struct freeze_watch *p, uint64_t bytes, const char *fmt, ...)
+void pause_watchdog_set_wait_condition(struct freeze_watch *p, uint64_t bytes, const char *fmt, ...)
 {
 	va_list ap;
 
@@ -184,7 +184,7 @@ void freeze_watch_until(struct freeze_watch *p, uint64_t bytes, const char *fmt,
 	va_end(ap);
 }
 
-void freeze_watch_decided(struct freeze_watch *p, const char *fmt, ...)
+void pause_watchdog_wait_without_timeout(struct freeze_watch *p, const char *fmt, ...)
 {
 	va_list ap;
 
@@ -196,7 +196,7 @@ void freeze_watch_decided(struct freeze_watch *p, const char *fmt, ...)
 	va_end(ap);
 }
 
-void freeze_watch_set_kind(struct freeze_watch *p, enum freeze_for what)
+void pause_watchdog_set_pause_reason(struct freeze_watch *p, enum freeze_for what)
 {
 	if (!p || p->what == what)
 		return;
@@ -213,7 +213,7 @@ static struct freeze_watch *pause_find(const char *app)
 	return p;
 }
 
-void freeze_watch_note_progress(const char *app)
+void pause_watchdog_note_progress(const char *app)
 {
 	struct freeze_watch *p = pause_find(app);
 
@@ -229,7 +229,7 @@ static void freeze_watch_free(uv_handle_t *h)
 	free(p);
 }
 
-void freeze_watch_end(struct freeze_watch **of)
+void pause_watchdog_stop(struct freeze_watch **of)
 {
 	struct freeze_watch *p = *of, **at = &pauses;
 
@@ -248,7 +248,7 @@ void freeze_watch_end(struct freeze_watch **of)
 
 static bool cluster_has_quorum(struct netd *n)
 {
-	struct member_cluster c;
+	struct member_cluster_status c;
 
 	member_describe_cluster(n->member, &c);
 	return c.quorum && !c.leaderless;
@@ -281,19 +281,19 @@ static void add_local_pauses(struct netd *n, json_t *list)
 		uint64_t ms = uv_now(n->loop) - p->since_ms;
 
 		if (ms >= SHOWN_MS && p->what != FREEZE_NONE)
-			json_array_append_new(list,
-					      json_pack("{ss ss ss sI ss ss}", "app", p->app, "node",
-							member_own_name(n->member), "for", names[p->what],
-							"ms", (json_int_t)ms, "until", p->until, "remedy",
-							freeze_watch_remedy(p, remedy, sizeof(remedy))));
+			json_array_append_new(
+				list, json_pack("{ss ss ss sI ss ss}", "app", p->app, "node",
+						member_own_node_name(n->member), "for", names[p->what], "ms",
+						(json_int_t)ms, "until", p->until, "remedy",
+						freeze_watch_remedy(p, remedy, sizeof(remedy))));
 	}
 }
 
 /* Report a migration between other nodes, based on its record. */
-static void add_move(struct netd *n, const char *app, const struct move_value *m, json_t *list)
+static void add_move(struct netd *n, const char *app, const struct migration_record *m, json_t *list)
 {
 	const char *src = member_node_name(n->member, m->src), *dst = member_node_name(n->member, m->dst);
-	uint64_t now = datapath_unix_ms();
+	uint64_t now = datapath_unix_time_ms();
 	bool flipped = m->step == MOVE_FLIPPED;
 	char until[200], remedy[200];
 
@@ -308,7 +308,7 @@ static void add_move(struct netd *n, const char *app, const struct move_value *m
 					      until, "remedy", remedy));
 }
 
-json_t *freeze_watch_list(struct netd *n)
+json_t *pause_watchdog_list_long_pauses(struct netd *n)
 {
 	json_t *list = json_array();
 	const struct kddm_object *obj;
@@ -317,10 +317,10 @@ json_t *freeze_watch_list(struct netd *n)
 	kddm_for_each(n->sets.moves, obj)
 	{
 		char app[APP_NAME_MAX];
-		struct move_value m;
+		struct migration_record m;
 
-		objects_key_to_name(obj, app);
-		object_read(obj, &m, sizeof(m));
+		tables_key_to_app_name(obj, app);
+		tables_copy_value_zero_padded(obj, &m, sizeof(m));
 		add_move(n, app, &m, list);
 	}
 	return list;

@@ -32,33 +32,34 @@ enum freeze_for {
  */
 typedef void freeze_watch_timeout_fn(void *arg, const char *why);
 
-unsigned int freeze_watch_limit_ms(struct netd *n);
+unsigned int pause_watchdog_timeout_ms(struct netd *n);
 
 /*
  * Start the watchdog. Growth of the directory `images` counts as progress; the string is copied. Returns
  * NULL if out of memory, in which case there is no timeout.
  */
-struct freeze_watch *freeze_watch_begin(struct netd *n, const char *app, enum freeze_for what,
-					const char *images, freeze_watch_timeout_fn *over, void *arg);
+struct freeze_watch *pause_watchdog_start(struct netd *n, const char *app, enum freeze_for what,
+					  const char *images, freeze_watch_timeout_fn *over, void *arg);
 /*
  * Set the condition that the operation waits for next, phrased to follow "waiting until". Restarts the
  * timeout and extends it by the time needed to restore `bytes`.
  */
-__attribute__((format(printf, 3, 4))) void freeze_watch_until(struct freeze_watch *p, uint64_t bytes,
-							      const char *fmt, ...);
-/* Like freeze_watch_until(), but the operation can no longer be aborted on this node, so no timeout applies. */
-__attribute__((format(printf, 2, 3))) void freeze_watch_decided(struct freeze_watch *p, const char *fmt, ...);
+__attribute__((format(printf, 3, 4))) void
+pause_watchdog_set_wait_condition(struct freeze_watch *p, uint64_t bytes, const char *fmt, ...);
+/* Like pause_watchdog_set_wait_condition(), but the operation can no longer be aborted on this node, so no timeout applies. */
+__attribute__((format(printf, 2, 3))) void pause_watchdog_wait_without_timeout(struct freeze_watch *p,
+									       const char *fmt, ...);
 /* Record that the application is now frozen, or running again (FREEZE_NONE). */
-void freeze_watch_set_kind(struct freeze_watch *p, enum freeze_for what);
+void pause_watchdog_set_pause_reason(struct freeze_watch *p, enum freeze_for what);
 /* The supervisor reported progress; restart the timeout. */
-void freeze_watch_note_progress(const char *app);
+void pause_watchdog_note_progress(const char *app);
 /* Stop the watchdog because the application is running or gone. *p may be NULL, and is set to NULL. */
-void freeze_watch_end(struct freeze_watch **p);
+void pause_watchdog_stop(struct freeze_watch **p);
 
 /*
  * List the pauses that have lasted several seconds, including migrations on other nodes:
  * [{"app","node","for","ms","until","remedy"}].
  */
-json_t *freeze_watch_list(struct netd *n);
+json_t *pause_watchdog_list_long_pauses(struct netd *n);
 
 #endif

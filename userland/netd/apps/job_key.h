@@ -33,7 +33,7 @@ static inline const struct kddm_object *job_entry(struct netd *n, const char *na
 {
 	const struct job_key key = job_key(name);
 
-	return kddm_find(kddm_set_by_id(n->kddm, OBJECT_CONF), key.text, key.len);
+	return kddm_find(kddm_find_set_by_id(n->kddm, OBJECT_CONF), key.text, key.len);
 }
 
 #endif

@@ -106,12 +106,12 @@ static void scan_worker(uv_work_t *work)
 static bool has_all_local_apps(struct netd *n, json_t *scanned)
 {
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 
 	kddm_for_each(n->sets.apps, obj)
 	{
-		object_read(obj, &v, sizeof(v));
-		if (v.node == member_own_number(n->member) &&
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (v.node == member_own_node_number(n->member) &&
 		    !json_object_getn(scanned, obj->key, obj->key_len))
 			return false;
 	}
@@ -143,7 +143,7 @@ static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer
 	struct netd *n = arg;
 	bool is_known = known.apps && uv_now(n->loop) - known.at_ms < CACHE_MS;
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 	struct look *l;
 
 	if (is_known && has_all_local_apps(n, known.apps)) {
@@ -174,8 +174,8 @@ static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer
 	l->apps = json_object();
 	kddm_for_each(n->sets.apps, obj)
 	{
-		object_read(obj, &v, sizeof(v));
-		if (v.node == member_own_number(n->member))
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (v.node == member_own_node_number(n->member))
 			json_object_setn_new(l->apps, obj->key, obj->key_len, json_array());
 	}
 	current_scan = l;
@@ -226,5 +226,5 @@ void outdated_ask(struct netd *n, json_t *apps, unsigned int ms, outdated_fn *do
 
 int outdated_start(struct netd *n)
 {
-	return peer_register_handler(n->peers, "apps-outdated", peer_outdated, n);
+	return peer_register_call_handler(n->peers, "apps-outdated", peer_outdated, n);
 }

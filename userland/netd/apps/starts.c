@@ -57,7 +57,7 @@ struct start {
 	bool restart;		       /* a restart that is not a standby */
 	bool takes_data_node;	       /* the supervisor lets netd say where its --data directories are */
 	uint64_t yield_until_ms;       /* uv_now(); 0 unless the standby has seen the name free */
-	struct app_value value;
+	struct app_record value;
 };
 
 static uv_timer_t yield_timer;
@@ -108,14 +108,14 @@ static void on_restarts_published(void *arg, const struct member_error *error)
 		n->apps->publishing = false;
 }
 
-/* A write that fails or is overtaken is corrected after the next log entry, by starts_wake(). */
+/* A write that fails or is overtaken is corrected after the next log entry, by pending_starts_retry_standbys(). */
 static void publish_restarts(struct netd *n)
 {
 	char names[APPS_WAITING_SIZE] = "", old[APPS_WAITING_SIZE], key[32];
-	uint32_t self = member_own_number(n->member);
+	uint32_t self = member_own_node_number(n->member);
 	size_t len = 0;
 
-	if (!apps_are_settled(n) || !self || n->apps->publishing)
+	if (!apps_initial_reconcile_is_done(n) || !self || n->apps->publishing)
 		return;
 	for (struct start *s = n->apps->starts; s && member_node_is_drained(n->member, self); s = s->next)
 		if (s->restart && s->state == START_WAITS && len + strlen(s->name) + 2 < sizeof(names))
@@ -159,19 +159,19 @@ static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 		return;
 	}
 	s->value.modes = app_localhost_modes_from_hello(ok);
-	apps_publish_as(s->netd, s->name, &s->value, (uint32_t)field_int(ok, "pid"));
+	apps_publish_running_record(s->netd, s->name, &s->value, (uint32_t)field_int(ok, "pid"));
 	ctl_reply_ok(s->request,
 		     json_pack("[{ssss}]", "app", s->name, "node",
-			       member_node_name(s->netd->member, member_own_number(s->netd->member))));
+			       member_node_name(s->netd->member, member_own_node_number(s->netd->member))));
 	start_free(s);
 }
 
 static void start_call_supervisor(struct start *s, json_t *request, unsigned int ms, supervisor_done_fn *done)
 {
-	struct supervisor *k = supervisors_find(s->netd->apps->supervisors, s->socket);
+	struct supervisor *k = supervisors_find_by_app_name(s->netd->apps->supervisors, s->socket);
 
 	if (k && s->state != START_RELEASES) {
-		supervisor_call(k, request, -1, ms, done, s);
+		supervisor_send_request(k, request, -1, ms, done, s);
 		return;
 	}
 	json_decref(request);
@@ -181,16 +181,16 @@ static void start_call_supervisor(struct start *s, json_t *request, unsigned int
 /* In the mode auto, a standby or a restart waits for its home node's sockets only if that node is up. */
 static json_t *home_up(const struct start *s)
 {
-	uint32_t home = member_find_node(s->netd->member, s->value.home);
+	uint32_t home = member_find_node_by_name(s->netd->member, s->value.home);
 
-	return localhost_mode(s->netd) == STREAMS_AUTO
+	return node_localhost_mode(s->netd) == STREAMS_AUTO
 		       ? json_boolean(home && member_node_is_alive(s->netd->member, home))
 		       : NULL;
 }
 
 static struct supervisor *start_supervisor(const struct start *s)
 {
-	return supervisors_find(s->netd->apps->supervisors, s->socket);
+	return supervisors_find_by_app_name(s->netd->apps->supervisors, s->socket);
 }
 
 static void start_launch(void *arg, const char *data_node, json_t *error)
@@ -203,7 +203,7 @@ static void start_launch(void *arg, const char *data_node, json_t *error)
 		return;
 	}
 	if (data_node && !s->takes_data_node &&
-	    strcmp(data_node, supervisor_status(start_supervisor(s))->data_node) != 0) {
+	    strcmp(data_node, supervisor_get_status(start_supervisor(s))->data_node) != 0) {
 		apps_release_name(s->netd, s->name);
 		start_fail(
 			s, CTL_FAILED, "start it with the current ssi-run",
@@ -213,11 +213,11 @@ static void start_launch(void *arg, const char *data_node, json_t *error)
 	start_step(s, START_PREPARED);
 	start_call_supervisor(s,
 			      json_pack("{ss ss* ss ss sb so* sb sb}", "op", "go", "data_node", data_node,
-					"node", member_own_name(s->netd->member), "home", s->value.home,
-					"streams", s->homed || localhost_mode(s->netd) == STREAMS_FOLLOW,
+					"node", member_own_node_name(s->netd->member), "home", s->value.home,
+					"streams", s->homed || node_localhost_mode(s->netd) == STREAMS_FOLLOW,
 					"home_up", home_up(s), "local_tcp",
 					strcmp(s->netd->conf.local_tcp, "auto") == 0, "ports_full",
-					s->value.share && claims_group_at_limit(s->netd->claims)),
+					s->value.share && claims_lb_port_limit_is_reached(s->netd->claims)),
 			      LAUNCH_MS, on_start_reply);
 }
 
@@ -228,8 +228,8 @@ static void start_has_volume(void *arg, json_t *error)
 	if (error)
 		start_launch(s, NULL, error);
 	else
-		data_claim_directories(s->netd, s->name, supervisor_hello(start_supervisor(s)), start_launch,
-				       s);
+		data_dirs_claim_for_app(s->netd, s->name, supervisor_get_status_json(start_supervisor(s)),
+					start_launch, s);
 }
 
 static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
@@ -253,20 +253,20 @@ static void start_prepare(struct start *s)
 
 /* ---- placement rules ---- */
 
-/* A restart stays on its node whatever the rules say. `entry` is as for constraints_check(). */
+/* A restart stays on its node whatever the rules say. `entry` is as for placement_rules_check_node(). */
 static enum rules_verdict rules_verdict(struct start *s, uint64_t entry)
 {
 	struct netd *n = s->netd;
 	const struct supervisor *k = start_supervisor(s);
-	const char *data_node = data_find_current_node(n, s->name, supervisor_hello(k))
-					?: supervisor_status(k)->data_node;
+	const char *data_node = data_dirs_find_current_node(n, s->name, supervisor_get_status_json(k))
+					?: supervisor_get_status(k)->data_node;
 
 	if (s->again)
 		return RULES_ALLOW;
-	return constraints_check(n, s->name, &s->value.rules, RULES_START,
-				 (*data_node ? member_find_node(n->member, data_node) : 0)
-					 ?: member_own_number(n->member),
-				 entry);
+	return placement_rules_check_node(n, s->name, &s->value.rules, RULES_START,
+					  (*data_node ? member_find_node_by_name(n->member, data_node) : 0)
+						  ?: member_own_node_number(n->member),
+					  entry);
 }
 
 static void start_forbid(struct start *s, enum rules_verdict verdict)
@@ -281,7 +281,7 @@ static void on_yielded(uv_timer_t *t)
 	struct netd *n = t->data;
 
 	if (n->apps)
-		starts_wake(n);
+		pending_starts_retry_standbys(n);
 }
 
 /* Returns true while a standby waits for a standby on a better node to take the free name. */
@@ -289,7 +289,7 @@ static bool standby_yields(struct start *s)
 {
 	uint64_t now = uv_now(s->netd->loop);
 
-	if (objects_read_app(&s->netd->sets, s->name, NULL, NULL))
+	if (tables_read_app_record(&s->netd->sets, s->name, NULL, NULL))
 		return false;
 	s->yield_until_ms = s->yield_until_ms ?: now + YIELD_MS;
 	if (now >= s->yield_until_ms)
@@ -302,10 +302,11 @@ static bool standby_yields(struct start *s)
 
 static const char *name_owner(struct start *s)
 {
-	struct app_value v;
+	struct app_record v;
 
-	return objects_read_app(&s->netd->sets, s->name, &v, NULL) ? member_node_name(s->netd->member, v.node)
-								   : "another node";
+	return tables_read_app_record(&s->netd->sets, s->name, &v, NULL)
+		       ? member_node_name(s->netd->member, v.node)
+		       : "another node";
 }
 
 /*
@@ -314,9 +315,9 @@ static const char *name_owner(struct start *s)
  */
 static void inherit_home(struct start *s)
 {
-	struct app_value v;
+	struct app_record v;
 
-	if (!s->homed && objects_read_app(&s->netd->sets, s->name, &v, NULL))
+	if (!s->homed && tables_read_app_record(&s->netd->sets, s->name, &v, NULL))
 		snprintf(s->value.home, sizeof(s->value.home), "%s", app_home_node(s->netd, &v));
 }
 
@@ -325,7 +326,7 @@ static void start_refuse(struct start *s, int status)
 	char text[160];
 
 	if (status != -EEXIST) {
-		ctl_fail_status(s->request, status, s->name);
+		ctl_reply_table_write_error(s->request, status, s->name);
 		start_free(s);
 		return;
 	}
@@ -337,13 +338,13 @@ static void start_refuse(struct start *s, int status)
 static struct start_claim claim_facts(struct start *s, int status)
 {
 	struct start_claim c = {.status = status, .standby = may_wait(s)};
-	struct app_value v;
+	struct app_record v;
 
 	if (status != -EEXIST)
 		return c;
-	c.ours = objects_read_app(&s->netd->sets, s->name, &v, NULL) &&
-		 v.node == member_own_number(s->netd->member) && v.state == APP_STARTING;
-	c.supervised = !s->restart && supervisors_find(s->netd->apps->supervisors, s->name);
+	c.ours = tables_read_app_record(&s->netd->sets, s->name, &v, NULL) &&
+		 v.node == member_own_node_number(s->netd->member) && v.state == APP_STARTING;
+	c.supervised = !s->restart && supervisors_find_by_app_name(s->netd->apps->supervisors, s->name);
 	return c;
 }
 
@@ -353,17 +354,17 @@ static struct start_claim claim_facts(struct start *s, int status)
  */
 static void restart_meets_name(struct start *s)
 {
-	struct app_value v;
+	struct app_record v;
 
-	if (!objects_read_app(&s->netd->sets, s->name, &v, NULL))
+	if (!tables_read_app_record(&s->netd->sets, s->name, &v, NULL))
 		return;
-	if (v.node != member_own_number(s->netd->member))
+	if (v.node != member_own_node_number(s->netd->member))
 		start_refuse(s, -EEXIST);
 	else if (v.state == APP_RUNNING)
 		apps_release_name(s->netd, s->name);
 }
 
-static void start_claimed(void *arg, const struct kddm_result *result)
+static void start_claimed(void *arg, const struct kddm_batch_result *result)
 {
 	struct start *s = arg;
 	int status = kddm_result_error(result);
@@ -392,7 +393,8 @@ static void start_claimed(void *arg, const struct kddm_result *result)
 		 * the start and frees `s`.
 		 */
 		if (was == START_CLAIMS && status == -EEXIST)
-			ctl_send_event(s->request, json_pack("{s{ss}}", "waiting", "node", name_owner(s)));
+			ctl_send_event_to_client(s->request,
+						 json_pack("{s{ss}}", "waiting", "node", name_owner(s)));
 		break;
 	default:
 		if (was == START_CLAIM_ABANDONED)
@@ -413,43 +415,44 @@ static void start_claim(struct start *s)
 		return;
 	}
 	if ((verdict != RULES_ALLOW ||
-	     (is_standby(s) && links_cut_off_vips(n->datapath, member_own_number(n->member)))) &&
+	     (is_standby(s) &&
+	      vip_mask_with_link_lost_on_node(n->datapath, member_own_node_number(n->member)))) &&
 	    standby_yields(s)) {
 		start_step(s, START_POSTPONED);
 		return;
 	}
-	if (may_wait(s) && member_refuses_apps(n->member, member_own_number(n->member))) {
+	if (may_wait(s) && member_node_refuses_apps(n->member, member_own_node_number(n->member))) {
 		bool tell = s->restart && s->state == START_AWAITS_HELLO;
 
 		start_step(s, START_POSTPONED); /* until `netctl resume` */
 		publish_restarts(n);
 		if (tell) /* this may free `s`, as in start_claimed() */
-			ctl_send_event(s->request, json_pack("{sb}", "drained", 1));
+			ctl_send_event_to_client(s->request, json_pack("{sb}", "drained", 1));
 		return;
 	}
 	b = kddm_batch_new(n->kddm, true);
-	s->value.node = (uint16_t)member_own_number(n->member);
+	s->value.node = (uint16_t)member_own_node_number(n->member);
 	s->value.origin = s->value.origin ?: s->value.node;
 	s->value.since_ms = realtime_ms();
 	if (!*s->value.home)
-		snprintf(s->value.home, sizeof(s->value.home), "%s", member_own_name(n->member));
-	if (!b || kddm_grab_object(b, n->sets.apps, s->name, strlen(s->name), &s->value, sizeof(s->value),
-				   KDDM_ABSENT, s->value.node) < 0) {
+		snprintf(s->value.home, sizeof(s->value.home), "%s", member_own_node_name(n->member));
+	if (!b || kddm_put_and_take_ownership(b, n->sets.apps, s->name, strlen(s->name), &s->value,
+					      sizeof(s->value), KDDM_ABSENT, s->value.node) < 0) {
 		if (b)
 			kddm_batch_free(b);
 		start_fail(s, CTL_FAILED, NULL, "out of memory");
 		return;
 	}
 	start_step(s, START_TRIES);
-	kddm_submit(b, start_claimed, s);
+	kddm_batch_submit(b, start_claimed, s);
 }
 
 /* ---- events for pending starts ---- */
 
-bool starts_hello(struct netd *n, struct supervisor *k)
+bool pending_starts_on_supervisor_hello(struct netd *n, struct supervisor *k)
 {
 	for (struct start *s = n->apps->starts; s; s = s->next) {
-		if (s->state == START_AWAITS_HELLO && strcmp(s->socket, supervisor_name(k)) == 0) {
+		if (s->state == START_AWAITS_HELLO && strcmp(s->socket, supervisor_get_app_name(k)) == 0) {
 			start_claim(s);
 			return true;
 		}
@@ -466,10 +469,10 @@ static struct start *start_find(struct netd *n, const char *name)
 	return s;
 }
 
-void starts_facts(struct netd *n, const char *name, struct name_facts *f)
+void pending_starts_fill_name_facts(struct netd *n, const char *name, struct name_facts *f)
 {
 	const struct start *s = start_find(n, name);
-	struct app_value v;
+	struct app_record v;
 
 	if (!s)
 		return;
@@ -477,10 +480,10 @@ void starts_facts(struct netd *n, const char *name, struct name_facts *f)
 	f->waits = s->state == START_WAITS;
 	/* The table may show the grant before the result of the claim arrives. */
 	f->has = start_has_name(s->state) ||
-		 (objects_read_app(&n->sets, name, &v, NULL) && v.since_ms == s->value.since_ms);
+		 (tables_read_app_record(&n->sets, name, &v, NULL) && v.since_ms == s->value.since_ms);
 }
 
-void starts_granted(struct netd *n, const char *name)
+void pending_starts_on_name_granted(struct netd *n, const char *name)
 {
 	struct start *s = start_find(n, name);
 
@@ -488,7 +491,7 @@ void starts_granted(struct netd *n, const char *name)
 	start_prepare(s);
 }
 
-void starts_wake(struct netd *n)
+void pending_starts_retry_standbys(struct netd *n)
 {
 	for (struct start *s = n->apps->starts, *next; s; s = next) {
 		next = s->next;
@@ -504,16 +507,16 @@ void starts_wake(struct netd *n)
 	publish_restarts(n);
 }
 
-json_t *starts_waiting(struct netd *n)
+json_t *pending_starts_waiting_to_json(struct netd *n)
 {
 	json_t *list = json_array();
 
 	for (struct start *s = n->apps->starts; s; s = s->next) {
-		struct app_value v = s->value;
+		struct app_record v = s->value;
 
-		v.node = v.origin = (uint16_t)member_own_number(n->member);
+		v.node = v.origin = (uint16_t)member_own_node_number(n->member);
 		if (s->state == START_WAITS || s->state == START_CLAIMS_AGAIN)
-			json_array_append_new(list, app_row(n, s->name, &v, "waiting"));
+			json_array_append_new(list, app_basic_fields_to_json(n, s->name, &v, "waiting"));
 	}
 	return list;
 }
@@ -534,8 +537,8 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 {
 	const struct start_facts f = {
 		.standby = standby,
-		.witness = member_node_is_witness(n->member, member_own_number(n->member)),
-		.drained = !carrier && member_refuses_apps(n->member, member_own_number(n->member)),
+		.witness = member_node_is_witness(n->member, member_own_node_number(n->member)),
+		.drained = !carrier && member_node_refuses_apps(n->member, member_own_node_number(n->member)),
 		.pending = start_find(n, name),
 	};
 
@@ -547,7 +550,7 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 			 "this node is a witness and does not run applications");
 		break;
 	case START_ON_DRAINED:
-		if (member_is_shut_down(n->member))
+		if (member_cluster_is_shut_down(n->member))
 			ctl_fail(r, SUPERVISOR_DRAINED,
 				 "boot the nodes again, or run `netctl shutdown --cancel`",
 				 "%s: the cluster is shut down", name);
@@ -567,13 +570,13 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 /* A job or service was checked when it was submitted, and a waiting standby before netd restarted. */
 static bool refuse_nodes(struct netd *n, struct ctl_request *r, json_t *args, const struct app_rules *rules)
 {
-	return apps_are_settled(n) && !rules->job && !field_true(args, "service") &&
+	return apps_initial_reconcile_is_done(n) && !rules->job && !field_true(args, "service") &&
 	       !field_true(args, "again") && !field_true(args, "waited") && !field_true(args, "carrier") &&
-	       !constraints_nodes_exist(n, r, rules);
+	       !placement_rules_validate_node_names(n, r, rules);
 }
 
 static void start_begin(struct netd *n, struct ctl_request *r, const char *socket, const char *name,
-			const struct app_value *value, bool again, const char *former_home)
+			const struct app_record *value, bool again, const char *former_home)
 {
 	struct start *s = calloc(1, sizeof(*s));
 
@@ -593,8 +596,8 @@ static void start_begin(struct netd *n, struct ctl_request *r, const char *socke
 		snprintf(s->value.home, sizeof(s->value.home), "%s", former_home);
 	s->next = n->apps->starts;
 	n->apps->starts = s;
-	ctl_on_close(r, on_client_closed, s);
-	if (supervisors_find(n->apps->supervisors, socket))
+	ctl_set_disconnect_callback(r, on_client_closed, s);
+	if (supervisors_find_by_app_name(n->apps->supervisors, socket))
 		start_claim(s); /* otherwise the name is claimed when the hello arrives */
 }
 
@@ -606,7 +609,7 @@ static const char *backend_origin(struct netd *n, const char *name, bool again)
 {
 	const char *at = strchr(name, '@');
 
-	return again && at ? at + 1 : member_own_name(n->member);
+	return again && at ? at + 1 : member_own_node_name(n->member);
 }
 
 static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
@@ -615,9 +618,9 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	const char *name = NULL, *cmd = "", *home = "";
 	char socket[APP_NAME_MAX + 1];
 	int detached = 0, standby = 0, uid = 0, share = 0, by_client = 0, again = 0, checked = 0, err;
-	struct app_value value = {.state = APP_STARTING};
+	struct app_record value = {.state = APP_STARTING};
 	const bool service = field_true(args, "service");
-	const char *wrong = constraints_read(args, &value.rules);
+	const char *wrong = placement_rules_from_json(args, &value.rules);
 
 	if (json_unpack(args, "{ss s?s s?b s?b s?i s?s s?i s?b s?b s?b}", "name", &name, "cmd", &cmd,
 			"detach", &detached, "standby", &standby, "uid", &uid, "home", &home, "share", &share,
@@ -638,9 +641,9 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	    refuse_nodes(n, r, args, &value.rules))
 		return;
 	/* the home node was set on the first node, or before `streams` was changed */
-	if (again && localhost_mode(n) == STREAMS_STAY)
+	if (again && node_localhost_mode(n) == STREAMS_STAY)
 		home = "";
-	if (*home && localhost_mode(n) == STREAMS_STAY) {
+	if (*home && node_localhost_mode(n) == STREAMS_STAY) {
 		ctl_fail(r, CTL_FAILED, "run `netctl set streams auto`, and remove streams from netd.conf",
 			 "%s: a home node cannot be set: with streams = stay, an application uses the "
 			 "localhost of its current node",
@@ -648,7 +651,7 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	snprintf(socket, sizeof(socket), "%s%s", name, standby ? "@" : "");
-	err = supervisors_connect(n->apps->supervisors, socket);
+	err = supervisors_connect_by_app_name(n->apps->supervisors, socket);
 	if (err < 0) {
 		ctl_fail(r, CTL_FAILED, "start programs with ssi-run",
 			 "%s: cannot connect to the supervisor: %s", name, strerror(-err));
@@ -660,11 +663,11 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	value.flags = (detached ? APP_DETACHED : 0) | (standby ? APP_STANDBY : 0) |
 		      (by_client ? APP_CLIENT : 0) | (service ? APP_SERVICE : 0);
 	value.share = (uint16_t)share;
-	value.caller = (uint16_t)member_find_node(n->member, field_text(args, "origin"));
+	value.caller = (uint16_t)member_find_node_by_name(n->member, field_text(args, "origin"));
 	value.origin = detached ? 0 : value.caller; /* --detach leaves no supervisor on the caller's node */
 	if (share)
-		value.origin =
-			(uint16_t)member_find_node(n->member, backend_origin(n, name, again || service));
+		value.origin = (uint16_t)member_find_node_by_name(n->member,
+								  backend_origin(n, name, again || service));
 	if (share && checked) /* no clients until a check passes */
 		value.flags |= APP_FAILING;
 	start_begin(n, r, socket, name, &value, again, field_string(args, "former_home"));
@@ -691,11 +694,11 @@ static void start_when_loaded(void *arg, struct ctl_request *r, json_t *args)
 	struct early_start *e = must(malloc(sizeof(*e)));
 
 	*e = (struct early_start){arg, r, json_incref(args)};
-	if (!datapath_is_loading(e->netd->datapath, continue_start, e))
+	if (!datapath_defer_call_if_loading(e->netd->datapath, continue_start, e))
 		continue_start(e);
 }
 
-void starts_start(struct netd *n)
+void pending_starts_init(struct netd *n)
 {
 	uv_timer_init(n->loop, &yield_timer);
 	uv_unref((uv_handle_t *)&yield_timer);
@@ -703,7 +706,7 @@ void starts_start(struct netd *n)
 	ctl_register(n->ctl, "app-start", CTL_ROOT | CTL_MEMBER, start_when_loaded, n);
 }
 
-void starts_stop(struct netd *n)
+void pending_starts_cleanup(struct netd *n)
 {
 	while (n->apps->starts)
 		start_free(n->apps->starts);

@@ -6,11 +6,11 @@
  *
  *	static bool seal(void *arg)
  *	{
- *		struct checkpoint *c = arg;
+ *		struct checkpoint_operation *c = arg;
  *
  *		return steps_supervisor(&c->steps, json_pack("{ss}", "op", "seal"), SUPERVISOR_MS);
  *	}
- *	const struct step checkpoint_seal = {.begin = seal, .what = "cannot complete the checkpoint"};
+ *	const struct operation_step checkpoint_seal = {.begin = seal, .what = "cannot complete the checkpoint"};
  *
  * Only one request is outstanding at a time. The operation's context may be freed only when the reply
  * arrives, in `end`, `fail` or `release`. Replies are ignored once netd is shutting down.
@@ -34,7 +34,7 @@ enum step_failure {
 };
 
 /* `arg` is the operation's context. */
-struct step {
+struct operation_step {
 	/*
 	 * Issues a request with one of the steps_*() functions below and returns its result. Returns false
 	 * to skip the step.
@@ -52,8 +52,8 @@ struct step {
 };
 
 /* A sequence of steps and its completion callbacks. */
-struct steps_sequence {
-	const struct step *const *steps; /* NULL-terminated */
+struct operation_step_sequence {
+	const struct operation_step *const *steps; /* NULL-terminated */
 	/* Called when all steps are done. NULL if other code decides what follows. */
 	void (*end)(void *arg);
 	/* Called when a step fails. `error` is borrowed, and is NULL when `status` is negative. */
@@ -64,18 +64,18 @@ struct steps_sequence {
 	 *
 	 * over() returns true if the operation has ended; the reply is then ignored and no further step
 	 * starts. release() is called when no reply is pending any more, whatever the outcome, and drops
-	 * the reference taken for steps_run().
+	 * the reference taken for step_runner_start_sequence().
 	 */
 	bool (*over)(void *arg);
 	void (*release)(void *arg);
 };
 
 /* Engine state, embedded in the operation's context. */
-struct steps {
+struct step_runner {
 	struct netd *netd;
 	const char *app; /* borrowed; selects the supervisor for requests */
 	void *arg;
-	const struct steps_sequence *way;
+	const struct operation_step_sequence *way;
 	unsigned int at;     /* index of the current step */
 	unsigned int tries;  /* previous attempts at the current step */
 	uint64_t entry;	     /* Raft log index of the last submitted batch */
@@ -86,7 +86,7 @@ struct steps {
  * Start at the first step. `netd`, `app` and `arg` must be set. A step may also call this to switch to
  * another sequence.
  */
-void steps_run(struct steps *s, const struct steps_sequence *way);
+void step_runner_start_sequence(struct step_runner *s, const struct operation_step_sequence *way);
 
 /*
  * Requests that a step can issue. Each returns true. The reply may already have been handled by then, and
@@ -94,25 +94,26 @@ void steps_run(struct steps *s, const struct steps_sequence *way);
  */
 
 /* Send a request to the supervisor. All of these functions steal the reference to `request`. */
-bool steps_call_supervisor(struct steps *s, json_t *request, unsigned int ms);
+bool step_runner_call_supervisor(struct step_runner *s, json_t *request, unsigned int ms);
 /* Also passes `fd`, which the caller still owns. */
-bool steps_call_supervisor_with_fd(struct steps *s, json_t *request, int fd, unsigned int ms);
-bool steps_call_peer(struct steps *s, uint32_t node, const char *op, json_t *request, unsigned int ms);
+bool step_runner_call_supervisor_with_fd(struct step_runner *s, json_t *request, int fd, unsigned int ms);
+bool step_runner_call_peer(struct step_runner *s, uint32_t node, const char *op, json_t *request,
+			   unsigned int ms);
 /*
  * Submit a batch. If `err` is negative, building the batch failed (`b` may be NULL) and `err` becomes the
  * step's result.
  */
-bool steps_submit_batch(struct steps *s, struct kddm_batch *b, int err);
+bool step_runner_submit_table_batch(struct step_runner *s, struct kddm_batch *b, int err);
 /* Wait until the given nodes, or all nodes if `n` is 0, have applied the last submitted batch. */
-bool steps_await_applied(struct steps *s, const uint32_t *nodes, size_t n, unsigned int ms);
+bool step_runner_await_batch_applied(struct step_runner *s, const uint32_t *nodes, size_t n, unsigned int ms);
 /* Run fn() in a worker thread, which has exclusive use of `arg` meanwhile. fn() returns 0 or -errno. */
-bool steps_run_in_thread(struct steps *s, int (*fn)(void *arg), void *arg);
+bool step_runner_run_in_thread(struct step_runner *s, int (*fn)(void *arg), void *arg);
 /* Run the current step again after again_ms. */
-bool steps_resume_later(struct steps *s);
-/* Wait up to `ms` for a call to steps_resume_with_answer(). */
-bool steps_await(struct steps *s, unsigned int ms);
+bool step_runner_retry_step_later(struct step_runner *s);
+/* Wait up to `ms` for a call to step_runner_deliver_reply(). */
+bool step_runner_await_external_reply(struct step_runner *s, unsigned int ms);
 
 /* Deliver the reply to a request that the step issued by other means. `ok` and `error` are borrowed. */
-void steps_resume_with_answer(struct steps *s, int status, json_t *ok, json_t *error);
+void step_runner_deliver_reply(struct step_runner *s, int status, json_t *ok, json_t *error);
 
 #endif

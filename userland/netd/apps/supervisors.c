@@ -54,7 +54,7 @@ struct supervisor {
 
 struct supervisors {
 	struct netd *netd;
-	const struct supervisor_events *events;
+	const struct supervisor_event_callbacks *events;
 	void *arg;
 	LIST_HEAD(, supervisor) list;
 	void *names; /* a search tree, because each waiting job has a supervisor */
@@ -62,26 +62,26 @@ struct supervisors {
 	uv_fs_event_t dir;
 };
 
-const char *supervisor_name(const struct supervisor *k)
+const char *supervisor_get_app_name(const struct supervisor *k)
 {
 	return k->name;
 }
 
-json_t *supervisor_hello(const struct supervisor *k)
+json_t *supervisor_get_status_json(const struct supervisor *k)
 {
 	return k ? k->hello : NULL;
 }
 
-const struct supervisor_status *supervisor_status(const struct supervisor *k)
+const struct supervisor_status *supervisor_get_status(const struct supervisor *k)
 {
 	static const struct supervisor_status nothing = {.origin = "", .data_node = "", .health_why = ""};
 
 	return k && k->hello ? &k->status : &nothing;
 }
 
-enum supervisor_state supervisor_state(const struct supervisor *k)
+enum supervisor_state supervisor_get_state(const struct supervisor *k)
 {
-	return supervisor_status(k)->state;
+	return supervisor_get_status(k)->state;
 }
 
 #define X(state, name) [state] = name,
@@ -140,7 +140,7 @@ static void parse_status(struct supervisor *k)
 	};
 }
 
-struct supervisor *supervisors_find(struct supervisors *ks, const char *name)
+struct supervisor *supervisors_find_by_app_name(struct supervisors *ks, const char *name)
 {
 	struct supervisor **k = tfind(name, &ks->names, compare_texts);
 
@@ -205,8 +205,8 @@ static int send_long(struct supervisor *k, json_t *request, int fd)
 	return err;
 }
 
-void supervisor_call(struct supervisor *k, json_t *request, int fd, unsigned int timeout_ms,
-		     supervisor_done_fn *done, void *arg)
+void supervisor_send_request(struct supervisor *k, json_t *request, int fd, unsigned int timeout_ms,
+			     supervisor_done_fn *done, void *arg)
 {
 	struct supervisor_request *r = calloc(1, sizeof(*r));
 	int err = -ENOMEM;
@@ -240,7 +240,7 @@ void supervisor_call(struct supervisor *k, json_t *request, int fd, unsigned int
 	uv_timer_start(&r->timer, request_timeout, timeout_ms, 0);
 }
 
-void supervisor_signal(struct supervisor *k, int sig)
+void supervisor_send_signal(struct supervisor *k, int sig)
 {
 	struct ucred peer;
 	socklen_t len = sizeof(peer);
@@ -296,7 +296,7 @@ static void supervisor_close(struct supervisor *k)
 	 * Reconnect in case a new supervisor already uses the name. Otherwise this removes the stale
 	 * socket.
 	 */
-	err = supervisors_connect(k->all, k->name);
+	err = supervisors_connect_by_app_name(k->all, k->name);
 	if (!spoke && (err == -ENOENT || err == -ECONNREFUSED))
 		k->all->events->unheard(k->all->arg, k->name);
 }
@@ -400,7 +400,7 @@ static int supervisor_add(struct supervisors *ks, const char *name, int fd)
 	return 0;
 }
 
-int supervisors_connect(struct supervisors *ks, const char *name)
+int supervisors_connect_by_app_name(struct supervisors *ks, const char *name)
 {
 	int fd;
 
@@ -416,18 +416,18 @@ static void dir_changed(uv_fs_event_t *h, const char *file, int events, int stat
 	struct supervisors *ks = h->data;
 
 	if (status == 0 && file && *file != '.' && strlen(file) <= APP_NAME_MAX)
-		supervisors_connect(ks, file);
+		supervisors_connect_by_app_name(ks, file);
 }
 
 static void dir_scan(struct supervisors *ks)
 {
 	dir_each(e, opendir(SUPERVISOR_DIR))
 		if (*e.name != '.' && strlen(e.name) <= APP_NAME_MAX)
-			supervisors_connect(ks, e.name);
+			supervisors_connect_by_app_name(ks, e.name);
 }
 
-int supervisors_start(struct netd *n, const struct supervisor_events *events, void *arg,
-		      struct supervisors **out)
+int supervisors_start_discovery(struct netd *n, const struct supervisor_event_callbacks *events, void *arg,
+				struct supervisors **out)
 {
 	struct supervisors *ks;
 	int err;
@@ -450,7 +450,7 @@ int supervisors_start(struct netd *n, const struct supervisor_events *events, vo
 	return 0;
 }
 
-void supervisors_stop(struct supervisors *ks)
+void supervisors_close_all_connections(struct supervisors *ks)
 {
 	if (!ks)
 		return;
@@ -477,11 +477,13 @@ static void spawn_exited(void *arg, const struct spawn_result *result)
 		log_err("cannot start the supervisor for a migrated application");
 }
 
-int supervisors_spawn(struct supervisors *ks, json_t *desc)
+int supervisors_spawn_for_restore(struct supervisors *ks, json_t *desc)
 {
 	char *argv[] = {"ssi-run", "--keeper", NULL};
 	_free_ char *text = json_dumps(desc, JSON_COMPACT);
 
-	return text ? spawn(ks->netd->loop, &(struct spawn){argv, .input = text, .done = spawn_exited}, NULL)
+	return text ? spawn_child_process(ks->netd->loop,
+					  &(struct spawn_options){argv, .input = text, .done = spawn_exited},
+					  NULL)
 		    : -ENOMEM;
 }

@@ -21,7 +21,7 @@ struct netd;
 
 #define SUPERVISOR_MS 10000 /* timeout for requests that the supervisor answers immediately */
 
-struct supervisor_events {
+struct supervisor_event_callbacks {
 	void (*hello)(void *arg, struct supervisor *k);
 	void (*event)(void *arg, struct supervisor *k, enum supervisor_event what, json_t *event);
 	/* The connection closed. The supervisor is gone, and so is its local application. */
@@ -33,17 +33,17 @@ struct supervisor_events {
 	void (*unheard)(void *arg, const char *name);
 };
 
-int supervisors_start(struct netd *n, const struct supervisor_events *events, void *arg,
-		      struct supervisors **out);
+int supervisors_start_discovery(struct netd *n, const struct supervisor_event_callbacks *events, void *arg,
+				struct supervisors **out);
 /*
  * Close all connections. Pending requests are dropped without calling their callbacks, so that nothing is
  * decided during shutdown.
  */
-void supervisors_stop(struct supervisors *ks);
+void supervisors_close_all_connections(struct supervisors *ks);
 
 /* Connect now instead of waiting for the directory change notification. Returns 0 or -errno. */
-int supervisors_connect(struct supervisors *ks, const char *name);
-struct supervisor *supervisors_find(struct supervisors *ks, const char *name);
+int supervisors_connect_by_app_name(struct supervisors *ks, const char *name);
+struct supervisor *supervisors_find_by_app_name(struct supervisors *ks, const char *name);
 
 void supervisors_for_each(struct supervisors *ks, struct netd *n,
 			  void (*fn)(struct netd *n, const char *name));
@@ -52,9 +52,9 @@ void supervisors_for_each(struct supervisors *ks, struct netd *n,
  * Start a supervisor that waits for the images of an application. `desc` is the hello of the source's
  * supervisor. The new supervisor connects like any other. Returns 0 or -errno.
  */
-int supervisors_spawn(struct supervisors *ks, json_t *desc);
+int supervisors_spawn_for_restore(struct supervisors *ks, json_t *desc);
 
-const char *supervisor_name(const struct supervisor *k);
+const char *supervisor_get_app_name(const struct supervisor *k);
 
 /* Latest result of the health check (`ssi-run --health`). */
 enum supervisor_health {
@@ -82,17 +82,17 @@ struct supervisor_status {
 	bool alone, permits, groups, program, streams, record;
 };
 /* Returns an empty status if `k` is NULL. */
-const struct supervisor_status *supervisor_status(const struct supervisor *k);
-enum supervisor_state supervisor_state(const struct supervisor *k);
+const struct supervisor_status *supervisor_get_status(const struct supervisor *k);
+enum supervisor_state supervisor_get_state(const struct supervisor *k);
 const char *supervisor_state_name(enum supervisor_state state);
 /*
  * Returns the status as raw JSON, from which another node can spawn a supervisor, or NULL if `k` is NULL.
  * The reference is borrowed.
  */
-json_t *supervisor_hello(const struct supervisor *k);
+json_t *supervisor_get_status_json(const struct supervisor *k);
 
 /*
- * Completion callback of supervisor_call(). It runs exactly once, unless supervisors_stop() is called first.
+ * Completion callback of supervisor_send_request(). It runs exactly once, unless supervisors_close_all_connections() is called first.
  * With status 0, either `ok` or `error` ({"error","code","remedy"}) is set. With -ETIMEDOUT or -ENOTCONN,
  * both are NULL.
  */
@@ -101,11 +101,11 @@ typedef void supervisor_done_fn(void *arg, int status, json_t *ok, json_t *error
  * Signal the supervisor. SIGCONT resumes a supervisor that was stopped and is blocking its application.
  * SIGKILL removes one that is unresponsive and no longer needed.
  */
-void supervisor_signal(struct supervisor *k, int sig);
+void supervisor_send_signal(struct supervisor *k, int sig);
 /* A `done` callback for requests whose reply is irrelevant. */
 void supervisor_ignore_reply(void *arg, int status, json_t *ok, json_t *error);
 /* Send `request` (stolen) to the supervisor, with `fd` unless it is -1. The caller still owns `fd`. */
-void supervisor_call(struct supervisor *k, json_t *request, int fd, unsigned int timeout_ms,
-		     supervisor_done_fn *done, void *arg);
+void supervisor_send_request(struct supervisor *k, json_t *request, int fd, unsigned int timeout_ms,
+			     supervisor_done_fn *done, void *arg);
 
 #endif

@@ -16,7 +16,7 @@ void underway_begin(struct underway *u, enum underway_what what, const char *app
 	u->app = app;
 	u->next = all;
 	all = u;
-	packet_losses_begin(app);
+	state_losses_begin_collecting(app);
 }
 
 void underway_end(struct underway *u)

@@ -29,7 +29,7 @@ static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 	bool leave = ctl_arg_bool(args, "leave_running", &bad);
 	int64_t keep_s = ctl_arg_int(args, "keep_s", 0, 1, CKPT_KEEP_S, &bad_keep);
 	int64_t versions = ctl_arg_int(args, "versions", 0, 1, VERSIONS_MAX, &bad_versions);
-	struct app_value v;
+	struct app_record v;
 	json_t *request;
 
 	if (bad_keep || bad_versions) {
@@ -50,8 +50,8 @@ static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 			 "an application and an absolute directory path are required");
 		return;
 	}
-	if (strlen(app) >= APP_NAME_MAX || !objects_read_app(&n->sets, app, &v, NULL)) {
-		apps_fail_unknown(n, r, app);
+	if (strlen(app) >= APP_NAME_MAX || !tables_read_app_record(&n->sets, app, &v, NULL)) {
+		apps_reply_unknown_app_error(n, r, app);
 		return;
 	}
 	if (v.flags & APP_SERVICE && !leave) {
@@ -70,10 +70,10 @@ static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 /* Returns an error if the application cannot be checkpointed now, otherwise NULL. */
 static json_t *check_preconditions(struct netd *n, const char *app)
 {
-	struct app_value v;
+	struct app_record v;
 	char why[256];
 
-	if (!objects_read_app(&n->sets, app, &v, NULL) || v.node != member_own_number(n->member))
+	if (!tables_read_app_record(&n->sets, app, &v, NULL) || v.node != member_own_node_number(n->member))
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
 	if (underway_is(n, app, UNDERWAY_MOVE))
@@ -89,22 +89,23 @@ static json_t *check_preconditions(struct netd *n, const char *app)
 	if (underway_is(n, app, UNDERWAY_CHECKPOINT))
 		return answer_error("wait for that checkpoint to finish",
 				    "another checkpoint of the application is in progress");
-	if (claims_has_reuseport_prog(n->claims, app, why, sizeof(why)))
+	if (claims_app_has_reuseport_bpf_prog(n->claims, app, why, sizeof(why)))
 		return answer_error(CLAIMS_REUSEPORT_PROG_REMEDY, "%s", why);
-	return constraints_format_error(app, app_rules_check(&v.rules, RULES_CHECKPOINT, NULL, false));
+	return placement_verdict_to_error_reply(app,
+						app_rules_check(&v.rules, RULES_CHECKPOINT, NULL, false));
 }
 
 static bool agree_on_fastpath(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
 	return c->then == THEN_KEEPS &&
 	       move_fastpath_negotiate(&c->steps, c->checked, MOVE_FASTPATH_ANY_NODE);
 }
 
-static const struct step checkpoint_fastpath = {.begin = agree_on_fastpath};
+static const struct operation_step checkpoint_fastpath = {.begin = agree_on_fastpath};
 
-static const struct step *const steps[] = {
+static const struct operation_step *const steps[] = {
 	/* checkpoint_ahead.c: while the application is running. */
 	&checkpoint_place,    /* the supervisor validates the directory */
 	&checkpoint_check,    /* the supervisor checks the processes for blockers */
@@ -129,13 +130,14 @@ static const struct step *const steps[] = {
 	NULL,
 };
 
-static const struct steps_sequence checkpoint_sequence = {steps, checkpoint_finish, checkpoint_step_failed};
+static const struct operation_step_sequence checkpoint_sequence = {steps, checkpoint_on_steps_completed,
+								   checkpoint_on_step_failed};
 
 static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
 	const char *app = "", *dir = "";
-	struct checkpoint *c;
+	struct checkpoint_operation *c;
 	json_t *refused;
 	int leave = 0, keep_s = 0, versions = 0;
 
@@ -160,12 +162,12 @@ static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct pe
 	snprintf(c->dir, sizeof(c->dir), "%s", dir);
 	snprintf(c->images, sizeof(c->images), "%s/.%s", dir, app);
 	underway_begin(&c->underway, UNDERWAY_CHECKPOINT, c->app);
-	c->steps = (struct steps){.netd = n, .app = c->app, .arg = c};
-	steps_run(&c->steps, &checkpoint_sequence);
+	c->steps = (struct step_runner){.netd = n, .app = c->app, .arg = c};
+	step_runner_start_sequence(&c->steps, &checkpoint_sequence);
 }
 
 int checkpoint_start(struct netd *n)
 {
 	ctl_register(n->ctl, "checkpoint", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_checkpoint, n);
-	return peer_register_handler(n->peers, "checkpoint-run", peer_checkpoint, n);
+	return peer_register_call_handler(n->peers, "checkpoint-run", peer_checkpoint, n);
 }

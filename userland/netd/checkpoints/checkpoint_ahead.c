@@ -9,7 +9,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
 
-json_t *checkpoint_request(const struct checkpoint *c, const char *op)
+json_t *checkpoint_build_supervisor_request(const struct checkpoint_operation *c, const char *op)
 {
 	return json_pack("{ss ss si ss}", "op", op, "dir", c->images, "rounds", (int)c->rounds, "criu",
 			 c->netd->conf.criu);
@@ -19,46 +19,46 @@ json_t *checkpoint_request(const struct checkpoint *c, const char *op)
 
 static bool request_place(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
-	return steps_call_supervisor(&c->steps, json_pack("{ss ss}", "op", "place", "dir", c->dir),
-				     SUPERVISOR_MS);
+	return step_runner_call_supervisor(&c->steps, json_pack("{ss ss}", "op", "place", "dir", c->dir),
+					   SUPERVISOR_MS);
 }
 
 static bool on_place_reply(void *arg, json_t *answer)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
 	c->number = (unsigned int)field_int(answer, "number");
 	return true;
 }
 
-const struct step checkpoint_place = {
+const struct operation_step checkpoint_place = {
 	.begin = request_place, .done = on_place_reply, .what = "cannot create the checkpoint"};
 
 /* ---- check for blockers ---- */
 
 static bool request_check(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
-	return steps_call_supervisor(&c->steps, json_pack("{ss sb}", "op", "check", "notes", 1),
-				     MOVE_CHECK_MS);
+	return step_runner_call_supervisor(&c->steps, json_pack("{ss sb}", "op", "check", "notes", 1),
+					   MOVE_CHECK_MS);
 }
 
 static bool on_check_reply(void *arg, json_t *answer)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	json_t *refusals = json_object_get(answer, "refusals");
 
 	c->checked = json_incref(answer);
 	if (!json_array_size(refusals))
 		return true;
-	checkpoint_fail(c, move_check_error(refusals, FOR_CHECKPOINT));
+	checkpoint_roll_back_and_fail(c, move_check_refusals_to_error(refusals, FOR_CHECKPOINT));
 	return false;
 }
 
-const struct step checkpoint_check = {
+const struct operation_step checkpoint_check = {
 	.begin = request_check,
 	.done = on_check_reply,
 	.what = "cannot inspect the application",
@@ -68,21 +68,22 @@ const struct step checkpoint_check = {
 
 static bool request_share(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
-	return steps_call_supervisor(&c->steps, checkpoint_request(c, "share"), MOVE_BULK_MS);
+	return step_runner_call_supervisor(&c->steps, checkpoint_build_supervisor_request(c, "share"),
+					   MOVE_BULK_MS);
 }
 
 static bool on_share_reply(void *arg, json_t *answer)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
 	c->shared = json_incref(answer);
 	c->rounds = (unsigned int)field_int(answer, "rounds");
 	return true;
 }
 
-const struct step checkpoint_share = {
+const struct operation_step checkpoint_share = {
 	.begin = request_share, .done = on_share_reply, .what = "cannot create the checkpoint"};
 
 /* ---- pre-dump an application that will keep running ---- */
@@ -90,30 +91,30 @@ const struct step checkpoint_share = {
 /* After a pre-dump, the freeze has to cover only the changes made since. */
 static bool request_predump(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	bool tracks = field_true(c->checked, "tracks");
 	json_t *request;
 
 	if (c->then != THEN_RUNS || !field_true(c->shared, "links") ||
-	    (!tracks && !supervisor_status(checkpoint_find_supervisor(c))->data))
+	    (!tracks && !supervisor_get_status(checkpoint_find_supervisor(c))->data))
 		return false;
-	request = checkpoint_request(c, "round");
+	request = checkpoint_build_supervisor_request(c, "round");
 	json_object_set_new(request, "keep", json_true());
 	json_object_set_new(request, "memory", json_boolean(tracks));
-	json_object_set_new(request, "limit_ms", json_integer(freeze_watch_limit_ms(c->netd)));
-	return steps_call_supervisor(&c->steps, request, MOVE_ROUND_MS);
+	json_object_set_new(request, "limit_ms", json_integer(pause_watchdog_timeout_ms(c->netd)));
+	return step_runner_call_supervisor(&c->steps, request, MOVE_ROUND_MS);
 }
 
 static bool on_predump_done(void *arg, json_t *answer)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
 	c->bytes = field_int(answer, "bytes");
 	c->rounds++;
 	return true;
 }
 
-const struct step checkpoint_round = {
+const struct operation_step checkpoint_round = {
 	.begin = request_predump,
 	.done = on_predump_done,
 	.what = "cannot dump the application",
@@ -123,25 +124,26 @@ const struct step checkpoint_round = {
 
 static bool send_notice(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	unsigned int ms;
 	json_t *request;
 
 	checkpoint_set_state(c, CHECKPOINT_NOTIFIES);
 	if (field_int(c->checked, "notices") <= 0)
 		return false;
-	request = move_notice_request(c->netd, "saving", member_own_number(c->netd->member), &ms);
-	return steps_call_supervisor(&c->steps, request, ms);
+	request = move_build_advance_notice_request(c->netd, "saving",
+						    member_own_node_number(c->netd->member), &ms);
+	return step_runner_call_supervisor(&c->steps, request, ms);
 }
 
 /* A missing reply does not abort the checkpoint. */
 static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
 	loss_report(c->app, "repeat the checkpoint if the program must prepare for it",
 		    "cannot notify the application of the checkpoint: %s", answer_why(status, error));
 	return STEP_CONTINUES;
 }
 
-const struct step checkpoint_notice = {.begin = send_notice, .failed = on_notice_failed};
+const struct operation_step checkpoint_notice = {.begin = send_notice, .failed = on_notice_failed};

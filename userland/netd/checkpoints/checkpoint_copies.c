@@ -15,7 +15,7 @@
 /* ---- before the freeze: list the files ---- */
 
 /* No process maps a container image, so the scan does not find it. */
-static void add_image(struct checkpoint *c)
+static void add_image(struct checkpoint_operation *c)
 {
 	struct stat st;
 
@@ -25,7 +25,7 @@ static void add_image(struct checkpoint *c)
 
 static int read_program(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	char cgroup[PATH_MAX];
 	json_t *dir;
 	size_t i;
@@ -35,38 +35,39 @@ static int read_program(void *arg)
 	program_files_add_loader_cache(&c->program, NETD_FILES_DIR);
 	add_image(c);
 	json_array_foreach(c->data, i, dir) program_files_exclude(&c->program, json_string_value(dir));
-	move_contents_digest(c->contents, &c->program);
+	move_contents_add_digests(c->contents, &c->program);
 	return program_files_digest(&c->program);
 }
 
 static bool start_file_scan(void *arg)
 {
-	struct checkpoint *c = arg;
-	json_t *hello = supervisor_hello(checkpoint_find_supervisor(c));
+	struct checkpoint_operation *c = arg;
+	json_t *hello = supervisor_get_status_json(checkpoint_find_supervisor(c));
 
 	c->data = json_deep_copy(json_object_get(hello, "data"));
 	c->image = json_deep_copy(json_object_get(json_object_get(hello, "image"), "file"));
-	c->contents = move_contents_select(json_object_get(c->checked, "files"));
-	return steps_run_in_thread(&c->steps, read_program, c);
+	c->contents = move_contents_select_readonly_files(json_object_get(c->checked, "files"));
+	return step_runner_run_in_thread(&c->steps, read_program, c);
 }
 
 static bool on_files_scanned(void *arg, json_t *answer)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
 	json_object_update(json_object_get(c->checked, "files"), c->contents);
 	return true;
 }
 
-const struct step checkpoint_program = {.begin = start_file_scan,
-					.done = on_files_scanned,
-					.what = "cannot read the application's executables and libraries"};
+const struct operation_step checkpoint_program = {
+	.begin = start_file_scan,
+	.done = on_files_scanned,
+	.what = "cannot read the application's executables and libraries"};
 
 /* ---- copy the files next to the images ---- */
 
 static int copy_program(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	char before[CHECKPOINT_DIR_MAX + 16];
 
 	snprintf(before, sizeof(before), "%s/%u", c->dir, c->number - 1);
@@ -76,24 +77,25 @@ static int copy_program(void *arg)
 
 static bool start_file_copy(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	uint64_t bytes = 0;
 
 	for (size_t i = 0; i < c->program.n; i++)
 		bytes += c->program.list[i].size;
-	freeze_watch_until(c->pause, bytes * FREEZE_DISK_FACTOR, "the executables and libraries are copied");
-	return steps_run_in_thread(&c->steps, copy_program, c);
+	pause_watchdog_set_wait_condition(c->pause, bytes * FREEZE_DISK_FACTOR,
+					  "the executables and libraries are copied");
+	return step_runner_run_in_thread(&c->steps, copy_program, c);
 }
 
 static bool on_files_copied(void *arg, json_t *answer)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
 	json_object_set(c->about, "program", c->copies);
 	return true;
 }
 
-const struct step checkpoint_copies = {
+const struct operation_step checkpoint_copies = {
 	.begin = start_file_copy,
 	.done = on_files_copied,
 	.what = "cannot copy the application's executables and libraries",

@@ -45,12 +45,12 @@ enum checkpoint_state checkpoint_state_after_failure(enum checkpoint_state s, en
 
 /* ---- restore ---- */
 
-bool restart_transition_is_valid(enum restart_state from, enum restart_state to)
+bool restore_transition_is_valid(enum restart_state from, enum restart_state to)
 {
 	return to == from + 1 || (to == RESTART_ENDED && from != RESTART_ENDED);
 }
 
-bool restart_has_name(enum restart_state s)
+bool restore_state_owns_app_name(enum restart_state s)
 {
 	return s == RESTART_STARTS || s == RESTART_LOADS;
 }

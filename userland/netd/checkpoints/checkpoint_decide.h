@@ -47,8 +47,8 @@ enum restart_state {
 	RESTART_ENDED,
 };
 
-bool restart_transition_is_valid(enum restart_state from, enum restart_state to);
+bool restore_transition_is_valid(enum restart_state from, enum restart_state to);
 /* True if the restore owns the application name and must release it on failure. */
-bool restart_has_name(enum restart_state s);
+bool restore_state_owns_app_name(enum restart_state s);
 
 #endif

@@ -18,7 +18,7 @@
 /* timeout allowance for --data directories: large files are read in full without reporting progress */
 #define DATA_MAX (150ULL << 30)
 
-static double frozen_ms(const struct checkpoint *c)
+static double frozen_ms(const struct checkpoint_operation *c)
 {
 	return (double)(uv_hrtime() - c->t_freeze) / 1e6;
 }
@@ -28,34 +28,37 @@ static double frozen_ms(const struct checkpoint *c)
 /* Timeout handler. Asks the supervisor to thaw the application, which makes the pending request fail. */
 static void on_pause_timeout(void *arg, const char *why)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	struct supervisor *k = checkpoint_find_supervisor(c);
 
 	snprintf(c->overdue, sizeof(c->overdue), "%s", why);
 	if (!k)
 		return;
-	supervisor_signal(k, SIGCONT);
-	supervisor_call(k, json_pack("{ss}", "op", "thaw"), -1, MOVE_BULK_MS, supervisor_ignore_reply, NULL);
+	supervisor_send_signal(k, SIGCONT);
+	supervisor_send_request(k, json_pack("{ss}", "op", "thaw"), -1, MOVE_BULK_MS, supervisor_ignore_reply,
+				NULL);
 }
 
 static bool dump(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	bool keeps = c->then == THEN_KEEPS;
-	json_t *request = checkpoint_request(c, "dump");
+	json_t *request = checkpoint_build_supervisor_request(c, "dump");
 
 	checkpoint_set_state(c, CHECKPOINT_WRITES);
-	c->pause = freeze_watch_begin(c->netd, c->app, FREEZE_FOR_CHECKPOINT, c->images, on_pause_timeout, c);
-	freeze_watch_until(c->pause, supervisor_status(checkpoint_find_supervisor(c))->data ? DATA_MAX : 0,
-			   "CRIU has dumped the application to %s", c->dir);
+	c->pause =
+		pause_watchdog_start(c->netd, c->app, FREEZE_FOR_CHECKPOINT, c->images, on_pause_timeout, c);
+	pause_watchdog_set_wait_condition(
+		c->pause, supervisor_get_status(checkpoint_find_supervisor(c))->data ? DATA_MAX : 0,
+		"CRIU has dumped the application to %s", c->dir);
 	json_object_set_new(request, "save", json_true());
 	json_object_set_new(request, "close", json_boolean(!keeps));
 	json_object_set(request, "fastpath", keeps ? json_object_get(c->checked, "fastpath") : NULL);
 	json_object_set_new(request, "queues",
-			    json_boolean(keeps && datapath_supports_pending_conns(c->netd->datapath)));
+			    json_boolean(keeps && datapath_can_restore_accept_queue(c->netd->datapath)));
 	c->t_freeze = uv_hrtime();
-	c->since_ms = datapath_unix_ms();
-	return steps_call_supervisor(&c->steps, request, MOVE_ROUND_MS);
+	c->since_ms = datapath_unix_time_ms();
+	return step_runner_call_supervisor(&c->steps, request, MOVE_ROUND_MS);
 }
 
 /*
@@ -67,7 +70,8 @@ static json_t *build_description(struct supervisor *k)
 	static const char *const fields[] = {"name",	 "cmd",	     "cwd",	   "uid",   "gid",
 					     "data",	 "since",    "health",	   "rules", "image",
 					     "hostname", "settings", "unit_limits"};
-	json_t *hello = supervisor_hello(k), *desc = json_object(), *flags = json_array(), *flag, *home;
+	json_t *hello = supervisor_get_status_json(k), *desc = json_object(), *flags = json_array(), *flag,
+	       *home;
 	size_t i;
 
 	for (i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
@@ -90,14 +94,14 @@ static json_t *build_description(struct supervisor *k)
 	return desc;
 }
 
-static json_t *build_manifest_info(struct checkpoint *c, json_t *dumped)
+static json_t *build_manifest_info(struct checkpoint_operation *c, json_t *dumped)
 {
 	json_t *files = json_object_get(c->checked, "files"), *o;
 	struct utsname u;
 
 	uname(&u);
 	o = json_pack("{s:s s:s s:I s:s s:o s:O? s:o}", "app", c->app, "node",
-		      member_own_name(c->netd->member), "time_ms",
+		      member_own_node_name(c->netd->member), "time_ms",
 		      (json_int_t)field_int(dumped, "frozen_at_ms"), "kernel", u.release, "desc",
 		      build_description(checkpoint_find_supervisor(c)), "cpu",
 		      json_object_get(c->checked, "cpu"), "files",
@@ -111,11 +115,11 @@ static json_t *build_manifest_info(struct checkpoint *c, json_t *dumped)
 
 static bool dumped(void *arg, json_t *answer)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
-	if (c->then == THEN_KEEPS &&
-	    (checkpoint_keep_count(c) < 0 || claims_has_unheld_outgoing(c->netd->claims, c->app))) {
-		checkpoint_step_failed(
+	if (c->then == THEN_KEEPS && (checkpoint_count_connections_to_keep(c) < 0 ||
+				      claims_app_has_unheld_source_ports(c->netd->claims, c->app))) {
+		checkpoint_on_step_failed(
 			c, "cannot keep the connections because the application opened outgoing ones",
 			-ENOTSUP, NULL);
 		return false;
@@ -130,31 +134,32 @@ static bool dumped(void *arg, json_t *answer)
  * If this step fails, the supervisor has received the request and may still freeze the application, so the
  * rollback thaws it.
  */
-const struct step checkpoint_dump = {.begin = dump, .done = dumped, .what = "cannot dump the application"};
+const struct operation_step checkpoint_dump = {
+	.begin = dump, .done = dumped, .what = "cannot dump the application"};
 
 /* ---- resume the application ---- */
 
 /* `keep` preserves the images, which are not finalized yet. */
-static bool request_thaw(struct checkpoint *c, bool keep)
+static bool request_thaw(struct checkpoint_operation *c, bool keep)
 {
 	checkpoint_set_state(c, CHECKPOINT_THAWS);
-	freeze_watch_until(c->pause, 0, "the supervisor resumes the application");
-	return steps_call_supervisor(&c->steps, json_pack("{ss sb}", "op", "thaw", "keep", keep),
-				     MOVE_BULK_MS);
+	pause_watchdog_set_wait_condition(c->pause, 0, "the supervisor resumes the application");
+	return step_runner_call_supervisor(&c->steps, json_pack("{ss sb}", "op", "thaw", "keep", keep),
+					   MOVE_BULK_MS);
 }
 
 static bool on_app_running(void *arg, json_t *answer)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
-	freeze_watch_set_kind(c->pause, FREEZE_NONE);
+	pause_watchdog_set_pause_reason(c->pause, FREEZE_NONE);
 	c->frozen_ms = frozen_ms(c);
 	return true;
 }
 
 static bool resume(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
 	return c->then == THEN_RUNS && request_thaw(c, true);
 }
@@ -165,7 +170,7 @@ static bool resumed(void *arg, json_t *answer)
 	return on_app_running(arg, answer);
 }
 
-const struct step checkpoint_resume = {
+const struct operation_step checkpoint_resume = {
 	.begin = resume, .done = resumed, .what = "cannot resume the application"};
 
 /* Resume the application after a failure and discard the images. */
@@ -174,7 +179,7 @@ static bool thaw(void *arg)
 	return request_thaw(arg, false);
 }
 
-const struct step checkpoint_thaw = {.begin = thaw, .what = "cannot resume the application"};
+const struct operation_step checkpoint_thaw = {.begin = thaw, .what = "cannot resume the application"};
 
 /* ---- sync to disk ---- */
 
@@ -189,21 +194,21 @@ static uint64_t dirty_bytes(void)
 
 static bool seal(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	char to[CHECKPOINT_DIR_MAX + 16];
 
 	snprintf(to, sizeof(to), "%s/%u", c->dir, c->number);
-	freeze_watch_until(c->pause, ((uint64_t)c->bytes + dirty_bytes()) * FREEZE_DISK_FACTOR,
-			   "the checkpoint is synced to disk");
-	return steps_call_supervisor(&c->steps,
-				     json_pack("{ss ss sO si}", "op", "seal", "to", to, "about", c->about,
-					       "versions", c->versions),
-				     MOVE_ROUND_MS);
+	pause_watchdog_set_wait_condition(c->pause, ((uint64_t)c->bytes + dirty_bytes()) * FREEZE_DISK_FACTOR,
+					  "the checkpoint is synced to disk");
+	return step_runner_call_supervisor(&c->steps,
+					   json_pack("{ss ss sO si}", "op", "seal", "to", to, "about",
+						     c->about, "versions", c->versions),
+					   MOVE_ROUND_MS);
 }
 
 static bool sealed(void *arg, json_t *answer)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	json_t *number = json_object_get(answer, "number");
 
 	checkpoint_set_state(c, CHECKPOINT_SEALED);
@@ -214,7 +219,7 @@ static bool sealed(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step checkpoint_seal = {
+const struct operation_step checkpoint_seal = {
 	.begin = seal,
 	.done = sealed,
 	.what = "no checkpoint was created, and the application continues to run",
@@ -228,19 +233,19 @@ const struct step checkpoint_seal = {
  */
 static bool notify_origin(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	struct member *m = c->netd->member;
-	const char *name = supervisor_status(checkpoint_find_supervisor(c))->origin;
-	uint32_t origin = *name ? member_find_node(m, name) : 0;
+	const char *name = supervisor_get_status(checkpoint_find_supervisor(c))->origin;
+	uint32_t origin = *name ? member_find_node_by_name(m, name) : 0;
 
-	if (c->then == THEN_RUNS || !origin || origin == member_own_number(m) ||
+	if (c->then == THEN_RUNS || !origin || origin == member_own_node_number(m) ||
 	    !member_node_is_alive(m, origin))
 		return false;
-	return steps_call_peer(&c->steps, origin, "handover",
-			       json_pack("{s:s s:o}", "app", c->app, "text",
-					 json_sprintf("terminated after being checkpointed to %s on %s",
-						      c->images, member_own_name(m))),
-			       MOVE_PEER_MS);
+	return step_runner_call_peer(&c->steps, origin, "handover",
+				     json_pack("{s:s s:o}", "app", c->app, "text",
+					       json_sprintf("terminated after being checkpointed to %s on %s",
+							    c->images, member_own_node_name(m))),
+				     MOVE_PEER_MS);
 }
 
 static enum step_failure on_notify_failed(void *arg, int status, json_t *error)
@@ -248,16 +253,16 @@ static enum step_failure on_notify_failed(void *arg, int status, json_t *error)
 	return STEP_CONTINUES;
 }
 
-const struct step checkpoint_notify_origin = {.begin = notify_origin, .failed = on_notify_failed};
+const struct operation_step checkpoint_notify_origin = {.begin = notify_origin, .failed = on_notify_failed};
 
 static bool discard(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
 	if (c->then == THEN_RUNS)
 		return false;
 	checkpoint_set_state(c, CHECKPOINT_DISCARDS);
-	return steps_call_supervisor(&c->steps, json_pack("{ss}", "op", "discard"), SUPERVISOR_MS);
+	return step_runner_call_supervisor(&c->steps, json_pack("{ss}", "op", "discard"), SUPERVISOR_MS);
 }
 
 /* A lost connection is not an error: the supervisor may have exited with the application. */
@@ -269,19 +274,19 @@ static enum step_failure on_discard_failed(void *arg, int status, json_t *error)
 /* Tell a foreground supervisor to exit, since it has nothing left to supervise. */
 static bool discarded(void *arg, json_t *answer)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	struct supervisor *k = checkpoint_find_supervisor(c);
 	char text[sizeof(c->images) + 64];
 
 	c->frozen_ms = frozen_ms(c);
 	snprintf(text, sizeof(text), "terminated after being checkpointed to %s", c->images);
-	if (supervisor_state(k) == SUPERVISOR_MOVED)
-		supervisor_call(k, json_pack("{ss ss}", "op", "handover", "text", text), -1, SUPERVISOR_MS,
-				supervisor_ignore_reply, NULL);
+	if (supervisor_get_state(k) == SUPERVISOR_MOVED)
+		supervisor_send_request(k, json_pack("{ss ss}", "op", "handover", "text", text), -1,
+					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	return true;
 }
 
-const struct step checkpoint_discard = {
+const struct operation_step checkpoint_discard = {
 	.begin = discard,
 	.done = discarded,
 	.failed = on_discard_failed,

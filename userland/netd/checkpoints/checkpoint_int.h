@@ -17,8 +17,8 @@
 
 #define CHECKPOINT_DIR_MAX 3800
 
-struct checkpoint {
-	struct steps steps;
+struct checkpoint_operation {
+	struct step_runner steps;
 	struct underway underway;
 	struct netd *netd;
 	struct peer_call *call;
@@ -52,33 +52,33 @@ struct checkpoint {
 };
 
 /* checkpoint_ahead.c */
-extern const struct step checkpoint_place, checkpoint_check, checkpoint_share, checkpoint_round,
+extern const struct operation_step checkpoint_place, checkpoint_check, checkpoint_share, checkpoint_round,
 	checkpoint_notice;
 /* Build {"op":op,"dir":…,"rounds":…}, a supervisor request that operates on the images. */
-json_t *checkpoint_request(const struct checkpoint *c, const char *op);
+json_t *checkpoint_build_supervisor_request(const struct checkpoint_operation *c, const char *op);
 
 /* checkpoint_freeze.c */
-extern const struct step checkpoint_dump, checkpoint_resume, checkpoint_seal, checkpoint_notify_origin,
-	checkpoint_discard, checkpoint_thaw;
+extern const struct operation_step checkpoint_dump, checkpoint_resume, checkpoint_seal,
+	checkpoint_notify_origin, checkpoint_discard, checkpoint_thaw;
 
 /* checkpoint_copies.c */
-extern const struct step checkpoint_program, checkpoint_copies;
+extern const struct operation_step checkpoint_program, checkpoint_copies;
 
 /* checkpoint_keep.c */
-extern const struct step checkpoint_hold, checkpoint_held, checkpoint_reserve, checkpoint_reserved,
+extern const struct operation_step checkpoint_hold, checkpoint_held, checkpoint_reserve, checkpoint_reserved,
 	checkpoint_release_ports;
 /* Returns the number of connections to keep, or -errno. */
-int checkpoint_keep_count(struct checkpoint *c);
+int checkpoint_count_connections_to_keep(struct checkpoint_operation *c);
 
 /* checkpoint_outcome.c */
 
 /* Returns the application's supervisor, or NULL if it is gone. */
-struct supervisor *checkpoint_find_supervisor(const struct checkpoint *c);
-void checkpoint_set_state(struct checkpoint *c, enum checkpoint_state state);
+struct supervisor *checkpoint_find_supervisor(const struct checkpoint_operation *c);
+void checkpoint_set_state(struct checkpoint_operation *c, enum checkpoint_state state);
 /* Roll back the checkpoint, then report `error` (stolen). */
-void checkpoint_fail(struct checkpoint *c, json_t *error);
-/* The `fail` and `end` callbacks of struct steps_sequence. */
-void checkpoint_step_failed(void *arg, const char *what, int status, json_t *error);
-void checkpoint_finish(void *arg);
+void checkpoint_roll_back_and_fail(struct checkpoint_operation *c, json_t *error);
+/* The `fail` and `end` callbacks of struct operation_step_sequence. */
+void checkpoint_on_step_failed(void *arg, const char *what, int status, json_t *error);
+void checkpoint_on_steps_completed(void *arg);
 
 #endif

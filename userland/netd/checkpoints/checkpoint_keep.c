@@ -22,46 +22,48 @@
  */
 static bool hold_ports(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	struct netd *n = c->netd;
 	struct kddm_batch *b;
 
 	if (c->then != THEN_KEEPS)
 		return false;
-	if (claims_has_unheld_outgoing(n->claims, c->app)) {
-		checkpoint_fail(c, answer_error("checkpoint it without --keep-connections",
-						"the application has outgoing connections; only connections "
-						"opened by clients can be kept"));
+	if (claims_app_has_unheld_source_ports(n->claims, c->app)) {
+		checkpoint_roll_back_and_fail(
+			c, answer_error("checkpoint it without --keep-connections",
+					"the application has outgoing connections; only connections "
+					"opened by clients can be kept"));
 		return true;
 	}
 	checkpoint_set_state(c, CHECKPOINT_HOLDS);
 	b = kddm_batch_new(n->kddm, true);
-	datapath_hold_defer(n->datapath, c->app);
-	return steps_submit_batch(&c->steps, b,
-				  b ? move_ports_hold(b, n, c->app, member_own_number(n->member)) : -ENOMEM);
+	datapath_hold_defer_release(n->datapath, c->app);
+	return step_runner_submit_table_batch(
+		&c->steps, b,
+		b ? move_batch_hold_ports(b, n, c->app, member_own_node_number(n->member)) : -ENOMEM);
 }
 
-const struct step checkpoint_hold = {.begin = hold_ports,
-				     .what = "cannot put the application's ports on hold"};
+const struct operation_step checkpoint_hold = {.begin = hold_ports,
+					       .what = "cannot put the application's ports on hold"};
 
 static bool wait_for_hold(void *arg)
 {
-	struct checkpoint *c = arg;
-	uint32_t self = member_own_number(c->netd->member);
+	struct checkpoint_operation *c = arg;
+	uint32_t self = member_own_node_number(c->netd->member);
 
-	return c->then == THEN_KEEPS && steps_await_applied(&c->steps, &self, 1, MOVE_APPLIED_MS);
+	return c->then == THEN_KEEPS && step_runner_await_batch_applied(&c->steps, &self, 1, MOVE_APPLIED_MS);
 }
 
-const struct step checkpoint_held = {.begin = wait_for_hold,
-				     .what = "cannot put the application's ports on hold"};
+const struct operation_step checkpoint_held = {.begin = wait_for_hold,
+					       .what = "cannot put the application's ports on hold"};
 
 /* ---- after the dump ---- */
 
-int checkpoint_keep_count(struct checkpoint *c)
+int checkpoint_count_connections_to_keep(struct checkpoint_operation *c)
 {
 	struct kddm_batch *b = kddm_batch_new(c->netd->kddm, false);
 
-	c->connections = b ? datapath_kept_connections_add(c->netd->datapath, b, c->app, c->since_ms, 0)
+	c->connections = b ? datapath_checkpoint_conns_add(c->netd->datapath, b, c->app, c->since_ms, 0)
 			   : -ENOMEM;
 	if (b)
 		kddm_batch_free(b);
@@ -76,7 +78,7 @@ int checkpoint_keep_count(struct checkpoint *c)
  */
 static bool reserve_connections(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	struct netd *n = c->netd;
 	struct kddm_batch *b;
 	int err;
@@ -84,64 +86,66 @@ static bool reserve_connections(void *arg)
 	if (c->then != THEN_KEEPS)
 		return false;
 	b = kddm_batch_new(n->kddm, true);
-	err = b ? move_ports_transfer(b, n, c->app, member_own_number(n->member)) : -ENOMEM;
+	err = b ? move_batch_transfer_ports(b, n, c->app, member_own_node_number(n->member)) : -ENOMEM;
 	if (!err)
-		err = datapath_flows_add_orphans(n->datapath, b, c->app);
+		err = datapath_add_orphan_flow_exceptions(n->datapath, b, c->app);
 	if (err >= 0)
-		err = datapath_kept_connections_add(n->datapath, b, c->app, c->since_ms,
+		err = datapath_checkpoint_conns_add(n->datapath, b, c->app, c->since_ms,
 						    c->since_ms + c->keep_s * 1000ULL);
 	if (err >= 0 && err != c->connections)
 		err = -EAGAIN;
-	return steps_submit_batch(&c->steps, b, err);
+	return step_runner_submit_table_batch(&c->steps, b, err);
 }
 
-const struct step checkpoint_reserve = {
+const struct operation_step checkpoint_reserve = {
 	.begin = reserve_connections,
 	.what = "cannot keep the connections, so the application continues to run",
 };
 
 static bool wait_for_reservation(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
-	return c->then == THEN_KEEPS && steps_await_applied(&c->steps, NULL, 0, MOVE_APPLIED_MS);
+	return c->then == THEN_KEEPS && step_runner_await_batch_applied(&c->steps, NULL, 0, MOVE_APPLIED_MS);
 }
 
 static enum step_failure on_reservation_unconfirmed(void *arg, int status, json_t *error)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
 	loss_report(c->app, "clients whose connections are reset must connect again",
 		    "not all nodes confirmed that they keep the application's connections");
 	return STEP_CONTINUES;
 }
 
-const struct step checkpoint_reserved = {.begin = wait_for_reservation, .failed = on_reservation_unconfirmed};
+const struct operation_step checkpoint_reserved = {.begin = wait_for_reservation,
+						   .failed = on_reservation_unconfirmed};
 
 /* ---- rollback: the application resumes unchanged ---- */
 
 static bool release_ports(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	struct netd *n = c->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, false);
 
 	checkpoint_set_state(c, CHECKPOINT_RELEASES);
 	move_images_reinject_queues(n->datapath, c->app, c->images, QUEUED_CONNECTION);
-	return steps_submit_batch(
-		&c->steps, b, b ? move_ports_transfer(b, n, c->app, member_own_number(n->member)) : -ENOMEM);
+	return step_runner_submit_table_batch(
+		&c->steps, b,
+		b ? move_batch_transfer_ports(b, n, c->app, member_own_node_number(n->member)) : -ENOMEM);
 }
 
 static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
 	loss_report(c->app, "they reopen when the cluster is available again",
 		    "the application's ports are still on hold: %s", answer_why(status, error));
 	return STEP_CONTINUES;
 }
 
-const struct step checkpoint_release_ports = {.begin = release_ports, .failed = on_release_failed};
+const struct operation_step checkpoint_release_ports = {.begin = release_ports, .failed = on_release_failed};
 
 /* ---- queries about held ports and kept connections ---- */
 
@@ -152,8 +156,10 @@ bool checkpoint_busy(struct netd *n, const char *app)
 
 bool checkpoint_kept_obsolete(struct netd *n, const char *app)
 {
-	struct supervisor *k = checkpoint_busy(n, app) ? NULL
-						       : supervisors_find(apps_supervisors(n->apps), app);
+	struct supervisor *k =
+		checkpoint_busy(n, app)
+			? NULL
+			: supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
-	return supervisor_state(k) == SUPERVISOR_RUNNING;
+	return supervisor_get_state(k) == SUPERVISOR_RUNNING;
 }

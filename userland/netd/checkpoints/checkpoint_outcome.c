@@ -13,27 +13,27 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
 
-struct supervisor *checkpoint_find_supervisor(const struct checkpoint *c)
+struct supervisor *checkpoint_find_supervisor(const struct checkpoint_operation *c)
 {
-	return supervisors_find(apps_supervisors(c->netd->apps), c->app);
+	return supervisors_find_by_app_name(apps_get_supervisor_connections(c->netd->apps), c->app);
 }
 
-void checkpoint_set_state(struct checkpoint *c, enum checkpoint_state state)
+void checkpoint_set_state(struct checkpoint_operation *c, enum checkpoint_state state)
 {
 	assert(checkpoint_transition_is_valid(c->state, state));
 	c->state = state;
 }
 
-static void finish_checkpoint(struct checkpoint *c, json_t *answer)
+static void finish_checkpoint(struct checkpoint_operation *c, json_t *answer)
 {
 	checkpoint_set_state(c, CHECKPOINT_ENDED);
 	/* Queued packets of kept connections are dropped silently, like all later ones. */
 	if (c->then == THEN_KEEPS)
-		datapath_hold_release(c->netd->datapath, c->app);
+		datapath_hold_release_packets(c->netd->datapath, c->app);
 	underway_end(&c->underway);
-	freeze_watch_end(&c->pause);
-	claims_recheck_app(c->netd->claims, c->app);
-	peer_call_answer(c->call, packet_losses_end(c->app, answer));
+	pause_watchdog_stop(&c->pause);
+	claims_schedule_app_port_recheck(c->netd->claims, c->app);
+	peer_call_answer(c->call, state_losses_finish_into_reply(c->app, answer));
 	json_decref(c->checked);
 	json_decref(c->shared);
 	json_decref(c->about);
@@ -48,12 +48,12 @@ static void finish_checkpoint(struct checkpoint *c, json_t *answer)
 
 /* ---- success ---- */
 
-void checkpoint_finish(void *arg)
+void checkpoint_on_steps_completed(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 	json_t *since = json_object_get(c->shared, "since");
 	json_t *o = json_pack("{s:s s:s s:s s:i s:b s:f s:I}", "app", c->app, "node",
-			      member_own_name(c->netd->member), "dir", c->dir, "version", (int)c->number,
+			      member_own_node_name(c->netd->member), "dir", c->dir, "version", (int)c->number,
 			      "running", c->then == THEN_RUNS, "frozen_ms", c->frozen_ms, "bytes", c->bytes);
 
 	json_object_set_new(o, "notes", move_check_list_notes(c->checked));
@@ -61,7 +61,7 @@ void checkpoint_finish(void *arg)
 		json_object_set(o, "since", since);
 	if (c->then == THEN_KEEPS) {
 		json_object_set_new(o, "connections", json_integer(c->connections));
-		ctl_set_time_field(o, "kept_until", c->since_ms + c->keep_s * 1000ULL);
+		ctl_json_set_time_field(o, "kept_until", c->since_ms + c->keep_s * 1000ULL);
 	}
 	finish_checkpoint(c, o);
 }
@@ -70,16 +70,19 @@ void checkpoint_finish(void *arg)
 
 static void on_rolled_back(void *arg)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
 	finish_checkpoint(c, take_ptr(c->error));
 }
 
-void checkpoint_fail(struct checkpoint *c, json_t *error)
+void checkpoint_roll_back_and_fail(struct checkpoint_operation *c, json_t *error)
 {
-	static const struct step *const steps[] = {&checkpoint_release_ports, &checkpoint_thaw, NULL};
-	static const struct steps_sequence give_back = {steps, on_rolled_back, checkpoint_step_failed};
-	static const struct steps_sequence thaw = {steps + 1, on_rolled_back, checkpoint_step_failed};
+	static const struct operation_step *const steps[] = {&checkpoint_release_ports, &checkpoint_thaw,
+							     NULL};
+	static const struct operation_step_sequence give_back = {steps, on_rolled_back,
+								 checkpoint_on_step_failed};
+	static const struct operation_step_sequence thaw = {steps + 1, on_rolled_back,
+							    checkpoint_on_step_failed};
 	enum checkpoint_state next = checkpoint_state_after_failure(c->state, c->then);
 
 	if (next == CHECKPOINT_ENDED) {
@@ -87,14 +90,14 @@ void checkpoint_fail(struct checkpoint *c, json_t *error)
 		return;
 	}
 	c->error = error;
-	steps_run(&c->steps, next == CHECKPOINT_RELEASES ? &give_back : &thaw);
+	step_runner_start_sequence(&c->steps, next == CHECKPOINT_RELEASES ? &give_back : &thaw);
 }
 
-void checkpoint_step_failed(void *arg, const char *what, int status, json_t *error)
+void checkpoint_on_step_failed(void *arg, const char *what, int status, json_t *error)
 {
-	struct checkpoint *c = arg;
+	struct checkpoint_operation *c = arg;
 
-	if (c->error && member_status(c->netd->member) == MEMBER_FENCED) {
+	if (c->error && member_get_status(c->netd->member) == MEMBER_FENCED) {
 		loss_report(c->app, "it resumes when the cluster is available again",
 			    "the application stays frozen, because this node has no lease");
 		on_rolled_back(c);
@@ -102,11 +105,12 @@ void checkpoint_step_failed(void *arg, const char *what, int status, json_t *err
 	}
 	/* After a timeout, report the timeout instead of the supervisor's reply to the abort. */
 	if (*c->overdue && checkpoint_state_after_failure(c->state, c->then) != CHECKPOINT_ENDED)
-		checkpoint_fail(c, answer_error("check the disk and what CRIU is waiting for, or raise the "
-						"timeout with `netctl set "
-						"pause_ms`",
-						"%s: %s", what, c->overdue));
+		checkpoint_roll_back_and_fail(
+			c, answer_error("check the disk and what CRIU is waiting for, or raise the "
+					"timeout with `netctl set "
+					"pause_ms`",
+					"%s: %s", what, c->overdue));
 	else
-		checkpoint_fail(c, answer_error(field_string(error, "remedy"), "%s: %s", what,
-						answer_why(status, error)));
+		checkpoint_roll_back_and_fail(c, answer_error(field_string(error, "remedy"), "%s: %s", what,
+							      answer_why(status, error)));
 }

@@ -23,7 +23,7 @@
 json_t *checkpoint_program_save(const struct program_files *files, const char *images, const char *before,
 				uint64_t *bytes);
 /*
- * checkpoint_program_wanted() converts a manifest's list for move_program_locate() and returns NULL if an
+ * checkpoint_program_wanted() converts a manifest's list for move_program_locate_files_on_target() and returns NULL if an
  * older manifest has none. checkpoint_program_names() returns {name: path} for the files that have a
  * different path on this node.
  */

@@ -23,7 +23,7 @@ static void ctl_restart(void *arg, struct ctl_request *r, json_t *args)
 	bool bad = false;
 	const char *dir = ctl_arg_string(args, "dir", NULL, &bad);
 	const char *name = ctl_arg_string(args, "node", NULL, &bad);
-	uint32_t node = name ? member_find_node(n->member, name) : member_own_number(n->member);
+	uint32_t node = name ? member_find_node_by_name(n->member, name) : member_own_node_number(n->member);
 
 	if (bad || !dir || *dir != '/' || strlen(dir) >= RESTART_DIR_MAX) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl restart /DIR",
@@ -40,16 +40,16 @@ static void ctl_restart(void *arg, struct ctl_request *r, json_t *args)
 
 /* ---- request handler, on the restoring node ---- */
 
-json_t *restart_refuse(struct netd *n)
+json_t *restore_check_node_is_ready(struct netd *n)
 {
 	const char *why = datapath_last_error(n->datapath);
 
-	if (!why && member_refuses_apps(n->member, member_own_number(n->member)))
+	if (!why && member_node_refuses_apps(n->member, member_own_node_number(n->member)))
 		why = "this node is drained, or the cluster is shut down";
 	return why ? answer_error("restore the checkpoint on another node", "%s", why) : NULL;
 }
 
-static const struct step *const steps[] = {
+static const struct operation_step *const steps[] = {
 	/* restart_check.c: nothing is started yet. */
 	&restart_catch_up, /* apply what the cluster has committed so far */
 	&restart_read,	   /* validate the directory in a worker thread */
@@ -69,15 +69,16 @@ static const struct step *const steps[] = {
 	NULL,
 };
 
-static const struct steps_sequence restart_sequence = {steps, restart_finish, restart_step_failed};
+static const struct operation_step_sequence restart_sequence = {steps, restore_on_steps_completed,
+								restore_on_step_failed};
 
 static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
 	const char *dir = field_string(request, "dir");
-	struct restart *r = dir && *dir == '/' && strlen(dir) < RESTART_DIR_MAX ? calloc(1, sizeof(*r))
-										: NULL;
-	json_t *refused = restart_refuse(n);
+	struct restore_operation *r =
+		dir && *dir == '/' && strlen(dir) < RESTART_DIR_MAX ? calloc(1, sizeof(*r)) : NULL;
+	json_t *refused = restore_check_node_is_ready(n);
 
 	if (!r || refused) {
 		free(r);
@@ -89,13 +90,13 @@ static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_
 	snprintf(r->dir.path, sizeof(r->dir.path), "%s", dir);
 	for (size_t len = strlen(r->dir.path); len > 1 && r->dir.path[len - 1] == '/'; len--)
 		r->dir.path[len - 1] = '\0';
-	restart_add(r);
-	r->steps = (struct steps){.netd = n, .app = r->app, .arg = r};
-	steps_run(&r->steps, &restart_sequence);
+	restore_add_to_active_list(r);
+	r->steps = (struct step_runner){.netd = n, .app = r->app, .arg = r};
+	step_runner_start_sequence(&r->steps, &restart_sequence);
 }
 
 int restart_start(struct netd *n)
 {
 	ctl_register(n->ctl, "restart", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_restart, n);
-	return peer_register_handler(n->peers, "restart-run", peer_restart, n);
+	return peer_register_call_handler(n->peers, "restart-run", peer_restart, n);
 }

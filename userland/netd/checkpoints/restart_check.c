@@ -28,10 +28,10 @@
 /* The command that stopped the application may have run on a node that applied the change earlier. */
 static bool catch_up(void *arg)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
-	return member_status(r->netd->member) == MEMBER_LIVE &&
-	       steps_submit_batch(&r->steps, kddm_batch_new(r->netd->kddm, false), 0);
+	return member_get_status(r->netd->member) == MEMBER_LIVE &&
+	       step_runner_submit_table_batch(&r->steps, kddm_batch_new(r->netd->kddm, false), 0);
 }
 
 static enum step_failure on_catch_up_failed(void *arg, int status, json_t *error)
@@ -39,7 +39,7 @@ static enum step_failure on_catch_up_failed(void *arg, int status, json_t *error
 	return STEP_CONTINUES; /* restart_claim reports the missing quorum */
 }
 
-const struct step restart_catch_up = {.begin = catch_up, .failed = on_catch_up_failed};
+const struct operation_step restart_catch_up = {.begin = catch_up, .failed = on_catch_up_failed};
 
 /* ---- checkpoint directory ---- */
 
@@ -51,30 +51,31 @@ static int read_dir(void *dir)
 
 static bool examine(void *arg)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
-	return steps_run_in_thread(&r->steps, read_dir, &r->dir);
+	return step_runner_run_in_thread(&r->steps, read_dir, &r->dir);
 }
 
-/* Returns an error if the checkpoint's rules exclude this node. `entry` is as for constraints_check(). */
-static json_t *refuse_rules(struct restart *r, const char *app, uint64_t entry)
+/* Returns an error if the checkpoint's rules exclude this node. `entry` is as for placement_rules_check_node(). */
+static json_t *refuse_rules(struct restore_operation *r, const char *app, uint64_t entry)
 {
 	struct app_rules rules;
 
-	constraints_read(json_object_get(r->dir.manifest, "desc"), &rules);
-	return constraints_format_error(NULL, constraints_check(r->netd, app, &rules, RULES_START,
-								member_own_number(r->netd->member), entry));
+	placement_rules_from_json(json_object_get(r->dir.manifest, "desc"), &rules);
+	return placement_verdict_to_error_reply(
+		NULL, placement_rules_check_node(r->netd, app, &rules, RULES_START,
+						 member_own_node_number(r->netd->member), entry));
 }
 
 /* Returns an error if the name is in use or the rules exclude this node, otherwise NULL. */
-static json_t *refuse_name(struct restart *r, const char *app)
+static json_t *refuse_name(struct restore_operation *r, const char *app)
 {
 	struct netd *n = r->netd;
-	struct app_value v;
+	struct app_record v;
 
-	if (restart_find(app))
+	if (restore_find_by_app_name(app))
 		return answer_error("wait for that restore to finish", "%s is already being restored", app);
-	if (objects_read_app(&n->sets, app, &v, NULL))
+	if (tables_read_app_record(&n->sets, app, &v, NULL))
 		return answer_error("stop the running instance first", "%s is already running on %s", app,
 				    member_node_name(n->member, v.node));
 	return refuse_rules(r, app, 0);
@@ -82,50 +83,50 @@ static json_t *refuse_name(struct restart *r, const char *app)
 
 static bool examined(void *arg, json_t *answer)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 	const char *app = field_string(r->dir.manifest, "app");
 	json_t *refused = *r->dir.error ? answer_error(r->dir.remedy, "%s", r->dir.error)
 					: refuse_name(r, app);
 
 	if (refused) {
-		restart_fail(r, refused);
+		restore_roll_back_and_fail(r, refused);
 		return false;
 	}
 	snprintf(r->app, sizeof(r->app), "%s", app);
-	restart_set_state(r, RESTART_CHECKS);
+	restore_set_state(r, RESTART_CHECKS);
 	underway_begin(&r->underway, UNDERWAY_RESTART, r->app);
-	move_locks_ended(json_object_get(r->dir.manifest, "files"));
+	move_locks_mark_holder_exited(json_object_get(r->dir.manifest, "files"));
 	return true;
 }
 
-const struct step restart_read = {.begin = examine, .done = examined};
+const struct operation_step restart_read = {.begin = examine, .done = examined};
 
 /* ---- requirements of the processes ---- */
 
 static void on_check_done(void *arg, json_t *refusals, json_t *notes, json_t *program)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
 	r->program = json_incref(program);
 	r->notes = json_incref(notes);
-	steps_resume_with_answer(&r->steps, 0, refusals, NULL);
+	step_runner_deliver_reply(&r->steps, 0, refusals, NULL);
 }
 
 static bool check(void *arg)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 	json_t *m = r->dir.manifest;
 	json_t *program = checkpoint_program_wanted(json_object_get(m, "program"));
 
-	if (supervisors_find(apps_supervisors(r->netd->apps), r->app))
-		restart_fail(r, answer_error("try again in a moment",
-					     "a supervisor with this name is still running"));
+	if (supervisors_find_by_app_name(apps_get_supervisor_connections(r->netd->apps), r->app))
+		restore_roll_back_and_fail(r, answer_error("try again in a moment",
+							   "a supervisor with this name is still running"));
 	else
 		move_check_on_target(r->netd,
-				     &(struct move_needs){.cpu = json_object_get(m, "cpu"),
-							  .files = json_object_get(m, "files"),
-							  .desc = json_object_get(m, "desc"),
-							  .program = program},
+				     &(struct move_requirements){.cpu = json_object_get(m, "cpu"),
+								 .files = json_object_get(m, "files"),
+								 .desc = json_object_get(m, "desc"),
+								 .program = program},
 				     on_check_done, r);
 	json_decref(program);
 	return true;
@@ -133,23 +134,23 @@ static bool check(void *arg)
 
 static bool checked(void *arg, json_t *refusals)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
-	data_check_target(r->netd, r->app, json_object_get(r->dir.manifest, "desc"),
-			  member_own_name(r->netd->member), refusals);
+	data_dirs_check_migration_target(r->netd, r->app, json_object_get(r->dir.manifest, "desc"),
+					 member_own_node_name(r->netd->member), refusals);
 	if (!json_array_size(refusals))
 		return true;
-	restart_fail(r, move_check_error(refusals, FOR_RESTORE));
+	restore_roll_back_and_fail(r, move_check_refusals_to_error(refusals, FOR_RESTORE));
 	return false;
 }
 
-const struct step restart_check = {.begin = check, .done = checked};
+const struct operation_step restart_check = {.begin = check, .done = checked};
 
 /* ---- executables and libraries ---- */
 
 static int load_program_files(void *arg)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 	const char *file = "";
 	int err = checkpoint_program_load(r->dir.from, json_object_get(r->dir.manifest, "program"),
 					  json_object_get(r->program, "send"), &file);
@@ -163,24 +164,24 @@ static int load_program_files(void *arg)
 
 static bool program(void *arg)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
 	if (!json_array_size(json_object_get(r->program, "send")))
 		return false;
-	return steps_run_in_thread(&r->steps, load_program_files, r);
+	return step_runner_run_in_thread(&r->steps, load_program_files, r);
 }
 
 static bool on_program_loaded(void *arg, json_t *answer)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
 	if (!*r->dir.error)
 		return true;
-	restart_fail(r, answer_error("restore another version", "%s", r->dir.error));
+	restore_roll_back_and_fail(r, answer_error("restore another version", "%s", r->dir.error));
 	return false;
 }
 
-const struct step restart_program = {.begin = program, .done = on_program_loaded};
+const struct operation_step restart_program = {.begin = program, .done = on_program_loaded};
 
 /* ---- VIP ---- */
 
@@ -190,16 +191,16 @@ const struct step restart_program = {.begin = program, .done = on_program_loaded
  */
 static bool await_address(void *arg)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 	struct datapath *dp = r->netd->datapath;
 
 	if (datapath_load_is_pending(dp) && r->load_polls < DATAPATH_LOAD_MS / ADDRESS_POLL_MS)
 		r->load_polls++;
-	return (datapath_is_exposing(dp) || ephemeral_ports_are_pending(dp)) &&
-	       r->steps.tries < r->load_polls + ADDRESS_POLLS && steps_resume_later(&r->steps);
+	return (datapath_is_bringing_up_vips(dp) || ephemeral_ports_is_lease_pending(dp)) &&
+	       r->steps.tries < r->load_polls + ADDRESS_POLLS && step_runner_retry_step_later(&r->steps);
 }
 
-const struct step restart_address = {
+const struct operation_step restart_address = {
 	.begin = await_address,
 	.what = "cannot wait for the VIP to be configured",
 	.again_ms = ADDRESS_POLL_MS,
@@ -213,7 +214,7 @@ const struct step restart_address = {
  */
 static bool renew(void *arg)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 	struct netd *n = r->netd;
 	json_t *kept = json_object_get(r->dir.manifest, "kept");
 	struct kddm_batch *b = kept ? kddm_batch_new(n->kddm, true) : NULL;
@@ -224,35 +225,35 @@ static bool renew(void *arg)
 	r->connections = (int)field_int(kept, "connections");
 	r->kept_since_ms = (uint64_t)field_int(kept, "since_ms");
 	r->kept_until_ms = r->kept_since_ms + (uint64_t)field_int(kept, "seconds") * 1000;
-	there = datapath_kept_connections_renew(n->datapath, b, r->app, r->kept_since_ms,
-						datapath_unix_ms() + RENEW_MS);
+	there = datapath_checkpoint_conns_renew(n->datapath, b, r->app, r->kept_since_ms,
+						datapath_unix_time_ms() + RENEW_MS);
 	if (there > 0 && there == r->connections &&
-	    datapath_kept_ports(n->datapath, b, r->app, r->kept_since_ms) == 0) {
+	    datapath_checkpoint_ports_claim(n->datapath, b, r->app, r->kept_since_ms) == 0) {
 		r->renewed = there;
-		datapath_hold_defer(n->datapath, r->app); /* until the application runs */
-		return steps_submit_batch(&r->steps, b, 0);
+		datapath_hold_defer_release(n->datapath, r->app); /* until the application runs */
+		return step_runner_submit_table_batch(&r->steps, b, 0);
 	}
 	kddm_batch_free(b);
 	if (r->steps.tries)
-		datapath_hold_release(n->datapath, r->app);
+		datapath_hold_release_packets(n->datapath, r->app);
 	return false;
 }
 
 /* The previous node releases the ports shortly after the application terminates, so retry for a while. */
 static enum step_failure on_renew_failed(void *arg, int status, json_t *error)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
 	r->renewed = 0;
 	if (r->steps.tries < RENEWALS_MAX)
 		return STEP_AGAIN;
 	loss_report(r->app, "its clients must connect again",
 		    "the connections in the checkpoint were not restored, because their ports are in use");
-	datapath_hold_release(r->netd->datapath, r->app);
+	datapath_hold_release_packets(r->netd->datapath, r->app);
 	return STEP_CONTINUES;
 }
 
-const struct step restart_renew = {
+const struct operation_step restart_renew = {
 	.begin = renew,
 	.failed = on_renew_failed,
 	.what = "cannot take over the kept connections",
@@ -262,41 +263,41 @@ const struct step restart_renew = {
 /* CRIU can restore a connection only on a port that this node already owns. */
 static bool wait_for_ports(void *arg)
 {
-	struct restart *r = arg;
-	uint32_t self = member_own_number(r->netd->member);
+	struct restore_operation *r = arg;
+	uint32_t self = member_own_node_number(r->netd->member);
 
-	return r->renewed && steps_await_applied(&r->steps, &self, 1, MOVE_APPLIED_MS);
+	return r->renewed && step_runner_await_batch_applied(&r->steps, &self, 1, MOVE_APPLIED_MS);
 }
 
 static enum step_failure on_ports_wait_failed(void *arg, int status, json_t *error)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
 	r->error = answer_error("try again", "cannot take over the kept connections: %s",
 				answer_why(status, error));
 	return STEP_FAILS;
 }
 
-const struct step restart_own = {.begin = wait_for_ports, .failed = on_ports_wait_failed};
+const struct operation_step restart_own = {.begin = wait_for_ports, .failed = on_ports_wait_failed};
 
 /* ---- application name ---- */
 
-static void describe(struct restart *r, struct app_value *v)
+static void describe(struct restore_operation *r, struct app_record *v)
 {
 	json_t *desc = json_object_get(r->dir.manifest, "desc"), *word;
-	uint16_t self = (uint16_t)member_own_number(r->netd->member);
+	uint16_t self = (uint16_t)member_own_node_number(r->netd->member);
 	struct timespec ts;
 	size_t i, len = 0;
 
 	clock_gettime(CLOCK_REALTIME, &ts);
-	*v = (struct app_value){.node = self,
-				.origin = self,
-				.state = APP_STARTING,
-				.flags = APP_DETACHED,
-				.modes = app_localhost_modes_from_hello(desc),
-				.uid = (uint32_t)field_int(desc, "uid"),
-				.since_ms = (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000};
-	constraints_read(desc, &v->rules);
+	*v = (struct app_record){.node = self,
+				 .origin = self,
+				 .state = APP_STARTING,
+				 .flags = APP_DETACHED,
+				 .modes = app_localhost_modes_from_hello(desc),
+				 .uid = (uint32_t)field_int(desc, "uid"),
+				 .since_ms = (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000};
+	placement_rules_from_json(desc, &v->rules);
 	snprintf(v->home, sizeof(v->home), "%s", field_text(desc, "home"));
 	json_array_foreach(json_object_get(desc, "cmd"), i, word)
 	{
@@ -311,39 +312,41 @@ static void describe(struct restart *r, struct app_value *v)
  */
 static bool claim(void *arg)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 	struct netd *n = r->netd;
-	json_t *refused = restart_refuse(n);
+	json_t *refused = restore_check_node_is_ready(n);
 	struct kddm_batch *b;
-	struct app_value v;
+	struct app_record v;
 	int err;
 
 	if (refused) {
-		restart_fail(r, refused);
+		restore_roll_back_and_fail(r, refused);
 		return true;
 	}
 	describe(r, &v);
 	b = kddm_batch_new(n->kddm, true);
-	err = kddm_grab_object(b, n->sets.apps, r->app, strlen(r->app), &v, sizeof(v), KDDM_ABSENT, v.node)
-		      ?: data_expect_restore(b, n, r->app, json_object_get(r->dir.manifest, "desc"));
+	err = kddm_put_and_take_ownership(b, n->sets.apps, r->app, strlen(r->app), &v, sizeof(v), KDDM_ABSENT,
+					  v.node)
+		      ?: data_dirs_announce_restore_copy(b, n, r->app,
+							 json_object_get(r->dir.manifest, "desc"));
 	r->data_busy = err == -EAGAIN;
-	return steps_submit_batch(&r->steps, b, err);
+	return step_runner_submit_table_batch(&r->steps, b, err);
 }
 
 static bool claimed(void *arg, json_t *answer)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 	json_t *refused = refuse_rules(r, r->app, r->steps.entry);
 
-	restart_set_state(r, RESTART_STARTS);
+	restore_set_state(r, RESTART_STARTS);
 	if (refused)
-		restart_fail(r, refused);
+		restore_roll_back_and_fail(r, refused);
 	return !refused;
 }
 
 static enum step_failure on_claim_failed(void *arg, int status, json_t *error)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
 	if ((r->data_busy || status == -ESTALE) && r->steps.tries < DATA_TRIES)
 		return STEP_AGAIN;
@@ -355,5 +358,5 @@ static enum step_failure on_claim_failed(void *arg, int status, json_t *error)
 	return STEP_FAILS;
 }
 
-const struct step restart_claim = {
+const struct operation_step restart_claim = {
 	.begin = claim, .done = claimed, .failed = on_claim_failed, .again_ms = DATA_AGAIN_MS};

@@ -15,16 +15,16 @@
 #include "userland/netd/apps/underway.h"
 #include "userland/netd/moves/move.h"
 
-struct restart {
-	struct steps steps;
-	struct restart *next;
+struct restore_operation {
+	struct step_runner steps;
+	struct restore_operation *next;
 	struct underway underway; /* registered once the name is known */
 	struct netd *netd;
 	unsigned int load_polls; /* waits for the VIP while the data path was loading */
 	struct peer_call *call;
 	struct restart_dir dir;
 	/*
-	 * local paths of the executables and libraries (move_program_locate()); NULL if the manifest lists
+	 * local paths of the executables and libraries (move_program_locate_files_on_target()); NULL if the manifest lists
 	 * none
 	 */
 	json_t *notes; /* differences on this node that do not block the restore */
@@ -42,25 +42,25 @@ struct restart {
 };
 
 /* restart_check.c */
-extern const struct step restart_catch_up, restart_read, restart_check, restart_program, restart_address,
-	restart_renew, restart_own, restart_claim;
+extern const struct operation_step restart_catch_up, restart_read, restart_check, restart_program,
+	restart_address, restart_renew, restart_own, restart_claim;
 /* restart_run.c */
-extern const struct step restart_supervisor, restart_load, restart_restore, restart_data, restart_resume,
-	restart_release;
+extern const struct operation_step restart_supervisor, restart_load, restart_restore, restart_data,
+	restart_resume, restart_release;
 
 /* restart.c: returns an error if this node cannot restore an application now, otherwise NULL. */
-json_t *restart_refuse(struct netd *n);
+json_t *restore_check_node_is_ready(struct netd *n);
 
 /* restart_outcome.c */
 
-void restart_add(struct restart *r);
+void restore_add_to_active_list(struct restore_operation *r);
 /* Find a restore by application name. A restore has a name only after it has read its manifest. */
-struct restart *restart_find(const char *app);
-void restart_set_state(struct restart *r, enum restart_state state);
+struct restore_operation *restore_find_by_app_name(const char *app);
+void restore_set_state(struct restore_operation *r, enum restart_state state);
 /* Roll back the restore completely and report `error` (stolen). */
-void restart_fail(struct restart *r, json_t *error);
-/* The `fail` and `end` callbacks of struct steps_sequence. */
-void restart_step_failed(void *arg, const char *what, int status, json_t *error);
-void restart_finish(void *arg);
+void restore_roll_back_and_fail(struct restore_operation *r, json_t *error);
+/* The `fail` and `end` callbacks of struct operation_step_sequence. */
+void restore_on_step_failed(void *arg, const char *what, int status, json_t *error);
+void restore_on_steps_completed(void *arg);
 
 #endif

@@ -17,41 +17,41 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 
-static struct restart *restarts;
+static struct restore_operation *restarts;
 
-struct restart *restart_find(const char *app)
+struct restore_operation *restore_find_by_app_name(const char *app)
 {
-	struct restart *r = restarts;
+	struct restore_operation *r = restarts;
 
 	while (r && strcmp(r->app, app))
 		r = r->next;
 	return r;
 }
 
-void restart_add(struct restart *r)
+void restore_add_to_active_list(struct restore_operation *r)
 {
 	r->next = restarts;
 	restarts = r;
 }
 
-void restart_set_state(struct restart *r, enum restart_state state)
+void restore_set_state(struct restore_operation *r, enum restart_state state)
 {
-	assert(restart_transition_is_valid(r->state, state));
+	assert(restore_transition_is_valid(r->state, state));
 	r->state = state;
 }
 
-static void finish_restore(struct restart *r, json_t *answer)
+static void finish_restore(struct restore_operation *r, json_t *answer)
 {
-	struct restart **p = &restarts;
+	struct restore_operation **p = &restarts;
 
-	restart_set_state(r, RESTART_ENDED);
+	restore_set_state(r, RESTART_ENDED);
 	while (*p != r)
 		p = &(*p)->next;
 	*p = r->next;
 	underway_end(&r->underway);
-	freeze_watch_end(&r->pause);
-	claims_recheck_app(r->netd->claims, r->app);
-	peer_call_answer(r->call, r->underway.app ? packet_losses_end(r->app, answer) : answer);
+	pause_watchdog_stop(&r->pause);
+	claims_schedule_app_port_recheck(r->netd->claims, r->app);
+	peer_call_answer(r->call, r->underway.app ? state_losses_finish_into_reply(r->app, answer) : answer);
 	json_decref(r->dir.manifest);
 	json_decref(r->notes);
 	json_decref(r->program);
@@ -60,17 +60,17 @@ static void finish_restore(struct restart *r, json_t *answer)
 
 /* ---- success ---- */
 
-void restart_finish(void *arg)
+void restore_on_steps_completed(void *arg)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 	json_t *answer = json_pack("{s:s s:s s:s s:i s:i s:I}", "app", r->app, "node",
-				   member_own_name(r->netd->member), "dir", r->dir.path, "version",
+				   member_own_node_name(r->netd->member), "dir", r->dir.path, "version",
 				   (int)r->dir.version, "pid", (int)r->pid, "bytes", r->dir.bytes);
 
 	json_object_set_new(answer, "notes", json_incref(r->notes) ?: json_array());
 	if (r->connections)
 		json_object_set_new(answer, "connections", json_integer(r->renewed));
-	datapath_hold_release(r->netd->datapath, r->app);
+	datapath_hold_release_packets(r->netd->datapath, r->app);
 	finish_restore(r, answer);
 }
 
@@ -80,62 +80,64 @@ void restart_finish(void *arg)
  * Reset the kept connections to their original expiry time, so that another attempt can use the remaining
  * time.
  */
-static void return_kept_connections(struct restart *r)
+static void return_kept_connections(struct restore_operation *r)
 {
 	struct netd *n = r->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, false);
 
-	if (b && datapath_kept_connections_renew(n->datapath, b, r->app, r->kept_since_ms, r->kept_until_ms) +
-				 datapath_kept_ports_release(n->datapath, b, r->app) >
+	if (b && datapath_checkpoint_conns_renew(n->datapath, b, r->app, r->kept_since_ms, r->kept_until_ms) +
+				 datapath_checkpoint_ports_release(n->datapath, b, r->app) >
 			 0)
-		kddm_submit(b, NULL, NULL);
+		kddm_batch_submit(b, NULL, NULL);
 	else if (b)
 		kddm_batch_free(b);
-	datapath_hold_release(n->datapath, r->app);
+	datapath_hold_release_packets(n->datapath, r->app);
 }
 
-static void release_name(struct restart *r)
+static void release_name(struct restore_operation *r)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(r->netd->apps), r->app);
+	struct supervisor *k =
+		supervisors_find_by_app_name(apps_get_supervisor_connections(r->netd->apps), r->app);
 
 	if (k)
-		supervisor_call(k, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS,
-				supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS,
+					supervisor_ignore_reply, NULL);
 	apps_release_name(r->netd, r->app);
 }
 
-void restart_fail(struct restart *r, json_t *error)
+void restore_roll_back_and_fail(struct restore_operation *r, json_t *error)
 {
 	if (r->renewed)
 		return_kept_connections(r);
-	if (restart_has_name(r->state))
+	if (restore_state_owns_app_name(r->state))
 		release_name(r);
 	if (r->state != RESTART_READS)
-		datapath_hold_release(r->netd->datapath, r->app);
+		datapath_hold_release_packets(r->netd->datapath, r->app);
 	finish_restore(r, error);
 }
 
-void restart_step_failed(void *arg, const char *what, int status, json_t *error)
+void restore_on_step_failed(void *arg, const char *what, int status, json_t *error)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 	const char *remedy = field_string(error, "remedy");
 
 	if (r->error)
-		restart_fail(r, take_ptr(r->error));
+		restore_roll_back_and_fail(r, take_ptr(r->error));
 	else if (what == restart_resume.what &&
 		 data_dirs_are_local(r->netd, r->app, json_object_get(r->dir.manifest, "desc")))
-		restart_fail(r,
-			     answer_error("the checkpoint's data is now the current copy, and `netctl data` "
-					  "lists the copies that it has replaced",
-					  "%s: %s", what,
-					  *r->overdue ? r->overdue : answer_why(status, error)));
+		restore_roll_back_and_fail(
+			r,
+			answer_error("the checkpoint's data is now the current copy, and `netctl data` "
+				     "lists the copies that it has replaced",
+				     "%s: %s", what, *r->overdue ? r->overdue : answer_why(status, error)));
 	else if (*r->overdue)
-		restart_fail(r, answer_error("check the disk and what CRIU is waiting for, or raise the "
-					     "timeout with `netctl set "
-					     "pause_ms`",
-					     "%s: %s", what, r->overdue));
+		restore_roll_back_and_fail(
+			r, answer_error("check the disk and what CRIU is waiting for, or raise the "
+					"timeout with `netctl set "
+					"pause_ms`",
+					"%s: %s", what, r->overdue));
 	else
-		restart_fail(r, answer_error(remedy && *remedy ? remedy
-							       : "see `journalctl -u netd` on that node",
-					     "%s: %s", what, answer_why(status, error)));
+		restore_roll_back_and_fail(
+			r, answer_error(remedy && *remedy ? remedy : "see `journalctl -u netd` on that node",
+					"%s: %s", what, answer_why(status, error)));
 }

@@ -24,40 +24,40 @@
 
 static bool spawn_supervisor(void *arg)
 {
-	struct restart *r = arg;
-	int err =
-		supervisors_spawn(apps_supervisors(r->netd->apps), json_object_get(r->dir.manifest, "desc"));
+	struct restore_operation *r = arg;
+	int err = supervisors_spawn_for_restore(apps_get_supervisor_connections(r->netd->apps),
+						json_object_get(r->dir.manifest, "desc"));
 
 	if (err == 0)
-		return steps_await(&r->steps, HELLO_MS);
-	restart_fail(r, answer_error(NULL, "cannot start a supervisor: %s", strerror(-err)));
+		return step_runner_await_external_reply(&r->steps, HELLO_MS);
+	restore_roll_back_and_fail(r, answer_error(NULL, "cannot start a supervisor: %s", strerror(-err)));
 	return true;
 }
 
 bool restart_hello(struct netd *n, struct supervisor *k)
 {
-	struct restart *r = restart_find(supervisor_name(k));
+	struct restore_operation *r = restore_find_by_app_name(supervisor_get_app_name(k));
 
-	if (r && r->state == RESTART_STARTS && supervisor_state(k) == SUPERVISOR_WAITING)
-		steps_resume_with_answer(&r->steps, 0, NULL, NULL);
+	if (r && r->state == RESTART_STARTS && supervisor_get_state(k) == SUPERVISOR_WAITING)
+		step_runner_deliver_reply(&r->steps, 0, NULL, NULL);
 	return r != NULL;
 }
 
 static bool on_supervisor_hello(void *arg, json_t *answer)
 {
-	restart_set_state(arg, RESTART_LOADS);
+	restore_set_state(arg, RESTART_LOADS);
 	return true;
 }
 
 static enum step_failure on_hello_timeout(void *arg, int status, json_t *error)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
 	r->error = answer_error("see `journalctl -u netd` on that node", "cannot start a supervisor");
 	return STEP_FAILS;
 }
 
-const struct step restart_supervisor = {
+const struct operation_step restart_supervisor = {
 	.begin = spawn_supervisor, .done = on_supervisor_hello, .failed = on_hello_timeout};
 
 /* ---- load the images ---- */
@@ -66,115 +66,121 @@ const struct step restart_supervisor = {
 static void on_discard_reply(void *arg, int status, json_t *ok, json_t *error)
 {
 	_free_ char *app = arg;
-	struct restart *r = app ? restart_find(app) : NULL;
-	struct supervisor *k = r && r->netd->apps ? supervisors_find(apps_supervisors(r->netd->apps), app)
-						  : NULL;
+	struct restore_operation *r = app ? restore_find_by_app_name(app) : NULL;
+	struct supervisor *k =
+		r && r->netd->apps
+			? supervisors_find_by_app_name(apps_get_supervisor_connections(r->netd->apps), app)
+			: NULL;
 
 	if (status != -ETIMEDOUT || !k)
 		return;
 	app_cgroup_kill(app);
-	supervisor_signal(k, SIGKILL);
+	supervisor_send_signal(k, SIGKILL);
 }
 
 /* Timeout handler. Asks the supervisor to discard the application, which makes the pending request fail. */
 static void on_pause_timeout(void *arg, const char *why)
 {
-	struct restart *r = arg;
-	struct supervisor *k = supervisors_find(apps_supervisors(r->netd->apps), r->app);
+	struct restore_operation *r = arg;
+	struct supervisor *k =
+		supervisors_find_by_app_name(apps_get_supervisor_connections(r->netd->apps), r->app);
 
 	snprintf(r->overdue, sizeof(r->overdue), "%s", why);
 	if (k)
-		supervisor_call(k, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS, on_discard_reply,
-				strdup(r->app));
+		supervisor_send_request(k, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS,
+					on_discard_reply, strdup(r->app));
 }
 
 /* The pause timeout applies from this step on. */
 static bool load(void *arg)
 {
-	struct restart *r = arg;
-	json_t *request = move_image_request("load", r->app);
+	struct restore_operation *r = arg;
+	json_t *request = move_build_image_dir_request("load", r->app);
 
-	r->pause = freeze_watch_begin(r->netd, r->app, FREEZE_FOR_RESTART, field_string(request, "dir"),
-				      on_pause_timeout, r);
-	freeze_watch_until(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR, "%s has been read",
-			   r->dir.from);
+	r->pause = pause_watchdog_start(r->netd, r->app, FREEZE_FOR_RESTART, field_string(request, "dir"),
+					on_pause_timeout, r);
+	pause_watchdog_set_wait_condition(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
+					  "%s has been read", r->dir.from);
 	json_object_set_new(request, "from", json_string(r->dir.from));
 	json_object_set_new(request, "program",
 			    checkpoint_program_names(json_object_get(r->dir.manifest, "program"),
 						     json_object_get(r->program, "there")));
-	return steps_call_supervisor(&r->steps, request, MOVE_ROUND_MS);
+	return step_runner_call_supervisor(&r->steps, request, MOVE_ROUND_MS);
 }
 
 static bool loaded(void *arg, json_t *answer)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
 	r->dir.bytes = field_int(answer, "bytes");
 	return true;
 }
 
-const struct step restart_load = {
+const struct operation_step restart_load = {
 	.begin = load, .done = loaded, .what = "cannot load the checkpoint, nothing was started"};
 
 /* ---- restore the processes ---- */
 
 static bool restore(void *arg)
 {
-	struct restart *r = arg;
-	json_t *request = move_image_request("restore", r->app);
+	struct restore_operation *r = arg;
+	json_t *request = move_build_image_dir_request("restore", r->app);
 
 	json_object_set_new(request, "connect", json_boolean(r->renewed));
-	json_object_set_new(request, "data_recorded", json_boolean(data_is_expected(r->netd, r->app)));
+	json_object_set_new(request, "data_recorded",
+			    json_boolean(data_dirs_have_incoming_copy(r->netd, r->app)));
 	json_object_set_new(request, "criu", json_string(r->netd->conf.criu));
-	freeze_watch_until(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
-			   "CRIU has restored the application");
-	return steps_call_supervisor(&r->steps, request, MOVE_ROUND_MS);
+	pause_watchdog_set_wait_condition(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
+					  "CRIU has restored the application");
+	return step_runner_call_supervisor(&r->steps, request, MOVE_ROUND_MS);
 }
 
-const struct step restart_restore = {.begin = restore, .what = "cannot restore the application"};
+const struct operation_step restart_restore = {.begin = restore, .what = "cannot restore the application"};
 
 static void on_data_arrived(void *arg, int status)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
-	steps_resume_with_answer(&r->steps, status, NULL, NULL);
+	step_runner_deliver_reply(&r->steps, status, NULL, NULL);
 }
 
 static bool switch_data(void *arg)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
-	data_record_arrival(r->netd, r->app, true, on_data_arrived, r);
+	data_dirs_commit_switchover(r->netd, r->app, true, on_data_arrived, r);
 	return true;
 }
 
-const struct step restart_data = {.begin = switch_data, .what = "cannot record the data directories"};
+const struct operation_step restart_data = {.begin = switch_data,
+					    .what = "cannot record the data directories"};
 
 static bool resume(void *arg)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
 	/*
 	 * Always reinject unread datagrams. Skip connections that were not kept: their peers were told when
 	 * they expired.
 	 */
 	move_images_reinject_queues(r->netd->datapath, r->app, NULL, r->renewed ? 0 : QUEUED_DATAGRAM);
-	freeze_watch_until(r->pause, 0, "the application is running");
-	return steps_call_supervisor(
-		&r->steps, json_pack("{ss ss}", "op", "resume", "node", member_own_name(r->netd->member)),
-		MOVE_BULK_MS);
+	pause_watchdog_set_wait_condition(r->pause, 0, "the application is running");
+	return step_runner_call_supervisor(&r->steps,
+					   json_pack("{ss ss}", "op", "resume", "node",
+						     member_own_node_name(r->netd->member)),
+					   MOVE_BULK_MS);
 }
 
 static bool resumed(void *arg, json_t *answer)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
 	r->pid = (uint32_t)field_int(answer, "pid");
 	apps_mark_running(r->netd, r->app, r->pid);
 	return true;
 }
 
-const struct step restart_resume = {
+const struct operation_step restart_resume = {
 	.begin = resume,
 	.done = resumed,
 	.what = "the application was restored but could not be resumed",
@@ -183,38 +189,38 @@ const struct step restart_resume = {
 /* ---- release the kept connections ---- */
 
 /* It is not an error if another application has claimed one of the ports in the meantime. */
-static void released(void *arg, const struct kddm_result *result)
+static void released(void *arg, const struct kddm_batch_result *result)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
-	steps_resume_with_answer(&r->steps, result->status, NULL, NULL);
+	step_runner_deliver_reply(&r->steps, result->status, NULL, NULL);
 }
 
 /* In one log entry, steer the application's ports and kept connections to this node. */
 static bool release(void *arg)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 	struct netd *n = r->netd;
 	struct kddm_batch *b;
 
 	if (!r->renewed)
 		return false;
 	b = kddm_batch_new(n->kddm, false);
-	if (b && move_ports_transfer(b, n, r->app, member_own_number(n->member)) == 0 &&
-	    datapath_kept_connections_remove(n->datapath, b, r->app, r->kept_since_ms) >= 0) {
-		kddm_submit(b, released, r);
+	if (b && move_batch_transfer_ports(b, n, r->app, member_own_node_number(n->member)) == 0 &&
+	    datapath_checkpoint_conns_remove(n->datapath, b, r->app, r->kept_since_ms) >= 0) {
+		kddm_batch_submit(b, released, r);
 		return true;
 	}
-	return steps_submit_batch(&r->steps, b, -ENOMEM);
+	return step_runner_submit_table_batch(&r->steps, b, -ENOMEM);
 }
 
 static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 {
-	struct restart *r = arg;
+	struct restore_operation *r = arg;
 
 	loss_report(r->app, "they resume when the cluster is available again",
 		    "the restored connections are still on hold: %s", answer_why(status, error));
 	return STEP_CONTINUES;
 }
 
-const struct step restart_release = {.begin = release, .failed = on_release_failed};
+const struct operation_step restart_release = {.begin = release, .failed = on_release_failed};

@@ -30,14 +30,15 @@
 #define HANDOVER_MS	 10000 /* after this time, a migrated application is presumed to have closed the port */
 #define BATCH_MAX	 1024 /* maximum claims per log entry */
 
-static uint32_t self_of(const struct claims *c)
+static uint32_t self_of(const struct port_claims_subsystem *c)
 {
-	return datapath_own_node(c->netd->datapath);
+	return datapath_own_node_number(c->netd->datapath);
 }
 
 /* ---- dirty keys ---- */
 /* Returns false if the key is already in the list or cannot be added. */
-static bool add_key(struct claims *c, struct claims_dirty *d, const struct port_key *k)
+static bool add_key(struct port_claims_subsystem *c, struct claims_port_key_list *d,
+		    const struct port_claim_key *k)
 {
 	for (size_t i = 0; i < d->n; i++)
 		if (!memcmp(&d->key[i], k, sizeof(*k)))
@@ -57,7 +58,7 @@ static bool add_key(struct claims *c, struct claims_dirty *d, const struct port_
 	return true;
 }
 
-static void mark(struct claims *c, const struct port_key *k)
+static void mark(struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
 	if (add_key(c, &c->dirty, k))
 		claims_schedule_update(c, 0);
@@ -68,7 +69,7 @@ static void mark(struct claims *c, const struct port_key *k)
  * need the claim. No event reports their end, so poll with increasing intervals. The first interval is
  * short because an exiting process closes its sockets in quick succession.
  */
-static void schedule_recheck(struct claims *c, const struct port_key *k)
+static void schedule_recheck(struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
 	uint64_t now = uv_now(c->netd->loop), wait = now - c->ended_at;
 
@@ -78,7 +79,7 @@ static void schedule_recheck(struct claims *c, const struct port_key *k)
 	add_key(c, &c->left, k);
 }
 
-static void mark_rechecks(struct claims *c)
+static void mark_rechecks(struct port_claims_subsystem *c)
 {
 	if (uv_now(c->netd->loop) < c->left_at)
 		return;
@@ -87,22 +88,23 @@ static void mark_rechecks(struct claims *c)
 	c->left.n = 0;
 }
 
-bool claims_socket_covers_port(const struct claims *c, const struct claims_sock *s, const struct port_key *k)
+bool claims_socket_covers_port(const struct port_claims_subsystem *c, const struct claims_listening_socket *s,
+			       const struct port_claim_key *k)
 {
 	const struct vip *v = vips_find_by_index(c->netd->datapath, k->vip);
 	struct ipaddr addr;
 
 	/* Each backend of a load-balanced port has its own claim. */
-	if (k->vip != PORT_VIP_LOCAL && k->node != claims_group_find_member(c, s->app))
+	if (k->vip != PORT_VIP_LOCAL && k->node != claims_lb_get_app_backend_id(c, s->app))
 		return false;
 	if (v)
 		addr = vip_ip_address(v);
 	return claims_rule_socket_covers_port(s, k, v ? &addr : NULL, self_of(c));
 }
 
-void claims_on_socket_changed(struct claims *c, const struct claims_sock *s)
+void claims_on_socket_changed(struct port_claims_subsystem *c, const struct claims_listening_socket *s)
 {
-	struct port_key k = {.proto = s->proto, .port = s->port};
+	struct port_claim_key k = {.proto = s->proto, .port = s->port};
 
 	if (s->loopback) {
 		k.vip = PORT_VIP_LOCAL;
@@ -110,16 +112,16 @@ void claims_on_socket_changed(struct claims *c, const struct claims_sock *s)
 		mark(c, &k);
 		return;
 	}
-	k.node = claims_group_find_member(c, s->app);
+	k.node = claims_lb_get_app_backend_id(c, s->app);
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++)
 		if (claims_socket_covers_port(c, s, &k))
 			mark(c, &k);
 }
 
-static void mark_all(struct claims *c)
+static void mark_all(struct port_claims_subsystem *c)
 {
 	const struct kddm_object *obj;
-	struct claims_sock *s;
+	struct claims_listening_socket *s;
 	int i;
 
 	claims_for_each(c, i, s) claims_on_socket_changed(c, s);
@@ -132,9 +134,10 @@ static void mark_all(struct claims *c)
 
 /* ---- evaluating one key ---- */
 /* Returns a socket that matches the key, preferably one of process `pid`. */
-static struct claims_sock *sock_for(struct claims *c, const struct port_key *k, uint32_t pid)
+static struct claims_listening_socket *sock_for(struct port_claims_subsystem *c,
+						const struct port_claim_key *k, uint32_t pid)
 {
-	struct claims_sock *s, *found = NULL;
+	struct claims_listening_socket *s, *found = NULL;
 
 	for (s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port) {
 		if (!claims_socket_covers_port(c, s, k))
@@ -148,22 +151,22 @@ static struct claims_sock *sock_for(struct claims *c, const struct port_key *k, 
 	return found;
 }
 
-static bool app_is_remote(const struct claims *c, const char *app)
+static bool app_is_remote(const struct port_claims_subsystem *c, const char *app)
 {
-	struct app_value a;
+	struct app_record a;
 
-	return objects_read_app(&c->netd->sets, app, &a, NULL) && a.node != self_of(c);
+	return tables_read_app_record(&c->netd->sets, app, &a, NULL) && a.node != self_of(c);
 }
 
-static bool app_is_here(const struct claims *c, const char *app)
+static bool app_is_here(const struct port_claims_subsystem *c, const char *app)
 {
-	struct app_value a;
+	struct app_record a;
 
-	return objects_read_app(&c->netd->sets, app, &a, NULL) && a.node == self_of(c);
+	return tables_read_app_record(&c->netd->sets, app, &a, NULL) && a.node == self_of(c);
 }
 
 /* The process name may have changed since the event, through exec or at the end of a restore. */
-static void refresh_comm(struct claims_sock *s)
+static void refresh_comm(struct claims_listening_socket *s)
 {
 	_fclose_ FILE *f = NULL;
 	char path[64];
@@ -178,45 +181,47 @@ static void refresh_comm(struct claims_sock *s)
  * The switchover does not transfer loopback claims. The target makes its own, which may be committed after
  * the migration has ended.
  */
-static bool is_unreplaced(const struct claims *c, const struct port_key *k, const char *app)
+static bool is_unreplaced(const struct port_claims_subsystem *c, const struct port_claim_key *k,
+			  const char *app)
 {
-	struct port_key theirs = *k;
+	struct port_claim_key theirs = *k;
 	const struct kddm_object *obj;
-	struct port_value v = {};
-	struct app_value a;
+	struct port_claim_record v = {};
+	struct app_record a;
 
-	if (!objects_read_app(&c->netd->sets, app, &a, NULL) || a.node == self_of(c) ||
+	if (!tables_read_app_record(&c->netd->sets, app, &a, NULL) || a.node == self_of(c) ||
 	    llabs(realtime_ms() - (int64_t)a.moved_ms) > HANDOVER_MS)
 		return false;
 	theirs.node = a.node;
 	obj = kddm_find(c->netd->sets.ports, &theirs, sizeof(theirs));
 	if (obj)
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	return strcmp(v.app, app);
 }
 
 /* Collects the input for the claim rules. `s` is a local socket that uses the port, or NULL. */
-static struct claims_port port_of(const struct claims *c, const struct port_key *k,
-				  const struct kddm_object *obj, const struct claims_sock *s)
+static struct port_claim_decision_input port_of(const struct port_claims_subsystem *c,
+						const struct port_claim_key *k, const struct kddm_object *obj,
+						const struct claims_listening_socket *s)
 {
-	const struct objects *sets = &c->netd->sets;
-	struct claims_port p = {.self = self_of(c),
-				.local = k->vip == PORT_VIP_LOCAL,
-				.claimed = obj,
-				.bound = s,
-				.unread = c->unread};
-	struct move_value m;
+	const struct replicated_tables *sets = &c->netd->sets;
+	struct port_claim_decision_input p = {.self = self_of(c),
+					      .local = k->vip == PORT_VIP_LOCAL,
+					      .claimed = obj,
+					      .bound = s,
+					      .unread = c->unread};
+	struct migration_record m;
 
 	if (obj) {
 		p.owner = obj->owner;
-		object_read(obj, &p.claim, sizeof(p.claim));
-		p.claim_moves = objects_read_move(sets, p.claim.app, NULL, NULL);
+		tables_copy_value_zero_padded(obj, &p.claim, sizeof(p.claim));
+		p.claim_moves = tables_read_migration_record(sets, p.claim.app, NULL, NULL);
 		p.unreplaced = p.local && is_unreplaced(c, k, p.claim.app);
 		p.claim_busy = p.claim.state == PORT_HOLD && c->events->busy(c->netd, p.claim.app);
 		p.opening = datapath_opening_pending(c->netd->datapath, k);
 	}
 	if (s) {
-		p.sock_moves = objects_read_move(sets, s->app, &m, NULL) &&
+		p.sock_moves = tables_read_migration_record(sets, s->app, &m, NULL) &&
 			       (m.src == p.self || m.dst == p.self);
 		p.sock_strange = app_is_remote(c, s->app);
 	}
@@ -224,9 +229,10 @@ static struct claims_port port_of(const struct claims *c, const struct port_key 
 }
 
 /* Returns true, and logs the reason, if a limit prevents adding this backend to a load-balanced port. */
-static bool exceeds_group_limit(const struct claims *c, const struct port_key *k, const struct claims_sock *s)
+static bool exceeds_group_limit(const struct port_claims_subsystem *c, const struct port_claim_key *k,
+				const struct claims_listening_socket *s)
 {
-	const char *why = claims_group_limit_text(c, k);
+	const char *why = claims_lb_describe_exceeded_limit(c, k);
 
 	if (!why)
 		return false;
@@ -236,19 +242,20 @@ static bool exceeds_group_limit(const struct claims *c, const struct port_key *k
 	return true;
 }
 
-int claims_judge_port(struct claims *c, const struct port_key *k, const struct claims_sock *s)
+int claims_check_socket_may_use_port(struct port_claims_subsystem *c, const struct port_claim_key *k,
+				     const struct claims_listening_socket *s)
 {
 	const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
-	struct claims_port p = port_of(c, k, obj, s);
+	struct port_claim_decision_input p = port_of(c, k, obj, s);
 	int rc;
 
-	if (claims_group_find_conflict(c, k, self_of(c)) || exceeds_group_limit(c, k, s))
+	if (claims_lb_find_conflicting_claim(c, k, self_of(c)) || exceeds_group_limit(c, k, s))
 		return EADDRINUSE;
-	rc = claims_decide_answer(&p, claims_lent_port_is_used(c, k));
-	return rc || !k->node || claims_group_accepts_members(c, k) ? rc : EINPROGRESS;
+	rc = claims_decide_bind_result(&p, claims_port_is_used_by_lessee(c, k));
+	return rc || !k->node || claims_lb_hash_ring_is_installed(c, k) ? rc : EINPROGRESS;
 }
 
-static const char *describe_owner(const struct port_value *v, const struct kddm_object *obj)
+static const char *describe_owner(const struct port_claim_record *v, const struct kddm_object *obj)
 {
 	return !obj		      ? "an outgoing connection"
 	       : v->flags & PORT_RING ? "a load-balanced service with a backend"
@@ -261,13 +268,15 @@ static const char *describe_owner(const struct port_value *v, const struct kddm_
  * node that leased the port. Destroy the local sockets so that the application learns that no clients will
  * arrive.
  */
-static void lost_race(struct claims *c, const struct port_key *k, const struct kddm_object *obj)
+static void lost_race(struct port_claims_subsystem *c, const struct port_claim_key *k,
+		      const struct kddm_object *obj)
 {
-	struct port_value v = {.node = (uint16_t)ephemeral_ports_find_lessee(c->netd->datapath, k->port)};
-	struct claims_sock *s;
+	struct port_claim_record v = {
+		.node = (uint16_t)ephemeral_ports_find_lease_holder(c->netd->datapath, k->port)};
+	struct claims_listening_socket *s;
 
 	if (obj)
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	for (s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port) {
 		if (!claims_socket_covers_port(c, s, k) || app_is_remote(c, s->app) || s->expected_ms)
 			continue;
@@ -279,25 +288,26 @@ static void lost_race(struct claims *c, const struct port_key *k, const struct k
 }
 
 /* Destroys the sockets on a port. Sockets still waiting in listen() or bind() get an error instead. */
-static void destroy_sockets(struct claims *c, const struct port_key *k)
+static void destroy_sockets(struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
-	for (struct claims_sock *s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port)
+	for (struct claims_listening_socket *s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port)
 		if (claims_socket_covers_port(c, s, k) && !app_is_remote(c, s->app) && !s->expected_ms)
 			sockdiag_destroy_cookie(datapath_get_sock_diag(c->netd->datapath), k->proto,
 						s->cookie);
 }
 
-void claims_answer_packet(struct claims *c)
+void claims_on_responder_applied_claim(struct port_claims_subsystem *c)
 {
 	if (c)
-		claims_requests_check(c);
+		claims_bind_requests_answer_pending(c);
 }
 
 /* ---- actions; each returns 1 if there was nothing to do ---- */
-static int take(struct claims *c, struct kddm_batch *b, const struct port_key *k, struct claims_sock *s)
+static int take(struct port_claims_subsystem *c, struct kddm_batch *b, const struct port_claim_key *k,
+		struct claims_listening_socket *s)
 {
-	struct port_value v = {.since_ms = realtime_ms()};
-	int rc = claims_loan_request(c, k);
+	struct port_claim_record v = {.since_ms = realtime_ms()};
+	int rc = claims_request_port_from_lessee(c, k);
 
 	if (rc == EADDRINUSE)
 		lost_race(c, k, NULL);
@@ -306,80 +316,81 @@ static int take(struct claims *c, struct kddm_batch *b, const struct port_key *k
 	if (rc)
 		return 1;
 	refresh_comm(s);
-	claims_build_port_value(&v, s, self_of(c));
+	claims_fill_claim_from_socket(&v, s, self_of(c));
 	if (k->node)
-		claims_group_fill_value(c, &v);
+		claims_lb_fill_weight_and_flags(c, &v);
 	else
 		datapath_opening_begin(c->netd->datapath, k, v.app);
-	return kddm_grab_object(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v), KDDM_ABSENT,
-				self_of(c));
+	return kddm_put_and_take_ownership(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v), KDDM_ABSENT,
+					   self_of(c));
 }
 
-static int change(struct claims *c, struct kddm_batch *b, const struct kddm_object *obj,
-		  const struct port_value *v)
+static int change(struct port_claims_subsystem *c, struct kddm_batch *b, const struct kddm_object *obj,
+		  const struct port_claim_record *v)
 {
 	return kddm_put(b, c->netd->sets.ports, obj->key, obj->key_len, v, sizeof(*v), obj->version);
 }
 
-static int renew(struct claims *c, struct kddm_batch *b, const struct kddm_object *obj,
-		 const struct claims_port *p, struct claims_sock *s)
+static int renew(struct port_claims_subsystem *c, struct kddm_batch *b, const struct kddm_object *obj,
+		 const struct port_claim_decision_input *p, struct claims_listening_socket *s)
 {
-	struct port_value v = p->claim;
+	struct port_claim_record v = p->claim;
 
 	refresh_comm(s);
-	claims_build_port_value(&v, s, p->self);
+	claims_fill_claim_from_socket(&v, s, p->self);
 	if (port_is_member(obj))
-		claims_group_fill_value(c, &v);
+		claims_lb_fill_weight_and_flags(c, &v);
 	return memcmp(&v, &p->claim, sizeof(v)) ? change(c, b, obj, &v) : 1;
 }
 
 /* Keeps the claim, and reopens the port if it was held. */
-static int keep(struct claims *c, struct kddm_batch *b, const struct kddm_object *obj,
-		const struct claims_port *p)
+static int keep(struct port_claims_subsystem *c, struct kddm_batch *b, const struct kddm_object *obj,
+		const struct port_claim_decision_input *p)
 {
-	struct port_value v = p->claim;
+	struct port_claim_record v = p->claim;
 
 	/* This backend has connections but no listener, so new clients must go to the other backends. */
 	if (port_is_member(obj) && !(v.flags & PORT_QUIET)) {
 		v.flags |= PORT_QUIET;
 		return change(c, b, obj, &v);
 	}
-	if (!claims_port_must_reopen(p))
+	if (!claims_port_hold_is_stale(p))
 		return 1;
 	v.state = PORT_OWNED;
 	v.next = 0;
 	return change(c, b, obj, &v);
 }
 
-static int end(struct claims *c, struct kddm_batch *b, const struct kddm_object *obj,
-	       const struct claims_port *p, enum claims_verdict how)
+static int end(struct port_claims_subsystem *c, struct kddm_batch *b, const struct kddm_object *obj,
+	       const struct port_claim_decision_input *p, enum claims_verdict how)
 {
 	int told;
 
-	if (how == CLAIMS_END_OUTGOING && claims_outgoing_is_alive(c, obj->key)) {
-		told = claims_outgoing_publish(c, b, obj);
+	if (how == CLAIMS_END_OUTGOING && claims_source_port_has_socket(c, obj->key)) {
+		told = claims_add_port_flow_exceptions(c, b, obj);
 		return told ? told < 0 ? told : 0 : keep(c, b, obj, p);
 	}
-	if (how == CLAIMS_END_SERVED && claims_outgoing_is_held(c, obj->key)) {
+	if (how == CLAIMS_END_SERVED && claims_source_port_has_open_conn(c, obj->key)) {
 		schedule_recheck(c, obj->key);
 		return keep(c, b, obj, p);
 	}
-	return claims_outgoing_end(c, b, obj, p->claim.app);
+	return claims_release_source_port(c, b, obj, p->claim.app);
 }
 
-static int reconcile_key(struct claims *c, struct kddm_batch *b, const struct port_key *k)
+static int reconcile_key(struct port_claims_subsystem *c, struct kddm_batch *b,
+			 const struct port_claim_key *k)
 {
 	const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
-	struct port_value v = {};
-	struct claims_sock *s;
-	struct claims_port p;
+	struct port_claim_record v = {};
+	struct claims_listening_socket *s;
+	struct port_claim_decision_input p;
 	enum claims_verdict verdict;
 
 	if (obj)
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	s = sock_for(c, k, v.pid);
-	if (s && claims_group_find_conflict(c, k, self_of(c))) {
-		lost_race(c, k, claims_group_find_conflict(c, k, self_of(c)));
+	if (s && claims_lb_find_conflicting_claim(c, k, self_of(c))) {
+		lost_race(c, k, claims_lb_find_conflicting_claim(c, k, self_of(c)));
 		return obj ? kddm_remove(b, c->netd->sets.ports, k, sizeof(*k), obj->version) : 1;
 	}
 	if (s && exceeds_group_limit(c, k, s)) {
@@ -397,8 +408,8 @@ static int reconcile_key(struct claims *c, struct kddm_batch *b, const struct po
 	case CLAIMS_TAKE:
 		return take(c, b, k, s);
 	case CLAIMS_RETAKE:
-		return kddm_grab_object(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v), obj->version,
-					p.self);
+		return kddm_put_and_take_ownership(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v),
+						   obj->version, p.self);
 	case CLAIMS_RENEW:
 		return renew(c, b, obj, &p, s);
 	case CLAIMS_LOST:
@@ -412,41 +423,41 @@ static int reconcile_key(struct claims *c, struct kddm_batch *b, const struct po
 	return 1;
 }
 
-int claims_remove_app(struct claims *c, struct kddm_batch *b, const char *app)
+int claims_release_all_app_ports(struct port_claims_subsystem *c, struct kddm_batch *b, const char *app)
 {
 	const struct kddm_object *obj;
-	struct port_value v;
+	struct port_claim_record v;
 	int err = 0;
 
 	c->calls.fresh = false; /* the application just closed all its sockets */
 	kddm_for_each(c->netd->sets.ports, obj)
 	{
-		const struct port_key *k = obj->key;
+		const struct port_claim_key *k = obj->key;
 
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (err || obj->owner != self_of(c) || v.state != PORT_OWNED || strcmp(v.app, app) ||
 		    v.flags & (PORT_PINNED | PORT_SOURCE) ||
-		    (k->vip != PORT_VIP_LOCAL && claims_outgoing_is_held(c, k)))
+		    (k->vip != PORT_VIP_LOCAL && claims_source_port_has_open_conn(c, k)))
 			continue;
-		err = claims_outgoing_end(c, b, obj, app);
+		err = claims_release_source_port(c, b, obj, app);
 	}
 	return err == -E2BIG ? 0 : err; /* the remaining claims are removed with their sockets */
 }
 
 /* ---- batching ---- */
-static void put(struct claims *c)
+static void put(struct port_claims_subsystem *c)
 {
 	if (!--c->refs)
 		free(c);
 }
 
-static void committed(void *arg, const struct kddm_result *res)
+static void committed(void *arg, const struct kddm_batch_result *res)
 {
-	struct claims *c = arg;
-	struct claims_dirty busy = c->busy;
+	struct port_claims_subsystem *c = arg;
+	struct claims_port_key_list busy = c->busy;
 	unsigned int wait = 0;
 
-	c->busy = (struct claims_dirty){};
+	c->busy = (struct claims_port_key_list){};
 	c->submitting = false;
 	for (size_t i = 0; i < busy.n && !c->stopped; i++)
 		datapath_opening_decided(c->netd->datapath, &busy.key[i]);
@@ -459,17 +470,17 @@ static void committed(void *arg, const struct kddm_result *res)
 	if (c->dirty.n)
 		claims_schedule_update(c, wait);
 	if (!c->stopped)
-		claims_requests_check(c);
+		claims_bind_requests_answer_pending(c);
 	put(c);
 }
 
 /* Only a fresh socket dump may release a claim, or let a socket that may be gone take or keep one. */
-static bool needs_dump(struct claims *c)
+static bool needs_dump(struct port_claims_subsystem *c)
 {
 	for (size_t i = 0; i < c->dirty.n; i++) {
-		const struct port_key *k = &c->dirty.key[i];
+		const struct port_claim_key *k = &c->dirty.key[i];
 		const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
-		const struct claims_sock *s = sock_for(c, k, 0);
+		const struct claims_listening_socket *s = sock_for(c, k, 0);
 		const bool ours = obj && obj->owner == self_of(c);
 
 		if (s ? s->unannounced && (!obj || (ours && !app_is_here(c, s->app))) : ours)
@@ -478,15 +489,15 @@ static bool needs_dump(struct claims *c)
 	return false;
 }
 
-static void refresh_sockets(struct claims *c)
+static void refresh_sockets(struct port_claims_subsystem *c)
 {
 	bool all = c->rescan;
 
 	if (!datapath_is_synced(c->netd->datapath) || c->submitting || !self_of(c))
 		return;
 	if (c->rescan || needs_dump(c))
-		claims_socks_scan(c);
-	claims_procs_resolve(c);
+		claims_socket_table_rescan_kernel(c);
+	claims_resolve_socket_owners(c);
 	c->unresolved = false;
 	c->rescan = c->unread;
 	if (c->unread)
@@ -496,10 +507,10 @@ static void refresh_sockets(struct claims *c)
 }
 
 /* Takes up to BATCH_MAX dirty keys. The rest wait for the next batch. */
-static void take_batch(struct claims *c)
+static void take_batch(struct port_claims_subsystem *c)
 {
 	c->busy = c->dirty;
-	c->dirty = (struct claims_dirty){};
+	c->dirty = (struct claims_port_key_list){};
 	while (c->busy.n > BATCH_MAX) {
 		size_t n = c->busy.n - 1;
 
@@ -508,7 +519,7 @@ static void take_batch(struct claims *c)
 	}
 }
 
-static void submit(struct claims *c)
+static void submit(struct port_claims_subsystem *c)
 {
 	struct kddm_batch *b;
 	size_t n = 0;
@@ -534,32 +545,32 @@ static void submit(struct claims *c)
 	if (!n) {
 		kddm_batch_free(b);
 		free(c->busy.key);
-		c->busy = (struct claims_dirty){};
+		c->busy = (struct claims_port_key_list){};
 		return;
 	}
 	c->submitting = true;
 	c->refs++;
-	kddm_submit(b, committed, c);
+	kddm_batch_submit(b, committed, c);
 }
 
 static void on_reconcile_timer(uv_timer_t *timer)
 {
-	struct claims *c = timer->data;
+	struct port_claims_subsystem *c = timer->data;
 
-	if (claims_outgoing_poll(c, mark))
+	if (claims_mark_source_ports_for_recheck(c, mark))
 		claims_schedule_update(c, OUTGOING_POLL_MS);
 	mark_rechecks(c);
 	refresh_sockets(c);
 	submit(c);
-	claims_reuseport_update(c);
+	claims_reuseport_sync_to_bpf(c);
 	if (c->left.n)
 		claims_schedule_update(c, (unsigned int)(c->left_at - uv_now(timer->loop)) + 1);
-	claims_requests_check(c);
+	claims_bind_requests_answer_pending(c);
 	if (c->unresolved && c->submitting)
 		claims_schedule_update(c, RETRY_MS);
 }
 
-void claims_schedule_update(struct claims *c, unsigned int ms)
+void claims_schedule_update(struct port_claims_subsystem *c, unsigned int ms)
 {
 	if (!c->stopped && (!uv_is_active((uv_handle_t *)&c->soon) || ms < uv_timer_get_due_in(&c->soon)))
 		uv_timer_start(&c->soon, on_reconcile_timer, ms, 0);
@@ -568,12 +579,12 @@ void claims_schedule_update(struct claims *c, unsigned int ms)
 /* ---- events ---- */
 static void hook_event(void *arg, const struct dip_event *ev)
 {
-	claims_sockets_handle_event(arg, ev);
+	claims_socket_table_on_event(arg, ev);
 }
 
 static void hook_burst_done(void *arg)
 {
-	struct claims *c = arg;
+	struct port_claims_subsystem *c = arg;
 
 	if (c->dirty.n || c->unresolved)
 		claims_schedule_update(c, 0);
@@ -581,7 +592,7 @@ static void hook_burst_done(void *arg)
 
 static void hook_lost(void *arg)
 {
-	struct claims *c = arg;
+	struct port_claims_subsystem *c = arg;
 
 	log_notice("socket events were lost: rescanning all sockets");
 	c->rescan = true;
@@ -594,7 +605,7 @@ static const struct sockevents_ops sockevents_ops = {
 	.lost = hook_lost,
 };
 
-void claims_resync(struct claims *c)
+void claims_resync_with_kernel_sockets(struct port_claims_subsystem *c)
 {
 	struct dip_bpf *bpf = c ? datapath_get_bpf(c->netd->datapath) : NULL;
 	int err;
@@ -608,13 +619,13 @@ void claims_resync(struct claims *c)
 		err = bpf ? sockevents_open(&c->sockevents, c->netd->loop, bpf, &sockevents_ops, c) : 0;
 		if (err)
 			log_err("cannot monitor application sockets: %s", strerror(-err));
-		if (bpf && !dip_bpf_get_reuseport(bpf))
+		if (bpf && !dip_bpf_get_reuseport_selector(bpf))
 			log_warn("this kernel cannot report which sockets share a UDP port: clients may "
 				 "reach a "
 				 "different socket after a migration");
 		c->shared.state = SHARED_CHANGED;
-		claims_requests_close(c, true);
-		err = bpf ? claims_requests_open(c) : 0;
+		claims_bind_requests_close_channel(c, true);
+		err = bpf ? claims_bind_requests_open_channel(c) : 0;
 		/* datapath.c has already reported a missing module or a version mismatch. */
 		if (err && err != -ENOENT && err != -EPROTONOSUPPORT)
 			log_err("listen() will not wait for port claims: cannot connect to ssi_core: %s",
@@ -622,24 +633,24 @@ void claims_resync(struct claims *c)
 	}
 	c->rescan = true;
 	claims_schedule_update(c, 0);
-	claims_group_update(c); /* changes made before the data path was ready were skipped */
+	claims_lb_schedule_hash_ring_update(c); /* changes made before the data path was ready were skipped */
 }
 
 /* ---- apply callbacks ---- */
-static void publish(struct claims *c, const char *change, const struct kddm_object *obj)
+static void publish(struct port_claims_subsystem *c, const char *change, const struct kddm_object *obj)
 {
 	json_t *o;
 
 	if (port_is_ring(obj)) /* events are published for the backends instead */
 		return;
-	o = claims_port_json(c->netd, obj);
+	o = claims_port_claim_to_json(c->netd, obj);
 	json_object_set_new(o, "change", json_string(change));
-	ctl_publish_event(c->netd->ctl, "port", o);
+	ctl_publish_event_to_watchers(c->netd->ctl, "port", o);
 }
 
 static void port_insert(void *arg, const struct kddm_object *obj)
 {
-	struct claims *c = arg;
+	struct port_claims_subsystem *c = arg;
 
 	mark(c, obj->key);
 	if (datapath_is_synced(c->netd->datapath))
@@ -648,7 +659,7 @@ static void port_insert(void *arg, const struct kddm_object *obj)
 
 static void port_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	struct claims *c = arg;
+	struct port_claims_subsystem *c = arg;
 
 	mark(c, obj->key);
 	if (datapath_is_synced(c->netd->datapath))
@@ -657,7 +668,7 @@ static void port_update(void *arg, const struct kddm_object *old, const struct k
 
 static void port_remove(void *arg, const struct kddm_object *old)
 {
-	struct claims *c = arg;
+	struct port_claims_subsystem *c = arg;
 
 	mark(c, old->key);
 	if (datapath_is_synced(c->netd->datapath))
@@ -666,24 +677,24 @@ static void port_remove(void *arg, const struct kddm_object *old)
 
 static void any_reset(void *arg)
 {
-	struct claims *c = arg;
+	struct port_claims_subsystem *c = arg;
 
 	c->rescan = true;
 	claims_schedule_update(c, 0);
 }
 
-static const struct kddm_linker port_linker = {
+static const struct kddm_observer_ops port_linker = {
 	.insert = port_insert,
 	.update = port_update,
 	.remove = port_remove,
 	.reset = any_reset,
 };
 
-void claims_recheck_app(struct claims *c, const char *app)
+void claims_schedule_app_port_recheck(struct port_claims_subsystem *c, const char *app)
 {
 	const struct kddm_object *obj;
-	struct claims_sock *s;
-	struct port_value v;
+	struct claims_listening_socket *s;
+	struct port_claim_record v;
 	int i;
 
 	if (!c)
@@ -691,23 +702,23 @@ void claims_recheck_app(struct claims *c, const char *app)
 	claims_for_each(c, i, s) if (!strcmp(s->app, app)) claims_on_socket_changed(c, s);
 	kddm_for_each(c->netd->sets.ports, obj)
 	{
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (!strcmp(v.app, app))
 			mark(c, obj->key);
 	}
 }
 
-uint16_t claims_find_pinned_port(struct claims *c, const char *app, bool *udp)
+uint16_t claims_find_node_pinned_port(struct port_claims_subsystem *c, const char *app, bool *udp)
 {
 	const struct kddm_object *obj;
-	struct claims_sock *s;
-	struct port_value v;
+	struct claims_listening_socket *s;
+	struct port_claim_record v;
 
 	kddm_for_each(c->netd->sets.ports, obj)
 	{
-		const struct port_key *k = obj->key;
+		const struct port_claim_key *k = obj->key;
 
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (!(v.flags & PORT_PINNED))
 			continue;
 		for (s = c->by_port[k->port % CLAIMS_CHAINS]; s; s = s->next_port) {
@@ -720,12 +731,12 @@ uint16_t claims_find_pinned_port(struct claims *c, const char *app, bool *udp)
 	return 0;
 }
 
-static void move_changed(struct claims *c, const struct kddm_object *move)
+static void move_changed(struct port_claims_subsystem *c, const struct kddm_object *move)
 {
 	char app[APP_NAME_MAX] = "";
 
 	memcpy(app, move->key, move->key_len < sizeof(app) ? move->key_len : sizeof(app) - 1);
-	claims_recheck_app(c, app);
+	claims_schedule_app_port_recheck(c, app);
 }
 
 static void move_insert(void *arg, const struct kddm_object *obj)
@@ -743,7 +754,7 @@ static void move_remove(void *arg, const struct kddm_object *old)
 	move_changed(arg, old);
 }
 
-static const struct kddm_linker move_linker = {
+static const struct kddm_observer_ops move_linker = {
 	.insert = move_insert,
 	.update = move_update,
 	.remove = move_remove,
@@ -765,7 +776,7 @@ static void vip_remove(void *arg, const struct kddm_object *old)
 	any_reset(arg);
 }
 
-static const struct kddm_linker vip_linker = {
+static const struct kddm_observer_ops vip_linker = {
 	.insert = vip_insert,
 	.update = vip_update,
 	.remove = vip_remove,
@@ -773,9 +784,9 @@ static const struct kddm_linker vip_linker = {
 };
 
 /* ---- start and stop ---- */
-int claims_start(struct netd *n, const struct claims_events *events)
+int claims_subsystem_start(struct netd *n, const struct port_claims_callbacks *events)
 {
-	struct claims *c = calloc(1, sizeof(*c));
+	struct port_claims_subsystem *c = calloc(1, sizeof(*c));
 	int err;
 
 	if (!c)
@@ -791,8 +802,8 @@ int claims_start(struct netd *n, const struct claims_events *events)
 		err = kddm_add_observer(n->sets.moves, &move_linker, c);
 	if (!err)
 		err = kddm_add_observer(n->sets.vips, &vip_linker, c);
-	claims_cmd_start(c);
-	return err ?: claims_loans_start(c) ?: claims_group_start(c) ?: claims_share_start(c);
+	claims_register_port_commands(c);
+	return err ?: claims_port_loans_init(c) ?: claims_lb_hash_rings_init(c) ?: claims_lb_register_peer_handler(c);
 }
 
 static void on_closed(uv_handle_t *handle)
@@ -800,9 +811,9 @@ static void on_closed(uv_handle_t *handle)
 	put(handle->data);
 }
 
-void claims_stop(struct netd *n)
+void claims_subsystem_stop(struct netd *n)
 {
-	struct claims *c = n->claims;
+	struct port_claims_subsystem *c = n->claims;
 
 	if (!c)
 		return;
@@ -810,13 +821,13 @@ void claims_stop(struct netd *n)
 	c->stopped = true;
 	sockevents_close(c->sockevents);
 	c->sockevents = NULL;
-	claims_requests_close(c, false);
-	claims_loans_stop(c);
-	claims_group_stop(c);
-	claims_socks_clear(c);
+	claims_bind_requests_close_channel(c, false);
+	claims_port_loans_cleanup(c);
+	claims_lb_hash_rings_cleanup(c);
+	claims_socket_table_clear(c);
 	free(c->dirty.key);
 	free(c->left.key);
 	free(c->calls.conn);
-	c->dirty = c->left = (struct claims_dirty){};
+	c->dirty = c->left = (struct claims_port_key_list){};
 	uv_close((uv_handle_t *)&c->soon, on_closed);
 }

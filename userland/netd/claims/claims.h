@@ -15,12 +15,12 @@
 #include "userland/netd/host/ipaddr.h"
 #include "userland/netd/sets/objects.h"
 
-struct claims;
+struct port_claims_subsystem;
 struct kddm_batch;
 struct netd;
 
 /* Callbacks into higher subsystems. They concern the local node only. */
-struct claims_events {
+struct port_claims_callbacks {
 	/*
 	 * `app` listens on a loopback address only, so the port is not reachable on the VIPs. Called once
 	 * per socket.
@@ -38,15 +38,15 @@ struct claims_events {
 };
 
 /* Initializes n->claims. Must be called before kddm_start(). */
-int claims_start(struct netd *n, const struct claims_events *events);
-void claims_stop(struct netd *n);
+int claims_subsystem_start(struct netd *n, const struct port_claims_callbacks *events);
+void claims_subsystem_stop(struct netd *n);
 
 /* Looks up the application that a cgroup ID belongs to. Returns false if there is none. */
 bool claims_find_app_of_cgroup(uint64_t cgroup, char app[APP_NAME_MAX]);
 /* Returns a new reference to the JSON form of a claim, as shown by `netctl ports`. */
-json_t *claims_port_json(struct netd *n, const struct kddm_object *obj);
+json_t *claims_port_claim_to_json(struct netd *n, const struct kddm_object *obj);
 /* Returns the address that the claim's listener is bound to, for the given family (DIP_INET or DIP_INET6). */
-struct ipaddr claims_vip_address(uint8_t family, const struct port_value *v);
+struct ipaddr claims_get_listener_bind_address(uint8_t family, const struct port_claim_record *v);
 
 /*
  * Prepares the outgoing connections of a migrating application. Adds a claim, held for target node `dst`,
@@ -54,57 +54,58 @@ struct ipaddr claims_vip_address(uint8_t family, const struct port_value *v);
  * those ports. Returns 0 or -errno. For -EADDRINUSE and -EAGAIN (retry shortly), `why` receives an
  * explanation.
  */
-int claims_outgoing_hold(struct claims *c, struct kddm_batch *b, const char *app, uint32_t dst, char *why,
-			 size_t size);
+int claims_hold_app_source_ports(struct port_claims_subsystem *c, struct kddm_batch *b, const char *app,
+				 uint32_t dst, char *why, size_t size);
 /*
  * Returns a port that the application listens on and that the operator pinned to this node, or 0 if there
  * is none.
  */
-uint16_t claims_find_pinned_port(struct claims *c, const char *app, bool *udp);
+uint16_t claims_find_node_pinned_port(struct port_claims_subsystem *c, const char *app, bool *udp);
 /*
  * Returns true, with an explanation in `why`, if the application attached its own reuseport BPF program
  * (SO_ATTACH_REUSEPORT_*). CRIU cannot preserve such a program.
  */
-bool claims_has_reuseport_prog(struct claims *c, const char *app, char *why, size_t size);
+bool claims_app_has_reuseport_bpf_prog(struct port_claims_subsystem *c, const char *app, char *why,
+				       size_t size);
 #define CLAIMS_REUSEPORT_PROG_REMEDY                                                                    \
 	"start the application without that program (nginx: quic_bpf off); UDP clients reach the same " \
 	"socket "                                                                                       \
 	"after a migration anyway"
 /*
- * Adds flow exceptions for connections that other processes opened since claims_outgoing_hold(). Returns
+ * Adds flow exceptions for connections that other processes opened since claims_hold_app_source_ports(). Returns
  * the number added or -errno.
  */
-int claims_outgoing_add_exceptions(struct claims *c, struct kddm_batch *b, const char *app);
-/* Returns true if the application has connections or sockets that claims_outgoing_hold() did not cover. */
-bool claims_has_unheld_outgoing(struct claims *c, const char *app);
+int claims_add_new_flow_exceptions(struct port_claims_subsystem *c, struct kddm_batch *b, const char *app);
+/* Returns true if the application has connections or sockets that claims_hold_app_source_ports() did not cover. */
+bool claims_app_has_unheld_source_ports(struct port_claims_subsystem *c, const char *app);
 
 /*
  * Adds the removal of an exited application's claims to the batch that frees its name, so that a successor
  * with that name on another node finds the ports free. Returns 0 or -errno.
  */
-int claims_remove_app(struct claims *c, struct kddm_batch *b, const char *app);
+int claims_release_all_app_ports(struct port_claims_subsystem *c, struct kddm_batch *b, const char *app);
 
 /*
  * Schedules a comparison of the application's claims with its sockets. Call this after a checkpoint or
  * restore, because ports may still be held for it.
  */
-void claims_recheck_app(struct claims *c, const char *app);
+void claims_schedule_app_port_recheck(struct port_claims_subsystem *c, const char *app);
 
 /*
  * Called by the data path just before it delivers queued packets to an application that migrated to this
  * node.
  */
-void claims_prepare_delivery(struct claims *c, const char *app);
+void claims_rebuild_app_reuseport_groups(struct port_claims_subsystem *c, const char *app);
 /*
  * Called by the data path once a port's default responder has applied this node's claim. A process may be
  * waiting for that.
  */
-void claims_answer_packet(struct claims *c);
+void claims_on_responder_applied_claim(struct port_claims_subsystem *c);
 /* Called by the data path to reread the kernel's sockets and reconcile the claims. */
-void claims_resync(struct claims *c);
+void claims_resync_with_kernel_sockets(struct port_claims_subsystem *c);
 
 /* A conflicting backend. A node can run only one backend of each load-balanced port. */
-struct claims_conflict {
+struct lb_backend_conflict {
 	uint16_t port;
 	char name[APP_NAME_MAX];
 };
@@ -112,14 +113,14 @@ struct claims_conflict {
  * Returns true if another backend of one of the application's load-balanced ports runs on `node` or is
  * migrating there.
  */
-bool claims_group_conflict(const struct claims *c, const char *app, uint32_t node,
-			   struct claims_conflict *out);
+bool claims_lb_node_has_other_backend(const struct port_claims_subsystem *c, const char *app, uint32_t node,
+				      struct lb_backend_conflict *out);
 /*
  * Returns the number of connections that a local backend has on its load-balanced ports, -EBUSY if it still
  * receives new clients, or another -errno.
  */
-int claims_group_count_connections(const struct claims *c, const char *app);
+int claims_lb_count_backend_connections(const struct port_claims_subsystem *c, const char *app);
 /* Returns true if one more load-balanced port on all VIPs would exceed the limit. */
-bool claims_group_at_limit(const struct claims *c);
+bool claims_lb_port_limit_is_reached(const struct port_claims_subsystem *c);
 
 #endif

@@ -30,7 +30,7 @@ struct ask {
 };
 
 struct claims_asks {
-	struct claims *claims;
+	struct port_claims_subsystem *claims;
 	struct genl *genl;
 	struct ask *all;
 	uint32_t limit_ms; /* timeout last sent to the kernel */
@@ -42,7 +42,7 @@ struct claims_asks {
 struct notice {
 	uint32_t id;
 	uint8_t reason;
-	struct claims_sock sock;
+	struct claims_listening_socket sock;
 	uint8_t addr[16];
 	bool six;
 };
@@ -58,7 +58,8 @@ static void register_with_kernel(struct claims_asks *a)
 	struct nlmsghdr *nlh = genl_message(a->genl, SSI_CORE_CMD_SERVE, 0);
 	int err;
 
-	a->limit_ms = member_conf_uint(a->claims->netd->member, "answer_ms", SSI_CLAIM_LIMIT_MS);
+	a->limit_ms =
+		member_get_setting_uint_or_default(a->claims->netd->member, "answer_ms", SSI_CLAIM_LIMIT_MS);
 	mnl_attr_put_u32(nlh, SSI_CORE_A_LIMIT_MS, a->limit_ms);
 	err = genl_send(a->genl, nlh);
 	if (err)
@@ -90,14 +91,15 @@ static void free_request(struct ask **at)
 }
 
 /* Returns 0 if the port is granted on all VIPs, EADDRINUSE, or EINPROGRESS. */
-static int verdict(struct claims *c, const struct claims_sock *s)
+static int verdict(struct port_claims_subsystem *c, const struct claims_listening_socket *s)
 {
-	struct port_key k = {.proto = s->proto, .port = s->port};
+	struct port_claim_key k = {.proto = s->proto, .port = s->port};
 	int rc = 0;
 
-	k.node = claims_group_find_member(c, s->app);
+	k.node = claims_lb_get_app_backend_id(c, s->app);
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
-		int one = claims_socket_covers_port(c, s, &k) ? claims_judge_port(c, &k, s) : 0;
+		int one = claims_socket_covers_port(c, s, &k) ? claims_check_socket_may_use_port(c, &k, s)
+							      : 0;
 
 		if (one == EADDRINUSE)
 			return one;
@@ -107,7 +109,7 @@ static int verdict(struct claims *c, const struct claims_sock *s)
 	return rc;
 }
 
-static void log_refusal(const struct claims_sock *s)
+static void log_refusal(const struct claims_listening_socket *s)
 {
 	log_notice("%s (PID %u, %.16s) requested %s port %u, which another node owns: address in use", s->app,
 		   s->pid, s->comm, s->proto == IPPROTO_TCP ? "TCP" : "UDP", s->port);
@@ -116,8 +118,8 @@ static void log_refusal(const struct claims_sock *s)
 /* Returns true if the request was answered. */
 static bool decide(struct claims_asks *a, const struct ask *ask)
 {
-	struct claims *c = a->claims;
-	struct claims_sock *s = claims_socks_find(c, ask->cookie);
+	struct port_claims_subsystem *c = a->claims;
+	struct claims_listening_socket *s = claims_socket_table_find_by_cookie(c, ask->cookie);
 	int rc = s ? verdict(c, s) : 0;
 
 	if (rc == EINPROGRESS)
@@ -126,13 +128,13 @@ static bool decide(struct claims_asks *a, const struct ask *ask)
 		log_refusal(s);
 	answer(a, ask->id, rc);
 	if (s && rc)
-		claims_socks_forget(c, ask->cookie);
+		claims_socket_table_remove_expected(c, ask->cookie);
 	else if (s && s->expected_ms)
 		s->expected_ms = now_ms(a) + EXPECT_MS;
 	return true;
 }
 
-void claims_requests_check(struct claims *c)
+void claims_bind_requests_answer_pending(struct port_claims_subsystem *c)
 {
 	struct claims_asks *a = c->asks;
 	struct ask **at = a ? &a->all : NULL;
@@ -149,12 +151,12 @@ void claims_requests_check(struct claims *c)
 
 static void handle_claim_request(struct claims_asks *a, struct notice *n)
 {
-	struct claims *c = a->claims;
+	struct port_claims_subsystem *c = a->claims;
 	struct ask *ask;
 
 	n->sock.expected_ms = now_ms(a) + a->limit_ms + EXPECT_MS;
 	ask = claims_find_app_of_cgroup(n->sock.cgroup, n->sock.app) ? calloc(1, sizeof(*ask)) : NULL;
-	if (!ask || claims_sockets_expect_restored(c, &n->sock, n->six, n->addr)) {
+	if (!ask || claims_socket_table_add_expected(c, &n->sock, n->six, n->addr)) {
 		free(ask);
 		answer(a, n->id, 0); /* the port is claimed on the listen event instead */
 		return;
@@ -169,18 +171,18 @@ static void handle_claim_request(struct claims_asks *a, struct notice *n)
 static void handle_request_ended(struct claims_asks *a, const struct notice *n)
 {
 	struct ask **at = &a->all;
-	const struct claims_sock *s;
+	const struct claims_listening_socket *s;
 
 	while (*at && (*at)->id != n->id)
 		at = &(*at)->next;
 	if (!*at)
 		return;
-	s = claims_socks_find(a->claims, (*at)->cookie);
+	s = claims_socket_table_find_by_cookie(a->claims, (*at)->cookie);
 	if (s && n->reason == SSI_CLAIM_R_TIME_OUT)
 		log_warn("%s (PID %u, %.16s) timed out after %u ms waiting for %s port %u; see netctl status",
 			 s->app, s->pid, s->comm, a->limit_ms, s->proto == IPPROTO_TCP ? "TCP" : "UDP",
 			 s->port);
-	claims_socks_forget(a->claims, (*at)->cookie);
+	claims_socket_table_remove_expected(a->claims, (*at)->cookie);
 	free_request(at);
 }
 
@@ -262,13 +264,14 @@ static void on_tick(void *arg)
 {
 	struct claims_asks *a = arg;
 
-	if (member_conf_uint(a->claims->netd->member, "answer_ms", SSI_CLAIM_LIMIT_MS) != a->limit_ms)
+	if (member_get_setting_uint_or_default(a->claims->netd->member, "answer_ms", SSI_CLAIM_LIMIT_MS) !=
+	    a->limit_ms)
 		register_with_kernel(a);
-	claims_socks_expire(a->claims, now_ms(a));
+	claims_socket_table_expire_expected(a->claims, now_ms(a));
 }
 
 /* ---- open and close ---- */
-int claims_requests_open(struct claims *c)
+int claims_bind_requests_open_channel(struct port_claims_subsystem *c)
 {
 	struct claims_asks *a = calloc(1, sizeof(*a));
 	int err;
@@ -298,7 +301,7 @@ static void on_closed(uv_handle_t *handle)
 	free(handle->data);
 }
 
-void claims_requests_close(struct claims *c, bool grant)
+void claims_bind_requests_close_channel(struct port_claims_subsystem *c, bool grant)
 {
 	struct claims_asks *a = c->asks;
 

@@ -22,7 +22,8 @@
 #define PIN_MS	   2000 /* timeout if there is no quorum */
 
 /* ---- listing ---- */
-static const char *state_name(const struct port_key *k, const struct port_value *v, uint32_t owner)
+static const char *state_name(const struct port_claim_key *k, const struct port_claim_record *v,
+			      uint32_t owner)
 {
 	if (k->vip == PORT_VIP_LOCAL)
 		return "local";
@@ -38,11 +39,11 @@ static const char *state_name(const struct port_key *k, const struct port_value 
 static const struct vip_key *vip_of(struct netd *n, uint8_t index)
 {
 	const struct kddm_object *obj;
-	struct vip_value v;
+	struct vip_record v;
 
 	kddm_for_each(n->sets.vips, obj)
 	{
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (v.index == index && index != PORT_VIP_LOCAL)
 			return obj->key;
 	}
@@ -60,36 +61,37 @@ static json_t *vip_text(struct netd *n, uint8_t index)
 	return json_string(ipaddr_text(&addr));
 }
 
-struct ipaddr claims_vip_address(uint8_t family, const struct port_value *v)
+struct ipaddr claims_get_listener_bind_address(uint8_t family, const struct port_claim_record *v)
 {
 	return ipaddr_of(family, family == DIP_INET6 ? v->addr6 : v->addr);
 }
 
 /* Returns the listener's address. A loopback claim has no VIP, so use the family whose address is set. */
-static struct ipaddr bound_addr(struct netd *n, const struct port_key *k, const struct port_value *v)
+static struct ipaddr bound_addr(struct netd *n, const struct port_claim_key *k,
+				const struct port_claim_record *v)
 {
 	const struct vip_key *vip = vip_of(n, k->vip);
 
-	return claims_vip_address(vip ? vip->family : v->addr[0] ? DIP_INET : DIP_INET6, v);
+	return claims_get_listener_bind_address(vip ? vip->family : v->addr[0] ? DIP_INET : DIP_INET6, v);
 }
 
-json_t *claims_port_json(struct netd *n, const struct kddm_object *obj)
+json_t *claims_port_claim_to_json(struct netd *n, const struct kddm_object *obj)
 {
-	const struct port_key *k = obj->key;
+	const struct port_claim_key *k = obj->key;
 	struct ipaddr addr;
-	struct port_value v;
+	struct port_claim_record v;
 	json_t *o;
 
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	addr = bound_addr(n, k, &v);
 	o = json_pack("{ss,so,ss,si,ss,ss,si,ss,ss,si,sI}", "proto", k->proto == IPPROTO_UDP ? "udp" : "tcp",
 		      "vip", vip_text(n, k->vip), "addr", ipaddr_text(&addr), "port", k->port, "node",
 		      member_node_name(n->member, v.node), "app", v.app, "pid", (int)v.pid, "comm", v.comm,
-		      "state", state_name(k, &v, obj->owner), "share", claims_group_percent(n, obj), "epoch",
-		      (json_int_t)obj->epoch);
+		      "state", state_name(k, &v, obj->owner), "share",
+		      claims_lb_backend_client_percent(n, obj), "epoch", (json_int_t)obj->epoch);
 	if (port_is_member(obj))
 		json_object_set_new(o, "weight", json_integer(v.share - 1));
-	ctl_set_time_field(o, "since", v.since_ms);
+	ctl_json_set_time_field(o, "since", v.since_ms);
 	if (v.state == PORT_HOLD)
 		json_object_set_new(o, "next", json_string(member_node_name(n->member, v.next)));
 	return o;
@@ -97,8 +99,8 @@ json_t *claims_port_json(struct netd *n, const struct kddm_object *obj)
 
 static int by_port(const void *a, const void *b)
 {
-	const struct port_key *ka = (*(const struct kddm_object *const *)a)->key;
-	const struct port_key *kb = (*(const struct kddm_object *const *)b)->key;
+	const struct port_claim_key *ka = (*(const struct kddm_object *const *)a)->key;
+	const struct port_claim_key *kb = (*(const struct kddm_object *const *)b)->key;
 
 	if (ka->vip != kb->vip)
 		return ka->vip < kb->vip ? -1 : 1;
@@ -111,12 +113,12 @@ static int by_port(const void *a, const void *b)
 
 static bool matches_filter(const struct kddm_object *obj, int64_t port, uint32_t node, const char *app)
 {
-	const struct port_key *k = obj->key;
-	struct port_value v;
+	const struct port_claim_key *k = obj->key;
+	struct port_claim_record v;
 
 	if (port_is_ring(obj)) /* its backends are listed instead */
 		return false;
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	return (!port || k->port == port) && (!node || v.node == node) && (!app || !strcmp(v.app, app));
 }
 
@@ -128,7 +130,7 @@ struct lessees {
 	uint32_t node; /* only this node; 0 for all */
 };
 
-static void add_lessee(void *arg, const struct member_node *node)
+static void add_lessee(void *arg, const struct member_node_status *node)
 {
 	const struct lessees *l = arg;
 	uint32_t number = node->info->number;
@@ -137,7 +139,7 @@ static void add_lessee(void *arg, const struct member_node *node)
 
 	if (l->node && l->node != number)
 		return;
-	ranges = ephemeral_ports_list_ranges(l->n->datapath, number, l->port);
+	ranges = ephemeral_ports_format_node_ranges(l->n->datapath, number, l->port);
 	if (!ranges)
 		return;
 	o = json_pack("{ss,sn,ss,si,ss,ss,si,ss,ss,si,si,sn,ss}", "proto", "any", "vip", "addr", "", "port",
@@ -149,18 +151,18 @@ static void add_lessee(void *arg, const struct member_node *node)
 
 static void cmd_ports(void *arg, struct ctl_request *ctl, json_t *args)
 {
-	struct claims *c = arg;
+	struct port_claims_subsystem *c = arg;
 	struct netd *n = c->netd;
 	bool bad = false;
 	int64_t port = ctl_arg_int(args, "port", 0, 1, 65535, &bad);
 	const char *node = ctl_arg_string(args, "node", NULL, &bad);
 	const char *app = ctl_arg_string(args, "app", NULL, &bad);
-	uint32_t number = node ? member_find_node(n->member, node) : 0;
+	uint32_t number = node ? member_find_node_by_name(n->member, node) : 0;
 	const struct kddm_object *obj, **all;
 	json_t *list = json_array();
 	size_t count = 0;
 
-	if (!bad && app && !objects_read_app(&n->sets, app, NULL, NULL)) {
+	if (!bad && app && !tables_read_app_record(&n->sets, app, NULL, NULL)) {
 		ctl_fail(ctl, CTL_FAILED, "`netctl apps` lists the applications",
 			 "there is no application %s", app);
 		json_decref(list);
@@ -180,7 +182,7 @@ static void cmd_ports(void *arg, struct ctl_request *ctl, json_t *args)
 	if (all)
 		qsort(all, count, sizeof(*all), by_port);
 	for (size_t i = 0; i < count; i++)
-		json_array_append_new(list, claims_port_json(n, all[i]));
+		json_array_append_new(list, claims_port_claim_to_json(n, all[i]));
 	free(all);
 	if (!app)
 		member_for_each_node(n->member, add_lessee,
@@ -190,7 +192,7 @@ static void cmd_ports(void *arg, struct ctl_request *ctl, json_t *args)
 
 /* ---- pinned claims ---- */
 struct pin {
-	struct claims *c;
+	struct port_claims_subsystem *c;
 	struct ctl_request *ctl;
 	bool add, changed, refused;
 	unsigned int asked; /* nodes that have not replied yet */
@@ -200,7 +202,7 @@ struct pin {
 	uint8_t proto;
 	const char *vip; /* "" for all VIPs; valid only while the command handler runs */
 	uint64_t since_ms;
-	struct port_key *key; /* one key per port and VIP */
+	struct port_claim_key *key; /* one key per port and VIP */
 	size_t n;
 };
 
@@ -217,7 +219,7 @@ static json_t *pin_result(const struct pin *p)
 
 	for (size_t i = 0; i < p->n; i++) {
 		const struct kddm_object *obj = kddm_find(n->sets.ports, &p->key[i], sizeof(p->key[i]));
-		json_t *o = obj ? claims_port_json(n, obj)
+		json_t *o = obj ? claims_port_claim_to_json(n, obj)
 				: json_pack("{so,si,ss}", "vip", vip_text(n, p->key[i].vip), "port",
 					    p->key[i].port, "proto",
 					    p->key[i].proto == IPPROTO_UDP ? "udp" : "tcp");
@@ -241,27 +243,27 @@ static void pin_written(void *arg, int status, uint64_t index)
 	struct pin *p = arg;
 
 	if (status && !p->refused)
-		ctl_fail_status(p->ctl, status,
-				p->add ? "the port was not pinned" : "the port was not released");
+		ctl_reply_table_write_error(p->ctl, status,
+					    p->add ? "the port was not pinned" : "the port was not released");
 	if (status) {
 		pin_free(p);
 		return;
 	}
 	p->changed = index;
 	if (index)
-		kddm_wait_applied(p->c->netd->kddm, index, NULL, 0, APPLIED_MS, pin_applied, p);
+		kddm_wait_applied_on_nodes(p->c->netd->kddm, index, NULL, 0, APPLIED_MS, pin_applied, p);
 	else
 		pin_applied(p, 0);
 }
 
 /* Adds the keys of the port's backends, each of which has its own claim. */
-static void add_members(struct pin *p, const struct port_key *k, size_t max)
+static void add_members(struct pin *p, const struct port_claim_key *k, size_t max)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(p->c->netd->sets.ports, obj)
 	{
-		const struct port_key *m = obj->key;
+		const struct port_claim_key *m = obj->key;
 
 		if (port_is_member(obj) && port_same(m, k) && (!p->node || m->node == p->node) && p->n < max)
 			p->key[p->n++] = *m;
@@ -275,7 +277,7 @@ static bool pin_keys(struct pin *p)
 	struct netd *n = p->c->netd;
 	const struct kddm_object *obj;
 	struct ipaddr want, addr;
-	struct vip_value v;
+	struct vip_record v;
 	size_t max;
 
 	if (vip && !ipaddr_parse(vip, &want))
@@ -286,15 +288,15 @@ static bool pin_keys(struct pin *p)
 	{
 		const struct vip_key *k = obj->key;
 
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		addr = ipaddr_of(k->family, k->addr);
 		if (!p->key || (vip && !ipaddr_equal(&addr, &want)))
 			continue;
 		for (unsigned int port = p->first; port <= p->last && p->n < max; port++) {
-			struct port_key key = {.vip = v.index,
-					       .proto = p->proto,
-					       .port = (uint16_t)port,
-					       .node = p->share ? (uint16_t)p->node : 0};
+			struct port_claim_key key = {.vip = v.index,
+						     .proto = p->proto,
+						     .port = (uint16_t)port,
+						     .node = p->share ? (uint16_t)p->node : 0};
 
 			p->key[p->n++] = key;
 			if (!p->add)
@@ -305,19 +307,19 @@ static bool pin_keys(struct pin *p)
 }
 
 /* Returns 0 if the pin can be added, 1 if it already exists, or -1 after sending an error reply. */
-static int pin_conflict(struct pin *p, const struct port_key *k)
+static int pin_conflict(struct pin *p, const struct port_claim_key *k)
 {
-	const struct kddm_object *obj = claims_group_find_conflict(p->c, k, p->node)
+	const struct kddm_object *obj = claims_lb_find_conflicting_claim(p->c, k, p->node)
 						?: kddm_find(p->c->netd->sets.ports, k, sizeof(*k));
-	const char *full = obj ? NULL : claims_group_limit_text(p->c, k);
-	struct port_value v;
+	const char *full = obj ? NULL : claims_lb_describe_exceeded_limit(p->c, k);
+	struct port_claim_record v;
 
 	if (full)
 		ctl_fail(p->ctl, CTL_FAILED, "stop one of them; `netctl ports` lists them",
 			 "cannot load-balance port %u: %s", k->port, full);
 	if (!obj)
 		return full ? -1 : 0;
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	if (v.flags & PORT_PINNED && v.node == p->node && v.share == p->share)
 		return 1;
 	if (v.flags & PORT_PINNED && v.share && p->share)
@@ -342,23 +344,23 @@ static int pin_conflict(struct pin *p, const struct port_key *k)
  * Removes a claim only if it is pinned. An application that listens on the port claims it as soon as the
  * pin is gone.
  */
-static int pin_remove(struct pin *p, struct kddm_batch *b, const struct port_key *k)
+static int pin_remove(struct pin *p, struct kddm_batch *b, const struct port_claim_key *k)
 {
 	const struct kddm_object *obj = kddm_find(p->c->netd->sets.ports, k, sizeof(*k));
-	struct port_value v;
+	struct port_claim_record v;
 
 	if (!obj)
 		return KDDM_NO_CHANGE;
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	if (p->node && v.node != p->node) /* the command named a different node */
 		return KDDM_NO_CHANGE;
 	return v.flags & PORT_PINNED ? kddm_remove(b, p->c->netd->sets.ports, k, sizeof(*k), obj->version)
 				     : KDDM_NO_CHANGE;
 }
 
-static int pin_put(struct pin *p, struct kddm_batch *b, const struct port_key *k)
+static int pin_put(struct pin *p, struct kddm_batch *b, const struct port_claim_key *k)
 {
-	struct port_value v = {
+	struct port_claim_record v = {
 		.node = p->node, .state = PORT_OWNED, .flags = PORT_PINNED, .since_ms = p->since_ms};
 	int conflict = pin_conflict(p, k);
 
@@ -367,9 +369,9 @@ static int pin_put(struct pin *p, struct kddm_batch *b, const struct port_key *k
 		return conflict < 0 ? -EBUSY : KDDM_NO_CHANGE;
 	v.share = p->share;
 	/* The pin of a dead node has no owner until that node returns and takes it. */
-	return kddm_grab_object(b, p->c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v),
-				p->share ? KDDM_ANY : KDDM_ABSENT,
-				member_node_is_alive(p->c->netd->member, p->node) ? p->node : 0);
+	return kddm_put_and_take_ownership(b, p->c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v),
+					   p->share ? KDDM_ANY : KDDM_ABSENT,
+					   member_node_is_alive(p->c->netd->member, p->node) ? p->node : 0);
 }
 
 static int pin_fill(void *arg, struct kddm_batch *b)
@@ -389,18 +391,19 @@ static int pin_fill(void *arg, struct kddm_batch *b)
 
 static void pin_submit(struct pin *p)
 {
-	static const struct kddm_write write = {.fill = pin_fill, .done = pin_written, .limit_ms = PIN_MS};
+	static const struct kddm_write_retry_ops write = {
+		.fill = pin_fill, .done = pin_written, .limit_ms = PIN_MS};
 
 	p->since_ms = realtime_ms();
-	kddm_write_begin(p->c->netd->kddm, &write, p);
+	kddm_write_with_retry(p->c->netd->kddm, &write, p);
 }
 
 /* ---- pinning ports leased by other nodes, which must release them first ---- */
 /* Returns the node that must release the port, or 0 if there is none. */
 static uint32_t lessee_to_ask(const struct pin *p, unsigned int port)
 {
-	uint32_t lessee = port > p->last ? 0
-					 : ephemeral_ports_find_lessee(p->c->netd->datapath, (uint16_t)port);
+	uint32_t lessee =
+		port > p->last ? 0 : ephemeral_ports_find_lease_holder(p->c->netd->datapath, (uint16_t)port);
 
 	for (size_t i = 0; i < p->n && lessee && lessee != p->node; i++)
 		if (p->key[i].port == port &&
@@ -415,7 +418,7 @@ static void report_not_released(struct pin *p, int status, json_t *answer)
 	uint16_t used = (uint16_t)field_int(answer, "used");
 	struct netd *n = p->c->netd;
 	const char *lessee =
-		used ? member_node_name(n->member, ephemeral_ports_find_lessee(n->datapath, used)) : "";
+		used ? member_node_name(n->member, ephemeral_ports_find_lease_holder(n->datapath, used)) : "";
 
 	if (p->refused)
 		return;
@@ -463,8 +466,8 @@ static void pin_add(struct pin *p)
 		if (!lessee)
 			continue;
 		p->asked++;
-		claims_request_port_release(p->c, lessee, p->key->proto, (uint16_t)first, (uint16_t)(end - 1),
-					    on_release_reply, p);
+		claims_ask_lessee_to_release_ports(p->c, lessee, p->key->proto, (uint16_t)first,
+						   (uint16_t)(end - 1), on_release_reply, p);
 	}
 	if (!p->asked)
 		pin_submit(p);
@@ -477,7 +480,7 @@ static bool exceeds_group_limit(const struct pin *p)
 
 	for (size_t i = 0; i < p->n; i++)
 		more += !claims_port_has_backend(p->c, &p->key[i]);
-	return more && claims_group_count(p->c) + more > DIP_GROUPS;
+	return more && claims_lb_count_ports(p->c) + more > DIP_GROUPS;
 }
 
 static bool fits_group_limit(struct pin *p)
@@ -495,11 +498,11 @@ static bool all_pinned(struct pin *p)
 	for (size_t i = 0; i < p->n; i++) {
 		const struct kddm_object *obj =
 			kddm_find(p->c->netd->sets.ports, &p->key[i], sizeof(p->key[i]));
-		struct port_value v;
+		struct port_claim_record v;
 
 		if (!obj)
 			continue;
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (v.flags & (PORT_PINNED | PORT_RING) || (p->node && v.node != p->node))
 			continue;
 		ctl_fail(p->ctl, CTL_FAILED, "stop the application instead",
@@ -523,7 +526,7 @@ static bool pin_parse(struct pin *p, json_t *args)
 
 	p->vip = ctl_arg_string(args, "vip", "", &bad);
 	p->proto = strcmp(proto, "udp") ? IPPROTO_TCP : IPPROTO_UDP;
-	p->node = node[0] ? member_find_node(m, node) : 0;
+	p->node = node[0] ? member_find_node_by_name(m, node) : 0;
 	p->share = p->add && share ? (uint16_t)(weight + 1) : 0;
 	p->first = (uint16_t)port;
 	p->last = (uint16_t)last;
@@ -609,9 +612,9 @@ static void cmd_port_del_check(void *arg, struct ctl_request *ctl, json_t *args)
 		ctl_reply_ok(ctl, NULL);
 }
 
-void claims_cmd_start(struct claims *c)
+void claims_register_port_commands(struct port_claims_subsystem *c)
 {
-	struct ctl *ctl = c->netd->ctl;
+	struct ctl_server *ctl = c->netd->ctl;
 
 	ctl_register(ctl, "ports", CTL_MEMBER, cmd_ports, c);
 	ctl_register(ctl, "port-add", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_port_add, c);

@@ -31,7 +31,7 @@
 #define FORGET_MS  120000 /* after a ring change, a SYN cookie client may take this long to return */
 
 struct claims_groups {
-	struct claims *claims;
+	struct port_claims_subsystem *claims;
 	uv_timer_t look;
 	bool writes; /* a ring write is in flight */
 	bool again;  /* further changes arrived during that write */
@@ -60,13 +60,13 @@ static struct netd *netd_of(const struct claims_groups *g)
 /* ---- backends ---- */
 
 /* Returns the backend's weight, or 0 if it cannot serve new clients right now or is about to leave. */
-static uint16_t weight_of(struct netd *n, const struct port_key *k, const struct port_value *v)
+static uint16_t weight_of(struct netd *n, const struct port_claim_key *k, const struct port_claim_record *v)
 {
-	struct app_value a;
+	struct app_record a;
 
 	if (v->flags & PORT_QUIET || !v->share || member_node_is_drained(n->member, v->node) ||
-	    links_cut_off_vips(n->datapath, v->node) & 1u << k->vip ||
-	    (objects_read_app(&n->sets, v->app, &a, NULL) && a.flags & (APP_FROZEN | APP_FAILING)))
+	    vip_mask_with_link_lost_on_node(n->datapath, v->node) & 1u << k->vip ||
+	    (tables_read_app_record(&n->sets, v->app, &a, NULL) && a.flags & (APP_FROZEN | APP_FAILING)))
 		return 0;
 	return (uint16_t)(v->share - 1);
 }
@@ -79,20 +79,21 @@ struct members {
 	uint8_t flags; /* port flags of one of the backends */
 };
 
-static void members_of(struct netd *n, const struct port_key *k, struct members *m)
+static void members_of(struct netd *n, const struct port_claim_key *k, struct members *m)
 {
 	const struct kddm_object *obj;
-	struct port_value v;
+	struct port_claim_record v;
 
 	m->n = 0;
 	kddm_for_each(n->sets.ports, obj)
 	{
 		if (!port_is_member(obj) || !port_same(obj->key, k) || !obj->owner || m->n == RING_MEMBERS)
 			continue;
-		object_read(obj, &v, sizeof(v));
-		m->of[m->n++] = (struct ring_member){.member = ((const struct port_key *)obj->key)->node,
-						     .node = v.node,
-						     .weight = weight_of(n, k, &v)};
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		m->of[m->n++] =
+			(struct ring_member){.member = ((const struct port_claim_key *)obj->key)->node,
+					     .node = v.node,
+					     .weight = weight_of(n, k, &v)};
 		m->flags = v.flags;
 	}
 }
@@ -104,12 +105,13 @@ static void members_of(struct netd *n, const struct port_key *k, struct members 
 static void add_exited_backends(struct netd *n, const struct port_ring *r, struct members *m)
 {
 	for (int i = 0; i < RING_MEMBERS && m->n < MEMBERS_MAX; i++) {
-		const struct node_info *info = nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), r->node[i]);
+		const struct node_info *info =
+			nodes_find_by_number(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), r->node[i]);
 		bool serves = false;
 
 		for (size_t j = 0; j < m->n; j++)
 			serves |= m->of[j].member == r->member[i];
-		if (r->member[i] && !serves && info && nodes_in_datapath(info))
+		if (r->member[i] && !serves && info && node_is_in_datapath(info))
 			m->of[m->n++] = (struct ring_member){
 				.member = r->member[i], .node = r->node[i], .ends = true};
 	}
@@ -122,7 +124,7 @@ static void ring_new(struct port_ring *r, const struct members *m)
 	*r = (struct port_ring){
 		.port = {.state = PORT_OWNED,
 			 .flags = (uint8_t)(PORT_RING | (m->flags & PORT_CLIENT)),
-			 .since_ms = datapath_unix_ms()},
+			 .since_ms = datapath_unix_time_ms()},
 	};
 	ring_begin(r);
 	if (getrandom(&r->seed, sizeof(r->seed), 0) != sizeof(r->seed))
@@ -130,7 +132,7 @@ static void ring_new(struct port_ring *r, const struct members *m)
 }
 
 /* Adds the pending ring update for this port to the batch. Returns 0, KDDM_NO_CHANGE or -errno. */
-static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struct port_key *k)
+static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struct port_claim_key *k)
 {
 	struct kddm_set *ports = netd_of(g)->sets.ports;
 	const struct kddm_object *obj = kddm_find(ports, k, sizeof(*k));
@@ -145,7 +147,7 @@ static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struc
 	if (!m.n)
 		return obj ? kddm_remove(b, ports, k, sizeof(*k), obj->version) : KDDM_NO_CHANGE;
 	if (obj)
-		object_read(obj, &r, sizeof(r));
+		tables_copy_value_zero_padded(obj, &r, sizeof(r));
 	else
 		ring_new(&r, &m);
 	first = m.of[0].node;
@@ -153,7 +155,7 @@ static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struc
 	changed = ring_balance(&r, m.of, m.n);
 	if (!changed && (!obj || obj->version > g->applied || !ring_settle(&r)))
 		return KDDM_NO_CHANGE;
-	r.changed_ms = datapath_unix_ms();
+	r.changed_ms = datapath_unix_time_ms();
 	r.port.node = first;
 	return kddm_put(b, ports, k, sizeof(*k), &r, sizeof(r), obj ? obj->version : KDDM_ABSENT);
 }
@@ -169,10 +171,10 @@ static int fill(void *arg, struct kddm_batch *b)
 		return KDDM_NO_CHANGE;
 	kddm_for_each(ports, obj)
 	{
-		struct port_key k = *(const struct port_key *)obj->key;
+		struct port_claim_key k = *(const struct port_claim_key *)obj->key;
 
 		k.node = 0;
-		if (!port_is_ring(obj) && !claims_group_lacks_ring(g->claims, obj))
+		if (!port_is_ring(obj) && !claims_lb_port_needs_first_hash_ring(g->claims, obj))
 			continue;
 		rc = ring_write(g, b, &k);
 		if (rc == -E2BIG && !all) /* the log entry is full; the rest goes into the next one */
@@ -197,7 +199,7 @@ static void on_responders_applied(void *arg, int status)
 	g->opens = 0;
 	if (!g->stopped) {
 		wait_for_responders(g);
-		claims_answer_packet(g->claims);
+		claims_on_responder_applied_claim(g->claims);
 	}
 	put(g);
 }
@@ -208,12 +210,12 @@ static void wait_for_responders(struct claims_groups *g)
 		return;
 	g->opens = g->made;
 	g->refs++;
-	kddm_wait_applied(netd_of(g)->kddm, g->opens, NULL, 0, APPLIED_MS, on_responders_applied, g);
+	kddm_wait_applied_on_nodes(netd_of(g)->kddm, g->opens, NULL, 0, APPLIED_MS, on_responders_applied, g);
 }
 
-bool claims_group_accepts_members(const struct claims *c, const struct port_key *k)
+bool claims_lb_hash_ring_is_installed(const struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
-	struct port_key whole = *k;
+	struct port_claim_key whole = *k;
 
 	whole.node = 0;
 	return kddm_find(c->netd->sets.ports, &whole, sizeof(whole)) && c->groups->made <= c->groups->open;
@@ -242,7 +244,7 @@ static void on_tables_synced(void *arg, const char *without)
 	if (!without)
 		g->applied = g->asked;
 	if (!without && !g->stopped)
-		claims_group_update(g->claims);
+		claims_lb_schedule_hash_ring_update(g->claims);
 	put(g);
 }
 
@@ -254,7 +256,7 @@ static void all_applied(void *arg, int status)
 	struct claims_groups *g = arg;
 
 	if (!status && !g->stopped) {
-		claims_share_on_synced(g->claims, on_tables_synced, g);
+		claims_query_nodes_bpf_in_sync(g->claims, on_tables_synced, g);
 		return;
 	}
 	g->waits = false;
@@ -267,15 +269,15 @@ static void all_applied(void *arg, int status)
  */
 static size_t all_nodes(struct netd *n, uint32_t number[NODES_MAX])
 {
-	struct kddm_set *nodes = kddm_set_by_id(n->kddm, NODES_TYPE_ID);
+	struct kddm_set *nodes = kddm_find_set_by_id(n->kddm, NODES_TYPE_ID);
 	const struct kddm_object *obj;
 	size_t count = 0;
 
 	kddm_for_each(nodes, obj)
 	{
-		const struct node_info *info = nodes_get(nodes, *(const uint32_t *)obj->key);
+		const struct node_info *info = nodes_find_by_number(nodes, *(const uint32_t *)obj->key);
 
-		if (info && nodes_in_datapath(info))
+		if (info && node_is_in_datapath(info))
 			number[count++] = info->number;
 	}
 	return count;
@@ -293,21 +295,21 @@ static void advance_rings(struct claims_groups *g)
 	g->waits = true;
 	g->asked = newest;
 	g->refs++;
-	kddm_wait_applied(netd_of(g)->kddm, newest, number, n, APPLIED_MS, all_applied, g);
+	kddm_wait_applied_on_nodes(netd_of(g)->kddm, newest, number, n, APPLIED_MS, all_applied, g);
 }
 
 /* ---- releasing buckets whose connections have closed ---- */
 
 static uint64_t forget_ms(const struct netd *n)
 {
-	return member_conf_uint(n->member, "share_forget_ms", FORGET_MS);
+	return member_get_setting_uint_or_default(n->member, "share_forget_ms", FORGET_MS);
 }
 
 /* The hash buckets in which this node still has connections although it no longer accepts new ones there. */
 struct holds {
 	struct netd *netd;
 	int place;
-	struct port_key port;
+	struct port_claim_key port;
 	uint64_t version; /* ring version that the scan refers to */
 	struct port_ring ring;
 	bool has[RING_SHARES];
@@ -317,7 +319,7 @@ static void mark_used_bucket(void *arg, const struct sockdiag_sock *s)
 {
 	struct holds *h = arg;
 	struct dip_flow f = {};
-	struct flow_key k;
+	struct pinned_tcp_flow_key k;
 
 	if (!datapath_flow_key(h->netd->datapath, s, &k) || k.vip != h->port.vip || k.lport != h->port.port)
 		return;
@@ -348,9 +350,9 @@ static void on_forget_written(void *arg, int status, uint64_t index)
 	free(h);
 }
 
-static void forget(struct claims *c, const struct kddm_object *obj, int place)
+static void forget(struct port_claims_subsystem *c, const struct kddm_object *obj, int place)
 {
-	static const struct kddm_write write = {
+	static const struct kddm_write_retry_ops write = {
 		.fill = forget_fill, .done = on_forget_written, .limit_ms = WRITE_MS};
 	struct holds *h = calloc(1, sizeof(*h));
 
@@ -358,9 +360,9 @@ static void forget(struct claims *c, const struct kddm_object *obj, int place)
 		return;
 	*h = (struct holds){.netd = c->netd,
 			    .place = place,
-			    .port = *(const struct port_key *)obj->key,
+			    .port = *(const struct port_claim_key *)obj->key,
 			    .version = obj->version};
-	object_read(obj, &h->ring, sizeof(h->ring));
+	tables_copy_value_zero_padded(obj, &h->ring, sizeof(h->ring));
 	if ((h->port.proto == IPPROTO_TCP &&
 	     sockdiag_dump(datapath_get_sock_diag(c->netd->datapath), IPPROTO_TCP,
 			   SOCKDIAG_ALL & ~SOCKDIAG_LISTEN, mark_used_bucket, h)) ||
@@ -368,7 +370,7 @@ static void forget(struct claims *c, const struct kddm_object *obj, int place)
 		free(h);
 		return;
 	}
-	kddm_write_begin(c->netd->kddm, &write, h);
+	kddm_write_with_retry(c->netd->kddm, &write, h);
 }
 
 /*
@@ -378,10 +380,10 @@ static void forget(struct claims *c, const struct kddm_object *obj, int place)
 static bool backend_is_local(struct netd *n, const struct kddm_object *ring, int place)
 {
 	const struct port_ring *r = ring->value;
-	struct port_key k = *(const struct port_key *)ring->key;
-	uint32_t self = datapath_own_node(n->datapath);
+	struct port_claim_key k = *(const struct port_claim_key *)ring->key;
+	uint32_t self = datapath_own_node_number(n->datapath);
 	const struct kddm_object *claim;
-	struct port_value v;
+	struct port_claim_record v;
 
 	if (r->node[place] != self)
 		return false;
@@ -389,8 +391,9 @@ static bool backend_is_local(struct netd *n, const struct kddm_object *ring, int
 	claim = kddm_find(n->sets.ports, &k, sizeof(k));
 	if (!claim)
 		return true;
-	object_read(claim, &v, sizeof(v));
-	return v.node == self && v.state == PORT_OWNED && !objects_read_move(&n->sets, v.app, NULL, NULL);
+	tables_copy_value_zero_padded(claim, &v, sizeof(v));
+	return v.node == self && v.state == PORT_OWNED &&
+	       !tables_read_migration_record(&n->sets, v.app, NULL, NULL);
 }
 
 static void forget_all(struct claims_groups *g)
@@ -405,7 +408,7 @@ static void forget_all(struct claims_groups *g)
 	{
 		const struct port_ring *r = obj->value;
 
-		if (!port_is_ring(obj) || datapath_unix_ms() <= r->changed_ms + forget_ms(n))
+		if (!port_is_ring(obj) || datapath_unix_time_ms() <= r->changed_ms + forget_ms(n))
 			continue;
 		for (int place = 0; place < RING_MEMBERS; place++)
 			if (backend_is_local(n, obj, place) && ring_lingers(r, place))
@@ -421,18 +424,18 @@ static void forget_all(struct claims_groups *g)
  */
 static bool is_writer(struct netd *n)
 {
-	struct kddm_set *nodes = kddm_set_by_id(n->kddm, NODES_TYPE_ID);
+	struct kddm_set *nodes = kddm_find_set_by_id(n->kddm, NODES_TYPE_ID);
 	const struct kddm_object *obj;
 
 	kddm_for_each(nodes, obj)
 	{
-		const struct node_info *info = nodes_get(nodes, *(const uint32_t *)obj->key);
+		const struct node_info *info = nodes_find_by_number(nodes, *(const uint32_t *)obj->key);
 
-		if (info && nodes_in_datapath(info) && !(info->flags & NODE_AWAY) &&
-		    info->number < datapath_own_node(n->datapath))
+		if (info && node_is_in_datapath(info) && !(info->flags & NODE_AWAY) &&
+		    info->number < datapath_own_node_number(n->datapath))
 			return false;
 	}
-	return datapath_own_node(n->datapath);
+	return datapath_own_node_number(n->datapath);
 }
 
 static bool any_shared(struct netd *n)
@@ -455,14 +458,15 @@ static void on_rings_written(void *arg, int status, uint64_t index)
 	if (!g->stopped) {
 		advance_rings(g);
 		if (g->again)
-			claims_group_update(g->claims);
+			claims_lb_schedule_hash_ring_update(g->claims);
 	}
 	put(g);
 }
 
 static void on_update_timer(uv_timer_t *t)
 {
-	static const struct kddm_write write = {.fill = fill, .done = on_rings_written, .limit_ms = WRITE_MS};
+	static const struct kddm_write_retry_ops write = {
+		.fill = fill, .done = on_rings_written, .limit_ms = WRITE_MS};
 	struct claims_groups *g = t->data;
 	struct netd *n = netd_of(g);
 
@@ -475,10 +479,10 @@ static void on_update_timer(uv_timer_t *t)
 		return;
 	g->writes = true;
 	g->refs++;
-	kddm_write_begin(n->kddm, &write, g);
+	kddm_write_with_retry(n->kddm, &write, g);
 }
 
-void claims_group_update(struct claims *c)
+void claims_lb_schedule_hash_ring_update(struct port_claims_subsystem *c)
 {
 	if (!c->groups->stopped)
 		uv_timer_start(&c->groups->look, on_update_timer, 0, 0);
@@ -491,7 +495,7 @@ static void port_changed(void *arg, const struct kddm_object *obj)
 	struct claims_groups *g = arg;
 
 	if (port_is_shared(obj))
-		claims_group_update(g->claims);
+		claims_lb_schedule_hash_ring_update(g->claims);
 }
 
 static void port_inserted(void *arg, const struct kddm_object *obj)
@@ -514,10 +518,10 @@ static void any_reset(void *arg)
 {
 	struct claims_groups *g = arg;
 
-	claims_group_update(g->claims);
+	claims_lb_schedule_hash_ring_update(g->claims);
 }
 
-static const struct kddm_linker port_linker = {
+static const struct kddm_observer_ops port_linker = {
 	.insert = port_inserted,
 	.update = port_updated,
 	.remove = port_changed,
@@ -527,20 +531,20 @@ static const struct kddm_linker port_linker = {
 static void app_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
 	struct claims_groups *g = arg;
-	struct app_value was, is;
+	struct app_record was, is;
 	char app[APP_NAME_MAX];
 
-	object_read(old, &was, sizeof(was));
-	object_read(obj, &is, sizeof(is));
+	tables_copy_value_zero_padded(old, &was, sizeof(was));
+	tables_copy_value_zero_padded(obj, &is, sizeof(is));
 	if (!is.share)
 		return;
-	objects_key_to_name(obj, app);
+	tables_key_to_app_name(obj, app);
 	if (was.share != is.share)
-		claims_recheck_app(g->claims, app);
-	claims_group_update(g->claims);
+		claims_schedule_app_port_recheck(g->claims, app);
+	claims_lb_schedule_hash_ring_update(g->claims);
 }
 
-static const struct kddm_linker app_linker = {.update = app_updated};
+static const struct kddm_observer_ops app_linker = {.update = app_updated};
 
 /* A node may have been drained or resumed, or have lost or regained a link. */
 static void conf_changed(void *arg, const struct kddm_object *obj)
@@ -553,10 +557,10 @@ static void conf_updated(void *arg, const struct kddm_object *old, const struct 
 	any_reset(arg);
 }
 
-static const struct kddm_linker conf_linker = {
+static const struct kddm_observer_ops conf_linker = {
 	.insert = conf_changed, .update = conf_updated, .remove = conf_changed};
 
-int claims_group_start(struct claims *c)
+int claims_lb_hash_rings_init(struct port_claims_subsystem *c)
 {
 	struct claims_groups *g = calloc(1, sizeof(*g));
 
@@ -569,7 +573,7 @@ int claims_group_start(struct claims *c)
 	g->look.data = g;
 	return kddm_add_observer(c->netd->sets.ports, &port_linker, g)
 		       ?: kddm_add_observer(c->netd->sets.apps, &app_linker, g)
- ?: kddm_add_observer(kddm_set_by_id(c->netd->kddm, OBJECT_CONF), &conf_linker, g);
+ ?: kddm_add_observer(kddm_find_set_by_id(c->netd->kddm, OBJECT_CONF), &conf_linker, g);
 }
 
 static void on_closed(uv_handle_t *handle)
@@ -577,7 +581,7 @@ static void on_closed(uv_handle_t *handle)
 	put(handle->data);
 }
 
-void claims_group_stop(struct claims *c)
+void claims_lb_hash_rings_cleanup(struct port_claims_subsystem *c)
 {
 	struct claims_groups *g = c->groups;
 

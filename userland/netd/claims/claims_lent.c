@@ -31,19 +31,19 @@
 
 struct claims_lent {
 	struct claims_lent *next;
-	struct claims *c; /* NULL after claims_loans_stop() */
+	struct port_claims_subsystem *c; /* NULL after claims_port_loans_cleanup() */
 	uint16_t port;
 	uint8_t proto;
-	struct claims_loan loan; /* times are uv_now() values */
+	struct leased_port_loan_request loan; /* times are uv_now() values */
 };
 
 /* ---- requesting node ---- */
-static struct claims_lent **lent_at(struct claims *c, const struct port_key *k)
+static struct claims_lent **lent_at(struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
 	struct claims_lent **at = &c->lent, *l;
 
 	while ((l = *at) && (l->port != k->port || l->proto != k->proto)) {
-		if (claims_loan_has_expired(&l->loan, uv_now(c->netd->loop))) {
+		if (claims_port_loan_has_expired(&l->loan, uv_now(c->netd->loop))) {
 			*at = l->next;
 			free(l);
 		} else {
@@ -66,14 +66,14 @@ static void forget(struct claims_lent *l)
 static void on_reply(void *arg, int status, json_t *answer)
 {
 	struct claims_lent *l = arg;
-	struct claims *c = l->c;
-	struct claims_sock *s;
+	struct port_claims_subsystem *c = l->c;
+	struct claims_listening_socket *s;
 
 	if (!c) {
 		free(l);
 		return;
 	}
-	claims_record_loan_reply(&l->loan, status, field_true(answer, "given"), uv_now(c->netd->loop));
+	claims_port_loan_record_reply(&l->loan, status, field_true(answer, "given"), uv_now(c->netd->loop));
 	if (status)
 		return;
 	for (s = c->by_port[l->port % CLAIMS_CHAINS]; s; s = s->next_port)
@@ -82,7 +82,8 @@ static void on_reply(void *arg, int status, json_t *answer)
 	claims_schedule_update(c, 0);
 }
 
-static void ask(struct claims *c, struct claims_lent **at, const struct port_key *k, uint32_t lessee)
+static void ask(struct port_claims_subsystem *c, struct claims_lent **at, const struct port_claim_key *k,
+		uint32_t lessee)
 {
 	struct claims_lent *l = calloc(1, sizeof(*l));
 	json_t *request;
@@ -99,8 +100,8 @@ static void ask(struct claims *c, struct claims_lent **at, const struct port_key
 	json_decref(request);
 }
 
-void claims_request_port_release(struct claims *c, uint32_t lessee, uint8_t proto, uint16_t first,
-				 uint16_t last, peer_answer_fn *done, void *arg)
+void claims_ask_lessee_to_release_ports(struct port_claims_subsystem *c, uint32_t lessee, uint8_t proto,
+					uint16_t first, uint16_t last, peer_answer_fn *done, void *arg)
 {
 	json_t *request = json_pack("{si,si,si}", "proto", proto, "port", first, "last", last);
 
@@ -108,18 +109,18 @@ void claims_request_port_release(struct claims *c, uint32_t lessee, uint8_t prot
 	json_decref(request);
 }
 
-int claims_loan_request(struct claims *c, const struct port_key *k)
+int claims_request_port_from_lessee(struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
-	uint32_t lessee = k->vip == PORT_VIP_LOCAL ? 0
-						   : ephemeral_ports_find_lessee(c->netd->datapath, k->port);
+	uint32_t lessee =
+		k->vip == PORT_VIP_LOCAL ? 0 : ephemeral_ports_find_lease_holder(c->netd->datapath, k->port);
 	struct claims_lent *l;
 	int rc;
 
 	/* If the port is already load-balanced, the leasing node would report its own backend as a user. */
-	if (!lessee || lessee == datapath_own_node(c->netd->datapath) || claims_port_has_backend(c, k))
+	if (!lessee || lessee == datapath_own_node_number(c->netd->datapath) || claims_port_has_backend(c, k))
 		return 0;
 	l = *lent_at(c, k);
-	rc = claims_decide_loan_action(l ? &l->loan : NULL, lessee, uv_now(c->netd->loop));
+	rc = claims_decide_leased_port_access(l ? &l->loan : NULL, lessee, uv_now(c->netd->loop));
 	if (rc != EAGAIN)
 		return rc;
 	if (l)
@@ -128,14 +129,14 @@ int claims_loan_request(struct claims *c, const struct port_key *k)
 	return EINPROGRESS;
 }
 
-bool claims_lent_port_is_used(struct claims *c, const struct port_key *k)
+bool claims_port_is_used_by_lessee(struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
 	const struct claims_lent *l = *lent_at(c, k);
 
 	return l && l->loan.state == LENT_USED;
 }
 
-void claims_loans_stop(struct claims *c)
+void claims_port_loans_cleanup(struct port_claims_subsystem *c)
 {
 	struct claims_lent *l;
 
@@ -150,7 +151,7 @@ void claims_loans_stop(struct claims *c)
 /* ---- leasing node ---- */
 struct give {
 	uv_timer_t timer;
-	struct claims *c;
+	struct port_claims_subsystem *c;
 	struct peer_call *call;
 	uint16_t first, last;
 	uint8_t proto;
@@ -168,7 +169,7 @@ static void find_used_port(void *arg, const struct sockdiag_sock *d)
 
 	if (g->used || d->port < g->first || d->port > g->last || d->state == TIME_WAIT)
 		return;
-	if (vips_find(g->c->netd->datapath, &d->addr) ||
+	if (vips_find_by_address(g->c->netd->datapath, &d->addr) ||
 	    (ipaddr_any(&d->addr) && claims_find_app_of_cgroup(d->cgroup, app)))
 		g->used = d->port;
 }
@@ -187,7 +188,7 @@ static void check_and_reply(uv_timer_t *t)
 	if (!g->c->stopped)
 		err = sockdiag_dump(datapath_get_sock_diag(dp), g->proto, SOCKDIAG_ALL, find_used_port, g);
 	if (err || g->used)
-		ephemeral_ports_keep_reserved(dp, g->first, g->last);
+		ephemeral_ports_unreserve_for_peer(dp, g->first, g->last);
 	if (!g->c->stopped)
 		peer_call_answer(g->call, json_pack("{sb,si}", "given", !err && !g->used, "used", g->used));
 	if (!--g->c->refs)
@@ -200,14 +201,14 @@ static bool all_ours(const struct datapath *dp, int first, int last)
 	if (first < 1 || last < first || last > 65535)
 		return false;
 	for (int port = first; port <= last; port++)
-		if (ephemeral_ports_find_lessee(dp, (uint16_t)port) != datapath_own_node(dp))
+		if (ephemeral_ports_find_lease_holder(dp, (uint16_t)port) != datapath_own_node_number(dp))
 			return false;
 	return true;
 }
 
 static void on_give(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	struct claims *c = arg;
+	struct port_claims_subsystem *c = arg;
 	struct datapath *dp = c->netd->datapath;
 	int proto = 0, first = 0, last = 0;
 	struct give *g;
@@ -233,7 +234,7 @@ static void on_give(void *arg, uint32_t from, json_t *request, struct peer_call 
 	uv_timer_start(&g->timer, check_and_reply, CHECK_DELAY_MS, 0);
 }
 
-int claims_loans_start(struct claims *c)
+int claims_port_loans_init(struct port_claims_subsystem *c)
 {
-	return peer_register_handler(c->netd->peers, "port-give", on_give, c);
+	return peer_register_call_handler(c->netd->peers, "port-give", on_give, c);
 }

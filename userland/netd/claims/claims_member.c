@@ -12,28 +12,28 @@
 #include "userland/netd/datapath/datapath_groups.h"
 #include "userland/netd/sets/port_ring.h"
 
-uint16_t claims_group_find_member(const struct claims *c, const char *app)
+uint16_t claims_lb_get_app_backend_id(const struct port_claims_subsystem *c, const char *app)
 {
-	struct app_value a;
+	struct app_record a;
 
-	return objects_read_app(&c->netd->sets, app, &a, NULL) && a.share ? a.origin : 0;
+	return tables_read_app_record(&c->netd->sets, app, &a, NULL) && a.share ? a.origin : 0;
 }
 
-void claims_group_fill_value(const struct claims *c, struct port_value *v)
+void claims_lb_fill_weight_and_flags(const struct port_claims_subsystem *c, struct port_claim_record *v)
 {
-	struct app_value a;
+	struct app_record a;
 
 	v->flags &= (uint8_t)~(PORT_QUIET | PORT_CLIENT);
-	if (!objects_read_app(&c->netd->sets, v->app, &a, NULL))
+	if (!tables_read_app_record(&c->netd->sets, v->app, &a, NULL))
 		return;
 	v->share = a.share;
 	v->flags |= a.flags & APP_CLIENT ? PORT_CLIENT : 0;
 }
 
-const struct kddm_object *claims_group_find_conflict(const struct claims *c, const struct port_key *k,
-						     uint32_t node)
+const struct kddm_object *claims_lb_find_conflicting_claim(const struct port_claims_subsystem *c,
+							   const struct port_claim_key *k, uint32_t node)
 {
-	struct port_key whole = *k;
+	struct port_claim_key whole = *k;
 	const struct kddm_object *obj;
 
 	if (k->vip == PORT_VIP_LOCAL || !k->node)
@@ -48,10 +48,11 @@ const struct kddm_object *claims_group_find_conflict(const struct claims *c, con
 	return datapath_group_member_on(c->netd->datapath, k, node, k->node);
 }
 
-bool claims_group_lacks_ring(const struct claims *c, const struct kddm_object *member)
+bool claims_lb_port_needs_first_hash_ring(const struct port_claims_subsystem *c,
+					  const struct kddm_object *member)
 {
 	struct netd *n = c->netd;
-	struct port_key whole = *(const struct port_key *)member->key;
+	struct port_claim_key whole = *(const struct port_claim_key *)member->key;
 	const struct kddm_object *obj;
 
 	whole.node = 0;
@@ -65,22 +66,23 @@ bool claims_group_lacks_ring(const struct claims *c, const struct kddm_object *m
 	return false;
 }
 
-size_t claims_group_count(const struct claims *c)
+size_t claims_lb_count_ports(const struct port_claims_subsystem *c)
 {
 	const struct kddm_object *obj;
 	size_t n = 0;
 
-	kddm_for_each(c->netd->sets.ports, obj) n += port_is_ring(obj) || claims_group_lacks_ring(c, obj);
+	kddm_for_each(c->netd->sets.ports, obj)
+		n += port_is_ring(obj) || claims_lb_port_needs_first_hash_ring(c, obj);
 	return n;
 }
 
-bool claims_group_at_limit(const struct claims *c)
+bool claims_lb_port_limit_is_reached(const struct port_claims_subsystem *c)
 {
-	return claims_group_count(c) + kddm_count_objects(c->netd->sets.vips) > DIP_GROUPS;
+	return claims_lb_count_ports(c) + kddm_count_objects(c->netd->sets.vips) > DIP_GROUPS;
 }
 
 /* Counts the claims for new load-balanced ports that precede `k` in the current batch. */
-static size_t count_new_before(const struct claims *c, const struct port_key *k)
+static size_t count_new_before(const struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
 	size_t n = 0;
 
@@ -90,7 +92,8 @@ static size_t count_new_before(const struct claims *c, const struct port_key *k)
 	return n;
 }
 
-const char *claims_group_limit_text(const struct claims *c, const struct port_key *k)
+const char *claims_lb_describe_exceeded_limit(const struct port_claims_subsystem *c,
+					      const struct port_claim_key *k)
 {
 	const struct kddm_object *obj;
 	size_t members = 0;
@@ -101,12 +104,12 @@ const char *claims_group_limit_text(const struct claims *c, const struct port_ke
 	static_assert(RING_MEMBERS == 32 && DIP_GROUPS == 64, "the messages below contain these limits");
 	if (members >= RING_MEMBERS)
 		return "it already has the maximum of 32 backends";
-	if (!members && claims_group_count(c) + count_new_before(c, k) >= DIP_GROUPS)
+	if (!members && claims_lb_count_ports(c) + count_new_before(c, k) >= DIP_GROUPS)
 		return "64 ports are already load-balanced, counted once per VIP";
 	return NULL;
 }
 
-bool claims_port_has_backend(const struct claims *c, const struct port_key *k)
+bool claims_port_has_backend(const struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
 	const struct kddm_object *obj;
 
@@ -120,22 +123,22 @@ bool claims_port_has_backend(const struct claims *c, const struct port_key *k)
 	return false;
 }
 
-bool claims_group_conflict(const struct claims *c, const char *app, uint32_t node,
-			   struct claims_conflict *out)
+bool claims_lb_node_has_other_backend(const struct port_claims_subsystem *c, const char *app, uint32_t node,
+				      struct lb_backend_conflict *out)
 {
 	const struct kddm_object *obj, *rival;
-	struct port_value v;
+	struct port_claim_record v;
 
 	kddm_for_each(c->netd->sets.ports, obj)
 	{
-		const struct port_key *k = obj->key;
+		const struct port_claim_key *k = obj->key;
 
-		if (!port_is_member(obj) || strcmp(((const struct port_value *)obj->value)->app, app))
+		if (!port_is_member(obj) || strcmp(((const struct port_claim_record *)obj->value)->app, app))
 			continue;
 		rival = datapath_group_member_on(c->netd->datapath, k, node, k->node);
 		if (!rival)
 			continue;
-		object_read(rival, &v, sizeof(v));
+		tables_copy_value_zero_padded(rival, &v, sizeof(v));
 		out->port = k->port;
 		snprintf(out->name, sizeof(out->name), "%s", *v.app ? v.app : "a host process");
 		return true;
@@ -143,9 +146,9 @@ bool claims_group_conflict(const struct claims *c, const char *app, uint32_t nod
 	return false;
 }
 
-int claims_group_percent(struct netd *n, const struct kddm_object *port)
+int claims_lb_backend_client_percent(struct netd *n, const struct kddm_object *port)
 {
-	struct port_key k = *(const struct port_key *)port->key;
+	struct port_claim_key k = *(const struct port_claim_key *)port->key;
 	const struct kddm_object *ring = NULL;
 	uint16_t member = k.node;
 	int place = -1;
@@ -158,9 +161,9 @@ int claims_group_percent(struct netd *n, const struct kddm_object *port)
 	return place < 0 ? 0 : (int)(100 * ring_has(ring->value, place) + RING_SHARES / 2) / RING_SHARES;
 }
 
-static bool takes_clients(const struct claims *c, const struct kddm_object *member)
+static bool takes_clients(const struct port_claims_subsystem *c, const struct kddm_object *member)
 {
-	struct port_key whole = *(const struct port_key *)member->key;
+	struct port_claim_key whole = *(const struct port_claim_key *)member->key;
 	uint16_t name = whole.node;
 	const struct kddm_object *ring;
 
@@ -170,7 +173,7 @@ static bool takes_clients(const struct claims *c, const struct kddm_object *memb
 }
 
 struct served {
-	const struct claims *claims;
+	const struct port_claims_subsystem *claims;
 	const char *app;
 	int connections;
 };
@@ -180,24 +183,25 @@ static void count_served(void *arg, const struct sockdiag_sock *d)
 	struct served *s = arg;
 	struct datapath *dp = s->claims->netd->datapath;
 	const struct kddm_object *claim;
-	struct flow_key k;
+	struct pinned_tcp_flow_key k;
 
 	/* closed, with no data left to send */
 	if (!datapath_flow_key(dp, d, &k) || (!d->inode && !d->unsent))
 		return;
-	claim = datapath_claim_of(dp, &(struct port_key){.vip = k.vip, .proto = IPPROTO_TCP, .port = k.lport},
-				  s->app);
+	claim = datapath_claim_of(
+		dp, &(struct port_claim_key){.vip = k.vip, .proto = IPPROTO_TCP, .port = k.lport}, s->app);
 	s->connections += claim && port_is_member(claim);
 }
 
-int claims_group_count_connections(const struct claims *c, const char *app)
+int claims_lb_count_backend_connections(const struct port_claims_subsystem *c, const char *app)
 {
 	struct served s = {c, app, 0};
 	const struct kddm_object *obj;
 
 	kddm_for_each(c->netd->sets.ports, obj)
 	{
-		if (port_is_member(obj) && !strcmp(((const struct port_value *)obj->value)->app, app) &&
+		if (port_is_member(obj) &&
+		    !strcmp(((const struct port_claim_record *)obj->value)->app, app) &&
 		    takes_clients(c, obj))
 			return -EBUSY;
 	}

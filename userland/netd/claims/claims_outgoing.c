@@ -28,32 +28,33 @@
 
 /* Result of scanning an application's TCP and UDP sockets on VIPs or on the wildcard address. */
 struct calls {
-	struct claims *c;
+	struct port_claims_subsystem *c;
 	const char *app;
-	struct port_key *key;  /* its source ports that it has no claim for */
-	size_t n, size;	       /* elements used, bytes allocated */
-	struct port_map ports; /* port numbers of those keys, for a fast lookup */
-	struct port_key known; /* last key seen; thousands of consecutive connections may share a port */
-	bool listens;	       /* the application listens on `known` */
-	struct flow_key *own;  /* its outgoing connections that have a flow exception */
+	struct port_claim_key *key;  /* its source ports that it has no claim for */
+	size_t n, size;		     /* elements used, bytes allocated */
+	struct port_map ports;	     /* port numbers of those keys, for a fast lookup */
+	struct port_claim_key known; /* last key seen; thousands of consecutive connections may share a port */
+	bool listens;		     /* the application listens on `known` */
+	struct pinned_tcp_flow_key *own; /* its outgoing connections that have a flow exception */
 	size_t n_own, own_size;
-	size_t n_calls;		   /* number of its outgoing connections */
-	struct claims_conn *other; /* other processes' connections from the same ports */
+	size_t n_calls;				 /* number of its outgoing connections */
+	struct claims_vip_tcp_connection *other; /* other processes' connections from the same ports */
 	size_t n_other, other_size;
 	uint16_t datagrams; /* a UDP source port that another process also uses, or 0 */
 };
 
-static bool on_vip(const struct claims *c, const struct sockdiag_sock *d, struct port_key *k)
+static bool on_vip(const struct port_claims_subsystem *c, const struct sockdiag_sock *d,
+		   struct port_claim_key *k)
 {
-	const struct vip *v = d->port && d->rport ? vips_find(c->netd->datapath, &d->addr) : NULL;
+	const struct vip *v = d->port && d->rport ? vips_find_by_address(c->netd->datapath, &d->addr) : NULL;
 
 	if (!v)
 		return false;
-	*k = (struct port_key){.vip = v->value.index, .proto = d->proto, .port = d->port};
+	*k = (struct port_claim_key){.vip = v->value.index, .proto = d->proto, .port = d->port};
 	return true;
 }
 
-static bool has_key(const struct calls *s, const struct port_key *k)
+static bool has_key(const struct calls *s, const struct port_claim_key *k)
 {
 	for (size_t i = 0; i < s->n && port_map_has(&s->ports, k->port); i++)
 		if (!memcmp(&s->key[i], k, sizeof(*k)))
@@ -65,18 +66,18 @@ static bool has_key(const struct calls *s, const struct port_key *k)
  * Returns true if the application has a claim with these flags, from a listener or from an earlier
  * migration.
  */
-static bool is_claimed(const struct calls *s, const struct port_key *k, uint8_t flags)
+static bool is_claimed(const struct calls *s, const struct port_claim_key *k, uint8_t flags)
 {
 	const struct kddm_object *obj = datapath_claim_of(s->c->netd->datapath, k, s->app);
-	struct port_value v;
+	struct port_claim_record v;
 
 	if (!obj)
 		return false;
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	return !strcmp(v.app, s->app) && (v.flags & flags) == flags;
 }
 
-static void add_source_port(struct calls *s, const struct port_key *k)
+static void add_source_port(struct calls *s, const struct port_claim_key *k)
 {
 	bool claimed;
 
@@ -95,7 +96,7 @@ static void add_source_port(struct calls *s, const struct port_key *k)
 static void add_own_flow(struct calls *s, const struct sockdiag_sock *d)
 {
 	struct datapath *dp = s->c->netd->datapath;
-	struct flow_key k;
+	struct pinned_tcp_flow_key k;
 
 	if (!d->inode || s->listens || !datapath_flow_key(dp, d, &k))
 		return;
@@ -119,10 +120,10 @@ static bool has_family(const struct sockdiag_sock *d, uint8_t family)
 static void add_wildcard_port(struct calls *s, const struct sockdiag_sock *d)
 {
 	const struct datapath *dp = s->c->netd->datapath;
-	struct port_key k = {.proto = d->proto, .port = d->port};
+	struct port_claim_key k = {.proto = d->proto, .port = d->port};
 
 	if (d->rport || !ipaddr_any(&d->addr) ||
-	    ephemeral_ports_find_lessee(dp, d->port) != datapath_own_node(dp))
+	    ephemeral_ports_find_lease_holder(dp, d->port) != datapath_own_node_number(dp))
 		return;
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
 		const struct vip *v = vips_find_by_index(dp, k.vip);
@@ -136,7 +137,7 @@ static void scan_own_socket(void *arg, const struct sockdiag_sock *d)
 {
 	char app[APP_NAME_MAX];
 	struct calls *s = arg;
-	struct port_key k;
+	struct port_claim_key k;
 
 	/* A socket without a cgroup is already closed and expects no reply. */
 	if (!d->cgroup || !claims_find_app_of_cgroup(d->cgroup, app) || strcmp(app, s->app))
@@ -152,10 +153,10 @@ static void scan_own_socket(void *arg, const struct sockdiag_sock *d)
 /* The cgroup lookup comes last because the host may have thousands of sockets. */
 static void scan_other_socket(void *arg, const struct sockdiag_sock *d)
 {
-	struct claims_conn conn = {.cgroup = d->cgroup, .held = d->inode};
+	struct claims_vip_tcp_connection conn = {.cgroup = d->cgroup, .held = d->inode};
 	char app[APP_NAME_MAX] = "";
 	struct calls *s = arg;
-	struct port_key k;
+	struct port_claim_key k;
 
 	if (!d->cgroup || !on_vip(s->c, d, &k) || !(has_key(s, &k) || is_claimed(s, &k, PORT_SOURCE)))
 		return;
@@ -170,7 +171,7 @@ static void scan_other_socket(void *arg, const struct sockdiag_sock *d)
 	s->other[s->n_other++] = conn;
 }
 
-static int dump(struct claims *c, sockdiag_fn *fn, void *arg)
+static int dump(struct port_claims_subsystem *c, sockdiag_fn *fn, void *arg)
 {
 	struct sockdiag *diag = datapath_get_sock_diag(c->netd->datapath);
 
@@ -186,7 +187,8 @@ static void calls_free(struct calls *s)
 }
 
 /* ---- source ports used by several processes ---- */
-static int add_exception(struct claims *c, struct kddm_batch *b, const struct claims_conn *conn)
+static int add_exception(struct port_claims_subsystem *c, struct kddm_batch *b,
+			 const struct claims_vip_tcp_connection *conn)
 {
 	char app[APP_NAME_MAX] = "";
 
@@ -201,7 +203,7 @@ static bool any_claimed(const struct calls *s)
 
 	kddm_for_each(s->c->netd->sets.ports, obj)
 	{
-		if (obj->owner == datapath_own_node(s->c->netd->datapath) &&
+		if (obj->owner == datapath_own_node_number(s->c->netd->datapath) &&
 		    is_claimed(s, obj->key, PORT_SOURCE))
 			return true;
 	}
@@ -234,21 +236,21 @@ static int add_other_exceptions(struct calls *s, struct kddm_batch *b, char *why
 /*
  * Checks whether the application can take over a source port that migrated with another application
  * earlier. That requires flow exceptions for the other application's connections, which its node adds in
- * claims_outgoing_publish().
+ * claims_add_port_flow_exceptions().
  */
 static int check_takeover(const struct calls *s, const struct kddm_object *obj, char *why, size_t size)
 {
 	const struct datapath *dp = s->c->netd->datapath;
-	const struct port_key *k = obj->key;
-	struct port_value v;
+	const struct port_claim_key *k = obj->key;
+	struct port_claim_record v;
 
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	if (!(v.flags & PORT_SOURCE)) {
 		snprintf(why, size, "its source port %u is claimed by %s", k->port,
 			 *v.app ? v.app : "`netctl port add`");
 		return -EADDRINUSE;
 	}
-	if (v.state == PORT_OWNED && (v.node == datapath_own_node(dp) || v.flags & PORT_TOLD))
+	if (v.state == PORT_OWNED && (v.node == datapath_own_node_number(dp) || v.flags & PORT_TOLD))
 		return 0;
 	snprintf(why, size,
 		 "%s also uses source port %u and is being migrated, or its node has not yet reported "
@@ -257,30 +259,30 @@ static int check_takeover(const struct calls *s, const struct kddm_object *obj, 
 	return -EAGAIN;
 }
 
-int claims_outgoing_hold(struct claims *c, struct kddm_batch *b, const char *app, uint32_t dst, char *why,
-			 size_t size)
+int claims_hold_app_source_ports(struct port_claims_subsystem *c, struct kddm_batch *b, const char *app,
+				 uint32_t dst, char *why, size_t size)
 {
-	uint32_t self = datapath_own_node(c->netd->datapath);
+	uint32_t self = datapath_own_node_number(c->netd->datapath);
 	struct kddm_set *flows = c->netd->sets.flows;
 	struct calls s = {.c = c, .app = app};
-	struct port_value v = {.node = (uint16_t)self,
-			       .next = (uint16_t)dst,
-			       .state = PORT_HOLD,
-			       .flags = PORT_SOURCE,
-			       .since_ms = datapath_unix_ms()};
+	struct port_claim_record v = {.node = (uint16_t)self,
+				      .next = (uint16_t)dst,
+				      .state = PORT_HOLD,
+				      .flags = PORT_SOURCE,
+				      .since_ms = datapath_unix_time_ms()};
 	int err = dump(c, scan_own_socket, &s);
 
 	snprintf(v.app, sizeof(v.app), "%s", app);
 	if (!err && (s.n || any_claimed(&s)))
 		err = dump(c, scan_other_socket, &s) ?: add_other_exceptions(&s, b, why, size);
 	for (size_t i = 0; i < s.n && !err; i++) {
-		const struct port_key *k = &s.key[i];
+		const struct port_claim_key *k = &s.key[i];
 		const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
 
 		err = obj ? check_takeover(&s, obj, why, size) : 0;
 		if (!err)
-			err = kddm_grab_object(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v),
-					       obj ? obj->version : KDDM_ABSENT, self);
+			err = kddm_put_and_take_ownership(b, c->netd->sets.ports, k, sizeof(*k), &v,
+							  sizeof(v), obj ? obj->version : KDDM_ABSENT, self);
 	}
 	/* Remove the exceptions last. Without them, the port's previous owner would reset the connections. */
 	for (size_t i = 0; i < s.n_own && !err; i++)
@@ -289,7 +291,7 @@ int claims_outgoing_hold(struct claims *c, struct kddm_batch *b, const char *app
 	return err;
 }
 
-int claims_outgoing_add_exceptions(struct claims *c, struct kddm_batch *b, const char *app)
+int claims_add_new_flow_exceptions(struct port_claims_subsystem *c, struct kddm_batch *b, const char *app)
 {
 	struct calls s = {.c = c, .app = app};
 	int rc = any_claimed(&s) ? dump(c, scan_other_socket, &s) : 0, added = 0;
@@ -302,7 +304,7 @@ int claims_outgoing_add_exceptions(struct claims *c, struct kddm_batch *b, const
 	return rc < 0 ? rc : added;
 }
 
-bool claims_has_unheld_outgoing(struct claims *c, const char *app)
+bool claims_app_has_unheld_source_ports(struct port_claims_subsystem *c, const char *app)
 {
 	struct calls s = {.c = c, .app = app};
 	bool any = dump(c, scan_own_socket, &s) || s.n || s.n_own;
@@ -316,9 +318,9 @@ bool claims_has_unheld_outgoing(struct claims *c, const char *app)
  * Records a connection that must stay on this node when its port's claim goes away: one that is closing, or
  * one on a source port used by several processes.
  */
-static void add_conn(struct claims *c, const struct sockdiag_sock *d)
+static void add_conn(struct port_claims_subsystem *c, const struct sockdiag_sock *d)
 {
-	struct claims_conn conn = {.cgroup = d->cgroup, .held = d->inode};
+	struct claims_vip_tcp_connection conn = {.cgroup = d->cgroup, .held = d->inode};
 
 	if ((!conn.held && c->calls.n_conn >= (d->unsent > 1 ? CLOSED_MAX : ENDED_MAX)) ||
 	    !datapath_flow_key(c->netd->datapath, d, &conn.key))
@@ -329,20 +331,20 @@ static void add_conn(struct claims *c, const struct sockdiag_sock *d)
 }
 
 /* Returns true if other processes use or used this source port too. */
-static bool is_shared(const struct claims *c, const struct port_key *k)
+static bool is_shared(const struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
 	const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
-	struct port_value v = {};
+	struct port_claim_record v = {};
 
 	if (obj)
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	return v.flags & PORT_SOURCE && datapath_flows_any(c->netd->datapath, k);
 }
 
 static void scan_used_port(void *arg, const struct sockdiag_sock *d)
 {
-	struct claims *c = arg;
-	struct port_key k;
+	struct port_claims_subsystem *c = arg;
+	struct port_claim_key k;
 
 	port_map_add(d->proto == IPPROTO_TCP ? &c->calls.tcp : &c->calls.udp, d->port);
 	if (d->proto != IPPROTO_TCP || !on_vip(c, d, &k))
@@ -353,7 +355,7 @@ static void scan_used_port(void *arg, const struct sockdiag_sock *d)
 		add_conn(c, d);
 }
 
-static int refresh(struct claims *c)
+static int refresh(struct port_claims_subsystem *c)
 {
 	int err = 0;
 
@@ -368,29 +370,29 @@ static int refresh(struct claims *c)
 	return err;
 }
 
-bool claims_outgoing_is_alive(struct claims *c, const struct port_key *k)
+bool claims_source_port_has_socket(struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
 	return refresh(c) || port_map_has(k->proto == IPPROTO_TCP ? &c->calls.tcp : &c->calls.udp, k->port);
 }
 
-bool claims_outgoing_is_held(struct claims *c, const struct port_key *k)
+bool claims_source_port_has_open_conn(struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
 	return k->proto == IPPROTO_TCP && (refresh(c) || port_map_has(&c->calls.held, k->port));
 }
 
-static bool is_from(const struct claims_conn *conn, const struct port_key *k)
+static bool is_from(const struct claims_vip_tcp_connection *conn, const struct port_claim_key *k)
 {
 	return k->proto == IPPROTO_TCP && conn->key.vip == k->vip && conn->key.lport == k->port;
 }
 
-int claims_outgoing_end(struct claims *c, struct kddm_batch *b, const struct kddm_object *port,
-			const char *app)
+int claims_release_source_port(struct port_claims_subsystem *c, struct kddm_batch *b,
+			       const struct kddm_object *port, const char *app)
 {
-	const struct port_key *k = port->key;
+	const struct port_claim_key *k = port->key;
 	int err = k->proto == IPPROTO_TCP && k->vip != PORT_VIP_LOCAL ? refresh(c) : 0;
 
 	for (size_t i = 0; i < c->calls.n_conn && err >= 0; i++) {
-		const struct claims_conn *conn = &c->calls.conn[i];
+		const struct claims_vip_tcp_connection *conn = &c->calls.conn[i];
 
 		if (!conn->held && is_from(conn, k))
 			err = datapath_flow_add_exception(c->netd->datapath, b, &conn->key, app, false);
@@ -398,15 +400,16 @@ int claims_outgoing_end(struct claims *c, struct kddm_batch *b, const struct kdd
 	return err < 0 ? err : kddm_remove(b, c->netd->sets.ports, k, sizeof(*k), port->version);
 }
 
-int claims_outgoing_publish(struct claims *c, struct kddm_batch *b, const struct kddm_object *port)
+int claims_add_port_flow_exceptions(struct port_claims_subsystem *c, struct kddm_batch *b,
+				    const struct kddm_object *port)
 {
-	const struct port_key *k = port->key;
+	const struct port_claim_key *k = port->key;
 	bool all = datapath_flows_any(c->netd->datapath, k);
-	struct port_value v;
+	struct port_claim_record v;
 	int rc = 0, added = 0;
 
 	for (size_t i = 0; i < c->calls.n_conn && rc >= 0; i++) {
-		const struct claims_conn *conn = &c->calls.conn[i];
+		const struct claims_vip_tcp_connection *conn = &c->calls.conn[i];
 
 		if (!conn->held || !is_from(conn, k))
 			continue;
@@ -414,26 +417,28 @@ int claims_outgoing_publish(struct claims *c, struct kddm_batch *b, const struct
 		added += rc > 0;
 		all &= kddm_find(c->netd->sets.flows, &conn->key, sizeof(conn->key)) != NULL;
 	}
-	object_read(port, &v, sizeof(v));
+	tables_copy_value_zero_padded(port, &v, sizeof(v));
 	if (rc < 0 || added || !all || v.flags & PORT_TOLD || v.state != PORT_OWNED)
 		return rc < 0 ? rc : added;
 	v.flags |= PORT_TOLD;
 	return kddm_put(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v), port->version) ?: 1;
 }
 
-bool claims_outgoing_poll(struct claims *c, void (*mark)(struct claims *c, const struct port_key *k))
+bool claims_mark_source_ports_for_recheck(struct port_claims_subsystem *c,
+					  void (*mark)(struct port_claims_subsystem *c,
+						       const struct port_claim_key *k))
 {
 	uint64_t now = uv_now(c->netd->loop);
 	const struct kddm_object *obj;
-	struct port_value v;
+	struct port_claim_record v;
 	bool any = false;
 
 	c->calls.fresh = false;
 	kddm_for_each(c->netd->sets.ports, obj)
 	{
-		if (obj->owner != datapath_own_node(c->netd->datapath))
+		if (obj->owner != datapath_own_node_number(c->netd->datapath))
 			continue;
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (!(v.flags & PORT_SOURCE))
 			continue;
 		any = true;

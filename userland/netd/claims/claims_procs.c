@@ -98,7 +98,7 @@ bool claims_find_app_of_cgroup(uint64_t cgroup, char app[APP_NAME_MAX])
 	return k->app[0];
 }
 
-bool claims_pid_namespace_is_nested(void)
+bool claims_netd_is_in_nested_pid_ns(void)
 {
 	static int foreign = -1;
 	struct stat st;
@@ -111,8 +111,8 @@ bool claims_pid_namespace_is_nested(void)
 /* ---- fields that events do not provide ---- */
 static void diag_fn(void *arg, const struct sockdiag_sock *d)
 {
-	struct claims *c = arg;
-	struct claims_sock *s = claims_socks_find(c, d->cookie);
+	struct port_claims_subsystem *c = arg;
+	struct claims_listening_socket *s = claims_socket_table_find_by_cookie(c, d->cookie);
 
 	if (!s || !s->resolve)
 		return;
@@ -125,20 +125,21 @@ static void diag_fn(void *arg, const struct sockdiag_sock *d)
 
 /* Sockets whose PID is unknown, sorted by inode. */
 struct orphans {
-	struct claims_sock **sock;
+	struct claims_listening_socket **sock;
 	size_t n, size;
 };
 
 static int by_inode(const void *a, const void *b)
 {
-	const struct claims_sock *x = *(struct claims_sock *const *)a, *y = *(struct claims_sock *const *)b;
+	const struct claims_listening_socket *x = *(struct claims_listening_socket *const *)a,
+					     *y = *(struct claims_listening_socket *const *)b;
 
 	return x->inode < y->inode ? -1 : x->inode > y->inode;
 }
 
 static void holder_fn(void *arg, int pid, uint32_t inode)
 {
-	struct claims_sock want = {.inode = inode}, *key = &want, **found;
+	struct claims_listening_socket want = {.inode = inode}, *key = &want, **found;
 	struct orphans *o = arg;
 
 	found = bsearch(&key, o->sock, o->n, sizeof(*o->sock), by_inode);
@@ -146,9 +147,9 @@ static void holder_fn(void *arg, int pid, uint32_t inode)
 		(*found)->pid = pid;
 }
 
-static bool orphans_gather(struct claims *c, struct orphans *o)
+static bool orphans_gather(struct port_claims_subsystem *c, struct orphans *o)
 {
-	struct claims_sock *s;
+	struct claims_listening_socket *s;
 	int i;
 
 	claims_for_each(c, i, s) o->size += s->resolve && !s->pid;
@@ -161,7 +162,7 @@ static bool orphans_gather(struct claims *c, struct orphans *o)
 }
 
 /* Scans the processes of each application that has sockets with an unknown PID. */
-static void find_holders(struct claims *c, int below)
+static void find_holders(struct port_claims_subsystem *c, int below)
 {
 	const char *root = cgroup_root(), *app = "";
 	struct orphans o = {};
@@ -179,11 +180,11 @@ static void find_holders(struct claims *c, int below)
 	free(o.sock);
 }
 
-void claims_procs_resolve(struct claims *c)
+void claims_resolve_socket_owners(struct port_claims_subsystem *c)
 {
 	struct sockdiag *diag = datapath_get_sock_diag(c->netd->datapath);
 	bool any = false, inodes = false;
-	struct claims_sock *s;
+	struct claims_listening_socket *s;
 	int i;
 
 	claims_for_each(c, i, s)

@@ -34,7 +34,7 @@ struct listed {
 };
 
 struct list {
-	struct claims *c;
+	struct port_claims_subsystem *c;
 	struct listed *all; /* sorted by group */
 	size_t n, size;	    /* elements used, bytes allocated */
 	int pid;	    /* process scanned last */
@@ -92,7 +92,7 @@ static void take_references(struct list *l, const char *app)
 static void list_fn(void *arg, const struct reuseport_sock *s)
 {
 	struct list *l = arg;
-	const struct claims_sock *known = claims_socks_find(l->c, s->cookie);
+	const struct claims_listening_socket *known = claims_socket_table_find_by_cookie(l->c, s->cookie);
 
 	if (s->connected)
 		return;
@@ -129,7 +129,7 @@ static bool is_member(const struct reuseport *r, const struct reuseport_group *g
 /* Registers all sockets of a group or changes nothing, because an omitted socket would receive no packets. */
 static int register_group(struct list *l, struct listed *s, size_t n, const char *app, bool rebuild)
 {
-	const struct reuseport *r = dip_bpf_get_reuseport(l->c->bpf);
+	const struct reuseport *r = dip_bpf_get_reuseport_selector(l->c->bpf);
 	struct reuseport_group was = {}, now = {.n = (uint32_t)n};
 	int err = 0, any = -1;
 
@@ -178,14 +178,14 @@ static void attach(struct list *l, const struct reuseport *r)
 static void update_group(struct list *l, struct listed *s, size_t n)
 {
 	const char *app = app_of(s, n);
-	const struct claims_group g = {
+	const struct reuseport_group_facts g = {
 		.n = n,
 		.app = app,
 		.chooser = s->sock.chooser,
 		.settled = l->settled,
 		.came = app && l->came && !strcmp(l->came, app),
 	};
-	enum claims_group_action does = claims_decide_group_action(&g);
+	enum claims_group_action does = claims_decide_reuseport_action(&g);
 	int err;
 
 	l->waits |= does == GROUP_WAITS;
@@ -197,7 +197,8 @@ static void update_group(struct list *l, struct listed *s, size_t n)
 	 * known.
 	 */
 	if (err && s->sock.chooser == REUSEPORT_OURS)
-		reuseport_set(dip_bpf_get_reuseport(l->c->bpf), &s->sock.key, &(struct reuseport_group){0});
+		reuseport_set(dip_bpf_get_reuseport_selector(l->c->bpf), &s->sock.key,
+			      &(struct reuseport_group){0});
 	if (err && err != -ENOENT) /* -ENOENT: a socket just closed, and its event triggers a retry */
 		log_warn("%s: clients of UDP port %u may reach a different one of its %zu sockets after a "
 			 "migration: %s",
@@ -215,23 +216,25 @@ static bool is_listed(void *arg, const struct reuseport_key *k)
 }
 
 /* Returns true if several application sockets use this port. */
-static bool is_shared(const struct claims *c, const struct claims_sock *s)
+static bool is_shared(const struct port_claims_subsystem *c, const struct claims_listening_socket *s)
 {
-	const struct claims_sock *other = c->by_port[s->port % CLAIMS_CHAINS];
+	const struct claims_listening_socket *other = c->by_port[s->port % CLAIMS_CHAINS];
 
 	while (other && (other == s || other->port != s->port || other->proto != s->proto))
 		other = other->next_port;
 	return other;
 }
 
-void claims_reuseport_changed(struct claims *c, const struct claims_sock *s)
+void claims_reuseport_on_socket_changed(struct port_claims_subsystem *c,
+					const struct claims_listening_socket *s)
 {
 	if (s->proto == IPPROTO_UDP && is_shared(c, s))
-		claims_rule_shared_changed(&c->shared, uv_now(c->netd->loop));
+		claims_reuseport_note_change(&c->shared, uv_now(c->netd->loop));
 }
 
 /* Updates all groups. Returns true if a group must be checked again after the grace period. */
-static bool update_groups(struct claims *c, const struct reuseport *r, const char *came, bool settled)
+static bool update_groups(struct port_claims_subsystem *c, const struct reuseport *r, const char *came,
+			  bool settled)
 {
 	struct list l = {.c = c, .came = came, .settled = settled};
 	size_t first = 0;
@@ -258,24 +261,24 @@ static bool update_groups(struct claims *c, const struct reuseport *r, const cha
 	return l.waits;
 }
 
-void claims_reuseport_update(struct claims *c)
+void claims_reuseport_sync_to_bpf(struct port_claims_subsystem *c)
 {
-	const struct reuseport *r = c->bpf ? dip_bpf_get_reuseport(c->bpf) : NULL;
+	const struct reuseport *r = c->bpf ? dip_bpf_get_reuseport_selector(c->bpf) : NULL;
 	uint64_t now = uv_now(c->netd->loop);
 
 	if (!r)
 		return;
-	if (claims_shared_check_is_due(&c->shared, now))
-		claims_rule_shared_checked(&c->shared,
-					   update_groups(c, r, NULL, now >= c->shared.settled_ms));
+	if (claims_reuseport_check_is_due(&c->shared, now))
+		claims_reuseport_note_check_done(&c->shared,
+						 update_groups(c, r, NULL, now >= c->shared.settled_ms));
 	if (c->shared.state == SHARED_SETTLES)
 		claims_schedule_update(c, (unsigned int)(c->shared.settled_ms - now));
 }
 
-void claims_prepare_delivery(struct claims *c, const char *app)
+void claims_rebuild_app_reuseport_groups(struct port_claims_subsystem *c, const char *app)
 {
-	const struct reuseport *r = c && c->bpf ? dip_bpf_get_reuseport(c->bpf) : NULL;
-	const struct claims_sock *s;
+	const struct reuseport *r = c && c->bpf ? dip_bpf_get_reuseport_selector(c->bpf) : NULL;
+	const struct claims_listening_socket *s;
 	bool any = false;
 	int i;
 
@@ -287,7 +290,7 @@ void claims_prepare_delivery(struct claims *c, const char *app)
 }
 
 struct own_choice {
-	struct claims *c;
+	struct port_claims_subsystem *c;
 	const char *app;
 	uint16_t port;
 };
@@ -295,16 +298,17 @@ struct own_choice {
 static void find_own_program(void *arg, const struct reuseport_sock *s)
 {
 	struct own_choice *o = arg;
-	const struct claims_sock *known = s->chooser == REUSEPORT_OWN ? claims_socks_find(o->c, s->cookie)
-								      : NULL;
+	const struct claims_listening_socket *known =
+		s->chooser == REUSEPORT_OWN ? claims_socket_table_find_by_cookie(o->c, s->cookie) : NULL;
 
 	if (known && !strcmp(known->app, o->app))
 		o->port = known->port;
 }
 
-bool claims_has_reuseport_prog(struct claims *c, const char *app, char *why, size_t size)
+bool claims_app_has_reuseport_bpf_prog(struct port_claims_subsystem *c, const char *app, char *why,
+				       size_t size)
 {
-	const struct reuseport *r = c->bpf ? dip_bpf_get_reuseport(c->bpf) : NULL;
+	const struct reuseport *r = c->bpf ? dip_bpf_get_reuseport_selector(c->bpf) : NULL;
 	struct own_choice o = {.c = c, .app = app};
 	bool udp;
 

@@ -14,10 +14,10 @@
 
 /* ---- sockets ---- */
 
-bool claims_rule_sock_from_event(const struct dip_event *ev, const struct claims_sock *known, bool foreign,
-				 struct claims_sock *out)
+bool claims_socket_from_event(const struct dip_event *ev, const struct claims_listening_socket *known,
+			      bool foreign, struct claims_listening_socket *out)
 {
-	struct claims_sock s = {
+	struct claims_listening_socket s = {
 		.cookie = ev->cookie,
 		.cgroup = ev->cgroup,
 		.proto = ev->proto,
@@ -39,7 +39,7 @@ bool claims_rule_sock_from_event(const struct dip_event *ev, const struct claims
 	return s.proto != IPPROTO_UDP || !(ev->flags & DIP_EV_EPHEMERAL) || !ipaddr_any(&s.addr);
 }
 
-bool claims_rule_socket_covers_port(const struct claims_sock *s, const struct port_key *k,
+bool claims_rule_socket_covers_port(const struct claims_listening_socket *s, const struct port_claim_key *k,
 				    const struct ipaddr *vip, uint32_t self)
 {
 	if (s->proto != k->proto || s->port != k->port)
@@ -55,17 +55,17 @@ bool claims_rule_socket_covers_port(const struct claims_sock *s, const struct po
 
 /* ---- a port on a VIP ---- */
 
-bool claims_port_must_reopen(const struct claims_port *p)
+bool claims_port_hold_is_stale(const struct port_claim_decision_input *p)
 {
 	return p->claim.state == PORT_HOLD && p->claim.next == p->self && !p->claim_busy;
 }
 
-static bool is_pinned_or_held(const struct claims_port *p)
+static bool is_pinned_or_held(const struct port_claim_decision_input *p)
 {
-	return p->claim.flags & PORT_PINNED || (p->claim.state == PORT_HOLD && !claims_port_must_reopen(p));
+	return p->claim.flags & PORT_PINNED || (p->claim.state == PORT_HOLD && !claims_port_hold_is_stale(p));
 }
 
-static enum claims_verdict verdict_without_socket(const struct claims_port *p)
+static enum claims_verdict verdict_without_socket(const struct port_claim_decision_input *p)
 {
 	if (p->unread || is_pinned_or_held(p))
 		return CLAIMS_LEAVE;
@@ -84,12 +84,12 @@ static enum claims_verdict verdict_without_socket(const struct claims_port *p)
  * Returns true if a migration explains why another node owns the port. The target restores the socket
  * before it gets the port, and the migration itself removes the sockets left on the source.
  */
-static bool is_migrating(const struct claims_port *p)
+static bool is_migrating(const struct port_claim_decision_input *p)
 {
 	return (p->claim.state == PORT_HOLD && p->claim.next == p->self) || p->sock_moves;
 }
 
-enum claims_verdict claims_decide_port_action(const struct claims_port *p)
+enum claims_verdict claims_decide_port_action(const struct port_claim_decision_input *p)
 {
 	bool ours = p->claimed && p->owner == p->self;
 
@@ -104,7 +104,7 @@ enum claims_verdict claims_decide_port_action(const struct claims_port *p)
 	return is_migrating(p) ? CLAIMS_LEAVE : CLAIMS_LOST;
 }
 
-int claims_decide_answer(const struct claims_port *p, bool lent_used)
+int claims_decide_bind_result(const struct port_claim_decision_input *p, bool lent_used)
 {
 	if (!p->claimed)
 		return lent_used ? EADDRINUSE : EINPROGRESS;
@@ -113,7 +113,8 @@ int claims_decide_answer(const struct claims_port *p, bool lent_used)
 	return is_migrating(p) || p->sock_strange ? 0 : EADDRINUSE;
 }
 
-void claims_build_port_value(struct port_value *v, const struct claims_sock *s, uint32_t self)
+void claims_fill_claim_from_socket(struct port_claim_record *v, const struct claims_listening_socket *s,
+				   uint32_t self)
 {
 	v->node = (uint16_t)self;
 	v->next = 0;
@@ -130,14 +131,15 @@ void claims_build_port_value(struct port_value *v, const struct claims_sock *s, 
 
 /* ---- a port leased by another node ---- */
 
-bool claims_loan_has_expired(const struct claims_loan *l, uint64_t now_ms)
+bool claims_port_loan_has_expired(const struct leased_port_loan_request *l, uint64_t now_ms)
 {
 	return l->state != LENT_ASKED && l->until_ms < now_ms;
 }
 
-int claims_decide_loan_action(const struct claims_loan *l, uint32_t lessee, uint64_t now_ms)
+int claims_decide_leased_port_access(const struct leased_port_loan_request *l, uint32_t lessee,
+				     uint64_t now_ms)
 {
-	if (!l || claims_loan_has_expired(l, now_ms) || (l->state != LENT_ASKED && l->lessee != lessee))
+	if (!l || claims_port_loan_has_expired(l, now_ms) || (l->state != LENT_ASKED && l->lessee != lessee))
 		return EAGAIN;
 	switch (l->state) {
 	case LENT_GIVEN:
@@ -149,7 +151,8 @@ int claims_decide_loan_action(const struct claims_loan *l, uint32_t lessee, uint
 	}
 }
 
-void claims_record_loan_reply(struct claims_loan *l, int status, bool given, uint64_t now_ms)
+void claims_port_loan_record_reply(struct leased_port_loan_request *l, int status, bool given,
+				   uint64_t now_ms)
 {
 	l->state = status ? LENT_AWAY : given ? LENT_GIVEN : LENT_USED;
 	l->until_ms = now_ms + (status ? RETRY_MS : given ? GIVEN_MS : USED_MS);
@@ -157,7 +160,7 @@ void claims_record_loan_reply(struct claims_loan *l, int status, bool given, uin
 
 /* ---- sockets that share a UDP port ---- */
 
-void claims_rule_shared_changed(struct claims_shared *s, uint64_t now_ms)
+void claims_reuseport_note_change(struct reuseport_check_schedule *s, uint64_t now_ms)
 {
 	if (s->state == SHARED_KNOWN)
 		s->since_ms = now_ms;
@@ -166,17 +169,17 @@ void claims_rule_shared_changed(struct claims_shared *s, uint64_t now_ms)
 		s->settled_ms = now_ms + SETTLE_MS;
 }
 
-bool claims_shared_check_is_due(const struct claims_shared *s, uint64_t now_ms)
+bool claims_reuseport_check_is_due(const struct reuseport_check_schedule *s, uint64_t now_ms)
 {
 	return s->state == SHARED_CHANGED || (s->state == SHARED_SETTLES && now_ms >= s->settled_ms);
 }
 
-void claims_rule_shared_checked(struct claims_shared *s, bool waits)
+void claims_reuseport_note_check_done(struct reuseport_check_schedule *s, bool waits)
 {
 	s->state = waits ? SHARED_SETTLES : SHARED_KNOWN;
 }
 
-enum claims_group_action claims_decide_group_action(const struct claims_group *g)
+enum claims_group_action claims_decide_reuseport_action(const struct reuseport_group_facts *g)
 {
 	bool fresh = g->chooser == REUSEPORT_KERNEL;
 

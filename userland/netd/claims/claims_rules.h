@@ -15,8 +15,8 @@
 #include "userland/netd/sets/objects.h"
 
 /* An application socket that is listening (TCP) or bound (UDP). */
-struct claims_sock {
-	struct claims_sock *next, *next_port; /* hash chains by cookie and by port */
+struct claims_listening_socket {
+	struct claims_listening_socket *next, *next_port; /* hash chains by cookie and by port */
 	uint64_t cookie, cgroup;
 	uint8_t proto;
 	bool loopback, only6; /* only6: a bind to :: does not cover IPv4 */
@@ -40,23 +40,23 @@ struct claims_sock {
  * entry or NULL. `foreign` means that the event's PID is from another namespace. Returns false for a client
  * socket, which needs no claim.
  */
-bool claims_rule_sock_from_event(const struct dip_event *ev, const struct claims_sock *known, bool foreign,
-				 struct claims_sock *out);
+bool claims_socket_from_event(const struct dip_event *ev, const struct claims_listening_socket *known,
+			      bool foreign, struct claims_listening_socket *out);
 /*
  * Returns true if the socket uses the port `k`. `vip` is the key's address, or NULL for a loopback port or
  * an unknown VIP.
  */
-bool claims_rule_socket_covers_port(const struct claims_sock *s, const struct port_key *k,
+bool claims_rule_socket_covers_port(const struct claims_listening_socket *s, const struct port_claim_key *k,
 				    const struct ipaddr *vip, uint32_t self);
 
 /* ---- a port on a VIP ---- */
 
-struct claims_port {
+struct port_claim_decision_input {
 	uint32_t self;	/* this node */
 	bool local;	/* a loopback port, whose claim leads localhost clients to the application */
 	bool claimed;	/* a claim exists, and the next fields are valid */
 	uint32_t owner; /* owning node, or 0 */
-	struct port_value claim;
+	struct port_claim_record claim;
 	bool claim_moves;  /* the claim's application is migrating between any two nodes */
 	bool unreplaced;   /* `local`: the application has just left, and its new node has no claim yet */
 	bool claim_busy;   /* the claim's application is being checkpointed or restored here */
@@ -79,20 +79,21 @@ enum claims_verdict {
 	CLAIMS_END_SERVED,   /* release it unless accepted connections remain */
 };
 
-enum claims_verdict claims_decide_port_action(const struct claims_port *p);
+enum claims_verdict claims_decide_port_action(const struct port_claim_decision_input *p);
 /*
  * Returns true if the port is held for a checkpoint or restore that has finished, and must therefore
  * reopen.
  */
-bool claims_port_must_reopen(const struct claims_port *p);
+bool claims_port_hold_is_stale(const struct port_claim_decision_input *p);
 /*
  * Returns the reply for a process waiting in listen() or bind(): 0 if it has the port or needs no claim,
  * EADDRINUSE, or EINPROGRESS to keep waiting. `lent_used` means that the leasing node has an outgoing
  * connection on the port.
  */
-int claims_decide_answer(const struct claims_port *p, bool lent_used);
+int claims_decide_bind_result(const struct port_claim_decision_input *p, bool lent_used);
 /* Sets the socket-related fields of a claim and leaves the other fields of `v` unchanged. */
-void claims_build_port_value(struct port_value *v, const struct claims_sock *s, uint32_t self);
+void claims_fill_claim_from_socket(struct port_claim_record *v, const struct claims_listening_socket *s,
+				   uint32_t self);
 
 /* ---- a port leased by another node ---- */
 
@@ -103,20 +104,22 @@ enum claims_lent_state {
 	LENT_USED, /* the node has an outgoing connection on the port */
 };
 
-struct claims_loan {
+struct leased_port_loan_request {
 	uint16_t lessee;
 	enum claims_lent_state state;
 	uint64_t until_ms; /* expiry time; ignored in state LENT_ASKED */
 };
 
-bool claims_loan_has_expired(const struct claims_loan *l, uint64_t now_ms);
+bool claims_port_loan_has_expired(const struct leased_port_loan_request *l, uint64_t now_ms);
 /*
  * Decides whether a port leased by `lessee` may be claimed. Returns 0, EADDRINUSE, EINPROGRESS, or EAGAIN
  * if the node must be asked first. `l` is NULL if it has not been asked.
  */
-int claims_decide_loan_action(const struct claims_loan *l, uint32_t lessee, uint64_t now_ms);
+int claims_decide_leased_port_access(const struct leased_port_loan_request *l, uint32_t lessee,
+				     uint64_t now_ms);
 /* Records the node's reply. `status` is the result of the peer request. */
-void claims_record_loan_reply(struct claims_loan *l, int status, bool given, uint64_t now_ms);
+void claims_port_loan_record_reply(struct leased_port_loan_request *l, int status, bool given,
+				   uint64_t now_ms);
 
 /* ---- sockets that share a UDP port ---- */
 
@@ -126,20 +129,20 @@ enum claims_shared_state {
 	SHARED_SETTLES, /* an application may still attach its own reuseport program */
 };
 
-struct claims_shared {
+struct reuseport_check_schedule {
 	enum claims_shared_state state;
 	uint64_t since_ms;   /* time of the first change that has not been processed */
 	uint64_t settled_ms; /* end of the grace period for attaching such a program */
 };
 
-void claims_rule_shared_changed(struct claims_shared *s, uint64_t now_ms);
+void claims_reuseport_note_change(struct reuseport_check_schedule *s, uint64_t now_ms);
 /* Returns true if the reuseport groups are due for a check. */
-bool claims_shared_check_is_due(const struct claims_shared *s, uint64_t now_ms);
+bool claims_reuseport_check_is_due(const struct reuseport_check_schedule *s, uint64_t now_ms);
 /* Records a finished check. `waits` means that a group may still attach its own program. */
-void claims_rule_shared_checked(struct claims_shared *s, bool waits);
+void claims_reuseport_note_check_done(struct reuseport_check_schedule *s, bool waits);
 
 /* The unconnected sockets of one reuseport group. Input for deciding who selects among them. */
-struct claims_group {
+struct reuseport_group_facts {
 	size_t n;
 	bool app; /* at least one socket belongs to an application */
 	enum reuseport_chooser chooser;
@@ -155,6 +158,6 @@ enum claims_group_action {
 	GROUP_REBUILD, /* netd's program selects; register all sockets */
 };
 
-enum claims_group_action claims_decide_group_action(const struct claims_group *g);
+enum claims_group_action claims_decide_reuseport_action(const struct reuseport_group_facts *g);
 
 #endif

@@ -25,7 +25,7 @@ static void on_replies(void *arg, json_t *answers)
 	free(ask);
 }
 
-void claims_share_on_synced(struct claims *c, claims_share_fn *done, void *arg)
+void claims_query_nodes_bpf_in_sync(struct port_claims_subsystem *c, claims_share_fn *done, void *arg)
 {
 	struct share_ask *ask = malloc(sizeof(*ask));
 	json_t *request = json_object();
@@ -41,12 +41,12 @@ void claims_share_on_synced(struct claims *c, claims_share_fn *done, void *arg)
 
 static void on_ask(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const struct claims *c = arg;
+	const struct port_claims_subsystem *c = arg;
 
 	peer_call_answer(call, json_pack("{sb}", "synced", datapath_groups_current(c->netd->datapath)));
 }
 
-int claims_share_start(struct claims *c)
+int claims_lb_register_peer_handler(struct port_claims_subsystem *c)
 {
-	return peer_register_handler(c->netd->peers, "port-shares", on_ask, c);
+	return peer_register_call_handler(c->netd->peers, "port-shares", on_ask, c);
 }

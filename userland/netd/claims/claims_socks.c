@@ -14,22 +14,23 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 
-static struct claims_sock **sock_at(struct claims *c, uint64_t cookie)
+static struct claims_listening_socket **sock_at(struct port_claims_subsystem *c, uint64_t cookie)
 {
-	struct claims_sock **at = &c->chain[cookie % CLAIMS_CHAINS];
+	struct claims_listening_socket **at = &c->chain[cookie % CLAIMS_CHAINS];
 
 	while (*at && (*at)->cookie != cookie)
 		at = &(*at)->next;
 	return at;
 }
 
-struct claims_sock *claims_socks_find(struct claims *c, uint64_t cookie)
+struct claims_listening_socket *claims_socket_table_find_by_cookie(struct port_claims_subsystem *c,
+								   uint64_t cookie)
 {
 	return *sock_at(c, cookie);
 }
 
 /* ---- sockets ---- */
-static bool closed_recently(const struct claims *c, uint64_t cookie)
+static bool closed_recently(const struct port_claims_subsystem *c, uint64_t cookie)
 {
 	for (int i = 0; i < CLAIMS_ENDED; i++)
 		if (c->ended[i] == cookie)
@@ -37,37 +38,37 @@ static bool closed_recently(const struct claims *c, uint64_t cookie)
 	return false;
 }
 
-static void chain_port(struct claims *c, struct claims_sock *s)
+static void chain_port(struct port_claims_subsystem *c, struct claims_listening_socket *s)
 {
-	struct claims_sock **head = &c->by_port[s->port % CLAIMS_CHAINS];
+	struct claims_listening_socket **head = &c->by_port[s->port % CLAIMS_CHAINS];
 
 	s->next_port = *head;
 	*head = s;
 }
 
-static void unchain_port(struct claims *c, struct claims_sock *s)
+static void unchain_port(struct port_claims_subsystem *c, struct claims_listening_socket *s)
 {
-	struct claims_sock **at = &c->by_port[s->port % CLAIMS_CHAINS];
+	struct claims_listening_socket **at = &c->by_port[s->port % CLAIMS_CHAINS];
 
 	while (*at != s)
 		at = &(*at)->next_port;
 	*at = s->next_port;
 }
 
-static void sock_remove(struct claims *c, struct claims_sock **at)
+static void sock_remove(struct port_claims_subsystem *c, struct claims_listening_socket **at)
 {
-	struct claims_sock *s = *at;
+	struct claims_listening_socket *s = *at;
 
 	*at = s->next;
 	unchain_port(c, s);
-	claims_reuseport_changed(c, s);
+	claims_reuseport_on_socket_changed(c, s);
 	claims_on_socket_changed(c, s);
 	free(s);
 }
 
-static void sock_end(struct claims *c, uint64_t cookie)
+static void sock_end(struct port_claims_subsystem *c, uint64_t cookie)
 {
-	struct claims_sock **at = sock_at(c, cookie);
+	struct claims_listening_socket **at = sock_at(c, cookie);
 
 	c->ended[c->n_ended++ % CLAIMS_ENDED] = cookie;
 	c->ended_at = uv_now(c->netd->loop);
@@ -75,9 +76,10 @@ static void sock_end(struct claims *c, uint64_t cookie)
 		sock_remove(c, at);
 }
 
-static struct claims_sock *sock_insert(struct claims *c, struct claims_sock probe)
+static struct claims_listening_socket *sock_insert(struct port_claims_subsystem *c,
+						   struct claims_listening_socket probe)
 {
-	struct claims_sock **at = sock_at(c, probe.cookie), *s = *at;
+	struct claims_listening_socket **at = sock_at(c, probe.cookie), *s = *at;
 
 	if (!s) {
 		s = calloc(1, sizeof(*s));
@@ -91,37 +93,37 @@ static struct claims_sock *sock_insert(struct claims *c, struct claims_sock prob
 	*s = probe;
 	c->unresolved |= s->resolve;
 	chain_port(c, s);
-	claims_reuseport_changed(c, s);
+	claims_reuseport_on_socket_changed(c, s);
 	claims_on_socket_changed(c, s);
 	return s;
 }
 
-int claims_sockets_expect_restored(struct claims *c, const struct claims_sock *probe, bool six,
-				   const void *addr)
+int claims_socket_table_add_expected(struct port_claims_subsystem *c,
+				     const struct claims_listening_socket *probe, bool six, const void *addr)
 {
-	struct claims_sock s = *probe;
+	struct claims_listening_socket s = *probe;
 
 	s.addr = ipaddr_of(six ? DIP_INET6 : DIP_INET, addr);
 	if (ipaddr_loopback(&s.addr))
 		return -EINVAL;
-	if (claims_pid_namespace_is_nested())
+	if (claims_netd_is_in_nested_pid_ns())
 		s.pid = 0;
 	s.resolve = !s.pid;
 	return sock_insert(c, s) ? 0 : -ENOMEM;
 }
 
-void claims_socks_forget(struct claims *c, uint64_t cookie)
+void claims_socket_table_remove_expected(struct port_claims_subsystem *c, uint64_t cookie)
 {
-	struct claims_sock **at = sock_at(c, cookie);
+	struct claims_listening_socket **at = sock_at(c, cookie);
 
 	if (*at && (*at)->expected_ms)
 		sock_remove(c, at);
 }
 
-void claims_socks_expire(struct claims *c, uint64_t now_ms)
+void claims_socket_table_expire_expected(struct port_claims_subsystem *c, uint64_t now_ms)
 {
 	for (int i = 0; i < CLAIMS_CHAINS; i++) {
-		struct claims_sock **at = &c->chain[i];
+		struct claims_listening_socket **at = &c->chain[i];
 
 		while (*at) {
 			if ((*at)->expected_ms && (*at)->expected_ms < now_ms)
@@ -132,13 +134,13 @@ void claims_socks_expire(struct claims *c, uint64_t now_ms)
 	}
 }
 
-static void sock_begin(struct claims *c, const struct dip_event *ev)
+static void sock_begin(struct port_claims_subsystem *c, const struct dip_event *ev)
 {
-	const struct claims_sock *known = *sock_at(c, ev->cookie);
-	struct claims_sock s;
+	const struct claims_listening_socket *known = *sock_at(c, ev->cookie);
+	struct claims_listening_socket s;
 	bool fresh = !known;
 
-	if (!claims_rule_sock_from_event(ev, known, claims_pid_namespace_is_nested(), &s) ||
+	if (!claims_socket_from_event(ev, known, claims_netd_is_in_nested_pid_ns(), &s) ||
 	    !claims_find_app_of_cgroup(ev->cgroup, s.app))
 		return;
 	/* Ignore the sockets that CRIU creates to probe kernel features. */
@@ -146,7 +148,7 @@ static void sock_begin(struct claims *c, const struct dip_event *ev)
 		c->events->local(c->netd, s.app, s.proto, s.port);
 }
 
-void claims_sockets_handle_event(struct claims *c, const struct dip_event *ev)
+void claims_socket_table_on_event(struct port_claims_subsystem *c, const struct dip_event *ev)
 {
 	char app[APP_NAME_MAX];
 
@@ -183,18 +185,18 @@ static bool is_ephemeral(uint16_t port)
  * A dump does not show whether a socket was bound to port 0. A socket that already has a claim is a server
  * socket, unless the claim is for a migrated source port.
  */
-static bool has_claim(const struct claims *c, const struct claims_sock *s)
+static bool has_claim(const struct port_claims_subsystem *c, const struct claims_listening_socket *s)
 {
-	struct port_key k = {.proto = s->proto, .port = s->port};
+	struct port_claim_key k = {.proto = s->proto, .port = s->port};
 	const struct kddm_object *obj;
-	struct port_value v;
+	struct port_claim_record v;
 
-	k.node = claims_group_find_member(c, s->app);
+	k.node = claims_lb_get_app_backend_id(c, s->app);
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
 		obj = kddm_find(c->netd->sets.ports, &k, sizeof(k));
 		if (!obj)
 			continue;
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (!strcmp(v.app, s->app) && !(v.flags & PORT_SOURCE))
 			return true;
 	}
@@ -203,9 +205,9 @@ static bool has_claim(const struct claims *c, const struct claims_sock *s)
 
 static void scan_fn(void *arg, const struct sockdiag_sock *d)
 {
-	struct claims *c = arg;
-	struct claims_sock *known = *sock_at(c, d->cookie);
-	struct claims_sock s = {
+	struct port_claims_subsystem *c = arg;
+	struct claims_listening_socket *known = *sock_at(c, d->cookie);
+	struct claims_listening_socket s = {
 		.cookie = d->cookie,
 		.cgroup = d->cgroup,
 		.proto = d->proto,
@@ -235,10 +237,10 @@ static void scan_fn(void *arg, const struct sockdiag_sock *d)
 	sock_insert(c, s);
 }
 
-void claims_socks_scan(struct claims *c)
+void claims_socket_table_rescan_kernel(struct port_claims_subsystem *c)
 {
 	struct sockdiag *diag = datapath_get_sock_diag(c->netd->datapath);
-	struct claims_sock *s;
+	struct claims_listening_socket *s;
 	int i, err;
 
 	claims_for_each(c, i, s) s->seen = false;
@@ -251,7 +253,7 @@ void claims_socks_scan(struct claims *c)
 	if (err)
 		return;
 	for (i = 0; i < CLAIMS_CHAINS; i++) {
-		struct claims_sock **at = &c->chain[i];
+		struct claims_listening_socket **at = &c->chain[i];
 
 		while ((s = *at)) {
 			if (s->seen || s->expected_ms) {
@@ -263,9 +265,9 @@ void claims_socks_scan(struct claims *c)
 	}
 }
 
-void claims_socks_clear(struct claims *c)
+void claims_socket_table_clear(struct port_claims_subsystem *c)
 {
-	struct claims_sock *s;
+	struct claims_listening_socket *s;
 
 	for (int i = 0; i < CLAIMS_CHAINS; i++) {
 		while ((s = c->chain[i])) {

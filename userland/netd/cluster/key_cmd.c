@@ -22,14 +22,14 @@ struct rotation {
 static json_t *key_json(struct netd *n)
 {
 	json_t *without = json_array(), *o;
-	struct member_key key;
+	struct member_cluster_key_info key;
 
-	member_key_info(n->member, &key);
+	member_get_cluster_key_info(n->member, &key);
 	for (size_t i = 0; i < key.n_without; i++)
 		json_array_append_new(without, json_string(member_node_name(n->member, key.without[i])));
 	o = json_pack("{s:b, s:s, s:i, s:o}", "changed", 1, "key", key.name, "generation",
 		      (int)key.generation, "without", without);
-	ctl_set_time_field(o, "old_until", key.old_until_ms);
+	ctl_json_set_time_field(o, "old_until", key.old_until_ms);
 	return json_pack("[o]", o);
 }
 
@@ -61,10 +61,10 @@ static void cmd_key_rotate(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	*rot = (struct rotation){arg, r};
-	member_key_rotate(rot->n->member, (unsigned int)overlap, on_key_rotated, rot);
+	member_rotate_cluster_key(rot->n->member, (unsigned int)overlap, on_key_rotated, rot);
 }
 
-int key_commands_start(struct netd *n)
+int cluster_key_commands_register(struct netd *n)
 {
 	ctl_register(n->ctl, "key-rotate", CTL_ROOT | CTL_QUORUM, cmd_key_rotate, n);
 	return 0;

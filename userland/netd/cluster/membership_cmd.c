@@ -29,11 +29,11 @@ struct change { /* a request waiting for a member_*() callback */
 
 static json_t *self_json(struct netd *n, bool changed)
 {
-	struct member_cluster c;
+	struct member_cluster_status c;
 
 	member_describe_cluster(n->member, &c);
-	return json_pack("[{s:b, s:s, s:s, s:s}]", "changed", changed, "node", member_own_name(n->member),
-			 "cluster", c.id, "transport", c.transport ?: "");
+	return json_pack("[{s:b, s:s, s:s, s:s}]", "changed", changed, "node",
+			 member_own_node_name(n->member), "cluster", c.id, "transport", c.transport ?: "");
 }
 
 static void changed(void *arg, const struct member_error *error)
@@ -64,11 +64,12 @@ static struct change *change_new(struct netd *n, struct ctl_request *r)
 }
 
 /* Command arguments take precedence over the configuration file. */
-static struct member_machine machine_from_args(struct netd *n, json_t *args, const char *addr, bool *bad)
+static struct member_local_node_config machine_from_args(struct netd *n, json_t *args, const char *addr,
+							 bool *bad)
 {
 	struct netd_conf *c = &n->conf;
 
-	return (struct member_machine){
+	return (struct member_local_node_config){
 		.name = ctl_arg_string(args, "name", *c->name ? c->name : NULL, bad),
 		.address = ctl_arg_string(args, addr, *c->address ? c->address : NULL, bad),
 		.bearer = ctl_arg_string(args, "bearer", *c->bearer ? c->bearer : NULL, bad),
@@ -86,19 +87,20 @@ static bool reply_if_member(struct netd *n, struct ctl_request *r, json_t *args)
 	bool bad = false;
 	const char *name = ctl_arg_string(args, "name", NULL, &bad);
 
-	if (member_status(n->member) == MEMBER_IDLE)
+	if (member_get_status(n->member) == MEMBER_IDLE)
 		return false;
-	if (!name || !strcmp(name, member_own_name(n->member)))
+	if (!name || !strcmp(name, member_own_node_name(n->member)))
 		ctl_reply_ok(r, self_json(n, false));
 	else
 		ctl_fail(r, CTL_FAILED, "leave the cluster first with `netctl leave`",
-			 "this node is already a member of a cluster, as %s", member_own_name(n->member));
+			 "this node is already a member of a cluster, as %s",
+			 member_own_node_name(n->member));
 	return true;
 }
 
 static bool node_has_address(struct netd *n, const char *addr)
 {
-	struct kddm_set *nodes = kddm_set_by_id(n->kddm, NODES_TYPE_ID);
+	struct kddm_set *nodes = kddm_find_set_by_id(n->kddm, NODES_TYPE_ID);
 	const struct kddm_object *obj;
 	struct in6_addr a = {};
 	bool v6 = strchr(addr, ':');
@@ -122,13 +124,13 @@ static bool node_has_address(struct netd *n, const char *addr)
  */
 static bool refuse_other_cluster(struct netd *n, struct ctl_request *r, const char *addr, const char *secret)
 {
-	if (member_status(n->member) == MEMBER_IDLE || !secret || n->conf.insecure ||
-	    member_secret_is_ours(n->member, secret) || node_has_address(n, addr))
+	if (member_get_status(n->member) == MEMBER_IDLE || !secret || n->conf.insecure ||
+	    member_is_own_cluster_key_or_token(n->member, secret) || node_has_address(n, addr))
 		return false;
 	ctl_fail(r, CTL_FAILED, "leave the current cluster first with `netctl leave`",
 		 "this node is already a member of another cluster, as %s: neither the address %s nor "
 		 "the token or key belongs to that cluster",
-		 member_own_name(n->member), addr);
+		 member_own_node_name(n->member), addr);
 	return true;
 }
 
@@ -136,7 +138,7 @@ static void cmd_init(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	bool bad = false;
-	struct member_machine machine = machine_from_args(n, args, "addr", &bad);
+	struct member_local_node_config machine = machine_from_args(n, args, "addr", &bad);
 	int64_t nodes_min = ctl_arg_int(args, "nodes_min", 0, 0, NODES_MAX, &bad);
 	struct change *ch;
 
@@ -157,7 +159,7 @@ static void cmd_join(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	bool bad = false;
-	struct member_machine machine = machine_from_args(n, args, "my_addr", &bad);
+	struct member_local_node_config machine = machine_from_args(n, args, "my_addr", &bad);
 	const char *addr = ctl_arg_string(args, "addr", NULL, &bad);
 	int64_t port = ctl_arg_int(args, "port", 0, 1, 65535, &bad);
 	const char *secret = ctl_arg_string(args, "token", NULL, &bad)
@@ -186,7 +188,7 @@ static void cmd_join(void *arg, struct ctl_request *r, json_t *args)
 		snprintf(peer, sizeof(peer), "%.120s", addr);
 	ch = change_new(n, r);
 	if (ch)
-		member_join(n->member, &machine, peer, secret, changed, ch);
+		member_join_cluster(n->member, &machine, peer, secret, changed, ch);
 }
 
 /*
@@ -196,12 +198,12 @@ static void cmd_join(void *arg, struct ctl_request *r, json_t *args)
 static bool refuse_leave_with_apps(struct netd *n, struct ctl_request *r)
 {
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 
 	kddm_for_each(n->sets.apps, obj)
 	{
-		object_read(obj, &v, sizeof(v));
-		if (v.node != member_own_number(n->member))
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (v.node != member_own_node_number(n->member))
 			continue;
 		ctl_fail(r, CTL_FAILED,
 			 "run `netctl drain` or `netctl signal APP TERM` first, or use --force to terminate "
@@ -224,10 +226,11 @@ static void begin_leave(struct netd *n, struct ctl_request *r, uint32_t node, co
 
 	if (!ch)
 		return;
-	snprintf(ch->left, sizeof(ch->left), "%s", name ?: member_own_name(n->member));
+	snprintf(ch->left, sizeof(ch->left), "%s", name ?: member_own_node_name(n->member));
 	if (!*ch->left) /* the node is still joining and has no name yet */
 		strcpy(ch->left, "-");
-	member_leave(n->member, node == member_own_number(n->member) ? 0 : node, force, changed, ch);
+	member_remove_node_from_cluster(n->member, node == member_own_node_number(n->member) ? 0 : node,
+					force, changed, ch);
 }
 
 /* Leaving would break the connections that this node relays between applications on other nodes. */
@@ -262,9 +265,9 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_USAGE, "usage: netctl leave [NODE] [--force]", "leave: bad arguments");
 		return;
 	}
-	node = name ? member_find_node(n->member, name) : member_own_number(n->member);
+	node = name ? member_find_node_by_name(n->member, name) : member_own_node_number(n->member);
 	if (name)
-		info = nodes_by_name(kddm_set_by_id(n->kddm, NODES_TYPE_ID), name);
+		info = nodes_find_by_name(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), name);
 	if (info && info->state == NODE_LEFT) {
 		ctl_reply_ok(r, json_pack("[{s:b, s:s}]", "changed", 0, "node", name));
 		return;
@@ -273,15 +276,16 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node '%s'", name);
 		return;
 	}
-	if (!force && (volumes_refuse_leave(n, r, node) || services_refuse_leave(n, r, node)))
+	if (!force && (volumes_refuse_leave_if_node_needed(n, r, node) ||
+		       services_refuse_leave_if_has_data(n, r, node)))
 		return;
-	if (!node || node != member_own_number(n->member) || force) {
+	if (!node || node != member_own_node_number(n->member) || force) {
 		begin_leave(n, r, node, name, force);
 	} else if (!refuse_leave_with_apps(n, r)) {
 		struct leave_check *c = must(malloc(sizeof(*c)));
 
 		*c = (struct leave_check){n, r};
-		relayed_list_connections(n, node, on_relays_listed, c);
+		relay_list_connections(n, node, on_relays_listed, c);
 	}
 }
 
@@ -295,7 +299,7 @@ static void recovered(void *arg, const struct member_error *error, json_t *given
 		ctl_fail(ch->r, error->code, error->remedy, "%s", error->text);
 	else
 		ctl_reply_ok(ch->r, json_pack("[{s:b, s:s, s:O, s:O}]", "changed", 1, "node",
-					      member_own_name(ch->n->member), "given_up", given_up,
+					      member_own_node_name(ch->n->member), "given_up", given_up,
 					      "rejoining", rejoining));
 	free(ch);
 }
@@ -312,7 +316,7 @@ static void cmd_recover(void *arg, struct ctl_request *r, json_t *args)
 	}
 	ch = change_new(n, r);
 	if (ch)
-		member_recover(n->member, force, recovered, ch);
+		member_recover_from_quorum_loss(n->member, force, recovered, ch);
 }
 
 /* ---- token ---- */
@@ -329,18 +333,18 @@ static void cmd_token(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_USAGE, "give 1s to 30d with --ttl", "the token lifetime is out of range");
 		return;
 	}
-	s = member_create_token(n->member, ttl, token, sizeof(token));
+	s = member_create_join_token(n->member, ttl, token, sizeof(token));
 	if (s == -ENOTSUP)
 		ctl_fail(r, CTL_FAILED, "join without a token, or start netd without --insecure",
 			 "an insecure cluster does not use tokens");
 	else if (s < 0)
-		ctl_fail_status(r, s, "token");
+		ctl_reply_table_write_error(r, s, "token");
 	else
 		ctl_reply_ok(r, json_pack("[{s:s, s:o}]", "token", token, "expires",
 					  ctl_time_to_json(realtime_ms() + ttl * 1000)));
 }
 
-int membership_commands_start(struct netd *n)
+int membership_commands_register(struct netd *n)
 {
 	ctl_register(n->ctl, "init", CTL_ROOT, cmd_init, n);
 	ctl_register(n->ctl, "join", CTL_ROOT, cmd_join, n);

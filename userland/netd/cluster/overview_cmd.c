@@ -42,43 +42,43 @@ struct node_list {
 	json_t *list;
 };
 
-static void add_node(void *arg, const struct member_node *node)
+static void add_node(void *arg, const struct member_node_status *node)
 {
 	struct node_list *l = arg;
 	const struct node_info *info = node->info;
-	const struct kddm_object *obj =
-		kddm_find(kddm_set_by_id(l->n->kddm, NODES_TYPE_ID), &info->number, sizeof(info->number));
+	const struct kddm_object *obj = kddm_find(kddm_find_set_by_id(l->n->kddm, NODES_TYPE_ID),
+						  &info->number, sizeof(info->number));
 	char incarnation[24];
 	json_t *o;
 
 	snprintf(incarnation, sizeof(incarnation), "%016llx", (unsigned long long)info->incarnation);
 	o = json_pack("{s:s, s:i, s:s, s:b, s:s, s:s, s:s, s:I, s:o, s:s}", "node", info->name, "id",
 		      (int)info->number, "role", node->role, "leader", node->leader, "state",
-		      nodes_state_name(info->state), "incarnation", incarnation, "transport", l->transport,
-		      "epoch", (json_int_t)(obj ? obj->epoch : 0), "addr", address_text(info), "peer_addr",
-		      info->address);
+		      node_state_to_string(info->state), "incarnation", incarnation, "transport",
+		      l->transport, "epoch", (json_int_t)(obj ? obj->epoch : 0), "addr", address_text(info),
+		      "peer_addr", info->address);
 	json_object_set_new(o, "witness", json_boolean(info->flags & NODE_WITNESS));
-	json_object_set_new(o, "no_vote", json_boolean(member_never_votes(info->raft_id)));
-	json_object_set_new(o, "level", json_integer(member_node_level(l->n->member, info->number)));
+	json_object_set_new(o, "no_vote", json_boolean(member_raft_id_is_nonvoter(info->raft_id)));
+	json_object_set_new(o, "level", json_integer(member_node_feature_level(l->n->member, info->number)));
 	json_object_set_new(o, "serving", json_boolean(info->flags & NODE_SERVES));
 	json_object_set_new(o, "suspect", node->suspect < 0 ? json_null() : json_boolean(node->suspect));
 	json_object_set_new(o, "away", json_boolean(info->flags & NODE_AWAY));
 	json_object_set_new(o, "drained", json_boolean(member_node_is_drained(l->n->member, info->number)));
-	json_object_set_new(o, "self", json_boolean(info->number == member_own_number(l->n->member)));
+	json_object_set_new(o, "self", json_boolean(info->number == member_own_node_number(l->n->member)));
 	json_object_set_new(o, "secure", json_boolean(l->secure));
 	json_object_set_new(o, "lease_left_ms",
 			    node->lease_left_ms ? json_integer(node->lease_left_ms) : json_null());
 	json_object_set_new(o, "latency_us",
 			    node->latency_us >= 0 ? json_integer(node->latency_us) : json_null());
 	json_object_set_new(o, "applied", node->applied ? json_integer(node->applied) : json_null());
-	ctl_set_time_field(o, "since", info->changed_ms);
+	ctl_json_set_time_field(o, "since", info->changed_ms);
 	json_array_append_new(l->list, o);
 }
 
 static json_t *nodes_json(struct netd *n)
 {
 	struct node_list l = {.n = n, .list = json_array()};
-	struct member_cluster c;
+	struct member_cluster_status c;
 
 	member_describe_cluster(n->member, &c);
 	l.transport = c.transport ?: "";
@@ -125,7 +125,7 @@ static void on_leader_reply(void *arg, int status, json_t *answer)
 static void cmd_nodes(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	struct member_cluster c;
+	struct member_cluster_status c;
 	struct nodes_request *pending;
 	json_t *request;
 
@@ -155,8 +155,8 @@ static void cmd_sets(void *arg, struct ctl_request *r, json_t *args)
 	struct kddm_set *set;
 	uint16_t id = 0;
 
-	while ((set = kddm_set_at(n->kddm, &id))) {
-		const struct kddm_type *type = kddm_set_type(set);
+	while ((set = kddm_next_set(n->kddm, &id))) {
+		const struct kddm_set_descriptor *type = kddm_get_set_type(set);
 		const struct kddm_object *obj;
 		uint64_t bytes = 0, version = 0;
 
@@ -191,13 +191,14 @@ static void cmd_version(void *arg, struct ctl_request *r, json_t *args)
 
 static void node_event(struct netd *n, const struct kddm_object *obj)
 {
-	const struct node_info *info =
-		nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), *(const uint32_t *)obj->key);
+	const struct node_info *info = nodes_find_by_number(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID),
+							    *(const uint32_t *)obj->key);
 
 	if (info && n->ctl)
-		ctl_publish_event(n->ctl, "node",
-				  json_pack("{s:s, s:i, s:s}", "node", info->name, "id", (int)info->number,
-					    "state", nodes_state_name(info->state)));
+		ctl_publish_event_to_watchers(n->ctl, "node",
+					      json_pack("{s:s, s:i, s:s}", "node", info->name, "id",
+							(int)info->number, "state",
+							node_state_to_string(info->state)));
 }
 
 static void node_inserted(void *arg, const struct kddm_object *obj)
@@ -213,17 +214,17 @@ static void node_updated(void *arg, const struct kddm_object *old, const struct 
 		node_event(arg, obj);
 }
 
-static const struct kddm_linker node_linker = {
+static const struct kddm_observer_ops node_linker = {
 	.insert = node_inserted,
 	.update = node_updated,
 };
 
-int overview_commands_start(struct netd *n)
+int cluster_status_commands_register(struct netd *n)
 {
 	ctl_register(n->ctl, "nodes", CTL_MEMBER, cmd_nodes, n);
 	ctl_register(n->ctl, "sets", CTL_MEMBER, cmd_sets, n);
 	ctl_register(n->ctl, "status", 0, cmd_status, n);
 	ctl_register(n->ctl, "version", 0, cmd_version, n);
-	return peer_register_handler(n->peers, "nodes", peer_nodes, n)
-		       ?: kddm_add_observer(kddm_set_by_id(n->kddm, NODES_TYPE_ID), &node_linker, n);
+	return peer_register_call_handler(n->peers, "nodes", peer_nodes, n)
+		       ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), &node_linker, n);
 }

@@ -8,32 +8,32 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 
-static const struct member_setting *setting_named(const char *key)
+static const struct member_setting_definition *setting_named(const char *key)
 {
-	const struct member_setting *s;
+	const struct member_setting_definition *s;
 
-	for (size_t i = 0; key && (s = member_setting(i)); i++)
+	for (size_t i = 0; key && (s = member_setting_definition_at(i)); i++)
 		if (!strcmp(s->key, key))
 			return s;
 	return NULL;
 }
 
-static json_t *value_json(const struct member_setting *s, unsigned long value)
+static json_t *value_json(const struct member_setting_definition *s, unsigned long value)
 {
 	return s->words ? json_string(s->words[value]) : json_integer((json_int_t)value);
 }
 
-static json_t *setting_json(struct netd *n, const struct member_setting *s)
+static json_t *setting_json(struct netd *n, const struct member_setting_definition *s)
 {
 	return json_pack("{s:s, s:o, s:o, s:s}", "key", s->key, "value",
-			 value_json(s, member_setting_uint(n->member, s->key)), "default",
+			 value_json(s, member_get_setting_uint(n->member, s->key)), "default",
 			 value_json(s, s->fallback), "text", s->help);
 }
 
 struct setting_change {
 	struct netd *n;
 	struct ctl_request *r;
-	const struct member_setting *s;
+	const struct member_setting_definition *s;
 };
 
 static void setting_done(void *arg, const struct member_error *error)
@@ -66,9 +66,9 @@ static bool block_fits(struct ctl_request *r, const char *key, const char *value
 	return false;
 }
 
-static bool setting_is(struct netd *n, const struct member_setting *s, const char *value)
+static bool setting_is(struct netd *n, const struct member_setting_definition *s, const char *value)
 {
-	unsigned int number = member_setting_uint(n->member, s->key);
+	unsigned int number = member_get_setting_uint(n->member, s->key);
 	char now[16];
 
 	snprintf(now, sizeof(now), "%u", number);
@@ -76,12 +76,12 @@ static bool setting_is(struct netd *n, const struct member_setting *s, const cha
 }
 
 /* Validate the arguments of `set`. Returns NULL after failing the request. */
-static const struct member_setting *parse_set(struct netd *n, struct ctl_request *r, json_t *args,
-					      const char **value)
+static const struct member_setting_definition *parse_set(struct netd *n, struct ctl_request *r, json_t *args,
+							 const char **value)
 {
 	bool bad = false;
 	const char *key = ctl_arg_string(args, "key", NULL, &bad);
-	const struct member_setting *s = setting_named(key);
+	const struct member_setting_definition *s = setting_named(key);
 
 	*value = ctl_arg_string(args, "value", NULL, &bad);
 	if (bad || !key || !*value)
@@ -92,9 +92,9 @@ static const struct member_setting *parse_set(struct netd *n, struct ctl_request
 		return s;
 	else if (!block_fits(r, key, *value))
 		return NULL;
-	else if (member_setting_check(key, *value))
+	else if (member_validate_setting(key, *value))
 		ctl_fail(r, CTL_USAGE, "`netctl set` lists the settings", "%s %s, not \"%s\"", key,
-			 member_setting_check(key, *value), *value);
+			 member_validate_setting(key, *value), *value);
 	else
 		return s;
 	return NULL;
@@ -112,7 +112,7 @@ static void cmd_set(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	const char *value;
-	const struct member_setting *s = parse_set(n, r, args, &value);
+	const struct member_setting_definition *s = parse_set(n, r, args, &value);
 	struct setting_change *c;
 	json_t *o;
 
@@ -135,15 +135,15 @@ static void cmd_set(void *arg, struct ctl_request *r, json_t *args)
 
 static void cmd_settings(void *arg, struct ctl_request *r, json_t *args)
 {
-	const struct member_setting *s;
+	const struct member_setting_definition *s;
 	json_t *list = json_array();
 
-	for (size_t i = 0; (s = member_setting(i)); i++)
+	for (size_t i = 0; (s = member_setting_definition_at(i)); i++)
 		json_array_append_new(list, setting_json(arg, s));
 	ctl_reply_ok(r, list);
 }
 
-int setting_commands_start(struct netd *n)
+int cluster_setting_commands_register(struct netd *n)
 {
 	ctl_register(n->ctl, "set", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_set, n);
 	ctl_register(n->ctl, "set-check", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, cmd_set_check, n);

@@ -8,7 +8,7 @@
 /* Build an error reply with the code CTL_FAILED. `remedy` may be NULL. */
 __attribute__((format(printf, 2, 3))) json_t *answer_error(const char *remedy, const char *fmt, ...);
 /*
- * Describe a failed supervisor_call() or peer_call() in one line. `error` may be NULL. The string is valid
+ * Describe a failed supervisor_send_request() or peer_call() in one line. `error` may be NULL. The string is valid
  * until the next call.
  */
 const char *answer_why(int status, json_t *error);

@@ -20,7 +20,7 @@
 
 /* ---- commands ---- */
 
-static struct ctl_command *find(struct ctl *c, const char *name)
+static struct ctl_command *find(struct ctl_server *c, const char *name)
 {
 	size_t i;
 
@@ -30,7 +30,7 @@ static struct ctl_command *find(struct ctl *c, const char *name)
 	return NULL;
 }
 
-void ctl_register(struct ctl *c, const char *cmd, unsigned int flags, ctl_fn *fn, void *arg)
+void ctl_register(struct ctl_server *c, const char *cmd, unsigned int flags, ctl_fn *fn, void *arg)
 {
 	struct ctl_command *slot = find(c, cmd);
 
@@ -43,13 +43,14 @@ void ctl_register(struct ctl *c, const char *cmd, unsigned int flags, ctl_fn *fn
 	*slot = (struct ctl_command){.name = cmd, .flags = flags, .fn = fn, .arg = arg};
 }
 
-void ctl_set_gate(struct ctl *c, const struct ctl_gate *gate, void *arg)
+void ctl_set_precondition_callbacks(struct ctl_server *c, const struct ctl_precondition_callbacks *gate,
+				    void *arg)
 {
 	c->gate = *gate;
 	c->gate_arg = arg;
 }
 
-static bool has_quorum(const struct ctl *c)
+static bool has_quorum(const struct ctl_server *c)
 {
 	return c->gate.quorum && c->gate.quorum(c->gate_arg);
 }
@@ -65,17 +66,17 @@ static void wait_for(struct ctl_request *r, uint64_t ms)
 static void wait_for_quorum(struct ctl_request *r)
 {
 	r->patient = true;
-	ctl_send_event(r, json_pack("{s:s}", "waiting", "quorum"));
+	ctl_send_event_to_client(r, json_pack("{s:s}", "waiting", "quorum"));
 	if (r->ctl)
 		wait_for(r, CTL_QUORUM_MS);
 	else
-		ctl_conn_end(r); /* the client has just disconnected */
+		ctl_conn_close_after_flush(r); /* the client has just disconnected */
 }
 
 /* Check the membership and quorum requirements. Returns false if the request was failed or has to wait. */
 static bool check_gates(struct ctl_request *r)
 {
-	struct ctl *c = r->ctl;
+	struct ctl_server *c = r->ctl;
 	unsigned int flags = r->cmd.flags;
 
 	if (flags & (CTL_MEMBER | CTL_QUORUM) && !(c->gate.member && c->gate.member(c->gate_arg))) {
@@ -96,7 +97,7 @@ static bool check_gates(struct ctl_request *r)
 	return true;
 }
 
-void ctl_run(struct ctl_request *r)
+void ctl_run_request_handler(struct ctl_request *r)
 {
 	r->state = CTL_RUNNING;
 	r->deadline = 0;
@@ -108,7 +109,7 @@ void ctl_run(struct ctl_request *r)
 	r->cmd.fn(r->cmd.arg, r, r->args);
 }
 
-void ctl_dispatch(struct ctl_request *r, json_t *request)
+void ctl_dispatch_request(struct ctl_request *r, json_t *request)
 {
 	const char *name = field_string(request, "cmd");
 	json_t *args = json_object_get(request, "args");
@@ -136,28 +137,28 @@ void ctl_dispatch(struct ctl_request *r, json_t *request)
 	} else if (!r->ctl->ready) {
 		wait_for(r, CTL_READY_MS);
 	} else {
-		ctl_run(r);
+		ctl_run_request_handler(r);
 	}
 }
 
-static void run_waiting(struct ctl *c)
+static void run_waiting(struct ctl_server *c)
 {
 	struct ctl_request *r, *next;
 
 	for (r = LIST_FIRST(&c->requests); r; r = next) {
 		next = LIST_NEXT(r, link);
 		if (r->state == CTL_WAITING)
-			ctl_run(r);
+			ctl_run_request_handler(r);
 	}
 }
 
-void ctl_set_ready(struct ctl *c)
+void ctl_server_set_ready(struct ctl_server *c)
 {
 	c->ready = true;
 	run_waiting(c);
 }
 
-void ctl_on_quorum_regained(struct ctl *c)
+void ctl_on_quorum_regained(struct ctl_server *c)
 {
 	if (c->ready)
 		run_waiting(c);
@@ -176,7 +177,7 @@ static void reject_client(int fd)
 		log_debug("ctl: a client disconnected: %s", strerror(errno));
 }
 
-static void admit(struct ctl *c, int fd)
+static void admit(struct ctl_server *c, int fd)
 {
 	_close_ int owned = fd;
 	struct ucred peer;
@@ -196,7 +197,7 @@ static void on_tick(uv_timer_t *tick);
 
 static void on_client(uv_poll_t *poll, int status, int events)
 {
-	struct ctl *c = poll->data;
+	struct ctl_server *c = poll->data;
 
 	if (!uv_is_active((uv_handle_t *)&c->tick))
 		uv_timer_start(&c->tick, on_tick, 1000, 1000);
@@ -218,12 +219,12 @@ static void on_client(uv_poll_t *poll, int status, int events)
 
 static void on_tick(uv_timer_t *tick)
 {
-	struct ctl *c = tick->data;
+	struct ctl_server *c = tick->data;
 	struct ctl_request *r, *next;
 
 	for (r = LIST_FIRST(&c->requests); r; r = next) {
 		next = LIST_NEXT(r, link);
-		ctl_conn_tick(r);
+		ctl_conn_check_deadline(r);
 	}
 	if (!uv_is_active((uv_handle_t *)&c->listener))
 		uv_poll_start(&c->listener, UV_READABLE, on_client);
@@ -295,7 +296,7 @@ static int listen_at(const char *path)
 	return take_fd(fd);
 }
 
-static int start(struct ctl *c, const char *path)
+static int start(struct ctl_server *c, const char *path)
 {
 	int r = make_directory(path);
 
@@ -319,9 +320,9 @@ static int start(struct ctl *c, const char *path)
 	return 0;
 }
 
-int ctl_start(uv_loop_t *loop, const char *path, struct ctl **out)
+int ctl_server_start(uv_loop_t *loop, const char *path, struct ctl_server **out)
 {
-	struct ctl *c = calloc(1, sizeof(*c));
+	struct ctl_server *c = calloc(1, sizeof(*c));
 	int r;
 
 	if (!c)
@@ -351,18 +352,18 @@ int ctl_start(uv_loop_t *loop, const char *path, struct ctl **out)
 
 static void on_closed(uv_handle_t *handle)
 {
-	struct ctl *c = handle->data;
+	struct ctl_server *c = handle->data;
 
 	if (--c->handles > 0)
 		return;
 	close(c->fd);
 	close(c->lock);
-	ctl_watch_exit(c);
+	ctl_watch_cleanup(c);
 	free(c->commands);
 	free(c);
 }
 
-void ctl_stop(struct ctl *c)
+void ctl_server_stop(struct ctl_server *c)
 {
 	if (!c)
 		return;
@@ -371,7 +372,7 @@ void ctl_stop(struct ctl *c)
 		struct ctl_request *r = LIST_FIRST(&c->requests);
 
 		r->closed = NULL;
-		ctl_conn_gone(r);
+		ctl_conn_close_now(r);
 	}
 	uv_close((uv_handle_t *)&c->listener, on_closed);
 	uv_close((uv_handle_t *)&c->tick, on_closed);

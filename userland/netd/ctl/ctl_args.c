@@ -53,7 +53,7 @@ json_t *ctl_time_to_json(uint64_t unix_ms)
 	return json_string(text);
 }
 
-void ctl_set_time_field(json_t *o, const char *key, uint64_t unix_ms)
+void ctl_json_set_time_field(json_t *o, const char *key, uint64_t unix_ms)
 {
 	json_object_set_new(o, key, ctl_time_to_json(unix_ms));
 }

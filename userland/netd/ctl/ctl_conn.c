@@ -17,7 +17,7 @@
 
 static void on_poll(uv_poll_t *poll, int status, int events);
 
-static void line_free(struct ctl_line *l)
+static void line_free(struct ctl_output_line *l)
 {
 	while (l->n_fds > 0)
 		close(l->fds[--l->n_fds]);
@@ -27,7 +27,7 @@ static void line_free(struct ctl_line *l)
 
 static void drop_output(struct ctl_request *r)
 {
-	struct ctl_line *l;
+	struct ctl_output_line *l;
 
 	while ((l = STAILQ_FIRST(&r->out))) {
 		STAILQ_REMOVE_HEAD(&r->out, link);
@@ -62,7 +62,7 @@ static void on_closed(uv_handle_t *handle)
 /* Remove the connection from the event loop and the request list. maybe_free() frees it later. */
 static void unlink_connection(struct ctl_request *r)
 {
-	struct ctl *c = r->ctl;
+	struct ctl_server *c = r->ctl;
 
 	LIST_REMOVE(r, link);
 	c->n_requests--;
@@ -73,7 +73,7 @@ static void unlink_connection(struct ctl_request *r)
 	drop_output(r);
 }
 
-void ctl_conn_gone(struct ctl_request *r)
+void ctl_conn_close_now(struct ctl_request *r)
 {
 	void (*closed)(void *arg) = r->closed;
 
@@ -109,7 +109,7 @@ static void wait_events(struct ctl_request *r)
 
 /* ---- output ---- */
 
-static ssize_t send_line(struct ctl_request *r, struct ctl_line *l)
+static ssize_t send_line(struct ctl_request *r, struct ctl_output_line *l)
 {
 	ssize_t sent =
 		fdpass_send(r->in.fd, l->data + l->done, l->len - l->done, l->fds, l->n_fds, MSG_DONTWAIT);
@@ -127,7 +127,7 @@ static ssize_t send_line(struct ctl_request *r, struct ctl_line *l)
  */
 static int send_queued(struct ctl_request *r)
 {
-	struct ctl_line *l;
+	struct ctl_output_line *l;
 
 	while ((l = STAILQ_FIRST(&r->out))) {
 		ssize_t sent = send_line(r, l);
@@ -145,9 +145,9 @@ static int send_queued(struct ctl_request *r)
 	return 0;
 }
 
-void ctl_conn_queue(struct ctl_request *r, char *data, size_t len)
+void ctl_conn_queue_output_line(struct ctl_request *r, char *data, size_t len)
 {
-	struct ctl_line *l = calloc(1, sizeof(*l));
+	struct ctl_output_line *l = calloc(1, sizeof(*l));
 
 	if (!l) {
 		free(data);
@@ -212,11 +212,11 @@ static bool refill_queue(struct ctl_request *r)
 			r->result = NULL;
 		}
 		if (text)
-			ctl_conn_queue(r, text, len);
+			ctl_conn_queue_output_line(r, text, len);
 		return text != NULL;
 	}
 	if (r->watching)
-		ctl_watch_pump(r);
+		ctl_watch_queue_pending_events(r);
 	return !STAILQ_EMPTY(&r->out);
 }
 
@@ -234,13 +234,13 @@ void ctl_conn_flush(struct ctl_request *r)
 			r->deadline = uv_now(r->ctl->loop) + CTL_STALL_MS;
 		wait_events(r);
 	} else if (s < 0 || r->state == CTL_ENDING) {
-		ctl_conn_gone(r);
+		ctl_conn_close_now(r);
 	} else {
 		wait_events(r);
 	}
 }
 
-void ctl_conn_end(struct ctl_request *r)
+void ctl_conn_close_after_flush(struct ctl_request *r)
 {
 	r->held = false;
 	r->watching = false;
@@ -268,12 +268,12 @@ static void send_event(struct ctl_request *r, char *text, size_t len)
 {
 	bool idle = STAILQ_EMPTY(&r->out);
 
-	ctl_conn_queue(r, text, len);
+	ctl_conn_queue_output_line(r, text, len);
 	if (idle)
 		ctl_conn_flush(r);
 }
 
-void ctl_send_event(struct ctl_request *r, json_t *event)
+void ctl_send_event_to_client(struct ctl_request *r, json_t *event)
 {
 	size_t len;
 	char *text = wrap("event", event, &len);
@@ -302,7 +302,7 @@ void ctl_reply_ok(struct ctl_request *r, json_t *result)
 	} else {
 		json_decref(result);
 	}
-	ctl_conn_end(r);
+	ctl_conn_close_after_flush(r);
 }
 
 void ctl_fail(struct ctl_request *r, int code, const char *remedy, const char *fmt, ...)
@@ -324,7 +324,7 @@ void ctl_fail(struct ctl_request *r, int code, const char *remedy, const char *f
 	text = line ? jsonline_text(line, &len) : NULL;
 	json_decref(line);
 	if (text && r->ctl)
-		ctl_conn_queue(r, text, len);
+		ctl_conn_queue_output_line(r, text, len);
 	else
 		free(text);
 	if (r->ctl && !STAILQ_EMPTY(&r->out)) {
@@ -334,10 +334,10 @@ void ctl_fail(struct ctl_request *r, int code, const char *remedy, const char *f
 		ctl_conn_flush(r);
 		return;
 	}
-	ctl_conn_end(r);
+	ctl_conn_close_after_flush(r);
 }
 
-void ctl_fail_status(struct ctl_request *r, int status, const char *what)
+void ctl_reply_table_write_error(struct ctl_request *r, int status, const char *what)
 {
 	switch (status) {
 	case -EAGAIN:
@@ -375,7 +375,7 @@ void ctl_fail_status(struct ctl_request *r, int status, const char *what)
 
 /* ---- input ---- */
 
-static size_t total_input_bytes(struct ctl *c)
+static size_t total_input_bytes(struct ctl_server *c)
 {
 	struct ctl_request *r;
 	size_t bytes = 0;
@@ -420,13 +420,13 @@ static void read_request(struct ctl_request *r)
 	} while (got > 0 && s == 0);
 	if (s == 1) {
 		drop_input(r);
-		ctl_dispatch(r, request);
+		ctl_dispatch_request(r, request);
 		json_decref(request);
 	} else if (s < 0 || got == -EPROTO || got == -ENOBUFS) {
 		refuse(r, CTL_USAGE, "send one JSON object on one line of at most 1 MiB",
 		       "the message is not a valid request");
 	} else if (got != -EAGAIN) {
-		ctl_conn_gone(r);
+		ctl_conn_close_now(r);
 	}
 	wait_events(r);
 }
@@ -442,28 +442,28 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 	if (status == 0 && events & UV_WRITABLE)
 		ctl_conn_flush(r);
 	if (r->ctl && (status < 0 || events & UV_DISCONNECT))
-		ctl_conn_gone(r);
+		ctl_conn_close_now(r);
 }
 
-void ctl_conn_tick(struct ctl_request *r)
+void ctl_conn_check_deadline(struct ctl_request *r)
 {
 	if (!r->ctl || !r->deadline || uv_now(r->ctl->loop) < r->deadline)
 		return;
 	r->deadline = 0;
 	if (!STAILQ_EMPTY(&r->out)) {
 		log_debug("ctl: PID %d is not reading its reply", (int)r->peer.pid);
-		ctl_conn_gone(r);
+		ctl_conn_close_now(r);
 	} else if (r->state == CTL_READING) {
 		refuse(r, CTL_USAGE, "send the request right after connecting",
 		       "no request was received in time");
 	} else if (r->state == CTL_WAITING && r->ctl->ready) {
-		ctl_run(r);
+		ctl_run_request_handler(r);
 	} else if (r->state == CTL_WAITING) {
 		refuse(r, CTL_NO_NETD, "see `journalctl -u netd`", "netd is still starting");
 	}
 }
 
-int ctl_conn_open(struct ctl *c, int fd, const struct ucred *peer)
+int ctl_conn_open(struct ctl_server *c, int fd, const struct ucred *peer)
 {
 	struct ctl_request *r = calloc(1, sizeof(*r));
 	int s;
@@ -491,7 +491,7 @@ int ctl_conn_open(struct ctl *c, int fd, const struct ucred *peer)
 
 /* ---- accessors for handlers ---- */
 
-void ctl_on_close(struct ctl_request *r, void (*closed)(void *arg), void *arg)
+void ctl_set_disconnect_callback(struct ctl_request *r, void (*closed)(void *arg), void *arg)
 {
 	r->closed = closed;
 	r->closed_arg = arg;
@@ -507,12 +507,12 @@ pid_t ctl_caller_pid(const struct ctl_request *r)
 	return r->peer.pid;
 }
 
-int ctl_take_fd(struct ctl_request *r)
+int ctl_take_received_fd(struct ctl_request *r)
 {
 	return jsonline_take_fd(&r->in);
 }
 
-void ctl_send_fd(struct ctl_request *r, int fd)
+void ctl_attach_fd_to_reply(struct ctl_request *r, int fd)
 {
 	int own;
 
@@ -523,7 +523,7 @@ void ctl_send_fd(struct ctl_request *r, int fd)
 		r->fds[r->n_fds++] = own;
 }
 
-int ctl_detach(struct ctl_request *r)
+int ctl_detach_client_socket(struct ctl_request *r)
 {
 	int fd;
 

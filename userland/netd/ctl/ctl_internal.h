@@ -38,8 +38,8 @@ struct ctl_command {
 	void *arg;
 };
 
-struct ctl_line { /* a queued output line */
-	STAILQ_ENTRY(ctl_line) link;
+struct ctl_output_line { /* a queued output line */
+	STAILQ_ENTRY(ctl_output_line) link;
 	char *data;
 	size_t len, done;
 	int fds[JSONLINE_FDS]; /* sent with the first byte; owned */
@@ -55,7 +55,7 @@ enum ctl_state {
 
 struct ctl_request {
 	LIST_ENTRY(ctl_request) link; /* ctl->requests, while the handle is open */
-	struct ctl *ctl;	      /* NULL once the connection is gone */
+	struct ctl_server *ctl;	      /* NULL once the connection is gone */
 	uv_poll_t poll;
 	int events; /* current poll mask */
 	enum ctl_state state;
@@ -68,7 +68,7 @@ struct ctl_request {
 	struct ctl_command cmd;
 	json_t *args;
 
-	STAILQ_HEAD(, ctl_line) out;
+	STAILQ_HEAD(, ctl_output_line) out;
 	size_t queued;
 	int fds[JSONLINE_FDS]; /* sent with the next line; owned */
 	int n_fds;
@@ -94,7 +94,7 @@ struct ctl_event_ring {
 	size_t bytes;
 };
 
-struct ctl {
+struct ctl_server {
 	uv_loop_t *loop;
 	uv_poll_t listener;
 	uv_timer_t tick; /* checks the request deadlines every second */
@@ -102,7 +102,7 @@ struct ctl {
 	char path[108];
 	int handles; /* libuv handles above that are not closed yet */
 	bool ready;
-	struct ctl_gate gate;
+	struct ctl_precondition_callbacks gate;
 	void *gate_arg;
 	struct ctl_command *commands;
 	size_t n_commands;
@@ -112,25 +112,26 @@ struct ctl {
 };
 
 /* ctl.c */
-void ctl_dispatch(struct ctl_request *r, json_t *request); /* borrowed */
+void ctl_dispatch_request(struct ctl_request *r, json_t *request); /* borrowed */
 /* Run a request that no longer needs to wait, or whose wait has timed out. */
-void ctl_run(struct ctl_request *r);
+void ctl_run_request_handler(struct ctl_request *r);
 
 /* ctl_conn.c */
-int ctl_conn_open(struct ctl *c, int fd, const struct ucred *peer); /* takes ownership of fd on success */
-void ctl_conn_gone(struct ctl_request *r);
-void ctl_conn_end(struct ctl_request *r); /* close once all output is sent */
-void ctl_conn_tick(struct ctl_request *r);
+int ctl_conn_open(struct ctl_server *c, int fd,
+		  const struct ucred *peer); /* takes ownership of fd on success */
+void ctl_conn_close_now(struct ctl_request *r);
+void ctl_conn_close_after_flush(struct ctl_request *r); /* close once all output is sent */
+void ctl_conn_check_deadline(struct ctl_request *r);
 /*
- * ctl_conn_queue() appends one malloc()ed line and takes ownership of it. ctl_conn_flush() sends as much as
+ * ctl_conn_queue_output_line() appends one malloc()ed line and takes ownership of it. ctl_conn_flush() sends as much as
  * the client accepts, and closes the connection if the client is gone.
  */
-void ctl_conn_queue(struct ctl_request *r, char *data, size_t len);
+void ctl_conn_queue_output_line(struct ctl_request *r, char *data, size_t len);
 void ctl_conn_flush(struct ctl_request *r);
 
 /* ctl_watch.c */
-void ctl_watch_init(struct ctl *c);
-void ctl_watch_exit(struct ctl *c);
-void ctl_watch_pump(struct ctl_request *r); /* queue further events while there is space */
+void ctl_watch_init(struct ctl_server *c);
+void ctl_watch_cleanup(struct ctl_server *c);
+void ctl_watch_queue_pending_events(struct ctl_request *r); /* queue further events while there is space */
 
 #endif

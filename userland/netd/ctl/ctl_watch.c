@@ -39,7 +39,7 @@ static char *event_line(uint64_t seq, const char *kind, json_t *object, size_t *
 	return text;
 }
 
-void ctl_publish_event(struct ctl *c, const char *kind, json_t *object)
+void ctl_publish_event_to_watchers(struct ctl_server *c, const char *kind, json_t *object)
 {
 	struct ctl_event_ring *e = &c->events;
 	struct ctl_request *r, *next;
@@ -99,10 +99,10 @@ static void queue_lost_event(struct ctl_request *r, const struct ctl_event_ring 
 	json_decref(object);
 	r->cursor = e->first - 1;
 	if (line)
-		ctl_conn_queue(r, line, len);
+		ctl_conn_queue_output_line(r, line, len);
 }
 
-void ctl_watch_pump(struct ctl_request *r)
+void ctl_watch_queue_pending_events(struct ctl_request *r)
 {
 	struct ctl_event_ring *e = &r->ctl->events;
 
@@ -116,13 +116,13 @@ void ctl_watch_pump(struct ctl_request *r)
 			continue;
 		copy = strdup(e->slot[i].line);
 		if (copy)
-			ctl_conn_queue(r, copy, e->slot[i].len);
+			ctl_conn_queue_output_line(r, copy, e->slot[i].len);
 	}
 }
 
 static void watch(void *arg, struct ctl_request *r, json_t *args)
 {
-	struct ctl *c = arg;
+	struct ctl_server *c = arg;
 	bool bad = false;
 	int64_t since = ctl_arg_int(args, "since", -1, 0, INT64_MAX - 1, &bad);
 	json_t *kinds = json_object_get(args, "kinds");
@@ -141,13 +141,13 @@ static void watch(void *arg, struct ctl_request *r, json_t *args)
 	ctl_conn_flush(r);
 }
 
-void ctl_watch_init(struct ctl *c)
+void ctl_watch_init(struct ctl_server *c)
 {
 	c->events.start = c->events.first = c->events.next = realtime_ms();
 	ctl_register(c, "watch", CTL_MEMBER, watch, c);
 }
 
-void ctl_watch_exit(struct ctl *c)
+void ctl_watch_cleanup(struct ctl_server *c)
 {
 	while (c->events.first < c->events.next)
 		drop_first(&c->events);

@@ -63,12 +63,12 @@ struct rtnl *datapath_get_rtnl(const struct datapath *dp)
 	return dp->rtnl;
 }
 
-uint32_t datapath_own_node(const struct datapath *dp)
+uint32_t datapath_own_node_number(const struct datapath *dp)
 {
-	return member_own_number(dp->netd->member);
+	return member_own_node_number(dp->netd->member);
 }
 
-void datapath_write_lease(struct datapath *dp)
+void datapath_write_node_lease_to_bpf(struct datapath *dp)
 {
 	uint64_t jiffies = 0, lease_ns = dp->outdated ? 0 : dp->lease_ns;
 
@@ -78,12 +78,12 @@ void datapath_write_lease(struct datapath *dp)
 	if (!dp->bpf) {
 		/* The previous netd's programs keep running while the new ones load. */
 		if (dp->state == DATAPATH_LOADING || !lease_ns)
-			dip_bpf_set_lease(NULL, lease_ns);
+			dip_bpf_set_lease_in_pinned_tables(NULL, lease_ns);
 		return;
 	}
 	if (lease_ns && dip_bpf_time_to_jiffies(dp->bpf, lease_ns, &jiffies))
 		jiffies = 0;
-	dip_lease_set(dip_bpf_get_tables(dp->bpf), jiffies);
+	dip_set_node_lease_expiry(dip_bpf_get_tables(dp->bpf), jiffies);
 }
 
 static void free_parts(struct datapath *dp)
@@ -95,26 +95,26 @@ static void free_parts(struct datapath *dp)
 }
 
 /* Drops a reference. Event loop handles and a load in progress each hold one. */
-void datapath_put(struct datapath *dp)
+void datapath_unref(struct datapath *dp)
 {
 	if (!--dp->handles)
 		free_parts(dp);
 }
 
 /* Once loaded and synchronized, the BPF tables match the replicated state and may hold a lease again. */
-void datapath_renewed(struct datapath *dp)
+void datapath_restore_lease_if_synced(struct datapath *dp)
 {
 	if (!dp->outdated || !dp->bpf || !dp->synced)
 		return;
 	dp->outdated = false;
-	datapath_write_lease(dp);
+	datapath_write_node_lease_to_bpf(dp);
 }
 
 /* ---- mirroring the replicated tables ---- */
 static void apply_all(struct datapath *dp)
 {
-	vips_apply(dp);
-	datapath_nodes_apply(dp);
+	vips_apply_to_kernel(dp);
+	datapath_nodes_write_to_bpf(dp);
 }
 
 static void on_settle(uv_timer_t *t)
@@ -122,10 +122,10 @@ static void on_settle(uv_timer_t *t)
 	struct datapath *dp = t->data;
 
 	if (dp->synced)
-		vips_apply(dp);
+		vips_apply_to_kernel(dp);
 }
 
-void datapath_settle(struct datapath *dp)
+void datapath_schedule_vip_check(struct datapath *dp)
 {
 	uv_timer_start(&dp->settle, on_settle, SETTLE_MS, 0);
 }
@@ -140,13 +140,13 @@ static void on_retry(void *arg)
 	if (dp->synced && broken)
 		apply_all(dp);
 	else if (dp->synced)
-		vips_host_apply(dp);
-	datapath_keep_hooks(dp);
+		vips_host_apply_settings(dp);
+	datapath_reattach_lost_cgroup_hooks(dp);
 	/* These programs miss the close of UDP sockets that another version's programs saw being bound. */
-	if (dp->synced && dp->bpf && dip_bpf_replaced_old_tables(dp->bpf))
+	if (dp->synced && dp->bpf && dip_bpf_has_replaced_old_tables(dp->bpf))
 		dp->events->resync(dp->netd);
 	if (dp->synced && dp->push_pending)
-		datapath_nodes_push(dp);
+		datapath_nodes_send_own_mac(dp);
 }
 
 static void on_watch(uv_poll_t *poll, int status, int events)
@@ -164,49 +164,49 @@ static void on_watch(uv_poll_t *poll, int status, int events)
 	    !uv_is_active((uv_handle_t *)&dp->settle))
 		log_notice("VIP routes, rules or neighbour entries were deleted; restoring them");
 	if (seen && !uv_is_active((uv_handle_t *)&dp->settle))
-		datapath_settle(dp);
+		datapath_schedule_vip_check(dp);
 }
 
-int datapath_sync(struct datapath *dp)
+int datapath_sync_bpf_with_cluster(struct datapath *dp)
 {
 	dp->synced = true;
 	/* New BPF tables have no lease yet. They need one before the programs are swapped. */
-	if (dp->bpf && dip_bpf_replaced_old_tables(dp->bpf))
-		datapath_set_lease(dp, member_lease_expiry_ns(dp->netd->member));
+	if (dp->bpf && dip_bpf_has_replaced_old_tables(dp->bpf))
+		datapath_set_node_lease_expiry(dp, member_lease_expiry_ns(dp->netd->member));
 	if (dp->bpf)
-		dip_tables_set_self(dip_bpf_get_tables(dp->bpf), datapath_own_node(dp));
+		dip_tables_set_own_node_number(dip_bpf_get_tables(dp->bpf), datapath_own_node_number(dp));
 	apply_all(dp);
-	datapath_ports_apply(dp, NULL);
-	datapath_write_lease(dp);
-	datapath_renewed(dp);
+	datapath_ports_write_to_bpf(dp, NULL);
+	datapath_write_node_lease_to_bpf(dp);
+	datapath_restore_lease_if_synced(dp);
 	dp->events->resync(dp->netd);
-	if (!member_node_is_witness(dp->netd->member, datapath_own_node(dp)))
-		datapath_load(dp); /* load early so that the first VIP need not wait */
+	if (!member_node_is_witness(dp->netd->member, datapath_own_node_number(dp)))
+		datapath_load_bpf(dp); /* load early so that the first VIP need not wait */
 	return dp->error[0] ? -EIO : 0;
 }
 
 void datapath_leave_cluster(struct datapath *dp)
 {
 	dp->synced = false;
-	datapath_opening_stop(dp);
-	ephemeral_ports_withdraw(dp);
-	vips_withdraw(dp);
-	datapath_detach(dp);
+	datapath_ports_cancel_delayed_opens(dp);
+	ephemeral_ports_remove_kernel_config(dp);
+	vips_withdraw_all(dp);
+	datapath_remove_from_kernel(dp);
 	front_schedule_update(dp);
 	datapath_set_error(dp, "%s", "");
 }
 
 /* ---- lease and fencing ---- */
-void datapath_set_lease(struct datapath *dp, uint64_t expiry_monotonic_ns)
+void datapath_set_node_lease_expiry(struct datapath *dp, uint64_t expiry_monotonic_ns)
 {
 	bool regained = !dp->lease_ns && expiry_monotonic_ns;
 
 	dp->lease_ns = expiry_monotonic_ns;
 	dp->lease_known = true;
-	datapath_write_lease(dp);
+	datapath_write_node_lease_to_bpf(dp);
 	for (int i = 0; i < DATAPATH_VIPS && regained; i++)
 		if (dp->vips[i].exposed)
-			vips_announce(&dp->vips[i]);
+			vips_announce_mac(&dp->vips[i]);
 }
 
 static void destroy_vip_sockets(struct datapath *dp, const struct vip *v, int proto)
@@ -220,14 +220,14 @@ static void destroy_vip_sockets(struct datapath *dp, const struct vip *v, int pr
 		log_notice("destroyed %d sockets on a VIP: this node was declared failed", n);
 }
 
-void datapath_fence(struct datapath *dp)
+void datapath_fence_own_node(struct datapath *dp)
 {
 	/*
 	 * The BPF tables are not being updated yet, so they may list ports that other nodes take over
 	 * meanwhile.
 	 */
 	dp->outdated |= !dp->bpf || !dp->synced;
-	datapath_set_lease(dp, 0);
+	datapath_set_node_lease_expiry(dp, 0);
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		if (!dp->vips[i].used)
 			continue;
@@ -241,7 +241,7 @@ void datapath_fence(struct datapath *dp)
 static void on_early(uv_timer_t *t)
 {
 	if (!access(NETD_BPF_DIR "/dip_conf", F_OK))
-		datapath_load(t->data);
+		datapath_load_bpf(t->data);
 }
 
 static int start_loop_parts(struct datapath *dp)
@@ -265,7 +265,7 @@ static int start_loop_parts(struct datapath *dp)
 	return 0;
 }
 
-int datapath_start(struct netd *n, const struct datapath_events *events)
+int datapath_start(struct netd *n, const struct datapath_callbacks *events)
 {
 	struct datapath *dp = calloc(1, sizeof(*dp));
 	int err;
@@ -289,27 +289,27 @@ int datapath_start(struct netd *n, const struct datapath_events *events)
 	vip_rules_keep_first(dp->rtnl);
 	dp->leftovers = true;
 	n->datapath = dp;
-	vips_start(dp);
-	datapath_nodes_start(dp);
-	datapath_flows_start(dp);
-	datapath_ports_start(dp);
+	vips_start_tracking(dp);
+	datapath_nodes_start_tracking(dp);
+	datapath_flows_start_tracking(dp);
+	datapath_ports_start_tracking(dp);
 	if (ephemeral_ports_start(dp))
 		datapath_set_error(dp, "cannot track the cluster's ephemeral port leases");
 	if (group_heartbeat_start(dp))
 		datapath_set_error(dp, "cannot start heartbeats for load-balanced ports");
-	vips_cmd_start(dp);
-	vips_list_start(dp);
-	vips_xdp_start(dp);
+	vips_register_add_del_commands(dp);
+	vips_register_list_command(dp);
+	vips_xdp_start_timer(dp);
 	if (front_start(dp))
 		datapath_set_error(dp, "cannot track the cluster's directors");
-	if (reach_start(dp))
+	if (reachability_tests_start(dp))
 		datapath_set_error(dp, "cannot start the tests of the VIPs");
 	return 0;
 }
 
 static void on_closed(uv_handle_t *handle)
 {
-	datapath_put(handle->data);
+	datapath_unref(handle->data);
 }
 
 void datapath_stop(struct netd *n)
@@ -320,11 +320,11 @@ void datapath_stop(struct netd *n)
 		return;
 	n->datapath = NULL;
 	dp->synced = false;
-	datapath_step(dp, DATAPATH_STOP);
-	datapath_opening_stop(dp);
-	datapath_flows_stop(dp);
+	datapath_run_state_machine(dp, DATAPATH_STOP);
+	datapath_ports_cancel_delayed_opens(dp);
+	datapath_flows_stop_tracking(dp);
 	group_heartbeat_stop(dp);
-	reach_stop(dp);
+	reachability_tests_stop(dp);
 	front_stop(dp);
 	ephemeral_ports_stop(dp);
 	hold_close(dp->hold, false);
@@ -333,18 +333,18 @@ void datapath_stop(struct netd *n)
 	claim_lsm_close(take_ptr(dp->lsm));
 	dp->hold = NULL;
 	dp->bpf = NULL;
-	datapath_hold_stop(dp);
+	datapath_hold_free_deferrals(dp);
 	uv_close((uv_handle_t *)&dp->watch_poll, on_closed);
 	uv_close((uv_handle_t *)&dp->settle, on_closed);
 	beat_stop(&dp->retry);
 	uv_close((uv_handle_t *)&dp->flows_look, on_closed);
 	uv_close((uv_handle_t *)&dp->kept_look, on_closed);
-	datapath_half_open_stop();
+	datapath_free_half_open_conns();
 	beat_stop(&dp->xdp_tick);
 	uv_close((uv_handle_t *)&dp->half_open, on_closed);
 }
 
-bool datapath_is_exposing(const struct datapath *dp)
+bool datapath_is_bringing_up_vips(const struct datapath *dp)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].used && !strcmp(dp->vips[i].state, VIP_STARTING))
@@ -378,7 +378,7 @@ json_t *datapath_status_json(struct datapath *dp)
 	json_array_append_new(problems, vips_hooks_problem(dp));
 	json_array_append_new(problems, vips_host_describe_problem(dp));
 	front_problems(dp, problems);
-	reach_list_problems(dp, problems);
+	reachability_list_problems(dp, problems);
 	json_object_set_new(o, "problems", problems);
 	return o;
 }

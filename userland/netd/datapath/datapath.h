@@ -5,7 +5,7 @@
  * write the BPF tables. Everything is pinned and outlives netd, so a restarted netd takes over without
  * interruption.
  *
- * main.c must call datapath_start() and claims_start() before kddm_start(). It calls datapath_sync() once
+ * main.c must call datapath_start() and claims_subsystem_start() before kddm_start(). It calls datapath_sync_bpf_with_cluster() once
  * this node is a member and has caught up with the cluster, so that stale state from log replay never
  * reaches the BPF tables.
  */
@@ -25,7 +25,7 @@ struct rtnl;
 struct sockdiag;
 
 /* Callbacks into higher subsystems. They concern the local node only. */
-struct datapath_events {
+struct datapath_callbacks {
 	/*
 	 * Socket events may have been missed, or the BPF programs that report them were loaded or unloaded.
 	 */
@@ -47,14 +47,14 @@ struct datapath_events {
  * Initializes n->datapath and registers commands, apply callbacks and peer handlers. Does not change kernel
  * state yet.
  */
-int datapath_start(struct netd *n, const struct datapath_events *events);
+int datapath_start(struct netd *n, const struct datapath_callbacks *events);
 /* Frees memory. The pinned programs and tables keep running. */
 void datapath_stop(struct netd *n);
 /*
  * Starts mirroring the replicated tables into the BPF tables. May be called repeatedly. Returns 0 or
  * -errno; on error, datapath_last_error() has a message for the user.
  */
-int datapath_sync(struct datapath *dp);
+int datapath_sync_bpf_with_cluster(struct datapath *dp);
 /* Returns the loaded BPF objects, or NULL. */
 struct dip_bpf *datapath_get_bpf(const struct datapath *dp);
 /* Returns the sock_diag handle for listing and destroying sockets. */
@@ -62,14 +62,14 @@ struct sockdiag *datapath_get_sock_diag(const struct datapath *dp);
 /* Returns the rtnetlink handle for interfaces and routes. */
 struct rtnl *datapath_get_rtnl(const struct datapath *dp);
 /* Returns this node's number, or 0 if it is not a cluster member. */
-uint32_t datapath_own_node(const struct datapath *dp);
+uint32_t datapath_own_node_number(const struct datapath *dp);
 /* Returns "?" for an unknown node. */
 const char *datapath_node_name(const struct datapath *dp, uint32_t number);
 /*
  * Returns true while the programs are loading and the BPF tables are still those of the previous netd. In
  * that case fn(arg) is called when loading ends.
  */
-bool datapath_is_loading(struct datapath *dp, void (*fn)(void *arg), void *arg);
+bool datapath_defer_call_if_loading(struct datapath *dp, void (*fn)(void *arg), void *arg);
 /*
  * Returns true while the programs or the module are loading, unless an earlier attempt has failed. Loading
  * runs at normal priority and can take minutes on a busy node, so commands wait up to DATAPATH_LOAD_MS for it.
@@ -85,14 +85,14 @@ void datapath_leave_cluster(struct datapath *dp);
  * Sets the lease expiry (CLOCK_MONOTONIC, ns), until which this node may respond on the VIPs. 0 revokes the
  * lease.
  */
-void datapath_set_lease(struct datapath *dp, uint64_t expiry_monotonic_ns);
+void datapath_set_node_lease_expiry(struct datapath *dp, uint64_t expiry_monotonic_ns);
 /* Sets whether this node lags behind the log. A lagging node is not the default responder for any port. */
-void datapath_set_lagging(struct datapath *dp, bool behind);
+void datapath_set_node_lagging(struct datapath *dp, bool behind);
 /*
  * Fences a node that was declared failed: stops all VIP traffic at once and destroys every socket on a VIP
  * so that none can send later.
  */
-void datapath_fence(struct datapath *dp);
+void datapath_fence_own_node(struct datapath *dp);
 
 /*
  * Packet queueing during migration.
@@ -101,71 +101,72 @@ void datapath_fence(struct datapath *dp);
  * set up before the BPF table changes. Afterwards the port's owner automatically releases its queue in
  * order, and the other node discards its copy.
  *
- * The target calls datapath_hold_defer() before the switchover and keeps queueing until it calls
- * datapath_hold_release() when the restored application runs. The source calls datapath_hold_postpone() first
+ * The target calls datapath_hold_defer_release() before the switchover and keeps queueing until it calls
+ * datapath_hold_release_packets() when the restored application runs. The source calls datapath_hold_postpone_start() first
  * and keeps accepting packets until it calls datapath_hold_start_now() when the target is known to queue.
  * Otherwise packets in between would be queued only on the source and be lost.
  */
-void datapath_hold_postpone(struct datapath *dp, const char *app);
+void datapath_hold_postpone_start(struct datapath *dp, const char *app);
 void datapath_hold_start_now(struct datapath *dp, const char *app);
-void datapath_hold_defer(struct datapath *dp, const char *app);
-void datapath_hold_release(struct datapath *dp, const char *app);
+void datapath_hold_defer_release(struct datapath *dp, const char *app);
+void datapath_hold_release_packets(struct datapath *dp, const char *app);
 /*
  * Returns the TCP handshakes in progress on the application's ports, as lib/proto/queued.h records. The
  * caller frees them.
  */
-uint8_t *datapath_list_half_open(struct datapath *dp, const char *app, size_t *size);
+uint8_t *datapath_list_half_open_conns(struct datapath *dp, const char *app, size_t *size);
 /* Returns true if this kernel can recreate pending connections, which wait in the accept queue. */
-bool datapath_supports_pending_conns(const struct datapath *dp);
+bool datapath_can_restore_accept_queue(const struct datapath *dp);
 /*
  * Sets saved socket data (a lib/proto/queued.h file) to inject on release, ahead of the queued packets. Takes
  * ownership of `queued`.
  */
-void datapath_hold_set_saved(struct datapath *dp, const char *app, uint8_t *queued, size_t size);
+void datapath_hold_set_saved_packets(struct datapath *dp, const char *app, uint8_t *queued, size_t size);
 
 /* Returns the statistics of the current or most recent hold of the application's ports on this node. */
-void datapath_hold_stats(struct datapath *dp, const char *app, struct hold_stats *out);
+void datapath_hold_get_stats(struct datapath *dp, const char *app, struct hold_stats *out);
 
 /*
  * Adds flow exceptions to the batch for orphaned connections on the application's ports, which stay on this
  * node. Skips those already in the table `flows`. Returns the number added or -errno.
  */
-int datapath_flows_add_orphans(struct datapath *dp, struct kddm_batch *b, const char *app);
+int datapath_add_orphan_flow_exceptions(struct datapath *dp, struct kddm_batch *b, const char *app);
 /*
  * Prepares for an application that migrates back to this node. The kernel keeps a closed connection for a
  * minute, and would refuse to restore a connection that reuses its source port. This destroys such
  * leftovers (Linux 6.5 and later).
  */
-void datapath_flows_clear_time_wait(struct datapath *dp, const char *app);
+void datapath_destroy_time_wait_sockets(struct datapath *dp, const char *app);
 
 /*
  * Connections that are kept while their application is checkpointed. No node responds to them until
  * `until_ms`. The application name and `since_ms` identify the checkpoint.
  *
- * datapath_kept_connections_add() records the connections that the frozen application has now, datapath_kept_connections_renew()
- * changes their expiry, and datapath_kept_connections_remove() deletes them. Each returns the number of connections or
+ * datapath_checkpoint_conns_add() records the connections that the frozen application has now, datapath_checkpoint_conns_renew()
+ * changes their expiry, and datapath_checkpoint_conns_remove() deletes them. Each returns the number of connections or
  * -errno. Renewals are conditional on the entries' versions.
  */
-int datapath_kept_connections_add(struct datapath *dp, struct kddm_batch *b, const char *app,
+int datapath_checkpoint_conns_add(struct datapath *dp, struct kddm_batch *b, const char *app,
 				  uint64_t since_ms, uint64_t until_ms);
-int datapath_kept_connections_renew(struct datapath *dp, struct kddm_batch *b, const char *app,
+int datapath_checkpoint_conns_renew(struct datapath *dp, struct kddm_batch *b, const char *app,
 				    uint64_t since_ms, uint64_t until_ms);
-int datapath_kept_connections_remove(struct datapath *dp, struct kddm_batch *b, const char *app,
+int datapath_checkpoint_conns_remove(struct datapath *dp, struct kddm_batch *b, const char *app,
 				     uint64_t since_ms);
 /*
- * For a restore: datapath_kept_ports() claims and holds the ports of the kept connections on this node
- * (-E2BIG if there are too many), and datapath_kept_ports_release() releases them.
+ * For a restore: datapath_checkpoint_ports_claim() claims and holds the ports of the kept connections on this node
+ * (-E2BIG if there are too many), and datapath_checkpoint_ports_release() releases them.
  */
-int datapath_kept_ports(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms);
-int datapath_kept_ports_release(struct datapath *dp, struct kddm_batch *b, const char *app);
-uint64_t datapath_unix_ms(void);
+int datapath_checkpoint_ports_claim(struct datapath *dp, struct kddm_batch *b, const char *app,
+				    uint64_t since_ms);
+int datapath_checkpoint_ports_release(struct datapath *dp, struct kddm_batch *b, const char *app);
+uint64_t datapath_unix_time_ms(void);
 
 /* Returns true if the VIPs of all the application's ports are exposed on this node. */
-bool datapath_is_serving(struct datapath *dp, const char *app);
+bool datapath_are_app_vips_up(struct datapath *dp, const char *app);
 /* Returns true if this node queues packets for a migration, or is about to. */
-bool datapath_holds_packets(struct datapath *dp);
+bool datapath_is_holding_packets(struct datapath *dp);
 /* Returns true while this node is still bringing up VIPs. */
-bool datapath_is_exposing(const struct datapath *dp);
+bool datapath_is_bringing_up_vips(const struct datapath *dp);
 
 /*
  * Destroys the leftover connections of an application that migrated away. The resulting packets are not

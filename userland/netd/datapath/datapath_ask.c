@@ -58,7 +58,7 @@ static void on_reply(void *arg, int status, json_t *answer)
 void datapath_ask(struct datapath *dp, uint32_t only, const char *name, json_t *request,
 		  unsigned int timeout_ms, ask_done_fn *done, void *arg)
 {
-	struct kddm_set *nodes = kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID);
+	struct kddm_set *nodes = kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID);
 	struct ask *ask = calloc(1, sizeof(*ask));
 	const struct kddm_object *obj;
 	uint32_t number[NODES_MAX];
@@ -71,9 +71,9 @@ void datapath_ask(struct datapath *dp, uint32_t only, const char *name, json_t *
 	*ask = (struct ask){.done = done, .arg = arg, .answers = json_object(), .pending = 1};
 	kddm_for_each(nodes, obj)
 	{
-		const struct node_info *info = nodes_get(nodes, *(const uint32_t *)obj->key);
+		const struct node_info *info = nodes_find_by_number(nodes, *(const uint32_t *)obj->key);
 
-		if (info && (only ? info->number == only : nodes_in_datapath(info)))
+		if (info && (only ? info->number == only : node_is_in_datapath(info)))
 			number[n++] = info->number;
 	}
 	for (size_t i = 0; i < n; i++) {

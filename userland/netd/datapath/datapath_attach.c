@@ -16,7 +16,7 @@
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/netd/host/tunnel.h"
 
-void datapath_open_hold(struct datapath *dp)
+void datapath_open_hold_queue(struct datapath *dp)
 {
 	int err = hold_open(&dp->hold, dp->netd->loop);
 
@@ -26,7 +26,7 @@ void datapath_open_hold(struct datapath *dp)
 			 strerror(-err));
 	}
 	dp->queue_hooks = HOOKS_NONE;
-	dip_tables_set_hold(dip_bpf_get_tables(dp->bpf), dp->hold ? hold_ifindex(dp->hold) : 0);
+	dip_tables_set_hold_ifindex(dip_bpf_get_tables(dp->bpf), dp->hold ? hold_ifindex(dp->hold) : 0);
 }
 
 static uint64_t slice_inode(void)
@@ -85,7 +85,7 @@ static void attach_lsm(struct datapath *dp)
 	}
 }
 
-int datapath_attach(struct datapath *dp)
+int datapath_attach_socket_hooks(struct datapath *dp)
 {
 	_close_ int slice = -1, netns = -1;
 	int err = 0;
@@ -105,44 +105,44 @@ int datapath_attach(struct datapath *dp)
 	if (!err)
 		attach_lsm(dp);
 	if (!err)
-		datapath_step(dp, DATAPATH_HOOKED);
+		datapath_run_state_machine(dp, DATAPATH_HOOKED);
 	dp->slice = slice_inode();
 	return err;
 }
 
 /* Reattaches the programs if their cgroup was removed, which can happen while it is empty. */
-void datapath_keep_hooks(struct datapath *dp)
+void datapath_reattach_lost_cgroup_hooks(struct datapath *dp)
 {
 	if (dp->state != DATAPATH_ATTACHED || dp->slice == slice_inode())
 		return;
 	log_warn("cgroup " NETD_CGROUP " was removed; recreating it");
-	datapath_step(dp, DATAPATH_UNHOOKED);
-	datapath_attach(dp);
+	datapath_run_state_machine(dp, DATAPATH_UNHOOKED);
+	datapath_attach_socket_hooks(dp);
 	dp->events->resync(dp->netd); /* events were missed in the meantime */
 }
 
-void datapath_keep_hold(struct datapath *dp)
+void datapath_recreate_lost_hold_device(struct datapath *dp)
 {
 	if (dp->state != DATAPATH_ATTACHED || !dp->hold || hold_keep(dp->hold))
 		return;
 	log_warn("%s was removed; recreating it", HOLD_DEVICE);
 	hold_close(dp->hold, true);
-	datapath_open_hold(dp);
+	datapath_open_hold_queue(dp);
 	vips_hooks_attach_queue(dp);
-	datapath_ports_apply(dp, NULL);
+	datapath_ports_write_to_bpf(dp, NULL);
 }
 
-void datapath_detach(struct datapath *dp)
+void datapath_remove_from_kernel(struct datapath *dp)
 {
 	struct dip_bpf *bpf = dp->bpf;
 	bool under_way = datapath_state_busy(dp->state);
 
-	datapath_step(dp, DATAPATH_UNWANTED);
+	datapath_run_state_machine(dp, DATAPATH_UNWANTED);
 	dp->bpf = NULL;
 	dp->events->resync(dp->netd); /* the event reader must let go of these maps' ring buffer */
 	dp->bpf = bpf;
 	if (!under_way) /* otherwise the running load or unload job finishes the removal */
-		datapath_unload(dp);
+		datapath_unload_bpf(dp);
 	hold_close(dp->hold, true);
 	dp->hold = NULL;
 	tunnel_remove(dp->rtnl);

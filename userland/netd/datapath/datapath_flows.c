@@ -32,29 +32,29 @@
 #define FIN_WAIT2	  5
 #define TIME_WAIT	  6
 
-static struct port_key port_key(const struct flow_key *k)
+static struct port_claim_key port_key(const struct pinned_tcp_flow_key *k)
 {
-	return (struct port_key){.vip = k->vip, .proto = IPPROTO_TCP, .port = k->lport};
+	return (struct port_claim_key){.vip = k->vip, .proto = IPPROTO_TCP, .port = k->lport};
 }
 
 /* ---- per-port counters ---- */
-static struct flow_port *flow_port(const struct datapath *dp, const struct port_key *k)
+static struct port_flow_exception_counts *flow_port(const struct datapath *dp, const struct port_claim_key *k)
 {
-	struct flow_port *p = dp->flow_ports;
+	struct port_flow_exception_counts *p = dp->flow_ports;
 
 	while (p && memcmp(&p->key, k, sizeof(*k)))
 		p = p->next;
 	return p;
 }
 
-bool datapath_flows_here(const struct datapath *dp, const struct port_key *k)
+bool datapath_port_has_local_exceptions(const struct datapath *dp, const struct port_claim_key *k)
 {
-	const struct flow_port *p = flow_port(dp, k);
+	const struct port_flow_exception_counts *p = flow_port(dp, k);
 
 	return p && p->here;
 }
 
-bool datapath_flows_any(const struct datapath *dp, const struct port_key *k)
+bool datapath_flows_any(const struct datapath *dp, const struct port_claim_key *k)
 {
 	return flow_port(dp, k);
 }
@@ -68,8 +68,8 @@ static void poll_exceptions(uv_timer_t *t);
 
 static void count(struct datapath *dp, const struct kddm_object *obj)
 {
-	struct port_key k = port_key(obj->key);
-	struct flow_port *p = flow_port(dp, &k);
+	struct port_claim_key k = port_key(obj->key);
+	struct port_flow_exception_counts *p = flow_port(dp, &k);
 
 	if (!p) {
 		p = calloc(1, sizeof(*p));
@@ -80,8 +80,8 @@ static void count(struct datapath *dp, const struct kddm_object *obj)
 		dp->flow_ports = p;
 	}
 	p->all++;
-	datapath_kept_seen(dp, obj);
-	p->here += obj->owner == datapath_own_node(dp);
+	datapath_checkpoint_conns_arm_expiry(dp, obj);
+	p->here += obj->owner == datapath_own_node_number(dp);
 	if (p->here && !uv_is_active((uv_handle_t *)&dp->flows_look))
 		uv_timer_start(&dp->flows_look, poll_exceptions, POLL_MS, POLL_MS);
 }
@@ -89,14 +89,14 @@ static void count(struct datapath *dp, const struct kddm_object *obj)
 /* Returns the number of exceptions that remain on the same port. */
 static size_t uncount(struct datapath *dp, const struct kddm_object *obj)
 {
-	struct port_key k = port_key(obj->key);
-	struct flow_port **at = &dp->flow_ports, *p;
+	struct port_claim_key k = port_key(obj->key);
+	struct port_flow_exception_counts **at = &dp->flow_ports, *p;
 
 	while ((p = *at) && memcmp(&p->key, &k, sizeof(k)))
 		at = &p->next;
 	if (!p)
 		return 0;
-	p->here -= obj->owner == datapath_own_node(dp);
+	p->here -= obj->owner == datapath_own_node_number(dp);
 	if (--p->all)
 		return p->all;
 	*at = p->next;
@@ -106,7 +106,7 @@ static size_t uncount(struct datapath *dp, const struct kddm_object *obj)
 
 static void count_none(struct datapath *dp)
 {
-	struct flow_port *p;
+	struct port_flow_exception_counts *p;
 
 	while ((p = dp->flow_ports)) {
 		dp->flow_ports = p->next;
@@ -115,29 +115,31 @@ static void count_none(struct datapath *dp)
 }
 
 /* ---- writing the BPF tables ---- */
-static const struct vip *spec(struct datapath *dp, const struct flow_key *k, struct dip_flow_spec *f)
+static const struct vip *spec(struct datapath *dp, const struct pinned_tcp_flow_key *k,
+			      struct dip_flow_tuple *f)
 {
-	struct port_key port = port_key(k);
-	const struct vip *v = datapath_ports_vip(dp, &port);
+	struct port_claim_key port = port_key(k);
+	const struct vip *v = datapath_port_get_exposed_vip(dp, &port);
 	struct ipaddr remote = ipaddr_of(k->family, k->raddr);
 
 	if (v)
-		*f = (struct dip_flow_spec){.vip = (uint8_t)v->slot,
-					    .family = k->family,
-					    .raddr = ipaddr_dip(&remote),
-					    .rport = k->rport,
-					    .lport = k->lport};
+		*f = (struct dip_flow_tuple){.vip = (uint8_t)v->slot,
+					     .family = k->family,
+					     .raddr = ipaddr_dip(&remote),
+					     .rport = k->rport,
+					     .lport = k->lport};
 	return v;
 }
 
 static void table_put(struct datapath *dp, const struct kddm_object *obj)
 {
-	struct dip_flow_spec f;
+	struct dip_flow_tuple f;
 	int err = 0;
 
 	if (spec(dp, obj->key, &f))
-		err = dip_flow_put(dip_bpf_get_tables(dp->bpf), &f,
-				   obj->owner ? DIP_FLOW_NODE : DIP_FLOW_DROP, (uint16_t)obj->owner);
+		err = dip_flow_exception_set(dip_bpf_get_tables(dp->bpf), &f,
+					     obj->owner ? DIP_FLOW_NODE : DIP_FLOW_DROP,
+					     (uint16_t)obj->owner);
 	if (err)
 		log_warn("the flow table is full: a connection that stays on %s will break",
 			 obj->owner ? datapath_node_name(dp, obj->owner) : "no node");
@@ -152,15 +154,15 @@ static void flow_insert(void *arg, const struct kddm_object *obj)
 static void flow_remove(void *arg, const struct kddm_object *old)
 {
 	struct datapath *dp = arg;
-	struct dip_flow_spec f;
+	struct dip_flow_tuple f;
 	size_t left = uncount(dp, old);
 
 	if (!spec(dp, old->key, &f))
 		return;
 	if (left)
-		dip_flow_del(dip_bpf_get_tables(dp->bpf), &f);
+		dip_flow_exception_del(dip_bpf_get_tables(dp->bpf), &f);
 	else
-		dip_flow_flush(dip_bpf_get_tables(dp->bpf), f.vip, false, f.lport);
+		dip_flow_exception_flush_port(dip_bpf_get_tables(dp->bpf), f.vip, false, f.lport);
 }
 
 static void flow_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
@@ -174,7 +176,7 @@ struct entries {
 	size_t n;
 };
 
-static void count_entry(const struct dip_flow_spec *f, enum dip_flow_state state, uint16_t node, void *arg)
+static void count_entry(const struct dip_flow_tuple *f, enum dip_flow_state state, uint16_t node, void *arg)
 {
 	struct entries *e = arg;
 
@@ -188,7 +190,7 @@ static size_t put_all(struct datapath *dp, const struct vip *v)
 
 	kddm_for_each(dp->netd->sets.flows, obj)
 	{
-		if (((const struct flow_key *)obj->key)->vip != v->value.index)
+		if (((const struct pinned_tcp_flow_key *)obj->key)->vip != v->value.index)
 			continue;
 		table_put(dp, obj);
 		n++;
@@ -199,20 +201,20 @@ static size_t put_all(struct datapath *dp, const struct vip *v)
 /* Also removes entries that a previous netd left and that are no longer in the replicated table. */
 static void apply_vip(struct datapath *dp, const struct vip *v)
 {
-	struct dip_mem *mem = dip_bpf_get_tables(dp->bpf);
+	struct dip_table_pointers *mem = dip_bpf_get_tables(dp->bpf);
 	struct entries e = {.slot = v->slot};
 	size_t n = put_all(dp, v);
 
-	dip_flow_for_each(mem, count_entry, &e);
+	dip_flow_exception_for_each(mem, count_entry, &e);
 	if (e.n <= n)
 		return;
 	for (uint32_t port = 0; port < 65536; port++)
-		if (dip_slot_get(mem, v->slot, false, (uint16_t)port).flags & DIP_SLOT_EXCEPTIONS)
-			dip_flow_flush(mem, v->slot, false, (uint16_t)port);
+		if (dip_port_slot_get(mem, v->slot, false, (uint16_t)port).flags & DIP_SLOT_EXCEPTIONS)
+			dip_flow_exception_flush_port(mem, v->slot, false, (uint16_t)port);
 	put_all(dp, v);
 }
 
-void datapath_flows_apply(struct datapath *dp, const struct vip *only)
+void datapath_flows_write_to_bpf(struct datapath *dp, const struct vip *only)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].exposed && dp->bpf && (!only || only == &dp->vips[i]))
@@ -227,10 +229,10 @@ static void flow_reset(void *arg)
 	count_none(dp);
 	kddm_for_each(dp->netd->sets.flows, obj) count(dp, obj);
 	if (dp->synced)
-		datapath_flows_apply(dp, NULL);
+		datapath_flows_write_to_bpf(dp, NULL);
 }
 
-static const struct kddm_linker linker = {
+static const struct kddm_observer_ops linker = {
 	.insert = flow_insert,
 	.update = flow_update,
 	.remove = flow_remove,
@@ -241,44 +243,45 @@ static const struct kddm_linker linker = {
 struct closed {
 	struct datapath *dp;
 	const char *app; /* scan this application's ports; NULL scans all ports with exceptions */
-	struct flow_key *key;
+	struct pinned_tcp_flow_key *key;
 	size_t n, size; /* elements used, bytes allocated */
 };
 
-bool datapath_flow_key(struct datapath *dp, const struct sockdiag_sock *s, struct flow_key *k)
+bool datapath_flow_key(struct datapath *dp, const struct sockdiag_sock *s, struct pinned_tcp_flow_key *k)
 {
-	const struct vip *v = s->proto == IPPROTO_TCP && s->rport ? vips_find(dp, &s->addr) : NULL;
+	const struct vip *v = s->proto == IPPROTO_TCP && s->rport ? vips_find_by_address(dp, &s->addr) : NULL;
 
 	if (!v)
 		return false;
-	*k = (struct flow_key){
+	*k = (struct pinned_tcp_flow_key){
 		.vip = v->value.index, .family = s->raddr.family, .lport = s->port, .rport = s->rport};
 	memcpy(k->raddr, s->raddr.addr, sizeof(k->raddr));
 	return true;
 }
 
-bool datapath_flow_is_exception(void *arg, const struct sockdiag_sock *s)
+bool datapath_socket_has_flow_exception(void *arg, const struct sockdiag_sock *s)
 {
 	struct datapath *dp = arg;
 	const struct kddm_object *obj;
-	struct flow_value v = {};
-	struct flow_key k;
+	struct pinned_tcp_flow_record v = {};
+	struct pinned_tcp_flow_key k;
 
 	obj = datapath_flow_key(dp, s, &k) ? kddm_find(dp->netd->sets.flows, &k, sizeof(k)) : NULL;
-	if (!obj || obj->owner != datapath_own_node(dp))
+	if (!obj || obj->owner != datapath_own_node_number(dp))
 		return false;
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	return v.held || 1u << s->state & SOCKDIAG_CLOSED;
 }
 
-bool datapath_moves_with(const struct datapath *dp, const struct port_key *k, const char *app)
+bool datapath_port_migrates_with_app(const struct datapath *dp, const struct port_claim_key *k,
+				     const char *app)
 {
 	const struct kddm_object *obj = datapath_claim_of(dp, k, app);
-	struct port_value v;
+	struct port_claim_record v;
 
-	if (!obj || obj->owner != datapath_own_node(dp))
+	if (!obj || obj->owner != datapath_own_node_number(dp))
 		return false;
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	return !strcmp(v.app, app);
 }
 
@@ -287,28 +290,30 @@ bool datapath_moves_with(const struct datapath *dp, const struct port_key *k, co
  * would prevent the application from reusing the source port on its new node. This does not apply to leased
  * ephemeral ports, which the leasing node keeps reserved meanwhile (ephemeral_ports.c).
  */
-static bool is_closed_outgoing(const struct datapath *dp, const struct port_key *k,
+static bool is_closed_outgoing(const struct datapath *dp, const struct port_claim_key *k,
 			       const struct sockdiag_sock *s)
 {
 	const struct kddm_object *obj = kddm_find(dp->netd->sets.ports, k, sizeof(*k));
-	struct port_value v = {};
+	struct port_claim_record v = {};
 
 	if (obj)
-		object_read(obj, &v, sizeof(v));
-	return s->state == FIN_WAIT2 && v.flags & PORT_SOURCE && !ephemeral_ports_find_lessee(dp, k->port);
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+	return s->state == FIN_WAIT2 && v.flags & PORT_SOURCE &&
+	       !ephemeral_ports_find_lease_holder(dp, k->port);
 }
 
 /* A socket without an inode is orphaned: no process has it open. */
 static void gather(void *arg, const struct sockdiag_sock *s)
 {
 	struct closed *c = arg;
-	struct port_key port;
-	struct flow_key k;
+	struct port_claim_key port;
+	struct pinned_tcp_flow_key k;
 
 	if ((c->app && s->inode) || !datapath_flow_key(c->dp, s, &k))
 		return;
 	port = port_key(&k);
-	if (c->app ? !datapath_moves_with(c->dp, &port, c->app) : !datapath_flows_here(c->dp, &port))
+	if (c->app ? !datapath_port_migrates_with_app(c->dp, &port, c->app)
+		   : !datapath_port_has_local_exceptions(c->dp, &port))
 		return;
 	if (c->app && is_closed_outgoing(c->dp, &port, s))
 		return;
@@ -319,12 +324,12 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 static bool any_held(const struct datapath *dp)
 {
 	const struct kddm_object *obj;
-	struct flow_value v;
+	struct pinned_tcp_flow_record v;
 
 	kddm_for_each(dp->netd->sets.flows, obj)
 	{
-		object_read(obj, &v, sizeof(v));
-		if (obj->owner == datapath_own_node(dp) && v.held)
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (obj->owner == datapath_own_node_number(dp) && v.held)
 			return true;
 	}
 	return false;
@@ -355,10 +360,10 @@ struct waits {
 /* Returns true if the claim is a source port that migrates to this node with the application. */
 static bool brings_source(const struct datapath *dp, const struct kddm_object *obj, const char *app)
 {
-	struct port_value v;
+	struct port_claim_record v;
 
-	object_read(obj, &v, sizeof(v));
-	return v.state == PORT_HOLD && v.next == datapath_own_node(dp) && v.flags & PORT_SOURCE &&
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
+	return v.state == PORT_HOLD && v.next == datapath_own_node_number(dp) && v.flags & PORT_SOURCE &&
 	       !strcmp(v.app, app);
 }
 
@@ -378,8 +383,8 @@ static void gather_time_wait(void *arg, const struct sockdiag_sock *s)
 {
 	struct waits *w = arg;
 	const struct kddm_object *obj;
-	struct port_key port;
-	struct flow_key k;
+	struct port_claim_key port;
+	struct pinned_tcp_flow_key k;
 
 	/* A socket that still has a cgroup is not a timewait socket. Destroying it would reset the peer. */
 	if (s->inode || s->cgroup || !datapath_flow_key(w->dp, s, &k))
@@ -392,7 +397,7 @@ static void gather_time_wait(void *arg, const struct sockdiag_sock *s)
 	w->sock[w->n++] = *s;
 }
 
-void datapath_flows_clear_time_wait(struct datapath *dp, const char *app)
+void datapath_destroy_time_wait_sockets(struct datapath *dp, const char *app)
 {
 	struct waits w = {.dp = dp, .app = app};
 
@@ -404,26 +409,27 @@ void datapath_flows_clear_time_wait(struct datapath *dp, const char *app)
 	free(w.sock);
 }
 
-uint64_t datapath_unix_ms(void)
+uint64_t datapath_unix_time_ms(void)
 {
 	return realtime_ms();
 }
 
-int datapath_flow_add_exception(struct datapath *dp, struct kddm_batch *b, const struct flow_key *k,
-				const char *app, bool held)
+int datapath_flow_add_exception(struct datapath *dp, struct kddm_batch *b,
+				const struct pinned_tcp_flow_key *k, const char *app, bool held)
 {
 	struct kddm_set *flows = dp->netd->sets.flows;
 	const struct kddm_object *obj = kddm_find(flows, k, sizeof(*k));
-	uint32_t self = datapath_own_node(dp);
-	struct flow_value v = {.node = (uint16_t)self, .held = held, .since_ms = datapath_unix_ms()};
+	uint32_t self = datapath_own_node_number(dp);
+	struct pinned_tcp_flow_record v = {
+		.node = (uint16_t)self, .held = held, .since_ms = datapath_unix_time_ms()};
 
 	if (obj ? obj->owner == self : !datapath_flows_have_space(dp, 1))
 		return 0;
 	strncpy(v.app, app, sizeof(v.app) - 1);
-	return kddm_grab_object(b, flows, k, sizeof(*k), &v, sizeof(v), KDDM_ANY, self) ?: 1;
+	return kddm_put_and_take_ownership(b, flows, k, sizeof(*k), &v, sizeof(v), KDDM_ANY, self) ?: 1;
 }
 
-int datapath_flows_add_orphans(struct datapath *dp, struct kddm_batch *b, const char *app)
+int datapath_add_orphan_flow_exceptions(struct datapath *dp, struct kddm_batch *b, const char *app)
 {
 	struct closed c = {.dp = dp, .app = app};
 	int rc = gather_all(&c), added = 0;
@@ -447,7 +453,7 @@ int datapath_flows_add_orphans(struct datapath *dp, struct kddm_batch *b, const 
 /* ---- removing exceptions ---- */
 static int by_key(const void *a, const void *b)
 {
-	return memcmp(a, b, sizeof(struct flow_key));
+	return memcmp(a, b, sizeof(struct pinned_tcp_flow_key));
 }
 
 /*
@@ -456,20 +462,20 @@ static int by_key(const void *a, const void *b)
  */
 static bool is_obsolete(const struct closed *c, const struct kddm_object *obj)
 {
-	struct port_key k = port_key(obj->key);
+	struct port_claim_key k = port_key(obj->key);
 	const struct kddm_object *port = kddm_find(c->dp->netd->sets.ports, &k, sizeof(k));
-	struct port_value v = {};
+	struct port_claim_record v = {};
 
 	if (port)
-		object_read(port, &v, sizeof(v));
-	return (port && port->owner == datapath_own_node(c->dp) && v.state == PORT_OWNED &&
+		tables_copy_value_zero_padded(port, &v, sizeof(v));
+	return (port && port->owner == datapath_own_node_number(c->dp) && v.state == PORT_OWNED &&
 		!(v.flags & PORT_SOURCE)) ||
 	       !bsearch(obj->key, c->key, c->n, sizeof(*c->key), by_key);
 }
 
 static bool any_here(const struct datapath *dp)
 {
-	const struct flow_port *p = dp->flow_ports;
+	const struct port_flow_exception_counts *p = dp->flow_ports;
 
 	while (p && !p->here)
 		p = p->next;
@@ -497,12 +503,12 @@ static void poll_exceptions(uv_timer_t *t)
 	if (c.n)
 		qsort(c.key, c.n, sizeof(*c.key), by_key);
 	b = kddm_batch_new(dp->netd->kddm, false);
-	kddm_for_each(dp->netd->sets.flows, obj) if (obj->owner == datapath_own_node(dp) &&
+	kddm_for_each(dp->netd->sets.flows, obj) if (obj->owner == datapath_own_node_number(dp) &&
 						     n < KDDM_BATCH_MAX && is_obsolete(&c, obj))
 		n += !kddm_remove(b, dp->netd->sets.flows, obj->key, obj->key_len, obj->version);
 	free(c.key);
 	if (n) /* if the write fails, the next poll retries */
-		kddm_submit(b, NULL, NULL);
+		kddm_batch_submit(b, NULL, NULL);
 	else
 		kddm_batch_free(b);
 }
@@ -516,33 +522,33 @@ static void cmd_flows(void *arg, struct ctl_request *r, json_t *args)
 
 	kddm_for_each(dp->netd->sets.flows, obj)
 	{
-		const struct flow_key *k = obj->key;
+		const struct pinned_tcp_flow_key *k = obj->key;
 		struct ipaddr remote = ipaddr_of(k->family, k->raddr), vip;
-		struct flow_value v;
+		struct pinned_tcp_flow_record v;
 		json_t *o;
 
 		if (k->vip >= DATAPATH_VIPS || !dp->vips[k->vip].used)
 			continue;
 		vip = vip_ip_address(&dp->vips[k->vip]);
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		o = json_pack("{ss ss si ss si ss ss}", "proto", "tcp", "vip", ipaddr_text(&vip), "port",
 			      k->lport, "client", ipaddr_text(&remote), "client_port", k->rport, "node",
 			      obj->owner ? datapath_node_name(dp, obj->owner) : "", "app", v.app);
-		ctl_set_time_field(o, "until", v.until_ms);
-		ctl_set_time_field(o, "since", v.since_ms);
+		ctl_json_set_time_field(o, "until", v.until_ms);
+		ctl_json_set_time_field(o, "since", v.since_ms);
 		json_array_append_new(list, o);
 	}
 	ctl_reply_ok(r, list);
 }
 
-void datapath_flows_start(struct datapath *dp)
+void datapath_flows_start_tracking(struct datapath *dp)
 {
 	if (kddm_add_observer(dp->netd->sets.flows, &linker, dp))
 		datapath_set_error(dp, "cannot track the cluster's flow exceptions");
 	ctl_register(dp->netd->ctl, "flows", CTL_MEMBER, cmd_flows, dp);
 }
 
-void datapath_flows_stop(struct datapath *dp)
+void datapath_flows_stop_tracking(struct datapath *dp)
 {
 	uv_timer_stop(&dp->flows_look);
 	uv_timer_stop(&dp->kept_look);

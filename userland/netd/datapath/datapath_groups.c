@@ -17,39 +17,39 @@
 /* ---- backends ---- */
 
 /* Returns a backend's claim, or the ring if `member` is 0. */
-static const struct kddm_object *claim_at(const struct datapath *dp, const struct port_key *k,
+static const struct kddm_object *claim_at(const struct datapath *dp, const struct port_claim_key *k,
 					  uint16_t member)
 {
-	struct port_key key = *k;
+	struct port_claim_key key = *k;
 
 	key.node = member;
 	return kddm_find(dp->netd->sets.ports, &key, sizeof(key));
 }
 
-const struct kddm_object *datapath_claim_of(const struct datapath *dp, const struct port_key *k,
+const struct kddm_object *datapath_claim_of(const struct datapath *dp, const struct port_claim_key *k,
 					    const char *app)
 {
-	struct app_value a;
-	bool shares = objects_read_app(&dp->netd->sets, app, &a, NULL) && a.share;
+	struct app_record a;
+	bool shares = tables_read_app_record(&dp->netd->sets, app, &a, NULL) && a.share;
 
 	return (shares ? claim_at(dp, k, a.origin) : NULL) ?: claim_at(dp, k, 0);
 }
 
 static bool is_on(const struct kddm_object *claim, uint32_t node)
 {
-	const struct port_value *v = claim->value;
+	const struct port_claim_record *v = claim->value;
 
 	return claim->owner == node || (v->state == PORT_HOLD && v->next == node);
 }
 
-const struct kddm_object *datapath_group_member_on(const struct datapath *dp, const struct port_key *k,
+const struct kddm_object *datapath_group_member_on(const struct datapath *dp, const struct port_claim_key *k,
 						   uint32_t node, uint32_t but)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		const struct port_key *m = obj->key;
+		const struct port_claim_key *m = obj->key;
 
 		if (port_is_member(obj) && port_same(m, k) && m->node != but && is_on(obj, node))
 			return obj;
@@ -61,7 +61,7 @@ const struct kddm_object *datapath_group_member_on(const struct datapath *dp, co
  * Fills in the node of each backend. Returns the claim of the backend that is on this node or migrating
  * here, or NULL.
  */
-static const struct kddm_object *view_members(const struct datapath *dp, const struct port_key *k,
+static const struct kddm_object *view_members(const struct datapath *dp, const struct port_claim_key *k,
 					      const struct port_ring *r, struct ring_view *view)
 {
 	const struct kddm_object *own = NULL;
@@ -74,8 +74,8 @@ static const struct kddm_object *view_members(const struct datapath *dp, const s
 			claim = NULL;
 		view->node[i] = claim ? (uint16_t)claim->owner : r->node[i];
 		view->claimed |= claim ? 1u << i : 0;
-		if (!own &&
-		    (claim ? is_on(claim, datapath_own_node(dp)) : r->node[i] == datapath_own_node(dp))) {
+		if (!own && (claim ? is_on(claim, datapath_own_node_number(dp))
+				   : r->node[i] == datapath_own_node_number(dp))) {
 			own = claim;
 			view->place = i;
 		}
@@ -87,20 +87,20 @@ static const struct kddm_object *view_members(const struct datapath *dp, const s
 
 bool datapath_groups_current(const struct datapath *dp)
 {
-	return dp->state != DATAPATH_LOADING && !datapath_is_exposing(dp);
+	return dp->state != DATAPATH_LOADING && !datapath_is_bringing_up_vips(dp);
 }
 
 /*
  * Returns the group number in the port's slot, or -1. Reading it from the slot lets a restarted netd keep
  * the numbers.
  */
-static int group_at(struct datapath *dp, const struct port_key *k)
+static int group_at(struct datapath *dp, const struct port_claim_key *k)
 {
-	const struct vip *v = datapath_ports_vip(dp, k);
+	const struct vip *v = datapath_port_get_exposed_vip(dp, k);
 	struct dip_slot s = {};
 
 	if (v)
-		s = dip_slot_get(dip_bpf_get_tables(dp->bpf), v->slot, port_is_udp(k), k->port);
+		s = dip_port_slot_get(dip_bpf_get_tables(dp->bpf), v->slot, port_is_udp(k), k->port);
 	return s.state == DIP_SLOT_GROUP ? s.epoch % DIP_GROUPS : -1;
 }
 
@@ -110,20 +110,20 @@ static int group_at(struct datapath *dp, const struct port_key *k)
  */
 static int find_free_group(struct datapath *dp)
 {
-	struct dip_mem *mem = dip_bpf_get_tables(dp->bpf);
+	struct dip_table_pointers *mem = dip_bpf_get_tables(dp->bpf);
 	const struct kddm_object *obj;
 	uint64_t used = 0;
 
 	static_assert(DIP_GROUPS == 64, "`used` has one bit per group");
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		const struct port_key *k = obj->key;
+		const struct port_claim_key *k = obj->key;
 		const struct vip *v = port_is_ring(obj) ? vips_find_by_index(dp, k->vip) : NULL;
 		struct ipaddr addr = v ? vip_ip_address(v) : (struct ipaddr){};
 		union dip_addr key = ipaddr_dip(&addr);
-		int slot = v ? dip_vip_get(mem, addr.family, &key, NULL) : -1;
+		int slot = v ? dip_vip_get_by_address(mem, addr.family, &key, NULL) : -1;
 		struct dip_slot s = slot < 0 ? (struct dip_slot){}
-					     : dip_slot_get(mem, slot, port_is_udp(k), k->port);
+					     : dip_port_slot_get(mem, slot, port_is_udp(k), k->port);
 
 		if (s.state == DIP_SLOT_GROUP)
 			used |= 1ull << s.epoch % DIP_GROUPS;
@@ -134,11 +134,11 @@ static int find_free_group(struct datapath *dp)
 /* State of one port while its BPF table is written. */
 struct group {
 	const struct vip *vip;
-	const struct port_key *key; /* key of the ring */
-	int number;		    /* group number in the BPF table */
+	const struct port_claim_key *key; /* key of the ring */
+	int number;			  /* group number in the BPF table */
 	struct port_ring ring;
 	struct ring_view view;
-	struct port_value own; /* claim of the local backend; state is 0 if there is none */
+	struct port_claim_record own; /* claim of the local backend; state is 0 if there is none */
 };
 
 /* Returns false if the port's VIP is not exposed here or no group number is free. */
@@ -146,13 +146,13 @@ static bool group_read(struct datapath *dp, const struct kddm_object *ring, stru
 {
 	const struct kddm_object *own;
 
-	*g = (struct group){.vip = datapath_ports_vip(dp, ring->key), .key = ring->key};
+	*g = (struct group){.vip = datapath_port_get_exposed_vip(dp, ring->key), .key = ring->key};
 	if (!g->vip)
 		return false;
-	object_read(ring, &g->ring, sizeof(g->ring));
+	tables_copy_value_zero_padded(ring, &g->ring, sizeof(g->ring));
 	own = view_members(dp, g->key, &g->ring, &g->view);
 	if (own)
-		object_read(own, &g->own, sizeof(g->own));
+		tables_copy_value_zero_padded(own, &g->own, sizeof(g->own));
 	g->number = group_at(dp, g->key);
 	if (g->number >= 0)
 		g->view.stood_in = dip_bpf_get_tables(dp->bpf)->groups[g->number].stood_in;
@@ -170,7 +170,7 @@ static bool group_read(struct datapath *dp, const struct kddm_object *ring, stru
 static bool group_needs_heartbeat(struct datapath *dp, const struct group *g)
 {
 	struct front_pair *fronts = &dp->groups.fronts[g->number];
-	uint32_t self = datapath_own_node(dp);
+	uint32_t self = datapath_own_node_number(dp);
 
 	*fronts = g->view.claimed & (g->view.claimed - 1) ? front_pair_of(dp, g->vip) : (struct front_pair){};
 	return g->view.place >= 0 || fronts->front == self || fronts->deputy == self;
@@ -201,17 +201,17 @@ static bool group_update_backup(const struct datapath *dp, struct group *g)
 /* Returns true if packets for the local backend must be queued, and sets up the queue. */
 static bool group_holds(struct datapath *dp, const struct group *g)
 {
-	struct hold_key key = datapath_hold_key(g->vip, g->key);
-	struct dip_slot s =
-		dip_slot_get(dip_bpf_get_tables(dp->bpf), g->vip->slot, port_is_udp(g->key), g->key->port);
-	bool here = g->own.node == datapath_own_node(dp);
+	struct hold_key key = datapath_hold_key_for_port(g->vip, g->key);
+	struct dip_slot s = dip_port_slot_get(dip_bpf_get_tables(dp->bpf), g->vip->slot, port_is_udp(g->key),
+					      g->key->port);
+	bool here = g->own.node == datapath_own_node_number(dp);
 	/* A closed port stays closed until the migration releases it. */
 	bool waits = g->own.state && s.state == DIP_SLOT_GROUP && (s.flags & DIP_SLOT_HELD || !s.next) &&
-		     datapath_hold_is_deferred(dp, g->own.app);
+		     datapath_hold_is_release_deferred(dp, g->own.app);
 
 	if (g->own.state != PORT_HOLD && !waits)
 		return g->own.state && dp->hold && hold_is_held(dp->hold, key);
-	if (here && datapath_hold_is_late(dp, g->own.app))
+	if (here && datapath_hold_is_start_postponed(dp, g->own.app))
 		return false;
 	dp->comers |= !here;
 	if (dp->hold && hold_begin(dp->hold, key, g->own.app))
@@ -230,7 +230,8 @@ static uint16_t group_moves_to(struct datapath *dp, const struct group *g)
 	uint16_t went = dip_bpf_get_tables(dp->bpf)->groups[g->number].moves_to;
 
 	if (g->own.state)
-		return g->own.state == PORT_HOLD && g->own.node == datapath_own_node(dp) ? g->own.next : 0;
+		return g->own.state == PORT_HOLD && g->own.node == datapath_own_node_number(dp) ? g->own.next
+												: 0;
 	for (int i = 0; i < RING_MEMBERS && group_at(dp, g->key) >= 0; i++)
 		if (g->view.node[i] == went)
 			return went;
@@ -239,7 +240,7 @@ static uint16_t group_moves_to(struct datapath *dp, const struct group *g)
 
 static void group_write(struct datapath *dp, struct group *g, bool held)
 {
-	struct dip_mem *mem = dip_bpf_get_tables(dp->bpf);
+	struct dip_table_pointers *mem = dip_bpf_get_tables(dp->bpf);
 	uint64_t bit = 1ull << g->number;
 	bool pulses = group_needs_heartbeat(dp, g), untold;
 	struct dip_group table;
@@ -255,7 +256,7 @@ static void group_write(struct datapath *dp, struct group *g, bool held)
 	dip_group_set(mem, (unsigned int)g->number, &table);
 	group_heartbeat_follow(dp);
 	dip_slot_group(mem, g->vip->slot, port_is_udp(g->key), g->key->port, (unsigned int)g->number, place,
-		       place < 0 ? g->ring.port.node : (uint16_t)datapath_own_node(dp),
+		       place < 0 ? g->ring.port.node : (uint16_t)datapath_own_node_number(dp),
 		       (g->ring.port.flags & PORT_CLIENT ? DIP_SLOT_CLIENT : 0) | (held ? DIP_SLOT_HELD : 0));
 }
 
@@ -263,14 +264,15 @@ static void group_write(struct datapath *dp, struct group *g, bool held)
 static void on_queue_drained(void *arg, struct hold_key key)
 {
 	struct datapath *dp = arg;
-	const struct vip *v = vips_find(dp, &key.addr);
+	const struct vip *v = vips_find_by_address(dp, &key.addr);
 
 	if (v)
-		datapath_group_update(
-			dp, &(struct port_key){.vip = v->value.index, .proto = key.proto, .port = key.port});
+		datapath_lb_group_write_to_bpf(dp, &(struct port_claim_key){.vip = v->value.index,
+									    .proto = key.proto,
+									    .port = key.port});
 }
 
-void datapath_group_update(struct datapath *dp, const struct port_key *k)
+void datapath_lb_group_write_to_bpf(struct datapath *dp, const struct port_claim_key *k)
 {
 	const struct kddm_object *ring = claim_at(dp, k, 0);
 	struct hold_key key;
@@ -281,25 +283,25 @@ void datapath_group_update(struct datapath *dp, const struct port_key *k)
 		return;
 	held = group_holds(dp, &g);
 	group_write(dp, &g, held);
-	key = datapath_hold_key(g.vip, g.key);
+	key = datapath_hold_key_for_port(g.vip, g.key);
 	if (!g.own.state && dp->hold && hold_is_held(dp->hold, key))
-		datapath_ports_end_hold(dp, g.vip, g.key);
-	else if (held && g.own.state == PORT_OWNED && !datapath_hold_is_deferred(dp, g.own.app))
+		datapath_port_end_packet_hold(dp, g.vip, g.key);
+	else if (held && g.own.state == PORT_OWNED && !datapath_hold_is_release_deferred(dp, g.own.app))
 		hold_release(dp->hold, key, on_queue_drained, dp);
 }
 
-void datapath_groups_update(struct datapath *dp)
+void datapath_lb_groups_write_to_bpf(struct datapath *dp)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
 		if (port_is_ring(obj))
-			datapath_group_update(dp, obj->key);
+			datapath_lb_group_write_to_bpf(dp, obj->key);
 	}
 }
 
-void datapath_group_ended(struct datapath *dp, const struct port_key *k)
+void datapath_lb_group_on_removed(struct datapath *dp, const struct port_claim_key *k)
 {
 	int number = group_at(dp, k);
 
@@ -310,20 +312,20 @@ void datapath_group_ended(struct datapath *dp, const struct port_key *k)
 	group_heartbeat_follow(dp);
 }
 
-void datapath_groups_withdraw(struct datapath *dp, const struct vip *v)
+void datapath_lb_groups_withdraw_vip(struct datapath *dp, const struct vip *v)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		if (port_is_ring(obj) && ((const struct port_key *)obj->key)->vip == v->value.index)
-			datapath_group_ended(dp, obj->key);
+		if (port_is_ring(obj) && ((const struct port_claim_key *)obj->key)->vip == v->value.index)
+			datapath_lb_group_on_removed(dp, obj->key);
 	}
 }
 
 /* ---- buckets served as a backup backend ---- */
 
-int datapath_groups_record_backup(struct datapath *dp, struct kddm_batch *b)
+int datapath_lb_record_backup_buckets(struct datapath *dp, struct kddm_batch *b)
 {
 	const struct kddm_object *obj;
 	struct group g;
@@ -333,7 +335,7 @@ int datapath_groups_record_backup(struct datapath *dp, struct kddm_batch *b)
 		if (!port_is_ring(obj) || !group_read(dp, obj, &g) || g.view.place < 0 ||
 		    !ring_note_backup_used(&g.ring, g.view.place, g.view.stood_in))
 			continue;
-		g.ring.changed_ms = datapath_unix_ms();
+		g.ring.changed_ms = datapath_unix_time_ms();
 		return kddm_put(b, dp->netd->sets.ports, g.key, sizeof(*g.key), &g.ring, sizeof(g.ring),
 				obj->version);
 	}
@@ -351,5 +353,5 @@ bool datapath_group_forget_begin(struct datapath *dp, uint64_t ms)
 void datapath_group_forget_end(struct datapath *dp)
 {
 	dp->groups.forgets--;
-	datapath_groups_update(dp);
+	datapath_lb_groups_write_to_bpf(dp);
 }

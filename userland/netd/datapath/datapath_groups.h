@@ -16,13 +16,13 @@ bool datapath_groups_current(const struct datapath *dp);
  * Returns the claim on the port, or this application's claim if the port is load-balanced. NULL if there is
  * none.
  */
-const struct kddm_object *datapath_claim_of(const struct datapath *dp, const struct port_key *k,
+const struct kddm_object *datapath_claim_of(const struct datapath *dp, const struct port_claim_key *k,
 					    const char *app);
 /*
  * Returns the claim of a backend of the port that is on `node` or migrating there, or NULL. Ignores the
  * backend `but` (0 for none).
  */
-const struct kddm_object *datapath_group_member_on(const struct datapath *dp, const struct port_key *k,
+const struct kddm_object *datapath_group_member_on(const struct datapath *dp, const struct port_claim_key *k,
 						   uint32_t node, uint32_t but);
 /*
  * These calls bracket the write in which this node gives up buckets without connections (ring_forget()).

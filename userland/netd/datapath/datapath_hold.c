@@ -28,23 +28,23 @@ static struct deferred *find(const struct datapath *dp, const char *app)
 	return d;
 }
 
-bool datapath_hold_is_deferred(const struct datapath *dp, const char *app)
+bool datapath_hold_is_release_deferred(const struct datapath *dp, const char *app)
 {
 	return find(dp, app);
 }
 
-bool datapath_hold_is_late(const struct datapath *dp, const char *app)
+bool datapath_hold_is_start_postponed(const struct datapath *dp, const char *app)
 {
 	const struct deferred *d = find(dp, app);
 
 	return d && d->late;
 }
 
-void datapath_hold_postpone(struct datapath *dp, const char *app)
+void datapath_hold_postpone_start(struct datapath *dp, const char *app)
 {
 	struct deferred *d;
 
-	datapath_hold_defer(dp, app);
+	datapath_hold_defer_release(dp, app);
 	d = find(dp, app);
 	if (d)
 		d->late = true;
@@ -54,20 +54,20 @@ void datapath_hold_start_now(struct datapath *dp, const char *app)
 {
 	struct deferred *d = find(dp, app);
 	const struct kddm_object *obj;
-	struct port_value pv;
+	struct port_claim_record pv;
 
 	if (!d || !d->late)
 		return;
 	d->late = false;
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		object_read(obj, &pv, sizeof(pv));
-		if (pv.state == PORT_HOLD && pv.node == datapath_own_node(dp) && !strcmp(pv.app, app))
-			datapath_port_update(dp, obj->key);
+		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
+		if (pv.state == PORT_HOLD && pv.node == datapath_own_node_number(dp) && !strcmp(pv.app, app))
+			datapath_port_write_to_bpf(dp, obj->key);
 	}
 }
 
-void datapath_hold_defer(struct datapath *dp, const char *app)
+void datapath_hold_defer_release(struct datapath *dp, const char *app)
 {
 	struct deferred *d;
 
@@ -83,11 +83,11 @@ void datapath_hold_defer(struct datapath *dp, const char *app)
 	dp->deferred = d;
 }
 
-void datapath_hold_set_saved(struct datapath *dp, const char *app, uint8_t *queued, size_t size)
+void datapath_hold_set_saved_packets(struct datapath *dp, const char *app, uint8_t *queued, size_t size)
 {
 	struct deferred *d;
 
-	datapath_hold_defer(dp, app);
+	datapath_hold_defer_release(dp, app);
 	d = find(dp, app);
 	if (!d) {
 		free(queued);
@@ -105,18 +105,18 @@ void datapath_hold_set_saved(struct datapath *dp, const char *app, uint8_t *queu
 static void open_for_injection(struct datapath *dp, const char *app)
 {
 	const struct kddm_object *obj;
-	struct port_value pv;
+	struct port_claim_record pv;
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		const struct port_key *k = obj->key;
-		const struct vip *v = datapath_ports_vip(dp, k);
+		const struct port_claim_key *k = obj->key;
+		const struct vip *v = datapath_port_get_exposed_vip(dp, k);
 
-		object_read(obj, &pv, sizeof(pv));
+		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
 		if (v && !k->node && !strcmp(pv.app, app) && pv.state == PORT_OWNED &&
-		    pv.node == datapath_own_node(dp))
-			datapath_ports_own(dp, v, k, &pv, obj->epoch,
-					   hold_is_held(dp->hold, datapath_hold_key(v, k)));
+		    pv.node == datapath_own_node_number(dp))
+			datapath_port_set_owner(dp, v, k, &pv, obj->epoch,
+						hold_is_held(dp->hold, datapath_hold_key_for_port(v, k)));
 	}
 }
 
@@ -132,7 +132,7 @@ static void inject_saved_queues(struct datapath *dp, const struct deferred *d)
 		return;
 	}
 	open_for_injection(dp, d->app);
-	datapath_half_open_expect(dp, d->queued, d->n_queued);
+	datapath_expect_half_open_conns(dp, d->queued, d->n_queued);
 	lost = reinject_saved_packets(dp->bpf, dp->diag, hold_ifindex(dp->hold), d->queued, d->n_queued);
 	if (lost.datagrams)
 		loss_report(d->app, remedy, "%u unread datagrams were lost: %s", lost.datagrams,
@@ -142,11 +142,11 @@ static void inject_saved_queues(struct datapath *dp, const struct deferred *d)
 			    lost.connections, strerror(-lost.error));
 }
 
-void datapath_hold_release(struct datapath *dp, const char *app)
+void datapath_hold_release_packets(struct datapath *dp, const char *app)
 {
 	struct deferred **at = &dp->deferred, *d;
 	const struct kddm_object *obj;
-	struct port_value pv;
+	struct port_claim_record pv;
 
 	dp->events->settle(dp->netd, app);
 	while ((d = *at) && strcmp(d->app, app))
@@ -160,13 +160,13 @@ void datapath_hold_release(struct datapath *dp, const char *app)
 	}
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		object_read(obj, &pv, sizeof(pv));
-		if (!strcmp(pv.app, app) && pv.state == PORT_OWNED && pv.node == datapath_own_node(dp))
-			datapath_port_update(dp, obj->key);
+		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
+		if (!strcmp(pv.app, app) && pv.state == PORT_OWNED && pv.node == datapath_own_node_number(dp))
+			datapath_port_write_to_bpf(dp, obj->key);
 	}
 }
 
-void datapath_hold_stop(struct datapath *dp)
+void datapath_hold_free_deferrals(struct datapath *dp)
 {
 	struct deferred *d;
 
@@ -177,7 +177,7 @@ void datapath_hold_stop(struct datapath *dp)
 	}
 }
 
-void datapath_hold_stats(struct datapath *dp, const char *app, struct hold_stats *out)
+void datapath_hold_get_stats(struct datapath *dp, const char *app, struct hold_stats *out)
 {
 	*out = (struct hold_stats){};
 	if (dp->hold)

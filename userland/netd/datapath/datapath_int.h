@@ -60,15 +60,15 @@
 #define VIP_STARTING "starting" /* a value of vip.state */
 
 /* A port with flow exceptions; see datapath_flows.c. */
-struct flow_port {
-	struct flow_port *next;
-	struct port_key key;
+struct port_flow_exception_counts {
+	struct port_flow_exception_counts *next;
+	struct port_claim_key key;
 	size_t all, here; /* number of exceptions in total and on this node */
 };
 
 struct datapath {
 	struct netd *netd;
-	const struct datapath_events *events;
+	const struct datapath_callbacks *events;
 	enum datapath_state state;
 	struct dip_bpf *bpf;		/* NULL if not loaded */
 	struct claim_lsm *lsm;		/* NULL if listen() does not wait for claims */
@@ -87,10 +87,10 @@ struct datapath {
 	uint64_t lease_ns; /* CLOCK_MONOTONIC */
 	bool lease_known;  /* this netd has learned its lease */
 	struct vip vips[DATAPATH_VIPS];
-	struct vips_host host;
+	struct vips_host_nft_state host;
 	struct deferred *deferred; /* datapath_hold.c */
 	struct opening *openings;  /* datapath_opening.c */
-	struct flow_port *flow_ports;
+	struct port_flow_exception_counts *flow_ports;
 	struct {		 /* each mask has one bit per BPF group */
 		uint64_t pulsed; /* this node is a backend, the director or the backup director */
 		/* this node served as a backup in buckets that the ring does not record yet */
@@ -133,134 +133,135 @@ struct datapath {
 /* datapath.c */
 __attribute__((format(printf, 2, 3))) void datapath_set_error(struct datapath *dp, const char *fmt, ...);
 /* Drops a reference (dp->handles). Event loop handles and worker jobs each hold one. */
-void datapath_put(struct datapath *dp);
-void datapath_settle(struct datapath *dp); /* schedules a check of the VIPs */
-void datapath_write_lease(struct datapath *dp);
+void datapath_unref(struct datapath *dp);
+void datapath_schedule_vip_check(struct datapath *dp); /* schedules a check of the VIPs */
+void datapath_write_node_lease_to_bpf(struct datapath *dp);
 /*
  * Call after loading and after synchronizing. Once both are done, the BPF tables match the replicated
  * state.
  */
-void datapath_renewed(struct datapath *dp);
+void datapath_restore_lease_if_synced(struct datapath *dp);
 
 /* datapath_load.c */
 /* Feeds an event into the dp->state machine. */
-void datapath_step(struct datapath *dp, enum datapath_event event);
+void datapath_run_state_machine(struct datapath *dp, enum datapath_event event);
 /*
  * Loads the programs and tables without attaching them. Returns 0 if loaded, -EINPROGRESS, or -errno with
  * dp->error set.
  */
-int datapath_load(struct datapath *dp);
+int datapath_load_bpf(struct datapath *dp);
 /*
  * While loading is in progress, registers fn(arg) to be called when it ends. It is not called if netd stops
  * first.
  */
-int datapath_load_wait(struct datapath *dp, void (*fn)(void *arg), void *arg);
-void datapath_unload(struct datapath *dp);
+int datapath_add_load_done_callback(struct datapath *dp, void (*fn)(void *arg), void *arg);
+void datapath_unload_bpf(struct datapath *dp);
 
 /* datapath_attach.c */
-int datapath_attach(struct datapath *dp);
-void datapath_detach(struct datapath *dp);
-void datapath_open_hold(struct datapath *dp);
-void datapath_keep_hooks(struct datapath *dp);
-void datapath_keep_hold(struct datapath *dp);
+int datapath_attach_socket_hooks(struct datapath *dp);
+void datapath_remove_from_kernel(struct datapath *dp);
+void datapath_open_hold_queue(struct datapath *dp);
+void datapath_reattach_lost_cgroup_hooks(struct datapath *dp);
+void datapath_recreate_lost_hold_device(struct datapath *dp);
 
 /* datapath_nodes.c */
-void datapath_nodes_start(struct datapath *dp);
-void datapath_nodes_apply(struct datapath *dp);
-void datapath_nodes_peers(struct datapath *dp); /* updates only the peer MACs */
+void datapath_nodes_start_tracking(struct datapath *dp);
+void datapath_nodes_write_to_bpf(struct datapath *dp);
+void datapath_nodes_update_peer_macs(struct datapath *dp); /* updates only the peer MACs */
 /*
  * Returns the MAC that a node announced for its VIPs, or else that of its cluster interface. All zeros if
  * unknown.
  */
-const uint8_t *datapath_nodes_mac(const struct datapath *dp, const struct node_info *info);
+const uint8_t *datapath_nodes_get_mac(const struct datapath *dp, const struct node_info *info);
 /* Sends this node's MAC on the VIP segment to the peers, as it may have changed. */
-void datapath_nodes_push(struct datapath *dp);
+void datapath_nodes_send_own_mac(struct datapath *dp);
 
 /* datapath_ports.c */
-void datapath_ports_start(struct datapath *dp);
+void datapath_ports_start_tracking(struct datapath *dp);
 /* Returns the port's VIP if it is exposed on this node, or NULL. */
-const struct vip *datapath_ports_vip(struct datapath *dp, const struct port_key *k);
+const struct vip *datapath_port_get_exposed_vip(struct datapath *dp, const struct port_claim_key *k);
 /* Rewrite the slots of all ports of one VIP (of all VIPs if `only` is NULL), or the slot of one port. */
-void datapath_ports_apply(struct datapath *dp, const struct vip *only);
-void datapath_port_update(struct datapath *dp, const struct port_key *k);
+void datapath_ports_write_to_bpf(struct datapath *dp, const struct vip *only);
+void datapath_port_write_to_bpf(struct datapath *dp, const struct port_claim_key *k);
 /* Marks the port as owned by pv->node. `releasing` means that queued packets are still being delivered. */
-void datapath_ports_own(struct datapath *dp, const struct vip *v, const struct port_key *k,
-			const struct port_value *pv, uint16_t epoch, bool releasing);
+void datapath_port_set_owner(struct datapath *dp, const struct vip *v, const struct port_claim_key *k,
+			     const struct port_claim_record *pv, uint16_t epoch, bool releasing);
 /* Ends the hold of a port that now belongs to another node. */
-void datapath_ports_end_hold(struct datapath *dp, const struct vip *v, const struct port_key *k);
+void datapath_port_end_packet_hold(struct datapath *dp, const struct vip *v, const struct port_claim_key *k);
 
 /* datapath_groups.c */
 /*
  * Rewrite the BPF table of one load-balanced port, or of all, from the replicated state and the heartbeats.
  */
-void datapath_group_update(struct datapath *dp, const struct port_key *k);
-void datapath_groups_update(struct datapath *dp);
+void datapath_lb_group_write_to_bpf(struct datapath *dp, const struct port_claim_key *k);
+void datapath_lb_groups_write_to_bpf(struct datapath *dp);
 /* Call before the port's slot is reused. */
-void datapath_group_ended(struct datapath *dp, const struct port_key *k);
+void datapath_lb_group_on_removed(struct datapath *dp, const struct port_claim_key *k);
 /* Does the same for all ports of a VIP. Call before the VIP is withdrawn. */
-void datapath_groups_withdraw(struct datapath *dp, const struct vip *v);
+void datapath_lb_groups_withdraw_vip(struct datapath *dp, const struct vip *v);
 /* A kddm_write.h fill function that records the buckets this node served as a backup backend. */
-int datapath_groups_record_backup(struct datapath *dp, struct kddm_batch *b);
+int datapath_lb_record_backup_buckets(struct datapath *dp, struct kddm_batch *b);
 
-static inline bool port_is_udp(const struct port_key *k)
+static inline bool port_is_udp(const struct port_claim_key *k)
 {
 	return k->proto == IPPROTO_UDP;
 }
 
-static inline struct hold_key datapath_hold_key(const struct vip *v, const struct port_key *k)
+static inline struct hold_key datapath_hold_key_for_port(const struct vip *v, const struct port_claim_key *k)
 {
 	return (struct hold_key){.addr = vip_ip_address(v), .port = k->port, .proto = k->proto};
 }
 
 /* datapath_opening.c */
 /* Called when a claim is committed. Returns true if it is this node's claim and the port will open later. */
-bool datapath_opening_claimed(struct datapath *dp, const struct kddm_object *port);
+bool datapath_port_delay_open_on_claim(struct datapath *dp, const struct kddm_object *port);
 /* Cancel the delayed opening of one port, or of all ports. */
-void datapath_opening_end(struct datapath *dp, const struct port_key *k);
-void datapath_opening_stop(struct datapath *dp);
+void datapath_port_cancel_delayed_open(struct datapath *dp, const struct port_claim_key *k);
+void datapath_ports_cancel_delayed_opens(struct datapath *dp);
 
 /* datapath_hold.c */
 /*
  * Return true if a migration has yet to release the application's ports (deferred), or to start holding
  * them (late).
  */
-bool datapath_hold_is_deferred(const struct datapath *dp, const char *app);
-bool datapath_hold_is_late(const struct datapath *dp, const char *app);
-void datapath_hold_stop(struct datapath *dp);
+bool datapath_hold_is_release_deferred(const struct datapath *dp, const char *app);
+bool datapath_hold_is_start_postponed(const struct datapath *dp, const char *app);
+void datapath_hold_free_deferrals(struct datapath *dp);
 
 /* datapath_flows.c */
-void datapath_flows_start(struct datapath *dp);
-void datapath_flows_stop(struct datapath *dp);
+void datapath_flows_start_tracking(struct datapath *dp);
+void datapath_flows_stop_tracking(struct datapath *dp);
 /* Writes the exceptions of one VIP, or of all. Call before writing the VIP's ports. */
-void datapath_flows_apply(struct datapath *dp, const struct vip *only);
+void datapath_flows_write_to_bpf(struct datapath *dp, const struct vip *only);
 /*
  * Return true if any connection of the port, or this particular socket, stays on this node by an exception.
  */
-bool datapath_flows_here(const struct datapath *dp, const struct port_key *k);
-bool datapath_flow_is_exception(void *dp, const struct sockdiag_sock *s);
+bool datapath_port_has_local_exceptions(const struct datapath *dp, const struct port_claim_key *k);
+bool datapath_socket_has_flow_exception(void *dp, const struct sockdiag_sock *s);
 
 /* Returns true if this node owns the port and it migrates with the application. */
-bool datapath_moves_with(const struct datapath *dp, const struct port_key *k, const char *app);
+bool datapath_port_migrates_with_app(const struct datapath *dp, const struct port_claim_key *k,
+				     const char *app);
 
 /* half_open.c */
 /* Tells the kernel to expect the connections in a lib/proto/queued.h file, until they arrive or time out. */
-void datapath_half_open_expect(struct datapath *dp, const uint8_t *file, size_t size);
-void datapath_half_open_stop(void);
+void datapath_expect_half_open_conns(struct datapath *dp, const uint8_t *file, size_t size);
+void datapath_free_half_open_conns(void);
 
 /* vips.c */
-void vips_start(struct datapath *dp);
-void vips_apply(struct datapath *dp);
+void vips_start_tracking(struct datapath *dp);
+void vips_apply_to_kernel(struct datapath *dp);
 bool vips_any_exposed(const struct datapath *dp);
 /* Returns true if a VIP was withdrawn a moment ago because it could not be exposed. */
 bool vips_any_in_backoff(const struct datapath *dp);
-void vips_withdraw(struct datapath *dp); /* withdraws all VIPs, regardless of the replicated table */
+void vips_withdraw_all(struct datapath *dp); /* withdraws all VIPs, regardless of the replicated table */
 /* Updates the VIP's entry in the BPF tables. Returns 0, or -errno with v->state set. */
-int vips_set_table(struct datapath *dp, struct vip *v);
+int vips_write_bpf_entry(struct datapath *dp, struct vip *v);
 /* Returns the interface that `devs` (from a vip_value) specifies for the node, or "" if there is none. */
-void vips_dev_of(const char *devs, const char *node, char out[IFNAMSIZ]);
+void vips_get_node_ifname(const char *devs, const char *node, char out[IFNAMSIZ]);
 
 /* A one-line reason for a failure, and its remedy. */
-struct vips_why {
+struct vip_failure_reason {
 	char text[DATAPATH_ERROR];
 	char remedy[DATAPATH_ERROR];
 };
@@ -268,10 +269,10 @@ struct vips_why {
  * Checks that this node can expose the VIP. Fills in v->link and v->far from v->key and v->value. Returns 0
  * or -errno.
  */
-int vips_check(struct datapath *dp, struct vip *v, struct vips_why *why);
+int vips_check_can_expose(struct datapath *dp, struct vip *v, struct vip_failure_reason *why);
 
 /* vips_xdp.c */
-void vips_xdp_start(struct datapath *dp);
+void vips_xdp_start_timer(struct datapath *dp);
 /*
  * Attaches the XDP program that drops other nodes' packets in the driver, at once or in this node's turn.
  * Sets v->xdp.
@@ -280,35 +281,35 @@ void vips_xdp_attach(struct datapath *dp, struct vip *v);
 /* Detaches the XDP program from an interface that the dip module handles. */
 void vips_xdp_detach(struct datapath *dp, struct vip *v);
 /* Returns true if XDP has yet to be attached, or the link has yet to come back up afterwards. */
-bool vips_xdp_waits(const struct datapath *dp, const struct vip *v);
+bool vips_xdp_is_attach_pending(const struct datapath *dp, const struct vip *v);
 /*
  * Returns true if XDP may be detached from the interface at once. Otherwise that happens in this node's
- * turn, followed by vips_apply().
+ * turn, followed by vips_apply_to_kernel().
  */
-bool vips_xdp_may_end(struct datapath *dp, const char *ifname);
+bool vips_xdp_may_detach_now(struct datapath *dp, const char *ifname);
 /* Returns true if XDP must stay attached to some interface until this node's turn. */
-bool vips_xdp_stays(struct datapath *dp);
+bool vips_xdp_is_detach_pending(struct datapath *dp);
 /* Returns true if a VIP uses this interface. */
-bool vips_use_link(const struct datapath *dp, const char *ifname);
+bool vips_any_uses_interface(const struct datapath *dp, const char *ifname);
 
 /* vips_probe.c */
 /* Announces the VIP's MAC on the segment, unless that is another node's job as the director. */
-void vips_announce(const struct vip *v);
+void vips_announce_mac(const struct vip *v);
 /*
  * Probes whether a host outside the cluster uses the address on this segment. The callback receives its
  * MAC, or NULL.
  */
 typedef void vips_probe_fn(void *arg, const uint8_t *holder);
-int vips_probe(struct datapath *dp, const struct vip *v, vips_probe_fn *done, void *arg);
+int vips_probe_duplicate_address(struct datapath *dp, const struct vip *v, vips_probe_fn *done, void *arg);
 
 /* vips_check.c: a peer_handler_fn whose `arg` is the data path. */
-void vips_check_handler(void *arg, uint32_t from, json_t *request, struct peer_call *call);
+void vips_on_peer_check_request(void *arg, uint32_t from, json_t *request, struct peer_call *call);
 
 /* vips_cmd.c: commands */
-void vips_cmd_start(struct datapath *dp);
+void vips_register_add_del_commands(struct datapath *dp);
 
 /* datapath_kept.c: called when an entry of the table `flows` is added or changed. */
-void datapath_kept_seen(struct datapath *dp, const struct kddm_object *obj);
-void datapath_kept_expire(uv_timer_t *t);
+void datapath_checkpoint_conns_arm_expiry(struct datapath *dp, const struct kddm_object *obj);
+void datapath_checkpoint_conns_expire(uv_timer_t *t);
 
 #endif

@@ -27,34 +27,35 @@
 struct gathered {
 	struct datapath *dp;
 	const char *app;
-	struct flow_key *key;
+	struct pinned_tcp_flow_key *key;
 	size_t n, size; /* elements used, bytes allocated */
 };
 
-static struct port_key port_of(const struct flow_key *f)
+static struct port_claim_key port_of(const struct pinned_tcp_flow_key *f)
 {
-	return (struct port_key){.vip = f->vip, .proto = IPPROTO_TCP, .port = f->lport};
+	return (struct port_claim_key){.vip = f->vip, .proto = IPPROTO_TCP, .port = f->lport};
 }
 
 static void gather(void *arg, const struct sockdiag_sock *s)
 {
 	struct gathered *g = arg;
-	struct port_key port;
-	struct flow_key k;
+	struct port_claim_key port;
+	struct pinned_tcp_flow_key k;
 
 	if (!s->inode || !datapath_flow_key(g->dp, s, &k))
 		return;
 	port = port_of(&k);
-	if (!datapath_moves_with(g->dp, &port, g->app) || datapath_flow_is_exception(g->dp, s))
+	if (!datapath_port_migrates_with_app(g->dp, &port, g->app) ||
+	    datapath_socket_has_flow_exception(g->dp, s))
 		return;
 	g->key = grow(g->key, &g->size, g->n * sizeof(k), sizeof(k));
 	g->key[g->n++] = k;
 }
 
-int datapath_kept_connections_add(struct datapath *dp, struct kddm_batch *b, const char *app,
+int datapath_checkpoint_conns_add(struct datapath *dp, struct kddm_batch *b, const char *app,
 				  uint64_t since_ms, uint64_t until_ms)
 {
-	struct flow_value v = {.since_ms = since_ms, .until_ms = until_ms};
+	struct pinned_tcp_flow_record v = {.since_ms = since_ms, .until_ms = until_ms};
 	struct gathered g = {.dp = dp, .app = app};
 	int err = sockdiag_dump(dp->diag, IPPROTO_TCP, STATES, gather, &g);
 
@@ -67,9 +68,10 @@ int datapath_kept_connections_add(struct datapath *dp, struct kddm_batch *b, con
 	return err ?: (int)g.n;
 }
 
-static bool is_kept(const struct kddm_object *obj, const char *app, uint64_t since_ms, struct flow_value *v)
+static bool is_kept(const struct kddm_object *obj, const char *app, uint64_t since_ms,
+		    struct pinned_tcp_flow_record *v)
 {
-	object_read(obj, v, sizeof(*v));
+	tables_copy_value_zero_padded(obj, v, sizeof(*v));
 	return !obj->owner && v->since_ms == since_ms && !strcmp(v->app, app);
 }
 
@@ -79,7 +81,7 @@ static int change_kept(struct datapath *dp, struct kddm_batch *b, const char *ap
 {
 	struct kddm_set *flows = dp->netd->sets.flows;
 	const struct kddm_object *obj;
-	struct flow_value v;
+	struct pinned_tcp_flow_record v;
 	int n = 0, err = 0;
 
 	kddm_for_each(flows, obj)
@@ -94,19 +96,19 @@ static int change_kept(struct datapath *dp, struct kddm_batch *b, const char *ap
 	return err ?: n;
 }
 
-int datapath_kept_connections_renew(struct datapath *dp, struct kddm_batch *b, const char *app,
+int datapath_checkpoint_conns_renew(struct datapath *dp, struct kddm_batch *b, const char *app,
 				    uint64_t since_ms, uint64_t until_ms)
 {
 	return change_kept(dp, b, app, since_ms, until_ms);
 }
 
-int datapath_kept_connections_remove(struct datapath *dp, struct kddm_batch *b, const char *app,
+int datapath_checkpoint_conns_remove(struct datapath *dp, struct kddm_batch *b, const char *app,
 				     uint64_t since_ms)
 {
 	return change_kept(dp, b, app, since_ms, 0);
 }
 
-static bool added(const struct port_key *seen, size_t n, const struct port_key *k)
+static bool added(const struct port_claim_key *seen, size_t n, const struct port_claim_key *k)
 {
 	for (size_t i = 0; i < n; i++)
 		if (!memcmp(&seen[i], k, sizeof(*k)))
@@ -114,43 +116,45 @@ static bool added(const struct port_key *seen, size_t n, const struct port_key *
 	return false;
 }
 
-int datapath_kept_ports(struct datapath *dp, struct kddm_batch *b, const char *app, uint64_t since_ms)
+int datapath_checkpoint_ports_claim(struct datapath *dp, struct kddm_batch *b, const char *app,
+				    uint64_t since_ms)
 {
-	uint16_t self = (uint16_t)datapath_own_node(dp);
-	struct port_value pv = {
-		.node = self, .next = self, .state = PORT_HOLD, .since_ms = datapath_unix_ms()};
-	struct port_key seen[PORTS_MAX];
+	uint16_t self = (uint16_t)datapath_own_node_number(dp);
+	struct port_claim_record pv = {
+		.node = self, .next = self, .state = PORT_HOLD, .since_ms = datapath_unix_time_ms()};
+	struct port_claim_key seen[PORTS_MAX];
 	const struct kddm_object *obj;
-	struct flow_value v;
+	struct pinned_tcp_flow_record v;
 	size_t n = 0;
 	int err = 0;
 
 	strncpy(pv.app, app, sizeof(pv.app) - 1);
 	kddm_for_each(dp->netd->sets.flows, obj)
 	{
-		struct port_key k = port_of(obj->key);
+		struct port_claim_key k = port_of(obj->key);
 
 		if (err || !is_kept(obj, app, since_ms, &v) || added(seen, n, &k))
 			continue;
 		if (n == PORTS_MAX)
 			return -E2BIG;
 		seen[n++] = k;
-		err = kddm_grab_object(b, dp->netd->sets.ports, &k, sizeof(k), &pv, sizeof(pv), KDDM_ABSENT,
-				       self);
+		err = kddm_put_and_take_ownership(b, dp->netd->sets.ports, &k, sizeof(k), &pv, sizeof(pv),
+						  KDDM_ABSENT, self);
 	}
 	return err;
 }
 
-int datapath_kept_ports_release(struct datapath *dp, struct kddm_batch *b, const char *app)
+int datapath_checkpoint_ports_release(struct datapath *dp, struct kddm_batch *b, const char *app)
 {
 	const struct kddm_object *obj;
-	struct port_value pv;
+	struct port_claim_record pv;
 	int n = 0;
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		object_read(obj, &pv, sizeof(pv));
-		if (pv.state == PORT_HOLD && obj->owner == datapath_own_node(dp) && !strcmp(pv.app, app))
+		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
+		if (pv.state == PORT_HOLD && obj->owner == datapath_own_node_number(dp) &&
+		    !strcmp(pv.app, app))
 			n += !kddm_remove(b, dp->netd->sets.ports, obj->key, obj->key_len, obj->version);
 	}
 	return n;
@@ -158,27 +162,27 @@ int datapath_kept_ports_release(struct datapath *dp, struct kddm_batch *b, const
 
 /* ---- expiry ---- */
 
-void datapath_kept_seen(struct datapath *dp, const struct kddm_object *obj)
+void datapath_checkpoint_conns_arm_expiry(struct datapath *dp, const struct kddm_object *obj)
 {
 	if (!obj->owner && !uv_is_active((uv_handle_t *)&dp->kept_look))
-		uv_timer_start(&dp->kept_look, datapath_kept_expire, POLL_MS, POLL_MS);
+		uv_timer_start(&dp->kept_look, datapath_checkpoint_conns_expire, POLL_MS, POLL_MS);
 }
 
 /* The leader removes expired entries. The node that restored the application removes the others. */
-static bool should_remove(struct datapath *dp, const struct flow_value *v, uint64_t now)
+static bool should_remove(struct datapath *dp, const struct pinned_tcp_flow_record *v, uint64_t now)
 {
 	return (v->until_ms <= now && member_is_leader(dp->netd->member)) ||
 	       dp->events->kept_over(dp->netd, v->app);
 }
 
 /* The version check prevents removing an entry that a restore renews at the same time. */
-void datapath_kept_expire(uv_timer_t *t)
+void datapath_checkpoint_conns_expire(uv_timer_t *t)
 {
 	struct datapath *dp = t->data;
-	uint64_t now = datapath_unix_ms();
+	uint64_t now = datapath_unix_time_ms();
 	struct kddm_batch *b = kddm_batch_new(dp->netd->kddm, false);
 	const struct kddm_object *obj;
-	struct flow_value v;
+	struct pinned_tcp_flow_record v;
 	size_t kept = 0, n = 0;
 
 	kddm_for_each(dp->netd->sets.flows, obj)
@@ -186,14 +190,14 @@ void datapath_kept_expire(uv_timer_t *t)
 		if (obj->owner)
 			continue;
 		kept++;
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (n < KDDM_BATCH_MAX && should_remove(dp, &v, now))
 			n += !kddm_remove(b, dp->netd->sets.flows, obj->key, obj->key_len, obj->version);
 	}
 	if (!kept)
 		uv_timer_stop(t);
 	if (n)
-		kddm_submit(b, NULL, NULL);
+		kddm_batch_submit(b, NULL, NULL);
 	else
 		kddm_batch_free(b);
 }

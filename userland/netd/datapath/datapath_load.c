@@ -30,7 +30,7 @@ struct load_waiter {
 	void *arg;
 };
 
-void datapath_step(struct datapath *dp, enum datapath_event event)
+void datapath_run_state_machine(struct datapath *dp, enum datapath_event event)
 {
 	int next = datapath_state_next(dp->state, event);
 
@@ -110,29 +110,30 @@ static void load_work(uv_work_t *work)
 static void finish_load(struct datapath *dp, struct load_job *job)
 {
 	if (job->err) {
-		datapath_step(dp, DATAPATH_FAILED);
+		datapath_run_state_machine(dp, DATAPATH_FAILED);
 		if (strcmp(dp->error, job->error)) /* the load is retried */
 			bpf_log_report(&job->log);
 		datapath_set_error(dp, "%s", job->error);
 		return;
 	}
-	datapath_step(dp, DATAPATH_LOAD_DONE);
+	datapath_run_state_machine(dp, DATAPATH_LOAD_DONE);
 	dp->bpf = take_ptr(job->bpf);
 	dp->lsm = take_ptr(job->lsm);
 	memcpy(dp->lsm_error, job->lsm_error, sizeof(dp->lsm_error));
-	if (datapath_own_node(dp))
-		dip_tables_set_self(dip_bpf_get_tables(dp->bpf), datapath_own_node(dp));
-	dip_tables_set_netns(dip_bpf_get_tables(dp->bpf), netns_cookie());
-	datapath_open_hold(dp);
+	if (datapath_own_node_number(dp))
+		dip_tables_set_own_node_number(dip_bpf_get_tables(dp->bpf), datapath_own_node_number(dp));
+	dip_tables_set_netns_cookie(dip_bpf_get_tables(dp->bpf), netns_cookie());
+	datapath_open_hold_queue(dp);
 	ephemeral_ports_on_datapath_loaded(dp);
-	datapath_write_lease(dp);
+	datapath_write_node_lease_to_bpf(dp);
 	datapath_set_error(dp, "%s", "");
 	log_info("data path loaded%s", job->reused ? ", reusing the existing tables"
-				       : dip_bpf_replaced_old_tables(dp->bpf) ? ", replacing another version"
-									      : "");
+				       : dip_bpf_has_replaced_old_tables(dp->bpf)
+					       ? ", replacing another version"
+					       : "");
 	dp->events->resync(dp->netd);
-	vips_apply(dp);
-	datapath_renewed(dp);
+	vips_apply_to_kernel(dp);
+	datapath_restore_lease_if_synced(dp);
 }
 
 static void notify_waiters(struct datapath *dp)
@@ -157,7 +158,7 @@ static void load_done(uv_work_t *work, int status)
 		finish_load(dp, job);
 	} else if (dp->state != DATAPATH_STOPPED) { /* an unload was requested during the load */
 		dp->bpf = take_ptr(job->bpf);
-		datapath_unload(dp);
+		datapath_unload_bpf(dp);
 	}
 	if (job->bpf)
 		dip_bpf_close(job->bpf);
@@ -165,10 +166,10 @@ static void load_done(uv_work_t *work, int status)
 	free(job);
 	if (!datapath_state_busy(dp->state))
 		notify_waiters(dp);
-	datapath_put(dp);
+	datapath_unref(dp);
 }
 
-int datapath_load_wait(struct datapath *dp, void (*fn)(void *arg), void *arg)
+int datapath_add_load_done_callback(struct datapath *dp, void (*fn)(void *arg), void *arg)
 {
 	struct load_waiter *w = calloc(1, sizeof(*w));
 
@@ -184,9 +185,9 @@ static bool programs_are_loading(const struct datapath *dp)
 	return dp->state == DATAPATH_LOADING || dp->state == DATAPATH_RELOADING;
 }
 
-bool datapath_is_loading(struct datapath *dp, void (*fn)(void *arg), void *arg)
+bool datapath_defer_call_if_loading(struct datapath *dp, void (*fn)(void *arg), void *arg)
 {
-	return programs_are_loading(dp) && !datapath_load_wait(dp, fn, arg);
+	return programs_are_loading(dp) && !datapath_add_load_done_callback(dp, fn, arg);
 }
 
 bool datapath_load_is_pending(const struct datapath *dp)
@@ -194,7 +195,7 @@ bool datapath_load_is_pending(const struct datapath *dp)
 	return (programs_are_loading(dp) && !dp->error[0]) || (dp->module.under_way && !dp->module.failed_ms);
 }
 
-int datapath_load(struct datapath *dp)
+int datapath_load_bpf(struct datapath *dp)
 {
 	struct load_job *job;
 	int err;
@@ -202,7 +203,7 @@ int datapath_load(struct datapath *dp)
 	if (dp->bpf)
 		return 0;
 	if (dp->state != DATAPATH_OUT) {
-		datapath_step(dp, DATAPATH_WANTED);
+		datapath_run_state_machine(dp, DATAPATH_WANTED);
 		return -EINPROGRESS;
 	}
 	err = check_kernel(dp);
@@ -212,16 +213,16 @@ int datapath_load(struct datapath *dp)
 	if (!job)
 		return -ENOMEM;
 	job->dp = dp;
-	job->self = datapath_own_node(dp);
+	job->self = datapath_own_node_number(dp);
 	job->work.data = job;
 	err = uv_queue_work(dp->netd->loop, &job->work, load_work, load_done);
 	if (err) {
 		free(job);
 		return err;
 	}
-	datapath_step(dp, DATAPATH_WANTED);
+	datapath_run_state_machine(dp, DATAPATH_WANTED);
 	dp->handles++;
-	datapath_write_lease(dp);
+	datapath_write_node_lease_to_bpf(dp);
 	return -EINPROGRESS;
 }
 
@@ -242,16 +243,16 @@ static void unload_work(uv_work_t *work)
 
 	if (job->bpf)
 		dip_bpf_close(job->bpf);
-	dip_module_detach(0);
-	dip_bpf_unpin(NULL);
+	dip_module_detach_device(0);
+	dip_bpf_detach_and_unpin_all(NULL);
 }
 
 static void finish_unload(struct datapath *dp)
 {
 	bool again = dp->state == DATAPATH_RELOADING;
 
-	datapath_step(dp, DATAPATH_UNLOAD_DONE);
-	if (!again || datapath_load(dp) != -EINPROGRESS)
+	datapath_run_state_machine(dp, DATAPATH_UNLOAD_DONE);
+	if (!again || datapath_load_bpf(dp) != -EINPROGRESS)
 		notify_waiters(dp);
 }
 
@@ -262,11 +263,11 @@ static void unload_done(uv_work_t *work, int status)
 
 	free(job);
 	finish_unload(dp);
-	datapath_put(dp);
+	datapath_unref(dp);
 }
 
 /* Unloads whatever this netd loaded and whatever a previous netd left behind. */
-void datapath_unload(struct datapath *dp)
+void datapath_unload_bpf(struct datapath *dp)
 {
 	struct unload_job *job = calloc(1, sizeof(*job)), now = {};
 

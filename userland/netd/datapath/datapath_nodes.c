@@ -20,12 +20,12 @@
 
 static struct kddm_set *nodes_set(const struct datapath *dp)
 {
-	return kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID);
+	return kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID);
 }
 
 const char *datapath_node_name(const struct datapath *dp, uint32_t number)
 {
-	const struct node_info *info = nodes_get(nodes_set(dp), number);
+	const struct node_info *info = nodes_find_by_number(nodes_set(dp), number);
 
 	return info ? info->name : "?";
 }
@@ -37,7 +37,7 @@ static bool any_mac(const uint8_t mac[6])
 	return memcmp(mac, none, sizeof(none));
 }
 
-const uint8_t *datapath_nodes_mac(const struct datapath *dp, const struct node_info *info)
+const uint8_t *datapath_nodes_get_mac(const struct datapath *dp, const struct node_info *info)
 {
 	const uint8_t *told = dp->told_mac[info->number <= NODES_MAX ? info->number : 0];
 
@@ -50,12 +50,12 @@ static void peer_apply(struct datapath *dp, const struct vip *v, const struct no
 	struct link_entry link = {};
 	bool tunnel = false;
 
-	if (info->number == datapath_own_node(dp))
+	if (info->number == datapath_own_node_number(dp))
 		memcpy(link.mac, v->link.mac, 6);
 	else if (link_entry_get(dp, v, info->number, &link))
 		tunnel = front_tunnel_reaches(v, &link);
 	else if (info->state == NODE_UP)
-		memcpy(link.mac, datapath_nodes_mac(dp, info), 6);
+		memcpy(link.mac, datapath_nodes_get_mac(dp, info), 6);
 	if (dip_peer_set(dip_bpf_get_tables(dp->bpf), v->slot, info->number,
 			 any_mac(link.mac) ? link.mac : NULL, tunnel) == -ENOSPC)
 		log_err("the peer table is full: cannot add the MAC of node %s", info->name);
@@ -68,14 +68,14 @@ static void peer_apply_all(struct datapath *dp, const struct node_info *info)
 			peer_apply(dp, &dp->vips[i], info);
 }
 
-void datapath_nodes_peers(struct datapath *dp)
+void datapath_nodes_update_peer_macs(struct datapath *dp)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(nodes_set(dp), obj) peer_apply_all(dp, obj->value);
 }
 
-void datapath_nodes_apply(struct datapath *dp)
+void datapath_nodes_write_to_bpf(struct datapath *dp)
 {
 	struct kddm_set *set = nodes_set(dp);
 	const struct kddm_object *obj;
@@ -86,12 +86,13 @@ void datapath_nodes_apply(struct datapath *dp)
 		return;
 	kddm_for_each(set, obj)
 	{
-		const struct node_info *info = nodes_get(set, *(const uint32_t *)obj->key);
+		const struct node_info *info = nodes_find_by_number(set, *(const uint32_t *)obj->key);
 
 		if (!info || !info->number || info->number > NODES_MAX)
 			continue;
 		peer_apply_all(dp, info);
-		if (!nodes_in_datapath(info) || (dp->behind && info->number == datapath_own_node(dp)))
+		if (!node_is_in_datapath(info) ||
+		    (dp->behind && info->number == datapath_own_node_number(dp)))
 			continue;
 		live[n++] = info->number;
 		if (info->flags & NODE_SERVES)
@@ -99,16 +100,16 @@ void datapath_nodes_apply(struct datapath *dp)
 	}
 	/* Until a node has reported that its data path is ready, use all live nodes. */
 	if (n_serving)
-		dip_homes_set(dip_bpf_get_tables(dp->bpf), serving, n_serving);
+		dip_assign_default_responders(dip_bpf_get_tables(dp->bpf), serving, n_serving);
 	else
-		dip_homes_set(dip_bpf_get_tables(dp->bpf), live, n);
-	datapath_nodes_push(dp);
+		dip_assign_default_responders(dip_bpf_get_tables(dp->bpf), live, n);
+	datapath_nodes_send_own_mac(dp);
 }
 
-void datapath_set_lagging(struct datapath *dp, bool behind)
+void datapath_set_node_lagging(struct datapath *dp, bool behind)
 {
 	dp->behind = behind;
-	datapath_nodes_apply(dp);
+	datapath_nodes_write_to_bpf(dp);
 }
 
 /* ---- MAC addresses ---- */
@@ -133,7 +134,7 @@ static void on_push_replies(void *arg, json_t *answers)
 		dp->push_pending = true;
 }
 
-void datapath_nodes_push(struct datapath *dp)
+void datapath_nodes_send_own_mac(struct datapath *dp)
 {
 	uint8_t mac[6];
 	char text[MAC_TEXT];
@@ -159,9 +160,9 @@ static void on_mac(void *arg, uint32_t from, json_t *request, struct peer_call *
 						 CTL_USAGE));
 		return;
 	}
-	if (from <= NODES_MAX && nodes_get(nodes_set(dp), from)) {
+	if (from <= NODES_MAX && nodes_find_by_number(nodes_set(dp), from)) {
 		memcpy(dp->told_mac[from], mac, sizeof(mac));
-		peer_apply_all(dp, nodes_get(nodes_set(dp), from));
+		peer_apply_all(dp, nodes_find_by_number(nodes_set(dp), from));
 	}
 	peer_call_answer(call, json_object());
 }
@@ -169,7 +170,7 @@ static void on_mac(void *arg, uint32_t from, json_t *request, struct peer_call *
 /* ---- apply callbacks ---- */
 static void changed_insert(void *arg, const struct kddm_object *obj)
 {
-	datapath_nodes_apply(arg);
+	datapath_nodes_write_to_bpf(arg);
 }
 
 static void changed_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
@@ -179,7 +180,7 @@ static void changed_update(void *arg, const struct kddm_object *old, const struc
 
 	if (old->value_len < sizeof(none) || obj->value_len < sizeof(none) || was->state != is->state ||
 	    ((was->flags ^ is->flags) & NODE_SERVES) || memcmp(was->mac, is->mac, 6))
-		datapath_nodes_apply(arg);
+		datapath_nodes_write_to_bpf(arg);
 }
 
 static void changed_remove(void *arg, const struct kddm_object *old)
@@ -189,24 +190,24 @@ static void changed_remove(void *arg, const struct kddm_object *old)
 	struct node_info gone = {.number = was->number, .state = NODE_LEFT};
 
 	peer_apply_all(dp, &gone);
-	datapath_nodes_apply(dp);
+	datapath_nodes_write_to_bpf(dp);
 }
 
 static void changed_reset(void *arg)
 {
-	datapath_nodes_apply(arg);
+	datapath_nodes_write_to_bpf(arg);
 }
 
-static const struct kddm_linker linker = {
+static const struct kddm_observer_ops linker = {
 	.insert = changed_insert,
 	.update = changed_update,
 	.remove = changed_remove,
 	.reset = changed_reset,
 };
 
-void datapath_nodes_start(struct datapath *dp)
+void datapath_nodes_start_tracking(struct datapath *dp)
 {
 	if (kddm_add_observer(nodes_set(dp), &linker, dp) ||
-	    peer_register_handler(dp->netd->peers, "vip-mac", on_mac, dp))
+	    peer_register_call_handler(dp->netd->peers, "vip-mac", on_mac, dp))
 		datapath_set_error(dp, "cannot track the cluster's nodes");
 }

@@ -26,12 +26,12 @@
 struct opening {
 	struct opening *next;
 	struct datapath *dp;
-	struct port_key key;
+	struct port_claim_key key;
 	bool waits; /* true: committed, waiting for the default responder; false: waiting for the commit */
 	bool over;  /* cancelled; the callback only frees the entry */
 };
 
-static struct opening *find(const struct datapath *dp, const struct port_key *k)
+static struct opening *find(const struct datapath *dp, const struct port_claim_key *k)
 {
 	struct opening *o = dp->openings;
 
@@ -54,14 +54,14 @@ static void end(struct datapath *dp, struct opening *o)
 }
 
 /* Starts queueing the port's packets. Returns NULL, with nothing changed, on failure. */
-static struct opening *begin(struct datapath *dp, const struct vip *v, const struct port_key *k,
+static struct opening *begin(struct datapath *dp, const struct vip *v, const struct port_claim_key *k,
 			     const char *app)
 {
-	struct dip_mem *mem = dip_bpf_get_tables(dp->bpf);
-	uint32_t self = datapath_own_node(dp);
+	struct dip_table_pointers *mem = dip_bpf_get_tables(dp->bpf);
+	uint32_t self = datapath_own_node_number(dp);
 	struct opening *o = dp->hold ? calloc(1, sizeof(*o)) : NULL;
 
-	if (!o || hold_begin(dp->hold, datapath_hold_key(v, k), app)) {
+	if (!o || hold_begin(dp->hold, datapath_hold_key_for_port(v, k), app)) {
 		free(o);
 		return NULL;
 	}
@@ -69,41 +69,41 @@ static struct opening *begin(struct datapath *dp, const struct vip *v, const str
 	o->key = *k;
 	o->next = dp->openings;
 	dp->openings = o;
-	dip_slot_set_hold(mem, v->slot, port_is_udp(k), k->port, self, self,
-			  dip_slot_get(mem, v->slot, port_is_udp(k), k->port).epoch);
+	dip_port_slot_set_packet_hold(mem, v->slot, port_is_udp(k), k->port, self, self,
+				      dip_port_slot_get(mem, v->slot, port_is_udp(k), k->port).epoch);
 	return o;
 }
 
 /* Returns the node that refuses connections to the port while it is unclaimed, or 0 if that is this node. */
-static uint32_t remote_responder(struct datapath *dp, const struct port_key *k)
+static uint32_t remote_responder(struct datapath *dp, const struct port_claim_key *k)
 {
 	uint32_t lessee = dp->lessee[k->port / BLOCK_PORTS];
 	uint32_t home =
 		lessee ?: dip_port_default_responder(dip_bpf_get_tables(dp->bpf), port_is_udp(k), k->port);
 
-	return home == datapath_own_node(dp) ? 0 : home;
+	return home == datapath_own_node_number(dp) ? 0 : home;
 }
 
-void datapath_opening_begin(struct datapath *dp, const struct port_key *k, const char *app)
+void datapath_opening_begin(struct datapath *dp, const struct port_claim_key *k, const char *app)
 {
-	const struct vip *v = datapath_ports_vip(dp, k);
+	const struct vip *v = datapath_port_get_exposed_vip(dp, k);
 
 	if (v && remote_responder(dp, k) && !find(dp, k))
 		begin(dp, v, k, app);
 }
 
 /* If the claim failed, the port has another owner or none, and its slot must be rewritten. */
-void datapath_opening_decided(struct datapath *dp, const struct port_key *k)
+void datapath_opening_decided(struct datapath *dp, const struct port_claim_key *k)
 {
 	struct opening *o = find(dp, k);
 
 	if (!o || o->waits)
 		return;
 	end(dp, o);
-	datapath_port_update(dp, k);
+	datapath_port_write_to_bpf(dp, k);
 }
 
-bool datapath_opening_pending(const struct datapath *dp, const struct port_key *k)
+bool datapath_opening_pending(const struct datapath *dp, const struct port_claim_key *k)
 {
 	return find(dp, k);
 }
@@ -112,7 +112,7 @@ static void on_responder_applied(void *arg, int status)
 {
 	struct opening *o = arg;
 	struct datapath *dp = o->dp;
-	struct port_key k = o->key;
+	struct port_claim_key k = o->key;
 
 	o->waits = false;
 	if (o->over) {
@@ -120,35 +120,35 @@ static void on_responder_applied(void *arg, int status)
 		return;
 	}
 	end(dp, o);
-	datapath_port_update(dp, &k);
+	datapath_port_write_to_bpf(dp, &k);
 	dp->events->claim_known(dp->netd);
 }
 
-bool datapath_opening_claimed(struct datapath *dp, const struct kddm_object *port)
+bool datapath_port_delay_open_on_claim(struct datapath *dp, const struct kddm_object *port)
 {
-	const struct port_key *k = port->key;
-	const struct vip *v = datapath_ports_vip(dp, k);
-	uint32_t home = v && port->owner == datapath_own_node(dp) ? remote_responder(dp, k) : 0;
+	const struct port_claim_key *k = port->key;
+	const struct vip *v = datapath_port_get_exposed_vip(dp, k);
+	uint32_t home = v && port->owner == datapath_own_node_number(dp) ? remote_responder(dp, k) : 0;
 	struct opening *o = find(dp, k);
-	struct port_value pv;
+	struct port_claim_record pv;
 	unsigned int lease_ms;
 
 	if (home && !o) { /* another node pinned the port to this node */
-		object_read(port, &pv, sizeof(pv));
+		tables_copy_value_zero_padded(port, &pv, sizeof(pv));
 		o = begin(dp, v, k, pv.app);
 	}
 	if (home && o) {
 		o->waits = true;
-		lease_ms = member_conf_uint(dp->netd->member, "lease_ms", LEASE_MS_DEFAULT);
-		kddm_wait_applied(dp->netd->kddm, port->version, &home, 1,
-				  RESPONDER_TIMEOUT_MS + lease_ms / 3, on_responder_applied, o);
+		lease_ms = member_get_setting_uint_or_default(dp->netd->member, "lease_ms", LEASE_MS_DEFAULT);
+		kddm_wait_applied_on_nodes(dp->netd->kddm, port->version, &home, 1,
+					   RESPONDER_TIMEOUT_MS + lease_ms / 3, on_responder_applied, o);
 		return true;
 	}
-	datapath_opening_end(dp, k);
+	datapath_port_cancel_delayed_open(dp, k);
 	return false;
 }
 
-void datapath_opening_end(struct datapath *dp, const struct port_key *k)
+void datapath_port_cancel_delayed_open(struct datapath *dp, const struct port_claim_key *k)
 {
 	struct opening *o = find(dp, k);
 
@@ -156,7 +156,7 @@ void datapath_opening_end(struct datapath *dp, const struct port_key *k)
 		end(dp, o);
 }
 
-void datapath_opening_stop(struct datapath *dp)
+void datapath_ports_cancel_delayed_opens(struct datapath *dp)
 {
 	while (dp->openings)
 		end(dp, dp->openings);

@@ -19,7 +19,7 @@
 #include "userland/netd/host/conntrack.h"
 #include "userland/netd/sets/port_ring.h"
 
-const struct vip *datapath_ports_vip(struct datapath *dp, const struct port_key *k)
+const struct vip *datapath_port_get_exposed_vip(struct datapath *dp, const struct port_claim_key *k)
 {
 	const struct vip *v = k->vip < DATAPATH_VIPS ? &dp->vips[k->vip] : NULL;
 
@@ -27,47 +27,47 @@ const struct vip *datapath_ports_vip(struct datapath *dp, const struct port_key 
 }
 
 /* A migrated TCP source port has no listener, so its slot is marked as leased. */
-void datapath_ports_own(struct datapath *dp, const struct vip *v, const struct port_key *k,
-			const struct port_value *pv, uint16_t epoch, bool releasing)
+void datapath_port_set_owner(struct datapath *dp, const struct vip *v, const struct port_claim_key *k,
+			     const struct port_claim_record *pv, uint16_t epoch, bool releasing)
 {
 	if (pv->flags & PORT_SOURCE && !port_is_udp(k) && !releasing)
-		dip_slot_set_lessee(dip_bpf_get_tables(dp->bpf), v->slot, false, k->port, pv->node);
+		dip_port_slot_set_leased(dip_bpf_get_tables(dp->bpf), v->slot, false, k->port, pv->node);
 	else
-		dip_slot_set_owner(dip_bpf_get_tables(dp->bpf), v->slot, port_is_udp(k), k->port, pv->node,
-				   epoch, releasing);
+		dip_port_slot_set_owner(dip_bpf_get_tables(dp->bpf), v->slot, port_is_udp(k), k->port,
+					pv->node, epoch, releasing);
 }
 
 /* Called when the hold queue has drained. Opens the slot if this node still owns the port. */
 static void on_queue_drained(void *arg, struct hold_key key)
 {
 	struct datapath *dp = arg;
-	const struct vip *v = vips_find(dp, &key.addr);
-	struct port_key k = {.proto = key.proto, .port = key.port};
+	const struct vip *v = vips_find_by_address(dp, &key.addr);
+	struct port_claim_key k = {.proto = key.proto, .port = key.port};
 	const struct kddm_object *obj;
-	struct port_value pv;
+	struct port_claim_record pv;
 
 	if (!v)
 		return;
 	k.vip = v->value.index;
 	obj = kddm_find(dp->netd->sets.ports, &k, sizeof(k));
-	if (!obj || obj->owner != datapath_own_node(dp) || !datapath_ports_vip(dp, &k))
+	if (!obj || obj->owner != datapath_own_node_number(dp) || !datapath_port_get_exposed_vip(dp, &k))
 		return;
-	object_read(obj, &pv, sizeof(pv));
-	datapath_ports_own(dp, v, &k, &pv, obj->epoch, false);
+	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
+	datapath_port_set_owner(dp, v, &k, &pv, obj->epoch, false);
 }
 
 /* For a port owned by this node: opens it, reinjects its queued packets first, or keeps queueing. */
-static void apply_own(struct datapath *dp, const struct vip *v, const struct port_key *k,
-		      const struct port_value *pv, uint16_t epoch)
+static void apply_own(struct datapath *dp, const struct vip *v, const struct port_claim_key *k,
+		      const struct port_claim_record *pv, uint16_t epoch)
 {
-	if (datapath_opening_pending(dp, k) || datapath_hold_is_deferred(dp, pv->app))
+	if (datapath_opening_pending(dp, k) || datapath_hold_is_release_deferred(dp, pv->app))
 		return;
-	if (!dp->hold || !hold_is_held(dp->hold, datapath_hold_key(v, k))) {
-		datapath_ports_own(dp, v, k, pv, epoch, false);
+	if (!dp->hold || !hold_is_held(dp->hold, datapath_hold_key_for_port(v, k))) {
+		datapath_port_set_owner(dp, v, k, pv, epoch, false);
 		return;
 	}
-	datapath_ports_own(dp, v, k, pv, epoch, true);
-	hold_release(dp->hold, datapath_hold_key(v, k), on_queue_drained, dp);
+	datapath_port_set_owner(dp, v, k, pv, epoch, true);
+	hold_release(dp->hold, datapath_hold_key_for_port(v, k), on_queue_drained, dp);
 }
 
 /* ---- connections that migrate to this node ---- */
@@ -79,16 +79,16 @@ struct comer {
 static bool is_migrating_here(void *arg, uint8_t proto, uint16_t port)
 {
 	const struct comer *c = arg;
-	struct port_key k = {.vip = c->v->value.index, .proto = proto, .port = port};
+	struct port_claim_key k = {.vip = c->v->value.index, .proto = proto, .port = port};
 	const struct kddm_object *obj = kddm_find(c->dp->netd->sets.ports, &k, sizeof(k));
-	struct port_value pv;
+	struct port_claim_record pv;
 
 	if (obj && port_is_ring(obj))
-		obj = datapath_group_member_on(c->dp, &k, datapath_own_node(c->dp), 0);
+		obj = datapath_group_member_on(c->dp, &k, datapath_own_node_number(c->dp), 0);
 	if (!obj)
 		return false;
-	object_read(obj, &pv, sizeof(pv));
-	return pv.state == PORT_HOLD && pv.next == datapath_own_node(c->dp);
+	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
+	return pv.state == PORT_HOLD && pv.next == datapath_own_node_number(c->dp);
 }
 
 /* Deletes stale conntrack entries for all ports that one log entry moves to this node. */
@@ -109,32 +109,32 @@ static void flush_conntrack(void *arg, uint64_t index)
 	dp->comers = false;
 }
 
-static void apply_hold(struct datapath *dp, const struct vip *v, const struct port_key *k,
-		       const struct port_value *pv, uint16_t epoch)
+static void apply_hold(struct datapath *dp, const struct vip *v, const struct port_claim_key *k,
+		       const struct port_claim_record *pv, uint16_t epoch)
 {
-	struct dip_mem *mem = dip_bpf_get_tables(dp->bpf);
-	uint32_t self = datapath_own_node(dp);
+	struct dip_table_pointers *mem = dip_bpf_get_tables(dp->bpf);
+	uint32_t self = datapath_own_node_number(dp);
 
-	if (pv->node == self && datapath_hold_is_late(dp, pv->app)) {
+	if (pv->node == self && datapath_hold_is_start_postponed(dp, pv->app)) {
 		/*
 		 * The port had migrated away with another application that shared it. Until the hold
 		 * begins, this application's packets are sent from here.
 		 */
 		if (pv->flags & PORT_SOURCE &&
-		    dip_slot_get(mem, v->slot, port_is_udp(k), k->port).owner != self)
-			dip_slot_set_lessee(mem, v->slot, port_is_udp(k), k->port, (uint16_t)self);
+		    dip_port_slot_get(mem, v->slot, port_is_udp(k), k->port).owner != self)
+			dip_port_slot_set_leased(mem, v->slot, port_is_udp(k), k->port, (uint16_t)self);
 		return;
 	}
 	dp->comers |= pv->next == self && pv->node != self;
 	if (dp->hold && (pv->node == self || pv->next == self)) {
-		if (hold_begin(dp->hold, datapath_hold_key(v, k), pv->app))
+		if (hold_begin(dp->hold, datapath_hold_key_for_port(v, k), pv->app))
 			log_err("cannot queue packets for port %u: they are dropped and must be "
 				"retransmitted",
 				k->port);
 	} else if (dp->hold) {
-		hold_discard(dp->hold, datapath_hold_key(v, k));
+		hold_discard(dp->hold, datapath_hold_key_for_port(v, k));
 	}
-	dip_slot_set_hold(mem, v->slot, port_is_udp(k), k->port, pv->node, pv->next, epoch);
+	dip_port_slot_set_packet_hold(mem, v->slot, port_is_udp(k), k->port, pv->node, pv->next, epoch);
 }
 
 /* Writes the slot of an unclaimed port. */
@@ -143,24 +143,24 @@ static void slot_set_unclaimed(struct datapath *dp, const struct vip *v, bool ud
 	uint16_t lessee = dp->lessee[port / BLOCK_PORTS];
 
 	if (lessee && dp->gives[port / BLOCK_PORTS])
-		dip_slot_set_spare(dip_bpf_get_tables(dp->bpf), v->slot, udp, port, lessee);
+		dip_port_slot_set_leased_releasable(dip_bpf_get_tables(dp->bpf), v->slot, udp, port, lessee);
 	else if (lessee)
-		dip_slot_set_lessee(dip_bpf_get_tables(dp->bpf), v->slot, udp, port, lessee);
+		dip_port_slot_set_leased(dip_bpf_get_tables(dp->bpf), v->slot, udp, port, lessee);
 	else
-		dip_slot_free(dip_bpf_get_tables(dp->bpf), v->slot, udp, port);
+		dip_port_slot_set_free(dip_bpf_get_tables(dp->bpf), v->slot, udp, port);
 }
 
 /* A claim or the ring of a load-balanced port was added, changed or removed. */
-static void shared_changed(struct datapath *dp, const struct vip *v, const struct port_key *k)
+static void shared_changed(struct datapath *dp, const struct vip *v, const struct port_claim_key *k)
 {
-	dip_bpf_port_count(dp->bpf, v->slot, port_is_udp(k), k->port,
-			   datapath_group_member_on(dp, k, datapath_own_node(dp), 0));
-	datapath_group_update(dp, k);
+	dip_bpf_set_port_stats_enabled(dp->bpf, v->slot, port_is_udp(k), k->port,
+				       datapath_group_member_on(dp, k, datapath_own_node_number(dp), 0));
+	datapath_lb_group_write_to_bpf(dp, k);
 }
 
-static void port_freed(struct datapath *dp, const struct port_key *k)
+static void port_freed(struct datapath *dp, const struct port_claim_key *k)
 {
-	const struct vip *v = datapath_ports_vip(dp, k);
+	const struct vip *v = datapath_port_get_exposed_vip(dp, k);
 
 	if (!v)
 		return;
@@ -168,11 +168,11 @@ static void port_freed(struct datapath *dp, const struct port_key *k)
 		shared_changed(dp, v, k);
 		return;
 	}
-	datapath_group_ended(dp, k);
+	datapath_lb_group_on_removed(dp, k);
 	slot_set_unclaimed(dp, v, port_is_udp(k), k->port);
-	dip_bpf_port_count(dp->bpf, v->slot, port_is_udp(k), k->port, false);
+	dip_bpf_set_port_stats_enabled(dp->bpf, v->slot, port_is_udp(k), k->port, false);
 	if (dp->hold)
-		hold_discard(dp->hold, datapath_hold_key(v, k));
+		hold_discard(dp->hold, datapath_hold_key_for_port(v, k));
 }
 
 static void on_reinjected(void *arg, struct hold_key key)
@@ -183,19 +183,19 @@ static void on_reinjected(void *arg, struct hold_key key)
  * If connections of the port stay on this node, the queue may contain their packets. Reinject everything in
  * that case; the stack's replies to the other packets are not sent.
  */
-void datapath_ports_end_hold(struct datapath *dp, const struct vip *v, const struct port_key *k)
+void datapath_port_end_packet_hold(struct datapath *dp, const struct vip *v, const struct port_claim_key *k)
 {
-	if (dp->hold && datapath_flows_here(dp, k))
-		hold_release(dp->hold, datapath_hold_key(v, k), on_reinjected, dp);
+	if (dp->hold && datapath_port_has_local_exceptions(dp, k))
+		hold_release(dp->hold, datapath_hold_key_for_port(v, k), on_reinjected, dp);
 	else if (dp->hold)
-		hold_discard(dp->hold, datapath_hold_key(v, k));
+		hold_discard(dp->hold, datapath_hold_key_for_port(v, k));
 }
 
 static void apply(struct datapath *dp, const struct kddm_object *obj)
 {
-	const struct port_key *k = obj->key;
-	const struct vip *v = datapath_ports_vip(dp, k);
-	struct port_value pv;
+	const struct port_claim_key *k = obj->key;
+	const struct vip *v = datapath_port_get_exposed_vip(dp, k);
+	struct port_claim_record pv;
 
 	if (!v)
 		return;
@@ -207,20 +207,20 @@ static void apply(struct datapath *dp, const struct kddm_object *obj)
 		port_freed(dp, k);
 		return;
 	}
-	object_read(obj, &pv, sizeof(pv));
-	if (pv.node == datapath_own_node(dp))
-		dip_bpf_port_count(dp->bpf, v->slot, port_is_udp(k), k->port, true);
+	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
+	if (pv.node == datapath_own_node_number(dp))
+		dip_bpf_set_port_stats_enabled(dp->bpf, v->slot, port_is_udp(k), k->port, true);
 	if (pv.state == PORT_HOLD) {
 		apply_hold(dp, v, k, &pv, obj->epoch);
-	} else if (pv.node == datapath_own_node(dp)) {
+	} else if (pv.node == datapath_own_node_number(dp)) {
 		apply_own(dp, v, k, &pv, obj->epoch);
 	} else {
-		datapath_ports_own(dp, v, k, &pv, obj->epoch, false);
-		datapath_ports_end_hold(dp, v, k);
+		datapath_port_set_owner(dp, v, k, &pv, obj->epoch, false);
+		datapath_port_end_packet_hold(dp, v, k);
 	}
 }
 
-void datapath_port_update(struct datapath *dp, const struct port_key *k)
+void datapath_port_write_to_bpf(struct datapath *dp, const struct port_claim_key *k)
 {
 	const struct kddm_object *obj = kddm_find(dp->netd->sets.ports, k, sizeof(*k));
 
@@ -232,30 +232,30 @@ void datapath_port_update(struct datapath *dp, const struct port_key *k)
 
 static void changed_insert(void *arg, const struct kddm_object *obj)
 {
-	if (port_is_shared(obj) || !datapath_opening_claimed(arg, obj))
+	if (port_is_shared(obj) || !datapath_port_delay_open_on_claim(arg, obj))
 		apply(arg, obj);
 }
 
 static void changed_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	struct port_value pv;
+	struct port_claim_record pv;
 
-	object_read(obj, &pv, sizeof(pv));
+	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
 	if (pv.state != PORT_OWNED || obj->owner != old->owner)
-		datapath_opening_end(arg, obj->key); /* the migration controls the port now */
+		datapath_port_cancel_delayed_open(arg, obj->key); /* the migration controls the port now */
 	apply(arg, obj);
 }
 
 static void changed_remove(void *arg, const struct kddm_object *old)
 {
-	datapath_opening_end(arg, old->key);
+	datapath_port_cancel_delayed_open(arg, old->key);
 	port_freed(arg, old->key);
 }
 
 /* Returns true if the slot already has the value for an unclaimed port. */
 static bool slot_is_unclaimed(const struct datapath *dp, const struct vip *v, bool udp, uint16_t port)
 {
-	struct dip_slot s = dip_slot_get(dip_bpf_get_tables(dp->bpf), v->slot, udp, port);
+	struct dip_slot s = dip_port_slot_get(dip_bpf_get_tables(dp->bpf), v->slot, udp, port);
 	uint16_t lessee = dp->lessee[port / BLOCK_PORTS];
 
 	return lessee ? s.flags & DIP_SLOT_LEASED && s.owner == lessee &&
@@ -266,7 +266,7 @@ static bool slot_is_unclaimed(const struct datapath *dp, const struct vip *v, bo
 /* Resets the slots of the unclaimed ports among the `n` ports starting at `first`. */
 static void reset_unclaimed_slots(struct datapath *dp, const struct vip *v, uint32_t first, uint32_t n)
 {
-	struct port_key k = {.vip = v->value.index};
+	struct port_claim_key k = {.vip = v->value.index};
 
 	for (uint32_t i = 0; i < 2 * n; i++) {
 		bool udp = i >= n;
@@ -280,18 +280,18 @@ static void reset_unclaimed_slots(struct datapath *dp, const struct vip *v, uint
 	}
 }
 
-void datapath_ports_apply(struct datapath *dp, const struct vip *only)
+void datapath_ports_write_to_bpf(struct datapath *dp, const struct vip *only)
 {
 	const struct kddm_object *obj;
 
 	if (!dp->synced || !dp->bpf)
 		return;
-	datapath_flows_apply(dp, only);
+	datapath_flows_write_to_bpf(dp, only);
 	if (!only)
 		dp->groups.pulsed = dp->groups.untold = 0;
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		const struct port_key *k = obj->key;
+		const struct port_claim_key *k = obj->key;
 
 		if (!only || k->vip == only->value.index)
 			apply(dp, obj);
@@ -305,11 +305,11 @@ static void changed_reset(void *arg)
 {
 	struct datapath *dp = arg;
 
-	datapath_opening_stop(dp);
-	datapath_ports_apply(dp, NULL);
+	datapath_ports_cancel_delayed_opens(dp);
+	datapath_ports_write_to_bpf(dp, NULL);
 }
 
-static const struct kddm_linker linker = {
+static const struct kddm_observer_ops linker = {
 	.insert = changed_insert,
 	.update = changed_update,
 	.remove = changed_remove,
@@ -320,17 +320,17 @@ static const struct kddm_linker linker = {
 /* ---- blocks of ephemeral ports ---- */
 static void record_lease(struct datapath *dp, const struct kddm_object *obj, uint32_t node)
 {
-	const struct block_key *k = obj->key;
-	struct block_value v;
+	const struct ephemeral_port_block_key *k = obj->key;
+	struct ephemeral_port_block_lease v;
 
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	dp->lessee[k->number] = (uint16_t)node;
 	dp->gives[k->number] = node && v.flags & BLOCK_GIVES;
 }
 
 static void apply_block(struct datapath *dp, const struct kddm_object *obj, uint32_t node)
 {
-	const struct block_key *k = obj->key;
+	const struct ephemeral_port_block_key *k = obj->key;
 
 	record_lease(dp, obj, node);
 	for (int i = 0; i < DATAPATH_VIPS; i++)
@@ -360,53 +360,53 @@ static void block_reset(void *arg)
 
 	memset(dp->lessee, 0, sizeof(dp->lessee));
 	kddm_for_each(dp->netd->sets.blocks, obj) record_lease(dp, obj, obj->owner);
-	datapath_ports_apply(dp, NULL);
+	datapath_ports_write_to_bpf(dp, NULL);
 }
 
-static const struct kddm_linker block_linker = {
+static const struct kddm_observer_ops block_linker = {
 	.insert = block_insert,
 	.update = block_update,
 	.remove = block_remove,
 	.reset = block_reset,
 };
 
-void datapath_ports_start(struct datapath *dp)
+void datapath_ports_start_tracking(struct datapath *dp)
 {
 	if (kddm_add_observer(dp->netd->sets.ports, &linker, dp) ||
 	    kddm_add_observer(dp->netd->sets.blocks, &block_linker, dp))
 		datapath_set_error(dp, "cannot track the cluster's port claims");
 }
 
-bool datapath_is_serving(struct datapath *dp, const char *app)
+bool datapath_are_app_vips_up(struct datapath *dp, const char *app)
 {
 	const struct kddm_object *obj;
-	struct port_value pv;
+	struct port_claim_record pv;
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		const struct port_key *k = obj->key;
+		const struct port_claim_key *k = obj->key;
 
-		object_read(obj, &pv, sizeof(pv));
-		if (k->vip != PORT_VIP_LOCAL && !strcmp(pv.app, app) && !datapath_ports_vip(dp, k))
+		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
+		if (k->vip != PORT_VIP_LOCAL && !strcmp(pv.app, app) && !datapath_port_get_exposed_vip(dp, k))
 			return false;
 	}
 	return true;
 }
 
-bool datapath_holds_packets(struct datapath *dp)
+bool datapath_is_holding_packets(struct datapath *dp)
 {
 	const struct kddm_object *obj;
-	struct port_value pv;
+	struct port_claim_record pv;
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		const struct vip *v = datapath_ports_vip(dp, obj->key);
+		const struct vip *v = datapath_port_get_exposed_vip(dp, obj->key);
 
 		if (!v || port_is_ring(obj))
 			continue;
-		object_read(obj, &pv, sizeof(pv));
-		if ((pv.state == PORT_HOLD && pv.node == datapath_own_node(dp)) ||
-		    (dp->hold && hold_is_held(dp->hold, datapath_hold_key(v, obj->key))))
+		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
+		if ((pv.state == PORT_HOLD && pv.node == datapath_own_node_number(dp)) ||
+		    (dp->hold && hold_is_held(dp->hold, datapath_hold_key_for_port(v, obj->key))))
 			return true;
 	}
 	return false;
@@ -415,21 +415,22 @@ bool datapath_holds_packets(struct datapath *dp)
 void datapath_destroy_leftover_connections(struct datapath *dp, const char *app)
 {
 	const struct kddm_object *obj;
-	struct port_value pv;
+	struct port_claim_record pv;
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		const struct port_key *k = obj->key;
-		const struct vip *v = datapath_ports_vip(dp, k);
+		const struct port_claim_key *k = obj->key;
+		const struct vip *v = datapath_port_get_exposed_vip(dp, k);
 		struct ipaddr addr;
 		int n;
 
-		object_read(obj, &pv, sizeof(pv));
-		if (!v || strcmp(pv.app, app) || pv.node == datapath_own_node(dp) ||
-		    (k->node && datapath_group_member_on(dp, k, datapath_own_node(dp), k->node)))
+		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
+		if (!v || strcmp(pv.app, app) || pv.node == datapath_own_node_number(dp) ||
+		    (k->node && datapath_group_member_on(dp, k, datapath_own_node_number(dp), k->node)))
 			continue;
 		addr = vip_ip_address(v);
-		n = sockdiag_destroy_addr(dp->diag, k->proto, &addr, k->port, datapath_flow_is_exception, dp);
+		n = sockdiag_destroy_addr(dp->diag, k->proto, &addr, k->port,
+					  datapath_socket_has_flow_exception, dp);
 		if (n < 0)
 			log_err("cannot destroy the leftover sockets of %s: %s", app, strerror(-n));
 	}

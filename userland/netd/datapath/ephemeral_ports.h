@@ -23,17 +23,17 @@ struct ephemeral_ports;
 int ephemeral_ports_start(struct datapath *dp); /* initializes dp->ephemeral_ports */
 void ephemeral_ports_stop(struct datapath *dp); /* leaves the kernel configuration in place */
 /* Updates the kernel configuration after the replicated tables, interfaces or routes have changed. */
-void ephemeral_ports_apply(struct datapath *dp);
+void ephemeral_ports_apply_to_kernel(struct datapath *dp);
 /*
  * Returns true while a VIP is exposed but its first lease, and thus the source routes, are still to come. A new
  * connection, or the reply of a UDP server with a wildcard address, would then have the node's own address.
  */
-bool ephemeral_ports_are_pending(const struct datapath *dp);
+bool ephemeral_ports_is_lease_pending(const struct datapath *dp);
 /* Removes the kernel configuration. Called when the node leaves the cluster. */
-void ephemeral_ports_withdraw(struct datapath *dp);
+void ephemeral_ports_remove_kernel_config(struct datapath *dp);
 
 /* Sets whether this cgroup's processes connect from the node's own address (`node`) or from a VIP. */
-void ephemeral_ports_set_for_cgroup(struct datapath *dp, uint64_t cgroup, bool node);
+void ephemeral_ports_set_cgroup_source_ip(struct datapath *dp, uint64_t cgroup, bool node);
 /* Writes the per-cgroup settings into newly loaded BPF maps. */
 void ephemeral_ports_on_datapath_loaded(struct datapath *dp);
 
@@ -44,18 +44,18 @@ json_t *ephemeral_ports_describe_problem(struct datapath *dp);
  * string such as "32768-33279,40000-40063". Returns NULL if there are none, or if `port` is nonzero and not
  * among them.
  */
-char *ephemeral_ports_list_ranges(struct datapath *dp, uint32_t node, uint16_t port);
+char *ephemeral_ports_format_node_ranges(struct datapath *dp, uint32_t node, uint16_t port);
 /*
  * ephemeral_ports_reserve_for_peer() reserves leased ports for EPHEMERAL_PORTS_GIVEN_MS because another node is about to
- * claim them; after that, the claims keep them reserved. Returns 0 or -errno. ephemeral_ports_keep_reserved() cancels
+ * claim them; after that, the claims keep them reserved. Returns 0 or -errno. ephemeral_ports_unreserve_for_peer() cancels
  * the reservation.
  */
 #define EPHEMERAL_PORTS_GIVEN_MS 10000
 int ephemeral_ports_reserve_for_peer(struct datapath *dp, uint16_t first, uint16_t last);
-void ephemeral_ports_keep_reserved(struct datapath *dp, uint16_t first, uint16_t last);
+void ephemeral_ports_unreserve_for_peer(struct datapath *dp, uint16_t first, uint16_t last);
 /* Returns the node that leased the port, or 0. */
-uint32_t ephemeral_ports_find_lessee(const struct datapath *dp, uint16_t port);
+uint32_t ephemeral_ports_find_lease_holder(const struct datapath *dp, uint16_t port);
 /* Returns true if the leasing node releases the port on request, provided that it is unused. */
-bool ephemeral_ports_released_on_request(const struct datapath *dp, uint16_t port);
+bool ephemeral_ports_is_releasable(const struct datapath *dp, uint16_t port);
 
 #endif

@@ -174,7 +174,7 @@ static void record_heartbeat(struct group_heartbeat *p, uint32_t node)
 	if (was != PARTNER_SILENT)
 		return;
 	log_info("heartbeats from %s have resumed", datapath_node_name(p->dp, node));
-	datapath_groups_update(p->dp);
+	datapath_lb_groups_write_to_bpf(p->dp);
 }
 
 /*
@@ -183,7 +183,8 @@ static void record_heartbeat(struct group_heartbeat *p, uint32_t node)
  */
 static bool is_watched(const struct group_heartbeat *p, uint16_t node)
 {
-	const struct node_info *info = nodes_get(kddm_set_by_id(p->dp->netd->kddm, NODES_TYPE_ID), node);
+	const struct node_info *info =
+		nodes_find_by_number(kddm_find_set_by_id(p->dp->netd->kddm, NODES_TYPE_ID), node);
 
 	return p->of[node].state >= PARTNER_HEARD && info && !(info->flags & NODE_AWAY);
 }
@@ -231,7 +232,7 @@ static int fill_backup_record(void *arg, struct kddm_batch *b)
 {
 	struct group_heartbeat *p = arg;
 
-	return p->dp ? datapath_groups_record_backup(p->dp, b) : KDDM_NO_CHANGE;
+	return p->dp ? datapath_lb_record_backup_buckets(p->dp, b) : KDDM_NO_CHANGE;
 }
 
 /* If the write failed, the next heartbeat retries it. */
@@ -245,14 +246,14 @@ static void on_backup_recorded(void *arg, int status, uint64_t index)
 
 static void record_backup(struct group_heartbeat *p)
 {
-	static const struct kddm_write write = {
+	static const struct kddm_write_retry_ops write = {
 		.fill = fill_backup_record, .done = on_backup_recorded, .limit_ms = WRITE_MS};
 
 	if (p->tells || !p->dp->groups.untold)
 		return;
 	p->tells = true;
 	p->refs++;
-	kddm_write_begin(p->dp->netd->kddm, &write, p);
+	kddm_write_with_retry(p->dp->netd->kddm, &write, p);
 }
 
 static bool is_overdue(const struct group_heartbeat *p, uint16_t node, uint64_t now)
@@ -329,7 +330,7 @@ static void on_pulse(uv_timer_t *t)
 		return;
 	}
 	if (find_unreachable(p)) {
-		datapath_groups_update(p->dp);
+		datapath_lb_groups_write_to_bpf(p->dp);
 		front_schedule_update(p->dp);
 	}
 	if (is_outdated(p))
@@ -350,7 +351,7 @@ static enum partner_state next_state(const struct datapath *dp, uint16_t node, b
 		return was < PARTNER_UNHEARD ? PARTNER_UNHEARD : was;
 	if (was == PARTNER_NONE || !dp->synced || !dp->bpf)
 		return PARTNER_NONE;
-	info = nodes_get(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), node);
+	info = nodes_find_by_number(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), node);
 	return info && info->state == NODE_UP ? PARTNER_FORMER : PARTNER_NONE;
 }
 
@@ -373,7 +374,7 @@ void group_heartbeat_follow(struct datapath *dp)
 	for (uint16_t node = 1; node <= NODES_MAX; node++) {
 		struct partner *partner = &p->of[node];
 
-		partner->state = next_state(dp, node, shares[node] && node != datapath_own_node(dp));
+		partner->state = next_state(dp, node, shares[node] && node != datapath_own_node_number(dp));
 		if (partner->state == PARTNER_NONE)
 			*partner = (struct partner){.calls = partner->calls};
 		else
@@ -397,7 +398,7 @@ int group_heartbeat_start(struct datapath *dp)
 	uv_timer_init(dp->netd->loop, &p->timer);
 	p->timer.data = p;
 	dp->groups.pulse = p;
-	return peer_register_handler(dp->netd->peers, "group-pulse", on_heartbeat, dp->netd);
+	return peer_register_call_handler(dp->netd->peers, "group-pulse", on_heartbeat, dp->netd);
 }
 
 static void on_closed(uv_handle_t *handle)

@@ -56,28 +56,28 @@ static void list_one(void *arg, const struct half_open *h)
 			   .agreed = h->agreed,
 			   .clock = h->clock,
 			   .echo = h->echo};
-	struct port_key port = {.proto = IPPROTO_TCP, .port = h->lport};
+	struct port_claim_key port = {.proto = IPPROTO_TCP, .port = h->lport};
 	struct ipaddr own;
 	const struct vip *v;
 
 	set_addr(&q, q.raddr, &h->raddr, h->family);
 	set_addr(&q, q.laddr, &h->laddr, h->family);
 	own = ipaddr_of(q.family, q.laddr);
-	v = vips_find(l->dp, &own);
+	v = vips_find_by_address(l->dp, &own);
 	if (!v || l->len >= HANDSHAKES_MAX * sizeof(q))
 		return;
 	port.vip = v->value.index;
-	if (!datapath_moves_with(l->dp, &port, l->app))
+	if (!datapath_port_migrates_with_app(l->dp, &port, l->app))
 		return;
 	l->file = grow(l->file, &l->size, l->len, sizeof(q));
 	memcpy(l->file + l->len, &q, sizeof(q));
 	l->len += sizeof(q);
 }
 
-uint8_t *datapath_list_half_open(struct datapath *dp, const char *app, size_t *size)
+uint8_t *datapath_list_half_open_conns(struct datapath *dp, const char *app, size_t *size)
 {
 	struct listing l = {.dp = dp, .app = app};
-	int err = dp->bpf ? dip_bpf_list_half_open(dp->bpf, list_one, &l) : 0;
+	int err = dp->bpf ? dip_bpf_for_each_half_open_conn(dp->bpf, list_one, &l) : 0;
 
 	if (err)
 		log_debug("%s: cannot list TCP handshakes in progress: %s", app, strerror(-err));
@@ -102,7 +102,7 @@ static bool tick(struct datapath *dp, struct half *h)
 {
 	struct dip_pending_key k = key_of(&h->q);
 
-	if (!dp->bpf || !dip_bpf_pending_has(dp->bpf, &k))
+	if (!dp->bpf || !dip_bpf_has_pending_conn(dp->bpf, &k))
 		return true;
 	if (h->ticks++ >= TICKS)
 		return true;
@@ -124,7 +124,7 @@ static void on_tick(uv_timer_t *t)
 		if (dp->bpf) {
 			struct dip_pending_key k = key_of(&h->q);
 
-			dip_bpf_pending_del(dp->bpf, &k);
+			dip_bpf_del_pending_conn(dp->bpf, &k);
 		}
 		*at = h->next;
 		free(h);
@@ -138,7 +138,7 @@ static void expect(struct datapath *dp, const struct queued *q)
 	struct dip_pending_key k = key_of(q);
 	struct half *h = malloc(sizeof(*h));
 
-	if (!h || dip_bpf_pending_put(dp->bpf, &k, &q->agreed)) {
+	if (!h || dip_bpf_add_pending_conn(dp->bpf, &k, &q->agreed)) {
 		free(h);
 		return;
 	}
@@ -148,7 +148,7 @@ static void expect(struct datapath *dp, const struct queued *q)
 		uv_timer_start(&dp->half_open, on_tick, TICK_MS, TICK_MS);
 }
 
-void datapath_half_open_expect(struct datapath *dp, const uint8_t *file, size_t size)
+void datapath_expect_half_open_conns(struct datapath *dp, const uint8_t *file, size_t size)
 {
 	const uint8_t *data;
 	struct queued q;
@@ -159,7 +159,7 @@ void datapath_half_open_expect(struct datapath *dp, const uint8_t *file, size_t 
 			expect(dp, &q);
 }
 
-void datapath_half_open_stop(void)
+void datapath_free_half_open_conns(void)
 {
 	struct half *h;
 
@@ -169,7 +169,7 @@ void datapath_half_open_stop(void)
 	}
 }
 
-bool datapath_supports_pending_conns(const struct datapath *dp)
+bool datapath_can_restore_accept_queue(const struct datapath *dp)
 {
-	return dp->bpf && dip_bpf_pending_is_supported(dp->bpf);
+	return dp->bpf && dip_bpf_can_restore_pending_conns(dp->bpf);
 }

@@ -48,7 +48,7 @@ struct series {
 	uint64_t due_ms, filtered_until_ms;
 	unsigned int turn, failures;
 	int tap; /* socket that watches the interface, or -1 */
-	struct reach_fault fault;
+	struct reachability_fault fault;
 	struct {
 		uint32_t node; /* 0 if no test is running */
 		struct link_entry link;
@@ -58,7 +58,7 @@ struct series {
 };
 
 struct reach {
-	struct datapath *dp; /* NULL after reach_stop() */
+	struct datapath *dp; /* NULL after reachability_tests_stop() */
 	struct beat tick;
 	int refs; /* held by the data path and by each running test */
 	struct series series[DATAPATH_VIPS];
@@ -75,7 +75,7 @@ static uint64_t count_probes(const struct datapath *dp, const struct vip *v)
 	struct dip_stats stats;
 	const __u64 *in = stats.reason[DIP_IN];
 
-	dip_bpf_stats_of(dp->bpf, v->slot, &stats);
+	dip_bpf_read_vip_stats(dp->bpf, v->slot, &stats);
 	return in[DIP_R_PROBE] + in[DIP_R_PROTO_HOME] + in[DIP_R_PROTO_NOT_HOME] + in[DIP_R_FORWARD_AGAIN] +
 	       in[DIP_R_LEASE_EXPIRED];
 }
@@ -96,10 +96,10 @@ static struct setup setup_of(const struct datapath *dp, const struct vip *v)
 
 /* ---- evaluating a test ---- */
 
-__attribute__((format(printf, 2, 3))) static struct reach_fault fault(enum reach_cause cause, const char *fmt,
-								      ...)
+__attribute__((format(printf, 2, 3))) static struct reachability_fault fault(enum reach_cause cause,
+									     const char *fmt, ...)
 {
-	struct reach_fault f = {.cause = cause};
+	struct reachability_fault f = {.cause = cause};
 	va_list ap;
 
 	va_start(ap, fmt);
@@ -118,7 +118,7 @@ static const uint8_t *mac_for_clients(const struct vip *v)
 	return v->flags & DIP_VIP_FRONT ? v->link.mac : v->value.mac;
 }
 
-static struct reach_fault explain_missed_probe(struct series *s, const char *from)
+static struct reachability_fault explain_missed_probe(struct series *s, const char *from)
 {
 	const struct vip *v = vip_of(s);
 	struct ipaddr addr = vip_ip_address(v);
@@ -140,22 +140,22 @@ static struct reach_fault explain_missed_probe(struct series *s, const char *fro
 			     mac_text(mac_for_clients(v), mac));
 	if (seen & TAP_RESOLVE || (watched && front_hooks_exist())) {
 		s->filtered_until_ms = uv_now(s->reach->dp->netd->loop) + FILTERED_MS;
-		return (struct reach_fault){};
+		return (struct reachability_fault){};
 	}
 	return fault(REACH_SEGMENT, "no frame from %s arrives on %s", from, v->link.name);
 }
 
 /* With a director, a reply from elsewhere alone is that of a proxy, as in virtual networks. */
-static struct reach_fault check_resolution(const struct vip *v, bool resolved, const char *other,
-					   const char *from)
+static struct reachability_fault check_resolution(const struct vip *v, bool resolved, const char *other,
+						  const char *from)
 {
 	int ignore;
 
 	if (other && (resolved || !(v->flags & DIP_VIP_FRONT)))
 		return fault(REACH_CONFLICT, "%.17s %sanswers ARP for it", other, resolved ? "also " : "");
 	if (resolved || other)
-		return (struct reach_fault){};
-	ignore = vips_host_arp_ignore(v);
+		return (struct reachability_fault){};
+	ignore = vips_host_get_arp_ignore(v);
 	if (ignore > 2)
 		return fault(REACH_RESOLUTION, "ARP requests get no answer, because arp_ignore is %d",
 			     ignore);
@@ -163,7 +163,7 @@ static struct reach_fault check_resolution(const struct vip *v, bool resolved, c
 		     v->key.family == DIP_INET ? "ARP requests" : "neighbour solicitations", from);
 }
 
-static struct reach_fault evaluate(struct series *s, const struct ipaddr *client, json_t *answer)
+static struct reachability_fault evaluate(struct series *s, const struct ipaddr *client, json_t *answer)
 {
 	struct datapath *dp = s->reach->dp;
 	const char *from = datapath_node_name(dp, s->test.node);
@@ -176,7 +176,7 @@ static struct reach_fault evaluate(struct series *s, const struct ipaddr *client
 		return fault(REACH_ROUTING, "the kernel's routing does not accept its packets on %s",
 			     v->link.name);
 	if (!s->test.resolves)
-		return (struct reach_fault){};
+		return (struct reachability_fault){};
 	return check_resolution(v, field_true(answer, "resolved"), field_string(answer, "other"), from);
 }
 
@@ -191,7 +191,7 @@ static void watch_interface(struct series *s, bool on)
 }
 
 /* The text names the node that tested, so it is kept while the cause stays the same. */
-static void record(struct series *s, struct reach_fault found)
+static void record(struct series *s, struct reachability_fault found)
 {
 	struct ipaddr addr = vip_ip_address(vip_of(s));
 
@@ -213,7 +213,7 @@ static void check_setup(struct series *s)
 
 	if (!memcmp(&is, &s->setup, sizeof(is)))
 		return;
-	record(s, (struct reach_fault){});
+	record(s, (struct reachability_fault){});
 	s->setup = is;
 	s->test.void_result = true;
 	s->filtered_until_ms = 0;
@@ -252,15 +252,15 @@ static size_t list_clients(const struct datapath *dp, const struct vip *v, uint3
 	size_t n = 0;
 
 	*before = 0;
-	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->number == datapath_own_node(dp) || !nodes_in_datapath(info) ||
+		if (info->number == datapath_own_node_number(dp) || !node_is_in_datapath(info) ||
 		    info->flags & NODE_AWAY || !link_entry_get(dp, v, info->number, &link))
 			continue;
 		nodes[n++] = info->number;
-		*before += info->number < datapath_own_node(dp);
+		*before += info->number < datapath_own_node_number(dp);
 	}
 	return n;
 }
@@ -272,7 +272,7 @@ static bool must_resolve(const struct series *s, size_t before)
 		return false;
 	if (!(s->setup.flags & DIP_VIP_FRONT))
 		return before < RESOLVERS;
-	return s->setup.director == datapath_own_node(s->reach->dp) && !front_hooks_exist();
+	return s->setup.director == datapath_own_node_number(s->reach->dp) && !front_hooks_exist();
 }
 
 /* The other nodes take turns, so that a fault of one of them does not fail consecutive tests. */
@@ -287,7 +287,7 @@ static void begin_test(struct series *s)
 	json_t *request;
 
 	if (!n) {
-		record(s, (struct reach_fault){});
+		record(s, (struct reachability_fault){});
 		s->due_ms = uv_now(dp->netd->loop) + EVERY_MS;
 		return;
 	}
@@ -318,14 +318,14 @@ static void on_tick(void *arg)
 	}
 }
 
-struct reach_fault reach_fault_of(const struct datapath *dp, const struct vip *v)
+struct reachability_fault reachability_get_local_vip_fault(const struct datapath *dp, const struct vip *v)
 {
 	if (v->link_lost)
-		return (struct reach_fault){REACH_LINK, "the interface has no link"};
-	return dp->reach ? dp->reach->series[v->value.index].fault : (struct reach_fault){};
+		return (struct reachability_fault){REACH_LINK, "the interface has no link"};
+	return dp->reach ? dp->reach->series[v->value.index].fault : (struct reachability_fault){};
 }
 
-int reach_start(struct datapath *dp)
+int reachability_tests_start(struct datapath *dp)
 {
 	struct reach *r = calloc(1, sizeof(*r));
 
@@ -336,14 +336,14 @@ int reach_start(struct datapath *dp)
 		r->series[i] = (struct series){.reach = r, .tap = -1};
 	beat_start(&r->tick);
 	dp->reach = r;
-	return reach_client_start(dp);
+	return reachability_test_client_start(dp);
 }
 
-void reach_stop(struct datapath *dp)
+void reachability_tests_stop(struct datapath *dp)
 {
 	struct reach *r = dp->reach;
 
-	reach_client_stop(dp);
+	reachability_test_client_stop(dp);
 	if (!r)
 		return;
 	beat_stop(&r->tick);

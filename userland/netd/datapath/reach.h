@@ -36,24 +36,24 @@ enum reach_cause {
 	REACH_CAUSES,
 };
 
-struct reach_fault {
+struct reachability_fault {
 	enum reach_cause cause;
 	char text[200];
 };
 
 /* Return 0 or -errno. */
-int reach_start(struct datapath *dp);
-int reach_client_start(struct datapath *dp);
-void reach_stop(struct datapath *dp);
-void reach_client_stop(struct datapath *dp);
+int reachability_tests_start(struct datapath *dp);
+int reachability_test_client_start(struct datapath *dp);
+void reachability_tests_stop(struct datapath *dp);
+void reachability_test_client_stop(struct datapath *dp);
 
 /* Returns this node's current result. front_schedule_update() is called when it changes. */
-struct reach_fault reach_fault_of(const struct datapath *dp, const struct vip *v);
+struct reachability_fault reachability_get_local_vip_fault(const struct datapath *dp, const struct vip *v);
 /* Returns the cause's name, which is part of the replicated entry and of the metrics. */
-const char *reach_cause_name(enum reach_cause cause);
+const char *reachability_fault_cause_name(enum reach_cause cause);
 /* Returns true if any node has published a fault of the VIP. */
-bool reach_has_problem(const struct datapath *dp, const struct vip *v);
+bool reachability_vip_has_fault(const struct datapath *dp, const struct vip *v);
 /* Adds the published faults of all nodes to the problem list of `status`. */
-void reach_list_problems(const struct datapath *dp, json_t *list);
+void reachability_list_problems(const struct datapath *dp, json_t *list);
 
 #endif

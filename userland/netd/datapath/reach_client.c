@@ -59,7 +59,7 @@ static uint64_t adverts(const struct datapath *dp)
 {
 	struct dip_stats stats;
 
-	return dp->bpf && !dip_bpf_stats_of(dp->bpf, DIP_STATS_NO_VIP, &stats)
+	return dp->bpf && !dip_bpf_read_vip_stats(dp->bpf, DIP_STATS_NO_VIP, &stats)
 		       ? stats.reason[DIP_IN][DIP_R_ND_OTHER]
 		       : 0;
 }
@@ -205,7 +205,7 @@ static void on_request(void *arg, uint32_t from, json_t *request, struct peer_ca
 	c->tests = t;
 }
 
-int reach_client_start(struct datapath *dp)
+int reachability_test_client_start(struct datapath *dp)
 {
 	struct reach_client *c = calloc(1, sizeof(*c));
 
@@ -215,10 +215,10 @@ int reach_client_start(struct datapath *dp)
 	c->tick = (struct beat){.every_ms = WAIT_MS, .due = on_tick, .arg = c};
 	beat_start(&c->tick);
 	dp->reach_client = c;
-	return peer_register_handler(dp->netd->peers, REACH_REQUEST, on_request, dp->netd);
+	return peer_register_call_handler(dp->netd->peers, REACH_REQUEST, on_request, dp->netd);
 }
 
-void reach_client_stop(struct datapath *dp)
+void reachability_test_client_stop(struct datapath *dp)
 {
 	struct reach_client *c = dp->reach_client;
 

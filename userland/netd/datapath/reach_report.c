@@ -29,7 +29,7 @@ static const struct {
 	[REACH_LINK] = {"link", "check the cable, the switch port and `ip link` on that node"},
 };
 
-const char *reach_cause_name(enum reach_cause cause)
+const char *reachability_fault_cause_name(enum reach_cause cause)
 {
 	return causes[cause].name;
 }
@@ -50,7 +50,7 @@ static int list_faults(const struct datapath *dp, const struct vip *v, json_t *l
 	struct fault_entry e;
 	int n = 0;
 
-	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 
@@ -65,12 +65,12 @@ static int list_faults(const struct datapath *dp, const struct vip *v, json_t *l
 	return n;
 }
 
-bool reach_has_problem(const struct datapath *dp, const struct vip *v)
+bool reachability_vip_has_fault(const struct datapath *dp, const struct vip *v)
 {
 	return list_faults(dp, v, NULL) > 0;
 }
 
-void reach_list_problems(const struct datapath *dp, json_t *list)
+void reachability_list_problems(const struct datapath *dp, json_t *list)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].used)

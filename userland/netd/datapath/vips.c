@@ -39,7 +39,7 @@ const struct vip *vips_find_by_index(const struct datapath *dp, unsigned int ind
 	return index < DATAPATH_VIPS && dp->vips[index].used ? &dp->vips[index] : NULL;
 }
 
-struct vip *vips_find(struct datapath *dp, const struct ipaddr *addr)
+struct vip *vips_find_by_address(struct datapath *dp, const struct ipaddr *addr)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		struct ipaddr has = vip_ip_address(&dp->vips[i]);
@@ -51,7 +51,7 @@ struct vip *vips_find(struct datapath *dp, const struct ipaddr *addr)
 }
 
 /* ---- selecting the interface ---- */
-void vips_dev_of(const char *devs, const char *node, char out[IFNAMSIZ])
+void vips_get_node_ifname(const char *devs, const char *node, char out[IFNAMSIZ])
 {
 	size_t node_len = strlen(node), len;
 	const char *at = devs, *colon;
@@ -70,7 +70,7 @@ void vips_dev_of(const char *devs, const char *node, char out[IFNAMSIZ])
 	}
 }
 
-__attribute__((format(printf, 3, 4))) static int refuse(struct vips_why *why, const char *remedy,
+__attribute__((format(printf, 3, 4))) static int refuse(struct vip_failure_reason *why, const char *remedy,
 							const char *fmt, ...)
 {
 	va_list ap;
@@ -88,7 +88,7 @@ __attribute__((format(printf, 3, 4))) static int refuse(struct vips_why *why, co
  * Other errors mean that the kernel query failed.
  */
 static int check_link(struct datapath *dp, const struct ipaddr *addr, unsigned int prefix, const char *dev,
-		      struct rtnl_link *link, struct ipaddr *own, struct vips_why *why)
+		      struct rtnl_link *link, struct ipaddr *own, struct vip_failure_reason *why)
 {
 	const char *text = ipaddr_text(addr), *net;
 	struct ipaddr network;
@@ -101,7 +101,7 @@ static int check_link(struct datapath *dp, const struct ipaddr *addr, unsigned i
 	if (dev[0])
 		index = link->index;
 	if (!err)
-		err = rtnl_find_address_network(dp->rtnl, index, addr, &index, &net_prefix, own);
+		err = rtnl_find_interface_for_subnet(dp->rtnl, index, addr, &index, &net_prefix, own);
 	if (err == -EINTR && own->family) {
 		guess = err;
 		err = 0;
@@ -143,10 +143,10 @@ static bool has_front(const struct vip *v)
 static int far_link(struct datapath *dp, uint8_t family, const char *dev, struct rtnl_link *link,
 		    struct ipaddr *own)
 {
-	const struct node_info *self =
-		nodes_get(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), datapath_own_node(dp));
+	const struct node_info *self = nodes_find_by_number(
+		kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), datapath_own_node_number(dp));
 	struct ipaddr addr = self ? ipaddr_of(DIP_INET, &self->ipv4) : (struct ipaddr){.family = DIP_INET};
-	int index = rtnl_addr_exists(dp->rtnl, &addr);
+	int index = rtnl_find_foreign_address_ifindex(dp->rtnl, &addr);
 
 	if (index <= 0)
 		return index ?: -ENODEV;
@@ -154,15 +154,15 @@ static int far_link(struct datapath *dp, uint8_t family, const char *dev, struct
 		       ?: rtnl_get_first_address(dp->rtnl, link->index, family, own);
 }
 
-/* Like check_link(), but in director mode also accepts a node that is behind a router. */
+/* Like check_hardlinked_deleted_file(), but in director mode also accepts a node that is behind a router. */
 static int find_link(struct datapath *dp, const struct vip *v, unsigned int prefix, struct rtnl_link *link,
-		     struct ipaddr *own, bool *far, struct vips_why *why)
+		     struct ipaddr *own, bool *far, struct vip_failure_reason *why)
 {
 	struct ipaddr addr = vip_ip_address(v);
 	char dev[IFNAMSIZ];
 	int err;
 
-	vips_dev_of(v->value.devs, datapath_node_name(dp, datapath_own_node(dp)), dev);
+	vips_get_node_ifname(v->value.devs, datapath_node_name(dp, datapath_own_node_number(dp)), dev);
 	*far = false;
 	err = check_link(dp, &addr, prefix, dev, link, own, why);
 	if (err != -EINVAL || own->family || !has_front(v))
@@ -174,7 +174,7 @@ static int find_link(struct datapath *dp, const struct vip *v, unsigned int pref
 	return err == -ENODEV ? -EINVAL : err;
 }
 
-int vips_check(struct datapath *dp, struct vip *v, struct vips_why *why)
+int vips_check_can_expose(struct datapath *dp, struct vip *v, struct vip_failure_reason *why)
 {
 	struct ipaddr wanted = vip_ip_address(v), *addr = &wanted, own = {};
 	const uint8_t *mac = v->value.mac;
@@ -206,7 +206,7 @@ int vips_check(struct datapath *dp, struct vip *v, struct vips_why *why)
 		return refuse(why, "choose a free address", "%s is the gateway of a route on that node",
 			      ipaddr_text(addr));
 	/* Cloud agents add a VIP to the interface of its director, which does no harm. */
-	if (!vips_find(dp, addr) && rtnl_addr_exists(dp->rtnl, addr) > 0)
+	if (!vips_find_by_address(dp, addr) && rtnl_find_foreign_address_ifindex(dp->rtnl, addr) > 0)
 		return refuse(why, "choose a free address, or remove it from that node with `ip addr del`",
 			      "%s is already configured on that node", ipaddr_text(addr));
 	v->link = found;
@@ -214,7 +214,7 @@ int vips_check(struct datapath *dp, struct vip *v, struct vips_why *why)
 }
 
 /* ---- programs on interfaces ---- */
-bool vips_use_link(const struct datapath *dp, const char *ifname)
+bool vips_any_uses_interface(const struct datapath *dp, const char *ifname)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].exposed && !strcmp(dp->vips[i].link.name, ifname))
@@ -228,12 +228,12 @@ static void detach_unused(struct datapath *dp)
 	static const char *const prefix[] = {"xdp-", "in-", "out-"};
 
 	dir_each(e, opendir(NETD_BPF_DIR "/links")) {
-		dip_link_name(e.name);
+		dip_bpf_link_name_from_pin_file(e.name);
 		for (size_t i = 0; i < sizeof(prefix) / sizeof(prefix[0]); i++) {
 			size_t n = strlen(prefix[i]);
 
-			if (!strncmp(e.name, prefix[i], n) && !vips_use_link(dp, e.name + n) &&
-			    (i || vips_xdp_may_end(dp, e.name + n)))
+			if (!strncmp(e.name, prefix[i], n) && !vips_any_uses_interface(dp, e.name + n) &&
+			    (i || vips_xdp_may_detach_now(dp, e.name + n)))
 				dip_bpf_detach(dp->bpf, e.name);
 		}
 	}
@@ -251,7 +251,7 @@ static int set_filter(struct datapath *dp, struct vip *v)
 		return undo_promisc(dp->rtnl, &v->link);
 	if (v->link.shares && has_front(v)) /* accepts no other MAC, and needs none in director mode */
 		return 0;
-	return rtnl_set_mac_filter(dp->rtnl, true, v->link.index, v->value.mac);
+	return rtnl_add_or_del_mac_filter(dp->rtnl, true, v->link.index, v->value.mac);
 }
 
 /* The order matters: no packet may be let in before it can be steered, so the local route comes last. */
@@ -273,11 +273,11 @@ static int set_network(struct datapath *dp, struct vip *v, int rules_error)
 	}
 	if (!err) {
 		what = "the route";
-		err = rtnl_set_device_route(dp->rtnl, true, &addr, v->link.index, &v->own);
+		err = rtnl_add_or_del_device_route(dp->rtnl, true, &addr, v->link.index, &v->own);
 	}
 	if (!err) {
 		what = "the neighbour entry";
-		err = rtnl_set_neighbour(dp->rtnl, true, v->link.index, &addr, v->value.mac);
+		err = rtnl_add_or_del_neighbour(dp->rtnl, true, v->link.index, &addr, v->value.mac);
 	}
 	if (!err) {
 		what = "the MAC filter";
@@ -285,7 +285,7 @@ static int set_network(struct datapath *dp, struct vip *v, int rules_error)
 	}
 	if (!err) {
 		what = "the local address";
-		err = rtnl_set_local_route(dp->rtnl, true, &addr, v->link.index);
+		err = rtnl_add_or_del_local_route(dp->rtnl, true, &addr, v->link.index);
 	}
 	if (err)
 		snprintf(v->state, sizeof(v->state), "cannot set %s on %s: %s", what, v->link.name,
@@ -293,7 +293,7 @@ static int set_network(struct datapath *dp, struct vip *v, int rules_error)
 	return err;
 }
 
-int vips_set_table(struct datapath *dp, struct vip *v)
+int vips_write_bpf_entry(struct datapath *dp, struct vip *v)
 {
 	struct dip_vip_spec spec = {
 		.family = v->key.family, .ifindex = v->link.index, .flags = front_flags(dp, v)};
@@ -327,23 +327,24 @@ static void withdraw(struct datapath *dp, struct vip *v)
 	if (!v->exposed)
 		return;
 	if (dp->bpf)
-		datapath_groups_withdraw(dp, v);
+		datapath_lb_groups_withdraw_vip(dp, v);
 	v->exposed = false;
 	v->hooks = HOOKS_NONE;
-	rtnl_set_local_route(dp->rtnl, false, &addr, v->link.index);
-	if (addr.family == DIP_INET) /* vips_host_apply() may have added it */
+	rtnl_add_or_del_local_route(dp->rtnl, false, &addr, v->link.index);
+	if (addr.family == DIP_INET) /* vips_host_apply_settings() may have added it */
 		rtnl_purge_address(dp->rtnl, &addr);
 	if (!v->link.bridge)
-		rtnl_set_mac_filter(dp->rtnl, false, v->link.index, v->value.mac);
-	rtnl_set_neighbour(dp->rtnl, false, v->link.index, &addr, NULL);
-	rtnl_set_device_route(dp->rtnl, false, &addr, v->link.index, NULL);
-	if (!vips_use_link(dp, v->link.name))
+		rtnl_add_or_del_mac_filter(dp->rtnl, false, v->link.index, v->value.mac);
+	rtnl_add_or_del_neighbour(dp->rtnl, false, v->link.index, &addr, NULL);
+	rtnl_add_or_del_device_route(dp->rtnl, false, &addr, v->link.index, NULL);
+	if (!vips_any_uses_interface(dp, v->link.name))
 		undo_link(dp->rtnl, v->link.index);
 	if (dp->bpf) {
 		union dip_addr a = ipaddr_dip(&addr);
 
 		dip_vip_del(dip_bpf_get_tables(dp->bpf), addr.family, &a);
-		if (vips_any_exposed(dp)) /* otherwise everything is unloaded later by datapath_detach() */
+		if (vips_any_exposed(
+			    dp)) /* otherwise everything is unloaded later by datapath_remove_from_kernel() */
 			detach_unused(dp);
 	}
 	v->xdp = "none";
@@ -401,7 +402,7 @@ static enum exposure expose_hooks(struct datapath *dp, struct vip *v)
 {
 	struct ipaddr addr = vip_ip_address(v), own = {};
 	struct rtnl_link link = {};
-	struct vips_why why = {};
+	struct vip_failure_reason why = {};
 	bool fresh, far;
 	int err;
 
@@ -428,19 +429,19 @@ static enum exposure expose_hooks(struct datapath *dp, struct vip *v)
 	v->link = link;
 	v->own = own;
 	v->far = far;
-	err = datapath_load(dp);
+	err = datapath_load_bpf(dp);
 	if (err) {
 		snprintf(v->state, sizeof(v->state), "%s", err == -EINPROGRESS ? VIP_STARTING : dp->error);
 		return EXPOSE_NOT;
 	}
-	if (vips_set_table(dp, v))
+	if (vips_write_bpf_entry(dp, v))
 		return EXPOSE_NOT;
 	v->exposed = true;
 	if (fresh) {
-		datapath_nodes_apply(dp);
-		datapath_ports_apply(dp, v);
+		datapath_nodes_write_to_bpf(dp);
+		datapath_ports_write_to_bpf(dp, v);
 	}
-	err = datapath_attach(dp) ?: vips_hooks_attach(dp, v);
+	err = datapath_attach_socket_hooks(dp) ?: vips_hooks_attach(dp, v);
 	if (err)
 		expose_failed(dp, v, fresh, err);
 	return err ? EXPOSE_NOT : fresh ? EXPOSE_FIRST : EXPOSE_AGAIN;
@@ -464,13 +465,13 @@ static void expose_network(struct datapath *dp, struct vip *v, bool fresh, int r
 	snprintf(v->state, sizeof(v->state), "up");
 	datapath_set_error(dp, "%s", "");
 	if (memcmp(dp->pushed_mac, v->link.mac, 6))
-		datapath_nodes_push(dp);
+		datapath_nodes_send_own_mac(dp);
 	if (!fresh)
 		return;
 	log_notice("%s exposed on %s, %sXDP %s", vip_text(v), v->link.name,
 		   v->hooks == HOOKS_NETFILTER ? "netfilter, " : "", v->xdp);
 	if (dp->lease_ns)
-		vips_announce(v);
+		vips_announce_mac(v);
 }
 
 /* The routing rules depend on all VIPs, so they are set once, between the two steps. */
@@ -489,7 +490,7 @@ static void expose_all(struct datapath *dp)
 			if (dp->vips[i].used && !!dp->vips[i].value.datapath == netfilter &&
 			    !in_backoff(dp, &dp->vips[i]))
 				step[i] = expose_hooks(dp, &dp->vips[i]);
-	err = vips_host_install_rules(dp);
+	err = vips_host_install_routing_rules(dp);
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		bool fresh = step[i] == EXPOSE_FIRST;
 
@@ -498,7 +499,7 @@ static void expose_all(struct datapath *dp)
 		expose_network(dp, &dp->vips[i], fresh, fresh ? err : 0);
 		failed |= !dp->vips[i].exposed;
 	}
-	dp->postponed |= (failed ? vips_host_install_rules(dp) : err) != 0;
+	dp->postponed |= (failed ? vips_host_install_routing_rules(dp) : err) != 0;
 }
 
 /*
@@ -508,7 +509,7 @@ static void expose_all(struct datapath *dp)
 static bool keep_config(void *arg, const struct ipaddr *addr)
 {
 	const struct datapath *dp = arg;
-	const struct vip *v = vips_find(arg, addr);
+	const struct vip *v = vips_find_by_address(arg, addr);
 
 	return v && (v->exposed || dp->state == DATAPATH_LOADING);
 }
@@ -522,12 +523,12 @@ static void purge_tables(struct datapath *dp)
 		struct ipaddr addr;
 		const struct vip *v;
 
-		if (dip_vip_at(dip_bpf_get_tables(dp->bpf), i, &old))
+		if (dip_vip_get_by_index(dip_bpf_get_tables(dp->bpf), i, &old))
 			continue;
 		addr = ipaddr_of(old.family, &old.addr);
-		v = vips_find(dp, &addr);
+		v = vips_find_by_address(dp, &addr);
 		if (!v)
-			vips_host_end_connections(dp, &addr);
+			vips_host_abort_tcp_connections(dp, &addr);
 		if (!v || !v->exposed)
 			dip_vip_del(dip_bpf_get_tables(dp->bpf), old.family, &old.addr);
 	}
@@ -545,14 +546,14 @@ static void report_serving(struct datapath *dp)
 		return;
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		serving &= !dp->vips[i].used || (dp->vips[i].exposed && !dp->vips[i].link_lost);
-	member_set_serving(dp->netd->member, serving);
+	member_set_datapath_ready(dp->netd->member, serving);
 }
 
-void vips_apply(struct datapath *dp)
+void vips_apply_to_kernel(struct datapath *dp)
 {
 	bool any = false, was = false;
 
-	if (!dp->synced || member_node_is_witness(dp->netd->member, datapath_own_node(dp)))
+	if (!dp->synced || member_node_is_witness(dp->netd->member, datapath_own_node_number(dp)))
 		return;
 	dp->postponed = false;
 	front_schedule_update(dp);
@@ -563,9 +564,9 @@ void vips_apply(struct datapath *dp)
 	expose_all(dp);
 	report_serving(dp);
 	rtnl_purge_own_objects(dp->rtnl, keep_config, dp);
-	ephemeral_ports_apply(dp);
-	vips_host_apply(dp);
-	datapath_keep_hold(dp);
+	ephemeral_ports_apply_to_kernel(dp);
+	vips_host_apply_settings(dp);
+	datapath_recreate_lost_hold_device(dp);
 	if (any) {
 		purge_tables(dp);
 		if (dp->bpf)
@@ -575,30 +576,30 @@ void vips_apply(struct datapath *dp)
 		return;
 	}
 	/* If the programs are loaded but not attached, a VIP is about to be added, so keep them. */
-	if (dp->bpf && vips_xdp_stays(dp))
+	if (dp->bpf && vips_xdp_is_detach_pending(dp))
 		return;
 	if (dp->state == DATAPATH_ATTACHED || dp->leftovers)
-		datapath_detach(dp);
+		datapath_remove_from_kernel(dp);
 	dp->leftovers = false;
 }
 
-void vips_withdraw(struct datapath *dp)
+void vips_withdraw_all(struct datapath *dp)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		withdraw(dp, &dp->vips[i]);
 	rtnl_purge_own_objects(dp->rtnl, keep_config, dp);
-	vips_host_install_rules(dp);
-	vips_host_apply(dp);
+	vips_host_install_routing_rules(dp);
+	vips_host_apply_settings(dp);
 }
 
 /* ---- apply callbacks ---- */
 static struct vip *load_vip(struct datapath *dp, const struct kddm_object *obj)
 {
 	const struct vip_key *key = obj->key;
-	struct vip_value value;
+	struct vip_record value;
 	struct vip *v;
 
-	object_read(obj, &value, sizeof(value));
+	tables_copy_value_zero_padded(obj, &value, sizeof(value));
 	if (value.index >= DATAPATH_VIPS || (key->family != DIP_INET && key->family != DIP_INET6))
 		return NULL;
 	v = &dp->vips[value.index];
@@ -612,7 +613,7 @@ static struct vip *load_vip(struct datapath *dp, const struct kddm_object *obj)
 static void drop(struct datapath *dp, const struct vip_key *key)
 {
 	struct ipaddr addr = ipaddr_of(key->family, key->addr);
-	struct vip *v = vips_find(dp, &addr);
+	struct vip *v = vips_find_by_address(dp, &addr);
 
 	if (!v)
 		return;
@@ -626,7 +627,7 @@ static void drop_deleted(struct datapath *dp, const struct vip_key *key)
 	struct ipaddr addr = ipaddr_of(key->family, key->addr);
 
 	if (dp->synced)
-		vips_host_end_connections(dp, &addr);
+		vips_host_abort_tcp_connections(dp, &addr);
 	drop(dp, key);
 }
 
@@ -637,8 +638,8 @@ static void publish(struct datapath *dp, const char *change, const struct kddm_o
 
 	if (!dp->synced)
 		return;
-	ctl_publish_event(dp->netd->ctl, "vip",
-			  json_pack("{ss,ss}", "change", change, "addr", ipaddr_text(&addr)));
+	ctl_publish_event_to_watchers(dp->netd->ctl, "vip",
+				      json_pack("{ss,ss}", "change", change, "addr", ipaddr_text(&addr)));
 }
 
 static void changed_insert(void *arg, const struct kddm_object *obj)
@@ -648,30 +649,30 @@ static void changed_insert(void *arg, const struct kddm_object *obj)
 
 	if (v && dp->synced)
 		v->added_ms = uv_now(dp->netd->loop);
-	vips_apply(dp);
+	vips_apply_to_kernel(dp);
 	publish(dp, "added", obj);
 }
 
 static void changed_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
 	struct datapath *dp = arg;
-	struct vip_value was, is;
+	struct vip_record was, is;
 
-	object_read(old, &was, sizeof(was));
-	object_read(obj, &is, sizeof(is));
+	tables_copy_value_zero_padded(old, &was, sizeof(was));
+	tables_copy_value_zero_padded(obj, &is, sizeof(is));
 	was.mode = is.mode; /* these two can change without withdrawing the VIP */
 	was.datapath = is.datapath;
 	if (memcmp(&was, &is, sizeof(is)))
 		drop(dp, old->key);
 	load_vip(dp, obj);
-	vips_apply(dp);
+	vips_apply_to_kernel(dp);
 	publish(dp, "changed", obj);
 }
 
 static void changed_remove(void *arg, const struct kddm_object *old)
 {
 	drop_deleted(arg, old->key);
-	vips_apply(arg);
+	vips_apply_to_kernel(arg);
 	publish(arg, "removed", old);
 }
 
@@ -687,17 +688,17 @@ static void changed_reset(void *arg)
 			drop_deleted(dp, &v->key);
 	}
 	kddm_for_each(dp->netd->sets.vips, obj) load_vip(dp, obj);
-	vips_apply(dp);
+	vips_apply_to_kernel(dp);
 }
 
-static const struct kddm_linker linker = {
+static const struct kddm_observer_ops linker = {
 	.insert = changed_insert,
 	.update = changed_update,
 	.remove = changed_remove,
 	.reset = changed_reset,
 };
 
-void vips_start(struct datapath *dp)
+void vips_start_tracking(struct datapath *dp)
 {
 	vips_hooks_start(dp);
 	if (kddm_add_observer(dp->netd->sets.vips, &linker, dp))

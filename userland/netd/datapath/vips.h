@@ -20,7 +20,7 @@ struct vip {
 	bool exposed; /* present in the BPF tables and configured in the kernel */
 	int slot;     /* index in this node's BPF tables, while exposed */
 	struct vip_key key;
-	struct vip_value value;
+	struct vip_record value;
 	struct rtnl_link link;	 /* interface that it is exposed on */
 	struct ipaddr own;	 /* the interface's own address in the VIP's subnet */
 	bool far;		 /* this node is behind a router, and `own` is outside the VIP's subnet */
@@ -36,7 +36,7 @@ struct vip {
 
 /* Returns the VIP for a vip_value.index or port_key.vip, or NULL. */
 const struct vip *vips_find_by_index(const struct datapath *dp, unsigned int index);
-struct vip *vips_find(struct datapath *dp, const struct ipaddr *addr);
+struct vip *vips_find_by_address(struct datapath *dp, const struct ipaddr *addr);
 struct ipaddr vip_ip_address(const struct vip *v);
 
 #endif

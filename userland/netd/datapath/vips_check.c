@@ -36,7 +36,8 @@ static void check_loaded(void *arg)
 
 static void check_load(struct check *c)
 {
-	if (datapath_load(c->dp) != -EINPROGRESS || datapath_load_wait(c->dp, check_loaded, c))
+	if (datapath_load_bpf(c->dp) != -EINPROGRESS ||
+	    datapath_add_load_done_callback(c->dp, check_loaded, c))
 		check_loaded(c);
 }
 
@@ -44,11 +45,11 @@ static const char *node_of_mac(struct datapath *dp, const uint8_t mac[6])
 {
 	const struct kddm_object *obj;
 
-	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 
-		if (!memcmp(datapath_nodes_mac(dp, info), mac, 6))
+		if (!memcmp(datapath_nodes_get_mac(dp, info), mac, 6))
 			return info->name;
 	}
 	return NULL;
@@ -92,11 +93,11 @@ static bool check_parse(json_t *request, struct vip *v, bool *force)
 	return true;
 }
 
-void vips_check_handler(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+void vips_on_peer_check_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct check *c = calloc(1, sizeof(*c));
 	struct datapath *dp = arg;
-	struct vips_why why = {};
+	struct vip_failure_reason why = {};
 	bool force;
 
 	if (!c) {
@@ -107,9 +108,9 @@ void vips_check_handler(void *arg, uint32_t from, json_t *request, struct peer_c
 	c->call = call;
 	if (!check_parse(request, &c->vip, &force))
 		check_fail(call, "run the same version of netd on all nodes", "invalid request");
-	else if (vips_check(dp, &c->vip, &why))
+	else if (vips_check_can_expose(dp, &c->vip, &why))
 		check_fail(call, why.remedy, why.text);
-	else if (!force && !c->vip.far && !vips_probe(dp, &c->vip, check_probed, c))
+	else if (!force && !c->vip.far && !vips_probe_duplicate_address(dp, &c->vip, check_probed, c))
 		return;
 	else {
 		check_load(c);

@@ -38,7 +38,7 @@ struct request {
 	struct datapath *dp;
 	struct ctl_request *ctl;
 	struct vip_key key;
-	struct vip_value value;
+	struct vip_record value;
 	bool add;
 	bool check; /* vip-add-check: reply where vip-add would write the entry */
 	bool force; /* skip duplicate address detection */
@@ -62,7 +62,7 @@ static struct ipaddr key_addr(const struct vip_key *key)
 static void default_mac(struct datapath *dp, const struct ipaddr *addr, uint8_t mac[6])
 {
 	union dip_addr a = ipaddr_dip(addr);
-	struct member_cluster cluster;
+	struct member_cluster_status cluster;
 	uint64_t h = addr->family == DIP_INET ? a.a4 : a.a64[0] ^ dip_hash64(a.a64[1]);
 
 	member_describe_cluster(dp->netd->member, &cluster);
@@ -93,7 +93,7 @@ static void request_closed(uv_handle_t *timer)
 {
 	struct request *r = timer->data;
 
-	datapath_put(r->dp);
+	datapath_unref(r->dp);
 	free(r);
 }
 
@@ -258,11 +258,11 @@ static void applied(void *arg, int status)
 static bool lost_index(const struct request *r)
 {
 	const struct kddm_object *mine = kddm_find(r->dp->netd->sets.vips, &r->key, sizeof(r->key)), *obj;
-	struct vip_value v;
+	struct vip_record v;
 
 	kddm_for_each(r->dp->netd->sets.vips, obj)
 	{
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (mine && obj != mine && v.index == r->value.index && obj->version < mine->version)
 			return true;
 	}
@@ -274,20 +274,20 @@ static void roll_back(struct request *r)
 	struct kddm_batch *b = kddm_batch_new(r->dp->netd->kddm, true);
 
 	if (b && !kddm_remove(b, r->dp->netd->sets.vips, &r->key, sizeof(r->key), KDDM_ANY))
-		kddm_submit(b, NULL, NULL);
+		kddm_batch_submit(b, NULL, NULL);
 	else if (b)
 		kddm_batch_free(b);
 	ctl_fail(r->ctl, CTL_FAILED, "try again", "another VIP was added at the same time");
 	free(r);
 }
 
-static void committed(void *arg, const struct kddm_result *res)
+static void committed(void *arg, const struct kddm_batch_result *res)
 {
 	struct request *r = arg;
 
 	if (res->status) {
-		ctl_fail_status(r->ctl, res->status,
-				r->add ? "the VIP was not added" : "the VIP was not removed");
+		ctl_reply_table_write_error(r->ctl, res->status,
+					    r->add ? "the VIP was not added" : "the VIP was not removed");
 		free(r);
 		return;
 	}
@@ -304,7 +304,7 @@ static void committed(void *arg, const struct kddm_result *res)
 		return;
 	}
 	r->changed = true;
-	kddm_wait_applied(r->dp->netd->kddm, res->index, NULL, 0, APPLIED_MS, applied, r);
+	kddm_wait_applied_on_nodes(r->dp->netd->kddm, res->index, NULL, 0, APPLIED_MS, applied, r);
 }
 
 /* ---- adding ---- */
@@ -312,11 +312,11 @@ static int free_index(struct datapath *dp)
 {
 	const struct kddm_object *obj;
 	uint32_t used = 0;
-	struct vip_value v;
+	struct vip_record v;
 
 	kddm_for_each(dp->netd->sets.vips, obj)
 	{
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		used |= 1u << v.index;
 	}
 	for (int i = 0; i < DATAPATH_VIPS; i++)
@@ -344,12 +344,12 @@ static void add_submit(struct request *r)
 			   r->version ?: KDDM_ABSENT)
 		: -ENOMEM;
 	if (err) {
-		ctl_fail_status(r->ctl, err, "the VIP was not added");
+		ctl_reply_table_write_error(r->ctl, err, "the VIP was not added");
 		kddm_batch_free(b);
 		free(r);
 		return;
 	}
-	kddm_submit(b, committed, r);
+	kddm_batch_submit(b, committed, r);
 }
 
 /* Returns true if the nodes can run the VIP in director mode. Otherwise it has sent an error reply. */
@@ -406,7 +406,7 @@ static void add_checked(void *arg, json_t *answers)
 static int compare_existing(struct request *r, json_t *args, bool mac_given)
 {
 	const struct kddm_object *obj = kddm_find(r->dp->netd->sets.vips, &r->key, sizeof(r->key));
-	struct vip_value was, is;
+	struct vip_record was, is;
 
 	if (!obj)
 		return 0;
@@ -414,7 +414,7 @@ static int compare_existing(struct request *r, json_t *args, bool mac_given)
 		r->force = true; /* the cluster still answers for the address */
 		return 0;
 	}
-	object_read(obj, &was, sizeof(was));
+	tables_copy_value_zero_padded(obj, &was, sizeof(was));
 	if (was.prefix != r->value.prefix || strcmp(was.devs, r->value.devs) ||
 	    (mac_given && memcmp(was.mac, r->value.mac, 6)))
 		return 2;
@@ -433,20 +433,20 @@ static int compare_existing(struct request *r, json_t *args, bool mac_given)
 
 static bool dev_wellformed(const char *devs)
 {
-	return strlen(devs) < sizeof(((struct vip_value *)0)->devs) && !strpbrk(devs, " /\t\n\"");
+	return strlen(devs) < sizeof(((struct vip_record *)0)->devs) && !strpbrk(devs, " /\t\n\"");
 }
 
 /* Checks that all nodes named in `devs` exist. */
 static bool dev_nodes_known(struct datapath *dp, const char *devs, char unknown[NODES_NAME_SIZE])
 {
-	struct kddm_set *nodes = kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID);
+	struct kddm_set *nodes = kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID);
 
 	for (const char *at = devs; *at;) {
 		size_t len = strcspn(at, ","), name = strcspn(at, ":,");
 
 		if (name < len) {
 			snprintf(unknown, NODES_NAME_SIZE, "%.*s", (int)name, at);
-			if (!nodes_by_name(nodes, unknown))
+			if (!nodes_find_by_name(nodes, unknown))
 				return false;
 		}
 		at += len + (at[len] == ',');
@@ -459,7 +459,7 @@ static const char *node_of_addr(struct datapath *dp, const struct ipaddr *addr)
 {
 	const struct kddm_object *obj;
 
-	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 		const void *own = addr->family == DIP_INET ? (const void *)&info->ipv4 : info->ipv6;
@@ -628,14 +628,14 @@ static void cmd_add_check(void *arg, struct ctl_request *ctl, json_t *args)
 /* Submits a batch that removes the VIP and all claims on it. Returns 0 or -errno. */
 static int del_submit(struct request *r)
 {
-	struct objects *sets = &r->dp->netd->sets;
+	struct replicated_tables *sets = &r->dp->netd->sets;
 	struct kddm_batch *b = kddm_batch_new(r->dp->netd->kddm, false);
 	int err = b ? kddm_remove(b, sets->vips, &r->key, sizeof(r->key), KDDM_ANY) : -ENOMEM;
 	const struct kddm_object *obj;
 
 	kddm_for_each(sets->ports, obj)
 	{
-		const struct port_key *k = obj->key;
+		const struct port_claim_key *k = obj->key;
 
 		if (!err && k->vip == r->value.index)
 			err = kddm_remove(b, sets->ports, k, sizeof(*k), KDDM_ANY);
@@ -643,19 +643,19 @@ static int del_submit(struct request *r)
 	if (err)
 		kddm_batch_free(b);
 	else
-		kddm_submit(b, committed, r);
+		kddm_batch_submit(b, committed, r);
 	return err;
 }
 
 static bool has_migration(const struct request *r)
 {
 	const struct kddm_object *obj;
-	struct port_value v;
+	struct port_claim_record v;
 
 	kddm_for_each(r->dp->netd->sets.ports, obj)
 	{
-		object_read(obj, &v, sizeof(v));
-		if (((const struct port_key *)obj->key)->vip == r->value.index && v.state == PORT_HOLD)
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (((const struct port_claim_key *)obj->key)->vip == r->value.index && v.state == PORT_HOLD)
 			return true;
 	}
 	return false;
@@ -679,7 +679,7 @@ static void cmd_del(void *arg, struct ctl_request *ctl, json_t *args)
 		free(r);
 		return;
 	}
-	object_read(obj, &r->value, sizeof(r->value));
+	tables_copy_value_zero_padded(obj, &r->value, sizeof(r->value));
 	if (has_migration(r)) {
 		ctl_fail(ctl, CTL_FAILED, "wait until `netctl moves` shows no migration, then try again",
 			 "an application on %s is being migrated", vip_address_text(&r->key));
@@ -688,12 +688,12 @@ static void cmd_del(void *arg, struct ctl_request *ctl, json_t *args)
 	}
 	err = del_submit(r);
 	if (err) {
-		ctl_fail_status(ctl, err, "the VIP was not removed");
+		ctl_reply_table_write_error(ctl, err, "the VIP was not removed");
 		free(r);
 	}
 }
 
-void vips_cmd_start(struct datapath *dp)
+void vips_register_add_del_commands(struct datapath *dp)
 {
 	struct netd *n = dp->netd;
 
@@ -701,6 +701,6 @@ void vips_cmd_start(struct datapath *dp)
 	ctl_register(n->ctl, "vip-add-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, cmd_add_check,
 		     dp);
 	ctl_register(n->ctl, "vip-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_del, dp);
-	if (peer_register_handler(n->peers, "vip-check", vips_check_handler, dp))
+	if (peer_register_call_handler(n->peers, "vip-check", vips_on_peer_check_request, dp))
 		log_err("cannot register the peer handlers for VIPs");
 }

@@ -75,10 +75,10 @@ static void load_done(uv_work_t *work, int status)
 	if (!datapath_state_stopped(dp->state)) {
 		if (job->call)
 			answer(job->call, job->err);
-		datapath_settle(dp);
+		datapath_schedule_vip_check(dp);
 	}
 	free(job);
-	datapath_put(dp);
+	datapath_unref(dp);
 }
 
 static int load(struct datapath *dp, struct peer_call *call)
@@ -107,7 +107,7 @@ static int module_status(struct datapath *dp)
 {
 	const struct dip_loading *m = &dp->module;
 
-	if (!m->under_way && dip_module_loaded())
+	if (!m->under_way && dip_module_is_loaded())
 		return 0;
 	if (!m->under_way && (!m->failed_ms || uv_now(dp->netd->loop) - m->failed_ms >= LOAD_RETRY_MS))
 		load(dp, NULL);
@@ -126,7 +126,7 @@ static void on_datapath_request(void *arg, uint32_t from, json_t *request, struc
 
 void vips_hooks_start(struct datapath *dp)
 {
-	if (peer_register_handler(dp->netd->peers, "vip-datapath", on_datapath_request, dp))
+	if (peer_register_call_handler(dp->netd->peers, "vip-datapath", on_datapath_request, dp))
 		log_err("cannot register the peer handler for data path checks");
 }
 
@@ -145,17 +145,17 @@ int vips_hooks_attach_tunnel(struct datapath *dp, int ifindex, const char *pin)
 {
 	int hooked = 0, err = 0;
 
-	dip_module_devices(SSI_DIP_TUNNEL, &hooked, 1);
+	dip_module_list_attached_devices(SSI_DIP_TUNNEL, &hooked, 1);
 	if (for_own_devices(dp) == HOOKS_NETFILTER) {
-		if (hooked != ifindex || dip_bpf_replaced_old_tables(dp->bpf))
-			err = dip_module_attach(dp->bpf, ifindex, SSI_DIP_TUNNEL);
+		if (hooked != ifindex || dip_bpf_has_replaced_old_tables(dp->bpf))
+			err = dip_module_attach_device(dp->bpf, ifindex, SSI_DIP_TUNNEL);
 		if (!err)
 			dip_bpf_detach(dp->bpf, pin);
 		return err;
 	}
 	if (dip_bpf_link_state(dp->bpf, DIP_PROG_TC_TUNNEL, ifindex, pin) != DIP_LINK_OURS)
 		err = dip_bpf_attach(dp->bpf, DIP_PROG_TC_TUNNEL, ifindex, 0, pin);
-	return err || !hooked ? err : dip_module_detach(hooked);
+	return err || !hooked ? err : dip_module_detach_device(hooked);
 }
 
 static int attach_queue_hooks(struct datapath *dp, enum vip_hooks hooks, int ifindex)
@@ -167,10 +167,10 @@ static int attach_queue_hooks(struct datapath *dp, enum vip_hooks hooks, int ifi
 		err = dip_bpf_attach(dp->bpf, DIP_PROG_TC_TAP, ifindex, 0, in);
 		err = err ?: dip_bpf_attach(dp->bpf, DIP_PROG_TC_BACK, ifindex, 0, out);
 		if (!err)
-			dip_module_detach(ifindex);
+			dip_module_detach_device(ifindex);
 		return err;
 	}
-	err = dip_module_attach(dp->bpf, ifindex, SSI_DIP_QUEUE);
+	err = dip_module_attach_device(dp->bpf, ifindex, SSI_DIP_QUEUE);
 	if (!err) {
 		dip_bpf_detach(dp->bpf, in);
 		dip_bpf_detach(dp->bpf, out);
@@ -216,7 +216,7 @@ static int attach_bpf(struct datapath *dp, struct vip *v)
 			 dip_bpf_last_error());
 		return err;
 	}
-	dip_module_detach(v->link.index);
+	dip_module_detach_device(v->link.index);
 	v->hooks = HOOKS_EBPF;
 	vips_xdp_attach(dp, v);
 	return 0;
@@ -231,14 +231,14 @@ static int attach_module(struct datapath *dp, struct vip *v)
 			 err == -EINPROGRESS ? VIP_STARTING : NO_MODULE "; `netctl check` shows the cause");
 		return err;
 	}
-	err = dip_module_attach(dp->bpf, v->link.index, SSI_DIP_INTERFACE);
+	err = dip_module_attach_device(dp->bpf, v->link.index, SSI_DIP_INTERFACE);
 	if (err) {
 		snprintf(v->state, sizeof(v->state), "cannot attach to %s: %.160s%s", v->link.name,
 			 dip_bpf_last_error(),
 			 err == -EPROTO ? "; delete the iptables rules with -j DIP, and restart netd" : "");
 		if (err ==
 		    -EPROTO) /* its tables get no more leases, and it cannot be unloaded while hooked */
-			dip_module_detach(0);
+			dip_module_detach_device(0);
 		return err;
 	}
 	dip_bpf_detach(dp->bpf, pin_of("out", v).name);
@@ -289,7 +289,8 @@ int vips_hooks_attach(struct datapath *dp, struct vip *v)
 
 void vips_hooks_detach_unused(struct datapath *dp)
 {
-	int ifindex[2 * DATAPATH_VIPS], n = dip_module_devices(SSI_DIP_INTERFACE, ifindex, 2 * DATAPATH_VIPS);
+	int ifindex[2 * DATAPATH_VIPS],
+		n = dip_module_list_attached_devices(SSI_DIP_INTERFACE, ifindex, 2 * DATAPATH_VIPS);
 
 	while (n-- > 0) {
 		bool used = false;
@@ -297,7 +298,7 @@ void vips_hooks_detach_unused(struct datapath *dp)
 		for (int i = 0; i < DATAPATH_VIPS; i++)
 			used |= dp->vips[i].exposed && dp->vips[i].link.index == ifindex[n];
 		if (!used)
-			dip_module_detach(ifindex[n]);
+			dip_module_detach_device(ifindex[n]);
 	}
 }
 

@@ -10,7 +10,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/vip_rules.h"
 
-int vips_host_install_rules(struct datapath *dp)
+int vips_host_install_routing_rules(struct datapath *dp)
 {
 	struct vip_rule rules[DATAPATH_VIPS];
 	size_t n = 0;
@@ -37,7 +37,7 @@ static int setting(const char *family, const char *dev, const char *name)
 	return fd >= 0 && read(fd, &digit, 1) == 1 ? digit - '0' : 0;
 }
 
-int vips_host_arp_ignore(const struct vip *v)
+int vips_host_get_arp_ignore(const struct vip *v)
 {
 	int all, own;
 
@@ -57,7 +57,7 @@ static bool forwards(const struct vip *v)
 /* Only a node that forwards can have clients behind it, so other nodes get no nftables table. */
 static void keep_nft_tables(struct datapath *dp)
 {
-	struct vips_host *is = &dp->host, want = {.known = true};
+	struct vips_host_nft_state *is = &dp->host, want = {.known = true};
 	bool same;
 
 	for (int i = 0; i < DATAPATH_VIPS; i++)
@@ -75,7 +75,7 @@ static void keep_nft_tables(struct datapath *dp)
 	*is = want;
 }
 
-void vips_host_apply(struct datapath *dp)
+void vips_host_apply_settings(struct datapath *dp)
 {
 	if (dp->state == DATAPATH_LOADING && dp->synced)
 		return;
@@ -84,9 +84,9 @@ void vips_host_apply(struct datapath *dp)
 		struct ipaddr addr = vip_ip_address(v);
 
 		/* With arp_ignore, the kernel answers only for addresses of the interface. */
-		if (v->exposed && (vips_host_arp_ignore(v) ||
+		if (v->exposed && (vips_host_get_arp_ignore(v) ||
 				   (v->key.family == DIP_INET && !strcmp(dp->netd->conf.list_vips, "yes"))))
-			rtnl_set_address(dp->rtnl, true, &addr, v->link.index);
+			rtnl_add_or_del_address(dp->rtnl, true, &addr, v->link.index);
 	}
 	keep_nft_tables(dp);
 }
@@ -101,11 +101,11 @@ static bool is_listener(void *arg, const struct sockdiag_sock *s)
  * because they work again if the VIP returns. So do all sockets if an administrator or another program has
  * given this node the same address.
  */
-void vips_host_end_connections(struct datapath *dp, const struct ipaddr *addr)
+void vips_host_abort_tcp_connections(struct datapath *dp, const struct ipaddr *addr)
 {
 	int n;
 
-	if (rtnl_addr_exists(dp->rtnl, addr) > 0)
+	if (rtnl_find_foreign_address_ifindex(dp->rtnl, addr) > 0)
 		return;
 	n = sockdiag_destroy_addr(dp->diag, IPPROTO_TCP, addr, 0, is_listener, NULL);
 	if (n < 0)

@@ -13,7 +13,7 @@
 struct datapath;
 struct vip;
 
-struct vips_host {
+struct vips_host_nft_state {
 	struct gateway_pair pairs[DIP_VIPS_MAX]; /* the contents of the nftables table */
 	size_t n;
 	bool known; /* false until this netd has written or deleted that table */
@@ -21,13 +21,13 @@ struct vips_host {
 };
 
 /* Installs the routing rules of the exposed VIPs and removes all others. Returns 0 or -errno. */
-int vips_host_install_rules(struct datapath *dp);
+int vips_host_install_routing_rules(struct datapath *dp);
 /* Applies the other settings. Call this regularly too, because the kernel reports no change of some. */
-void vips_host_apply(struct datapath *dp);
+void vips_host_apply_settings(struct datapath *dp);
 /* Aborts the TCP connections on a VIP that the cluster no longer has. */
-void vips_host_end_connections(struct datapath *dp, const struct ipaddr *addr);
+void vips_host_abort_tcp_connections(struct datapath *dp, const struct ipaddr *addr);
 /* Returns the value of net.ipv4.conf.*.arp_ignore that applies to the VIP's interface. */
-int vips_host_arp_ignore(const struct vip *v);
+int vips_host_get_arp_ignore(const struct vip *v);
 /* Returns a problem for `status`, or NULL. */
 json_t *vips_host_describe_problem(const struct datapath *dp);
 

@@ -49,7 +49,7 @@ static json_t *node_state(const char *node, json_t *answer, unsigned int index)
 			 "state", item ? json_string_value(item) : VIP_NOT_YET);
 }
 
-json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct vip_value *v,
+json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct vip_record *v,
 		    json_t *answers)
 {
 	json_t *nodes = json_array(), *answer, *one, *o;
@@ -64,7 +64,7 @@ json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct
 			state = "degraded";
 		json_array_append_new(nodes, one);
 	}
-	if (here && (front_has_problem(dp, here) || reach_has_problem(dp, here)))
+	if (here && (front_has_problem(dp, here) || reachability_vip_has_fault(dp, here)))
 		state = "degraded";
 	if (!dev[0] && v->index < DATAPATH_VIPS)
 		dev = dp->vips[v->index].link.name;
@@ -75,7 +75,7 @@ json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct
 	if (here)
 		front_describe(dp, here, o);
 	json_object_set_new(o, "nodes", nodes);
-	ctl_set_time_field(o, "since", v->since_ms);
+	ctl_json_set_time_field(o, "since", v->since_ms);
 	return o;
 }
 
@@ -90,11 +90,11 @@ static void list_answered(void *arg, json_t *answers)
 	struct listing *r = arg;
 	const struct kddm_object *obj;
 	json_t *list = json_array(), *o;
-	struct vip_value v;
+	struct vip_record v;
 
 	kddm_for_each(r->dp->netd->sets.vips, obj)
 	{
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		o = vip_to_json(r->dp, obj->key, &v, answers);
 		if (r->given)
 			json_object_set_new(o, "dev", json_string(v.devs));
@@ -115,7 +115,7 @@ static void cmd_vips(void *arg, struct ctl_request *ctl, json_t *args)
 
 static const char *vip_own_state(const struct datapath *dp, const struct vip *v)
 {
-	if (v->exposed && ephemeral_ports_are_pending(dp))
+	if (v->exposed && ephemeral_ports_is_lease_pending(dp))
 		return VIP_STARTING;
 	return v->state[0] ? v->state : VIP_NOT_YET;
 }
@@ -132,17 +132,17 @@ static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call
 		if (!v->used)
 			continue;
 		mac_text(v->link.mac, mac);
-		json_array_append_new(list, json_pack("{si,ss,ss,ss,ss,ss,sb}", "index", i, "dev",
-						      v->link.name, "datapath", vips_hooks_name(v->hooks),
-						      "mac", mac, "xdp", v->xdp, "state",
-						      vip_own_state(dp, v), "waits", vips_xdp_waits(dp, v)));
+		json_array_append_new(
+			list, json_pack("{si,ss,ss,ss,ss,ss,sb}", "index", i, "dev", v->link.name, "datapath",
+					vips_hooks_name(v->hooks), "mac", mac, "xdp", v->xdp, "state",
+					vip_own_state(dp, v), "waits", vips_xdp_is_attach_pending(dp, v)));
 	}
 	peer_call_answer(call, json_pack("{so,sb}", "vips", list, "loading", datapath_load_is_pending(dp)));
 }
 
-void vips_list_start(struct datapath *dp)
+void vips_register_list_command(struct datapath *dp)
 {
 	ctl_register(dp->netd->ctl, "vips", CTL_MEMBER, cmd_vips, dp);
-	if (peer_register_handler(dp->netd->peers, "vip-state", on_state, dp))
+	if (peer_register_call_handler(dp->netd->peers, "vip-state", on_state, dp))
 		log_err("cannot register the peer handlers for VIPs");
 }

@@ -12,8 +12,8 @@
 int vip_parse_mode(const char *name);
 const char *vip_address_text(const struct vip_key *key);
 /* `answers` has the nodes' answers to "vip-state". */
-json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct vip_value *v,
+json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct vip_record *v,
 		    json_t *answers);
-void vips_list_start(struct datapath *dp);
+void vips_register_list_command(struct datapath *dp);
 
 #endif

@@ -19,7 +19,7 @@
 #define WAIT_MS 300 /* after the last probe */
 
 /* The Ethernet source is always this node's own MAC, so that no switch learns the shared MAC. */
-void vips_announce(const struct vip *v)
+void vips_announce_mac(const struct vip *v)
 {
 	struct ipaddr addr = vip_ip_address(v);
 	const uint8_t *mac = v->flags & DIP_VIP_FRONT ? v->link.mac : v->value.mac;
@@ -93,7 +93,7 @@ static void probe_tick(uv_timer_t *t)
 	uv_timer_start(t, probe_tick, ++p->sent == PROBES ? WAIT_MS : GAP_MS, 0);
 }
 
-int vips_probe(struct datapath *dp, const struct vip *v, vips_probe_fn *done, void *arg)
+int vips_probe_duplicate_address(struct datapath *dp, const struct vip *v, vips_probe_fn *done, void *arg)
 {
 	int fd = vips_frame_socket(v->key.family, v->link.index);
 	struct probe *p;

@@ -122,7 +122,7 @@ void vips_xdp_attach(struct datapath *dp, struct vip *v)
 	}
 	/* A program that uses another version's tables must be replaced at once. */
 	v->xdp_waits = is != DIP_LINK_OURS &&
-		       !(is == DIP_LINK_OTHER && dip_bpf_replaced_old_tables(dp->bpf)) &&
+		       !(is == DIP_LINK_OTHER && dip_bpf_has_replaced_old_tables(dp->bpf)) &&
 		       takes_turns(dp, v->link.name);
 	if (v->xdp_waits)
 		v->xdp = mode_of(v->link.index);
@@ -135,7 +135,7 @@ void vips_xdp_attach(struct datapath *dp, struct vip *v)
 /* Set when a program is left attached for this node's turn, so that an idle netd need not look for one. */
 static bool may_be_left = true;
 
-bool vips_xdp_may_end(struct datapath *dp, const char *ifname)
+bool vips_xdp_may_detach_now(struct datapath *dp, const char *ifname)
 {
 	if (!dp->synced || !takes_turns(dp, ifname))
 		return true;
@@ -152,8 +152,8 @@ void vips_xdp_detach(struct datapath *dp, struct vip *v)
 	v->xdp = "none";
 	if (is == DIP_LINK_NONE)
 		return;
-	if (vips_xdp_may_end(dp, v->link.name) ||
-	    (is == DIP_LINK_OTHER && dip_bpf_replaced_old_tables(dp->bpf)))
+	if (vips_xdp_may_detach_now(dp, v->link.name) ||
+	    (is == DIP_LINK_OTHER && dip_bpf_has_replaced_old_tables(dp->bpf)))
 		dip_bpf_detach(dp->bpf, pin.name);
 	else /* until this node's turn, XDP drops the same packets as the module */
 		v->xdp = mode_of(v->link.index);
@@ -163,9 +163,9 @@ void vips_xdp_detach(struct datapath *dp, struct vip *v)
 static bool next_to_detach(struct datapath *dp, char ifname[IFNAMSIZ])
 {
 	dir_each(e, opendir(NETD_BPF_DIR "/links")) {
-		dip_link_name(e.name);
+		dip_bpf_link_name_from_pin_file(e.name);
 		if (strncmp(e.name, "xdp-", 4) || vips_hooks_are_bpf(dp, e.name + 4) ||
-		    vips_xdp_may_end(dp, e.name + 4))
+		    vips_xdp_may_detach_now(dp, e.name + 4))
 			continue;
 		snprintf(ifname, IFNAMSIZ, "%s", e.name + 4);
 		return true;
@@ -173,7 +173,7 @@ static bool next_to_detach(struct datapath *dp, char ifname[IFNAMSIZ])
 	return false;
 }
 
-bool vips_xdp_stays(struct datapath *dp)
+bool vips_xdp_is_detach_pending(struct datapath *dp)
 {
 	char ifname[IFNAMSIZ];
 
@@ -194,7 +194,7 @@ static struct vip *next_to_attach(struct datapath *dp)
 static bool has_work(struct datapath *dp)
 {
 	return dp->bpf && uv_now(dp->netd->loop) >= dp->xdp_turn.later_ms &&
-	       (next_to_attach(dp) || (may_be_left && vips_xdp_stays(dp)));
+	       (next_to_attach(dp) || (may_be_left && vips_xdp_is_detach_pending(dp)));
 }
 
 /*
@@ -204,14 +204,14 @@ static bool has_work(struct datapath *dp)
 static void do_work(struct datapath *dp)
 {
 	struct vip *first = next_to_attach(dp);
-	struct member_cluster cluster;
+	struct member_cluster_status cluster;
 	char ifname[IFNAMSIZ];
 
 	member_describe_cluster(dp->netd->member, &cluster);
 	if (!first) {
 		if (next_to_detach(dp, ifname))
 			dip_bpf_detach(dp->bpf, pin_of(ifname).name);
-		vips_apply(dp);
+		vips_apply_to_kernel(dp);
 		return;
 	}
 	for (int i = 0; i < DATAPATH_VIPS; i++)
@@ -225,12 +225,12 @@ static void do_work(struct datapath *dp)
 
 static struct kddm_set *conf_of(const struct datapath *dp)
 {
-	return kddm_set_by_id(dp->netd->kddm, CONF_TYPE);
+	return kddm_find_set_by_id(dp->netd->kddm, CONF_TYPE);
 }
 
 static const struct node_info *info_of(const struct datapath *dp, uint32_t number)
 {
-	return nodes_get(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), number);
+	return nodes_find_by_number(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), number);
 }
 
 /* Returns the node that holds the turn, or 0 if that incarnation of the node is no longer up. */
@@ -252,7 +252,7 @@ static uint32_t holder_of(const struct datapath *dp, const struct kddm_object *t
 
 static void submit(struct datapath *dp, const struct kddm_object *turn, bool take)
 {
-	const struct node_info *self = info_of(dp, datapath_own_node(dp));
+	const struct node_info *self = info_of(dp, datapath_own_node_number(dp));
 	struct kddm_batch *b = kddm_batch_new(dp->netd->kddm, true);
 	char text[64];
 	int err = b && self ? 0 : -ENOMEM;
@@ -266,7 +266,7 @@ static void submit(struct datapath *dp, const struct kddm_object *turn, bool tak
 		err = kddm_remove(b, conf_of(dp), TURN, strlen(TURN), turn->version);
 	}
 	if (!err)
-		kddm_submit(b, NULL, NULL);
+		kddm_batch_submit(b, NULL, NULL);
 	else if (b)
 		kddm_batch_free(b);
 }
@@ -276,7 +276,7 @@ static bool all_leases_extended(struct datapath *dp)
 {
 	const struct kddm_object *obj;
 
-	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 
@@ -289,8 +289,8 @@ static bool all_leases_extended(struct datapath *dp)
 /* Nodes without an extended lease are unaffected if the remaining voters form a quorum. */
 static bool others_suffice(struct datapath *dp)
 {
-	const struct node_info *self = info_of(dp, datapath_own_node(dp));
-	struct member_cluster cluster;
+	const struct node_info *self = info_of(dp, datapath_own_node_number(dp));
+	struct member_cluster_status cluster;
 
 	member_describe_cluster(dp->netd->member, &cluster);
 	return self && self->lease_ms >= LEASE_MS && cluster.voters_up > 2 && !cluster.one_death_from_loss;
@@ -305,7 +305,7 @@ static void give_up(struct datapath *dp)
 	dp->xdp_turn.later_ms = uv_now(dp->netd->loop) + LATER_MS;
 }
 
-bool vips_xdp_waits(const struct datapath *dp, const struct vip *v)
+bool vips_xdp_is_attach_pending(const struct datapath *dp, const struct vip *v)
 {
 	if (!v->exposed)
 		return false;
@@ -374,14 +374,14 @@ static void on_tick(void *arg)
 	const struct kddm_object *turn = dp->synced ? kddm_find(conf_of(dp), TURN, strlen(TURN)) : NULL;
 	uint32_t holder = holder_of(dp, turn);
 
-	member_extend_lease(dp->netd->member, holder ? LEASE_MS : 0);
+	member_request_extended_lease(dp->netd->member, holder ? LEASE_MS : 0);
 	if (!dp->synced || uv_now(dp->netd->loop) - dp->xdp_turn.asked_ms < (holder ? 0 : ASK_MS))
 		return;
-	if (holder && holder == datapath_own_node(dp)) {
+	if (holder && holder == datapath_own_node_number(dp)) {
 		if (advance_turn(dp)) {
 			step(dp, TURN_NONE);
 			submit(dp, turn, false);
-			datapath_settle(dp);
+			datapath_schedule_vip_check(dp);
 		}
 		return;
 	}
@@ -390,7 +390,7 @@ static void on_tick(void *arg)
 		submit(dp, turn, true);
 }
 
-void vips_xdp_start(struct datapath *dp)
+void vips_xdp_start_timer(struct datapath *dp)
 {
 	dp->xdp_tick = (struct beat){.every_ms = TICK_MS, .due = on_tick, .arg = dp};
 	beat_start(&dp->xdp_tick);

@@ -14,7 +14,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 
-#define RETRIES 5
+#define RETRIES	 5
 #define RETRY_MS 200
 #define CHECK_MS 5000
 
@@ -42,7 +42,7 @@ static void fan_out_put(struct fan_out *f)
 
 static void report(struct opening *o, const char *error)
 {
-	ctl_send_event(o->all->request, json_pack("{ss ss*}", "node", o->name, "error", error));
+	ctl_send_event_to_client(o->all->request, json_pack("{ss ss*}", "node", o->name, "error", error));
 	fan_out_put(o->all);
 }
 
@@ -64,7 +64,7 @@ static void on_opened(void *arg, int status, int fd)
 		report_unreachable(o, status);
 		return;
 	}
-	ctl_send_fd(o->all->request, stream);
+	ctl_attach_fd_to_reply(o->all->request, stream);
 	report(o, NULL);
 }
 
@@ -105,10 +105,10 @@ static void open_node(struct opening *o, const char *name)
 	struct netd *n = o->all->netd;
 
 	snprintf(o->name, sizeof(o->name), "%s", name);
-	o->node = member_find_node(n->member, name);
+	o->node = member_find_node_by_name(n->member, name);
 	if (!o->node)
 		report(o, "no such node; `netctl nodes` lists the nodes");
-	else if (o->node != member_own_number(n->member) && !member_node_is_alive(n->member, o->node))
+	else if (o->node != member_own_node_number(n->member) && !member_node_is_alive(n->member, o->node))
 		report(o, "the node is not up");
 	else
 		check_node(o);
@@ -122,7 +122,7 @@ static void ctl_exec(void *arg, struct ctl_request *r, json_t *args)
 	const char *command = ctl_arg_string(args, "command", "", &bad);
 	struct fan_out *f;
 
-	json_array_foreach(names, i, name) bad |= !nodes_name_is_valid(json_string_value(name) ?: "");
+	json_array_foreach(names, i, name) bad |= !node_name_is_valid(json_string_value(name) ?: "");
 	if (bad) {
 		ctl_fail(r, CTL_USAGE, "`netctl nodes` lists the nodes", "invalid node name");
 		return;
@@ -162,12 +162,13 @@ static void peer_exec(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	struct netd *n = arg;
 	_close_ int stream = fd;
-	char *origin = (char *)member_node_name(n->member, from), *self = (char *)member_own_name(n->member);
+	char *origin = (char *)member_node_name(n->member, from),
+	     *self = (char *)member_own_node_name(n->member);
 	char *direct[] = {"ssi-rsh", "--serve", origin, self, NULL};
 	char *scoped[] = {"systemd-run", "--scope", "--quiet", "--collect", "--description=netctl exec",
 			  "ssi-rsh",	 "--serve", origin,    self,	    NULL};
 	char **argv = sd_booted() > 0 ? scoped : direct;
-	int err = spawn(n->loop, &(struct spawn){argv, .input_fd = stream}, NULL);
+	int err = spawn_child_process(n->loop, &(struct spawn_options){argv, .input_fd = stream}, NULL);
 
 	if (err)
 		log_err("cannot run %s for %s: %s", argv[0], origin, strerror(-err));
@@ -175,9 +176,11 @@ static void peer_exec(void *arg, uint32_t from, json_t *hello, int fd)
 
 int exec_start(struct netd *n)
 {
-	int err = peer_register_handler(n->peers, "exec-check", peer_check, n);
+	int err = peer_register_call_handler(n->peers, "exec-check", peer_check, n);
 
 	/* ctl_exec() logs the request with its command. */
 	ctl_register(n->ctl, "exec", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_exec, n);
-	return err || strcmp(n->conf.exec, "yes") ? err : peer_accept(n->peers, "exec", peer_exec, n);
+	return err || strcmp(n->conf.exec, "yes")
+		       ? err
+		       : peer_register_stream_handler(n->peers, "exec", peer_exec, n);
 }

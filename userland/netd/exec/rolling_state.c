@@ -53,7 +53,8 @@ static const char *value_of(struct netd *n, const char *key, char value[ROLLING_
 
 static uint64_t version_of(struct netd *n, const char *key)
 {
-	const struct kddm_object *obj = kddm_find(kddm_set_by_id(n->kddm, CONF_TYPE_ID), key, strlen(key));
+	const struct kddm_object *obj =
+		kddm_find(kddm_find_set_by_id(n->kddm, CONF_TYPE_ID), key, strlen(key));
 
 	return obj ? obj->version : KDDM_ABSENT;
 }
@@ -66,7 +67,7 @@ static json_t *steps_json(struct netd *n)
 	const struct kddm_object *obj;
 	json_t *steps = json_object();
 
-	kddm_for_each(kddm_set_by_id(n->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 
@@ -104,7 +105,7 @@ static void ctl_state(void *arg, struct ctl_request *r, json_t *args)
 	json_t *state = json_pack("{ss so}", "record", record, "nodes", steps_json(n));
 	struct pending *p;
 
-	if (owner == member_own_number(n->member) || !member_node_is_alive(n->member, owner))
+	if (owner == member_own_node_number(n->member) || !member_node_is_alive(n->member, owner))
 		ctl_reply_ok(r, json_pack("[O]", state));
 	else if ((p = pending_new(n, r, state, owner)))
 		peer_call(n->peers, owner, "rolling-locked", args, LIMIT_MS, on_owner_answer, p);
@@ -124,7 +125,7 @@ static void peer_locked(void *arg, uint32_t from, json_t *request, struct peer_c
 
 static int put(struct netd *n, struct kddm_batch *b, const char *key, const char *value)
 {
-	return kddm_put(b, kddm_set_by_id(n->kddm, CONF_TYPE_ID), key, strlen(key), value, strlen(value),
+	return kddm_put(b, kddm_find_set_by_id(n->kddm, CONF_TYPE_ID), key, strlen(key), value, strlen(value),
 			version_of(n, key));
 }
 
@@ -157,7 +158,7 @@ static void put_done(void *arg, int status, uint64_t index)
 		ctl_fail(p->request, CTL_FAILED, "wait until it has ended",
 			 "another rolling operation has started");
 	else if (status < 0)
-		ctl_fail_status(p->request, status, "the rolling operation");
+		ctl_reply_table_write_error(p->request, status, "the rolling operation");
 	else
 		ctl_reply_ok(p->request, NULL);
 	json_decref(p->json);
@@ -165,19 +166,20 @@ static void put_done(void *arg, int status, uint64_t index)
 
 static void ctl_put(void *arg, struct ctl_request *r, json_t *args)
 {
-	static const struct kddm_write write = {.fill = put_fill, .done = put_done, .limit_ms = LIMIT_MS};
+	static const struct kddm_write_retry_ops write = {
+		.fill = put_fill, .done = put_done, .limit_ms = LIMIT_MS};
 	struct netd *n = arg;
 	bool bad = false;
 	const char *name = ctl_arg_string(args, "node", NULL, &bad);
-	struct pending *p = pending_new(n, r, args, name ? member_find_node(n->member, name) : 0);
+	struct pending *p = pending_new(n, r, args, name ? member_find_node_by_name(n->member, name) : 0);
 
 	if (p)
-		kddm_write_begin(n->kddm, &write, p);
+		kddm_write_with_retry(n->kddm, &write, p);
 }
 
 int rolling_state_start(struct netd *n)
 {
 	ctl_register(n->ctl, "rolling-state", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_state, n);
 	ctl_register(n->ctl, "rolling-put", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_put, n);
-	return peer_register_handler(n->peers, "rolling-locked", peer_locked, n);
+	return peer_register_call_handler(n->peers, "rolling-locked", peer_locked, n);
 }

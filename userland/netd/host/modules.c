@@ -18,7 +18,7 @@
 #define REPLACE_MS 5000 /* the node's lease must outlast the restart of netd */
 
 /* The kernel frees an unpinned BPF program, and its reference to a module, only a few RCU grace periods later. */
-int module_unload(const char *name, unsigned int limit_ms)
+int kernel_module_unload(const char *name, unsigned int limit_ms)
 {
 	for (unsigned int waited = 0;; waited += POLL_MS) {
 		if (!syscall(SYS_delete_module, name, O_NONBLOCK) || errno == ENOENT)
@@ -29,15 +29,15 @@ int module_unload(const char *name, unsigned int limit_ms)
 	}
 }
 
-int module_unload_core(unsigned int limit_ms)
+int kernel_module_unload_ssi_core(unsigned int limit_ms)
 {
 	claim_lsm_detach(NULL);
-	return hold_remove() ?: module_unload(SSI_CORE_FAMILY, limit_ms);
+	return hold_remove() ?: kernel_module_unload(SSI_CORE_FAMILY, limit_ms);
 }
 
 static int unload_dip(unsigned int limit_ms)
 {
-	return dip_module_detach(0) ?: module_unload(SSI_DIP_FAMILY, limit_ms);
+	return dip_module_detach_device(0) ?: kernel_module_unload(SSI_DIP_FAMILY, limit_ms);
 }
 
 static void replace_if_outdated(const char *name, long version, int (*unload)(unsigned int limit_ms))
@@ -53,8 +53,8 @@ static void replace_if_outdated(const char *name, long version, int (*unload)(un
 		log_notice("reloaded the module %s, which was from another release", name);
 }
 
-void modules_replace_outdated(void)
+void kernel_modules_replace_outdated(void)
 {
 	replace_if_outdated(SSI_DIP_FAMILY, DIP_ABI, unload_dip);
-	replace_if_outdated(SSI_CORE_FAMILY, SSI_CORE_VERSION, module_unload_core);
+	replace_if_outdated(SSI_CORE_FAMILY, SSI_CORE_VERSION, kernel_module_unload_ssi_core);
 }

@@ -4,10 +4,10 @@
 #define SSI_NETD_MODULES_H
 
 /* Waits up to `limit_ms` while the module is in use. Returns 0, also if it is not loaded, or -errno. */
-int module_unload(const char *name, unsigned int limit_ms);
-/* Also removes the hold device and the programs that keep ssi_core in use. Returns as module_unload(). */
-int module_unload_core(unsigned int limit_ms);
+int kernel_module_unload(const char *name, unsigned int limit_ms);
+/* Also removes the hold device and the programs that keep ssi_core in use. Returns as kernel_module_unload(). */
+int kernel_module_unload_ssi_core(unsigned int limit_ms);
 /* Replaces the loaded modules that do not fit this release. Call it before the data path is opened. */
-void modules_replace_outdated(void);
+void kernel_modules_replace_outdated(void);
 
 #endif

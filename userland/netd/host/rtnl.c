@@ -51,7 +51,7 @@ struct nlmsghdr *rtnl_new_request(char *buf, uint16_t type, uint16_t flags)
 	return nlh;
 }
 
-int rtnl_send_change(struct rtnl *r, struct nlmsghdr *nlh, bool add)
+int rtnl_send_add_or_del_request(struct rtnl *r, struct nlmsghdr *nlh, bool add)
 {
 	int err = nl_talk(r->nl, nlh, NULL, NULL);
 
@@ -150,10 +150,10 @@ static int link_flags(struct rtnl *r, int index, unsigned int flags, unsigned in
 	ifi->ifi_index = index;
 	ifi->ifi_flags = flags;
 	ifi->ifi_change = change_mask;
-	return rtnl_send_change(r, nlh, true);
+	return rtnl_send_add_or_del_request(r, nlh, true);
 }
 
-int rtnl_link_up(struct rtnl *r, int index)
+int rtnl_link_set_up(struct rtnl *r, int index)
 {
 	return link_flags(r, index, IFF_UP, IFF_UP);
 }
@@ -169,7 +169,7 @@ int rtnl_link_add(struct rtnl *r, const char *name, const char *kind)
 	info = mnl_attr_nest_start(nlh, IFLA_LINKINFO);
 	mnl_attr_put_strz(nlh, IFLA_INFO_KIND, kind);
 	mnl_attr_nest_end(nlh, info);
-	return rtnl_send_change(r, nlh, true);
+	return rtnl_send_add_or_del_request(r, nlh, true);
 }
 
 int rtnl_link_del(struct rtnl *r, int index)
@@ -179,7 +179,7 @@ int rtnl_link_del(struct rtnl *r, int index)
 	struct ifinfomsg *ifi = mnl_nlmsg_put_extra_header(nlh, sizeof(*ifi));
 
 	ifi->ifi_index = index;
-	return rtnl_send_change(r, nlh, false);
+	return rtnl_send_add_or_del_request(r, nlh, false);
 }
 
 int rtnl_set_promiscuous(struct rtnl *r, bool on, int index)
@@ -227,7 +227,7 @@ static void addr_attrs(const struct nlmsghdr *nlh, struct addr_seen *seen)
 		}
 	}
 	if (own)
-		rtnl_attr_addr(own, ifa->ifa_family, &seen->own);
+		rtnl_parse_addr_attr(own, ifa->ifa_family, &seen->own);
 }
 
 static int addr_cb(const struct nlmsghdr *nlh, void *arg)
@@ -276,8 +276,8 @@ static int addr_search(struct rtnl *r, struct addr_search *s)
 	return nl_dump(r->nl, nlh, NULL, addr_cb, s);
 }
 
-int rtnl_find_address_network(struct rtnl *r, int index, const struct ipaddr *addr, int *out_index,
-			      uint8_t *out_prefix, struct ipaddr *own)
+int rtnl_find_interface_for_subnet(struct rtnl *r, int index, const struct ipaddr *addr, int *out_index,
+				   uint8_t *out_prefix, struct ipaddr *own)
 {
 	struct addr_search s = {.addr = *addr, .index = index};
 	int err = addr_search(r, &s);
@@ -292,7 +292,7 @@ int rtnl_find_address_network(struct rtnl *r, int index, const struct ipaddr *ad
 	return err;
 }
 
-int rtnl_addr_exists(struct rtnl *r, const struct ipaddr *addr)
+int rtnl_find_foreign_address_ifindex(struct rtnl *r, const struct ipaddr *addr)
 {
 	struct addr_search s = {.addr = *addr};
 	int err = addr_search(r, &s);

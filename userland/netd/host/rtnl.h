@@ -36,7 +36,7 @@ void rtnl_close(struct rtnl *r);
 
 /* Looks up a link by index, or by name if `index` is 0. Returns -ENODEV if there is none. */
 int rtnl_link_get(struct rtnl *r, int index, const char *name, struct rtnl_link *out);
-int rtnl_link_up(struct rtnl *r, int index);
+int rtnl_link_set_up(struct rtnl *r, int index);
 /* Creates a device. Returns -EOPNOTSUPP if the kernel does not support the link type `kind`. */
 int rtnl_link_add(struct rtnl *r, const char *name, const char *kind);
 int rtnl_link_del(struct rtnl *r, int index);
@@ -47,25 +47,26 @@ int rtnl_link_del(struct rtnl *r, int index);
  * -ENODEV if there is none. -EINTR means that every dump was interrupted; if own->family is set, the result
  * is valid but a longer prefix may exist.
  */
-int rtnl_find_address_network(struct rtnl *r, int index, const struct ipaddr *addr, int *out_index,
-			      uint8_t *out_prefix, struct ipaddr *own);
+int rtnl_find_interface_for_subnet(struct rtnl *r, int index, const struct ipaddr *addr, int *out_index,
+				   uint8_t *out_prefix, struct ipaddr *own);
 /* Returns the ifindex on which something other than netd configured `addr`, 0 if there is none, or -errno. */
-int rtnl_addr_exists(struct rtnl *r, const struct ipaddr *addr);
+int rtnl_find_foreign_address_ifindex(struct rtnl *r, const struct ipaddr *addr);
 /* Gets the interface's first global address of a family. Returns -ENODEV if it has none. */
 int rtnl_get_first_address(struct rtnl *r, int index, uint8_t family, struct ipaddr *own);
 /* Returns 1 if `addr` is the next hop of a route, 0 if not, or -errno. */
 int rtnl_is_gateway(struct rtnl *r, const struct ipaddr *addr);
 
 /* Adds `addr` to interface `index` in such a way that the kernel never selects it as a source. */
-int rtnl_set_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index);
+int rtnl_add_or_del_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index);
 /* Makes `addr` local: by a local route for IPv4, or as an address of interface `index` for IPv6. */
-int rtnl_set_local_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index);
+int rtnl_add_or_del_local_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index);
 /* Routes packets for `addr` out of interface `index`, with `own` as the source. */
-int rtnl_set_device_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index,
-			  const struct ipaddr *own);
-int rtnl_set_neighbour(struct rtnl *r, bool add, int index, const struct ipaddr *addr, const uint8_t mac[6]);
+int rtnl_add_or_del_device_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index,
+				 const struct ipaddr *own);
+int rtnl_add_or_del_neighbour(struct rtnl *r, bool add, int index, const struct ipaddr *addr,
+			      const uint8_t mac[6]);
 /* Adds `mac` to the interface's address filter, or removes it. */
-int rtnl_set_mac_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6]);
+int rtnl_add_or_del_mac_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6]);
 
 /* Sets promiscuous mode. This flag is not reference counted, so the caller must track whether it set it. */
 int rtnl_set_promiscuous(struct rtnl *r, bool on, int index);
@@ -73,7 +74,7 @@ int rtnl_set_promiscuous(struct rtnl *r, bool on, int index);
 /* Returns false if the kernel would not deliver such a packet that arrives on interface `index`. */
 bool rtnl_route_is_local(struct rtnl *r, const struct ipaddr *from, const struct ipaddr *to, int index);
 /* Gets the output interface for packets to `addr`. */
-int rtnl_route_get(struct rtnl *r, const struct ipaddr *addr, int *index);
+int rtnl_route_get_output_ifindex(struct rtnl *r, const struct ipaddr *addr, int *index);
 
 /*
  * Removes the RTNL_PROTO addresses, routes and neighbour entries for whose address `keep` returns

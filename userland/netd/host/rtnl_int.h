@@ -19,11 +19,11 @@ struct rtnl {
  */
 struct nlmsghdr *rtnl_new_request(char *buf, uint16_t type, uint16_t flags);
 /* Sends an add or delete request. It is not an error if the object is already in the requested state. */
-int rtnl_send_change(struct rtnl *r, struct nlmsghdr *nlh, bool add);
+int rtnl_send_add_or_del_request(struct rtnl *r, struct nlmsghdr *nlh, bool add);
 /* Parses an RTM_NEWLINK message into a zeroed struct rtnl_link. It is a callback for nl_talk(). */
 int rtnl_link_parse(const struct nlmsghdr *nlh, void *link);
 
-static inline void rtnl_put_addr(struct nlmsghdr *nlh, uint16_t type, const struct ipaddr *addr)
+static inline void rtnl_put_addr_attr(struct nlmsghdr *nlh, uint16_t type, const struct ipaddr *addr)
 {
 	mnl_attr_put(nlh, type, ipaddr_len(addr), addr->addr);
 }
@@ -32,7 +32,7 @@ static inline void rtnl_put_addr(struct nlmsghdr *nlh, uint16_t type, const stru
  * Reads an address attribute. Returns false, leaving *out unchanged, if its length does not match the
  * family (AF_*).
  */
-static inline bool rtnl_attr_addr(const struct nlattr *a, int af, struct ipaddr *out)
+static inline bool rtnl_parse_addr_attr(const struct nlattr *a, int af, struct ipaddr *out)
 {
 	uint8_t family = af == AF_INET6 ? DIP_INET6 : DIP_INET;
 

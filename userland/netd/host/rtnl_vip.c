@@ -45,7 +45,7 @@ static int gateway_cb(const struct nlmsghdr *nlh, void *arg)
 	struct ipaddr via;
 
 	mnl_attr_for_each(a, nlh, sizeof(*rtm)) if (mnl_attr_get_type(a) == RTA_GATEWAY &&
-						    rtnl_attr_addr(a, rtm->rtm_family, &via))
+						    rtnl_parse_addr_attr(a, rtm->rtm_family, &via))
 		s->found |= ipaddr_equal(&via, &s->addr);
 	return MNL_CB_OK;
 }
@@ -72,13 +72,13 @@ static int route(struct rtnl *r, bool add, const struct ipaddr *addr, unsigned c
 	rtm->rtm_protocol = RTNL_PROTO;
 	rtm->rtm_scope = type == RTN_LOCAL ? RT_SCOPE_HOST : RT_SCOPE_LINK;
 	rtm->rtm_type = type;
-	rtnl_put_addr(nlh, RTA_DST, addr);
+	rtnl_put_addr_attr(nlh, RTA_DST, addr);
 	mnl_attr_put_u32(nlh, RTA_TABLE, table);
 	if (index)
 		mnl_attr_put_u32(nlh, RTA_OIF, index);
 	if (from)
-		rtnl_put_addr(nlh, RTA_PREFSRC, from);
-	return rtnl_send_change(r, nlh, add);
+		rtnl_put_addr_attr(nlh, RTA_PREFSRC, from);
+	return rtnl_send_add_or_del_request(r, nlh, add);
 }
 
 /*
@@ -86,7 +86,7 @@ static int route(struct rtnl *r, bool add, const struct ipaddr *addr, unsigned c
  * it, and no prefix route is created. An IPv4 address has host scope instead. The kernel lists it first, so
  * it needs a label, or SIOCGIFADDR would return it as the interface's address.
  */
-int rtnl_set_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
+int rtnl_add_or_del_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
 {
 	static const uint32_t flags = IFA_F_NODAD | IFA_F_NOPREFIXROUTE;
 	static const struct ifa_cacheinfo life = {.ifa_prefered = 0, .ifa_valid = UINT32_MAX};
@@ -98,9 +98,9 @@ int rtnl_set_address(struct rtnl *r, bool add, const struct ipaddr *addr, int in
 	ifa->ifa_family = ipaddr_af(addr);
 	ifa->ifa_prefixlen = ipaddr_bits(addr);
 	ifa->ifa_index = index;
-	rtnl_put_addr(nlh, IFA_LOCAL, addr);
+	rtnl_put_addr_attr(nlh, IFA_LOCAL, addr);
 	if (!add)
-		return rtnl_send_change(r, nlh, add);
+		return rtnl_send_add_or_del_request(r, nlh, add);
 	mnl_attr_put_u8(nlh, IFA_PROTO, RTNL_PROTO);
 	if (addr->family == DIP_INET6) {
 		mnl_attr_put_u32(nlh, IFA_FLAGS, flags);
@@ -109,18 +109,18 @@ int rtnl_set_address(struct rtnl *r, bool add, const struct ipaddr *addr, int in
 		ifa->ifa_scope = RT_SCOPE_HOST;
 		mnl_attr_put_strz(nlh, IFA_LABEL, DIP_ADDRESS_LABEL);
 	}
-	return rtnl_send_change(r, nlh, add);
+	return rtnl_send_add_or_del_request(r, nlh, add);
 }
 
-int rtnl_set_local_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
+int rtnl_add_or_del_local_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
 {
 	if (addr->family == DIP_INET6)
-		return rtnl_set_address(r, add, addr, index);
+		return rtnl_add_or_del_address(r, add, addr, index);
 	return route(r, add, addr, RTN_LOCAL, RT_TABLE_LOCAL, if_nametoindex("lo"), NULL);
 }
 
-int rtnl_set_device_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index,
-			  const struct ipaddr *own)
+int rtnl_add_or_del_device_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index,
+				 const struct ipaddr *own)
 {
 	/*
 	 * IPv4 selects the interface's address automatically, but IPv6 would use the VIP itself as the
@@ -138,7 +138,7 @@ static int route_get_cb(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-int rtnl_route_get(struct rtnl *r, const struct ipaddr *addr, int *index)
+int rtnl_route_get_output_ifindex(struct rtnl *r, const struct ipaddr *addr, int *index)
 {
 	char buf[MNL_NLMSG_HDRLEN + 128];
 	struct nlmsghdr *nlh = rtnl_new_request(buf, RTM_GETROUTE, 0);
@@ -146,7 +146,7 @@ int rtnl_route_get(struct rtnl *r, const struct ipaddr *addr, int *index)
 
 	rtm->rtm_family = ipaddr_af(addr);
 	rtm->rtm_dst_len = ipaddr_bits(addr);
-	rtnl_put_addr(nlh, RTA_DST, addr);
+	rtnl_put_addr_attr(nlh, RTA_DST, addr);
 	*index = 0;
 	return nl_talk(r->nl, nlh, route_get_cb, index);
 }
@@ -166,14 +166,15 @@ bool rtnl_route_is_local(struct rtnl *r, const struct ipaddr *from, const struct
 
 	rtm->rtm_family = ipaddr_af(to);
 	rtm->rtm_src_len = rtm->rtm_dst_len = ipaddr_bits(to);
-	rtnl_put_addr(nlh, RTA_SRC, from);
-	rtnl_put_addr(nlh, RTA_DST, to);
+	rtnl_put_addr_attr(nlh, RTA_SRC, from);
+	rtnl_put_addr_attr(nlh, RTA_DST, to);
 	mnl_attr_put_u32(nlh, RTA_IIF, index);
 	return !nl_talk(r->nl, nlh, route_type_cb, &type) && type == RTN_LOCAL;
 }
 
 /* ---- neighbour entries and filters ---- */
-int rtnl_set_neighbour(struct rtnl *r, bool add, int index, const struct ipaddr *addr, const uint8_t mac[6])
+int rtnl_add_or_del_neighbour(struct rtnl *r, bool add, int index, const struct ipaddr *addr,
+			      const uint8_t mac[6])
 {
 	char buf[MNL_NLMSG_HDRLEN + 128];
 	struct nlmsghdr *nlh = rtnl_new_request(buf, add ? RTM_NEWNEIGH : RTM_DELNEIGH,
@@ -183,15 +184,15 @@ int rtnl_set_neighbour(struct rtnl *r, bool add, int index, const struct ipaddr 
 	ndm->ndm_family = ipaddr_af(addr);
 	ndm->ndm_ifindex = index;
 	ndm->ndm_state = NUD_PERMANENT;
-	rtnl_put_addr(nlh, NDA_DST, addr);
+	rtnl_put_addr_attr(nlh, NDA_DST, addr);
 	if (add) {
 		mnl_attr_put(nlh, NDA_LLADDR, 6, mac);
 		mnl_attr_put_u8(nlh, NDA_PROTOCOL, RTNL_PROTO);
 	}
-	return rtnl_send_change(r, nlh, add);
+	return rtnl_send_add_or_del_request(r, nlh, add);
 }
 
-int rtnl_set_mac_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6])
+int rtnl_add_or_del_mac_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6])
 {
 	char buf[MNL_NLMSG_HDRLEN + 128];
 	struct nlmsghdr *nlh =
@@ -203,7 +204,7 @@ int rtnl_set_mac_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6
 	ndm->ndm_state = NUD_PERMANENT | NUD_NOARP;
 	ndm->ndm_flags = NTF_SELF;
 	mnl_attr_put(nlh, NDA_LLADDR, 6, mac);
-	return rtnl_send_change(r, nlh, add);
+	return rtnl_send_add_or_del_request(r, nlh, add);
 }
 
 /* ---- removing leftovers ---- */
@@ -247,7 +248,7 @@ static int route_cb(const struct nlmsghdr *nlh, void *arg)
 	mnl_attr_for_each(a, nlh, sizeof(*rtm))
 	{
 		if (mnl_attr_get_type(a) == RTA_DST)
-			rtnl_attr_addr(a, rtm->rtm_family, &dst);
+			rtnl_parse_addr_attr(a, rtm->rtm_family, &dst);
 		else if (mnl_attr_get_type(a) == RTA_TABLE)
 			table = mnl_attr_get_u32(a);
 	}
@@ -266,7 +267,7 @@ static int addr_cb(const struct nlmsghdr *nlh, void *arg)
 	mnl_attr_for_each(a, nlh, sizeof(*ifa))
 	{
 		if (mnl_attr_get_type(a) == IFA_ADDRESS)
-			rtnl_attr_addr(a, ifa->ifa_family, &addr);
+			rtnl_parse_addr_attr(a, ifa->ifa_family, &addr);
 		else if (mnl_attr_get_type(a) == IFA_PROTO)
 			proto = mnl_attr_get_u8(a);
 	}
@@ -284,7 +285,7 @@ static int neigh_cb(const struct nlmsghdr *nlh, void *arg)
 	mnl_attr_for_each(a, nlh, sizeof(*ndm))
 	{
 		if (mnl_attr_get_type(a) == NDA_DST)
-			rtnl_attr_addr(a, ndm->ndm_family, &dst);
+			rtnl_parse_addr_attr(a, ndm->ndm_family, &dst);
 		else if (mnl_attr_get_type(a) == NDA_PROTOCOL)
 			proto = mnl_attr_get_u8(a);
 	}
@@ -309,13 +310,13 @@ static int remove_object(struct rtnl *r, const struct found *f)
 {
 	switch (f->kind) {
 	case ADDRESS:
-		return rtnl_set_address(r, false, &f->addr, f->index);
+		return rtnl_add_or_del_address(r, false, &f->addr, f->index);
 	case LOCAL:
-		return rtnl_set_local_route(r, false, &f->addr, f->index);
+		return rtnl_add_or_del_local_route(r, false, &f->addr, f->index);
 	case ROUTE:
-		return rtnl_set_device_route(r, false, &f->addr, 0, NULL);
+		return rtnl_add_or_del_device_route(r, false, &f->addr, 0, NULL);
 	case NEIGH:
-		return rtnl_set_neighbour(r, false, f->index, &f->addr, NULL);
+		return rtnl_add_or_del_neighbour(r, false, f->index, &f->addr, NULL);
 	}
 	return -EINVAL;
 }

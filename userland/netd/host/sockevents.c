@@ -36,7 +36,7 @@ static uint64_t lost_count(struct sockevents *h)
 {
 	struct dip_stats s;
 
-	return dip_bpf_stats_of(h->bpf, DIP_STATS_NO_VIP, &s) ? h->lost : s.events_lost;
+	return dip_bpf_read_vip_stats(h->bpf, DIP_STATS_NO_VIP, &s) ? h->lost : s.events_lost;
 }
 
 static void check_overflow(void *arg)
@@ -71,7 +71,7 @@ int sockevents_open(struct sockevents **out, uv_loop_t *loop, struct dip_bpf *bp
 	h->bpf = bpf;
 	h->ops = ops;
 	h->arg = arg;
-	h->ring = ring_buffer__new(dip_bpf_events_fd(bpf), on_sample, h, NULL);
+	h->ring = ring_buffer__new(dip_bpf_event_ringbuf_fd(bpf), on_sample, h, NULL);
 	if (!h->ring) {
 		err = -errno;
 		free(h);

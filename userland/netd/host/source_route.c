@@ -89,7 +89,7 @@ static bool is_link_local(int af, const struct attrs *t)
 {
 	struct ipaddr dst = {};
 
-	return af == AF_INET6 && t->of[RTA_DST] && rtnl_attr_addr(t->of[RTA_DST], af, &dst) &&
+	return af == AF_INET6 && t->of[RTA_DST] && rtnl_parse_addr_attr(t->of[RTA_DST], af, &dst) &&
 	       dst.addr[0] == 0xfe && (dst.addr[1] & 0xc0) == 0x80;
 }
 
@@ -152,7 +152,7 @@ static void copy_route(struct reading *rd, const struct nlmsghdr *from, const st
 	mnl_attr_for_each(a, from, sizeof(struct rtmsg)) if (is_copied(mnl_attr_get_type(a), t, source))
 		mnl_attr_put(nlh, mnl_attr_get_type(a), mnl_attr_get_payload_len(a), mnl_attr_get_payload(a));
 	if (source)
-		rtnl_put_addr(nlh, RTA_PREFSRC, source);
+		rtnl_put_addr_attr(nlh, RTA_PREFSRC, source);
 	routes_add(&rd->main, nlh);
 }
 
@@ -171,9 +171,9 @@ static void vip_routes(struct reading *rd)
 		};
 		struct nlmsghdr *nlh = route_begin(buf, &like, SOURCE_TABLE_VIP);
 
-		rtnl_put_addr(nlh, RTA_DST, addr);
+		rtnl_put_addr_attr(nlh, RTA_DST, addr);
 		mnl_attr_put_u32(nlh, RTA_OIF, (uint32_t)rd->vips[i].index);
-		rtnl_put_addr(nlh, RTA_PREFSRC, addr);
+		rtnl_put_addr_attr(nlh, RTA_PREFSRC, addr);
 		if (addr->family == DIP_INET6) {
 			mnl_attr_put_u32(nlh, RTA_PRIORITY, METRIC6);
 			mnl_attr_put_u8(nlh, RTA_PREF, ICMPV6_ROUTER_PREF_MEDIUM);

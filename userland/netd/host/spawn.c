@@ -82,7 +82,7 @@ static uv_stdio_container_t inherit(int fd)
 	return (uv_stdio_container_t){.flags = fd > 0 ? UV_INHERIT_FD : UV_IGNORE, .data.fd = fd};
 }
 
-int spawn(uv_loop_t *loop, const struct spawn *s, struct child **out)
+int spawn_child_process(uv_loop_t *loop, const struct spawn_options *s, struct child **out)
 {
 	_close_ int input = s->input ? open_input(s->input) : -1;
 	_close_ int output = s->output == SPAWN_CAPTURE ? open_output() : -1;
@@ -118,7 +118,7 @@ int spawn(uv_loop_t *loop, const struct spawn *s, struct child **out)
 	return 0;
 }
 
-void spawn_abandon(struct child **child)
+void spawn_terminate_and_forget_child(struct child **child)
 {
 	if (!*child)
 		return;

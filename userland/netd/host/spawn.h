@@ -24,14 +24,14 @@ struct spawn_result {
 	char *output;	     /* "" unless captured; the callback may modify the text */
 };
 
-struct spawn {
+struct spawn_options {
 	char **argv;
 	char **env;	   /* NULL: netd's environment */
 	const char *input; /* the text on standard input */
 	int input_fd;	   /* without `input`; 0: /dev/null */
 	enum spawn_output output;
 	unsigned int limit_ms; /* the process group is killed after this time; 0: no limit */
-	/* Optional. Called once from the event loop, unless spawn() fails or the child is abandoned. */
+	/* Optional. Called once from the event loop, unless spawn_child_process() fails or the child is abandoned. */
 	void (*done)(void *arg, const struct spawn_result *result);
 	void *arg;
 };
@@ -39,8 +39,8 @@ struct spawn {
 struct child;
 
 /* Returns 0 or -errno. `out` may be NULL; *out is valid until `done` is called. */
-int spawn(uv_loop_t *loop, const struct spawn *s, struct child **out);
+int spawn_child_process(uv_loop_t *loop, const struct spawn_options *s, struct child **out);
 /* Sends SIGTERM, and does not call `done`. *child may be NULL, and is set to NULL. */
-void spawn_abandon(struct child **child);
+void spawn_terminate_and_forget_child(struct child **child);
 
 #endif

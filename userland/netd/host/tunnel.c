@@ -28,7 +28,7 @@ static int add(struct rtnl *r)
 	mnl_attr_put_u8(nlh, IFLA_VXLAN_LEARNING, 0);
 	mnl_attr_nest_end(nlh, data);
 	mnl_attr_nest_end(nlh, info);
-	return rtnl_send_change(r, nlh, true);
+	return rtnl_send_add_or_del_request(r, nlh, true);
 }
 
 int tunnel_make(struct rtnl *r)
@@ -55,7 +55,7 @@ int tunnel_peer(struct rtnl *r, int index, const uint8_t mac[6], uint32_t ipv4)
 	ndm->ndm_flags = NTF_SELF;
 	mnl_attr_put(nlh, NDA_LLADDR, 6, mac);
 	mnl_attr_put_u32(nlh, NDA_DST, ipv4);
-	return rtnl_send_change(r, nlh, true);
+	return rtnl_send_add_or_del_request(r, nlh, true);
 }
 
 int tunnel_remove(struct rtnl *r)

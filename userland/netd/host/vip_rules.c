@@ -98,7 +98,7 @@ static bool parse_rule(const struct nlmsghdr *nlh, struct rule *out)
 			snprintf(out->iif, sizeof(out->iif), "%s", mnl_attr_get_str(a));
 			break;
 		case FRA_DST:
-			rtnl_attr_addr(a, frh->family, &out->dst);
+			rtnl_parse_addr_attr(a, frh->family, &out->dst);
 			break;
 		case FRA_OIFNAME:
 		case FRA_UID_RANGE:
@@ -283,12 +283,12 @@ static int change_rule(struct rtnl *r, bool add, int af, const struct rule *rule
 	mnl_attr_put_u32(nlh, FRA_TABLE, rule->table);
 	mnl_attr_put_u8(nlh, FRA_PROTOCOL, rule->proto);
 	if (rule->dst_len)
-		rtnl_put_addr(nlh, FRA_DST, &rule->dst);
+		rtnl_put_addr_attr(nlh, FRA_DST, &rule->dst);
 	if (rule->iif[0])
 		mnl_attr_put_strz(nlh, FRA_IIFNAME, rule->iif);
 	if (rule->mark)
 		mnl_attr_put_u32(nlh, FRA_FWMARK, rule->mark);
-	return rtnl_send_change(r, nlh, add);
+	return rtnl_send_add_or_del_request(r, nlh, add);
 }
 
 static int add_all(struct rtnl *r, int af, const struct rules *l)

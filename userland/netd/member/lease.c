@@ -26,10 +26,11 @@ bool lease_holder_renewal_is_due(const struct lease_holder *h, uint64_t now_ns, 
 	return !h->sent_ns || now_ns - h->sent_ns >= lease_ms * MS / RENEWALS_PER_LEASE;
 }
 
-struct lease_renew lease_holder_renew(struct lease_holder *h, uint64_t now_ns)
+struct lease_renew_request lease_holder_build_renew_request(struct lease_holder *h, uint64_t now_ns)
 {
 	h->sent_ns = now_ns;
-	return (struct lease_renew){.incarnation = h->incarnation, .sent_ns = now_ns, .want_ms = h->want_ms};
+	return (struct lease_renew_request){
+		.incarnation = h->incarnation, .sent_ns = now_ns, .want_ms = h->want_ms};
 }
 
 /* A grant never shortens the current lease. */
@@ -47,7 +48,7 @@ bool lease_holder_handle_grant(struct lease_holder *h, const struct lease_grant 
 	return true;
 }
 
-bool lease_holder_is_valid(const struct lease_holder *h, uint64_t now_ns)
+bool lease_holder_has_valid_lease(const struct lease_holder *h, uint64_t now_ns)
 {
 	return now_ns < h->expiry_ns;
 }
@@ -87,9 +88,10 @@ void lease_grantor_tick(struct lease_grantor *k, uint64_t now_ns)
  * Returns the state for the node's current incarnation. The lease of an incarnation seen for the first time
  * is counted from now, which is never earlier than the election.
  */
-static struct lease_node *node_of(struct lease_grantor *k, const struct node_info *info, uint64_t now_ns)
+static struct lease_grantor_node_state *node_of(struct lease_grantor *k, const struct node_info *info,
+						uint64_t now_ns)
 {
-	struct lease_node *n = &k->node[info->number];
+	struct lease_grantor_node_state *n = &k->node[info->number];
 
 	if (n->incarnation == info->incarnation)
 		return n;
@@ -105,10 +107,10 @@ static struct lease_node *node_of(struct lease_grantor *k, const struct node_inf
 	return n;
 }
 
-bool lease_grantor_renew(struct lease_grantor *k, const struct node_info *info, const struct lease_renew *r,
-			 uint64_t now_ns)
+bool lease_grantor_on_renew_request(struct lease_grantor *k, const struct node_info *info,
+				    const struct lease_renew_request *r, uint64_t now_ns)
 {
-	struct lease_node *n;
+	struct lease_grantor_node_state *n;
 
 	if (!k->leading || !info || info->state != NODE_UP || info->incarnation != r->incarnation)
 		return false;
@@ -129,8 +131,8 @@ bool lease_grantor_renew(struct lease_grantor *k, const struct node_info *info, 
 	return true;
 }
 
-bool lease_grantor_start_round(struct lease_grantor *k, const uint32_t *voters, size_t n, uint32_t lease_ms,
-			       uint64_t now_ns)
+bool lease_grantor_start_quorum_round(struct lease_grantor *k, const uint32_t *voters, size_t n,
+				      uint32_t lease_ms, uint64_t now_ns)
 {
 	if (!k->leading || !n || n > LEASE_VOTERS_MAX || !k->waiting)
 		return false;
@@ -144,7 +146,7 @@ bool lease_grantor_start_round(struct lease_grantor *k, const uint32_t *voters, 
 	return true;
 }
 
-bool lease_grantor_handle_ack(struct lease_grantor *k, uint32_t voter, uint64_t round, uint64_t term)
+bool lease_grantor_on_voter_ack(struct lease_grantor *k, uint32_t voter, uint64_t round, uint64_t term)
 {
 	size_t acks = 0;
 
@@ -163,7 +165,8 @@ bool lease_grantor_handle_ack(struct lease_grantor *k, uint32_t voter, uint64_t 
 }
 
 /* Returns the longest lease that the node's table entry currently allows. */
-static uint32_t lease_to_give(const struct lease_node *n, const struct node_info *info, uint32_t lease_ms)
+static uint32_t lease_to_give(const struct lease_grantor_node_state *n, const struct node_info *info,
+			      uint32_t lease_ms)
 {
 	if (n->want_ms <= lease_ms || info->lease_ms < n->want_ms)
 		return lease_ms;
@@ -173,7 +176,7 @@ static uint32_t lease_to_give(const struct lease_node *n, const struct node_info
 bool lease_grantor_grant(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
 			 struct lease_grant *out)
 {
-	struct lease_node *n = &k->node[info->number];
+	struct lease_grantor_node_state *n = &k->node[info->number];
 	bool live = info->state == NODE_UP && info->incarnation == n->incarnation && !n->doomed;
 	uint64_t until;
 
@@ -200,7 +203,8 @@ static uint64_t margin_ns(uint64_t lease_ns)
 	return lease_ns / 8 + 10 * MS;
 }
 
-static uint64_t latest_expiry_ns(const struct lease_node *n, const struct node_info *info, uint32_t lease_ms)
+static uint64_t latest_expiry_ns(const struct lease_grantor_node_state *n, const struct node_info *info,
+				 uint32_t lease_ms)
 {
 	uint32_t longest = info->lease_ms > lease_ms ? info->lease_ms : lease_ms;
 	uint64_t until = n->basis_ns + lease_ms * MS;
@@ -211,10 +215,10 @@ static uint64_t latest_expiry_ns(const struct lease_node *n, const struct node_i
 	return until + margin_ns(longest * MS);
 }
 
-void lease_grantor_backdate(struct lease_grantor *k, const struct node_info *info, uint64_t since_ns,
-			    uint32_t lease_ms, uint64_t now_ns)
+void lease_grantor_backdate_lease_start(struct lease_grantor *k, const struct node_info *info,
+					uint64_t since_ns, uint32_t lease_ms, uint64_t now_ns)
 {
-	struct lease_node *n = node_of(k, info, now_ns);
+	struct lease_grantor_node_state *n = node_of(k, info, now_ns);
 	uint64_t spared_ns = now_ns + LEASE_GRACE_MS * MS;
 
 	if (n->sent_ns || since_ns + MIN(lease_ms, LEASE_ELECTION_MS) * MS < now_ns)
@@ -225,8 +229,8 @@ void lease_grantor_backdate(struct lease_grantor *k, const struct node_info *inf
 		n->basis_ns = since_ns;
 }
 
-bool lease_grantor_node_is_overdue(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
-				   uint64_t now_ns)
+bool lease_grantor_is_lease_expired(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
+				    uint64_t now_ns)
 {
 	if (!k->leading || info->state != NODE_UP)
 		return false;
@@ -235,15 +239,15 @@ bool lease_grantor_node_is_overdue(struct lease_grantor *k, const struct node_in
 
 void lease_grantor_stop_granting(struct lease_grantor *k, const struct node_info *info)
 {
-	struct lease_node *n = &k->node[info->number];
+	struct lease_grantor_node_state *n = &k->node[info->number];
 
 	n->doomed = n->incarnation == info->incarnation;
 }
 
-uint32_t lease_grantor_wanted_ms(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
-				 uint64_t now_ns)
+uint32_t lease_grantor_desired_lease_ms(struct lease_grantor *k, const struct node_info *info,
+					uint32_t lease_ms, uint64_t now_ns)
 {
-	struct lease_node *n;
+	struct lease_grantor_node_state *n;
 
 	if (info->state != NODE_UP) /* lease accounting starts when the node comes up */
 		return info->lease_ms;
@@ -253,19 +257,19 @@ uint32_t lease_grantor_wanted_ms(struct lease_grantor *k, const struct node_info
 	return now_ns > n->long_until_ns ? 0 : info->lease_ms;
 }
 
-int lease_grantor_away(const struct lease_grantor *k, const struct node_info *info)
+int lease_grantor_node_is_restarting(const struct lease_grantor *k, const struct node_info *info)
 {
-	const struct lease_node *n = &k->node[info->number];
+	const struct lease_grantor_node_state *n = &k->node[info->number];
 
 	if (n->incarnation != info->incarnation || !n->sent_ns)
 		return -1;
 	return n->want_ms > 0 && !n->here;
 }
 
-uint64_t lease_grantor_left_ms(const struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
-			       uint64_t now_ns)
+uint64_t lease_grantor_lease_remaining_ms(const struct lease_grantor *k, const struct node_info *info,
+					  uint32_t lease_ms, uint64_t now_ns)
 {
-	const struct lease_node *n = &k->node[info->number];
+	const struct lease_grantor_node_state *n = &k->node[info->number];
 	uint64_t until = latest_expiry_ns(n, info, lease_ms);
 
 	if (n->incarnation != info->incarnation || info->state != NODE_UP || until < now_ns)

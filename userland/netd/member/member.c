@@ -26,11 +26,11 @@ static void nodes_update(void *arg, const struct kddm_object *old, const struct 
 	if (was->state == is->state && was->incarnation == is->incarnation)
 		return;
 	/* Until this node has caught up, these are old entries being replayed. */
-	log_line(member_is_ready(m) ? LOG_NOTICE : LOG_DEBUG, "node %s is %s%s", is->name,
-		 nodes_state_name(is->state),
+	log_line(member_has_caught_up(m) ? LOG_NOTICE : LOG_DEBUG, "node %s is %s%s", is->name,
+		 node_state_to_string(is->state),
 		 is->state == NODE_UP && was->state == NODE_UP ? " (again)" : "");
 	if (is->state == NODE_DEAD && is->number != m->self)
-		member_drop_peer(m, is->number);
+		member_disconnect_peer_deferred(m, is->number);
 }
 
 static void nodes_insert(void *arg, const struct kddm_object *obj)
@@ -38,11 +38,11 @@ static void nodes_insert(void *arg, const struct kddm_object *obj)
 	const struct node_info *info = obj->value;
 	struct member *m = arg;
 
-	log_line(member_is_ready(m) ? LOG_NOTICE : LOG_DEBUG, "node %s joined as node number %u", info->name,
-		 info->number);
+	log_line(member_has_caught_up(m) ? LOG_NOTICE : LOG_DEBUG, "node %s joined as node number %u",
+		 info->name, info->number);
 }
 
-static const struct kddm_linker nodes_linker = {
+static const struct kddm_observer_ops nodes_linker = {
 	.insert = nodes_insert,
 	.update = nodes_update,
 };
@@ -60,32 +60,32 @@ int member_new(const struct member_params *p, struct member **out)
 	snprintf(m->keys.path, sizeof(m->keys.path), "%s", p->key_path);
 	snprintf(m->keys.state_dir, sizeof(m->keys.state_dir), "%s", p->state_dir);
 	snprintf(m->run_dir, sizeof(m->run_dir), "%s", p->run_dir);
-	member_engine_new(m);
-	member_conf_new(m);
-	r = member_link_new(m);
+	member_engine_init(m);
+	member_settings_init(m);
+	r = member_peer_links_init(m);
 	if (r < 0)
 		return r;
 	kddm_add_observer(m->nodes, &nodes_linker, m);
-	member_level_new(m);
-	member_raft_new(m);
-	member_generation_new(m);
-	r = member_clone_new(m);
+	member_feature_level_init(m);
+	member_raft_transport_init(m);
+	member_generation_init(m);
+	r = member_clone_detection_init(m);
 	if (r < 0)
 		return r;
-	member_self_new(m);
-	member_leader_new(m);
-	member_succession_new(m);
-	member_voters_new(m);
-	member_suspect_new(m);
-	member_join_new(m);
-	member_leave_new(m);
-	member_recover_new(m);
-	member_disk_new(m);
-	member_known_new(m);
-	member_key_rotation_new(m);
-	member_drain_new(m);
-	member_stop_new(m);
-	member_loop_new(m);
+	member_self_state_init(m);
+	member_leader_state_init(m);
+	member_prev_term_lease_init(m);
+	member_voter_reconfig_init(m);
+	member_failure_detector_init(m);
+	member_join_register_handler(m);
+	member_leave_init(m);
+	member_quorum_recovery_init(m);
+	member_disk_init(m);
+	member_known_addresses_init(m);
+	member_key_rotation_init(m);
+	member_drain_init(m);
+	member_shutdown_state_init(m);
+	member_event_loop_init_handles(m);
 	*out = m;
 	return 0;
 }
@@ -119,17 +119,17 @@ void member_free(struct member *m)
 	free(m);
 }
 
-struct kddm *member_get_tables(struct member *m)
+struct kddm *member_get_replicated_tables(struct member *m)
 {
 	return m->kddm;
 }
 
-struct peers *member_get_peers(struct member *m)
+struct peers *member_get_peer_connections(struct member *m)
 {
 	return m->peers;
 }
 
-int member_boot(struct member *m)
+int member_rejoin_cluster_at_startup(struct member *m)
 {
 	int r = member_state_load(m);
 
@@ -140,12 +140,12 @@ int member_boot(struct member *m)
 			"cluster");
 		return -EPERM;
 	}
-	r = member_key_load(m);
+	r = member_cluster_key_load(m);
 	if (r < 0 || (!r && !m->insecure)) {
 		log_err("the cluster key %s is missing; copy it from another node", m->keys.path);
 		return r < 0 ? r : -ENOKEY;
 	}
 	if (m->id.rejoin[0])
 		return 0; /* member_generation_tick() will rejoin */
-	return member_disk_boot(m);
+	return member_start_engine_from_disk(m);
 }

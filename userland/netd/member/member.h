@@ -7,12 +7,12 @@
  *
  * It may use the replicated tables (kddm*.h, nodes.h), the connections (peer.h, secure.h, transport.h,
  * keys.h) and the host helpers. It does not depend on claims, VIPs, applications or migration; those are
- * notified through struct member_events.
+ * notified through struct member_callbacks.
  *
  * Call order:
  *   member_new()                 starts idle; then register tables (kddm_set_register),
  *                                peer handlers and apply callbacks
- *   member_boot()                rejoins if this machine belongs to a cluster,
+ *   member_rejoin_cluster_at_startup()                rejoins if this machine belongs to a cluster,
  *                                else returns 0 and stays idle
  *   member_init / _join / _leave from the control socket; complete asynchronously
  *   member_stop()                at shutdown
@@ -40,7 +40,7 @@ enum member_status {
 	MEMBER_FENCED,	/* no lease (partitioned or no quorum): exit code 3 */
 };
 
-struct member_events {
+struct member_callbacks {
 	/*
 	 * The lease is valid until `expiry_ns` (CLOCK_MONOTONIC). Called on each renewal, and with 0 when
 	 * the node releases the lease to leave.
@@ -79,18 +79,18 @@ struct member_params {
 	const char *key_path;  /* /etc/netssi/key */
 	const char *run_dir;   /* /run/netssi: state that lasts until reboot */
 	bool insecure;	       /* no encryption, for tests */
-	const struct member_events *events;
+	const struct member_callbacks *events;
 	void *arg;
 	unsigned int election_ms; /* 0: derived from the lease time */
-	uint64_t log_failed_ms;	  /* member_log_failed_ms() before netd restarted itself, or 0 */
+	uint64_t log_failed_ms;	  /* member_raft_log_failing_since_ms() before netd restarted itself, or 0 */
 };
 
 int member_new(const struct member_params *p, struct member **out);
 /* Returns the time (CLOCK_MONOTONIC) since which Raft log writes have been failing, or 0 if they work. */
-uint64_t member_log_failed_ms(const struct member *m);
+uint64_t member_raft_log_failing_since_ms(const struct member *m);
 void member_free(struct member *m); /* after member_stop() */
-struct kddm *member_get_tables(struct member *m);
-struct peers *member_get_peers(struct member *m);
+struct kddm *member_get_replicated_tables(struct member *m);
+struct peers *member_get_peer_connections(struct member *m);
 
 /* Error report of a failed call: a one-line message and the remedy. */
 struct member_error {
@@ -102,10 +102,10 @@ struct member_error {
 typedef void member_done_fn(void *arg, const struct member_error *error);
 
 /* Returns 0 on success. On failure, logs the error and returns a negative errno; the node stays idle. */
-int member_boot(struct member *m);
+int member_rejoin_cluster_at_startup(struct member *m);
 
 /* Membership parameters of this machine, stored on disk. Strings may be NULL or "". */
-struct member_machine {
+struct member_local_node_config {
 	const char *name;    /* NULL: use the host name */
 	const char *address; /* IP address of the cluster interface; NULL: route lookup */
 	const char *bearer;  /* interface name; with TIPC, also the bearer */
@@ -122,19 +122,20 @@ struct member_machine {
  * Create a cluster that consists of this node. `nodes_min` is 0 or the number of nodes that must be up for
  * `status` to report the cluster as healthy.
  */
-void member_create_cluster(struct member *m, const struct member_machine *machine, unsigned int nodes_min,
-			   member_done_fn *done, void *arg);
+void member_create_cluster(struct member *m, const struct member_local_node_config *machine,
+			   unsigned int nodes_min, member_done_fn *done, void *arg);
 /*
  * Join the cluster of the node at `peer` ("IP[:PORT]"). `secret` is the content of a token file or key
  * file. On success the node has caught up and holds a lease.
  */
-void member_join(struct member *m, const struct member_machine *machine, const char *peer, const char *secret,
-		 member_done_fn *done, void *arg);
+void member_join_cluster(struct member *m, const struct member_local_node_config *machine, const char *peer,
+			 const char *secret, member_done_fn *done, void *arg);
 /*
  * Remove a node (0: this node) permanently. Another node must be dead or request its own removal; `force`
  * also removes a node that is up, without its consent.
  */
-void member_leave(struct member *m, uint32_t node, bool force, member_done_fn *done, void *arg);
+void member_remove_node_from_cluster(struct member *m, uint32_t node, bool force, member_done_fn *done,
+				     void *arg);
 /*
  * Rebuild the cluster from this node's log after a majority of the voters is permanently lost. Without
  * `force`, only reports an error that describes the risk. `given_up` names the abandoned nodes and
@@ -143,26 +144,26 @@ void member_leave(struct member *m, uint32_t node, bool force, member_done_fn *d
  */
 typedef void member_recover_fn(void *arg, const struct member_error *error, json_t *given_up,
 			       json_t *rejoining);
-void member_recover(struct member *m, bool force, member_recover_fn *done, void *arg);
+void member_recover_from_quorum_loss(struct member *m, bool force, member_recover_fn *done, void *arg);
 /*
  * Create a token for `netctl join`: one line without a newline. Returns 0, -ENOTCONN, or -ENOTSUP in an
  * insecure cluster.
  */
-int member_create_token(struct member *m, unsigned int ttl_s, char *out, size_t size);
+int member_create_join_token(struct member *m, unsigned int ttl_s, char *out, size_t size);
 /*
  * Returns true if `text`, the content of a key or token file, belongs to this cluster. A key must be the
  * current or the previous key. A token must derive from the current key, but may have expired.
  */
-bool member_secret_is_ours(struct member *m, const char *text);
+bool member_is_own_cluster_key_or_token(struct member *m, const char *text);
 
 /*
  * Rotate the cluster key. The old key stays valid for `overlap_s` seconds so that offline nodes can return;
  * 0 invalidates it immediately. On success, every node that is up has the new key, except those listed by
- * member_key_info().
+ * member_get_cluster_key_info().
  */
-void member_key_rotate(struct member *m, unsigned int overlap_s, member_done_fn *done, void *arg);
+void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, member_done_fn *done, void *arg);
 
-struct member_key {
+struct member_cluster_key_info {
 	char name[17];		     /* public key ID, reveals nothing about the key; "" if unencrypted */
 	unsigned int generation;     /* 1 for the first key, +1 per rotation; 0 if unknown */
 	uint64_t old_until_ms;	     /* Unix time at which the previous key expires; 0 if none is valid */
@@ -170,7 +171,7 @@ struct member_key {
 	size_t n_without;
 	const char *failure, *remedy; /* set if the other nodes reject this node's key, else NULL */
 };
-void member_key_info(struct member *m, struct member_key *out);
+void member_get_cluster_key_info(struct member *m, struct member_cluster_key_info *out);
 
 /*
  * Shut down membership. If `planned`, first announce the shutdown and obtain a lease of `hold_ms`, so that
@@ -181,27 +182,27 @@ void member_stop(struct member *m, bool planned, unsigned int hold_ms, void (*st
 
 /* ---- node queries ---- */
 
-enum member_status member_status(const struct member *m);
+enum member_status member_get_status(const struct member *m);
 const char *member_status_name(enum member_status s);
-uint32_t member_own_number(const struct member *m);  /* 0 when idle */
-const char *member_own_name(const struct member *m); /* "" when idle */
+uint32_t member_own_node_number(const struct member *m);  /* 0 when idle */
+const char *member_own_node_name(const struct member *m); /* "" when idle */
 /* Returns the name of a current or former node, "-" for 0, or "?" if unknown. */
 const char *member_node_name(const struct member *m, uint32_t node);
 /* Returns the number of the named node, or 0 if there is no such node. */
-uint32_t member_find_node(const struct member *m, const char *name);
+uint32_t member_find_node_by_name(const struct member *m, const char *name);
 bool member_node_is_alive(const struct member *m, uint32_t node); /* up, not declared dead */
 bool member_is_leader(const struct member *m);
 /* Returns false if this node has a reason to believe that its tables lack changes. */
-bool member_is_current(struct member *m);
+bool member_are_tables_up_to_date(struct member *m);
 /* Returns true on a leader with which the node has not yet renewed its lease, as after a power cut. */
-bool member_is_unheard(const struct member *m, uint32_t node);
+bool member_node_has_not_renewed_yet(const struct member *m, uint32_t node);
 uint64_t member_lease_expiry_ns(const struct member *m);	    /* CLOCK_MONOTONIC; 0: no lease */
 bool member_node_is_witness(const struct member *m, uint32_t node); /* a witness only votes */
 /*
  * Request a lease of `ms` with each renewal while netd keeps running. 0 returns to the cluster's lease
  * time.
  */
-void member_extend_lease(struct member *m, unsigned int ms);
+void member_request_extended_lease(struct member *m, unsigned int ms);
 /*
  * Returns true if this node is the leader and another node could take over. In that case, also starts or
  * retries a leadership transfer.
@@ -210,9 +211,9 @@ bool member_yield_leadership(struct member *m);
 /*
  * Report whether this node's data path is ready. Only then can the node be the default responder for ports.
  */
-void member_set_serving(struct member *m, bool serving);
+void member_set_datapath_ready(struct member *m, bool serving);
 
-struct member_node {
+struct member_node_status {
 	const struct node_info *info;
 	const char *role; /* "voter", "standby", "-" */
 	bool leader;
@@ -223,9 +224,10 @@ struct member_node {
 	bool idle;		/* up and not a witness, but its data path has not become ready in time */
 };
 /* Call `fn` for every node that has not left, in order of node number. */
-void member_for_each_node(struct member *m, void (*fn)(void *arg, const struct member_node *node), void *arg);
+void member_for_each_node(struct member *m, void (*fn)(void *arg, const struct member_node_status *node),
+			  void *arg);
 
-struct member_cluster {
+struct member_cluster_status {
 	char id[33]; /* hex, "" when idle */
 	const char *transport;
 	bool insecure;
@@ -241,24 +243,25 @@ struct member_cluster {
 	const char *failure; /* log, disk, address, split-brain or cloned-node error, or NULL */
 	const char *failure_remedy;
 };
-void member_describe_cluster(struct member *m, struct member_cluster *out);
+void member_describe_cluster(struct member *m, struct member_cluster_status *out);
 
 /* ---- replicated settings: the `conf` table ---- */
-/* Keys and values are strings. member_setting() enumerates the settings that administrators may change. */
-struct member_setting {
+/* Keys and values are strings. member_setting_definition_at() enumerates the settings that administrators may change. */
+struct member_setting_definition {
 	const char *key;
 	unsigned long min, max, fallback;
 	bool odd;
 	const char *help;
 	const char *const *words; /* NULL, or the values from `min` to `max`, which are stored as words */
 };
-const struct member_setting *member_setting(size_t i); /* NULL past the last setting */
+const struct member_setting_definition *
+member_setting_definition_at(size_t i); /* NULL past the last setting */
 /* Returns the value of the setting, or its default if it is not set. A word gives its index. */
-unsigned int member_setting_uint(struct member *m, const char *key);
+unsigned int member_get_setting_uint(struct member *m, const char *key);
 const char *member_get_setting(struct member *m, const char *key, char *buf, size_t size);
-unsigned int member_conf_uint(struct member *m, const char *key, unsigned int absent);
+unsigned int member_get_setting_uint_or_default(struct member *m, const char *key, unsigned int absent);
 /* Returns NULL if the value is valid for the setting, else a description of the error. */
-const char *member_setting_check(const char *key, const char *value);
+const char *member_validate_setting(const char *key, const char *value);
 void member_set_setting(struct member *m, const char *key, const char *value, member_done_fn *done,
 			void *arg);
 

@@ -15,40 +15,40 @@ const char *member_status_name(enum member_status s)
 	return (size_t)s < sizeof(names) / sizeof(names[0]) ? names[s] : "?";
 }
 
-uint32_t member_own_number(const struct member *m)
+uint32_t member_own_node_number(const struct member *m)
 {
 	return m->self;
 }
 
-const char *member_own_name(const struct member *m)
+const char *member_own_node_name(const struct member *m)
 {
 	return member_belongs_to_cluster(m) ? m->id.name : "";
 }
 
 const char *member_node_name(const struct member *m, uint32_t node)
 {
-	const struct node_info *info = node ? nodes_get(m->nodes, node) : NULL;
+	const struct node_info *info = node ? nodes_find_by_number(m->nodes, node) : NULL;
 
 	return info ? info->name : node ? "?" : "-";
 }
 
-uint32_t member_find_node(const struct member *m, const char *name)
+uint32_t member_find_node_by_name(const struct member *m, const char *name)
 {
-	const struct node_info *info = nodes_by_name(m->nodes, name);
+	const struct node_info *info = nodes_find_by_name(m->nodes, name);
 
 	return info && info->state != NODE_LEFT ? info->number : 0;
 }
 
 bool member_node_is_alive(const struct member *m, uint32_t node)
 {
-	const struct node_info *info = nodes_get(m->nodes, node);
+	const struct node_info *info = nodes_find_by_number(m->nodes, node);
 
 	return info && info->state == NODE_UP;
 }
 
 bool member_node_is_witness(const struct member *m, uint32_t node)
 {
-	const struct node_info *info = nodes_get(m->nodes, node);
+	const struct node_info *info = nodes_find_by_number(m->nodes, node);
 
 	return info ? info->flags & NODE_WITNESS : node == m->self && m->id.witness;
 }
@@ -72,29 +72,30 @@ static const char *role_name(struct member *m, const struct node_info *info)
 	}
 }
 
-void member_for_each_node(struct member *m, void (*fn)(void *arg, const struct member_node *node), void *arg)
+void member_for_each_node(struct member *m, void (*fn)(void *arg, const struct member_node_status *node),
+			  void *arg)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(m->nodes, obj)
 	{
 		const struct node_info *info = obj->value;
-		struct member_node n = {.info = info, .latency_us = -1};
+		struct member_node_status n = {.info = info, .latency_us = -1};
 
 		if (info->state == NODE_LEFT)
 			continue;
 		n.role = role_name(m, info);
-		n.leader = info->raft_id == member_leader_id(m);
+		n.leader = info->raft_id == member_leader_raft_id(m);
 		n.suspect = member_node_is_suspected(m, info);
 		n.idle = info->state == NODE_UP && !(info->flags & (NODE_SERVES | NODE_WITNESS)) &&
-			 member_unix_ms() - info->changed_ms > IDLE_MS;
+			 member_unix_time_ms() - info->changed_ms > IDLE_MS;
 		n.latency_us = peers_latency_us(m->peers, info->number);
 		if (member_is_leader(m)) {
 			n.applied = member_leader_node_applied_index(m, info->number);
 			n.lease_left_ms = member_leader_lease_left_ms(m, info);
 		}
 		if (info->number == m->self) {
-			n.applied = kddm_fsm_of(m->kddm)->index;
+			n.applied = kddm_get_state_machine(m->kddm)->index;
 			n.lease_left_ms = own_lease_left_ms(m);
 			n.latency_us = 0;
 		}
@@ -102,7 +103,7 @@ void member_for_each_node(struct member *m, void (*fn)(void *arg, const struct m
 	}
 }
 
-static void count_nodes(struct member *m, struct member_cluster *out)
+static void count_nodes(struct member *m, struct member_cluster_status *out)
 {
 	const struct kddm_object *obj;
 
@@ -121,9 +122,9 @@ static void count_nodes(struct member *m, struct member_cluster *out)
 	}
 }
 
-void member_describe_cluster(struct member *m, struct member_cluster *out)
+void member_describe_cluster(struct member *m, struct member_cluster_status *out)
 {
-	uint64_t granted_ns = member_get_lease(m)->granted_ns;
+	uint64_t granted_ns = member_get_own_lease(m)->granted_ns;
 
 	memset(out, 0, sizeof(*out));
 	out->transport = member_belongs_to_cluster(m) ? m->id.transport : "";
@@ -134,22 +135,22 @@ void member_describe_cluster(struct member *m, struct member_cluster *out)
 	count_nodes(m, out);
 	out->leader = member_get_leader(m);
 	out->generation = m->id.generation.number;
-	out->nodes_min = member_setting_uint(m, "nodes_min");
-	out->lease_ms = member_lease_ms(m);
+	out->nodes_min = member_get_setting_uint(m, "nodes_min");
+	out->lease_ms = member_lease_duration_ms(m);
 	out->lease_left_ms = own_lease_left_ms(m);
 	out->quorum = member_holds_lease(m);
 	out->leaderless = out->quorum && !member_get_leader(m) && granted_ns &&
 			  member_now_ns() - granted_ns > LEADERLESS_MS * 1000000ull;
-	out->ready = member_is_ready(m);
+	out->ready = member_has_caught_up(m);
 	out->one_death_from_loss = out->voters_up < 1 || (out->voters_up - 1) * 2 <= out->voters;
-	out->applied_index = kddm_fsm_of(m->kddm)->index;
+	out->applied_index = kddm_get_state_machine(m->kddm)->index;
 	out->failure = member_disk_describe_failure(m, &out->failure_remedy);
 	if (!out->failure)
 		out->failure = member_clone_describe_failure(m, &out->failure_remedy);
 	if (!out->failure)
 		out->failure = member_generation_describe_failure(m, &out->failure_remedy);
 	if (!out->failure)
-		out->failure = member_level_describe_failure(m, &out->failure_remedy);
+		out->failure = member_version_describe_failure(m, &out->failure_remedy);
 	if (!m->raft)
 		return;
 	out->term = kddm_raft_term(m->raft);

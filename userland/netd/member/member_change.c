@@ -68,7 +68,7 @@ static void survey_nodes(struct survey *s, struct kddm_set *nodes, const struct 
 
 		if (!server && is_member(info) && info->state != NODE_DEAD)
 			s->missing = s->missing ? s->missing : info;
-		if (member_never_votes(info->raft_id))
+		if (member_raft_id_is_nonvoter(info->raft_id))
 			continue;
 		s->members += info->state == NODE_UP || info->state == NODE_DEAD;
 		s->joining += info->state == NODE_JOINING;
@@ -83,7 +83,7 @@ static void survey_servers(struct survey *s, struct kddm_set *nodes, const struc
 {
 	for (size_t i = 0; i < n_servers; i++) {
 		const struct member_server *server = &servers[i];
-		const struct node_info *info = nodes_by_raft_id(nodes, server->raft_id);
+		const struct node_info *info = nodes_find_by_raft_id(nodes, server->raft_id);
 
 		if (!is_member(info) && server->raft_id != self)
 			s->orphan = server;
@@ -91,7 +91,7 @@ static void survey_servers(struct survey *s, struct kddm_set *nodes, const struc
 			s->spare = server;
 		if (server->role != MEMBER_VOTER)
 			continue;
-		if (member_never_votes(server->raft_id)) {
+		if (member_raft_id_is_nonvoter(server->raft_id)) {
 			if (server->raft_id != self)
 				s->unfit_voter = server;
 			continue;
@@ -158,7 +158,7 @@ struct member_change member_next_change(struct kddm_set *nodes, const struct mem
 	 * A leader that is leaving demotes no live voter. That could leave the vote to itself and a node that
 	 * has just failed, and the cluster without a quorum once it is gone.
 	 */
-	if (s.live_voters > keep && s.spare_voter && is_member(nodes_by_raft_id(nodes, self)))
+	if (s.live_voters > keep && s.spare_voter && is_member(nodes_find_by_raft_id(nodes, self)))
 		return change_of(MEMBER_ASSIGN, s.spare_voter->raft_id, MEMBER_STANDBY);
 	return change_of(MEMBER_NO_CHANGE, 0, 0);
 }

@@ -58,20 +58,20 @@ struct member_clones {
 	char failure[240]; /* valid from SECOND_TOLD on */
 };
 
-int member_clone_new(struct member *m)
+int member_clone_detection_init(struct member *m)
 {
 	struct member_clones *t = m->twins = must(calloc(1, sizeof(*t)));
 
 	return getrandom(&t->instance, sizeof(t->instance), 0) == sizeof(t->instance) ? 0 : -EIO;
 }
 
-void member_clone_on_left(struct member *m)
+void member_clone_on_cluster_left(struct member *m)
 {
 	m->twins->second = SECOND_NOT;
 	m->twins->seen_ms = 0;
 }
 
-void member_clone_pack(const struct member *m, json_t *obj)
+void member_clone_add_instance_id_to_json(const struct member *m, json_t *obj)
 {
 	char text[17];
 
@@ -83,8 +83,8 @@ void member_answer_clone_check(const struct member *m, struct secure_conn *c)
 {
 	json_t *reply = json_object();
 
-	member_clone_pack(m, reply);
-	secure_answer(c, reply);
+	member_clone_add_instance_id_to_json(m, reply);
+	secure_conn_reply_and_close(c, reply);
 }
 
 /* ---- per-node state ---- */
@@ -96,7 +96,7 @@ static struct twin *twin_of(struct member *m, uint64_t raft_id)
 	while ((t = *at)) {
 		if (t->raft_id == raft_id)
 			return t;
-		if (t->dialing || nodes_by_raft_id(m->nodes, t->raft_id)) {
+		if (t->dialing || nodes_find_by_raft_id(m->nodes, t->raft_id)) {
 			at = &t->next;
 			continue;
 		}
@@ -110,22 +110,22 @@ static struct twin *twin_of(struct member *m, uint64_t raft_id)
 	return t;
 }
 
-void member_clone_forget(struct member *m)
+void member_clone_forget_instance_ids(struct member *m)
 {
 	struct twin *t;
 
 	while ((t = m->twins->first)) {
 		m->twins->first = t->next;
 		if (t->dialing)
-			secure_cancel(t->dialing);
+			secure_connect_cancel(t->dialing);
 		free(t);
 	}
 }
 
 static void end_connections(struct member *m, const struct node_info *info)
 {
-	peers_drop_link(m->peers, info->number);
-	member_raft_drop(m, info->raft_id);
+	peers_close_links_to_node(m->peers, info->number);
+	member_raft_close_links_to_node(m, info->raft_id);
 }
 
 static void accept_instance(struct twin *t, uint64_t instance)
@@ -152,8 +152,8 @@ static void report_clone(struct member *m, const char *name, const char *here, c
 static void on_probe_reply(void *arg, int status, json_t *reply, int fd)
 {
 	struct twin *t = arg;
-	const struct node_info *info = nodes_by_raft_id(t->m->nodes, t->raft_id);
-	uint64_t there = status ? 0 : member_hex_field(reply, "instance");
+	const struct node_info *info = nodes_find_by_raft_id(t->m->nodes, t->raft_id);
+	uint64_t there = status ? 0 : member_get_json_hex_field(reply, "instance");
 
 	t->dialing = NULL;
 	if (!info)
@@ -173,13 +173,13 @@ static void on_probe_reply(void *arg, int status, json_t *reply, int fd)
 static void probe_address(struct twin *t, const struct node_info *info, struct secure_conn *c,
 			  uint64_t instance)
 {
-	struct secure_connect how = {
+	struct secure_connect_params how = {
 		.address = info->address, .timeout_ms = DIAL_MS, .done = on_probe_reply, .arg = t};
 
 	if (t->dialing)
 		return;
 	t->candidate = instance;
-	snprintf(t->from, sizeof(t->from), "%s", secure_peer_address(c));
+	snprintf(t->from, sizeof(t->from), "%s", secure_conn_peer_address(c));
 	how.hello = member_make_hello(t->m, "generation");
 	t->dialing = secure_connect(t->m->secure, &how);
 	json_decref(how.hello);
@@ -190,7 +190,7 @@ static void probe_address(struct twin *t, const struct node_info *info, struct s
 /* Returns true if the connection comes from the node's registered IP address. Works for TCP only. */
 static bool is_from_node_address(const struct node_info *info, struct secure_conn *c)
 {
-	const char *end = strrchr(info->address, ':'), *peer = secure_peer_address(c);
+	const char *end = strrchr(info->address, ':'), *peer = secure_conn_peer_address(c);
 	size_t len = end ? (size_t)(end - info->address) : 0;
 
 	return len && !strncmp(info->address, peer, len) && (peer[len] == ':' || !peer[len]);
@@ -198,10 +198,10 @@ static bool is_from_node_address(const struct node_info *info, struct secure_con
 
 static void refuse(struct member *m, struct secure_conn *c, const char *name, const char *address)
 {
-	report_clone(m, name, address, secure_peer_address(c));
-	secure_answer(c,
-		      json_pack("{ss si ss ss ss}", "error", "another machine runs as this node", "code", 1,
-				"remedy", COPY_REMEDY, "twin", address, "from", secure_peer_address(c)));
+	report_clone(m, name, address, secure_conn_peer_address(c));
+	secure_conn_reply_and_close(
+		c, json_pack("{ss si ss ss ss}", "error", "another machine runs as this node", "code", 1,
+			     "remedy", COPY_REMEDY, "twin", address, "from", secure_conn_peer_address(c)));
 }
 
 static bool has_reappeared(const struct twin *t, uint64_t instance)
@@ -222,8 +222,9 @@ static bool is_first_stream(const struct twin *t, json_t *hello)
 
 bool member_refuse_if_clone(struct member *m, struct secure_conn *c, json_t *hello)
 {
-	uint64_t raft_id = member_hex_field(hello, "raft_id"), instance = member_hex_field(hello, "instance");
-	const struct node_info *info = nodes_by_raft_id(m->nodes, raft_id);
+	uint64_t raft_id = member_get_json_hex_field(hello, "raft_id"),
+		 instance = member_get_json_hex_field(hello, "instance");
+	const struct node_info *info = nodes_find_by_raft_id(m->nodes, raft_id);
 	struct twin *t;
 	bool connected;
 
@@ -258,28 +259,28 @@ bool member_refuse_if_clone(struct member *m, struct secure_conn *c, json_t *hel
 
 /* ---- this machine is the clone ---- */
 
-void member_clone_on_refused(struct member *m, json_t *reply)
+void member_clone_on_hello_refused(struct member *m, json_t *reply)
 {
 	const char *other = field_string(reply, "twin");
 	const char *from = field_string(reply, "from");
 
-	if (!other || !member_is_running(m) || member_is_stopping(m) || m->twins->second == SECOND_TOLD ||
-	    member_holds_lease(m))
+	if (!other || !member_engine_is_running(m) || member_is_stopping(m) ||
+	    m->twins->second == SECOND_TOLD || member_holds_lease(m))
 		return; /* a machine that holds a lease is the accepted instance */
 	snprintf(m->twins->failure, sizeof(m->twins->failure),
 		 "another machine runs as %s: it answers at %s, and this machine connected from %s",
 		 m->id.name, other, from ?: "here");
-	m->twins->second = SECOND_TOLD; /* member_clone_tick() stops the engine */
+	m->twins->second = SECOND_TOLD; /* member_clone_detection_tick() stops the engine */
 }
 
-void member_clone_tick(struct member *m)
+void member_clone_detection_tick(struct member *m)
 {
-	if (m->twins->second != SECOND_TOLD || !member_is_running(m) || member_is_stopping(m))
+	if (m->twins->second != SECOND_TOLD || !member_engine_is_running(m) || member_is_stopping(m))
 		return;
 	m->twins->second = SECOND_ENDED;
 	log_err("%s; " SECOND_REMEDY, m->twins->failure);
 	member_self_fence(m);
-	member_halt(m, NULL);
+	member_engine_stop(m, NULL);
 }
 
 const char *member_clone_describe_failure(const struct member *m, const char **remedy)

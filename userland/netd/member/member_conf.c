@@ -21,7 +21,7 @@ static bool conf_valid(const void *key, size_t key_len, const void *value, size_
 	return key_len < CONF_KEY_SIZE && value_len < CONF_VALUE_SIZE && !memchr(value, 0, value_len);
 }
 
-static const struct kddm_type conf_type = {
+static const struct kddm_set_descriptor conf_type = {
 	.id = 2,
 	.name = "conf",
 	.valid = conf_valid,
@@ -40,7 +40,7 @@ const char *member_get_setting(struct member *m, const char *key, char *buf, siz
 	return buf;
 }
 
-unsigned int member_conf_uint(struct member *m, const char *key, unsigned int absent)
+unsigned int member_get_setting_uint_or_default(struct member *m, const char *key, unsigned int absent)
 {
 	char text[32], *end;
 	unsigned long n;
@@ -55,7 +55,7 @@ static const char *const balance_words[] = {"off", "advise", "on"};
 static const char *const memory_words[] = {"auto", "criu"};
 static const char *const switch_words[] = {"off", "on"};
 
-static const struct member_setting settings[] = {
+static const struct member_setting_definition settings[] = {
 	{"lease_ms", LEASE_MS_MIN, LEASE_MS_MAX, LEASE_MS_DEFAULT, false,
 	 "how long a partitioned node may keep answering before it is declared dead", NULL},
 	{"voters", 1, 5, 3, true, "number of voting nodes: 1, 3 or 5", NULL},
@@ -98,12 +98,12 @@ static const struct member_setting settings[] = {
 	 "whose localhost a migrated application uses: auto, follow or stay", streams_mode_names},
 };
 
-const struct member_setting *member_setting(size_t i)
+const struct member_setting_definition *member_setting_definition_at(size_t i)
 {
 	return i < sizeof(settings) / sizeof(settings[0]) ? &settings[i] : NULL;
 }
 
-static const struct member_setting *setting_find(const char *key)
+static const struct member_setting_definition *setting_find(const char *key)
 {
 	for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++)
 		if (!strcmp(settings[i].key, key))
@@ -112,7 +112,7 @@ static const struct member_setting *setting_find(const char *key)
 }
 
 /* Returns the index of a word, or -1. */
-static int word_index(const struct member_setting *s, const char *word)
+static int word_index(const struct member_setting_definition *s, const char *word)
 {
 	for (unsigned long i = s->min; word && i <= s->max; i++)
 		if (!strcmp(s->words[i], word))
@@ -120,9 +120,9 @@ static int word_index(const struct member_setting *s, const char *word)
 	return -1;
 }
 
-unsigned int member_setting_uint(struct member *m, const char *key)
+unsigned int member_get_setting_uint(struct member *m, const char *key)
 {
-	const struct member_setting *s = setting_find(key);
+	const struct member_setting_definition *s = setting_find(key);
 	char word[16];
 	int index;
 
@@ -131,10 +131,10 @@ unsigned int member_setting_uint(struct member *m, const char *key)
 		return (unsigned int)index;
 	if (s->words)
 		return (unsigned int)s->fallback;
-	return member_conf_uint(m, key, (unsigned int)s->fallback);
+	return member_get_setting_uint_or_default(m, key, (unsigned int)s->fallback);
 }
 
-static const char *range_text(const struct member_setting *s)
+static const char *range_text(const struct member_setting_definition *s)
 {
 	static char text[64];
 
@@ -142,7 +142,7 @@ static const char *range_text(const struct member_setting *s)
 	return text;
 }
 
-static const char *words_text(const struct member_setting *s)
+static const char *words_text(const struct member_setting_definition *s)
 {
 	static char text[128];
 
@@ -154,9 +154,9 @@ static const char *words_text(const struct member_setting *s)
 	return text;
 }
 
-const char *member_setting_check(const char *key, const char *value)
+const char *member_validate_setting(const char *key, const char *value)
 {
-	const struct member_setting *s = setting_find(key);
+	const struct member_setting_definition *s = setting_find(key);
 	char *end;
 	unsigned long n;
 
@@ -194,7 +194,7 @@ static int put_conf(struct member *m, struct kddm_batch *b, const char *key, con
  */
 static int put_lease(struct member *m, struct kddm_batch *b, const char *value)
 {
-	uint32_t held = member_lease_held_ms(m);
+	uint32_t held = member_max_outstanding_lease_ms(m);
 	char text[16];
 	int r = put_conf(m, b, "lease_ms", value);
 
@@ -209,16 +209,16 @@ struct member_former_lease {
 	uint64_t since_ms; /* when this node, as leader, first saw the value */
 };
 
-void member_conf_new(struct member *m)
+void member_settings_init(struct member *m)
 {
 	m->former_lease = must(calloc(1, sizeof(*m->former_lease)));
 	kddm_set_register(m->kddm, &conf_type, &m->conf);
 }
 
-void member_drop_old_lease_time(struct member *m)
+void member_forget_old_lease_duration(struct member *m)
 {
 	struct member_former_lease *f = m->former_lease;
-	uint32_t held = member_conf_uint(m, HELD, 0);
+	uint32_t held = member_get_setting_uint_or_default(m, HELD, 0);
 	uint64_t now = member_now_ms();
 	struct kddm_batch *b;
 
@@ -232,7 +232,7 @@ void member_drop_old_lease_time(struct member *m)
 	f->since_ms = now; /* if the removal fails, retry after the same delay */
 	b = kddm_batch_new(m->kddm, false);
 	kddm_remove(b, m->conf, HELD, strlen(HELD), version_of(m, HELD));
-	kddm_submit(b, NULL, NULL);
+	kddm_batch_submit(b, NULL, NULL);
 }
 
 /* ---- changing a setting ---- */
@@ -264,43 +264,46 @@ static void change_done(void *arg, int status, uint64_t index)
 	if (!status)
 		c->done(c->arg, NULL);
 	else
-		member_fail(c->done, c->arg, status == -EAGAIN || status == -ETIMEDOUT ? 3 : 1,
-			    "see `netctl status`", "the setting was not changed: %s", strerror(-status));
+		member_complete_with_error(c->done, c->arg, status == -EAGAIN || status == -ETIMEDOUT ? 3 : 1,
+					   "see `netctl status`", "the setting was not changed: %s",
+					   strerror(-status));
 	free(c);
 }
 
 void member_set_setting(struct member *m, const char *key, const char *value, member_done_fn *done, void *arg)
 {
-	static const struct kddm_write write = {.fill = change_fill, .done = change_done, .limit_ms = SET_MS};
-	const char *wrong = member_setting_check(key, value);
+	static const struct kddm_write_retry_ops write = {
+		.fill = change_fill, .done = change_done, .limit_ms = SET_MS};
+	const char *wrong = member_validate_setting(key, value);
 	struct conf_change *c;
 
 	if (wrong) {
-		member_fail(done, arg, 2, "`netctl set` lists the settings", "%s %s, not \"%s\"", key, wrong,
-			    value);
+		member_complete_with_error(done, arg, 2, "`netctl set` lists the settings",
+					   "%s %s, not \"%s\"", key, wrong, value);
 		return;
 	}
 	if (!*key || !conf_valid(key, strlen(key), value, strlen(value))) {
-		member_fail(done, arg, 2, "see netctl(8), set", "invalid setting name or value");
+		member_complete_with_error(done, arg, 2, "see netctl(8), set",
+					   "invalid setting name or value");
 		return;
 	}
 	c = must(calloc(1, sizeof(*c)));
 	*c = (struct conf_change){.m = m, .done = done, .arg = arg};
 	snprintf(c->key, sizeof(c->key), "%s", key);
 	snprintf(c->value, sizeof(c->value), "%s", value);
-	kddm_write_begin(m->kddm, &write, c);
+	kddm_write_with_retry(m->kddm, &write, c);
 }
 
-uint32_t member_lease_ms(struct member *m)
+uint32_t member_lease_duration_ms(struct member *m)
 {
-	unsigned int ms = member_setting_uint(m, "lease_ms");
+	unsigned int ms = member_get_setting_uint(m, "lease_ms");
 
 	return ms < LEASE_MS_MIN ? LEASE_MS_MIN : ms > LEASE_MS_MAX ? LEASE_MS_MAX : ms;
 }
 
-uint32_t member_lease_held_ms(struct member *m)
+uint32_t member_max_outstanding_lease_ms(struct member *m)
 {
-	uint32_t ms = member_lease_ms(m), held = member_conf_uint(m, HELD, 0);
+	uint32_t ms = member_lease_duration_ms(m), held = member_get_setting_uint_or_default(m, HELD, 0);
 
 	return held > ms ? held : ms;
 }

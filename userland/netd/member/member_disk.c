@@ -69,12 +69,12 @@ static uint64_t next_try_ms(struct member *m)
 
 	d->failed_ms = now;
 	if (d->first_ms)
-		return now + (now - d->first_ms < member_lease_ms(m) ? FAST_RETRY_MS : RETRY_MS);
+		return now + (now - d->first_ms < member_lease_duration_ms(m) ? FAST_RETRY_MS : RETRY_MS);
 	d->first_ms = now;
 	return now;
 }
 
-uint64_t member_log_failed_ms(const struct member *m)
+uint64_t member_raft_log_failing_since_ms(const struct member *m)
 {
 	return m->disk->first_ms;
 }
@@ -124,15 +124,15 @@ static void rejoin(struct member *m)
 	m->disk->rejoining = true;
 	/* End the incarnation that ran with the old log. */
 	member_self_fence(m);
-	member_log_set_aside(m);
-	r = member_raft_dir(m, true);
+	member_raft_log_rename_as_damaged(m);
+	r = member_raft_prepare_log_dir(m, true);
 	if (!r && !strcmp(m->id.transport, "tipc"))
-		transport_tipc_address((uint32_t)(m->id.raft_id & 0x7fffffff), m->id.address);
+		transport_tipc_format_address((uint32_t)(m->id.raft_id & 0x7fffffff), m->id.address);
 	if (!r)
 		r = member_state_save(m);
 	if (!r)
-		r = member_run(m, false);
-	if (r < 0 && member_disk_on_failure(m, r) < 0)
+		r = member_engine_start(m, false);
+	if (r < 0 && member_disk_on_engine_start_failure(m, r) < 0)
 		log_err("cannot start with an empty Raft log: %s", strerror(-r));
 }
 
@@ -152,14 +152,14 @@ static void on_readmit_reply(void *arg, int status, json_t *reply, int fd)
 
 static void request_readmission(struct member *m, uint64_t now)
 {
-	struct secure_connect c = {.done = on_readmit_reply, .arg = m};
+	struct secure_connect_params c = {.done = on_readmit_reply, .arg = m};
 	char text[2 * sizeof(struct node_info) + 1];
 	struct node_info info;
 
-	if (m->disk->asking || !member_known_address_at(m, 0) ||
+	if (m->disk->asking || !member_known_addresses_get(m, 0) ||
 	    retry_step(&m->disk->ask, ASK_MS, now) != RETRY_TRY)
 		return;
-	c.address = member_known_address_at(m, m->disk->next++);
+	c.address = member_known_addresses_get(m, m->disk->next++);
 	member_fill_own_node_info(m, &info);
 	member_encode_hex(&info, sizeof(info), text);
 	c.hello = member_make_hello(m, "join");
@@ -170,12 +170,12 @@ static void request_readmission(struct member *m, uint64_t now)
 
 static void rejoin_tick(struct member *m, uint64_t now)
 {
-	if (member_is_ready(m)) {
+	if (member_has_caught_up(m)) {
 		m->disk->rejoining = false;
-		member_log_remove_damaged(m);
+		member_raft_log_delete_damaged(m);
 		clear_trouble(m, TROUBLE_DAMAGED, NULL);
 		log_notice("readmitted to the cluster with a complete log");
-	} else if (member_is_running(m) && !member_own_node_info(m)) {
+	} else if (member_engine_is_running(m) && !member_own_node_info(m)) {
 		request_readmission(m, now);
 	}
 }
@@ -225,14 +225,14 @@ static void on_halted(struct member *m)
 {
 	if (member_is_stopping(m))
 		return;
-	if (m->disk->trouble == TROUBLE_DAMAGED && member_known_address_at(m, 0))
+	if (m->disk->trouble == TROUBLE_DAMAGED && member_known_addresses_get(m, 0))
 		rejoin(m);
 }
 
 static int damaged(struct member *m, const char *why)
 {
-	member_known_load(m);
-	if (member_known_address_at(m, 0))
+	member_known_addresses_load(m);
+	if (member_known_addresses_get(m, 0))
 		set_trouble(
 			m, TROUBLE_DAMAGED,
 			"wait until the other nodes have declared its old incarnation dead; see `netctl "
@@ -245,7 +245,7 @@ static int damaged(struct member *m, const char *why)
 			    "run `netctl leave` and create a new cluster; the cluster state is lost",
 			    "the log of this node is damaged (%s) and no other node is known to have a copy",
 			    why);
-	member_halt(m, on_halted);
+	member_engine_stop(m, on_halted);
 	return 0;
 }
 
@@ -267,12 +267,12 @@ static void halt_diverged(struct member *m)
 		log_err("cannot write to %s: the divergence will be forgotten when netd restarts",
 			m->state_dir);
 	member_self_fence(m);
-	member_halt(m, NULL);
+	member_engine_stop(m, NULL);
 }
 
 /* ---- startup ---- */
 
-int member_disk_on_failure(struct member *m, int r)
+int member_disk_on_engine_start_failure(struct member *m, int r)
 {
 	bool wait = can_wait(r) || r == -EADDRNOTAVAIL;
 
@@ -281,26 +281,26 @@ int member_disk_on_failure(struct member *m, int r)
 	if (!wait)
 		return r;
 	schedule_retry(m, r);
-	member_halt(m, on_halted);
+	member_engine_stop(m, on_halted);
 	return 0;
 }
 
-int member_disk_boot(struct member *m)
+int member_start_engine_from_disk(struct member *m)
 {
 	int r;
 
-	member_engine_found(m);
+	member_engine_on_saved_state_found(m);
 	if (m->id.diverged[0]) {
 		report_diverged(m);
 		return 0;
 	}
-	r = member_raft_dir(m, false);
+	r = member_raft_prepare_log_dir(m, false);
 	if (r == -ENODATA || r == -EILSEQ)
 		return damaged(m, "it is missing, or its metadata files are truncated");
 	if (!r)
-		r = member_run(m, false);
+		r = member_engine_start(m, false);
 	if (r < 0)
-		return member_disk_on_failure(m, r);
+		return member_disk_on_engine_start_failure(m, r);
 	/* If netd was killed while joining, the log is empty or does not list this node yet. */
 	m->disk->rejoining = kddm_raft_role(m->raft, m->id.raft_id) < 0;
 	return 0;
@@ -325,7 +325,8 @@ static bool others_vote(struct member *m)
 static void check_write_stall(struct member *m, uint64_t now)
 {
 	uint64_t done;
-	bool running = member_is_running(m) && m->raft, waiting = running && kddm_raft_writes(m->raft, &done);
+	bool running = member_engine_is_running(m) && m->raft,
+	     waiting = running && kddm_raft_writes(m->raft, &done);
 
 	/*
 	 * With another leader there may be no pending writes, which does not mean that the disk has space
@@ -362,8 +363,9 @@ static void check_write_stall(struct member *m, uint64_t now)
  */
 static void check_commit_stall(struct member *m, uint64_t now)
 {
-	uint64_t commit =
-		member_is_running(m) && m->raft && member_is_leader(m) ? kddm_raft_commit_index(m->raft) : 0;
+	uint64_t commit = member_engine_is_running(m) && m->raft && member_is_leader(m)
+				  ? kddm_raft_commit_index(m->raft)
+				  : 0;
 	bool waiting = commit && commit < kddm_raft_last_index(m->raft) && member_holds_lease(m);
 
 	if (!waiting || commit != m->disk->commit) {
@@ -393,7 +395,7 @@ static void on_forgot_reply(void *arg, int status, json_t *answer)
  */
 void member_disk_report_lost_entries(struct member *m, uint64_t raft_id, uint64_t stored)
 {
-	const struct node_info *info = nodes_by_raft_id(m->nodes, raft_id);
+	const struct node_info *info = nodes_find_by_raft_id(m->nodes, raft_id);
 	json_t *request;
 
 	if (!info || retry_step(&m->disk->tell_forgot, TELL_MS, member_now_ms()) != RETRY_TRY)
@@ -421,12 +423,12 @@ static void handle_forgot(void *arg, uint32_t from, json_t *request, struct peer
 	peer_call_answer(call, json_object());
 }
 
-void member_disk_new(struct member *m)
+void member_disk_init(struct member *m)
 {
 	m->disk = must(calloc(1, sizeof(*m->disk)));
 	m->disk->first_ms = m->params.log_failed_ms;
 	m->disk->failed_ms = member_now_ms();
-	peer_register_handler(m->peers, "member.forgot", handle_forgot, m);
+	peer_register_call_handler(m->peers, "member.forgot", handle_forgot, m);
 }
 
 /*
@@ -435,7 +437,7 @@ void member_disk_new(struct member *m)
  */
 static bool check_lost_entries(struct member *m, uint64_t now)
 {
-	uint64_t last = member_is_running(m) && m->raft ? kddm_raft_last_index(m->raft) : UINT64_MAX;
+	uint64_t last = member_engine_is_running(m) && m->raft ? kddm_raft_last_index(m->raft) : UINT64_MAX;
 	char why[120];
 
 	if (!m->disk->forgot || last >= m->disk->forgot || kddm_raft_term(m->raft) != m->disk->forgot_term) {
@@ -458,12 +460,12 @@ static void retry_start(struct member *m)
 	int r;
 
 	m->disk->next_ms = next_try_ms(m);
-	r = member_disk_boot(m);
+	r = member_start_engine_from_disk(m);
 	if (r < 0) { /* a different error, for example the port is in use */
 		set_trouble(m, TROUBLE_WAITS, "see netd's log; netd retries automatically",
 			    "this node cannot participate in the cluster: %s", strerror(-r));
-		member_halt(m, NULL);
-	} else if (member_is_running(m)) {
+		member_engine_stop(m, NULL);
+	} else if (member_engine_is_running(m)) {
 		clear_trouble(m, TROUBLE_WAITS, NULL);
 	}
 }
@@ -487,15 +489,15 @@ static void halt_broken(struct member *m, uint64_t now)
 		"the replicated log cannot be written: %s", text);
 	m->disk->next_ms = next_try_ms(m);
 	if (m->disk->next_ms >= now + FAST_RETRY_MS)
-		member_halt(m, NULL);
+		member_engine_stop(m, NULL);
 }
 
-void member_disk_on_left(struct member *m)
+void member_disk_on_cluster_left(struct member *m)
 {
 	*m->disk = (struct member_disk){.failed_ms = member_now_ms()};
 }
 
-bool member_disk_must_rejoin(const struct member *m)
+bool member_is_rejoining_with_empty_log(const struct member *m)
 {
 	return m->disk->rejoining;
 }
@@ -505,17 +507,17 @@ void member_disk_tick(struct member *m)
 	uint64_t now = member_now_ms();
 	const char *text;
 
-	if (member_is_running(m) && now - m->disk->failed_ms >= STABLE_MS)
+	if (member_engine_is_running(m) && now - m->disk->failed_ms >= STABLE_MS)
 		m->disk->first_ms = 0;
 	if (member_is_stopping(m) || !member_belongs_to_cluster(m) || m->id.diverged[0])
 		return;
-	if (member_is_running(m) && m->raft && kddm_raft_diverged(m->raft)) {
+	if (member_engine_is_running(m) && m->raft && kddm_raft_diverged(m->raft)) {
 		halt_diverged(m);
 		return;
 	}
 	if (m->disk->rejoining)
 		rejoin_tick(m, now);
-	if (member_is_running(m) && m->raft && kddm_raft_broken(m->raft))
+	if (member_engine_is_running(m) && m->raft && kddm_raft_broken(m->raft))
 		halt_broken(m, now);
 	if (check_lost_entries(m, now))
 		return;
@@ -523,7 +525,7 @@ void member_disk_tick(struct member *m)
 	check_commit_stall(m, now);
 	if (m->disk->trouble == TROUBLE_WAITS && now >= m->disk->next_ms && !m->secure)
 		retry_start(m);
-	text = member_is_running(m) && m->raft ? kddm_raft_failure(m->raft) : NULL;
+	text = member_engine_is_running(m) && m->raft ? kddm_raft_failure(m->raft) : NULL;
 	if (text && m->disk->trouble == TROUBLE_NONE) {
 		set_trouble(m, TROUBLE_BROKEN,
 			    "netd is restarting; if this recurs, check the disk that holds /var/lib/netssi",

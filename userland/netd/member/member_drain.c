@@ -26,7 +26,7 @@ static void format_incarnation(char text[24], const struct node_info *info)
 
 static struct kddm_set *nodes_of(struct member *m)
 {
-	return kddm_set_by_id(member_get_tables(m), NODES_TYPE_ID);
+	return kddm_find_set_by_id(member_get_replicated_tables(m), NODES_TYPE_ID);
 }
 
 static bool mark_is(struct member *m, uint32_t node, const char *wanted)
@@ -38,7 +38,7 @@ static bool mark_is(struct member *m, uint32_t node, const char *wanted)
 
 bool member_node_is_drained(struct member *m, uint32_t node)
 {
-	const struct node_info *info = nodes_get(nodes_of(m), node);
+	const struct node_info *info = nodes_find_by_number(nodes_of(m), node);
 	char life[24];
 
 	if (!info)
@@ -47,14 +47,14 @@ bool member_node_is_drained(struct member *m, uint32_t node)
 	return mark_is(m, node, ALWAYS) || mark_is(m, node, life);
 }
 
-bool member_refuses_apps(struct member *m, uint32_t node)
+bool member_node_refuses_apps(struct member *m, uint32_t node)
 {
-	return member_node_is_drained(m, node) || member_is_shut_down(m);
+	return member_node_is_drained(m, node) || member_cluster_is_shut_down(m);
 }
 
-bool member_set_drained(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg)
+bool member_drain_set_flag(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg)
 {
-	const struct node_info *info = nodes_get(nodes_of(m), node);
+	const struct node_info *info = nodes_find_by_number(nodes_of(m), node);
 	char key[32], life[24];
 
 	if (!info || mark_is(m, node, ALWAYS) || (until_boot && member_node_is_drained(m, node)))
@@ -64,7 +64,7 @@ bool member_set_drained(struct member *m, uint32_t node, bool until_boot, member
 	return true;
 }
 
-void member_drain_end(struct member *m, uint32_t node, member_done_fn *done, void *arg)
+void member_drain_clear_flag(struct member *m, uint32_t node, member_done_fn *done, void *arg)
 {
 	char key[32];
 
@@ -81,8 +81,8 @@ static const char *keep_key(char key[32], uint32_t node)
 
 static uint64_t version_of(struct member *m, const char *key)
 {
-	const struct kddm_object *obj =
-		kddm_find(kddm_set_by_id(member_get_tables(m), OBJECT_CONF), key, strlen(key));
+	const struct kddm_object *obj = kddm_find(
+		kddm_find_set_by_id(member_get_replicated_tables(m), OBJECT_CONF), key, strlen(key));
 
 	return obj ? obj->version : 0;
 }
@@ -103,9 +103,10 @@ static const char *kept_mark(struct member *m, uint32_t node, char value[64])
 }
 
 /* The value includes the flag's version, because writing an unchanged value has no effect. */
-void member_drain_keep(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg)
+void member_drain_mark_admin_requested(struct member *m, uint32_t node, bool until_boot, member_done_fn *done,
+				       void *arg)
 {
-	const struct node_info *info = nodes_get(nodes_of(m), node);
+	const struct node_info *info = nodes_find_by_number(nodes_of(m), node);
 	char key[32], life[24] = ALWAYS, value[64];
 
 	if (info && until_boot && strcmp(kept_mark(m, node, value), ALWAYS))
@@ -115,7 +116,7 @@ void member_drain_keep(struct member *m, uint32_t node, bool until_boot, member_
 	member_set_setting(m, keep_key(key, node), value, done, arg);
 }
 
-void member_drain_end_rolling(struct member *m, uint32_t node, member_done_fn *done, void *arg)
+void member_drain_clear_after_rolling_op(struct member *m, uint32_t node, member_done_fn *done, void *arg)
 {
 	char key[32], value[64];
 
@@ -144,14 +145,14 @@ static void node_changed(void *arg, const struct kddm_object *old, const struct 
 	    !member_is_leader(m) || !member_get_setting(m, mark_key(key, is->number), value, sizeof(value)) ||
 	    !strcmp(value, NEVER))
 		return;
-	member_drain_end(m, is->number, mark_cleared, m);
+	member_drain_clear_flag(m, is->number, mark_cleared, m);
 }
 
-static const struct kddm_linker node_linker = {
+static const struct kddm_observer_ops node_linker = {
 	.update = node_changed,
 };
 
-void member_drain_new(struct member *m)
+void member_drain_init(struct member *m)
 {
 	kddm_add_observer(nodes_of(m), &node_linker, m);
 }

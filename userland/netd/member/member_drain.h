@@ -13,26 +13,27 @@
 
 bool member_node_is_drained(struct member *m, uint32_t node);
 /* Returns true if the node is drained or the cluster is shut down. */
-bool member_refuses_apps(struct member *m, uint32_t node);
+bool member_node_refuses_apps(struct member *m, uint32_t node);
 
 /*
  * Drain the node; with `until_boot`, only until it reboots. Returns false without calling `done` if the
  * node is already drained for at least that long.
  */
-bool member_set_drained(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg);
-void member_drain_end(struct member *m, uint32_t node, member_done_fn *done, void *arg);
+bool member_drain_set_flag(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg);
+void member_drain_clear_flag(struct member *m, uint32_t node, member_done_fn *done, void *arg);
 
 /*
- * A rolling operation drains and resumes nodes with the same flag. member_drain_keep() records, after the
- * flag is set, that an administrator wants the drain too. member_drain_end_rolling() then leaves it in place.
+ * A rolling operation drains and resumes nodes with the same flag. member_drain_mark_admin_requested() records, after the
+ * flag is set, that an administrator wants the drain too. member_drain_clear_after_rolling_op() then leaves it in place.
  */
-void member_drain_keep(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg);
-void member_drain_end_rolling(struct member *m, uint32_t node, member_done_fn *done, void *arg);
+void member_drain_mark_admin_requested(struct member *m, uint32_t node, bool until_boot, member_done_fn *done,
+				       void *arg);
+void member_drain_clear_after_rolling_op(struct member *m, uint32_t node, member_done_fn *done, void *arg);
 
 /*
  * Call once, before the node is in a cluster. Registers a callback that clears the drain flag of a node
  * that leaves.
  */
-void member_drain_new(struct member *m);
+void member_drain_init(struct member *m);
 
 #endif

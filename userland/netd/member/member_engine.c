@@ -30,7 +30,7 @@ enum member_engine member_engine_state(const struct member *m)
 	return m->parts->engine;
 }
 
-bool member_is_running(const struct member *m)
+bool member_engine_is_running(const struct member *m)
 {
 	return m->parts->engine == ENGINE_RUNS;
 }
@@ -40,7 +40,7 @@ bool member_belongs_to_cluster(const struct member *m)
 	return m->parts->engine != ENGINE_OUT;
 }
 
-void member_engine_found(struct member *m)
+void member_engine_on_saved_state_found(struct member *m)
 {
 	engine_transition(m, ENGINE_BELONGS);
 }
@@ -98,7 +98,7 @@ static int env_tell_applied(void *arg, uint32_t node, uint64_t id)
 	return peers_send(m->peers, node, PEER_TELL_APPLIED, id, NULL, 0);
 }
 
-static const struct kddm_env env = {
+static const struct kddm_io_callbacks env = {
 	.now_ms = env_now,
 	.leader = env_leader,
 	.has_quorum = env_quorum,
@@ -114,28 +114,28 @@ static int on_apply(void *arg, uint64_t index, const void *data, size_t len)
 {
 	struct member *m = arg;
 
-	return kddm_apply(m->kddm, index, data, len);
+	return kddm_apply_log_entry(m->kddm, index, data, len);
 }
 
 static int on_restore(void *arg, const void *data, size_t len)
 {
 	struct member *m = arg;
 
-	return kddm_restore(m->kddm, data, len);
+	return kddm_restore_snapshot(m->kddm, data, len);
 }
 
 static void on_snapshot(void *arg, struct kddm_buf *out)
 {
 	struct member *m = arg;
 
-	kddm_fsm_snapshot(kddm_fsm_of(m->kddm), out);
+	kddm_fsm_snapshot(kddm_get_state_machine(m->kddm), out);
 }
 
 static void on_proposed(void *arg)
 {
 	struct member *m = arg;
 
-	kddm_on_proposed(m->kddm);
+	kddm_on_proposal_done(m->kddm);
 }
 
 static void on_send(void *arg, const struct raft_message *message)
@@ -153,7 +153,7 @@ static void on_forgot(void *arg, uint64_t id, uint64_t stored)
 
 static void on_heartbeat(void *arg)
 {
-	member_loop_heartbeat(arg);
+	member_on_leader_heartbeat(arg);
 }
 
 static const struct kddm_raft_events raft_events = {
@@ -201,7 +201,7 @@ static int start_raft(struct member *m, bool bootstrap)
 	};
 
 	snprintf(dir, sizeof(dir), "%s/raft", m->state_dir);
-	member_succession_start(m);
+	member_prev_term_lease_reset(m);
 	return kddm_raft_start(&c, bootstrap, &m->raft);
 }
 
@@ -219,33 +219,33 @@ static int start_bearer(struct member *m)
 	return m->bearer || strcmp(m->id.transport, "tipc") ? 0 : bearer_start(&p, &m->bearer);
 }
 
-int member_run(struct member *m, bool bootstrap)
+int member_engine_start(struct member *m, bool bootstrap)
 {
-	struct secure_params sp = {.loop = m->params.loop,
-				   .insecure = m->insecure,
-				   .identity = member_identity,
-				   .find_key = member_find_key,
-				   .hello = member_handle_hello,
-				   .arg = m};
+	struct secure_context_params sp = {.loop = m->params.loop,
+					   .insecure = m->insecure,
+					   .identity = member_get_own_psk_identity,
+					   .find_key = member_find_psk_by_identity,
+					   .hello = member_handle_hello,
+					   .arg = m};
 	int r = start_bearer(m);
 
 	if (r < 0)
 		return r;
-	r = secure_new(&sp, &m->secure);
+	r = secure_context_new(&sp, &m->secure);
 	if (r < 0) {
 		bearer_stop(m->bearer, true);
 		m->bearer = NULL;
 		return r;
 	}
 	engine_transition(m, ENGINE_START);
-	member_known_load(m);
-	member_key_rotation_start(m);
-	member_suspect_start(m);
-	member_clear_request_number(m);
+	member_known_addresses_load(m);
+	member_key_rotation_reset_state(m);
+	member_failure_detector_start(m);
+	member_fail_pending_table_requests(m);
 	m->self = 0;
 	peers_start(m->peers, m->secure);
 	kddm_start(m->kddm);
-	member_new_incarnation(m, false);
+	member_begin_incarnation(m, false);
 	r = start_listening(m);
 	if (!r)
 		r = start_raft(m, bootstrap);
@@ -266,7 +266,7 @@ static void on_secure_closed(void *arg)
 	engine_transition(m, ENGINE_HALTED);
 	if (m->parts->halted)
 		m->parts->halted(m);
-	member_stop_tick(m); /* a shutdown may be waiting for the engine to stop */
+	member_shutdown_tick(m); /* a shutdown may be waiting for the engine to stop */
 }
 
 static void on_raft_closed(void *arg)
@@ -275,26 +275,26 @@ static void on_raft_closed(void *arg)
 
 	m->raft = NULL;
 	if (m->secure)
-		secure_close(m->secure, on_secure_closed, m);
+		secure_context_close(m->secure, on_secure_closed, m);
 	else
 		on_secure_closed(m);
 }
 
-void member_halt(struct member *m, void (*halted)(struct member *m))
+void member_engine_stop(struct member *m, void (*halted)(struct member *m))
 {
 	struct kddm_raft *raft = m->raft;
 
 	engine_transition(m, ENGINE_HALT);
 	member_key_rotation_stop(m);
-	member_suspect_stop(m);
-	member_clone_forget(m);
+	member_failure_detector_stop(m);
+	member_clone_forget_instance_ids(m);
 	m->parts->halted = halted;
 	member_leader_resign(m);
-	member_voters_stop(m);
-	kddm_set_identity(m->kddm, 0, 0);
+	member_voter_reconfig_stop(m);
+	kddm_set_local_node_identity(m->kddm, 0, 0);
 	kddm_run_done_callbacks(m->kddm);
 	peers_stop(m->peers);
-	member_raft_stop(m);
+	member_raft_transport_stop(m);
 	m->raft = NULL;
 	if (raft)
 		kddm_raft_stop(raft, on_raft_closed, m);
@@ -316,31 +316,31 @@ static void after_leaving(struct member *m)
 	m->self = 0;
 	memset(&m->id, 0, sizeof(m->id));
 	member_leave_finish(m);
-	member_disk_on_left(m);
-	member_clone_on_left(m);
+	member_disk_on_cluster_left(m);
+	member_clone_on_cluster_left(m);
 	kddm_clear_all_sets(m->kddm);
 	member_update_status(m);
-	log_notice("%s; netd is idle", member_job_is_rolling_back(m)
+	log_notice("%s; netd is idle", member_join_is_rolling_back(m)
 					       ? "the failed init or join was rolled back"
 					       : "this machine has left the cluster");
-	member_job_on_left(m);
+	member_join_leave_op_on_cluster_left(m);
 }
 
-void member_leave_now(struct member *m)
+void member_stop_engine_and_wipe_state(struct member *m)
 {
 	if (member_is_stopping(m))
 		return;
 	if (member_engine_state(m) == ENGINE_STOPPED) {
 		after_leaving(m); /* the engine was not running */
-	} else if (member_is_running(m)) {
-		member_lease_end(m);
-		member_halt(m, after_leaving);
+	} else if (member_engine_is_running(m)) {
+		member_lease_give_up_now(m);
+		member_engine_stop(m, after_leaving);
 	}
 }
 
-void member_engine_new(struct member *m)
+void member_engine_init(struct member *m)
 {
 	m->parts = must(calloc(1, sizeof(*m->parts)));
 	m->kddm = kddm_new(&env, m);
-	m->nodes = kddm_nodes(m->kddm);
+	m->nodes = kddm_get_nodes_table(m->kddm);
 }

@@ -43,7 +43,7 @@ struct member_generations {
 	} other;
 };
 
-void member_generation_new(struct member *m)
+void member_generation_init(struct member *m)
 {
 	m->generations = must(calloc(1, sizeof(*m->generations)));
 }
@@ -51,7 +51,7 @@ void member_generation_new(struct member *m)
 /* ---- lineages ---- */
 
 /* Returns the hex ID of generation `number`, or NULL if it is unknown. */
-static const char *generation_id(const struct generation *g, uint32_t number)
+static const char *generation_id(const struct cluster_generation *g, uint32_t number)
 {
 	size_t known = strlen(g->lineage) / DIGITS;
 
@@ -60,7 +60,8 @@ static const char *generation_id(const struct generation *g, uint32_t number)
 	return g->lineage + (known - 1 - (g->number - number)) * DIGITS;
 }
 
-enum generation_is generation_compare(const struct generation *theirs, const struct generation *ours)
+enum generation_is cluster_generation_compare(const struct cluster_generation *theirs,
+					      const struct cluster_generation *ours)
 {
 	uint32_t common = theirs->number < ours->number ? theirs->number : ours->number;
 	const char *a = generation_id(theirs, common), *b = generation_id(ours, common);
@@ -72,7 +73,7 @@ enum generation_is generation_compare(const struct generation *theirs, const str
 	return theirs->number < ours->number ? GENERATION_OLDER : GENERATION_NEWER;
 }
 
-int generation_next(struct generation *g)
+int cluster_generation_advance(struct cluster_generation *g)
 {
 	uint8_t bytes[GENERATION_BYTES];
 	size_t len = strlen(g->lineage);
@@ -88,7 +89,7 @@ int generation_next(struct generation *g)
 	return 0;
 }
 
-void generation_pack(json_t *obj, const struct generation *g)
+void cluster_generation_to_json(json_t *obj, const struct cluster_generation *g)
 {
 	json_object_set_new(obj, "generation", json_integer(g->number));
 	if (g->lineage[0])
@@ -96,7 +97,7 @@ void generation_pack(json_t *obj, const struct generation *g)
 }
 
 /* Early releases stored only the number, without a lineage. */
-void generation_unpack(json_t *obj, struct generation *g)
+void cluster_generation_from_json(json_t *obj, struct cluster_generation *g)
 {
 	const char *lineage = field_string(obj, "lineage");
 	json_int_t number = field_int(obj, "generation");
@@ -142,17 +143,17 @@ static void refuse(struct member *m, struct secure_conn *c, int code, const char
 	json_t *reply = json_pack("{ss si ss ss}", "error", text, "code", code, "remedy", remedy, "rejoin",
 				  m->id.tcp);
 
-	generation_pack(reply, &m->id.generation);
-	secure_answer(c, reply);
+	cluster_generation_to_json(reply, &m->id.generation);
+	secure_conn_reply_and_close(c, reply);
 }
 
-bool member_generation_differs(struct member *m, struct secure_conn *c, json_t *hello)
+bool member_refuse_if_other_generation(struct member *m, struct secure_conn *c, json_t *hello)
 {
 	const char *tcp = field_string(hello, "tcp");
-	struct generation theirs;
+	struct cluster_generation theirs;
 
-	generation_unpack(hello, &theirs);
-	switch (generation_compare(&theirs, &m->id.generation)) {
+	cluster_generation_from_json(hello, &theirs);
+	switch (cluster_generation_compare(&theirs, &m->id.generation)) {
 	case GENERATION_SAME:
 		return false;
 	case GENERATION_OLDER:
@@ -172,14 +173,14 @@ bool member_generation_differs(struct member *m, struct secure_conn *c, json_t *
 	return true;
 }
 
-bool member_generation_on_refused(struct member *m, json_t *reply)
+bool member_generation_on_hello_refused(struct member *m, json_t *reply)
 {
 	const char *tcp = field_string(reply, "rejoin");
-	struct generation theirs;
+	struct cluster_generation theirs;
 	enum generation_is is;
 
-	generation_unpack(reply, &theirs);
-	is = generation_compare(&theirs, &m->id.generation);
+	cluster_generation_from_json(reply, &theirs);
+	is = cluster_generation_compare(&theirs, &m->id.generation);
 	if (!json_object_get(reply, "generation") || is == GENERATION_SAME || is == GENERATION_OLDER)
 		return false;
 	if (is == GENERATION_NEWER)
@@ -197,7 +198,7 @@ static void on_probe_reply(void *arg, int status, json_t *reply, int fd)
 
 	m->generations->other.dialing = false;
 	if (status == -EREMOTEIO)
-		member_generation_on_refused(m, reply);
+		member_generation_on_hello_refused(m, reply);
 }
 
 static const struct node_info *next_dead(struct member *m)
@@ -225,11 +226,11 @@ static const struct node_info *next_dead(struct member *m)
  */
 static void probe_dead_nodes(struct member *m, uint64_t now)
 {
-	struct secure_connect c = {.done = on_probe_reply, .arg = m};
+	struct secure_connect_params c = {.done = on_probe_reply, .arg = m};
 	struct other *o = &m->generations->other;
 	const struct node_info *info;
 
-	if (!m->id.generation.number || !member_is_running(m) || !member_is_leader(m) || o->dialing ||
+	if (!m->id.generation.number || !member_engine_is_running(m) || !member_is_leader(m) || o->dialing ||
 	    retry_step(&o->dial, DIAL_MS, now) != RETRY_TRY)
 		return;
 	info = next_dead(m);
@@ -254,7 +255,7 @@ static void abandon_generation(struct member *m)
 
 	strcpy(by, m->generations->newer);
 	m->generations->newer[0] = 0;
-	if (!member_is_running(m) || member_is_stopping(m) || m->id.rejoin[0])
+	if (!member_engine_is_running(m) || member_is_stopping(m) || m->id.rejoin[0])
 		return;
 	log_err("the cluster was rebuilt without %s; releasing its resources and rejoining through %s",
 		m->id.name, by);
@@ -265,7 +266,7 @@ static void abandon_generation(struct member *m)
 	}
 	m->params.events->lease(m->params.arg, 0);
 	m->params.events->fenced(m->params.arg);
-	member_incarnation(m, true);
+	member_load_or_bump_incarnation(m, true);
 	m->params.events->restart(m->params.arg);
 }
 
@@ -279,7 +280,7 @@ static void on_rejoined(void *arg, const struct member_error *error)
 	}
 	log_warn("cannot rejoin the cluster: %s; %s; retrying", error->text, error->remedy);
 	m->id = m->generations->again;
-	member_key_load(m);
+	member_cluster_key_load(m);
 	member_state_save(m);
 }
 
@@ -287,7 +288,7 @@ static void rejoin(struct member *m)
 {
 	char ip[TRANSPORT_ADDRESS_MAX], *end, secret[2 * SECURE_KEY_BYTES + 1];
 	struct member_identity *was = &m->generations->again;
-	struct member_machine machine = {.name = was->name, .address = ip};
+	struct member_local_node_config machine = {.name = was->name, .address = ip};
 
 	*was = m->id;
 	snprintf(ip, sizeof(ip), "%s", m->id.tcp[0] == '[' ? m->id.tcp + 1 : m->id.tcp);
@@ -300,7 +301,7 @@ static void rejoin(struct member *m)
 	machine.witness = was->witness;
 	machine.no_vote = was->no_vote;
 	member_encode_hex(m->keys.key, sizeof(m->keys.key), secret);
-	member_join(m, &machine, was->rejoin, secret, on_rejoined, m);
+	member_join_cluster(m, &machine, was->rejoin, secret, on_rejoined, m);
 	explicit_bzero(secret, sizeof(secret));
 }
 

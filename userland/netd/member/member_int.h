@@ -71,7 +71,7 @@
 /* Generation of a cluster that was rebuilt from surviving nodes (member_generation.c). */
 #define GENERATION_BYTES 16
 #define GENERATIONS_KEPT 16
-struct generation {
+struct cluster_generation {
 	uint32_t number;					   /* number of rebuilds */
 	char lineage[2 * GENERATION_BYTES * GENERATIONS_KEPT + 1]; /* recent IDs in hex, oldest first */
 };
@@ -88,7 +88,7 @@ struct member_identity {
 	uint64_t raft_id; /* stored in the log directory */
 	bool witness;	  /* the node only votes */
 	bool no_vote;	  /* the node never votes */
-	struct generation generation;
+	struct cluster_generation generation;
 	bool recover;			    /* become the only voter at the next start */
 	char rejoin[TRANSPORT_ADDRESS_MAX]; /* rejoin through this address at the next start */
 	char diverged[320]; /* if set, how the log diverged from the cluster's; the node stays out */
@@ -101,9 +101,9 @@ struct member {
 	struct kddm *kddm;
 	struct kddm_set *nodes, *conf;
 	struct peers *peers;
-	struct secure *secure;	/* NULL if the engine is stopped */
-	struct kddm_raft *raft; /* NULL if the engine is stopped or stopping */
-	struct bearer *bearer;	/* TIPC only */
+	struct secure_context *secure; /* NULL if the engine is stopped */
+	struct kddm_raft *raft;	       /* NULL if the engine is stopped or stopping */
+	struct bearer *bearer;	       /* TIPC only */
 	/* Identity of this node. */
 	struct member_identity id;
 	struct keyring keys;
@@ -145,79 +145,82 @@ static inline uint64_t member_now_ms(void)
 {
 	return member_now_ns() / 1000000u;
 }
-uint64_t member_unix_ms(void);
+uint64_t member_unix_time_ms(void);
 /* member_engine.c */
-void member_engine_new(struct member *m);
+void member_engine_init(struct member *m);
 enum member_engine member_engine_state(const struct member *m);
-bool member_is_running(const struct member *m);
-bool member_belongs_to_cluster(const struct member *m); /* in a cluster, running or not */
-void member_engine_found(struct member *m);		/* on-disk state shows membership */
+bool member_engine_is_running(const struct member *m);
+bool member_belongs_to_cluster(const struct member *m);	   /* in a cluster, running or not */
+void member_engine_on_saved_state_found(struct member *m); /* on-disk state shows membership */
 /* start the engine; m->id must be set */
-int member_run(struct member *m, bool bootstrap);
-void member_halt(struct member *m, void (*halted)(struct member *m)); /* stop it; `halted` may be NULL */
+int member_engine_start(struct member *m, bool bootstrap);
+void member_engine_stop(struct member *m,
+			void (*halted)(struct member *m)); /* stop it; `halted` may be NULL */
 /* stop, wipe the state, become idle */
-void member_leave_now(struct member *m);
+void member_stop_engine_and_wipe_state(struct member *m);
 
 /* member_loop.c */
-void member_loop_new(struct member *m);
-void member_loop_heartbeat(struct member *m); /* the leader's heartbeat has arrived */
+void member_event_loop_init_handles(struct member *m);
+void member_on_leader_heartbeat(struct member *m); /* the leader's heartbeat has arrived */
 /* Leader: returns true while the next round should wait. `more`: further renewals are expected. */
-bool member_loop_is_batching(struct member *m, bool more);
+bool member_is_batching_lease_renewals(struct member *m, bool more);
 /*
  * Close the connections to `node`. Deferred until later in this loop iteration, because closing completes
  * pending calls.
  */
-void member_drop_peer(struct member *m, uint32_t node);
-void member_loop_close(struct member *m, void (*closed)(struct member *m));
+void member_disconnect_peer_deferred(struct member *m, uint32_t node);
+void member_event_loop_close_handles(struct member *m, void (*closed)(struct member *m));
 
 /* member_self.c */
-void member_self_new(struct member *m);
+void member_self_state_init(struct member *m);
 const struct node_info *member_own_node_info(struct member *m); /* this node's entry in `nodes`, or NULL */
 void member_fill_own_node_info(struct member *m, struct node_info *info);
-bool member_is_ready(const struct member *m);	 /* the replicated tables have caught up */
-bool member_holds_lease(const struct member *m); /* holds a lease, which implies a quorum */
-const struct lease_holder *member_get_lease(const struct member *m);
+bool member_has_caught_up(const struct member *m); /* the replicated tables have caught up */
+bool member_holds_lease(const struct member *m);   /* holds a lease, which implies a quorum */
+const struct lease_holder *member_get_own_lease(const struct member *m);
 void member_lease_renew(struct member *m); /* renew as soon as possible */
 /* renew along with another node, unless just renewed */
 void member_lease_renew_early(struct member *m);
-void member_lease_cover_restart(struct member *m,
-				unsigned int ms); /* request a lease that covers a netd restart */
+void member_lease_extend_for_restart(struct member *m,
+				     unsigned int ms); /* request a lease that covers a netd restart */
 /* Stop answering on the VIPs immediately, regardless of any granted lease. */
-void member_lease_end(struct member *m);
+void member_lease_give_up_now(struct member *m);
 uint32_t
 member_request_number(const struct member *m); /* number in the request core, else KDDM_LEADER_UNNUMBERED */
-void member_clear_request_number(struct member *m); /* no longer a live member: fail its pending requests */
+void member_fail_pending_table_requests(
+	struct member *m); /* no longer a live member: fail its pending requests */
 void member_update_status(struct member *m);
-void member_new_incarnation(struct member *m, bool next); /* `next`: use a new incarnation */
-void member_end_incarnation(struct member *m);		  /* the next start uses a new incarnation */
-void member_self_fence(struct member *m);		  /* the same, and fence this node now */
-void member_take_grant(struct member *m, const struct lease_grant *g);
+void member_begin_incarnation(struct member *m, bool next); /* `next`: use a new incarnation */
+void member_end_incarnation(struct member *m);		    /* the next start uses a new incarnation */
+void member_self_fence(struct member *m);		    /* the same, and fence this node now */
+void member_on_lease_granted(struct member *m, const struct lease_grant *g);
 void member_self_tick(struct member *m);
-void member_self_check(struct member *m); /* each loop iteration: check for catch-up */
-void member_self_watch(struct member *m); /* report if this node is lagging */
+void member_self_check_caught_up(struct member *m);   /* each loop iteration: check for catch-up */
+void member_self_report_if_lagging(struct member *m); /* report if this node is lagging */
 
 /* member_stop.c */
-void member_stop_new(struct member *m);
+void member_shutdown_state_init(struct member *m);
 bool member_is_stopping(const struct member *m); /* netd is shutting down */
 void member_on_peer_shutdown(struct member *m);	 /* a node has announced its own shutdown */
-void member_stop_tick(struct member *m);
+void member_shutdown_tick(struct member *m);
 
 /* member_lead.c */
-void member_leader_new(struct member *m);
+void member_leader_state_init(struct member *m);
 uint32_t member_get_leader(const struct member *m);	    /* node number; 0 if none, or not in `nodes` */
-uint64_t member_leader_id(const struct member *m);	    /* the leader's Raft ID */
+uint64_t member_leader_raft_id(const struct member *m);	    /* the leader's Raft ID */
 void member_leader_resign(struct member *m);		    /* called when the engine stops */
 uint64_t member_leader_since_ms(const struct member *m);    /* time of this node's election */
 bool member_leader_may_grant_lease(const struct member *m); /* leader: an entry of this term is applied */
 bool member_leader_is_caught_up(const struct member *m);    /* leader: earlier terms' entries are applied */
-bool member_leader_misses_any_node(struct member *m);	    /* leader: a node is late with its renewal */
+bool member_leader_is_any_renewal_late(struct member *m);   /* leader: a node is late with its renewal */
 void member_leader_tick(struct member *m);
-void member_leader_check_nodes(struct member *m); /* each loop iteration */
-void member_leader_renew_lease(struct member *m, uint32_t from, const struct lease_renew *r);
-void member_leader_handle_ack(struct member *m, uint32_t from, uint64_t round, uint64_t term);
-void member_leader_on_node_waiting(
+void member_leader_check_node_leases(struct member *m); /* each loop iteration */
+void member_leader_on_lease_renew_request(struct member *m, uint32_t from,
+					  const struct lease_renew_request *r);
+void member_leader_on_lease_round_ack(struct member *m, uint32_t from, uint64_t round, uint64_t term);
+void member_leader_on_node_awaits_persist(
 	struct member *m, uint32_t node); /* `node` waits for entries that the leader is writing to disk */
-void member_leader_notify_stored(struct member *m); /* each loop iteration */
+void member_leader_notify_log_persisted(struct member *m); /* each loop iteration */
 /*
  * Leader: remove a node permanently. If `silent`, the node has already stopped answering and is removed
  * now; otherwise it is removed after its lease has expired.
@@ -227,186 +230,191 @@ void member_leader_remove_node(struct member *m, const struct node_info *info, b
 bool member_leader_removal_is_requested(const struct member *m, const struct node_info *info);
 /* The leader's view of a node: applied index, remaining lease time, and whether renewals are missing. */
 uint64_t member_leader_node_applied_index(const struct member *m, uint32_t node);
-bool member_leader_hears_node(const struct member *m, uint32_t node); /* has renewed in this term */
+bool member_leader_has_node_renewed(const struct member *m, uint32_t node); /* has renewed in this term */
 uint64_t member_leader_lease_left_ms(struct member *m, const struct node_info *info);
-bool member_leader_misses_node(struct member *m, const struct node_info *info);
+bool member_leader_is_node_renewal_late(struct member *m, const struct node_info *info);
 
 /* member_succession.c */
-void member_succession_new(struct member *m);
-void member_succession_start(struct member *m);
-void member_succession_confirms(struct member *m); /* call when this node confirms a lease round */
-void member_succession_request(struct member *m, const uint32_t *voters, size_t n); /* call after election */
+void member_prev_term_lease_init(struct member *m);
+void member_prev_term_lease_reset(struct member *m);
+void member_record_lease_round_confirmed(struct member *m); /* call when this node confirms a lease round */
+void member_prev_term_lease_query_voters(struct member *m, const uint32_t *voters,
+					 size_t n); /* call after election */
 /*
  * Leader: returns the latest possible start time (member_now_ns()) of any lease from an earlier term, or 0
  * if not known yet.
  */
-uint64_t member_succession_since(const struct member *m);
+uint64_t member_prev_term_lease_start_ns(const struct member *m);
 
 /* member_voters.c */
-void member_voters_new(struct member *m);
-void member_voters_tick(struct member *m); /* leader only */
-void member_voters_stop(struct member *m);
+void member_voter_reconfig_init(struct member *m);
+void member_voter_reconfig_tick(struct member *m); /* leader only */
+void member_voter_reconfig_stop(struct member *m);
 void member_hand_over_leadership(struct member *m); /* leader: transfer leadership if possible */
 
 /* member_job.c */
-void member_job_tick(struct member *m);
-void member_job_on_left(struct member *m);		 /* this machine has left the cluster */
-bool member_job_is_rolling_back(const struct member *m); /* leaving because a join or init failed */
-void member_fail(member_done_fn *done, void *arg, int code, const char *remedy, const char *fmt, ...)
-	__attribute__((format(printf, 5, 6)));
+void member_join_leave_op_tick(struct member *m);
+void member_join_leave_op_on_cluster_left(struct member *m); /* this machine has left the cluster */
+bool member_join_is_rolling_back(const struct member *m);    /* leaving because a join or init failed */
+void member_complete_with_error(member_done_fn *done, void *arg, int code, const char *remedy,
+				const char *fmt, ...) __attribute__((format(printf, 5, 6)));
 
 /* member_join.c */
-void member_join_new(struct member *m);
+void member_join_register_handler(struct member *m);
 void member_handle_query_hello(struct member *m, struct secure_conn *c, const char *identity, json_t *hello);
 void member_handle_join_hello(struct member *m, struct secure_conn *c, json_t *hello);
 
 /* member_leave.c */
-void member_leave_new(struct member *m);
+void member_leave_init(struct member *m);
 void member_leave_on_confirmed(struct member *m);     /* another node reports that this node was removed */
 bool member_leave_is_pending(const struct member *m); /* a leave is pending and may already have committed */
 /* leave committed; the engine runs while its vote is needed */
-bool member_has_left(const struct member *m);
-void member_leave_progress(struct member *m); /* state is NODE_LEFT: stop once that is safe */
-void member_leave_finish(struct member *m);   /* the node has left: reset the state */
+bool member_has_left_cluster(const struct member *m);
+void member_leave_finish_when_safe(struct member *m); /* state is NODE_LEFT: stop once that is safe */
+void member_leave_finish(struct member *m);	      /* the node has left: reset the state */
 
 /* member_suspect.c */
-void member_suspect_new(struct member *m);
-void member_suspect_start(struct member *m);
-void member_suspect_stop(struct member *m);
+void member_failure_detector_init(struct member *m);
+void member_failure_detector_start(struct member *m);
+void member_failure_detector_stop(struct member *m);
 /* 1, 0, or -1 if unknown on this node */
 int member_node_is_suspected(struct member *m, const struct node_info *info);
 
 /* member_recover.c */
-void member_recover_new(struct member *m);
+void member_quorum_recovery_init(struct member *m);
 void member_on_recovery_begun(struct member *m); /* this node is the only voter of a new generation */
 /*
  * Leader, after a recovery: marks the other nodes that are listed as up as failed, and removes those that are
  * listed as joining. Returns false while any such node remains.
  */
-bool member_settle_recovery(struct member *m);
+bool member_evict_nodes_after_recovery(struct member *m);
 
 /* member_generation.c */
-void member_generation_new(struct member *m);
+void member_generation_init(struct member *m);
 /* Returns how `theirs` relates to `ours`. */
-enum generation_is generation_compare(const struct generation *theirs, const struct generation *ours);
-int generation_next(struct generation *g);
-void generation_pack(json_t *obj, const struct generation *g);
-void generation_unpack(json_t *obj, struct generation *g);
+enum generation_is cluster_generation_compare(const struct cluster_generation *theirs,
+					      const struct cluster_generation *ours);
+int cluster_generation_advance(struct cluster_generation *g);
+void cluster_generation_to_json(json_t *obj, const struct cluster_generation *g);
+void cluster_generation_from_json(json_t *obj, struct cluster_generation *g);
 /* If the hello comes from another generation, refuses it and returns true. */
-bool member_generation_differs(struct member *m, struct secure_conn *c, json_t *hello);
+bool member_refuse_if_other_generation(struct member *m, struct secure_conn *c, json_t *hello);
 /* Handle a refusal of this node's hello. Returns true if the cause is a different generation. */
-bool member_generation_on_refused(struct member *m, json_t *reply);
+bool member_generation_on_hello_refused(struct member *m, json_t *reply);
 /* Returns an error message if a conflicting rebuilt cluster exists, else NULL. */
 const char *member_generation_describe_failure(const struct member *m, const char **remedy);
 void member_generation_tick(struct member *m);
 
 /* member_clone.c */
-int member_clone_new(struct member *m); /* -EIO if getrandom() fails */
-void member_clone_pack(const struct member *m, json_t *obj);
+int member_clone_detection_init(struct member *m); /* -EIO if getrandom() fails */
+void member_clone_add_instance_id_to_json(const struct member *m, json_t *obj);
 /* If the hello comes from a known or suspected clone, refuses it and returns true. */
 bool member_refuse_if_clone(struct member *m, struct secure_conn *c, json_t *hello);
 void member_answer_clone_check(const struct member *m,
 			       struct secure_conn *c); /* reply with the instance ID */
 /* Handle a refusal of this node's hello, which may say that this machine is a clone. */
-void member_clone_on_refused(struct member *m, json_t *reply);
+void member_clone_on_hello_refused(struct member *m, json_t *reply);
 /* Returns an error message if two machines run as the same node (possibly this one), else NULL. */
 const char *member_clone_describe_failure(const struct member *m, const char **remedy);
-void member_clone_tick(struct member *m);
-void member_clone_forget(struct member *m);  /* the engine stops: forget all instance IDs */
-void member_clone_on_left(struct member *m); /* this machine has left the cluster */
+void member_clone_detection_tick(struct member *m);
+void member_clone_forget_instance_ids(struct member *m); /* the engine stops: forget all instance IDs */
+void member_clone_on_cluster_left(struct member *m);	 /* this machine has left the cluster */
 
 /* member_link.c */
-int member_link_new(struct member *m);
+int member_peer_links_init(struct member *m);
 void member_handle_hello(void *arg, struct secure_conn *c, const char *identity, json_t *hello);
 json_t *member_make_hello(void *arg, const char *purpose);
-uint64_t member_hex_field(json_t *obj, const char *name); /* hex ID in a hello; 0 if absent */
+uint64_t member_get_json_hex_field(json_t *obj, const char *name); /* hex ID in a hello; 0 if absent */
 /* Returns "" if both nodes support a common protocol version, else an error message. */
-const char *member_version_differs(json_t *hello);
+const char *member_check_protocol_version(json_t *hello);
 
 /* Refuse a hello. The sender keeps retrying, so each reason is logged only once. */
 void member_refuse_peer(struct member *m, struct secure_conn *c, const char *remedy, const char *text);
 bool member_log_once(struct member *m, const char *text);
 /* Handle the refusal of an outgoing connection. */
-void member_on_refused(struct member *m, json_t *reply);
+void member_on_hello_refused(struct member *m, json_t *reply);
 
 /* member_level.c */
-void member_level_new(struct member *m);
-void member_level_tick(struct member *m);
-/* Notes a hello without a common protocol version for member_level_describe_failure(). */
-void member_level_mismatch(struct member *m, json_t *hello);
+void member_feature_level_init(struct member *m);
+void member_feature_level_tick(struct member *m);
+/* Notes a hello without a common protocol version for member_version_describe_failure(). */
+void member_record_version_mismatch(struct member *m, json_t *hello);
 /* If the hello comes from a node that is too old, refuses it and returns true. Otherwise records the level. */
-bool member_level_refuse_old_node(struct member *m, struct secure_conn *c, json_t *hello,
-				  const char *purpose);
+bool member_refuse_if_version_too_old(struct member *m, struct secure_conn *c, json_t *hello,
+				      const char *purpose);
 /* Returns an error message if a member is refused because of its release, else NULL. */
-const char *member_level_describe_failure(const struct member *m, const char **remedy);
+const char *member_version_describe_failure(const struct member *m, const char **remedy);
 
 /* member_key.c */
-int member_key_load(struct member *m); /* 1: loaded, 0: no key, or a negative errno */
-int member_key_create(struct member *m);
-int member_key_store(struct member *m, const uint8_t key[SECURE_KEY_BYTES], unsigned int generation);
-void member_identity(void *arg, char identity[SECURE_IDENTITY_MAX]);
-int member_find_key(void *arg, const char *identity, uint8_t key[SECURE_KEY_BYTES]);
-bool member_is_token(const char *identity);
+int member_cluster_key_load(struct member *m); /* 1: loaded, 0: no key, or a negative errno */
+int member_cluster_key_create(struct member *m);
+int member_cluster_key_store(struct member *m, const uint8_t key[SECURE_KEY_BYTES], unsigned int generation);
+void member_get_own_psk_identity(void *arg, char identity[SECURE_IDENTITY_MAX]);
+int member_find_psk_by_identity(void *arg, const char *identity, uint8_t key[SECURE_KEY_BYTES]);
+bool member_psk_identity_is_join_token(const char *identity);
 /* Parse the content of a token or key file into the identity, the secret and an optional address hint. */
-int member_secret_parse(const char *text, char identity[SECURE_IDENTITY_MAX], uint8_t key[SECURE_KEY_BYTES],
-			char hint[TRANSPORT_ADDRESS_MAX]);
+int member_parse_key_or_token(const char *text, char identity[SECURE_IDENTITY_MAX],
+			      uint8_t key[SECURE_KEY_BYTES], char hint[TRANSPORT_ADDRESS_MAX]);
 
 /* member_rotate.c */
-void member_key_rotation_new(struct member *m);
-void member_key_rotation_start(struct member *m);
+void member_key_rotation_init(struct member *m);
+void member_key_rotation_reset_state(struct member *m);
 void member_key_rotation_tick(struct member *m);
 void member_key_rotation_stop(struct member *m);
 void member_key_rotation_on_unknown_key(struct member *m); /* a peer used an unknown key */
-void member_handle_key_hello(struct member *m, struct secure_conn *c);
+void member_handle_key_fetch_hello(struct member *m, struct secure_conn *c);
 
 /* member_conf.c */
-void member_conf_new(struct member *m);
-uint32_t member_lease_ms(struct member *m);	   /* lease time for new grants */
-uint32_t member_lease_held_ms(struct member *m);   /* longest lease that a node may still hold */
-void member_drop_old_lease_time(struct member *m); /* leader: drop the old lease time once it has expired */
+void member_settings_init(struct member *m);
+uint32_t member_lease_duration_ms(struct member *m);	    /* lease time for new grants */
+uint32_t member_max_outstanding_lease_ms(struct member *m); /* longest lease that a node may still hold */
+void member_forget_old_lease_duration(
+	struct member *m); /* leader: drop the old lease time once it has expired */
 
 /* member_known.c */
-void member_known_new(struct member *m);
-void member_known_load(struct member *m);
-void member_known_add(struct member *m, const char *address);
+void member_known_addresses_init(struct member *m);
+void member_known_addresses_load(struct member *m);
+void member_known_addresses_add(struct member *m, const char *address);
 /* Returns the i-th known address, wrapping around, or NULL if none is known. */
-const char *member_known_address_at(const struct member *m, size_t i);
-void member_known_tick(struct member *m);
+const char *member_known_addresses_get(const struct member *m, size_t i);
+void member_known_addresses_save_changes(struct member *m);
 
 /* member_state.c */
 int member_state_load(struct member *m); /* 1: loaded, 0: no state, or a negative errno */
 int member_state_save(struct member *m);
 void member_state_wipe(struct member *m);
-int member_raft_dir(struct member *m, bool fresh); /* create the directory; read or generate the Raft ID */
+int member_raft_prepare_log_dir(struct member *m,
+				bool fresh); /* create the directory; read or generate the Raft ID */
 bool member_disk_is_full(struct member *m);
-void member_log_set_aside(struct member *m);
-void member_log_remove_damaged(struct member *m);
-uint64_t member_incarnation(struct member *m, bool next);
+void member_raft_log_rename_as_damaged(struct member *m);
+void member_raft_log_delete_damaged(struct member *m);
+uint64_t member_load_or_bump_incarnation(struct member *m, bool next);
 void member_encode_hex(const void *data, size_t len, char *out);
 int member_decode_hex(const char *text, void *out, size_t len);
 
 /* member_disk.c */
-int member_disk_boot(struct member *m); /* start the engine of an existing member */
-void member_disk_new(struct member *m);
-void member_disk_on_left(struct member *m);	      /* the log has been removed */
-bool member_disk_must_rejoin(const struct member *m); /* waiting for readmission with an empty log */
+int member_start_engine_from_disk(struct member *m); /* start the engine of an existing member */
+void member_disk_init(struct member *m);
+void member_disk_on_cluster_left(struct member *m); /* the log has been removed */
+bool member_is_rejoining_with_empty_log(
+	const struct member *m); /* waiting for readmission with an empty log */
 /* Leader: notify a node that it has lost entries that it had acknowledged. */
 void member_disk_report_lost_entries(struct member *m, uint64_t raft_id, uint64_t stored);
-/* Handle a failure of member_run() or its preparation. Returns 0 if handled, else `r`. */
-int member_disk_on_failure(struct member *m, int r);
+/* Handle a failure of member_engine_start() or its preparation. Returns 0 if handled, else `r`. */
+int member_disk_on_engine_start_failure(struct member *m, int r);
 void member_disk_tick(struct member *m);
 const char *member_disk_describe_failure(const struct member *m, const char **remedy);
 
 /* member_raft.c */
-void member_raft_new(struct member *m);
+void member_raft_transport_init(struct member *m);
 void member_raft_send(struct member *m, const struct raft_message *message);
 void member_raft_handle_hello(struct member *m, struct secure_conn *c, uint64_t id, const char *address);
 void member_raft_prioritize_node(struct member *m,
-				 uint32_t node); /* `node` waits for a result: send its messages first */
-void member_raft_flush(struct member *m);	 /* call before the loop sleeps */
+				 uint32_t node);   /* `node` waits for a result: send its messages first */
+void member_raft_flush_messages(struct member *m); /* call before the loop sleeps */
 bool member_raft_has_inbound_link(const struct member *m, uint64_t id); /* `id` has an inbound connection */
-void member_raft_drop(struct member *m, uint64_t id);
-void member_raft_tick(struct member *m);
-void member_raft_stop(struct member *m);
+void member_raft_close_links_to_node(struct member *m, uint64_t id);
+void member_raft_transport_tick(struct member *m);
+void member_raft_transport_stop(struct member *m);
 
 #endif

@@ -23,7 +23,8 @@ static void fill_error(struct member_error *e, int code, const char *remedy, con
 	vsnprintf(e->text, sizeof(e->text), fmt, ap);
 }
 
-void member_fail(member_done_fn *done, void *arg, int code, const char *remedy, const char *fmt, ...)
+void member_complete_with_error(member_done_fn *done, void *arg, int code, const char *remedy,
+				const char *fmt, ...)
 {
 	struct member_error e;
 	va_list ap;
@@ -39,9 +40,9 @@ struct member_job *member_job_new(struct member *m, enum job_kind kind, unsigned
 {
 	struct member_job *j;
 
-	if (m->job || member_is_stopping(m) || (m->secure && !member_is_running(m))) {
-		member_fail(done, arg, 1, "wait for it to finish",
-			    "another init, join or leave is in progress");
+	if (m->job || member_is_stopping(m) || (m->secure && !member_engine_is_running(m))) {
+		member_complete_with_error(done, arg, 1, "wait for it to finish",
+					   "another init, join or leave is in progress");
 		return NULL;
 	}
 	j = must(calloc(1, sizeof(*j)));
@@ -74,8 +75,9 @@ void member_job_fail(struct member *m, int code, const char *remedy, const char 
 	fill_error(&j->failure, code, remedy, fmt, ap);
 	va_end(ap);
 	j->step = JOB_FAILED;
-	if (j->kind != JOB_LEAVE && member_is_running(m)) {
-		member_leave_now(m); /* member_job_on_left() ends the job */
+	if (j->kind != JOB_LEAVE && member_engine_is_running(m)) {
+		member_stop_engine_and_wipe_state(
+			m); /* member_join_leave_op_on_cluster_left() ends the job */
 		return;
 	}
 	if (j->kind != JOB_LEAVE)
@@ -83,7 +85,7 @@ void member_job_fail(struct member *m, int code, const char *remedy, const char 
 	member_job_end(m, &m->job->failure);
 }
 
-bool member_job_is_rolling_back(const struct member *m)
+bool member_join_is_rolling_back(const struct member *m)
 {
 	return m->job && m->job->step == JOB_FAILED;
 }
@@ -93,7 +95,7 @@ struct member_job *member_job_of(const struct member *m, enum job_kind kind)
 	return m->job && m->job->kind == kind && m->job->step != JOB_FAILED ? m->job : NULL;
 }
 
-void member_job_on_left(struct member *m)
+void member_join_leave_op_on_cluster_left(struct member *m)
 {
 	if (!m->job)
 		return;
@@ -151,7 +153,7 @@ static void nodes_min_done(void *arg, int status, uint64_t index)
 
 static void set_nodes_min(struct member *m, unsigned int number)
 {
-	static const struct kddm_write write = {.fill = fill_nodes_min, .done = nodes_min_done};
+	static const struct kddm_write_retry_ops write = {.fill = fill_nodes_min, .done = nodes_min_done};
 	struct nodes_min *n;
 
 	if (!number)
@@ -159,7 +161,7 @@ static void set_nodes_min(struct member *m, unsigned int number)
 	n = must(calloc(1, sizeof(*n)));
 	n->m = m;
 	snprintf(n->text, sizeof(n->text), "%u", number);
-	kddm_write_begin(m->kddm, &write, n);
+	kddm_write_with_retry(m->kddm, &write, n);
 }
 
 static void job_timed_out(struct member *m)
@@ -176,14 +178,14 @@ static void job_timed_out(struct member *m)
 	else if (j->kind == JOB_INIT)
 		member_job_fail(m, 1, "see netd's log", "the new cluster did not start in time");
 	else if (j->node == m->self && j->force)
-		member_leave_now(m); /* the other nodes will see a node failure */
+		member_stop_engine_and_wipe_state(m); /* the other nodes will see a node failure */
 	else if (j->node != m->self)
 		member_job_fail(
 			m, 3,
 			"bring enough voters back online, see `netctl nodes`; if they are permanently lost, "
 			"run `netctl recover`",
 			"no quorum to confirm that %s has left", member_node_name(m, j->node));
-	else if (member_has_left(m))
+	else if (member_has_left_cluster(m))
 		member_job_fail(
 			m, 3,
 			"it stops automatically when the other voters are back; use --force if they are lost",
@@ -193,26 +195,27 @@ static void job_timed_out(struct member *m)
 				"no quorum to confirm that this node has left");
 }
 
-void member_job_tick(struct member *m)
+void member_join_leave_op_tick(struct member *m)
 {
 	struct member_job *j = m->job;
 	enum retry_step step;
 
 	if (!j || j->step == JOB_FAILED)
 		return;
-	if (j->kind != JOB_LEAVE && member_status(m) == MEMBER_LIVE) {
+	if (j->kind != JOB_LEAVE && member_get_status(m) == MEMBER_LIVE) {
 		if (j->kind == JOB_INIT)
 			set_nodes_min(m, j->node);
 		member_job_end(m, NULL);
 		return;
 	}
-	if (j->kind == JOB_LEAVE && j->step == JOB_ACCEPTED && member_is_running(m)) {
-		member_leave_now(m);
+	if (j->kind == JOB_LEAVE && j->step == JOB_ACCEPTED && member_engine_is_running(m)) {
+		member_stop_engine_and_wipe_state(m);
 		return;
 	}
 	step = retry_step(&j->retry, ASK_MS, member_now_ms());
 	if (step == RETRY_GIVE_UP)
 		job_timed_out(m);
-	else if (step == RETRY_TRY && j->kind == JOB_LEAVE && member_is_running(m) && !member_has_left(m))
+	else if (step == RETRY_TRY && j->kind == JOB_LEAVE && member_engine_is_running(m) &&
+		 !member_has_left_cluster(m))
 		member_leave_ask(m);
 }

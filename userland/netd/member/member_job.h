@@ -56,8 +56,8 @@ json_t *member_refusal(int code, const char *remedy, const char *fmt, ...)
 /* member_machine.c: these functions fill in m->id. On error they fail the job and return a negative errno. */
 int member_set_name(struct member *m, const char *name);
 /* `peer` is "IP:PORT" of a member, used to select the source address, or NULL. */
-int member_set_address(struct member *m, const struct member_machine *machine, const char *peer);
-int member_choose_transport(struct member *m, const struct member_machine *machine);
+int member_set_address(struct member *m, const struct member_local_node_config *machine, const char *peer);
+int member_choose_transport(struct member *m, const struct member_local_node_config *machine);
 int member_prepare_raft_dir(struct member *m); /* create the Raft directory and set the transport address */
 int member_start_engine(struct member *m, bool bootstrap);
 

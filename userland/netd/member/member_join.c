@@ -25,17 +25,17 @@
 
 static int prepare_key(struct member *m)
 {
-	int r = member_key_load(m);
+	int r = member_cluster_key_load(m);
 
 	if (!r && !m->insecure)
-		r = member_key_create(m);
+		r = member_cluster_key_create(m);
 	if (r < 0)
 		member_job_fail(m, 1, "repair or remove the file", "cannot use the key file %s: %s",
 				m->keys.path, strerror(-r));
 	return r;
 }
 
-static bool same_machine(struct member *m, const struct member_machine *machine)
+static bool same_machine(struct member *m, const struct member_local_node_config *machine)
 {
 	char address[TRANSPORT_ADDRESS_MAX];
 
@@ -43,12 +43,12 @@ static bool same_machine(struct member *m, const struct member_machine *machine)
 		return false;
 	if (!machine->address || !machine->address[0])
 		return true;
-	return !transport_tcp_address(machine->address, machine->port ? machine->port : MEMBER_PORT,
-				      address) &&
+	return !transport_tcp_normalize_address(machine->address, machine->port ? machine->port : MEMBER_PORT,
+						address) &&
 	       !strcmp(address, m->id.tcp);
 }
 
-static void start_init(struct member *m, const struct member_machine *machine)
+static void start_init(struct member *m, const struct member_local_node_config *machine)
 {
 	uint8_t cluster[16];
 
@@ -66,8 +66,8 @@ static void start_init(struct member *m, const struct member_machine *machine)
 			   m->id.transport, m->insecure ? ", IN CLEAR TEXT" : "");
 }
 
-void member_create_cluster(struct member *m, const struct member_machine *machine, unsigned int nodes_min,
-			   member_done_fn *done, void *arg)
+void member_create_cluster(struct member *m, const struct member_local_node_config *machine,
+			   unsigned int nodes_min, member_done_fn *done, void *arg)
 {
 	struct member_job *j;
 
@@ -76,8 +76,9 @@ void member_create_cluster(struct member *m, const struct member_machine *machin
 		return;
 	}
 	if (member_belongs_to_cluster(m) && !m->job) {
-		member_fail(done, arg, 1, "run `netctl leave` first",
-			    "this machine is already in a cluster, as %s at %s", m->id.name, m->id.tcp);
+		member_complete_with_error(done, arg, 1, "run `netctl leave` first",
+					   "this machine is already in a cluster, as %s at %s", m->id.name,
+					   m->id.tcp);
 		return;
 	}
 	j = member_job_new(m, JOB_INIT, INIT_MS, done, arg);
@@ -109,12 +110,12 @@ static void on_join_reply(void *arg, int status, json_t *reply, int fd)
 static void send_join_request(struct member *m)
 {
 	struct member_job *j = m->job;
-	struct secure_connect c = {.address = j->peer,
-				   .identity = j->identity,
-				   .key = j->secret,
-				   .timeout_ms = 10000,
-				   .done = on_join_reply,
-				   .arg = m};
+	struct secure_connect_params c = {.address = j->peer,
+					  .identity = j->identity,
+					  .key = j->secret,
+					  .timeout_ms = 10000,
+					  .done = on_join_reply,
+					  .arg = m};
 	struct node_info info;
 	char text[2 * sizeof(info) + 1];
 
@@ -139,19 +140,19 @@ static int store_received_key(struct member *m, json_t *reply)
 		return 0;
 	if (!text || strlen(text) != 2 * sizeof(key) || member_decode_hex(text, key, sizeof(key)) < 0)
 		return -EPROTO;
-	r = member_key_store(m, key, generation ? (unsigned int)json_integer_value(generation) : 1);
+	r = member_cluster_key_store(m, key, generation ? (unsigned int)json_integer_value(generation) : 1);
 	explicit_bzero(key, sizeof(key));
 	return r;
 }
 
 static void join_cluster(struct member *m, json_t *reply)
 {
-	struct member_machine none = {0};
+	struct member_local_node_config none = {0};
 	char transport[8];
 
 	field_copy(reply, "cluster", m->id.cluster, sizeof(m->id.cluster));
 	field_copy(reply, "transport", transport, sizeof(transport));
-	generation_unpack(reply, &m->id.generation);
+	cluster_generation_from_json(reply, &m->id.generation);
 	none.transport = transport;
 	if (strlen(m->id.cluster) != 32) {
 		member_job_fail(m, 1, "run the same version on all nodes", "%s sent no valid cluster ID",
@@ -167,7 +168,8 @@ static void join_cluster(struct member *m, json_t *reply)
 	}
 	if (member_start_engine(m, false))
 		return;
-	member_known_add(m, m->job->peer); /* to ask for the key, should it be rotated during the join */
+	member_known_addresses_add(
+		m, m->job->peer); /* to ask for the key, should it be rotated during the join */
 	send_join_request(m);
 }
 
@@ -203,7 +205,7 @@ static void on_query(void *arg, int status, json_t *reply, int fd)
 	e->m = m;
 	e->status = status;
 	e->reply = json_incref(reply);
-	secure_close(m->secure, on_query_closed, e);
+	secure_context_close(m->secure, on_query_closed, e);
 }
 
 static void unexpected_hello(void *arg, struct secure_conn *c, const char *identity, json_t *hello)
@@ -211,16 +213,16 @@ static void unexpected_hello(void *arg, struct secure_conn *c, const char *ident
 	secure_refuse(c, 1, "try again later", "the contacted node is not in a cluster");
 }
 
-static void start_join(struct member *m, const struct member_machine *machine)
+static void start_join(struct member *m, const struct member_local_node_config *machine)
 {
-	struct secure_params sp = {.loop = m->params.loop,
-				   .insecure = m->insecure,
-				   .identity = member_identity,
-				   .find_key = member_find_key,
-				   .hello = unexpected_hello,
-				   .arg = m};
+	struct secure_context_params sp = {.loop = m->params.loop,
+					   .insecure = m->insecure,
+					   .identity = member_get_own_psk_identity,
+					   .find_key = member_find_psk_by_identity,
+					   .hello = unexpected_hello,
+					   .arg = m};
 	struct member_job *j = m->job;
-	struct secure_connect c = {
+	struct secure_connect_params c = {
 		.address = j->peer, .identity = j->identity, .key = j->secret, .done = on_query, .arg = m};
 
 	memset(&m->id, 0, sizeof(m->id));
@@ -228,7 +230,7 @@ static void start_join(struct member *m, const struct member_machine *machine)
 	m->id.no_vote = machine->no_vote;
 	if (member_set_name(m, machine->name) < 0 || member_set_address(m, machine, j->peer) < 0)
 		return;
-	if (secure_new(&sp, &m->secure) < 0) {
+	if (secure_context_new(&sp, &m->secure) < 0) {
 		member_job_fail(m, 1, "try again", "out of memory");
 		return;
 	}
@@ -239,20 +241,20 @@ static void start_join(struct member *m, const struct member_machine *machine)
 	json_decref(c.hello);
 }
 
-void member_join(struct member *m, const struct member_machine *machine, const char *peer, const char *secret,
-		 member_done_fn *done, void *arg)
+void member_join_cluster(struct member *m, const struct member_local_node_config *machine, const char *peer,
+			 const char *secret, member_done_fn *done, void *arg)
 {
 	char hint[TRANSPORT_ADDRESS_MAX], address[TRANSPORT_ADDRESS_MAX];
 	struct member_job *j;
 
 	if (member_belongs_to_cluster(m) && !m->job) {
-		member_fail(done, arg, 1, "run `netctl leave` first",
-			    "this machine is already in a cluster, as %s", m->id.name);
+		member_complete_with_error(done, arg, 1, "run `netctl leave` first",
+					   "this machine is already in a cluster, as %s", m->id.name);
 		return;
 	}
-	if (transport_tcp_address(peer, MEMBER_PORT, address) < 0) {
-		member_fail(done, arg, 2, "specify IP or IP:PORT of any member",
-			    "\"%s\" is not a valid address", peer);
+	if (transport_tcp_normalize_address(peer, MEMBER_PORT, address) < 0) {
+		member_complete_with_error(done, arg, 2, "specify IP or IP:PORT of any member",
+					   "\"%s\" is not a valid address", peer);
 		return;
 	}
 	j = member_job_new(m, JOB_JOIN, JOIN_MS, done, arg);
@@ -261,7 +263,8 @@ void member_join(struct member *m, const struct member_machine *machine, const c
 	strcpy(j->peer, address);
 	m->insecure = m->params.insecure;
 	strcpy(j->identity, "insecure");
-	if (!m->insecure && (!secret || member_secret_parse(secret, j->identity, j->secret, hint) < 0)) {
+	if (!m->insecure &&
+	    (!secret || member_parse_key_or_token(secret, j->identity, j->secret, hint) < 0)) {
 		member_job_fail(m, 2, "create a token with `netctl token` on a member",
 				"the file contains neither a token nor a key");
 		return;
@@ -280,8 +283,8 @@ void member_handle_query_hello(struct member *m, struct secure_conn *c, const ch
 		member_encode_hex(m->keys.key, sizeof(m->keys.key), key);
 	reply = json_pack("{ss ss ss si}", "cluster", m->id.cluster, "transport", m->id.transport, "key", key,
 			  "key_generation", (int)m->keys.generation);
-	generation_pack(reply, &m->id.generation);
-	secure_answer(c, reply);
+	cluster_generation_to_json(reply, &m->id.generation);
+	secure_conn_reply_and_close(c, reply);
 	explicit_bzero(key, sizeof(key));
 }
 
@@ -292,7 +295,7 @@ struct naming {
 	void *arg;
 };
 
-static void on_join_committed(void *arg, const struct kddm_result *result)
+static void on_join_committed(void *arg, const struct kddm_batch_result *result)
 {
 	struct naming *n = arg;
 	int r = kddm_result_error(result);
@@ -327,22 +330,23 @@ static void register_node(struct member *m, const char *text, void (*answer)(voi
 		return;
 	}
 	n->info.name[sizeof(n->info.name) - 1] = 0;
-	n->info.joined_ms = n->info.changed_ms = member_unix_ms();
-	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_JOIN, &n->info, on_join_committed, n);
+	n->info.joined_ms = n->info.changed_ms = member_unix_time_ms();
+	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_JOIN, &n->info, on_join_committed, n);
 }
 
 static void answer_conn(void *arg, json_t *reply)
 {
-	secure_answer(arg, reply);
+	secure_conn_reply_and_close(arg, reply);
 }
 
 static void on_leader_join_reply(void *arg, int status, json_t *answer)
 {
 	if (status)
-		secure_answer(arg, member_refusal(1, "try again", "the leader does not answer: %s",
-						  strerror(-status)));
+		secure_conn_reply_and_close(arg,
+					    member_refusal(1, "try again", "the leader does not answer: %s",
+							   strerror(-status)));
 	else
-		secure_answer(arg, json_incref(answer));
+		secure_conn_reply_and_close(arg, json_incref(answer));
 }
 
 void member_handle_join_hello(struct member *m, struct secure_conn *c, json_t *hello)
@@ -355,8 +359,8 @@ void member_handle_join_hello(struct member *m, struct secure_conn *c, json_t *h
 		return;
 	}
 	if (!member_get_leader(m) || !text) {
-		secure_answer(c, member_refusal(3, "see `netctl status` on a member",
-						"the cluster has no leader"));
+		secure_conn_reply_and_close(c, member_refusal(3, "see `netctl status` on a member",
+							      "the cluster has no leader"));
 		return;
 	}
 	request = json_pack("{ss}", "info", text);
@@ -379,7 +383,7 @@ static void handle_join(void *arg, uint32_t from, json_t *request, struct peer_c
 		peer_call_answer(call, member_refusal(1, "try again", "the leader has just changed"));
 }
 
-void member_join_new(struct member *m)
+void member_join_register_handler(struct member *m)
 {
-	peer_register_handler(m->peers, "member.join", handle_join, m);
+	peer_register_call_handler(m->peers, "member.join", handle_join, m);
 }

@@ -21,29 +21,29 @@
 
 /* ---- the key ---- */
 
-int member_key_load(struct member *m)
+int member_cluster_key_load(struct member *m)
 {
 	m->keys.has_key = false;
 	return m->insecure ? 0 : keyring_load(&m->keys);
 }
 
-int member_key_store(struct member *m, const uint8_t key[SECURE_KEY_BYTES], unsigned int generation)
+int member_cluster_key_store(struct member *m, const uint8_t key[SECURE_KEY_BYTES], unsigned int generation)
 {
 	return keyring_store(&m->keys, key, generation);
 }
 
-int member_key_create(struct member *m)
+int member_cluster_key_create(struct member *m)
 {
 	uint8_t key[SECURE_KEY_BYTES];
 	int r = keys_random(key);
 
 	if (!r)
-		r = member_key_store(m, key, 1);
+		r = member_cluster_key_store(m, key, 1);
 	OPENSSL_cleanse(key, sizeof(key));
 	return r;
 }
 
-void member_identity(void *arg, char identity[SECURE_IDENTITY_MAX])
+void member_get_own_psk_identity(void *arg, char identity[SECURE_IDENTITY_MAX])
 {
 	const struct member *m = arg;
 
@@ -65,7 +65,7 @@ static int first_key(const struct member *m, uint8_t key[SECURE_KEY_BYTES])
 
 /* ---- tokens ---- */
 
-bool member_is_token(const char *identity)
+bool member_psk_identity_is_join_token(const char *identity)
 {
 	return !strncmp(identity, TOKEN_PREFIX, strlen(TOKEN_PREFIX));
 }
@@ -88,13 +88,13 @@ static int token_key(struct member *m, const char *name, uint8_t key[SECURE_KEY_
 
 	if (sscanf(name, TOKEN_PREFIX "%llx-", &expiry) != 1)
 		return -EINVAL;
-	if (member_unix_ms() / 1000 >= expiry)
+	if (member_unix_time_ms() / 1000 >= expiry)
 		return -EKEYEXPIRED;
 	token_secret(m, name, key);
 	return 0;
 }
 
-int member_create_token(struct member *m, unsigned int ttl_s, char *out, size_t size)
+int member_create_join_token(struct member *m, unsigned int ttl_s, char *out, size_t size)
 {
 	uint8_t secret[SECURE_KEY_BYTES], nonce[8];
 	char name[64], hex[2 * SECURE_KEY_BYTES + 1], nonce_hex[17];
@@ -107,7 +107,7 @@ int member_create_token(struct member *m, unsigned int ttl_s, char *out, size_t 
 		return -errno;
 	member_encode_hex(nonce, sizeof(nonce), nonce_hex);
 	snprintf(name, sizeof(name), TOKEN_PREFIX "%llx-%s",
-		 (unsigned long long)(member_unix_ms() / 1000 + ttl_s), nonce_hex);
+		 (unsigned long long)(member_unix_time_ms() / 1000 + ttl_s), nonce_hex);
 	token_secret(m, name, secret);
 	member_encode_hex(secret, sizeof(secret), hex);
 	OPENSSL_cleanse(secret, sizeof(secret));
@@ -118,7 +118,7 @@ int member_create_token(struct member *m, unsigned int ttl_s, char *out, size_t 
 
 /* ---- key lookup for connections ---- */
 
-int member_find_key(void *arg, const char *identity, uint8_t key[SECURE_KEY_BYTES])
+int member_find_psk_by_identity(void *arg, const char *identity, uint8_t key[SECURE_KEY_BYTES])
 {
 	struct member *m = arg;
 	bool old;
@@ -126,7 +126,7 @@ int member_find_key(void *arg, const char *identity, uint8_t key[SECURE_KEY_BYTE
 
 	if (!m->keys.has_key)
 		return -ENOKEY;
-	if (member_is_token(identity))
+	if (member_psk_identity_is_join_token(identity))
 		return token_key(m, identity, key);
 	if (!strcmp(identity, KEY_FIRST))
 		return first_key(m, key);
@@ -138,8 +138,8 @@ int member_find_key(void *arg, const char *identity, uint8_t key[SECURE_KEY_BYTE
 	return r;
 }
 
-int member_secret_parse(const char *text, char identity[SECURE_IDENTITY_MAX], uint8_t key[SECURE_KEY_BYTES],
-			char hint[TRANSPORT_ADDRESS_MAX])
+int member_parse_key_or_token(const char *text, char identity[SECURE_IDENTITY_MAX],
+			      uint8_t key[SECURE_KEY_BYTES], char hint[TRANSPORT_ADDRESS_MAX])
 {
 	char copy[512], name[KEYS_NAME_SIZE], *secret, *at;
 
@@ -164,21 +164,21 @@ int member_secret_parse(const char *text, char identity[SECURE_IDENTITY_MAX], ui
 		snprintf(identity, SECURE_IDENTITY_MAX, KEY_PREFIX "%s", name);
 		return 0;
 	}
-	if (!member_is_token(copy) ||
+	if (!member_psk_identity_is_join_token(copy) ||
 	    (size_t)snprintf(identity, SECURE_IDENTITY_MAX, "%s", copy) >= SECURE_IDENTITY_MAX)
 		return -EINVAL;
 	return 0;
 }
 
-bool member_secret_is_ours(struct member *m, const char *text)
+bool member_is_own_cluster_key_or_token(struct member *m, const char *text)
 {
 	char identity[SECURE_IDENTITY_MAX], hint[TRANSPORT_ADDRESS_MAX];
 	uint8_t theirs[SECURE_KEY_BYTES], ours[SECURE_KEY_BYTES];
 	bool old, same = false;
 
-	if (member_secret_parse(text, identity, theirs, hint) < 0 || !m->keys.has_key)
+	if (member_parse_key_or_token(text, identity, theirs, hint) < 0 || !m->keys.has_key)
 		return false;
-	if (member_is_token(identity)) {
+	if (member_psk_identity_is_join_token(identity)) {
 		token_secret(m, identity, ours);
 		same = !CRYPTO_memcmp(ours, theirs, sizeof(ours));
 	} else if (keyring_find(&m->keys, identity + strlen(KEY_PREFIX), ours, &old) >= 0) {

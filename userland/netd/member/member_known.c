@@ -24,15 +24,15 @@ static void peers_path(const struct member *m, char out[256])
 		 m->state_dir);
 }
 
-void member_known_add(struct member *m, const char *address)
+void member_known_addresses_add(struct member *m, const char *address)
 {
 	struct member_known *k = m->known;
 
-	if (k->n < NODES_MAX && !transport_tcp_address(address, 0, k->address[k->n]))
+	if (k->n < NODES_MAX && !transport_tcp_normalize_address(address, 0, k->address[k->n]))
 		k->n++;
 }
 
-void member_known_load(struct member *m)
+void member_known_addresses_load(struct member *m)
 {
 	char path[256], line[TRANSPORT_ADDRESS_MAX];
 	FILE *f;
@@ -44,12 +44,12 @@ void member_known_load(struct member *m)
 		return;
 	while (fgets(line, sizeof(line), f)) {
 		line[strcspn(line, "\n")] = 0;
-		member_known_add(m, line);
+		member_known_addresses_add(m, line);
 	}
 	fclose(f);
 }
 
-const char *member_known_address_at(const struct member *m, size_t i)
+const char *member_known_addresses_get(const struct member *m, size_t i)
 {
 	return m->known->n ? m->known->address[i % m->known->n] : NULL;
 }
@@ -62,13 +62,13 @@ static bool tcp_of(const struct member *m, const struct node_info *info, char ou
 	const unsigned char *b = (const unsigned char *)&info->ipv4;
 	char host[INET6_ADDRSTRLEN];
 
-	if (!transport_tcp_address(info->address, 0, out))
+	if (!transport_tcp_normalize_address(info->address, 0, out))
 		return true;
 	if (info->ipv4)
 		snprintf(host, sizeof(host), "%u.%u.%u.%u", b[0], b[1], b[2], b[3]);
 	else
 		inet_ntop(AF_INET6, info->ipv6, host, sizeof(host));
-	return !transport_tcp_address(host, port, out);
+	return !transport_tcp_normalize_address(host, port, out);
 }
 
 static void save_addresses(struct member *m)
@@ -112,22 +112,22 @@ static void nodes_reset(void *arg)
 	nodes_inserted(arg, NULL);
 }
 
-static const struct kddm_linker nodes_linker = {
+static const struct kddm_observer_ops nodes_linker = {
 	.insert = nodes_inserted,
 	.update = nodes_updated,
 	.remove = nodes_inserted,
 	.reset = nodes_reset,
 };
 
-void member_known_new(struct member *m)
+void member_known_addresses_init(struct member *m)
 {
 	m->known = must(calloc(1, sizeof(*m->known)));
 	kddm_add_observer(m->nodes, &nodes_linker, m);
 }
 
-void member_known_tick(struct member *m)
+void member_known_addresses_save_changes(struct member *m)
 {
-	if (!member_is_running(m) || !member_is_ready(m) || !m->known->changed)
+	if (!member_engine_is_running(m) || !member_has_caught_up(m) || !m->known->changed)
 		return;
 	m->known->changed = false;
 	save_addresses(m);

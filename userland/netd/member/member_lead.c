@@ -53,7 +53,7 @@ static uint64_t grantor_now_ns(void)
 	return (uint64_t)clock_read_ns(CLOCK_MONOTONIC_RAW);
 }
 
-void member_leader_new(struct member *m)
+void member_leader_state_init(struct member *m)
 {
 	m->lead = must(calloc(1, sizeof(*m->lead)));
 }
@@ -70,7 +70,7 @@ uint32_t member_get_leader(const struct member *m)
 	return m->lead->number;
 }
 
-uint64_t member_leader_id(const struct member *m)
+uint64_t member_leader_raft_id(const struct member *m)
 {
 	return m->lead->raft_id;
 }
@@ -92,7 +92,7 @@ void member_leader_resign(struct member *m)
 static void note_leader(struct member *m)
 {
 	uint64_t id = m->raft ? kddm_raft_leader(m->raft) : 0;
-	const struct node_info *info = id ? nodes_by_raft_id(m->nodes, id) : NULL;
+	const struct node_info *info = id ? nodes_find_by_raft_id(m->nodes, id) : NULL;
 	uint32_t number = info ? info->number : 0;
 
 	if (id == m->lead->raft_id && number == m->lead->number)
@@ -105,7 +105,7 @@ static void note_leader(struct member *m)
 		m->lead->former.number = number;
 		m->lead->former.incarnation = info->incarnation;
 	}
-	kddm_resend(m->kddm);
+	kddm_resend_pending_requests(m->kddm);
 	member_lease_renew(m); /* renew with the new leader immediately */
 }
 
@@ -119,7 +119,7 @@ static size_t list_voters(struct member *m, uint32_t *out)
 
 		if (conf->servers[i].role != RAFT_VOTER)
 			continue;
-		info = nodes_by_raft_id(m->nodes, conf->servers[i].id);
+		info = nodes_find_by_raft_id(m->nodes, conf->servers[i].id);
 		out[n++] = info ? info->number : UINT32_MAX;
 	}
 	return n;
@@ -136,7 +136,7 @@ static void note_leadership(struct member *m)
 	if (leads == l->ours)
 		return;
 	l->ours = leads;
-	kddm_on_resigned(m->kddm);
+	kddm_on_leadership_changed(m->kddm);
 	if (!leads) {
 		lease_grantor_on_resigned(&l->grantor);
 		return;
@@ -146,8 +146,8 @@ static void note_leadership(struct member *m)
 	l->elected_index = kddm_raft_last_index(m->raft);
 	l->elected_ms = member_now_ms();
 	if (l->former.number)
-		member_succession_request(m, voters, list_voters(m, voters));
-	kddm_resend(m->kddm);
+		member_prev_term_lease_query_voters(m, voters, list_voters(m, voters));
+	kddm_resend_pending_requests(m->kddm);
 	/* Entries from earlier terms are committed only together with an entry of this term. */
 	kddm_raft_barrier(m->raft);
 }
@@ -158,20 +158,20 @@ static void give_grant(struct member *m, const struct node_info *info)
 {
 	struct lease_grant g;
 
-	if (!lease_grantor_grant(&m->lead->grantor, info, member_lease_ms(m), &g))
+	if (!lease_grantor_grant(&m->lead->grantor, info, member_lease_duration_ms(m), &g))
 		return;
-	g.applied = kddm_fsm_of(m->kddm)->index;
+	g.applied = kddm_get_state_machine(m->kddm)->index;
 	if (info->number == m->self)
-		member_take_grant(m, &g);
+		member_on_lease_granted(m, &g);
 	else
 		peers_send(m->peers, info->number, PEER_LEASE_GRANT, 0, &g, sizeof(g));
 }
 
-void member_leader_handle_ack(struct member *m, uint32_t from, uint64_t round, uint64_t term)
+void member_leader_on_lease_round_ack(struct member *m, uint32_t from, uint64_t round, uint64_t term)
 {
 	const struct kddm_object *obj;
 
-	if (!member_is_leader(m) || !lease_grantor_handle_ack(&m->lead->grantor, from, round, term))
+	if (!member_is_leader(m) || !lease_grantor_on_voter_ack(&m->lead->grantor, from, round, term))
 		return;
 	kddm_for_each(m->nodes, obj) give_grant(m, obj->value);
 }
@@ -192,14 +192,15 @@ static void run_round(struct member *m)
 	uint64_t term = m->lead->grantor.term, round;
 
 	if (!member_leader_may_grant_lease(m) ||
-	    !lease_grantor_start_round(&m->lead->grantor, voters, n, member_lease_ms(m), grantor_now_ns()))
+	    !lease_grantor_start_quorum_round(&m->lead->grantor, voters, n, member_lease_duration_ms(m),
+					      grantor_now_ns()))
 		return;
 	round = m->lead->grantor.round;
 	for (size_t i = 0; i < n; i++)
 		if (voters[i] != m->self && voters[i] != UINT32_MAX)
 			peers_send(m->peers, voters[i], PEER_ROUND, round, &term, sizeof(term));
-	member_succession_confirms(m);
-	member_leader_handle_ack(m, m->self, round, kddm_raft_term(m->raft));
+	member_record_lease_round_confirmed(m);
+	member_leader_on_lease_round_ack(m, m->self, round, kddm_raft_term(m->raft));
 }
 
 /* Returns true if a round could start now, but would not cover all nodes. */
@@ -215,12 +216,14 @@ static bool expects_renewals(struct member *m)
 	return k->waiting < up;
 }
 
-void member_leader_renew_lease(struct member *m, uint32_t from, const struct lease_renew *r)
+void member_leader_on_lease_renew_request(struct member *m, uint32_t from,
+					  const struct lease_renew_request *r)
 {
 	if (!member_is_leader(m))
 		return;
 	m->lead->finds_out[from] = r->flags & LEASE_STORED;
-	lease_grantor_renew(&m->lead->grantor, nodes_get(m->nodes, from), r, grantor_now_ns());
+	lease_grantor_on_renew_request(&m->lead->grantor, nodes_find_by_number(m->nodes, from), r,
+				       grantor_now_ns());
 }
 
 static void adjust_lease(struct member *m, const struct node_info *info, uint64_t now_ns)
@@ -231,8 +234,8 @@ static void adjust_lease(struct member *m, const struct node_info *info, uint64_
 
 	if (info->state != NODE_UP)
 		return;
-	wanted = lease_grantor_wanted_ms(&m->lead->grantor, info, member_lease_ms(m), now_ns);
-	away = lease_grantor_away(&m->lead->grantor, info);
+	wanted = lease_grantor_desired_lease_ms(&m->lead->grantor, info, member_lease_duration_ms(m), now_ns);
+	away = lease_grantor_node_is_restarting(&m->lead->grantor, info);
 	if (away < 0)
 		away = !!(info->flags & NODE_AWAY);
 	if (wanted == info->lease_ms && away == !!(info->flags & NODE_AWAY))
@@ -241,7 +244,7 @@ static void adjust_lease(struct member *m, const struct node_info *info, uint64_
 		return;
 	change.lease_ms = wanted;
 	change.flags = (info->flags & ~NODE_AWAY) | (away ? NODE_AWAY : 0);
-	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_LEASE, &change, NULL, NULL);
+	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_LEASE, &change, NULL, NULL);
 }
 
 bool member_leader_is_caught_up(const struct member *m)
@@ -249,14 +252,14 @@ bool member_leader_is_caught_up(const struct member *m)
 	return kddm_raft_applied(m->raft) >= m->lead->elected_index;
 }
 
-bool member_leader_hears_node(const struct member *m, uint32_t node)
+bool member_leader_has_node_renewed(const struct member *m, uint32_t node)
 {
 	return m->lead->grantor.node[node].sent_ns;
 }
 
-bool member_is_unheard(const struct member *m, uint32_t node)
+bool member_node_has_not_renewed_yet(const struct member *m, uint32_t node)
 {
-	return member_is_leader(m) && node != m->self && !member_leader_hears_node(m, node);
+	return member_is_leader(m) && node != m->self && !member_leader_has_node_renewed(m, node);
 }
 
 uint64_t member_leader_node_applied_index(const struct member *m, uint32_t node)
@@ -266,17 +269,18 @@ uint64_t member_leader_node_applied_index(const struct member *m, uint32_t node)
 
 uint64_t member_leader_lease_left_ms(struct member *m, const struct node_info *info)
 {
-	return lease_grantor_left_ms(&m->lead->grantor, info, member_lease_held_ms(m), grantor_now_ns());
+	return lease_grantor_lease_remaining_ms(&m->lead->grantor, info, member_max_outstanding_lease_ms(m),
+						grantor_now_ns());
 }
 
-bool member_leader_misses_node(struct member *m, const struct node_info *info)
+bool member_leader_is_node_renewal_late(struct member *m, const struct node_info *info)
 {
 	uint64_t basis = m->lead->grantor.node[info->number].basis_ns, now = grantor_now_ns();
 
-	return basis && now > basis && (now - basis) / 1000000 > member_lease_ms(m) / 2;
+	return basis && now > basis && (now - basis) / 1000000 > member_lease_duration_ms(m) / 2;
 }
 
-bool member_leader_misses_any_node(struct member *m)
+bool member_leader_is_any_renewal_late(struct member *m)
 {
 	const struct kddm_object *obj;
 
@@ -284,7 +288,7 @@ bool member_leader_misses_any_node(struct member *m)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->state == NODE_UP && member_leader_misses_node(m, info))
+		if (info->state == NODE_UP && member_leader_is_node_renewal_late(m, info))
 			return true;
 	}
 	return false;
@@ -299,10 +303,10 @@ static void declare_dead(struct member *m, const struct node_info *info, uint64_
 	if (retry_step(&m->lead->charge[info->number].end, END_RETRY_MS, now_ms) != RETRY_TRY)
 		return;
 	log_warn("%s did not renew its lease in time: declared dead", info->name);
-	dead.changed_ms = member_unix_ms();
+	dead.changed_ms = member_unix_time_ms();
 	lease_grantor_stop_granting(&m->lead->grantor,
 				    info); /* a renewal could arrive before the entry commits */
-	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_DEAD, &dead, NULL, NULL);
+	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_DEAD, &dead, NULL, NULL);
 }
 
 static void submit_leave(struct member *m, const struct node_info *info, uint64_t now_ms)
@@ -311,8 +315,8 @@ static void submit_leave(struct member *m, const struct node_info *info, uint64_
 
 	if (retry_step(&m->lead->charge[info->number].end, END_RETRY_MS, now_ms) != RETRY_TRY)
 		return;
-	left.changed_ms = member_unix_ms();
-	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_LEAVE, &left, NULL, NULL);
+	left.changed_ms = member_unix_time_ms();
+	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_LEAVE, &left, NULL, NULL);
 }
 
 /*
@@ -360,23 +364,24 @@ static void expire_join(struct member *m, const struct node_info *info, uint64_t
 		return;
 	c->joining_ms = now_ms;
 	log_warn("%s never finished joining: removed", info->name);
-	left.changed_ms = member_unix_ms();
-	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_LEAVE, &left, NULL, NULL);
+	left.changed_ms = member_unix_time_ms();
+	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_LEAVE, &left, NULL, NULL);
 }
 
 /* Backdate only the previous leader's lease. The other nodes could not renew because there was no leader. */
 static void backdate_former_leader(struct member *m, uint64_t now_ns)
 {
 	struct member_leadership *l = m->lead;
-	const struct node_info *info = nodes_get(m->nodes, l->former.number);
-	uint64_t since_ns = member_succession_since(m);
+	const struct node_info *info = nodes_find_by_number(m->nodes, l->former.number);
+	uint64_t since_ns = member_prev_term_lease_start_ns(m);
 
 	if (!info || !since_ns)
 		return;
 	/* That time comes from clocks that may be 10 % fast. */
 	since_ns = now_ns - (member_now_ns() - since_ns) / 10 * 9;
 	if (info->state == NODE_UP && info->incarnation == l->former.incarnation)
-		lease_grantor_backdate(&l->grantor, info, since_ns, member_lease_held_ms(m), now_ns);
+		lease_grantor_backdate_lease_start(&l->grantor, info, since_ns,
+						   member_max_outstanding_lease_ms(m), now_ns);
 	l->former.number = 0;
 }
 
@@ -397,7 +402,8 @@ static void check_node_leases(struct member *m)
 			expire_join(m, info, member_now_ms());
 		if (info->state != NODE_UP || info->number == m->self)
 			continue;
-		if (lease_grantor_node_is_overdue(&m->lead->grantor, info, member_lease_held_ms(m), now))
+		if (lease_grantor_is_lease_expired(&m->lead->grantor, info,
+						   member_max_outstanding_lease_ms(m), now))
 			remove_or_declare_dead(m, info, member_now_ms());
 	}
 	kddm_for_each(m->nodes, obj) adjust_lease(m, obj->value, now);
@@ -405,7 +411,7 @@ static void check_node_leases(struct member *m)
 
 /* ---- requesters waiting for the leader's disk ---- */
 
-void member_leader_on_node_waiting(struct member *m, uint32_t node)
+void member_leader_on_node_awaits_persist(struct member *m, uint32_t node)
 {
 	if (!m->lead->finds_out[node] || m->lead->askers[0].node == node || m->lead->askers[1].node == node)
 		return;
@@ -417,13 +423,13 @@ void member_leader_on_node_waiting(struct member *m, uint32_t node)
  * Tell requesters how far the leader has stored the log. A requester that has also stored the entry then
  * knows that it is committed.
  */
-void member_leader_notify_stored(struct member *m)
+void member_leader_notify_log_persisted(struct member *m)
 {
 	uint64_t term = kddm_raft_term(m->raft), index;
 
 	for (size_t i = 0; i < 2; i++) {
 		struct asker *a = &m->lead->askers[i];
-		const struct node_info *info = a->node ? nodes_get(m->nodes, a->node) : NULL;
+		const struct node_info *info = a->node ? nodes_find_by_number(m->nodes, a->node) : NULL;
 
 		index = info ? kddm_raft_stored(m->raft, info->raft_id) : 0;
 		if (!index || index == a->told)
@@ -438,13 +444,13 @@ void member_leader_notify_stored(struct member *m)
 
 /* ---- loop hooks ---- */
 
-void member_leader_check_nodes(struct member *m)
+void member_leader_check_node_leases(struct member *m)
 {
 	note_leadership(m);
 	note_leader(m);
 	if (!member_is_leader(m))
 		return;
-	if (!member_loop_is_batching(m, expects_renewals(m)))
+	if (!member_is_batching_lease_renewals(m, expects_renewals(m)))
 		run_round(m);
 	kddm_raft_notify_commits(m->raft);
 }
@@ -457,7 +463,7 @@ static void register_first_node(struct member *m)
 	if (kddm_count_objects(m->nodes) || !kddm_is_idle(m->kddm))
 		return;
 	member_fill_own_node_info(m, &info);
-	kddm_submit_node_op(m->kddm, KDDM_OP_NODE_JOIN, &info, NULL, NULL);
+	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_JOIN, &info, NULL, NULL);
 }
 
 void member_leader_tick(struct member *m)
@@ -468,6 +474,6 @@ void member_leader_tick(struct member *m)
 		kddm_raft_barrier(m->raft);
 	register_first_node(m);
 	check_node_leases(m);
-	member_drop_old_lease_time(m);
-	member_voters_tick(m);
+	member_forget_old_lease_duration(m);
+	member_voter_reconfig_tick(m);
 }

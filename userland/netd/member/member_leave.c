@@ -19,7 +19,7 @@ struct member_departure {
 	struct retry ask;
 };
 
-bool member_has_left(const struct member *m)
+bool member_has_left_cluster(const struct member *m)
 {
 	return m->departure->out_ms;
 }
@@ -37,7 +37,7 @@ struct take_out {
 
 static json_t *take_out(struct member *m, uint32_t from, const struct take_out *t)
 {
-	const struct node_info *info = nodes_get(m->nodes, t->node);
+	const struct node_info *info = nodes_find_by_number(m->nodes, t->node);
 
 	if (!member_is_leader(m))
 		return json_pack("{sb}", "gone", 0);
@@ -50,7 +50,7 @@ static json_t *take_out(struct member *m, uint32_t from, const struct take_out *
 				      info->name);
 	if (info->state != NODE_LEFT) {
 		if (t->node == m->self)
-			member_lease_end(m);
+			member_lease_give_up_now(m);
 		member_leader_remove_node(m, info, t->node == m->self || (t->silent && from == t->node));
 		return json_pack("{sb}", "gone", 0);
 	}
@@ -96,7 +96,7 @@ void member_leave_ask(struct member *m)
 	json_t *request;
 
 	if (j->node == m->self) /* stop answering first: the commit releases this node's resources */
-		member_lease_end(m);
+		member_lease_give_up_now(m);
 	if (member_is_leader(m)) {
 		const struct take_out t = {j->node, j->raft_id, j->force, true};
 		json_t *answer = take_out(m, m->self, &t);
@@ -134,7 +134,8 @@ static bool is_last_to_vote(struct member *m)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->state == NODE_UP && info->number != m->self && !member_never_votes(info->raft_id))
+		if (info->state == NODE_UP && info->number != m->self &&
+		    !member_raft_id_is_nonvoter(info->raft_id))
 			return false;
 	}
 	return others_up(m) && kddm_raft_role(m->raft, m->id.raft_id) == RAFT_VOTER;
@@ -142,30 +143,32 @@ static bool is_last_to_vote(struct member *m)
 
 static uint32_t lease_of(struct member *m, const struct node_info *info)
 {
-	uint32_t ms = member_lease_held_ms(m);
+	uint32_t ms = member_max_outstanding_lease_ms(m);
 
 	return info && info->lease_ms > ms ? info->lease_ms : ms;
 }
 
-void member_leave(struct member *m, uint32_t node, bool force, member_done_fn *done, void *arg)
+void member_remove_node_from_cluster(struct member *m, uint32_t node, bool force, member_done_fn *done,
+				     void *arg)
 {
 	const struct node_info *info;
 	struct member_job *j;
 
 	if (!member_belongs_to_cluster(m)) {
-		member_fail(done, arg, 4, "run `netctl init` or `netctl join`",
-			    "this machine is not in a cluster");
+		member_complete_with_error(done, arg, 4, "run `netctl init` or `netctl join`",
+					   "this machine is not in a cluster");
 		return;
 	}
-	if (member_is_ready(m) && m->self && (!node || node == m->self) && !force && !others_up(m)) {
-		member_fail(
+	if (member_has_caught_up(m) && m->self && (!node || node == m->self) && !force && !others_up(m)) {
+		member_complete_with_error(
 			done, arg, 1, "bring the other nodes back first, or use --force to confirm",
 			"no other node is up: leaving would destroy the cluster with its VIPs and settings");
 		return;
 	}
-	if (member_is_ready(m) && m->self && (!node || node == m->self) && is_last_to_vote(m)) {
-		member_fail(done, arg, 1, "add a node that can vote, or remove the other nodes first",
-			    "all other nodes that are up joined with --no-vote, so none can take over");
+	if (member_has_caught_up(m) && m->self && (!node || node == m->self) && is_last_to_vote(m)) {
+		member_complete_with_error(
+			done, arg, 1, "add a node that can vote, or remove the other nodes first",
+			"all other nodes that are up joined with --no-vote, so none can take over");
 		return;
 	}
 	j = member_job_new(m, JOB_LEAVE, LEAVE_MS, done, arg);
@@ -174,11 +177,12 @@ void member_leave(struct member *m, uint32_t node, bool force, member_done_fn *d
 	j->node = node ? node : m->self;
 	j->own = j->node == m->self;
 	j->force = force;
-	info = nodes_get(m->nodes, j->node);
+	info = nodes_find_by_number(m->nodes, j->node);
 	j->raft_id = info ? info->raft_id : 0;
 	j->retry.until_ms += lease_of(m, info); /* the node's lease may have to expire first */
-	if (!j->node || (j->node == m->self && !member_is_running(m)))
-		member_leave_now(m); /* never registered or not running: no node depends on this one */
+	if (!j->node || (j->node == m->self && !member_engine_is_running(m)))
+		member_stop_engine_and_wipe_state(
+			m); /* never registered or not running: no node depends on this one */
 }
 
 static void on_gone_answer(void *arg, int status, json_t *answer)
@@ -186,7 +190,7 @@ static void on_gone_answer(void *arg, int status, json_t *answer)
 	struct member *m = arg;
 
 	if (!status && field_true(answer, "gone"))
-		member_leave_now(m);
+		member_stop_engine_and_wipe_state(m);
 }
 
 /* Returns true if the live voters form a quorum without this node. */
@@ -196,7 +200,7 @@ static bool others_have_quorum(struct member *m)
 	unsigned int all = 0, up = 0;
 
 	for (unsigned int i = 0; i < conf->n; i++) {
-		const struct node_info *info = nodes_by_raft_id(m->nodes, conf->servers[i].id);
+		const struct node_info *info = nodes_find_by_raft_id(m->nodes, conf->servers[i].id);
 
 		if (conf->servers[i].role != RAFT_VOTER)
 			continue;
@@ -258,17 +262,17 @@ static void ask_all_whether_gone(struct member *m)
 }
 
 /* The leave is committed. Keep running until the other nodes no longer need this node's vote. */
-void member_leave_progress(struct member *m)
+void member_leave_finish_when_safe(struct member *m)
 {
 	uint64_t now = member_now_ms();
 
 	if (!m->departure->out_ms) {
 		m->departure->out_ms = now;
-		member_lease_end(m);
-		member_clear_request_number(m);
+		member_lease_give_up_now(m);
+		member_fail_pending_table_requests(m);
 	}
 	if (may_stop(m)) {
-		member_leave_now(m);
+		member_stop_engine_and_wipe_state(m);
 		return;
 	}
 	if (retry_step(&m->departure->ask, LEAVE_ASK_MS, now) != RETRY_TRY)
@@ -298,8 +302,8 @@ bool member_leave_is_pending(const struct member *m)
 	return j && j->node == m->self;
 }
 
-void member_leave_new(struct member *m)
+void member_leave_init(struct member *m)
 {
 	m->departure = must(calloc(1, sizeof(*m->departure)));
-	peer_register_handler(m->peers, "member.leave", handle_leave, m);
+	peer_register_call_handler(m->peers, "member.leave", handle_leave, m);
 }

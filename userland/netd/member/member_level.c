@@ -34,29 +34,29 @@ static unsigned int recorded_level(struct member *m, uint64_t raft_id)
 {
 	char key[KEY_SIZE];
 
-	return member_conf_uint(m, level_key(key, raft_id), LEVEL_0_2);
+	return member_get_setting_uint_or_default(m, level_key(key, raft_id), LEVEL_0_2);
 }
 
-unsigned int member_node_level(struct member *m, uint32_t node)
+unsigned int member_node_feature_level(struct member *m, uint32_t node)
 {
-	const struct node_info *info = nodes_get(m->nodes, node);
+	const struct node_info *info = nodes_find_by_number(m->nodes, node);
 
 	return node == m->self ? member_protocol : info ? recorded_level(m, info->raft_id) : LEVEL_0_2;
 }
 
 /* Returns a table that has objects and needs more than `level`, or NULL. */
-static const struct kddm_type *table_above(struct member *m, unsigned int level)
+static const struct kddm_set_descriptor *table_above(struct member *m, unsigned int level)
 {
 	struct kddm_set *set;
 	uint16_t id = 0;
 
-	while ((set = kddm_set_at(m->kddm, &id)))
-		if (kddm_set_type(set)->level > level && kddm_count_objects(set))
-			return kddm_set_type(set);
+	while ((set = kddm_next_set(m->kddm, &id)))
+		if (kddm_get_set_type(set)->level > level && kddm_count_objects(set))
+			return kddm_get_set_type(set);
 	return NULL;
 }
 
-bool member_all_have_level(struct member *m, enum feature_level level)
+bool member_all_have_feature_level(struct member *m, enum feature_level level)
 {
 	const struct kddm_object *obj;
 
@@ -66,7 +66,7 @@ bool member_all_have_level(struct member *m, enum feature_level level)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->state != NODE_LEFT && !member_has_level(m, info->number, level))
+		if (info->state != NODE_LEFT && !member_has_feature_level(m, info->number, level))
 			return false;
 	}
 	return true;
@@ -90,21 +90,21 @@ static void record_level(struct member *m, uint64_t raft_id, unsigned int level)
 	}
 	snprintf(value, sizeof(value), "%u", level);
 	kddm_put(b, m->conf, level_key(key, raft_id), KEY_SIZE - 1, value, strlen(value), KDDM_ANY);
-	kddm_submit(b, NULL, NULL);
+	kddm_batch_submit(b, NULL, NULL);
 }
 
 /* After its upgrade, a refused node may connect only to the leader, so its hello cannot be awaited. */
 static bool has_returned(struct member *m, uint64_t raft_id)
 {
-	const struct node_info *info = nodes_by_raft_id(m->nodes, raft_id);
+	const struct node_info *info = nodes_find_by_raft_id(m->nodes, raft_id);
 
 	return info && info->state == NODE_UP && member_holds_lease(m) &&
 	       recorded_level(m, raft_id) >= member_protocol_min;
 }
 
-void member_level_tick(struct member *m)
+void member_feature_level_tick(struct member *m)
 {
-	if (!member_is_ready(m))
+	if (!member_has_caught_up(m))
 		return;
 	if (recorded_level(m, m->id.raft_id) != member_protocol &&
 	    retry_step(&m->levels->publish, PUBLISH_MS, member_now_ms()) == RETRY_TRY)
@@ -116,9 +116,9 @@ void member_level_tick(struct member *m)
 /* ---- nodes of other releases ---- */
 
 /* The node is named by its address, because a netd that all others refuse never reads its table of nodes. */
-void member_level_mismatch(struct member *m, json_t *hello)
+void member_record_version_mismatch(struct member *m, json_t *hello)
 {
-	uint64_t raft_id = member_hex_field(hello, "raft_id");
+	uint64_t raft_id = member_get_json_hex_field(hello, "raft_id");
 
 	if (!m->raft || kddm_raft_role(m->raft, raft_id) < 0)
 		return;
@@ -128,11 +128,12 @@ void member_level_mismatch(struct member *m, json_t *hello)
 		 field_text(hello, "address"), field_int(hello, "v") < member_protocol ? "old" : "new");
 }
 
-bool member_level_refuse_old_node(struct member *m, struct secure_conn *c, json_t *hello, const char *purpose)
+bool member_refuse_if_version_too_old(struct member *m, struct secure_conn *c, json_t *hello,
+				      const char *purpose)
 {
 	unsigned int level = (unsigned int)field_int(hello, "v");
-	uint64_t raft_id = member_hex_field(hello, "raft_id");
-	const struct kddm_type *table = table_above(m, level);
+	uint64_t raft_id = member_get_json_hex_field(hello, "raft_id");
+	const struct kddm_set_descriptor *table = table_above(m, level);
 	char text[128];
 
 	if (table) {
@@ -142,13 +143,13 @@ bool member_level_refuse_old_node(struct member *m, struct secure_conn *c, json_
 		member_refuse_peer(m, c, "upgrade the node", text);
 		return true;
 	}
-	if (raft_id && member_is_ready(m) && recorded_level(m, raft_id) != level &&
-	    (nodes_by_raft_id(m->nodes, raft_id) || !strcmp(purpose, "join")))
+	if (raft_id && member_has_caught_up(m) && recorded_level(m, raft_id) != level &&
+	    (nodes_find_by_raft_id(m->nodes, raft_id) || !strcmp(purpose, "join")))
 		record_level(m, raft_id, level);
 	return false;
 }
 
-const char *member_level_describe_failure(const struct member *m, const char **remedy)
+const char *member_version_describe_failure(const struct member *m, const char **remedy)
 {
 	if (!m->levels->refused || !m->raft || kddm_raft_role(m->raft, m->levels->refused) < 0)
 		return NULL;
@@ -156,7 +157,7 @@ const char *member_level_describe_failure(const struct member *m, const char **r
 	return m->levels->failure;
 }
 
-void member_level_new(struct member *m)
+void member_feature_level_init(struct member *m)
 {
 	m->levels = must(calloc(1, sizeof(*m->levels)));
 }

@@ -4,7 +4,7 @@
  * known too.
  *
  * An older node rejects the writes to a table that it does not know. Such a table (kddm_type.level) may
- * therefore be written only if member_all_have_level(), and older nodes are refused while it has objects.
+ * therefore be written only if member_all_have_feature_level(), and older nodes are refused while it has objects.
  */
 #ifndef SSI_MEMBER_LEVEL_H
 #define SSI_MEMBER_LEVEL_H
@@ -14,20 +14,20 @@
 
 struct ctl_request;
 
-unsigned int member_node_level(struct member *m, uint32_t node);
+unsigned int member_node_feature_level(struct member *m, uint32_t node);
 
-static inline bool member_has_level(struct member *m, uint32_t node, enum feature_level level)
+static inline bool member_has_feature_level(struct member *m, uint32_t node, enum feature_level level)
 {
-	return member_node_level(m, node) >= level;
+	return member_node_feature_level(m, node) >= level;
 }
 
 /* Covers every node that has not left. */
-bool member_all_have_level(struct member *m, enum feature_level level);
+bool member_all_have_feature_level(struct member *m, enum feature_level level);
 /*
  * Returns true if all nodes have the level. Otherwise fails the request with the nodes to upgrade. `feature`
  * completes the sentence "all nodes must be upgraded before the cluster can use ...".
  */
-bool member_require_level(struct member *m, struct ctl_request *r, enum feature_level level,
-			  const char *feature);
+bool member_require_feature_level(struct member *m, struct ctl_request *r, enum feature_level level,
+				  const char *feature);
 
 #endif

@@ -20,7 +20,7 @@ struct member_links {
 
 /* ---- hellos ---- */
 
-uint64_t member_hex_field(json_t *obj, const char *name)
+uint64_t member_get_json_hex_field(json_t *obj, const char *name)
 {
 	const char *text = field_string(obj, name);
 
@@ -37,8 +37,8 @@ json_t *member_make_hello(void *arg, const char *purpose)
 	hello = json_pack("{si si ss ss ss ss si ss}", "v", (int)member_protocol, "vmin",
 			  (int)member_protocol_min, "cluster", m->id.cluster, "purpose", purpose, "raft_id",
 			  raft_id, "address", m->id.address, "node", (int)m->self, "tcp", m->id.tcp);
-	generation_pack(hello, &m->id.generation);
-	member_clone_pack(m, hello);
+	cluster_generation_to_json(hello, &m->id.generation);
+	member_clone_add_instance_id_to_json(m, hello);
 	return hello;
 }
 
@@ -66,30 +66,30 @@ bool member_log_once(struct member *m, const char *text)
 void member_refuse_peer(struct member *m, struct secure_conn *c, const char *remedy, const char *text)
 {
 	if (member_log_once(m, text))
-		log_warn("refused a connection from %s: %s; %s", secure_peer_address(c), text, remedy);
-	secure_answer(c, json_pack("{ss si ss}", "error", text, "code", 1, "remedy", remedy));
+		log_warn("refused a connection from %s: %s; %s", secure_conn_peer_address(c), text, remedy);
+	secure_conn_reply_and_close(c, json_pack("{ss si ss}", "error", text, "code", 1, "remedy", remedy));
 }
 
-void member_on_refused(struct member *m, json_t *reply)
+void member_on_hello_refused(struct member *m, json_t *reply)
 {
 	const char *error = field_string(reply, "error");
 	const char *remedy = field_string(reply, "remedy");
 
 	if (!error)
 		return;
-	member_generation_on_refused(m, reply);
-	member_clone_on_refused(m, reply);
+	member_generation_on_hello_refused(m, reply);
+	member_clone_on_hello_refused(m, reply);
 	if (member_log_once(m, error))
 		log_warn("another node refused this node's connection: %s; %s", error,
 			 remedy ? remedy : "see netd's log on that node");
 }
 
-const char *member_version_differs(json_t *hello)
+const char *member_check_protocol_version(json_t *hello)
 {
 	static char text[128];
 	json_int_t v = field_int(hello, "v");
 
-	if (member_common_version(hello))
+	if (member_common_protocol_version(hello))
 		return "";
 	snprintf(text, sizeof(text),
 		 "the contacted node supports protocol %u to %u, the connecting node %lld to %lld",
@@ -104,9 +104,9 @@ const char *member_version_differs(json_t *hello)
  */
 static bool is_former_member(struct member *m, uint64_t raft_id)
 {
-	const struct node_info *info = nodes_by_raft_id(m->nodes, raft_id);
+	const struct node_info *info = nodes_find_by_raft_id(m->nodes, raft_id);
 
-	if (kddm_raft_role(m->raft, raft_id) >= 0 || !member_is_ready(m))
+	if (kddm_raft_role(m->raft, raft_id) >= 0 || !member_has_caught_up(m))
 		return false;
 	return !info || info->state == NODE_LEFT;
 }
@@ -123,17 +123,17 @@ static void hello_member(struct member *m, struct secure_conn *c, const char *pu
 		return;
 	/* Raft filters messages by its own configuration. */
 	if (!strcmp(purpose, "raft")) {
-		member_raft_handle_hello(m, c, member_hex_field(hello, "raft_id"),
+		member_raft_handle_hello(m, c, member_get_json_hex_field(hello, "raft_id"),
 					 field_string(hello, "address"));
 		return;
 	}
-	if (is_former_member(m, member_hex_field(hello, "raft_id"))) {
+	if (is_former_member(m, member_get_json_hex_field(hello, "raft_id"))) {
 		secure_refuse(c, 4, "join the cluster again",
 			      "this node is no longer a member of the cluster");
 		return;
 	}
 	if (!strcmp(purpose, "key"))
-		member_handle_key_hello(m, c);
+		member_handle_key_fetch_hello(m, c);
 	else if (!strcmp(purpose, "generation")) /* a probe, and the generations match */
 		member_answer_clone_check(m, c);
 	else if (!strcmp(purpose, "peer"))
@@ -151,11 +151,11 @@ static void hello_member(struct member *m, struct secure_conn *c, const char *pu
  */
 static void hello_join(struct member *m, struct secure_conn *c, json_t *hello)
 {
-	struct generation theirs;
+	struct cluster_generation theirs;
 
-	generation_unpack(hello, &theirs);
-	if (generation_compare(&theirs, &m->id.generation) != GENERATION_OTHER ||
-	    !member_generation_differs(m, c, hello))
+	cluster_generation_from_json(hello, &theirs);
+	if (cluster_generation_compare(&theirs, &m->id.generation) != GENERATION_OTHER ||
+	    !member_refuse_if_other_generation(m, c, hello))
 		member_handle_join_hello(m, c, hello);
 }
 
@@ -165,15 +165,15 @@ void member_handle_hello(void *arg, struct secure_conn *c, const char *identity,
 	const char *cluster = field_string(hello, "cluster");
 	struct member *m = arg;
 
-	if (!purpose || *member_version_differs(hello)) {
+	if (!purpose || *member_check_protocol_version(hello)) {
 		if (purpose)
-			member_level_mismatch(m, hello);
+			member_record_version_mismatch(m, hello);
 		member_refuse_peer(m, c, MEMBER_VERSION_REMEDY,
-				   purpose ? member_version_differs(hello)
+				   purpose ? member_check_protocol_version(hello)
 					   : "the hello message has no purpose field");
 		return;
 	}
-	if (member_is_stopping(m) || !member_is_running(m)) {
+	if (member_is_stopping(m) || !member_engine_is_running(m)) {
 		secure_refuse(c, 1, "try again later", "the contacted node is shutting down");
 		return;
 	}
@@ -181,16 +181,16 @@ void member_handle_hello(void *arg, struct secure_conn *c, const char *identity,
 		secure_refuse(c, 1, "check the address", "that node belongs to another cluster");
 		return;
 	}
-	if (member_level_refuse_old_node(m, c, hello, purpose))
+	if (member_refuse_if_version_too_old(m, c, hello, purpose))
 		return;
 	/* A token only authorizes joining, not any other member traffic. */
 	if (!strcmp(purpose, "query"))
 		member_handle_query_hello(m, c, identity, hello);
 	else if (!strcmp(purpose, "join"))
 		hello_join(m, c, hello);
-	else if (member_is_token(identity) && !m->insecure)
+	else if (member_psk_identity_is_join_token(identity) && !m->insecure)
 		secure_refuse(c, 1, "use the cluster key", "a token can only be used to join");
-	else if (!member_generation_differs(m, c, hello))
+	else if (!member_refuse_if_other_generation(m, c, hello))
 		hello_member(m, c, purpose, hello);
 }
 
@@ -199,7 +199,7 @@ void member_handle_hello(void *arg, struct secure_conn *c, const char *identity,
 static const char *peer_address(void *arg, uint32_t node)
 {
 	struct member *m = arg;
-	const struct node_info *info = nodes_get(m->nodes, node);
+	const struct node_info *info = nodes_find_by_number(m->nodes, node);
 
 	return info && info->state != NODE_LEFT ? info->address : NULL;
 }
@@ -208,13 +208,13 @@ static void answer_round(struct member *m, uint32_t from, uint64_t round)
 {
 	uint64_t term = kddm_raft_term(m->raft);
 
-	member_succession_confirms(m);
+	member_record_lease_round_confirmed(m);
 	peers_send(m->peers, from, PEER_ROUND_ACK, round, &term, sizeof(term));
 }
 
 static void handle_leader_stored(struct member *m, uint32_t from, uint64_t term, uint64_t index)
 {
-	const struct node_info *info = nodes_get(m->nodes, from);
+	const struct node_info *info = nodes_find_by_number(m->nodes, from);
 
 	if (info)
 		kddm_raft_leader_stored(m->raft, info->raft_id, term, index);
@@ -229,27 +229,27 @@ static void on_message(void *arg, uint32_t from, uint8_t type, uint64_t id, cons
 		return;
 	if (type == PEER_KDDM_REQUESTS) {
 		member_raft_prioritize_node(m, from);
-		member_leader_on_node_waiting(m, from);
-		if (member_is_leader(m) && kddm_receive(m->kddm, from, data, len) < 0)
-			peers_log_complaint(
+		member_leader_on_node_awaits_persist(m, from);
+		if (member_is_leader(m) && kddm_on_forwarded_requests(m->kddm, from, data, len) < 0)
+			peers_log_protocol_violation(
 				m->peers, from,
 				"sent malformed requests; check that it runs a compatible version");
 	} else if (type == PEER_ASK_APPLIED && word) {
-		kddm_on_applied_request(m->kddm, from, *word, id);
+		kddm_on_applied_index_query(m->kddm, from, *word, id);
 	} else if (type == PEER_STORED && word) {
 		handle_leader_stored(m, from, *word, id);
 	} else if (type == PEER_TELL_APPLIED) {
-		kddm_on_applied_report(m->kddm, from, id);
-	} else if (type == PEER_LEASE_RENEW && len == sizeof(struct lease_renew)) {
-		member_leader_renew_lease(m, from, data);
+		kddm_on_applied_index_report(m->kddm, from, id);
+	} else if (type == PEER_LEASE_RENEW && len == sizeof(struct lease_renew_request)) {
+		member_leader_on_lease_renew_request(m, from, data);
 		member_lease_renew_early(m);
 	} else if (type == PEER_LEASE_GRANT && len == sizeof(struct lease_grant)) {
-		member_take_grant(m, data);
+		member_on_lease_granted(m, data);
 	} else if (type == PEER_ROUND && word) {
 		answer_round(m, from, id);
 		member_lease_renew_early(m);
 	} else if (type == PEER_ROUND_ACK && word) {
-		member_leader_handle_ack(m, from, id, *word);
+		member_leader_on_lease_round_ack(m, from, id, *word);
 	}
 }
 
@@ -258,17 +258,17 @@ static void on_link(void *arg, uint32_t node, bool up)
 	struct member *m = arg;
 
 	if (up && node == member_get_leader(m))
-		kddm_resend(m->kddm);
+		kddm_resend_pending_requests(m->kddm);
 }
 
 static void on_refused(void *arg, uint32_t node, json_t *reply)
 {
 	if (field_int(reply, "code") == 4)
 		member_leave_on_confirmed(arg);
-	member_on_refused(arg, reply);
+	member_on_hello_refused(arg, reply);
 }
 
-int member_link_new(struct member *m)
+int member_peer_links_init(struct member *m)
 {
 	const struct peers_params p = {.loop = m->params.loop,
 				       .address = peer_address,

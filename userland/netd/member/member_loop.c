@@ -51,12 +51,12 @@ static void drop_links(struct member *m)
 	l->drops = false;
 	for (uint32_t i = 1; i <= NODES_MAX; i++) {
 		if (l->drop[i])
-			peers_drop_link(m->peers, i);
+			peers_close_links_to_node(m->peers, i);
 		l->drop[i] = false;
 	}
 }
 
-void member_drop_peer(struct member *m, uint32_t node)
+void member_disconnect_peer_deferred(struct member *m, uint32_t node)
 {
 	m->loop->drop[node] = m->loop->drops = true;
 }
@@ -67,8 +67,8 @@ static void on_check(uv_check_t *h)
 
 	drop_links(m);
 	if (m->raft) {
-		member_leader_check_nodes(m);
-		member_self_check(m);
+		member_leader_check_node_leases(m);
+		member_self_check_caught_up(m);
 	}
 	kddm_run_done_callbacks(m->kddm);
 }
@@ -90,7 +90,8 @@ static void note_stall(struct member *m)
 static unsigned int election_ms(struct member *m)
 {
 	return m->params.election_ms
-		       ?: MIN(MEMBER_ELECTION_MS, MAX(member_lease_ms(m) / 3, 3 * MEMBER_HEARTBEAT_MS));
+		       ?: MIN(MEMBER_ELECTION_MS,
+			      MAX(member_lease_duration_ms(m) / 3, 3 * MEMBER_HEARTBEAT_MS));
 }
 
 static bool is_idle(struct member *m)
@@ -102,10 +103,10 @@ static bool is_idle(struct member *m)
 		l->index = index;
 		l->index_ms = l->ticked_ms;
 	}
-	return l->ticked_ms - l->index_ms >= IDLE_AFTER_MS && member_status(m) == MEMBER_LIVE &&
-	       member_lease_ms(m) >= LEASE_MS_DEFAULT && election_ms(m) >= 3 * IDLE_TICK_MS &&
+	return l->ticked_ms - l->index_ms >= IDLE_AFTER_MS && member_get_status(m) == MEMBER_LIVE &&
+	       member_lease_duration_ms(m) >= LEASE_MS_DEFAULT && election_ms(m) >= 3 * IDLE_TICK_MS &&
 	       beat_shortest_ms() >= IDLE_TICK_MS &&
-	       !(member_is_leader(m) && member_leader_misses_any_node(m));
+	       !(member_is_leader(m) && member_leader_is_any_renewal_late(m));
 }
 
 /* Advances the pace, and returns the time until the next tick. */
@@ -118,7 +119,7 @@ static unsigned int next_tick_ms(struct member *m)
 	l->pace = l->idle && was == PACE_HEARTBEAT ? PACE_FOLLOWING : PACE_TIMER;
 	if (l->pace == PACE_FOLLOWING)
 		return OVERDUE_MS;
-	if (!m->raft || member_lease_ms(m) < SHORT_LEASE_MS)
+	if (!m->raft || member_lease_duration_ms(m) < SHORT_LEASE_MS)
 		return MEMBER_TICK_MS;
 	/* Followers that kept ticking in step would start elections together and split the vote. */
 	if (was != PACE_TIMER)
@@ -135,7 +136,7 @@ static void on_tick(uv_timer_t *t)
 	if (m->raft)
 		kddm_raft_tick(m->raft);
 	peers_tick(m->peers);
-	member_raft_tick(m);
+	member_raft_transport_tick(m);
 	if (m->raft) {
 		kddm_raft_set_election_ms(m->raft, election_ms(m));
 		kddm_tick(m->kddm);
@@ -143,20 +144,20 @@ static void on_tick(uv_timer_t *t)
 	}
 	if (m->raft)
 		member_leader_tick(m);
-	member_level_tick(m);
-	member_known_tick(m);
+	member_feature_level_tick(m);
+	member_known_addresses_save_changes(m);
 	member_key_rotation_tick(m);
 	member_update_status(m);
-	member_job_tick(m);
+	member_join_leave_op_tick(m);
 	member_generation_tick(m);
-	member_clone_tick(m);
+	member_clone_detection_tick(m);
 	member_disk_tick(m);
-	member_self_watch(m);
-	member_stop_tick(m);
+	member_self_report_if_lagging(m);
+	member_shutdown_tick(m);
 	beat(m->loop->ticked_ms);
 }
 
-void member_loop_heartbeat(struct member *m)
+void member_on_leader_heartbeat(struct member *m)
 {
 	if (!m->loop->idle)
 		return;
@@ -170,10 +171,10 @@ static void on_gather_expired(uv_timer_t *t)
 
 	m->loop->gather = GATHER_EXPIRED;
 	if (m->raft)
-		member_leader_check_nodes(m);
+		member_leader_check_node_leases(m);
 }
 
-bool member_loop_is_batching(struct member *m, bool more)
+bool member_is_batching_lease_renewals(struct member *m, bool more)
 {
 	struct member_loop *l = m->loop;
 
@@ -195,14 +196,14 @@ static void on_prepare(uv_prepare_t *h)
 		kddm_raft_settle(m->raft);
 	kddm_run_done_callbacks(m->kddm);
 	if (m->raft)
-		kddm_flush(m->kddm);
+		kddm_send_queued_requests(m->kddm);
 	if (m->raft && member_is_leader(m))
-		member_leader_notify_stored(m);
-	member_raft_flush(m);
+		member_leader_notify_log_persisted(m);
+	member_raft_flush_messages(m);
 	peers_flush(m->peers);
 }
 
-void member_loop_new(struct member *m)
+void member_event_loop_init_handles(struct member *m)
 {
 	struct member_loop *l = m->loop = must(calloc(1, sizeof(*l)));
 
@@ -224,7 +225,7 @@ static void on_closed(uv_handle_t *h)
 		m->loop->closed(m);
 }
 
-void member_loop_close(struct member *m, void (*closed)(struct member *m))
+void member_event_loop_close_handles(struct member *m, void (*closed)(struct member *m))
 {
 	m->loop->open = 4;
 	m->loop->closed = closed;

@@ -81,7 +81,7 @@ static bool find_source(const char *peer, char ip[INET6_ADDRSTRLEN])
 {
 	struct sockaddr_storage a;
 	socklen_t len = sizeof(a);
-	_close_ int fd = transport_udp_route(peer);
+	_close_ int fd = transport_open_connected_udp_socket(peer);
 
 	return fd >= 0 && !getsockname(fd, (struct sockaddr *)&a, &len) && ip_text((struct sockaddr *)&a, ip);
 }
@@ -95,7 +95,7 @@ int member_set_name(struct member *m, const char *name)
 		host[strcspn(host, ".")] = 0;
 		name = host;
 	}
-	if (!nodes_name_is_valid(name)) {
+	if (!node_name_is_valid(name)) {
 		member_job_fail(m, 2, "use at most 63 letters, digits, '-', '.' and '_'",
 				"\"%s\" is not a valid node name", name);
 		return -EINVAL;
@@ -104,7 +104,7 @@ int member_set_name(struct member *m, const char *name)
 	return 0;
 }
 
-int member_set_address(struct member *m, const struct member_machine *machine, const char *peer)
+int member_set_address(struct member *m, const struct member_local_node_config *machine, const char *peer)
 {
 	uint16_t port = machine->port ? machine->port : MEMBER_PORT;
 	char ip[INET6_ADDRSTRLEN] = "";
@@ -121,13 +121,13 @@ int member_set_address(struct member *m, const struct member_machine *machine, c
 		member_job_fail(m, 1, "specify one with --addr", "no address found for this node");
 		return -EADDRNOTAVAIL;
 	}
-	if (transport_tcp_address(ip, port, m->id.tcp) < 0) {
+	if (transport_tcp_normalize_address(ip, port, m->id.tcp) < 0) {
 		member_job_fail(m, 2, "specify an IPv4 or IPv6 address", "\"%s\" is not a valid address", ip);
 		return -EINVAL;
 	}
 	if (!m->id.bearer[0])
 		find_interface(ip, m->id.bearer);
-	if (!transport_is_local(m->id.tcp)) {
+	if (!transport_address_is_local(m->id.tcp)) {
 		member_job_fail(m, 1, "specify an address listed by `ip addr`",
 				"%s is not an address of this machine", ip);
 		return -EADDRNOTAVAIL;
@@ -135,7 +135,7 @@ int member_set_address(struct member *m, const struct member_machine *machine, c
 	return 0;
 }
 
-int member_choose_transport(struct member *m, const struct member_machine *machine)
+int member_choose_transport(struct member *m, const struct member_local_node_config *machine)
 {
 	const char *want = machine->transport && machine->transport[0] ? machine->transport : "auto";
 	bool bearer = machine->bearer && machine->bearer[0];
@@ -152,7 +152,7 @@ int member_choose_transport(struct member *m, const struct member_machine *machi
 
 int member_prepare_raft_dir(struct member *m)
 {
-	int r = member_raft_dir(m, true);
+	int r = member_raft_prepare_log_dir(m, true);
 
 	if (r < 0) {
 		member_job_fail(m, 1, "make the directory writable", "%s: %s", m->state_dir, strerror(-r));
@@ -164,7 +164,8 @@ int member_prepare_raft_dir(struct member *m)
 					"this cluster uses TIPC, but the kernel has no TIPC support");
 			return -EAFNOSUPPORT;
 		}
-		transport_tipc_address(transport_tipc_instance(m->id.raft_id), m->id.address);
+		transport_tipc_format_address(transport_tipc_instance_of_raft_id(m->id.raft_id),
+					      m->id.address);
 	} else {
 		snprintf(m->id.address, sizeof(m->id.address), "%s", m->id.tcp);
 	}
@@ -173,7 +174,7 @@ int member_prepare_raft_dir(struct member *m)
 
 int member_start_engine(struct member *m, bool bootstrap)
 {
-	int r = member_run(m, bootstrap);
+	int r = member_engine_start(m, bootstrap);
 
 	if (!r)
 		r = member_state_save(m);

@@ -14,13 +14,13 @@
 #define NO_VOTE_MASK 0xffffffff80000000ull /* the other bits stay random: they are the TIPC instance */
 #define NO_VOTE_MARK 0x6e6f766f80000000ull
 
-static inline bool member_never_votes(uint64_t raft_id)
+static inline bool member_raft_id_is_nonvoter(uint64_t raft_id)
 {
 	return (raft_id & NO_VOTE_MASK) == NO_VOTE_MARK;
 }
 
 /* Turn a random number into a Raft ID of the requested kind. */
-static inline uint64_t member_raft_id(uint64_t random, bool no_vote)
+static inline uint64_t member_make_raft_id(uint64_t random, bool no_vote)
 {
 	return no_vote ? NO_VOTE_MARK | (random & ~NO_VOTE_MASK) : random & INT64_MAX;
 }

@@ -53,7 +53,7 @@ struct member_wires {
 	struct raft_source *sources; /* inbound connections */
 };
 
-void member_raft_new(struct member *m)
+void member_raft_transport_init(struct member *m)
 {
 	m->wires = must(calloc(1, sizeof(*m->wires)));
 }
@@ -83,9 +83,9 @@ static void link_free(struct raft_link *l)
 static void link_end(struct raft_link *l)
 {
 	if (l->conn && l->up)
-		secure_close_after_flush(l->conn);
+		secure_conn_close_after_flush(l->conn);
 	else if (l->conn)
-		secure_cancel(l->conn);
+		secure_connect_cancel(l->conn);
 	link_free(l);
 }
 
@@ -117,10 +117,10 @@ static void link_failed(struct raft_link *l)
 static void on_connected(void *arg, int status, json_t *reply, int fd)
 {
 	struct raft_link *l = arg;
-	const struct secure_stream stream = {.data = link_data, .closed = link_closed, .arg = l};
+	const struct secure_stream_callbacks stream = {.data = link_data, .closed = link_closed, .arg = l};
 
 	if (status == -EREMOTEIO)
-		member_on_refused(l->m, reply);
+		member_on_hello_refused(l->m, reply);
 	if (!status)
 		status = secure_stream_begin(l->conn, &stream);
 	if (status) {
@@ -132,7 +132,7 @@ static void on_connected(void *arg, int status, json_t *reply, int fd)
 
 static void link_connect(struct raft_link *l)
 {
-	struct secure_connect c = {.address = l->address, .done = on_connected, .arg = l};
+	struct secure_connect_params c = {.address = l->address, .done = on_connected, .arg = l};
 
 	if (member_now_ms() < l->retry_ms)
 		return;
@@ -168,7 +168,7 @@ void member_raft_send(struct member *m, const struct raft_message *message)
 	struct raft_link *l = link_get(m, message->server_id, message->server_address);
 	size_t begin = l->out.len;
 
-	if (begin + (l->up ? secure_queued_bytes(l->conn) : 0) > QUEUE_MAX)
+	if (begin + (l->up ? secure_stream_unsent_bytes(l->conn) : 0) > QUEUE_MAX)
 		return;
 	if (kddm_message_encode(&l->out, message))
 		l->last = begin;
@@ -178,7 +178,7 @@ void member_raft_send(struct member *m, const struct raft_message *message)
 
 void member_raft_prioritize_node(struct member *m, uint32_t node)
 {
-	const struct node_info *info = nodes_get(m->nodes, node);
+	const struct node_info *info = nodes_find_by_number(m->nodes, node);
 	struct raft_link **at = &m->wires->links, *l;
 
 	while (info && *at && (*at)->id != info->raft_id)
@@ -191,12 +191,12 @@ void member_raft_prioritize_node(struct member *m, uint32_t node)
 	m->wires->links = l;
 }
 
-void member_raft_flush(struct member *m)
+void member_raft_flush_messages(struct member *m)
 {
 	for (struct raft_link *l = m->wires->links; l; l = l->next) {
 		if (!l->up || !l->out.len)
 			continue;
-		secure_send(l->conn, l->out.data, l->out.len);
+		secure_stream_send(l->conn, l->out.data, l->out.len);
 		l->out.len = l->last = 0;
 		if (l->out.size > QUEUE_KEEP)
 			kddm_buf_free(&l->out);
@@ -225,7 +225,7 @@ static void source_closed(void *arg)
 
 static void source_end(struct raft_source *s)
 {
-	secure_close_after_flush(s->conn);
+	secure_conn_close_after_flush(s->conn);
 	source_closed(s);
 }
 
@@ -255,7 +255,8 @@ static void source_data(void *arg, const void *data, size_t len)
 	if (s->gone) {
 		source_free(s);
 	} else if (r < 0) {
-		secure_log_complaint(s->conn, "sent an invalid Raft message; connection closed");
+		secure_conn_log_protocol_violation(s->conn,
+						   "sent an invalid Raft message; connection closed");
 		source_end(s);
 	}
 }
@@ -282,7 +283,7 @@ static void evict_oldest_source(struct member *m, uint64_t id)
 
 void member_raft_handle_hello(struct member *m, struct secure_conn *c, uint64_t id, const char *address)
 {
-	struct secure_stream stream = {.data = source_data, .closed = source_closed};
+	struct secure_stream_callbacks stream = {.data = source_data, .closed = source_closed};
 	struct raft_source *s;
 
 	if (!m->raft || !id || !address) {
@@ -312,7 +313,7 @@ bool member_raft_has_inbound_link(const struct member *m, uint64_t id)
 	return false;
 }
 
-void member_raft_drop(struct member *m, uint64_t id)
+void member_raft_close_links_to_node(struct member *m, uint64_t id)
 {
 	struct raft_source *s = m->wires->sources, *next;
 	struct raft_link *l = link_find(m, id);
@@ -326,7 +327,7 @@ void member_raft_drop(struct member *m, uint64_t id)
 		link_end(l);
 }
 
-void member_raft_tick(struct member *m)
+void member_raft_transport_tick(struct member *m)
 {
 	struct raft_source *s = m->wires->sources, *next_source;
 	struct raft_link *l = m->wires->links, *next;
@@ -341,13 +342,13 @@ void member_raft_tick(struct member *m)
 		next_source = s->next;
 		if (!kddm_message_is_begun(&s->reader) || now - s->heard_ms < PARTIAL_TIMEOUT_MS)
 			continue;
-		secure_log_complaint(s->conn,
-				     "sent an incomplete Raft message and timed out; connection closed");
+		secure_conn_log_protocol_violation(
+			s->conn, "sent an incomplete Raft message and timed out; connection closed");
 		source_end(s);
 	}
 }
 
-void member_raft_stop(struct member *m)
+void member_raft_transport_stop(struct member *m)
 {
 	while (m->wires->links)
 		link_end(m->wires->links);

@@ -62,7 +62,7 @@ static void fail(struct recovery *r, int code, const char *remedy, const char *f
 
 static bool is_voter(struct member *m, uint32_t node)
 {
-	const struct node_info *info = nodes_get(m->nodes, node);
+	const struct node_info *info = nodes_find_by_number(m->nodes, node);
 
 	return info && kddm_raft_role(m->raft, info->raft_id) == RAFT_VOTER;
 }
@@ -144,8 +144,8 @@ static void start_recovery(struct recovery *r)
 {
 	json_t *given_up = names(r, false), *rejoining = names(r, true);
 	struct member *m = r->m;
-	struct generation was = m->id.generation;
-	int err = generation_next(&m->id.generation);
+	struct cluster_generation was = m->id.generation;
+	int err = cluster_generation_advance(&m->id.generation);
 
 	m->id.recover = true;
 	if (!err)
@@ -209,7 +209,7 @@ static void on_answer(void *arg, int status, json_t *answer)
 		evaluate_replies(r);
 }
 
-void member_recover(struct member *m, bool force, member_recover_fn *done, void *arg)
+void member_recover_from_quorum_loss(struct member *m, bool force, member_recover_fn *done, void *arg)
 {
 	struct recovery *r = must(calloc(1, sizeof(*r)));
 	const struct kddm_object *obj;
@@ -222,7 +222,7 @@ void member_recover(struct member *m, bool force, member_recover_fn *done, void 
 	}
 	/* A non-voter starts no election, so it remembers a failed leader indefinitely. */
 	if (member_holds_lease(m) || member_is_leader(m) ||
-	    (member_get_leader(m) && kddm_raft_leaderless_ms(m->raft) < member_lease_ms(m))) {
+	    (member_get_leader(m) && kddm_raft_leaderless_ms(m->raft) < member_lease_duration_ms(m))) {
 		fail(r, 1, "no rebuild is needed; see `netctl status`", "the cluster still has a quorum");
 		return;
 	}
@@ -265,10 +265,10 @@ struct member_recovery {
 	struct retry end[NODES_MAX + 1]; /* per-node retry of that declaration */
 };
 
-void member_recover_new(struct member *m)
+void member_quorum_recovery_init(struct member *m)
 {
 	m->recovery = must(calloc(1, sizeof(*m->recovery)));
-	peer_register_handler(m->peers, "member.survivor", handle_survivor, m);
+	peer_register_call_handler(m->peers, "member.survivor", handle_survivor, m);
 }
 
 void member_on_recovery_begun(struct member *m)
@@ -276,7 +276,7 @@ void member_on_recovery_begun(struct member *m)
 	m->recovery->settles = true;
 }
 
-bool member_settle_recovery(struct member *m)
+bool member_evict_nodes_after_recovery(struct member *m)
 {
 	const struct kddm_object *obj;
 	uint64_t now = member_now_ms();
@@ -293,9 +293,10 @@ bool member_settle_recovery(struct member *m)
 		settled = false;
 		if (retry_step(&m->recovery->end[info.number], ASK_MS, now) != RETRY_TRY)
 			continue;
-		info.changed_ms = member_unix_ms();
-		kddm_submit_node_op(m->kddm, info.state == NODE_UP ? KDDM_OP_NODE_DEAD : KDDM_OP_NODE_LEAVE,
-				    &info, NULL, NULL);
+		info.changed_ms = member_unix_time_ms();
+		kddm_submit_membership_op(m->kddm,
+					  info.state == NODE_UP ? KDDM_OP_NODE_DEAD : KDDM_OP_NODE_LEAVE,
+					  &info, NULL, NULL);
 	}
 	m->recovery->settles = !settled;
 	return settled;

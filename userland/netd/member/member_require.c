@@ -8,20 +8,20 @@
 
 #define NAMES_MAX 8
 
-bool member_require_level(struct member *m, struct ctl_request *r, enum feature_level level,
-			  const char *feature)
+bool member_require_feature_level(struct member *m, struct ctl_request *r, enum feature_level level,
+				  const char *feature)
 {
 	char names[NAMES_MAX * (NODES_NAME_SIZE + 2) + 32] = "";
 	const struct kddm_object *obj;
 	unsigned int count = 0;
 
-	if (member_all_have_level(m, level))
+	if (member_all_have_feature_level(m, level))
 		return true;
 	kddm_for_each(m->nodes, obj)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->state != NODE_LEFT && !member_has_level(m, info->number, level) &&
+		if (info->state != NODE_LEFT && !member_has_feature_level(m, info->number, level) &&
 		    count++ < NAMES_MAX)
 			sprintf(names + strlen(names), "%s%s", count > 1 ? ", " : "", info->name);
 	}

@@ -86,7 +86,7 @@ static void end_connections(struct member *m)
 	struct member_rotating *s = m->rotating;
 
 	while (s->n_ended)
-		secure_close_by_key(m->secure, s->ended[--s->n_ended]);
+		secure_close_conns_using_key(m->secure, s->ended[--s->n_ended]);
 	OPENSSL_cleanse(s->ended, sizeof(s->ended));
 }
 
@@ -103,7 +103,7 @@ static void retire_key(struct member *m, const uint8_t key[SECURE_KEY_BYTES])
 		end_connections(m);
 	memcpy(s->ended[s->n_ended++], key, SECURE_KEY_BYTES);
 	s->ended_ms = member_now_ms();
-	peers_renew_links(m->peers);
+	peers_reauthenticate_links(m->peers);
 }
 
 /* Switch to a new key. On success (0), the key is on disk and in use. */
@@ -135,7 +135,7 @@ static void apply_key_entry(struct member *m)
 	uint8_t key[SECURE_KEY_BYTES];
 	struct entry e;
 
-	if (!member_is_ready(m) || !m->keys.has_key || !entry_parse(entry_find(m), &e))
+	if (!member_has_caught_up(m) || !m->keys.has_key || !entry_parse(entry_find(m), &e))
 		return;
 	if (!strcmp(e.name, m->keys.name)) { /* already in use, possibly installed manually */
 		if (m->keys.generation != e.generation)
@@ -231,7 +231,7 @@ static void rotation_tick(struct member *m)
 		rotation_end(m);
 }
 
-static void on_rotated(void *arg, const struct kddm_result *result)
+static void on_rotated(void *arg, const struct kddm_batch_result *result)
 {
 	struct member_rotation *rot = arg;
 	struct member *m = rot->m;
@@ -246,17 +246,18 @@ static void on_rotated(void *arg, const struct kddm_result *result)
 	}
 	m->rotating->rotation = NULL;
 	if (r == -ESTALE || r == -EEXIST)
-		member_fail(rot->done, rot->arg, 1, "check `netctl status`, then try again",
-			    "the key was rotated by another node at the same time");
+		member_complete_with_error(rot->done, rot->arg, 1, "check `netctl status`, then try again",
+					   "the key was rotated by another node at the same time");
 	else
-		member_fail(rot->done, rot->arg, r == -EAGAIN || r == -ETIMEDOUT ? 3 : 1,
-			    "see `netctl status`", "the key was not rotated: %s", strerror(-r));
+		member_complete_with_error(rot->done, rot->arg, r == -EAGAIN || r == -ETIMEDOUT ? 3 : 1,
+					   "see `netctl status`", "the key was not rotated: %s",
+					   strerror(-r));
 	free(rot);
 }
 
 static int make_entry(struct member *m, unsigned int overlap_s, char *text, size_t size)
 {
-	unsigned long long until = overlap_s ? member_unix_ms() + overlap_s * 1000ull : 0;
+	unsigned long long until = overlap_s ? member_unix_time_ms() + overlap_s * 1000ull : 0;
 	char wrapped[KEYS_WRAP_SIZE], name[KEYS_NAME_SIZE];
 	uint8_t key[SECURE_KEY_BYTES];
 	int r = keys_random(key);
@@ -271,7 +272,7 @@ static int make_entry(struct member *m, unsigned int overlap_s, char *text, size
 	return r;
 }
 
-void member_key_rotate(struct member *m, unsigned int overlap_s, member_done_fn *done, void *arg)
+void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, member_done_fn *done, void *arg)
 {
 	const struct kddm_object *obj = entry_find(m);
 	struct member_rotation *rot;
@@ -280,21 +281,23 @@ void member_key_rotate(struct member *m, unsigned int overlap_s, member_done_fn 
 	char text[256];
 
 	if (m->insecure || !m->keys.has_key) {
-		member_fail(done, arg, 1, "start netd without --insecure and create a new cluster",
-			    "an unencrypted cluster has no key");
+		member_complete_with_error(done, arg, 1,
+					   "start netd without --insecure and create a new cluster",
+					   "an unencrypted cluster has no key");
 		return;
 	}
 	apply_key_entry(m);
-	if (!member_is_ready(m) || m->rotating->rotation ||
+	if (!member_has_caught_up(m) || m->rotating->rotation ||
 	    (entry_parse(obj, &e) && strcmp(e.name, m->keys.name))) {
-		member_fail(done, arg, 1, "try again in a moment",
-			    "this node is still catching up or applying the previous rotation");
+		member_complete_with_error(
+			done, arg, 1, "try again in a moment",
+			"this node is still catching up or applying the previous rotation");
 		return;
 	}
 	if (!m->keys.generation) /* the key was installed manually and never rotated */
 		keyring_store(&m->keys, m->keys.key, 1);
 	if (make_entry(m, overlap_s, text, sizeof(text)) < 0) {
-		member_fail(done, arg, 1, "see netd's log", "cannot generate a new key");
+		member_complete_with_error(done, arg, 1, "see netd's log", "cannot generate a new key");
 		return;
 	}
 	rot = must(calloc(1, sizeof(*rot)));
@@ -302,10 +305,10 @@ void member_key_rotate(struct member *m, unsigned int overlap_s, member_done_fn 
 	m->rotating->rotation = rot;
 	b = kddm_batch_new(m->kddm, false);
 	kddm_put(b, m->conf, ENTRY, strlen(ENTRY), text, strlen(text), obj ? obj->version : KDDM_ABSENT);
-	kddm_submit(b, on_rotated, rot);
+	kddm_batch_submit(b, on_rotated, rot);
 }
 
-void member_key_info(struct member *m, struct member_key *out)
+void member_get_cluster_key_info(struct member *m, struct member_cluster_key_info *out)
 {
 	const struct kddm_object *obj;
 
@@ -332,7 +335,7 @@ static void expire_old_key(struct member *m)
 	if (s->n_ended && now - s->ended_ms > NEW_LINKS_MS)
 		end_connections(m);
 	memcpy(old, m->keys.old, sizeof(old));
-	if (keyring_expire(&m->keys, member_unix_ms()))
+	if (keyring_expire(&m->keys, member_unix_time_ms()))
 		retire_key(m, old);
 	OPENSSL_cleanse(old, sizeof(old));
 }
@@ -380,7 +383,8 @@ static void on_key(void *arg, int status, json_t *reply, int fd)
 static void ask_for_key(struct member *m)
 {
 	struct member_rotating *s = m->rotating;
-	struct secure_connect c = {.address = member_known_address_at(m, s->next), .done = on_key, .arg = m};
+	struct secure_connect_params c = {
+		.address = member_known_addresses_get(m, s->next), .done = on_key, .arg = m};
 
 	s->next++;
 	c.hello = member_make_hello(m, "key");
@@ -399,7 +403,7 @@ static void check_key_outdated(struct member *m)
 		s->refused = false;
 		return;
 	}
-	if (!member_known_address_at(m, 0) || s->asking || (s->same_ms && now - s->same_ms < SAME_KEY_MS))
+	if (!member_known_addresses_get(m, 0) || s->asking || (s->same_ms && now - s->same_ms < SAME_KEY_MS))
 		return;
 	old = now - s->alone_ms > NO_LEASE_MS || (s->unknown_ms && now - s->unknown_ms < UNKNOWN_MS);
 	if (old && retry_step(&s->ask, ASK_MS, now) == RETRY_TRY)
@@ -412,7 +416,7 @@ void member_key_rotation_on_unknown_key(struct member *m)
 }
 
 /* Send the current key to a node that has authenticated with the current or the previous key. */
-void member_handle_key_hello(struct member *m, struct secure_conn *c)
+void member_handle_key_fetch_hello(struct member *m, struct secure_conn *c)
 {
 	char key[2 * SECURE_KEY_BYTES + 1];
 
@@ -421,20 +425,21 @@ void member_handle_key_hello(struct member *m, struct secure_conn *c)
 		return;
 	}
 	member_encode_hex(m->keys.key, sizeof(m->keys.key), key);
-	secure_answer(c, json_pack("{ss si sI}", "key", key, "generation", (int)m->keys.generation,
-				   "old_until_ms", (json_int_t)m->keys.old_until_ms));
+	secure_conn_reply_and_close(c,
+				    json_pack("{ss si sI}", "key", key, "generation", (int)m->keys.generation,
+					      "old_until_ms", (json_int_t)m->keys.old_until_ms));
 	OPENSSL_cleanse(key, sizeof(key));
 }
 
 /* ---- lifecycle ---- */
 
-void member_key_rotation_new(struct member *m)
+void member_key_rotation_init(struct member *m)
 {
 	m->rotating = must(calloc(1, sizeof(*m->rotating)));
-	peer_register_handler(m->peers, "member.key", handle_generation, m);
+	peer_register_call_handler(m->peers, "member.key", handle_generation, m);
 }
 
-void member_key_rotation_start(struct member *m)
+void member_key_rotation_reset_state(struct member *m)
 {
 	memset(m->rotating, 0, sizeof(*m->rotating));
 	m->rotating->alone_ms = member_now_ms();
@@ -442,10 +447,10 @@ void member_key_rotation_start(struct member *m)
 
 void member_key_rotation_tick(struct member *m)
 {
-	if (!member_is_running(m))
+	if (!member_engine_is_running(m))
 		return;
-	if (member_is_ready(m))
-		bearer_tolerance(m->bearer, member_setting_uint(m, "tolerance_ms"));
+	if (member_has_caught_up(m))
+		bearer_tolerance(m->bearer, member_get_setting_uint(m, "tolerance_ms"));
 	if (m->insecure)
 		return;
 	apply_key_entry(m);
@@ -460,7 +465,7 @@ void member_key_rotation_stop(struct member *m)
 	struct member_rotating *s = m->rotating;
 
 	if (s->asking)
-		secure_cancel(s->asking);
+		secure_connect_cancel(s->asking);
 	s->asking = NULL;
 	if (s->rotation && s->rotation->generation)
 		rotation_end(m);

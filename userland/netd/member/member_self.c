@@ -42,19 +42,19 @@ static void life_transition(struct member *m, enum member_life_event event)
 	m->own->life = (enum member_life)next;
 }
 
-bool member_is_ready(const struct member *m)
+bool member_has_caught_up(const struct member *m)
 {
 	return m->own->life == LIFE_ACTIVE;
 }
 
-const struct lease_holder *member_get_lease(const struct member *m)
+const struct lease_holder *member_get_own_lease(const struct member *m)
 {
 	return &m->own->holder;
 }
 
 bool member_holds_lease(const struct member *m)
 {
-	return lease_holder_is_valid(&m->own->holder, member_now_ns());
+	return lease_holder_has_valid_lease(&m->own->holder, member_now_ns());
 }
 
 uint64_t member_lease_expiry_ns(const struct member *m)
@@ -62,9 +62,9 @@ uint64_t member_lease_expiry_ns(const struct member *m)
 	return m->own->holder.expiry_ns;
 }
 
-bool member_is_current(struct member *m)
+bool member_are_tables_up_to_date(struct member *m)
 {
-	return member_status(m) == MEMBER_LIVE && member_get_leader(m) && !m->own->behind;
+	return member_get_status(m) == MEMBER_LIVE && member_get_leader(m) && !m->own->behind;
 }
 
 void member_lease_renew(struct member *m)
@@ -72,19 +72,19 @@ void member_lease_renew(struct member *m)
 	m->own->holder.sent_ns = 0;
 }
 
-void member_extend_lease(struct member *m, unsigned int ms)
+void member_request_extended_lease(struct member *m, unsigned int ms)
 {
 	if (!member_is_stopping(m))
 		m->own->holder.want_ms = ms;
 }
 
-void member_lease_cover_restart(struct member *m, unsigned int ms)
+void member_lease_extend_for_restart(struct member *m, unsigned int ms)
 {
 	m->own->holder.want_ms = ms;
 	member_lease_renew(m);
 }
 
-void member_lease_end(struct member *m)
+void member_lease_give_up_now(struct member *m)
 {
 	m->params.events->lease(m->params.arg, 0);
 	m->own->holder.expiry_ns = 0;
@@ -96,9 +96,9 @@ uint32_t member_request_number(const struct member *m)
 	return m->own->named;
 }
 
-void member_clear_request_number(struct member *m)
+void member_fail_pending_table_requests(struct member *m)
 {
-	kddm_set_identity(m->kddm, 0, 0);
+	kddm_set_local_node_identity(m->kddm, 0, 0);
 	m->own->named = KDDM_LEADER_UNNUMBERED;
 }
 
@@ -106,7 +106,7 @@ void member_clear_request_number(struct member *m)
 
 const struct node_info *member_own_node_info(struct member *m)
 {
-	return m->id.raft_id ? nodes_by_raft_id(m->nodes, m->id.raft_id) : NULL;
+	return m->id.raft_id ? nodes_find_by_raft_id(m->nodes, m->id.raft_id) : NULL;
 }
 
 /* Until the state of the data path is known, keep NODE_SERVES as it was when netd started. */
@@ -119,7 +119,7 @@ static uint8_t own_flags(struct member *m)
 	return (m->id.witness ? NODE_WITNESS : 0) | (serves ? NODE_SERVES : 0);
 }
 
-void member_set_serving(struct member *m, bool serving)
+void member_set_datapath_ready(struct member *m, bool serving)
 {
 	m->own->serving = serving;
 }
@@ -132,7 +132,7 @@ void member_fill_own_node_info(struct member *m, struct node_info *info)
 	info->number = m->self;
 	info->raft_id = m->id.raft_id;
 	info->incarnation = m->incarnation;
-	info->joined_ms = info->changed_ms = member_unix_ms();
+	info->joined_ms = info->changed_ms = member_unix_time_ms();
 	snprintf(info->name, sizeof(info->name), "%s", m->id.name);
 	snprintf(info->address, sizeof(info->address), "%s", m->id.address);
 	info->flags = own_flags(m);
@@ -168,14 +168,14 @@ static enum member_status compute_status(const struct member *m)
 		.life = m->own->life,
 		.leased = member_holds_lease(m),
 		.wants_out = member_leave_is_pending(m),
-		.out = member_has_left(m),
+		.out = member_has_left_cluster(m),
 	};
 
 	return member_status_next(m->own->status, &facts);
 }
 
 /* A lease can expire between two ticks, so recompute a LIVE status instead of returning the cached value. */
-enum member_status member_status(const struct member *m)
+enum member_status member_get_status(const struct member *m)
 {
 	return m->own->status == MEMBER_LIVE ? compute_status(m) : m->own->status;
 }
@@ -205,17 +205,17 @@ static void note_slow_start(struct member *m)
 	log_err("still at log entry %llu, but the cluster was at %llu when this node came up; if "
 		"there is no progress, the log is damaged: stop netd, remove %s/raft and "
 		"%s/identity, and join again",
-		(unsigned long long)kddm_fsm_of(m->kddm)->index, (unsigned long long)m->own->ready_index,
-		m->state_dir, m->state_dir);
+		(unsigned long long)kddm_get_state_machine(m->kddm)->index,
+		(unsigned long long)m->own->ready_index, m->state_dir, m->state_dir);
 }
 
 /*
  * The first grant of an incarnation contains the leader's applied index. The replicated tables are current
  * once this node has reached that index.
  */
-void member_self_check(struct member *m)
+void member_self_check_caught_up(struct member *m)
 {
-	if (m->own->life != LIFE_CATCHES_UP || kddm_fsm_of(m->kddm)->index < m->own->ready_index)
+	if (m->own->life != LIFE_CATCHES_UP || kddm_get_state_machine(m->kddm)->index < m->own->ready_index)
 		return;
 	life_transition(m, LIFE_CAUGHT_UP);
 	m->params.events->ready(m->params.arg);
@@ -231,12 +231,13 @@ void member_self_check(struct member *m)
  */
 static void check_lagging(struct member *m)
 {
-	uint64_t applied = kddm_fsm_of(m->kddm)->index, owed = m->own->owed_index;
+	uint64_t applied = kddm_get_state_machine(m->kddm)->index, owed = m->own->owed_index;
 	bool behind;
 
 	if (applied >= owed)
 		m->own->owed_index = 0;
-	behind = member_is_ready(m) && m->own->owed_index && member_now_ms() - m->own->owed_ms >= BEHIND_MS;
+	behind = member_has_caught_up(m) && m->own->owed_index &&
+		 member_now_ms() - m->own->owed_ms >= BEHIND_MS;
 	if (behind == m->own->behind)
 		return;
 	m->own->behind = behind;
@@ -252,13 +253,13 @@ static void check_lagging(struct member *m)
 
 static void note_leader_applied(struct member *m, const struct lease_grant *g)
 {
-	if (m->own->owed_index || g->applied <= kddm_fsm_of(m->kddm)->index)
+	if (m->own->owed_index || g->applied <= kddm_get_state_machine(m->kddm)->index)
 		return;
 	m->own->owed_index = g->applied;
 	m->own->owed_ms = member_now_ms();
 }
 
-void member_take_grant(struct member *m, const struct lease_grant *g)
+void member_on_lease_granted(struct member *m, const struct lease_grant *g)
 {
 	note_leader_applied(m, g);
 	if (g->sent_ns <= m->own->silent_ns || !lease_holder_handle_grant(&m->own->holder, g))
@@ -266,27 +267,27 @@ void member_take_grant(struct member *m, const struct lease_grant *g)
 	if (m->own->life == LIFE_COMES_UP)
 		m->own->ready_index = g->applied;
 	life_transition(m, LIFE_GRANTED);
-	if (member_is_ready(m))
+	if (member_has_caught_up(m))
 		m->params.events->lease(m->params.arg, m->own->holder.expiry_ns);
 	member_update_status(m);
 }
 
 void member_end_incarnation(struct member *m)
 {
-	member_incarnation(m, true);
+	member_load_or_bump_incarnation(m, true);
 	life_transition(m, LIFE_BEGINS);
 }
 
 void member_self_fence(struct member *m)
 {
 	member_end_incarnation(m);
-	member_lease_end(m);
+	member_lease_give_up_now(m);
 	m->params.events->fenced(m->params.arg);
 }
 
-void member_new_incarnation(struct member *m, bool next)
+void member_begin_incarnation(struct member *m, bool next)
 {
-	m->incarnation = member_incarnation(m, next);
+	m->incarnation = member_load_or_bump_incarnation(m, next);
 	lease_holder_init(&m->own->holder, m->incarnation);
 	life_transition(m, LIFE_BEGINS);
 	retry_now(&m->own->up);
@@ -297,10 +298,10 @@ static void fence_self(struct member *m)
 {
 	log_err("%s was declared dead; releasing its resources and rejoining as a new incarnation",
 		m->id.name);
-	member_clear_request_number(m);
-	member_lease_end(m);
+	member_fail_pending_table_requests(m);
+	member_lease_give_up_now(m);
 	m->params.events->fenced(m->params.arg);
-	member_new_incarnation(m, true);
+	member_begin_incarnation(m, true);
 	member_update_status(m);
 }
 
@@ -326,7 +327,7 @@ static void request_node_up(struct member *m)
 		return;
 	member_fill_own_node_info(m, &info);
 	if (member_is_leader(m)) {
-		kddm_submit_node_op(m->kddm, KDDM_OP_NODE_UP, &info, NULL, NULL);
+		kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_UP, &info, NULL, NULL);
 	} else {
 		member_encode_hex(&info, sizeof(info), text);
 		request = json_pack("{ss}", "info", text);
@@ -341,7 +342,7 @@ static void request_node_up(struct member *m)
  */
 static bool is_already_up(struct member *m, const struct node_info *info)
 {
-	const struct node_info *known = nodes_get(m->nodes, info->number);
+	const struct node_info *known = nodes_find_by_number(m->nodes, info->number);
 
 	return known && known->state == NODE_UP && known->incarnation == info->incarnation &&
 	       known->raft_id == info->raft_id && known->ipv4 == info->ipv4 &&
@@ -362,9 +363,9 @@ static void handle_up(void *arg, uint32_t from, json_t *request, struct peer_cal
 					   "code", 1, "remedy", "the request is retried automatically"));
 		return;
 	}
-	info.changed_ms = member_unix_ms();
+	info.changed_ms = member_unix_time_ms();
 	if (!is_already_up(m, &info))
-		kddm_submit_node_op(m->kddm, KDDM_OP_NODE_UP, &info, NULL, NULL);
+		kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_UP, &info, NULL, NULL);
 	peer_call_answer(call, json_object());
 }
 
@@ -372,18 +373,19 @@ static void handle_up(void *arg, uint32_t from, json_t *request, struct peer_cal
 static void renew_lease(struct member *m, uint64_t early_ms)
 {
 	uint64_t now = member_now_ns();
-	struct lease_renew r;
+	struct lease_renew_request r;
 
-	if (!lease_holder_renewal_is_due(&m->own->holder, now + early_ms * 1000000, member_lease_ms(m)) ||
+	if (!lease_holder_renewal_is_due(&m->own->holder, now + early_ms * 1000000,
+					 member_lease_duration_ms(m)) ||
 	    (!member_is_leader(m) && !member_get_leader(m)))
 		return;
-	r = lease_holder_renew(&m->own->holder, now);
-	r.applied = kddm_fsm_of(m->kddm)->index;
+	r = lease_holder_build_renew_request(&m->own->holder, now);
+	r.applied = kddm_get_state_machine(m->kddm)->index;
 	r.term = kddm_raft_term(m->raft);
 	r.flags = LEASE_STORED | (member_is_stopping(m) ? 0 : LEASE_HERE) |
-		  (member_is_ready(m) && (m->own->serving > 0 || m->id.witness) ? LEASE_SETTLED : 0);
+		  (member_has_caught_up(m) && (m->own->serving > 0 || m->id.witness) ? LEASE_SETTLED : 0);
 	if (member_is_leader(m))
-		member_leader_renew_lease(m, m->self, &r);
+		member_leader_on_lease_renew_request(m, m->self, &r);
 	else if (peers_send(m->peers, member_get_leader(m), PEER_LEASE_RENEW, 0, &r, sizeof(r)) < 0)
 		member_lease_renew(m);
 }
@@ -398,7 +400,7 @@ void member_lease_renew_early(struct member *m)
 	const struct lease_holder *h = &m->own->holder;
 
 	if (m->own->renews && h->granted_ns >= h->sent_ns)
-		renew_lease(m, member_lease_ms(m) / RENEWALS_PER_LEASE * 3 / 5);
+		renew_lease(m, member_lease_duration_ms(m) / RENEWALS_PER_LEASE * 3 / 5);
 }
 
 void member_self_tick(struct member *m)
@@ -410,10 +412,10 @@ void member_self_tick(struct member *m)
 		return;
 	if (own->number != m->self) {
 		m->self = own->number;
-		peers_set_identity(m->peers, m->self);
+		peers_set_own_node_number(m->peers, m->self);
 	}
 	if (own->state == NODE_LEFT) {
-		member_leave_progress(m);
+		member_leave_finish_when_safe(m);
 		return;
 	}
 	if (own->state == NODE_DEAD && own->incarnation == m->incarnation) {
@@ -427,27 +429,27 @@ void member_self_tick(struct member *m)
 	}
 	m->own->named = m->self;
 	m->own->up_refused[0] = 0;
-	kddm_set_identity(m->kddm, m->self, m->incarnation);
+	kddm_set_local_node_identity(m->kddm, m->self, m->incarnation);
 	m->own->renews = !member_leave_is_pending(m);
 	if (m->own->renews)
 		renew_lease(m, MEMBER_TICK_MS); /* the next tick may be late */
 	else
-		member_lease_end(m);
-	member_self_check(m);
-	if (member_is_ready(m) && m->own->serving >= 0 && ((own_flags(m) ^ own->flags) & NODE_SERVES))
+		member_lease_give_up_now(m);
+	member_self_check_caught_up(m);
+	if (member_has_caught_up(m) && m->own->serving >= 0 && ((own_flags(m) ^ own->flags) & NODE_SERVES))
 		request_node_up(m); /* publishes the changed flag */
 }
 
-void member_self_watch(struct member *m)
+void member_self_report_if_lagging(struct member *m)
 {
 	note_slow_start(m);
 	check_lagging(m);
 }
 
-/* Allocate this file's state. member_new_incarnation() starts an incarnation. */
-void member_self_new(struct member *m)
+/* Allocate this file's state. member_begin_incarnation() starts an incarnation. */
+void member_self_state_init(struct member *m)
 {
 	m->own = must(calloc(1, sizeof(*m->own)));
 	m->own->serving = -1;
-	peer_register_handler(m->peers, "member.up", handle_up, m);
+	peer_register_call_handler(m->peers, "member.up", handle_up, m);
 }

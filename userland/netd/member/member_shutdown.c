@@ -19,7 +19,7 @@ static bool read_mark(struct member *m, char mark[MARK_SIZE])
 	return member_get_setting(m, MEMBER_SHUTDOWN_KEY, mark, MARK_SIZE) && strcmp(mark, OFF);
 }
 
-bool member_is_shut_down(struct member *m)
+bool member_cluster_is_shut_down(struct member *m)
 {
 	char mark[MARK_SIZE];
 
@@ -27,14 +27,14 @@ bool member_is_shut_down(struct member *m)
 }
 
 /* A witness is not powered off, so it says nothing about a boot. */
-static void add_node(void *mark, const struct member_node *node)
+static void add_node(void *mark, const struct member_node_status *node)
 {
 	if (node->info->state == NODE_UP && !(node->info->flags & NODE_WITNESS) &&
 	    strlen(mark) + TAG_LEN < MARK_SIZE)
 		format_tag(strchr(mark, '\0'), node->info);
 }
 
-void member_set_shutdown(struct member *m, bool on, member_done_fn *done, void *arg)
+void member_set_cluster_shutdown(struct member *m, bool on, member_done_fn *done, void *arg)
 {
 	char mark[MARK_SIZE] = "";
 
@@ -42,7 +42,7 @@ void member_set_shutdown(struct member *m, bool on, member_done_fn *done, void *
 	member_set_setting(m, MEMBER_SHUTDOWN_KEY, on ? *mark ? mark : "-" : OFF, done, arg);
 }
 
-bool member_shutdown_is_over(struct member *m)
+bool member_cluster_shutdown_is_over(struct member *m)
 {
 	char mark[MARK_SIZE], tag[TAG_LEN + 1];
 	const struct kddm_object *obj;
@@ -51,7 +51,7 @@ bool member_shutdown_is_over(struct member *m)
 
 	if (!read_mark(m, mark))
 		return false;
-	kddm_for_each(kddm_set_by_id(member_get_tables(m), NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(member_get_replicated_tables(m), NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 

@@ -10,9 +10,9 @@
 
 #define MEMBER_SHUTDOWN_KEY "shutdown"
 
-bool member_is_shut_down(struct member *m);
-void member_set_shutdown(struct member *m, bool on, member_done_fn *done, void *arg);
+bool member_cluster_is_shut_down(struct member *m);
+void member_set_cluster_shutdown(struct member *m, bool on, member_done_fn *done, void *arg);
 /* Returns true if the mark is set and should be cleared. */
-bool member_shutdown_is_over(struct member *m);
+bool member_cluster_shutdown_is_over(struct member *m);
 
 #endif

@@ -29,7 +29,7 @@
 
 #define METADATA_BYTES 32
 
-uint64_t member_unix_ms(void)
+uint64_t member_unix_time_ms(void)
 {
 	return realtime_ms();
 }
@@ -112,9 +112,9 @@ int member_state_load(struct member *m)
 	id->witness = field_true(obj, "witness");
 	id->no_vote = field_true(obj, "no_vote");
 	id->recover = field_true(obj, "recover");
-	generation_unpack(obj, &id->generation);
+	cluster_generation_from_json(obj, &id->generation);
 	json_decref(obj);
-	if (strlen(id->cluster) != 32 || !nodes_name_is_valid(id->name) || !id->address[0]) {
+	if (strlen(id->cluster) != 32 || !node_name_is_valid(id->name) || !id->address[0]) {
 		log_err("%s is damaged; remove it and join the cluster again", path);
 		return -EILSEQ;
 	}
@@ -131,7 +131,7 @@ int member_state_save(struct member *m)
 	obj = json_pack("{si ss ss ss ss ss ss sb}", "version", 1, "cluster", id->cluster, "name", id->name,
 			"tcp", id->tcp, "address", id->address, "bearer", id->bearer, "transport",
 			id->transport, "insecure", m->insecure);
-	generation_pack(obj, &id->generation);
+	cluster_generation_to_json(obj, &id->generation);
 	if (id->witness)
 		json_object_set_new(obj, "witness", json_true());
 	if (id->no_vote)
@@ -165,7 +165,7 @@ void member_state_wipe(struct member *m)
 	unlink(path);
 	path_of(m->state_dir, "raft", path);
 	remove_files(path);
-	member_log_remove_damaged(m);
+	member_raft_log_delete_damaged(m);
 }
 
 /*
@@ -186,7 +186,7 @@ static bool log_is_there(const char *dir)
 	return metadata_is_whole(dir, "metadata1") || metadata_is_whole(dir, "metadata2");
 }
 
-int member_raft_dir(struct member *m, bool fresh)
+int member_raft_prepare_log_dir(struct member *m, bool fresh)
 {
 	char dir[256], path[300], text[64];
 	int r;
@@ -209,7 +209,7 @@ int member_raft_dir(struct member *m, bool fresh)
 	do {
 		if (getrandom(&m->id.raft_id, sizeof(m->id.raft_id), 0) < 0)
 			return -errno;
-		m->id.raft_id = member_raft_id(m->id.raft_id, m->id.no_vote);
+		m->id.raft_id = member_make_raft_id(m->id.raft_id, m->id.no_vote);
 	} while (!m->id.raft_id);
 	snprintf(text, sizeof(text), "%016llx", (unsigned long long)m->id.raft_id);
 	return keys_file_write(path, text);
@@ -227,7 +227,7 @@ bool member_disk_is_full(struct member *m)
 }
 
 /* Rename the log to raft.damaged. If that already exists, keep it: the older log is the more valuable one. */
-void member_log_set_aside(struct member *m)
+void member_raft_log_rename_as_damaged(struct member *m)
 {
 	char dir[256], aside[256];
 
@@ -237,7 +237,7 @@ void member_log_set_aside(struct member *m)
 		log_warn("cannot rename %s to raft.damaged: %s", dir, strerror(errno));
 }
 
-void member_log_remove_damaged(struct member *m)
+void member_raft_log_delete_damaged(struct member *m)
 {
 	char aside[256];
 
@@ -264,7 +264,7 @@ static uint64_t boot_hash(void)
  * RUN_DIR, so a reboot resets it. The file is created early and overwritten in place, because the next netd
  * would resume an ended incarnation if a full file system prevented the write.
  */
-uint64_t member_incarnation(struct member *m, bool next)
+uint64_t member_load_or_bump_incarnation(struct member *m, bool next)
 {
 	uint64_t boot = boot_hash() << 16;
 	unsigned int generation = 1;

@@ -18,7 +18,7 @@ struct member_ending {
 	void *arg;
 };
 
-void member_stop_new(struct member *m)
+void member_shutdown_state_init(struct member *m)
 {
 	m->ending = must(calloc(1, sizeof(*m->ending)));
 }
@@ -41,7 +41,7 @@ static void on_loop_closed(struct member *m)
 
 static void close_loop(struct member *m)
 {
-	member_loop_close(m, on_loop_closed);
+	member_event_loop_close_handles(m, on_loop_closed);
 }
 
 /*
@@ -62,7 +62,7 @@ static bool is_leaderless(struct member *m, uint64_t now)
 static struct member_stop_facts gather_facts(struct member *m, uint64_t now)
 {
 	const struct member_ending *e = m->ending;
-	const struct node_info *self = nodes_get(m->nodes, m->self);
+	const struct node_info *self = nodes_find_by_number(m->nodes, m->self);
 	/*
 	 * Announce the shutdown even if the normal lease is long enough, or other nodes would take it for a
 	 * failure.
@@ -72,7 +72,7 @@ static struct member_stop_facts gather_facts(struct member *m, uint64_t now)
 
 	return (struct member_stop_facts){
 		/* Wait so that nodes that stop at the same time can get their extended lease too. */
-		.held = announced && member_get_lease(m)->lease_ms >= e->hold_ms &&
+		.held = announced && member_get_own_lease(m)->lease_ms >= e->hold_ms &&
 			now - e->away_ms > TOGETHER_MS && !busy,
 		.alone = is_leaderless(m, now),
 		.handed_on = (!member_is_leader(m) || kddm_count_objects(m->nodes) < 2) && !busy,
@@ -90,7 +90,7 @@ static void enter_step(struct member *m, enum member_stop step, uint64_t now)
 {
 	m->ending->step = step;
 	if (step == STOP_HALTS) {
-		member_halt(m, close_loop);
+		member_engine_stop(m, close_loop);
 		return;
 	}
 	log_info("the lease is valid for another %lld ms", own_lease_left_ms(m));
@@ -99,7 +99,7 @@ static void enter_step(struct member *m, enum member_stop step, uint64_t now)
 		member_hand_over_leadership(m);
 }
 
-void member_stop_tick(struct member *m)
+void member_shutdown_tick(struct member *m)
 {
 	struct member_ending *e = m->ending;
 	uint64_t now = member_now_ms();
@@ -125,17 +125,17 @@ void member_stop(struct member *m, bool planned, unsigned int hold_ms, void (*st
 
 	e->stopped = stopped;
 	e->arg = arg;
-	if (!member_is_running(m)) {
+	if (!member_engine_is_running(m)) {
 		e->step = STOP_HALTS;
 		e->waits = member_engine_state(m) == ENGINE_STOPPING;
 		if (!e->waits)
 			close_loop(m);
-	} else if (!planned || member_status(m) != MEMBER_LIVE) {
+	} else if (!planned || member_get_status(m) != MEMBER_LIVE) {
 		enter_step(m, STOP_HALTS, 0);
 	} else {
 		e->step = STOP_HOLDS;
 		e->deadline_ms = member_now_ms() + STOP_TIMEOUT_MS;
 		e->hold_ms = hold_ms;
-		member_lease_cover_restart(m, hold_ms);
+		member_lease_extend_for_restart(m, hold_ms);
 	}
 }

@@ -43,7 +43,7 @@ static uint64_t confirmed_before(const struct confirmed *c, uint64_t term)
 	return c->term < term ? c->latest_ns : c->earlier_ns;
 }
 
-void member_succession_confirms(struct member *m)
+void member_record_lease_round_confirmed(struct member *m)
 {
 	struct confirmed *c = &m->succession->confirmed;
 	uint64_t term = kddm_raft_term(m->raft);
@@ -86,7 +86,7 @@ static void on_answer(void *arg, int status, json_t *answer)
 	s->missing--;
 }
 
-void member_succession_request(struct member *m, const uint32_t *voters, size_t n)
+void member_prev_term_lease_query_voters(struct member *m, const uint32_t *voters, size_t n)
 {
 	struct member_succession *s = m->succession;
 	json_t *request = json_pack("{sI}", "term", (json_int_t)kddm_raft_term(m->raft));
@@ -101,22 +101,22 @@ void member_succession_request(struct member *m, const uint32_t *voters, size_t 
 	json_decref(request);
 }
 
-uint64_t member_succession_since(const struct member *m)
+uint64_t member_prev_term_lease_start_ns(const struct member *m)
 {
 	const struct member_succession *s = m->succession;
 
 	return s->term == kddm_raft_term(m->raft) && !s->missing ? s->latest_ns : 0;
 }
 
-void member_succession_start(struct member *m)
+void member_prev_term_lease_reset(struct member *m)
 {
 	uint64_t now = member_now_ns();
 
 	*m->succession = (struct member_succession){.confirmed = {.latest_ns = now, .earlier_ns = now}};
 }
 
-void member_succession_new(struct member *m)
+void member_prev_term_lease_init(struct member *m)
 {
 	m->succession = must(calloc(1, sizeof(*m->succession)));
-	peer_register_handler(m->peers, "member.confirmed", handle_question, m);
+	peer_register_call_handler(m->peers, "member.confirmed", handle_question, m);
 }

@@ -23,22 +23,22 @@ static void on_topology(void *arg, uint32_t instance, bool there)
 	{
 		const struct node_info *info = obj->value;
 
-		if (transport_tipc_instance(info->raft_id) != instance || info->number == m->self)
+		if (transport_tipc_instance_of_raft_id(info->raft_id) != instance || info->number == m->self)
 			continue;
 		if (info->state == NODE_UP && !there && !m->suspicion->gone[info->number]) {
 			log_info("%s is no longer reachable over TIPC", info->name);
-			member_drop_peer(m, info->number);
+			member_disconnect_peer_deferred(m, info->number);
 		}
 		m->suspicion->gone[info->number] = !there;
 	}
 }
 
-void member_suspect_new(struct member *m)
+void member_failure_detector_init(struct member *m)
 {
 	m->suspicion = must(calloc(1, sizeof(*m->suspicion)));
 }
 
-void member_suspect_start(struct member *m)
+void member_failure_detector_start(struct member *m)
 {
 	int r;
 
@@ -50,7 +50,7 @@ void member_suspect_start(struct member *m)
 		log_warn("cannot subscribe to the TIPC topology server: %s", strerror(-r));
 }
 
-void member_suspect_stop(struct member *m)
+void member_failure_detector_stop(struct member *m)
 {
 	topology_close(m->suspicion->topology);
 	m->suspicion->topology = NULL;
@@ -64,5 +64,5 @@ int member_node_is_suspected(struct member *m, const struct node_info *info)
 		return 1;
 	if (!member_is_leader(m))
 		return m->suspicion->topology ? 0 : -1;
-	return member_leader_misses_node(m, info);
+	return member_leader_is_node_renewal_late(m, info);
 }

@@ -26,7 +26,7 @@ extern const unsigned int member_protocol;
 extern const unsigned int member_protocol_min;
 
 /* Returns the highest protocol version that both nodes support, or 0 if there is none. */
-static inline unsigned int member_common_version(json_t *hello)
+static inline unsigned int member_common_protocol_version(json_t *hello)
 {
 	json_int_t v = field_int(hello, "v");
 	json_t *min = json_object_get(hello, "vmin");

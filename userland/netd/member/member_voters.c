@@ -16,12 +16,12 @@ struct member_voters {
 	struct retry hand_over;
 };
 
-void member_voters_new(struct member *m)
+void member_voter_reconfig_init(struct member *m)
 {
 	m->voters = must(calloc(1, sizeof(*m->voters)));
 }
 
-void member_voters_stop(struct member *m)
+void member_voter_reconfig_stop(struct member *m)
 {
 	m->voters->changing = false;
 }
@@ -66,7 +66,7 @@ static void change_configuration(struct member *m)
 	if (m->voters->changing || !member_leader_is_caught_up(m)) /* `nodes` may lag the configuration */
 		return;
 	n = list_servers(m, servers);
-	c = member_next_change(m->nodes, servers, n, m->id.raft_id, member_setting_uint(m, "voters"));
+	c = member_next_change(m->nodes, servers, n, m->id.raft_id, member_get_setting_uint(m, "voters"));
 	if (c.kind == MEMBER_NO_CHANGE)
 		return;
 	m->voters->changing = true;
@@ -99,9 +99,10 @@ static bool another_could_lead(struct member *m)
 		const struct node_info *info = obj->value;
 
 		other |= info->raft_id != m->id.raft_id && info->state == NODE_UP &&
-			 !(info->flags & (NODE_WITNESS | NODE_AWAY)) && !member_never_votes(info->raft_id) &&
+			 !(info->flags & (NODE_WITNESS | NODE_AWAY)) &&
+			 !member_raft_id_is_nonvoter(info->raft_id) &&
 			 kddm_raft_role(m->raft, info->raft_id) == RAFT_VOTER &&
-			 member_leader_hears_node(m, info->number);
+			 member_leader_has_node_renewed(m, info->number);
 	}
 	return other;
 }
@@ -116,9 +117,9 @@ bool member_yield_leadership(struct member *m)
 	return true;
 }
 
-void member_voters_tick(struct member *m)
+void member_voter_reconfig_tick(struct member *m)
 {
-	if (member_settle_recovery(m))
+	if (member_evict_nodes_after_recovery(m))
 		change_configuration(m);
 	if (m->id.witness || m->id.no_vote) /* these lead only while no other node can */
 		member_yield_leadership(m);

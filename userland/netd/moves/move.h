@@ -32,7 +32,7 @@
 struct move_source;
 struct move_target;
 
-struct moves {
+struct move_manager {
 	struct netd *netd;
 	struct move_source *sources;
 	struct move_target *targets;
@@ -43,25 +43,26 @@ struct moves {
 };
 
 /* Build {"op":op,"dir":…}, a supervisor request that operates on the application's image directory. */
-json_t *move_image_request(const char *op, const char *app);
+json_t *move_build_image_dir_request(const char *op, const char *app);
 /*
  * Build the request that notifies the application's processes in advance ("moving" to `node`, or "saving"
  * on it). Stores the timeout for the reply in *timeout_ms.
  */
-json_t *move_notice_request(struct netd *n, const char *what, uint32_t node, unsigned int *timeout_ms);
+json_t *move_build_advance_notice_request(struct netd *n, const char *what, uint32_t node,
+					  unsigned int *timeout_ms);
 
 /*
  * Add an update of the migration record's step to a batch. The update is conditional on the version read
  * here.
  */
-int move_record_step(struct kddm_batch *b, struct netd *n, const char *app, enum move_step step,
-		     const char *reason);
+int move_batch_set_record_step(struct kddm_batch *b, struct netd *n, const char *app, enum move_step step,
+			       const char *reason);
 /*
- * Add port updates to a batch. move_ports_hold() puts the application's local ports on hold for `dst`.
- * move_ports_transfer() assigns its held ports to `node`.
+ * Add port updates to a batch. move_batch_hold_ports() puts the application's local ports on hold for `dst`.
+ * move_batch_transfer_ports() assigns its held ports to `node`.
  */
-int move_ports_hold(struct kddm_batch *b, struct netd *n, const char *app, uint32_t dst);
-int move_ports_transfer(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node);
+int move_batch_hold_ports(struct kddm_batch *b, struct netd *n, const char *app, uint32_t dst);
+int move_batch_transfer_ports(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node);
 /*
  * True if the application has a local port that is not on hold, because it was opened after the hold began.
  */
@@ -70,13 +71,14 @@ bool move_has_unheld_ports(struct netd *n, const char *app);
  * Add updates that take back the ports and the name that the switchover gave to `from`. The copy on that
  * node must never have run.
  */
-int move_return_to_source(struct kddm_batch *b, struct netd *n, const char *app, uint32_t from, uint32_t pid);
+int move_batch_return_app_to_source(struct kddm_batch *b, struct netd *n, const char *app, uint32_t from,
+				    uint32_t pid);
 /*
  * Add an update of the application's state to a batch. A `pid` of 0 leaves the PID unchanged. Returns
  * -ESTALE if `node` no longer owns the name.
  */
-int move_app_state(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node, enum app_state state,
-		   uint32_t pid);
+int move_batch_set_app_state(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node,
+			     enum app_state state, uint32_t pid);
 void move_record_remove(struct netd *n, const char *app);
 
 enum move_how {
@@ -86,7 +88,7 @@ enum move_how {
 };
 
 /* One attempt at a migration. */
-struct move_order {
+struct move_attempt_params {
 	uint32_t dst;
 	enum move_how how;
 	uint32_t max_pause_ms; /* limit for the estimated freeze, 0 if none */
@@ -94,22 +96,22 @@ struct move_order {
 	unsigned int retries;  /* earlier attempts that met a momentary obstacle; see move_retry.c */
 	uint64_t until_ns;     /* uv_hrtime() at which retrying ends; valid after the first attempt */
 	bool avoids_library;   /* see struct move_source */
-	bool avoids_module;    /* see struct move_conns */
+	bool avoids_module;    /* see struct move_tcp_conns_method */
 };
 
 /* move_begin.c */
-void move_source_start(struct netd *n, const char *app, const struct move_order *order,
-		       struct peer_call *call);
+void move_source_begin_migration(struct netd *n, const char *app, const struct move_attempt_params *order,
+				 struct peer_call *call);
 
 /* move_cancel.c */
-int move_cancel_start(struct netd *n);
+int move_cancel_register_handlers(struct netd *n);
 
 /* move_source.c */
-void move_source_record_changed(struct netd *n, const char *app, const struct move_value *m);
-void move_source_on_record_removed(struct netd *n, const char *app, const struct move_value *m);
-void move_source_reconcile(struct netd *n, const char *app, const struct move_value *m);
+void move_source_on_record_changed(struct netd *n, const char *app, const struct migration_record *m);
+void move_source_on_record_removed(struct netd *n, const char *app, const struct migration_record *m);
+void move_source_reconcile_with_record(struct netd *n, const char *app, const struct migration_record *m);
 /* Finish all outgoing migrations whose records were removed without a notification. */
-void move_finish_unrecorded_sources(struct netd *n);
+void move_source_finish_all_unrecorded(struct netd *n);
 /*
  * The application exited. Pending requests to its supervisor may go unanswered until the supervisor exits
  * too.
@@ -118,12 +120,12 @@ void move_source_on_app_exited(struct netd *n, const char *app);
 void move_source_on_supervisor_gone(struct netd *n, const char *app);
 
 /* move_target.c */
-int move_target_start(struct netd *n);
-void move_target_on_record_changed(struct netd *n, const char *app, const struct move_value *m);
-void move_target_on_record_removed(struct netd *n, const char *app, const struct move_value *m);
-void move_target_reconcile(struct netd *n, const char *app, const struct move_value *m);
+int move_target_register_handlers(struct netd *n);
+void move_target_on_record_changed(struct netd *n, const char *app, const struct migration_record *m);
+void move_target_on_record_removed(struct netd *n, const char *app, const struct migration_record *m);
+void move_target_reconcile_with_record(struct netd *n, const char *app, const struct migration_record *m);
 /* Finish all incoming migrations whose records were removed without a notification. */
-void move_finish_unrecorded_targets(struct netd *n);
+void move_target_finish_all_unrecorded(struct netd *n);
 /* The application's supervisor is ready for the images. Returns false if no migration is waiting for it. */
 bool move_target_on_supervisor_ready(struct netd *n, const char *app);
 /* CRIU has started on this node and is waiting for the images. */
@@ -138,11 +140,11 @@ void move_target_on_app_exited(struct netd *n, const char *app);
 void move_target_on_supervisor_gone(struct netd *n, const char *app);
 
 /* move_stdio.c: relays stdio and signals between a supervisor and its migrated application */
-int move_stdio_start(struct netd *n);
+int move_stdio_register_handlers(struct netd *n);
 /* Connect the local supervisor, which is in state "moved", to the node that runs its application. */
-void move_stdio_connect(struct netd *n, const char *app);
+void move_stdio_connect_to_app_node(struct netd *n, const char *app);
 /*
- * Like move_stdio_connect(), for a node where the application has exited but its output and exit status may
+ * Like move_stdio_connect_to_app_node(), for a node where the application has exited but its output and exit status may
  * still be pending.
  */
 void move_stdio_drain_from_node(struct netd *n, const char *app, uint32_t node);
@@ -150,12 +152,12 @@ void move_stdio_drain_from_node(struct netd *n, const char *app, uint32_t node);
  * Either supervisor reported that the stdio stream is down. `place` names the node that the stream last
  * came from, or is NULL.
  */
-void move_stdio_on_lost(struct netd *n, const char *app, const char *place);
+void move_stdio_on_stream_lost(struct netd *n, const char *app, const char *place);
 /*
  * The application now runs on this node. Redirect its output to the log if the node of its original
  * supervisor has failed.
  */
-void move_stdio_redirect_here(struct netd *n, const char *app);
-void move_stdio_signal(struct netd *n, const char *app, int sig);
+void move_stdio_log_if_origin_down(struct netd *n, const char *app);
+void move_stdio_forward_signal(struct netd *n, const char *app, int sig);
 
 #endif

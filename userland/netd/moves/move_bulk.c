@@ -37,31 +37,32 @@ static void peer_bulk(void *arg, uint32_t from, json_t *request, struct peer_cal
 		peer_call_answer(call, answer_error(NULL, "it has no bulk_address"));
 		return;
 	}
-	r = peer_listen(n->peers, path_address(own_smc ? BULK_SMC : BULK_TCP, own_address, address));
+	r = peer_add_listen_address(n->peers,
+				    path_address(own_smc ? BULK_SMC : BULK_TCP, own_address, address));
 	peer_call_answer(call,
 			 r < 0 ? answer_error(NULL, "it cannot listen on %s: %s", own_address, strerror(-r))
 			       : json_pack("{ss sb}", "address", own_address, "smc", own_smc));
 }
 
-int move_bulk_start(struct netd *n)
+int move_bulk_init(struct netd *n)
 {
 	const struct netd_conf *c = &n->conf;
 	int r;
 
-	if (*c->bulk_address && (transport_tcp_address(c->bulk_address, c->port, own_address) < 0 ||
+	if (*c->bulk_address && (transport_tcp_normalize_address(c->bulk_address, c->port, own_address) < 0 ||
 				 !strncmp(own_address, "0.0.0.0:", 8) || !strncmp(own_address, "[::]:", 5))) {
 		log_err("netd.conf: bulk_address \"%s\" is not IP or IP:PORT of this node", c->bulk_address);
 		return -EINVAL;
 	}
 	if (!strcmp(c->bulk, "smc")) {
-		r = transport_smc_prepare();
+		r = transport_smc_setup_modules();
 		own_smc = !r;
 		if (r < 0)
 			log_warn("migrations will not use RDMA: %s; run `modprobe -a smc smc_diag` and "
 				 "restart netd",
 				 strerror(-r));
 	}
-	return peer_register_handler(n->peers, "move-bulk", peer_bulk, n);
+	return peer_register_call_handler(n->peers, "move-bulk", peer_bulk, n);
 }
 
 /* ---- source ---- */
@@ -70,7 +71,8 @@ static bool ask_target(void *arg)
 {
 	struct move_source *s = arg;
 
-	return *own_address && steps_call_peer(&s->steps, s->dst, "move-bulk", json_object(), MOVE_PEER_MS);
+	return *own_address &&
+	       step_runner_call_peer(&s->steps, s->dst, "move-bulk", json_object(), MOVE_PEER_MS);
 }
 
 static enum step_failure target_declined(void *arg, int status, json_t *error)
@@ -86,9 +88,9 @@ static bool target_answered(void *arg, json_t *answer)
 {
 	const char *address = field_string(answer, "address");
 	struct move_source *s = arg;
-	struct move_bulk *b = &s->bulk;
+	struct move_bulk_network_path *b = &s->bulk;
 
-	if (!address || transport_tcp_address(address, 0, b->address) < 0)
+	if (!address || transport_tcp_normalize_address(address, 0, b->address) < 0)
 		return true;
 	b->path = own_smc && field_true(answer, "smc") ? BULK_SMC : BULK_TCP;
 	if (b->path == BULK_TCP && !strcmp(s->netd->conf.bulk, "smc"))
@@ -97,11 +99,12 @@ static bool target_answered(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step source_bulk = {.begin = ask_target, .done = target_answered, .failed = target_declined};
+const struct operation_step source_bulk = {
+	.begin = ask_target, .done = target_answered, .failed = target_declined};
 
 struct opening {
 	struct netd *netd;
-	struct move_bulk *bulk;
+	struct move_bulk_network_path *bulk;
 	uint32_t node;
 	const char *name;
 	json_t *hello;
@@ -114,7 +117,7 @@ static void try_path(struct opening *o);
 static void on_opened(void *arg, int status, int fd, const char *transport)
 {
 	struct opening *o = arg;
-	struct move_bulk *b = o->bulk;
+	struct move_bulk_network_path *b = o->bulk;
 
 	if (status < 0 && b->path != BULK_CLUSTER) {
 		snprintf(b->why, sizeof(b->why), "the %s connection to the bulk address %s failed: %s",
@@ -137,12 +140,13 @@ static void try_path(struct opening *o)
 {
 	char address[SMC_ADDRESS_MAX];
 
-	peer_stream_open_at(o->netd->peers, o->node, path_address(o->bulk->path, o->bulk->address, address),
-			    o->name, o->hello, o->bulk->pace, on_opened, o);
+	peer_stream_open_at_address(o->netd->peers, o->node,
+				    path_address(o->bulk->path, o->bulk->address, address), o->name, o->hello,
+				    o->bulk->pace, on_opened, o);
 }
 
-void move_bulk_open(struct netd *n, struct move_bulk *b, uint32_t node, const char *name, json_t *hello,
-		    peer_stream_fn *done, void *arg)
+void move_bulk_open_stream(struct netd *n, struct move_bulk_network_path *b, uint32_t node, const char *name,
+			   json_t *hello, peer_stream_fn *done, void *arg)
 {
 	struct opening *o = must(malloc(sizeof(*o)));
 
@@ -150,7 +154,7 @@ void move_bulk_open(struct netd *n, struct move_bulk *b, uint32_t node, const ch
 	try_path(o);
 }
 
-void move_bulk_show(const struct move_bulk *b, json_t *result)
+void move_bulk_add_path_to_result(const struct move_bulk_network_path *b, json_t *result)
 {
 	if (!b->transport)
 		return;

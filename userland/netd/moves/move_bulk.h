@@ -16,7 +16,7 @@
 
 enum bulk_path { BULK_CLUSTER, BULK_TCP, BULK_SMC }; /* in reverse order of preference */
 
-struct move_bulk {
+struct move_bulk_network_path {
 	enum bulk_path path;
 	char address[TRANSPORT_ADDRESS_MAX]; /* the target's bulk address */
 	struct pace *pace;		     /* counts and limits all streams */
@@ -27,13 +27,13 @@ struct move_bulk {
 struct move_source;
 
 /* Check the configuration and register the call. Returns 0 or -errno. */
-int move_bulk_start(struct netd *n);
+int move_bulk_init(struct netd *n);
 /* Ask the target for its bulk address. */
-extern const struct step source_bulk;
+extern const struct operation_step source_bulk;
 /* Like peer_stream_open(). `b` must stay valid until `done` is called. */
-void move_bulk_open(struct netd *n, struct move_bulk *b, uint32_t node, const char *name, json_t *hello,
-		    peer_stream_fn *done, void *arg);
+void move_bulk_open_stream(struct netd *n, struct move_bulk_network_path *b, uint32_t node, const char *name,
+			   json_t *hello, peer_stream_fn *done, void *arg);
 /* Add the transport and the network to the result of a migration, and a note about a fallback. */
-void move_bulk_show(const struct move_bulk *b, json_t *result);
+void move_bulk_add_path_to_result(const struct move_bulk_network_path *b, json_t *result);
 
 #endif

@@ -14,13 +14,13 @@ static bool switched_off(const struct netd *n)
 	return strcmp(n->conf.connections, "criu") == 0;
 }
 
-int move_conns_readable_format(const struct netd *n)
+int move_conns_import_format_version(const struct netd *n)
 {
 	return switched_off(n) ? 0 : conns_format();
 }
 
-void move_conns_choose(struct move_conns *c, const struct netd *n, json_t *here, json_t *there,
-		       const char *node)
+void move_conns_choose_method(struct move_tcp_conns_method *c, const struct netd *n, json_t *here,
+			      json_t *there, const char *node)
 {
 	json_int_t writes = field_int(here, "conns");
 	json_int_t reads = field_int(there, "conns");
@@ -46,7 +46,7 @@ void move_conns_choose(struct move_conns *c, const struct netd *n, json_t *here,
 			 node);
 }
 
-void move_conns_show(const struct move_conns *c, json_t *o)
+void move_conns_add_method_to_result(const struct move_tcp_conns_method *c, json_t *o)
 {
 	json_object_set_new(o, "connections_by", json_string(c->apart ? "ssi_core" : "criu"));
 	json_object_set_new(o, "connections_why", json_string(c->why));

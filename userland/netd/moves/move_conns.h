@@ -11,7 +11,7 @@
 
 struct netd;
 
-struct move_conns {
+struct move_tcp_conns_method {
 	bool apart;	  /* ssi_core migrates the connections */
 	bool avoided;	  /* an attempt with ssi_core has met new state in its freeze */
 	bool has_workers; /* the module needs the restored processes before the workers exist */
@@ -19,14 +19,14 @@ struct move_conns {
 };
 
 /* Returns the format version (ssi/conn.h) that this node can import, or 0 if none. */
-int move_conns_readable_format(const struct netd *n);
+int move_conns_import_format_version(const struct netd *n);
 /*
  * Decide from the local supervisor's reply to "check" (`here`) and the dry-run reply (`there`) of the
  * target `node`.
  */
-void move_conns_choose(struct move_conns *c, const struct netd *n, json_t *here, json_t *there,
-		       const char *node);
+void move_conns_choose_method(struct move_tcp_conns_method *c, const struct netd *n, json_t *here,
+			      json_t *there, const char *node);
 /* Add the fields connections_by and connections_why to a result. */
-void move_conns_show(const struct move_conns *c, json_t *o);
+void move_conns_add_method_to_result(const struct move_tcp_conns_method *c, json_t *o);
 
 #endif

@@ -7,15 +7,16 @@
 
 #define WHAT "cannot copy the data directories"
 
-void move_data_stream_choose(struct move_source *s, json_t *answer)
+void move_data_stream_decide_use(struct move_source *s, json_t *answer)
 {
-	struct supervisor *k = move_source_supervisor(s);
+	struct supervisor *k = move_source_find_supervisor(s);
 
-	s->data.used = supervisor_status(k)->data && !*supervisor_status(k)->data_node &&
-		       field_true(supervisor_hello(k), "data_stream") && field_true(answer, "data_stream");
+	s->data.used = supervisor_get_status(k)->data && !*supervisor_get_status(k)->data_node &&
+		       field_true(supervisor_get_status_json(k), "data_stream") &&
+		       field_true(answer, "data_stream");
 }
 
-void move_data_stream_count(struct move_source *s, json_t *event)
+void move_data_stream_record_totals(struct move_source *s, json_t *event)
 {
 	s->sent.bytes += (uint64_t)field_int(event, "followed");
 	s->data.frozen.sent += field_int(event, "frozen");
@@ -23,7 +24,7 @@ void move_data_stream_count(struct move_source *s, json_t *event)
 	s->data.frozen.examined += field_int(event, "examined");
 }
 
-void move_data_stream_show(const struct move_source *s, json_t *result)
+void move_data_stream_add_to_result(const struct move_source *s, json_t *result)
 {
 	if (s->data.used)
 		json_object_update_new(result,
@@ -42,7 +43,7 @@ static bool open_stream(void *arg)
 						(json_int_t)s->id, "group", (json_int_t)s->id));
 }
 
-const struct step source_data_stream = {.begin = open_stream, .what = WHAT};
+const struct operation_step source_data_stream = {.begin = open_stream, .what = WHAT};
 
 static bool hand_over(void *arg)
 {
@@ -50,21 +51,21 @@ static bool hand_over(void *arg)
 	_close_ int stream = s->data.used ? take_fd(s->stream) : -1;
 
 	s->to_undo |= s->data.used;
-	return s->data.used &&
-	       steps_call_supervisor_with_fd(&s->steps,
-					     json_pack("{ss sb}", "op", "data-send", "verify", s->verifies),
-					     stream, SUPERVISOR_MS);
+	return s->data.used && step_runner_call_supervisor_with_fd(&s->steps,
+								   json_pack("{ss sb}", "op", "data-send",
+									     "verify", s->verifies),
+								   stream, SUPERVISOR_MS);
 }
 
-const struct step source_data_send = {.begin = hand_over, .what = WHAT};
+const struct operation_step source_data_send = {.begin = hand_over, .what = WHAT};
 
 static bool follow(void *arg)
 {
 	struct move_source *s = arg;
 
 	return s->data.used &&
-	       steps_call_supervisor(&s->steps, json_pack("{ss sb}", "op", "data-round", "follow", 1),
-				     MOVE_ROUND_MS);
+	       step_runner_call_supervisor(&s->steps, json_pack("{ss sb}", "op", "data-round", "follow", 1),
+					   MOVE_ROUND_MS);
 }
 
 static bool follows(void *arg, json_t *answer)
@@ -78,4 +79,4 @@ static bool follows(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step source_data_follow = {.begin = follow, .done = follows, .what = WHAT};
+const struct operation_step source_data_follow = {.begin = follow, .done = follows, .what = WHAT};

@@ -12,24 +12,24 @@
 
 struct move_source;
 
-struct move_data_stream {
+struct move_data_stream_stats {
 	bool used;
 	uint64_t left, compared,
-		walked; /* the work in the freeze, as in struct data_stats; 0 before pre-copy */
+		walked; /* the work in the freeze, as in struct data_transfer_stats; 0 before pre-copy */
 	struct {
 		json_int_t sent, compared, examined;
 	} frozen; /* the work that was done in the freeze */
 };
 
 /* Decides from the target's answer to the dry run of "move-prepare" whether the stream is used. */
-void move_data_stream_choose(struct move_source *s, json_t *answer);
+void move_data_stream_decide_use(struct move_source *s, json_t *answer);
 /* Takes the totals from the sender's last `progress` event. */
-void move_data_stream_count(struct move_source *s, json_t *event);
+void move_data_stream_record_totals(struct move_source *s, json_t *event);
 /* Adds them to the result of the migration. */
-void move_data_stream_show(const struct move_source *s, json_t *result);
+void move_data_stream_add_to_result(const struct move_source *s, json_t *result);
 /* Open the stream, and hand it to the source's supervisor. */
-extern const struct step source_data_stream, source_data_send;
+extern const struct operation_step source_data_stream, source_data_send;
 /* Runs a last iteration, after which the sender follows the changes on its own until the freeze. */
-extern const struct step source_data_follow;
+extern const struct operation_step source_data_follow;
 
 #endif

@@ -6,7 +6,7 @@
 
 /* ---- source ---- */
 
-bool source_transition_is_valid(enum source_state from, enum source_state to)
+bool move_source_transition_is_valid(enum source_state from, enum source_state to)
 {
 	static const unsigned int next[] = {
 		/*
@@ -27,7 +27,7 @@ bool source_transition_is_valid(enum source_state from, enum source_state to)
 	return next[from] & TO(to);
 }
 
-enum source_does source_decide_action(enum move_step step, enum move_copy copy)
+enum source_does move_source_decide_action(enum move_step step, enum move_copy copy)
 {
 	static const enum source_does flipped[] = {
 		[COPY_AWAITED] = SOURCE_WAITS,
@@ -43,7 +43,7 @@ enum source_does source_decide_action(enum move_step step, enum move_copy copy)
 
 /* ---- target ---- */
 
-bool target_transition_is_valid(enum target_state from, enum target_state to)
+bool move_target_transition_is_valid(enum target_state from, enum target_state to)
 {
 	static const unsigned int next[] = {
 		[TARGET_AWAITS] = TO(TARGET_ROUND) | TO(TARGET_RECEIVES) | TO(TARGET_DISCARDS),
@@ -68,24 +68,24 @@ bool target_transition_is_valid(enum target_state from, enum target_state to)
 	return next[from] & TO(to);
 }
 
-bool target_is_active(enum target_state s)
+bool move_target_state_is_active(enum target_state s)
 {
 	return s <= TARGET_MAY_RUN;
 }
 
-enum target_does target_decide_action(enum target_state s, enum move_step step)
+enum target_does move_target_decide_action(enum target_state s, enum move_step step)
 {
 	if (s != TARGET_SUSPENDED)
 		return TARGET_WAITS;
 	return step == MOVE_FLIPPED ? TARGET_RUNS : step == MOVE_IMAGE_COMPLETE ? TARGET_FLIPS : TARGET_WAITS;
 }
 
-enum target_state target_abandon_state(enum target_state s)
+enum target_state move_target_state_after_abandon(enum target_state s)
 {
 	return s < TARGET_SUSPENDED ? TARGET_DISCARDS : s < TARGET_HAS_TOKEN ? TARGET_UNDOES : TARGET_LOSES;
 }
 
-enum target_state target_state_after_restart(enum supervisor_state k, enum move_step step)
+enum target_state move_target_state_after_restart(enum supervisor_state k, enum move_step step)
 {
 	switch (k) {
 	case SUPERVISOR_RESTORED:
@@ -100,8 +100,8 @@ enum target_state target_state_after_restart(enum supervisor_state k, enum move_
 
 /* ---- both sides, after netd restarts ---- */
 
-enum supervisor_does supervisor_decide_action(enum supervisor_state k, bool undecided, bool ours,
-					      bool starting)
+enum supervisor_does move_decide_idle_supervisor_action(enum supervisor_state k, bool undecided, bool ours,
+							bool starting)
 {
 	static const struct {
 		enum supervisor_does ours, other;

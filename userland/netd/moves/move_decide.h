@@ -23,7 +23,7 @@ enum source_state {
 	SOURCE_ENDED,	 /* finished; only waiting for outstanding replies */
 };
 
-bool source_transition_is_valid(enum source_state from, enum source_state to);
+bool move_source_transition_is_valid(enum source_state from, enum source_state to);
 
 /* What the source knows about the copy that the target restored. */
 enum move_copy {
@@ -44,7 +44,7 @@ enum source_does {
 };
 
 /* `step` is the step of the migration record, which must exist. */
-enum source_does source_decide_action(enum move_step step, enum move_copy copy);
+enum source_does move_source_decide_action(enum move_step step, enum move_copy copy);
 
 /* ---- target ---- */
 
@@ -66,9 +66,9 @@ enum target_state {
 	TARGET_ENDED,	 /* finished; only waiting for outstanding replies */
 };
 
-bool target_transition_is_valid(enum target_state from, enum target_state to);
+bool move_target_transition_is_valid(enum target_state from, enum target_state to);
 /* True if the local copy is still expected to run. */
-bool target_is_active(enum target_state s);
+bool move_target_state_is_active(enum target_state s);
 
 enum target_does {
 	TARGET_WAITS,
@@ -77,11 +77,11 @@ enum target_does {
 };
 
 /* `step` is the step of the migration record as known on this node. */
-enum target_does target_decide_action(enum target_state s, enum move_step step);
+enum target_does move_target_decide_action(enum target_state s, enum move_step step);
 /* Returns the next state when a copy that was expected to run is abandoned. */
-enum target_state target_abandon_state(enum target_state s);
+enum target_state move_target_state_after_abandon(enum target_state s);
 /* Derive the target's state from the state of the local supervisor after netd restarts. */
-enum target_state target_state_after_restart(enum supervisor_state k, enum move_step step);
+enum target_state move_target_state_after_restart(enum supervisor_state k, enum move_step step);
 
 /* ---- both sides, after netd restarts ---- */
 
@@ -98,7 +98,7 @@ enum supervisor_does {
  * `undecided`: see lib/proto/supervisor.h. `ours`: this node owns the application with the supervisor's name.
  * `starting`: that application has not run yet.
  */
-enum supervisor_does supervisor_decide_action(enum supervisor_state k, bool undecided, bool ours,
-					      bool starting);
+enum supervisor_does move_decide_idle_supervisor_action(enum supervisor_state k, bool undecided, bool ours,
+							bool starting);
 
 #endif

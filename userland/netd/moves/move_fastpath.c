@@ -91,8 +91,10 @@ static void run_test(struct netd *n, struct peer_call *call)
 	struct test *t = must(malloc(sizeof(*t)));
 
 	*t = (struct test){n, call, find_program(n->conf.criu)};
-	if (spawn(n->loop, &(struct spawn){argv, .output = SPAWN_SILENT, .done = on_test_exit, .arg = t},
-		  NULL) < 0) {
+	if (spawn_child_process(n->loop,
+				&(struct spawn_options){argv, .output = SPAWN_SILENT, .done = on_test_exit,
+							.arg = t},
+				NULL) < 0) {
 		free(t);
 		answer(call, false);
 	}
@@ -101,9 +103,10 @@ static void run_test(struct netd *n, struct peer_call *call)
 /* An application that returns to its home node finds its first supervisor there, which may be older. */
 static bool has_old_supervisor(struct netd *n, const char *app)
 {
-	struct supervisor *k = app ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
+	struct supervisor *k =
+		app ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app) : NULL;
 
-	return k && !field_true(supervisor_hello(k), "fastpath");
+	return k && !field_true(supervisor_get_status_json(k), "fastpath");
 }
 
 static void peer_fastpath(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -122,12 +125,12 @@ static void first_test(uv_timer_t *timer)
 {
 	struct netd *n = timer->data;
 
-	if (!switched_off(n) && !member_node_is_witness(n->member, member_own_number(n->member)) &&
+	if (!switched_off(n) && !member_node_is_witness(n->member, member_own_node_number(n->member)) &&
 	    !has_passed(n))
 		run_test(n, NULL);
 }
 
-int move_fastpath_start(struct netd *n)
+int move_fastpath_init(struct netd *n)
 {
 	static uv_timer_t timer; /* lives as long as netd */
 	const char *when = getenv("NETD_FASTPATH_TEST") ?: "";
@@ -137,13 +140,13 @@ int move_fastpath_start(struct netd *n)
 	if (strcmp(when, "on-demand") != 0)
 		uv_timer_start(&timer, first_test, FIRST_TEST_MS, 0);
 	uv_unref((uv_handle_t *)&timer);
-	return peer_register_handler(n->peers, "move-fastpath", peer_fastpath, n);
+	return peer_register_call_handler(n->peers, "move-fastpath", peer_fastpath, n);
 }
 
 /* ---- asking ---- */
 
 struct question {
-	struct steps *steps;
+	struct step_runner *steps;
 	json_t *checked;
 	uint32_t target;
 	unsigned int pending;
@@ -151,13 +154,13 @@ struct question {
 
 static void finish_one(struct question *q)
 {
-	struct steps *s = q->steps;
+	struct step_runner *s = q->steps;
 
 	if (--q->pending)
 		return;
 	json_decref(q->checked);
 	free(q);
-	steps_resume_with_answer(s, 0, NULL, NULL);
+	step_runner_deliver_reply(s, 0, NULL, NULL);
 }
 
 static void on_answer(void *arg, int status, json_t *reply)
@@ -169,7 +172,7 @@ static void on_answer(void *arg, int status, json_t *reply)
 	finish_one(q);
 }
 
-static void ask_node(void *arg, const struct member_node *node)
+static void ask_node(void *arg, const struct member_node_status *node)
 {
 	struct question *q = arg;
 	struct netd *n = q->steps->netd;
@@ -177,7 +180,8 @@ static void ask_node(void *arg, const struct member_node *node)
 	json_t *request;
 
 	if (member_node_is_witness(n->member, id) ||
-	    (q->target != MOVE_FASTPATH_ANY_NODE && id != q->target && id != member_own_number(n->member)))
+	    (q->target != MOVE_FASTPATH_ANY_NODE && id != q->target &&
+	     id != member_own_node_number(n->member)))
 		return;
 	q->pending++;
 	if (!member_node_is_alive(n->member, id)) {
@@ -189,7 +193,7 @@ static void ask_node(void *arg, const struct member_node *node)
 	json_decref(request);
 }
 
-bool move_fastpath_negotiate(struct steps *s, json_t *checked, uint32_t target)
+bool move_fastpath_negotiate(struct step_runner *s, json_t *checked, uint32_t target)
 {
 	bool wanted = field_true(checked, "fastpath");
 	struct question *q = wanted ? malloc(sizeof(*q)) : NULL;

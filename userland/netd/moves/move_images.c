@@ -62,7 +62,7 @@ static bool any_app_running(void)
 	return false;
 }
 
-void move_images_mount(void)
+void move_images_mount_tmpfs(void)
 {
 	struct statx sx;
 
@@ -78,7 +78,7 @@ void move_images_mount(void)
 			 strerror(errno));
 }
 
-void move_images_drop(uv_loop_t *loop, const char *app)
+void move_images_remove_leftovers(uv_loop_t *loop, const char *app)
 {
 	static unsigned int n;
 	struct drop *d = calloc(1, sizeof(*d));
@@ -125,15 +125,15 @@ static int open_queued(const char *app, const char *images, int flags)
 	return open(path, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
 }
 
-int move_images_keep_queued(const char *app)
+int move_images_open_queue_file(const char *app)
 {
 	return open_queued(app, NULL, O_RDONLY | O_CREAT);
 }
 
-void move_images_save_half_open(struct datapath *dp, const char *app)
+void move_images_save_half_open_conns(struct datapath *dp, const char *app)
 {
 	size_t size = 0;
-	_free_ uint8_t *records = datapath_list_half_open(dp, app, &size);
+	_free_ uint8_t *records = datapath_list_half_open_conns(dp, app, &size);
 	_close_ int fd = -1;
 
 	if (!size)
@@ -148,10 +148,10 @@ void move_images_reinject_queues(struct datapath *dp, const char *app, const cha
 {
 	_close_ int fd = open_queued(app, images, O_RDONLY);
 
-	move_images_queued_from(dp, app, fd, kind);
+	move_images_reinject_queues_from_fd(dp, app, fd, kind);
 }
 
-void move_images_queued_from(struct datapath *dp, const char *app, int fd, int kind)
+void move_images_reinject_queues_from_fd(struct datapath *dp, const char *app, int fd, int kind)
 {
 	_free_ uint8_t *file = NULL;
 	struct stat st;
@@ -176,5 +176,5 @@ void move_images_queued_from(struct datapath *dp, const char *app, int fd, int k
 	if (kind)
 		size = filter_records(kind, file, size);
 	if (size)
-		datapath_hold_set_saved(dp, app, take_ptr(file), size);
+		datapath_hold_set_saved_packets(dp, app, take_ptr(file), size);
 }

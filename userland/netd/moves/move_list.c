@@ -23,13 +23,13 @@ const char *move_step_name(unsigned int step)
 	return names[step < sizeof(names) / sizeof(*names) ? step : 0];
 }
 
-json_t *move_list_entry(struct netd *n, const char *app, const struct move_value *m)
+json_t *move_list_entry(struct netd *n, const char *app, const struct migration_record *m)
 {
 	json_t *o = json_pack("{s:s s:s s:s s:s s:s}", "app", app, "step", move_step_name(m->step), "from",
 			      member_node_name(n->member, m->src), "to", member_node_name(n->member, m->dst),
 			      "reason", m->reason);
 
-	ctl_set_time_field(o, "since", m->since_ms);
+	ctl_json_set_time_field(o, "since", m->since_ms);
 	json_object_set_new(o, "round", json_integer(m->round));
 	return o;
 }
@@ -38,9 +38,10 @@ json_t *move_list_entry(struct netd *n, const char *app, const struct move_value
 
 static json_t *check_entry(const struct move_source *s)
 {
-	const struct move_value m = {.src = (uint16_t)member_own_number(s->netd->member),
-				     .dst = (uint16_t)s->dst,
-				     .since_ms = datapath_unix_ms() - (uv_hrtime() - s->t_start) / 1000000};
+	const struct migration_record m = {.src = (uint16_t)member_own_node_number(s->netd->member),
+					   .dst = (uint16_t)s->dst,
+					   .since_ms = datapath_unix_time_ms() -
+						       (uv_hrtime() - s->t_start) / 1000000};
 	json_t *o = move_list_entry(s->netd, s->app, &m);
 
 	json_object_set_new(o, "step", json_string(s->how == MOVE_DRY_RUN ? "dry-run" : "checking"));
@@ -56,7 +57,7 @@ static void peer_checks(void *arg, uint32_t from, json_t *request, struct peer_c
 		if (s->state == SOURCE_CHECKS)
 			json_array_append_new(checks, check_entry(s));
 		else if (s->state == SOURCE_MOVES && s->bulk.pace)
-			json_object_set_new(progress, s->app, move_progress_show(s));
+			json_object_set_new(progress, s->app, move_progress_to_json(s));
 	peer_call_answer(call, json_pack("{so so}", "checks", checks, "progress", progress));
 }
 
@@ -72,12 +73,12 @@ static void add_records(struct netd *n, json_t *list, json_t *answers)
 	const struct kddm_object *obj;
 	char app[APP_NAME_MAX];
 	json_t *entry, *progress;
-	struct move_value m;
+	struct migration_record m;
 
 	kddm_for_each(n->sets.moves, obj)
 	{
-		objects_key_to_name(obj, app);
-		object_read(obj, &m, sizeof(m));
+		tables_key_to_app_name(obj, app);
+		tables_copy_value_zero_padded(obj, &m, sizeof(m));
 		entry = move_list_entry(n, app, &m);
 		progress = json_object_get(json_object_get(answers, member_node_name(n->member, m.src)),
 					   "progress");
@@ -135,5 +136,5 @@ static void ctl_moves(void *arg, struct ctl_request *r, json_t *args)
 int move_list_start(struct netd *n)
 {
 	ctl_register(n->ctl, "moves", CTL_MEMBER, ctl_moves, n);
-	return peer_register_handler(n->peers, "move-checks", peer_checks, n);
+	return peer_register_call_handler(n->peers, "move-checks", peer_checks, n);
 }

@@ -25,9 +25,9 @@
 /* Returns false if the application has exited. */
 static bool find_home(const struct move_source *s, char home[NODE_NAME_MAX], enum streams_mode *mode)
 {
-	struct app_value v;
+	struct app_record v;
 
-	if (!objects_read_app(&s->netd->sets, s->app, &v, NULL))
+	if (!tables_read_app_record(&s->netd->sets, s->app, &v, NULL))
 		return false;
 	snprintf(home, NODE_NAME_MAX, "%s", app_home_node(s->netd, &v));
 	*mode = app_localhost_mode(s->netd, &v);
@@ -42,12 +42,12 @@ static bool ask(struct move_source *s, uint32_t node)
 	char home[NODE_NAME_MAX];
 	enum streams_mode mode;
 
-	if (localhost_mode(s->netd) != STREAMS_AUTO || !find_home(s, home, &mode))
+	if (node_localhost_mode(s->netd) != STREAMS_AUTO || !find_home(s, home, &mode))
 		return false;
-	return steps_call_peer(&s->steps, node, SERVED_REQUEST,
-			       json_pack("{ss* ss}", "home", mode == STREAMS_AUTO ? home : NULL, "target",
-					 move_source_target_name(s)),
-			       SERVED_MS);
+	return step_runner_call_peer(&s->steps, node, SERVED_REQUEST,
+				     json_pack("{ss* ss}", "home", mode == STREAMS_AUTO ? home : NULL,
+					       "target", move_source_target_name(s)),
+				     SERVED_MS);
 }
 
 static enum step_failure on_other_failed(void *arg, int status, json_t *error)
@@ -68,13 +68,14 @@ static bool on_target_reply(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step source_localhost_target = {.begin = ask_target, .done = on_target_reply};
+const struct operation_step source_localhost_target = {.begin = ask_target, .done = on_target_reply};
 
 static bool ask_source(void *arg)
 {
 	struct move_source *s = arg;
 
-	return json_object_get(s->localhost.target, "names") && ask(s, member_own_number(s->netd->member));
+	return json_object_get(s->localhost.target, "names") &&
+	       ask(s, member_own_node_number(s->netd->member));
 }
 
 static bool on_source_reply(void *arg, json_t *answer)
@@ -83,19 +84,19 @@ static bool on_source_reply(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step source_localhost_source = {
+const struct operation_step source_localhost_source = {
 	.begin = ask_source, .done = on_source_reply, .failed = on_other_failed};
 
 static bool ask_home(void *arg)
 {
 	struct move_source *s = arg;
-	struct move_localhost *l = &s->localhost;
+	struct move_localhost_replies *l = &s->localhost;
 	struct member *m = s->netd->member;
 	char home[NODE_NAME_MAX];
 	enum streams_mode mode;
-	uint32_t node = l->source && find_home(s, home, &mode) ? member_find_node(m, home) : 0;
+	uint32_t node = l->source && find_home(s, home, &mode) ? member_find_node_by_name(m, home) : 0;
 
-	if (node == s->dst || node == member_own_number(m)) {
+	if (node == s->dst || node == member_own_node_number(m)) {
 		l->home = json_incref(node == s->dst ? l->target : l->source);
 		return false;
 	}
@@ -108,19 +109,19 @@ static bool on_home_reply(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step source_localhost_home = {
+const struct operation_step source_localhost_home = {
 	.begin = ask_home, .done = on_home_reply, .failed = on_other_failed};
 
 /* This asks all nodes, so skip it unless an earlier migration may have left a connection behind. */
 static bool ask_open(void *arg)
 {
 	struct move_source *s = arg;
-	struct app_value v;
+	struct app_record v;
 
 	return s->localhost.source && json_array_size(json_object_get(s->checked, "parted")) &&
-	       objects_read_app(&s->netd->sets, s->app, &v, NULL) && v.moved_ms &&
-	       steps_call_peer(&s->steps, member_own_number(s->netd->member), HELD_OPEN_REQUEST,
-			       json_pack("{ss}", "app", s->app), OPEN_MS);
+	       tables_read_app_record(&s->netd->sets, s->app, &v, NULL) && v.moved_ms &&
+	       step_runner_call_peer(&s->steps, member_own_node_number(s->netd->member), HELD_OPEN_REQUEST,
+				     json_pack("{ss}", "app", s->app), OPEN_MS);
 }
 
 static bool on_open_reply(void *arg, json_t *answer)
@@ -129,16 +130,16 @@ static bool on_open_reply(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step source_localhost_open = {
+const struct operation_step source_localhost_open = {
 	.begin = ask_open, .done = on_open_reply, .failed = on_other_failed};
 
-bool move_localhost_relays(const struct move_source *s)
+bool move_localhost_can_relay_conns(const struct move_source *s)
 {
-	return localhost_mode(s->netd) == STREAMS_FOLLOW ||
-	       served_node_relays_connections(s->localhost.target);
+	return node_localhost_mode(s->netd) == STREAMS_FOLLOW ||
+	       localhost_reply_has_relay_enabled(s->localhost.target);
 }
 
-json_t *move_localhost_datagrams(const struct move_source *s)
+json_t *move_localhost_target_dgram_sockets(const struct move_source *s)
 {
 	_free_ char *list = NULL;
 	size_t len;
@@ -156,7 +157,7 @@ json_t *move_localhost_datagrams(const struct move_source *s)
 	return fclose(f) == 0 && len ? json_string(list) : NULL;
 }
 
-void move_localhost_free(struct move_localhost *l)
+void move_localhost_replies_free(struct move_localhost_replies *l)
 {
 	json_decref(l->target);
 	json_decref(l->source);
@@ -170,7 +171,7 @@ void move_localhost_free(struct move_localhost *l)
 
 static bool await_streams(struct move_source *s, uint32_t node)
 {
-	return s->streams && steps_call_peer(&s->steps, node, READY_REQUEST, json_object(), READY_MS);
+	return s->streams && step_runner_call_peer(&s->steps, node, READY_REQUEST, json_object(), READY_MS);
 }
 
 /* The target goes first, so that both nodes start ssi-streams at the same time. */
@@ -187,7 +188,7 @@ static bool await_here(void *arg)
 {
 	struct move_source *s = arg;
 
-	return await_streams(s, member_own_number(s->netd->member));
+	return await_streams(s, member_own_node_number(s->netd->member));
 }
 
 /*
@@ -200,7 +201,7 @@ static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 
 	if (status < 0)
 		return STEP_FAILS;
-	if (localhost_mode(s->netd) != STREAMS_AUTO)
+	if (node_localhost_mode(s->netd) != STREAMS_AUTO)
 		return STEP_CONTINUES;
 	if (json_array_size(json_object_get(s->checked, "parted")))
 		return s->steps.tries < READY_TRIES ? STEP_AGAIN : STEP_FAILS;
@@ -223,14 +224,14 @@ static bool on_ready_here(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step source_streams_there = {.begin = await_there,
-					  .done = on_ready_there,
-					  .failed = on_streams_failed,
-					  .what = "cannot relay local connections on the target"};
-const struct step source_streams_here = {.begin = await_here,
-					 .done = on_ready_here,
-					 .failed = on_streams_failed,
-					 .what = "cannot relay local connections"};
+const struct operation_step source_streams_there = {.begin = await_there,
+						    .done = on_ready_there,
+						    .failed = on_streams_failed,
+						    .what = "cannot relay local connections on the target"};
+const struct operation_step source_streams_here = {.begin = await_here,
+						   .done = on_ready_here,
+						   .failed = on_streams_failed,
+						   .what = "cannot relay local connections"};
 
 /* ---- notes ---- */
 
@@ -266,16 +267,16 @@ static uint32_t home_server(const struct move_source *s, const char *home, const
 		way = homes_route(s->netd, home, strchr(name, '/') ? IPPROTO_UDP : IPPROTO_TCP, port);
 	if (*way.app)
 		return way.node;
-	return serves(s->localhost.home, name) ? member_find_node(s->netd->member, home) : 0;
+	return serves(s->localhost.home, name) ? member_find_node_by_name(s->netd->member, home) : 0;
 }
 
 /* `changes` groups the names by the text of their note. */
 static void compare(const struct move_source *s, const char *home, const char *name, json_t *changes)
 {
-	const struct move_localhost *l = &s->localhost;
+	const struct move_localhost_replies *l = &s->localhost;
 	struct member *m = s->netd->member;
-	uint32_t fallback = served_node_relays_connections(l->target) ? home_server(s, home, name) : 0;
-	uint32_t before = serves(l->source, name) ? member_own_number(m) : fallback;
+	uint32_t fallback = localhost_reply_has_relay_enabled(l->target) ? home_server(s, home, name) : 0;
+	uint32_t before = serves(l->source, name) ? member_own_node_number(m) : fallback;
 	uint32_t after = serves(l->target, name) ? s->dst : fallback;
 	char reason[256];
 
@@ -283,7 +284,7 @@ static void compare(const struct move_source *s, const char *home, const char *n
 		after = fallback;
 	if (!before || before == after || is_per_node(s->netd, name))
 		return;
-	before = member_find_node(m, field_text(json_object_get(l->open, name), "node")) ?: before;
+	before = member_find_node_by_name(m, field_text(json_object_get(l->open, name), "node")) ?: before;
 	if (before == after)
 		return;
 	if (after)
@@ -315,9 +316,9 @@ static json_t *join_names(json_t *names)
 	return json_string(text);
 }
 
-void move_localhost_note(const struct move_source *s, json_t *notes)
+void move_localhost_note_changed_servers(const struct move_source *s, json_t *notes)
 {
-	const struct move_localhost *l = &s->localhost;
+	const struct move_localhost_replies *l = &s->localhost;
 	char home[NODE_NAME_MAX];
 	enum streams_mode mode;
 	json_t *changes, *value;

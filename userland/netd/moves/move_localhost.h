@@ -11,25 +11,25 @@
 struct move_source;
 
 /* The answers of three nodes to the request in streams/served.h. Each is NULL if the node gave none. */
-struct move_localhost {
+struct move_localhost_replies {
 	json_t *target, *source, *home;
 	json_t *open; /* see HELD_OPEN_REQUEST */
 	bool pending; /* both nodes can recreate unaccepted loopback TCP connections */
 };
 
 /* Before the checks: query the three nodes. */
-extern const struct step source_localhost_target, source_localhost_source, source_localhost_home;
+extern const struct operation_step source_localhost_target, source_localhost_source, source_localhost_home;
 /* After the check of the source: find the servers on other nodes that the application is connected to. */
-extern const struct step source_localhost_open;
+extern const struct operation_step source_localhost_open;
 /* Before the freeze: wait until ssi-streams runs on both nodes. */
-extern const struct step source_streams_here, source_streams_there;
+extern const struct operation_step source_streams_here, source_streams_there;
 
 /* Can the application's connections to local programs be relayed from the target? */
-bool move_localhost_relays(const struct move_source *s);
+bool move_localhost_can_relay_conns(const struct move_source *s);
 /* Returns the target's datagram sockets in the format of node_names_set(), or NULL. */
-json_t *move_localhost_datagrams(const struct move_source *s);
+json_t *move_localhost_target_dgram_sockets(const struct move_source *s);
 /* Add a note for the names that lead to another server after the migration. `notes` may be NULL. */
-void move_localhost_note(const struct move_source *s, json_t *notes);
-void move_localhost_free(struct move_localhost *l);
+void move_localhost_note_changed_servers(const struct move_source *s, json_t *notes);
+void move_localhost_replies_free(struct move_localhost_replies *l);
 
 #endif

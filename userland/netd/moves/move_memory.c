@@ -17,13 +17,13 @@ static json_t *offer_of(const struct move_source *s)
 	return json_object_get(s->checked, "memory_stream");
 }
 
-void move_memory_choose(struct move_source *s, json_t *answer)
+void move_memory_stream_decide_use(struct move_source *s, json_t *answer)
 {
 	s->memory_stream = offer_of(s) && field_true(answer, "memory_stream") && !s->avoids_library &&
-			   member_setting_uint(s->netd->member, "memory") == MEMORY_AUTO;
+			   member_get_setting_uint(s->netd->member, "memory") == MEMORY_AUTO;
 }
 
-bool move_memory_give_up(struct move_source *s)
+bool move_memory_retry_without_stream(struct move_source *s)
 {
 	if (s->avoids_library || !strstr(s->why, PRELOAD_FAILURE))
 		return false;
@@ -40,14 +40,14 @@ static bool open_stream(void *arg)
 	if (!s->memory_stream)
 		return false;
 	s->alone = s->alone && field_true(offer_of(s), "alone");
-	hello = move_source_restore_terms(s, json_object_get(offer_of(s), "pipes"), false);
+	hello = move_source_build_restore_hello(s, json_object_get(offer_of(s), "pipes"), false);
 	json_object_set_new(hello, "forks_workers", json_boolean(s->workers.used));
 	json_object_set_new(hello, "patient", json_true()); /* the target may have to reclaim memory */
 	return move_steps_open_stream(s, "move-memory", hello);
 }
 
-const struct step source_memory_stream = {.begin = open_stream,
-					  .what = "cannot open a stream to the target node"};
+const struct operation_step source_memory_stream = {.begin = open_stream,
+						    .what = "cannot open a stream to the target node"};
 
 static bool track(void *arg)
 {
@@ -58,12 +58,13 @@ static bool track(void *arg)
 	if (!s->memory_stream)
 		return false;
 	s->to_undo = true;
-	request = move_image_request("memory-track", s->app);
+	request = move_build_image_dir_request("memory-track", s->app);
 	json_object_set_new(request, "verify", json_boolean(s->verifies));
 	json_object_set_new(request, "workers", json_boolean(s->workers.used));
 	json_object_set_new(request, "same_kernel", json_boolean(s->workers.same_kernel));
 	json_object_set(request, "fastpath", json_object_get(s->checked, "fastpath"));
-	return steps_call_supervisor_with_fd(&s->steps, request, stream, MOVE_PEER_MS);
+	return step_runner_call_supervisor_with_fd(&s->steps, request, stream, MOVE_PEER_MS);
 }
 
-const struct step source_memory_track = {.begin = track, .what = "cannot track the application's memory"};
+const struct operation_step source_memory_track = {.begin = track,
+						   .what = "cannot track the application's memory"};

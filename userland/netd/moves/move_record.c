@@ -14,16 +14,17 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/kddm_write.h"
 
-json_t *move_notice_request(struct netd *n, const char *what, uint32_t node, unsigned int *timeout_ms)
+json_t *move_build_advance_notice_request(struct netd *n, const char *what, uint32_t node,
+					  unsigned int *timeout_ms)
 {
-	unsigned int limit = member_conf_uint(n->member, "notice_ms", NOTICE_LIMIT_MS);
+	unsigned int limit = member_get_setting_uint_or_default(n->member, "notice_ms", NOTICE_LIMIT_MS);
 
 	*timeout_ms = limit + SUPERVISOR_MS;
 	return json_pack("{ss ss ss si}", "op", "notice", "what", what, "node",
 			 member_node_name(n->member, node), "limit_ms", (int)limit);
 }
 
-json_t *move_image_request(const char *op, const char *app)
+json_t *move_build_image_dir_request(const char *op, const char *app)
 {
 	char dir[sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX + 1];
 
@@ -31,39 +32,39 @@ json_t *move_image_request(const char *op, const char *app)
 	return json_pack("{ss ss}", "op", op, "dir", dir);
 }
 
-int move_record_step(struct kddm_batch *b, struct netd *n, const char *app, enum move_step step,
-		     const char *reason)
+int move_batch_set_record_step(struct kddm_batch *b, struct netd *n, const char *app, enum move_step step,
+			       const char *reason)
 {
 	const struct kddm_object *obj;
-	struct move_value m;
+	struct migration_record m;
 
-	if (!objects_read_move(&n->sets, app, &m, &obj))
+	if (!tables_read_migration_record(&n->sets, app, &m, &obj))
 		return -ENOENT;
 	m.step = step;
 	if (step == MOVE_PREPARED) /* rewritten when the ports are put on hold */
-		m.still_ms = datapath_unix_ms();
+		m.still_ms = datapath_unix_time_ms();
 	if (reason)
 		snprintf(m.reason, sizeof(m.reason), "%s", reason);
 	return kddm_put(b, n->sets.moves, app, strlen(app), &m, sizeof(m), obj->version);
 }
 
-static bool port_of(const struct kddm_object *obj, const char *app, struct port_value *v)
+static bool port_of(const struct kddm_object *obj, const char *app, struct port_claim_record *v)
 {
-	const struct port_key *k = obj->key;
+	const struct port_claim_key *k = obj->key;
 
-	object_read(obj, v, sizeof(*v));
+	tables_copy_value_zero_padded(obj, v, sizeof(*v));
 	return k->vip != PORT_VIP_LOCAL && strcmp(v->app, app) == 0;
 }
 
-int move_ports_hold(struct kddm_batch *b, struct netd *n, const char *app, uint32_t dst)
+int move_batch_hold_ports(struct kddm_batch *b, struct netd *n, const char *app, uint32_t dst)
 {
 	const struct kddm_object *obj;
-	struct port_value v;
+	struct port_claim_record v;
 	int err = 0;
 
 	kddm_for_each(n->sets.ports, obj)
 	{
-		if (err || !port_of(obj, app, &v) || v.node != member_own_number(n->member))
+		if (err || !port_of(obj, app, &v) || v.node != member_own_node_number(n->member))
 			continue;
 		v.state = PORT_HOLD;
 		v.flags &= (uint8_t)~PORT_TOLD;
@@ -76,20 +77,21 @@ int move_ports_hold(struct kddm_batch *b, struct netd *n, const char *app, uint3
 bool move_has_unheld_ports(struct netd *n, const char *app)
 {
 	const struct kddm_object *obj;
-	struct port_value v;
+	struct port_claim_record v;
 
 	kddm_for_each(n->sets.ports, obj)
 	{
-		if (port_of(obj, app, &v) && v.node == member_own_number(n->member) && v.state != PORT_HOLD)
+		if (port_of(obj, app, &v) && v.node == member_own_node_number(n->member) &&
+		    v.state != PORT_HOLD)
 			return true;
 	}
 	return false;
 }
 
-int move_ports_transfer(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node)
+int move_batch_transfer_ports(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node)
 {
 	const struct kddm_object *obj;
-	struct port_value v;
+	struct port_claim_record v;
 	int err = 0;
 
 	kddm_for_each(n->sets.ports, obj)
@@ -103,18 +105,19 @@ int move_ports_transfer(struct kddm_batch *b, struct netd *n, const char *app, u
 			continue;
 		}
 		v.node = (uint16_t)node;
-		err = kddm_grab_object(b, n->sets.ports, obj->key, obj->key_len, &v, sizeof(v), obj->version,
-				       node);
+		err = kddm_put_and_take_ownership(b, n->sets.ports, obj->key, obj->key_len, &v, sizeof(v),
+						  obj->version, node);
 	}
 	return err;
 }
 
-int move_return_to_source(struct kddm_batch *b, struct netd *n, const char *app, uint32_t from, uint32_t pid)
+int move_batch_return_app_to_source(struct kddm_batch *b, struct netd *n, const char *app, uint32_t from,
+				    uint32_t pid)
 {
-	uint16_t self = (uint16_t)member_own_number(n->member);
+	uint16_t self = (uint16_t)member_own_node_number(n->member);
 	const struct kddm_object *obj;
-	struct port_value v;
-	struct app_value a;
+	struct port_claim_record v;
+	struct app_record a;
 	int err = 0;
 
 	kddm_for_each(n->sets.ports, obj)
@@ -122,29 +125,30 @@ int move_return_to_source(struct kddm_batch *b, struct netd *n, const char *app,
 		if (err || !port_of(obj, app, &v) || v.state == PORT_HOLD || v.node != from)
 			continue;
 		v.node = self;
-		err = kddm_grab_object(b, n->sets.ports, obj->key, obj->key_len, &v, sizeof(v), obj->version,
-				       self);
+		err = kddm_put_and_take_ownership(b, n->sets.ports, obj->key, obj->key_len, &v, sizeof(v),
+						  obj->version, self);
 	}
-	if (err || !objects_read_app(&n->sets, app, &a, &obj) || a.node != from)
+	if (err || !tables_read_app_record(&n->sets, app, &a, &obj) || a.node != from)
 		return err;
 	a.node = self;
 	a.pid = pid;
 	a.state = APP_RUNNING;
-	return kddm_grab_object(b, n->sets.apps, app, strlen(app), &a, sizeof(a), obj->version, self);
+	return kddm_put_and_take_ownership(b, n->sets.apps, app, strlen(app), &a, sizeof(a), obj->version,
+					   self);
 }
 
-int move_app_state(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node, enum app_state state,
-		   uint32_t pid)
+int move_batch_set_app_state(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node,
+			     enum app_state state, uint32_t pid)
 {
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 
-	if (!objects_read_app(&n->sets, app, &v, &obj))
+	if (!tables_read_app_record(&n->sets, app, &v, &obj))
 		return -ENOENT;
 	if (v.node != node)
 		return -ESTALE;
 	v.state = (uint8_t)state;
-	v.moved_ms = datapath_unix_ms();
+	v.moved_ms = datapath_unix_time_ms();
 	if (pid)
 		v.pid = pid;
 	return kddm_put(b, n->sets.apps, app, strlen(app), &v, sizeof(v), obj->version);
@@ -162,9 +166,9 @@ static int removal_fill(void *arg, struct kddm_batch *b)
 	struct removal *r = arg;
 	struct netd *n = r->netd;
 	const struct kddm_object *obj;
-	struct move_value m;
+	struct migration_record m;
 
-	if (!n->moves || !objects_read_move(&n->sets, r->app, &m, &obj) || m.id != r->id)
+	if (!n->moves || !tables_read_migration_record(&n->sets, r->app, &m, &obj) || m.id != r->id)
 		return KDDM_NO_CHANGE;
 	return kddm_remove(b, n->sets.moves, r->app, strlen(r->app), obj->version);
 }
@@ -176,14 +180,14 @@ static void removal_done(void *arg, int status, uint64_t index)
 
 void move_record_remove(struct netd *n, const char *app)
 {
-	static const struct kddm_write write = {.fill = removal_fill, .done = removal_done};
+	static const struct kddm_write_retry_ops write = {.fill = removal_fill, .done = removal_done};
 	struct removal *r;
-	struct move_value m;
+	struct migration_record m;
 
-	if (!objects_read_move(&n->sets, app, &m, NULL) || !(r = calloc(1, sizeof(*r))))
+	if (!tables_read_migration_record(&n->sets, app, &m, NULL) || !(r = calloc(1, sizeof(*r))))
 		return;
 	r->netd = n;
 	r->id = m.id;
 	snprintf(r->app, sizeof(r->app), "%s", app);
-	kddm_write_begin(n->kddm, &write, r);
+	kddm_write_with_retry(n->kddm, &write, r);
 }

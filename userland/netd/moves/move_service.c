@@ -47,9 +47,9 @@ bool loopback_udp_port_is_taken(const char *where)
 /* Such a server is reached from every node that has no server of its own on the port. */
 static bool has_server_with_same_home(struct netd *n, const char *client, uint16_t port)
 {
-	struct app_value app;
+	struct app_record app;
 
-	return objects_read_app(&n->sets, client, &app, NULL) &&
+	return tables_read_app_record(&n->sets, client, &app, NULL) &&
 	       *homes_route(n, app_home_node(n, &app), IPPROTO_UDP, port).app;
 }
 
@@ -63,7 +63,7 @@ static bool is_relayed(struct netd *n, json_t *request, enum streams_mode mode, 
 
 void loopback_omit_relayed_services(struct netd *n, json_t *request)
 {
-	const struct app_value app = {
+	const struct app_record app = {
 		.modes = app_localhost_modes_from_hello(json_object_get(request, "desc"))};
 	enum streams_mode mode = app_localhost_mode(n, &app);
 	json_t *files = json_object_get(request, "files");

@@ -14,7 +14,7 @@ struct netd;
  */
 bool loopback_udp_port_is_taken(const char *where);
 /*
- * Remove the services that the application can still reach on its home node from the ckpt_list_needed_files() list in a
+ * Remove the services that the application can still reach on its home node from the ckpt_list_target_requirements() list in a
  * "move-prepare" request. In the mode follow, these are all but those in bpf/loopback/loopback_call.h. In the
  * mode auto, a service is known to be the home node's only if that node is the source, or if the service is an
  * application with the same home.

@@ -57,9 +57,9 @@ static void retry(void *arg)
 static void on_stream_passed(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct introduction *i = arg;
-	struct app_value v;
+	struct app_record v;
 
-	if (status != -ENOTCONN && apps_is_started_here(i->netd, i->app, &v) && v.node != i->node)
+	if (status != -ENOTCONN && apps_lookup_if_started_here(i->netd, i->app, &v) && v.node != i->node)
 		connect_stdio(i);
 	else
 		introduction_end(i);
@@ -69,10 +69,12 @@ static void stdio_stream(void *arg, int status, int fd)
 {
 	struct introduction *i = arg;
 	_close_ int stream = fd;
-	struct supervisor *k = i->netd->apps ? supervisors_find(apps_supervisors(i->netd->apps), i->app)
-					     : NULL;
-	struct app_value v;
-	bool lives = k && apps_is_started_here(i->netd, i->app, &v);
+	struct supervisor *k =
+		i->netd->apps
+			? supervisors_find_by_app_name(apps_get_supervisor_connections(i->netd->apps), i->app)
+			: NULL;
+	struct app_record v;
+	bool lives = k && apps_lookup_if_started_here(i->netd, i->app, &v);
 
 	if (!k) {
 		introduction_end(i);
@@ -85,33 +87,36 @@ static void stdio_stream(void *arg, int status, int fd)
 		return;
 	}
 	if (status < 0) {
-		apps_report_app_lost(i->netd, i->app, i->node);
+		apps_notify_supervisor_app_lost(i->netd, i->app, i->node);
 		introduction_end(i);
 		return;
 	}
-	supervisor_call(k,
-			json_pack("{ss ss*}", "op", "moved", "node",
-				  lives ? member_node_name(i->netd->member, i->node) : NULL),
-			stream, SUPERVISOR_MS, on_stream_passed, i);
+	supervisor_send_request(k,
+				json_pack("{ss ss*}", "op", "moved", "node",
+					  lives ? member_node_name(i->netd->member, i->node) : NULL),
+				stream, SUPERVISOR_MS, on_stream_passed, i);
 }
 
 /* Open the stream to the application's current node, or to its last node if it has exited. */
 static void connect_stdio(struct introduction *i)
 {
 	struct netd *n = i->netd;
-	struct supervisor *k = n->apps ? supervisors_find(apps_supervisors(n->apps), i->app) : NULL;
-	struct app_value v;
+	struct supervisor *k =
+		n->apps ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), i->app)
+			: NULL;
+	struct app_record v;
 	json_t *hello;
 
-	if (k && !apps_are_settled(n)) { /* the application's location and the node list are not known yet */
+	if (k && !apps_initial_reconcile_is_done(
+			 n)) { /* the application's location and the node list are not known yet */
 		deferred_call_schedule(i->netd->loop, STARTUP_RETRY_MS, retry, i);
 		return;
 	}
-	if (k && apps_is_started_here(n, i->app, &v))
+	if (k && apps_lookup_if_started_here(n, i->app, &v))
 		i->node = v.node;
 	else if (k && !i->node && *i->place)
-		i->node = member_find_node(n->member, i->place);
-	if (supervisor_state(k) != SUPERVISOR_MOVED || i->node == member_own_number(n->member)) {
+		i->node = member_find_node_by_name(n->member, i->place);
+	if (supervisor_get_state(k) != SUPERVISOR_MOVED || i->node == member_own_node_number(n->member)) {
 		introduction_end(i);
 		return;
 	}
@@ -153,11 +158,11 @@ void move_stdio_drain_from_node(struct netd *n, const char *app, uint32_t node)
 	introduce(n, app, node, NULL);
 }
 
-void move_stdio_connect(struct netd *n, const char *app)
+void move_stdio_connect_to_app_node(struct netd *n, const char *app)
 {
-	struct app_value v;
+	struct app_record v;
 
-	if (apps_is_started_here(n, app, &v))
+	if (apps_lookup_if_started_here(n, app, &v))
 		move_stdio_drain_from_node(n, app, v.node);
 }
 
@@ -177,11 +182,11 @@ static void on_redirected(void *arg, int status, json_t *ok, json_t *error)
  */
 static void redirect_to_log(struct netd *n, const char *app)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
 	if (k)
-		supervisor_call(k, json_pack("{ss}", "op", "stdio"), -1, SUPERVISOR_MS, on_redirected,
-				strdup(app));
+		supervisor_send_request(k, json_pack("{ss}", "op", "stdio"), -1, SUPERVISOR_MS, on_redirected,
+					strdup(app));
 }
 
 /*
@@ -239,12 +244,12 @@ static void question_ask(void *arg)
 /* Returns the node of the original supervisor. Older supervisors may not report it. */
 static uint32_t origin_of(struct netd *n, struct supervisor *k)
 {
-	const char *name = supervisor_status(k)->origin;
-	struct app_value v;
+	const char *name = supervisor_get_status(k)->origin;
+	struct app_record v;
 
 	if (*name)
-		return member_find_node(n->member, name);
-	return objects_read_app(&n->sets, supervisor_name(k), &v, NULL) ? v.origin : 0;
+		return member_find_node_by_name(n->member, name);
+	return tables_read_app_record(&n->sets, supervisor_get_app_name(k), &v, NULL) ? v.origin : 0;
 }
 
 /*
@@ -256,17 +261,17 @@ static void ask_origin(struct netd *n, struct supervisor *k)
 	uint32_t origin = origin_of(n, k);
 	struct question *q = questions;
 
-	if (!origin || origin == member_own_number(n->member)) {
-		redirect_to_log(n, supervisor_name(k));
+	if (!origin || origin == member_own_node_number(n->member)) {
+		redirect_to_log(n, supervisor_get_app_name(k));
 		return;
 	}
-	while (q && strcmp(q->app, supervisor_name(k)))
+	while (q && strcmp(q->app, supervisor_get_app_name(k)))
 		q = q->next;
 	if (q || !(q = calloc(1, sizeof(*q))))
 		return;
 	q->netd = n;
 	q->origin = origin;
-	snprintf(q->app, sizeof(q->app), "%s", supervisor_name(k));
+	snprintf(q->app, sizeof(q->app), "%s", supervisor_get_app_name(k));
 	q->next = questions;
 	questions = q;
 	question_ask(q);
@@ -279,12 +284,12 @@ static void ask_origin(struct netd *n, struct supervisor *k)
  */
 static bool supervisor_may_exist(struct netd *n, const char *app)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
-	if (supervisor_state(k) == SUPERVISOR_STARTING)
-		return field_int(supervisor_hello(k), "submission");
-	return k ? supervisor_state(k) != SUPERVISOR_EXITED
-		 : supervisors_connect(apps_supervisors(n->apps), app) == 0;
+	if (supervisor_get_state(k) == SUPERVISOR_STARTING)
+		return field_int(supervisor_get_status_json(k), "submission");
+	return k ? supervisor_get_state(k) != SUPERVISOR_EXITED
+		 : supervisors_connect_by_app_name(apps_get_supervisor_connections(n->apps), app) == 0;
 }
 
 static void peer_stdio_again(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -300,34 +305,34 @@ static void peer_stdio_again(void *arg, uint32_t from, json_t *request, struct p
 	move_stdio_drain_from_node(n, app, from);
 }
 
-void move_stdio_on_lost(struct netd *n, const char *app, const char *place)
+void move_stdio_on_stream_lost(struct netd *n, const char *app, const char *place)
 {
-	uint32_t node = place && *place ? member_find_node(n->member, place) : 0;
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
-	struct app_value v;
+	uint32_t node = place && *place ? member_find_node_by_name(n->member, place) : 0;
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
+	struct app_record v;
 
 	if (!k || is_connecting(n, app))
 		return;
-	if (!apps_are_settled(n) && supervisor_state(k) != SUPERVISOR_MOVED)
+	if (!apps_initial_reconcile_is_done(n) && supervisor_get_state(k) != SUPERVISOR_MOVED)
 		return; /* this runs again after reconciliation */
-	if (!apps_are_settled(n))
+	if (!apps_initial_reconcile_is_done(n))
 		introduce(n, app, 0, place);
-	else if (supervisor_state(k) != SUPERVISOR_MOVED)
+	else if (supervisor_get_state(k) != SUPERVISOR_MOVED)
 		ask_origin(n, k);
-	else if (apps_is_started_here(n, app, &v))
-		move_stdio_connect(n, app);
+	else if (apps_lookup_if_started_here(n, app, &v))
+		move_stdio_connect_to_app_node(n, app);
 	else if (node && member_node_is_alive(n->member, node))
 		move_stdio_drain_from_node(n, app,
 					   node); /* it exited there, but output may still be pending */
 	else
-		apps_report_app_lost(n, app, node);
+		apps_notify_supervisor_app_lost(n, app, node);
 }
 
-void move_stdio_redirect_here(struct netd *n, const char *app)
+void move_stdio_log_if_origin_down(struct netd *n, const char *app)
 {
-	struct app_value v;
+	struct app_record v;
 
-	if (objects_read_app(&n->sets, app, &v, NULL) && !(v.flags & APP_DETACHED) &&
+	if (tables_read_app_record(&n->sets, app, &v, NULL) && !(v.flags & APP_DETACHED) &&
 	    !member_node_is_alive(n->member, v.origin))
 		redirect_to_log(n, app);
 }
@@ -337,11 +342,12 @@ static void peer_stdio(void *arg, uint32_t from, json_t *hello, int fd)
 	struct netd *n = arg;
 	_close_ int stream = fd;
 	const char *app = field_string(hello, "app");
-	struct supervisor *k = app ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
+	struct supervisor *k =
+		app ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app) : NULL;
 
 	if (k)
-		supervisor_call(k, json_pack("{ss}", "op", "stdio"), stream, SUPERVISOR_MS,
-				supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, json_pack("{ss}", "op", "stdio"), stream, SUPERVISOR_MS,
+					supervisor_ignore_reply, NULL);
 }
 
 static void signal_sent(void *arg, int status, json_t *answer)
@@ -350,12 +356,12 @@ static void signal_sent(void *arg, int status, json_t *answer)
 		log_warn("cannot deliver a signal to a migrated application: %s", answer_why(status, answer));
 }
 
-void move_stdio_signal(struct netd *n, const char *app, int sig)
+void move_stdio_forward_signal(struct netd *n, const char *app, int sig)
 {
-	struct app_value v;
+	struct app_record v;
 	json_t *request;
 
-	if (sig <= 0 || sig >= NSIG || !apps_is_started_here(n, app, &v))
+	if (sig <= 0 || sig >= NSIG || !apps_lookup_if_started_here(n, app, &v))
 		return;
 	request = json_pack("{ss ss si}", "app", app, "op", "signal", "sig", sig);
 	peer_call(n->peers, v.node, "app-op", request, MOVE_PEER_MS, signal_sent, NULL);
@@ -369,18 +375,18 @@ static void app_updated(void *arg, const struct kddm_object *old, const struct k
 
 	if (old->owner == obj->owner)
 		return;
-	objects_key_to_name(obj, app);
-	move_stdio_connect(arg, app);
+	tables_key_to_app_name(obj, app);
+	move_stdio_connect_to_app_node(arg, app);
 }
 
-static const struct kddm_linker app_linker = {
+static const struct kddm_observer_ops app_linker = {
 	.update = app_updated,
 };
 
-int move_stdio_start(struct netd *n)
+int move_stdio_register_handlers(struct netd *n)
 {
-	int err = peer_register_handler(n->peers, "stdio-again", peer_stdio_again, n);
+	int err = peer_register_call_handler(n->peers, "stdio-again", peer_stdio_again, n);
 
-	err = err ?: peer_accept(n->peers, "stdio", peer_stdio, n);
+	err = err ?: peer_register_stream_handler(n->peers, "stdio", peer_stdio, n);
 	return err ?: kddm_add_observer(n->sets.apps, &app_linker, n);
 }

@@ -23,86 +23,87 @@
 /* ---- reconciling one supervisor ---- */
 
 /* Reconcile a migration record that involves this node, whether or not a local supervisor exists. */
-static void settle_record(struct netd *n, const char *app, const struct move_value *m)
+static void settle_record(struct netd *n, const char *app, const struct migration_record *m)
 {
-	if (m->src == member_own_number(n->member))
-		move_source_reconcile(n, app, m);
-	if (m->dst == member_own_number(n->member))
-		move_target_reconcile(n, app, m);
+	if (m->src == member_own_node_number(n->member))
+		move_source_reconcile_with_record(n, app, m);
+	if (m->dst == member_own_node_number(n->member))
+		move_target_reconcile_with_record(n, app, m);
 }
 
 /* Reconcile an application that this node owns. */
 static void settle_ours(struct netd *n, struct supervisor *k)
 {
-	const char *app = supervisor_name(k);
+	const char *app = supervisor_get_app_name(k);
 
-	if (supervisor_state(k) == SUPERVISOR_RUNNING) {
-		apps_mark_running(n, app, supervisor_status(k)->pid);
-		/* Release the hold set by moves_hold(); the record may have been removed since. */
-		datapath_hold_release(n->datapath, app);
+	if (supervisor_get_state(k) == SUPERVISOR_RUNNING) {
+		apps_mark_running(n, app, supervisor_get_status(k)->pid);
+		/* Release the hold set by moves_defer_packet_release(); the record may have been removed since. */
+		datapath_hold_release_packets(n->datapath, app);
 	}
 	/* The supervisor is waiting for its output to be read, which may never happen. */
-	if (supervisor_state(k) == SUPERVISOR_EXITED)
-		apps_release_ended(n, app);
+	if (supervisor_get_state(k) == SUPERVISOR_EXITED)
+		apps_release_name_after_exit(n, app);
 }
 
 static void settle_ask(struct netd *n, struct supervisor *k, const char *op, bool ours, uint32_t node)
 {
-	const char *app = supervisor_name(k);
+	const char *app = supervisor_get_app_name(k);
 
-	if (supervisor_state(k) != SUPERVISOR_MOVED)
+	if (supervisor_get_state(k) != SUPERVISOR_MOVED)
 		log_notice("application %s is %s on this node and is assigned %s; sending '%s' to its "
 			   "supervisor",
-			   app, supervisor_state_name(supervisor_state(k)),
+			   app, supervisor_state_name(supervisor_get_state(k)),
 			   ours ? "here" : "elsewhere or nowhere", op);
-	supervisor_call(
+	supervisor_send_request(
 		k, json_pack("{ss ss*}", "op", op, "node", node ? member_node_name(n->member, node) : NULL),
 		-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 static void settle(struct netd *n, struct supervisor *k)
 {
-	const char *app = supervisor_name(k);
-	struct app_value v = {0};
-	struct move_value m;
+	const char *app = supervisor_get_app_name(k);
+	struct app_record v = {0};
+	struct migration_record m;
 	bool ours;
 
 	if (underway_is(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTART))
 		return; /* leave it to that operation */
 	/* A migration between two other nodes must not preserve an old copy on this one. */
-	if (objects_read_move(&n->sets, app, &m, NULL) &&
-	    (m.src == member_own_number(n->member) || m.dst == member_own_number(n->member) ||
-	     supervisor_state(k) == SUPERVISOR_MOVED)) {
+	if (tables_read_migration_record(&n->sets, app, &m, NULL) &&
+	    (m.src == member_own_node_number(n->member) || m.dst == member_own_node_number(n->member) ||
+	     supervisor_get_state(k) == SUPERVISOR_MOVED)) {
 		settle_record(n, app, &m);
 		return;
 	}
-	ours = objects_read_app(&n->sets, app, &v, NULL) && v.node == member_own_number(n->member);
+	ours = tables_read_app_record(&n->sets, app, &v, NULL) && v.node == member_own_node_number(n->member);
 	if (ours)
 		settle_ours(n, k);
-	switch (supervisor_decide_action(supervisor_state(k), supervisor_status(k)->undecided, ours,
-					 v.state == APP_STARTING)) {
+	switch (move_decide_idle_supervisor_action(supervisor_get_state(k),
+						   supervisor_get_status(k)->undecided, ours,
+						   v.state == APP_STARTING)) {
 	case SUPERVISOR_CONTINUES:
-		freeze_reconcile_state(n, app);
+		freeze_sync_state_from_supervisor(n, app);
 		if (ours)
-			move_stdio_on_lost(n, app,
-					   NULL); /* its stream closed when the previous netd exited */
+			move_stdio_on_stream_lost(n, app,
+						  NULL); /* its stream closed when the previous netd exited */
 		break;
 	case SUPERVISOR_RUNS:
-		move_target_reconcile(n, app, &(struct move_value){.step = MOVE_FLIPPED});
+		move_target_reconcile_with_record(n, app, &(struct migration_record){.step = MOVE_FLIPPED});
 		break;
 	case SUPERVISOR_THAWS:
 		settle_ask(n, k, "thaw", ours, v.node);
 		break;
 	case SUPERVISOR_DISCARDS:
 		settle_ask(n, k, "discard", ours,
-			   data_dirs_are_local(n, app, supervisor_hello(k)) ? 0 : v.node);
+			   data_dirs_are_local(n, app, supervisor_get_status_json(k)) ? 0 : v.node);
 		break;
 	}
 }
 
 static void settle_by_name(struct netd *n, const char *name)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), name);
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name);
 
 	if (k)
 		settle(n, k);
@@ -116,22 +117,24 @@ static void settle_by_name(struct netd *n, const char *name)
  */
 static bool is_starting(const struct supervisor *k)
 {
-	return supervisor_state(k) == SUPERVISOR_STARTING;
+	return supervisor_get_state(k) == SUPERVISOR_STARTING;
 }
 
-void moves_supervisor_hello(struct netd *n, struct supervisor *k)
+void moves_on_supervisor_hello(struct netd *n, struct supervisor *k)
 {
-	bool away = supervisor_state(k) == SUPERVISOR_MOVED, other = is_starting(k);
+	bool away = supervisor_get_state(k) == SUPERVISOR_MOVED, other = is_starting(k);
 
 	if (away)
-		move_stdio_connect(n, supervisor_name(k));
-	if ((away || other || !move_target_on_supervisor_ready(n, supervisor_name(k))) && apps_are_settled(n))
+		move_stdio_connect_to_app_node(n, supervisor_get_app_name(k));
+	if ((away || other || !move_target_on_supervisor_ready(n, supervisor_get_app_name(k))) &&
+	    apps_initial_reconcile_is_done(n))
 		settle(n, k);
 }
 
-void moves_supervisor_event(struct netd *n, struct supervisor *k, enum supervisor_event what, json_t *event)
+void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum supervisor_event what,
+			       json_t *event)
 {
-	const char *app = supervisor_name(k);
+	const char *app = supervisor_get_app_name(k);
 
 	switch (what) {
 	case SUPERVISOR_EVENT_EXITED:
@@ -139,15 +142,15 @@ void moves_supervisor_event(struct netd *n, struct supervisor *k, enum superviso
 		move_target_on_app_exited(n, app);
 		break;
 	case SUPERVISOR_EVENT_SIGNAL:
-		move_stdio_signal(n, app, (int)field_int(event, "sig"));
+		move_stdio_forward_signal(n, app, (int)field_int(event, "sig"));
 		break;
 	case SUPERVISOR_EVENT_STDIO_LOST:
-		move_stdio_on_lost(n, app, field_string(event, "node"));
+		move_stdio_on_stream_lost(n, app, field_string(event, "node"));
 		break;
 	case SUPERVISOR_EVENT_PROGRESS:
 		if (!field_true(event, "stalled"))
-			freeze_watch_note_progress(app);
-		move_progress_event(n, app, event);
+			pause_watchdog_note_progress(app);
+		move_progress_on_event(n, app, event);
 		break;
 	case SUPERVISOR_EVENT_RESTORER:
 		move_target_on_criu_waiting(n, app);
@@ -156,7 +159,7 @@ void moves_supervisor_event(struct netd *n, struct supervisor *k, enum superviso
 		move_target_on_restored_copy_died(n, app, field_string(event, "error") ?: "?");
 		break;
 	case SUPERVISOR_EVENT_LOSS:
-		packet_losses_add(app, event);
+		state_losses_add_from_message(app, event);
 		break;
 	case SUPERVISOR_EVENT_STAGE:
 	case SUPERVISOR_EVENT_HEALTH:
@@ -166,19 +169,19 @@ void moves_supervisor_event(struct netd *n, struct supervisor *k, enum superviso
 	}
 }
 
-void moves_supervisor_gone(struct netd *n, struct supervisor *k)
+void moves_on_supervisor_gone(struct netd *n, struct supervisor *k)
 {
-	move_source_on_supervisor_gone(n, supervisor_name(k));
+	move_source_on_supervisor_gone(n, supervisor_get_app_name(k));
 	if (!is_starting(k))
-		move_target_on_supervisor_gone(n, supervisor_name(k));
-	move_images_drop(n->loop, supervisor_name(k));
+		move_target_on_supervisor_gone(n, supervisor_get_app_name(k));
+	move_images_remove_leftovers(n->loop, supervisor_get_app_name(k));
 }
 
-void moves_supervisor_unheard(struct netd *n, const char *name)
+void moves_on_supervisor_early_exit(struct netd *n, const char *name)
 {
-	struct move_value m;
+	struct migration_record m;
 
-	if (objects_read_move(&n->sets, name, &m, NULL))
+	if (tables_read_migration_record(&n->sets, name, &m, NULL))
 		settle_record(n, name, &m);
 }
 
@@ -188,34 +191,34 @@ void moves_supervisor_unheard(struct netd *n, const char *name)
  * On both sides of every migration, keep packets queued so that none are released to an application that is
  * not running.
  */
-void moves_hold(struct netd *n)
+void moves_defer_packet_release(struct netd *n)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(n->sets.moves, obj)
 	{
 		char app[APP_NAME_MAX];
-		struct move_value m;
+		struct migration_record m;
 
-		objects_key_to_name(obj, app);
-		object_read(obj, &m, sizeof(m));
-		if (m.src == member_own_number(n->member) || m.dst == member_own_number(n->member))
-			datapath_hold_defer(n->datapath, app);
+		tables_key_to_app_name(obj, app);
+		tables_copy_value_zero_padded(obj, &m, sizeof(m));
+		if (m.src == member_own_node_number(n->member) || m.dst == member_own_node_number(n->member))
+			datapath_hold_defer_release(n->datapath, app);
 	}
 }
 
-void moves_reconcile(struct netd *n)
+void moves_reconcile_with_records(struct netd *n)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(n->sets.moves, obj)
 	{
 		char app[APP_NAME_MAX];
-		struct move_value m;
+		struct migration_record m;
 
-		objects_key_to_name(obj, app);
-		object_read(obj, &m, sizeof(m));
+		tables_key_to_app_name(obj, app);
+		tables_copy_value_zero_padded(obj, &m, sizeof(m));
 		settle_record(n, app, &m);
 	}
-	supervisors_for_each(apps_supervisors(n->apps), n, settle_by_name);
+	supervisors_for_each(apps_get_supervisor_connections(n->apps), n, settle_by_name);
 }

@@ -13,7 +13,8 @@
 
 json_t *move_workers_describe_support(struct supervisor *home)
 {
-	const bool is_current = !home || field_int(supervisor_hello(home), "workers") == WORKERS_FORMAT;
+	const bool is_current = !home ||
+				field_int(supervisor_get_status_json(home), "workers") == WORKERS_FORMAT;
 
 	return json_pack("{si ss}", "format", is_current ? workers_format() : 0, "kernel",
 			 workers_kernel_build().text);
@@ -22,16 +23,16 @@ json_t *move_workers_describe_support(struct supervisor *home)
 /* The value 0 of both settings is "auto". */
 bool move_workers_are_wanted(struct move_source *s)
 {
-	if (member_setting_uint(s->netd->member, "workers"))
+	if (member_get_setting_uint(s->netd->member, "workers"))
 		s->workers.why = "the setting `workers` selects CRIU";
-	else if (member_setting_uint(s->netd->member, "memory"))
+	else if (member_get_setting_uint(s->netd->member, "memory"))
 		s->workers.why = "the setting `memory` selects CRIU";
 	else if (s->retries >= ATTEMPTS_WITH_WORKERS)
 		s->workers.why = "an earlier attempt has failed";
 	return !s->workers.why;
 }
 
-void move_workers_choose(struct move_source *s, json_t *answer)
+void move_workers_decide_use(struct move_source *s, json_t *answer)
 {
 	json_t *here = json_object_get(s->checked, "workers"), *there = json_object_get(answer, "workers");
 
@@ -48,7 +49,7 @@ void move_workers_choose(struct move_source *s, json_t *answer)
 	s->workers.same_kernel = field_equals(there, "kernel", workers_kernel_build().text);
 }
 
-bool move_workers_give_up(struct move_source *s)
+bool move_workers_disable_for_retry(struct move_source *s)
 {
 	if (!s->workers.used || !strstr(s->why, WORKERS_FAILURE))
 		return false;
@@ -56,7 +57,7 @@ bool move_workers_give_up(struct move_source *s)
 	return true;
 }
 
-double move_workers_share(const struct move_source *s)
+double move_workers_process_fraction(const struct move_source *s)
 {
 	json_t *expected = json_object_get(s->checked, "workers");
 	const double forked = field_number(expected, "forked");
@@ -64,7 +65,7 @@ double move_workers_share(const struct move_source *s)
 	return s->workers.used ? forked / (forked + field_number(expected, "criu")) : 0;
 }
 
-void move_workers_show(const struct move_source *s, json_t *result)
+void move_workers_add_to_result(const struct move_source *s, json_t *result)
 {
 	json_t *workers = json_deep_copy(json_object_get(s->dumped, "workers")
 						 ?: json_object_get(s->checked, "workers"));

@@ -37,14 +37,14 @@ struct move_watch {
 };
 
 /* Build a progress event for clients that wait for the migration. */
-static json_t *step_event(struct netd *n, const char *app, const struct move_value *m)
+static json_t *step_event(struct netd *n, const char *app, const struct migration_record *m)
 {
-	const struct volume_value *v = volume_value_of(volume_of_app(&n->sets, app));
+	const struct volume_table_record *v = volume_record_of_object(volume_find_by_app(&n->sets, app));
 	char round[16];
 
 	if (m->step == MOVE_PREPARED && v && (v->mirror.node != m->dst || v->phase != VOLUME_MIRRORED))
 		return json_pack("{ss ss so*}", "what", "move", "step", "volume", "notice",
-				 volumes_replacement_notice(n, app, m->dst));
+				 volumes_mirror_replacement_warning(n, app, m->dst));
 	if (m->step != MOVE_PREPARED || !m->round)
 		return json_pack("{ss ss}", "what", "move", "step", move_step_name(m->step));
 	snprintf(round, sizeof(round), "round %u", m->round);
@@ -55,18 +55,18 @@ static json_t *step_event(struct netd *n, const char *app, const struct move_val
 static void move_changed(void *arg, const struct kddm_object *obj)
 {
 	struct netd *n = arg;
-	uint32_t self = member_own_number(n->member);
+	uint32_t self = member_own_node_number(n->member);
 	char app[APP_NAME_MAX];
-	struct move_value m;
+	struct migration_record m;
 
-	objects_key_to_name(obj, app);
-	object_read(obj, &m, sizeof(m));
-	ctl_publish_event(n->ctl, "move", move_list_entry(n, app, &m));
+	tables_key_to_app_name(obj, app);
+	tables_copy_value_zero_padded(obj, &m, sizeof(m));
+	ctl_publish_event_to_watchers(n->ctl, "move", move_list_entry(n, app, &m));
 	for (struct move_watch *w = n->moves->watches; w; w = w->next)
 		if (strcmp(w->app, app) == 0)
-			ctl_send_event(w->request, step_event(n, app, &m));
+			ctl_send_event_to_client(w->request, step_event(n, app, &m));
 	if (m.src == self)
-		move_source_record_changed(n, app, &m);
+		move_source_on_record_changed(n, app, &m);
 	if (m.dst == self)
 		move_target_on_record_changed(n, app, &m);
 }
@@ -82,10 +82,10 @@ static void move_updated(void *arg, const struct kddm_object *old, const struct 
  */
 static bool ended_here(struct netd *n, const char *app)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
-	return k ? supervisor_state(k) == SUPERVISOR_EXITED
-		 : supervisors_connect(apps_supervisors(n->apps), app) < 0;
+	return k ? supervisor_get_state(k) == SUPERVISOR_EXITED
+		 : supervisors_connect_by_app_name(apps_get_supervisor_connections(n->apps), app) < 0;
 }
 
 /*
@@ -94,13 +94,13 @@ static bool ended_here(struct netd *n, const char *app)
  */
 static void release_ended(struct netd *n, const char *app)
 {
-	struct app_value v;
+	struct app_record v;
 
-	if (!apps_are_settled(n) || !ended_here(n, app))
+	if (!apps_initial_reconcile_is_done(n) || !ended_here(n, app))
 		return;
-	/* Release the hold set by moves_hold(), or it would block the next application with this name. */
-	datapath_hold_release(n->datapath, app);
-	if (objects_read_app(&n->sets, app, &v, NULL) && v.node == member_own_number(n->member) &&
+	/* Release the hold set by moves_defer_packet_release(), or it would block the next application with this name. */
+	datapath_hold_release_packets(n->datapath, app);
+	if (tables_read_app_record(&n->sets, app, &v, NULL) && v.node == member_own_node_number(n->member) &&
 	    v.state != APP_STARTING)
 		apps_release_name(n, app);
 }
@@ -108,12 +108,12 @@ static void release_ended(struct netd *n, const char *app)
 static void move_removed(void *arg, const struct kddm_object *old)
 {
 	struct netd *n = arg;
-	uint32_t self = member_own_number(n->member);
+	uint32_t self = member_own_node_number(n->member);
 	char app[APP_NAME_MAX];
-	struct move_value m;
+	struct migration_record m;
 
-	objects_key_to_name(old, app);
-	object_read(old, &m, sizeof(m));
+	tables_key_to_app_name(old, app);
+	tables_copy_value_zero_padded(old, &m, sizeof(m));
 	if (m.src == self)
 		move_source_on_record_removed(n, app, &m);
 	if (m.dst == self)
@@ -127,11 +127,11 @@ static void resync_after_snapshot(void *arg)
 	struct netd *n = arg;
 	const struct kddm_object *obj;
 
-	if (!apps_are_settled(n))
+	if (!apps_initial_reconcile_is_done(n))
 		return;
 	kddm_for_each(n->sets.moves, obj) move_changed(n, obj);
-	move_finish_unrecorded_sources(n);
-	move_finish_unrecorded_targets(n);
+	move_source_finish_all_unrecorded(n);
+	move_target_finish_all_unrecorded(n);
 }
 
 /*
@@ -145,7 +145,7 @@ static void moves_reset(void *arg)
 	deferred_call_schedule(n->loop, 0, resync_after_snapshot, n);
 }
 
-static const struct kddm_linker move_linker = {
+static const struct kddm_observer_ops move_linker = {
 	.insert = move_changed,
 	.update = move_updated,
 	.remove = move_removed,
@@ -161,20 +161,20 @@ static const struct kddm_linker move_linker = {
 static bool app_by_pid(struct netd *n, uint32_t node, uint32_t pid, char *app)
 {
 	const struct kddm_object *obj;
-	struct port_value port;
-	struct app_value v;
+	struct port_claim_record port;
+	struct app_record v;
 
 	kddm_for_each(n->sets.apps, obj)
 	{
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (v.node != node || v.pid != pid)
 			continue;
-		objects_key_to_name(obj, app);
+		tables_key_to_app_name(obj, app);
 		return true;
 	}
 	kddm_for_each(n->sets.ports, obj)
 	{
-		object_read(obj, &port, sizeof(port));
+		tables_copy_value_zero_padded(obj, &port, sizeof(port));
 		if (port.node != node || port.pid != pid || !*port.app)
 			continue;
 		snprintf(app, APP_NAME_MAX, "%s", port.app);
@@ -187,14 +187,14 @@ static int vip_index(struct netd *n, const char *addr)
 {
 	const struct kddm_object *obj;
 	struct vip_key k = {.family = strchr(addr, ':') ? 6 : 4};
-	struct vip_value v;
+	struct vip_record v;
 
 	if (inet_pton(k.family == 6 ? AF_INET6 : AF_INET, addr, k.addr) != 1)
 		return -1;
 	obj = kddm_find(n->sets.vips, &k, sizeof(k));
 	if (!obj)
 		return -1;
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	return v.index;
 }
 
@@ -205,16 +205,16 @@ static int vip_index(struct netd *n, const char *addr)
 static bool app_by_port(struct netd *n, const char *vip, uint8_t proto, uint16_t port, char *app)
 {
 	const struct kddm_object *obj;
-	struct port_value v;
+	struct port_claim_record v;
 	int index = vip ? vip_index(n, vip) : -1;
 
 	if (vip && index < 0)
 		return false;
 	kddm_for_each(n->sets.ports, obj)
 	{
-		const struct port_key *k = obj->key;
+		const struct port_claim_key *k = obj->key;
 
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (k->port != port || k->proto != proto || !*v.app ||
 		    (vip ? k->vip != index : k->vip == PORT_VIP_LOCAL))
 			continue;
@@ -229,7 +229,7 @@ static bool app_by_port(struct netd *n, const char *vip, uint8_t proto, uint16_t
 	return *app;
 }
 
-bool moves_resolve(struct netd *n, json_t *args, char *app, bool *bad)
+bool moves_resolve_app_name(struct netd *n, json_t *args, char *app, bool *bad)
 {
 	const char *name = ctl_arg_string(args, "app", NULL, bad);
 	const char *vip = ctl_arg_string(args, "vip", NULL, bad);
@@ -246,7 +246,9 @@ bool moves_resolve(struct netd *n, json_t *args, char *app, bool *bad)
 		return app_by_port(n, vip, strcmp(proto, "udp") ? IPPROTO_TCP : IPPROTO_UDP, (uint16_t)port,
 				   app);
 	else
-		return app_by_pid(n, node ? member_find_node(n->member, node) : member_own_number(n->member),
+		return app_by_pid(n,
+				  node ? member_find_node_by_name(n->member, node)
+				       : member_own_node_number(n->member),
 				  (uint32_t)pid, app);
 	return !*bad && kddm_find(n->sets.apps, app, strlen(app));
 }
@@ -262,7 +264,7 @@ static void on_progress(void *arg, int status, json_t *answer)
 
 	if (event && w->request && w->netd->moves) {
 		json_object_update_new(event, json_pack("{ss ss}", "what", "move", "step", "copying"));
-		ctl_send_event(w->request, json_incref(event));
+		ctl_send_event_to_client(w->request, json_incref(event));
 	}
 	json_decref(event);
 	if (w->netd->moves)
@@ -274,11 +276,12 @@ static void ask_progress(void *arg)
 	struct move_watch *w = arg;
 	struct netd *n = w->netd;
 	json_t *request = json_object();
-	struct move_value m;
+	struct migration_record m;
 
 	if (!w->request)
 		free(w);
-	else if (n->moves && objects_read_move(&n->sets, w->app, &m, NULL) && m.step == MOVE_PREPARED)
+	else if (n->moves && tables_read_migration_record(&n->sets, w->app, &m, NULL) &&
+		 m.step == MOVE_PREPARED)
 		peer_call(n->peers, m.src, "move-checks", request, MOVE_PEER_MS, on_progress, w);
 	else
 		on_progress(w, 0, NULL);
@@ -309,18 +312,18 @@ static void migrate_done(void *arg, int status, json_t *answer)
 	w->request = NULL;
 }
 
-void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
+void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	char app[APP_NAME_MAX] = "";
 	bool bad = false;
-	bool found = moves_resolve(n, args, app, &bad);
+	bool found = moves_resolve_app_name(n, args, app, &bad);
 	const char *node = ctl_arg_string(args, "node", NULL, &bad);
 	bool dry_run = ctl_arg_bool(args, "dry_run", &bad);
 	int64_t max_pause_ms = ctl_arg_int(args, "max_pause_ms", 0, 1, INT32_MAX, &bad);
 	int64_t bandwidth = ctl_arg_int(args, "bandwidth", 0, MOVE_BANDWIDTH_MIN, INT64_MAX, &bad);
 	struct move_watch *w;
-	struct app_value v;
+	struct app_record v;
 	json_t *request;
 
 	if (bad || !node) {
@@ -328,9 +331,9 @@ void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
 			 "an application and a target node are required");
 		return;
 	}
-	if (!found || !objects_read_app(&n->sets, app, &v, NULL)) {
+	if (!found || !tables_read_app_record(&n->sets, app, &v, NULL)) {
 		if (*app)
-			apps_fail_unknown(n, r, app);
+			apps_reply_unknown_app_error(n, r, app);
 		else
 			ctl_fail(
 				r, CTL_FAILED,
@@ -338,16 +341,16 @@ void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
 				"no application has this port or PID, or several share the port");
 		return;
 	}
-	if (!constraints_find_node(n, r, node))
+	if (!placement_find_eligible_node_by_name(n, r, node))
 		return;
-	if (v.node != member_find_node(n->member, node) &&
-	    member_node_is_drained(n->member, member_find_node(n->member, node))) {
+	if (v.node != member_find_node_by_name(n->member, node) &&
+	    member_node_is_drained(n->member, member_find_node_by_name(n->member, node))) {
 		ctl_fail(r, CTL_FAILED,
 			 "choose another node, or run `netctl resume` for the target node first",
 			 "%s is drained", node);
 		return;
 	}
-	if (v.node == member_find_node(n->member, node) && v.state == APP_RUNNING) {
+	if (v.node == member_find_node_by_name(n->member, node) && v.state == APP_RUNNING) {
 		ctl_reply_ok(r, json_pack("[{ss ss sb}]", "app", app, "node", node, "changed", 0));
 		return;
 	}
@@ -361,9 +364,9 @@ void moves_migrate(void *arg, struct ctl_request *r, json_t *args)
 	snprintf(w->app, sizeof(w->app), "%s", app);
 	w->next = n->moves->watches;
 	n->moves->watches = w;
-	request = json_pack("{ss si sb si sI}", "app", app, "node", (int)member_find_node(n->member, node),
-			    "dry_run", dry_run, "max_pause_ms", (int)max_pause_ms, "bandwidth",
-			    (json_int_t)bandwidth);
+	request = json_pack("{ss si sb si sI}", "app", app, "node",
+			    (int)member_find_node_by_name(n->member, node), "dry_run", dry_run,
+			    "max_pause_ms", (int)max_pause_ms, "bandwidth", (json_int_t)bandwidth);
 	deferred_call_schedule(n->loop, PROGRESS_MS, ask_progress, w);
 	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, migrate_done, w);
 	json_decref(request);
@@ -393,9 +396,10 @@ static void move_run_later(void *arg)
 static bool await_previous_removal(struct move_run *r)
 {
 	const char *app = field_string(r->request, "app");
-	struct move_value m;
+	struct migration_record m;
 
-	if (!app || r->waited_ms >= REMOVAL_MS || !objects_read_move(&r->netd->sets, app, &m, NULL) ||
+	if (!app || r->waited_ms >= REMOVAL_MS ||
+	    !tables_read_migration_record(&r->netd->sets, app, &m, NULL) ||
 	    (m.step != MOVE_FLIPPED && m.step != MOVE_ABORTED))
 		return false;
 	r->waited_ms += REMOVAL_STEP_MS;
@@ -415,13 +419,14 @@ static void move_run(void *arg)
 			"max_pause_ms", &max_pause_ms) < 0)
 		peer_call_answer(r->call, answer_error(NULL, "malformed request"));
 	else
-		move_source_start(r->netd, app,
-				  &(struct move_order){.dst = (uint32_t)node,
-						       .how = dry_run ? MOVE_DRY_RUN : MOVE_RUNNING,
-						       .max_pause_ms = (uint32_t)max_pause_ms,
-						       .bandwidth =
-							       (uint64_t)field_int(r->request, "bandwidth")},
-				  r->call);
+		move_source_begin_migration(
+			r->netd, app,
+			&(struct move_attempt_params){.dst = (uint32_t)node,
+						      .how = dry_run ? MOVE_DRY_RUN : MOVE_RUNNING,
+						      .max_pause_ms = (uint32_t)max_pause_ms,
+						      .bandwidth =
+							      (uint64_t)field_int(r->request, "bandwidth")},
+			r->call);
 	json_decref(r->request);
 	free(r);
 }
@@ -440,40 +445,40 @@ static void peer_move_run(void *arg, uint32_t from, json_t *request, struct peer
 		return;
 	}
 	*r = (struct move_run){n, json_incref(request), call};
-	if (!datapath_is_loading(n->datapath, move_run, r))
+	if (!datapath_defer_call_if_loading(n->datapath, move_run, r))
 		move_run(r);
 }
 
 /* ---- startup and shutdown ---- */
 
-int moves_start(struct netd *n)
+int moves_subsystem_start(struct netd *n)
 {
-	struct moves *m = calloc(1, sizeof(*m));
+	struct move_manager *m = calloc(1, sizeof(*m));
 	int err;
 
 	if (!m)
 		return -ENOMEM;
 	m->netd = n;
 	n->moves = m;
-	ctl_register(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, moves_migrate, n);
-	err = peer_register_handler(n->peers, "move-run", peer_move_run, n);
+	ctl_register(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, moves_on_migrate_command, n);
+	err = peer_register_call_handler(n->peers, "move-run", peer_move_run, n);
 	if (!err)
-		err = move_target_start(n);
+		err = move_target_register_handlers(n);
 	if (!err)
-		err = move_stdio_start(n);
+		err = move_stdio_register_handlers(n);
 	if (!err)
-		err = move_cancel_start(n) ?: move_fastpath_start(n);
+		err = move_cancel_register_handlers(n) ?: move_fastpath_init(n);
 	if (!err)
 		err = move_list_start(n);
 	if (!err)
 		err = kddm_add_observer(n->sets.moves, &move_linker, n);
-	move_images_mount();
-	warmup_criu(n);
+	move_images_mount_tmpfs();
+	criu_warm_up_feature_cache(n);
 	program_sweep_start(n);
 	return err;
 }
 
-void moves_stop(struct netd *n)
+void moves_subsystem_stop(struct netd *n)
 {
 	free(n->moves);
 	n->moves = NULL;

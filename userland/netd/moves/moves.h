@@ -3,7 +3,7 @@
  * Live migration of applications. The record in the replicated `moves` table decides which node may run the
  * application. Each step is committed with compare-and-set, so the target's switchover (FLIPPED) and the
  * source's abort exclude each other. The one exception is a restored copy that never ran, which is returned
- * to the source (move_return_to_source()).
+ * to the source (move_batch_return_app_to_source()).
  *
  *   source                               target
  *   record PREPARED
@@ -30,25 +30,26 @@ struct ctl_request;
 struct supervisor;
 struct netd;
 
-int moves_start(struct netd *n);
-void moves_stop(struct netd *n);
+int moves_subsystem_start(struct netd *n);
+void moves_subsystem_stop(struct netd *n);
 
 /* The `migrate` command; `arg` is the struct netd. */
-void moves_migrate(void *arg, struct ctl_request *r, json_t *args);
+void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args);
 /* Find the command's application by name, by a listening port or by PID. `app` must be "" on entry. */
-bool moves_resolve(struct netd *n, json_t *args, char *app, bool *bad);
+bool moves_resolve_app_name(struct netd *n, json_t *args, char *app, bool *bad);
 
 /*
- * Recover the migrations that were in progress when netd stopped or the node was cut off. Call moves_hold()
- * before the BPF tables are synchronized with the replicated state, and moves_reconcile() afterwards.
+ * Recover the migrations that were in progress when netd stopped or the node was cut off. Call moves_defer_packet_release()
+ * before the BPF tables are synchronized with the replicated state, and moves_reconcile_with_records() afterwards.
  */
-void moves_hold(struct netd *n);
-void moves_reconcile(struct netd *n);
+void moves_defer_packet_release(struct netd *n);
+void moves_reconcile_with_records(struct netd *n);
 
-/* Callbacks for struct apps_events. */
-void moves_supervisor_hello(struct netd *n, struct supervisor *k);
-void moves_supervisor_event(struct netd *n, struct supervisor *k, enum supervisor_event what, json_t *event);
-void moves_supervisor_gone(struct netd *n, struct supervisor *k);
-void moves_supervisor_unheard(struct netd *n, const char *name);
+/* Callbacks for struct apps_supervisor_callbacks. */
+void moves_on_supervisor_hello(struct netd *n, struct supervisor *k);
+void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum supervisor_event what,
+			       json_t *event);
+void moves_on_supervisor_gone(struct netd *n, struct supervisor *k);
+void moves_on_supervisor_early_exit(struct netd *n, const char *name);
 
 #endif

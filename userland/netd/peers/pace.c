@@ -17,7 +17,7 @@ struct pace {
 	int64_t free_ns; /* CLOCK_MONOTONIC at which all bytes so far have had their time */
 };
 
-struct pace *pace_new(uint64_t rate)
+struct pace *pace_limiter_new(uint64_t rate)
 {
 	struct pace *p = must(malloc(sizeof(*p)));
 
@@ -26,20 +26,20 @@ struct pace *pace_new(uint64_t rate)
 	return p;
 }
 
-struct pace *pace_ref(struct pace *p)
+struct pace *pace_limiter_ref(struct pace *p)
 {
 	if (p)
 		__atomic_add_fetch(&p->references, 1, __ATOMIC_RELAXED);
 	return p;
 }
 
-void pace_unref(struct pace *p)
+void pace_limiter_unref(struct pace *p)
 {
 	if (p && !__atomic_sub_fetch(&p->references, 1, __ATOMIC_ACQ_REL))
 		free(p);
 }
 
-void pace_remove_limit(struct pace *p)
+void pace_remove_rate_limit(struct pace *p)
 {
 	if (!p)
 		return;
@@ -60,7 +60,7 @@ static void await_turn(struct pace *p, size_t bytes)
 		;
 }
 
-void pace_take_allowance(struct pace *p, size_t bytes)
+void pace_wait_to_send(struct pace *p, size_t bytes)
 {
 	pthread_mutex_lock(&p->lock);
 	if (p->rate)
@@ -69,7 +69,7 @@ void pace_take_allowance(struct pace *p, size_t bytes)
 	pthread_mutex_unlock(&p->lock);
 }
 
-uint64_t pace_count_bytes(struct pace *p)
+uint64_t pace_get_bytes_sent(struct pace *p)
 {
 	uint64_t bytes;
 

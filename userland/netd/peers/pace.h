@@ -12,15 +12,15 @@
 struct pace;
 
 /* `rate` is in bytes per second, and 0 means no limit. */
-struct pace *pace_new(uint64_t rate);
+struct pace *pace_limiter_new(uint64_t rate);
 /* These three accept NULL. */
-struct pace *pace_ref(struct pace *p);
-void pace_unref(struct pace *p);
+struct pace *pace_limiter_ref(struct pace *p);
+void pace_limiter_unref(struct pace *p);
 /* Ends the limit, also for the threads that are waiting. */
-void pace_remove_limit(struct pace *p);
+void pace_remove_rate_limit(struct pace *p);
 
 /* Waits until `bytes` may be sent. */
-void pace_take_allowance(struct pace *p, size_t bytes);
-uint64_t pace_count_bytes(struct pace *p);
+void pace_wait_to_send(struct pace *p, size_t bytes);
+uint64_t pace_get_bytes_sent(struct pace *p);
 
 #endif

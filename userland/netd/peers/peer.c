@@ -92,8 +92,8 @@ struct local { /* call or stream to this node itself, run by the next flush */
 
 struct peers {
 	struct peers_params params;
-	struct secure *secure;
-	struct secure_listener *listener; /* peer_listen(); freed together with `secure` */
+	struct secure_context *secure;
+	struct secure_listener *listener; /* peer_add_listen_address(); freed together with `secure` */
 	uint32_t self;
 	uint64_t next_id;
 	struct peer *peer; /* indexed by node number */
@@ -102,7 +102,7 @@ struct peers {
 	struct local *locals, **locals_end;
 	struct peer *dirty;
 	uint64_t pinged_ms;
-	struct secure_log log;
+	struct peer_log_ratelimit log;
 };
 
 static uint64_t now_ms(void)
@@ -124,12 +124,12 @@ int peers_new(const struct peers_params *params, struct peers **out)
 	return 0;
 }
 
-void peers_start(struct peers *p, struct secure *secure)
+void peers_start(struct peers *p, struct secure_context *secure)
 {
 	p->secure = secure;
 }
 
-void peers_set_identity(struct peers *p, uint32_t self)
+void peers_set_own_node_number(struct peers *p, uint32_t self)
 {
 	p->self = self;
 }
@@ -165,12 +165,12 @@ static void fail_calls_to(struct peers *p, uint32_t node, int status)
 	fail_calls_before(p, node, UINT64_MAX, status);
 }
 
-void peers_log_complaint(struct peers *p, uint32_t node, const char *what)
+void peers_log_protocol_violation(struct peers *p, uint32_t node, const char *what)
 {
 	char name[32];
 
 	snprintf(name, sizeof(name), "node %u", node);
-	secure_log_message(&p->log, now_ms(), name, what, NULL);
+	peer_log_ratelimited(&p->log, now_ms(), name, what, NULL);
 }
 
 static void mark_dirty(struct peer *peer)
@@ -216,23 +216,24 @@ static void link_close(struct link *l)
 {
 	if (l->closing)
 		return;
-	secure_close_after_flush(l->conn);
+	secure_conn_close_after_flush(l->conn);
 	link_forget(l);
 }
 
-static void dispatch_frame(struct link *l, const struct peer_frame *f, const void *data);
+static void dispatch_frame(struct link *l, const struct peer_frame_header *f, const void *data);
 
 /* Process the complete frames at the start of `data`. Returns the number of bytes consumed. */
 static size_t process_frames(struct link *l, const char *data, size_t len)
 {
 	size_t at = 0;
 
-	while (!l->closing && len - at >= sizeof(struct peer_frame)) {
-		const struct peer_frame *f = (const void *)(data + at);
+	while (!l->closing && len - at >= sizeof(struct peer_frame_header)) {
+		const struct peer_frame_header *f = (const void *)(data + at);
 		size_t whole = sizeof(*f) + ((f->len + 7ul) & ~7ul);
 
 		if (f->len > PEER_FRAME_MAX || f->version != 1 || f->pad) {
-			peers_log_complaint(l->peers, l->node, "sent an invalid frame; connection closed");
+			peers_log_protocol_violation(l->peers, l->node,
+						     "sent an invalid frame; connection closed");
 			link_close(l);
 			break;
 		}
@@ -288,7 +289,7 @@ static int link_new(struct peers *p, uint32_t node, struct secure_conn *conn)
 	struct peer *peer = &p->peer[node];
 	bool first = !peer->links;
 	struct link *l = must(calloc(1, sizeof(*l))), *last;
-	const struct secure_stream stream = {.data = on_data, .closed = on_closed, .arg = l};
+	const struct secure_stream_callbacks stream = {.data = on_data, .closed = on_closed, .arg = l};
 	size_t n = 0;
 	int r;
 
@@ -346,7 +347,7 @@ static int connect_to(struct peer *peer)
 {
 	struct peers *p = peer->peers;
 	const char *address = p->params.address(p->params.arg, peer->node);
-	struct secure_connect c = {.address = address, .done = on_connected, .arg = peer};
+	struct secure_connect_params c = {.address = address, .done = on_connected, .arg = peer};
 
 	if (!address || !p->secure || !p->self)
 		return -EHOSTUNREACH;
@@ -360,12 +361,12 @@ static int connect_to(struct peer *peer)
 
 static size_t queued(const struct peer *peer)
 {
-	return peer->links ? secure_queued_bytes(peer->links->conn) : 0;
+	return peer->links ? secure_stream_unsent_bytes(peer->links->conn) : 0;
 }
 
 int peers_send(struct peers *p, uint32_t node, uint8_t type, uint64_t id, const void *data, size_t len)
 {
-	struct peer_frame *f;
+	struct peer_frame_header *f;
 	struct peer *peer;
 	int r;
 
@@ -394,7 +395,7 @@ static void peer_flush(struct peer *peer)
 {
 	if (!peer->out.len || !peer->links)
 		return;
-	secure_send(peer->links->conn, peer->out.data, peer->out.len);
+	secure_stream_send(peer->links->conn, peer->out.data, peer->out.len);
 	peer->out.len = 0;
 }
 
@@ -407,7 +408,7 @@ void peers_accept_link_hello(struct peers *p, struct secure_conn *c, uint32_t fr
 	link_new(p, from, c);
 }
 
-void peers_renew_links(struct peers *p)
+void peers_reauthenticate_links(struct peers *p)
 {
 	for (uint32_t i = 1; i <= NODES_MAX; i++)
 		if (p->peer[i].links && !p->peer[i].connecting)
@@ -419,7 +420,7 @@ bool peers_is_linked(const struct peers *p, uint32_t node)
 	return node && node <= NODES_MAX && p->peer[node].links;
 }
 
-void peers_drop_link(struct peers *p, uint32_t node)
+void peers_close_links_to_node(struct peers *p, uint32_t node)
 {
 	struct peer *peer = &p->peer[node];
 
@@ -460,12 +461,12 @@ static int handler_add(struct peers *p, const char *name, peer_handler_fn *call,
 	return 0;
 }
 
-int peer_register_handler(struct peers *p, const char *name, peer_handler_fn *fn, void *arg)
+int peer_register_call_handler(struct peers *p, const char *name, peer_handler_fn *fn, void *arg)
 {
 	return handler_add(p, name, fn, NULL, arg);
 }
 
-int peer_accept(struct peers *p, const char *name, peer_accept_fn *fn, void *arg)
+int peer_register_stream_handler(struct peers *p, const char *name, peer_accept_fn *fn, void *arg)
 {
 	return handler_add(p, name, NULL, fn, arg);
 }
@@ -584,7 +585,7 @@ static void note_session(const struct link *l, uint64_t session)
 		fail_calls_before(l->peers, l->node, l->first_call, -EHOSTDOWN);
 }
 
-static void dispatch_frame(struct link *l, const struct peer_frame *f, const void *data)
+static void dispatch_frame(struct link *l, const struct peer_frame_header *f, const void *data)
 {
 	struct peers *p = l->peers;
 	json_t *answer;
@@ -629,15 +630,15 @@ static void on_stream(void *arg, int status, json_t *reply, int fd)
 	struct stream *s = arg;
 
 	if (!status)
-		secure_set_pace(s->conn, s->pace);
-	stream_end(s, status, fd, status ? NULL : secure_transport(s->conn));
+		secure_conn_set_rate_limiter(s->conn, s->pace);
+	stream_end(s, status, fd, status ? NULL : secure_conn_transport_name(s->conn));
 }
 
 static void stream_open(struct peers *p, uint32_t node, const char *address, const char *name, json_t *hello,
 			struct stream stream)
 {
 	struct stream *s = must(malloc(sizeof(*s)));
-	struct secure_connect c = {.bulk = true, .done = on_stream, .arg = s};
+	struct secure_connect_params c = {.bulk = true, .done = on_stream, .arg = s};
 
 	*s = stream;
 	if (node && node == p->self) {
@@ -670,14 +671,14 @@ void peer_stream_open(struct peers *p, uint32_t node, const char *name, json_t *
 	stream_open(p, node, NULL, name, hello, (struct stream){.done = done, .arg = arg});
 }
 
-void peer_stream_open_at(struct peers *p, uint32_t node, const char *address, const char *name, json_t *hello,
-			 struct pace *pace, peer_stream_at_fn *done, void *arg)
+void peer_stream_open_at_address(struct peers *p, uint32_t node, const char *address, const char *name,
+				 json_t *hello, struct pace *pace, peer_stream_at_fn *done, void *arg)
 {
 	stream_open(p, node, address, name, hello,
 		    (struct stream){.pace = pace, .done_at = done, .arg = arg});
 }
 
-int peer_listen(struct peers *p, const char *address)
+int peer_add_listen_address(struct peers *p, const char *address)
 {
 	if (!p->secure)
 		return -ENOTCONN;
@@ -704,7 +705,7 @@ void peers_accept_stream_hello(struct peers *p, struct secure_conn *c, uint32_t 
 	inner = json_incref(json_object_get(hello, "hello"));
 	if (!inner)
 		inner = json_object();
-	if (secure_accept(c, &fd) == 0)
+	if (secure_conn_accept_as_fd(c, &fd) == 0)
 		h->accept(h->arg, from, inner, fd);
 	json_decref(inner);
 }
@@ -774,8 +775,8 @@ static void tick_links(struct peers *p, struct peer *peer, uint64_t now, bool pi
 			slow = l;
 	}
 	if (slow) {
-		peers_log_complaint(p, peer->node,
-				    "sent an incomplete frame and timed out; connection closed");
+		peers_log_protocol_violation(p, peer->node,
+					     "sent an incomplete frame and timed out; connection closed");
 		link_close(slow);
 	} else if (now - heard > PEER_SILENCE_MS)
 		link_close(peer->links);
@@ -791,7 +792,7 @@ void peers_tick(struct peers *p)
 
 	if (ping)
 		p->pinged_ms = now;
-	secure_log_tick(&p->log, now);
+	peer_log_report_suppressed(&p->log, now);
 	for (uint32_t i = 1; i <= NODES_MAX; i++)
 		if (p->peer[i].links)
 			tick_links(p, &p->peer[i], now, ping);
@@ -811,7 +812,7 @@ void peers_stop(struct peers *p)
 		struct peer *peer = &p->peer[i];
 
 		if (peer->connecting)
-			secure_cancel(peer->connecting);
+			secure_connect_cancel(peer->connecting);
 		peer->connecting = NULL;
 		peer->retry_ms = 0;
 		while (peer->links)

@@ -34,7 +34,7 @@ void peer_call(struct peers *p, uint32_t node, const char *name, json_t *request
  * `answer`. `from` is the authenticated node number.
  */
 typedef void peer_handler_fn(void *arg, uint32_t from, json_t *request, struct peer_call *call);
-int peer_register_handler(struct peers *p, const char *name, peer_handler_fn *fn, void *arg);
+int peer_register_call_handler(struct peers *p, const char *name, peer_handler_fn *fn, void *arg);
 void peer_call_answer(struct peer_call *call, json_t *answer);
 
 /*
@@ -49,15 +49,15 @@ void peer_stream_open(struct peers *p, uint32_t node, const char *name, json_t *
 		      void *arg);
 /*
  * The same, at another transport address of `node`, or at its usual one if `address` is NULL. On success, `done` also
- * gets the name of the transport (transport_protocol_name()), which is a static string. `pace` (pace.h) may be NULL, and
+ * gets the name of the transport (transport_negotiated_protocol_name()), which is a static string. `pace` (pace.h) may be NULL, and
  * must stay valid until `done` is called.
  */
 typedef void peer_stream_at_fn(void *arg, int status, int fd, const char *transport);
-void peer_stream_open_at(struct peers *p, uint32_t node, const char *address, const char *name, json_t *hello,
-			 struct pace *pace, peer_stream_at_fn *done, void *arg);
+void peer_stream_open_at_address(struct peers *p, uint32_t node, const char *address, const char *name,
+				 json_t *hello, struct pace *pace, peer_stream_at_fn *done, void *arg);
 /* Also accept connections at one more address while this node is a member. Does nothing if it already does. */
-int peer_listen(struct peers *p, const char *address);
+int peer_add_listen_address(struct peers *p, const char *address);
 typedef void peer_accept_fn(void *arg, uint32_t from, json_t *hello, int fd);
-int peer_accept(struct peers *p, const char *name, peer_accept_fn *fn, void *arg);
+int peer_register_stream_handler(struct peers *p, const char *name, peer_accept_fn *fn, void *arg);
 
 #endif

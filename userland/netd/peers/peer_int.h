@@ -3,7 +3,7 @@
  * Peer links, the layer below peer.h. A link carries framed messages in both directions over one
  * authenticated stream, and is opened on demand by the sender.
  *
- * A frame is a struct peer_frame, the payload, and zero padding to a multiple of 8 bytes, in little-endian
+ * A frame is a struct peer_frame_header, the payload, and zero padding to a multiple of 8 bytes, in little-endian
  * byte order. A link that stays silent for PEER_SILENCE_MS despite pings is closed.
  */
 #ifndef SSI_PEER_INT_H
@@ -31,7 +31,7 @@ enum peer_type {
 	PEER_KDDM_REQUESTS = PEER_BINARY,
 	PEER_ASK_APPLIED, /* id: chosen by the requester; payload: uint64_t index */
 	PEER_TELL_APPLIED,
-	PEER_LEASE_RENEW, /* payload: struct lease_renew (lease.h) */
+	PEER_LEASE_RENEW, /* payload: struct lease_renew_request (lease.h) */
 	PEER_LEASE_GRANT, /* payload: struct lease_grant */
 	PEER_ROUND,	  /* id: round; payload: uint64_t term */
 	PEER_ROUND_ACK,	  /* id: round; payload: uint64_t term of the answering node */
@@ -39,7 +39,7 @@ enum peer_type {
 	PEER_TYPE_END,
 };
 
-struct peer_frame {
+struct peer_frame_header {
 	uint32_t len; /* payload length, without padding */
 	uint8_t type;
 	uint8_t version;
@@ -67,8 +67,8 @@ int peers_new(const struct peers_params *p, struct peers **out);
  * peers_stop() closes the links but keeps the handlers, so that peers_start() can be called again for
  * another cluster.
  */
-void peers_start(struct peers *p, struct secure *secure);
-void peers_set_identity(struct peers *p, uint32_t self);
+void peers_start(struct peers *p, struct secure_context *secure);
+void peers_set_own_node_number(struct peers *p, uint32_t self);
 void peers_stop(struct peers *p);
 void peers_free(struct peers *p);
 
@@ -79,14 +79,14 @@ void peers_accept_link_hello(struct peers *p, struct secure_conn *c, uint32_t fr
 void peers_accept_stream_hello(struct peers *p, struct secure_conn *c, uint32_t from, json_t *hello);
 
 /* Log a protocol violation by a node, rate-limited. `what` must be a static string. */
-void peers_log_complaint(struct peers *p, uint32_t node, const char *what);
+void peers_log_protocol_violation(struct peers *p, uint32_t node, const char *what);
 
 void peers_flush(struct peers *p); /* call before the loop sleeps */
 void peers_tick(struct peers *p);
 /* Open an additional link to every connected peer, in order to authenticate again with the current key. */
-void peers_renew_links(struct peers *p);
+void peers_reauthenticate_links(struct peers *p);
 bool peers_is_linked(const struct peers *p, uint32_t node);
-void peers_drop_link(struct peers *p, uint32_t node);	  /* close its links and fail its calls */
-int64_t peers_latency_us(struct peers *p, uint32_t node); /* -1 if unknown */
+void peers_close_links_to_node(struct peers *p, uint32_t node); /* close its links and fail its calls */
+int64_t peers_latency_us(struct peers *p, uint32_t node);	/* -1 if unknown */
 
 #endif

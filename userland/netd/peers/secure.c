@@ -10,11 +10,11 @@
 
 #include "secure_int.h"
 
-void secure_finish_close_if_idle(struct secure *s)
+void secure_context_finish_close_if_idle(struct secure_context *s)
 {
 	if (!s->closing || s->conns || s->listeners || !s->tick_closed)
 		return;
-	secure_tls_exit(s);
+	secure_tls_contexts_free(s);
 	free(s->chunk);
 	if (s->closed)
 		s->closed(s->closed_arg);
@@ -23,15 +23,15 @@ void secure_finish_close_if_idle(struct secure *s)
 
 static void on_tick(uv_timer_t *t)
 {
-	struct secure *s = t->data;
+	struct secure_context *s = t->data;
 
-	secure_log_tick(&s->log, uv_now(s->loop));
-	secure_listeners_wake(s);
+	peer_log_report_suppressed(&s->log, uv_now(s->loop));
+	secure_listeners_resume_accepting(s);
 }
 
-int secure_new(const struct secure_params *p, struct secure **out)
+int secure_context_new(const struct secure_context_params *p, struct secure_context **out)
 {
-	struct secure *s = calloc(1, sizeof(*s));
+	struct secure_context *s = calloc(1, sizeof(*s));
 	int r;
 
 	if (!s)
@@ -43,7 +43,7 @@ int secure_new(const struct secure_params *p, struct secure **out)
 	s->hello = p->hello;
 	s->arg = p->arg;
 	s->chunk = malloc(SECURE_CHUNK);
-	r = s->chunk ? secure_tls_init(s) : -ENOMEM;
+	r = s->chunk ? secure_tls_contexts_init(s) : -ENOMEM;
 	if (r < 0) {
 		free(s->chunk);
 		free(s);
@@ -61,27 +61,27 @@ int secure_new(const struct secure_params *p, struct secure **out)
  * Incoming connections that have not sent a hello can stay, because the key is checked again when the hello
  * arrives.
  */
-void secure_close_by_key(struct secure *s, const uint8_t key[SECURE_KEY_BYTES])
+void secure_close_conns_using_key(struct secure_context *s, const uint8_t key[SECURE_KEY_BYTES])
 {
 	for (struct secure_conn *c = s->conns; c; c = c->next) {
 		if (c->go_threaded || CRYPTO_memcmp(c->key, key, SECURE_KEY_BYTES))
 			continue;
 		if (c->state == SECURE_STREAM)
-			secure_conn_end(c);
+			secure_conn_close_and_notify(c);
 		else if (!c->server)
-			secure_conn_fail(c, -ECONNRESET);
+			secure_conn_fail_handshake(c, -ECONNRESET);
 	}
 }
 
 static void on_tick_closed(uv_handle_t *h)
 {
-	struct secure *s = h->data;
+	struct secure_context *s = h->data;
 
 	s->tick_closed = true;
-	secure_finish_close_if_idle(s);
+	secure_context_finish_close_if_idle(s);
 }
 
-void secure_close(struct secure *s, void (*closed)(void *arg), void *arg)
+void secure_context_close(struct secure_context *s, void (*closed)(void *arg), void *arg)
 {
 	struct secure_conn *c, *next;
 
@@ -92,7 +92,7 @@ void secure_close(struct secure *s, void (*closed)(void *arg), void *arg)
 	for (c = s->conns; c; c = next) {
 		next = c->next;
 		c->done = NULL;
-		secure_conn_end(c);
+		secure_conn_close_and_notify(c);
 	}
 	uv_close((uv_handle_t *)&s->tick, on_tick_closed);
 }

@@ -30,11 +30,11 @@
 #define SECURE_PENDING_HOST 16	 /* the same limit per address; beyond this, evict its oldest */
 
 struct pace;
-struct secure;
+struct secure_context;
 struct secure_listener;
 struct secure_conn;
 
-struct secure_params {
+struct secure_context_params {
 	uv_loop_t *loop;
 	bool insecure;
 	/* Supplies the PSK identity to use when secure_connect.identity is NULL. */
@@ -47,30 +47,30 @@ struct secure_params {
 	int (*find_key)(void *arg, const char *identity, uint8_t key[SECURE_KEY_BYTES]);
 	/*
 	 * Called with the hello (borrowed) of a peer authenticated as `identity`. The callee must finish
-	 * with secure_accept(), secure_answer() or secure_refuse(), now or later.
+	 * with secure_conn_accept_as_fd(), secure_conn_reply_and_close() or secure_refuse(), now or later.
 	 */
 	void (*hello)(void *arg, struct secure_conn *c, const char *identity, json_t *hello);
 	void *arg;
 };
 
-int secure_new(const struct secure_params *p, struct secure **out);
+int secure_context_new(const struct secure_context_params *p, struct secure_context **out);
 /* Close all connections and listeners. `closed` is called once their handles are closed. */
-void secure_close(struct secure *s, void (*closed)(void *arg), void *arg);
+void secure_context_close(struct secure_context *s, void (*closed)(void *arg), void *arg);
 
-int secure_listen(struct secure *s, const char *address, struct secure_listener **out);
-void secure_unlisten(struct secure_listener *l);
+int secure_listen(struct secure_context *s, const char *address, struct secure_listener **out);
+void secure_listener_close(struct secure_listener *l);
 
 /*
  * A server responds to a hello with secure_stream_begin() or one of the following. The reference to `reply`
  * is stolen.
  */
-int secure_accept(struct secure_conn *c, int *fd);	  /* *fd is blocking; 0 or negative errno */
-void secure_answer(struct secure_conn *c, json_t *reply); /* reply, then close */
+int secure_conn_accept_as_fd(struct secure_conn *c, int *fd); /* *fd is blocking; 0 or negative errno */
+void secure_conn_reply_and_close(struct secure_conn *c, json_t *reply); /* reply, then close */
 void secure_refuse(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
 	__attribute__((format(printf, 4, 5)));
-const char *secure_peer_address(const struct secure_conn *c); /* peer address, for logging */
+const char *secure_conn_peer_address(const struct secure_conn *c); /* peer address, for logging */
 /* Log a protocol violation by the peer, rate-limited. `what` must be a static string. */
-void secure_log_complaint(struct secure_conn *c, const char *what);
+void secure_conn_log_protocol_violation(struct secure_conn *c, const char *what);
 
 /*
  * Client side. `done` is called once, with status 0 and the reply (borrowed), or with a negative errno and
@@ -81,7 +81,7 @@ void secure_log_complaint(struct secure_conn *c, const char *what);
  * before the reply), -EPROTO, -ETIMEDOUT and -ECONNREFUSED.
  */
 typedef void secure_done_fn(void *arg, int status, json_t *reply, int fd);
-struct secure_connect {
+struct secure_connect_params {
 	const char *address;
 	const char *identity; /* NULL: secure_params.identity */
 	const uint8_t *key;   /* NULL: look up with find_key */
@@ -92,18 +92,18 @@ struct secure_connect {
 	void *arg;
 };
 /* Returns NULL only when out of memory; `done` is then not called. */
-struct secure_conn *secure_connect(struct secure *s, const struct secure_connect *c);
-/* Returns transport_protocol_name() for an outgoing connection. Valid only in `done`, with status 0. */
-const char *secure_transport(const struct secure_conn *c);
-/* Makes an outgoing bulk connection count and limit what it sends. Valid like secure_transport(). */
-void secure_set_pace(struct secure_conn *c, struct pace *pace);
-void secure_cancel(struct secure_conn *c); /* only before `done`, which is then not called */
+struct secure_conn *secure_connect(struct secure_context *s, const struct secure_connect_params *c);
+/* Returns transport_negotiated_protocol_name() for an outgoing connection. Valid only in `done`, with status 0. */
+const char *secure_conn_transport_name(const struct secure_conn *c);
+/* Makes an outgoing bulk connection count and limit what it sends. Valid like secure_conn_transport_name(). */
+void secure_conn_set_rate_limiter(struct secure_conn *c, struct pace *pace);
+void secure_connect_cancel(struct secure_conn *c); /* only before `done`, which is then not called */
 
 /*
- * Stream interface. secure_send() writes as much as the socket accepts and queues a copy of the rest, so
- * bulk senders should check secure_queued_bytes(). The callbacks are never invoked from within these functions.
+ * Stream interface. secure_stream_send() writes as much as the socket accepts and queues a copy of the rest, so
+ * bulk senders should check secure_stream_unsent_bytes(). The callbacks are never invoked from within these functions.
  */
-struct secure_stream {
+struct secure_stream_callbacks {
 	void (*data)(void *arg, const void *data, size_t len); /* 8-byte aligned, valid during the call */
 	void (*closed)(void *arg); /* peer closed or error; the connection must not be used again */
 	void *arg;
@@ -112,16 +112,16 @@ struct secure_stream {
  * Start the stream; on a server this also accepts the hello. Returns 0, or -ECONNRESET if the connection
  * has already closed, in which case `closed` is not called.
  */
-int secure_stream_begin(struct secure_conn *c, const struct secure_stream *s);
-void secure_send(struct secure_conn *c, const void *data, size_t len);
-size_t secure_queued_bytes(const struct secure_conn *c); /* bytes */
-void secure_close_after_flush(
+int secure_stream_begin(struct secure_conn *c, const struct secure_stream_callbacks *s);
+void secure_stream_send(struct secure_conn *c, const void *data, size_t len);
+size_t secure_stream_unsent_bytes(const struct secure_conn *c); /* bytes */
+void secure_conn_close_after_flush(
 	struct secure_conn *c); /* local close: flushes queued data, does not call `closed` */
 
 /*
  * Close the streams and pending outgoing connections that were authenticated with this key. Bulk
  * connections stay open, because they can only serve the purpose they were opened for.
  */
-void secure_close_by_key(struct secure *s, const uint8_t key[SECURE_KEY_BYTES]);
+void secure_close_conns_using_key(struct secure_context *s, const uint8_t key[SECURE_KEY_BYTES]);
 
 #endif

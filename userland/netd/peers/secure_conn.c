@@ -24,20 +24,20 @@ void secure_conn_unlink(struct secure_conn *c)
 		p = &(*p)->next;
 	if (*p)
 		*p = c->next;
-	secure_host_put(c->secure, c->host);
-	secure_finish_close_if_idle(c->secure);
+	secure_remote_host_put(c->secure, c->host);
+	secure_context_finish_close_if_idle(c->secure);
 }
 
 void secure_conn_free(struct secure_conn *c)
 {
-	secure_tls_free(c);
+	secure_tls_session_free(c);
 	if (c->net_fd >= 0)
 		transport_close(c->net_fd);
 	if (c->local_fd >= 0)
 		close(c->local_fd);
 	json_decref(c->hello);
-	secure_bytes_free(&c->in);
-	secure_bytes_free(&c->out);
+	secure_conn_buffer_free(&c->in);
+	secure_conn_buffer_free(&c->out);
 	secure_conn_unlink(c);
 	free(c);
 }
@@ -49,12 +49,12 @@ static void on_handle_closed(uv_handle_t *h)
 	if (--c->handles)
 		return;
 	if (c->go_threaded)
-		secure_pump_thread(c);
+		secure_conn_start_relay_thread(c);
 	else
 		secure_conn_free(c);
 }
 
-void secure_conn_detach(struct secure_conn *c)
+void secure_conn_detach_from_loop(struct secure_conn *c)
 {
 	uv_handle_t *of[] = {(uv_handle_t *)&c->timer, (uv_handle_t *)&c->net};
 
@@ -63,47 +63,47 @@ void secure_conn_detach(struct secure_conn *c)
 			uv_close(of[i], on_handle_closed);
 }
 
-void secure_conn_end(struct secure_conn *c)
+void secure_conn_close_and_notify(struct secure_conn *c)
 {
-	struct secure_stream stream = c->stream;
+	struct secure_stream_callbacks stream = c->stream;
 
 	if (c->ended)
 		return;
 	c->ended = true;
-	c->stream = (struct secure_stream){0};
-	secure_pending_leave(c);
-	secure_conn_detach(c);
+	c->stream = (struct secure_stream_callbacks){0};
+	secure_conn_untrack_unauthenticated(c);
+	secure_conn_detach_from_loop(c);
 	if (stream.closed)
 		stream.closed(stream.arg);
 }
 
-void secure_close_after_flush(struct secure_conn *c)
+void secure_conn_close_after_flush(struct secure_conn *c)
 {
 	if (c->ended)
 		return;
-	c->stream = (struct secure_stream){0};
-	if (c->broken || secure_queued_bytes(c) > FLUSH_ON_CLOSE_MAX) {
-		secure_conn_end(c);
+	c->stream = (struct secure_stream_callbacks){0};
+	if (c->broken || secure_stream_unsent_bytes(c) > FLUSH_ON_CLOSE_MAX) {
+		secure_conn_close_and_notify(c);
 		return;
 	}
 	if (c->out_at)
-		secure_bytes_drop(&c->out, c->out_at);
+		secure_conn_buffer_consume(&c->out, c->out_at);
 	c->out_at = 0;
 	c->state = SECURE_LAST_WORDS;
-	uv_timer_start(&c->timer, secure_on_timeout, SECURE_TIMEOUT_MS, 0);
-	secure_advance_connection(c);
+	uv_timer_start(&c->timer, secure_conn_on_timeout, SECURE_TIMEOUT_MS, 0);
+	secure_conn_advance_handshake(c);
 }
 
 /* ---- state machine before and after the stream ---- */
 
-void secure_on_timeout(uv_timer_t *t)
+void secure_conn_on_timeout(uv_timer_t *t)
 {
 	struct secure_conn *c = t->data;
 
 	if (c->state == SECURE_LAST_WORDS)
-		secure_conn_end(c);
+		secure_conn_close_and_notify(c);
 	else
-		secure_conn_fail(c, -ETIMEDOUT);
+		secure_conn_fail_handshake(c, -ETIMEDOUT);
 }
 
 static int socket_error(const struct secure_conn *c)
@@ -129,7 +129,7 @@ static int handshake(struct secure_conn *c)
 	int r = 0;
 
 	if (!c->secure->insecure && !c->tls.ssl)
-		r = secure_tls_server(c);
+		r = secure_tls_server_session_init(c);
 	if (!r)
 		r = c->secure->insecure ? 1 : secure_tls_handshake(c);
 	if (r <= 0)
@@ -138,7 +138,7 @@ static int handshake(struct secure_conn *c)
 	if (c->secure->insecure && c->server)
 		snprintf(c->identity, sizeof(c->identity), "insecure");
 	if (!c->server)
-		secure_queue_json(c, c->hello);
+		secure_conn_queue_json(c, c->hello);
 	return 1;
 }
 
@@ -151,7 +151,7 @@ static int read_some(struct secure_conn *c)
 		return 0;
 	if (n <= 0)
 		return n ? (int)n : -ECONNRESET;
-	secure_bytes_add(&c->in, buf, (size_t)n);
+	secure_conn_buffer_append(&c->in, buf, (size_t)n);
 	OPENSSL_cleanse(buf, (size_t)n);
 	return 1;
 }
@@ -165,7 +165,7 @@ static int write_out(struct secure_conn *c)
 			return 0;
 		if (n < 0)
 			return (int)n;
-		secure_bytes_drop(&c->out, (size_t)n);
+		secure_conn_buffer_consume(&c->out, (size_t)n);
 	}
 	return 1;
 }
@@ -197,7 +197,7 @@ static int advance(struct secure_conn *c)
 	do {
 		r = read_some(c);
 		if (r > 0)
-			secure_take_hello(c);
+			secure_conn_process_hello(c);
 	} while (r > 0 && c->state == SECURE_HELLO && !c->ended);
 	return r < 0 && c->state == SECURE_HELLO ? r : 0;
 }
@@ -209,13 +209,13 @@ static void on_net(uv_poll_t *p, int status, int events)
 
 	if (status < 0) { /* get the actual error from the socket */
 		err = socket_error(c);
-		secure_conn_fail(c, err ? err : status);
+		secure_conn_fail_handshake(c, err ? err : status);
 	} else {
-		secure_advance_connection(c);
+		secure_conn_advance_handshake(c);
 	}
 }
 
-void secure_advance_connection(struct secure_conn *c)
+void secure_conn_advance_handshake(struct secure_conn *c)
 {
 	int events = UV_READABLE, r;
 
@@ -225,7 +225,7 @@ void secure_advance_connection(struct secure_conn *c)
 	if (c->ended || c->go_threaded || c->state == SECURE_STREAM)
 		return;
 	if (r < 0) {
-		secure_conn_fail(c, r);
+		secure_conn_fail_handshake(c, r);
 		return;
 	}
 	if (c->state == SECURE_CONNECTING || c->out.len || c->tls.want_write)
@@ -238,7 +238,7 @@ void secure_advance_connection(struct secure_conn *c)
 
 /* ---- creation ---- */
 
-static struct secure_conn *conn_new(struct secure *s, int fd, const char *peer)
+static struct secure_conn *conn_new(struct secure_context *s, int fd, const char *peer)
 {
 	struct secure_conn *c = calloc(1, sizeof(*c));
 
@@ -248,7 +248,7 @@ static struct secure_conn *conn_new(struct secure *s, int fd, const char *peer)
 	c->net_fd = fd;
 	c->local_fd = -1;
 	snprintf(c->peer, sizeof(c->peer), "%s", peer);
-	c->host = secure_host_get(s, peer);
+	c->host = secure_remote_host_get(s, peer);
 	uv_timer_init(s->loop, &c->timer);
 	uv_poll_init(s->loop, &c->net, fd);
 	c->timer.data = c->net.data = c;
@@ -262,10 +262,10 @@ static void on_early_failure(uv_timer_t *t)
 {
 	struct secure_conn *c = t->data;
 
-	secure_conn_fail(c, c->early);
+	secure_conn_fail_handshake(c, c->early);
 }
 
-struct secure_conn *secure_connect(struct secure *s, const struct secure_connect *p)
+struct secure_conn *secure_connect(struct secure_context *s, const struct secure_connect_params *p)
 {
 	int fd = transport_connect(p->address), early = fd < 0 ? fd : 0;
 	struct secure_conn *c;
@@ -286,10 +286,10 @@ struct secure_conn *secure_connect(struct secure *s, const struct secure_connect
 	else
 		s->identity(s->arg, c->identity);
 	if (!early && !s->insecure)
-		c->early = secure_tls_client(c, p->key);
+		c->early = secure_tls_client_session_init(c, p->key);
 	uv_update_time(
 		c->timer.loop); /* the caller may have blocked, as a join does to load the TIPC module */
-	uv_timer_start(&c->timer, c->early ? on_early_failure : secure_on_timeout,
+	uv_timer_start(&c->timer, c->early ? on_early_failure : secure_conn_on_timeout,
 		       c->early	       ? 0
 		       : p->timeout_ms ? p->timeout_ms
 				       : SECURE_TIMEOUT_MS,
@@ -299,13 +299,13 @@ struct secure_conn *secure_connect(struct secure *s, const struct secure_connect
 	return c;
 }
 
-void secure_cancel(struct secure_conn *c)
+void secure_connect_cancel(struct secure_conn *c)
 {
 	c->done = NULL;
-	secure_conn_end(c);
+	secure_conn_close_and_notify(c);
 }
 
-void secure_on_accepted(struct secure *s, int fd, const char *peer)
+void secure_on_socket_accepted(struct secure_context *s, int fd, const char *peer)
 {
 	struct secure_conn *c = conn_new(s, fd, peer);
 
@@ -315,7 +315,7 @@ void secure_on_accepted(struct secure *s, int fd, const char *peer)
 	}
 	c->server = true;
 	c->state = SECURE_HANDSHAKE;
-	secure_pending_enter(c);
-	uv_timer_start(&c->timer, secure_on_timeout, SECURE_TIMEOUT_MS, 0);
+	secure_conn_track_unauthenticated(c);
+	uv_timer_start(&c->timer, secure_conn_on_timeout, SECURE_TIMEOUT_MS, 0);
 	uv_poll_start(&c->net, UV_READABLE, on_net);
 }

@@ -22,10 +22,10 @@ static int send_answer(struct secure_conn *c)
  * The client sends first, and only after it has received the reply. Neither netd can therefore have read
  * data that belongs to the other process.
  */
-int secure_hand_over_connection(struct secure_conn *c, int *fd)
+int secure_conn_hand_off_to_process(struct secure_conn *c, int *fd)
 {
 	struct handed is = {.client = !c->server};
-	int r = c->in.len || secure_net_has_more(c) ? -EPROTO : send_answer(c);
+	int r = c->in.len || secure_net_has_buffered_input(c) ? -EPROTO : send_answer(c);
 
 	if (!r && c->tls.ssl &&
 	    !SSL_export_keying_material(c->tls.ssl, is.secret, sizeof(is.secret), label, sizeof(label) - 1,
@@ -37,6 +37,6 @@ int secure_hand_over_connection(struct secure_conn *c, int *fd)
 	if (r < 0)
 		return r;
 	*fd = r;
-	secure_conn_end(c);
+	secure_conn_close_and_notify(c);
 	return 0;
 }

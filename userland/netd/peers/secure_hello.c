@@ -24,7 +24,7 @@ static void client_fail(struct secure_conn *c, int status, const char *remedy, c
 	secure_done_fn *done = c->done;
 
 	c->done = NULL;
-	secure_conn_end(c);
+	secure_conn_close_and_notify(c);
 	if (done) {
 		json_t *e = error_object(1, remedy, text);
 
@@ -36,7 +36,7 @@ static void client_fail(struct secure_conn *c, int status, const char *remedy, c
 /* Log why an incoming connection failed. The peer is unauthenticated, or a member with an outdated key. */
 static void server_fail(struct secure_conn *c, int status)
 {
-	struct secure *s = c->secure;
+	struct secure_context *s = c->secure;
 	char text[160] = "";
 	const char *cause;
 
@@ -53,12 +53,12 @@ static void server_fail(struct secure_conn *c, int status)
 	if (status == -EACCES)
 		snprintf(text, sizeof(text), "%s: %s", cause, c->identity);
 	if (c->state < SECURE_ASKED)
-		secure_log_message(&s->log, uv_now(s->loop), c->peer, cause, text[0] ? text : NULL);
-	secure_conn_end(c);
+		peer_log_ratelimited(&s->log, uv_now(s->loop), c->peer, cause, text[0] ? text : NULL);
+	secure_conn_close_and_notify(c);
 }
 
 /* Report the failure in one line: to the log on a server, to the caller on a client. */
-void secure_conn_fail(struct secure_conn *c, int status)
+void secure_conn_fail_handshake(struct secure_conn *c, int status)
 {
 	char text[256];
 	const char *remedy = "see netd's log on the other node";
@@ -97,21 +97,21 @@ void secure_conn_fail(struct secure_conn *c, int status)
 	client_fail(c, status, remedy, text);
 }
 
-void secure_log_complaint(struct secure_conn *c, const char *what)
+void secure_conn_log_protocol_violation(struct secure_conn *c, const char *what)
 {
-	secure_log_message(&c->secure->log, uv_now(c->secure->loop), c->peer, what, NULL);
+	peer_log_ratelimited(&c->secure->log, uv_now(c->secure->loop), c->peer, what, NULL);
 }
 
 /* ---- hello ---- */
 
-void secure_queue_json(struct secure_conn *c, json_t *obj)
+void secure_conn_queue_json(struct secure_conn *c, json_t *obj)
 {
 	char *text = json_dumps(obj, JSON_COMPACT);
 	uint32_t len = text ? (uint32_t)strlen(text) : 0;
 
-	secure_bytes_add(&c->out, &len, sizeof(len));
+	secure_conn_buffer_append(&c->out, &len, sizeof(len));
 	if (text)
-		secure_bytes_add(&c->out, text, len);
+		secure_conn_buffer_append(&c->out, text, len);
 	OPENSSL_cleanse(text, len);
 	free(text);
 }
@@ -136,7 +136,7 @@ static int parse_json(struct secure_conn *c, json_t **out)
 		json_decref(*out);
 		return -EPROTO;
 	}
-	secure_bytes_drop(&c->in, sizeof(len) + len);
+	secure_conn_buffer_consume(&c->in, sizeof(len) + len);
 	return 1;
 }
 
@@ -146,7 +146,7 @@ static int make_bulk(struct secure_conn *c, int *fd)
 	int pair[2];
 
 	if (field_true(c->hello, "handed"))
-		return secure_hand_over_connection(c, fd);
+		return secure_conn_hand_off_to_process(c, fd);
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
 		return -errno;
 	c->local_fd = pair[0];
@@ -155,7 +155,7 @@ static int make_bulk(struct secure_conn *c, int *fd)
 	c->state = SECURE_STREAM;
 	c->net_ready = c->local_ready = true;
 	c->go_threaded = true;
-	secure_conn_detach(c);
+	secure_conn_detach_from_loop(c);
 	return 0;
 }
 
@@ -166,17 +166,17 @@ static void client_reply(struct secure_conn *c, json_t *reply)
 
 	if (json_object_get(reply, "error")) {
 		c->done = NULL;
-		secure_conn_end(c);
+		secure_conn_close_and_notify(c);
 		if (done)
 			done(c->done_arg, -EREMOTEIO, reply, -1);
 		return;
 	}
 	if (field_true(reply, "closed")) {
-		secure_conn_end(c);
+		secure_conn_close_and_notify(c);
 	} else if (c->bulk) {
 		r = make_bulk(c, &fd);
 		if (r < 0) {
-			secure_conn_fail(c, r);
+			secure_conn_fail_handshake(c, r);
 			return;
 		}
 	}
@@ -186,7 +186,7 @@ static void client_reply(struct secure_conn *c, json_t *reply)
 	else if (fd >= 0)
 		close(fd);
 	if (c->state != SECURE_STREAM)
-		secure_conn_end(c);
+		secure_conn_close_and_notify(c);
 }
 
 /* Returns true if the key used in the handshake is still the valid key for the peer's identity. */
@@ -204,13 +204,13 @@ static bool key_still_valid(struct secure_conn *c)
 }
 
 /* Process received data once the connection is up: the hello on a server, the reply on a client. */
-void secure_take_hello(struct secure_conn *c)
+void secure_conn_process_hello(struct secure_conn *c)
 {
 	json_t *obj = NULL;
 	int r = parse_json(c, &obj);
 
 	if (r < 0) {
-		secure_conn_fail(c, r);
+		secure_conn_fail_handshake(c, r);
 		return;
 	}
 	if (!r)
@@ -221,7 +221,7 @@ void secure_take_hello(struct secure_conn *c)
 		return;
 	}
 	uv_timer_stop(&c->timer);
-	secure_pending_leave(c);
+	secure_conn_untrack_unauthenticated(c);
 	c->state = SECURE_ASKED;
 	c->hello = obj;
 	if (!key_still_valid(c)) {
@@ -232,22 +232,22 @@ void secure_take_hello(struct secure_conn *c)
 	c->secure->hello(c->secure->arg, c, c->identity, obj);
 }
 
-int secure_accept(struct secure_conn *c, int *fd)
+int secure_conn_accept_as_fd(struct secure_conn *c, int *fd)
 {
 	json_t *reply = json_object();
 	int r = c->ended ? -ECONNRESET : 0;
 
 	if (!r) {
-		secure_queue_json(c, reply);
+		secure_conn_queue_json(c, reply);
 		r = make_bulk(c, fd);
 	}
 	json_decref(reply);
 	if (r < 0)
-		secure_conn_end(c);
+		secure_conn_close_and_notify(c);
 	return r;
 }
 
-void secure_answer(struct secure_conn *c, json_t *reply)
+void secure_conn_reply_and_close(struct secure_conn *c, json_t *reply)
 {
 	if (c->ended) {
 		json_decref(reply);
@@ -255,11 +255,11 @@ void secure_answer(struct secure_conn *c, json_t *reply)
 	}
 	if (!json_object_get(reply, "error"))
 		json_object_set_new(reply, "closed", json_true());
-	secure_queue_json(c, reply);
+	secure_conn_queue_json(c, reply);
 	json_decref(reply);
 	c->state = SECURE_LAST_WORDS;
-	uv_timer_start(&c->timer, secure_on_timeout, SECURE_TIMEOUT_MS, 0);
-	secure_advance_connection(c);
+	uv_timer_start(&c->timer, secure_conn_on_timeout, SECURE_TIMEOUT_MS, 0);
+	secure_conn_advance_handshake(c);
 }
 
 void secure_refuse(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
@@ -271,16 +271,16 @@ void secure_refuse(struct secure_conn *c, int code, const char *remedy, const ch
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
 	snprintf(line, sizeof(line), "refused: %s", text);
-	secure_log_message(&c->secure->log, uv_now(c->secure->loop), c->peer, fmt, line);
-	secure_answer(c, error_object(code, remedy, text));
+	peer_log_ratelimited(&c->secure->log, uv_now(c->secure->loop), c->peer, fmt, line);
+	secure_conn_reply_and_close(c, error_object(code, remedy, text));
 }
 
-const char *secure_peer_address(const struct secure_conn *c)
+const char *secure_conn_peer_address(const struct secure_conn *c)
 {
 	return c->peer;
 }
 
-const char *secure_transport(const struct secure_conn *c)
+const char *secure_conn_transport_name(const struct secure_conn *c)
 {
-	return transport_protocol_name(c->peer, c->net_fd);
+	return transport_negotiated_protocol_name(c->peer, c->net_fd);
 }

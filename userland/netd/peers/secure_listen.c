@@ -13,7 +13,7 @@
 #define ACCEPT_BATCH 16 /* evicted connections close after the batch, so fds may exceed the limit by this */
 
 struct secure_listener {
-	struct secure *secure;
+	struct secure_context *secure;
 	struct secure_listener *next;
 	uv_poll_t poll;
 	int fd;
@@ -22,26 +22,26 @@ struct secure_listener {
 
 /* ---- remote addresses ---- */
 
-static struct secure_host *host_find(const struct secure *s, const char *peer)
+static struct secure_remote_host *host_find(const struct secure_context *s, const char *peer)
 {
-	struct secure_host *h = s->hosts;
+	struct secure_remote_host *h = s->hosts;
 	char name[64];
 
-	secure_log_host(peer, name);
+	peer_log_strip_port(peer, name);
 	while (h && strcmp(h->name, name))
 		h = h->next;
 	return h;
 }
 
-struct secure_host *secure_host_get(struct secure *s, const char *peer)
+struct secure_remote_host *secure_remote_host_get(struct secure_context *s, const char *peer)
 {
-	struct secure_host *h = host_find(s, peer);
+	struct secure_remote_host *h = host_find(s, peer);
 
 	if (!h) {
 		h = calloc(1, sizeof(*h));
 		if (!h)
 			abort();
-		secure_log_host(peer, h->name);
+		peer_log_strip_port(peer, h->name);
 		h->next = s->hosts;
 		s->hosts = h;
 	}
@@ -49,9 +49,9 @@ struct secure_host *secure_host_get(struct secure *s, const char *peer)
 	return h;
 }
 
-void secure_host_put(struct secure *s, struct secure_host *h)
+void secure_remote_host_put(struct secure_context *s, struct secure_remote_host *h)
 {
-	struct secure_host **at = &s->hosts;
+	struct secure_remote_host **at = &s->hosts;
 
 	if (--h->n_conns)
 		return;
@@ -65,17 +65,17 @@ void secure_host_put(struct secure *s, struct secure_host *h)
  * Returns the address with the most pending connections. Ties go to the oldest address, so with one address
  * per connection the oldest connection is evicted.
  */
-static struct secure_host *host_with_most(const struct secure *s)
+static struct secure_remote_host *host_with_most(const struct secure_context *s)
 {
-	struct secure_host *most = s->hosts;
+	struct secure_remote_host *most = s->hosts;
 
-	for (struct secure_host *h = s->hosts; h; h = h->next) /* newest first */
+	for (struct secure_remote_host *h = s->hosts; h; h = h->next) /* newest first */
 		if (h->n_pending >= most->n_pending)
 			most = h;
 	return most;
 }
 
-static struct secure_conn *oldest_pending(const struct secure *s, const struct secure_host *h)
+static struct secure_conn *oldest_pending(const struct secure_context *s, const struct secure_remote_host *h)
 {
 	struct secure_conn *oldest = NULL;
 
@@ -87,20 +87,20 @@ static struct secure_conn *oldest_pending(const struct secure *s, const struct s
 
 static void pending_drop(struct secure_conn *c)
 {
-	struct secure *s = c->secure;
+	struct secure_context *s = c->secure;
 
-	secure_log_message(&s->log, uv_now(s->loop), c->peer,
-			   "too many unauthenticated connections; closing the oldest", NULL);
-	secure_conn_end(c);
+	peer_log_ratelimited(&s->log, uv_now(s->loop), c->peer,
+			     "too many unauthenticated connections; closing the oldest", NULL);
+	secure_conn_close_and_notify(c);
 }
 
 /*
  * Make space for one more connection from `peer`, so that idle connections from any number of addresses
  * cannot lock out a member.
  */
-static void pending_make_room(struct secure *s, const char *peer)
+static void pending_make_room(struct secure_context *s, const char *peer)
 {
-	const struct secure_host *h = host_find(s, peer);
+	const struct secure_remote_host *h = host_find(s, peer);
 	struct secure_conn *oldest;
 
 	if (s->n_pending >= SECURE_PENDING_MAX)
@@ -112,14 +112,14 @@ static void pending_make_room(struct secure *s, const char *peer)
 		pending_drop(oldest);
 }
 
-void secure_pending_enter(struct secure_conn *c)
+void secure_conn_track_unauthenticated(struct secure_conn *c)
 {
 	c->pending = true;
 	c->host->n_pending++;
 	c->secure->n_pending++;
 }
 
-void secure_pending_leave(struct secure_conn *c)
+void secure_conn_untrack_unauthenticated(struct secure_conn *c)
 {
 	if (c->pending) {
 		c->pending = false;
@@ -134,9 +134,9 @@ static void accept_one(struct secure_listener *l, int fd)
 {
 	char peer[TRANSPORT_ADDRESS_MAX];
 
-	transport_on_accepted(l->address, fd, peer);
+	transport_setup_accepted_socket(l->address, fd, peer);
 	pending_make_room(l->secure, peer);
-	secure_on_accepted(l->secure, fd, peer);
+	secure_on_socket_accepted(l->secure, fd, peer);
 }
 
 static void on_acceptable(uv_poll_t *p, int status, int events)
@@ -157,7 +157,7 @@ static void on_acceptable(uv_poll_t *p, int status, int events)
 	}
 }
 
-int secure_listen(struct secure *s, const char *address, struct secure_listener **out)
+int secure_listen(struct secure_context *s, const char *address, struct secure_listener **out)
 {
 	int fd = transport_listen(address);
 	struct secure_listener *l;
@@ -184,31 +184,31 @@ int secure_listen(struct secure *s, const char *address, struct secure_listener 
 static void on_listener_closed(uv_handle_t *h)
 {
 	struct secure_listener *l = h->data, **p = &l->secure->listeners;
-	struct secure *s = l->secure;
+	struct secure_context *s = l->secure;
 
 	close(l->fd);
 	while (*p != l)
 		p = &(*p)->next;
 	*p = l->next;
 	free(l);
-	secure_finish_close_if_idle(s);
+	secure_context_finish_close_if_idle(s);
 }
 
-void secure_unlisten(struct secure_listener *l)
+void secure_listener_close(struct secure_listener *l)
 {
 	if (l && !uv_is_closing((uv_handle_t *)&l->poll))
 		uv_close((uv_handle_t *)&l->poll, on_listener_closed);
 }
 
-void secure_listeners_wake(struct secure *s)
+void secure_listeners_resume_accepting(struct secure_context *s)
 {
 	for (struct secure_listener *l = s->listeners; l; l = l->next)
 		if (!uv_is_active((uv_handle_t *)&l->poll) && !uv_is_closing((uv_handle_t *)&l->poll))
 			uv_poll_start(&l->poll, UV_READABLE, on_acceptable);
 }
 
-void secure_listeners_close(struct secure *s)
+void secure_listeners_close(struct secure_context *s)
 {
 	for (struct secure_listener *l = s->listeners; l; l = l->next)
-		secure_unlisten(l);
+		secure_listener_close(l);
 }

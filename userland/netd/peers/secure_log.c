@@ -9,7 +9,7 @@
 
 #define OTHERS 0 /* index of the shared overflow entry */
 
-void secure_log_host(const char *peer, char host[64])
+void peer_log_strip_port(const char *peer, char host[64])
 {
 	size_t len = strcspn(peer, peer[0] == '[' ? "]" : ":");
 
@@ -19,7 +19,7 @@ void secure_log_host(const char *peer, char host[64])
 	host[strcspn(host, "]")] = 0;
 }
 
-static void log_suppressed(struct secure_log *l, size_t i)
+static void log_suppressed(struct peer_log_ratelimit *l, size_t i)
 {
 	if (l->entry[i].more)
 		log_warn("%s: %s (repeated %u times in %u s)",
@@ -27,7 +27,7 @@ static void log_suppressed(struct secure_log *l, size_t i)
 			 l->entry[i].more, SECURE_LOG_MS / 1000);
 }
 
-void secure_log_tick(struct secure_log *l, uint64_t now_ms)
+void peer_log_report_suppressed(struct peer_log_ratelimit *l, uint64_t now_ms)
 {
 	for (size_t i = 0; i < SECURE_LOG_ENTRIES; i++) {
 		if (!l->entry[i].cause || now_ms - l->entry[i].since_ms < SECURE_LOG_MS)
@@ -43,7 +43,7 @@ void secure_log_tick(struct secure_log *l, uint64_t now_ms)
 }
 
 /* Returns the entry for this cause and host, else a free entry, else the overflow entry. */
-static size_t find_entry(const struct secure_log *l, const char *cause, const char *host)
+static size_t find_entry(const struct peer_log_ratelimit *l, const char *cause, const char *host)
 {
 	size_t free_one = OTHERS;
 
@@ -56,13 +56,13 @@ static size_t find_entry(const struct secure_log *l, const char *cause, const ch
 	return free_one;
 }
 
-void secure_log_message(struct secure_log *l, uint64_t now_ms, const char *peer, const char *cause,
-			const char *text)
+void peer_log_ratelimited(struct peer_log_ratelimit *l, uint64_t now_ms, const char *peer, const char *cause,
+			  const char *text)
 {
 	char host[64];
 	size_t i;
 
-	secure_log_host(peer, host);
+	peer_log_strip_port(peer, host);
 	i = find_entry(l, cause, host);
 	if (l->entry[i].cause) {
 		l->entry[i].more++;

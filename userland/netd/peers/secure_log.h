@@ -12,7 +12,7 @@
 #define SECURE_LOG_MS	   10000
 #define SECURE_LOG_ENTRIES 64
 
-struct secure_log {
+struct peer_log_ratelimit {
 	struct {
 		const char *cause; /* static string; NULL: the entry is free */
 		char host[64];	   /* "" for the shared overflow entry */
@@ -26,11 +26,11 @@ struct secure_log {
  * Log a message about `peer`, an address with or without a port. `cause` must be a static string; messages
  * with the same cause are counted together. Logs `text` if it is not NULL, else `cause`.
  */
-void secure_log_message(struct secure_log *l, uint64_t now_ms, const char *peer, const char *cause,
-			const char *text);
+void peer_log_ratelimited(struct peer_log_ratelimit *l, uint64_t now_ms, const char *peer, const char *cause,
+			  const char *text);
 /* Report suppressed messages and expire old entries. Call periodically. */
-void secure_log_tick(struct secure_log *l, uint64_t now_ms);
+void peer_log_report_suppressed(struct peer_log_ratelimit *l, uint64_t now_ms);
 /* Strip the port from `peer`. Limits apply per resulting address. */
-void secure_log_host(const char *peer, char host[64]);
+void peer_log_strip_port(const char *peer, char host[64]);
 
 #endif

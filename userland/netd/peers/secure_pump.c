@@ -22,27 +22,27 @@
 #define ROUNDS	   16	/* iterations before polling for a dead socket */
 #define LARGE_READ 4096 /* after a read this large, read again without polling */
 
-void secure_bytes_add(struct secure_bytes *b, const void *data, size_t len)
+void secure_conn_buffer_append(struct secure_conn_buffer *b, const void *data, size_t len)
 {
 	b->data = grow(b->data, &b->size, b->len, len);
 	memcpy(b->data + b->len, data, len);
 	b->len += len;
 }
 
-void secure_bytes_drop(struct secure_bytes *b, size_t len)
+void secure_conn_buffer_consume(struct secure_conn_buffer *b, size_t len)
 {
 	memmove(b->data, b->data + len, b->len - len);
 	b->len -= len;
 }
 
-void secure_bytes_free(struct secure_bytes *b)
+void secure_conn_buffer_free(struct secure_conn_buffer *b)
 {
 	OPENSSL_cleanse(b->data, b->size);
 	free(b->data);
-	*b = (struct secure_bytes){0};
+	*b = (struct secure_conn_buffer){0};
 }
 
-static void *chunk_buffer(struct secure_bytes *b)
+static void *chunk_buffer(struct secure_conn_buffer *b)
 {
 	if (b->size < CHUNK) {
 		b->data = realloc(b->data, CHUNK);
@@ -61,7 +61,7 @@ static int fill_from_net(struct secure_conn *c)
 	if (c->in.len || c->net_eof || !c->net_ready)
 		return 0;
 	n = secure_net_read(c, chunk_buffer(&c->in), CHUNK);
-	c->net_ready = n >= LARGE_READ || (n > 0 && secure_net_has_more(c));
+	c->net_ready = n >= LARGE_READ || (n > 0 && secure_net_has_buffered_input(c));
 	if (n == -EAGAIN)
 		return 0;
 	if (n < 0)
@@ -82,7 +82,7 @@ static int fill_from_local(struct secure_conn *c)
 	if (n < 0)
 		return errno == EAGAIN ? 0 : -errno;
 	if (n && c->pace)
-		pace_take_allowance(c->pace, (size_t)n);
+		pace_wait_to_send(c->pace, (size_t)n);
 	c->local_eof = !n;
 	c->out.len = (size_t)n;
 	return 1;
@@ -102,7 +102,7 @@ static int drain_to_local(struct secure_conn *c)
 	n = send(c->local_fd, c->in.data, c->in.len, MSG_NOSIGNAL | MSG_DONTWAIT);
 	if (n < 0)
 		return errno == EAGAIN ? 0 : -errno;
-	secure_bytes_drop(&c->in, (size_t)n);
+	secure_conn_buffer_consume(&c->in, (size_t)n);
 	return 1;
 }
 
@@ -121,7 +121,7 @@ static int drain_to_net(struct secure_conn *c)
 		return 0;
 	if (n < 0)
 		return (int)n;
-	secure_bytes_drop(&c->out, (size_t)n);
+	secure_conn_buffer_consume(&c->out, (size_t)n);
 	return 1;
 }
 
@@ -187,8 +187,8 @@ static void *pump_main(void *arg)
 	bool net_hung_up = false, local_hung_up = false;
 	int r;
 
-	transport_flush_on_close(c->net_fd);
-	secure_raise_priority(&c->urgency);
+	transport_enable_flush_on_close(c->net_fd);
+	secure_relay_raise_priority(&c->urgency);
 	while ((r = pump_some(c)) >= 0) {
 		struct pollfd fds[] = {watch(c->net_fd, net_events(c), net_hung_up && c->in.len),
 				       watch(c->local_fd, local_events(c, r > 0),
@@ -201,25 +201,25 @@ static void *pump_main(void *arg)
 		    finished(&fds[1], c->out.len, &local_hung_up))
 			break;
 	}
-	secure_restore_priority(&c->urgency);
-	secure_tls_free(c);
+	secure_relay_restore_priority(&c->urgency);
+	secure_tls_session_free(c);
 	close(c->net_fd);
 	close(c->local_fd);
-	secure_bytes_free(&c->in);
-	secure_bytes_free(&c->out);
-	pace_unref(c->pace);
+	secure_conn_buffer_free(&c->in);
+	secure_conn_buffer_free(&c->out);
+	pace_limiter_unref(c->pace);
 	free(c);
 	return NULL;
 }
 
-void secure_set_pace(struct secure_conn *c, struct pace *pace)
+void secure_conn_set_rate_limiter(struct secure_conn *c, struct pace *pace)
 {
 	if (c->go_threaded)
-		c->pace = pace_ref(pace);
+		c->pace = pace_limiter_ref(pace);
 }
 
 /* Start the relay thread, which owns the connection from now on. The event loop has already released it. */
-void secure_pump_thread(struct secure_conn *c)
+void secure_conn_start_relay_thread(struct secure_conn *c)
 {
 	sigset_t all, old;
 	pthread_t thread;

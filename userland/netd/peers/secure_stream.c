@@ -24,16 +24,16 @@ static void read_some(struct secure_conn *c)
 		if (n == -EAGAIN)
 			return;
 		if (n <= 0) {
-			secure_conn_end(c);
+			secure_conn_close_and_notify(c);
 			return;
 		}
 		c->stream.data(c->stream.arg, chunk, (size_t)n);
 		if (c->ended || c->state != SECURE_STREAM)
 			return;
-		if (n < LARGE_READ && !secure_net_has_more(c))
+		if (n < LARGE_READ && !secure_net_has_buffered_input(c))
 			return;
 	}
-	if (secure_net_has_more(c))
+	if (secure_net_has_buffered_input(c))
 		uv_timer_start(&c->timer, on_timer, 0, 0);
 }
 
@@ -67,7 +67,7 @@ static void write_out(struct secure_conn *c)
 	c->out.len = c->out_at = 0;
 	if (c->out.size > KEEP_BYTES) {
 		free(c->out.data);
-		c->out = (struct secure_bytes){0};
+		c->out = (struct secure_conn_buffer){0};
 	}
 }
 
@@ -76,17 +76,17 @@ static void on_event(uv_poll_t *p, int status, int events)
 	struct secure_conn *c = p->data;
 
 	if (status < 0) {
-		secure_conn_end(c);
+		secure_conn_close_and_notify(c);
 		return;
 	}
 	if (c->out.len && events & UV_WRITABLE)
 		write_out(c);
 	if (!c->broken)
 		read_some(c);
-	secure_stream_watch(c);
+	secure_stream_update_poll_events(c);
 }
 
-void secure_stream_watch(struct secure_conn *c)
+void secure_stream_update_poll_events(struct secure_conn *c)
 {
 	int events = UV_READABLE | (c->out.len || c->tls.want_write ? UV_WRITABLE : 0);
 
@@ -102,7 +102,7 @@ static void on_timer(uv_timer_t *t)
 	struct secure_conn *c = t->data;
 
 	if (c->broken || (c->out.len && uv_now(c->secure->loop) - c->moved_ms >= SECURE_STALL_MS)) {
-		secure_conn_end(c);
+		secure_conn_close_and_notify(c);
 		return;
 	}
 	if (c->out.len)
@@ -113,10 +113,10 @@ static void on_timer(uv_timer_t *t)
 	}
 	if (!c->ended && c->state == SECURE_STREAM)
 		read_some(c);
-	secure_stream_watch(c);
+	secure_stream_update_poll_events(c);
 }
 
-int secure_stream_begin(struct secure_conn *c, const struct secure_stream *s)
+int secure_stream_begin(struct secure_conn *c, const struct secure_stream_callbacks *s)
 {
 	json_t *reply;
 
@@ -124,7 +124,7 @@ int secure_stream_begin(struct secure_conn *c, const struct secure_stream *s)
 		return -ECONNRESET;
 	if (c->server) {
 		reply = json_object();
-		secure_queue_json(c, reply);
+		secure_conn_queue_json(c, reply);
 		json_decref(reply);
 	}
 	c->state = SECURE_STREAM;
@@ -133,7 +133,7 @@ int secure_stream_begin(struct secure_conn *c, const struct secure_stream *s)
 	if (c->out.len)
 		write_out(c);
 	uv_timer_start(&c->timer, on_timer, 0, 0);
-	secure_stream_watch(c);
+	secure_stream_update_poll_events(c);
 	return 0;
 }
 
@@ -144,13 +144,13 @@ static void queue(struct secure_conn *c, const char *data, size_t len)
 		if (!uv_is_active((uv_handle_t *)&c->timer)) /* a running timer checks for stalls itself */
 			uv_timer_start(&c->timer, on_timer, SECURE_STALL_MS, 0);
 	} else if (c->out_at > c->out.len / 2) {
-		secure_bytes_drop(&c->out, c->out_at);
+		secure_conn_buffer_consume(&c->out, c->out_at);
 		c->out_at = 0;
 	}
-	secure_bytes_add(&c->out, data, len);
+	secure_conn_buffer_append(&c->out, data, len);
 }
 
-void secure_send(struct secure_conn *c, const void *data, size_t len)
+void secure_stream_send(struct secure_conn *c, const void *data, size_t len)
 {
 	size_t n;
 
@@ -161,10 +161,10 @@ void secure_send(struct secure_conn *c, const void *data, size_t len)
 		return;
 	if (n < len)
 		queue(c, (const char *)data + n, len - n);
-	secure_stream_watch(c);
+	secure_stream_update_poll_events(c);
 }
 
-size_t secure_queued_bytes(const struct secure_conn *c)
+size_t secure_stream_unsent_bytes(const struct secure_conn *c)
 {
 	return c->out.len - c->out_at;
 }

@@ -37,12 +37,12 @@ static int find_psk(SSL *ssl, const unsigned char *id, size_t id_len, SSL_SESSIO
 	return *sess != NULL;
 }
 
-int secure_tls_init(struct secure *s)
+int secure_tls_contexts_init(struct secure_context *s)
 {
 	s->client_ctx = tls_context(TLS_client_method());
 	s->server_ctx = tls_context(TLS_server_method());
 	if (!s->client_ctx || !s->server_ctx) {
-		secure_tls_exit(s);
+		secure_tls_contexts_free(s);
 		return -ENOMEM;
 	}
 	SSL_CTX_set_verify(s->server_ctx, SSL_VERIFY_NONE, NULL);
@@ -51,7 +51,7 @@ int secure_tls_init(struct secure *s)
 	return 0;
 }
 
-void secure_tls_exit(struct secure *s)
+void secure_tls_contexts_free(struct secure_context *s)
 {
 	SSL_CTX_free(s->client_ctx);
 	SSL_CTX_free(s->server_ctx);
@@ -66,7 +66,7 @@ static int make_ssl(struct secure_conn *c, SSL_CTX *ctx)
 	return 0;
 }
 
-int secure_tls_client(struct secure_conn *c, const uint8_t *key)
+int secure_tls_client_session_init(struct secure_conn *c, const uint8_t *key)
 {
 	int r = make_ssl(c, c->secure->client_ctx);
 
@@ -80,7 +80,7 @@ int secure_tls_client(struct secure_conn *c, const uint8_t *key)
 	return r;
 }
 
-int secure_tls_server(struct secure_conn *c)
+int secure_tls_server_session_init(struct secure_conn *c)
 {
 	int r = make_ssl(c, c->secure->server_ctx);
 
@@ -89,7 +89,7 @@ int secure_tls_server(struct secure_conn *c)
 	return r;
 }
 
-void secure_tls_free(struct secure_conn *c)
+void secure_tls_session_free(struct secure_conn *c)
 {
 	SSL_free(c->tls.ssl);
 	c->tls.ssl = NULL;
@@ -162,7 +162,7 @@ ssize_t secure_net_read(struct secure_conn *c, void *buf, size_t len)
 	return n;
 }
 
-bool secure_net_has_more(const struct secure_conn *c)
+bool secure_net_has_buffered_input(const struct secure_conn *c)
 {
 	return c->tls.ssl && tls_has_more(&c->tls);
 }

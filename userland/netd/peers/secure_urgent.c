@@ -12,12 +12,12 @@
 #define URGENT_PRIORITY 2 /* the event loop uses 3 */
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static LIST_HEAD(, secure_urgency) relays;
+static LIST_HEAD(, secure_relay_priority) relays;
 
-void secure_raise_priority(struct secure_urgency *own)
+void secure_relay_raise_priority(struct secure_relay_priority *own)
 {
 	const struct sched_param urgent = {.sched_priority = URGENT_PRIORITY};
-	const struct secure_urgency *other;
+	const struct secure_relay_priority *other;
 
 	own->thread = gettid();
 	pthread_mutex_lock(&lock);
@@ -28,7 +28,7 @@ void secure_raise_priority(struct secure_urgency *own)
 	pthread_mutex_unlock(&lock);
 }
 
-void secure_restore_priority(struct secure_urgency *own)
+void secure_relay_restore_priority(struct secure_relay_priority *own)
 {
 	pthread_mutex_lock(&lock);
 	LIST_REMOVE(own, link);

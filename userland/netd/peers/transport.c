@@ -44,7 +44,7 @@ int transport_connect(const char *address)
 	return t ? t->connect(address) : -EINVAL;
 }
 
-void transport_on_accepted(const char *listening, int fd, char peer[TRANSPORT_ADDRESS_MAX])
+void transport_setup_accepted_socket(const char *listening, int fd, char peer[TRANSPORT_ADDRESS_MAX])
 {
 	const struct transport_ops *t = transport_of(listening);
 
@@ -53,7 +53,7 @@ void transport_on_accepted(const char *listening, int fd, char peer[TRANSPORT_AD
 		t->accepted(fd, peer);
 }
 
-const char *transport_name(const char *address)
+const char *transport_name_for_address(const char *address)
 {
 	const struct transport_ops *t = transport_of(address);
 
@@ -141,7 +141,7 @@ static void print_tcp(const union inet_address *a, char out[TRANSPORT_ADDRESS_MA
 	}
 }
 
-int transport_tcp_address(const char *text, uint16_t default_port, char out[TRANSPORT_ADDRESS_MAX])
+int transport_tcp_normalize_address(const char *text, uint16_t default_port, char out[TRANSPORT_ADDRESS_MAX])
 {
 	union inet_address a;
 	socklen_t len;
@@ -256,7 +256,7 @@ static int tcp_connect(const char *address)
 	return transport_inet_connect(address, tcp_socket);
 }
 
-int transport_udp_route(const char *address)
+int transport_open_connected_udp_socket(const char *address)
 {
 	_close_ int fd = -1;
 	union inet_address a;
@@ -270,7 +270,7 @@ int transport_udp_route(const char *address)
 	return take_fd(fd);
 }
 
-bool transport_is_local(const char *address)
+bool transport_address_is_local(const char *address)
 {
 	_close_ int fd = -1;
 	union inet_address a;

@@ -37,38 +37,38 @@ extern const struct transport_ops transport_tcp, transport_tipc, transport_smc;
 
 int transport_listen(const char *address);
 int transport_connect(const char *address);
-void transport_on_accepted(const char *listening, int fd, char peer[TRANSPORT_ADDRESS_MAX]);
-const char *transport_name(const char *address);
+void transport_setup_accepted_socket(const char *listening, int fd, char peer[TRANSPORT_ADDRESS_MAX]);
+const char *transport_name_for_address(const char *address);
 /* Returns "tcp", "tipc" or "smc-r": the protocol that an established connection to `address` actually uses. */
-const char *transport_protocol_name(const char *address, int fd);
+const char *transport_negotiated_protocol_name(const char *address, int fd);
 /* Keep a connection open while its peer reads nothing. A dead peer is then noticed only after minutes. */
 void transport_extend_timeouts(int fd);
 /* Close a socket without blocking. Closing an SMC socket waits for its handshake, which can outlast a lease. */
 void transport_close(int fd);
 /* Make close() wait until all data is sent, where the kernel would otherwise discard it after 2 s (SMC). */
-void transport_flush_on_close(int fd);
+void transport_enable_flush_on_close(int fd);
 
 /* Listen on, or connect to, a TCP address with a socket from `create`, which returns an fd or a negative errno. */
 int transport_inet_listen(const char *address, int (*create)(int family));
 int transport_inet_connect(const char *address, int (*create)(int family));
 /* Load the SMC modules and configure them for RoCE v2. Returns 0 or a negative errno. */
-int transport_smc_prepare(void);
+int transport_smc_setup_modules(void);
 
 /* Convert "IP[:PORT]", "[IP6][:PORT]" or a bare IPv6 address to canonical form. Returns 0 or -EINVAL. */
-int transport_tcp_address(const char *text, uint16_t default_port, char out[TRANSPORT_ADDRESS_MAX]);
+int transport_tcp_normalize_address(const char *text, uint16_t default_port, char out[TRANSPORT_ADDRESS_MAX]);
 /*
  * Returns a UDP socket connected to `address`. Its local address is the source address that routing
  * selects.
  */
-int transport_udp_route(const char *address);
+int transport_open_connected_udp_socket(const char *address);
 /* Returns true if the IP in this TCP address belongs to this machine. */
-bool transport_is_local(const char *address);
+bool transport_address_is_local(const char *address);
 /* Returns the TIPC service instance of a node's netd. */
-static inline uint32_t transport_tipc_instance(uint64_t raft_id)
+static inline uint32_t transport_tipc_instance_of_raft_id(uint64_t raft_id)
 {
 	return (uint32_t)(raft_id & 0x7fffffff);
 }
-void transport_tipc_address(uint32_t instance, char out[TRANSPORT_ADDRESS_MAX]);
+void transport_tipc_format_address(uint32_t instance, char out[TRANSPORT_ADDRESS_MAX]);
 /* Returns true if the kernel supports TIPC (the module is loaded or loadable). */
 bool transport_tipc_is_available(void);
 

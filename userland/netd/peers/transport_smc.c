@@ -103,9 +103,11 @@ static int uses_rdma(int fd)
 	return r ?: search.rdma;
 }
 
-const char *transport_protocol_name(const char *address, int fd)
+const char *transport_negotiated_protocol_name(const char *address, int fd)
 {
-	return !smc_takes(address) ? transport_name(address) : uses_rdma(fd) > 0 ? "smc-r" : "tcp";
+	return !smc_takes(address) ? transport_name_for_address(address)
+	       : uses_rdma(fd) > 0 ? "smc-r"
+				   : "tcp";
 }
 
 /* ---- setup ---- */
@@ -128,7 +130,7 @@ static int add_enterprise_id(void)
 	return r == -EEXIST || r == -ERANGE /* the administrator's IDs fill the table */ ? 0 : r;
 }
 
-int transport_smc_prepare(void)
+int transport_smc_setup_modules(void)
 {
 	_close_ int fd = smc_socket(AF_INET);
 	int r = fd < 0 ? fd : uses_rdma(fd);
@@ -138,7 +140,7 @@ int transport_smc_prepare(void)
 
 /* ---- closing ---- */
 
-void transport_flush_on_close(int fd)
+void transport_enable_flush_on_close(int fd)
 {
 	const struct linger linger = {.l_onoff = 1, .l_linger = LINGER_S};
 

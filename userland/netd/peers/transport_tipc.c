@@ -38,7 +38,7 @@ static bool tipc_takes(const char *address)
 	return parse(address, &a) == 0;
 }
 
-void transport_tipc_address(uint32_t instance, char out[TRANSPORT_ADDRESS_MAX])
+void transport_tipc_format_address(uint32_t instance, char out[TRANSPORT_ADDRESS_MAX])
 {
 	snprintf(out, TRANSPORT_ADDRESS_MAX, "tipc:%u:%u", TRANSPORT_TIPC_TYPE, instance);
 }

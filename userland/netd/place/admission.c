@@ -19,7 +19,7 @@
 
 static struct {
 	struct netd *netd;
-	struct backlog backlog;
+	struct job_index backlog;
 	uint32_t self;	   /* the node for which the next two members were computed */
 	size_t own;	   /* the number of its entries */
 	json_t *unsettled; /* the set of names of its entries that the next pass must check */
@@ -31,12 +31,12 @@ static struct {
 	uint64_t turn;		 /* the version of TURN_KEY at that time */
 } jobs;
 
-size_t admission_count_queued(void)
+size_t job_admission_count_queued(void)
 {
 	return jobs.backlog.size;
 }
 
-size_t admission_queued_here(void)
+size_t job_admission_count_queued_here(void)
 {
 	return jobs.own;
 }
@@ -65,7 +65,7 @@ static void wake(void)
 		end_pass();
 }
 
-static void on_written(void *arg, const struct kddm_result *result)
+static void on_written(void *arg, const struct kddm_batch_result *result)
 {
 	repeat_within(RETRY_MS); /* the write may have failed */
 	end_pass();
@@ -78,7 +78,7 @@ static bool is_own(const struct queued_job *job)
 	return job->owner && job->owner == jobs.self;
 }
 
-void admission_recheck(const char *name)
+void job_admission_schedule_recheck(const char *name)
 {
 	json_object_set_new_nocheck(jobs.unsettled, name, json_true());
 	wake();
@@ -88,21 +88,21 @@ static void on_inserted(void *arg, const struct kddm_object *obj)
 {
 	struct queued_job job;
 
-	if (!job_read(obj, &job))
+	if (!job_entry_parse(obj, &job))
 		return;
-	backlog_put(&jobs.backlog, &job);
+	job_index_put(&jobs.backlog, &job);
 	jobs.own += is_own(&job);
 	if (is_own(&job))
-		admission_recheck(job.name);
+		job_admission_schedule_recheck(job.name);
 }
 
 static void on_removed(void *arg, const struct kddm_object *old)
 {
 	struct queued_job job;
 
-	if (!job_read(old, &job))
+	if (!job_entry_parse(old, &job))
 		return;
-	backlog_remove(&jobs.backlog, job.name);
+	job_index_remove(&jobs.backlog, job.name);
 	jobs.own -= is_own(&job);
 	json_object_del(jobs.unsettled, job.name);
 }
@@ -111,9 +111,9 @@ static void on_updated(void *arg, const struct kddm_object *old, const struct kd
 {
 	struct queued_job job;
 
-	if (!job_read(obj, &job))
+	if (!job_entry_parse(obj, &job))
 		on_removed(arg, old);
-	else if (job_read(old, &job))
+	else if (job_entry_parse(old, &job))
 		jobs.own -= is_own(&job);
 	on_inserted(arg, obj);
 }
@@ -122,11 +122,11 @@ static void reload(void *arg)
 {
 	const struct kddm_object *obj;
 
-	jobs.self = member_own_number(jobs.netd->member);
+	jobs.self = member_own_node_number(jobs.netd->member);
 	jobs.own = 0;
-	backlog_clear(&jobs.backlog);
+	job_index_clear(&jobs.backlog);
 	json_object_clear(jobs.unsettled);
-	kddm_for_each(job_table(jobs.netd), obj) on_inserted(arg, obj);
+	kddm_for_each(job_entry_get_table(jobs.netd), obj) on_inserted(arg, obj);
 	wake();
 }
 
@@ -137,12 +137,12 @@ static void on_entry_done(void *arg, uint64_t index)
 
 static void on_node_changed(void *arg, const struct kddm_object *obj)
 {
-	backlog_rewind(&jobs.backlog);
+	job_index_reset_cursors(&jobs.backlog);
 }
 
 static void on_node_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	backlog_rewind(&jobs.backlog);
+	job_index_reset_cursors(&jobs.backlog);
 }
 
 /* ---- choosing a job ---- */
@@ -150,28 +150,30 @@ static void on_node_updated(void *arg, const struct kddm_object *old, const stru
 /* A node whose netd is stopped cannot admit its jobs, so they must not hold up the others. */
 static bool is_out_of_line(const struct queued_job *job)
 {
-	const struct node_info *owner = nodes_get(kddm_set_by_id(jobs.netd->kddm, NODES_TYPE_ID), job->owner);
+	const struct node_info *owner =
+		nodes_find_by_number(kddm_find_set_by_id(jobs.netd->kddm, NODES_TYPE_ID), job->owner);
 
-	return job->node ? job_has_started(jobs.netd, job) : !owner || owner->flags & NODE_AWAY;
+	return job->node ? job_entry_has_started(jobs.netd, job) : !owner || owner->flags & NODE_AWAY;
 }
 
-static void adjust(void *arg, struct plan *p)
+static void adjust(void *arg, struct placement_snapshot *p)
 {
-	const struct kddm_object *turn = kddm_find(job_table(jobs.netd), TURN_KEY, strlen(TURN_KEY));
+	const struct kddm_object *turn =
+		kddm_find(job_entry_get_table(jobs.netd), TURN_KEY, strlen(TURN_KEY));
 	size_t n;
-	_free_ struct queued_job *front = backlog_front_jobs(&jobs.backlog, p, is_out_of_line, &n);
+	_free_ struct queued_job *front = job_index_list_front_jobs(&jobs.backlog, p, is_out_of_line, &n);
 	const struct queued_job *next;
 
 	for (size_t i = 0; i < p->n_nodes; i++)
 		if (!p->nodes[i].closed && p->nodes[i].sample == PLAN_SILENT)
 			repeat_within(RETRY_MS);
-	next = queue_next_job(p, front, n, jobs.self);
+	next = job_queue_next_startable_job(p, front, n, jobs.self);
 	if (next && strcmp(next->name, jobs.next))
 		repeat_within(0); /* the query lacks the rules of this job */
 	jobs.turn = turn ? turn->version : KDDM_ABSENT;
 	snprintf(jobs.next, sizeof(jobs.next), "%s", next ? next->name : "");
 	if (!next || strcmp(next->name, jobs.tried.name))
-		place_close_all(NULL, p);
+		placement_exclude_all_nodes(NULL, p);
 }
 
 static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
@@ -183,20 +185,20 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 		return;
 	}
 	jobs.tried.node = node;
-	job_write(jobs.netd, b, &jobs.tried);
-	kddm_put(b, job_table(jobs.netd), TURN_KEY, strlen(TURN_KEY), jobs.tried.name,
+	job_entry_put(jobs.netd, b, &jobs.tried);
+	kddm_put(b, job_entry_get_table(jobs.netd), TURN_KEY, strlen(TURN_KEY), jobs.tried.name,
 		 strlen(jobs.tried.name), jobs.turn);
-	kddm_submit(b, on_written, NULL);
+	kddm_batch_submit(b, on_written, NULL);
 }
 
 static struct supervisor *supervisor_of(const char *name)
 {
-	return supervisors_find(apps_supervisors(jobs.netd->apps), name);
+	return supervisors_find_by_app_name(apps_get_supervisor_connections(jobs.netd->apps), name);
 }
 
 static bool read_own(const char *name, struct queued_job *job)
 {
-	return job_read(job_entry(jobs.netd, name), job) && is_own(job);
+	return job_entry_parse(job_entry(jobs.netd, name), job) && is_own(job);
 }
 
 /* Tries the job that the previous pass has found. Without one, the query only finds the next job. */
@@ -204,18 +206,18 @@ static void try_next(void)
 {
 	struct supervisor *k = supervisor_of(jobs.next); /* only its hello has all rules */
 	struct app_rules rules;
-	const struct place_query query = {.app = jobs.tried.name,
-					  .rules = &rules,
-					  .occasion = RULES_START,
-					  .age_ms = PLACE_START_AGE_MS,
-					  .adjust = adjust,
-					  .done = on_chosen};
+	const struct placement_query query = {.app = jobs.tried.name,
+					      .rules = &rules,
+					      .occasion = RULES_START,
+					      .age_ms = PLACE_START_AGE_MS,
+					      .adjust = adjust,
+					      .done = on_chosen};
 
 	if (!k || !read_own(jobs.next, &jobs.tried) || jobs.tried.node)
 		jobs.tried = (struct queued_job){0};
 	rules = jobs.tried.rules;
-	app_rules_parse(json_object_get(supervisor_hello(k), "rules"), &rules);
-	place_choose_node(jobs.netd, &query);
+	app_rules_parse(json_object_get(supervisor_get_status_json(k), "rules"), &rules);
+	placement_choose_node(jobs.netd, &query);
 }
 
 /* ---- entries and their supervisors ---- */
@@ -232,19 +234,21 @@ static enum standing settle_job(const struct queued_job *job)
 	struct supervisor *k = supervisor_of(job->name);
 
 	if (!k) /* after netd has restarted, the hello may still be on its way */
-		return supervisors_connect(apps_supervisors(jobs.netd->apps), job->name) ? JOB_OBSOLETE
-											 : JOB_UNSETTLED;
-	if (supervisor_state(k) != SUPERVISOR_STARTING)
+		return supervisors_connect_by_app_name(apps_get_supervisor_connections(jobs.netd->apps),
+						       job->name)
+			       ? JOB_OBSOLETE
+			       : JOB_UNSETTLED;
+	if (supervisor_get_state(k) != SUPERVISOR_STARTING)
 		return JOB_OBSOLETE;
 	if (!job->node)
 		return JOB_WAITS;
 	/* Admit it also if another application has taken the name, which the start then reports. */
-	supervisor_call(k,
-			json_pack("{ss ss sI}", "op", "admit", "node",
-				  member_node_name(jobs.netd->member, job->node), "ticket",
-				  (json_int_t)job->version),
-			-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
-	return job_has_started(jobs.netd, job) ? JOB_OBSOLETE : JOB_UNSETTLED;
+	supervisor_send_request(k,
+				json_pack("{ss ss sI}", "op", "admit", "node",
+					  member_node_name(jobs.netd->member, job->node), "ticket",
+					  (json_int_t)job->version),
+				-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+	return job_entry_has_started(jobs.netd, job) ? JOB_OBSOLETE : JOB_UNSETTLED;
 }
 
 /* Returns a batch that removes the obsolete entries, or NULL. Those that do not fit follow in the next pass. */
@@ -267,7 +271,7 @@ static struct kddm_batch *settle_jobs(void)
 			repeat_within(RETRY_MS);
 		if (standing == JOB_OBSOLETE &&
 		    (removals = removals ?: kddm_batch_new(jobs.netd->kddm, false)))
-			kddm_remove(removals, job_table(jobs.netd), key.text, key.len, job.version);
+			kddm_remove(removals, job_entry_get_table(jobs.netd), key.text, key.len, job.version);
 	}
 	return removals;
 }
@@ -276,38 +280,38 @@ static void run_pass(uv_timer_t *t)
 {
 	struct kddm_batch *removals;
 
-	if (!apps_are_settled(jobs.netd)) {
+	if (!apps_initial_reconcile_is_done(jobs.netd)) {
 		jobs.next_ms = RETRY_MS;
 		end_pass();
 		return;
 	}
 	jobs.busy = true;
-	if (jobs.self != member_own_number(jobs.netd->member))
+	if (jobs.self != member_own_node_number(jobs.netd->member))
 		reload(NULL);
 	jobs.next_ms = RECHECK_MS;
 	removals = settle_jobs();
 	if (removals)
-		kddm_submit(removals, on_written, NULL);
+		kddm_batch_submit(removals, on_written, NULL);
 	else if (jobs.own)
 		try_next();
 	else
 		end_pass();
 }
 
-int admission_start(struct netd *n)
+int job_admission_init(struct netd *n)
 {
-	static const struct kddm_linker entries = {.insert = on_inserted,
-						   .update = on_updated,
-						   .remove = on_removed,
-						   .reset = reload,
-						   .entry_done = on_entry_done};
-	static const struct kddm_linker nodes = {.insert = on_node_changed, .update = on_node_updated};
+	static const struct kddm_observer_ops entries = {.insert = on_inserted,
+							 .update = on_updated,
+							 .remove = on_removed,
+							 .reset = reload,
+							 .entry_done = on_entry_done};
+	static const struct kddm_observer_ops nodes = {.insert = on_node_changed, .update = on_node_updated};
 
 	jobs.netd = n;
 	jobs.unsettled = json_object();
-	backlog_init(&jobs.backlog);
+	job_index_init(&jobs.backlog);
 	uv_timer_init(n->loop, &jobs.timer);
 	uv_unref((uv_handle_t *)&jobs.timer);
-	return kddm_add_observer(job_table(n), &entries, NULL)
-		       ?: kddm_add_observer(kddm_set_by_id(n->kddm, NODES_TYPE_ID), &nodes, NULL);
+	return kddm_add_observer(job_entry_get_table(n), &entries, NULL)
+		       ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), &nodes, NULL);
 }

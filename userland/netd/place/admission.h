@@ -13,11 +13,11 @@
 
 struct netd;
 
-int admission_start(struct netd *n);
+int job_admission_init(struct netd *n);
 /* Checks the job's entry against its supervisor in the next pass. */
-void admission_recheck(const char *name);
+void job_admission_schedule_recheck(const char *name);
 /* These return the number of entries in the queue, and of those that were submitted on this node. */
-size_t admission_count_queued(void);
-size_t admission_queued_here(void);
+size_t job_admission_count_queued(void);
+size_t job_admission_count_queued_here(void);
 
 #endif

@@ -22,38 +22,38 @@ struct backlog_cursor {
 	struct backlog_entry *passed; /* no job up to this one can use a node of this size; may be NULL */
 };
 
-static struct backlog_entry *find(struct backlog *b, const char *name)
+static struct backlog_entry *find(struct job_index *b, const char *name)
 {
 	struct backlog_entry **found = tfind(name, &b->names, compare_texts);
 
 	return found ? *found : NULL;
 }
 
-static struct backlog_list *list_of(struct backlog *b, const struct backlog_entry *e)
+static struct backlog_list *list_of(struct job_index *b, const struct backlog_entry *e)
 {
 	return e->job.node ? &b->admitted : &b->waiting;
 }
 
-void backlog_init(struct backlog *b)
+void job_index_init(struct job_index *b)
 {
-	*b = (struct backlog){0};
+	*b = (struct job_index){0};
 	TAILQ_INIT(&b->waiting);
 	TAILQ_INIT(&b->admitted);
 }
 
-void backlog_clear(struct backlog *b)
+void job_index_clear(struct job_index *b)
 {
 	tdestroy(b->names, free);
 	free(b->cursors);
-	backlog_init(b);
+	job_index_init(b);
 }
 
-void backlog_rewind(struct backlog *b)
+void job_index_reset_cursors(struct job_index *b)
 {
 	b->n_cursors = 0;
 }
 
-void backlog_remove(struct backlog *b, const char *name)
+void job_index_remove(struct job_index *b, const char *name)
 {
 	_free_ struct backlog_entry *e = find(b, name);
 
@@ -75,7 +75,7 @@ static bool keeps_place(const struct queued_job *a, const struct queued_job *b)
 	       !strcmp(a->rules.nodes, b->rules.nodes);
 }
 
-void backlog_put(struct backlog *b, const struct queued_job *job)
+void job_index_put(struct job_index *b, const struct queued_job *job)
 {
 	struct backlog_entry *e = find(b, job->name), *last;
 
@@ -83,9 +83,9 @@ void backlog_put(struct backlog *b, const struct queued_job *job)
 		e->job = *job;
 		return;
 	}
-	backlog_remove(b, job->name);
+	job_index_remove(b, job->name);
 	last = TAILQ_LAST(&b->waiting, backlog_list);
-	b->unsorted |= !job->node && last && queue_compare_jobs(&last->job, job) > 0;
+	b->unsorted |= !job->node && last && job_queue_compare_order(&last->job, job) > 0;
 	e = must(malloc(sizeof(*e)));
 	e->job = *job;
 	strcpy(e->name, job->name);
@@ -98,11 +98,11 @@ static int by_order(const void *a, const void *b)
 {
 	const struct backlog_entry *const *x = a, *const *y = b;
 
-	return queue_compare_jobs(&(*x)->job, &(*y)->job);
+	return job_queue_compare_order(&(*x)->job, &(*y)->job);
 }
 
 /* Jobs arrive out of order only from a snapshot, or when they return to the queue. */
-static void sort_waiting(struct backlog *b)
+static void sort_waiting(struct job_index *b)
 {
 	_free_ struct backlog_entry **all = must(calloc(b->size + 1, sizeof(*all)));
 	struct backlog_entry *e;
@@ -115,10 +115,10 @@ static void sort_waiting(struct backlog *b)
 	for (size_t i = 0; i < n; i++)
 		TAILQ_INSERT_TAIL(&b->waiting, all[i], link);
 	b->unsorted = false;
-	backlog_rewind(b);
+	job_index_reset_cursors(b);
 }
 
-static struct backlog_cursor *cursor_of(struct backlog *b, const struct plan_node *node)
+static struct backlog_cursor *cursor_of(struct job_index *b, const struct placement_node *node)
 {
 	const struct backlog_cursor fresh = {node->number, node->cpus, node->memory_total, NULL};
 	size_t i = 0;
@@ -135,20 +135,20 @@ static struct backlog_cursor *cursor_of(struct backlog *b, const struct plan_nod
 }
 
 /* Returns the first waiting job that could use the open node, or NULL. */
-static struct backlog_entry *first_for(struct backlog *b, const struct plan_node *node,
+static struct backlog_entry *first_for(struct job_index *b, const struct placement_node *node,
 				       bool (*skip)(const struct queued_job *job))
 {
 	struct backlog_cursor *c = cursor_of(b, node);
 	struct backlog_entry *e = c->passed ? TAILQ_NEXT(c->passed, link) : TAILQ_FIRST(&b->waiting);
 
-	for (; e && (!queue_job_could_use_node(&e->job, node) || skip(&e->job)); e = TAILQ_NEXT(e, link))
+	for (; e && (!job_queue_job_could_use_node(&e->job, node) || skip(&e->job)); e = TAILQ_NEXT(e, link))
 		c->passed = e;
 	return e;
 }
 
-/* A job that is the first for several nodes appears several times, which queue_next_job() tolerates. */
-struct queued_job *backlog_front_jobs(struct backlog *b, const struct plan *p,
-				      bool (*skip)(const struct queued_job *job), size_t *n)
+/* A job that is the first for several nodes appears several times, which job_queue_next_startable_job() tolerates. */
+struct queued_job *job_index_list_front_jobs(struct job_index *b, const struct placement_snapshot *p,
+					     bool (*skip)(const struct queued_job *job), size_t *n)
 {
 	size_t room = p->n_nodes + 1;
 	struct backlog_entry *e;
@@ -167,6 +167,6 @@ struct queued_job *backlog_front_jobs(struct backlog *b, const struct plan *p,
 	for (size_t i = 0; i < p->n_nodes; i++)
 		if (!p->nodes[i].closed && (e = first_for(b, &p->nodes[i], skip)))
 			jobs[(*n)++] = e->job;
-	queue_sort(jobs, *n);
+	job_queue_sort(jobs, *n);
 	return jobs;
 }

@@ -41,7 +41,7 @@ struct round {
 	json_t *streams;
 	struct survey survey;
 	json_t *wishes; /* the policy's remaining moves; NULL if the planner decides */
-	struct plan_move move;
+	struct placement_move move;
 	json_t *estimate;
 	json_t *nodes, *moves, *stays; /* the result; `stays` is {APP: reason}, with null once it has moved */
 	bool failed;
@@ -61,18 +61,18 @@ static void on_tick(uv_timer_t *t);
 
 static bool leads(struct netd *n)
 {
-	return n->datapath && member_is_leader(n->member) && member_status(n->member) == MEMBER_LIVE;
+	return n->datapath && member_is_leader(n->member) && member_get_status(n->member) == MEMBER_LIVE;
 }
 
 /* ---- advice ---- */
 
-static void advise(struct netd *n, const struct plan_move *m)
+static void advise(struct netd *n, const struct placement_move *m)
 {
 	char text[3 * APP_NAME_MAX] = "-";
 
 	if (m)
 		snprintf(text, sizeof(text), "%s %s %s", m->app->name, m->app->node->name, m->to->name);
-	if (policy_publish(n, ADVICE_KEY, text) && m)
+	if (placement_policy_set_conf_key(n, ADVICE_KEY, text) && m)
 		log_notice("the balancer recommends `netctl migrate %s %s`: %s", m->app->name, m->to->name,
 			   m->reason);
 }
@@ -80,12 +80,13 @@ static void advise(struct netd *n, const struct plan_move *m)
 json_t *balance_advice(struct netd *n)
 {
 	char text[3 * APP_NAME_MAX], app[64], from[64], to[64];
-	struct app_value v;
+	struct app_record v;
 
-	if (member_setting_uint(n->member, "balance") != MODE_ADVISE ||
+	if (member_get_setting_uint(n->member, "balance") != MODE_ADVISE ||
 	    !member_get_setting(n->member, ADVICE_KEY, text, sizeof(text)) ||
 	    sscanf(text, "%63s %63s %63s", app, from, to) != 3 ||
-	    !objects_read_app(&n->sets, app, &v, NULL) || v.node != member_find_node(n->member, from) ||
+	    !tables_read_app_record(&n->sets, app, &v, NULL) ||
+	    v.node != member_find_node_by_name(n->member, from) ||
 	    app_rules_check(&v.rules, RULES_BALANCE, to, false) != RULES_ALLOW)
 		return NULL;
 	return json_pack("{ss ss ss}", "app", app, "from", from, "to", to);
@@ -93,26 +94,27 @@ json_t *balance_advice(struct netd *n)
 
 /* ---- the end of a round ---- */
 
-static json_t *loads_of(const struct plan_node *node, const char *cpu, const char *memory)
+static json_t *loads_of(const struct placement_node *node, const char *cpu, const char *memory)
 {
 	if (node->sample != PLAN_SAMPLED)
 		return json_object();
-	return json_pack("{si si}", cpu, (int)(plan_cpu_load(node, 0) + 0.5), memory,
-			 (int)(plan_memory_load(node, 0) + 0.5));
+	return json_pack("{si si}", cpu, (int)(placement_node_cpu_percent(node, 0) + 0.5), memory,
+			 (int)(placement_node_memory_percent(node, 0) + 0.5));
 }
 
 static json_t *round_result(struct round *r)
 {
-	const struct plan *p = &r->survey.plan;
+	const struct placement_snapshot *p = &r->survey.plan;
 	json_t *stays = json_array();
 
 	for (size_t i = 0; i < p->n_nodes; i++)
 		json_object_update_new(json_array_get(r->nodes, i),
 				       loads_of(&p->nodes[i], "predicted_cpu_load", "predicted_memory_load"));
-	for (const struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
+	for (const struct placement_app *app = p->apps; app < p->apps + p->n_apps; app++) {
 		json_t *known = json_object_get(r->stays, app->name);
-		const char *why = r->wishes ? plan_why_app_is_fixed(app) ?: "the policy leaves it there"
-					    : plan_why_app_stays(p, app);
+		const char *why = r->wishes ? placement_why_app_is_immovable(app)
+						      ?: "the policy leaves it there"
+					    : placement_why_app_stays_on_node(p, app);
 
 		if (!json_is_null(known))
 			json_array_append_new(stays, json_pack("{ss ss ss}", "app", app->name, "node",
@@ -152,7 +154,7 @@ static void back_off(struct round *r, json_t *reason)
 	const char *app = r->move.app->name;
 	json_int_t ms = field_int(json_object_get(balancer.backoff, app), "ms");
 
-	ms = 2 * (ms ?: member_setting_uint(r->netd->member, "balance_rest_ms") + balancer.period_ms);
+	ms = 2 * (ms ?: member_get_setting_uint(r->netd->member, "balance_rest_ms") + balancer.period_ms);
 	ms = ms < BACKOFF_MAX_MS ? ms : BACKOFF_MAX_MS;
 	json_object_set_new(balancer.backoff, app,
 			    json_pack("{sI sI}", "ms", ms, "until_ms", (json_int_t)monotonic_ms() + ms));
@@ -162,12 +164,12 @@ static void back_off(struct round *r, json_t *reason)
 /* The application stays, unless `other_targets` is set and another node takes it. Steals `reason`. */
 static void move_refused(struct round *r, json_t *reason, bool other_targets)
 {
-	struct plan_app *app = r->move.app;
+	struct placement_app *app = r->move.app;
 
 	if (r->kind == ROUND_AUTO && !app->refused)
 		back_off(r, reason);
 	json_object_set_new(r->stays, app->name, reason);
-	plan_exclude_node(&r->move);
+	placement_exclude_move_target(&r->move);
 	if (!other_targets || __builtin_popcountll(app->refused) >= TARGETS_MAX)
 		app->held = "it cannot be migrated";
 	round_next(r);
@@ -175,14 +177,14 @@ static void move_refused(struct round *r, json_t *reason, bool other_targets)
 
 static void move_accepted(struct round *r, json_t *freeze)
 {
-	struct plan_move *m = &r->move;
+	struct placement_move *m = &r->move;
 
 	json_array_append_new(r->moves, json_pack("{ss ss ss ss sO* sO*}", "app", m->app->name, "from",
 						  m->app->node->name, "to", m->to->name, "reason", m->reason,
 						  "estimated_ms", r->estimate, "frozen_ms", freeze));
 	json_object_set_new(r->stays, m->app->name, json_null());
 	m->app->node->hot = r->call ? m->app->node->hot : 0; /* observe the effect before the next one */
-	plan_apply_move(m);
+	placement_account_for_move(m);
 	if (r->call)
 		round_next(r);
 	else
@@ -219,19 +221,20 @@ static void ask_source(struct round *r, bool dry_run, peer_answer_fn *done)
 static bool may_migrate(struct round *r)
 {
 	struct netd *n = r->netd;
-	struct app_value v;
+	struct app_record v;
 
-	return leads(n) && !balancer.migrating && objects_read_app(&n->sets, r->move.app->name, &v, NULL) &&
+	return leads(n) && !balancer.migrating &&
+	       tables_read_app_record(&n->sets, r->move.app->name, &v, NULL) &&
 	       v.rules.move == RULE_MOVE_AUTO &&
-	       (r->call ||
-		(member_setting_uint(n->member, "balance") == MODE_ON && !kddm_count_objects(n->sets.moves)));
+	       (r->call || (member_get_setting_uint(n->member, "balance") == MODE_ON &&
+			    !kddm_count_objects(n->sets.moves)));
 }
 
 static void on_dry_run(void *arg, int status, json_t *answer)
 {
 	json_t *blocker = json_array_get(json_object_get(answer, "refusals"), 0);
 	struct round *r = arg;
-	struct plan_move *m = &r->move;
+	struct placement_move *m = &r->move;
 
 	json_decref(r->estimate);
 	r->estimate = json_incref(json_object_get(answer, "estimated_ms"));
@@ -262,16 +265,16 @@ static void on_dry_run(void *arg, int status, json_t *answer)
 /* A move of the policy may have become invalid because an earlier one was refused. */
 static bool next_move(struct round *r)
 {
-	struct plan *p = &r->survey.plan;
+	struct placement_snapshot *p = &r->survey.plan;
 
 	while (json_array_size(r->wishes)) {
-		r->move = policy_move(p, json_array_get(r->wishes, 0));
+		r->move = placement_policy_parse_move(p, json_array_get(r->wishes, 0));
 		json_array_remove(r->wishes, 0);
-		if (!plan_why_app_is_fixed(r->move.app) &&
-		    !plan_refusal_text(p, r->move.app, r->move.to, RULES_BALANCE))
+		if (!placement_why_app_is_immovable(r->move.app) &&
+		    !placement_why_node_refuses_app(p, r->move.app, r->move.to, RULES_BALANCE))
 			return true;
 	}
-	return !r->wishes && plan_next_move(p, &r->move);
+	return !r->wishes && placement_next_balancing_move(p, &r->move);
 }
 
 static void round_next(struct round *r)
@@ -318,10 +321,11 @@ static void on_policy(void *arg, json_t *answer, const char *failure)
 }
 
 /* Records one end of a split connection. */
-static void add_split(struct plan *p, const char *name, const char *peer_name, const char *peer_node)
+static void add_split(struct placement_snapshot *p, const char *name, const char *peer_name,
+		      const char *peer_node)
 {
-	struct plan_app *app = plan_app(p, name), *peer = plan_app(p, peer_name);
-	struct plan_node *node = plan_find_node_by_name(p, peer_node);
+	struct placement_app *app = placement_find_app(p, name), *peer = placement_find_app(p, peer_name);
+	struct placement_node *node = placement_find_node_by_name(p, peer_node);
 
 	if (!app)
 		return;
@@ -337,30 +341,30 @@ static void add_split(struct plan *p, const char *name, const char *peer_name, c
 /* Adds what the earlier rounds have shown. The command acts on the present load and retries everything. */
 static void add_history(struct round *r)
 {
-	struct plan *p = &r->survey.plan;
+	struct placement_snapshot *p = &r->survey.plan;
 	const char *name;
 	json_t *wait;
 	void *next;
 
 	if (r->call) {
 		for (size_t i = 0; i < p->n_nodes; i++)
-			p->nodes[i].hot = plan_node_is_overloaded(p, &p->nodes[i]) ? PLAN_SUSTAINED : 0;
+			p->nodes[i].hot = placement_node_is_overloaded(p, &p->nodes[i]) ? PLAN_SUSTAINED : 0;
 		return;
 	}
-	plan_smooth_load(p, &balancer.before.plan);
+	placement_smooth_node_loads(p, &balancer.before.plan);
 	json_object_foreach_safe(balancer.backoff, next, name, wait)
 	{
-		if (!plan_app(p, name))
+		if (!placement_find_app(p, name))
 			json_object_del(balancer.backoff, name);
 		else if (monotonic_ms() < field_int(wait, "until_ms"))
-			plan_app(p, name)->held = "its last migration was refused";
+			placement_find_app(p, name)->held = "its last migration was refused";
 	}
 }
 
 static void on_samples(void *arg, json_t *samples)
 {
 	struct round *r = arg;
-	struct plan *p = &r->survey.plan;
+	struct placement_snapshot *p = &r->survey.plan;
 	json_t *s;
 	size_t i;
 
@@ -380,7 +384,7 @@ static void on_samples(void *arg, json_t *samples)
 		json_object_update_new(json_array_get(r->nodes, i),
 				       loads_of(&p->nodes[i], "cpu_load", "memory_load"));
 	}
-	policy_ask(r->netd, &r->survey, RULES_BALANCE, NULL, on_policy, r);
+	placement_policy_run_program(r->netd, &r->survey, RULES_BALANCE, NULL, on_policy, r);
 }
 
 static void on_streams(void *arg, json_t *list)
@@ -407,7 +411,7 @@ static bool round_begin(struct netd *n, enum round_kind kind, struct peer_call *
 	if (kind == ROUND_ADVISE) /* listing the connections is too expensive for the default mode */
 		on_streams(r, NULL);
 	else
-		relayed_list_connections(n, 0, on_streams, r);
+		relay_list_connections(n, 0, on_streams, r);
 	return true;
 }
 
@@ -416,11 +420,11 @@ static bool round_begin(struct netd *n, enum round_kind kind, struct peer_call *
 static bool has_work(struct netd *n)
 {
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 
 	kddm_for_each(n->sets.apps, obj)
 	{
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (v.rules.move == RULE_MOVE_AUTO)
 			return true;
 	}
@@ -436,7 +440,7 @@ static void forget(void)
 static void on_tick(uv_timer_t *t)
 {
 	struct netd *n = t->data;
-	enum mode mode = member_setting_uint(n->member, "balance");
+	enum mode mode = member_get_setting_uint(n->member, "balance");
 
 	if (balancer.observing || !n->datapath)
 		return;
@@ -445,7 +449,7 @@ static void on_tick(uv_timer_t *t)
 		return;
 	}
 	forget();
-	policy_recheck(n);
+	placement_policy_retry_if_failed(n);
 }
 
 /* The timer runs only while there is an application to balance or a failure of the policy to clear. */
@@ -453,10 +457,10 @@ static void on_entry(void *arg, uint64_t index)
 {
 	struct netd *n = arg;
 	char text[POLICY_PROBLEM_SIZE];
-	bool needed =
-		(kddm_count_objects(n->sets.apps) && member_setting_uint(n->member, "balance") != MODE_OFF) ||
-		policy_problem(n, member_own_number(n->member), text);
-	unsigned int ms = needed ? member_setting_uint(n->member, "balance_ms") : 0;
+	bool needed = (kddm_count_objects(n->sets.apps) &&
+		       member_get_setting_uint(n->member, "balance") != MODE_OFF) ||
+		      placement_policy_last_error(n, member_own_node_number(n->member), text);
+	unsigned int ms = needed ? member_get_setting_uint(n->member, "balance_ms") : 0;
 
 	if (!member_is_leader(n->member) || !ms)
 		forget();
@@ -488,7 +492,7 @@ static void peer_balance(void *arg, uint32_t from, json_t *request, struct peer_
 
 static void ctl_balance(void *arg, struct ctl_request *r, json_t *args)
 {
-	struct member_cluster cluster;
+	struct member_cluster_status cluster;
 	struct netd *n = arg;
 
 	member_describe_cluster(n->member, &cluster);
@@ -500,13 +504,13 @@ static void ctl_balance(void *arg, struct ctl_request *r, json_t *args)
 
 int balance_start(struct netd *n)
 {
-	static const struct kddm_linker linker = {.entry_done = on_entry, .reset = on_snapshot};
+	static const struct kddm_observer_ops linker = {.entry_done = on_entry, .reset = on_snapshot};
 
 	balancer.backoff = json_object();
 	uv_timer_init(n->loop, &balancer.timer);
 	uv_unref((uv_handle_t *)&balancer.timer);
 	balancer.timer.data = n;
 	ctl_register(n->ctl, "balance", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_balance, n);
-	return peer_register_handler(n->peers, "balance", peer_balance, n)
+	return peer_register_call_handler(n->peers, "balance", peer_balance, n)
 		       ?: kddm_add_observer(n->sets.apps, &linker, n);
 }

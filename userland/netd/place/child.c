@@ -3,12 +3,13 @@
 
 #include <stdio.h>
 
-void placement_run_child(uv_loop_t *loop, const char *program, const char *argument, const char *input,
-			 void (*done)(void *arg, const struct spawn_result *result), void *arg)
+void placement_spawn_operator_program(uv_loop_t *loop, const char *program, const char *argument,
+				      const char *input,
+				      void (*done)(void *arg, const struct spawn_result *result), void *arg)
 {
 	char *argv[] = {(char *)program, (char *)argument, NULL}, *env[] = {SPAWN_BASE_ENV, NULL};
-	const struct spawn s = {argv, env, input, 0, SPAWN_CAPTURE, CHILD_MS, done, arg};
-	int err = spawn(loop, &s, NULL);
+	const struct spawn_options s = {argv, env, input, 0, SPAWN_CAPTURE, CHILD_MS, done, arg};
+	int err = spawn_child_process(loop, &s, NULL);
 	char failure[96], none[] = "";
 
 	if (!err)

@@ -8,7 +8,8 @@
 #define CHILD_MS 2000 /* after this time, the child's process group is killed */
 
 /* `argument` and `input` may be NULL. Calls `done` exactly once, possibly before it returns. */
-void placement_run_child(uv_loop_t *loop, const char *program, const char *argument, const char *input,
-			 void (*done)(void *arg, const struct spawn_result *result), void *arg);
+void placement_spawn_operator_program(uv_loop_t *loop, const char *program, const char *argument,
+				      const char *input,
+				      void (*done)(void *arg, const struct spawn_result *result), void *arg);
 
 #endif

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * `netctl drain` marks the node as drained and then migrates its applications one at a time, each to the
- * node that place_choose_node() selects. The client gets an event for each. If the client disconnects, the
+ * node that placement_choose_node() selects. The client gets an event for each. If the client disconnects, the
  * drain stops after the current migration.
  */
 #include "drain.h"
@@ -117,7 +117,7 @@ static void drain_end(struct drain *d)
 	drain_free(d);
 }
 
-static bool is_pending(struct drain *d, const char *app, const struct app_value *v)
+static bool is_pending(struct drain *d, const char *app, const struct app_record *v)
 {
 	return v->node == d->node && !json_object_get(d->stayed, app) && !json_object_get(d->idle, app);
 }
@@ -127,27 +127,27 @@ static int drain_left(struct drain *d)
 {
 	const struct kddm_object *obj;
 	char app[APP_NAME_MAX];
-	struct app_value v;
+	struct app_record v;
 	int count = 0;
 
 	kddm_for_each(d->netd->sets.apps, obj)
 	{
-		object_read(obj, &v, sizeof(v));
-		objects_key_to_name(obj, app);
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		tables_key_to_app_name(obj, app);
 		count += strcmp(app, d->app) && is_pending(d, app, &v);
 	}
 	return count;
 }
 
 /* Find the next application that is still on the node. Stores its name in d->app and its record in *v. */
-static bool drain_find(struct drain *d, struct app_value *v)
+static bool drain_find(struct drain *d, struct app_record *v)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(d->netd->sets.apps, obj)
 	{
-		object_read(obj, v, sizeof(*v));
-		objects_key_to_name(obj, d->app);
+		tables_copy_value_zero_padded(obj, v, sizeof(*v));
+		tables_key_to_app_name(obj, d->app);
 		if (is_pending(d, d->app, v) && !field_true(d->busy, d->app))
 			return true;
 	}
@@ -165,13 +165,14 @@ static const char *drain_tried_key(const struct drain *d, const char *node)
 static void drain_send_event(struct drain *d, const char *what)
 {
 	if (!d->closed)
-		ctl_send_event(d->request,
-			       json_pack("{s:s s:s s:s s:i s:o*}", "what", what, "app", d->app, "to",
-					 member_node_name(d->netd->member, d->target), "left", drain_left(d),
-					 "notice",
-					 strcmp(what, "moving")
-						 ? NULL
-						 : volumes_replacement_notice(d->netd, d->app, d->target)));
+		ctl_send_event_to_client(
+			d->request,
+			json_pack("{s:s s:s s:s s:i s:o*}", "what", what, "app", d->app, "to",
+				  member_node_name(d->netd->member, d->target), "left", drain_left(d),
+				  "notice",
+				  strcmp(what, "moving")
+					  ? NULL
+					  : volumes_mirror_replacement_warning(d->netd, d->app, d->target)));
 }
 
 /* Record a refusal. If no other target remains, report this one as the reason. */
@@ -188,9 +189,9 @@ static void drain_refused(struct drain *d, const char *reason, const char *remed
  */
 static bool drain_undecided(struct drain *d)
 {
-	struct move_value m;
+	struct migration_record m;
 
-	return objects_read_move(&d->netd->sets, d->app, &m, NULL) && m.step != MOVE_ABORTED;
+	return tables_read_migration_record(&d->netd->sets, d->app, &m, NULL) && m.step != MOVE_ABORTED;
 }
 
 static void drain_retry(uv_timer_t *t)
@@ -224,7 +225,7 @@ static void drain_moved(void *arg, int status, json_t *answer)
 {
 	struct drain *d = arg;
 	const char *error = field_string(answer, "error");
-	struct app_value v;
+	struct app_record v;
 
 	if (status == 0 && !error) {
 		json_array_append(d->moved, answer);
@@ -232,7 +233,7 @@ static void drain_moved(void *arg, int status, json_t *answer)
 	} else if (field_true(answer, "busy")) {
 		drain_postpone(d);
 		return;
-	} else if (objects_read_app(&d->netd->sets, d->app, &v, NULL) && v.node == d->node &&
+	} else if (tables_read_app_record(&d->netd->sets, d->app, &v, NULL) && v.node == d->node &&
 		   !drain_undecided(d)) {
 		drain_refused(d, error ? error : answer_why(status, NULL), field_string(answer, "remedy"));
 	}
@@ -274,11 +275,11 @@ static bool drain_fronts(struct drain *d)
 static bool drain_awaits(struct drain *d)
 {
 	const struct kddm_object *obj;
-	struct move_value m;
+	struct migration_record m;
 
 	kddm_for_each(d->netd->sets.moves, obj)
 	{
-		object_read(obj, &m, sizeof(m));
+		tables_copy_value_zero_padded(obj, &m, sizeof(m));
 		if (m.dst == d->node && m.step != MOVE_ABORTED)
 			return true;
 	}
@@ -336,7 +337,7 @@ static void drain_count(struct drain *d)
 	json_decref(request);
 }
 
-static void drain_close_tried(void *arg, struct plan *p)
+static void drain_close_tried(void *arg, struct placement_snapshot *p)
 {
 	struct drain *d = arg;
 
@@ -348,10 +349,10 @@ static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, co
 {
 	struct drain *d = arg;
 	json_t *refusal = json_object_get(d->refusal, d->app);
-	struct app_value v;
+	struct app_record v;
 
 	if (!d->netd->datapath || d->closed || !member_node_is_drained(d->netd->member, d->node) ||
-	    !objects_read_app(&d->netd->sets, d->app, &v, NULL) || v.node != d->node) {
+	    !tables_read_app_record(&d->netd->sets, d->app, &v, NULL) || v.node != d->node) {
 		drain_next(d);
 	} else if (node) {
 		d->target = node;
@@ -371,18 +372,19 @@ static void drain_choose(struct drain *d)
 {
 	uint64_t age_ms = uv_now(d->netd->loop) - d->since_ms;
 
-	place_choose_node(d->netd, &(struct place_query){.app = d->app,
-							 .occasion = RULES_DRAIN,
-							 .age_ms = age_ms < SAMPLE_MS ? (unsigned int)age_ms
-										      : SAMPLE_MS,
-							 .adjust = drain_close_tried,
-							 .done = drain_chosen,
-							 .arg = d});
+	placement_choose_node(d->netd,
+			      &(struct placement_query){.app = d->app,
+							.occasion = RULES_DRAIN,
+							.age_ms = age_ms < SAMPLE_MS ? (unsigned int)age_ms
+										     : SAMPLE_MS,
+							.adjust = drain_close_tried,
+							.done = drain_chosen,
+							.arg = d});
 }
 
 static void drain_next(struct drain *d)
 {
-	struct app_value v = {0};
+	struct app_record v = {0};
 	bool found;
 
 	if (!d->netd->datapath) {
@@ -391,7 +393,7 @@ static void drain_next(struct drain *d)
 		return;
 	}
 	/* The last nodes of a cluster that is shut down would wait for a quorum that does not return. */
-	if (d->until_boot && member_status(d->netd->member) != MEMBER_LIVE) {
+	if (d->until_boot && member_get_status(d->netd->member) != MEMBER_LIVE) {
 		ctl_fail(d->request, CTL_NO_QUORUM, "see `netctl status`", "this node has lost its lease");
 		drain_free(d);
 		return;
@@ -430,7 +432,7 @@ static void drain_marked(void *arg, const struct member_error *error)
 
 	if (!error && d->keep) {
 		d->keep = false;
-		member_drain_keep(d->netd->member, d->node, d->until_boot, drain_marked, d);
+		member_drain_mark_admin_requested(d->netd->member, d->node, d->until_boot, drain_marked, d);
 		return;
 	}
 	if (!error) {
@@ -448,7 +450,7 @@ static uint32_t node_arg(struct netd *n, struct ctl_request *r, json_t *args, co
 {
 	bool bad = false;
 	const char *name = ctl_arg_string(args, "node", NULL, &bad);
-	uint32_t node = name ? member_find_node(n->member, name) : member_own_number(n->member);
+	uint32_t node = name ? member_find_node_by_name(n->member, name) : member_own_node_number(n->member);
 
 	if (bad)
 		ctl_fail(r, CTL_USAGE, usage, "invalid node argument");
@@ -493,8 +495,8 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 	uv_timer_init(n->loop, &d->retry);
 	uv_unref((uv_handle_t *)&d->retry); /* a drain must not delay netd's shutdown */
 	d->retry.data = d;
-	ctl_on_close(r, drain_closed, d);
-	if (!member_set_drained(n->member, node, until_boot, drain_marked, d))
+	ctl_set_disconnect_callback(r, drain_closed, d);
+	if (!member_drain_set_flag(n->member, node, until_boot, drain_marked, d))
 		drain_marked(d, NULL);
 }
 
@@ -542,28 +544,28 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 	}
 	*rs = (struct resume){n, r, node, field_true(args, "rolling")};
 	if (rs->rolling)
-		member_drain_end_rolling(n->member, node, resume_done, rs);
+		member_drain_clear_after_rolling_op(n->member, node, resume_done, rs);
 	else
-		member_drain_end(n->member, node, resume_done, rs);
+		member_drain_clear_flag(n->member, node, resume_done, rs);
 }
 
 static void hand_over(struct netd *n, const char *name)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), name);
-	struct app_value v;
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name);
+	struct app_record v;
 
-	if (supervisor_state(k) == SUPERVISOR_MOVED && apps_is_started_here(n, name, &v))
-		supervisor_call(k,
-				json_pack("{ss ss}", "op", "handover", "node",
-					  member_node_name(n->member, v.node)),
-				-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+	if (supervisor_get_state(k) == SUPERVISOR_MOVED && apps_lookup_if_started_here(n, name, &v))
+		supervisor_send_request(k,
+					json_pack("{ss ss}", "op", "handover", "node",
+						  member_node_name(n->member, v.node)),
+					-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 static void peer_handover(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
 
-	supervisors_for_each(apps_supervisors(n->apps), n, hand_over);
+	supervisors_for_each(apps_get_supervisor_connections(n->apps), n, hand_over);
 	peer_call_answer(call, json_object());
 }
 
@@ -573,11 +575,12 @@ static void peer_handover_one(void *arg, uint32_t from, json_t *request, struct 
 	struct netd *n = arg;
 	const char *app = field_string(request, "app");
 	const char *text = field_string(request, "text");
-	struct supervisor *k = app ? supervisors_find(apps_supervisors(n->apps), app) : NULL;
+	struct supervisor *k =
+		app ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app) : NULL;
 
-	if (text && supervisor_state(k) == SUPERVISOR_MOVED)
-		supervisor_call(k, json_pack("{ss ss}", "op", "handover", "text", text), -1, SUPERVISOR_MS,
-				supervisor_ignore_reply, NULL);
+	if (text && supervisor_get_state(k) == SUPERVISOR_MOVED)
+		supervisor_send_request(k, json_pack("{ss ss}", "op", "handover", "text", text), -1,
+					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	peer_call_answer(call, json_object());
 }
 
@@ -586,17 +589,18 @@ static void peer_count(void *arg, uint32_t from, json_t *request, struct peer_ca
 	struct netd *n = arg;
 	const char *app = field_string(request, "app");
 
-	peer_call_answer(call, json_pack("{si}", "connections",
-					 app && n->claims ? claims_group_count_connections(n->claims, app)
-							  : -EINVAL));
+	peer_call_answer(call,
+			 json_pack("{si}", "connections",
+				   app && n->claims ? claims_lb_count_backend_connections(n->claims, app)
+						    : -EINVAL));
 }
 
 int drain_start(struct netd *n)
 {
-	int err = peer_register_handler(n->peers, "handover", peer_handover_one, n)
-			  ?: peer_register_handler(n->peers, "drain-count", peer_count, n);
+	int err = peer_register_call_handler(n->peers, "handover", peer_handover_one, n)
+			  ?: peer_register_call_handler(n->peers, "drain-count", peer_count, n);
 
 	ctl_register(n->ctl, "drain", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_drain, n);
 	ctl_register(n->ctl, "resume", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_resume, n);
-	return err ?: peer_register_handler(n->peers, "drain-handover", peer_handover, n);
+	return err ?: peer_register_call_handler(n->peers, "drain-handover", peer_handover, n);
 }

@@ -45,25 +45,27 @@ static void next_app(struct netd *n);
 
 static uint32_t cut_off(struct netd *n)
 {
-	return n->datapath && member_status(n->member) == MEMBER_LIVE
-		       ? links_cut_off_vips(n->datapath, member_own_number(n->member))
+	return n->datapath && member_get_status(n->member) == MEMBER_LIVE
+		       ? vip_mask_with_link_lost_on_node(n->datapath, member_own_node_number(n->member))
 		       : 0;
 }
 
 /* Every step checks this again, because the link may have returned meanwhile. */
-static bool is_affected(struct netd *n, const char *app, struct app_value *v)
+static bool is_affected(struct netd *n, const char *app, struct app_record *v)
 {
-	struct move_value m;
+	struct migration_record m;
 
-	return objects_read_app(&n->sets, app, v, NULL) && v->node == member_own_number(n->member) &&
-	       v->state == APP_RUNNING && !(v->flags & APP_FROZEN) &&
-	       (!objects_read_move(&n->sets, app, &m, NULL) || m.step == MOVE_ABORTED) &&
-	       cut_off(n) & links_used_by(n->datapath, app);
+	return tables_read_app_record(&n->sets, app, v, NULL) &&
+	       v->node == member_own_node_number(n->member) && v->state == APP_RUNNING &&
+	       !(v->flags & APP_FROZEN) &&
+	       (!tables_read_migration_record(&n->sets, app, &m, NULL) || m.step == MOVE_ABORTED) &&
+	       cut_off(n) & vip_mask_used_by_app(n->datapath, app);
 }
 
 static bool can_serve(struct netd *n, uint32_t node)
 {
-	return !(links_used_by(n->datapath, evacuation.app) & ~links_working_vips(n->datapath, node));
+	return !(vip_mask_used_by_app(n->datapath, evacuation.app) &
+		 ~vip_mask_with_link_up_on_node(n->datapath, node));
 }
 
 /* ---- failover ---- */
@@ -76,7 +78,7 @@ static bool has_useful_standby(struct netd *n, json_t *answers)
 
 	json_object_foreach(answers, name, answer)
 	{
-		uint32_t node = member_find_node(n->member, name);
+		uint32_t node = member_find_node_by_name(n->member, name);
 
 		json_array_foreach(json_object_get(answer, "waiting"), i, row)
 		{
@@ -89,23 +91,24 @@ static bool has_useful_standby(struct netd *n, json_t *answers)
 }
 
 /* The cluster starts a service on another node, unless its data is here. */
-static bool service_can_fail_over(struct netd *n, const struct app_value *v)
+static bool service_can_fail_over(struct netd *n, const struct app_record *v)
 {
 	const struct kddm_object *service = service_find(&n->sets, evacuation.app);
-	const struct volume_value *volume = volume_value_of(volume_of_app(&n->sets, evacuation.app));
+	const struct volume_table_record *volume =
+		volume_record_of_object(volume_find_by_app(&n->sets, evacuation.app));
 	const struct kddm_object *obj;
 
 	if (!(v->flags & APP_SERVICE) || !service ||
-	    ((const struct service_value *)service->value)->flags & SERVICE_DATA)
+	    ((const struct service_record *)service->value)->flags & SERVICE_DATA)
 		return false;
-	kddm_for_each(kddm_set_by_id(n->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *node = obj->value;
 
-		if (nodes_in_datapath(node) && can_serve(n, node->number) &&
-		    (!volume || volumes_can_start(n, volume, node->number)) &&
+		if (node_is_in_datapath(node) && can_serve(n, node->number) &&
+		    (!volume || volumes_is_available_on_node(n, volume, node->number)) &&
 		    !member_node_is_drained(n->member, node->number) &&
-		    constraints_check(n, evacuation.app, &v->rules, RULES_START, node->number, 0) ==
+		    placement_rules_check_node(n, evacuation.app, &v->rules, RULES_START, node->number, 0) ==
 			    RULES_ALLOW)
 			return true;
 	}
@@ -115,13 +118,15 @@ static bool service_can_fail_over(struct netd *n, const struct app_value *v)
 static void on_standbys(void *arg, json_t *answers)
 {
 	struct netd *n = arg;
-	struct supervisor *k = n->apps ? supervisors_find(apps_supervisors(n->apps), evacuation.app) : NULL;
-	struct app_value v;
+	struct supervisor *k = n->apps ? supervisors_find_by_app_name(
+						 apps_get_supervisor_connections(n->apps), evacuation.app)
+				       : NULL;
+	struct app_record v;
 
 	if (k && is_affected(n, evacuation.app, &v) &&
 	    (has_useful_standby(n, answers) || service_can_fail_over(n, &v))) {
 		log_warn("terminating application %s, so that a node with a link takes over", evacuation.app);
-		supervisor_call(
+		supervisor_send_request(
 			k,
 			json_pack("{ss ss}", "op", "refuse", "text",
 				  "the VIP's interface has no link on this node; another node takes over"),
@@ -160,7 +165,7 @@ static void on_migrated(void *arg, int status, json_t *answer)
 static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
 {
 	struct netd *n = arg;
-	struct app_value v;
+	struct app_record v;
 	json_t *request;
 
 	if (!is_affected(n, evacuation.app, &v)) {
@@ -179,7 +184,7 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 	json_decref(request);
 }
 
-static void close_useless(void *arg, struct plan *p)
+static void close_useless(void *arg, struct placement_snapshot *p)
 {
 	for (size_t i = 0; i < p->n_nodes; i++) {
 		p->nodes[i].closed |= !can_serve(arg, p->nodes[i].number);
@@ -190,18 +195,18 @@ static void close_useless(void *arg, struct plan *p)
 
 static void try_target(struct netd *n)
 {
-	const struct place_query query = {.app = evacuation.app,
-					  .occasion = RULES_DRAIN,
-					  .adjust = close_useless,
-					  .done = on_chosen,
-					  .arg = n};
-	struct app_value v;
+	const struct placement_query query = {.app = evacuation.app,
+					      .occasion = RULES_DRAIN,
+					      .adjust = close_useless,
+					      .done = on_chosen,
+					      .arg = n};
+	struct app_record v;
 
 	if (!is_affected(n, evacuation.app, &v))
 		next_app(n);
 	else if (evacuation.n_tried < TARGETS &&
 		 app_rules_check(&v.rules, RULES_BALANCE, NULL, false) == RULES_ALLOW)
-		place_choose_node(n, &query);
+		placement_choose_node(n, &query);
 	else
 		fail_over(n);
 }
@@ -211,11 +216,11 @@ static void try_target(struct netd *n)
 static void next_app(struct netd *n)
 {
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 
 	kddm_for_each(n->sets.apps, obj)
 	{
-		objects_key_to_name(obj, evacuation.app);
+		tables_key_to_app_name(obj, evacuation.app);
 		if (json_object_get(evacuation.handled, evacuation.app) ||
 		    !is_affected(n, evacuation.app, &v))
 			continue;
@@ -247,7 +252,7 @@ static void on_check(void *arg)
 	}
 }
 
-void evacuate_start(struct netd *n)
+void evacuate_on_link_loss_init(struct netd *n)
 {
 	evacuation.check = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = n};
 	beat_start(&evacuation.check);

@@ -5,6 +5,6 @@
 
 struct netd;
 
-void evacuate_start(struct netd *n);
+void evacuate_on_link_loss_init(struct netd *n);
 
 #endif

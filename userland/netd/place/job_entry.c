@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "job_entry.h"
 
-struct kddm_set *job_table(struct netd *n)
+struct kddm_set *job_entry_get_table(struct netd *n)
 {
-	return kddm_set_by_id(n->kddm, OBJECT_CONF);
+	return kddm_find_set_by_id(n->kddm, OBJECT_CONF);
 }
 
-bool job_read(const struct kddm_object *obj, struct queued_job *job)
+bool job_entry_parse(const struct kddm_object *obj, struct queued_job *job)
 {
 	const size_t prefix = strlen(JOB_PREFIX);
 	char text[QUEUE_TEXT_SIZE];
@@ -17,22 +17,23 @@ bool job_read(const struct kddm_object *obj, struct queued_job *job)
 	snprintf(job->name, sizeof(job->name), "%.*s", (int)(obj->key_len - prefix),
 		 (const char *)obj->key + prefix);
 	snprintf(text, sizeof(text), "%.*s", (int)obj->value_len, (const char *)obj->value);
-	if (!queue_parse_job(text, job))
+	if (!job_queue_parse_job(text, job))
 		return false;
 	job->order = job->order ?: obj->version;
 	return true;
 }
 
-int job_write(struct netd *n, struct kddm_batch *b, const struct queued_job *job)
+int job_entry_put(struct netd *n, struct kddm_batch *b, const struct queued_job *job)
 {
 	const struct job_key key = job_key(job->name);
 	char text[QUEUE_TEXT_SIZE];
-	size_t len = queue_format_job(job, text);
+	size_t len = job_queue_serialize_job(job, text);
 
-	return kddm_grab_object(b, job_table(n), key.text, key.len, text, len, job->version, job->owner);
+	return kddm_put_and_take_ownership(b, job_entry_get_table(n), key.text, key.len, text, len,
+					   job->version, job->owner);
 }
 
-bool job_has_started(struct netd *n, const struct queued_job *job)
+bool job_entry_has_started(struct netd *n, const struct queued_job *job)
 {
-	return job->node && objects_read_app(&n->sets, job->name, NULL, NULL);
+	return job->node && tables_read_app_record(&n->sets, job->name, NULL, NULL);
 }

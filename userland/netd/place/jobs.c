@@ -26,7 +26,7 @@
 void jobs_on_supervisor_changed(struct netd *n, const char *name)
 {
 	if (job_entry(n, name))
-		admission_recheck(name);
+		job_admission_schedule_recheck(name);
 }
 
 /* ---- job-submit ---- */
@@ -53,7 +53,7 @@ static void refuse_name(struct ctl_request *r, const char *name)
 }
 
 /* Admissions have a later log index, so the supervisor can tell them from those of an earlier submission. */
-static void on_submitted(void *arg, const struct kddm_result *result)
+static void on_submitted(void *arg, const struct kddm_batch_result *result)
 {
 	struct submission *s = arg;
 	int err = kddm_result_error(result);
@@ -61,7 +61,7 @@ static void on_submitted(void *arg, const struct kddm_result *result)
 	if (err == -EEXIST)
 		refuse_name(s->request, s->job.name);
 	else if (err < 0)
-		ctl_fail_status(s->request, err, s->job.name);
+		ctl_reply_table_write_error(s->request, err, s->job.name);
 	else
 		ctl_reply_ok(s->request, json_pack("[{sI}]", "ticket", (json_int_t)result->index));
 	submission_free(s);
@@ -76,8 +76,8 @@ static void submit(struct submission *s)
 		submission_free(s);
 		return;
 	}
-	job_write(s->netd, b, &s->job);
-	kddm_submit(b, on_submitted, s);
+	job_entry_put(s->netd, b, &s->job);
+	kddm_batch_submit(b, on_submitted, s);
 }
 
 static void on_checked(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
@@ -97,8 +97,9 @@ static void on_checked(void *arg, uint32_t node, enum plan_outcome outcome, cons
 static void check_capacity(struct netd *n, struct submission *s)
 {
 	struct app_rules rules = s->job.rules;
-	const struct place_query query = {
-		s->job.name, &rules, RULES_START, PLACE_START_AGE_MS, place_close_all, on_checked, s};
+	const struct placement_query query = {
+		s->job.name, &rules, RULES_START, PLACE_START_AGE_MS, placement_exclude_all_nodes,
+		on_checked,  s};
 	const char *pin = s->job.pin ? member_node_name(n->member, s->job.pin) : NULL;
 	enum rules_verdict verdict = app_rules_check(&rules, RULES_START, pin, false);
 
@@ -107,7 +108,7 @@ static void check_capacity(struct netd *n, struct submission *s)
 	if (verdict != RULES_ALLOW)
 		on_checked(s, 0, PLAN_NEVER, app_rules_text(verdict));
 	else
-		place_choose_node(n, &query);
+		placement_choose_node(n, &query);
 }
 
 /* Returns false after failing the request. A job that is submitted again keeps its place. */
@@ -118,9 +119,9 @@ static bool read_submission(struct netd *n, struct ctl_request *r, json_t *args,
 	const char *name = ctl_arg_string(args, "name", "", &bad),
 		   *pin = ctl_arg_string(args, "node", "", &bad);
 	struct queued_job old;
-	bool queued = job_read(job_entry(n, name), &old);
+	bool queued = job_entry_parse(job_entry(n, name), &old);
 
-	job->owner = member_own_number(n->member);
+	job->owner = member_own_node_number(n->member);
 	job->uid = (uint32_t)ctl_arg_int(args, "uid", 0, INT32_MIN, UINT32_MAX, &bad);
 	job->since_ms = queued && again ? old.since_ms : (uint64_t)realtime_ms();
 	job->order = queued && again ? old.order : 0;
@@ -132,11 +133,12 @@ static bool read_submission(struct netd *n, struct ctl_request *r, json_t *args,
 	else if (strlen(name) > JOB_NAME_LEN)
 		ctl_fail(r, CTL_USAGE, "use at most 59 characters (--name)",
 			 "%s: the name is too long for a job", name);
-	else if (queued ? old.owner != job->owner : !again && objects_read_app(&n->sets, name, NULL, NULL))
+	else if (queued ? old.owner != job->owner
+			: !again && tables_read_app_record(&n->sets, name, NULL, NULL))
 		refuse_name(r, name);
 	else
-		return (again || constraints_nodes_exist(n, r, &job->rules)) &&
-		       (!*pin || (job->pin = constraints_find_node(n, r, pin)));
+		return (again || placement_rules_validate_node_names(n, r, &job->rules)) &&
+		       (!*pin || (job->pin = placement_find_eligible_node_by_name(n, r, pin)));
 	return false;
 }
 
@@ -152,12 +154,12 @@ static size_t own_limit(void)
 /* Returns false after failing the request. */
 static bool has_room(struct netd *n, struct ctl_request *r)
 {
-	unsigned int limit = member_setting_uint(n->member, "queue_max");
+	unsigned int limit = member_get_setting_uint(n->member, "queue_max");
 
-	if (admission_count_queued() + arriving >= limit)
+	if (job_admission_count_queued() + arriving >= limit)
 		ctl_fail(r, CTL_FAILED, "wait until jobs have started, or run `netctl set queue_max N`",
 			 "the job queue is full: its limit is %u jobs", limit);
-	else if (admission_queued_here() + arriving >= own_limit())
+	else if (job_admission_count_queued_here() + arriving >= own_limit())
 		ctl_fail(r, CTL_FAILED,
 			 "submit the job on another node, or raise LimitNOFILE of netd.service",
 			 "the job queue is full: netd's limit of open files permits %zu jobs from this node",
@@ -217,7 +219,7 @@ static void add_row(struct listing *l, const struct queued_job *job, const char 
 			      "origin", member_node_name(m, job->owner), "cmd",
 			      jsonline_string(job->cmd, SIZE_MAX));
 
-	ctl_set_time_field(o, "since", job->since_ms);
+	ctl_json_set_time_field(o, "since", job->since_ms);
 	json_array_append_new(l->rows, o);
 }
 
@@ -225,11 +227,11 @@ static void add_row(struct listing *l, const struct queued_job *job, const char 
 static void add_started(struct listing *l, const struct kddm_object *obj)
 {
 	struct queued_job job;
-	struct app_value v;
+	struct app_record v;
 
 	if (!obj)
 		return;
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	if (!v.rules.job)
 		return;
 	job = (struct queued_job){.node = v.node,
@@ -237,7 +239,7 @@ static void add_started(struct listing *l, const struct kddm_object *obj)
 				  .since_ms = v.since_ms,
 				  .rules = v.rules,
 				  .owner = v.caller ?: v.origin};
-	objects_key_to_name(obj, job.name);
+	tables_key_to_app_name(obj, job.name);
 	snprintf(job.cmd, sizeof(job.cmd), "%s", v.cmd);
 	add_row(l, &job,
 		v.state == APP_STARTING ? "starting"
@@ -248,7 +250,7 @@ static void add_started(struct listing *l, const struct kddm_object *obj)
 
 static void add_queued(struct listing *l, const struct queued_job *job)
 {
-	if (!job_has_started(l->netd, job))
+	if (!job_entry_has_started(l->netd, job))
 		add_row(l, job, job->node ? "starting" : "waiting");
 }
 
@@ -257,21 +259,21 @@ static void list_one(struct listing *l, const char *name)
 	struct queued_job job;
 
 	add_started(l, kddm_find(l->netd->sets.apps, name, strlen(name)));
-	if (job_read(job_entry(l->netd, name), &job))
+	if (job_entry_parse(job_entry(l->netd, name), &job))
 		add_queued(l, &job);
 }
 
 static void list_all(struct listing *l)
 {
-	struct kddm_set *table = job_table(l->netd);
+	struct kddm_set *table = job_entry_get_table(l->netd);
 	_free_ struct queued_job *jobs = calloc(kddm_count_objects(table) + 1, sizeof(*jobs));
 	const struct kddm_object *obj;
 	size_t n = 0;
 
 	kddm_for_each(l->netd->sets.apps, obj) add_started(l, obj);
 	for (obj = kddm_first_object(table); obj && jobs; obj = kddm_next_object(table, obj))
-		n += job_read(obj, &jobs[n]);
-	queue_sort(jobs, n);
+		n += job_entry_parse(obj, &jobs[n]);
+	job_queue_sort(jobs, n);
 	for (size_t i = 0; i < n; i++)
 		add_queued(l, &jobs[i]);
 }
@@ -289,9 +291,9 @@ static void ctl_jobs(void *arg, struct ctl_request *r, json_t *args)
 	ctl_reply_ok(r, l.rows);
 }
 
-int jobs_start(struct netd *n)
+int jobs_subsystem_init(struct netd *n)
 {
 	ctl_register(n->ctl, "job-submit", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_job_submit, n);
 	ctl_register(n->ctl, "jobs", CTL_MEMBER, ctl_jobs, n);
-	return admission_start(n) ?: start_on_start(n);
+	return job_admission_init(n) ?: start_on_start(n);
 }

@@ -5,7 +5,7 @@
 
 struct netd;
 
-int jobs_start(struct netd *n);
+int jobs_subsystem_init(struct netd *n);
 /* Call when a supervisor has sent its hello or has exited, because a waiting job depends on both. */
 void jobs_on_supervisor_changed(struct netd *n, const char *name);
 

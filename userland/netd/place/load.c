@@ -26,7 +26,7 @@
 #include "userland/netd/member/member.h"
 
 #define SHORT_MS   300	  /* the shortest interval; a younger sample is reused */
-#define POLL_MS	   300000 /* the longest interval between calls of load_poll() */
+#define POLL_MS	   300000 /* the longest interval between calls of node_load_poll_sample() */
 #define PROBES_DIR NETD_ETC_DIR "/probe.d"
 #define PROBES_MAX 32
 
@@ -252,12 +252,12 @@ static void begin(struct netd *n, int64_t window_ms)
 	load.apps = json_array();
 	kddm_for_each(n->sets.apps, obj)
 	{
-		if (obj->owner == member_own_number(n->member))
+		if (obj->owner == member_own_node_number(n->member))
 			json_array_append_new(load.apps, json_stringn(obj->key, obj->key_len));
 	}
 	uv_queue_work(n->loop, &load.work, measure, on_measured);
 	if (access(PROBES_DIR, F_OK) == 0)
-		placement_run_child(n->loop, "run-parts", PROBES_DIR, NULL, on_probed, NULL);
+		placement_spawn_operator_program(n->loop, "run-parts", PROBES_DIR, NULL, on_probed, NULL);
 	else
 		on_probed(NULL, &(struct spawn_result){.output = none});
 }
@@ -280,14 +280,14 @@ static void peer_load(void *arg, uint32_t from, json_t *request, struct peer_cal
 	begin(arg, (int64_t)field_number(request, "window_ms"));
 }
 
-json_t *load_poll(struct netd *n)
+json_t *node_load_poll_sample(struct netd *n)
 {
 	if (!is_younger(SHORT_MS))
 		begin(n, POLL_MS);
 	return is_younger(POLL_MS) ? load.sample : NULL;
 }
 
-int load_start(struct netd *n)
+int node_load_register_peer_handler(struct netd *n)
 {
-	return peer_register_handler(n->peers, "load", peer_load, n);
+	return peer_register_call_handler(n->peers, "load", peer_load, n);
 }

@@ -17,8 +17,8 @@
 
 struct netd;
 
-int load_start(struct netd *n);
+int node_load_register_peer_handler(struct netd *n);
 /* Starts a measurement and returns the previous sample (borrowed), or NULL if there is no recent one. */
-json_t *load_poll(struct netd *n);
+json_t *node_load_poll_sample(struct netd *n);
 
 #endif

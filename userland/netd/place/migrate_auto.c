@@ -33,7 +33,7 @@ static void search_end(struct search *s, uint32_t node, const char *reason)
 		ctl_fail(s->request, CTL_FAILED, NULL, "netd is shutting down");
 	} else if (node) {
 		json_object_set_new(s->args, "node", json_string(member_node_name(s->netd->member, node)));
-		moves_migrate(s->netd, s->request, s->args);
+		moves_on_migrate_command(s->netd, s->request, s->args);
 	} else {
 		ctl_fail(s->request, CTL_FAILED, "see `netctl load` and `netctl rules`", "%s: %s", s->app,
 			 reason);
@@ -58,10 +58,10 @@ static void on_dry_run(void *arg, int status, json_t *answer)
 static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
 {
 	struct search *s = arg;
-	struct app_value v;
+	struct app_record v;
 	json_t *request;
 
-	if (!node || !objects_read_app(&s->netd->sets, s->app, &v, NULL)) {
+	if (!node || !tables_read_app_record(&s->netd->sets, s->app, &v, NULL)) {
 		search_end(s, s->tried[0] ?: node, reason);
 		return;
 	}
@@ -71,23 +71,23 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 	json_decref(request);
 }
 
-static void close_tried(void *arg, struct plan *p)
+static void close_tried(void *arg, struct placement_snapshot *p)
 {
 	struct search *s = arg;
 
 	for (size_t i = 0; i < s->n_tried; i++)
-		if (plan_node(p, s->tried[i]))
-			plan_node(p, s->tried[i])->closed = true;
+		if (placement_find_node_by_number(p, s->tried[i]))
+			placement_find_node_by_number(p, s->tried[i])->closed = true;
 }
 
 static void search_next(struct search *s)
 {
-	place_choose_node(s->netd, &(struct place_query){.app = s->app,
-							 .occasion = RULES_MIGRATE,
-							 .age_ms = s->n_tried ? RETRY_MS : 0,
-							 .adjust = close_tried,
-							 .done = on_chosen,
-							 .arg = s});
+	placement_choose_node(s->netd, &(struct placement_query){.app = s->app,
+								 .occasion = RULES_MIGRATE,
+								 .age_ms = s->n_tried ? RETRY_MS : 0,
+								 .adjust = close_tried,
+								 .done = on_chosen,
+								 .arg = s});
 }
 
 static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
@@ -97,9 +97,9 @@ static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 	bool bad = false;
 
 	/* A node that is really called "auto" takes precedence. */
-	if (strcmp(node, "auto") || member_find_node(first.netd->member, node) ||
-	    !moves_resolve(first.netd, args, first.app, &bad)) {
-		moves_migrate(arg, r, args);
+	if (strcmp(node, "auto") || member_find_node_by_name(first.netd->member, node) ||
+	    !moves_resolve_app_name(first.netd, args, first.app, &bad)) {
+		moves_on_migrate_command(arg, r, args);
 		return;
 	}
 	s = malloc(sizeof(*s));

@@ -4,7 +4,7 @@
 
 struct netd;
 
-/* Extends the `migrate` command with the node "auto". Call it after moves_start(). */
+/* Extends the `migrate` command with the node "auto". Call it after moves_subsystem_start(). */
 void migrate_auto_start(struct netd *n);
 
 #endif

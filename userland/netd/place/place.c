@@ -23,11 +23,11 @@
 
 struct choice {
 	struct netd *netd;
-	struct place_query query;
-	struct plan_app wanted; /* its name, and for a start its rules */
+	struct placement_query query;
+	struct placement_app wanted; /* its name, and for a start its rules */
 	struct survey survey;
-	struct plan_app *app; /* in the survey */
-	struct plan_move best;
+	struct placement_app *app; /* in the survey */
+	struct placement_move best;
 };
 
 static void choice_end(struct choice *c, enum plan_outcome outcome, const char *reason)
@@ -47,7 +47,7 @@ static void on_policy(void *arg, json_t *answer, const char *failure)
 		return;
 	}
 	if (move)
-		c->best = policy_move(&c->survey.plan, move);
+		c->best = placement_policy_parse_move(&c->survey.plan, move);
 	choice_end(c, PLAN_FOUND, move ? c->best.reason : "it has the least load of the permitted nodes");
 }
 
@@ -69,8 +69,9 @@ static const char *why_none(const struct choice *c, enum plan_outcome outcome)
 /* Any other node would first need a copy of the application's volume. */
 static bool choose_mirror(struct choice *c)
 {
-	const struct volume_value *v = volume_value_of(volume_of_app(&c->netd->sets, c->wanted.name));
-	struct plan *p = &c->survey.plan;
+	const struct volume_table_record *v =
+		volume_record_of_object(volume_find_by_app(&c->netd->sets, c->wanted.name));
+	struct placement_snapshot *p = &c->survey.plan;
 	bool closed[NODES_MAX + 1], found;
 
 	if (!v || c->query.occasion == RULES_START || v->mirror.report.failed)
@@ -79,7 +80,7 @@ static bool choose_mirror(struct choice *c)
 		closed[i] = p->nodes[i].closed;
 		p->nodes[i].closed |= p->nodes[i].number != v->mirror.node;
 	}
-	found = plan_choose_node(p, c->app, c->query.occasion, &c->best.to) == PLAN_FOUND;
+	found = placement_compute_best_node(p, c->app, c->query.occasion, &c->best.to) == PLAN_FOUND;
 	for (size_t i = 0; i < p->n_nodes; i++)
 		p->nodes[i].closed = closed[i];
 	return found;
@@ -89,7 +90,7 @@ static void on_choice_samples(void *arg, json_t *samples)
 {
 	struct choice *c = arg;
 	bool starts = c->query.occasion == RULES_START;
-	struct plan *p = &c->survey.plan;
+	struct placement_snapshot *p = &c->survey.plan;
 	enum plan_outcome outcome;
 
 	if (!samples) {
@@ -111,14 +112,14 @@ static void on_choice_samples(void *arg, json_t *samples)
 		choice_end(c, PLAN_FOUND, "it has the mirror of the application's volume");
 		return;
 	}
-	outcome = plan_choose_node(p, c->app, c->query.occasion, &c->best.to);
+	outcome = placement_compute_best_node(p, c->app, c->query.occasion, &c->best.to);
 	if (outcome == PLAN_FOUND)
-		policy_ask(c->netd, &c->survey, c->query.occasion, c->app, on_policy, c);
+		placement_policy_run_program(c->netd, &c->survey, c->query.occasion, c->app, on_policy, c);
 	else
 		choice_end(c, outcome, why_none(c, outcome));
 }
 
-void place_choose_node(struct netd *n, const struct place_query *query)
+void placement_choose_node(struct netd *n, const struct placement_query *query)
 {
 	struct choice *c = calloc(1, sizeof(*c));
 
@@ -137,7 +138,7 @@ void place_choose_node(struct netd *n, const struct place_query *query)
 	survey_ask(n, query->age_ms, SURVEY_RECENT_MS, on_choice_samples, c);
 }
 
-void place_close_all(void *arg, struct plan *p)
+void placement_exclude_all_nodes(void *arg, struct placement_snapshot *p)
 {
 	for (size_t i = 0; i < p->n_nodes; i++)
 		p->nodes[i].closed = true;
@@ -179,12 +180,12 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 	struct app_rules rules = {.move = RULE_MOVE_AUTO};
 	const char *wrong = app_rules_parse(json_object_get(args, "rules"), &rules);
 	const char *name = field_string(args, "name");
-	struct place_query q = {name, &rules, RULES_START, PLACE_START_AGE_MS, NULL, on_placed, NULL};
+	struct placement_query q = {name, &rules, RULES_START, PLACE_START_AGE_MS, NULL, on_placed, NULL};
 
 	if (wrong || !name || strlen(name) >= APP_NAME_MAX)
 		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong ?: "invalid application name");
-	else if (constraints_nodes_exist(arg, r, &rules) && (q.arg = command_new(arg, r, args)))
-		place_choose_node(arg, &q);
+	else if (placement_rules_validate_node_names(arg, r, &rules) && (q.arg = command_new(arg, r, args)))
+		placement_choose_node(arg, &q);
 }
 
 static json_t *nodes_with_advice(struct netd *n, const struct survey *s)
@@ -223,11 +224,11 @@ static void ctl_load(void *arg, struct ctl_request *r, json_t *args)
 		survey_ask(arg, 0, SURVEY_RECENT_MS, on_load_samples, c);
 }
 
-int place_start(struct netd *n)
+int placement_subsystem_init(struct netd *n)
 {
 	ctl_register(n->ctl, "place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_place, n);
 	ctl_register(n->ctl, "load", CTL_MEMBER, ctl_load, n);
 	migrate_auto_start(n);
-	evacuate_start(n);
-	return load_start(n) ?: drain_start(n) ?: balance_start(n);
+	evacuate_on_link_loss_init(n);
+	return node_load_register_peer_handler(n) ?: drain_start(n) ?: balance_start(n);
 }

@@ -9,13 +9,13 @@ struct netd;
 
 #define PLACE_START_AGE_MS 1000 /* a suitable `age_ms` for starts, which come in bursts */
 
-struct place_query {
+struct placement_query {
 	const char *app;
 	const struct app_rules *rules; /* RULES_START only; otherwise the application's record has them */
 	enum rules_occasion occasion;
 	unsigned int age_ms; /* samples of this age may be reused */
 	/* Optional: may close nodes or add reservations that the tables do not show yet. */
-	void (*adjust)(void *arg, struct plan *p);
+	void (*adjust)(void *arg, struct placement_snapshot *p);
 	/* `node` is 0 unless the outcome is PLAN_FOUND. `reason` explains the outcome and is borrowed. */
 	void (*done)(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason);
 	void *arg;
@@ -25,11 +25,11 @@ struct place_query {
  * Asks the operator's policy, or else the planner. The query is copied. `done` is called exactly once,
  * possibly before this returns, and with PLAN_FULL if netd is shutting down.
  */
-void place_choose_node(struct netd *n, const struct place_query *query);
+void placement_choose_node(struct netd *n, const struct placement_query *query);
 /* An `adjust` function for a query that must not choose a node. The policy is then not asked. */
-void place_close_all(void *arg, struct plan *p);
+void placement_exclude_all_nodes(void *arg, struct placement_snapshot *p);
 
 /* Starts the whole subsystem. */
-int place_start(struct netd *n);
+int placement_subsystem_init(struct netd *n);
 
 #endif

@@ -30,23 +30,23 @@ static double larger(double a, double b)
 
 static int by_name(const void *a, const void *b)
 {
-	return strcmp(((const struct plan_app *)a)->name, ((const struct plan_app *)b)->name);
+	return strcmp(((const struct placement_app *)a)->name, ((const struct placement_app *)b)->name);
 }
 
 static int has_name(const void *name, const void *app)
 {
-	return strcmp(name, ((const struct plan_app *)app)->name);
+	return strcmp(name, ((const struct placement_app *)app)->name);
 }
 
 static int by_group(const void *a, const void *b)
 {
-	return strcmp((*(struct plan_app *const *)a)->rules.apart,
-		      (*(struct plan_app *const *)b)->rules.apart);
+	return strcmp((*(struct placement_app *const *)a)->rules.apart,
+		      (*(struct placement_app *const *)b)->rules.apart);
 }
 
-void plan_build_index(struct plan *p)
+void placement_sort_and_group_apps(struct placement_snapshot *p)
 {
-	struct plan_app **members = calloc(p->n_apps + 1, sizeof(*members));
+	struct placement_app **members = calloc(p->n_apps + 1, sizeof(*members));
 	size_t n = 0, first = 0;
 
 	if (!members)
@@ -65,7 +65,7 @@ void plan_build_index(struct plan *p)
 	free(members);
 }
 
-struct plan_node *plan_node(const struct plan *p, uint32_t number)
+struct placement_node *placement_find_node_by_number(const struct placement_snapshot *p, uint32_t number)
 {
 	for (size_t i = 0; i < p->n_nodes; i++)
 		if (p->nodes[i].number == number)
@@ -73,7 +73,7 @@ struct plan_node *plan_node(const struct plan *p, uint32_t number)
 	return NULL;
 }
 
-struct plan_node *plan_find_node_by_name(const struct plan *p, const char *name)
+struct placement_node *placement_find_node_by_name(const struct placement_snapshot *p, const char *name)
 {
 	for (size_t i = 0; name && i < p->n_nodes; i++)
 		if (!strcmp(p->nodes[i].name, name))
@@ -81,24 +81,25 @@ struct plan_node *plan_find_node_by_name(const struct plan *p, const char *name)
 	return NULL;
 }
 
-struct plan_app *plan_app(const struct plan *p, const char *name)
+struct placement_app *placement_find_app(const struct placement_snapshot *p, const char *name)
 {
 	return name && p->n_apps ? bsearch(name, p->apps, p->n_apps, sizeof(*p->apps), has_name) : NULL;
 }
 
-double plan_cpu_load(const struct plan_node *node, double extra)
+double placement_node_cpu_percent(const struct placement_node *node, double extra)
 {
 	return node->cpus ? 100 * (node->cpu + extra) / node->cpus : 0;
 }
 
-double plan_memory_load(const struct plan_node *node, double extra)
+double placement_node_memory_percent(const struct placement_node *node, double extra)
 {
 	return node->memory_total ? 100 * (node->memory + extra) / (double)node->memory_total : 0;
 }
 
-bool plan_node_is_overloaded(const struct plan *p, const struct plan_node *node)
+bool placement_node_is_overloaded(const struct placement_snapshot *p, const struct placement_node *node)
 {
-	return plan_cpu_load(node, 0) > p->cpu_high || plan_memory_load(node, 0) > p->memory_high;
+	return placement_node_cpu_percent(node, 0) > p->cpu_high ||
+	       placement_node_memory_percent(node, 0) > p->memory_high;
 }
 
 static double smoothed(double now, double before)
@@ -106,27 +107,27 @@ static double smoothed(double now, double before)
 	return larger(now, (now + 2 * before) / 3);
 }
 
-void plan_smooth_load(struct plan *p, const struct plan *before)
+void placement_smooth_node_loads(struct placement_snapshot *p, const struct placement_snapshot *before)
 {
-	for (struct plan_node *node = p->nodes; node < p->nodes + p->n_nodes; node++) {
-		const struct plan_node *was = plan_node(before, node->number);
+	for (struct placement_node *node = p->nodes; node < p->nodes + p->n_nodes; node++) {
+		const struct placement_node *was = placement_find_node_by_number(before, node->number);
 
-		node->hot = plan_node_is_overloaded(p, node) ? 1 + (was ? was->hot : 0) : 0;
+		node->hot = placement_node_is_overloaded(p, node) ? 1 + (was ? was->hot : 0) : 0;
 		if (was && node->sample == PLAN_SAMPLED)
 			node->cpu = smoothed(node->cpu, was->cpu);
 	}
-	for (struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
-		const struct plan_app *was = plan_app(before, app->name);
+	for (struct placement_app *app = p->apps; app < p->apps + p->n_apps; app++) {
+		const struct placement_app *was = placement_find_app(before, app->name);
 
 		if (was)
 			app->cpu = smoothed(app->cpu, was->cpu);
 	}
 }
 
-void plan_apply_move(const struct plan_move *move)
+void placement_account_for_move(const struct placement_move *move)
 {
-	struct plan_app *app = move->app;
-	struct plan_node *from = app->node, *to = move->to;
+	struct placement_app *app = move->app;
+	struct placement_node *from = app->node, *to = move->to;
 
 	from->cpu = larger(from->cpu - app->cpu, 0);
 	from->memory = larger(from->memory - app->memory, 0);
@@ -143,12 +144,12 @@ void plan_apply_move(const struct plan_move *move)
 }
 
 /* In a cluster of more than 64 nodes, a refusal also excludes a few others for this round. */
-static uint64_t bit_of(const struct plan_node *node)
+static uint64_t bit_of(const struct placement_node *node)
 {
 	return 1ULL << node->number % 64;
 }
 
-void plan_exclude_node(const struct plan_move *move)
+void placement_exclude_move_target(const struct placement_move *move)
 {
 	move->app->refused |= bit_of(move->to);
 	move->app->examined = false;
@@ -156,45 +157,50 @@ void plan_exclude_node(const struct plan_move *move)
 
 /* ---- whether a node can take an application ---- */
 
-static enum rules_verdict verdict_on(const struct plan_app *app, const struct plan_node *node,
+static enum rules_verdict verdict_on(const struct placement_app *app, const struct placement_node *node,
 				     enum rules_occasion occasion)
 {
 	bool rival = false;
 
-	for (const struct plan_app *a = app->next_apart; a && a != app && !rival; a = a->next_apart)
+	for (const struct placement_app *a = app->next_apart; a && a != app && !rival; a = a->next_apart)
 		rival = a->node == node;
 	return app_rules_check(&app->rules, occasion, node->name, rival);
 }
 
-static bool overbooks(const struct plan_app *app, const struct plan_node *to)
+static bool overbooks(const struct placement_app *app, const struct placement_node *to)
 {
 	return app->rules.job && (to->reserved_cpus + app->rules.cpus > to->cpus ||
 				  to->reserved_memory + app->rules.memory > to->memory_total);
 }
 
 /* During a migration, the target holds both the images and the restored memory. */
-static bool holds_images(const struct plan_app *app, const struct plan_node *to)
+static bool holds_images(const struct placement_app *app, const struct placement_node *to)
 {
-	return plan_memory_load(to, 2 * app->memory) <= 100;
+	return placement_node_memory_percent(to, 2 * app->memory) <= 100;
 }
 
-static bool memory_fits(const struct plan *p, const struct plan_app *app, const struct plan_node *to)
+static bool memory_fits(const struct placement_snapshot *p, const struct placement_app *app,
+			const struct placement_node *to)
 {
-	return plan_memory_load(to, app->memory) + PLAN_MARGIN <= p->memory_high && holds_images(app, to);
+	return placement_node_memory_percent(to, app->memory) + PLAN_MARGIN <= p->memory_high &&
+	       holds_images(app, to);
 }
 
-static bool fits(const struct plan *p, const struct plan_app *app, const struct plan_node *to)
+static bool fits(const struct placement_snapshot *p, const struct placement_app *app,
+		 const struct placement_node *to)
 {
-	return plan_cpu_load(to, app->cpu) + PLAN_MARGIN <= p->cpu_high && memory_fits(p, app, to);
+	return placement_node_cpu_percent(to, app->cpu) + PLAN_MARGIN <= p->cpu_high &&
+	       memory_fits(p, app, to);
 }
 
-static bool platforms_differ(const struct plan_node *from, const struct plan_node *to)
+static bool platforms_differ(const struct placement_node *from, const struct placement_node *to)
 {
 	return from && from->platform && to->platform && strcmp(from->platform, to->platform) != 0;
 }
 
-const char *plan_refusal_text(const struct plan *p, const struct plan_app *app, const struct plan_node *to,
-			      enum rules_occasion occasion)
+const char *placement_why_node_refuses_app(const struct placement_snapshot *p,
+					   const struct placement_app *app, const struct placement_node *to,
+					   enum rules_occasion occasion)
 {
 	enum rules_verdict verdict;
 
@@ -223,10 +229,10 @@ const char *plan_refusal_text(const struct plan *p, const struct plan_app *app, 
 /* From best to worst. */
 enum rank { RANK_FITS, RANK_BUSY, RANK_FULL, RANK_SILENT, RANK_NOT_APART, RANK_REFUSED };
 
-static enum rank rank_of(const struct plan *p, const struct plan_app *app, const struct plan_node *to,
-			 enum rules_occasion occasion)
+static enum rank rank_of(const struct placement_snapshot *p, const struct placement_app *app,
+			 const struct placement_node *to, enum rules_occasion occasion)
 {
-	if (plan_refusal_text(p, app, to, occasion))
+	if (placement_why_node_refuses_app(p, app, to, occasion))
 		return RANK_REFUSED;
 	if (verdict_on(app, to, occasion) == RULES_NOT_APART)
 		return RANK_NOT_APART;
@@ -237,12 +243,12 @@ static enum rank rank_of(const struct plan *p, const struct plan_app *app, const
 	return fits(p, app, to) ? RANK_FITS : RANK_BUSY;
 }
 
-static double score_of(const struct plan_app *app, const struct plan_node *to)
+static double score_of(const struct placement_app *app, const struct placement_node *to)
 {
-	return plan_cpu_load(to, app->cpu) + plan_memory_load(to, app->memory);
+	return placement_node_cpu_percent(to, app->cpu) + placement_node_memory_percent(to, app->memory);
 }
 
-static bool is_similar(const struct plan_app *app, const struct plan_node *to, double least)
+static bool is_similar(const struct placement_app *app, const struct placement_node *to, double least)
 {
 	return !to->cpus || score_of(app, to) <= least + larger(SIMILAR, 100 * SIMILAR_CPU / to->cpus);
 }
@@ -251,10 +257,10 @@ static bool is_similar(const struct plan_app *app, const struct plan_node *to, d
  * Returns the node with the fewest applications among those that have the best rank and about the least
  * load, so that measurement noise does not decide.
  */
-static struct plan_node *best_node(const struct plan *p, const struct plan_app *app,
-				   enum rules_occasion occasion, enum rank worst)
+static struct placement_node *best_node(const struct placement_snapshot *p, const struct placement_app *app,
+					enum rules_occasion occasion, enum rank worst)
 {
-	struct plan_node *best = NULL, *to;
+	struct placement_node *best = NULL, *to;
 	double least = -1;
 
 	for (to = p->nodes; to < p->nodes + p->n_nodes; to++) {
@@ -273,15 +279,17 @@ static struct plan_node *best_node(const struct plan *p, const struct plan_app *
 }
 
 /* Returns true if the node could take the application once everything else has left it. */
-static bool could_take(const struct plan_app *app, const struct plan_node *to, enum rules_occasion occasion)
+static bool could_take(const struct placement_app *app, const struct placement_node *to,
+		       enum rules_occasion occasion)
 {
 	return to != app->node && app_rules_check(&app->rules, occasion, to->name, false) == RULES_ALLOW &&
 	       (to->sample == PLAN_SILENT || !app->rules.job ||
 		(to->cpus && app->rules.cpus <= to->cpus && app->rules.memory <= to->memory_total));
 }
 
-enum plan_outcome plan_choose_node(const struct plan *p, const struct plan_app *app,
-				   enum rules_occasion occasion, struct plan_node **to)
+enum plan_outcome placement_compute_best_node(const struct placement_snapshot *p,
+					      const struct placement_app *app, enum rules_occasion occasion,
+					      struct placement_node **to)
 {
 	*to = best_node(p, app, occasion, RANK_NOT_APART);
 	if (*to)
@@ -294,7 +302,7 @@ enum plan_outcome plan_choose_node(const struct plan *p, const struct plan_app *
 
 /* ---- balancing ---- */
 
-const char *plan_why_app_is_fixed(const struct plan_app *app)
+const char *placement_why_app_is_immovable(const struct placement_app *app)
 {
 	enum rules_verdict verdict = app_rules_check(&app->rules, RULES_BALANCE, NULL, false);
 
@@ -303,15 +311,16 @@ const char *plan_why_app_is_fixed(const struct plan_app *app)
 	return app->node->sample == PLAN_SAMPLED ? app->held : "its node's load is unknown";
 }
 
-static bool repair(struct plan *p, struct plan_move *move)
+static bool repair(struct placement_snapshot *p, struct placement_move *move)
 {
-	for (struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
+	for (struct placement_app *app = p->apps; app < p->apps + p->n_apps; app++) {
 		enum rules_verdict verdict;
 
 		if (app->examined)
 			continue;
 		app->examined = true;
-		verdict = plan_why_app_is_fixed(app) ? RULES_ALLOW : verdict_on(app, app->node, RULES_START);
+		verdict = placement_why_app_is_immovable(app) ? RULES_ALLOW
+							      : verdict_on(app, app->node, RULES_START);
 		move->app = app;
 		move->to = verdict == RULES_ALLOW ? NULL : best_node(p, app, RULES_BALANCE, RANK_FITS);
 		if (move->to) {
@@ -324,12 +333,12 @@ static bool repair(struct plan *p, struct plan_move *move)
 }
 
 /* Memory comes first, because a node that runs out of it kills processes. */
-static bool lacks_memory(const struct plan *p, const struct plan_node *node)
+static bool lacks_memory(const struct placement_snapshot *p, const struct placement_node *node)
 {
-	return plan_memory_load(node, 0) > p->memory_high;
+	return placement_node_memory_percent(node, 0) > p->memory_high;
 }
 
-static bool is_worth_moving(const struct plan_app *app, bool memory)
+static bool is_worth_moving(const struct placement_app *app, bool memory)
 {
 	if (memory)
 		return app->memory >= WORTH_MEMORY ||
@@ -342,35 +351,38 @@ static bool is_worth_moving(const struct plan_app *app, bool memory)
  * pointless. Applications that compete for a saturated node gain from an idle one even if they saturate
  * that too, but any migration that overloads no node ranks before this.
  */
-static double cost_of(const struct plan *p, const struct plan_app *app, const struct plan_node *to,
-		      bool memory)
+static double cost_of(const struct placement_snapshot *p, const struct placement_app *app,
+		      const struct placement_node *to, bool memory)
 {
-	const struct plan_node *from = app->node;
-	double peak = memory ? larger(plan_memory_load(from, -app->memory), plan_memory_load(to, app->memory))
-			     : larger(plan_cpu_load(from, -app->cpu), plan_cpu_load(to, app->cpu));
+	const struct placement_node *from = app->node;
+	double peak = memory ? larger(placement_node_memory_percent(from, -app->memory),
+				      placement_node_memory_percent(to, app->memory))
+			     : larger(placement_node_cpu_percent(from, -app->cpu),
+				      placement_node_cpu_percent(to, app->cpu));
 
 	if (fits(p, app, to))
 		return peak;
-	if (memory || !memory_fits(p, app, to) || plan_cpu_load(to, 0) > IDLE ||
-	    plan_cpu_load(from, 0) <= 100 || peak > plan_cpu_load(from, 0) - IDLE)
+	if (memory || !memory_fits(p, app, to) || placement_node_cpu_percent(to, 0) > IDLE ||
+	    placement_node_cpu_percent(from, 0) <= 100 || peak > placement_node_cpu_percent(from, 0) - IDLE)
 		return -1;
 	return peak + 1e6;
 }
 
-static bool relieve_node(struct plan *p, struct plan_node *from, bool memory, struct plan_move *move)
+static bool relieve_node(struct placement_snapshot *p, struct placement_node *from, bool memory,
+			 struct placement_move *move)
 {
 	double least = -1;
 
-	if (memory ? !lacks_memory(p, from) : plan_cpu_load(from, 0) <= p->cpu_high)
+	if (memory ? !lacks_memory(p, from) : placement_node_cpu_percent(from, 0) <= p->cpu_high)
 		return false;
-	for (struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
-		if (app->node != from || plan_why_app_is_fixed(app) || !is_worth_moving(app, memory))
+	for (struct placement_app *app = p->apps; app < p->apps + p->n_apps; app++) {
+		if (app->node != from || placement_why_app_is_immovable(app) || !is_worth_moving(app, memory))
 			continue;
-		for (struct plan_node *to = p->nodes; to < p->nodes + p->n_nodes; to++) {
+		for (struct placement_node *to = p->nodes; to < p->nodes + p->n_nodes; to++) {
 			double cost = cost_of(p, app, to, memory);
 
 			if (cost < 0 || (least >= 0 && cost >= least) ||
-			    plan_refusal_text(p, app, to, RULES_BALANCE))
+			    placement_why_node_refuses_app(p, app, to, RULES_BALANCE))
 				continue;
 			least = cost;
 			move->app = app;
@@ -382,19 +394,20 @@ static bool relieve_node(struct plan *p, struct plan_node *from, bool memory, st
 	return least >= 0;
 }
 
-static double load_of(const struct plan_node *node)
+static double load_of(const struct placement_node *node)
 {
-	return larger(plan_cpu_load(node, 0), plan_memory_load(node, 0));
+	return larger(placement_node_cpu_percent(node, 0), placement_node_memory_percent(node, 0));
 }
 
-static bool relieve(struct plan *p, struct plan_move *move)
+static bool relieve(struct placement_snapshot *p, struct placement_move *move)
 {
 	for (;;) {
-		struct plan_node *worst = NULL;
+		struct placement_node *worst = NULL;
 
-		for (struct plan_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
+		for (struct placement_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
 			if (!node->settled && node->hot >= PLAN_SUSTAINED &&
-			    plan_node_is_overloaded(p, node) && (!worst || load_of(node) > load_of(worst)))
+			    placement_node_is_overloaded(p, node) &&
+			    (!worst || load_of(node) > load_of(worst)))
 				worst = node;
 		if (!worst)
 			return false;
@@ -405,20 +418,20 @@ static bool relieve(struct plan *p, struct plan_move *move)
 }
 
 /* Returns the other node with which the application has all its split connections, or NULL. */
-static struct plan_node *peer_node(const struct plan_app *app)
+static struct placement_node *peer_node(const struct placement_app *app)
 {
-	struct plan_node *node = app->peer ? app->peer->node : app->peer_node;
+	struct placement_node *node = app->peer ? app->peer->node : app->peer_node;
 
 	return node == app->node ? NULL : node;
 }
 
-static bool reunite(struct plan *p, struct plan_move *move)
+static bool reunite(struct placement_snapshot *p, struct placement_move *move)
 {
-	for (struct plan_app *app = p->apps; app < p->apps + p->n_apps; app++) {
-		struct plan_node *to = peer_node(app);
+	for (struct placement_app *app = p->apps; app < p->apps + p->n_apps; app++) {
+		struct placement_node *to = peer_node(app);
 
-		if (!to || plan_why_app_is_fixed(app) || !fits(p, app, to) ||
-		    plan_refusal_text(p, app, to, RULES_BALANCE))
+		if (!to || placement_why_app_is_immovable(app) || !fits(p, app, to) ||
+		    placement_why_node_refuses_app(p, app, to, RULES_BALANCE))
 			continue;
 		move->app = app;
 		move->to = to;
@@ -430,20 +443,21 @@ static bool reunite(struct plan *p, struct plan_move *move)
 	return false;
 }
 
-bool plan_next_move(struct plan *p, struct plan_move *move)
+bool placement_next_balancing_move(struct placement_snapshot *p, struct placement_move *move)
 {
 	return repair(p, move) || relieve(p, move) || reunite(p, move);
 }
 
-const char *plan_why_app_stays(const struct plan *p, const struct plan_app *app)
+const char *placement_why_app_stays_on_node(const struct placement_snapshot *p,
+					    const struct placement_app *app)
 {
-	const struct plan_node *node = app->node;
+	const struct placement_node *node = app->node;
 
-	if (plan_why_app_is_fixed(app))
-		return plan_why_app_is_fixed(app);
+	if (placement_why_app_is_immovable(app))
+		return placement_why_app_is_immovable(app);
 	if (verdict_on(app, node, RULES_START) != RULES_ALLOW)
 		return "it breaks a rule, but no permitted node has room for it";
-	if (!plan_node_is_overloaded(p, node))
+	if (!placement_node_is_overloaded(p, node))
 		return peer_node(app) ? "the node of its localhost peer cannot take it"
 				      : "its node is not overloaded";
 	if (!is_worth_moving(app, lacks_memory(p, node)))

@@ -16,7 +16,7 @@ struct run {
 	struct netd *netd;
 	struct survey *survey;
 	enum rules_occasion occasion;
-	const struct plan_app *app;
+	const struct placement_app *app;
 	policy_fn *done;
 	void *arg;
 };
@@ -28,7 +28,7 @@ static void on_published(void *arg, const struct member_error *error)
 	/* The next round repeats a write that failed. */
 }
 
-bool policy_publish(struct netd *n, const char *key, const char *value)
+bool placement_policy_set_conf_key(struct netd *n, const char *key, const char *value)
 {
 	char old[POLICY_PROBLEM_SIZE];
 
@@ -38,7 +38,7 @@ bool policy_publish(struct netd *n, const char *key, const char *value)
 	return true;
 }
 
-const char *policy_problem(struct netd *n, uint32_t node, char text[POLICY_PROBLEM_SIZE])
+const char *placement_policy_last_error(struct netd *n, uint32_t node, char text[POLICY_PROBLEM_SIZE])
 {
 	char key[32];
 
@@ -51,8 +51,8 @@ static void set_problem(struct netd *n, const char *text)
 {
 	char key[32];
 
-	snprintf(key, sizeof(key), "policy/%u", member_own_number(n->member));
-	if (policy_publish(n, key, text ?: "-") && text)
+	snprintf(key, sizeof(key), "policy/%u", member_own_node_number(n->member));
+	if (placement_policy_set_conf_key(n, key, text ?: "-") && text)
 		log_warn(POLICY_PATH " %s", text);
 }
 
@@ -67,10 +67,10 @@ static void copy_text(char *out, size_t size, const char *text)
 			*out = '?';
 }
 
-struct plan_move policy_move(const struct plan *p, json_t *move)
+struct placement_move placement_policy_parse_move(const struct placement_snapshot *p, json_t *move)
 {
-	struct plan_move m = {.app = plan_app(p, field_string(move, "app")),
-			      .to = plan_find_node_by_name(p, field_string(move, "to"))};
+	struct placement_move m = {.app = placement_find_app(p, field_string(move, "app")),
+				   .to = placement_find_node_by_name(p, field_string(move, "to"))};
 
 	copy_text(m.reason, sizeof(m.reason), field_string(move, "reason") ?: "the policy chose the node");
 	return m;
@@ -82,8 +82,8 @@ struct plan_move policy_move(const struct plan *p, json_t *move)
  */
 static bool check_moves(struct run *r, json_t *moves, size_t i, char why[POLICY_PROBLEM_SIZE])
 {
-	const struct plan *p = &r->survey->plan;
-	struct plan_move m = policy_move(p, json_array_get(moves, i)), back;
+	const struct placement_snapshot *p = &r->survey->plan;
+	struct placement_move m = placement_policy_parse_move(p, json_array_get(moves, i)), back;
 	const char *wrong, *held;
 	bool valid;
 
@@ -94,9 +94,9 @@ static bool check_moves(struct run *r, json_t *moves, size_t i, char why[POLICY_
 		return false;
 	}
 	held = m.app->held;
-	wrong = plan_refusal_text(p, r->app ?: m.app, m.to, r->occasion)
+	wrong = placement_why_node_refuses_app(p, r->app ?: m.app, m.to, r->occasion)
 			?: r->app ? NULL
-				  : plan_why_app_is_fixed(m.app);
+				  : placement_why_app_is_immovable(m.app);
 	if (wrong) {
 		snprintf(why, POLICY_PROBLEM_SIZE, "cannot place %.63s on %.63s: %.100s", m.app->name,
 			 m.to->name, wrong);
@@ -104,10 +104,10 @@ static bool check_moves(struct run *r, json_t *moves, size_t i, char why[POLICY_
 	}
 	if (r->app)
 		return check_moves(r, moves, i + 1, why);
-	back = (struct plan_move){.app = m.app, .to = m.app->node};
-	plan_apply_move(&m);
+	back = (struct placement_move){.app = m.app, .to = m.app->node};
+	placement_account_for_move(&m);
 	valid = check_moves(r, moves, i + 1, why);
-	plan_apply_move(&back);
+	placement_account_for_move(&back);
 	m.app->held = held;
 	return valid;
 }
@@ -134,14 +134,14 @@ static void on_answer(void *arg, const struct spawn_result *result)
 /* ---- the question ---- */
 
 /* Lists the nodes that the policy may choose for the application on this occasion. */
-static json_t *candidates(const struct run *r, const struct plan_app *app)
+static json_t *candidates(const struct run *r, const struct placement_app *app)
 {
-	const struct plan *p = &r->survey->plan;
-	bool open = r->app ? app == r->app : !plan_why_app_is_fixed(app);
+	const struct placement_snapshot *p = &r->survey->plan;
+	bool open = r->app ? app == r->app : !placement_why_app_is_immovable(app);
 	json_t *names = json_array();
 
 	for (size_t i = 0; open && i < p->n_nodes; i++)
-		if (!plan_refusal_text(p, app, &p->nodes[i], r->occasion))
+		if (!placement_why_node_refuses_app(p, app, &p->nodes[i], r->occasion))
 			json_array_append_new(names, json_string(p->nodes[i].name));
 	return names;
 }
@@ -152,7 +152,7 @@ static char *question(const struct run *r)
 						[RULES_MIGRATE] = "migrate",
 						[RULES_DRAIN] = "drain",
 						[RULES_BALANCE] = "balance"};
-	const struct plan *p = &r->survey->plan;
+	const struct placement_snapshot *p = &r->survey->plan;
 	json_t *nodes = survey_nodes_json(r->survey), *apps = survey_apps_json(r->survey), *q;
 	char *text;
 
@@ -169,8 +169,8 @@ static char *question(const struct run *r)
 	return text;
 }
 
-void policy_ask(struct netd *n, struct survey *s, enum rules_occasion occasion, const struct plan_app *app,
-		policy_fn *done, void *arg)
+void placement_policy_run_program(struct netd *n, struct survey *s, enum rules_occasion occasion,
+				  const struct placement_app *app, policy_fn *done, void *arg)
 {
 	bool exists = access(POLICY_PATH, F_OK) == 0;
 	struct run *r = exists ? malloc(sizeof(*r)) : NULL;
@@ -184,7 +184,7 @@ void policy_ask(struct netd *n, struct survey *s, enum rules_occasion occasion, 
 	}
 	*r = (struct run){n, s, occasion, app, done, arg};
 	input = question(r);
-	placement_run_child(n->loop, POLICY_PATH, NULL, input, on_answer, r);
+	placement_spawn_operator_program(n->loop, POLICY_PATH, NULL, input, on_answer, r);
 }
 
 /* ---- clearing a failure on a node that does not run the policy regularly ---- */
@@ -202,13 +202,13 @@ static void on_recheck_samples(void *arg, json_t *samples)
 	if (!s)
 		return;
 	survey_build(arg, s, samples, NULL);
-	policy_ask(arg, s, RULES_BALANCE, NULL, on_rechecked, s);
+	placement_policy_run_program(arg, s, RULES_BALANCE, NULL, on_rechecked, s);
 }
 
-void policy_recheck(struct netd *n)
+void placement_policy_retry_if_failed(struct netd *n)
 {
 	char text[POLICY_PROBLEM_SIZE];
 
-	if (policy_problem(n, member_own_number(n->member), text))
+	if (placement_policy_last_error(n, member_own_node_number(n->member), text))
 		survey_ask(n, 0, SURVEY_RECENT_MS, on_recheck_samples, n);
 }

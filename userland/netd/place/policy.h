@@ -17,18 +17,18 @@ typedef void policy_fn(void *arg, json_t *answer, const char *failure);
  * `app` is the application to place, or NULL for RULES_BALANCE. The survey must stay valid until `done` is
  * called, which may happen before this returns.
  */
-void policy_ask(struct netd *n, struct survey *s, enum rules_occasion occasion, const struct plan_app *app,
-		policy_fn *done, void *arg);
+void placement_policy_run_program(struct netd *n, struct survey *s, enum rules_occasion occasion,
+				  const struct placement_app *app, policy_fn *done, void *arg);
 /* Converts an element of "moves". Its `app` and `to` are NULL if they are unknown. */
-struct plan_move policy_move(const struct plan *p, json_t *move);
+struct placement_move placement_policy_parse_move(const struct placement_snapshot *p, json_t *move);
 
 #define POLICY_PROBLEM_SIZE 256
 /* Returns why the last run of the policy on `node` failed, or NULL. This is known on every node. */
-const char *policy_problem(struct netd *n, uint32_t node, char text[POLICY_PROBLEM_SIZE]);
+const char *placement_policy_last_error(struct netd *n, uint32_t node, char text[POLICY_PROBLEM_SIZE]);
 /* If the policy has failed on this node, runs it again without effect, so that a repair clears the failure. */
-void policy_recheck(struct netd *n);
+void placement_policy_retry_if_failed(struct netd *n);
 
 /* Sets a key of the table `conf`, or returns false if it has that value. A missing key counts as "-". */
-bool policy_publish(struct netd *n, const char *key, const char *value);
+bool placement_policy_set_conf_key(struct netd *n, const char *key, const char *value);
 
 #endif

@@ -10,7 +10,7 @@
 #define ALL_NODES "*"
 #define NODES_LEN 128 /* a job with a longer list makes later jobs wait on all nodes */
 
-size_t queue_format_job(const struct queued_job *j, char text[QUEUE_TEXT_SIZE])
+size_t job_queue_serialize_job(const struct queued_job *j, char text[QUEUE_TEXT_SIZE])
 {
 	const char *nodes = *j->rules.nodes && strlen(j->rules.nodes) <= NODES_LEN ? j->rules.nodes
 										   : ALL_NODES;
@@ -23,7 +23,7 @@ size_t queue_format_job(const struct queued_job *j, char text[QUEUE_TEXT_SIZE])
 	return strlen(text);
 }
 
-bool queue_parse_job(const char *text, struct queued_job *j)
+bool job_queue_parse_job(const char *text, struct queued_job *j)
 {
 	int end = 0;
 
@@ -37,49 +37,49 @@ bool queue_parse_job(const char *text, struct queued_job *j)
 	return true;
 }
 
-int queue_compare_jobs(const void *a, const void *b)
+int job_queue_compare_order(const void *a, const void *b)
 {
 	const struct queued_job *x = a, *y = b;
 
 	return x->order < y->order ? -1 : x->order > y->order ? 1 : strcmp(x->name, y->name);
 }
 
-void queue_sort(struct queued_job *jobs, size_t n)
+void job_queue_sort(struct queued_job *jobs, size_t n)
 {
 	if (n)
-		qsort(jobs, n, sizeof(*jobs), queue_compare_jobs);
+		qsort(jobs, n, sizeof(*jobs), job_queue_compare_order);
 }
 
-bool queue_job_could_use_node(const struct queued_job *job, const struct plan_node *node)
+bool job_queue_job_could_use_node(const struct queued_job *job, const struct placement_node *node)
 {
 	return !node->closed && (!job->pin || job->pin == node->number) && job->rules.cpus <= node->cpus &&
 	       job->rules.memory <= node->memory_total &&
 	       app_rules_check(&job->rules, RULES_START, node->name, false) == RULES_ALLOW;
 }
 
-static bool has_room(const struct plan *p, const struct queued_job *job)
+static bool has_room(const struct placement_snapshot *p, const struct queued_job *job)
 {
-	for (const struct plan_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
-		if (queue_job_could_use_node(job, node) &&
+	for (const struct placement_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
+		if (job_queue_job_could_use_node(job, node) &&
 		    node->reserved_cpus + job->rules.cpus <= node->cpus &&
 		    node->reserved_memory + job->rules.memory <= node->memory_total)
 			return true;
 	return false;
 }
 
-static void close_nodes(struct plan *p, const struct queued_job *job, bool usable)
+static void close_nodes(struct placement_snapshot *p, const struct queued_job *job, bool usable)
 {
-	for (struct plan_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
-		node->closed |= queue_job_could_use_node(job, node) == usable;
+	for (struct placement_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
+		node->closed |= job_queue_job_could_use_node(job, node) == usable;
 }
 
-const struct queued_job *queue_next_job(struct plan *p, const struct queued_job *jobs, size_t n,
-					uint32_t owner)
+const struct queued_job *job_queue_next_startable_job(struct placement_snapshot *p,
+						      const struct queued_job *jobs, size_t n, uint32_t owner)
 {
 	const struct queued_job *job;
 
 	for (job = jobs; job < jobs + n; job++) {
-		struct plan_node *node = job->node ? plan_node(p, job->node) : NULL;
+		struct placement_node *node = job->node ? placement_find_node_by_number(p, job->node) : NULL;
 
 		if (node) {
 			node->reserved_cpus += job->rules.cpus;

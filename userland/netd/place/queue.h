@@ -23,21 +23,22 @@ struct queued_job {
 };
 
 /* Truncates the command as needed, and returns the length. */
-size_t queue_format_job(const struct queued_job *job, char text[QUEUE_TEXT_SIZE]);
+size_t job_queue_serialize_job(const struct queued_job *job, char text[QUEUE_TEXT_SIZE]);
 /* Fills in the stored fields. Returns false if `text` is malformed. */
-bool queue_parse_job(const char *text, struct queued_job *job);
+bool job_queue_parse_job(const char *text, struct queued_job *job);
 /* Compares two jobs by their place in the queue, as for qsort(). */
-int queue_compare_jobs(const void *a, const void *b);
-void queue_sort(struct queued_job *jobs, size_t n);
+int job_queue_compare_order(const void *a, const void *b);
+void job_queue_sort(struct queued_job *jobs, size_t n);
 /* Returns true if the job could start on the node once other jobs have exited. */
-bool queue_job_could_use_node(const struct queued_job *job, const struct plan_node *node);
+bool job_queue_job_could_use_node(const struct queued_job *job, const struct placement_node *node);
 
 /*
  * Returns the first of the sorted jobs that `owner` may start now, or NULL. No job overtakes an earlier one
  * on a node that the earlier one could use, so small jobs cannot starve a large one. Afterwards `p` includes
  * the jobs' reservations, and only the nodes on which the result may start are open.
  */
-const struct queued_job *queue_next_job(struct plan *p, const struct queued_job *jobs, size_t n,
-					uint32_t owner);
+const struct queued_job *job_queue_next_startable_job(struct placement_snapshot *p,
+						      const struct queued_job *jobs, size_t n,
+						      uint32_t owner);
 
 #endif

@@ -33,9 +33,9 @@ static void on_opened(void *arg, int status, int fd)
 	_close_ int stream = fd;
 
 	if (status < 0) {
-		ctl_fail_status(o->request, status, o->node);
+		ctl_reply_table_write_error(o->request, status, o->node);
 	} else {
-		ctl_send_fd(o->request, stream);
+		ctl_attach_fd_to_reply(o->request, stream);
 		answer(o->request, o->node, o->origin);
 	}
 }
@@ -51,7 +51,7 @@ static void open_stream(struct netd *n, struct ctl_request *r, uint32_t node)
 	}
 	o->request = r;
 	snprintf(o->node, sizeof(o->node), "%s", member_node_name(n->member, node));
-	snprintf(o->origin, sizeof(o->origin), "%s", member_own_name(n->member));
+	snprintf(o->origin, sizeof(o->origin), "%s", member_own_node_name(n->member));
 	hello = json_object();
 	peer_stream_open(n->peers, node, "start", hello, on_opened, o);
 	json_decref(hello);
@@ -62,11 +62,11 @@ static void ctl_start_on(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	bool bad = false;
 	const char *name = ctl_arg_string(args, "node", "", &bad);
-	uint32_t node = constraints_find_node(n, r, name);
+	uint32_t node = placement_find_eligible_node_by_name(n, r, name);
 
 	if (!node)
 		return;
-	if (node == member_own_number(n->member))
+	if (node == member_own_node_number(n->member))
 		answer(r, name, name);
 	else if (!member_node_is_alive(n->member, node))
 		ctl_fail(r, CTL_FAILED, "choose another node, or use --node auto", "node %s is not up", name);
@@ -82,7 +82,7 @@ static void peer_start(void *arg, uint32_t from, json_t *hello, int fd)
 	struct netd *n = arg;
 	_close_ int stream = fd;
 	char *argv[] = {"ssi-run", "--remote", strcmp(n->conf.exec, "yes") ? "--no-enter" : NULL, NULL};
-	int err = spawn(n->loop, &(struct spawn){argv, .input_fd = stream}, NULL);
+	int err = spawn_child_process(n->loop, &(struct spawn_options){argv, .input_fd = stream}, NULL);
 
 	if (err)
 		log_err("cannot run ssi-run for %s: %s", member_node_name(n->member, from), strerror(-err));
@@ -91,5 +91,5 @@ static void peer_start(void *arg, uint32_t from, json_t *hello, int fd)
 int start_on_start(struct netd *n)
 {
 	ctl_register(n->ctl, "start-on", CTL_ROOT | CTL_MEMBER, ctl_start_on, n);
-	return peer_accept(n->peers, "start", peer_start, n);
+	return peer_register_stream_handler(n->peers, "start", peer_start, n);
 }

@@ -73,7 +73,7 @@ void survey_ask(struct netd *n, unsigned int age_ms, unsigned int window_ms, sur
  * On a saturated node, an application's CPU time understates its demand, so add the time for which it
  * waited. On other nodes, waiting is ordinary queueing.
  */
-static double demand_of(const struct plan *p, json_t *sample, json_t *usage)
+static double demand_of(const struct placement_snapshot *p, json_t *sample, json_t *usage)
 {
 	double cpu = field_number(usage, "cpu"), stall = field_number(usage, "cpu_pressure");
 
@@ -84,13 +84,13 @@ static double demand_of(const struct plan *p, json_t *sample, json_t *usage)
 
 static void add_node(struct netd *n, struct survey *s, const struct node_info *info)
 {
-	struct plan_node *node = &s->plan.nodes[s->plan.n_nodes++];
+	struct placement_node *node = &s->plan.nodes[s->plan.n_nodes++];
 	json_t *sample = json_object_get(s->samples, info->name);
 
 	snprintf(node->name, sizeof(node->name), "%s", info->name);
 	node->number = info->number;
-	node->closed = (info->flags & NODE_AWAY) || member_refuses_apps(n->member, info->number) ||
-		       links_cut_off_vips(n->datapath, info->number);
+	node->closed = (info->flags & NODE_AWAY) || member_node_refuses_apps(n->member, info->number) ||
+		       vip_mask_with_link_lost_on_node(n->datapath, info->number);
 	node->cpus = (unsigned int)field_number(sample, "cpus");
 	node->memory_total = (uint64_t)field_number(sample, "memory_total");
 	node->cpu = field_number(sample, "cpu");
@@ -99,31 +99,31 @@ static void add_node(struct netd *n, struct survey *s, const struct node_info *i
 	node->platform = node->cpus ? field_string(sample, "platform") ?: CPU_PLATFORM_AMD64 : NULL;
 }
 
-static const char *why_held(struct netd *n, const char *name, const struct app_value *v)
+static const char *why_held(struct netd *n, const char *name, const struct app_record *v)
 {
-	if (objects_read_move(&n->sets, name, NULL, NULL))
+	if (tables_read_migration_record(&n->sets, name, NULL, NULL))
 		return "it is being migrated";
 	if (v->state != APP_RUNNING)
 		return "it is still starting";
 	if (v->flags & APP_FROZEN)
 		return "it is frozen";
-	if (v->moved_ms &&
-	    llabs(realtime_ms() - (int64_t)v->moved_ms) < member_setting_uint(n->member, "balance_rest_ms"))
+	if (v->moved_ms && llabs(realtime_ms() - (int64_t)v->moved_ms) <
+				   member_get_setting_uint(n->member, "balance_rest_ms"))
 		return "its last migration was less than balance_rest_ms ago";
 	return NULL;
 }
 
-static void add_app(struct netd *n, struct plan *p, const struct kddm_object *obj)
+static void add_app(struct netd *n, struct placement_snapshot *p, const struct kddm_object *obj)
 {
-	struct plan_app *app = &p->apps[p->n_apps];
-	struct move_value m;
-	struct app_value v;
+	struct placement_app *app = &p->apps[p->n_apps];
+	struct migration_record m;
+	struct app_record v;
 	bool moving;
 
-	object_read(obj, &v, sizeof(v));
-	objects_key_to_name(obj, app->name);
-	moving = objects_read_move(&n->sets, app->name, &m, NULL) && m.step != MOVE_ABORTED;
-	app->node = plan_node(p, moving ? m.dst : v.node);
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
+	tables_key_to_app_name(obj, app->name);
+	moving = tables_read_migration_record(&n->sets, app->name, &m, NULL) && m.step != MOVE_ABORTED;
+	app->node = placement_find_node_by_number(p, moving ? m.dst : v.node);
 	if (!app->node)
 		return;
 	app->rules = v.rules;
@@ -136,14 +136,14 @@ static void add_app(struct netd *n, struct plan *p, const struct kddm_object *ob
 }
 
 /* Transfers the load of each sampled application from the sampled node to the application's node. */
-static void add_usage(struct plan *p, struct plan_node *node, json_t *sample)
+static void add_usage(struct placement_snapshot *p, struct placement_node *node, json_t *sample)
 {
 	const char *name;
 	json_t *usage;
 
 	json_object_foreach(json_object_get(sample, "apps"), name, usage)
 	{
-		struct plan_app *app = plan_app(p, name);
+		struct placement_app *app = placement_find_app(p, name);
 
 		node->cpu -= field_number(usage, "cpu");
 		node->memory -= field_number(usage, "memory");
@@ -156,36 +156,37 @@ static void add_usage(struct plan *p, struct plan_node *node, json_t *sample)
 	}
 }
 
-static bool serves(void *arg, const struct plan_app *app, const struct plan_node *node)
+static bool serves(void *arg, const struct placement_app *app, const struct placement_node *node)
 {
-	struct claims_conflict rival;
+	struct lb_backend_conflict rival;
 	struct netd *n = arg;
 
-	return claims_group_conflict(n->claims, app->name, node->number, &rival);
+	return claims_lb_node_has_other_backend(n->claims, app->name, node->number, &rival);
 }
 
-void survey_build(struct netd *n, struct survey *s, json_t *samples, const struct plan_app *start)
+void survey_build(struct netd *n, struct survey *s, json_t *samples, const struct placement_app *start)
 {
-	struct kddm_set *nodes = kddm_set_by_id(n->kddm, NODES_TYPE_ID);
+	struct kddm_set *nodes = kddm_find_set_by_id(n->kddm, NODES_TYPE_ID);
 	const struct kddm_object *obj;
-	struct plan *p = &s->plan;
+	struct placement_snapshot *p = &s->plan;
 
 	s->samples = json_incref(samples);
-	*p = (struct plan){.nodes = zeroed(kddm_count_objects(nodes) + 1, sizeof(*p->nodes)),
-			   .apps = zeroed(kddm_count_objects(n->sets.apps) + 1, sizeof(*p->apps)),
-			   .cpu_high = member_setting_uint(n->member, "balance_high"),
-			   .memory_high = member_setting_uint(n->member, "balance_memory_high"),
-			   .serves = serves,
-			   .arg = n};
+	*p = (struct placement_snapshot){
+		.nodes = zeroed(kddm_count_objects(nodes) + 1, sizeof(*p->nodes)),
+		.apps = zeroed(kddm_count_objects(n->sets.apps) + 1, sizeof(*p->apps)),
+		.cpu_high = member_get_setting_uint(n->member, "balance_high"),
+		.memory_high = member_get_setting_uint(n->member, "balance_memory_high"),
+		.serves = serves,
+		.arg = n};
 	kddm_for_each(nodes, obj)
 	{
-		if (nodes_in_datapath(obj->value))
+		if (node_is_in_datapath(obj->value))
 			add_node(n, s, obj->value);
 	}
 	kddm_for_each(n->sets.apps, obj) add_app(n, p, obj);
 	if (start)
 		p->apps[p->n_apps++] = *start;
-	plan_build_index(p);
+	placement_sort_and_group_apps(p);
 	for (size_t i = 0; i < p->n_nodes; i++)
 		add_usage(p, &p->nodes[i], json_object_get(samples, p->nodes[i].name));
 }
@@ -223,7 +224,8 @@ json_t *survey_nodes_json(const struct survey *s)
 	static const char *const copied[] = {"cpus", "memory_total", "probes", "probe_error", "error"};
 	json_t *list = json_array();
 
-	for (const struct plan_node *node = s->plan.nodes; node < s->plan.nodes + s->plan.n_nodes; node++) {
+	for (const struct placement_node *node = s->plan.nodes; node < s->plan.nodes + s->plan.n_nodes;
+	     node++) {
 		json_t *sample = json_object_get(s->samples, node->name);
 		json_t *o = json_pack("{ss sb si si sI}", "node", node->name, "accepts", !node->closed,
 				      "apps", (int)node->apps, "reserved_cpus", (int)node->reserved_cpus,
@@ -235,8 +237,10 @@ json_t *survey_nodes_json(const struct survey *s)
 				json_object_set(o, copied[i], json_object_get(sample, copied[i]));
 		if (node->sample == PLAN_SAMPLED)
 			json_object_update_new(
-				o, json_pack("{sI sI}", "cpu_load", percent(plan_cpu_load(node, 0) / 100),
-					     "memory_load", percent(plan_memory_load(node, 0) / 100)));
+				o,
+				json_pack("{sI sI}", "cpu_load",
+					  percent(placement_node_cpu_percent(node, 0) / 100), "memory_load",
+					  percent(placement_node_memory_percent(node, 0) / 100)));
 		json_array_append_new(list, o);
 	}
 	return list;
@@ -246,11 +250,11 @@ json_t *survey_apps_json(const struct survey *s)
 {
 	json_t *list = json_array();
 
-	for (const struct plan_app *app = s->plan.apps; app < s->plan.apps + s->plan.n_apps; app++) {
+	for (const struct placement_app *app = s->plan.apps; app < s->plan.apps + s->plan.n_apps; app++) {
 		const char *node = app->node ? app->node->name : "";
 		json_t *sampled = json_object_get(json_object_get(s->samples, node), "apps");
 		json_t *o = json_pack("{ss ss sb so}", "app", app->name, "node", node, "movable",
-				      app->node && !plan_why_app_is_fixed(app), "rules",
+				      app->node && !placement_why_app_is_immovable(app), "rules",
 				      app_rules_json(&app->rules));
 
 		put_usage(o, json_object_get(sampled, app->name), app->cpu);

@@ -12,7 +12,7 @@ struct netd;
 #define SURVEY_RECENT_MS 3000 /* a window that describes the present load */
 
 struct survey {
-	struct plan plan;
+	struct placement_snapshot plan;
 	json_t *samples; /* {NODE: sample or {"error"}} */
 };
 
@@ -28,7 +28,7 @@ void survey_ask(struct netd *n, unsigned int age_ms, unsigned int window_ms, sur
  * An application's load counts on the node where it runs now or to which it is migrating, even if it was
  * sampled elsewhere. `start` is NULL, or an application that is about to start and is added without a node.
  */
-void survey_build(struct netd *n, struct survey *s, json_t *samples, const struct plan_app *start);
+void survey_build(struct netd *n, struct survey *s, json_t *samples, const struct placement_app *start);
 void survey_free(struct survey *s);
 
 /* Return the arrays that `netctl load` and `netctl load --apps` show, and that a policy gets. */

@@ -43,14 +43,14 @@ __attribute__((format(printf, 4, 5))) static void problem(json_t *list, const ch
 	va_end(ap);
 }
 
-static void check_member(struct netd *n, const struct member_cluster *c, json_t *problems)
+static void check_member(struct netd *n, const struct member_cluster_status *c, json_t *problems)
 {
-	enum member_status s = member_status(n->member);
-	struct member_key key;
+	enum member_status s = member_get_status(n->member);
+	struct member_cluster_key_info key;
 
 	if (c->failure)
 		problem(problems, "error", c->failure_remedy, "%s", c->failure);
-	member_key_info(n->member, &key);
+	member_get_cluster_key_info(n->member, &key);
 	if (key.failure)
 		problem(problems, "error", key.remedy, "%s", key.failure);
 	if (s == MEMBER_JOINING && !c->failure && !key.failure)
@@ -72,7 +72,7 @@ static void check_member(struct netd *n, const struct member_cluster *c, json_t 
 			c->up, c->up == 1 ? "node is" : "nodes are", c->nodes_min);
 }
 
-static void check_node(void *arg, const struct member_node *node)
+static void check_node(void *arg, const struct member_node_status *node)
 {
 	json_t *problems = arg;
 	char remedy[160];
@@ -102,7 +102,7 @@ static void check_drained(struct netd *n, json_t *problems)
 	const struct kddm_object *obj;
 	char remedy[NODES_NAME_SIZE + 64], apps[APPS_WAITING_SIZE];
 
-	kddm_for_each(kddm_set_by_id(n->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 
@@ -126,18 +126,18 @@ static void check_policy(struct netd *n, json_t *problems)
 	const struct kddm_object *obj;
 	char text[POLICY_PROBLEM_SIZE];
 
-	kddm_for_each(kddm_set_by_id(n->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->state == NODE_UP && policy_problem(n, info->number, text))
+		if (info->state == NODE_UP && placement_policy_last_error(n, info->number, text))
 			problem(problems, "warning",
 				"repair or remove it; `journalctl -u netd` on that node has its messages",
 				POLICY_PATH " on %s %s", info->name, text);
 	}
 }
 
-static void check_safety(struct netd *n, const struct member_cluster *c, json_t *problems)
+static void check_safety(struct netd *n, const struct member_cluster_status *c, json_t *problems)
 {
 	if (c->voters == 1 && c->nodes > 1)
 		problem(problems, "notice",
@@ -186,12 +186,12 @@ static void check_apps(struct netd *n, json_t *problems)
 {
 	const struct kddm_object *obj;
 	char remedy[APP_NAME_MAX + 64];
-	struct app_value v;
+	struct app_record v;
 	json_t *why;
 
 	kddm_for_each(n->sets.apps, obj)
 	{
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (!(v.flags & APP_FAILING) || !(v.flags & APP_CHECKED))
 			continue;
 		why = app_health_reason(&v);
@@ -239,7 +239,7 @@ static void add_counts(struct netd *n, json_t *o)
 	json_object_set_new(o, "moves", json_integer(kddm_count_objects(n->sets.moves)));
 }
 
-static void add_cluster(struct netd *n, const struct member_cluster *c, json_t *o)
+static void add_cluster(struct netd *n, const struct member_cluster_status *c, json_t *o)
 {
 	json_t *cluster = json_pack("{s:s, s:s, s:b, s:b, s:s, s:I, s:i, s:i, s:i, s:i, s:i, s:I, s:I, s:I}",
 				    "cluster", c->id, "transport", c->transport ?: "", "secure", !c->insecure,
@@ -273,13 +273,13 @@ static void set_condition(json_t *o, json_t *problems)
 
 json_t *ctl_status_object(struct netd *n)
 {
-	enum member_status s = member_status(n->member);
+	enum member_status s = member_get_status(n->member);
 	json_t *o = json_pack("{s:b, s:s, s:[]}", "healthy", 1, "condition", "healthy", "problems");
 	json_t *problems = json_array(), *datapath, *pauses;
-	struct member_cluster c;
+	struct member_cluster_status c;
 
 	json_object_set_new(o, "node",
-			    s == MEMBER_IDLE ? json_null() : json_string(member_own_name(n->member)));
+			    s == MEMBER_IDLE ? json_null() : json_string(member_own_node_name(n->member)));
 	json_object_set_new(o, "state", json_string(member_status_name(s)));
 	json_object_set_new(o, "version", json_string(SSI_VERSION));
 	if (s == MEMBER_IDLE) {
@@ -294,7 +294,7 @@ json_t *ctl_status_object(struct netd *n)
 	add_counts(n, o);
 	check_member(n, &c, problems);
 	fence_list_problems(n, problems);
-	pauses = freeze_watch_list(n);
+	pauses = pause_watchdog_list_long_pauses(n);
 	check_pauses(pauses, problems);
 	json_object_set_new(o, "pauses", pauses);
 	datapath = n->datapath ? datapath_status_json(n->datapath) : NULL;
@@ -309,7 +309,7 @@ json_t *ctl_status_object(struct netd *n)
 		volumes_list_problems(n, problems);
 		service_list_problems(n, problems);
 		check_apps(n, problems);
-		constraints_list_problems(n, problems);
+		placement_rules_list_violations(n, problems);
 		check_policy(n, problems);
 	}
 	set_condition(o, problems);

@@ -50,7 +50,7 @@ static uint64_t now_jiffies(struct datapath *dp)
 
 static struct dip_result steer(struct datapath *dp, const struct flow_arg *q)
 {
-	struct dip_mem *mem = dip_bpf_get_tables(datapath_get_bpf(dp));
+	struct dip_table_pointers *mem = dip_bpf_get_tables(datapath_get_bpf(dp));
 	struct dip_tables t = {mem->conf, mem->ports, mem->flows, mem->flow_mask, mem->groups};
 	struct dip_flow f = {
 		.raddr = ipaddr_dip(&q->client),
@@ -109,7 +109,7 @@ static void on_explain(void *arg, uint32_t from, json_t *request, struct peer_ca
 	o = json_pack("{ss,ss,ss,ss}", "verdict", dip_verdict_name(r.verdict), "reason",
 		      dip_reason_name(r.reason), "text", dip_reason_text(r.reason), "for",
 		      r.node ? datapath_node_name(dp, r.node) : "");
-	v = vips_find(dp, &q.vip);
+	v = vips_find_by_address(dp, &q.vip);
 	if (v && v->exposed && v->flags == DIP_VIP_FRONT && r.verdict == DIP_DROP && r.node)
 		json_object_set_new(
 			o, "text",
@@ -159,18 +159,20 @@ static const char *select_decisive_reply(json_t *answers, const char *own, json_
  */
 static const struct kddm_object *claim_of(struct netd *n, const struct flow_arg *q, const char *node)
 {
-	const struct vip *v = vips_find(n->datapath, &q->vip);
-	struct port_key k = {.vip = v ? v->value.index : PORT_VIP_LOCAL, .proto = q->proto, .port = q->port};
+	const struct vip *v = vips_find_by_address(n->datapath, &q->vip);
+	struct port_claim_key k = {
+		.vip = v ? v->value.index : PORT_VIP_LOCAL, .proto = q->proto, .port = q->port};
 	const struct kddm_object *obj = v ? kddm_find(n->sets.ports, &k, sizeof(k)) : NULL;
 
 	if (obj && port_is_ring(obj)) /* use the claim of the backend that gets the client */
-		return *node ? datapath_group_member_on(n->datapath, &k, member_find_node(n->member, node), 0)
+		return *node ? datapath_group_member_on(n->datapath, &k,
+							member_find_node_by_name(n->member, node), 0)
 			     : NULL;
 	if (obj)
 		return obj;
 	kddm_for_each(n->sets.ports, obj)
 	{
-		const struct port_key *has = obj->key;
+		const struct port_claim_key *has = obj->key;
 
 		if (has->vip == PORT_VIP_LOCAL && has->proto == q->proto && has->port == q->port)
 			return obj;
@@ -181,7 +183,8 @@ static const struct kddm_object *claim_of(struct netd *n, const struct flow_arg 
 /* The port has no listener, but a node may have leased it as an ephemeral port. */
 static void add_lessee(struct datapath *dp, const struct flow_arg *q, json_t *o)
 {
-	uint32_t lessee = vips_find(dp, &q->vip) ? ephemeral_ports_find_lessee(dp, q->port) : 0;
+	uint32_t lessee = vips_find_by_address(dp, &q->vip) ? ephemeral_ports_find_lease_holder(dp, q->port)
+							    : 0;
 
 	if (!lessee)
 		return;
@@ -199,7 +202,7 @@ static void add_claim(struct netd *n, const struct flow_arg *q, json_t *o)
 		add_lessee(n->datapath, q, o);
 		return;
 	}
-	claim = claims_port_json(n, obj);
+	claim = claims_port_claim_to_json(n, obj);
 	json_object_set(o, "owner", json_object_get(claim, "node"));
 	for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
 		json_object_set(o, fields[i], json_object_get(claim, fields[i]));
@@ -227,7 +230,7 @@ static json_t *per_node_verdicts(json_t *answers)
 static void on_nodes_replied(void *arg, json_t *answers)
 {
 	struct explain_request *r = arg;
-	const char *own = member_own_name(r->netd->member), *node;
+	const char *own = member_own_node_name(r->netd->member), *node;
 	json_t *answer = NULL, *o;
 
 	node = select_decisive_reply(answers, own, &answer);
@@ -267,5 +270,5 @@ static void cmd_explain(void *arg, struct ctl_request *ctl, json_t *args)
 int explain_start(struct netd *n)
 {
 	ctl_register(n->ctl, "explain", CTL_MEMBER, cmd_explain, n);
-	return peer_register_handler(n->peers, "explain", on_explain, n);
+	return peer_register_call_handler(n->peers, "explain", on_explain, n);
 }

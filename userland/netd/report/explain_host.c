@@ -111,7 +111,7 @@ static void check_source_port(struct datapath *dp, const struct vip *v, const st
 	add(list, "listener", c.found,
 	    c.found ? "a program on this node uses the port as a source port"
 		    : "no server in the cluster listens on the port",
-	    ephemeral_ports_released_on_request(dp, port)
+	    ephemeral_ports_is_releasable(dp, port)
 		    ? "start the server with ssi-run on any node, or see `netctl port add`"
 		    : "start the server with ssi-run on this node, which has leased the "
 		      "port as an ephemeral port");
@@ -119,23 +119,24 @@ static void check_source_port(struct datapath *dp, const struct vip *v, const st
 
 static bool is_leased(struct netd *n, const struct vip *v, uint8_t proto, uint16_t port)
 {
-	const struct port_key k = {.vip = v->value.index, .proto = proto, .port = port};
+	const struct port_claim_key k = {.vip = v->value.index, .proto = proto, .port = port};
 
-	return ephemeral_ports_find_lessee(n->datapath, port) && !kddm_find(n->sets.ports, &k, sizeof(k));
+	return ephemeral_ports_find_lease_holder(n->datapath, port) &&
+	       !kddm_find(n->sets.ports, &k, sizeof(k));
 }
 
 static void check_application(struct netd *n, const struct vip *v, uint8_t proto, uint16_t port, json_t *list)
 {
-	const struct port_key k = {.vip = v->value.index, .proto = proto, .port = port};
+	const struct port_claim_key k = {.vip = v->value.index, .proto = proto, .port = port};
 	const struct kddm_object *obj = kddm_find(n->sets.ports, &k, sizeof(k));
 	char text[160], remedy[96];
-	struct port_value pv;
-	struct app_value app;
+	struct port_claim_record pv;
+	struct app_record app;
 
 	if (!obj)
 		return;
-	object_read(obj, &pv, sizeof(pv));
-	if (!objects_read_app(&n->sets, pv.app, &app, NULL) || !(app.flags & APP_FROZEN))
+	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
+	if (!tables_read_app_record(&n->sets, pv.app, &app, NULL) || !(app.flags & APP_FROZEN))
 		return;
 	snprintf(text, sizeof(text), "%s was frozen with `netctl freeze`", pv.app);
 	snprintf(remedy, sizeof(remedy), "netctl thaw %s", pv.app);
@@ -166,7 +167,7 @@ static void check_return_route(struct datapath *dp, const struct vip *v, const s
 	struct rtnl_link back = {};
 	struct rtnl *rtnl = datapath_get_rtnl(dp);
 	char text[160];
-	int oif = 0, err = rtnl_route_get(rtnl, client, &oif);
+	int oif = 0, err = rtnl_route_get_output_ifindex(rtnl, client, &oif);
 
 	if (!err && oif)
 		err = rtnl_link_get(rtnl, oif, NULL, &back);
@@ -219,10 +220,10 @@ static void check_local(struct netd *n, const struct vip *v, const struct ipaddr
 			json_t *list)
 {
 	const struct ipaddr vip = vip_ip_address(v);
-	json_t *check =
-		proto == IPPROTO_TCP && ipaddr_equal(client, &vip)
-			? explain_local(datapath_node_name(n->datapath, datapath_own_node(n->datapath)))
-			: NULL;
+	json_t *check = proto == IPPROTO_TCP && ipaddr_equal(client, &vip)
+				? explain_local(datapath_node_name(n->datapath,
+								   datapath_own_node_number(n->datapath)))
+				: NULL;
 
 	if (check)
 		json_array_append_new(list, check);

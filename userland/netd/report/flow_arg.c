@@ -42,7 +42,7 @@ bool flow_arg_take(struct datapath *dp, struct ctl_request *ctl, json_t *args, c
 
 	if (what)
 		ctl_fail(ctl, CTL_USAGE, usage, "cannot parse %s", what);
-	else if (!vips_find(dp, &out->vip))
+	else if (!vips_find_by_address(dp, &out->vip))
 		ctl_fail(ctl, CTL_FAILED, "`netctl vips` lists the VIPs", "%s is not a VIP",
 			 ipaddr_text(&out->vip));
 	else

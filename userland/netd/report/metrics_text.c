@@ -59,14 +59,14 @@ static void put_state(FILE *f, struct netd *n)
 	       "State of this node (idle, joining, up or fenced); 1 for the current state");
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
 		fprintf(f, "netssi_state{state=\"%s\"} %d\n", member_status_name(all[i]),
-			member_status(n->member) == all[i]);
+			member_get_status(n->member) == all[i]);
 }
 
 struct node_counts {
 	unsigned int up, joining, dead, suspect;
 };
 
-static void count_node(void *arg, const struct member_node *node)
+static void count_node(void *arg, const struct member_node_status *node)
 {
 	struct node_counts *c = arg;
 
@@ -92,17 +92,17 @@ static void put_nodes(FILE *f, struct netd *n)
 
 static void put_member(FILE *f, struct netd *n)
 {
-	struct member_cluster c;
+	struct member_cluster_status c;
 
 	put_state(f, n);
-	if (member_status(n->member) == MEMBER_IDLE)
+	if (member_get_status(n->member) == MEMBER_IDLE)
 		return;
 	member_describe_cluster(n->member, &c);
 	put_nodes(f, n);
 	gauge(f, "quorum", "1 if this node holds a lease, 0 if it is cut off and fenced", c.quorum);
 	gauge(f, "leader", "1 if this node is the Raft leader", member_is_leader(n->member));
 	gauge(f, "witness", "1 if this node is a witness, which only votes and serves no VIP",
-	      member_node_is_witness(n->member, member_own_number(n->member)));
+	      member_node_is_witness(n->member, member_own_node_number(n->member)));
 	gauge(f, "lease_left_seconds", "Time until this node's lease expires unless it is renewed",
 	      c.lease_left_ms / 1e3);
 	gauge(f, "lease_seconds", "Full duration of a lease", c.lease_ms / 1e3);
@@ -165,17 +165,17 @@ static void put_apps(FILE *f, struct netd *n)
 {
 	const struct kddm_object *obj;
 	char name[APP_NAME_MAX];
-	struct app_value v;
+	struct app_record v;
 
 	family(f, "app_serves", "gauge",
 	       "Health check result (ssi-run --health) of each application on this node: 1 if "
 	       "healthy, 0 if failing");
 	kddm_for_each(n->sets.apps, obj)
 	{
-		object_read(obj, &v, sizeof(v));
-		if (v.node != member_own_number(n->member) || !(v.flags & APP_CHECKED))
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (v.node != member_own_node_number(n->member) || !(v.flags & APP_CHECKED))
 			continue;
-		objects_key_to_name(obj, name);
+		tables_key_to_app_name(obj, name);
 		fputs("netssi_app_serves{", f);
 		label(f, "app", name, true);
 		fprintf(f, "} %d\n", !(v.flags & APP_FAILING));
@@ -233,7 +233,7 @@ static void put_services(FILE *f, struct netd *n)
 
 	kddm_for_each(n->sets.services, obj)
 	{
-		if (service_is_definition(obj))
+		if (service_object_is_definition(obj))
 			json_array_append_new(rows, service_to_json(n, obj));
 	}
 	put_rows(f, families, sizeof(families) / sizeof(*families), rows, "service");
@@ -274,7 +274,7 @@ static void put_load(FILE *f, struct netd *n)
 		{"io_pressure", "node_io_pressure_ratio", "app_io_pressure_ratio",
 		 "Fraction of time in which a task waited for I/O"},
 	};
-	json_t *sample = load_poll(n), *advice = balance_advice(n);
+	json_t *sample = node_load_poll_sample(n), *advice = balance_advice(n);
 
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		if (sample)
@@ -331,11 +331,11 @@ static void put_reach(FILE *f, struct netd *n)
 		if (!v || !v->exposed)
 			continue;
 		addr = vip_ip_address(v);
-		cause = reach_fault_of(n->datapath, v).cause;
+		cause = reachability_get_local_vip_fault(n->datapath, v).cause;
 		fputs("netssi_vip_reachable{", f);
 		label(f, "vip", ipaddr_text(&addr), true);
-		label(f, "node", member_own_name(n->member), false);
-		label(f, "cause", reach_cause_name(cause), false);
+		label(f, "node", member_own_node_name(n->member), false);
+		label(f, "cause", reachability_fault_cause_name(cause), false);
 		fprintf(f, "} %d\n", !cause);
 	}
 }
@@ -397,7 +397,7 @@ static void put_self(FILE *f, struct netd *n)
 
 	family(f, "info", "gauge", "Node name and version of this netd");
 	fputs("netssi_info{", f);
-	label(f, "node", member_own_name(n->member), true);
+	label(f, "node", member_own_node_name(n->member), true);
 	label(f, "version", SSI_VERSION, false);
 	fputs("} 1\n", f);
 	if (statm && fscanf(statm, "%*u %lu", &pages) == 1)

@@ -118,7 +118,7 @@ static json_t *process_json(const char *app, pid_t pid)
 		      (json_int_t)((stat.user_ticks + stat.system_ticks) * 1000 / (unsigned long)tick),
 		      "memory", (json_int_t)stat.resident_pages * sysconf(_SC_PAGESIZE), "threads",
 		      (int)stat.threads, "command", command_of(pid, stat.comm));
-	ctl_set_time_field(o, "since", boot_ms() + stat.start_ticks * 1000 / (unsigned long)tick);
+	ctl_json_set_time_field(o, "since", boot_ms() + stat.start_ticks * 1000 / (unsigned long)tick);
 	return o;
 }
 
@@ -178,7 +178,7 @@ static void peer_processes(void *arg, uint32_t from, json_t *request, struct pee
 	struct netd *n = arg;
 	struct look *l = calloc(1, sizeof(*l));
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 
 	if (!l) {
 		peer_call_answer(call, answer_error(NULL, "out of memory"));
@@ -190,8 +190,8 @@ static void peer_processes(void *arg, uint32_t from, json_t *request, struct pee
 	l->found = json_array();
 	kddm_for_each(n->sets.apps, obj)
 	{
-		object_read(obj, &v, sizeof(v));
-		if (v.node == member_own_number(n->member))
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (v.node == member_own_node_number(n->member))
 			json_array_append_new(l->apps, json_stringn(obj->key, obj->key_len));
 	}
 	if (uv_queue_work(n->loop, &l->work, scan_worker, on_scan_done) < 0)
@@ -240,5 +240,5 @@ static void cmd_ps(void *arg, struct ctl_request *r, json_t *args)
 int processes_start(struct netd *n)
 {
 	ctl_register(n->ctl, "ps", CTL_MEMBER, cmd_ps, n);
-	return peer_register_handler(n->peers, "processes", peer_processes, n);
+	return peer_register_call_handler(n->peers, "processes", peer_processes, n);
 }

@@ -61,10 +61,10 @@ json_t *stats_reasons(struct netd *n)
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = vips_find_by_index(n->datapath, i);
 
-		if (v && v->exposed && !dip_bpf_stats_of(bpf, (unsigned int)v->slot, &s))
+		if (v && v->exposed && !dip_bpf_read_vip_stats(bpf, (unsigned int)v->slot, &s))
 			add_reasons(list, vip_text(v), &s);
 	}
-	if (dip_bpf_stats_of(bpf, DIP_STATS_NO_VIP, &s))
+	if (dip_bpf_read_vip_stats(bpf, DIP_STATS_NO_VIP, &s))
 		return list;
 	add_reasons(list, "", &s);
 	if (s.events_lost)
@@ -78,17 +78,17 @@ json_t *stats_reasons(struct netd *n)
 
 static json_t *port_row(struct netd *n, struct dip_bpf *bpf, const struct kddm_object *obj)
 {
-	const struct port_key *k = obj->key;
+	const struct port_claim_key *k = obj->key;
 	const struct vip *v = vips_find_by_index(n->datapath, k->vip);
 	struct dip_port_stats s;
-	struct port_value pv;
+	struct port_claim_record pv;
 
 	/* For a load-balanced port, a node counts only the traffic of its own backend. */
 	if (!v || !v->exposed || port_is_ring(obj) ||
-	    (port_is_member(obj) && obj->owner != datapath_own_node(n->datapath)) ||
-	    dip_bpf_port_stats(bpf, (unsigned int)v->slot, k->proto == IPPROTO_UDP, k->port, &s))
+	    (port_is_member(obj) && obj->owner != datapath_own_node_number(n->datapath)) ||
+	    dip_bpf_read_port_stats(bpf, (unsigned int)v->slot, k->proto == IPPROTO_UDP, k->port, &s))
 		return NULL;
-	object_read(obj, &pv, sizeof(pv));
+	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
 	return json_pack("{ss,ss,si,ss,sI,sI,sI,sI}", "vip", vip_text(v), "proto",
 			 k->proto == IPPROTO_UDP ? "udp" : "tcp", "port", (int)k->port, "app", pv.app,
 			 "packets_in", (json_int_t)s.packets[DIP_IN], "bytes_in", (json_int_t)s.bytes[DIP_IN],
@@ -137,7 +137,8 @@ static void on_nodes_replied(void *arg, json_t *answers)
 	{
 		error = field_string(answer, "error");
 		if (error && !r->one)
-			ctl_send_event(r->ctl, json_pack("{ss,ss}", "node", node, "missing", error));
+			ctl_send_event_to_client(r->ctl,
+						 json_pack("{ss,ss}", "node", node, "missing", error));
 		json_array_foreach(json_object_get(answer, "stats"), i, item)
 		{
 			json_t *o = json_pack("{ss}", "node", node);
@@ -160,7 +161,7 @@ static void cmd_stats(void *arg, struct ctl_request *ctl, json_t *args)
 	struct netd *n = arg;
 	bool bad = false;
 	const char *node = ctl_arg_string(args, "node", NULL, &bad);
-	uint32_t only = node ? member_find_node(n->member, node) : 0;
+	uint32_t only = node ? member_find_node_by_name(n->member, node) : 0;
 	struct stats_request *r;
 	json_t *req;
 
@@ -184,5 +185,5 @@ static void cmd_stats(void *arg, struct ctl_request *ctl, json_t *args)
 int stats_start(struct netd *n)
 {
 	ctl_register(n->ctl, "stats", CTL_MEMBER, cmd_stats, n);
-	return peer_register_handler(n->peers, "stats", on_stats, n);
+	return peer_register_call_handler(n->peers, "stats", on_stats, n);
 }

@@ -145,7 +145,8 @@ static int trace_open(struct netd *n)
 	if (!t)
 		return -ENOMEM;
 	t->netd = n;
-	t->ring = ring_buffer__new(dip_bpf_traces_fd(datapath_get_bpf(n->datapath)), on_sample, t, NULL);
+	t->ring =
+		ring_buffer__new(dip_bpf_trace_ringbuf_fd(datapath_get_bpf(n->datapath)), on_sample, t, NULL);
 	err = t->ring ? uv_poll_init(n->loop, &t->poll, ring_buffer__epoll_fd(t->ring)) : -errno;
 	if (err) {
 		ring_buffer__free(t->ring);
@@ -222,7 +223,7 @@ static const char *trace_error_text(int err)
 static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *self = member_own_name(n->member);
+	const char *self = member_own_node_name(n->member);
 	json_int_t since = field_int(json_object_get(request, "since"), self);
 	struct watched *w = NULL;
 	struct dip_want want;
@@ -246,12 +247,12 @@ static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call
 	}
 	w->asked_ms = uv_now(n->loop);
 	ring_buffer__consume(n->trace->ring);
-	dip_module_traces(&n->trace->module, on_sample, n->trace);
+	dip_module_read_trace_events(&n->trace->module, on_sample, n->trace);
 	peer_call_answer(call, answer(n, w, since > 0 ? (uint64_t)since : 0));
 }
 
 int trace_start(struct netd *n)
 {
 	trace_cmd_start(n);
-	return peer_register_handler(n->peers, "trace", on_trace, n);
+	return peer_register_call_handler(n->peers, "trace", on_trace, n);
 }

@@ -121,8 +121,8 @@ static void send_sorted_events(struct trace_request *r, json_t *pairs)
 	if (list)
 		qsort(list, n, sizeof(json_t *), by_time);
 	for (size_t i = 0; list && i < n; i++)
-		ctl_send_event(r->ctl, packet(json_string_value(json_array_get(list[i], 1)),
-					      json_array_get(list[i], 0)));
+		ctl_send_event_to_client(r->ctl, packet(json_string_value(json_array_get(list[i], 1)),
+							json_array_get(list[i], 0)));
 	free(list);
 }
 
@@ -241,7 +241,7 @@ static void cmd_trace(void *arg, struct ctl_request *ctl, json_t *args)
 	r->end_ms = seconds ? uv_now(n->loop) + (uint64_t)seconds * 1000 : 0;
 	uv_timer_init(n->loop, &r->timer);
 	r->timer.data = r;
-	ctl_on_close(ctl, on_client_closed, r);
+	ctl_set_disconnect_callback(ctl, on_client_closed, r);
 	ask(&r->timer);
 }
 

@@ -22,8 +22,8 @@ static struct {
 	struct netd *netd;
 	bool pending, delayed;
 	bool choosy; /* only the preferred node, or nodes on which the instance has not failed */
-	struct instance instance;
-	struct service_value service;
+	struct service_instance instance;
+	struct service_record service;
 } choice;
 
 uint32_t service_recorded_data_node(struct netd *n, const char *name, json_t *definition)
@@ -33,19 +33,20 @@ uint32_t service_recorded_data_node(struct netd *n, const char *name, json_t *de
 	json_t *dir;
 	size_t i;
 
-	json_array_foreach(json_object_get(definition, "data"), i, dir)
-		node = node ?: data_table_node(&n->sets, name, json_string_value(dir) ?: "");
+	json_array_foreach(json_object_get(definition, "data"), i, dir) node =
+		node ?: data_table_node_with_current_copy(&n->sets, name, json_string_value(dir) ?: "");
 	if (!node)
 		return 0;
-	info = nodes_by_name(kddm_set_by_id(n->kddm, NODES_TYPE_ID),
-			     node); /* includes nodes that have left */
+	info = nodes_find_by_name(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID),
+				  node); /* includes nodes that have left */
 	return info ? info->number : UNKNOWN_NODE;
 }
 
 /* Returns the end of a sentence that says why the node cannot start the service, or NULL. */
-static const char *node_refusal(struct netd *n, const struct service_value *service, uint32_t node)
+static const char *node_refusal(struct netd *n, const struct service_record *service, uint32_t node)
 {
-	const struct node_info *info = nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), node);
+	const struct node_info *info =
+		nodes_find_by_number(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), node);
 
 	if (info && info->state == NODE_LEFT)
 		return "has left the cluster; see `netctl data revert` and `netctl data forget`";
@@ -59,20 +60,20 @@ static const char *node_refusal(struct netd *n, const struct service_value *serv
 	return NULL;
 }
 
-static bool suits_volume(struct netd *n, const struct service_value *service, const struct volume_value *v,
-			 uint32_t node)
+static bool suits_volume(struct netd *n, const struct service_record *service,
+			 const struct volume_table_record *v, uint32_t node)
 {
-	return volumes_can_start(n, v, node) && !node_refusal(n, service, node) &&
-	       !links_cut_off_vips(n->datapath, node);
+	return volumes_is_available_on_node(n, v, node) && !node_refusal(n, service, node) &&
+	       !vip_mask_with_link_lost_on_node(n->datapath, node);
 }
 
 /* The mirror's node takes the volume over if the service starts there. */
-static uint32_t volume_node(struct netd *n, const struct service_value *service, const char *name,
+static uint32_t volume_node(struct netd *n, const struct service_record *service, const char *name,
 			    const char *volume)
 {
-	const struct volume_value *v = volume_value_of(volume_find(&n->sets, volume));
-	const struct kddm_object *obj = instance_find(&n->sets, name, 0);
-	const struct instance_value *instance = obj ? obj->value : NULL;
+	const struct volume_table_record *v = volume_record_of_object(volume_find(&n->sets, volume));
+	const struct kddm_object *obj = service_find_instance(&n->sets, name, 0);
+	const struct service_instance_record *instance = obj ? obj->value : NULL;
 	const uint64_t failed_on = instance && instance->serial == service->serial ? instance->failed_on : 0;
 
 	if (!v)
@@ -86,38 +87,38 @@ static uint32_t volume_node(struct netd *n, const struct service_value *service,
 	/* An instance that was assigned to the mirror's node stays there until that node has become the owner. */
 	if (obj && obj->owner)
 		return obj->owner == v->mirror.node ? v->mirror.node : v->owner.node;
-	return failed_on & instance_node_bit(v->owner.node) ? v->mirror.node : v->owner.node;
+	return failed_on & instance_failed_node_mask_bit(v->owner.node) ? v->mirror.node : v->owner.node;
 }
 
-uint32_t service_data_node(struct netd *n, const struct kddm_object *service)
+uint32_t service_node_required_by_data(struct netd *n, const struct kddm_object *service)
 {
-	struct service_value v = *(const struct service_value *)service->value;
-	json_auto_t *definition = v.flags & (SERVICE_DATA | SERVICE_VOLUME) ? service_definition(service)
-									    : NULL;
+	struct service_record v = *(const struct service_record *)service->value;
+	json_auto_t *definition =
+		v.flags & (SERVICE_DATA | SERVICE_VOLUME) ? service_parse_definition(service) : NULL;
 	char name[APP_NAME_MAX];
 	uint32_t node;
 
 	if (!definition)
 		return 0;
-	service_name(service, name);
-	v = kept_state_rules(n, service, name);
+	service_name_from_key(service, name);
+	v = service_state_apply_placement_rules(n, service, name);
 	node = v.flags & SERVICE_VOLUME ? volume_node(n, &v, name, field_text(definition, "volume"))
 					: service_recorded_data_node(n, name, definition);
 	return node ?: v.first_node;
 }
 
-bool assign_node_is_usable(struct netd *n, const struct instance *i, const struct kddm_object *service,
-			   uint32_t node)
+bool instance_may_start_on_node(struct netd *n, const struct service_instance *i,
+				const struct kddm_object *service, uint32_t node)
 {
-	const struct service_value v = kept_state_rules(n, service, i->value.app);
-	uint32_t data_node = service_data_node(n, service);
+	const struct service_record v = service_state_apply_placement_rules(n, service, i->value.app);
+	uint32_t data_node = service_node_required_by_data(n, service);
 	bool name_fits = !strchr(i->value.app, '@') == !(v.flags & SERVICE_SHARED);
 
 	return name_fits && !node_refusal(n, &v, node) &&
-	       (data_node ? data_node == node : !links_cut_off_vips(n->datapath, node));
+	       (data_node ? data_node == node : !vip_mask_with_link_lost_on_node(n->datapath, node));
 }
 
-static bool refuses_data(struct netd *n, const struct service_value *service, uint32_t node,
+static bool refuses_data(struct netd *n, const struct service_record *service, uint32_t node,
 			 char why[WHY_SIZE])
 {
 	const char *refusal = node ? node_refusal(n, service, node) : NULL;
@@ -128,26 +129,27 @@ static bool refuses_data(struct netd *n, const struct service_value *service, ui
 	return refusal;
 }
 
-static bool has_room(struct netd *n, const struct instance *i, const struct service_value *service,
+static bool has_room(struct netd *n, const struct service_instance *i, const struct service_record *service,
 		     uint32_t node)
 {
 	if (node_refusal(n, service, node) || member_node_is_witness(n->member, node) ||
-	    links_cut_off_vips(n->datapath, node))
+	    vip_mask_with_link_lost_on_node(n->datapath, node))
 		return false;
 	for (unsigned int index = 0; index < service->instances; index++) {
-		const struct kddm_object *other = instance_find(&n->sets, i->service, index);
+		const struct kddm_object *other = service_find_instance(&n->sets, i->service, index);
 
 		if (other && index != i->value.index && other->owner == node)
 			return false;
 	}
-	return constraints_check(n, i->value.app, &service->rules, RULES_START, node, 0) == RULES_ALLOW;
+	return placement_rules_check_node(n, i->value.app, &service->rules, RULES_START, node, 0) ==
+	       RULES_ALLOW;
 }
 
-uint32_t assign_choose_next_node(struct netd *n, const struct instance *i, const struct kddm_object *service,
-				 uint32_t node, char why[WHY_SIZE])
+uint32_t instance_choose_restart_node(struct netd *n, const struct service_instance *i,
+				      const struct kddm_object *service, uint32_t node, char why[WHY_SIZE])
 {
-	const struct service_value v = kept_state_rules(n, service, i->value.app);
-	const uint32_t data_node = service_data_node(n, service);
+	const struct service_record v = service_state_apply_placement_rules(n, service, i->value.app);
+	const uint32_t data_node = service_node_required_by_data(n, service);
 
 	if (data_node)
 		return refuses_data(n, &v, data_node, why) ? 0 : data_node;
@@ -170,33 +172,36 @@ struct name_search {
 	bool used;
 };
 
-static void compare_name(void *arg, const char *service, const struct instance_value *v, uint32_t owner)
+static void compare_name(void *arg, const char *service, const struct service_instance_record *v,
+			 uint32_t owner)
 {
 	struct name_search *s = arg;
 
 	s->used |= v->index != s->index && !strcmp(v->app, s->app);
 }
 
-static bool try_name(struct netd *n, const struct instance *i, uint32_t node, char app[APP_NAME_MAX])
+static bool try_name(struct netd *n, const struct service_instance *i, uint32_t node, char app[APP_NAME_MAX])
 {
-	const struct node_info *info = nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), node);
+	const struct node_info *info =
+		nodes_find_by_number(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), node);
 	struct name_search search = {app, i->value.index, false};
 
 	if (!info || info->state == NODE_LEFT ||
 	    snprintf(app, APP_NAME_MAX, "%s@%s", i->service, info->name) >= APP_NAME_MAX)
 		return false;
-	instances_for_each(n, compare_name, &search);
-	return !search.used && !objects_read_app(&n->sets, app, NULL, NULL);
+	service_for_each_instance(n, compare_name, &search);
+	return !search.used && !tables_read_app_record(&n->sets, app, NULL, NULL);
 }
 
 /*
  * A backend is named NAME@NODE, and no two backends of a port may have the same NODE. It keeps its name if it
  * can, and otherwise prefers that of its new node. Returns false if no name is free.
  */
-static bool name_backend(struct netd *n, const struct instance *i, uint32_t node, char app[APP_NAME_MAX])
+static bool name_backend(struct netd *n, const struct service_instance *i, uint32_t node,
+			 char app[APP_NAME_MAX])
 {
 	const char *at = strchr(i->value.app, '@');
-	bool found = (at && try_name(n, i, member_find_node(n->member, at + 1), app)) ||
+	bool found = (at && try_name(n, i, member_find_node_by_name(n->member, at + 1), app)) ||
 		     try_name(n, i, node, app);
 
 	for (uint32_t other = 1; !found && other <= NODES_MAX; other++)
@@ -206,22 +211,22 @@ static bool name_backend(struct netd *n, const struct instance *i, uint32_t node
 
 /* ---- the result ---- */
 
-static void write_waiting(struct netd *n, const struct instance *i, const struct service_value *service,
-			  const char *why, bool ordered)
+static void write_waiting(struct netd *n, const struct service_instance *i,
+			  const struct service_record *service, const char *why, bool ordered)
 {
-	struct instance_value v = i->value;
+	struct service_instance_record v = i->value;
 
 	instance_set_wait_reason(&v, service, why);
 	v.ordered = ordered;
 	v.since_ms = *i->value.waits ? v.since_ms : (uint64_t)realtime_ms();
 	if (i->version == KDDM_ABSENT || memcmp(&v, &i->value, sizeof(v)))
-		instance_write(n, i, &v, 0, NULL);
+		instance_submit_record_change(n, i, &v, 0, NULL);
 }
 
-static void write_assigned(struct netd *n, const struct instance *i, const struct service_value *service,
-			   uint32_t node)
+static void write_assigned(struct netd *n, const struct service_instance *i,
+			   const struct service_record *service, uint32_t node)
 {
-	struct instance_value v = i->value;
+	struct service_instance_record v = i->value;
 
 	if (!(service->flags & SERVICE_SHARED)) {
 		strcpy(v.app, i->service);
@@ -230,20 +235,21 @@ static void write_assigned(struct netd *n, const struct instance *i, const struc
 		return;
 	}
 	log_info("service %s is assigned to %s", v.app, member_node_name(n->member, node));
-	instance_assign(&v, service, node, (uint64_t)realtime_ms());
-	instance_write(n, i, &v, node, NULL);
+	instance_mark_assigned_to_node(&v, service, node, (uint64_t)realtime_ms());
+	instance_submit_record_change(n, i, &v, node, NULL);
 }
 
 /* ---- the planner's choice ---- */
 
 /* The planner's snapshot has only the instances that have claimed their names. */
-static void add_assignment(void *arg, const char *name, const struct instance_value *v, uint32_t owner)
+static void add_assignment(void *arg, const char *name, const struct service_instance_record *v,
+			   uint32_t owner)
 {
 	const struct kddm_object *service = service_find(&choice.netd->sets, name);
-	const char *group = service ? ((const struct service_value *)service->value)->rules.apart : "";
-	const struct plan_app *app = plan_app(arg, v->app);
+	const char *group = service ? ((const struct service_record *)service->value)->rules.apart : "";
+	const struct placement_app *app = placement_find_app(arg, v->app);
 	bool runs = app && app->node;
-	struct plan_node *node = runs ? app->node : plan_node(arg, owner);
+	struct placement_node *node = runs ? app->node : placement_find_node_by_number(arg, owner);
 
 	if (!node)
 		return;
@@ -254,18 +260,18 @@ static void add_assignment(void *arg, const char *name, const struct instance_va
 
 static uint32_t preferred_node(void)
 {
-	const struct instance *i = &choice.instance;
+	const struct service_instance *i = &choice.instance;
 
 	return !i->value.generation && !i->value.index ? choice.service.first_node : 0;
 }
 
-static void adjust(void *arg, struct plan *p)
+static void adjust(void *arg, struct placement_snapshot *p)
 {
-	instances_for_each(choice.netd, add_assignment, p);
-	for (struct plan_node *node = p->nodes; choice.choosy && node < p->nodes + p->n_nodes; node++)
+	service_for_each_instance(choice.netd, add_assignment, p);
+	for (struct placement_node *node = p->nodes; choice.choosy && node < p->nodes + p->n_nodes; node++)
 		node->closed |= preferred_node() ? node->number != preferred_node()
 						 : !!(choice.instance.value.failed_on &
-						      instance_node_bit(node->number));
+						      instance_failed_node_mask_bit(node->number));
 }
 
 static void choose(void);
@@ -275,7 +281,7 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 	struct netd *n = choice.netd;
 	const struct kddm_object *service = service_find(&n->sets, choice.instance.service);
 	bool current = n->datapath && service &&
-		       ((const struct service_value *)service->value)->serial == choice.service.serial;
+		       ((const struct service_record *)service->value)->serial == choice.service.serial;
 
 	if (current && !node && choice.choosy) {
 		choice.choosy = false;
@@ -292,40 +298,41 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 			      false);
 	choice.pending = false;
 	if (choice.delayed)
-		services_wake(0);
+		services_schedule_reconcile(0);
 }
 
 static void choose(void)
 {
-	const struct place_query query = {.app = choice.instance.service,
-					  .rules = &choice.service.rules,
-					  .occasion = RULES_START,
-					  .age_ms = PLACE_START_AGE_MS,
-					  .adjust = adjust,
-					  .done = on_chosen};
+	const struct placement_query query = {.app = choice.instance.service,
+					      .rules = &choice.service.rules,
+					      .occasion = RULES_START,
+					      .age_ms = PLACE_START_AGE_MS,
+					      .adjust = adjust,
+					      .done = on_chosen};
 
-	place_choose_node(choice.netd, &query);
+	placement_choose_node(choice.netd, &query);
 }
 
-bool assign_instance(struct netd *n, const struct instance *i)
+bool instance_choose_and_assign_node(struct netd *n, const struct service_instance *i)
 {
 	const struct kddm_object *obj = service_find(&n->sets, i->service);
-	const struct service_value with_rules = kept_state_rules(n, obj, i->value.app),
-				   *service = &with_rules;
-	uint32_t data_node = service_data_node(n, obj);
+	const struct service_record with_rules = service_state_apply_placement_rules(n, obj, i->value.app),
+				    *service = &with_rules;
+	uint32_t data_node = service_node_required_by_data(n, obj);
 	char why[WHY_SIZE];
-	struct app_value app;
+	struct app_record app;
 
 	if (choice.pending)
 		return false;
-	if (order_start_verdict(n, i->service, why) != ORDER_GO) {
+	if (service_deps_check_can_start(n, i->service, why) != ORDER_GO) {
 		write_waiting(n, i, service, why, true);
-	} else if (!(service->flags & SERVICE_SHARED) && objects_read_app(&n->sets, i->service, &app, NULL)) {
+	} else if (!(service->flags & SERVICE_SHARED) &&
+		   tables_read_app_record(&n->sets, i->service, &app, NULL)) {
 		snprintf(why, sizeof(why), "another application with its name is running on %s",
 			 member_node_name(n->member, app.node));
 		write_waiting(n, i, service,
-			      carrier_may_be_running(&app) ? "its data is being migrated" : why,
-			      carrier_may_be_running(&app));
+			      app_may_be_data_carrier(&app) ? "its data is being migrated" : why,
+			      app_may_be_data_carrier(&app));
 	} else if (refuses_data(n, service, data_node, why)) {
 		write_waiting(n, i, service, why, false);
 	} else if (data_node) {

@@ -28,15 +28,16 @@ static struct netd *netd;
 
 static bool has_directories(const struct kddm_object *service)
 {
-	const struct service_value *v = service ? service->value : NULL;
+	const struct service_record *v = service ? service->value : NULL;
 
-	return v && service_is_definition(service) && v->goal != SERVICE_DELETE && v->flags & SERVICE_DATA;
+	return v && service_object_is_definition(service) && v->goal != SERVICE_DELETE &&
+	       v->flags & SERVICE_DATA;
 }
 
 static char *carrier_definition(struct netd *n, const struct kddm_object *service, const char *name)
 {
-	const struct service_value v = kept_state_rules(n, service, name);
-	json_auto_t *definition = service_definition(service);
+	const struct service_record v = service_state_apply_placement_rules(n, service, name);
+	json_auto_t *definition = service_parse_definition(service);
 	json_auto_t *carrier = json_pack("{s[] s[ss] sb s{so}}", "options", "command", "sleep", CARRIER_TIME,
 					 SERVICE_CARRIER, true, "kept", "rules", app_rules_json(&v.rules));
 	json_t *dir;
@@ -61,38 +62,41 @@ static void peer_carry(void *arg, uint32_t from, json_t *request, struct peer_ca
 	const char *name = field_text(request, "name");
 	const struct kddm_object *service = service_find(&netd->sets, name);
 	_free_ char *definition = has_directories(service) ? carrier_definition(netd, service, name) : NULL;
-	const struct spawn run = {.argv = (char *[]){"ssi-run", SERVICE_START_OPTION, (char *)name, NULL},
-				  .input = definition,
-				  .output = SPAWN_CAPTURE,
-				  .limit_ms = START_MS,
-				  .done = on_started,
-				  .arg = call};
+	const struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_START_OPTION, (char *)name,
+							     NULL},
+					  .input = definition,
+					  .output = SPAWN_CAPTURE,
+					  .limit_ms = START_MS,
+					  .done = on_started,
+					  .arg = call};
 
-	if (!definition || spawn(netd->loop, &run, NULL) < 0)
+	if (!definition || spawn_child_process(netd->loop, &run, NULL) < 0)
 		peer_call_answer(call, answer_error("try again", "cannot start moving the data of %s", name));
 }
 
 static bool is_carrier(struct supervisor *k)
 {
-	return field_true(json_object_get(supervisor_hello(k), "settings"), SERVICE_CARRIER);
+	return field_true(json_object_get(supervisor_get_status_json(k), "settings"), SERVICE_CARRIER);
 }
 
 static void peer_end(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(netd->apps), field_text(request, "name"));
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(netd->apps),
+							    field_text(request, "name"));
 
 	if (is_carrier(k))
-		supervisor_call(k, json_pack("{ss}", "op", "stop"), -1, SUPERVISOR_MS,
-				supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, json_pack("{ss}", "op", "stop"), -1, SUPERVISOR_MS,
+					supervisor_ignore_reply, NULL);
 	peer_call_answer(call, json_object());
 }
 
 /* The result is empty once the carrier is gone. */
 static void ctl_end(void *arg, struct ctl_request *r, json_t *args)
 {
-	struct app_value app;
+	struct app_record app;
 
-	if (objects_read_app(&netd->sets, field_text(args, "name"), &app, NULL) && !(app.flags & APP_SERVICE))
+	if (tables_read_app_record(&netd->sets, field_text(args, "name"), &app, NULL) &&
+	    !(app.flags & APP_SERVICE))
 		ask_node(netd, r, app.node, "service-carry-end", json_incref(args), ASK_MS);
 	else
 		ctl_reply_ok(r, NULL);
@@ -103,47 +107,48 @@ static void ctl_carry(void *arg, struct ctl_request *r, json_t *args)
 {
 	const char *name = field_text(args, "name");
 	const struct kddm_object *service = service_find(&netd->sets, name);
-	const uint32_t node = has_directories(service) && !objects_read_app(&netd->sets, name, NULL, NULL)
-				      ? service_data_node(netd, service)
+	const uint32_t node = has_directories(service) &&
+					      !tables_read_app_record(&netd->sets, name, NULL, NULL)
+				      ? service_node_required_by_data(netd, service)
 				      : 0;
 
 	if (!node)
 		ctl_reply_ok(r, NULL);
-	else if (member_is_shut_down(netd->member))
+	else if (member_cluster_is_shut_down(netd->member))
 		ctl_fail(r, CTL_FAILED, "run `netctl shutdown --cancel` first",
 			 "%s: its data cannot move while the cluster is shut down", name);
 	else if (!member_node_is_alive(netd->member, node))
 		ctl_fail(r, CTL_FAILED, "start that node, or see `netctl data revert --help`",
 			 "%s: its data is on node %s, which is not up", name,
 			 member_node_name(netd->member, node));
-	else if (member_require_level(netd->member, r, LEVEL_0_4,
-				      "migrations of the data of a stopped service"))
+	else if (member_require_feature_level(netd->member, r, LEVEL_0_4,
+					      "migrations of the data of a stopped service"))
 		ask_node(netd, r, node, "service-carry", json_incref(args), START_MS + ASK_MS);
 }
 
-bool carrier_may_be_running(const struct app_value *app)
+bool app_may_be_data_carrier(const struct app_record *app)
 {
 	return !strcmp(app->cmd, "sleep " CARRIER_TIME);
 }
 
-bool carrier_is_abandoned(struct netd *n, const char *name, const struct app_value *app)
+bool data_carrier_app_is_abandoned(struct netd *n, const char *name, const struct app_record *app)
 {
 	const int64_t used_ms = (int64_t)(app->moved_ms ?: app->since_ms);
 
-	if (!is_carrier(supervisors_find(apps_supervisors(n->apps), name)))
+	if (!is_carrier(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name)))
 		return false;
-	services_wake(POLL_MS);
-	return !objects_read_move(&n->sets, name, NULL, NULL) &&
+	services_schedule_reconcile(POLL_MS);
+	return !tables_read_migration_record(&n->sets, name, NULL, NULL) &&
 	       (app->node != app->origin || llabs(realtime_ms() - used_ms) >= IDLE_MS);
 }
 
-bool services_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node)
+bool services_refuse_leave_if_has_data(struct netd *n, struct ctl_request *r, uint32_t node)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(n->sets.services, obj)
 	{
-		if (!node || !has_directories(obj) || service_data_node(n, obj) != node)
+		if (!node || !has_directories(obj) || service_node_required_by_data(n, obj) != node)
 			continue;
 		ctl_fail(r, CTL_FAILED,
 			 member_node_is_alive(n->member, node)
@@ -157,11 +162,11 @@ bool services_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node)
 	return false;
 }
 
-int carrier_start(struct netd *n)
+int data_carrier_commands_register(struct netd *n)
 {
 	netd = n;
 	ctl_register(n->ctl, "service-carry", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_carry, n);
 	ctl_register(n->ctl, "service-carry-end", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_end, n);
-	return peer_register_handler(n->peers, "service-carry", peer_carry, n)
-		       ?: peer_register_handler(n->peers, "service-carry-end", peer_end, n);
+	return peer_register_call_handler(n->peers, "service-carry", peer_carry, n)
+		       ?: peer_register_call_handler(n->peers, "service-carry-end", peer_end, n);
 }

@@ -15,31 +15,31 @@ enum verb {
 	VERB_DEL,
 };
 
-struct command {
-	struct command *next;
+struct service_command {
+	struct service_command *next;
 	struct netd *netd;
 	struct ctl_request *request;
 	enum verb verb;
 	char name[APP_NAME_MAX];
 	json_t *args;
 	json_t *definition; /* NULL unless the command names one */
-	struct service_value
+	struct service_record
 		wanted; /* with `definition`, the request; after the write, the value that was stored */
 	bool changed, has_previous;
-	size_t kills;		    /* see service_kills_mark() */
+	size_t kills;		    /* see service_kill_log_position() */
 	uint64_t begun_ms, live_ms; /* uv_now(); the latter is when this node last had a lease */
 };
 
 /* service_cmd.c */
-void command_free(struct command *c);
+void service_command_free(struct service_command *c);
 
 /* service_check.c: sets `definition` and `wanted`. Returns false after failing the request. */
-bool command_check_request(struct command *c);
+bool service_command_validate(struct service_command *c);
 
 /* service_change.c: adds the change to the batch, and sets *v to the new value. Returns 0, KDDM_NO_CHANGE or -errno. */
-int command_apply_change(struct command *c, struct kddm_batch *b, struct service_value *v);
+int service_command_add_to_batch(struct service_command *c, struct kddm_batch *b, struct service_record *v);
 
 /* service_wait.c: takes over the command after its write, and answers it. */
-void command_await_result(struct command *c);
+void service_command_await_result(struct service_command *c);
 
 #endif

@@ -8,21 +8,21 @@
 #define BACKOFF_FIRST_MS 100
 #define BACKOFF_BASE_MS	 1000
 
-bool instance_is_wanted(const struct service_value *service, unsigned int index)
+bool instance_is_wanted(const struct service_record *service, unsigned int index)
 {
 	return service && service->goal == SERVICE_RUN && index < service->instances;
 }
 
-bool instance_is_outdated(const struct service_value *service, const struct instance_value *v)
+bool instance_is_outdated(const struct service_record *service, const struct service_instance_record *v)
 {
 	return v->generation != service->generation;
 }
 
 /* Instances that get no clients restart first, and otherwise the lower index does. */
-static bool holds_up(const struct service_value *service, const struct sibling *other,
-		     const struct sibling *own)
+static bool holds_up(const struct service_record *service, const struct sibling_instance_status *other,
+		     const struct sibling_instance_status *own)
 {
-	const struct instance_value *v = other->value;
+	const struct service_instance_record *v = other->value;
 	const bool is_stuck = v && *v->waits && v->serial == service->serial;
 
 	if (!v || !instance_is_outdated(service, v))
@@ -32,12 +32,13 @@ static bool holds_up(const struct service_value *service, const struct sibling *
 	return !is_stuck && (other->serves != own->serves ? own->serves : other < own);
 }
 
-enum instance_turn instance_decide_turn(const struct service_value *service, const struct sibling *all,
-					unsigned int index)
+enum instance_turn instance_decide_rolling_restart_turn(const struct service_record *service,
+							const struct sibling_instance_status *all,
+							unsigned int index)
 {
 	bool is_last = all[index].serves && service->instances > 1, follows = false;
 
-	for (const struct sibling *other = all; other < all + service->instances; other++) {
+	for (const struct sibling_instance_status *other = all; other < all + service->instances; other++) {
 		if (other == all + index)
 			continue;
 		if (holds_up(service, other, all + index))
@@ -49,9 +50,10 @@ enum instance_turn instance_decide_turn(const struct service_value *service, con
 }
 
 /* Among healthy instances, an outdated one is worth less, because it would have to restart. */
-int instance_keep_priority(const struct service_value *service, const struct sibling *s)
+int instance_scale_down_keep_priority(const struct service_record *service,
+				      const struct sibling_instance_status *s)
 {
-	const struct instance_value *v = s->value;
+	const struct service_instance_record *v = s->value;
 
 	if (!v)
 		return 0;
@@ -61,12 +63,12 @@ int instance_keep_priority(const struct service_value *service, const struct sib
 }
 
 /* `since_ms` may come from another node's clock, or the clock may have been set back. */
-static uint64_t time_in_state(const struct instance_value *v, uint64_t now_ms)
+static uint64_t time_in_state(const struct service_instance_record *v, uint64_t now_ms)
 {
 	return now_ms >= v->since_ms ? now_ms - v->since_ms : UINT64_MAX;
 }
 
-uint64_t instance_backoff_left(const struct instance_value *v, uint64_t now_ms)
+uint64_t instance_restart_backoff_left_ms(const struct service_instance_record *v, uint64_t now_ms)
 {
 	uint64_t passed = time_in_state(v, now_ms), delay = BACKOFF_FIRST_MS;
 
@@ -75,7 +77,7 @@ uint64_t instance_backoff_left(const struct instance_value *v, uint64_t now_ms)
 	return passed < delay ? delay - passed : 0;
 }
 
-static void enter(struct instance_value *v, enum instance_state state, uint64_t now_ms)
+static void enter(struct service_instance_record *v, enum instance_state state, uint64_t now_ms)
 {
 	v->state = (uint8_t)state;
 	v->since_ms = now_ms;
@@ -84,7 +86,7 @@ static void enter(struct instance_value *v, enum instance_state state, uint64_t 
 }
 
 /* Every command gives the instance a fresh start. */
-static void adopt_serial(struct instance_value *v, const struct service_value *service)
+static void adopt_serial(struct service_instance_record *v, const struct service_record *service)
 {
 	if (v->serial != service->serial) {
 		v->failures = 0;
@@ -93,22 +95,23 @@ static void adopt_serial(struct instance_value *v, const struct service_value *s
 	v->serial = service->serial;
 }
 
-static void begin(struct instance_value *v, const struct service_value *service, uint64_t now_ms)
+static void begin(struct service_instance_record *v, const struct service_record *service, uint64_t now_ms)
 {
 	adopt_serial(v, service);
 	v->generation = service->generation;
 	enter(v, INSTANCE_STARTING, now_ms);
 }
 
-void instance_assign(struct instance_value *v, const struct service_value *service, uint32_t node,
-		     uint64_t now_ms)
+void instance_mark_assigned_to_node(struct service_instance_record *v, const struct service_record *service,
+				    uint32_t node, uint64_t now_ms)
 {
-	if (v->failed_on & instance_node_bit(node)) /* every node has been tried */
+	if (v->failed_on & instance_failed_node_mask_bit(node)) /* every node has been tried */
 		v->failed_on = 0;
 	begin(v, service, now_ms);
 }
 
-void instance_set_wait_reason(struct instance_value *v, const struct service_value *service, const char *why)
+void instance_set_wait_reason(struct service_instance_record *v, const struct service_record *service,
+			      const char *why)
 {
 	adopt_serial(v, service);
 	v->ordered = false;
@@ -116,8 +119,8 @@ void instance_set_wait_reason(struct instance_value *v, const struct service_val
 	snprintf(v->waits, sizeof(v->waits), "%s", why);
 }
 
-static enum instance_action change(const struct instance_facts *f, struct instance_step *step,
-				   enum instance_state state)
+static enum instance_action change(const struct instance_decision_inputs *f,
+				   struct instance_next_action *step, enum instance_state state)
 {
 	enter(&step->next, state, f->now_ms);
 	if (state == INSTANCE_UNPLACED)
@@ -125,9 +128,9 @@ static enum instance_action change(const struct instance_facts *f, struct instan
 	return ACT_WRITE;
 }
 
-static enum instance_action fail(const struct instance_facts *f, struct instance_step *step)
+static enum instance_action fail(const struct instance_decision_inputs *f, struct instance_next_action *step)
 {
-	struct instance_value *v = &step->next;
+	struct service_instance_record *v = &step->next;
 
 	adopt_serial(v, f->service);
 	if (v->state == INSTANCE_RUNNING && time_in_state(v, f->now_ms) >= STABLE_MS) {
@@ -140,17 +143,18 @@ static enum instance_action fail(const struct instance_facts *f, struct instance
 	return ACT_FAIL;
 }
 
-static enum instance_action restart(const struct instance_facts *f, struct instance_step *step)
+static enum instance_action restart(const struct instance_decision_inputs *f,
+				    struct instance_next_action *step)
 {
 	begin(&step->next, f->service, f->now_ms);
 	return ACT_WRITE;
 }
 
 /* Records why a running instance is not restarted, or "". */
-static enum instance_action explain(const struct instance_facts *f, struct instance_step *step,
-				    const char *why)
+static enum instance_action explain(const struct instance_decision_inputs *f,
+				    struct instance_next_action *step, const char *why)
 {
-	const struct instance_value *v = f->instance;
+	const struct service_instance_record *v = f->instance;
 
 	if (!strncmp(v->waits, why, sizeof(v->waits) - 1) && (!*why || v->serial == f->service->serial))
 		return ACT_NOTHING;
@@ -159,7 +163,8 @@ static enum instance_action explain(const struct instance_facts *f, struct insta
 }
 
 /* A working instance is stopped only if it can be started again, and if the others can take its clients. */
-static enum instance_action decide_outdated(const struct instance_facts *f, struct instance_step *step)
+static enum instance_action decide_outdated(const struct instance_decision_inputs *f,
+					    struct instance_next_action *step)
 {
 	if (f->obstacle)
 		return explain(f, step, f->obstacle);
@@ -174,9 +179,10 @@ static enum instance_action decide_outdated(const struct instance_facts *f, stru
 }
 
 /* The application runs on this node. */
-static enum instance_action decide_running(const struct instance_facts *f, struct instance_step *step)
+static enum instance_action decide_running(const struct instance_decision_inputs *f,
+					   struct instance_next_action *step)
 {
-	const struct instance_value *v = f->instance;
+	const struct service_instance_record *v = f->instance;
 
 	if (v->state == INSTANCE_UNPLACED || v->state == INSTANCE_BACKOFF) /* an earlier start was late */
 		return change(f, step, INSTANCE_STOPPING);
@@ -193,25 +199,27 @@ static enum instance_action decide_running(const struct instance_facts *f, struc
 	return f->ready && f->launch != LAUNCH_RUNS ? change(f, step, INSTANCE_RUNNING) : ACT_NOTHING;
 }
 
-static enum instance_action decide_backoff(const struct instance_facts *f, struct instance_step *step)
+static enum instance_action decide_backoff(const struct instance_decision_inputs *f,
+					   struct instance_next_action *step)
 {
-	const struct instance_value *v = f->instance;
+	const struct service_instance_record *v = f->instance;
 
 	if (v->serial != f->service->serial)
 		return restart(f, step);
-	step->wait_ms = instance_backoff_left(v, f->now_ms);
+	step->wait_ms = instance_restart_backoff_left_ms(v, f->now_ms);
 	if (step->wait_ms)
 		return ACT_NOTHING;
 	if (v->failures % FAILURES_PER_NODE)
 		return restart(f, step);
-	step->next.failed_on |= instance_node_bit(f->self);
+	step->next.failed_on |= instance_failed_node_mask_bit(f->self);
 	return change(f, step, INSTANCE_UNPLACED);
 }
 
 /* This node owns the instance, and its application runs nowhere. */
-static enum instance_action decide_absent(const struct instance_facts *f, struct instance_step *step)
+static enum instance_action decide_absent(const struct instance_decision_inputs *f,
+					  struct instance_next_action *step)
 {
-	const struct instance_value *v = f->instance;
+	const struct service_instance_record *v = f->instance;
 	bool wanted = instance_is_wanted(f->service, v->index);
 	bool ended = v->state == INSTANCE_RUNNING || v->state == INSTANCE_STOPPING ||
 		     (v->state == INSTANCE_STARTING && f->launch == LAUNCH_OVER);
@@ -235,7 +243,8 @@ static enum instance_action decide_absent(const struct instance_facts *f, struct
 	return v->state == INSTANCE_BACKOFF ? decide_backoff(f, step) : ACT_LAUNCH;
 }
 
-static enum instance_action decide(const struct instance_facts *f, struct instance_step *step)
+static enum instance_action decide(const struct instance_decision_inputs *f,
+				   struct instance_next_action *step)
 {
 	if (f->app_node == f->self)
 		return decide_running(f, step);
@@ -249,7 +258,7 @@ static enum instance_action decide(const struct instance_facts *f, struct instan
 	return instance_is_wanted(f->service, f->instance->index) ? ACT_ASSIGN : ACT_REMOVE;
 }
 
-void instance_decide_step(const struct instance_facts *f, struct instance_step *step)
+void instance_decide_next_action(const struct instance_decision_inputs *f, struct instance_next_action *step)
 {
 	step->owner = f->self;
 	step->wait_ms = 0;

@@ -33,15 +33,15 @@ enum instance_turn {
 };
 
 /* One instance of a service, as the others see it. */
-struct sibling {
-	const struct instance_value *value; /* NULL if the leader has not created it yet */
-	bool healthy;			    /* it is running, and its health check does not fail */
-	bool serves;			    /* it is healthy, and gets new clients */
+struct sibling_instance_status {
+	const struct service_instance_record *value; /* NULL if the leader has not created it yet */
+	bool healthy;				     /* it is running, and its health check does not fail */
+	bool serves;				     /* it is healthy, and gets new clients */
 };
 
-struct instance_facts {
-	const struct service_value *service; /* NULL if it was deleted */
-	const struct instance_value *instance;
+struct instance_decision_inputs {
+	const struct service_record *service; /* NULL if it was deleted */
+	const struct service_instance_record *instance;
 	uint32_t self, owner;
 	bool leader;
 	uint64_t now_ms; /* Unix time */
@@ -69,42 +69,45 @@ enum instance_action {
 	ACT_FAIL,  /* like ACT_WRITE, after filling in `next.last` */
 	ACT_REPLACE, /* like ACT_WRITE, but fails if another instance has done the same or the service has changed */
 	ACT_REMOVE, /* remove the record, unless it has changed */
-	ACT_ASSIGN, /* find a node, and use instance_assign() or instance_set_wait_reason() */
+	ACT_ASSIGN, /* find a node, and use instance_mark_assigned_to_node() or instance_set_wait_reason() */
 	ACT_TRY,    /* check whether the definition can start */
 	ACT_LAUNCH,
 	ACT_CANCEL, /* kill the ssi-run that has not claimed the name yet */
 	ACT_STOP,   /* ask the supervisor to stop the application */
 };
 
-struct instance_step {
+struct instance_next_action {
 	enum instance_action action;
 	uint32_t owner;
 	uint64_t wait_ms; /* if not 0, decide again after this time */
-	struct instance_value next;
+	struct service_instance_record next;
 };
 
-void instance_decide_step(const struct instance_facts *f, struct instance_step *step);
+void instance_decide_next_action(const struct instance_decision_inputs *f, struct instance_next_action *step);
 
-bool instance_is_wanted(const struct service_value *service, unsigned int index);
+bool instance_is_wanted(const struct service_record *service, unsigned int index);
 /* Returns true if the instance was started before the last restart or change of the definition. */
-bool instance_is_outdated(const struct service_value *service, const struct instance_value *v);
+bool instance_is_outdated(const struct service_record *service, const struct service_instance_record *v);
 /* `all` has one element for each wanted instance. */
-enum instance_turn instance_decide_turn(const struct service_value *service, const struct sibling *all,
-					unsigned int index);
+enum instance_turn instance_decide_rolling_restart_turn(const struct service_record *service,
+							const struct sibling_instance_status *all,
+							unsigned int index);
 /* When the number of instances is lowered, those with the highest values stay. */
-int instance_keep_priority(const struct service_value *service, const struct sibling *s);
+int instance_scale_down_keep_priority(const struct service_record *service,
+				      const struct sibling_instance_status *s);
 /* Returns the time until the next start of an instance in INSTANCE_BACKOFF. */
-uint64_t instance_backoff_left(const struct instance_value *v, uint64_t now_ms);
+uint64_t instance_restart_backoff_left_ms(const struct service_instance_record *v, uint64_t now_ms);
 
 /* In a cluster of more than 64 nodes, a failure also makes the leader avoid a few others. */
-static inline uint64_t instance_node_bit(uint32_t node)
+static inline uint64_t instance_failed_node_mask_bit(uint32_t node)
 {
 	return 1ULL << node % 64;
 }
 
 /* Update an instance for which the leader has found `node`, or that has to wait because of `why`. */
-void instance_assign(struct instance_value *v, const struct service_value *service, uint32_t node,
-		     uint64_t now_ms);
-void instance_set_wait_reason(struct instance_value *v, const struct service_value *service, const char *why);
+void instance_mark_assigned_to_node(struct service_instance_record *v, const struct service_record *service,
+				    uint32_t node, uint64_t now_ms);
+void instance_set_wait_reason(struct service_instance_record *v, const struct service_record *service,
+			      const char *why);
 
 #endif

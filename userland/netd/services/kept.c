@@ -17,35 +17,36 @@
 #define RETRY_MS 100
 #define USE_MS	 120000 /* less than the time after which the file store removes an unused image */
 
-static json_t *writing; /* {APP: true}; "" stands for kept_state_prune() */
+static json_t *writing; /* {APP: true}; "" stands for service_state_prune_deleted() */
 static struct later *next_use;
 
-bool kept_state_is_usable(struct netd *n)
+bool service_state_table_is_usable(struct netd *n)
 {
-	return kddm_count_objects(n->sets.kept) || member_all_have_level(n->member, LEVEL_0_4);
+	return kddm_count_objects(n->sets.kept) || member_all_have_feature_level(n->member, LEVEL_0_4);
 }
 
 /* ---- reading ---- */
 
-struct service_value kept_state_rules(struct netd *n, const struct kddm_object *service, const char *app)
+struct service_record service_state_apply_placement_rules(struct netd *n, const struct kddm_object *service,
+							  const char *app)
 {
-	json_auto_t *kept = kept_state_get(&n->sets, app);
-	struct service_value v = *(const struct service_value *)service->value;
+	json_auto_t *kept = service_state_table_get(&n->sets, app);
+	struct service_record v = *(const struct service_record *)service->value;
 
 	app_rules_parse(json_object_get(kept, "rules"), &v.rules);
 	return v;
 }
 
-char *kept_state_apply_to_definition(struct netd *n, const struct kddm_object *service, const char *app)
+char *service_state_apply_to_definition(struct netd *n, const struct kddm_object *service, const char *app)
 {
-	const struct service_value *v = service->value;
-	json_auto_t *definition = service_definition(service);
+	const struct service_record *v = service->value;
+	json_auto_t *definition = service_parse_definition(service);
 	char name[APP_NAME_MAX];
 	json_t *kept;
 
-	service_name(service, name);
-	kept = kept_state_get(&n->sets, name);
-	json_object_update_new(kept, kept_state_get(&n->sets, app));
+	service_name_from_key(service, name);
+	kept = service_state_table_get(&n->sets, name);
+	json_object_update_new(kept, service_state_table_get(&n->sets, app));
 	json_object_set_new(kept, "many_files", json_boolean(!(v->flags & SERVICE_DEFAULT_FILES)));
 	json_object_set_new(definition, "kept", kept);
 	json_object_set_new(definition, "generation", json_integer((json_int_t)v->generation));
@@ -54,17 +55,17 @@ char *kept_state_apply_to_definition(struct netd *n, const struct kddm_object *s
 
 /* ---- writing ---- */
 
-static void on_stored(void *key, const struct kddm_result *result)
+static void on_stored(void *key, const struct kddm_batch_result *result)
 {
 	json_object_del(writing, key);
 	free(key);
-	services_wake(kddm_result_error(result) ? RETRY_MS : 0);
+	services_schedule_reconcile(kddm_result_error(result) ? RETRY_MS : 0);
 }
 
 static void submit(struct kddm_batch *b, const char *key)
 {
 	json_object_set(writing, key, json_true());
-	kddm_submit(b, on_stored, must(strdup(key)));
+	kddm_batch_submit(b, on_stored, must(strdup(key)));
 }
 
 /* An exported file provides only the digest. */
@@ -87,19 +88,22 @@ static enum kept_state add_image(json_t *kept, json_t *used)
 }
 
 /* Each command that restarts the service rewrites its object, so a write for an earlier definition fails. */
-enum kept_state kept_state_store(struct netd *n, const struct instance *i, const struct app_value *app)
+enum kept_state service_state_save_after_start(struct netd *n, const struct service_instance *i,
+					       const struct app_record *app)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), i->value.app);
-	json_auto_t *common = kept_state_get(&n->sets, i->service);
-	json_auto_t *own = strcmp(i->service, i->value.app) ? kept_state_get(&n->sets, i->value.app)
+	struct supervisor *k =
+		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), i->value.app);
+	json_auto_t *common = service_state_table_get(&n->sets, i->service);
+	json_auto_t *own = strcmp(i->service, i->value.app) ? service_state_table_get(&n->sets, i->value.app)
 							    : json_incref(common);
-	const enum kept_state image = add_image(common, json_object_get(supervisor_hello(k), "image"));
+	const enum kept_state image =
+		add_image(common, json_object_get(supervisor_get_status_json(k), "image"));
 	const bool lacks_home = !field_string(own, "home");
 	struct kddm_batch *b;
 
 	if (image == KEPT_OTHER_IMAGE || (image == KEPT_STORED && !lacks_home))
 		return image;
-	if (!kept_state_is_usable(n))
+	if (!service_state_table_is_usable(n))
 		return KEPT_STORED;
 	if (json_object_get(writing, i->value.app))
 		return KEPT_PENDING;
@@ -107,21 +111,21 @@ enum kept_state kept_state_store(struct netd *n, const struct instance *i, const
 	if (lacks_home)
 		json_object_set_new(own, "home", json_string(app_home_node(n, app)));
 	if (lacks_home && own != common)
-		kept_state_put(b, &n->sets, i->value.app, own);
+		service_state_table_put(b, &n->sets, i->value.app, own);
 	if (image == KEPT_PENDING || own == common)
-		kept_state_put(b, &n->sets, i->service, common);
+		service_state_table_put(b, &n->sets, i->service, common);
 	submit(b, i->value.app);
 	return KEPT_PENDING;
 }
 
-void kept_state_prune(struct netd *n)
+void service_state_prune_deleted(struct netd *n)
 {
 	const struct kddm_object *obj = json_object_get(writing, "") ? NULL : kddm_first_object(n->sets.kept);
 	struct kddm_batch *b = NULL;
 	char name[APP_NAME_MAX];
 
 	for (; obj; obj = kddm_next_object(n->sets.kept, obj)) {
-		kept_state_service_name(obj, name);
+		service_state_key_to_service_name(obj, name);
 		if (*name ? service_find(&n->sets, name) != NULL : kddm_count_objects(n->sets.services) > 0)
 			continue;
 		b = b ?: kddm_batch_new(n->kddm, false);
@@ -152,21 +156,21 @@ static void use_images(void *arg)
 	{
 		json_auto_t *kept = NULL;
 
-		service_name(obj, name);
-		kept = service_is_definition(obj) ? kept_state_get(&n->sets, name) : NULL;
+		service_name_from_key(obj, name);
+		kept = service_object_is_definition(obj) ? service_state_table_get(&n->sets, name) : NULL;
 		mark_used(json_object_get(kept, "image"));
 		mark_used(json_object_get(kept, "previous_image"));
 	}
 	next_use = deferred_call_schedule(n->loop, USE_MS, use_images, n);
 }
 
-void kept_state_start(struct netd *n)
+void service_state_table_init(struct netd *n)
 {
 	writing = json_object();
 	next_use = deferred_call_schedule(n->loop, USE_MS, use_images, n);
 }
 
-void kept_state_stop(void)
+void service_state_table_cleanup(void)
 {
 	deferred_call_cancel(&next_use);
 }

@@ -26,9 +26,9 @@
 struct launch {
 	struct launch *next;
 	char app[APP_NAME_MAX];
-	struct child *launcher;	  /* NULL unless ssi-run is running */
-	struct instance_exit end; /* END_NONE until the start fails or the application exits */
-	bool has_run;		  /* the log is that of this start */
+	struct child *launcher;		       /* NULL unless ssi-run is running */
+	struct service_instance_exit_info end; /* END_NONE until the start fails or the application exits */
+	bool has_run;			       /* the log is that of this start */
 };
 
 static struct launch *launches;
@@ -54,14 +54,14 @@ static struct launch *find_or_add(const char *app)
 	return *p;
 }
 
-enum launch_state launch_state(const char *app)
+enum launch_state instance_launch_get_state(const char *app)
 {
 	const struct launch *l = *link_of(app);
 
 	return !l ? LAUNCH_NONE : l->launcher ? LAUNCH_RUNS : LAUNCH_OVER;
 }
 
-void launch_forget(const char *app)
+void instance_launch_forget(const char *app)
 {
 	struct launch **p = link_of(app), *l = *p;
 
@@ -71,12 +71,12 @@ void launch_forget(const char *app)
 	free(l);
 }
 
-void launch_forget_start(const char *app)
+void instance_launch_forget_keep_exit(const char *app)
 {
 	const struct launch *l = *link_of(app);
 
 	if (l && !l->has_run)
-		launch_forget(app);
+		instance_launch_forget(app);
 }
 
 /* ---- the start ---- */
@@ -96,8 +96,8 @@ static void on_launched(void *arg, const struct spawn_result *result)
 
 	l->launcher = NULL;
 	if (result->status == RUN_TAKEN && !l->has_run && monotonic_ms() - cancelled_ms < CANCEL_MS) {
-		launch_forget(l->app); /* the start is repeated, and does not count as a failure */
-		services_wake(POLL_MS);
+		instance_launch_forget(l->app); /* the start is repeated, and does not count as a failure */
+		services_schedule_reconcile(POLL_MS);
 		return;
 	}
 	/* If a step of the start has failed, the message says more than the application's exit. */
@@ -106,7 +106,7 @@ static void on_launched(void *arg, const struct spawn_result *result)
 		l->end.code = (uint8_t)(result->status < 0 ? RUN_FAILED : result->status);
 		copy_text(l->end.why, sizeof(l->end.why), service_failure(result->output));
 	}
-	services_wake(0);
+	services_schedule_reconcile(0);
 }
 
 static bool is_crowded(struct netd *n)
@@ -114,33 +114,34 @@ static bool is_crowded(struct netd *n)
 	unsigned int count = 0;
 
 	for (const struct launch *l = launches; l; l = l->next)
-		count += l->launcher && !objects_read_app(&n->sets, l->app, NULL, NULL);
+		count += l->launcher && !tables_read_app_record(&n->sets, l->app, NULL, NULL);
 	return count >= SIDE_BY_SIDE;
 }
 
-void launch_begin(struct netd *n, const char *app, const struct kddm_object *service)
+void instance_launch_begin(struct netd *n, const char *app, const struct kddm_object *service)
 {
 	struct launch *l = is_crowded(n) ? NULL : find_or_add(app);
-	_free_ char *definition = l ? kept_state_apply_to_definition(n, service, app) : NULL;
-	const struct spawn run = {.argv = (char *[]){"ssi-run", SERVICE_START_OPTION, (char *)app, NULL},
-				  .input = definition,
-				  .output = SPAWN_CAPTURE,
-				  .done = on_launched,
-				  .arg = l};
-	int err = l ? spawn(n->loop, &run, &l->launcher) : 0;
+	_free_ char *definition = l ? service_state_apply_to_definition(n, service, app) : NULL;
+	const struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_START_OPTION, (char *)app,
+							     NULL},
+					  .input = definition,
+					  .output = SPAWN_CAPTURE,
+					  .done = on_launched,
+					  .arg = l};
+	int err = l ? spawn_child_process(n->loop, &run, &l->launcher) : 0;
 
 	if (!err)
 		return;
-	l->end = (struct instance_exit){.kind = END_START, .code = RUN_FAILED};
+	l->end = (struct service_instance_exit_info){.kind = END_START, .code = RUN_FAILED};
 	snprintf(l->end.why, sizeof(l->end.why), "cannot run ssi-run: %s", strerror(-err));
-	services_wake(0);
+	services_schedule_reconcile(0);
 }
 
-void launch_cancel(const char *app)
+void instance_launch_cancel(const char *app)
 {
-	spawn_abandon(&(*link_of(app))->launcher);
+	spawn_terminate_and_forget_child(&(*link_of(app))->launcher);
 	cancelled_ms = monotonic_ms();
-	services_wake(0);
+	services_schedule_reconcile(0);
 }
 
 /* ---- readiness ---- */
@@ -151,7 +152,7 @@ static bool has_port(struct netd *n, const char *app)
 
 	kddm_for_each(n->sets.ports, obj)
 	{
-		const struct port_value *v = obj->value;
+		const struct port_claim_record *v = obj->value;
 
 		if (v->share && !strcmp(v->app, app))
 			return true;
@@ -159,18 +160,18 @@ static bool has_port(struct netd *n, const char *app)
 	return false;
 }
 
-bool launch_is_ready(struct netd *n, const char *app, const struct app_value *v)
+bool instance_launch_app_is_ready(struct netd *n, const char *app, const struct app_record *v)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
-	if (!k || v->state == APP_STARTING || field_true(supervisor_hello(k), "starting"))
+	if (!k || v->state == APP_STARTING || field_true(supervisor_get_status_json(k), "starting"))
 		return false;
-	if (json_object_get(supervisor_hello(k), "health") &&
+	if (json_object_get(supervisor_get_status_json(k), "health") &&
 	    (v->flags & (APP_CHECKED | APP_FAILING)) != APP_CHECKED)
 		return false;
 	if (!v->share || has_port(n, app) || llabs(realtime_ms() - (int64_t)v->since_ms) >= LISTEN_MS)
 		return true;
-	services_wake(POLL_MS);
+	services_schedule_reconcile(POLL_MS);
 	return false;
 }
 
@@ -178,9 +179,10 @@ bool launch_is_ready(struct netd *n, const char *app, const struct app_value *v)
 
 void services_on_app_exited(struct supervisor *k, json_t *event)
 {
-	const struct supervisor_status *status = supervisor_status(k);
-	json_t *hello = supervisor_hello(k);
-	struct launch *l = field_contains(hello, "flags", "service") ? find_or_add(supervisor_name(k)) : NULL;
+	const struct supervisor_status *status = supervisor_get_status(k);
+	json_t *hello = supervisor_get_status_json(k);
+	struct launch *l = field_contains(hello, "flags", "service") ? find_or_add(supervisor_get_app_name(k))
+								     : NULL;
 	json_int_t sig = field_int(event, "signal");
 
 	if (!l)
@@ -197,7 +199,7 @@ void services_on_app_exited(struct supervisor *k, json_t *event)
 	}
 }
 
-bool launch_was_killed(const struct instance_value *v)
+bool instance_was_killed_on_stop_timeout(const struct service_instance_record *v)
 {
 	const struct launch *l = *link_of(v->app);
 
@@ -223,7 +225,7 @@ static void copy_output(const char *app, char *to, size_t size)
 	json_decref(lines);
 }
 
-void launch_describe_end(const char *app, struct instance_exit *last)
+void instance_launch_describe_exit(const char *app, struct service_instance_exit_info *last)
 {
 	const struct launch *l = *link_of(app);
 
@@ -238,10 +240,10 @@ void launch_describe_end(const char *app, struct instance_exit *last)
 		copy_output(app, last->output, sizeof(last->output));
 }
 
-void launch_stop(void)
+void instance_launch_abandon_all(void)
 {
 	while (launches) {
-		spawn_abandon(&launches->launcher);
-		launch_forget(launches->app);
+		spawn_terminate_and_forget_child(&launches->launcher);
+		instance_launch_forget(launches->app);
 	}
 }

@@ -28,7 +28,7 @@
 #define POLL_MS	     100
 
 static struct {
-	struct netd *netd; /* NULL after node_files_stop() */
+	struct netd *netd; /* NULL after service_local_files_sync_stop() */
 	struct later *due;
 	struct child *blocker;
 	json_t *blocked; /* {UNIT: true} of the last run of the blocker; NULL if unknown */
@@ -47,7 +47,7 @@ static void update_in(uint64_t ms)
 
 static bool is_member(struct netd *n)
 {
-	return member_status(n->member) != MEMBER_IDLE;
+	return member_get_status(n->member) != MEMBER_IDLE;
 }
 
 static void remove_unused_logs(struct netd *n)
@@ -77,7 +77,8 @@ static json_t *wanted_units(struct netd *n)
 
 	kddm_for_each(n->sets.services, obj)
 	{
-		json_auto_t *definition = service_is_definition(obj) ? service_definition(obj) : NULL;
+		json_auto_t *definition = service_object_is_definition(obj) ? service_parse_definition(obj)
+									    : NULL;
 		const char *unit = field_string(json_object_get(definition, "unit"), "name");
 
 		if (unit && is_member(n))
@@ -117,7 +118,8 @@ static void block_units(struct netd *n)
 	json_object_foreach(units, unit, value) argv[argc++] = (char *)unit;
 	json_decref(files.blocked);
 	files.blocked = json_incref(units);
-	if (spawn(n->loop, &(struct spawn){.argv = argv, .done = on_blocked}, &files.blocker) < 0)
+	if (spawn_child_process(n->loop, &(struct spawn_options){.argv = argv, .done = on_blocked},
+				&files.blocker) < 0)
 		on_blocked(NULL, NULL);
 }
 
@@ -127,7 +129,8 @@ static void update(void *arg)
 	struct netd *n = files.netd;
 
 	files.due = NULL;
-	if (is_member(n) && (!apps_are_settled(n) || member_status(n->member) != MEMBER_LIVE)) {
+	if (is_member(n) &&
+	    (!apps_initial_reconcile_is_done(n) || member_get_status(n->member) != MEMBER_LIVE)) {
 		update_in(UNSETTLED_MS);
 	} else if (!files.blocker) {
 		remove_unused_logs(n);
@@ -137,7 +140,7 @@ static void update(void *arg)
 
 static void on_changed(void *arg, const struct kddm_object *obj)
 {
-	if (service_is_definition(obj))
+	if (service_object_is_definition(obj))
 		update_in(0);
 }
 
@@ -168,15 +171,15 @@ static void on_described(void *call, const struct spawn_result *result)
 static void peer_describe(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	_free_ char *input = json_dumps(request, JSON_COMPACT);
-	const struct spawn describe = {.argv = (char *[]){"ssi-run", UNIT_DESCRIBE_OPTION,
-							  (char *)field_text(request, "unit"), NULL},
-				       .input = input,
-				       .output = SPAWN_CAPTURE,
-				       .limit_ms = DESCRIBE_MS,
-				       .done = on_described,
-				       .arg = call};
+	const struct spawn_options describe = {.argv = (char *[]){"ssi-run", UNIT_DESCRIBE_OPTION,
+								  (char *)field_text(request, "unit"), NULL},
+					       .input = input,
+					       .output = SPAWN_CAPTURE,
+					       .limit_ms = DESCRIBE_MS,
+					       .done = on_described,
+					       .arg = call};
 
-	if (spawn(((struct netd *)arg)->loop, &describe, NULL) < 0)
+	if (spawn_child_process(((struct netd *)arg)->loop, &describe, NULL) < 0)
 		on_described(call, NULL);
 }
 
@@ -194,16 +197,17 @@ static void on_descriptions(void *request, json_t *answers)
 static void ctl_describe(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	const uint32_t named = member_find_node(n->member, field_text(args, "node"));
+	const uint32_t named = member_find_node_by_name(n->member, field_text(args, "node"));
 	const bool is_usable = named && member_node_is_alive(n->member, named) &&
 			       !member_node_is_witness(n->member, named) &&
-			       member_has_level(n->member, named, LEVEL_0_4);
+			       member_has_feature_level(n->member, named, LEVEL_0_4);
 
-	json_object_set_new(args, "probes", json_boolean(member_all_have_level(n->member, LEVEL_0_4)));
+	json_object_set_new(args, "probes",
+			    json_boolean(member_all_have_feature_level(n->member, LEVEL_0_4)));
 	datapath_ask(n->datapath,
 		     field_true(args, "all") ? 0
 		     : is_usable	     ? named
-					     : member_own_number(n->member),
+					     : member_own_node_number(n->member),
 		     "unit-describe", args, DESCRIBE_MS, on_descriptions, r);
 }
 
@@ -230,9 +234,9 @@ static void resume_when_unblocked(void *arg)
 {
 	struct resumption *r = arg;
 	json_auto_t *wanted = files.netd ? wanted_units(files.netd) : NULL;
-	const struct spawn start = {.argv = (char *[]){"systemctl", "start", "--", r->unit, NULL},
-				    .done = on_resumed,
-				    .arg = r->call};
+	const struct spawn_options start = {.argv = (char *[]){"systemctl", "start", "--", r->unit, NULL},
+					    .done = on_resumed,
+					    .arg = r->call};
 	const bool is_blocked = json_object_get(wanted, r->unit) || files.blocker || files.due;
 
 	if (files.netd && is_blocked && r->polls++ < RESUME_MS / 2 / POLL_MS) {
@@ -241,7 +245,7 @@ static void resume_when_unblocked(void *arg)
 	}
 	if (files.netd && !r->starts)
 		peer_call_answer(r->call, json_object());
-	else if (files.netd && (is_blocked || spawn(files.netd->loop, &start, NULL) < 0))
+	else if (files.netd && (is_blocked || spawn_child_process(files.netd->loop, &start, NULL) < 0))
 		on_resumed(r->call, NULL);
 	free(r);
 }
@@ -260,7 +264,7 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 
-	ask_node(n, r, member_find_node(n->member, field_text(args, "node")), "unit-resume",
+	ask_node(n, r, member_find_node_by_name(n->member, field_text(args, "node")), "unit-resume",
 		 json_incref(args), RESUME_MS);
 }
 
@@ -270,9 +274,9 @@ static void ctl_await_free(void *arg, struct ctl_request *r, json_t *args)
 	datapath_ask(((struct netd *)arg)->datapath, 0, "unit-resume", args, RESUME_MS, on_descriptions, r);
 }
 
-int node_files_start(struct netd *n)
+int service_local_files_sync_start(struct netd *n)
 {
-	static const struct kddm_linker linker = {
+	static const struct kddm_observer_ops linker = {
 		.insert = on_changed, .update = on_updated, .remove = on_changed, .reset = on_reset};
 
 	files.netd = n;
@@ -280,14 +284,14 @@ int node_files_start(struct netd *n)
 	ctl_register(n->ctl, "unit-describe", CTL_ROOT | CTL_MEMBER, ctl_describe, n);
 	ctl_register(n->ctl, "unit-resume", CTL_ROOT | CTL_MEMBER, ctl_resume, n);
 	ctl_register(n->ctl, "unit-await-free", CTL_ROOT | CTL_MEMBER, ctl_await_free, n);
-	return peer_register_handler(n->peers, "unit-describe", peer_describe, n) ?: peer_register_handler(n->peers, "unit-resume", peer_resume, n)
+	return peer_register_call_handler(n->peers, "unit-describe", peer_describe, n) ?: peer_register_call_handler(n->peers, "unit-resume", peer_resume, n)
 		       ?: kddm_add_observer(n->sets.services, &linker, n);
 }
 
-void node_files_stop(void)
+void service_local_files_sync_stop(void)
 {
 	files.netd = NULL;
 	deferred_call_cancel(&files.due);
-	spawn_abandon(&files.blocker);
+	spawn_terminate_and_forget_child(&files.blocker);
 	json_decref(take_ptr(files.blocked));
 }

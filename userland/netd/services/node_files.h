@@ -9,7 +9,7 @@
 struct netd;
 
 /* Also registers the command `unit-describe`. */
-int node_files_start(struct netd *n);
-void node_files_stop(void);
+int service_local_files_sync_start(struct netd *n);
+void service_local_files_sync_stop(void);
 
 #endif

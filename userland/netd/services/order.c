@@ -7,7 +7,7 @@
 /* {SERVICE: [SERVICE]}, from --after and from the units. NULL until it is needed. */
 static json_t *cached_graph;
 
-void order_forget(void)
+void service_deps_invalidate_cache(void)
 {
 	json_decref(cached_graph);
 	cached_graph = NULL;
@@ -21,10 +21,10 @@ static json_t *collect_field(struct netd *n, const char *field, bool with_delete
 
 	kddm_for_each(n->sets.services, obj)
 	{
-		const struct service_value *v = obj->value;
-		json_auto_t *definition = service_is_definition(obj) &&
+		const struct service_record *v = obj->value;
+		json_auto_t *definition = service_object_is_definition(obj) &&
 							  (with_deleted || v->goal != SERVICE_DELETE)
-						  ? service_definition(obj)
+						  ? service_parse_definition(obj)
 						  : NULL;
 
 		json_object_setn(all, obj->key, obj->key_len, json_object_get(definition, field));
@@ -117,26 +117,26 @@ static json_t *reversed(json_t *graph)
 /* ---- starting ---- */
 
 /* After a power cut, the tables still show the instances that were running before. */
-static bool is_ready(struct netd *n, const struct instance_value *v)
+static bool is_ready(struct netd *n, const struct service_instance_record *v)
 {
-	struct app_value app;
+	struct app_record app;
 
-	return v->state == INSTANCE_RUNNING && objects_read_app(&n->sets, v->app, &app, NULL) &&
-	       !(app.flags & APP_FAILING) && !member_is_unheard(n->member, app.node);
+	return v->state == INSTANCE_RUNNING && tables_read_app_record(&n->sets, v->app, &app, NULL) &&
+	       !(app.flags & APP_FAILING) && !member_node_has_not_renewed_yet(n->member, app.node);
 }
 
 /* Returns the effect of the service `name` on one that starts after it. */
 static enum order effect_of(struct netd *n, const char *name)
 {
 	const struct kddm_object *service = service_find(&n->sets, name);
-	const struct service_value *s = service ? service->value : NULL;
+	const struct service_record *s = service ? service->value : NULL;
 	enum order best = ORDER_BLOCKED;
 
 	if (!s || s->goal != SERVICE_RUN)
 		return ORDER_HALT;
 	for (unsigned int i = 0; i < s->instances; i++) {
-		const struct kddm_object *obj = instance_find(&n->sets, name, i);
-		const struct instance_value *v = obj ? obj->value : NULL;
+		const struct kddm_object *obj = service_find_instance(&n->sets, name, i);
+		const struct service_instance_record *v = obj ? obj->value : NULL;
 
 		if (v && is_ready(n, v))
 			return ORDER_GO;
@@ -168,13 +168,13 @@ static bool is_blocked(struct netd *n, const char *name, json_t *seen)
 	return effect == ORDER_BLOCKED;
 }
 
-enum order order_start_verdict(struct netd *n, const char *name, char why[WHY_SIZE])
+enum order service_deps_check_can_start(struct netd *n, const char *name, char why[WHY_SIZE])
 {
 	json_t *after = json_object_get(graph_of(n), name), *unused;
 	json_auto_t *all = after ? reachable(graph_of(n), name) : NULL, *seen = after ? json_object() : NULL;
 	const char *other, *awaited = NULL;
 
-	if (member_is_shut_down(n->member)) {
+	if (member_cluster_is_shut_down(n->member)) {
 		if (why)
 			strcpy(why, "the cluster is shut down");
 		return ORDER_HALT;
@@ -194,22 +194,22 @@ enum order order_start_verdict(struct netd *n, const char *name, char why[WHY_SI
 
 /* ---- stopping ---- */
 
-json_t *order_list_dependents(struct netd *n, const char *name)
+json_t *service_deps_list_dependents(struct netd *n, const char *name)
 {
 	json_auto_t *graph = reversed(graph_of(n));
 
 	return reachable(graph, name);
 }
 
-bool order_dependents_are_running(struct netd *n, const char *name)
+bool service_deps_has_running_dependents(struct netd *n, const char *name)
 {
-	json_auto_t *dependents = order_list_dependents(n, name);
+	json_auto_t *dependents = service_deps_list_dependents(n, name);
 	const struct kddm_object *obj = json_object_size(dependents) ? kddm_first_object(n->sets.services)
 								     : NULL;
 	char other[APP_NAME_MAX];
 
 	for (; obj; obj = kddm_next_object(n->sets.services, obj)) {
-		service_name(obj, other);
+		service_name_from_key(obj, other);
 		if (obj->owner && json_object_get(dependents, other))
 			return true;
 	}
@@ -224,10 +224,10 @@ static bool is_declared(struct netd *n, const char *name, json_t *earlier)
 
 	if (json_object_get(earlier, name))
 		return !json_is_null(json_object_get(earlier, name));
-	return obj && ((const struct service_value *)obj->value)->goal != SERVICE_DELETE;
+	return obj && ((const struct service_record *)obj->value)->goal != SERVICE_DELETE;
 }
 
-json_t *order_refusal_text(struct netd *n, const char *name, json_t *after, json_t *earlier)
+json_t *service_deps_why_change_is_refused(struct netd *n, const char *name, json_t *after, json_t *earlier)
 {
 	json_auto_t *graph = collect_field(n, "after", true), *backwards = NULL, *dependents = NULL;
 	const char *other;

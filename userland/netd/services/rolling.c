@@ -51,7 +51,7 @@ static struct candidate *candidate_of(const char *app, uint64_t serial)
 	return c;
 }
 
-void rolling_restart_sweep(void)
+void rolling_restart_prune_stale_state(void)
 {
 	for (struct candidate **link = &candidates, *c; (c = *link);) {
 		if (c->is_seen) {
@@ -79,15 +79,15 @@ static void on_tried(void *call, const struct spawn_result *result)
 
 static void peer_try(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const struct spawn run = {.argv = (char *[]){"ssi-run", SERVICE_TRY_OPTION,
-						     (char *)field_text(request, "app"), NULL},
-				  .input = field_text(request, "definition"),
-				  .output = SPAWN_CAPTURE,
-				  .limit_ms = TRIAL_MS,
-				  .done = on_tried,
-				  .arg = call};
+	const struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_TRY_OPTION,
+							     (char *)field_text(request, "app"), NULL},
+					  .input = field_text(request, "definition"),
+					  .output = SPAWN_CAPTURE,
+					  .limit_ms = TRIAL_MS,
+					  .done = on_tried,
+					  .arg = call};
 
-	if (spawn(netd->loop, &run, NULL) < 0)
+	if (spawn_child_process(netd->loop, &run, NULL) < 0)
 		on_tried(call, &(struct spawn_result){.failure = "failed",
 						      .output = (char[]){"cannot run ssi-run"}});
 }
@@ -108,14 +108,14 @@ static void on_verdict(void *id, int status, json_t *answer)
 	if (failure)
 		snprintf(c->failure, sizeof(c->failure), "on %s, %s", member_node_name(netd->member, c->node),
 			 failure);
-	services_wake(0);
+	services_schedule_reconcile(0);
 }
 
-void rolling_restart_try_definition(struct netd *n, const char *app, const struct kddm_object *service)
+void rolling_restart_dry_run_definition(struct netd *n, const char *app, const struct kddm_object *service)
 {
 	static uintptr_t last_id;
-	struct candidate *c = candidate_of(app, ((const struct service_value *)service->value)->serial);
-	_free_ char *definition = kept_state_apply_to_definition(n, service, app);
+	struct candidate *c = candidate_of(app, ((const struct service_record *)service->value)->serial);
+	_free_ char *definition = service_state_apply_to_definition(n, service, app);
 	json_auto_t *request = json_pack("{ss ss?}", "app", app, "definition", definition);
 
 	c->trial = TRIAL_RUNS;
@@ -130,31 +130,33 @@ static const char *recent_failure(struct netd *n, struct candidate *c)
 		return NULL;
 	if (uv_now(n->loop) >= c->tried_ms + BACKOFF_MAX_MS)
 		return NULL;
-	services_wake(c->tried_ms + BACKOFF_MAX_MS - uv_now(n->loop));
+	services_schedule_reconcile(c->tried_ms + BACKOFF_MAX_MS - uv_now(n->loop));
 	return c->failure;
 }
 
 /* ---- the other instances ---- */
 
 /* A node of release 0.3 restarts its instance in the order of the indexes, even if it is idle. */
-static bool gets_clients(struct netd *n, const struct app_value *app)
+static bool gets_clients(struct netd *n, const struct app_record *app)
 {
-	return !member_has_level(n->member, app->node, LEVEL_0_4) ||
+	return !member_has_feature_level(n->member, app->node, LEVEL_0_4) ||
 	       (app->share != 1 && !(app->flags & APP_FROZEN) &&
 		!member_node_is_drained(n->member, app->node));
 }
 
-struct sibling *instance_list_siblings(struct netd *n, const char *service, unsigned int count)
+struct sibling_instance_status *instance_list_siblings(struct netd *n, const char *service,
+						       unsigned int count)
 {
-	struct sibling *all = must(calloc(count + 1, sizeof(*all)));
-	struct app_value app;
+	struct sibling_instance_status *all = must(calloc(count + 1, sizeof(*all)));
+	struct app_record app;
 
-	for (struct sibling *s = all; s < all + count; s++) {
-		const struct kddm_object *obj = instance_find(&n->sets, service, (unsigned int)(s - all));
+	for (struct sibling_instance_status *s = all; s < all + count; s++) {
+		const struct kddm_object *obj =
+			service_find_instance(&n->sets, service, (unsigned int)(s - all));
 
 		s->value = obj ? obj->value : NULL;
 		s->healthy = obj && s->value->state == INSTANCE_RUNNING &&
-			     objects_read_app(&n->sets, s->value->app, &app, NULL) &&
+			     tables_read_app_record(&n->sets, s->value->app, &app, NULL) &&
 			     !(app.flags & APP_FAILING);
 		s->serves = s->healthy && gets_clients(n, &app);
 	}
@@ -163,10 +165,10 @@ struct sibling *instance_list_siblings(struct netd *n, const char *service, unsi
 
 /* This node measures the time itself, so that neither another node's clock nor its release matters. */
 static bool others_are_stable(struct netd *n, struct candidate *c, const struct kddm_object *service,
-			      const struct sibling *all)
+			      const struct sibling_instance_status *all)
 {
-	const struct service_value *s = service->value;
-	json_auto_t *definition = service_definition(service);
+	const struct service_record *s = service->value;
+	json_auto_t *definition = service_parse_definition(service);
 	json_t *given = json_object_get(definition, "min_healthy_ms");
 	uint64_t starts = 0, now = uv_now(n->loop), until;
 
@@ -177,33 +179,35 @@ static bool others_are_stable(struct netd *n, struct candidate *c, const struct 
 	c->starts = starts;
 	until = c->stable_ms + (given ? (uint64_t)json_integer_value(given) : MIN_HEALTHY_MS);
 	if (now < until)
-		services_wake(until - now);
+		services_schedule_reconcile(until - now);
 	return now >= until;
 }
 
 /* An instance on a drained node serves again as soon as the drain has migrated it. */
-static bool may_get_company(struct netd *n, struct candidate *c, const struct service_value *s,
-			    const struct sibling *all)
+static bool may_get_company(struct netd *n, struct candidate *c, const struct service_record *s,
+			    const struct sibling_instance_status *all)
 {
 	const uint64_t now = uv_now(n->loop);
 
 	for (unsigned int i = 0; i < s->instances; i++)
-		if (!c->alone_ms || objects_read_move(&n->sets, all[i].value->app, NULL, NULL))
+		if (!c->alone_ms || tables_read_migration_record(&n->sets, all[i].value->app, NULL, NULL))
 			c->alone_ms = now;
 	if (now - c->alone_ms >= ALONE_MS)
 		return false;
-	services_wake(c->alone_ms + ALONE_MS - now);
+	services_schedule_reconcile(c->alone_ms + ALONE_MS - now);
 	return true;
 }
 
-void rolling_restart_gather_facts(struct netd *n, const struct instance *i, const struct kddm_object *service,
-				  struct instance_facts *f, char why[WHY_SIZE])
+void rolling_restart_gather_facts(struct netd *n, const struct service_instance *i,
+				  const struct kddm_object *service, struct instance_decision_inputs *f,
+				  char why[WHY_SIZE])
 {
-	const struct service_value *s = service->value;
+	const struct service_record *s = service->value;
 	struct candidate *c = candidate_of(i->value.app, s->serial);
-	_free_ struct sibling *all = instance_list_siblings(n, i->service, s->instances);
-	const enum order order = order_start_verdict(n, i->service, why);
-	const uint32_t node = order > ORDER_SOON ? 0 : assign_choose_next_node(n, i, service, f->self, why);
+	_free_ struct sibling_instance_status *all = instance_list_siblings(n, i->service, s->instances);
+	const enum order order = service_deps_check_can_start(n, i->service, why);
+	const uint32_t node = order > ORDER_SOON ? 0
+						 : instance_choose_restart_node(n, i, service, f->self, why);
 
 	if (node != c->node) {
 		c->node = node;
@@ -212,10 +216,11 @@ void rolling_restart_gather_facts(struct netd *n, const struct instance *i, cons
 		*c->failure = '\0';
 	}
 	if (!node)
-		services_wake(BACKOFF_MAX_MS / 30); /* the state of a link is in no table */
+		services_schedule_reconcile(BACKOFF_MAX_MS / 30); /* the state of a link is in no table */
 	f->obstacle = node ? recent_failure(n, c) : why;
 	f->trial = c->trial;
-	f->turn = order == ORDER_GO ? instance_decide_turn(s, all, i->value.index) : TURN_LATER;
+	f->turn = order == ORDER_GO ? instance_decide_rolling_restart_turn(s, all, i->value.index)
+				    : TURN_LATER;
 	if (f->turn != TURN_NEVER)
 		c->alone_ms = 0;
 	else if (may_get_company(n, c, s, all))
@@ -232,38 +237,39 @@ static void rewrite(struct netd *n, struct kddm_batch *b, const struct kddm_obje
 }
 
 /* The service's object orders the decisions of all nodes. The other record is that of an instance that takes the clients. */
-void rolling_restart_add_guard(struct netd *n, struct kddm_batch *b, const struct instance *i,
-			       const struct kddm_object *service)
+void rolling_restart_add_preconditions(struct netd *n, struct kddm_batch *b, const struct service_instance *i,
+				       const struct kddm_object *service)
 {
-	const unsigned int count = ((const struct service_value *)service->value)->instances;
-	_free_ struct sibling *all = instance_list_siblings(n, i->service, count);
+	const unsigned int count = ((const struct service_record *)service->value)->instances;
+	_free_ struct sibling_instance_status *all = instance_list_siblings(n, i->service, count);
 	unsigned int other = 0;
 
 	rewrite(n, b, service);
 	while (other < count && (other == i->value.index || !all[other].serves))
 		other++;
 	if (other < count)
-		rewrite(n, b, instance_find(&n->sets, i->service, other));
+		rewrite(n, b, service_find_instance(&n->sets, i->service, other));
 }
 
-void rolling_restart_redirect_clients(struct netd *n, struct kddm_batch *b, const struct instance *i,
-				      const struct service_value *service)
+void rolling_restart_redirect_clients(struct netd *n, struct kddm_batch *b, const struct service_instance *i,
+				      const struct service_record *service)
 {
-	_free_ struct sibling *all = instance_list_siblings(n, i->service, service->instances);
+	_free_ struct sibling_instance_status *all =
+		instance_list_siblings(n, i->service, service->instances);
 	const struct kddm_object *obj;
 	bool has_successor = false;
-	struct app_value app;
+	struct app_record app;
 
 	for (unsigned int other = 0; other < service->instances; other++)
 		has_successor |= other != i->value.index && all[other].serves;
-	if (!has_successor || !objects_read_app(&n->sets, i->value.app, &app, &obj) || app.share <= 1)
+	if (!has_successor || !tables_read_app_record(&n->sets, i->value.app, &app, &obj) || app.share <= 1)
 		return;
 	app.share = 1;
 	kddm_put(b, n->sets.apps, obj->key, obj->key_len, &app, sizeof(app), obj->version);
 }
 
-int rolling_start(struct netd *n)
+int rolling_restart_init(struct netd *n)
 {
 	netd = n;
-	return peer_register_handler(n->peers, "service-try", peer_try, n);
+	return peer_register_call_handler(n->peers, "service-try", peer_try, n);
 }

@@ -10,11 +10,11 @@
 #include "userland/netd/sets/kept_table.h"
 
 struct change {
-	struct command *command;
-	const struct objects *sets;
+	struct service_command *command;
+	const struct replicated_tables *sets;
 	struct kddm_batch *batch;
 	const struct kddm_object *service; /* NULL if there is none */
-	struct service_value was, *is;
+	struct service_record was, *is;
 	json_t *old, *definition; /* `old` is NULL for a new service */
 	bool redefines;
 	bool is_undoable; /* the old state becomes the one to which a rollback returns */
@@ -34,10 +34,10 @@ static bool needs_restart(json_t *old, json_t *definition)
 
 static void apply_definition(struct change *ch)
 {
-	const struct command *c = ch->command;
-	json_auto_t *kept = kept_state_get(ch->sets, c->name);
+	const struct service_command *c = ch->command;
+	json_auto_t *kept = service_state_table_get(ch->sets, c->name);
 	json_t *earlier_image = c->verb == VERB_ROLLBACK ? json_object_get(kept, "previous_image") : NULL;
-	struct service_value *v = ch->is;
+	struct service_record *v = ch->is;
 
 	ch->restarts = needs_restart(ch->old, ch->definition) ||
 		       (earlier_image && !json_equal(earlier_image, json_object_get(kept, "image")));
@@ -59,8 +59,8 @@ static void apply_definition(struct change *ch)
 static bool all_running(const struct change *ch)
 {
 	for (unsigned int i = 0; i < ch->is->instances; i++) {
-		const struct kddm_object *obj = instance_find(ch->sets, ch->command->name, i);
-		const struct instance_value *v = obj ? obj->value : NULL;
+		const struct kddm_object *obj = service_find_instance(ch->sets, ch->command->name, i);
+		const struct service_instance_record *v = obj ? obj->value : NULL;
 
 		if (!v || v->state != INSTANCE_RUNNING || *v->waits)
 			return false;
@@ -71,13 +71,13 @@ static bool all_running(const struct change *ch)
 /* After a change that has failed, a rollback must still find the definition that some instances run. */
 static bool previous_still_runs(const struct change *ch)
 {
-	const struct kddm_object *previous = kept_previous_definition(ch->sets, ch->command->name);
-	const uint64_t generation = previous ? ((const struct service_value *)previous->value)->generation
+	const struct kddm_object *previous = service_state_get_prev_definition(ch->sets, ch->command->name);
+	const uint64_t generation = previous ? ((const struct service_record *)previous->value)->generation
 					     : ch->was.generation;
 
 	for (unsigned int i = 0; generation != ch->was.generation && i < ch->was.instances; i++) {
-		const struct kddm_object *obj = instance_find(ch->sets, ch->command->name, i);
-		const struct instance_value *v = obj ? obj->value : NULL;
+		const struct kddm_object *obj = service_find_instance(ch->sets, ch->command->name, i);
+		const struct service_instance_record *v = obj ? obj->value : NULL;
 
 		if (v && v->state == INSTANCE_RUNNING && v->generation == generation)
 			return true;
@@ -88,10 +88,10 @@ static bool previous_still_runs(const struct change *ch)
 /* Returns true if the command changes the service. */
 static bool apply_verb(struct change *ch)
 {
-	const struct command *c = ch->command;
+	const struct service_command *c = ch->command;
 	const bool retries = c->verb == VERB_START || (c->verb == VERB_AWAIT && field_true(c->args, "retry"));
-	json_auto_t *kept = kept_state_get(ch->sets, c->name);
-	struct service_value *v = ch->is;
+	json_auto_t *kept = service_state_table_get(ch->sets, c->name);
+	struct service_record *v = ch->is;
 
 	if (c->verb == VERB_ADD || c->verb == VERB_ROLLBACK)
 		apply_definition(ch);
@@ -116,7 +116,7 @@ static bool apply_verb(struct change *ch)
 static int put_service(const struct change *ch)
 {
 	union {
-		struct service_value head;
+		struct service_record head;
 		char bytes[KDDM_VALUE_MAX];
 	} value = {.head = *ch->is};
 	size_t len =
@@ -208,16 +208,16 @@ static int put_other_kept(const struct change *ch)
 	{
 		json_auto_t *kept = NULL;
 
-		kept_state_service_name(obj, name);
+		service_state_key_to_service_name(obj, name);
 		if (err || strcmp(name, ch->command->name) || obj->key_len == strlen(name))
 			continue;
 		if (!ch->old) {
 			err = kddm_remove(ch->batch, ch->sets->kept, obj->key, obj->key_len, KDDM_ANY);
 		} else if (memchr(obj->key, '@', obj->key_len)) {
-			objects_key_to_name(obj, name);
-			kept = kept_state_get(ch->sets, name);
+			tables_key_to_app_name(obj, name);
+			kept = service_state_table_get(ch->sets, name);
 			forget_changed(ch, kept);
-			err = kept_state_put(ch->batch, ch->sets, name, kept);
+			err = service_state_table_put(ch->batch, ch->sets, name, kept);
 		}
 	}
 	return err;
@@ -225,14 +225,14 @@ static int put_other_kept(const struct change *ch)
 
 static int put_kept(const struct change *ch)
 {
-	json_auto_t *kept = ch->old ? kept_state_get(ch->sets, ch->command->name) : first_kept(ch),
+	json_auto_t *kept = ch->old ? service_state_table_get(ch->sets, ch->command->name) : first_kept(ch),
 		    *empty = json_object();
 	const bool is_ordered = ch->is->flags & SERVICE_AFTER ||
 				field_true(json_object_get(ch->definition, "unit"), "probe");
 	int err = 0;
 
 	if (ch->is->goal == SERVICE_DELETE || (is_ordered && (ch->redefines || !ch->old)))
-		err = kept_state_put(ch->batch, ch->sets, KEPT_ORDER, empty);
+		err = service_state_table_put(ch->batch, ch->sets, KEPT_ORDER, empty);
 	if (!ch->restarts && !ch->redefines && !ch->is_undoable)
 		return err;
 	if (ch->old) {
@@ -240,8 +240,8 @@ static int put_kept(const struct change *ch)
 		change_image(ch, kept);
 	}
 	if (ch->is_undoable)
-		err = err ?: kept_put_previous_definition(ch->batch, ch->sets, ch->service);
-	return err ?: kept_state_put(ch->batch, ch->sets, ch->command->name, kept) ?: put_other_kept(ch);
+		err = err ?: service_state_put_prev_definition(ch->batch, ch->sets, ch->service);
+	return err ?: service_state_table_put(ch->batch, ch->sets, ch->command->name, kept) ?: put_other_kept(ch);
 }
 
 /* ---- fewer instances ---- */
@@ -249,31 +249,31 @@ static int put_kept(const struct change *ch)
 /* Gives the record at `from`, which may be absent, the index `to`. */
 static int renumber(const struct change *ch, unsigned int from, unsigned int to)
 {
-	const struct kddm_object *source = instance_find(ch->sets, ch->command->name, from),
-				 *target = instance_find(ch->sets, ch->command->name, to);
+	const struct kddm_object *source = service_find_instance(ch->sets, ch->command->name, from),
+				 *target = service_find_instance(ch->sets, ch->command->name, to);
 	const uint64_t version = target ? target->version : KDDM_ABSENT;
 	char key[INSTANCE_KEY_SIZE];
-	struct instance_value v;
+	struct service_instance_record v;
 
-	instance_key(ch->command->name, to, key);
+	service_format_instance_key(ch->command->name, to, key);
 	if (!source)
 		return kddm_remove(ch->batch, ch->sets->services, key, strlen(key), version);
-	object_read(source, &v, sizeof(v));
+	tables_copy_value_zero_padded(source, &v, sizeof(v));
 	v.index = (uint16_t)to;
-	return kddm_grab_object(ch->batch, ch->sets->services, key, strlen(key), &v, sizeof(v), version,
-				source->owner);
+	return kddm_put_and_take_ownership(ch->batch, ch->sets->services, key, strlen(key), &v, sizeof(v),
+					   version, source->owner);
 }
 
 /* Swaps the worst instance that would stay with the best that would go, as long as that is a gain. */
 static int keep_best_instances(const struct change *ch)
 {
-	_free_ struct sibling *all =
+	_free_ struct sibling_instance_status *all =
 		instance_list_siblings(ch->command->netd, ch->command->name, ch->was.instances);
 	int worth[SERVICE_INSTANCES_MAX], err = 0;
 	const unsigned int count = ch->is->instances;
 
 	for (unsigned int i = 0; i < ch->was.instances; i++)
-		worth[i] = instance_keep_priority(ch->is, &all[i]);
+		worth[i] = instance_scale_down_keep_priority(ch->is, &all[i]);
 	while (!err) {
 		unsigned int worst = 0, best = count;
 
@@ -290,21 +290,21 @@ static int keep_best_instances(const struct change *ch)
 	return err;
 }
 
-int command_apply_change(struct command *c, struct kddm_batch *b, struct service_value *v)
+int service_command_add_to_batch(struct service_command *c, struct kddm_batch *b, struct service_record *v)
 {
 	const struct kddm_object *obj = service_find(&c->netd->sets, c->name);
 	struct change ch = {.command = c, .sets = &c->netd->sets, .batch = b, .service = obj, .is = v};
-	json_auto_t *stored = obj ? service_definition(obj) : NULL;
+	json_auto_t *stored = obj ? service_parse_definition(obj) : NULL;
 	int err;
 
-	*v = ch.was = obj ? *(const struct service_value *)obj->value
-			  : (struct service_value){.goal = SERVICE_DELETE};
+	*v = ch.was = obj ? *(const struct service_record *)obj->value
+			  : (struct service_record){.goal = SERVICE_DELETE};
 	ch.old = ch.was.goal == SERVICE_DELETE ? NULL : stored;
 	ch.definition = c->definition ?: stored;
 	if (!apply_verb(&ch))
 		return KDDM_NO_CHANGE;
 	err = put_service(&ch);
-	if (!err && kept_state_is_usable(c->netd)) {
+	if (!err && service_state_table_is_usable(c->netd)) {
 		c->has_previous = ch.redefines || ch.is_undoable;
 		err = put_kept(&ch);
 	}

@@ -14,17 +14,17 @@
 #include "userland/netd/volumes/volumes.h"
 
 /* Returns NULL for a service that is being deleted. */
-static const struct kddm_object *stored_service(const struct command *c)
+static const struct kddm_object *stored_service(const struct service_command *c)
 {
 	const struct kddm_object *obj = service_find(&c->netd->sets, c->name);
 
-	return obj && ((const struct service_value *)obj->value)->goal != SERVICE_DELETE ? obj : NULL;
+	return obj && ((const struct service_record *)obj->value)->goal != SERVICE_DELETE ? obj : NULL;
 }
 
 /* ---- the definition ---- */
 
 /* Returns what is wrong with the request itself, or NULL. */
-static const char *read_add(json_t *args, struct service_value *v)
+static const char *read_add(json_t *args, struct service_record *v)
 {
 	json_t *definition = json_object_get(args, "definition");
 	json_int_t instances = field_int(args, "instances");
@@ -52,36 +52,37 @@ static const char *read_add(json_t *args, struct service_value *v)
 /* Returns the node on which a service without directories runs or has last run, or 0. */
 static uint32_t last_node(struct netd *n, const char *name)
 {
-	const struct kddm_object *instance = instance_find(&n->sets, name, 0);
-	const struct instance_value *v = instance ? instance->value : NULL;
-	json_auto_t *kept = kept_state_get(&n->sets, name);
-	struct app_value app;
+	const struct kddm_object *instance = service_find_instance(&n->sets, name, 0);
+	const struct service_instance_record *v = instance ? instance->value : NULL;
+	json_auto_t *kept = service_state_table_get(&n->sets, name);
+	struct app_record app;
 
-	if (v && objects_read_app(&n->sets, v->app, &app, NULL) && app.flags & APP_SERVICE)
+	if (v && tables_read_app_record(&n->sets, v->app, &app, NULL) && app.flags & APP_SERVICE)
 		return app.node;
 	if (v && !v->ordered && v->last.kind != END_NONE && v->last.kind != END_START)
 		return v->last.node;
-	return member_find_node(n->member, field_text(kept, "node"));
+	return member_find_node_by_name(n->member, field_text(kept, "node"));
 }
 
 /* A directory that an existing service gets is the one on its node, unless --node is changed too. Returns 0 if unknown. */
-static uint32_t inherited_node(const struct command *c, json_t *old)
+static uint32_t inherited_node(const struct service_command *c, json_t *old)
 {
 	const char *node = field_string(c->definition, "node");
 
 	if (!old || (node && !field_equals(old, "node", node)))
 		return 0;
-	return json_array_size(json_object_get(old, "data")) ? service_data_node(c->netd, stored_service(c))
-							     : last_node(c->netd, c->name);
+	return json_array_size(json_object_get(old, "data"))
+		       ? service_node_required_by_data(c->netd, stored_service(c))
+		       : last_node(c->netd, c->name);
 }
 
 /* The first start uses the directories of `first_node`, and later ones those that the cluster has recorded. */
-static bool check_data_node(struct command *c, json_t *old)
+static bool check_data_node(struct service_command *c, json_t *old)
 {
 	struct netd *n = c->netd;
 	const uint32_t recorded = service_recorded_data_node(n, c->name, c->definition),
 		       inherited = inherited_node(c, old);
-	const uint32_t node = recorded ?: inherited ?: c->wanted.first_node ?: member_own_number(n->member);
+	const uint32_t node = recorded ?: inherited ?: c->wanted.first_node ?: member_own_node_number(n->member);
 	const char *name = member_node_name(n->member, node);
 	json_t *takeover = json_object_get(c->args, "takeover"), *dir;
 	size_t i;
@@ -114,7 +115,7 @@ static bool check_data_node(struct command *c, json_t *old)
 	json_array_foreach(json_object_get(c->definition, "data"), i, dir)
 	{
 		const char *path = json_string_value(dir) ?: "";
-		const char *rival = data_find_owning_service(n, c->name, path, name);
+		const char *rival = data_dir_find_conflicting_service(n, c->name, path, name);
 
 		if (rival) {
 			ctl_fail(c->request, CTL_FAILED, DATA_RIVAL_REMEDY,
@@ -126,16 +127,16 @@ static bool check_data_node(struct command *c, json_t *old)
 }
 
 /* A command file may create the volume in an earlier line, which sets "volume_follows". */
-static bool check_volume(struct command *c)
+static bool check_volume(struct service_command *c)
 {
 	const char *volume = field_text(c->definition, "volume");
-	const struct volume_value *v = volume_value_of(volume_find(&c->netd->sets, volume));
+	const struct volume_table_record *v = volume_record_of_object(volume_find(&c->netd->sets, volume));
 	char rival[APP_NAME_MAX];
 
 	if (v ? v->phase == VOLUME_DELETING : !field_true(c->args, "volume_follows"))
 		ctl_fail(c->request, CTL_FAILED, "create it with `netctl volume create`",
 			 "%s: there is no volume %s", c->name, volume);
-	else if (service_of_volume(&c->netd->sets, volume, rival) && strcmp(rival, c->name) != 0)
+	else if (service_find_name_by_volume(&c->netd->sets, volume, rival) && strcmp(rival, c->name) != 0)
 		ctl_fail(c->request, CTL_FAILED, "give each service its own volume",
 			 "%s: volume %s belongs to service %s", c->name, volume, rival);
 	else
@@ -144,10 +145,10 @@ static bool check_volume(struct command *c)
 }
 
 /* `after` is NULL if the service is to be deleted. */
-static bool check_order(struct command *c, json_t *after)
+static bool check_order(struct service_command *c, json_t *after)
 {
-	json_auto_t *refusal =
-		order_refusal_text(c->netd, c->name, after, json_object_get(c->args, "earlier"));
+	json_auto_t *refusal = service_deps_why_change_is_refused(c->netd, c->name, after,
+								  json_object_get(c->args, "earlier"));
 
 	if (refusal)
 		ctl_fail(c->request, CTL_FAILED,
@@ -158,17 +159,18 @@ static bool check_order(struct command *c, json_t *after)
 }
 
 /* A definition may still name a node that has left, so that an exported file remains valid. */
-static bool find_node(struct command *c, const char *name, uint16_t *out)
+static bool find_node(struct service_command *c, const char *name, uint16_t *out)
 {
-	const struct node_info *info = nodes_by_name(kddm_set_by_id(c->netd->kddm, NODES_TYPE_ID), name);
+	const struct node_info *info =
+		nodes_find_by_name(kddm_find_set_by_id(c->netd->kddm, NODES_TYPE_ID), name);
 
 	*out = (uint16_t)(info && info->state == NODE_LEFT
 				  ? info->number
-				  : constraints_find_node(c->netd, c->request, name));
+				  : placement_find_eligible_node_by_name(c->netd, c->request, name));
 	return *out;
 }
 
-static bool check_nodes(struct command *c, bool is_new)
+static bool check_nodes(struct service_command *c, bool is_new)
 {
 	const char *exported = is_new && c->wanted.flags & SERVICE_DATA
 				       ? field_string(json_object_get(c->args, "resolved"), "node")
@@ -198,42 +200,43 @@ static const char *find_newer_option(json_t *definition)
 	return NULL;
 }
 
-static bool check_definition(struct command *c)
+static bool check_definition(struct service_command *c)
 {
 	const struct kddm_object *service = stored_service(c);
-	json_auto_t *old = service ? service_definition(service) : NULL;
+	json_auto_t *old = service ? service_parse_definition(service) : NULL;
 	const uint8_t flags = c->wanted.flags;
 	struct netd *n = c->netd;
-	struct app_value app;
+	struct app_record app;
 
 	if (json_equal(old, c->definition))
 		return true;
-	if (!service_find(&n->sets, c->name) && objects_read_app(&n->sets, c->name, &app, NULL)) {
+	if (!service_find(&n->sets, c->name) && tables_read_app_record(&n->sets, c->name, &app, NULL)) {
 		ctl_fail(c->request, CTL_FAILED, "stop that application first, or choose another name",
 			 "%s: an application with this name is already running on %s", c->name,
 			 member_node_name(n->member, app.node));
 		return false;
 	}
-	if (flags & SERVICE_AFTER && !(member_require_level(n->member, c->request, LEVEL_0_4, "--after") &&
-				       check_order(c, json_object_get(c->definition, "after"))))
+	if (flags & SERVICE_AFTER &&
+	    !(member_require_feature_level(n->member, c->request, LEVEL_0_4, "--after") &&
+	      check_order(c, json_object_get(c->definition, "after"))))
 		return false;
 	if (field_true(json_object_get(c->definition, "unit"), "probe") &&
-	    !member_require_level(n->member, c->request, LEVEL_0_4, "the sandbox of a unit"))
+	    !member_require_feature_level(n->member, c->request, LEVEL_0_4, "the sandbox of a unit"))
 		return false;
 	if (find_newer_option(c->definition) &&
-	    !member_require_level(n->member, c->request, LEVEL_0_4, find_newer_option(c->definition)))
+	    !member_require_feature_level(n->member, c->request, LEVEL_0_4, find_newer_option(c->definition)))
 		return false;
 	if (!service && field_string(json_object_get(c->args, "resolved"), "digest") &&
-	    !member_require_level(n->member, c->request, LEVEL_0_4, "--resolved digest"))
+	    !member_require_feature_level(n->member, c->request, LEVEL_0_4, "--resolved digest"))
 		return false;
-	return member_require_level(n->member, c->request, LEVEL_0_3, "services") &&
+	return member_require_feature_level(n->member, c->request, LEVEL_0_3, "services") &&
 	       check_nodes(c, !service) && (!(flags & SERVICE_VOLUME) || check_volume(c)) &&
 	       (!(flags & SERVICE_DATA) || check_data_node(c, old));
 }
 
 /* ---- the commands ---- */
 
-static bool check_add(struct command *c)
+static bool check_add(struct service_command *c)
 {
 	const char *wrong = read_add(c->args, &c->wanted);
 
@@ -246,26 +249,27 @@ static bool check_add(struct command *c)
 	return check_definition(c);
 }
 
-static bool check_rollback(struct command *c)
+static bool check_rollback(struct service_command *c)
 {
-	const struct kddm_object *previous = kept_previous_definition(&c->netd->sets, c->name);
+	const struct kddm_object *previous = service_state_get_prev_definition(&c->netd->sets, c->name);
 
-	if (!member_require_level(c->netd->member, c->request, LEVEL_0_4, "`netctl service rollback`"))
+	if (!member_require_feature_level(c->netd->member, c->request, LEVEL_0_4,
+					  "`netctl service rollback`"))
 		return false;
 	if (!previous) {
 		ctl_fail(c->request, CTL_FAILED, "define it again with `netctl service add`",
 			 "service %s has no previous definition", c->name);
 		return false;
 	}
-	c->definition = service_definition(previous);
-	c->wanted = *(const struct service_value *)previous->value;
+	c->definition = service_parse_definition(previous);
+	c->wanted = *(const struct service_record *)previous->value;
 	c->wanted.first_node = 0;
 	return check_definition(c);
 }
 
-static bool check_await(struct command *c, const struct kddm_object *service)
+static bool check_await(struct service_command *c, const struct kddm_object *service)
 {
-	c->definition = service_definition(service);
+	c->definition = service_parse_definition(service);
 	if (json_equal(c->definition, json_object_get(c->args, "definition")))
 		return true;
 	ctl_fail(c->request, CTL_FAILED, "see `netctl services`",
@@ -274,36 +278,37 @@ static bool check_await(struct command *c, const struct kddm_object *service)
 }
 
 /* A restart that has to wait would take the only instance down at some unexpected time. */
-static bool check_restart(struct command *c, const struct kddm_object *service)
+static bool check_restart(struct service_command *c, const struct kddm_object *service)
 {
-	const struct kddm_object *obj = instance_find(&c->netd->sets, c->name, 0);
-	const struct service_value *v = service->value;
-	struct instance i = {0};
+	const struct kddm_object *obj = service_find_instance(&c->netd->sets, c->name, 0);
+	const struct service_record *v = service->value;
+	struct service_instance i = {0};
 	char why[WHY_SIZE];
 
 	if (field_true(c->args, "pull") &&
-	    !member_require_level(c->netd->member, c->request, LEVEL_0_4, "`netctl service restart --pull`"))
+	    !member_require_feature_level(c->netd->member, c->request, LEVEL_0_4,
+					  "`netctl service restart --pull`"))
 		return false;
 	if (!obj || v->instances > 1 || v->goal != SERVICE_RUN)
 		return true;
 	strcpy(i.service, c->name);
-	i.value = *(const struct instance_value *)obj->value;
+	i.value = *(const struct service_instance_record *)obj->value;
 	if (i.value.state != INSTANCE_RUNNING ||
-	    (order_start_verdict(c->netd, c->name, why) <= ORDER_SOON &&
-	     assign_choose_next_node(c->netd, &i, service, obj->owner, why)))
+	    (service_deps_check_can_start(c->netd, c->name, why) <= ORDER_SOON &&
+	     instance_choose_restart_node(c->netd, &i, service, obj->owner, why)))
 		return true;
 	ctl_fail(c->request, CTL_FAILED, "remove the cause, and repeat the command",
 		 "service %s keeps running and was not restarted: %s", c->name, why);
 	return false;
 }
 
-bool command_check_request(struct command *c)
+bool service_command_validate(struct service_command *c)
 {
 	const struct kddm_object *service = stored_service(c);
 
 	json_decref(c->definition);
 	c->definition = NULL;
-	c->wanted = (struct service_value){0};
+	c->wanted = (struct service_record){0};
 	if (c->verb == VERB_ADD)
 		return check_add(c);
 	/* As with `vip del`, a command file may delete a service that no longer exists. */

@@ -26,7 +26,7 @@ struct handler {
 	struct netd *netd;
 };
 
-void command_free(struct command *c)
+void service_command_free(struct service_command *c)
 {
 	json_decref(c->args);
 	json_decref(c->definition);
@@ -35,85 +35,85 @@ void command_free(struct command *c)
 
 static void decide(void *arg, int status);
 
-static void on_written(void *arg, const struct kddm_result *result)
+static void on_written(void *arg, const struct kddm_batch_result *result)
 {
 	const int status = kddm_result_error(result);
-	struct command *c = arg;
+	struct service_command *c = arg;
 	const bool may_retry = result->status ? status == -EAGAIN : status != -EINVAL;
 
 	if (!status && c->netd->ctl) {
 		c->changed = true;
-		command_await_result(c);
+		service_command_await_result(c);
 	} else {
 		decide(c, may_retry && uv_now(c->netd->loop) - c->begun_ms < WRITE_MS ? 0 : status);
 	}
 }
 
-static void write_change(struct command *c)
+static void write_change(struct service_command *c)
 {
 	struct kddm_batch *b = kddm_batch_new(c->netd->kddm, true);
-	struct service_value v;
-	const int r = command_apply_change(c, b, &v);
+	struct service_record v;
+	const int r = service_command_add_to_batch(c, b, &v);
 
 	c->wanted = v;
 	if (!r) {
-		kddm_submit(b, on_written, c);
+		kddm_batch_submit(b, on_written, c);
 		return;
 	}
 	kddm_batch_free(b);
 	if (r == KDDM_NO_CHANGE)
-		command_await_result(c);
+		service_command_await_result(c);
 	else
 		decide(c, r);
 }
 
 static void decide(void *arg, int status)
 {
-	struct command *c = arg;
+	struct service_command *c = arg;
 
 	if (status || !c->netd->ctl) {
-		ctl_fail_status(c->request, status ?: -ENOTCONN, c->name);
-	} else if (command_check_request(c)) {
+		ctl_reply_table_write_error(c->request, status ?: -ENOTCONN, c->name);
+	} else if (service_command_validate(c)) {
 		write_change(c);
 		return;
 	}
-	command_free(c);
+	service_command_free(c);
 }
 
-static struct command *command_new(const struct handler *h, struct ctl_request *r, json_t *args)
+static struct service_command *command_new(const struct handler *h, struct ctl_request *r, json_t *args)
 {
-	struct command *c = must(malloc(sizeof(*c)));
+	struct service_command *c = must(malloc(sizeof(*c)));
 
-	*c = (struct command){.netd = h->netd,
-			      .request = r,
-			      .verb = h->verb,
-			      .args = json_incref(args),
-			      .kills = service_kills_mark(),
-			      .begun_ms = uv_now(h->netd->loop)};
+	*c = (struct service_command){.netd = h->netd,
+				      .request = r,
+				      .verb = h->verb,
+				      .args = json_incref(args),
+				      .kills = service_kill_log_position(),
+				      .begun_ms = uv_now(h->netd->loop)};
 	field_copy(args, "name", c->name, sizeof(c->name));
 	return c;
 }
 
 static void ctl_change(void *handler, struct ctl_request *r, json_t *args)
 {
-	struct command *c = command_new(handler, r, args);
+	struct service_command *c = command_new(handler, r, args);
 
-	kddm_catch_up(c->netd->kddm, decide, c);
+	kddm_read_barrier(c->netd->kddm, decide, c);
 }
 
 static void ctl_check(void *handler, struct ctl_request *r, json_t *args)
 {
-	struct command *c = command_new(handler, r, args);
+	struct service_command *c = command_new(handler, r, args);
 
-	if (command_check_request(c))
+	if (service_command_validate(c))
 		ctl_reply_ok(r, NULL);
-	command_free(c);
+	service_command_free(c);
 }
 
 static void on_caught_up(void *request, int status)
 {
 	if (status)
-		ctl_fail_status(request, status, "cannot read the current state");
+		ctl_reply_table_write_error(request, status, "cannot read the current state");
 	else
 		ctl_reply_ok(request, NULL);
 }
@@ -121,7 +121,7 @@ static void on_caught_up(void *request, int status)
 /* netctl sends this request before it reads a definition that it is going to change. */
 static void ctl_catch_up(void *arg, struct ctl_request *r, json_t *args)
 {
-	kddm_catch_up(((struct netd *)arg)->kddm, on_caught_up, r);
+	kddm_read_barrier(((struct netd *)arg)->kddm, on_caught_up, r);
 }
 
 /* ---- service-reload: one instance, on the node that runs it ---- */
@@ -136,10 +136,13 @@ static void peer_reload(void *arg, uint32_t from, json_t *request, struct peer_c
 {
 	struct netd *n = arg;
 	struct supervisor *k =
-		n->apps ? supervisors_find(apps_supervisors(n->apps), field_text(request, "app")) : NULL;
+		n->apps ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps),
+						       field_text(request, "app"))
+			: NULL;
 
 	if (k)
-		supervisor_call(k, json_pack("{ss}", "op", "reload"), -1, RELOAD_MS, on_reloaded, call);
+		supervisor_send_request(k, json_pack("{ss}", "op", "reload"), -1, RELOAD_MS, on_reloaded,
+					call);
 	else
 		peer_call_answer(call,
 				 answer_error("try again", "the application is not running on this node"));
@@ -148,15 +151,15 @@ static void peer_reload(void *arg, uint32_t from, json_t *request, struct peer_c
 static void ctl_reload(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	struct app_value app;
+	struct app_record app;
 
-	if (objects_read_app(&n->sets, field_text(args, "app"), &app, NULL))
+	if (tables_read_app_record(&n->sets, field_text(args, "app"), &app, NULL))
 		ask_node(n, r, app.node, "service-reload", json_incref(args), RELOAD_MS + ASK_MS);
 	else
-		apps_fail_unknown(n, r, field_text(args, "app"));
+		apps_reply_unknown_app_error(n, r, field_text(args, "app"));
 }
 
-int service_cmd_start(struct netd *n)
+int service_commands_register(struct netd *n)
 {
 	static struct handler changes[] = {{"service-add", VERB_ADD},	  {"service-rollback", VERB_ROLLBACK},
 					   {"service-await", VERB_AWAIT}, {"service-start", VERB_START},
@@ -175,5 +178,5 @@ int service_cmd_start(struct netd *n)
 	}
 	ctl_register(n->ctl, "catch-up", flags | CTL_OFTEN, ctl_catch_up, n);
 	ctl_register(n->ctl, "service-reload", CTL_ROOT | CTL_MEMBER, ctl_reload, n);
-	return peer_register_handler(n->peers, "service-reload", peer_reload, n);
+	return peer_register_call_handler(n->peers, "service-reload", peer_reload, n);
 }

@@ -25,7 +25,7 @@ __attribute__((format(printf, 1, 2))) static char *format(const char *fmt, ...)
 	return text;
 }
 
-char *service_exit_text(struct netd *n, const struct instance_exit *last)
+char *service_describe_instance_exit(struct netd *n, const struct service_instance_exit_info *last)
 {
 	const char *node = member_node_name(n->member, last->node);
 
@@ -50,7 +50,7 @@ char *service_exit_text(struct netd *n, const struct instance_exit *last)
 	}
 }
 
-char *service_failure_text(struct netd *n, const struct instance_value *v)
+char *service_describe_instance_failure(struct netd *n, const struct service_instance_record *v)
 {
 	const char *line = strrchr(v->last.output, '\n') ? strrchr(v->last.output, '\n') + 1 : v->last.output;
 	_free_ char *end = NULL;
@@ -59,7 +59,7 @@ char *service_failure_text(struct netd *n, const struct instance_value *v)
 		return format(v->state == INSTANCE_RUNNING ? "keeps running and was not restarted: %s"
 							   : "is waiting: %s",
 			      v->waits);
-	end = service_exit_text(n, &v->last);
+	end = service_describe_instance_exit(n, &v->last);
 	if (!*line || v->last.kind == END_UNHEALTHY ||
 	    !strncmp(line, "ssi-run: warning: ", strlen("ssi-run: warning: ")))
 		return take_ptr(end);
@@ -76,7 +76,7 @@ bool service_has_instances(struct netd *n, const char *name, unsigned int first)
 		const char *key = obj->key;
 
 		if (obj->key_len > len && key[len] == '/' && !memcmp(key, name, len) &&
-		    ((const struct instance_value *)obj->value)->index >= first)
+		    ((const struct service_instance_record *)obj->value)->index >= first)
 			return true;
 	}
 	return false;
@@ -89,9 +89,9 @@ bool service_has_instances(struct netd *n, const char *name, unsigned int first)
 static json_t *kills; /* the last ones: [{"service","text"}] */
 static size_t kills_total;
 
-void service_kills_add(struct netd *n, const struct instance_value *v)
+void service_kill_log_append(struct netd *n, const struct service_instance_record *v)
 {
-	_free_ char *text = service_exit_text(n, &v->last);
+	_free_ char *text = service_describe_instance_exit(n, &v->last);
 
 	kills = kills ?: json_array();
 	if (json_array_size(kills) == KILLS_MAX)
@@ -101,12 +101,12 @@ void service_kills_add(struct netd *n, const struct instance_value *v)
 				 json_sprintf("%s %s", v->app, text ?: "was killed")));
 }
 
-size_t service_kills_mark(void)
+size_t service_kill_log_position(void)
 {
 	return kills_total;
 }
 
-json_t *service_kills_since(size_t mark, json_t *services)
+json_t *service_kill_log_list_since(size_t mark, json_t *services)
 {
 	json_t *texts = json_array(), *kill;
 	size_t i;
@@ -122,12 +122,12 @@ json_t *service_kills_since(size_t mark, json_t *services)
 
 /* ---- rows ---- */
 
-static bool has_failed(const struct instance_value *v)
+static bool has_failed(const struct service_instance_record *v)
 {
 	return *v->waits || (v->state != INSTANCE_RUNNING && v->state != INSTANCE_STOPPING && v->failures);
 }
 
-static const char *instance_state_name(const struct instance_value *v)
+static const char *instance_state_name(const struct service_instance_record *v)
 {
 	if (has_failed(v) && v->state != INSTANCE_RUNNING)
 		return *v->waits ? "waiting" : "failing";
@@ -136,14 +136,14 @@ static const char *instance_state_name(const struct instance_value *v)
 					       : "starting";
 }
 
-static json_t *exit_json(struct netd *n, const struct instance_exit *last)
+static json_t *exit_json(struct netd *n, const struct service_instance_exit_info *last)
 {
-	_free_ char *text = service_exit_text(n, last);
+	_free_ char *text = service_describe_instance_exit(n, last);
 	json_t *o = json_pack("{ss ss? ss}", "node", member_node_name(n->member, last->node), "text", text,
 			      "output", last->output);
 
 	if (last->time_ms)
-		ctl_set_time_field(o, "time", last->time_ms);
+		ctl_json_set_time_field(o, "time", last->time_ms);
 	if (last->kind == END_STATUS || last->kind == END_START)
 		json_object_set_new(o, "status", json_integer(last->code));
 	if (last->kind == END_SIGNAL || last->kind == END_OOM)
@@ -151,20 +151,20 @@ static json_t *exit_json(struct netd *n, const struct instance_exit *last)
 	return o;
 }
 
-static json_t *instance_json(struct netd *n, const struct service_value *service,
+static json_t *instance_json(struct netd *n, const struct service_record *service,
 			     const struct kddm_object *obj)
 {
-	const struct instance_value *v = obj->value;
-	_free_ char *reason = has_failed(v) ? service_failure_text(n, v) : NULL;
-	struct app_value app;
-	bool runs = objects_read_app(&n->sets, v->app, &app, NULL) && app.flags & APP_SERVICE;
+	const struct service_instance_record *v = obj->value;
+	_free_ char *reason = has_failed(v) ? service_describe_instance_failure(n, v) : NULL;
+	struct app_record app;
+	bool runs = tables_read_app_record(&n->sets, v->app, &app, NULL) && app.flags & APP_SERVICE;
 	uint32_t node = runs ? app.node : obj->owner;
 	json_t *o = json_pack("{ss? ss? ss sI ss* so*}", "app", *v->app ? v->app : NULL, "node",
 			      node ? member_node_name(n->member, node) : NULL, "state",
 			      instance_state_name(v), "restarts", (json_int_t)v->restarts, "reason", reason,
 			      "last_exit", v->last.kind == END_NONE ? NULL : exit_json(n, &v->last));
 
-	ctl_set_time_field(o, "since", v->since_ms);
+	ctl_json_set_time_field(o, "since", v->since_ms);
 	if (v->state == INSTANCE_RUNNING && instance_is_outdated(service, v))
 		json_object_set_new(o, "outdated", json_true());
 	return o;
@@ -188,7 +188,7 @@ static void count_instance(struct tally *t, json_t *row)
 		t->worst = row;
 }
 
-static const char *service_state_name(const struct service_value *v, const struct tally *t, bool halted)
+static const char *service_state_name(const struct service_record *v, const struct tally *t, bool halted)
 {
 	if (v->goal != SERVICE_RUN)
 		return json_array_size(t->instances) ? "stopping" : "stopped";
@@ -201,23 +201,25 @@ static const char *service_state_name(const struct service_value *v, const struc
 
 json_t *service_to_json(struct netd *n, const struct kddm_object *service)
 {
-	const struct service_value *v = service->value;
+	const struct service_record *v = service->value;
 	struct tally t = {.instances = json_array(), .nodes = json_array()};
 	char name[APP_NAME_MAX];
 
-	service_name(service, name);
+	service_name_from_key(service, name);
 	/* Instances beyond the declared number are listed while they stop. */
-	for (unsigned int i = 0; i < v->instances || instance_find(&n->sets, name, i); i++)
-		if (instance_find(&n->sets, name, i))
-			count_instance(&t, instance_json(n, v, instance_find(&n->sets, name, i)));
+	for (unsigned int i = 0; i < v->instances || service_find_instance(&n->sets, name, i); i++)
+		if (service_find_instance(&n->sets, name, i))
+			count_instance(&t, instance_json(n, v, service_find_instance(&n->sets, name, i)));
 	return json_pack("{ss ss si si so si sO* so so* ss*}", "service", name, "state",
-			 service_state_name(v, &t, order_start_verdict(n, name, NULL) == ORDER_HALT),
+			 service_state_name(v, &t, service_deps_check_can_start(n, name, NULL) == ORDER_HALT),
 			 "running", t.running, "wanted", v->goal == SERVICE_RUN ? v->instances : 0, "nodes",
 			 t.nodes, "restarts", t.restarts, "reason",
 			 v->goal == SERVICE_RUN ? json_object_get(t.worst, "reason") : NULL, "instances",
-			 t.instances, "stale", member_is_current(n->member) ? NULL : json_true(), "data_node",
-			 v->flags & SERVICE_DATA ? member_node_name(n->member, service_data_node(n, service))
-						 : NULL);
+			 t.instances, "stale", member_are_tables_up_to_date(n->member) ? NULL : json_true(),
+			 "data_node",
+			 v->flags & SERVICE_DATA
+				 ? member_node_name(n->member, service_node_required_by_data(n, service))
+				 : NULL);
 }
 
 void service_list_problems(struct netd *n, json_t *problems)
@@ -225,7 +227,7 @@ void service_list_problems(struct netd *n, json_t *problems)
 	const struct kddm_object *obj, *service;
 	char name[APP_NAME_MAX];
 
-	if (member_is_shut_down(n->member)) {
+	if (member_cluster_is_shut_down(n->member)) {
 		json_array_append_new(
 			problems, json_pack("{ss ss ss}", "severity", "warning", "problem",
 					    "the cluster is shut down: it starts no applications", "remedy",
@@ -234,16 +236,16 @@ void service_list_problems(struct netd *n, json_t *problems)
 	}
 	kddm_for_each(n->sets.services, obj)
 	{
-		const struct instance_value *v = obj->value;
+		const struct service_instance_record *v = obj->value;
 		_free_ char *why = NULL;
 
-		if (service_is_definition(obj) || !has_failed(v))
+		if (service_object_is_definition(obj) || !has_failed(v))
 			continue;
-		service_name(obj, name);
+		service_name_from_key(obj, name);
 		service = service_find(&n->sets, name);
 		if (!service || !instance_is_wanted(service->value, v->index))
 			continue;
-		why = service_failure_text(n, v);
+		why = service_describe_instance_failure(n, v);
 		json_array_append_new(
 			problems,
 			json_pack("{ss so so}", "severity", "warning", "problem",
@@ -259,7 +261,7 @@ const struct kddm_object *service_find_for_request(struct netd *n, struct ctl_re
 	const char *name = field_text(args, "name");
 	const struct kddm_object *service = service_find(&n->sets, name);
 
-	if (!service && objects_read_app(&n->sets, name, NULL, NULL))
+	if (!service && tables_read_app_record(&n->sets, name, NULL, NULL))
 		ctl_fail(r, CTL_FAILED, "use `netctl signal`, or name one of `netctl services`",
 			 "%s is an application and not a service", name);
 	else if (!service)
@@ -279,9 +281,9 @@ static void hide_secrets(json_t *layer)
 
 static json_t *row_with_definition(struct netd *n, const struct kddm_object *service, bool secrets)
 {
-	const struct service_value *v = service->value;
-	json_t *row = service_to_json(n, service), *definition = service_definition(service);
-	json_auto_t *kept = kept_state_get(&n->sets, field_text(row, "service"));
+	const struct service_record *v = service->value;
+	json_t *row = service_to_json(n, service), *definition = service_parse_definition(service);
+	json_auto_t *kept = service_state_table_get(&n->sets, field_text(row, "service"));
 
 	json_object_set_new(row, "resolved",
 			    json_pack("{ss* ss* sO*}", "home", field_string(kept, "home"), "digest",
@@ -325,9 +327,9 @@ static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 	kddm_for_each(n->sets.services, obj)
 	{
 		if (only ? obj == only
-			 : service_is_definition(obj) &&
+			 : service_object_is_definition(obj) &&
 				    !(given &&
-				      ((const struct service_value *)obj->value)->goal == SERVICE_DELETE))
+				      ((const struct service_record *)obj->value)->goal == SERVICE_DELETE))
 			rows[count++] = given ? row_with_definition(n, obj, secrets)
 					      : service_to_json(n, obj);
 	}
@@ -338,7 +340,7 @@ static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 	ctl_reply_ok(r, list);
 }
 
-void service_report_start(struct netd *n)
+void service_list_command_register(struct netd *n)
 {
 	ctl_register(n->ctl, "services", CTL_MEMBER, ctl_services, n);
 }

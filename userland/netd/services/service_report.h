@@ -21,16 +21,16 @@ bool service_has_instances(struct netd *n, const char *name, unsigned int first)
 const struct kddm_object *service_find_for_request(struct netd *n, struct ctl_request *r, json_t *args);
 
 /* These return a string that the caller frees. The subject of the text is the instance. */
-char *service_exit_text(struct netd *n, const struct instance_exit *last);
+char *service_describe_instance_exit(struct netd *n, const struct service_instance_exit_info *last);
 /* Says why an instance is not running, with its last line of output. */
-char *service_failure_text(struct netd *n, const struct instance_value *v);
+char *service_describe_instance_failure(struct netd *n, const struct service_instance_record *v);
 
-void service_report_start(struct netd *n);
+void service_list_command_register(struct netd *n);
 
 /* Records an instance that was killed at the end of its stop timeout. Every node sees each such change of a record. */
-void service_kills_add(struct netd *n, const struct instance_value *v);
-size_t service_kills_mark(void);
+void service_kill_log_append(struct netd *n, const struct service_instance_record *v);
+size_t service_kill_log_position(void);
 /* Returns a new array of sentences about the kills after `mark`. `services` is NULL, or an object with the names to report. */
-json_t *service_kills_since(size_t mark, json_t *services);
+json_t *service_kill_log_list_since(size_t mark, json_t *services);
 
 #endif

@@ -7,17 +7,17 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 
-static struct command *waiting;
+static struct service_command *waiting;
 
-static void end_wait(struct command *c)
+static void end_wait(struct service_command *c)
 {
-	struct command **p = &waiting;
+	struct service_command **p = &waiting;
 
 	while (*p && *p != c)
 		p = &(*p)->next;
 	if (*p)
 		*p = c->next;
-	command_free(c);
+	service_command_free(c);
 }
 
 static void add_unless_empty(json_t *row, const char *key, json_t *list)
@@ -29,12 +29,13 @@ static void add_unless_empty(json_t *row, const char *key, json_t *list)
 
 static void answer(void *arg)
 {
-	struct command *c = arg;
+	struct service_command *c = arg;
 	const struct kddm_object *service = service_find(&c->netd->sets, c->name);
 	json_t *row = service ? service_to_json(c->netd, service)
 			      : json_pack("{ss ss}", "service", c->name, "state", "deleted");
-	json_auto_t *affected = c->wanted.goal == SERVICE_RUN ? json_object()
-							      : order_list_dependents(c->netd, c->name);
+	json_auto_t *affected = c->wanted.goal == SERVICE_RUN
+					? json_object()
+					: service_deps_list_dependents(c->netd, c->name);
 	json_t *dependents = json_array(), *unused;
 	const char *name;
 
@@ -45,7 +46,7 @@ static void answer(void *arg)
 	}
 	json_object_set(affected, c->name, json_true());
 	add_unless_empty(row, "dependents", dependents);
-	add_unless_empty(row, "killed", service_kills_since(c->kills, affected));
+	add_unless_empty(row, "killed", service_kill_log_list_since(c->kills, affected));
 	json_object_set_new(row, "changed", json_boolean(c->changed));
 	ctl_reply_ok(c->request, row);
 	end_wait(c);
@@ -54,16 +55,16 @@ static void answer(void *arg)
 enum outcome { OUTCOME_OPEN, OUTCOME_DONE, OUTCOME_FAILED };
 
 /* A failure ends the wait at once. An instance that cannot start or restart ends it when no other is on its way. */
-static enum outcome start_outcome(struct command *c, const struct service_value *service,
-				  const struct instance_value **failed)
+static enum outcome start_outcome(struct service_command *c, const struct service_record *service,
+				  const struct service_instance_record **failed)
 {
 	bool open = service_has_instances(c->netd, c->name, service->instances), restarts = false,
 	     is_blocked = false;
-	const enum order order = order_start_verdict(c->netd, c->name, NULL);
+	const enum order order = service_deps_check_can_start(c->netd, c->name, NULL);
 
 	for (unsigned int i = 0; i < service->instances; i++) {
-		const struct kddm_object *obj = instance_find(&c->netd->sets, c->name, i);
-		const struct instance_value *v = obj ? obj->value : NULL;
+		const struct kddm_object *obj = service_find_instance(&c->netd->sets, c->name, i);
+		const struct service_instance_record *v = obj ? obj->value : NULL;
 		const bool current = v && v->serial >= c->wanted.serial;
 
 		if (v && v->state == INSTANCE_RUNNING && order != ORDER_HALT &&
@@ -72,8 +73,9 @@ static enum outcome start_outcome(struct command *c, const struct service_value 
 		} else if (current && *v->waits && (!v->ordered || order > ORDER_SOON)) {
 			*failed = v;
 			/* A node of release 0.3 waits for every instance with a lower index. */
-			is_blocked |= !instance_is_outdated(service, v) ||
-				      (v->state == INSTANCE_RUNNING && !kept_state_is_usable(c->netd));
+			is_blocked |=
+				!instance_is_outdated(service, v) ||
+				(v->state == INSTANCE_RUNNING && !service_state_table_is_usable(c->netd));
 		} else if (current && v->failures && !*v->waits && v->state != INSTANCE_RUNNING) {
 			*failed = v;
 			return OUTCOME_FAILED;
@@ -86,10 +88,11 @@ static enum outcome start_outcome(struct command *c, const struct service_value 
 	return *failed ? OUTCOME_FAILED : OUTCOME_DONE;
 }
 
-static void fail_start(struct command *c, const struct instance_value *v)
+static void fail_start(struct service_command *c, const struct service_instance_record *v)
 {
-	_free_ char *why = service_failure_text(c->netd, v);
-	json_auto_t *own = json_pack("{sb}", c->name, true), *kills = service_kills_since(c->kills, own);
+	_free_ char *why = service_describe_instance_failure(c->netd, v);
+	json_auto_t *own = json_pack("{sb}", c->name, true),
+		    *kills = service_kill_log_list_since(c->kills, own);
 	const char *kill = json_string_value(json_array_get(kills, 0));
 	const bool may_return = c->verb == VERB_ADD && c->has_previous;
 	char remedy[2 * APP_NAME_MAX + 128];
@@ -105,9 +108,9 @@ static void fail_start(struct command *c, const struct instance_value *v)
 }
 
 /* Returns what another command has done to the service that makes this one pointless, or NULL. */
-static const char *interference(struct command *c, const struct kddm_object *obj)
+static const char *interference(struct service_command *c, const struct kddm_object *obj)
 {
-	const struct service_value *now = obj ? obj->value : NULL;
+	const struct service_record *now = obj ? obj->value : NULL;
 	const enum service_goal goal = now ? now->goal : SERVICE_DELETE;
 	json_auto_t *definition = NULL;
 
@@ -118,18 +121,18 @@ static const char *interference(struct command *c, const struct kddm_object *obj
 	if (!c->definition)
 		return c->verb == VERB_RESTART && now->generation < c->wanted.generation ? "rolled back"
 											 : NULL;
-	definition = service_definition(obj);
+	definition = service_parse_definition(obj);
 	return json_equal(definition, c->definition) && now->instances == c->wanted.instances ? NULL
 											      : "changed";
 }
 
 /* With "patience_ms", which may be 0 for no limit, the caller evaluates the state of the service itself. */
-static void settle(struct command *c)
+static void settle(struct service_command *c)
 {
 	const struct kddm_object *obj = service_find(&c->netd->sets, c->name);
 	json_t *patience = json_object_get(c->args, "patience_ms");
 	const uint64_t limit_ms = (uint64_t)json_integer_value(patience);
-	const struct instance_value *failed = NULL;
+	const struct service_instance_record *failed = NULL;
 	const char *other = interference(c, obj);
 	enum outcome outcome;
 
@@ -141,9 +144,10 @@ static void settle(struct command *c)
 	}
 	if (c->wanted.goal == SERVICE_RUN)
 		outcome = start_outcome(c, obj->value, &failed);
-	else if (c->wanted.goal == SERVICE_DELETE ? obj != NULL
-						  : service_has_instances(c->netd, c->name, 0) ||
-							    order_dependents_are_running(c->netd, c->name))
+	else if (c->wanted.goal == SERVICE_DELETE
+			 ? obj != NULL
+			 : service_has_instances(c->netd, c->name, 0) ||
+				   service_deps_has_running_dependents(c->netd, c->name))
 		outcome = OUTCOME_OPEN;
 	else
 		outcome = OUTCOME_DONE;
@@ -153,12 +157,12 @@ static void settle(struct command *c)
 		answer(c);
 }
 
-void service_wait_check_commands(struct netd *n)
+void service_reply_to_finished_commands(struct netd *n)
 {
-	for (struct command *c = waiting, *next; c; c = next) {
+	for (struct service_command *c = waiting, *next; c; c = next) {
 		next = c->next;
-		services_wake(NO_QUORUM_MS / 10);
-		if (member_status(n->member) == MEMBER_LIVE) {
+		services_schedule_reconcile(NO_QUORUM_MS / 10);
+		if (member_get_status(n->member) == MEMBER_LIVE) {
 			c->live_ms = uv_now(n->loop);
 			settle(c);
 		} else if (uv_now(n->loop) - c->live_ms >= NO_QUORUM_MS) {
@@ -170,7 +174,7 @@ void service_wait_check_commands(struct netd *n)
 	}
 }
 
-void command_await_result(struct command *c)
+void service_command_await_result(struct service_command *c)
 {
 	if (field_true(c->args, "no_wait")) {
 		answer(c);
@@ -179,11 +183,11 @@ void command_await_result(struct command *c)
 	c->live_ms = uv_now(c->netd->loop);
 	c->next = waiting;
 	waiting = c;
-	services_wake(0);
-	ctl_on_close(c->request, answer, c);
+	services_schedule_reconcile(0);
+	ctl_set_disconnect_callback(c->request, answer, c);
 }
 
-void service_wait_stop(void)
+void service_fail_waiting_commands(void)
 {
 	while (waiting) {
 		ctl_fail(waiting->request, CTL_NO_NETD, "see `netctl services`",

@@ -30,7 +30,7 @@
 struct write {
 	char service[APP_NAME_MAX]; /* "" if the slot is free */
 	uint32_t owner;
-	struct instance_value value;
+	struct service_instance_record value;
 };
 
 static struct {
@@ -56,7 +56,7 @@ struct pass {
 
 static void examine_all(uv_timer_t *t);
 
-void services_wake(uint64_t ms)
+void services_schedule_reconcile(uint64_t ms)
 {
 	uv_timer_t *t = &services.timer;
 
@@ -74,17 +74,18 @@ static struct write *find_write(const char *service, unsigned int index)
 	return NULL;
 }
 
-static void on_written(void *arg, const struct kddm_result *result)
+static void on_written(void *arg, const struct kddm_batch_result *result)
 {
 	struct write *w = arg;
 
 	*w->service = '\0';
-	services_wake(kddm_result_error(result) ? RETRY_MS / 10 : 0);
+	services_schedule_reconcile(kddm_result_error(result) ? RETRY_MS / 10 : 0);
 }
 
 /* If all slots are in use, the end of a write leads to the same decision again. */
-void instance_write(struct netd *n, const struct instance *i, const struct instance_value *v, uint32_t owner,
-		    struct kddm_batch *with)
+void instance_submit_record_change(struct netd *n, const struct service_instance *i,
+				   const struct service_instance_record *v, uint32_t owner,
+				   struct kddm_batch *with)
 {
 	struct kddm_batch *b = with ?: kddm_batch_new(n->kddm, true);
 	struct write *w = find_write("", 0);
@@ -96,28 +97,30 @@ void instance_write(struct netd *n, const struct instance *i, const struct insta
 	}
 	*w = (struct write){.owner = owner, .value = v ? *v : i->value};
 	strcpy(w->service, i->service);
-	instance_key(i->service, i->value.index, key);
+	service_format_instance_key(i->service, i->value.index, key);
 	if (v)
-		kddm_grab_object(b, n->sets.services, key, strlen(key), v, sizeof(*v), i->version, owner);
+		kddm_put_and_take_ownership(b, n->sets.services, key, strlen(key), v, sizeof(*v), i->version,
+					    owner);
 	else
 		kddm_remove(b, n->sets.services, key, strlen(key), i->version);
-	kddm_submit(b, on_written, w);
+	kddm_batch_submit(b, on_written, w);
 }
 
-void instances_for_each(struct netd *n, instance_fn *fn, void *arg)
+void service_for_each_instance(struct netd *n, instance_fn *fn, void *arg)
 {
 	const struct kddm_object *obj;
 	char service[APP_NAME_MAX];
 
 	kddm_for_each(n->sets.services, obj)
 	{
-		if (service_is_definition(obj))
+		if (service_object_is_definition(obj))
 			continue;
-		service_name(obj, service);
+		service_name_from_key(obj, service);
 		fn(arg, service, obj->value, obj->owner);
 	}
 	for (struct write *w = services.writes; w < services.writes + WRITES_MAX; w++) {
-		obj = *w->service && w->owner ? instance_find(&n->sets, w->service, w->value.index) : NULL;
+		obj = *w->service && w->owner ? service_find_instance(&n->sets, w->service, w->value.index)
+					      : NULL;
 		if (*w->service && w->owner && (!obj || !obj->owner))
 			fn(arg, w->service, &w->value, w->owner);
 	}
@@ -125,42 +128,47 @@ void instances_for_each(struct netd *n, instance_fn *fn, void *arg)
 
 /* ---- one instance ---- */
 
-static void add_running_facts(struct pass *p, const struct instance *i, const struct kddm_object *service,
-			      const struct app_value *app, struct instance_facts *f)
+static void add_running_facts(struct pass *p, const struct service_instance *i,
+			      const struct kddm_object *service, const struct app_record *app,
+			      struct instance_decision_inputs *f)
 {
-	const struct instance_value *v = &i->value;
+	const struct service_instance_record *v = &i->value;
 	struct netd *n = p->netd;
-	json_t *hello = supervisor_hello(supervisors_find(apps_supervisors(n->apps), v->app));
+	json_t *hello = supervisor_get_status_json(
+		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), v->app));
 	json_t *generation = json_object_get(hello, "generation");
 	enum kept_state kept;
 
 	if (f->halted || !instance_is_wanted(f->service, v->index)) {
 		f->needed = (f->halted || f->service->goal != SERVICE_RUN) &&
-			    order_dependents_are_running(n, i->service);
+			    service_deps_has_running_dependents(n, i->service);
 	} else if (instance_is_outdated(f->service, v)) {
 		if (v->state == INSTANCE_RUNNING)
 			rolling_restart_gather_facts(n, i, service, f, p->why);
 	} else if (generation && (uint64_t)json_integer_value(generation) != v->generation) {
 		f->is_mistaken = true;
 	} else if (hello) {
-		kept = kept_state_store(n, i, app);
+		kept = service_state_save_after_start(n, i, app);
 		f->is_mistaken = kept == KEPT_OTHER_IMAGE;
 		f->ready = v->state == INSTANCE_STARTING && kept == KEPT_STORED &&
-			   launch_is_ready(n, v->app, app);
+			   instance_launch_app_is_ready(n, v->app, app);
 	}
 }
 
-static void add_local_facts(struct pass *p, const struct instance *i, const struct kddm_object *service,
-			    const struct app_value *app, struct instance_facts *f)
+static void add_local_facts(struct pass *p, const struct service_instance *i,
+			    const struct kddm_object *service, const struct app_record *app,
+			    struct instance_decision_inputs *f)
 {
 	struct netd *n = p->netd;
-	const enum order order = order_start_verdict(n, i->service, NULL);
+	const enum order order = service_deps_check_can_start(n, i->service, NULL);
 
 	f->halted = order == ORDER_HALT;
 	if (!f->app_node) {
-		f->supervised = supervisors_find(apps_supervisors(n->apps), i->value.app);
-		f->usable = service && order == ORDER_GO && assign_node_is_usable(n, i, service, p->self);
-		f->killed = launch_was_killed(&i->value);
+		f->supervised =
+			supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), i->value.app);
+		f->usable = service && order == ORDER_GO &&
+			    instance_may_start_on_node(n, i, service, p->self);
+		f->killed = instance_was_killed_on_stop_timeout(&i->value);
 	} else if (service && f->app_node == p->self && i->value.state != INSTANCE_STOPPING) {
 		add_running_facts(p, i, service, app, f);
 	}
@@ -169,79 +177,82 @@ static void add_local_facts(struct pass *p, const struct instance *i, const stru
 /* The supervisor refuses the request while the application is frozen for a migration. */
 static void stop_app(struct pass *p, const char *app)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(p->netd->apps), app);
+	struct supervisor *k =
+		supervisors_find_by_app_name(apps_get_supervisor_connections(p->netd->apps), app);
 	json_int_t now = (json_int_t)uv_now(p->netd->loop);
 	json_int_t asked = json_integer_value(json_object_get(services.stopping, app));
 
 	if (k && now - asked >= RETRY_MS) {
-		supervisor_call(k, json_pack("{ss}", "op", "stop"), -1, SUPERVISOR_MS,
-				supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, json_pack("{ss}", "op", "stop"), -1, SUPERVISOR_MS,
+					supervisor_ignore_reply, NULL);
 		asked = now;
 	}
 	json_object_set_new(p->stopping, app, json_integer(asked));
-	services_wake(RETRY_MS);
+	services_schedule_reconcile(RETRY_MS);
 }
 
 /* Clients that reach a server after it has stopped accepting would be reset when it exits. */
-static void stop_instance(struct pass *p, const struct instance_value *v)
+static void stop_instance(struct pass *p, const struct service_instance_record *v)
 {
-	struct app_value app;
+	struct app_record app;
 
 	if (!json_object_get(services.stopping, v->app) &&
-	    objects_read_app(&p->netd->sets, v->app, &app, NULL) && app.share == 1 &&
+	    tables_read_app_record(&p->netd->sets, v->app, &app, NULL) && app.share == 1 &&
 	    llabs(realtime_ms() - (int64_t)v->since_ms) < REDIRECT_MS &&
-	    claims_group_count_connections(p->netd->claims, v->app) == -EBUSY)
-		services_wake(POLL_MS);
+	    claims_lb_count_backend_connections(p->netd->claims, v->app) == -EBUSY)
+		services_schedule_reconcile(POLL_MS);
 	else
 		stop_app(p, v->app);
 }
 
-static void try_assign(struct pass *p, const struct instance *i, const struct service_value *service)
+static void try_assign(struct pass *p, const struct service_instance *i, const struct service_record *service)
 {
 	if (*i->value.waits)
-		services_wake(RETRY_MS);
+		services_schedule_reconcile(RETRY_MS);
 	if (!*i->value.waits || i->value.ordered || i->value.serial != service->serial || p->retry)
-		p->interrupted |= !assign_instance(p->netd, i);
+		p->interrupted |= !instance_choose_and_assign_node(p->netd, i);
 }
 
 /* If a service that is not running gets a --data directory, that directory is on the node where it has stopped. */
-static void write_step(struct pass *p, const struct instance *i, const struct kddm_object *service,
-		       const struct instance_step *step)
+static void write_step(struct pass *p, const struct service_instance *i, const struct kddm_object *service,
+		       const struct instance_next_action *step)
 {
-	const struct service_value *v = service ? service->value : NULL;
+	const struct service_record *v = service ? service->value : NULL;
 	const bool removes = step->action == ACT_REMOVE, is_shared = v && v->flags & SERVICE_SHARED;
 	struct netd *n = p->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 
 	if (step->action == ACT_REPLACE)
-		rolling_restart_add_guard(n, b, i, service);
+		rolling_restart_add_preconditions(n, b, i, service);
 	if (!removes && step->next.state == INSTANCE_STOPPING && is_shared && v->goal == SERVICE_RUN &&
-	    order_start_verdict(n, i->service, NULL) != ORDER_HALT)
+	    service_deps_check_can_start(n, i->service, NULL) != ORDER_HALT)
 		rolling_restart_redirect_clients(n, b, i, v);
 	if ((removes || !step->owner) && i->value.state == INSTANCE_STOPPING && v &&
-	    v->goal != SERVICE_DELETE && !is_shared && kept_state_is_usable(n))
-		kept_state_set_field(b, &n->sets, i->service, "node",
-				     json_string(member_own_name(n->member)));
-	instance_write(n, i, removes ? NULL : &step->next, removes ? 0 : step->owner, b);
+	    v->goal != SERVICE_DELETE && !is_shared && service_state_table_is_usable(n))
+		service_state_table_set_field(b, &n->sets, i->service, "node",
+					      json_string(member_own_node_name(n->member)));
+	instance_submit_record_change(n, i, removes ? NULL : &step->next, removes ? 0 : step->owner, b);
 }
 
-static void record_failure(struct pass *p, const struct instance *i, struct instance_step *step)
+static void record_failure(struct pass *p, const struct service_instance *i,
+			   struct instance_next_action *step)
 {
-	struct instance_exit *last = &step->next.last;
+	struct service_instance_exit_info *last = &step->next.last;
 	_free_ char *text = NULL;
 
-	*last = (struct instance_exit){.time_ms = (uint64_t)realtime_ms(), .node = (uint16_t)p->self};
-	launch_describe_end(i->value.app, last);
-	text = service_exit_text(p->netd, last);
+	*last = (struct service_instance_exit_info){.time_ms = (uint64_t)realtime_ms(),
+						    .node = (uint16_t)p->self};
+	instance_launch_describe_exit(i->value.app, last);
+	text = service_describe_instance_exit(p->netd, last);
 	log_warn("service %s %s", i->value.app, text ?: "failed");
-	instance_write(p->netd, i, &step->next, step->owner, NULL);
+	instance_submit_record_change(p->netd, i, &step->next, step->owner, NULL);
 }
 
-static void carry_out(struct pass *p, const struct instance *i, const struct kddm_object *service,
-		      struct instance_step *step)
+static void carry_out(struct pass *p, const struct service_instance *i, const struct kddm_object *service,
+		      struct instance_next_action *step)
 {
 	if (step->wait_ms)
-		services_wake(step->wait_ms);
+		services_schedule_reconcile(step->wait_ms);
 	switch (step->action) {
 	case ACT_NOTHING:
 		break;
@@ -257,13 +268,13 @@ static void carry_out(struct pass *p, const struct instance *i, const struct kdd
 		try_assign(p, i, service->value);
 		break;
 	case ACT_TRY:
-		rolling_restart_try_definition(p->netd, i->value.app, service);
+		rolling_restart_dry_run_definition(p->netd, i->value.app, service);
 		break;
 	case ACT_LAUNCH:
-		launch_begin(p->netd, i->value.app, service);
+		instance_launch_begin(p->netd, i->value.app, service);
 		break;
 	case ACT_CANCEL:
-		launch_cancel(i->value.app);
+		instance_launch_cancel(i->value.app);
 		break;
 	case ACT_STOP:
 		stop_instance(p, &i->value);
@@ -272,32 +283,32 @@ static void carry_out(struct pass *p, const struct instance *i, const struct kdd
 
 static void examine_instance(struct pass *p, const struct kddm_object *obj)
 {
-	const struct instance_value *v = obj->value;
-	struct instance_facts f = {.self = p->self, .owner = obj->owner, .leader = p->leader};
+	const struct service_instance_record *v = obj->value;
+	struct instance_decision_inputs f = {.self = p->self, .owner = obj->owner, .leader = p->leader};
 	const struct kddm_object *service;
-	struct instance_step step;
-	struct app_value app;
-	struct instance i;
+	struct instance_next_action step;
+	struct app_record app;
+	struct service_instance i;
 
-	if (objects_read_app(&p->netd->sets, v->app, &app, NULL)) {
+	if (tables_read_app_record(&p->netd->sets, v->app, &app, NULL)) {
 		f.name_taken = !(app.flags & APP_SERVICE);
 		f.app_node = f.name_taken ? 0 : app.node;
 	}
 	if (f.app_node == p->self)
 		json_object_set_new(p->known, v->app, json_true());
-	service_name(obj, i.service);
+	service_name_from_key(obj, i.service);
 	i.version = obj->version;
 	i.value = *v;
 	service = service_find(&p->netd->sets, i.service);
 	f.service = service ? service->value : NULL;
 	f.instance = &i.value;
 	f.now_ms = (uint64_t)realtime_ms();
-	f.launch = launch_state(v->app);
+	f.launch = instance_launch_get_state(v->app);
 	if (f.owner == p->self)
 		add_local_facts(p, &i, service, &app, &f);
 	if (find_write(i.service, v->index) || !find_write("", 0))
 		return;
-	instance_decide_step(&f, &step);
+	instance_decide_next_action(&f, &step);
 	carry_out(p, &i, service, &step);
 }
 
@@ -306,45 +317,45 @@ static void examine_instance(struct pass *p, const struct kddm_object *obj)
 /* The leader creates the records of new instances, and removes a deleted service after its last instance. */
 static void examine_service(struct pass *p, const struct kddm_object *obj)
 {
-	const struct service_value *service = obj->value;
+	const struct service_record *service = obj->value;
 	char name[APP_NAME_MAX];
 
-	service_name(obj, name);
+	service_name_from_key(obj, name);
 	for (unsigned int index = 0; instance_is_wanted(service, index); index++) {
-		if (instance_find(&p->netd->sets, name, index) || find_write(name, index))
+		if (service_find_instance(&p->netd->sets, name, index) || find_write(name, index))
 			continue;
-		struct instance i = {.value = {.index = (uint16_t)index, .state = INSTANCE_UNPLACED}};
+		struct service_instance i = {.value = {.index = (uint16_t)index, .state = INSTANCE_UNPLACED}};
 
 		strcpy(i.service, name);
 		if (!(service->flags & SERVICE_SHARED))
 			strcpy(i.value.app, name);
-		p->interrupted |= !find_write("", 0) || !assign_instance(p->netd, &i);
+		p->interrupted |= !find_write("", 0) || !instance_choose_and_assign_node(p->netd, &i);
 	}
 	if (service->goal == SERVICE_DELETE && !service_has_instances(p->netd, name, 0)) {
 		struct kddm_batch *b = kddm_batch_new(p->netd->kddm, true);
 
 		kddm_remove(b, p->netd->sets.services, obj->key, obj->key_len, obj->version);
-		kddm_submit(b, NULL, NULL);
-		services_wake(RETRY_MS);
+		kddm_batch_submit(b, NULL, NULL);
+		services_schedule_reconcile(RETRY_MS);
 	}
 }
 
 /* A start that an earlier netd had begun may claim its name after the instance was removed. */
 static void stop_other_apps(struct pass *p)
 {
-	const bool is_shut_down = member_is_shut_down(p->netd->member);
+	const bool is_shut_down = member_cluster_is_shut_down(p->netd->member);
 	const struct kddm_object *obj;
 	char name[APP_NAME_MAX];
-	struct app_value v;
+	struct app_record v;
 
 	kddm_for_each(p->netd->sets.apps, obj)
 	{
 		if (obj->owner != p->self)
 			continue;
-		objects_key_to_name(obj, name);
-		object_read(obj, &v, sizeof(v));
+		tables_key_to_app_name(obj, name);
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (v.flags & APP_SERVICE ? !json_object_get(p->known, name)
-					  : is_shut_down || carrier_is_abandoned(p->netd, name, &v))
+					  : is_shut_down || data_carrier_app_is_abandoned(p->netd, name, &v))
 			stop_app(p, name);
 	}
 }
@@ -352,7 +363,7 @@ static void stop_other_apps(struct pass *p)
 static void examine_tables(struct netd *n)
 {
 	struct pass p = {.netd = n,
-			 .self = member_own_number(n->member),
+			 .self = member_own_node_number(n->member),
 			 .leader = member_is_leader(n->member),
 			 .retry = uv_now(n->loop) >= services.retry_ms,
 			 .known = json_object(),
@@ -361,16 +372,16 @@ static void examine_tables(struct netd *n)
 
 	kddm_for_each(n->sets.services, obj)
 	{
-		if (!service_is_definition(obj))
+		if (!service_object_is_definition(obj))
 			examine_instance(&p, obj);
 		else if (p.leader)
 			examine_service(&p, obj);
 	}
 	stop_other_apps(&p);
-	rolling_restart_sweep();
+	rolling_restart_prune_stale_state();
 	if (p.leader) {
-		kept_state_prune(n);
-		shutdown_check_progress(n);
+		service_state_prune_deleted(n);
+		cluster_shutdown_end_if_rebooted(n);
 	}
 	if (p.retry && !p.interrupted)
 		services.retry_ms = uv_now(n->loop) + RETRY_MS;
@@ -383,34 +394,34 @@ static void examine_all(uv_timer_t *t)
 {
 	struct netd *n = services.netd;
 
-	if (apps_are_settled(n) && member_status(n->member) == MEMBER_LIVE)
+	if (apps_initial_reconcile_is_done(n) && member_get_status(n->member) == MEMBER_LIVE)
 		examine_tables(n);
-	else if (kddm_count_objects(n->sets.services) || member_is_shut_down(n->member))
-		services_wake(RETRY_MS / 10);
-	service_wait_check_commands(n);
+	else if (kddm_count_objects(n->sets.services) || member_cluster_is_shut_down(n->member))
+		services_schedule_reconcile(RETRY_MS / 10);
+	service_reply_to_finished_commands(n);
 }
 
 /* ---- events ---- */
 
 void services_on_supervisor_changed(void)
 {
-	services_wake(0);
+	services_schedule_reconcile(0);
 }
 
 static void on_changed(void *arg, const struct kddm_object *obj)
 {
-	services_wake(0);
+	services_schedule_reconcile(0);
 }
 
 static void on_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	services_wake(0);
+	services_schedule_reconcile(0);
 }
 
 static void on_reset(void *arg)
 {
-	order_forget();
-	services_wake(0);
+	service_deps_invalidate_cache();
+	services_schedule_reconcile(0);
 }
 
 static bool key_begins(const struct kddm_object *obj, const char *text)
@@ -422,7 +433,7 @@ static bool key_begins(const struct kddm_object *obj, const char *text)
 static void on_setting(void *arg, const struct kddm_object *obj)
 {
 	if (key_begins(obj, MEMBER_SHUTDOWN_KEY) || key_begins(obj, "drain/") || key_begins(obj, "level/"))
-		services_wake(0);
+		services_schedule_reconcile(0);
 }
 
 static void on_setting_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
@@ -436,30 +447,30 @@ static void on_setting_updated(void *arg, const struct kddm_object *old, const s
  */
 static void on_service_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	const struct instance_value *was = old->value, *is = obj ? obj->value : NULL;
+	const struct service_instance_record *was = old->value, *is = obj ? obj->value : NULL;
 
-	services_wake(0);
-	if (service_is_definition(old)) {
-		order_forget();
+	services_schedule_reconcile(0);
+	if (service_object_is_definition(old)) {
+		service_deps_invalidate_cache();
 		return;
 	}
 	if (is && is->state == INSTANCE_STOPPING && is->last.time_ms != was->last.time_ms &&
 	    !strcmp(is->app, was->app))
-		service_kills_add(arg, is);
-	if (is && obj->owner == member_own_number(((struct netd *)arg)->member) &&
+		service_kill_log_append(arg, is);
+	if (is && obj->owner == member_own_node_number(((struct netd *)arg)->member) &&
 	    (is->state == INSTANCE_RUNNING || is->since_ms == was->since_ms))
-		launch_forget_start(was->app);
+		instance_launch_forget_keep_exit(was->app);
 	else
-		launch_forget(was->app);
+		instance_launch_forget(was->app);
 }
 
 static void on_service_inserted(void *arg, const struct kddm_object *obj)
 {
-	services_wake(0);
-	if (service_is_definition(obj))
-		order_forget();
+	services_schedule_reconcile(0);
+	if (service_object_is_definition(obj))
+		service_deps_invalidate_cache();
 	else
-		launch_forget(((const struct instance_value *)obj->value)->app);
+		instance_launch_forget(((const struct service_instance_record *)obj->value)->app);
 }
 
 static void on_service_removed(void *arg, const struct kddm_object *old)
@@ -474,22 +485,22 @@ static void on_beat(void *arg)
 	bool leader = member_is_leader(((struct netd *)arg)->member);
 
 	if (leader && !was_leader)
-		services_wake(0);
+		services_schedule_reconcile(0);
 	was_leader = leader;
 }
 
 int services_start(struct netd *n)
 {
-	static const struct kddm_linker own = {.insert = on_service_inserted,
-					       .update = on_service_updated,
-					       .remove = on_service_removed,
-					       .reset = on_reset};
-	static const struct kddm_linker other = {
+	static const struct kddm_observer_ops own = {.insert = on_service_inserted,
+						     .update = on_service_updated,
+						     .remove = on_service_removed,
+						     .reset = on_reset};
+	static const struct kddm_observer_ops other = {
 		.insert = on_changed, .update = on_updated, .remove = on_changed, .reset = on_reset};
-	static const struct kddm_linker settings = {
+	static const struct kddm_observer_ops settings = {
 		.insert = on_setting, .update = on_setting_updated, .reset = on_reset};
 	struct kddm_set *const watched[] = {n->sets.apps, n->sets.volumes, n->sets.kept,
-					    kddm_set_by_id(n->kddm, NODES_TYPE_ID)};
+					    kddm_find_set_by_id(n->kddm, NODES_TYPE_ID)};
 	int err;
 
 	services.netd = n;
@@ -497,12 +508,12 @@ int services_start(struct netd *n)
 	uv_unref((uv_handle_t *)&services.timer);
 	services.beat = (struct beat){.every_ms = RETRY_MS / 2, .due = on_beat, .arg = n};
 	beat_start(&services.beat);
-	service_report_start(n);
-	kept_state_start(n);
-	err = service_cmd_start(n) ?: rolling_start(n) ?: carrier_start(n) ?: shutdown_start(n) ?: node_files_start(n);
+	service_list_command_register(n);
+	service_state_table_init(n);
+	err = service_commands_register(n) ?: rolling_restart_init(n) ?: data_carrier_commands_register(n) ?: cluster_shutdown_command_register(n) ?: service_local_files_sync_start(n);
 	for (size_t i = 0; !err && i < sizeof(watched) / sizeof(*watched); i++)
 		err = kddm_add_observer(watched[i], &other, n);
-	return err ?: kddm_add_observer(n->sets.services, &own, n) ?: kddm_add_observer(kddm_set_by_id(n->kddm, OBJECT_CONF), &settings, n);
+	return err ?: kddm_add_observer(n->sets.services, &own, n) ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, OBJECT_CONF), &settings, n);
 }
 
 void services_stop(struct netd *n)
@@ -510,9 +521,9 @@ void services_stop(struct netd *n)
 	services.netd = NULL;
 	uv_timer_stop(&services.timer);
 	beat_stop(&services.beat);
-	service_wait_stop();
-	launch_stop();
-	rolling_restart_sweep();
-	kept_state_stop();
-	node_files_stop();
+	service_fail_waiting_commands();
+	instance_launch_abandon_all();
+	rolling_restart_prune_stale_state();
+	service_state_table_cleanup();
+	service_local_files_sync_stop();
 }

@@ -32,7 +32,7 @@ struct shutdown {
 	bool powers_off;
 	uint64_t live_ms,
 		idle_ms; /* uv_now() when this node last had a lease, and when an application last ran */
-	size_t kills;	 /* see service_kills_mark() */
+	size_t kills;	 /* see service_kill_log_position() */
 	json_t *running; /* {APP: true} */
 	json_t *result;
 };
@@ -56,8 +56,9 @@ static void peer_released(void *arg, uint32_t from, json_t *request, struct peer
 {
 	struct netd *n = arg;
 
-	peer_call_answer(call, json_pack("{sb}", "released",
-					 member_is_shut_down(n->member) && !volumes_any_is_mounted(n)));
+	peer_call_answer(call,
+			 json_pack("{sb}", "released",
+				   member_cluster_is_shut_down(n->member) && !volumes_any_is_mounted(n)));
 }
 
 static void on_powered_off(void *arg, const struct spawn_result *result)
@@ -72,15 +73,15 @@ static void power_off(void *arg)
 				      : (char *[]){"poweroff", NULL};
 
 	log_notice("powering this node off, as requested by `netctl shutdown`");
-	if (spawn(((struct netd *)arg)->loop, &(struct spawn){.argv = argv, .done = on_powered_off}, NULL) <
-	    0)
+	if (spawn_child_process(((struct netd *)arg)->loop,
+				&(struct spawn_options){.argv = argv, .done = on_powered_off}, NULL) < 0)
 		log_err("cannot run %s", argv[0]);
 }
 
 static void peer_power_off(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const bool obeys = member_is_shut_down(n->member);
+	const bool obeys = member_cluster_is_shut_down(n->member);
 
 	if (obeys)
 		deferred_call_schedule(n->loop, POWER_OFF_MS, power_off, n);
@@ -114,7 +115,7 @@ static void finish(void *arg, json_t *powered_off)
 	json_object_foreach(powered_off, node, answer)
 		json_array_append_new(field_true(answer, "off") ? nodes : failed, json_string(node));
 	json_object_update_new(s->result,
-			       json_pack("{so so so}", "killed", service_kills_since(s->kills, NULL),
+			       json_pack("{so so so}", "killed", service_kill_log_list_since(s->kills, NULL),
 					 "powered_off", nodes, "unreached", failed));
 	ctl_reply_ok(s->request, json_incref(s->result));
 	shutdown_free(s);
@@ -152,9 +153,9 @@ static void report_stops(struct shutdown *s, json_t *stopped)
 				first = app;
 		}
 		json_array_append_new(json_object_get(s->result, "stopped"), json_string(first));
-		ctl_send_event(s->request, json_pack("{ss sI}", "app", first, "left",
-						     (json_int_t)(json_object_size(s->running) +
-								  json_object_size(stopped) - 1)));
+		ctl_send_event_to_client(s->request, json_pack("{ss sI}", "app", first, "left",
+							       (json_int_t)(json_object_size(s->running) +
+									    json_object_size(stopped) - 1)));
 		json_object_del(stopped, first);
 	}
 }
@@ -175,8 +176,9 @@ static bool follow_applications(struct shutdown *s)
 	json_object_foreach(before, app, unused)
 	{
 		_free_ char *service = must(strndup(app, strcspn(app, "@")));
-		json_auto_t *dependents =
-			json_object_get(s->running, app) ? NULL : order_list_dependents(s->netd, service);
+		json_auto_t *dependents = json_object_get(s->running, app)
+						  ? NULL
+						  : service_deps_list_dependents(s->netd, service);
 
 		if (dependents)
 			json_object_set_new(stopped, app,
@@ -192,12 +194,12 @@ static void poll_applications(void *arg)
 	struct shutdown *s = arg;
 	struct netd *n = s->netd;
 
-	if (n->datapath && member_status(n->member) == MEMBER_LIVE)
+	if (n->datapath && member_get_status(n->member) == MEMBER_LIVE)
 		s->live_ms = uv_now(n->loop);
 	if (!n->datapath || uv_now(n->loop) - s->live_ms >= NO_QUORUM_MS) {
 		shutdown_fail(s, CTL_NO_QUORUM, "see `netctl status`, and repeat the command",
 			      "this node has lost its quorum");
-	} else if (!member_is_shut_down(n->member)) {
+	} else if (!member_cluster_is_shut_down(n->member)) {
 		shutdown_fail(s, CTL_FAILED, "see `netctl services`", "it was cancelled");
 	} else if (follow_applications(s)) {
 		s->idle_ms = uv_now(n->loop);
@@ -225,14 +227,15 @@ static void begin(void *arg, int status)
 	const bool on = !field_true(s->result, "cancelled");
 
 	if (status) {
-		ctl_fail_status(s->request, status, "shutdown");
+		ctl_reply_table_write_error(s->request, status, "shutdown");
 		shutdown_free(s);
 		return;
 	}
 	s->live_ms = s->idle_ms = uv_now(s->netd->loop);
 	follow_applications(s);
-	json_object_set_new(s->result, "changed", json_boolean(on != member_is_shut_down(s->netd->member)));
-	member_set_shutdown(s->netd->member, on, on_marked, s);
+	json_object_set_new(s->result, "changed",
+			    json_boolean(on != member_cluster_is_shut_down(s->netd->member)));
+	member_set_cluster_shutdown(s->netd->member, on, on_marked, s);
 }
 
 static void ctl_shutdown(void *arg, struct ctl_request *r, json_t *args)
@@ -240,16 +243,16 @@ static void ctl_shutdown(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	struct shutdown *s;
 
-	if (!member_require_level(n->member, r, LEVEL_0_4, "`netctl shutdown`"))
+	if (!member_require_feature_level(n->member, r, LEVEL_0_4, "`netctl shutdown`"))
 		return;
 	s = must(malloc(sizeof(*s)));
 	*s = (struct shutdown){.netd = n,
 			       .request = r,
 			       .powers_off = field_true(args, "poweroff"),
-			       .kills = service_kills_mark(),
+			       .kills = service_kill_log_position(),
 			       .result = json_pack("{sb s[]}", "cancelled", field_true(args, "cancel"),
 						   "stopped")};
-	kddm_catch_up(n->kddm, begin, s);
+	kddm_read_barrier(n->kddm, begin, s);
 }
 
 /* ---- after the next boot ---- */
@@ -257,23 +260,23 @@ static void ctl_shutdown(void *arg, struct ctl_request *r, json_t *args)
 static void on_ended(void *is_writing, const struct member_error *error)
 {
 	*(bool *)is_writing = false;
-	services_wake(error ? POLL_MS : 0);
+	services_schedule_reconcile(error ? POLL_MS : 0);
 }
 
-void shutdown_check_progress(struct netd *n)
+void cluster_shutdown_end_if_rebooted(struct netd *n)
 {
 	static bool is_writing;
 
-	if (is_writing || !member_shutdown_is_over(n->member))
+	if (is_writing || !member_cluster_shutdown_is_over(n->member))
 		return;
 	log_notice("the nodes have booted after a shutdown; starting the services");
 	is_writing = true;
-	member_set_shutdown(n->member, false, on_ended, &is_writing);
+	member_set_cluster_shutdown(n->member, false, on_ended, &is_writing);
 }
 
-int shutdown_start(struct netd *n)
+int cluster_shutdown_command_register(struct netd *n)
 {
 	ctl_register(n->ctl, "shutdown", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_shutdown, n);
-	return peer_register_handler(n->peers, "shutdown-released", peer_released, n)
-		       ?: peer_register_handler(n->peers, "power-off", peer_power_off, n);
+	return peer_register_call_handler(n->peers, "shutdown-released", peer_released, n)
+		       ?: peer_register_call_handler(n->peers, "power-off", peer_power_off, n);
 }

@@ -7,12 +7,12 @@
 
 /* ---- entries ---- */
 
-static bool is_used(const struct data_entry *e)
+static bool is_used(const struct data_dir_node_entry *e)
 {
 	return e->state || e->incoming || e->old;
 }
 
-bool data_record_is_empty(const struct data_value *v)
+bool data_record_is_empty(const struct data_dir_record *v)
 {
 	data_for_each_entry(v, e)
 	{
@@ -22,19 +22,20 @@ bool data_record_is_empty(const struct data_value *v)
 	return true;
 }
 
-const struct data_entry *data_record_current_entry(const struct data_value *v)
+const struct data_dir_node_entry *data_record_find_current_copy(const struct data_dir_record *v)
 {
 	data_for_each_entry(v, e)
 	{
-		if (data_entry_is_current(e))
+		if (data_entry_has_current_copy(e))
 			return e;
 	}
 	return NULL;
 }
 
-const struct data_entry *data_entry(const struct data_value *v, const char *node)
+const struct data_dir_node_entry *data_record_entry_for_node(const struct data_dir_record *v,
+							     const char *node)
 {
-	static const struct data_entry none;
+	static const struct data_dir_node_entry none;
 
 	data_for_each_entry(v, e)
 	{
@@ -44,11 +45,11 @@ const struct data_entry *data_entry(const struct data_value *v, const char *node
 	return &none;
 }
 
-struct data_entry *data_record_add_entry(struct data_value *v, const char *node)
+struct data_dir_node_entry *data_record_find_or_add_node_entry(struct data_dir_record *v, const char *node)
 {
-	struct data_entry *spare = NULL;
+	struct data_dir_node_entry *spare = NULL;
 
-	for (struct data_entry *e = v->entries; e < v->entries + DATA_NODES; e++) {
+	for (struct data_dir_node_entry *e = v->entries; e < v->entries + DATA_NODES; e++) {
 		if (is_used(e) && !strcmp(e->node, node))
 			return e;
 		if (!e->state && !e->incoming &&
@@ -56,7 +57,7 @@ struct data_entry *data_record_add_entry(struct data_value *v, const char *node)
 			spare = e;
 	}
 	if (spare) {
-		*spare = (struct data_entry){0};
+		*spare = (struct data_dir_node_entry){0};
 		snprintf(spare->node, sizeof(spare->node), "%s", node);
 	}
 	return spare;
@@ -65,7 +66,7 @@ struct data_entry *data_record_add_entry(struct data_value *v, const char *node)
 /* ---- names ---- */
 
 /* Returns DATA_NAMES if the record lacks the name. */
-static size_t name_index(const struct data_value *v, const char *app)
+static size_t name_index(const struct data_dir_record *v, const char *app)
 {
 	size_t i = 0;
 
@@ -74,17 +75,17 @@ static size_t name_index(const struct data_value *v, const char *app)
 	return i;
 }
 
-bool data_record_has_name(const struct data_value *v, const char *app)
+bool data_record_has_app_name(const struct data_dir_record *v, const char *app)
 {
 	return *app && name_index(v, app) < DATA_NAMES;
 }
 
-uint64_t data_last_used_ms(const struct data_value *v, const char *app)
+uint64_t data_record_app_last_used_ms(const struct data_dir_record *v, const char *app)
 {
-	return data_record_has_name(v, app) ? v->used_ms[name_index(v, app)] : 0;
+	return data_record_has_app_name(v, app) ? v->used_ms[name_index(v, app)] : 0;
 }
 
-void data_record_drop_name(struct data_value *v, const char *app)
+void data_record_remove_app_name(struct data_dir_record *v, const char *app)
 {
 	size_t i = name_index(v, app);
 
@@ -97,7 +98,8 @@ void data_record_drop_name(struct data_value *v, const char *app)
 	memset(v->names + DATA_NAMES - 1, 0, sizeof(*v->names));
 }
 
-void data_record_note_use(struct data_value *v, const char *app, uint64_t used_ms, const char *spared)
+void data_record_set_owner_app(struct data_dir_record *v, const char *app, uint64_t used_ms,
+			       const char *spared)
 {
 	size_t i = name_index(v, app);
 
@@ -117,11 +119,11 @@ void data_record_note_use(struct data_value *v, const char *app, uint64_t used_m
 
 /* ---- changes of the current copy ---- */
 
-static void supersede(struct data_value *v, const char *node, enum data_state state, bool gives_up,
+static void supersede(struct data_dir_record *v, const char *node, enum data_state state, bool gives_up,
 		      uint64_t now_ms)
 {
-	struct data_entry *to = data_record_add_entry(v, node),
-			  *from = (struct data_entry *)data_record_current_entry(v);
+	struct data_dir_node_entry *to = data_record_find_or_add_node_entry(v, node),
+				   *from = (struct data_dir_node_entry *)data_record_find_current_copy(v);
 
 	if (from && from != to) {
 		from->state = DATA_STALE;
@@ -136,20 +138,21 @@ static void supersede(struct data_value *v, const char *node, enum data_state st
 	v->since_ms = now_ms;
 }
 
-void data_record_switch_node(struct data_value *v, const char *node, bool restored, uint64_t now_ms)
+void data_record_switch_over_to_node(struct data_dir_record *v, const char *node, bool restored,
+				     uint64_t now_ms)
 {
 	supersede(v, node, DATA_ARRIVED, restored, now_ms);
-	data_record_add_entry(v, node)->identity = 0;
+	data_record_find_or_add_node_entry(v, node)->identity = 0;
 }
 
-void data_record_revert(struct data_value *v, const char *node, uint64_t now_ms)
+void data_record_revert_to_old_copy(struct data_dir_record *v, const char *node, uint64_t now_ms)
 {
 	supersede(v, node, DATA_RETURNING, true, now_ms);
 }
 
-void data_record_accept_copy(struct data_value *v, uint64_t identity, uint64_t now_ms)
+void data_record_adopt_foreign_dir(struct data_dir_record *v, uint64_t identity, uint64_t now_ms)
 {
-	struct data_entry *e = (struct data_entry *)data_record_current_entry(v);
+	struct data_dir_node_entry *e = (struct data_dir_node_entry *)data_record_find_current_copy(v);
 
 	e->state = DATA_ARRIVED;
 	e->identity = identity;
@@ -157,10 +160,10 @@ void data_record_accept_copy(struct data_value *v, uint64_t identity, uint64_t n
 	v->since_ms = now_ms;
 }
 
-void data_record_undo_switch(struct data_value *v, const char *node)
+void data_record_undo_switchover(struct data_dir_record *v, const char *node)
 {
-	struct data_entry *to = data_record_add_entry(v, node),
-			  *from = (struct data_entry *)data_record_current_entry(v);
+	struct data_dir_node_entry *to = data_record_find_or_add_node_entry(v, node),
+				   *from = (struct data_dir_node_entry *)data_record_find_current_copy(v);
 
 	from->state = DATA_ABSENT;
 	from->incoming = INCOMING_REJECTED;
@@ -171,7 +174,7 @@ void data_record_undo_switch(struct data_value *v, const char *node)
 
 /* ---- tasks ---- */
 
-enum data_task data_entry_pending_task(const struct data_entry *e)
+enum data_task data_entry_pending_task(const struct data_dir_node_entry *e)
 {
 	if (e->incoming)
 		return e->incoming == INCOMING_PENDING ? DATA_REJECT : DATA_ROLL_BACK;
@@ -188,9 +191,9 @@ enum data_task data_entry_pending_task(const struct data_entry *e)
 	return e->old == OLD_PRUNED ? DATA_PRUNE : DATA_NO_TASK;
 }
 
-void data_entry_complete_task(struct data_value *v, const char *node, uint64_t identity)
+void data_record_mark_task_done(struct data_dir_record *v, const char *node, uint64_t identity)
 {
-	struct data_entry *e = data_record_add_entry(v, node);
+	struct data_dir_node_entry *e = data_record_find_or_add_node_entry(v, node);
 
 	switch (data_entry_pending_task(e)) {
 	case DATA_NO_TASK:

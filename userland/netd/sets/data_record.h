@@ -12,42 +12,45 @@
 
 /* Includes the free entries. */
 #define data_for_each_entry(v, e) \
-	for (const struct data_entry *e = (v)->entries; e < (v)->entries + DATA_NODES; e++)
+	for (const struct data_dir_node_entry *e = (v)->entries; e < (v)->entries + DATA_NODES; e++)
 
-static inline bool data_entry_is_current(const struct data_entry *e)
+static inline bool data_entry_has_current_copy(const struct data_dir_node_entry *e)
 {
 	return e->state != DATA_ABSENT && e->state != DATA_STALE;
 }
 
 /* Returns true if `identity` is that of a directory, but not of the one that the entry has recorded. */
-static inline bool data_is_foreign(const struct data_entry *e, uint64_t identity)
+static inline bool data_entry_is_other_directory(const struct data_dir_node_entry *e, uint64_t identity)
 {
 	return identity && e->identity && identity != e->identity;
 }
 
-bool data_record_has_name(const struct data_value *v, const char *app);
+bool data_record_has_app_name(const struct data_dir_record *v, const char *app);
 /* Returns 0 if the record lacks the name. */
-uint64_t data_last_used_ms(const struct data_value *v, const char *app);
-bool data_record_is_empty(const struct data_value *v);
+uint64_t data_record_app_last_used_ms(const struct data_dir_record *v, const char *app);
+bool data_record_is_empty(const struct data_dir_record *v);
 /* Returns NULL if no node has a current copy. */
-const struct data_entry *data_record_current_entry(const struct data_value *v);
+const struct data_dir_node_entry *data_record_find_current_copy(const struct data_dir_record *v);
 /* Returns an entry of zeros if the record has none for `node`. */
-const struct data_entry *data_entry(const struct data_value *v, const char *node);
+const struct data_dir_node_entry *data_record_entry_for_node(const struct data_dir_record *v,
+							     const char *node);
 /* Creates a missing entry, if necessary in place of the oldest copy. Returns NULL if no entry is available. */
-struct data_entry *data_record_add_entry(struct data_value *v, const char *node);
+struct data_dir_node_entry *data_record_find_or_add_node_entry(struct data_dir_record *v, const char *node);
 
 /* Makes `app` the owner. A full record loses its least recent name other than `first` and `spared`, which may be NULL. */
-void data_record_note_use(struct data_value *v, const char *app, uint64_t used_ms, const char *spared);
-void data_record_drop_name(struct data_value *v, const char *app);
+void data_record_set_owner_app(struct data_dir_record *v, const char *app, uint64_t used_ms,
+			       const char *spared);
+void data_record_remove_app_name(struct data_dir_record *v, const char *app);
 
 /* The switchover: the pending copy on `node` becomes the current one. */
-void data_record_switch_node(struct data_value *v, const char *node, bool restored, uint64_t now_ms);
+void data_record_switch_over_to_node(struct data_dir_record *v, const char *node, bool restored,
+				     uint64_t now_ms);
 /* Reverses a switchover from `node`. The new copy must never have been used. */
-void data_record_undo_switch(struct data_value *v, const char *node);
+void data_record_undo_switchover(struct data_dir_record *v, const char *node);
 /* Makes the old copy on `node` the current one. The node must have no task. */
-void data_record_revert(struct data_value *v, const char *node, uint64_t now_ms);
+void data_record_revert_to_old_copy(struct data_dir_record *v, const char *node, uint64_t now_ms);
 /* Makes the foreign directory `identity` on the current node the current copy. */
-void data_record_accept_copy(struct data_value *v, uint64_t identity, uint64_t now_ms);
+void data_record_adopt_foreign_dir(struct data_dir_record *v, uint64_t identity, uint64_t now_ms);
 
 /* The next thing that a node has to do to make its disk agree with its entry. */
 enum data_task {
@@ -63,8 +66,8 @@ enum data_task {
 
 #define DATA_EFOREIGN EMEDIUMTYPE /* a task has found a foreign directory */
 
-enum data_task data_entry_pending_task(const struct data_entry *e);
-/* Records that `node` has done its task. `identity` is the result of data_task_run(). */
-void data_entry_complete_task(struct data_value *v, const char *node, uint64_t identity);
+enum data_task data_entry_pending_task(const struct data_dir_node_entry *e);
+/* Records that `node` has done its task. `identity` is the result of data_dir_run_pending_disk_task(). */
+void data_record_mark_task_done(struct data_dir_record *v, const char *node, uint64_t identity);
 
 #endif

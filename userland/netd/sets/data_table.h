@@ -33,7 +33,7 @@ enum data_incoming { INCOMING_NONE, INCOMING_PENDING, INCOMING_REJECTED };
 /* The superseded copy at DIR.moved. */
 enum data_old { OLD_NONE, OLD_KEPT, OLD_PRUNED };
 
-struct data_entry {
+struct data_dir_node_entry {
 	char node[NODE_NAME_MAX]; /* "": the entry is free */
 	uint8_t state, incoming, old;
 	uint8_t given_up, pad[4]; /* the superseded copy has changes that its successor lacks */
@@ -42,12 +42,12 @@ struct data_entry {
 	uint64_t old_ms; /* Unix time at which the old copy was superseded */
 };
 
-struct data_key {
+struct data_dir_record_key {
 	uint64_t hash; /* of the first node and path, so that two records for one directory collide */
 	uint64_t serial;
 };
 
-struct data_value {
+struct data_dir_record {
 	/* The owner, followed by the applications that used the directory before it. */
 	char names[DATA_NAMES][APP_NAME_MAX];
 	char first[APP_NAME_MAX];     /* the earliest of them, which later ones never displace */
@@ -55,29 +55,32 @@ struct data_value {
 	uint64_t since_ms;	      /* Unix time of that change */
 	uint64_t used_ms[DATA_NAMES]; /* of each name's last start; equal for the directories of one start */
 	uint8_t idle, pad[7];	      /* `idle`: the owner has since been started without data directories */
-	struct data_entry entries[DATA_NODES];
+	struct data_dir_node_entry entries[DATA_NODES];
 	char path[PATH_MAX]; /* stored only up to the NUL */
 };
 
-extern const struct kddm_type data_type;
+extern const struct kddm_set_descriptor data_type;
 
 /* ---- data_table.c: results are valid until control returns to the loop ---- */
 
 /* Returns the name of the node with the current copy of `app`'s directory `dir`, or NULL if it is unknown. */
-const char *data_table_node(const struct objects *sets, const char *app, const char *dir);
+const char *data_table_node_with_current_copy(const struct replicated_tables *sets, const char *app,
+					      const char *dir);
 
 /* These return NULL if there is no such record. */
-const struct kddm_object *data_table_find(const struct objects *sets, const char *app, const char *dir);
+const struct kddm_object *data_table_find_app_dir(const struct replicated_tables *sets, const char *app,
+						  const char *dir);
 /* Returns the record that `app` has used last. */
-const struct kddm_object *data_table_find_latest(const struct objects *sets, const char *app);
+const struct kddm_object *data_table_find_last_used_by_app(const struct replicated_tables *sets,
+							   const char *app);
 
 /* Adds a write of `v` that is conditional on `obj`, which is NULL for a new record. */
-int data_table_put(struct kddm_batch *b, const struct objects *sets, const struct kddm_object *obj,
-		   const struct data_value *v);
+int data_table_put(struct kddm_batch *b, const struct replicated_tables *sets, const struct kddm_object *obj,
+		   const struct data_dir_record *v);
 
-static inline const struct data_value *data_record_of_object(const struct kddm_object *obj)
+static inline const struct data_dir_record *data_record_of_object(const struct kddm_object *obj)
 {
-	return (const struct data_value *)obj->value;
+	return (const struct data_dir_record *)obj->value;
 }
 
 #endif

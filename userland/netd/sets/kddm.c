@@ -57,7 +57,7 @@ struct asker {
 
 struct kddm {
 	struct kddm_fsm fsm;
-	const struct kddm_env *env;
+	const struct kddm_io_callbacks *env;
 	void *env_arg;
 	bool started;
 	uint32_t node;
@@ -132,7 +132,7 @@ void kddm_batch_free(struct kddm_batch *b)
 static int batch_add(struct kddm_batch *b, struct kddm_wire_op op, struct kddm_set *set, const void *key,
 		     const void *value)
 {
-	const struct kddm_type *t = set->type;
+	const struct kddm_set_descriptor *t = set->type;
 	size_t bytes = b->ops.len + sizeof(op) + op.key_len + op.value_len + 8;
 
 	if (b->req.n_ops >= KDDM_BATCH_MAX || bytes > ENTRY_PAYLOAD_MAX - sizeof(b->req))
@@ -163,8 +163,8 @@ int kddm_put(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t
 	return lengths_ok(key_len, value_len) ? batch_add(b, op, set, key, value) : -EINVAL;
 }
 
-int kddm_grab_object(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
-		     const void *value, size_t value_len, uint64_t expect, uint32_t owner)
+int kddm_put_and_take_ownership(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
+				const void *value, size_t value_len, uint64_t expect, uint32_t owner)
 {
 	struct kddm_wire_op op = {.kind = KDDM_OP_GRAB,
 				  .key_len = (uint16_t)key_len,
@@ -230,7 +230,7 @@ static void on_outcome(void *arg, uint32_t node, uint64_t incarnation, uint64_t 
 {
 	struct kddm *k = arg;
 
-	if (!node && incarnation == (uintptr_t)k) /* see kddm_submit_node_op() */
+	if (!node && incarnation == (uintptr_t)k) /* see kddm_submit_membership_op() */
 		complete_request(k, &k->node_ops, seq, index, status, n_ops, errors);
 	else if (node && node == k->node && incarnation == k->incarnation)
 		complete_request(k, &k->pending, seq, index, status, n_ops, errors);
@@ -258,7 +258,7 @@ static void on_entry_done(void *arg, uint64_t index)
 	if (k->n_askers)
 		answer_askers(k);
 	if (k->node && k->waiters)
-		kddm_on_applied_report(k, k->node, 0);
+		kddm_on_applied_index_report(k, k->node, 0);
 }
 
 static const struct kddm_fsm_events fsm_events = {
@@ -272,7 +272,7 @@ void kddm_run_done_callbacks(struct kddm *k)
 
 	while (k->finished.first) {
 		struct kddm_batch *b = queue_take(&k->finished, &k->finished.first);
-		struct kddm_result result = {b->status, b->index, b->req.n_ops, b->results};
+		struct kddm_batch_result result = {b->status, b->index, b->req.n_ops, b->results};
 
 		if (!b->results)
 			set_results(b, 0, NULL);
@@ -290,7 +290,7 @@ void kddm_run_done_callbacks(struct kddm *k)
 
 /* ---- lifecycle ---- */
 
-struct kddm *kddm_new(const struct kddm_env *env, void *env_arg)
+struct kddm *kddm_new(const struct kddm_io_callbacks *env, void *env_arg)
 {
 	struct kddm *k = must(calloc(1, sizeof(*k)));
 
@@ -315,7 +315,7 @@ void kddm_free(struct kddm *k)
 
 	if (!k)
 		return;
-	kddm_set_identity(k, 0, 0);
+	kddm_set_local_node_identity(k, 0, 0);
 	finish_all(k, &k->node_ops, -ENOTCONN, -ETIMEDOUT);
 	kddm_run_done_callbacks(k);
 	while ((w = k->waiters)) {
@@ -330,29 +330,29 @@ void kddm_free(struct kddm *k)
 
 void kddm_clear_all_sets(struct kddm *k)
 {
-	kddm_set_identity(k, 0, 0);
+	kddm_set_local_node_identity(k, 0, 0);
 	kddm_fsm_forget(&k->fsm);
 	k->inbox.len = 0;
 	k->n_askers = 0;
 	k->in_flight = 0;
 }
 
-struct kddm_fsm *kddm_fsm_of(struct kddm *k)
+struct kddm_fsm *kddm_get_state_machine(struct kddm *k)
 {
 	return &k->fsm;
 }
 
-struct kddm_set *kddm_nodes(struct kddm *k)
+struct kddm_set *kddm_get_nodes_table(struct kddm *k)
 {
 	return k->fsm.nodes;
 }
 
-struct kddm_set *kddm_set_by_id(struct kddm *k, uint16_t id)
+struct kddm_set *kddm_find_set_by_id(struct kddm *k, uint16_t id)
 {
 	return id < KDDM_TYPES_MAX ? k->fsm.set[id] : NULL;
 }
 
-struct kddm_set *kddm_set_at(struct kddm *k, uint16_t *id)
+struct kddm_set *kddm_next_set(struct kddm *k, uint16_t *id)
 {
 	for (; *id < KDDM_TYPES_MAX; ++*id)
 		if (k->fsm.set[*id])
@@ -360,7 +360,7 @@ struct kddm_set *kddm_set_at(struct kddm *k, uint16_t *id)
 	return NULL;
 }
 
-int kddm_set_register(struct kddm *k, const struct kddm_type *type, struct kddm_set **out)
+int kddm_set_register(struct kddm *k, const struct kddm_set_descriptor *type, struct kddm_set **out)
 {
 	return k->started ? -EBUSY : kddm_fsm_register(&k->fsm, type, out);
 }
@@ -370,7 +370,7 @@ void kddm_start(struct kddm *k)
 	k->started = true;
 }
 
-void kddm_set_identity(struct kddm *k, uint32_t node, uint64_t incarnation)
+void kddm_set_local_node_identity(struct kddm *k, uint32_t node, uint64_t incarnation)
 {
 	if (!incarnation)
 		finish_all(k, &k->node_ops, -ENOTCONN, -ETIMEDOUT);
@@ -383,7 +383,7 @@ void kddm_set_identity(struct kddm *k, uint32_t node, uint64_t incarnation)
 
 /* ---- submission ---- */
 
-void kddm_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg)
+void kddm_batch_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg)
 {
 	struct kddm *k = b->k;
 
@@ -402,8 +402,8 @@ void kddm_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg)
 }
 
 /* The request has no node number. Its incarnation and seq only serve to recognize the outcome locally. */
-void kddm_submit_node_op(struct kddm *k, uint8_t kind, const struct node_info *info, kddm_done_fn *done,
-			 void *arg)
+void kddm_submit_membership_op(struct kddm *k, uint8_t kind, const struct node_info *info, kddm_done_fn *done,
+			       void *arg)
 {
 	struct kddm_wire_op op = {.kind = kind, .value_len = sizeof(*info)};
 	struct kddm_batch *b = kddm_batch_new(k, true);
@@ -419,7 +419,7 @@ void kddm_submit_node_op(struct kddm *k, uint8_t kind, const struct node_info *i
 	queue_add(&k->node_ops, b);
 }
 
-void kddm_on_resigned(struct kddm *k)
+void kddm_on_leadership_changed(struct kddm *k)
 {
 	struct kddm_batch **p = &k->node_ops.first;
 
@@ -547,7 +547,7 @@ bool kddm_is_idle(struct kddm *k)
 	return !k->in_flight && !has_work(k);
 }
 
-void kddm_flush(struct kddm *k)
+void kddm_send_queued_requests(struct kddm *k)
 {
 	uint32_t leader = k->env->leader(k->env_arg);
 
@@ -562,7 +562,7 @@ void kddm_flush(struct kddm *k)
 		flush_to_leader(k, leader);
 }
 
-void kddm_resend(struct kddm *k)
+void kddm_resend_pending_requests(struct kddm *k)
 {
 	for (struct kddm_batch *b = k->pending.first; b; b = b->next)
 		b->sent_ms = 0;
@@ -572,13 +572,13 @@ void kddm_resend(struct kddm *k)
 		w->asked_ms = 0;
 }
 
-void kddm_on_proposed(struct kddm *k)
+void kddm_on_proposal_done(struct kddm *k)
 {
 	if (k->in_flight)
 		k->in_flight--;
 }
 
-int kddm_receive(struct kddm *k, uint32_t from, const void *entry, size_t len)
+int kddm_on_forwarded_requests(struct kddm *k, uint32_t from, const void *entry, size_t len)
 {
 	const struct kddm_wire_request *req = NULL;
 	int r = kddm_entry_check(entry, len);
@@ -597,13 +597,13 @@ int kddm_receive(struct kddm *k, uint32_t from, const void *entry, size_t len)
 	return 0;
 }
 
-int kddm_apply(struct kddm *k, uint64_t index, const void *data, size_t len)
+int kddm_apply_log_entry(struct kddm *k, uint64_t index, const void *data, size_t len)
 {
 	return kddm_fsm_apply(&k->fsm, index, data, len);
 }
 
 /* The snapshot contains the outcomes of requests that were applied while this node was behind. */
-int kddm_restore(struct kddm *k, const void *data, size_t len)
+int kddm_restore_snapshot(struct kddm *k, const void *data, size_t len)
 {
 	int r = kddm_fsm_restore(&k->fsm, data, len);
 	struct kddm_batch **p = &k->pending.first;
@@ -642,7 +642,7 @@ static void waiter_finish(struct kddm *k, struct waiter **at, int status)
 
 static bool node_counts(struct kddm *k, uint32_t node)
 {
-	const struct node_info *info = nodes_get(k->fsm.nodes, node);
+	const struct node_info *info = nodes_find_by_number(k->fsm.nodes, node);
 
 	return info && info->state == NODE_UP;
 }
@@ -675,8 +675,8 @@ static void waiter_ask(struct kddm *k, struct waiter *w)
 			k->env->ask_applied(k->env_arg, w->node[i], w->index, w->id);
 }
 
-void kddm_wait_applied(struct kddm *k, uint64_t index, const uint32_t *nodes, size_t n,
-		       unsigned int timeout_ms, void (*done)(void *arg, int status), void *arg)
+void kddm_wait_applied_on_nodes(struct kddm *k, uint64_t index, const uint32_t *nodes, size_t n,
+				unsigned int timeout_ms, void (*done)(void *arg, int status), void *arg)
 {
 	size_t room = n ? n : kddm_count_objects(k->fsm.nodes);
 	struct waiter **end = &k->waiters, *w = must(calloc(1, sizeof(*w) + room * sizeof(w->node[0])));
@@ -708,7 +708,7 @@ void kddm_wait_applied(struct kddm *k, uint64_t index, const uint32_t *nodes, si
 		waiter_ask(k, w);
 }
 
-void kddm_on_applied_report(struct kddm *k, uint32_t from, uint64_t id)
+void kddm_on_applied_index_report(struct kddm *k, uint32_t from, uint64_t id)
 {
 	struct waiter **p = &k->waiters;
 
@@ -722,7 +722,7 @@ void kddm_on_applied_report(struct kddm *k, uint32_t from, uint64_t id)
 	}
 }
 
-void kddm_on_applied_request(struct kddm *k, uint32_t from, uint64_t index, uint64_t id)
+void kddm_on_applied_index_query(struct kddm *k, uint32_t from, uint64_t index, uint64_t id)
 {
 	if (index <= k->fsm.index) {
 		k->env->tell_applied(k->env_arg, from, id);
@@ -788,8 +788,8 @@ void kddm_tick(struct kddm *k)
 
 /* ---- inside on_death ---- */
 
-int kddm_apply_put(struct kddm *k, uint16_t type, const void *key, size_t key_len, const void *value,
-		   size_t value_len, uint32_t owner)
+int kddm_put_during_node_death(struct kddm *k, uint16_t type, const void *key, size_t key_len,
+			       const void *value, size_t value_len, uint32_t owner)
 {
 	struct kddm_set *set = type < KDDM_TYPES_MAX ? k->fsm.set[type] : NULL;
 
@@ -799,14 +799,14 @@ int kddm_apply_put(struct kddm *k, uint16_t type, const void *key, size_t key_le
 	return 0;
 }
 
-int kddm_apply_remove(struct kddm *k, uint16_t type, const void *key, size_t key_len)
+int kddm_remove_during_node_death(struct kddm *k, uint16_t type, const void *key, size_t key_len)
 {
 	struct kddm_set *set = type < KDDM_TYPES_MAX ? k->fsm.set[type] : NULL;
 
 	return set ? kddm_fsm_remove(&k->fsm, set, key, key_len) : -EINVAL;
 }
 
-int kddm_result_error(const struct kddm_result *r)
+int kddm_result_error(const struct kddm_batch_result *r)
 {
 	if (r->status)
 		return r->status;

@@ -21,7 +21,7 @@
  * To add a set:
  *
  *	struct lamp { uint32_t on; };
- *	static const struct kddm_type lamps_type = {.id = 50, .name = "lamps",
+ *	static const struct kddm_set_descriptor lamps_type = {.id = 50, .name = "lamps",
  *						    .key_len = sizeof(uint32_t)};
  *
  *	kddm_set_register(k, &lamps_type, &lamps);
@@ -67,7 +67,7 @@ struct kddm_object {
 };
 
 /* Describes a set. Must have static storage and be the same on every node. */
-struct kddm_type {
+struct kddm_set_descriptor {
 	uint16_t id; /* used on the wire; never reuse an ID */
 	const char *name;
 	size_t key_len;	   /* fixed key length, or 0 for variable */
@@ -76,7 +76,7 @@ struct kddm_type {
 	/*
 	 * Called on every node when the entry that declares `node` dead is applied: for each object that
 	 * the node owns or, with `on_death_any`, for every object. Must be deterministic and may write only
-	 * with kddm_apply_put() and kddm_apply_remove(). If NULL, the dead node's objects are removed.
+	 * with kddm_put_during_node_death() and kddm_remove_during_node_death(). If NULL, the dead node's objects are removed.
 	 */
 	void (*on_death)(struct kddm *k, const struct kddm_object *obj, uint32_t node);
 	bool on_death_any;
@@ -88,16 +88,16 @@ struct kddm_type {
 };
 
 /* Returns -EBUSY if called after kddm_start(). */
-int kddm_set_register(struct kddm *k, const struct kddm_type *type, struct kddm_set **out);
+int kddm_set_register(struct kddm *k, const struct kddm_set_descriptor *type, struct kddm_set **out);
 
 /* Returns the set with this ID, or NULL if none is registered. Lets on_death read other sets. */
-struct kddm_set *kddm_set_by_id(struct kddm *k, uint16_t id);
+struct kddm_set *kddm_find_set_by_id(struct kddm *k, uint16_t id);
 /*
  * Iterate over the sets: returns the first set with an ID >= *id and advances *id past it, or NULL at the
  * end.
  */
-struct kddm_set *kddm_set_at(struct kddm *k, uint16_t *id);
-const struct kddm_type *kddm_set_type(const struct kddm_set *set);
+struct kddm_set *kddm_next_set(struct kddm *k, uint16_t *id);
+const struct kddm_set_descriptor *kddm_get_set_type(const struct kddm_set *set);
 
 /*
  * Reads see the local copy, which may lag. A fenced owner may still see itself as the owner, but its writes
@@ -107,8 +107,8 @@ const struct kddm_type *kddm_set_type(const struct kddm_set *set);
  * Copy the value into `value`. Returns its length, -ENOENT, or -EMSGSIZE if it is longer than `size`.
  * `version` may be NULL.
  */
-ssize_t kddm_get(struct kddm_set *set, const void *key, size_t key_len, void *value, size_t size,
-		 uint64_t *version);
+ssize_t kddm_copy_value(struct kddm_set *set, const void *key, size_t key_len, void *value, size_t size,
+			uint64_t *version);
 /* Returns NULL if there is no such object. */
 const struct kddm_object *kddm_find(struct kddm_set *set, const void *key, size_t key_len);
 const struct kddm_object *kddm_first_object(struct kddm_set *set);
@@ -122,7 +122,7 @@ size_t kddm_count_objects(const struct kddm_set *set);
  * object. `reset` means that a snapshot replaced the whole set, which must be read again. The callbacks
  * must not write to any set.
  */
-struct kddm_linker {
+struct kddm_observer_ops {
 	void (*insert)(void *arg, const struct kddm_object *obj);
 	void (*update)(void *arg, const struct kddm_object *old, const struct kddm_object *obj);
 	void (*remove)(void *arg, const struct kddm_object *old);
@@ -131,7 +131,7 @@ struct kddm_linker {
 	void (*entry_done)(void *arg, uint64_t index);
 };
 /* `linker` must outlive the set. Existing objects are reported as inserts. */
-int kddm_add_observer(struct kddm_set *set, const struct kddm_linker *linker, void *arg);
+int kddm_add_observer(struct kddm_set *set, const struct kddm_observer_ops *linker, void *arg);
 
 /*
  * Writes. An atomic batch is applied completely or not at all; in other batches each operation is
@@ -148,7 +148,7 @@ int kddm_add_observer(struct kddm_set *set, const struct kddm_linker *linker, vo
  *
  * Concurrent batches are not ordered. To order operations, put them in one batch or wait for `done`.
  */
-struct kddm_result {
+struct kddm_batch_result {
 	int status;
 	/*
 	 * Log index of the entry. Do not use it as the next expected version, because a later operation in
@@ -159,24 +159,24 @@ struct kddm_result {
 	const int *op; /* result of each operation */
 };
 /* Returns the status if it is not 0, else the first operation error other than -ECANCELED, else 0. */
-int kddm_result_error(const struct kddm_result *r);
-typedef void kddm_done_fn(void *arg, const struct kddm_result *result);
+int kddm_result_error(const struct kddm_batch_result *r);
+typedef void kddm_done_fn(void *arg, const struct kddm_batch_result *result);
 
 struct kddm_batch *kddm_batch_new(struct kddm *k, bool atomic);
 void kddm_batch_free(struct kddm_batch *b); /* only for a batch that was not submitted */
 /* Add an operation; the data is copied. Returns 0, -E2BIG or -EINVAL. */
 int kddm_put(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len, const void *value,
 	     size_t value_len, uint64_t expect);
-int kddm_grab_object(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
-		     const void *value, size_t value_len, uint64_t expect, uint32_t owner);
+int kddm_put_and_take_ownership(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len,
+				const void *value, size_t value_len, uint64_t expect, uint32_t owner);
 int kddm_remove(struct kddm_batch *b, struct kddm_set *set, const void *key, size_t key_len, uint64_t expect);
 /* Takes ownership of the batch. `done` may be NULL. */
-void kddm_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg);
+void kddm_batch_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg);
 
 /* For use inside on_death only. Sets are visited in ID order, and later visits see these changes. */
-int kddm_apply_put(struct kddm *k, uint16_t type, const void *key, size_t key_len, const void *value,
-		   size_t value_len, uint32_t owner);
-int kddm_apply_remove(struct kddm *k, uint16_t type, const void *key, size_t key_len);
+int kddm_put_during_node_death(struct kddm *k, uint16_t type, const void *key, size_t key_len,
+			       const void *value, size_t value_len, uint32_t owner);
+int kddm_remove_during_node_death(struct kddm *k, uint16_t type, const void *key, size_t key_len);
 
 /*
  * A committed entry is not yet applied everywhere. Call `done` when all `nodes` have applied entry `index`
@@ -184,7 +184,7 @@ int kddm_apply_remove(struct kddm *k, uint16_t type, const void *key, size_t key
  * members if none has that flag. The status is 0, or -ETIMEDOUT after `timeout_ms`. Nodes that are declared
  * dead meanwhile are no longer waited for.
  */
-void kddm_wait_applied(struct kddm *k, uint64_t index, const uint32_t *nodes, size_t n,
-		       unsigned int timeout_ms, void (*done)(void *arg, int status), void *arg);
+void kddm_wait_applied_on_nodes(struct kddm *k, uint64_t index, const uint32_t *nodes, size_t n,
+				unsigned int timeout_ms, void (*done)(void *arg, int status), void *arg);
 
 #endif

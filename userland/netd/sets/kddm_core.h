@@ -17,10 +17,10 @@
 
 #define KDDM_LEADER_UNNUMBERED UINT32_MAX
 
-struct kddm_env {
+struct kddm_io_callbacks {
 	uint64_t (*now_ms)(void *arg); /* monotonic */
 	/*
-	 * Returns the leader's node number, or 0 if unknown. If this node is the leader and kddm_set_identity()
+	 * Returns the leader's node number, or 0 if unknown. If this node is the leader and kddm_set_local_node_identity()
 	 * has not given it a number, returns KDDM_LEADER_UNNUMBERED.
 	 */
 	uint32_t (*leader)(void *arg);
@@ -29,7 +29,7 @@ struct kddm_env {
 	/* Forward requests to the leader. A negative result means that they were certainly not sent. */
 	int (*forward)(void *arg, uint32_t leader, const void *entry, size_t len);
 	/*
-	 * Leader only: append a copy of the entry to the log. kddm_on_proposed() is called when the entry has
+	 * Leader only: append a copy of the entry to the log. kddm_on_proposal_done() is called when the entry has
 	 * committed or failed.
 	 */
 	int (*propose)(void *arg, const void *entry, size_t len);
@@ -38,13 +38,13 @@ struct kddm_env {
 	int (*tell_applied)(void *arg, uint32_t node, uint64_t id);
 };
 
-struct kddm *kddm_new(const struct kddm_env *env, void *env_arg);
+struct kddm *kddm_new(const struct kddm_io_callbacks *env, void *env_arg);
 void kddm_free(struct kddm *k);
-uint64_t kddm_now_ms(struct kddm *k); /* the clock of struct kddm_env */
+uint64_t kddm_now_ms(struct kddm *k); /* the clock of struct kddm_io_callbacks */
 /* Empty all sets and notify the apply callbacks. Used when this machine has left its cluster. */
 void kddm_clear_all_sets(struct kddm *k);
-struct kddm_fsm *kddm_fsm_of(struct kddm *k);
-struct kddm_set *kddm_nodes(struct kddm *k);
+struct kddm_fsm *kddm_get_state_machine(struct kddm *k);
+struct kddm_set *kddm_get_nodes_table(struct kddm *k);
 
 /* After this call, no more sets can be registered. */
 void kddm_start(struct kddm *k);
@@ -52,33 +52,34 @@ void kddm_start(struct kddm *k);
  * Set the node number and incarnation used in requests. Incarnation 0 means that this node is not a live
  * member; all pending requests then fail with -ENOTCONN or -ETIMEDOUT.
  */
-void kddm_set_identity(struct kddm *k, uint32_t node, uint64_t incarnation);
+void kddm_set_local_node_identity(struct kddm *k, uint32_t node, uint64_t incarnation);
 
 /*
  * Submit a membership operation on the leader. These operations are idempotent and need no request ID.
- * `done` is as in kddm_submit().
+ * `done` is as in kddm_batch_submit().
  */
-void kddm_submit_node_op(struct kddm *k, uint8_t kind, const struct node_info *info, kddm_done_fn *done,
-			 void *arg);
+void kddm_submit_membership_op(struct kddm *k, uint8_t kind, const struct node_info *info, kddm_done_fn *done,
+			       void *arg);
 
 /*
  * Leadership was lost or won. Cancel the pending membership operations from the earlier term, except joins,
  * for which a new node is waiting.
  */
-void kddm_on_resigned(struct kddm *k);
+void kddm_on_leadership_changed(struct kddm *k);
 
 /* Events. */
-int kddm_receive(struct kddm *k, uint32_t from, const void *entry, size_t len); /* on the leader */
-void kddm_on_proposed(struct kddm *k); /* a proposed entry has committed or failed */
-void kddm_resend(struct kddm *k);      /* the leader or the link to it has changed */
-int kddm_apply(struct kddm *k, uint64_t index, const void *data, size_t len);
-int kddm_restore(struct kddm *k, const void *data, size_t len);
-void kddm_on_applied_request(struct kddm *k, uint32_t from, uint64_t index, uint64_t id);
-void kddm_on_applied_report(struct kddm *k, uint32_t from, uint64_t id);
+int kddm_on_forwarded_requests(struct kddm *k, uint32_t from, const void *entry,
+			       size_t len);	   /* on the leader */
+void kddm_on_proposal_done(struct kddm *k);	   /* a proposed entry has committed or failed */
+void kddm_resend_pending_requests(struct kddm *k); /* the leader or the link to it has changed */
+int kddm_apply_log_entry(struct kddm *k, uint64_t index, const void *data, size_t len);
+int kddm_restore_snapshot(struct kddm *k, const void *data, size_t len);
+void kddm_on_applied_index_query(struct kddm *k, uint32_t from, uint64_t index, uint64_t id);
+void kddm_on_applied_index_report(struct kddm *k, uint32_t from, uint64_t id);
 
-void kddm_flush(struct kddm *k);	      /* before the loop sleeps: send the queued requests */
-void kddm_run_done_callbacks(struct kddm *k); /* run `done` callbacks */
-void kddm_tick(struct kddm *k);		      /* call about every 50 ms */
-bool kddm_is_idle(struct kddm *k);	      /* leader: nothing to propose, nothing in flight */
+void kddm_send_queued_requests(struct kddm *k); /* before the loop sleeps: send the queued requests */
+void kddm_run_done_callbacks(struct kddm *k);	/* run `done` callbacks */
+void kddm_tick(struct kddm *k);			/* call about every 50 ms */
+bool kddm_is_idle(struct kddm *k);		/* leader: nothing to propose, nothing in flight */
 
 #endif

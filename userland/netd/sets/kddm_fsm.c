@@ -110,7 +110,7 @@ const struct kddm_outcome *kddm_fsm_outcome(struct kddm_fsm *f, uint32_t node, u
 
 /* ---- sets ---- */
 
-int kddm_fsm_register(struct kddm_fsm *f, const struct kddm_type *type, struct kddm_set **out)
+int kddm_fsm_register(struct kddm_fsm *f, const struct kddm_set_descriptor *type, struct kddm_set **out)
 {
 	if (!type->id || type->id >= KDDM_TYPES_MAX || type->key_len > KDDM_KEY_MAX)
 		return -EINVAL;
@@ -153,7 +153,7 @@ static void undo_changes(struct kddm_fsm *f)
 		struct kddm_change *c = &f->changes[--f->n_changes];
 
 		if (c->new)
-			kddm_object_free(kddm_set_take(c->set, c->new->key, c->new->key_len));
+			kddm_object_free(kddm_set_detach_object(c->set, c->new->key, c->new->key_len));
 		if (c->old)
 			kddm_set_insert(c->set, c->old);
 	}
@@ -161,7 +161,7 @@ static void undo_changes(struct kddm_fsm *f)
 
 static void notify_linkers(const struct kddm_change *c)
 {
-	for (struct kddm_link *l = c->set->links; l; l = l->next) {
+	for (struct kddm_observer *l = c->set->links; l; l = l->next) {
 		if (c->old && c->new && l->linker->update)
 			l->linker->update(l->arg, c->old, c->new);
 		else if (!c->old && c->new && l->linker->insert)
@@ -206,7 +206,7 @@ void kddm_fsm_put(struct kddm_fsm *f, struct kddm_set *set, const void *key, siz
 
 int kddm_fsm_remove(struct kddm_fsm *f, struct kddm_set *set, const void *key, size_t key_len)
 {
-	struct kddm_object *old = kddm_set_take(set, key, key_len);
+	struct kddm_object *old = kddm_set_detach_object(set, key, key_len);
 
 	if (!old)
 		return -ENOENT;
@@ -287,7 +287,7 @@ static int check_expected(const struct kddm_wire_op *op, const struct kddm_objec
 
 static int check_grab(struct kddm_fsm *f, const struct kddm_wire_op *op, const struct kddm_object *obj)
 {
-	const struct node_info *owner = nodes_get(f->nodes, op->owner);
+	const struct node_info *owner = nodes_find_by_number(f->nodes, op->owner);
 
 	if (op->owner && (!owner || owner->state != NODE_UP))
 		return -EHOSTDOWN;
@@ -299,7 +299,7 @@ static int check_grab(struct kddm_fsm *f, const struct kddm_wire_op *op, const s
 
 static int check_valid(const struct kddm_set *set, const struct kddm_wire_op *op)
 {
-	const struct kddm_type *t = set->type;
+	const struct kddm_set_descriptor *t = set->type;
 
 	if (!op->key_len || (t->key_len && t->key_len != op->key_len))
 		return -EINVAL;
@@ -390,7 +390,7 @@ static bool request_is_live(struct kddm_fsm *f, const struct kddm_wire_request *
 
 	if (!req->node)
 		return true;
-	info = nodes_get(f->nodes, req->node);
+	info = nodes_find_by_number(f->nodes, req->node);
 	return info && info->state == NODE_UP && info->incarnation == req->incarnation;
 }
 
@@ -445,7 +445,7 @@ static void apply_request(struct kddm_fsm *f, const struct kddm_wire_request *re
 static void notify_entry_done(struct kddm_fsm *f)
 {
 	for (size_t i = 0; i < KDDM_TYPES_MAX; i++)
-		for (struct kddm_link *l = f->set[i] ? f->set[i]->links : NULL; l; l = l->next)
+		for (struct kddm_observer *l = f->set[i] ? f->set[i]->links : NULL; l; l = l->next)
 			if (l->linker->entry_done)
 				l->linker->entry_done(l->arg, f->index);
 	if (f->events && f->events->entry_done)

@@ -59,7 +59,7 @@ struct kddm_fsm {
 
 void kddm_fsm_init(struct kddm_fsm *f, struct kddm *kddm, const struct kddm_fsm_events *events, void *arg);
 void kddm_fsm_clear(struct kddm_fsm *f);
-int kddm_fsm_register(struct kddm_fsm *f, const struct kddm_type *type, struct kddm_set **out);
+int kddm_fsm_register(struct kddm_fsm *f, const struct kddm_set_descriptor *type, struct kddm_set **out);
 
 /* Returns -EPROTO, with the state unchanged, if the entry is malformed. */
 int kddm_fsm_apply(struct kddm_fsm *f, uint64_t index, const void *data, size_t len);

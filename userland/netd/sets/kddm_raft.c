@@ -29,7 +29,7 @@ struct proposal {
 	struct kddm_raft *kr;
 };
 
-int kddm_raft_errno(int rv)
+int kddm_raft_error_to_errno(int rv)
 {
 	switch (rv) {
 	case 0:
@@ -203,7 +203,7 @@ static int configure_and_start(struct kddm_raft *kr, const struct kddm_raft_conf
 	int rv;
 
 	kr->raft.data = kr;
-	kddm_raft_watch_io(kr);
+	kddm_raft_install_io_hooks(kr);
 	kr->raft.tracer = &kr->tracer;
 	raft_uv_set_segment_size(&kr->log.io, KDDM_SEGMENT_BYTES);
 	raft_uv_set_disk_retry(&kr->log.io, DISK_RETRY_MS);
@@ -218,7 +218,7 @@ static int configure_and_start(struct kddm_raft *kr, const struct kddm_raft_conf
 	rv = bootstrap || c->recover ? bootstrap_single_voter(kr, c) : 0;
 	if (!rv)
 		rv = raft_start(&kr->raft);
-	return rv ? rv : kddm_raft_watch(kr);
+	return rv ? rv : kddm_raft_check_became_leader(kr);
 }
 
 /* Record a start failure. Corrupt files mark the log as damaged, because retrying cannot fix them. */
@@ -234,7 +234,7 @@ static int start_failed(struct kddm_raft *kr, const struct kddm_raft_config *c, 
 	if (strcmp(logged, kr->failure)) /* the start is retried, so log each error only once */
 		log_err("cannot start from the log in %s", kr->failure);
 	strcpy(logged, kr->failure);
-	return kr->log.damaged ? -EILSEQ : kddm_raft_errno(rv);
+	return kr->log.damaged ? -EILSEQ : kddm_raft_error_to_errno(rv);
 }
 
 int kddm_raft_start(const struct kddm_raft_config *c, bool bootstrap, struct kddm_raft **out)
@@ -407,7 +407,7 @@ int kddm_raft_propose(struct kddm_raft *kr, const void *data, size_t len)
 		raft_free(buf.base);
 		free(p);
 	}
-	return kddm_raft_errno(rv);
+	return kddm_raft_error_to_errno(rv);
 }
 
 static void on_kicked(struct raft_barrier *req, int status)

@@ -44,15 +44,15 @@ struct kddm_raft {
 };
 
 /* Convert a libraft error code to a negative errno. */
-int kddm_raft_errno(int rv);
+int kddm_raft_error_to_errno(int rv);
 /* Record and log a fatal error, which kddm_raft_failure() then returns. */
 __attribute__((format(printf, 2, 3))) void kddm_raft_fail(struct kddm_raft *kr, const char *fmt, ...);
 
 /* kddm_raft_io.c: install the message hooks between libraft and the network. Call before starting. */
-void kddm_raft_watch_io(struct kddm_raft *kr);
+void kddm_raft_install_io_hooks(struct kddm_raft *kr);
 /* kddm_raft_members.c: call a few times per second. */
-void kddm_raft_members_tick(struct kddm_raft *kr);
+void kddm_raft_fail_stuck_config_change(struct kddm_raft *kr);
 /* Call after anything that may have made this node the leader. Returns 0 or a libraft error code. */
-int kddm_raft_watch(struct kddm_raft *kr);
+int kddm_raft_check_became_leader(struct kddm_raft *kr);
 
 #endif

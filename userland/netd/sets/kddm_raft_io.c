@@ -58,7 +58,7 @@ static int begin_term(struct kddm_raft *kr)
 	return 0;
 }
 
-int kddm_raft_watch(struct kddm_raft *kr)
+int kddm_raft_check_became_leader(struct kddm_raft *kr)
 {
 	bool leads = raft_state(&kr->raft) == RAFT_LEADER;
 	int rv = leads && !kr->leads && is_sole_voter(kr) ? begin_term(kr) : 0;
@@ -283,7 +283,7 @@ static void on_recv(struct raft_io *io, struct raft_message *m)
 	else
 		kr->recv(io, m);
 	kr->told = false;
-	kddm_raft_watch(kr);
+	kddm_raft_check_became_leader(kr);
 }
 
 void kddm_raft_set_election_ms(struct kddm_raft *kr, unsigned int ms)
@@ -303,8 +303,8 @@ void kddm_raft_tick(struct kddm_raft *kr)
 		return;
 	kddm_log_snapshots_tick(&kr->log);
 	kr->tick(&kr->log.io);
-	kddm_raft_members_tick(kr);
-	kddm_raft_watch(kr);
+	kddm_raft_fail_stuck_config_change(kr);
+	kddm_raft_check_became_leader(kr);
 }
 
 static void on_tick(struct raft_io *io)
@@ -321,7 +321,7 @@ static int on_start(struct raft_io *io, unsigned int msecs, raft_io_tick_cb tick
 	return kr->io_start(io, UNUSED_TICK_MS, on_tick, on_recv);
 }
 
-void kddm_raft_watch_io(struct kddm_raft *kr)
+void kddm_raft_install_io_hooks(struct kddm_raft *kr)
 {
 	kr->io_start = kr->log.io.start;
 	kr->log.io.send = on_send;

@@ -25,7 +25,7 @@ static void on_changed(struct raft_change *req, int status)
 	struct change *c = req->data;
 
 	c->kr->changing = false;
-	c->done(c->arg, kddm_raft_errno(status));
+	c->done(c->arg, kddm_raft_error_to_errno(status));
 	free(c);
 }
 
@@ -95,7 +95,7 @@ static int change_begun(struct change *c, int rv)
 	if (kr->raft.legacy.change == &c->req)
 		kr->raft.legacy.change = NULL;
 	free(c);
-	return kddm_raft_errno(rv);
+	return kddm_raft_error_to_errno(rv);
 }
 
 /*
@@ -103,7 +103,7 @@ static int change_begun(struct change *c, int rv)
  * append is refused, libraft never completes the request, which would block all later changes. Fail the
  * request here.
  */
-void kddm_raft_members_tick(struct kddm_raft *kr)
+void kddm_raft_fail_stuck_config_change(struct kddm_raft *kr)
 {
 	struct raft *r = &kr->raft;
 	struct raft_change *req = r->legacy.change;
@@ -168,5 +168,5 @@ int kddm_raft_transfer(struct kddm_raft *kr, kddm_raft_done_fn *done, void *arg)
 	rv = raft_transfer(&kr->raft, &t->req, 0, on_transferred);
 	if (rv)
 		free(t);
-	return kddm_raft_errno(rv);
+	return kddm_raft_error_to_errno(rv);
 }

@@ -84,7 +84,7 @@ static struct kddm_entry *entry_alloc(uint32_t height)
 	return e;
 }
 
-struct kddm_set *kddm_set_alloc(const struct kddm_type *type)
+struct kddm_set *kddm_set_alloc(const struct kddm_set_descriptor *type)
 {
 	struct kddm_set *set = must(calloc(1, sizeof(*set)));
 
@@ -112,7 +112,7 @@ void kddm_set_clear(struct kddm_set *set)
 
 void kddm_set_free(struct kddm_set *set)
 {
-	struct kddm_link *link, *next;
+	struct kddm_observer *link, *next;
 
 	if (!set)
 		return;
@@ -126,7 +126,7 @@ void kddm_set_free(struct kddm_set *set)
 	free(set);
 }
 
-struct kddm_object *kddm_object_new(const struct kddm_type *type, const void *key, size_t key_len,
+struct kddm_object *kddm_object_new(const struct kddm_set_descriptor *type, const void *key, size_t key_len,
 				    const void *value, size_t value_len)
 {
 	const size_t room = type->value_room > value_len ? type->value_room : value_len;
@@ -195,7 +195,7 @@ static void find_before(struct kddm_set *set, const void *key, size_t len,
 	}
 }
 
-struct kddm_object *kddm_set_take(struct kddm_set *set, const void *key, size_t key_len)
+struct kddm_object *kddm_set_detach_object(struct kddm_set *set, const void *key, size_t key_len)
 {
 	struct kddm_entry *before[MAX_HEIGHT], *e = find(set, key, key_len), **p;
 	struct kddm_object *obj;
@@ -258,8 +258,8 @@ const struct kddm_object *kddm_find(struct kddm_set *set, const void *key, size_
 	return e ? e->obj : NULL;
 }
 
-ssize_t kddm_get(struct kddm_set *set, const void *key, size_t key_len, void *value, size_t size,
-		 uint64_t *version)
+ssize_t kddm_copy_value(struct kddm_set *set, const void *key, size_t key_len, void *value, size_t size,
+			uint64_t *version)
 {
 	const struct kddm_object *obj = kddm_find(set, key, key_len);
 
@@ -293,14 +293,14 @@ size_t kddm_count_objects(const struct kddm_set *set)
 	return set->count;
 }
 
-const struct kddm_type *kddm_set_type(const struct kddm_set *set)
+const struct kddm_set_descriptor *kddm_get_set_type(const struct kddm_set *set)
 {
 	return set->type;
 }
 
-int kddm_add_observer(struct kddm_set *set, const struct kddm_linker *linker, void *arg)
+int kddm_add_observer(struct kddm_set *set, const struct kddm_observer_ops *linker, void *arg)
 {
-	struct kddm_link **p = &set->links, *link = must(calloc(1, sizeof(*link)));
+	struct kddm_observer **p = &set->links, *link = must(calloc(1, sizeof(*link)));
 	const struct kddm_object *obj;
 
 	link->linker = linker;

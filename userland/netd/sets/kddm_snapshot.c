@@ -305,7 +305,7 @@ static void clear_state(struct kddm_fsm *f)
 static void notify_reset(struct kddm_fsm *f)
 {
 	for (size_t i = 0; i < KDDM_TYPES_MAX; i++)
-		for (struct kddm_link *l = f->set[i] ? f->set[i]->links : NULL; l; l = l->next)
+		for (struct kddm_observer *l = f->set[i] ? f->set[i]->links : NULL; l; l = l->next)
 			if (l->linker->reset)
 				l->linker->reset(l->arg);
 }

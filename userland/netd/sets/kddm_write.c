@@ -11,7 +11,7 @@
 
 struct writing {
 	struct kddm *k;
-	const struct kddm_write *write;
+	const struct kddm_write_retry_ops *write;
 	void *arg;
 	struct retry retry;
 	uint64_t index; /* index of the last entry that made a change */
@@ -32,7 +32,7 @@ static bool is_retryable(int status)
 
 static void submit(struct writing *w);
 
-static void on_result(void *arg, const struct kddm_result *result)
+static void on_result(void *arg, const struct kddm_batch_result *result)
 {
 	int status = kddm_result_error(result);
 	struct writing *w = arg;
@@ -55,14 +55,14 @@ static void submit(struct writing *w)
 	int r = w->write->fill(w->arg, b);
 
 	if (!r) {
-		kddm_submit(b, on_result, w);
+		kddm_batch_submit(b, on_result, w);
 		return;
 	}
 	kddm_batch_free(b);
 	finish_write(w, r == KDDM_NO_CHANGE ? 0 : r);
 }
 
-void kddm_write_begin(struct kddm *k, const struct kddm_write *write, void *arg)
+void kddm_write_with_retry(struct kddm *k, const struct kddm_write_retry_ops *write, void *arg)
 {
 	struct writing *w = must(calloc(1, sizeof(*w)));
 
@@ -83,18 +83,18 @@ struct catch_up {
 	uint64_t until_ms;
 };
 
-static void on_caught_up(void *arg, const struct kddm_result *result);
+static void on_caught_up(void *arg, const struct kddm_batch_result *result);
 
 /* The entry removes a setting that never exists. */
 static void submit_nothing(struct catch_up *c)
 {
 	struct kddm_batch *b = kddm_batch_new(c->k, true);
 
-	kddm_remove(b, kddm_set_by_id(c->k, OBJECT_CONF), "/", 1, KDDM_ANY);
-	kddm_submit(b, on_caught_up, c);
+	kddm_remove(b, kddm_find_set_by_id(c->k, OBJECT_CONF), "/", 1, KDDM_ANY);
+	kddm_batch_submit(b, on_caught_up, c);
 }
 
-static void on_caught_up(void *arg, const struct kddm_result *result)
+static void on_caught_up(void *arg, const struct kddm_batch_result *result)
 {
 	struct catch_up *c = arg;
 
@@ -106,7 +106,7 @@ static void on_caught_up(void *arg, const struct kddm_result *result)
 	free(c);
 }
 
-void kddm_catch_up(struct kddm *k, void (*done)(void *arg, int status), void *arg)
+void kddm_read_barrier(struct kddm *k, void (*done)(void *arg, int status), void *arg)
 {
 	struct catch_up *c = must(malloc(sizeof(*c)));
 

@@ -12,7 +12,7 @@
  *			return KDDM_NO_CHANGE;
  *		return kddm_put(b, lamps, ..., obj->version);
  *	}
- *	static const struct kddm_write light = {.fill = fill, .done = on_done};
+ *	static const struct kddm_write_retry_ops light = {.fill = fill, .done = on_done};
  *	...
  *	kddm_write_begin(k, &light, arg);
  */
@@ -23,7 +23,7 @@
 
 #define KDDM_NO_CHANGE 1
 
-struct kddm_write {
+struct kddm_write_retry_ops {
 	/*
 	 * Add the remaining changes to an atomic batch. Return 0 to submit it, KDDM_NO_CHANGE if nothing is
 	 * left to change or the change is no longer wanted, or a negative errno to fail. It is called again
@@ -31,22 +31,22 @@ struct kddm_write {
 	 */
 	int (*fill)(void *arg, struct kddm_batch *b);
 	/*
-	 * Called exactly once, possibly before kddm_write_begin() returns. `status` is 0 on success,
+	 * Called exactly once, possibly before kddm_write_with_retry() returns. `status` is 0 on success,
 	 * -ENOTCONN if this node is not a member, -ETIMEDOUT or -EAGAIN if there was no quorum within the
 	 * limit, or the error of a rejected operation. `index` is the entry that made the change, for
-	 * kddm_wait_applied(), or 0 if no change was needed.
+	 * kddm_wait_applied_on_nodes(), or 0 if no change was needed.
 	 */
 	void (*done)(void *arg, int status, uint64_t index);
 	unsigned int limit_ms; /* 0: no time limit */
 };
 
 /* `write` must stay valid until `done` is called. */
-void kddm_write_begin(struct kddm *k, const struct kddm_write *write, void *arg);
+void kddm_write_with_retry(struct kddm *k, const struct kddm_write_retry_ops *write, void *arg);
 
 /*
  * Calls `done` once this node has applied every change that was committed before this call, at the cost of one log entry.
  * `status` is 0, -EAGAIN without a quorum, or -ENOTCONN.
  */
-void kddm_catch_up(struct kddm *k, void (*done)(void *arg, int status), void *arg);
+void kddm_read_barrier(struct kddm *k, void (*done)(void *arg, int status), void *arg);
 
 #endif

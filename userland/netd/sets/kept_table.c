@@ -17,21 +17,21 @@ static bool object_valid(const void *key, size_t key_len, const void *value, siz
 	return key_len && key_len < APP_NAME_MAX && value_len && !((const char *)value)[value_len - 1];
 }
 
-const struct kddm_type kept_type = {
+const struct kddm_set_descriptor kept_type = {
 	.id = OBJECT_KEPT,
 	.name = "kept",
 	.level = LEVEL_0_4,
 	.valid = object_valid,
 };
 
-json_t *kept_state_get(const struct objects *sets, const char *key)
+json_t *service_state_table_get(const struct replicated_tables *sets, const char *key)
 {
 	const struct kddm_object *obj = kddm_find(sets->kept, key, strlen(key));
 
 	return (obj ? json_loads(obj->value, 0, NULL) : NULL) ?: json_object();
 }
 
-static int put(struct kddm_batch *b, const struct objects *sets, const char *key, const void *value,
+static int put(struct kddm_batch *b, const struct replicated_tables *sets, const char *key, const void *value,
 	       size_t len)
 {
 	const struct kddm_object *obj = kddm_find(sets->kept, key, strlen(key));
@@ -39,24 +39,25 @@ static int put(struct kddm_batch *b, const struct objects *sets, const char *key
 	return kddm_put(b, sets->kept, key, strlen(key), value, len, obj ? obj->version : KDDM_ABSENT);
 }
 
-int kept_state_put(struct kddm_batch *b, const struct objects *sets, const char *key, json_t *value)
+int service_state_table_put(struct kddm_batch *b, const struct replicated_tables *sets, const char *key,
+			    json_t *value)
 {
 	_free_ char *text = json_dumps(value, JSON_COMPACT);
 
 	return text ? put(b, sets, key, text, strlen(text) + 1) : -ENOMEM;
 }
 
-int kept_state_set_field(struct kddm_batch *b, const struct objects *sets, const char *key, const char *field,
-			 json_t *value)
+int service_state_table_set_field(struct kddm_batch *b, const struct replicated_tables *sets, const char *key,
+				  const char *field, json_t *value)
 {
-	json_auto_t *all = kept_state_get(sets, key);
+	json_auto_t *all = service_state_table_get(sets, key);
 
 	json_object_set_new(all, field, value);
-	return kept_state_put(b, sets, key, all);
+	return service_state_table_put(b, sets, key, all);
 }
 
-int kept_put_previous_definition(struct kddm_batch *b, const struct objects *sets,
-				 const struct kddm_object *service)
+int service_state_put_prev_definition(struct kddm_batch *b, const struct replicated_tables *sets,
+				      const struct kddm_object *service)
 {
 	char key[KDDM_KEY_MAX];
 
@@ -64,7 +65,8 @@ int kept_put_previous_definition(struct kddm_batch *b, const struct objects *set
 	return put(b, sets, key, service->value, service->value_len);
 }
 
-const struct kddm_object *kept_previous_definition(const struct objects *sets, const char *service)
+const struct kddm_object *service_state_get_prev_definition(const struct replicated_tables *sets,
+							    const char *service)
 {
 	char key[KDDM_KEY_MAX];
 
@@ -72,8 +74,8 @@ const struct kddm_object *kept_previous_definition(const struct objects *sets, c
 	return kddm_find(sets->kept, key, strlen(key));
 }
 
-void kept_state_service_name(const struct kddm_object *obj, char name[APP_NAME_MAX])
+void service_state_key_to_service_name(const struct kddm_object *obj, char name[APP_NAME_MAX])
 {
-	service_name(obj, name);
+	service_name_from_key(obj, name);
 	name[strcspn(name, "@")] = '\0';
 }

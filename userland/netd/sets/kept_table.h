@@ -21,21 +21,23 @@
 
 #define KEPT_ORDER "/order"
 
-extern const struct kddm_type kept_type;
+extern const struct kddm_set_descriptor kept_type;
 
 /* Returns a new object, which is empty if nothing is stored. */
-struct json_t *kept_state_get(const struct objects *sets, const char *key);
+struct json_t *service_state_table_get(const struct replicated_tables *sets, const char *key);
 /* These add a write that is conditional on this node's version of the object. They return 0 or -errno. */
-int kept_state_put(struct kddm_batch *b, const struct objects *sets, const char *key, struct json_t *value);
+int service_state_table_put(struct kddm_batch *b, const struct replicated_tables *sets, const char *key,
+			    struct json_t *value);
 /* Steals `value`. */
-int kept_state_set_field(struct kddm_batch *b, const struct objects *sets, const char *key, const char *field,
-			 struct json_t *value);
-int kept_put_previous_definition(struct kddm_batch *b, const struct objects *sets,
-				 const struct kddm_object *service);
+int service_state_table_set_field(struct kddm_batch *b, const struct replicated_tables *sets, const char *key,
+				  const char *field, struct json_t *value);
+int service_state_put_prev_definition(struct kddm_batch *b, const struct replicated_tables *sets,
+				      const struct kddm_object *service);
 
 /* Returns NULL if the definition has never changed. */
-const struct kddm_object *kept_previous_definition(const struct objects *sets, const char *service);
+const struct kddm_object *service_state_get_prev_definition(const struct replicated_tables *sets,
+							    const char *service);
 /* Copies the name of the object's service, which is "" for KEPT_ORDER. */
-void kept_state_service_name(const struct kddm_object *obj, char name[APP_NAME_MAX]);
+void service_state_key_to_service_name(const struct kddm_object *obj, char name[APP_NAME_MAX]);
 
 #endif

@@ -21,7 +21,7 @@ static bool node_valid(const void *key, size_t key_len, const void *value, size_
 	       memchr(info->name, 0, sizeof(info->name)) && memchr(info->address, 0, sizeof(info->address));
 }
 
-const struct kddm_type nodes_type = {
+const struct kddm_set_descriptor nodes_type = {
 	.id = NODES_TYPE_ID,
 	.name = "nodes",
 	.key_len = sizeof(uint32_t),
@@ -30,14 +30,14 @@ const struct kddm_type nodes_type = {
 
 _Static_assert(sizeof(struct node_info) == 200, "the size of node_info is part of the wire format");
 
-const struct node_info *nodes_get(struct kddm_set *nodes, uint32_t number)
+const struct node_info *nodes_find_by_number(struct kddm_set *nodes, uint32_t number)
 {
 	const struct kddm_object *obj = kddm_find(nodes, &number, sizeof(number));
 
 	return obj && obj->value_len >= sizeof(struct node_info) ? obj->value : NULL;
 }
 
-const struct node_info *nodes_by_name(struct kddm_set *nodes, const char *name)
+const struct node_info *nodes_find_by_name(struct kddm_set *nodes, const char *name)
 {
 	const struct kddm_object *obj;
 
@@ -51,7 +51,7 @@ const struct node_info *nodes_by_name(struct kddm_set *nodes, const char *name)
 	return NULL;
 }
 
-const struct node_info *nodes_by_raft_id(struct kddm_set *nodes, uint64_t raft_id)
+const struct node_info *nodes_find_by_raft_id(struct kddm_set *nodes, uint64_t raft_id)
 {
 	const struct kddm_object *obj;
 
@@ -65,19 +65,19 @@ const struct node_info *nodes_by_raft_id(struct kddm_set *nodes, uint64_t raft_i
 	return NULL;
 }
 
-const char *nodes_state_name(uint8_t state)
+const char *node_state_to_string(uint8_t state)
 {
 	static const char *const names[] = {"?", "joining", "up", "dead", "left"};
 
 	return state < sizeof(names) / sizeof(names[0]) ? names[state] : names[0];
 }
 
-bool nodes_in_datapath(const struct node_info *info)
+bool node_is_in_datapath(const struct node_info *info)
 {
 	return info->state == NODE_UP && !(info->flags & NODE_WITNESS);
 }
 
-int nodes_name_is_valid(const char *name)
+int node_name_is_valid(const char *name)
 {
 	size_t len = strlen(name);
 
@@ -101,18 +101,18 @@ static void store(struct kddm_fsm *f, const struct node_info *info)
 static uint32_t free_number(struct kddm_fsm *f)
 {
 	for (uint32_t n = 1; n <= NODES_MAX; n++)
-		if (!nodes_get(f->nodes, n))
+		if (!nodes_find_by_number(f->nodes, n))
 			return n;
 	return 0;
 }
 
 static int apply_join(struct kddm_fsm *f, const struct node_info *info)
 {
-	const struct node_info *old = nodes_by_name(f->nodes, info->name);
-	const struct node_info *same = nodes_by_raft_id(f->nodes, info->raft_id);
+	const struct node_info *old = nodes_find_by_name(f->nodes, info->name);
+	const struct node_info *same = nodes_find_by_raft_id(f->nodes, info->raft_id);
 	struct node_info new = *info;
 
-	if (!nodes_name_is_valid(info->name) || !info->raft_id)
+	if (!node_name_is_valid(info->name) || !info->raft_id)
 		return -EINVAL;
 	if (same && same != old) /* two nodes with one Raft ID would have their votes confused */
 		return -ENOTUNIQ;
@@ -133,7 +133,7 @@ static int apply_join(struct kddm_fsm *f, const struct node_info *info)
 /* A new incarnation comes up, or the netd of the current one has restarted or updates NODE_SERVES. */
 static int apply_up(struct kddm_fsm *f, const struct node_info *info)
 {
-	const struct node_info *old = nodes_get(f->nodes, info->number);
+	const struct node_info *old = nodes_find_by_number(f->nodes, info->number);
 	struct node_info new;
 
 	if (!old || old->state == NODE_LEFT)
@@ -162,7 +162,7 @@ static int apply_up(struct kddm_fsm *f, const struct node_info *info)
 
 static int apply_dead(struct kddm_fsm *f, const struct node_info *info)
 {
-	const struct node_info *old = nodes_get(f->nodes, info->number);
+	const struct node_info *old = nodes_find_by_number(f->nodes, info->number);
 	struct node_info new;
 
 	if (!old || old->state != NODE_UP || old->incarnation != info->incarnation)
@@ -179,7 +179,7 @@ static int apply_dead(struct kddm_fsm *f, const struct node_info *info)
 
 static int apply_leave(struct kddm_fsm *f, const struct node_info *info)
 {
-	const struct node_info *old = nodes_get(f->nodes, info->number);
+	const struct node_info *old = nodes_find_by_number(f->nodes, info->number);
 	struct node_info new;
 
 	if (!old)
@@ -198,7 +198,7 @@ static int apply_leave(struct kddm_fsm *f, const struct node_info *info)
 
 static int apply_lease(struct kddm_fsm *f, const struct node_info *info)
 {
-	const struct node_info *old = nodes_get(f->nodes, info->number);
+	const struct node_info *old = nodes_find_by_number(f->nodes, info->number);
 	struct node_info new;
 
 	if (!old || old->state != NODE_UP || old->incarnation != info->incarnation)

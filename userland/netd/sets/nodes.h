@@ -41,16 +41,16 @@ struct node_info {
 	char address[NODES_NAME_SIZE]; /* transport address, see transport.h */
 };
 
-extern const struct kddm_type nodes_type;
+extern const struct kddm_set_descriptor nodes_type;
 
 /* Return NULL if there is no such node. The pointer is valid until control returns to the event loop. */
-const struct node_info *nodes_get(struct kddm_set *nodes, uint32_t number);
-const struct node_info *nodes_by_name(struct kddm_set *nodes, const char *name);
-const struct node_info *nodes_by_raft_id(struct kddm_set *nodes, uint64_t raft_id);
-const char *nodes_state_name(uint8_t state);
+const struct node_info *nodes_find_by_number(struct kddm_set *nodes, uint32_t number);
+const struct node_info *nodes_find_by_name(struct kddm_set *nodes, const char *name);
+const struct node_info *nodes_find_by_raft_id(struct kddm_set *nodes, uint64_t raft_id);
+const char *node_state_to_string(uint8_t state);
 /* Returns true if the node is part of the data path: it is up and not a witness. */
-bool nodes_in_datapath(const struct node_info *info);
+bool node_is_in_datapath(const struct node_info *info);
 /* A valid name has at most 63 characters: a letter or digit, followed by letters, digits, '-', '.' or '_'. */
-int nodes_name_is_valid(const char *name);
+int node_name_is_valid(const char *name);
 
 #endif

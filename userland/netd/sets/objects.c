@@ -19,7 +19,7 @@
 #include <string.h>
 #include "volume_table.h"
 
-void object_read(const struct kddm_object *obj, void *dst, size_t size)
+void tables_copy_value_zero_padded(const struct kddm_object *obj, void *dst, size_t size)
 {
 	size_t n = obj->value_len < size ? obj->value_len : size;
 
@@ -30,7 +30,7 @@ void object_read(const struct kddm_object *obj, void *dst, size_t size)
 static bool vip_valid(const void *key, size_t key_len, const void *value, size_t value_len)
 {
 	const struct vip_key *k = key;
-	const struct vip_value *v = value;
+	const struct vip_record *v = value;
 
 	return key_len == sizeof(*k) && value_len >= sizeof(*v) && (k->family == 4 || k->family == 6) &&
 	       v->index < 16 && v->prefix <= (k->family == 4 ? 32 : 128) &&
@@ -39,10 +39,10 @@ static bool vip_valid(const void *key, size_t key_len, const void *value, size_t
 
 static bool port_valid(const void *key, size_t key_len, const void *value, size_t value_len)
 {
-	const struct port_key *k = key;
-	const struct port_value *v = value;
+	const struct port_claim_key *k = key;
+	const struct port_claim_record *v = value;
 
-	return key_len == sizeof(*k) && value_len >= offsetof(struct port_value, addr6) &&
+	return key_len == sizeof(*k) && value_len >= offsetof(struct port_claim_record, addr6) &&
 	       (k->proto == IPPROTO_TCP || k->proto == IPPROTO_UDP) &&
 	       (k->vip < 16 || k->vip == PORT_VIP_LOCAL) && v->node &&
 	       (v->state == PORT_OWNED || (v->state == PORT_HOLD && v->next)) &&
@@ -56,52 +56,52 @@ static bool name_valid(const void *key, size_t key_len)
 
 static bool app_valid(const void *key, size_t key_len, const void *value, size_t value_len)
 {
-	const struct app_value *v = value;
+	const struct app_record *v = value;
 
-	return name_valid(key, key_len) && value_len >= offsetof(struct app_value, home) && v->node &&
+	return name_valid(key, key_len) && value_len >= offsetof(struct app_record, home) && v->node &&
 	       v->state >= APP_STARTING && v->state <= APP_MOVING && memchr(v->cmd, 0, sizeof(v->cmd)) &&
-	       (value_len < offsetof(struct app_value, health_why) || memchr(v->home, 0, sizeof(v->home))) &&
-	       (value_len <= offsetof(struct app_value, rules) ||
+	       (value_len < offsetof(struct app_record, health_why) || memchr(v->home, 0, sizeof(v->home))) &&
+	       (value_len <= offsetof(struct app_record, rules) ||
 		(value_len >= sizeof(*v) && memchr(v->rules.apart, 0, sizeof(v->rules.apart)) &&
 		 memchr(v->rules.nodes, 0, sizeof(v->rules.nodes))));
 }
 
 static bool move_valid(const void *key, size_t key_len, const void *value, size_t value_len)
 {
-	const struct move_value *v = value;
+	const struct migration_record *v = value;
 
-	return name_valid(key, key_len) && value_len >= offsetof(struct move_value, still_ms) && v->src &&
-	       v->dst && v->src != v->dst && v->step >= MOVE_PREPARED && v->step <= MOVE_ABORTED &&
+	return name_valid(key, key_len) && value_len >= offsetof(struct migration_record, still_ms) &&
+	       v->src && v->dst && v->src != v->dst && v->step >= MOVE_PREPARED && v->step <= MOVE_ABORTED &&
 	       memchr(v->reason, 0, sizeof(v->reason));
 }
 
 static bool block_valid(const void *key, size_t key_len, const void *value, size_t value_len)
 {
-	const struct block_key *k = key;
-	const struct block_value *v = value;
+	const struct ephemeral_port_block_key *k = key;
+	const struct ephemeral_port_block_lease *v = value;
 
 	return key_len == sizeof(*k) && value_len >= sizeof(*v) && k->number < BLOCKS && v->node;
 }
 
 static bool flow_valid(const void *key, size_t key_len, const void *value, size_t value_len)
 {
-	const struct flow_key *k = key;
-	const struct flow_value *v = value;
+	const struct pinned_tcp_flow_key *k = key;
+	const struct pinned_tcp_flow_record *v = value;
 
-	return key_len == sizeof(*k) && value_len >= offsetof(struct flow_value, until_ms) && k->vip < 16 &&
-	       (k->family == 4 || k->family == 6) && !k->pad && (v->node || value_len >= sizeof(*v)) &&
-	       memchr(v->app, 0, sizeof(v->app));
+	return key_len == sizeof(*k) && value_len >= offsetof(struct pinned_tcp_flow_record, until_ms) &&
+	       k->vip < 16 && (k->family == 4 || k->family == 6) && !k->pad &&
+	       (v->node || value_len >= sizeof(*v)) && memchr(v->app, 0, sizeof(v->app));
 }
 
 /* Read the migration record of an application. Returns false if there is none. */
-static bool find_migration(struct kddm *k, const char *app, size_t len, struct move_value *out)
+static bool find_migration(struct kddm *k, const char *app, size_t len, struct migration_record *out)
 {
 	const struct kddm_object *obj;
 
-	obj = len ? kddm_find(kddm_set_by_id(k, OBJECT_MOVES), app, len) : NULL;
+	obj = len ? kddm_find(kddm_find_set_by_id(k, OBJECT_MOVES), app, len) : NULL;
 	if (!obj)
 		return false;
-	object_read(obj, out, sizeof(*out));
+	tables_copy_value_zero_padded(obj, out, sizeof(*out));
 	return true;
 }
 
@@ -109,33 +109,33 @@ static bool find_migration(struct kddm *k, const char *app, size_t len, struct m
  * If the source node dies after the target node has the complete image, the target node takes over the
  * application.
  */
-static bool target_takes_over(const struct move_value *m, uint32_t dead)
+static bool target_takes_over(const struct migration_record *m, uint32_t dead)
 {
 	return m->src == dead && m->step == MOVE_IMAGE_COMPLETE;
 }
 
 /* A port pinned by an administrator stays reserved for a dead node until it returns or leaves the cluster. */
-static bool keep_pin(struct kddm *k, const struct kddm_object *obj, const struct port_value *v)
+static bool keep_pin(struct kddm *k, const struct kddm_object *obj, const struct port_claim_record *v)
 {
-	const struct node_info *node = nodes_get(kddm_set_by_id(k, NODES_TYPE_ID), v->node);
+	const struct node_info *node = nodes_find_by_number(kddm_find_set_by_id(k, NODES_TYPE_ID), v->node);
 
 	if (!(v->flags & PORT_PINNED) || !node || node->state == NODE_LEFT)
 		return false;
 	if (obj->owner)
-		kddm_apply_put(k, OBJECT_PORTS, obj->key, obj->key_len, v, sizeof(*v), 0);
+		kddm_put_during_node_death(k, OBJECT_PORTS, obj->key, obj->key_len, v, sizeof(*v), 0);
 	return true;
 }
 
 static void port_on_death(struct kddm *k, const struct kddm_object *obj, uint32_t dead)
 {
-	struct port_value v;
-	struct move_value m;
+	struct port_claim_record v;
+	struct migration_record m;
 
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	if (v.state == PORT_HOLD && v.next == dead && v.node != dead) {
 		v.state = PORT_OWNED;
 		v.next = 0;
-		kddm_apply_put(k, OBJECT_PORTS, obj->key, obj->key_len, &v, sizeof(v), v.node);
+		kddm_put_during_node_death(k, OBJECT_PORTS, obj->key, obj->key_len, &v, sizeof(v), v.node);
 		return;
 	}
 	if (v.flags & PORT_PINNED ? v.node != dead || keep_pin(k, obj, &v) : obj->owner != dead)
@@ -146,29 +146,30 @@ static void port_on_death(struct kddm *k, const struct kddm_object *obj, uint32_
 		v.next = 0;
 		v.state = PORT_OWNED;
 		v.pid = 0;
-		kddm_apply_put(k, OBJECT_PORTS, obj->key, obj->key_len, &v, sizeof(v), m.dst);
+		kddm_put_during_node_death(k, OBJECT_PORTS, obj->key, obj->key_len, &v, sizeof(v), m.dst);
 		return;
 	}
-	kddm_apply_remove(k, OBJECT_PORTS, obj->key, obj->key_len);
+	kddm_remove_during_node_death(k, OBJECT_PORTS, obj->key, obj->key_len);
 }
 
 /*
  * The on_death rules write only the lengths that older releases know, because the result must be identical
  * on all nodes.
  */
-#define APP_COMPAT_LEN	offsetof(struct app_value, home)
-#define MOVE_COMPAT_LEN offsetof(struct move_value, still_ms)
+#define APP_COMPAT_LEN	offsetof(struct app_record, home)
+#define MOVE_COMPAT_LEN offsetof(struct migration_record, still_ms)
 
 static void app_on_death(struct kddm *k, const struct kddm_object *obj, uint32_t dead)
 {
-	struct app_value v;
-	struct move_value m;
+	struct app_record v;
+	struct migration_record m;
 	bool moving = find_migration(k, obj->key, obj->key_len, &m);
 
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	if (moving && m.dst == dead && m.step < MOVE_FLIPPED) {
 		v.state = APP_RUNNING;
-		kddm_apply_put(k, OBJECT_APPS, obj->key, obj->key_len, &v, APP_COMPAT_LEN, v.node);
+		kddm_put_during_node_death(k, OBJECT_APPS, obj->key, obj->key_len, &v, APP_COMPAT_LEN,
+					   v.node);
 		return;
 	}
 	if (obj->owner != dead)
@@ -177,28 +178,29 @@ static void app_on_death(struct kddm *k, const struct kddm_object *obj, uint32_t
 		v.node = m.dst;
 		v.pid = 0;
 		v.state = APP_RUNNING;
-		kddm_apply_put(k, OBJECT_APPS, obj->key, obj->key_len, &v, APP_COMPAT_LEN, m.dst);
+		kddm_put_during_node_death(k, OBJECT_APPS, obj->key, obj->key_len, &v, APP_COMPAT_LEN, m.dst);
 		return;
 	}
-	kddm_apply_remove(k, OBJECT_APPS, obj->key, obj->key_len);
+	kddm_remove_during_node_death(k, OBJECT_APPS, obj->key, obj->key_len);
 }
 
 static void move_on_death(struct kddm *k, const struct kddm_object *obj, uint32_t dead)
 {
-	struct move_value m;
+	struct migration_record m;
 
-	object_read(obj, &m, sizeof(m));
+	tables_copy_value_zero_padded(obj, &m, sizeof(m));
 	if (m.dst == dead) {
 		if (m.step == MOVE_FLIPPED) /* the application died with the target node */
-			kddm_apply_remove(k, OBJECT_MOVES, obj->key, obj->key_len);
+			kddm_remove_during_node_death(k, OBJECT_MOVES, obj->key, obj->key_len);
 		if (m.step >= MOVE_FLIPPED)
 			return;
 		m.step = MOVE_ABORTED;
 		strcpy(m.reason, "the target node died");
-		kddm_apply_put(k, OBJECT_MOVES, obj->key, obj->key_len, &m, MOVE_COMPAT_LEN, m.src);
+		kddm_put_during_node_death(k, OBJECT_MOVES, obj->key, obj->key_len, &m, MOVE_COMPAT_LEN,
+					   m.src);
 	} else if (m.src == dead) {
 		if (!target_takes_over(&m, dead) && m.step != MOVE_FLIPPED) {
-			kddm_apply_remove(k, OBJECT_MOVES, obj->key, obj->key_len);
+			kddm_remove_during_node_death(k, OBJECT_MOVES, obj->key, obj->key_len);
 			return;
 		}
 		/*
@@ -207,27 +209,28 @@ static void move_on_death(struct kddm *k, const struct kddm_object *obj, uint32_
 		 */
 		m.step = MOVE_FLIPPED;
 		strcpy(m.reason, "the source node died");
-		kddm_apply_put(k, OBJECT_MOVES, obj->key, obj->key_len, &m, MOVE_COMPAT_LEN, m.dst);
+		kddm_put_during_node_death(k, OBJECT_MOVES, obj->key, obj->key_len, &m, MOVE_COMPAT_LEN,
+					   m.dst);
 	}
 }
 
-static const struct kddm_type vips_type = {
+static const struct kddm_set_descriptor vips_type = {
 	.id = OBJECT_VIPS,
 	.name = "vips",
 	.key_len = sizeof(struct vip_key),
 	.valid = vip_valid,
 };
 
-static const struct kddm_type ports_type = {
+static const struct kddm_set_descriptor ports_type = {
 	.id = OBJECT_PORTS,
 	.name = "ports",
-	.key_len = sizeof(struct port_key),
+	.key_len = sizeof(struct port_claim_key),
 	.on_death = port_on_death,
 	.on_death_any = true,
 	.valid = port_valid,
 };
 
-static const struct kddm_type apps_type = {
+static const struct kddm_set_descriptor apps_type = {
 	.id = OBJECT_APPS,
 	.name = "apps",
 	.on_death = app_on_death,
@@ -235,7 +238,7 @@ static const struct kddm_type apps_type = {
 	.valid = app_valid,
 };
 
-static const struct kddm_type moves_type = {
+static const struct kddm_set_descriptor moves_type = {
 	.id = OBJECT_MOVES,
 	.name = "moves",
 	.on_death = move_on_death,
@@ -243,21 +246,21 @@ static const struct kddm_type moves_type = {
 	.valid = move_valid,
 };
 
-static const struct kddm_type blocks_type = {
+static const struct kddm_set_descriptor blocks_type = {
 	.id = OBJECT_BLOCKS,
 	.name = "blocks",
-	.key_len = sizeof(struct block_key),
+	.key_len = sizeof(struct ephemeral_port_block_key),
 	.valid = block_valid,
 };
 
-static const struct kddm_type flows_type = {
+static const struct kddm_set_descriptor flows_type = {
 	.id = OBJECT_FLOWS,
 	.name = "flows",
-	.key_len = sizeof(struct flow_key),
+	.key_len = sizeof(struct pinned_tcp_flow_key),
 	.valid = flow_valid,
 };
 
-void objects_key_to_name(const struct kddm_object *obj, char name[APP_NAME_MAX])
+void tables_key_to_app_name(const struct kddm_object *obj, char name[APP_NAME_MAX])
 {
 	snprintf(name, APP_NAME_MAX, "%.*s", (int)obj->key_len, (const char *)obj->key);
 }
@@ -269,25 +272,25 @@ static bool read_named(struct kddm_set *set, const char *name, void *out, size_t
 	const struct kddm_object *o = name[0] ? kddm_find(set, name, strlen(name)) : NULL;
 
 	if (o && out)
-		object_read(o, out, size);
+		tables_copy_value_zero_padded(o, out, size);
 	if (o && obj)
 		*obj = o;
 	return o;
 }
 
-bool objects_read_app(const struct objects *sets, const char *app, struct app_value *out,
-		      const struct kddm_object **obj)
+bool tables_read_app_record(const struct replicated_tables *sets, const char *app, struct app_record *out,
+			    const struct kddm_object **obj)
 {
 	return read_named(sets->apps, app, out, sizeof(*out), obj);
 }
 
-bool objects_read_move(const struct objects *sets, const char *app, struct move_value *out,
-		       const struct kddm_object **obj)
+bool tables_read_migration_record(const struct replicated_tables *sets, const char *app,
+				  struct migration_record *out, const struct kddm_object **obj)
 {
 	return read_named(sets->moves, app, out, sizeof(*out), obj);
 }
 
-int objects_register(struct kddm *k, struct objects *out)
+int tables_register_replicated(struct kddm *k, struct replicated_tables *out)
 {
 	int err;
 

@@ -4,7 +4,7 @@
  * endian, fixed width, no pointers. The `nodes` table is in nodes.h.
  *
  * A value may only be extended at its end. Readers ignore unknown trailing fields and see zeros for missing
- * ones (object_read()). When you extend a value, its _valid() function must accept the old length and its
+ * ones (tables_copy_value_zero_padded()). When you extend a value, its _valid() function must accept the old length and its
  * on_death rule must write the old length.
  */
 #ifndef SSI_OBJECTS_H
@@ -51,7 +51,7 @@ enum vip_mode {
 	VIP_TUNNEL /* director mode in which all nodes are reached through the tunnel */
 };
 
-struct vip_value {
+struct vip_record {
 	uint8_t index; /* row in the port table, 0..15 */
 	uint8_t prefix;
 	uint8_t mode;	  /* enum vip_mode */
@@ -69,7 +69,7 @@ struct vip_value {
  */
 #define PORT_VIP_LOCAL 0xff /* not on a VIP: a loopback listener, for display */
 
-struct port_key {
+struct port_claim_key {
 	uint8_t vip;   /* vip_value.index or PORT_VIP_LOCAL */
 	uint8_t proto; /* IPPROTO_TCP or IPPROTO_UDP */
 	uint16_t port; /* host byte order */
@@ -88,7 +88,7 @@ enum port_state { PORT_OWNED = 1, PORT_HOLD = 2 };
 #define PORT_QUIET  0x10 /* backend that has stopped listening and gets no new clients */
 #define PORT_CLIENT 0x20 /* backend wants all connections of a client on one node */
 
-struct port_value {
+struct port_claim_record {
 	uint16_t node; /* equals the object's owner, except as noted at PORT_PINNED */
 	uint16_t next; /* PORT_HOLD: the target node of the migration */
 	uint8_t state; /* enum port_state */
@@ -113,7 +113,7 @@ enum app_state { APP_STARTING = 1, APP_RUNNING = 2, APP_MOVING = 3 };
 #define APP_UNCERTAIN 0x40 /* its start record was reconstructed and may be incomplete */
 #define APP_SERVICE   0x80 /* an instance of a service (service_table.h) */
 
-struct app_value {
+struct app_record {
 	uint16_t node;
 	uint16_t origin; /* the node whose ssi-run started it */
 	uint8_t state;
@@ -125,7 +125,7 @@ struct app_value {
 	char cmd[256];		  /* truncated command line, for display */
 	char home[NODE_NAME_MAX]; /* home node or group whose localhost it uses, see app_home_node() */
 	char health_why[128];	  /* why the last health check failed */
-	/* The on_death rule drops these two; constraints_sync_rules() restores them. */
+	/* The on_death rule drops these two; placement_rules_sync_with_supervisor() restores them. */
 	uint64_t moved_ms; /* Unix time of the last migration or attempt; 0: none */
 	struct app_rules rules;
 	uint8_t modes;	 /* see app_localhost.h */
@@ -141,7 +141,7 @@ struct app_value {
  */
 enum move_step { MOVE_PREPARED = 1, MOVE_IMAGE_COMPLETE, MOVE_FLIPPED, MOVE_ABORTED };
 
-struct move_value {
+struct migration_record {
 	uint64_t id; /* unique, chosen by the source node */
 	uint16_t src, dst;
 	uint8_t step;
@@ -162,11 +162,11 @@ struct move_value {
 
 #define BLOCK_GIVES 0x01 /* the node gives up an unused port on request (claims_lent.c) */
 
-struct block_key {
+struct ephemeral_port_block_key {
 	uint32_t number; /* less than BLOCKS */
 };
 
-struct block_value {
+struct ephemeral_port_block_lease {
 	uint16_t node; /* equals the object's owner */
 	uint8_t flags;
 	uint8_t pad[5];
@@ -179,7 +179,7 @@ struct block_value {
  * the port migrated with another program that used the same source port. The owner is the node with the
  * socket.
  */
-struct flow_key {
+struct pinned_tcp_flow_key {
 	uint8_t vip;	       /* vip_value.index */
 	uint8_t family;	       /* 4 or 6 */
 	uint16_t lport, rport; /* VIP port and peer port, in host byte order */
@@ -187,7 +187,7 @@ struct flow_key {
 	uint8_t raddr[16]; /* peer address; IPv4 uses the first four bytes */
 };
 
-struct flow_value {
+struct pinned_tcp_flow_record {
 	uint16_t node; /* the object's owner; 0: reserved for a checkpoint, no node answers */
 	uint8_t held;  /* a program holds the socket */
 	uint8_t pad[5];
@@ -197,21 +197,21 @@ struct flow_value {
 };
 
 /* Copy a value of any version into *dst, zero-filling missing fields. */
-void object_read(const struct kddm_object *obj, void *dst, size_t size);
+void tables_copy_value_zero_padded(const struct kddm_object *obj, void *dst, size_t size);
 
-struct objects {
+struct replicated_tables {
 	struct kddm_set *vips, *ports, *apps, *moves, *blocks, *flows, *data, *services, *volumes, *kept;
 };
 
 /* Copy the key of an application or migration into a NUL-terminated string. */
-void objects_key_to_name(const struct kddm_object *obj, char name[APP_NAME_MAX]);
+void tables_key_to_app_name(const struct kddm_object *obj, char name[APP_NAME_MAX]);
 /* Look up an application or its migration. Return false if there is none. `out` and `obj` may be NULL. */
-bool objects_read_app(const struct objects *sets, const char *app, struct app_value *out,
-		      const struct kddm_object **obj);
-bool objects_read_move(const struct objects *sets, const char *app, struct move_value *out,
-		       const struct kddm_object **obj);
+bool tables_read_app_record(const struct replicated_tables *sets, const char *app, struct app_record *out,
+			    const struct kddm_object **obj);
+bool tables_read_migration_record(const struct replicated_tables *sets, const char *app,
+				  struct migration_record *out, const struct kddm_object **obj);
 
 /* Register these tables and their on_death rules. Call before kddm_start(). */
-int objects_register(struct kddm *k, struct objects *out);
+int tables_register_replicated(struct kddm *k, struct replicated_tables *out);
 
 #endif

@@ -31,7 +31,7 @@
 #define RING_NOBODY  0xff
 
 struct port_ring {
-	struct port_value port;	       /* has PORT_RING; `node` is one of the backends */
+	struct port_claim_record port; /* has PORT_RING; `node` is one of the backends */
 	uint64_t seed;		       /* hash seed for the buckets */
 	uint64_t changed_ms;	       /* Unix time of the last bucket reassignment */
 	uint16_t member[RING_MEMBERS]; /* backend IDs; 0: free slot */
@@ -49,13 +49,13 @@ static_assert(sizeof(struct port_ring) <= KDDM_VALUE_MAX, "a ring must fit in on
 static inline bool port_is_ring(const struct kddm_object *obj)
 {
 	return obj->value_len >= sizeof(struct port_ring) &&
-	       ((const struct port_value *)obj->value)->flags & PORT_RING;
+	       ((const struct port_claim_record *)obj->value)->flags & PORT_RING;
 }
 
 /* Returns true if this object in `ports` is the claim of a backend. */
 static inline bool port_is_member(const struct kddm_object *obj)
 {
-	const struct port_key *k = (const struct port_key *)obj->key;
+	const struct port_claim_key *k = (const struct port_claim_key *)obj->key;
 
 	return k->vip != PORT_VIP_LOCAL && k->node;
 }
@@ -66,7 +66,7 @@ static inline bool port_is_shared(const struct kddm_object *obj)
 }
 
 /* Returns true if both keys refer to the same port, ignoring the backend. */
-static inline bool port_same(const struct port_key *a, const struct port_key *b)
+static inline bool port_same(const struct port_claim_key *a, const struct port_claim_key *b)
 {
 	return a->vip == b->vip && a->proto == b->proto && a->port == b->port;
 }

@@ -16,43 +16,44 @@ static size_t name_length(const char *key, size_t key_len)
 	return slash ? (size_t)(slash - key) : key_len;
 }
 
-bool service_is_definition(const struct kddm_object *obj)
+bool service_object_is_definition(const struct kddm_object *obj)
 {
 	return name_length(obj->key, obj->key_len) == obj->key_len;
 }
 
-json_t *service_definition(const struct kddm_object *obj)
+json_t *service_parse_definition(const struct kddm_object *obj)
 {
-	const struct service_value *v = obj->value;
+	const struct service_record *v = obj->value;
 
 	return json_loads((const char *)obj->value + v->text_at, 0, NULL);
 }
 
-void service_name(const struct kddm_object *obj, char name[APP_NAME_MAX])
+void service_name_from_key(const struct kddm_object *obj, char name[APP_NAME_MAX])
 {
 	snprintf(name, APP_NAME_MAX, "%.*s", (int)name_length(obj->key, obj->key_len),
 		 (const char *)obj->key);
 }
 
-void instance_key(const char *service, unsigned int index, char key[INSTANCE_KEY_SIZE])
+void service_format_instance_key(const char *service, unsigned int index, char key[INSTANCE_KEY_SIZE])
 {
 	snprintf(key, INSTANCE_KEY_SIZE, "%.63s/%hu", service, (unsigned short)index);
 }
 
-const struct kddm_object *service_find(const struct objects *sets, const char *name)
+const struct kddm_object *service_find(const struct replicated_tables *sets, const char *name)
 {
 	return *name && !strchr(name, '/') ? kddm_find(sets->services, name, strlen(name)) : NULL;
 }
 
-const struct kddm_object *instance_find(const struct objects *sets, const char *service, unsigned int index)
+const struct kddm_object *service_find_instance(const struct replicated_tables *sets, const char *service,
+						unsigned int index)
 {
 	char key[INSTANCE_KEY_SIZE];
 
-	instance_key(service, index, key);
+	service_format_instance_key(service, index, key);
 	return kddm_find(sets->services, key, strlen(key));
 }
 
-bool service_definition_is_valid(const struct service_value *v, size_t len)
+bool service_definition_is_valid(const struct service_record *v, size_t len)
 {
 	return len > sizeof(*v) && v->text_at >= sizeof(*v) && v->text_at < len &&
 	       !((const char *)v)[len - 1] && v->goal >= SERVICE_RUN && v->goal <= SERVICE_DELETE &&
@@ -60,7 +61,7 @@ bool service_definition_is_valid(const struct service_value *v, size_t len)
 	       IS_STRING(v->rules.nodes);
 }
 
-static bool instance_valid(const struct instance_value *v, size_t len)
+static bool instance_valid(const struct service_instance_record *v, size_t len)
 {
 	return len >= sizeof(*v) && v->state >= INSTANCE_UNPLACED && v->state <= INSTANCE_BACKOFF &&
 	       IS_STRING(v->app) && IS_STRING(v->waits) && IS_STRING(v->last.why) &&
@@ -81,16 +82,17 @@ static bool object_valid(const void *key, size_t key_len, const void *value, siz
 static void instance_on_death(struct kddm *k, const struct kddm_object *obj, uint32_t dead)
 {
 	const struct kddm_object *app;
-	struct instance_value v;
+	struct service_instance_record v;
 
-	object_read(obj, &v, sizeof(v));
-	app = *v.app ? kddm_find(kddm_set_by_id(k, OBJECT_APPS), v.app, strlen(v.app)) : NULL;
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
+	app = *v.app ? kddm_find(kddm_find_set_by_id(k, OBJECT_APPS), v.app, strlen(v.app)) : NULL;
 	if (!app)
-		instance_mark_lost(&v, dead);
-	kddm_apply_put(k, OBJECT_SERVICES, obj->key, obj->key_len, &v, sizeof(v), app ? app->owner : 0);
+		service_instance_mark_node_lost(&v, dead);
+	kddm_put_during_node_death(k, OBJECT_SERVICES, obj->key, obj->key_len, &v, sizeof(v),
+				   app ? app->owner : 0);
 }
 
-const struct kddm_type services_type = {
+const struct kddm_set_descriptor services_type = {
 	.id = OBJECT_SERVICES,
 	.name = "services",
 	.level = LEVEL_0_3,
@@ -98,19 +100,20 @@ const struct kddm_type services_type = {
 	.valid = object_valid,
 };
 
-bool service_of_volume(const struct objects *sets, const char *volume, char name[APP_NAME_MAX])
+bool service_find_name_by_volume(const struct replicated_tables *sets, const char *volume,
+				 char name[APP_NAME_MAX])
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(sets->services, obj)
 	{
 		/* The search for the text avoids parsing every definition. */
-		const bool is_likely = service_is_definition(obj) &&
+		const bool is_likely = service_object_is_definition(obj) &&
 				       memmem(obj->value, obj->value_len, volume, strlen(volume));
-		json_auto_t *definition = is_likely ? service_definition(obj) : NULL;
+		json_auto_t *definition = is_likely ? service_parse_definition(obj) : NULL;
 
 		if (field_equals(definition, "volume", volume)) {
-			service_name(obj, name);
+			service_name_from_key(obj, name);
 			return true;
 		}
 	}

@@ -26,7 +26,7 @@ enum service_goal { SERVICE_RUN = 1, SERVICE_STOP, SERVICE_DELETE };
 #define SERVICE_DEFAULT_FILES 0x10 /* a definition of release 0.3 keeps its higher limit for open files */
 
 /* The definition (lib/proto/service.h) follows as JSON text with a NUL. */
-struct service_value {
+struct service_record {
 	uint64_t serial;     /* raised by every change, which also ends the back-off of the instances */
 	uint64_t generation; /* serial of the last change that requires a restart */
 	uint16_t text_at;    /* offset of the definition, so that this structure can grow */
@@ -37,7 +37,7 @@ struct service_value {
 	struct app_rules rules;
 };
 
-#define SERVICE_TEXT_MAX (KDDM_VALUE_MAX - sizeof(struct service_value) - 1)
+#define SERVICE_TEXT_MAX (KDDM_VALUE_MAX - sizeof(struct service_record) - 1)
 
 enum instance_state {
 	INSTANCE_UNPLACED = 1, /* it has no owner */
@@ -59,7 +59,7 @@ enum instance_end {
 };
 
 /* The last time that an instance ended without being asked to, or had to be killed. */
-struct instance_exit {
+struct service_instance_exit_info {
 	uint64_t time_ms; /* Unix time; 0 for END_NODE */
 	uint16_t node;
 	uint8_t kind; /* enum instance_end */
@@ -69,11 +69,11 @@ struct instance_exit {
 	char output[768]; /* its last lines */
 };
 
-struct instance_value {
+struct service_instance_record {
 	uint64_t serial;     /* of the service, when the instance was last started, placed or failed */
 	uint64_t generation; /* of the service, when the instance was last started */
 	uint64_t since_ms;   /* Unix time of the last change of state */
-	uint64_t failed_on;  /* nodes to avoid; see instance_node_bit() */
+	uint64_t failed_on;  /* nodes to avoid; see instance_failed_node_mask_bit() */
 	uint32_t failures;   /* consecutive ones */
 	uint32_t restarts;   /* unrequested ones, since the service was last stopped */
 	uint16_t index;
@@ -82,31 +82,33 @@ struct instance_value {
 	uint8_t pad[4];
 	char app[APP_NAME_MAX]; /* "" until an instance of a shared service is first assigned */
 	char waits[256];	/* why the instance has no node or, in INSTANCE_RUNNING, is not restarted */
-	struct instance_exit last;
+	struct service_instance_exit_info last;
 };
 
-extern const struct kddm_type services_type;
+extern const struct kddm_set_descriptor services_type;
 
-bool service_definition_is_valid(const struct service_value *v, size_t len);
-bool service_is_definition(const struct kddm_object *obj);
+bool service_definition_is_valid(const struct service_record *v, size_t len);
+bool service_object_is_definition(const struct kddm_object *obj);
 /* Returns a new reference to the definition of a service. It contains secrets. */
-struct json_t *service_definition(const struct kddm_object *obj);
+struct json_t *service_parse_definition(const struct kddm_object *obj);
 /* Copies the name of the service from the key of either kind of object. */
-void service_name(const struct kddm_object *obj, char name[APP_NAME_MAX]);
-void instance_key(const char *service, unsigned int index, char key[INSTANCE_KEY_SIZE]);
+void service_name_from_key(const struct kddm_object *obj, char name[APP_NAME_MAX]);
+void service_format_instance_key(const char *service, unsigned int index, char key[INSTANCE_KEY_SIZE]);
 
-/* These return NULL if there is no such object. Its value is a struct service_value or instance_value. */
-const struct kddm_object *service_find(const struct objects *sets, const char *name);
-const struct kddm_object *instance_find(const struct objects *sets, const char *service, unsigned int index);
+/* These return NULL if there is no such object. Its value is a struct service_record or instance_value. */
+const struct kddm_object *service_find(const struct replicated_tables *sets, const char *name);
+const struct kddm_object *service_find_instance(const struct replicated_tables *sets, const char *service,
+						unsigned int index);
 
 /* Returns true if a service is defined with the volume, and copies its name. */
-bool service_of_volume(const struct objects *sets, const char *volume, char name[APP_NAME_MAX]);
+bool service_find_name_by_volume(const struct replicated_tables *sets, const char *volume,
+				 char name[APP_NAME_MAX]);
 
 /* Records that the instance was lost with `node`. */
-static inline void instance_mark_lost(struct instance_value *v, uint32_t node)
+static inline void service_instance_mark_node_lost(struct service_instance_record *v, uint32_t node)
 {
 	if (v->state == INSTANCE_RUNNING) {
-		v->last = (struct instance_exit){.node = (uint16_t)node, .kind = END_NODE};
+		v->last = (struct service_instance_exit_info){.node = (uint16_t)node, .kind = END_NODE};
 		v->restarts++;
 		v->failures = 0;
 	}

@@ -13,8 +13,8 @@ static bool copy_valid(const struct volume_copy *c)
 
 static bool volume_valid(const void *key, size_t key_len, const void *value, size_t value_len)
 {
-	const size_t size_0_3 = offsetof(struct volume_value, verification);
-	struct volume_value v;
+	const size_t size_0_3 = offsetof(struct volume_table_record, verification);
+	struct volume_table_record v;
 
 	if (!key_len || key_len >= VOLUME_NAME_SIZE || memchr(key, '/', key_len) || value_len < size_0_3)
 		return false;
@@ -24,40 +24,42 @@ static bool volume_valid(const void *key, size_t key_len, const void *value, siz
 	       copy_valid(&v.next) && IS_TERMINATED(v.app) && IS_TERMINATED(v.from);
 }
 
-const struct kddm_type volumes_type = {
+const struct kddm_set_descriptor volumes_type = {
 	.id = OBJECT_VOLUMES,
 	.name = "volumes",
-	.value_room = sizeof(struct volume_value),
+	.value_room = sizeof(struct volume_table_record),
 	.valid = volume_valid,
 	.level = LEVEL_0_3,
 };
 
-const struct kddm_object *volume_find(const struct objects *sets, const char *name)
+const struct kddm_object *volume_find(const struct replicated_tables *sets, const char *name)
 {
 	return name && *name ? kddm_find(sets->volumes, name, strlen(name)) : NULL;
 }
 
-uint32_t volume_user_node(const struct objects *sets, const struct volume_value *v)
+uint32_t volume_node_of_using_app(const struct replicated_tables *sets, const struct volume_table_record *v)
 {
-	struct app_value app;
+	struct app_record app;
 
-	return objects_read_app(sets, v->app, &app, NULL) && app.since_ms == v->app_since_ms ? app.node : 0;
+	return tables_read_app_record(sets, v->app, &app, NULL) && app.since_ms == v->app_since_ms ? app.node
+												   : 0;
 }
 
-const struct kddm_object *volume_of_app(const struct objects *sets, const char *app)
+const struct kddm_object *volume_find_by_app(const struct replicated_tables *sets, const char *app)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(sets->volumes, obj)
 	{
-		if (!strcmp(volume_value_of(obj)->app, app) && volume_user_node(sets, volume_value_of(obj)))
+		if (!strcmp(volume_record_of_object(obj)->app, app) &&
+		    volume_node_of_using_app(sets, volume_record_of_object(obj)))
 			break;
 	}
 	return obj;
 }
 
-int volume_put(struct kddm_batch *b, const struct objects *sets, const struct kddm_object *obj,
-	       const struct volume_value *v)
+int volume_put_record(struct kddm_batch *b, const struct replicated_tables *sets,
+		      const struct kddm_object *obj, const struct volume_table_record *v)
 {
 	if (v->phase == VOLUME_DELETING && !v->former[0])
 		return kddm_remove(b, sets->volumes, obj->key, obj->key_len, obj->version);

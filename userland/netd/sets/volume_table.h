@@ -28,7 +28,7 @@ enum volume_fault {
 };
 
 /* What a node has last reported about its copy. */
-struct volume_report {
+struct volume_copy_status {
 	uint8_t failed;		/* enum volume_fault */
 	uint8_t synced_percent; /* owner, in VOLUME_SYNCING */
 	uint8_t used_percent;	/* owner: of the blocks or the inodes, whichever is higher */
@@ -42,7 +42,7 @@ struct volume_copy {
 	uint32_t reattached : 1; /* since the last session; a recent snapshot would still have its generation */
 	uint32_t synchronous : 1; /* every completed write is durable */
 	char device[VOLUME_DEVICE_SIZE];
-	struct volume_report report;
+	struct volume_copy_status report;
 };
 
 enum volume_verify_cause { VERIFY_NONE, VERIFY_SCHEDULED, VERIFY_REATTACHED, VERIFY_REQUESTED };
@@ -58,7 +58,7 @@ struct volume_verification {
 /* Follows VOLUME_PART. The ID of a real session is odd. */
 #define VOLUME_SESSION_ENDS 2
 
-struct volume_value {
+struct volume_table_record {
 	uint64_t id; /* random, so that a later volume with this name never uses an old copy */
 	uint64_t bytes;
 	uint64_t session;      /* the only connection that the copies may begin */
@@ -80,21 +80,21 @@ struct volume_value {
 	uint64_t fsck_ms; /* Unix time at which errors of the file system were last repaired */
 };
 
-extern const struct kddm_type volumes_type;
+extern const struct kddm_set_descriptor volumes_type;
 
 /* Results are valid until control returns to the loop, and are NULL if there is no such volume. */
-const struct kddm_object *volume_find(const struct objects *sets, const char *name);
+const struct kddm_object *volume_find(const struct replicated_tables *sets, const char *name);
 /* Returns the volume that the application has claimed. */
-const struct kddm_object *volume_of_app(const struct objects *sets, const char *app);
+const struct kddm_object *volume_find_by_app(const struct replicated_tables *sets, const char *app);
 /* Returns the node of the application that uses the volume, or 0. */
-uint32_t volume_user_node(const struct objects *sets, const struct volume_value *v);
+uint32_t volume_node_of_using_app(const struct replicated_tables *sets, const struct volume_table_record *v);
 /* Adds a write of `v` that is conditional on `obj`. It removes a deleted volume that no node has any more. */
-int volume_put(struct kddm_batch *b, const struct objects *sets, const struct kddm_object *obj,
-	       const struct volume_value *v);
+int volume_put_record(struct kddm_batch *b, const struct replicated_tables *sets,
+		      const struct kddm_object *obj, const struct volume_table_record *v);
 
-static inline const struct volume_value *volume_value_of(const struct kddm_object *obj)
+static inline const struct volume_table_record *volume_record_of_object(const struct kddm_object *obj)
 {
-	return obj ? (const struct volume_value *)obj->value : NULL;
+	return obj ? (const struct volume_table_record *)obj->value : NULL;
 }
 
 #endif

@@ -26,7 +26,7 @@ static void restart_streams(uv_timer_t *t)
 {
 	struct netd *n = t->data;
 
-	if (!n->member || !member_own_number(n->member)) {
+	if (!n->member || !member_own_node_number(n->member)) {
 		uv_timer_start(t, restart_streams, RETRY_MS, 0);
 		return;
 	}

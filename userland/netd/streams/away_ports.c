@@ -24,20 +24,20 @@ static bool known; /* `written` matches the file */
 static struct away_ports written;
 
 /* A migrating application counts as away, because it may leave while netd is down. */
-static bool is_away(struct netd *n, const struct app_value *v, uint32_t self)
+static bool is_away(struct netd *n, const struct app_record *v, uint32_t self)
 {
 	return (v->node != self || v->state == APP_MOVING) &&
-	       strcmp(app_home_node(n, v), member_own_name(n->member)) == 0;
+	       strcmp(app_home_node(n, v), member_own_node_name(n->member)) == 0;
 }
 
 static bool any_is_away(struct netd *n, uint32_t self)
 {
 	const struct kddm_object *obj;
-	struct app_value app;
+	struct app_record app;
 
 	kddm_for_each(n->sets.apps, obj)
 	{
-		object_read(obj, &app, sizeof(app));
+		tables_copy_value_zero_padded(obj, &app, sizeof(app));
 		if (is_away(n, &app, self))
 			return true;
 	}
@@ -47,22 +47,22 @@ static bool any_is_away(struct netd *n, uint32_t self)
 /* Return false if there are no such ports. */
 static bool collect(struct netd *n, struct away_ports *ports)
 {
-	/* member_own_number() is not yet valid right after startup */
-	uint32_t self = member_find_node(n->member, member_own_name(n->member));
+	/* member_own_node_number() is not yet valid right after startup */
+	uint32_t self = member_find_node_by_name(n->member, member_own_node_name(n->member));
 	const struct kddm_object *obj;
-	struct port_value v;
-	struct app_value app;
+	struct port_claim_record v;
+	struct app_record app;
 	bool any = false;
 
 	if (!any_is_away(n, self))
 		return false;
 	kddm_for_each(n->sets.ports, obj)
 	{
-		const struct port_key *k = obj->key;
+		const struct port_claim_key *k = obj->key;
 
-		object_read(obj, &v, sizeof(v));
-		if (v.flags & PORT_SOURCE || !*v.app || !objects_read_app(&n->sets, v.app, &app, NULL) ||
-		    !is_away(n, &app, self))
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (v.flags & PORT_SOURCE || !*v.app ||
+		    !tables_read_app_record(&n->sets, v.app, &app, NULL) || !is_away(n, &app, self))
 			continue;
 		(k->proto == IPPROTO_UDP ? ports->udp : ports->tcp)[k->port / 8] |=
 			(uint8_t)(1 << k->port % 8);
@@ -106,7 +106,7 @@ static void update_file(void *netd, uint64_t index)
 	known = true;
 }
 
-void away_ports_leave(void)
+void away_ports_file_remove(void)
 {
 	unlink(AWAY_PORTS_FILE);
 	known = false;
@@ -127,7 +127,7 @@ static void table_reset(void *arg)
 	changed = true;
 }
 
-static const struct kddm_linker linker = {
+static const struct kddm_observer_ops linker = {
 	.insert = object_changed,
 	.update = object_updated,
 	.remove = object_changed,
@@ -135,7 +135,7 @@ static const struct kddm_linker linker = {
 	.entry_done = update_file,
 };
 
-int away_ports_start(struct netd *n)
+int away_ports_file_start_updates(struct netd *n)
 {
 	return kddm_add_observer(n->sets.apps, &linker, n) ?: kddm_add_observer(n->sets.ports, &linker, n);
 }

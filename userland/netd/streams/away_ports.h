@@ -6,8 +6,8 @@
 struct netd;
 
 /* Return 0 or -errno. */
-int away_ports_start(struct netd *n);
+int away_ports_file_start_updates(struct netd *n);
 /* Remove the file after this node has left its cluster. */
-void away_ports_leave(void);
+void away_ports_file_remove(void);
 
 #endif

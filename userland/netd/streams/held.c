@@ -114,7 +114,7 @@ static void put_entries(FILE *to, json_t *entries)
 	}
 }
 
-/* Annotate a list with relayed_annotate_entries(). Returns an fd of the new list, or -errno. */
+/* Annotate a list with relay_annotate_endpoint_owners(). Returns an fd of the new list, or -errno. */
 static int annotate_list(int list)
 {
 	_close_ int file = memfd_create("named", MFD_CLOEXEC);
@@ -130,7 +130,7 @@ static int annotate_list(int list)
 	while (more) {
 		json_t *entries = read_entries(list, &at, NAMED, &more);
 
-		relayed_annotate_entries(entries);
+		relay_annotate_endpoint_owners(entries);
 		put_entries(to, entries);
 		json_decref(entries);
 	}
@@ -203,7 +203,8 @@ static void peer_held(void *arg, uint32_t from, json_t *request, struct peer_cal
 		on_list_done(&l->work, -ENOMEM);
 }
 
-int relayed_queries_start(struct netd *n)
+int relay_query_handlers_register(struct netd *n)
 {
-	return peer_register_handler(n->peers, "streams", peer_held, n) ?: relayed_commands_start(n);
+	return peer_register_call_handler(n->peers, "streams", peer_held, n)
+		       ?: relay_list_command_register(n);
 }

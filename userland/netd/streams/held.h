@@ -12,13 +12,13 @@
 
 struct netd;
 
-int relayed_queries_start(struct netd *n); /* call after datapath_start() */
-int relayed_commands_start(struct netd *n);
+int relay_query_handlers_register(struct netd *n); /* call after datapath_start() */
+int relay_list_command_register(struct netd *n);
 
 /* `done` owns the list, which is that of `netctl streams`. It gets NULL if the list is not available. */
 typedef void held_list_fn(void *arg, json_t *list);
 /* Lists the connections that `node` knows, or those of all nodes if it is 0. */
-void relayed_list_connections(struct netd *n, uint32_t node, held_list_fn *done, void *arg);
+void relay_list_connections(struct netd *n, uint32_t node, held_list_fn *done, void *arg);
 
 /*
  * The peer request {"app"} finds the servers on other nodes with which the application has open connections.
@@ -32,9 +32,9 @@ void relayed_list_connections(struct netd *n, uint32_t node, held_list_fn *done,
  * application, "app", with "stayed": true if ssi-streams did not know that application. Thread-safe; scans
  * the kernel's sockets and /proc.
  */
-void relayed_annotate_entries(json_t *entries);
+void relay_annotate_endpoint_owners(json_t *entries);
 
 /* For pipes: set "pid" in each local endpoint to a process that has it open. */
-void relayed_annotate_pipes(json_t *entries);
+void relay_annotate_pipe_pids(json_t *entries);
 
 #endif

@@ -107,9 +107,9 @@ static void add(struct question *q, const char *node, json_t *list)
 /* For an application, trust the `apps` table rather than the node that it last ran on. */
 static const char *node_of(struct netd *n, json_t *end)
 {
-	struct app_value v;
+	struct app_record v;
 
-	if (*field_text(end, "app") && objects_read_app(&n->sets, field_text(end, "app"), &v, NULL))
+	if (*field_text(end, "app") && tables_read_app_record(&n->sets, field_text(end, "app"), &v, NULL))
 		return member_node_name(n->member, v.node);
 	return field_text(end, "node");
 }
@@ -159,7 +159,7 @@ static json_t *show(struct netd *n, json_t *entry)
 		      field_int(app, "sent"), "received", field_int(peer, "sent"), "state",
 		      field_text(entry, "state"), "way", way_of(entry));
 	json_object_set_new(o, "via", json_string(third_node(n, entry)));
-	ctl_set_time_field(o, "since", (uint64_t)field_int(entry, "since") * 1000);
+	ctl_json_set_time_field(o, "since", (uint64_t)field_int(entry, "since") * 1000);
 	return o;
 }
 
@@ -253,7 +253,7 @@ static void on_nodes_replied(void *arg, json_t *answers)
 			json_array_append_new(q->silent, json_pack("{ss sO}", "node", node, "error", error));
 		add(q, node, json_object_get(answer, "streams"));
 		if (json_object_get(answer, "list"))
-			ask(q, member_find_node(q->netd->member, node), answer);
+			ask(q, member_find_node_by_name(q->netd->member, node), answer);
 	}
 	question_unref(q);
 }
@@ -272,7 +272,7 @@ static bool begin(const struct question *model, uint32_t node)
 	return true;
 }
 
-void relayed_list_connections(struct netd *n, uint32_t node, held_list_fn *done, void *arg)
+void relay_list_connections(struct netd *n, uint32_t node, held_list_fn *done, void *arg)
 {
 	if (!n->datapath || !begin(&(struct question){n, done, arg}, node))
 		done(arg, NULL);
@@ -297,11 +297,11 @@ static void on_listed(void *ctl, json_t *list)
 
 static void cmd_streams(void *arg, struct ctl_request *ctl, json_t *args)
 {
-	relayed_list_connections(arg, 0, on_listed, ctl);
+	relay_list_connections(arg, 0, on_listed, ctl);
 }
 
-int relayed_commands_start(struct netd *n)
+int relay_list_command_register(struct netd *n)
 {
 	ctl_register(n->ctl, "streams", CTL_MEMBER, cmd_streams, n);
-	return peer_register_handler(n->peers, HELD_OPEN_REQUEST, peer_open, n);
+	return peer_register_call_handler(n->peers, HELD_OPEN_REQUEST, peer_open, n);
 }

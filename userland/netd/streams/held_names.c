@@ -206,14 +206,14 @@ static void set_key(json_t *entry)
 	json_object_del(b, "inode");
 }
 
-void relayed_annotate_entries(json_t *entries)
+void relay_annotate_endpoint_owners(json_t *entries)
 {
 	json_t *entry;
 	size_t i;
 
 	find_pairs(entries);
 	find_holders(entries);
-	relayed_annotate_pipes(entries);
+	relay_annotate_pipe_pids(entries);
 	json_array_foreach(entries, i, entry)
 	{
 		name_end(end_of(entry, 0));

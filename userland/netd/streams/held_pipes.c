@@ -70,7 +70,7 @@ static void scan_processes(json_t *pipes, int but)
 			scan_process_fds(pipes, e.number);
 }
 
-void relayed_annotate_pipes(json_t *entries)
+void relay_annotate_pipe_pids(json_t *entries)
 {
 	json_t *pipes = json_array(), *entry;
 	size_t i;

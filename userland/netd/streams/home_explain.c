@@ -56,7 +56,7 @@ static const struct reason nobody = {
 
 static const struct reason *explain_route(const struct question *q, struct homes_route *way)
 {
-	*way = (struct homes_route){.node = member_find_node(q->netd->member, q->node)};
+	*way = (struct homes_route){.node = member_find_node_by_name(q->netd->member, q->node)};
 	if (q->mode == STREAMS_STAY)
 		return &stays;
 	if (q->served)
@@ -110,7 +110,7 @@ static void on_open_reply(void *arg, int status, json_t *reply)
 	if (!q->netd->member)
 		ctl_fail(q->request, CTL_FAILED, NULL, "netd is shutting down");
 	else if (server && explain_route(q, &way) != &moves &&
-		 way.node != member_find_node(q->netd->member, field_text(server, "node")))
+		 way.node != member_find_node_by_name(q->netd->member, field_text(server, "node")))
 		answer_with(q, &connected, field_text(server, "node"), field_text(server, "app"));
 	else
 		answer(q);
@@ -122,12 +122,12 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 	struct member *m = q->netd->member;
 
 	q->served = for_port(q, json_object_get(reply, "names"));
-	if (!served_node_relays_connections(reply))
+	if (!localhost_reply_has_relay_enabled(reply))
 		q->mode = STREAMS_STAY;
 	if (status < 0 || !m)
 		ctl_fail(q->request, CTL_FAILED, "see `netctl nodes`", "%s does not answer", q->node);
 	else if (q->is_app && !q->udp && q->mode == STREAMS_AUTO)
-		ask(take_ptr(q), member_own_number(m), HELD_OPEN_REQUEST, on_open_reply);
+		ask(take_ptr(q), member_own_node_number(m), HELD_OPEN_REQUEST, on_open_reply);
 	else
 		answer(q);
 }
@@ -139,7 +139,7 @@ static void ask_node(const struct question *q)
 
 	if (copy) {
 		*copy = *q;
-		ask(copy, member_find_node(q->netd->member, q->node), SERVED_REQUEST, on_node_reply);
+		ask(copy, member_find_node_by_name(q->netd->member, q->node), SERVED_REQUEST, on_node_reply);
 	} else {
 		ctl_fail(q->request, CTL_FAILED, NULL, "out of memory");
 	}
@@ -152,15 +152,15 @@ static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
 	const char *from = ctl_arg_string(args, "from", "", &bad);
 	struct question q = {n, r, .port = (uint16_t)ctl_arg_int(args, "port", 0, 1, 65535, &bad),
 			     .udp = ctl_arg_bool(args, "udp", &bad)};
-	struct app_value v = {0};
-	bool is_app = objects_read_app(&n->sets, from, &v, NULL);
+	struct app_record v = {0};
+	bool is_app = tables_read_app_record(&n->sets, from, &v, NULL);
 
 	if (bad || !q.port) {
 		ctl_fail(r, CTL_USAGE, "netctl explain APP localhost:PORT [tcp|udp]",
 			 "missing or invalid port");
 		return;
 	}
-	if (!is_app && !member_find_node(n->member, from)) {
+	if (!is_app && !member_find_node_by_name(n->member, from)) {
 		ctl_fail(r, CTL_FAILED, "list them with `netctl apps` and `netctl nodes`",
 			 "%s: no such application or node", from);
 		return;

@@ -34,16 +34,17 @@ struct place {
 };
 
 /* Is this port claimed by an application with the given home? If so, fill in *out. */
-static bool claimed_from_home(struct netd *n, const char *home, const struct port_key *k, struct place *out)
+static bool claimed_from_home(struct netd *n, const char *home, const struct port_claim_key *k,
+			      struct place *out)
 {
 	const struct kddm_object *port = kddm_find(n->sets.ports, k, sizeof(*k));
-	struct port_value v;
-	struct app_value app;
+	struct port_claim_record v;
+	struct app_record app;
 
 	if (!port)
 		return false;
-	object_read(port, &v, sizeof(v));
-	if (v.flags & PORT_SOURCE || !*v.app || !objects_read_app(&n->sets, v.app, &app, NULL) ||
+	tables_copy_value_zero_padded(port, &v, sizeof(v));
+	if (v.flags & PORT_SOURCE || !*v.app || !tables_read_app_record(&n->sets, v.app, &app, NULL) ||
 	    strcmp(app_home_node(n, &app), home))
 		return false;
 	*out = (struct place){app.node, app.state == APP_MOVING || v.state == PORT_HOLD};
@@ -57,7 +58,7 @@ static bool claimed_from_home(struct netd *n, const char *home, const struct por
  */
 static struct place find_listener(struct netd *n, const char *home, uint8_t proto, uint16_t port)
 {
-	struct port_key k = {.proto = proto, .port = port, .vip = PORT_VIP_LOCAL};
+	struct port_claim_key k = {.proto = proto, .port = port, .vip = PORT_VIP_LOCAL};
 	struct place p = {0};
 
 	for (uint32_t node = 1; node <= NODES_MAX; node++) {
@@ -70,7 +71,7 @@ static struct place find_listener(struct netd *n, const char *home, uint8_t prot
 		if (claimed_from_home(n, home, &k, &p))
 			return p;
 		/* a backend of a load-balanced port, named after its first node */
-		k.node = (uint16_t)member_find_node(n->member, home);
+		k.node = (uint16_t)member_find_node_by_name(n->member, home);
 		if (k.node && claimed_from_home(n, home, &k, &p))
 			return p;
 	}
@@ -84,23 +85,23 @@ static struct place find_listener(struct netd *n, const char *home, uint8_t prot
 static bool has_foreign_listener(struct netd *n, const char *home, uint32_t node, uint8_t proto,
 				 uint16_t port)
 {
-	const struct port_key k = {
+	const struct port_claim_key k = {
 		.proto = proto, .port = port, .vip = PORT_VIP_LOCAL, .node = (uint16_t)node};
 	const struct kddm_object *obj = kddm_find(n->sets.ports, &k, sizeof(k));
-	struct port_value v;
-	struct app_value app;
+	struct port_claim_record v;
+	struct app_record app;
 
 	if (!obj)
 		return false;
-	object_read(obj, &v, sizeof(v));
-	return *v.app && objects_read_app(&n->sets, v.app, &app, NULL) &&
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
+	return *v.app && tables_read_app_record(&n->sets, v.app, &app, NULL) &&
 	       strcmp(app_home_node(n, &app), home) && app_localhost_mode(n, &app) == STREAMS_FOLLOW;
 }
 
 struct homes_route homes_route(struct netd *n, const char *home, uint8_t proto, uint16_t port)
 {
 	/* 0 for a group name or a removed node */
-	uint32_t node = n->member ? member_find_node(n->member, home) : 0;
+	uint32_t node = n->member ? member_find_node_by_name(n->member, home) : 0;
 	struct place p = n->member ? find_listener(n, home, proto, port) : (struct place){0};
 	struct homes_route way = {.moves = p.moves, .node = p.node};
 
@@ -125,15 +126,16 @@ static bool is_early(const struct netd *n)
 	static uint64_t since;
 
 	since = since ?: uv_now(n->loop);
-	return !apps_are_settled(n) && uv_now(n->loop) - since < SETTLE_MS;
+	return !apps_initial_reconcile_is_done(n) && uv_now(n->loop) - since < SETTLE_MS;
 }
 
 /* Before its freeze, a migrating application still serves new clients on the source node. */
 static bool is_precopying(struct netd *n, const char *app)
 {
-	struct move_value m;
+	struct migration_record m;
 
-	return objects_read_move(&n->sets, app, &m, NULL) && m.step == MOVE_PREPARED && !m.still_ms;
+	return tables_read_migration_record(&n->sets, app, &m, NULL) && m.step == MOVE_PREPARED &&
+	       !m.still_ms;
 }
 
 /* A `stream-port` request whose answer depends on another node. */
@@ -159,7 +161,7 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 	} else if (q->near) {
 		answer_node(n, q->request,
 			    json_object_get(json_object_get(reply, "names"), q->name) ? q->near : q->node);
-	} else if (served_node_relays_connections(reply)) {
+	} else if (localhost_reply_has_relay_enabled(reply)) {
 		relays_until_ms[q->node] = uv_now(n->loop) + RELAYS_MS;
 		answer_node(n, q->request, q->node);
 	} else {
@@ -186,7 +188,7 @@ static void ask_node(const struct query *q, const char *home)
 /* The mode auto must coexist with nodes that relay nothing. Their clients are refused instead of waiting. */
 static void answer_node(struct netd *n, struct ctl_request *r, uint32_t node)
 {
-	if (localhost_mode(n) == STREAMS_AUTO && node != member_own_number(n->member) &&
+	if (node_localhost_mode(n) == STREAMS_AUTO && node != member_own_node_number(n->member) &&
 	    uv_now(n->loop) >= relays_until_ms[node])
 		ask_node(&(struct query){n, r, node}, NULL);
 	else
@@ -205,7 +207,7 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 		   *near = ctl_arg_string(args, "near", "", &bad);
 	uint16_t port = (uint16_t)ctl_arg_int(args, "port", 0, 1, 65535, &bad);
 	uint8_t proto = ctl_arg_bool(args, "udp", &bad) ? IPPROTO_UDP : IPPROTO_TCP;
-	struct query q = {n, r, .near = n->member ? member_find_node(n->member, near) : 0};
+	struct query q = {n, r, .near = n->member ? member_find_node_by_name(n->member, near) : 0};
 	struct homes_route way;
 
 	if (bad || !port) {
@@ -223,7 +225,7 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 		ask_node(&q, home);
 	else if (q.near)
 		answer_node(n, r, q.near);
-	else if (!way.node || (!*way.app && way.node == member_own_number(n->member)))
+	else if (!way.node || (!*way.app && way.node == member_own_node_number(n->member)))
 		answer(r, "ended", NULL); /* ssi-streams has already checked this node */
 	else
 		answer_node(n, r, way.node);
@@ -237,17 +239,17 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
  */
 bool homes_away(struct netd *n)
 {
-	const char *name = member_own_name(n->member);
-	uint32_t self = member_find_node(n->member,
-					 name); /* member_own_number() is not yet valid right after startup */
+	const char *name = member_own_node_name(n->member);
+	uint32_t self = member_find_node_by_name(
+		n->member, name); /* member_own_node_number() is not yet valid right after startup */
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 
-	if (localhost_mode(n) == STREAMS_STAY) /* localhost is node-local */
+	if (node_localhost_mode(n) == STREAMS_STAY) /* localhost is node-local */
 		return false;
 	kddm_for_each(n->sets.apps, obj)
 	{
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if ((strcmp(app_home_node(n, &v), name) == 0) != (v.node == self))
 			return true;
 	}
@@ -261,7 +263,7 @@ static enum streams_mode reported_mode;
 void homes_leave(void)
 {
 	reported_away = -1;
-	away_ports_leave();
+	away_ports_file_remove();
 }
 
 static void app_inserted(void *arg, const struct kddm_object *obj)
@@ -289,18 +291,18 @@ static void apps_changed(void *arg, uint64_t index)
 		return;
 	changed = false;
 	away = homes_away(n);
-	mode = localhost_mode(n);
+	mode = node_localhost_mode(n);
 	if (away == reported_away && mode == reported_mode)
 		return;
 	if (away)
 		streams_wake(n);
 	else /* no effect unless ssi-streams is running */
-		streams_tell_here(member_own_name(n->member), mode, false);
+		streams_tell_here(member_own_node_name(n->member), mode, false);
 	reported_away = away;
 	reported_mode = mode;
 }
 
-static const struct kddm_linker app_linker = {
+static const struct kddm_observer_ops app_linker = {
 	.insert = app_inserted,
 	.update = app_updated,
 	.remove = app_inserted,
@@ -312,5 +314,5 @@ int homes_start(struct netd *n)
 {
 	ctl_register(n->ctl, "stream-port", CTL_ROOT | CTL_OFTEN, ctl_port, n);
 	home_explain_start(n);
-	return kddm_add_observer(n->sets.apps, &app_linker, n) ?: away_ports_start(n);
+	return kddm_add_observer(n->sets.apps, &app_linker, n) ?: away_ports_file_start_updates(n);
 }

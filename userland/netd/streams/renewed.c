@@ -45,7 +45,7 @@ static uint32_t revocation_hash(struct netd *n)
 	uint32_t mark = mix(2166136261U, oldest_valid_key(n));
 	const struct kddm_object *obj;
 
-	kddm_for_each(kddm_set_by_id(n->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 
@@ -67,7 +67,7 @@ static void send_revocations(void *arg)
 	struct netd *n = arg;
 	uint32_t mark;
 
-	if (!apps_are_settled(n))
+	if (!apps_initial_reconcile_is_done(n))
 		return;
 	mark = revocation_hash(n);
 	if (mark != sent_hash && streams_tell_kept_out(mark) == 0)

@@ -108,15 +108,15 @@ static void remove_guests(struct netd *n, const char *home, struct listing *l)
 {
 	char app[APP_NAME_MAX], cgroup[PATH_MAX];
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 
 	kddm_for_each(n->sets.apps, obj)
 	{
-		object_read(obj, &v, sizeof(v));
-		if (v.node != member_own_number(n->member) || strcmp(app_home_node(n, &v), home) ||
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (v.node != member_own_node_number(n->member) || strcmp(app_home_node(n, &v), home) ||
 		    !json_object_size(l->by_inode))
 			continue;
-		objects_key_to_name(obj, app);
+		tables_key_to_app_name(obj, app);
 		app_cgroup_path(app, cgroup);
 		sockdiag_holders(cgroup, remove_socket, l);
 	}
@@ -131,9 +131,9 @@ static void add_names(struct netd *n, const char *home, const char *target, json
 	source_range(&l.ephemeral_low, &l.ephemeral_high);
 	add_sockets(&l);
 	remove_kept(&l);
-	if (strcmp(home, member_own_name(n->member)))
+	if (strcmp(home, member_own_node_name(n->member)))
 		remove_guests(n, home, &l);
-	if (target && strcmp(target, member_own_name(n->member)))
+	if (target && strcmp(target, member_own_node_name(n->member)))
 		remove_guests(n, target, &l);
 	json_object_foreach(l.by_inode, inode, entry)
 	{
@@ -149,21 +149,21 @@ static void peer_localhost(void *arg, uint32_t from, json_t *request, struct pee
 {
 	const char *home = field_string(request, "home");
 	struct netd *n = arg;
-	json_t *answer = json_pack("{ss}", "mode", streams_mode_names[localhost_mode(n)]);
+	json_t *answer = json_pack("{ss}", "mode", streams_mode_names[node_localhost_mode(n)]);
 
 	if (home && n->member)
 		add_names(n, home, field_string(request, "target"), answer);
 	peer_call_answer(call, answer);
 }
 
-bool served_node_relays_connections(json_t *answer)
+bool localhost_reply_has_relay_enabled(json_t *answer)
 {
 	int mode = streams_mode_named(field_string(answer, "mode"));
 
 	return mode >= 0 && mode != STREAMS_STAY;
 }
 
-int served_sockets_start(struct netd *n)
+int localhost_query_handler_register(struct netd *n)
 {
-	return peer_register_handler(n->peers, SERVED_REQUEST, peer_localhost, n);
+	return peer_register_call_handler(n->peers, SERVED_REQUEST, peer_localhost, n);
 }

@@ -22,8 +22,8 @@ struct netd;
 #define SERVED_MS      5000
 #define SERVED_PORT    "localhost:%u%s" /* the second argument is "" or "/udp" */
 
-int served_sockets_start(struct netd *n);
+int localhost_query_handler_register(struct netd *n);
 /* Does the node that gave this answer relay connections? */
-bool served_node_relays_connections(json_t *answer);
+bool localhost_reply_has_relay_enabled(json_t *answer);
 
 #endif

@@ -61,7 +61,7 @@ static void process_exited(void *arg, const struct spawn_result *result)
 
 int streams_notify(struct netd *n)
 {
-	return streams_here_begin(member_own_name(n->member), localhost_mode(n), homes_away(n));
+	return streams_here_begin(member_own_node_name(n->member), node_localhost_mode(n), homes_away(n));
 }
 
 /*
@@ -70,14 +70,16 @@ int streams_notify(struct netd *n)
  */
 void streams_wake(struct netd *n)
 {
-	char *argv[] = {"ssi-streams", (char *)member_own_name(n->member),
-			(char *)streams_mode_names[localhost_mode(n)], homes_away(n) ? "away" : NULL, NULL};
+	char *argv[] = {"ssi-streams", (char *)member_own_node_name(n->member),
+			(char *)streams_mode_names[node_localhost_mode(n)], homes_away(n) ? "away" : NULL,
+			NULL};
 	_close_ int reply = streams_notify(n);
 	int err;
 
 	if (reply >= 0)
 		return;
-	err = spawn(n->loop, &(struct spawn){argv, .done = process_exited, .arg = n}, NULL);
+	err = spawn_child_process(n->loop, &(struct spawn_options){argv, .done = process_exited, .arg = n},
+				  NULL);
 	if (err < 0)
 		log_err("cannot start ssi-streams: %s", strerror(-err));
 	else
@@ -96,7 +98,7 @@ void streams_leave(void)
  */
 static void wake_for_others(struct netd *n)
 {
-	if (localhost_mode(n) != STREAMS_STAY)
+	if (node_localhost_mode(n) != STREAMS_STAY)
 		streams_wake(n);
 }
 
@@ -128,13 +130,13 @@ static uint32_t ended_on(const char *app)
 static void report_replayed(uv_timer_t *t)
 {
 	struct netd *n = t->data;
-	struct app_value v;
+	struct app_record v;
 
-	if (!apps_are_settled(n))
+	if (!apps_initial_reconcile_is_done(n))
 		return;
 	uv_timer_stop(t);
 	for (int i = 0; i < ENDED; i++) {
-		if (ended[i].replayed && !objects_read_app(&n->sets, ended[i].app, &v, NULL))
+		if (ended[i].replayed && !tables_read_app_record(&n->sets, ended[i].app, &v, NULL))
 			streams_tell(STREAMS_ENDED, ended[i].app, "", -1);
 		ended[i].replayed = false;
 	}
@@ -150,7 +152,7 @@ static void app_removed(void *arg, const struct kddm_object *old)
 	char app[APP_NAME_MAX];
 	unsigned int i = 0;
 
-	objects_key_to_name(old, app);
+	tables_key_to_app_name(old, app);
 	while (i < ENDED && strcmp(ended[i].app, app))
 		i++;
 	if (i == ENDED) {
@@ -159,14 +161,14 @@ static void app_removed(void *arg, const struct kddm_object *old)
 	}
 	memcpy(ended[i].app, app, sizeof(app));
 	ended[i].node = old->owner;
-	ended[i].replayed = !apps_are_settled(arg);
+	ended[i].replayed = !apps_initial_reconcile_is_done(arg);
 	if (ended[i].replayed)
 		uv_timer_start(&replay_timer, report_replayed, REPLAY_POLL_MS, REPLAY_POLL_MS);
 	else
 		streams_tell(STREAMS_ENDED, app, "", -1);
 }
 
-static const struct kddm_linker app_linker = {.remove = app_removed};
+static const struct kddm_observer_ops app_linker = {.remove = app_removed};
 
 /* ---- requests on the node of the application's local peer ---- */
 
@@ -189,7 +191,7 @@ static void on_stream_opened(void *arg, int status, int fd)
 	_close_ int stream = fd;
 
 	if (status == 0)
-		ctl_send_fd(o->request, stream);
+		ctl_attach_fd_to_reply(o->request, stream);
 	answer(o->request, status == 0 ? "stream" : "later",
 	       status == 0 && o->netd->member ? member_node_name(o->netd->member, o->node) : NULL);
 	free(o);
@@ -216,7 +218,8 @@ static void on_mode_reply(void *arg, int status, json_t *reply)
 
 	if (status < 0 || !o->netd->member)
 		answer(o->request, "later", NULL);
-	else if (o->is_call ? served_node_relays_connections(reply) : json_object_get(reply, "mode") != NULL)
+	else if (o->is_call ? localhost_reply_has_relay_enabled(reply)
+			    : json_object_get(reply, "mode") != NULL)
 		open_stream(o->netd, o->request, o->node, "connections", json_incref(o->hello));
 	else
 		answer(o->request, "ended", NULL);
@@ -230,7 +233,7 @@ static void on_mode_reply(void *arg, int status, json_t *reply)
  */
 static void open_connections(struct netd *n, struct ctl_request *r, uint32_t node, json_t *hello)
 {
-	struct opening *o = localhost_mode(n) == STREAMS_AUTO ? malloc(sizeof(*o)) : NULL;
+	struct opening *o = node_localhost_mode(n) == STREAMS_AUTO ? malloc(sizeof(*o)) : NULL;
 
 	if (!o) {
 		open_stream(n, r, node, "connections", hello);
@@ -255,20 +258,20 @@ static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	bool bad = false;
 	const char *app = ctl_arg_string(args, "app", "", &bad);
-	uint32_t heard = member_find_node(n->member, ctl_arg_string(args, "last", "", &bad)),
+	uint32_t heard = member_find_node_by_name(n->member, ctl_arg_string(args, "last", "", &bad)),
 		 last = ended_on(app) ?: heard;
-	struct app_value v;
+	struct app_record v;
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
 		ctl_fail(r, CTL_USAGE, "", "missing or invalid application name");
-	else if (!apps_are_settled(n))
+	else if (!apps_initial_reconcile_is_done(n))
 		answer(r, "later", NULL);
-	else if (objects_read_app(&n->sets, app, &v, NULL) &&
-		 (v.state != APP_RUNNING || v.node == member_own_number(n->member)))
+	else if (tables_read_app_record(&n->sets, app, &v, NULL) &&
+		 (v.state != APP_RUNNING || v.node == member_own_node_number(n->member)))
 		answer(r, "later", NULL);
-	else if (objects_read_app(&n->sets, app, &v, NULL))
+	else if (tables_read_app_record(&n->sets, app, &v, NULL))
 		open_carrier(n, r, app, v.node);
-	else if (last && last != member_own_number(n->member) && member_node_is_alive(n->member, last))
+	else if (last && last != member_own_node_number(n->member) && member_node_is_alive(n->member, last))
 		open_carrier(n, r, app, last);
 	else
 		answer(r, "ended", NULL);
@@ -282,11 +285,11 @@ static void ctl_call(void *arg, struct ctl_request *r, json_t *args)
 	bool bad = false;
 	const char *app = ctl_arg_string(args, "app", "", &bad),
 		   *home = ctl_arg_string(args, "home", "", &bad);
-	uint32_t number = member_find_node(n->member, home);
+	uint32_t number = member_find_node_by_name(n->member, home);
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX || !*home)
 		ctl_fail(r, CTL_USAGE, "", "missing or invalid application name or home node");
-	else if (!apps_are_settled(n) || number == member_own_number(n->member))
+	else if (!apps_initial_reconcile_is_done(n) || number == member_own_node_number(n->member))
 		answer(r, "later", NULL);
 	else if (!number || !member_node_is_alive(n->member, number))
 		answer(r, "ended", NULL);
@@ -300,10 +303,10 @@ static void ctl_call(void *arg, struct ctl_request *r, json_t *args)
 /* A peer with stale state may still look for the application on this node. */
 static bool is_elsewhere(struct netd *n, const char *app)
 {
-	struct app_value v;
+	struct app_record v;
 
-	return objects_read_app(&n->sets, app, &v, NULL) &&
-	       (v.node != member_own_number(n->member) || v.state != APP_RUNNING);
+	return tables_read_app_record(&n->sets, app, &v, NULL) &&
+	       (v.node != member_own_node_number(n->member) || v.state != APP_RUNNING);
 }
 
 /*
@@ -312,7 +315,8 @@ static bool is_elsewhere(struct netd *n, const char *app)
  */
 static bool is_known(struct netd *n, uint32_t node)
 {
-	return apps_are_settled(n) && member_find_node(n->member, member_node_name(n->member, node)) == node;
+	return apps_initial_reconcile_is_done(n) &&
+	       member_find_node_by_name(n->member, member_node_name(n->member, node)) == node;
 }
 
 static void peer_connections(void *arg, uint32_t from, json_t *hello, int fd)
@@ -352,12 +356,12 @@ static void ctl_home(void *arg, struct ctl_request *r, json_t *args)
 	bool bad = false;
 	const char *node = ctl_arg_string(args, "node", "", &bad),
 		   *home = ctl_arg_string(args, "home", "", &bad);
-	uint32_t number = member_find_node(n->member, node);
+	uint32_t number = member_find_node_by_name(n->member, node);
 	json_t *question;
 
 	if (bad || !*home) {
 		ctl_fail(r, CTL_USAGE, "", "missing or invalid home ID");
-	} else if (!*node || !apps_are_settled(n)) {
+	} else if (!*node || !apps_initial_reconcile_is_done(n)) {
 		home_answer(r, false);
 	} else if (!number || !member_node_is_alive(n->member, number)) {
 		home_answer(r, true);
@@ -397,15 +401,15 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 	bool bad = false;
 	const char *app = ctl_arg_string(args, "app", "", &bad);
 	uint32_t last = ended_on(app);
-	struct app_value v;
+	struct app_record v;
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
 		ctl_fail(r, CTL_USAGE, "", "missing or invalid application name");
-	else if (!apps_are_settled(n))
+	else if (!apps_initial_reconcile_is_done(n))
 		answer(r, "later", NULL);
-	else if (!objects_read_app(&n->sets, app, &v, NULL))
-		answer(r, last == member_own_number(n->member) ? "ended" : "elsewhere", NULL);
-	else if (v.state != APP_RUNNING || v.node == member_own_number(n->member))
+	else if (!tables_read_app_record(&n->sets, app, &v, NULL))
+		answer(r, last == member_own_node_number(n->member) ? "ended" : "elsewhere", NULL);
+	else if (v.state != APP_RUNNING || v.node == member_own_node_number(n->member))
 		answer(r, "later", NULL);
 	else
 		answer(r, "elsewhere", member_node_name(n->member, v.node));
@@ -422,11 +426,11 @@ static void ctl_node(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	bool bad = false;
 	const char *node = ctl_arg_string(args, "node", "", &bad);
-	uint32_t number = member_find_node(n->member, node);
+	uint32_t number = member_find_node_by_name(n->member, node);
 
 	if (bad || !*node)
 		ctl_fail(r, CTL_USAGE, "", "missing or invalid node name");
-	else if (!apps_are_settled(n) || number == member_own_number(n->member))
+	else if (!apps_initial_reconcile_is_done(n) || number == member_own_node_number(n->member))
 		answer(r, "later", NULL);
 	else if (!number || !member_node_is_alive(n->member, number))
 		answer(r, "ended", NULL);
@@ -449,7 +453,7 @@ static void peer_loopback(void *arg, uint32_t from, json_t *hello, int fd)
 
 int streams_start(struct netd *n)
 {
-	int err = peer_register_handler(n->peers, "stream-home", peer_home, n);
+	int err = peer_register_call_handler(n->peers, "stream-home", peer_home, n);
 
 	uv_timer_init(n->loop, &replay_timer);
 	uv_unref((uv_handle_t *)&replay_timer);
@@ -461,9 +465,9 @@ int streams_start(struct netd *n)
 	ctl_register(n->ctl, "stream-home", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_home, n);
 	ctl_register(n->ctl, "stream-place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_place, n);
 	err = err ?: kddm_add_observer(n->sets.apps, &app_linker, n);
-	err = err ?: peer_accept(n->peers, "connections", peer_connections, n);
-	err = err ?: homes_start(n) ?: served_sockets_start(n) ?: streams_readiness_start(n);
+	err = err ?: peer_register_stream_handler(n->peers, "connections", peer_connections, n);
+	err = err ?: homes_start(n) ?: localhost_query_handler_register(n) ?: relay_ready_handler_register(n);
 	err = err ?: adopted_start(n);
 	renewed_start(n);
-	return err ?: peer_accept(n->peers, "loopback", peer_loopback, n);
+	return err ?: peer_register_stream_handler(n->peers, "loopback", peer_loopback, n);
 }

@@ -22,7 +22,8 @@ static struct waiter *waiters;
 
 static const char *option_part(struct netd *n, const char *app, size_t index)
 {
-	json_t *hello = supervisor_hello(supervisors_find(apps_supervisors(n->apps), app));
+	json_t *hello = supervisor_get_status_json(
+		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app));
 
 	return json_string_value(
 		json_array_get(json_object_get(json_object_get(hello, "settings"), "volume"), index));
@@ -40,53 +41,54 @@ const char *volumes_mount_point_of_app(struct netd *n, const char *app)
 
 bool volume_app_is_running(struct netd *n, const char *app)
 {
-	const enum supervisor_state state =
-		supervisor_state(supervisors_find(apps_supervisors(n->apps), app));
+	const enum supervisor_state state = supervisor_get_state(
+		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app));
 
 	return state == SUPERVISOR_RUNNING || state == SUPERVISOR_FROZEN_BY_USER;
 }
 
-bool volumes_can_start(struct netd *n, const struct volume_value *v, uint32_t node)
+bool volumes_is_available_on_node(struct netd *n, const struct volume_table_record *v, uint32_t node)
 {
 	const struct volume_copy *copy = volume_copy_on_node(v, node);
 
-	return copy && volume_copy_is_usable(n, copy) && !volume_is_doubtful(n, v) &&
+	return copy && volume_copy_is_usable(n, copy) && !volume_record_predates_recovery(n, v) &&
 	       (copy == &v->owner || v->phase == VOLUME_MIRRORED || volume_copy_is_usable(n, &v->owner));
 }
 
 /* ---- reasons to give up ---- */
 
-static json_t *start_refusal(const struct waiter *w, const char *name, const struct volume_value *v)
+static json_t *start_refusal(const struct waiter *w, const char *name, const struct volume_table_record *v)
 {
 	struct netd *n = w->netd;
 	char remedy[NODE_NAME_MAX + 48];
 
-	if (volume_user_node(&n->sets, v) && strcmp(v->app, w->app) != 0)
+	if (volume_node_of_using_app(&n->sets, v) && strcmp(v->app, w->app) != 0)
 		return answer_error("stop that application first", "volume %s is in use by %s", name, v->app);
-	if (volumes_can_start(n, v, member_own_number(n->member)))
+	if (volumes_is_available_on_node(n, v, member_own_node_number(n->member)))
 		return NULL;
 	snprintf(remedy, sizeof(remedy), "start it with --node %s, or as a service",
 		 member_node_name(n->member, v->owner.node));
-	return answer_error(volumes_can_start(n, v, v->owner.node) ? remedy : SEE_VOLUMES,
+	return answer_error(volumes_is_available_on_node(n, v, v->owner.node) ? remedy : SEE_VOLUMES,
 			    "this node has no current copy of volume %s", name);
 }
 
 /* The target does not publish its errors during the freeze. */
-static bool cannot_split(const struct volume_value *v)
+static bool cannot_split(const struct volume_table_record *v)
 {
-	struct volume_facts f;
-	const struct volume_local *l = volume_local(v, &f);
+	struct volume_decision_inputs f;
+	const struct volume_local_copy *l = volume_find_local_copy(v, &f);
 
 	return l && (l->delayed_step == VOLUME_SPLIT || f.drbd.disk != DRBD_UP_TO_DATE);
 }
 
-static json_t *migration_refusal(const struct waiter *w, const char *name, const struct volume_value *v)
+static json_t *migration_refusal(const struct waiter *w, const char *name,
+				 const struct volume_table_record *v)
 {
-	const uint32_t self = member_own_number(w->netd->member);
+	const uint32_t self = member_own_node_number(w->netd->member);
 	const struct volume_copy *target;
-	struct move_value m;
+	struct migration_record m;
 
-	if (!volume_move(w->netd, v, &m) || m.step == MOVE_ABORTED)
+	if (!volume_read_app_migration(w->netd, v, &m) || m.step == MOVE_ABORTED)
 		return answer_error(NULL, "the migration has ended");
 	target = volume_copy_on_node(v, m.dst);
 	if (target && target->report.failed)
@@ -102,28 +104,28 @@ static json_t *migration_refusal(const struct waiter *w, const char *name, const
 
 /* ---- waiting ---- */
 
-static void on_claimed(void *arg, const struct kddm_result *result)
+static void on_claimed(void *arg, const struct kddm_batch_result *result)
 {
 	((struct waiter *)arg)->claims = false;
-	volumes_wake(0);
+	volumes_schedule_reconcile(0);
 }
 
 /* The previous application may have left errors in the file system since the watcher's last check. */
-static void claim(struct waiter *w, const struct kddm_object *obj, const struct app_value *app)
+static void claim(struct waiter *w, const struct kddm_object *obj, const struct app_record *app)
 {
-	struct volume_value v = *volume_value_of(obj);
-	struct volume_facts f;
-	struct volume_local *l = volume_local(&v, &f);
+	struct volume_table_record v = *volume_record_of_object(obj);
+	struct volume_decision_inputs f;
+	struct volume_local_copy *l = volume_find_local_copy(&v, &f);
 
 	if (l && f.drbd.primary && l->activity != VOLUME_RUNS)
-		volume_watch_stop(l);
+		volume_health_monitor_stop(l);
 	strncpy(v.app, w->app, sizeof(v.app));
 	v.app_since_ms = app->since_ms;
 	if (v.yields) /* the application takes precedence over `netctl volume move` */
 		v.next = (struct volume_copy){0};
 	v.yields = false;
 	w->claims = true;
-	volume_submit_change(w->netd, obj, &v, on_claimed, w);
+	volume_submit_record_change(w->netd, obj, &v, on_claimed, w);
 }
 
 static bool set_link(const char *target, struct volume_path link)
@@ -136,7 +138,8 @@ static bool set_link(const char *target, struct volume_path link)
  * A later netd must know which application to kill before it completes held writes. DRBD 8.4 never completes a flush that
  * is in progress when it begins to hold writes, and ext4 sends no flushes without barriers.
  */
-static bool allow_mount(const struct volume_local *l, const struct volume_value *v, const char *app)
+static bool allow_mount(const struct volume_local_copy *l, const struct volume_table_record *v,
+			const char *app)
 {
 	const bool barriers = volume_needs_barriers(v) || !l->watch.evidence.synchronous;
 
@@ -146,19 +149,19 @@ static bool allow_mount(const struct volume_local *l, const struct volume_value 
 }
 
 /* The record must have the copy's evidence, from which the mount options follow. */
-static bool is_checked(const struct volume_local *l, const struct volume_value *v,
-		       const struct volume_facts *f)
+static bool is_checked(const struct volume_local_copy *l, const struct volume_table_record *v,
+		       const struct volume_decision_inputs *f)
 {
 	return l->watch.is_fresh && !l->watch.evidence.mounted && !f->has_errors &&
 	       v->owner.synchronous == l->watch.evidence.synchronous &&
 	       (f->tried || v->phase != VOLUME_ALONE);
 }
 
-static bool is_ready(const struct waiter *w, const struct volume_value *v)
+static bool is_ready(const struct waiter *w, const struct volume_table_record *v)
 {
-	struct volume_facts f;
-	struct volume_local *l = volume_local(v, &f);
-	struct move_value m;
+	struct volume_decision_inputs f;
+	struct volume_local_copy *l = volume_find_local_copy(v, &f);
+	struct migration_record m;
 
 	if (!l || l->activity == VOLUME_RUNS || l->activity == VOLUME_UNCHECKED)
 		return false;
@@ -170,8 +173,9 @@ static bool is_ready(const struct waiter *w, const struct volume_value *v)
 		return v->phase == VOLUME_MIRRORED && v->mirror.node == f.target &&
 		       f.drbd.link == DRBD_CONNECTED && !f.drbd.unsynced_bytes;
 	case VOLUME_TO_RESTORE:
-		l->arrival = volume_move(w->netd, v, &m) ? m.id : 0;
-		return (volume_is_split(v, &f) || volume_is_writable(v, &f)) && allow_mount(l, v, w->app);
+		l->arrival = volume_read_app_migration(w->netd, v, &m) ? m.id : 0;
+		return (volume_is_split_for_migration(v, &f) || volume_is_writable(v, &f)) &&
+		       allow_mount(l, v, w->app);
 	default:
 		return v->owner.node == f.self;
 	}
@@ -194,11 +198,11 @@ static bool is_over(struct waiter *w, json_t **error)
 	struct netd *n = w->netd;
 	const char *name = awaited_name(w);
 	const struct kddm_object *obj = volume_find(&n->sets, name);
-	const struct volume_value *v = volume_value_of(obj);
-	struct app_value app;
+	const struct volume_table_record *v = volume_record_of_object(obj);
+	struct app_record app;
 
-	if (!name || !objects_read_app(&n->sets, w->app, &app, NULL) ||
-	    (w->need == VOLUME_TO_START && app.node != member_own_number(n->member)))
+	if (!name || !tables_read_app_record(&n->sets, w->app, &app, NULL) ||
+	    (w->need == VOLUME_TO_START && app.node != member_own_node_number(n->member)))
 		*error = answer_error(NULL, "the application has ended");
 	else if (!v || v->phase == VOLUME_DELETING)
 		*error = answer_error("create it with `netctl volume create`", "there is no volume %s", name);
@@ -207,13 +211,13 @@ static bool is_over(struct waiter *w, json_t **error)
 						    : migration_refusal(w, name, v);
 	if (*error)
 		return true;
-	if (volume_user_node(&n->sets, v))
+	if (volume_node_of_using_app(&n->sets, v))
 		return is_ready(w, v);
 	claim(w, obj, &app);
 	return false;
 }
 
-void volume_waiters_check(struct netd *n)
+void volume_complete_ready_waiters(struct netd *n)
 {
 	for (struct waiter *w = take_ptr(waiters), *next; w; w = next) {
 		json_auto_t *error = NULL;
@@ -233,61 +237,63 @@ bool volumes_await_ready(struct netd *n, const char *app, enum volume_need need,
 			 void *arg)
 {
 	struct waiter w = {.next = waiters, .netd = n, .need = need, .done = done, .arg = arg};
-	const struct volume_value *v = volume_value_of(volume_find(&n->sets, volumes_name_of_app(n, app)));
+	const struct volume_table_record *v =
+		volume_record_of_object(volume_find(&n->sets, volumes_name_of_app(n, app)));
 
 	snprintf(w.app, sizeof(w.app), "%s", app);
 	if (!awaited_name(&w) ||
-	    (need == VOLUME_TO_RESUME && v && v->owner.node == member_own_number(n->member)))
+	    (need == VOLUME_TO_RESUME && v && v->owner.node == member_own_node_number(n->member)))
 		return false;
 	waiters = must(malloc(sizeof(w)));
 	*waiters = w;
-	volumes_wake(0);
+	volumes_schedule_reconcile(0);
 	return true;
 }
 
 void volumes_allow_mirror_split(struct netd *n, const char *app, uint64_t id)
 {
-	struct volume_facts f;
-	struct volume_local *l = volume_local(volume_value_of(volume_of_app(&n->sets, app)), &f);
+	struct volume_decision_inputs f;
+	struct volume_local_copy *l =
+		volume_find_local_copy(volume_record_of_object(volume_find_by_app(&n->sets, app)), &f);
 
 	if (!l)
 		return;
 	l->arrival = id;
-	volumes_wake(0);
+	volumes_schedule_reconcile(0);
 }
 
 /* ---- the outcome of a migration ---- */
 
-typedef bool condition_fn(const struct volume_value *v, const struct volume_facts *f);
+typedef bool condition_fn(const struct volume_table_record *v, const struct volume_decision_inputs *f);
 
 /* Returns -ENODATA if this node may not become the owner. */
 static int take(struct kddm_batch *b, struct netd *n, const char *app, condition_fn *may,
 		enum volume_phase phase)
 {
-	const struct kddm_object *obj = volume_of_app(&n->sets, app);
-	struct volume_facts f;
-	const struct volume_local *l = volume_local(volume_value_of(obj), &f);
-	struct volume_value v;
+	const struct kddm_object *obj = volume_find_by_app(&n->sets, app);
+	struct volume_decision_inputs f;
+	const struct volume_local_copy *l = volume_find_local_copy(volume_record_of_object(obj), &f);
+	struct volume_table_record v;
 
 	if (!obj)
 		return volumes_name_of_app(n, app) ? -ENODATA : 0;
-	v = *volume_value_of(obj);
-	if (v.owner.node == member_own_number(n->member))
+	v = *volume_record_of_object(obj);
+	if (v.owner.node == member_own_node_number(n->member))
 		return 0;
 	if (!l || (l->activity == VOLUME_RUNS && l->step == VOLUME_EVICT) || !may(&v, &f))
 		return -ENODATA;
 	volume_transfer_ownership(&v, f.self, phase, (uint64_t)realtime_ms());
-	return volume_put(b, &n->sets, obj, &v);
+	return volume_put_record(b, &n->sets, obj, &v);
 }
 
-int volumes_switch_over(struct kddm_batch *b, struct netd *n, const char *app)
+int volumes_batch_add_switchover(struct kddm_batch *b, struct netd *n, const char *app)
 {
-	return take(b, n, app, volume_is_split, VOLUME_HANDOVER);
+	return take(b, n, app, volume_is_split_for_migration, VOLUME_HANDOVER);
 }
 
-int volumes_return_to_source(struct kddm_batch *b, struct netd *n, const char *app)
+int volumes_batch_undo_switchover(struct kddm_batch *b, struct netd *n, const char *app)
 {
-	int err = take(b, n, app, volume_may_return, VOLUME_ALONE);
+	int err = take(b, n, app, volume_may_undo_switchover, VOLUME_ALONE);
 
 	if (err != -ENODATA)
 		return err;
@@ -297,16 +303,17 @@ int volumes_return_to_source(struct kddm_batch *b, struct netd *n, const char *a
 }
 
 /* A supervisor that discards frozen processes also keeps their sockets silent, so it is not disturbed. */
-void volume_kill_user(struct volume_local *l, const struct volume_facts *f, const char *why)
+void volume_kill_app_using_it(struct volume_local_copy *l, const struct volume_decision_inputs *f,
+			      const char *why)
 {
-	const struct volume_value *v = volume_value_of(volume_record(l));
+	const struct volume_table_record *v = volume_record_of_object(volume_find_record_of_local_copy(l));
 	char app[APP_NAME_MAX] = "";
-	struct move_value m;
+	struct migration_record m;
 
 	if (readlink(volume_run_file(l->number, "user").path, app, sizeof(app) - 1) < 0)
 		return;
-	if (volume_move(l->netd, v, &m) && !strcmp(v->app, app) && !volume_app_is_running(l->netd, app) &&
-	    f->self == (m.step == MOVE_FLIPPED ? m.src : m.dst))
+	if (volume_read_app_migration(l->netd, v, &m) && !strcmp(v->app, app) &&
+	    !volume_app_is_running(l->netd, app) && f->self == (m.step == MOVE_FLIPPED ? m.src : m.dst))
 		return;
 	log_warn("terminating application %s: volume %s: %s", app, l->name, why);
 	app_cgroup_kill(app);
@@ -316,20 +323,20 @@ void volume_kill_user(struct volume_local *l, const struct volume_facts *f, cons
 
 static void on_measured(void *arg, int status, json_t *ok, json_t *error)
 {
-	struct volume_local *l = arg;
+	struct volume_local_copy *l = arg;
 
 	l->report.used_percent = (uint8_t)field_int(ok, "used_percent");
 }
 
 /* The file system is mounted only in the application's namespace. */
-void volume_measure_usage(struct volume_local *l, const struct volume_value *v)
+void volume_measure_usage(struct volume_local_copy *l, const struct volume_table_record *v)
 {
 	struct netd *n = l->netd;
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), v->app);
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), v->app);
 
-	if (uv_now(n->loop) - l->measured_ms < MEASURE_MS || supervisor_state(k) != SUPERVISOR_RUNNING ||
-	    !volume_user_node(&n->sets, v))
+	if (uv_now(n->loop) - l->measured_ms < MEASURE_MS || supervisor_get_state(k) != SUPERVISOR_RUNNING ||
+	    !volume_node_of_using_app(&n->sets, v))
 		return;
 	l->measured_ms = uv_now(n->loop);
-	supervisor_call(k, json_pack("{ss}", "op", "volume"), -1, MEASURE_MS, on_measured, l);
+	supervisor_send_request(k, json_pack("{ss}", "op", "volume"), -1, MEASURE_MS, on_measured, l);
 }

@@ -15,7 +15,7 @@
 
 struct command;
 /* Changes `v`, which is zeroed for a new volume. Returns an answer_error() or NULL. */
-typedef json_t *edit_fn(struct command *c, struct volume_value *v);
+typedef json_t *edit_fn(struct command *c, struct volume_table_record *v);
 
 struct command {
 	struct netd *netd;
@@ -47,7 +47,7 @@ static json_t *read_copy(struct netd *n, const char *text, struct volume_copy *c
 	const char *colon = strchr(text, ':');
 	_free_ char *node = must(strndup(text, strcspn(text, ":")));
 
-	*copy = (struct volume_copy){.node = member_find_node(n->member, node)};
+	*copy = (struct volume_copy){.node = member_find_node_by_name(n->member, node)};
 	if (!copy->node)
 		return answer_error("`netctl nodes` lists the nodes", "there is no node '%s'", node);
 	if (!member_node_is_alive(n->member, copy->node) || member_node_is_witness(n->member, copy->node))
@@ -68,13 +68,13 @@ static uint32_t free_number(struct netd *n)
 	const struct kddm_object *obj;
 	uint32_t index = 0;
 
-	kddm_for_each(n->sets.volumes, obj) used[volume_value_of(obj)->number - VOLUME_FIRST] = true;
+	kddm_for_each(n->sets.volumes, obj) used[volume_record_of_object(obj)->number - VOLUME_FIRST] = true;
 	while (used[index])
 		index++;
 	return VOLUME_FIRST + index;
 }
 
-static json_t *take_named_nodes(struct command *c, struct volume_value *v)
+static json_t *take_named_nodes(struct command *c, struct volume_table_record *v)
 {
 	json_t *nodes = json_object_get(c->args, "nodes"), *error = NULL;
 
@@ -89,18 +89,18 @@ static json_t *take_named_nodes(struct command *c, struct volume_value *v)
 	return error;
 }
 
-static json_t *choose_nodes(struct command *c, struct volume_value *v)
+static json_t *choose_nodes(struct command *c, struct volume_table_record *v)
 {
 	struct netd *n = c->netd;
-	const uint32_t self = member_own_number(n->member);
-	const bool fits_here = field_int(json_object_get(c->survey, member_own_name(n->member)), "room");
+	const uint32_t self = member_own_node_number(n->member);
+	const bool fits_here = field_int(json_object_get(c->survey, member_own_node_name(n->member)), "room");
 	const char *node;
 	json_t *answer;
 
 	v->owner.node = *v->from || (fits_here && !member_node_is_drained(n->member, self))
 				? self
-				: volume_best_node(n, c->name, v, c->survey);
-	v->mirror.node = v->copies > 1 ? volume_best_node(n, c->name, v, c->survey) : 0;
+				: volume_best_node_for_new_copy(n, c->name, v, c->survey);
+	v->mirror.node = v->copies > 1 ? volume_best_node_for_new_copy(n, c->name, v, c->survey) : 0;
 	if (v->owner.node && (v->mirror.node || v->copies == 1))
 		return NULL;
 	json_object_foreach(c->survey, node, answer)
@@ -114,18 +114,18 @@ static json_t *choose_nodes(struct command *c, struct volume_value *v)
 }
 
 /* `text` is NODE or NODE:DEVICE. */
-static bool has_copy(struct netd *n, const struct volume_value *v, const char *text)
+static bool has_copy(struct netd *n, const struct volume_table_record *v, const char *text)
 {
 	const char *colon = strchr(text, ':');
 	_free_ char *node = must(strndup(text, strcspn(text, ":")));
-	const struct volume_copy *copy = volume_copy_on_node(v, member_find_node(n->member, node));
+	const struct volume_copy *copy = volume_copy_on_node(v, member_find_node_by_name(n->member, node));
 
 	return copy && copy->node && !strcmp(copy->device, colon ? colon + 1 : "");
 }
 
 /* A migration exchanges the roles of the copies, so the order of --nodes does not count. */
-static json_t *compare_existing(struct command *c, const struct volume_value *v,
-				const struct volume_value *wanted)
+static json_t *compare_existing(struct command *c, const struct volume_table_record *v,
+				const struct volume_table_record *wanted)
 {
 	json_t *nodes = json_object_get(c->args, "nodes");
 
@@ -148,16 +148,16 @@ static json_t *compare_existing(struct command *c, const struct volume_value *v,
 	return NULL;
 }
 
-static json_t *edit_create(struct command *c, struct volume_value *v)
+static json_t *edit_create(struct command *c, struct volume_table_record *v)
 {
 	const char *from = field_text(c->args, "from");
-	struct volume_value fresh = {.id = volume_random_id(),
-				     .since_ms = (uint64_t)realtime_ms(),
-				     .generation = volume_generation(c->netd),
-				     .number = free_number(c->netd),
-				     .phase = VOLUME_ALONE,
-				     .verification.ended_ms = (uint64_t)realtime_ms(),
-				     .copies = field_int(c->args, "copies") == 1 ? 1 : 2};
+	struct volume_table_record fresh = {.id = volume_random_id(),
+					    .since_ms = (uint64_t)realtime_ms(),
+					    .generation = volume_get_cluster_generation(c->netd),
+					    .number = free_number(c->netd),
+					    .phase = VOLUME_ALONE,
+					    .verification.ended_ms = (uint64_t)realtime_ms(),
+					    .copies = field_int(c->args, "copies") == 1 ? 1 : 2};
 	json_t *error = read_size(c, &fresh.bytes);
 
 	if (error)
@@ -172,20 +172,20 @@ static json_t *edit_create(struct command *c, struct volume_value *v)
 				    VOLUMES_MAX);
 	*v = fresh;
 	error = json_object_get(c->args, "nodes") ? take_named_nodes(c, v) : choose_nodes(c, v);
-	v->seeded = !*v->owner.device && !volume_node_is_0_3(c->netd, v->owner.node);
+	v->seeded = !*v->owner.device && !volume_node_runs_release_0_3(c->netd, v->owner.node);
 	return error;
 }
 
 /* ---- grow, move, verify and del ---- */
 
-static void announce(struct command *c, const struct volume_value *v, uint64_t compared_bytes)
+static void announce(struct command *c, const struct volume_table_record *v, uint64_t compared_bytes)
 {
 	if (!c->notice && v->phase == VOLUME_MIRRORED)
-		c->notice = volume_exposure_notice(compared_bytes);
+		c->notice = volume_unmirrored_time_warning(compared_bytes);
 }
 
 /* ext4 writes the new inode tables, which take 1/64 of the added space. */
-static json_t *edit_grow(struct command *c, struct volume_value *v)
+static json_t *edit_grow(struct command *c, struct volume_table_record *v)
 {
 	const uint64_t before = v->bytes;
 	json_t *error = read_size(c, &v->bytes);
@@ -200,7 +200,7 @@ static json_t *edit_grow(struct command *c, struct volume_value *v)
 	return error;
 }
 
-static json_t *edit_move(struct command *c, struct volume_value *v)
+static json_t *edit_move(struct command *c, struct volume_table_record *v)
 {
 	struct netd *n = c->netd;
 	const char *from = field_text(c->args, "from");
@@ -214,11 +214,11 @@ static json_t *edit_move(struct command *c, struct volume_value *v)
 	if (volume_copy_on_node(v, v->next.node))
 		return answer_error(SEE_VOLUMES, "it already has a copy on %s",
 				    member_node_name(n->member, v->next.node));
-	if (volume_node_verdict(n, c->name, v, v->next.node) == RULES_OTHER_NODES)
+	if (volume_check_app_rules_on_node(n, c->name, v, v->next.node) == RULES_OTHER_NODES)
 		return answer_error("choose another node, or change that option first",
 				    "--nodes of its application excludes %s",
 				    member_node_name(n->member, v->next.node));
-	if (v->yields && volume_user_node(&n->sets, v))
+	if (v->yields && volume_node_of_using_app(&n->sets, v))
 		return answer_error("migrate or stop that application first", "%s uses the copy on %s",
 				    v->app, from);
 	if (!volume_copy_is_usable(n, &v->owner))
@@ -230,29 +230,30 @@ static json_t *edit_move(struct command *c, struct volume_value *v)
 	return NULL;
 }
 
-static json_t *edit_verify(struct command *c, struct volume_value *v)
+static json_t *edit_verify(struct command *c, struct volume_table_record *v)
 {
-	if (volume_node_is_0_3(c->netd, v->owner.node) || volume_node_is_0_3(c->netd, v->mirror.node))
+	if (volume_node_runs_release_0_3(c->netd, v->owner.node) ||
+	    volume_node_runs_release_0_3(c->netd, v->mirror.node))
 		return answer_error("upgrade the nodes of both copies", "a node cannot verify its copy");
 	if (!volume_copy_is_usable(c->netd, &v->owner) || !volume_copy_is_usable(c->netd, &v->mirror))
 		return answer_error(SEE_VOLUMES, "it does not have two usable copies to compare");
 	if (v->verification.cause != VERIFY_REQUESTED)
-		volume_verify(v, VERIFY_REQUESTED);
+		volume_begin_verification(v, VERIFY_REQUESTED);
 	return NULL;
 }
 
-static json_t *refuse_in_use(struct command *c, const struct volume_value *v)
+static json_t *refuse_in_use(struct command *c, const struct volume_table_record *v)
 {
 	char service[APP_NAME_MAX];
 
-	if (service_of_volume(&c->netd->sets, c->name, service))
+	if (service_find_name_by_volume(&c->netd->sets, c->name, service))
 		return answer_error("delete that service first", "it belongs to service %s", service);
-	return volume_user_node(&c->netd->sets, v)
+	return volume_node_of_using_app(&c->netd->sets, v)
 		       ? answer_error("stop that application first", "it is in use by %s", v->app)
 		       : NULL;
 }
 
-static json_t *edit_del(struct command *c, struct volume_value *v)
+static json_t *edit_del(struct command *c, struct volume_table_record *v)
 {
 	volume_retire_copy(v, &v->owner);
 	volume_retire_copy(v, &v->mirror);
@@ -286,7 +287,7 @@ static void finish(struct command *c, json_t *error, bool changed)
 	command_free(c);
 }
 
-static void on_written(void *arg, const struct kddm_result *result)
+static void on_written(void *arg, const struct kddm_batch_result *result)
 {
 	const int err = kddm_result_error(result);
 	struct command *c = arg;
@@ -296,7 +297,7 @@ static void on_written(void *arg, const struct kddm_result *result)
 	} else if (!result->status && c->tries++ < TRIES_MAX) {
 		proceed(c);
 	} else {
-		ctl_fail_status(c->request, err, c->name);
+		ctl_reply_table_write_error(c->request, err, c->name);
 		command_free(c);
 	}
 }
@@ -316,7 +317,7 @@ static void on_probed(void *arg, int status, json_t *answer)
 }
 
 /* Returns true if the node is being asked. */
-static bool probe(struct command *c, const struct volume_value *v, const struct volume_copy *copy)
+static bool probe(struct command *c, const struct volume_table_record *v, const struct volume_copy *copy)
 {
 	json_auto_t *request = NULL;
 
@@ -324,29 +325,29 @@ static bool probe(struct command *c, const struct volume_value *v, const struct 
 		return false;
 	c->probed[1] = c->probed[0];
 	c->probed[0] = copy->node;
-	request = volumes_probe_request(c->name, v, copy->device,
-					copy == &v->owner && !copy->bytes ? v->from : "");
+	request = volumes_build_space_probe_request(c->name, v, copy->device,
+						    copy == &v->owner && !copy->bytes ? v->from : "");
 	peer_call(c->netd->peers, copy->node, VOLUME_PROBE_OP, request, VOLUME_PROBE_MS, on_probed, c);
 	return true;
 }
 
 /* Two nodes must not give the same number to different volumes, so every creation also rewrites one common object. */
-static void write_new(struct command *c, const struct volume_value *v)
+static void write_new(struct command *c, const struct volume_table_record *v)
 {
 	static const char key[] = "volumes/created";
-	struct kddm_set *conf = kddm_set_by_id(c->netd->kddm, OBJECT_CONF);
+	struct kddm_set *conf = kddm_find_set_by_id(c->netd->kddm, OBJECT_CONF);
 	const struct kddm_object *last = kddm_find(conf, key, strlen(key));
 	struct kddm_batch *b = must(kddm_batch_new(c->netd->kddm, true));
 
 	kddm_put(b, conf, key, strlen(key), c->name, strlen(c->name), last ? last->version : KDDM_ABSENT);
 	kddm_put(b, c->netd->sets.volumes, c->name, strlen(c->name), v, sizeof(*v), KDDM_ABSENT);
-	kddm_submit(b, on_written, c);
+	kddm_batch_submit(b, on_written, c);
 }
 
 static void proceed(struct command *c)
 {
 	const struct kddm_object *obj = volume_find(&c->netd->sets, c->name);
-	struct volume_value v = obj ? *volume_value_of(obj) : (struct volume_value){0};
+	struct volume_table_record v = obj ? *volume_record_of_object(obj) : (struct volume_table_record){0};
 	json_t *error;
 
 	if (!obj && c->edit != edit_create)
@@ -355,7 +356,7 @@ static void proceed(struct command *c)
 		error = answer_error("wait until its nodes have erased their copies", "it is being deleted");
 	else
 		error = c->edit(c, &v);
-	if (error || (obj && !memcmp(&v, volume_value_of(obj), sizeof(v))))
+	if (error || (obj && !memcmp(&v, volume_record_of_object(obj), sizeof(v))))
 		finish(c, error, false);
 	else if (c->edit == edit_move
 			 ? probe(c, &v, &v.next)
@@ -364,7 +365,7 @@ static void proceed(struct command *c)
 	else if (field_true(c->args, "dry_run"))
 		finish(c, NULL, true);
 	else if (obj)
-		volume_submit_change(c->netd, obj, &v, on_written, c);
+		volume_submit_record_change(c->netd, obj, &v, on_written, c);
 	else
 		write_new(c, &v);
 }
@@ -388,7 +389,7 @@ static void begin(struct netd *n, struct ctl_request *r, json_t *args, edit_fn *
 			 "invalid volume name");
 		return;
 	}
-	if (!member_require_level(n->member, r, LEVEL_0_3, "volumes"))
+	if (!member_require_feature_level(n->member, r, LEVEL_0_3, "volumes"))
 		return;
 	c = must(malloc(sizeof(*c)));
 	*c = (struct command){n, r, json_incref(args), name, edit};
@@ -423,7 +424,7 @@ static void ctl_del(void *arg, struct ctl_request *r, json_t *args)
 	begin(arg, r, args, edit_del);
 }
 
-void volume_cmd_start(struct netd *n)
+void volume_commands_register(struct netd *n)
 {
 	ctl_register(n->ctl, "volume-create", CTL_ROOT | CTL_QUORUM, ctl_create, n);
 	ctl_register(n->ctl, "volume-grow", CTL_ROOT | CTL_QUORUM, ctl_grow, n);

@@ -20,8 +20,8 @@ struct probe {
 	json_int_t bytes;
 };
 
-json_t *volumes_probe_request(const char *name, const struct volume_value *v, const char *device,
-			      const char *from)
+json_t *volumes_build_space_probe_request(const char *name, const struct volume_table_record *v,
+					  const char *device, const char *from)
 {
 	return json_pack("{ss sI sI ss ss}", "volume", name, "id", (json_int_t)v->id, "bytes",
 			 (json_int_t)v->bytes, "device", device, "from", from);
@@ -35,7 +35,7 @@ static void on_probed(void *arg, const struct spawn_result *result)
 	if (!p->netd->apps)
 		return;
 	if (result->failure)
-		peer_call_answer(p->call, answer_error(NULL, "%s", volume_failure_text(result)));
+		peer_call_answer(p->call, answer_error(NULL, "%s", volume_helper_error_text(result)));
 	else if (room < p->bytes)
 		peer_call_answer(p->call, answer_error("free space in " VOLUME_STATE_DIR
 						       ", enlarge the block device, or use a smaller size",
@@ -49,7 +49,7 @@ static void peer_probe(void *arg, uint32_t from, json_t *request, struct peer_ca
 {
 	struct volume_order order = {.step = VOLUME_PROBE, .id = (uint64_t)field_int(request, "id")};
 	struct probe *p = must(malloc(sizeof(*p)));
-	const struct spawn how = {
+	const struct spawn_options how = {
 		.output = SPAWN_CAPTURE, .limit_ms = VOLUME_PROBE_MS, .done = on_probed, .arg = p};
 
 	*p = (struct probe){arg, call, field_int(request, "bytes")};
@@ -63,39 +63,40 @@ static void peer_probe(void *arg, uint32_t from, json_t *request, struct peer_ca
 /* ---- the rules of the volume's user ---- */
 
 /* Returns false if neither an application nor a service uses the volume. */
-static bool find_user(struct netd *n, const char *name, const struct volume_value *v, char user[APP_NAME_MAX],
-		      struct app_rules *rules)
+static bool find_user(struct netd *n, const char *name, const struct volume_table_record *v,
+		      char user[APP_NAME_MAX], struct app_rules *rules)
 {
 	json_auto_t *kept = NULL;
-	struct app_value app;
+	struct app_record app;
 
-	if (volume_user_node(&n->sets, v) && objects_read_app(&n->sets, v->app, &app, NULL) &&
+	if (volume_node_of_using_app(&n->sets, v) && tables_read_app_record(&n->sets, v->app, &app, NULL) &&
 	    !(app.flags & APP_SERVICE)) {
 		strcpy(user, v->app);
 		*rules = app.rules;
 		return true;
 	}
-	if (!service_of_volume(&n->sets, name, user))
+	if (!service_find_name_by_volume(&n->sets, name, user))
 		return false;
-	kept = kept_state_get(&n->sets, user);
-	*rules = ((const struct service_value *)service_find(&n->sets, user)->value)->rules;
+	kept = service_state_table_get(&n->sets, user);
+	*rules = ((const struct service_record *)service_find(&n->sets, user)->value)->rules;
 	app_rules_parse(json_object_get(kept, "rules"), rules);
 	return true;
 }
 
-enum rules_verdict volume_node_verdict(struct netd *n, const char *name, const struct volume_value *v,
-				       uint32_t node)
+enum rules_verdict volume_check_app_rules_on_node(struct netd *n, const char *name,
+						  const struct volume_table_record *v, uint32_t node)
 {
 	char user[APP_NAME_MAX];
 	struct app_rules rules;
 
 	return node && find_user(n, name, v, user, &rules)
-		       ? constraints_check(n, user, &rules, RULES_START, node, 0)
+		       ? placement_rules_check_node(n, user, &rules, RULES_START, node, 0)
 		       : RULES_ALLOW;
 }
 
 /* A node that only --apart excludes is the last resort, because the other application can leave it. */
-uint32_t volume_best_node(struct netd *n, const char *name, const struct volume_value *v, json_t *answers)
+uint32_t volume_best_node_for_new_copy(struct netd *n, const char *name, const struct volume_table_record *v,
+				       json_t *answers)
 {
 	json_int_t most = 0;
 	uint32_t best = 0;
@@ -104,8 +105,8 @@ uint32_t volume_best_node(struct netd *n, const char *name, const struct volume_
 
 	json_object_foreach(answers, node_name, answer)
 	{
-		const uint32_t node = member_find_node(n->member, node_name);
-		const enum rules_verdict verdict = volume_node_verdict(n, name, v, node);
+		const uint32_t node = member_find_node_by_name(n->member, node_name);
+		const enum rules_verdict verdict = volume_check_app_rules_on_node(n, name, v, node);
 		const json_int_t room = field_int(answer, "room");
 		const json_int_t worth = verdict == RULES_ALLOW ? room : verdict == RULES_NOT_APART && room;
 
@@ -122,21 +123,23 @@ uint32_t volume_best_node(struct netd *n, const char *name, const struct volume_
 
 static const struct node_info *info_of(struct netd *n, uint32_t node)
 {
-	const struct node_info *info = nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), node);
+	const struct node_info *info =
+		nodes_find_by_number(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), node);
 
 	return info && info->state != NODE_LEFT ? info : NULL;
 }
 
-static bool needs_new_mirror(struct netd *n, const char *name, const struct volume_value *v)
+static bool needs_new_mirror(struct netd *n, const char *name, const struct volume_table_record *v)
 {
-	const uint64_t delay_ms = member_setting_uint(n->member, "volume_repair_ms");
+	const uint64_t delay_ms = member_get_setting_uint(n->member, "volume_repair_ms");
 	const struct node_info *mirror = info_of(n, v->mirror.node);
 	/* An error stays while a step keeps failing, such as a growth or the release of a former owner's mount. */
 	const bool mirror_works = volume_copy_is_usable(n, &v->mirror) && !*v->mirror.report.error;
 
-	if (volume_is_doubtful(n, v) || v->copies < 2 || v->next.node || !volume_copy_is_usable(n, &v->owner))
+	if (volume_record_predates_recovery(n, v) || v->copies < 2 || v->next.node ||
+	    !volume_copy_is_usable(n, &v->owner))
 		return false;
-	if (volume_node_verdict(n, name, v, v->mirror.node) == RULES_OTHER_NODES)
+	if (volume_check_app_rules_on_node(n, name, v, v->mirror.node) == RULES_OTHER_NODES)
 		return true;
 	if (v->phase != VOLUME_ALONE || mirror_works)
 		return false;
@@ -146,19 +149,19 @@ static bool needs_new_mirror(struct netd *n, const char *name, const struct volu
 
 static void on_surveyed(void *arg, json_t *answers)
 {
-	struct volume_local *l = arg;
-	const struct kddm_object *obj = l->netd->apps ? volume_record(l) : NULL;
-	struct volume_value v;
+	struct volume_local_copy *l = arg;
+	const struct kddm_object *obj = l->netd->apps ? volume_find_record_of_local_copy(l) : NULL;
+	struct volume_table_record v;
 
-	if (!obj || !needs_new_mirror(l->netd, l->name, volume_value_of(obj)))
+	if (!obj || !needs_new_mirror(l->netd, l->name, volume_record_of_object(obj)))
 		return;
-	v = *volume_value_of(obj);
-	v.next.node = volume_best_node(l->netd, l->name, &v, answers);
+	v = *volume_record_of_object(obj);
+	v.next.node = volume_best_node_for_new_copy(l->netd, l->name, &v, answers);
 	if (v.next.node)
-		volume_submit_change(l->netd, obj, &v, NULL, NULL);
+		volume_submit_record_change(l->netd, obj, &v, NULL, NULL);
 }
 
-void volume_repair(struct volume_local *l, const struct volume_value *v)
+void volume_replace_unusable_mirror(struct volume_local_copy *l, const struct volume_table_record *v)
 {
 	struct netd *n = l->netd;
 	json_auto_t *request = NULL;
@@ -169,11 +172,11 @@ void volume_repair(struct volume_local *l, const struct volume_value *v)
 	if (!needs_new_mirror(n, l->name, v))
 		return;
 	l->survey_ms = uv_now(n->loop) + VOLUME_PROBE_MS;
-	request = volumes_probe_request(l->name, v, "", "");
+	request = volumes_build_space_probe_request(l->name, v, "", "");
 	datapath_ask(n->datapath, 0, VOLUME_PROBE_OP, request, VOLUME_PROBE_MS, on_surveyed, l);
 }
 
-void volume_forget_left_nodes(struct netd *n)
+void volume_skip_erase_on_departed_nodes(struct netd *n)
 {
 	const struct kddm_object *obj;
 
@@ -181,18 +184,18 @@ void volume_forget_left_nodes(struct netd *n)
 		return;
 	kddm_for_each(n->sets.volumes, obj)
 	{
-		for (int i = 0; i < VOLUME_FORMER_MAX && volume_value_of(obj)->former[i]; i++) {
-			struct volume_value v = *volume_value_of(obj);
+		for (int i = 0; i < VOLUME_FORMER_MAX && volume_record_of_object(obj)->former[i]; i++) {
+			struct volume_table_record v = *volume_record_of_object(obj);
 
-			if (!info_of(n, v.former[i]) && volume_forget_node(&v, v.former[i])) {
-				volume_submit_change(n, obj, &v, NULL, NULL);
+			if (!info_of(n, v.former[i]) && volume_clear_pending_erase(&v, v.former[i])) {
+				volume_submit_record_change(n, obj, &v, NULL, NULL);
 				return;
 			}
 		}
 	}
 }
 
-int volume_place_start(struct netd *n)
+int volume_space_probe_handler_register(struct netd *n)
 {
-	return peer_register_handler(n->peers, VOLUME_PROBE_OP, peer_probe, n);
+	return peer_register_call_handler(n->peers, VOLUME_PROBE_OP, peer_probe, n);
 }

@@ -9,7 +9,7 @@
 #define GENERATION_GAP_MS 100 /* for each volume, which limits the load on the cluster's log */
 #define TIMEOUTS_REPORTED 2   /* the bulk network and the cluster's network have both been tried */
 
-static void set_reason(struct volume_report *report, enum volume_fault fault, const char *why)
+static void set_reason(struct volume_copy_status *report, enum volume_fault fault, const char *why)
 {
 	report->failed = fault;
 	memset(report->error, 0, sizeof(report->error)); /* reports are compared as a whole */
@@ -17,22 +17,22 @@ static void set_reason(struct volume_report *report, enum volume_fault fault, co
 }
 
 /* Returns false if the copy neither hangs nor is damaged. */
-static bool add_fault(const struct volume_local *l, const struct volume_copy *own,
-		      struct volume_report *report)
+static bool add_fault(const struct volume_local_copy *l, const struct volume_copy *own,
+		      struct volume_copy_status *report)
 {
 	if (own->bytes && own->report.failed == COPY_DAMAGED)
 		*report = own->report;
 	else if (*l->damage)
 		set_reason(report, COPY_DAMAGED, l->damage);
-	else if (volume_disk_hangs(l))
+	else if (volume_disk_is_hung(l))
 		set_reason(report, COPY_HANGS, "the disk hangs");
 	else
 		return false;
 	return true;
 }
 
-static void add_owner_problem(const struct volume_local *l, const struct volume_facts *f,
-			      struct volume_report *report)
+static void add_owner_problem(const struct volume_local_copy *l, const struct volume_decision_inputs *f,
+			      struct volume_copy_status *report)
 {
 	if (*report->error)
 		report->failed |= l->delayed_step == VOLUME_TRY_MOUNT;
@@ -42,14 +42,15 @@ static void add_owner_problem(const struct volume_local *l, const struct volume_
 	else if (f->has_errors)
 		set_reason(report, COPY_WORKS,
 			   "ext4 has found an error; the file system is checked before the next start");
-	else if (l->watch.evidence.unlinked && volume_value_of(volume_record(l))->phase == VOLUME_ALONE)
+	else if (l->watch.evidence.unlinked &&
+		 volume_record_of_object(volume_find_record_of_local_copy(l))->phase == VOLUME_ALONE)
 		set_reason(report, COPY_WORKS,
 			   "a file of the only current copy was deleted; do not restart this node");
 }
 
 /* Progress is published only for a long resynchronization, and at intervals. */
-static void add_owner_figures(const struct volume_local *l, const struct volume_value *v,
-			      const struct volume_facts *f, struct volume_report *report)
+static void add_owner_figures(const struct volume_local_copy *l, const struct volume_table_record *v,
+			      const struct volume_decision_inputs *f, struct volume_copy_status *report)
 {
 	report->used_percent = report->used_percent ?: v->owner.report.used_percent;
 	if (f->drbd.link == DRBD_SYNCING && f->drbd.unsynced_bytes <= v->bytes)
@@ -59,7 +60,7 @@ static void add_owner_figures(const struct volume_local *l, const struct volume_
 				: (uint8_t)((v->bytes - f->drbd.unsynced_bytes) * 100 / v->bytes);
 }
 
-static void add_evidence(struct volume_local *l, struct volume_copy *own)
+static void add_evidence(struct volume_local_copy *l, struct volume_copy *own)
 {
 	const uint64_t now = uv_now(l->netd->loop);
 	const uint64_t interval_ms =
@@ -73,21 +74,23 @@ static void add_evidence(struct volume_local *l, struct volume_copy *own)
 	}
 }
 
-static void schedule_verification(struct netd *n, struct volume_value *v, const struct volume_facts *f)
+static void schedule_verification(struct netd *n, struct volume_table_record *v,
+				  const struct volume_decision_inputs *f)
 {
-	const uint64_t interval_ms = member_setting_uint(n->member, "volume_verify_ms");
+	const uint64_t interval_ms = member_get_setting_uint(n->member, "volume_verify_ms");
 
 	if (interval_ms && v->phase == VOLUME_MIRRORED && !v->verification.cause && !f->other_is_0_3 &&
-	    (uint64_t)realtime_ms() >= v->verification.ended_ms + interval_ms && !volumes_any_comparing())
-		volume_verify(v, VERIFY_SCHEDULED);
+	    (uint64_t)realtime_ms() >= v->verification.ended_ms + interval_ms &&
+	    !volumes_any_is_being_verified())
+		volume_begin_verification(v, VERIFY_SCHEDULED);
 }
 
-bool volume_publish_report(struct volume_local *l, const struct kddm_object *obj,
-			   const struct volume_facts *f)
+bool volume_publish_copy_status(struct volume_local_copy *l, const struct kddm_object *obj,
+				const struct volume_decision_inputs *f)
 {
-	struct volume_value v = *volume_value_of(obj);
+	struct volume_table_record v = *volume_record_of_object(obj);
 	struct volume_copy *own = v.owner.node == f->self ? &v.owner : &v.mirror;
-	struct volume_report report = l->report;
+	struct volume_copy_status report = l->report;
 
 	if (own == &v.owner) {
 		add_owner_problem(l, f, &report);
@@ -98,38 +101,39 @@ bool volume_publish_report(struct volume_local *l, const struct kddm_object *obj
 	if (!add_fault(l, own, &report) && l->watch.examined)
 		add_evidence(l, own);
 	own->report = report;
-	if (!memcmp(&v, volume_value_of(obj), sizeof(v)))
+	if (!memcmp(&v, volume_record_of_object(obj), sizeof(v)))
 		return false;
-	volume_propose_change(l, obj, &v);
+	volume_submit_change_and_mark_busy(l, obj, &v);
 	return true;
 }
 
-static void on_fault_published(void *arg, const struct kddm_result *result)
+static void on_fault_published(void *arg, const struct kddm_batch_result *result)
 {
-	((struct volume_local *)arg)->publishes = false;
-	volumes_wake(result->status ? PROGRESS_MS : 0);
+	((struct volume_local_copy *)arg)->publishes = false;
+	volumes_schedule_reconcile(result->status ? PROGRESS_MS : 0);
 }
 
-void volume_publish_fault(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
+void volume_publish_fault(struct volume_local_copy *l, const struct kddm_object *obj,
+			  const struct volume_decision_inputs *f)
 {
-	struct volume_value v = *volume_value_of(obj);
+	struct volume_table_record v = *volume_record_of_object(obj);
 	struct volume_copy *own = v.owner.node == f->self ? &v.owner : &v.mirror;
 	const uint8_t before = own->report.failed;
 
 	if (l->publishes || !add_fault(l, own, &own->report) || own->report.failed == before)
 		return;
 	l->publishes = true;
-	volume_submit_change(l->netd, obj, &v, on_fault_published, l);
+	volume_submit_record_change(l->netd, obj, &v, on_fault_published, l);
 }
 
 /* A deleted volume has no owner, so that report is free for the first node that cannot erase its copy. */
-void volume_publish_erase_error(struct volume_local *l, const struct kddm_object *obj)
+void volume_publish_erase_error(struct volume_local_copy *l, const struct kddm_object *obj)
 {
-	struct volume_value v = *volume_value_of(obj);
+	struct volume_table_record v = *volume_record_of_object(obj);
 
 	if (v.phase != VOLUME_DELETING || !*l->report.error || *v.owner.report.error)
 		return;
 	snprintf(v.owner.report.error, sizeof(v.owner.report.error), "%.63s: %.155s",
-		 member_own_name(l->netd->member), l->report.error);
-	volume_propose_change(l, obj, &v);
+		 member_own_node_name(l->netd->member), l->report.error);
+	volume_submit_change_and_mark_busy(l, obj, &v);
 }

@@ -7,11 +7,11 @@
 enum condition { HEALTHY, CREATING, SYNCING, DEGRADED, UNAVAILABLE, DELETING };
 
 /* If one node of a pair has failed, the record leaves its phase at once, unless the other copy cannot be trusted. */
-static enum condition condition_of(struct netd *n, const struct volume_value *v)
+static enum condition condition_of(struct netd *n, const struct volume_table_record *v)
 {
 	if (v->phase == VOLUME_DELETING)
 		return DELETING;
-	if (!volume_copy_is_usable(n, &v->owner) || volume_is_doubtful(n, v))
+	if (!volume_copy_is_usable(n, &v->owner) || volume_record_predates_recovery(n, v))
 		return UNAVAILABLE;
 	if (!v->owner.bytes)
 		return CREATING;
@@ -19,23 +19,24 @@ static enum condition condition_of(struct netd *n, const struct volume_value *v)
 		return v->phase == VOLUME_SYNCING || v->phase == VOLUME_MIRRORED ? UNAVAILABLE : DEGRADED;
 	if (*v->owner.report.error || *v->mirror.report.error)
 		return DEGRADED;
-	return volume_is_complete(v) ? HEALTHY : SYNCING;
+	return volume_has_all_copies_in_sync(v) ? HEALTHY : SYNCING;
 }
 
-static const char *copy_state(struct netd *n, const struct volume_value *v, const struct volume_copy *c)
+static const char *copy_state(struct netd *n, const struct volume_table_record *v,
+			      const struct volume_copy *c)
 {
 	if (!volume_copy_is_usable(n, c))
 		return member_node_is_alive(n->member, c->node) ? "failed" : "down";
 	if (!c->bytes)
 		return "creating";
-	if (volume_is_doubtful(n, v))
+	if (volume_record_predates_recovery(n, v))
 		return "stale";
 	if (c == &v->owner || v->phase == VOLUME_MIRRORED)
 		return "current";
 	return v->phase == VOLUME_SYNCING && volume_copy_is_usable(n, &v->owner) ? "syncing" : "stale";
 }
 
-static json_t *copy_json(struct netd *n, const char *name, const struct volume_value *v,
+static json_t *copy_json(struct netd *n, const char *name, const struct volume_table_record *v,
 			 const struct volume_copy *c)
 {
 	const char *state = copy_state(n, v, c);
@@ -52,11 +53,11 @@ static json_t *copy_json(struct netd *n, const char *name, const struct volume_v
 }
 
 /* Returns the reason why the volume is not healthy, or NULL. */
-static json_t *problem_of(struct netd *n, const struct volume_value *v)
+static json_t *problem_of(struct netd *n, const struct volume_table_record *v)
 {
 	const struct volume_copy *copies[] = {&v->owner, &v->mirror};
 
-	if (volume_is_doubtful(n, v))
+	if (volume_record_predates_recovery(n, v))
 		return json_string("the current copy is unknown after `netctl recover`; name it with `netctl "
 				   "volume revert`");
 	if (v->phase == VOLUME_DELETING && *v->owner.report.error)
@@ -76,7 +77,7 @@ static json_t *problem_of(struct netd *n, const struct volume_value *v)
 	return NULL;
 }
 
-static json_t *verification_json(const struct volume_value *v)
+static json_t *verification_json(const struct volume_table_record *v)
 {
 	const struct volume_verification *check = &v->verification;
 
@@ -90,10 +91,10 @@ static json_t *verification_json(const struct volume_value *v)
 }
 
 /* Returns the option that keeps the volume's user from starting on the mirror's node, or NULL. */
-static const char *failover_obstacle(struct netd *n, const char *name, const struct volume_value *v)
+static const char *failover_obstacle(struct netd *n, const char *name, const struct volume_table_record *v)
 {
-	const enum rules_verdict verdict = v->copies > 1 ? volume_node_verdict(n, name, v, v->mirror.node)
-							 : RULES_ALLOW;
+	const enum rules_verdict verdict =
+		v->copies > 1 ? volume_check_app_rules_on_node(n, name, v, v->mirror.node) : RULES_ALLOW;
 
 	return verdict == RULES_OTHER_NODES ? "--nodes" : verdict == RULES_NOT_APART ? "--apart" : NULL;
 }
@@ -102,17 +103,17 @@ static json_t *volume_json(struct netd *n, const struct kddm_object *obj)
 {
 	static const char *const words[] = {"healthy",	"creating",    "syncing",
 					    "degraded", "unavailable", "deleting"};
-	const struct volume_value *v = volume_value_of(obj);
+	const struct volume_table_record *v = volume_record_of_object(obj);
 	const int used = v->owner.report.used_percent;
 	const int current = !strcmp(copy_state(n, v, &v->owner), "current") +
 			    !strcmp(copy_state(n, v, &v->mirror), "current");
 	char name[APP_NAME_MAX];
 
-	objects_key_to_name(obj, name);
+	tables_key_to_app_name(obj, name);
 	return json_pack("{ss ss sI so? ss? ss? si si s[o* o*] si so? so so ss?}", "volume", name, "state",
 			 words[condition_of(n, v)], "bytes", (json_int_t)v->bytes, "used_percent",
 			 used ? json_integer(used) : NULL, "app",
-			 volume_user_node(&n->sets, v) ? v->app : NULL, "owner",
+			 volume_node_of_using_app(&n->sets, v) ? v->app : NULL, "owner",
 			 v->owner.node ? member_node_name(n->member, v->owner.node) : NULL, "wanted",
 			 v->owner.node ? v->copies : 0, "current", current, "copies",
 			 copy_json(n, name, v, &v->owner), copy_json(n, name, v, &v->mirror), "port",
@@ -181,14 +182,15 @@ void volumes_list_problems(struct netd *n, json_t *list)
 	}
 }
 
-json_t *volumes_replacement_notice(struct netd *n, const char *app, uint32_t target)
+json_t *volumes_mirror_replacement_warning(struct netd *n, const char *app, uint32_t target)
 {
-	const struct volume_value *v = volume_value_of(volume_of_app(&n->sets, app));
+	const struct volume_table_record *v = volume_record_of_object(volume_find_by_app(&n->sets, app));
 
-	return v && v->mirror.node != target && v->copies > 1 ? volume_exposure_notice(v->bytes) : NULL;
+	return v && v->mirror.node != target && v->copies > 1 ? volume_unmirrored_time_warning(v->bytes)
+							      : NULL;
 }
 
-json_t *volume_exposure_notice(uint64_t bytes)
+json_t *volume_unmirrored_time_warning(uint64_t bytes)
 {
 	const unsigned long long seconds = bytes / VOLUME_ASSUMED_BYTES_PER_S + 1;
 	const bool is_short = seconds < 120;
@@ -198,16 +200,16 @@ json_t *volume_exposure_notice(uint64_t bytes)
 			    is_short ? seconds : seconds / 60, is_short ? "s" : "minutes");
 }
 
-bool volumes_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node)
+bool volumes_refuse_leave_if_node_needed(struct netd *n, struct ctl_request *r, uint32_t node)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(n->sets.volumes, obj)
 	{
-		if (!node || volume_value_of(obj)->owner.node != node ||
-		    condition_of(n, volume_value_of(obj)) == DELETING ||
-		    (volume_value_of(obj)->phase == VOLUME_MIRRORED &&
-		     condition_of(n, volume_value_of(obj)) == HEALTHY))
+		if (!node || volume_record_of_object(obj)->owner.node != node ||
+		    condition_of(n, volume_record_of_object(obj)) == DELETING ||
+		    (volume_record_of_object(obj)->phase == VOLUME_MIRRORED &&
+		     condition_of(n, volume_record_of_object(obj)) == HEALTHY))
 			continue;
 		ctl_fail(r, CTL_FAILED,
 			 "move the copy with `netctl volume move`, or use --force to give it up",
@@ -222,7 +224,8 @@ bool volumes_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node)
 static void ctl_notice(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	const struct volume_value *v = volume_value_of(volume_find(&n->sets, field_text(args, "volume")));
+	const struct volume_table_record *v =
+		volume_record_of_object(volume_find(&n->sets, field_text(args, "volume")));
 	struct app_rules rules = {0};
 	bool moves;
 
@@ -230,8 +233,8 @@ static void ctl_notice(void *arg, struct ctl_request *r, json_t *args)
 	moves = v && v->copies > 1 && v->mirror.node &&
 		(app_rules_check(&rules, RULES_START, member_node_name(n->member, v->mirror.node), false) ||
 		 app_rules_check(&rules, RULES_START, member_node_name(n->member, v->owner.node), false));
-	ctl_reply_ok(r,
-		     moves ? json_pack("[{so}]", "notice", volume_exposure_notice(v->bytes)) : json_array());
+	ctl_reply_ok(r, moves ? json_pack("[{so}]", "notice", volume_unmirrored_time_warning(v->bytes))
+			      : json_array());
 }
 
 static void ctl_volumes(void *arg, struct ctl_request *r, json_t *args)
@@ -239,7 +242,7 @@ static void ctl_volumes(void *arg, struct ctl_request *r, json_t *args)
 	ctl_reply_ok(r, volumes_to_json(arg));
 }
 
-void volume_report_start(struct netd *n)
+void volume_status_commands_register(struct netd *n)
 {
 	ctl_register(n->ctl, "volumes", CTL_MEMBER | CTL_OFTEN, ctl_volumes, n);
 	ctl_register(n->ctl, "volume-notice", CTL_MEMBER, ctl_notice, n);

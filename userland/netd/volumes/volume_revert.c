@@ -8,11 +8,12 @@
 struct revert {
 	struct peer_call *call;
 	json_t *result;
-	struct volume_local *local;
+	struct volume_local_copy *local;
 };
 
 /* The operator may prefer the owner's older snapshot to a mirror that is stale too. */
-static bool has_current_copy(struct netd *n, const struct volume_value *v, const struct volume_facts *f)
+static bool has_current_copy(struct netd *n, const struct volume_table_record *v,
+			     const struct volume_decision_inputs *f)
 {
 	if (f->health == HEALTH_DAMAGED && v->owner.node == f->self && v->phase != VOLUME_MIRRORED)
 		return false;
@@ -22,14 +23,15 @@ static bool has_current_copy(struct netd *n, const struct volume_value *v, const
 		f->health != HEALTH_DAMAGED);
 }
 
-static json_t *refuse_revert(struct netd *n, const struct volume_value *v)
+static json_t *refuse_revert(struct netd *n, const struct volume_table_record *v)
 {
-	struct volume_facts f;
-	const struct volume_local *l = volume_local(v, &f);
+	struct volume_decision_inputs f;
+	const struct volume_local_copy *l = volume_find_local_copy(v, &f);
 	const struct volume_copy *own = l ? volume_copy_on_node(v, f.self) : NULL;
 
 	if (!own || l->activity != VOLUME_IDLE)
-		return answer_error("try again", "the copy on %s is not ready", member_own_name(n->member));
+		return answer_error("try again", "the copy on %s is not ready",
+				    member_own_node_name(n->member));
 	if (!f.doubtful && has_current_copy(n, v, &f))
 		return answer_error(SEE_VOLUMES,
 				    "a current copy is available, so nothing has to be given up");
@@ -39,12 +41,12 @@ static json_t *refuse_revert(struct netd *n, const struct volume_value *v)
 		return answer_error(
 			"bring the other node back, or save that image before you delete the volume",
 			"the copy on %s is incomplete; %s still has an earlier copy in " VOLUME_STATE_DIR,
-			member_own_name(n->member), member_node_name(n->member, v->former[0]));
+			member_own_node_name(n->member), member_node_name(n->member, v->former[0]));
 	return answer_error("bring the other node back, or delete the volume and restore a backup",
-			    "the copy on %s is incomplete", member_own_name(n->member));
+			    "the copy on %s is incomplete", member_own_node_name(n->member));
 }
 
-static void on_reverted(void *arg, const struct kddm_result *result)
+static void on_reverted(void *arg, const struct kddm_batch_result *result)
 {
 	_free_ struct revert *revert = arg;
 	json_auto_t *done = revert->result;
@@ -52,7 +54,7 @@ static void on_reverted(void *arg, const struct kddm_result *result)
 
 	if (!err && *revert->local->damage) {
 		*revert->local->damage = '\0';
-		volume_watch_stop(revert->local);
+		volume_health_monitor_stop(revert->local);
 	}
 	peer_call_answer(revert->call,
 			 err ? answer_error("try again", "%s", answer_why(err, NULL)) : json_incref(done));
@@ -62,16 +64,16 @@ static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_c
 {
 	struct netd *n = arg;
 	const struct kddm_object *obj = volume_find(&n->sets, field_text(request, "volume"));
-	const uint32_t self = member_own_number(n->member);
-	json_t *answer = refuse_revert(n, volume_value_of(obj));
+	const uint32_t self = member_own_node_number(n->member);
+	json_t *answer = refuse_revert(n, volume_record_of_object(obj));
 	struct revert *revert;
-	struct volume_value v;
+	struct volume_table_record v;
 
 	if (!answer) {
-		v = *volume_value_of(obj);
+		v = *volume_record_of_object(obj);
 		answer = json_pack("{ss ss ss so}", "volume", field_text(request, "volume"), "node",
-				   member_own_name(n->member), "from",
-				   member_node_name(n->member, volume_other_node(&v, self)), "since",
+				   member_own_node_name(n->member), "from",
+				   member_node_name(n->member, volume_peer_copy_node(&v, self)), "since",
 				   ctl_time_to_json(v.owner.node == self || v.phase == VOLUME_MIRRORED
 							    ? 0
 							    : v.since_ms));
@@ -81,19 +83,21 @@ static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_c
 		return;
 	}
 	volume_transfer_ownership(&v, self, VOLUME_ALONE, (uint64_t)realtime_ms());
-	v.generation = volume_generation(n);
+	v.generation = volume_get_cluster_generation(n);
 	volume_recreate_mirror(&v); /* DRBD would take that copy for the newer one */
-	v.owner.report = (struct volume_report){0};
+	v.owner.report = (struct volume_copy_status){0};
 	v.owner.generation = 0;
 	revert = must(malloc(sizeof(*revert)));
-	*revert = (struct revert){call, answer, volume_local(&v, &(struct volume_facts){0})};
-	volume_submit_change(n, obj, &v, on_reverted, revert);
+	*revert = (struct revert){call, answer,
+				  volume_find_local_copy(&v, &(struct volume_decision_inputs){0})};
+	volume_submit_record_change(n, obj, &v, on_reverted, revert);
 }
 
 static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	const struct volume_value *v = volume_value_of(volume_find(&n->sets, field_text(args, "volume")));
+	const struct volume_table_record *v =
+		volume_record_of_object(volume_find(&n->sets, field_text(args, "volume")));
 	const char *named = field_string(args, "node");
 	uint32_t nodes[2], count = 0;
 
@@ -102,25 +106,25 @@ static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
 		/* The generations of a recovered log can be out of date too. */
 		const bool may_be_chosen = copy->report.failed == COPY_DAMAGED &&
 					   member_node_is_alive(n->member, copy->node) &&
-					   (named || volume_is_doubtful(n, v));
+					   (named || volume_record_predates_recovery(n, v));
 
 		if ((may_be_chosen || volume_copy_is_usable(n, copy)) &&
-		    (!named || copy->node == member_find_node(n->member, named)))
+		    (!named || copy->node == member_find_node_by_name(n->member, named)))
 			nodes[count++] = copy->node;
 	}
 	if (!count)
 		ctl_fail(r, CTL_FAILED, "start or repair a node that has a copy; " SEE_VOLUMES,
 			 "%s has no usable copy of volume %s", named ?: "the cluster",
 			 field_text(args, "volume"));
-	else if (count > 1 && volume_is_doubtful(n, v))
+	else if (count > 1 && volume_record_predates_recovery(n, v))
 		ctl_fail(r, CTL_FAILED, "name the node on which the application ran last",
 			 "either copy may be the current one");
 	else
 		ask_node(n, r, nodes[0], REVERT_OP, json_incref(args), ASK_MS);
 }
 
-int volume_revert_start(struct netd *n)
+int volume_revert_command_register(struct netd *n)
 {
 	ctl_register(n->ctl, "volume-revert", CTL_ROOT | CTL_QUORUM, ctl_revert, n);
-	return peer_register_handler(n->peers, REVERT_OP, peer_revert, n);
+	return peer_register_call_handler(n->peers, REVERT_OP, peer_revert, n);
 }

@@ -3,33 +3,33 @@
 
 #include <string.h>
 
-static bool is_paired(const struct volume_value *v)
+static bool is_paired(const struct volume_table_record *v)
 {
 	return v->phase == VOLUME_SYNCING || v->phase == VOLUME_MIRRORED;
 }
 
-static bool is_up_to_date(const struct volume_facts *f)
+static bool is_up_to_date(const struct volume_decision_inputs *f)
 {
 	return f->drbd.disk == DRBD_UP_TO_DATE;
 }
 
 /* No better copy can return if the other one is damaged. */
-static bool may_stand_alone(const struct volume_facts *f, const struct volume_copy *other)
+static bool may_stand_alone(const struct volume_decision_inputs *f, const struct volume_copy *other)
 {
 	return is_up_to_date(f) || (f->drbd.disk == DRBD_CONSISTENT && other->report.failed == COPY_DAMAGED);
 }
 
-static bool needs_repair(const struct volume_facts *f)
+static bool needs_repair(const struct volume_decision_inputs *f)
 {
 	return f->has_errors && !f->mounted;
 }
 
-static bool is_linked(const struct volume_facts *f)
+static bool is_linked(const struct volume_decision_inputs *f)
 {
 	return f->drbd.link >= DRBD_SYNCING;
 }
 
-bool volume_is_former_copy(const struct volume_value *v, uint32_t node)
+bool volume_node_must_erase_copy(const struct volume_table_record *v, uint32_t node)
 {
 	for (int i = 0; i < VOLUME_FORMER_MAX; i++)
 		if (v->former[i] == node)
@@ -37,63 +37,65 @@ bool volume_is_former_copy(const struct volume_value *v, uint32_t node)
 	return false;
 }
 
-bool volume_is_complete(const struct volume_value *v)
+bool volume_has_all_copies_in_sync(const struct volume_table_record *v)
 {
 	if (v->next.node || v->yields || v->owner.bytes != v->bytes || v->owner.report.failed)
 		return false;
 	return v->copies == 1 ? v->phase == VOLUME_ALONE && !v->mirror.node : v->phase == VOLUME_MIRRORED;
 }
 
-bool volume_is_writable(const struct volume_value *v, const struct volume_facts *f)
+bool volume_is_writable(const struct volume_table_record *v, const struct volume_decision_inputs *f)
 {
 	return !f->doubtful && v->owner.node == f->self && f->drbd.primary && is_up_to_date(f) &&
 	       !f->drbd.held && f->health == HEALTH_SOUND;
 }
 
-bool volume_is_split(const struct volume_value *v, const struct volume_facts *f)
+bool volume_is_split_for_migration(const struct volume_table_record *v,
+				   const struct volume_decision_inputs *f)
 {
 	return v->phase == VOLUME_MIRRORED && v->mirror.node == f->self && f->drbd.primary &&
 	       is_up_to_date(f) && f->health == HEALTH_SOUND;
 }
 
-bool volume_may_return(const struct volume_value *v, const struct volume_facts *f)
+bool volume_may_undo_switchover(const struct volume_table_record *v, const struct volume_decision_inputs *f)
 {
 	return v->phase == VOLUME_HANDOVER && v->mirror.node == f->self && f->drbd.primary &&
 	       is_up_to_date(f) && f->health == HEALTH_SOUND;
 }
 
-bool volume_may_consent(const struct volume_value *v, const struct volume_facts *f)
+bool volume_may_disconnect_gracefully(const struct volume_table_record *v,
+				      const struct volume_decision_inputs *f)
 {
 	if (v->owner.node != f->self)
 		return f->health == HEALTH_DAMAGED;
 	return v->session == VOLUME_SESSION_ENDS && v->mirror.report.failed != COPY_HANGS;
 }
 
-bool volume_needs_barriers(const struct volume_value *v)
+bool volume_needs_barriers(const struct volume_table_record *v)
 {
 	return !v->owner.synchronous || (v->mirror.node && !v->mirror.synchronous);
 }
 
 /* ---- the next step ---- */
 
-static enum volume_step once_isolated(const struct volume_facts *f, enum volume_step step)
+static enum volume_step once_isolated(const struct volume_decision_inputs *f, enum volume_step step)
 {
 	return f->isolated ? step : VOLUME_ISOLATE;
 }
 
-static enum volume_step once_detached(const struct volume_facts *f, enum volume_step step)
+static enum volume_step once_detached(const struct volume_decision_inputs *f, enum volume_step step)
 {
 	return f->drbd.primary ? VOLUME_EVICT : f->drbd.disk != DRBD_ABSENT ? VOLUME_DETACH : step;
 }
 
 /* An application has started on the mirror's node, or the owner's copy is to be moved away. */
-static bool mirror_should_own(const struct volume_value *v, const struct volume_facts *f)
+static bool mirror_should_own(const struct volume_table_record *v, const struct volume_decision_inputs *f)
 {
 	return v->mirror.node && (f->user ? f->user == v->mirror.node : v->yields);
 }
 
 /* A volume with one copy has a mirror only while that copy changes its node. */
-static uint32_t wanted_mirror(const struct volume_value *v, const struct volume_facts *f)
+static uint32_t wanted_mirror(const struct volume_table_record *v, const struct volume_decision_inputs *f)
 {
 	if (f->target)
 		return f->target;
@@ -102,7 +104,8 @@ static uint32_t wanted_mirror(const struct volume_value *v, const struct volume_
 	return v->next.node ?: v->copies > 1 ? v->mirror.node : 0;
 }
 
-static enum volume_step owner_alone(const struct volume_value *v, const struct volume_facts *f)
+static enum volume_step owner_alone(const struct volume_table_record *v,
+				    const struct volume_decision_inputs *f)
 {
 	if (!f->drbd.primary)
 		return VOLUME_PROMOTE;
@@ -121,7 +124,7 @@ static enum volume_step owner_alone(const struct volume_value *v, const struct v
 	return f->refused ? VOLUME_RECREATE : VOLUME_PAIR;
 }
 
-static bool session_has_ended(const struct volume_value *v, const struct volume_facts *f)
+static bool session_has_ended(const struct volume_table_record *v, const struct volume_decision_inputs *f)
 {
 	if (!f->other_up || f->isolated || f->drbd.held || v->session == VOLUME_SESSION_ENDS ||
 	    v->mirror.report.failed == COPY_HANGS)
@@ -131,18 +134,19 @@ static bool session_has_ended(const struct volume_value *v, const struct volume_
 	return f->overdue || f->drbd.link == DRBD_STANDALONE || v->mirror.report.failed;
 }
 
-static bool is_verifying(const struct volume_value *v, const struct volume_facts *f)
+static bool is_verifying(const struct volume_table_record *v, const struct volume_decision_inputs *f)
 {
 	return v->verification.cause && !f->other_is_0_3;
 }
 
-static bool is_synchronized(const struct volume_facts *f)
+static bool is_synchronized(const struct volume_decision_inputs *f)
 {
 	return f->drbd.link == DRBD_CONNECTED && is_up_to_date(f) && f->drbd.peer_disk == DRBD_UP_TO_DATE;
 }
 
 /* Only a new handshake sends the blocks that differ. A verification first counts them. */
-static enum volume_step owner_connected(const struct volume_value *v, const struct volume_facts *f)
+static enum volume_step owner_connected(const struct volume_table_record *v,
+					const struct volume_decision_inputs *f)
 {
 	const bool is_unproven = is_verifying(v, f) && v->verification.cause >= VERIFY_REATTACHED &&
 				 v->bytes <= VOLUME_VERIFY_FIRST_BYTES;
@@ -152,7 +156,8 @@ static enum volume_step owner_connected(const struct volume_value *v, const stru
 	return v->phase == VOLUME_SYNCING && !is_unproven ? VOLUME_CONFIRM : VOLUME_WAIT;
 }
 
-static enum volume_step owner_paired(const struct volume_value *v, const struct volume_facts *f)
+static enum volume_step owner_paired(const struct volume_table_record *v,
+				     const struct volume_decision_inputs *f)
 {
 	const enum volume_step disconnect = is_linked(f) && f->drbd.primary ? VOLUME_PART : VOLUME_ISOLATE;
 
@@ -173,12 +178,13 @@ static enum volume_step owner_paired(const struct volume_value *v, const struct 
 	return is_synchronized(f) ? owner_connected(v, f) : VOLUME_WAIT;
 }
 
-static bool may_connect(const struct volume_value *v, const struct volume_facts *f)
+static bool may_connect(const struct volume_table_record *v, const struct volume_decision_inputs *f)
 {
 	return is_paired(v) && f->offer && f->offer == v->session;
 }
 
-static enum volume_step owner_step(const struct volume_value *v, const struct volume_facts *f)
+static enum volume_step owner_step(const struct volume_table_record *v,
+				   const struct volume_decision_inputs *f)
 {
 	if (v->phase == VOLUME_HANDOVER)
 		return f->migration == VOLUME_ARRIVES ? VOLUME_WAIT : once_isolated(f, VOLUME_GO_ALONE);
@@ -188,7 +194,8 @@ static enum volume_step owner_step(const struct volume_value *v, const struct vo
 }
 
 /* On the owner, the start of a comparison would wait for writes in flight, and could then block the end of a hold. */
-static enum volume_step mirror_verifies(const struct volume_value *v, const struct volume_facts *f)
+static enum volume_step mirror_verifies(const struct volume_table_record *v,
+					const struct volume_decision_inputs *f)
 {
 	if (!is_verifying(v, f) || !is_synchronized(f) || f->drbd.compares ||
 	    v->session == VOLUME_SESSION_ENDS)
@@ -196,7 +203,7 @@ static enum volume_step mirror_verifies(const struct volume_value *v, const stru
 	return f->compared ? VOLUME_ADVANCE : VOLUME_COMPARE;
 }
 
-static bool must_take_over(const struct volume_value *v, const struct volume_facts *f)
+static bool must_take_over(const struct volume_table_record *v, const struct volume_decision_inputs *f)
 {
 	const bool released = f->isolated || f->drbd.primary || (is_linked(f) && !f->drbd.peer_primary);
 
@@ -204,7 +211,8 @@ static bool must_take_over(const struct volume_value *v, const struct volume_fac
 	       (mirror_should_own(v, f) && released);
 }
 
-static enum volume_step mirror_step(const struct volume_value *v, const struct volume_facts *f)
+static enum volume_step mirror_step(const struct volume_table_record *v,
+				    const struct volume_decision_inputs *f)
 {
 	if (v->phase == VOLUME_MIRRORED && may_stand_alone(f, &v->owner)) {
 		if (must_take_over(v, f))
@@ -224,7 +232,7 @@ static enum volume_step mirror_step(const struct volume_value *v, const struct v
 }
 
 /* The copy stays attached, so that `netctl volume revert` can examine it. */
-static enum volume_step keep_unused(const struct volume_facts *f)
+static enum volume_step keep_unused(const struct volume_decision_inputs *f)
 {
 	if (f->drbd.primary)
 		return VOLUME_EVICT;
@@ -232,7 +240,8 @@ static enum volume_step keep_unused(const struct volume_facts *f)
 					     : once_isolated(f, VOLUME_WAIT);
 }
 
-static enum volume_step damaged_step(const struct volume_value *v, const struct volume_facts *f)
+static enum volume_step damaged_step(const struct volume_table_record *v,
+				     const struct volume_decision_inputs *f)
 {
 	if (f->other_is_0_3 && f->other_up && v->mirror.node == f->self && v->phase == VOLUME_ALONE &&
 	    !v->owner.report.failed)
@@ -240,7 +249,7 @@ static enum volume_step damaged_step(const struct volume_value *v, const struct 
 	return keep_unused(f);
 }
 
-static enum volume_step detached_step(const struct volume_copy *own, const struct volume_facts *f)
+static enum volume_step detached_step(const struct volume_copy *own, const struct volume_decision_inputs *f)
 {
 	/* Only the owner can disconnect from a failed mirror without a hold, but release 0.3 ignores the report. */
 	if (f->drbd.disk == DRBD_DISKLESS && f->drbd.peer_primary && f->other_up &&
@@ -249,7 +258,8 @@ static enum volume_step detached_step(const struct volume_copy *own, const struc
 	return once_detached(f, own->generation && !own->reattached ? VOLUME_ANNOUNCE : VOLUME_ATTACH);
 }
 
-enum volume_step volume_next_step(const struct volume_value *v, const struct volume_facts *f)
+enum volume_step volume_decide_next_step(const struct volume_table_record *v,
+					 const struct volume_decision_inputs *f)
 {
 	const struct volume_copy *own = v ? volume_copy_on_node(v, f->self) : NULL;
 
@@ -257,8 +267,9 @@ enum volume_step volume_next_step(const struct volume_value *v, const struct vol
 		return own && own->bytes ? keep_unused(f) : once_detached(f, VOLUME_WAIT);
 	/* A replaced copy is kept until its successor is current. */
 	if (!own)
-		return once_detached(f, v && volume_is_former_copy(v, f->self) &&
-							(v->phase == VOLUME_DELETING || volume_is_complete(v))
+		return once_detached(f, v && volume_node_must_erase_copy(v, f->self) &&
+							(v->phase == VOLUME_DELETING ||
+							 volume_has_all_copies_in_sync(v))
 						? VOLUME_ERASE
 						: VOLUME_WAIT);
 	if (f->migration == VOLUME_LEAVES && f->drbd.primary &&
@@ -279,7 +290,7 @@ enum volume_step volume_next_step(const struct volume_value *v, const struct vol
 
 /* ---- changes to the record ---- */
 
-void volume_transfer_ownership(struct volume_value *v, uint32_t node, enum volume_phase phase,
+void volume_transfer_ownership(struct volume_table_record *v, uint32_t node, enum volume_phase phase,
 			       uint64_t now_ms)
 {
 	const struct volume_copy previous = v->owner;
@@ -297,7 +308,7 @@ void volume_transfer_ownership(struct volume_value *v, uint32_t node, enum volum
 	v->yields = false;
 }
 
-bool volume_forget_node(struct volume_value *v, uint32_t node)
+bool volume_clear_pending_erase(struct volume_table_record *v, uint32_t node)
 {
 	int kept = 0;
 
@@ -308,7 +319,7 @@ bool volume_forget_node(struct volume_value *v, uint32_t node)
 	return kept < VOLUME_FORMER_MAX;
 }
 
-void volume_retire_copy(struct volume_value *v, struct volume_copy *copy)
+void volume_retire_copy(struct volume_table_record *v, struct volume_copy *copy)
 {
 	if (copy->node) {
 		memmove(v->former + 1, v->former, sizeof(v->former) - sizeof(*v->former));
@@ -317,44 +328,44 @@ void volume_retire_copy(struct volume_value *v, struct volume_copy *copy)
 	*copy = (struct volume_copy){0};
 }
 
-static void replace_mirror(struct volume_value *v, uint32_t node, uint64_t now_ms)
+static void replace_mirror(struct volume_table_record *v, uint32_t node, uint64_t now_ms)
 {
 	volume_retire_copy(v, &v->mirror);
-	volume_forget_node(v, node);
+	volume_clear_pending_erase(v, node);
 	v->mirror = node == v->next.node ? v->next : (struct volume_copy){.node = node};
 	v->next = (struct volume_copy){0};
 	v->since_ms = now_ms;
 }
 
-void volume_recreate_mirror(struct volume_value *v)
+void volume_recreate_mirror(struct volume_table_record *v)
 {
 	v->mirror.bytes = 0;
-	v->mirror.report = (struct volume_report){0};
+	v->mirror.report = (struct volume_copy_status){0};
 }
 
-void volume_verify(struct volume_value *v, enum volume_verify_cause cause)
+void volume_begin_verification(struct volume_table_record *v, enum volume_verify_cause cause)
 {
 	if (v->verification.cause < cause)
 		v->verification.cause = cause;
 	v->verification.position = 0;
 }
 
-static void pair(struct volume_value *v, uint64_t session)
+static void pair(struct volume_table_record *v, uint64_t session)
 {
 	v->phase = is_paired(v) ? v->phase : VOLUME_SYNCING;
 	v->session = session;
 	if (v->owner.reattached || v->mirror.reattached)
-		volume_verify(v, VERIFY_REATTACHED);
+		volume_begin_verification(v, VERIFY_REATTACHED);
 	v->seeded = v->owner.reattached = v->mirror.reattached = false;
 }
 
-static void part(struct volume_value *v, uint64_t now_ms)
+static void part(struct volume_table_record *v, uint64_t now_ms)
 {
 	volume_transfer_ownership(v, v->owner.node, VOLUME_SYNCING, now_ms);
 	v->session = VOLUME_SESSION_ENDS;
 }
 
-static void advance(struct volume_value *v, uint64_t differing_bytes, uint64_t now_ms)
+static void advance(struct volume_table_record *v, uint64_t differing_bytes, uint64_t now_ms)
 {
 	struct volume_verification *check = &v->verification;
 
@@ -368,8 +379,8 @@ static void advance(struct volume_value *v, uint64_t differing_bytes, uint64_t n
 		part(v, now_ms);
 }
 
-bool volume_apply_change(struct volume_value *v, enum volume_step step, const struct volume_facts *f,
-			 uint64_t now_ms)
+bool volume_apply_step_to_record(struct volume_table_record *v, enum volume_step step,
+				 const struct volume_decision_inputs *f, uint64_t now_ms)
 {
 	switch (step) {
 	case VOLUME_GO_ALONE:

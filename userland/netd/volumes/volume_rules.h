@@ -38,7 +38,7 @@ enum volume_health {
 	HEALTH_DAMAGED,
 };
 
-struct volume_facts {
+struct volume_decision_inputs {
 	uint32_t self;
 	uint32_t user;	 /* the node of the application that has claimed the volume, or 0 */
 	uint32_t target; /* the node to which that application is migrating from this one, or 0 */
@@ -59,44 +59,48 @@ struct volume_facts {
 };
 
 /* `v` is NULL if the node's device belongs to no volume of the cluster. */
-enum volume_step volume_next_step(const struct volume_value *v, const struct volume_facts *f);
+enum volume_step volume_decide_next_step(const struct volume_table_record *v,
+					 const struct volume_decision_inputs *f);
 /* Changes the record after a step. Returns false if the step leaves the record as it is. */
-bool volume_apply_change(struct volume_value *v, enum volume_step step, const struct volume_facts *f,
-			 uint64_t now_ms);
+bool volume_apply_step_to_record(struct volume_table_record *v, enum volume_step step,
+				 const struct volume_decision_inputs *f, uint64_t now_ms);
 
 /* Returns true if an application may mount the volume on this node, or resume with it. */
-bool volume_is_writable(const struct volume_value *v, const struct volume_facts *f);
+bool volume_is_writable(const struct volume_table_record *v, const struct volume_decision_inputs *f);
 /* Returns true if the target of a migration may restore the application, and then switch over. */
-bool volume_is_split(const struct volume_value *v, const struct volume_facts *f);
+bool volume_is_split_for_migration(const struct volume_table_record *v,
+				   const struct volume_decision_inputs *f);
 /* Returns true if the source of a migration may reverse the switchover. */
-bool volume_may_return(const struct volume_value *v, const struct volume_facts *f);
+bool volume_may_undo_switchover(const struct volume_table_record *v, const struct volume_decision_inputs *f);
 /* Returns true if the volume has all its copies where they should be, and all are current. */
-bool volume_is_complete(const struct volume_value *v);
+bool volume_has_all_copies_in_sync(const struct volume_table_record *v);
 
 /* Returns true if a disconnect may use the other node's consent, which DRBD can take from an earlier request. */
-bool volume_may_consent(const struct volume_value *v, const struct volume_facts *f);
+bool volume_may_disconnect_gracefully(const struct volume_table_record *v,
+				      const struct volume_decision_inputs *f);
 /* Returns true if the file system must send flushes, because a copy is not synchronous. */
-bool volume_needs_barriers(const struct volume_value *v);
+bool volume_needs_barriers(const struct volume_table_record *v);
 
 /* Begins a verification from the first block. */
-void volume_verify(struct volume_value *v, enum volume_verify_cause cause);
+void volume_begin_verification(struct volume_table_record *v, enum volume_verify_cause cause);
 /* Makes the mirror's node create its copy again, with the blocks that it has. */
-void volume_recreate_mirror(struct volume_value *v);
+void volume_recreate_mirror(struct volume_table_record *v);
 /* Makes the copy on `node` the only current one. */
-void volume_transfer_ownership(struct volume_value *v, uint32_t node, enum volume_phase phase,
+void volume_transfer_ownership(struct volume_table_record *v, uint32_t node, enum volume_phase phase,
 			       uint64_t now_ms);
 /* Empties `copy`, whose node has to erase its files. */
-void volume_retire_copy(struct volume_value *v, struct volume_copy *copy);
-bool volume_is_former_copy(const struct volume_value *v, uint32_t node);
+void volume_retire_copy(struct volume_table_record *v, struct volume_copy *copy);
+bool volume_node_must_erase_copy(const struct volume_table_record *v, uint32_t node);
 /* Removes `node` from the nodes that have to erase a copy. Returns false if it was not among them. */
-bool volume_forget_node(struct volume_value *v, uint32_t node);
+bool volume_clear_pending_erase(struct volume_table_record *v, uint32_t node);
 
-static inline const struct volume_copy *volume_copy_on_node(const struct volume_value *v, uint32_t node)
+static inline const struct volume_copy *volume_copy_on_node(const struct volume_table_record *v,
+							    uint32_t node)
 {
 	return v->owner.node == node ? &v->owner : v->mirror.node == node ? &v->mirror : NULL;
 }
 
-static inline uint32_t volume_other_node(const struct volume_value *v, uint32_t self)
+static inline uint32_t volume_peer_copy_node(const struct volume_table_record *v, uint32_t self)
 {
 	return v->owner.node == self ? v->mirror.node : v->owner.node;
 }

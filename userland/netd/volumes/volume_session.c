@@ -25,7 +25,7 @@ struct session_keys {
 };
 
 struct offer {
-	struct volume_local *local;
+	struct volume_local_copy *local;
 	struct session_keys keys;
 };
 
@@ -61,7 +61,8 @@ static bool parse_address(const char *text, uint16_t port, union volume_address 
 
 static union volume_address node_address(struct netd *n, uint32_t node, uint16_t port)
 {
-	const struct node_info *info = nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), node);
+	const struct node_info *info =
+		nodes_find_by_number(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), node);
 	union volume_address a = {
 		.in6 = {.sin6_family = info->ipv4 ? AF_INET : AF_INET6, .sin6_port = htons(port)}};
 
@@ -87,12 +88,14 @@ static const char *bulk_address(struct netd *n)
 	static char text[TRANSPORT_ADDRESS_MAX];
 	union volume_address a;
 
-	if (!*n->conf.bulk_address || transport_tcp_address(n->conf.bulk_address, n->conf.port, text) < 0)
+	if (!*n->conf.bulk_address ||
+	    transport_tcp_normalize_address(n->conf.bulk_address, n->conf.port, text) < 0)
 		return "";
 	return parse_address(text, 0, &a) && try_bind(&a) == 0 ? text : "";
 }
 
-static struct volume_ends choose_ends(const struct volume_local *l, uint32_t other, const char *other_bulk)
+static struct volume_ends choose_ends(const struct volume_local_copy *l, uint32_t other,
+				      const char *other_bulk)
 {
 	struct netd *n = l->netd;
 	const uint16_t port = (uint16_t)l->number;
@@ -101,7 +104,7 @@ static struct volume_ends choose_ends(const struct volume_local *l, uint32_t oth
 	if (parse_address(bulk_address(n), port, &ends.own) && parse_address(other_bulk, port, &ends.other) &&
 	    ends.own.sa.sa_family == ends.other.sa.sa_family)
 		return ends;
-	return (struct volume_ends){node_address(n, member_own_number(n->member), port),
+	return (struct volume_ends){node_address(n, member_own_node_number(n->member), port),
 				    node_address(n, other, port)};
 }
 
@@ -115,7 +118,7 @@ static void copy_host(uint8_t out[16], const union volume_address *a)
 
 /* ---- keys ---- */
 
-static int filter_plaintext(const struct volume_local *l, const struct volume_ends *ends)
+static int filter_plaintext(const struct volume_local_copy *l, const struct volume_ends *ends)
 {
 	uint8_t other[16];
 
@@ -123,7 +126,7 @@ static int filter_plaintext(const struct volume_local *l, const struct volume_en
 	return plaintext_filter_add(ends->other.sa.sa_family, other, (uint16_t)l->number);
 }
 
-void volume_session_adopt(struct volume_local *l)
+void volume_session_adopt_after_restart(struct volume_local_copy *l)
 {
 	_close_ int fd = l->session.is_filtered
 				 ? -1
@@ -138,12 +141,12 @@ void volume_session_adopt(struct volume_local *l)
 }
 
 /* `message` is from the other node. Returns NULL, or the reason for a failure. */
-static const char *install(struct volume_local *l, const struct volume_value *v,
+static const char *install(struct volume_local_copy *l, const struct volume_table_record *v,
 			   const struct session_keys *keys, json_t *message)
 {
-	const uint32_t self = member_own_number(l->netd->member);
+	const uint32_t self = member_own_node_number(l->netd->member);
 	const struct volume_ends ends =
-		choose_ends(l, volume_other_node(v, self), field_text(message, "bulk"));
+		choose_ends(l, volume_peer_copy_node(v, self), field_text(message, "bulk"));
 	struct ipsec_tunnel esp = {.family = ends.own.sa.sa_family,
 				   .out = v->owner.node == self ? keys->from_owner : keys->from_mirror,
 				   .in = v->owner.node == self ? keys->from_mirror : keys->from_owner};
@@ -157,7 +160,7 @@ static const char *install(struct volume_local *l, const struct volume_value *v,
 	err = l->isolated ? try_bind(&ends.own) : 0;
 	if (err) {
 		snprintf(why, sizeof(why), "%.63s cannot use TCP port %u: %s",
-			 member_own_name(l->netd->member), l->number, strerror(-err));
+			 member_own_node_name(l->netd->member), l->number, strerror(-err));
 		return why;
 	}
 	copy_host(esp.own, &ends.own);
@@ -166,7 +169,7 @@ static const char *install(struct volume_local *l, const struct volume_value *v,
 	explicit_bzero(&esp, sizeof(esp));
 	if (err) {
 		snprintf(why, sizeof(why), "%.63s cannot set up ESP and nftables: %s",
-			 member_own_name(l->netd->member), strerror(-err));
+			 member_own_node_name(l->netd->member), strerror(-err));
 		return why;
 	}
 	l->session.offer = keys->id;
@@ -183,17 +186,17 @@ static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_ca
 {
 	struct netd *n = arg;
 	const struct kddm_object *obj = volume_find(&n->sets, field_text(request, "volume"));
-	const struct volume_value *v = volume_value_of(obj);
+	const struct volume_table_record *v = volume_record_of_object(obj);
 	struct session_keys keys;
-	struct volume_facts f;
-	struct volume_local *l = volume_local(v, &f);
+	struct volume_decision_inputs f;
+	struct volume_local_copy *l = volume_find_local_copy(v, &f);
 	const char *why = "malformed request";
 	size_t size = 0;
 
 	if (!l || l->activity != VOLUME_IDLE || obj->version != (uint64_t)field_int(request, "version") ||
 	    v->owner.node != from || v->mirror.node != f.self || f.drbd.primary || f.health != HEALTH_SOUND ||
 	    v->mirror.synchronous != l->watch.evidence.synchronous ||
-	    volume_next_step(v, &f) != VOLUME_WAIT) {
+	    volume_decide_next_step(v, &f) != VOLUME_WAIT) {
 		peer_call_answer(call, json_pack("{sb}", "busy", true));
 		return;
 	}
@@ -208,24 +211,24 @@ static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_ca
 
 /* ---- the owner's side ---- */
 
-static void conclude(struct volume_local *l, const struct session_keys *keys, json_t *answer)
+static void conclude(struct volume_local_copy *l, const struct session_keys *keys, json_t *answer)
 {
-	const struct kddm_object *obj = volume_record(l);
-	struct volume_value v;
+	const struct kddm_object *obj = volume_find_record_of_local_copy(l);
+	struct volume_table_record v;
 	const char *why;
 
 	if (!field_string(answer, "bulk") || !obj || obj->version != l->version) {
 		volume_on_step_failed(l, field_string(answer, "error"));
 		return;
 	}
-	v = *volume_value_of(obj);
+	v = *volume_record_of_object(obj);
 	why = install(l, &v, keys, answer);
 	if (why) {
 		volume_on_step_failed(l, why);
 		return;
 	}
-	volume_apply_change(&v, VOLUME_PAIR, &(struct volume_facts){.offer = keys->id}, 0);
-	volume_propose_change(l, obj, &v);
+	volume_apply_step_to_record(&v, VOLUME_PAIR, &(struct volume_decision_inputs){.offer = keys->id}, 0);
+	volume_submit_change_and_mark_busy(l, obj, &v);
 }
 
 static void on_answer(void *arg, int status, json_t *answer)
@@ -238,7 +241,7 @@ static void on_answer(void *arg, int status, json_t *answer)
 }
 
 /* After a timeout, the next session uses the other network. */
-void volume_session_offer(struct volume_local *l, const struct volume_value *v)
+void volume_session_offer_keys_to_mirror(struct volume_local_copy *l, const struct volume_table_record *v)
 {
 	struct offer *offer = must(malloc(sizeof(*offer)));
 	char text[2 * sizeof(offer->keys) + 1];
@@ -258,7 +261,7 @@ void volume_session_offer(struct volume_local *l, const struct volume_value *v)
 	peer_call(l->netd->peers, v->mirror.node, OFFER_OP, request, OFFER_MS, on_answer, offer);
 }
 
-void volume_session_end(struct volume_local *l, const struct volume_facts *f)
+void volume_session_count_failure(struct volume_local_copy *l, const struct volume_decision_inputs *f)
 {
 	if (l->session.begun_ms && f->drbd.link == DRBD_STANDALONE)
 		l->session.refusals++;
@@ -267,7 +270,7 @@ void volume_session_end(struct volume_local *l, const struct volume_facts *f)
 	l->session.begun_ms = 0;
 }
 
-int volume_session_start(struct netd *n)
+int volume_session_handler_register(struct netd *n)
 {
-	return peer_register_handler(n->peers, OFFER_OP, peer_offer, n);
+	return peer_register_call_handler(n->peers, OFFER_OP, peer_offer, n);
 }

@@ -18,28 +18,28 @@
 
 /* ---- failures ---- */
 
-static void delay_step(struct volume_local *l, enum volume_step step, uint64_t first_ms, uint64_t max_ms)
+static void delay_step(struct volume_local_copy *l, enum volume_step step, uint64_t first_ms, uint64_t max_ms)
 {
 	l->delay_ms = l->delayed_step == step ? MIN(MAX(2 * l->delay_ms, first_ms), max_ms) : first_ms;
 	l->delayed_step = step;
 	l->retry_ms = uv_now(l->netd->loop) + l->delay_ms;
 }
 
-static void set_error(struct volume_local *l, const char *why)
+static void set_error(struct volume_local_copy *l, const char *why)
 {
 	if (*why && strncmp(l->report.error, why, sizeof(l->report.error) - 1) != 0)
 		log_err("volume %s: %s", l->name, why);
 	strncpy(l->report.error, why, sizeof(l->report.error) - 1); /* reports are compared as a whole */
 }
 
-static void clear_failure(struct volume_local *l)
+static void clear_failure(struct volume_local_copy *l)
 {
 	l->delayed_step = VOLUME_WAIT;
 	l->report.failed = false;
 	set_error(l, "");
 }
 
-void volume_mark_disk_failed(struct volume_local *l, const char *why)
+void volume_mark_disk_failed(struct volume_local_copy *l, const char *why)
 {
 	if (l->report.failed)
 		return;
@@ -48,19 +48,19 @@ void volume_mark_disk_failed(struct volume_local *l, const char *why)
 	delay_step(l, VOLUME_ATTACH, REATTACH_MS, RETRY_MAX_MS);
 }
 
-void volume_on_step_failed(struct volume_local *l, const char *why)
+void volume_on_step_failed(struct volume_local_copy *l, const char *why)
 {
 	if (why)
 		set_error(l, why);
 	l->compared.cause = VERIFY_NONE;
 	delay_step(l, l->step, why ? RETRY_MS : MOMENT_MS, why ? RETRY_MAX_MS : MOMENT_MAX_MS);
 	l->activity = VOLUME_IDLE;
-	volumes_wake(0);
+	volumes_schedule_reconcile(0);
 }
 
-const char *volume_failure_text(const struct spawn_result *result)
+const char *volume_helper_error_text(const struct spawn_result *result)
 {
-	static char text[sizeof(((struct volume_report *)NULL)->error)];
+	static char text[sizeof(((struct volume_copy_status *)NULL)->error)];
 
 	if (*result->output)
 		snprintf(text, sizeof(text), "%.*s", (int)strcspn(result->output, "\n"), result->output);
@@ -73,34 +73,34 @@ const char *volume_failure_text(const struct spawn_result *result)
 
 /* ---- changes to the record ---- */
 
-void volume_submit_change(struct netd *n, const struct kddm_object *obj, const struct volume_value *v,
-			  kddm_done_fn *done, void *arg)
+void volume_submit_record_change(struct netd *n, const struct kddm_object *obj,
+				 const struct volume_table_record *v, kddm_done_fn *done, void *arg)
 {
 	struct kddm_batch *b = must(kddm_batch_new(n->kddm, true));
 
-	volume_put(b, &n->sets, obj, v);
-	kddm_submit(b, done, arg);
+	volume_put_record(b, &n->sets, obj, v);
+	kddm_batch_submit(b, done, arg);
 }
 
 /* The outcome does not matter, because the next step depends only on the record as it is then. */
-static void on_proposed(void *arg, const struct kddm_result *result)
+static void on_proposed(void *arg, const struct kddm_batch_result *result)
 {
-	struct volume_local *l = arg;
+	struct volume_local_copy *l = arg;
 
 	l->activity = VOLUME_IDLE;
 	l->reported_ms = uv_now(l->netd->loop);
-	volumes_wake(result->status ? MOMENT_MAX_MS : 0);
+	volumes_schedule_reconcile(result->status ? MOMENT_MAX_MS : 0);
 }
 
-void volume_propose_change(struct volume_local *l, const struct kddm_object *obj,
-			   const struct volume_value *v)
+void volume_submit_change_and_mark_busy(struct volume_local_copy *l, const struct kddm_object *obj,
+					const struct volume_table_record *v)
 {
 	l->activity = VOLUME_PROPOSES;
-	volume_submit_change(l->netd, obj, v, on_proposed, l);
+	volume_submit_record_change(l->netd, obj, v, on_proposed, l);
 }
 
-static void log_change(const struct volume_local *l, const struct volume_value *v,
-		       const struct volume_facts *f, bool takes_over)
+static void log_change(const struct volume_local_copy *l, const struct volume_table_record *v,
+		       const struct volume_decision_inputs *f, bool takes_over)
 {
 	const char *mirror = member_node_name(l->netd->member, v->mirror.node);
 
@@ -116,22 +116,23 @@ static void log_change(const struct volume_local *l, const struct volume_value *
 			 (unsigned long long)f->drbd.unsynced_bytes >> 10, mirror);
 }
 
-static void change_record(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
+static void change_record(struct volume_local_copy *l, const struct kddm_object *obj,
+			  const struct volume_decision_inputs *f)
 {
-	struct volume_value v = *volume_value_of(obj);
+	struct volume_table_record v = *volume_record_of_object(obj);
 	const bool takes_over = v.owner.node != f->self;
 
-	volume_apply_change(&v, l->step, f, (uint64_t)realtime_ms());
+	volume_apply_step_to_record(&v, l->step, f, (uint64_t)realtime_ms());
 	l->session.offer = 0;
 	if (l->step == VOLUME_RECREATE || l->step == VOLUME_REPLACE)
 		l->session.refusals = l->session.timeouts = 0;
 	log_change(l, &v, f, takes_over);
-	volume_propose_change(l, obj, &v);
+	volume_submit_change_and_mark_busy(l, obj, &v);
 }
 
 /* ---- steps of ssi-volume ---- */
 
-int volume_lock(uint32_t number)
+int volume_lock_helper_request_file(uint32_t number)
 {
 	_close_ int fd = -1;
 
@@ -141,9 +142,9 @@ int volume_lock(uint32_t number)
 }
 
 /* The other node's reports change the record all the time, and do not affect a step. */
-static bool order_still_holds(const struct volume_local *l, const struct kddm_object *obj)
+static bool order_still_holds(const struct volume_local_copy *l, const struct kddm_object *obj)
 {
-	const struct volume_order now = volume_order_for_node(l, volume_value_of(obj), l->step),
+	const struct volume_order now = volume_build_helper_request(l, volume_record_of_object(obj), l->step),
 				  *then = &l->order;
 
 	if (l->step == VOLUME_ERASE)
@@ -154,62 +155,62 @@ static bool order_still_holds(const struct volume_local *l, const struct kddm_ob
 }
 
 /* If the record now demands something else, the step is repeated. */
-static void record_result(struct volume_local *l)
+static void record_result(struct volume_local_copy *l)
 {
-	const struct kddm_object *obj = volume_record(l);
-	const uint32_t self = member_own_number(l->netd->member);
+	const struct kddm_object *obj = volume_find_record_of_local_copy(l);
+	const uint32_t self = member_own_node_number(l->netd->member);
 	struct volume_copy *own;
-	struct volume_value v;
+	struct volume_table_record v;
 
 	if (!obj || !order_still_holds(l, obj))
 		return;
-	v = *volume_value_of(obj);
+	v = *volume_record_of_object(obj);
 	own = v.owner.node == self ? &v.owner : &v.mirror;
 	if (v.phase == VOLUME_DELETING)
-		v.owner.report = (struct volume_report){0};
+		v.owner.report = (struct volume_copy_status){0};
 	if (l->step == VOLUME_ERASE)
-		volume_forget_node(&v, self);
+		volume_clear_pending_erase(&v, self);
 	else
 		own->bytes = v.bytes;
 	if (l->step == VOLUME_CREATE)
 		own->generation = own->reattached = own->report.failed = 0;
-	volume_propose_change(l, obj, &v);
+	volume_submit_change_and_mark_busy(l, obj, &v);
 }
 
 /* The copies do not connect while their sizes differ, so a growth that the owner cannot make must not stay pending. */
-static void withdraw_growth(struct volume_local *l)
+static void withdraw_growth(struct volume_local_copy *l)
 {
-	const struct kddm_object *obj = volume_record(l);
-	struct volume_value v;
+	const struct kddm_object *obj = volume_find_record_of_local_copy(l);
+	struct volume_table_record v;
 
 	if (!obj || obj->version != l->version)
 		return;
-	v = *volume_value_of(obj);
+	v = *volume_record_of_object(obj);
 	v.bytes = v.owner.bytes;
 	if (v.mirror.bytes > v.bytes) /* it was created during the growth */
 		volume_recreate_mirror(&v);
 	clear_failure(l);
-	volume_propose_change(l, obj, &v);
+	volume_submit_change_and_mark_busy(l, obj, &v);
 }
 
-static void on_failure(struct volume_local *l, const struct spawn_result *result)
+static void on_failure(struct volume_local_copy *l, const struct spawn_result *result)
 {
 	const bool is_damaged = result->status == VOLUME_EXIT_DAMAGED;
 
 	if (is_damaged)
-		volume_set_damage(l, volume_failure_text(result));
+		volume_mark_copy_damaged(l, volume_helper_error_text(result));
 	if (l->step == VOLUME_CREATE || l->step == VOLUME_ATTACH) /* a damaged copy may have been attached */
 		l->report.failed = is_damaged ? COPY_WORKS : COPY_FAILED;
 	if (l->step == VOLUME_ISOLATE && result->status == VOLUME_EXIT_DISK)
 		l->report.failed = COPY_FAILED;
-	volume_on_step_failed(l, volume_failure_text(result));
+	volume_on_step_failed(l, volume_helper_error_text(result));
 	if (result->status == VOLUME_EXIT_UNGROWN)
 		withdraw_growth(l);
 }
 
 static void on_exited(void *arg, const struct spawn_result *result)
 {
-	struct volume_local *l = arg;
+	struct volume_local_copy *l = arg;
 	const bool provides = l->step == VOLUME_CREATE || l->step == VOLUME_ATTACH;
 
 	if (!l->netd->apps)
@@ -224,19 +225,20 @@ static void on_exited(void *arg, const struct spawn_result *result)
 	l->tried |= l->step == VOLUME_TRY_MOUNT;
 	l->activity = VOLUME_IDLE;
 	if (l->step == VOLUME_TRY_MOUNT && *result->output) {
-		log_warn("volume %s: %s", l->name, volume_failure_text(result));
+		log_warn("volume %s: %s", l->name, volume_helper_error_text(result));
 		l->fsck_ms = (uint64_t)realtime_ms();
-		volume_watch_stop(l);
+		volume_health_monitor_stop(l);
 	}
 	if (l->step == VOLUME_CREATE || l->step == VOLUME_GROW || l->step == VOLUME_ERASE)
 		record_result(l);
-	volumes_wake(0);
+	volumes_schedule_reconcile(0);
 }
 
-struct volume_order volume_order_for_node(const struct volume_local *l, const struct volume_value *v,
-					  enum volume_step step)
+struct volume_order volume_build_helper_request(const struct volume_local_copy *l,
+						const struct volume_table_record *v, enum volume_step step)
 {
-	const struct volume_copy *own = v ? volume_copy_on_node(v, member_own_number(l->netd->member)) : NULL;
+	const struct volume_copy *own = v ? volume_copy_on_node(v, member_own_node_number(l->netd->member))
+					  : NULL;
 	struct volume_order o = {.id = l->id, .step = step, .number = l->number, .ends = l->session.ends};
 
 	strcpy(o.name, l->name);
@@ -246,7 +248,7 @@ struct volume_order volume_order_for_node(const struct volume_local *l, const st
 							  : own->bytes; /* a copy grows only in that phase */
 	o.bytes_before = own->bytes;
 	o.version = l->version;
-	o.lease_ms = member_setting_uint(l->netd->member, "lease_ms");
+	o.lease_ms = member_get_setting_uint(l->netd->member, "lease_ms");
 	o.owner = own == &v->owner;
 	o.stale = !o.owner && v->phase == VOLUME_ALONE;
 	o.position = v->verification.position;
@@ -264,25 +266,27 @@ struct volume_order volume_order_for_node(const struct volume_local *l, const st
 	return o;
 }
 
-int volume_spawn_helper(struct netd *n, const struct volume_order *order, struct spawn how,
+int volume_spawn_helper(struct netd *n, const struct volume_order *order, struct spawn_options how,
 			struct child **child)
 {
 	_close_ int fd = memfd_create("order", MFD_CLOEXEC);
 
 	how.argv = (char *[]){"ssi-volume", "--order", NULL};
 	how.input_fd = fd;
-	return write(fd, order, sizeof(*order)) != sizeof(*order) ? -errno : spawn(n->loop, &how, child);
+	return write(fd, order, sizeof(*order)) != sizeof(*order) ? -errno
+								  : spawn_child_process(n->loop, &how, child);
 }
 
-static void run(struct volume_local *l, const struct volume_order *order)
+static void run(struct volume_local_copy *l, const struct volume_order *order)
 {
-	_close_ int fd = volume_lock(l->number);
-	const struct spawn child = {(char *[]){"ssi-volume", "--order", NULL}, .input_fd = fd,
-				    .output = SPAWN_CAPTURE, .done = on_exited, .arg = l};
+	_close_ int fd = volume_lock_helper_request_file(l->number);
+	const struct spawn_options child = {(char *[]){"ssi-volume", "--order", NULL}, .input_fd = fd,
+					    .output = SPAWN_CAPTURE, .done = on_exited, .arg = l};
 	char why[96];
-	int err = fd < 0					       ? fd
-		  : write(fd, order, sizeof(*order)) != sizeof(*order) ? -ENOSPC
-								       : spawn(l->netd->loop, &child, NULL);
+	int err = fd < 0 ? fd
+		  : write(fd, order, sizeof(*order)) != sizeof(*order)
+			  ? -ENOSPC
+			  : spawn_child_process(l->netd->loop, &child, NULL);
 
 	l->activity = VOLUME_RUNS;
 	snprintf(why, sizeof(why), "cannot run ssi-volume: %s", strerror(-err));
@@ -290,19 +294,20 @@ static void run(struct volume_local *l, const struct volume_order *order)
 		volume_on_step_failed(l, err == -EWOULDBLOCK ? NULL : why);
 }
 
-static void prepare_run(struct volume_local *l, const struct volume_value *v, const struct volume_facts *f)
+static void prepare_run(struct volume_local_copy *l, const struct volume_table_record *v,
+			const struct volume_decision_inputs *f)
 {
 	if (f->drbd.disk == DRBD_DISKLESS)
 		volume_mark_disk_failed(
 			l, "DRBD has detached the copy, probably after an I/O error; see `dmesg`");
 	if (l->step == VOLUME_EVICT && f->mounted)
-		volume_kill_user(l, f, "this node no longer has the current copy");
+		volume_kill_app_using_it(l, f, "this node no longer has the current copy");
 	if (l->step == VOLUME_DETACH)
-		volume_watch_stop(l);
+		volume_health_monitor_stop(l);
 	if (l->step == VOLUME_COMPARE)
 		l->compared = v->verification;
 	if (l->step == VOLUME_ISOLATE)
-		volume_session_end(l, f);
+		volume_session_count_failure(l, f);
 	else
 		l->session.offer = 0;
 	if (l->step == VOLUME_CONNECT)
@@ -311,9 +316,10 @@ static void prepare_run(struct volume_local *l, const struct volume_value *v, co
 		l->isolated = false;
 }
 
-bool volume_begin_step(struct volume_local *l, enum volume_step step, const struct volume_facts *f)
+bool volume_begin_step(struct volume_local_copy *l, enum volume_step step,
+		       const struct volume_decision_inputs *f)
 {
-	const struct kddm_object *obj = volume_record(l);
+	const struct kddm_object *obj = volume_find_record_of_local_copy(l);
 	const uint64_t now = uv_now(l->netd->loop);
 
 	if (step == VOLUME_WAIT) {
@@ -322,7 +328,7 @@ bool volume_begin_step(struct volume_local *l, enum volume_step step, const stru
 		return false;
 	}
 	if (step == l->delayed_step && now < l->retry_ms) {
-		volumes_wake(l->retry_ms - now);
+		volumes_schedule_reconcile(l->retry_ms - now);
 		return false;
 	}
 	l->step = step;
@@ -330,13 +336,13 @@ bool volume_begin_step(struct volume_local *l, enum volume_step step, const stru
 	l->version = obj ? obj->version : 0;
 	log_debug("volume %s: step %d", l->name, step);
 	if (step == VOLUME_PAIR) {
-		volume_session_offer(l, volume_value_of(obj));
+		volume_session_offer_keys_to_mirror(l, volume_record_of_object(obj));
 	} else if (step >= VOLUME_GO_ALONE) {
 		change_record(l, obj, f);
 	} else {
-		l->order = volume_order_for_node(l, volume_value_of(obj), step);
-		l->order.consents = obj && volume_may_consent(volume_value_of(obj), f);
-		prepare_run(l, volume_value_of(obj), f);
+		l->order = volume_build_helper_request(l, volume_record_of_object(obj), step);
+		l->order.consents = obj && volume_may_disconnect_gracefully(volume_record_of_object(obj), f);
+		prepare_run(l, volume_record_of_object(obj), f);
 		run(l, &l->order);
 	}
 	return true;

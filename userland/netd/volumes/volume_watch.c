@@ -19,35 +19,35 @@
 
 static void on_watcher_exit(void *arg, const struct spawn_result *result)
 {
-	struct volume_local *l = arg;
+	struct volume_local_copy *l = arg;
 
 	l->watch.watcher = NULL;
 	if (l->netd->apps && result->failure)
 		log_warn("volume %s: its watcher %s", l->name, result->failure);
 }
 
-static void start_watcher(struct volume_local *l, const struct volume_value *v, uint64_t now)
+static void start_watcher(struct volume_local_copy *l, const struct volume_table_record *v, uint64_t now)
 {
-	struct volume_order order = volume_order_for_node(l, v, VOLUME_WATCH);
+	struct volume_order order = volume_build_helper_request(l, v, VOLUME_WATCH);
 	int err;
 
 	l->watch.started_ms = now;
 	l->watch.bytes = order.bytes = order.bytes_before;
-	err = volume_spawn_helper(l->netd, &order, (struct spawn){.done = on_watcher_exit, .arg = l},
+	err = volume_spawn_helper(l->netd, &order, (struct spawn_options){.done = on_watcher_exit, .arg = l},
 				  &l->watch.watcher);
 	if (err)
 		log_err("volume %s: cannot run ssi-volume: %s", l->name, strerror(-err));
 }
 
-void volume_watch_stop(struct volume_local *l)
+void volume_health_monitor_stop(struct volume_local_copy *l)
 {
-	spawn_abandon(&l->watch.watcher);
+	spawn_terminate_and_forget_child(&l->watch.watcher);
 	unlink(volume_run_file(l->number, "evidence").path);
 	l->watch.started_ms = 0;
 	l->watch.is_fresh = l->watch.evidence.has_errors = l->watch.evidence.is_aborted = false;
 }
 
-void volume_set_damage(struct volume_local *l, const char *why)
+void volume_mark_copy_damaged(struct volume_local_copy *l, const char *why)
 {
 	if (*l->damage)
 		return;
@@ -56,7 +56,8 @@ void volume_set_damage(struct volume_local *l, const char *why)
 }
 
 /* The only current copy is used although its files are deleted, because a detach would destroy it. */
-static void read_evidence(struct volume_local *l, const struct volume_value *v, const struct volume_copy *own)
+static void read_evidence(struct volume_local_copy *l, const struct volume_table_record *v,
+			  const struct volume_copy *own)
 {
 	_close_ int fd = open(volume_run_file(l->number, "evidence").path, O_RDONLY | O_CLOEXEC);
 	struct volume_evidence e;
@@ -66,17 +67,17 @@ static void read_evidence(struct volume_local *l, const struct volume_value *v, 
 	l->watch.evidence = e;
 	l->watch.examined = l->watch.is_fresh = true;
 	if (*e.damage)
-		volume_set_damage(l, e.damage);
+		volume_mark_copy_damaged(l, e.damage);
 	else if (e.unlinked && (own != &v->owner || v->phase == VOLUME_MIRRORED))
-		volume_set_damage(l, "a file of the copy was deleted or replaced");
+		volume_mark_copy_damaged(l, "a file of the copy was deleted or replaced");
 	else if (e.generation < own->generation)
-		volume_set_damage(l, "the copy is older than the cluster has recorded");
+		volume_mark_copy_damaged(l, "the copy is older than the cluster has recorded");
 }
 
 /* ---- disks that hang ---- */
 
 /* Returns the time for which the device has had reads or writes in flight without completing one of them. */
-static uint64_t sample_disk(struct volume_watch *w, int index, uint64_t now)
+static uint64_t sample_disk(struct volume_health_monitor *w, int index, uint64_t now)
 {
 	const struct disk_progress before = w->disks[index].progress, *p = &w->disks[index].progress;
 	uint64_t longest_ms = 0;
@@ -92,9 +93,9 @@ static uint64_t sample_disk(struct volume_watch *w, int index, uint64_t now)
 	return longest_ms;
 }
 
-static void sample_disks(struct volume_local *l, uint64_t now)
+static void sample_disks(struct volume_local_copy *l, uint64_t now)
 {
-	const uint64_t lease_ms = member_setting_uint(l->netd->member, "lease_ms");
+	const uint64_t lease_ms = member_get_setting_uint(l->netd->member, "lease_ms");
 	const uint64_t data_ms = sample_disk(&l->watch, 0, now), meta_ms = sample_disk(&l->watch, 1, now);
 	const uint64_t waited_ms = MAX(data_ms, meta_ms);
 
@@ -103,35 +104,37 @@ static void sample_disks(struct volume_local *l, uint64_t now)
 	l->watch.hangs = waited_ms >= lease_ms;
 	l->watch.sampled_ms = now;
 	if (waited_ms && !l->watch.hangs)
-		volumes_wake(MAX(lease_ms - waited_ms, SAMPLE_MS));
+		volumes_schedule_reconcile(MAX(lease_ms - waited_ms, SAMPLE_MS));
 }
 
-void volume_watch_update(struct volume_local *l, const struct volume_value *v, bool is_attached)
+void volume_health_monitor_update(struct volume_local_copy *l, const struct volume_table_record *v,
+				  bool is_attached)
 {
-	const struct volume_copy *own = v ? volume_copy_on_node(v, member_own_number(l->netd->member)) : NULL;
+	const struct volume_copy *own = v ? volume_copy_on_node(v, member_own_node_number(l->netd->member))
+					  : NULL;
 	const uint64_t now = uv_now(l->netd->loop);
-	struct volume_watch *w = &l->watch;
+	struct volume_health_monitor *w = &l->watch;
 
 	if (!own || !own->bytes)
 		*l->damage = '\0';
 	if (!own || !own->bytes || !is_attached) {
-		spawn_abandon(&w->watcher);
-		*w = (struct volume_watch){0};
+		spawn_terminate_and_forget_child(&w->watcher);
+		*w = (struct volume_health_monitor){0};
 		return;
 	}
 	if (w->watcher && w->bytes != own->bytes)
-		volume_watch_stop(l);
+		volume_health_monitor_stop(l);
 	if (!w->watcher && !*l->damage && (!w->started_ms || now - w->started_ms >= RESTART_MS))
 		start_watcher(l, v, now);
 	read_evidence(l, v, own);
 	if (!w->is_fresh && w->watcher)
-		volumes_wake(now - w->started_ms < RESTART_MS ? FIRST_MS : SAMPLE_MS);
+		volumes_schedule_reconcile(now - w->started_ms < RESTART_MS ? FIRST_MS : SAMPLE_MS);
 	if (w->examined && now - w->sampled_ms >= SAMPLE_MS)
 		sample_disks(l, now);
 }
 
 /* The devices of a copy are known only from its first evidence. */
-bool volume_disk_hangs(const struct volume_local *l)
+bool volume_disk_is_hung(const struct volume_local_copy *l)
 {
 	const uint64_t now = uv_now(l->netd->loop);
 
@@ -140,9 +143,9 @@ bool volume_disk_hangs(const struct volume_local *l)
 	return l->watch.examined ? l->watch.hangs : l->watch.watcher && now - l->watch.started_ms > OPEN_MS;
 }
 
-enum volume_health volume_health(const struct volume_local *l, const struct volume_copy *own)
+enum volume_health volume_local_copy_health(const struct volume_local_copy *l, const struct volume_copy *own)
 {
 	if (*l->damage || (own && own->report.failed == COPY_DAMAGED))
 		return HEALTH_DAMAGED;
-	return volume_disk_hangs(l) ? HEALTH_HANGS : l->watch.examined ? HEALTH_SOUND : HEALTH_UNKNOWN;
+	return volume_disk_is_hung(l) ? HEALTH_HANGS : l->watch.examined ? HEALTH_SOUND : HEALTH_UNKNOWN;
 }

@@ -12,7 +12,7 @@
 
 static struct {
 	struct netd *netd; /* NULL after volumes_stop() */
-	struct volume_local *locals[VOLUMES_MAX];
+	struct volume_local_copy *locals[VOLUMES_MAX];
 	bool any_local;
 	uv_timer_t timer;
 	struct beat beat;
@@ -31,25 +31,30 @@ static uint64_t configured_id(uint32_t number)
 	return strtoull(text, NULL, 16);
 }
 
-const struct kddm_object *volume_record(const struct volume_local *l)
+const struct kddm_object *volume_find_record_of_local_copy(const struct volume_local_copy *l)
 {
 	const struct kddm_object *obj = volume_find(&l->netd->sets, l->name);
 
-	return obj && volume_value_of(obj)->id == l->id && member_own_number(l->netd->member) ? obj : NULL;
+	return obj && volume_record_of_object(obj)->id == l->id && member_own_node_number(l->netd->member)
+		       ? obj
+		       : NULL;
 }
 
-bool volume_move(struct netd *n, const struct volume_value *v, struct move_value *m)
+bool volume_read_app_migration(struct netd *n, const struct volume_table_record *v,
+			       struct migration_record *m)
 {
-	return v && volume_user_node(&n->sets, v) && objects_read_move(&n->sets, v->app, m, NULL);
+	return v && volume_node_of_using_app(&n->sets, v) &&
+	       tables_read_migration_record(&n->sets, v->app, m, NULL);
 }
 
-static void add_migration(const struct volume_local *l, const struct volume_value *v, struct volume_facts *f)
+static void add_migration(const struct volume_local_copy *l, const struct volume_table_record *v,
+			  struct volume_decision_inputs *f)
 {
-	const enum supervisor_state state =
-		supervisor_state(supervisors_find(apps_supervisors(l->netd->apps), v->app));
-	struct move_value m;
+	const enum supervisor_state state = supervisor_get_state(
+		supervisors_find_by_app_name(apps_get_supervisor_connections(l->netd->apps), v->app));
+	struct migration_record m;
 
-	if (!volume_move(l->netd, v, &m) || m.step == MOVE_ABORTED)
+	if (!volume_read_app_migration(l->netd, v, &m) || m.step == MOVE_ABORTED)
 		return;
 	if (m.src == f->self && m.step == MOVE_PREPARED)
 		f->target = m.dst;
@@ -60,7 +65,7 @@ static void add_migration(const struct volume_local *l, const struct volume_valu
 		f->migration = VOLUME_ARRIVES;
 }
 
-static void add_local_facts(struct volume_local *l, struct volume_facts *f)
+static void add_local_facts(struct volume_local_copy *l, struct volume_decision_inputs *f)
 {
 	const uint64_t now = uv_now(l->netd->loop);
 
@@ -76,15 +81,16 @@ static void add_local_facts(struct volume_local *l, struct volume_facts *f)
 	f->tried = l->tried = f->drbd.primary && (l->tried || (f->mounted && l->activity == VOLUME_IDLE));
 	f->has_errors = l->watch.evidence.has_errors;
 	f->overdue = now - l->session.linked_ms >
-		     CONNECT_MS + member_setting_uint(l->netd->member, "lease_ms");
+		     CONNECT_MS + member_get_setting_uint(l->netd->member, "lease_ms");
 	f->refused = l->session.refusals >= REFUSALS_MAX;
 }
 
-static struct volume_facts facts_of(struct volume_local *l, const struct volume_value *v,
-				    const struct drbd_state *drbd)
+static struct volume_decision_inputs
+facts_of(struct volume_local_copy *l, const struct volume_table_record *v, const struct drbd_state *drbd)
 {
 	struct netd *n = l->netd;
-	struct volume_facts f = {.self = member_own_number(n->member), .offer = l->session.offer};
+	struct volume_decision_inputs f = {.self = member_own_node_number(n->member),
+					   .offer = l->session.offer};
 
 	if (configured_id(l->number)) {
 		f.drbd = *drbd;
@@ -92,11 +98,11 @@ static struct volume_facts facts_of(struct volume_local *l, const struct volume_
 	}
 	add_local_facts(l, &f);
 	if (v) {
-		f.health = volume_health(l, volume_copy_on_node(v, f.self));
-		f.doubtful = volume_is_doubtful(n, v);
-		f.user = volume_user_node(&n->sets, v);
-		f.other_up = member_node_is_alive(n->member, volume_other_node(v, f.self));
-		f.other_is_0_3 = volume_node_is_0_3(n, volume_other_node(v, f.self));
+		f.health = volume_local_copy_health(l, volume_copy_on_node(v, f.self));
+		f.doubtful = volume_record_predates_recovery(n, v);
+		f.user = volume_node_of_using_app(&n->sets, v);
+		f.other_up = member_node_is_alive(n->member, volume_peer_copy_node(v, f.self));
+		f.other_is_0_3 = volume_node_runs_release_0_3(n, volume_peer_copy_node(v, f.self));
 		f.compared = !memcmp(&l->compared, &v->verification, sizeof(l->compared));
 		add_migration(l, v, &f);
 	}
@@ -106,40 +112,42 @@ static struct volume_facts facts_of(struct volume_local *l, const struct volume_
 /* A join replays the history of the tables. */
 static bool tables_are_current(struct netd *n)
 {
-	return n && apps_are_settled(n) && member_status(n->member) >= MEMBER_LIVE;
+	return n && apps_initial_reconcile_is_done(n) && member_get_status(n->member) >= MEMBER_LIVE;
 }
 
 bool volumes_any_is_mounted(struct netd *n)
 {
 	const struct kddm_object *obj;
-	struct volume_facts f;
+	struct volume_decision_inputs f;
 
 	kddm_for_each(n->sets.volumes, obj)
 	{
-		if (volume_local(volume_value_of(obj), &f) && f.mounted)
+		if (volume_find_local_copy(volume_record_of_object(obj), &f) && f.mounted)
 			return true;
 	}
 	return false;
 }
 
-bool volumes_any_comparing(void)
+bool volumes_any_is_being_verified(void)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(volumes.netd->sets.volumes, obj)
 	{
-		const struct volume_value *v = volume_value_of(obj);
+		const struct volume_table_record *v = volume_record_of_object(obj);
 
-		if (v->owner.node == member_own_number(volumes.netd->member) && v->verification.cause &&
-		    v->phase == VOLUME_MIRRORED && !volume_node_is_0_3(volumes.netd, v->mirror.node))
+		if (v->owner.node == member_own_node_number(volumes.netd->member) && v->verification.cause &&
+		    v->phase == VOLUME_MIRRORED &&
+		    !volume_node_runs_release_0_3(volumes.netd, v->mirror.node))
 			return true;
 	}
 	return false;
 }
 
-struct volume_local *volume_local(const struct volume_value *v, struct volume_facts *f)
+struct volume_local_copy *volume_find_local_copy(const struct volume_table_record *v,
+						 struct volume_decision_inputs *f)
 {
-	struct volume_local *l =
+	struct volume_local_copy *l =
 		v && tables_are_current(volumes.netd) ? volumes.locals[v->number - VOLUME_FIRST] : NULL;
 	struct drbd_state drbd;
 
@@ -151,12 +159,12 @@ struct volume_local *volume_local(const struct volume_value *v, struct volume_fa
 
 /* ---- this node's copies ---- */
 
-static struct volume_local *reset_local(struct netd *n, uint32_t number, uint64_t id)
+static struct volume_local_copy *reset_local(struct netd *n, uint32_t number, uint64_t id)
 {
-	struct volume_local **l = &volumes.locals[number - VOLUME_FIRST];
+	struct volume_local_copy **l = &volumes.locals[number - VOLUME_FIRST];
 
 	*l = *l ?: must(malloc(sizeof(**l)));
-	**l = (struct volume_local){
+	**l = (struct volume_local_copy){
 		.netd = n, .number = number, .id = id, .session.linked_ms = uv_now(n->loop)};
 	volumes.any_local = true;
 	return *l;
@@ -165,69 +173,70 @@ static struct volume_local *reset_local(struct netd *n, uint32_t number, uint64_
 /* The device of an earlier volume with the same number is removed first. */
 static void add_local(struct netd *n, const struct kddm_object *obj)
 {
-	const struct volume_value *v = volume_value_of(obj);
-	struct volume_local *l = volumes.locals[v->number - VOLUME_FIRST];
-	const uint32_t self = member_own_number(n->member);
+	const struct volume_table_record *v = volume_record_of_object(obj);
+	struct volume_local_copy *l = volumes.locals[v->number - VOLUME_FIRST];
+	const uint32_t self = member_own_node_number(n->member);
 
-	if ((volume_copy_on_node(v, self) || volume_is_former_copy(v, self)) &&
+	if ((volume_copy_on_node(v, self) || volume_node_must_erase_copy(v, self)) &&
 	    (!l || (l->id != v->id && l->activity == VOLUME_IDLE && !l->publishes && !l->watch.watcher &&
 		    !configured_id(v->number))))
 		l = reset_local(n, v->number, v->id);
 	if (l && l->id == v->id)
-		objects_key_to_name(obj, l->name);
+		tables_key_to_app_name(obj, l->name);
 }
 
-static void check_predecessor(struct volume_local *l)
+static void check_predecessor(struct volume_local_copy *l)
 {
-	_close_ int lock = volume_lock(l->number);
+	_close_ int lock = volume_lock_helper_request_file(l->number);
 
 	if (lock >= 0)
 		l->activity = VOLUME_IDLE;
 }
 
-static void act(struct volume_local *l, const struct kddm_object *obj, const struct volume_facts *f)
+static void act(struct volume_local_copy *l, const struct kddm_object *obj,
+		const struct volume_decision_inputs *f)
 {
-	const struct volume_value *v = volume_value_of(obj);
+	const struct volume_table_record *v = volume_record_of_object(obj);
 
-	if (volume_begin_step(l, volume_next_step(v, f), f) || !v)
+	if (volume_begin_step(l, volume_decide_next_step(v, f), f) || !v)
 		return;
-	if (volume_is_former_copy(v, f->self))
+	if (volume_node_must_erase_copy(v, f->self))
 		volume_publish_erase_error(l, obj);
 	if (v->owner.node != f->self)
 		l->report.used_percent = 0;
-	if (!volume_copy_on_node(v, f->self) || f->migration || volume_publish_report(l, obj, f))
+	if (!volume_copy_on_node(v, f->self) || f->migration || volume_publish_copy_status(l, obj, f))
 		return;
 	if (v->owner.node == f->self && !f->target) {
 		volume_measure_usage(l, v);
-		volume_repair(l, v);
+		volume_replace_unusable_mirror(l, v);
 	}
 }
 
-static bool changes_devices(const struct volume_local *l)
+static bool changes_devices(const struct volume_local_copy *l)
 {
 	return l->activity == VOLUME_RUNS && (l->step == VOLUME_ATTACH || l->step == VOLUME_DETACH);
 }
 
 /* A copy is also watched while a step runs, because that step may be waiting for a disk that hangs. */
-static void examine(struct volume_local *l, const struct drbd_state *drbd)
+static void examine(struct volume_local_copy *l, const struct drbd_state *drbd)
 {
-	const struct kddm_object *obj = volume_record(l);
-	const struct volume_value *v = volume_value_of(obj);
+	const struct kddm_object *obj = volume_find_record_of_local_copy(l);
+	const struct volume_table_record *v = volume_record_of_object(obj);
 	const bool is_attached = drbd->disk > DRBD_DISKLESS && configured_id(l->number) == l->id &&
 				 !changes_devices(l);
-	struct volume_facts f;
+	struct volume_decision_inputs f;
 
 	if (is_attached && (drbd->flush_failed || l->watch.evidence.flush_failed))
 		volume_mark_disk_failed(l, "the disk has failed to flush its cache; see `dmesg`");
 	if (is_attached)
-		volume_session_adopt(l);
-	volume_watch_update(l, v, is_attached && !l->report.failed);
+		volume_session_adopt_after_restart(l);
+	volume_health_monitor_update(l, v, is_attached && !l->report.failed);
 	f = facts_of(l, v, drbd);
 	if (v && volume_copy_on_node(v, f.self))
 		volume_publish_fault(l, obj, &f);
 	if (l->watch.evidence.is_aborted && l->watch.evidence.mounted && f.mounted &&
 	    l->activity == VOLUME_IDLE)
-		volume_kill_user(l, &f, "ext4 refuses writes after an error");
+		volume_kill_app_using_it(l, &f, "ext4 refuses writes after an error");
 	if (l->activity == VOLUME_IDLE && !l->publishes)
 		act(l, obj, &f);
 }
@@ -240,7 +249,7 @@ static void on_drbd_event(uv_poll_t *poll, int status, int events)
 		;
 	if (status < 0) /* libuv stops polling after an overflow */
 		uv_poll_start(poll, UV_READABLE, on_drbd_event);
-	volumes_wake(0);
+	volumes_schedule_reconcile(0);
 }
 
 /* The events only shorten the time until a change is noticed. */
@@ -268,8 +277,8 @@ static void examine_all(uv_timer_t *timer)
 	for (int i = 0; i < VOLUMES_MAX; i++)
 		if (volumes.locals[i] && volumes.locals[i]->activity == VOLUME_UNCHECKED)
 			check_predecessor(volumes.locals[i]);
-	volume_waiters_check(n);
-	if (!volumes.any_local || (!tables_are_current(n) && member_status(n->member) != MEMBER_IDLE))
+	volume_complete_ready_waiters(n);
+	if (!volumes.any_local || (!tables_are_current(n) && member_get_status(n->member) != MEMBER_IDLE))
 		return;
 	watch_drbd(n);
 	if (drbd_state_read(VOLUME_FIRST, VOLUMES_MAX, states) < 0)
@@ -277,10 +286,10 @@ static void examine_all(uv_timer_t *timer)
 	for (int i = 0; i < VOLUMES_MAX; i++)
 		if (volumes.locals[i])
 			examine(volumes.locals[i], &states[i]);
-	volume_waiters_check(n); /* with the new evidence */
+	volume_complete_ready_waiters(n); /* with the new evidence */
 }
 
-void volumes_wake(uint64_t ms)
+void volumes_schedule_reconcile(uint64_t ms)
 {
 	if (volumes.netd &&
 	    (!uv_is_active((uv_handle_t *)&volumes.timer) || ms < uv_timer_get_due_in(&volumes.timer)))
@@ -290,7 +299,7 @@ void volumes_wake(uint64_t ms)
 static void on_change(void *arg)
 {
 	if (volumes.any_local || kddm_count_objects(((struct netd *)arg)->sets.volumes))
-		volumes_wake(0);
+		volumes_schedule_reconcile(0);
 }
 
 static void on_object(void *arg, const struct kddm_object *obj)
@@ -306,15 +315,15 @@ static void on_update(void *arg, const struct kddm_object *old, const struct kdd
 static void on_beat(void *arg)
 {
 	if (tables_are_current(arg))
-		volume_forget_left_nodes(arg);
+		volume_skip_erase_on_departed_nodes(arg);
 	on_change(arg);
 }
 
 int volumes_start(struct netd *n)
 {
-	static const struct kddm_linker linker = {on_object, on_update, on_object, on_change};
+	static const struct kddm_observer_ops linker = {on_object, on_update, on_object, on_change};
 	struct kddm_set *sets[] = {n->sets.volumes, n->sets.apps, n->sets.moves,
-				   kddm_set_by_id(n->kddm, NODES_TYPE_ID)};
+				   kddm_find_set_by_id(n->kddm, NODES_TYPE_ID)};
 	int err = 0;
 
 	volumes.netd = n;
@@ -328,9 +337,9 @@ int volumes_start(struct netd *n)
 				reset_local(n, number, configured_id(number));
 	for (size_t i = 0; i < sizeof(sets) / sizeof(*sets); i++)
 		err = err ?: kddm_add_observer(sets[i], &linker, n);
-	volume_report_start(n);
-	volume_cmd_start(n);
-	return err ?: volume_session_start(n) ?: volume_place_start(n) ?: volume_revert_start(n);
+	volume_status_commands_register(n);
+	volume_commands_register(n);
+	return err ?: volume_session_handler_register(n) ?: volume_space_probe_handler_register(n) ?: volume_revert_command_register(n);
 }
 
 void volumes_stop(void)

@@ -38,8 +38,8 @@ bool volumes_await_ready(struct netd *n, const char *app, enum volume_need need,
 void volumes_allow_mirror_split(struct netd *n, const char *app, uint64_t id);
 
 /* These add the volume to the switchover of a migration, and to its reversal. They return 0 or -errno. */
-int volumes_switch_over(struct kddm_batch *b, struct netd *n, const char *app);
-int volumes_return_to_source(struct kddm_batch *b, struct netd *n, const char *app);
+int volumes_batch_add_switchover(struct kddm_batch *b, struct netd *n, const char *app);
+int volumes_batch_undo_switchover(struct kddm_batch *b, struct netd *n, const char *app);
 
 /* ---- placement ---- */
 
@@ -47,10 +47,10 @@ int volumes_return_to_source(struct kddm_batch *b, struct netd *n, const char *a
 #define VOLUME_PROBE_MS		   30000
 #define VOLUME_ASSUMED_BYTES_PER_S 100000000 /* a gigabit network */
 /* The request asks whether a node has room for a copy. `device` and `from` may be "". */
-json_t *volumes_probe_request(const char *name, const struct volume_value *v, const char *device,
-			      const char *from);
+json_t *volumes_build_space_probe_request(const char *name, const struct volume_table_record *v,
+					  const char *device, const char *from);
 /* Returns true if an application that starts on `node` can get the volume. */
-bool volumes_can_start(struct netd *n, const struct volume_value *v, uint32_t node);
+bool volumes_is_available_on_node(struct netd *n, const struct volume_table_record *v, uint32_t node);
 
 /* ---- reports ---- */
 
@@ -58,10 +58,10 @@ bool volumes_can_start(struct netd *n, const struct volume_value *v, uint32_t no
 json_t *volumes_to_json(struct netd *n);
 void volumes_list_problems(struct netd *n, json_t *list);
 /* Returns a warning if a migration to `target` would give up the mirror of the application's volume, or NULL. */
-json_t *volumes_replacement_notice(struct netd *n, const char *app, uint32_t target);
+json_t *volumes_mirror_replacement_warning(struct netd *n, const char *app, uint32_t target);
 /* Returns true if this node has a volume mounted. */
 bool volumes_any_is_mounted(struct netd *n);
 /* Fails the request and returns true if a volume depends on `node`. */
-bool volumes_refuse_leave(struct netd *n, struct ctl_request *r, uint32_t node);
+bool volumes_refuse_leave_if_node_needed(struct netd *n, struct ctl_request *r, uint32_t node);
 
 #endif

@@ -30,7 +30,7 @@ enum volume_activity {
 };
 
 /* What this node knows about the soundness of its attached copy. */
-struct volume_watch {
+struct volume_health_monitor {
 	struct child *watcher;
 	uint64_t started_ms, bytes;	 /* of the watcher */
 	struct volume_evidence evidence; /* valid if `examined` */
@@ -44,7 +44,7 @@ struct volume_watch {
 };
 
 /* This node's copy of a volume. The object is never freed, but is reused for the next volume with its number. */
-struct volume_local {
+struct volume_local_copy {
 	struct netd *netd;
 	uint32_t number;
 	uint64_t id;
@@ -60,9 +60,9 @@ struct volume_local {
 		compared; /* as it was when this session's last comparison began, or without a cause */
 	uint64_t fsck_ms; /* as in the record */
 	char damage[VOLUME_REASON_SIZE];
-	struct volume_watch watch;
+	struct volume_health_monitor watch;
 	uint64_t arrival; /* the ID of the migration whose source has finished writing */
-	struct volume_report report;
+	struct volume_copy_status report;
 	uint64_t reported_ms, generation_ms, measured_ms;
 	uint64_t survey_ms; /* the earliest time of the next search for a mirror's node */
 	struct {
@@ -79,117 +79,123 @@ struct volume_local {
 /* ---- volumes.c ---- */
 
 /* Examines all volumes within `ms`. */
-void volumes_wake(uint64_t ms);
+void volumes_schedule_reconcile(uint64_t ms);
 /* Returns NULL unless this node has a copy and can trust its tables. Fills in `f` with the current facts. */
-struct volume_local *volume_local(const struct volume_value *v, struct volume_facts *f);
+struct volume_local_copy *volume_find_local_copy(const struct volume_table_record *v,
+						 struct volume_decision_inputs *f);
 /* Returns the record of the copy's volume, or NULL. */
-const struct kddm_object *volume_record(const struct volume_local *l);
+const struct kddm_object *volume_find_record_of_local_copy(const struct volume_local_copy *l);
 /* Returns true if this node is the owner of a volume whose verification is running. */
-bool volumes_any_comparing(void);
+bool volumes_any_is_being_verified(void);
 /* Reads the migration of the application that uses the volume. */
-bool volume_move(struct netd *n, const struct volume_value *v, struct move_value *m);
+bool volume_read_app_migration(struct netd *n, const struct volume_table_record *v,
+			       struct migration_record *m);
 
 /* ---- volume_watch.c ---- */
 
 /* Keeps a watcher running for an attached copy, and updates `l->watch` and `l->damage`. `v` may be NULL. */
-void volume_watch_update(struct volume_local *l, const struct volume_value *v, bool is_attached);
+void volume_health_monitor_update(struct volume_local_copy *l, const struct volume_table_record *v,
+				  bool is_attached);
 /* Ends the watcher. The next one examines the copy again. */
-void volume_watch_stop(struct volume_local *l);
-bool volume_disk_hangs(const struct volume_local *l);
-enum volume_health volume_health(const struct volume_local *l, const struct volume_copy *own);
-void volume_set_damage(struct volume_local *l, const char *why);
+void volume_health_monitor_stop(struct volume_local_copy *l);
+bool volume_disk_is_hung(const struct volume_local_copy *l);
+enum volume_health volume_local_copy_health(const struct volume_local_copy *l, const struct volume_copy *own);
+void volume_mark_copy_damaged(struct volume_local_copy *l, const char *why);
 
 /* ---- volume_publish.c ---- */
 
 /* Returns true if it has proposed a change to the record. */
-bool volume_publish_report(struct volume_local *l, const struct kddm_object *obj,
-			   const struct volume_facts *f);
+bool volume_publish_copy_status(struct volume_local_copy *l, const struct kddm_object *obj,
+				const struct volume_decision_inputs *f);
 /* Also works while a step or a migration is in progress, which may be waiting for the same disk. */
-void volume_publish_fault(struct volume_local *l, const struct kddm_object *obj,
-			  const struct volume_facts *f);
-void volume_publish_erase_error(struct volume_local *l, const struct kddm_object *obj);
+void volume_publish_fault(struct volume_local_copy *l, const struct kddm_object *obj,
+			  const struct volume_decision_inputs *f);
+void volume_publish_erase_error(struct volume_local_copy *l, const struct kddm_object *obj);
 
 /* ---- volume_steps.c ---- */
 
-struct volume_order volume_order_for_node(const struct volume_local *l, const struct volume_value *v,
-					  enum volume_step step);
+struct volume_order volume_build_helper_request(const struct volume_local_copy *l,
+						const struct volume_table_record *v, enum volume_step step);
 /* Starts ssi-volume with an order in memory, outside the sequence of steps. Returns 0 or -errno. */
-struct spawn;
-int volume_spawn_helper(struct netd *n, const struct volume_order *order, struct spawn how,
+struct spawn_options;
+int volume_spawn_helper(struct netd *n, const struct volume_order *order, struct spawn_options how,
 			struct child **child);
 /* Makes the copy count as failed, so that it is detached and attached again. */
-void volume_mark_disk_failed(struct volume_local *l, const char *why);
+void volume_mark_disk_failed(struct volume_local_copy *l, const char *why);
 /* Returns the locked order file, or -errno while ssi-volume runs. */
-int volume_lock(uint32_t number);
+int volume_lock_helper_request_file(uint32_t number);
 /* Returns false if the step has failed too recently. */
-bool volume_begin_step(struct volume_local *l, enum volume_step step, const struct volume_facts *f);
+bool volume_begin_step(struct volume_local_copy *l, enum volume_step step,
+		       const struct volume_decision_inputs *f);
 /* Ends the step without success. `why` is NULL for a momentary obstacle, which is not reported. */
-void volume_on_step_failed(struct volume_local *l, const char *why);
-void volume_propose_change(struct volume_local *l, const struct kddm_object *obj,
-			   const struct volume_value *v);
-void volume_submit_change(struct netd *n, const struct kddm_object *obj, const struct volume_value *v,
-			  kddm_done_fn *done, void *arg);
+void volume_on_step_failed(struct volume_local_copy *l, const char *why);
+void volume_submit_change_and_mark_busy(struct volume_local_copy *l, const struct kddm_object *obj,
+					const struct volume_table_record *v);
+void volume_submit_record_change(struct netd *n, const struct kddm_object *obj,
+				 const struct volume_table_record *v, kddm_done_fn *done, void *arg);
 /* Returns the first line of ssi-volume's output as printable text, which is valid until the next call. */
 struct spawn_result;
-const char *volume_failure_text(const struct spawn_result *result);
+const char *volume_helper_error_text(const struct spawn_result *result);
 
 /* ---- volume_session.c ---- */
 
-int volume_session_start(struct netd *n);
+int volume_session_handler_register(struct netd *n);
 /* Carries out VOLUME_PAIR. */
-void volume_session_offer(struct volume_local *l, const struct volume_value *v);
+void volume_session_offer_keys_to_mirror(struct volume_local_copy *l, const struct volume_table_record *v);
 /* Counts a session that ends before its handshake. */
-void volume_session_end(struct volume_local *l, const struct volume_facts *f);
+void volume_session_count_failure(struct volume_local_copy *l, const struct volume_decision_inputs *f);
 /* Filters the plaintext of a session that an earlier netd has begun. */
-void volume_session_adopt(struct volume_local *l);
+void volume_session_adopt_after_restart(struct volume_local_copy *l);
 uint64_t volume_random_id(void);
 
 /* ---- volume_apps.c ---- */
 
 bool volume_app_is_running(struct netd *n, const char *app);
-void volume_waiters_check(struct netd *n);
+void volume_complete_ready_waiters(struct netd *n);
 /* Kills the application that has mounted the copy, unless a migration has made sure that it never runs. */
-void volume_kill_user(struct volume_local *l, const struct volume_facts *f, const char *why);
-void volume_measure_usage(struct volume_local *l, const struct volume_value *v);
+void volume_kill_app_using_it(struct volume_local_copy *l, const struct volume_decision_inputs *f,
+			      const char *why);
+void volume_measure_usage(struct volume_local_copy *l, const struct volume_table_record *v);
 
 /* ---- volume_place.c ---- */
 
-int volume_place_start(struct netd *n);
+int volume_space_probe_handler_register(struct netd *n);
 /* Returns the best node for a further copy among the answers to a probe, or 0. */
-uint32_t volume_best_node(struct netd *n, const char *name, const struct volume_value *v, json_t *answers);
+uint32_t volume_best_node_for_new_copy(struct netd *n, const char *name, const struct volume_table_record *v,
+				       json_t *answers);
 /* Says whether the application or service that uses the volume could start on `node`. */
-enum rules_verdict volume_node_verdict(struct netd *n, const char *name, const struct volume_value *v,
-				       uint32_t node);
+enum rules_verdict volume_check_app_rules_on_node(struct netd *n, const char *name,
+						  const struct volume_table_record *v, uint32_t node);
 /* Lets the owner replace a mirror that has been unusable for too long, or on which its user may not start. */
-void volume_repair(struct volume_local *l, const struct volume_value *v);
+void volume_replace_unusable_mirror(struct volume_local_copy *l, const struct volume_table_record *v);
 /* Lets the leader stop waiting for nodes that have left the cluster to erase their copies. */
-void volume_forget_left_nodes(struct netd *n);
+void volume_skip_erase_on_departed_nodes(struct netd *n);
 
 /* ---- volume_cmd.c, volume_revert.c, volume_report.c ---- */
 
-void volume_cmd_start(struct netd *n);
-int volume_revert_start(struct netd *n);
-void volume_report_start(struct netd *n);
+void volume_commands_register(struct netd *n);
+int volume_revert_command_register(struct netd *n);
+void volume_status_commands_register(struct netd *n);
 /* Says for how long the volume is without its mirror if `bytes` have to be compared. */
-json_t *volume_exposure_notice(uint64_t bytes);
+json_t *volume_unmirrored_time_warning(uint64_t bytes);
 
-static inline uint64_t volume_generation(struct netd *n)
+static inline uint64_t volume_get_cluster_generation(struct netd *n)
 {
-	struct member_cluster cluster;
+	struct member_cluster_status cluster;
 
 	member_describe_cluster(n->member, &cluster);
 	return cluster.generation;
 }
 
 /* Only `netctl volume revert` can say which copy of such a volume is current. */
-static inline bool volume_is_doubtful(struct netd *n, const struct volume_value *v)
+static inline bool volume_record_predates_recovery(struct netd *n, const struct volume_table_record *v)
 {
-	return v->phase != VOLUME_DELETING && v->generation != volume_generation(n);
+	return v->phase != VOLUME_DELETING && v->generation != volume_get_cluster_generation(n);
 }
 
-static inline bool volume_node_is_0_3(struct netd *n, uint32_t node)
+static inline bool volume_node_runs_release_0_3(struct netd *n, uint32_t node)
 {
-	return node && !member_has_level(n->member, node, LEVEL_0_4);
+	return node && !member_has_feature_level(n->member, node, LEVEL_0_4);
 }
 
 static inline bool volume_copy_is_usable(struct netd *n, const struct volume_copy *c)

@@ -165,7 +165,7 @@ static int prepare_nested(const struct run_opts *o)
 
 	if (o->data_node[0])
 		return chdir("/run");
-	if (root_mount_proc(0, false, error) == 0)
+	if (rootfs_mount_proc(0, false, error) == 0)
 		return 0;
 	dprintf(2, "ssi-run: error: %s\n", error);
 	return -1;

@@ -174,7 +174,7 @@ static int set_up_sandbox(char error[CKPT_ERROR_MAX])
 
 	if (!err && (err = start_record_write_credentials(&run.opts)))
 		snprintf(error, CKPT_ERROR_MAX, "cannot provide the unit's credentials: %s", strerror(-err));
-	return err ?: sandbox_seal_mounts(error);
+	return err ?: sandbox_apply_mount_attrs(error);
 }
 
 /* The helper stays out of the PID namespace, where it would take the PID that the program must get. */
@@ -184,9 +184,9 @@ static int mount_in_child(int report)
 	const pid_t waiting = run.ns.nested ? run.ns.first : 0; /* see start_at_data.c */
 	_close_ int init = pidfd_open(run.ns.init, 0);
 
-	if (setns(init, CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWCGROUP) == 0 && root_prepare(error) == 0 &&
-	    root_mount(error) == 0 && set_up_sandbox(error) == 0 &&
-	    (!waiting || root_mount_proc(waiting, false, error) == 0))
+	if (setns(init, CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWCGROUP) == 0 &&
+	    rootfs_prepare_mounts(error) == 0 && rootfs_mount(error) == 0 && set_up_sandbox(error) == 0 &&
+	    (!waiting || rootfs_mount_proc(waiting, false, error) == 0))
 		return 0;
 	write(report, error, strlen(error));
 	return 1;

@@ -63,8 +63,9 @@ static int update_names(const char *blob, const int *fds, int n)
 	setsid();
 	dup2(fds[0], 2);
 	sandbox_select(blob + 1);
-	err = n > 2 ? home_names_renew(run.opts.name, fds[2], ckpt_data_resolve_path(run.opts.data))
-		    : home_names_repair(run.opts.name, *blob == EARLY);
+	err = n > 2 ? home_sockets_update_proxies(run.opts.name, fds[2],
+						  data_dirs_resolve_symlinks(run.opts.data))
+		    : home_sockets_repair_proxies(run.opts.name, *blob == EARLY);
 	if (err < 0)
 		log_err("%s: cannot make the UNIX sockets of home node %s reachable: %s", run.opts.name,
 			run.home, strerror(-err));

@@ -195,7 +195,7 @@ static void handle_register(pid_t host_pid, pid_t pid, const struct notice_messa
 
 static void handle_message(pid_t host_pid, const struct notice_message *m)
 {
-	pid_t pid = fds_inner_pid(host_pid);
+	pid_t pid = process_pid_in_own_namespace(host_pid);
 	struct listener *l = listener_find(pid, m->token);
 
 	if (pid && m->op == NOTICE_REGISTER)

@@ -31,7 +31,8 @@ static void send_list(void)
 {
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	_close_ int file = memfd_create("sockets", MFD_CLOEXEC);
-	json_t *list = own_sockets_list(pids, run.ns.init, ckpt_data_resolve_path(run.opts.data));
+	json_t *list =
+		app_unix_sockets_list_served(pids, run.ns.init, data_dirs_resolve_symlinks(run.opts.data));
 
 	if (list && json_dumpfd(list, file, JSON_COMPACT) == 0 && lseek(file, 0, SEEK_SET) == 0)
 		streams_ask(STREAMS_SERVES, run.opts.name, 0, &file, 1, NULL);

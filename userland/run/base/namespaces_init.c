@@ -212,7 +212,7 @@ static void __attribute__((noreturn)) init_main(const char *name, int ctl, int e
 	 */
 	if (own_shm && mount("shm", CKPT_SHM, "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777") < 0)
 		_exit(1);
-	created_watch_start(name, p + 3);
+	created_files_watcher_start(name, p + 3);
 	sigemptyset(&chld);
 	sigaddset(&chld, SIGCHLD);
 	sigprocmask(SIG_SETMASK, &chld, NULL);
@@ -227,7 +227,7 @@ static void __attribute__((noreturn)) init_main(const char *name, int ctl, int e
 		p[2] = (struct pollfd){.fd = below.fd, .events = POLLIN};
 		if (poll(p, 3 + CREATED_POLLS, -1) < 0)
 			continue;
-		created_watch_serve(p + 3);
+		created_files_watcher_handle_events(p + 3);
 		if (p[2].revents)
 			init_below_ended(4);
 		if (p[1].revents && read(own[2], &si, sizeof(si)) > 0)

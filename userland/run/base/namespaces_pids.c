@@ -155,7 +155,7 @@ pid_t *app_ns_list_pids(const struct app_namespaces *s)
 	if (s->nested)
 		keep_nested(&p);
 	for (size_t i = 0; i < p.n; i++) {
-		pid_t group, session, inner = fds_inner_ids(p.list[i], &group, &session);
+		pid_t group, session, inner = process_ns_pid_pgid_sid(p.list[i], &group, &session);
 
 		if (inner > 0 && (s->nested || !belongs_to_worker(s, inner, group, session)))
 			p.list[kept++] = p.list[i];
@@ -173,7 +173,7 @@ void app_ns_set_first(struct app_namespaces *s, pid_t pid)
 
 pid_t app_ns_host_pid(const pid_t *pids, pid_t pid)
 {
-	while (pids && *pids && fds_inner_pid(*pids) != pid)
+	while (pids && *pids && process_pid_in_own_namespace(*pids) != pid)
 		pids++;
 	return pids ? *pids : 0;
 }

@@ -337,7 +337,7 @@ int image_describe(const struct image_options *o, const char *user, char *const 
 	*out = (struct image_start){.description = find_image(o)};
 	if (!out->description)
 		return -1;
-	image = root_open_image(field_text(out->description, "file"));
+	image = rootfs_mount_image_detached(field_text(out->description, "file"));
 	root = image < 0 ? image : image_open_direct(image, ROOT_FILES, O_PATH | O_DIRECTORY);
 	if (root < 0) {
 		log_err("cannot mount %s: %s; the kernel needs the modules erofs and loop", o->reference,

@@ -42,10 +42,11 @@ static json_t *scan_blockers(const pid_t *pids, bool without_init, json_t *split
 	pipes_relay_idle = run.opts.follows;
 	migrate_pipes(pipes, checkpoint);
 	app_find_pids();
-	root = without_init && run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid) ? run.main_pid
-											       : run.pid;
-	return ckpt_find_blockers(pids, pipes, ckpt_data_resolve_path(run.opts.data), root, run.opts.ipc_host,
-				  split_conns, notes);
+	root = without_init && run.main_pid && ckpt_can_omit_init_process(pids, run.pid, run.main_pid)
+		       ? run.main_pid
+		       : run.pid;
+	return ckpt_find_blockers(pids, pipes, data_dirs_resolve_symlinks(run.opts.data), root,
+				  run.opts.ipc_host, split_conns, notes);
 }
 
 static bool refused_in(json_t *refusals, json_t *r)
@@ -112,7 +113,7 @@ static int migrate_conns(char why[CKPT_ERROR_MAX])
 		_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 
 		*why = '\0';
-		format = ckpt_conns_try_export(pids, why);
+		format = ckpt_conns_probe_export_format(pids, why);
 	}
 	return format;
 }
@@ -134,12 +135,13 @@ static void omit_proxied(json_t *files, json_t *split_conns)
 /* Returns the fields of the reply that come from the open files, which are read only once for all of them. */
 static json_t *inspect_files(const pid_t *pids, json_t *split_conns, json_t *args, bool checkpoint)
 {
-	_fds_snapshot_ *snapshot = fds_snapshot(pids);
+	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
 	json_t *notes = field_true(args, "notes") ? json_array() : NULL;
 	json_t *refusals = scan_blockers(pids, true, split_conns, notes, checkpoint);
-	json_t *reply = json_pack("{so so so* sI}", "refusals", refusals, "files",
-				  ckpt_list_needed_files(pids, ckpt_data_resolve_path(run.opts.data)),
-				  "notes", notes, "memory", (json_int_t)ckpt_memory(pids));
+	json_t *reply =
+		json_pack("{so so so* sI}", "refusals", refusals, "files",
+			  ckpt_list_target_requirements(pids, data_dirs_resolve_symlinks(run.opts.data)),
+			  "notes", notes, "memory", (json_int_t)ckpt_memory(pids));
 
 	if (!checkpoint)
 		migrate_memory_offer(pids, field_true(args, "workers"), reply);
@@ -148,7 +150,7 @@ static json_t *inspect_files(const pid_t *pids, json_t *split_conns, json_t *arg
 
 pid_t *migrate_pids_without_init(const pid_t *all)
 {
-	const bool omits = run.main_pid && ckpt_can_omit_init(all, run.pid, run.main_pid);
+	const bool omits = run.main_pid && ckpt_can_omit_init_process(all, run.pid, run.main_pid);
 	size_t n = 0;
 	pid_t *pids;
 
@@ -165,7 +167,7 @@ static json_t *inspect_size(void)
 {
 	_free_ pid_t *all = app_ns_list_pids(&run.ns), *pids = migrate_pids_without_init(all);
 
-	return ckpt_estimate_app_size(pids);
+	return ckpt_count_app_resources(pids);
 }
 
 static json_t *inspect(json_t *args)
@@ -174,7 +176,7 @@ static json_t *inspect(json_t *args)
 	bool checkpoint = !json_object_get(args, "streams"); /* only a migration has this field */
 	char why[CKPT_ERROR_MAX] = "";
 	int conns = migrate_conns(why);
-	struct fastpath_sockets sockets;
+	struct fastpath_socket_counts sockets;
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 
 	node_names_set(field_string(args, "target_sockets"));
@@ -182,19 +184,20 @@ static json_t *inspect(json_t *args)
 	keep_lasting(json_object_get(reply, "refusals"), true, split_conns, checkpoint);
 	omit_proxied(json_object_get(reply, "files"), split_conns);
 	if (!checkpoint)
-		handover_omit_locks(migrate_exclusive_dirs(), json_object_get(reply, "files"));
+		lock_handover_omit_from_target_check(migrate_exclusive_dirs(),
+						     json_object_get(reply, "files"));
 	json_object_set_new(reply, "placement", ckpt_tasks_read_affinity(pids));
 	json_object_update_new(reply, json_pack("{so sb si ss si so*}", "cpu", migrate_cpu(), "tracks",
 						migrate_tracks(), "conns", conns, "conns_why", why, "notices",
 						(int)notice_count(), "parted", split_conns));
 	json_object_set_new(reply, "fastpath",
-			    json_boolean(fastpath_is_worthwhile(pids, &sockets) ||
+			    json_boolean(fastpath_has_enough_connections(pids, &sockets) ||
 					 field_true(reply, "workers_pay")));
 	json_object_set_new(reply, "fast_sockets", json_pack("[ii]", sockets.ipv4, sockets.ipv6));
 	if (!checkpoint)
 		json_object_update_new(reply, json_pack("{so* so*}", "size", inspect_size(), "executed",
 							root_executed(pids)));
-	ckpt_check_data(pids, migrate_data(), reply);
+	ckpt_check_data_dirs_migratable(pids, migrate_data(), reply);
 	return reply;
 }
 

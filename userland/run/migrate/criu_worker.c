@@ -80,7 +80,7 @@ static void release_locks(const struct ckpt_job *j)
 {
 	char error[CKPT_ERROR_MAX] = "";
 
-	handover_release_locks(migrate_exclusive_dirs(), j->criu_socket, error);
+	lock_handover_release_locks(migrate_exclusive_dirs(), j->criu_socket, error);
 	send_field("unlocked", jsonline_string(error, CKPT_ERROR_MAX));
 }
 
@@ -124,7 +124,7 @@ static int restore_ready(struct ckpt_job *j)
 {
 	if (send_field("ready", json_true()) < 0)
 		return -ECANCELED;
-	fastpath_restore_early(j->dir, j->tcp, supervisor_conn.fd);
+	fastpath_restore_connect_during_dump(j->dir, j->tcp, supervisor_conn.fd);
 	return await_any_reply(j);
 }
 
@@ -135,7 +135,7 @@ static int restore_held(struct ckpt_job *j)
 	if (jsonline_send(&supervisor_conn, held, &j->criu_socket, 1) < 0)
 		block_forever();
 	json_decref(held);
-	if (ckpt_wait_for_restored(j, supervisor_conn.fd) == 0)
+	if (ckpt_restore_wait_for_fd_or_exit(j, supervisor_conn.fd) == 0)
 		return await_decision(j);
 	/* Report before CRIU cleans up. "still" means that no process has run. */
 	send_line(json_pack("{so sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "still", 1));
@@ -182,7 +182,7 @@ static const char *path_past_sandbox(const char *dir)
 	char *path;
 	int fd;
 
-	if (!dir || !field_true(run.opts.settings, SETTING_SANDBOX) || (fd = sandbox_open_outside(dir)) < 0)
+	if (!dir || !field_true(run.opts.settings, SETTING_SANDBOX) || (fd = sandbox_open_host_dir(dir)) < 0)
 		return dir;
 	return asprintf(&path, "/proc/%d/fd/%d/.", getpid(), fd) < 0 ? dir : path;
 }
@@ -248,7 +248,8 @@ int migrate_dump_inside(const char *blob, const int *fds, int n)
 	j.reached = dump_reached;
 	setsid();
 	worker_protect();
-	report_result(&j, handover_flush_files(migrate_exclusive_dirs(), j.error) ?: ckpt_dump(&j));
+	report_result(&j, lock_handover_flush_cached_data(migrate_exclusive_dirs(), j.error)
+				  ?: ckpt_dump_app(&j));
 	return 0;
 }
 
@@ -256,11 +257,11 @@ int migrate_restore_inside(const char *blob, const int *fds, int n)
 {
 	json_t *order = json_loads(blob, 0, NULL), *pipes = json_object_get(order, "pipes");
 	struct ckpt_job j = job_of(order, fds[0]);
-	struct fastpath_sockets expected;
+	struct fastpath_socket_counts expected;
 	char path[PATH_MAX + 16];
 
 	if (json_unpack(order, "{s[ii]}", "sockets", &expected.ipv4, &expected.ipv6) == 0)
-		fastpath_restore_prepare(expected);
+		fastpath_restore_precreate_sockets(expected);
 	snprintf(path, sizeof(path), "%s/" MIGRATE_PROGRAM, j.dir);
 	j.program = json_load_file(path, 0, NULL);
 	for (int i = 0; i < 3 && i + 1 < n; i++) {
@@ -278,7 +279,7 @@ int migrate_restore_inside(const char *blob, const int *fds, int n)
 	else
 		setpgid(0, 0); /* the program inherits CRIU's session, which is that of ssi-init */
 	worker_protect();
-	report_result(&j, ckpt_restore(&j));
+	report_result(&j, ckpt_restore_app(&j));
 	return 0;
 }
 
@@ -311,8 +312,8 @@ int migrate_round_inside(const char *blob, const int *fds, int n)
 	j.reached = start_abort_watcher;
 	setsid();
 	worker_protect();
-	report_result(&j, ckpt_write_round(&j, path_past_sandbox(field_string(order, "base")),
-					   field_true(order, "memory")));
+	report_result(&j, ckpt_write_precopy_round(&j, path_past_sandbox(field_string(order, "base")),
+						   field_true(order, "memory")));
 	return 0;
 }
 
@@ -322,6 +323,6 @@ int migrate_take_inside(const char *blob, const int *fds, int n)
 	struct ckpt_job j = job_of(order, fds[0]);
 
 	setsid();
-	report_result(&j, ckpt_apply_rounds(&j, (unsigned int)field_int(order, "upto")));
+	report_result(&j, ckpt_apply_precopy_data_rounds(&j, (unsigned int)field_int(order, "upto")));
 	return 0;
 }

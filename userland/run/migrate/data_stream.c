@@ -64,14 +64,14 @@ static int await_kill(void)
 	return pause();
 }
 
-static json_t *progress_event(const struct data_stats *stats)
+static json_t *progress_event(const struct data_transfer_stats *stats)
 {
 	return json_pack("{ss ss sI sI sI}", "kind", "progress", "what", "data", "bytes",
 			 (json_int_t)stats->sent, "of", (json_int_t)(stats->sent + stats->left), "changed",
 			 (json_int_t)stats->changed);
 }
 
-static void tell_progress(const struct data_stats *stats)
+static void tell_progress(const struct data_transfer_stats *stats)
 {
 	static uint64_t told;
 	const uint64_t work = stats->sent + stats->summed + stats->examined;
@@ -88,23 +88,23 @@ static pid_t *application_pids(void)
 }
 
 struct sending {
-	struct data_sender *sender;
+	struct data_dir_stream_sender *sender;
 	bool verify, follows, complete;
 	uint64_t reported; /* data_stats.sent in the last reply */
-	struct data_stats before_freeze;
+	struct data_transfer_stats before_freeze;
 	char error[CKPT_ERROR_MAX];
 };
 
 static int send_round(struct sending *s, bool may_pause)
 {
-	struct data_stats stats;
+	struct data_transfer_stats stats;
 	int err;
 
-	data_sender_settle_aio(s->sender, may_pause ? AIO_PAUSE : AIO_WAIT);
-	err = data_sender_send_pass(s->sender, DATA_PASS_ROUND, s->error);
+	data_sender_wait_for_aio_writes(s->sender, may_pause ? AIO_PAUSE : AIO_WAIT);
+	err = data_sender_run_sync_pass(s->sender, DATA_PASS_ROUND, s->error);
 	if (err)
 		return err;
-	stats = data_sender_stats(s->sender);
+	stats = data_sender_get_transfer_stats(s->sender);
 	tell_progress(&stats);
 	tell(json_pack("{s{sI sI sI sI}}", "round", "bytes", (json_int_t)(stats.sent - s->reported), "left",
 		       (json_int_t)stats.left, "compared", (json_int_t)stats.compared, "walked",
@@ -115,9 +115,9 @@ static int send_round(struct sending *s, bool may_pause)
 
 static int send_last(struct sending *s)
 {
-	int err = data_sender_send_pass(s->sender, DATA_PASS_LAST, s->error);
-	const struct data_stats stats = data_sender_stats(s->sender);
-	const struct data_stats *before = &s->before_freeze;
+	int err = data_sender_run_sync_pass(s->sender, DATA_PASS_LAST, s->error);
+	const struct data_transfer_stats stats = data_sender_get_transfer_stats(s->sender);
+	const struct data_transfer_stats *before = &s->before_freeze;
 	json_t *event = progress_event(&stats);
 
 	json_object_update_new(event, json_pack("{sI sI sI sI}", "followed",
@@ -126,7 +126,7 @@ static int send_last(struct sending *s)
 						(json_int_t)(stats.summed - before->summed), "examined",
 						(json_int_t)(stats.examined - before->examined)));
 	tell(json_pack("{so}", "event", event));
-	err = err ?: data_sender_finish(s->sender, s->verify, s->error);
+	err = err ?: data_sender_finish_transfer(s->sender, s->verify, s->error);
 	s->complete = !err;
 	return err;
 }
@@ -141,8 +141,8 @@ static int obey(struct sending *s, json_t *command)
 	if (!strcmp(what, "last"))
 		return send_last(s);
 	s->follows = false;
-	s->before_freeze = data_sender_stats(s->sender);
-	return data_sender_send_pass(s->sender, DATA_PASS_FROZEN, s->error);
+	s->before_freeze = data_sender_get_transfer_stats(s->sender);
+	return data_sender_run_sync_pass(s->sender, DATA_PASS_FROZEN, s->error);
 }
 
 static int send_step(struct sending *s)
@@ -156,9 +156,9 @@ static int send_step(struct sending *s)
 	} else if (poll(&(struct pollfd){.fd = supervisor->fd, .events = POLLIN}, 1, DATA_COLLECT_MS) > 0) {
 		err = jsonline_fill(supervisor) > 0 ? 0 : -EPIPE;
 	} else if (s->follows) {
-		err = data_sender_send_pass(s->sender, DATA_PASS_FOLLOW, s->error);
+		err = data_sender_run_sync_pass(s->sender, DATA_PASS_FOLLOW, s->error);
 	} else {
-		data_sender_collect_changes(s->sender);
+		data_sender_collect_file_changes(s->sender);
 	}
 	return err;
 }
@@ -166,8 +166,8 @@ static int send_step(struct sending *s)
 static int send_worker(struct jsonline *to, json_t *order, int fd)
 {
 	char cgroup[PATH_MAX];
-	const struct data_source source = {run.opts.data, cgroup, application_pids, tell_progress,
-					   wait_for_aio_requests};
+	const struct data_sender_config source = {run.opts.data, cgroup, application_pids, tell_progress,
+						  wait_for_aio_requests};
 	struct sending s = {.verify = field_true(order, "verify")};
 	int err = 0;
 
@@ -182,11 +182,11 @@ static int send_worker(struct jsonline *to, json_t *order, int fd)
 	return await_kill();
 }
 
-static int open_target(struct data_target *t, const char *dir, char error[CKPT_ERROR_MAX])
+static int open_target(struct data_receiver_target_dir *t, const char *dir, char error[CKPT_ERROR_MAX])
 {
 	const int copy = data_copy_make(dir), spare = copy < 0 ? copy : data_copy_make_spare(dir);
 
-	*t = (struct data_target){dir, copy, spare, data_copy_open_old(dir)};
+	*t = (struct data_receiver_target_dir){dir, copy, spare, data_copy_open_old(dir)};
 	if (spare < 0)
 		snprintf(error, CKPT_ERROR_MAX, "cannot create the target node's copy of %.800s: %s", dir,
 			 strerror(-spare));
@@ -195,7 +195,8 @@ static int open_target(struct data_target *t, const char *dir, char error[CKPT_E
 
 static int receive_worker(struct jsonline *to, json_t *order, int fd)
 {
-	_free_ struct data_target *targets = must(calloc((size_t)run.opts.n_data, sizeof(*targets)));
+	_free_ struct data_receiver_target_dir *targets =
+		must(calloc((size_t)run.opts.n_data, sizeof(*targets)));
 	char error[CKPT_ERROR_MAX] = "";
 	int err = 0;
 
@@ -203,9 +204,10 @@ static int receive_worker(struct jsonline *to, json_t *order, int fd)
 	for (int i = 0; !err && i < run.opts.n_data; i++)
 		err = open_target(&targets[i], run.opts.data[i], error);
 	if (err)
-		data_refuse_stream(fd, error);
+		data_stream_refuse_with_error(fd, error);
 	else
-		err = data_receive_stream(targets, (unsigned int)run.opts.n_data, fd, tell_complete, error);
+		err = data_stream_receive_directories(targets, (unsigned int)run.opts.n_data, fd,
+						      tell_complete, error);
 	return err ? tell_error(error) : await_kill();
 }
 

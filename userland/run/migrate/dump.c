@@ -117,10 +117,10 @@ static void start_dump(json_t *args, enum migrate_phase phase)
 	json_decref(list);
 	migrate_note_stopped(pids);
 	/* including those left by a killed supervisor */
-	ckpt_links_remove(pids, ckpt_data_resolve_path(run.opts.data));
+	ckpt_remove_criu_link_remap_files(pids, data_dirs_resolve_symlinks(run.opts.data));
 	app_find_pids();
 	terms.without_init = may_leave_init && run.main_pid &&
-			     ckpt_can_omit_init(pids, run.pid, run.main_pid);
+			     ckpt_can_omit_init_process(pids, run.pid, run.main_pid);
 	migration.terms = terms;
 	if (!terms.data_stream) /* it may be left over from an earlier migration */
 		migrate_data_stop();
@@ -159,8 +159,8 @@ static json_t *make_dump_order(json_t *args, const pid_t *pids)
 	json_object_set_new(o, "plain_fds", json_boolean(!ckpt_events_need_fds(pids)));
 	json_object_set(o, "external", json_object_get(args, "external"));
 	/* Iterations shared with the previous checkpoint have memory images even without dirty tracking. */
-	if (migrate_tracks() && ckpt_round_has_memory(migration.dir, migration.rounds)) {
-		ckpt_round_parent_path(parent, sizeof(parent), migration.rounds, false);
+	if (migrate_tracks() && precopy_round_has_memory_images(migration.dir, migration.rounds)) {
+		precopy_round_build_parent_path(parent, sizeof(parent), migration.rounds, false);
 		json_object_set_new(o, "parent", json_string(parent));
 	}
 	return o;
@@ -189,7 +189,7 @@ static int start_with_tracker(json_t *order)
 /* Starts CRIU, which does as much as it can while the application is still running. */
 static int launch_criu(json_t *args, const pid_t *pids)
 {
-	struct ckpt_outside o;
+	struct ckpt_supervisor_context o;
 	int err = migrate_take_dir(args);
 
 	migrate_untracked();
@@ -198,7 +198,7 @@ static int launch_criu(json_t *args, const pid_t *pids)
 	limits_suspend_throttle(true);
 	o = migrate_outside();
 	migrate_perf_open();
-	err = ckpt_dump_prepare(&o, pids, ckpt_data_resolve_path(run.opts.data))
+	err = ckpt_dump_prepare(&o, pids, data_dirs_resolve_symlinks(run.opts.data))
 		      ?: lo_block_begin(cgroup_mount(), run.ns.cgroup, false);
 	if (err < 0)
 		return err;
@@ -264,11 +264,11 @@ static void criu_is_ready(void)
 static int drain_backlog(void)
 {
 	_free_ pid_t *pids = migrate_pids();
-	int n = ckpt_count_unaccepted(pids);
+	int n = ckpt_count_unaccepted_connections(pids);
 
 	for (int i = 0; i < BACKLOG_TRIES && n > 0; i++) {
 		usleep(BACKLOG_STEP_US);
-		n = ckpt_count_unaccepted(pids);
+		n = ckpt_count_unaccepted_connections(pids);
 	}
 	return n;
 }

@@ -39,14 +39,14 @@ static json_t *programs;   /* migrate_cpu_programs(), if the target cannot see a
  */
 void migrate_collect_state(void)
 {
-	struct ckpt_outside o = migrate_outside();
+	struct ckpt_supervisor_context o = migrate_outside();
 	_free_ pid_t *of_criu = NULL;
 
 	migrate_data_frozen();
 	free(frozen_pids);
 	frozen_pids = migrate_pids();
-	of_criu = ckpt_dump_criu_pids(&o, frozen_pids);
-	ckpt_dump_inspect(&o, of_criu);
+	of_criu = ckpt_dump_list_pids_for_criu(&o, frozen_pids);
+	ckpt_dump_inspect_frozen_processes(&o, of_criu);
 	json_decref(cpu);
 	cpu = migrate_cpu();
 	json_decref(programs);
@@ -75,7 +75,7 @@ static int refuse(int err, const char *text, char error[CKPT_ERROR_MAX])
  */
 static int validate_images(const pid_t *pids, const char **remedy, char error[CKPT_ERROR_MAX])
 {
-	const struct ckpt_outside o = migrate_outside();
+	const struct ckpt_supervisor_context o = migrate_outside();
 	int err;
 
 	if (migration.phase == SOURCE_ABORTED) {
@@ -91,7 +91,7 @@ static int validate_images(const pid_t *pids, const char **remedy, char error[CK
 		return refuse(-EAGAIN, "the application's data directories are now on this node", error);
 	}
 	*remedy = "the application continues to run; see `netctl migrate --dry-run` for details";
-	err = ckpt_dump_recheck(&o, pids, error);
+	err = ckpt_dump_recheck_blockers(&o, pids, error);
 	if (err < 0)
 		return err;
 	/* Remapped pages are not marked dirty, so they would be missing from the images. */
@@ -153,18 +153,18 @@ static int write_app(const uint64_t pipes[3], const int users[3])
 /* Returns the number of connections in the images, or -errno and sets `error` and possibly `remedy`. */
 static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ERROR_MAX])
 {
-	struct ckpt_outside o = migrate_outside();
+	struct ckpt_supervisor_context o = migrate_outside();
 	uint64_t pipes[3];
 	int users[3], n;
 
 	migrate_pipes(pipes, migration.terms.checkpoint);
-	n = ckpt_dump_finish(&o, pids, pipes, users, error);
+	n = ckpt_dump_verify_and_save_extras(&o, pids, pipes, users, error);
 	if (n >= 0 && write_app(pipes, users) < 0) {
-		ckpt_dump_undo(&o, pids);
+		ckpt_dump_roll_back_connections(&o, pids);
 		n = refuse(-ENOSPC, "cannot write the supervisor's state to the image directory", error);
 	}
 	if (n >= 0 && migration.terms.checkpoint)
-		ckpt_dump_report_losses(&o);
+		ckpt_dump_report_lost_state(&o);
 	if (n == -ENOSPC)
 		*remedy = "free some memory: the images are stored in /run";
 	return n;
@@ -175,8 +175,8 @@ static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ER
 void migrate_held(json_t *message)
 {
 	_free_ pid_t *pids = take_ptr(frozen_pids);
-	const struct ckpt_outside o = migrate_outside();
-	_free_ pid_t *of_criu = ckpt_dump_criu_pids(&o, pids);
+	const struct ckpt_supervisor_context o = migrate_outside();
+	_free_ pid_t *of_criu = ckpt_dump_list_pids_for_criu(&o, pids);
 	char error[CKPT_ERROR_MAX] = "";
 	const char *remedy;
 	int n;
@@ -198,11 +198,11 @@ void migrate_held(json_t *message)
 		worker_tell(&migration.mover, "others");
 		reply = json_pack("{sI si sI si so*}", "frozen_at_ms", (json_int_t)migration.frozen_at_ms,
 				  "fast_sockets", ckpt_dump_count_fastpath_sockets(), "bytes",
-				  (json_int_t)ckpt_dir_count_bytes(migration.dir), "sockets", n, "notes",
-				  ckpt_collect_frozen_notes(migration.dir));
+				  (json_int_t)ckpt_image_dir_count_bytes(migration.dir), "sockets", n,
+				  "notes", ckpt_collect_freeze_warnings(migration.dir));
 		migrate_memory_count(message, pids, reply);
 		migrate_answer_ok(reply);
-		ckpt_dump_silence_sockets(&o, pids); /* the `send` request waits for this */
+		ckpt_dump_suppress_fin_and_rst(&o, pids); /* the `send` request waits for this */
 		return;
 	}
 	migrate_stop_all(pids, SIGCONT);

@@ -48,7 +48,7 @@ void migrate_data_remove(void)
 	if (!run.opts.n_data || !child_fork_detached())
 		return;
 	close_inherited_fds();
-	ckpt_data_sync(run.opts.data); /* make the directory swap durable first */
+	data_dirs_sync_to_disk(run.opts.data); /* make the directory swap durable first */
 	data_place_remove(run.opts.data);
 	_exit(0);
 }
@@ -87,17 +87,17 @@ static void destroy_local_copy(const char *went, bool repeated)
 	app_ns_destroy(&run.ns);
 	worker_stop(&migration.holder);
 	migrate_memory_stop();
-	socket_state_release_source();
+	socket_state_drain_source_queues();
 	if (!repeated) /* ssi-streams would replace the connections to the application's node */
 		streams_went(run.opts.name, went);
 	home_unregister();
 	migrate_perf_close();
 	if (went) {
-		const struct ckpt_outside o = migrate_outside();
+		const struct ckpt_supervisor_context o = migrate_outside();
 
-		ckpt_dump_report_losses(&o);
-		listeners_remove_paths(migration.dir);
-		ckpt_runfiles_leave(migration.dir);
+		ckpt_dump_report_lost_state(&o);
+		unix_listeners_unlink_paths(migration.dir);
+		ckpt_remove_source_runtime_files(migration.dir);
 	}
 	migrate_throttle_end();
 	migrate_drop_images();
@@ -114,7 +114,7 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	const char *why = field_string(args, "why");
 
 	migrate_answer_error("", "the operation was aborted");
-	ckpt_socket_queues_drop(true);
+	ckpt_close_held_unaccepted_conns(true);
 	if (away)
 		relay_leave();
 	/*

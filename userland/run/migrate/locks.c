@@ -19,11 +19,11 @@ json_t *migrate_exclusive_dirs(void)
 
 int migrate_locks_select(const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
-	const int err = lock_kinds_correct(pids, migration.dir, error);
+	const int err = nfs_ofd_locks_fix_type_in_image(pids, migration.dir, error);
 
 	if (err || !migrate_exclusive_dirs() || migration.terms.checkpoint)
 		return err;
-	return handover_select_locks(migrate_exclusive_dirs(), pids, migration.dir, error);
+	return lock_handover_select_locks(migrate_exclusive_dirs(), pids, migration.dir, error);
 }
 
 void migrate_locks_release(void (*then)(void))
@@ -56,7 +56,7 @@ bool migrate_locks_take_back(void)
 	char error[CKPT_ERROR_MAX];
 
 	migration.terms.locks = LOCKS_HELD;
-	if (was == LOCKS_HELD || handover_reacquire_locks(error) == 0)
+	if (was == LOCKS_HELD || lock_handover_reacquire_locks(error) == 0)
 		return true;
 	run_say("%s is killed, because %s", run.opts.name, error);
 	run_loss(error, 0, LOST_REMEDY);

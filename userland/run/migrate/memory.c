@@ -65,8 +65,8 @@ static void note_workers(json_t *workers)
 static int run_round(char error[CKPT_ERROR_MAX])
 {
 	const int64_t began_ms = monotonic_ms();
-	struct tracker_round round;
-	const int err = tracker_round(&round, error);
+	struct memory_tracker_round_stats round;
+	const int err = memory_tracker_run_precopy_round(&round, error);
 
 	if (!err)
 		report(json_pack("{sI sI sI sI}", "bytes", (json_int_t)round.bytes, "left",
@@ -84,20 +84,21 @@ static int track(struct jsonline *to, json_t *order, int stream)
 
 	prctl(PR_SET_NAME, "ssi-tracker");
 	supervisor = to;
-	tracker_start(stream, ipc_init(), (unsigned int)field_int(order, "flags_reader"),
-		      &(struct tracker_hooks){.pids = list_pids, .progress = progress});
+	memory_tracker_start(stream, ipc_init(), (unsigned int)field_int(order, "flags_reader"),
+			     &(struct memory_tracker_hooks){.pids = list_pids, .progress = progress});
 	if (field_true(order, "workers"))
-		workers_start(&(struct workers_terms){field_true(order, "fastpath"),
-						      field_true(order, "same_kernel"),
-						      field_true(order, "verify"),
-						      ckpt_data_resolve_path(run.opts.data)},
-			      run.ns.init);
+		workers_init_migration_source(
+			&(struct worker_migration_options){
+				field_true(order, "fastpath"), field_true(order, "same_kernel"),
+				field_true(order, "verify"), data_dirs_resolve_symlinks(run.opts.data)},
+			run.ns.init);
 	while (!err && jsonline_recv(to, &command) > 0) {
 		note_workers(json_object_get(command, "workers"));
 		err = field_equals(command, "do", "round")
 			      ? run_round(error)
-			      : tracker_finish(jsonline_take_fd(to), field_string(order, "dir"),
-					       field_true(order, "verify"), error);
+			      : memory_tracker_run_final_rounds(jsonline_take_fd(to),
+								field_string(order, "dir"),
+								field_true(order, "verify"), error);
 		json_decref(command);
 	}
 	return err ? migrate_report(to, err, 0, error) : 0;
@@ -164,13 +165,13 @@ static json_t *stream_offer(const pid_t *pids, uint64_t untracked)
 	migrate_pipes(ino, false);
 	return json_pack("{s[III] sb sI}", "pipes", (json_int_t)ino[0], (json_int_t)ino[1],
 			 (json_int_t)ino[2], "alone",
-			 run.main_pid && ckpt_can_omit_init(pids, run.pid, run.main_pid), "untracked",
+			 run.main_pid && ckpt_can_omit_init_process(pids, run.pid, run.main_pid), "untracked",
 			 (json_int_t)untracked);
 }
 
-static json_t *workers_offer(const struct worker_verdicts *verdicts, const pid_t *pids)
+static json_t *workers_offer(const struct worker_eligibility_verdicts *verdicts, const pid_t *pids)
 {
-	json_t *offer = worker_verdicts_report(verdicts, pids);
+	json_t *offer = worker_verdicts_summary_to_json(verdicts, pids);
 
 	json_object_set_new(offer, "format", json_integer(workers_format()));
 	if (run.ns.nested)
@@ -183,17 +184,17 @@ static json_t *workers_offer(const struct worker_verdicts *verdicts, const pid_t
 
 void migrate_memory_offer(const pid_t *pids, bool with_workers, json_t *reply)
 {
-	_verdicts_ verdicts = workers_survey(with_workers && !run.ns.nested ? pids : NULL,
-					     ckpt_data_resolve_path(run.opts.data));
+	_verdicts_ verdicts = workers_predict_eligibility(with_workers && !run.ns.nested ? pids : NULL,
+							  data_dirs_resolve_symlinks(run.opts.data));
 	_free_ pid_t *others = worker_verdicts_list_criu_pids(&verdicts, PIDS_OF_HOST, pids);
 	const bool has_workers = worker_verdicts_count_workers(&verdicts) >= WORKERS_FAMILY_MIN;
-	const struct survey survey =
-		survey_memory(pids, has_workers ? others : pids, ipc_init(), migrate_tracks());
+	const struct memory_freeze_estimate survey = memory_freeze_estimate_compute(
+		pids, has_workers ? others : pids, ipc_init(), migrate_tracks());
 	_free_ pid_t *migrated = migrate_pids_without_init(pids);
 
 	json_object_set_new(reply, "workers", workers_offer(&verdicts, migrated));
 	json_object_set_new(reply, "workers_pay", json_boolean(has_workers && survey.pays));
-	survey_add_notes(&survey, json_object_get(reply, "notes"));
+	memory_freeze_estimate_add_notes(&survey, json_object_get(reply, "notes"));
 	if ((json_int_t)survey.total > field_int(reply, "memory"))
 		json_object_set_new(reply, "memory", json_integer((json_int_t)survey.total));
 	if (survey.pays)
@@ -271,7 +272,7 @@ void migrate_memory_count(json_t *held, const pid_t *pids, json_t *reply)
 	if (!migration.terms.memory_stream)
 		return;
 	if (migration.terms.workers)
-		json_object_set_new(reply, "workers", worker_verdicts_report(&verdicts, pids));
+		json_object_set_new(reply, "workers", worker_verdicts_summary_to_json(&verdicts, pids));
 	json_object_update_new(reply, json_pack("{sI sI sI sI}", "bytes", field_int(reply, "bytes") + frozen,
 						"compared_bytes", field_int(held, "memory_compared"),
 						"followed_bytes", before, "memory_stream_bytes",

@@ -101,7 +101,7 @@ static void remove_in_child(const char *dir)
 {
 	removal.pid = fork();
 	if (removal.pid == 0) {
-		ckpt_dir_remove(dir);
+		ckpt_image_dir_remove(dir);
 		_exit(0);
 	}
 	if (removal.pid > 0 && !worker_reap(removal.pid))
@@ -120,7 +120,7 @@ void migrate_drop_images(void)
 	if (migration.dir[0] && migration.terms.checkpoint)
 		remove_in_child(migration.dir);
 	else if (migration.dir[0])
-		ckpt_dir_remove(migration.dir);
+		ckpt_image_dir_remove(migration.dir);
 	migration.dir[0] = '\0';
 	migration.rounds = 0;
 	if (migration.phase == SOURCE_KEPT)
@@ -133,7 +133,7 @@ void migrate_drop_images(void)
 void migrate_perf_open(void)
 {
 	if (migration.perf_fd < 0)
-		migration.perf_fd = ckpt_perf_open();
+		migration.perf_fd = ckpt_open_warmup_perf_event();
 }
 
 void migrate_perf_close(void)
@@ -144,19 +144,19 @@ void migrate_perf_close(void)
 	lo_block_end();
 }
 
-struct ckpt_outside migrate_outside(void)
+struct ckpt_supervisor_context migrate_outside(void)
 {
-	return (struct ckpt_outside){.dir = migration.dir,
-				     .streams = migration.terms.streams ? run.opts.name : NULL,
-				     .home = run.home,
-				     .tcp = migrate_tcp(),
-				     .accepts = !migration.terms.closed,
-				     .relays_pending = migration.terms.pending,
-				     .fastpath = migration.terms.fastpath,
-				     .workers = migration.terms.workers,
-				     .frozen_at_ms = migration.frozen_at_ms,
-				     .pids = migrate_pids,
-				     .lost = run_loss};
+	return (struct ckpt_supervisor_context){.dir = migration.dir,
+						.streams = migration.terms.streams ? run.opts.name : NULL,
+						.home = run.home,
+						.tcp = migrate_tcp(),
+						.accepts = !migration.terms.closed,
+						.relays_pending = migration.terms.pending,
+						.fastpath = migration.terms.fastpath,
+						.workers = migration.terms.workers,
+						.frozen_at_ms = migration.frozen_at_ms,
+						.pids = migrate_pids,
+						.lost = run_loss};
 }
 
 void migrate_rt_priority(bool on)
@@ -249,7 +249,7 @@ int migrate_take_dir(json_t *args)
 		return -EBUSY;
 	snprintf(migration.dir, sizeof(migration.dir), "%s", dir);
 	limits_update();
-	return ckpt_dir_make(dir);
+	return ckpt_image_dir_create(dir);
 }
 
 const char *migrate_criu(json_t *args)

@@ -203,8 +203,8 @@ static inline enum ckpt_tcp migrate_tcp(void)
 		       ? CKPT_TCP_CLOSED
 		       : CKPT_TCP_IMAGES;
 }
-struct ckpt_outside migrate_outside(void);
-/* Keep a perf event open while the application is frozen; see ckpt_perf_open(). */
+struct ckpt_supervisor_context migrate_outside(void);
+/* Keep a perf event open while the application is frozen; see ckpt_open_warmup_perf_event(). */
 void migrate_perf_open(void);
 void migrate_perf_close(void);
 /*

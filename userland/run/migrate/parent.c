@@ -53,7 +53,7 @@ bool migrate_remapped(const pid_t *pids)
 	if (!remapped_since(0, marked))
 		return false;
 	for (const pid_t *p = pids; p && *p; p++) {
-		pid_t inner = fds_inner_pid(*p);
+		pid_t inner = process_pid_in_own_namespace(*p);
 
 		/* 0: it has exited, and 0 would match any process */
 		if (inner > 0 && remapped_since(inner, marked))

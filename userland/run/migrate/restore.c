@@ -66,14 +66,14 @@ static int load_app(void)
 }
 
 /* Verifies the stdio pipes, because CRIU silently creates new pipes if an inode does not match. */
-static bool pipes_are_ours(const struct ckpt_open *all)
+static bool pipes_are_ours(const struct ckpt_fd_list *all)
 {
 	json_t *wanted = json_object_get(migration.app, "users");
 	uint64_t ino[3];
 	int users[3];
 
 	migrate_pipes(ino, false);
-	ckpt_count_pipe_users(all, ino, users);
+	ckpt_count_fds_per_pipe(all, ino, users);
 	for (size_t i = 0; i < 3; i++)
 		if (users[i] != json_integer_value(json_array_get(wanted, i)))
 			return false;
@@ -146,7 +146,7 @@ void migrate_restore_undone(void)
 	streams_ask(STREAMS_UNDONE, run.opts.name, 0, NULL, 0, NULL);
 	migrate_data_over(false);
 	made_files_undo(migration.dir);
-	ckpt_socket_paths_release(migration.dir);
+	ckpt_release_unix_socket_paths(migration.dir);
 	migrate_set_phase(MIGRATE_NONE);
 	migrate_perf_close();
 	run.pid = run.main_pid = 0;
@@ -164,14 +164,14 @@ static void reject_restore(const char *remedy, const char *text)
 static void restore_held(void)
 {
 	_free_ pid_t *with_init = app_ns_list_pids(&run.ns), *pids = migrate_pids_of(with_init);
-	struct ckpt_outside o = migrate_outside();
-	struct ckpt_open *all = ckpt_outside_list_sockets(&o, pids);
+	struct ckpt_supervisor_context o = migrate_outside();
+	struct ckpt_fd_list *all = ckpt_list_fds_except_exported_conns(&o, pids);
 	char error[CKPT_ERROR_MAX] = "";
 
 	if (!pipes_are_ours(all)) {
 		reject_restore("use the same CRIU version on both nodes",
 			       "CRIU did not connect the application's stdio");
-	} else if (ckpt_restore_check(&o, pids, all, error) < 0) {
+	} else if (ckpt_restore_verify_and_import_conns(&o, pids, all, error) < 0) {
 		reject_restore(failure_outcome(), error);
 	} else {
 		app_set_pids(with_init);
@@ -189,14 +189,14 @@ static void restore_held(void)
 		migrate_cpu_import(with_init, json_object_get(migration.app, "cpu"),
 				   json_object_get(migration.app, "programs"));
 	}
-	ckpt_open_sockets_free(all);
+	ckpt_fd_list_free(all);
 }
 
 static void restore_scheduling(void)
 {
 	_free_ pid_t *pids = migrate_pids();
 
-	ckpt_finish_resume(pids, migration.dir);
+	ckpt_restore_sched_after_resume(pids, migration.dir);
 }
 
 static void on_resumed(void)
@@ -242,7 +242,7 @@ static void begin_restore(void)
 	 * Block loopback traffic only now, because on its first run CRIU probes the kernel with a
 	 * connection to itself.
 	 */
-	err = err ?: loopback_attach(run.opts.name, migration.dir, error) ?: lo_block_set(lo_block_fd(), LO_BLOCK_IN);
+	err = err ?: loopback_conns_attach_on_target(run.opts.name, migration.dir, error) ?: lo_block_set(lo_block_fd(), LO_BLOCK_IN);
 	err = err
 		      ?: worker_send(&migration.holder,
 				     json_pack("{ss si ss*}", "do", "go", "rounds", (int)migration.rounds,
@@ -411,7 +411,7 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, 
 	migration.holder.ended = on_restore_exit;
 	relay_freeze(true);
 	open_sockets_prepare();
-	ckpt_tasks_prepare();
+	ckpt_tasks_load_bpf_programs();
 	if (field_true(order, "forks_workers"))
 		worker_readers_load();
 	err = write_program() ?: app_prepare() ?: lo_block_begin(cgroup_mount(), run.ns.cgroup, false);
@@ -487,7 +487,7 @@ static void import_log(void)
 void migrate_resume(struct supervisor_request rq, json_t *args, int fd)
 {
 	const char *node = field_string(args, "node");
-	struct ckpt_outside o = migrate_outside();
+	struct ckpt_supervisor_context o = migrate_outside();
 	int err;
 
 	if (run.state == RUN_RUNNING) {
@@ -511,7 +511,7 @@ void migrate_resume(struct supervisor_request rq, json_t *args, int fd)
 		run_loss("buffered standard input or output was lost", err,
 			 "check the application's input and output for a gap");
 	relay_freeze(false);
-	ckpt_restore_connect(&o);
+	ckpt_restore_activate_connections(&o);
 	streams_ask(STREAMS_RUNS, run.opts.name, 0, NULL, 0, NULL);
 	snprintf(migration.resume_token, sizeof(migration.resume_token), "%s", field_text(args, "permit"));
 	err = worker_send(&migration.holder,

@@ -65,7 +65,7 @@ static void fail_round(const char *remedy, const char *text)
 static bool on_round_sent(json_t *answer)
 {
 	migration.rounds++;
-	ckpt_round_blank_pages(migration.dir, migration.rounds);
+	precopy_round_truncate_sent_data(migration.dir, migration.rounds);
 	migrate_await_next();
 	return false;
 }
@@ -77,14 +77,14 @@ static void on_round_written(void)
 
 	target = -1;
 	finish();
-	ckpt_round_path(path, sizeof(path), migration.dir, migration.rounds + 1);
+	precopy_round_build_dir_path(path, sizeof(path), migration.dir, migration.rounds + 1);
 	if (stream >= 0) {
 		migrate_send_dir(path, stream, on_round_sent);
 		return;
 	}
 	migration.rounds++;
 	migrate_await_next();
-	migrate_answer_ok(json_pack("{sI}", "bytes", (json_int_t)ckpt_dir_count_bytes(path)));
+	migrate_answer_ok(json_pack("{sI}", "bytes", (json_int_t)ckpt_image_dir_count_bytes(path)));
 }
 
 static void retry_round(const char *text)
@@ -129,7 +129,7 @@ static int start_round(json_t *args)
 	json_t *order;
 	int err = migrate_take_dir(args);
 
-	ckpt_round_path(path, sizeof(path), migration.dir, migration.rounds + 1);
+	precopy_round_build_dir_path(path, sizeof(path), migration.dir, migration.rounds + 1);
 	if (err == 0 && mkdir(path, 0700) < 0)
 		err = -errno;
 	if (err < 0)
@@ -146,7 +146,7 @@ static int start_round(json_t *args)
 	json_object_set_new(order, "data_stream",
 			    json_boolean(!field_true(args, "keep") && migrate_data_streams()));
 	if (builds) {
-		ckpt_round_parent_path(parent, sizeof(parent), migration.rounds, true);
+		precopy_round_build_parent_path(parent, sizeof(parent), migration.rounds, true);
 		json_object_set_new(order, "parent", json_string(parent));
 	}
 	migration.holder.on_message = on_round_message;

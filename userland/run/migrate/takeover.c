@@ -61,5 +61,5 @@ enum migrate_copy migrate_take_over(void)
 	if (!resuming)
 		return criu_has_exited() ? COPY_MAY_HAVE_RUN : COPY_NEVER_RAN;
 	made_files_forget(migration.dir);
-	return criu_resume(criu_socket) == 0 ? COPY_RUNS : COPY_MAY_HAVE_RUN;
+	return criu_complete_orphaned_restore(criu_socket) == 0 ? COPY_RUNS : COPY_MAY_HAVE_RUN;
 }

@@ -98,7 +98,7 @@ void migrate_requester_gone(unsigned int conn)
 void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 {
 	_free_ pid_t *pids = NULL;
-	struct ckpt_outside o;
+	struct ckpt_supervisor_context o;
 	bool held;
 
 	if (run.state == RUN_KILLED) {
@@ -131,7 +131,7 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 	held = ckpt_process_is_traced(pids);
 	if (migration.terms.keep_images && migration.rounds)
 		ckpt_mark(pids);
-	ckpt_dump_undo(&o, pids);
+	ckpt_dump_roll_back_connections(&o, pids);
 	if (held && migration.terms.locks == LOCKS_HELD)
 		migrate_stop_all(pids, SIGCONT); /* cancels the pending SIGSTOP while CRIU still holds them */
 	migrate_set_phase(SOURCE_UNDOES);
@@ -166,9 +166,9 @@ void migrate_thawed(void)
 	if (!migrate_locks_take_back())
 		return;
 	if (migration.dir[0])
-		ckpt_threads_release(pids, migration.dir);
-	ckpt_finish_resume(pids, migration.dir);
-	ckpt_socket_queues_drop(true);
+		ckpt_thread_restore_cpu_affinity(pids, migration.dir);
+	ckpt_restore_sched_after_resume(pids, migration.dir);
+	ckpt_close_held_unaccepted_conns(true);
 	streams_ask(STREAMS_STAYS, run.opts.name, 0, NULL, 0, NULL);
 	local_tcp_begin();
 	migrate_stop_all(pids, SIGCONT);
@@ -190,6 +190,6 @@ void migrate_thawed(void)
 	run.state = RUN_RUNNING;
 	app_signals_release();
 	notice_stayed();
-	ckpt_links_remove(pids, ckpt_data_resolve_path(run.opts.data));
+	ckpt_remove_criu_link_remap_files(pids, data_dirs_resolve_symlinks(run.opts.data));
 	migrate_answer_gave_up();
 }

@@ -53,7 +53,7 @@ static int send_worker(struct jsonline *to, json_t *order, int fd)
 
 	progress_to = to;
 	return migrate_report(to, ckpt_send_images(fd, dir, NULL, progress, (void *)"send", error),
-			      ckpt_dir_count_bytes(dir), error);
+			      ckpt_image_dir_count_bytes(dir), error);
 }
 
 static int recv_worker(struct jsonline *to, json_t *order, int fd)
@@ -159,9 +159,9 @@ static int early_send_worker(struct jsonline *to, json_t *order, int fd)
 
 	progress_to = to;
 	ckpt_prefault_memory();
-	err = ckpt_send_images(fd, dir, &(struct ckpt_gate){await_next_stage, to->fd}, progress,
+	err = ckpt_send_images(fd, dir, &(struct ckpt_image_send_gate){await_next_stage, to->fd}, progress,
 			       (void *)"send", error);
-	return migrate_report(to, err, ckpt_dir_count_bytes(dir), error);
+	return migrate_report(to, err, ckpt_image_dir_count_bytes(dir), error);
 }
 
 /* A result that arrives before the `send` request is saved as its reply. */
@@ -288,12 +288,12 @@ static int recv_place(json_t *args, char *path, size_t size, bool more)
 {
 	int err = migrate_take_dir(args);
 
-	ckpt_round_path(path, size, migration.dir, more ? migration.rounds + 1 : 0);
+	precopy_round_build_dir_path(path, size, migration.dir, more ? migration.rounds + 1 : 0);
 	if (err == 0 && more && mkdir(path, 0700) < 0)
 		err = -errno;
-	if (err == 0 && ckpt_round_has_memory(migration.dir, migration.rounds))
-		err = ckpt_round_link_parent(migration.dir, more ? migration.rounds + 1 : 0,
-					     migration.rounds);
+	if (err == 0 && precopy_round_has_memory_images(migration.dir, migration.rounds))
+		err = precopy_round_link_parent_dir(migration.dir, more ? migration.rounds + 1 : 0,
+						    migration.rounds);
 	return err;
 }
 

@@ -42,11 +42,12 @@ static bool may_hold_data(const char *path)
 	static char *const others[] = {"/run",	   "/tmp",	"/var/tmp", "/var/cache", "/var/log", "/etc",
 				       "/usr/bin", "/usr/sbin", "/usr/lib", "/usr/share", NULL};
 
-	return path[1] && !files_is_virtual(path) && !files_is_log(path) && !check_in_data_dirs(others, path);
+	return path[1] && !files_is_on_pseudo_fs(path) && !files_is_under_var_log(path) &&
+	       !files_is_in_data_dirs(others, path);
 }
 
 /* The link of an fd has the permissions with which the file was opened. */
-static bool is_written(const struct ckpt_file *f)
+static bool is_written(const struct ckpt_used_file *f)
 {
 	char link[64];
 	struct stat st;
@@ -57,7 +58,7 @@ static bool is_written(const struct ckpt_file *f)
 }
 
 /* A server that confines itself with chroot() has that directory as its working directory too. */
-static bool is_root_directory(const struct ckpt_file *f)
+static bool is_root_directory(const struct ckpt_used_file *f)
 {
 	char link[64];
 	struct stat root;
@@ -66,7 +67,7 @@ static bool is_root_directory(const struct ckpt_file *f)
 	return stat(link, &root) == 0 && root.st_ino == f->st.st_ino && root.st_dev == f->st.st_dev;
 }
 
-static void note_file(void *seen, const struct ckpt_file *f)
+static void note_file(void *seen, const struct ckpt_used_file *f)
 {
 	if (!f->st.st_nlink || !may_hold_data(f->name))
 		return;
@@ -90,7 +91,7 @@ json_t *unit_observe_processes(const char *cgroup)
 		_procfs_ struct procfs words = procfs_open(*pids ?: -1, "cmdline");
 
 		seen = seen ?: json_pack("{s{} s{} s{}}", "written", "cwd", "named");
-		files_for_each(pids, note_file, seen);
+		files_for_each_used_by_pids(pids, note_file, seen);
 		while (words.file && getdelim(&words.line, &words.size, '\0', words.file) > 0)
 			unit_collect_paths(json_object_get(seen, "named"), words.line);
 	}

@@ -79,7 +79,7 @@ void announce_arrived(const char *app, const struct streams_name *name)
 	char key[OWN_SOCKETS_KEY];
 
 	if (s && !s->version)
-		json_object_set_new(s->list, own_sockets_key(name, key), json_null());
+		json_object_set_new(s->list, app_unix_sockets_format_name_key(name, key), json_null());
 }
 
 bool announce_has(const char *home, const struct streams_name *name)
@@ -87,7 +87,7 @@ bool announce_has(const char *home, const struct streams_name *name)
 	const struct served *s = LIST_FIRST(&lists);
 	char key[OWN_SOCKETS_KEY];
 
-	own_sockets_key(name, key);
+	app_unix_sockets_format_name_key(name, key);
 	while (s && (!json_object_get(s->list, key) || strcmp(away_app_home_of(s->app), home)))
 		s = LIST_NEXT(s, entry);
 	return s;
@@ -135,7 +135,7 @@ static int check_writable(void *dir)
 }
 
 /* Could the socket's user create `path` on this node? The directory may have another owner elsewhere. */
-static bool may_create(const struct listener_spec *sock, const char *path)
+static bool may_create(const struct unix_listener_spec *sock, const char *path)
 {
 	const char *last;
 	_close_ int above = safe_path_above(path, &last, false);
@@ -155,16 +155,16 @@ static bool is_directly_in_run(const char *path)
 }
 
 /* A reboot has also removed the directories in /run, which root creates for the users of services. */
-static void make_parents(json_t *list, const char *path, const struct listener_spec *sock)
+static void make_parents(json_t *list, const char *path, const struct unix_listener_spec *sock)
 {
-	struct listener_spec dir;
+	struct unix_listener_spec dir;
 	char key[OWN_SOCKETS_KEY];
 
-	for (const char *end = runfiles_relative_path(path); end && (end = strchr(end, '/')); end++) {
+	for (const char *end = runtime_file_path_below_tmp_dir(path); end && (end = strchr(end, '/')); end++) {
 		snprintf(key, sizeof(key), "%.*s", (int)(end - path), path);
-		if (own_sockets_read(key, json_object_get(list, key), &dir) && !dir.name.type &&
-		    (is_directly_in_run(key) || may_create(sock, key)))
-			runfiles_make_dir(key, dir.mode, dir.uid, dir.gid);
+		if (app_unix_sockets_parse_list_entry(key, json_object_get(list, key), &dir) &&
+		    !dir.name.type && (is_directly_in_run(key) || may_create(sock, key)))
+			runtime_files_make_dir(key, dir.mode, dir.uid, dir.gid);
 	}
 }
 
@@ -172,13 +172,13 @@ static bool is_listed(void *list, const struct streams_name *name)
 {
 	char key[OWN_SOCKETS_KEY];
 
-	return json_object_get(list, own_sockets_key(name, key));
+	return json_object_get(list, app_unix_sockets_format_name_key(name, key));
 }
 
 int announce_take(const struct carrier *c, const struct frame *f)
 {
 	json_t *list = c->at_home ? json_loadb(f->data, f->len, 0, NULL) : NULL, *value;
-	struct listener_spec spec;
+	struct unix_listener_spec spec;
 	const char *key;
 
 	if (!json_is_object(list)) {
@@ -188,7 +188,7 @@ int announce_take(const struct carrier *c, const struct frame *f)
 	listeners_only(c->app->name, is_listed, list);
 	json_object_foreach(list, key, value)
 	{
-		if (!own_sockets_read(key, value, &spec) || !spec.name.type)
+		if (!app_unix_sockets_parse_list_entry(key, value, &spec) || !spec.name.type)
 			continue;
 		make_parents(list, key, &spec);
 		if (!*spec.name.text || may_create(&spec, key))

@@ -323,10 +323,10 @@ static void close_listener(struct listener *l)
  */
 static void give_up(struct listener *l)
 {
-	struct listener_spec mount_point = {.mode = STREAMS_MADE, .uid = (uid_t)-1, .gid = (gid_t)-1};
+	struct unix_listener_spec mount_point = {.mode = STREAMS_MADE, .uid = (uid_t)-1, .gid = (gid_t)-1};
 
 	if (proxy_listeners_use(&l->name) != PROXY_UNUSED)
-		listener_set_access(l->watch.fd, &mount_point);
+		unix_listener_set_owner_and_mode(l->watch.fd, &mount_point);
 	else
 		listener_remove_path(l->watch.fd, &l->name);
 	if (l->tenure != UNTIL_EXIT) /* otherwise a program of this node may share the socket */
@@ -385,17 +385,17 @@ int listener_arrives(const char *app, const char *home, uint32_t inode, const st
 
 static int make_in_child(void *spec)
 {
-	return listener_make(spec);
+	return unix_listener_create(spec);
 }
 
-void listener_provide(const char *app, struct listener_spec *spec)
+void listener_provide(const char *app, struct unix_listener_spec *spec)
 {
 	struct listener *l = find(app, &spec->name);
 	_close_ int sock = -1;
 
 	if (l && (l->state != ENDPOINT_HOME || is_reachable(l))) {
 		if (l->tenure == WHILE_LISTED)
-			listener_set_access(l->watch.fd, spec);
+			unix_listener_set_owner_and_mode(l->watch.fd, spec);
 		return;
 	}
 	sock = as_user(0, 0, NULL, 0, make_in_child, spec);

@@ -98,7 +98,7 @@ void server_attach_socket(struct endpoint *h, int sock)
 	if (h->datagrams || getsockname(sock, (struct sockaddr *)&own, &own_len) < 0 ||
 	    own_len > sizeof(sa_family_t) || getpeername(sock, (struct sockaddr *)&peer, &len) < 0 ||
 	    getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &owner, &owner_len) < 0 ||
-	    !home_names_resolve(peer.sun_path, path) || node_names_has(path) ||
+	    !home_sockets_resolve_dir_symlinks(peer.sun_path, path) || node_names_has(path) ||
 	    !streams_name(&name, path, strlen(path)))
 		return;
 	name.type = h->in.messages ? SOCK_SEQPACKET : SOCK_STREAM;
@@ -148,8 +148,9 @@ const char *server_lasting_node(const char *app, const char *node, const struct 
 	if (strcmp(node, requests_node))
 		return node;
 	memcpy(path, name->text, name->len);
-	return announce_has(home, name) || listeners_have(home, name) || !home_names_is_served(path) ? home
-												     : node;
+	return announce_has(home, name) || listeners_have(home, name) || !home_sockets_is_path_bound(path)
+		       ? home
+		       : node;
 }
 
 static const char *key_of(const struct endpoint *h, char key[KEY_MAX])

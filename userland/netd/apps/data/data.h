@@ -15,10 +15,10 @@
 struct kddm_batch;
 struct netd;
 
-int data_start(struct netd *n);
-void data_stop(void);
+int data_dirs_subsystem_start(struct netd *n);
+void data_dirs_subsystem_stop(void);
 /* Call when the tables can be trusted, and when a supervisor connects, whose directories may be unknown. */
-void data_reconcile(void);
+void data_dirs_reconcile_with_table(void);
 
 /* ---- starts ---- */
 
@@ -31,11 +31,12 @@ typedef void data_claim_fn(void *arg, const char *node, json_t *error);
  * Makes `app`, whose name this node owns, the owner of the directories in `desc`. If they are on this node,
  * also waits until they are in place. `done` may be NULL, and may be called before this function returns.
  */
-void data_claim_directories(struct netd *n, const char *app, json_t *desc, data_claim_fn *done, void *arg);
+void data_dirs_claim_for_app(struct netd *n, const char *app, json_t *desc, data_claim_fn *done, void *arg);
 
 #define DATA_RIVAL_REMEDY "give each service its own directory, or delete that service"
 /* Returns the name of another service that has `dir`, if the service `name` were to start on `node`, or NULL. */
-const char *data_find_owning_service(struct netd *n, const char *name, const char *dir, const char *node);
+const char *data_dir_find_conflicting_service(struct netd *n, const char *name, const char *dir,
+					      const char *node);
 
 /* ---- migrations and restores; functions that return int add to a batch and return 0 or -errno ---- */
 
@@ -49,24 +50,25 @@ const char *data_find_owning_service(struct netd *n, const char *name, const cha
 	"directory after `netctl data accept`"
 
 /* Returns {DIR: identity} for the directories whose current copy is on this node, as a new reference. */
-json_t *data_read_identities(struct netd *n, const char *app, json_t *desc);
+json_t *data_dirs_local_identities_to_json(struct netd *n, const char *app, json_t *desc);
 /* Appends the blockers that keep the directories from being copied to `node`. */
-void data_check_target(struct netd *n, const char *app, json_t *desc, const char *node, json_t *refusals);
+void data_dirs_check_migration_target(struct netd *n, const char *app, json_t *desc, const char *node,
+				      json_t *refusals);
 /* Announces a copy on `node`. After -EAGAIN, try again every DATA_AGAIN_MS. */
-int data_expect_migration(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc,
-			  const char *node);
-int data_expect_restore(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc);
+int data_dirs_announce_migration_copy(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc,
+				      const char *node);
+int data_dirs_announce_restore_copy(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc);
 /* Returns true if copies of the directories are announced on this node and are not yet the current ones. */
-bool data_is_expected(struct netd *n, const char *app);
+bool data_dirs_have_incoming_copy(struct netd *n, const char *app);
 /* Makes those copies the current ones. `restored` means that they come from a checkpoint. */
-int data_commit_switchover(struct kddm_batch *b, struct netd *n, const char *app, bool restored);
+int data_dirs_add_switchover_to_batch(struct kddm_batch *b, struct netd *n, const char *app, bool restored);
 /* The same in a log entry of its own. `status` is 0 or -errno. */
-void data_record_arrival(struct netd *n, const char *app, bool restored, void (*done)(void *arg, int status),
-			 void *arg);
+void data_dirs_commit_switchover(struct netd *n, const char *app, bool restored,
+				 void (*done)(void *arg, int status), void *arg);
 /* On the source, reverses the switchover to a node on which the application has never run. */
-int data_return_to_source(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc);
+int data_dirs_revert_switchover(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc);
 /* Returns the node that the table names for the directories, or NULL. */
-const char *data_find_current_node(struct netd *n, const char *app, json_t *desc);
+const char *data_dirs_find_current_node(struct netd *n, const char *app, json_t *desc);
 /* Returns true if the current copy is on this node. Its supervisor must then not replace it with a link. */
 bool data_dirs_are_local(struct netd *n, const char *app, json_t *desc);
 

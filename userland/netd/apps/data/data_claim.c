@@ -36,7 +36,7 @@ struct claim {
 
 static struct claim *claims;
 
-const char *data_dir_at(json_t *desc, size_t i)
+const char *data_dir_path_at_index(json_t *desc, size_t i)
 {
 	const char *dir = json_string_value(json_array_get(json_object_get(desc, "data"), i));
 
@@ -45,23 +45,23 @@ const char *data_dir_at(json_t *desc, size_t i)
 
 static uint64_t last_use(struct netd *n, const char *app)
 {
-	const struct kddm_object *latest = data_table_find_latest(&n->sets, app);
+	const struct kddm_object *latest = data_table_find_last_used_by_app(&n->sets, app);
 
-	return latest ? data_last_used_ms(data_record_of_object(latest), app) : 0;
+	return latest ? data_record_app_last_used_ms(data_record_of_object(latest), app) : 0;
 }
 
-bool data_record_is_in_use(struct netd *n, const struct data_value *v, const char *app)
+bool data_dir_is_used_by_other_app(struct netd *n, const struct data_dir_record *v, const char *app)
 {
 	const char *owner = v->names[0];
 
 	if (v->idle || !strcmp(owner, app) ||
-	    !(objects_read_app(&n->sets, owner, NULL, NULL) ||
-	      objects_read_move(&n->sets, owner, NULL, NULL)))
+	    !(tables_read_app_record(&n->sets, owner, NULL, NULL) ||
+	      tables_read_migration_record(&n->sets, owner, NULL, NULL)))
 		return false;
 	return v->used_ms[0] >= last_use(n, owner);
 }
 
-uint64_t data_next_use_number(struct netd *n, const char *app)
+uint64_t data_dirs_next_use_timestamp(struct netd *n, const char *app)
 {
 	const uint64_t last = last_use(n, app), now = realtime_ms();
 
@@ -69,7 +69,7 @@ uint64_t data_next_use_number(struct netd *n, const char *app)
 }
 
 /* Returns the service of which `app` is an instance, or NULL. */
-static const struct service_value *service_of(struct netd *n, const char *app)
+static const struct service_record *service_of(struct netd *n, const char *app)
 {
 	const struct kddm_object *obj;
 	char name[APP_NAME_MAX];
@@ -79,10 +79,10 @@ static const struct service_value *service_of(struct netd *n, const char *app)
 	return obj ? obj->value : NULL;
 }
 
-const char *data_find_other_service(struct netd *n, const struct data_value *v, const char *app)
+const char *data_dir_find_later_service_user(struct netd *n, const struct data_dir_record *v, const char *app)
 {
 	for (int i = 0; i < DATA_NAMES && *v->names[i] && strcmp(v->names[i], app) != 0; i++) {
-		const struct service_value *s = service_of(n, v->names[i]);
+		const struct service_record *s = service_of(n, v->names[i]);
 
 		if (s && s != service_of(n, app) && (s->flags & SERVICE_DATA) &&
 		    v->used_ms[i] >= last_use(n, v->names[i]))
@@ -99,22 +99,24 @@ static const struct kddm_object *current_at(struct netd *n, const char *node, co
 	kddm_for_each(n->sets.data, obj)
 	{
 		if (!strcmp(data_record_of_object(obj)->path, dir) &&
-		    data_entry_is_current(data_entry(data_record_of_object(obj), node)))
+		    data_entry_has_current_copy(data_record_entry_for_node(data_record_of_object(obj), node)))
 			return obj;
 	}
 	return NULL;
 }
 
-const char *data_find_owning_service(struct netd *n, const char *name, const char *dir, const char *node)
+const char *data_dir_find_conflicting_service(struct netd *n, const char *name, const char *dir,
+					      const char *node)
 {
-	const struct kddm_object *obj = data_table_find(&n->sets, name, dir) ?: current_at(n, node, dir);
+	const struct kddm_object *obj = data_table_find_app_dir(&n->sets, name, dir)
+						?: current_at(n, node, dir);
 
-	return obj ? data_find_other_service(n, data_record_of_object(obj), name) : NULL;
+	return obj ? data_dir_find_later_service_user(n, data_record_of_object(obj), name) : NULL;
 }
 
 static const char *self(const struct claim *c)
 {
-	return member_own_name(c->netd->member);
+	return member_own_node_name(c->netd->member);
 }
 
 /* `remedy` may contain one %s, for `name`. Returns -EPERM. */
@@ -139,12 +141,14 @@ __attribute__((format(printf, 5, 6))) static int refuse(struct claim *c, const c
 /* Returns the record of the directory that `node` has at the path, or that has left from there. */
 static const struct kddm_object *record_at(const struct claim *c, const char *node, const char *dir)
 {
-	const uint64_t identity = (uint64_t)field_int(data_inspect_directory(c->seen, node, dir), "identity");
+	const uint64_t identity =
+		(uint64_t)field_int(data_dirs_survey_get_result(c->seen, node, dir), "identity");
 	const struct kddm_object *obj;
 
 	kddm_for_each(c->netd->sets.data, obj)
 	{
-		const struct data_entry *e = data_entry(data_record_of_object(obj), node);
+		const struct data_dir_node_entry *e =
+			data_record_entry_for_node(data_record_of_object(obj), node);
 
 		if (!strcmp(data_record_of_object(obj)->path, dir) &&
 		    (e->state || e->incoming || (e->old && (!identity || identity == e->identity))))
@@ -157,7 +161,7 @@ static const struct kddm_object *record_at(const struct claim *c, const char *no
 static const char *follow_links(const struct claim *c, const char *node, const char *dir)
 {
 	for (size_t hops = json_object_size(c->seen); hops && !record_at(c, node, dir); hops--)
-		node = field_string(data_inspect_directory(c->seen, node, dir), "link") ?: node;
+		node = field_string(data_dirs_survey_get_result(c->seen, node, dir), "link") ?: node;
 	return node;
 }
 
@@ -168,12 +172,12 @@ static const char *follow_links(const struct claim *c, const char *node, const c
 static const char *replaced_since_link(const struct claim *c, const char *node, const char *dir)
 {
 	for (size_t hops = json_object_size(c->seen); hops && !record_at(c, node, dir); hops--) {
-		json_t *look = data_inspect_directory(c->seen, node, dir), *before;
+		json_t *look = data_dirs_survey_get_result(c->seen, node, dir), *before;
 
 		node = field_string(look, "link");
 		if (!node)
 			break;
-		before = json_object_get(data_inspect_directory(c->seen, node, dir), "before");
+		before = json_object_get(data_dirs_survey_get_result(c->seen, node, dir), "before");
 		if (before && field_int(before, "ms") > field_int(look, "link_ms") + LINK_SLACK_MS)
 			return node;
 	}
@@ -213,7 +217,7 @@ static int check_unambiguous(struct claim *c, const char *dir)
 		if (leads_to(c, node, self(c), dir))
 			return 0;
 		if (strcmp(end, node) != 0 && !record_at(c, end, dir) &&
-		    field_int(data_inspect_directory(c->seen, end, dir), "identity")) {
+		    field_int(data_dirs_survey_get_result(c->seen, end, dir), "identity")) {
 			elsewhere = end;
 			from = node;
 		}
@@ -229,7 +233,7 @@ static int check_unambiguous(struct claim *c, const char *dir)
 /* ---- new records ---- */
 
 /* The links are the only evidence of the order in which the copies were current. */
-static void adopt_old_copies(const struct claim *c, struct data_value *v, const char *holder)
+static void adopt_old_copies(const struct claim *c, struct data_dir_record *v, const char *holder)
 {
 	const char *node;
 	json_t *looks;
@@ -237,24 +241,25 @@ static void adopt_old_copies(const struct claim *c, struct data_value *v, const 
 	json_object_foreach(c->seen, node, looks)
 	{
 		json_t *look = json_object_get(looks, v->path);
-		struct data_entry *e;
+		struct data_dir_node_entry *e;
 
 		if (!json_object_get(look, "moved") || !leads_to(c, node, holder, v->path) ||
-		    replaced_since_link(c, node, v->path) || !(e = data_record_add_entry(v, node)))
+		    replaced_since_link(c, node, v->path) ||
+		    !(e = data_record_find_or_add_node_entry(v, node)))
 			continue;
 		e->old = OLD_KEPT;
 		e->old_ms = (uint64_t)field_int(look, "link_ms");
 	}
-	for (struct data_entry *e = v->entries; e < v->entries + DATA_NODES; e++) {
+	for (struct data_dir_node_entry *e = v->entries; e < v->entries + DATA_NODES; e++) {
 		v->generation += e->old;
 		data_for_each_entry(v, other)
 			e->old_generation += e->old && other->old && other->old_ms <= e->old_ms;
 	}
 }
 
-static int new_record(struct claim *c, const char *dir, const char *node, struct data_value *v)
+static int new_record(struct claim *c, const char *dir, const char *node, struct data_dir_record *v)
 {
-	json_t *look = data_inspect_directory(c->seen, node, dir);
+	json_t *look = data_dirs_survey_get_result(c->seen, node, dir);
 	const bool here = !strcmp(node, self(c));
 
 	if (here && !look)
@@ -270,21 +275,22 @@ static int new_record(struct claim *c, const char *dir, const char *node, struct
 			      "the link leads to %s, which does not have the directory", node);
 	if (field_true(look, "unsettled") && !c->running)
 		return refuse(c, dir, DATA_UNSETTLED_REMEDY, "", "on %s, " DATA_UNSETTLED_REASON, node);
-	*v = (struct data_value){.generation = 1, .since_ms = realtime_ms()};
+	*v = (struct data_dir_record){.generation = 1, .since_ms = realtime_ms()};
 	strcpy(v->path, dir);
-	data_record_add_entry(v, node)->state = look ? DATA_ARRIVED : DATA_PRESUMED;
+	data_record_find_or_add_node_entry(v, node)->state = look ? DATA_ARRIVED : DATA_PRESUMED;
 	adopt_old_copies(c, v, node);
 	return 0;
 }
 
 /* Returns a directory of the claim that gets a new record and overlaps the record `v`, or NULL. */
-static const char *new_overlap(const struct claim *c, const struct data_value *v)
+static const char *new_overlap(const struct claim *c, const struct data_dir_record *v)
 {
 	const char *dir;
 
 	data_for_each_dir(c->desc, i, dir)
 	{
-		if (data_dirs_overlap(dir, v->path) && !data_table_find(&c->netd->sets, c->app, dir) &&
+		if (data_dirs_overlap(dir, v->path) &&
+		    !data_table_find_app_dir(&c->netd->sets, c->app, dir) &&
 		    !record_at(c, follow_links(c, self(c), dir), dir))
 			return dir;
 	}
@@ -297,18 +303,18 @@ static const char *new_overlap(const struct claim *c, const struct data_value *v
  */
 static int make_room(struct claim *c, struct kddm_batch *b, const struct kddm_object *obj)
 {
-	const struct data_entry *e = data_entry(data_record_of_object(obj), c->node);
+	const struct data_dir_node_entry *e = data_record_entry_for_node(data_record_of_object(obj), c->node);
 	const char *owner = data_record_of_object(obj)->names[0],
 		   *dir = *e->node ? new_overlap(c, data_record_of_object(obj)) : NULL;
 	const bool same = dir && !strcmp(dir, data_record_of_object(obj)->path);
-	struct data_value v;
+	struct data_dir_record v;
 
 	if (!dir || (!same && !e->state && !e->incoming) || (c->job && !same && e->state != DATA_STALE))
 		return 0;
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	if (same)
-		data_record_add_entry(&v, c->node)->old = OLD_NONE;
-	else if (data_record_is_in_use(c->netd, &v, c->app))
+		data_record_find_or_add_node_entry(&v, c->node)->old = OLD_NONE;
+	else if (data_dir_is_used_by_other_app(c->netd, &v, c->app))
 		return refuse(c, dir, "give each application its own directory", "",
 			      "overlaps a data directory of application %s", owner);
 	else if (v.generation == 1)
@@ -322,22 +328,23 @@ static int make_room(struct claim *c, struct kddm_batch *b, const struct kddm_ob
 /* ---- existing records ---- */
 
 /* Checks that the user who names this node's path can only mean the directory `v`. */
-static int check_new_name(struct claim *c, const struct data_value *v, const char *node)
+static int check_new_name(struct claim *c, const struct data_dir_record *v, const char *node)
 {
 	const char *owner = v->names[0];
 
-	if (data_entry(v, node)->incoming)
+	if (data_record_entry_for_node(v, node)->incoming)
 		return refuse(c, v->path, "try again in a moment", "",
 			      "application %s is bringing its directory with this path to %s", owner, node);
-	if (c->running || !(json_object_get(data_inspect_directory(c->seen, self(c), v->path), "before") ||
-			    (strchr(owner, '@') && strchr(c->app, '@'))))
+	if (c->running ||
+	    !(json_object_get(data_dirs_survey_get_result(c->seen, self(c), v->path), "before") ||
+	      (strchr(owner, '@') && strchr(c->app, '@'))))
 		return 0;
 	return refuse(c, v->path, "use that name or another directory; " FORGET, owner,
 		      "on this node, the path belongs to application %s", owner);
 }
 
 /* A name that has only borrowed the directory `v` may now mean the one that this node has at the path. */
-static int check_earlier_name(struct claim *c, const struct data_value *v)
+static int check_earlier_name(struct claim *c, const struct data_dir_record *v)
 {
 	const struct kddm_object *local = current_at(c->netd, self(c), v->path);
 
@@ -348,13 +355,13 @@ static int check_earlier_name(struct claim *c, const struct data_value *v)
 		      c->app,
 		      "on this node, the path belongs to application %s, but this name has used the "
 		      "directory on %s",
-		      data_record_of_object(local)->names[0], data_record_current_entry(v)->node);
+		      data_record_of_object(local)->names[0], data_record_find_current_copy(v)->node);
 }
 
 /* A service keeps its directory between two starts. While it is stopped, it lends it, but not to a service. */
-static int check_service(struct claim *c, const struct data_value *v)
+static int check_service(struct claim *c, const struct data_dir_record *v)
 {
-	const char *other = data_find_other_service(c->netd, v, c->app);
+	const char *other = data_dir_find_later_service_user(c->netd, v, c->app);
 
 	if (!other || c->running ||
 	    (service_of(c->netd, other)->goal != SERVICE_RUN && !service_of(c->netd, c->app)))
@@ -364,9 +371,10 @@ static int check_service(struct claim *c, const struct data_value *v)
 }
 
 /* Sets *obj to the record, or to NULL if `v` is new. Returns 0 or -EPERM. */
-static int resolve(struct claim *c, const char *dir, const struct kddm_object **obj, struct data_value *v)
+static int resolve(struct claim *c, const char *dir, const struct kddm_object **obj,
+		   struct data_dir_record *v)
 {
-	*obj = data_table_find(&c->netd->sets, c->app, dir);
+	*obj = data_table_find_app_dir(&c->netd->sets, c->app, dir);
 	if (!*obj) {
 		const char *node = follow_links(c, self(c), dir);
 
@@ -380,8 +388,8 @@ static int resolve(struct claim *c, const char *dir, const struct kddm_object **
 	} else if (check_earlier_name(c, data_record_of_object(*obj)) < 0) {
 		return -EPERM;
 	}
-	object_read(*obj, v, sizeof(*v));
-	if (!data_record_current_entry(v) || data_record_is_in_use(c->netd, v, c->app))
+	tables_copy_value_zero_padded(*obj, v, sizeof(*v));
+	if (!data_record_find_current_copy(v) || data_dir_is_used_by_other_app(c->netd, v, c->app))
 		return refuse(c, dir, "stop that application, or give each application its own directory", "",
 			      "application %s uses this directory", v->names[0]);
 	return check_service(c, v);
@@ -393,13 +401,13 @@ static int resolve(struct claim *c, const char *dir, const struct kddm_object **
 static int claim_dir(struct claim *c, struct kddm_batch *b, const char *dir, uint64_t used_ms)
 {
 	const struct kddm_object *obj;
-	const struct data_entry *current;
-	struct data_value v;
+	const struct data_dir_node_entry *current;
+	struct data_dir_record v;
 	bool here, fresh;
 
 	if (resolve(c, dir, &obj, &v) < 0)
 		return -EPERM;
-	current = data_record_current_entry(&v);
+	current = data_record_find_current_copy(&v);
 	if (*c->node && strcmp(c->node, current->node) != 0)
 		return refuse(c, dir, "`netctl data` shows where each one is", "",
 			      "not on the same node as the other data directories");
@@ -410,9 +418,9 @@ static int claim_dir(struct claim *c, struct kddm_batch *b, const char *dir, uin
 	/* A start that waits for another node asks again and again, and must not write each time. */
 	fresh = obj && !strcmp(v.names[0], c->app) &&
 		v.used_ms[0] == (here ? c->used_ms : last_use(c->netd, c->app));
-	data_record_note_use(&v, c->app, used_ms, data_find_other_service(c->netd, &v, c->app));
+	data_record_set_owner_app(&v, c->app, used_ms, data_dir_find_later_service_user(c->netd, &v, c->app));
 	if (here && current->state == DATA_CURRENT) /* the user may have replaced the directory */
-		data_record_add_entry(&v, c->node)->state = DATA_ARRIVED;
+		data_record_find_or_add_node_entry(&v, c->node)->state = DATA_ARRIVED;
 	return data_table_put(b, &c->netd->sets, obj, &v) ?: !fresh;
 }
 
@@ -421,14 +429,14 @@ static int idle_fill(struct claim *c, struct kddm_batch *b)
 {
 	const struct kddm_object *obj;
 	int err = KDDM_NO_CHANGE;
-	struct data_value v;
+	struct data_dir_record v;
 
 	kddm_for_each(c->netd->sets.data, obj)
 	{
 		if (data_record_of_object(obj)->idle ||
 		    strcmp(data_record_of_object(obj)->names[0], c->app) != 0)
 			continue;
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		v.idle = true;
 		err = data_table_put(b, &c->netd->sets, obj, &v);
 		if (err < 0)
@@ -448,9 +456,9 @@ static int claim_fill(void *arg, struct kddm_batch *b)
 
 	if (!c->netd->apps)
 		return KDDM_NO_CHANGE;
-	if (!data_dir_at(c->desc, 0))
+	if (!data_dir_path_at_index(c->desc, 0))
 		return idle_fill(c, b);
-	used_ms = data_next_use_number(c->netd, c->app);
+	used_ms = data_dirs_next_use_timestamp(c->netd, c->app);
 	*c->node = '\0';
 	data_for_each_dir(c->desc, i, dir)
 	{
@@ -496,10 +504,11 @@ static void await_tasks(void *arg)
 
 	data_for_each_dir(c->netd->apps ? c->desc : NULL, i, dir)
 	{
-		const struct kddm_object *obj = data_table_find(&c->netd->sets, c->app, dir);
-		const int err = data_settle_error(dir);
+		const struct kddm_object *obj = data_table_find_app_dir(&c->netd->sets, c->app, dir);
+		const int err = data_dir_last_task_error(dir);
 
-		if (!obj || !data_entry_pending_task(data_entry(data_record_of_object(obj), self(c))))
+		if (!obj ||
+		    !data_entry_pending_task(data_record_entry_for_node(data_record_of_object(obj), self(c))))
 			continue;
 		if (!err) {
 			deferred_call_schedule(c->netd->loop, POLL_MS, await_tasks, c);
@@ -532,12 +541,12 @@ static void on_written(void *arg, int status, uint64_t index)
 
 static void on_surveyed(void *arg, json_t *seen)
 {
-	static const struct kddm_write write = {.fill = claim_fill, .done = on_written};
+	static const struct kddm_write_retry_ops write = {.fill = claim_fill, .done = on_written};
 	struct claim *c = arg;
 
 	c->seen = json_incref(seen);
 	if (c->netd->apps)
-		kddm_write_begin(c->netd->kddm, &write, c);
+		kddm_write_with_retry(c->netd->kddm, &write, c);
 	else
 		claim_end(c);
 }
@@ -548,24 +557,24 @@ static bool knows_all(struct netd *n, const char *app, json_t *desc)
 
 	data_for_each_dir(desc, i, dir)
 	{
-		if (!data_table_find(&n->sets, app, dir))
+		if (!data_table_find_app_dir(&n->sets, app, dir))
 			return false;
 	}
 	return true;
 }
 
-void data_claim_directories(struct netd *n, const char *app, json_t *desc, data_claim_fn *done, void *arg)
+void data_dirs_claim_for_app(struct netd *n, const char *app, json_t *desc, data_claim_fn *done, void *arg)
 {
-	struct app_value v = {0};
+	struct app_record v = {0};
 	struct claim *c;
 
-	if (!desc || !(data_dir_at(desc, 0) || data_table_find_latest(&n->sets, app)) ||
-	    !data_table_is_used(n)) {
+	if (!desc || !(data_dir_path_at_index(desc, 0) || data_table_find_last_used_by_app(&n->sets, app)) ||
+	    !data_dirs_table_is_enabled(n)) {
 		if (done)
 			done(arg, NULL, NULL);
 		return;
 	}
-	objects_read_app(&n->sets, app, &v, NULL);
+	tables_read_app_record(&n->sets, app, &v, NULL);
 	c = must(malloc(sizeof(*c)));
 	*c = (struct claim){
 		.next = claims, .netd = n, .desc = json_deep_copy(desc), .done = done, .arg = arg};
@@ -576,10 +585,10 @@ void data_claim_directories(struct netd *n, const char *app, json_t *desc, data_
 	if (knows_all(n, app, desc))
 		on_surveyed(c, NULL);
 	else
-		data_survey_nodes(n, json_object_get(desc, "data"), false, on_surveyed, c);
+		data_dirs_survey_all_nodes(n, json_object_get(desc, "data"), false, on_surveyed, c);
 }
 
-bool data_record_running_app(struct netd *n, const char *app, json_t *desc)
+bool data_dirs_ensure_recorded(struct netd *n, const char *app, json_t *desc)
 {
 	const struct claim *c = claims;
 
@@ -588,6 +597,6 @@ bool data_record_running_app(struct netd *n, const char *app, json_t *desc)
 	while (c && strcmp(c->app, app) != 0)
 		c = c->next;
 	if (!c)
-		data_claim_directories(n, app, desc, NULL, NULL);
+		data_dirs_claim_for_app(n, app, desc, NULL, NULL);
 	return false;
 }

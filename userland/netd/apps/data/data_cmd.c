@@ -32,17 +32,17 @@ struct command {
 
 static bool is_up(struct netd *n, const char *node)
 {
-	return member_node_is_alive(n->member, member_find_node(n->member, node));
+	return member_node_is_alive(n->member, member_find_node_by_name(n->member, node));
 }
 
-static bool selects(const struct command *c, const struct data_value *v)
+static bool selects(const struct command *c, const struct data_dir_record *v)
 {
-	return (!c->app || data_record_has_name(v, c->app)) && (!c->dir || !strcmp(v->path, c->dir));
+	return (!c->app || data_record_has_app_name(v, c->app)) && (!c->dir || !strcmp(v->path, c->dir));
 }
 
 /* ---- listing ---- */
 
-static json_t *row(const struct data_value *v, const char *node, const char *suffix, const char *state,
+static json_t *row(const struct data_dir_record *v, const char *node, const char *suffix, const char *state,
 		   uint64_t generation, uint64_t since_ms, json_t *look)
 {
 	const char *path = field_string(look, "path"); /* a mount point has its other copies inside */
@@ -58,16 +58,17 @@ static json_t *row(const struct data_value *v, const char *node, const char *suf
 }
 
 /* Returns true if the old copy is still at the path DIR. */
-static bool is_unmoved(const struct data_entry *e, json_t *look)
+static bool is_unmoved(const struct data_dir_node_entry *e, json_t *look)
 {
 	const uint64_t identity = (uint64_t)field_int(look, "identity");
 
 	return identity && (e->state == DATA_STALE || identity == e->identity);
 }
 
-static json_t *old_row(const struct command *c, const struct data_value *v, const struct data_entry *e)
+static json_t *old_row(const struct command *c, const struct data_dir_record *v,
+		       const struct data_dir_node_entry *e)
 {
-	json_t *look = data_inspect_directory(c->seen, e->node, v->path);
+	json_t *look = data_dirs_survey_get_result(c->seen, e->node, v->path);
 	const bool unmoved = is_unmoved(e, look);
 
 	return row(v, e->node, unmoved ? "" : DATA_MOVED, "old", e->old_generation, e->old_ms,
@@ -75,15 +76,16 @@ static json_t *old_row(const struct command *c, const struct data_value *v, cons
 }
 
 /* The user may have deleted the copy, which only a node that is up can tell. */
-static bool has_old_copy(const struct command *c, const struct data_value *v, const struct data_entry *e)
+static bool has_old_copy(const struct command *c, const struct data_dir_record *v,
+			 const struct data_dir_node_entry *e)
 {
-	json_t *look = data_inspect_directory(c->seen, e->node, v->path);
+	json_t *look = data_dirs_survey_get_result(c->seen, e->node, v->path);
 
-	return e->old == OLD_KEPT && !data_entry_is_current(e) &&
+	return e->old == OLD_KEPT && !data_entry_has_current_copy(e) &&
 	       (!look || is_unmoved(e, look) || json_object_get(look, "moved"));
 }
 
-static void list_replaced(json_t *rows, const struct data_value *v, const char *node, json_t *look,
+static void list_replaced(json_t *rows, const struct data_dir_record *v, const char *node, json_t *look,
 			  const char *prefix)
 {
 	char suffix[NAME_MAX + 1];
@@ -99,27 +101,28 @@ static void list_replaced(json_t *rows, const struct data_value *v, const char *
 	}
 }
 
-static uint64_t seen_identity(const struct command *c, const struct data_value *v)
+static uint64_t seen_identity(const struct command *c, const struct data_dir_record *v)
 {
 	return (uint64_t)field_int(
-		data_inspect_directory(c->seen, data_record_current_entry(v)->node, v->path), "identity");
+		data_dirs_survey_get_result(c->seen, data_record_find_current_copy(v)->node, v->path),
+		"identity");
 }
 
-static const char *current_state(const struct command *c, const struct data_value *v)
+static const char *current_state(const struct command *c, const struct data_dir_record *v)
 {
-	const struct data_entry *current = data_record_current_entry(v);
+	const struct data_dir_node_entry *current = data_record_find_current_copy(v);
 
 	if (!is_up(c->netd, current->node))
 		return "unreachable";
-	if (data_inspect_directory(c->seen, current->node, v->path) && !seen_identity(c, v))
+	if (data_dirs_survey_get_result(c->seen, current->node, v->path) && !seen_identity(c, v))
 		return "missing";
-	return data_is_foreign(current, seen_identity(c, v)) ? "foreign" : "current";
+	return data_entry_is_other_directory(current, seen_identity(c, v)) ? "foreign" : "current";
 }
 
-static void list_record(const struct command *c, const struct data_value *v, json_t *rows)
+static void list_record(const struct command *c, const struct data_dir_record *v, json_t *rows)
 {
-	const struct data_entry *current = data_record_current_entry(v);
-	json_t *look = current ? data_inspect_directory(c->seen, current->node, v->path) : NULL;
+	const struct data_dir_node_entry *current = data_record_find_current_copy(v);
+	json_t *look = current ? data_dirs_survey_get_result(c->seen, current->node, v->path) : NULL;
 	const char *node;
 
 	if (!current)
@@ -133,20 +136,20 @@ static void list_record(const struct command *c, const struct data_value *v, jso
 			json_array_append_new(rows, old_row(c, v, e));
 	}
 	/* A replaced directory outlasts its node's entry. */
-	json_object_foreach(c->seen, node, look)
-		list_replaced(rows, v, node, data_inspect_directory(c->seen, node, v->path), DATA_BEFORE);
+	json_object_foreach(c->seen, node, look) list_replaced(
+		rows, v, node, data_dirs_survey_get_result(c->seen, node, v->path), DATA_BEFORE);
 }
 
 static int by_owner(const void *a, const void *b)
 {
-	const struct data_value *const *x = a, *const *y = b;
+	const struct data_dir_record *const *x = a, *const *y = b;
 
 	return strcmp((*x)->names[0], (*y)->names[0]) ?: strcmp((*x)->path, (*y)->path);
 }
 
 static int plan_list(struct command *c, struct kddm_batch *b)
 {
-	_free_ const struct data_value **all =
+	_free_ const struct data_dir_record **all =
 		must(calloc(kddm_count_objects(c->netd->sets.data) + 1, sizeof(*all)));
 	const struct kddm_object *obj;
 	size_t n = 0;
@@ -160,16 +163,17 @@ static int plan_list(struct command *c, struct kddm_batch *b)
 
 /* ---- revert ---- */
 
-static bool can_return(const struct command *c, const struct data_value *v, const struct data_entry *e)
+static bool can_return(const struct command *c, const struct data_dir_record *v,
+		       const struct data_dir_node_entry *e)
 {
 	return has_old_copy(c, v, e) && !data_entry_pending_task(e) &&
-	       data_inspect_directory(c->seen, e->node, v->path);
+	       data_dirs_survey_get_result(c->seen, e->node, v->path);
 }
 
 /* Returns the node with the chosen or the newest copy, or NULL after failing the request. */
-static const char *choose_copy(struct command *c, const struct data_value *v)
+static const char *choose_copy(struct command *c, const struct data_dir_record *v)
 {
-	const struct data_entry *best = NULL;
+	const struct data_dir_node_entry *best = NULL;
 
 	data_for_each_entry(v, e)
 	{
@@ -184,24 +188,24 @@ static const char *choose_copy(struct command *c, const struct data_value *v)
 	return best ? best->node : NULL;
 }
 
-static bool uses_current_copy(struct netd *n, const struct data_value *v)
+static bool uses_current_copy(struct netd *n, const struct data_dir_record *v)
 {
-	struct app_value app;
+	struct app_record app;
 
-	return objects_read_move(&n->sets, v->names[0], NULL, NULL) ||
-	       (objects_read_app(&n->sets, v->names[0], &app, NULL) &&
-		!strcmp(member_node_name(n->member, app.node), data_record_current_entry(v)->node));
+	return tables_read_migration_record(&n->sets, v->names[0], NULL, NULL) ||
+	       (tables_read_app_record(&n->sets, v->names[0], &app, NULL) &&
+		!strcmp(member_node_name(n->member, app.node), data_record_find_current_copy(v)->node));
 }
 
 static int revert_record(struct command *c, struct kddm_batch *b, const struct kddm_object *obj,
 			 const char *node)
 {
-	const struct data_entry *e = data_entry(data_record_of_object(obj), node);
-	const char *from = data_record_current_entry(data_record_of_object(obj))->node;
-	struct data_value v;
+	const struct data_dir_node_entry *e = data_record_entry_for_node(data_record_of_object(obj), node);
+	const char *from = data_record_find_current_copy(data_record_of_object(obj))->node;
+	struct data_dir_record v;
 	json_t *o;
 
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	if (uses_current_copy(c->netd, &v)) {
 		ctl_fail(c->request, CTL_FAILED, "stop the application first", "%s is running with %s on %s",
 			 v.names[0], v.path, from);
@@ -216,24 +220,24 @@ static int revert_record(struct command *c, struct kddm_batch *b, const struct k
 	json_object_update_new(o, json_pack("{ss sI}", "from", from, "from_generation",
 					    (json_int_t)v.generation));
 	json_array_append_new(c->result, o);
-	data_record_revert(&v, node, realtime_ms());
+	data_record_revert_to_old_copy(&v, node, realtime_ms());
 	return data_table_put(b, &c->netd->sets, obj, &v);
 }
 
 /* The directories of the application's last start return together, so that they match. */
 static int plan_revert(struct command *c, struct kddm_batch *b)
 {
-	const struct kddm_object *obj = data_table_find_latest(&c->netd->sets, c->app);
-	const struct data_value *latest = obj ? data_record_of_object(obj) : NULL;
+	const struct kddm_object *obj = data_table_find_last_used_by_app(&c->netd->sets, c->app);
+	const struct data_dir_record *latest = obj ? data_record_of_object(obj) : NULL;
 	const char *node = latest ? choose_copy(c, latest) : NULL;
 	int err = node ? 0 : -EPERM;
 
 	kddm_for_each(c->netd->sets.data, obj)
 	{
 		if (!err && selects(c, data_record_of_object(obj)) &&
-		    data_last_used_ms(data_record_of_object(obj), c->app) ==
-			    data_last_used_ms(latest, c->app) &&
-		    data_record_current_entry(data_record_of_object(obj)))
+		    data_record_app_last_used_ms(data_record_of_object(obj), c->app) ==
+			    data_record_app_last_used_ms(latest, c->app) &&
+		    data_record_find_current_copy(data_record_of_object(obj)))
 			err = revert_record(c, b, obj, node);
 	}
 	return err ?: field_true(c->args, "dry_run") ? KDDM_NO_CHANGE : 0;
@@ -244,12 +248,12 @@ static int plan_revert(struct command *c, struct kddm_batch *b)
 static int prune_record(struct command *c, struct kddm_batch *b, const struct kddm_object *obj)
 {
 	const size_t before = json_array_size(c->result);
-	const struct data_entry *current = data_record_current_entry(data_record_of_object(obj));
-	struct data_value v;
+	const struct data_dir_node_entry *current = data_record_find_current_copy(data_record_of_object(obj));
+	struct data_dir_record v;
 
-	object_read(obj, &v, sizeof(v));
-	for (struct data_entry *e = v.entries; e < v.entries + DATA_NODES; e++) {
-		if (e->old != OLD_KEPT || data_entry_is_current(e) ||
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
+	for (struct data_dir_node_entry *e = v.entries; e < v.entries + DATA_NODES; e++) {
+		if (e->old != OLD_KEPT || data_entry_has_current_copy(e) ||
 		    (c->node && strcmp(e->node, c->node) != 0))
 			continue;
 		json_array_append_new(c->result, old_row(c, &v, e));
@@ -257,8 +261,9 @@ static int prune_record(struct command *c, struct kddm_batch *b, const struct kd
 	}
 	if (json_array_size(c->result) == before)
 		return 0;
-	if (current && seen_identity(c, &v) && !data_is_foreign(current, seen_identity(c, &v)) &&
-	    !objects_read_move(&c->netd->sets, v.names[0], NULL, NULL))
+	if (current && seen_identity(c, &v) &&
+	    !data_entry_is_other_directory(current, seen_identity(c, &v)) &&
+	    !tables_read_migration_record(&c->netd->sets, v.names[0], NULL, NULL))
 		return data_table_put(b, &c->netd->sets, obj, &v);
 	ctl_fail(c->request, CTL_FAILED,
 		 "try again later, or return to an old copy with `netctl data revert`",
@@ -278,7 +283,8 @@ static int plan_prune(struct command *c, struct kddm_batch *b)
 		if (!err && selects(c, data_record_of_object(obj)))
 			err = prune_record(c, b, obj);
 	}
-	if (!err && c->node && !json_array_size(c->result) && !member_find_node(c->netd->member, c->node)) {
+	if (!err && c->node && !json_array_size(c->result) &&
+	    !member_find_node_by_name(c->netd->member, c->node)) {
 		ctl_fail(c->request, CTL_FAILED, LISTED, "%s: no such node", c->node);
 		return -EPERM;
 	}
@@ -289,21 +295,21 @@ static int plan_prune(struct command *c, struct kddm_batch *b)
 
 static int accept_record(struct command *c, struct kddm_batch *b, const struct kddm_object *obj)
 {
-	const struct data_entry *current = data_record_current_entry(data_record_of_object(obj));
+	const struct data_dir_node_entry *current = data_record_find_current_copy(data_record_of_object(obj));
 	const uint64_t identity = seen_identity(c, data_record_of_object(obj));
-	struct data_value v;
+	struct data_dir_record v;
 
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	if (!identity || current->incoming) {
 		ctl_fail(c->request, CTL_FAILED, LISTED, "%s: %s %s %s", c->app, current->node,
 			 identity ? "is restoring" : "is down, or has no directory", v.path);
 		return -EPERM;
 	}
-	if (!data_is_foreign(current, identity))
+	if (!data_entry_is_other_directory(current, identity))
 		return 0;
-	data_record_accept_copy(&v, identity, realtime_ms());
+	data_record_adopt_foreign_dir(&v, identity, realtime_ms());
 	json_array_append_new(c->result, row(&v, current->node, "", "current", v.generation, v.since_ms,
-					     data_inspect_directory(c->seen, current->node, v.path)));
+					     data_dirs_survey_get_result(c->seen, current->node, v.path)));
 	return data_table_put(b, &c->netd->sets, obj, &v);
 }
 
@@ -315,7 +321,7 @@ static int plan_accept(struct command *c, struct kddm_batch *b)
 	kddm_for_each(c->netd->sets.data, obj)
 	{
 		if (!err && selects(c, data_record_of_object(obj)) &&
-		    data_record_current_entry(data_record_of_object(obj)))
+		    data_record_find_current_copy(data_record_of_object(obj)))
 			err = accept_record(c, b, obj);
 	}
 	return err ?: json_array_size(c->result) ? 0 : KDDM_NO_CHANGE;
@@ -324,11 +330,11 @@ static int plan_accept(struct command *c, struct kddm_batch *b)
 /* ---- forget ---- */
 
 /* Without the record, nothing would keep a start from using a copy that a node has yet to put in order. */
-static const char *unsettled_node(struct netd *n, const struct data_value *v)
+static const char *unsettled_node(struct netd *n, const struct data_dir_record *v)
 {
 	data_for_each_entry(v, e)
 	{
-		if ((e->state == DATA_STALE || e->incoming) && member_find_node(n->member, e->node))
+		if ((e->state == DATA_STALE || e->incoming) && member_find_node_by_name(n->member, e->node))
 			return e->node;
 	}
 	return NULL;
@@ -336,16 +342,16 @@ static const char *unsettled_node(struct netd *n, const struct data_value *v)
 
 static int forget_record(struct command *c, struct kddm_batch *b, const struct kddm_object *obj)
 {
-	struct data_value v;
+	struct data_dir_record v;
 
-	object_read(obj, &v, sizeof(v));
-	if (!strcmp(v.names[0], c->app) && data_record_is_in_use(c->netd, &v, "")) {
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
+	if (!strcmp(v.names[0], c->app) && data_dir_is_used_by_other_app(c->netd, &v, "")) {
 		ctl_fail(c->request, CTL_FAILED, "stop the application first", "%s is running with %s",
 			 c->app, v.path);
 		return -EPERM;
 	}
 	list_record(c, &v, c->result);
-	data_record_drop_name(&v, c->app);
+	data_record_remove_app_name(&v, c->app);
 	if (!*v.names[0] && unsettled_node(c->netd, &v)) {
 		ctl_fail(c->request, CTL_FAILED,
 			 "bring that node up, repair its disk, or remove it with `netctl leave`",
@@ -411,7 +417,7 @@ static void await_nodes(void *arg)
 
 static void plan_and_write(struct command *c);
 
-static void on_written(void *arg, const struct kddm_result *result)
+static void on_written(void *arg, const struct kddm_batch_result *result)
 {
 	struct command *c = arg;
 	int status = kddm_result_error(result);
@@ -421,7 +427,7 @@ static void on_written(void *arg, const struct kddm_result *result)
 	} else if (c->netd->apps && (status == -ESTALE || status == -ENOENT)) {
 		plan_and_write(c);
 	} else {
-		ctl_fail_status(c->request, status, c->app);
+		ctl_reply_table_write_error(c->request, status, c->app);
 		command_free(c);
 	}
 }
@@ -435,7 +441,7 @@ static json_t *selected_paths(const struct command *c)
 	kddm_for_each(c->netd->sets.data, obj)
 	{
 		if (selects(c, data_record_of_object(obj)) &&
-		    data_record_current_entry(data_record_of_object(obj)))
+		    data_record_find_current_copy(data_record_of_object(obj)))
 			json_array_append_new(paths, json_string(data_record_of_object(obj)->path));
 	}
 	return paths;
@@ -451,7 +457,7 @@ static void plan_and_write(struct command *c)
 	json_array_clear(c->result);
 	err = err ?: c->plan(c, b);
 	if (!err) {
-		kddm_submit(b, on_written, c);
+		kddm_batch_submit(b, on_written, c);
 		return;
 	}
 	kddm_batch_free(b);
@@ -462,7 +468,7 @@ static void plan_and_write(struct command *c)
 			 "%s: the cluster knows no data directory %s%sof this application", c->app,
 			 c->dir ?: "", c->dir ? " " : "");
 	else if (err != -EPERM)
-		ctl_fail_status(c->request, err, c->app);
+		ctl_reply_table_write_error(c->request, err, c->app);
 	command_free(c);
 }
 
@@ -496,7 +502,7 @@ static void command_begin(struct netd *n, struct ctl_request *r, json_t *args,
 	/* Counting keeps a thread on every node busy, so other users than root must not cause it. */
 	if (json_array_size(paths) && (plan != plan_list || field_true(args, "sizes")) &&
 	    ctl_caller_uid(r) == 0)
-		data_survey_nodes(n, paths, true, on_surveyed, c);
+		data_dirs_survey_all_nodes(n, paths, true, on_surveyed, c);
 	else
 		on_surveyed(c, NULL);
 	json_decref(paths);
@@ -541,17 +547,19 @@ static void ctl_locate(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	const char *app = field_text(args, "app");
-	json_t *desc = supervisor_hello(supervisors_find(apps_supervisors(n->apps), app));
-	struct app_value v;
+	json_t *desc = supervisor_get_status_json(
+		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app));
+	struct app_record v;
 
-	if (apps_are_settled(n) && objects_read_app(&n->sets, app, &v, NULL) &&
-	    v.node == member_own_number(n->member) && !objects_read_move(&n->sets, app, NULL, NULL))
-		data_claim_directories(n, app, desc, on_located, r);
+	if (apps_initial_reconcile_is_done(n) && tables_read_app_record(&n->sets, app, &v, NULL) &&
+	    v.node == member_own_node_number(n->member) &&
+	    !tables_read_migration_record(&n->sets, app, NULL, NULL))
+		data_dirs_claim_for_app(n, app, desc, on_located, r);
 	else
 		on_located(r, NULL, NULL);
 }
 
-void data_cmd_start(struct netd *n)
+void data_dirs_commands_register(struct netd *n)
 {
 	ctl_register(n->ctl, "data", CTL_MEMBER, ctl_list, n);
 	ctl_register(n->ctl, "data-revert", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_revert, n);

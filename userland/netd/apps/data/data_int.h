@@ -20,28 +20,29 @@
 #include "userland/netd/sets/data_record.h"
 #include "userland/netd/sets/kddm_write.h"
 
-static inline bool data_table_is_used(struct netd *n)
+static inline bool data_dirs_table_is_enabled(struct netd *n)
 {
-	return member_all_have_level(n->member, LEVEL_0_3);
+	return member_all_have_feature_level(n->member, LEVEL_0_3);
 }
 
 /* Returns directory number `i` of the description, or NULL after the last. An image's layer is omitted. */
-const char *data_dir_at(json_t *desc, size_t i);
-#define data_for_each_dir(desc, i, dir) for (size_t i = 0; ((dir) = data_dir_at(desc, i)); i++)
+const char *data_dir_path_at_index(json_t *desc, size_t i);
+#define data_for_each_dir(desc, i, dir) for (size_t i = 0; ((dir) = data_dir_path_at_index(desc, i)); i++)
 
 /* data_claim.c */
 /* Returns true if an application other than `app` runs or is starting with the directory. */
-bool data_record_is_in_use(struct netd *n, const struct data_value *v, const char *app);
+bool data_dir_is_used_by_other_app(struct netd *n, const struct data_dir_record *v, const char *app);
 /* Returns the name under which a declared service, other than that of `app`, has used the directory after `app`, or NULL. */
-const char *data_find_other_service(struct netd *n, const struct data_value *v, const char *app);
+const char *data_dir_find_later_service_user(struct netd *n, const struct data_dir_record *v,
+					     const char *app);
 /* Returns a value for `used_ms` that is above those of all records of `app`, whatever the clocks say. */
-uint64_t data_next_use_number(struct netd *n, const char *app);
+uint64_t data_dirs_next_use_timestamp(struct netd *n, const char *app);
 /* Returns true if the table knows all directories. Otherwise begins to record them. */
-bool data_record_running_app(struct netd *n, const char *app, json_t *desc);
+bool data_dirs_ensure_recorded(struct netd *n, const char *app, json_t *desc);
 
 /* data_settle.c */
 /* Returns the error of the last attempt at this node's task for `dir`, or 0. */
-int data_settle_error(const char *dir);
+int data_dir_last_task_error(const char *dir);
 
 /* data_survey.c */
 /*
@@ -55,16 +56,16 @@ int data_settle_error(const char *dir);
  *   moved, before  {"path","bytes"?,"ms"} if DIR.moved or DIR.before exists
  *   before-N       the same for DIR.before-N
  */
-void data_survey_nodes(struct netd *n, json_t *paths, bool sizes, void (*done)(void *arg, json_t *seen),
-		       void *arg);
-int data_survey_start(struct netd *n);
+void data_dirs_survey_all_nodes(struct netd *n, json_t *paths, bool sizes,
+				void (*done)(void *arg, json_t *seen), void *arg);
+int data_dirs_survey_register_handler(struct netd *n);
 
-static inline json_t *data_inspect_directory(json_t *seen, const char *node, const char *dir)
+static inline json_t *data_dirs_survey_get_result(json_t *seen, const char *node, const char *dir)
 {
 	return json_object_get(json_object_get(seen, node), dir);
 }
 
 /* data_cmd.c */
-void data_cmd_start(struct netd *n);
+void data_dirs_commands_register(struct netd *n);
 
 #endif

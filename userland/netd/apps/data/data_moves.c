@@ -10,40 +10,43 @@
 
 static const char *self(struct netd *n)
 {
-	return member_own_name(n->member);
+	return member_own_node_name(n->member);
 }
 
-const char *data_find_current_node(struct netd *n, const char *app, json_t *desc)
+const char *data_dirs_find_current_node(struct netd *n, const char *app, json_t *desc)
 {
-	return data_dir_at(desc, 0) ? data_table_node(&n->sets, app, data_dir_at(desc, 0)) : NULL;
+	return data_dir_path_at_index(desc, 0)
+		       ? data_table_node_with_current_copy(&n->sets, app, data_dir_path_at_index(desc, 0))
+		       : NULL;
 }
 
 bool data_dirs_are_local(struct netd *n, const char *app, json_t *desc)
 {
-	return !strcmp(data_find_current_node(n, app, desc) ?: "", self(n));
+	return !strcmp(data_dirs_find_current_node(n, app, desc) ?: "", self(n));
 }
 
 /* ---- blockers ---- */
 
-json_t *data_read_identities(struct netd *n, const char *app, json_t *desc)
+json_t *data_dirs_local_identities_to_json(struct netd *n, const char *app, json_t *desc)
 {
 	json_t *all = json_object();
 	const char *dir;
 
 	data_for_each_dir(desc, i, dir)
 	{
-		const struct kddm_object *obj = data_table_find(&n->sets, app, dir);
-		const struct data_entry *e = obj ? data_entry(data_record_of_object(obj), self(n)) : NULL;
+		const struct kddm_object *obj = data_table_find_app_dir(&n->sets, app, dir);
+		const struct data_dir_node_entry *e =
+			obj ? data_record_entry_for_node(data_record_of_object(obj), self(n)) : NULL;
 
-		if (e && data_entry_is_current(e))
+		if (e && data_entry_has_current_copy(e))
 			json_object_set_new(all, dir, json_integer((json_int_t)e->identity));
 	}
 	return all;
 }
 
-static bool is_record_of(const struct data_value *v, const char *app, const char *dir)
+static bool is_record_of(const struct data_dir_record *v, const char *app, const char *dir)
 {
-	return data_record_has_name(v, app) && !strcmp(v->path, dir);
+	return data_record_has_app_name(v, app) && !strcmp(v->path, dir);
 }
 
 static void add_refusal(json_t *refusals, const char *dir, json_t *reason, json_t *remedy)
@@ -52,14 +55,14 @@ static void add_refusal(json_t *refusals, const char *dir, json_t *reason, json_
 						  "pid", 0, "remedy", remedy));
 }
 
-static void check_record(struct netd *n, const struct data_value *v, const char *app, const char *dir,
+static void check_record(struct netd *n, const struct data_dir_record *v, const char *app, const char *dir,
 			 const char *node, json_t *refusals)
 {
-	const struct data_entry *e = data_entry(v, node);
+	const struct data_dir_node_entry *e = data_record_entry_for_node(v, node);
 	const char *owner = v->names[0];
 	const bool ours = is_record_of(v, app, dir), occupies = e->state || e->incoming;
 
-	if ((ours || occupies) && data_record_is_in_use(n, v, app))
+	if ((ours || occupies) && data_dir_is_used_by_other_app(n, v, app))
 		add_refusal(refusals, dir,
 			    json_sprintf("%s: application %s uses this directory, or a part of it", node,
 					 owner),
@@ -83,7 +86,8 @@ static void check_record(struct netd *n, const struct data_value *v, const char 
 				    owner, node));
 }
 
-void data_check_target(struct netd *n, const char *app, json_t *desc, const char *node, json_t *refusals)
+void data_dirs_check_migration_target(struct netd *n, const char *app, json_t *desc, const char *node,
+				      json_t *refusals)
 {
 	const struct kddm_object *obj;
 	const char *dir;
@@ -100,9 +104,9 @@ void data_check_target(struct netd *n, const char *app, json_t *desc, const char
 
 /* ---- announcing a copy ---- */
 
-static bool is_pending(const struct data_value *v, const char *app, const char *node)
+static bool is_pending(const struct data_dir_record *v, const char *app, const char *node)
 {
-	return !strcmp(v->names[0], app) && data_entry(v, node)->incoming == INCOMING_PENDING;
+	return !strcmp(v->names[0], app) && data_record_entry_for_node(v, node)->incoming == INCOMING_PENDING;
 }
 
 /* The switchover takes every pending copy of the application, so none may remain from an earlier attempt. */
@@ -113,13 +117,13 @@ static bool is_ready(struct netd *n, const char *app, json_t *desc, const char *
 	bool ready;
 
 	if (!*field_text(desc, "data_node"))
-		data_check_target(n, app, desc, node, refusals);
+		data_dirs_check_migration_target(n, app, desc, node, refusals);
 	ready = !json_array_size(refusals);
 	json_decref(refusals);
 	kddm_for_each(n->sets.data, obj)
 	{
-		ready &= !(data_record_has_name(data_record_of_object(obj), app) &&
-			   data_entry(data_record_of_object(obj), node)->incoming);
+		ready &= !(data_record_has_app_name(data_record_of_object(obj), app) &&
+			   data_record_entry_for_node(data_record_of_object(obj), node)->incoming);
 	}
 	return ready;
 }
@@ -128,35 +132,35 @@ static bool is_ready(struct netd *n, const char *app, json_t *desc, const char *
 static int expect(struct kddm_batch *b, struct netd *n, const char *app, const char *dir, const char *node,
 		  bool follows, uint64_t used_ms)
 {
-	const struct kddm_object *obj = data_table_find(&n->sets, app, dir);
-	struct data_value v = {0};
-	struct data_entry *e;
+	const struct kddm_object *obj = data_table_find_app_dir(&n->sets, app, dir);
+	struct data_dir_record v = {0};
+	struct data_dir_node_entry *e;
 
 	if (obj)
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	strcpy(v.path, dir);
 	/* A start has found the directory missing or foreign, which a restore remedies. */
-	if (!strcmp(node, self(n)) && data_entry(&v, node)->state == DATA_ARRIVED &&
-	    (data_settle_error(dir) == -ENOENT || data_settle_error(dir) == -DATA_EFOREIGN))
-		data_record_add_entry(&v, node)->state = DATA_CURRENT;
-	if (data_entry_pending_task(data_entry(&v, node)) ||
-	    (!follows && data_entry_pending_task(data_entry(&v, self(n)))))
+	if (!strcmp(node, self(n)) && data_record_entry_for_node(&v, node)->state == DATA_ARRIVED &&
+	    (data_dir_last_task_error(dir) == -ENOENT || data_dir_last_task_error(dir) == -DATA_EFOREIGN))
+		data_record_find_or_add_node_entry(&v, node)->state = DATA_CURRENT;
+	if (data_entry_pending_task(data_record_entry_for_node(&v, node)) ||
+	    (!follows && data_entry_pending_task(data_record_entry_for_node(&v, self(n)))))
 		return -EAGAIN;
-	e = data_record_add_entry(&v, node);
-	if (!e || (follows && !data_entry_is_current(e)))
+	e = data_record_find_or_add_node_entry(&v, node);
+	if (!e || (follows && !data_entry_has_current_copy(e)))
 		return -EAGAIN;
 	if (follows)
 		e->state =
 			DATA_ARRIVED; /* as at any start, because the user may have replaced the directory */
 	else
 		e->incoming = INCOMING_PENDING;
-	data_record_note_use(&v, app, used_ms, data_find_other_service(n, &v, app));
+	data_record_set_owner_app(&v, app, used_ms, data_dir_find_later_service_user(n, &v, app));
 	return data_table_put(b, &n->sets, obj, &v);
 }
 
 static int expect_all(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc, const char *node)
 {
-	const uint64_t used_ms = data_next_use_number(n, app);
+	const uint64_t used_ms = data_dirs_next_use_timestamp(n, app);
 	int err = is_ready(n, app, desc, node) ? 0 : -EAGAIN;
 	const char *dir;
 
@@ -167,22 +171,22 @@ static int expect_all(struct kddm_batch *b, struct netd *n, const char *app, jso
 	return err;
 }
 
-int data_expect_migration(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc,
-			  const char *node)
+int data_dirs_announce_migration_copy(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc,
+				      const char *node)
 {
-	if (!data_table_is_used(n))
+	if (!data_dirs_table_is_enabled(n))
 		return 0;
-	return data_record_running_app(n, app, desc) ? expect_all(b, n, app, desc, node) : -EAGAIN;
+	return data_dirs_ensure_recorded(n, app, desc) ? expect_all(b, n, app, desc, node) : -EAGAIN;
 }
 
-int data_expect_restore(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc)
+int data_dirs_announce_restore_copy(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc)
 {
-	return data_table_is_used(n) ? expect_all(b, n, app, desc, self(n)) : 0;
+	return data_dirs_table_is_enabled(n) ? expect_all(b, n, app, desc, self(n)) : 0;
 }
 
 /* ---- the switchover ---- */
 
-bool data_is_expected(struct netd *n, const char *app)
+bool data_dirs_have_incoming_copy(struct netd *n, const char *app)
 {
 	const struct kddm_object *obj;
 
@@ -194,18 +198,18 @@ bool data_is_expected(struct netd *n, const char *app)
 	return false;
 }
 
-int data_commit_switchover(struct kddm_batch *b, struct netd *n, const char *app, bool restored)
+int data_dirs_add_switchover_to_batch(struct kddm_batch *b, struct netd *n, const char *app, bool restored)
 {
 	const struct kddm_object *obj;
-	struct data_value v;
+	struct data_dir_record v;
 	int err = 0;
 
 	kddm_for_each(n->sets.data, obj)
 	{
 		if (err || !is_pending(data_record_of_object(obj), app, self(n)))
 			continue;
-		object_read(obj, &v, sizeof(v));
-		data_record_switch_node(&v, self(n), restored, realtime_ms());
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		data_record_switch_over_to_node(&v, self(n), restored, realtime_ms());
 		err = data_table_put(b, &n->sets, obj, &v);
 	}
 	return err;
@@ -224,13 +228,14 @@ static int arrival_fill(void *arg, struct kddm_batch *b)
 {
 	struct arrival *a = arg;
 	struct netd *n = a->netd;
-	struct app_value v;
+	struct app_record v;
 
-	if (!n->apps || !objects_read_app(&n->sets, a->app, &v, NULL) ||
-	    v.node != member_own_number(n->member))
+	if (!n->apps || !tables_read_app_record(&n->sets, a->app, &v, NULL) ||
+	    v.node != member_own_node_number(n->member))
 		return -ESRCH;
-	return data_is_expected(n, a->app) ? data_commit_switchover(b, n, a->app, a->restored)
-					   : KDDM_NO_CHANGE;
+	return data_dirs_have_incoming_copy(n, a->app)
+		       ? data_dirs_add_switchover_to_batch(b, n, a->app, a->restored)
+		       : KDDM_NO_CHANGE;
 }
 
 static void on_arrived(void *arg, int status, uint64_t index)
@@ -239,40 +244,42 @@ static void on_arrived(void *arg, int status, uint64_t index)
 	struct netd *n = a->netd;
 
 	if (n->apps) {
-		json_t *desc = supervisor_hello(supervisors_find(apps_supervisors(n->apps), a->app));
-		const char *node = data_find_current_node(n, a->app, desc);
+		json_t *desc = supervisor_get_status_json(
+			supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), a->app));
+		const char *node = data_dirs_find_current_node(n, a->app, desc);
 
 		a->done(a->arg, status ?: node && strcmp(node, self(n)) != 0 ? -ESTALE : 0);
 	}
 	free(a);
 }
 
-void data_record_arrival(struct netd *n, const char *app, bool restored, void (*done)(void *arg, int status),
-			 void *arg)
+void data_dirs_commit_switchover(struct netd *n, const char *app, bool restored,
+				 void (*done)(void *arg, int status), void *arg)
 {
-	static const struct kddm_write write = {.fill = arrival_fill, .done = on_arrived};
+	static const struct kddm_write_retry_ops write = {.fill = arrival_fill, .done = on_arrived};
 	struct arrival *a = must(malloc(sizeof(*a)));
 
 	*a = (struct arrival){.netd = n, .restored = restored, .done = done, .arg = arg};
 	snprintf(a->app, sizeof(a->app), "%s", app);
-	kddm_write_begin(n->kddm, &write, a);
+	kddm_write_with_retry(n->kddm, &write, a);
 }
 
 /* No node does its task while the migration has a record, so the stale copy is still at its path. */
-int data_return_to_source(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc)
+int data_dirs_revert_switchover(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc)
 {
-	struct data_value v;
+	struct data_dir_record v;
 	const char *dir;
 	int err = 0;
 
 	data_for_each_dir(*field_text(desc, "data_node") ? NULL : desc, i, dir)
 	{
-		const struct kddm_object *obj = data_table_find(&n->sets, app, dir);
+		const struct kddm_object *obj = data_table_find_app_dir(&n->sets, app, dir);
 
-		if (err || !obj || data_entry(data_record_of_object(obj), self(n))->state != DATA_STALE)
+		if (err || !obj ||
+		    data_record_entry_for_node(data_record_of_object(obj), self(n))->state != DATA_STALE)
 			continue;
-		object_read(obj, &v, sizeof(v));
-		data_record_undo_switch(&v, self(n));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		data_record_undo_switchover(&v, self(n));
 		err = data_table_put(b, &n->sets, obj, &v);
 	}
 	return err;

@@ -18,8 +18,8 @@ struct task {
 	struct task *next;
 	uv_work_t work;
 	struct netd *netd;
-	struct data_key key;
-	struct data_entry entry;
+	struct data_dir_record_key key;
+	struct data_dir_node_entry entry;
 	uint64_t version; /* of the record; the same entry in a later version can be a new task */
 	uint64_t identity;
 	uint64_t retry_at_ms; /* uv_now(); 0 while the task is in progress */
@@ -69,7 +69,7 @@ static const struct kddm_object *task_record(const struct task *t)
 	return obj && obj->version == t->version ? obj : NULL;
 }
 
-int data_settle_error(const char *dir)
+int data_dir_last_task_error(const char *dir)
 {
 	const struct task *t = task_find(dir);
 
@@ -80,12 +80,12 @@ static int done_fill(void *arg, struct kddm_batch *b)
 {
 	struct task *t = arg;
 	const struct kddm_object *obj = t->netd->apps ? task_record(t) : NULL;
-	struct data_value v;
+	struct data_dir_record v;
 
 	if (!obj)
 		return KDDM_NO_CHANGE;
-	object_read(obj, &v, sizeof(v));
-	data_entry_complete_task(&v, t->entry.node, t->identity);
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
+	data_record_mark_task_done(&v, t->entry.node, t->identity);
 	return data_table_put(b, &t->netd->sets, obj, &v);
 }
 
@@ -132,8 +132,10 @@ static void remove_asides(struct task *t)
 		then = must(malloc(sizeof(*then)));
 		then->loop = t->netd->loop;
 		strcpy(then->dir, t->dir);
-		if (spawn(then->loop, &(struct spawn){.argv = argv, .done = on_aside_removed, .arg = then},
-			  NULL) < 0)
+		if (spawn_child_process(
+			    then->loop,
+			    &(struct spawn_options){.argv = argv, .done = on_aside_removed, .arg = then},
+			    NULL) < 0)
 			free(then);
 	}
 }
@@ -143,21 +145,21 @@ static void run_task(uv_work_t *work)
 	struct task *t = work->data;
 	char aside[PATH_MAX];
 
-	t->result = data_task_run(&t->entry, t->dir, t->current, &t->identity);
+	t->result = data_dir_run_pending_disk_task(&t->entry, t->dir, t->current, &t->identity);
 	for (int i = 0; i < DATA_ASIDES; i++)
 		t->asides |= (unsigned int)data_place_aside(t->dir, i, aside) << i;
 }
 
 static void on_task_run(uv_work_t *work, int status)
 {
-	static const struct kddm_write write = {.fill = done_fill, .done = on_recorded};
+	static const struct kddm_write_retry_ops write = {.fill = done_fill, .done = on_recorded};
 	struct task *t = work->data;
 
 	if (!t->netd->apps)
 		return;
 	remove_asides(t);
 	if (!t->result) {
-		kddm_write_begin(t->netd->kddm, &write, t);
+		kddm_write_with_retry(t->netd->kddm, &write, t);
 		return;
 	}
 	if (t->result != t->err)
@@ -168,9 +170,9 @@ static void on_task_run(uv_work_t *work, int status)
 	settle_in(RETRY_MS);
 }
 
-static void task_begin(struct netd *n, const struct kddm_object *obj, const struct data_entry *e)
+static void task_begin(struct netd *n, const struct kddm_object *obj, const struct data_dir_node_entry *e)
 {
-	const struct data_value *v = data_record_of_object(obj);
+	const struct data_dir_record *v = data_record_of_object(obj);
 	struct task *t = task_find(v->path);
 
 	if (t && !t->retry_at_ms)
@@ -187,41 +189,44 @@ static void task_begin(struct netd *n, const struct kddm_object *obj, const stru
 	*t = (struct task){.next = t->next,
 			   .work.data = t,
 			   .netd = n,
-			   .key = *(const struct data_key *)obj->key,
+			   .key = *(const struct data_dir_record_key *)obj->key,
 			   .entry = *e,
 			   .version = obj->version,
 			   .err = t->err};
 	strcpy(t->dir, v->path);
-	strcpy(t->current, (data_record_current_entry(v) ?: e)->node);
+	strcpy(t->current, (data_record_find_current_copy(v) ?: e)->node);
 	uv_queue_work(n->loop, &t->work, run_task, on_task_run);
 }
 
 /* ---- all tasks ---- */
 
 /* A switchover may still be submitted or reversed. After its source has failed, only the copy shows that. */
-static bool is_undecided(struct netd *n, const struct data_value *v)
+static bool is_undecided(struct netd *n, const struct data_dir_record *v)
 {
 	const char *app = v->names[0];
 
-	return objects_read_move(&n->sets, app, NULL, NULL) ||
-	       (data_entry(v, member_own_name(n->member))->incoming == INCOMING_PENDING &&
+	return tables_read_migration_record(&n->sets, app, NULL, NULL) ||
+	       (data_record_entry_for_node(v, member_own_node_name(n->member))->incoming ==
+			INCOMING_PENDING &&
 		(underway_is(n, app, UNDERWAY_RESTART) ||
-		 supervisor_state(supervisors_find(apps_supervisors(n->apps), app)) == SUPERVISOR_RESTORED));
+		 supervisor_get_state(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps),
+								   app)) == SUPERVISOR_RESTORED));
 }
 
 /* A job's directories are recorded only when they migrate. */
 static void adopt_running(struct netd *n, const char *app)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
-	enum supervisor_state state = supervisor_state(k);
-	struct app_value v;
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
+	enum supervisor_state state = supervisor_get_state(k);
+	struct app_record v;
 
-	if (!data_dir_at(supervisor_hello(k), 0) || !objects_read_app(&n->sets, app, &v, NULL) ||
-	    v.rules.job || state == SUPERVISOR_STARTING || state == SUPERVISOR_MOVED ||
-	    state == SUPERVISOR_EXITED)
+	if (!data_dir_path_at_index(supervisor_get_status_json(k), 0) ||
+	    !tables_read_app_record(&n->sets, app, &v, NULL) || v.rules.job || state == SUPERVISOR_STARTING ||
+	    state == SUPERVISOR_MOVED || state == SUPERVISOR_EXITED)
 		return;
-	if (v.node != member_own_number(n->member) || underway_is(n, app, UNDERWAY_MOVE | UNDERWAY_RESTART) ||
-	    !data_record_running_app(n, app, supervisor_hello(k)))
+	if (v.node != member_own_node_number(n->member) ||
+	    underway_is(n, app, UNDERWAY_MOVE | UNDERWAY_RESTART) ||
+	    !data_dirs_ensure_recorded(n, app, supervisor_get_status_json(k)))
 		adoption_due = true;
 }
 
@@ -230,25 +235,26 @@ static void settle(uv_timer_t *t)
 	struct netd *n = t->data;
 	const struct kddm_object *obj;
 
-	if (!apps_are_settled(n))
-		return;					  /* see data_reconcile() */
-	if (member_status(n->member) == MEMBER_JOINING) { /* the log may show tasks that were done long ago */
+	if (!apps_initial_reconcile_is_done(n))
+		return; /* see data_dirs_reconcile_with_table() */
+	if (member_get_status(n->member) ==
+	    MEMBER_JOINING) { /* the log may show tasks that were done long ago */
 		settle_in(RETRY_MS);
 		return;
 	}
 	kddm_for_each(n->sets.data, obj)
 	{
-		const struct data_entry *e =
-			data_entry(data_record_of_object(obj), member_own_name(n->member));
+		const struct data_dir_node_entry *e = data_record_entry_for_node(
+			data_record_of_object(obj), member_own_node_name(n->member));
 
 		if (data_entry_pending_task(e) && is_undecided(n, data_record_of_object(obj)))
 			settle_in(BLOCKED_MS);
 		else if (data_entry_pending_task(e))
 			task_begin(n, obj, e);
 	}
-	if (adoption_due && data_table_is_used(n)) {
+	if (adoption_due && data_dirs_table_is_enabled(n)) {
 		adoption_due = false;
-		supervisors_for_each(apps_supervisors(n->apps), n, adopt_running);
+		supervisors_for_each(apps_get_supervisor_connections(n->apps), n, adopt_running);
 	}
 	if (adoption_due)
 		settle_in(RETRY_MS);
@@ -269,25 +275,25 @@ static void on_update(void *arg, const struct kddm_object *old, const struct kdd
 	on_insert(arg, obj);
 }
 
-void data_reconcile(void)
+void data_dirs_reconcile_with_table(void)
 {
 	adoption_due = true;
 	settle_in(BLOCKED_MS);
 }
 
-int data_start(struct netd *n)
+int data_dirs_subsystem_start(struct netd *n)
 {
-	static const struct kddm_linker linker = {
+	static const struct kddm_observer_ops linker = {
 		.insert = on_insert, .update = on_update, .reset = on_reset};
 
 	uv_timer_init(n->loop, &timer);
 	uv_unref((uv_handle_t *)&timer);
 	timer.data = n;
-	data_cmd_start(n);
-	return data_survey_start(n) ?: kddm_add_observer(n->sets.data, &linker, n);
+	data_dirs_commands_register(n);
+	return data_dirs_survey_register_handler(n) ?: kddm_add_observer(n->sets.data, &linker, n);
 }
 
-void data_stop(void)
+void data_dirs_subsystem_stop(void)
 {
 	if (timer.data)
 		uv_timer_stop(&timer);

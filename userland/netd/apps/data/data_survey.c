@@ -131,8 +131,8 @@ static void peer_survey(void *arg, uint32_t from, json_t *request, struct peer_c
 	uv_queue_work(n->loop, &s->work, look_at_all, on_looked);
 }
 
-void data_survey_nodes(struct netd *n, json_t *paths, bool sizes, void (*done)(void *arg, json_t *seen),
-		       void *arg)
+void data_dirs_survey_all_nodes(struct netd *n, json_t *paths, bool sizes,
+				void (*done)(void *arg, json_t *seen), void *arg)
 {
 	json_t *request = json_pack("{sO sb}", "paths", paths, "sizes", sizes);
 
@@ -140,7 +140,7 @@ void data_survey_nodes(struct netd *n, json_t *paths, bool sizes, void (*done)(v
 	json_decref(request);
 }
 
-int data_survey_start(struct netd *n)
+int data_dirs_survey_register_handler(struct netd *n)
 {
-	return peer_register_handler(n->peers, "data-survey", peer_survey, n);
+	return peer_register_call_handler(n->peers, "data-survey", peer_survey, n);
 }

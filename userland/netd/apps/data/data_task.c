@@ -6,12 +6,12 @@
 #include "userland/lib/appfiles/data_place.h"
 
 /* The disk may not be mounted yet, so a missing or foreign directory leaves the task undone. */
-static int commit(const struct data_entry *e, char *const *dirs, uint64_t *identity)
+static int commit(const struct data_dir_node_entry *e, char *const *dirs, uint64_t *identity)
 {
 	*identity = data_place_identity(*dirs);
 	if (!*identity)
 		return -ENOENT;
-	if (data_is_foreign(e, *identity))
+	if (data_entry_is_other_directory(e, *identity))
 		return -DATA_EFOREIGN;
 	data_place_settle(dirs);
 	return data_place_commit(dirs);
@@ -21,7 +21,8 @@ static int commit(const struct data_entry *e, char *const *dirs, uint64_t *ident
  * If a directory remains at the path, it is not the superseded copy, and DIR.moved is not either. If the path is
  * empty, the copy may still appear there when its disk is mounted.
  */
-static int retire(const struct data_entry *e, const char *dir, const char *current, uint64_t *identity)
+static int retire(const struct data_dir_node_entry *e, const char *dir, const char *current,
+		  uint64_t *identity)
 {
 	int err = data_place_leave(dir, e->identity, current);
 
@@ -29,12 +30,13 @@ static int retire(const struct data_entry *e, const char *dir, const char *curre
 	return err ?: e->given_up && *identity ? data_place_protect(dir) : 0;
 }
 
-static bool is_unmoved(const struct data_entry *e, const char *dir)
+static bool is_unmoved(const struct data_dir_node_entry *e, const char *dir)
 {
 	return e->identity && e->identity == data_place_identity(dir);
 }
 
-int data_task_run(const struct data_entry *e, const char *dir, const char *current, uint64_t *identity)
+int data_dir_run_pending_disk_task(const struct data_dir_node_entry *e, const char *dir, const char *current,
+				   uint64_t *identity)
 {
 	char *const dirs[] = {(char *)dir, NULL};
 

@@ -9,6 +9,7 @@
  * Blocks, and returns 0 or -errno. `current` is the node with the current copy. Sets *identity to that of the
  * copy that the task leaves on this node, or to 0.
  */
-int data_task_run(const struct data_entry *e, const char *dir, const char *current, uint64_t *identity);
+int data_dir_run_pending_disk_task(const struct data_dir_node_entry *e, const char *dir, const char *current,
+				   uint64_t *identity);
 
 #endif

@@ -88,11 +88,11 @@ static size_t list_participants(const struct datapath *dp, const struct vip *v, 
 	struct link_entry link;
 	size_t n = 0;
 
-	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 
-		if (!nodes_in_datapath(info))
+		if (!node_is_in_datapath(info))
 			continue;
 		if (!link_entry_get(dp, v, info->number, &link)) {
 			if (info->flags & NODE_SERVES)
@@ -113,7 +113,8 @@ bool flood_undecided(const struct datapath *dp, const struct vip *v)
 	const struct kddm_object *obj;
 	size_t n = 0;
 
-	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj) n += nodes_in_datapath(obj->value);
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+		n += node_is_in_datapath(obj->value);
 	return v->value.mode == VIP_AUTO && n > 1 && !way_entry_get(dp, v).way;
 }
 
@@ -200,7 +201,7 @@ static unsigned int traffic(struct datapath *dp, struct ear *e)
 	uint64_t now = uv_now(dp->netd->loop), packets = 0, rate = 0;
 	struct dip_stats stats;
 
-	if (!dp->bpf || dip_bpf_stats_of(dp->bpf, dp->vips[e - dp->flood->ear].slot, &stats))
+	if (!dp->bpf || dip_bpf_read_vip_stats(dp->bpf, dp->vips[e - dp->flood->ear].slot, &stats))
 		return 0;
 	for (int reason = 0; reason < DIP_REASONS_MAX; reason++)
 		packets += stats.reason[DIP_IN][reason];
@@ -235,7 +236,7 @@ static void round_end(struct flood *f)
 	begin_round(f);
 }
 
-static void on_mode_written(void *arg, const struct kddm_result *res)
+static void on_mode_written(void *arg, const struct kddm_batch_result *res)
 {
 	if (put(arg))
 		round_end(arg);
@@ -255,13 +256,13 @@ static void write_mode(struct flood *f, const struct vip *v, const struct way_en
 		   way->way == WAY_FRONT ? "switches to director mode" : "uses the shared MAC", way->why);
 	f->round.state = ROUND_WRITES;
 	f->refs++;
-	kddm_submit(b, on_mode_written, f);
+	kddm_batch_submit(b, on_mode_written, f);
 }
 
 /* Returns the mode that the round's results suggest, or WAY_UNKNOWN if no other node took part. */
 static struct way_entry evaluate_round(struct flood *f, json_t *answers, struct flood_record *record)
 {
-	const char *self = datapath_node_name(f->dp, datapath_own_node(f->dp)), *node;
+	const char *self = datapath_node_name(f->dp, datapath_own_node_number(f->dp)), *node;
 	struct way_entry way = {.why = "all nodes receive frames sent to the shared MAC"};
 	json_t *answer;
 
@@ -405,8 +406,9 @@ static void probe_update(struct flood *f, struct ear *e, const struct vip *v)
 		*e = (struct ear){.fd = flood_probe_open(v->link.index),
 				  .ifindex = v->link.index,
 				  .since_ms = v->value.since_ms};
-	kind = list_participants(f->dp, v, nodes) && nodes[0] == datapath_own_node(f->dp) ? FLOOD_ECHO
-											  : FLOOD_COORDINATOR;
+	kind = list_participants(f->dp, v, nodes) && nodes[0] == datapath_own_node_number(f->dp)
+		       ? FLOOD_ECHO
+		       : FLOOD_COORDINATOR;
 	if (e->fd >= 0 && kind != e->kind && !flood_probe_listen(e->fd, v->value.mac, kind))
 		e->kind = kind;
 }
@@ -433,8 +435,9 @@ int flood_start(struct datapath *dp)
 	f->tick = (struct beat){.every_ms = TICK_MS, .due = begin_round, .arg = f};
 	beat_start(&f->tick);
 	dp->flood = f;
-	return peer_register_handler(dp->netd->peers, "flood-echo", on_echo, dp->netd)
-		       ?: peer_register_handler(dp->netd->peers, "flood-heard", on_count_request, dp->netd);
+	return peer_register_call_handler(dp->netd->peers, "flood-echo", on_echo, dp->netd)
+		       ?: peer_register_call_handler(dp->netd->peers, "flood-heard", on_count_request,
+						     dp->netd);
 }
 
 static void on_closed(uv_handle_t *timer)

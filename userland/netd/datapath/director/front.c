@@ -77,7 +77,7 @@ uint32_t front_flags(const struct datapath *dp, const struct vip *v)
 {
 	if (!front_wanted(dp, v))
 		return 0;
-	if (front_entry_get(dp, v).node == datapath_own_node(dp) ||
+	if (front_entry_get(dp, v).node == datapath_own_node_number(dp) ||
 	    (dp->front && front_backup_announces(dp->front->deputy, v)))
 		return DIP_VIP_FRONT | DIP_VIP_SPEAKS;
 	return DIP_VIP_FRONT;
@@ -114,11 +114,11 @@ static bool awaits_links(const struct datapath *dp, const struct vip *v)
 	if (!v->added_ms || uv_now(dp->netd->loop) - v->added_ms >= LINKS_MS || !front_wanted(dp, v) ||
 	    front_entry_get(dp, v).node)
 		return false;
-	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 
-		if (nodes_in_datapath(info) && !(info->flags & NODE_AWAY) &&
+		if (node_is_in_datapath(info) && !(info->flags & NODE_AWAY) &&
 		    !link_entry_get(dp, v, info->number, &link))
 			return true;
 	}
@@ -137,7 +137,7 @@ static void plan(const struct datapath *dp, struct front_seat seats[DATAPATH_VIP
 			continue;
 		seats[i].seed = (uint64_t)i << 32;
 		seats[i].holder = (uint16_t)front_entry_get(dp, v).node;
-		kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+		kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 		{
 			const struct node_info *info = obj->value;
 
@@ -162,10 +162,10 @@ static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip
 
 static int fill_fault(struct datapath *dp, struct kddm_batch *b, const struct vip *v)
 {
-	struct reach_fault fault = reach_fault_of(dp, v);
+	struct reachability_fault fault = reachability_get_local_vip_fault(dp, v);
 	struct fault_entry e;
 
-	snprintf(e.cause, sizeof(e.cause), "%s", reach_cause_name(fault.cause));
+	snprintf(e.cause, sizeof(e.cause), "%s", reachability_fault_cause_name(fault.cause));
 	snprintf(e.text, sizeof(e.text), "%s", fault.text);
 	return fault_entry_put(dp, b, v, fault.cause ? &e : NULL);
 }
@@ -174,7 +174,7 @@ static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v
 {
 	const struct front_seat *seat = &f->seats[v->value.index];
 	struct front_entry e = front_entry_get(f->dp, v);
-	uint32_t self = datapath_own_node(f->dp);
+	uint32_t self = datapath_own_node_number(f->dp);
 
 	if (e.node == self && seat->fit[self] == FIT_NONE)
 		return front_entry_put(f->dp, b, v, NULL);
@@ -190,7 +190,7 @@ static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v
 
 static void on_update(uv_timer_t *t);
 
-static void on_written(void *arg, const struct kddm_result *res)
+static void on_written(void *arg, const struct kddm_batch_result *res)
 {
 	struct front *f = arg;
 
@@ -222,7 +222,7 @@ static void write_entries(struct front *f)
 	}
 	f->writes = true;
 	f->refs++;
-	kddm_submit(b, on_written, f);
+	kddm_batch_submit(b, on_written, f);
 }
 
 /* ---- local actions ---- */
@@ -236,7 +236,7 @@ static void on_announce(uv_timer_t *t)
 		if (!f->acted[i].tells)
 			continue;
 		if (f->dp->vips[i].exposed)
-			vips_announce(&f->dp->vips[i]);
+			vips_announce_mac(&f->dp->vips[i]);
 		more |= --f->acted[i].tells;
 	}
 	if (more)
@@ -255,9 +255,9 @@ static size_t count_fit(const struct front_seat *seat)
 static void report_director(struct datapath *dp, const struct vip *v, uint32_t node)
 {
 	log_notice("%s is the director of %s", datapath_node_name(dp, node), text_of(v));
-	ctl_publish_event(dp->netd->ctl, "vip",
-			  json_pack("{ss,ss,ss}", "change", "front", "addr", text_of(v), "node",
-				    datapath_node_name(dp, node)));
+	ctl_publish_event_to_watchers(dp->netd->ctl, "vip",
+				      json_pack("{ss,ss,ss}", "change", "front", "addr", text_of(v), "node",
+						datapath_node_name(dp, node)));
 }
 
 static void apply_director(struct front *f, struct vip *v)
@@ -268,7 +268,7 @@ static void apply_director(struct front *f, struct vip *v)
 	size_t nodes = count_fit(seat);
 
 	if (flags != v->flags)
-		vips_set_table(f->dp, v);
+		vips_write_bpf_entry(f->dp, v);
 	/* With LRO, the NIC would merge packets into ones that cannot be forwarded. */
 	if (flags && undo_no_lro(&v->link))
 		log_warn("cannot disable large receive offload on %s: large packets will be lost",
@@ -285,7 +285,7 @@ static void apply_director(struct front *f, struct vip *v)
 	}
 	if (seat->holder != was->pair.front || seat->deputy != was->pair.deputy) {
 		was->pair = (struct front_pair){seat->holder, seat->deputy};
-		datapath_groups_update(f->dp);
+		datapath_lb_groups_write_to_bpf(f->dp);
 	}
 	was->flags = flags;
 	was->nodes = nodes;
@@ -298,7 +298,7 @@ static void on_update(uv_timer_t *t)
 {
 	struct front *f = t->data;
 	struct datapath *dp = f->dp;
-	uint32_t self = datapath_own_node(dp);
+	uint32_t self = datapath_own_node_number(dp);
 
 	if (dp->synced && member_node_is_witness(dp->netd->member, self))
 		return;
@@ -306,7 +306,7 @@ static void on_update(uv_timer_t *t)
 	dp->tunnel_error = 0;
 	if (dp->synced && dp->bpf) {
 		front_tunnel_apply(dp);
-		datapath_nodes_peers(dp);
+		datapath_nodes_update_peer_macs(dp);
 	}
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		struct vip *v = &dp->vips[i];
@@ -361,11 +361,11 @@ static void report_nonparticipants(const struct datapath *dp, const struct vip *
 	const struct kddm_object *obj;
 	struct link_entry link;
 
-	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 
-		if (nodes_in_datapath(info) && info->flags & NODE_SERVES &&
+		if (node_is_in_datapath(info) && info->flags & NODE_SERVES &&
 		    !link_entry_get(dp, v, info->number, &link))
 			add_problem(list,
 				    json_sprintf("node %s does not take part in director mode for %s",
@@ -463,9 +463,9 @@ static void reset(void *arg)
 	front_schedule_update(arg);
 }
 
-static const struct kddm_linker entry_linker = {
+static const struct kddm_observer_ops entry_linker = {
 	.insert = entry_changed, .update = entry_updated, .remove = entry_changed, .reset = reset};
-static const struct kddm_linker node_linker = {.update = node_updated};
+static const struct kddm_observer_ops node_linker = {.update = node_updated};
 
 int front_start(struct datapath *dp)
 {
@@ -486,7 +486,8 @@ int front_start(struct datapath *dp)
 		return -ENOMEM;
 	}
 	return kddm_add_observer(front_entries(dp), &entry_linker, dp)
-		       ?: kddm_add_observer(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), &node_linker, dp);
+		       ?: kddm_add_observer(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), &node_linker,
+					    dp);
 }
 
 static void on_closed(uv_handle_t *timer)

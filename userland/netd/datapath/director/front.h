@@ -36,7 +36,7 @@ void front_schedule_update(struct datapath *dp);
 bool front_wanted(const struct datapath *dp, const struct vip *v);
 /* Returns the DIP_VIP_* flags for this node's BPF table. */
 uint32_t front_flags(const struct datapath *dp, const struct vip *v);
-/* Returns the VIP's director and backup. datapath_groups_update() is called when they change. */
+/* Returns the VIP's director and backup. datapath_lb_groups_write_to_bpf() is called when they change. */
 struct front_pair front_pair_of(const struct datapath *dp, const struct vip *v);
 /* Returns true while the VIP's mode or director is still being determined. vip-add waits for that. */
 bool front_pending(const struct datapath *dp, const struct vip *v);

@@ -80,7 +80,8 @@ static bool already_polled(const struct front_backup *d, int index)
 /* A node whose netd was stopped on purpose still forwards packets. */
 static bool is_away(const struct front_backup *d, uint32_t node)
 {
-	const struct node_info *info = nodes_get(kddm_set_by_id(d->dp->netd->kddm, NODES_TYPE_ID), node);
+	const struct node_info *info =
+		nodes_find_by_number(kddm_find_set_by_id(d->dp->netd->kddm, NODES_TYPE_ID), node);
 
 	return info && info->flags & NODE_AWAY;
 }
@@ -108,7 +109,7 @@ static void on_beat(void *arg)
 /* Returns true if this node only just lost the VIP to the current director. */
 static bool recently_replaced(const struct front_backup *d, int index)
 {
-	return front_entry_get(d->dp, &d->dp->vips[index]).former == datapath_own_node(d->dp) &&
+	return front_entry_get(d->dp, &d->dp->vips[index]).former == datapath_own_node_number(d->dp) &&
 	       uv_now(d->dp->netd->loop) - d->watch[index].since_ms < YIELD_MS;
 }
 
@@ -147,7 +148,7 @@ struct front_backup *front_backup_new(struct datapath *dp)
 {
 	struct front_backup *d = calloc(1, sizeof(*d));
 
-	if (!d || peer_register_handler(dp->netd->peers, "front-there", on_call, NULL)) {
+	if (!d || peer_register_call_handler(dp->netd->peers, "front-there", on_call, NULL)) {
 		free(d);
 		return NULL;
 	}

@@ -38,7 +38,7 @@ static struct key link_key(const struct vip *v, uint32_t node)
 
 struct kddm_set *front_entries(const struct datapath *dp)
 {
-	return kddm_set_by_id(dp->netd->kddm, CONF_TYPE);
+	return kddm_find_set_by_id(dp->netd->kddm, CONF_TYPE);
 }
 
 static bool has_prefix(const struct kddm_object *obj, const char *prefix)
@@ -72,7 +72,8 @@ static int put(struct datapath *dp, struct kddm_batch *b, struct key k, const ch
 	if (obj && obj->owner == owner && !strcmp(was, text))
 		return 0;
 	if (owner)
-		return kddm_grab_object(b, set, k.text, strlen(k.text), text, strlen(text), version, owner)
+		return kddm_put_and_take_ownership(b, set, k.text, strlen(k.text), text, strlen(text),
+						   version, owner)
 			       ?: 1;
 	return kddm_put(b, set, k.text, strlen(k.text), text, strlen(text), version) ?: 1;
 }
@@ -100,7 +101,8 @@ int link_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *
 
 	if (e)
 		snprintf(text, sizeof(text), "%s %s", mac_text(e->mac, mac), e->far ? "far" : "near");
-	return put(dp, b, link_key(v, datapath_own_node(dp)), e ? text : NULL, datapath_own_node(dp));
+	return put(dp, b, link_key(v, datapath_own_node_number(dp)), e ? text : NULL,
+		   datapath_own_node_number(dp));
 }
 
 static struct key fault_key(const struct vip *v, uint32_t node)
@@ -126,7 +128,8 @@ int fault_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 
 	if (e)
 		snprintf(text, sizeof(text), "%s %s", e->cause, e->text);
-	return put(dp, b, fault_key(v, datapath_own_node(dp)), e ? text : NULL, datapath_own_node(dp));
+	return put(dp, b, fault_key(v, datapath_own_node_number(dp)), e ? text : NULL,
+		   datapath_own_node_number(dp));
 }
 
 struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v)
@@ -169,7 +172,7 @@ int front_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 
 	if (e)
 		snprintf(text, sizeof(text), "%u %s", e->former, steps[e->step]);
-	return put(dp, b, key_of(v, "front"), e ? text : NULL, datapath_own_node(dp));
+	return put(dp, b, key_of(v, "front"), e ? text : NULL, datapath_own_node_number(dp));
 }
 
 int front_entries_sweep(struct datapath *dp, struct kddm_batch *b)
@@ -183,7 +186,8 @@ int front_entries_sweep(struct datapath *dp, struct kddm_batch *b)
 			stands[vips++] = key_of(&dp->vips[i], "");
 	kddm_for_each(front_entries(dp), obj)
 	{
-		bool wanted = !has_prefix(obj, PREFIX) || (obj->owner && obj->owner != datapath_own_node(dp));
+		bool wanted = !has_prefix(obj, PREFIX) ||
+			      (obj->owner && obj->owner != datapath_own_node_number(dp));
 		int err;
 
 		for (int i = 0; i < vips && !wanted; i++)

@@ -86,11 +86,12 @@ static int start_hooks(struct run *r, const struct vip *v, uint32_t former)
 	snprintf(address, sizeof(address), "NETSSI_ADDRESS=%s", ipaddr_text(&addr));
 	snprintf(device, sizeof(device), "NETSSI_DEVICE=%s", v->link.name);
 	snprintf(mac, sizeof(mac), "NETSSI_MAC=%s", mac_text(v->link.mac, text));
-	snprintf(node, sizeof(node), "NETSSI_NODE=%s", datapath_node_name(dp, datapath_own_node(dp)));
+	snprintf(node, sizeof(node), "NETSSI_NODE=%s", datapath_node_name(dp, datapath_own_node_number(dp)));
 	snprintf(from, sizeof(from), "NETSSI_FORMER=%s", former ? datapath_node_name(dp, former) : "");
 	warn_of_skipped();
 	r->state = RUN_UNDER_WAY;
-	return spawn(dp->netd->loop, &(struct spawn){args, env, .done = exited, .arg = r}, &r->process);
+	return spawn_child_process(dp->netd->loop,
+				   &(struct spawn_options){args, env, .done = exited, .arg = r}, &r->process);
 }
 
 bool front_hooks_exist(void)
@@ -120,7 +121,7 @@ void front_hooks_end(struct front_hooks *h, int index)
 {
 	struct run *r = &h->run[index];
 
-	spawn_abandon(&r->process);
+	spawn_terminate_and_forget_child(&r->process);
 	beat_stop(&r->again);
 	r->state = RUN_NONE;
 }

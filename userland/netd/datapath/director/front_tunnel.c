@@ -32,7 +32,7 @@ static int open_device(struct datapath *dp)
 		return index;
 	if (vips_hooks_attach_tunnel(dp, index, PIN))
 		return -EIO;
-	return rtnl_link_up(dp->rtnl, index) ?: index;
+	return rtnl_link_set_up(dp->rtnl, index) ?: index;
 }
 
 /* *index is the device's ifindex, or 0 until the device is needed. Returns 0 or -errno. */
@@ -42,12 +42,12 @@ static int reach_peers(struct datapath *dp, const struct vip *v, int *index)
 	struct link_entry peer;
 	int err;
 
-	kddm_for_each(kddm_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->number == datapath_own_node(dp) || !link_entry_get(dp, v, info->number, &peer) ||
-		    !front_tunnel_reaches(v, &peer))
+		if (info->number == datapath_own_node_number(dp) ||
+		    !link_entry_get(dp, v, info->number, &peer) || !front_tunnel_reaches(v, &peer))
 			continue;
 		if (!*index)
 			*index = open_device(dp);
@@ -82,6 +82,6 @@ void front_tunnel_apply(struct datapath *dp)
 		dp->tunnel_error = reach_peers(dp, v, &index) ?: dp->tunnel_error;
 		dip_net_set(dip_bpf_get_tables(dp->bpf), v->slot, &own, index > 0 ? index : 0, mss_of(v));
 	}
-	if (!index && !datapath_is_exposing(dp) && tunnel_remove(dp->rtnl) > 0)
+	if (!index && !datapath_is_bringing_up_vips(dp) && tunnel_remove(dp->rtnl) > 0)
 		dip_bpf_detach(dp->bpf, PIN);
 }

@@ -8,14 +8,14 @@
 
 #define APPLIED_MS 5000
 
-static void committed(void *arg, const struct kddm_result *res)
+static void committed(void *arg, const struct kddm_batch_result *res)
 {
 	struct ephemeral_ports *s = arg;
 
 	s->submitting = false;
 	if (!s->stopped && !res->status)
-		ephemeral_schedule_check(s);
-	ephemeral_put(s);
+		ephemeral_schedule_usage_check(s);
+	ephemeral_ports_unref(s);
 }
 
 static void submit(struct ephemeral_ports *s, struct kddm_batch *b, unsigned int n)
@@ -26,24 +26,26 @@ static void submit(struct ephemeral_ports *s, struct kddm_batch *b, unsigned int
 	}
 	s->submitting = true;
 	s->refs++;
-	kddm_submit(b, committed, s);
+	kddm_batch_submit(b, committed, s);
 }
 
 /* Leases up to `most` free blocks among the `len` blocks starting at `at`. */
 static unsigned int lease_run(struct ephemeral_ports *s, struct kddm_batch *b, unsigned int at,
 			      unsigned int len, unsigned int most, bool taken[BLOCKS])
 {
-	struct block_value v = {
-		.node = (uint16_t)self_of(s), .flags = BLOCK_GIVES, .since_ms = realtime_ms()};
+	struct ephemeral_port_block_lease v = {.node = (uint16_t)ephemeral_own_node_number(s),
+					       .flags = BLOCK_GIVES,
+					       .since_ms = realtime_ms()};
 	unsigned int n = 0;
 
 	for (unsigned int i = at; i < at + len && n < most; i++) {
-		struct block_key k = {.number = i};
+		struct ephemeral_port_block_key k = {.number = i};
 
-		if (i < first_of(s) || i >= end_of(s) || s->dp->lessee[i] || taken[i])
+		if (i < ephemeral_range_first_block(s) || i >= ephemeral_range_end_block(s) ||
+		    s->dp->lessee[i] || taken[i])
 			continue;
-		if (kddm_grab_object(b, s->dp->netd->sets.blocks, &k, sizeof(k), &v, sizeof(v), KDDM_ABSENT,
-				     self_of(s)))
+		if (kddm_put_and_take_ownership(b, s->dp->netd->sets.blocks, &k, sizeof(k), &v, sizeof(v),
+						KDDM_ABSENT, ephemeral_own_node_number(s)))
 			break;
 		taken[i] = true;
 		n++;
@@ -51,10 +53,10 @@ static unsigned int lease_run(struct ephemeral_ports *s, struct kddm_batch *b, u
 	return n;
 }
 
-void ephemeral_lease(struct ephemeral_ports *s, unsigned int more)
+void ephemeral_lease_more_blocks(struct ephemeral_ports *s, unsigned int more)
 {
-	unsigned int len = ephemeral_block_len(s), begin = first_of(s) / len,
-		     places = (end_of(s) + len - 1) / len - begin;
+	unsigned int len = ephemeral_blocks_per_lease(s), begin = ephemeral_range_first_block(s) / len,
+		     places = (ephemeral_range_end_block(s) + len - 1) / len - begin;
 	unsigned int start = arc4random_uniform(places), stride = places / (more / len + 1) ?: 1, n = 0;
 	struct kddm_batch *b = kddm_batch_new(s->dp->netd->kddm, false);
 	bool taken[BLOCKS] = {};
@@ -74,18 +76,18 @@ static void on_leases_applied(void *arg, int status)
 
 	s->waiting = false;
 	for (unsigned int i = 0; i < BLOCKS && !s->stopped && !status; i++) {
-		struct block_key k = {.number = i};
+		struct ephemeral_port_block_key k = {.number = i};
 		const struct kddm_object *obj = kddm_find(s->dp->netd->sets.blocks, &k, sizeof(k));
 
 		if (s->state[i] == LEASED && obj && obj->version <= s->known)
 			s->state[i] = OURS;
 	}
 	if (!s->stopped && !status)
-		ephemeral_ports_apply(s->dp);
-	ephemeral_put(s);
+		ephemeral_ports_apply_to_kernel(s->dp);
+	ephemeral_ports_unref(s);
 }
 
-void ephemeral_wait_applied(struct ephemeral_ports *s)
+void ephemeral_wait_peers_applied_leases(struct ephemeral_ports *s)
 {
 	bool any = false;
 
@@ -96,24 +98,25 @@ void ephemeral_wait_applied(struct ephemeral_ports *s)
 	s->waiting = true;
 	s->known = s->version;
 	s->refs++;
-	kddm_wait_applied(s->dp->netd->kddm, s->version, NULL, 0, APPLIED_MS, on_leases_applied, s);
+	kddm_wait_applied_on_nodes(s->dp->netd->kddm, s->version, NULL, 0, APPLIED_MS, on_leases_applied, s);
 }
 
 static bool outside(const struct ephemeral_ports *s, unsigned int block)
 {
-	return block < first_of(s) || block >= end_of(s);
+	return block < ephemeral_range_first_block(s) || block >= ephemeral_range_end_block(s);
 }
 
-void ephemeral_return(struct ephemeral_ports *s, bool all)
+void ephemeral_return_blocks_to_cluster(struct ephemeral_ports *s, bool all)
 {
 	struct kddm_batch *b = kddm_batch_new(s->dp->netd->kddm, false);
 	unsigned int n = 0;
 
 	for (unsigned int i = 0; i < BLOCKS && b; i++) {
-		struct block_key k = {.number = i};
+		struct ephemeral_port_block_key k = {.number = i};
 		const struct kddm_object *obj;
 
-		if (s->state[i] == NONE || (!all && (s->state[i] != LEAVING || ephemeral_in_use(s, i))))
+		if (s->state[i] == NONE ||
+		    (!all && (s->state[i] != LEAVING || ephemeral_count_used_ports_in_block(s, i))))
 			continue;
 		obj = kddm_find(s->dp->netd->sets.blocks, &k, sizeof(k));
 		n += obj && !kddm_remove(b, s->dp->netd->sets.blocks, &k, sizeof(k), obj->version);
@@ -127,9 +130,10 @@ static unsigned int least_used(const struct ephemeral_ports *s)
 {
 	unsigned int best = BLOCKS;
 
-	for (unsigned int i = first_of(s); i < end_of(s); i++)
+	for (unsigned int i = ephemeral_range_first_block(s); i < ephemeral_range_end_block(s); i++)
 		if (s->state[i] == OURS &&
-		    (best == BLOCKS || ephemeral_in_use(s, i) < ephemeral_in_use(s, best)))
+		    (best == BLOCKS || ephemeral_count_used_ports_in_block(s, i) <
+					       ephemeral_count_used_ports_in_block(s, best)))
 			best = i;
 	return best;
 }
@@ -137,7 +141,7 @@ static unsigned int least_used(const struct ephemeral_ports *s)
 /* Marks `surplus` blocks of the range, and all blocks outside it, as LEAVING. */
 static void choose_leaving(struct ephemeral_ports *s, unsigned int surplus)
 {
-	unsigned int leaving = ephemeral_in_state(s, LEAVING), block;
+	unsigned int leaving = ephemeral_count_blocks_in_state(s, LEAVING), block;
 
 	for (unsigned int i = 0; i < BLOCKS; i++) {
 		if (s->state[i] == OURS && outside(s, i))
@@ -153,27 +157,28 @@ static void choose_leaving(struct ephemeral_ports *s, unsigned int surplus)
 	 * passes could then offer every block, so keep one for this node's own connections.
 	 */
 	for (unsigned int n = 0; n < surplus && (block = least_used(s)) != BLOCKS; n++) {
-		if ((leaving++ >= surplus && ephemeral_in_use(s, block)) || ephemeral_in_state(s, OURS) == 1)
+		if ((leaving++ >= surplus && ephemeral_count_used_ports_in_block(s, block)) ||
+		    ephemeral_count_blocks_in_state(s, OURS) == 1)
 			break;
 		s->state[block] = LEAVING;
 		s->stale = true;
 	}
 }
 
-void ephemeral_shrink(struct ephemeral_ports *s, unsigned int surplus)
+void ephemeral_drain_surplus_blocks(struct ephemeral_ports *s, unsigned int surplus)
 {
 	bool any = surplus;
 
 	for (unsigned int i = 0; i < BLOCKS; i++)
 		any |= s->state[i] == LEAVING || (s->state[i] == OURS && outside(s, i));
-	if (!any || (!s->counted && (uv_hrtime() < s->count_at_ns || ephemeral_count(s))))
+	if (!any || (!s->counted && (uv_hrtime() < s->count_at_ns || ephemeral_scan_used_ports(s))))
 		return;
-	ephemeral_return(s, false);
+	ephemeral_return_blocks_to_cluster(s, false);
 	if (!s->submitting)
 		choose_leaving(s, surplus);
 }
 
-void ephemeral_upgrade_flags(struct ephemeral_ports *s)
+void ephemeral_upgrade_old_block_flags(struct ephemeral_ports *s)
 {
 	struct kddm_batch *b = kddm_batch_new(s->dp->netd->kddm, false);
 	const struct kddm_object *obj;
@@ -182,10 +187,10 @@ void ephemeral_upgrade_flags(struct ephemeral_ports *s)
 	s->old = false;
 	kddm_for_each(s->dp->netd->sets.blocks, obj)
 	{
-		struct block_value v;
+		struct ephemeral_port_block_lease v;
 
-		object_read(obj, &v, sizeof(v));
-		if (!b || obj->owner != self_of(s) || v.flags & BLOCK_GIVES)
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (!b || obj->owner != ephemeral_own_node_number(s) || v.flags & BLOCK_GIVES)
 			continue;
 		v.flags |= BLOCK_GIVES;
 		n += !kddm_put(b, s->dp->netd->sets.blocks, obj->key, obj->key_len, &v, sizeof(v),

@@ -9,13 +9,13 @@
 
 static void set_cgroup_source(struct datapath *dp, uint64_t cgroup, bool node)
 {
-	int err = dp->bpf ? dip_bpf_set_source_ports(dp->bpf, cgroup, node) : 0;
+	int err = dp->bpf ? dip_bpf_set_cgroup_source_ip(dp->bpf, cgroup, node) : 0;
 
 	if (err)
 		log_err("cannot select the source address of an application: %s", strerror(-err));
 }
 
-void ephemeral_ports_set_for_cgroup(struct datapath *dp, uint64_t cgroup, bool node)
+void ephemeral_ports_set_cgroup_source_ip(struct datapath *dp, uint64_t cgroup, bool node)
 {
 	struct ephemeral_ports *s = dp ? dp->ephemeral_ports : NULL;
 	size_t i = 0;

@@ -41,78 +41,78 @@ struct ephemeral_ports {
 	int refs;
 };
 
-static inline uint32_t self_of(const struct ephemeral_ports *s)
+static inline uint32_t ephemeral_own_node_number(const struct ephemeral_ports *s)
 {
-	return datapath_own_node(s->dp);
+	return datapath_own_node_number(s->dp);
 }
 
-static inline unsigned int first_of(const struct ephemeral_ports *s)
+static inline unsigned int ephemeral_range_first_block(const struct ephemeral_ports *s)
 {
 	return s->low / BLOCK_PORTS;
 }
 
-static inline unsigned int end_of(const struct ephemeral_ports *s)
+static inline unsigned int ephemeral_range_end_block(const struct ephemeral_ports *s)
 {
 	return s->high / BLOCK_PORTS + 1;
 }
 
 /* ephemeral_quota.c */
 /* Counts the blocks of the ephemeral range that are in this state. */
-unsigned int ephemeral_in_state(const struct ephemeral_ports *s, enum state state);
-unsigned int ephemeral_owned(const struct ephemeral_ports *s);
+unsigned int ephemeral_count_blocks_in_state(const struct ephemeral_ports *s, enum state state);
+unsigned int ephemeral_count_owned_blocks(const struct ephemeral_ports *s);
 /* Counts the blocks in state OURS, including those outside the range. */
-unsigned int ephemeral_usable(const struct ephemeral_ports *s);
-unsigned int ephemeral_block_len(const struct ephemeral_ports *s);
+unsigned int ephemeral_count_usable_blocks(const struct ephemeral_ports *s);
+unsigned int ephemeral_blocks_per_lease(const struct ephemeral_ports *s);
 /*
  * Returns the most blocks this node may hold. It may exceed its share while no other node needs the blocks.
  */
-unsigned int ephemeral_most(const struct ephemeral_ports *s);
+unsigned int ephemeral_max_blocks_allowed(const struct ephemeral_ports *s);
 /*
  * Returns how many blocks to give back: the shortfall of the free reserve, limited to the excess over the
  * fair share.
  */
-unsigned int ephemeral_surplus(const struct ephemeral_ports *s);
+unsigned int ephemeral_count_surplus_blocks(const struct ephemeral_ports *s);
 /*
  * Returns the desired number of blocks. It doubles each time, because a burst of connections can take
  * thousands of ports in a second.
  */
-unsigned int ephemeral_wanted(const struct ephemeral_ports *s);
+unsigned int ephemeral_desired_block_count(const struct ephemeral_ports *s);
 
 /* ephemeral_usage.c */
 /* Returns the sockets of all protocols in this network namespace, an upper bound for the ports in use. */
-unsigned int ephemeral_count_sockets(const struct ephemeral_ports *s);
+unsigned int ephemeral_count_netns_sockets(const struct ephemeral_ports *s);
 /* Dumps the sockets and updates `tcp`, `udp` and `used`. Returns 0 or -errno. */
-int ephemeral_count(struct ephemeral_ports *s);
+int ephemeral_scan_used_ports(struct ephemeral_ports *s);
 /* Returns the number of ports in the block that have sockets. */
-int ephemeral_in_use(const struct ephemeral_ports *s, unsigned int block);
+int ephemeral_count_used_ports_in_block(const struct ephemeral_ports *s, unsigned int block);
 /* Updates `have` and `used`. */
-void ephemeral_measure(struct ephemeral_ports *s);
+void ephemeral_update_port_usage(struct ephemeral_ports *s);
 
 /* ephemeral_blocks.c */
 /*
  * Spreads the leases over the range, because the kernel searches linearly from a random port and has to
  * skip the reserved ones.
  */
-void ephemeral_lease(struct ephemeral_ports *s, unsigned int more);
+void ephemeral_lease_more_blocks(struct ephemeral_ports *s, unsigned int more);
 /*
  * Waits until all nodes have applied the new leases; otherwise they would refuse the replies. Leases added
  * meanwhile wait for the next call.
  */
-void ephemeral_wait_applied(struct ephemeral_ports *s);
+void ephemeral_wait_peers_applied_leases(struct ephemeral_ports *s);
 /* Returns the unused blocks in state LEAVING to the cluster, or all blocks if `all` is set. */
-void ephemeral_return(struct ephemeral_ports *s, bool all);
+void ephemeral_return_blocks_to_cluster(struct ephemeral_ports *s, bool all);
 /* A block is first closed to new connections, and returned once a later dump shows it unused. */
-void ephemeral_shrink(struct ephemeral_ports *s, unsigned int surplus);
+void ephemeral_drain_surplus_blocks(struct ephemeral_ports *s, unsigned int surplus);
 /* Sets BLOCK_GIVES on blocks that this node leased under an older release. */
-void ephemeral_upgrade_flags(struct ephemeral_ports *s);
+void ephemeral_upgrade_old_block_flags(struct ephemeral_ports *s);
 
 /* ephemeral_kernel.c */
-void ephemeral_expire_given(struct ephemeral_ports *s);
+void ephemeral_expire_peer_reservations(struct ephemeral_ports *s);
 /* Restores the reserved ports if another program has changed them. */
-void ephemeral_reserve_again(struct ephemeral_ports *s);
+void ephemeral_restore_reserved_ports(struct ephemeral_ports *s);
 
 /* ephemeral_ports.c */
-void ephemeral_put(struct ephemeral_ports *s);
-void ephemeral_schedule_check(struct ephemeral_ports *s);
+void ephemeral_ports_unref(struct ephemeral_ports *s);
+void ephemeral_schedule_usage_check(struct ephemeral_ports *s);
 
 #endif

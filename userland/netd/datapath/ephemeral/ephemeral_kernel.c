@@ -17,10 +17,10 @@
  */
 static bool must_reserve(const struct ephemeral_ports *s, const struct kddm_object *obj)
 {
-	struct port_value v;
+	struct port_claim_record v;
 
-	object_read(obj, &v, sizeof(v));
-	return v.node != self_of(s) || v.state == PORT_HOLD || v.flags & PORT_SOURCE;
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
+	return v.node != ephemeral_own_node_number(s) || v.state == PORT_HOLD || v.flags & PORT_SOURCE;
 }
 
 static void foreign_ports(const struct ephemeral_ports *s, struct port_map *m)
@@ -33,7 +33,7 @@ static void foreign_ports(const struct ephemeral_ports *s, struct port_map *m)
 			port_map_add(m, (uint16_t)port);
 	kddm_for_each(s->dp->netd->sets.ports, obj)
 	{
-		const struct port_key *k = obj->key;
+		const struct port_claim_key *k = obj->key;
 
 		if (k->vip != PORT_VIP_LOCAL && s->state[k->port / BLOCK_PORTS] == OURS &&
 		    must_reserve(s, obj))
@@ -45,9 +45,9 @@ static void foreign_ports(const struct ephemeral_ports *s, struct port_map *m)
 	 */
 	kddm_for_each(s->dp->netd->sets.flows, obj)
 	{
-		const struct flow_key *k = obj->key;
+		const struct pinned_tcp_flow_key *k = obj->key;
 
-		if (s->state[k->lport / BLOCK_PORTS] == OURS && obj->owner != self_of(s))
+		if (s->state[k->lport / BLOCK_PORTS] == OURS && obj->owner != ephemeral_own_node_number(s))
 			port_map_add(m, k->lport);
 	}
 }
@@ -75,7 +75,7 @@ static void trouble(struct ephemeral_ports *s, int err, const char *what)
 }
 
 /* Without leased ports, no socket may use a VIP as its source, and no ports need to be reserved. */
-void ephemeral_ports_withdraw(struct datapath *dp)
+void ephemeral_ports_remove_kernel_config(struct datapath *dp)
 {
 	struct ephemeral_ports *s = dp->ephemeral_ports;
 	int err = source_route_clear(dp->rtnl);
@@ -88,24 +88,25 @@ void ephemeral_ports_withdraw(struct datapath *dp)
 		log_warn("cannot remove the source routes and port reservations: %s", strerror(-err));
 }
 
-bool ephemeral_ports_are_pending(const struct datapath *dp)
+bool ephemeral_ports_is_lease_pending(const struct datapath *dp)
 {
 	const struct ephemeral_ports *s = dp->ephemeral_ports;
 
 	return s && dp->lease_ns && vips_any_exposed(dp) && !s->routed && !s->trouble &&
-	       (!s->exhausted || ephemeral_owned(s));
+	       (!s->exhausted || ephemeral_count_owned_blocks(s));
 }
 
-void ephemeral_ports_apply(struct datapath *dp)
+void ephemeral_ports_apply_to_kernel(struct datapath *dp)
 {
 	struct ephemeral_ports *s = dp->ephemeral_ports;
 	int err;
 
-	if (!s || !dp->synced || !s->low || (!ephemeral_usable(s) && ephemeral_owned(s)))
+	if (!s || !dp->synced || !s->low ||
+	    (!ephemeral_count_usable_blocks(s) && ephemeral_count_owned_blocks(s)))
 		return; /* change nothing until the other nodes have applied the leases */
-	if (!ephemeral_usable(s) || !vips_any_exposed(dp)) {
+	if (!ephemeral_count_usable_blocks(s) || !vips_any_exposed(dp)) {
 		if (s->routed)
-			ephemeral_ports_withdraw(dp);
+			ephemeral_ports_remove_kernel_config(dp);
 		return;
 	}
 	foreign_ports(s, &s->foreign);
@@ -139,7 +140,7 @@ int ephemeral_ports_reserve_for_peer(struct datapath *dp, uint16_t first, uint16
 	return source_reserved_set(&s->foreign, &s->closed);
 }
 
-void ephemeral_ports_keep_reserved(struct datapath *dp, uint16_t first, uint16_t last)
+void ephemeral_ports_unreserve_for_peer(struct datapath *dp, uint16_t first, uint16_t last)
 {
 	struct ephemeral_ports *s = dp ? dp->ephemeral_ports : NULL;
 
@@ -147,10 +148,10 @@ void ephemeral_ports_keep_reserved(struct datapath *dp, uint16_t first, uint16_t
 		return;
 	for (unsigned int port = first; port <= last; port++)
 		s->given.word[port / 64] &= ~(1ull << port % 64);
-	ephemeral_schedule_check(s);
+	ephemeral_schedule_usage_check(s);
 }
 
-void ephemeral_expire_given(struct ephemeral_ports *s)
+void ephemeral_expire_peer_reservations(struct ephemeral_ports *s)
 {
 	if (!s->given_until || uv_now(s->soon.loop) < s->given_until)
 		return;
@@ -159,7 +160,7 @@ void ephemeral_expire_given(struct ephemeral_ports *s)
 	s->stale = true;
 }
 
-void ephemeral_reserve_again(struct ephemeral_ports *s)
+void ephemeral_restore_reserved_ports(struct ephemeral_ports *s)
 {
 	trouble(s, source_reserved_set(&s->foreign, &s->closed), RESERVED);
 }

@@ -15,7 +15,7 @@
 
 static void on_soon(uv_timer_t *t);
 
-void ephemeral_put(struct ephemeral_ports *s)
+void ephemeral_ports_unref(struct ephemeral_ports *s)
 {
 	if (--s->refs)
 		return;
@@ -26,7 +26,7 @@ void ephemeral_put(struct ephemeral_ports *s)
 	free(s);
 }
 
-void ephemeral_schedule_check(struct ephemeral_ports *s)
+void ephemeral_schedule_usage_check(struct ephemeral_ports *s)
 {
 	s->stale = true;
 	if (!s->stopped)
@@ -36,16 +36,16 @@ void ephemeral_schedule_check(struct ephemeral_ports *s)
 static void block_insert(void *arg, const struct kddm_object *obj)
 {
 	struct ephemeral_ports *s = arg;
-	const struct block_key *k = obj->key;
-	struct block_value v;
+	const struct ephemeral_port_block_key *k = obj->key;
+	struct ephemeral_port_block_lease v;
 
-	if (obj->owner != self_of(s))
+	if (obj->owner != ephemeral_own_node_number(s))
 		return;
-	object_read(obj, &v, sizeof(v));
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	s->old |= !(v.flags & BLOCK_GIVES);
 	s->state[k->number] = LEASED;
 	s->version = obj->version > s->version ? obj->version : s->version;
-	ephemeral_schedule_check(s);
+	ephemeral_schedule_usage_check(s);
 }
 
 static void block_reset(void *arg)
@@ -53,10 +53,10 @@ static void block_reset(void *arg)
 	struct ephemeral_ports *s = arg;
 	const struct kddm_object *obj;
 
-	s->self = self_of(s);
+	s->self = ephemeral_own_node_number(s);
 	memset(s->state, NONE, sizeof(s->state));
 	kddm_for_each(s->dp->netd->sets.blocks, obj) block_insert(s, obj);
-	ephemeral_schedule_check(s);
+	ephemeral_schedule_usage_check(s);
 }
 
 static void read_range(struct ephemeral_ports *s)
@@ -78,45 +78,46 @@ static void on_check(void *arg)
 		return;
 	thorough = s->looks++ % FULL_CHECK_EVERY == 0;
 	if (!thorough && s->settled && !s->stale && !s->given_until && vips_any_exposed(dp) &&
-	    ephemeral_count_sockets(s) <= s->used)
+	    ephemeral_count_netns_sockets(s) <= s->used)
 		return;
 	s->settled = false;
 	/* Entries from a snapshot may have been applied before this node knew its number. */
-	if (s->self != self_of(s))
+	if (s->self != ephemeral_own_node_number(s))
 		block_reset(s);
 	s->counted = false;
 	if (thorough)
 		read_range(s);
-	have = ephemeral_owned(s);
+	have = ephemeral_count_owned_blocks(s);
 	if (!vips_any_exposed(dp)) {
 		if (have && !kddm_count_objects(dp->netd->sets.vips))
-			ephemeral_return(s, true);
+			ephemeral_return_blocks_to_cluster(s, true);
 		return;
 	}
-	ephemeral_measure(s);
-	ephemeral_expire_given(s);
+	ephemeral_update_port_usage(s);
+	ephemeral_expire_peer_reservations(s);
 	if (s->old) {
-		ephemeral_upgrade_flags(s);
+		ephemeral_upgrade_old_block_flags(s);
 		return;
 	}
-	ephemeral_wait_applied(s);
+	ephemeral_wait_peers_applied_leases(s);
 	if (s->stale)
-		ephemeral_ports_apply(dp);
+		ephemeral_ports_apply_to_kernel(dp);
 	else if (s->routed && thorough)
-		ephemeral_reserve_again(s);
-	want = ephemeral_wanted(s);
-	s->exhausted = have >= ephemeral_most(s);
+		ephemeral_restore_reserved_ports(s);
+	want = ephemeral_desired_block_count(s);
+	s->exhausted = have >= ephemeral_max_blocks_allowed(s);
 	if (have < want)
-		ephemeral_lease(s, want - have);
+		ephemeral_lease_more_blocks(s, want - have);
 	else
-		ephemeral_shrink(s, ephemeral_surplus(s));
-	s->settled = have >= want && !ephemeral_surplus(s) && ephemeral_usable(s) == have && !s->submitting;
+		ephemeral_drain_surplus_blocks(s, ephemeral_count_surplus_blocks(s));
+	s->settled = have >= want && !ephemeral_count_surplus_blocks(s) &&
+		     ephemeral_count_usable_blocks(s) == have && !s->submitting;
 }
 
 static void block_update(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
 	struct ephemeral_ports *s = arg;
-	uint8_t *state = &s->state[((const struct block_key *)obj->key)->number], was = *state;
+	uint8_t *state = &s->state[((const struct ephemeral_port_block_key *)obj->key)->number], was = *state;
 
 	*state = NONE;
 	block_insert(arg, obj);
@@ -127,15 +128,15 @@ static void block_update(void *arg, const struct kddm_object *old, const struct 
 static void block_remove(void *arg, const struct kddm_object *old)
 {
 	struct ephemeral_ports *s = arg;
-	const struct block_key *k = old->key;
+	const struct ephemeral_port_block_key *k = old->key;
 
 	if (s->state[k->number] == NONE)
 		return;
 	s->state[k->number] = NONE;
-	ephemeral_schedule_check(s);
+	ephemeral_schedule_usage_check(s);
 }
 
-static const struct kddm_linker block_linker = {
+static const struct kddm_observer_ops block_linker = {
 	.insert = block_insert,
 	.update = block_update,
 	.remove = block_remove,
@@ -145,10 +146,10 @@ static const struct kddm_linker block_linker = {
 static void port_changed(void *arg, const struct kddm_object *obj)
 {
 	struct ephemeral_ports *s = arg;
-	const struct port_key *k = obj->key;
+	const struct port_claim_key *k = obj->key;
 
 	if (k->vip != PORT_VIP_LOCAL && s->state[k->port / BLOCK_PORTS] == OURS)
-		ephemeral_schedule_check(s);
+		ephemeral_schedule_usage_check(s);
 }
 
 static void port_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
@@ -156,7 +157,7 @@ static void port_updated(void *arg, const struct kddm_object *old, const struct 
 	port_changed(arg, obj);
 }
 
-static const struct kddm_linker port_linker = {
+static const struct kddm_observer_ops port_linker = {
 	.insert = port_changed,
 	.update = port_updated,
 	.remove = port_changed,
@@ -165,10 +166,10 @@ static const struct kddm_linker port_linker = {
 static void flow_changed(void *arg, const struct kddm_object *obj)
 {
 	struct ephemeral_ports *s = arg;
-	const struct flow_key *k = obj->key;
+	const struct pinned_tcp_flow_key *k = obj->key;
 
-	if (s->state[k->lport / BLOCK_PORTS] == OURS && obj->owner != self_of(s))
-		ephemeral_schedule_check(s);
+	if (s->state[k->lport / BLOCK_PORTS] == OURS && obj->owner != ephemeral_own_node_number(s))
+		ephemeral_schedule_usage_check(s);
 }
 
 static void flow_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
@@ -176,7 +177,7 @@ static void flow_updated(void *arg, const struct kddm_object *old, const struct 
 	flow_changed(arg, obj);
 }
 
-static const struct kddm_linker flow_linker = {
+static const struct kddm_observer_ops flow_linker = {
 	.insert = flow_changed,
 	.update = flow_updated,
 	.remove = flow_changed,
@@ -210,7 +211,7 @@ int ephemeral_ports_start(struct datapath *dp)
 
 static void on_closed(uv_handle_t *h)
 {
-	ephemeral_put(h->data);
+	ephemeral_ports_unref(h->data);
 }
 
 void ephemeral_ports_stop(struct datapath *dp)

@@ -6,12 +6,12 @@
 
 #define FULL 95 /* percentage in use at which `status` warns */
 
-uint32_t ephemeral_ports_find_lessee(const struct datapath *dp, uint16_t port)
+uint32_t ephemeral_ports_find_lease_holder(const struct datapath *dp, uint16_t port)
 {
 	return dp->lessee[port / BLOCK_PORTS];
 }
 
-bool ephemeral_ports_released_on_request(const struct datapath *dp, uint16_t port)
+bool ephemeral_ports_is_releasable(const struct datapath *dp, uint16_t port)
 {
 	return dp->gives[port / BLOCK_PORTS];
 }
@@ -20,19 +20,19 @@ bool ephemeral_ports_released_on_request(const struct datapath *dp, uint16_t por
 static void remove_lent_ports(const struct datapath *dp, uint32_t node, struct port_map *m)
 {
 	const struct kddm_object *obj;
-	struct port_value v;
+	struct port_claim_record v;
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		const struct port_key *k = obj->key;
+		const struct port_claim_key *k = obj->key;
 
-		object_read(obj, &v, sizeof(v));
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (k->vip != PORT_VIP_LOCAL && v.node != node && !(v.flags & PORT_SOURCE))
 			m->word[k->port / 64] &= ~(1ull << k->port % 64);
 	}
 }
 
-char *ephemeral_ports_list_ranges(struct datapath *dp, uint32_t node, uint16_t port)
+char *ephemeral_ports_format_node_ranges(struct datapath *dp, uint32_t node, uint16_t port)
 {
 	struct port_map m = {};
 	bool any = false;

@@ -12,7 +12,7 @@
 #define MIGRATION_PAUSE_NS 2000000000ULL
 #define DUMP_PAUSE_FACTOR  20 /* pause for this multiple of the socket dump time */
 
-unsigned int ephemeral_count_sockets(const struct ephemeral_ports *s)
+unsigned int ephemeral_count_netns_sockets(const struct ephemeral_ports *s)
 {
 	unsigned int n = 0;
 
@@ -37,7 +37,7 @@ static void count_fn(void *arg, const struct sockdiag_sock *d)
 		port_map_add(d->proto == IPPROTO_TCP ? &s->tcp : &s->udp, d->port);
 }
 
-int ephemeral_count(struct ephemeral_ports *s)
+int ephemeral_scan_used_ports(struct ephemeral_ports *s)
 {
 	static const int protos[] = {IPPROTO_TCP, IPPROTO_UDP};
 	uint64_t began = uv_hrtime();
@@ -48,7 +48,7 @@ int ephemeral_count(struct ephemeral_ports *s)
 	memset(&s->udp, 0, sizeof(s->udp));
 	for (int i = 0; i < 2 && !err; i++)
 		err = sockdiag_dump(s->dp->diag, protos[i], SOCKDIAG_ALL, count_fn, s);
-	for (unsigned int b = first_of(s); b < end_of(s) && !err; b++) {
+	for (unsigned int b = ephemeral_range_first_block(s); b < ephemeral_range_end_block(s) && !err; b++) {
 		tcp += (unsigned int)__builtin_popcountll(s->tcp.word[b] & ~s->closed.word[b]);
 		udp += (unsigned int)__builtin_popcountll(s->udp.word[b] & ~s->closed.word[b]);
 	}
@@ -58,7 +58,7 @@ int ephemeral_count(struct ephemeral_ports *s)
 	return err;
 }
 
-int ephemeral_in_use(const struct ephemeral_ports *s, unsigned int block)
+int ephemeral_count_used_ports_in_block(const struct ephemeral_ports *s, unsigned int block)
 {
 	return __builtin_popcountll(s->tcp.word[block] | s->udp.word[block]);
 }
@@ -69,19 +69,19 @@ static bool may_count(const struct ephemeral_ports *s)
 	return uv_hrtime() >= s->count_at_ns + (s->dp->deferred ? MIGRATION_PAUSE_NS : 0);
 }
 
-void ephemeral_measure(struct ephemeral_ports *s)
+void ephemeral_update_port_usage(struct ephemeral_ports *s)
 {
 	unsigned int at_most;
 
 	s->have = 0;
-	for (unsigned int b = first_of(s); b < end_of(s); b++)
+	for (unsigned int b = ephemeral_range_first_block(s); b < ephemeral_range_end_block(s); b++)
 		for (unsigned int port = b * BLOCK_PORTS; s->state[b] == OURS && port < (b + 1) * BLOCK_PORTS;
 		     port++)
 			s->have += port >= s->low && port <= s->high &&
 				   !port_map_has(&s->closed, (uint16_t)port);
-	at_most = ephemeral_count_sockets(s);
+	at_most = ephemeral_count_netns_sockets(s);
 	if (2 * at_most < s->have)
 		s->used = at_most;
-	else if (may_count(s) && ephemeral_count(s))
+	else if (may_count(s) && ephemeral_scan_used_ports(s))
 		s->used = at_most;
 }

@@ -16,7 +16,7 @@ struct claim_lsm;
 int claim_lsm_load(struct claim_lsm **out, const char *pin_dir);
 /*
  * Attaches the programs with pinned links, which outlive this process, replacing any earlier ones.
- * dip_bpf_unpin() removes them.
+ * dip_bpf_detach_and_unpin_all() removes them.
  */
 int claim_lsm_attach(struct claim_lsm *h);
 void claim_lsm_close(struct claim_lsm *h); /* keeps the pins; accepts NULL */

@@ -74,7 +74,7 @@ static void replace(char *text, char from, char to)
 		*text = to;
 }
 
-void dip_link_name(char *file)
+void dip_bpf_link_name_from_pin_file(char *file)
 {
 	replace(file, DOT, '.');
 }
@@ -127,7 +127,7 @@ static int link_swap(const char *path, enum dip_prog prog, int target, int prog_
 		close(link);
 		return unlink(path) ? dip_bpf_record_error(-errno, path) : 0;
 	}
-	err = prog == DIP_PROG_XDP && dip_link_runs_program(link, prog_fd)
+	err = prog == DIP_PROG_XDP && dip_bpf_link_runs_program(link, prog_fd)
 		      ? 0
 		      : bpf_link_update(link, prog_fd, NULL);
 	close(link);
@@ -220,7 +220,7 @@ enum dip_link dip_bpf_link_state(const struct dip_bpf *d, enum dip_prog prog, in
 
 	if (link_path(d, name, path) || (link = bpf_obj_get(path)) < 0 || !link_fits(link, prog, target))
 		return DIP_LINK_NONE;
-	return dip_link_runs_program(link, dip_bpf_prog_fd(d, prog)) ? DIP_LINK_OURS : DIP_LINK_OTHER;
+	return dip_bpf_link_runs_program(link, dip_bpf_prog_fd(d, prog)) ? DIP_LINK_OURS : DIP_LINK_OTHER;
 }
 
 /* Detaches and removes one entry of the links directory: a link or the program of a tc filter. */
@@ -241,7 +241,7 @@ static int link_remove(const char *path, const char *file)
 	return unlink(path) ? -errno : 0;
 }
 
-int dip_links_remove(const char *dir, const char *name)
+int dip_bpf_remove_pinned_links(const char *dir, const char *name)
 {
 	char links[PATH_MAX], path[PATH_MAX + NAME_MAX + 1];
 	struct dirent *e;
@@ -258,7 +258,7 @@ int dip_links_remove(const char *dir, const char *name)
 		if (e->d_name[0] == '.')
 			continue;
 		snprintf(path, sizeof(path), "%s/%s", links, e->d_name);
-		dip_link_name(e->d_name);
+		dip_bpf_link_name_from_pin_file(e->d_name);
 		if (name && (strlen(name) != len || strncmp(name, e->d_name, len)))
 			continue;
 		err = err ? err : link_remove(path, e->d_name);
@@ -272,7 +272,7 @@ int dip_links_remove(const char *dir, const char *name)
 
 int dip_bpf_detach(struct dip_bpf *d, const char *name)
 {
-	int n = dip_links_remove(d->dir, name);
+	int n = dip_bpf_remove_pinned_links(d->dir, name);
 
 	if (n < 0)
 		return dip_bpf_record_error(n, name);

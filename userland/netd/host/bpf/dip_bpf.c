@@ -45,22 +45,22 @@ int dip_bpf_record_error(int err, const char *what)
 	return dip_fail(err, "%s: %s", what, strerror(-err));
 }
 
-struct dip_mem *dip_bpf_get_tables(struct dip_bpf *d)
+struct dip_table_pointers *dip_bpf_get_tables(struct dip_bpf *d)
 {
 	return &d->mem;
 }
 
-bool dip_bpf_replaced_old_tables(const struct dip_bpf *d)
+bool dip_bpf_has_replaced_old_tables(const struct dip_bpf *d)
 {
 	return d->foreign;
 }
 
-int dip_bpf_events_fd(const struct dip_bpf *d)
+int dip_bpf_event_ringbuf_fd(const struct dip_bpf *d)
 {
 	return bpf_map__fd(d->skel->maps.dip_events);
 }
 
-int dip_bpf_set_source_ports(const struct dip_bpf *d, uint64_t cgroup, bool node)
+int dip_bpf_set_cgroup_source_ip(const struct dip_bpf *d, uint64_t cgroup, bool node)
 {
 	int fd = bpf_map__fd(d->skel->maps.dip_node_groups), err;
 	__u8 one = 1;
@@ -104,7 +104,7 @@ static int flows_size(struct dip_bpf *d, unsigned int bits, int reused)
 	if (bits > FLOW_BITS_MAX)
 		return dip_fail(-EINVAL, "the flow table can have at most 2^%d buckets", FLOW_BITS_MAX);
 	if (reused)
-		err = dip_map_value_size(bpf_map__fd(d->skel->maps.bss_flows), &size);
+		err = dip_bpf_get_map_value_size(bpf_map__fd(d->skel->maps.bss_flows), &size);
 	else
 		err = bpf_map__set_value_size(d->skel->maps.bss_flows, (__u32)size);
 	d->skel->rodata->dip_flow_mask = (__u32)(size / sizeof(struct dip_bucket)) - 1;
@@ -119,7 +119,7 @@ static int init_tables(struct dip_bpf *d, uint16_t self, bool again)
 	 * number.
 	 */
 	bool unnamed = d->foreign && !self;
-	int err = again ? dip_tables_check(&d->mem) : dip_tables_init(&d->mem, unnamed ? 1 : self);
+	int err = again ? dip_tables_check_abi(&d->mem) : dip_tables_init(&d->mem, unnamed ? 1 : self);
 
 	if (err && again)
 		return dip_fail(err, "%s holds tables of another netssi version; stop netd and remove it",
@@ -127,7 +127,7 @@ static int init_tables(struct dip_bpf *d, uint16_t self, bool again)
 	if (err)
 		return dip_fail(err, "node number %u is out of range", self);
 	if (unnamed || (again && self))
-		dip_tables_set_self(&d->mem, self);
+		dip_tables_set_own_node_number(&d->mem, self);
 	return 0;
 }
 
@@ -146,19 +146,21 @@ static int load_programs(struct dip_bpf *d, const struct dip_bpf_opts *opts, uin
 				strerror(-err));
 	if (err)
 		return dip_bpf_record_error(err, "cannot load the BPF programs");
-	d->pending_conns = dip_pending_is_known();
-	dip_half_open_load(d);
-	err = dip_mem_map(d, bpf_map__fd(d->skel->maps.bss_conf), bpf_map__fd(d->skel->maps.bss_ports),
-			  bpf_map__fd(d->skel->maps.bss_flows), again ? NULL : d->skel->bss_ports, false);
+	d->pending_conns = dip_bpf_probe_reqsk_support();
+	dip_bpf_load_half_open_iterator(d);
+	err = dip_bpf_mmap_tables(d, bpf_map__fd(d->skel->maps.bss_conf),
+				  bpf_map__fd(d->skel->maps.bss_ports), bpf_map__fd(d->skel->maps.bss_flows),
+				  again ? NULL : d->skel->bss_ports, false);
 	if (err)
 		return err;
 	d->stats_fd = bpf_map__fd(d->skel->maps.dip_stats);
-	err = dip_map_memory(bpf_map__fd(d->skel->maps.bss_wants), sizeof(struct dip_wants), false, &wants);
+	err = dip_bpf_mmap_map_value(bpf_map__fd(d->skel->maps.bss_wants), sizeof(struct dip_wants), false,
+				     &wants);
 	if (err)
 		return dip_bpf_record_error(err, "mmap of dip_wants");
 	d->wants = wants;
-	err = dip_map_memory(bpf_map__fd(d->skel->maps.bss_groups), sizeof(struct dip_groups), false,
-			     &groups);
+	err = dip_bpf_mmap_map_value(bpf_map__fd(d->skel->maps.bss_groups), sizeof(struct dip_groups), false,
+				     &groups);
 	if (err)
 		return dip_bpf_record_error(err, "mmap of dip_groups");
 	d->mem.groups = groups;
@@ -168,9 +170,9 @@ static int load_programs(struct dip_bpf *d, const struct dip_bpf_opts *opts, uin
 	if (err || opts->no_pin)
 		return err;
 	if (d->foreign)
-		dip_pins_remove(d->dir);
-	err = again ? 0 : dip_pins_write(d);
-	return err ? err : dip_clock_pin(d);
+		dip_bpf_unpin_maps_and_progs(d->dir);
+	err = again ? 0 : dip_bpf_pin_new_maps(d);
+	return err ? err : dip_bpf_pin_clock_prog(d);
 }
 
 static int load(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_t self, bool *reused)
@@ -185,7 +187,7 @@ static int load(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_t sel
 		return dip_bpf_record_error(-errno, "cannot open the BPF object");
 	if (!opts->no_pin) {
 		err = dir_make(d);
-		again = err ? err : dip_pins_reuse(d);
+		again = err ? err : dip_bpf_reuse_pinned_maps(d);
 		if (again < 0)
 			return again;
 	}
@@ -195,7 +197,7 @@ static int load(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_t sel
 		d->reuseport = NULL;
 	if (err && !again && !opts->no_pin && !d->foreign) {
 		/* Do not leave a partial set of pins behind. */
-		dip_pins_undo(d);
+		dip_bpf_unpin_own_maps(d);
 		rmdir(d->dir);
 	}
 	return err;
@@ -228,7 +230,7 @@ int dip_bpf_load(struct dip_bpf **out, const struct dip_bpf_opts *opts, uint16_t
 static int open_map(struct dip_bpf *d, const char *name)
 {
 	char path[PATH_MAX];
-	int fd = dip_pin_path(d, name, path);
+	int fd = dip_bpf_build_pin_path(d, name, path);
 
 	if (fd)
 		return fd;
@@ -240,7 +242,7 @@ static int open_map(struct dip_bpf *d, const char *name)
 	return fd < 0 ? dip_bpf_record_error(fd, path) : fd;
 }
 
-int dip_bpf_open(struct dip_bpf **out, const char *pin_dir)
+int dip_bpf_open_tables_readonly(struct dip_bpf **out, const char *pin_dir)
 {
 	int conf = -1, ports = -1, flows = -1, err;
 	struct dip_bpf *d;
@@ -253,8 +255,8 @@ int dip_bpf_open(struct dip_bpf **out, const char *pin_dir)
 	ports = conf < 0 ? conf : open_map(d, "dip_ports");
 	flows = ports < 0 ? ports : open_map(d, "dip_flows");
 	d->stats_fd = flows < 0 ? flows : open_map(d, "dip_stats");
-	err = d->stats_fd < 0 ? d->stats_fd : dip_mem_map(d, conf, ports, flows, NULL, true);
-	if (!err && dip_tables_check(&d->mem))
+	err = d->stats_fd < 0 ? d->stats_fd : dip_bpf_mmap_tables(d, conf, ports, flows, NULL, true);
+	if (!err && dip_tables_check_abi(&d->mem))
 		err = dip_fail(-EPROTO, "%s holds tables of another netssi version", d->dir);
 	if (conf >= 0)
 		close(conf);
@@ -274,12 +276,12 @@ void dip_bpf_close(struct dip_bpf *d)
 {
 	if (!d)
 		return;
-	dip_map_unmap(d->mem.conf, sizeof(struct dip_conf));
+	dip_bpf_munmap_map_value(d->mem.conf, sizeof(struct dip_conf));
 	if (!d->skel || (void *)d->mem.ports != (void *)d->skel->bss_ports)
-		dip_map_unmap(d->mem.ports, sizeof(struct dip_slot) * DIP_SLOTS);
-	dip_map_unmap(d->mem.flows, d->flows_size);
-	dip_map_unmap(d->wants, sizeof(struct dip_wants));
-	dip_map_unmap(d->mem.groups, sizeof(struct dip_groups));
+		dip_bpf_munmap_map_value(d->mem.ports, sizeof(struct dip_slot) * DIP_SLOTS);
+	dip_bpf_munmap_map_value(d->mem.flows, d->flows_size);
+	dip_bpf_munmap_map_value(d->wants, sizeof(struct dip_wants));
+	dip_bpf_munmap_map_value(d->mem.groups, sizeof(struct dip_groups));
 	close_fd(&d->half_open_fd);
 	reuseport_close(d->reuseport);
 	if (d->skel)
@@ -289,7 +291,7 @@ void dip_bpf_close(struct dip_bpf *d)
 	free(d);
 }
 
-const struct reuseport *dip_bpf_get_reuseport(const struct dip_bpf *d)
+const struct reuseport *dip_bpf_get_reuseport_selector(const struct dip_bpf *d)
 {
 	return d->reuseport;
 }

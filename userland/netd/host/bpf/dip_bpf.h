@@ -61,16 +61,16 @@ struct dip_bpf_opts {		/* pass NULL for the defaults */
  */
 int dip_bpf_load(struct dip_bpf **out, const struct dip_bpf_opts *opts, uint16_t self, bool *reused);
 /* Opens only the tables, mapped read-only. Meant for tools, and works without netd. */
-int dip_bpf_open(struct dip_bpf **out, const char *pin_dir);
+int dip_bpf_open_tables_readonly(struct dip_bpf **out, const char *pin_dir);
 void dip_bpf_close(struct dip_bpf *d); /* keeps the pins */
 const char *dip_bpf_last_error(void);
 
-struct dip_mem *dip_bpf_get_tables(struct dip_bpf *d);
+struct dip_table_pointers *dip_bpf_get_tables(struct dip_bpf *d);
 int dip_bpf_prog_fd(const struct dip_bpf *d, enum dip_prog prog);
 const char *dip_bpf_prog_name(enum dip_prog prog);
 /* Returns true if new tables were created because the pinned ones belonged to another version. */
-bool dip_bpf_replaced_old_tables(const struct dip_bpf *d);
-int dip_bpf_events_fd(const struct dip_bpf *d); /* fd of the ring buffer map */
+bool dip_bpf_has_replaced_old_tables(const struct dip_bpf *d);
+int dip_bpf_event_ringbuf_fd(const struct dip_bpf *d); /* fd of the ring buffer map */
 
 /*
  * Attaches a program with the pinned link PIN_DIR/links/NAME, or swaps it into the link already pinned
@@ -80,7 +80,7 @@ int dip_bpf_events_fd(const struct dip_bpf *d); /* fd of the ring buffer map */
 int dip_bpf_attach(struct dip_bpf *d, enum dip_prog prog, int target, uint32_t flags, const char *name);
 int dip_bpf_detach(struct dip_bpf *d, const char *name);
 /* Converts a file name in PIN_DIR/links back to the link name, in place. */
-void dip_link_name(char *file);
+void dip_bpf_link_name_from_pin_file(char *file);
 /*
  * What the pinned link runs at `target`: nothing, a different program or one with other maps, or this
  * program.
@@ -88,58 +88,59 @@ void dip_link_name(char *file);
 enum dip_link { DIP_LINK_NONE, DIP_LINK_OTHER, DIP_LINK_OURS };
 enum dip_link dip_bpf_link_state(const struct dip_bpf *d, enum dip_prog prog, int target, const char *name);
 /* Detaches all links and removes all pins. Used when the node leaves the cluster. */
-int dip_bpf_unpin(const char *pin_dir);
+int dip_bpf_detach_and_unpin_all(const char *pin_dir);
 
 /*
- * Pending connections that the kernel should recreate on a local listener (dip.h). dip_bpf_pending_is_supported()
- * returns true if the kernel supports this. dip_bpf_pending_has() returns true until the peer's packet has
+ * Pending connections that the kernel should recreate on a local listener (dip.h). dip_bpf_can_restore_pending_conns()
+ * returns true if the kernel supports this. dip_bpf_has_pending_conn() returns true until the peer's packet has
  * arrived.
  */
-bool dip_bpf_pending_is_supported(const struct dip_bpf *d);
-int dip_bpf_pending_put(struct dip_bpf *d, const struct dip_pending_key *k, const struct dip_pending_conn *e);
-void dip_bpf_pending_del(struct dip_bpf *d, const struct dip_pending_key *k);
+bool dip_bpf_can_restore_pending_conns(const struct dip_bpf *d);
+int dip_bpf_add_pending_conn(struct dip_bpf *d, const struct dip_pending_key *k,
+			     const struct dip_pending_conn *e);
+void dip_bpf_del_pending_conn(struct dip_bpf *d, const struct dip_pending_key *k);
 struct half_open;
 typedef void dip_half_open_fn(void *arg, const struct half_open *h);
 /*
  * Calls `fn` for each TCP handshake in progress in this network namespace (bpf/migrate/half_open.h). Returns
  * 0 or -errno.
  */
-int dip_bpf_list_half_open(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg);
-bool dip_bpf_pending_has(const struct dip_bpf *d, const struct dip_pending_key *k);
+int dip_bpf_for_each_half_open_conn(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg);
+bool dip_bpf_has_pending_conn(const struct dip_bpf *d, const struct dip_pending_key *k);
 
 /*
  * Returns the reuseport selector for UDP ports (reuseport.h), valid as long as `d`, or NULL if the kernel
  * selects.
  */
-const struct reuseport *dip_bpf_get_reuseport(const struct dip_bpf *d);
+const struct reuseport *dip_bpf_get_reuseport_selector(const struct dip_bpf *d);
 
 /* Sets whether this cgroup's processes connect from the node's own address (`node`) or from a VIP. */
-int dip_bpf_set_source_ports(const struct dip_bpf *d, uint64_t cgroup, bool node);
+int dip_bpf_set_cgroup_source_ip(const struct dip_bpf *d, uint64_t cgroup, bool node);
 
 /*
  * Return the counters summed over all CPUs: the total, or those of one VIP (its index, or
  * DIP_STATS_NO_VIP).
  */
-int dip_bpf_read_stats(const struct dip_bpf *d, struct dip_stats *out);
-int dip_bpf_stats_of(const struct dip_bpf *d, unsigned int vip, struct dip_stats *out);
+int dip_bpf_read_total_stats(const struct dip_bpf *d, struct dip_stats *out);
+int dip_bpf_read_vip_stats(const struct dip_bpf *d, unsigned int vip, struct dip_stats *out);
 
 /*
  * Start (idempotent) or stop counting a port, and read its counters. Reading returns -ENOENT if the port is
  * not counted.
  */
-int dip_bpf_port_count(struct dip_bpf *d, unsigned int vip, bool udp, uint16_t port, bool on);
-int dip_bpf_port_stats(const struct dip_bpf *d, unsigned int vip, bool udp, uint16_t port,
-		       struct dip_port_stats *out);
+int dip_bpf_set_port_stats_enabled(struct dip_bpf *d, unsigned int vip, bool udp, uint16_t port, bool on);
+int dip_bpf_read_port_stats(const struct dip_bpf *d, unsigned int vip, bool udp, uint16_t port,
+			    struct dip_port_stats *out);
 
 /*
  * Traces a flow in one of DIP_WANTS_MAX slots. want->on is a nonzero ID, chosen by the caller, that the
  * events carry. A NULL `want` stops tracing, although events may still arrive afterwards.
  */
 void dip_bpf_trace_flow(struct dip_bpf *d, unsigned int slot, const struct dip_want *want);
-int dip_bpf_traces_fd(const struct dip_bpf *d); /* fd of the ring buffer map */
+int dip_bpf_trace_ringbuf_fd(const struct dip_bpf *d); /* fd of the ring buffer map */
 
 /*
- * Converts a CLOCK_MONOTONIC time (ns) to jiffies64. Rounds down, so that a lease set with dip_lease_set()
+ * Converts a CLOCK_MONOTONIC time (ns) to jiffies64. Rounds down, so that a lease set with dip_set_node_lease_expiry()
  * never ends late.
  */
 int dip_bpf_time_to_jiffies(const struct dip_bpf *d, uint64_t monotonic_ns, uint64_t *jiffies);
@@ -148,7 +149,7 @@ int dip_bpf_time_to_jiffies(const struct dip_bpf *d, uint64_t monotonic_ns, uint
  * Sets the lease (CLOCK_MONOTONIC, ns; 0 for none) in the tables pinned by a previous netd, without loading
  * anything. Used while a new netd is still loading its programs. Returns -ENOENT if no tables are pinned.
  */
-int dip_bpf_set_lease(const char *pin_dir, uint64_t monotonic_ns);
+int dip_bpf_set_lease_in_pinned_tables(const char *pin_dir, uint64_t monotonic_ns);
 
 #ifdef __cplusplus
 }

@@ -14,10 +14,10 @@
 
 #include "dip_bpf_int.h"
 
-int dip_clock_pin(struct dip_bpf *d)
+int dip_bpf_pin_clock_prog(struct dip_bpf *d)
 {
 	char path[PATH_MAX];
-	int err = dip_pin_path(d, "dip_clock", path);
+	int err = dip_bpf_build_pin_path(d, "dip_clock", path);
 
 	if (err)
 		return err;
@@ -55,28 +55,28 @@ int dip_bpf_time_to_jiffies(const struct dip_bpf *d, uint64_t monotonic_ns, uint
 
 static int lease_write(int conf, int clock, uint64_t monotonic_ns)
 {
-	struct dip_mem m = {0};
+	struct dip_table_pointers m = {0};
 	uint64_t jiffies = 0;
 	size_t size = 0;
 	void *p;
 	int err;
 
-	err = dip_map_value_size(conf, &size);
+	err = dip_bpf_get_map_value_size(conf, &size);
 	if (!err && size != sizeof(struct dip_conf))
 		err = -EPROTO;
 	if (!err && monotonic_ns)
 		err = clock_run(clock, monotonic_ns, &jiffies);
-	err = err ? err : dip_map_memory(conf, size, false, &p);
+	err = err ? err : dip_bpf_mmap_map_value(conf, size, false, &p);
 	if (err)
 		return dip_bpf_record_error(err, "lease");
 	m.conf = p;
 	if (m.conf->abi == DIP_ABI)
-		dip_lease_set(&m, jiffies);
-	dip_map_unmap(p, size);
+		dip_set_node_lease_expiry(&m, jiffies);
+	dip_bpf_munmap_map_value(p, size);
 	return 0;
 }
 
-int dip_bpf_set_lease(const char *pin_dir, uint64_t monotonic_ns)
+int dip_bpf_set_lease_in_pinned_tables(const char *pin_dir, uint64_t monotonic_ns)
 {
 	const char *dir = pin_dir ? pin_dir : DIP_PIN_DIR;
 	char path[PATH_MAX];

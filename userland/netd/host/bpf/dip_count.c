@@ -28,7 +28,7 @@ static int sum_cpus(int map, __u32 key, __u64 *sum, size_t words)
 	return err;
 }
 
-int dip_bpf_stats_of(const struct dip_bpf *d, unsigned int vip, struct dip_stats *out)
+int dip_bpf_read_vip_stats(const struct dip_bpf *d, unsigned int vip, struct dip_stats *out)
 {
 	int err;
 
@@ -37,7 +37,7 @@ int dip_bpf_stats_of(const struct dip_bpf *d, unsigned int vip, struct dip_stats
 	return err ? dip_bpf_record_error(err, "dip_stats") : 0;
 }
 
-int dip_bpf_read_stats(const struct dip_bpf *d, struct dip_stats *out)
+int dip_bpf_read_total_stats(const struct dip_bpf *d, struct dip_stats *out)
 {
 	int err = 0;
 
@@ -47,7 +47,7 @@ int dip_bpf_read_stats(const struct dip_bpf *d, struct dip_stats *out)
 	return err ? dip_bpf_record_error(err, "dip_stats") : 0;
 }
 
-int dip_bpf_port_count(struct dip_bpf *d, unsigned int vip, bool udp, uint16_t port, bool on)
+int dip_bpf_set_port_stats_enabled(struct dip_bpf *d, unsigned int vip, bool udp, uint16_t port, bool on)
 {
 	int map = bpf_map__fd(d->skel->maps.dip_port_stats), cpus = libbpf_num_possible_cpus(), err;
 	__u32 slot = DIP_SLOT_INDEX(vip, udp, port);
@@ -65,8 +65,8 @@ int dip_bpf_port_count(struct dip_bpf *d, unsigned int vip, bool udp, uint16_t p
 	return err;
 }
 
-int dip_bpf_port_stats(const struct dip_bpf *d, unsigned int vip, bool udp, uint16_t port,
-		       struct dip_port_stats *out)
+int dip_bpf_read_port_stats(const struct dip_bpf *d, unsigned int vip, bool udp, uint16_t port,
+			    struct dip_port_stats *out)
 {
 	memset(out, 0, sizeof(*out));
 	return sum_cpus(bpf_map__fd(d->skel->maps.dip_port_stats), DIP_SLOT_INDEX(vip, udp, port),
@@ -102,7 +102,7 @@ void dip_bpf_trace_flow(struct dip_bpf *d, unsigned int slot, const struct dip_w
 	pick_trace(d);
 }
 
-int dip_bpf_traces_fd(const struct dip_bpf *d)
+int dip_bpf_trace_ringbuf_fd(const struct dip_bpf *d)
 {
 	return bpf_map__fd(d->skel->maps.dip_traces);
 }

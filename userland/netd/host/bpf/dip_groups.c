@@ -7,7 +7,7 @@ static void put16(__u16 *p, __u16 v)
 }
 
 /* New backends are written before any bucket refers to them, and old ones are cleared last. */
-void dip_group_set(struct dip_mem *m, unsigned int group, const struct dip_group *want)
+void dip_group_set(struct dip_table_pointers *m, unsigned int group, const struct dip_group *want)
 {
 	struct dip_group *g = &m->groups[group % DIP_GROUPS];
 
@@ -25,17 +25,17 @@ void dip_group_set(struct dip_mem *m, unsigned int group, const struct dip_group
 		put16(&g->node[i], want->node[i]);
 }
 
-void dip_group_doubt(struct dip_mem *m, unsigned int group, uint64_t jiffies)
+void dip_group_doubt(struct dip_table_pointers *m, unsigned int group, uint64_t jiffies)
 {
 	__atomic_store_n(&m->groups[group % DIP_GROUPS].doubt_at, jiffies, __ATOMIC_RELEASE);
 }
 
-void dip_slot_group(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, unsigned int group,
-		    int place, uint16_t node, uint8_t flags)
+void dip_slot_group(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port,
+		    unsigned int group, int place, uint16_t node, uint8_t flags)
 {
 	struct dip_slot s = {.state = DIP_SLOT_GROUP, .owner = node, .next = (__u16)(place + 1)};
 
 	s.epoch = (__u16)group;
-	s.flags = flags | (dip_slot_get(m, vip, udp, port).flags & DIP_SLOT_EXCEPTIONS);
-	dip_slot_set(m, vip, udp, port, s);
+	s.flags = flags | (dip_port_slot_get(m, vip, udp, port).flags & DIP_SLOT_EXCEPTIONS);
+	dip_port_slot_set(m, vip, udp, port, s);
 }

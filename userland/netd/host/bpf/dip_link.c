@@ -54,7 +54,7 @@ static bool same_map(__u32 a, __u32 b)
 	       (!read_constants(a, x, &nx) && !read_constants(b, y, &ny) && nx == ny && !memcmp(x, y, nx));
 }
 
-bool dip_link_runs_program(int link, int prog)
+bool dip_bpf_link_runs_program(int link, int prog)
 {
 	struct bpf_link_info info = {0};
 	__u32 len = sizeof(info);

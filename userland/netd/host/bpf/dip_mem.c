@@ -44,7 +44,7 @@ static size_t page_round(size_t n)
 	return (n + page - 1) & ~(page - 1);
 }
 
-int dip_map_value_size(int fd, size_t *size)
+int dip_bpf_get_map_value_size(int fd, size_t *size)
 {
 	struct bpf_map_info info = {0};
 	__u32 len = sizeof(info);
@@ -55,7 +55,7 @@ int dip_map_value_size(int fd, size_t *size)
 	return 0;
 }
 
-int dip_map_memory(int fd, size_t size, bool ro, void **out)
+int dip_bpf_mmap_map_value(int fd, size_t size, bool ro, void **out)
 {
 	void *p = mmap(NULL, page_round(size), PROT_READ | (ro ? 0 : PROT_WRITE), MAP_SHARED, fd, 0);
 
@@ -65,37 +65,37 @@ int dip_map_memory(int fd, size_t size, bool ro, void **out)
 	return 0;
 }
 
-void dip_map_unmap(void *p, size_t size)
+void dip_bpf_munmap_map_value(void *p, size_t size)
 {
 	if (p)
 		munmap(p, page_round(size));
 }
 
-int dip_mem_map(struct dip_bpf *d, int conf, int ports, int flows, void *mapped, bool ro)
+int dip_bpf_mmap_tables(struct dip_bpf *d, int conf, int ports, int flows, void *mapped, bool ro)
 {
 	size_t conf_size = 0, ports_size = 0;
 	void *p;
 	int err;
 
-	err = dip_map_value_size(conf, &conf_size);
-	err = err ? err : dip_map_value_size(ports, &ports_size);
-	err = err ? err : dip_map_value_size(flows, &d->flows_size);
+	err = dip_bpf_get_map_value_size(conf, &conf_size);
+	err = err ? err : dip_bpf_get_map_value_size(ports, &ports_size);
+	err = err ? err : dip_bpf_get_map_value_size(flows, &d->flows_size);
 	if (err)
 		return dip_bpf_record_error(err, "BPF maps");
 	if (conf_size != sizeof(struct dip_conf) || ports_size != sizeof(struct dip_slot) * DIP_SLOTS ||
 	    d->flows_size % sizeof(struct dip_bucket) || (d->flows_size & (d->flows_size - 1)))
 		return dip_fail(-EPROTO, "%s holds tables of another netssi version; stop netd and remove it",
 				d->dir);
-	err = dip_map_memory(conf, conf_size, ro, &p);
+	err = dip_bpf_mmap_map_value(conf, conf_size, ro, &p);
 	if (err)
 		return dip_bpf_record_error(err, "mmap of dip_conf");
 	d->mem.conf = p;
 	p = mapped;
-	err = p ? 0 : dip_map_memory(ports, ports_size, ro, &p);
+	err = p ? 0 : dip_bpf_mmap_map_value(ports, ports_size, ro, &p);
 	if (err)
 		return dip_bpf_record_error(err, "mmap of dip_ports");
 	d->mem.ports = p;
-	err = dip_map_memory(flows, d->flows_size, ro, &p);
+	err = dip_bpf_mmap_map_value(flows, d->flows_size, ro, &p);
 	if (err)
 		return dip_bpf_record_error(err, "mmap of dip_flows");
 	d->mem.flows = p;

@@ -22,7 +22,7 @@ static void close_genl(struct genl **g)
 	genl_close(*g);
 }
 
-bool dip_module_loaded(void)
+bool dip_module_is_loaded(void)
 {
 	return !access("/sys/module/" SSI_DIP_FAMILY, F_OK);
 }
@@ -77,7 +77,7 @@ static int on_attach_reply(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-int dip_module_attach(struct dip_bpf *d, int ifindex, enum ssi_dip_role role)
+int dip_module_attach_device(struct dip_bpf *d, int ifindex, enum ssi_dip_role role)
 {
 	_cleanup_(close_genl) struct genl *g = NULL;
 	int err = genl_open(SSI_DIP_FAMILY, SSI_DIP_VERSION, &g);
@@ -95,13 +95,13 @@ int dip_module_attach(struct dip_bpf *d, int ifindex, enum ssi_dip_role role)
 	return err ? dip_fail(err, "the module dip: %s", *genl_why(g) ? genl_why(g) : strerror(-err)) : 0;
 }
 
-int dip_module_detach(int ifindex)
+int dip_module_detach_device(int ifindex)
 {
 	_cleanup_(close_genl) struct genl *g = NULL;
 	struct nlmsghdr *nlh;
 	int err;
 
-	if (!dip_module_loaded())
+	if (!dip_module_is_loaded())
 		return 0;
 	err = genl_open(SSI_DIP_FAMILY, SSI_DIP_VERSION, &g);
 	if (err)
@@ -127,13 +127,13 @@ static int device(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-int dip_module_devices(enum ssi_dip_role role, int *ifindex, int max)
+int dip_module_list_attached_devices(enum ssi_dip_role role, int *ifindex, int max)
 {
 	struct devices d = {.role = role, .ifindex = ifindex, .max = max};
 	_cleanup_(close_genl) struct genl *g = NULL;
 	int err;
 
-	if (!dip_module_loaded())
+	if (!dip_module_is_loaded())
 		return 0;
 	err = genl_open(SSI_DIP_FAMILY, SSI_DIP_VERSION, &g);
 	err = err ?: genl_talk(g, genl_message(g, SSI_DIP_CMD_GET, NLM_F_DUMP), device, &d);
@@ -195,12 +195,13 @@ static int on_trace(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-void dip_module_traces(struct nl **traces, int (*fn)(void *arg, void *trace, size_t size), void *arg)
+void dip_module_read_trace_events(struct nl **traces, int (*fn)(void *arg, void *trace, size_t size),
+				  void *arg)
 {
 	struct listener l = {fn, arg};
 	int err = 0;
 
-	if (!*traces && dip_module_loaded() && !nl_open(NETLINK_GENERIC, 0, 0, traces) &&
+	if (!*traces && dip_module_is_loaded() && !nl_open(NETLINK_GENERIC, 0, 0, traces) &&
 	    listen_to_traces(*traces))
 		nl_close(take_ptr(*traces));
 	/* Read at most one socket buffer's worth, so that a flood of traces cannot block the caller. */

@@ -14,7 +14,7 @@ static int map_of(const struct dip_bpf *d)
 	return bpf_map__fd(d->skel->maps.dip_pending);
 }
 
-bool dip_pending_is_known(void)
+bool dip_bpf_probe_reqsk_support(void)
 {
 	struct btf *btf = btf__load_vmlinux_btf();
 	bool known = btf && btf__find_by_name_kind(btf, REQSK_KFUNC, BTF_KIND_FUNC) > 0;
@@ -23,22 +23,23 @@ bool dip_pending_is_known(void)
 	return known;
 }
 
-void dip_half_open_load(struct dip_bpf *d)
+void dip_bpf_load_half_open_iterator(struct dip_bpf *d)
 {
 	d->half_open_fd = handshakes_open();
 }
 
-int dip_bpf_list_half_open(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg)
+int dip_bpf_for_each_half_open_conn(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg)
 {
 	return handshakes_each(d->half_open_fd, fn, arg);
 }
 
-bool dip_bpf_pending_is_supported(const struct dip_bpf *d)
+bool dip_bpf_can_restore_pending_conns(const struct dip_bpf *d)
 {
 	return d->pending_conns && handshakes_cookies_on();
 }
 
-int dip_bpf_pending_put(struct dip_bpf *d, const struct dip_pending_key *k, const struct dip_pending_conn *e)
+int dip_bpf_add_pending_conn(struct dip_bpf *d, const struct dip_pending_key *k,
+			     const struct dip_pending_conn *e)
 {
 	int err = bpf_map_update_elem(map_of(d), k, e, BPF_ANY);
 
@@ -47,7 +48,7 @@ int dip_bpf_pending_put(struct dip_bpf *d, const struct dip_pending_key *k, cons
 	return err;
 }
 
-void dip_bpf_pending_del(struct dip_bpf *d, const struct dip_pending_key *k)
+void dip_bpf_del_pending_conn(struct dip_bpf *d, const struct dip_pending_key *k)
 {
 	struct dip_pending_key next;
 
@@ -56,7 +57,7 @@ void dip_bpf_pending_del(struct dip_bpf *d, const struct dip_pending_key *k)
 		d->skel->bss->dip_pending_any = 0;
 }
 
-bool dip_bpf_pending_has(const struct dip_bpf *d, const struct dip_pending_key *k)
+bool dip_bpf_has_pending_conn(const struct dip_bpf *d, const struct dip_pending_key *k)
 {
 	struct dip_pending_conn e;
 

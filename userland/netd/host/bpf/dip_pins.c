@@ -15,7 +15,7 @@
 
 #include "dip_bpf_int.h"
 
-int dip_pin_path(const struct dip_bpf *d, const char *name, char out[PATH_MAX])
+int dip_bpf_build_pin_path(const struct dip_bpf *d, const char *name, char out[PATH_MAX])
 {
 	int n = snprintf(out, PATH_MAX, "%s/%s", d->dir, name);
 
@@ -45,12 +45,12 @@ static int map_pin_path(const struct dip_bpf *d, const struct bpf_map *map, char
 	char table[64];
 
 	if (!map_is_table(map))
-		return dip_pin_path(d, name, out);
+		return dip_bpf_build_pin_path(d, name, out);
 	snprintf(table, sizeof(table), "dip_%s", name + strlen(TABLE_SECTION));
-	return dip_pin_path(d, table, out);
+	return dip_bpf_build_pin_path(d, table, out);
 }
 
-void dip_pins_undo(struct dip_bpf *d)
+void dip_bpf_unpin_own_maps(struct dip_bpf *d)
 {
 	struct bpf_map *map;
 	char path[PATH_MAX];
@@ -113,27 +113,27 @@ static int pins_fit(const char *conf)
 
 	if (fd < 0)
 		return dip_bpf_record_error(fd, conf);
-	err = dip_map_value_size(fd, &size);
+	err = dip_bpf_get_map_value_size(fd, &size);
 	if (!err && size == sizeof(struct dip_conf))
-		err = dip_map_memory(fd, size, true, &p);
+		err = dip_bpf_mmap_map_value(fd, size, true, &p);
 	close(fd);
 	if (err)
 		return dip_bpf_record_error(err, conf);
 	if (size != sizeof(struct dip_conf))
 		return 0;
 	err = ((struct dip_conf *)p)->abi == DIP_ABI;
-	dip_map_unmap(p, size);
+	dip_bpf_munmap_map_value(p, size);
 	return err;
 }
 
-int dip_pins_reuse(struct dip_bpf *d)
+int dip_bpf_reuse_pinned_maps(struct dip_bpf *d)
 {
 	struct bpf_map *map;
 	char path[PATH_MAX];
 	int fit;
 
-	if (dip_pin_path(d, "dip_conf", path) || access(path, F_OK)) {
-		dip_pins_undo(d);
+	if (dip_bpf_build_pin_path(d, "dip_conf", path) || access(path, F_OK)) {
+		dip_bpf_unpin_own_maps(d);
 		return 0;
 	}
 	fit = pins_fit(path);
@@ -156,7 +156,7 @@ int dip_pins_reuse(struct dip_bpf *d)
 }
 
 /* Unpins all maps and programs, starting with dip_conf, which marks the set as complete. */
-int dip_pins_remove(const char *dir)
+int dip_bpf_unpin_maps_and_progs(const char *dir)
 {
 	char path[PATH_MAX];
 	struct dirent *e;
@@ -177,7 +177,7 @@ int dip_pins_remove(const char *dir)
 	return 0;
 }
 
-int dip_pins_write(struct dip_bpf *d)
+int dip_bpf_pin_new_maps(struct dip_bpf *d)
 {
 	struct bpf_map *map, *last = d->skel->maps.bss_conf;
 	char path[PATH_MAX];
@@ -199,15 +199,15 @@ int dip_pins_write(struct dip_bpf *d)
 	return err ? err : bpf_obj_pin(bpf_map__fd(last), path);
 }
 
-int dip_bpf_unpin(const char *pin_dir)
+int dip_bpf_detach_and_unpin_all(const char *pin_dir)
 {
 	const char *dir = pin_dir ? pin_dir : DIP_PIN_DIR;
 	int n;
 
-	n = dip_links_remove(dir, NULL);
+	n = dip_bpf_remove_pinned_links(dir, NULL);
 	if (n < 0)
 		return dip_bpf_record_error(n, dir);
-	n = dip_pins_remove(dir);
+	n = dip_bpf_unpin_maps_and_progs(dir);
 	if (n < 0)
 		return n == -ENOENT ? 0 : n;
 	return rmdir(dir) ? dip_bpf_record_error(-errno, dir) : 0;

@@ -25,7 +25,7 @@ static __u64 get64(const __u64 *p)
 	return __atomic_load_n(p, __ATOMIC_ACQUIRE);
 }
 
-static struct dip_tables view(const struct dip_mem *m)
+static struct dip_tables view(const struct dip_table_pointers *m)
 {
 	struct dip_tables t = {
 		.conf = m->conf,
@@ -38,14 +38,14 @@ static struct dip_tables view(const struct dip_mem *m)
 	return t;
 }
 
-static void changed(struct dip_mem *m)
+static void changed(struct dip_table_pointers *m)
 {
 	put64(&m->conf->generation, m->conf->generation + 1);
 }
 
 /* ---- global settings ---- */
 
-int dip_tables_init(struct dip_mem *m, uint16_t self)
+int dip_tables_init(struct dip_table_pointers *m, uint16_t self)
 {
 	struct dip_conf *c = m->conf;
 	struct {
@@ -67,44 +67,44 @@ int dip_tables_init(struct dip_mem *m, uint16_t self)
 	return 0;
 }
 
-int dip_tables_check(const struct dip_mem *m)
+int dip_tables_check_abi(const struct dip_table_pointers *m)
 {
 	return m->conf->abi == DIP_ABI ? 0 : -EPROTO;
 }
 
-void dip_tables_set_self(struct dip_mem *m, uint16_t self)
+void dip_tables_set_own_node_number(struct dip_table_pointers *m, uint16_t self)
 {
 	__atomic_store_n(&m->conf->self, self, __ATOMIC_RELEASE);
 }
 
-void dip_tables_set_hold(struct dip_mem *m, uint32_t tap_ifindex)
+void dip_tables_set_hold_ifindex(struct dip_table_pointers *m, uint32_t tap_ifindex)
 {
 	__atomic_store_n(&m->conf->hold_ifindex, tap_ifindex, __ATOMIC_RELEASE);
 }
 
-void dip_tables_set_netns(struct dip_mem *m, uint64_t cookie)
+void dip_tables_set_netns_cookie(struct dip_table_pointers *m, uint64_t cookie)
 {
 	put64(&m->conf->netns_cookie, cookie);
 }
 
-void dip_lease_set(struct dip_mem *m, uint64_t expiry_jiffies)
+void dip_set_node_lease_expiry(struct dip_table_pointers *m, uint64_t expiry_jiffies)
 {
 	put64(&m->conf->lease_expiry, expiry_jiffies);
 }
 
-uint64_t dip_lease_get(const struct dip_mem *m)
+uint64_t dip_get_node_lease_expiry(const struct dip_table_pointers *m)
 {
 	return get64(&m->conf->lease_expiry);
 }
 
 /* ---- VIPs ---- */
 
-static const struct dip_vip *vips_active(const struct dip_mem *m)
+static const struct dip_vip *vips_active(const struct dip_table_pointers *m)
 {
 	return m->conf->vips[(m->conf->vip_pick >> 32) & 1];
 }
 
-static size_t vips_list(const struct dip_mem *m, struct dip_vip list[DIP_VIPS_MAX])
+static size_t vips_list(const struct dip_table_pointers *m, struct dip_vip list[DIP_VIPS_MAX])
 {
 	const struct dip_vip *v = vips_active(m);
 	size_t n = 0;
@@ -129,7 +129,7 @@ static int vips_place(struct dip_vip *side, const struct dip_vip *list, size_t n
 }
 
 /* Writes the inactive copy of the VIP table, then switches readers to it. */
-static int vips_publish(struct dip_mem *m, const struct dip_vip *list, size_t n)
+static int vips_publish(struct dip_table_pointers *m, const struct dip_vip *list, size_t n)
 {
 	__u64 pick = m->conf->vip_pick;
 	__u64 side = !((pick >> 32) & 1);
@@ -164,13 +164,13 @@ static int vip_valid(const struct dip_vip_spec *s)
 }
 
 /* Clears the slots left by an earlier VIP with this index. */
-static void ports_clear(struct dip_mem *m, unsigned int vip)
+static void ports_clear(struct dip_table_pointers *m, unsigned int vip)
 {
 	for (unsigned int i = 0; i < 1U << 17; i++)
 		put64(&m->ports[DIP_SLOT_INDEX(vip, 0, 0) + i].word, 0);
 }
 
-static void flows_clear_vip(struct dip_mem *m, unsigned int vip)
+static void flows_clear_vip(struct dip_table_pointers *m, unsigned int vip)
 {
 	for (size_t i = 0; i <= m->flow_mask; i++) {
 		for (int j = 0; j < DIP_WAYS; j++) {
@@ -201,7 +201,7 @@ static __u32 vip_bits(uint8_t family, unsigned int index)
 	return 1U << index | (family == DIP_INET6 ? 1U << (DIP_VIPS_MAX + index) : 0);
 }
 
-int dip_vip_add(struct dip_mem *m, const struct dip_vip_spec *spec)
+int dip_vip_add(struct dip_table_pointers *m, const struct dip_vip_spec *spec)
 {
 	struct dip_vip list[DIP_VIPS_MAX], *v, was;
 	size_t n = vips_list(m, list);
@@ -231,7 +231,7 @@ int dip_vip_add(struct dip_mem *m, const struct dip_vip_spec *spec)
 	return index;
 }
 
-int dip_vip_del(struct dip_mem *m, uint8_t family, const union dip_addr *addr)
+int dip_vip_del(struct dip_table_pointers *m, uint8_t family, const union dip_addr *addr)
 {
 	struct dip_vip list[DIP_VIPS_MAX], *v;
 	size_t n = vips_list(m, list);
@@ -250,7 +250,8 @@ int dip_vip_del(struct dip_mem *m, uint8_t family, const union dip_addr *addr)
 	return 0;
 }
 
-int dip_vip_get(const struct dip_mem *m, uint8_t family, const union dip_addr *addr, struct dip_vip *out)
+int dip_vip_get_by_address(const struct dip_table_pointers *m, uint8_t family, const union dip_addr *addr,
+			   struct dip_vip *out)
 {
 	struct dip_tables t = view(m);
 	const struct dip_vip *v = dip_vip_find(&t, family, addr);
@@ -262,7 +263,7 @@ int dip_vip_get(const struct dip_mem *m, uint8_t family, const union dip_addr *a
 	return v->index;
 }
 
-int dip_vip_at(const struct dip_mem *m, unsigned int index, struct dip_vip *out)
+int dip_vip_get_by_index(const struct dip_table_pointers *m, unsigned int index, struct dip_vip *out)
 {
 	struct dip_vip list[DIP_VIPS_MAX];
 	size_t n = vips_list(m, list);
@@ -279,20 +280,22 @@ int dip_vip_at(const struct dip_mem *m, unsigned int index, struct dip_vip *out)
 
 /* ---- ports ---- */
 
-struct dip_slot dip_slot_get(const struct dip_mem *m, unsigned int vip, bool udp, uint16_t port)
+struct dip_slot dip_port_slot_get(const struct dip_table_pointers *m, unsigned int vip, bool udp,
+				  uint16_t port)
 {
 	struct dip_slot s = {.word = get64(&m->ports[DIP_SLOT_INDEX(vip, udp, port)].word)};
 
 	return s;
 }
 
-void dip_slot_set(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, struct dip_slot slot)
+void dip_port_slot_set(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port,
+		       struct dip_slot slot)
 {
 	put64(&m->ports[DIP_SLOT_INDEX(vip, udp, port)].word, slot.word);
 }
 
 /* Returns true if this node served the port before it changed to the state `is`. */
-static bool has_left(const struct dip_mem *m, bool udp, uint16_t port, struct dip_slot was,
+static bool has_left(const struct dip_table_pointers *m, bool udp, uint16_t port, struct dip_slot was,
 		     struct dip_slot is)
 {
 	uint16_t self = (uint16_t)m->conf->self;
@@ -304,24 +307,25 @@ static bool has_left(const struct dip_mem *m, bool udp, uint16_t port, struct di
 	return (was.state == DIP_SLOT_FREE ? dip_port_default_responder(m, udp, port) : was.owner) == self;
 }
 
-static void slot_change(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, struct dip_slot s)
+static void slot_change(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port,
+			struct dip_slot s)
 {
-	struct dip_slot was = dip_slot_get(m, vip, udp, port);
+	struct dip_slot was = dip_port_slot_get(m, vip, udp, port);
 
 	s.flags |= (was.flags & DIP_SLOT_EXCEPTIONS) | (has_left(m, udp, port, was, s) ? DIP_SLOT_LEFT : 0);
-	dip_slot_set(m, vip, udp, port, s);
+	dip_port_slot_set(m, vip, udp, port, s);
 }
 
-void dip_slot_free(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port)
+void dip_port_slot_set_free(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port)
 {
 	struct dip_slot s = {.word = 0};
 
-	s.epoch = dip_slot_get(m, vip, udp, port).epoch;
+	s.epoch = dip_port_slot_get(m, vip, udp, port).epoch;
 	slot_change(m, vip, udp, port, s);
 }
 
-void dip_slot_set_owner(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
-			uint16_t epoch, bool releasing)
+void dip_port_slot_set_owner(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port,
+			     uint16_t owner, uint16_t epoch, bool releasing)
 {
 	slot_change(m, vip, udp, port,
 		    (struct dip_slot){.state = DIP_SLOT_OWNED,
@@ -330,13 +334,15 @@ void dip_slot_set_owner(struct dip_mem *m, unsigned int vip, bool udp, uint16_t 
 				      .flags = releasing ? DIP_SLOT_RELEASING : 0});
 }
 
-void dip_slot_set_lessee(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner)
+void dip_port_slot_set_leased(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port,
+			      uint16_t owner)
 {
 	slot_change(m, vip, udp, port,
 		    (struct dip_slot){.state = DIP_SLOT_OWNED, .owner = owner, .flags = DIP_SLOT_LEASED});
 }
 
-void dip_slot_set_spare(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner)
+void dip_port_slot_set_leased_releasable(struct dip_table_pointers *m, unsigned int vip, bool udp,
+					 uint16_t port, uint16_t owner)
 {
 	slot_change(m, vip, udp, port,
 		    (struct dip_slot){.state = DIP_SLOT_OWNED,
@@ -344,8 +350,8 @@ void dip_slot_set_spare(struct dip_mem *m, unsigned int vip, bool udp, uint16_t 
 				      .flags = DIP_SLOT_LEASED | DIP_SLOT_SPARE});
 }
 
-void dip_slot_set_hold(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
-		       uint16_t next, uint16_t epoch)
+void dip_port_slot_set_packet_hold(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port,
+				   uint16_t owner, uint16_t next, uint16_t epoch)
 {
 	slot_change(m, vip, udp, port,
 		    (struct dip_slot){.state = DIP_SLOT_HOLD, .owner = owner, .next = next, .epoch = epoch});
@@ -373,7 +379,7 @@ static __u16 home_of(unsigned int home, const uint16_t *live, size_t n)
 	return node;
 }
 
-void dip_homes_set(struct dip_mem *m, const uint16_t *live, size_t n)
+void dip_assign_default_responders(struct dip_table_pointers *m, const uint16_t *live, size_t n)
 {
 	int changes = 0;
 
@@ -389,7 +395,7 @@ void dip_homes_set(struct dip_mem *m, const uint16_t *live, size_t n)
 		changed(m);
 }
 
-uint16_t dip_port_default_responder(const struct dip_mem *m, bool udp, uint16_t port)
+uint16_t dip_port_default_responder(const struct dip_table_pointers *m, bool udp, uint16_t port)
 {
 	return m->conf->homes[dip_home_hash(udp ? DIP_PROTO_UDP : DIP_PROTO_TCP, port)];
 }
@@ -402,7 +408,7 @@ struct flow_id {
 	struct dip_bucket *bucket[2];
 };
 
-static void flow_buckets(const struct dip_mem *m, struct flow_id *id)
+static void flow_buckets(const struct dip_table_pointers *m, struct flow_id *id)
 {
 	__u64 h = dip_flow_hash(id->addr, id->word, m->conf->flow_key);
 
@@ -410,7 +416,7 @@ static void flow_buckets(const struct dip_mem *m, struct flow_id *id)
 	id->bucket[1] = &m->flows[(__u32)(h >> 32) & m->flow_mask];
 }
 
-static struct flow_id flow_id(const struct dip_mem *m, const struct dip_flow_spec *f)
+static struct flow_id flow_id(const struct dip_table_pointers *m, const struct dip_flow_tuple *f)
 {
 	__u8 key = (f->vip & DIP_KEY_VIP) | (f->udp ? DIP_KEY_UDP : 0) |
 		   (f->family == DIP_INET6 ? DIP_KEY_IPV6 : 0);
@@ -489,10 +495,10 @@ static int flow_place(const struct flow_id *id, __u8 state, __u16 node)
 	return -ENOSPC;
 }
 
-static int bucket_evict(struct dip_mem *m, struct dip_bucket *b, int depth);
+static int bucket_evict(struct dip_table_pointers *m, struct dip_bucket *b, int depth);
 
 /* Copies an entry to its alternative bucket, then clears the original. */
-static int way_move(struct dip_mem *m, struct dip_bucket *b, struct dip_way *w, int depth)
+static int way_move(struct dip_table_pointers *m, struct dip_bucket *b, struct dip_way *w, int depth)
 {
 	struct flow_id id = {.addr = w->addr, .word = w->word & dip_flow_word_mask()};
 	struct dip_way was = *w, *to;
@@ -515,7 +521,7 @@ static int way_move(struct dip_mem *m, struct dip_bucket *b, struct dip_way *w, 
 	return 0;
 }
 
-static int bucket_evict(struct dip_mem *m, struct dip_bucket *b, int depth)
+static int bucket_evict(struct dip_table_pointers *m, struct dip_bucket *b, int depth)
 {
 	if (find_free_way(b))
 		return 0;
@@ -526,17 +532,18 @@ static int bucket_evict(struct dip_mem *m, struct dip_bucket *b, int depth)
 	return -ENOSPC;
 }
 
-static void exceptions_flag(struct dip_mem *m, const struct dip_flow_spec *f)
+static void exceptions_flag(struct dip_table_pointers *m, const struct dip_flow_tuple *f)
 {
-	struct dip_slot s = dip_slot_get(m, f->vip, f->udp, f->lport);
+	struct dip_slot s = dip_port_slot_get(m, f->vip, f->udp, f->lport);
 
 	if (s.flags & DIP_SLOT_EXCEPTIONS)
 		return;
 	s.flags |= DIP_SLOT_EXCEPTIONS;
-	dip_slot_set(m, f->vip, f->udp, f->lport, s);
+	dip_port_slot_set(m, f->vip, f->udp, f->lport, s);
 }
 
-int dip_flow_put(struct dip_mem *m, const struct dip_flow_spec *f, enum dip_flow_state state, uint16_t node)
+int dip_flow_exception_set(struct dip_table_pointers *m, const struct dip_flow_tuple *f,
+			   enum dip_flow_state state, uint16_t node)
 {
 	struct flow_id id = flow_id(m, f);
 	struct dip_way *w = flow_way(&id);
@@ -560,7 +567,7 @@ int dip_flow_put(struct dip_mem *m, const struct dip_flow_spec *f, enum dip_flow
 	return 0;
 }
 
-int dip_flow_del(struct dip_mem *m, const struct dip_flow_spec *f)
+int dip_flow_exception_del(struct dip_table_pointers *m, const struct dip_flow_tuple *f)
 {
 	struct flow_id id = flow_id(m, f);
 	struct dip_way *w = flow_way(&id);
@@ -571,8 +578,8 @@ int dip_flow_del(struct dip_mem *m, const struct dip_flow_spec *f)
 	return 0;
 }
 
-int dip_flow_get(const struct dip_mem *m, const struct dip_flow_spec *f, enum dip_flow_state *state,
-		 uint16_t *node)
+int dip_flow_exception_get(const struct dip_table_pointers *m, const struct dip_flow_tuple *f,
+			   enum dip_flow_state *state, uint16_t *node)
 {
 	struct flow_id id = flow_id(m, f);
 	struct dip_way *w = flow_way(&id);
@@ -584,9 +591,9 @@ int dip_flow_get(const struct dip_mem *m, const struct dip_flow_spec *f, enum di
 	return 0;
 }
 
-static struct dip_flow_spec way_spec(const struct dip_way *w)
+static struct dip_flow_tuple way_spec(const struct dip_way *w)
 {
-	struct dip_flow_spec f = {
+	struct dip_flow_tuple f = {
 		.vip = w->key & DIP_KEY_VIP,
 		.udp = w->key & DIP_KEY_UDP,
 		.family = w->key & DIP_KEY_IPV6 ? DIP_INET6 : DIP_INET,
@@ -599,15 +606,15 @@ static struct dip_flow_spec way_spec(const struct dip_way *w)
 	return f;
 }
 
-void dip_flow_for_each(const struct dip_mem *m,
-		       void (*fn)(const struct dip_flow_spec *f, enum dip_flow_state state, uint16_t node,
-				  void *arg),
-		       void *arg)
+void dip_flow_exception_for_each(const struct dip_table_pointers *m,
+				 void (*fn)(const struct dip_flow_tuple *f, enum dip_flow_state state,
+					    uint16_t node, void *arg),
+				 void *arg)
 {
 	for (size_t i = 0; i <= m->flow_mask; i++) {
 		for (int j = 0; j < DIP_WAYS; j++) {
 			struct dip_way w = m->flows[i].way[j];
-			struct dip_flow_spec f;
+			struct dip_flow_tuple f;
 
 			if (way_free(&w))
 				continue;
@@ -617,30 +624,30 @@ void dip_flow_for_each(const struct dip_mem *m,
 	}
 }
 
-static void count_one(const struct dip_flow_spec *f, enum dip_flow_state state, uint16_t node, void *arg)
+static void count_one(const struct dip_flow_tuple *f, enum dip_flow_state state, uint16_t node, void *arg)
 {
 	++*(size_t *)arg;
 }
 
-size_t dip_flow_count(const struct dip_mem *m)
+size_t dip_flow_exception_count(const struct dip_table_pointers *m)
 {
 	size_t n = 0;
 
-	dip_flow_for_each(m, count_one, &n);
+	dip_flow_exception_for_each(m, count_one, &n);
 	return n;
 }
 
-size_t dip_flow_flush(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port)
+size_t dip_flow_exception_flush_port(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port)
 {
-	struct dip_slot s = dip_slot_get(m, vip, udp, port);
+	struct dip_slot s = dip_port_slot_get(m, vip, udp, port);
 	size_t n = 0, left = 0;
 
 	s.flags &= ~DIP_SLOT_EXCEPTIONS;
-	dip_slot_set(m, vip, udp, port, s);
+	dip_port_slot_set(m, vip, udp, port, s);
 	for (size_t i = 0; i <= m->flow_mask; i++) {
 		for (int j = 0; j < DIP_WAYS; j++) {
 			struct dip_way *w = &m->flows[i].way[j];
-			struct dip_flow_spec f = way_spec(w);
+			struct dip_flow_tuple f = way_spec(w);
 
 			if (way_free(w))
 				continue;

@@ -18,12 +18,12 @@ extern "C" {
 #endif
 
 /* Pointers to the tables. */
-struct dip_mem {
+struct dip_table_pointers {
 	struct dip_conf *conf;
 	struct dip_slot *ports; /* DIP_SLOTS entries */
 	struct dip_bucket *flows;
 	uint32_t flow_mask;	  /* number of buckets - 1 */
-	struct dip_group *groups; /* DIP_GROUPS entries; NULL after dip_bpf_open() */
+	struct dip_group *groups; /* DIP_GROUPS entries; NULL after dip_bpf_open_tables_readonly() */
 	/* Waits until no reader uses unpublished data any more. May be NULL. */
 	void (*grace)(void);
 };
@@ -38,7 +38,7 @@ struct dip_vip_spec {
 };
 
 /* One connection. Ports are in host byte order. */
-struct dip_flow_spec {
+struct dip_flow_tuple {
 	uint8_t vip; /* VIP index */
 	bool udp;
 	uint8_t family;
@@ -47,68 +47,74 @@ struct dip_flow_spec {
 };
 
 /* Initializes new tables with the ABI, secrets and node number, but no lease, VIPs or live nodes. */
-int dip_tables_init(struct dip_mem *m, uint16_t self);
+int dip_tables_init(struct dip_table_pointers *m, uint16_t self);
 /* Returns 0 if the memory holds tables of this ABI, written by a previous netd. */
-int dip_tables_check(const struct dip_mem *m);
-void dip_tables_set_self(struct dip_mem *m, uint16_t self);
-void dip_tables_set_hold(struct dip_mem *m, uint32_t tap_ifindex);
-void dip_tables_set_netns(struct dip_mem *m, uint64_t cookie);
+int dip_tables_check_abi(const struct dip_table_pointers *m);
+void dip_tables_set_own_node_number(struct dip_table_pointers *m, uint16_t self);
+void dip_tables_set_hold_ifindex(struct dip_table_pointers *m, uint32_t tap_ifindex);
+void dip_tables_set_netns_cookie(struct dip_table_pointers *m, uint64_t cookie);
 
 /* The lease expiry is in jiffies64; 0 means no lease. */
-void dip_lease_set(struct dip_mem *m, uint64_t expiry_jiffies);
-uint64_t dip_lease_get(const struct dip_mem *m);
+void dip_set_node_lease_expiry(struct dip_table_pointers *m, uint64_t expiry_jiffies);
+uint64_t dip_get_node_lease_expiry(const struct dip_table_pointers *m);
 
 /*
  * Adds a VIP and returns its index (0..15), -ENOSPC or -EINVAL. An existing VIP keeps its index, and its
  * MAC, ifindex and flags are updated. All ports of a new VIP are FREE.
  */
-int dip_vip_add(struct dip_mem *m, const struct dip_vip_spec *spec);
-int dip_vip_del(struct dip_mem *m, uint8_t family, const union dip_addr *addr);
+int dip_vip_add(struct dip_table_pointers *m, const struct dip_vip_spec *spec);
+int dip_vip_del(struct dip_table_pointers *m, uint8_t family, const union dip_addr *addr);
 /* Returns the index of a VIP, or -ENOENT. `out` may be NULL. */
-int dip_vip_get(const struct dip_mem *m, uint8_t family, const union dip_addr *addr, struct dip_vip *out);
+int dip_vip_get_by_address(const struct dip_table_pointers *m, uint8_t family, const union dip_addr *addr,
+			   struct dip_vip *out);
 /* Looks up a VIP by index. Returns -ENOENT if the index is unused. */
-int dip_vip_at(const struct dip_mem *m, unsigned int index, struct dip_vip *out);
+int dip_vip_get_by_index(const struct dip_table_pointers *m, unsigned int index, struct dip_vip *out);
 
 /* Read or write a port slot with a single 64-bit access. */
-struct dip_slot dip_slot_get(const struct dip_mem *m, unsigned int vip, bool udp, uint16_t port);
-void dip_slot_set(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, struct dip_slot slot);
+struct dip_slot dip_port_slot_get(const struct dip_table_pointers *m, unsigned int vip, bool udp,
+				  uint16_t port);
+void dip_port_slot_set(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port,
+		       struct dip_slot slot);
 /*
  * These set a slot's state. They preserve the EXCEPTIONS flag and derive the LEFT flag from the previous
  * value.
  */
-void dip_slot_free(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port);
-void dip_slot_set_owner(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
-			uint16_t epoch, bool releasing);
+void dip_port_slot_set_free(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port);
+void dip_port_slot_set_owner(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port,
+			     uint16_t owner, uint16_t epoch, bool releasing);
 /* Mark the port as an ephemeral port leased by `owner`. A spare port can be released on request. */
-void dip_slot_set_lessee(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner);
-void dip_slot_set_spare(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner);
-void dip_slot_set_hold(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port, uint16_t owner,
-		       uint16_t next, uint16_t epoch);
+void dip_port_slot_set_leased(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port,
+			      uint16_t owner);
+void dip_port_slot_set_leased_releasable(struct dip_table_pointers *m, unsigned int vip, bool udp,
+					 uint16_t port, uint16_t owner);
+void dip_port_slot_set_packet_hold(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port,
+				   uint16_t owner, uint16_t next, uint16_t epoch);
 
 /*
  * Assigns default responders by rendezvous hashing, so all nodes compute the same table from the same live
  * nodes. Only changed entries are written.
  */
-void dip_homes_set(struct dip_mem *m, const uint16_t *live, size_t n);
+void dip_assign_default_responders(struct dip_table_pointers *m, const uint16_t *live, size_t n);
 /* Returns the default responder for a port (host byte order), or 0 if there is none. */
-uint16_t dip_port_default_responder(const struct dip_mem *m, bool udp, uint16_t port);
+uint16_t dip_port_default_responder(const struct dip_table_pointers *m, bool udp, uint16_t port);
 
 /*
- * Per-connection exceptions. dip_flow_put() adds or updates one and returns -ENOSPC if the table is full.
- * It sets the port's EXCEPTIONS flag, which the caller must clear with dip_flow_flush().
+ * Per-connection exceptions. dip_flow_exception_set() adds or updates one and returns -ENOSPC if the table is full.
+ * It sets the port's EXCEPTIONS flag, which the caller must clear with dip_flow_exception_flush_port().
  */
-int dip_flow_put(struct dip_mem *m, const struct dip_flow_spec *f, enum dip_flow_state state, uint16_t node);
-int dip_flow_del(struct dip_mem *m, const struct dip_flow_spec *f);
-int dip_flow_get(const struct dip_mem *m, const struct dip_flow_spec *f, enum dip_flow_state *state,
-		 uint16_t *node);
+int dip_flow_exception_set(struct dip_table_pointers *m, const struct dip_flow_tuple *f,
+			   enum dip_flow_state state, uint16_t node);
+int dip_flow_exception_del(struct dip_table_pointers *m, const struct dip_flow_tuple *f);
+int dip_flow_exception_get(const struct dip_table_pointers *m, const struct dip_flow_tuple *f,
+			   enum dip_flow_state *state, uint16_t *node);
 /* Removes all exceptions of a port, clears its EXCEPTIONS flag, and returns the number removed. */
-size_t dip_flow_flush(struct dip_mem *m, unsigned int vip, bool udp, uint16_t port);
-size_t dip_flow_count(const struct dip_mem *m);
+size_t dip_flow_exception_flush_port(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port);
+size_t dip_flow_exception_count(const struct dip_table_pointers *m);
 /* Calls `fn` for every exception. IPv6 addresses are stored only as hashes, so `raddr` is zero for them. */
-void dip_flow_for_each(const struct dip_mem *m,
-		       void (*fn)(const struct dip_flow_spec *f, enum dip_flow_state state, uint16_t node,
-				  void *arg),
-		       void *arg);
+void dip_flow_exception_for_each(const struct dip_table_pointers *m,
+				 void (*fn)(const struct dip_flow_tuple *f, enum dip_flow_state state,
+					    uint16_t node, void *arg),
+				 void *arg);
 
 #ifdef __cplusplus
 }

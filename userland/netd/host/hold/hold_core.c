@@ -194,7 +194,7 @@ static bool core_keep(struct hold *h)
 	struct core *c = core(h);
 	struct rtnl_link link = {};
 
-	return !rtnl_link_get(c->rtnl, h->ifindex, NULL, &link) && !rtnl_link_up(c->rtnl, h->ifindex);
+	return !rtnl_link_get(c->rtnl, h->ifindex, NULL, &link) && !rtnl_link_set_up(c->rtnl, h->ifindex);
 }
 
 static void free_parts(struct core *c)
@@ -294,7 +294,7 @@ static int device_open(struct core *c)
 		return err;
 	c->hold.ifindex = link.index;
 	hold_device_quiet();
-	return rtnl_link_up(c->rtnl, link.index);
+	return rtnl_link_set_up(c->rtnl, link.index);
 }
 
 static const struct hold_ops core_ops = {

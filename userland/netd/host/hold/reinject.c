@@ -232,13 +232,13 @@ static int inject_connection(const struct giver *g, const struct queued *q, cons
 	struct dip_pending_key key = key_of(q);
 	struct sockdiag_sock s = sock_of(q);
 	uint64_t bytes;
-	int err = q->agreed.mss ? dip_bpf_pending_put(g->bpf, &key, &q->agreed) : -EINVAL;
+	int err = q->agreed.mss ? dip_bpf_add_pending_conn(g->bpf, &key, &q->agreed) : -EINVAL;
 
 	for (int i = 0; i < TRIES && !err && bytes_received(g, q) < 0; i++)
 		err = send_segment(g, q, 0, NULL, 0, false);
 	if (!err)
 		err = inject_data(g, q, data);
-	dip_bpf_pending_del(g->bpf, &key);
+	dip_bpf_del_pending_conn(g->bpf, &key);
 	if (err && sockdiag_received(g->diag, &s, &bytes) == 0)
 		sockdiag_destroy(g->diag, &s);
 	return err;

@@ -93,7 +93,7 @@ static void check_cpu(json_t *refusals, json_t *wanted)
 
 static void check_interface(json_t *refusals, const char *name, json_t *on)
 {
-	const char *reason = move_groups_refuse(on);
+	const char *reason = move_multicast_iface_refusal_reason(on);
 
 	if (reason)
 		move_add_refusal(
@@ -178,17 +178,18 @@ static void check_work(uv_work_t *work)
 	if (job->cpu && check_platform(job->refusals, job->cpu))
 		check_cpu(job->refusals, job->cpu);
 	if (job->program)
-		job->there = move_program_locate(job->program, job->files, job->refusals, job->notes);
-	move_image_check(job->refusals, job->image);
-	move_locks_skip_leased(job->files, job->notes);
+		job->there = move_program_locate_files_on_target(job->program, job->files, job->refusals,
+								 job->notes);
+	move_check_container_image(job->refusals, job->image);
+	move_locks_omit_leased_files(job->files, job->notes);
 	json_object_foreach(job->files, path, file)
 	{
 		if (*path == '/')
-			move_check_content(job->refusals, job->notes, path, file);
+			move_check_file_content(job->refusals, job->notes, path, file);
 		if (strlen(path) < PATH_MAX && strchr("/|=", *path))
-			move_check_file(job->refusals, job->files, job->app, path, file);
+			move_check_needed_file(job->refusals, job->files, job->app, path, file);
 		else if (*path == '+')
-			move_check_closed_files(job->notes, job->app, path + 1, file);
+			move_check_closed_file_conflict(job->notes, job->app, path + 1, file);
 		else if (*path == ':')
 			check_service(job->refusals, path + 1, file);
 		else if (*path == '%')
@@ -196,19 +197,19 @@ static void check_work(uv_work_t *work)
 		else if (*path == '!')
 			move_check_sysctl(job->refusals, path + 1, file);
 		else if (*path == '?')
-			move_check_exists(job->refusals, path + 1, file);
+			move_check_path_exists(job->refusals, path + 1, file);
 		else if (*path == '*')
-			move_check_probe(job->refusals, path + 1, file, *job->source);
+			move_check_probe_requirement(job->refusals, path + 1, file, *job->source);
 		else if (*path == '~')
 			check_user(job->refusals, path + 1, file);
 		else if (!strchr("#@^&", *path)) /* see move_data.h, move_program.h and move_ports.h */
 			check_address(job->refusals, path);
 	}
 	if (*job->source) /* a restore reports the owner of a port itself */
-		move_check_ports(job->refusals, job->files, job->app);
-	move_data_check(&(struct move_data){job->data, job->files, job->app, job->data_there,
-					    job->data_recorded},
-			job->refusals, job->notes);
+		move_check_port_conflicts(job->refusals, job->files, job->app);
+	move_check_data_dirs(&(struct move_data_dir_requirements){job->data, job->files, job->app,
+								  job->data_there, job->data_recorded},
+			     job->refusals, job->notes);
 }
 
 static void on_check_done(uv_work_t *work, int status)
@@ -229,7 +230,7 @@ static void on_check_done(uv_work_t *work, int status)
 	free(job);
 }
 
-void move_omit_init_from_files(json_t *files)
+void move_omit_init_from_needed_files(json_t *files)
 {
 	static const char own[] = "/netssi/ssi-init";
 	const char *path;
@@ -245,14 +246,15 @@ void move_omit_init_from_files(json_t *files)
 	}
 }
 
-bool move_goes_to_data_node(json_t *desc)
+bool move_target_has_data_dirs(json_t *desc)
 {
 	const char *node = field_string(desc, "data_node");
 
 	return node && *node;
 }
 
-void move_check_on_target(struct netd *n, const struct move_needs *needs, move_check_fn *done, void *arg)
+void move_check_on_target(struct netd *n, const struct move_requirements *needs, move_check_fn *done,
+			  void *arg)
 {
 	struct check_job *job = checks < CHECKS_MAX ? calloc(1, sizeof(*job)) : NULL;
 	json_t *busy;
@@ -267,10 +269,10 @@ void move_check_on_target(struct netd *n, const struct move_needs *needs, move_c
 		job->program = json_deep_copy(needs->program);
 		job->data = json_deep_copy(json_object_get(needs->desc, "data"));
 		job->image = json_deep_copy(json_object_get(needs->desc, "image"));
-		job->data_there = move_goes_to_data_node(needs->desc);
+		job->data_there = move_target_has_data_dirs(needs->desc);
 		snprintf(job->app, sizeof(job->app), "%s", field_text(needs->desc, "name"));
 		snprintf(job->source, sizeof(job->source), "%s", needs->source ?: "");
-		job->data_recorded = data_read_identities(n, job->app, needs->desc);
+		job->data_recorded = data_dirs_local_identities_to_json(n, job->app, needs->desc);
 		job->refusals = json_array();
 		job->notes = json_array();
 		if (uv_queue_work(n->loop, &job->work, check_work, on_check_done) == 0)
@@ -288,7 +290,7 @@ void move_check_on_target(struct netd *n, const struct move_needs *needs, move_c
 
 /* ---- combining refusals into one error ---- */
 
-json_t *move_check_error(json_t *refusals, enum move_checked_for purpose)
+json_t *move_check_refusals_to_error(json_t *refusals, enum move_checked_for purpose)
 {
 	static const char *const verbs[] = {
 		[FOR_MIGRATION] = "migrated", [FOR_CHECKPOINT] = "checkpointed", [FOR_RESTORE] = "restored"};

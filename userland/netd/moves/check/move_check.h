@@ -16,50 +16,51 @@ struct netd;
  * True if the application migrates to the node that already has its --data directories, which are then not
  * transferred.
  */
-bool move_goes_to_data_node(json_t *desc);
+bool move_target_has_data_dirs(json_t *desc);
 
 /* Requirements to check on this node. NULL fields are skipped. */
-struct move_needs {
+struct move_requirements {
 	json_t *cpu;   /* CPU features, see cpu_features() */
-	json_t *files; /* from ckpt_list_needed_files() */
+	json_t *files; /* from ckpt_list_target_requirements() */
 	/*
 	 * The supervisor's hello. Its --data directories must be replaceable, or must exist if
-	 * move_goes_to_data_node().
+	 * move_target_has_data_dirs().
 	 */
 	json_t *desc;
-	json_t *program;    /* see move_program_locate() */
+	json_t *program;    /* see move_program_locate_files_on_target() */
 	const char *source; /* the node that the application comes from */
 };
 
 /*
  * Check `needs` (borrowed) in a worker thread, because files may be on a slow network file system. `done`
- * receives the refusals, the notes in the same format, and the result of move_program_locate(), all borrowed.
+ * receives the refusals, the notes in the same format, and the result of move_program_locate_files_on_target(), all borrowed.
  */
 typedef void move_check_fn(void *arg, json_t *refusals, json_t *notes, json_t *program);
-void move_check_on_target(struct netd *n, const struct move_needs *needs, move_check_fn *done, void *arg);
+void move_check_on_target(struct netd *n, const struct move_requirements *needs, move_check_fn *done,
+			  void *arg);
 
 /*
- * Remove ssi-init from the ckpt_list_needed_files() list. It normally stays on its node, and its binary differs between
+ * Remove ssi-init from the ckpt_list_target_requirements() list. It normally stays on its node, and its binary differs between
  * releases and compilers. If it has to migrate, it is either sent as a program file or rejected by CRIU.
  */
-void move_omit_init_from_files(json_t *files);
+void move_omit_init_from_needed_files(json_t *files);
 
 #define MOVE_REFUSALS_MAX 64
 /* Append a refusal or a note to the list. For use by the individual checks. */
 void move_add_refusal(json_t *list, const char *path, const char *remedy, const char *reason);
 /*
- * move_check_files.c: check one file, FIFO or UNIX socket from the ckpt_list_needed_files() list of `app`. `key` is its
+ * move_check_files.c: check one file, FIFO or UNIX socket from the ckpt_list_target_requirements() list of `app`. `key` is its
  * key in that list.
  */
-void move_check_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file);
+void move_check_needed_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file);
 /* move_check_files.c: add a note if the name of a closed runtime file is taken. */
-void move_check_closed_files(json_t *notes, const char *app, const char *path, json_t *file);
+void move_check_closed_file_conflict(json_t *notes, const char *app, const char *path, json_t *file);
 /* move_check_files.c: compare the content of a read-only file of the right size; see move_contents.h. */
-void move_check_content(json_t *refusals, json_t *notes, const char *path, json_t *file);
+void move_check_file_content(json_t *refusals, json_t *notes, const char *path, json_t *file);
 
 /* Combine an array of refusals into one error: {"error","code","remedy"}. */
 enum move_checked_for { FOR_MIGRATION, FOR_CHECKPOINT, FOR_RESTORE };
-json_t *move_check_error(json_t *refusals, enum move_checked_for purpose);
+json_t *move_check_refusals_to_error(json_t *refusals, enum move_checked_for purpose);
 /* Returns the notes in the supervisor's reply to `check`, which may be NULL. The caller frees the array. */
 json_t *move_check_list_notes(json_t *checked);
 /* Adds the notes in a later answer, from the target or from the dump, to those in `checked`. */

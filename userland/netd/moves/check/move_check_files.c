@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Checks the paths that an incoming application uses. On this node, each path must refer to the same file,
- * or be free so that the file can be created. Another program's file is never replaced. ckpt_list_needed_files()
+ * or be free so that the file can be created. Another program's file is never replaced. ckpt_list_target_requirements()
  * describes the input.
  */
 #include <errno.h>
@@ -79,7 +79,7 @@ static void remedy_written(const char *path, json_t *file, char *remedy, size_t 
 	dir_of(path, dir);
 	if (cwd > 0 && cwd < (json_int_t)strlen(dir) && dir[cwd] == '/')
 		dir[cwd] = '\0';
-	if (known || data_dirs_shared(dir) || !move_data_would_work(dir))
+	if (known || data_dirs_shared(dir) || !move_data_dir_is_usable(dir))
 		snprintf(remedy, size, "%s", known ?: OWN_DIRECTORY);
 	else
 		snprintf(
@@ -177,7 +177,7 @@ static bool is_own_runtime_file(const char *app, const char *path, json_t *file,
 		(inode == st->st_ino || (made_mark_read(path, &m) && m.inode == inode)));
 }
 
-void move_check_closed_files(json_t *notes, const char *app, const char *path, json_t *file)
+void move_check_closed_file_conflict(json_t *notes, const char *app, const char *path, json_t *file)
 {
 	struct stat st;
 
@@ -191,7 +191,7 @@ void move_check_closed_files(json_t *notes, const char *app, const char *path, j
 
 static void check_locks(json_t *refusals, const char *path, json_t *file)
 {
-	const char *remedy, *reason = move_locks_refuse(path, file, &remedy);
+	const char *remedy, *reason = move_locks_refusal_reason(path, file, &remedy);
 
 	if (reason)
 		move_add_refusal(refusals, path, remedy, reason);
@@ -269,12 +269,12 @@ static void check_file(json_t *refusals, json_t *files, const char *app, const c
  * Other code at the same addresses would crash the program, and CRIU would refuse it after the freeze. Data
  * files often differ by design, such as a node's name service cache.
  */
-void move_check_content(json_t *refusals, json_t *notes, const char *path, json_t *file)
+void move_check_file_content(json_t *refusals, json_t *notes, const char *path, json_t *file)
 {
 	struct stat st;
 
 	if (!json_object_get(file, "digest") || stat(path, &st) < 0 ||
-	    st.st_size != field_int(file, "size") || !move_contents_differ(path, file, &st))
+	    st.st_size != field_int(file, "size") || !move_contents_file_differs(path, file, &st))
 		return;
 	if (field_true(file, "elf"))
 		move_add_refusal(refusals, path, "copy the file that the application uses to the target node",
@@ -402,7 +402,7 @@ static void check_abstract(json_t *refusals, const char *app, const char *key, j
 				 "another program's socket has this name on the target node");
 }
 
-void move_check_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file)
+void move_check_needed_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file)
 {
 	if (*key == '/')
 		check_file(refusals, files, app, key, file);

@@ -17,7 +17,7 @@
 #define DATA_FILES_MAX 64
 #define DATA_BYTES_MAX (64 << 20)
 
-json_t *move_contents_select(json_t *files)
+json_t *move_contents_select_readonly_files(json_t *files)
 {
 	json_t *selected = json_object(), *file;
 	const char *path;
@@ -80,7 +80,7 @@ static bool add_digest(const char *path, json_t *file, struct budget *left)
 	return true;
 }
 
-void move_contents_digest(json_t *selected, const struct program_files *program)
+void move_contents_add_digests(json_t *selected, const struct program_files *program)
 {
 	struct budget left = {ELF_FILES_MAX, DATA_FILES_MAX, DATA_BYTES_MAX};
 	const char *path;
@@ -96,7 +96,7 @@ void move_contents_digest(json_t *selected, const struct program_files *program)
 	}
 }
 
-uint64_t move_contents_bytes(json_t *selected)
+uint64_t move_contents_bytes_to_read(json_t *selected)
 {
 	uint64_t bytes = 0;
 	const char *path;
@@ -114,7 +114,7 @@ static bool is_same_inode(json_t *file, const struct stat *st)
 		       (json_int_t)st->st_mtim.tv_sec * 1000000000 + st->st_mtim.tv_nsec;
 }
 
-bool move_contents_differ(const char *path, json_t *file, const struct stat *st)
+bool move_contents_file_differs(const char *path, json_t *file, const struct stat *st)
 {
 	const char *digest = field_string(file, "digest");
 	_close_ int fd = digest && !is_same_inode(file, st) ? open_regular(path, st->st_ino) : -1;

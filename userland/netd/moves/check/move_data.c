@@ -67,7 +67,7 @@ static bool check_writable(json_t *refusals, const struct parent *p)
 	return !err;
 }
 
-static const char *dir_at(const struct move_data *d, size_t i)
+static const char *dir_at(const struct move_data_dir_requirements *d, size_t i)
 {
 	const char *dir = json_string_value(json_array_get(d->dirs, i));
 
@@ -75,7 +75,7 @@ static const char *dir_at(const struct move_data *d, size_t i)
 }
 
 /* An older supervisor reports nothing. */
-static json_t *needs_of(const struct move_data *d, const char *dir, const char *what)
+static json_t *needs_of(const struct move_data_dir_requirements *d, const char *dir, const char *what)
 {
 	char key[1 + PATH_MAX];
 
@@ -84,7 +84,8 @@ static json_t *needs_of(const struct move_data *d, const char *dir, const char *
 }
 
 /* Adds up the needs of the first `n` directories, as far as they share a file system with `p`. */
-static uint64_t total_on(const struct move_data *d, size_t n, const struct parent *p, const char *what)
+static uint64_t total_on(const struct move_data_dir_requirements *d, size_t n, const struct parent *p,
+			 const char *what)
 {
 	struct parent other;
 	uint64_t sum = 0;
@@ -100,7 +101,8 @@ static uint64_t total_on(const struct move_data *d, size_t n, const struct paren
 }
 
 /* The old content is removed only after the migration, so its space does not count as free. */
-static void check_space(const struct move_data *d, size_t i, const struct parent *p, json_t *refusals)
+static void check_space(const struct move_data_dir_requirements *d, size_t i, const struct parent *p,
+			json_t *refusals)
 {
 	uint64_t bytes = total_on(d, i + 1, p, "bytes"), inodes = total_on(d, i + 1, p, "inodes");
 	const char *what = image_is_layer(dir_at(d, i)) ? "the image's writable layer"
@@ -127,7 +129,8 @@ static bool lacks(const struct parent *p, const char *attribute)
 	return getxattr(p->path, attribute, NULL, 0) < 0 && errno == EOPNOTSUPP;
 }
 
-static void check_features(const struct move_data *d, const char *dir, const struct parent *p, json_t *notes)
+static void check_features(const struct move_data_dir_requirements *d, const char *dir,
+			   const struct parent *p, json_t *notes)
 {
 	static const char remedy[] = "put the directory on a file system such as ext4 or XFS on all nodes";
 
@@ -146,8 +149,8 @@ static uint64_t mount_of(const struct parent *p)
 	return statx(AT_FDCWD, p->path, 0, STATX_MNT_ID, &sx) == 0 ? sx.stx_mnt_id : 0;
 }
 
-static void check_hard_links(const struct move_data *d, const char *dir, const struct parent *p,
-			     json_t *refusals)
+static void check_hard_links(const struct move_data_dir_requirements *d, const char *dir,
+			     const struct parent *p, json_t *refusals)
 {
 	const char *linked = json_string_value(needs_of(d, dir, "linked_with"));
 	char reason[PATH_MAX + 128];
@@ -165,7 +168,7 @@ static void check_hard_links(const struct move_data *d, const char *dir, const s
 }
 
 /* The source adds the note's field "renames" to its estimate. */
-static void check_renames(const struct move_data *d, const char *dir, json_t *notes)
+static void check_renames(const struct move_data_dir_requirements *d, const char *dir, json_t *notes)
 {
 	json_t *entries = needs_of(d, dir, "top_entries");
 	const size_t index = json_array_size(notes);
@@ -249,7 +252,7 @@ static void check_linked_directories(json_t *refusals, json_t *files)
 
 /* ---- entry points ---- */
 
-void move_data_check(const struct move_data *d, json_t *refusals, json_t *notes)
+void move_check_data_dirs(const struct move_data_dir_requirements *d, json_t *refusals, json_t *notes)
 {
 	struct parent p;
 
@@ -274,7 +277,7 @@ void move_data_check(const struct move_data *d, json_t *refusals, json_t *notes)
 	check_linked_directories(refusals, d->files);
 }
 
-bool move_data_would_work(const char *dir)
+bool move_data_dir_is_usable(const char *dir)
 {
 	json_t *refusals = json_array();
 	struct parent p;

@@ -6,16 +6,16 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-struct move_data {
-	json_t *dirs;	  /* the --data directories */
-	json_t *files;	  /* has the requirements that ckpt/check/check_data.h describes */
-	const char *app;  /* the application's name */
-	bool there;	  /* the directories are not copied, and must already be on this node */
-	json_t *recorded; /* data_read_identities(); netd finishes an interrupted swap of these directories */
+struct move_data_dir_requirements {
+	json_t *dirs;	 /* the --data directories */
+	json_t *files;	 /* has the requirements that ckpt/check/check_data.h describes */
+	const char *app; /* the application's name */
+	bool there;	 /* the directories are not copied, and must already be on this node */
+	json_t *recorded; /* data_dirs_local_identities_to_json(); netd finishes an interrupted swap of these directories */
 };
-void move_data_check(const struct move_data *d, json_t *refusals, json_t *notes);
+void move_check_data_dirs(const struct move_data_dir_requirements *d, json_t *refusals, json_t *notes);
 
 /* Returns true if `dir` could be a --data directory of an application that migrates to this node. */
-bool move_data_would_work(const char *dir);
+bool move_data_dir_is_usable(const char *dir);
 
 #endif

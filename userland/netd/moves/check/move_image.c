@@ -57,7 +57,7 @@ static void check_mount(json_t *refusals, json_t *mount)
 				 "the application has this path as a --mount, but the target node lacks it");
 }
 
-void move_image_check(json_t *refusals, json_t *image)
+void move_check_container_image(json_t *refusals, json_t *image)
 {
 	json_t *mount;
 	size_t i;

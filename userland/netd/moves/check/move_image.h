@@ -6,6 +6,6 @@
 #include <jansson.h>
 
 /* On the target, in a worker thread: checks that the root can be mounted. `image` may be NULL. */
-void move_image_check(json_t *refusals, json_t *image);
+void move_check_container_image(json_t *refusals, json_t *image);
 
 #endif

@@ -86,7 +86,7 @@ static void check_profiles(json_t *refusals, json_t *profiles)
 	}
 }
 
-void move_check_exists(json_t *refusals, const char *path, json_t *need)
+void move_check_path_exists(json_t *refusals, const char *path, json_t *need)
 {
 	ino_t inode = (ino_t)field_int(need, "inode");
 	struct stat st;

@@ -20,7 +20,7 @@ static bool lock_conflicts(const char *path, json_t *locks)
 	return false;
 }
 
-void move_locks_ended(json_t *files)
+void move_locks_mark_holder_exited(json_t *files)
 {
 	const char *path;
 	json_t *file;
@@ -30,7 +30,7 @@ void move_locks_ended(json_t *files)
 		json_object_set_new(file, "ended", json_true());
 }
 
-const char *move_locks_refuse(const char *path, json_t *file, const char **remedy)
+const char *move_locks_refusal_reason(const char *path, json_t *file, const char **remedy)
 {
 	struct stat st;
 	bool same;
@@ -73,7 +73,7 @@ static bool check_opens(json_t *file)
 	       json_array_get(json_object_get(file, "log"), 3);
 }
 
-void move_locks_skip_leased(json_t *files, json_t *notes)
+void move_locks_omit_leased_files(json_t *files, json_t *notes)
 {
 	json_t *leased = NULL, *file;
 	const char *path;

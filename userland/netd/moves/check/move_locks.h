@@ -9,16 +9,16 @@
 #include <jansson.h>
 
 /* Mark a checkpoint's files to show that the process that held their locks has exited. */
-void move_locks_ended(json_t *files);
+void move_locks_mark_holder_exited(json_t *files);
 /*
- * `file` is an entry of ckpt_list_needed_files(). Returns why its locks cannot be acquired and sets *remedy, or returns
+ * `file` is an entry of ckpt_list_target_requirements(). Returns why its locks cannot be acquired and sets *remedy, or returns
  * NULL. May block on a network file system.
  */
-const char *move_locks_refuse(const char *path, json_t *file, const char **remedy);
+const char *move_locks_refusal_reason(const char *path, json_t *file, const char **remedy);
 /*
- * Removes the files from a ckpt_list_needed_files() list whose check would break another program's lease, and adds a note
+ * Removes the files from a ckpt_list_target_requirements() list whose check would break another program's lease, and adds a note
  * for each.
  */
-void move_locks_skip_leased(json_t *files, json_t *notes);
+void move_locks_omit_leased_files(json_t *files, json_t *notes);
 
 #endif

@@ -20,7 +20,7 @@ static json_t *read_list(const char *path)
 	return json_string(list);
 }
 
-json_t *move_placement_online(void)
+json_t *move_affinity_list_online_cpus_numa(void)
 {
 	return json_pack("{sb so* so*}", "unix_peers", 1, "cpus", read_list("/sys/devices/system/cpu/online"),
 			 "nodes", read_list("/sys/devices/system/node/online"));
@@ -65,7 +65,7 @@ static void note_missing(json_t *notes, json_t *used, json_t *online, const char
 	}
 }
 
-void move_placement_check(json_t *notes, json_t *used, json_t *online)
+void move_affinity_note_mismatches(json_t *notes, json_t *used, json_t *online)
 {
 	if (field_true(used, "unix_peers") && !json_object_get(online, "unix_peers"))
 		add_entry(notes,

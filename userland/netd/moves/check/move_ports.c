@@ -105,7 +105,7 @@ static void check_socket(void *arg, const struct sockdiag_sock *s)
 	json_object_del(search->files, key);
 }
 
-void move_check_ports(json_t *refusals, json_t *files, const char *app)
+void move_check_port_conflicts(json_t *refusals, json_t *files, const char *app)
 {
 	struct search search = {refusals, files, own_cgroup(), 0};
 	struct sockdiag *diag;

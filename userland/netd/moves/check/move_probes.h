@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Checks the entries "*TEXT" of a ckpt_list_needed_files() list. Their field "kind" says what this node tries out, and
+ * Checks the entries "*TEXT" of a ckpt_list_target_requirements() list. Their field "kind" says what this node tries out, and
  * unknown kinds pass:
  *
  *   socket     socket() accepts the three "arguments".
@@ -15,6 +15,6 @@
 #include <stdbool.h>
 
 /* Routes are checked only with `connections`, because a checkpoint is usually restored without them. */
-void move_check_probe(json_t *refusals, const char *text, json_t *need, bool connections);
+void move_check_probe_requirement(json_t *refusals, const char *text, json_t *need, bool connections);
 
 #endif

@@ -34,9 +34,9 @@ static double max(double a, double b)
 	return a > b ? a : b;
 }
 
-struct freeze_time freeze_time_estimate(const struct freeze_time_work *w,
-					const struct freeze_time_nodes *nodes,
-					const struct freeze_time_history *history)
+struct freeze_time_prediction freeze_time_estimate(const struct freeze_time_workload *w,
+						   const struct freeze_time_node_speeds *nodes,
+						   const struct freeze_time_corrections *history)
 {
 	const double cpu_ms[FREEZE_TIME_PARTS] = {
 		[FREEZE_TIME_BASE] = BASE_MS,
@@ -52,7 +52,7 @@ struct freeze_time freeze_time_estimate(const struct freeze_time_work *w,
 	};
 	const uint64_t sent[FREEZE_TIME_PARTS] = {
 		[FREEZE_TIME_MEMORY] = w->memory, [FREEZE_TIME_FILES] = w->data_sent};
-	struct freeze_time d = {0};
+	struct freeze_time_prediction d = {0};
 
 	for (int p = 0; p < FREEZE_TIME_PARTS; p++) {
 		double ms = cpu_ms[p] * nodes->slowness;
@@ -70,8 +70,8 @@ static double clamp(double ratio, double limit)
 	return ratio > limit ? limit : max(ratio, 1 / limit);
 }
 
-void freeze_time_learn(struct freeze_time_history *history, const struct freeze_time *estimate,
-		       double measured_ms)
+void freeze_time_update_corrections(struct freeze_time_corrections *history,
+				    const struct freeze_time_prediction *estimate, double measured_ms)
 {
 	double largest = estimate->part_ms[freeze_time_dominant_part(estimate)], error;
 	bool early = history->migrations < EARLY;
@@ -87,7 +87,7 @@ void freeze_time_learn(struct freeze_time_history *history, const struct freeze_
 	history->migrations += early;
 }
 
-enum freeze_time_part freeze_time_dominant_part(const struct freeze_time *estimate)
+enum freeze_time_part freeze_time_dominant_part(const struct freeze_time_prediction *estimate)
 {
 	enum freeze_time_part largest = FREEZE_TIME_BASE;
 

@@ -20,7 +20,7 @@ enum freeze_time_part {
 };
 
 /* The work that is done while the application is frozen. */
-struct freeze_time_work {
+struct freeze_time_workload {
 	uint64_t processes, threads, mappings;
 	uint64_t memory;	/* bytes that are dumped, sent and restored */
 	uint64_t copied_memory; /* bytes that were pre-copied, of which only the page tables are read */
@@ -32,29 +32,29 @@ struct freeze_time_work {
 	uint64_t data_sent;   /* bytes of them that are known to need sending */
 };
 
-struct freeze_time_nodes {
+struct freeze_time_node_speeds {
 	double slowness;	/* CPU time relative to the reference machine */
 	unsigned int link_mbit; /* speed of the slower network interface, or 0 if unknown */
 };
 
 /* What a node has learned. A zeroed structure corrects nothing. */
-struct freeze_time_history {
+struct freeze_time_corrections {
 	double excess[FREEZE_TIME_PARTS]; /* a part takes 1 + excess times as long as modelled */
 	unsigned int migrations;	  /* counts only the first few */
 };
 
-struct freeze_time {
+struct freeze_time_prediction {
 	double ms;
 	double part_ms[FREEZE_TIME_PARTS];
 };
 
-struct freeze_time freeze_time_estimate(const struct freeze_time_work *work,
-					const struct freeze_time_nodes *nodes,
-					const struct freeze_time_history *history);
+struct freeze_time_prediction freeze_time_estimate(const struct freeze_time_workload *work,
+						   const struct freeze_time_node_speeds *nodes,
+						   const struct freeze_time_corrections *history);
 /* Corrects later estimates towards the measurement of the migration that had this `estimate`. */
-void freeze_time_learn(struct freeze_time_history *history, const struct freeze_time *estimate,
-		       double measured_ms);
-enum freeze_time_part freeze_time_dominant_part(const struct freeze_time *estimate);
+void freeze_time_update_corrections(struct freeze_time_corrections *history,
+				    const struct freeze_time_prediction *estimate, double measured_ms);
+enum freeze_time_part freeze_time_dominant_part(const struct freeze_time_prediction *estimate);
 const char *freeze_time_part_name(enum freeze_time_part part);
 
 #endif

@@ -12,19 +12,20 @@
 
 #define CONVERGED_BYTES (2 << 20) /* assumed result of a pre-copy that has not run yet */
 
-static struct freeze_time_history history; /* of the migrations from this node since netd started */
+static struct freeze_time_corrections history; /* of the migrations from this node since netd started */
 
-static struct freeze_time_nodes own_speed(struct netd *n)
+static struct freeze_time_node_speeds own_speed(struct netd *n)
 {
-	const struct node_info *self =
-		nodes_get(kddm_set_by_id(n->kddm, NODES_TYPE_ID), member_own_number(n->member));
+	const struct node_info *self = nodes_find_by_number(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID),
+							    member_own_node_number(n->member));
 
-	return (struct freeze_time_nodes){node_measure_slowness(), self ? node_link_mbit(self) : 0};
+	return (struct freeze_time_node_speeds){node_measure_cpu_slowness(),
+						self ? node_link_speed_mbit(self) : 0};
 }
 
-json_t *move_estimate_speed(struct netd *n)
+json_t *move_estimate_local_speed_json(struct netd *n)
 {
-	struct freeze_time_nodes own = own_speed(n);
+	struct freeze_time_node_speeds own = own_speed(n);
 
 	return json_pack("{sf si}", "slowness", own.slowness, "link_mbit", (int)own.link_mbit);
 }
@@ -36,9 +37,9 @@ static uint64_t count(json_t *o, const char *field)
 	return n > 0 ? (uint64_t)n : 0;
 }
 
-void move_estimate_begin(struct move_source *s, json_t *speed)
+void move_estimate_set_node_speeds(struct move_source *s, json_t *speed)
 {
-	struct freeze_time_nodes *both = &s->estimate.nodes;
+	struct freeze_time_node_speeds *both = &s->estimate.nodes;
 	double slowness = field_number(speed, "slowness");
 	unsigned int mbit = (unsigned int)count(speed, "link_mbit");
 
@@ -57,7 +58,7 @@ static uint64_t frozen_memory(const struct move_source *s)
 	if (s->memory_stream) /* the result of pre-copy includes the untracked memory */
 		return left +
 		       (s->sent.end ? 0 : count(json_object_get(s->checked, "memory_stream"), "untracked"));
-	if (!s->tracks || move_check_convergence(s->memory, NULL, 0) != ENOUGH_NOT ||
+	if (!s->tracks || move_precopy_check_convergence(s->memory, NULL, 0) != ENOUGH_NOT ||
 	    (s->sent.end && !s->sent.rounds))
 		return s->memory;
 	left += count(s->checked, "frozen_memory"); /* CRIU's pre-dumps omit shared memory */
@@ -88,12 +89,12 @@ static uint64_t read_data_bytes(const struct move_source *s, json_t *size)
 
 #define WORKER_COST 0.1 /* in relation to a process that CRIU migrates */
 
-static struct freeze_time_work work_of(const struct move_source *s, json_t *size)
+static struct freeze_time_workload work_of(const struct move_source *s, json_t *size)
 {
-	const double share = 1 - move_workers_share(s) * (1 - WORKER_COST);
+	const double share = 1 - move_workers_process_fraction(s) * (1 - WORKER_COST);
 	uint64_t frozen = frozen_memory(s);
 
-	return (struct freeze_time_work){
+	return (struct freeze_time_workload){
 		.processes = (uint64_t)(share * (double)count(size, "processes")),
 		.threads = (uint64_t)(share * (double)count(size, "threads")),
 		.mappings = (uint64_t)(share * (double)count(size, "mappings")),
@@ -115,7 +116,7 @@ static json_t *blocker(json_t *reason, const char *remedy)
 			 remedy);
 }
 
-static json_t *too_long(const struct freeze_time *d, uint32_t limit_ms)
+static json_t *too_long(const struct freeze_time_prediction *d, uint32_t limit_ms)
 {
 	static const char *const remedies[FREEZE_TIME_PARTS] = {
 		[FREEZE_TIME_BASE] = "raise --max-pause",
@@ -139,12 +140,12 @@ static json_t *too_long(const struct freeze_time *d, uint32_t limit_ms)
 		       remedies[p]);
 }
 
-json_t *move_estimate_check(struct move_source *s)
+json_t *move_estimate_check_max_pause(struct move_source *s)
 {
 	json_t *size = json_object_get(s->checked, "size");
-	struct freeze_time_work work = work_of(s, size);
-	struct freeze_time *d = &s->estimate.freeze;
-	struct freeze_time_nodes nodes = s->estimate.nodes;
+	struct freeze_time_workload work = work_of(s, size);
+	struct freeze_time_prediction *d = &s->estimate.freeze;
+	struct freeze_time_node_speeds nodes = s->estimate.nodes;
 	const unsigned int mbit = (unsigned int)(s->sent.rate * 8 / 1000000);
 
 	if (mbit && (!nodes.link_mbit || mbit < nodes.link_mbit)) /* pre-copy has measured the real speed */
@@ -161,9 +162,9 @@ json_t *move_estimate_check(struct move_source *s)
 	return d->ms > s->max_pause_ms ? too_long(d, s->max_pause_ms) : NULL;
 }
 
-void move_estimate_show(const struct move_source *s, json_t *result)
+void move_estimate_add_to_result(const struct move_source *s, json_t *result)
 {
-	const struct freeze_time *d = &s->estimate.freeze;
+	const struct freeze_time_prediction *d = &s->estimate.freeze;
 	json_t *parts;
 
 	if (!d->ms)
@@ -178,7 +179,7 @@ void move_estimate_show(const struct move_source *s, json_t *result)
 						 freeze_time_part_name(freeze_time_dominant_part(d))));
 }
 
-void move_estimate_learn(const struct move_source *s, double measured_ms)
+void move_estimate_learn_from_freeze(const struct move_source *s, double measured_ms)
 {
-	freeze_time_learn(&history, &s->estimate.freeze, measured_ms);
+	freeze_time_update_corrections(&history, &s->estimate.freeze, measured_ms);
 }

@@ -48,7 +48,7 @@ static int64_t sample_ns(void)
 	return clock_read_ns(CLOCK_THREAD_CPUTIME_ID) - start;
 }
 
-double node_measure_slowness(void)
+double node_measure_cpu_slowness(void)
 {
 	static int64_t fastest_ns;
 
@@ -80,7 +80,7 @@ static bool is_cluster_address(const struct sockaddr *a, const struct node_info 
 	       !memcmp(&((const struct sockaddr_in6 *)a)->sin6_addr, self->ipv6, sizeof(self->ipv6));
 }
 
-unsigned int node_link_mbit(const struct node_info *self)
+unsigned int node_link_speed_mbit(const struct node_info *self)
 {
 	struct ifaddrs *all = NULL;
 	unsigned int mbit = 0;

@@ -9,8 +9,8 @@
  * Returns the CPU time of a fixed sample of kernel work, relative to the reference machine of freeze_time.c.
  * The first call measures it, which takes a few milliseconds.
  */
-double node_measure_slowness(void);
+double node_measure_cpu_slowness(void);
 /* Returns the speed of the interface with the cluster address in Mbit/s, or 0 if it does not report one. */
-unsigned int node_link_mbit(const struct node_info *self);
+unsigned int node_link_speed_mbit(const struct node_info *self);
 
 #endif

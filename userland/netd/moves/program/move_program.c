@@ -47,21 +47,21 @@ static json_t *read_only_files(json_t *seen)
 	return list;
 }
 
-struct move_program *move_program_new(const char *app, json_t *seen, json_t *data)
+struct move_program_files *move_program_files_new(const char *app, json_t *seen, json_t *data)
 {
-	struct move_program *p = calloc(1, sizeof(*p));
+	struct move_program_files *p = calloc(1, sizeof(*p));
 
 	if (!p)
 		return NULL;
 	p->seen = read_only_files(seen);
-	p->contents = move_contents_select(seen);
+	p->contents = move_contents_select_readonly_files(seen);
 	p->stream = -1;
 	p->data = json_deep_copy(data);
 	snprintf(p->app, sizeof(p->app), "%s", app);
 	return p;
 }
 
-void move_program_free(struct move_program *p)
+void move_program_files_free(struct move_program_files *p)
 {
 	if (!p)
 		return;
@@ -81,7 +81,7 @@ void move_program_free(struct move_program *p)
  * A shell executes new programs all the time. A program that will be running at the freeze can be listed
  * only if it was seen earlier, by the supervisor's check or by the brief repeated scan here.
  */
-static void read_files(struct move_program *p, const char *cgroup)
+static void read_files(struct move_program_files *p, const char *cgroup)
 {
 	const int64_t until = monotonic_ms() + RESCAN_MS;
 	const char *name;
@@ -98,9 +98,9 @@ static void read_files(struct move_program *p, const char *cgroup)
 }
 
 /* Rescan if a file is replaced during the scan. */
-int move_program_read(void *program)
+int move_program_scan_and_hash_files(void *program)
 {
-	struct move_program *p = program;
+	struct move_program_files *p = program;
 	char cgroup[PATH_MAX];
 	int err = -ESTALE;
 
@@ -110,14 +110,14 @@ int move_program_read(void *program)
 		read_files(p, cgroup);
 		err = program_files_digest(&p->files);
 	}
-	move_contents_digest(p->contents, &p->files);
+	move_contents_add_digests(p->contents, &p->files);
 	if (err)
 		snprintf(p->error, sizeof(p->error),
 			 "cannot read the application's executables and libraries: %s", strerror(-err));
 	return err;
 }
 
-bool move_program_has_changed(struct move_program *p, const char *error)
+bool move_program_files_have_changed(struct move_program_files *p, const char *error)
 {
 	size_t known = p->files.n;
 	char cgroup[PATH_MAX];
@@ -136,9 +136,9 @@ bool move_program_has_changed(struct move_program *p, const char *error)
 	return false;
 }
 
-int move_program_send(void *program)
+int move_program_send_files(void *program)
 {
-	struct move_program *p = program;
+	struct move_program_files *p = program;
 
 	return program_stream_send(p->stream, &p->files, p->which, p->n_which, p->error);
 }
@@ -148,16 +148,16 @@ int move_program_send(void *program)
 #define READ_PER_MS   50000   /* bytes; even a slow disk and a slow CPU are faster */
 #define LOCATE_MS_MAX 3600000 /* a node failure is detected much sooner */
 
-unsigned int move_program_locate_ms(const struct move_program *p)
+unsigned int move_program_locate_timeout_ms(const struct move_program_files *p)
 {
-	uint64_t ms = move_contents_bytes(p->contents) / READ_PER_MS;
+	uint64_t ms = move_contents_bytes_to_read(p->contents) / READ_PER_MS;
 
 	for (const struct program_file *f = p->files.list; f < p->files.list + p->files.n; f++)
 		ms += f->size / READ_PER_MS;
 	return ms < LOCATE_MS_MAX ? (unsigned int)ms : LOCATE_MS_MAX;
 }
 
-json_t *move_program_list(const struct move_program *p)
+json_t *move_program_list_files(const struct move_program_files *p)
 {
 	json_t *list = json_array();
 	size_t bytes = 0;
@@ -175,7 +175,7 @@ json_t *move_program_list(const struct move_program *p)
 	return list;
 }
 
-void move_program_handle_answer(struct move_program *p, json_t *answer)
+void move_program_record_target_reply(struct move_program_files *p, json_t *answer)
 {
 	json_t *there = json_object_get(answer, "there"), *send = json_object_get(answer, "send"), *which;
 	size_t i;
@@ -195,12 +195,12 @@ void move_program_handle_answer(struct move_program *p, json_t *answer)
 	}
 }
 
-static const char *target_path(const struct move_program *p, size_t i)
+static const char *target_path(const struct move_program_files *p, size_t i)
 {
 	return json_string_value(json_array_get(p->there, i));
 }
 
-json_t *move_program_names(const struct move_program *p)
+json_t *move_program_target_path_map(const struct move_program_files *p)
 {
 	json_t *names = p->there ? json_object() : NULL;
 
@@ -213,7 +213,7 @@ json_t *move_program_names(const struct move_program *p)
 	return names;
 }
 
-json_t *move_program_list_external(const struct move_program *p)
+json_t *move_program_list_unlinked_files(const struct move_program_files *p)
 {
 	json_t *keys = json_array();
 
@@ -224,14 +224,14 @@ json_t *move_program_list_external(const struct move_program *p)
 }
 
 /* Libraries that the application loads after the migration come from the target's distribution. */
-json_t *move_program_note(const struct move_program *p, const char *target)
+json_t *move_program_distro_mismatch_note(const struct move_program_files *p, const char *target)
 {
 	char here[PROGRAM_RELEASE];
 	json_t *names;
 	bool differs;
 
-	move_program_release(here);
-	names = move_program_names(p);
+	move_program_get_distro_name(here);
+	names = move_program_target_path_map(p);
 	differs = json_object_size(names) && *here && *p->release && strcmp(here, p->release) != 0;
 	json_decref(names);
 	return differs ? json_pack("{so si si ss ss}", "reason",
@@ -244,7 +244,7 @@ json_t *move_program_note(const struct move_program *p, const char *target)
 		       : NULL;
 }
 
-void move_program_release(char out[PROGRAM_RELEASE])
+void move_program_get_distro_name(char out[PROGRAM_RELEASE])
 {
 	FILE *f = fopen("/etc/os-release", "re");
 	char line[256];
@@ -257,7 +257,7 @@ void move_program_release(char out[PROGRAM_RELEASE])
 }
 
 /* The loader's cache is left out, because the application normally does not use it at the freeze. */
-json_t *move_program_show(const struct move_program *p)
+json_t *move_program_send_totals_json(const struct move_program_files *p)
 {
 	json_int_t files = 0, bytes = 0;
 

@@ -23,9 +23,9 @@
 
 #define PROGRAM_RELEASE 96
 
-/* ---- source side; event loop thread, except for move_program_read() and move_program_send() ---- */
+/* ---- source side; event loop thread, except for move_program_scan_and_hash_files() and move_program_send_files() ---- */
 
-struct move_program {
+struct move_program_files {
 	char app[APP_NAME_MAX];
 	json_t *seen;	  /* [NAME, inode] of the files that the supervisor saw used read-only */
 	json_t *data;	  /* the application's --data directories */
@@ -39,12 +39,12 @@ struct move_program {
 	char error[PROGRAM_ERROR];
 };
 
-/* `seen` comes from ckpt_list_needed_files(), and `data` lists the --data directories. Both are borrowed. */
-struct move_program *move_program_new(const char *app, json_t *seen, json_t *data);
-void move_program_free(struct move_program *p);
+/* `seen` comes from ckpt_list_target_requirements(), and `data` lists the --data directories. Both are borrowed. */
+struct move_program_files *move_program_files_new(const char *app, json_t *seen, json_t *data);
+void move_program_files_free(struct move_program_files *p);
 /* These run in worker threads. They return 0, or -errno with a message in p->error. */
-int move_program_read(void *program);
-int move_program_send(void *program);
+int move_program_scan_and_hash_files(void *program);
+int move_program_send_files(void *program);
 
 /*
  * Call while the application is frozen and the target has failed to restore it. Returns true if `error`
@@ -52,34 +52,34 @@ int move_program_send(void *program);
  * target, or if another file that was opened since the check differs there. New files alone prove nothing,
  * because CRIU runs in the same cgroup.
  */
-bool move_program_has_changed(struct move_program *p, const char *error);
+bool move_program_files_have_changed(struct move_program_files *p, const char *error);
 
 /*
  * Returns the time that the target may need to checksum the files. After its netd starts, it has to read
  * each file once.
  */
-unsigned int move_program_locate_ms(const struct move_program *p);
+unsigned int move_program_locate_timeout_ms(const struct move_program_files *p);
 /* Returns the file list for the target as a new reference. */
-json_t *move_program_list(const struct move_program *p);
+json_t *move_program_list_files(const struct move_program_files *p);
 /* Record the target's reply (borrowed). */
-void move_program_handle_answer(struct move_program *p, json_t *answer);
+void move_program_record_target_reply(struct move_program_files *p, json_t *answer);
 /*
- * move_program_names() returns {NAME:PATH} for the files that have a different path on the target.
- * move_program_list_external() returns the names of unlinked files, which CRIU must leave out of the images.
+ * move_program_target_path_map() returns {NAME:PATH} for the files that have a different path on the target.
+ * move_program_list_unlinked_files() returns the names of unlinked files, which CRIU must leave out of the images.
  * Both return a new reference, or NULL for none.
  */
-json_t *move_program_names(const struct move_program *p);
-json_t *move_program_list_external(const struct move_program *p);
+json_t *move_program_target_path_map(const struct move_program_files *p);
+json_t *move_program_list_unlinked_files(const struct move_program_files *p);
 /* Returns {"files","bytes"} for the files to send, or NULL if there are none. */
-json_t *move_program_show(const struct move_program *p);
+json_t *move_program_send_totals_json(const struct move_program_files *p);
 /*
  * Returns a note for `netctl migrate --dry-run` if the target runs a different distribution release,
  * otherwise NULL.
  */
-json_t *move_program_note(const struct move_program *p, const char *target);
+json_t *move_program_distro_mismatch_note(const struct move_program_files *p, const char *target);
 
 /* Get the name of this node's distribution, such as "Debian GNU/Linux 13 (trixie)". */
-void move_program_release(char out[PROGRAM_RELEASE]);
+void move_program_get_distro_name(char out[PROGRAM_RELEASE]);
 
 /* ---- target side ---- */
 
@@ -88,8 +88,8 @@ void move_program_release(char out[PROGRAM_RELEASE]);
  * must be sent. Blockers are added to `refusals`. Files covered by the reply are removed from `files`, in
  * which a key "^PATH" names the executable of a process.
  */
-json_t *move_program_locate(json_t *program, json_t *files, json_t *refusals, json_t *notes);
+json_t *move_program_locate_files_on_target(json_t *program, json_t *files, json_t *refusals, json_t *notes);
 /* Receive the "program-files" stream. Closes `fd`. */
-void move_program_receive(void *netd, uint32_t from, json_t *hello, int fd);
+void move_program_receive_files(void *netd, uint32_t from, json_t *hello, int fd);
 
 #endif

@@ -11,12 +11,14 @@ static bool program(void *arg)
 {
 	struct move_source *s = arg;
 
-	s->program = move_program_new(s->app, json_object_get(s->checked, "files"),
-				      json_object_get(supervisor_hello(move_source_supervisor(s)), "data"));
-	if (s->program && !json_object_get(supervisor_hello(move_source_supervisor(s)), "image"))
+	s->program = move_program_files_new(
+		s->app, json_object_get(s->checked, "files"),
+		json_object_get(supervisor_get_status_json(move_source_find_supervisor(s)), "data"));
+	if (s->program &&
+	    !json_object_get(supervisor_get_status_json(move_source_find_supervisor(s)), "image"))
 		json_array_append_new(s->program->data,
 				      json_string(volumes_mount_point_of_app(s->netd, s->app)));
-	return steps_run_in_thread(&s->steps, move_program_read, s->program);
+	return step_runner_run_in_thread(&s->steps, move_program_scan_and_hash_files, s->program);
 }
 
 static bool on_scanned(void *arg, json_t *answer)
@@ -35,7 +37,7 @@ static enum step_failure on_scan_failed(void *arg, int status, json_t *error)
 	return STEP_FAILS;
 }
 
-const struct step source_program = {.begin = program, .done = on_scanned, .failed = on_scan_failed};
+const struct operation_step source_program = {.begin = program, .done = on_scanned, .failed = on_scan_failed};
 
 static bool open_files_stream(void *arg)
 {
@@ -46,8 +48,8 @@ static bool open_files_stream(void *arg)
 	return move_steps_open_stream(s, "program-files", json_pack("{ss}", "app", s->app));
 }
 
-const struct step source_files_way = {.begin = open_files_stream,
-				      .what = "cannot open a stream to the target node"};
+const struct operation_step source_files_way = {.begin = open_files_stream,
+						.what = "cannot open a stream to the target node"};
 
 static bool files(void *arg)
 {
@@ -56,7 +58,7 @@ static bool files(void *arg)
 	if (s->stream < 0)
 		return false;
 	s->program->stream = take_fd(s->stream);
-	return steps_run_in_thread(&s->steps, move_program_send, s->program);
+	return step_runner_run_in_thread(&s->steps, move_program_send_files, s->program);
 }
 
 static enum step_failure on_send_failed(void *arg, int status, json_t *error)
@@ -67,4 +69,4 @@ static enum step_failure on_send_failed(void *arg, int status, json_t *error)
 	return STEP_FAILS;
 }
 
-const struct step source_files = {.begin = files, .failed = on_send_failed};
+const struct operation_step source_files = {.begin = files, .failed = on_send_failed};

@@ -81,7 +81,7 @@ static void note_executable(json_t *notes, json_t *files, const char *path, cons
 			"/proc/self/exe will name a copy in " NETD_FILES_DIR);
 }
 
-json_t *move_program_locate(json_t *program, json_t *files, json_t *refusals, json_t *notes)
+json_t *move_program_locate_files_on_target(json_t *program, json_t *files, json_t *refusals, json_t *notes)
 {
 	json_t *there = json_array(), *send = json_array(), *file, *place;
 	char why[FILE_STORE_ERROR], remedy[FILE_STORE_ERROR], stored[PATH_MAX];
@@ -115,7 +115,7 @@ json_t *move_program_locate(json_t *program, json_t *files, json_t *refusals, js
 	}
 	if (runs_there && file_store_refuse(NETD_FILES_DIR, bytes, why, remedy) < 0)
 		move_add_refusal(refusals, NETD_FILES_DIR, remedy, why);
-	move_program_release(release);
+	move_program_get_distro_name(release);
 	return json_pack("{so so ss}", "there", there, "send", send, "release", release);
 }
 
@@ -144,7 +144,7 @@ static void on_receive_done(uv_work_t *work, int status)
 	free(t);
 }
 
-void move_program_receive(void *netd, uint32_t from, json_t *hello, int fd)
+void move_program_receive_files(void *netd, uint32_t from, json_t *hello, int fd)
 {
 	struct taking *t = malloc(sizeof(*t));
 	struct netd *n = netd;

@@ -6,10 +6,10 @@
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/netd.h"
 
-void warmup_criu(struct netd *n)
+void criu_warm_up_feature_cache(struct netd *n)
 {
 	char *argv[] = {"nice", n->conf.criu, "--no-default-config", "check", NULL};
 
 	unsetenv("CRIU_CONFIG_FILE"); /* use the same configuration as a migration */
-	spawn(n->loop, &(struct spawn){argv, .output = SPAWN_SILENT}, NULL);
+	spawn_child_process(n->loop, &(struct spawn_options){argv, .output = SPAWN_SILENT}, NULL);
 }

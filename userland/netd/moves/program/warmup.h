@@ -9,6 +9,6 @@
 struct netd;
 
 /* Run `criu check` in the background. Nothing waits for it, and a failure is only logged. */
-void warmup_criu(struct netd *n);
+void criu_warm_up_feature_cache(struct netd *n);
 
 #endif

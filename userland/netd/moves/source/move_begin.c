@@ -30,12 +30,12 @@ static bool check_source(void *arg)
 {
 	struct move_source *s = arg;
 
-	return steps_call_supervisor(&s->steps,
-				     json_pack("{ss sb sb sb so*}", "op", "check", "notes", 1, "workers",
-					       move_workers_are_wanted(s), "streams",
-					       move_localhost_relays(s), "target_sockets",
-					       move_localhost_datagrams(s)),
-				     MOVE_CHECK_MS);
+	return step_runner_call_supervisor(&s->steps,
+					   json_pack("{ss sb sb sb so*}", "op", "check", "notes", 1,
+						     "workers", move_workers_are_wanted(s), "streams",
+						     move_localhost_can_relay_conns(s), "target_sockets",
+						     move_localhost_target_dgram_sockets(s)),
+					   MOVE_CHECK_MS);
 }
 
 static void add_local_refusal(struct move_source *s, json_t *reason, json_t *remedy)
@@ -47,12 +47,13 @@ static void add_local_refusal(struct move_source *s, json_t *reason, json_t *rem
 /* An application that is waiting for its --data directories may migrate only to the node that has them. */
 static void check_data(struct move_source *s)
 {
-	const char *node = supervisor_status(move_source_supervisor(s))->data_node;
+	const char *node = supervisor_get_status(move_source_find_supervisor(s))->data_node;
 
 	if (!*node)
-		data_check_target(s->netd, s->app, supervisor_hello(move_source_supervisor(s)),
-				  move_source_target_name(s), s->refusals);
-	else if (member_find_node(s->netd->member, node) != s->dst)
+		data_dirs_check_migration_target(s->netd, s->app,
+						 supervisor_get_status_json(move_source_find_supervisor(s)),
+						 move_source_target_name(s), s->refusals);
+	else if (member_find_node_by_name(s->netd->member, node) != s->dst)
 		add_local_refusal(s,
 				  json_sprintf("the application has not started yet: it is waiting for %s, "
 					       "which has its --data "
@@ -66,7 +67,7 @@ static void check_ports(struct move_source *s)
 {
 	struct netd *n = s->netd;
 	bool udp = false;
-	uint16_t pinned = claims_find_pinned_port(n->claims, s->app, &udp);
+	uint16_t pinned = claims_find_node_pinned_port(n->claims, s->app, &udp);
 	struct kddm_batch *b;
 	char why[256] = "";
 	int err;
@@ -74,19 +75,19 @@ static void check_ports(struct move_source *s)
 	if (pinned) {
 		add_local_refusal(s,
 				  json_sprintf("the application listens on port %u, which is pinned to %s",
-					       pinned, member_own_name(n->member)),
+					       pinned, member_own_node_name(n->member)),
 				  json_sprintf("run `netctl port del :%u%s` first", pinned,
 					       udp ? "/udp" : ""));
 		return;
 	}
-	if (claims_has_reuseport_prog(n->claims, s->app, why, sizeof(why))) {
+	if (claims_app_has_reuseport_bpf_prog(n->claims, s->app, why, sizeof(why))) {
 		add_local_refusal(s, json_string(why), json_string(CLAIMS_REUSEPORT_PROG_REMEDY));
 		return;
 	}
 	b = kddm_batch_new(n->kddm, true);
-	err = b ? move_ports_hold(b, n, s->app, s->dst) : -ENOMEM;
+	err = b ? move_batch_hold_ports(b, n, s->app, s->dst) : -ENOMEM;
 	if (!err)
-		err = claims_outgoing_hold(n->claims, b, s->app, s->dst, why, sizeof(why));
+		err = claims_hold_app_source_ports(n->claims, b, s->app, s->dst, why, sizeof(why));
 	if (b)
 		kddm_batch_free(b);
 	if (err == -E2BIG)
@@ -106,7 +107,7 @@ static bool on_source_checked(void *arg, json_t *answer)
 	json_t *refusals = json_object_get(answer, "refusals");
 
 	s->checked = json_incref(answer);
-	move_omit_init_from_files(json_object_get(answer, "files"));
+	move_omit_init_from_needed_files(json_object_get(answer, "files"));
 	s->refusals = json_is_array(refusals) ? json_incref(refusals) : json_array();
 	s->memory = (uint64_t)field_int(answer, "memory");
 	s->notices = field_int(answer, "notices") > 0;
@@ -116,7 +117,7 @@ static bool on_source_checked(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step source_check_here = {
+const struct operation_step source_check_here = {
 	.begin = check_source,
 	.done = on_source_checked,
 	.what = "cannot inspect the application",
@@ -131,16 +132,16 @@ const struct step source_check_here = {
 static bool check_target(void *arg)
 {
 	struct move_source *s = arg;
-	json_t *request = json_pack("{ss sI sb sO? sO? sO?}", "app", s->app, "id", (json_int_t)s->id,
-				    "dry_run", 1, "desc", supervisor_hello(move_source_supervisor(s)), "cpu",
-				    json_object_get(s->checked, "cpu"), "files",
-				    json_object_get(s->checked, "files"));
+	json_t *request =
+		json_pack("{ss sI sb sO? sO? sO?}", "app", s->app, "id", (json_int_t)s->id, "dry_run", 1,
+			  "desc", supervisor_get_status_json(move_source_find_supervisor(s)), "cpu",
+			  json_object_get(s->checked, "cpu"), "files", json_object_get(s->checked, "files"));
 
-	json_object_set_new(request, "program", move_program_list(s->program));
+	json_object_set_new(request, "program", move_program_list_files(s->program));
 	json_object_set_new(request, "from_home",
 			    json_boolean(s->localhost.home && s->localhost.home == s->localhost.source));
-	return steps_call_peer(&s->steps, s->dst, "move-prepare", request,
-			       MOVE_PEER_MS + move_program_locate_ms(s->program));
+	return step_runner_call_peer(&s->steps, s->dst, "move-prepare", request,
+				     MOVE_PEER_MS + move_program_locate_timeout_ms(s->program));
 }
 
 /*
@@ -178,9 +179,9 @@ static json_t *dry_run_answer(struct move_source *s)
 				   move_source_target_name(s), "dry_run", 1, "refusals", s->refusals, "notes",
 				   json_object_get(s->checked, "notes"));
 
-	json_object_set_new(answer, "program", move_program_show(s->program));
+	json_object_set_new(answer, "program", move_program_send_totals_json(s->program));
 	json_array_append_new(json_object_get(answer, "notes"),
-			      move_program_note(s->program, move_source_target_name(s)));
+			      move_program_distro_mismatch_note(s->program, move_source_target_name(s)));
 	if (s->streams)
 		move_note_split_connections(json_object_get(s->checked, "parted"),
 					    json_object_get(answer, "notes"));
@@ -188,22 +189,23 @@ static json_t *dry_run_answer(struct move_source *s)
 		json_object_set_new(
 			answer, "local_connections",
 			json_integer((json_int_t)json_array_size(json_object_get(s->checked, "parted"))));
-	move_conns_show(&s->conns, answer);
-	move_workers_show(s, answer);
-	move_estimate_show(s, answer);
+	move_conns_add_method_to_result(&s->conns, answer);
+	move_workers_add_to_result(s, answer);
+	move_estimate_add_to_result(s, answer);
 	return answer;
 }
 
 /* A supervisor of release 0.3 would ignore these settings. */
 static void refuse_newer_settings(struct move_source *s)
 {
-	json_t *settings = json_object_get(supervisor_hello(move_source_supervisor(s)), "settings");
+	json_t *settings =
+		json_object_get(supervisor_get_status_json(move_source_find_supervisor(s)), "settings");
 	json_auto_t *reason =
 			    json_string("its release lacks --post-stop, --kill-mode, --runtime-directory and "
 					"--type notify-reload"),
 		    *remedy = json_string("upgrade the node");
 
-	if (!member_has_level(s->netd->member, s->dst, LEVEL_0_4) &&
+	if (!member_has_feature_level(s->netd->member, s->dst, LEVEL_0_4) &&
 	    (json_object_get(settings, "post-stop") || json_object_get(settings, "runtime-directory") ||
 	     field_equals(settings, "kill-mode", "control-group") ||
 	     field_equals(settings, "type", "notify-reload")))
@@ -212,7 +214,7 @@ static void refuse_newer_settings(struct move_source *s)
 
 static void refuse_missing_features(struct move_source *s, json_t *answer)
 {
-	json_auto_t *lost = move_groups_lost(json_object_get(s->checked, "files"), answer);
+	json_auto_t *lost = move_multicast_check_target_rejoins(json_object_get(s->checked, "files"), answer);
 
 	if (!field_true(answer, "streams"))
 		move_refuse_split_connections(json_object_get(s->checked, "parted"), s->refusals);
@@ -220,7 +222,7 @@ static void refuse_missing_features(struct move_source *s, json_t *answer)
 		add_target_refusal(s, json_object_get(lost, "reason"), json_object_get(lost, "path"),
 				   json_object_get(lost, "remedy"));
 	refuse_newer_settings(s);
-	json_array_append_new(s->refusals, move_estimate_check(s));
+	json_array_append_new(s->refusals, move_estimate_check_max_pause(s));
 }
 
 static bool on_target_checked(void *arg, json_t *answer)
@@ -235,34 +237,35 @@ static bool on_target_checked(void *arg, json_t *answer)
 				   json_object_get(r, "remedy"));
 	}
 	move_check_add_notes(s->checked, answer);
-	move_localhost_note(s, json_object_get(s->checked, "notes"));
-	move_placement_check(json_object_get(s->checked, "notes"), json_object_get(s->checked, "placement"),
-			     json_object_get(answer, "online"));
+	move_localhost_note_changed_servers(s, json_object_get(s->checked, "notes"));
+	move_affinity_note_mismatches(json_object_get(s->checked, "notes"),
+				      json_object_get(s->checked, "placement"),
+				      json_object_get(answer, "online"));
 	if (field_true(answer, "streams"))
 		/* true even if the list is still empty */
 		s->streams = json_object_get(s->checked, "parted");
-	move_data_stream_choose(s, answer);
-	move_program_handle_answer(s->program, json_object_get(answer, "program"));
-	move_memory_choose(s, answer);
-	move_workers_choose(s, answer);
+	move_data_stream_decide_use(s, answer);
+	move_program_record_target_reply(s->program, json_object_get(answer, "program"));
+	move_memory_stream_decide_use(s, answer);
+	move_workers_decide_use(s, answer);
 	s->conns.has_workers = s->workers.used;
-	move_conns_choose(&s->conns, s->netd, s->checked, answer, move_source_target_name(s));
-	move_estimate_begin(s, json_object_get(answer, "speed"));
+	move_conns_choose_method(&s->conns, s->netd, s->checked, answer, move_source_target_name(s));
+	move_estimate_set_node_speeds(s, json_object_get(answer, "speed"));
 	if (answer) /* a target that has rejected the request has not named its features */
 		refuse_missing_features(s, answer);
 	if (json_array_size(s->refusals))
 		move_retry_on_refusal(s);
 	if (s->how == MOVE_DRY_RUN)
-		move_source_end(s, dry_run_answer(s));
+		move_source_finish_and_reply(s, dry_run_answer(s));
 	else if (json_array_size(s->refusals))
-		move_source_end(s, move_check_error(s->refusals, FOR_MIGRATION));
-	else if (!move_source_has_name(s))
-		move_source_end(s, answer_error("`netctl apps` shows its current node",
-						"the application exited in the meantime"));
+		move_source_finish_and_reply(s, move_check_refusals_to_error(s->refusals, FOR_MIGRATION));
+	else if (!move_source_app_owns_name(s))
+		move_source_finish_and_reply(s, answer_error("`netctl apps` shows its current node",
+							     "the application exited in the meantime"));
 	return !move_source_is_over(s);
 }
 
-const struct step source_check_there = {
+const struct operation_step source_check_there = {
 	.begin = check_target,
 	.done = on_target_checked,
 	.failed = on_target_check_failed,
@@ -275,31 +278,32 @@ static bool record(void *arg)
 	struct move_source *s = arg;
 	struct netd *n = s->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
-	struct move_value m = {
+	struct migration_record m = {
 		.id = s->id,
-		.src = (uint16_t)member_own_number(n->member),
+		.src = (uint16_t)member_own_node_number(n->member),
 		.dst = (uint16_t)s->dst,
 		.step = MOVE_PREPARED,
-		.since_ms = datapath_unix_ms(),
+		.since_ms = datapath_unix_time_ms(),
 	};
 	int err = b ? 0 : -ENOMEM;
 
 	if (!err)
-		err = kddm_grab_object(b, n->sets.moves, s->app, strlen(s->app), &m, sizeof(m), KDDM_ABSENT,
-				       m.src);
+		err = kddm_put_and_take_ownership(b, n->sets.moves, s->app, strlen(s->app), &m, sizeof(m),
+						  KDDM_ABSENT, m.src);
 	if (!err)
-		err = move_app_state(b, n, s->app, m.src, APP_MOVING, 0);
+		err = move_batch_set_app_state(b, n, s->app, m.src, APP_MOVING, 0);
 	if (!err)
-		err = data_expect_migration(b, n, s->app, supervisor_hello(move_source_supervisor(s)),
-					    move_source_target_name(s));
+		err = data_dirs_announce_migration_copy(
+			b, n, s->app, supervisor_get_status_json(move_source_find_supervisor(s)),
+			move_source_target_name(s));
 	s->data_busy = err == -EAGAIN;
-	return steps_submit_batch(&s->steps, b, err);
+	return step_runner_submit_table_batch(&s->steps, b, err);
 }
 
 static bool recorded(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
-	json_t *refusal = constraints_refuse_move(s->netd, s->app, s->dst, s->steps.entry);
+	json_t *refusal = placement_rules_check_migration(s->netd, s->app, s->dst, s->steps.entry);
 	bool allowed = !refusal;
 
 	move_source_set_state(s, SOURCE_MOVES);
@@ -314,7 +318,8 @@ static enum step_failure on_record_failed(void *arg, int status, json_t *error)
 	struct move_source *s = arg;
 
 	/* -ESTALE: a node has recorded a task in the meantime; see apps/data/data_settle.c */
-	if ((s->data_busy || status == -ESTALE) && s->steps.tries < DATA_TRIES && move_source_has_name(s))
+	if ((s->data_busy || status == -ESTALE) && s->steps.tries < DATA_TRIES &&
+	    move_source_app_owns_name(s))
 		return STEP_AGAIN;
 	if (s->data_busy)
 		snprintf(s->why, sizeof(s->why), DATA_NOT_READY);
@@ -323,7 +328,7 @@ static enum step_failure on_record_failed(void *arg, int status, json_t *error)
 	return STEP_FAILS;
 }
 
-const struct step source_record = {
+const struct operation_step source_record = {
 	.begin = record,
 	.done = recorded,
 	.failed = on_record_failed,
@@ -337,11 +342,11 @@ static bool prepare(void *arg)
 {
 	struct move_source *s = arg;
 	json_t *request = json_pack("{ss sI sb sO?}", "app", s->app, "id", (json_int_t)s->id, "dry_run", 0,
-				    "desc", supervisor_hello(move_source_supervisor(s)));
+				    "desc", supervisor_get_status_json(move_source_find_supervisor(s)));
 
-	json_object_set_new(request, "program", move_program_names(s->program));
+	json_object_set_new(request, "program", move_program_target_path_map(s->program));
 	json_object_set_new(request, "streams", json_boolean(s->streams));
-	return steps_call_peer(&s->steps, s->dst, "move-prepare", request, MOVE_PEER_MS);
+	return step_runner_call_peer(&s->steps, s->dst, "move-prepare", request, MOVE_PEER_MS);
 }
 
 /* Use only features that both supervisors support, since either may be older than netd. */
@@ -349,14 +354,14 @@ static bool prepared(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 
-	s->verifies = member_setting_uint(s->netd->member, "verify");
+	s->verifies = member_get_setting_uint(s->netd->member, "verify");
 	/* an application that keeps opening ports probably forks too; see move_retry.c */
 	s->alone = s->how != MOVE_STILL && field_true(answer, "alone");
-	s->queues = field_true(answer, "queues") && datapath_supports_pending_conns(s->netd->datapath);
+	s->queues = field_true(answer, "queues") && datapath_can_restore_accept_queue(s->netd->datapath);
 	return true;
 }
 
-const struct step source_prepare = {.begin = prepare, .done = prepared};
+const struct operation_step source_prepare = {.begin = prepare, .done = prepared};
 
 /* ---- pre-copy ---- */
 
@@ -366,26 +371,28 @@ const struct step source_prepare = {.begin = prepare, .done = prepared};
  */
 static bool is_untracked(const struct move_source *s)
 {
-	return !s->tracks && !s->memory_stream && move_check_convergence(s->memory, NULL, 0) == ENOUGH_NOT;
+	return !s->tracks && !s->memory_stream &&
+	       move_precopy_check_convergence(s->memory, NULL, 0) == ENOUGH_NOT;
 }
 
 /* Memory can be pre-copied only if this kernel tracks dirty pages. --data directories always can. */
 static bool rounds(void *arg)
 {
 	struct move_source *s = arg;
-	const struct supervisor_status *here = supervisor_status(move_source_supervisor(s));
+	const struct supervisor_status *here = supervisor_get_status(move_source_find_supervisor(s));
 	bool data = here->data && !*here->data_node;
 
 	s->to_undo = true; /* from here on an abort must roll back the supervisor's work */
 	if (s->memory_stream)
-		return move_steps_run_rounds(s, 0, data && !s->data.used);
+		return move_steps_run_precopy(s, 0, data && !s->data.used);
 	if (is_untracked(s))
 		s->sent.end = "untracked";
 	else if (!s->tracks && !data)
-		s->sent.end = move_converge_name(ENOUGH_SMALL); /* there is too little to pre-copy */
+		s->sent.end =
+			move_precopy_stop_reason_name(ENOUGH_SMALL); /* there is too little to pre-copy */
 	if (!s->tracks && !data)
 		return false;
-	return move_steps_run_rounds(s, s->tracks ? s->memory : 0, data && !s->data.used);
+	return move_steps_run_precopy(s, s->tracks ? s->memory : 0, data && !s->data.used);
 }
 
 static bool rounds_done(void *arg, json_t *answer)
@@ -406,7 +413,7 @@ static enum step_failure on_rounds_failed(void *arg, int status, json_t *error)
 	return STEP_FAILS;
 }
 
-const struct step source_rounds = {
+const struct operation_step source_rounds = {
 	.begin = rounds,
 	.done = rounds_done,
 	.failed = on_rounds_failed,
@@ -417,19 +424,19 @@ const struct step source_rounds = {
 static bool check_limit(void *arg)
 {
 	struct move_source *s = arg;
-	json_t *blocker = move_estimate_check(s), *error;
+	json_t *blocker = move_estimate_check_max_pause(s), *error;
 
 	if (!blocker)
 		return false;
 	json_array_append(s->refusals, blocker); /* for its remedy */
 	error = answer_error(NULL, "%s", field_string(blocker, "reason"));
-	steps_resume_with_answer(&s->steps, 0, NULL, error);
+	step_runner_deliver_reply(&s->steps, 0, NULL, error);
 	json_decref(error);
 	json_decref(blocker);
 	return true;
 }
 
-const struct step source_limit = {.begin = check_limit, .what = "refused by --max-pause"};
+const struct operation_step source_limit = {.begin = check_limit, .what = "refused by --max-pause"};
 
 /* ---- notify the application's processes ---- */
 
@@ -445,8 +452,8 @@ static bool notice(void *arg)
 
 	if (!s->notices)
 		return false;
-	request = move_notice_request(s->netd, "moving", s->dst, &ms);
-	return steps_call_supervisor(&s->steps, request, ms);
+	request = move_build_advance_notice_request(s->netd, "moving", s->dst, &ms);
+	return step_runner_call_supervisor(&s->steps, request, ms);
 }
 
 static bool on_notice_reply(void *arg, json_t *answer)
@@ -467,7 +474,7 @@ static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 	return STEP_CONTINUES;
 }
 
-const struct step source_notice = {
+const struct operation_step source_notice = {
 	.begin = notice,
 	.done = on_notice_reply,
 	.failed = on_notice_failed,
@@ -482,10 +489,10 @@ const struct step source_notice = {
 static void on_pause_timeout(void *arg, const char *why)
 {
 	struct move_source *s = arg;
-	struct supervisor *k = move_source_supervisor(s);
+	struct supervisor *k = move_source_find_supervisor(s);
 
 	if (k)
-		supervisor_signal(k, SIGCONT);
+		supervisor_send_signal(k, SIGCONT);
 	move_source_fail(s, "%s", why);
 }
 
@@ -496,9 +503,10 @@ static bool ready(void *arg)
 	char images[sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX + 1];
 
 	snprintf(images, sizeof(images), MOVE_IMAGE_DIR "/%s", s->app);
-	s->pause = freeze_watch_begin(s->netd, s->app, FREEZE_NONE, images, on_pause_timeout, s);
-	freeze_watch_until(s->pause, 0, "CRIU is ready");
-	return steps_call_supervisor(&s->steps, move_source_image_request(s, "ready"), MOVE_BULK_MS);
+	s->pause = pause_watchdog_start(s->netd, s->app, FREEZE_NONE, images, on_pause_timeout, s);
+	pause_watchdog_set_wait_condition(s->pause, 0, "CRIU is ready");
+	return step_runner_call_supervisor(&s->steps, move_source_build_dump_request(s, "ready"),
+					   MOVE_BULK_MS);
 }
 
 static bool on_criu_ready(void *arg, json_t *answer)
@@ -510,7 +518,7 @@ static bool on_criu_ready(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step source_ready = {
+const struct operation_step source_ready = {
 	.begin = ready,
 	.done = on_criu_ready,
 	.failed = move_retry_on_supervisor_failure,
@@ -521,10 +529,11 @@ static bool stream(void *arg)
 {
 	struct move_source *s = arg;
 
-	return move_steps_open_stream(s, "move-image", move_source_restore_terms(s, s->pipes, true));
+	return move_steps_open_stream(s, "move-image", move_source_build_restore_hello(s, s->pipes, true));
 }
 
-const struct step source_stream = {.begin = stream, .what = "cannot open a stream to the target node"};
+const struct operation_step source_stream = {.begin = stream,
+					     .what = "cannot open a stream to the target node"};
 
 /*
  * Opening the stream makes the target prepare its restore. A busy target can need seconds for that, which
@@ -534,9 +543,11 @@ static bool await(void *arg)
 {
 	struct move_source *s = arg;
 
-	freeze_watch_until(s->pause, 0, "%s is ready for the images", move_source_target_name(s));
-	return steps_call_peer(&s->steps, s->dst, "move-await",
-			       json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id), MOVE_AWAIT_MS);
+	pause_watchdog_set_wait_condition(s->pause, 0, "%s is ready for the images",
+					  move_source_target_name(s));
+	return step_runner_call_peer(&s->steps, s->dst, "move-await",
+				     json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id),
+				     MOVE_AWAIT_MS);
 }
 
 /* After a timeout, the rest of the preparation lengthens the freeze by an unknown amount. */
@@ -554,7 +565,7 @@ static enum step_failure on_await_failed(void *arg, int status, json_t *error)
 	return STEP_FAILS;
 }
 
-const struct step source_await = {.begin = await, .failed = on_await_failed};
+const struct operation_step source_await = {.begin = await, .failed = on_await_failed};
 
 /* ---- entry points ---- */
 
@@ -570,12 +581,12 @@ static json_t *busy_error(const char *remedy, const char *reason)
 /* Returns an error if this migration cannot be attempted at all, otherwise NULL. */
 static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 {
-	uint32_t self = member_own_number(n->member);
+	uint32_t self = member_own_node_number(n->member);
 	const struct move_source *other = move_source_find(n, app);
-	struct claims_conflict rival;
-	struct app_value v;
+	struct lb_backend_conflict rival;
+	struct app_record v;
 
-	if (!objects_read_app(&n->sets, app, &v, NULL) || v.node != self)
+	if (!tables_read_app_record(&n->sets, app, &v, NULL) || v.node != self)
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
 	if (dst == self)
@@ -590,7 +601,7 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 	if (other || kddm_find(n->sets.moves, app, strlen(app)))
 		return busy_error("`netctl moves` shows the progress",
 				  "the application is already being migrated");
-	if (claims_group_conflict(n->claims, app, dst, &rival))
+	if (claims_lb_node_has_other_backend(n->claims, app, dst, &rival))
 		return answer_error(
 			"choose a node that does not serve the port, or stop one of the two backends",
 			"%s already serves port %u on %s", rival.name, rival.port,
@@ -602,17 +613,17 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 	if (underway_is(n, app, UNDERWAY_CHECKPOINT))
 		return busy_error("wait for the checkpoint to finish",
 				  "the application is being checkpointed");
-	return constraints_refuse_move(n, app, dst, 0);
+	return placement_rules_check_migration(n, app, dst, 0);
 }
 
-void move_source_start(struct netd *n, const char *app, const struct move_order *order,
-		       struct peer_call *call)
+void move_source_begin_migration(struct netd *n, const char *app, const struct move_attempt_params *order,
+				 struct peer_call *call)
 {
 	json_t *refused = refuse_start(n, app, order->dst);
-	uint64_t id = (uv_hrtime() << 10 | member_own_number(n->member)) & INT64_MAX;
+	uint64_t id = (uv_hrtime() << 10 | member_own_node_number(n->member)) & INT64_MAX;
 	struct move_source *s = refused ? NULL : move_source_new(n, app, id, order->dst);
 
-	if (move_retry_is_momentary(refused) && move_retry_schedule(n, app, *order, call)) {
+	if (move_retry_refusal_is_transient(refused) && move_retry_schedule(n, app, *order, call)) {
 		json_decref(refused);
 		return;
 	}
@@ -623,7 +634,7 @@ void move_source_start(struct netd *n, const char *app, const struct move_order 
 	s->how = order->how;
 	s->max_pause_ms = order->max_pause_ms;
 	s->bandwidth = order->bandwidth;
-	s->bulk.pace = pace_new(order->bandwidth);
+	s->bulk.pace = pace_limiter_new(order->bandwidth);
 	s->retries = order->retries;
 	s->until_ns = order->until_ns;
 	s->avoids_library = order->avoids_library;

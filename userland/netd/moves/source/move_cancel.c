@@ -12,10 +12,10 @@
 
 static json_t *cancel_outcome(struct netd *n, const char *app, bool changed)
 {
-	uint32_t self = member_own_number(n->member);
-	struct app_value v;
+	uint32_t self = member_own_node_number(n->member);
+	struct app_record v;
 
-	if (!objects_read_app(&n->sets, app, &v, NULL))
+	if (!tables_read_app_record(&n->sets, app, &v, NULL))
 		return answer_error("`netctl apps` lists the running applications",
 				    "the application has exited");
 	if (v.node != self)
@@ -26,7 +26,7 @@ static json_t *cancel_outcome(struct netd *n, const char *app, bool changed)
 			 changed);
 }
 
-void move_cancel_answer(struct move_source *s)
+void move_cancel_answer_pending_request(struct move_source *s)
 {
 	struct peer_call *call = s->cancel;
 
@@ -64,23 +64,23 @@ static void ctl_cancel(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	bool bad = false;
 	const char *app = ctl_arg_string(args, "app", NULL, &bad);
-	struct move_value m;
-	struct app_value v;
+	struct migration_record m;
+	struct app_record v;
 
 	if (bad || !app) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl cancel APP", "no application was specified");
 		return;
 	}
-	if (strlen(app) >= APP_NAME_MAX || !objects_read_app(&n->sets, app, &v, NULL)) {
-		apps_fail_unknown(n, r, app);
+	if (strlen(app) >= APP_NAME_MAX || !tables_read_app_record(&n->sets, app, &v, NULL)) {
+		apps_reply_unknown_app_error(n, r, app);
 		return;
 	}
-	ask_node(n, r, objects_read_move(&n->sets, app, &m, NULL) ? m.src : v.node, "move-cancel",
+	ask_node(n, r, tables_read_migration_record(&n->sets, app, &m, NULL) ? m.src : v.node, "move-cancel",
 		 json_pack("{ss}", "app", app), MOVE_BULK_MS);
 }
 
-int move_cancel_start(struct netd *n)
+int move_cancel_register_handlers(struct netd *n)
 {
 	ctl_register(n->ctl, "cancel", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_cancel, n);
-	return peer_register_handler(n->peers, "move-cancel", peer_cancel, n);
+	return peer_register_call_handler(n->peers, "move-cancel", peer_cancel, n);
 }

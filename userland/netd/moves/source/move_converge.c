@@ -9,7 +9,7 @@
 
 #define SHORT_MS 100 /* a last iteration of this length is not worth a throttle */
 
-enum enough move_check_convergence(uint64_t memory, const uint64_t *sent, unsigned int n)
+enum enough move_precopy_check_convergence(uint64_t memory, const uint64_t *sent, unsigned int n)
 {
 	if ((n ? sent[n - 1] : memory) <= CONVERGED_MAX)
 		return ENOUGH_SMALL;
@@ -18,21 +18,22 @@ enum enough move_check_convergence(uint64_t memory, const uint64_t *sent, unsign
 	return n < ROUNDS_MAX ? ENOUGH_NOT : ENOUGH_LIMIT;
 }
 
-unsigned int move_converge_throttle(unsigned int percent, unsigned int n, uint64_t ms, uint32_t max_pause_ms)
+unsigned int move_precopy_next_cpu_throttle(unsigned int percent, unsigned int n, uint64_t ms,
+					    uint32_t max_pause_ms)
 {
 	const bool fits = ms <= SHORT_MS && (!max_pause_ms || ms <= max_pause_ms / 2);
 
 	return fits || n >= ROUNDS_THROTTLED_MAX ? 0 : (percent ?: 100) / 2;
 }
 
-uint64_t move_converge_next_bytes(const uint64_t *sent, unsigned int n)
+uint64_t move_precopy_predict_next_bytes(const uint64_t *sent, unsigned int n)
 {
 	if (n < 2)
 		return 0; /* pre-copy ends after one iteration only if that was small */
 	return sent[n - 1];
 }
 
-const char *move_converge_name(enum enough e)
+const char *move_precopy_stop_reason_name(enum enough e)
 {
 	static const char *const names[] = {"", "small", "steady", "limit"};
 

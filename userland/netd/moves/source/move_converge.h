@@ -20,15 +20,16 @@ enum enough {
  * `memory` is the application's size in bytes before the first iteration. `sent` holds the bytes sent by
  * each of the `n` iterations so far (at most ROUNDS_THROTTLED_MAX).
  */
-enum enough move_check_convergence(uint64_t memory, const uint64_t *sent, unsigned int n);
+enum enough move_precopy_check_convergence(uint64_t memory, const uint64_t *sent, unsigned int n);
 /*
  * Call after ENOUGH_STEADY or ENOUGH_LIMIT. Returns the percentage of its usual CPU time that the application
  * gets in another iteration, or 0 to end pre-copy. `percent` is the current throttle or 0, `ms` the duration of
  * iteration `n`, and `max_pause_ms` the user's limit or 0.
  */
-unsigned int move_converge_throttle(unsigned int percent, unsigned int n, uint64_t ms, uint32_t max_pause_ms);
+unsigned int move_precopy_next_cpu_throttle(unsigned int percent, unsigned int n, uint64_t ms,
+					    uint32_t max_pause_ms);
 /* Returns the expected size of the next iteration. */
-uint64_t move_converge_next_bytes(const uint64_t *sent, unsigned int n);
-const char *move_converge_name(enum enough e);
+uint64_t move_precopy_predict_next_bytes(const uint64_t *sent, unsigned int n);
+const char *move_precopy_stop_reason_name(enum enough e);
 
 #endif

@@ -26,16 +26,17 @@ static bool freeze_early(void *arg)
 {
 	struct move_source *s = arg;
 
-	pace_remove_limit(s->bulk.pace); /* --bandwidth limits only pre-copy */
+	pace_remove_rate_limit(s->bulk.pace); /* --bandwidth limits only pre-copy */
 	if (s->how != MOVE_STILL)
 		return false;
 	s->t_freeze = uv_hrtime();
-	freeze_watch_set_kind(s->pause, FREEZE_FOR_MOVE);
-	freeze_watch_until(s->pause, 0, "all processes are frozen");
-	return steps_call_supervisor(&s->steps, json_pack("{ss}", "op", "still"), SUPERVISOR_MS);
+	pause_watchdog_set_pause_reason(s->pause, FREEZE_FOR_MOVE);
+	pause_watchdog_set_wait_condition(s->pause, 0, "all processes are frozen");
+	return step_runner_call_supervisor(&s->steps, json_pack("{ss}", "op", "still"), SUPERVISOR_MS);
 }
 
-const struct step source_freeze_early = {.begin = freeze_early, .what = "cannot freeze the application"};
+const struct operation_step source_freeze_early = {.begin = freeze_early,
+						   .what = "cannot freeze the application"};
 
 /* ---- put the ports on hold ---- */
 
@@ -45,38 +46,39 @@ static bool hold_ports(void *arg)
 	struct netd *n = s->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 	int err = b ? 0 : -ENOMEM;
-	struct claims_conflict rival;
+	struct lb_backend_conflict rival;
 
-	if (claims_group_conflict(n->claims, s->app, s->dst, &rival)) {
+	if (claims_lb_node_has_other_backend(n->claims, s->app, s->dst, &rival)) {
 		snprintf(s->why, sizeof(s->why), "%s has started to serve port %u on the target node",
 			 rival.name, rival.port);
 		err = -EADDRINUSE;
 	}
-	freeze_watch_set_kind(s->pause, FREEZE_FOR_MOVE);
-	freeze_watch_until(s->pause, 0, "the ports are on hold");
+	pause_watchdog_set_pause_reason(s->pause, FREEZE_FOR_MOVE);
+	pause_watchdog_set_wait_condition(s->pause, 0, "the ports are on hold");
 	/*
 	 * If an abort from any node ends the hold, packets must not be released to the frozen application.
 	 * Also start queuing only after the target does. A packet that arrives in between is then accepted
 	 * here and queued there; in the opposite order it would be queued only here, and lost.
 	 */
-	datapath_hold_postpone(n->datapath, s->app);
+	datapath_hold_postpone_start(n->datapath, s->app);
 	/*
 	 * Rewrite the record in the same log entry. This keeps the batch from being empty and makes it fail
 	 * as a whole if the target's failure has aborted the migration.
 	 */
 	if (!err)
-		err = move_record_step(b, n, s->app, MOVE_PREPARED, NULL);
+		err = move_batch_set_record_step(b, n, s->app, MOVE_PREPARED, NULL);
 	if (!err)
-		err = move_ports_hold(b, n, s->app, s->dst);
+		err = move_batch_hold_ports(b, n, s->app, s->dst);
 	if (!err) /* an abort writes this too, so this ensures that the abort fits into one entry */
-		err = move_app_state(b, n, s->app, member_own_number(n->member), APP_MOVING, 0);
+		err = move_batch_set_app_state(b, n, s->app, member_own_node_number(n->member), APP_MOVING,
+					       0);
 	if (!err)
-		err = claims_outgoing_hold(n->claims, b, s->app, s->dst, s->why, sizeof(s->why));
+		err = claims_hold_app_source_ports(n->claims, b, s->app, s->dst, s->why, sizeof(s->why));
 	if (err == -EAGAIN) /* -EAGAIN would be reported as a missing quorum */
 		err = -EBUSY;
 	if (!err)
-		err = datapath_flows_add_orphans(n->datapath, b, s->app);
-	return steps_submit_batch(&s->steps, b, err);
+		err = datapath_add_orphan_flow_exceptions(n->datapath, b, s->app);
+	return step_runner_submit_table_batch(&s->steps, b, err);
 }
 
 /*
@@ -86,17 +88,17 @@ static bool hold_ports(void *arg)
 static enum step_failure on_hold_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
-	struct move_value m;
+	struct migration_record m;
 
 	if ((status != -EBUSY && status != -EEXIST && status != -ENOENT && status != -ESTALE) ||
-	    s->steps.tries >= HOLDS_MAX || !objects_read_move(&s->netd->sets, s->app, &m, NULL) ||
+	    s->steps.tries >= HOLDS_MAX || !tables_read_migration_record(&s->netd->sets, s->app, &m, NULL) ||
 	    m.id != s->id || m.step != MOVE_PREPARED)
 		return STEP_FAILS;
 	*s->why = '\0';
 	return STEP_AGAIN;
 }
 
-const struct step source_hold = {
+const struct operation_step source_hold = {
 	.begin = hold_ports,
 	.failed = on_hold_failed,
 	.what = "cannot put the application's ports on hold",
@@ -107,24 +109,24 @@ const struct step source_hold = {
 static bool wait_for_hold(void *arg)
 {
 	struct move_source *s = arg;
-	uint32_t nodes[] = {member_own_number(s->netd->member), s->dst};
+	uint32_t nodes[] = {member_own_node_number(s->netd->member), s->dst};
 
-	return steps_await_applied(&s->steps, nodes, 2, MOVE_APPLIED_MS);
+	return step_runner_await_batch_applied(&s->steps, nodes, 2, MOVE_APPLIED_MS);
 }
 
 /* Two backends of one port may have started migrating to the same node at the same time. */
 static bool check_no_rival(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
-	struct claims_conflict rival;
+	struct lb_backend_conflict rival;
 
-	if (!claims_group_conflict(s->netd->claims, s->app, s->dst, &rival))
+	if (!claims_lb_node_has_other_backend(s->netd->claims, s->app, s->dst, &rival))
 		return true;
 	move_source_fail(s, "%s has started to serve port %u on the target node", rival.name, rival.port);
 	return false;
 }
 
-const struct step source_held = {
+const struct operation_step source_held = {
 	.begin = wait_for_hold, .done = check_no_rival, .what = "cannot put the application's ports on hold"};
 
 /* ---- freeze and dump ---- */
@@ -138,11 +140,12 @@ static bool dump(void *arg)
 	if (s->how != MOVE_STILL)
 		s->t_freeze = uv_hrtime();
 	if (s->queues) /* no final handshake ACK can reach this node any more */
-		move_images_save_half_open(s->netd->datapath, s->app);
-	s->queued = move_images_keep_queued(s->app);
-	freeze_watch_until(s->pause, move_source_reread_bytes(s), "CRIU has dumped the application");
-	return steps_call_supervisor_with_fd(&s->steps, move_source_image_request(s, "dump"), stream,
-					     MOVE_ROUND_MS);
+		move_images_save_half_open_conns(s->netd->datapath, s->app);
+	s->queued = move_images_open_queue_file(s->app);
+	pause_watchdog_set_wait_condition(s->pause, move_source_estimate_reread_bytes(s),
+					  "CRIU has dumped the application");
+	return step_runner_call_supervisor_with_fd(&s->steps, move_source_build_dump_request(s, "dump"),
+						   stream, MOVE_ROUND_MS);
 }
 
 /* The application is frozen, so pin_remaining_flows(), which runs next, can reuse this connection scan. */
@@ -152,7 +155,8 @@ static bool dumped(void *arg, json_t *answer)
 	struct sockdiag *diag = datapath_get_sock_diag(s->netd->datapath);
 
 	sockdiag_note_closing(diag, true);
-	if (claims_has_unheld_outgoing(s->netd->claims, s->app) || move_has_unheld_ports(s->netd, s->app)) {
+	if (claims_app_has_unheld_source_ports(s->netd->claims, s->app) ||
+	    move_has_unheld_ports(s->netd, s->app)) {
 		sockdiag_note_closing(diag, false);
 		s->again = AGAIN_OPENED;
 		move_source_fail(
@@ -168,7 +172,7 @@ static bool dumped(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step source_dump = {
+const struct operation_step source_dump = {
 	.begin = dump,
 	.done = dumped,
 	.failed = move_retry_on_supervisor_failure,
@@ -186,19 +190,19 @@ static bool pin_remaining_flows(void *arg)
 {
 	struct move_source *s = arg;
 	struct kddm_batch *b = kddm_batch_new(s->netd->kddm, false);
-	int n = datapath_flows_add_orphans(s->netd->datapath, b, s->app);
-	int others = n < 0 ? 0 : claims_outgoing_add_exceptions(s->netd->claims, b, s->app);
+	int n = datapath_add_orphan_flow_exceptions(s->netd->datapath, b, s->app);
+	int others = n < 0 ? 0 : claims_add_new_flow_exceptions(s->netd->claims, b, s->app);
 
 	sockdiag_note_closing(datapath_get_sock_diag(s->netd->datapath), false);
 	n = others < 0 ? others : n + others;
 	if (n)
-		return steps_submit_batch(&s->steps, b, n < 0 ? n : 0);
+		return step_runner_submit_table_batch(&s->steps, b, n < 0 ? n : 0);
 	kddm_batch_free(b);
 	return false;
 }
 
-const struct step source_pin_flows = {.begin = pin_remaining_flows,
-				      .what = "cannot record the recently closed connections"};
+const struct operation_step source_pin_flows = {.begin = pin_remaining_flows,
+						.what = "cannot record the recently closed connections"};
 
 /* ---- send the images ---- */
 
@@ -207,10 +211,11 @@ static bool send_images(void *arg)
 	struct move_source *s = arg;
 	_close_ int stream = take_fd(s->stream);
 
-	freeze_watch_until(s->pause, 0, "%s has received the images", move_source_target_name(s));
-	move_source_ask_target(s);
-	return steps_call_supervisor_with_fd(&s->steps, move_image_request("send", s->app), stream,
-					     MOVE_ROUND_MS);
+	pause_watchdog_set_wait_condition(s->pause, 0, "%s has received the images",
+					  move_source_target_name(s));
+	move_source_query_restore_outcome(s);
+	return step_runner_call_supervisor_with_fd(&s->steps, move_build_image_dir_request("send", s->app),
+						   stream, MOVE_ROUND_MS);
 }
 
-const struct step source_send = {.begin = send_images, .what = "cannot send the images"};
+const struct operation_step source_send = {.begin = send_images, .what = "cannot send the images"};

@@ -27,9 +27,9 @@
 #define ASK_STEP_MS    100
 
 /* Read this migration's current record. Returns false if there is none. */
-static bool source_record_read(struct move_source *s, struct move_value *m)
+static bool source_record_read(struct move_source *s, struct migration_record *m)
 {
-	return objects_read_move(&s->netd->sets, s->app, m, NULL) && m->id == s->id;
+	return tables_read_migration_record(&s->netd->sets, s->app, m, NULL) && m->id == s->id;
 }
 
 /* ---- querying the target about its copy ---- */
@@ -40,7 +40,7 @@ static void source_target_done(void *arg, int status, json_t *answer)
 {
 	struct move_source *s = arg;
 	json_t *error = json_object_get(answer, "error");
-	struct move_value m;
+	struct migration_record m;
 
 	if (s->state == SOURCE_ENDED) {
 		move_source_unref(s);
@@ -51,7 +51,7 @@ static void source_target_done(void *arg, int status, json_t *answer)
 							      : COPY_REPORTED;
 	if (status == 0 && !error) {
 		s->resumed = json_incref(answer);
-		packet_losses_add(s->app, answer);
+		state_losses_add_from_message(s->app, answer);
 	} else if (!*s->why || s->copy == COPY_RETURNED) {
 		snprintf(s->why, sizeof(s->why), "%s: %s", move_source_target_name(s),
 			 answer_why(status, answer));
@@ -66,7 +66,7 @@ static void source_target_done(void *arg, int status, json_t *answer)
 }
 
 /* This request starts nothing. The target replies when its copy is running or has failed. */
-void move_source_ask_target(struct move_source *s)
+void move_source_query_restore_outcome(struct move_source *s)
 {
 	json_t *request = json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id);
 
@@ -82,7 +82,7 @@ static void source_ask_again(void *arg)
 	if (!s->netd->moves)
 		return; /* netd is shutting down */
 	if (s->state != SOURCE_ENDED)
-		move_source_ask_target(s);
+		move_source_query_restore_outcome(s);
 	move_source_unref(s);
 }
 
@@ -111,24 +111,24 @@ static json_t *source_summary(struct move_source *s)
 			      (double)(s->t_resumed - s->t_start) / 1e6, "rounds", (int)s->sent.rounds + 1);
 	json_int_t last = (json_int_t)source_dumped_bytes(s);
 
-	move_conns_show(&s->conns, o);
-	move_workers_show(s, o);
-	move_estimate_show(s, o);
+	move_conns_add_method_to_result(&s->conns, o);
+	move_workers_add_to_result(s, o);
+	move_estimate_add_to_result(s, o);
 	if (s->program) /* NULL if netd was restarted during the migration */
-		json_object_set_new(o, "program", move_program_show(s->program));
+		json_object_set_new(o, "program", move_program_send_totals_json(s->program));
 	if (s->notices)
 		json_object_set_new(o, "notice_ms", json_integer(s->notice_ms));
 	json_object_set_new(o, "rounds_end", json_string(s->sent.end ?: ""));
 	if (s->progress.throttle)
 		json_object_set_new(o, "throttle_percent", json_integer(s->progress.throttle));
-	move_data_stream_show(s, o);
+	move_data_stream_add_to_result(s, o);
 	if (s->verifies && (s->memory_stream || s->data.used))
 		json_object_set_new(o, "verified", json_true());
 	last += s->data.frozen.sent;
 	json_object_set_new(o, "frozen_bytes", json_integer(last));
 	json_object_set_new(o, "bytes", json_integer(last + (json_int_t)s->sent.bytes));
 	json_object_set_new(o, "notes", move_check_list_notes(s->checked));
-	move_bulk_show(&s->bulk, o);
+	move_bulk_add_path_to_result(&s->bulk, o);
 	json_object_update_missing(o, s->dumped);
 	json_object_update_missing(o, s->resumed);
 	return o;
@@ -140,28 +140,28 @@ static json_t *source_summary(struct move_source *s)
  */
 static void source_connect_stdio(struct move_source *s)
 {
-	struct app_value v;
+	struct app_record v;
 
-	if (objects_read_app(&s->netd->sets, s->app, &v, NULL) && v.since_ms == s->since_ms)
-		move_stdio_connect(s->netd, s->app);
+	if (tables_read_app_record(&s->netd->sets, s->app, &v, NULL) && v.since_ms == s->since_ms)
+		move_stdio_connect_to_app_node(s->netd, s->app);
 	else if (s->resumed && member_node_is_alive(s->netd->member, s->dst))
 		move_stdio_drain_from_node(s->netd, s->app, s->dst);
 	else
-		apps_report_app_lost(s->netd, s->app, s->dst);
+		apps_notify_supervisor_app_lost(s->netd, s->app, s->dst);
 }
 
 static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_source *s = arg;
-	struct move_value m;
+	struct migration_record m;
 
-	apps_apply_source_address(s->netd, move_source_supervisor(s), false); /* its cgroup is gone */
+	apps_apply_source_address(s->netd, move_source_find_supervisor(s), false); /* its cgroup is gone */
 	if (status == -ETIMEDOUT || error)
 		loss_report(s->app, "kill its supervisor on the source node",
 			    "cannot remove the frozen copy on the source node: %s",
 			    answer_why(status, error));
 	datapath_destroy_leftover_connections(s->netd->datapath, s->app);
-	datapath_hold_release(s->netd->datapath, s->app);
+	datapath_hold_release_packets(s->netd->datapath, s->app);
 	if (source_record_read(s, &m))
 		move_record_remove(s->netd, s->app);
 	source_connect_stdio(s);
@@ -169,21 +169,22 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 		log_notice("%s migrated to %s: freeze %.0f ms, total %.0f ms", s->app,
 			   move_source_target_name(s), (double)(s->t_resumed - s->t_freeze) / 1e6,
 			   (double)(s->t_resumed - s->t_start) / 1e6);
-		move_estimate_learn(s, (double)(s->t_resumed - s->t_freeze) / 1e6);
-		move_source_end(s, source_summary(s));
+		move_estimate_learn_from_freeze(s, (double)(s->t_resumed - s->t_freeze) / 1e6);
+		move_source_finish_and_reply(s, source_summary(s));
 	} else {
-		move_source_end(s, answer_error("`netctl apps` shows its state",
-						"the application now belongs to %s, which has not confirmed "
-						"that it is running",
-						move_source_target_name(s)));
+		move_source_finish_and_reply(
+			s, answer_error("`netctl apps` shows its state",
+					"the application now belongs to %s, which has not confirmed "
+					"that it is running",
+					move_source_target_name(s)));
 	}
 	move_source_unref(s);
 }
 
 static void source_discard(struct move_source *s)
 {
-	const bool keeps_data =
-		data_dirs_are_local(s->netd, s->app, supervisor_hello(move_source_supervisor(s)));
+	const bool keeps_data = data_dirs_are_local(
+		s->netd, s->app, supervisor_get_status_json(move_source_find_supervisor(s)));
 
 	if (s->state == SOURCE_DISCARDS)
 		return;
@@ -202,7 +203,8 @@ static void source_discard(struct move_source *s)
  */
 static bool source_has_ended(struct move_source *s, int status)
 {
-	return status == -ENOTCONN || supervisor_state(move_source_supervisor(s)) == SUPERVISOR_EXITED;
+	return status == -ENOTCONN ||
+	       supervisor_get_state(move_source_find_supervisor(s)) == SUPERVISOR_EXITED;
 }
 
 static const char *rollback_remedy(const struct move_source *s)
@@ -228,17 +230,18 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 	if (!over && s->copy == COPY_RETURNED && move_has_unheld_ports(s->netd, s->app))
 		loss_report(s->app, "clients must repeat those requests",
 			    "datagrams and connection attempts that arrived during the freeze may be lost");
-	if (over && move_source_has_name(s))
+	if (over && move_source_app_owns_name(s))
 		apps_release_name(s->netd, s->app);
-	move_images_queued_from(s->netd->datapath, s->app, s->queued, QUEUED_CONNECTION);
-	datapath_hold_release(s->netd->datapath, s->app);
+	move_images_reinject_queues_from_fd(s->netd->datapath, s->app, s->queued, QUEUED_CONNECTION);
+	datapath_hold_release_packets(s->netd->datapath, s->app);
 	move_record_remove(s->netd, s->app);
 	if (!over && status == 0 && !error && !s->cancel)
-		move_source_retry(s);
-	move_source_end(s, answer_error(rollback_remedy(s),
-					over ? "not migrated, and exited on the source node: %s"
-					     : "not migrated, still running on the source node: %s",
-					s->why));
+		move_source_schedule_retry(s);
+	move_source_finish_and_reply(s,
+				     answer_error(rollback_remedy(s),
+						  over ? "not migrated, and exited on the source node: %s"
+						       : "not migrated, still running on the source node: %s",
+						  s->why));
 	move_source_unref(s);
 }
 
@@ -249,10 +252,11 @@ static void source_roll_back(struct move_source *s, const char *reason)
 	move_source_set_state(s, SOURCE_STAYS);
 	if (!*s->why)
 		snprintf(s->why, sizeof(s->why), "%s", reason);
-	freeze_watch_until(s->pause, 0, "the supervisor resumes the application");
+	pause_watchdog_set_wait_condition(s->pause, 0, "the supervisor resumes the application");
 	if (!s->cancel && s->again == AGAIN_NOT &&
-	    (move_memory_give_up(s) ||
-	     (s->dumped && (move_program_has_changed(s->program, s->why) || move_workers_give_up(s)))))
+	    (move_memory_retry_without_stream(s) ||
+	     (s->dumped &&
+	      (move_program_files_have_changed(s->program, s->why) || move_workers_disable_for_retry(s)))))
 		s->again = AGAIN_RAN;
 	if (s->to_undo) {
 		if (s->queued < 0) /* netd has restarted */
@@ -260,7 +264,7 @@ static void source_roll_back(struct move_source *s, const char *reason)
 		move_source_ask_supervisor(s, json_pack("{ss}", "op", "thaw"), MOVE_BULK_MS, source_thawed);
 	} else {
 		s->pending++;
-		source_thawed(s, move_source_supervisor(s) ? 0 : -ENOTCONN, NULL, NULL);
+		source_thawed(s, move_source_find_supervisor(s) ? 0 : -ENOTCONN, NULL, NULL);
 	}
 }
 
@@ -271,11 +275,11 @@ static void source_abort(struct move_source *s);
 static bool source_can_abort(struct move_source *s)
 {
 	enum source_does does;
-	struct move_value m;
+	struct migration_record m;
 
 	if (s->state == SOURCE_ENDED || !source_record_read(s, &m))
 		return false;
-	does = source_decide_action(m.step, s->copy);
+	does = move_source_decide_action(m.step, s->copy);
 	return does == SOURCE_CONTINUES || does == SOURCE_TAKES_BACK;
 }
 
@@ -285,9 +289,9 @@ static bool source_can_abort(struct move_source *s)
  */
 static void source_finish_unrecorded(struct move_source *s)
 {
-	enum supervisor_state state = s->netd->apps ? supervisor_state(move_source_supervisor(s))
+	enum supervisor_state state = s->netd->apps ? supervisor_get_state(move_source_find_supervisor(s))
 						    : SUPERVISOR_UNKNOWN;
-	struct move_value m;
+	struct migration_record m;
 
 	if (s->state >= SOURCE_DISCARDS || source_record_read(s, &m))
 		return;
@@ -295,8 +299,8 @@ static void source_finish_unrecorded(struct move_source *s)
 		source_discard(s);
 		return;
 	}
-	datapath_hold_release(s->netd->datapath, s->app);
-	move_source_end(s, answer_error(NULL, "%s", s->why));
+	datapath_hold_release_packets(s->netd->datapath, s->app);
+	move_source_finish_and_reply(s, answer_error(NULL, "%s", s->why));
 }
 
 /* Retry the abort unless the outcome has been decided in the meantime. */
@@ -316,7 +320,7 @@ static void source_abort_again(void *arg)
  * If the abort was committed, applying the record update does the rest. If it was rejected because of a
  * concurrent change or a missing quorum, retry while the outcome is undecided.
  */
-static void source_abort_committed(void *arg, const struct kddm_result *result)
+static void source_abort_committed(void *arg, const struct kddm_batch_result *result)
 {
 	struct move_source *s = arg;
 
@@ -339,28 +343,30 @@ static void source_abort(struct move_source *s)
 	close_fd(&s->stream);
 	s->stream = -1;
 	log_warn("migration of %s: %s", s->app, s->why);
-	freeze_watch_until(s->pause, 0, "the cluster commits the abort of the migration");
+	pause_watchdog_set_wait_condition(s->pause, 0, "the cluster commits the abort of the migration");
 	b = kddm_batch_new(n->kddm, true);
 	if (b)
-		err = move_record_step(b, n, s->app, MOVE_ABORTED, s->why);
+		err = move_batch_set_record_step(b, n, s->app, MOVE_ABORTED, s->why);
 	if (!err)
-		err = move_ports_transfer(b, n, s->app, member_own_number(n->member));
+		err = move_batch_transfer_ports(b, n, s->app, member_own_node_number(n->member));
 	if (!err && s->copy == COPY_RETURNED)
-		err = move_return_to_source(b, n, s->app, s->dst,
-					    supervisor_status(move_source_supervisor(s))->pid);
+		err = move_batch_return_app_to_source(
+			b, n, s->app, s->dst, supervisor_get_status(move_source_find_supervisor(s))->pid);
 	if (!err && s->copy == COPY_RETURNED)
-		err = data_return_to_source(b, n, s->app, supervisor_hello(move_source_supervisor(s)))
-			      ?: volumes_return_to_source(b, n, s->app);
-	if (!err && move_source_has_name(s)) /* otherwise it exited, and the name may have a new owner */
-		err = move_app_state(b, n, s->app, member_own_number(n->member), APP_RUNNING, 0);
-	move_source_submit(s, b, err, source_abort_committed);
+		err = data_dirs_revert_switchover(b, n, s->app,
+						  supervisor_get_status_json(move_source_find_supervisor(s)))
+			      ?: volumes_batch_undo_switchover(b, n, s->app);
+	if (!err && move_source_app_owns_name(s)) /* otherwise it exited, and the name may have a new owner */
+		err = move_batch_set_app_state(b, n, s->app, member_own_node_number(n->member), APP_RUNNING,
+					       0);
+	move_source_submit_batch(s, b, err, source_abort_committed);
 }
 
 void move_source_roll_back(struct move_source *s)
 {
 	switch (s->state) {
 	case SOURCE_CHECKS:
-		move_source_end(s, answer_error(NULL, "%s", s->why));
+		move_source_finish_and_reply(s, answer_error(NULL, "%s", s->why));
 		break;
 	case SOURCE_MOVES:
 	case SOURCE_ABORTS:
@@ -396,18 +402,19 @@ void move_source_fail(struct move_source *s, const char *fmt, ...)
  */
 static void source_settle(struct move_source *s)
 {
-	struct move_value m;
+	struct migration_record m;
 
 	if (!source_record_read(s, &m))
 		return;
-	switch (source_decide_action(m.step, s->copy)) {
+	switch (move_source_decide_action(m.step, s->copy)) {
 	case SOURCE_CONTINUES:
 		break;
 	case SOURCE_THAWS:
 		source_roll_back(s, m.reason);
 		break;
 	case SOURCE_WAITS:
-		freeze_watch_decided(s->pause, "%s resumes the application", move_source_target_name(s));
+		pause_watchdog_wait_without_timeout(s->pause, "%s resumes the application",
+						    move_source_target_name(s));
 		break;
 	case SOURCE_ASKS:
 		source_schedule_query(s);
@@ -425,30 +432,32 @@ static void source_settle(struct move_source *s)
  * Abort a record that has no migration object. Its write was committed after the migration had been
  * abandoned.
  */
-void move_source_abort_orphan(struct netd *n, const char *app)
+void move_source_abort_orphan_record(struct netd *n, const char *app)
 {
-	struct move_value m;
+	struct migration_record m;
 
-	if (apps_are_settled(n) && !move_source_find(n, app) && objects_read_move(&n->sets, app, &m, NULL) &&
-	    m.src == member_own_number(n->member) && m.step < MOVE_FLIPPED)
-		move_source_reconcile(n, app, &m);
+	if (apps_initial_reconcile_is_done(n) && !move_source_find(n, app) &&
+	    tables_read_migration_record(&n->sets, app, &m, NULL) &&
+	    m.src == member_own_node_number(n->member) && m.step < MOVE_FLIPPED)
+		move_source_reconcile_with_record(n, app, &m);
 }
 
-void move_source_record_changed(struct netd *n, const char *app, const struct move_value *m)
+void move_source_on_record_changed(struct netd *n, const char *app, const struct migration_record *m)
 {
 	struct move_source *s = move_source_find(n, app);
 
 	if (!s)
-		move_source_abort_orphan(n, app);
+		move_source_abort_orphan_record(n, app);
 	if (!s || s->id != m->id)
 		return;
 	/* drained after it accepted the migration */
 	if (m->step == MOVE_PREPARED && member_node_is_drained(n->member, s->dst))
 		move_source_fail(s, "%s is drained", move_source_target_name(s));
 	else if (m->step == MOVE_IMAGE_COMPLETE && s->state == SOURCE_MOVES)
-		freeze_watch_until(s->pause,
-				   s->sent.bytes + source_dumped_bytes(s) + move_source_reread_bytes(s),
-				   "%s has restored the application", move_source_target_name(s));
+		pause_watchdog_set_wait_condition(
+			s->pause,
+			s->sent.bytes + source_dumped_bytes(s) + move_source_estimate_reread_bytes(s),
+			"%s has restored the application", move_source_target_name(s));
 	else
 		source_settle(s);
 }
@@ -457,7 +466,7 @@ void move_source_record_changed(struct netd *n, const char *app, const struct mo
  * Another node removed the record: the application exited on the target before this node learned that it
  * was running.
  */
-void move_source_on_record_removed(struct netd *n, const char *app, const struct move_value *m)
+void move_source_on_record_removed(struct netd *n, const char *app, const struct migration_record *m)
 {
 	struct move_source *s = move_source_find(n, app);
 
@@ -467,12 +476,13 @@ void move_source_on_record_removed(struct netd *n, const char *app, const struct
 
 /* ---- recovery after netd restarts ---- */
 
-void move_source_reconcile(struct netd *n, const char *app, const struct move_value *m)
+void move_source_reconcile_with_record(struct netd *n, const char *app, const struct migration_record *m)
 {
-	struct supervisors *ks = apps_supervisors(n->apps);
+	struct supervisors *ks = apps_get_supervisor_connections(n->apps);
 	struct move_source *s;
 
-	if (move_source_find(n, app) || (!supervisors_find(ks, app) && supervisors_connect(ks, app) == 0))
+	if (move_source_find(n, app) ||
+	    (!supervisors_find_by_app_name(ks, app) && supervisors_connect_by_app_name(ks, app) == 0))
 		return; /* already handled, or the supervisor's hello must arrive first */
 	s = move_source_new(n, app, m->id, m->dst);
 	if (!s)
@@ -489,7 +499,7 @@ void move_source_reconcile(struct netd *n, const char *app, const struct move_va
 	move_source_unref(s);
 }
 
-void move_finish_unrecorded_sources(struct netd *n)
+void move_source_finish_all_unrecorded(struct netd *n)
 {
 	for (struct move_source *s = n->moves->sources, *next; s; s = next) {
 		next = s->next;

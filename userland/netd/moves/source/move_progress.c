@@ -19,7 +19,7 @@ static void sample(struct move_source *s)
 {
 	struct move_progress *p = &s->progress;
 	const uint64_t now = (uv_hrtime() - s->t_start) / NS_PER_MS, ms = now - p->sample.ms;
-	const uint64_t sent = pace_count_bytes(s->bulk.pace);
+	const uint64_t sent = pace_get_bytes_sent(s->bulk.pace);
 
 	if (ms < SAMPLE_MS)
 		return;
@@ -43,7 +43,7 @@ static void enforce_max_pause(struct move_source *s)
 			 (unsigned long long)ms, (double)bytes_left(&s->progress) / (1 << 20));
 }
 
-void move_progress_event(struct netd *n, const char *app, json_t *event)
+void move_progress_on_event(struct netd *n, const char *app, json_t *event)
 {
 	struct move_source *s = move_source_find(n, app);
 	const char *what = field_text(event, "what");
@@ -57,22 +57,22 @@ void move_progress_event(struct netd *n, const char *app, json_t *event)
 	s->progress.left[part] = left > 0 ? (uint64_t)left : 0;
 	if (part == PART_DATA) {
 		s->progress.changed = (uint64_t)field_int(event, "changed");
-		move_data_stream_count(s, event);
+		move_data_stream_record_totals(s, event);
 	}
 	sample(s);
 	enforce_max_pause(s);
 }
 
-json_t *move_progress_show(struct move_source *s)
+json_t *move_progress_to_json(struct move_source *s)
 {
 	const struct move_progress *p = &s->progress;
 	uint64_t change_rate;
 
 	sample(s);
 	change_rate = p->change_rate + p->dirty_rate;
-	return json_pack("{sI sI sI so? so? so?}", "sent_bytes", (json_int_t)pace_count_bytes(s->bulk.pace),
-			 "left_bytes", (json_int_t)bytes_left(p), "send_rate", (json_int_t)p->rate,
-			 "change_rate",
+	return json_pack("{sI sI sI so? so? so?}", "sent_bytes",
+			 (json_int_t)pace_get_bytes_sent(s->bulk.pace), "left_bytes",
+			 (json_int_t)bytes_left(p), "send_rate", (json_int_t)p->rate, "change_rate",
 			 p->changed || p->dirty_known ? json_integer((json_int_t)change_rate) : NULL,
 			 "left_ms",
 			 p->rate > change_rate

@@ -25,8 +25,8 @@ struct move_progress {
 	} sample;
 };
 
-void move_progress_event(struct netd *n, const char *app, json_t *event);
+void move_progress_on_event(struct netd *n, const char *app, json_t *event);
 /* Returns the fields that `netctl moves` shows. */
-json_t *move_progress_show(struct move_source *s);
+json_t *move_progress_to_json(struct move_source *s);
 
 #endif

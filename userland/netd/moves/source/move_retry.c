@@ -36,7 +36,7 @@ struct again {
 	struct netd *netd;
 	struct peer_call *call;
 	char app[APP_NAME_MAX];
-	struct move_order order;
+	struct move_attempt_params order;
 	int steps;
 };
 
@@ -63,7 +63,7 @@ static void again_step(void *arg)
 		return;
 	}
 	if (a->netd->moves)
-		move_source_start(a->netd, a->app, &a->order, a->call);
+		move_source_begin_migration(a->netd, a->app, &a->order, a->call);
 	again_end(a);
 }
 
@@ -85,7 +85,8 @@ bool move_retry_cancel(const char *app)
 	return true;
 }
 
-bool move_retry_schedule(struct netd *n, const char *app, struct move_order order, struct peer_call *call)
+bool move_retry_schedule(struct netd *n, const char *app, struct move_attempt_params order,
+			 struct peer_call *call)
 {
 	unsigned int delay_ms = MIN(FIRST_DELAY_MS << MIN(order.retries, 8), LAST_DELAY_MS);
 	struct again *a;
@@ -102,16 +103,16 @@ bool move_retry_schedule(struct netd *n, const char *app, struct move_order orde
 	return true;
 }
 
-bool move_source_retry(struct move_source *s)
+bool move_source_schedule_retry(struct move_source *s)
 {
-	struct move_order order = {.dst = s->dst,
-				   .how = s->how,
-				   .max_pause_ms = s->max_pause_ms,
-				   .bandwidth = s->bandwidth,
-				   .retries = s->retries,
-				   .until_ns = s->until_ns,
-				   .avoids_library = s->avoids_library,
-				   .avoids_module = s->conns.avoided};
+	struct move_attempt_params order = {.dst = s->dst,
+					    .how = s->how,
+					    .max_pause_ms = s->max_pause_ms,
+					    .bandwidth = s->bandwidth,
+					    .retries = s->retries,
+					    .until_ns = s->until_ns,
+					    .avoids_library = s->avoids_library,
+					    .avoids_module = s->conns.avoided};
 
 	if (s->again == AGAIN_OPENED && s->how != MOVE_STILL) {
 		order.how = MOVE_STILL;
@@ -125,7 +126,7 @@ bool move_source_retry(struct move_source *s)
 
 /* ---- recognizing momentary obstacles ---- */
 
-bool move_retry_is_momentary(json_t *refusal)
+bool move_retry_refusal_is_transient(json_t *refusal)
 {
 	const char *remedy = field_text(refusal, "remedy");
 
@@ -140,11 +141,11 @@ void move_retry_on_refusal(struct move_source *s)
 
 	json_array_foreach(s->refusals, i, refusal)
 	{
-		if (!s->retries && !move_retry_is_momentary(refusal))
+		if (!s->retries && !move_retry_refusal_is_transient(refusal))
 			return;
 	}
 	s->again = AGAIN_MOMENTARY;
-	move_source_retry(s);
+	move_source_schedule_retry(s);
 }
 
 /* The target waits for most of MOVE_PEER_MS before each such answer. */

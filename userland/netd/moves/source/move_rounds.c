@@ -35,7 +35,7 @@ struct move_rounds {
 	unsigned int n, pending;
 	unsigned int asked;	    /* the throttle that was last requested */
 	bool unthrottled;	    /* the application cannot be throttled */
-	bool momentary;		    /* see struct move_sent */
+	bool momentary;		    /* see struct move_precopy_stats */
 	char here[400], there[200]; /* error messages from the source and the target */
 	move_rounds_done_fn *done;
 };
@@ -50,7 +50,7 @@ static bool has_images(const struct move_rounds *r)
 /* The tracker measures its part. For the images, the last iteration predicts the next. */
 static uint64_t expected_rest(const struct move_rounds *r)
 {
-	const uint64_t left = move_converge_next_bytes(r->sent, r->n);
+	const uint64_t left = move_precopy_predict_next_bytes(r->sent, r->n);
 
 	return (left ? left - r->memory_sent - r->data_sent : 0) + r->memory_left;
 }
@@ -64,12 +64,12 @@ static uint64_t measured_rate(const struct move_rounds *r)
 
 static void rounds_end(struct move_rounds *r, enum enough end)
 {
-	struct move_sent sent = {.rounds = r->n,
-				 .image_rounds = has_images(r) ? r->n : 0,
-				 .left = expected_rest(r),
-				 .rate = measured_rate(r),
-				 .end = move_converge_name(end),
-				 .momentary = r->momentary};
+	struct move_precopy_stats sent = {.rounds = r->n,
+					  .image_rounds = has_images(r) ? r->n : 0,
+					  .left = expected_rest(r),
+					  .rate = measured_rate(r),
+					  .end = move_precopy_stop_reason_name(end),
+					  .momentary = r->momentary};
 	char error[sizeof(r->here) + sizeof(r->there) + 64] = "";
 
 	for (unsigned int i = 0; i < r->n; i++)
@@ -85,10 +85,10 @@ static void rounds_end(struct move_rounds *r, enum enough end)
 /* Steals `request`. */
 static void ask(struct move_rounds *r, json_t *request, int fd, supervisor_done_fn *done)
 {
-	struct supervisor *k = move_source_supervisor(r->source);
+	struct supervisor *k = move_source_find_supervisor(r->source);
 
 	if (k) {
-		supervisor_call(k, request, fd, MOVE_ROUND_MS, done, r);
+		supervisor_send_request(k, request, fd, MOVE_ROUND_MS, done, r);
 		return;
 	}
 	json_decref(request);
@@ -98,19 +98,19 @@ static void ask(struct move_rounds *r, json_t *request, int fd, supervisor_done_
 /* ---- publishing progress in the migration record ---- */
 
 /* Returns NULL if the migration was aborted. */
-static const struct kddm_object *record_of(const struct move_rounds *r, struct move_value *m)
+static const struct kddm_object *record_of(const struct move_rounds *r, struct migration_record *m)
 {
 	const struct move_source *s = r->source;
 	const struct kddm_object *obj;
 
-	return objects_read_move(&s->netd->sets, s->app, m, &obj) && m->id == s->id &&
+	return tables_read_migration_record(&s->netd->sets, s->app, m, &obj) && m->id == s->id &&
 			       m->step == MOVE_PREPARED
 		       ? obj
 		       : NULL;
 }
 
 /* The result does not matter: rounds_next() and the caller act on the current record. */
-static void on_progress_published(void *arg, const struct kddm_result *result)
+static void on_progress_published(void *arg, const struct kddm_batch_result *result)
 {
 	rounds_next(arg);
 }
@@ -120,7 +120,7 @@ static void publish_progress(struct move_rounds *r)
 	const struct move_source *s = r->source;
 	struct kddm_batch *b = kddm_batch_new(s->netd->kddm, true);
 	uint64_t mib = (r->sent[r->n - 1] + (1 << 20) - 1) >> 20;
-	struct move_value m;
+	struct migration_record m;
 	const struct kddm_object *obj = record_of(r, &m);
 
 	if (b && obj) {
@@ -128,7 +128,7 @@ static void publish_progress(struct move_rounds *r)
 		m.round_mib = mib < UINT16_MAX ? (uint16_t)mib : UINT16_MAX;
 		if (kddm_put(b, s->netd->sets.moves, s->app, strlen(s->app), &m, sizeof(m), obj->version) ==
 		    0) {
-			kddm_submit(b, on_progress_published, r);
+			kddm_batch_submit(b, on_progress_published, r);
 			return;
 		}
 	}
@@ -211,7 +211,7 @@ static void rounds_stream(void *arg, int status, int fd)
 	json_t *request;
 	_close_ int stream = fd;
 
-	if (status < 0 || !move_source_supervisor(s)) {
+	if (status < 0 || !move_source_find_supervisor(s)) {
 		snprintf(r->here, sizeof(r->here), "cannot open a stream to the target node: %s",
 			 answer_why(status < 0 ? status : -ENOTCONN, NULL));
 		rounds_answered(r);
@@ -221,11 +221,11 @@ static void rounds_stream(void *arg, int status, int fd)
 	request = round_hello(r);
 	peer_call(s->netd->peers, s->dst, "move-round", request, MOVE_ROUND_MS, rounds_received, r);
 	json_decref(request);
-	request = move_image_request("round", s->app);
+	request = move_build_image_dir_request("round", s->app);
 	json_object_set_new(request, "criu", json_string(s->netd->conf.criu));
 	json_object_set_new(request, "rounds", json_integer(r->n));
 	json_object_set_new(request, "memory", json_boolean(r->memory));
-	json_object_set_new(request, "limit_ms", json_integer(freeze_watch_limit_ms(s->netd)));
+	json_object_set_new(request, "limit_ms", json_integer(pause_watchdog_timeout_ms(s->netd)));
 	ask(r, request, stream, rounds_sent);
 }
 
@@ -241,7 +241,7 @@ static void rounds_begin(struct move_rounds *r)
 	if (s->data.used)
 		ask(r, json_pack("{ss}", "op", "data-round"), -1, data_sent);
 	if (has_images(r))
-		move_bulk_open(s->netd, &s->bulk, s->dst, "move-image", hello, rounds_stream, r);
+		move_bulk_open_stream(s->netd, &s->bulk, s->dst, "move-image", hello, rounds_stream, r);
 	json_decref(hello);
 	rounds_answered(r);
 }
@@ -253,7 +253,7 @@ static void on_throttled(void *arg, int status, json_t *ok, json_t *error)
 	struct move_rounds *r = arg;
 	struct move_source *s = r->source;
 	char reason[300];
-	struct move_value m;
+	struct migration_record m;
 
 	r->unthrottled = status < 0 || error;
 	if (r->unthrottled || !record_of(r, &m)) {
@@ -278,12 +278,12 @@ static bool throttle(struct move_rounds *r)
 
 	/* The archives are written in the application's cgroup. */
 	if (r->unthrottled || r->archives ||
-	    !field_true(supervisor_hello(move_source_supervisor(s)), "throttle"))
+	    !field_true(supervisor_get_status_json(move_source_find_supervisor(s)), "throttle"))
 		return false;
 	/* The target keeps every pre-dump in RAM. */
 	if (r->images_sent > r->memory + MAX(r->memory / 2, IMAGES_SLACK))
 		return false;
-	r->asked = move_converge_throttle(s->progress.throttle, r->n, r->ms, s->max_pause_ms);
+	r->asked = move_precopy_next_cpu_throttle(s->progress.throttle, r->n, r->ms, s->max_pause_ms);
 	if (!r->asked)
 		return false;
 	ask(r, json_pack("{ss si}", "op", "throttle", "percent", (int)r->asked), -1, on_throttled);
@@ -293,9 +293,9 @@ static bool throttle(struct move_rounds *r)
 static void rounds_next(struct move_rounds *r)
 {
 	const struct move_source *s = r->source;
-	const enum enough e = move_check_convergence(
+	const enum enough e = move_precopy_check_convergence(
 		r->archives || s->memory_stream || s->data.used ? UINT64_MAX : r->memory, r->sent, r->n);
-	struct move_value m;
+	struct migration_record m;
 
 	if (!record_of(r, &m)) {
 		snprintf(r->here, sizeof(r->here), "the migration was aborted");
@@ -307,7 +307,7 @@ static void rounds_next(struct move_rounds *r)
 	}
 }
 
-void move_rounds_run(struct move_source *s, uint64_t memory, bool archives, move_rounds_done_fn *done)
+void move_precopy_run_rounds(struct move_source *s, uint64_t memory, bool archives, move_rounds_done_fn *done)
 {
 	struct move_rounds *r = must(malloc(sizeof(*r)));
 

@@ -8,7 +8,7 @@
 
 struct move_source;
 
-struct move_sent {
+struct move_precopy_stats {
 	unsigned int rounds;
 	unsigned int image_rounds; /* those that have left a directory of images */
 	uint64_t bytes;
@@ -22,12 +22,13 @@ struct move_sent {
  * Called once. `error` is NULL or a one-line message that is valid only during the call. After an error the
  * target has abandoned the migration.
  */
-typedef void move_rounds_done_fn(void *arg, const struct move_sent *sent, const char *error);
+typedef void move_rounds_done_fn(void *arg, const struct move_precopy_stats *sent, const char *error);
 /*
  * `memory` is the size in bytes of the memory that CRIU pre-dumps, or 0. `archives` is true if the images contain
  * data directories. This node must own the migration's record, in which each iteration is published. `done` is
  * called with `s`.
  */
-void move_rounds_run(struct move_source *s, uint64_t memory, bool archives, move_rounds_done_fn *done);
+void move_precopy_run_rounds(struct move_source *s, uint64_t memory, bool archives,
+			     move_rounds_done_fn *done);
 
 #endif

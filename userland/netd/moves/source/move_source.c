@@ -27,7 +27,7 @@ struct move_source *move_source_find(struct netd *n, const char *app)
 struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id, uint32_t dst)
 {
 	struct move_source *s = calloc(1, sizeof(*s));
-	struct app_value v;
+	struct app_record v;
 
 	if (!s)
 		return NULL;
@@ -37,7 +37,7 @@ struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id
 	s->stream = s->queued = -1;
 	s->pending = 1;
 	s->t_start = s->t_freeze = s->t_resumed = uv_hrtime();
-	if (objects_read_app(&n->sets, app, &v, NULL) && v.state != APP_STARTING)
+	if (tables_read_app_record(&n->sets, app, &v, NULL) && v.state != APP_STARTING)
 		s->since_ms = v.since_ms;
 	snprintf(s->app, sizeof(s->app), "%s", app);
 	s->next = n->moves->sources;
@@ -58,22 +58,22 @@ void move_source_unref(struct move_source *s)
 	*p = s->next;
 	strcpy(app, s->app);
 	close_fd(&s->stream);
-	pace_unref(s->bulk.pace);
+	pace_limiter_unref(s->bulk.pace);
 	close_fd(&s->queued);
 	json_decref(s->checked);
-	move_localhost_free(&s->localhost);
-	move_program_free(s->program);
+	move_localhost_replies_free(&s->localhost);
+	move_program_files_free(s->program);
 	json_decref(s->refusals);
 	json_decref(s->pipes);
 	json_decref(s->dumped);
 	json_decref(s->resumed);
 	free(s);
-	move_source_abort_orphan(n, app);
+	move_source_abort_orphan_record(n, app);
 }
 
 void move_source_set_state(struct move_source *s, enum source_state state)
 {
-	assert(source_transition_is_valid(s->state, state));
+	assert(move_source_transition_is_valid(s->state, state));
 	s->state = state;
 }
 
@@ -82,25 +82,25 @@ bool move_source_is_over(const struct move_source *s)
 	return s->state > SOURCE_MOVES;
 }
 
-void move_source_end(struct move_source *s, json_t *answer)
+void move_source_finish_and_reply(struct move_source *s, json_t *answer)
 {
-	freeze_watch_end(&s->pause);
-	pace_remove_limit(s->bulk.pace);
+	pause_watchdog_stop(&s->pause);
+	pace_remove_rate_limit(s->bulk.pace);
 	if (s->call && s->how != MOVE_DRY_RUN)
-		packet_losses_end(s->app, answer);
+		state_losses_finish_into_reply(s->app, answer);
 	if (s->call)
 		peer_call_answer(s->call, answer);
 	else
 		json_decref(answer);
 	s->call = NULL;
-	move_cancel_answer(s);
+	move_cancel_answer_pending_request(s);
 	underway_end(&s->underway);
 	move_source_set_state(s, SOURCE_ENDED);
 }
 
-struct supervisor *move_source_supervisor(struct move_source *s)
+struct supervisor *move_source_find_supervisor(struct move_source *s)
 {
-	return supervisors_find(apps_supervisors(s->netd->apps), s->app);
+	return supervisors_find_by_app_name(apps_get_supervisor_connections(s->netd->apps), s->app);
 }
 
 const char *move_source_target_name(const struct move_source *s)
@@ -108,24 +108,24 @@ const char *move_source_target_name(const struct move_source *s)
 	return member_node_name(s->netd->member, s->dst);
 }
 
-bool move_source_has_name(struct move_source *s)
+bool move_source_app_owns_name(struct move_source *s)
 {
-	struct app_value v;
+	struct app_record v;
 
-	return objects_read_app(&s->netd->sets, s->app, &v, NULL) &&
-	       v.node == member_own_number(s->netd->member) && v.since_ms == s->since_ms;
+	return tables_read_app_record(&s->netd->sets, s->app, &v, NULL) &&
+	       v.node == member_own_node_number(s->netd->member) && v.since_ms == s->since_ms;
 }
 
-uint64_t move_source_reread_bytes(struct move_source *s)
+uint64_t move_source_estimate_reread_bytes(struct move_source *s)
 {
-	return supervisor_status(move_source_supervisor(s))->data && !s->data.used
+	return supervisor_get_status(move_source_find_supervisor(s))->data && !s->data.used
 		       ? s->sent.bytes * DISK_SLOWER
 		       : 0;
 }
 
-json_t *move_source_image_request(struct move_source *s, const char *op)
+json_t *move_source_build_dump_request(struct move_source *s, const char *op)
 {
-	json_t *request = move_image_request(op, s->app);
+	json_t *request = move_build_image_dir_request(op, s->app);
 
 	json_object_set_new(request, "conns", json_boolean(s->conns.apart));
 	json_object_set(request, "fastpath", json_object_get(s->checked, "fastpath"));
@@ -140,36 +140,36 @@ json_t *move_source_image_request(struct move_source *s, const char *op)
 	json_object_set_new(request, "memory_stream", json_boolean(s->memory_stream));
 	json_object_set_new(request, "workers", json_boolean(s->workers.used));
 	json_object_set_new(request, "criu", json_string(s->netd->conf.criu));
-	json_object_set_new(request, "external", move_program_list_external(s->program));
+	json_object_set_new(request, "external", move_program_list_unlinked_files(s->program));
 	return request;
 }
 
-json_t *move_source_restore_terms(struct move_source *s, json_t *pipes, bool ahead)
+json_t *move_source_build_restore_hello(struct move_source *s, json_t *pipes, bool ahead)
 {
 	return json_pack("{ss sI sI sb sb sb sO* sO* sO*}", "app", s->app, "id", (json_int_t)s->id, "group",
 			 (json_int_t)s->id, "ahead", ahead, "conns", s->conns.apart, "alone", s->alone,
-			 "pipes", pipes, "sockets", move_fastpath_sockets(s->checked), "executed",
+			 "pipes", pipes, "sockets", move_fastpath_socket_count(s->checked), "executed",
 			 json_object_get(s->checked, "executed"));
 }
 
 void move_source_ask_supervisor(struct move_source *s, json_t *request, unsigned int ms,
 				supervisor_done_fn *done)
 {
-	struct supervisor *k = move_source_supervisor(s);
+	struct supervisor *k = move_source_find_supervisor(s);
 
 	s->pending++;
 	if (k) {
-		supervisor_call(k, request, -1, ms, done, s);
+		supervisor_send_request(k, request, -1, ms, done, s);
 		return;
 	}
 	json_decref(request);
 	done(s, -ENOTCONN, NULL, NULL);
 }
 
-void move_source_submit(struct move_source *s, struct kddm_batch *b, int err, kddm_done_fn *done)
+void move_source_submit_batch(struct move_source *s, struct kddm_batch *b, int err, kddm_done_fn *done)
 {
 	const int op = err;
-	struct kddm_result failed = {.status = err, .n_ops = 1, .op = &op};
+	struct kddm_batch_result failed = {.status = err, .n_ops = 1, .op = &op};
 
 	s->pending++;
 	if (err < 0) {
@@ -178,5 +178,5 @@ void move_source_submit(struct move_source *s, struct kddm_batch *b, int err, kd
 		done(s, &failed);
 		return;
 	}
-	kddm_submit(b, done, s);
+	kddm_batch_submit(b, done, s);
 }

@@ -32,7 +32,7 @@ enum move_retry {
 };
 
 struct move_source {
-	struct steps steps;
+	struct step_runner steps;
 	struct move_source *next;
 	struct netd *netd;
 	char app[APP_NAME_MAX];
@@ -43,7 +43,7 @@ struct move_source {
 	enum move_how how;
 	uint32_t max_pause_ms; /* limit for the estimated freeze, 0 if none */
 	uint64_t bandwidth;    /* limit for pre-copy in bytes per second, 0 if none */
-	struct move_estimate estimate;
+	struct move_freeze_estimate estimate;
 	enum source_state state;
 	enum move_copy copy;
 	unsigned int pending; /* references: the step engine and pending callbacks */
@@ -51,32 +51,32 @@ struct move_source {
 	bool to_undo;	/* an abort requires the supervisor to roll back */
 	bool data_busy; /* the records of the data directories do not yet allow the migration */
 	enum move_retry again;
-	unsigned int retries; /* see struct move_order */
+	unsigned int retries; /* see struct move_attempt_params */
 	uint64_t until_ns;
 	char why[256];			       /* reason for the failure */
 	uint64_t t_start, t_freeze, t_resumed; /* uv_hrtime */
 	bool notices;			       /* the processes asked to be notified in advance */
 	json_int_t notice_ms;		       /* time that they took to prepare */
 	bool tracks;			       /* the kernel can track dirty pages */
-	struct move_workers workers;
-	bool memory_stream;    /* the large mappings have a stream of their own; see move_memory.h */
-	bool avoids_library;   /* the target's CRIU has run without the preloaded library */
-	bool verifies;	       /* the target compares streamed memory and data with the frozen source */
-	uint64_t memory;       /* the application's memory size in bytes */
-	struct move_sent sent; /* pre-copy statistics */
+	struct move_workers_decision workers;
+	bool memory_stream;  /* the large mappings have a stream of their own; see move_memory.h */
+	bool avoids_library; /* the target's CRIU has run without the preloaded library */
+	bool verifies;	     /* the target compares streamed memory and data with the frozen source */
+	uint64_t memory;     /* the application's memory size in bytes */
+	struct move_precopy_stats sent; /* pre-copy statistics */
 	/* stream to the target's supervisor, opened before the freeze; -1 if none */
 	int stream;
-	int queued; /* see move_images_keep_queued() */
-	struct move_bulk bulk;
-	struct move_data_stream data;
+	int queued; /* see move_images_open_queue_file() */
+	struct move_bulk_network_path bulk;
+	struct move_data_stream_stats data;
 	struct move_progress progress;
-	struct move_conns conns;
+	struct move_tcp_conns_method conns;
 	bool alone;	 /* ssi-init is not migrated; the target starts its own */
 	bool queues;	 /* connections waiting for accept() are migrated */
 	bool streams;	 /* connections to local programs, if any, are relayed by ssi-streams */
 	json_t *checked; /* the supervisor's reply to `check` */
-	struct move_localhost localhost;
-	struct move_program *program;
+	struct move_localhost_replies localhost;
+	struct move_program_files *program;
 	json_t *refusals; /* blockers found on either node */
 	json_t *pipes;	  /* pipes to processes outside the application, for the target */
 	json_t *dumped;	  /* statistics from the local supervisor */
@@ -102,44 +102,44 @@ void move_source_set_state(struct move_source *s, enum source_state state);
 /* True if no further step may start. */
 bool move_source_is_over(const struct move_source *s);
 /* Finish the migration and send `answer` (stolen) to the requester. Pending calls complete on their own. */
-void move_source_end(struct move_source *s, json_t *answer);
+void move_source_finish_and_reply(struct move_source *s, json_t *answer);
 
 /*
  * True if the name still belongs to the migrating application. After an exit, a new application on any node
  * may have taken it.
  */
-bool move_source_has_name(struct move_source *s);
-struct supervisor *move_source_supervisor(struct move_source *s);
+bool move_source_app_owns_name(struct move_source *s);
+struct supervisor *move_source_find_supervisor(struct move_source *s);
 /* Returns the name of the target node. */
 const char *move_source_target_name(const struct move_source *s);
 /*
  * Returns extra bytes to allow for in the pause timeout, estimated from the pre-copy size. A dump that
  * archives the --data directories rereads their large files without reporting progress.
  */
-uint64_t move_source_reread_bytes(struct move_source *s);
+uint64_t move_source_estimate_reread_bytes(struct move_source *s);
 
 /* Build the supervisor request "ready" or "dump". Both take the same arguments. */
-json_t *move_source_image_request(struct move_source *s, const char *op);
+json_t *move_source_build_dump_request(struct move_source *s, const char *op);
 /* Build the hello of a stream that starts CRIU on the target. `pipes` is borrowed. See peer.h for `ahead`. */
-json_t *move_source_restore_terms(struct move_source *s, json_t *pipes, bool ahead);
+json_t *move_source_build_restore_hello(struct move_source *s, json_t *pipes, bool ahead);
 
 /* These take a reference, which the callback must drop. */
 void move_source_ask_supervisor(struct move_source *s, json_t *request, unsigned int ms,
 				supervisor_done_fn *done);
-void move_source_submit(struct move_source *s, struct kddm_batch *b, int err, kddm_done_fn *done);
+void move_source_submit_batch(struct move_source *s, struct kddm_batch *b, int err, kddm_done_fn *done);
 
 /* ---- move_steps.c (apps/steps.h defines a step) ---- */
 
-/* If a struct step has no `what` text, the error message is prefixed with the target's name. */
+/* If a struct operation_step has no `what` text, the error message is prefixed with the target's name. */
 
 /* move_begin.c */
-extern const struct step source_check_here, source_check_there, source_record, source_prepare, source_rounds,
-	source_limit, source_notice, source_ready, source_stream, source_await;
+extern const struct operation_step source_check_here, source_check_there, source_record, source_prepare,
+	source_rounds, source_limit, source_notice, source_ready, source_stream, source_await;
 /* move_program_steps.c */
-extern const struct step source_program, source_files_way, source_files;
+extern const struct operation_step source_program, source_files_way, source_files;
 /* move_freeze.c */
-extern const struct step source_freeze_early, source_hold, source_held, source_dump, source_pin_flows,
-	source_send;
+extern const struct operation_step source_freeze_early, source_hold, source_held, source_dump,
+	source_pin_flows, source_send;
 
 /* Start at the first step. */
 void move_steps_run(struct move_source *s);
@@ -148,8 +148,8 @@ void move_steps_run(struct move_source *s);
 
 /* Open a stream to the target and store it in s->stream. */
 bool move_steps_open_stream(struct move_source *s, const char *name, json_t *hello);
-/* Run pre-copy with move_rounds_run() and store the result in s->sent. */
-bool move_steps_run_rounds(struct move_source *s, uint64_t memory, bool archives);
+/* Run pre-copy with move_precopy_run_rounds() and store the result in s->sent. */
+bool move_steps_run_precopy(struct move_source *s, uint64_t memory, bool archives);
 
 /* ---- move_outcome.c */
 
@@ -161,9 +161,9 @@ __attribute__((format(printf, 2, 3))) void move_source_fail(struct move_source *
  * Query the target for the outcome of its restore. Call when the images have been, or are about to be,
  * sent.
  */
-void move_source_ask_target(struct move_source *s);
+void move_source_query_restore_outcome(struct move_source *s);
 /* Abort a record whose source is this node but that no longer has a migration object. */
-void move_source_abort_orphan(struct netd *n, const char *app);
+void move_source_abort_orphan_record(struct netd *n, const char *app);
 
 /* ---- move_retry.c ---- */
 
@@ -171,15 +171,16 @@ void move_source_abort_orphan(struct netd *n, const char *app);
  * Schedule the attempt that follows `order`. Returns true if it has taken over `call`, and false if the time
  * for retries is over.
  */
-bool move_retry_schedule(struct netd *n, const char *app, struct move_order order, struct peer_call *call);
+bool move_retry_schedule(struct netd *n, const char *app, struct move_attempt_params order,
+			 struct peer_call *call);
 /* Like move_retry_schedule(), if s->again allows a retry. */
-bool move_source_retry(struct move_source *s);
-/* Like move_source_retry(), if all of s->refusals may be momentary. */
+bool move_source_schedule_retry(struct move_source *s);
+/* Like move_source_schedule_retry(), if all of s->refusals may be momentary. */
 void move_retry_on_refusal(struct move_source *s);
 /* Extends the time for retries, because the target is still loading its data path. */
 void move_retry_on_target_loading(struct move_source *s);
 /* True if the remedy of a refusal or an error is to try again. */
-bool move_retry_is_momentary(json_t *refusal);
+bool move_retry_refusal_is_transient(json_t *refusal);
 /* A `failed` callback that sets s->again from the code of the supervisor's error. */
 enum step_failure move_retry_on_supervisor_failure(void *arg, int status, json_t *error);
 /* Cancel a scheduled retry. Returns false if there is none. */
@@ -188,9 +189,9 @@ bool move_retry_cancel(const char *app);
 /* ---- other files ---- */
 
 /* move_cancel.c: reply to a pending cancel request once the migration has finished. */
-void move_cancel_answer(struct move_source *s);
+void move_cancel_answer_pending_request(struct move_source *s);
 
 /* move_volume.c */
-extern const struct step source_volume_check, source_volume;
+extern const struct operation_step source_volume_check, source_volume;
 
 #endif

@@ -17,9 +17,9 @@ static bool agree_on_fastpath(void *arg)
 	return move_fastpath_negotiate(&s->steps, s->checked, s->dst);
 }
 
-static const struct step source_fastpath = {.begin = agree_on_fastpath};
+static const struct operation_step source_fastpath = {.begin = agree_on_fastpath};
 
-static const struct step *const steps[] = {
+static const struct operation_step *const steps[] = {
 	/* move_localhost.c: compare the localhost of the nodes. */
 	&source_localhost_target,
 	&source_localhost_source,
@@ -86,7 +86,7 @@ static void release(void *arg)
 
 void move_steps_run(struct move_source *s)
 {
-	static const struct steps_sequence way = {
+	static const struct operation_step_sequence way = {
 		.steps = steps,
 		.fail = on_step_failed,
 		.over = migration_is_over,
@@ -94,8 +94,8 @@ void move_steps_run(struct move_source *s)
 	};
 
 	s->pending++;
-	s->steps = (struct steps){.netd = s->netd, .app = s->app, .arg = s};
-	steps_run(&s->steps, &way);
+	s->steps = (struct step_runner){.netd = s->netd, .app = s->app, .arg = s};
+	step_runner_start_sequence(&s->steps, &way);
 }
 
 /* ---- migration-specific step requests ---- */
@@ -107,28 +107,28 @@ static void stream_opened(void *arg, int status, int fd)
 
 	if (status == 0 && !move_source_is_over(s))
 		s->stream = take_fd(stream);
-	steps_resume_with_answer(&s->steps, status, NULL, NULL);
+	step_runner_deliver_reply(&s->steps, status, NULL, NULL);
 }
 
 bool move_steps_open_stream(struct move_source *s, const char *name, json_t *hello)
 {
-	move_bulk_open(s->netd, &s->bulk, s->dst, name, hello, stream_opened, s);
+	move_bulk_open_stream(s->netd, &s->bulk, s->dst, name, hello, stream_opened, s);
 	json_decref(hello);
 	return true;
 }
 
-static void rounds_done(void *arg, const struct move_sent *sent, const char *error)
+static void rounds_done(void *arg, const struct move_precopy_stats *sent, const char *error)
 {
 	struct move_source *s = arg;
 	json_t *why = error ? answer_error(NULL, "%s", error) : NULL;
 
 	s->sent = *sent;
-	steps_resume_with_answer(&s->steps, 0, NULL, why);
+	step_runner_deliver_reply(&s->steps, 0, NULL, why);
 	json_decref(why);
 }
 
-bool move_steps_run_rounds(struct move_source *s, uint64_t memory, bool archives)
+bool move_steps_run_precopy(struct move_source *s, uint64_t memory, bool archives)
 {
-	move_rounds_run(s, memory, archives, rounds_done);
+	move_precopy_run_rounds(s, memory, archives, rounds_done);
 	return true;
 }

@@ -7,9 +7,9 @@
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/volumes/volumes.h"
 
-static const struct volume_value *volume_of_source(struct move_source *s)
+static const struct volume_table_record *volume_of_source(struct move_source *s)
 {
-	return volume_value_of(volume_of_app(&s->netd->sets, s->app));
+	return volume_record_of_object(volume_find_by_app(&s->netd->sets, s->app));
 }
 
 static void refuse(struct move_source *s, const char *why)
@@ -31,15 +31,15 @@ static void note(struct move_source *s, const char *text, const char *remedy)
 static bool check_target(void *arg)
 {
 	struct move_source *s = arg;
-	const struct volume_value *v = volume_of_source(s);
+	const struct volume_table_record *v = volume_of_source(s);
 
 	if (!v)
 		return false;
 	if (v->mirror.node != s->dst)
-		return steps_call_peer(&s->steps, s->dst, VOLUME_PROBE_OP,
-				       volumes_probe_request(volumes_name_of_app(s->netd, s->app) ?: "", v,
-							     "", ""),
-				       VOLUME_PROBE_MS);
+		return step_runner_call_peer(&s->steps, s->dst, VOLUME_PROBE_OP,
+					     volumes_build_space_probe_request(
+						     volumes_name_of_app(s->netd, s->app) ?: "", v, "", ""),
+					     VOLUME_PROBE_MS);
 	if (v->mirror.report.failed || *v->owner.report.error)
 		refuse(s, v->mirror.report.failed ? v->mirror.report.error : v->owner.report.error);
 	else if (v->phase != VOLUME_MIRRORED && s->how == MOVE_DRY_RUN)
@@ -54,7 +54,7 @@ static enum step_failure on_no_room(void *arg, int status, json_t *error)
 	return STEP_CONTINUES;
 }
 
-static void note_replacement(struct move_source *s, const struct volume_value *v)
+static void note_replacement(struct move_source *s, const struct volume_table_record *v)
 {
 	char text[192];
 
@@ -67,7 +67,7 @@ static void note_replacement(struct move_source *s, const struct volume_value *v
 static bool on_room(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
-	const struct volume_value *v = volume_of_source(s);
+	const struct volume_table_record *v = volume_of_source(s);
 	char size[32], text[320];
 
 	if (!answer || !v)
@@ -89,11 +89,12 @@ static bool on_room(void *arg, json_t *answer)
 	return true;
 }
 
-const struct step source_volume_check = {.begin = check_target, .done = on_room, .failed = on_no_room};
+const struct operation_step source_volume_check = {
+	.begin = check_target, .done = on_room, .failed = on_no_room};
 
 static void on_mirrored(void *arg, json_t *error)
 {
-	steps_resume_with_answer(&((struct move_source *)arg)->steps, 0, NULL, error);
+	step_runner_deliver_reply(&((struct move_source *)arg)->steps, 0, NULL, error);
 }
 
 static bool await_mirror(void *arg)
@@ -103,4 +104,4 @@ static bool await_mirror(void *arg)
 	return volumes_await_ready(s->netd, s->app, VOLUME_TO_LEAVE, on_mirrored, s);
 }
 
-const struct step source_volume = {.begin = await_mirror, .what = "cannot copy the volume"};
+const struct operation_step source_volume = {.begin = await_mirror, .what = "cannot copy the volume"};

@@ -2,7 +2,7 @@
 /*
  * The restored copy on the target. It is resumed once the migration record shows that this node owns the
  * application. If it dies first, or does not resume within the pause timeout, the source takes the
- * application back, provided that the copy has certainly never run; see move_copy_create_token().
+ * application back, provided that the copy has certainly never run; see move_target_create_resume_token().
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -57,19 +57,19 @@ static struct resume_token token_withdrawn(const struct move_target *t)
 	return token_named(t, "undone");
 }
 
-void move_copy_create_token(struct move_target *t)
+void move_target_create_resume_token(struct move_target *t)
 {
 	struct resume_token p = token_of(t);
 	_close_ int fd = -1;
 
-	if (!supervisor_status(move_target_supervisor(t))->permits)
+	if (!supervisor_get_status(move_target_find_supervisor(t))->permits)
 		return;
 	fd = open(p.path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0)
 		log_warn("%s: %s", p.path, strerror(errno));
 }
 
-void move_copy_forget(struct move_target *t)
+void move_target_remove_resume_token(struct move_target *t)
 {
 	unlink(token_of(t).path);
 	unlink(token_withdrawn(t).path);
@@ -102,9 +102,9 @@ static void poll_returned(void *arg)
 {
 	struct move_target *t = arg;
 	struct netd *n = t->netd;
-	struct app_value v;
-	struct move_value m;
-	bool stands = n->moves && objects_read_move(&n->sets, t->app, &m, NULL) && m.id == t->id;
+	struct app_record v;
+	struct migration_record m;
+	bool stands = n->moves && tables_read_migration_record(&n->sets, t->app, &m, NULL) && m.id == t->id;
 
 	if (stands && (m.step != MOVE_FLIPPED || member_node_is_alive(n->member, t->src))) {
 		deferred_call_schedule(n->loop, RETURN_STEP_MS, poll_returned, t);
@@ -114,13 +114,13 @@ static void poll_returned(void *arg)
 		return; /* netd is shutting down */
 	if (stands)
 		move_record_remove(n, t->app);
-	if (objects_read_app(&n->sets, t->app, &v, NULL) && v.node == member_own_number(n->member) &&
-	    v.since_ms == t->since_ms) {
+	if (tables_read_app_record(&n->sets, t->app, &v, NULL) &&
+	    v.node == member_own_node_number(n->member) && v.since_ms == t->since_ms) {
 		apps_release_name(n, t->app);
-		apps_report_app_lost(n, t->app,
-				     t->src); /* notify the original supervisor if it is on this node */
+		apps_notify_supervisor_app_lost(
+			n, t->app, t->src); /* notify the original supervisor if it is on this node */
 	}
-	move_target_end(t, NULL);
+	move_target_finish_and_reply(t, NULL);
 	move_target_unref(t);
 }
 
@@ -138,17 +138,18 @@ static json_t *returned_answer(const struct move_target *t)
  */
 static bool return_to_source(struct move_target *t)
 {
-	struct app_value v = {};
-	struct move_value m;
+	struct app_record v = {};
+	struct migration_record m;
 
 	if (t->state != TARGET_UNDOES || !member_node_is_alive(t->netd->member, t->src) ||
-	    !objects_read_move(&t->netd->sets, t->app, &m, NULL) || m.id != t->id || m.step == MOVE_ABORTED)
+	    !tables_read_migration_record(&t->netd->sets, t->app, &m, NULL) || m.id != t->id ||
+	    m.step == MOVE_ABORTED)
 		return false;
-	objects_read_app(&t->netd->sets, t->app, &v, NULL);
+	tables_read_app_record(&t->netd->sets, t->app, &v, NULL);
 	t->since_ms = v.since_ms;
 	move_target_set_state(t, TARGET_RETURNED);
 	if (t->restore) /* otherwise the source will ask again */
-		move_target_answer(t, returned_answer(t));
+		move_target_answer_pending_calls(t, returned_answer(t));
 	deferred_call_schedule(t->netd->loop, RETURN_STEP_MS, poll_returned, t);
 	return true;
 }
@@ -166,15 +167,15 @@ static void copy_discarded(void *arg, int status, json_t *ok, json_t *error)
 		move_record_remove(t->netd, t->app);
 		apps_release_name(t->netd, t->app);
 	}
-	move_target_end(t, answer_error(NULL, "%s", t->why));
+	move_target_finish_and_reply(t, answer_error(NULL, "%s", t->why));
 	move_target_unref(t);
 }
 
-void move_copy_discard(struct move_target *t)
+void move_target_discard_restored_copy(struct move_target *t)
 {
-	if (!target_is_active(t->state))
+	if (!move_target_state_is_active(t->state))
 		return;
-	move_target_set_state(t, target_abandon_state(t->state));
+	move_target_set_state(t, move_target_state_after_abandon(t->state));
 	move_target_ask_supervisor(t, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS, copy_discarded);
 }
 
@@ -182,14 +183,14 @@ void move_copy_fail(struct move_target *t, const char *fmt, ...)
 {
 	va_list ap;
 
-	if (!target_is_active(t->state))
+	if (!move_target_state_is_active(t->state))
 		return;
 	va_start(ap, fmt);
 	vsnprintf(t->why, sizeof(t->why), fmt, ap);
 	va_end(ap);
 	withdraw_token(t);
 	log_err("migration of %s from %s: %s", t->app, member_node_name(t->netd->member, t->src), t->why);
-	move_copy_discard(t);
+	move_target_discard_restored_copy(t);
 }
 
 /* ---- resuming the copy ---- */
@@ -199,8 +200,9 @@ static void copy_publish_pid(struct move_target *t)
 	struct netd *n = t->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
 
-	if (b && move_app_state(b, n, t->app, member_own_number(n->member), APP_RUNNING, t->pid) == 0)
-		kddm_submit(b, NULL, NULL);
+	if (b && move_batch_set_app_state(b, n, t->app, member_own_node_number(n->member), APP_RUNNING,
+					  t->pid) == 0)
+		kddm_batch_submit(b, NULL, NULL);
 	else if (b)
 		kddm_batch_free(b);
 }
@@ -213,9 +215,9 @@ static void on_copy_running(struct move_target *t)
 
 	log_notice("%s was migrated from %s and is running on this node", t->app,
 		   member_node_name(n->member, t->src));
-	datapath_hold_stats(n->datapath, t->app, &stats);
+	datapath_hold_get_stats(n->datapath, t->app, &stats);
 	copy_publish_pid(t);
-	move_stdio_redirect_here(n, t->app);
+	move_stdio_log_if_origin_down(n, t->app);
 	if (!member_node_is_alive(n->member, t->src))
 		move_record_remove(n, t->app);
 	if (stats.dropped > stats.duplicates)
@@ -227,7 +229,7 @@ static void on_copy_running(struct move_target *t)
 			   (json_int_t)stats.duplicates, "held_dropped",
 			   (json_int_t)(stats.dropped - stats.duplicates), "stall_ms", (int)stats.ms_max);
 	json_object_update_missing(answer, t->received);
-	move_target_end(t, packet_losses_end(t->app, answer));
+	move_target_finish_and_reply(t, state_losses_finish_into_reply(t->app, answer));
 }
 
 static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
@@ -246,7 +248,7 @@ static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
 	if (json_object_get(ok, "pid"))
 		t->pid = (uint32_t)field_int(ok, "pid");
 	if (!failed || !withdraw_token(t))
-		datapath_hold_release(t->netd->datapath, t->app);
+		datapath_hold_release_packets(t->netd->datapath, t->app);
 	if (failed)
 		move_copy_fail(t, "cannot resume the restored copy: %s", answer_why(status, error));
 	else
@@ -261,20 +263,20 @@ static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
 static void on_resume_timeout(void *arg, const char *why)
 {
 	struct move_target *t = arg;
-	struct supervisor *k = move_target_supervisor(t);
+	struct supervisor *k = move_target_find_supervisor(t);
 
-	if (target_is_active(t->state) && member_node_is_alive(t->netd->member, t->src) &&
+	if (move_target_state_is_active(t->state) && member_node_is_alive(t->netd->member, t->src) &&
 	    withdraw_token(t)) {
 		move_copy_fail(t, "%s", why);
 	} else if (t->state == TARGET_HAS_TOKEN && !copy_has_token(t)) {
 		loss_report(t->app, "check the supervisor with `netctl apps`",
 			    "the supervisor on the target node has resumed the application but does not "
 			    "respond, so output and signals are delayed");
-		datapath_hold_release(t->netd->datapath, t->app);
+		datapath_hold_release_packets(t->netd->datapath, t->app);
 		on_copy_running(t);
 	}
 	if (k)
-		supervisor_signal(k, SIGCONT);
+		supervisor_send_signal(k, SIGCONT);
 }
 
 static void on_data_arrived(void *arg, int status)
@@ -285,7 +287,7 @@ static void on_data_arrived(void *arg, int status)
 		move_copy_fail(t, "cannot record that the data directories have arrived: %s",
 			       answer_why(status, NULL));
 	else
-		move_copy_run(t);
+		move_target_resume_copy_if_ready(t);
 	move_target_unref(t);
 }
 
@@ -296,22 +298,22 @@ static void on_volume_owned(void *arg, json_t *error)
 	if (error)
 		move_copy_fail(t, "%s", answer_why(0, error));
 	else
-		move_copy_run(t);
+		move_target_resume_copy_if_ready(t);
 	move_target_unref(t);
 }
 
-void move_copy_run(struct move_target *t)
+void move_target_resume_copy_if_ready(struct move_target *t)
 {
 	struct netd *n = t->netd;
 	const char *data_node;
 	json_t *request;
 
-	if (target_decide_action(t->state, t->step) != TARGET_RUNS)
+	if (move_target_decide_action(t->state, t->step) != TARGET_RUNS)
 		return;
 	/* The source has failed. Its failure handed over the application before the directories were on disk. */
-	if (data_is_expected(n, t->app)) {
+	if (data_dirs_have_incoming_copy(n, t->app)) {
 		t->pending++;
-		data_record_arrival(n, t->app, false, on_data_arrived, t);
+		data_dirs_commit_switchover(n, t->app, false, on_data_arrived, t);
 		return;
 	}
 	if (volumes_await_ready(n, t->app, VOLUME_TO_RESUME, on_volume_owned, t)) { /* for the same reason */
@@ -319,16 +321,18 @@ void move_copy_run(struct move_target *t)
 		return;
 	}
 	/* A restarted netd has rolled the directories back before the supervisor reconnected. */
-	data_node = data_find_current_node(n, t->app, supervisor_hello(move_target_supervisor(t)));
-	if (data_node && strcmp(data_node, member_own_name(n->member)) != 0) {
+	data_node = data_dirs_find_current_node(n, t->app,
+						supervisor_get_status_json(move_target_find_supervisor(t)));
+	if (data_node && strcmp(data_node, member_own_node_name(n->member)) != 0) {
 		move_copy_fail(t, "the current copy of the data directories is on %s", data_node);
 		return;
 	}
 	move_target_set_state(t, copy_has_token(t) ? TARGET_HAS_TOKEN : TARGET_MAY_RUN);
-	t->pause = freeze_watch_begin(n, t->app, FREEZE_FOR_MOVE, NULL, on_resume_timeout, t);
-	freeze_watch_until(t->pause, 0, "the restored application resumes on %s", member_own_name(n->member));
+	t->pause = pause_watchdog_start(n, t->app, FREEZE_FOR_MOVE, NULL, on_resume_timeout, t);
+	pause_watchdog_set_wait_condition(t->pause, 0, "the restored application resumes on %s",
+					  member_own_node_name(n->member));
 	move_images_reinject_queues(n->datapath, t->app, NULL, 0);
-	request = json_pack("{ss ss}", "op", "resume", "node", member_own_name(n->member));
+	request = json_pack("{ss ss}", "op", "resume", "node", member_own_node_name(n->member));
 	if (t->state == TARGET_HAS_TOKEN)
 		json_object_set_new(request, "permit", json_string(token_of(t).path));
 	move_target_ask_supervisor(t, request, -1, MOVE_ROUND_MS, copy_resumed);
@@ -373,24 +377,25 @@ void move_target_on_supervisor_gone(struct netd *n, const char *app)
  */
 static json_t *copy_outcome(struct netd *n, const char *app, uint64_t id)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 	json_t *answer = answer_error(NULL, "this node has no such migration");
-	struct move_value m;
+	struct migration_record m;
 
-	if (apps_are_settled(n) &&
-	    (!objects_read_move(&n->sets, app, &m, NULL) || m.id != id || m.step != MOVE_FLIPPED))
+	if (apps_initial_reconcile_is_done(n) &&
+	    (!tables_read_migration_record(&n->sets, app, &m, NULL) || m.id != id || m.step != MOVE_FLIPPED))
 		return answer;
-	if (apps_are_settled(n) && supervisor_state(k) == SUPERVISOR_RUNNING) {
+	if (apps_initial_reconcile_is_done(n) && supervisor_get_state(k) == SUPERVISOR_RUNNING) {
 		json_decref(answer);
 		return json_object();
 	}
-	if (!apps_are_settled(n) || (!k && supervisors_connect(apps_supervisors(n->apps), app) == 0))
+	if (!apps_initial_reconcile_is_done(n) ||
+	    (!k && supervisors_connect_by_app_name(apps_get_supervisor_connections(n->apps), app) == 0))
 		json_object_set_new(answer, "later", json_true());
 	return answer;
 }
 
-void move_copy_answer_outcome(struct netd *n, const char *app, uint64_t id, uint32_t from,
-			      struct peer_call *call)
+void move_target_answer_restore_outcome(struct netd *n, const char *app, uint64_t id, uint32_t from,
+					struct peer_call *call)
 {
 	struct move_target *t = move_target_find(n, app);
 

@@ -34,19 +34,21 @@
 bool move_target_on_supervisor_ready(struct netd *n, const char *app)
 {
 	struct move_target *t = move_target_find(n, app);
-	const struct supervisor_status *can = supervisor_status(t ? move_target_supervisor(t) : NULL);
+	const struct supervisor_status *can =
+		supervisor_get_status(t ? move_target_find_supervisor(t) : NULL);
 
 	if (t && t->prepare)
-		move_target_answer(t, json_pack("{sb sb}", "queues",
-						datapath_supports_pending_conns(n->datapath), "alone",
-						can->alone));
+		move_target_answer_pending_calls(t, json_pack("{sb sb}", "queues",
+							      datapath_can_restore_accept_queue(n->datapath),
+							      "alone", can->alone));
 	return t;
 }
 
 /* An application without ports may open one at any time, and the socket must pass the data path's hooks. */
 static bool datapath_is_ready(struct datapath *dp, const char *app)
 {
-	return (datapath_get_bpf(dp) || !datapath_is_exposing(dp)) && datapath_is_serving(dp, app);
+	return (datapath_get_bpf(dp) || !datapath_is_bringing_up_vips(dp)) &&
+	       datapath_are_app_vips_up(dp, app);
 }
 
 /* The source keeps retrying while the answer has "loading". */
@@ -60,23 +62,24 @@ static json_t *refuse_not_ready(const struct datapath *dp)
 
 static json_t *prepare_refuse(struct netd *n, const char *app)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
-	struct app_value v;
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
+	struct app_record v;
 
-	if (member_node_is_drained(n->member, member_own_number(n->member)))
+	if (member_node_is_drained(n->member, member_own_node_number(n->member)))
 		return answer_error("choose another node, or run `netctl resume` for the target node first",
 				    "the node is drained");
 	if (move_target_find(n, app))
 		return answer_error("try again in a moment",
 				    "an earlier migration is still being cleaned up");
-	if (k && (supervisor_state(k) != SUPERVISOR_MOVED || !apps_is_started_here(n, app, &v)))
+	if (k && (supervisor_get_state(k) != SUPERVISOR_MOVED || !apps_lookup_if_started_here(n, app, &v)))
 		return answer_error("`netctl apps` shows its current node",
 				    "a supervisor with this name already exists on the node, in state %s",
-				    supervisor_state_name(supervisor_state(k)));
+				    supervisor_state_name(supervisor_get_state(k)));
 	if (datapath_last_error(n->datapath))
 		return answer_error("see `netctl status` on the target node", "%s",
 				    datapath_last_error(n->datapath));
-	if (links_cut_off_vips(n->datapath, member_own_number(n->member)) & links_used_by(n->datapath, app))
+	if (vip_mask_with_link_lost_on_node(n->datapath, member_own_node_number(n->member)) &
+	    vip_mask_used_by_app(n->datapath, app))
 		return answer_error("choose another node, or repair the link; see `netctl status`",
 				    "the VIP's interface has no link on the node");
 	if (!datapath_is_ready(n->datapath, app))
@@ -94,19 +97,19 @@ struct prepare_check {
 static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *program)
 {
 	struct prepare_check *check = arg;
-	json_t *online = move_placement_online();
+	json_t *online = move_affinity_list_online_cpus_numa();
 
 	if (!check->unix_peers)
 		json_object_del(online, "unix_peers");
 	/* A source of release 0.3 requires "images", "image_layout", "hostnames" and "settings". */
 	peer_call_answer(check->call,
 			 json_pack("{sO sO* si sb sb sO* so* so* sb si sb sb sb sb so}", "refusals", refusals,
-				   "notes", notes, "conns", move_conns_readable_format(check->netd), "groups",
-				   check->groups, "streams", check->streams, "program", program, "online",
-				   online, "speed", move_estimate_speed(check->netd), "images", true,
-				   "image_layout", IMAGE_LAYOUT_RUNTIME, "hostnames", true, "settings", true,
-				   "memory_stream", check->memory_stream, "data_stream", check->data_stream,
-				   "workers", check->workers));
+				   "notes", notes, "conns", move_conns_import_format_version(check->netd),
+				   "groups", check->groups, "streams", check->streams, "program", program,
+				   "online", online, "speed", move_estimate_local_speed_json(check->netd),
+				   "images", true, "image_layout", IMAGE_LAYOUT_RUNTIME, "hostnames", true,
+				   "settings", true, "memory_stream", check->memory_stream, "data_stream",
+				   check->data_stream, "workers", check->workers));
 	free(check);
 }
 
@@ -114,33 +117,34 @@ static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct
 {
 	struct prepare_check *check = malloc(sizeof(*check));
 	const char *app = field_string(request, "app");
-	struct supervisor *home = supervisors_find(apps_supervisors(n->apps), app);
+	struct supervisor *home = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
 	if (!check) {
 		peer_call_answer(call, answer_error(NULL, "out of memory"));
 		return;
 	}
-	move_omit_init_from_files(json_object_get(request, "files"));
+	move_omit_init_from_needed_files(json_object_get(request, "files"));
 	loopback_omit_relayed_services(n, request);
-	*check = (struct prepare_check){n,
-					call,
-					move_groups_joins(n, app),
-					!home || supervisor_status(home)->streams,
-					!home || field_true(supervisor_hello(home), "unix_peers"),
-					!home || field_true(supervisor_hello(home), "memory_stream"),
-					!home || field_true(supervisor_hello(home), "data_stream"),
-					move_workers_describe_support(home)};
-	move_check_on_target(
-		n,
-		&(struct move_needs){.cpu = json_object_get(request, "cpu"),
+	*check =
+		(struct prepare_check){n,
+				       call,
+				       move_multicast_can_rejoin(n, app),
+				       !home || supervisor_get_status(home)->streams,
+				       !home || field_true(supervisor_get_status_json(home), "unix_peers"),
+				       !home || field_true(supervisor_get_status_json(home), "memory_stream"),
+				       !home || field_true(supervisor_get_status_json(home), "data_stream"),
+				       move_workers_describe_support(home)};
+	move_check_on_target(n,
+			     &(struct move_requirements){
+				     .cpu = json_object_get(request, "cpu"),
 				     .files = json_object_get(request, "files"),
 				     .desc = json_object_get(request, "desc"),
 				     .source = member_node_name(n->member, from),
 				     /* An older supervisor can open files only by their original paths. */
-				     .program = home && !supervisor_status(home)->program
+				     .program = home && !supervisor_get_status(home)->program
 							? NULL
 							: json_object_get(request, "program")},
-		prepare_checked, check);
+			     prepare_checked, check);
 }
 
 static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_call *call)
@@ -171,7 +175,7 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
 		peer_call_answer(call, answer_error(NULL, "out of memory"));
 		return;
 	}
-	if (localhost_mode(n) != STREAMS_STAY) /* the application may use another node's localhost */
+	if (node_localhost_mode(n) != STREAMS_STAY) /* the application may use another node's localhost */
 		streams_wake(n);
 	t->prepare = call;
 	t->program = json_incref(json_object_get(request, "program"));
@@ -179,12 +183,12 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
 	 * However the ports come to this node, including through a source failure, packets must stay queued
 	 * until the copy runs.
 	 */
-	datapath_hold_defer(n->datapath, app);
-	if (move_target_supervisor(t)) { /* the application returns to the supervisor that started it */
+	datapath_hold_defer_release(n->datapath, app);
+	if (move_target_find_supervisor(t)) { /* the application returns to the supervisor that started it */
 		move_target_on_supervisor_ready(n, app);
 		return;
 	}
-	err = supervisors_spawn(apps_supervisors(n->apps), desc);
+	err = supervisors_spawn_for_restore(apps_get_supervisor_connections(n->apps), desc);
 	if (err < 0)
 		move_copy_fail(t, "cannot start a supervisor: %s", strerror(-err));
 }
@@ -210,13 +214,16 @@ struct prepare_later {
 static bool must_wait(struct prepare_later *l)
 {
 	const char *app = field_string(l->request, "app");
-	struct supervisor *k = app ? supervisors_find(apps_supervisors(l->netd->apps), app) : NULL;
+	struct supervisor *k =
+		app ? supervisors_find_by_app_name(apps_get_supervisor_connections(l->netd->apps), app)
+		    : NULL;
 	struct datapath *dp = l->netd->datapath;
 
-	if (app && (move_target_find(l->netd, app) || ephemeral_ports_are_pending(dp) ||
-		    (datapath_is_exposing(dp) && !datapath_is_ready(dp, app))))
+	if (app && (move_target_find(l->netd, app) || ephemeral_ports_is_lease_pending(dp) ||
+		    (datapath_is_bringing_up_vips(dp) && !datapath_is_ready(dp, app))))
 		return l->ready++ < READY_STEPS;
-	return (supervisor_state(k) == SUPERVISOR_EXITED || supervisor_state(k) == SUPERVISOR_STARTING) &&
+	return (supervisor_get_state(k) == SUPERVISOR_EXITED ||
+		supervisor_get_state(k) == SUPERVISOR_STARTING) &&
 	       l->exited++ < EXITED_STEPS;
 }
 
@@ -225,9 +232,9 @@ static bool request_is_obsolete(struct prepare_later *l)
 {
 	const char *app = field_string(l->request, "app");
 	json_int_t id = field_int(l->request, "id");
-	struct move_value m;
-	bool there = app && objects_read_move(&l->netd->sets, app, &m, NULL) && m.id == (uint64_t)id &&
-		     m.step == MOVE_PREPARED;
+	struct migration_record m;
+	bool there = app && tables_read_migration_record(&l->netd->sets, app, &m, NULL) &&
+		     m.id == (uint64_t)id && m.step == MOVE_PREPARED;
 
 	l->recorded |= there;
 	return (l->recorded && !there) || !member_node_is_alive(l->netd->member, l->from);
@@ -266,7 +273,7 @@ static void peer_prepare(void *arg, uint32_t from, json_t *request, struct peer_
 	deferred_call_schedule(n->loop, LATER_STEP_MS, later_step, l);
 }
 
-int move_prepare_start(struct netd *n)
+int move_prepare_register_handler(struct netd *n)
 {
-	return peer_register_handler(n->peers, "move-prepare", peer_prepare, n);
+	return peer_register_call_handler(n->peers, "move-prepare", peer_prepare, n);
 }

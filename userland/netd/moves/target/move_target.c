@@ -51,13 +51,13 @@ struct move_target *move_target_new(struct netd *n, const char *app, uint64_t id
 	snprintf(t->app, sizeof(t->app), "%s", app);
 	t->next = n->moves->targets;
 	n->moves->targets = t;
-	packet_losses_begin(app);
+	state_losses_begin_collecting(app);
 	return t;
 }
 
 void move_target_set_state(struct move_target *t, enum target_state state)
 {
-	assert(target_transition_is_valid(t->state, state));
+	assert(move_target_transition_is_valid(t->state, state));
 	t->state = state;
 }
 
@@ -75,26 +75,26 @@ void move_target_unref(struct move_target *t)
 	free(t);
 }
 
-struct supervisor *move_target_supervisor(struct move_target *t)
+struct supervisor *move_target_find_supervisor(struct move_target *t)
 {
-	return supervisors_find(apps_supervisors(t->netd->apps), t->app);
+	return supervisors_find_by_app_name(apps_get_supervisor_connections(t->netd->apps), t->app);
 }
 
 void move_target_ask_supervisor(struct move_target *t, json_t *request, int fd, unsigned int ms,
 				supervisor_done_fn *done)
 {
-	struct supervisor *k = move_target_supervisor(t);
+	struct supervisor *k = move_target_find_supervisor(t);
 
 	t->pending++;
 	if (k) {
-		supervisor_call(k, request, fd, ms, done, t);
+		supervisor_send_request(k, request, fd, ms, done, t);
 		return;
 	}
 	json_decref(request);
 	done(t, -ENOTCONN, NULL, NULL);
 }
 
-void move_target_answer(struct move_target *t, json_t *answer)
+void move_target_answer_pending_calls(struct move_target *t, json_t *answer)
 {
 	struct peer_call *call = t->prepare ?: t->round ?: t->restore, *await = t->await;
 
@@ -107,14 +107,14 @@ void move_target_answer(struct move_target *t, json_t *answer)
 		json_decref(answer);
 }
 
-void move_target_end(struct move_target *t, json_t *answer)
+void move_target_finish_and_reply(struct move_target *t, json_t *answer)
 {
-	freeze_watch_end(&t->pause);
-	move_copy_forget(t);
-	packet_losses_end(t->app, NULL); /* the losses of a discarded copy do not matter */
-	move_target_answer(t, answer);
+	pause_watchdog_stop(&t->pause);
+	move_target_remove_resume_token(t);
+	state_losses_finish_into_reply(t->app, NULL); /* the losses of a discarded copy do not matter */
+	move_target_answer_pending_calls(t, answer);
 	move_target_set_state(t, TARGET_ENDED);
-	datapath_hold_release(t->netd->datapath, t->app);
+	datapath_hold_release_packets(t->netd->datapath, t->app);
 }
 
 /* ---- receiving pre-copy iterations and the final images ---- */
@@ -130,7 +130,7 @@ static struct move_target *target_of(struct netd *n, uint32_t from, json_t *requ
 /* Build a request that may start CRIU, from the hello of a stream. */
 static json_t *recv_request(struct move_target *t, const char *op, json_t *hello)
 {
-	json_t *recv = move_image_request(op, t->app);
+	json_t *recv = move_build_image_dir_request(op, t->app);
 
 	json_object_set(recv, "conns", json_object_get(hello, "conns") ?: json_false());
 	json_object_set(recv, "alone", json_object_get(hello, "alone") ?: json_false());
@@ -147,7 +147,7 @@ static void target_memory_begun(void *arg, int status, json_t *ok, json_t *error
 {
 	struct move_target *t = arg;
 
-	if (target_is_active(t->state) && (status < 0 || error))
+	if (move_target_state_is_active(t->state) && (status < 0 || error))
 		move_copy_fail(t, "cannot receive the memory: %s", answer_why(status, error));
 	move_target_unref(t);
 }
@@ -185,7 +185,7 @@ static void target_data_begun(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_target *t = arg;
 
-	if (target_is_active(t->state) && (status < 0 || error))
+	if (move_target_state_is_active(t->state) && (status < 0 || error))
 		move_copy_fail(t, "cannot receive the data directories: %s", answer_why(status, error));
 	move_target_unref(t);
 }
@@ -196,7 +196,7 @@ static void peer_data(void *arg, uint32_t from, json_t *hello, int fd)
 	_close_ int stream = fd;
 	struct move_target *t = target_of(arg, from, hello);
 
-	if (t && target_is_active(t->state))
+	if (t && move_target_state_is_active(t->state))
 		move_target_ask_supervisor(t, json_pack("{ss}", "op", "data-recv"), stream, MOVE_BULK_MS,
 					   target_data_begun);
 }
@@ -211,7 +211,7 @@ static void target_round_received(void *arg, int status, json_t *ok, json_t *err
 		move_target_set_state(t, TARGET_AWAITS);
 		t->rounds++;
 		if (t->round)
-			move_target_answer(t, json_object());
+			move_target_answer_pending_calls(t, json_object());
 	}
 	move_target_unref(t);
 }
@@ -232,7 +232,7 @@ static void peer_await(void *arg, uint32_t from, json_t *request, struct peer_ca
 {
 	struct move_target *t = target_of(arg, from, request);
 
-	if (t && t->state >= TARGET_READY && target_is_active(t->state))
+	if (t && t->state >= TARGET_READY && move_target_state_is_active(t->state))
 		peer_call_answer(call, json_object());
 	else if (t && !t->await && !t->restore)
 		t->await = call;
@@ -259,10 +259,12 @@ void move_target_on_criu_waiting(struct netd *n, const char *app)
 /* Returns the current step of this migration's record, or 0 if there is none. */
 static enum move_step target_record_step(const struct move_target *t)
 {
-	struct move_value m;
+	struct migration_record m;
 
-	return t->netd->moves && objects_read_move(&t->netd->sets, t->app, &m, NULL) && m.id == t->id ? m.step
-												      : 0;
+	return t->netd->moves && tables_read_migration_record(&t->netd->sets, t->app, &m, NULL) &&
+			       m.id == t->id
+		       ? m.step
+		       : 0;
 }
 
 /*
@@ -282,9 +284,9 @@ static int target_complete_fill(void *arg, struct kddm_batch *b)
 {
 	struct move_target *t = arg;
 
-	if (target_record_step(t) != MOVE_PREPARED || !target_is_active(t->state))
+	if (target_record_step(t) != MOVE_PREPARED || !move_target_state_is_active(t->state))
 		return KDDM_NO_CHANGE;
-	return move_record_step(b, t->netd, t->app, MOVE_IMAGE_COMPLETE, NULL);
+	return move_batch_set_record_step(b, t->netd, t->app, MOVE_IMAGE_COMPLETE, NULL);
 }
 
 static void target_complete_done(void *arg, int status, uint64_t index)
@@ -302,13 +304,13 @@ static void target_complete_done(void *arg, int status, uint64_t index)
 /* Do not update the record if the copy has been abandoned, because that could overwrite an abort. */
 static void target_received(void *arg, int status, json_t *ok, json_t *error)
 {
-	static const struct kddm_write complete = {.fill = target_complete_fill,
-						   .done = target_complete_done};
+	static const struct kddm_write_retry_ops complete = {.fill = target_complete_fill,
+							     .done = target_complete_done};
 	struct move_target *t = arg;
 
-	if (target_is_active(t->state) && (status < 0 || error))
+	if (move_target_state_is_active(t->state) && (status < 0 || error))
 		move_copy_fail(t, "the images did not arrive completely: %s", answer_why(status, error));
-	if (!target_is_active(t->state)) {
+	if (!move_target_state_is_active(t->state)) {
 		move_target_unref(t);
 		return;
 	}
@@ -316,7 +318,7 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 	t->received = json_copy(ok);
 	json_object_del(t->received, "state");
 	t->pending++;
-	kddm_write_begin(t->netd->kddm, &complete, t);
+	kddm_write_with_retry(t->netd->kddm, &complete, t);
 	if (t->state == TARGET_RESTORES)
 		/* in parallel with the write; the copy does not run before the switchover */
 		target_restore(t);
@@ -327,12 +329,13 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 
 static void target_ask_restore(struct move_target *t)
 {
-	json_t *request = move_image_request("restore", t->app);
+	json_t *request = move_build_image_dir_request("restore", t->app);
 
 	json_object_set_new(request, "criu", json_string(t->netd->conf.criu));
-	json_object_set_new(request, "data_recorded", json_boolean(data_is_expected(t->netd, t->app)));
-	move_copy_create_token(t);
-	datapath_flows_clear_time_wait(t->netd->datapath, t->app);
+	json_object_set_new(request, "data_recorded",
+			    json_boolean(data_dirs_have_incoming_copy(t->netd, t->app)));
+	move_target_create_resume_token(t);
+	datapath_destroy_time_wait_sockets(t->netd->datapath, t->app);
 	move_target_ask_supervisor(t, request, -1, MOVE_ROUND_MS, target_restored);
 }
 
@@ -370,10 +373,11 @@ static void target_restored(void *arg, int status, json_t *ok, json_t *error)
 	}
 	t->pid = (uint32_t)field_int(ok, "pid");
 	/* The cgroup is new even if the supervisor is not. */
-	apps_apply_source_address(t->netd, move_target_supervisor(t), true);
+	apps_apply_source_address(t->netd, move_target_find_supervisor(t), true);
 	move_target_set_state(t, TARGET_SUSPENDED);
 	target_may_flip(t);
-	move_copy_run(t); /* if the source has failed, this node already owns the application */
+	move_target_resume_copy_if_ready(
+		t); /* if the source has failed, this node already owns the application */
 	move_target_unref(t);
 }
 
@@ -387,15 +391,16 @@ static int target_take_name(struct kddm_batch *b, struct move_target *t)
 {
 	struct netd *n = t->netd;
 	const struct kddm_object *obj;
-	struct app_value v;
+	struct app_record v;
 
-	if (!objects_read_app(&n->sets, t->app, &v, &obj) || v.node != t->src || v.state != APP_MOVING)
+	if (!tables_read_app_record(&n->sets, t->app, &v, &obj) || v.node != t->src || v.state != APP_MOVING)
 		return -ESRCH;
-	v.node = (uint16_t)member_own_number(n->member);
+	v.node = (uint16_t)member_own_node_number(n->member);
 	v.state = APP_RUNNING;
 	v.pid = t->pid;
-	v.moved_ms = datapath_unix_ms();
-	return kddm_grab_object(b, n->sets.apps, t->app, strlen(t->app), &v, sizeof(v), obj->version, v.node);
+	v.moved_ms = datapath_unix_time_ms();
+	return kddm_put_and_take_ownership(b, n->sets.apps, t->app, strlen(t->app), &v, sizeof(v),
+					   obj->version, v.node);
 }
 
 static int target_flip_fill(void *arg, struct kddm_batch *b)
@@ -404,11 +409,11 @@ static int target_flip_fill(void *arg, struct kddm_batch *b)
 	struct netd *n = t->netd;
 
 	if (target_record_step(t) != MOVE_IMAGE_COMPLETE ||
-	    target_decide_action(t->state, t->step) != TARGET_FLIPS)
+	    move_target_decide_action(t->state, t->step) != TARGET_FLIPS)
 		return KDDM_NO_CHANGE;
-	return move_record_step(b, n, t->app, MOVE_FLIPPED, NULL) ?:
-	       move_ports_transfer(b, n, t->app, member_own_number(n->member)) ?:
-	       target_take_name(b, t) ?: data_commit_switchover(b, n, t->app, false) ?: volumes_switch_over(b, n, t->app);
+	return move_batch_set_record_step(b, n, t->app, MOVE_FLIPPED, NULL) ?:
+	       move_batch_transfer_ports(b, n, t->app, member_own_node_number(n->member)) ?:
+	       target_take_name(b, t) ?: data_dirs_add_switchover_to_batch(b, n, t->app, false) ?: volumes_batch_add_switchover(b, n, t->app);
 }
 
 /* The next step is triggered by applying the record update, not by this callback. */
@@ -424,17 +429,17 @@ static void target_flip_done(void *arg, int status, uint64_t index)
  */
 static void target_may_flip(struct move_target *t)
 {
-	static const struct kddm_write flip = {.fill = target_flip_fill, .done = target_flip_done};
+	static const struct kddm_write_retry_ops flip = {.fill = target_flip_fill, .done = target_flip_done};
 
-	if (target_decide_action(t->state, t->step) != TARGET_FLIPS)
+	if (move_target_decide_action(t->state, t->step) != TARGET_FLIPS)
 		return;
 	t->pending++;
-	kddm_write_begin(t->netd->kddm, &flip, t);
+	kddm_write_with_retry(t->netd->kddm, &flip, t);
 }
 
 /* ---- record updates and requests from the source ---- */
 
-void move_target_on_record_changed(struct netd *n, const char *app, const struct move_value *m)
+void move_target_on_record_changed(struct netd *n, const char *app, const struct migration_record *m)
 {
 	struct move_target *t = move_target_find(n, app);
 
@@ -445,25 +450,25 @@ void move_target_on_record_changed(struct netd *n, const char *app, const struct
 		return;
 	if (m->step == MOVE_FLIPPED) {
 		t->step = MOVE_FLIPPED;
-		move_copy_run(t);
+		move_target_resume_copy_if_ready(t);
 	} else if (m->step == MOVE_ABORTED && t->step != MOVE_FLIPPED) {
 		snprintf(t->why, sizeof(t->why), "the migration was aborted: %s", m->reason);
-		move_copy_discard(t);
+		move_target_discard_restored_copy(t);
 	}
 }
 
 /* The record can also be removed without an outcome, if the source fails before it has sent all images. */
-void move_target_on_record_removed(struct netd *n, const char *app, const struct move_value *m)
+void move_target_on_record_removed(struct netd *n, const char *app, const struct migration_record *m)
 {
 	struct move_target *t = move_target_find(n, app);
 
-	if (!t && apps_are_settled(n) && m->step != MOVE_FLIPPED)
-		datapath_hold_release(n->datapath, app); /* see moves_hold() */
+	if (!t && apps_initial_reconcile_is_done(n) && m->step != MOVE_FLIPPED)
+		datapath_hold_release_packets(n->datapath, app); /* see moves_defer_packet_release() */
 	if (!t || t->id != m->id || t->step == MOVE_FLIPPED)
 		return;
 	if (!*t->why)
 		snprintf(t->why, sizeof(t->why), "the migration ended because the source node is gone");
-	move_copy_discard(t);
+	move_target_discard_restored_copy(t);
 }
 
 /* The source sends this request after its dump, while the last images are still in transit. */
@@ -472,37 +477,38 @@ static void peer_restore(void *arg, uint32_t from, json_t *request, struct peer_
 	const struct move_target *t = target_of(arg, from, request);
 	const char *app = field_string(request, "app");
 
-	if (t && target_is_active(t->state))
+	if (t && move_target_state_is_active(t->state))
 		volumes_allow_mirror_split(arg, t->app, t->id);
 	if (app && strlen(app) < APP_NAME_MAX)
-		move_copy_answer_outcome(arg, app, (uint64_t)field_int(request, "id"), from, call);
+		move_target_answer_restore_outcome(arg, app, (uint64_t)field_int(request, "id"), from, call);
 	else
 		peer_call_answer(call, answer_error(NULL, "malformed request"));
 }
 
 /* ---- recovery after a netd restart or a Raft snapshot ---- */
 
-void move_finish_unrecorded_targets(struct netd *n)
+void move_target_finish_all_unrecorded(struct netd *n)
 {
 	for (struct move_target *t = n->moves->targets, *next; t; t = next) {
-		struct move_value m, gone = {.id = t->id};
+		struct migration_record m, gone = {.id = t->id};
 
 		next = t->next;
 		if (t->state != TARGET_ENDED &&
-		    !(objects_read_move(&n->sets, t->app, &m, NULL) && m.id == t->id))
+		    !(tables_read_migration_record(&n->sets, t->app, &m, NULL) && m.id == t->id))
 			move_target_on_record_removed(n, t->app, &gone);
 	}
 }
 
-void move_target_reconcile(struct netd *n, const char *app, const struct move_value *m)
+void move_target_reconcile_with_record(struct netd *n, const char *app, const struct migration_record *m)
 {
-	struct supervisor *k = supervisors_find(apps_supervisors(n->apps), app);
-	enum supervisor_state state = supervisor_state(k);
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
+	enum supervisor_state state = supervisor_get_state(k);
 	struct move_target *t;
 
-	if (move_target_find(n, app) || (!k && supervisors_connect(apps_supervisors(n->apps), app) == 0))
+	if (move_target_find(n, app) ||
+	    (!k && supervisors_connect_by_app_name(apps_get_supervisor_connections(n->apps), app) == 0))
 		return; /* already handled, or the supervisor's hello is still to arrive */
-	t = move_target_new(n, app, m->id, m->src, target_state_after_restart(state, m->step));
+	t = move_target_new(n, app, m->id, m->src, move_target_state_after_restart(state, m->step));
 	if (!t)
 		return;
 	t->step = m->step;
@@ -510,9 +516,9 @@ void move_target_reconcile(struct netd *n, const char *app, const struct move_va
 	if (state == SUPERVISOR_RUNNING || state == SUPERVISOR_FROZEN_BY_USER) {
 		if (m->step == MOVE_FLIPPED && !member_node_is_alive(n->member, t->src))
 			move_record_remove(n, app);
-		move_target_end(t, NULL);
+		move_target_finish_and_reply(t, NULL);
 	} else if (state == SUPERVISOR_RESTORED && m->step == MOVE_FLIPPED) {
-		move_copy_run(t);
+		move_target_resume_copy_if_ready(t);
 	} else {
 		move_copy_fail(t, "%s",
 			       k ? "netd restarted during the migration"
@@ -521,24 +527,24 @@ void move_target_reconcile(struct netd *n, const char *app, const struct move_va
 	move_target_unref(t);
 }
 
-int move_target_start(struct netd *n)
+int move_target_register_handlers(struct netd *n)
 {
 	int err;
 
-	err = move_prepare_start(n) ?: move_bulk_start(n);
+	err = move_prepare_register_handler(n) ?: move_bulk_init(n);
 	if (!err)
-		err = peer_accept(n->peers, "move-data", peer_data, n);
+		err = peer_register_stream_handler(n->peers, "move-data", peer_data, n);
 	if (!err)
-		err = peer_register_handler(n->peers, "move-round", peer_round, n);
+		err = peer_register_call_handler(n->peers, "move-round", peer_round, n);
 	if (!err)
-		err = peer_register_handler(n->peers, "move-await", peer_await, n);
+		err = peer_register_call_handler(n->peers, "move-await", peer_await, n);
 	if (!err)
-		err = peer_register_handler(n->peers, "move-restore", peer_restore, n);
+		err = peer_register_call_handler(n->peers, "move-restore", peer_restore, n);
 	if (!err)
-		err = peer_accept(n->peers, "move-image", peer_image, n);
+		err = peer_register_stream_handler(n->peers, "move-image", peer_image, n);
 	if (!err)
-		err = peer_accept(n->peers, "move-memory", peer_memory, n);
+		err = peer_register_stream_handler(n->peers, "move-memory", peer_memory, n);
 	if (!err)
-		err = peer_accept(n->peers, "program-files", move_program_receive, n);
+		err = peer_register_stream_handler(n->peers, "program-files", move_program_receive_files, n);
 	return err;
 }

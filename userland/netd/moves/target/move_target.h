@@ -43,13 +43,13 @@ struct move_target *move_target_new(struct netd *n, const char *app, uint64_t id
 void move_target_set_state(struct move_target *t, enum target_state state);
 /* Drop a reference. A finished migration is freed with the last one. */
 void move_target_unref(struct move_target *t);
-struct supervisor *move_target_supervisor(struct move_target *t);
+struct supervisor *move_target_find_supervisor(struct move_target *t);
 /* Send a request to the supervisor. Takes a reference, which the callback must drop. */
 void move_target_ask_supervisor(struct move_target *t, json_t *request, int fd, unsigned int ms,
 				supervisor_done_fn *done);
 /* Send `answer` (stolen) in reply to the source's pending requests. */
-void move_target_answer(struct move_target *t, json_t *answer);
-void move_target_end(struct move_target *t, json_t *answer);
+void move_target_answer_pending_calls(struct move_target *t, json_t *answer);
+void move_target_finish_and_reply(struct move_target *t, json_t *answer);
 
 /* ---- move_copy.c */
 
@@ -58,23 +58,23 @@ void move_target_end(struct move_target *t, json_t *answer);
  * removes it before the copy executes anything; netd removes it to prevent the copy from running. The token
  * is created before the switchover, if the supervisor supports it.
  */
-void move_copy_create_token(struct move_target *t);
-void move_copy_forget(struct move_target *t);
+void move_target_create_resume_token(struct move_target *t);
+void move_target_remove_resume_token(struct move_target *t);
 /* Resume the copy if it is restored and the switchover has been applied on this node. */
-void move_copy_run(struct move_target *t);
+void move_target_resume_copy_if_ready(struct move_target *t);
 /* Discard the copy, because the migration ended before the switchover or the copy is incomplete. */
-void move_copy_discard(struct move_target *t);
+void move_target_discard_restored_copy(struct move_target *t);
 /*
- * Like move_copy_discard(), with a reason. Before the switchover, the source is informed and aborts. After
+ * Like move_target_discard_restored_copy(), with a reason. Before the switchover, the source is informed and aborts. After
  * a switchover caused by the source's failure, this was the last copy.
  */
 __attribute__((format(printf, 2, 3))) void move_copy_fail(struct move_target *t, const char *fmt, ...);
 /* Handle the source's query for the outcome of the restore. The query may be repeated. */
-void move_copy_answer_outcome(struct netd *n, const char *app, uint64_t id, uint32_t from,
-			      struct peer_call *call);
+void move_target_answer_restore_outcome(struct netd *n, const char *app, uint64_t id, uint32_t from,
+					struct peer_call *call);
 
 /* ---- move_prepare.c */
 
-int move_prepare_start(struct netd *n);
+int move_prepare_register_handler(struct netd *n);
 
 #endif

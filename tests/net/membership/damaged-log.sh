@@ -113,7 +113,7 @@ if full; then
 	other_history() { local text; text=$(on n3 netctl status 2>&1) || :; [[ $text =~ 'has diverged from the cluster' ]]; }
 	wait_for "n3 reports a diverged log" 15 other_history
 	assert_fails 3 on n3 netctl status --check
-	get n3 status '.[0].problems[].problem' | lacks 'no quorum' || fail "the status also reports a secondary problem"
+	assert_fails 3 on n3 netctl status -j | lacks 'no quorum' || fail "the status also reports a secondary problem"
 	cluster netd n3 kill
 	cluster netd n3 start
 	wait_for "n3 says so after a restart" 15 other_history

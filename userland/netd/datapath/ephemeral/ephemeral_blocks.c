@@ -89,16 +89,24 @@ static void on_leases_applied(void *arg, int status)
 
 void ephemeral_wait_peers_applied_leases(struct ephemeral_ports *s)
 {
-	bool any = false;
+	const struct kddm_object *obj;
+	uint64_t version = 0;
 
-	for (unsigned int i = 0; i < BLOCKS; i++)
-		any |= s->state[i] == LEASED;
-	if (!any || s->waiting || s->submitting)
+	if (s->waiting || s->submitting)
+		return;
+	kddm_for_each(s->dp->netd->sets.blocks, obj)
+	{
+		const struct ephemeral_port_block_key *k = obj->key;
+
+		if (s->state[k->number] == LEASED && obj->version > version)
+			version = obj->version;
+	}
+	if (!version)
 		return;
 	s->waiting = true;
-	s->known = s->version;
+	s->known = version;
 	s->refs++;
-	kddm_wait_applied_on_nodes(s->dp->netd->kddm, s->version, NULL, 0, APPLIED_MS, on_leases_applied, s);
+	kddm_wait_applied_on_nodes(s->dp->netd->kddm, version, NULL, 0, APPLIED_MS, on_leases_applied, s);
 }
 
 static bool outside(const struct ephemeral_ports *s, unsigned int block)

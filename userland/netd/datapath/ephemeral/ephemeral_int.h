@@ -14,8 +14,8 @@ struct ephemeral_ports {
 	struct datapath *dp;
 	uint8_t state[BLOCKS]; /* enum state */
 	uint32_t self;	       /* node that `state` refers to */
-	/* log index of the newest own block, and the index that peers are asked for */
-	uint64_t version, known;
+	/* the log index that peers are asked for */
+	uint64_t known;
 	uint16_t low, high;	 /* ip_local_port_range */
 	unsigned int used, have; /* ports in use and ports available, at the last count */
 	struct port_map foreign; /* ports that netd reserves */

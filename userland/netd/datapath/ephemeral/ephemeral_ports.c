@@ -44,7 +44,6 @@ static void block_insert(void *arg, const struct kddm_object *obj)
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	s->old |= !(v.flags & BLOCK_GIVES);
 	s->state[k->number] = LEASED;
-	s->version = obj->version > s->version ? obj->version : s->version;
 	ephemeral_schedule_usage_check(s);
 }
 

@@ -15,6 +15,8 @@ gate_criu n3 "$IN_MIGRATION"
 cluster_vip
 # Use a long lease so that a transient fault does not count as a node failure.
 on n1 netctl set lease_ms 20000
+# The memory stream needs the target's CRIU before the freeze; hold_restore covers that case.
+[ -n "${MEGABYTES-}" ] || on n1 netctl set memory criu
 tmpdir
 
 # Each case names the migration step, the fault and the fault's argument.

@@ -5,6 +5,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
+on n1 netctl set memory criu # a memory stream would need the target's CRIU before the freeze
 tmpdir
 
 # The first byte of a connection selects the service: echo each line, or return the total byte count and

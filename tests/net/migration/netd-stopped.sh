@@ -33,6 +33,7 @@ for n in n1 n3; do
 done
 cluster_vip
 on n1 netctl set lease_ms 6000
+on n1 netctl set memory criu # a memory stream would need the target's CRIU before the freeze
 tmpdir
 
 exposed() { wait_get "$1" vips '.[0].nodes[] | select(.node == "'"$1"'") | .state' up 20; }

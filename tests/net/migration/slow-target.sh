@@ -5,6 +5,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2
 cluster_vip 2
+on n1 netctl set memory criu # the program's memory must be in the images
 on n1 netctl set lease_ms 60000
 on n1 netctl set pause_ms 60000
 tmpdir

@@ -39,7 +39,7 @@
 
 enum { OPEN, ANSWERED, NEVER }; /* NEVER: definitely did not take effect */
 
-struct stream_record {
+struct record {
 	struct linear_op op;
 	uint32_t epoch;
 	uint16_t key, node;
@@ -51,7 +51,7 @@ struct client {
 	uint64_t due_ns;
 };
 
-struct tree_node {
+struct node {
 	const char *path;
 	int fd;
 	uint64_t due_ns;
@@ -59,10 +59,10 @@ struct tree_node {
 };
 
 static struct {
-	struct tree_node node[NODES_AT_MOST];
+	struct node node[NODES_AT_MOST];
 	size_t nodes, clients;
 	bool may_die, local;
-	struct stream_record *record;
+	struct record *record;
 	size_t n, size, open, lost;
 	struct {
 		uint64_t version, value;
@@ -88,7 +88,7 @@ static uint32_t random_below(uint32_t n)
 	return (uint32_t)(load.random >> 33) % n;
 }
 
-static struct stream_record *record_new(void)
+static struct record *record_new(void)
 {
 	if (load.n == load.size) {
 		load.size = load.size ? 2 * load.size : 4096;
@@ -96,7 +96,7 @@ static struct stream_record *record_new(void)
 		if (!load.record)
 			abort();
 	}
-	load.record[load.n] = (struct stream_record){.epoch = load.epoch};
+	load.record[load.n] = (struct record){.epoch = load.epoch};
 	return &load.record[load.n++];
 }
 
@@ -113,7 +113,7 @@ static void new_epoch(uint64_t now)
 }
 
 /* Pick a random operation and fill in the request and its history record. */
-static void choose(struct stream_record *r, struct probe_request *q, bool local)
+static void choose(struct record *r, struct probe_request *q, bool local)
 {
 	uint64_t version, value = load.n; /* the record number is a unique value */
 	uint32_t dice = random_below(100);
@@ -153,9 +153,9 @@ static void choose(struct stream_record *r, struct probe_request *q, bool local)
 	snprintf(q->value, sizeof(q->value), "%" PRIu64, r->op.value);
 }
 
-static void issue_request(struct tree_node *nd, struct client *c, uint64_t now)
+static void issue_request(struct node *nd, struct client *c, uint64_t now)
 {
-	struct stream_record *r = record_new();
+	struct record *r = record_new();
 	struct probe_request q = {.id = load.n - 1};
 
 	choose(r, &q, load.local && nd == &load.node[load.nodes - 1]);
@@ -174,7 +174,7 @@ static void issue_request(struct tree_node *nd, struct client *c, uint64_t now)
 
 /* ---- Replies ---- */
 
-static void record_outcome(struct stream_record *r, const struct probe_answer *a)
+static void record_outcome(struct record *r, const struct probe_answer *a)
 {
 	if (a->status == -EAGAIN || a->status == -ENOTCONN || (a->status && r->op.kind == LINEAR_READ) ||
 	    a->result == -EHOSTDOWN || (a->result == -ESTALE && r->op.kind == LINEAR_WRITE)) {
@@ -192,9 +192,9 @@ static void record_outcome(struct stream_record *r, const struct probe_answer *a
 	}
 }
 
-static void handle_reply(struct tree_node *nd, const struct probe_answer *a)
+static void handle_reply(struct node *nd, const struct probe_answer *a)
 {
-	struct stream_record *r = a->id < load.n ? &load.record[a->id] : NULL;
+	struct record *r = a->id < load.n ? &load.record[a->id] : NULL;
 
 	if (!r || r->state != OPEN)
 		return;
@@ -213,13 +213,13 @@ static void handle_reply(struct tree_node *nd, const struct probe_answer *a)
 }
 
 /* Handle a lost connection. The outcomes of its pending requests remain unknown. */
-static void drop_connection(struct tree_node *nd, uint64_t now)
+static void drop_connection(struct node *nd, uint64_t now)
 {
 	close(nd->fd);
 	nd->fd = -1;
 	nd->due_ns = now + RETRY_NS;
 	for (size_t i = 0; i < load.n; i++) {
-		struct stream_record *r = &load.record[i];
+		struct record *r = &load.record[i];
 
 		if (r->state != OPEN || &load.node[r->node] != nd)
 			continue;
@@ -231,7 +231,7 @@ static void drop_connection(struct tree_node *nd, uint64_t now)
 		nd->client[i].record = 0;
 }
 
-static void read_replies(struct tree_node *nd, uint64_t now)
+static void read_replies(struct node *nd, uint64_t now)
 {
 	struct probe_answer a;
 	ssize_t n;
@@ -245,7 +245,7 @@ static void read_replies(struct tree_node *nd, uint64_t now)
 
 /* ---- Main loop ---- */
 
-static void drive_clients(struct tree_node *nd, uint64_t now, bool ask_more)
+static void drive_clients(struct node *nd, uint64_t now, bool ask_more)
 {
 	if (nd->fd < 0) {
 		if (now < nd->due_ns)
@@ -280,7 +280,7 @@ static void poll_once(bool ask_more)
 	}
 }
 
-static void print_line(FILE *f, const struct stream_record *r, const struct linear_op *op, const char *what)
+static void print_line(FILE *f, const struct record *r, const struct linear_op *op, const char *what)
 {
 	fprintf(f, "k%u.%u %" PRIu64 " %" PRIu64 " %u %u %" PRIu64 " %" PRIu64 " n%u/%s\n", r->key, r->epoch,
 		op->begin, op->end, op->kind, op->outcome, op->expect, op->value, r->node + 1u, what);
@@ -293,7 +293,7 @@ static int save(const char *path)
 	if (!f)
 		return -1;
 	for (size_t i = 0; i < load.n; i++) {
-		const struct stream_record *r = &load.record[i];
+		const struct record *r = &load.record[i];
 		struct linear_op death = {r->op.begin, 0, LINEAR_CAS, LINEAR_UNKNOWN, r->op.value, 0};
 
 		if (r->state == NEVER || (r->op.kind == LINEAR_READ && r->op.outcome == LINEAR_UNKNOWN))
@@ -335,9 +335,9 @@ static bool parse(int argc, char **argv, uint64_t *seconds, const char **out)
 			return false;
 	}
 	for (; optind < argc && load.nodes < NODES_AT_MOST; optind++) {
-		struct tree_node *nd = &load.node[load.nodes++];
+		struct node *nd = &load.node[load.nodes++];
 
-		*nd = (struct tree_node){.path = argv[optind], .fd = -1};
+		*nd = (struct node){.path = argv[optind], .fd = -1};
 		nd->client = calloc(load.clients, sizeof(nd->client[0]));
 		if (!nd->client)
 			abort();

@@ -42,14 +42,14 @@ bool spaces_join(pid_t, bool)
 {
 	return true;
 }
-int root_prepare(char[CKPT_ERROR_MAX])
+int rootfs_prepare_mounts(char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
 void root_cache(json_t *)
 {
 }
-int root_mount_proc(pid_t, bool, char[CKPT_ERROR_MAX])
+int rootfs_mount_proc(pid_t, bool, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
@@ -57,11 +57,11 @@ int app_volume_flush(bool, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-int root_mount(char[CKPT_ERROR_MAX])
+int rootfs_mount(char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-json_t *root_list_watched_paths(const pid_t *, char *const *, bool *)
+json_t *fsnotify_list_overlay_watch_paths(const pid_t *, char *const *, bool *)
 {
 	return nullptr;
 }
@@ -135,18 +135,18 @@ int dev_shm_extract_from_images(const char *, char[CKPT_ERROR_MAX])
 {
 	return step("shared memory");
 }
-void aio_use_counter(unsigned int)
+void aio_set_bpf_counter_program(unsigned int)
 {
 }
 int aio_await_idle(pid_t, char[CKPT_ERROR_MAX])
 {
 	return step("AIO requests");
 }
-int data_links_save(const char *, char *const *, char[CKPT_ERROR_MAX])
+int data_hardlinks_save_across_dirs(const char *, char *const *, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-int data_links_restore(const char *, char *const *, char[CKPT_ERROR_MAX])
+int data_hardlinks_restore_across_dirs(const char *, char *const *, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
@@ -189,7 +189,7 @@ int ckpt_events_load(struct ckpt_job *)
 {
 	return 0;
 }
-int listeners_mark_external(const char *, const char *)
+int unix_listeners_mark_criu_external(const char *, const char *)
 {
 	return step("listening sockets");
 }
@@ -201,7 +201,7 @@ int called_accept(const pid_t *, char[CKPT_ERROR_MAX])
 {
 	return step("who was called");
 }
-int home_names_place(ckpt_job *)
+int home_sockets_create_proxies(ckpt_job *)
 {
 	return step("names of its home");
 }
@@ -209,11 +209,11 @@ int adopt_mark(const char *, pid_t)
 {
 	return step("orphans");
 }
-int socket_state_patch(const char *)
+int socket_state_patch_criu_images(const char *)
 {
 	return 0;
 }
-int peer_plan_prepare(const char *, pid_t, char[CKPT_ERROR_MAX])
+int peercred_plan_build_from_images(const char *, pid_t, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
@@ -221,7 +221,7 @@ int ckpt_patch_pagemaps_for_old_criu(const char *)
 {
 	return 0;
 }
-int ckpt_capabilities_patch(const char *)
+int ckpt_tasks_patch_apparmor_caps(const char *)
 {
 	return 0;
 }
@@ -266,7 +266,7 @@ int sandbox_bind_mounts(char[CKPT_ERROR_MAX])
 	return 0;
 }
 
-int sandbox_seal_mounts(char[CKPT_ERROR_MAX])
+int sandbox_apply_mount_attrs(char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
@@ -280,7 +280,7 @@ void memory_refuse_stream(int, const char *)
 {
 }
 
-int fastpath_load_iterator(void)
+int fastpath_load_bpf_iterator(void)
 {
 	return 0;
 }
@@ -288,15 +288,15 @@ int fastpath_export_sockets(const pid_t *, const char *, bool, char[CKPT_ERROR_M
 {
 	return 0;
 }
-int fastpath_restore_begin(const char *, enum ckpt_tcp, char[CKPT_ERROR_MAX])
+int fastpath_restore_begin_connecting(const char *, enum ckpt_tcp, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-int fastpath_restore_check(char[CKPT_ERROR_MAX])
+int fastpath_restore_wait_and_verify(char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-void fastpath_activate_sockets(void)
+void fastpath_activate_restored_sockets(void)
 {
 }
 void windows_announce(const char *)

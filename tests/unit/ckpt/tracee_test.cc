@@ -43,11 +43,11 @@ void timer_signals_mark_dumped(pid_t, const siginfo_t *, long)
 void timer_signals_save_late_arrivals(pid_t)
 {
 }
-bool workers_have_requested(enum __ptrace_request, pid_t)
+bool workers_is_ptrace_request_done(enum __ptrace_request, pid_t)
 {
 	return false;
 }
-void workers_release(pid_t)
+void workers_detach_children_of(pid_t)
 {
 }
 }

@@ -19,7 +19,7 @@ extern "C" {
 struct Lamp {
 	uint32_t on;
 };
-inline const kddm_type lamps_type = {.id = 50, .name = "lamps", .key_len = sizeof(uint32_t)};
+inline const kddm_set_descriptor lamps_type = {.id = 50, .name = "lamps", .key_len = sizeof(uint32_t)};
 
 class PlayedCore : public testing::Test {
       public:
@@ -32,7 +32,7 @@ class PlayedCore : public testing::Test {
 
 	void SetUp() override
 	{
-		static const kddm_env env = {now_ms, who_leads, quorum, forward, propose, ask, tell};
+		static const kddm_io_callbacks env = {now_ms, who_leads, quorum, forward, propose, ask, tell};
 		node_info info = {};
 
 		k = kddm_new(&env, this);

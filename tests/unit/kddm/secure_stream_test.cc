@@ -78,7 +78,7 @@ struct End {
 
 struct Stream : testing::TestWithParam<bool> {
 	uv_loop_t loop;
-	secure *server_side = nullptr, *client_side = nullptr;
+	secure_context *server_side = nullptr, *client_side = nullptr;
 	secure_listener *listener = nullptr;
 	secure_conn *connecting = nullptr;
 	End server, client;
@@ -180,7 +180,7 @@ struct Stream : testing::TestWithParam<bool> {
 			if (!result && !t->bulk)
 				t->status = t->client.begin(t->connecting);
 		};
-		connecting = secure_connect_params(client_side, &c);
+		connecting = secure_connect(client_side, &c);
 		json_decref(c.hello);
 		ASSERT_TRUE(until([&] { return status <= 0; }));
 	}
@@ -356,7 +356,7 @@ TEST_P(Stream, PendingConnectFailsWhenItsKeyIsRevoked)
 	c.hello = json_object();
 	c.arg = this;
 	c.done = [](void *arg, int result, json_t *, int) { static_cast<Stream *>(arg)->status = result; };
-	secure_connect_params(client_side, &c);
+	secure_connect(client_side, &c);
 	json_decref(c.hello);
 	uv_run(&loop, UV_RUN_NOWAIT);
 	EXPECT_EQ(status, 1);

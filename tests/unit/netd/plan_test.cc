@@ -34,7 +34,7 @@ app_rules rules_of(const char *text)
 struct Cluster {
 	std::vector<Node> nodes;
 	std::vector<App> apps;
-	plan p = {};
+	placement_snapshot p = {};
 
 	explicit Cluster(const std::vector<unsigned int> &cpus) : nodes(cpus.size())
 	{
@@ -71,7 +71,7 @@ struct Cluster {
 		add(name, node, cpu, gib, rules_of(rules));
 	}
 
-	plan *index()
+	placement_snapshot *index()
 	{
 		if (p.nodes)
 			return &p;

@@ -36,7 +36,7 @@ size_t nodes;		      /* number of nodes passed to kddm_wait_applied_on_nodes() *
 
 extern "C" {
 
-struct supervisors *apps_supervisors(struct apps_subsystem *)
+struct supervisors *apps_get_supervisor_connections(struct apps_subsystem *)
 {
 	return nullptr;
 }

@@ -200,6 +200,13 @@ exposed n1
 wait_for "no supervisor is left on n1" 10 nobody n1
 wait_for "no supervisor is left on n3" 10 nobody n3
 
+step "an application that starts just before ssi-fence removes its mount can migrate"
+control=/sys/fs/cgroup/ssi.slice/cgroup.freeze
+wait_for "the thaw" 10 on n1 sh -c "! findmnt $control"
+on n1 sh -ec "mount --bind $control $control; ssi-run --detach --name early sleep 1000; umount $control"
+on n1 netctl migrate early n3
+on n1 netctl signal early KILL
+
 step "a datagram with an 802.1p priority tag that arrives during a migration is delivered"
 on n1 ssi-run --detach --name prior socat -u udp-recv:5355,bind=$VIP -
 wait_get n3 "ports :5355/udp" '.[0].node' n1

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* PID 1 of the application's namespaces. */
+#include "userland/lib/kernel/cgroup_root.h"
 #include "userland/run/base/namespaces_int.h"
 
 #include <errno.h>
@@ -8,6 +9,7 @@
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
@@ -187,6 +189,19 @@ static void init_fds(int ctl, int events)
 	close_range(5, ~0U, 0);
 }
 
+/*
+ * A start can begin just before ssi-fence removes its mount from cgroup.freeze. That removal does not propagate from a
+ * private mount, and the copy would block every migration.
+ */
+static void detach_fence_mount(void)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/" CGROUP_SLICE "/cgroup.freeze", cgroup_root() ?: "");
+	while (umount2(path, MNT_DETACH) == 0)
+		;
+}
+
 static void __attribute__((noreturn)) init_main(const char *name, int ctl, int events, bool own_shm)
 {
 	struct pollfd p[3 + CREATED_POLLS];
@@ -200,6 +215,7 @@ static void __attribute__((noreturn)) init_main(const char *name, int ctl, int e
 	if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0 ||
 	    mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) < 0)
 		_exit(1);
+	detach_fence_mount();
 	/*
 	 * Use a private devpts instance, so that the application's pty numbers (sshd, script, tmux) are
 	 * also free on the target node.

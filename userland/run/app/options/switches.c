@@ -81,9 +81,11 @@ json_t *switches_to_words(const struct run_opts *o)
 {
 	json_t *words = json_array();
 
-	for (const struct run_switch *s = switches; s->option; s++)
-		if (is_on(o, s))
-			json_array_append_new(words, json_sprintf("--%s%s%s", s->option, s->on ? "=" : "",
-								  s->on ?: ""));
+	for (const struct run_switch *s = switches; s->option; s++) {
+		if (s->on || is_on(o, s))
+			json_array_append_new(words, json_sprintf("--%s", s->option));
+		if (s->on)
+			json_array_append_new(words, json_string(is_on(o, s) ? s->on : s->off));
+	}
 	return words;
 }

@@ -60,7 +60,7 @@ static int put_chunks(const struct file *f, uint64_t at, uint64_t end, chunk_fn 
 	for (; !err && at < end; at += RECORD_CHUNK) {
 		err = put(f, at, min(end - at, RECORD_CHUNK));
 		s->in_progress -= min(s->in_progress, min(end - at, RECORD_CHUNK));
-		data_sender_poll_and_report_progress(s);
+		data_sender_collect_and_report(s);
 	}
 	return err;
 }

@@ -190,6 +190,6 @@ void mapped_files_write_back_dirty_pages(struct data_sender_dir_state *d, struct
 	for (uint64_t at = 0; n->reports_dirty_pages && at < size; at += step) {
 		if (sync_file_range(fd, (off_t)at, (off_t)step, flags) < 0)
 			n->reports_dirty_pages = false;
-		data_sender_poll_and_report_progress(d->sender);
+		data_sender_collect_and_report(d->sender);
 	}
 }

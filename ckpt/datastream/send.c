@@ -61,7 +61,7 @@ void data_sender_wait_for_aio_writes(struct data_dir_stream_sender *s, enum aio_
 }
 
 /* In the freeze, only other programs can cause further reports, and a pass that followed them might never end. */
-void data_sender_poll_and_report_progress(struct data_dir_stream_sender *s)
+void data_sender_collect_and_report(struct data_dir_stream_sender *s)
 {
 	const int64_t now = monotonic_ms();
 

@@ -86,7 +86,7 @@ struct data_dir_stream_sender {
 /* ---- send.c ---- */
 
 /* Call often during a pass. Collects changes and reports progress when that is due. */
-void data_sender_poll_and_report_progress(struct data_dir_stream_sender *s);
+void data_sender_collect_and_report(struct data_dir_stream_sender *s);
 /* Records a message about `path`, a PATH of format.h, unless there is one already. Returns `err`. */
 int data_sender_record_path_error(struct data_sender_dir_state *d, const char *path, int err);
 

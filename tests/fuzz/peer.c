@@ -29,7 +29,7 @@ struct secure_conn *secure_connect(struct secure_context *s, const struct secure
 {
 	return NULL;
 }
-int secure_stream_begin(struct secure_conn *c, const struct secure_stream_callbacks *s)
+int secure_conn_start_streaming(struct secure_conn *c, const struct secure_stream_callbacks *s)
 {
 	stream = *s;
 	return 0;

@@ -62,7 +62,7 @@ int __wrap_clock_gettime(clockid_t, struct timespec *t)
 	t->tv_nsec = static_cast<long>(clock_ms % 1000 * 1000000);
 	return 0;
 }
-int secure_stream_begin(struct secure_conn *c, const struct secure_stream_callbacks *s)
+int secure_conn_start_streaming(struct secure_conn *c, const struct secure_stream_callbacks *s)
 {
 	c->stream = *s;
 	c->streams = true;

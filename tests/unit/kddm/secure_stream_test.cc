@@ -61,7 +61,7 @@ struct End {
 		const secure_stream_callbacks s = {on_data, on_closed, this};
 
 		conn = c;
-		return secure_stream_begin(c, &s);
+		return secure_conn_start_streaming(c, &s);
 	}
 	void send(const std::string &text)
 	{

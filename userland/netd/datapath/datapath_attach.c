@@ -76,7 +76,7 @@ static int attach(struct datapath *dp, enum dip_prog prog, int target, const cha
 static void attach_lsm(struct datapath *dp)
 {
 	if (dp->lsm && claim_lsm_attach(dp->lsm)) {
-		snprintf(dp->lsm_error, sizeof(dp->lsm_error), "%s", claim_lsm_error());
+		snprintf(dp->lsm_error, sizeof(dp->lsm_error), "%s", claim_lsm_get_error_text());
 		claim_lsm_close(take_ptr(dp->lsm));
 	}
 	if (!dp->lsm) {

@@ -102,7 +102,7 @@ static void load_work(uv_work_t *work)
 	if (job->err)
 		snprintf(job->error, sizeof(job->error), "%s", dip_bpf_last_error());
 	else if (claim_lsm_load(&job->lsm, NULL))
-		snprintf(job->lsm_error, sizeof(job->lsm_error), "%s", claim_lsm_error());
+		snprintf(job->lsm_error, sizeof(job->lsm_error), "%s", claim_lsm_get_error_text());
 	if (policy >= 0)
 		sched_setscheduler(0, policy, &usual);
 }

@@ -25,7 +25,7 @@ static void engine_transition(struct member *m, enum member_engine_event event)
 	m->parts->engine = (enum member_engine)next;
 }
 
-enum member_engine member_engine_state(const struct member *m)
+enum member_engine member_get_lifecycle_state(const struct member *m)
 {
 	return m->parts->engine;
 }
@@ -250,7 +250,7 @@ int member_engine_start(struct member *m, bool bootstrap)
 	if (!r)
 		r = start_raft(m, bootstrap);
 	if (!r && m->id.recover) {
-		member_on_recovery_begun(m);
+		member_begin_recovery_settling(m);
 		m->id.recover = false;
 		r = member_state_save(m);
 	}
@@ -330,7 +330,7 @@ void member_stop_engine_and_wipe_state(struct member *m)
 {
 	if (member_is_stopping(m))
 		return;
-	if (member_engine_state(m) == ENGINE_STOPPED) {
+	if (member_get_lifecycle_state(m) == ENGINE_STOPPED) {
 		after_leaving(m); /* the engine was not running */
 	} else if (member_engine_is_running(m)) {
 		member_lease_give_up_now(m);

@@ -148,7 +148,7 @@ static inline uint64_t member_now_ms(void)
 uint64_t member_unix_time_ms(void);
 /* member_engine.c */
 void member_engine_init(struct member *m);
-enum member_engine member_engine_state(const struct member *m);
+enum member_engine member_get_lifecycle_state(const struct member *m);
 bool member_engine_is_running(const struct member *m);
 bool member_belongs_to_cluster(const struct member *m);	   /* in a cluster, running or not */
 void member_engine_on_saved_state_found(struct member *m); /* on-disk state shows membership */
@@ -282,7 +282,7 @@ int member_node_is_suspected(struct member *m, const struct node_info *info);
 
 /* member_recover.c */
 void member_quorum_recovery_init(struct member *m);
-void member_on_recovery_begun(struct member *m); /* this node is the only voter of a new generation */
+void member_begin_recovery_settling(struct member *m); /* this node is the only voter of a new generation */
 /*
  * Leader, after a recovery: marks the other nodes that are listed as up as failed, and removes those that are
  * listed as joining. Returns false while any such node remains.

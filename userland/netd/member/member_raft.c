@@ -122,7 +122,7 @@ static void on_connected(void *arg, int status, json_t *reply, int fd)
 	if (status == -EREMOTEIO)
 		member_on_hello_refused(l->m, reply);
 	if (!status)
-		status = secure_stream_begin(l->conn, &stream);
+		status = secure_conn_start_streaming(l->conn, &stream);
 	if (status) {
 		link_failed(l);
 		return;
@@ -296,7 +296,7 @@ void member_raft_handle_hello(struct member *m, struct secure_conn *c, uint64_t 
 	s->conn = c;
 	snprintf(s->address, sizeof(s->address), "%s", address);
 	stream.arg = s;
-	if (secure_stream_begin(c, &stream) < 0) {
+	if (secure_conn_start_streaming(c, &stream) < 0) {
 		free(s);
 		return;
 	}

@@ -164,7 +164,7 @@ static void set_status(struct member *m, enum member_status status)
 static enum member_status compute_status(const struct member *m)
 {
 	const struct member_facts facts = {
-		.engine = member_engine_state(m),
+		.engine = member_get_lifecycle_state(m),
 		.life = m->own->life,
 		.leased = member_holds_lease(m),
 		.wants_out = member_leave_is_pending(m),

@@ -105,7 +105,7 @@ void member_shutdown_tick(struct member *m)
 	uint64_t now = member_now_ms();
 	enum member_stop next;
 
-	if (e->waits && member_engine_state(m) != ENGINE_STOPPING) {
+	if (e->waits && member_get_lifecycle_state(m) != ENGINE_STOPPING) {
 		e->waits = false;
 		close_loop(m);
 	}
@@ -127,7 +127,7 @@ void member_stop(struct member *m, bool planned, unsigned int hold_ms, void (*st
 	e->arg = arg;
 	if (!member_engine_is_running(m)) {
 		e->step = STOP_HALTS;
-		e->waits = member_engine_state(m) == ENGINE_STOPPING;
+		e->waits = member_get_lifecycle_state(m) == ENGINE_STOPPING;
 		if (!e->waits)
 			close_loop(m);
 	} else if (!planned || member_get_status(m) != MEMBER_LIVE) {

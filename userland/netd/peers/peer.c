@@ -298,7 +298,7 @@ static int link_new(struct peers *p, uint32_t node, struct secure_conn *conn)
 	l->conn = conn;
 	l->first_call = p->next_id;
 	l->heard_ms = now_ms();
-	r = secure_stream_begin(conn, &stream);
+	r = secure_conn_start_streaming(conn, &stream);
 	if (r < 0) {
 		link_free(l);
 		return r;

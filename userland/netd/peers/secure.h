@@ -61,7 +61,7 @@ int secure_listen(struct secure_context *s, const char *address, struct secure_l
 void secure_listener_close(struct secure_listener *l);
 
 /*
- * A server responds to a hello with secure_stream_begin() or one of the following. The reference to `reply`
+ * A server responds to a hello with secure_conn_start_streaming() or one of the following. The reference to `reply`
  * is stolen.
  */
 int secure_conn_accept_as_fd(struct secure_conn *c, int *fd); /* *fd is blocking; 0 or negative errno */
@@ -75,7 +75,7 @@ void secure_conn_log_protocol_violation(struct secure_conn *c, const char *what)
 /*
  * Client side. `done` is called once, with status 0 and the reply (borrowed), or with a negative errno and
  * an error object {"error","code","remedy"} in `reply`. If a `bulk` connection is accepted, the callee owns
- * `fd`. Otherwise `fd` is -1, and the connection is closed unless `done` calls secure_stream_begin().
+ * `fd`. Otherwise `fd` is -1, and the connection is closed unless `done` calls secure_conn_start_streaming().
  *
  * Errors include -EACCES (secret rejected), -EREMOTEIO (the server refused the hello), -ECONNRESET (closed
  * before the reply), -EPROTO, -ETIMEDOUT and -ECONNREFUSED.
@@ -112,7 +112,7 @@ struct secure_stream_callbacks {
  * Start the stream; on a server this also accepts the hello. Returns 0, or -ECONNRESET if the connection
  * has already closed, in which case `closed` is not called.
  */
-int secure_stream_begin(struct secure_conn *c, const struct secure_stream_callbacks *s);
+int secure_conn_start_streaming(struct secure_conn *c, const struct secure_stream_callbacks *s);
 void secure_stream_send(struct secure_conn *c, const void *data, size_t len);
 size_t secure_stream_unsent_bytes(const struct secure_conn *c); /* bytes */
 void secure_conn_close_after_flush(

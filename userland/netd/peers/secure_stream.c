@@ -116,7 +116,7 @@ static void on_timer(uv_timer_t *t)
 	secure_stream_update_poll_events(c);
 }
 
-int secure_stream_begin(struct secure_conn *c, const struct secure_stream_callbacks *s)
+int secure_conn_start_streaming(struct secure_conn *c, const struct secure_stream_callbacks *s)
 {
 	json_t *reply;
 

@@ -270,7 +270,7 @@ void volume_session_count_failure(struct volume_local_copy *l, const struct volu
 	l->session.begun_ms = 0;
 }
 
-int volume_session_handler_register(struct netd *n)
+int volume_register_key_offer_handler(struct netd *n)
 {
 	return peer_register_call_handler(n->peers, OFFER_OP, peer_offer, n);
 }

@@ -339,7 +339,7 @@ int volumes_start(struct netd *n)
 		err = err ?: kddm_add_observer(sets[i], &linker, n);
 	volume_status_commands_register(n);
 	volume_commands_register(n);
-	return err ?: volume_session_handler_register(n) ?: volume_space_probe_handler_register(n) ?: volume_revert_command_register(n);
+	return err ?: volume_register_key_offer_handler(n) ?: volume_space_probe_handler_register(n) ?: volume_revert_command_register(n);
 }
 
 void volumes_stop(void)

@@ -139,7 +139,7 @@ const char *volume_helper_error_text(const struct spawn_result *result);
 
 /* ---- volume_session.c ---- */
 
-int volume_session_handler_register(struct netd *n);
+int volume_register_key_offer_handler(struct netd *n);
 /* Carries out VOLUME_PAIR. */
 void volume_session_offer_keys_to_mirror(struct volume_local_copy *l, const struct volume_table_record *v);
 /* Counts a session that ends before its handshake. */

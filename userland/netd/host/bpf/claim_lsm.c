@@ -39,7 +39,7 @@ struct claim_lsm {
 
 static char error_text[256];
 
-const char *claim_lsm_error(void)
+const char *claim_lsm_get_error_text(void)
 {
 	return error_text;
 }

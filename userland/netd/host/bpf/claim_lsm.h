@@ -11,7 +11,7 @@ struct claim_lsm;
 
 /*
  * Loads the programs with the maps pinned in `pin_dir` (NULL for DIP_PIN_DIR). Returns -EOPNOTSUPP if the
- * kernel lacks support; claim_lsm_error() then names what is missing.
+ * kernel lacks support; claim_lsm_get_error_text() then names what is missing.
  */
 int claim_lsm_load(struct claim_lsm **out, const char *pin_dir);
 /*
@@ -22,6 +22,6 @@ int claim_lsm_attach(struct claim_lsm *h);
 void claim_lsm_close(struct claim_lsm *h); /* keeps the pins; accepts NULL */
 /* Removes the pinned programs. Used when this process cannot answer the callers that they would block. */
 void claim_lsm_detach(const char *pin_dir);
-const char *claim_lsm_error(void);
+const char *claim_lsm_get_error_text(void);
 
 #endif

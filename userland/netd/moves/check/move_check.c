@@ -246,7 +246,7 @@ void move_omit_init_from_needed_files(json_t *files)
 	}
 }
 
-bool move_target_has_data_dirs(json_t *desc)
+bool move_target_already_holds_data(json_t *desc)
 {
 	const char *node = field_string(desc, "data_node");
 
@@ -269,7 +269,7 @@ void move_check_on_target(struct netd *n, const struct move_requirements *needs,
 		job->program = json_deep_copy(needs->program);
 		job->data = json_deep_copy(json_object_get(needs->desc, "data"));
 		job->image = json_deep_copy(json_object_get(needs->desc, "image"));
-		job->data_there = move_target_has_data_dirs(needs->desc);
+		job->data_there = move_target_already_holds_data(needs->desc);
 		snprintf(job->app, sizeof(job->app), "%s", field_text(needs->desc, "name"));
 		snprintf(job->source, sizeof(job->source), "%s", needs->source ?: "");
 		job->data_recorded = data_dirs_local_identities_to_json(n, job->app, needs->desc);

@@ -16,7 +16,7 @@ struct netd;
  * True if the application migrates to the node that already has its --data directories, which are then not
  * transferred.
  */
-bool move_target_has_data_dirs(json_t *desc);
+bool move_target_already_holds_data(json_t *desc);
 
 /* Requirements to check on this node. NULL fields are skipped. */
 struct move_requirements {
@@ -24,7 +24,7 @@ struct move_requirements {
 	json_t *files; /* from ckpt_list_target_requirements() */
 	/*
 	 * The supervisor's hello. Its --data directories must be replaceable, or must exist if
-	 * move_target_has_data_dirs().
+	 * move_target_already_holds_data().
 	 */
 	json_t *desc;
 	json_t *program;    /* see move_program_locate_files_on_target() */

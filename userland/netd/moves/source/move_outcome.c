@@ -359,7 +359,7 @@ static void source_abort(struct move_source *s)
 	if (!err && move_source_app_owns_name(s)) /* otherwise it exited, and the name may have a new owner */
 		err = move_batch_set_app_state(b, n, s->app, member_own_node_number(n->member), APP_RUNNING,
 					       0);
-	move_source_submit_batch(s, b, err, source_abort_committed);
+	move_source_submit_table_changes(s, b, err, source_abort_committed);
 }
 
 void move_source_roll_back(struct move_source *s)

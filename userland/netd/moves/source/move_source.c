@@ -166,7 +166,8 @@ void move_source_ask_supervisor(struct move_source *s, json_t *request, unsigned
 	done(s, -ENOTCONN, NULL, NULL);
 }
 
-void move_source_submit_batch(struct move_source *s, struct kddm_batch *b, int err, kddm_done_fn *done)
+void move_source_submit_table_changes(struct move_source *s, struct kddm_batch *b, int err,
+				      kddm_done_fn *done)
 {
 	const int op = err;
 	struct kddm_batch_result failed = {.status = err, .n_ops = 1, .op = &op};

@@ -126,7 +126,8 @@ json_t *move_source_build_restore_hello(struct move_source *s, json_t *pipes, bo
 /* These take a reference, which the callback must drop. */
 void move_source_ask_supervisor(struct move_source *s, json_t *request, unsigned int ms,
 				supervisor_done_fn *done);
-void move_source_submit_batch(struct move_source *s, struct kddm_batch *b, int err, kddm_done_fn *done);
+void move_source_submit_table_changes(struct move_source *s, struct kddm_batch *b, int err,
+				      kddm_done_fn *done);
 
 /* ---- move_steps.c (apps/steps.h defines a step) ---- */
 

@@ -79,6 +79,7 @@ check_strict()
 }
 
 while IFS=: read -r name row <&3; do
+	# shellcheck disable=SC2053 # the right side is a pattern
 	[[ $name != \#* && $name == ${ROWS:-$(full && echo '*' || echo strict)} ]] || continue
 	step "$name"
 	mapfile -t settings < <(tr '|' '\n' <<<"$row")

@@ -81,7 +81,7 @@ data()
 	add shop --unit shop --data /var/lib/shop
 	said 'also uses /opt/shop'
 	add shop --unit shop --no-data
-	assert_eq "$(data_of shop)" ""
+	assert_empty data_of shop
 	on n1 netctl export | has -- --no-data
 }
 

@@ -32,7 +32,7 @@ storm_control()
 		table bridge storm {
 			chain in {
 				type filter hook prerouting priority 0;
-				$(for port in v1 v2 v3 vc; do echo "iifname $port ether daddr $1 limit rate over $2/second burst 50 packets drop"; done)
+				$(for port in v1 v2 v3 vc; do echo "iifname $port ether daddr $1 limit rate over $2/second burst 25 packets drop"; done)
 			}
 		}
 	EOT

@@ -14,7 +14,7 @@ mac=$(get n1 vips '.[0].mac')
 redis n2
 on n2 ssi-run --detach --name echo count-udp -l $VIP 5354
 wait_for "an answer" 5 answers
-count_begin -i 100
+count_begin -i 100 -s 60000 # the switch drops frames for several seconds, and TCP then backs off
 
 for deaf in n2 n1; do
 	step "$deaf receives no flooded frames"

@@ -29,7 +29,7 @@ $(call fuzzer,peer,userland/netd/sets/kddm_op.c userland/netd/peers/secure_log.c
 $(call fuzzer,ctl,$(ctl_srcs) userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson -luv)
 $(call fuzzer,supervisors,userland/netd/host/spawn.c userland/netd/host/later.c userland/lib/util/jsonline.c \
 	userland/lib/util/log.c,-ljansson -luv)
-$(call fuzzer,supervisor,userland/run/base/loop.c userland/lib/appfiles/data_dirs.c \
+$(call fuzzer,supervisor,userland/run/app/options/switches.c userland/run/base/loop.c userland/lib/appfiles/data_dirs.c \
 	userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)
 $(call fuzzer,workers,ckpt/workers/image.c ckpt/images/crc32c.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c)

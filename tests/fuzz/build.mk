@@ -77,7 +77,8 @@ $(call fuzzer,image_reference,userland/lib/image/reference.c,)
 $(call fuzzer,typed,userland/tools/words.c userland/run/base/env_file.c userland/tools/exec/ssh_args.c userland/lib/util/units.c \
 	userland/lib/util/trim.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
-$(call fuzzer,start_record,userland/run/app/start/start_record.c userland/lib/util/safe_path.c,-ljansson)
+$(call fuzzer,start_record,userland/lib/kernel/sandbox.c userland/run/app/options/settings.c userland/lib/util/units.c \
+	userland/run/app/start/start_record.c userland/lib/util/safe_path.c,-ljansson)
 $(call fuzzer,unit_text,userland/lib/util/unit_file.c userland/lib/kernel/sandbox.c userland/run/unit/syntax.c userland/run/app/options/settings.c userland/lib/util/units.c,-ljansson)
 $(call fuzzer,data_links,ckpt/datadir/data_links.c userland/lib/util/safe_path.c,)
 $(call fuzzer,data_stream,$(wildcard ckpt/datastream/*.c) ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c \

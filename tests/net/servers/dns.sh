@@ -22,7 +22,7 @@ sys.exit(not s.recv(512).endswith(bytes([192, 0, 2, 7])))' "$VIP" 2>/dev/null
 wait_for "the address on n1" 20 lists_vip n1
 wait_for "the address on n2" 20 lists_vip n2
 assert_fails 1 lists_vip n3
-on n1 netctl service add dns --node n1 -- dnsmasq -k -C /dev/null --no-resolv --listen-address="$VIP" --address=/shop/192.0.2.7
+on n1 netctl service add dns --node n1 -- dnsmasq -k -u root -g root -C /dev/null --no-resolv --listen-address="$VIP" --address=/shop/192.0.2.7
 wait_for "an answer" 10 resolves
 on n1 netctl migrate dns n2
 resolves

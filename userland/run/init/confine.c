@@ -80,7 +80,7 @@ static int load_filters(const char *text)
 	return *text ? -1 : 0;
 }
 
-/* A filter needs no_new_privs or CAP_SYS_ADMIN. execve() then computes the capabilities anew. */
+/* A filter needs no_new_privs or CAP_SYS_ADMIN. execve() then recomputes the capabilities. */
 int confine_process(const char *text, unsigned long long ambient)
 {
 	enum { BOUNDING, SECUREBITS, NO_NEW_PRIVS, MDWE, WORDS };

@@ -126,7 +126,7 @@ static void reduce_to_rules(mount_list *own, const mount_list *node)
 		const unsigned int given = nearest_mount(node, node->n, m->path).attributes &
 					   (sandbox_path_is_within(m->path, "/proc")
 						    ? ~(unsigned int)MOUNT_ATTR_RDONLY
-						    : ~0U); /* it is mounted anew */
+						    : ~0U); /* /proc is remounted */
 
 		if (m->is_own && above.kind != SANDBOX_BIND)
 			m->kind = 0;

@@ -332,7 +332,7 @@ export O TREE V FUZZ_SECONDS SEED SCHEDULES
 RUN = $(if $(SYSTEM),tests/system $(SYSTEM)) tests/run --log $(O)/log $(ONLY)
 # $(call pick,TESTS1,TESTS2) selects the tests named in $(TESTS) from both lists, or all of the first list
 # if TESTS is empty. The second list holds the tests that only check-full runs by default.
-pick = $(if $(TESTS),$(sort $(foreach t,$(TESTS),$(or $(filter $t %/$t %/$t.sh,$1 $2),$(filter tests/net/$t/%,$1)) $(call printed_as,$t,$1 $2))),$1)
+pick = $(if $(TESTS),$(sort $(foreach t,$(TESTS),$(filter $t %/$t %/$t.sh,$1 $2) $(filter tests/net/$t/%,$1) $(call printed_as,$t,$1 $2))),$1)
 # The scripts that a name in the runner's output, SUITE/NAME or SUITE/NAME-PART, may refer to. The runner narrows them down.
 printed_as = $(if $(filter $(addsuffix /%,lint unit fuzz full net vm),$1),$(foreach s,$2,$(if $(filter $(basename $(notdir $s))%,$(notdir $1)),$s)))
 ONLY = $(if $(TESTS),$(if $(filter-out 1,$(words $(GOALS)))$(filter check,$(GOALS)),,--only '$(TESTS)'))

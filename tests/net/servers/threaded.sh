@@ -78,7 +78,7 @@ while min(n) == 0:
 open("/share/asking", "w")
 for t in threads:
     t.join()
-print("%s: %d answers, the longest took %d ms" % (kind, sum(n), 1000 * max(longest)))
+print("%s: %d answers, the longest took %d ms" % (kind, sum(n), 1000 * max(longest)), flush=True)
 os._exit(0)
 X
 

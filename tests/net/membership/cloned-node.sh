@@ -45,8 +45,8 @@ undisturbed
 step "the leader fails, and the clone takes no part in the election"
 leader=$(get n2 status '.[0].leader')
 term=$(get n2 status '.[0].term')
-on "$leader" pkill -KILL -x netd
-on n4 pkill -KILL -x netd
+cluster netd "$leader" kill
+cluster netd n4 kill
 cluster netd n4 start
 [ "$leader" = n2 ] || wait_for "another node is leader" 30 same_value n2 status ".[0].leader != \"$leader\" and .[0].term > $term" true
 cluster netd "$leader" start

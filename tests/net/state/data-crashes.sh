@@ -121,7 +121,8 @@ on "$source" ssi-run --detach --name db --data $D python3 /share/writer
 writes
 hold_at swapped
 cluster kill "$source"
-on "$target" sh -c 'pkill -STOP -x netd; rm /run/swap; sleep 2; pkill -STOP -x ssi-run; pkill -KILL -x netd'
+on "$target" sh -c 'pkill -STOP -x netd; rm /run/swap; sleep 2; pkill -STOP -x ssi-run'
+cluster netd "$target" kill
 cluster netd "$target" start
 wait_for "the rollback" 40 on "$target" test ! -d $D
 last=$(acked)

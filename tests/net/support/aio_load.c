@@ -2,6 +2,7 @@
 /*
  * aio-load FILE SEED MIB: keeps random Linux AIO reads, writes and syncs in flight on FILE, with O_DIRECT, and checks
  * each completion and each byte. The reads go to slots all over MIB of memory, and the slots keep their content.
+ * The last eighth stays unused, so a migration that reads all of the memory in the freeze has not tracked it.
  *
  * On SIGUSR1, the program submits nothing more until every request has completed, checks all slots and the whole
  * file, and prints "verified N: REQUESTS requests". It prints "wrong: ..." and exits at the first fault.
@@ -76,7 +77,7 @@ static void choose(struct request *r)
 
 	do {
 		r->block = (uint32_t)random() % BLOCKS;
-		r->slot = (uint32_t)random() % slots;
+		r->slot = (uint32_t)random() % (slots / 8 * 7);
 	} while (is_busy(r));
 	r->opcode = random() % 64 ? transfers[random() % 4] : random() % 2 ? IOCB_CMD_FSYNC : IOCB_CMD_FDSYNC;
 	r->serial = ++submitted;

@@ -85,6 +85,11 @@ step "... also by a checkpoint, which cannot be restored from inside the directo
 on n2 netctl checkpoint rich /srv/saved
 on n2 cp -a /srv/saved /srv/rich/saved
 says 1 'checkpoint is in a data directory' n2 netctl restore /srv/rich/saved
+# Some of these restores begin before netd has removed the copy that the previous one has announced.
+on n2 sh -ec 'for i in $(seq 30); do
+	netctl restore /srv/rich/saved 2>&1 | grep -E "checkpoint is in a data directory|try again in a moment"
+done'
+wait_for "the supervisor's exit" 10 on n2 sh -c '! pgrep -x ssi-run'
 on n2 netctl restore /srv/saved
 assert_eq "$(attributes n2)" "$was"
 stop rich

@@ -330,6 +330,7 @@ static bool claim(void *arg)
 		      ?: data_dirs_announce_restore_copy(b, n, r->app,
 							 json_object_get(r->dir.manifest, "desc"));
 	r->data_busy = err == -EAGAIN;
+	r->underway.what = UNDERWAY_RESTART | (r->data_busy ? UNDERWAY_AWAITS_DATA : 0);
 	return step_runner_submit_table_batch(&r->steps, b, err);
 }
 

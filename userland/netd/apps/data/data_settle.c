@@ -204,13 +204,15 @@ static void task_begin(struct netd *n, const struct kddm_object *obj, const stru
 static bool is_undecided(struct netd *n, const struct data_dir_record *v)
 {
 	const char *app = v->names[0];
+	/* A restore that waits has announced nothing, so the pending copy is that of an earlier attempt. */
+	const bool restores = underway_is(n, app, UNDERWAY_RESTART) &&
+			      !underway_is(n, app, UNDERWAY_AWAITS_DATA);
 
 	return tables_read_migration_record(&n->sets, app, NULL, NULL) ||
 	       (data_record_entry_for_node(v, member_own_node_name(n->member))->incoming ==
 			INCOMING_PENDING &&
-		(underway_is(n, app, UNDERWAY_RESTART) ||
-		 supervisor_get_state(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps),
-								   app)) == SUPERVISOR_RESTORED));
+		(restores || supervisor_get_state(supervisors_find_by_app_name(
+				     apps_get_supervisor_connections(n->apps), app)) == SUPERVISOR_RESTORED));
 }
 
 /* A job's directories are recorded only when they migrate. */

@@ -12,6 +12,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/run/app/limits.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/env_file.h"
@@ -143,6 +144,8 @@ static enum opts_result try_start(struct run_opts *o, json_t *definition, const 
 
 	if (result != OPTS_RUN)
 		return result;
+	if (!limits_are_supported())
+		return OPTS_ERROR;
 	if (service_probed_definition())
 		return unit_capture_start(o, definition, true) < 0 ? OPTS_ERROR : OPTS_DONE;
 	return *o->image_options.reference && image_describe(&o->image_options, o->user, o->cmd, &unused) < 0

@@ -66,13 +66,16 @@ assert_eq "$(on client sh -c "for i in \$(seq 30); do timeout 5 socat -u tcp:$VI
 touch "$NETDIR/share/done"
 on n1 netctl service del slow
 
-step "an instance keeps running if its program or its new image is missing"
+step "an instance keeps running if its program, the controller of a new limit or its new image is missing"
 on n2 cp /bin/sleep /usr/local/bin/rare
 on n1 netctl service add one --nodes n2 -- rare 4d
 before=$(pids 4d)
 on n2 mv /usr/local/bin/rare /root
 refused "was not restarted: on n2, cannot run 'rare'" on n1 netctl service restart one
 refused "was not restarted: on n3, cannot run 'rare'" on n1 netctl service add one --nodes n3 -- rare 4d
+on n1 netctl service add one --nodes n2 --no-wait -- rare 4d
+has -w memory /proc/"$(cat "$NETDIR/holder")"/root/sys/fs/cgroup/cgroup.controllers ||
+	refused 'was not restarted: .*cannot enforce --memory-max' on n1 netctl service add one --nodes n2 --memory-max 1G -- sleep 4d
 on n1 netctl service add one --nodes n2 --no-wait -- rare 4d
 refused 'was not restarted' on n1 netctl service add one --nodes n2 --image oci:/nowhere:tag
 assert_eq "$(pids 4d)" "$before"

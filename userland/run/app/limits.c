@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/log.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/cgroup.h"
 
@@ -77,6 +78,19 @@ static void report_failure(enum limit limit, int err)
 		option_of(limit) ? "error" : "warning", option_of(limit) ? "--" : "",
 		option_of(limit) ? names->option : names->setting, option_of(limit) ? "" : "=", run.opts.name,
 		err == -ENOENT ? "its cgroup lacks the controller" : strerror(-err), names->controller);
+}
+
+bool limits_are_supported(void)
+{
+	for (enum limit i = 0; i < LIMITS; i++) {
+		if (option_of(i) && json_integer_value(option_of(i)) >= 0 &&
+		    !limit_is_supported(cgroup_mount() ?: "", i)) {
+			log_err("this node cannot enforce --%s; enable the cgroup2 %s controller",
+				limit_names[i].option, limit_names[i].controller);
+			return false;
+		}
+	}
+	return true;
 }
 
 /* ---- the throttle of a migration ---- */

@@ -10,6 +10,8 @@
 
 /* If systemd started this process for a service, sets run.opts.unit_limits from that unit and its slices. */
 void limits_inherit(void);
+/* Returns true, or false after printing an error if this node cannot enforce an option. */
+bool limits_are_supported(void);
 /* Gets the limits for a new cgroup. */
 void limits_get(uint64_t limits[LIMITS]);
 /*

@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/util/cleanup.h"
@@ -21,6 +22,19 @@ const struct limit_names limit_names[LIMITS] = {
 	[LIMIT_CPU_WEIGHT] = {"cpu-weight", "CPUWeight", "CPUWeight", "cpu", "cpu.weight"},
 	[LIMIT_TASKS_MAX] = {"tasks-max", "TasksMax", "TasksMax", "pids", "pids.max"},
 };
+
+bool limit_is_supported(const char *root, enum limit limit)
+{
+	char path[PATH_MAX + 32], word[32];
+	_fclose_ FILE *file = NULL;
+
+	snprintf(path, sizeof(path), "%s/cgroup.controllers", root);
+	file = fopen(path, "re");
+	while (file && fscanf(file, "%31s", word) == 1)
+		if (!strcmp(word, limit_names[limit].controller))
+			return limit != LIMIT_SWAP_MAX || access("/proc/swaps", F_OK) == 0;
+	return false;
+}
 
 void limit_enable(const char *dir, enum limit limit)
 {

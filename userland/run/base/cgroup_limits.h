@@ -25,6 +25,8 @@ extern const struct limit_names {
 	const char *controller, *file;
 } limit_names[LIMITS];
 
+/* Returns true if the hierarchy that is mounted at `root` can enforce the limit. */
+bool limit_is_supported(const char *root, enum limit limit);
 /* Without systemd, makes the controller of a limit available to the children of `dir`. */
 void limit_enable(const char *dir, enum limit limit);
 /* Returns 0, or -errno: -ENOENT if the cgroup lacks the controller. */

@@ -29,7 +29,8 @@ $(call fuzzer,peer,userland/netd/sets/kddm_op.c userland/netd/peers/secure_log.c
 $(call fuzzer,ctl,$(ctl_srcs) userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson -luv)
 $(call fuzzer,supervisors,userland/netd/host/spawn.c userland/netd/host/later.c userland/lib/util/jsonline.c \
 	userland/lib/util/log.c,-ljansson -luv)
-$(call fuzzer,supervisor,userland/run/app/options/switches.c userland/run/base/loop.c userland/lib/appfiles/data_dirs.c \
+$(call fuzzer,supervisor,$(addprefix userland/run/app/options/,health_spec.c option_table.c opts_json.c settings.c) \
+	userland/lib/util/units.c userland/run/base/loop.c userland/lib/appfiles/data_dirs.c \
 	userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)
 $(call fuzzer,workers,ckpt/workers/image.c ckpt/images/crc32c.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c)
@@ -79,7 +80,8 @@ $(call fuzzer,typed,userland/tools/words.c userland/run/base/env_file.c userland
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
 $(call fuzzer,start_record,userland/lib/kernel/sandbox.c userland/run/app/options/settings.c userland/lib/util/units.c \
 	userland/run/app/start/start_record.c userland/lib/util/safe_path.c,-ljansson)
-$(call fuzzer,unit_text,userland/lib/util/unit_file.c userland/lib/kernel/sandbox.c userland/run/unit/syntax.c userland/run/app/options/settings.c userland/lib/util/units.c,-ljansson)
+$(call fuzzer,unit_text,userland/lib/util/unit_file.c userland/lib/kernel/sandbox.c userland/run/unit/syntax.c \
+	userland/run/app/options/option_table.c userland/run/app/options/settings.c userland/lib/util/units.c,-ljansson)
 $(call fuzzer,data_links,ckpt/datadir/data_links.c userland/lib/util/safe_path.c,)
 $(call fuzzer,data_stream,$(wildcard ckpt/datastream/*.c) ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c \
 	userland/lib/appfiles/data_dirs.c userland/lib/appfiles/data_users.c userland/lib/kernel/running_fds.c userland/lib/image/root.c \

@@ -7,7 +7,7 @@
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/unit_file.h"
-#include "userland/run/app/options/settings.h"
+#include "userland/run/app/options/option_table.h"
 #include "userland/run/unit/syntax.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -51,19 +51,20 @@ static void try_quoting(const char *text)
 	assert(!quoted && (!words || !*text) && expanded);
 }
 
-/* A value is either stored or refused. */
-static void try_settings(const char *text)
+/* A refusal names the valid values, and a number that a restart passes on is parsed again as the same. */
+static void try_options(const char *text)
 {
-	json_auto_t *settings = json_object();
-	const char *name;
-	bool has_value;
+	each_run_option(option) {
+		json_auto_t *value = option_parse_value(option, text);
 
-	for (size_t i = 0; (name = setting_name(i, &has_value)); i++) {
-		const char *valid = setting_parse(settings, name, text);
+		assert(value || option->valid);
+		if (value && option->target == TO_NUMBER) {
+			json_auto_t *word = option_format_number(option, (int)json_integer_value(value));
+			json_auto_t *again = option_parse_value(option, json_string_value(word));
 
-		assert(!valid != !json_object_get(settings, name));
+			assert(json_equal(value, again));
+		}
 	}
-	settings_conflict(settings, true);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -73,6 +74,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	try_assignments(text, strlen(text));
 	try_sandbox_rules(text);
 	try_quoting(text);
-	try_settings(text);
+	try_options(text);
 	return 0;
 }

@@ -18,7 +18,6 @@
 #include "userland/run/app/home.h"
 #include "userland/run/app/lifecycle.h"
 #include "userland/run/app/migration_events.h"
-#include "userland/run/app/options/switches.h"
 #include "userland/run/app/start/node_setup.h"
 #include "userland/run/app/run.h"
 #include "userland/run/base/logfile.h"
@@ -30,23 +29,9 @@
 #include "userland/run/enter.h"
 #include "ckpt/root/app_volume.h"
 
-#define HELLO_LIST_MAX (100 << 10)
-#define LOGS_LINES     1000
+#define LOGS_LINES 1000
 
 /* ---- Hello message ---- */
-
-/* Truncates the list, because a command line can exceed the protocol's line limit. */
-static json_t *strings_json(char **list)
-{
-	json_t *out = json_array();
-	size_t len = 0;
-
-	for (char **s = list; s && *s && len < HELLO_LIST_MAX; s++) {
-		len += strlen(*s) + 4;
-		json_array_append_new(out, jsonline_string(*s, PATH_MAX));
-	}
-	return out;
-}
 
 /*
  * An older supervisor sends no start record. Its ssi-init may still have the original environment, so that
@@ -57,28 +42,29 @@ static bool may_omit_init(void)
 	return run.state != RUN_WAITING || run.opts.recorded || !run.opts.health.what;
 }
 
+/* A peer uses a feature only if the hello names it. */
+static const char *const features[] = {"data_stream",	"throttle", "rounds", "conns",	  "early",
+				       "awaits",	"share",    "still",  "groups",	  "permits",
+				       "program",	"streams",  "record", "fastpath", "unix_peers",
+				       "memory_stream", NULL};
+
 static json_t *run_hello(const char *name)
 {
+	json_t *hello;
+
 	if (run.ns.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
-	return json_pack(
-		"{s{sI sb sb ss ss si si sI ss si si so so ss ss so so ss sI so* sb sb sb sb sb sb sb sb sb "
-		"sb sb sb si sb sb sb sb si sO* sO* sO* sO* ss* sb so*}}",
-		"hello", "submission", (json_int_t)run.submission, "data_stream", 1, "throttle", 1, "name",
-		name, "state", run_state_name(run.state), "pid", run.pid, "main", run.main_pid, "cgroup_id",
-		(json_int_t)run.ns.cgroup_id, "cgroup", run.ns.cgroup, "uid", (int)run.opts.uid, "gid",
-		(int)run.opts.gid, "cmd", strings_json(run.opts.cmd), "cwd",
-		jsonline_string(run.opts.cwd, PATH_MAX), "origin", run.origin, "home", run.home, "flags",
-		switches_to_flags(&run.opts), "data", strings_json(run.opts.data), "data_node",
-		run.opts.data_node, "since", (json_int_t)run.since_ms, "health", health_json(), "rounds", 1,
-		"conns", 1, "early", 1, "awaits", 1, "share", 1, "still", 1, "alone", may_omit_init(),
-		"groups", 1, "permits", 1, "program", 1, "streams", 1, "undecided", run.state == RUN_KILLED,
-		"weight", run.opts.weight, "record", 1, "fastpath", 1, "unix_peers", 1, "memory_stream", 1,
-		"workers", WORKERS_FORMAT, "rules", run.opts.rules, "image", run.opts.image, "settings",
-		json_object_size(run.opts.settings) ? run.opts.settings : NULL, "unit_limits",
-		run.opts.unit_limits, "hostname", *run.opts.hostname ? run.opts.hostname : NULL, "starting",
-		lifecycle_may_be_unready(), "generation",
-		run.opts.generation ? json_integer(run.opts.generation) : NULL);
+	hello = json_pack("{sI ss ss si si sI ss ss ss sI so* sb sb si sb}", "submission",
+			  (json_int_t)run.submission, "name", name, "state", run_state_name(run.state), "pid",
+			  run.pid, "main", run.main_pid, "cgroup_id", (json_int_t)run.ns.cgroup_id, "cgroup",
+			  run.ns.cgroup, "origin", run.origin, "home", run.home, "since",
+			  (json_int_t)run.since_ms, "health", health_json(), "alone", may_omit_init(),
+			  "undecided", run.state == RUN_KILLED, "workers", WORKERS_FORMAT, "starting",
+			  lifecycle_may_be_unready());
+	json_object_update_new(hello, opts_to_json(&run.opts));
+	for (const char *const *feature = features; *feature; feature++)
+		json_object_set_new(hello, *feature, json_true());
+	return json_pack("{so}", "hello", hello);
 }
 
 /* ---- Requests other than migration and checkpoint ---- */
@@ -139,7 +125,7 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 	}
 	supervisor_ok(rq, json_pack("{si si ss sI ss ss so}", "pid", run.pid, "main", run.main_pid, "cgroup",
 				    run.ns.cgroup, "cgroup_id", (json_int_t)run.ns.cgroup_id, "origin",
-				    run.origin, "home", run.home, "flags", switches_to_flags(&run.opts)));
+				    run.origin, "home", run.home, "flags", opts_to_flags(&run.opts)));
 	claim_started(field_true(args, "ports_full"));
 }
 

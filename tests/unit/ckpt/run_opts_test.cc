@@ -10,7 +10,7 @@
 
 extern "C" {
 #include "userland/lib/util/log.h"
-#include "userland/run/app/options/opts.h"
+#include "userland/run/app/options/option_table.h"
 }
 
 static std::vector<std::string> kept;
@@ -154,6 +154,60 @@ TEST(RunOpts, DataAndUser)
 	EXPECT_EQ(LOCAL_TCP_SPIN, o.local_tcp);
 	ASSERT_EQ(OPTS_RUN, parse(&o, {"--local-tcp", "plain", "sh"}));
 	EXPECT_EQ(LOCAL_TCP_PLAIN, o.local_tcp);
+}
+
+TEST(RunOpts, HealthTimes)
+{
+	struct run_opts o;
+
+	ASSERT_EQ(OPTS_RUN, parse(&o, {"--health-interval", "10", "--health-timeout", "500ms", "sh"}));
+	EXPECT_EQ(10000, o.health.interval_ms);
+	EXPECT_EQ(500, o.health.timeout_ms);
+	EXPECT_EQ(OPTS_RUN, parse(&o, {"--health-interval", "24h", "sh"}));
+	for (const char *time : {"", "0", "99ms", "25h", "-1", "1x", "99999999999999"})
+		EXPECT_EQ(OPTS_ERROR, parse(&o, {"--health-interval", time, "sh"})) << time;
+}
+
+static std::vector<std::string> restart_words(const struct run_opts *o)
+{
+	json_auto_t *words = options_to_restart_words(o);
+	std::vector<std::string> out = {"--again"};
+
+	for (size_t i = 0; i < json_array_size(words); i++)
+		out.push_back(json_string_value(json_array_get(words, i)));
+	out.push_back("sh");
+	return out;
+}
+
+TEST(RunOpts, RestartKeepsTheOptions)
+{
+	struct run_opts o;
+
+	ASSERT_EQ(OPTS_RUN,
+		  parse(&o, {"--detach", "--share", "--weight=0", "--affinity=client", "--ipc=host",
+			     "--source=node", "--calls=all", "--home=n2", "--hostname=db", "--local-tcp=spin",
+			     "--health=tcp:80", "--health-interval=2m", "--health-failures=7", "--nodes=a,b",
+			     "--move=manual", "--nice=3", "--node=n3", "sh"}));
+	json_auto_t *before = opts_to_json(&o);
+
+	json_object_set_new(before, "cwd", json_string("")); /* the start record has it */
+	ASSERT_EQ(OPTS_RUN, parse(&o, restart_words(&o)));
+	json_auto_t *after = opts_to_json(&o);
+
+	EXPECT_TRUE(json_equal(before, after));
+	EXPECT_EQ(6u, json_array_size(json_object_get(after, "flags")));
+	EXPECT_TRUE(o.share);
+	EXPECT_EQ(0, o.weight);
+	EXPECT_STREQ("n2", o.localhost);
+	EXPECT_STREQ("db", o.hostname);
+	EXPECT_STREQ("", o.node);
+	EXPECT_STREQ("tcp:80", o.health.what);
+	EXPECT_EQ(120000, o.health.interval_ms);
+	EXPECT_EQ(7, o.health.failures);
+	ASSERT_EQ(OPTS_RUN, parse(&o, {"sh"}));
+	ASSERT_EQ(OPTS_RUN, parse(&o, restart_words(&o)));
+	EXPECT_FALSE(o.share || o.detach || o.ipc_host || o.health.what);
+	EXPECT_EQ(LOCAL_TCP_DEFAULT, o.local_tcp);
 }
 
 TEST(RunOpts, PathSearch)

@@ -225,11 +225,6 @@ TEST(Health, CheckSyntax)
 	for (const char *what :
 	     {"", "tcp:", "tcp:0", "tcp:65536", "tcp:80/x", "http:x/", "http:80x", "http:80/a\r\nb"})
 		EXPECT_EQ(health_kind(what, &port, &path, &why), HEALTH_NONE) << what;
-	EXPECT_EQ(health_ms("10"), 10000);
-	EXPECT_EQ(health_ms("500ms"), 500);
-	EXPECT_EQ(health_ms("24h"), 86400000);
-	for (const char *time : {"", "0", "99ms", "25h", "-1", "1x", "99999999999999"})
-		EXPECT_EQ(health_ms(time), -1) << time;
 }
 
 } // namespace

@@ -7,10 +7,6 @@
 #include <string.h>
 
 #include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/units.h"
-
-#define MS_MIN 100
-#define MS_MAX (24 * 3600 * 1000)
 
 /* Returns the length of the "SCHEME:" with which `what` begins, or 0. No usual command begins like this. */
 static size_t scheme_len(const char *what)
@@ -55,13 +51,6 @@ enum health_kind health_kind(const char *what, int *port, const char **path, con
 	return kind;
 }
 
-int health_ms(const char *text)
-{
-	int64_t ms = units_ms(text, 1000);
-
-	return ms < MS_MIN || ms > MS_MAX ? -1 : (int)ms;
-}
-
 void health_defaults(struct health_spec *h)
 {
 	h->interval_ms = h->interval_ms ?: 10000;
@@ -98,8 +87,8 @@ void health_from_json(struct health_spec *h, json_t *from)
 	int port;
 
 	h->what = what && health_kind(what, &port, &path, &why) != HEALTH_NONE ? strdup(what) : NULL;
-	h->interval_ms = between(from, "interval_ms", MS_MIN, MS_MAX);
-	h->timeout_ms = between(from, "timeout_ms", MS_MIN, MS_MAX);
+	h->interval_ms = between(from, "interval_ms", HEALTH_MS_MIN, HEALTH_MS_MAX);
+	h->timeout_ms = between(from, "timeout_ms", HEALTH_MS_MIN, HEALTH_MS_MAX);
 	h->failures = between(from, "failures", 1, HEALTH_FAILURES_MAX);
 	h->served = field_true(from, "served");
 	health_defaults(h);

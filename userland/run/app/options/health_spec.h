@@ -11,6 +11,8 @@
 
 #define HEALTH_WHAT_MAX	    4096
 #define HEALTH_FAILURES_MAX 1000
+#define HEALTH_MS_MIN	    100
+#define HEALTH_MS_MAX	    (24 * 3600 * 1000)
 
 enum health_kind { HEALTH_NONE, HEALTH_COMMAND, HEALTH_TCP, HEALTH_HTTP, HEALTH_HTTPS };
 
@@ -26,11 +28,6 @@ struct health_spec {
  * HEALTH_NONE and sets *why.
  */
 enum health_kind health_kind(const char *what, int *port, const char **path, const char **why);
-/*
- * Parses a duration such as "10", "10s", "500ms" or "2m". Returns milliseconds, or -1 unless it is between
- * 100 ms and one day.
- */
-int health_ms(const char *text);
 
 /*
  * Convert to and from the JSON in the hello. A NULL `what` is omitted. Missing or invalid fields get their

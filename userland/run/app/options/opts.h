@@ -18,12 +18,10 @@
 /* TCP stack bypass mode (dynstream module). The default comes from netd's configuration. */
 enum local_tcp { LOCAL_TCP_DEFAULT, LOCAL_TCP_PLAIN, LOCAL_TCP_AUTO, LOCAL_TCP_SPIN };
 
-/* Returns the --local-tcp argument for a mode, or NULL for the default. */
-const char *local_tcp_word(enum local_tcp way);
-
 struct run_opts {
 	char name[OPTS_NAME_MAX + 1];
-	const char *user; /* NULL: keep the current user */
+	const char *given_name; /* --name, or NULL */
+	const char *user;	/* NULL: keep the current user */
 	uid_t uid;
 	gid_t gid;
 	char *groups; /* supplementary GIDs, such as "4,24"; NULL: keep the current user */
@@ -94,6 +92,9 @@ bool opts_name_ok(const char *name, const char **why);
  * found.
  */
 int opts_find_command(const char *cmd);
+/* Returns the fields of the hello that describe the options, and its "flags" alone. */
+json_t *opts_to_json(const struct run_opts *o);
+json_t *opts_to_flags(const struct run_opts *o);
 /* Loads the options from the hello of the application's previous supervisor. Returns 0 or -EPROTO. */
 int opts_from_json(struct run_opts *o, json_t *desc);
 

@@ -7,8 +7,6 @@
 
 extern const char opts_usage[];
 
-/* Returns the decimal number in `text`, or -1 if `text` is anything else or the number exceeds `max`. */
-int opts_number(const char *text, int max);
 /* Validates the name of a running application: NAME, or NAME@NODE with --share. */
 bool opts_full_name_ok(const char *name);
 /* Sets the IDs, groups, home directory and shell. Returns 0, or -1 after printing an error. */

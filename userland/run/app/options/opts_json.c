@@ -1,13 +1,89 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Reads the options from the description of an application that another supervisor has started. */
+/* Converts the options to and from the hello, which describes an application to netd and to its next supervisor. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/run/app/options/option_table.h"
 #include "userland/run/app/options/opts_int.h"
-#include "userland/run/app/options/switches.h"
+
+#define HELLO_LIST_MAX (100 << 10)
+
+/* Truncates the list, because a command line can exceed the protocol's line limit. */
+static json_t *strings_json(char **list)
+{
+	json_t *out = json_array();
+	size_t len = 0;
+
+	for (char **s = list; s && *s && len < HELLO_LIST_MAX; s++) {
+		len += strlen(*s) + 4;
+		json_array_append_new(out, jsonline_string(*s, PATH_MAX));
+	}
+	return out;
+}
+
+static void add_flag(json_t *flags, const char *flag, bool is_set)
+{
+	if (is_set)
+		json_array_append_new(flags, json_string(flag));
+}
+
+json_t *opts_to_flags(const struct run_opts *o)
+{
+	json_t *flags = json_array();
+
+	each_run_option(option)
+		if (option->hello_key && option->target == TO_SWITCH)
+			add_flag(flags, option->hello_key, option_field(bool, o, option));
+	add_flag(flags, "follows", o->follows);
+	add_flag(flags, "service", o->service);
+	add_flag(flags, "local-tcp", o->local_tcp == LOCAL_TCP_AUTO);
+	add_flag(flags, "local-tcp-spin", o->local_tcp == LOCAL_TCP_SPIN);
+	return flags;
+}
+
+json_t *opts_to_json(const struct run_opts *o)
+{
+	json_t *hello = json_pack(
+		"{si si so so so so ss sO* sO* sO* sO* so*}", "uid", (int)o->uid, "gid", (int)o->gid, "cmd",
+		strings_json(o->cmd), "cwd", jsonline_string(o->cwd, PATH_MAX), "flags", opts_to_flags(o),
+		"data", strings_json(o->data), "data_node", o->data_node, "rules", o->rules, "image",
+		o->image, "settings", json_object_size(o->settings) ? o->settings : NULL, "unit_limits",
+		o->unit_limits, "generation", o->generation ? json_integer(o->generation) : NULL);
+
+	each_run_option(option) {
+		if (option->hello_key && option->target == TO_NUMBER)
+			json_object_set_new(hello, option->hello_key,
+					    json_integer(option_field(int, o, option)));
+		else if (option->hello_key && option->target == TO_NAME && option_field(char, o, option))
+			json_object_set_new(hello, option->hello_key,
+					    json_string(&option_field(char, o, option)));
+	}
+	return hello;
+}
+
+static void read_hello_keys(struct run_opts *o, json_t *hello)
+{
+	each_run_option(option) {
+		if (!option->hello_key)
+			continue;
+		if (option->target == TO_SWITCH)
+			option_field(bool, o, option) = field_contains(hello, "flags", option->hello_key);
+		else if (option->target == TO_NUMBER)
+			option_field(int, o, option) = (int)field_int(hello, option->hello_key);
+		else
+			snprintf(&option_field(char, o, option), OPTS_NAME_MAX + 1, "%s",
+				 field_text(hello, option->hello_key));
+	}
+	o->follows = field_contains(hello, "flags", "follows");
+	o->service = field_contains(hello, "flags", "service");
+	o->local_tcp = field_contains(hello, "flags", "local-tcp-spin") ? LOCAL_TCP_SPIN
+		       : field_contains(hello, "flags", "local-tcp")	? LOCAL_TCP_AUTO
+									: LOCAL_TCP_PLAIN;
+}
 
 void opts_take_settings(struct run_opts *o, json_t *from)
 {
@@ -43,7 +119,7 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	snprintf(o->cwd, sizeof(o->cwd), "%s", cwd);
 	o->uid = (uid_t)uid;
 	o->gid = (gid_t)gid;
-	switches_from_hello(o, desc);
+	read_hello_keys(o, desc);
 	o->generation = field_int(desc, "generation");
 	o->recorded = field_true(desc, "record");
 	o->share = strchr(name, '@');
@@ -51,8 +127,6 @@ int opts_from_json(struct run_opts *o, json_t *desc)
 	o->rules = json_incref(json_object_get(desc, "rules"));
 	opts_take_settings(o, desc);
 	o->image = json_incref(json_object_get(desc, "image"));
-	snprintf(o->hostname, sizeof(o->hostname), "%s", field_text(desc, "hostname"));
-	o->weight = (int)field_int(desc, "weight");
 	snprintf(o->data_node, sizeof(o->data_node), "%s", data_node);
 	o->cmd = strings(cmd, NULL);
 	o->data = strings(data, &o->n_data);

@@ -3,6 +3,7 @@
 #include <grp.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -13,11 +14,19 @@
 
 #define GROUPS_MAX 1024
 
+/* Returns the decimal number in `text`, or -1 if `text` is anything else. */
+static int parse_id(const char *text)
+{
+	long n = *text && !text[strspn(text, "0123456789")] ? strtol(text, NULL, 10) : -1;
+
+	return n > INT_MAX ? -1 : (int)n;
+}
+
 static bool find_group(const char *name, gid_t *gid)
 {
 	const struct group *group = getgrnam(name);
 
-	*gid = group ? group->gr_gid : (gid_t)opts_number(name, INT_MAX);
+	*gid = group ? group->gr_gid : (gid_t)parse_id(name);
 	if (*gid == (gid_t)-1)
 		log_err("unknown group '%s'; `getent group` lists the groups", name);
 	return *gid != (gid_t)-1;
@@ -59,7 +68,7 @@ int opts_resolve_user(struct run_opts *o)
 		return 0;
 	name = must(strndup(user, strcspn(user, ":")));
 	group = strchr(user, ':');
-	pw = getpwnam(name) ?: getpwuid((uid_t)opts_number(name, INT_MAX));
+	pw = getpwnam(name) ?: getpwuid((uid_t)parse_id(name));
 	if (!pw) {
 		log_err("unknown user '%s'; `getent passwd` lists the users", name);
 		return -1;

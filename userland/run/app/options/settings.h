@@ -10,10 +10,6 @@
 #ifndef SSI_RUN_SETTINGS_H
 #define SSI_RUN_SETTINGS_H
 
-#include <jansson.h>
-#include <stdbool.h>
-#include <stddef.h>
-
 /* No option sets these keys. */
 #define SETTING_UNIT "unit" /* the application is a service from `--unit` */
 #define SETTING_SANDBOX \
@@ -23,12 +19,5 @@
 extern const char *const ulimit_names[];
 /* The names of the capabilities, indexed by their numbers and terminated by NULL. */
 extern const char *const capability_names[];
-
-/* Returns the name of option number `index`, or NULL after the last one. */
-const char *setting_name(size_t index, bool *has_value);
-/* Adds one option to `settings`. Returns NULL, or a description of the valid values. */
-const char *setting_parse(json_t *settings, const char *name, const char *value);
-/* Returns the reason why the options do not fit together, or NULL. The text is valid until the next call. */
-const char *settings_conflict(json_t *settings, bool image);
 
 #endif

@@ -12,17 +12,12 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/run/app/options/switches.h"
+#include "userland/run/app/options/option_table.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/run.h"
 
 #define RESTART_DELAY_S 2 /* restart delay, so that a standby on another node gets priority */
-
-struct words {
-	char **list; /* NULL-terminated */
-	size_t n;
-};
 
 static bool restart_wanted;
 
@@ -31,98 +26,29 @@ void restart_request(void)
 	restart_wanted = true;
 }
 
-static void add(struct words *w, const char *word)
+/* Returns NULL-terminated words, or NULL without memory. Nothing is freed, because the process ends or executes. */
+static const char **build_argv(struct run_opts *o)
 {
-	char **more = reallocarray(w->list, w->n + 2, sizeof(*more)), *copy = strdup(word);
+	static char again[sizeof(run.home) + 8];
+	size_t n = 0, n_cmd = 0, i;
+	json_t *options, *word;
+	const char **argv;
 
-	if (!more || !copy) { /* do not restart with incomplete options */
-		free(copy);
-		restart_wanted = false;
-		return;
-	}
-	w->list = more;
-	w->list[w->n++] = copy;
-	w->list[w->n] = NULL;
-}
-
-static void add_pair(struct words *w, const char *option, const char *value)
-{
-	if (!value || !*value)
-		return;
-	add(w, option);
-	add(w, value);
-}
-
-static void add_health(struct words *w, const struct health_spec *h)
-{
-	char text[32];
-
-	add_pair(w, "--health", h->what);
-	snprintf(text, sizeof(text), "%dms", h->interval_ms);
-	add_pair(w, "--health-interval", text);
-	snprintf(text, sizeof(text), "%dms", h->timeout_ms);
-	add_pair(w, "--health-timeout", text);
-	snprintf(text, sizeof(text), "%d", h->failures);
-	add_pair(w, "--health-failures", text);
-}
-
-static void add_share(struct words *w, const struct run_opts *o)
-{
-	char text[16];
-
-	add(w, "--share");
-	snprintf(text, sizeof(text), "%d", o->weight);
-	add_pair(w, "--weight", text);
-}
-
-static void add_rules(struct words *w, json_t *rules)
-{
-	char option[32];
-	const char *key;
-	json_t *value;
-
-	json_object_foreach(rules, key, value)
-	{
-		snprintf(option, sizeof(option), "--%s", key);
-		add_pair(w, option, json_string_value(value));
-	}
-}
-
-static void add_settings(struct words *w, const struct run_opts *o)
-{
-	json_auto_t *both = json_pack("{sO* sO*}", "settings", o->settings, "unit_limits", o->unit_limits);
-	_free_ char *text = json_dumps(both, JSON_COMPACT);
-
-	add_pair(w, "--again-with", text);
-	restart_wanted &= text != NULL;
-}
-
-static struct words build_argv(const struct run_opts *o)
-{
-	json_auto_t *switches = switches_to_words(o);
-	char again[sizeof(run.home) + 8];
-	struct words w = {0};
-
-	add(&w, "ssi-run");
+	if (o->follows)
+		snprintf(o->localhost, sizeof(o->localhost), "%s", run.home);
+	options = options_to_restart_words(o);
+	while (o->cmd[n_cmd])
+		n_cmd++;
+	argv = options ? calloc(json_array_size(options) + n_cmd + 4, sizeof(*argv)) : NULL;
+	if (!argv)
+		return NULL;
 	snprintf(again, sizeof(again), "--again=%s", run.home);
-	add(&w, again);
-	add_pair(&w, "--name", o->name);
-	if (o->share)
-		add_share(&w, o);
-	for (size_t i = 0; i < json_array_size(switches); i++)
-		add(&w, json_string_value(json_array_get(switches, i)));
-	add_pair(&w, "--home", o->follows ? run.home : o->localhost);
-	add_pair(&w, "--hostname", o->hostname);
-	add_pair(&w, "--local-tcp", local_tcp_word(o->local_tcp));
-	for (int i = 0; i < opts_n_volumes(o); i++)
-		add_pair(&w, "--data", o->data[i]);
-	add_health(&w, &o->health);
-	add_rules(&w, o->rules);
-	add_settings(&w, o);
-	add(&w, "--");
-	for (char **word = o->cmd; *word; word++)
-		add(&w, *word);
-	return w;
+	argv[n++] = "ssi-run";
+	argv[n++] = again;
+	json_array_foreach(options, i, word) argv[n++] = json_string_value(word);
+	argv[n++] = "--";
+	memcpy(argv + n, o->cmd, n_cmd * sizeof(*argv));
+	return argv;
 }
 
 /* The new process reports errors on stderr until it has opened the log itself. */
@@ -139,7 +65,7 @@ static int set_stdio(void)
 
 void restart_if_requested(void)
 {
-	struct words argv;
+	const char **argv;
 	sigset_t none;
 	int err;
 
@@ -150,7 +76,7 @@ void restart_if_requested(void)
 			"check its configuration, or stop it and start it again with ssi-run",
 			run.opts.name);
 	argv = build_argv(&run.opts);
-	err = restart_wanted ? set_stdio() : -ENOMEM;
+	err = argv ? set_stdio() : -ENOMEM;
 	/* The application's directory may have been replaced by a migration of its data. */
 	if (err == 0 && chdir("/") == 0) {
 		sleep(RESTART_DELAY_S);
@@ -159,7 +85,7 @@ void restart_if_requested(void)
 		sigemptyset(&none);
 		sigprocmask(SIG_SETMASK, &none, NULL);
 		close_range(3, ~0U, CLOSE_RANGE_CLOEXEC);
-		execv("/proc/self/exe", argv.list);
+		execv("/proc/self/exe", (char **)argv);
 	}
 	run_say("error: cannot restart %s: %s; start it again with ssi-run", run.opts.name,
 		strerror(err ? -err : errno));

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Stores the options in struct run_opts, and turns them back into words for a restart; see option_table.h. */
+#include <stdio.h>
+#include <string.h>
+
+#include "userland/lib/proto/app_rules.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/util/version.h"
+#include "userland/run/app/options/option_table.h"
+#include "userland/run/app/options/opts_int.h"
+
+static void store_setting(json_t *settings, const struct run_option *option, json_t *value)
+{
+	if (!(option->flags & OPTION_REPEATS))
+		json_object_set(settings, option->name, value);
+	else if (json_object_get(settings, option->name))
+		json_array_append(json_object_get(settings, option->name), value);
+	else
+		json_object_set_new(settings, option->name, json_pack("[O]", value));
+}
+
+static enum opts_result store_rule(struct run_opts *o, const char *key, json_t *value)
+{
+	struct app_rules rules = {0};
+	const char *why;
+
+	json_object_set(o->rules, key, value);
+	o->job = field_true(o->rules, "job");
+	why = app_rules_parse(o->rules, &rules);
+	if (why)
+		log_err("%s", why);
+	return why ? OPTS_ERROR : OPTS_RUN;
+}
+
+/* A start for another node gets the environment with the start record, and may lack the file. */
+static enum opts_result store_image_option(struct run_opts *o, const char *name, const char *text)
+{
+	const char *dependent = o->image_options.dependent;
+
+	if (o->remote && !strcmp(name, "env-file"))
+		return OPTS_RUN;
+	if (image_option(&o->image_options, name, text) < 0)
+		return OPTS_ERROR;
+	if (!strcmp(name, "env") || !strcmp(name, "env-file") || !strcmp(name, "workdir"))
+		o->image_options.dependent = dependent;
+	return OPTS_RUN;
+}
+
+static enum opts_result store_health_check(struct health_spec *h, char *text)
+{
+	const char *path, *why;
+	int port;
+
+	if (health_kind(text, &port, &path, &why) == HEALTH_NONE) {
+		log_err("--health %s: %s", text, why);
+		return OPTS_ERROR;
+	}
+	h->what = text;
+	return OPTS_RUN;
+}
+
+/* A restart passes the settings as JSON. */
+static enum opts_result store_restart_settings(struct run_opts *o, const char *text)
+{
+	json_auto_t *both = json_loads(text, 0, NULL);
+
+	opts_take_settings(o, both);
+	if (o->again && both)
+		return OPTS_RUN;
+	log_err("--again-with is for use by ssi-run only");
+	return OPTS_ERROR;
+}
+
+static enum opts_result store_value(struct run_opts *o, const struct run_option *option, json_t *value,
+				    char *text)
+{
+	switch (option->target) {
+	case TO_SETTINGS:
+		store_setting(o->settings, option, value);
+		break;
+	case TO_RULES:
+		return store_rule(o, option->name, value);
+	case TO_IMAGE:
+		return store_image_option(o, option->name, text);
+	case TO_SWITCH:
+		option_field(bool, o, option) = json_is_true(value) || json_integer_value(value);
+		break;
+	case TO_NUMBER:
+		option_field(int, o, option) = (int)json_integer_value(value);
+		break;
+	case TO_NAME:
+		snprintf(&option_field(char, o, option), OPTS_NAME_MAX + 1, "%s", text);
+		break;
+	case TO_TEXT:
+		option_field(const char *, o, option) = text;
+		break;
+	case TO_DATA:
+		return opts_append_data(o, text) < 0 ? OPTS_ERROR : OPTS_RUN;
+	case TO_HEALTH:
+		return store_health_check(&o->health, text);
+	case TO_AGAIN:
+		o->again = true;
+		snprintf(o->former_home, sizeof(o->former_home), "%s", text ?: "");
+		break;
+	case TO_AGAIN_WITH:
+		return store_restart_settings(o, text);
+	case TO_HELP:
+	case TO_VERSION:
+		fputs(option->target == TO_HELP ? opts_usage : "ssi-run " SSI_VERSION "\n", stdout);
+		return OPTS_DONE;
+	}
+	return OPTS_RUN;
+}
+
+enum opts_result option_parse_and_store(struct run_opts *o, const struct run_option *option, char *text)
+{
+	json_auto_t *value = option_parse_value(option, text);
+
+	if (value && !(option->flags & OPTION_ONCE && json_object_get(o->settings, option->name)))
+		return store_value(o, option, value, text);
+	log_err("--%s %.80s: use %s", option->name, text, option->valid);
+	return OPTS_ERROR;
+}
+
+/* ---- Restart ---- */
+
+static void add_option(json_t *words, const struct run_option *option, const char *text)
+{
+	if (option->parse && (!text || !*text))
+		return;
+	json_array_append_new(words, json_sprintf("--%s", option->name));
+	if (option->parse)
+		json_array_append_new(words, json_string_nocheck(text));
+}
+
+static void add_number(json_t *words, const struct run_option *option, int number)
+{
+	json_auto_t *text = option_format_number(option, number);
+
+	add_option(words, option, json_string_value(text));
+}
+
+static void add_restart_words(json_t *words, const struct run_opts *o, const struct run_option *option)
+{
+	switch (option->target) {
+	case TO_RULES:
+		add_option(words, option, field_string(o->rules, option->name));
+		break;
+	case TO_SWITCH:
+		if (option_field(bool, o, option))
+			add_number(words, option, 1);
+		break;
+	case TO_NUMBER:
+		add_number(words, option, option_field(int, o, option));
+		break;
+	case TO_NAME:
+		add_option(words, option, &option_field(char, o, option));
+		break;
+	case TO_DATA:
+		for (int i = 0; i < opts_n_volumes(o); i++)
+			add_option(words, option, o->data[i]);
+		break;
+	case TO_HEALTH:
+		add_option(words, option, o->health.what);
+		break;
+	default:
+		break;
+	}
+}
+
+json_t *options_to_restart_words(const struct run_opts *o)
+{
+	json_auto_t *both = json_pack("{sO* sO*}", "settings", o->settings, "unit_limits", o->unit_limits);
+	_free_ char *settings = json_dumps(both, JSON_COMPACT);
+	json_t *words = json_pack("[s s s s]", "--name", o->name, "--again-with", settings);
+
+	each_run_option(option)
+		if (option->flags & OPTION_RESTARTS)
+			add_restart_words(words, o, option);
+	return words;
+}

@@ -5,7 +5,7 @@
 # memory: 1536
 # parts
 # Runs the README's example, and the commands of the guides for volumes and databases. A script takes the place of Gitea,
-# and a local image that of the registry's. volumes/volume-backup.sh runs the sections on backups.
+# and a local image that of the registry's. volumes/volume-backup.sh, volumes/volume-failover.sh and nfs.sh run the other sections.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
 . "$TEST_TOP/tests/net/support/guides.sh"

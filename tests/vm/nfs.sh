@@ -7,6 +7,7 @@
 # data there while a session writes.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/guides.sh"
 cluster_up 2
 
 for node in n1 n2; do
@@ -25,9 +26,9 @@ HOLDER=nobody SHARED=/nfs/exclusive CLUSTER=$CLUSTER NETDIR=$VMDIR "$TEST_TOP/te
 
 step "MariaDB keeps its locks, its session and all rows"
 expose
-options=(--no-defaults --datadir=/nfs/mysql --innodb-log-file-size=8M --innodb-buffer-pool-size=16M --skip-ssl --skip-grant-tables)
+options="--innodb-log-file-size=8M --innodb-buffer-pool-size=16M --skip-ssl --skip-grant-tables"
 on n1 install -d -o mysql -g mysql /nfs/mysql /nfs/mysql/test
-on n1 netctl service add db --user mysql --exclusive /nfs/mysql -- mariadbd "${options[@]}" --socket=/tmp/mariadb.sock
+run_guide migrate-a-database 'Keep the data on NFS' "s/--no-defaults/& $options/"
 sql() { on client mariadb -h $VIP -nNB --skip-reconnect --skip-ssl test "$@"; }
 wait_for "MariaDB listens" 60 on client nc -z $VIP 3306
 sql -e 'create table t (n int primary key) engine InnoDB'

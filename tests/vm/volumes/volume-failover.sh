@@ -4,6 +4,7 @@
 # One case of each way in which a volume changes its owner or loses a copy, under a client that detects lost commits.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
+. "$TEST_TOP/tests/net/support/guides.sh"
 
 volumes_up 6000
 on n1 netctl volume create db --size 48M --nodes n1,n2
@@ -121,7 +122,7 @@ assert reports 'volume db is unavailable'
 refuses 'volume db is unavailable' "$ASK" netctl volume create db --size 48M
 refuses 'no current copy' "$mirror" ssi-run --volume db:/srv/db true
 refuses "all changes since .* only the copy on $owner has.*--yes" "$ASK" netctl volume revert db
-on "$ASK" netctl volume revert db --yes
+on "$ASK" sh -c "$(guide_commands volumes 'What happens after a failure') --yes"
 client_begin db sqlite 7100
 power_on "$owner"
 wait_healthy db

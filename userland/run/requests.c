@@ -50,7 +50,7 @@ static const char *const features[] = {"data_stream",	"throttle", "rounds", "con
 
 static json_t *run_hello(const char *name)
 {
-	json_t *hello;
+	json_auto_t *hello = NULL;
 
 	if (run.ns.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
@@ -61,10 +61,11 @@ static json_t *run_hello(const char *name)
 			  (json_int_t)run.since_ms, "health", health_json(), "alone", may_omit_init(),
 			  "undecided", run.state == RUN_KILLED, "workers", WORKERS_FORMAT, "starting",
 			  lifecycle_may_be_unready());
-	json_object_update_new(hello, opts_to_json(&run.opts));
+	if (json_object_update_new(hello, opts_to_json(&run.opts)) < 0)
+		return NULL;
 	for (const char *const *feature = features; *feature; feature++)
 		json_object_set_new(hello, *feature, json_true());
-	return json_pack("{so}", "hello", hello);
+	return json_pack("{sO}", "hello", hello);
 }
 
 /* ---- Requests other than migration and checkpoint ---- */

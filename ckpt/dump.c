@@ -62,8 +62,8 @@ static int recheck_frozen(struct ckpt_job *j, const pid_t *pids, const pid_t *ot
 		return -EAGAIN;
 	}
 	ckpt_events_frozen(others);
-	return ckpt_save_owners_and_runtime_files(others, data_dirs_resolve_symlinks(j->data), j->dir,
-						  j->error)
+	return ckpt_save_file_owners_and_runtime_files(others, data_dirs_resolve_symlinks(j->data), j->dir,
+						       j->error)
 		       ?: (j->streams ? called_accept(others, j->error) : 0);
 }
 
@@ -165,7 +165,7 @@ int ckpt_dump_app(struct ckpt_job *j)
 	err = criu_start_process(&criu, j, CRIU_DUMP) ?: criu_run_until_notification(&criu, CRIU_SET_UP);
 	if (j->fastpath)
 		fastpath_load_bpf_iterator();
-	ckpt_prefault_memory();
+	ckpt_prefault_own_stack_and_heap();
 	/* The second pass writes what has changed during the first. */
 	err = err ?: app_volume_flush(true, j->error) ?: app_volume_flush(true, j->error);
 	err = err ?: j->reached(j, CKPT_READY);

@@ -102,7 +102,7 @@ int ckpt_write_precopy_round(struct ckpt_job *j, const char *base, bool memory);
  * On the target, applies the data directory changes of iterations j->rounds + 1 to `upto` to the staging
  * copies. Errors are as above.
  */
-int ckpt_apply_precopy_data_rounds(struct ckpt_job *j, unsigned int upto);
+int ckpt_apply_precopy_data_dir_changes(struct ckpt_job *j, unsigned int upto);
 /*
  * Called from `reached` during a restore. Waits until `fd` is readable. Returns -ECHILD with a message in
  * j->error if CRIU or a restored process exits first.

@@ -148,7 +148,7 @@ int ckpt_dump_recheck_blockers(const struct ckpt_supervisor_context *o, const pi
 		inspect_peers(o, pids);
 	if (json_array_size(late_peers) == 0)
 		return ckpt_check_no_new_mounts(pids, error);
-	remedy = ckpt_format_refusal(late_peers, text, sizeof(text));
+	remedy = ckpt_format_first_refusal(late_peers, text, sizeof(text));
 	snprintf(error, CKPT_ERROR_MAX, "%s: %s", text, remedy);
 	return -EISCONN;
 }
@@ -156,7 +156,7 @@ int ckpt_dump_recheck_blockers(const struct ckpt_supervisor_context *o, const pi
 static int keep_pipes(const struct ckpt_supervisor_context *o, const struct ckpt_fd_list *all,
 		      const uint64_t stdio[3], char error[CKPT_ERROR_MAX])
 {
-	int err = pipes_keep(all, o->streams, stdio, o->dir);
+	int err = external_pipes_hand_over_to_relay(all, o->streams, stdio, o->dir);
 
 	if (err < 0)
 		snprintf(error, CKPT_ERROR_MAX,
@@ -168,9 +168,10 @@ static int save_sockets(const struct ckpt_supervisor_context *o, const struct ck
 			char error[CKPT_ERROR_MAX])
 {
 	bool written = ckpt_socket_options_save(all, o->dir) == 0 &&
-		       unassigned_addresses_save(all, o->dir) == 0 &&
-		       ckpt_socket_queues_save(all, o->dir, o->accepts, loopback_conns_claim_unaccepted) == 0;
-	int err = loopback_conns_send_unaccepted(o->streams, o->dir, error);
+		       socket_nonlocal_addresses_save(all, o->dir) == 0 &&
+		       ckpt_socket_queues_save(all, o->dir, o->accepts,
+					       loopback_conns_store_unaccepted_if_relayed) == 0;
+	int err = loopback_conns_send_unaccepted_to_relay(o->streams, o->dir, error);
 
 	if (err || written)
 		return err;
@@ -201,8 +202,9 @@ static int count_fast_sockets(const struct ckpt_supervisor_context *o, const pid
 	return n < 0 ? n : 0;
 }
 
-int ckpt_dump_verify_and_save_extras(const struct ckpt_supervisor_context *o, const pid_t *pids,
-				     const uint64_t pipes[3], int users[3], char error[CKPT_ERROR_MAX])
+int ckpt_dump_verify_and_save_non_criu_state(const struct ckpt_supervisor_context *o, const pid_t *pids,
+					     const uint64_t pipes[3], int users[3],
+					     char error[CKPT_ERROR_MAX])
 {
 	int n = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_export(pids, o->dir, error) : 0, err;
 	_free_ pid_t *of_criu = ckpt_dump_list_pids_for_criu(o, pids);
@@ -217,10 +219,10 @@ int ckpt_dump_verify_and_save_extras(const struct ckpt_supervisor_context *o, co
 		    : ckpt_verify_images_match_processes(CKPT_AFTER_DUMP, of_criu, all, o->dir, o->tcp,
 							 error);
 	err = err ?: ckpt_tasks_save_snapshot(pids, o->dir, error) ?: save_extra_state(o, all, pipes, error);
-	ckpt_count_fds_per_pipe(all, pipes, users);
+	ckpt_count_fds_per_stdio_pipe(all, pipes, users);
 	ckpt_fd_list_free(all);
 	if (err < 0)
-		ckpt_dump_roll_back_connections(o, pids);
+		ckpt_dump_resume_conns_after_abort(o, pids);
 	return err ?: n + (o->tcp == CKPT_TCP_MODULE ? 0 : fast_sockets);
 }
 
@@ -256,15 +258,15 @@ static void unblock_loopback(const struct ckpt_supervisor_context *o, const pid_
 	int err;
 
 	if (ckpt_has_unaccepted_self_conns(o->dir))
-		waiting = ckpt_self_conns_disconnect(pids ?: (own = o->pids()), o->dir);
+		waiting = ckpt_unaccepted_self_conns_disconnect(pids ?: (own = o->pids()), o->dir);
 	lo_block_set(lo_block_fd(), LO_BLOCK_OFF);
-	err = waiting ? ckpt_self_conns_reconnect(waiting) : 0;
+	err = waiting ? ckpt_unaccepted_self_conns_reconnect(waiting) : 0;
 	if (err < 0)
 		o->lost("a connection from the application to itself was lost while waiting for accept()",
 			err, RESTART_IF_STUCK);
 }
 
-void ckpt_dump_roll_back_connections(const struct ckpt_supervisor_context *o, const pid_t *pids)
+void ckpt_dump_resume_conns_after_abort(const struct ckpt_supervisor_context *o, const pid_t *pids)
 {
 	char error[CKPT_ERROR_MAX];
 
@@ -322,8 +324,8 @@ int ckpt_restore_verify_and_import_conns(const struct ckpt_supervisor_context *o
 	return err < 0 ? err : 0;
 }
 
-void ckpt_restore_finish(const struct ckpt_supervisor_context *o, const pid_t *pids,
-			 const struct ckpt_fd_list *all)
+void ckpt_restore_sockopts_and_tcp_clocks(const struct ckpt_supervisor_context *o, const pid_t *pids,
+					  const struct ckpt_fd_list *all)
 {
 	char error[CKPT_ERROR_MAX];
 	int err = ckpt_socket_options_restore(all, pids, o->dir, error);
@@ -331,7 +333,7 @@ void ckpt_restore_finish(const struct ckpt_supervisor_context *o, const pid_t *p
 	if (err < 0)
 		o->lost(error, err, "give this node the kernel features and network settings of the source");
 	caught_up_ms = 0;
-	fds_in_flight = o->tcp == CKPT_TCP_IMAGES && passed_any(all);
+	fds_in_flight = o->tcp == CKPT_TCP_IMAGES && scm_rights_has_queued_fds(all);
 	if (o->tcp != CKPT_TCP_MODULE)
 		advance_clocks(o, all);
 }
@@ -361,7 +363,7 @@ static void activate_passed(const struct ckpt_supervisor_context *o)
 	_free_ pid_t *pids = o->pids();
 	struct ckpt_fd_list *all = ckpt_list_fds_except_exported_conns(o, pids);
 
-	passed_activate(all, (uint32_t)caught_up_ms);
+	scm_rights_activate_queued_tcp_conns(all, (uint32_t)caught_up_ms);
 	ckpt_fd_list_free(all);
 }
 
@@ -388,6 +390,6 @@ void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o)
 
 void ckpt_restore_sched_after_resume(const pid_t *pids, const char *dir)
 {
-	ckpt_set_realtime_priority(pids, false);
+	ckpt_set_app_realtime_priority(pids, false);
 	ckpt_thread_sched_attrs_restore(pids, dir);
 }

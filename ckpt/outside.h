@@ -8,9 +8,9 @@
  *                              CKPT_READY
  *            stopped by CRIU               ckpt_dump_inspect_frozen_processes(), as soon as all are stopped
  *                              CKPT_HELD
- *            frozen                        ckpt_dump_recheck_blockers(), ckpt_dump_verify_and_save_extras()
- *            resume on abort               ckpt_dump_roll_back_connections()
- *   restore  restored, frozen  CKPT_HELD   ckpt_restore_verify_and_import_conns(), ckpt_restore_finish()
+ *            frozen                        ckpt_dump_recheck_blockers(), ckpt_dump_verify_and_save_non_criu_state()
+ *            resume on abort               ckpt_dump_resume_conns_after_abort()
+ *   restore  restored, frozen  CKPT_HELD   ckpt_restore_verify_and_import_conns(), ckpt_restore_sockopts_and_tcp_clocks()
  *            about to resume               ckpt_restore_activate_connections()
  *                              CKPT_RUNS
  *   both     running                       ckpt_restore_sched_after_resume()
@@ -69,22 +69,23 @@ int ckpt_dump_recheck_blockers(const struct ckpt_supervisor_context *o, const pi
  * number of TCP connections or -errno, with -ENOSPC if the image directory is full. `users` receives the
  * number of fds that refer to each of `pipes`.
  */
-int ckpt_dump_verify_and_save_extras(const struct ckpt_supervisor_context *o, const pid_t *pids,
-				     const uint64_t pipes[3], int users[3], char error[CKPT_ERROR_MAX]);
+int ckpt_dump_verify_and_save_non_criu_state(const struct ckpt_supervisor_context *o, const pid_t *pids,
+					     const uint64_t pipes[3], int users[3],
+					     char error[CKPT_ERROR_MAX]);
 /*
  * Keeps the fast path's sockets from sending a FIN or RST. It can overlap with the transfer, but must precede
  * its end, after which the application survives the death of these processes.
  */
 void ckpt_dump_suppress_fin_and_rst(const struct ckpt_supervisor_context *o, const pid_t *pids);
-/* Reports the losses of ckpt_dump_verify_and_save_extras(), once the application has left or its checkpoint is written. */
+/* Reports the losses of ckpt_dump_verify_and_save_non_criu_state(), once the application has left or its checkpoint is written. */
 void ckpt_dump_report_lost_state(const struct ckpt_supervisor_context *o);
-/* Returns how many of the connections that ckpt_dump_verify_and_save_extras() counted take the fast path. */
+/* Returns how many of the connections that ckpt_dump_verify_and_save_non_criu_state() counted take the fast path. */
 int ckpt_dump_count_fastpath_sockets(void);
 /*
  * After an aborted dump, resumes the connections that were exported or accepted on the application's
  * behalf.
  */
-void ckpt_dump_roll_back_connections(const struct ckpt_supervisor_context *o, const pid_t *pids);
+void ckpt_dump_resume_conns_after_abort(const struct ckpt_supervisor_context *o, const pid_t *pids);
 
 /* Lists the fds like ckpt_fd_list_read(), without the connections that the fast path or ssi_core migrates. */
 struct ckpt_fd_list *ckpt_list_fds_except_exported_conns(const struct ckpt_supervisor_context *o,
@@ -96,8 +97,8 @@ struct ckpt_fd_list *ckpt_list_fds_except_exported_conns(const struct ckpt_super
 int ckpt_restore_verify_and_import_conns(const struct ckpt_supervisor_context *o, const pid_t *pids,
 					 const struct ckpt_fd_list *all, char error[CKPT_ERROR_MAX]);
 /* Does the restore steps that cannot fail. They overlap with the cluster's agreement on the switchover. */
-void ckpt_restore_finish(const struct ckpt_supervisor_context *o, const pid_t *pids,
-			 const struct ckpt_fd_list *all);
+void ckpt_restore_sockopts_and_tcp_clocks(const struct ckpt_supervisor_context *o, const pid_t *pids,
+					  const struct ckpt_fd_list *all);
 /* Activates the connections once this node owns the processes, just before they resume. */
 void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o);
 

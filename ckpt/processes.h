@@ -19,7 +19,7 @@ pid_t ckpt_fork_with_pid(pid_t pid);
 char ckpt_process_state(pid_t tid);
 /* Returns the tracer of the first process, normally CRIU, or 0. */
 pid_t ckpt_find_tracer(const pid_t *pids);
-bool ckpt_process_is_traced(const pid_t *pids);
+bool ckpt_first_process_is_traced(const pid_t *pids);
 /* Returns true if all threads are traced. */
 bool ckpt_all_threads_are_traced(const pid_t *pids);
 
@@ -30,9 +30,9 @@ bool ckpt_all_threads_are_traced(const pid_t *pids);
 #define CKPT_RT_PRIORITY_FROZEN 1
 #define CKPT_RT_PRIORITY	2
 /* Boosts all threads to CKPT_RT_PRIORITY_FROZEN, or removes the boost. */
-void ckpt_set_realtime_priority(const pid_t *pids, bool on);
+void ckpt_set_app_realtime_priority(const pid_t *pids, bool on);
 /* Prefaults the caller's stack and heap before the freeze begins. */
-void ckpt_prefault_memory(void);
+void ckpt_prefault_own_stack_and_heap(void);
 /*
  * Preserve timer slack and I/O priority, which threads would otherwise lose. ckpt_thread_sched_attrs_save() writes
  * them to `dir` before the freeze and returns 0 or -errno. ckpt_thread_sched_attrs_restore() restores them when the

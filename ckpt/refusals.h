@@ -32,7 +32,7 @@
 json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root,
 			   bool ipc_host, json_t *split_conns, json_t *notes);
 /* Formats the first refusal as one line. Returns its remedy, which is valid as long as the array. */
-const char *ckpt_format_refusal(json_t *list, char *out, size_t size);
+const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
 /*
  * Returns the resources that the target must provide, except files in the `data` directories. The caller
  * frees the result. The keys are:
@@ -83,6 +83,6 @@ void ckpt_node_socket_table_free(struct inet_socket_table *node);
 json_t *ckpt_find_external_conn_blockers(const pid_t *pids, struct inet_socket_table *node, json_t *follow);
 int ckpt_check_no_new_mounts(const pid_t *pids, char error[CKPT_ERROR_MAX]);
 /* Returns the notes of the checks during the freeze, or NULL if there are none. The caller frees them. */
-json_t *ckpt_collect_freeze_warnings(const char *images);
+json_t *ckpt_load_freeze_check_notes(const char *images);
 
 #endif

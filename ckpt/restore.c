@@ -112,7 +112,8 @@ static int fix_names(struct ckpt_job *j)
 
 	err = err ?: workers_resolve_target_file_paths(j->dir, migrated_dirs(j), j->program, j->error);
 	if (!err && j->streams &&
-	    (err = unix_listeners_mark_criu_external(j->dir, j->streams) ?: pipes_mark(j->dir)) < 0)
+	    (err = unix_listeners_mark_criu_external(j->dir, j->streams)
+			   ?: external_pipes_patch_images(j->dir)) < 0)
 		snprintf(j->error, sizeof(j->error), "cannot update the sockets and pipes in the images: %s",
 			 strerror(-err));
 	err = err ?: ckpt_reserve_unix_socket_paths(j->dir, j->error);
@@ -245,14 +246,14 @@ int ckpt_restore_app(struct ckpt_job *j)
 	err = rootfs_prepare_mounts(j->error);
 	if (err)
 		return err;
-	root_cache(j->executed);
+	rootfs_load_files_into_page_cache(j->executed);
 	last_pid = skip_pids_past_self();
 	ckpt_events_before_restore(j);
 	j->reached(j, CKPT_PREPARED);
 	/* CRIU proceeds as far as it can without images. */
 	err = criu_start_process(&criu, j, CRIU_RESTORE) ?: check_stream_reader(j, criu.pid);
 	close_fd(&j->memory); /* the source must notice if CRIU exits */
-	ckpt_prefault_memory();
+	ckpt_prefault_own_stack_and_heap();
 	err = err ?: j->reached(j, CKPT_READY);
 	/*
 	 * The images have arrived. Prepare everything that the processes need, and then give CRIU its first
@@ -269,7 +270,7 @@ int ckpt_restore_app(struct ckpt_job *j)
 	if (!err)
 		criu_raise_priority(&criu);
 	err = err ?: mount_nested_proc(j, &criu);
-	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_wait_and_verify(j->error);
+	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_wait_for_connections(j->error);
 	err = err ?: ckpt_events_load(j);
 	/*
 	 * The processes are restored and stopped. Once their data is on disk, they wait until this node
@@ -296,7 +297,7 @@ int ckpt_restore_app(struct ckpt_job *j)
 	return criu_finish_or_roll_back(&criu, err);
 }
 
-int ckpt_apply_precopy_data_rounds(struct ckpt_job *j, unsigned int upto)
+int ckpt_apply_precopy_data_dir_changes(struct ckpt_job *j, unsigned int upto)
 {
 	char path[PATH_MAX];
 	int err = 0;

@@ -72,7 +72,7 @@ void memory_tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader,
 	for_sender.progress = hooks.progress;
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* each process takes several fds */
 		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
-	shm_segment_set_ipc_namespace_pid(ipc_init);
+	shm_segment_init_lookup(ipc_init);
 	memory_sender_begin_stream(stream, &for_sender);
 	memory_sender_send_control_frame(
 		MEMORY_SYNC); /* the target may be slow to start, and a stream that nobody reads times out */
@@ -82,9 +82,9 @@ void memory_tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader,
 static uint64_t collect(enum tracker_stage stage)
 {
 	_free_ pid_t *pids = stage == STAGE_ATTACHES ? pids_without_workers() : NULL;
-	const uint64_t bytes = private_memory_collect_changes(pids, stage);
+	const uint64_t bytes = private_memory_collect_dirty_pages(pids, stage);
 
-	return bytes + (interrupted(0) ? 0 : shared_memory_collect_changes(&hooks, stage));
+	return bytes + (interrupted(0) ? 0 : shared_memory_collect_dirty_pages(&hooks, stage));
 }
 
 /* A page is read only after every write that began before its protection has ended. Returns as private_memory_send_dirty_pages(). */
@@ -190,14 +190,14 @@ static void write_plan(const char *images)
 	struct memory_plan plan = {0};
 	int err;
 
-	private_memory_forget_other_processes(pids);
-	private_memory_untrack_after_fork(pids);
+	private_memory_forget_stale_processes(pids);
+	private_memory_untrack_large_fork_parents(pids);
 	for (const pid_t *p = pids; *p; p++)
 		add_process(&plan, *p);
 	memory_plan_link_process_tree(&plan);
-	workers_add_page_store_to_plan(&plan);
+	workers_add_page_store_to_memory_plan(&plan);
 	shared_memory_add_to_plan(&plan);
-	shared_memory_omit_from_archive(dir);
+	shared_memory_omit_from_dev_shm_archive(dir);
 	err = dir < 0 ? -ENOENT : memory_plan_save(&plan, dir);
 	if (err)
 		memory_sender_set_error(err, "cannot write %s/" MEMORY_PLAN_FILE ": %s", images,
@@ -220,7 +220,7 @@ static void after_dump(const char *images, bool verify)
 	_free_ pid_t *others = pids_without_workers();
 
 	workers_validate_after_criu_dump(images, others);
-	private_memory_collect_changes(NULL, STAGE_DUMPED);
+	private_memory_collect_dirty_pages(NULL, STAGE_DUMPED);
 	private_memory_send_dirty_pages(STAGE_DUMPED, false);
 	shared_memory_link_files_on_target();
 	if (verify) {

@@ -43,7 +43,7 @@
 #include "userland/lib/image/root.h"
 
 /* If the refusal was a duplicate, the last entry already has its peer name. */
-void check_set_split_conn_peer_name(struct migration_check *c, const char *who)
+void check_set_last_external_conn_peer_name(struct migration_check *c, const char *who)
 {
 	json_t *last = json_array_get(c->split_conns, json_array_size(c->split_conns) - 1);
 
@@ -71,7 +71,7 @@ static void check_anon(struct migration_check *c, const struct ckpt_process_fd *
 			"a fanotify mark on a file system without file handles, such as an overlay, "
 			"cannot be migrated",
 			"put the watched files on another file system");
-	else if (strcmp(kind, "inotify") == 0 && check_is_watching_deleted_file(f))
+	else if (strcmp(kind, "inotify") == 0 && check_is_watching_deleted_tmpfs_file(f))
 		migration_check_add_fd_refusal(
 			c, f, "an inotify watch on a deleted file of a tmpfs cannot be migrated",
 			"try again after the program has closed the file");
@@ -163,8 +163,8 @@ static void name_other_end(struct migration_check *c, const struct ckpt_process_
 
 	if (h)
 		check_format_process_name(h->pid, name, sizeof(name));
-	check_set_split_conn_peer_name(c, strncmp(name, "ssi-streams ", 12) ? name
-									    : "a program on another node");
+	check_set_last_external_conn_peer_name(
+		c, strncmp(name, "ssi-streams ", 12) ? name : "a program on another node");
 }
 
 static void refuse_pipe(struct migration_check *c, const struct ckpt_process_fd *f)
@@ -203,7 +203,7 @@ static void check_both_ends(struct migration_check *c, const struct ckpt_process
 			"make the program open only one end, or use a socket");
 	else if (read || write)
 		refuse_pipe(c, f);
-	pipes_note(f->st.st_ino, read, write);
+	external_pipes_record_fifo_access(f->st.st_ino, read, write);
 }
 
 /*
@@ -216,7 +216,7 @@ static void check_writerless_fifo(struct migration_check *c, const struct ckpt_p
 	    is_private_fifo(c, f))
 		return;
 	refuse_pipe(c, f);
-	pipes_note(f->st.st_ino, false, true);
+	external_pipes_record_fifo_access(f->st.st_ino, false, true);
 }
 
 static void check_pipe(struct migration_check *c, const struct ckpt_process_fd *f)
@@ -242,7 +242,7 @@ static void check_pipe(struct migration_check *c, const struct ckpt_process_fd *
 
 /* ---- sockets ---------------------------------------------------------------------------------------- */
 
-/* check_socket_peers() has sorted the sockets. */
+/* check_node_local_connection_peers() has sorted the sockets. */
 static bool is_own_socket(const struct migration_check *c, ino_t inode)
 {
 	return c->n_unix && bsearch(&inode, c->unix_sockets, c->n_unix, sizeof(inode), compare_inodes);
@@ -289,8 +289,8 @@ static void name_unix_peer(struct migration_check *c, int fd)
 
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.pid > 0)
 		check_format_process_name(peer.pid, name, sizeof(name));
-	check_set_split_conn_peer_name(c, strncmp(name, "ssi-streams ", 12) ? name
-									    : "a program on another node");
+	check_set_last_external_conn_peer_name(
+		c, strncmp(name, "ssi-streams ", 12) ? name : "a program on another node");
 }
 
 /*
@@ -474,7 +474,7 @@ static void check_fd(void *arg, const struct ckpt_process_fd *f)
 		return;
 	check_shm(c, f->pid, f->fd, f->link);
 	check_secret(c, f->pid, f->fd, f->link);
-	check_notify_timer_fd_migratable(c, f);
+	check_notification_or_pty_fd_migratable(c, f);
 	if (strncmp(f->link, "anon_inode:", 11) == 0)
 		check_anon(c, f, f->link + 11);
 	else if (S_ISFIFO(f->st.st_mode))
@@ -487,7 +487,7 @@ static void check_fd(void *arg, const struct ckpt_process_fd *f)
 		migration_check_add_fd_refusal(c, f, "an open block device cannot be migrated",
 					       "make the program close it");
 	else if (S_ISREG(f->st.st_mode)) {
-		check_sqlite_file_in_data_dir(c, f);
+		check_refuse_sqlite_db_in_data_dir(c, f);
 		check_refuse_file_lease(c, f);
 		check_namespace_fd_migratable(c, f);
 	}
@@ -505,7 +505,7 @@ pid_t ckpt_find_tracer(const pid_t *pids)
 	return pids && *pids ? tracer_of(*pids) : 0;
 }
 
-bool ckpt_process_is_traced(const pid_t *pids)
+bool ckpt_first_process_is_traced(const pid_t *pids)
 {
 	return ckpt_find_tracer(pids) != 0;
 }
@@ -612,7 +612,7 @@ json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *con
 	multicast_groups_read_node_list();
 	check_collect_node_inet_sockets(&c, true);
 	fds_for_each(pids, collect_unix, &c);
-	check_socket_peers(&c);
+	check_node_local_connection_peers(&c);
 	migration_check_socket_state(&c);
 	collect_pipes(&c);
 	check_pipe_count(&c);
@@ -625,9 +625,9 @@ json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *con
 	check_all_hardlinked_deleted_files(&c);
 	check_files_can_be_reopened(&c);
 	if (notes)
-		json_decref(runtime_files_list_before_freeze(&c));
+		json_decref(runtime_files_list_closed_before_freeze(&c));
 	if (pids && *pids) {
-		check_mounts_below_data_dirs(&c, *pids, data);
+		check_refuse_mounts_below_data_dirs(&c, *pids, data);
 		check_app_mounts_migratable(&c);
 		check_overlayfs_inotify_watches(&c);
 	}
@@ -651,7 +651,7 @@ json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *con
 	return c.refusals;
 }
 
-const char *ckpt_format_refusal(json_t *list, char *out, size_t size)
+const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size)
 {
 	json_t *first = json_array_get(list, 0);
 	const char *path = field_string(first, "path");

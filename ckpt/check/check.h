@@ -19,10 +19,10 @@ void check_namespaces_migratable(struct migration_check *c, pid_t pid);
 void check_namespace_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f);
 
 /* Sets the "with" field of the last entry in `split_conns` to the name of the peer. */
-void check_set_split_conn_peer_name(struct migration_check *c, const char *who);
+void check_set_last_external_conn_peer_name(struct migration_check *c, const char *who);
 
 /* check_peers.c. Call it after all the application's sockets have been collected. */
-void check_socket_peers(struct migration_check *c);
+void check_node_local_connection_peers(struct migration_check *c);
 /* Formats a process for messages, for example "redis-server (pid 12)". */
 void check_format_process_name(pid_t pid, char *out, size_t size);
 /*
@@ -88,12 +88,12 @@ int check_stat_in_app_root(pid_t pid, const char *path, struct stat *st);
 bool check_has_unrestorable_watches(const struct migration_check *c, const struct ckpt_process_fd *f);
 void check_overlayfs_inotify_watches(struct migration_check *c);
 /*
- * check_is_writable_sqlite_db() returns true for an SQLite database that is open for writing. check_sqlite_file_in_data_dir() refuses
+ * check_is_writable_sqlite_db() returns true for an SQLite database that is open for writing. check_refuse_sqlite_db_in_data_dir() refuses
  * one that is in a data directory.
  */
 bool check_is_writable_sqlite_db(const struct ckpt_process_fd *f);
-void check_sqlite_file_in_data_dir(struct migration_check *c, const struct ckpt_process_fd *f);
+void check_refuse_sqlite_db_in_data_dir(struct migration_check *c, const struct ckpt_process_fd *f);
 /* Refuses mounts below the data directories. */
-void check_mounts_below_data_dirs(struct migration_check *c, pid_t pid, char *const *data);
+void check_refuse_mounts_below_data_dirs(struct migration_check *c, pid_t pid, char *const *data);
 
 #endif

@@ -63,7 +63,7 @@ void check_process_tree_restorable(struct migration_check *c)
 
 	for (const pid_t *p = c->pids; p && *p; p++)
 		check_foreground(c, *p);
-	if (proctree_snapshot_without_fds(&all, c->pids) < 0)
+	if (proctree_snapshot_from_kernel_without_fds(&all, c->pids) < 0)
 		return; /* a process exited during the scan */
 	odd = proctree_find_unrestorable_process(&all, process_pid_in_own_namespace(c->root), &who);
 	if (odd)

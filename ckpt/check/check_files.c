@@ -73,7 +73,7 @@ bool check_has_unrestorable_watches(const struct migration_check *c, const struc
 	while (info && !lost && fgets(line, sizeof(line), info)) {
 		if (!fsnotify_parse_fdinfo_watch(line, &inode, &device) || device == last)
 			continue;
-		lost = !fsnotify_is_overlay_searched(f->pid, c->data, device) &&
+		lost = !fsnotify_is_overlay_searchable(f->pid, c->data, device) &&
 		       (lacks_file_handles(f->pid, device) ||
 			(!is_mounted(*c->pids, device) && !is_mounted(0, device)));
 		last = device;
@@ -124,7 +124,7 @@ bool check_is_writable_sqlite_db(const struct ckpt_process_fd *f)
  * then refuses to write. With WAL, connections opened later ignore the locks of earlier ones, and both
  * write.
  */
-void check_sqlite_file_in_data_dir(struct migration_check *c, const struct ckpt_process_fd *f)
+void check_refuse_sqlite_db_in_data_dir(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	if (files_is_in_data_dirs(c->data, f->link) && !app_volume_is_on_device(f->st.st_dev) &&
 	    check_is_writable_sqlite_db(f))
@@ -142,7 +142,7 @@ static bool is_data_dir(char *const *data, const char *path)
 	return *data;
 }
 
-void check_mounts_below_data_dirs(struct migration_check *c, pid_t pid, char *const *data)
+void check_refuse_mounts_below_data_dirs(struct migration_check *c, pid_t pid, char *const *data)
 {
 	_procfs_ struct procfs mounts = procfs_open(pid, "mountinfo");
 	struct procfs_mount mount;

@@ -43,8 +43,8 @@ static int report_first_refusal(json_t *refusals, char error[CKPT_ERROR_MAX])
 	return first ? -EAGAIN : 0;
 }
 
-int ckpt_save_owners_and_runtime_files(const pid_t *pids, char *const *data, const char *images,
-				       char error[CKPT_ERROR_MAX])
+int ckpt_save_file_owners_and_runtime_files(const pid_t *pids, char *const *data, const char *images,
+					    char error[CKPT_ERROR_MAX])
 {
 	struct still s = {.check = {.refusals = json_array(), .notes = json_array(), .pids = pids},
 			  .runfiles = {.data = data,
@@ -75,7 +75,7 @@ int ckpt_save_owners_and_runtime_files(const pid_t *pids, char *const *data, con
 	return err ?: late;
 }
 
-json_t *ckpt_collect_freeze_warnings(const char *images)
+json_t *ckpt_load_freeze_check_notes(const char *images)
 {
 	char path[PATH_MAX];
 

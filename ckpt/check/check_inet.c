@@ -141,5 +141,5 @@ void check_inet_socket_migratable(struct migration_check *c, const struct ckpt_p
 	else if (protocol == IPPROTO_TCP)
 		check_tcp(c, f, fd);
 	else
-		migration_check_raw_multicast(c, f, fd);
+		migration_check_raw_socket_multicast(c, f, fd);
 }

@@ -191,7 +191,7 @@ static void refuse_outside(struct migration_check *c, const struct inet_socket_t
 		c->refusals = c->split_conns;
 	refuse(c, own, inode, reason, can_relay(own) ? CHECK_FOLLOW : REMEDY);
 	if (c->refusals == c->split_conns)
-		check_set_split_conn_peer_name(c, who);
+		check_set_last_external_conn_peer_name(c, who);
 	c->refusals = refusals;
 }
 
@@ -211,7 +211,7 @@ static void refuse_undelivered(struct migration_check *c, const struct inet_sock
 	       "the peer has closed this connection, but some of its data has not been delivered yet",
 	       "try again after the program has read the data");
 	if (c->refusals == c->split_conns)
-		check_set_split_conn_peer_name(c, "a program that has closed its end");
+		check_set_last_external_conn_peer_name(c, "a program that has closed its end");
 	c->refusals = refusals;
 }
 
@@ -278,7 +278,7 @@ static void check_udp_client(struct migration_check *c, const struct inet_socket
 	refuse_outside(c, &own, own.inode, pid);
 }
 
-void check_socket_peers(struct migration_check *c)
+void check_node_local_connection_peers(struct migration_check *c)
 {
 	socket_table_sort(&c->peers);
 	if (c->n_unix)
@@ -387,7 +387,7 @@ json_t *ckpt_find_external_conn_blockers(const pid_t *pids, struct inet_socket_t
 
 	free(node);
 	fds_for_each(pids, collect, &c);
-	check_socket_peers(&c);
+	check_node_local_connection_peers(&c);
 	if (follow) {
 		follow_datagrams(&c);
 		follow_listeners(&c);

@@ -106,7 +106,7 @@ void data_freeze_cost_finish_directory(struct data_freeze_cost *cost, struct mig
 	struct statfs fs = {0};
 
 	statfs(dir, &fs);
-	tracking = data_dir_change_tracking_method(dir, fs.f_type);
+	tracking = data_dir_get_change_tracking_method(dir, fs.f_type);
 	while (narrow && *narrow && !is_32_bit(*narrow))
 		narrow++;
 	if (image_is_layer(dir))

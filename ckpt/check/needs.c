@@ -93,7 +93,7 @@ static void add_binary_name(struct files *fs, const char *path, const char *show
 	char key[PATH_MAX + 8], hex[2 * PATH_MAX] = "";
 
 	if (!fs->addresses || image_root.file || runtime_file_path_below_tmp_dir(path) ||
-	    files_is_under_var_log(path) || files_is_on_pseudo_fs(path) ||
+	    files_is_under_var_log(path) || files_is_provided_on_every_node(path) ||
 	    files_is_in_data_dirs(fs->data, path) || fs->bytes >= FILES_BYTES)
 		return;
 	for (size_t i = 0; i < PATH_MAX - 1 && path[i]; i++)
@@ -112,7 +112,7 @@ static void add_file(struct files *fs, const char *path, const struct stat *st, 
 	if (key && strcmp(key, path) != 0)
 		add_binary_name(fs, path, key);
 	else if (key && path[0] == '/' && !files_is_in_data_dirs(fs->data, path) &&
-		 !files_is_on_pseudo_fs(path) && (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) &&
+		 !files_is_provided_on_every_node(path) && (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) &&
 		 fs->bytes < FILES_BYTES && !is_listed(fs, key, grows, log)) {
 		fs->bytes += strlen(key) + FILE_BYTES;
 		file = json_pack("{sI sb sI sI}", "size",
@@ -216,8 +216,9 @@ static void add_parent_dirs(void *fs, const char *path)
 /* Adds a file whose content does not matter, unless it migrates with the application. */
 static void need_name(struct files *fs, const char *path, const char *reason)
 {
-	if (!fs->addresses || image_root.file || fs->bytes >= FILES_BYTES || files_is_on_pseudo_fs(path) ||
-	    files_is_in_data_dirs(fs->data, path) || json_object_get(fs->created.paths, path))
+	if (!fs->addresses || image_root.file || fs->bytes >= FILES_BYTES ||
+	    files_is_provided_on_every_node(path) || files_is_in_data_dirs(fs->data, path) ||
+	    json_object_get(fs->created.paths, path))
 		return;
 	fs->bytes += strlen(path) + 2 * FILE_BYTES;
 	target_require_path(fs->list, path, reason,
@@ -324,7 +325,7 @@ static void add_socket(struct files *fs, const struct ckpt_process_fd *f)
 	socklen_t len = sizeof(un) - 1;
 
 	if (fs->addresses && fd >= 0)
-		multicast_add_required_interfaces(fs->list, fd);
+		multicast_add_interfaces_to_requirements(fs->list, fd);
 	if (fd < 0 || getsockname(fd, (struct sockaddr *)&un, &len) < 0 || un.sun_family != AF_UNIX)
 		return;
 	if (*un.sun_path && !image_root.file &&
@@ -340,7 +341,7 @@ static void add_pipe(struct files *fs, const struct ckpt_process_fd *f)
 	json_t *pipe;
 
 	if (f->link[0] != '/' || !f->st.st_nlink || files_is_in_data_dirs(fs->data, f->link) ||
-	    files_is_on_pseudo_fs(f->link))
+	    files_is_provided_on_every_node(f->link))
 		return;
 	snprintf(key, sizeof(key), "|%s", f->link);
 	pipe = json_pack("{sb}", "grows", 1);
@@ -394,9 +395,10 @@ static void need_link_dir(struct files *fs, const char *link, const char *name, 
 	json_t *need;
 
 	snprintf(dir, sizeof(dir), "%.*s/.", (int)(strrchr(name, '/') - name), name);
-	if (image_root.file || files_is_on_pseudo_fs(name) || files_is_in_data_dirs(programs, name) ||
-	    files_is_in_data_dirs(fs->data, name) || statfs(link, &type) < 0 ||
-	    type.f_type == OVERLAYFS_SUPER_MAGIC || check_stat_in_app_root(fs->pid, dir, &st) < 0)
+	if (image_root.file || files_is_provided_on_every_node(name) ||
+	    files_is_in_data_dirs(programs, name) || files_is_in_data_dirs(fs->data, name) ||
+	    statfs(link, &type) < 0 || type.f_type == OVERLAYFS_SUPER_MAGIC ||
+	    check_stat_in_app_root(fs->pid, dir, &st) < 0)
 		return;
 	if (st.st_dev != device) /* a kernel object, such as the ring "/[aio]", only appears to be there */
 		return;
@@ -453,7 +455,7 @@ static void add_open_file(struct files *fs, const struct ckpt_process_fd *f)
 	else if (log)
 		runtime_file_for_each_parent_dir(name, add_dir, fs);
 	add_file(fs, name, &f->st, log || (flags & O_ACCMODE) != O_RDONLY, log);
-	target_require_file_locks(json_object_get(fs->list, name), f);
+	target_require_file_locks_acquirable(json_object_get(fs->list, name), f);
 	mark_runtime_file(fs, name, name, &f->st);
 	if (fs->addresses && !log && check_is_writable_sqlite_db(f))
 		json_array_append_new(fs->databases, json_string(name));
@@ -696,7 +698,7 @@ static void add_executable(json_t *files, pid_t pid)
 
 static void add_closed_files(json_t *files, const pid_t *pids, char *const *data)
 {
-	json_t *created = runtime_files_list_before_freeze(
+	json_t *created = runtime_files_list_closed_before_freeze(
 		       &(struct migration_check){.pids = pids, .data = data}),
 	       *file;
 	char key[PATH_MAX + 1];

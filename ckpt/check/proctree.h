@@ -76,7 +76,7 @@ enum proctree_problem proctree_find_unrestorable_process(struct proctree_snapsho
 							 const struct proctree_process **who);
 
 /* Takes a snapshot of the processes without their open files. Returns 0 or -errno. */
-int proctree_snapshot_without_fds(struct proctree_snapshot *c, const pid_t *pids);
+int proctree_snapshot_from_kernel_without_fds(struct proctree_snapshot *c, const pid_t *pids);
 /*
  * Take a snapshot of frozen processes, from the kernel or from the images. `connections` says whether the
  * images contain the TCP connections. `but` (may be NULL) lists fds to omit and must match those omitted

@@ -75,7 +75,7 @@ static pid_t inner(const struct proctree_snapshot *c, const pid_t *pids, pid_t p
 	return 0;
 }
 
-int proctree_snapshot_without_fds(struct proctree_snapshot *c, const pid_t *pids)
+int proctree_snapshot_from_kernel_without_fds(struct proctree_snapshot *c, const pid_t *pids)
 {
 	struct proctree_process p;
 	int err = 0;
@@ -168,7 +168,7 @@ int proctree_snapshot_from_kernel(struct proctree_snapshot *c, const pid_t *pids
 				  const struct ckpt_fd_list *all, bool connections)
 {
 	struct reading r = {c, pids, connections, 0, 0};
-	int err = proctree_snapshot_without_fds(c, pids);
+	int err = proctree_snapshot_from_kernel_without_fds(c, pids);
 
 	if (!err)
 		ckpt_fd_list_for_each(all, add_open_file, &r);

@@ -100,7 +100,7 @@ static void put_external(struct protobuf_writer *m, json_t *keys)
 		const char *text = json_string_value(key) ?: "";
 
 		if (*text && m->len + strlen(text) + REQUEST_OVERHEAD < sizeof(m->data))
-			protobuf_put_string(m, CRIU_OPTS_EXTERNAL, text);
+			protobuf_put_string_field(m, CRIU_OPTS_EXTERNAL, text);
 	}
 }
 
@@ -108,8 +108,8 @@ static void put_inherited(struct protobuf_writer *m, const char *key, int fd)
 {
 	struct protobuf_writer entry = {0};
 
-	protobuf_put_string(&entry, CRIU_INHERIT_KEY, key);
-	protobuf_put_varint(&entry, CRIU_INHERIT_FD, (uint64_t)fd);
+	protobuf_put_string_field(&entry, CRIU_INHERIT_KEY, key);
+	protobuf_put_varint_field(&entry, CRIU_INHERIT_FD, (uint64_t)fd);
 	protobuf_put_nested_message(m, CRIU_OPTS_INHERIT_FD, &entry);
 }
 
@@ -119,27 +119,27 @@ static void put_options(struct protobuf_writer *m, const struct criu_process *c)
 	const struct ckpt_job *j = c->job;
 	bool restore = c->type == CRIU_RESTORE;
 
-	protobuf_put_varint(m, CRIU_OPTS_IMAGES_DIR_FD, (uint64_t)c->dir);
+	protobuf_put_varint_field(m, CRIU_OPTS_IMAGES_DIR_FD, (uint64_t)c->dir);
 	if (!restore)
-		protobuf_put_varint(m, CRIU_OPTS_PID, (uint64_t)j->root);
+		protobuf_put_varint_field(m, CRIU_OPTS_PID, (uint64_t)j->root);
 	if (!restore && j->parent)
-		protobuf_put_string(m, CRIU_OPTS_PARENT_IMG, j->parent);
+		protobuf_put_string_field(m, CRIU_OPTS_PARENT_IMG, j->parent);
 	if (c->type == CRIU_SINGLE_PRE_DUMP || (!restore && j->parent))
-		protobuf_put_varint(m, CRIU_OPTS_TRACK_MEM, 1);
-	protobuf_put_varint(m, j->tcp != CKPT_TCP_IMAGES ? CRIU_OPTS_TCP_CLOSE : CRIU_OPTS_TCP_ESTABLISHED,
-			    1);
-	protobuf_put_varint(m, CRIU_OPTS_TCP_SKIP_IN_FLIGHT, 1); /* see ckpt_socket_queues_save() */
-	protobuf_put_varint(m, CRIU_OPTS_EXT_UNIX_SK, 1);
-	protobuf_put_varint(m, CRIU_OPTS_FILE_LOCKS, 1);
-	protobuf_put_varint(m, CRIU_OPTS_LINK_REMAP, 1);
-	protobuf_put_varint(m, CRIU_OPTS_LOG_LEVEL, LOG_LEVEL);
-	protobuf_put_string(m, CRIU_OPTS_LOG_FILE, restore ? CKPT_LOG_RESTORE : CKPT_LOG_DUMP);
-	protobuf_put_varint(m, CRIU_OPTS_NOTIFY_SCRIPTS, 1);
-	protobuf_put_varint(m, CRIU_OPTS_MANAGE_CGROUPS_MODE, CRIU_CG_IGNORE);
-	protobuf_put_varint(m, CRIU_OPTS_GHOST_LIMIT, CRIU_GHOST_LIMIT);
-	protobuf_put_varint(m, CRIU_OPTS_NETWORK_LOCK, CRIU_NETWORK_LOCK_SKIP);
+		protobuf_put_varint_field(m, CRIU_OPTS_TRACK_MEM, 1);
+	protobuf_put_varint_field(
+		m, j->tcp != CKPT_TCP_IMAGES ? CRIU_OPTS_TCP_CLOSE : CRIU_OPTS_TCP_ESTABLISHED, 1);
+	protobuf_put_varint_field(m, CRIU_OPTS_TCP_SKIP_IN_FLIGHT, 1); /* see ckpt_socket_queues_save() */
+	protobuf_put_varint_field(m, CRIU_OPTS_EXT_UNIX_SK, 1);
+	protobuf_put_varint_field(m, CRIU_OPTS_FILE_LOCKS, 1);
+	protobuf_put_varint_field(m, CRIU_OPTS_LINK_REMAP, 1);
+	protobuf_put_varint_field(m, CRIU_OPTS_LOG_LEVEL, LOG_LEVEL);
+	protobuf_put_string_field(m, CRIU_OPTS_LOG_FILE, restore ? CKPT_LOG_RESTORE : CKPT_LOG_DUMP);
+	protobuf_put_varint_field(m, CRIU_OPTS_NOTIFY_SCRIPTS, 1);
+	protobuf_put_varint_field(m, CRIU_OPTS_MANAGE_CGROUPS_MODE, CRIU_CG_IGNORE);
+	protobuf_put_varint_field(m, CRIU_OPTS_GHOST_LIMIT, CRIU_GHOST_LIMIT);
+	protobuf_put_varint_field(m, CRIU_OPTS_NETWORK_LOCK, CRIU_NETWORK_LOCK_SKIP);
 	if (j->root != j->init)
-		protobuf_put_varint(m, restore ? CRIU_OPTS_RST_SIBLING : CRIU_OPTS_SHELL_JOB, 1);
+		protobuf_put_varint_field(m, restore ? CRIU_OPTS_RST_SIBLING : CRIU_OPTS_SHELL_JOB, 1);
 	for (int i = 0; restore && i < 3; i++) {
 		char key[64];
 
@@ -149,8 +149,8 @@ static void put_options(struct protobuf_writer *m, const struct criu_process *c)
 	if (restore && nested_pids())
 		put_inherited(m, NESTED_WORKER_KEY, WORKER_FD);
 	for (size_t i = 0; i < json_array_size(j->watched); i++)
-		protobuf_put_string(m, CRIU_OPTS_IRMAP_SCAN_PATHS,
-				    json_string_value(json_array_get(j->watched, i)));
+		protobuf_put_string_field(m, CRIU_OPTS_IRMAP_SCAN_PATHS,
+					  json_string_value(json_array_get(j->watched, i)));
 }
 
 static int send_message(const struct criu_process *c, const struct protobuf_writer *m)
@@ -165,7 +165,7 @@ static int send_request(const struct criu_process *c)
 	struct protobuf_writer req = {0}, opts = {0};
 
 	put_options(&opts, c);
-	protobuf_put_varint(&req, CRIU_REQ_TYPE, (uint64_t)c->type);
+	protobuf_put_varint_field(&req, CRIU_REQ_TYPE, (uint64_t)c->type);
 	protobuf_put_nested_message(&req, CRIU_REQ_OPTS, &opts);
 	return send_message(c, &req);
 }
@@ -180,12 +180,13 @@ static int reply_to_notify(struct criu_process *c, bool go_on)
 
 	c->waits = false;
 	if (c->type == CRIU_DUMP) {
-		protobuf_put_varint(&opts, CRIU_OPTS_IMAGES_DIR_FD, (uint64_t)c->dir); /* a required field */
+		protobuf_put_varint_field(&opts, CRIU_OPTS_IMAGES_DIR_FD,
+					  (uint64_t)c->dir); /* a required field */
 		put_external(&opts, c->job->external);
 		protobuf_put_nested_message(&req, CRIU_REQ_OPTS, &opts);
 	}
-	protobuf_put_varint(&req, CRIU_REQ_TYPE, CRIU_NOTIFY);
-	protobuf_put_varint(&req, CRIU_REQ_NOTIFY_SUCCESS, go_on);
+	protobuf_put_varint_field(&req, CRIU_REQ_TYPE, CRIU_NOTIFY);
+	protobuf_put_varint_field(&req, CRIU_REQ_NOTIFY_SUCCESS, go_on);
 	return send_message(c, &req);
 }
 

@@ -26,7 +26,7 @@ static int open_image(int dir, const char *name, uint32_t kind, unsigned char **
 	return criu_image_check_and_skip_magic(out, kind);
 }
 
-int criu_processes_each(int dir, int (*fn)(void *arg, pid_t pid), void *arg)
+int criu_images_for_each_process(int dir, int (*fn)(void *arg, pid_t pid), void *arg)
 {
 	_free_ unsigned char *data = NULL;
 	struct protobuf_reader tree, process;
@@ -93,9 +93,10 @@ static int visit_process(void *arg, pid_t pid)
 	return err;
 }
 
-int criu_fds_each(int dir, bool (*wanted)(void *arg, struct protobuf_reader entry),
-		  int (*fn)(void *arg, struct protobuf_reader entry, const struct ckpt_process_fd *f, int fd),
-		  void *arg)
+int criu_images_for_each_open_file(int dir, bool (*wanted)(void *arg, struct protobuf_reader entry),
+				   int (*fn)(void *arg, struct protobuf_reader entry,
+					     const struct ckpt_process_fd *f, int fd),
+				   void *arg)
 {
 	struct search s = {.dir = dir, .fn = fn, .arg = arg};
 	_free_ unsigned char *data = NULL;
@@ -112,7 +113,7 @@ int criu_fds_each(int dir, bool (*wanted)(void *arg, struct protobuf_reader entr
 	}
 	if (!err && s.n) {
 		qsort(s.list, s.n, sizeof(*s.list), by_id);
-		err = criu_processes_each(dir, visit_process, &s);
+		err = criu_images_for_each_process(dir, visit_process, &s);
 	}
 	free(s.list);
 	return err;

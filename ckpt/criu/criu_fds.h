@@ -12,14 +12,15 @@
 #include "ckpt/criu/criu_rpc.h"
 #include "ckpt/proc/fds.h"
 
-int criu_processes_each(int dir, int (*fn)(void *arg, pid_t pid), void *arg);
+int criu_images_for_each_process(int dir, int (*fn)(void *arg, pid_t pid), void *arg);
 
 /*
  * Calls `fn` once for each wanted entry of files.img that a process has open, with that process's descriptor
  * (only `pid` and `fd` are set) and a temporary duplicate of it.
  */
-int criu_fds_each(int dir, bool (*wanted)(void *arg, struct protobuf_reader entry),
-		  int (*fn)(void *arg, struct protobuf_reader entry, const struct ckpt_process_fd *f, int fd),
-		  void *arg);
+int criu_images_for_each_open_file(int dir, bool (*wanted)(void *arg, struct protobuf_reader entry),
+				   int (*fn)(void *arg, struct protobuf_reader entry,
+					     const struct ckpt_process_fd *f, int fd),
+				   void *arg);
 
 #endif

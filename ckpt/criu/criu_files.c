@@ -220,7 +220,7 @@ int criu_files_img_append_fields(const char *images, const struct criu_files_img
 
 /* ---- replacing the message of a file type ---- */
 
-void protobuf_write_varint_to_file(FILE *out, unsigned int field, uint64_t value)
+void protobuf_write_varint_field_to_file(FILE *out, unsigned int field, uint64_t value)
 {
 	put_varint(out, field << 3);
 	put_varint(out, value);

@@ -114,6 +114,6 @@ int criu_files_img_append_fields(const char *images, const struct criu_files_img
  */
 int criu_files_img_rewrite_entries(
 	int dir, enum entry_field (*put)(void *arg, struct protobuf_reader entry, FILE *out), void *arg);
-void protobuf_write_varint_to_file(FILE *out, unsigned int field, uint64_t value);
+void protobuf_write_varint_field_to_file(FILE *out, unsigned int field, uint64_t value);
 
 #endif

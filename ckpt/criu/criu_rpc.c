@@ -31,13 +31,13 @@ static void put_bytes(struct protobuf_writer *m, unsigned int field, const char 
 	m->len += len;
 }
 
-void protobuf_put_varint(struct protobuf_writer *m, unsigned int field, uint64_t value)
+void protobuf_put_varint_field(struct protobuf_writer *m, unsigned int field, uint64_t value)
 {
 	put_varint(m, (uint64_t)field << 3 | WIRE_VARINT);
 	put_varint(m, value);
 }
 
-void protobuf_put_string(struct protobuf_writer *m, unsigned int field, const char *text)
+void protobuf_put_string_field(struct protobuf_writer *m, unsigned int field, const char *text)
 {
 	put_bytes(m, field, text, strlen(text));
 }

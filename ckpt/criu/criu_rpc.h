@@ -42,8 +42,8 @@ struct protobuf_writer {
 	bool failed; /* the buffer overflowed */
 };
 
-void protobuf_put_varint(struct protobuf_writer *m, unsigned int field, uint64_t value);
-void protobuf_put_string(struct protobuf_writer *m, unsigned int field, const char *text);
+void protobuf_put_varint_field(struct protobuf_writer *m, unsigned int field, uint64_t value);
+void protobuf_put_string_field(struct protobuf_writer *m, unsigned int field, const char *text);
 void protobuf_put_nested_message(struct protobuf_writer *m, unsigned int field,
 				 const struct protobuf_writer *inner);
 

@@ -40,7 +40,7 @@ static int put_entries(FILE *to, const void *arg)
 			return -EPROTO;
 		memcpy(patched.data, entry.at, patched.len);
 		if (count)
-			protobuf_put_varint(&patched, PAGES_OLD, count);
+			protobuf_put_varint_field(&patched, PAGES_OLD, count);
 		err = patched.failed ? -EPROTO : criu_image_write_entry(to, patched.data, patched.len);
 	}
 	return err;

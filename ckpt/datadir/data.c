@@ -54,7 +54,7 @@ static int pack(const char *archive, const char *dir, int omitted, const char *i
 static int pack_space(const char *images, int i, const char *dir, char error[CKPT_ERROR_MAX])
 {
 	_close_ int fd = safe_path_open(dir, false);
-	int err = fd < 0 ? fd : data_prealloc_list_write_all_files(images, i, fd);
+	int err = fd < 0 ? fd : data_prealloc_list_write_for_whole_dir(images, i, fd);
 
 	if (err < 0)
 		snprintf(error, CKPT_ERROR_MAX, "cannot list the files in %s: %s", dir, strerror(-err));
@@ -130,7 +130,7 @@ bool data_dirs_is_marked_streamed(const char *images)
 
 /* ---- resolved paths ---- */
 
-char *data_dir_resolve_root_symlinks(const char *dir)
+char *data_dir_resolve_root_owned_symlinks(const char *dir)
 {
 	_close_ int fd = safe_path_open(dir, false);
 
@@ -149,9 +149,9 @@ char *const *data_dirs_resolve_symlinks(char *const *dirs)
 		n++;
 	real = calloc(n + 2, sizeof(*real));
 	for (size_t i = 0; real && i < n; i++)
-		real[i] = data_dir_resolve_root_symlinks(dirs[i]);
+		real[i] = data_dir_resolve_root_owned_symlinks(dirs[i]);
 	if (real && app_volume.name && !image_root.file)
-		real[n] = data_dir_resolve_root_symlinks(app_volume.place);
+		real[n] = data_dir_resolve_root_owned_symlinks(app_volume.place);
 	return real;
 }
 

@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 
 /* Returns `dir` with root-owned symlinks resolved. The caller frees the result. */
-char *data_dir_resolve_root_symlinks(const char *dir);
+char *data_dir_resolve_root_owned_symlinks(const char *dir);
 
 /* Builds the path of the archive for directory number i. */
 void data_dir_build_archive_path(char *out, size_t size, const char *images, int i);
@@ -67,7 +67,7 @@ int data_dir_open_regular_file(int dir, const char *path, int flags);
 
 /*
  * Preallocated space of directory number i, which is open as `dir`. The source lists the files that it sends
- * with data_prealloc_list_add_file() and data_prealloc_list_close(), or all files with data_prealloc_list_write_all_files(). The target calls
+ * with data_prealloc_list_add_file() and data_prealloc_list_close(), or all files with data_prealloc_list_write_for_whole_dir(). The target calls
  * data_prealloc_list_apply() after extracting the archive. The functions return 0 or -errno.
  */
 #define DATA_SLACK(size) ((64 << 10) + (size) / 100) /* blocks beyond the content that may be metadata */
@@ -82,7 +82,7 @@ uint64_t data_file_preallocated_bytes(int fd, uint64_t size, uint64_t allocated)
 void data_prealloc_list_add_file(struct data_prealloc_list_writer *s, const char *path, uint64_t size,
 				 uint64_t allocated);
 int data_prealloc_list_close(struct data_prealloc_list_writer *s);
-int data_prealloc_list_write_all_files(const char *images, int i, int dir);
+int data_prealloc_list_write_for_whole_dir(const char *images, int i, int dir);
 int data_prealloc_list_apply(const char *images, int i, int into);
 
 #endif

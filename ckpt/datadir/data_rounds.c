@@ -227,7 +227,7 @@ static void mark_process(struct list *l, const char *dir, const char *pid)
 
 static void mark_mapped(struct list *l, const char *dir)
 {
-	_free_ char *real = data_dir_resolve_root_symlinks(dir);
+	_free_ char *real = data_dir_resolve_root_owned_symlinks(dir);
 
 	proc_each_process(e)
 		if (real)

@@ -87,7 +87,7 @@ static int put_entry(const char *path, const struct stat *st, int type, struct F
 	return 0;
 }
 
-int data_prealloc_list_write_all_files(const char *images, int i, int dir)
+int data_prealloc_list_write_for_whole_dir(const char *images, int i, int dir)
 {
 	char top[64];
 	int err;

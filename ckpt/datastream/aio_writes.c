@@ -56,7 +56,7 @@ static void end_submission(struct pending_aio_writes *aio, uint32_t submitter)
 	calls->n = kept;
 }
 
-void aio_writes_defer_until_complete(struct data_dir_stream_sender *s, const struct file_write *w)
+void aio_writes_track_pending_write(struct data_dir_stream_sender *s, const struct file_write *w)
 {
 	if (w->kind == FILE_WRITE_SUBMITTED)
 		end_submission(&s->aio, w->submitter);
@@ -74,7 +74,7 @@ static bool have_completed(const struct data_dir_stream_sender *s, enum aio_pati
 }
 
 /* The dump waits for all requests before it announces the freeze. */
-void aio_writes_apply_completed(struct data_dir_stream_sender *s, enum aio_patience patience)
+void aio_writes_record_completed_as_changes(struct data_dir_stream_sender *s, enum aio_patience patience)
 {
 	const bool is_frozen = s->pass >= DATA_PASS_FROZEN;
 	struct pending_aio_writes *aio = &s->aio;

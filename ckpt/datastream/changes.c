@@ -100,7 +100,7 @@ void file_changes_record_write(struct data_dir_stream_sender *s, const struct fi
 static void on_write(void *sender, const struct file_write *w)
 {
 	if (w->submitter)
-		aio_writes_defer_until_complete(sender, w);
+		aio_writes_track_pending_write(sender, w);
 	else if (w->kind == FILE_WRITE_MAPPED_READ_ONLY)
 		mapped_files_record_access_mode(sender, w->inode, MAPPING_READS);
 	else if (w->kind == FILE_WRITE_MAPPED)
@@ -130,7 +130,7 @@ static void on_doubts(struct data_dir_stream_sender *s, unsigned int doubts)
 {
 	s->aio.incomplete |= doubts & 1U << FILE_DOUBT_SUBMITTED;
 	if (doubts & 1U << FILE_DOUBT_UNPROTECTED)
-		mapped_files_mark_all_writable(s);
+		mapped_files_assume_all_writable(s);
 	if (doubts & 1U << FILE_DOUBT_LOST)
 		mapped_files_reset_dirty_tracking(s);
 	for_each_dir(d, s) {
@@ -213,7 +213,7 @@ void file_changes_collect_events(struct data_dir_stream_sender *s)
 			read_events(d);
 	}
 	on_doubts(s, doubts);
-	aio_writes_apply_completed(s, AIO_LOOK);
+	aio_writes_record_completed_as_changes(s, AIO_LOOK);
 }
 
 /* A mark on the directory alone would miss a write through a hard link elsewhere. */
@@ -230,7 +230,7 @@ void file_changes_watch_inode(struct data_sender_dir_state *d, int fd, mode_t ty
  * writable layer of an image through other inodes. Pages in memory are never written back, and those of an overlay
  * belong to another inode.
  */
-enum data_tracking data_dir_change_tracking_method(const char *dir, long fs_type)
+enum data_tracking data_dir_get_change_tracking_method(const char *dir, long fs_type)
 {
 	if (image_is_layer(dir))
 		return DATA_TRACKS_NOTHING;
@@ -249,7 +249,7 @@ enum data_tracking data_dir_change_tracking_method(const char *dir, long fs_type
 
 static bool is_trackable(const struct data_sender_dir_state *d)
 {
-	return d->device && data_dir_change_tracking_method(d->name, d->fs_type) != DATA_TRACKS_NOTHING;
+	return d->device && data_dir_get_change_tracking_method(d->name, d->fs_type) != DATA_TRACKS_NOTHING;
 }
 
 /* Overlays and Btrfs subvolumes accept no mark on the whole file system. */
@@ -280,7 +280,7 @@ void file_changes_begin_tracking(struct data_dir_stream_sender *s)
 	for_each_dir(d, s)
 		watch_dir(d);
 	s->aio.incomplete = s->tracer; /* the requests in flight are older than the tracer */
-	mapped_files_scan_processes(s, true);
+	mapped_files_find_unreported_mappings(s, true);
 }
 
 void file_changes_end_tracking(struct data_dir_stream_sender *s)

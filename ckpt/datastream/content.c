@@ -41,7 +41,7 @@ static int put_sums(const struct file *f, uint64_t at, size_t len)
 {
 	struct data_dir_stream_sender *s = f->dir->sender;
 	struct data_block_checksum sums[CHUNK_BLOCKS];
-	const int n = file_compute_block_checksums(&s->summer, f->fd, at, len, sums);
+	const int n = file_read_chunk_and_checksum_blocks(&s->summer, f->fd, at, len, sums);
 
 	s->summed += len;
 	return n < 0 ? n
@@ -60,7 +60,7 @@ static int put_chunks(const struct file *f, uint64_t at, uint64_t end, chunk_fn 
 	for (; !err && at < end; at += RECORD_CHUNK) {
 		err = put(f, at, min(end - at, RECORD_CHUNK));
 		s->in_progress -= min(s->in_progress, min(end - at, RECORD_CHUNK));
-		data_sender_collect_and_report(s);
+		data_sender_poll_changes_and_report_progress(s);
 	}
 	return err;
 }

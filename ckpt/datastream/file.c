@@ -68,8 +68,8 @@ int file_find_next_data_range(int fd, uint64_t *from, uint64_t *to, uint64_t end
 	return 0;
 }
 
-int file_compute_block_checksums(struct block_checksum_context *s, int fd, uint64_t at, size_t len,
-				 struct data_block_checksum sums[CHUNK_BLOCKS])
+int file_read_chunk_and_checksum_blocks(struct block_checksum_context *s, int fd, uint64_t at, size_t len,
+					struct data_block_checksum sums[CHUNK_BLOCKS])
 {
 	const size_t blocks = (len + DATA_BLOCK - 1) / DATA_BLOCK;
 	const ssize_t n = file_pread_full(fd, s->chunk, len, at);
@@ -93,7 +93,7 @@ static int digest_chunk(struct block_checksum_context *s, int fd, uint64_t at,
 			struct data_block_checksum *content)
 {
 	struct data_block_checksum sums[CHUNK_BLOCKS];
-	const int n = file_compute_block_checksums(s, fd, at, RECORD_CHUNK, sums);
+	const int n = file_read_chunk_and_checksum_blocks(s, fd, at, RECORD_CHUNK, sums);
 
 	for (int i = 0; i < n; i++) {
 		const uint64_t offset = at + (uint64_t)i * DATA_BLOCK;

@@ -33,8 +33,8 @@ struct block_checksum_context {
  * Reads up to RECORD_CHUNK bytes into s->chunk, and computes the checksum of each block. Zeros complete the last
  * block and replace bytes beyond the end of the file. Returns the number of blocks.
  */
-int file_compute_block_checksums(struct block_checksum_context *s, int fd, uint64_t at, size_t len,
-				 struct data_block_checksum sums[CHUNK_BLOCKS]);
+int file_read_chunk_and_checksum_blocks(struct block_checksum_context *s, int fd, uint64_t at, size_t len,
+					struct data_block_checksum sums[CHUNK_BLOCKS]);
 
 /* What the checking mode compares. It does not depend on the file system, or on which zeros are holes. */
 struct file_verification_digest {

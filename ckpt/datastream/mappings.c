@@ -38,7 +38,7 @@ void mapped_files_record_access_mode(struct data_dir_stream_sender *s, uint64_t 
 	m->access = access > m->access ? access : m->access;
 }
 
-void mapped_files_mark_all_writable(struct data_dir_stream_sender *s)
+void mapped_files_assume_all_writable(struct data_dir_stream_sender *s)
 {
 	index_for_all(m, &s->mappings)
 		mapped_files_record_access_mode(s, m->key, MAPPING_WRITES);
@@ -96,7 +96,7 @@ static bool is_own_process(const pid_t *own, pid_t pid)
 	return own && *own;
 }
 
-void mapped_files_scan_processes(struct data_dir_stream_sender *s, bool of_others)
+void mapped_files_find_unreported_mappings(struct data_dir_stream_sender *s, bool of_others)
 {
 	_free_ pid_t *own = s->source.pids();
 
@@ -171,7 +171,7 @@ void mapped_files_start_dirty_tracking(struct data_sender_dir_state *d, struct f
 
 	if (!m || link_owner(m, struct mapping, link)->access != MAPPING_WRITES || n->reports_dirty_pages ||
 	    d->untracked || s->pass != DATA_PASS_ROUND ||
-	    data_dir_change_tracking_method(d->name, d->fs_type) != DATA_TRACKS_MAPPINGS)
+	    data_dir_get_change_tracking_method(d->name, d->fs_type) != DATA_TRACKS_MAPPINGS)
 		return;
 	n->reports_dirty_pages = has_page_cache(fd) && file_writes_report_dirty_pages(s->tracer, m->key);
 	n->pending.all |= n->reports_dirty_pages; /* for the writes so far */
@@ -190,6 +190,6 @@ void mapped_files_write_back_dirty_pages(struct data_sender_dir_state *d, struct
 	for (uint64_t at = 0; n->reports_dirty_pages && at < size; at += step) {
 		if (sync_file_range(fd, (off_t)at, (off_t)step, flags) < 0)
 			n->reports_dirty_pages = false;
-		data_sender_collect_and_report(d->sender);
+		data_sender_poll_changes_and_report_progress(d->sender);
 	}
 }

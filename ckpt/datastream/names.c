@@ -279,7 +279,7 @@ static int examine(struct data_sender_dir_state *d, struct file_tree_inode *dir,
 	int err;
 
 	d->sender->examined++;
-	data_sender_collect_and_report(d->sender);
+	data_sender_poll_changes_and_report_progress(d->sender);
 	if (is_untouched(d, name, dir_fd) || (!name && data_mount_hides(dir_fd, text)))
 		return 0;
 	fd = file_open_beneath_dir(dir_fd, text, O_PATH);

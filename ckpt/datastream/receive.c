@@ -284,7 +284,7 @@ static int on_sums(struct data_receiver *r)
 
 	if (!is_within_file(r, h->b) || h->b > RECORD_CHUNK)
 		return -EBADMSG;
-	n = file_compute_block_checksums(&r->summer, r->file, h->a, h->b, own);
+	n = file_read_chunk_and_checksum_blocks(&r->summer, r->file, h->a, h->b, own);
 	if (n < 0 || h->len != (size_t)n * sizeof(*own))
 		return n < 0 ? n : -EBADMSG;
 	for (size_t first = 0, i = 0; !err && i <= (size_t)n; i++) {

@@ -57,11 +57,11 @@ void data_sender_collect_file_changes(struct data_dir_stream_sender *s)
 void data_sender_wait_for_aio_writes(struct data_dir_stream_sender *s, enum aio_patience patience)
 {
 	data_sender_collect_file_changes(s);
-	aio_writes_apply_completed(s, patience);
+	aio_writes_record_completed_as_changes(s, patience);
 }
 
 /* In the freeze, only other programs can cause further reports, and a pass that followed them might never end. */
-void data_sender_collect_and_report(struct data_dir_stream_sender *s)
+void data_sender_poll_changes_and_report_progress(struct data_dir_stream_sender *s)
 {
 	const int64_t now = monotonic_ms();
 
@@ -109,7 +109,7 @@ static bool takes_part(const struct data_sender_dir_state *d)
 
 static void begin_walk(struct data_sender_dir_state *d)
 {
-	mapped_files_scan_processes(d->sender, false);
+	mapped_files_find_unreported_mappings(d->sender, false);
 	d->walking = true;
 	d->missed = false;
 	index_for_all(l, &d->tree.by_handle) {
@@ -221,7 +221,7 @@ static int run_pass(struct data_dir_stream_sender *s)
 
 	if (s->pass == DATA_PASS_ROUND) {
 		postpone_if_watched(s);
-		mapped_files_scan_processes(s, has_untracked(s));
+		mapped_files_find_unreported_mappings(s, has_untracked(s));
 	}
 	data_sender_collect_file_changes(s);
 	for_each_dir(d, s)

@@ -86,7 +86,7 @@ struct data_dir_stream_sender {
 /* ---- send.c ---- */
 
 /* Call often during a pass. Collects changes and reports progress when that is due. */
-void data_sender_collect_and_report(struct data_dir_stream_sender *s);
+void data_sender_poll_changes_and_report_progress(struct data_dir_stream_sender *s);
 /* Records a message about `path`, a PATH of format.h, unless there is one already. Returns `err`. */
 int data_sender_record_path_error(struct data_sender_dir_state *d, const char *path, int err);
 
@@ -141,9 +141,9 @@ enum mapping_access {
 
 void mapped_files_record_access_mode(struct data_dir_stream_sender *s, uint64_t inode,
 				     enum mapping_access access);
-void mapped_files_mark_all_writable(struct data_dir_stream_sender *s);
+void mapped_files_assume_all_writable(struct data_dir_stream_sender *s);
 /* Looks for mappings that the tracer has not reported. Those of other programs take too long for the freeze. */
-void mapped_files_scan_processes(struct data_dir_stream_sender *s, bool of_others);
+void mapped_files_find_unreported_mappings(struct data_dir_stream_sender *s, bool of_others);
 /* Queues the files that can change without a report. */
 void mapped_files_queue_untracked(struct data_sender_dir_state *d);
 /* Returns their size. */
@@ -158,9 +158,9 @@ void mapped_files_free_index(struct data_dir_stream_sender *s);
 
 /* ---- aio_writes.c ---- */
 
-void aio_writes_defer_until_complete(struct data_dir_stream_sender *s, const struct file_write *w);
+void aio_writes_track_pending_write(struct data_dir_stream_sender *s, const struct file_write *w);
 /* Applies the held writes if they have completed. */
-void aio_writes_apply_completed(struct data_dir_stream_sender *s, enum aio_patience patience);
+void aio_writes_record_completed_as_changes(struct data_dir_stream_sender *s, enum aio_patience patience);
 void aio_writes_free(struct data_dir_stream_sender *s);
 
 /* ---- wire.c ---- */

@@ -28,7 +28,7 @@ enum data_tracking {
 	DATA_TRACKS_MAPPINGS, /* the writes through such mappings are tracked too */
 };
 
-enum data_tracking data_dir_change_tracking_method(const char *dir, long fs_type);
+enum data_tracking data_dir_get_change_tracking_method(const char *dir, long fs_type);
 
 struct data_transfer_stats {
 	uint64_t sent;		   /* bytes on the stream so far */

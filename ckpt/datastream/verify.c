@@ -15,7 +15,7 @@ static void tick(void *sender)
 	struct data_dir_stream_sender *s = sender;
 
 	s->summed += RECORD_CHUNK;
-	data_sender_collect_and_report(s);
+	data_sender_poll_changes_and_report_progress(s);
 }
 
 static int verify_children(struct data_sender_dir_state *d, int path_fd, char path[PATH_MAX])

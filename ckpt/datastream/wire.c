@@ -88,7 +88,7 @@ static int flush(struct data_dir_stream_sender *s)
 			err = read_replies(s) ?: broken(s, "was interrupted");
 		done += n > 0 ? (size_t)n : 0;
 		s->sent += n > 0 ? (size_t)n : 0;
-		data_sender_collect_and_report(s);
+		data_sender_poll_changes_and_report_progress(s);
 	}
 	s->out_len = 0;
 	return err;

@@ -29,7 +29,7 @@ enum entry_field fasync_strip_from_image_entry(struct protobuf_reader entry, FIL
 	    (type == ENTRY_FILE && !S_ISFIFO(protobuf_get_field(file, FILE_MODE).value)))
 		return ENTRY_NONE;
 	fwrite(file.at, 1, (size_t)(file.end - file.at), out);
-	protobuf_write_varint_to_file(out, field, flags & ~(uint64_t)O_ASYNC);
+	protobuf_write_varint_field_to_file(out, field, flags & ~(uint64_t)O_ASYNC);
 	return type;
 }
 

@@ -82,7 +82,7 @@ void blocked_syscall_save_for_thread(pid_t tid)
 	remember(&call);
 	call.tid = nested_pid_inner(tid);
 	if (call.method != RESUME_NOTHING)
-		tracee_append_record_to_image(BLOCKED_CALLS_FILE, &call, sizeof(call));
+		tracee_append_record_to_dump_file(BLOCKED_CALLS_FILE, &call, sizeof(call));
 }
 
 /* The application's monotonic clock does not count the freeze, so the remaining times do not either. */
@@ -132,7 +132,7 @@ static unsigned long long push_timespec(const struct blocked_syscall *call, int6
 
 static bool shorten(const struct blocked_syscall *call, int64_t ns, struct user_regs_struct *regs)
 {
-	unsigned long long *timeout = blocked_syscall_timeout_register(call->number, regs);
+	unsigned long long *timeout = blocked_syscall_get_timeout_register(call->number, regs);
 
 	if (timeout && (call->number == SYS_epoll_wait || call->number == SYS_epoll_pwait)) {
 		*timeout = milliseconds(ns);
@@ -212,7 +212,7 @@ static void set_result(const struct blocked_syscall *call, long long result, str
 		return;
 	REG_NUMBER(&regs) = (unsigned long long)call->number;
 	REG_RESULT(&regs) = (unsigned long long)result;
-	registers_ptrace_regset(PTRACE_SETREGSET, call->tid, NT_PRSTATUS, &regs, sizeof(regs));
+	registers_transfer_regset(PTRACE_SETREGSET, call->tid, NT_PRSTATUS, &regs, sizeof(regs));
 #endif
 }
 

@@ -98,7 +98,7 @@ static void find_restart_block(struct blocked_syscall *call, const struct user_r
 
 /* ---- calls that fail with EINTR after any stop; see signal(7) ---- */
 
-unsigned long long *blocked_syscall_timeout_register(int number, struct user_regs_struct *regs)
+unsigned long long *blocked_syscall_get_timeout_register(int number, struct user_regs_struct *regs)
 {
 	switch (number) {
 	case SYS_epoll_wait:
@@ -158,7 +158,7 @@ static bool called_by_libc(pid_t tid, uint64_t ip)
 
 static void find_failed_call(struct blocked_syscall *call, struct user_regs_struct regs)
 {
-	const unsigned long long *timeout = blocked_syscall_timeout_register(call->number, &regs);
+	const unsigned long long *timeout = blocked_syscall_get_timeout_register(call->number, &regs);
 	bool in_ms = call->number == SYS_epoll_wait || call->number == SYS_epoll_pwait;
 	struct deadline d;
 

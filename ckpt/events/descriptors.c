@@ -119,9 +119,9 @@ static bool patch_timer(json_t *saved, struct protobuf_reader entry, FILE *out)
 
 	fwrite(timer.at, 1, (size_t)(timer.end - timer.at), out);
 	if (absolute)
-		protobuf_write_varint_to_file(out, TIMER_SET_FLAGS, 0);
+		protobuf_write_varint_field_to_file(out, TIMER_SET_FLAGS, 0);
 	if (expired)
-		protobuf_write_varint_to_file(out, TIMER_NS, 1);
+		protobuf_write_varint_field_to_file(out, TIMER_NS, 1);
 	return absolute || expired;
 }
 
@@ -138,8 +138,8 @@ static enum entry_field mark_semaphore(void *saved, struct protobuf_reader entry
 	if (!counter.at || !saved_file(saved, entry, NULL))
 		return ENTRY_NONE;
 	fwrite(counter.at, 1, (size_t)(counter.end - counter.at), out);
-	protobuf_write_varint_to_file(out, EVENTFD_FLAGS,
-				      protobuf_get_field(counter, EVENTFD_FLAGS).value | O_DIRECT);
+	protobuf_write_varint_field_to_file(out, EVENTFD_FLAGS,
+					    protobuf_get_field(counter, EVENTFD_FLAGS).value | O_DIRECT);
 	return ENTRY_EVENTFD;
 }
 
@@ -154,8 +154,9 @@ static bool patch_eventfd(json_t *saved, struct protobuf_reader entry, FILE *out
 		return false;
 	saved_file(saved, entry, json_pack("{sI}", "count", (json_int_t)count));
 	fwrite(counter.at, 1, (size_t)(counter.end - counter.at), out);
-	protobuf_write_varint_to_file(out, EVENTFD_FLAGS, flags & ~(uint64_t)O_DIRECT);
-	protobuf_write_varint_to_file(out, EVENTFD_COUNTER, flags & O_DIRECT ? EVENTFD_SEMAPHORE_MARK : 0);
+	protobuf_write_varint_field_to_file(out, EVENTFD_FLAGS, flags & ~(uint64_t)O_DIRECT);
+	protobuf_write_varint_field_to_file(out, EVENTFD_COUNTER,
+					    flags & O_DIRECT ? EVENTFD_SEMAPHORE_MARK : 0);
 	return true;
 }
 
@@ -185,9 +186,9 @@ static int save_one(void *saved, struct protobuf_reader entry, const struct ckpt
 	return 0;
 }
 
-int event_fds_save_state(int dir, json_t *saved)
+int notification_fds_save_state(int dir, json_t *saved)
 {
-	int err = criu_fds_each(dir, may_need_saving, save_one, saved);
+	int err = criu_images_for_each_open_file(dir, may_need_saving, save_one, saved);
 
 	return err || !json_object_size(saved) ? err
 					       : criu_files_img_rewrite_entries(dir, mark_semaphore, saved);
@@ -210,7 +211,7 @@ static enum entry_field patch_one(void *saved, struct protobuf_reader entry, FIL
 	return stripped;
 }
 
-int event_fds_patch_images(int dir, json_t *saved)
+int notification_fds_patch_images(int dir, json_t *saved)
 {
 	return criu_files_img_rewrite_entries(dir, patch_one, saved);
 }
@@ -249,13 +250,13 @@ static int load_one(void *arg, struct protobuf_reader entry, const struct ckpt_p
 	if (part(entry, ENTRY_TIMER).at)
 		return load_deadline(part(entry, ENTRY_TIMER), fd, field_int(file, "deadline"));
 	if (part(entry, ENTRY_INOTIFY).at)
-		return inotify_queue_overflow_event(fd, l->dir);
+		return inotify_inject_overflow_event(fd, l->dir);
 	return part(entry, ENTRY_EVENTFD).at && eventfd_write(fd, (eventfd_t)field_int(file, "count")) < 0
 		       ? -errno
 		       : 0;
 }
 
-int event_fds_restore_state(int dir, json_t *saved)
+int notification_fds_restore_state(int dir, json_t *saved)
 {
-	return criu_fds_each(dir, needs_loading, load_one, &(struct loading){saved, dir});
+	return criu_images_for_each_open_file(dir, needs_loading, load_one, &(struct loading){saved, dir});
 }

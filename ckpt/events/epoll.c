@@ -93,8 +93,8 @@ static void put_marked(const struct protobuf_field *f, uint32_t ready, FILE *out
 {
 	struct protobuf_writer target = {0}, field = {0};
 
-	protobuf_put_varint(&target, TARGET_EVENTS, events_of(f) | ready << EPOLL_RECEIVED_SHIFT);
-	protobuf_put_varint(&field, EPOLL_TARGET, (uint64_t)(f->bytes.end - f->bytes.at) + target.len);
+	protobuf_put_varint_field(&target, TARGET_EVENTS, events_of(f) | ready << EPOLL_RECEIVED_SHIFT);
+	protobuf_put_varint_field(&field, EPOLL_TARGET, (uint64_t)(f->bytes.end - f->bytes.at) + target.len);
 	field.data[0] |= 2; /* the wire type of a message */
 	fwrite(field.data, 1, field.len, out);
 	fwrite(f->bytes.at, 1, (size_t)(f->bytes.end - f->bytes.at), out);

@@ -58,7 +58,7 @@ void ckpt_events_before_round(void)
 
 static void expect_descriptor(void *arg, const struct ckpt_process_fd *f)
 {
-	pty_unread_data_note_pty_fd(f);
+	pty_unread_data_record_fd_if_pty(f);
 }
 
 /* Major number 1 has /dev/null and the like; other devices may be terminals. */
@@ -127,7 +127,7 @@ int ckpt_events_save(struct ckpt_job *j)
 	int err;
 
 	err = report(j, "save the unread data of a terminal", pty_unread_data_save(saved));
-	err = err ?: report(j, "save an event descriptor", event_fds_save_state(dir, saved));
+	err = err ?: report(j, "save an event descriptor", notification_fds_save_state(dir, saved));
 	err = err ?: report(j, "save a ping socket", ping_sockets_patch_images(dir));
 	if (!err && j->own_ipc)
 		err = report(j, "save the application's message queues", in_ipc_namespace(j, save_ipc));
@@ -154,7 +154,7 @@ static int read_saved(int dir)
 int ckpt_events_patch(struct ckpt_job *j)
 {
 	_close_ int dir = open_images(j);
-	int err = read_saved(dir) ?: event_fds_patch_images(dir, saved) ?: mqueues_patch_images(dir, saved) ?: process_timers_patch_images(dir);
+	int err = read_saved(dir) ?: notification_fds_patch_images(dir, saved) ?: mqueues_patch_images(dir, saved) ?: process_timers_patch_images(dir);
 
 	err = err ?: procfs_fds_patch_images(dir, saved);
 	pty_unread_data_patch_images(dir, saved);
@@ -169,7 +169,7 @@ static int load_ipc(void)
 int ckpt_events_load(struct ckpt_job *j)
 {
 	_close_ int dir = open_images(j);
-	int err = report(j, "restore an event descriptor", event_fds_restore_state(dir, saved));
+	int err = report(j, "restore an event descriptor", notification_fds_restore_state(dir, saved));
 
 	err = err ?: report(j, "bind a ping socket", ping_sockets_rebind_after_restore(dir));
 	err = err ?: report(j, "restore the unread data of a terminal", pty_unread_data_restore(saved));

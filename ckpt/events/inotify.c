@@ -57,7 +57,7 @@ static int discard(int inotify, int bytes)
 	return 0;
 }
 
-int inotify_queue_overflow_event(int inotify, int dir)
+int inotify_inject_overflow_event(int inotify, int dir)
 {
 	_close_ int file = openat(dir, SCRATCH, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	_close_ int cwd = open(".", O_PATH | O_CLOEXEC);

@@ -172,8 +172,8 @@ static enum entry_field describe_queue(void *by_key, struct protobuf_reader entr
 	snprintf(path, sizeof(path), "?" MQUEUE_PREFIX "%ld:%ld:%o:%s", (long)field_int(q, "capacity"),
 		 (long)field_int(q, "size"), (unsigned int)field_int(q, "mode"), name);
 	more = (struct protobuf_writer){0};
-	protobuf_put_string(&more, FILE_NAME, path);
-	protobuf_put_varint(&more, FILE_EXTERNAL, 0);
+	protobuf_put_string_field(&more, FILE_NAME, path);
+	protobuf_put_varint_field(&more, FILE_EXTERNAL, 0);
 	fwrite(file.at, 1, (size_t)(file.end - file.at), out);
 	fwrite(more.data, 1, more.len, out);
 	return ENTRY_FILE;

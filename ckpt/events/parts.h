@@ -18,9 +18,9 @@
 #include "ckpt/proc/fds.h"
 
 /* descriptors.c: eventfd, epoll, timerfd and inotify. */
-int event_fds_save_state(int dir, json_t *saved);
-int event_fds_patch_images(int dir, json_t *saved);
-int event_fds_restore_state(int dir, json_t *saved);
+int notification_fds_save_state(int dir, json_t *saved);
+int notification_fds_patch_images(int dir, json_t *saved);
+int notification_fds_restore_state(int dir, json_t *saved);
 
 /*
  * epoll.c. `epoll` is the message in files.img. epoll_get_delivered_edge_events() returns {FD: EVENTS} or NULL, and
@@ -36,13 +36,13 @@ bool fasync_is_set_in_image_entry(struct protobuf_reader entry);
 int fasync_enable(int fd, int number);
 
 /* inotify.c: queues IN_Q_OVERFLOW, using a temporary file in `dir`. */
-int inotify_queue_overflow_event(int inotify, int dir);
+int inotify_inject_overflow_event(int inotify, int dir);
 
 /* timers.c: interval timers and POSIX timers. */
 int process_timers_patch_images(int dir);
 
-/* pty_data.c. The other steps do nothing unless pty_unread_data_note_pty_fd() finds a pseudoterminal. */
-void pty_unread_data_note_pty_fd(const struct ckpt_process_fd *f);
+/* pty_data.c. The other steps do nothing unless pty_unread_data_record_fd_if_pty() finds a pseudoterminal. */
+void pty_unread_data_record_fd_if_pty(const struct ckpt_process_fd *f);
 void pty_unread_data_capture(const pid_t *pids);
 int pty_unread_data_save(json_t *saved);
 void pty_unread_data_patch_images(int dir, json_t *saved);

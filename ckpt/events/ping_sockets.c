@@ -29,7 +29,7 @@ static enum entry_field put_protocol(void *inodes, struct protobuf_reader entry,
 	if (!sock.at || !is_listed(inodes, (uint32_t)protobuf_get_field(sock, INET_INODE).value))
 		return ENTRY_NONE;
 	fwrite(sock.at, 1, (size_t)(sock.end - sock.at), out);
-	protobuf_write_varint_to_file(
+	protobuf_write_varint_field_to_file(
 		out, INET_PROTOCOL,
 		protobuf_get_field(sock, INET_FAMILY).value == AF_INET ? IPPROTO_ICMP : IPPROTO_ICMPV6);
 	return ENTRY_INET;
@@ -97,5 +97,5 @@ int ping_sockets_rebind_after_restore(int dir)
 {
 	return faccessat(dir, PING_SOCKETS_FILE, F_OK, 0) < 0
 		       ? 0
-		       : criu_fds_each(dir, is_bound_ping_socket, bind_again, NULL);
+		       : criu_images_for_each_open_file(dir, is_bound_ping_socket, bind_again, NULL);
 }

@@ -97,11 +97,11 @@ static enum entry_field put_directory(void *by_key, struct protobuf_reader entry
 	if (!json_is_string(proc))
 		return ENTRY_NONE;
 	more = (struct protobuf_writer){0};
-	protobuf_put_string(&more, FILE_NAME, json_string_value(proc));
-	protobuf_put_varint(&more, FILE_EXTERNAL, 0);
-	protobuf_put_varint(&more, FILE_FLAGS, O_RDONLY | O_DIRECTORY);
-	protobuf_put_varint(&more, FILE_POSITION, 0);
-	protobuf_put_varint(&more, FILE_MODE, S_IFDIR | 0555);
+	protobuf_put_string_field(&more, FILE_NAME, json_string_value(proc));
+	protobuf_put_varint_field(&more, FILE_EXTERNAL, 0);
+	protobuf_put_varint_field(&more, FILE_FLAGS, O_RDONLY | O_DIRECTORY);
+	protobuf_put_varint_field(&more, FILE_POSITION, 0);
+	protobuf_put_varint_field(&more, FILE_MODE, S_IFDIR | 0555);
 	fwrite(file.at, 1, (size_t)(file.end - file.at), out);
 	fwrite(more.data, 1, more.len, out);
 	return ENTRY_FILE;

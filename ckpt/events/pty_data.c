@@ -293,7 +293,7 @@ static int by_terminal(const void *a, const void *b)
 				      : y->master - x->master;
 }
 
-void pty_unread_data_note_pty_fd(const struct ckpt_process_fd *f)
+void pty_unread_data_record_fd_if_pty(const struct ckpt_process_fd *f)
 {
 	note_end(NULL, f);
 }

@@ -103,5 +103,5 @@ int process_timers_patch_images(int dir)
 	int err = criu_image_load(dir, TIMER_SIGNALS_FILE, &late, &size);
 	struct patching p = {dir, (const struct expired_timer_signal *)late, size / sizeof(*p.late)};
 
-	return err && err != -ENOENT ? err : criu_processes_each(dir, patch_process, &p);
+	return err && err != -ENOENT ? err : criu_images_for_each_process(dir, patch_process, &p);
 }

@@ -66,7 +66,7 @@ static struct header header_of(pid_t tid, int set)
 {
 	struct header header = {0};
 
-	registers_ptrace_regset(PTRACE_GETREGSET, tid, set, &header, sizeof(header));
+	registers_transfer_regset(PTRACE_GETREGSET, tid, set, &header, sizeof(header));
 	return header;
 }
 
@@ -105,13 +105,13 @@ bool vector_registers_save(pid_t tid)
 	v = remember(tid, &header);
 	if (!v || !header.size)
 		return v;
-	if (registers_ptrace_regset(PTRACE_GETREGSET, tid, NT_ARM_SVE, &v->header, header.size) !=
+	if (registers_transfer_regset(PTRACE_GETREGSET, tid, NT_ARM_SVE, &v->header, header.size) !=
 	    header.size) {
 		v->header.size = 0;
 		return false;
 	}
 	v->tid = nested_pid_inner(tid);
-	tracee_append_record_to_image(VECTORS_FILE, v, offsetof(struct vectors, header) + header.size);
+	tracee_append_record_to_dump_file(VECTORS_FILE, v, offsetof(struct vectors, header) + header.size);
 	v->tid = tid;
 	return true;
 }
@@ -141,7 +141,8 @@ static bool put_back(pid_t tid, struct vectors *v)
 {
 	if (!v || !v->header.size)
 		return true;
-	return registers_ptrace_regset(PTRACE_SETREGSET, tid, NT_ARM_SVE, &v->header, v->header.size) >= 0 &&
+	return registers_transfer_regset(PTRACE_SETREGSET, tid, NT_ARM_SVE, &v->header, v->header.size) >=
+		       0 &&
 	       header_of(tid, NT_ARM_SVE).length == v->header.length;
 }
 

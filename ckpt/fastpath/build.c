@@ -21,7 +21,7 @@
 #define OTHER_FDS	256 /* what a worker needs besides the sockets */
 
 /* Raising the hard limit needs CAP_SYS_RESOURCE. */
-size_t fastpath_make_room(size_t sockets)
+size_t fastpath_raise_open_file_limit(size_t sockets)
 {
 	rlim_t needed = sockets + OTHER_FDS;
 	struct rlimit limit;
@@ -38,7 +38,7 @@ size_t fastpath_make_room(size_t sockets)
 		       : limit.rlim_cur - OTHER_FDS;
 }
 
-int builder_new_socket(bool ipv6)
+int fastpath_builder_create_socket(bool ipv6)
 {
 	int fd = socket(ipv6 ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
@@ -46,11 +46,11 @@ int builder_new_socket(bool ipv6)
 }
 
 /* The frozen source keeps retransmitting, and the peer drops segments with older timestamps (PAWS). */
-void builder_init(struct builder *b, const struct fastpath_image *im)
+void fastpath_builder_init(struct fastpath_socket_builder *b, const struct fastpath_image *im)
 {
 	int64_t now = realtime_ms(), then = im->header.exported_ms;
 
-	*b = (struct builder){.image = im, .elapsed_ms = CLOCK_MARGIN_MS};
+	*b = (struct fastpath_socket_builder){.image = im, .elapsed_ms = CLOCK_MARGIN_MS};
 	if (then > 0 && now > then && now - then < INT32_MAX / 2)
 		b->elapsed_ms += (uint32_t)(now - then);
 }
@@ -193,7 +193,8 @@ static int set_windows(int fd, const struct tcp_export_state *s)
 	return s->window_clamp ? setsockopt_uint(fd, SOL_TCP, TCP_WINDOW_CLAMP, s->window_clamp) : 0;
 }
 
-static int restore_connection(const struct builder *b, int fd, const struct fastpath_image_tcp_connection *c)
+static int restore_connection(const struct fastpath_socket_builder *b, int fd,
+			      const struct fastpath_image_tcp_connection *c)
 {
 	const struct tcp_export_state *s = &c->state;
 	bool large = s->unread + s->unacked > SMALL_QUEUES;
@@ -210,8 +211,8 @@ static int restore_connection(const struct builder *b, int fd, const struct fast
 	return err ?: set_windows(fd, s);
 }
 
-static int restore_file(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c,
-			bool with_tcp)
+static int restore_file(struct fastpath_socket_builder *b, int fd,
+			const struct fastpath_image_tcp_connection *c, bool with_tcp)
 {
 	const struct tcp_export_state *s = &c->state;
 
@@ -234,7 +235,8 @@ static void wake_waiters(int fd, const struct fastpath_sockopt_set *p, bool unre
 			setsockopt(fd, o->level, o->name, o->value, o->len);
 }
 
-int builder_connect(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c)
+int fastpath_builder_restore_connection(struct fastpath_socket_builder *b, int fd,
+					const struct fastpath_image_tcp_connection *c)
 {
 	int err = restore_file(b, fd, c, true) ?: restore_connection(b, fd, c);
 
@@ -247,14 +249,16 @@ int builder_connect(struct builder *b, int fd, const struct fastpath_image_tcp_c
  * Repair mode has replaced SO_REUSEADDR, and ssi_core keeps what it finds. The option stays on until the
  * activation, because CRIU could not bind the listener otherwise.
  */
-int builder_prepare_import(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c)
+int fastpath_builder_prepare_ssi_core_import(struct fastpath_socket_builder *b, int fd,
+					     const struct fastpath_image_tcp_connection *c)
 {
 	return restore_file(b, fd, c, false) ?: connect_silently(fd, &c->state)
 		       ?: setsockopt_uint(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 }
 
 /* As with CRIU's --tcp-close, poll() reports a hangup, and reading and writing fail. */
-int builder_shut_down(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c)
+int fastpath_builder_restore_as_closed(struct fastpath_socket_builder *b, int fd,
+				       const struct fastpath_image_tcp_connection *c)
 {
 	int err = restore_file(b, fd, c, true);
 

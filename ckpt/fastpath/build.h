@@ -6,7 +6,7 @@
 #include "ckpt/fastpath/image.h"
 
 /* Each thread has its own builder. */
-struct builder {
+struct fastpath_socket_builder {
 	const struct fastpath_image *image;
 	uint32_t elapsed_ms; /* added to the timestamp clocks */
 	struct builder_profile {
@@ -17,17 +17,20 @@ struct builder {
 };
 
 /* Raises the limit on open files for `sockets` more. Returns how many of them fit. */
-size_t fastpath_make_room(size_t sockets);
+size_t fastpath_raise_open_file_limit(size_t sockets);
 
 /* Returns a socket for one of the functions below. */
-int builder_new_socket(bool ipv6);
+int fastpath_builder_create_socket(bool ipv6);
 /* The image must be valid. */
-void builder_init(struct builder *b, const struct fastpath_image *im);
+void fastpath_builder_init(struct fastpath_socket_builder *b, const struct fastpath_image *im);
 /* Restores the connection, and leaves the socket in repair mode. */
-int builder_connect(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c);
+int fastpath_builder_restore_connection(struct fastpath_socket_builder *b, int fd,
+					const struct fastpath_image_tcp_connection *c);
 /* Sets the options that ssi_core does not import, and connects the socket in repair mode. */
-int builder_prepare_import(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c);
+int fastpath_builder_prepare_ssi_core_import(struct fastpath_socket_builder *b, int fd,
+					     const struct fastpath_image_tcp_connection *c);
 /* Restores only the options. The connection is lost, or an older ssi_core imports it later. */
-int builder_shut_down(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c);
+int fastpath_builder_restore_as_closed(struct fastpath_socket_builder *b, int fd,
+				       const struct fastpath_image_tcp_connection *c);
 
 #endif

@@ -25,10 +25,10 @@
 
 /* A line of an fdinfo file. */
 struct line {
-	size_t set;			   /* index in the epolls */
-	size_t at, len;			   /* range in the text */
-	uint64_t inode;			   /* of the socket; 0 if this is not the entry of a socket */
-	struct fastpath_export_fd *socket; /* NULL if the fast path cannot add the entry */
+	size_t set;				 /* index in the epolls */
+	size_t at, len;				 /* range in the text */
+	uint64_t inode;				 /* of the socket; 0 if this is not the entry of a socket */
+	struct fastpath_export_fd_entry *socket; /* NULL if the fast path cannot add the entry */
 	struct fastpath_image_epoll_entry entry;
 };
 
@@ -40,7 +40,7 @@ struct reading {
 
 /* ---- finding the sets ---- */
 
-static bool is_epoll(const struct fastpath_export_fd *f)
+static bool is_epoll(const struct fastpath_export_fd_entry *f)
 {
 	char path[64], link[32] = "";
 
@@ -60,7 +60,7 @@ static int by_file(const void *a, const void *b)
 /* Lists the fds of all sets, with those of the same set next to each other. */
 static void list_holders(const struct fastpath_export_state *x, struct fastpath_export_buffer *holders)
 {
-	for (const struct fastpath_export_fd *f = x->fd; f < x->fd + x->fds; f++)
+	for (const struct fastpath_export_fd_entry *f = x->fd; f < x->fd + x->fds; f++)
 		if (is_epoll(f))
 			fastpath_export_buffer_append(
 				holders, &(struct fastpath_image_epoll_set){.pid = f->pid, .fd = f->is.fd},
@@ -114,7 +114,7 @@ static void parse_entry(const struct reading *r, char *text, struct line *l)
 
 static int by_pid_and_fd(const void *a, const void *b)
 {
-	const struct fastpath_export_fd *x = a, *y = b;
+	const struct fastpath_export_fd_entry *x = a, *y = b;
 
 	return x->pid != y->pid ? nested_pid_inner(x->pid) - nested_pid_inner(y->pid) : x->is.fd - y->is.fd;
 }
@@ -127,8 +127,8 @@ static void find_socket(const struct fastpath_export_state *x, const struct fast
 			size_t holders, struct line *l)
 {
 	for (size_t i = 0; l->inode && l->entry.events & ~MODE_BITS && !l->socket && i < holders; i++) {
-		const struct fastpath_export_fd key = {.pid = holder[i].pid, .is.fd = l->entry.fd};
-		struct fastpath_export_fd *f = bsearch(&key, x->fd, x->fds, sizeof(key), by_pid_and_fd);
+		const struct fastpath_export_fd_entry key = {.pid = holder[i].pid, .is.fd = l->entry.fd};
+		struct fastpath_export_fd_entry *f = bsearch(&key, x->fd, x->fds, sizeof(key), by_pid_and_fd);
 
 		if (!f || f->is.inode != l->inode)
 			continue;
@@ -194,7 +194,7 @@ static void reveal_sockets(struct fastpath_export_state *x, const struct line *l
 	if (!count)
 		return;
 	qsort(inodes.data, count, sizeof(uint64_t), compare_inodes);
-	for (struct fastpath_export_fd *f = x->fd; f < x->fd + x->fds; f++)
+	for (struct fastpath_export_fd_entry *f = x->fd; f < x->fd + x->fds; f++)
 		if (f->hidden && bsearch(&f->is.inode, inodes.data, count, sizeof(uint64_t), compare_inodes))
 			f->hidden = false;
 	free(inodes.data);

@@ -62,7 +62,7 @@ static int list_processes(struct fastpath_export_state *x, const pid_t *pids)
 /* An application with workers has no nested PID namespace, so both lists ascend. */
 static void mark_workers(struct fastpath_export_state *x, const pid_t *workers)
 {
-	for (struct fastpath_export_fd *f = x->fd; f < x->fd + x->fds; f++) {
+	for (struct fastpath_export_fd_entry *f = x->fd; f < x->fd + x->fds; f++) {
 		while (*workers && *workers < f->pid)
 			workers++;
 		f->is_of_worker = *workers == f->pid;
@@ -73,11 +73,12 @@ static void mark_workers(struct fastpath_export_state *x, const pid_t *workers)
 static int join_shared(struct fastpath_export_state *x)
 {
 	size_t slots = 2 * x->fds + 1;
-	_free_ struct fastpath_export_fd **table = calloc(slots, sizeof(struct fastpath_export_fd *));
+	_free_ struct fastpath_export_fd_entry **table =
+		calloc(slots, sizeof(struct fastpath_export_fd_entry *));
 
 	if (!table)
 		return -ENOMEM;
-	for (struct fastpath_export_fd *f = x->fd; f < x->fd + x->fds; f++) {
+	for (struct fastpath_export_fd_entry *f = x->fd; f < x->fd + x->fds; f++) {
 		size_t at = f->is.inode * 2654435761U % slots;
 
 		if (f->is.kind != TCP_EXPORT_CONNECTION)
@@ -116,10 +117,10 @@ static bool is_simple(const struct tcp_export_state *s)
 static void select_connections(struct fastpath_export_state *x, bool connected)
 {
 	/* The restore worker holds all sockets at once. It probably has the same limit as this worker. */
-	size_t room = fastpath_make_room(x->fds);
+	size_t room = fastpath_raise_open_file_limit(x->fds);
 
 	for (size_t i = 0; i < x->fds; i++) {
-		struct fastpath_export_fd *f = &x->fd[i];
+		struct fastpath_export_fd_entry *f = &x->fd[i];
 		struct tcp_export_state *s = &f->is.state;
 
 		if (!connected)
@@ -144,7 +145,7 @@ struct known_options {
 	} list[FASTPATH_PROFILES];
 };
 
-static uint32_t read_profile(struct fastpath_export_state *x, const struct fastpath_export_fd *f,
+static uint32_t read_profile(struct fastpath_export_state *x, const struct fastpath_export_fd_entry *f,
 			     struct pidfd_cache *l)
 {
 	_close_ int fd = pidfd_cache_dup_process_fd(l, f->pid, f->is.fd);
@@ -157,7 +158,7 @@ static uint32_t read_profile(struct fastpath_export_state *x, const struct fastp
 }
 
 static uint32_t find_profile(struct fastpath_export_state *x, struct known_options *known,
-			     const struct fastpath_export_fd *f, struct pidfd_cache *l)
+			     const struct fastpath_export_fd_entry *f, struct pidfd_cache *l)
 {
 	size_t i = 0;
 
@@ -188,7 +189,8 @@ static bool peek_unacked(int fd, const struct tcp_export_state *s, char *to)
 	return true;
 }
 
-static bool peek_queues(struct fastpath_export_state *x, struct fastpath_export_fd *f, struct pidfd_cache *l)
+static bool peek_queues(struct fastpath_export_state *x, struct fastpath_export_fd_entry *f,
+			struct pidfd_cache *l)
 {
 	const struct tcp_export_state *s = &f->is.state;
 	_close_ int fd = -1;
@@ -211,7 +213,7 @@ static void read_sockets(struct fastpath_export_state *x)
 	struct known_options known = {0};
 	LENDER(l);
 
-	for (struct fastpath_export_fd *f = x->fd; f < x->fd + x->fds; f++) {
+	for (struct fastpath_export_fd_entry *f = x->fd; f < x->fd + x->fds; f++) {
 		if (!f->hidden)
 			continue;
 		f->profile = find_profile(x, &known, f, &l);
@@ -228,8 +230,8 @@ bool fastpath_can_hide_fds_from_criu(pid_t pid, const int *fds, size_t n)
 	LENDER(l);
 
 	fastpath_export_list_process_fds(pid, &all);
-	for (size_t i = 0; found < n && i < all.len / sizeof(struct fastpath_export_fd); i++) {
-		const struct fastpath_export_fd *f = (struct fastpath_export_fd *)all.data + i;
+	for (size_t i = 0; found < n && i < all.len / sizeof(struct fastpath_export_fd_entry); i++) {
+		const struct fastpath_export_fd_entry *f = (struct fastpath_export_fd_entry *)all.data + i;
 
 		found += f->is.fd == fds[found] && f->is.kind == TCP_EXPORT_CONNECTION &&
 			 is_simple(&f->is.state) && find_profile(&profiles, &known, f, &l) != NO_PROFILE;
@@ -240,7 +242,7 @@ bool fastpath_can_hide_fds_from_criu(pid_t pid, const int *fds, size_t n)
 
 /* ---- the image ---- */
 
-static void put_fd(struct fastpath_export_fd *f, struct fastpath_export_buffer *fds,
+static void put_fd(struct fastpath_export_fd_entry *f, struct fastpath_export_buffer *fds,
 		   struct fastpath_export_buffer *connections)
 {
 	struct fastpath_image_fd out = {nested_pid_inner(f->pid), f->is.fd, FASTPATH_VISIBLE, f->is.cloexec,
@@ -277,7 +279,7 @@ static size_t list_visible_ports(const struct fastpath_export_state *x, uint16_t
 {
 	size_t n = 0;
 
-	for (const struct fastpath_export_fd *f = x->fd; f < x->fd + x->fds; f++) {
+	for (const struct fastpath_export_fd_entry *f = x->fd; f < x->fd + x->fds; f++) {
 		uint16_t port = ntohs(f->is.state.remote_port); /* 0 for listeners and for other files */
 		size_t i = 0;
 

@@ -16,11 +16,11 @@ struct fastpath_export_buffer {
 /* Returns the address of the copy. If `data` is NULL, the new bytes are not initialised. */
 void *fastpath_export_buffer_append(struct fastpath_export_buffer *l, const void *data, size_t len);
 
-struct fastpath_export_fd {
+struct fastpath_export_fd_entry {
 	struct tcp_export is;
 	pid_t pid;
 	bool is_of_worker;
-	struct fastpath_export_fd *first; /* the first fd of the same connection; NULL for other files */
+	struct fastpath_export_fd_entry *first; /* the first fd of the same connection; NULL for other files */
 	/* The remaining fields are valid in the first fd. */
 	uint32_t holders; /* number of fds */
 	bool hidden;	  /* each step clears this for the connections that it cannot handle */
@@ -29,17 +29,17 @@ struct fastpath_export_fd {
 };
 
 struct fastpath_export_state {
-	struct fastpath_export_fd *fd; /* sorted by PID and number */
+	struct fastpath_export_fd_entry *fd; /* sorted by PID and number */
 	size_t fds;
 	struct fastpath_export_buffer profiles, entries, epolls, bytes; /* sections of the image */
 };
 
-static inline bool fastpath_is_fd_hidden_from_criu(const struct fastpath_export_fd *f)
+static inline bool fastpath_is_fd_hidden_from_criu(const struct fastpath_export_fd_entry *f)
 {
 	return f && f->first && f->first->hidden;
 }
 
-/* iterator.c: appends a struct fastpath_export_fd for each fd of the process. Returns 0 or -errno. */
+/* iterator.c: appends a struct fastpath_export_fd_entry for each fd of the process. Returns 0 or -errno. */
 int fastpath_export_list_process_fds(pid_t pid, struct fastpath_export_buffer *fds);
 
 /*

@@ -13,7 +13,7 @@
  *                       fastpath_restore_connect_during_dump()    connects them in repair mode during the dump
  *                       fastpath_restore_begin_connecting()    connects the rest while CRIU restores
  *           processes   preload/install.c           takes the sockets, and adds their epoll entries
- *           worker      fastpath_restore_wait_and_verify()
+ *           worker      fastpath_restore_wait_for_connections()
  *           supervisor  fastpath_verify_fd_counts()
  *           worker      fastpath_activate_restored_sockets()         when the processes are about to resume
  *
@@ -71,7 +71,7 @@ void fastpath_restore_connect_during_dump(const char *dir, enum ckpt_tcp tcp, in
 /* Validates the image. The caller must not fork with a copy of its fds until fastpath_activate_restored_sockets(). */
 int fastpath_restore_begin_connecting(const char *dir, enum ckpt_tcp tcp, char error[CKPT_ERROR_MAX]);
 /* Waits for the connections, and checks that every restored process has completed its part. */
-int fastpath_restore_wait_and_verify(char error[CKPT_ERROR_MAX]);
+int fastpath_restore_wait_for_connections(char error[CKPT_ERROR_MAX]);
 /* Takes the restored connections out of repair mode. */
 void fastpath_activate_restored_sockets(void);
 

@@ -47,9 +47,9 @@ int fastpath_export_list_process_fds(pid_t pid, struct fastpath_export_buffer *f
 		size_t whole = (had + (size_t)n) / sizeof(*some);
 
 		for (size_t i = 0; i < whole; i++)
-			fastpath_export_buffer_append(fds,
-						      &(struct fastpath_export_fd){.is = some[i], .pid = pid},
-						      sizeof(struct fastpath_export_fd));
+			fastpath_export_buffer_append(
+				fds, &(struct fastpath_export_fd_entry){.is = some[i], .pid = pid},
+				sizeof(struct fastpath_export_fd_entry));
 		had = (had + (size_t)n) % sizeof(*some);
 		memmove(some, some + whole, had);
 	}

@@ -176,7 +176,7 @@ static int restore(struct probe *p)
 		p->job.pipes[i].fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
 	err = criu_start_process(&criu, &p->job, CRIU_RESTORE)
 		      ?: fastpath_restore_begin_connecting(IMAGES, CKPT_TCP_IMAGES, p->job.error);
-	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_wait_and_verify(p->job.error);
+	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_wait_for_connections(p->job.error);
 	if (!err)
 		fastpath_activate_restored_sockets();
 	return criu_finish_or_roll_back(&criu, err);

@@ -44,7 +44,7 @@ static struct spare {
 void fastpath_restore_precreate_sockets(struct fastpath_socket_counts expected)
 {
 	const struct sched_param priority = {.sched_priority = CKPT_RT_PRIORITY};
-	size_t room = fastpath_make_room((size_t)expected.ipv4 + expected.ipv6);
+	size_t room = fastpath_raise_open_file_limit((size_t)expected.ipv4 + expected.ipv6);
 
 	for (int ipv6 = 0; ipv6 < 2; ipv6++) {
 		struct spare *s = &spare[ipv6];
@@ -53,7 +53,7 @@ void fastpath_restore_precreate_sockets(struct fastpath_socket_counts expected)
 		n = n < room ? n : room;
 		room -= n;
 		s->fd = n ? malloc(n * sizeof(*s->fd)) : NULL;
-		while (s->fd && s->n < n && (s->fd[s->n] = builder_new_socket(ipv6)) >= 0)
+		while (s->fd && s->n < n && (s->fd[s->n] = fastpath_builder_create_socket(ipv6)) >= 0)
 			s->n++;
 	}
 	/* The source waits for these sockets. Everything from here on is part of the freeze. */
@@ -81,7 +81,7 @@ static int assign_sockets(void)
 		needed[is_ipv6(i)]++;
 	close_spare(&spare[0], needed[0]);
 	close_spare(&spare[1], needed[1]);
-	fastpath_make_room(n);
+	fastpath_raise_open_file_limit(n);
 	handover = malloc(fastpath_fd_handover_table_size(&image));
 	if (!handover)
 		return -ENOMEM;
@@ -90,7 +90,7 @@ static int assign_sockets(void)
 		bool ipv6 = is_ipv6(i);
 
 		handover->fd[i] = taken[ipv6] < spare[ipv6].n ? spare[ipv6].fd[taken[ipv6]++]
-							      : builder_new_socket(ipv6);
+							      : fastpath_builder_create_socket(ipv6);
 		if (handover->fd[i] < 0)
 			return handover->fd[i];
 	}
@@ -111,7 +111,7 @@ static int write_handover(const char *dir)
 
 /* ---- running a step for all connections ---- */
 
-typedef int step_fn(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c);
+typedef int step_fn(struct fastpath_socket_builder *b, int fd, const struct fastpath_image_tcp_connection *c);
 
 static struct {
 	step_fn *step;
@@ -126,9 +126,9 @@ static struct {
 static void *do_work(void *arg)
 {
 	size_t n = fastpath_image_count_section_items(&image, FASTPATH_CONNECTION), from;
-	struct builder b;
+	struct fastpath_socket_builder b;
 
-	builder_init(&b, &image);
+	fastpath_builder_init(&b, &image);
 	while (!work.error && !work.paused && (from = atomic_fetch_add(&work.next, BATCH)) < n) {
 		for (size_t i = from; i < n && i < from + BATCH; i++) {
 			int err = work.step(&b, handover->fd[i], &image.connection[i]);
@@ -178,8 +178,9 @@ static int finish_work(void)
 static step_fn *first_step(enum ckpt_tcp tcp)
 {
 	if (tcp == CKPT_TCP_IMAGES)
-		return builder_connect;
-	return tcp == CKPT_TCP_MODULE && conns_take_prepared() ? builder_prepare_import : builder_shut_down;
+		return fastpath_builder_restore_connection;
+	return tcp == CKPT_TCP_MODULE && conns_take_prepared() ? fastpath_builder_prepare_ssi_core_import
+							       : fastpath_builder_restore_as_closed;
 }
 
 static int load_image(const char *dir, enum ckpt_tcp tcp)
@@ -236,13 +237,13 @@ void fastpath_restore_connect_during_dump(const char *dir, enum ckpt_tcp tcp, in
 /* An early attempt fails if a TIME_WAIT socket has the same addresses. netd has removed those by now. */
 static int replace_failed_sockets(void)
 {
-	struct builder b;
+	struct fastpath_socket_builder b;
 
-	builder_init(&b, &image);
+	fastpath_builder_init(&b, &image);
 	for (size_t i = 0; i < fastpath_image_count_section_items(&image, FASTPATH_CONNECTION); i++) {
 		if (handover->fd[i] >= 0)
 			continue;
-		handover->fd[i] = builder_new_socket(is_ipv6(i));
+		handover->fd[i] = fastpath_builder_create_socket(is_ipv6(i));
 		if (handover->fd[i] < 0)
 			return handover->fd[i];
 		work.error = work.error ?: work.step(&b, handover->fd[i], &image.connection[i]);
@@ -285,17 +286,18 @@ static bool all_processes_installed(void)
 	return fstat(handover_file, &st) == 0 && (size_t)st.st_size == size;
 }
 
-static int release(struct builder *b, int fd, const struct fastpath_image_tcp_connection *c)
+static int release(struct fastpath_socket_builder *b, int fd, const struct fastpath_image_tcp_connection *c)
 {
 	if (connections == CKPT_TCP_IMAGES)
 		tcp_repair_end(fd, c->state.flags & TCP_EXPORT_REUSEADDR);
 	else if (connections == CKPT_TCP_MODULE && !(c->state.flags & TCP_EXPORT_REUSEADDR))
-		setsockopt_uint(fd, SOL_SOCKET, SO_REUSEADDR, 0); /* see builder_prepare_import() */
+		setsockopt_uint(fd, SOL_SOCKET, SO_REUSEADDR,
+				0); /* see fastpath_builder_prepare_ssi_core_import() */
 	close(fd);
 	return 0;
 }
 
-int fastpath_restore_wait_and_verify(char error[CKPT_ERROR_MAX])
+int fastpath_restore_wait_for_connections(char error[CKPT_ERROR_MAX])
 {
 	int err = handover ? finish_work() : 0;
 

@@ -6,20 +6,20 @@
 #include "ckpt/proc/refusal.h"
 
 /*
- * locks.c. check_refuse_file_lease() refuses an fd with a lease. target_require_file_locks() adds the fd's locks to `file`, an
+ * locks.c. check_refuse_file_lease() refuses an fd with a lease. target_require_file_locks_acquirable() adds the fd's locks to `file`, an
  * entry of ckpt_list_target_requirements(), or NULL if the file is not listed.
  */
 void check_refuse_file_lease(struct migration_check *c, const struct ckpt_process_fd *f);
 
-void target_require_file_locks(json_t *file, const struct ckpt_process_fd *f);
+void target_require_file_locks_acquirable(json_t *file, const struct ckpt_process_fd *f);
 
 /*
  * watches.c. check_for_each_watched_file() calls fn for each file that the inotify or fanotify fd watches. The path
- * of a directory ends with a slash. check_is_watching_deleted_file() considers only a tmpfs, where CRIU needs a path.
+ * of a directory ends with a slash. check_is_watching_deleted_tmpfs_file() considers only a tmpfs, where CRIU needs a path.
  */
 void check_for_each_watched_file(const struct ckpt_process_fd *f, void (*fn)(void *arg, const char *path),
 				 void *arg);
-bool check_is_watching_deleted_file(const struct ckpt_process_fd *f);
+bool check_is_watching_deleted_tmpfs_file(const struct ckpt_process_fd *f);
 
 /* mounts.c */
 void check_app_mounts_migratable(struct migration_check *c);

@@ -68,12 +68,12 @@ static int put_locks(FILE *to, const void *arg)
 
 	for (const struct task_file_lock *l = all->list; !err && l < all->list + all->n; l++) {
 		m.len = 0;
-		protobuf_put_varint(&m, LOCK_KIND, (uint64_t)l->kind);
-		protobuf_put_varint(&m, LOCK_TYPE, (uint64_t)l->type);
-		protobuf_put_varint(&m, LOCK_PID, (uint64_t)l->pid);
-		protobuf_put_varint(&m, LOCK_FD, (uint64_t)l->fd);
-		protobuf_put_varint(&m, LOCK_START, (uint64_t)l->start);
-		protobuf_put_varint(&m, LOCK_LENGTH, (uint64_t)l->length);
+		protobuf_put_varint_field(&m, LOCK_KIND, (uint64_t)l->kind);
+		protobuf_put_varint_field(&m, LOCK_TYPE, (uint64_t)l->type);
+		protobuf_put_varint_field(&m, LOCK_PID, (uint64_t)l->pid);
+		protobuf_put_varint_field(&m, LOCK_FD, (uint64_t)l->fd);
+		protobuf_put_varint_field(&m, LOCK_START, (uint64_t)l->start);
+		protobuf_put_varint_field(&m, LOCK_LENGTH, (uint64_t)l->length);
 		err = criu_image_write_entry(to, m.data, m.len);
 	}
 	return err;

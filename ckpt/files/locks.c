@@ -35,7 +35,7 @@ static FILE *open_info(const struct ckpt_process_fd *f)
 	return fopen(path, "re");
 }
 
-void target_require_file_locks(json_t *file, const struct ckpt_process_fd *f)
+void target_require_file_locks_acquirable(json_t *file, const struct ckpt_process_fd *f)
 {
 	json_t *all = json_object_get(file, "locks") ? json_incref(json_object_get(file, "locks"))
 						     : json_array();

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The owners of the processes' open files, as saved by ckpt_save_owners_and_runtime_files(). See owners.c. */
+/* The owners of the processes' open files, as saved by ckpt_save_file_owners_and_runtime_files(). See owners.c. */
 #ifndef SSI_CKPT_OWNERS_H
 #define SSI_CKPT_OWNERS_H
 
@@ -26,7 +26,7 @@ void file_owners_free(struct saved_file_owners *o);
  * Returns 1 if the owner in `st` is acceptable for the file saved under `name`, 0 if it is not, or -ENOENT
  * if no such file was saved.
  */
-int file_owners_match_saved_owner(const struct saved_file_owners *o, const char *name, const struct stat *st,
-				  bool writes);
+int file_owners_check_owner_acceptable(const struct saved_file_owners *o, const char *name,
+				       const struct stat *st, bool writes);
 
 #endif

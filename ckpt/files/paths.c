@@ -521,15 +521,15 @@ static void verify_owner(struct opened *o, const struct name *n, const struct st
 	char name[PATH_MAX + sizeof(DELETED)];
 	int fits;
 
-	if (!o->owners || files_is_on_pseudo_fs(n->text) ||
+	if (!o->owners || files_is_provided_on_every_node(n->text) ||
 	    !(S_ISREG(st->st_mode) || S_ISDIR(st->st_mode) || S_ISFIFO(st->st_mode)))
 		return;
 	snprintf(name, sizeof(name), "%s%s", was->text, removed ? DELETED : "");
-	fits = file_owners_match_saved_owner(o->owners, name, st, n->writes);
+	fits = file_owners_check_owner_acceptable(o->owners, name, st, n->writes);
 	if (fits < 0 && S_ISDIR(st->st_mode) &&
 	    !removed) { /* CRIU recreates a deleted directory under its old name */
 		strcat(name, DELETED);
-		fits = file_owners_match_saved_owner(o->owners, name, st, n->writes);
+		fits = file_owners_check_owner_acceptable(o->owners, name, st, n->writes);
 	}
 	if (fits == 0 || (fits < 0 && n->way == LOOSE))
 		record_mismatch(o, n,

@@ -26,8 +26,8 @@ int ckpt_save_log_and_pid_file_list(const pid_t *pids, char *const *data, const 
  * (see below), to the image directory. Returns -EPERM if CRIU, as root, would create a link in a directory
  * that a user can tamper with.
  */
-int ckpt_save_owners_and_runtime_files(const pid_t *pids, char *const *data, const char *images,
-				       char error[CKPT_ERROR_MAX]);
+int ckpt_save_file_owners_and_runtime_files(const pid_t *pids, char *const *data, const char *images,
+					    char error[CKPT_ERROR_MAX]);
 /*
  * Removes link_remap.N files below `data`. CRIU creates these temporary hard links for open files that were
  * unlinked but have other links. If CRIU is killed they remain and make the next dump fail.
@@ -59,7 +59,7 @@ int ckpt_check_file_locks_available(const char *images, char error[CKPT_ERROR_MA
 
 /*
  * Runtime files are small files and named pipes that the program created in /run, /tmp and similar
- * directories (runfiles.c). ckpt_save_owners_and_runtime_files() saves them with the images.
+ * directories (runfiles.c). ckpt_save_file_owners_and_runtime_files() saves them with the images.
  *
  * ckpt_create_target_runtime_files() creates the missing ones on the target, and made_files_undo() in
  * lib/appfiles/made_files.h reverts that. It returns -EEXIST if another program uses a path or, before
@@ -71,10 +71,10 @@ int ckpt_create_target_runtime_files(const char *images, char error[CKPT_ERROR_M
 void ckpt_remove_source_runtime_files(const char *images);
 /*
  * CRIU unlinks whatever is at a UNIX socket's path before binding it (unix_paths.c).
- * ckpt_reserve_unix_socket_paths() checks that the paths are unused and reserves them. ckpt_release_unix_socket_paths()
+ * ckpt_reserve_unix_socket_paths() checks that the paths are unused and reserves them. ckpt_remove_leftover_unix_socket_files()
  * removes the leftover socket files.
  */
 int ckpt_reserve_unix_socket_paths(const char *images, char error[CKPT_ERROR_MAX]);
-void ckpt_release_unix_socket_paths(const char *images);
+void ckpt_remove_leftover_unix_socket_files(const char *images);
 
 #endif

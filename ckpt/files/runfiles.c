@@ -238,7 +238,7 @@ static const char *put_closed(struct runtime_files_save_state *b, const struct c
 
 void runtime_files_add_closed_files(struct runtime_files_save_state *b, struct migration_check *c)
 {
-	runtime_files_for_each_created(b, c, put_closed);
+	runtime_files_for_each_unsaved(b, c, put_closed);
 }
 
 /*

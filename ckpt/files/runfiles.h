@@ -106,12 +106,12 @@ int runtime_files_finish_saving(struct runtime_files_save_state *b, char error[C
  */
 typedef const char *runfiles_created_fn(struct runtime_files_save_state *b, const struct ckpt_used_file *f,
 					int fd, const struct stat *in);
-void runtime_files_for_each_created(struct runtime_files_save_state *b, struct migration_check *c,
+void runtime_files_for_each_unsaved(struct runtime_files_save_state *b, struct migration_check *c,
 				    runfiles_created_fn *fn);
 /*
  * Before the freeze, adds the same notes to `c`. Returns {PATH: {"size"}} for the regular files that would
  * migrate. The caller frees it.
  */
-json_t *runtime_files_list_before_freeze(struct migration_check *c);
+json_t *runtime_files_list_closed_before_freeze(struct migration_check *c);
 
 #endif

@@ -99,7 +99,7 @@ static int open_entry(const char *path, struct stat *in, struct stat *st)
 	return take_fd(fd);
 }
 
-void runtime_files_for_each_created(struct runtime_files_save_state *b, struct migration_check *c,
+void runtime_files_for_each_unsaved(struct runtime_files_save_state *b, struct migration_check *c,
 				    runfiles_created_fn *fn)
 {
 	const char *path, *why;
@@ -145,12 +145,12 @@ static const char *count_file(struct runtime_files_save_state *b, const struct c
 	return NULL;
 }
 
-json_t *runtime_files_list_before_freeze(struct migration_check *c)
+json_t *runtime_files_list_closed_before_freeze(struct migration_check *c)
 {
 	struct runtime_files_save_state b = {
 		.data = c->data, .list = json_object(), .created = created_files_query_list(c->pids)};
 
-	runtime_files_for_each_created(&b, c, count_file);
+	runtime_files_for_each_unsaved(&b, c, count_file);
 	json_decref(b.created.paths);
 	return b.list;
 }

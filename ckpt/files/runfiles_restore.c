@@ -551,7 +551,8 @@ static void drop_closed_marks(json_t *early, int images)
 		if (!loaded && file_owners_load_from_images(&open_files, images) < 0)
 			return;
 		loaded = true;
-		if (file_owners_match_saved_owner(&open_files, name, &(struct stat){0}, false) == -ENOENT)
+		if (file_owners_check_owner_acceptable(&open_files, name, &(struct stat){0}, false) ==
+		    -ENOENT)
 			json_object_del(early, name);
 	}
 }

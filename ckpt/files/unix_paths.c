@@ -165,7 +165,7 @@ static int release_path(const struct place *p, char *error)
 	return 0;
 }
 
-void ckpt_release_unix_socket_paths(const char *images)
+void ckpt_remove_leftover_unix_socket_files(const char *images)
 {
 	if (!image_root.file) /* its names are not the node's, and disappear with its root */
 		each_socket_path(images, release_path, NULL);

@@ -103,7 +103,7 @@ void check_for_each_watched_file(const struct ckpt_process_fd *f, void (*fn)(voi
 			fn(arg, path);
 }
 
-bool check_is_watching_deleted_file(const struct ckpt_process_fd *f)
+bool check_is_watching_deleted_tmpfs_file(const struct ckpt_process_fd *f)
 {
 	_procfs_ struct procfs info = open_info(f);
 

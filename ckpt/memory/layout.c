@@ -163,8 +163,8 @@ static void prepare_anonymous(struct preparation *p, struct mm_image_mapping *ru
 	if (p->has_task_state && has_inner_protection(run, n))
 		bridge_empty_pieces(p, run, n);
 	for (struct mm_image_mapping *m = run; m < run + n; m++) {
-		const bool is_streamed = p->range &&
-					 memory_plan_covered_bytes(p->plan, &p->range, m->start, m->end);
+		const bool is_streamed = p->range && memory_plan_covered_bytes_of_mapping(p->plan, &p->range,
+											  m->start, m->end);
 
 		if (m->was.protection != (is_streamed ? READ_WRITE : m->is.protection))
 			protect_later(p, m);

@@ -61,7 +61,7 @@ static bool is_changed(const struct mm_image_mapping *m)
 static void put_change(struct protobuf_writer *vma, enum vma_field field, uint64_t was, uint64_t is)
 {
 	if (is != was)
-		protobuf_put_varint(vma, field, is);
+		protobuf_put_varint_field(vma, field, is);
 }
 
 /* The new values are appended. If a field occurs twice, the last value wins. */

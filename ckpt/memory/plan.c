@@ -50,8 +50,9 @@ const struct memory_plan_entry *memory_plan_find_process(const struct memory_pla
 	return found ? *found : NULL;
 }
 
-uint64_t memory_plan_covered_bytes(const struct memory_plan *plan, const struct memory_plan_entry **range,
-				   uint64_t start, uint64_t end)
+uint64_t memory_plan_covered_bytes_of_mapping(const struct memory_plan *plan,
+					      const struct memory_plan_entry **range, uint64_t start,
+					      uint64_t end)
 {
 	uint64_t bytes = 0;
 
@@ -180,7 +181,7 @@ static void add_to_ancestors(const struct memory_plan *plan, struct memory_plan_
 	}
 }
 
-struct memory_plan_descendants *memory_plan_find_descendants(const struct memory_plan *plan)
+struct memory_plan_descendants *memory_plan_build_descendant_lists(const struct memory_plan *plan)
 {
 	struct memory_plan_descendants *heirs = must(calloc(plan->n + 1, sizeof(*heirs)));
 

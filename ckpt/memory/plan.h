@@ -70,8 +70,9 @@ const struct memory_plan_entry *memory_plan_find_process(const struct memory_pla
  * because registering one may merge it with its neighbours. `*range` begins as the entry after the process, and the
  * addresses must ascend from call to call.
  */
-uint64_t memory_plan_covered_bytes(const struct memory_plan *plan, const struct memory_plan_entry **range,
-				   uint64_t start, uint64_t end);
+uint64_t memory_plan_covered_bytes_of_mapping(const struct memory_plan *plan,
+					      const struct memory_plan_entry **range, uint64_t start,
+					      uint64_t end);
 /* Replaces the PIDs of parents and session leaders, so that following them needs no search. */
 void memory_plan_link_process_tree(struct memory_plan *plan);
 
@@ -91,6 +92,6 @@ struct memory_plan_descendants {
 };
 
 /* Returns a list for each entry, and after these the list for a helper of CRIU. */
-struct memory_plan_descendants *memory_plan_find_descendants(const struct memory_plan *plan);
+struct memory_plan_descendants *memory_plan_build_descendant_lists(const struct memory_plan *plan);
 
 #endif

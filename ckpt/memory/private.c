@@ -16,10 +16,10 @@
 #define CARRIERS_START (48ULL << 40)
 #define CARRIERS_END   (80ULL << 40)
 
-static struct tracked_process *processes;
+static struct private_memory_tracked_process *processes;
 static void *processes_by_pid;
 
-#define each_tracked(p) for (struct tracked_process *p = processes; p; p = p->next)
+#define each_tracked(p) for (struct private_memory_tracked_process *p = processes; p; p = p->next)
 
 /* ---- processes ---- */
 
@@ -48,9 +48,9 @@ uint64_t private_memory_trackable_bytes(pid_t pid, bool may_share)
 	return !may_share || proportional_bytes(pid) >= bytes / 4 * 3 ? bytes : 0;
 }
 
-static struct tracked_process *find_process(pid_t pid)
+static struct private_memory_tracked_process *find_process(pid_t pid)
 {
-	struct tracked_process **p = tfind(&pid, &processes_by_pid, tracker_compare_pids);
+	struct private_memory_tracked_process **p = tfind(&pid, &processes_by_pid, tracker_compare_pids);
 
 	return p ? *p : NULL;
 }
@@ -62,7 +62,7 @@ bool private_memory_is_tracked(pid_t pid)
 
 static void attach(pid_t pid, bool may_share)
 {
-	struct tracked_process fresh = {.next = processes, .pid = pid};
+	struct private_memory_tracked_process fresh = {.next = processes, .pid = pid};
 	_close_ int pagemap = -1, memory = -1;
 
 	if (find_process(pid) || !private_memory_trackable_bytes(pid, may_share))
@@ -83,14 +83,14 @@ void private_memory_track_fork_parent(pid_t pid)
 	attach(pid, false);
 }
 
-void private_memory_forget_other_processes(const pid_t *pids)
+void private_memory_forget_stale_processes(const pid_t *pids)
 {
 	each_tracked(p)
 		p->is_listed = !pids;
-	for (struct tracked_process *p; pids && *pids; pids++)
+	for (struct private_memory_tracked_process *p; pids && *pids; pids++)
 		if ((p = find_process(*pids)))
 			p->is_listed = true;
-	for (struct tracked_process **link = &processes, *p; (p = *link);) {
+	for (struct private_memory_tracked_process **link = &processes, *p; (p = *link);) {
 		if (p->is_listed && pagemap_is_address_space_alive(p->pagemap)) {
 			link = &p->next;
 			continue;
@@ -124,8 +124,8 @@ static void note_region(void *arg, const struct page_region *region)
 		r->absent += region->end - region->start;
 }
 
-static void scan(const struct tracked_process *p, struct private_memory_range *r, struct pm_scan_arg query,
-		 pagemap_fn *fn, void *arg)
+static void scan(const struct private_memory_tracked_process *p, struct private_memory_range *r,
+		 struct pm_scan_arg query, pagemap_fn *fn, void *arg)
 {
 	const int err = pagemap_scan(p->pagemap, r->start, r->end, query, fn, arg);
 
@@ -136,7 +136,7 @@ static void scan(const struct tracked_process *p, struct private_memory_range *r
 }
 
 /* Absent pages are not protected, because that would allocate page tables. A new page is unprotected anyway. */
-static void protect_pages(const struct tracked_process *p, struct private_memory_range *r)
+static void protect_pages(const struct private_memory_tracked_process *p, struct private_memory_range *r)
 {
 	struct pm_scan_arg query = {.flags = PM_SCAN_WP_MATCHING,
 				    .category_mask = PAGE_IS_WRITTEN,
@@ -152,7 +152,7 @@ static void protect_pages(const struct tracked_process *p, struct private_memory
 }
 
 /* MADV_DONTNEED and MADV_FREE change memory by removing pages. */
-static void find_absent(const struct tracked_process *p, struct private_memory_range *r)
+static void find_absent(const struct private_memory_tracked_process *p, struct private_memory_range *r)
 {
 	r->absent = 0;
 	scan(p, r,
@@ -168,12 +168,12 @@ static void find_absent(const struct tracked_process *p, struct private_memory_r
 	(r)->area, memory_area_address_to_page_index((r)->area, (r)->start), \
 		memory_area_address_to_page_index((r)->area, (r)->end)
 
-uint64_t private_memory_collect_changes(const pid_t *pids, enum tracker_stage stage)
+uint64_t private_memory_collect_dirty_pages(const pid_t *pids, enum tracker_stage stage)
 {
 	uint64_t bytes = 0;
 
 	if (stage < STAGE_FROZEN)
-		private_memory_forget_other_processes(NULL);
+		private_memory_forget_stale_processes(NULL);
 	for (; stage == STAGE_ATTACHES && *pids; pids++)
 		attach(*pids, true);
 	each_tracked(p) {
@@ -240,10 +240,10 @@ static uint64_t find_room(pid_t pid, uint64_t size)
 	return at;
 }
 
-void private_memory_untrack_after_fork(const pid_t *pids)
+void private_memory_untrack_large_fork_parents(const pid_t *pids)
 {
 	for (; *pids && processes; pids++) {
-		struct tracked_process *parent =
+		struct private_memory_tracked_process *parent =
 			find_process(*pids) ? NULL : find_process(procfs_stat(*pids).parent);
 
 		if (parent && !parent->is_left_to_criu &&
@@ -276,7 +276,7 @@ void private_memory_add_to_plan(struct memory_plan *plan, pid_t pid)
 {
 	const size_t owner = plan->n - 1;
 	uint64_t used, carrier_size, region_size, room;
-	struct tracked_process *p = find_process(pid);
+	struct private_memory_tracked_process *p = find_process(pid);
 
 	if (!p || p->is_left_to_criu)
 		return;

@@ -98,7 +98,7 @@ static bool is_idle_stack(int pagemap, const struct private_memory_range *r, uin
 }
 
 /* A new or moved mapping is not registered, even if it has the address of an old one. */
-static struct private_memory_range_list list_mappings(struct tracked_process *p)
+static struct private_memory_range_list list_mappings(struct private_memory_tracked_process *p)
 {
 	const int iterator = task_snapshot_open_bpf_iterator(flags_reader, p->pid);
 	_fclose_ FILE *flags = iterator < 0 ? NULL : fdopen(iterator, "r");
@@ -186,8 +186,8 @@ static bool join_area(struct private_memory_range *r, const struct private_memor
 }
 
 /* A part that is given back can merge with a large reservation, which only find_run() may admit. */
-static void keep_areas(const struct tracked_process *p, struct private_memory_range_list *found,
-		       bool registered)
+static void keep_areas(const struct private_memory_tracked_process *p,
+		       struct private_memory_range_list *found, bool registered)
 {
 	size_t next = 0;
 
@@ -258,7 +258,8 @@ static const struct private_memory_range *find_origin(const struct private_memor
 	return best;
 }
 
-static void follow_moves(const struct tracked_process *p, struct private_memory_range_list *found)
+static void follow_moves(const struct private_memory_tracked_process *p,
+			 struct private_memory_range_list *found)
 {
 	struct private_memory_range_list vanished = subtract_ranges(&p->ranges, found);
 
@@ -277,9 +278,9 @@ static void follow_moves(const struct tracked_process *p, struct private_memory_
 		if (!v || (v->start == r->start && v->area->ranges)) /* it has not moved */
 			continue;
 		r->uffd = unused_uffd(&alone);
-		r->area = memory_area_move_pages_to_new(v->area,
-							memory_area_address_to_page_index(v->area, v->start),
-							common_pages(v, r), r->start, r->end);
+		r->area = memory_area_move_pages_to_new_area(
+			v->area, memory_area_address_to_page_index(v->area, v->start), common_pages(v, r),
+			r->start, r->end);
 	}
 	free(vanished.list);
 }
@@ -314,7 +315,8 @@ static bool deserves_area(int pagemap, const struct private_memory_range *whole,
 }
 
 /* A small addition waits, because a registered heap would continue in yet another mapping after each round. */
-static void place_run(const struct tracked_process *p, const struct run *run, enum tracker_stage stage)
+static void place_run(const struct private_memory_tracked_process *p, const struct run *run,
+		      enum tracker_stage stage)
 {
 	struct private_memory_range whole = {run->first->start, run->last->end, .uffd = unused_uffd(run)};
 	const bool may_join = size_of(&whole) >= LARGE_BYTES || stage == STAGE_FROZEN;
@@ -332,7 +334,7 @@ static void place_run(const struct tracked_process *p, const struct run *run, en
 /* ---- replacing the list ---- */
 
 /* A mapping that is registered already accepts only the userfaultfd that it has. */
-static int register_range(const struct tracked_process *p, struct private_memory_range *r)
+static int register_range(const struct private_memory_tracked_process *p, struct private_memory_range *r)
 {
 	int err = -EBUSY;
 
@@ -356,7 +358,7 @@ static uint64_t first_uncovered(const struct private_memory_range *r,
 }
 
 /* A mapping that has changed meanwhile keeps its area, and the next update registers it. */
-static struct private_memory_range_list register_ranges(const struct tracked_process *p,
+static struct private_memory_range_list register_ranges(const struct private_memory_tracked_process *p,
 							const struct private_memory_range_list *found,
 							enum tracker_stage stage)
 {
@@ -379,7 +381,7 @@ static struct private_memory_range_list register_ranges(const struct tracked_pro
 	return now;
 }
 
-static void drop_lost(struct tracked_process *p)
+static void drop_lost(struct private_memory_tracked_process *p)
 {
 	each_range(r, &p->lost)
 		if (--r->area->lost == 0)
@@ -388,7 +390,7 @@ static void drop_lost(struct tracked_process *p)
 }
 
 /* Frees the target's memory for everything that `now` lacks. An area without ranges is kept until the next call. */
-static void replace_ranges(struct tracked_process *p, struct private_memory_range_list now)
+static void replace_ranges(struct private_memory_tracked_process *p, struct private_memory_range_list now)
 {
 	struct private_memory_range_list vanished = subtract_ranges(&p->ranges, &now);
 
@@ -412,7 +414,7 @@ static void replace_ranges(struct tracked_process *p, struct private_memory_rang
 	p->ranges = now;
 }
 
-void private_ranges_rescan_mappings(struct tracked_process *p, enum tracker_stage stage)
+void private_ranges_rescan_mappings(struct private_memory_tracked_process *p, enum tracker_stage stage)
 {
 	struct private_memory_range_list found = list_mappings(p);
 	struct run run;
@@ -430,7 +432,7 @@ void private_ranges_rescan_mappings(struct tracked_process *p, enum tracker_stag
 	free(found.list);
 }
 
-void private_ranges_leave_to_criu(struct tracked_process *p, bool all)
+void private_ranges_leave_to_criu(struct private_memory_tracked_process *p, bool all)
 {
 	struct private_memory_range_list kept = {0};
 

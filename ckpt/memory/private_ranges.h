@@ -33,9 +33,9 @@ struct private_memory_range_list {
 #define each_range(r, ranges) \
 	for (struct private_memory_range *r = (ranges)->list; r < (ranges)->list + (ranges)->n; r++)
 
-struct tracked_process {
+struct private_memory_tracked_process {
 	pid_t pid;
-	struct tracked_process *next;
+	struct private_memory_tracked_process *next;
 	int pagemap, memory; /* of the address space that the userfaultfds belong to */
 	/* Neighbouring areas get different ones, so that their mappings do not merge. */
 	int uffd[PROTECT_FDS_MAX];
@@ -47,9 +47,9 @@ struct tracked_process {
 };
 
 /* Reads the mappings again, and registers the new ones. */
-void private_ranges_rescan_mappings(struct tracked_process *p, enum tracker_stage stage);
+void private_ranges_rescan_mappings(struct private_memory_tracked_process *p, enum tracker_stage stage);
 /* Gives up the unreadable ranges, or all of them. */
-void private_ranges_leave_to_criu(struct tracked_process *p, bool all);
+void private_ranges_leave_to_criu(struct private_memory_tracked_process *p, bool all);
 
 /* What the processes so far would use up. */
 struct private_ranges_predicted_usage {

@@ -104,7 +104,7 @@ int write_protect_register_mapping(int uffd, pid_t pid, uint64_t start, uint64_t
 	return free_pages ? undo_split(uffd, maps, start, start + request.range.len) : 0;
 }
 
-bool write_protect_all_pages(int uffd, uint64_t start, uint64_t end)
+bool write_protect_range_including_holes(int uffd, uint64_t start, uint64_t end)
 {
 	struct uffdio_writeprotect request = {{start, end - start}, UFFDIO_WRITEPROTECT_MODE_WP};
 

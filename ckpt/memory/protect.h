@@ -31,7 +31,7 @@ bool write_protect_enable_uffd_features(int uffd, uint64_t features);
  */
 int write_protect_register_mapping(int uffd, pid_t pid, uint64_t start, uint64_t end, uint64_t limit);
 /* Also protects the addresses that have no page, which allocates their page tables. */
-bool write_protect_all_pages(int uffd, uint64_t start, uint64_t end);
+bool write_protect_range_including_holes(int uffd, uint64_t start, uint64_t end);
 
 /* Returns an fd for the process's present address space, or -1. */
 int pagemap_open(pid_t pid);

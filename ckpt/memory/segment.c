@@ -34,7 +34,7 @@ static dev_t device_of(int fd)
 	return fstat(fd, &st) == 0 ? st.st_dev : 0;
 }
 
-void shm_segment_set_ipc_namespace_pid(pid_t init)
+void shm_segment_init_lookup(pid_t init)
 {
 	_close_ int memfd = memfd_create("", MFD_CLOEXEC);
 	char path[64];
@@ -189,7 +189,7 @@ void shm_segment_close(struct shared_memory_segment *s)
 	close_fd(&s->ipc);
 }
 
-uint64_t shm_segment_posix_and_sysv_bytes(pid_t pid)
+uint64_t shm_total_posix_and_sysv_bytes(pid_t pid)
 {
 	_close_ int ipc = posix_dir < 0 ? -1 : open_ipc(pid);
 	struct shm_info sysv = {0};

@@ -17,7 +17,7 @@ struct shared_memory_segment {
 };
 
 /* Call first. `init` has the application's private /dev/shm, and is 0 if the application uses the node's IPC. */
-void shm_segment_set_ipc_namespace_pid(pid_t init);
+void shm_segment_init_lookup(pid_t init);
 
 /* Returns 0 if the mapping cannot belong to a segment. */
 enum segment_kind shm_segment_kind_of_mapping(const struct procfs_map *map);
@@ -32,7 +32,7 @@ bool shm_segment_open_from_mapping(struct shared_memory_segment *s, pid_t pid, c
 void shm_segment_close(struct shared_memory_segment *s);
 
 /* Returns the size of everything in the private /dev/shm, and in the System V segments of the application's process. */
-uint64_t shm_segment_posix_and_sysv_bytes(pid_t pid);
+uint64_t shm_total_posix_and_sysv_bytes(pid_t pid);
 
 /* Returns false if only its mappings can change the segment. */
 bool shm_segment_is_writable_via_fd(const struct shared_memory_segment *s);

@@ -289,8 +289,8 @@ static void forget_page(struct memory_sender_area *a, uint32_t i)
 	a->hash[i] = 0;
 }
 
-struct memory_sender_area *memory_area_move_pages_to_new(struct memory_sender_area *from, uint32_t first,
-							 uint32_t count, uint64_t start, uint64_t end)
+struct memory_sender_area *memory_area_move_pages_to_new_area(struct memory_sender_area *from, uint32_t first,
+							      uint32_t count, uint64_t start, uint64_t end)
 {
 	struct memory_sender_area *a = memory_sender_target_has_feature(MEMORY_RESHAPES)
 					       ? area_new_at(from->file, start, end)

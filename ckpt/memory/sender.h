@@ -52,8 +52,8 @@ struct memory_sender_area *memory_area_new_private(int memory, uint64_t start, u
 struct memory_sender_area *memory_area_new_shared(int file,
 						  const struct memory_stream_shm_description *segment);
 /* Returns a new private area for `start` to `end`, whose first `count` pages are taken from `from`, or NULL. */
-struct memory_sender_area *memory_area_move_pages_to_new(struct memory_sender_area *from, uint32_t first,
-							 uint32_t count, uint64_t start, uint64_t end);
+struct memory_sender_area *memory_area_move_pages_to_new_area(struct memory_sender_area *from, uint32_t first,
+							      uint32_t count, uint64_t start, uint64_t end);
 /* Extends a private area if necessary. Returns false if it cannot hold these addresses. */
 bool memory_area_grow_to_cover(struct memory_sender_area *a, uint64_t start, uint64_t end);
 unsigned int memory_area_total_count(void);

@@ -198,7 +198,7 @@ static bool register_view(const struct view *v, enum tracker_stage stage)
 	return m && stage < STAGE_FROZEN &&
 	       write_protect_register_mapping(m->uffd, v->pid, v->start, v->end, v->end) == 0 &&
 	       (v->segment->tracking == TRACKING_SPARSE ||
-		write_protect_all_pages(m->uffd, v->start, v->end));
+		write_protect_range_including_holes(m->uffd, v->start, v->end));
 }
 
 /* The kernel unmaps a large page of shared memory when it splits it. */
@@ -368,7 +368,7 @@ static bool has_sparse_segment(void)
 	return false;
 }
 
-uint64_t shared_memory_collect_changes(const struct memory_tracker_hooks *hooks, enum tracker_stage stage)
+uint64_t shared_memory_collect_dirty_pages(const struct memory_tracker_hooks *hooks, enum tracker_stage stage)
 {
 	uint64_t bytes = 0;
 	bool unseen;
@@ -419,7 +419,7 @@ void shared_memory_send_dirty_pages(bool keep)
 
 uint64_t shared_memory_bytes_left_to_criu(pid_t pid, uint64_t resident)
 {
-	uint64_t named = shm_segment_posix_and_sysv_bytes(pid);
+	uint64_t named = shm_total_posix_and_sysv_bytes(pid);
 
 	each_segment(s) {
 		const uint64_t size = s->guarded ? 0 : s->file.description.size;
@@ -443,7 +443,7 @@ void shared_memory_add_to_plan(struct memory_plan *plan)
 	}
 }
 
-void shared_memory_omit_from_archive(int images)
+void shared_memory_omit_from_dev_shm_archive(int images)
 {
 	_close_ int list = -1;
 

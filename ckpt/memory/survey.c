@@ -113,7 +113,7 @@ static uint64_t survey_shared(struct memory_freeze_estimate *s, const pid_t *pid
 	twalk_r(all.tree, classify_segment, &all);
 	tdestroy(all.tree, free);
 	s->bytes[SURVEY_SEGMENTS] =
-		bytes_above_limit(all.in_memfds + shm_segment_posix_and_sysv_bytes(*pids), all.tracked);
+		bytes_above_limit(all.in_memfds + shm_total_posix_and_sysv_bytes(*pids), all.tracked);
 	return all.tracked;
 }
 
@@ -162,9 +162,9 @@ struct memory_freeze_estimate memory_freeze_estimate_compute(const pid_t *pids, 
 
 	for (const pid_t *pid = others; *pid; pid++)
 		anonymous += anonymous_bytes(*pid);
-	shm_segment_set_ipc_namespace_pid(ipc_init);
+	shm_segment_init_lookup(ipc_init);
 	in_segments = survey_shared(&s, pids);
-	shm_segment_set_ipc_namespace_pid(0); /* an open /dev/shm would keep its memory allocated */
+	shm_segment_init_lookup(0); /* an open /dev/shm would keep its memory allocated */
 	s.total = anonymous + in_segments + s.bytes[SURVEY_SEGMENTS];
 	can_track = (has_workers || s.total >= WORTHWHILE_BYTES) && write_tracking_works() &&
 		    task_flags_reader();

@@ -28,7 +28,7 @@ struct memory_freeze_estimate {
 
 /*
  * Call during a snapshot of the fds of `pids`. `has_alternative` means that CRIU can pre-copy the memory instead.
- * `ipc_init` is as for shm_segment_set_ipc_namespace_pid(). `others` are the processes that are not workers (workers/workers.h); it is
+ * `ipc_init` is as for shm_segment_init_lookup(). `others` are the processes that are not workers (workers/workers.h); it is
  * `pids` itself if there are too few workers to start the tracker for.
  */
 struct memory_freeze_estimate memory_freeze_estimate_compute(const pid_t *pids, const pid_t *others,

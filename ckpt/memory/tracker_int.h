@@ -43,7 +43,7 @@ bool tracker_is_vfork_child(pid_t pid);
  *   plan     adds the memory that CRIU need not dump
  *   verify   makes the target compare the memory in the plan
  */
-uint64_t private_memory_collect_changes(const pid_t *pids, enum tracker_stage stage);
+uint64_t private_memory_collect_dirty_pages(const pid_t *pids, enum tracker_stage stage);
 /* Returns the marked bytes of the mappings that have vanished or moved since the collection. */
 uint64_t private_memory_send_dirty_pages(enum tracker_stage stage, bool keep);
 void private_memory_add_to_plan(struct memory_plan *plan,
@@ -52,21 +52,22 @@ void private_memory_verify_pages(void);
 uint64_t private_memory_tracked_bytes(void); /* returns the resident size of the tracked memory */
 void private_memory_start_tracking(unsigned int flags_reader_id); /* after the first reply of the target */
 /* Leaves a process to CRIU if it has forked a large child since, which could otherwise not share its pages. */
-void private_memory_untrack_after_fork(const pid_t *pids);
+void private_memory_untrack_large_fork_parents(const pid_t *pids);
 /* Forgets the processes that have exited or called exec, and those that `pids` lacks, unless it is NULL. */
-void private_memory_forget_other_processes(const pid_t *pids);
+void private_memory_forget_stale_processes(const pid_t *pids);
 bool private_memory_is_tracked(pid_t pid);
 /* Tracks a process although it shares memory with its children, because those will be forked from it again. */
 void private_memory_track_fork_parent(pid_t pid);
 /* Returns the anonymous memory of the process if it would be tracked, and otherwise 0. */
 uint64_t private_memory_trackable_bytes(pid_t pid, bool may_share);
 
-uint64_t shared_memory_collect_changes(const struct memory_tracker_hooks *hooks, enum tracker_stage stage);
+uint64_t shared_memory_collect_dirty_pages(const struct memory_tracker_hooks *hooks,
+					   enum tracker_stage stage);
 void shared_memory_send_dirty_pages(bool keep);
 void shared_memory_add_to_plan(struct memory_plan *plan);
 void shared_memory_verify_pages(void);
 /* The files in /dev/shm that the plan has are omitted from its archive, and get their names after their contents. */
-void shared_memory_omit_from_archive(int images);
+void shared_memory_omit_from_dev_shm_archive(int images);
 void shared_memory_link_files_on_target(void);
 /* Returns the bytes that the last collection has marked only for a comparison, and has not counted. */
 uint64_t shared_memory_bytes_to_compare(void);

@@ -3,6 +3,6 @@
 #define SSI_CKPT_PRELOAD_HUGE_PAGES_H
 
 /* Call before CRIU opens a file. */
-void thp_restore_disable_on_criu_open(int dir, const char *path);
+void thp_restore_setting_on_criu_open(int dir, const char *path);
 
 #endif

@@ -9,10 +9,10 @@
 #include "ckpt/error.h"
 
 /* memory_hide.c. Returns true if it has replaced the file that CRIU opens. *fd may then be -1, with errno set. */
-bool memory_intercept_smaps_open(int dir, const char *path, int *fd);
+bool memory_synthesize_smaps_on_criu_open(int dir, const char *path, int *fd);
 
 /* memory_place.c. Call after CRIU has opened a file. */
-void memory_on_criu_image_opened(const char *path);
+void memory_advance_restore_on_image_open(const char *path);
 /* Moves the private pages to their addresses in the stopped processes. Returns 0, or -errno with a message. */
 int memory_remap_received_pages(int images, char error[CKPT_ERROR_MAX]);
 
@@ -27,7 +27,7 @@ int memory_file_preallocation_restore(int images, char error[CKPT_ERROR_MAX]);
 struct memory_plan;
 struct received_memory_area;
 void shm_segments_adopt_received(const struct memory_plan *plan, struct received_memory_area *areas);
-void shm_segments_on_criu_image_opened(const char *path);
+void shm_segments_replace_memfd_on_image_open(const char *path);
 /* Returns true if the application must get CRIU's IPC namespace, because segments are waiting there. */
 bool shm_segments_need_criu_ipc_ns(void);
 int shm_segments_verify_restored(int images, char error[CKPT_ERROR_MAX]);

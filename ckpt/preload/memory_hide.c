@@ -89,7 +89,8 @@ static uint64_t hide_mapping(const struct memory_plan_entry **range, const struc
 {
 	const bool is_private = map->perms[3] == 'p';
 
-	if (is_private ? memory_plan_covered_bytes(&plan, range, map->start, map->end) < map->end - map->start
+	if (is_private ? memory_plan_covered_bytes_of_mapping(&plan, range, map->start, map->end) <
+				 map->end - map->start
 		       : !is_planned_segment(makedev(map->device >> 20, map->device & 0xfffff), map->inode))
 		return flags;
 	hidden.list = grow(hidden.list, &hidden.size, hidden.n * sizeof(struct span), sizeof(struct span));
@@ -168,7 +169,7 @@ static bool hide_pages(pid_t pid, int *fd)
 }
 
 /* CRIU reads this file first when it dumps a process. */
-bool memory_intercept_smaps_open(int dir, const char *path, int *fd)
+bool memory_synthesize_smaps_on_criu_open(int dir, const char *path, int *fd)
 {
 	const pid_t pid = strcmp(path, "smaps") == 0 && !getenv(ADOPT_ENV) ? proc_dir_fd_to_pid(dir, "") : 0;
 	int err;

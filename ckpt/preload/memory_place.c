@@ -80,7 +80,7 @@ static void load_plan(void)
 			store = areas[e->area];
 			areas[e->area] = (struct received_memory_area){0};
 		}
-	heirs = memory_plan_find_descendants(&plan);
+	heirs = memory_plan_build_descendant_lists(&plan);
 	shm_segments_adopt_received(&plan, areas);
 }
 
@@ -99,7 +99,7 @@ static void prepare_restore(void)
 		give_up("the images of the mappings");
 }
 
-void memory_on_criu_image_opened(const char *path)
+void memory_advance_restore_on_image_open(const char *path)
 {
 	const int saved = errno;
 
@@ -109,7 +109,7 @@ void memory_on_criu_image_opened(const char *path)
 	else if (strcmp(path, "pstree.img") == 0 && getenv(ADOPT_ENV))
 		prepare_restore();
 	else if (placed)
-		shm_segments_on_criu_image_opened(path);
+		shm_segments_replace_memfd_on_image_open(path);
 	errno = saved;
 }
 

@@ -98,7 +98,7 @@ static bool replace_memfd(const struct kept *k, int created)
 }
 
 /* CRIU has just created the segment, and now looks for its pages. */
-void shm_segments_on_criu_image_opened(const char *path)
+void shm_segments_replace_memfd_on_image_open(const char *path)
 {
 	uint64_t inode;
 	struct kept *k = sscanf(path, SHMEM_IMAGE, &inode) == 1 ? find(SEGMENT_MEMFD, inode) : NULL;

@@ -38,7 +38,7 @@ void peercred_save_for_socket(int sock)
 	if (!id)
 		return;
 	id->pid = nested_pid_inner(id->pid);
-	tracee_append_record_to_image(PEERS_FILE, id, peercred_record_size(id));
+	tracee_append_record_to_dump_file(PEERS_FILE, id, peercred_record_size(id));
 }
 
 /* ---- restore ---- */

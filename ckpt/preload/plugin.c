@@ -109,7 +109,7 @@ static int resume_late(int pid)
 
 static int restore_socket(int inode)
 {
-	_close_ int fd = restore_unix(inode);
+	_close_ int fd = plugin_restore_relayed_unix_socket(inode);
 
 	return fd < 0 ? fd : peercred_restore_on_listener(fd, (unsigned int)inode) ?: take_fd(fd);
 }
@@ -138,8 +138,8 @@ EXPORTED struct {
 	.exit = end,
 	.version = PLUGIN_VERSION,
 	.max_hooks = HOOKS,
-	.hooks = {[DUMP_UNIX] = (void *)dump_unix,
+	.hooks = {[DUMP_UNIX] = (void *)plugin_dump_relayed_unix_socket,
 		  [RESTORE_UNIX] = (void *)restore_socket,
-		  [RESTORE_FILE] = (void *)restore_file,
+		  [RESTORE_FILE] = (void *)plugin_restore_relayed_pipe_end,
 		  [RESUME_LATE] = (void *)resume_late},
 };

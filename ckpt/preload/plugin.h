@@ -10,8 +10,8 @@ int criu_get_image_dir(void) __attribute__((weak));
 void print_on_level(unsigned int level, const char *format, ...) __attribute__((weak, format(printf, 2, 3)));
 
 /* streams.c. Each returns -ENOTSUP for a file that ssi-streams does not relay. */
-int dump_unix(int fd, int id);
-int restore_unix(int id);
-int restore_file(int id);
+int plugin_dump_relayed_unix_socket(int fd, int id);
+int plugin_restore_relayed_unix_socket(int id);
+int plugin_restore_relayed_pipe_end(int id);
 
 #endif

@@ -69,7 +69,7 @@ EXPORTED ssize_t recv(int fd, void *buf, size_t size, int flags)
  * Continuing the next thread's blocked call consumes the process's SIGSTOP for a moment, in which this thread
  * could run. The thread therefore gets a signal of its own.
  */
-void keep_thread_stopped_after_unlock(pid_t tid)
+void keep_thread_stopped_after_file_unlock(pid_t tid)
 {
 	if (released && process_pending_signal_mask(tid) & 1ULL << (SIGSTOP - 1))
 		syscall(SYS_tkill, tid, SIGSTOP);

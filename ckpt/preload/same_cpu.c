@@ -50,7 +50,7 @@ void cpu_unpin_tracer_and_tracee(void)
 	sched_setaffinity(0, sizeof(own_cpus), &own_cpus);
 }
 
-void cpu_pin_on_ptrace_setregs(pid_t tid)
+void cpu_unpin_and_select_next_tracee(pid_t tid)
 {
 	cpu_unpin_tracer_and_tracee();
 	prepared = tid;

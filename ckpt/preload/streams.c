@@ -77,7 +77,7 @@ static void dump_closed(const char *app)
 }
 
 /* Returns 0 if the socket was dumped, or -ENOTSUP if this plugin does not handle it. */
-int dump_unix(int fd, int id)
+int plugin_dump_relayed_unix_socket(int fd, int id)
 {
 	const char *app = is_relayed(fd) ? getenv(STREAMS_ENV) : NULL;
 	_close_ int file = app ? open_state_file(STREAMS_FILE, (uint32_t)id, O_WRONLY | O_CREAT | O_TRUNC)
@@ -108,7 +108,7 @@ static void restore_closed(const char *app)
  * Runs in the process that receives the socket. If there is no saved state, it is a listening socket that
  * was held on this node (ckpt/external/listeners.c).
  */
-int restore_unix(int id)
+int plugin_restore_relayed_unix_socket(int id)
 {
 	const char *app = getenv(STREAMS_ENV);
 	_close_ int file = app ? open_state_file(STREAMS_FILE, (uint32_t)id, O_RDONLY) : -1;
@@ -148,7 +148,7 @@ static void restore_size(uint32_t pipe, int end)
 }
 
 /* Restores a pipe end that ckpt/external/pipes.c has marked. */
-int restore_file(int id)
+int plugin_restore_relayed_pipe_end(int id)
 {
 	int dir = criu_get_image_dir ? criu_get_image_dir() : -1;
 	const char *app = getenv(STREAMS_ENV);

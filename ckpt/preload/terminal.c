@@ -235,8 +235,8 @@ EXPORTED int openat64(int dir, const char *path, int flags, ...)
 	mode_t mode = 0;
 	va_list more;
 
-	if (fd >= 0 || memory_intercept_smaps_open(dir, path, &fd) ||
-	    workers_intercept_children_open(dir, path, &fd))
+	if (fd >= 0 || memory_synthesize_smaps_on_criu_open(dir, path, &fd) ||
+	    workers_hide_from_proc_children(dir, path, &fd))
 		return fd;
 	if (!aio_wait_idle_on_criu_open(path))
 		return -1;
@@ -249,8 +249,8 @@ EXPORTED int openat64(int dir, const char *path, int flags, ...)
 		mode = va_arg(more, mode_t);
 		va_end(more);
 	}
-	thp_restore_disable_on_criu_open(dir, path);
+	thp_restore_setting_on_criu_open(dir, path);
 	fd = (int)syscall(SYS_openat, dir, path, inotify_symlink_adjust_open_flags(dir, path, flags), mode);
-	memory_on_criu_image_opened(path);
+	memory_advance_restore_on_image_open(path);
 	return fd;
 }

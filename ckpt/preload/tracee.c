@@ -38,14 +38,14 @@ static void before_request(enum __ptrace_request request, pid_t tid, long addr, 
 		timer_signals_save_late_arrivals(tid);
 		job_control_save_stop_state(tid);
 	} else if (request == PTRACE_SETREGSET && addr == NT_PRSTATUS) {
-		cpu_pin_on_ptrace_setregs(tid);
+		cpu_unpin_and_select_next_tracee(tid);
 	} else if (request == PTRACE_CONT && data) {
 		interrupt_again(tid);
 	} else if (request == PTRACE_CONT || request == PTRACE_SYSCALL) {
 		cpu_pin_tracer_and_tracee(tid);
 	} else if (request == PTRACE_DETACH) {
 		blocked_syscall_prepare_restart(tid);
-		keep_thread_stopped_after_unlock(tid);
+		keep_thread_stopped_after_file_unlock(tid);
 	}
 	errno = saved;
 }
@@ -53,7 +53,7 @@ static void before_request(enum __ptrace_request request, pid_t tid, long addr, 
 /* Returns true if the thread is already detached. Its workers may run only after the stopped processes have stopped. */
 static bool release_early(pid_t tid)
 {
-	const bool is_released = job_control_restore_and_is_detached(tid);
+	const bool is_released = job_control_restore_and_test_detached(tid);
 
 	cpu_unpin_tracer_and_tracee();
 	workers_detach_children_of(tid);
@@ -76,7 +76,8 @@ EXPORTED long ptrace(enum __ptrace_request request, ...)
 		errno = 0;
 		return trace(request, tid, addr, &result) < 0 ? -1 : result;
 	}
-	if (workers_is_ptrace_request_done(request, tid) || (request == PTRACE_DETACH && release_early(tid)))
+	if (workers_is_ptrace_request_redundant(request, tid) ||
+	    (request == PTRACE_DETACH && release_early(tid)))
 		return 0;
 	if (request == PTRACE_GETREGSET && addr == NT_PRSTATUS && !vector_registers_save(tid)) {
 		errno = EOPNOTSUPP;

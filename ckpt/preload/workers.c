@@ -50,7 +50,7 @@ void workers_detach_children_of(pid_t parent)
 		if (w->parent != parent || !w->pid)
 			continue;
 		blocked_syscall_prepare_restart(w->pid);
-		keep_thread_stopped_after_unlock(w->pid);
+		keep_thread_stopped_after_file_unlock(w->pid);
 		trace(PTRACE_DETACH, w->pid, 0, 0);
 		w->pid = 0;
 	}
@@ -66,7 +66,7 @@ void workers_kill_stopped(void)
 
 /* ---- stopping the children ---- */
 
-bool workers_is_ptrace_request_done(enum __ptrace_request request, pid_t tid)
+bool workers_is_ptrace_request_redundant(enum __ptrace_request request, pid_t tid)
 {
 	if (request == PTRACE_SEIZE)
 		return tree_do(tfind, seized, tid);
@@ -165,7 +165,7 @@ static int list_without_workers(const struct pids *children)
 	return lseek(fd, 0, SEEK_SET) < 0 ? -1 : take_fd(fd);
 }
 
-bool workers_intercept_children_open(int dir, const char *path, int *fd)
+bool workers_hide_from_proc_children(int dir, const char *path, int *fd)
 {
 	static struct pids children;
 	int tid, end = 0;

@@ -8,9 +8,9 @@
 #include <sys/types.h>
 
 /* Returns true if it has replaced the file that CRIU opens. *fd may then be -1, with errno set. */
-bool workers_intercept_children_open(int dir, const char *path, int *fd);
+bool workers_hide_from_proc_children(int dir, const char *path, int *fd);
 /* Returns true if the request of CRIU has already been carried out for this child. */
-bool workers_is_ptrace_request_done(enum __ptrace_request request, pid_t tid);
+bool workers_is_ptrace_request_redundant(enum __ptrace_request request, pid_t tid);
 
 /* A worker stays stopped until CRIU detaches from its parent. */
 void workers_keep_stopped(pid_t parent, pid_t pid);

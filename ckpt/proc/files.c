@@ -150,7 +150,7 @@ bool files_is_under_var_log(const char *path)
 	return len > 1 && strncmp(path, real, len) == 0 && path[len] == '/';
 }
 
-bool files_is_on_pseudo_fs(const char *path)
+bool files_is_provided_on_every_node(const char *path)
 {
 	static const char *const roots[] = {"/proc", "/sys", "/dev"};
 

@@ -26,7 +26,7 @@ void files_for_each_used_by_pids(const pid_t *pids, void (*fn)(void *arg, const 
 				 void *arg);
 
 /* Returns true for paths that the kernel or the supervisor provides on every node: /proc, /sys, /dev, a private /tmp. */
-bool files_is_on_pseudo_fs(const char *path);
+bool files_is_provided_on_every_node(const char *path);
 /* Returns true if the path is below /var/log, even if /var/log is a symlink to another disk. */
 bool files_is_under_var_log(const char *path);
 

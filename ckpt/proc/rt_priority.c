@@ -35,7 +35,7 @@ static void boost_thread(pid_t tid, bool on)
 		sched_setscheduler(tid, on ? BOOST_POLICY : SCHED_OTHER, &param);
 }
 
-void ckpt_set_realtime_priority(const pid_t *pids, bool on)
+void ckpt_set_app_realtime_priority(const pid_t *pids, bool on)
 {
 	for (; pids && *pids; pids++)
 		proc_each_thread(e, *pids)
@@ -52,7 +52,7 @@ static void prefault_pages(volatile char *room, size_t size)
  * Prefaults stack and heap. The first touch of a page often costs more than the work done with it, and a
  * freshly forked worker would pay that cost during the freeze.
  */
-void ckpt_prefault_memory(void)
+void ckpt_prefault_own_stack_and_heap(void)
 {
 	char stack[WARM_STACK], *heap = malloc(WARM_HEAP);
 

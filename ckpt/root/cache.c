@@ -15,7 +15,7 @@
 #define BUDGET_MS  500	     /* the source waits for the target for two seconds */
 #define READ_SIZE  (128 << 10)
 
-json_t *root_executed(const pid_t *pids)
+json_t *rootfs_list_executed_files(const pid_t *pids)
 {
 	json_t *files = image_root.file ? json_object() : NULL;
 	size_t bytes = 0;
@@ -49,7 +49,7 @@ static void read_file(int root, const char *path, int64_t until_ns)
 		;
 }
 
-void root_cache(json_t *files)
+void rootfs_load_files_into_page_cache(json_t *files)
 {
 	const int64_t until_ns = monotonic_ns() + BUDGET_MS * 1000000LL;
 	_close_ int root = files ? open(ROOT_LOWER "/" ROOT_FILES, O_PATH | O_NOFOLLOW | O_CLOEXEC) : -1;

@@ -13,8 +13,8 @@
  * Returns a new object whose keys are the image's files that the processes execute, or NULL if there is no
  * image. `pids` is 0-terminated.
  */
-json_t *root_executed(const pid_t *pids);
+json_t *rootfs_list_executed_files(const pid_t *pids);
 /* Call this after rootfs_prepare_mounts(). `files` may be NULL. Errors are ignored. */
-void root_cache(json_t *files);
+void rootfs_load_files_into_page_cache(json_t *files);
 
 #endif

@@ -57,7 +57,7 @@ static const struct migration_blocker *unix_blocker(const struct app_socket_set 
 	_close_ int fd = -1;
 
 	if (f->socket.state == TCP_LISTEN)
-		return unix_backlog_is_readable(s, f) ? NULL : &backlog;
+		return unix_backlog_can_be_saved(s, f) ? NULL : &backlog;
 	if (f->socket.error)
 		return &reset;
 	fd = fds_dup_from_process(f);

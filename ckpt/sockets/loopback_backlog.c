@@ -252,7 +252,7 @@ bool ckpt_has_unaccepted_self_conns(const char *dir)
 	return access(path, F_OK) == 0;
 }
 
-struct ckpt_inner *ckpt_self_conns_disconnect(const pid_t *pids, const char *dir)
+struct ckpt_inner *ckpt_unaccepted_self_conns_disconnect(const pid_t *pids, const char *dir)
 {
 	struct ckpt_inner *inner = calloc(1, sizeof(*inner));
 
@@ -264,7 +264,7 @@ struct ckpt_inner *ckpt_self_conns_disconnect(const pid_t *pids, const char *dir
 	return inner;
 }
 
-int ckpt_self_conns_reconnect(struct ckpt_inner *inner)
+int ckpt_unaccepted_self_conns_reconnect(struct ckpt_inner *inner)
 {
 	int err = replay_each(inner->dir, CKPT_INNER_FILE, reconnect_record, inner);
 

@@ -111,7 +111,7 @@ static bool is_member(int fd, const struct group *g, struct filter *f)
 	return getsockopt(fd, level_of(&g->addr), MCAST_MSFILTER, f, &len) == 0;
 }
 
-void migration_check_raw_multicast(struct migration_check *c, const struct ckpt_process_fd *f, int fd)
+void migration_check_raw_socket_multicast(struct migration_check *c, const struct ckpt_process_fd *f, int fd)
 {
 	struct filter filter;
 	int protocol = 0;
@@ -128,7 +128,7 @@ void migration_check_raw_multicast(struct migration_check *c, const struct ckpt_
 	}
 }
 
-void multicast_add_required_interfaces(json_t *files, int fd)
+void multicast_add_interfaces_to_requirements(json_t *files, int fd)
 {
 	struct filter filter;
 	char key[IF_NAMESIZE + 1] = "%";

@@ -25,7 +25,7 @@ static bool holds_fds(const struct ckpt_process_fd *f)
 	       f->socket.flags & OPEN_SOCKET_UNREAD && fds_read_fdinfo_number(f, "scm_fds: %u") > 0;
 }
 
-bool passed_any(const struct ckpt_fd_list *all)
+bool scm_rights_has_queued_fds(const struct ckpt_fd_list *all)
 {
 	for (size_t i = 0; i < all->n; i++)
 		if (holds_fds(&all->fd[i]))
@@ -82,7 +82,7 @@ static void activate_queue(void *advance_ms, const struct ckpt_process_fd *f)
 	sockopt_set(sock, SOL_SOCKET, SO_PEEK_OFF, offset);
 }
 
-void passed_activate(const struct ckpt_fd_list *all, uint32_t advance_ms)
+void scm_rights_activate_queued_tcp_conns(const struct ckpt_fd_list *all, uint32_t advance_ms)
 {
 	ckpt_fd_list_for_each(all, activate_queue, &advance_ms);
 }

@@ -9,8 +9,8 @@
 struct ckpt_fd_list;
 
 /* Returns true if any message holds an fd. */
-bool passed_any(const struct ckpt_fd_list *all);
+bool scm_rights_has_queued_fds(const struct ckpt_fd_list *all);
 /* Advances the timestamp clocks of these connections, and takes them out of repair mode. */
-void passed_activate(const struct ckpt_fd_list *all, uint32_t advance_ms);
+void scm_rights_activate_queued_tcp_conns(const struct ckpt_fd_list *all, uint32_t advance_ms);
 
 #endif

@@ -239,12 +239,13 @@ static void put_mark(void *planning, struct protobuf_reader all, struct protobuf
 
 	if (!job)
 		return;
-	protobuf_put_varint(more, job->kind == PEER_LISTENER ? UNIX_BACKLOG : UNIX_TYPE, (uint64_t)s->mark);
+	protobuf_put_varint_field(more, job->kind == PEER_LISTENER ? UNIX_BACKLOG : UNIX_TYPE,
+				  (uint64_t)s->mark);
 	if (job->kind == PEER_PAIR && job->argument == SOCK_DGRAM)
-		protobuf_put_varint(more, UNIX_STATE, TCP_CLOSE);
+		protobuf_put_varint_field(more, UNIX_STATE, TCP_CLOSE);
 	if (job->kind == PEER_CLOSED_PAIR) {
-		protobuf_put_varint(more, UNIX_STATE, TCP_ESTABLISHED);
-		protobuf_put_varint(more, UNIX_SHUTDOWN, SHUTDOWN_BOTH);
+		protobuf_put_varint_field(more, UNIX_STATE, TCP_ESTABLISHED);
+		protobuf_put_varint_field(more, UNIX_SHUTDOWN, SHUTDOWN_BOTH);
 	}
 }
 
@@ -276,7 +277,7 @@ static int act_as(const struct peercred_restore_plan *plan, int actor, pid_t pid
 
 static bool needs_temporary(const struct peercred_restore_job *job, int actor)
 {
-	return peercred_job_needs_actor(job, actor) && !job->actor[actor].restored;
+	return peercred_job_needs_call_from_end(job, actor) && !job->actor[actor].restored;
 }
 
 /* One process handles all jobs of a PID, when the first of them is reached. */

@@ -244,7 +244,7 @@ static void count_pipe(void *arg, const struct ckpt_process_fd *f)
 			c->users[i]++;
 }
 
-void ckpt_count_fds_per_pipe(const struct ckpt_fd_list *all, const uint64_t pipes[3], int users[3])
+void ckpt_count_fds_per_stdio_pipe(const struct ckpt_fd_list *all, const uint64_t pipes[3], int users[3])
 {
 	struct pipe_count c = {pipes, users};
 

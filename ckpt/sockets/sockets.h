@@ -22,7 +22,7 @@ struct ckpt_fd_list;
 struct ckpt_fd_list *ckpt_fd_list_read(const pid_t *pids, const char *dir);
 void ckpt_fd_list_free(struct ckpt_fd_list *all);
 /* Counts the fds that refer to each of the pipes, which are given by inode. */
-void ckpt_count_fds_per_pipe(const struct ckpt_fd_list *all, const uint64_t pipes[3], int users[3]);
+void ckpt_count_fds_per_stdio_pipe(const struct ckpt_fd_list *all, const uint64_t pipes[3], int users[3]);
 /* Returns the number of connections in the accept queues of running processes. */
 int ckpt_count_unaccepted_connections(const pid_t *pids);
 /*
@@ -95,15 +95,15 @@ void ckpt_close_held_unaccepted_conns(bool silent);
  * ckpt_has_unaccepted_self_conns() returns true if there are any. They are recreated after ckpt_close_held_unaccepted_conns() and before
  * the processes resume.
  *
- * ckpt_self_conns_disconnect() disconnects the clients while loopback traffic is still blocked
- * (lib/loaders/lo_block.h). Once it is unblocked, ckpt_self_conns_reconnect() reconnects them and frees `inner`.
+ * ckpt_unaccepted_self_conns_disconnect() disconnects the clients while loopback traffic is still blocked
+ * (lib/loaders/lo_block.h). Once it is unblocked, ckpt_unaccepted_self_conns_reconnect() reconnects them and frees `inner`.
  * It returns -errno if any connection is lost.
  */
 #define CKPT_INNER_FILE "inner"
 struct ckpt_inner;
 bool ckpt_has_unaccepted_self_conns(const char *dir);
-struct ckpt_inner *ckpt_self_conns_disconnect(const pid_t *pids, const char *dir);
-int ckpt_self_conns_reconnect(struct ckpt_inner *inner);
+struct ckpt_inner *ckpt_unaccepted_self_conns_disconnect(const pid_t *pids, const char *dir);
+int ckpt_unaccepted_self_conns_reconnect(struct ckpt_inner *inner);
 /*
  * Loopback datagrams also have a separate file. Resends them on the node where the processes were restored.
  * Returns -errno if any are lost.

@@ -32,7 +32,7 @@ int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool rela
  * address of a sender that migrates too. Returns true if the first `n` datagrams, which CRIU has saved, must
  * therefore be restored from the images. socket_state_drain_source_queues() then removes them from the socket.
  */
-bool socket_state_claim_saved_datagrams(uint32_t inode, size_t n);
+bool socket_state_mark_datagrams_for_restore(uint32_t inode, size_t n);
 /* After those calls, returns true if an unread datagram of a relayed socket will lose its sender's address. */
 bool socket_state_loses_sender_addresses(void);
 /* After an aborted dump, puts back the errors that saving has consumed. */
@@ -48,7 +48,7 @@ int socket_state_patch_criu_images(const char *dir);
  * CRIU restores no datagrams in a socket that ssi-streams provides. Takes over those of the socket's saved
  * datagrams that the application has sent itself, and sets their iov_base to NULL.
  */
-int socket_state_resend_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams, size_t n);
+int socket_state_defer_own_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams, size_t n);
 /* Restores the state just before the processes resume. `pids` returns a list that this function frees. */
 int socket_state_restore(pid_t *(*pids)(void), const char *dir);
 

@@ -96,15 +96,15 @@ static void put_path(struct protobuf_writer *more, const char *path)
 
 	memcpy(name.data, fits ? path : last, name.len);
 	protobuf_put_nested_message(more, UNIX_NAME, &name);
-	protobuf_put_string(more, UNIX_DIR, fits || !dir ? "/" : dir);
-	protobuf_put_varint(more, UNIX_DELETED, 0);
+	protobuf_put_string_field(more, UNIX_DIR, fits || !dir ? "/" : dir);
+	protobuf_put_varint_field(more, UNIX_DELETED, 0);
 }
 
 /* CRIU would unlink the name, although it never binds an accepted connection. */
 static void put_no_name(struct protobuf_writer *more)
 {
-	protobuf_put_string(more, UNIX_NAME, "");
-	protobuf_put_varint(more, UNIX_DELETED, 0);
+	protobuf_put_string_field(more, UNIX_NAME, "");
+	protobuf_put_varint_field(more, UNIX_DELETED, 0);
 }
 
 static void patch_socket(void *arg, struct protobuf_reader entries, struct protobuf_reader sock,
@@ -118,9 +118,9 @@ static void patch_socket(void *arg, struct protobuf_reader entries, struct proto
 	if (p && p->path) {
 		put_path(more, p->path);
 	} else if (p) {
-		protobuf_put_varint(more, UNIX_STATE, TCP_CLOSE);
-		protobuf_put_varint(more, UNIX_PEER, 0);
-		protobuf_put_varint(more, UNIX_SHUTDOWN, 0);
+		protobuf_put_varint_field(more, UNIX_STATE, TCP_CLOSE);
+		protobuf_put_varint_field(more, UNIX_PEER, 0);
+		protobuf_put_varint_field(more, UNIX_SHUTDOWN, 0);
 		put_no_name(more);
 	} else if (protobuf_get_field(sock, UNIX_TYPE).value != SOCK_DGRAM &&
 		   protobuf_get_field(sock, UNIX_STATE).value == TCP_ESTABLISHED &&
@@ -146,8 +146,8 @@ static void unbind_closed(void *all, struct protobuf_reader entries, struct prot
 {
 	if (!patch_of(all, sock) && !is_closed_connection(sock))
 		return;
-	protobuf_put_varint(more, INET_PORT, 0);
-	protobuf_put_varint(more, INET_PEER, 0);
+	protobuf_put_varint_field(more, INET_PORT, 0);
+	protobuf_put_varint_field(more, INET_PEER, 0);
 }
 
 int socket_state_patch_criu_images(const char *dir)

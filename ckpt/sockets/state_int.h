@@ -107,7 +107,7 @@ bool tcp_errno_is_restorable(int error);
 /* Returns the number of the application's sockets that wait in this listener's queue, or -errno. */
 int unix_backlog_save(struct app_socket_set *s, const struct ckpt_process_fd *f);
 /* Returns true if unix_backlog_save() can read the queue. */
-bool unix_backlog_is_readable(const struct app_socket_set *s, const struct ckpt_process_fd *f);
+bool unix_backlog_can_be_saved(const struct app_socket_set *s, const struct ckpt_process_fd *f);
 /* Closes the listeners that unix_backlog_save() has kept, after removing the saved connections if `drain`. */
 void unix_backlog_close_held_listeners(bool drain);
 int unix_backlog_load_client_creds(const struct socket_state_record *r, const uint8_t *data);
@@ -138,7 +138,7 @@ int unix_message_senders_save(struct app_socket_set *s, const struct ckpt_proces
 int unix_message_sender_restore(const struct ns_to_host_pid_map *h, int fd, int sender,
 				const struct socket_state_record *r, const uint8_t *data);
 /* Adds a RECORD_UNIX_UNSENT if the RECORD_UNIX_SENDER `r` says that the application sent this datagram. */
-bool unix_datagram_record_for_resend(struct app_socket_set *s, const struct socket_state_record *r,
+bool unix_datagram_add_resend_record(struct app_socket_set *s, const struct socket_state_record *r,
 				     const uint8_t *data, struct iovec datagram);
 int unix_datagram_resend_from_record(const struct ns_to_host_pid_map *h, int fd, int sender,
 				     const struct socket_state_record *r, const uint8_t *data);

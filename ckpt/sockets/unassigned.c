@@ -29,7 +29,7 @@ bool socket_can_bind_nonlocal_address(const struct open_socket *s)
 	       (s->flags & OPEN_SOCKET_FREEBIND || node_lacks_address(&local));
 }
 
-int unassigned_addresses_save(const struct ckpt_fd_list *all, const char *dir)
+int socket_nonlocal_addresses_save(const struct ckpt_fd_list *all, const char *dir)
 {
 	const struct open_socket *last = NULL; /* thousands of sockets may have the same address */
 	_fclose_ FILE *list = NULL;

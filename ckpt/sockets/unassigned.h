@@ -21,6 +21,6 @@ bool address_is_node_specific(const struct in6_addr *address);
 /* Returns true if the socket can be restored on a node that lacks its address. */
 bool socket_can_bind_nonlocal_address(const struct open_socket *s);
 /* Returns 0 or -errno. */
-int unassigned_addresses_save(const struct ckpt_fd_list *all, const char *dir);
+int socket_nonlocal_addresses_save(const struct ckpt_fd_list *all, const char *dir);
 
 #endif

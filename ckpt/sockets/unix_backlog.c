@@ -64,7 +64,7 @@ static void take_connection(void *arg, const struct waiting_connection *c, const
 	socket_record_append(q->to, record, messages, c->bytes);
 }
 
-bool unix_backlog_is_readable(const struct app_socket_set *s, const struct ckpt_process_fd *f)
+bool unix_backlog_can_be_saved(const struct app_socket_set *s, const struct ckpt_process_fd *f)
 {
 	struct queue q = {.all = s};
 	int err = accept_queue_each(f->pid, f->socket.inode, take_connection, &q);

@@ -29,7 +29,7 @@ void unix_relayed_dgram_note_senders(const struct ckpt_process_fd *f, bool own, 
 					    .foreign = foreign};
 }
 
-bool socket_state_claim_saved_datagrams(uint32_t inode, size_t n)
+bool socket_state_mark_datagrams_for_restore(uint32_t inode, size_t n)
 {
 	for (size_t i = 0; i < n_queues; i++) {
 		struct queue *q = &queues[i];
@@ -77,14 +77,14 @@ static int rewrite_record(void *rewriting, const struct socket_state_record *r, 
 	if (r->kind != RECORD_UNIX_SENDER || r->socket.inode != w->inode) {
 		socket_record_append(&w->to, socket_record_begin_from_header(&w->to, r), data, r->len);
 	} else if (w->next < w->end) {
-		if (unix_datagram_record_for_resend(&w->to, r, data, *w->next))
+		if (unix_datagram_add_resend_record(&w->to, r, data, *w->next))
 			w->next->iov_base = NULL;
 		w->next++;
 	}
 	return 0;
 }
 
-int socket_state_resend_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams, size_t n)
+int socket_state_defer_own_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams, size_t n)
 {
 	struct rewriting w = {.inode = inode, .next = datagrams, .end = datagrams + n};
 	int err = socket_records_for_each(dir, rewrite_record, &w) ?: socket_records_write(&w.to, dir);

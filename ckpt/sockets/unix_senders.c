@@ -333,7 +333,7 @@ int unix_message_sender_restore(const struct ns_to_host_pid_map *h, int fd, int 
 
 /* ---- datagrams that CRIU does not restore ---- */
 
-bool unix_datagram_record_for_resend(struct app_socket_set *s, const struct socket_state_record *r,
+bool unix_datagram_add_resend_record(struct app_socket_set *s, const struct socket_state_record *r,
 				     const uint8_t *data, struct iovec datagram)
 {
 	struct socket_state_record unsent = *r;

@@ -87,7 +87,7 @@ static long set_pkeys(struct tracee_syscall_context *r, const struct task_thread
 	return key;
 }
 
-const struct task_attribute_kind task_attributes[TASK_ATTRIBUTES] = {
+const struct task_attribute_descriptor task_attributes[TASK_ATTRIBUTES] = {
 	[ATTR_UID] = {"uid", "real user ID", RULE_SAME, NULL},
 	[ATTR_EUID] = {"euid", "effective user ID", RULE_SAME, NULL},
 	[ATTR_SUID] = {"suid", "saved user ID", RULE_SAME, NULL},
@@ -133,7 +133,7 @@ const struct task_attribute_kind task_attributes[TASK_ATTRIBUTES] = {
 	[ATTR_MDWE] = {"mdwe", "PR_SET_MDWE protection", RULE_KEEPS_BITS, set_mdwe},
 };
 
-bool task_attribute_lost(enum task_attribute attribute, __u64 was, __u64 is)
+bool task_attribute_violates_restore_rule(enum task_attribute attribute, __u64 was, __u64 is)
 {
 	if (was == TASK_UNKNOWN || is == TASK_UNKNOWN)
 		return false;

@@ -15,7 +15,7 @@ enum attribute_rule {
 	RULE_ANY,      /* the attribute needs hardware or a kernel feature that the target may lack */
 };
 
-struct task_attribute_kind {
+struct task_attribute_descriptor {
 	const char *key;  /* in TASKS_FILE */
 	const char *name; /* in messages */
 	enum attribute_rule rule;
@@ -23,9 +23,9 @@ struct task_attribute_kind {
 	long (*set)(struct tracee_syscall_context *r, const struct task_thread *was, __u64 value);
 };
 
-extern const struct task_attribute_kind task_attributes[TASK_ATTRIBUTES];
+extern const struct task_attribute_descriptor task_attributes[TASK_ATTRIBUTES];
 
 /* Returns true if both values are known and break the attribute's rule. */
-bool task_attribute_lost(enum task_attribute attribute, __u64 was, __u64 is);
+bool task_attribute_violates_restore_rule(enum task_attribute attribute, __u64 was, __u64 is);
 
 #endif

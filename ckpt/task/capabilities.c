@@ -18,8 +18,8 @@ enum creds_field { CREDS_PERMITTED = 10, CREDS_EFFECTIVE = 11, CREDS_PROFILE = 1
 /* A set is a repeated field of two words. */
 static void put_set(FILE *to, enum creds_field field, __u64 set)
 {
-	protobuf_write_varint_to_file(to, field, (uint32_t)set);
-	protobuf_write_varint_to_file(to, field, set >> 32);
+	protobuf_write_varint_field_to_file(to, field, (uint32_t)set);
+	protobuf_write_varint_field_to_file(to, field, set >> 32);
 }
 
 /* Returns the new message, which the caller frees. */

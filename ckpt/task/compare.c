@@ -75,7 +75,7 @@ static int compare_thread(const struct task_thread *was, const struct task_threa
 		return -EXDEV;
 	}
 	for (int i = 0; i < TASK_ATTRIBUTES; i++) {
-		if (!task_attribute_lost(i, was->value[i], is->value[i]))
+		if (!task_attribute_violates_restore_rule(i, was->value[i], is->value[i]))
 			continue;
 		snprintf(error, CKPT_ERROR_MAX,
 			 "the %s of thread %d in process %d would change from %#llx to %#llx",

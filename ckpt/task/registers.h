@@ -76,8 +76,8 @@ static inline void registers_cancel_syscall_restart(struct user_regs_struct *reg
 #define PSTATE_BRANCH_TYPE 0xc00ULL
 
 /* Returns the number of bytes that the kernel has read or written, or -1. */
-static inline long registers_ptrace_regset(enum __ptrace_request request, pid_t tid, int set, void *data,
-					   size_t size)
+static inline long registers_transfer_regset(enum __ptrace_request request, pid_t tid, int set, void *data,
+					     size_t size)
 {
 	struct iovec io = {data, size};
 
@@ -87,7 +87,7 @@ static inline long registers_ptrace_regset(enum __ptrace_request request, pid_t 
 /* A 32-bit thread has a smaller set. */
 static inline long registers_get(pid_t tid, struct user_regs_struct *regs)
 {
-	long size = registers_ptrace_regset(PTRACE_GETREGSET, tid, NT_PRSTATUS, regs, sizeof(*regs));
+	long size = registers_transfer_regset(PTRACE_GETREGSET, tid, NT_PRSTATUS, regs, sizeof(*regs));
 
 	if (size >= 0 && size != sizeof(*regs))
 		errno = ENOEXEC;
@@ -107,12 +107,12 @@ static inline long registers_set(pid_t tid, const struct user_regs_struct *regs)
 	int none = -1;
 
 	if (registers_get(tid, &now) < 0 ||
-	    registers_ptrace_regset(PTRACE_SETREGSET, tid, NT_ARM_SYSTEM_CALL, &none, sizeof(none)) < 0)
+	    registers_transfer_regset(PTRACE_SETREGSET, tid, NT_ARM_SYSTEM_CALL, &none, sizeof(none)) < 0)
 		return -1;
 	wanted.regs[7] = now.regs[7];
 	wanted.pstate &= ~PSTATE_BRANCH_TYPE;
-	return registers_ptrace_regset(PTRACE_SETREGSET, tid, NT_PRSTATUS, &wanted, sizeof(wanted)) < 0 ? -1
-													: 0;
+	return registers_transfer_regset(PTRACE_SETREGSET, tid, NT_PRSTATUS, &wanted, sizeof(wanted)) < 0 ? -1
+													  : 0;
 }
 
 static inline bool registers_are_64_bit(const struct user_regs_struct *regs)

@@ -96,7 +96,7 @@ static bool has_unix_peers(const pid_t *pids)
 	return found;
 }
 
-json_t *ckpt_tasks_read_affinity(const pid_t *pids)
+json_t *ckpt_tasks_read_target_requirements(const pid_t *pids)
 {
 	__u64 cpus[TASK_CPU_WORDS] = {0}, nodes = 0;
 	_tasks_ all = {0};

@@ -17,7 +17,7 @@ void ckpt_tasks_check_restorable(struct migration_check *c);
  * Returns {"cpus", "nodes"}: the numbers of the CPUs and NUMA nodes that the processes have selected.
  * "unix_peers" is true if they have UNIX connections or listeners, whose credentials release 0.2 loses.
  */
-json_t *ckpt_tasks_read_affinity(const pid_t *pids);
+json_t *ckpt_tasks_read_target_requirements(const pid_t *pids);
 /* Writes the state of the frozen processes to `images`. Fails if they have acquired state that is refused. */
 int ckpt_tasks_save_snapshot(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
 /* On the target, makes the BPF programs available to the code that runs in CRIU (restore.h). */

@@ -124,8 +124,9 @@ static bool has_descriptors(const struct worker_description *w, const struct wor
 	return are_equal;
 }
 
-int worker_compare_with_description(const struct worker_description *w,
-				    const struct worker_process_snapshot *parent, char error[CKPT_ERROR_MAX])
+int worker_verify_against_description(const struct worker_description *w,
+				      const struct worker_process_snapshot *parent,
+				      char error[CKPT_ERROR_MAX])
 {
 	const pid_t pid = w->record->task.is.pid;
 	static struct worker_process_snapshot is;

@@ -66,7 +66,7 @@ enum worker_obstacle worker_describe_mappings(struct worker_description_draft *w
 enum worker_obstacle worker_describe_descriptors(struct worker_description_draft *w,
 						 const struct worker_parent_state *p);
 /* Returns true if the target could not turn a child of this process into a worker. */
-bool worker_mappings_prevent_fork(const struct worker_process_snapshot *parent);
+bool worker_parent_has_unsupported_mappings(const struct worker_process_snapshot *parent);
 int worker_compare_fds_by_open_file(const void *a, const void *b);
 
 /*

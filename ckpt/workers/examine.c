@@ -56,7 +56,7 @@ static enum worker_obstacle examine_parent(struct worker_parent_state *p)
 		return WORKER_EXITED;
 	p->attributes = tasks.thread[0];
 	if (tasks.threads > 1 || p->attributes.value[ATTR_LOCK_FUTURE] ||
-	    worker_mappings_prevent_fork(&p->state))
+	    worker_parent_has_unsupported_mappings(&p->state))
 		return WORKER_PARENT;
 	if (worker_snapshot_max_fd_plus_one(&p->state) + HELPER_FDS >
 	    p->state.process.task.limit[RLIMIT_NOFILE].soft)

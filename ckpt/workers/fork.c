@@ -28,10 +28,10 @@ static VECTOR(pid_t) sorted_pids;
 struct forking {
 	void (*forked)(pid_t parent, pid_t pid);
 	char *error;
-	struct page_copy_thread filling;
+	struct worker_page_restore_thread filling;
 	/* The rest belongs to the present parent. */
 	struct tracee_syscall_context parent;
-	struct syscall_script_channel channel;
+	struct syscall_script_shared_context channel;
 	uint64_t instruction;
 };
 
@@ -287,7 +287,7 @@ static int finish_worker(struct forking *f, const struct worker_description *w)
 		snprintf(f->error, CKPT_ERROR_MAX, "%s", f->filling.error);
 	return report(f, err, "copy the memory of", pid_of(w))
 		       ?: report(f, finish_thread(f, w->record), "set the registers and signals of", pid_of(w))
-		       ?: worker_compare_with_description(w, &f->channel.parent, f->error);
+		       ?: worker_verify_against_description(w, &f->channel.parent, f->error);
 }
 
 /* ---- all workers ---- */

@@ -23,7 +23,7 @@ static bool is_untouchable(const struct worker_vma *v)
 	       v->end > WORKER_ADDRESSES;
 }
 
-bool worker_mappings_prevent_fork(const struct worker_process_snapshot *parent)
+bool worker_parent_has_unsupported_mappings(const struct worker_process_snapshot *parent)
 {
 	vector_each(v, parent->vmas)
 		if (is_untouchable(v))

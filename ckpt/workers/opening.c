@@ -170,8 +170,8 @@ static int create_unnamed(const struct worker_description *w, const struct worke
 	}
 }
 
-int worker_open_descriptor(const struct worker_description *w, const struct worker_fd_record *d,
-			   char error[CKPT_ERROR_MAX])
+int worker_create_fd_from_record(const struct worker_description *w, const struct worker_fd_record *d,
+				 char error[CKPT_ERROR_MAX])
 {
 	const bool is_named = d->origin == DESCRIPTOR_FILE;
 	_close_ int fd = is_named ? worker_open_file(w, d->file, d->flags, error) : create_unnamed(w, d);

@@ -23,7 +23,7 @@
 #define US_PER_S	   1000000
 
 struct script {
-	const struct syscall_script_channel *channel;
+	const struct syscall_script_shared_context *channel;
 	const struct worker_description *w;
 	const struct worker_identity *is, *was; /* of the worker and of its parent */
 	size_t calls_end, data_start;		/* offsets; the arguments fill the memory from its end */
@@ -201,7 +201,8 @@ static void receive_own(struct script *s)
 
 	for (size_t i = 0; i < w->descriptors.n && !s->err; i++)
 		if (worker_fd_needs_own_open_file(&w->descriptors.at[i]))
-			arrived[i] = pass_file(s, worker_open_descriptor(w, &w->descriptors.at[i], s->error));
+			arrived[i] = pass_file(s, worker_create_fd_from_record(w, &w->descriptors.at[i],
+									       s->error));
 	receive_passed(s);
 	for (size_t i = w->descriptors.n; i--;)
 		if (worker_fd_needs_own_open_file(&w->descriptors.at[i]))
@@ -419,8 +420,8 @@ static void set_alarm(struct script *s)
 		call(s, SYS_setitimer, ITIMER_REAL, argument(s, alarm));
 }
 
-int syscall_script_generate(const struct syscall_script_channel *channel, const struct worker_description *w,
-			    char error[CKPT_ERROR_MAX])
+int syscall_script_generate(const struct syscall_script_shared_context *channel,
+			    const struct worker_description *w, char error[CKPT_ERROR_MAX])
 {
 	const struct __ptrace_rseq_configuration *rseq = &channel->rseq;
 	struct script s = {channel,

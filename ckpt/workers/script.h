@@ -15,7 +15,7 @@
 #define SCRIPT_CALLS (WORKER_SCRIPT + WORKER_PAGE) /* the interpreter has the first page */
 
 /* The parent and its new children share this memory and this socket, so only one child runs a script at a time. */
-struct syscall_script_channel {
+struct syscall_script_shared_context {
 	char *memory;
 	size_t size;
 	int socket, their_socket;
@@ -28,19 +28,20 @@ struct syscall_script_channel {
 /* script.c */
 size_t syscall_script_max_size(const struct worker_description *w,
 			       const struct worker_process_snapshot *parent);
-int syscall_script_generate(const struct syscall_script_channel *channel, const struct worker_description *w,
-			    char error[CKPT_ERROR_MAX]);
+int syscall_script_generate(const struct syscall_script_shared_context *channel,
+			    const struct worker_description *w, char error[CKPT_ERROR_MAX]);
 
 /* opening.c. The last two return an fd instead of 0. */
 int worker_file_opener_init(int images, const struct workers_image *image);
 void worker_file_opener_cleanup(void);
 int worker_open_file(const struct worker_description *w, uint32_t file, uint32_t flags,
 		     char error[CKPT_ERROR_MAX]);
-int worker_open_descriptor(const struct worker_description *w, const struct worker_fd_record *d,
-			   char error[CKPT_ERROR_MAX]);
+int worker_create_fd_from_record(const struct worker_description *w, const struct worker_fd_record *d,
+				 char error[CKPT_ERROR_MAX]);
 
 /* compare.c. The error is -EXDEV. */
-int worker_compare_with_description(const struct worker_description *w,
-				    const struct worker_process_snapshot *parent, char error[CKPT_ERROR_MAX]);
+int worker_verify_against_description(const struct worker_description *w,
+				      const struct worker_process_snapshot *parent,
+				      char error[CKPT_ERROR_MAX]);
 
 #endif

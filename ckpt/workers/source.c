@@ -214,7 +214,7 @@ void workers_on_all_processes_stopped(void)
 
 /* ---- the image ---- */
 
-void workers_add_page_store_to_plan(struct memory_plan *plan)
+void workers_add_page_store_to_memory_plan(struct memory_plan *plan)
 {
 	if (frozen.n && worker_pages_get_store_area())
 		memory_plan_add_entry(plan,

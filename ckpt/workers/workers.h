@@ -52,7 +52,7 @@ void workers_examine_candidate_child(const struct worker_candidate_message *offe
 void workers_tell_criu_pids_to_skip(int criu, const char *images);
 /* Call when CRIU has stopped all processes. It ends the offers. */
 void workers_on_all_processes_stopped(void);
-void workers_add_page_store_to_plan(struct memory_plan *plan);
+void workers_add_page_store_to_memory_plan(struct memory_plan *plan);
 void workers_write_image(const char *images);
 void workers_validate_after_criu_dump(const char *images, const pid_t *others);
 

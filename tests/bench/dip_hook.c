@@ -104,7 +104,7 @@ static struct dip_bpf *tables(int ifindex, bool front)
 	memcpy(vip.mac, vip_mac, 6);
 	need(dip_vip_add(m, &vip) == 0, "cannot add the VIP");
 	for (uint8_t node = 1; node <= 3; node++)
-		dip_peer_set(m, 0, node, (uint8_t[]){2, 0, 0, 0, 0, node}, false);
+		dip_peer_set_mac(m, 0, node, (uint8_t[]){2, 0, 0, 0, 0, node}, false);
 	dip_port_slot_set_owner(m, 0, true, PORT, 3, 1, false);
 	dip_set_node_lease_expiry(m, ~0ull);
 	return d;

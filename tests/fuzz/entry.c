@@ -20,7 +20,7 @@ static void replica_init(struct kddm_fsm *f)
 {
 	kddm_fsm_init(f, NULL, NULL, NULL);
 	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
-		kddm_fsm_register(f, &types[i], NULL);
+		kddm_fsm_register_set(f, &types[i], NULL);
 }
 
 static void add_node_op(struct kddm_buf *entry, uint8_t kind)
@@ -91,11 +91,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	replay(&b, data, size);
 	check(kddm_fsm_digest(&a) == kddm_fsm_digest(&b));
 	kddm_fsm_snapshot(&a, &snapshot);
-	kddm_fsm_forget(&b);
+	kddm_fsm_reset_and_notify(&b);
 	check(kddm_fsm_restore(&b, snapshot.data, snapshot.len) == 0);
 	check(kddm_fsm_digest(&a) == kddm_fsm_digest(&b));
 	kddm_buf_free(&snapshot);
-	kddm_fsm_clear(&a);
-	kddm_fsm_clear(&b);
+	kddm_fsm_destroy(&a);
+	kddm_fsm_destroy(&b);
 	return 0;
 }

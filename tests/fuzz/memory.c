@@ -55,7 +55,7 @@ int madvise(void *at, size_t len, int advice)
 
 static void check_plan(const struct memory_plan *plan, const struct received_memory_area *areas)
 {
-	struct memory_plan_descendants *heirs = memory_plan_find_descendants(plan);
+	struct memory_plan_descendants *heirs = memory_plan_build_descendant_lists(plan);
 
 	plan_each(p, plan) {
 		if (p->kind != PLAN_PROCESS)

@@ -48,7 +48,7 @@ void secure_conn_close_after_flush(struct secure_conn *c)
 void secure_connect_cancel(struct secure_conn *c)
 {
 }
-void secure_refuse(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
+void secure_conn_refuse_hello(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
 {
 }
 

@@ -38,7 +38,7 @@ static void run_probes(json_t *needs)
 	json_object_foreach(needs, key, need)
 	{
 		if (*key == '*')
-			move_check_probe_requirement(NULL, key + 1, need, true);
+			move_check_requirement_by_probing(NULL, key + 1, need, true);
 	}
 }
 

@@ -47,7 +47,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	kddm_fsm_init(&f, NULL, NULL, NULL);
 	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
-		kddm_fsm_register(&f, &types[i], NULL);
+		kddm_fsm_register_set(&f, &types[i], NULL);
 	before = kddm_fsm_digest(&f);
 	if (kddm_fsm_restore(&f, copy, size) < 0) {
 		if (kddm_fsm_digest(&f) != before)
@@ -59,7 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			abort();
 	}
 	kddm_buf_free(&again);
-	kddm_fsm_clear(&f);
+	kddm_fsm_destroy(&f);
 	free(copy);
 	return 0;
 }

@@ -11,7 +11,7 @@ static int n_completed; /* completed calls; each must complete once, unless netd
 
 static void on_hello(void *arg, struct supervisor *k)
 {
-	fuzz_check(*supervisor_state_name(supervisor_get_state(k)));
+	fuzz_check(*supervisor_state_name(supervisor_get_lifecycle_state(k)));
 	fuzz_check(supervisors_find_by_app_name(arg, supervisor_get_app_name(k)) == k);
 }
 

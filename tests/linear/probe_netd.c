@@ -350,7 +350,7 @@ static void reply_state(struct ask *a)
 	struct probe_state *s = &a->answer.state;
 	struct member_cluster_status c;
 
-	member_describe_cluster(probe.netd->member, &c);
+	member_get_cluster_status(probe.netd->member, &c);
 	s->self = member_own_node_number(probe.netd->member);
 	s->leader = c.leader;
 	s->live = c.up;
@@ -360,7 +360,7 @@ static void reply_state(struct ask *a)
 	s->removed_ns = probe.removed_ns;
 	s->leader_ns = probe.leader_ns;
 	s->lease_ms = c.lease_ms;
-	s->ready = member_get_status(probe.netd->member) == MEMBER_LIVE;
+	s->ready = member_get_own_status(probe.netd->member) == MEMBER_LIVE;
 	ask_end(a);
 }
 
@@ -494,7 +494,7 @@ static void poll_leader(uv_timer_t *t)
 	struct member_cluster_status c;
 
 	(void)t;
-	member_describe_cluster(probe.netd->member, &c);
+	member_get_cluster_status(probe.netd->member, &c);
 	if (c.leader == probe.leader)
 		return;
 	probe.leader = c.leader;

@@ -193,14 +193,14 @@ static bool gate_member(void *arg)
 {
 	struct netd *n = arg;
 
-	return member_get_status(n->member) != MEMBER_IDLE;
+	return member_get_own_status(n->member) != MEMBER_IDLE;
 }
 
 static bool gate_quorum(void *arg)
 {
 	struct netd *n = arg;
 
-	return member_get_status(n->member) == MEMBER_LIVE;
+	return member_get_own_status(n->member) == MEMBER_LIVE;
 }
 
 static bool gate_stale(void *arg)
@@ -522,7 +522,7 @@ static int run(struct netd *n)
 	uv_signal_start(&main_state.term, on_signal, SIGTERM);
 	uv_signal_start(&main_state.intr, on_signal, SIGINT);
 	uv_timer_start(&main_state.ready_wait, on_ready_wait,
-		       member_get_status(n->member) == MEMBER_IDLE ? 0 : READY_WAIT_MS, 0);
+		       member_get_own_status(n->member) == MEMBER_IDLE ? 0 : READY_WAIT_MS, 0);
 	uv_run(n->loop, UV_RUN_DEFAULT);
 	if (main_state.left) /* busy workers still use the memory freed below */
 		return 0;

@@ -144,7 +144,7 @@ TEST_F(Layout, MappingIsProtectedIfAnyPartIsStreamed)
 
 	entries[1].range = {GB, 2 * GB};
 	entries[2].range = {2 * GB, 3 * GB};
-	EXPECT_EQ(2 * GB, memory_plan_covered_bytes(&plan, &range, GB, 3 * GB));
+	EXPECT_EQ(2 * GB, memory_plan_covered_bytes_of_mapping(&plan, &range, GB, 3 * GB));
 	for (const uint64_t end : {2 * GB, 3 * GB, 4 * GB}) {
 		mm(piece(0, GB, PROT_READ) + piece(GB, end, PROT_EXEC) + piece(4 * GB, 5 * GB, PROT_READ));
 		EXPECT_EQ(1U, prepare(plan)) << end;

@@ -46,7 +46,7 @@ int rootfs_prepare_mounts(char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-void root_cache(json_t *)
+void rootfs_load_files_into_page_cache(json_t *)
 {
 }
 int rootfs_mount_proc(pid_t, bool, char[CKPT_ERROR_MAX])
@@ -82,7 +82,7 @@ int criu_run_until_notification(struct criu_process *, const char *point)
 void criu_raise_priority(const struct criu_process *)
 {
 }
-void ckpt_prefault_memory(void)
+void ckpt_prefault_own_stack_and_heap(void)
 {
 }
 int criu_finish_or_roll_back(struct criu_process *, int err)
@@ -90,7 +90,7 @@ int criu_finish_or_roll_back(struct criu_process *, int err)
 	done.push_back(err ? "CRIU undoes" : "CRIU ends");
 	return err ? -ECANCELED : 0;
 }
-int ckpt_save_owners_and_runtime_files(const pid_t *, char *const *, const char *, char[CKPT_ERROR_MAX])
+int ckpt_save_file_owners_and_runtime_files(const pid_t *, char *const *, const char *, char[CKPT_ERROR_MAX])
 {
 	return step("files");
 }
@@ -193,7 +193,7 @@ int unix_listeners_mark_criu_external(const char *, const char *)
 {
 	return step("listening sockets");
 }
-int pipes_mark(const char *)
+int external_pipes_patch_images(const char *)
 {
 	return step("pipes");
 }
@@ -292,7 +292,7 @@ int fastpath_restore_begin_connecting(const char *, enum ckpt_tcp, char[CKPT_ERR
 {
 	return 0;
 }
-int fastpath_restore_wait_and_verify(char[CKPT_ERROR_MAX])
+int fastpath_restore_wait_for_connections(char[CKPT_ERROR_MAX])
 {
 	return 0;
 }

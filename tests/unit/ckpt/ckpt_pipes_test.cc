@@ -72,7 +72,7 @@ TEST_F(Pipes, UnchangedWithoutProxiedPipes)
 	write({pipe(1, 100, 1), file(2, 0)}, {open(1, 1, 2), open(2, 3, 1)});
 	const string files = got(top + "/files.img"), fds = got(top + "/fdinfo-2.img");
 
-	EXPECT_EQ(pipes_mark(top.c_str()), 0);
+	EXPECT_EQ(external_pipes_patch_images(top.c_str()), 0);
 	EXPECT_EQ(got(top + "/files.img"), files);
 	EXPECT_EQ(got(top + "/fdinfo-2.img"), fds);
 }
@@ -85,7 +85,7 @@ TEST_F(Pipes, ProxiedPipesAreOpenedByPlugin)
 	write({plain, held, again, fifo, name}, {open(1, 0, 2), open(2, 1, 2), open(3, 5, 2), open(4, 6, 3)});
 	put(top + "/pipe-200", "");
 	put(top + "/pipe-300", "");
-	ASSERT_EQ(pipes_mark(top.c_str()), 0);
+	ASSERT_EQ(external_pipes_patch_images(top.c_str()), 0);
 	EXPECT_EQ(got(top + "/files.img"),
 		  image(KIND_FILES, {plain, held + opened(2), again + opened(3), fifo + opened(4), name}));
 	EXPECT_EQ(got(top + "/fdinfo-2.img"),
@@ -105,11 +105,11 @@ TEST_F(Pipes, DamagedImagesAreLeftAlone)
 	put(top + "/pipe-200", "");
 	for (size_t i = 0; i < good.size(); i++) {
 		put(top + "/files.img", good.substr(0, i));
-		pipes_mark(top.c_str());
+		external_pipes_patch_images(top.c_str());
 		string bad = good;
 		bad[i] = (char)~bad[i];
 		put(top + "/files.img", bad);
-		pipes_mark(top.c_str());
+		external_pipes_patch_images(top.c_str());
 		for (const char *end : {"/pipe-end-2", "/pipe-end-4"})
 			unlink((top + end).c_str());
 	}

@@ -267,13 +267,13 @@ TEST_F(Runfiles, ListeningSocketPathIsNotReplaced)
 	names_socket(path);
 	ASSERT_EQ(0, stat(path.c_str(), &was));
 	EXPECT_EQ(-EADDRINUSE, ckpt_reserve_unix_socket_paths(top.c_str(), why));
-	ckpt_release_unix_socket_paths(top.c_str());
+	ckpt_remove_leftover_unix_socket_files(top.c_str());
 	ASSERT_EQ(0, stat(path.c_str(), &is));
 	EXPECT_EQ(was.st_ino, is.st_ino);
 
 	close(fd); /* leaves a stale socket file */
 	EXPECT_EQ(0, ckpt_reserve_unix_socket_paths(top.c_str(), why)) << why;
-	ckpt_release_unix_socket_paths(top.c_str());
+	ckpt_remove_leftover_unix_socket_files(top.c_str());
 	EXPECT_FALSE(std::filesystem::exists(path));
 
 	put(path, "a file");

@@ -38,9 +38,9 @@ static void respond(int sock, uint64_t type, bool success, const char *script)
 {
 	struct protobuf_writer m = {}, notify = {};
 
-	protobuf_put_varint(&m, 1, type);
-	protobuf_put_varint(&m, 2, success);
-	protobuf_put_string(&notify, 1, script);
+	protobuf_put_varint_field(&m, 1, type);
+	protobuf_put_varint_field(&m, 2, success);
+	protobuf_put_string_field(&notify, 1, script);
 	protobuf_put_nested_message(&m, 5, &notify);
 	send(sock, m.data, m.len, 0);
 }

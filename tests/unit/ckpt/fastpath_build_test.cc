@@ -87,8 +87,8 @@ TEST(FastpathBuilder, WakesEpollForUnreadData)
 	image.byte = "request";
 	c.state.unread = (__u32)strlen(image.byte);
 	epoll = epoll_create1(0);
-	builder_init(&b, &image);
-	ASSERT_EQ(0, builder_connect(&b, builder_new_socket(false), &c));
+	fastpath_builder_init(&b, &image);
+	ASSERT_EQ(0, fastpath_builder_restore_connection(&b, fastpath_builder_create_socket(false), &c));
 	EXPECT_EQ(1, epoll_wait(epoll, &event, 1, 0));
 }
 
@@ -105,8 +105,8 @@ TEST(FastpathBuilder, LeavesThePortAvailableForTheListener)
 
 	enter_private_network();
 	image.profile = &profile;
-	builder_init(&b, &image);
-	ASSERT_EQ(0, builder_prepare_import(&b, builder_new_socket(false), &c));
+	fastpath_builder_init(&b, &image);
+	ASSERT_EQ(0, fastpath_builder_prepare_ssi_core_import(&b, fastpath_builder_create_socket(false), &c));
 	listener = socket(AF_INET, SOCK_STREAM, 0);
 	ASSERT_EQ(0, setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)));
 	EXPECT_EQ(0, bind(listener, (const sockaddr *)&any, sizeof(any)));
@@ -136,8 +136,9 @@ TEST(FastpathBuilder, ConnectsDuringTheDumpAndRepeatsFailures)
 	image.fd = fds;
 	image.byte = "";
 	ASSERT_EQ(0, fastpath_image_write(&image, dir));
-	builder_init(&b, &image);
-	ASSERT_EQ(0, builder_connect(&b, blocker = builder_new_socket(false), &c[0]));
+	fastpath_builder_init(&b, &image);
+	ASSERT_EQ(0, fastpath_builder_restore_connection(&b, blocker = fastpath_builder_create_socket(false),
+							 &c[0]));
 	ASSERT_EQ(0, pipe(dumped));
 
 	std::thread receiver([&] {
@@ -155,7 +156,7 @@ TEST(FastpathBuilder, ConnectsDuringTheDumpAndRepeatsFailures)
 	close(blocker);
 	EXPECT_EQ(0, fastpath_restore_begin_connecting(dir, CKPT_TCP_IMAGES, error)) << error;
 	std::ofstream(path + "/" FASTPATH_HANDOVER, std::ios::app) << '\n'; /* the process has its sockets */
-	EXPECT_EQ(0, fastpath_restore_wait_and_verify(error)) << error;
+	EXPECT_EQ(0, fastpath_restore_wait_for_connections(error)) << error;
 	EXPECT_TRUE(is_connected_to(":1111"));
 	EXPECT_EQ(0, system(("rm -r " + path).c_str()));
 }

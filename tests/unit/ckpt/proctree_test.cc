@@ -335,7 +335,7 @@ static bool reads_itself(void)
 {
 	const pid_t pids[] = {getpid(), 0};
 	struct proctree_snapshot c = {};
-	bool is = proctree_snapshot_without_fds(&c, pids) == 0 && c.processes == 1 &&
+	bool is = proctree_snapshot_from_kernel_without_fds(&c, pids) == 0 && c.processes == 1 &&
 		  c.process[0].pid == getpid() && c.process[0].group == getpgrp() &&
 		  c.process[0].session == getsid(0) && c.process[0].threads == 1 &&
 		  string(c.process[0].name) == "proctree_test";

@@ -343,12 +343,12 @@ TEST(CriuRpc, WrittenAndRead)
 	struct protobuf_writer m = {}, notify = {};
 	struct criu_rpc_response r;
 
-	protobuf_put_string(&notify, 1, "post-dump");
-	protobuf_put_varint(&notify, 2, 4193281);
-	protobuf_put_varint(&m, 1, CRIU_NOTIFY);
-	protobuf_put_varint(&m, 2, 1);
+	protobuf_put_string_field(&notify, 1, "post-dump");
+	protobuf_put_varint_field(&notify, 2, 4193281);
+	protobuf_put_varint_field(&m, 1, CRIU_NOTIFY);
+	protobuf_put_varint_field(&m, 2, 1);
 	protobuf_put_nested_message(&m, 5, &notify);
-	protobuf_put_string(&m, 9, "unknown to us");
+	protobuf_put_string_field(&m, 9, "unknown to us");
 	ASSERT_FALSE(m.failed);
 	ASSERT_EQ(0, criu_rpc_parse_response(m.data, m.len, &r));
 	EXPECT_EQ((uint64_t)CRIU_NOTIFY, r.type);
@@ -363,7 +363,7 @@ TEST(CriuRpc, TooLong)
 {
 	struct protobuf_writer m = {};
 
-	protobuf_put_string(&m, 1, std::string(sizeof(m.data), 'x').c_str());
+	protobuf_put_string_field(&m, 1, std::string(sizeof(m.data), 'x').c_str());
 	EXPECT_TRUE(m.failed);
 }
 

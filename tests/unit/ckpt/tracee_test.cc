@@ -18,10 +18,10 @@ bool vector_registers_save(pid_t)
 void blocked_syscall_prepare_restart(pid_t)
 {
 }
-void keep_thread_stopped_after_unlock(pid_t)
+void keep_thread_stopped_after_file_unlock(pid_t)
 {
 }
-void cpu_pin_on_ptrace_setregs(pid_t)
+void cpu_unpin_and_select_next_tracee(pid_t)
 {
 }
 void cpu_pin_tracer_and_tracee(pid_t)
@@ -33,7 +33,7 @@ void cpu_unpin_tracer_and_tracee(void)
 void job_control_save_stop_state(pid_t)
 {
 }
-bool job_control_restore_and_is_detached(pid_t)
+bool job_control_restore_and_test_detached(pid_t)
 {
 	return false;
 }
@@ -43,7 +43,7 @@ void timer_signals_mark_dumped(pid_t, const siginfo_t *, long)
 void timer_signals_save_late_arrivals(pid_t)
 {
 }
-bool workers_is_ptrace_request_done(enum __ptrace_request, pid_t)
+bool workers_is_ptrace_request_redundant(enum __ptrace_request, pid_t)
 {
 	return false;
 }

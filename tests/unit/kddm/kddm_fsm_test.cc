@@ -79,7 +79,7 @@ struct Replica {
 		f = kddm_get_state_machine(k);
 		kddm_set_register(k, &plain, &set);
 		kddm_set_register(k, &inherited, &heirs);
-		kddm_start(k);
+		kddm_close_set_registration(k);
 	}
 	~Replica()
 	{
@@ -185,7 +185,7 @@ struct KddmFsm : testing::Test {
 	}
 	std::vector<int> errors_of(uint32_t node, uint64_t seq)
 	{
-		const kddm_outcome *o = kddm_fsm_outcome(r.f, node, node * 100, seq);
+		const kddm_request_outcome *o = kddm_fsm_find_request_outcome(r.f, node, node * 100, seq);
 		std::vector<int> out;
 
 		for (uint32_t i = 0; o && i < o->n_ops; i++)
@@ -279,7 +279,7 @@ TEST_F(KddmFsm, RepeatedRequestIsAppliedOnce)
 	 * ignored.
 	 */
 	r.apply(Entry(1, 2, 2).op(KDDM_OP_PUT, "b", "1").done());
-	EXPECT_EQ(kddm_fsm_outcome(r.f, 1, 100, 1), nullptr);
+	EXPECT_EQ(kddm_fsm_find_request_outcome(r.f, 1, 100, 1), nullptr);
 	r.apply(put);
 	EXPECT_EQ(memcmp(r.find("a")->value, "2", 1), 0);
 }
@@ -459,8 +459,8 @@ TEST_F(KddmFsm, SnapshotWithImpossibleStateIsRejected)
 		EXPECT_EQ(kddm_count_objects(into.nodes), 0u);
 		kddm_buf_free(&b);
 		f.n_changes = 0;
-		kddm_fsm_clear(&f);
-		kddm_fsm_clear(&into);
+		kddm_fsm_destroy(&f);
+		kddm_fsm_destroy(&into);
 	}
 }
 

@@ -464,7 +464,7 @@ struct Voters : testing::Test {
 	}
 	void TearDown() override
 	{
-		kddm_fsm_clear(&f);
+		kddm_fsm_destroy(&f);
 	}
 	void node(uint32_t number, uint8_t state, uint8_t flags = 0, uint64_t raft_id = 0)
 	{

@@ -214,10 +214,10 @@ static void print_status(void)
 {
 	struct member_cluster_status c;
 
-	member_describe_cluster(node.member, &c);
+	member_get_cluster_status(node.member, &c);
 	say("ok %s self %u leader %u term %llu applied %llu up %u voters %u lease %llu",
-	    member_status_name(member_get_status(node.member)), member_own_node_number(node.member), c.leader,
-	    (unsigned long long)c.term, (unsigned long long)c.applied_index, c.up, c.voters,
+	    member_status_name(member_get_own_status(node.member)), member_own_node_number(node.member),
+	    c.leader, (unsigned long long)c.term, (unsigned long long)c.applied_index, c.up, c.voters,
 	    (unsigned long long)c.lease_left_ms);
 }
 

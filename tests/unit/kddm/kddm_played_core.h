@@ -38,7 +38,7 @@ class PlayedCore : public testing::Test {
 		k = kddm_new(&env, this);
 		ASSERT_EQ(kddm_set_register(k, &lamps_type, &lamps), 0);
 		more_sets();
-		kddm_start(k);
+		kddm_close_set_registration(k);
 		info.number = 1;
 		info.raft_id = 7;
 		info.incarnation = 3;

@@ -296,7 +296,7 @@ void Node::create()
 	k = kddm_new(&env, this);
 	kddm_set_register(k, &plain, &set);
 	kddm_add_observer(set, &linker, this);
-	kddm_start(k);
+	kddm_close_set_registration(k);
 	applied = 0;
 	mirror.clear();
 }

@@ -121,7 +121,7 @@ enum member_status World::status(Node &n)
 	enum member_status s;
 
 	cur = n.p.get(); /* avoid inside(), which would let the process run */
-	s = member_get_status(n.p->m);
+	s = member_get_own_status(n.p->m);
 	cur = before;
 	return s;
 }

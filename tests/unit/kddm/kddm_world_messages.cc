@@ -72,7 +72,7 @@ void member_raft_send(struct member *m, const raft_message *message)
 	if (!unreachable(to))
 		the_world->carry(cur, to, [l, id](Process *q) { letter_deliver(*l, id, q); }, true);
 }
-void member_raft_prioritize_node(struct member *, uint32_t)
+void member_raft_prioritize_messages_to_node(struct member *, uint32_t)
 {
 }
 void member_raft_flush_messages(struct member *)

@@ -270,7 +270,7 @@ void secure_conn_reply_and_close(struct secure_conn *c, json_t *reply)
 	});
 	delete c;
 }
-void secure_refuse(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
+void secure_conn_refuse_hello(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
 {
 	secure_conn_reply_and_close(c, json_pack("{ss si ss}", "error", fmt, "code", code, "remedy", remedy));
 }

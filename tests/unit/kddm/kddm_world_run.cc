@@ -305,11 +305,11 @@ void World::start(Node &n)
 		p->m->id.recover = n.disk.recover;
 		snprintf(p->m->id.diverged, sizeof(p->m->id.diverged), "%s", n.disk.diverged.c_str());
 		if (!first) {
-			member_start_engine_from_disk(p->m);
+			member_consensus_start_from_disk(p->m);
 			return;
 		}
 		member_raft_prepare_log_dir(p->m, true);
-		member_engine_start(p->m, true);
+		member_consensus_start(p->m, true);
 	});
 }
 

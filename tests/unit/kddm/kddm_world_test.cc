@@ -337,7 +337,8 @@ bool is_asked_out(World &w, Node &leader, Node &n)
 	bool asked = false;
 
 	w.inside(leader.p.get(), [&] {
-		asked = member_leader_removal_is_requested(m, nodes_find_by_number(m->nodes, n.p->m->self));
+		asked = member_leader_is_node_removal_requested(m,
+								nodes_find_by_number(m->nodes, n.p->m->self));
 	});
 	return asked;
 }
@@ -536,7 +537,7 @@ std::string other_of(Node &n)
 {
 	const char *remedy, *text = nullptr;
 
-	n.w->inside(n.p.get(), [&] { text = member_generation_describe_failure(n.p->m, &remedy); });
+	n.w->inside(n.p.get(), [&] { text = member_cluster_generation_describe_conflict(n.p->m, &remedy); });
 	return text ? text : "";
 }
 

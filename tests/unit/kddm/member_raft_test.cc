@@ -84,7 +84,7 @@ void secure_connect_cancel(struct secure_conn *c)
 {
 	c->ended = true;
 }
-void secure_refuse(struct secure_conn *c, int, const char *, const char *, ...)
+void secure_conn_refuse_hello(struct secure_conn *c, int, const char *, const char *, ...)
 {
 	c->refused = true;
 }

@@ -61,7 +61,7 @@ class Objects : public ::testing::Test {
 
 		k = kddm_new(&env, nullptr);
 		ASSERT_EQ(0, tables_register_replicated(k, &sets));
-		kddm_start(k);
+		kddm_close_set_registration(k);
 		for (uint32_t n = SRC; n <= OTHER; n++) {
 			node_op(KDDM_OP_NODE_JOIN, n);
 			node_op(KDDM_OP_NODE_UP, n);

@@ -24,28 +24,28 @@ constexpr uint32_t SELF = 2, OTHER = 3, THIRD = 4;
 TEST(AppsStart, AcceptsOnlySafeNames)
 {
 	for (const char *good : {"a", "web-1", "A.b_c", "0"})
-		EXPECT_TRUE(app_name_usable(good)) << good;
+		EXPECT_TRUE(app_name_is_valid(good)) << good;
 	for (const char *bad : {"", ".", ".hidden", "-x", "a/b", "a b", "a@", "\xc3\xa4"})
-		EXPECT_FALSE(app_name_usable(bad)) << bad;
-	EXPECT_TRUE(app_name_usable(std::string(APP_NAME_MAX - 1, 'x').c_str()));
-	EXPECT_FALSE(app_name_usable(std::string(APP_NAME_MAX, 'x').c_str()));
+		EXPECT_FALSE(app_name_is_valid(bad)) << bad;
+	EXPECT_TRUE(app_name_is_valid(std::string(APP_NAME_MAX - 1, 'x').c_str()));
+	EXPECT_FALSE(app_name_is_valid(std::string(APP_NAME_MAX, 'x').c_str()));
 }
 
 TEST(AppsStart, NodeEligibility)
 {
-	start_facts f = {};
+	app_start_preconditions f = {};
 
-	EXPECT_EQ(START_MAY, start_verdict(&f));
+	EXPECT_EQ(START_MAY, app_start_check_preconditions(&f));
 	f.pending = true;
-	EXPECT_EQ(START_TWICE, start_verdict(&f));
+	EXPECT_EQ(START_TWICE, app_start_check_preconditions(&f));
 	f.drained = true;
-	EXPECT_EQ(START_ON_DRAINED, start_verdict(&f));
+	EXPECT_EQ(START_ON_DRAINED, app_start_check_preconditions(&f));
 	f.standby = true;
-	EXPECT_EQ(START_TWICE, start_verdict(&f));
+	EXPECT_EQ(START_TWICE, app_start_check_preconditions(&f));
 	f.pending = false;
-	EXPECT_EQ(START_MAY, start_verdict(&f)) << "a standby waits for `resume`";
+	EXPECT_EQ(START_MAY, app_start_check_preconditions(&f)) << "a standby waits for `resume`";
 	f.witness = true;
-	EXPECT_EQ(START_ON_WITNESS, start_verdict(&f));
+	EXPECT_EQ(START_ON_WITNESS, app_start_check_preconditions(&f));
 }
 
 constexpr start_event START_EVENTS[] = {START_TRIES,   START_GRANTED,  START_POSTPONED,
@@ -61,7 +61,7 @@ std::string ways(start_state from)
 	std::string text;
 
 	for (start_event e : START_EVENTS) {
-		int next = start_next(from, e);
+		int next = app_start_next_state(from, e);
 
 		text += next < 0 ? '-' : names[next];
 	}
@@ -85,7 +85,7 @@ TEST(AppsStart, StatesThatOwnTheName)
 {
 	for (int s = START_AWAITS_HELLO; s <= START_ENDED; s++)
 		EXPECT_EQ(s == START_PREPARES || s == START_LAUNCHES || s == START_RELEASES,
-			  start_has_name((start_state)s))
+			  app_start_state_owns_name((start_state)s))
 			<< s;
 }
 
@@ -93,19 +93,20 @@ TEST(AppsStart, NameAlreadyClaimed)
 {
 	for (bool standby : {false, true}) {
 		start_event not_yet = standby ? START_POSTPONED : START_REFUSED;
-		start_claim c = {0, standby, false, false};
+		app_start_name_claim_result c = {0, standby, false, false};
 
-		EXPECT_EQ(START_GRANTED, start_answer(&c));
+		EXPECT_EQ(START_GRANTED, app_start_event_from_claim_result(&c));
 		c.status = -EEXIST;
-		EXPECT_EQ(not_yet, start_answer(&c));
+		EXPECT_EQ(not_yet, app_start_event_from_claim_result(&c));
 		c.ours = true;
-		EXPECT_EQ(START_GRANTED, start_answer(&c))
+		EXPECT_EQ(START_GRANTED, app_start_event_from_claim_result(&c))
 			<< "this node holds the name from an abandoned request";
 		c.supervised = true;
-		EXPECT_EQ(standby ? START_POSTPONED : START_GRANTED, start_answer(&c))
+		EXPECT_EQ(standby ? START_POSTPONED : START_GRANTED, app_start_event_from_claim_result(&c))
 			<< "the name belongs to a supervisor other than the standby's";
 		c.status = -ETIMEDOUT;
-		EXPECT_EQ(not_yet, start_answer(&c)) << "the table entry is not the reply to this claim";
+		EXPECT_EQ(not_yet, app_start_event_from_claim_result(&c))
+			<< "the table entry is not the reply to this claim";
 	}
 }
 
@@ -180,13 +181,14 @@ class Starts {
 
 	void go(Moment m, start_event e)
 	{
-		int next = start_next(m.state, e);
+		int next = app_start_next_state(m.state, e);
 
 		ASSERT_GE(next, 0) << "event " << e << " in state " << m.state;
 		m.state = (start_state)next;
 		m.left |= e == START_LEFT;
 		m.granted |= e == START_GRANTED;
-		EXPECT_EQ(m.granted, start_has_name(m.state)) << "event " << e << ", state " << m.state;
+		EXPECT_EQ(m.granted, app_start_state_owns_name(m.state))
+			<< "event " << e << ", state " << m.state;
 		todo.push_back(m);
 	}
 };
@@ -212,54 +214,56 @@ constexpr name_event ENDS[] = {NAME_EXITED, NAME_SUPERVISOR_GONE, NAME_NO_HELLO,
 TEST(AppsName, ReleasedWhenProgramExits)
 {
 	for (name_event e : ENDS) {
-		name_facts f = {};
+		app_name_usage f = {};
 
-		EXPECT_EQ(NAME_ENDS, name_does(e, &f)) << e;
+		EXPECT_EQ(NAME_ENDS, app_name_decide_action(e, &f)) << e;
 		f.wanted = f.waits = true;
-		EXPECT_EQ(NAME_ENDS, name_does(e, &f)) << "a standby waits for this release";
+		EXPECT_EQ(NAME_ENDS, app_name_decide_action(e, &f)) << "a standby waits for this release";
 	}
 }
 
 TEST(AppsName, KeptDuringMigration)
 {
 	for (name_event e : ENDS) {
-		name_facts f = {};
+		app_name_usage f = {};
 
 		f.moves = true;
-		EXPECT_EQ(NAME_STAYS, name_does(e, &f)) << e;
+		EXPECT_EQ(NAME_STAYS, app_name_decide_action(e, &f)) << e;
 	}
 }
 
 TEST(AppsName, KeptByStandbyThatOwnsIt)
 {
-	name_facts f = {};
+	app_name_usage f = {};
 
 	f.wanted = f.has = true;
-	EXPECT_EQ(NAME_STAYS, name_does(NAME_SUPERVISOR_GONE, &f));
-	EXPECT_EQ(NAME_STAYS, name_does(NAME_NO_HELLO, &f));
-	EXPECT_EQ(NAME_ENDS, name_does(NAME_EXITED, &f)) << "the standby's own program exited";
+	EXPECT_EQ(NAME_STAYS, app_name_decide_action(NAME_SUPERVISOR_GONE, &f));
+	EXPECT_EQ(NAME_STAYS, app_name_decide_action(NAME_NO_HELLO, &f));
+	EXPECT_EQ(NAME_ENDS, app_name_decide_action(NAME_EXITED, &f)) << "the standby's own program exited";
 }
 
 TEST(AppsName, RestoreWaitsForSupervisor)
 {
-	name_facts f = {};
+	app_name_usage f = {};
 
 	f.restarts = true;
-	EXPECT_EQ(NAME_STAYS, name_does(NAME_NO_HELLO, &f));
-	EXPECT_EQ(NAME_STAYS, name_does(NAME_GRANTED, &f));
-	EXPECT_EQ(NAME_ENDS, name_does(NAME_SUPERVISOR_GONE, &f))
+	EXPECT_EQ(NAME_STAYS, app_name_decide_action(NAME_NO_HELLO, &f));
+	EXPECT_EQ(NAME_STAYS, app_name_decide_action(NAME_GRANTED, &f));
+	EXPECT_EQ(NAME_ENDS, app_name_decide_action(NAME_SUPERVISOR_GONE, &f))
 		<< "the application already had a supervisor";
 }
 
 TEST(AppsName, LateGrant)
 {
-	name_facts f = {};
+	app_name_usage f = {};
 
-	EXPECT_EQ(NAME_ENDS, name_does(NAME_GRANTED, &f)) << "no request waits for the name any more";
+	EXPECT_EQ(NAME_ENDS, app_name_decide_action(NAME_GRANTED, &f))
+		<< "no request waits for the name any more";
 	f.wanted = true;
-	EXPECT_EQ(NAME_STAYS, name_does(NAME_GRANTED, &f)) << "the answer to the claim is on its way";
+	EXPECT_EQ(NAME_STAYS, app_name_decide_action(NAME_GRANTED, &f))
+		<< "the answer to the claim is on its way";
 	f.waits = true;
-	EXPECT_EQ(NAME_STARTS, name_does(NAME_GRANTED, &f));
+	EXPECT_EQ(NAME_STARTS, app_name_decide_action(NAME_GRANTED, &f));
 }
 
 /* ---- a program that ran on another node ---- */
@@ -272,20 +276,20 @@ TEST(AppsElsewhere, FindsNodeThatTookOver)
 	m.src = SELF;
 	m.dst = OTHER;
 	v.node = SELF;
-	EXPECT_EQ(0u, name_taken_by(SELF, NULL, NULL));
-	EXPECT_EQ(0u, name_taken_by(SELF, NULL, &v));
+	EXPECT_EQ(0u, app_find_takeover_node(SELF, NULL, NULL));
+	EXPECT_EQ(0u, app_find_takeover_node(SELF, NULL, &v));
 	for (move_step step : {MOVE_PREPARED, MOVE_IMAGE_COMPLETE, MOVE_FLIPPED, MOVE_ABORTED}) {
 		bool gone = step == MOVE_IMAGE_COMPLETE || step == MOVE_FLIPPED;
 
 		m.step = step;
-		EXPECT_EQ(gone ? OTHER : 0, name_taken_by(SELF, &m, &v)) << step;
+		EXPECT_EQ(gone ? OTHER : 0, app_find_takeover_node(SELF, &m, &v)) << step;
 	}
 	v.node = THIRD;
-	EXPECT_EQ(THIRD, name_taken_by(SELF, &m, &v)) << "the migration from this node was aborted";
+	EXPECT_EQ(THIRD, app_find_takeover_node(SELF, &m, &v)) << "the migration from this node was aborted";
 	m.step = MOVE_FLIPPED;
 	m.src = OTHER;
-	EXPECT_EQ(THIRD, name_taken_by(SELF, &m, &v)) << "a migration from another node";
-	EXPECT_EQ(0u, name_taken_by(0, &m, &v)) << "this node does not know its number";
+	EXPECT_EQ(THIRD, app_find_takeover_node(SELF, &m, &v)) << "a migration from another node";
+	EXPECT_EQ(0u, app_find_takeover_node(0, &m, &v)) << "this node does not know its number";
 }
 
 TEST(AppsElsewhere, OnlySupervisorLeftBehindIsToldOfLoss)
@@ -293,9 +297,12 @@ TEST(AppsElsewhere, OnlySupervisorLeftBehindIsToldOfLoss)
 	for (int k = SUPERVISOR_UNKNOWN; k <= SUPERVISOR_EXITED; k++) {
 		bool told = k == SUPERVISOR_MOVED;
 
-		EXPECT_EQ(told ? LOSS_ELSEWHERE : LOSS_UNREPORTED, name_loss((supervisor_state)k, 0, false));
-		EXPECT_EQ(told ? LOSS_ENDED : LOSS_UNREPORTED, name_loss((supervisor_state)k, OTHER, true));
-		EXPECT_EQ(told ? LOSS_DIED : LOSS_UNREPORTED, name_loss((supervisor_state)k, OTHER, false));
+		EXPECT_EQ(told ? LOSS_ELSEWHERE : LOSS_UNREPORTED,
+			  app_classify_remote_exit((supervisor_state)k, 0, false));
+		EXPECT_EQ(told ? LOSS_ENDED : LOSS_UNREPORTED,
+			  app_classify_remote_exit((supervisor_state)k, OTHER, true));
+		EXPECT_EQ(told ? LOSS_DIED : LOSS_UNREPORTED,
+			  app_classify_remote_exit((supervisor_state)k, OTHER, false));
 	}
 }
 

@@ -74,7 +74,7 @@ port_claim_decision_input pinned_to(uint32_t node, bool dead)
 
 enum claims_verdict rule(const port_claim_decision_input &p)
 {
-	return claims_decide_port_action(&p);
+	return claims_decide_take_renew_or_release(&p);
 }
 
 TEST(ClaimsPort, FirstListenerWins)
@@ -157,11 +157,11 @@ TEST(ClaimsPort, HeldUntilCheckpointEnds)
 	port_claim_decision_input p = held(SELF, SELF);
 
 	p.claim_busy = true;
-	EXPECT_FALSE(claims_port_hold_is_stale(&p));
+	EXPECT_FALSE(claims_checkpoint_port_hold_is_stale(&p));
 	EXPECT_EQ(CLAIMS_LEAVE, rule(p));
 	EXPECT_EQ(CLAIMS_LEAVE, rule(bound(p)));
 	p.claim_busy = false;
-	EXPECT_TRUE(claims_port_hold_is_stale(&p));
+	EXPECT_TRUE(claims_checkpoint_port_hold_is_stale(&p));
 	EXPECT_EQ(CLAIMS_END_SERVED, rule(p));
 	EXPECT_EQ(CLAIMS_RENEW, rule(bound(p)));
 }
@@ -292,7 +292,7 @@ bool covers(const claims_listening_socket &s, const char *vip, uint16_t port = 8
 
 	k.proto = proto;
 	k.port = port;
-	return claims_rule_socket_covers_port(&s, &k, &a, SELF);
+	return claims_decide_socket_covers_port(&s, &k, &a, SELF);
 }
 
 TEST(ClaimsSocket, CoversItsAddresses)
@@ -321,12 +321,12 @@ TEST(ClaimsSocket, LoopbackSocketIsNodeLocal)
 	k.proto = IPPROTO_TCP;
 	k.port = 80;
 	k.node = SELF;
-	EXPECT_TRUE(claims_rule_socket_covers_port(&s, &k, NULL, SELF));
-	EXPECT_FALSE(claims_rule_socket_covers_port(&all, &k, NULL, SELF));
+	EXPECT_TRUE(claims_decide_socket_covers_port(&s, &k, NULL, SELF));
+	EXPECT_FALSE(claims_decide_socket_covers_port(&all, &k, NULL, SELF));
 	k.node = OTHER;
-	EXPECT_FALSE(claims_rule_socket_covers_port(&s, &k, NULL, SELF));
+	EXPECT_FALSE(claims_decide_socket_covers_port(&s, &k, NULL, SELF));
 	k.vip = 0;
-	EXPECT_FALSE(claims_rule_socket_covers_port(&s, &k, NULL, SELF)) << "there is no such address";
+	EXPECT_FALSE(claims_decide_socket_covers_port(&s, &k, NULL, SELF)) << "there is no such address";
 }
 
 dip_event event(const char *text, uint8_t proto = IPPROTO_TCP, uint8_t flags = 0)

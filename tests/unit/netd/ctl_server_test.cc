@@ -156,17 +156,17 @@ class CtlServer : public ::testing::Test {
 		ASSERT_EQ(0, ctl_server_start(&loop, path.c_str(), &ctl));
 		struct ctl_precondition_callbacks gate = {gate_member, gate_quorum};
 		ctl_set_precondition_callbacks(ctl, &gate, NULL);
-		ctl_register(ctl, "echo", 0, cmd_echo, NULL);
-		ctl_register(ctl, "keep", 0, cmd_keep, NULL);
-		ctl_register(ctl, "keep-watched", 0, cmd_keep_watched, NULL);
-		ctl_register(ctl, "fail", 0, cmd_fail, NULL);
-		ctl_register(ctl, "many", 0, cmd_many, NULL);
-		ctl_register(ctl, "flood", 0, cmd_flood, NULL);
-		ctl_register(ctl, "fd", 0, cmd_fd, NULL);
-		ctl_register(ctl, "detach", 0, cmd_detach, NULL);
-		ctl_register(ctl, "root", CTL_ROOT, cmd_echo, NULL);
-		ctl_register(ctl, "member", CTL_MEMBER, cmd_echo, NULL);
-		ctl_register(ctl, "quorum", CTL_QUORUM | CTL_ROOT, cmd_echo, NULL);
+		ctl_register_command(ctl, "echo", 0, cmd_echo, NULL);
+		ctl_register_command(ctl, "keep", 0, cmd_keep, NULL);
+		ctl_register_command(ctl, "keep-watched", 0, cmd_keep_watched, NULL);
+		ctl_register_command(ctl, "fail", 0, cmd_fail, NULL);
+		ctl_register_command(ctl, "many", 0, cmd_many, NULL);
+		ctl_register_command(ctl, "flood", 0, cmd_flood, NULL);
+		ctl_register_command(ctl, "fd", 0, cmd_fd, NULL);
+		ctl_register_command(ctl, "detach", 0, cmd_detach, NULL);
+		ctl_register_command(ctl, "root", CTL_ROOT, cmd_echo, NULL);
+		ctl_register_command(ctl, "member", CTL_MEMBER, cmd_echo, NULL);
+		ctl_register_command(ctl, "quorum", CTL_QUORUM | CTL_ROOT, cmd_echo, NULL);
 		ctl_server_set_ready(ctl);
 	}
 	void TearDown() override
@@ -400,7 +400,7 @@ TEST_F(CtlServer, WaitsUntilReady)
 	std::string path2 = std::string(dir) + "/late";
 
 	ASSERT_EQ(0, ctl_server_start(&loop, path2.c_str(), &late));
-	ctl_register(late, "echo", 0, cmd_echo, NULL);
+	ctl_register_command(late, "echo", 0, cmd_echo, NULL);
 	Client a(path2), b(path2), gone(path2);
 	a.send("{\"cmd\":\"echo\"}\n");
 	gone.send("{\"cmd\":\"echo\"}\n");
@@ -462,8 +462,8 @@ TEST_F(CtlServer, StopClosesAllClients)
 	std::string path2 = std::string(dir) + "/other";
 
 	ASSERT_EQ(0, ctl_server_start(&loop, path2.c_str(), &other));
-	ctl_register(other, "keep", 0, cmd_keep, NULL);
-	ctl_register(other, "keep-watched", 0, cmd_keep_watched, NULL);
+	ctl_register_command(other, "keep", 0, cmd_keep, NULL);
+	ctl_register_command(other, "keep-watched", 0, cmd_keep_watched, NULL);
 	ctl_server_set_ready(other);
 	Client a(path2), b(path2), idle(path2);
 	a.send("{\"cmd\":\"keep\"}\n");

@@ -78,7 +78,7 @@ STEP(dump, nullptr, "not dumped");
 STEP(pin_flows, nullptr, "no flows");
 STEP(send, nullptr, "not sent");
 
-bool move_fastpath_negotiate(struct step_runner *, json_t *, uint32_t)
+bool move_tcp_fastpath_negotiate(struct step_runner *, json_t *, uint32_t)
 {
 	return false;
 }
@@ -87,7 +87,7 @@ void move_source_unref(struct move_source *s)
 {
 	s->pending--;
 }
-bool move_source_is_over(const struct move_source *s)
+bool move_source_must_stop_steps(const struct move_source *s)
 {
 	return s->state > SOURCE_MOVES;
 }

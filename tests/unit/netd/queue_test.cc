@@ -144,7 +144,7 @@ class Backlog : public Queue {
 
 		p.nodes = nodes;
 		p.n_nodes = 2;
-		struct queued_job *front = job_index_list_front_jobs(&backlog, &p, skip, &n);
+		struct queued_job *front = job_index_list_start_candidates(&backlog, &p, skip, &n);
 		std::string result = next_of(front, n);
 
 		free(front);

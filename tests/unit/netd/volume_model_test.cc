@@ -487,7 +487,7 @@ class Explorer {
 		} else if (!w.move && w.user != f.self) {
 			w.user = f.self;
 			add(w, "gets the application");
-		} else if (!w.move && volume_is_writable(&v, &f) && v.phase != VOLUME_HANDOVER) {
+		} else if (!w.move && volume_is_writable_on_this_node(&v, &f) && v.phase != VOLUME_HANDOVER) {
 			n.app = RUNS;
 			add(w, "starts");
 		}
@@ -506,7 +506,8 @@ class Explorer {
 			w.source = i;
 			add(w, "dumps", true);
 		} else if (is_target && n.app == ABSENT &&
-			   (volume_is_split_for_migration(&v, &f) || volume_is_writable(&v, &f))) {
+			   (volume_is_split_for_migration(&v, &f) ||
+			    volume_is_writable_on_this_node(&v, &f))) {
 			n.app = RESTORED;
 			add(w, "restores");
 		} else if (is_target && n.app == RESTORED && w.move != MOVE_FLIPPED &&

@@ -77,27 +77,29 @@ struct Node : steer::World {
 		dip_vip_add(&mem, &vip);
 		dip_set_node_lease_expiry(&mem, NOW + 1);
 		for (uint16_t i = 1; i <= NODES; i++)
-			dip_peer_set(&mem, 0, i, Mac(i).b, false);
+			dip_peer_set_mac(&mem, 0, i, Mac(i).b, false);
 	}
 	/* Installs `r` in this node's tables. Backends never migrate in this model. */
 	void learn(const port_ring &r)
 	{
-		ring_view view{};
+		port_ring_local_state view{};
 		dip_group g;
 		int place;
 
 		memcpy(view.node, r.node, sizeof(view.node));
-		view.place = ring_place(&r, number);
+		view.place = port_ring_find_backend_slot(&r, number);
 		view.silent = view.stood_in = misses(r);
 		view.stands_in = true;
-		place = ring_table(&r, &view, &g);
-		dip_group_set(&mem, 5, &g);
-		dip_slot_group(&mem, 0, false, PORT, 5, place, place < 0 ? NODES + 1 : number, 0);
+		place = port_ring_build_datapath_table(&r, &view, &g);
+		dip_group_set_backends(&mem, 5, &g);
+		dip_port_slot_set_group(&mem, 0, false, PORT, 5, place, place < 0 ? NODES + 1 : number, 0);
 		known = r;
 	}
 	uint32_t misses(const port_ring &r) const
 	{
-		return ring_place(&r, silent) < 0 ? 0 : 1u << ring_place(&r, silent);
+		return port_ring_find_backend_slot(&r, silent) < 0
+			       ? 0
+			       : 1u << port_ring_find_backend_slot(&r, silent);
 	}
 	dip_result decide(const dip_flow &f, bool begins, dip_found found)
 	{
@@ -110,7 +112,7 @@ struct Node : steer::World {
 
 struct Cluster {
 	std::vector<std::unique_ptr<Node>> node;
-	std::vector<ring_member> members;
+	std::vector<port_ring_backend> members;
 	std::vector<uint16_t> server; /* the backend of each client; 0 if none */
 	port_ring ring{};
 	std::mt19937 rnd;
@@ -121,14 +123,14 @@ struct Cluster {
 	explicit Cluster(unsigned seed) : rnd(seed)
 	{
 		ring.seed = 4711 + seed;
-		ring_begin(&ring);
+		port_ring_init(&ring);
 		for (uint16_t i = 1; i <= NODES; i++)
 			node.push_back(std::make_unique<Node>(i));
 	}
 	bool lives(uint16_t n) const
 	{
 		return std::any_of(members.begin(), members.end(),
-				   [=](const ring_member &m) { return m.node == n; });
+				   [=](const port_ring_backend &m) { return m.node == n; });
 	}
 	/*
 	 * Returns the node that finally accepts the packet, directly or after forwarding between backends,
@@ -264,7 +266,8 @@ struct Cluster {
 	void settle()
 	{
 		spread();
-		while (ring_settle(&ring) || ring_balance(&ring, members.data(), members.size()))
+		while (port_ring_advance_rebalance(&ring) ||
+		       port_ring_rebalance(&ring, members.data(), members.size()))
 			spread();
 	}
 	/* Delivers the current ring to one node after another, with traffic in between. */
@@ -283,12 +286,12 @@ struct Cluster {
 	void end_of(uint16_t n)
 	{
 		members.erase(std::find_if(members.begin(), members.end(),
-					   [=](const ring_member &m) { return m.node == n; }));
+					   [=](const port_ring_backend &m) { return m.node == n; }));
 	}
 	size_t serving() const
 	{
 		return std::count_if(members.begin(), members.end(),
-				     [](const ring_member &m) { return !m.ends; });
+				     [](const port_ring_backend &m) { return !m.ends; });
 	}
 	void lose(uint16_t n)
 	{
@@ -300,7 +303,7 @@ struct Cluster {
 	{
 		uint16_t n = 1 + rnd() % NODES, weight = 100 + rnd() % 200;
 		auto m = std::find_if(members.begin(), members.end(),
-				      [=](const ring_member &x) { return x.node == n; });
+				      [=](const port_ring_backend &x) { return x.node == n; });
 
 		if (m == members.end()) {
 			members.push_back({n, n, weight, false});
@@ -318,7 +321,7 @@ struct Cluster {
 		} else {
 			m->weight = rnd() % 4 ? weight : 0;
 		}
-		ring_balance(&ring, members.data(), members.size());
+		port_ring_rebalance(&ring, members.data(), members.size());
 	}
 	/*
 	 * Node `at` considers node `silent` unreachable but has not announced it. The other nodes only
@@ -327,7 +330,7 @@ struct Cluster {
 	void alarm(uint16_t at, uint16_t silent)
 	{
 		for (auto &n : node)
-			dip_group_doubt(&n->mem, 5, n->number == at ? 0 : NOW);
+			dip_group_set_heartbeat_deadline(&n->mem, 5, n->number == at ? 0 : NOW);
 		node[at - 1]->silent = silent;
 		node[at - 1]->learn(node[at - 1]->known);
 	}
@@ -338,17 +341,18 @@ struct Cluster {
 	void alarm_ends(uint16_t at)
 	{
 		spread();
-		if (ring_place(&ring, at) >= 0)
-			ring_note_backup_used(&ring, ring_place(&ring, at), node[at - 1]->misses(ring));
+		if (port_ring_find_backend_slot(&ring, at) >= 0)
+			port_ring_mark_backup_used(&ring, port_ring_find_backend_slot(&ring, at),
+						   node[at - 1]->misses(ring));
 		node[at - 1]->silent = 0;
 		spread();
 		for (auto &n : node)
-			dip_group_doubt(&n->mem, 5, 0);
+			dip_group_set_heartbeat_deadline(&n->mem, 5, 0);
 	}
 	void forget()
 	{
 		for (auto &m : members) {
-			int place = ring_place(&ring, m.node);
+			int place = port_ring_find_backend_slot(&ring, m.node);
 			bool has[RING_SHARES] = {};
 
 			for (uint32_t i = 0; i < server.size(); i++) {
@@ -358,7 +362,7 @@ struct Cluster {
 					has[dip_group_hash(ring.seed, &f, false)] = true;
 			}
 			if (place >= 0) /* Otherwise the backend has already left the ring. */
-				ring_forget(&ring, place, has);
+				port_ring_clear_drained_buckets(&ring, place, has);
 		}
 	}
 };
@@ -369,7 +373,7 @@ TEST(Group, NoConnectionIsLostWhateverChanges)
 		Cluster c(seed);
 
 		c.members.push_back({1, 1, 100, false});
-		ring_balance(&c.ring, c.members.data(), 1);
+		port_ring_rebalance(&c.ring, c.members.data(), 1);
 		for (auto &n : c.node)
 			n->learn(c.ring);
 		for (int i = 0; i < 60 && !HasFatalFailure(); i++) {
@@ -377,7 +381,7 @@ TEST(Group, NoConnectionIsLostWhateverChanges)
 			if (c.rnd() % 3 == 0) /* Start the next change before this one has propagated. */
 				continue;
 			c.spread();
-			if (c.rnd() % 2 && ring_settle(&c.ring))
+			if (c.rnd() % 2 && port_ring_advance_rebalance(&c.ring))
 				c.spread();
 			if (c.rnd() % 8 == 0)
 				c.forget();
@@ -395,7 +399,7 @@ TEST(Group, AFalseAlarmBreaksNoConnection)
 		Cluster c(seed);
 
 		c.members = {{1, 1, 100, false}, {2, 2, 100, false}, {3, 3, 100, false}};
-		ring_balance(&c.ring, c.members.data(), 3);
+		port_ring_rebalance(&c.ring, c.members.data(), 3);
 		c.settle();
 		c.alarm(1, 2);
 		c.traffic(2000, 2000);
@@ -414,11 +418,11 @@ TEST(Group, BackupsTakeNewClientsOfUnreachableBackendByWeight)
 	unsigned has[NODES + 1] = {};
 
 	c.members = {{1, 1, 100, false}, {2, 2, 300, false}, {3, 3, 0, false}, {4, 4, 1000, false}};
-	ring_balance(&c.ring, c.members.data(), 4);
+	port_ring_rebalance(&c.ring, c.members.data(), 4);
 	c.settle();
 	for (int i = 0; i < RING_SHARES; i++)
 		if (c.ring.node[c.ring.first[i]] == 4)
-			has[c.ring.node[ring_backup(&c.ring, i)]]++;
+			has[c.ring.node[port_ring_bucket_backup_slot(&c.ring, i)]]++;
 	EXPECT_NEAR(1.0 * has[2] / (has[1] + has[2]), 0.75, 0.06);
 	EXPECT_EQ(has[3] + has[4], 0u);
 
@@ -428,11 +432,12 @@ TEST(Group, BackupsTakeNewClientsOfUnreachableBackendByWeight)
 	c.unheard = 0;
 	c.traffic(5000, 0);
 	EXPECT_EQ(c.unheard, 0u);
-	ring_balance(&c.ring, c.members.data(), 3); /* Node 4 is declared dead before the backups report. */
+	port_ring_rebalance(&c.ring, c.members.data(),
+			    3); /* Node 4 is declared dead before the backups report. */
 	for (auto &n : c.node) {
 		n->silent = 0;
 		n->learn(c.ring);
-		dip_group_doubt(&n->mem, 5, 0);
+		dip_group_set_heartbeat_deadline(&n->mem, 5, 0);
 	}
 	for (uint32_t i = c.server.size() - 5000; i < c.server.size(); i++)
 		ASSERT_TRUE(c.goes_on(i)) << c.why(i);
@@ -447,7 +452,7 @@ void grow_behind(Cluster &c, uint16_t front)
 	c.front = front;
 	for (uint16_t n = 1; n <= 4; n++) {
 		c.members.push_back({n, n, 100, false});
-		ring_balance(&c.ring, c.members.data(), n);
+		port_ring_rebalance(&c.ring, c.members.data(), n);
 		for (auto &node : c.node)
 			if (n == 1)
 				node->learn(c.ring);
@@ -490,7 +495,7 @@ TEST(Group, FalseAlarmsWithDirectorBreakNoConnection)
 				continue;
 			c.alarm(n, missed);
 			/* The unreachable node's heartbeat promise has expired. */
-			dip_group_doubt(&c.node[n - 1]->mem, 5, NOW);
+			dip_group_set_heartbeat_deadline(&c.node[n - 1]->mem, 5, NOW);
 		}
 		c.unheard = 0;
 		c.traffic(1000, 4000);
@@ -500,15 +505,15 @@ TEST(Group, FalseAlarmsWithDirectorBreakNoConnection)
 
 TEST(Group, MigratedBackendTakesOverExitedBackendOnSameNode)
 {
-	ring_member members[] = {{1, 1, 100, false}, {2, 2, 100, false}};
-	ring_view view = {
+	port_ring_backend members[] = {{1, 1, 100, false}, {2, 2, 100, false}};
+	port_ring_local_state view = {
 		.node = {1, 1}, .claimed = 2, .place = 0, .silent = 0, .stands_in = false, .stood_in = 0};
 	port_ring ring{};
 	dip_group g;
 
-	ring_begin(&ring);
-	ring_balance(&ring, members, 2);
-	EXPECT_EQ(ring_table(&ring, &view, &g), 1);
+	port_ring_init(&ring);
+	port_ring_rebalance(&ring, members, 2);
+	EXPECT_EQ(port_ring_build_datapath_table(&ring, &view, &g), 1);
 	for (const dip_share &s : g.share)
 		ASSERT_TRUE(s.may == 2 && s.first == 1 && s.also == 1);
 }
@@ -519,14 +524,14 @@ TEST(Group, ConnectionsOfFailedBackendAreReset)
 	uint32_t n = 5000;
 
 	c.members = {{1, 1, 100, false}, {2, 2, 100, false}, {3, 3, 100, false}};
-	ring_balance(&c.ring, c.members.data(), 3);
+	port_ring_rebalance(&c.ring, c.members.data(), 3);
 	c.settle();
 	c.traffic(n, 0);
 	c.members.push_back({4, 4, 300, false}); /* Many hash buckets now have two possible backends. */
-	ring_balance(&c.ring, c.members.data(), 4);
+	port_ring_rebalance(&c.ring, c.members.data(), 4);
 	c.settle();
 	c.end_of(2);
-	ring_balance(&c.ring, c.members.data(), 3);
+	port_ring_rebalance(&c.ring, c.members.data(), 3);
 	for (auto &m : c.members)
 		c.node[m.node - 1]->learn(c.ring);
 	for (uint32_t i = 0; i < n; i++)
@@ -561,7 +566,8 @@ TEST(Group, WeightedDistributionWithMinimalRemapping)
 		double has[NODES + 1] = {}, part[NODES + 1] = {}, all = 0, moved = 0, least = 0;
 
 		c.change();
-		while (ring_settle(&c.ring) || ring_balance(&c.ring, c.members.data(), c.members.size()))
+		while (port_ring_advance_rebalance(&c.ring) ||
+		       port_ring_rebalance(&c.ring, c.members.data(), c.members.size()))
 			;
 		for (auto &m : c.members)
 			all += part[m.node] = m.ends ? 0 : m.weight;
@@ -586,7 +592,7 @@ TEST(Group, WeightedDistributionWithMinimalRemapping)
 
 TEST(Group, ChangeRemapsFewestBuckets)
 {
-	ring_member members[] = {
+	port_ring_backend members[] = {
 		{1, 1, 100, false}, {2, 2, 100, false}, {3, 3, 100, false}, {4, 4, 100, false}};
 	port_ring ring{}, was;
 	auto moved = [&] {
@@ -597,37 +603,38 @@ TEST(Group, ChangeRemapsFewestBuckets)
 		return n;
 	};
 
-	ring_begin(&ring);
-	EXPECT_TRUE(ring_balance(&ring, members, 3));
-	EXPECT_FALSE(ring_balance(&ring, members, 3)) << "nothing changed";
+	port_ring_init(&ring);
+	EXPECT_TRUE(port_ring_rebalance(&ring, members, 3));
+	EXPECT_FALSE(port_ring_rebalance(&ring, members, 3)) << "nothing changed";
 	was = ring;
-	ring_balance(&ring, members, 4);
+	port_ring_rebalance(&ring, members, 4);
 	EXPECT_EQ(moved(), RING_SHARES / 4u);
-	ring_settle(&ring);
-	ring_balance(&ring, members, 3);
+	port_ring_advance_rebalance(&ring);
+	port_ring_rebalance(&ring, members, 3);
 	EXPECT_LE(moved(), 2u) << "the buckets return to their previous backends";
 	was = ring;
 	members[2].weight = 0;
-	ring_balance(&ring, members, 3);
-	EXPECT_EQ(ring_has(&ring, ring_place(&ring, 3)), 0u);
+	port_ring_rebalance(&ring, members, 3);
+	EXPECT_EQ(port_ring_count_backend_buckets(&ring, port_ring_find_backend_slot(&ring, 3)), 0u);
 	EXPECT_NEAR(moved(), RING_SHARES / 3, 1);
 	members[0].weight = members[1].weight = 0;
-	ring_balance(&ring, members, 3);
-	EXPECT_GT(ring_has(&ring, ring_place(&ring, 3)), 300u) << "backends still serve if all weights are 0";
+	port_ring_rebalance(&ring, members, 3);
+	EXPECT_GT(port_ring_count_backend_buckets(&ring, port_ring_find_backend_slot(&ring, 3)), 300u)
+		<< "backends still serve if all weights are 0";
 }
 
 TEST(Group, MoreThanThirtyTwoServersAndNone)
 {
-	std::vector<ring_member> members;
+	std::vector<port_ring_backend> members;
 	port_ring ring{};
 
-	ring_begin(&ring);
+	port_ring_init(&ring);
 	for (uint16_t i = 1; i <= 40; i++)
 		members.push_back({i, i, 1000, false});
-	ring_balance(&ring, members.data(), members.size());
+	port_ring_rebalance(&ring, members.data(), members.size());
 	for (int i = 0; i < RING_MEMBERS; i++)
-		EXPECT_EQ(ring_has(&ring, i), RING_SHARES / 32u);
-	ring_balance(&ring, nullptr, 0);
+		EXPECT_EQ(port_ring_count_backend_buckets(&ring, i), RING_SHARES / 32u);
+	port_ring_rebalance(&ring, nullptr, 0);
 	EXPECT_EQ(ring.first[0], RING_NOBODY);
 	EXPECT_EQ(ring.may[0], 0u);
 }

@@ -611,9 +611,9 @@ TEST_F(Pinned, RestartReusesTablesAndAttachedProgram)
 	EXPECT_FALSE(reused);
 	dip_set_node_lease_expiry(dip_bpf_get_tables(d), 4711);
 	dip_port_slot_set_owner(dip_bpf_get_tables(d), 1, true, 53, 3, 9, false);
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, v0, 0, "xdp-v0"), 0) << dip_bpf_last_error();
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_IN, v0, 0, "in-v0"), 0) << dip_bpf_last_error();
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_OUT, v0, 0, "out-v0"), 0) << dip_bpf_last_error();
+	ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_XDP, v0, 0, "xdp-v0"), 0) << dip_bpf_last_error();
+	ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_TC_IN, v0, 0, "in-v0"), 0) << dip_bpf_last_error();
+	ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_TC_OUT, v0, 0, "out-v0"), 0) << dip_bpf_last_error();
 	uint32_t first = xdp_on_v0();
 	EXPECT_NE(first, 0u);
 
@@ -627,23 +627,25 @@ TEST_F(Pinned, RestartReusesTablesAndAttachedProgram)
 	EXPECT_EQ(dip_get_node_lease_expiry(dip_bpf_get_tables(d)), 4711u);
 	EXPECT_EQ(dip_port_slot_get(dip_bpf_get_tables(d), 1, true, 53).owner, 3);
 	EXPECT_EQ(xdp_on_v0(), first);
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, v0, 0, "xdp-v0"), 0) << dip_bpf_last_error();
+	ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_XDP, v0, 0, "xdp-v0"), 0) << dip_bpf_last_error();
 	EXPECT_EQ(xdp_on_v0(), first) << "replacing the program takes the link down on some NICs";
 
-	EXPECT_EQ(dip_bpf_detach(d, "xdp-v0"), 0) << dip_bpf_last_error();
+	EXPECT_EQ(dip_bpf_detach_link(d, "xdp-v0"), 0) << dip_bpf_last_error();
 	EXPECT_EQ(xdp_on_v0(), 0u);
-	EXPECT_EQ(dip_bpf_detach(d, "xdp-v0"), -ENOENT);
+	EXPECT_EQ(dip_bpf_detach_link(d, "xdp-v0"), -ENOENT);
 }
 
 TEST_F(Pinned, ALinkFollowsItsInterface)
 {
 	ASSERT_EQ(load(), 0) << dip_bpf_last_error();
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp"), 0) << dip_bpf_last_error();
+	ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp"), 0)
+		<< dip_bpf_last_error();
 	ASSERT_EQ(system("ip link del v0 && ip link add v0 type veth peer name v1 && ip link set v0 up"), 0);
 	EXPECT_EQ(xdp_on_v0(), 0u);
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp"), 0) << dip_bpf_last_error();
+	ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp"), 0)
+		<< dip_bpf_last_error();
 	EXPECT_NE(xdp_on_v0(), 0u);
-	EXPECT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, 9999, 0, "none"), -ENODEV);
+	EXPECT_EQ(dip_bpf_attach_prog(d, DIP_PROG_XDP, 9999, 0, "none"), -ENODEV);
 }
 
 /* Return the number of tc filters on v0 that run this program. */
@@ -664,8 +666,9 @@ TEST_F(Pinned, KernelsWithoutTcxGetFilters)
 
 	for (int restart = 0; restart < 2; restart++) {
 		ASSERT_EQ(load(nullptr, 6, true), 0) << dip_bpf_last_error();
-		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_IN, v0, 0, "in-v0"), 0) << dip_bpf_last_error();
-		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_OUT, v0, 0, "out-v0"), 0) << dip_bpf_last_error();
+		ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_TC_IN, v0, 0, "in-v0"), 0) << dip_bpf_last_error();
+		ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_TC_OUT, v0, 0, "out-v0"), 0)
+			<< dip_bpf_last_error();
 		EXPECT_EQ(filters("ingress", "dip_tc_in"), 1);
 		EXPECT_EQ(filters("egress", "dip_tc_out"), 1);
 		if (!restart) {
@@ -675,10 +678,10 @@ TEST_F(Pinned, KernelsWithoutTcxGetFilters)
 				<< "the filter must remain without netd";
 		}
 	}
-	EXPECT_EQ(dip_bpf_detach(d, "in-v0"), 0) << dip_bpf_last_error();
+	EXPECT_EQ(dip_bpf_detach_link(d, "in-v0"), 0) << dip_bpf_last_error();
 	EXPECT_EQ(filters("ingress", "dip_tc_in"), 0);
 	EXPECT_EQ(filters("egress", "dip_tc_out"), 1);
-	EXPECT_EQ(dip_bpf_detach(d, "out-v0"), 0) << dip_bpf_last_error();
+	EXPECT_EQ(dip_bpf_detach_link(d, "out-v0"), 0) << dip_bpf_last_error();
 	EXPECT_EQ(filters("egress", "dip_tc_out"), 0);
 }
 
@@ -706,7 +709,7 @@ TEST_F(Pinned, TablesOfAnotherAbiAreReplaced)
 
 	ASSERT_EQ(load(), 0) << dip_bpf_last_error();
 	EXPECT_FALSE(dip_bpf_has_replaced_old_tables(d));
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp-v0"), 0)
+	ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp-v0"), 0)
 		<< dip_bpf_last_error();
 	const uint32_t first = xdp_on_v0();
 	old = d;
@@ -726,7 +729,7 @@ TEST_F(Pinned, TablesOfAnotherAbiAreReplaced)
 	EXPECT_EQ(dip_bpf_get_tables(d)->conf->abi, (unsigned)DIP_ABI);
 	EXPECT_EQ(dip_bpf_get_tables(old)->conf->lease_expiry, 4711u); /* the old programs keep their lease */
 	EXPECT_EQ(xdp_on_v0(), first);
-	ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp-v0"), 0)
+	ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp-v0"), 0)
 		<< dip_bpf_last_error();
 	EXPECT_NE(xdp_on_v0(), first) << "the program for the new tables must be attached";
 	dip_bpf_close(old);

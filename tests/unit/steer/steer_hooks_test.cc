@@ -177,9 +177,12 @@ struct Hooks : ::testing::Test {
 		ASSERT_EQ(getsockopt(any.fd, SOL_SOCKET, SO_NETNS_COOKIE, &cookie, &len), 0);
 		dip_tables_set_netns_cookie(mem(), cookie);
 		for (int p = DIP_PROG_SOCK_CREATE; p < DIP_PROGS; p++)
-			ASSERT_EQ(dip_bpf_attach(d, (dip_prog)p, cg.fd, 0, dip_bpf_prog_name((dip_prog)p)), 0)
+			ASSERT_EQ(dip_bpf_attach_prog(d, (dip_prog)p, cg.fd, 0,
+						      dip_bpf_prog_name((dip_prog)p)),
+				  0)
 				<< dip_bpf_last_error();
-		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_SK_LOOKUP, ns.fd, 0, "sk"), 0) << dip_bpf_last_error();
+		ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_SK_LOOKUP, ns.fd, 0, "sk"), 0)
+			<< dip_bpf_last_error();
 		ring = ring_buffer__new(dip_bpf_event_ringbuf_fd(d), got, this, nullptr);
 		ASSERT_NE(ring, nullptr);
 

@@ -139,12 +139,12 @@ struct Path : ::testing::Test {
 		ASSERT_EQ(dip_vip_add(mem(), &v), 0);
 		dip_assign_default_responders(mem(), live, 1);
 		open_tap();
-		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_XDP, e0, 0, "xdp"), 0) << dip_bpf_last_error();
-		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_IN, e0, 0, "in"), 0) << dip_bpf_last_error();
-		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_OUT, e0, 0, "out"), 0) << dip_bpf_last_error();
-		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_TC_TAP, if_nametoindex("hold0"), 0, "tap"), 0);
+		ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_XDP, e0, 0, "xdp"), 0) << dip_bpf_last_error();
+		ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_TC_IN, e0, 0, "in"), 0) << dip_bpf_last_error();
+		ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_TC_OUT, e0, 0, "out"), 0) << dip_bpf_last_error();
+		ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_TC_TAP, if_nametoindex("hold0"), 0, "tap"), 0);
 		int ns = open("/proc/thread-self/ns/net", O_RDONLY);
-		ASSERT_EQ(dip_bpf_attach(d, DIP_PROG_SK_LOOKUP, ns, 0, "sk"), 0) << dip_bpf_last_error();
+		ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_SK_LOOKUP, ns, 0, "sk"), 0) << dip_bpf_last_error();
 		close(ns);
 		dip_set_node_lease_expiry(mem(), FOREVER);
 	}
@@ -400,8 +400,8 @@ TEST_F(Path, StaleUnicastIsForwardedOnce)
 {
 	const uint8_t own[6] = {2, 0, 0, 0, 0, 2}, three[6] = {2, 0, 0, 0, 0, 3};
 
-	dip_peer_set(mem(), 0, 2, own, false);
-	dip_peer_set(mem(), 0, 3, three, false);
+	dip_peer_set_mac(mem(), 0, 2, own, false);
+	dip_peer_set_mac(mem(), 0, 3, three, false);
 	dip_port_slot_set_owner(mem(), 0, true, 53, 3, 1, false);
 	send_frame(datagram("x", 53, "dmac=02:00:00:00:00:02"));
 	Bytes f = seen(ETH_P_IP, SOON);

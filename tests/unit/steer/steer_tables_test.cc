@@ -239,7 +239,7 @@ TEST(Tables, PeersAreFoundByTheirMac)
 			x = rnd();
 		m[0] &= 0xfe;
 		macs[n] = m;
-		ASSERT_EQ(dip_peer_set(&w.mem, 3, n, m.data(), false), 0);
+		ASSERT_EQ(dip_peer_set_mac(&w.mem, 3, n, m.data(), false), 0);
 	}
 	auto find = [&](const std::array<uint8_t, 6> &m) {
 		uint64_t x = 0;
@@ -252,11 +252,11 @@ TEST(Tables, PeersAreFoundByTheirMac)
 	EXPECT_EQ(find({2, 0, 0, 0, 0, 0}), DIP_NOBODY);
 
 	auto [gone, mac] = *macs.begin();
-	EXPECT_EQ(dip_peer_set(&w.mem, 3, gone, nullptr, false), 0);
+	EXPECT_EQ(dip_peer_set_mac(&w.mem, 3, gone, nullptr, false), 0);
 	EXPECT_EQ(find(mac), DIP_NOBODY);
-	EXPECT_EQ(dip_peer_get(&w.mem, 3, gone, out), -ENOENT);
-	EXPECT_EQ(dip_peer_set(&w.mem, 3, 0, mac.data(), false), -EINVAL);
-	EXPECT_EQ(dip_peer_set(&w.mem, 3, DIP_NODES_MAX, mac.data(), false), -EINVAL);
+	EXPECT_EQ(dip_peer_get_mac(&w.mem, 3, gone, out), -ENOENT);
+	EXPECT_EQ(dip_peer_set_mac(&w.mem, 3, 0, mac.data(), false), -EINVAL);
+	EXPECT_EQ(dip_peer_set_mac(&w.mem, 3, DIP_NODES_MAX, mac.data(), false), -EINVAL);
 }
 
 TEST(Tables, ATableFullOfPeers)
@@ -271,7 +271,7 @@ TEST(Tables, ATableFullOfPeers)
 		w.mem.conf->nets[3].peers[n].flags = DIP_PEER_PRESENT;
 	}
 	uint8_t last[6] = {2, 1, 1, 1, 1, 1};
-	ASSERT_EQ(dip_peer_set(&w.mem, 3, 1023, last, false), 0);
+	ASSERT_EQ(dip_peer_set_mac(&w.mem, 3, 1023, last, false), 0);
 	for (uint16_t n = 1; n < DIP_NODES_MAX; n++) {
 		dip_peer p = w.mem.conf->nets[3].peers[n];
 

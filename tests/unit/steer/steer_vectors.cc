@@ -511,10 +511,10 @@ static void set_group(dip_table_pointers *m, const Words &w)
 	}
 	g.silent = silent ? 1u << s.first : 0;
 	std::fill_n(g.share, DIP_GROUP_SHARES, s);
-	dip_group_set(m, id, &g);
-	dip_group_doubt(m, id, doubts);
-	dip_slot_group(m, vip_index(m, w[1]), w[2] == "udp", port, id, place,
-		       place < 0 ? g.node[0] : (uint16_t)m->conf->self, held ? DIP_SLOT_HELD : 0);
+	dip_group_set_backends(m, id, &g);
+	dip_group_set_heartbeat_deadline(m, id, doubts);
+	dip_port_slot_set_group(m, vip_index(m, w[1]), w[2] == "udp", port, id, place,
+				place < 0 ? g.node[0] : (uint16_t)m->conf->self, held ? DIP_SLOT_HELD : 0);
 }
 
 static void set_front(dip_table_pointers *m, const Words &w)
@@ -530,7 +530,7 @@ static void set_front(dip_table_pointers *m, const Words &w)
 	s.flags = DIP_VIP_FRONT | (w.back() == "speaks" ? DIP_VIP_SPEAKS : 0);
 	std::copy_n(v.mac, 6, s.mac);
 	dip_vip_add(m, &s);
-	dip_net_set(m, v.index, &own.a, 0, 0);
+	dip_vip_set_network_params(m, v.index, &own.a, 0, 0);
 }
 
 static void apply(dip_table_pointers *m, const std::string &line)
@@ -558,7 +558,7 @@ static void apply(dip_table_pointers *m, const std::string &line)
 		set_home(m, w);
 	} else if (cmd == "peer") {
 		for (unsigned vip = 0; vip < DIP_VIPS_MAX; vip++)
-			if (dip_peer_set(m, vip, number(arg(1)), mac(arg(2)).data(), false))
+			if (dip_peer_set_mac(m, vip, number(arg(1)), mac(arg(2)).data(), false))
 				bad("peer does not fit");
 	} else if (cmd == "front") {
 		set_front(m, w);

@@ -203,8 +203,8 @@ TEST_F(Module, ThroughATunnel)
 
 	ASSERT_EQ(dip_module_detach_device(rig.queue), 0);
 	ASSERT_EQ(dip_module_attach_device(rig.bpf, rig.queue, SSI_DIP_TUNNEL), 0);
-	dip_peer_set(rig.mem, 0, 3, mac, true);
-	dip_net_set(rig.mem, 0, &none, rig.queue, 0x0500);
+	dip_peer_set_mac(rig.mem, 0, 3, mac, true);
+	dip_vip_set_network_params(rig.mem, 0, &none, rig.queue, 0x0500);
 	EXPECT_EQ(rig.run(From::WIRE, {frame(to_80 + own)}),
 		  fate("in FORWARD", 0, {},
 		       {frame(to_80 + "dmac=02:00:00:00:00:03 smac=02:00:00:00:00:02")}));
@@ -216,8 +216,8 @@ TEST_F(Module, ThroughATunnel)
 	lower.back() = 0;
 	lower[14 + 20 + 17] = 0xb4;
 	EXPECT_EQ(rig.run(From::STACK, {syn}), fate("out OWNED", 0, {lower}));
-	dip_peer_set(rig.mem, 0, 3, mac, false);
-	dip_net_set(rig.mem, 0, &none, 0, 0);
+	dip_peer_set_mac(rig.mem, 0, 3, mac, false);
+	dip_vip_set_network_params(rig.mem, 0, &none, 0, 0);
 }
 
 TEST_F(Module, NoMarkGoesIntoATunnel)
@@ -227,14 +227,14 @@ TEST_F(Module, NoMarkGoesIntoATunnel)
 		summed(steer::build_frame("tcp 10.77.0.250:1 > 10.77.0.100:80 dmac=02:00:00:00:00:02"));
 	dip_addr none{};
 
-	dip_peer_set(rig.mem, 0, 3, mac, true);
-	dip_net_set(rig.mem, 0, &none, rig.queue, 0);
+	dip_peer_set_mac(rig.mem, 0, 3, mac, true);
+	dip_vip_set_network_params(rig.mem, 0, &none, rig.queue, 0);
 	sh("tc qdisc add dev wire clsact && tc filter add dev wire ingress matchall action skbedit mark 7");
 	sh("tc qdisc add dev queue clsact && tc filter add dev queue egress handle 7 fw action drop");
 	EXPECT_EQ(rig.run(From::WIRE, {frame}).held.size(), 1u);
 	sh("tc qdisc del dev wire clsact && tc qdisc del dev queue clsact");
-	dip_peer_set(rig.mem, 0, 3, mac, false);
-	dip_net_set(rig.mem, 0, &none, 0, 0);
+	dip_peer_set_mac(rig.mem, 0, 3, mac, false);
+	dip_vip_set_network_params(rig.mem, 0, &none, 0, 0);
 }
 
 /*
@@ -368,9 +368,9 @@ TEST_F(Module, TellsOfAWatchedFlow)
 	want.proto = DIP_PROTO_TCP;
 	want.on = 7;
 	dip_module_read_trace_events(&traces, keep, &told);
-	dip_bpf_trace_flow(rig.bpf, 0, &want);
+	dip_bpf_set_flow_trace_filter(rig.bpf, 0, &want);
 	rig.run(From::WIRE, {frame_for(6379), frame_for(80)});
-	dip_bpf_trace_flow(rig.bpf, 0, nullptr);
+	dip_bpf_set_flow_trace_filter(rig.bpf, 0, nullptr);
 	rig.run(From::WIRE, {frame_for(80)});
 	dip_module_read_trace_events(&traces, keep, &told);
 	nl_close(traces);

@@ -135,7 +135,7 @@ static void kill_if_frozen(const char *dir)
 		kill_scope(dir);
 }
 
-void app_cgroup_kill_frozen(void)
+void app_cgroup_kill_all_frozen(void)
 {
 	each_scope(kill_if_frozen);
 }

@@ -24,6 +24,6 @@ bool app_cgroup_any_is_populated(void);
 void app_cgroup_freeze_all(void);
 bool app_cgroup_is_frozen(const char *name); /* by app_cgroup_freeze_all() */
 /* Kill the processes in all scopes that app_cgroup_freeze_all() has frozen. */
-void app_cgroup_kill_frozen(void);
+void app_cgroup_kill_all_frozen(void);
 
 #endif

@@ -29,7 +29,7 @@ const char *app_health_state(const struct app_record *v)
 	return v->flags & APP_FAILING ? "starting" : NULL;
 }
 
-json_t *app_health_reason(const struct app_record *v)
+json_t *app_health_failure_reason_to_json(const struct app_record *v)
 {
 	char why[sizeof(v->health_why) + 1] = "";
 
@@ -86,7 +86,7 @@ static void on_health_written(void *arg, int status, uint64_t index)
 	free(arg);
 }
 
-void app_health_settle(struct netd *n, const char *name)
+void app_health_sync_from_supervisor(struct netd *n, const char *name)
 {
 	static const struct kddm_write_retry_ops write = {.fill = fill_health_update,
 							  .done = on_health_written};
@@ -101,11 +101,11 @@ void app_health_settle(struct netd *n, const char *name)
 	kddm_write_with_retry(n->kddm, &write, s);
 }
 
-void app_health_changed(struct netd *n, const char *name, json_t *event)
+void app_health_handle_supervisor_event(struct netd *n, const char *name, json_t *event)
 {
 	const char *why = field_string(event, "why");
 
 	if (why && *why)
 		log_warn("application %s failed its health check: %s", name, why);
-	app_health_settle(n, name);
+	app_health_sync_from_supervisor(n, name);
 }

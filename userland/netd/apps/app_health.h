@@ -18,17 +18,17 @@ struct netd;
  */
 const char *app_health_state(const struct app_record *v);
 /* Returns why the last check failed as a new JSON string, or NULL if it passed or the reason is unknown. */
-json_t *app_health_reason(const struct app_record *v);
+json_t *app_health_failure_reason_to_json(const struct app_record *v);
 
 /*
  * Handle a health event from the supervisor of the local application `name` and update the `apps` table.
  * `event` is borrowed.
  */
-void app_health_changed(struct netd *n, const char *name, json_t *event);
+void app_health_handle_supervisor_event(struct netd *n, const char *name, json_t *event);
 /*
  * Update the `apps` table from the supervisor's last health report. This catches up on reports that could
  * not be recorded while the application was starting or netd was down.
  */
-void app_health_settle(struct netd *n, const char *name);
+void app_health_sync_from_supervisor(struct netd *n, const char *name);
 
 #endif

@@ -210,7 +210,7 @@ void service_log_reply_with_merged_lines(struct netd *n, struct ctl_request *r, 
 	datapath_ask(n->datapath, 0, "app-history", request, ANSWER_MS, on_histories, m);
 }
 
-bool service_log_is_service_or_instance(struct netd *n, const char *name)
+bool service_log_name_is_service_or_instance(struct netd *n, const char *name)
 {
 	char service[APP_NAME_MAX];
 	struct app_record v;

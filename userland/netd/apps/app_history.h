@@ -11,7 +11,7 @@ struct ctl_request;
 struct netd;
 
 /* Returns true if `name` is a service or one of its instances. */
-bool service_log_is_service_or_instance(struct netd *n, const char *name);
+bool service_log_name_is_service_or_instance(struct netd *n, const char *name);
 /*
  * Replies with {"lines","state","cursor","missing"}. "missing" lists the nodes that did not contribute. `after` is
  * NULL, or the "cursor" of an earlier reply, whose lines are then left out.

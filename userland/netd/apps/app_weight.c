@@ -107,5 +107,5 @@ void app_weight_settle(struct netd *n, const char *name)
 
 void app_weight_start(struct netd *n)
 {
-	ctl_register(n->ctl, "weight", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_weight, n);
+	ctl_register_command(n->ctl, "weight", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_weight, n);
 }

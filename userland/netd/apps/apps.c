@@ -75,7 +75,7 @@ void apps_report_balanced_port_refused(struct netd *n, const char *name, uint16_
 		-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
-void apps_apply_source_address(struct netd *n, struct supervisor *k, bool node)
+void apps_set_outgoing_source_address(struct netd *n, struct supervisor *k, bool node)
 {
 	const struct supervisor_status *status = supervisor_get_status(k);
 
@@ -93,13 +93,13 @@ const char *app_home_node(const struct netd *n, const struct app_record *v)
 
 static enum name_does decide_name_action(struct netd *n, const char *name, enum name_event event)
 {
-	struct name_facts f = {
+	struct app_name_usage f = {
 		.moves = kddm_find(n->sets.moves, name, strlen(name)),
-		.restarts = underway_is(n, name, UNDERWAY_RESTART),
+		.restarts = app_operation_is_in_progress(n, name, UNDERWAY_RESTART),
 	};
 
-	pending_starts_fill_name_facts(n, name, &f);
-	return name_does(event, &f);
+	pending_starts_fill_app_name_usage(n, name, &f);
+	return app_name_decide_action(event, &f);
 }
 
 void apps_release_name_after_exit(struct netd *n, const char *name)
@@ -112,7 +112,7 @@ void apps_release_name_after_exit(struct netd *n, const char *name)
 
 static void settle_app(struct netd *n, const char *name)
 {
-	app_health_settle(n, name);
+	app_health_sync_from_supervisor(n, name);
 	app_weight_settle(n, name);
 	placement_rules_sync_with_supervisor(n, name);
 }
@@ -121,7 +121,7 @@ static void on_supervisor_hello(void *arg, struct supervisor *k)
 {
 	struct netd *n = arg;
 
-	apps_apply_source_address(n, k, true);
+	apps_set_outgoing_source_address(n, k, true);
 	data_dirs_reconcile_with_table();
 	if (!pending_starts_on_supervisor_hello(n, k))
 		n->apps->events->hello(n, k);
@@ -156,7 +156,7 @@ static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_ev
 			apps_release_name(n, supervisor_get_app_name(k));
 	}
 	if (what == SUPERVISOR_EVENT_HEALTH)
-		app_health_changed(n, supervisor_get_app_name(k), event);
+		app_health_handle_supervisor_event(n, supervisor_get_app_name(k), event);
 	else if (what == SUPERVISOR_EVENT_UNPAUSED)
 		freeze_sync_state_from_supervisor(n, supervisor_get_app_name(k));
 	else
@@ -179,11 +179,11 @@ static void supervisor_gone(void *arg, struct supervisor *k)
 	struct netd *n = arg;
 
 	/* A standby that takes over closes its socket NAME@, and connects again as NAME. */
-	if ((supervisor_get_state(k) == SUPERVISOR_RUNNING ||
-	     supervisor_get_state(k) == SUPERVISOR_FROZEN_BY_USER) &&
+	if ((supervisor_get_lifecycle_state(k) == SUPERVISOR_RUNNING ||
+	     supervisor_get_lifecycle_state(k) == SUPERVISOR_FROZEN_BY_USER) &&
 	    strrchr(supervisor_get_app_name(k), '\0')[-1] != '@')
 		kill_orphan(k);
-	apps_apply_source_address(n, k, false);
+	apps_set_outgoing_source_address(n, k, false);
 	n->apps->events->gone(n, k);
 	apps_release_name_after_exit(n, supervisor_get_app_name(k));
 	app_cgroup_remove(n, supervisor_get_app_name(k));
@@ -271,7 +271,8 @@ void apps_notify_supervisor_app_lost(struct netd *n, const char *name, uint32_t 
 	struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, name);
 	char text[128] = "it exited on another node";
 
-	switch (name_loss(supervisor_get_state(k), node, node && member_node_is_alive(n->member, node))) {
+	switch (app_classify_remote_exit(supervisor_get_lifecycle_state(k), node,
+					 node && member_node_is_alive(n->member, node))) {
 	case LOSS_UNREPORTED:
 		return;
 	case LOSS_ELSEWHERE:
@@ -305,7 +306,7 @@ static void undrain_supervisor(struct netd *n, const char *name)
 {
 	struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, name);
 
-	if (supervisor_get_state(k) == SUPERVISOR_MOVED && supervisor_get_status(k)->record &&
+	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && supervisor_get_status(k)->record &&
 	    !member_node_is_drained(n->member, member_own_node_number(n->member)))
 		supervisor_send_request(k, json_pack("{ss}", "op", "undrain"), -1, SUPERVISOR_MS,
 					supervisor_ignore_reply, NULL);

@@ -59,7 +59,7 @@ void apps_release_name_after_exit(struct netd *n, const char *name);
  * Make the application's outgoing connections use the node's address (`node` is true), or undo that.
  * Applies only if the application was started with `--source node` and has a cgroup.
  */
-void apps_apply_source_address(struct netd *n, struct supervisor *k, bool node);
+void apps_set_outgoing_source_address(struct netd *n, struct supervisor *k, bool node);
 
 /*
  * Change a local application from starting to running, retrying until the change is committed. Does nothing
@@ -110,6 +110,6 @@ void apps_report_balanced_port_refused(struct netd *n, const char *name, uint16_
 
 #define APPS_WAITING_SIZE 256
 /* Returns the names of the applications whose restart waits for `netctl resume` of `node`, or NULL. */
-const char *apps_list_waiting_restarts(struct netd *n, uint32_t node, char names[APPS_WAITING_SIZE]);
+const char *apps_list_restarts_awaiting_resume(struct netd *n, uint32_t node, char names[APPS_WAITING_SIZE]);
 
 #endif

@@ -42,7 +42,7 @@ void apps_reply_unknown_app_error(struct netd *n, struct ctl_request *r, const c
 	const size_t len = strlen(name);
 	const struct kddm_object *obj;
 
-	if (job_entry(n, name)) {
+	if (queued_job_find_table_entry(n, name)) {
 		ctl_fail(r, CTL_FAILED, "`netctl jobs` shows the queue", "%s: the job has not started yet",
 			 name);
 		return;
@@ -127,7 +127,7 @@ json_t *app_record_to_json(struct netd *n, const struct kddm_object *obj)
 	app_localhost_add_json_fields(n, &v, o);
 	if (app_health_state(&v))
 		json_object_set_new(o, "health", json_string(app_health_state(&v)));
-	json_object_set_new(o, "health_reason", app_health_reason(&v));
+	json_object_set_new(o, "health_reason", app_health_failure_reason_to_json(&v));
 	if (v.share)
 		json_object_set_new(o, "weight", json_integer(v.share - 1));
 	ctl_json_set_time_field(o, "since", v.since_ms);
@@ -241,7 +241,7 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 static void ctl_app_op(struct netd *n, struct ctl_request *r, json_t *args, const char *op)
 {
 	const char *name = field_string(args, "app");
-	const struct kddm_object *queued = name ? job_entry(n, name) : NULL;
+	const struct kddm_object *queued = name ? queued_job_find_table_entry(n, name) : NULL;
 	struct app_record v = {.node = queued ? (uint16_t)queued->owner : 0};
 	json_t *request;
 
@@ -293,11 +293,11 @@ static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_USAGE, "usage: netctl logs APP [--lines 0..100000]", "logs: bad arguments");
 		return;
 	}
-	if (service_log_is_service_or_instance(n, app))
+	if (service_log_name_is_service_or_instance(n, app))
 		service_log_reply_with_merged_lines(n, r, app, lines, json_object_get(args, "after"));
 	else if (tables_read_app_record(&n->sets, app, NULL, NULL))
 		ctl_app_op(n, r, args, "logs");
-	else if (job_entry(n, app))
+	else if (queued_job_find_table_entry(n, app))
 		apps_reply_unknown_app_error(n, r, app);
 	else
 		app_log_reply_for_exited_app(n, r, app, lines);
@@ -305,10 +305,10 @@ static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
 
 int apps_commands_register(struct netd *n)
 {
-	ctl_register(n->ctl, "apps", CTL_MEMBER, ctl_apps, n);
-	ctl_register(n->ctl, "signal", CTL_ROOT | CTL_MEMBER, ctl_signal, n);
-	ctl_register(n->ctl, "logs", CTL_MEMBER, ctl_logs, n);
-	ctl_register(n->ctl, "app-hello", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_app_hello, n);
+	ctl_register_command(n->ctl, "apps", CTL_MEMBER, ctl_apps, n);
+	ctl_register_command(n->ctl, "signal", CTL_ROOT | CTL_MEMBER, ctl_signal, n);
+	ctl_register_command(n->ctl, "logs", CTL_MEMBER, ctl_logs, n);
+	ctl_register_command(n->ctl, "app-hello", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_app_hello, n);
 	app_weight_start(n);
 	return peer_register_call_handler(n->peers, "app-op", peer_app_op, n) ?: peer_register_call_handler(n->peers, "apps-waiting", peer_waiting, n) ?: app_log_register_peer_handler(n) ?: service_log_register_peer_handler(n) ?: outdated_start(n);
 }

@@ -31,7 +31,7 @@ void pending_starts_cleanup(struct netd *n);
 /* A supervisor has connected. Returns true if a pending start was waiting for it. */
 bool pending_starts_on_supervisor_hello(struct netd *n, struct supervisor *k);
 /* Fill in the fields of `f` that describe a pending local start of this name. */
-void pending_starts_fill_name_facts(struct netd *n, const char *name, struct name_facts *f);
+void pending_starts_fill_app_name_usage(struct netd *n, const char *name, struct app_name_usage *f);
 /* This node was granted a name that a local standby is waiting for. */
 void pending_starts_on_name_granted(struct netd *n, const char *name);
 /* Returns the standbys and restarts that wait on this node, as rows of the `apps` command. */

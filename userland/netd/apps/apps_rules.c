@@ -7,7 +7,7 @@
 
 /* ---- application start ---- */
 
-bool app_name_usable(const char *name)
+bool app_name_is_valid(const char *name)
 {
 	size_t len = strlen(name);
 
@@ -15,7 +15,7 @@ bool app_name_usable(const char *name)
 	       strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-") == len;
 }
 
-bool app_name_shared(const char *name, const char *node)
+bool app_name_is_balanced_backend(const char *name, const char *node)
 {
 	const char *at = strchr(name, '@');
 	char own[APP_NAME_MAX] = "";
@@ -23,10 +23,10 @@ bool app_name_shared(const char *name, const char *node)
 	if (!at || strcmp(at + 1, node) || strlen(name) >= sizeof(own))
 		return false;
 	memcpy(own, name, (size_t)(at - name));
-	return app_name_usable(own);
+	return app_name_is_valid(own);
 }
 
-enum start_verdict start_verdict(const struct start_facts *f)
+enum start_verdict app_start_check_preconditions(const struct app_start_preconditions *f)
 {
 	if (f->witness)
 		return START_ON_WITNESS;
@@ -35,7 +35,7 @@ enum start_verdict start_verdict(const struct start_facts *f)
 	return f->pending ? START_TWICE : START_MAY;
 }
 
-int start_next(enum start_state state, enum start_event event)
+int app_start_next_state(enum start_state state, enum start_event event)
 {
 	bool claims = state == START_CLAIMS || state == START_CLAIMS_AGAIN;
 
@@ -71,7 +71,7 @@ int start_next(enum start_state state, enum start_event event)
 	return -1;
 }
 
-bool start_has_name(enum start_state state)
+bool app_start_state_owns_name(enum start_state state)
 {
 	return state == START_PREPARES || state == START_LAUNCHES || state == START_RELEASES;
 }
@@ -81,7 +81,7 @@ bool start_has_name(enum start_state state)
  * one by a request that has ended. Treat that as granted, provided that no other local supervisor uses the
  * name.
  */
-enum start_event start_answer(const struct start_claim *c)
+enum start_event app_start_event_from_claim_result(const struct app_start_name_claim_result *c)
 {
 	bool given_up = c->status == -EEXIST && c->ours && (!c->standby || !c->supervised);
 
@@ -92,7 +92,7 @@ enum start_event start_answer(const struct start_claim *c)
 
 /* ---- names owned by this node ---- */
 
-enum name_does name_does(enum name_event event, const struct name_facts *f)
+enum name_does app_name_decide_action(enum name_event event, const struct app_name_usage *f)
 {
 	switch (event) {
 	case NAME_GRANTED:
@@ -120,7 +120,7 @@ enum name_does name_does(enum name_event event, const struct name_facts *f)
 
 /* ---- applications that ran on another node ---- */
 
-uint32_t name_taken_by(uint32_t self, const struct migration_record *m, const struct app_record *v)
+uint32_t app_find_takeover_node(uint32_t self, const struct migration_record *m, const struct app_record *v)
 {
 	if (!self)
 		return 0;
@@ -129,7 +129,7 @@ uint32_t name_taken_by(uint32_t self, const struct migration_record *m, const st
 	return v && v->node != self ? v->node : 0;
 }
 
-enum name_loss name_loss(enum supervisor_state left, uint32_t node, bool alive)
+enum name_loss app_classify_remote_exit(enum supervisor_state left, uint32_t node, bool alive)
 {
 	if (left != SUPERVISOR_MOVED)
 		return LOSS_UNREPORTED;

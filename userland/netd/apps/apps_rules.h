@@ -16,14 +16,14 @@
 /* ---- application start: a local supervisor requests a name ---- */
 
 /* A valid name has 1 to 63 letters, digits, '.', '_' and '-', and does not start with '-' or '.'. */
-bool app_name_usable(const char *name);
+bool app_name_is_valid(const char *name);
 /*
  * Check for the form NAME@NODE, used by load-balanced backends. Backends with the same NAME share their
  * ports.
  */
-bool app_name_shared(const char *name, const char *node);
+bool app_name_is_balanced_backend(const char *name, const char *node);
 
-struct start_facts {
+struct app_start_preconditions {
 	bool standby;	       /* the request may wait for the name */
 	bool witness, drained; /* state of this node */
 	bool pending;	       /* another local start requests the same name */
@@ -36,7 +36,7 @@ enum start_verdict {
 	START_TWICE,
 };
 
-enum start_verdict start_verdict(const struct start_facts *f);
+enum start_verdict app_start_check_preconditions(const struct app_start_preconditions *f);
 
 /*
  * States of an application start.
@@ -71,19 +71,19 @@ enum start_event {
 };
 
 /* Returns the next state, or -1 if the event is invalid in this state. */
-int start_next(enum start_state state, enum start_event event);
+int app_start_next_state(enum start_state state, enum start_event event);
 /* True if a start in this state owns the name. */
-bool start_has_name(enum start_state state);
+bool app_start_state_owns_name(enum start_state state);
 
 /* The situation when the result of a name claim arrives. */
-struct start_claim {
+struct app_start_name_claim_result {
 	int status;	 /* 0: granted; -EEXIST: taken; otherwise the outcome is unknown */
 	bool standby;	 /* the claimant is a standby */
 	bool ours;	 /* this node owns the name, and no program runs under it yet */
 	bool supervised; /* a local supervisor uses the name */
 };
 
-enum start_event start_answer(const struct start_claim *c);
+enum start_event app_start_event_from_claim_result(const struct app_start_name_claim_result *c);
 
 /* ---- names owned by this node ---- */
 
@@ -95,7 +95,7 @@ enum name_event {
 	NAME_FORGOTTEN	      /* a restarted netd found no supervisor */
 };
 
-struct name_facts {
+struct app_name_usage {
 	bool moves;    /* a migration record exists */
 	bool restarts; /* a restore from a checkpoint is waiting for its supervisor */
 	bool wanted;   /* a local start requests the name */
@@ -109,7 +109,7 @@ enum name_does {
 	NAME_ENDS,   /* the name is released */
 };
 
-enum name_does name_does(enum name_event event, const struct name_facts *f);
+enum name_does app_name_decide_action(enum name_event event, const struct app_name_usage *f);
 
 /* ---- applications that ran on another node ---- */
 
@@ -117,7 +117,7 @@ enum name_does name_does(enum name_event event, const struct name_facts *f);
  * Returns the node that has taken over one of this node's applications, or 0 if none is known. `m` and `v`
  * are the migration record and the application record; either may be NULL.
  */
-uint32_t name_taken_by(uint32_t self, const struct migration_record *m, const struct app_record *v);
+uint32_t app_find_takeover_node(uint32_t self, const struct migration_record *m, const struct app_record *v);
 
 /* How the supervisor that stayed on this node reports the end of its migrated application. */
 enum name_loss {
@@ -128,6 +128,6 @@ enum name_loss {
 };
 
 /* `node` is the node where the application last ran, or 0 if unknown. */
-enum name_loss name_loss(enum supervisor_state left, uint32_t node, bool alive);
+enum name_loss app_classify_remote_exit(enum supervisor_state left, uint32_t node, bool alive);
 
 #endif

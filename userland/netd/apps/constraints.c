@@ -339,6 +339,6 @@ static void ctl_rules_set(void *arg, struct ctl_request *r, json_t *args)
 
 void placement_rules_register_command(struct netd *n)
 {
-	ctl_register(n->ctl, "rules", CTL_MEMBER, ctl_rules, n);
-	ctl_register(n->ctl, "rules-set", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_rules_set, n);
+	ctl_register_command(n->ctl, "rules", CTL_MEMBER, ctl_rules, n);
+	ctl_register_command(n->ctl, "rules-set", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_rules_set, n);
 }

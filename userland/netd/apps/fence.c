@@ -150,8 +150,8 @@ static const char *new_owner_name(struct netd *n, const char *name)
 	struct app_record v;
 	bool moves = tables_read_migration_record(&n->sets, name, &m, NULL),
 	     known = tables_read_app_record(&n->sets, name, &v, NULL);
-	uint32_t node =
-		name_taken_by(member_own_node_number(n->member), moves ? &m : NULL, known ? &v : NULL);
+	uint32_t node = app_find_takeover_node(member_own_node_number(n->member), moves ? &m : NULL,
+					       known ? &v : NULL);
 
 	return node ? member_node_name(n->member, node) : NULL;
 }
@@ -196,7 +196,7 @@ static void on_check(void *arg)
 	struct netd *n = arg;
 
 	if (fence.file.record->kill_due && uv_now(n->loop) >= fence.kill_at_ms) {
-		app_cgroup_kill_frozen();
+		app_cgroup_kill_all_frozen();
 		fence.file.record->kill_due = false;
 		fence_wake(fence.file.record);
 	}
@@ -213,7 +213,7 @@ static void add_problem(json_t *list, json_t *text, const char *remedy)
 					      remedy));
 }
 
-void fence_list_problems(struct netd *n, json_t *list)
+void fence_append_status_problems(struct netd *n, json_t *list)
 {
 	const struct fence_record *r = fence.file.record;
 	int err = r->watchdog_err;
@@ -262,7 +262,7 @@ void fence_on_netd_started(struct netd *n)
 {
 	struct fence_record *r = fence.file.record;
 
-	if (member_get_status(n->member) == MEMBER_IDLE) {
+	if (member_get_own_status(n->member) == MEMBER_IDLE) {
 		if (r->incarnation) /* the node's identity was deleted, and a join would reuse the incarnation */
 			fence_terminate_all_local_apps(n);
 		fence_clear_deadline();

@@ -32,6 +32,6 @@ bool fence_app_is_being_terminated(const char *name);
 void fence_clear_deadline(void);
 
 /* Adds to the problem list of `status`. */
-void fence_list_problems(struct netd *n, json_t *list);
+void fence_append_status_problems(struct netd *n, json_t *list);
 
 #endif

@@ -29,7 +29,7 @@ struct freeze {
 
 static bool is_paused(struct supervisor *k)
 {
-	return supervisor_get_state(k) == SUPERVISOR_FROZEN_BY_USER;
+	return supervisor_get_lifecycle_state(k) == SUPERVISOR_FROZEN_BY_USER;
 }
 
 static void freeze_end(struct freeze *f, json_t *answer)
@@ -84,7 +84,7 @@ static void freeze_written(void *arg, int status, uint64_t index)
 					   "the application is no longer running on this node"));
 	else
 		freeze_end(f, answer_error(NULL, "cannot record the new state in the cluster: %s",
-					   answer_why(status, NULL)));
+					   answer_describe_failure(status, NULL)));
 }
 
 /*
@@ -121,7 +121,7 @@ static void freeze_done(void *arg, int status, json_t *ok, json_t *error)
 
 	if (status < 0)
 		freeze_end(f, answer_error(NULL, "the supervisor does not respond: %s",
-					   answer_why(status, NULL)));
+					   answer_describe_failure(status, NULL)));
 	else if (error)
 		freeze_end(f, json_incref(error));
 	else
@@ -134,11 +134,11 @@ static json_t *freeze_refuse(struct netd *n, const char *app, struct app_record 
 	    !supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app))
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
-	if (underway_is(n, app, UNDERWAY_MOVE))
+	if (app_operation_is_in_progress(n, app, UNDERWAY_MOVE))
 		return answer_error("`netctl moves` shows the progress", "the application is being migrated");
 	if (v->state != APP_RUNNING)
 		return answer_error("try again when it is running", "the application is still starting");
-	if (underway_is(n, app, UNDERWAY_CHECKPOINT))
+	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT))
 		return answer_error("wait for the checkpoint to finish",
 				    "the application is being checkpointed");
 	return NULL;
@@ -204,7 +204,7 @@ static void ctl_thaw(void *arg, struct ctl_request *r, json_t *args)
 
 int freeze_commands_register(struct netd *n)
 {
-	ctl_register(n->ctl, "freeze", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_freeze, n);
-	ctl_register(n->ctl, "thaw", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_thaw, n);
+	ctl_register_command(n->ctl, "freeze", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_freeze, n);
+	ctl_register_command(n->ctl, "thaw", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_thaw, n);
 	return peer_register_call_handler(n->peers, "app-freeze", peer_freeze, n);
 }

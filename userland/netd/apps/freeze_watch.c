@@ -250,7 +250,7 @@ static bool cluster_has_quorum(struct netd *n)
 {
 	struct member_cluster_status c;
 
-	member_describe_cluster(n->member, &c);
+	member_get_cluster_status(n->member, &c);
 	return c.quorum && !c.leaderless;
 }
 

@@ -15,23 +15,23 @@
 #define JOB_PREFIX   "job/"
 #define JOB_NAME_LEN (APP_NAME_MAX - sizeof(JOB_PREFIX)) /* the table's keys are as long as names */
 
-struct job_key {
+struct queued_job_table_key {
 	char text[sizeof(JOB_PREFIX) + APP_NAME_MAX];
 	size_t len;
 };
 
-static inline struct job_key job_key(const char *name)
+static inline struct queued_job_table_key queued_job_make_table_key(const char *name)
 {
-	struct job_key key;
+	struct queued_job_table_key key;
 
 	key.len = (size_t)snprintf(key.text, sizeof(key.text), JOB_PREFIX "%.*s", APP_NAME_MAX, name);
 	return key;
 }
 
 /* Returns NULL if there is no such entry. */
-static inline const struct kddm_object *job_entry(struct netd *n, const char *name)
+static inline const struct kddm_object *queued_job_find_table_entry(struct netd *n, const char *name)
 {
-	const struct job_key key = job_key(name);
+	const struct queued_job_table_key key = queued_job_make_table_key(name);
 
 	return kddm_find(kddm_find_set_by_id(n->kddm, OBJECT_CONF), key.text, key.len);
 }

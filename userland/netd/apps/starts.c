@@ -74,7 +74,7 @@ static bool may_wait(const struct start *s)
 
 static enum start_state start_step(struct start *s, enum start_event event)
 {
-	int next = start_next(s->state, event);
+	int next = app_start_next_state(s->state, event);
 
 	assert(next >= 0);
 	return s->state = (enum start_state)next;
@@ -90,7 +90,7 @@ static const char *restarts_key(char key[32], uint32_t node)
 	return key;
 }
 
-const char *apps_list_waiting_restarts(struct netd *n, uint32_t node, char names[APPS_WAITING_SIZE])
+const char *apps_list_restarts_awaiting_resume(struct netd *n, uint32_t node, char names[APPS_WAITING_SIZE])
 {
 	char key[32];
 
@@ -121,7 +121,7 @@ static void publish_restarts(struct netd *n)
 		if (s->restart && s->state == START_WAITS && len + strlen(s->name) + 2 < sizeof(names))
 			len += (size_t)snprintf(names + len, sizeof(names) - len, "%s%s", len ? ", " : "",
 						s->name);
-	if (!strcmp(names, apps_list_waiting_restarts(n, self, old) ?: ""))
+	if (!strcmp(names, apps_list_restarts_awaiting_resume(n, self, old) ?: ""))
 		return;
 	n->apps->publishing = true;
 	member_set_setting(n->member, restarts_key(key, self), len ? names : NO_RESTARTS,
@@ -155,7 +155,7 @@ static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 
 	if (status < 0 || error) {
 		apps_release_name(s->netd, s->name);
-		start_fail(s, CTL_FAILED, NULL, answer_why(status, error));
+		start_fail(s, CTL_FAILED, NULL, answer_describe_failure(status, error));
 		return;
 	}
 	s->value.modes = app_localhost_modes_from_hello(ok);
@@ -236,7 +236,7 @@ static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct start *s = arg;
 
-	apps_apply_source_address(s->netd, start_supervisor(s), true);
+	apps_set_outgoing_source_address(s->netd, start_supervisor(s), true);
 	if (status < 0 || error) {
 		on_start_reply(s, status, ok, error);
 		return;
@@ -335,9 +335,9 @@ static void start_refuse(struct start *s, int status)
 		   "choose another name with --name, or wait for the name with --standby", text);
 }
 
-static struct start_claim claim_facts(struct start *s, int status)
+static struct app_start_name_claim_result claim_facts(struct start *s, int status)
 {
-	struct start_claim c = {.status = status, .standby = may_wait(s)};
+	struct app_start_name_claim_result c = {.status = status, .standby = may_wait(s)};
 	struct app_record v;
 
 	if (status != -EEXIST)
@@ -368,10 +368,10 @@ static void start_claimed(void *arg, const struct kddm_batch_result *result)
 {
 	struct start *s = arg;
 	int status = kddm_result_error(result);
-	const struct start_claim c = claim_facts(s, status);
+	const struct app_start_name_claim_result c = claim_facts(s, status);
 	enum start_state was = s->state;
 
-	switch (start_step(s, start_answer(&c))) {
+	switch (start_step(s, app_start_event_from_claim_result(&c))) {
 	case START_PREPARES:
 		if (!is_standby(s) && rules_verdict(s, result->index) == RULES_NOT_APART) {
 			apps_release_name(s->netd, s->name);
@@ -469,7 +469,7 @@ static struct start *start_find(struct netd *n, const char *name)
 	return s;
 }
 
-void pending_starts_fill_name_facts(struct netd *n, const char *name, struct name_facts *f)
+void pending_starts_fill_app_name_usage(struct netd *n, const char *name, struct app_name_usage *f)
 {
 	const struct start *s = start_find(n, name);
 	struct app_record v;
@@ -479,7 +479,7 @@ void pending_starts_fill_name_facts(struct netd *n, const char *name, struct nam
 	f->wanted = true;
 	f->waits = s->state == START_WAITS;
 	/* The table may show the grant before the result of the claim arrives. */
-	f->has = start_has_name(s->state) ||
+	f->has = app_start_state_owns_name(s->state) ||
 		 (tables_read_app_record(&n->sets, name, &v, NULL) && v.since_ms == s->value.since_ms);
 }
 
@@ -535,14 +535,14 @@ static void on_client_closed(void *arg)
 
 static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name, bool standby, bool carrier)
 {
-	const struct start_facts f = {
+	const struct app_start_preconditions f = {
 		.standby = standby,
 		.witness = member_node_is_witness(n->member, member_own_node_number(n->member)),
 		.drained = !carrier && member_node_refuses_apps(n->member, member_own_node_number(n->member)),
 		.pending = start_find(n, name),
 	};
 
-	switch (start_verdict(&f)) {
+	switch (app_start_check_preconditions(&f)) {
 	case START_MAY:
 		return false;
 	case START_ON_WITNESS:
@@ -592,7 +592,7 @@ static void start_begin(struct netd *n, struct ctl_request *r, const char *socke
 	s->again = again;
 	s->restart = again && !is_standby(s);
 	s->homed = *value->home;
-	if (!s->homed && former_home && app_name_usable(former_home))
+	if (!s->homed && former_home && app_name_is_valid(former_home))
 		snprintf(s->value.home, sizeof(s->value.home), "%s", former_home);
 	s->next = n->apps->starts;
 	n->apps->starts = s;
@@ -626,9 +626,9 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 			"detach", &detached, "standby", &standby, "uid", &uid, "home", &home, "share", &share,
 			"by_client", &by_client, "again", &again, "checked", &checked) < 0 ||
 	    share < 0 || share > PORT_WEIGHT_MAX + 1 ||
-	    !(share ? app_name_shared(name, backend_origin(n, name, again || service))
-		    : app_name_usable(name)) ||
-	    (*home && !app_name_usable(home))) {
+	    !(share ? app_name_is_balanced_backend(name, backend_origin(n, name, again || service))
+		    : app_name_is_valid(name)) ||
+	    (*home && !app_name_is_valid(home))) {
 		ctl_fail(r, CTL_USAGE, "use 1 to 63 letters, digits, '.', '_' and '-'",
 			 "invalid application name");
 		return;
@@ -703,7 +703,7 @@ void pending_starts_init(struct netd *n)
 	uv_timer_init(n->loop, &yield_timer);
 	uv_unref((uv_handle_t *)&yield_timer);
 	yield_timer.data = n;
-	ctl_register(n->ctl, "app-start", CTL_ROOT | CTL_MEMBER, start_when_loaded, n);
+	ctl_register_command(n->ctl, "app-start", CTL_ROOT | CTL_MEMBER, start_when_loaded, n);
 }
 
 void pending_starts_cleanup(struct netd *n)

@@ -79,7 +79,7 @@ const struct supervisor_status *supervisor_get_status(const struct supervisor *k
 	return k && k->hello ? &k->status : &nothing;
 }
 
-enum supervisor_state supervisor_get_state(const struct supervisor *k)
+enum supervisor_state supervisor_get_lifecycle_state(const struct supervisor *k)
 {
 	return supervisor_get_status(k)->state;
 }

@@ -83,7 +83,7 @@ struct supervisor_status {
 };
 /* Returns an empty status if `k` is NULL. */
 const struct supervisor_status *supervisor_get_status(const struct supervisor *k);
-enum supervisor_state supervisor_get_state(const struct supervisor *k);
+enum supervisor_state supervisor_get_lifecycle_state(const struct supervisor *k);
 const char *supervisor_state_name(enum supervisor_state state);
 /*
  * Returns the status as raw JSON, from which another node can spawn a supervisor, or NULL if `k` is NULL.

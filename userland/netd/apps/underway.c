@@ -8,9 +8,9 @@
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/netd.h"
 
-static struct underway *all;
+static struct app_operation_entry *all;
 
-void underway_begin(struct underway *u, enum underway_what what, const char *app)
+void app_operation_register(struct app_operation_entry *u, enum underway_what what, const char *app)
 {
 	u->what = what;
 	u->app = app;
@@ -19,9 +19,9 @@ void underway_begin(struct underway *u, enum underway_what what, const char *app
 	state_losses_begin_collecting(app);
 }
 
-void underway_end(struct underway *u)
+void app_operation_unregister(struct app_operation_entry *u)
 {
-	struct underway **p = &all;
+	struct app_operation_entry **p = &all;
 
 	while (*p && *p != u)
 		p = &(*p)->next;
@@ -29,18 +29,18 @@ void underway_end(struct underway *u)
 		*p = u->next;
 }
 
-bool underway_any(unsigned int what)
+bool app_operation_any_in_progress(unsigned int what)
 {
-	const struct underway *u = all;
+	const struct app_operation_entry *u = all;
 
 	while (u && !(u->what & what))
 		u = u->next;
 	return u;
 }
 
-bool underway_is(struct netd *n, const char *app, unsigned int what)
+bool app_operation_is_in_progress(struct netd *n, const char *app, unsigned int what)
 {
-	for (const struct underway *u = all; u; u = u->next)
+	for (const struct app_operation_entry *u = all; u; u = u->next)
 		if (u->what & what && strcmp(u->app, app) == 0)
 			return true;
 	return what & UNDERWAY_MOVE && kddm_find(n->sets.moves, app, strlen(app));

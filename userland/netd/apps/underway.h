@@ -19,22 +19,22 @@ enum underway_what {
 };
 
 /* Embedded in the operation's context. */
-struct underway {
-	struct underway *next;
+struct app_operation_entry {
+	struct app_operation_entry *next;
 	enum underway_what what;
 	const char *app; /* borrowed */
 };
 
-void underway_begin(struct underway *u, enum underway_what what, const char *app);
+void app_operation_register(struct app_operation_entry *u, enum underway_what what, const char *app);
 /* Does nothing if the operation is not registered. */
-void underway_end(struct underway *u);
+void app_operation_unregister(struct app_operation_entry *u);
 
 /*
  * True if any operation in the mask `what` is in progress for `app`. A migration record counts too,
  * whichever nodes it involves.
  */
-bool underway_is(struct netd *n, const char *app, unsigned int what);
+bool app_operation_is_in_progress(struct netd *n, const char *app, unsigned int what);
 /* True if any operation in the mask `what` is in progress for any local application. */
-bool underway_any(unsigned int what);
+bool app_operation_any_in_progress(unsigned int what);
 
 #endif

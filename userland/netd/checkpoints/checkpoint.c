@@ -76,7 +76,7 @@ static json_t *check_preconditions(struct netd *n, const char *app)
 	if (!tables_read_app_record(&n->sets, app, &v, NULL) || v.node != member_own_node_number(n->member))
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
-	if (underway_is(n, app, UNDERWAY_MOVE))
+	if (app_operation_is_in_progress(n, app, UNDERWAY_MOVE))
 		return answer_error("`netctl moves` shows the progress", "the application is being migrated");
 	if (v.share)
 		return answer_error(
@@ -86,7 +86,7 @@ static json_t *check_preconditions(struct netd *n, const char *app)
 		return answer_error("try again when it is running", "the application is still starting");
 	if (v.flags & APP_FROZEN)
 		return answer_error("run `netctl thaw` first", "the application is frozen");
-	if (underway_is(n, app, UNDERWAY_CHECKPOINT))
+	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT))
 		return answer_error("wait for that checkpoint to finish",
 				    "another checkpoint of the application is in progress");
 	if (claims_app_has_reuseport_bpf_prog(n->claims, app, why, sizeof(why)))
@@ -100,7 +100,7 @@ static bool agree_on_fastpath(void *arg)
 	struct checkpoint_operation *c = arg;
 
 	return c->then == THEN_KEEPS &&
-	       move_fastpath_negotiate(&c->steps, c->checked, MOVE_FASTPATH_ANY_NODE);
+	       move_tcp_fastpath_negotiate(&c->steps, c->checked, MOVE_FASTPATH_ANY_NODE);
 }
 
 static const struct operation_step checkpoint_fastpath = {.begin = agree_on_fastpath};
@@ -161,13 +161,13 @@ static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct pe
 	snprintf(c->app, sizeof(c->app), "%s", app);
 	snprintf(c->dir, sizeof(c->dir), "%s", dir);
 	snprintf(c->images, sizeof(c->images), "%s/.%s", dir, app);
-	underway_begin(&c->underway, UNDERWAY_CHECKPOINT, c->app);
+	app_operation_register(&c->underway, UNDERWAY_CHECKPOINT, c->app);
 	c->steps = (struct step_runner){.netd = n, .app = c->app, .arg = c};
 	step_runner_start_sequence(&c->steps, &checkpoint_sequence);
 }
 
 int checkpoint_start(struct netd *n)
 {
-	ctl_register(n->ctl, "checkpoint", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_checkpoint, n);
+	ctl_register_command(n->ctl, "checkpoint", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_checkpoint, n);
 	return peer_register_call_handler(n->peers, "checkpoint-run", peer_checkpoint, n);
 }

@@ -125,7 +125,7 @@ static bool dumped(void *arg, json_t *answer)
 		return false;
 	}
 	c->bytes += field_int(answer, "bytes");
-	move_check_add_notes(c->checked, answer);
+	move_check_merge_reply_notes(c->checked, answer);
 	c->about = build_manifest_info(c, answer);
 	return true;
 }
@@ -280,7 +280,7 @@ static bool discarded(void *arg, json_t *answer)
 
 	c->frozen_ms = frozen_ms(c);
 	snprintf(text, sizeof(text), "terminated after being checkpointed to %s", c->images);
-	if (supervisor_get_state(k) == SUPERVISOR_MOVED)
+	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)
 		supervisor_send_request(k, json_pack("{ss ss}", "op", "handover", "text", text), -1,
 					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	return true;

@@ -63,8 +63,9 @@ int checkpoint_count_connections_to_keep(struct checkpoint_operation *c)
 {
 	struct kddm_batch *b = kddm_batch_new(c->netd->kddm, false);
 
-	c->connections = b ? datapath_checkpoint_conns_add(c->netd->datapath, b, c->app, c->since_ms, 0)
-			   : -ENOMEM;
+	c->connections =
+		b ? datapath_silence_checkpointed_app_conns(c->netd->datapath, b, c->app, c->since_ms, 0)
+		  : -ENOMEM;
 	if (b)
 		kddm_batch_free(b);
 	return c->connections;
@@ -90,8 +91,8 @@ static bool reserve_connections(void *arg)
 	if (!err)
 		err = datapath_add_orphan_flow_exceptions(n->datapath, b, c->app);
 	if (err >= 0)
-		err = datapath_checkpoint_conns_add(n->datapath, b, c->app, c->since_ms,
-						    c->since_ms + c->keep_s * 1000ULL);
+		err = datapath_silence_checkpointed_app_conns(n->datapath, b, c->app, c->since_ms,
+							      c->since_ms + c->keep_s * 1000ULL);
 	if (err >= 0 && err != c->connections)
 		err = -EAGAIN;
 	return step_runner_submit_table_batch(&c->steps, b, err);
@@ -130,7 +131,7 @@ static bool release_ports(void *arg)
 	struct kddm_batch *b = kddm_batch_new(n->kddm, false);
 
 	checkpoint_set_state(c, CHECKPOINT_RELEASES);
-	move_images_reinject_queues(n->datapath, c->app, c->images, QUEUED_CONNECTION);
+	move_images_reinject_socket_queues(n->datapath, c->app, c->images, QUEUED_CONNECTION);
 	return step_runner_submit_table_batch(
 		&c->steps, b,
 		b ? move_batch_transfer_ports(b, n, c->app, member_own_node_number(n->member)) : -ENOMEM);
@@ -141,7 +142,7 @@ static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 	struct checkpoint_operation *c = arg;
 
 	loss_report(c->app, "they reopen when the cluster is available again",
-		    "the application's ports are still on hold: %s", answer_why(status, error));
+		    "the application's ports are still on hold: %s", answer_describe_failure(status, error));
 	return STEP_CONTINUES;
 }
 
@@ -151,7 +152,7 @@ const struct operation_step checkpoint_release_ports = {.begin = release_ports, 
 
 bool checkpoint_busy(struct netd *n, const char *app)
 {
-	return underway_is(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTART);
+	return app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTART);
 }
 
 bool checkpoint_kept_obsolete(struct netd *n, const char *app)
@@ -161,5 +162,5 @@ bool checkpoint_kept_obsolete(struct netd *n, const char *app)
 			? NULL
 			: supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
-	return supervisor_get_state(k) == SUPERVISOR_RUNNING;
+	return supervisor_get_lifecycle_state(k) == SUPERVISOR_RUNNING;
 }

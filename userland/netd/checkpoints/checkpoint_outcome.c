@@ -30,7 +30,7 @@ static void finish_checkpoint(struct checkpoint_operation *c, json_t *answer)
 	/* Queued packets of kept connections are dropped silently, like all later ones. */
 	if (c->then == THEN_KEEPS)
 		datapath_hold_release_packets(c->netd->datapath, c->app);
-	underway_end(&c->underway);
+	app_operation_unregister(&c->underway);
 	pause_watchdog_stop(&c->pause);
 	claims_schedule_app_port_recheck(c->netd->claims, c->app);
 	peer_call_answer(c->call, state_losses_finish_into_reply(c->app, answer));
@@ -56,7 +56,7 @@ void checkpoint_on_steps_completed(void *arg)
 			      member_own_node_name(c->netd->member), "dir", c->dir, "version", (int)c->number,
 			      "running", c->then == THEN_RUNS, "frozen_ms", c->frozen_ms, "bytes", c->bytes);
 
-	json_object_set_new(o, "notes", move_check_list_notes(c->checked));
+	json_object_set_new(o, "notes", move_check_get_notes_from_reply(c->checked));
 	if (json_integer_value(since))
 		json_object_set(o, "since", since);
 	if (c->then == THEN_KEEPS) {
@@ -97,7 +97,7 @@ void checkpoint_on_step_failed(void *arg, const char *what, int status, json_t *
 {
 	struct checkpoint_operation *c = arg;
 
-	if (c->error && member_get_status(c->netd->member) == MEMBER_FENCED) {
+	if (c->error && member_get_own_status(c->netd->member) == MEMBER_FENCED) {
 		loss_report(c->app, "it resumes when the cluster is available again",
 			    "the application stays frozen, because this node has no lease");
 		on_rolled_back(c);
@@ -112,5 +112,5 @@ void checkpoint_on_step_failed(void *arg, const char *what, int status, json_t *
 					"%s: %s", what, c->overdue));
 	else
 		checkpoint_roll_back_and_fail(c, answer_error(field_string(error, "remedy"), "%s: %s", what,
-							      answer_why(status, error)));
+							      answer_describe_failure(status, error)));
 }

@@ -97,6 +97,6 @@ static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_
 
 int restart_start(struct netd *n)
 {
-	ctl_register(n->ctl, "restart", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_restart, n);
+	ctl_register_command(n->ctl, "restart", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_restart, n);
 	return peer_register_call_handler(n->peers, "restart-run", peer_restart, n);
 }

@@ -30,7 +30,7 @@ static bool catch_up(void *arg)
 {
 	struct restore_operation *r = arg;
 
-	return member_get_status(r->netd->member) == MEMBER_LIVE &&
+	return member_get_own_status(r->netd->member) == MEMBER_LIVE &&
 	       step_runner_submit_table_batch(&r->steps, kddm_batch_new(r->netd->kddm, false), 0);
 }
 
@@ -94,7 +94,7 @@ static bool examined(void *arg, json_t *answer)
 	}
 	snprintf(r->app, sizeof(r->app), "%s", app);
 	restore_set_state(r, RESTART_CHECKS);
-	underway_begin(&r->underway, UNDERWAY_RESTART, r->app);
+	app_operation_register(&r->underway, UNDERWAY_RESTART, r->app);
 	move_locks_mark_holder_exited(json_object_get(r->dir.manifest, "files"));
 	return true;
 }
@@ -116,7 +116,7 @@ static bool check(void *arg)
 {
 	struct restore_operation *r = arg;
 	json_t *m = r->dir.manifest;
-	json_t *program = checkpoint_program_wanted(json_object_get(m, "program"));
+	json_t *program = checkpoint_program_list_required_files(json_object_get(m, "program"));
 
 	if (supervisors_find_by_app_name(apps_get_supervisor_connections(r->netd->apps), r->app))
 		restore_roll_back_and_fail(r, answer_error("try again in a moment",
@@ -152,8 +152,9 @@ static int load_program_files(void *arg)
 {
 	struct restore_operation *r = arg;
 	const char *file = "";
-	int err = checkpoint_program_load(r->dir.from, json_object_get(r->dir.manifest, "program"),
-					  json_object_get(r->program, "send"), &file);
+	int err = checkpoint_program_copy_files_to_store(r->dir.from,
+							 json_object_get(r->dir.manifest, "program"),
+							 json_object_get(r->program, "send"), &file);
 
 	if (err)
 		snprintf(r->dir.error, sizeof(r->dir.error),
@@ -196,7 +197,7 @@ static bool await_address(void *arg)
 
 	if (datapath_load_is_pending(dp) && r->load_polls < DATAPATH_LOAD_MS / ADDRESS_POLL_MS)
 		r->load_polls++;
-	return (datapath_is_bringing_up_vips(dp) || ephemeral_ports_is_lease_pending(dp)) &&
+	return (datapath_is_bringing_up_vips(dp) || ephemeral_ports_is_first_lease_pending(dp)) &&
 	       r->steps.tries < r->load_polls + ADDRESS_POLLS && step_runner_retry_step_later(&r->steps);
 }
 
@@ -274,7 +275,7 @@ static enum step_failure on_ports_wait_failed(void *arg, int status, json_t *err
 	struct restore_operation *r = arg;
 
 	r->error = answer_error("try again", "cannot take over the kept connections: %s",
-				answer_why(status, error));
+				answer_describe_failure(status, error));
 	return STEP_FAILS;
 }
 
@@ -327,8 +328,8 @@ static bool claim(void *arg)
 	b = kddm_batch_new(n->kddm, true);
 	err = kddm_put_and_take_ownership(b, n->sets.apps, r->app, strlen(r->app), &v, sizeof(v), KDDM_ABSENT,
 					  v.node)
-		      ?: data_dirs_announce_restore_copy(b, n, r->app,
-							 json_object_get(r->dir.manifest, "desc"));
+		      ?: data_dirs_add_restore_copy_to_batch(b, n, r->app,
+							     json_object_get(r->dir.manifest, "desc"));
 	r->data_busy = err == -EAGAIN;
 	r->underway.what = UNDERWAY_RESTART | (r->data_busy ? UNDERWAY_AWAITS_DATA : 0);
 	return step_runner_submit_table_batch(&r->steps, b, err);
@@ -355,7 +356,7 @@ static enum step_failure on_claim_failed(void *arg, int status, json_t *error)
 		   : status == -EEXIST
 			   ? answer_error("`netctl apps` shows its node", "%s is already running", r->app)
 			   : answer_error("see `netctl status`", "cannot claim the application name: %s",
-					  answer_why(status, error));
+					  answer_describe_failure(status, error));
 	return STEP_FAILS;
 }
 

@@ -48,7 +48,7 @@ static void finish_restore(struct restore_operation *r, json_t *answer)
 	while (*p != r)
 		p = &(*p)->next;
 	*p = r->next;
-	underway_end(&r->underway);
+	app_operation_unregister(&r->underway);
 	pause_watchdog_stop(&r->pause);
 	claims_schedule_app_port_recheck(r->netd->claims, r->app);
 	peer_call_answer(r->call, r->underway.app ? state_losses_finish_into_reply(r->app, answer) : answer);
@@ -126,10 +126,10 @@ void restore_on_step_failed(void *arg, const char *what, int status, json_t *err
 	else if (what == restart_resume.what &&
 		 data_dirs_are_local(r->netd, r->app, json_object_get(r->dir.manifest, "desc")))
 		restore_roll_back_and_fail(
-			r,
-			answer_error("the checkpoint's data is now the current copy, and `netctl data` "
-				     "lists the copies that it has replaced",
-				     "%s: %s", what, *r->overdue ? r->overdue : answer_why(status, error)));
+			r, answer_error("the checkpoint's data is now the current copy, and `netctl data` "
+					"lists the copies that it has replaced",
+					"%s: %s", what,
+					*r->overdue ? r->overdue : answer_describe_failure(status, error)));
 	else if (*r->overdue)
 		restore_roll_back_and_fail(
 			r, answer_error("check the disk and what CRIU is waiting for, or raise the "
@@ -139,5 +139,5 @@ void restore_on_step_failed(void *arg, const char *what, int status, json_t *err
 	else
 		restore_roll_back_and_fail(
 			r, answer_error(remedy && *remedy ? remedy : "see `journalctl -u netd` on that node",
-					"%s: %s", what, answer_why(status, error)));
+					"%s: %s", what, answer_describe_failure(status, error)));
 }

@@ -38,7 +38,7 @@ bool restart_hello(struct netd *n, struct supervisor *k)
 {
 	struct restore_operation *r = restore_find_by_app_name(supervisor_get_app_name(k));
 
-	if (r && r->state == RESTART_STARTS && supervisor_get_state(k) == SUPERVISOR_WAITING)
+	if (r && r->state == RESTART_STARTS && supervisor_get_lifecycle_state(k) == SUPERVISOR_WAITING)
 		step_runner_deliver_reply(&r->steps, 0, NULL, NULL);
 	return r != NULL;
 }
@@ -102,9 +102,10 @@ static bool load(void *arg)
 	pause_watchdog_set_wait_condition(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
 					  "%s has been read", r->dir.from);
 	json_object_set_new(request, "from", json_string(r->dir.from));
-	json_object_set_new(request, "program",
-			    checkpoint_program_names(json_object_get(r->dir.manifest, "program"),
-						     json_object_get(r->program, "there")));
+	json_object_set_new(
+		request, "program",
+		checkpoint_program_map_relocated_files(json_object_get(r->dir.manifest, "program"),
+						       json_object_get(r->program, "there")));
 	return step_runner_call_supervisor(&r->steps, request, MOVE_ROUND_MS);
 }
 
@@ -163,7 +164,7 @@ static bool resume(void *arg)
 	 * Always reinject unread datagrams. Skip connections that were not kept: their peers were told when
 	 * they expired.
 	 */
-	move_images_reinject_queues(r->netd->datapath, r->app, NULL, r->renewed ? 0 : QUEUED_DATAGRAM);
+	move_images_reinject_socket_queues(r->netd->datapath, r->app, NULL, r->renewed ? 0 : QUEUED_DATAGRAM);
 	pause_watchdog_set_wait_condition(r->pause, 0, "the application is running");
 	return step_runner_call_supervisor(&r->steps,
 					   json_pack("{ss ss}", "op", "resume", "node",
@@ -219,7 +220,7 @@ static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 	struct restore_operation *r = arg;
 
 	loss_report(r->app, "they resume when the cluster is available again",
-		    "the restored connections are still on hold: %s", answer_why(status, error));
+		    "the restored connections are still on hold: %s", answer_describe_failure(status, error));
 	return STEP_CONTINUES;
 }
 

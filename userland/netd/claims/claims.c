@@ -99,7 +99,7 @@ bool claims_socket_covers_port(const struct port_claims_subsystem *c, const stru
 		return false;
 	if (v)
 		addr = vip_ip_address(v);
-	return claims_rule_socket_covers_port(s, k, v ? &addr : NULL, self_of(c));
+	return claims_decide_socket_covers_port(s, k, v ? &addr : NULL, self_of(c));
 }
 
 void claims_on_socket_changed(struct port_claims_subsystem *c, const struct claims_listening_socket *s)
@@ -218,7 +218,7 @@ static struct port_claim_decision_input port_of(const struct port_claims_subsyst
 		p.claim_moves = tables_read_migration_record(sets, p.claim.app, NULL, NULL);
 		p.unreplaced = p.local && is_unreplaced(c, k, p.claim.app);
 		p.claim_busy = p.claim.state == PORT_HOLD && c->events->busy(c->netd, p.claim.app);
-		p.opening = datapath_opening_pending(c->netd->datapath, k);
+		p.opening = datapath_port_open_is_pending(c->netd->datapath, k);
 	}
 	if (s) {
 		p.sock_moves = tables_read_migration_record(sets, s->app, &m, NULL) &&
@@ -320,7 +320,7 @@ static int take(struct port_claims_subsystem *c, struct kddm_batch *b, const str
 	if (k->node)
 		claims_lb_fill_weight_and_flags(c, &v);
 	else
-		datapath_opening_begin(c->netd->datapath, k, v.app);
+		datapath_port_open_on_claim_submit(c->netd->datapath, k, v.app);
 	return kddm_put_and_take_ownership(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v), KDDM_ABSENT,
 					   self_of(c));
 }
@@ -338,7 +338,7 @@ static int renew(struct port_claims_subsystem *c, struct kddm_batch *b, const st
 
 	refresh_comm(s);
 	claims_fill_claim_from_socket(&v, s, p->self);
-	if (port_is_member(obj))
+	if (port_object_is_backend_claim(obj))
 		claims_lb_fill_weight_and_flags(c, &v);
 	return memcmp(&v, &p->claim, sizeof(v)) ? change(c, b, obj, &v) : 1;
 }
@@ -350,11 +350,11 @@ static int keep(struct port_claims_subsystem *c, struct kddm_batch *b, const str
 	struct port_claim_record v = p->claim;
 
 	/* This backend has connections but no listener, so new clients must go to the other backends. */
-	if (port_is_member(obj) && !(v.flags & PORT_QUIET)) {
+	if (port_object_is_backend_claim(obj) && !(v.flags & PORT_QUIET)) {
 		v.flags |= PORT_QUIET;
 		return change(c, b, obj, &v);
 	}
-	if (!claims_port_hold_is_stale(p))
+	if (!claims_checkpoint_port_hold_is_stale(p))
 		return 1;
 	v.state = PORT_OWNED;
 	v.next = 0;
@@ -367,7 +367,7 @@ static int end(struct port_claims_subsystem *c, struct kddm_batch *b, const stru
 	int told;
 
 	if (how == CLAIMS_END_OUTGOING && claims_source_port_has_socket(c, obj->key)) {
-		told = claims_add_port_flow_exceptions(c, b, obj);
+		told = claims_add_source_port_flow_exceptions(c, b, obj);
 		return told ? told < 0 ? told : 0 : keep(c, b, obj, p);
 	}
 	if (how == CLAIMS_END_SERVED && claims_source_port_has_open_conn(c, obj->key)) {
@@ -398,7 +398,7 @@ static int reconcile_key(struct port_claims_subsystem *c, struct kddm_batch *b,
 		return 1;
 	}
 	p = port_of(c, k, obj, s);
-	verdict = claims_decide_port_action(&p);
+	verdict = claims_decide_take_renew_or_release(&p);
 	switch (verdict) {
 	case CLAIMS_LEAVE:
 		return 1;
@@ -460,7 +460,7 @@ static void committed(void *arg, const struct kddm_batch_result *res)
 	c->busy = (struct claims_port_key_list){};
 	c->submitting = false;
 	for (size_t i = 0; i < busy.n && !c->stopped; i++)
-		datapath_opening_decided(c->netd->datapath, &busy.key[i]);
+		datapath_port_open_on_claim_result(c->netd->datapath, &busy.key[i]);
 	if (res->status && res->status != -ENOTCONN)
 		wait = RETRY_MS;
 	/* After -ENOTCONN, all keys are marked again when this node rejoins the cluster. */
@@ -641,7 +641,7 @@ static void publish(struct port_claims_subsystem *c, const char *change, const s
 {
 	json_t *o;
 
-	if (port_is_ring(obj)) /* events are published for the backends instead */
+	if (port_object_is_ring(obj)) /* events are published for the backends instead */
 		return;
 	o = claims_port_claim_to_json(c->netd, obj);
 	json_object_set_new(o, "change", json_string(change));
@@ -803,7 +803,7 @@ int claims_subsystem_start(struct netd *n, const struct port_claims_callbacks *e
 	if (!err)
 		err = kddm_add_observer(n->sets.vips, &vip_linker, c);
 	claims_register_port_commands(c);
-	return err ?: claims_port_loans_init(c) ?: claims_lb_hash_rings_init(c) ?: claims_lb_register_peer_handler(c);
+	return err ?: claims_port_loans_init(c) ?: claims_lb_hash_rings_init(c) ?: claims_lb_register_bpf_sync_handler(c);
 }
 
 static void on_closed(uv_handle_t *handle)

@@ -37,7 +37,7 @@ struct port_claims_callbacks {
 	bool (*terminated)(const char *app);
 };
 
-/* Initializes n->claims. Must be called before kddm_start(). */
+/* Initializes n->claims. Must be called before kddm_close_set_registration(). */
 int claims_subsystem_start(struct netd *n, const struct port_claims_callbacks *events);
 void claims_subsystem_stop(struct netd *n);
 

@@ -89,7 +89,7 @@ json_t *claims_port_claim_to_json(struct netd *n, const struct kddm_object *obj)
 		      member_node_name(n->member, v.node), "app", v.app, "pid", (int)v.pid, "comm", v.comm,
 		      "state", state_name(k, &v, obj->owner), "share",
 		      claims_lb_backend_client_percent(n, obj), "epoch", (json_int_t)obj->epoch);
-	if (port_is_member(obj))
+	if (port_object_is_backend_claim(obj))
 		json_object_set_new(o, "weight", json_integer(v.share - 1));
 	ctl_json_set_time_field(o, "since", v.since_ms);
 	if (v.state == PORT_HOLD)
@@ -116,7 +116,7 @@ static bool matches_filter(const struct kddm_object *obj, int64_t port, uint32_t
 	const struct port_claim_key *k = obj->key;
 	struct port_claim_record v;
 
-	if (port_is_ring(obj)) /* its backends are listed instead */
+	if (port_object_is_ring(obj)) /* its backends are listed instead */
 		return false;
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	return (!port || k->port == port) && (!node || v.node == node) && (!app || !strcmp(v.app, app));
@@ -265,7 +265,8 @@ static void add_members(struct pin *p, const struct port_claim_key *k, size_t ma
 	{
 		const struct port_claim_key *m = obj->key;
 
-		if (port_is_member(obj) && port_same(m, k) && (!p->node || m->node == p->node) && p->n < max)
+		if (port_object_is_backend_claim(obj) && port_keys_have_same_port(m, k) &&
+		    (!p->node || m->node == p->node) && p->n < max)
 			p->key[p->n++] = *m;
 	}
 }
@@ -616,9 +617,9 @@ void claims_register_port_commands(struct port_claims_subsystem *c)
 {
 	struct ctl_server *ctl = c->netd->ctl;
 
-	ctl_register(ctl, "ports", CTL_MEMBER, cmd_ports, c);
-	ctl_register(ctl, "port-add", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_port_add, c);
-	ctl_register(ctl, "port-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_port_del, c);
-	ctl_register(ctl, "port-add-check", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, cmd_port_add_check, c);
-	ctl_register(ctl, "port-del-check", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, cmd_port_del_check, c);
+	ctl_register_command(ctl, "ports", CTL_MEMBER, cmd_ports, c);
+	ctl_register_command(ctl, "port-add", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_port_add, c);
+	ctl_register_command(ctl, "port-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_port_del, c);
+	ctl_register_command(ctl, "port-add-check", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, cmd_port_add_check, c);
+	ctl_register_command(ctl, "port-del-check", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, cmd_port_del_check, c);
 }

@@ -74,7 +74,7 @@ static uint16_t weight_of(struct netd *n, const struct port_claim_key *k, const 
 #define MEMBERS_MAX (2 * RING_MEMBERS) /* includes backends that are leaving */
 
 struct members {
-	struct ring_member of[MEMBERS_MAX];
+	struct port_ring_backend of[MEMBERS_MAX];
 	size_t n;
 	uint8_t flags; /* port flags of one of the backends */
 };
@@ -87,13 +87,14 @@ static void members_of(struct netd *n, const struct port_claim_key *k, struct me
 	m->n = 0;
 	kddm_for_each(n->sets.ports, obj)
 	{
-		if (!port_is_member(obj) || !port_same(obj->key, k) || !obj->owner || m->n == RING_MEMBERS)
+		if (!port_object_is_backend_claim(obj) || !port_keys_have_same_port(obj->key, k) ||
+		    !obj->owner || m->n == RING_MEMBERS)
 			continue;
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		m->of[m->n++] =
-			(struct ring_member){.member = ((const struct port_claim_key *)obj->key)->node,
-					     .node = v.node,
-					     .weight = weight_of(n, k, &v)};
+			(struct port_ring_backend){.member = ((const struct port_claim_key *)obj->key)->node,
+						   .node = v.node,
+						   .weight = weight_of(n, k, &v)};
 		m->flags = v.flags;
 	}
 }
@@ -112,7 +113,7 @@ static void add_exited_backends(struct netd *n, const struct port_ring *r, struc
 		for (size_t j = 0; j < m->n; j++)
 			serves |= m->of[j].member == r->member[i];
 		if (r->member[i] && !serves && info && node_is_in_datapath(info))
-			m->of[m->n++] = (struct ring_member){
+			m->of[m->n++] = (struct port_ring_backend){
 				.member = r->member[i], .node = r->node[i], .ends = true};
 	}
 }
@@ -126,7 +127,7 @@ static void ring_new(struct port_ring *r, const struct members *m)
 			 .flags = (uint8_t)(PORT_RING | (m->flags & PORT_CLIENT)),
 			 .since_ms = datapath_unix_time_ms()},
 	};
-	ring_begin(r);
+	port_ring_init(r);
 	if (getrandom(&r->seed, sizeof(r->seed), 0) != sizeof(r->seed))
 		r->seed = r->port.since_ms;
 }
@@ -141,7 +142,7 @@ static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struc
 	uint16_t first;
 	bool changed;
 
-	if (obj && !port_is_ring(obj)) /* the port has an exclusive owner */
+	if (obj && !port_object_is_ring(obj)) /* the port has an exclusive owner */
 		return KDDM_NO_CHANGE;
 	members_of(netd_of(g), k, &m);
 	if (!m.n)
@@ -152,8 +153,8 @@ static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struc
 		ring_new(&r, &m);
 	first = m.of[0].node;
 	add_exited_backends(netd_of(g), &r, &m);
-	changed = ring_balance(&r, m.of, m.n);
-	if (!changed && (!obj || obj->version > g->applied || !ring_settle(&r)))
+	changed = port_ring_rebalance(&r, m.of, m.n);
+	if (!changed && (!obj || obj->version > g->applied || !port_ring_advance_rebalance(&r)))
 		return KDDM_NO_CHANGE;
 	r.changed_ms = datapath_unix_time_ms();
 	r.port.node = first;
@@ -174,7 +175,7 @@ static int fill(void *arg, struct kddm_batch *b)
 		struct port_claim_key k = *(const struct port_claim_key *)obj->key;
 
 		k.node = 0;
-		if (!port_is_ring(obj) && !claims_lb_port_needs_first_hash_ring(g->claims, obj))
+		if (!port_object_is_ring(obj) && !claims_lb_port_needs_first_hash_ring(g->claims, obj))
 			continue;
 		rc = ring_write(g, b, &k);
 		if (rc == -E2BIG && !all) /* the log entry is full; the rest goes into the next one */
@@ -230,7 +231,8 @@ static uint64_t newest_unsettled(struct netd *n)
 
 	kddm_for_each(n->sets.ports, obj)
 	{
-		if (port_is_ring(obj) && obj->version > newest && !ring_settled(obj->value))
+		if (port_object_is_ring(obj) && obj->version > newest &&
+		    !port_ring_rebalance_is_done(obj->value))
 			newest = obj->version;
 	}
 	return newest;
@@ -321,7 +323,8 @@ static void mark_used_bucket(void *arg, const struct sockdiag_sock *s)
 	struct dip_flow f = {};
 	struct pinned_tcp_flow_key k;
 
-	if (!datapath_flow_key(h->netd->datapath, s, &k) || k.vip != h->port.vip || k.lport != h->port.port)
+	if (!datapath_flow_key_from_socket(h->netd->datapath, s, &k) || k.vip != h->port.vip ||
+	    k.lport != h->port.port)
 		return;
 	f.family = k.family;
 	f.rport = htons(k.rport);
@@ -336,7 +339,8 @@ static int forget_fill(void *arg, struct kddm_batch *b)
 	const struct kddm_object *obj = kddm_find(n->sets.ports, &h->port, sizeof(h->port));
 
 	/* If the ring has changed since the scan, leave it to the next scan. */
-	if (!obj || obj->version != h->version || !ring_forget(&h->ring, h->place, h->has))
+	if (!obj || obj->version != h->version ||
+	    !port_ring_clear_drained_buckets(&h->ring, h->place, h->has))
 		return KDDM_NO_CHANGE;
 	return kddm_put(b, n->sets.ports, &h->port, sizeof(h->port), &h->ring, sizeof(h->ring), h->version);
 }
@@ -346,7 +350,7 @@ static void on_forget_written(void *arg, int status, uint64_t index)
 	struct holds *h = arg;
 
 	if (h->netd->datapath)
-		datapath_group_forget_end(h->netd->datapath);
+		datapath_lb_bucket_release_end(h->netd->datapath);
 	free(h);
 }
 
@@ -366,7 +370,7 @@ static void forget(struct port_claims_subsystem *c, const struct kddm_object *ob
 	if ((h->port.proto == IPPROTO_TCP &&
 	     sockdiag_dump(datapath_get_sock_diag(c->netd->datapath), IPPROTO_TCP,
 			   SOCKDIAG_ALL & ~SOCKDIAG_LISTEN, mark_used_bucket, h)) ||
-	    !datapath_group_forget_begin(c->netd->datapath, forget_ms(c->netd))) {
+	    !datapath_lb_bucket_release_try_begin(c->netd->datapath, forget_ms(c->netd))) {
 		free(h);
 		return;
 	}
@@ -408,10 +412,10 @@ static void forget_all(struct claims_groups *g)
 	{
 		const struct port_ring *r = obj->value;
 
-		if (!port_is_ring(obj) || datapath_unix_time_ms() <= r->changed_ms + forget_ms(n))
+		if (!port_object_is_ring(obj) || datapath_unix_time_ms() <= r->changed_ms + forget_ms(n))
 			continue;
 		for (int place = 0; place < RING_MEMBERS; place++)
-			if (backend_is_local(n, obj, place) && ring_lingers(r, place))
+			if (backend_is_local(n, obj, place) && port_ring_backend_is_draining(r, place))
 				forget(g->claims, obj, place);
 	}
 }
@@ -444,7 +448,7 @@ static bool any_shared(struct netd *n)
 
 	kddm_for_each(n->sets.ports, obj)
 	{
-		if (port_is_shared(obj))
+		if (port_object_is_load_balanced(obj))
 			return true;
 	}
 	return false;
@@ -494,7 +498,7 @@ static void port_changed(void *arg, const struct kddm_object *obj)
 {
 	struct claims_groups *g = arg;
 
-	if (port_is_shared(obj))
+	if (port_object_is_load_balanced(obj))
 		claims_lb_schedule_hash_ring_update(g->claims);
 }
 
@@ -502,7 +506,7 @@ static void port_inserted(void *arg, const struct kddm_object *obj)
 {
 	struct claims_groups *g = arg;
 
-	if (port_is_ring(obj) && datapath_is_synced(netd_of(g)->datapath)) {
+	if (port_object_is_ring(obj) && datapath_is_synced(netd_of(g)->datapath)) {
 		g->made = obj->version;
 		wait_for_responders(g);
 	}

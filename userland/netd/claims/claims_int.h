@@ -137,8 +137,8 @@ int claims_release_source_port(struct port_claims_subsystem *c, struct kddm_batc
  * For a source port that other processes also use, adds flow exceptions for its connections, or sets
  * PORT_TOLD once all have one. Returns the number of changes or -errno.
  */
-int claims_add_port_flow_exceptions(struct port_claims_subsystem *c, struct kddm_batch *b,
-				    const struct kddm_object *port);
+int claims_add_source_port_flow_exceptions(struct port_claims_subsystem *c, struct kddm_batch *b,
+					   const struct kddm_object *port);
 /*
  * Returns 0 if the socket may use the port, EADDRINUSE if it may not, or EINPROGRESS if that is still
  * undecided.
@@ -204,7 +204,7 @@ const struct kddm_object *claims_lb_find_conflicting_claim(const struct port_cla
 bool claims_port_has_backend(const struct port_claims_subsystem *c, const struct port_claim_key *k);
 
 /* claims_share.c */
-int claims_lb_register_peer_handler(struct port_claims_subsystem *c);
+int claims_lb_register_bpf_sync_handler(struct port_claims_subsystem *c);
 /*
  * Asks all nodes whether their BPF tables match the replicated state. The callback receives the name of a
  * node that is out of date or did not respond, or NULL.

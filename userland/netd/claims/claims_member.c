@@ -40,12 +40,12 @@ const struct kddm_object *claims_lb_find_conflicting_claim(const struct port_cla
 		return NULL;
 	whole.node = 0;
 	obj = kddm_find(c->netd->sets.ports, &whole, sizeof(whole));
-	if (obj && !port_is_ring(obj))
+	if (obj && !port_object_is_ring(obj))
 		return obj;
 	if (kddm_find(c->netd->sets.ports, k, sizeof(*k)))
 		return NULL;
 	/* A node can run only one backend per port, and another one may have migrated to this node. */
-	return datapath_group_member_on(c->netd->datapath, k, node, k->node);
+	return datapath_lb_find_backend_on_node(c->netd->datapath, k, node, k->node);
 }
 
 bool claims_lb_port_needs_first_hash_ring(const struct port_claims_subsystem *c,
@@ -56,11 +56,11 @@ bool claims_lb_port_needs_first_hash_ring(const struct port_claims_subsystem *c,
 	const struct kddm_object *obj;
 
 	whole.node = 0;
-	if (!port_is_member(member) || kddm_find(n->sets.ports, &whole, sizeof(whole)))
+	if (!port_object_is_backend_claim(member) || kddm_find(n->sets.ports, &whole, sizeof(whole)))
 		return false;
 	kddm_for_each(n->sets.ports, obj)
 	{
-		if (port_is_member(obj) && port_same(obj->key, &whole))
+		if (port_object_is_backend_claim(obj) && port_keys_have_same_port(obj->key, &whole))
 			return obj == member;
 	}
 	return false;
@@ -72,7 +72,7 @@ size_t claims_lb_count_ports(const struct port_claims_subsystem *c)
 	size_t n = 0;
 
 	kddm_for_each(c->netd->sets.ports, obj)
-		n += port_is_ring(obj) || claims_lb_port_needs_first_hash_ring(c, obj);
+		n += port_object_is_ring(obj) || claims_lb_port_needs_first_hash_ring(c, obj);
 	return n;
 }
 
@@ -100,7 +100,8 @@ const char *claims_lb_describe_exceeded_limit(const struct port_claims_subsystem
 
 	if (k->vip == PORT_VIP_LOCAL || !k->node || kddm_find(c->netd->sets.ports, k, sizeof(*k)))
 		return NULL;
-	kddm_for_each(c->netd->sets.ports, obj) members += port_is_member(obj) && port_same(obj->key, k);
+	kddm_for_each(c->netd->sets.ports, obj)
+		members += port_object_is_backend_claim(obj) && port_keys_have_same_port(obj->key, k);
 	static_assert(RING_MEMBERS == 32 && DIP_GROUPS == 64, "the messages below contain these limits");
 	if (members >= RING_MEMBERS)
 		return "it already has the maximum of 32 backends";
@@ -117,7 +118,7 @@ bool claims_port_has_backend(const struct port_claims_subsystem *c, const struct
 		return false;
 	kddm_for_each(c->netd->sets.ports, obj)
 	{
-		if (port_is_member(obj) && port_same(obj->key, k))
+		if (port_object_is_backend_claim(obj) && port_keys_have_same_port(obj->key, k))
 			return true;
 	}
 	return false;
@@ -133,9 +134,10 @@ bool claims_lb_node_has_other_backend(const struct port_claims_subsystem *c, con
 	{
 		const struct port_claim_key *k = obj->key;
 
-		if (!port_is_member(obj) || strcmp(((const struct port_claim_record *)obj->value)->app, app))
+		if (!port_object_is_backend_claim(obj) ||
+		    strcmp(((const struct port_claim_record *)obj->value)->app, app))
 			continue;
-		rival = datapath_group_member_on(c->netd->datapath, k, node, k->node);
+		rival = datapath_lb_find_backend_on_node(c->netd->datapath, k, node, k->node);
 		if (!rival)
 			continue;
 		tables_copy_value_zero_padded(rival, &v, sizeof(v));
@@ -154,11 +156,14 @@ int claims_lb_backend_client_percent(struct netd *n, const struct kddm_object *p
 	int place = -1;
 
 	k.node = 0;
-	if (port_is_member(port))
+	if (port_object_is_backend_claim(port))
 		ring = kddm_find(n->sets.ports, &k, sizeof(k));
-	if (ring && port_is_ring(ring))
-		place = ring_place(ring->value, member);
-	return place < 0 ? 0 : (int)(100 * ring_has(ring->value, place) + RING_SHARES / 2) / RING_SHARES;
+	if (ring && port_object_is_ring(ring))
+		place = port_ring_find_backend_slot(ring->value, member);
+	return place < 0
+		       ? 0
+		       : (int)(100 * port_ring_count_backend_buckets(ring->value, place) + RING_SHARES / 2) /
+				 RING_SHARES;
 }
 
 static bool takes_clients(const struct port_claims_subsystem *c, const struct kddm_object *member)
@@ -169,7 +174,8 @@ static bool takes_clients(const struct port_claims_subsystem *c, const struct kd
 
 	whole.node = 0;
 	ring = kddm_find(c->netd->sets.ports, &whole, sizeof(whole));
-	return !ring || !port_is_ring(ring) || ring_takes(ring->value, ring_place(ring->value, name));
+	return !ring || !port_object_is_ring(ring) ||
+	       port_ring_backend_has_buckets(ring->value, port_ring_find_backend_slot(ring->value, name));
 }
 
 struct served {
@@ -186,11 +192,11 @@ static void count_served(void *arg, const struct sockdiag_sock *d)
 	struct pinned_tcp_flow_key k;
 
 	/* closed, with no data left to send */
-	if (!datapath_flow_key(dp, d, &k) || (!d->inode && !d->unsent))
+	if (!datapath_flow_key_from_socket(dp, d, &k) || (!d->inode && !d->unsent))
 		return;
-	claim = datapath_claim_of(
+	claim = datapath_find_port_claim(
 		dp, &(struct port_claim_key){.vip = k.vip, .proto = IPPROTO_TCP, .port = k.lport}, s->app);
-	s->connections += claim && port_is_member(claim);
+	s->connections += claim && port_object_is_backend_claim(claim);
 }
 
 int claims_lb_count_backend_connections(const struct port_claims_subsystem *c, const char *app)
@@ -200,7 +206,7 @@ int claims_lb_count_backend_connections(const struct port_claims_subsystem *c, c
 
 	kddm_for_each(c->netd->sets.ports, obj)
 	{
-		if (port_is_member(obj) &&
+		if (port_object_is_backend_claim(obj) &&
 		    !strcmp(((const struct port_claim_record *)obj->value)->app, app) &&
 		    takes_clients(c, obj))
 			return -EBUSY;

@@ -68,7 +68,7 @@ static bool has_key(const struct calls *s, const struct port_claim_key *k)
  */
 static bool is_claimed(const struct calls *s, const struct port_claim_key *k, uint8_t flags)
 {
-	const struct kddm_object *obj = datapath_claim_of(s->c->netd->datapath, k, s->app);
+	const struct kddm_object *obj = datapath_find_port_claim(s->c->netd->datapath, k, s->app);
 	struct port_claim_record v;
 
 	if (!obj)
@@ -98,7 +98,7 @@ static void add_own_flow(struct calls *s, const struct sockdiag_sock *d)
 	struct datapath *dp = s->c->netd->datapath;
 	struct pinned_tcp_flow_key k;
 
-	if (!d->inode || s->listens || !datapath_flow_key(dp, d, &k))
+	if (!d->inode || s->listens || !datapath_flow_key_from_socket(dp, d, &k))
 		return;
 	s->n_calls++;
 	if (!kddm_find(s->c->netd->sets.flows, &k, sizeof(k)))
@@ -163,7 +163,7 @@ static void scan_other_socket(void *arg, const struct sockdiag_sock *d)
 	claims_find_app_of_cgroup(d->cgroup, app);
 	if (!strcmp(app, s->app))
 		return;
-	if (!datapath_flow_key(s->c->netd->datapath, d, &conn.key)) {
+	if (!datapath_flow_key_from_socket(s->c->netd->datapath, d, &conn.key)) {
 		s->datagrams = k.port;
 		return;
 	}
@@ -223,7 +223,7 @@ static int add_other_exceptions(struct calls *s, struct kddm_batch *b, char *why
 			s->datagrams);
 		return -EADDRINUSE;
 	}
-	if (s->n_other && !datapath_flows_have_space(dp, s->n_other + s->n_calls)) {
+	if (s->n_other && !datapath_flow_exceptions_have_space(dp, s->n_other + s->n_calls)) {
 		snprintf(why, size,
 			 "too many connections use source ports that are shared with other processes");
 		return -EADDRINUSE;
@@ -236,7 +236,7 @@ static int add_other_exceptions(struct calls *s, struct kddm_batch *b, char *why
 /*
  * Checks whether the application can take over a source port that migrated with another application
  * earlier. That requires flow exceptions for the other application's connections, which its node adds in
- * claims_add_port_flow_exceptions().
+ * claims_add_source_port_flow_exceptions().
  */
 static int check_takeover(const struct calls *s, const struct kddm_object *obj, char *why, size_t size)
 {
@@ -323,7 +323,7 @@ static void add_conn(struct port_claims_subsystem *c, const struct sockdiag_sock
 	struct claims_vip_tcp_connection conn = {.cgroup = d->cgroup, .held = d->inode};
 
 	if ((!conn.held && c->calls.n_conn >= (d->unsent > 1 ? CLOSED_MAX : ENDED_MAX)) ||
-	    !datapath_flow_key(c->netd->datapath, d, &conn.key))
+	    !datapath_flow_key_from_socket(c->netd->datapath, d, &conn.key))
 		return;
 	c->calls.conn =
 		grow(c->calls.conn, &c->calls.conn_size, c->calls.n_conn * sizeof(conn), sizeof(conn));
@@ -338,7 +338,7 @@ static bool is_shared(const struct port_claims_subsystem *c, const struct port_c
 
 	if (obj)
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
-	return v.flags & PORT_SOURCE && datapath_flows_any(c->netd->datapath, k);
+	return v.flags & PORT_SOURCE && datapath_port_has_flow_exceptions(c->netd->datapath, k);
 }
 
 static void scan_used_port(void *arg, const struct sockdiag_sock *d)
@@ -400,11 +400,11 @@ int claims_release_source_port(struct port_claims_subsystem *c, struct kddm_batc
 	return err < 0 ? err : kddm_remove(b, c->netd->sets.ports, k, sizeof(*k), port->version);
 }
 
-int claims_add_port_flow_exceptions(struct port_claims_subsystem *c, struct kddm_batch *b,
-				    const struct kddm_object *port)
+int claims_add_source_port_flow_exceptions(struct port_claims_subsystem *c, struct kddm_batch *b,
+					   const struct kddm_object *port)
 {
 	const struct port_claim_key *k = port->key;
-	bool all = datapath_flows_any(c->netd->datapath, k);
+	bool all = datapath_port_has_flow_exceptions(c->netd->datapath, k);
 	struct port_claim_record v;
 	int rc = 0, added = 0;
 

@@ -39,8 +39,8 @@ bool claims_socket_from_event(const struct dip_event *ev, const struct claims_li
 	return s.proto != IPPROTO_UDP || !(ev->flags & DIP_EV_EPHEMERAL) || !ipaddr_any(&s.addr);
 }
 
-bool claims_rule_socket_covers_port(const struct claims_listening_socket *s, const struct port_claim_key *k,
-				    const struct ipaddr *vip, uint32_t self)
+bool claims_decide_socket_covers_port(const struct claims_listening_socket *s, const struct port_claim_key *k,
+				      const struct ipaddr *vip, uint32_t self)
 {
 	if (s->proto != k->proto || s->port != k->port)
 		return false;
@@ -55,14 +55,15 @@ bool claims_rule_socket_covers_port(const struct claims_listening_socket *s, con
 
 /* ---- a port on a VIP ---- */
 
-bool claims_port_hold_is_stale(const struct port_claim_decision_input *p)
+bool claims_checkpoint_port_hold_is_stale(const struct port_claim_decision_input *p)
 {
 	return p->claim.state == PORT_HOLD && p->claim.next == p->self && !p->claim_busy;
 }
 
 static bool is_pinned_or_held(const struct port_claim_decision_input *p)
 {
-	return p->claim.flags & PORT_PINNED || (p->claim.state == PORT_HOLD && !claims_port_hold_is_stale(p));
+	return p->claim.flags & PORT_PINNED ||
+	       (p->claim.state == PORT_HOLD && !claims_checkpoint_port_hold_is_stale(p));
 }
 
 static enum claims_verdict verdict_without_socket(const struct port_claim_decision_input *p)
@@ -89,7 +90,7 @@ static bool is_migrating(const struct port_claim_decision_input *p)
 	return (p->claim.state == PORT_HOLD && p->claim.next == p->self) || p->sock_moves;
 }
 
-enum claims_verdict claims_decide_port_action(const struct port_claim_decision_input *p)
+enum claims_verdict claims_decide_take_renew_or_release(const struct port_claim_decision_input *p)
 {
 	bool ours = p->claimed && p->owner == p->self;
 

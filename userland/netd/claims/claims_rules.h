@@ -46,8 +46,8 @@ bool claims_socket_from_event(const struct dip_event *ev, const struct claims_li
  * Returns true if the socket uses the port `k`. `vip` is the key's address, or NULL for a loopback port or
  * an unknown VIP.
  */
-bool claims_rule_socket_covers_port(const struct claims_listening_socket *s, const struct port_claim_key *k,
-				    const struct ipaddr *vip, uint32_t self);
+bool claims_decide_socket_covers_port(const struct claims_listening_socket *s, const struct port_claim_key *k,
+				      const struct ipaddr *vip, uint32_t self);
 
 /* ---- a port on a VIP ---- */
 
@@ -79,12 +79,12 @@ enum claims_verdict {
 	CLAIMS_END_SERVED,   /* release it unless accepted connections remain */
 };
 
-enum claims_verdict claims_decide_port_action(const struct port_claim_decision_input *p);
+enum claims_verdict claims_decide_take_renew_or_release(const struct port_claim_decision_input *p);
 /*
  * Returns true if the port is held for a checkpoint or restore that has finished, and must therefore
  * reopen.
  */
-bool claims_port_hold_is_stale(const struct port_claim_decision_input *p);
+bool claims_checkpoint_port_hold_is_stale(const struct port_claim_decision_input *p);
 /*
  * Returns the reply for a process waiting in listen() or bind(): 0 if it has the port or needs no claim,
  * EADDRINUSE, or EINPROGRESS to keep waiting. `lent_used` means that the leasing node has an outgoing

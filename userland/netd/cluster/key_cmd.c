@@ -66,6 +66,6 @@ static void cmd_key_rotate(void *arg, struct ctl_request *r, json_t *args)
 
 int cluster_key_commands_register(struct netd *n)
 {
-	ctl_register(n->ctl, "key-rotate", CTL_ROOT | CTL_QUORUM, cmd_key_rotate, n);
+	ctl_register_command(n->ctl, "key-rotate", CTL_ROOT | CTL_QUORUM, cmd_key_rotate, n);
 	return 0;
 }

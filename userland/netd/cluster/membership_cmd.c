@@ -31,7 +31,7 @@ static json_t *self_json(struct netd *n, bool changed)
 {
 	struct member_cluster_status c;
 
-	member_describe_cluster(n->member, &c);
+	member_get_cluster_status(n->member, &c);
 	return json_pack("[{s:b, s:s, s:s, s:s}]", "changed", changed, "node",
 			 member_own_node_name(n->member), "cluster", c.id, "transport", c.transport ?: "");
 }
@@ -87,7 +87,7 @@ static bool reply_if_member(struct netd *n, struct ctl_request *r, json_t *args)
 	bool bad = false;
 	const char *name = ctl_arg_string(args, "name", NULL, &bad);
 
-	if (member_get_status(n->member) == MEMBER_IDLE)
+	if (member_get_own_status(n->member) == MEMBER_IDLE)
 		return false;
 	if (!name || !strcmp(name, member_own_node_name(n->member)))
 		ctl_reply_ok(r, self_json(n, false));
@@ -124,7 +124,7 @@ static bool node_has_address(struct netd *n, const char *addr)
  */
 static bool refuse_other_cluster(struct netd *n, struct ctl_request *r, const char *addr, const char *secret)
 {
-	if (member_get_status(n->member) == MEMBER_IDLE || !secret || n->conf.insecure ||
+	if (member_get_own_status(n->member) == MEMBER_IDLE || !secret || n->conf.insecure ||
 	    member_is_own_cluster_key_or_token(n->member, secret) || node_has_address(n, addr))
 		return false;
 	ctl_fail(r, CTL_FAILED, "leave the current cluster first with `netctl leave`",
@@ -346,10 +346,10 @@ static void cmd_token(void *arg, struct ctl_request *r, json_t *args)
 
 int membership_commands_register(struct netd *n)
 {
-	ctl_register(n->ctl, "init", CTL_ROOT, cmd_init, n);
-	ctl_register(n->ctl, "join", CTL_ROOT, cmd_join, n);
-	ctl_register(n->ctl, "leave", CTL_ROOT | CTL_MEMBER, cmd_leave, n);
-	ctl_register(n->ctl, "recover", CTL_ROOT | CTL_MEMBER, cmd_recover, n);
-	ctl_register(n->ctl, "token", CTL_ROOT | CTL_QUORUM, cmd_token, n);
+	ctl_register_command(n->ctl, "init", CTL_ROOT, cmd_init, n);
+	ctl_register_command(n->ctl, "join", CTL_ROOT, cmd_join, n);
+	ctl_register_command(n->ctl, "leave", CTL_ROOT | CTL_MEMBER, cmd_leave, n);
+	ctl_register_command(n->ctl, "recover", CTL_ROOT | CTL_MEMBER, cmd_recover, n);
+	ctl_register_command(n->ctl, "token", CTL_ROOT | CTL_QUORUM, cmd_token, n);
 	return 0;
 }

@@ -80,7 +80,7 @@ static json_t *nodes_json(struct netd *n)
 	struct node_list l = {.n = n, .list = json_array()};
 	struct member_cluster_status c;
 
-	member_describe_cluster(n->member, &c);
+	member_get_cluster_status(n->member, &c);
 	l.transport = c.transport ?: "";
 	l.secure = !c.insecure;
 	member_for_each_node(n->member, add_node, &l);
@@ -129,7 +129,7 @@ static void cmd_nodes(void *arg, struct ctl_request *r, json_t *args)
 	struct nodes_request *pending;
 	json_t *request;
 
-	member_describe_cluster(n->member, &c);
+	member_get_cluster_status(n->member, &c);
 	if (!c.leader || member_is_leader(n->member)) {
 		ctl_reply_ok(r, nodes_json(n));
 		return;
@@ -156,7 +156,7 @@ static void cmd_sets(void *arg, struct ctl_request *r, json_t *args)
 	uint16_t id = 0;
 
 	while ((set = kddm_next_set(n->kddm, &id))) {
-		const struct kddm_set_descriptor *type = kddm_get_set_type(set);
+		const struct kddm_set_descriptor *type = kddm_get_set_descriptor(set);
 		const struct kddm_object *obj;
 		uint64_t bytes = 0, version = 0;
 
@@ -221,10 +221,10 @@ static const struct kddm_observer_ops node_linker = {
 
 int cluster_status_commands_register(struct netd *n)
 {
-	ctl_register(n->ctl, "nodes", CTL_MEMBER, cmd_nodes, n);
-	ctl_register(n->ctl, "sets", CTL_MEMBER, cmd_sets, n);
-	ctl_register(n->ctl, "status", 0, cmd_status, n);
-	ctl_register(n->ctl, "version", 0, cmd_version, n);
+	ctl_register_command(n->ctl, "nodes", CTL_MEMBER, cmd_nodes, n);
+	ctl_register_command(n->ctl, "sets", CTL_MEMBER, cmd_sets, n);
+	ctl_register_command(n->ctl, "status", 0, cmd_status, n);
+	ctl_register_command(n->ctl, "version", 0, cmd_version, n);
 	return peer_register_call_handler(n->peers, "nodes", peer_nodes, n)
 		       ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), &node_linker, n);
 }

@@ -145,8 +145,8 @@ static void cmd_settings(void *arg, struct ctl_request *r, json_t *args)
 
 int cluster_setting_commands_register(struct netd *n)
 {
-	ctl_register(n->ctl, "set", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_set, n);
-	ctl_register(n->ctl, "set-check", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, cmd_set_check, n);
-	ctl_register(n->ctl, "settings", CTL_MEMBER, cmd_settings, n);
+	ctl_register_command(n->ctl, "set", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_set, n);
+	ctl_register_command(n->ctl, "set-check", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, cmd_set_check, n);
+	ctl_register_command(n->ctl, "settings", CTL_MEMBER, cmd_settings, n);
 	return 0;
 }

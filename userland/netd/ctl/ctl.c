@@ -30,7 +30,7 @@ static struct ctl_command *find(struct ctl_server *c, const char *name)
 	return NULL;
 }
 
-void ctl_register(struct ctl_server *c, const char *cmd, unsigned int flags, ctl_fn *fn, void *arg)
+void ctl_register_command(struct ctl_server *c, const char *cmd, unsigned int flags, ctl_fn *fn, void *arg)
 {
 	struct ctl_command *slot = find(c, cmd);
 

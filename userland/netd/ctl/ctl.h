@@ -126,7 +126,7 @@ struct ctl_precondition_callbacks {
 void ctl_set_precondition_callbacks(struct ctl_server *c, const struct ctl_precondition_callbacks *gate,
 				    void *arg);
 /* `cmd` must stay valid forever. Registering a name again replaces its handler. */
-void ctl_register(struct ctl_server *c, const char *cmd, unsigned int flags, ctl_fn *fn, void *arg);
+void ctl_register_command(struct ctl_server *c, const char *cmd, unsigned int flags, ctl_fn *fn, void *arg);
 
 void ctl_send_event_to_client(struct ctl_request *r, json_t *event); /* steals the reference */
 void ctl_reply_ok(struct ctl_request *r, json_t *result);	     /* steals the reference; NULL means [] */

@@ -144,7 +144,7 @@ static void watch(void *arg, struct ctl_request *r, json_t *args)
 void ctl_watch_init(struct ctl_server *c)
 {
 	c->events.start = c->events.first = c->events.next = realtime_ms();
-	ctl_register(c, "watch", CTL_MEMBER, watch, c);
+	ctl_register_command(c, "watch", CTL_MEMBER, watch, c);
 }
 
 void ctl_watch_cleanup(struct ctl_server *c)

@@ -140,7 +140,7 @@ static void on_retry(void *arg)
 	if (dp->synced && broken)
 		apply_all(dp);
 	else if (dp->synced)
-		vips_host_apply_settings(dp);
+		vips_host_sync_addresses_and_nftables(dp);
 	datapath_reattach_lost_cgroup_hooks(dp);
 	/* These programs miss the close of UDP sockets that another version's programs saw being bound. */
 	if (dp->synced && dp->bpf && dip_bpf_has_replaced_old_tables(dp->bpf))
@@ -192,7 +192,7 @@ void datapath_leave_cluster(struct datapath *dp)
 	ephemeral_ports_remove_kernel_config(dp);
 	vips_withdraw_all(dp);
 	datapath_remove_from_kernel(dp);
-	front_schedule_update(dp);
+	director_schedule_selection(dp);
 	datapath_set_error(dp, "%s", "");
 }
 
@@ -300,7 +300,7 @@ int datapath_start(struct netd *n, const struct datapath_callbacks *events)
 	vips_register_add_del_commands(dp);
 	vips_register_list_command(dp);
 	vips_xdp_start_timer(dp);
-	if (front_start(dp))
+	if (director_selection_start(dp))
 		datapath_set_error(dp, "cannot track the cluster's directors");
 	if (reachability_tests_start(dp))
 		datapath_set_error(dp, "cannot start the tests of the VIPs");
@@ -320,12 +320,12 @@ void datapath_stop(struct netd *n)
 		return;
 	n->datapath = NULL;
 	dp->synced = false;
-	datapath_run_state_machine(dp, DATAPATH_STOP);
+	datapath_load_handle_event(dp, DATAPATH_STOP);
 	datapath_ports_cancel_delayed_opens(dp);
 	datapath_flows_stop_tracking(dp);
 	group_heartbeat_stop(dp);
 	reachability_tests_stop(dp);
-	front_stop(dp);
+	director_selection_stop(dp);
 	ephemeral_ports_stop(dp);
 	hold_close(dp->hold, false);
 	if (dp->bpf)
@@ -339,7 +339,7 @@ void datapath_stop(struct netd *n)
 	beat_stop(&dp->retry);
 	uv_close((uv_handle_t *)&dp->flows_look, on_closed);
 	uv_close((uv_handle_t *)&dp->kept_look, on_closed);
-	datapath_free_half_open_conns();
+	datapath_free_expected_half_open_conns();
 	beat_stop(&dp->xdp_tick);
 	uv_close((uv_handle_t *)&dp->half_open, on_closed);
 }
@@ -377,8 +377,8 @@ json_t *datapath_status_json(struct datapath *dp)
 	json_array_append_new(problems, ephemeral_ports_describe_problem(dp));
 	json_array_append_new(problems, vips_hooks_problem(dp));
 	json_array_append_new(problems, vips_host_describe_problem(dp));
-	front_problems(dp, problems);
-	reachability_list_problems(dp, problems);
+	director_list_problems(dp, problems);
+	vip_reachability_append_problems(dp, problems);
 	json_object_set_new(o, "problems", problems);
 	return o;
 }

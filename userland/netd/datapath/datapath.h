@@ -5,7 +5,7 @@
  * write the BPF tables. Everything is pinned and outlives netd, so a restarted netd takes over without
  * interruption.
  *
- * main.c must call datapath_start() and claims_subsystem_start() before kddm_start(). It calls datapath_sync_bpf_with_cluster() once
+ * main.c must call datapath_start() and claims_subsystem_start() before kddm_close_set_registration(). It calls datapath_sync_bpf_with_cluster() once
  * this node is a member and has caught up with the cluster, so that stale state from log replay never
  * reaches the BPF tables.
  */
@@ -142,12 +142,12 @@ void datapath_destroy_time_wait_sockets(struct datapath *dp, const char *app);
  * Connections that are kept while their application is checkpointed. No node responds to them until
  * `until_ms`. The application name and `since_ms` identify the checkpoint.
  *
- * datapath_checkpoint_conns_add() records the connections that the frozen application has now, datapath_checkpoint_conns_renew()
+ * datapath_silence_checkpointed_app_conns() records the connections that the frozen application has now, datapath_checkpoint_conns_renew()
  * changes their expiry, and datapath_checkpoint_conns_remove() deletes them. Each returns the number of connections or
  * -errno. Renewals are conditional on the entries' versions.
  */
-int datapath_checkpoint_conns_add(struct datapath *dp, struct kddm_batch *b, const char *app,
-				  uint64_t since_ms, uint64_t until_ms);
+int datapath_silence_checkpointed_app_conns(struct datapath *dp, struct kddm_batch *b, const char *app,
+					    uint64_t since_ms, uint64_t until_ms);
 int datapath_checkpoint_conns_renew(struct datapath *dp, struct kddm_batch *b, const char *app,
 				    uint64_t since_ms, uint64_t until_ms);
 int datapath_checkpoint_conns_remove(struct datapath *dp, struct kddm_batch *b, const char *app,
@@ -162,7 +162,7 @@ int datapath_checkpoint_ports_release(struct datapath *dp, struct kddm_batch *b,
 uint64_t datapath_unix_time_ms(void);
 
 /* Returns true if the VIPs of all the application's ports are exposed on this node. */
-bool datapath_are_app_vips_up(struct datapath *dp, const char *app);
+bool datapath_are_app_vips_exposed(struct datapath *dp, const char *app);
 /* Returns true if this node queues packets for a migration, or is about to. */
 bool datapath_is_holding_packets(struct datapath *dp);
 /* Returns true while this node is still bringing up VIPs. */
@@ -181,7 +181,7 @@ json_t *datapath_status_json(struct datapath *dp);
 enum datapath_handover { HANDOVER_DONE, HANDOVER_NOBODY, HANDOVER_FAILED, HANDOVER_UNDER_WAY };
 struct ipaddr;
 /* Sets *addr to a VIP that is in the returned state. */
-enum datapath_handover datapath_director_handover_state(struct datapath *dp, uint32_t node,
-							struct ipaddr *addr);
+enum datapath_handover datapath_get_director_handover_state(struct datapath *dp, uint32_t node,
+							    struct ipaddr *addr);
 
 #endif

@@ -62,7 +62,7 @@ fail:
 
 static int attach(struct datapath *dp, enum dip_prog prog, int target, const char *name)
 {
-	int err = dip_bpf_attach(dp->bpf, prog, target, 0, name);
+	int err = dip_bpf_attach_prog(dp->bpf, prog, target, 0, name);
 
 	if (err)
 		datapath_set_error(dp, "cannot attach %s: %s", name, dip_bpf_last_error());
@@ -105,7 +105,7 @@ int datapath_attach_socket_hooks(struct datapath *dp)
 	if (!err)
 		attach_lsm(dp);
 	if (!err)
-		datapath_run_state_machine(dp, DATAPATH_HOOKED);
+		datapath_load_handle_event(dp, DATAPATH_HOOKED);
 	dp->slice = slice_inode();
 	return err;
 }
@@ -116,7 +116,7 @@ void datapath_reattach_lost_cgroup_hooks(struct datapath *dp)
 	if (dp->state != DATAPATH_ATTACHED || dp->slice == slice_inode())
 		return;
 	log_warn("cgroup " NETD_CGROUP " was removed; recreating it");
-	datapath_run_state_machine(dp, DATAPATH_UNHOOKED);
+	datapath_load_handle_event(dp, DATAPATH_UNHOOKED);
 	datapath_attach_socket_hooks(dp);
 	dp->events->resync(dp->netd); /* events were missed in the meantime */
 }
@@ -137,7 +137,7 @@ void datapath_remove_from_kernel(struct datapath *dp)
 	struct dip_bpf *bpf = dp->bpf;
 	bool under_way = datapath_state_busy(dp->state);
 
-	datapath_run_state_machine(dp, DATAPATH_UNWANTED);
+	datapath_load_handle_event(dp, DATAPATH_UNWANTED);
 	dp->bpf = NULL;
 	dp->events->resync(dp->netd); /* the event reader must let go of these maps' ring buffer */
 	dp->bpf = bpf;

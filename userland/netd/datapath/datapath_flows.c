@@ -54,12 +54,12 @@ bool datapath_port_has_local_exceptions(const struct datapath *dp, const struct 
 	return p && p->here;
 }
 
-bool datapath_flows_any(const struct datapath *dp, const struct port_claim_key *k)
+bool datapath_port_has_flow_exceptions(const struct datapath *dp, const struct port_claim_key *k)
 {
 	return flow_port(dp, k);
 }
 
-bool datapath_flows_have_space(const struct datapath *dp, size_t n)
+bool datapath_flow_exceptions_have_space(const struct datapath *dp, size_t n)
 {
 	return kddm_count_objects(dp->netd->sets.flows) + n <= EXCEPTIONS_TOTAL;
 }
@@ -247,7 +247,8 @@ struct closed {
 	size_t n, size; /* elements used, bytes allocated */
 };
 
-bool datapath_flow_key(struct datapath *dp, const struct sockdiag_sock *s, struct pinned_tcp_flow_key *k)
+bool datapath_flow_key_from_socket(struct datapath *dp, const struct sockdiag_sock *s,
+				   struct pinned_tcp_flow_key *k)
 {
 	const struct vip *v = s->proto == IPPROTO_TCP && s->rport ? vips_find_by_address(dp, &s->addr) : NULL;
 
@@ -266,7 +267,8 @@ bool datapath_socket_has_flow_exception(void *arg, const struct sockdiag_sock *s
 	struct pinned_tcp_flow_record v = {};
 	struct pinned_tcp_flow_key k;
 
-	obj = datapath_flow_key(dp, s, &k) ? kddm_find(dp->netd->sets.flows, &k, sizeof(k)) : NULL;
+	obj = datapath_flow_key_from_socket(dp, s, &k) ? kddm_find(dp->netd->sets.flows, &k, sizeof(k))
+						       : NULL;
 	if (!obj || obj->owner != datapath_own_node_number(dp))
 		return false;
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
@@ -276,7 +278,7 @@ bool datapath_socket_has_flow_exception(void *arg, const struct sockdiag_sock *s
 bool datapath_port_migrates_with_app(const struct datapath *dp, const struct port_claim_key *k,
 				     const char *app)
 {
-	const struct kddm_object *obj = datapath_claim_of(dp, k, app);
+	const struct kddm_object *obj = datapath_find_port_claim(dp, k, app);
 	struct port_claim_record v;
 
 	if (!obj || obj->owner != datapath_own_node_number(dp))
@@ -309,7 +311,7 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 	struct port_claim_key port;
 	struct pinned_tcp_flow_key k;
 
-	if ((c->app && s->inode) || !datapath_flow_key(c->dp, s, &k))
+	if ((c->app && s->inode) || !datapath_flow_key_from_socket(c->dp, s, &k))
 		return;
 	port = port_key(&k);
 	if (c->app ? !datapath_port_migrates_with_app(c->dp, &port, c->app)
@@ -387,7 +389,7 @@ static void gather_time_wait(void *arg, const struct sockdiag_sock *s)
 	struct pinned_tcp_flow_key k;
 
 	/* A socket that still has a cgroup is not a timewait socket. Destroying it would reset the peer. */
-	if (s->inode || s->cgroup || !datapath_flow_key(w->dp, s, &k))
+	if (s->inode || s->cgroup || !datapath_flow_key_from_socket(w->dp, s, &k))
 		return;
 	port = port_key(&k);
 	obj = kddm_find(w->dp->netd->sets.ports, &port, sizeof(port));
@@ -423,7 +425,7 @@ int datapath_flow_add_exception(struct datapath *dp, struct kddm_batch *b,
 	struct pinned_tcp_flow_record v = {
 		.node = (uint16_t)self, .held = held, .since_ms = datapath_unix_time_ms()};
 
-	if (obj ? obj->owner == self : !datapath_flows_have_space(dp, 1))
+	if (obj ? obj->owner == self : !datapath_flow_exceptions_have_space(dp, 1))
 		return 0;
 	strncpy(v.app, app, sizeof(v.app) - 1);
 	return kddm_put_and_take_ownership(b, flows, k, sizeof(*k), &v, sizeof(v), KDDM_ANY, self) ?: 1;
@@ -545,7 +547,7 @@ void datapath_flows_start_tracking(struct datapath *dp)
 {
 	if (kddm_add_observer(dp->netd->sets.flows, &linker, dp))
 		datapath_set_error(dp, "cannot track the cluster's flow exceptions");
-	ctl_register(dp->netd->ctl, "flows", CTL_MEMBER, cmd_flows, dp);
+	ctl_register_command(dp->netd->ctl, "flows", CTL_MEMBER, cmd_flows, dp);
 }
 
 void datapath_flows_stop_tracking(struct datapath *dp)

@@ -12,7 +12,8 @@
 struct datapath;
 
 /* Builds the key of a TCP connection on a VIP. Returns false for any other socket. */
-bool datapath_flow_key(struct datapath *dp, const struct sockdiag_sock *s, struct pinned_tcp_flow_key *k);
+bool datapath_flow_key_from_socket(struct datapath *dp, const struct sockdiag_sock *s,
+				   struct pinned_tcp_flow_key *k);
 /*
  * Adds an exception that keeps the connection on this node to a batch. `held` means that a process has it
  * open. Returns 1 if added, 0 if it exists or the table is full, or -errno.
@@ -20,8 +21,8 @@ bool datapath_flow_key(struct datapath *dp, const struct sockdiag_sock *s, struc
 int datapath_flow_add_exception(struct datapath *dp, struct kddm_batch *b,
 				const struct pinned_tcp_flow_key *k, const char *app, bool held);
 /* Returns true if `n` more exceptions fit into the table. */
-bool datapath_flows_have_space(const struct datapath *dp, size_t n);
+bool datapath_flow_exceptions_have_space(const struct datapath *dp, size_t n);
 /* Returns true if the port has exceptions on any node. */
-bool datapath_flows_any(const struct datapath *dp, const struct port_claim_key *k);
+bool datapath_port_has_flow_exceptions(const struct datapath *dp, const struct port_claim_key *k);
 
 #endif

@@ -26,8 +26,8 @@ static const struct kddm_object *claim_at(const struct datapath *dp, const struc
 	return kddm_find(dp->netd->sets.ports, &key, sizeof(key));
 }
 
-const struct kddm_object *datapath_claim_of(const struct datapath *dp, const struct port_claim_key *k,
-					    const char *app)
+const struct kddm_object *datapath_find_port_claim(const struct datapath *dp, const struct port_claim_key *k,
+						   const char *app)
 {
 	struct app_record a;
 	bool shares = tables_read_app_record(&dp->netd->sets, app, &a, NULL) && a.share;
@@ -42,8 +42,9 @@ static bool is_on(const struct kddm_object *claim, uint32_t node)
 	return claim->owner == node || (v->state == PORT_HOLD && v->next == node);
 }
 
-const struct kddm_object *datapath_group_member_on(const struct datapath *dp, const struct port_claim_key *k,
-						   uint32_t node, uint32_t but)
+const struct kddm_object *datapath_lb_find_backend_on_node(const struct datapath *dp,
+							   const struct port_claim_key *k, uint32_t node,
+							   uint32_t but)
 {
 	const struct kddm_object *obj;
 
@@ -51,7 +52,8 @@ const struct kddm_object *datapath_group_member_on(const struct datapath *dp, co
 	{
 		const struct port_claim_key *m = obj->key;
 
-		if (port_is_member(obj) && port_same(m, k) && m->node != but && is_on(obj, node))
+		if (port_object_is_backend_claim(obj) && port_keys_have_same_port(m, k) && m->node != but &&
+		    is_on(obj, node))
 			return obj;
 	}
 	return NULL;
@@ -62,11 +64,11 @@ const struct kddm_object *datapath_group_member_on(const struct datapath *dp, co
  * here, or NULL.
  */
 static const struct kddm_object *view_members(const struct datapath *dp, const struct port_claim_key *k,
-					      const struct port_ring *r, struct ring_view *view)
+					      const struct port_ring *r, struct port_ring_local_state *view)
 {
 	const struct kddm_object *own = NULL;
 
-	*view = (struct ring_view){.place = -1};
+	*view = (struct port_ring_local_state){.place = -1};
 	for (int i = 0; i < RING_MEMBERS; i++) {
 		const struct kddm_object *claim = r->member[i] ? claim_at(dp, k, r->member[i]) : NULL;
 
@@ -85,7 +87,7 @@ static const struct kddm_object *view_members(const struct datapath *dp, const s
 
 /* ---- the BPF table ---- */
 
-bool datapath_groups_current(const struct datapath *dp)
+bool datapath_lb_groups_are_synced_to_bpf(const struct datapath *dp)
 {
 	return dp->state != DATAPATH_LOADING && !datapath_is_bringing_up_vips(dp);
 }
@@ -118,7 +120,7 @@ static int find_free_group(struct datapath *dp)
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
 		const struct port_claim_key *k = obj->key;
-		const struct vip *v = port_is_ring(obj) ? vips_find_by_index(dp, k->vip) : NULL;
+		const struct vip *v = port_object_is_ring(obj) ? vips_find_by_index(dp, k->vip) : NULL;
 		struct ipaddr addr = v ? vip_ip_address(v) : (struct ipaddr){};
 		union dip_addr key = ipaddr_dip(&addr);
 		int slot = v ? dip_vip_get_by_address(mem, addr.family, &key, NULL) : -1;
@@ -137,7 +139,7 @@ struct group {
 	const struct port_claim_key *key; /* key of the ring */
 	int number;			  /* group number in the BPF table */
 	struct port_ring ring;
-	struct ring_view view;
+	struct port_ring_local_state view;
 	struct port_claim_record own; /* claim of the local backend; state is 0 if there is none */
 };
 
@@ -169,10 +171,11 @@ static bool group_read(struct datapath *dp, const struct kddm_object *ring, stru
  */
 static bool group_needs_heartbeat(struct datapath *dp, const struct group *g)
 {
-	struct front_pair *fronts = &dp->groups.fronts[g->number];
+	struct director_node_pair *fronts = &dp->groups.fronts[g->number];
 	uint32_t self = datapath_own_node_number(dp);
 
-	*fronts = g->view.claimed & (g->view.claimed - 1) ? front_pair_of(dp, g->vip) : (struct front_pair){};
+	*fronts = g->view.claimed & (g->view.claimed - 1) ? director_get_primary_and_backup(dp, g->vip)
+							  : (struct director_node_pair){};
 	return g->view.place >= 0 || fronts->front == self || fronts->deputy == self;
 }
 
@@ -191,7 +194,7 @@ static bool group_update_backup(const struct datapath *dp, struct group *g)
 		return false;
 	now = g->view.stands_in ? g->view.silent : 0;
 	g->view.stood_in |= now;
-	untold = ring_note_backup_used(&told, g->view.place, g->view.stood_in) ||
+	untold = port_ring_mark_backup_used(&told, g->view.place, g->view.stood_in) ||
 		 (g->view.stood_in && dp->groups.forgets);
 	if (!untold)
 		g->view.stood_in = now;
@@ -249,15 +252,16 @@ static void group_write(struct datapath *dp, struct group *g, bool held)
 	for (int i = 0; i < RING_MEMBERS && pulses; i++)
 		g->view.silent |= group_heartbeat_silent(dp, g->view.node[i]) ? 1u << i : 0;
 	untold = group_update_backup(dp, g);
-	place = ring_table(&g->ring, &g->view, &table);
+	place = port_ring_build_datapath_table(&g->ring, &g->view, &table);
 	dp->groups.untold = (dp->groups.untold & ~bit) | (untold ? bit : 0);
 	dp->groups.pulsed = (dp->groups.pulsed & ~bit) | (pulses ? bit : 0);
 	table.moves_to = group_moves_to(dp, g);
-	dip_group_set(mem, (unsigned int)g->number, &table);
+	dip_group_set_backends(mem, (unsigned int)g->number, &table);
 	group_heartbeat_follow(dp);
-	dip_slot_group(mem, g->vip->slot, port_is_udp(g->key), g->key->port, (unsigned int)g->number, place,
-		       place < 0 ? g->ring.port.node : (uint16_t)datapath_own_node_number(dp),
-		       (g->ring.port.flags & PORT_CLIENT ? DIP_SLOT_CLIENT : 0) | (held ? DIP_SLOT_HELD : 0));
+	dip_port_slot_set_group(mem, g->vip->slot, port_is_udp(g->key), g->key->port, (unsigned int)g->number,
+				place, place < 0 ? g->ring.port.node : (uint16_t)datapath_own_node_number(dp),
+				(g->ring.port.flags & PORT_CLIENT ? DIP_SLOT_CLIENT : 0) |
+					(held ? DIP_SLOT_HELD : 0));
 }
 
 /* Called when the hold queue has drained. */
@@ -279,7 +283,7 @@ void datapath_lb_group_write_to_bpf(struct datapath *dp, const struct port_claim
 	struct group g;
 	bool held;
 
-	if (!ring || !port_is_ring(ring) || !group_read(dp, ring, &g))
+	if (!ring || !port_object_is_ring(ring) || !group_read(dp, ring, &g))
 		return;
 	held = group_holds(dp, &g);
 	group_write(dp, &g, held);
@@ -296,7 +300,7 @@ void datapath_lb_groups_write_to_bpf(struct datapath *dp)
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		if (port_is_ring(obj))
+		if (port_object_is_ring(obj))
 			datapath_lb_group_write_to_bpf(dp, obj->key);
 	}
 }
@@ -312,13 +316,14 @@ void datapath_lb_group_on_removed(struct datapath *dp, const struct port_claim_k
 	group_heartbeat_follow(dp);
 }
 
-void datapath_lb_groups_withdraw_vip(struct datapath *dp, const struct vip *v)
+void datapath_lb_groups_on_vip_withdraw(struct datapath *dp, const struct vip *v)
 {
 	const struct kddm_object *obj;
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		if (port_is_ring(obj) && ((const struct port_claim_key *)obj->key)->vip == v->value.index)
+		if (port_object_is_ring(obj) &&
+		    ((const struct port_claim_key *)obj->key)->vip == v->value.index)
 			datapath_lb_group_on_removed(dp, obj->key);
 	}
 }
@@ -332,8 +337,8 @@ int datapath_lb_record_backup_buckets(struct datapath *dp, struct kddm_batch *b)
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		if (!port_is_ring(obj) || !group_read(dp, obj, &g) || g.view.place < 0 ||
-		    !ring_note_backup_used(&g.ring, g.view.place, g.view.stood_in))
+		if (!port_object_is_ring(obj) || !group_read(dp, obj, &g) || g.view.place < 0 ||
+		    !port_ring_mark_backup_used(&g.ring, g.view.place, g.view.stood_in))
 			continue;
 		g.ring.changed_ms = datapath_unix_time_ms();
 		return kddm_put(b, dp->netd->sets.ports, g.key, sizeof(*g.key), &g.ring, sizeof(g.ring),
@@ -342,7 +347,7 @@ int datapath_lb_record_backup_buckets(struct datapath *dp, struct kddm_batch *b)
 	return KDDM_NO_CHANGE;
 }
 
-bool datapath_group_forget_begin(struct datapath *dp, uint64_t ms)
+bool datapath_lb_bucket_release_try_begin(struct datapath *dp, uint64_t ms)
 {
 	if (dp->groups.untold || group_heartbeat_missed(dp, ms))
 		return false;
@@ -350,7 +355,7 @@ bool datapath_group_forget_begin(struct datapath *dp, uint64_t ms)
 	return true;
 }
 
-void datapath_group_forget_end(struct datapath *dp)
+void datapath_lb_bucket_release_end(struct datapath *dp)
 {
 	dp->groups.forgets--;
 	datapath_lb_groups_write_to_bpf(dp);

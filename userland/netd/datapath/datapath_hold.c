@@ -115,15 +115,16 @@ static void open_for_injection(struct datapath *dp, const char *app)
 		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
 		if (v && !k->node && !strcmp(pv.app, app) && pv.state == PORT_OWNED &&
 		    pv.node == datapath_own_node_number(dp))
-			datapath_port_set_owner(dp, v, k, &pv, obj->epoch,
-						hold_is_held(dp->hold, datapath_hold_key_for_port(v, k)));
+			datapath_port_write_owner_to_bpf(dp, v, k, &pv, obj->epoch,
+							 hold_is_held(dp->hold,
+								      datapath_hold_key_for_port(v, k)));
 	}
 }
 
 static void inject_saved_queues(struct datapath *dp, const struct deferred *d)
 {
 	static const char remedy[] = "the affected clients must repeat their requests";
-	struct reinject_losses lost;
+	struct reinject_loss_counts lost;
 
 	if (!dp->hold || !dp->bpf) {
 		loss_report(

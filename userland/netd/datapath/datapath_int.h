@@ -95,8 +95,8 @@ struct datapath {
 		uint64_t pulsed; /* this node is a backend, the director or the backup director */
 		/* this node served as a backup in buckets that the ring does not record yet */
 		uint64_t untold;
-		unsigned int forgets; /* see datapath_group_forget_begin() */
-		struct front_pair fronts[DIP_GROUPS];
+		unsigned int forgets; /* see datapath_lb_bucket_release_try_begin() */
+		struct director_node_pair fronts[DIP_GROUPS];
 		struct group_heartbeat *pulse;
 	} groups;
 	bool comers;	/* ports are about to migrate to this node */
@@ -144,7 +144,7 @@ void datapath_restore_lease_if_synced(struct datapath *dp);
 
 /* datapath_load.c */
 /* Feeds an event into the dp->state machine. */
-void datapath_run_state_machine(struct datapath *dp, enum datapath_event event);
+void datapath_load_handle_event(struct datapath *dp, enum datapath_event event);
 /*
  * Loads the programs and tables without attaching them. Returns 0 if loaded, -EINPROGRESS, or -errno with
  * dp->error set.
@@ -184,8 +184,9 @@ const struct vip *datapath_port_get_exposed_vip(struct datapath *dp, const struc
 void datapath_ports_write_to_bpf(struct datapath *dp, const struct vip *only);
 void datapath_port_write_to_bpf(struct datapath *dp, const struct port_claim_key *k);
 /* Marks the port as owned by pv->node. `releasing` means that queued packets are still being delivered. */
-void datapath_port_set_owner(struct datapath *dp, const struct vip *v, const struct port_claim_key *k,
-			     const struct port_claim_record *pv, uint16_t epoch, bool releasing);
+void datapath_port_write_owner_to_bpf(struct datapath *dp, const struct vip *v,
+				      const struct port_claim_key *k, const struct port_claim_record *pv,
+				      uint16_t epoch, bool releasing);
 /* Ends the hold of a port that now belongs to another node. */
 void datapath_port_end_packet_hold(struct datapath *dp, const struct vip *v, const struct port_claim_key *k);
 
@@ -198,7 +199,7 @@ void datapath_lb_groups_write_to_bpf(struct datapath *dp);
 /* Call before the port's slot is reused. */
 void datapath_lb_group_on_removed(struct datapath *dp, const struct port_claim_key *k);
 /* Does the same for all ports of a VIP. Call before the VIP is withdrawn. */
-void datapath_lb_groups_withdraw_vip(struct datapath *dp, const struct vip *v);
+void datapath_lb_groups_on_vip_withdraw(struct datapath *dp, const struct vip *v);
 /* A kddm_write.h fill function that records the buckets this node served as a backup backend. */
 int datapath_lb_record_backup_buckets(struct datapath *dp, struct kddm_batch *b);
 
@@ -246,7 +247,7 @@ bool datapath_port_migrates_with_app(const struct datapath *dp, const struct por
 /* half_open.c */
 /* Tells the kernel to expect the connections in a lib/proto/queued.h file, until they arrive or time out. */
 void datapath_expect_half_open_conns(struct datapath *dp, const uint8_t *file, size_t size);
-void datapath_free_half_open_conns(void);
+void datapath_free_expected_half_open_conns(void);
 
 /* vips.c */
 void vips_start_tracking(struct datapath *dp);

@@ -42,7 +42,7 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 	struct port_claim_key port;
 	struct pinned_tcp_flow_key k;
 
-	if (!s->inode || !datapath_flow_key(g->dp, s, &k))
+	if (!s->inode || !datapath_flow_key_from_socket(g->dp, s, &k))
 		return;
 	port = port_of(&k);
 	if (!datapath_port_migrates_with_app(g->dp, &port, g->app) ||
@@ -52,8 +52,8 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 	g->key[g->n++] = k;
 }
 
-int datapath_checkpoint_conns_add(struct datapath *dp, struct kddm_batch *b, const char *app,
-				  uint64_t since_ms, uint64_t until_ms)
+int datapath_silence_checkpointed_app_conns(struct datapath *dp, struct kddm_batch *b, const char *app,
+					    uint64_t since_ms, uint64_t until_ms)
 {
 	struct pinned_tcp_flow_record v = {.since_ms = since_ms, .until_ms = until_ms};
 	struct gathered g = {.dp = dp, .app = app};

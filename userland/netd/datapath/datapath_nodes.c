@@ -56,8 +56,8 @@ static void peer_apply(struct datapath *dp, const struct vip *v, const struct no
 		tunnel = front_tunnel_reaches(v, &link);
 	else if (info->state == NODE_UP)
 		memcpy(link.mac, datapath_nodes_get_mac(dp, info), 6);
-	if (dip_peer_set(dip_bpf_get_tables(dp->bpf), v->slot, info->number,
-			 any_mac(link.mac) ? link.mac : NULL, tunnel) == -ENOSPC)
+	if (dip_peer_set_mac(dip_bpf_get_tables(dp->bpf), v->slot, info->number,
+			     any_mac(link.mac) ? link.mac : NULL, tunnel) == -ENOSPC)
 		log_err("the peer table is full: cannot add the MAC of node %s", info->name);
 }
 

@@ -84,7 +84,7 @@ static uint32_t remote_responder(struct datapath *dp, const struct port_claim_ke
 	return home == datapath_own_node_number(dp) ? 0 : home;
 }
 
-void datapath_opening_begin(struct datapath *dp, const struct port_claim_key *k, const char *app)
+void datapath_port_open_on_claim_submit(struct datapath *dp, const struct port_claim_key *k, const char *app)
 {
 	const struct vip *v = datapath_port_get_exposed_vip(dp, k);
 
@@ -93,7 +93,7 @@ void datapath_opening_begin(struct datapath *dp, const struct port_claim_key *k,
 }
 
 /* If the claim failed, the port has another owner or none, and its slot must be rewritten. */
-void datapath_opening_decided(struct datapath *dp, const struct port_claim_key *k)
+void datapath_port_open_on_claim_result(struct datapath *dp, const struct port_claim_key *k)
 {
 	struct opening *o = find(dp, k);
 
@@ -103,7 +103,7 @@ void datapath_opening_decided(struct datapath *dp, const struct port_claim_key *
 	datapath_port_write_to_bpf(dp, k);
 }
 
-bool datapath_opening_pending(const struct datapath *dp, const struct port_claim_key *k)
+bool datapath_port_open_is_pending(const struct datapath *dp, const struct port_claim_key *k)
 {
 	return find(dp, k);
 }

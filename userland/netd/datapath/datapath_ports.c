@@ -27,8 +27,9 @@ const struct vip *datapath_port_get_exposed_vip(struct datapath *dp, const struc
 }
 
 /* A migrated TCP source port has no listener, so its slot is marked as leased. */
-void datapath_port_set_owner(struct datapath *dp, const struct vip *v, const struct port_claim_key *k,
-			     const struct port_claim_record *pv, uint16_t epoch, bool releasing)
+void datapath_port_write_owner_to_bpf(struct datapath *dp, const struct vip *v,
+				      const struct port_claim_key *k, const struct port_claim_record *pv,
+				      uint16_t epoch, bool releasing)
 {
 	if (pv->flags & PORT_SOURCE && !port_is_udp(k) && !releasing)
 		dip_port_slot_set_leased(dip_bpf_get_tables(dp->bpf), v->slot, false, k->port, pv->node);
@@ -53,20 +54,20 @@ static void on_queue_drained(void *arg, struct hold_key key)
 	if (!obj || obj->owner != datapath_own_node_number(dp) || !datapath_port_get_exposed_vip(dp, &k))
 		return;
 	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
-	datapath_port_set_owner(dp, v, &k, &pv, obj->epoch, false);
+	datapath_port_write_owner_to_bpf(dp, v, &k, &pv, obj->epoch, false);
 }
 
 /* For a port owned by this node: opens it, reinjects its queued packets first, or keeps queueing. */
 static void apply_own(struct datapath *dp, const struct vip *v, const struct port_claim_key *k,
 		      const struct port_claim_record *pv, uint16_t epoch)
 {
-	if (datapath_opening_pending(dp, k) || datapath_hold_is_release_deferred(dp, pv->app))
+	if (datapath_port_open_is_pending(dp, k) || datapath_hold_is_release_deferred(dp, pv->app))
 		return;
 	if (!dp->hold || !hold_is_held(dp->hold, datapath_hold_key_for_port(v, k))) {
-		datapath_port_set_owner(dp, v, k, pv, epoch, false);
+		datapath_port_write_owner_to_bpf(dp, v, k, pv, epoch, false);
 		return;
 	}
-	datapath_port_set_owner(dp, v, k, pv, epoch, true);
+	datapath_port_write_owner_to_bpf(dp, v, k, pv, epoch, true);
 	hold_release(dp->hold, datapath_hold_key_for_port(v, k), on_queue_drained, dp);
 }
 
@@ -83,8 +84,8 @@ static bool is_migrating_here(void *arg, uint8_t proto, uint16_t port)
 	const struct kddm_object *obj = kddm_find(c->dp->netd->sets.ports, &k, sizeof(k));
 	struct port_claim_record pv;
 
-	if (obj && port_is_ring(obj))
-		obj = datapath_group_member_on(c->dp, &k, datapath_own_node_number(c->dp), 0);
+	if (obj && port_object_is_ring(obj))
+		obj = datapath_lb_find_backend_on_node(c->dp, &k, datapath_own_node_number(c->dp), 0);
 	if (!obj)
 		return false;
 	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
@@ -154,7 +155,8 @@ static void slot_set_unclaimed(struct datapath *dp, const struct vip *v, bool ud
 static void shared_changed(struct datapath *dp, const struct vip *v, const struct port_claim_key *k)
 {
 	dip_bpf_set_port_stats_enabled(dp->bpf, v->slot, port_is_udp(k), k->port,
-				       datapath_group_member_on(dp, k, datapath_own_node_number(dp), 0));
+				       datapath_lb_find_backend_on_node(dp, k, datapath_own_node_number(dp),
+									0));
 	datapath_lb_group_write_to_bpf(dp, k);
 }
 
@@ -199,7 +201,7 @@ static void apply(struct datapath *dp, const struct kddm_object *obj)
 
 	if (!v)
 		return;
-	if (port_is_shared(obj)) {
+	if (port_object_is_load_balanced(obj)) {
 		shared_changed(dp, v, k);
 		return;
 	}
@@ -215,7 +217,7 @@ static void apply(struct datapath *dp, const struct kddm_object *obj)
 	} else if (pv.node == datapath_own_node_number(dp)) {
 		apply_own(dp, v, k, &pv, obj->epoch);
 	} else {
-		datapath_port_set_owner(dp, v, k, &pv, obj->epoch, false);
+		datapath_port_write_owner_to_bpf(dp, v, k, &pv, obj->epoch, false);
 		datapath_port_end_packet_hold(dp, v, k);
 	}
 }
@@ -232,7 +234,7 @@ void datapath_port_write_to_bpf(struct datapath *dp, const struct port_claim_key
 
 static void changed_insert(void *arg, const struct kddm_object *obj)
 {
-	if (port_is_shared(obj) || !datapath_port_delay_open_on_claim(arg, obj))
+	if (port_object_is_load_balanced(obj) || !datapath_port_delay_open_on_claim(arg, obj))
 		apply(arg, obj);
 }
 
@@ -275,7 +277,7 @@ static void reset_unclaimed_slots(struct datapath *dp, const struct vip *v, uint
 		k.port = (uint16_t)(first + i % n);
 		if (slot_is_unclaimed(dp, v, udp, k.port))
 			continue;
-		if (!kddm_find(dp->netd->sets.ports, &k, sizeof(k)) && !datapath_opening_pending(dp, &k))
+		if (!kddm_find(dp->netd->sets.ports, &k, sizeof(k)) && !datapath_port_open_is_pending(dp, &k))
 			slot_set_unclaimed(dp, v, udp, k.port);
 	}
 }
@@ -377,7 +379,7 @@ void datapath_ports_start_tracking(struct datapath *dp)
 		datapath_set_error(dp, "cannot track the cluster's port claims");
 }
 
-bool datapath_are_app_vips_up(struct datapath *dp, const char *app)
+bool datapath_are_app_vips_exposed(struct datapath *dp, const char *app)
 {
 	const struct kddm_object *obj;
 	struct port_claim_record pv;
@@ -402,7 +404,7 @@ bool datapath_is_holding_packets(struct datapath *dp)
 	{
 		const struct vip *v = datapath_port_get_exposed_vip(dp, obj->key);
 
-		if (!v || port_is_ring(obj))
+		if (!v || port_object_is_ring(obj))
 			continue;
 		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
 		if ((pv.state == PORT_HOLD && pv.node == datapath_own_node_number(dp)) ||
@@ -426,7 +428,8 @@ void datapath_destroy_leftover_connections(struct datapath *dp, const char *app)
 
 		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
 		if (!v || strcmp(pv.app, app) || pv.node == datapath_own_node_number(dp) ||
-		    (k->node && datapath_group_member_on(dp, k, datapath_own_node_number(dp), k->node)))
+		    (k->node &&
+		     datapath_lb_find_backend_on_node(dp, k, datapath_own_node_number(dp), k->node)))
 			continue;
 		addr = vip_ip_address(v);
 		n = sockdiag_destroy_addr(dp->diag, k->proto, &addr, k->port,

@@ -28,7 +28,7 @@ void ephemeral_ports_apply_to_kernel(struct datapath *dp);
  * Returns true while a VIP is exposed but its first lease, and thus the source routes, are still to come. A new
  * connection, or the reply of a UDP server with a wildcard address, would then have the node's own address.
  */
-bool ephemeral_ports_is_lease_pending(const struct datapath *dp);
+bool ephemeral_ports_is_first_lease_pending(const struct datapath *dp);
 /* Removes the kernel configuration. Called when the node leaves the cluster. */
 void ephemeral_ports_remove_kernel_config(struct datapath *dp);
 
@@ -56,6 +56,6 @@ void ephemeral_ports_unreserve_for_peer(struct datapath *dp, uint16_t first, uin
 /* Returns the node that leased the port, or 0. */
 uint32_t ephemeral_ports_find_lease_holder(const struct datapath *dp, uint16_t port);
 /* Returns true if the leasing node releases the port on request, provided that it is unused. */
-bool ephemeral_ports_is_releasable(const struct datapath *dp, uint16_t port);
+bool ephemeral_ports_lessee_can_release_port(const struct datapath *dp, uint16_t port);
 
 #endif

@@ -96,7 +96,7 @@ static uint64_t newest_ring(const struct datapath *dp)
 
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
-		if (port_is_ring(obj) && obj->version > newest)
+		if (port_object_is_ring(obj) && obj->version > newest)
 			newest = obj->version;
 	}
 	return newest;
@@ -114,7 +114,8 @@ static void write_reset_deadline(const struct group_heartbeat *p)
 	if (p->n && (until_ns <= uv_hrtime() || dip_bpf_time_to_jiffies(p->dp->bpf, until_ns, &jiffies)))
 		jiffies = 1; /* a deadline in the past */
 	for (uint64_t left = p->dp->groups.pulsed; left; left &= left - 1)
-		dip_group_doubt(dip_bpf_get_tables(p->dp->bpf), (unsigned int)__builtin_ctzll(left), jiffies);
+		dip_group_set_heartbeat_deadline(dip_bpf_get_tables(p->dp->bpf),
+						 (unsigned int)__builtin_ctzll(left), jiffies);
 }
 
 struct call {
@@ -216,7 +217,8 @@ static void on_heartbeat(void *arg, uint32_t from, json_t *request, struct peer_
 	 * Until the BPF tables are taken over, this node does not know which buckets the previous netd
 	 * served as a backup.
 	 */
-	if (dp && dp->bpf && dp->groups.pulse && datapath_groups_current(dp) && from <= NODES_MAX) {
+	if (dp && dp->bpf && dp->groups.pulse && datapath_lb_groups_are_synced_to_bpf(dp) &&
+	    from <= NODES_MAX) {
 		if (!field_true(request, "former"))
 			record_heartbeat(dp->groups.pulse, from);
 		if (dp->groups.pulse->of[from].state < PARTNER_UNHEARD)
@@ -331,7 +333,7 @@ static void on_pulse(uv_timer_t *t)
 	}
 	if (find_unreachable(p)) {
 		datapath_lb_groups_write_to_bpf(p->dp);
-		front_schedule_update(p->dp);
+		director_schedule_selection(p->dp);
 	}
 	if (is_outdated(p))
 		group_heartbeat_follow(p->dp);

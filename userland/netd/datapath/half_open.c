@@ -159,7 +159,7 @@ void datapath_expect_half_open_conns(struct datapath *dp, const uint8_t *file, s
 			expect(dp, &q);
 }
 
-void datapath_free_half_open_conns(void)
+void datapath_free_expected_half_open_conns(void)
 {
 	struct half *h;
 

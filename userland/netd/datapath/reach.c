@@ -48,7 +48,7 @@ struct series {
 	uint64_t due_ms, filtered_until_ms;
 	unsigned int turn, failures;
 	int tap; /* socket that watches the interface, or -1 */
-	struct reachability_fault fault;
+	struct vip_reachability_fault fault;
 	struct {
 		uint32_t node; /* 0 if no test is running */
 		struct link_entry link;
@@ -85,7 +85,7 @@ static struct setup setup_of(const struct datapath *dp, const struct vip *v)
 	struct setup s = {};
 
 	if (!dp->synced || !dp->bpf || !v->exposed || !v->link.carrier || dp->lease_ns <= uv_hrtime() ||
-	    dp->xdp_turn.step == TURN_LINK || front_pending(dp, v))
+	    dp->xdp_turn.step == TURN_LINK || director_selection_is_pending(dp, v))
 		return s;
 	s = (struct setup){v->value.since_ms,		v->flags,
 			   front_entry_get(dp, v).node, v->link.index,
@@ -96,10 +96,10 @@ static struct setup setup_of(const struct datapath *dp, const struct vip *v)
 
 /* ---- evaluating a test ---- */
 
-__attribute__((format(printf, 2, 3))) static struct reachability_fault fault(enum reach_cause cause,
-									     const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) static struct vip_reachability_fault fault(enum reach_cause cause,
+										 const char *fmt, ...)
 {
-	struct reachability_fault f = {.cause = cause};
+	struct vip_reachability_fault f = {.cause = cause};
 	va_list ap;
 
 	va_start(ap, fmt);
@@ -118,7 +118,7 @@ static const uint8_t *mac_for_clients(const struct vip *v)
 	return v->flags & DIP_VIP_FRONT ? v->link.mac : v->value.mac;
 }
 
-static struct reachability_fault explain_missed_probe(struct series *s, const char *from)
+static struct vip_reachability_fault explain_missed_probe(struct series *s, const char *from)
 {
 	const struct vip *v = vip_of(s);
 	struct ipaddr addr = vip_ip_address(v);
@@ -140,21 +140,21 @@ static struct reachability_fault explain_missed_probe(struct series *s, const ch
 			     mac_text(mac_for_clients(v), mac));
 	if (seen & TAP_RESOLVE || (watched && front_hooks_exist())) {
 		s->filtered_until_ms = uv_now(s->reach->dp->netd->loop) + FILTERED_MS;
-		return (struct reachability_fault){};
+		return (struct vip_reachability_fault){};
 	}
 	return fault(REACH_SEGMENT, "no frame from %s arrives on %s", from, v->link.name);
 }
 
 /* With a director, a reply from elsewhere alone is that of a proxy, as in virtual networks. */
-static struct reachability_fault check_resolution(const struct vip *v, bool resolved, const char *other,
-						  const char *from)
+static struct vip_reachability_fault check_resolution(const struct vip *v, bool resolved, const char *other,
+						      const char *from)
 {
 	int ignore;
 
 	if (other && (resolved || !(v->flags & DIP_VIP_FRONT)))
 		return fault(REACH_CONFLICT, "%.17s %sanswers ARP for it", other, resolved ? "also " : "");
 	if (resolved || other)
-		return (struct reachability_fault){};
+		return (struct vip_reachability_fault){};
 	ignore = vips_host_get_arp_ignore(v);
 	if (ignore > 2)
 		return fault(REACH_RESOLUTION, "ARP requests get no answer, because arp_ignore is %d",
@@ -163,7 +163,7 @@ static struct reachability_fault check_resolution(const struct vip *v, bool reso
 		     v->key.family == DIP_INET ? "ARP requests" : "neighbour solicitations", from);
 }
 
-static struct reachability_fault evaluate(struct series *s, const struct ipaddr *client, json_t *answer)
+static struct vip_reachability_fault evaluate(struct series *s, const struct ipaddr *client, json_t *answer)
 {
 	struct datapath *dp = s->reach->dp;
 	const char *from = datapath_node_name(dp, s->test.node);
@@ -176,7 +176,7 @@ static struct reachability_fault evaluate(struct series *s, const struct ipaddr 
 		return fault(REACH_ROUTING, "the kernel's routing does not accept its packets on %s",
 			     v->link.name);
 	if (!s->test.resolves)
-		return (struct reachability_fault){};
+		return (struct vip_reachability_fault){};
 	return check_resolution(v, field_true(answer, "resolved"), field_string(answer, "other"), from);
 }
 
@@ -191,7 +191,7 @@ static void watch_interface(struct series *s, bool on)
 }
 
 /* The text names the node that tested, so it is kept while the cause stays the same. */
-static void record(struct series *s, struct reachability_fault found)
+static void record(struct series *s, struct vip_reachability_fault found)
 {
 	struct ipaddr addr = vip_ip_address(vip_of(s));
 
@@ -204,7 +204,7 @@ static void record(struct series *s, struct reachability_fault found)
 	else if (vip_of(s)->used)
 		log_notice("the test of %s no longer fails", ipaddr_text(&addr));
 	s->fault = found;
-	front_schedule_update(s->reach->dp);
+	director_schedule_selection(s->reach->dp);
 }
 
 static void check_setup(struct series *s)
@@ -213,7 +213,7 @@ static void check_setup(struct series *s)
 
 	if (!memcmp(&is, &s->setup, sizeof(is)))
 		return;
-	record(s, (struct reachability_fault){});
+	record(s, (struct vip_reachability_fault){});
 	s->setup = is;
 	s->test.void_result = true;
 	s->filtered_until_ms = 0;
@@ -287,7 +287,7 @@ static void begin_test(struct series *s)
 	json_t *request;
 
 	if (!n) {
-		record(s, (struct reachability_fault){});
+		record(s, (struct vip_reachability_fault){});
 		s->due_ms = uv_now(dp->netd->loop) + EVERY_MS;
 		return;
 	}
@@ -318,11 +318,11 @@ static void on_tick(void *arg)
 	}
 }
 
-struct reachability_fault reachability_get_local_vip_fault(const struct datapath *dp, const struct vip *v)
+struct vip_reachability_fault reachability_get_local_vip_fault(const struct datapath *dp, const struct vip *v)
 {
 	if (v->link_lost)
-		return (struct reachability_fault){REACH_LINK, "the interface has no link"};
-	return dp->reach ? dp->reach->series[v->value.index].fault : (struct reachability_fault){};
+		return (struct vip_reachability_fault){REACH_LINK, "the interface has no link"};
+	return dp->reach ? dp->reach->series[v->value.index].fault : (struct vip_reachability_fault){};
 }
 
 int reachability_tests_start(struct datapath *dp)

@@ -36,7 +36,7 @@ enum reach_cause {
 	REACH_CAUSES,
 };
 
-struct reachability_fault {
+struct vip_reachability_fault {
 	enum reach_cause cause;
 	char text[200];
 };
@@ -47,13 +47,14 @@ int reachability_test_client_start(struct datapath *dp);
 void reachability_tests_stop(struct datapath *dp);
 void reachability_test_client_stop(struct datapath *dp);
 
-/* Returns this node's current result. front_schedule_update() is called when it changes. */
-struct reachability_fault reachability_get_local_vip_fault(const struct datapath *dp, const struct vip *v);
+/* Returns this node's current result. director_schedule_selection() is called when it changes. */
+struct vip_reachability_fault reachability_get_local_vip_fault(const struct datapath *dp,
+							       const struct vip *v);
 /* Returns the cause's name, which is part of the replicated entry and of the metrics. */
 const char *reachability_fault_cause_name(enum reach_cause cause);
 /* Returns true if any node has published a fault of the VIP. */
 bool reachability_vip_has_fault(const struct datapath *dp, const struct vip *v);
 /* Adds the published faults of all nodes to the problem list of `status`. */
-void reachability_list_problems(const struct datapath *dp, json_t *list);
+void vip_reachability_append_problems(const struct datapath *dp, json_t *list);
 
 #endif

@@ -234,7 +234,7 @@ static void detach_unused(struct datapath *dp)
 
 			if (!strncmp(e.name, prefix[i], n) && !vips_any_uses_interface(dp, e.name + n) &&
 			    (i || vips_xdp_may_detach_now(dp, e.name + n)))
-				dip_bpf_detach(dp->bpf, e.name);
+				dip_bpf_detach_link(dp->bpf, e.name);
 		}
 	}
 	vips_hooks_detach_unused(dp);
@@ -295,8 +295,9 @@ static int set_network(struct datapath *dp, struct vip *v, int rules_error)
 
 int vips_write_bpf_entry(struct datapath *dp, struct vip *v)
 {
-	struct dip_vip_spec spec = {
-		.family = v->key.family, .ifindex = v->link.index, .flags = front_flags(dp, v)};
+	struct dip_vip_spec spec = {.family = v->key.family,
+				    .ifindex = v->link.index,
+				    .flags = director_get_vip_bpf_flags(dp, v)};
 	struct ipaddr addr = vip_ip_address(v);
 	int slot;
 
@@ -327,11 +328,11 @@ static void withdraw(struct datapath *dp, struct vip *v)
 	if (!v->exposed)
 		return;
 	if (dp->bpf)
-		datapath_lb_groups_withdraw_vip(dp, v);
+		datapath_lb_groups_on_vip_withdraw(dp, v);
 	v->exposed = false;
 	v->hooks = HOOKS_NONE;
 	rtnl_add_or_del_local_route(dp->rtnl, false, &addr, v->link.index);
-	if (addr.family == DIP_INET) /* vips_host_apply_settings() may have added it */
+	if (addr.family == DIP_INET) /* vips_host_sync_addresses_and_nftables() may have added it */
 		rtnl_purge_address(dp->rtnl, &addr);
 	if (!v->link.bridge)
 		rtnl_add_or_del_mac_filter(dp->rtnl, false, v->link.index, v->value.mac);
@@ -556,7 +557,7 @@ void vips_apply_to_kernel(struct datapath *dp)
 	if (!dp->synced || member_node_is_witness(dp->netd->member, datapath_own_node_number(dp)))
 		return;
 	dp->postponed = false;
-	front_schedule_update(dp);
+	director_schedule_selection(dp);
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		was |= dp->vips[i].exposed;
 		any |= dp->vips[i].used;
@@ -565,7 +566,7 @@ void vips_apply_to_kernel(struct datapath *dp)
 	report_serving(dp);
 	rtnl_purge_own_objects(dp->rtnl, keep_config, dp);
 	ephemeral_ports_apply_to_kernel(dp);
-	vips_host_apply_settings(dp);
+	vips_host_sync_addresses_and_nftables(dp);
 	datapath_recreate_lost_hold_device(dp);
 	if (any) {
 		purge_tables(dp);
@@ -589,7 +590,7 @@ void vips_withdraw_all(struct datapath *dp)
 		withdraw(dp, &dp->vips[i]);
 	rtnl_purge_own_objects(dp->rtnl, keep_config, dp);
 	vips_host_install_routing_rules(dp);
-	vips_host_apply_settings(dp);
+	vips_host_sync_addresses_and_nftables(dp);
 }
 
 /* ---- apply callbacks ---- */

@@ -65,7 +65,7 @@ static void default_mac(struct datapath *dp, const struct ipaddr *addr, uint8_t 
 	struct member_cluster_status cluster;
 	uint64_t h = addr->family == DIP_INET ? a.a4 : a.a64[0] ^ dip_hash64(a.a64[1]);
 
-	member_describe_cluster(dp->netd->member, &cluster);
+	member_get_cluster_status(dp->netd->member, &cluster);
 	for (const char *c = cluster.id; *c; c++)
 		h = dip_hash64(h ^ (uint8_t)*c);
 	h = dip_hash64(h);
@@ -184,7 +184,7 @@ static const char *problem_of(const struct request *r, enum exposure exposure)
 
 	if (exposure != EXPOSED)
 		return "it is not exposed on all nodes";
-	if (r->changed && v && front_has_problem(r->dp, v))
+	if (r->changed && v && director_vip_is_unreachable(r->dp, v))
 		return "it has no director, or a takeover hook failed";
 	return NULL;
 }
@@ -215,10 +215,10 @@ static bool mode_pending(const struct request *r)
 {
 	const struct vip *v = vips_find_by_index(r->dp, r->value.index);
 
-	if (!v || !front_pending(r->dp, v))
+	if (!v || !director_selection_is_pending(r->dp, v))
 		return false;
 	/* A VIP that this node cannot expose may never get a director, so wait only briefly. */
-	if (!front_wanted(r->dp, v) || (!v->exposed && front_has_problem(r->dp, v)))
+	if (!director_is_used_by_vip(r->dp, v) || (!v->exposed && director_vip_is_unreachable(r->dp, v)))
 		return waited_ms(r) < FLOOD_TEST_MS;
 	return waited_ms(r) < HOOKS_MS;
 }
@@ -697,10 +697,10 @@ void vips_register_add_del_commands(struct datapath *dp)
 {
 	struct netd *n = dp->netd;
 
-	ctl_register(n->ctl, "vip-add", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_add, dp);
-	ctl_register(n->ctl, "vip-add-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, cmd_add_check,
-		     dp);
-	ctl_register(n->ctl, "vip-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_del, dp);
+	ctl_register_command(n->ctl, "vip-add", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_add, dp);
+	ctl_register_command(n->ctl, "vip-add-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN,
+			     cmd_add_check, dp);
+	ctl_register_command(n->ctl, "vip-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_del, dp);
 	if (peer_register_call_handler(n->peers, "vip-check", vips_on_peer_check_request, dp))
 		log_err("cannot register the peer handlers for VIPs");
 }

@@ -150,11 +150,11 @@ int vips_hooks_attach_tunnel(struct datapath *dp, int ifindex, const char *pin)
 		if (hooked != ifindex || dip_bpf_has_replaced_old_tables(dp->bpf))
 			err = dip_module_attach_device(dp->bpf, ifindex, SSI_DIP_TUNNEL);
 		if (!err)
-			dip_bpf_detach(dp->bpf, pin);
+			dip_bpf_detach_link(dp->bpf, pin);
 		return err;
 	}
 	if (dip_bpf_link_state(dp->bpf, DIP_PROG_TC_TUNNEL, ifindex, pin) != DIP_LINK_OURS)
-		err = dip_bpf_attach(dp->bpf, DIP_PROG_TC_TUNNEL, ifindex, 0, pin);
+		err = dip_bpf_attach_prog(dp->bpf, DIP_PROG_TC_TUNNEL, ifindex, 0, pin);
 	return err || !hooked ? err : dip_module_detach_device(hooked);
 }
 
@@ -164,16 +164,16 @@ static int attach_queue_hooks(struct datapath *dp, enum vip_hooks hooks, int ifi
 	int err;
 
 	if (hooks == HOOKS_EBPF) {
-		err = dip_bpf_attach(dp->bpf, DIP_PROG_TC_TAP, ifindex, 0, in);
-		err = err ?: dip_bpf_attach(dp->bpf, DIP_PROG_TC_BACK, ifindex, 0, out);
+		err = dip_bpf_attach_prog(dp->bpf, DIP_PROG_TC_TAP, ifindex, 0, in);
+		err = err ?: dip_bpf_attach_prog(dp->bpf, DIP_PROG_TC_BACK, ifindex, 0, out);
 		if (!err)
 			dip_module_detach_device(ifindex);
 		return err;
 	}
 	err = dip_module_attach_device(dp->bpf, ifindex, SSI_DIP_QUEUE);
 	if (!err) {
-		dip_bpf_detach(dp->bpf, in);
-		dip_bpf_detach(dp->bpf, out);
+		dip_bpf_detach_link(dp->bpf, in);
+		dip_bpf_detach_link(dp->bpf, out);
 	}
 	return err;
 }
@@ -208,9 +208,9 @@ static struct pin pin_of(const char *way, const struct vip *v)
 
 static int attach_bpf(struct datapath *dp, struct vip *v)
 {
-	int err = dip_bpf_attach(dp->bpf, DIP_PROG_TC_OUT, v->link.index, 0, pin_of("out", v).name);
+	int err = dip_bpf_attach_prog(dp->bpf, DIP_PROG_TC_OUT, v->link.index, 0, pin_of("out", v).name);
 
-	err = err ?: dip_bpf_attach(dp->bpf, DIP_PROG_TC_IN, v->link.index, 0, pin_of("in", v).name);
+	err = err ?: dip_bpf_attach_prog(dp->bpf, DIP_PROG_TC_IN, v->link.index, 0, pin_of("in", v).name);
 	if (err) {
 		snprintf(v->state, sizeof(v->state), "cannot attach to %s: %s", v->link.name,
 			 dip_bpf_last_error());
@@ -241,8 +241,8 @@ static int attach_module(struct datapath *dp, struct vip *v)
 			dip_module_detach_device(0);
 		return err;
 	}
-	dip_bpf_detach(dp->bpf, pin_of("out", v).name);
-	dip_bpf_detach(dp->bpf, pin_of("in", v).name);
+	dip_bpf_detach_link(dp->bpf, pin_of("out", v).name);
+	dip_bpf_detach_link(dp->bpf, pin_of("in", v).name);
 	v->hooks = HOOKS_NETFILTER;
 	return 0;
 }
@@ -266,7 +266,7 @@ static int switch_hooks(struct datapath *dp, struct vip *v, enum vip_hooks hooks
 		return err;
 	dp->postponed = true;
 	if (v->hooks == HOOKS_NETFILTER)
-		dip_bpf_detach(dp->bpf, pin_of("out", v).name);
+		dip_bpf_detach_link(dp->bpf, pin_of("out", v).name);
 	return v->hooks == HOOKS_NONE ? attach_bpf(dp, v) : 0;
 }
 

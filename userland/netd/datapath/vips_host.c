@@ -75,7 +75,7 @@ static void keep_nft_tables(struct datapath *dp)
 	*is = want;
 }
 
-void vips_host_apply_settings(struct datapath *dp)
+void vips_host_sync_addresses_and_nftables(struct datapath *dp)
 {
 	if (dp->state == DATAPATH_LOADING && dp->synced)
 		return;

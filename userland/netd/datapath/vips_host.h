@@ -23,7 +23,7 @@ struct vips_host_nft_state {
 /* Installs the routing rules of the exposed VIPs and removes all others. Returns 0 or -errno. */
 int vips_host_install_routing_rules(struct datapath *dp);
 /* Applies the other settings. Call this regularly too, because the kernel reports no change of some. */
-void vips_host_apply_settings(struct datapath *dp);
+void vips_host_sync_addresses_and_nftables(struct datapath *dp);
 /* Aborts the TCP connections on a VIP that the cluster no longer has. */
 void vips_host_abort_tcp_connections(struct datapath *dp, const struct ipaddr *addr);
 /* Returns the value of net.ipv4.conf.*.arp_ignore that applies to the VIP's interface. */

@@ -64,7 +64,7 @@ json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct
 			state = "degraded";
 		json_array_append_new(nodes, one);
 	}
-	if (here && (front_has_problem(dp, here) || reachability_vip_has_fault(dp, here)))
+	if (here && (director_vip_is_unreachable(dp, here) || reachability_vip_has_fault(dp, here)))
 		state = "degraded";
 	if (!dev[0] && v->index < DATAPATH_VIPS)
 		dev = dp->vips[v->index].link.name;
@@ -73,7 +73,7 @@ json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct
 		      dev, "mode", mode_names[v->mode <= VIP_TUNNEL ? v->mode : 0], "datapath",
 		      v->datapath ? "netfilter" : "ebpf", "mac", mac, "state", state, "index", v->index);
 	if (here)
-		front_describe(dp, here, o);
+		director_add_fields_to_vip_json(dp, here, o);
 	json_object_set_new(o, "nodes", nodes);
 	ctl_json_set_time_field(o, "since", v->since_ms);
 	return o;
@@ -115,7 +115,7 @@ static void cmd_vips(void *arg, struct ctl_request *ctl, json_t *args)
 
 static const char *vip_own_state(const struct datapath *dp, const struct vip *v)
 {
-	if (v->exposed && ephemeral_ports_is_lease_pending(dp))
+	if (v->exposed && ephemeral_ports_is_first_lease_pending(dp))
 		return VIP_STARTING;
 	return v->state[0] ? v->state : VIP_NOT_YET;
 }
@@ -142,7 +142,7 @@ static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call
 
 void vips_register_list_command(struct datapath *dp)
 {
-	ctl_register(dp->netd->ctl, "vips", CTL_MEMBER, cmd_vips, dp);
+	ctl_register_command(dp->netd->ctl, "vips", CTL_MEMBER, cmd_vips, dp);
 	if (peer_register_call_handler(dp->netd->peers, "vip-state", on_state, dp))
 		log_err("cannot register the peer handlers for VIPs");
 }

@@ -101,7 +101,7 @@ static void attach(struct datapath *dp, struct vip *v)
 	struct pin pin = pin_of(v->link.name);
 
 	v->xdp_waits = false;
-	if (dip_bpf_attach(dp->bpf, DIP_PROG_XDP, v->link.index, XDP_FLAGS_DRV_MODE, pin.name)) {
+	if (dip_bpf_attach_prog(dp->bpf, DIP_PROG_XDP, v->link.index, XDP_FLAGS_DRV_MODE, pin.name)) {
 		log_notice("no native XDP on %s, using tc only: %s", v->link.name, dip_bpf_last_error());
 		v->xdp = "none";
 		return;
@@ -116,7 +116,7 @@ void vips_xdp_attach(struct datapath *dp, struct vip *v)
 
 	if (!strcmp(dp->netd->conf.xdp, "off")) {
 		if (is != DIP_LINK_NONE)
-			dip_bpf_detach(dp->bpf, pin.name);
+			dip_bpf_detach_link(dp->bpf, pin.name);
 		v->xdp = "none";
 		return;
 	}
@@ -154,7 +154,7 @@ void vips_xdp_detach(struct datapath *dp, struct vip *v)
 		return;
 	if (vips_xdp_may_detach_now(dp, v->link.name) ||
 	    (is == DIP_LINK_OTHER && dip_bpf_has_replaced_old_tables(dp->bpf)))
-		dip_bpf_detach(dp->bpf, pin.name);
+		dip_bpf_detach_link(dp->bpf, pin.name);
 	else /* until this node's turn, XDP drops the same packets as the module */
 		v->xdp = mode_of(v->link.index);
 }
@@ -207,10 +207,10 @@ static void do_work(struct datapath *dp)
 	struct member_cluster_status cluster;
 	char ifname[IFNAMSIZ];
 
-	member_describe_cluster(dp->netd->member, &cluster);
+	member_get_cluster_status(dp->netd->member, &cluster);
 	if (!first) {
 		if (next_to_detach(dp, ifname))
-			dip_bpf_detach(dp->bpf, pin_of(ifname).name);
+			dip_bpf_detach_link(dp->bpf, pin_of(ifname).name);
 		vips_apply_to_kernel(dp);
 		return;
 	}
@@ -292,7 +292,7 @@ static bool others_suffice(struct datapath *dp)
 	const struct node_info *self = info_of(dp, datapath_own_node_number(dp));
 	struct member_cluster_status cluster;
 
-	member_describe_cluster(dp->netd->member, &cluster);
+	member_get_cluster_status(dp->netd->member, &cluster);
 	return self && self->lease_ms >= LEASE_MS && cluster.voters_up > 2 && !cluster.one_death_from_loss;
 }
 
@@ -355,7 +355,7 @@ static bool advance_turn(struct datapath *dp)
 			return true;
 		}
 		if (now - t->granted_ms < GRANT_MS ||
-		    (member_yield_leadership(dp->netd->member) && now - t->granted_ms < LEAD_MS))
+		    (member_try_transfer_leadership(dp->netd->member) && now - t->granted_ms < LEAD_MS))
 			return false;
 		do_work(dp);
 		uv_update_time(dp->netd->loop);

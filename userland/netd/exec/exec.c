@@ -179,7 +179,7 @@ int exec_start(struct netd *n)
 	int err = peer_register_call_handler(n->peers, "exec-check", peer_check, n);
 
 	/* ctl_exec() logs the request with its command. */
-	ctl_register(n->ctl, "exec", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_exec, n);
+	ctl_register_command(n->ctl, "exec", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_exec, n);
 	return err || strcmp(n->conf.exec, "yes")
 		       ? err
 		       : peer_register_stream_handler(n->peers, "exec", peer_exec, n);

@@ -179,7 +179,9 @@ static void ctl_put(void *arg, struct ctl_request *r, json_t *args)
 
 int rolling_state_start(struct netd *n)
 {
-	ctl_register(n->ctl, "rolling-state", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_state, n);
-	ctl_register(n->ctl, "rolling-put", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_put, n);
+	ctl_register_command(n->ctl, "rolling-state", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN,
+			     ctl_state, n);
+	ctl_register_command(n->ctl, "rolling-put", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_put,
+			     n);
 	return peer_register_call_handler(n->peers, "rolling-locked", peer_locked, n);
 }

@@ -60,7 +60,7 @@ int member_new(const struct member_params *p, struct member **out)
 	snprintf(m->keys.path, sizeof(m->keys.path), "%s", p->key_path);
 	snprintf(m->keys.state_dir, sizeof(m->keys.state_dir), "%s", p->state_dir);
 	snprintf(m->run_dir, sizeof(m->run_dir), "%s", p->run_dir);
-	member_engine_init(m);
+	member_consensus_init(m);
 	member_settings_init(m);
 	r = member_peer_links_init(m);
 	if (r < 0)
@@ -68,19 +68,19 @@ int member_new(const struct member_params *p, struct member **out)
 	kddm_add_observer(m->nodes, &nodes_linker, m);
 	member_feature_level_init(m);
 	member_raft_transport_init(m);
-	member_generation_init(m);
+	member_cluster_generation_init(m);
 	r = member_clone_detection_init(m);
 	if (r < 0)
 		return r;
-	member_self_state_init(m);
+	member_own_node_state_init(m);
 	member_leader_state_init(m);
 	member_prev_term_lease_init(m);
 	member_voter_reconfig_init(m);
 	member_failure_detector_init(m);
-	member_join_register_handler(m);
+	member_register_join_request_handler(m);
 	member_leave_init(m);
 	member_quorum_recovery_init(m);
-	member_disk_init(m);
+	member_disk_monitor_init(m);
 	member_known_addresses_init(m);
 	member_key_rotation_init(m);
 	member_drain_init(m);
@@ -146,6 +146,6 @@ int member_rejoin_cluster_at_startup(struct member *m)
 		return r < 0 ? r : -ENOKEY;
 	}
 	if (m->id.rejoin[0])
-		return 0; /* member_generation_tick() will rejoin */
-	return member_start_engine_from_disk(m);
+		return 0; /* member_cluster_generation_tick() will rejoin */
+	return member_consensus_start_from_disk(m);
 }

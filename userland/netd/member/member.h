@@ -182,7 +182,7 @@ void member_stop(struct member *m, bool planned, unsigned int hold_ms, void (*st
 
 /* ---- node queries ---- */
 
-enum member_status member_get_status(const struct member *m);
+enum member_status member_get_own_status(const struct member *m);
 const char *member_status_name(enum member_status s);
 uint32_t member_own_node_number(const struct member *m);  /* 0 when idle */
 const char *member_own_node_name(const struct member *m); /* "" when idle */
@@ -207,7 +207,7 @@ void member_request_extended_lease(struct member *m, unsigned int ms);
  * Returns true if this node is the leader and another node could take over. In that case, also starts or
  * retries a leadership transfer.
  */
-bool member_yield_leadership(struct member *m);
+bool member_try_transfer_leadership(struct member *m);
 /*
  * Report whether this node's data path is ready. Only then can the node be the default responder for ports.
  */
@@ -243,7 +243,7 @@ struct member_cluster_status {
 	const char *failure; /* log, disk, address, split-brain or cloned-node error, or NULL */
 	const char *failure_remedy;
 };
-void member_describe_cluster(struct member *m, struct member_cluster_status *out);
+void member_get_cluster_status(struct member *m, struct member_cluster_status *out);
 
 /* ---- replicated settings: the `conf` table ---- */
 /* Keys and values are strings. member_setting_definition_at() enumerates the settings that administrators may change. */

@@ -92,7 +92,7 @@ void member_for_each_node(struct member *m, void (*fn)(void *arg, const struct m
 		n.latency_us = peers_latency_us(m->peers, info->number);
 		if (member_is_leader(m)) {
 			n.applied = member_leader_node_applied_index(m, info->number);
-			n.lease_left_ms = member_leader_lease_left_ms(m, info);
+			n.lease_left_ms = member_leader_node_lease_left_ms(m, info);
 		}
 		if (info->number == m->self) {
 			n.applied = kddm_get_state_machine(m->kddm)->index;
@@ -122,7 +122,7 @@ static void count_nodes(struct member *m, struct member_cluster_status *out)
 	}
 }
 
-void member_describe_cluster(struct member *m, struct member_cluster_status *out)
+void member_get_cluster_status(struct member *m, struct member_cluster_status *out)
 {
 	uint64_t granted_ns = member_get_own_lease(m)->granted_ns;
 
@@ -146,9 +146,9 @@ void member_describe_cluster(struct member *m, struct member_cluster_status *out
 	out->applied_index = kddm_get_state_machine(m->kddm)->index;
 	out->failure = member_disk_describe_failure(m, &out->failure_remedy);
 	if (!out->failure)
-		out->failure = member_clone_describe_failure(m, &out->failure_remedy);
+		out->failure = member_clone_describe_conflict(m, &out->failure_remedy);
 	if (!out->failure)
-		out->failure = member_generation_describe_failure(m, &out->failure_remedy);
+		out->failure = member_cluster_generation_describe_conflict(m, &out->failure_remedy);
 	if (!out->failure)
 		out->failure = member_version_describe_failure(m, &out->failure_remedy);
 	if (!m->raft)

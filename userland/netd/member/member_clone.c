@@ -252,8 +252,8 @@ bool member_refuse_if_clone(struct member *m, struct secure_conn *c, json_t *hel
 		return false;
 	}
 	probe_address(t, info, c, instance);
-	secure_refuse(c, 1, "netd retries automatically",
-		      "another netd instance used this node's identity a moment ago");
+	secure_conn_refuse_hello(c, 1, "netd retries automatically",
+				 "another netd instance used this node's identity a moment ago");
 	return true;
 }
 
@@ -264,7 +264,7 @@ void member_clone_on_hello_refused(struct member *m, json_t *reply)
 	const char *other = field_string(reply, "twin");
 	const char *from = field_string(reply, "from");
 
-	if (!other || !member_engine_is_running(m) || member_is_stopping(m) ||
+	if (!other || !member_consensus_is_running(m) || member_is_stopping(m) ||
 	    m->twins->second == SECOND_TOLD || member_holds_lease(m))
 		return; /* a machine that holds a lease is the accepted instance */
 	snprintf(m->twins->failure, sizeof(m->twins->failure),
@@ -275,15 +275,15 @@ void member_clone_on_hello_refused(struct member *m, json_t *reply)
 
 void member_clone_detection_tick(struct member *m)
 {
-	if (m->twins->second != SECOND_TOLD || !member_engine_is_running(m) || member_is_stopping(m))
+	if (m->twins->second != SECOND_TOLD || !member_consensus_is_running(m) || member_is_stopping(m))
 		return;
 	m->twins->second = SECOND_ENDED;
 	log_err("%s; " SECOND_REMEDY, m->twins->failure);
-	member_self_fence(m);
-	member_engine_stop(m, NULL);
+	member_own_node_fence(m);
+	member_consensus_stop(m, NULL);
 }
 
-const char *member_clone_describe_failure(const struct member *m, const char **remedy)
+const char *member_clone_describe_conflict(const struct member *m, const char **remedy)
 {
 	if (m->twins->second == SECOND_ENDED) {
 		*remedy = SECOND_REMEDY;

@@ -264,9 +264,10 @@ static void change_done(void *arg, int status, uint64_t index)
 	if (!status)
 		c->done(c->arg, NULL);
 	else
-		member_complete_with_error(c->done, c->arg, status == -EAGAIN || status == -ETIMEDOUT ? 3 : 1,
-					   "see `netctl status`", "the setting was not changed: %s",
-					   strerror(-status));
+		member_call_done_with_error(c->done, c->arg,
+					    status == -EAGAIN || status == -ETIMEDOUT ? 3 : 1,
+					    "see `netctl status`", "the setting was not changed: %s",
+					    strerror(-status));
 	free(c);
 }
 
@@ -278,13 +279,13 @@ void member_set_setting(struct member *m, const char *key, const char *value, me
 	struct conf_change *c;
 
 	if (wrong) {
-		member_complete_with_error(done, arg, 2, "`netctl set` lists the settings",
-					   "%s %s, not \"%s\"", key, wrong, value);
+		member_call_done_with_error(done, arg, 2, "`netctl set` lists the settings",
+					    "%s %s, not \"%s\"", key, wrong, value);
 		return;
 	}
 	if (!*key || !conf_valid(key, strlen(key), value, strlen(value))) {
-		member_complete_with_error(done, arg, 2, "see netctl(8), set",
-					   "invalid setting name or value");
+		member_call_done_with_error(done, arg, 2, "see netctl(8), set",
+					    "invalid setting name or value");
 		return;
 	}
 	c = must(calloc(1, sizeof(*c)));

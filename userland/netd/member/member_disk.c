@@ -123,7 +123,7 @@ static void rejoin(struct member *m)
 
 	m->disk->rejoining = true;
 	/* End the incarnation that ran with the old log. */
-	member_self_fence(m);
+	member_own_node_fence(m);
 	member_raft_log_rename_as_damaged(m);
 	r = member_raft_prepare_log_dir(m, true);
 	if (!r && !strcmp(m->id.transport, "tipc"))
@@ -131,8 +131,8 @@ static void rejoin(struct member *m)
 	if (!r)
 		r = member_state_save(m);
 	if (!r)
-		r = member_engine_start(m, false);
-	if (r < 0 && member_disk_on_engine_start_failure(m, r) < 0)
+		r = member_consensus_start(m, false);
+	if (r < 0 && member_disk_on_consensus_start_failure(m, r) < 0)
 		log_err("cannot start with an empty Raft log: %s", strerror(-r));
 }
 
@@ -175,7 +175,7 @@ static void rejoin_tick(struct member *m, uint64_t now)
 		member_raft_log_delete_damaged(m);
 		clear_trouble(m, TROUBLE_DAMAGED, NULL);
 		log_notice("readmitted to the cluster with a complete log");
-	} else if (member_engine_is_running(m) && !member_own_node_info(m)) {
+	} else if (member_consensus_is_running(m) && !member_own_node_info(m)) {
 		request_readmission(m, now);
 	}
 }
@@ -245,7 +245,7 @@ static int damaged(struct member *m, const char *why)
 			    "run `netctl leave` and create a new cluster; the cluster state is lost",
 			    "the log of this node is damaged (%s) and no other node is known to have a copy",
 			    why);
-	member_engine_stop(m, on_halted);
+	member_consensus_stop(m, on_halted);
 	return 0;
 }
 
@@ -266,13 +266,13 @@ static void halt_diverged(struct member *m)
 	if (member_state_save(m) < 0)
 		log_err("cannot write to %s: the divergence will be forgotten when netd restarts",
 			m->state_dir);
-	member_self_fence(m);
-	member_engine_stop(m, NULL);
+	member_own_node_fence(m);
+	member_consensus_stop(m, NULL);
 }
 
 /* ---- startup ---- */
 
-int member_disk_on_engine_start_failure(struct member *m, int r)
+int member_disk_on_consensus_start_failure(struct member *m, int r)
 {
 	bool wait = can_wait(r) || r == -EADDRNOTAVAIL;
 
@@ -281,15 +281,15 @@ int member_disk_on_engine_start_failure(struct member *m, int r)
 	if (!wait)
 		return r;
 	schedule_retry(m, r);
-	member_engine_stop(m, on_halted);
+	member_consensus_stop(m, on_halted);
 	return 0;
 }
 
-int member_start_engine_from_disk(struct member *m)
+int member_consensus_start_from_disk(struct member *m)
 {
 	int r;
 
-	member_engine_on_saved_state_found(m);
+	member_consensus_on_saved_membership(m);
 	if (m->id.diverged[0]) {
 		report_diverged(m);
 		return 0;
@@ -298,9 +298,9 @@ int member_start_engine_from_disk(struct member *m)
 	if (r == -ENODATA || r == -EILSEQ)
 		return damaged(m, "it is missing, or its metadata files are truncated");
 	if (!r)
-		r = member_engine_start(m, false);
+		r = member_consensus_start(m, false);
 	if (r < 0)
-		return member_disk_on_engine_start_failure(m, r);
+		return member_disk_on_consensus_start_failure(m, r);
 	/* If netd was killed while joining, the log is empty or does not list this node yet. */
 	m->disk->rejoining = kddm_raft_role(m->raft, m->id.raft_id) < 0;
 	return 0;
@@ -325,7 +325,7 @@ static bool others_vote(struct member *m)
 static void check_write_stall(struct member *m, uint64_t now)
 {
 	uint64_t done;
-	bool running = member_engine_is_running(m) && m->raft,
+	bool running = member_consensus_is_running(m) && m->raft,
 	     waiting = running && kddm_raft_writes(m->raft, &done);
 
 	/*
@@ -354,7 +354,7 @@ static void check_write_stall(struct member *m, uint64_t now)
 		    "writes to the replicated log have been stalled for %d s%s", STALLED_MS / 1000,
 		    member_disk_is_full(m) ? ": the disk is full" : "");
 	if (member_is_leader(m) && others_vote(m))
-		member_hand_over_leadership(m);
+		member_start_leadership_transfer(m);
 }
 
 /*
@@ -363,7 +363,7 @@ static void check_write_stall(struct member *m, uint64_t now)
  */
 static void check_commit_stall(struct member *m, uint64_t now)
 {
-	uint64_t commit = member_engine_is_running(m) && m->raft && member_is_leader(m)
+	uint64_t commit = member_consensus_is_running(m) && m->raft && member_is_leader(m)
 				  ? kddm_raft_commit_index(m->raft)
 				  : 0;
 	bool waiting = commit && commit < kddm_raft_last_index(m->raft) && member_holds_lease(m);
@@ -423,7 +423,7 @@ static void handle_forgot(void *arg, uint32_t from, json_t *request, struct peer
 	peer_call_answer(call, json_object());
 }
 
-void member_disk_init(struct member *m)
+void member_disk_monitor_init(struct member *m)
 {
 	m->disk = must(calloc(1, sizeof(*m->disk)));
 	m->disk->first_ms = m->params.log_failed_ms;
@@ -437,7 +437,8 @@ void member_disk_init(struct member *m)
  */
 static bool check_lost_entries(struct member *m, uint64_t now)
 {
-	uint64_t last = member_engine_is_running(m) && m->raft ? kddm_raft_last_index(m->raft) : UINT64_MAX;
+	uint64_t last = member_consensus_is_running(m) && m->raft ? kddm_raft_last_index(m->raft)
+								  : UINT64_MAX;
 	char why[120];
 
 	if (!m->disk->forgot || last >= m->disk->forgot || kddm_raft_term(m->raft) != m->disk->forgot_term) {
@@ -460,12 +461,12 @@ static void retry_start(struct member *m)
 	int r;
 
 	m->disk->next_ms = next_try_ms(m);
-	r = member_start_engine_from_disk(m);
+	r = member_consensus_start_from_disk(m);
 	if (r < 0) { /* a different error, for example the port is in use */
 		set_trouble(m, TROUBLE_WAITS, "see netd's log; netd retries automatically",
 			    "this node cannot participate in the cluster: %s", strerror(-r));
-		member_engine_stop(m, NULL);
-	} else if (member_engine_is_running(m)) {
+		member_consensus_stop(m, NULL);
+	} else if (member_consensus_is_running(m)) {
 		clear_trouble(m, TROUBLE_WAITS, NULL);
 	}
 }
@@ -489,7 +490,7 @@ static void halt_broken(struct member *m, uint64_t now)
 		"the replicated log cannot be written: %s", text);
 	m->disk->next_ms = next_try_ms(m);
 	if (m->disk->next_ms >= now + FAST_RETRY_MS)
-		member_engine_stop(m, NULL);
+		member_consensus_stop(m, NULL);
 }
 
 void member_disk_on_cluster_left(struct member *m)
@@ -502,22 +503,22 @@ bool member_is_rejoining_with_empty_log(const struct member *m)
 	return m->disk->rejoining;
 }
 
-void member_disk_tick(struct member *m)
+void member_disk_monitor_tick(struct member *m)
 {
 	uint64_t now = member_now_ms();
 	const char *text;
 
-	if (member_engine_is_running(m) && now - m->disk->failed_ms >= STABLE_MS)
+	if (member_consensus_is_running(m) && now - m->disk->failed_ms >= STABLE_MS)
 		m->disk->first_ms = 0;
 	if (member_is_stopping(m) || !member_belongs_to_cluster(m) || m->id.diverged[0])
 		return;
-	if (member_engine_is_running(m) && m->raft && kddm_raft_diverged(m->raft)) {
+	if (member_consensus_is_running(m) && m->raft && kddm_raft_diverged(m->raft)) {
 		halt_diverged(m);
 		return;
 	}
 	if (m->disk->rejoining)
 		rejoin_tick(m, now);
-	if (member_engine_is_running(m) && m->raft && kddm_raft_broken(m->raft))
+	if (member_consensus_is_running(m) && m->raft && kddm_raft_broken(m->raft))
 		halt_broken(m, now);
 	if (check_lost_entries(m, now))
 		return;
@@ -525,7 +526,7 @@ void member_disk_tick(struct member *m)
 	check_commit_stall(m, now);
 	if (m->disk->trouble == TROUBLE_WAITS && now >= m->disk->next_ms && !m->secure)
 		retry_start(m);
-	text = member_engine_is_running(m) && m->raft ? kddm_raft_failure(m->raft) : NULL;
+	text = member_consensus_is_running(m) && m->raft ? kddm_raft_failure(m->raft) : NULL;
 	if (text && m->disk->trouble == TROUBLE_NONE) {
 		set_trouble(m, TROUBLE_BROKEN,
 			    "netd is restarting; if this recurs, check the disk that holds /var/lib/netssi",

@@ -25,12 +25,12 @@ static void engine_transition(struct member *m, enum member_engine_event event)
 	m->parts->engine = (enum member_engine)next;
 }
 
-enum member_engine member_get_lifecycle_state(const struct member *m)
+enum member_engine member_consensus_get_state(const struct member *m)
 {
 	return m->parts->engine;
 }
 
-bool member_engine_is_running(const struct member *m)
+bool member_consensus_is_running(const struct member *m)
 {
 	return m->parts->engine == ENGINE_RUNS;
 }
@@ -40,7 +40,7 @@ bool member_belongs_to_cluster(const struct member *m)
 	return m->parts->engine != ENGINE_OUT;
 }
 
-void member_engine_on_saved_state_found(struct member *m)
+void member_consensus_on_saved_membership(struct member *m)
 {
 	engine_transition(m, ENGINE_BELONGS);
 }
@@ -219,7 +219,7 @@ static int start_bearer(struct member *m)
 	return m->bearer || strcmp(m->id.transport, "tipc") ? 0 : bearer_start(&p, &m->bearer);
 }
 
-int member_engine_start(struct member *m, bool bootstrap)
+int member_consensus_start(struct member *m, bool bootstrap)
 {
 	struct secure_context_params sp = {.loop = m->params.loop,
 					   .insecure = m->insecure,
@@ -240,17 +240,17 @@ int member_engine_start(struct member *m, bool bootstrap)
 	engine_transition(m, ENGINE_START);
 	member_known_addresses_load(m);
 	member_key_rotation_reset_state(m);
-	member_failure_detector_start(m);
+	member_tipc_topology_watch_start(m);
 	member_fail_pending_table_requests(m);
 	m->self = 0;
 	peers_start(m->peers, m->secure);
-	kddm_start(m->kddm);
+	kddm_close_set_registration(m->kddm);
 	member_begin_incarnation(m, false);
 	r = start_listening(m);
 	if (!r)
 		r = start_raft(m, bootstrap);
 	if (!r && m->id.recover) {
-		member_begin_recovery_settling(m);
+		member_schedule_eviction_after_recovery(m);
 		m->id.recover = false;
 		r = member_state_save(m);
 	}
@@ -280,16 +280,16 @@ static void on_raft_closed(void *arg)
 		on_secure_closed(m);
 }
 
-void member_engine_stop(struct member *m, void (*halted)(struct member *m))
+void member_consensus_stop(struct member *m, void (*halted)(struct member *m))
 {
 	struct kddm_raft *raft = m->raft;
 
 	engine_transition(m, ENGINE_HALT);
 	member_key_rotation_stop(m);
-	member_failure_detector_stop(m);
+	member_tipc_topology_watch_stop(m);
 	member_clone_forget_instance_ids(m);
 	m->parts->halted = halted;
-	member_leader_resign(m);
+	member_leader_state_reset(m);
 	member_voter_reconfig_stop(m);
 	kddm_set_local_node_identity(m->kddm, 0, 0);
 	kddm_run_done_callbacks(m->kddm);
@@ -326,19 +326,19 @@ static void after_leaving(struct member *m)
 	member_join_leave_op_on_cluster_left(m);
 }
 
-void member_stop_engine_and_wipe_state(struct member *m)
+void member_consensus_stop_and_wipe_state(struct member *m)
 {
 	if (member_is_stopping(m))
 		return;
-	if (member_get_lifecycle_state(m) == ENGINE_STOPPED) {
+	if (member_consensus_get_state(m) == ENGINE_STOPPED) {
 		after_leaving(m); /* the engine was not running */
-	} else if (member_engine_is_running(m)) {
+	} else if (member_consensus_is_running(m)) {
 		member_lease_give_up_now(m);
-		member_engine_stop(m, after_leaving);
+		member_consensus_stop(m, after_leaving);
 	}
 }
 
-void member_engine_init(struct member *m)
+void member_consensus_init(struct member *m)
 {
 	m->parts = must(calloc(1, sizeof(*m->parts)));
 	m->kddm = kddm_new(&env, m);

@@ -43,7 +43,7 @@ struct member_generations {
 	} other;
 };
 
-void member_generation_init(struct member *m)
+void member_cluster_generation_init(struct member *m)
 {
 	m->generations = must(calloc(1, sizeof(*m->generations)));
 }
@@ -124,11 +124,11 @@ static void note_conflicting_cluster(struct member *m, const char *address)
 
 	snprintf(o->text, sizeof(o->text), OTHER_TEXT, address ?: "an unknown address");
 	o->seen_ms = member_now_ms();
-	if (member_log_once(m, o->text))
+	if (member_log_text_check_and_mark_new(m, o->text))
 		log_err("%s; " OTHER_REMEDY, o->text);
 }
 
-const char *member_generation_describe_failure(const struct member *m, const char **remedy)
+const char *member_cluster_generation_describe_conflict(const struct member *m, const char **remedy)
 {
 	const struct other *o = &m->generations->other;
 
@@ -173,7 +173,7 @@ bool member_refuse_if_other_generation(struct member *m, struct secure_conn *c, 
 	return true;
 }
 
-bool member_generation_on_hello_refused(struct member *m, json_t *reply)
+bool member_cluster_generation_on_hello_refused(struct member *m, json_t *reply)
 {
 	const char *tcp = field_string(reply, "rejoin");
 	struct cluster_generation theirs;
@@ -198,7 +198,7 @@ static void on_probe_reply(void *arg, int status, json_t *reply, int fd)
 
 	m->generations->other.dialing = false;
 	if (status == -EREMOTEIO)
-		member_generation_on_hello_refused(m, reply);
+		member_cluster_generation_on_hello_refused(m, reply);
 }
 
 static const struct node_info *next_dead(struct member *m)
@@ -230,8 +230,8 @@ static void probe_dead_nodes(struct member *m, uint64_t now)
 	struct other *o = &m->generations->other;
 	const struct node_info *info;
 
-	if (!m->id.generation.number || !member_engine_is_running(m) || !member_is_leader(m) || o->dialing ||
-	    retry_step(&o->dial, DIAL_MS, now) != RETRY_TRY)
+	if (!m->id.generation.number || !member_consensus_is_running(m) || !member_is_leader(m) ||
+	    o->dialing || retry_step(&o->dial, DIAL_MS, now) != RETRY_TRY)
 		return;
 	info = next_dead(m);
 	if (!info)
@@ -255,7 +255,7 @@ static void abandon_generation(struct member *m)
 
 	strcpy(by, m->generations->newer);
 	m->generations->newer[0] = 0;
-	if (!member_engine_is_running(m) || member_is_stopping(m) || m->id.rejoin[0])
+	if (!member_consensus_is_running(m) || member_is_stopping(m) || m->id.rejoin[0])
 		return;
 	log_err("the cluster was rebuilt without %s; releasing its resources and rejoining through %s",
 		m->id.name, by);
@@ -305,7 +305,7 @@ static void rejoin(struct member *m)
 	explicit_bzero(secret, sizeof(secret));
 }
 
-void member_generation_tick(struct member *m)
+void member_cluster_generation_tick(struct member *m)
 {
 	uint64_t now = member_now_ms();
 

@@ -147,17 +147,17 @@ static inline uint64_t member_now_ms(void)
 }
 uint64_t member_unix_time_ms(void);
 /* member_engine.c */
-void member_engine_init(struct member *m);
-enum member_engine member_get_lifecycle_state(const struct member *m);
-bool member_engine_is_running(const struct member *m);
-bool member_belongs_to_cluster(const struct member *m);	   /* in a cluster, running or not */
-void member_engine_on_saved_state_found(struct member *m); /* on-disk state shows membership */
+void member_consensus_init(struct member *m);
+enum member_engine member_consensus_get_state(const struct member *m);
+bool member_consensus_is_running(const struct member *m);
+bool member_belongs_to_cluster(const struct member *m);	     /* in a cluster, running or not */
+void member_consensus_on_saved_membership(struct member *m); /* on-disk state shows membership */
 /* start the engine; m->id must be set */
-int member_engine_start(struct member *m, bool bootstrap);
-void member_engine_stop(struct member *m,
-			void (*halted)(struct member *m)); /* stop it; `halted` may be NULL */
+int member_consensus_start(struct member *m, bool bootstrap);
+void member_consensus_stop(struct member *m,
+			   void (*halted)(struct member *m)); /* stop it; `halted` may be NULL */
 /* stop, wipe the state, become idle */
-void member_stop_engine_and_wipe_state(struct member *m);
+void member_consensus_stop_and_wipe_state(struct member *m);
 
 /* member_loop.c */
 void member_event_loop_init_handles(struct member *m);
@@ -172,7 +172,7 @@ void member_disconnect_peer_deferred(struct member *m, uint32_t node);
 void member_event_loop_close_handles(struct member *m, void (*closed)(struct member *m));
 
 /* member_self.c */
-void member_self_state_init(struct member *m);
+void member_own_node_state_init(struct member *m);
 const struct node_info *member_own_node_info(struct member *m); /* this node's entry in `nodes`, or NULL */
 void member_fill_own_node_info(struct member *m, struct node_info *info);
 bool member_has_caught_up(const struct member *m); /* the replicated tables have caught up */
@@ -192,11 +192,11 @@ void member_fail_pending_table_requests(
 void member_update_status(struct member *m);
 void member_begin_incarnation(struct member *m, bool next); /* `next`: use a new incarnation */
 void member_end_incarnation(struct member *m);		    /* the next start uses a new incarnation */
-void member_self_fence(struct member *m);		    /* the same, and fence this node now */
+void member_own_node_fence(struct member *m);		    /* the same, and fence this node now */
 void member_on_lease_granted(struct member *m, const struct lease_grant *g);
-void member_self_tick(struct member *m);
-void member_self_check_caught_up(struct member *m);   /* each loop iteration: check for catch-up */
-void member_self_report_if_lagging(struct member *m); /* report if this node is lagging */
+void member_own_node_tick(struct member *m);
+void member_own_node_check_caught_up(struct member *m);	  /* each loop iteration: check for catch-up */
+void member_own_node_report_if_lagging(struct member *m); /* report if this node is lagging */
 
 /* member_stop.c */
 void member_shutdown_state_init(struct member *m);
@@ -208,7 +208,7 @@ void member_shutdown_tick(struct member *m);
 void member_leader_state_init(struct member *m);
 uint32_t member_get_leader(const struct member *m);	    /* node number; 0 if none, or not in `nodes` */
 uint64_t member_leader_raft_id(const struct member *m);	    /* the leader's Raft ID */
-void member_leader_resign(struct member *m);		    /* called when the engine stops */
+void member_leader_state_reset(struct member *m);	    /* called when the engine stops */
 uint64_t member_leader_since_ms(const struct member *m);    /* time of this node's election */
 bool member_leader_may_grant_lease(const struct member *m); /* leader: an entry of this term is applied */
 bool member_leader_is_caught_up(const struct member *m);    /* leader: earlier terms' entries are applied */
@@ -218,7 +218,7 @@ void member_leader_check_node_leases(struct member *m); /* each loop iteration *
 void member_leader_on_lease_renew_request(struct member *m, uint32_t from,
 					  const struct lease_renew_request *r);
 void member_leader_on_lease_round_ack(struct member *m, uint32_t from, uint64_t round, uint64_t term);
-void member_leader_on_node_awaits_persist(
+void member_leader_add_log_persist_waiter(
 	struct member *m, uint32_t node); /* `node` waits for entries that the leader is writing to disk */
 void member_leader_notify_log_persisted(struct member *m); /* each loop iteration */
 /*
@@ -227,11 +227,11 @@ void member_leader_notify_log_persisted(struct member *m); /* each loop iteratio
  */
 void member_leader_remove_node(struct member *m, const struct node_info *info, bool silent);
 /* Returns true if the removal of this node was requested recently. */
-bool member_leader_removal_is_requested(const struct member *m, const struct node_info *info);
+bool member_leader_is_node_removal_requested(const struct member *m, const struct node_info *info);
 /* The leader's view of a node: applied index, remaining lease time, and whether renewals are missing. */
 uint64_t member_leader_node_applied_index(const struct member *m, uint32_t node);
 bool member_leader_has_node_renewed(const struct member *m, uint32_t node); /* has renewed in this term */
-uint64_t member_leader_lease_left_ms(struct member *m, const struct node_info *info);
+uint64_t member_leader_node_lease_left_ms(struct member *m, const struct node_info *info);
 bool member_leader_is_node_renewal_late(struct member *m, const struct node_info *info);
 
 /* member_succession.c */
@@ -244,24 +244,25 @@ void member_prev_term_lease_query_voters(struct member *m, const uint32_t *voter
  * Leader: returns the latest possible start time (member_now_ns()) of any lease from an earlier term, or 0
  * if not known yet.
  */
-uint64_t member_prev_term_lease_start_ns(const struct member *m);
+uint64_t member_prev_term_lease_latest_start_ns(const struct member *m);
 
 /* member_voters.c */
 void member_voter_reconfig_init(struct member *m);
 void member_voter_reconfig_tick(struct member *m); /* leader only */
 void member_voter_reconfig_stop(struct member *m);
-void member_hand_over_leadership(struct member *m); /* leader: transfer leadership if possible */
+void member_start_leadership_transfer(struct member *m); /* leader: transfer leadership if possible */
 
 /* member_job.c */
 void member_join_leave_op_tick(struct member *m);
 void member_join_leave_op_on_cluster_left(struct member *m); /* this machine has left the cluster */
 bool member_join_is_rolling_back(const struct member *m);    /* leaving because a join or init failed */
-void member_complete_with_error(member_done_fn *done, void *arg, int code, const char *remedy,
-				const char *fmt, ...) __attribute__((format(printf, 5, 6)));
+void member_call_done_with_error(member_done_fn *done, void *arg, int code, const char *remedy,
+				 const char *fmt, ...) __attribute__((format(printf, 5, 6)));
 
 /* member_join.c */
-void member_join_register_handler(struct member *m);
-void member_handle_query_hello(struct member *m, struct secure_conn *c, const char *identity, json_t *hello);
+void member_register_join_request_handler(struct member *m);
+void member_handle_cluster_info_hello(struct member *m, struct secure_conn *c, const char *identity,
+				      json_t *hello);
 void member_handle_join_hello(struct member *m, struct secure_conn *c, json_t *hello);
 
 /* member_leave.c */
@@ -275,14 +276,15 @@ void member_leave_finish(struct member *m);	      /* the node has left: reset th
 
 /* member_suspect.c */
 void member_failure_detector_init(struct member *m);
-void member_failure_detector_start(struct member *m);
-void member_failure_detector_stop(struct member *m);
+void member_tipc_topology_watch_start(struct member *m);
+void member_tipc_topology_watch_stop(struct member *m);
 /* 1, 0, or -1 if unknown on this node */
 int member_node_is_suspected(struct member *m, const struct node_info *info);
 
 /* member_recover.c */
 void member_quorum_recovery_init(struct member *m);
-void member_begin_recovery_settling(struct member *m); /* this node is the only voter of a new generation */
+void member_schedule_eviction_after_recovery(
+	struct member *m); /* this node is the only voter of a new generation */
 /*
  * Leader, after a recovery: marks the other nodes that are listed as up as failed, and removes those that are
  * listed as joining. Returns false while any such node remains.
@@ -290,7 +292,7 @@ void member_begin_recovery_settling(struct member *m); /* this node is the only 
 bool member_evict_nodes_after_recovery(struct member *m);
 
 /* member_generation.c */
-void member_generation_init(struct member *m);
+void member_cluster_generation_init(struct member *m);
 /* Returns how `theirs` relates to `ours`. */
 enum generation_is cluster_generation_compare(const struct cluster_generation *theirs,
 					      const struct cluster_generation *ours);
@@ -300,10 +302,10 @@ void cluster_generation_from_json(json_t *obj, struct cluster_generation *g);
 /* If the hello comes from another generation, refuses it and returns true. */
 bool member_refuse_if_other_generation(struct member *m, struct secure_conn *c, json_t *hello);
 /* Handle a refusal of this node's hello. Returns true if the cause is a different generation. */
-bool member_generation_on_hello_refused(struct member *m, json_t *reply);
+bool member_cluster_generation_on_hello_refused(struct member *m, json_t *reply);
 /* Returns an error message if a conflicting rebuilt cluster exists, else NULL. */
-const char *member_generation_describe_failure(const struct member *m, const char **remedy);
-void member_generation_tick(struct member *m);
+const char *member_cluster_generation_describe_conflict(const struct member *m, const char **remedy);
+void member_cluster_generation_tick(struct member *m);
 
 /* member_clone.c */
 int member_clone_detection_init(struct member *m); /* -EIO if getrandom() fails */
@@ -315,7 +317,7 @@ void member_answer_clone_check(const struct member *m,
 /* Handle a refusal of this node's hello, which may say that this machine is a clone. */
 void member_clone_on_hello_refused(struct member *m, json_t *reply);
 /* Returns an error message if two machines run as the same node (possibly this one), else NULL. */
-const char *member_clone_describe_failure(const struct member *m, const char **remedy);
+const char *member_clone_describe_conflict(const struct member *m, const char **remedy);
 void member_clone_detection_tick(struct member *m);
 void member_clone_forget_instance_ids(struct member *m); /* the engine stops: forget all instance IDs */
 void member_clone_on_cluster_left(struct member *m);	 /* this machine has left the cluster */
@@ -330,7 +332,7 @@ const char *member_check_protocol_version(json_t *hello);
 
 /* Refuse a hello. The sender keeps retrying, so each reason is logged only once. */
 void member_refuse_peer(struct member *m, struct secure_conn *c, const char *remedy, const char *text);
-bool member_log_once(struct member *m, const char *text);
+bool member_log_text_check_and_mark_new(struct member *m, const char *text);
 /* Handle the refusal of an outgoing connection. */
 void member_on_hello_refused(struct member *m, json_t *reply);
 
@@ -393,24 +395,24 @@ void member_encode_hex(const void *data, size_t len, char *out);
 int member_decode_hex(const char *text, void *out, size_t len);
 
 /* member_disk.c */
-int member_start_engine_from_disk(struct member *m); /* start the engine of an existing member */
-void member_disk_init(struct member *m);
+int member_consensus_start_from_disk(struct member *m); /* start the engine of an existing member */
+void member_disk_monitor_init(struct member *m);
 void member_disk_on_cluster_left(struct member *m); /* the log has been removed */
 bool member_is_rejoining_with_empty_log(
 	const struct member *m); /* waiting for readmission with an empty log */
 /* Leader: notify a node that it has lost entries that it had acknowledged. */
 void member_disk_report_lost_entries(struct member *m, uint64_t raft_id, uint64_t stored);
-/* Handle a failure of member_engine_start() or its preparation. Returns 0 if handled, else `r`. */
-int member_disk_on_engine_start_failure(struct member *m, int r);
-void member_disk_tick(struct member *m);
+/* Handle a failure of member_consensus_start() or its preparation. Returns 0 if handled, else `r`. */
+int member_disk_on_consensus_start_failure(struct member *m, int r);
+void member_disk_monitor_tick(struct member *m);
 const char *member_disk_describe_failure(const struct member *m, const char **remedy);
 
 /* member_raft.c */
 void member_raft_transport_init(struct member *m);
 void member_raft_send(struct member *m, const struct raft_message *message);
 void member_raft_handle_hello(struct member *m, struct secure_conn *c, uint64_t id, const char *address);
-void member_raft_prioritize_node(struct member *m,
-				 uint32_t node);   /* `node` waits for a result: send its messages first */
+void member_raft_prioritize_messages_to_node(
+	struct member *m, uint32_t node);	   /* `node` waits for a result: send its messages first */
 void member_raft_flush_messages(struct member *m); /* call before the loop sleeps */
 bool member_raft_has_inbound_link(const struct member *m, uint64_t id); /* `id` has an inbound connection */
 void member_raft_close_links_to_node(struct member *m, uint64_t id);

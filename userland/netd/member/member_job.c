@@ -23,8 +23,8 @@ static void fill_error(struct member_error *e, int code, const char *remedy, con
 	vsnprintf(e->text, sizeof(e->text), fmt, ap);
 }
 
-void member_complete_with_error(member_done_fn *done, void *arg, int code, const char *remedy,
-				const char *fmt, ...)
+void member_call_done_with_error(member_done_fn *done, void *arg, int code, const char *remedy,
+				 const char *fmt, ...)
 {
 	struct member_error e;
 	va_list ap;
@@ -35,14 +35,14 @@ void member_complete_with_error(member_done_fn *done, void *arg, int code, const
 	done(arg, &e);
 }
 
-struct member_job *member_job_new(struct member *m, enum job_kind kind, unsigned int limit_ms,
-				  member_done_fn *done, void *arg)
+struct member_job *member_join_leave_op_new(struct member *m, enum job_kind kind, unsigned int limit_ms,
+					    member_done_fn *done, void *arg)
 {
 	struct member_job *j;
 
-	if (m->job || member_is_stopping(m) || (m->secure && !member_engine_is_running(m))) {
-		member_complete_with_error(done, arg, 1, "wait for it to finish",
-					   "another init, join or leave is in progress");
+	if (m->job || member_is_stopping(m) || (m->secure && !member_consensus_is_running(m))) {
+		member_call_done_with_error(done, arg, 1, "wait for it to finish",
+					    "another init, join or leave is in progress");
 		return NULL;
 	}
 	j = must(calloc(1, sizeof(*j)));
@@ -54,7 +54,7 @@ struct member_job *member_job_new(struct member *m, enum job_kind kind, unsigned
 	return j;
 }
 
-void member_job_end(struct member *m, const struct member_error *error)
+void member_join_leave_op_finish(struct member *m, const struct member_error *error)
 {
 	struct member_job *j = m->job;
 
@@ -64,7 +64,7 @@ void member_job_end(struct member *m, const struct member_error *error)
 	free(j);
 }
 
-void member_job_fail(struct member *m, int code, const char *remedy, const char *fmt, ...)
+void member_join_leave_op_fail(struct member *m, int code, const char *remedy, const char *fmt, ...)
 {
 	struct member_job *j = m->job;
 	va_list ap;
@@ -75,14 +75,14 @@ void member_job_fail(struct member *m, int code, const char *remedy, const char 
 	fill_error(&j->failure, code, remedy, fmt, ap);
 	va_end(ap);
 	j->step = JOB_FAILED;
-	if (j->kind != JOB_LEAVE && member_engine_is_running(m)) {
-		member_stop_engine_and_wipe_state(
+	if (j->kind != JOB_LEAVE && member_consensus_is_running(m)) {
+		member_consensus_stop_and_wipe_state(
 			m); /* member_join_leave_op_on_cluster_left() ends the job */
 		return;
 	}
 	if (j->kind != JOB_LEAVE)
 		member_state_wipe(m);
-	member_job_end(m, &m->job->failure);
+	member_join_leave_op_finish(m, &m->job->failure);
 }
 
 bool member_join_is_rolling_back(const struct member *m)
@@ -90,7 +90,7 @@ bool member_join_is_rolling_back(const struct member *m)
 	return m->job && m->job->step == JOB_FAILED;
 }
 
-struct member_job *member_job_of(const struct member *m, enum job_kind kind)
+struct member_job *member_join_leave_op_get_running(const struct member *m, enum job_kind kind)
 {
 	return m->job && m->job->kind == kind && m->job->step != JOB_FAILED ? m->job : NULL;
 }
@@ -100,24 +100,24 @@ void member_join_leave_op_on_cluster_left(struct member *m)
 	if (!m->job)
 		return;
 	if (m->job->step == JOB_FAILED)
-		member_job_end(m, &m->job->failure);
+		member_join_leave_op_finish(m, &m->job->failure);
 	else if (m->job->kind == JOB_LEAVE && m->job->own)
-		member_job_end(m, NULL);
+		member_join_leave_op_finish(m, NULL);
 	else if (m->job->kind == JOB_LEAVE)
-		member_job_fail(m, 1, "run the command on another member",
-				"this node was itself removed from the cluster in the meantime");
+		member_join_leave_op_fail(m, 1, "run the command on another member",
+					  "this node was itself removed from the cluster in the meantime");
 }
 
-void member_job_refused(struct member *m, int status, json_t *reply)
+void member_join_leave_op_fail_with_reply(struct member *m, int status, json_t *reply)
 {
 	const char *error = field_string(reply, "error");
 	const char *remedy = field_string(reply, "remedy");
 
-	member_job_fail(m, 1, remedy ? remedy : "see netd's log on that node", "%s",
-			error ? error : strerror(-status));
+	member_join_leave_op_fail(m, 1, remedy ? remedy : "see netd's log on that node", "%s",
+				  error ? error : strerror(-status));
 }
 
-json_t *member_refusal(int code, const char *remedy, const char *fmt, ...)
+json_t *member_build_refusal_reply(int code, const char *remedy, const char *fmt, ...)
 {
 	char text[256];
 	va_list ap;
@@ -169,30 +169,30 @@ static void job_timed_out(struct member *m)
 	struct member_job *j = m->job;
 
 	if (j->kind == JOB_JOIN)
-		member_job_fail(m, 1,
-				"open the cluster port in the firewalls of both machines, then try again",
-				j->step == JOB_ACCEPTED
-					? "the cluster accepted this node but cannot reach it at %s"
-					: "the cluster did not respond to this node at %s",
-				m->id.tcp);
+		member_join_leave_op_fail(
+			m, 1, "open the cluster port in the firewalls of both machines, then try again",
+			j->step == JOB_ACCEPTED ? "the cluster accepted this node but cannot reach it at %s"
+						: "the cluster did not respond to this node at %s",
+			m->id.tcp);
 	else if (j->kind == JOB_INIT)
-		member_job_fail(m, 1, "see netd's log", "the new cluster did not start in time");
+		member_join_leave_op_fail(m, 1, "see netd's log", "the new cluster did not start in time");
 	else if (j->node == m->self && j->force)
-		member_stop_engine_and_wipe_state(m); /* the other nodes will see a node failure */
+		member_consensus_stop_and_wipe_state(m); /* the other nodes will see a node failure */
 	else if (j->node != m->self)
-		member_job_fail(
+		member_join_leave_op_fail(
 			m, 3,
 			"bring enough voters back online, see `netctl nodes`; if they are permanently lost, "
 			"run `netctl recover`",
 			"no quorum to confirm that %s has left", member_node_name(m, j->node));
 	else if (member_has_left_cluster(m))
-		member_job_fail(
+		member_join_leave_op_fail(
 			m, 3,
 			"it stops automatically when the other voters are back; use --force if they are lost",
 			"this node has left, but the other nodes still need its vote");
 	else
-		member_job_fail(m, 3, "see `netctl status`; use --force if the other nodes are lost",
-				"no quorum to confirm that this node has left");
+		member_join_leave_op_fail(m, 3,
+					  "see `netctl status`; use --force if the other nodes are lost",
+					  "no quorum to confirm that this node has left");
 }
 
 void member_join_leave_op_tick(struct member *m)
@@ -202,20 +202,20 @@ void member_join_leave_op_tick(struct member *m)
 
 	if (!j || j->step == JOB_FAILED)
 		return;
-	if (j->kind != JOB_LEAVE && member_get_status(m) == MEMBER_LIVE) {
+	if (j->kind != JOB_LEAVE && member_get_own_status(m) == MEMBER_LIVE) {
 		if (j->kind == JOB_INIT)
 			set_nodes_min(m, j->node);
-		member_job_end(m, NULL);
+		member_join_leave_op_finish(m, NULL);
 		return;
 	}
-	if (j->kind == JOB_LEAVE && j->step == JOB_ACCEPTED && member_engine_is_running(m)) {
-		member_stop_engine_and_wipe_state(m);
+	if (j->kind == JOB_LEAVE && j->step == JOB_ACCEPTED && member_consensus_is_running(m)) {
+		member_consensus_stop_and_wipe_state(m);
 		return;
 	}
 	step = retry_step(&j->retry, ASK_MS, member_now_ms());
 	if (step == RETRY_GIVE_UP)
 		job_timed_out(m);
-	else if (step == RETRY_TRY && j->kind == JOB_LEAVE && member_engine_is_running(m) &&
+	else if (step == RETRY_TRY && j->kind == JOB_LEAVE && member_consensus_is_running(m) &&
 		 !member_has_left_cluster(m))
-		member_leave_ask(m);
+		member_leave_request_node_removal(m);
 }

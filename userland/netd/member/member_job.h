@@ -37,31 +37,31 @@ struct member_job {
 /* member_job.c */
 /*
  * On failure, reports the error to `done` and returns NULL. Otherwise finish the job with exactly one of
- * member_job_end() and member_job_fail().
+ * member_join_leave_op_finish() and member_join_leave_op_fail().
  */
-struct member_job *member_job_new(struct member *m, enum job_kind kind, unsigned int limit_ms,
-				  member_done_fn *done, void *arg);
-void member_job_end(struct member *m, const struct member_error *error);
+struct member_job *member_join_leave_op_new(struct member *m, enum job_kind kind, unsigned int limit_ms,
+					    member_done_fn *done, void *arg);
+void member_join_leave_op_finish(struct member *m, const struct member_error *error);
 /* Returns the running job if it is of this kind and has not failed, else NULL. */
-struct member_job *member_job_of(const struct member *m, enum job_kind kind);
+struct member_job *member_join_leave_op_get_running(const struct member *m, enum job_kind kind);
 /* Fail the job. Partial work is rolled back before the error is reported. */
-void member_job_fail(struct member *m, int code, const char *remedy, const char *fmt, ...)
+void member_join_leave_op_fail(struct member *m, int code, const char *remedy, const char *fmt, ...)
 	__attribute__((format(printf, 4, 5)));
 /* Fail the job with a member's reply ({error, remedy}), or with the negative errno in `status`. */
-void member_job_refused(struct member *m, int status, json_t *reply);
+void member_join_leave_op_fail_with_reply(struct member *m, int status, json_t *reply);
 /* Build an {error, code, remedy} reply. The caller owns the reference. */
-json_t *member_refusal(int code, const char *remedy, const char *fmt, ...)
+json_t *member_build_refusal_reply(int code, const char *remedy, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 
 /* member_machine.c: these functions fill in m->id. On error they fail the job and return a negative errno. */
 int member_set_name(struct member *m, const char *name);
 /* `peer` is "IP:PORT" of a member, used to select the source address, or NULL. */
 int member_set_address(struct member *m, const struct member_local_node_config *machine, const char *peer);
-int member_choose_transport(struct member *m, const struct member_local_node_config *machine);
+int member_choose_cluster_transport(struct member *m, const struct member_local_node_config *machine);
 int member_prepare_raft_dir(struct member *m); /* create the Raft directory and set the transport address */
-int member_start_engine(struct member *m, bool bootstrap);
+int member_start_raft_engine(struct member *m, bool bootstrap);
 
 /* member_leave.c */
-void member_leave_ask(struct member *m); /* called repeatedly during a leave job */
+void member_leave_request_node_removal(struct member *m); /* called repeatedly during a leave job */
 
 #endif

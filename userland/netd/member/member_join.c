@@ -30,8 +30,8 @@ static int prepare_key(struct member *m)
 	if (!r && !m->insecure)
 		r = member_cluster_key_create(m);
 	if (r < 0)
-		member_job_fail(m, 1, "repair or remove the file", "cannot use the key file %s: %s",
-				m->keys.path, strerror(-r));
+		member_join_leave_op_fail(m, 1, "repair or remove the file", "cannot use the key file %s: %s",
+					  m->keys.path, strerror(-r));
 	return r;
 }
 
@@ -54,14 +54,15 @@ static void start_init(struct member *m, const struct member_local_node_config *
 
 	memset(&m->id, 0, sizeof(m->id));
 	if (member_set_name(m, machine->name) < 0 || member_set_address(m, machine, NULL) < 0 ||
-	    member_choose_transport(m, machine) < 0 || prepare_key(m) < 0 || member_prepare_raft_dir(m) < 0)
+	    member_choose_cluster_transport(m, machine) < 0 || prepare_key(m) < 0 ||
+	    member_prepare_raft_dir(m) < 0)
 		return;
 	if (getrandom(cluster, sizeof(cluster), 0) != sizeof(cluster)) {
-		member_job_fail(m, 1, "try again", "cannot get random numbers from the kernel");
+		member_join_leave_op_fail(m, 1, "try again", "cannot get random numbers from the kernel");
 		return;
 	}
 	member_encode_hex(cluster, sizeof(cluster), m->id.cluster);
-	if (!member_start_engine(m, true))
+	if (!member_start_raft_engine(m, true))
 		log_notice("created a new cluster: node %s at %s over %s%s", m->id.name, m->id.tcp,
 			   m->id.transport, m->insecure ? ", IN CLEAR TEXT" : "");
 }
@@ -76,12 +77,12 @@ void member_create_cluster(struct member *m, const struct member_local_node_conf
 		return;
 	}
 	if (member_belongs_to_cluster(m) && !m->job) {
-		member_complete_with_error(done, arg, 1, "run `netctl leave` first",
-					   "this machine is already in a cluster, as %s at %s", m->id.name,
-					   m->id.tcp);
+		member_call_done_with_error(done, arg, 1, "run `netctl leave` first",
+					    "this machine is already in a cluster, as %s at %s", m->id.name,
+					    m->id.tcp);
 		return;
 	}
-	j = member_job_new(m, JOB_INIT, INIT_MS, done, arg);
+	j = member_join_leave_op_new(m, JOB_INIT, INIT_MS, done, arg);
 	if (!j)
 		return;
 	m->insecure = m->params.insecure;
@@ -94,14 +95,14 @@ void member_create_cluster(struct member *m, const struct member_local_node_conf
 static void on_join_reply(void *arg, int status, json_t *reply, int fd)
 {
 	struct member *m = arg;
-	struct member_job *j = member_job_of(m, JOB_JOIN);
+	struct member_job *j = member_join_leave_op_get_running(m, JOB_JOIN);
 
 	if (fd >= 0)
 		close(fd);
 	if (!j)
 		return;
 	if (status) {
-		member_job_refused(m, status, reply);
+		member_join_leave_op_fail_with_reply(m, status, reply);
 		return;
 	}
 	j->step = JOB_ACCEPTED;
@@ -124,7 +125,7 @@ static void send_join_request(struct member *m)
 	c.hello = member_make_hello(m, "join");
 	json_object_set_new(c.hello, "info", json_string(text));
 	if (!secure_connect(m->secure, &c))
-		member_job_fail(m, 1, "try again", "out of memory");
+		member_join_leave_op_fail(m, 1, "try again", "out of memory");
 	json_decref(c.hello);
 }
 
@@ -155,18 +156,18 @@ static void join_cluster(struct member *m, json_t *reply)
 	cluster_generation_from_json(reply, &m->id.generation);
 	none.transport = transport;
 	if (strlen(m->id.cluster) != 32) {
-		member_job_fail(m, 1, "run the same version on all nodes", "%s sent no valid cluster ID",
-				m->job->peer);
+		member_join_leave_op_fail(m, 1, "run the same version on all nodes",
+					  "%s sent no valid cluster ID", m->job->peer);
 		return;
 	}
-	if (member_choose_transport(m, &none) < 0 || member_prepare_raft_dir(m) < 0)
+	if (member_choose_cluster_transport(m, &none) < 0 || member_prepare_raft_dir(m) < 0)
 		return;
 	if (store_received_key(m, reply) < 0) {
-		member_job_fail(m, 1, "make its directory writable", "the key cannot be stored in %s",
-				m->keys.path);
+		member_join_leave_op_fail(m, 1, "make its directory writable",
+					  "the key cannot be stored in %s", m->keys.path);
 		return;
 	}
-	if (member_start_engine(m, false))
+	if (member_start_raft_engine(m, false))
 		return;
 	member_known_addresses_add(
 		m, m->job->peer); /* to ask for the key, should it be rotated during the join */
@@ -184,9 +185,9 @@ static void on_query_closed(void *arg)
 	struct enter_later *e = arg;
 
 	e->m->secure = NULL;
-	if (member_job_of(e->m, JOB_JOIN)) {
+	if (member_join_leave_op_get_running(e->m, JOB_JOIN)) {
 		if (e->status)
-			member_job_refused(e->m, e->status, e->reply);
+			member_join_leave_op_fail_with_reply(e->m, e->status, e->reply);
 		else
 			join_cluster(e->m, e->reply);
 	}
@@ -210,7 +211,7 @@ static void on_query(void *arg, int status, json_t *reply, int fd)
 
 static void unexpected_hello(void *arg, struct secure_conn *c, const char *identity, json_t *hello)
 {
-	secure_refuse(c, 1, "try again later", "the contacted node is not in a cluster");
+	secure_conn_refuse_hello(c, 1, "try again later", "the contacted node is not in a cluster");
 }
 
 static void start_join(struct member *m, const struct member_local_node_config *machine)
@@ -231,13 +232,13 @@ static void start_join(struct member *m, const struct member_local_node_config *
 	if (member_set_name(m, machine->name) < 0 || member_set_address(m, machine, j->peer) < 0)
 		return;
 	if (secure_context_new(&sp, &m->secure) < 0) {
-		member_job_fail(m, 1, "try again", "out of memory");
+		member_join_leave_op_fail(m, 1, "try again", "out of memory");
 		return;
 	}
 	c.hello = json_pack("{si si ss ss}", "v", (int)member_protocol, "vmin", (int)member_protocol_min,
 			    "purpose", "query", "name", m->id.name);
 	if (!secure_connect(m->secure, &c))
-		member_job_fail(m, 1, "try again", "out of memory");
+		member_join_leave_op_fail(m, 1, "try again", "out of memory");
 	json_decref(c.hello);
 }
 
@@ -248,16 +249,16 @@ void member_join_cluster(struct member *m, const struct member_local_node_config
 	struct member_job *j;
 
 	if (member_belongs_to_cluster(m) && !m->job) {
-		member_complete_with_error(done, arg, 1, "run `netctl leave` first",
-					   "this machine is already in a cluster, as %s", m->id.name);
+		member_call_done_with_error(done, arg, 1, "run `netctl leave` first",
+					    "this machine is already in a cluster, as %s", m->id.name);
 		return;
 	}
 	if (transport_tcp_normalize_address(peer, MEMBER_PORT, address) < 0) {
-		member_complete_with_error(done, arg, 2, "specify IP or IP:PORT of any member",
-					   "\"%s\" is not a valid address", peer);
+		member_call_done_with_error(done, arg, 2, "specify IP or IP:PORT of any member",
+					    "\"%s\" is not a valid address", peer);
 		return;
 	}
-	j = member_job_new(m, JOB_JOIN, JOIN_MS, done, arg);
+	j = member_join_leave_op_new(m, JOB_JOIN, JOIN_MS, done, arg);
 	if (!j)
 		return;
 	strcpy(j->peer, address);
@@ -265,8 +266,8 @@ void member_join_cluster(struct member *m, const struct member_local_node_config
 	strcpy(j->identity, "insecure");
 	if (!m->insecure &&
 	    (!secret || member_parse_key_or_token(secret, j->identity, j->secret, hint) < 0)) {
-		member_job_fail(m, 2, "create a token with `netctl token` on a member",
-				"the file contains neither a token nor a key");
+		member_join_leave_op_fail(m, 2, "create a token with `netctl token` on a member",
+					  "the file contains neither a token nor a key");
 		return;
 	}
 	start_join(m, machine);
@@ -274,7 +275,8 @@ void member_join_cluster(struct member *m, const struct member_local_node_config
 
 /* ---- join: the existing members ---- */
 
-void member_handle_query_hello(struct member *m, struct secure_conn *c, const char *identity, json_t *hello)
+void member_handle_cluster_info_hello(struct member *m, struct secure_conn *c, const char *identity,
+				      json_t *hello)
 {
 	char key[2 * SECURE_KEY_BYTES + 1] = "";
 	json_t *reply;
@@ -303,15 +305,16 @@ static void on_join_committed(void *arg, const struct kddm_batch_result *result)
 	if (!r)
 		n->answer(n->arg, json_object());
 	else if (r == -EEXIST)
-		n->answer(n->arg,
-			  member_refusal(1, "choose another name with --name, or remove that node first",
-					 "a node named %s is up in this cluster", n->info.name));
+		n->answer(n->arg, member_build_refusal_reply(
+					  1, "choose another name with --name, or remove that node first",
+					  "a node named %s is up in this cluster", n->info.name));
 	else if (result->status)
-		n->answer(n->arg,
-			  member_refusal(3, "see `netctl status` on a member", "the cluster has no quorum"));
+		n->answer(n->arg, member_build_refusal_reply(3, "see `netctl status` on a member",
+							     "the cluster has no quorum"));
 	else
-		n->answer(n->arg, member_refusal(1, "see netd's log",
-						 "the cluster rejected the join request: %s", strerror(-r)));
+		n->answer(n->arg, member_build_refusal_reply(1, "see netd's log",
+							     "the cluster rejected the join request: %s",
+							     strerror(-r)));
 	free(n);
 }
 
@@ -325,7 +328,8 @@ static void register_node(struct member *m, const char *text, void (*answer)(voi
 	n->arg = arg;
 	if (!text || strlen(text) != 2 * sizeof(n->info) ||
 	    member_decode_hex(text, &n->info, sizeof(n->info)) < 0) {
-		answer(arg, member_refusal(1, "run the same version on all nodes", "malformed join request"));
+		answer(arg, member_build_refusal_reply(1, "run the same version on all nodes",
+						       "malformed join request"));
 		free(n);
 		return;
 	}
@@ -342,9 +346,9 @@ static void answer_conn(void *arg, json_t *reply)
 static void on_leader_join_reply(void *arg, int status, json_t *answer)
 {
 	if (status)
-		secure_conn_reply_and_close(arg,
-					    member_refusal(1, "try again", "the leader does not answer: %s",
-							   strerror(-status)));
+		secure_conn_reply_and_close(arg, member_build_refusal_reply(1, "try again",
+									    "the leader does not answer: %s",
+									    strerror(-status)));
 	else
 		secure_conn_reply_and_close(arg, json_incref(answer));
 }
@@ -359,8 +363,9 @@ void member_handle_join_hello(struct member *m, struct secure_conn *c, json_t *h
 		return;
 	}
 	if (!member_get_leader(m) || !text) {
-		secure_conn_reply_and_close(c, member_refusal(3, "see `netctl status` on a member",
-							      "the cluster has no leader"));
+		secure_conn_reply_and_close(c,
+					    member_build_refusal_reply(3, "see `netctl status` on a member",
+								       "the cluster has no leader"));
 		return;
 	}
 	request = json_pack("{ss}", "info", text);
@@ -380,10 +385,11 @@ static void handle_join(void *arg, uint32_t from, json_t *request, struct peer_c
 	if (member_is_leader(m))
 		register_node(m, field_string(request, "info"), answer_call, call);
 	else
-		peer_call_answer(call, member_refusal(1, "try again", "the leader has just changed"));
+		peer_call_answer(call,
+				 member_build_refusal_reply(1, "try again", "the leader has just changed"));
 }
 
-void member_join_register_handler(struct member *m)
+void member_register_join_request_handler(struct member *m)
 {
 	peer_register_call_handler(m->peers, "member.join", handle_join, m);
 }

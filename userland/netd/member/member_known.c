@@ -127,7 +127,7 @@ void member_known_addresses_init(struct member *m)
 
 void member_known_addresses_save_changes(struct member *m)
 {
-	if (!member_engine_is_running(m) || !member_has_caught_up(m) || !m->known->changed)
+	if (!member_consensus_is_running(m) || !member_has_caught_up(m) || !m->known->changed)
 		return;
 	m->known->changed = false;
 	save_addresses(m);

@@ -80,7 +80,7 @@ uint64_t member_leader_since_ms(const struct member *m)
 	return m->lead->elected_ms;
 }
 
-void member_leader_resign(struct member *m)
+void member_leader_state_reset(struct member *m)
 {
 	m->lead->ours = false;
 	m->lead->number = 0;
@@ -267,7 +267,7 @@ uint64_t member_leader_node_applied_index(const struct member *m, uint32_t node)
 	return m->lead->grantor.node[node].applied;
 }
 
-uint64_t member_leader_lease_left_ms(struct member *m, const struct node_info *info)
+uint64_t member_leader_node_lease_left_ms(struct member *m, const struct node_info *info)
 {
 	return lease_grantor_lease_remaining_ms(&m->lead->grantor, info, member_max_outstanding_lease_ms(m),
 						grantor_now_ns());
@@ -335,7 +335,7 @@ void member_leader_remove_node(struct member *m, const struct node_info *info, b
 		submit_leave(m, info, now);
 }
 
-bool member_leader_removal_is_requested(const struct member *m, const struct node_info *info)
+bool member_leader_is_node_removal_requested(const struct member *m, const struct node_info *info)
 {
 	const struct charge *c = &m->lead->charge[info->number];
 
@@ -344,7 +344,7 @@ bool member_leader_removal_is_requested(const struct member *m, const struct nod
 
 static void remove_or_declare_dead(struct member *m, const struct node_info *info, uint64_t now_ms)
 {
-	if (member_leader_removal_is_requested(m, info))
+	if (member_leader_is_node_removal_requested(m, info))
 		submit_leave(m, info, now_ms);
 	else
 		declare_dead(m, info, now_ms);
@@ -373,7 +373,7 @@ static void backdate_former_leader(struct member *m, uint64_t now_ns)
 {
 	struct member_leadership *l = m->lead;
 	const struct node_info *info = nodes_find_by_number(m->nodes, l->former.number);
-	uint64_t since_ns = member_prev_term_lease_start_ns(m);
+	uint64_t since_ns = member_prev_term_lease_latest_start_ns(m);
 
 	if (!info || !since_ns)
 		return;
@@ -411,7 +411,7 @@ static void check_node_leases(struct member *m)
 
 /* ---- requesters waiting for the leader's disk ---- */
 
-void member_leader_on_node_awaits_persist(struct member *m, uint32_t node)
+void member_leader_add_log_persist_waiter(struct member *m, uint32_t node)
 {
 	if (!m->lead->finds_out[node] || m->lead->askers[0].node == node || m->lead->askers[1].node == node)
 		return;

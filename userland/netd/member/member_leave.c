@@ -42,12 +42,12 @@ static json_t *take_out(struct member *m, uint32_t from, const struct take_out *
 	if (!member_is_leader(m))
 		return json_pack("{sb}", "gone", 0);
 	if (!info)
-		return member_refusal(1, "see `netctl nodes`", "there is no such node");
+		return member_build_refusal_reply(1, "see `netctl nodes`", "there is no such node");
 	if (t->raft_id && t->raft_id != info->raft_id)
 		return json_pack("{sb}", "gone", kddm_raft_role(m->raft, t->raft_id) < 0);
 	if (info->state == NODE_UP && from != t->node && !t->force)
-		return member_refusal(1, "run `netctl leave` on that node, or add --force", "%s is up",
-				      info->name);
+		return member_build_refusal_reply(1, "run `netctl leave` on that node, or add --force",
+						  "%s is up", info->name);
 	if (info->state != NODE_LEFT) {
 		if (t->node == m->self)
 			member_lease_give_up_now(m);
@@ -72,14 +72,14 @@ static void handle_leave(void *arg, uint32_t from, json_t *request, struct peer_
 static void leave_answered(struct member *m, json_t *answer)
 {
 	const char *error = field_string(answer, "error");
-	struct member_job *j = member_job_of(m, JOB_LEAVE);
+	struct member_job *j = member_join_leave_op_get_running(m, JOB_LEAVE);
 
 	if (!j)
 		return;
 	if (error)
-		member_job_refused(m, 0, answer);
+		member_join_leave_op_fail_with_reply(m, 0, answer);
 	else if (field_true(answer, "gone") && j->node != m->self)
-		member_job_end(m, NULL);
+		member_join_leave_op_finish(m, NULL);
 	else if (field_true(answer, "gone"))
 		member_leave_on_confirmed(m); /* removed before the leave entry arrived, so it never will */
 }
@@ -90,7 +90,7 @@ static void on_leave_answer(void *arg, int status, json_t *answer)
 		leave_answered(arg, answer);
 }
 
-void member_leave_ask(struct member *m)
+void member_leave_request_node_removal(struct member *m)
 {
 	struct member_job *j = m->job;
 	json_t *request;
@@ -155,23 +155,23 @@ void member_remove_node_from_cluster(struct member *m, uint32_t node, bool force
 	struct member_job *j;
 
 	if (!member_belongs_to_cluster(m)) {
-		member_complete_with_error(done, arg, 4, "run `netctl init` or `netctl join`",
-					   "this machine is not in a cluster");
+		member_call_done_with_error(done, arg, 4, "run `netctl init` or `netctl join`",
+					    "this machine is not in a cluster");
 		return;
 	}
 	if (member_has_caught_up(m) && m->self && (!node || node == m->self) && !force && !others_up(m)) {
-		member_complete_with_error(
+		member_call_done_with_error(
 			done, arg, 1, "bring the other nodes back first, or use --force to confirm",
 			"no other node is up: leaving would destroy the cluster with its VIPs and settings");
 		return;
 	}
 	if (member_has_caught_up(m) && m->self && (!node || node == m->self) && is_last_to_vote(m)) {
-		member_complete_with_error(
+		member_call_done_with_error(
 			done, arg, 1, "add a node that can vote, or remove the other nodes first",
 			"all other nodes that are up joined with --no-vote, so none can take over");
 		return;
 	}
-	j = member_job_new(m, JOB_LEAVE, LEAVE_MS, done, arg);
+	j = member_join_leave_op_new(m, JOB_LEAVE, LEAVE_MS, done, arg);
 	if (!j)
 		return;
 	j->node = node ? node : m->self;
@@ -180,8 +180,8 @@ void member_remove_node_from_cluster(struct member *m, uint32_t node, bool force
 	info = nodes_find_by_number(m->nodes, j->node);
 	j->raft_id = info ? info->raft_id : 0;
 	j->retry.until_ms += lease_of(m, info); /* the node's lease may have to expire first */
-	if (!j->node || (j->node == m->self && !member_engine_is_running(m)))
-		member_stop_engine_and_wipe_state(
+	if (!j->node || (j->node == m->self && !member_consensus_is_running(m)))
+		member_consensus_stop_and_wipe_state(
 			m); /* never registered or not running: no node depends on this one */
 }
 
@@ -190,7 +190,7 @@ static void on_gone_answer(void *arg, int status, json_t *answer)
 	struct member *m = arg;
 
 	if (!status && field_true(answer, "gone"))
-		member_stop_engine_and_wipe_state(m);
+		member_consensus_stop_and_wipe_state(m);
 }
 
 /* Returns true if the live voters form a quorum without this node. */
@@ -272,13 +272,13 @@ void member_leave_finish_when_safe(struct member *m)
 		member_fail_pending_table_requests(m);
 	}
 	if (may_stop(m)) {
-		member_stop_engine_and_wipe_state(m);
+		member_consensus_stop_and_wipe_state(m);
 		return;
 	}
 	if (retry_step(&m->departure->ask, LEAVE_ASK_MS, now) != RETRY_TRY)
 		return;
 	if (member_is_leader(m))
-		member_hand_over_leadership(m);
+		member_start_leadership_transfer(m);
 	else if (member_get_leader(m))
 		ask_whether_gone(m, member_get_leader(m));
 	else if (now - m->departure->out_ms > LEAVE_ALONE_MS)
@@ -297,7 +297,7 @@ void member_leave_on_confirmed(struct member *m)
 
 bool member_leave_is_pending(const struct member *m)
 {
-	const struct member_job *j = member_job_of(m, JOB_LEAVE);
+	const struct member_job *j = member_join_leave_op_get_running(m, JOB_LEAVE);
 
 	return j && j->node == m->self;
 }

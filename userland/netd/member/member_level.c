@@ -51,8 +51,8 @@ static const struct kddm_set_descriptor *table_above(struct member *m, unsigned 
 	uint16_t id = 0;
 
 	while ((set = kddm_next_set(m->kddm, &id)))
-		if (kddm_get_set_type(set)->level > level && kddm_count_objects(set))
-			return kddm_get_set_type(set);
+		if (kddm_get_set_descriptor(set)->level > level && kddm_count_objects(set))
+			return kddm_get_set_descriptor(set);
 	return NULL;
 }
 
@@ -66,7 +66,7 @@ bool member_all_have_feature_level(struct member *m, enum feature_level level)
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->state != NODE_LEFT && !member_has_feature_level(m, info->number, level))
+		if (info->state != NODE_LEFT && !member_node_has_feature_level(m, info->number, level))
 			return false;
 	}
 	return true;

@@ -16,7 +16,7 @@ struct ctl_request;
 
 unsigned int member_node_feature_level(struct member *m, uint32_t node);
 
-static inline bool member_has_feature_level(struct member *m, uint32_t node, enum feature_level level)
+static inline bool member_node_has_feature_level(struct member *m, uint32_t node, enum feature_level level)
 {
 	return member_node_feature_level(m, node) >= level;
 }

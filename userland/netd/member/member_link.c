@@ -52,7 +52,7 @@ static uint64_t hash_of(const char *text)
 }
 
 /* Returns true if `text` was not logged recently. Refusals repeat with every connection attempt. */
-bool member_log_once(struct member *m, const char *text)
+bool member_log_text_check_and_mark_new(struct member *m, const char *text)
 {
 	uint64_t h = hash_of(text);
 
@@ -65,7 +65,7 @@ bool member_log_once(struct member *m, const char *text)
 
 void member_refuse_peer(struct member *m, struct secure_conn *c, const char *remedy, const char *text)
 {
-	if (member_log_once(m, text))
+	if (member_log_text_check_and_mark_new(m, text))
 		log_warn("refused a connection from %s: %s; %s", secure_conn_peer_address(c), text, remedy);
 	secure_conn_reply_and_close(c, json_pack("{ss si ss}", "error", text, "code", 1, "remedy", remedy));
 }
@@ -77,9 +77,9 @@ void member_on_hello_refused(struct member *m, json_t *reply)
 
 	if (!error)
 		return;
-	member_generation_on_hello_refused(m, reply);
+	member_cluster_generation_on_hello_refused(m, reply);
 	member_clone_on_hello_refused(m, reply);
-	if (member_log_once(m, error))
+	if (member_log_text_check_and_mark_new(m, error))
 		log_warn("another node refused this node's connection: %s; %s", error,
 			 remedy ? remedy : "see netd's log on that node");
 }
@@ -128,8 +128,8 @@ static void hello_member(struct member *m, struct secure_conn *c, const char *pu
 		return;
 	}
 	if (is_former_member(m, member_get_json_hex_field(hello, "raft_id"))) {
-		secure_refuse(c, 4, "join the cluster again",
-			      "this node is no longer a member of the cluster");
+		secure_conn_refuse_hello(c, 4, "join the cluster again",
+					 "this node is no longer a member of the cluster");
 		return;
 	}
 	if (!strcmp(purpose, "key"))
@@ -141,8 +141,8 @@ static void hello_member(struct member *m, struct secure_conn *c, const char *pu
 	else if (!strcmp(purpose, "stream"))
 		peers_accept_stream_hello(m->peers, c, from, hello);
 	else
-		secure_refuse(c, 1, "run the same version on all nodes",
-			      "unknown connection purpose in the hello message");
+		secure_conn_refuse_hello(c, 1, "run the same version on all nodes",
+					 "unknown connection purpose in the hello message");
 }
 
 /*
@@ -173,23 +173,23 @@ void member_handle_hello(void *arg, struct secure_conn *c, const char *identity,
 					   : "the hello message has no purpose field");
 		return;
 	}
-	if (member_is_stopping(m) || !member_engine_is_running(m)) {
-		secure_refuse(c, 1, "try again later", "the contacted node is shutting down");
+	if (member_is_stopping(m) || !member_consensus_is_running(m)) {
+		secure_conn_refuse_hello(c, 1, "try again later", "the contacted node is shutting down");
 		return;
 	}
 	if (strcmp(purpose, "query") && (!cluster || strcmp(cluster, m->id.cluster))) {
-		secure_refuse(c, 1, "check the address", "that node belongs to another cluster");
+		secure_conn_refuse_hello(c, 1, "check the address", "that node belongs to another cluster");
 		return;
 	}
 	if (member_refuse_if_version_too_old(m, c, hello, purpose))
 		return;
 	/* A token only authorizes joining, not any other member traffic. */
 	if (!strcmp(purpose, "query"))
-		member_handle_query_hello(m, c, identity, hello);
+		member_handle_cluster_info_hello(m, c, identity, hello);
 	else if (!strcmp(purpose, "join"))
 		hello_join(m, c, hello);
 	else if (member_psk_identity_is_join_token(identity) && !m->insecure)
-		secure_refuse(c, 1, "use the cluster key", "a token can only be used to join");
+		secure_conn_refuse_hello(c, 1, "use the cluster key", "a token can only be used to join");
 	else if (!member_refuse_if_other_generation(m, c, hello))
 		hello_member(m, c, purpose, hello);
 }
@@ -228,8 +228,8 @@ static void on_message(void *arg, uint32_t from, uint8_t type, uint64_t id, cons
 	if (!m->raft)
 		return;
 	if (type == PEER_KDDM_REQUESTS) {
-		member_raft_prioritize_node(m, from);
-		member_leader_on_node_awaits_persist(m, from);
+		member_raft_prioritize_messages_to_node(m, from);
+		member_leader_add_log_persist_waiter(m, from);
 		if (member_is_leader(m) && kddm_on_forwarded_requests(m->kddm, from, data, len) < 0)
 			peers_log_protocol_violation(
 				m->peers, from,

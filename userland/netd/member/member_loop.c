@@ -68,7 +68,7 @@ static void on_check(uv_check_t *h)
 	drop_links(m);
 	if (m->raft) {
 		member_leader_check_node_leases(m);
-		member_self_check_caught_up(m);
+		member_own_node_check_caught_up(m);
 	}
 	kddm_run_done_callbacks(m->kddm);
 }
@@ -103,7 +103,7 @@ static bool is_idle(struct member *m)
 		l->index = index;
 		l->index_ms = l->ticked_ms;
 	}
-	return l->ticked_ms - l->index_ms >= IDLE_AFTER_MS && member_get_status(m) == MEMBER_LIVE &&
+	return l->ticked_ms - l->index_ms >= IDLE_AFTER_MS && member_get_own_status(m) == MEMBER_LIVE &&
 	       member_lease_duration_ms(m) >= LEASE_MS_DEFAULT && election_ms(m) >= 3 * IDLE_TICK_MS &&
 	       beat_shortest_ms() >= IDLE_TICK_MS &&
 	       !(member_is_leader(m) && member_leader_is_any_renewal_late(m));
@@ -140,7 +140,7 @@ static void on_tick(uv_timer_t *t)
 	if (m->raft) {
 		kddm_raft_set_election_ms(m->raft, election_ms(m));
 		kddm_tick(m->kddm);
-		member_self_tick(m);
+		member_own_node_tick(m);
 	}
 	if (m->raft)
 		member_leader_tick(m);
@@ -149,10 +149,10 @@ static void on_tick(uv_timer_t *t)
 	member_key_rotation_tick(m);
 	member_update_status(m);
 	member_join_leave_op_tick(m);
-	member_generation_tick(m);
+	member_cluster_generation_tick(m);
 	member_clone_detection_tick(m);
-	member_disk_tick(m);
-	member_self_report_if_lagging(m);
+	member_disk_monitor_tick(m);
+	member_own_node_report_if_lagging(m);
 	member_shutdown_tick(m);
 	beat(m->loop->ticked_ms);
 }

@@ -96,8 +96,8 @@ int member_set_name(struct member *m, const char *name)
 		name = host;
 	}
 	if (!node_name_is_valid(name)) {
-		member_job_fail(m, 2, "use at most 63 letters, digits, '-', '.' and '_'",
-				"\"%s\" is not a valid node name", name);
+		member_join_leave_op_fail(m, 2, "use at most 63 letters, digits, '-', '.' and '_'",
+					  "\"%s\" is not a valid node name", name);
 		return -EINVAL;
 	}
 	snprintf(m->id.name, sizeof(m->id.name), "%s", name);
@@ -111,31 +111,32 @@ int member_set_address(struct member *m, const struct member_local_node_config *
 
 	snprintf(m->id.bearer, sizeof(m->id.bearer), "%s", machine->bearer ? machine->bearer : "");
 	if (m->id.bearer[0] && !if_nametoindex(m->id.bearer)) {
-		member_job_fail(m, 2, "specify an interface listed by `ip link`",
-				"there is no interface %s on this machine", m->id.bearer);
+		member_join_leave_op_fail(m, 2, "specify an interface listed by `ip link`",
+					  "there is no interface %s on this machine", m->id.bearer);
 		return -ENODEV;
 	}
 	if (machine->address && machine->address[0])
 		snprintf(ip, sizeof(ip), "%s", machine->address);
 	else if (!(peer && find_source(peer, ip)) && !find_address(m->id.bearer, ip)) {
-		member_job_fail(m, 1, "specify one with --addr", "no address found for this node");
+		member_join_leave_op_fail(m, 1, "specify one with --addr", "no address found for this node");
 		return -EADDRNOTAVAIL;
 	}
 	if (transport_tcp_normalize_address(ip, port, m->id.tcp) < 0) {
-		member_job_fail(m, 2, "specify an IPv4 or IPv6 address", "\"%s\" is not a valid address", ip);
+		member_join_leave_op_fail(m, 2, "specify an IPv4 or IPv6 address",
+					  "\"%s\" is not a valid address", ip);
 		return -EINVAL;
 	}
 	if (!m->id.bearer[0])
 		find_interface(ip, m->id.bearer);
 	if (!transport_address_is_local(m->id.tcp)) {
-		member_job_fail(m, 1, "specify an address listed by `ip addr`",
-				"%s is not an address of this machine", ip);
+		member_join_leave_op_fail(m, 1, "specify an address listed by `ip addr`",
+					  "%s is not an address of this machine", ip);
 		return -EADDRNOTAVAIL;
 	}
 	return 0;
 }
 
-int member_choose_transport(struct member *m, const struct member_local_node_config *machine)
+int member_choose_cluster_transport(struct member *m, const struct member_local_node_config *machine)
 {
 	const char *want = machine->transport && machine->transport[0] ? machine->transport : "auto";
 	bool bearer = machine->bearer && machine->bearer[0];
@@ -143,7 +144,7 @@ int member_choose_transport(struct member *m, const struct member_local_node_con
 	if (!strcmp(want, "auto"))
 		want = bearer && transport_tipc_is_available() ? "tipc" : "tcp";
 	if (strcmp(want, "tcp") && strcmp(want, "tipc")) {
-		member_job_fail(m, 2, "use tcp, tipc or auto", "unknown transport \"%s\"", want);
+		member_join_leave_op_fail(m, 2, "use tcp, tipc or auto", "unknown transport \"%s\"", want);
 		return -EINVAL;
 	}
 	snprintf(m->id.transport, sizeof(m->id.transport), "%s", want);
@@ -155,13 +156,15 @@ int member_prepare_raft_dir(struct member *m)
 	int r = member_raft_prepare_log_dir(m, true);
 
 	if (r < 0) {
-		member_job_fail(m, 1, "make the directory writable", "%s: %s", m->state_dir, strerror(-r));
+		member_join_leave_op_fail(m, 1, "make the directory writable", "%s: %s", m->state_dir,
+					  strerror(-r));
 		return r;
 	}
 	if (!strcmp(m->id.transport, "tipc")) {
 		if (!transport_tipc_is_available()) {
-			member_job_fail(m, 1, "run `modprobe tipc`",
-					"this cluster uses TIPC, but the kernel has no TIPC support");
+			member_join_leave_op_fail(
+				m, 1, "run `modprobe tipc`",
+				"this cluster uses TIPC, but the kernel has no TIPC support");
 			return -EAFNOSUPPORT;
 		}
 		transport_tipc_format_address(transport_tipc_instance_of_raft_id(m->id.raft_id),
@@ -172,17 +175,18 @@ int member_prepare_raft_dir(struct member *m)
 	return 0;
 }
 
-int member_start_engine(struct member *m, bool bootstrap)
+int member_start_raft_engine(struct member *m, bool bootstrap)
 {
-	int r = member_engine_start(m, bootstrap);
+	int r = member_consensus_start(m, bootstrap);
 
 	if (!r)
 		r = member_state_save(m);
 	if (r == -EADDRINUSE)
-		member_job_fail(
+		member_join_leave_op_fail(
 			m, 1, "stop the program that listens on that port, or set another port in netd.conf",
 			"%s is in use", m->id.tcp);
 	else if (r < 0)
-		member_job_fail(m, 1, "see netd's log", "cannot start the cluster engine: %s", strerror(-r));
+		member_join_leave_op_fail(m, 1, "see netd's log", "cannot start the cluster engine: %s",
+					  strerror(-r));
 	return r;
 }

@@ -176,7 +176,7 @@ void member_raft_send(struct member *m, const struct raft_message *message)
 		link_connect(l);
 }
 
-void member_raft_prioritize_node(struct member *m, uint32_t node)
+void member_raft_prioritize_messages_to_node(struct member *m, uint32_t node)
 {
 	const struct node_info *info = nodes_find_by_number(m->nodes, node);
 	struct raft_link **at = &m->wires->links, *l;
@@ -287,7 +287,7 @@ void member_raft_handle_hello(struct member *m, struct secure_conn *c, uint64_t 
 	struct raft_source *s;
 
 	if (!m->raft || !id || !address) {
-		secure_refuse(c, 1, "try again later", "the contacted node is not ready");
+		secure_conn_refuse_hello(c, 1, "try again later", "the contacted node is not ready");
 		return;
 	}
 	s = must(calloc(1, sizeof(*s)));

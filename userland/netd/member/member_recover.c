@@ -271,7 +271,7 @@ void member_quorum_recovery_init(struct member *m)
 	peer_register_call_handler(m->peers, "member.survivor", handle_survivor, m);
 }
 
-void member_begin_recovery_settling(struct member *m)
+void member_schedule_eviction_after_recovery(struct member *m)
 {
 	m->recovery->settles = true;
 }

@@ -21,7 +21,7 @@ bool member_require_feature_level(struct member *m, struct ctl_request *r, enum 
 	{
 		const struct node_info *info = obj->value;
 
-		if (info->state != NODE_LEFT && !member_has_feature_level(m, info->number, level) &&
+		if (info->state != NODE_LEFT && !member_node_has_feature_level(m, info->number, level) &&
 		    count++ < NAMES_MAX)
 			sprintf(names + strlen(names), "%s%s", count > 1 ? ", " : "", info->name);
 	}

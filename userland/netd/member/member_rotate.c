@@ -246,12 +246,12 @@ static void on_rotated(void *arg, const struct kddm_batch_result *result)
 	}
 	m->rotating->rotation = NULL;
 	if (r == -ESTALE || r == -EEXIST)
-		member_complete_with_error(rot->done, rot->arg, 1, "check `netctl status`, then try again",
-					   "the key was rotated by another node at the same time");
+		member_call_done_with_error(rot->done, rot->arg, 1, "check `netctl status`, then try again",
+					    "the key was rotated by another node at the same time");
 	else
-		member_complete_with_error(rot->done, rot->arg, r == -EAGAIN || r == -ETIMEDOUT ? 3 : 1,
-					   "see `netctl status`", "the key was not rotated: %s",
-					   strerror(-r));
+		member_call_done_with_error(rot->done, rot->arg, r == -EAGAIN || r == -ETIMEDOUT ? 3 : 1,
+					    "see `netctl status`", "the key was not rotated: %s",
+					    strerror(-r));
 	free(rot);
 }
 
@@ -281,15 +281,15 @@ void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, member_
 	char text[256];
 
 	if (m->insecure || !m->keys.has_key) {
-		member_complete_with_error(done, arg, 1,
-					   "start netd without --insecure and create a new cluster",
-					   "an unencrypted cluster has no key");
+		member_call_done_with_error(done, arg, 1,
+					    "start netd without --insecure and create a new cluster",
+					    "an unencrypted cluster has no key");
 		return;
 	}
 	apply_key_entry(m);
 	if (!member_has_caught_up(m) || m->rotating->rotation ||
 	    (entry_parse(obj, &e) && strcmp(e.name, m->keys.name))) {
-		member_complete_with_error(
+		member_call_done_with_error(
 			done, arg, 1, "try again in a moment",
 			"this node is still catching up or applying the previous rotation");
 		return;
@@ -297,7 +297,7 @@ void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, member_
 	if (!m->keys.generation) /* the key was installed manually and never rotated */
 		keyring_store(&m->keys, m->keys.key, 1);
 	if (make_entry(m, overlap_s, text, sizeof(text)) < 0) {
-		member_complete_with_error(done, arg, 1, "see netd's log", "cannot generate a new key");
+		member_call_done_with_error(done, arg, 1, "see netd's log", "cannot generate a new key");
 		return;
 	}
 	rot = must(calloc(1, sizeof(*rot)));
@@ -421,7 +421,8 @@ void member_handle_key_fetch_hello(struct member *m, struct secure_conn *c)
 	char key[2 * SECURE_KEY_BYTES + 1];
 
 	if (m->insecure) {
-		secure_refuse(c, 1, "no action is needed", "this cluster is unencrypted and has no key");
+		secure_conn_refuse_hello(c, 1, "no action is needed",
+					 "this cluster is unencrypted and has no key");
 		return;
 	}
 	member_encode_hex(m->keys.key, sizeof(m->keys.key), key);
@@ -447,7 +448,7 @@ void member_key_rotation_reset_state(struct member *m)
 
 void member_key_rotation_tick(struct member *m)
 {
-	if (!member_engine_is_running(m))
+	if (!member_consensus_is_running(m))
 		return;
 	if (member_has_caught_up(m))
 		bearer_tolerance(m->bearer, member_get_setting_uint(m, "tolerance_ms"));

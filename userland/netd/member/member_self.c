@@ -64,7 +64,7 @@ uint64_t member_lease_expiry_ns(const struct member *m)
 
 bool member_are_tables_up_to_date(struct member *m)
 {
-	return member_get_status(m) == MEMBER_LIVE && member_get_leader(m) && !m->own->behind;
+	return member_get_own_status(m) == MEMBER_LIVE && member_get_leader(m) && !m->own->behind;
 }
 
 void member_lease_renew(struct member *m)
@@ -164,7 +164,7 @@ static void set_status(struct member *m, enum member_status status)
 static enum member_status compute_status(const struct member *m)
 {
 	const struct member_facts facts = {
-		.engine = member_get_lifecycle_state(m),
+		.engine = member_consensus_get_state(m),
 		.life = m->own->life,
 		.leased = member_holds_lease(m),
 		.wants_out = member_leave_is_pending(m),
@@ -175,7 +175,7 @@ static enum member_status compute_status(const struct member *m)
 }
 
 /* A lease can expire between two ticks, so recompute a LIVE status instead of returning the cached value. */
-enum member_status member_get_status(const struct member *m)
+enum member_status member_get_own_status(const struct member *m)
 {
 	return m->own->status == MEMBER_LIVE ? compute_status(m) : m->own->status;
 }
@@ -213,7 +213,7 @@ static void note_slow_start(struct member *m)
  * The first grant of an incarnation contains the leader's applied index. The replicated tables are current
  * once this node has reached that index.
  */
-void member_self_check_caught_up(struct member *m)
+void member_own_node_check_caught_up(struct member *m)
 {
 	if (m->own->life != LIFE_CATCHES_UP || kddm_get_state_machine(m->kddm)->index < m->own->ready_index)
 		return;
@@ -278,7 +278,7 @@ void member_end_incarnation(struct member *m)
 	life_transition(m, LIFE_BEGINS);
 }
 
-void member_self_fence(struct member *m)
+void member_own_node_fence(struct member *m)
 {
 	member_end_incarnation(m);
 	member_lease_give_up_now(m);
@@ -403,7 +403,7 @@ void member_lease_renew_early(struct member *m)
 		renew_lease(m, member_lease_duration_ms(m) / RENEWALS_PER_LEASE * 3 / 5);
 }
 
-void member_self_tick(struct member *m)
+void member_own_node_tick(struct member *m)
 {
 	const struct node_info *own = member_own_node_info(m);
 
@@ -435,19 +435,19 @@ void member_self_tick(struct member *m)
 		renew_lease(m, MEMBER_TICK_MS); /* the next tick may be late */
 	else
 		member_lease_give_up_now(m);
-	member_self_check_caught_up(m);
+	member_own_node_check_caught_up(m);
 	if (member_has_caught_up(m) && m->own->serving >= 0 && ((own_flags(m) ^ own->flags) & NODE_SERVES))
 		request_node_up(m); /* publishes the changed flag */
 }
 
-void member_self_report_if_lagging(struct member *m)
+void member_own_node_report_if_lagging(struct member *m)
 {
 	note_slow_start(m);
 	check_lagging(m);
 }
 
 /* Allocate this file's state. member_begin_incarnation() starts an incarnation. */
-void member_self_state_init(struct member *m)
+void member_own_node_state_init(struct member *m)
 {
 	m->own = must(calloc(1, sizeof(*m->own)));
 	m->own->serving = -1;

@@ -42,7 +42,7 @@ void member_set_cluster_shutdown(struct member *m, bool on, member_done_fn *done
 	member_set_setting(m, MEMBER_SHUTDOWN_KEY, on ? *mark ? mark : "-" : OFF, done, arg);
 }
 
-bool member_cluster_shutdown_is_over(struct member *m)
+bool member_should_clear_cluster_shutdown(struct member *m)
 {
 	char mark[MARK_SIZE], tag[TAG_LEN + 1];
 	const struct kddm_object *obj;

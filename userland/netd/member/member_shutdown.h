@@ -13,6 +13,6 @@
 bool member_cluster_is_shut_down(struct member *m);
 void member_set_cluster_shutdown(struct member *m, bool on, member_done_fn *done, void *arg);
 /* Returns true if the mark is set and should be cleared. */
-bool member_cluster_shutdown_is_over(struct member *m);
+bool member_should_clear_cluster_shutdown(struct member *m);
 
 #endif

@@ -90,13 +90,13 @@ static void enter_step(struct member *m, enum member_stop step, uint64_t now)
 {
 	m->ending->step = step;
 	if (step == STOP_HALTS) {
-		member_engine_stop(m, close_loop);
+		member_consensus_stop(m, close_loop);
 		return;
 	}
 	log_info("the lease is valid for another %lld ms", own_lease_left_ms(m));
 	m->ending->deadline_ms = now + STOP_TIMEOUT_MS / 3;
 	if (m->raft && member_is_leader(m))
-		member_hand_over_leadership(m);
+		member_start_leadership_transfer(m);
 }
 
 void member_shutdown_tick(struct member *m)
@@ -105,7 +105,7 @@ void member_shutdown_tick(struct member *m)
 	uint64_t now = member_now_ms();
 	enum member_stop next;
 
-	if (e->waits && member_get_lifecycle_state(m) != ENGINE_STOPPING) {
+	if (e->waits && member_consensus_get_state(m) != ENGINE_STOPPING) {
 		e->waits = false;
 		close_loop(m);
 	}
@@ -125,12 +125,12 @@ void member_stop(struct member *m, bool planned, unsigned int hold_ms, void (*st
 
 	e->stopped = stopped;
 	e->arg = arg;
-	if (!member_engine_is_running(m)) {
+	if (!member_consensus_is_running(m)) {
 		e->step = STOP_HALTS;
-		e->waits = member_get_lifecycle_state(m) == ENGINE_STOPPING;
+		e->waits = member_consensus_get_state(m) == ENGINE_STOPPING;
 		if (!e->waits)
 			close_loop(m);
-	} else if (!planned || member_get_status(m) != MEMBER_LIVE) {
+	} else if (!planned || member_get_own_status(m) != MEMBER_LIVE) {
 		enter_step(m, STOP_HALTS, 0);
 	} else {
 		e->step = STOP_HOLDS;

@@ -101,7 +101,7 @@ void member_prev_term_lease_query_voters(struct member *m, const uint32_t *voter
 	json_decref(request);
 }
 
-uint64_t member_prev_term_lease_start_ns(const struct member *m)
+uint64_t member_prev_term_lease_latest_start_ns(const struct member *m)
 {
 	const struct member_succession *s = m->succession;
 

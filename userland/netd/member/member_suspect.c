@@ -38,21 +38,21 @@ void member_failure_detector_init(struct member *m)
 	m->suspicion = must(calloc(1, sizeof(*m->suspicion)));
 }
 
-void member_failure_detector_start(struct member *m)
+void member_tipc_topology_watch_start(struct member *m)
 {
 	int r;
 
 	memset(m->suspicion->gone, 0, sizeof(m->suspicion->gone));
 	if (strcmp(m->id.transport, "tipc"))
 		return;
-	r = topology_open(m->params.loop, on_topology, m, &m->suspicion->topology);
+	r = tipc_topology_subscribe(m->params.loop, on_topology, m, &m->suspicion->topology);
 	if (r < 0)
 		log_warn("cannot subscribe to the TIPC topology server: %s", strerror(-r));
 }
 
-void member_failure_detector_stop(struct member *m)
+void member_tipc_topology_watch_stop(struct member *m)
 {
-	topology_close(m->suspicion->topology);
+	tipc_topology_unsubscribe(m->suspicion->topology);
 	m->suspicion->topology = NULL;
 }
 

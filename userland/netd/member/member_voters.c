@@ -84,7 +84,7 @@ static void on_handed_over(void *arg, int status)
 {
 }
 
-void member_hand_over_leadership(struct member *m)
+void member_start_leadership_transfer(struct member *m)
 {
 	kddm_raft_transfer(m->raft, on_handed_over, m);
 }
@@ -107,13 +107,13 @@ static bool another_could_lead(struct member *m)
 	return other;
 }
 
-bool member_yield_leadership(struct member *m)
+bool member_try_transfer_leadership(struct member *m)
 {
 	if (!member_is_leader(m) || !another_could_lead(m))
 		return false;
 	if (!m->voters->changing &&
 	    retry_step(&m->voters->hand_over, HAND_OVER_MS, member_now_ms()) == RETRY_TRY)
-		member_hand_over_leadership(m);
+		member_start_leadership_transfer(m);
 	return true;
 }
 
@@ -122,5 +122,5 @@ void member_voter_reconfig_tick(struct member *m)
 	if (member_evict_nodes_after_recovery(m))
 		change_configuration(m);
 	if (m->id.witness || m->id.no_vote) /* these lead only while no other node can */
-		member_yield_leadership(m);
+		member_try_transfer_leadership(m);
 }

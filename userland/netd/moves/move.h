@@ -48,8 +48,8 @@ json_t *move_build_image_dir_request(const char *op, const char *app);
  * Build the request that notifies the application's processes in advance ("moving" to `node`, or "saving"
  * on it). Stores the timeout for the reply in *timeout_ms.
  */
-json_t *move_build_advance_notice_request(struct netd *n, const char *what, uint32_t node,
-					  unsigned int *timeout_ms);
+json_t *move_build_app_notice_request(struct netd *n, const char *what, uint32_t node,
+				      unsigned int *timeout_ms);
 
 /*
  * Add an update of the migration record's step to a batch. The update is conditional on the version read
@@ -147,7 +147,7 @@ void move_stdio_connect_to_app_node(struct netd *n, const char *app);
  * Like move_stdio_connect_to_app_node(), for a node where the application has exited but its output and exit status may
  * still be pending.
  */
-void move_stdio_drain_from_node(struct netd *n, const char *app, uint32_t node);
+void move_stdio_fetch_final_output(struct netd *n, const char *app, uint32_t node);
 /*
  * Either supervisor reported that the stdio stream is down. `place` names the node that the stream last
  * came from, or is NULL.
@@ -157,7 +157,7 @@ void move_stdio_on_stream_lost(struct netd *n, const char *app, const char *plac
  * The application now runs on this node. Redirect its output to the log if the node of its original
  * supervisor has failed.
  */
-void move_stdio_log_if_origin_down(struct netd *n, const char *app);
+void move_stdio_redirect_to_log_if_origin_down(struct netd *n, const char *app);
 void move_stdio_forward_signal(struct netd *n, const char *app, int sig);
 
 #endif

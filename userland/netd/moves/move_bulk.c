@@ -44,7 +44,7 @@ static void peer_bulk(void *arg, uint32_t from, json_t *request, struct peer_cal
 			       : json_pack("{ss sb}", "address", own_address, "smc", own_smc));
 }
 
-int move_bulk_init(struct netd *n)
+int move_bulk_network_init(struct netd *n)
 {
 	const struct netd_conf *c = &n->conf;
 	int r;
@@ -80,7 +80,7 @@ static enum step_failure target_declined(void *arg, int status, json_t *error)
 	struct move_source *s = arg;
 
 	snprintf(s->bulk.why, sizeof(s->bulk.why), "%s offers no bulk network: %s",
-		 move_source_target_name(s), answer_why(status, error));
+		 move_source_target_name(s), answer_describe_failure(status, error));
 	return STEP_CONTINUES;
 }
 

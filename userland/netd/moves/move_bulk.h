@@ -27,7 +27,7 @@ struct move_bulk_network_path {
 struct move_source;
 
 /* Check the configuration and register the call. Returns 0 or -errno. */
-int move_bulk_init(struct netd *n);
+int move_bulk_network_init(struct netd *n);
 /* Ask the target for its bulk address. */
 extern const struct operation_step source_bulk;
 /* Like peer_stream_open(). `b` must stay valid until `done` is called. */

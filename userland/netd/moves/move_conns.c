@@ -14,7 +14,7 @@ static bool switched_off(const struct netd *n)
 	return strcmp(n->conf.connections, "criu") == 0;
 }
 
-int move_conns_import_format_version(const struct netd *n)
+int move_conns_importable_format_version(const struct netd *n)
 {
 	return switched_off(n) ? 0 : conns_format();
 }

@@ -19,7 +19,7 @@ struct move_tcp_conns_method {
 };
 
 /* Returns the format version (ssi/conn.h) that this node can import, or 0 if none. */
-int move_conns_import_format_version(const struct netd *n);
+int move_conns_importable_format_version(const struct netd *n);
 /*
  * Decide from the local supervisor's reply to "check" (`here`) and the dry-run reply (`there`) of the
  * target `node`.

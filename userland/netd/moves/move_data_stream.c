@@ -7,7 +7,7 @@
 
 #define WHAT "cannot copy the data directories"
 
-void move_data_stream_decide_use(struct move_source *s, json_t *answer)
+void move_data_dir_stream_decide_use(struct move_source *s, json_t *answer)
 {
 	struct supervisor *k = move_source_find_supervisor(s);
 
@@ -16,7 +16,7 @@ void move_data_stream_decide_use(struct move_source *s, json_t *answer)
 		       field_true(answer, "data_stream");
 }
 
-void move_data_stream_record_totals(struct move_source *s, json_t *event)
+void move_data_dir_stream_record_totals(struct move_source *s, json_t *event)
 {
 	s->sent.bytes += (uint64_t)field_int(event, "followed");
 	s->data.frozen.sent += field_int(event, "frozen");
@@ -24,7 +24,7 @@ void move_data_stream_record_totals(struct move_source *s, json_t *event)
 	s->data.frozen.examined += field_int(event, "examined");
 }
 
-void move_data_stream_add_to_result(const struct move_source *s, json_t *result)
+void move_data_dir_stream_add_to_result(const struct move_source *s, json_t *result)
 {
 	if (s->data.used)
 		json_object_update_new(result,
@@ -38,9 +38,9 @@ static bool open_stream(void *arg)
 	struct move_source *s = arg;
 
 	return s->data.used &&
-	       move_steps_open_stream(s, "move-data",
-				      json_pack("{sb ss sI sI}", "patient", 1, "app", s->app, "id",
-						(json_int_t)s->id, "group", (json_int_t)s->id));
+	       move_steps_open_stream_to_target(s, "move-data",
+						json_pack("{sb ss sI sI}", "patient", 1, "app", s->app, "id",
+							  (json_int_t)s->id, "group", (json_int_t)s->id));
 }
 
 const struct operation_step source_data_stream = {.begin = open_stream, .what = WHAT};

@@ -12,7 +12,7 @@
 
 struct move_source;
 
-struct move_data_stream_stats {
+struct move_data_dir_stream_stats {
 	bool used;
 	uint64_t left, compared,
 		walked; /* the work in the freeze, as in struct data_transfer_stats; 0 before pre-copy */
@@ -22,11 +22,11 @@ struct move_data_stream_stats {
 };
 
 /* Decides from the target's answer to the dry run of "move-prepare" whether the stream is used. */
-void move_data_stream_decide_use(struct move_source *s, json_t *answer);
+void move_data_dir_stream_decide_use(struct move_source *s, json_t *answer);
 /* Takes the totals from the sender's last `progress` event. */
-void move_data_stream_record_totals(struct move_source *s, json_t *event);
+void move_data_dir_stream_record_totals(struct move_source *s, json_t *event);
 /* Adds them to the result of the migration. */
-void move_data_stream_add_to_result(const struct move_source *s, json_t *result);
+void move_data_dir_stream_add_to_result(const struct move_source *s, json_t *result);
 /* Open the stream, and hand it to the source's supervisor. */
 extern const struct operation_step source_data_stream, source_data_send;
 /* Runs a last iteration, after which the sender follows the changes on its own until the freeze. */

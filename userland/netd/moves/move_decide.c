@@ -68,7 +68,7 @@ bool move_target_transition_is_valid(enum target_state from, enum target_state t
 	return next[from] & TO(to);
 }
 
-bool move_target_state_is_active(enum target_state s)
+bool move_target_state_expects_copy_to_run(enum target_state s)
 {
 	return s <= TARGET_MAY_RUN;
 }

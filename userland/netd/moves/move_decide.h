@@ -68,7 +68,7 @@ enum target_state {
 
 bool move_target_transition_is_valid(enum target_state from, enum target_state to);
 /* True if the local copy is still expected to run. */
-bool move_target_state_is_active(enum target_state s);
+bool move_target_state_expects_copy_to_run(enum target_state s);
 
 enum target_does {
 	TARGET_WAITS,

@@ -130,7 +130,7 @@ static void first_test(uv_timer_t *timer)
 		run_test(n, NULL);
 }
 
-int move_fastpath_init(struct netd *n)
+int move_tcp_fastpath_init(struct netd *n)
 {
 	static uv_timer_t timer; /* lives as long as netd */
 	const char *when = getenv("NETD_FASTPATH_TEST") ?: "";
@@ -193,7 +193,7 @@ static void ask_node(void *arg, const struct member_node_status *node)
 	json_decref(request);
 }
 
-bool move_fastpath_negotiate(struct step_runner *s, json_t *checked, uint32_t target)
+bool move_tcp_fastpath_negotiate(struct step_runner *s, json_t *checked, uint32_t target)
 {
 	bool wanted = field_true(checked, "fastpath");
 	struct question *q = wanted ? malloc(sizeof(*q)) : NULL;

@@ -22,16 +22,16 @@ struct step_runner;
 
 #define MOVE_FASTPATH_ANY_NODE 0 /* the target of a checkpoint */
 
-int move_fastpath_init(struct netd *n);
+int move_tcp_fastpath_init(struct netd *n);
 /*
  * A step's request, as in steps.h. `checked` is the supervisor's reply to `check`, whose field "fastpath" is
  * true if the application has enough connections. The field is set to false unless all nodes agree, and the
  * step never fails.
  */
-bool move_fastpath_negotiate(struct step_runner *s, json_t *checked, uint32_t target);
+bool move_tcp_fastpath_negotiate(struct step_runner *s, json_t *checked, uint32_t target);
 
 /* Returns how many sockets the target should create before the freeze, as a borrowed value, or NULL. */
-static inline json_t *move_fastpath_socket_count(json_t *checked)
+static inline json_t *move_tcp_fastpath_sockets_to_precreate(json_t *checked)
 {
 	return field_true(checked, "fastpath") ? json_object_get(checked, "fast_sockets") : NULL;
 }

@@ -125,7 +125,7 @@ static int open_queued(const char *app, const char *images, int flags)
 	return open(path, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
 }
 
-int move_images_open_queue_file(const char *app)
+int move_images_open_socket_queue_file(const char *app)
 {
 	return open_queued(app, NULL, O_RDONLY | O_CREAT);
 }
@@ -144,14 +144,14 @@ void move_images_save_half_open_conns(struct datapath *dp, const char *app)
 			    "cannot save the TCP handshakes in progress: %s", strerror(errno));
 }
 
-void move_images_reinject_queues(struct datapath *dp, const char *app, const char *images, int kind)
+void move_images_reinject_socket_queues(struct datapath *dp, const char *app, const char *images, int kind)
 {
 	_close_ int fd = open_queued(app, images, O_RDONLY);
 
-	move_images_reinject_queues_from_fd(dp, app, fd, kind);
+	move_images_reinject_socket_queues_from_fd(dp, app, fd, kind);
 }
 
-void move_images_reinject_queues_from_fd(struct datapath *dp, const char *app, int fd, int kind)
+void move_images_reinject_socket_queues_from_fd(struct datapath *dp, const char *app, int fd, int kind)
 {
 	_free_ uint8_t *file = NULL;
 	struct stat st;

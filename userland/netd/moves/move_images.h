@@ -24,12 +24,12 @@ void move_images_save_half_open_conns(struct datapath *dp, const char *app);
  * NULL for that of a migration. `kind` (lib/proto/queued.h) selects one record type, or all if 0. A rollback
  * on the source needs only the pending connections, which the dump had to remove from their listeners.
  */
-void move_images_reinject_queues(struct datapath *dp, const char *app, const char *images, int kind);
+void move_images_reinject_socket_queues(struct datapath *dp, const char *app, const char *images, int kind);
 /*
  * When a rollback begins, the supervisor may not have saved the queues yet, or may already have deleted the images. The
  * source therefore opens the file before the dump, and reads it after the thaw. The fd is -1 on failure.
  */
-int move_images_open_queue_file(const char *app);
-void move_images_reinject_queues_from_fd(struct datapath *dp, const char *app, int fd, int kind);
+int move_images_open_socket_queue_file(const char *app);
+void move_images_reinject_socket_queues_from_fd(struct datapath *dp, const char *app, int fd, int kind);
 
 #endif

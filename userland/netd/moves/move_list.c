@@ -23,7 +23,7 @@ const char *move_step_name(unsigned int step)
 	return names[step < sizeof(names) / sizeof(*names) ? step : 0];
 }
 
-json_t *move_list_entry(struct netd *n, const char *app, const struct migration_record *m)
+json_t *move_list_record_to_json(struct netd *n, const char *app, const struct migration_record *m)
 {
 	json_t *o = json_pack("{s:s s:s s:s s:s s:s}", "app", app, "step", move_step_name(m->step), "from",
 			      member_node_name(n->member, m->src), "to", member_node_name(n->member, m->dst),
@@ -42,7 +42,7 @@ static json_t *check_entry(const struct move_source *s)
 					   .dst = (uint16_t)s->dst,
 					   .since_ms = datapath_unix_time_ms() -
 						       (uv_hrtime() - s->t_start) / 1000000};
-	json_t *o = move_list_entry(s->netd, s->app, &m);
+	json_t *o = move_list_record_to_json(s->netd, s->app, &m);
 
 	json_object_set_new(o, "step", json_string(s->how == MOVE_DRY_RUN ? "dry-run" : "checking"));
 	return o;
@@ -79,7 +79,7 @@ static void add_records(struct netd *n, json_t *list, json_t *answers)
 	{
 		tables_key_to_app_name(obj, app);
 		tables_copy_value_zero_padded(obj, &m, sizeof(m));
-		entry = move_list_entry(n, app, &m);
+		entry = move_list_record_to_json(n, app, &m);
 		progress = json_object_get(json_object_get(answers, member_node_name(n->member, m.src)),
 					   "progress");
 		json_object_update_missing(entry, json_object_get(progress, app));
@@ -133,8 +133,8 @@ static void ctl_moves(void *arg, struct ctl_request *r, json_t *args)
 	json_decref(request);
 }
 
-int move_list_start(struct netd *n)
+int move_list_register_command(struct netd *n)
 {
-	ctl_register(n->ctl, "moves", CTL_MEMBER, ctl_moves, n);
+	ctl_register_command(n->ctl, "moves", CTL_MEMBER, ctl_moves, n);
 	return peer_register_call_handler(n->peers, "move-checks", peer_checks, n);
 }

@@ -7,8 +7,8 @@
 
 const char *move_step_name(unsigned int step);
 /* Returns a new object that describes the migration record of `app`. */
-json_t *move_list_entry(struct netd *n, const char *app, const struct migration_record *m);
+json_t *move_list_record_to_json(struct netd *n, const char *app, const struct migration_record *m);
 /* Registers the command. Returns 0 or -errno. */
-int move_list_start(struct netd *n);
+int move_list_register_command(struct netd *n);
 
 #endif

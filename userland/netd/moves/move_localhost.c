@@ -90,7 +90,7 @@ const struct operation_step source_localhost_source = {
 static bool ask_home(void *arg)
 {
 	struct move_source *s = arg;
-	struct move_localhost_replies *l = &s->localhost;
+	struct move_localhost_server_replies *l = &s->localhost;
 	struct member *m = s->netd->member;
 	char home[NODE_NAME_MAX];
 	enum streams_mode mode;
@@ -139,7 +139,7 @@ bool move_localhost_can_relay_conns(const struct move_source *s)
 	       localhost_reply_has_relay_enabled(s->localhost.target);
 }
 
-json_t *move_localhost_target_dgram_sockets(const struct move_source *s)
+json_t *move_localhost_get_target_dgram_sockets(const struct move_source *s)
 {
 	_free_ char *list = NULL;
 	size_t len;
@@ -157,7 +157,7 @@ json_t *move_localhost_target_dgram_sockets(const struct move_source *s)
 	return fclose(f) == 0 && len ? json_string(list) : NULL;
 }
 
-void move_localhost_replies_free(struct move_localhost_replies *l)
+void move_localhost_server_replies_free(struct move_localhost_server_replies *l)
 {
 	json_decref(l->target);
 	json_decref(l->source);
@@ -206,7 +206,7 @@ static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 	if (json_array_size(json_object_get(s->checked, "parted")))
 		return s->steps.tries < READY_TRIES ? STEP_AGAIN : STEP_FAILS;
 	loss_report(s->app, "see `netctl check`", "cannot relay the application's local connections: %s",
-		    answer_why(status, error));
+		    answer_describe_failure(status, error));
 	s->streams = false;
 	return STEP_CONTINUES;
 }
@@ -273,7 +273,7 @@ static uint32_t home_server(const struct move_source *s, const char *home, const
 /* `changes` groups the names by the text of their note. */
 static void compare(const struct move_source *s, const char *home, const char *name, json_t *changes)
 {
-	const struct move_localhost_replies *l = &s->localhost;
+	const struct move_localhost_server_replies *l = &s->localhost;
 	struct member *m = s->netd->member;
 	uint32_t fallback = localhost_reply_has_relay_enabled(l->target) ? home_server(s, home, name) : 0;
 	uint32_t before = serves(l->source, name) ? member_own_node_number(m) : fallback;
@@ -318,7 +318,7 @@ static json_t *join_names(json_t *names)
 
 void move_localhost_note_changed_servers(const struct move_source *s, json_t *notes)
 {
-	const struct move_localhost_replies *l = &s->localhost;
+	const struct move_localhost_server_replies *l = &s->localhost;
 	char home[NODE_NAME_MAX];
 	enum streams_mode mode;
 	json_t *changes, *value;

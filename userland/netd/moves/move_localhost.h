@@ -11,7 +11,7 @@
 struct move_source;
 
 /* The answers of three nodes to the request in streams/served.h. Each is NULL if the node gave none. */
-struct move_localhost_replies {
+struct move_localhost_server_replies {
 	json_t *target, *source, *home;
 	json_t *open; /* see HELD_OPEN_REQUEST */
 	bool pending; /* both nodes can recreate unaccepted loopback TCP connections */
@@ -27,9 +27,9 @@ extern const struct operation_step source_streams_here, source_streams_there;
 /* Can the application's connections to local programs be relayed from the target? */
 bool move_localhost_can_relay_conns(const struct move_source *s);
 /* Returns the target's datagram sockets in the format of node_names_set(), or NULL. */
-json_t *move_localhost_target_dgram_sockets(const struct move_source *s);
+json_t *move_localhost_get_target_dgram_sockets(const struct move_source *s);
 /* Add a note for the names that lead to another server after the migration. `notes` may be NULL. */
 void move_localhost_note_changed_servers(const struct move_source *s, json_t *notes);
-void move_localhost_replies_free(struct move_localhost_replies *l);
+void move_localhost_server_replies_free(struct move_localhost_server_replies *l);
 
 #endif

@@ -23,7 +23,7 @@ void move_memory_stream_decide_use(struct move_source *s, json_t *answer)
 			   member_get_setting_uint(s->netd->member, "memory") == MEMORY_AUTO;
 }
 
-bool move_memory_retry_without_stream(struct move_source *s)
+bool move_memory_should_retry_without_stream(struct move_source *s)
 {
 	if (s->avoids_library || !strstr(s->why, PRELOAD_FAILURE))
 		return false;
@@ -43,7 +43,7 @@ static bool open_stream(void *arg)
 	hello = move_source_build_restore_hello(s, json_object_get(offer_of(s), "pipes"), false);
 	json_object_set_new(hello, "forks_workers", json_boolean(s->workers.used));
 	json_object_set_new(hello, "patient", json_true()); /* the target may have to reclaim memory */
-	return move_steps_open_stream(s, "move-memory", hello);
+	return move_steps_open_stream_to_target(s, "move-memory", hello);
 }
 
 const struct operation_step source_memory_stream = {.begin = open_stream,

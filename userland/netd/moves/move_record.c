@@ -14,8 +14,8 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/kddm_write.h"
 
-json_t *move_build_advance_notice_request(struct netd *n, const char *what, uint32_t node,
-					  unsigned int *timeout_ms)
+json_t *move_build_app_notice_request(struct netd *n, const char *what, uint32_t node,
+				      unsigned int *timeout_ms)
 {
 	unsigned int limit = member_get_setting_uint_or_default(n->member, "notice_ms", NOTICE_LIMIT_MS);
 

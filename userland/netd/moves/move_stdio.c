@@ -82,7 +82,7 @@ static void stdio_stream(void *arg, int status, int fd)
 	}
 	if (status < 0 && (lives || (member_node_is_alive(i->netd->member, i->node) && ++i->tries < TRIES))) {
 		log_warn("%s: cannot open the stdio stream to %s: %s", i->app,
-			 member_node_name(i->netd->member, i->node), answer_why(status, NULL));
+			 member_node_name(i->netd->member, i->node), answer_describe_failure(status, NULL));
 		deferred_call_schedule(i->netd->loop, RETRY_MS, retry, i);
 		return;
 	}
@@ -116,7 +116,8 @@ static void connect_stdio(struct introduction *i)
 		i->node = v.node;
 	else if (k && !i->node && *i->place)
 		i->node = member_find_node_by_name(n->member, i->place);
-	if (supervisor_get_state(k) != SUPERVISOR_MOVED || i->node == member_own_node_number(n->member)) {
+	if (supervisor_get_lifecycle_state(k) != SUPERVISOR_MOVED ||
+	    i->node == member_own_node_number(n->member)) {
 		introduction_end(i);
 		return;
 	}
@@ -153,7 +154,7 @@ static void introduce(struct netd *n, const char *app, uint32_t node, const char
 	connect_stdio(i);
 }
 
-void move_stdio_drain_from_node(struct netd *n, const char *app, uint32_t node)
+void move_stdio_fetch_final_output(struct netd *n, const char *app, uint32_t node)
 {
 	introduce(n, app, node, NULL);
 }
@@ -163,7 +164,7 @@ void move_stdio_connect_to_app_node(struct netd *n, const char *app)
 	struct app_record v;
 
 	if (apps_lookup_if_started_here(n, app, &v))
-		move_stdio_drain_from_node(n, app, v.node);
+		move_stdio_fetch_final_output(n, app, v.node);
 }
 
 /* ---- applications that have lost the stream to their original supervisor ---- */
@@ -286,9 +287,9 @@ static bool supervisor_may_exist(struct netd *n, const char *app)
 {
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
-	if (supervisor_get_state(k) == SUPERVISOR_STARTING)
+	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_STARTING)
 		return field_int(supervisor_get_status_json(k), "submission");
-	return k ? supervisor_get_state(k) != SUPERVISOR_EXITED
+	return k ? supervisor_get_lifecycle_state(k) != SUPERVISOR_EXITED
 		 : supervisors_connect_by_app_name(apps_get_supervisor_connections(n->apps), app) == 0;
 }
 
@@ -302,7 +303,7 @@ static void peer_stdio_again(void *arg, uint32_t from, json_t *request, struct p
 		return;
 	}
 	peer_call_answer(call, json_object());
-	move_stdio_drain_from_node(n, app, from);
+	move_stdio_fetch_final_output(n, app, from);
 }
 
 void move_stdio_on_stream_lost(struct netd *n, const char *app, const char *place)
@@ -313,22 +314,22 @@ void move_stdio_on_stream_lost(struct netd *n, const char *app, const char *plac
 
 	if (!k || is_connecting(n, app))
 		return;
-	if (!apps_initial_reconcile_is_done(n) && supervisor_get_state(k) != SUPERVISOR_MOVED)
+	if (!apps_initial_reconcile_is_done(n) && supervisor_get_lifecycle_state(k) != SUPERVISOR_MOVED)
 		return; /* this runs again after reconciliation */
 	if (!apps_initial_reconcile_is_done(n))
 		introduce(n, app, 0, place);
-	else if (supervisor_get_state(k) != SUPERVISOR_MOVED)
+	else if (supervisor_get_lifecycle_state(k) != SUPERVISOR_MOVED)
 		ask_origin(n, k);
 	else if (apps_lookup_if_started_here(n, app, &v))
 		move_stdio_connect_to_app_node(n, app);
 	else if (node && member_node_is_alive(n->member, node))
-		move_stdio_drain_from_node(n, app,
-					   node); /* it exited there, but output may still be pending */
+		move_stdio_fetch_final_output(n, app,
+					      node); /* it exited there, but output may still be pending */
 	else
 		apps_notify_supervisor_app_lost(n, app, node);
 }
 
-void move_stdio_log_if_origin_down(struct netd *n, const char *app)
+void move_stdio_redirect_to_log_if_origin_down(struct netd *n, const char *app)
 {
 	struct app_record v;
 
@@ -353,7 +354,8 @@ static void peer_stdio(void *arg, uint32_t from, json_t *hello, int fd)
 static void signal_sent(void *arg, int status, json_t *answer)
 {
 	if (status < 0 || json_object_get(answer, "error"))
-		log_warn("cannot deliver a signal to a migrated application: %s", answer_why(status, answer));
+		log_warn("cannot deliver a signal to a migrated application: %s",
+			 answer_describe_failure(status, answer));
 }
 
 void move_stdio_forward_signal(struct netd *n, const char *app, int sig)

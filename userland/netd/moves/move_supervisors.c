@@ -36,13 +36,13 @@ static void settle_ours(struct netd *n, struct supervisor *k)
 {
 	const char *app = supervisor_get_app_name(k);
 
-	if (supervisor_get_state(k) == SUPERVISOR_RUNNING) {
+	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_RUNNING) {
 		apps_mark_running(n, app, supervisor_get_status(k)->pid);
 		/* Release the hold set by moves_defer_packet_release(); the record may have been removed since. */
 		datapath_hold_release_packets(n->datapath, app);
 	}
 	/* The supervisor is waiting for its output to be read, which may never happen. */
-	if (supervisor_get_state(k) == SUPERVISOR_EXITED)
+	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_EXITED)
 		apps_release_name_after_exit(n, app);
 }
 
@@ -50,10 +50,10 @@ static void settle_ask(struct netd *n, struct supervisor *k, const char *op, boo
 {
 	const char *app = supervisor_get_app_name(k);
 
-	if (supervisor_get_state(k) != SUPERVISOR_MOVED)
+	if (supervisor_get_lifecycle_state(k) != SUPERVISOR_MOVED)
 		log_notice("application %s is %s on this node and is assigned %s; sending '%s' to its "
 			   "supervisor",
-			   app, supervisor_state_name(supervisor_get_state(k)),
+			   app, supervisor_state_name(supervisor_get_lifecycle_state(k)),
 			   ours ? "here" : "elsewhere or nowhere", op);
 	supervisor_send_request(
 		k, json_pack("{ss ss*}", "op", op, "node", node ? member_node_name(n->member, node) : NULL),
@@ -67,19 +67,19 @@ static void settle(struct netd *n, struct supervisor *k)
 	struct migration_record m;
 	bool ours;
 
-	if (underway_is(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTART))
+	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTART))
 		return; /* leave it to that operation */
 	/* A migration between two other nodes must not preserve an old copy on this one. */
 	if (tables_read_migration_record(&n->sets, app, &m, NULL) &&
 	    (m.src == member_own_node_number(n->member) || m.dst == member_own_node_number(n->member) ||
-	     supervisor_get_state(k) == SUPERVISOR_MOVED)) {
+	     supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)) {
 		settle_record(n, app, &m);
 		return;
 	}
 	ours = tables_read_app_record(&n->sets, app, &v, NULL) && v.node == member_own_node_number(n->member);
 	if (ours)
 		settle_ours(n, k);
-	switch (move_decide_idle_supervisor_action(supervisor_get_state(k),
+	switch (move_decide_idle_supervisor_action(supervisor_get_lifecycle_state(k),
 						   supervisor_get_status(k)->undecided, ours,
 						   v.state == APP_STARTING)) {
 	case SUPERVISOR_CONTINUES:
@@ -117,12 +117,12 @@ static void settle_by_name(struct netd *n, const char *name)
  */
 static bool is_starting(const struct supervisor *k)
 {
-	return supervisor_get_state(k) == SUPERVISOR_STARTING;
+	return supervisor_get_lifecycle_state(k) == SUPERVISOR_STARTING;
 }
 
 void moves_on_supervisor_hello(struct netd *n, struct supervisor *k)
 {
-	bool away = supervisor_get_state(k) == SUPERVISOR_MOVED, other = is_starting(k);
+	bool away = supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED, other = is_starting(k);
 
 	if (away)
 		move_stdio_connect_to_app_node(n, supervisor_get_app_name(k));

@@ -11,7 +11,7 @@
 
 #define ATTEMPTS_WITH_WORKERS 2 /* an obstacle that only the freeze finds must not prevent the migration */
 
-json_t *move_workers_describe_support(struct supervisor *home)
+json_t *move_worker_procs_describe_support(struct supervisor *home)
 {
 	const bool is_current = !home ||
 				field_int(supervisor_get_status_json(home), "workers") == WORKERS_FORMAT;
@@ -21,7 +21,7 @@ json_t *move_workers_describe_support(struct supervisor *home)
 }
 
 /* The value 0 of both settings is "auto". */
-bool move_workers_are_wanted(struct move_source *s)
+bool move_worker_procs_should_be_detected(struct move_source *s)
 {
 	if (member_get_setting_uint(s->netd->member, "workers"))
 		s->workers.why = "the setting `workers` selects CRIU";
@@ -32,7 +32,7 @@ bool move_workers_are_wanted(struct move_source *s)
 	return !s->workers.why;
 }
 
-void move_workers_decide_use(struct move_source *s, json_t *answer)
+void move_worker_procs_decide_use(struct move_source *s, json_t *answer)
 {
 	json_t *here = json_object_get(s->checked, "workers"), *there = json_object_get(answer, "workers");
 
@@ -49,7 +49,7 @@ void move_workers_decide_use(struct move_source *s, json_t *answer)
 	s->workers.same_kernel = field_equals(there, "kernel", workers_kernel_build().text);
 }
 
-bool move_workers_disable_for_retry(struct move_source *s)
+bool move_worker_procs_disable_for_retry(struct move_source *s)
 {
 	if (!s->workers.used || !strstr(s->why, WORKERS_FAILURE))
 		return false;
@@ -57,7 +57,7 @@ bool move_workers_disable_for_retry(struct move_source *s)
 	return true;
 }
 
-double move_workers_process_fraction(const struct move_source *s)
+double move_worker_procs_expected_fraction(const struct move_source *s)
 {
 	json_t *expected = json_object_get(s->checked, "workers");
 	const double forked = field_number(expected, "forked");
@@ -65,7 +65,7 @@ double move_workers_process_fraction(const struct move_source *s)
 	return s->workers.used ? forked / (forked + field_number(expected, "criu")) : 0;
 }
 
-void move_workers_add_to_result(const struct move_source *s, json_t *result)
+void move_worker_procs_add_to_result(const struct move_source *s, json_t *result)
 {
 	json_t *workers = json_deep_copy(json_object_get(s->dumped, "workers")
 						 ?: json_object_get(s->checked, "workers"));

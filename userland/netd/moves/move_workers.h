@@ -9,24 +9,24 @@
 struct move_source;
 struct supervisor;
 
-struct move_workers_decision {
+struct move_worker_procs_decision {
 	bool used, same_kernel;
 	const char *
 		why; /* if they are not used: a static text, or NULL if the supervisor's check has the reason */
 };
 
 /* Returns the target's part of the agreement. `home` is its existing supervisor for the application, or NULL. */
-json_t *move_workers_describe_support(struct supervisor *home);
+json_t *move_worker_procs_describe_support(struct supervisor *home);
 
 /* Returns true if the supervisor's check must look for workers. */
-bool move_workers_are_wanted(struct move_source *s);
+bool move_worker_procs_should_be_detected(struct move_source *s);
 /* Call after move_memory_stream_decide_use(). `answer` is the target's. */
-void move_workers_decide_use(struct move_source *s, json_t *answer);
+void move_worker_procs_decide_use(struct move_source *s, json_t *answer);
 /* Call for a rollback. Returns true if the next attempt, which then has no workers, may succeed. */
-bool move_workers_disable_for_retry(struct move_source *s);
+bool move_worker_procs_disable_for_retry(struct move_source *s);
 /* Returns the share of the processes that the check expects to be workers. */
-double move_workers_process_fraction(const struct move_source *s);
+double move_worker_procs_expected_fraction(const struct move_source *s);
 /* Adds the field "workers" to the result of a migration or a dry run. */
-void move_workers_add_to_result(const struct move_source *s, json_t *result);
+void move_worker_procs_add_to_result(const struct move_source *s, json_t *result);
 
 #endif

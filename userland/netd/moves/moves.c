@@ -61,7 +61,7 @@ static void move_changed(void *arg, const struct kddm_object *obj)
 
 	tables_key_to_app_name(obj, app);
 	tables_copy_value_zero_padded(obj, &m, sizeof(m));
-	ctl_publish_event_to_watchers(n->ctl, "move", move_list_entry(n, app, &m));
+	ctl_publish_event_to_watchers(n->ctl, "move", move_list_record_to_json(n, app, &m));
 	for (struct move_watch *w = n->moves->watches; w; w = w->next)
 		if (strcmp(w->app, app) == 0)
 			ctl_send_event_to_client(w->request, step_event(n, app, &m));
@@ -84,7 +84,7 @@ static bool ended_here(struct netd *n, const char *app)
 {
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
-	return k ? supervisor_get_state(k) == SUPERVISOR_EXITED
+	return k ? supervisor_get_lifecycle_state(k) == SUPERVISOR_EXITED
 		 : supervisors_connect_by_app_name(apps_get_supervisor_connections(n->apps), app) < 0;
 }
 
@@ -223,7 +223,7 @@ static bool app_by_port(struct netd *n, const char *vip, uint8_t proto, uint16_t
 			return false;
 		}
 		snprintf(app, APP_NAME_MAX, "%s", v.app);
-		if (!port_is_member(obj))
+		if (!port_object_is_backend_claim(obj))
 			return true;
 	}
 	return *app;
@@ -302,7 +302,7 @@ static void migrate_done(void *arg, int status, json_t *answer)
 	if (status < 0)
 		ctl_fail(w->request, CTL_FAILED, "`netctl moves` and `netctl apps` show where it is",
 			 "%s: the node that runs the application did not respond: %s", w->app,
-			 answer_why(status, NULL));
+			 answer_describe_failure(status, NULL));
 	else if (error)
 		ctl_fail(w->request, CTL_FAILED,
 			 remedy && *remedy ? remedy : "see `journalctl -u netd` on both nodes", "%s: %s",
@@ -460,16 +460,16 @@ int moves_subsystem_start(struct netd *n)
 		return -ENOMEM;
 	m->netd = n;
 	n->moves = m;
-	ctl_register(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, moves_on_migrate_command, n);
+	ctl_register_command(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, moves_on_migrate_command, n);
 	err = peer_register_call_handler(n->peers, "move-run", peer_move_run, n);
 	if (!err)
 		err = move_target_register_handlers(n);
 	if (!err)
 		err = move_stdio_register_handlers(n);
 	if (!err)
-		err = move_cancel_register_handlers(n) ?: move_fastpath_init(n);
+		err = move_cancel_register_handlers(n) ?: move_tcp_fastpath_init(n);
 	if (!err)
-		err = move_list_start(n);
+		err = move_list_register_command(n);
 	if (!err)
 		err = kddm_add_observer(n->sets.moves, &move_linker, n);
 	move_images_mount_tmpfs();

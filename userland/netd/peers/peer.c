@@ -402,7 +402,8 @@ static void peer_flush(struct peer *peer)
 void peers_accept_link_hello(struct peers *p, struct secure_conn *c, uint32_t from)
 {
 	if (!from || from > NODES_MAX || from == p->self) {
-		secure_refuse(c, 1, "check that node names are unique", "invalid node number %u", from);
+		secure_conn_refuse_hello(c, 1, "check that node names are unique", "invalid node number %u",
+					 from);
 		return;
 	}
 	link_new(p, from, c);
@@ -693,13 +694,13 @@ void peers_accept_stream_hello(struct peers *p, struct secure_conn *c, uint32_t 
 	int fd;
 
 	if (to && json_integer_value(to) != p->self) {
-		secure_refuse(c, 1, "give each node its own bulk_address",
-			      "the stream is meant for another node");
+		secure_conn_refuse_hello(c, 1, "give each node its own bulk_address",
+					 "the stream is meant for another node");
 		return;
 	}
 	if (!h || !h->accept) {
-		secure_refuse(c, 1, "run the same version on all nodes",
-			      "the contacted node does not support this stream type");
+		secure_conn_refuse_hello(c, 1, "run the same version on all nodes",
+					 "the contacted node does not support this stream type");
 		return;
 	}
 	inner = json_incref(json_object_get(hello, "hello"));

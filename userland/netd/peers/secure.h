@@ -47,7 +47,7 @@ struct secure_context_params {
 	int (*find_key)(void *arg, const char *identity, uint8_t key[SECURE_KEY_BYTES]);
 	/*
 	 * Called with the hello (borrowed) of a peer authenticated as `identity`. The callee must finish
-	 * with secure_conn_accept_as_fd(), secure_conn_reply_and_close() or secure_refuse(), now or later.
+	 * with secure_conn_accept_as_fd(), secure_conn_reply_and_close() or secure_conn_refuse_hello(), now or later.
 	 */
 	void (*hello)(void *arg, struct secure_conn *c, const char *identity, json_t *hello);
 	void *arg;
@@ -66,7 +66,7 @@ void secure_listener_close(struct secure_listener *l);
  */
 int secure_conn_accept_as_fd(struct secure_conn *c, int *fd); /* *fd is blocking; 0 or negative errno */
 void secure_conn_reply_and_close(struct secure_conn *c, json_t *reply); /* reply, then close */
-void secure_refuse(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
+void secure_conn_refuse_hello(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
 	__attribute__((format(printf, 4, 5)));
 const char *secure_conn_peer_address(const struct secure_conn *c); /* peer address, for logging */
 /* Log a protocol violation by the peer, rate-limited. `what` must be a static string. */

@@ -145,7 +145,7 @@ static int handshake(struct secure_conn *c)
 static int read_some(struct secure_conn *c)
 {
 	char buf[4096];
-	ssize_t n = secure_net_read(c, buf, sizeof(buf));
+	ssize_t n = secure_conn_read(c, buf, sizeof(buf));
 
 	if (n == -EAGAIN)
 		return 0;
@@ -159,7 +159,7 @@ static int read_some(struct secure_conn *c)
 static int write_out(struct secure_conn *c)
 {
 	while (c->out.len) {
-		ssize_t n = secure_net_write(c, c->out.data, c->out.len);
+		ssize_t n = secure_conn_write(c, c->out.data, c->out.len);
 
 		if (n == -EAGAIN)
 			return 0;

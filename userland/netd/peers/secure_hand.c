@@ -13,7 +13,7 @@ static const char label[] = "EXPORTER-netssi handed 1";
 /* The reply is short and is the first data after the handshake, so the socket accepts it in one write. */
 static int send_answer(struct secure_conn *c)
 {
-	ssize_t n = c->out.len ? secure_net_write(c, c->out.data, c->out.len) : 0;
+	ssize_t n = c->out.len ? secure_conn_write(c, c->out.data, c->out.len) : 0;
 
 	return n < 0 ? (int)n : (size_t)n == c->out.len ? 0 : -EAGAIN;
 }
@@ -25,7 +25,7 @@ static int send_answer(struct secure_conn *c)
 int secure_conn_hand_off_to_process(struct secure_conn *c, int *fd)
 {
 	struct handed is = {.client = !c->server};
-	int r = c->in.len || secure_net_has_buffered_input(c) ? -EPROTO : send_answer(c);
+	int r = c->in.len || secure_conn_has_buffered_input(c) ? -EPROTO : send_answer(c);
 
 	if (!r && c->tls.ssl &&
 	    !SSL_export_keying_material(c->tls.ssl, is.secret, sizeof(is.secret), label, sizeof(label) - 1,

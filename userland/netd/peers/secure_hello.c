@@ -225,8 +225,9 @@ void secure_conn_process_hello(struct secure_conn *c)
 	c->state = SECURE_ASKED;
 	c->hello = obj;
 	if (!key_still_valid(c)) {
-		secure_refuse(c, 1, "use the cluster key (/etc/netssi/key) or a fresh token (netctl token)",
-			      "the key or token expired or was replaced during the handshake");
+		secure_conn_refuse_hello(
+			c, 1, "use the cluster key (/etc/netssi/key) or a fresh token (netctl token)",
+			"the key or token expired or was replaced during the handshake");
 		return;
 	}
 	c->secure->hello(c->secure->arg, c, c->identity, obj);
@@ -262,7 +263,7 @@ void secure_conn_reply_and_close(struct secure_conn *c, json_t *reply)
 	secure_conn_advance_handshake(c);
 }
 
-void secure_refuse(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
+void secure_conn_refuse_hello(struct secure_conn *c, int code, const char *remedy, const char *fmt, ...)
 {
 	char text[256], line[300];
 	va_list ap;

@@ -135,10 +135,10 @@ int secure_tls_server_session_init(struct secure_conn *c);
 void secure_tls_session_free(struct secure_conn *c);
 int secure_tls_handshake(struct secure_conn *c); /* 1: done, 0: in progress, or -errno */
 void secure_tls_shutdown(struct secure_conn *c);
-ssize_t secure_net_read(struct secure_conn *c, void *buf, size_t len);
-ssize_t secure_net_write(struct secure_conn *c, const void *buf, size_t len);
+ssize_t secure_conn_read(struct secure_conn *c, void *buf, size_t len);
+ssize_t secure_conn_write(struct secure_conn *c, const void *buf, size_t len);
 /* Returns true if TLS has buffered data that poll will not report. */
-bool secure_net_has_buffered_input(const struct secure_conn *c);
+bool secure_conn_has_buffered_input(const struct secure_conn *c);
 
 /* secure_stream.c */
 #define SECURE_CHUNK 65536

@@ -60,8 +60,8 @@ static int fill_from_net(struct secure_conn *c)
 
 	if (c->in.len || c->net_eof || !c->net_ready)
 		return 0;
-	n = secure_net_read(c, chunk_buffer(&c->in), CHUNK);
-	c->net_ready = n >= LARGE_READ || (n > 0 && secure_net_has_buffered_input(c));
+	n = secure_conn_read(c, chunk_buffer(&c->in), CHUNK);
+	c->net_ready = n >= LARGE_READ || (n > 0 && secure_conn_has_buffered_input(c));
 	if (n == -EAGAIN)
 		return 0;
 	if (n < 0)
@@ -116,7 +116,7 @@ static int drain_to_net(struct secure_conn *c)
 		secure_tls_shutdown(c);
 		return 1;
 	}
-	n = secure_net_write(c, c->out.data, c->out.len);
+	n = secure_conn_write(c, c->out.data, c->out.len);
 	if (n == -EAGAIN)
 		return 0;
 	if (n < 0)

@@ -20,7 +20,7 @@ static void read_some(struct secure_conn *c)
 	ssize_t n;
 
 	for (int i = 0; i < ROUNDS; i++) {
-		n = secure_net_read(c, chunk, SECURE_CHUNK);
+		n = secure_conn_read(c, chunk, SECURE_CHUNK);
 		if (n == -EAGAIN)
 			return;
 		if (n <= 0) {
@@ -30,10 +30,10 @@ static void read_some(struct secure_conn *c)
 		c->stream.data(c->stream.arg, chunk, (size_t)n);
 		if (c->ended || c->state != SECURE_STREAM)
 			return;
-		if (n < LARGE_READ && !secure_net_has_buffered_input(c))
+		if (n < LARGE_READ && !secure_conn_has_buffered_input(c))
 			return;
 	}
-	if (secure_net_has_buffered_input(c))
+	if (secure_conn_has_buffered_input(c))
 		uv_timer_start(&c->timer, on_timer, 0, 0);
 }
 
@@ -43,7 +43,7 @@ static size_t write_some(struct secure_conn *c, const char *data, size_t len)
 	size_t at = 0;
 
 	for (int i = 0; i < 4 * ROUNDS && at < len; i++) {
-		ssize_t n = secure_net_write(c, data + at, len - at);
+		ssize_t n = secure_conn_write(c, data + at, len - at);
 
 		if (n == -EAGAIN)
 			break;

@@ -147,7 +147,7 @@ void secure_tls_shutdown(struct secure_conn *c)
 		shutdown(c->net_fd, SHUT_WR);
 }
 
-ssize_t secure_net_read(struct secure_conn *c, void *buf, size_t len)
+ssize_t secure_conn_read(struct secure_conn *c, void *buf, size_t len)
 {
 	/* A blocked write must keep waiting for writability, whatever the read returns. */
 	bool waits = c->tls.want_write && c->out.len;
@@ -162,12 +162,12 @@ ssize_t secure_net_read(struct secure_conn *c, void *buf, size_t len)
 	return n;
 }
 
-bool secure_net_has_buffered_input(const struct secure_conn *c)
+bool secure_conn_has_buffered_input(const struct secure_conn *c)
 {
 	return c->tls.ssl && tls_has_more(&c->tls);
 }
 
-ssize_t secure_net_write(struct secure_conn *c, const void *buf, size_t len)
+ssize_t secure_conn_write(struct secure_conn *c, const void *buf, size_t len)
 {
 	ssize_t n;
 

@@ -53,7 +53,7 @@ static void on_event(uv_poll_t *poll, int status, int events)
 	}
 }
 
-int topology_open(uv_loop_t *loop, topology_fn *fn, void *arg, struct topology **out)
+int tipc_topology_subscribe(uv_loop_t *loop, topology_fn *fn, void *arg, struct topology **out)
 {
 	struct topology *t;
 	int fd = subscribe();
@@ -77,7 +77,7 @@ static void on_closed(uv_handle_t *h)
 	free(t);
 }
 
-void topology_close(struct topology *t)
+void tipc_topology_unsubscribe(struct topology *t)
 {
 	if (!t)
 		return;

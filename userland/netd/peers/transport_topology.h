@@ -16,7 +16,7 @@ struct topology;
 /* `instance` is the service instance, as in transport_tipc_format_address(). */
 typedef void topology_fn(void *arg, uint32_t instance, bool there);
 /* Returns 0, or a negative errno if TIPC is unavailable. */
-int topology_open(uv_loop_t *loop, topology_fn *fn, void *arg, struct topology **out);
-void topology_close(struct topology *t); /* accepts NULL; freed later by the loop */
+int tipc_topology_subscribe(uv_loop_t *loop, topology_fn *fn, void *arg, struct topology **out);
+void tipc_topology_unsubscribe(struct topology *t); /* accepts NULL; freed later by the loop */
 
 #endif

@@ -161,7 +161,8 @@ static void adjust(void *arg, struct placement_snapshot *p)
 	const struct kddm_object *turn =
 		kddm_find(job_entry_get_table(jobs.netd), TURN_KEY, strlen(TURN_KEY));
 	size_t n;
-	_free_ struct queued_job *front = job_index_list_front_jobs(&jobs.backlog, p, is_out_of_line, &n);
+	_free_ struct queued_job *front =
+		job_index_list_start_candidates(&jobs.backlog, p, is_out_of_line, &n);
 	const struct queued_job *next;
 
 	for (size_t i = 0; i < p->n_nodes; i++)
@@ -185,7 +186,7 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 		return;
 	}
 	jobs.tried.node = node;
-	job_entry_put(jobs.netd, b, &jobs.tried);
+	job_entry_add_write_to_batch(jobs.netd, b, &jobs.tried);
 	kddm_put(b, job_entry_get_table(jobs.netd), TURN_KEY, strlen(TURN_KEY), jobs.tried.name,
 		 strlen(jobs.tried.name), jobs.turn);
 	kddm_batch_submit(b, on_written, NULL);
@@ -198,7 +199,7 @@ static struct supervisor *supervisor_of(const char *name)
 
 static bool read_own(const char *name, struct queued_job *job)
 {
-	return job_entry_parse(job_entry(jobs.netd, name), job) && is_own(job);
+	return job_entry_parse(queued_job_find_table_entry(jobs.netd, name), job) && is_own(job);
 }
 
 /* Tries the job that the previous pass has found. Without one, the query only finds the next job. */
@@ -238,7 +239,7 @@ static enum standing settle_job(const struct queued_job *job)
 						       job->name)
 			       ? JOB_OBSOLETE
 			       : JOB_UNSETTLED;
-	if (supervisor_get_state(k) != SUPERVISOR_STARTING)
+	if (supervisor_get_lifecycle_state(k) != SUPERVISOR_STARTING)
 		return JOB_OBSOLETE;
 	if (!job->node)
 		return JOB_WAITS;
@@ -263,7 +264,7 @@ static struct kddm_batch *settle_jobs(void)
 	json_object_foreach_safe(jobs.unsettled, next, name, unused)
 	{
 		enum standing standing = read_own(name, &job) ? settle_job(&job) : JOB_WAITS;
-		const struct job_key key = job_key(name);
+		const struct queued_job_table_key key = queued_job_make_table_key(name);
 
 		if (standing == JOB_WAITS)
 			json_object_del(jobs.unsettled, name);

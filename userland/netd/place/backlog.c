@@ -147,8 +147,8 @@ static struct backlog_entry *first_for(struct job_index *b, const struct placeme
 }
 
 /* A job that is the first for several nodes appears several times, which job_queue_next_startable_job() tolerates. */
-struct queued_job *job_index_list_front_jobs(struct job_index *b, const struct placement_snapshot *p,
-					     bool (*skip)(const struct queued_job *job), size_t *n)
+struct queued_job *job_index_list_start_candidates(struct job_index *b, const struct placement_snapshot *p,
+						   bool (*skip)(const struct queued_job *job), size_t *n)
 {
 	size_t room = p->n_nodes + 1;
 	struct backlog_entry *e;

@@ -32,8 +32,8 @@ void job_index_remove(struct job_index *b, const char *name);
  * Returns the sorted jobs on which the result of job_queue_next_startable_job() depends, without those for which `skip` is true.
  * The caller frees the array.
  */
-struct queued_job *job_index_list_front_jobs(struct job_index *b, const struct placement_snapshot *p,
-					     bool (*skip)(const struct queued_job *job), size_t *n);
+struct queued_job *job_index_list_start_candidates(struct job_index *b, const struct placement_snapshot *p,
+						   bool (*skip)(const struct queued_job *job), size_t *n);
 /* Call when `skip` may have changed its answer for a waiting job, or a node its name. */
 void job_index_reset_cursors(struct job_index *b);
 

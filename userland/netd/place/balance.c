@@ -39,7 +39,7 @@ struct round {
 	enum round_kind kind;
 	struct peer_call *call; /* of the command, else NULL */
 	json_t *streams;
-	struct survey survey;
+	struct load_survey survey;
 	json_t *wishes; /* the policy's remaining moves; NULL if the planner decides */
 	struct placement_move move;
 	json_t *estimate;
@@ -52,7 +52,7 @@ static struct {
 	unsigned int period_ms; /* 0 while the timer is stopped */
 	bool observing, migrating;
 	unsigned int rounds; /* consecutive rounds as the leader */
-	struct survey before;
+	struct load_survey before;
 	json_t *backoff; /* {APP: {"ms","until_ms"}} */
 } balancer;
 
@@ -61,7 +61,7 @@ static void on_tick(uv_timer_t *t);
 
 static bool leads(struct netd *n)
 {
-	return n->datapath && member_is_leader(n->member) && member_get_status(n->member) == MEMBER_LIVE;
+	return n->datapath && member_is_leader(n->member) && member_get_own_status(n->member) == MEMBER_LIVE;
 }
 
 /* ---- advice ---- */
@@ -72,7 +72,7 @@ static void advise(struct netd *n, const struct placement_move *m)
 
 	if (m)
 		snprintf(text, sizeof(text), "%s %s %s", m->app->name, m->app->node->name, m->to->name);
-	if (placement_policy_set_conf_key(n, ADVICE_KEY, text) && m)
+	if (placement_set_cluster_conf_key(n, ADVICE_KEY, text) && m)
 		log_notice("the balancer recommends `netctl migrate %s %s`: %s", m->app->name, m->to->name,
 			   m->reason);
 }
@@ -131,9 +131,9 @@ static void round_end(struct round *r, const char *error)
 	if (r->call) {
 		peer_call_answer(r->call,
 				 error ? answer_error("see `netctl status`", "%s", error) : round_result(r));
-		survey_free(&r->survey);
+		load_survey_free(&r->survey);
 	} else {
-		survey_free(&balancer.before);
+		load_survey_free(&balancer.before);
 		balancer.before = r->survey;
 		balancer.observing = false;
 	}
@@ -204,7 +204,7 @@ static void on_migrated(void *arg, int status, json_t *answer)
 	r->failed = true;
 	move_refused(r,
 		     json_sprintf("its migration to %s failed: %s", r->move.to->name,
-				  answer_why(status, answer)),
+				  answer_describe_failure(status, answer)),
 		     false);
 }
 
@@ -246,7 +246,7 @@ static void on_dry_run(void *arg, int status, json_t *answer)
 		move_refused(r,
 			     json_sprintf("it cannot migrate to %s: %s", m->to->name,
 					  blocker ? field_text(blocker, "reason")
-						  : answer_why(status, answer)),
+						  : answer_describe_failure(status, answer)),
 			     blocker);
 	} else if (r->kind == ROUND_DRY_RUN) {
 		move_accepted(r, NULL);
@@ -372,7 +372,7 @@ static void on_samples(void *arg, json_t *samples)
 		round_end(r, "netd is shutting down");
 		return;
 	}
-	survey_build(r->netd, &r->survey, samples, NULL);
+	load_survey_build_snapshot(r->netd, &r->survey, samples, NULL);
 	add_history(r);
 	json_array_foreach(r->streams, i, s)
 	{
@@ -392,7 +392,8 @@ static void on_streams(void *arg, json_t *list)
 	struct round *r = arg;
 
 	r->streams = list;
-	survey_ask(r->netd, 0, r->call ? SURVEY_RECENT_MS : 2 * balancer.period_ms, on_samples, r);
+	load_survey_request_samples(r->netd, 0, r->call ? SURVEY_RECENT_MS : 2 * balancer.period_ms,
+				    on_samples, r);
 }
 
 static bool round_begin(struct netd *n, enum round_kind kind, struct peer_call *call)
@@ -434,7 +435,7 @@ static bool has_work(struct netd *n)
 static void forget(void)
 {
 	balancer.rounds = 0;
-	survey_free(&balancer.before);
+	load_survey_free(&balancer.before);
 }
 
 static void on_tick(uv_timer_t *t)
@@ -495,7 +496,7 @@ static void ctl_balance(void *arg, struct ctl_request *r, json_t *args)
 	struct member_cluster_status cluster;
 	struct netd *n = arg;
 
-	member_describe_cluster(n->member, &cluster);
+	member_get_cluster_status(n->member, &cluster);
 	if (cluster.leader)
 		ask_node(n, r, cluster.leader, "balance", json_copy(args), MOVE_ROUND_MS);
 	else
@@ -510,7 +511,7 @@ int balance_start(struct netd *n)
 	uv_timer_init(n->loop, &balancer.timer);
 	uv_unref((uv_handle_t *)&balancer.timer);
 	balancer.timer.data = n;
-	ctl_register(n->ctl, "balance", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_balance, n);
+	ctl_register_command(n->ctl, "balance", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_balance, n);
 	return peer_register_call_handler(n->peers, "balance", peer_balance, n)
 		       ?: kddm_add_observer(n->sets.apps, &linker, n);
 }

@@ -235,7 +235,8 @@ static void drain_moved(void *arg, int status, json_t *answer)
 		return;
 	} else if (tables_read_app_record(&d->netd->sets, d->app, &v, NULL) && v.node == d->node &&
 		   !drain_undecided(d)) {
-		drain_refused(d, error ? error : answer_why(status, NULL), field_string(answer, "remedy"));
+		drain_refused(d, error ? error : answer_describe_failure(status, NULL),
+			      field_string(answer, "remedy"));
 	}
 	drain_next(d);
 }
@@ -260,7 +261,7 @@ static void drain_move(struct drain *d)
 static bool drain_fronts(struct drain *d)
 {
 	struct ipaddr addr;
-	enum datapath_handover is = datapath_director_handover_state(d->netd->datapath, d->node, &addr);
+	enum datapath_handover is = datapath_get_director_handover_state(d->netd->datapath, d->node, &addr);
 
 	if (is == HANDOVER_FAILED)
 		set_stayed(d, ipaddr_text(&addr), "a takeover hook fails on the next director",
@@ -393,7 +394,7 @@ static void drain_next(struct drain *d)
 		return;
 	}
 	/* The last nodes of a cluster that is shut down would wait for a quorum that does not return. */
-	if (d->until_boot && member_get_status(d->netd->member) != MEMBER_LIVE) {
+	if (d->until_boot && member_get_own_status(d->netd->member) != MEMBER_LIVE) {
 		ctl_fail(d->request, CTL_NO_QUORUM, "see `netctl status`", "this node has lost its lease");
 		drain_free(d);
 		return;
@@ -554,7 +555,7 @@ static void hand_over(struct netd *n, const char *name)
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name);
 	struct app_record v;
 
-	if (supervisor_get_state(k) == SUPERVISOR_MOVED && apps_lookup_if_started_here(n, name, &v))
+	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && apps_lookup_if_started_here(n, name, &v))
 		supervisor_send_request(k,
 					json_pack("{ss ss}", "op", "handover", "node",
 						  member_node_name(n->member, v.node)),
@@ -578,7 +579,7 @@ static void peer_handover_one(void *arg, uint32_t from, json_t *request, struct 
 	struct supervisor *k =
 		app ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app) : NULL;
 
-	if (text && supervisor_get_state(k) == SUPERVISOR_MOVED)
+	if (text && supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)
 		supervisor_send_request(k, json_pack("{ss ss}", "op", "handover", "text", text), -1,
 					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	peer_call_answer(call, json_object());
@@ -600,7 +601,7 @@ int drain_start(struct netd *n)
 	int err = peer_register_call_handler(n->peers, "handover", peer_handover_one, n)
 			  ?: peer_register_call_handler(n->peers, "drain-count", peer_count, n);
 
-	ctl_register(n->ctl, "drain", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_drain, n);
-	ctl_register(n->ctl, "resume", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_resume, n);
+	ctl_register_command(n->ctl, "drain", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_drain, n);
+	ctl_register_command(n->ctl, "resume", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_resume, n);
 	return err ?: peer_register_call_handler(n->peers, "drain-handover", peer_handover, n);
 }

@@ -45,7 +45,7 @@ static void next_app(struct netd *n);
 
 static uint32_t cut_off(struct netd *n)
 {
-	return n->datapath && member_get_status(n->member) == MEMBER_LIVE
+	return n->datapath && member_get_own_status(n->member) == MEMBER_LIVE
 		       ? vip_mask_with_link_lost_on_node(n->datapath, member_own_node_number(n->member))
 		       : 0;
 }
@@ -158,7 +158,7 @@ static void on_migrated(void *arg, int status, json_t *answer)
 	}
 	log_warn("cannot migrate application %s to %s: %s", evacuation.app,
 		 member_node_name(n->member, evacuation.tried[evacuation.n_tried - 1]),
-		 error ?: answer_why(status, NULL));
+		 error ?: answer_describe_failure(status, NULL));
 	try_target(n);
 }
 

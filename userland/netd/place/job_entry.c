@@ -23,9 +23,9 @@ bool job_entry_parse(const struct kddm_object *obj, struct queued_job *job)
 	return true;
 }
 
-int job_entry_put(struct netd *n, struct kddm_batch *b, const struct queued_job *job)
+int job_entry_add_write_to_batch(struct netd *n, struct kddm_batch *b, const struct queued_job *job)
 {
-	const struct job_key key = job_key(job->name);
+	const struct queued_job_table_key key = queued_job_make_table_key(job->name);
 	char text[QUEUE_TEXT_SIZE];
 	size_t len = job_queue_serialize_job(job, text);
 

@@ -25,7 +25,7 @@
 
 void jobs_on_supervisor_changed(struct netd *n, const char *name)
 {
-	if (job_entry(n, name))
+	if (queued_job_find_table_entry(n, name))
 		job_admission_schedule_recheck(name);
 }
 
@@ -76,7 +76,7 @@ static void submit(struct submission *s)
 		submission_free(s);
 		return;
 	}
-	job_entry_put(s->netd, b, &s->job);
+	job_entry_add_write_to_batch(s->netd, b, &s->job);
 	kddm_batch_submit(b, on_submitted, s);
 }
 
@@ -119,7 +119,7 @@ static bool read_submission(struct netd *n, struct ctl_request *r, json_t *args,
 	const char *name = ctl_arg_string(args, "name", "", &bad),
 		   *pin = ctl_arg_string(args, "node", "", &bad);
 	struct queued_job old;
-	bool queued = job_entry_parse(job_entry(n, name), &old);
+	bool queued = job_entry_parse(queued_job_find_table_entry(n, name), &old);
 
 	job->owner = member_own_node_number(n->member);
 	job->uid = (uint32_t)ctl_arg_int(args, "uid", 0, INT32_MIN, UINT32_MAX, &bad);
@@ -128,7 +128,7 @@ static bool read_submission(struct netd *n, struct ctl_request *r, json_t *args,
 	job->version = queued ? old.version : KDDM_ABSENT;
 	snprintf(job->name, sizeof(job->name), "%s", name);
 	snprintf(job->cmd, sizeof(job->cmd), "%s", ctl_arg_string(args, "cmd", "", &bad));
-	if (bad || app_rules_parse(json_object_get(args, "rules"), &job->rules) || !app_name_usable(name))
+	if (bad || app_rules_parse(json_object_get(args, "rules"), &job->rules) || !app_name_is_valid(name))
 		ctl_fail(r, CTL_USAGE, "submit jobs with ssi-run --job", "job-submit: bad arguments");
 	else if (strlen(name) > JOB_NAME_LEN)
 		ctl_fail(r, CTL_USAGE, "use at most 59 characters (--name)",
@@ -259,7 +259,7 @@ static void list_one(struct listing *l, const char *name)
 	struct queued_job job;
 
 	add_started(l, kddm_find(l->netd->sets.apps, name, strlen(name)));
-	if (job_entry_parse(job_entry(l->netd, name), &job))
+	if (job_entry_parse(queued_job_find_table_entry(l->netd, name), &job))
 		add_queued(l, &job);
 }
 
@@ -293,7 +293,8 @@ static void ctl_jobs(void *arg, struct ctl_request *r, json_t *args)
 
 int jobs_subsystem_init(struct netd *n)
 {
-	ctl_register(n->ctl, "job-submit", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_job_submit, n);
-	ctl_register(n->ctl, "jobs", CTL_MEMBER, ctl_jobs, n);
+	ctl_register_command(n->ctl, "job-submit", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN,
+			     ctl_job_submit, n);
+	ctl_register_command(n->ctl, "jobs", CTL_MEMBER, ctl_jobs, n);
 	return job_admission_init(n) ?: start_on_start(n);
 }

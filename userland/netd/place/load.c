@@ -26,7 +26,7 @@
 #include "userland/netd/member/member.h"
 
 #define SHORT_MS   300	  /* the shortest interval; a younger sample is reused */
-#define POLL_MS	   300000 /* the longest interval between calls of node_load_poll_sample() */
+#define POLL_MS	   300000 /* the longest interval between calls of node_load_get_sample_and_refresh() */
 #define PROBES_DIR NETD_ETC_DIR "/probe.d"
 #define PROBES_MAX 32
 
@@ -280,7 +280,7 @@ static void peer_load(void *arg, uint32_t from, json_t *request, struct peer_cal
 	begin(arg, (int64_t)field_number(request, "window_ms"));
 }
 
-json_t *node_load_poll_sample(struct netd *n)
+json_t *node_load_get_sample_and_refresh(struct netd *n)
 {
 	if (!is_younger(SHORT_MS))
 		begin(n, POLL_MS);

@@ -19,6 +19,6 @@ struct netd;
 
 int node_load_register_peer_handler(struct netd *n);
 /* Starts a measurement and returns the previous sample (borrowed), or NULL if there is no recent one. */
-json_t *node_load_poll_sample(struct netd *n);
+json_t *node_load_get_sample_and_refresh(struct netd *n);
 
 #endif

@@ -112,7 +112,7 @@ static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 	search_next(s);
 }
 
-void migrate_auto_start(struct netd *n)
+void migrate_auto_register_command(struct netd *n)
 {
-	ctl_register(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, ctl_migrate, n);
+	ctl_register_command(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, ctl_migrate, n);
 }

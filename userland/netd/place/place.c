@@ -25,7 +25,7 @@ struct choice {
 	struct netd *netd;
 	struct placement_query query;
 	struct placement_app wanted; /* its name, and for a start its rules */
-	struct survey survey;
+	struct load_survey survey;
 	struct placement_app *app; /* in the survey */
 	struct placement_move best;
 };
@@ -33,7 +33,7 @@ struct choice {
 static void choice_end(struct choice *c, enum plan_outcome outcome, const char *reason)
 {
 	c->query.done(c->query.arg, outcome == PLAN_FOUND ? c->best.to->number : 0, outcome, reason);
-	survey_free(&c->survey);
+	load_survey_free(&c->survey);
 	free(c);
 }
 
@@ -97,7 +97,7 @@ static void on_choice_samples(void *arg, json_t *samples)
 		choice_end(c, PLAN_FULL, "netd is shutting down");
 		return;
 	}
-	survey_build(c->netd, &c->survey, samples, starts ? &c->wanted : NULL);
+	load_survey_build_snapshot(c->netd, &c->survey, samples, starts ? &c->wanted : NULL);
 	/* A standby has the name of a running application, so find a new one by its lack of a node. */
 	for (size_t i = 0; i < p->n_apps; i++)
 		if (starts ? !p->apps[i].node : !strcmp(p->apps[i].name, c->wanted.name))
@@ -135,7 +135,7 @@ void placement_choose_node(struct netd *n, const struct placement_query *query)
 		c->wanted.cpu = query->rules->cpus;
 		c->wanted.memory = (double)query->rules->memory;
 	}
-	survey_ask(n, query->age_ms, SURVEY_RECENT_MS, on_choice_samples, c);
+	load_survey_request_samples(n, query->age_ms, SURVEY_RECENT_MS, on_choice_samples, c);
 }
 
 void placement_exclude_all_nodes(void *arg, struct placement_snapshot *p)
@@ -188,9 +188,9 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 		placement_choose_node(arg, &q);
 }
 
-static json_t *nodes_with_advice(struct netd *n, const struct survey *s)
+static json_t *nodes_with_advice(struct netd *n, const struct load_survey *s)
 {
-	json_t *nodes = survey_nodes_json(s), *advice = balance_advice(n), *node;
+	json_t *nodes = load_survey_nodes_to_json(s), *advice = balance_advice(n), *node;
 	size_t i;
 
 	json_array_foreach(nodes, i, node)
@@ -205,12 +205,13 @@ static json_t *nodes_with_advice(struct netd *n, const struct survey *s)
 static void on_load_samples(void *arg, json_t *samples)
 {
 	_free_ struct command *c = arg;
-	struct survey s;
+	struct load_survey s;
 
 	if (samples) {
-		survey_build(c->netd, &s, samples, NULL);
-		ctl_reply_ok(c->request, c->apps ? survey_apps_json(&s) : nodes_with_advice(c->netd, &s));
-		survey_free(&s);
+		load_survey_build_snapshot(c->netd, &s, samples, NULL);
+		ctl_reply_ok(c->request,
+			     c->apps ? load_survey_apps_to_json(&s) : nodes_with_advice(c->netd, &s));
+		load_survey_free(&s);
 	} else {
 		ctl_fail(c->request, CTL_FAILED, NULL, "netd is shutting down");
 	}
@@ -221,14 +222,14 @@ static void ctl_load(void *arg, struct ctl_request *r, json_t *args)
 	struct command *c = command_new(arg, r, args);
 
 	if (c)
-		survey_ask(arg, 0, SURVEY_RECENT_MS, on_load_samples, c);
+		load_survey_request_samples(arg, 0, SURVEY_RECENT_MS, on_load_samples, c);
 }
 
 int placement_subsystem_init(struct netd *n)
 {
-	ctl_register(n->ctl, "place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_place, n);
-	ctl_register(n->ctl, "load", CTL_MEMBER, ctl_load, n);
-	migrate_auto_start(n);
+	ctl_register_command(n->ctl, "place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_place, n);
+	ctl_register_command(n->ctl, "load", CTL_MEMBER, ctl_load, n);
+	migrate_auto_register_command(n);
 	evacuate_on_link_loss_init(n);
 	return node_load_register_peer_handler(n) ?: drain_start(n) ?: balance_start(n);
 }

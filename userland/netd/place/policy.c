@@ -14,7 +14,7 @@
 
 struct run {
 	struct netd *netd;
-	struct survey *survey;
+	struct load_survey *survey;
 	enum rules_occasion occasion;
 	const struct placement_app *app;
 	policy_fn *done;
@@ -28,7 +28,7 @@ static void on_published(void *arg, const struct member_error *error)
 	/* The next round repeats a write that failed. */
 }
 
-bool placement_policy_set_conf_key(struct netd *n, const char *key, const char *value)
+bool placement_set_cluster_conf_key(struct netd *n, const char *key, const char *value)
 {
 	char old[POLICY_PROBLEM_SIZE];
 
@@ -52,7 +52,7 @@ static void set_problem(struct netd *n, const char *text)
 	char key[32];
 
 	snprintf(key, sizeof(key), "policy/%u", member_own_node_number(n->member));
-	if (placement_policy_set_conf_key(n, key, text ?: "-") && text)
+	if (placement_set_cluster_conf_key(n, key, text ?: "-") && text)
 		log_warn(POLICY_PATH " %s", text);
 }
 
@@ -153,7 +153,7 @@ static char *question(const struct run *r)
 						[RULES_DRAIN] = "drain",
 						[RULES_BALANCE] = "balance"};
 	const struct placement_snapshot *p = &r->survey->plan;
-	json_t *nodes = survey_nodes_json(r->survey), *apps = survey_apps_json(r->survey), *q;
+	json_t *nodes = load_survey_nodes_to_json(r->survey), *apps = load_survey_apps_to_json(r->survey), *q;
 	char *text;
 
 	for (size_t i = 0; i < p->n_nodes; i++)
@@ -169,7 +169,7 @@ static char *question(const struct run *r)
 	return text;
 }
 
-void placement_policy_run_program(struct netd *n, struct survey *s, enum rules_occasion occasion,
+void placement_policy_run_program(struct netd *n, struct load_survey *s, enum rules_occasion occasion,
 				  const struct placement_app *app, policy_fn *done, void *arg)
 {
 	bool exists = access(POLICY_PATH, F_OK) == 0;
@@ -191,17 +191,17 @@ void placement_policy_run_program(struct netd *n, struct survey *s, enum rules_o
 
 static void on_rechecked(void *survey, json_t *answer, const char *failure)
 {
-	survey_free(survey);
+	load_survey_free(survey);
 	free(survey);
 }
 
 static void on_recheck_samples(void *arg, json_t *samples)
 {
-	struct survey *s = samples ? malloc(sizeof(*s)) : NULL;
+	struct load_survey *s = samples ? malloc(sizeof(*s)) : NULL;
 
 	if (!s)
 		return;
-	survey_build(arg, s, samples, NULL);
+	load_survey_build_snapshot(arg, s, samples, NULL);
 	placement_policy_run_program(arg, s, RULES_BALANCE, NULL, on_rechecked, s);
 }
 
@@ -210,5 +210,5 @@ void placement_policy_retry_if_failed(struct netd *n)
 	char text[POLICY_PROBLEM_SIZE];
 
 	if (placement_policy_last_error(n, member_own_node_number(n->member), text))
-		survey_ask(n, 0, SURVEY_RECENT_MS, on_recheck_samples, n);
+		load_survey_request_samples(n, 0, SURVEY_RECENT_MS, on_recheck_samples, n);
 }

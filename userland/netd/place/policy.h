@@ -17,7 +17,7 @@ typedef void policy_fn(void *arg, json_t *answer, const char *failure);
  * `app` is the application to place, or NULL for RULES_BALANCE. The survey must stay valid until `done` is
  * called, which may happen before this returns.
  */
-void placement_policy_run_program(struct netd *n, struct survey *s, enum rules_occasion occasion,
+void placement_policy_run_program(struct netd *n, struct load_survey *s, enum rules_occasion occasion,
 				  const struct placement_app *app, policy_fn *done, void *arg);
 /* Converts an element of "moves". Its `app` and `to` are NULL if they are unknown. */
 struct placement_move placement_policy_parse_move(const struct placement_snapshot *p, json_t *move);
@@ -29,6 +29,6 @@ const char *placement_policy_last_error(struct netd *n, uint32_t node, char text
 void placement_policy_retry_if_failed(struct netd *n);
 
 /* Sets a key of the table `conf`, or returns false if it has that value. A missing key counts as "-". */
-bool placement_policy_set_conf_key(struct netd *n, const char *key, const char *value);
+bool placement_set_cluster_conf_key(struct netd *n, const char *key, const char *value);
 
 #endif

@@ -90,6 +90,6 @@ static void peer_start(void *arg, uint32_t from, json_t *hello, int fd)
 
 int start_on_start(struct netd *n)
 {
-	ctl_register(n->ctl, "start-on", CTL_ROOT | CTL_MEMBER, ctl_start_on, n);
+	ctl_register_command(n->ctl, "start-on", CTL_ROOT | CTL_MEMBER, ctl_start_on, n);
 	return peer_register_stream_handler(n->peers, "start", peer_start, n);
 }

@@ -51,7 +51,8 @@ static void on_samples(void *arg, json_t *samples)
 	q.done(q.arg, q.netd->datapath ? samples : NULL);
 }
 
-void survey_ask(struct netd *n, unsigned int age_ms, unsigned int window_ms, survey_fn *done, void *arg)
+void load_survey_request_samples(struct netd *n, unsigned int age_ms, unsigned int window_ms, survey_fn *done,
+				 void *arg)
 {
 	struct question *q;
 	json_t *request;
@@ -82,7 +83,7 @@ static double demand_of(const struct placement_snapshot *p, json_t *sample, json
 	return cpu + (stall < STALL_MAX * cpu ? stall : STALL_MAX * cpu);
 }
 
-static void add_node(struct netd *n, struct survey *s, const struct node_info *info)
+static void add_node(struct netd *n, struct load_survey *s, const struct node_info *info)
 {
 	struct placement_node *node = &s->plan.nodes[s->plan.n_nodes++];
 	json_t *sample = json_object_get(s->samples, info->name);
@@ -164,7 +165,8 @@ static bool serves(void *arg, const struct placement_app *app, const struct plac
 	return claims_lb_node_has_other_backend(n->claims, app->name, node->number, &rival);
 }
 
-void survey_build(struct netd *n, struct survey *s, json_t *samples, const struct placement_app *start)
+void load_survey_build_snapshot(struct netd *n, struct load_survey *s, json_t *samples,
+				const struct placement_app *start)
 {
 	struct kddm_set *nodes = kddm_find_set_by_id(n->kddm, NODES_TYPE_ID);
 	const struct kddm_object *obj;
@@ -191,12 +193,12 @@ void survey_build(struct netd *n, struct survey *s, json_t *samples, const struc
 		add_usage(p, &p->nodes[i], json_object_get(samples, p->nodes[i].name));
 }
 
-void survey_free(struct survey *s)
+void load_survey_free(struct load_survey *s)
 {
 	free(s->plan.nodes);
 	free(s->plan.apps);
 	json_decref(s->samples);
-	*s = (struct survey){0};
+	*s = (struct load_survey){0};
 }
 
 /* ---- JSON ---- */
@@ -219,7 +221,7 @@ static void put_usage(json_t *o, json_t *usage, double demand)
 	json_object_set(o, "memory", json_object_get(usage, "memory"));
 }
 
-json_t *survey_nodes_json(const struct survey *s)
+json_t *load_survey_nodes_to_json(const struct load_survey *s)
 {
 	static const char *const copied[] = {"cpus", "memory_total", "probes", "probe_error", "error"};
 	json_t *list = json_array();
@@ -246,7 +248,7 @@ json_t *survey_nodes_json(const struct survey *s)
 	return list;
 }
 
-json_t *survey_apps_json(const struct survey *s)
+json_t *load_survey_apps_to_json(const struct load_survey *s)
 {
 	json_t *list = json_array();
 

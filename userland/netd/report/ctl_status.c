@@ -45,7 +45,7 @@ __attribute__((format(printf, 4, 5))) static void problem(json_t *list, const ch
 
 static void check_member(struct netd *n, const struct member_cluster_status *c, json_t *problems)
 {
-	enum member_status s = member_get_status(n->member);
+	enum member_status s = member_get_own_status(n->member);
 	struct member_cluster_key_info key;
 
 	if (c->failure)
@@ -112,7 +112,7 @@ static void check_drained(struct netd *n, json_t *problems)
 			 info->name);
 		problem(problems, "notice", remedy, "node %s is drained: it accepts no applications",
 			info->name);
-		if (!apps_list_waiting_restarts(n, info->number, apps))
+		if (!apps_list_restarts_awaiting_resume(n, info->number, apps))
 			continue;
 		snprintf(remedy, sizeof(remedy), "run `netctl resume %s`, or use ssi-run on another node",
 			 info->name);
@@ -194,7 +194,7 @@ static void check_apps(struct netd *n, json_t *problems)
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		if (!(v.flags & APP_FAILING) || !(v.flags & APP_CHECKED))
 			continue;
-		why = app_health_reason(&v);
+		why = app_health_failure_reason_to_json(&v);
 		snprintf(remedy, sizeof(remedy),
 			 "see `netctl logs %.*s`; it is terminated if the failures continue",
 			 (int)obj->key_len, (const char *)obj->key);
@@ -227,7 +227,7 @@ static json_int_t count_ports(const struct netd *n)
 	const struct kddm_object *obj;
 	json_int_t count = 0;
 
-	kddm_for_each(n->sets.ports, obj) count += !port_is_member(obj);
+	kddm_for_each(n->sets.ports, obj) count += !port_object_is_backend_claim(obj);
 	return count;
 }
 
@@ -273,7 +273,7 @@ static void set_condition(json_t *o, json_t *problems)
 
 json_t *ctl_status_object(struct netd *n)
 {
-	enum member_status s = member_get_status(n->member);
+	enum member_status s = member_get_own_status(n->member);
 	json_t *o = json_pack("{s:b, s:s, s:[]}", "healthy", 1, "condition", "healthy", "problems");
 	json_t *problems = json_array(), *datapath, *pauses;
 	struct member_cluster_status c;
@@ -289,11 +289,11 @@ json_t *ctl_status_object(struct netd *n)
 		set_condition(o, problems);
 		return o;
 	}
-	member_describe_cluster(n->member, &c);
+	member_get_cluster_status(n->member, &c);
 	add_cluster(n, &c, o);
 	add_counts(n, o);
 	check_member(n, &c, problems);
-	fence_list_problems(n, problems);
+	fence_append_status_problems(n, problems);
 	pauses = pause_watchdog_list_long_pauses(n);
 	check_pauses(pauses, problems);
 	json_object_set_new(o, "pauses", pauses);
@@ -306,8 +306,8 @@ json_t *ctl_status_object(struct netd *n)
 		member_for_each_node(n->member, check_node, problems);
 		check_safety(n, &c, problems);
 		check_drained(n, problems);
-		volumes_list_problems(n, problems);
-		service_list_problems(n, problems);
+		volumes_append_status_warnings(n, problems);
+		service_append_status_warnings(n, problems);
 		check_apps(n, problems);
 		placement_rules_list_violations(n, problems);
 		check_policy(n, problems);

@@ -164,9 +164,9 @@ static const struct kddm_object *claim_of(struct netd *n, const struct flow_arg 
 		.vip = v ? v->value.index : PORT_VIP_LOCAL, .proto = q->proto, .port = q->port};
 	const struct kddm_object *obj = v ? kddm_find(n->sets.ports, &k, sizeof(k)) : NULL;
 
-	if (obj && port_is_ring(obj)) /* use the claim of the backend that gets the client */
-		return *node ? datapath_group_member_on(n->datapath, &k,
-							member_find_node_by_name(n->member, node), 0)
+	if (obj && port_object_is_ring(obj)) /* use the claim of the backend that gets the client */
+		return *node ? datapath_lb_find_backend_on_node(n->datapath, &k,
+								member_find_node_by_name(n->member, node), 0)
 			     : NULL;
 	if (obj)
 		return obj;
@@ -206,7 +206,7 @@ static void add_claim(struct netd *n, const struct flow_arg *q, json_t *o)
 	json_object_set(o, "owner", json_object_get(claim, "node"));
 	for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
 		json_object_set(o, fields[i], json_object_get(claim, fields[i]));
-	if (port_is_member(obj))
+	if (port_object_is_backend_claim(obj))
 		json_object_set(o, "share", json_object_get(claim, "share"));
 	json_decref(claim);
 }
@@ -269,6 +269,6 @@ static void cmd_explain(void *arg, struct ctl_request *ctl, json_t *args)
 
 int explain_start(struct netd *n)
 {
-	ctl_register(n->ctl, "explain", CTL_MEMBER, cmd_explain, n);
+	ctl_register_command(n->ctl, "explain", CTL_MEMBER, cmd_explain, n);
 	return peer_register_call_handler(n->peers, "explain", on_explain, n);
 }

@@ -58,7 +58,7 @@ static enum MHD_Result reply_readiness(struct netd *n, struct MHD_Connection *c)
 	json_t *status, *problem;
 	bool ready;
 
-	if (member_get_status(n->member) != MEMBER_LIVE)
+	if (member_get_own_status(n->member) != MEMBER_LIVE)
 		return reply_text(c, MHD_HTTP_SERVICE_UNAVAILABLE, "this node holds no lease\n");
 	if (member_node_is_witness(n->member, member_own_node_number(n->member)))
 		return reply_text(c, MHD_HTTP_SERVICE_UNAVAILABLE,

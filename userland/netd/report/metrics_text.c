@@ -59,7 +59,7 @@ static void put_state(FILE *f, struct netd *n)
 	       "State of this node (idle, joining, up or fenced); 1 for the current state");
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
 		fprintf(f, "netssi_state{state=\"%s\"} %d\n", member_status_name(all[i]),
-			member_get_status(n->member) == all[i]);
+			member_get_own_status(n->member) == all[i]);
 }
 
 struct node_counts {
@@ -95,9 +95,9 @@ static void put_member(FILE *f, struct netd *n)
 	struct member_cluster_status c;
 
 	put_state(f, n);
-	if (member_get_status(n->member) == MEMBER_IDLE)
+	if (member_get_own_status(n->member) == MEMBER_IDLE)
 		return;
-	member_describe_cluster(n->member, &c);
+	member_get_cluster_status(n->member, &c);
 	put_nodes(f, n);
 	gauge(f, "quorum", "1 if this node holds a lease, 0 if it is cut off and fenced", c.quorum);
 	gauge(f, "leader", "1 if this node is the Raft leader", member_is_leader(n->member));
@@ -274,7 +274,7 @@ static void put_load(FILE *f, struct netd *n)
 		{"io_pressure", "node_io_pressure_ratio", "app_io_pressure_ratio",
 		 "Fraction of time in which a task waited for I/O"},
 	};
-	json_t *sample = node_load_poll_sample(n), *advice = balance_advice(n);
+	json_t *sample = node_load_get_sample_and_refresh(n), *advice = balance_advice(n);
 
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		if (sample)

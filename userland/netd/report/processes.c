@@ -239,6 +239,6 @@ static void cmd_ps(void *arg, struct ctl_request *r, json_t *args)
 
 int processes_start(struct netd *n)
 {
-	ctl_register(n->ctl, "ps", CTL_MEMBER, cmd_ps, n);
+	ctl_register_command(n->ctl, "ps", CTL_MEMBER, cmd_ps, n);
 	return peer_register_call_handler(n->peers, "processes", peer_processes, n);
 }

@@ -84,8 +84,8 @@ static json_t *port_row(struct netd *n, struct dip_bpf *bpf, const struct kddm_o
 	struct port_claim_record pv;
 
 	/* For a load-balanced port, a node counts only the traffic of its own backend. */
-	if (!v || !v->exposed || port_is_ring(obj) ||
-	    (port_is_member(obj) && obj->owner != datapath_own_node_number(n->datapath)) ||
+	if (!v || !v->exposed || port_object_is_ring(obj) ||
+	    (port_object_is_backend_claim(obj) && obj->owner != datapath_own_node_number(n->datapath)) ||
 	    dip_bpf_read_port_stats(bpf, (unsigned int)v->slot, k->proto == IPPROTO_UDP, k->port, &s))
 		return NULL;
 	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
@@ -184,6 +184,6 @@ static void cmd_stats(void *arg, struct ctl_request *ctl, json_t *args)
 
 int stats_start(struct netd *n)
 {
-	ctl_register(n->ctl, "stats", CTL_MEMBER, cmd_stats, n);
+	ctl_register_command(n->ctl, "stats", CTL_MEMBER, cmd_stats, n);
 	return peer_register_call_handler(n->peers, "stats", on_stats, n);
 }

@@ -102,7 +102,7 @@ void trace_stop(struct netd *n)
 	bpf = datapath_get_bpf(n->datapath);
 	for (unsigned int i = 0; i < DIP_WANTS_MAX; i++) {
 		if (t->watched[i] && bpf)
-			dip_bpf_trace_flow(bpf, i, NULL);
+			dip_bpf_set_flow_trace_filter(bpf, i, NULL);
 		free(t->watched[i]);
 	}
 	uv_poll_stop(&t->poll);
@@ -117,7 +117,7 @@ static void unwatch(struct netd *n, unsigned int slot)
 	struct trace *t = n->trace;
 	bool any = false;
 
-	dip_bpf_trace_flow(datapath_get_bpf(n->datapath), slot, NULL);
+	dip_bpf_set_flow_trace_filter(datapath_get_bpf(n->datapath), slot, NULL);
 	free(t->watched[slot]);
 	t->watched[slot] = NULL;
 	for (unsigned int i = 0; i < DIP_WANTS_MAX; i++)
@@ -175,7 +175,7 @@ static int watch(struct netd *n, const struct dip_want *want, struct watched **o
 			return -ENOMEM;
 		(*out)->want = *want;
 		n->trace->watched[i] = *out;
-		dip_bpf_trace_flow(datapath_get_bpf(n->datapath), i, want);
+		dip_bpf_set_flow_trace_filter(datapath_get_bpf(n->datapath), i, want);
 		return 0;
 	}
 	return err ? err : -EBUSY;

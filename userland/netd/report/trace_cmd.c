@@ -247,5 +247,5 @@ static void cmd_trace(void *arg, struct ctl_request *ctl, json_t *args)
 
 void trace_cmd_start(struct netd *n)
 {
-	ctl_register(n->ctl, "trace", CTL_ROOT | CTL_MEMBER, cmd_trace, n);
+	ctl_register_command(n->ctl, "trace", CTL_ROOT | CTL_MEMBER, cmd_trace, n);
 }

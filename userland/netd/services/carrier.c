@@ -165,8 +165,8 @@ bool services_refuse_leave_if_has_data(struct netd *n, struct ctl_request *r, ui
 int data_carrier_commands_register(struct netd *n)
 {
 	netd = n;
-	ctl_register(n->ctl, "service-carry", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_carry, n);
-	ctl_register(n->ctl, "service-carry-end", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_end, n);
+	ctl_register_command(n->ctl, "service-carry", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_carry, n);
+	ctl_register_command(n->ctl, "service-carry-end", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_end, n);
 	return peer_register_call_handler(n->peers, "service-carry", peer_carry, n)
 		       ?: peer_register_call_handler(n->peers, "service-carry-end", peer_end, n);
 }

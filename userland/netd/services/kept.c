@@ -37,7 +37,7 @@ struct service_record service_state_apply_placement_rules(struct netd *n, const 
 	return v;
 }
 
-char *service_state_apply_to_definition(struct netd *n, const struct kddm_object *service, const char *app)
+char *service_state_build_launch_input(struct netd *n, const struct kddm_object *service, const char *app)
 {
 	const struct service_record *v = service->value;
 	json_auto_t *definition = service_parse_definition(service);

@@ -121,7 +121,7 @@ static bool is_crowded(struct netd *n)
 void instance_launch_begin(struct netd *n, const char *app, const struct kddm_object *service)
 {
 	struct launch *l = is_crowded(n) ? NULL : find_or_add(app);
-	_free_ char *definition = l ? service_state_apply_to_definition(n, service, app) : NULL;
+	_free_ char *definition = l ? service_state_build_launch_input(n, service, app) : NULL;
 	const struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_START_OPTION, (char *)app,
 							     NULL},
 					  .input = definition,
@@ -240,7 +240,7 @@ void instance_launch_describe_exit(const char *app, struct service_instance_exit
 		copy_output(app, last->output, sizeof(last->output));
 }
 
-void instance_launch_abandon_all(void)
+void instance_launch_terminate_all(void)
 {
 	while (launches) {
 		spawn_terminate_and_forget_child(&launches->launcher);

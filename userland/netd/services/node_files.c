@@ -47,7 +47,7 @@ static void update_in(uint64_t ms)
 
 static bool is_member(struct netd *n)
 {
-	return member_get_status(n->member) != MEMBER_IDLE;
+	return member_get_own_status(n->member) != MEMBER_IDLE;
 }
 
 static void remove_unused_logs(struct netd *n)
@@ -130,7 +130,7 @@ static void update(void *arg)
 
 	files.due = NULL;
 	if (is_member(n) &&
-	    (!apps_initial_reconcile_is_done(n) || member_get_status(n->member) != MEMBER_LIVE)) {
+	    (!apps_initial_reconcile_is_done(n) || member_get_own_status(n->member) != MEMBER_LIVE)) {
 		update_in(UNSETTLED_MS);
 	} else if (!files.blocker) {
 		remove_unused_logs(n);
@@ -200,7 +200,7 @@ static void ctl_describe(void *arg, struct ctl_request *r, json_t *args)
 	const uint32_t named = member_find_node_by_name(n->member, field_text(args, "node"));
 	const bool is_usable = named && member_node_is_alive(n->member, named) &&
 			       !member_node_is_witness(n->member, named) &&
-			       member_has_feature_level(n->member, named, LEVEL_0_4);
+			       member_node_has_feature_level(n->member, named, LEVEL_0_4);
 
 	json_object_set_new(args, "probes",
 			    json_boolean(member_all_have_feature_level(n->member, LEVEL_0_4)));
@@ -281,9 +281,9 @@ int service_local_files_sync_start(struct netd *n)
 
 	files.netd = n;
 	update_in(0);
-	ctl_register(n->ctl, "unit-describe", CTL_ROOT | CTL_MEMBER, ctl_describe, n);
-	ctl_register(n->ctl, "unit-resume", CTL_ROOT | CTL_MEMBER, ctl_resume, n);
-	ctl_register(n->ctl, "unit-await-free", CTL_ROOT | CTL_MEMBER, ctl_await_free, n);
+	ctl_register_command(n->ctl, "unit-describe", CTL_ROOT | CTL_MEMBER, ctl_describe, n);
+	ctl_register_command(n->ctl, "unit-resume", CTL_ROOT | CTL_MEMBER, ctl_resume, n);
+	ctl_register_command(n->ctl, "unit-await-free", CTL_ROOT | CTL_MEMBER, ctl_await_free, n);
 	return peer_register_call_handler(n->peers, "unit-describe", peer_describe, n) ?: peer_register_call_handler(n->peers, "unit-resume", peer_resume, n)
 		       ?: kddm_add_observer(n->sets.services, &linker, n);
 }

@@ -115,7 +115,7 @@ void rolling_restart_dry_run_definition(struct netd *n, const char *app, const s
 {
 	static uintptr_t last_id;
 	struct candidate *c = candidate_of(app, ((const struct service_record *)service->value)->serial);
-	_free_ char *definition = service_state_apply_to_definition(n, service, app);
+	_free_ char *definition = service_state_build_launch_input(n, service, app);
 	json_auto_t *request = json_pack("{ss ss?}", "app", app, "definition", definition);
 
 	c->trial = TRIAL_RUNS;
@@ -139,7 +139,7 @@ static const char *recent_failure(struct netd *n, struct candidate *c)
 /* A node of release 0.3 restarts its instance in the order of the indexes, even if it is idle. */
 static bool gets_clients(struct netd *n, const struct app_record *app)
 {
-	return !member_has_feature_level(n->member, app->node, LEVEL_0_4) ||
+	return !member_node_has_feature_level(n->member, app->node, LEVEL_0_4) ||
 	       (app->share != 1 && !(app->flags & APP_FROZEN) &&
 		!member_node_is_drained(n->member, app->node));
 }
@@ -198,9 +198,9 @@ static bool may_get_company(struct netd *n, struct candidate *c, const struct se
 	return true;
 }
 
-void rolling_restart_gather_facts(struct netd *n, const struct service_instance *i,
-				  const struct kddm_object *service, struct instance_decision_inputs *f,
-				  char why[WHY_SIZE])
+void rolling_restart_fill_decision_inputs(struct netd *n, const struct service_instance *i,
+					  const struct kddm_object *service,
+					  struct instance_decision_inputs *f, char why[WHY_SIZE])
 {
 	const struct service_record *s = service->value;
 	struct candidate *c = candidate_of(i->value.app, s->serial);
@@ -268,7 +268,7 @@ void rolling_restart_redirect_clients(struct netd *n, struct kddm_batch *b, cons
 	kddm_put(b, n->sets.apps, obj->key, obj->key_len, &app, sizeof(app), obj->version);
 }
 
-int rolling_restart_init(struct netd *n)
+int rolling_restart_register_dry_run_handler(struct netd *n)
 {
 	netd = n;
 	return peer_register_call_handler(n->peers, "service-try", peer_try, n);

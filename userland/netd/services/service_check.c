@@ -35,7 +35,7 @@ static const char *read_add(json_t *args, struct service_record *v)
 		   (field_string(definition, "volume") ? SERVICE_VOLUME : 0) |
 		   (json_array_size(json_object_get(definition, "after")) ? SERVICE_AFTER : 0) |
 		   SERVICE_DEFAULT_FILES;
-	if (!app_name_usable(field_text(args, "name")))
+	if (!app_name_is_valid(field_text(args, "name")))
 		return "the name is not valid; use 1 to 63 letters, digits, '.', '_' and '-'";
 	if (!json_is_object(definition))
 		return "the definition is missing";

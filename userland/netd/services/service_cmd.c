@@ -128,7 +128,8 @@ static void ctl_catch_up(void *arg, struct ctl_request *r, json_t *args)
 
 static void on_reloaded(void *arg, int status, json_t *ok, json_t *error)
 {
-	peer_call_answer(arg, status < 0 ? answer_error("see `netctl logs`", "%s", answer_why(status, NULL))
+	peer_call_answer(arg, status < 0 ? answer_error("see `netctl logs`", "%s",
+							answer_describe_failure(status, NULL))
 					 : json_incref(ok ?: error));
 }
 
@@ -170,13 +171,13 @@ int service_commands_register(struct netd *n)
 
 	for (size_t i = 0; i < sizeof(changes) / sizeof(*changes); i++) {
 		changes[i].netd = n;
-		ctl_register(n->ctl, changes[i].cmd, flags, ctl_change, &changes[i]);
+		ctl_register_command(n->ctl, changes[i].cmd, flags, ctl_change, &changes[i]);
 	}
 	for (size_t i = 0; i < sizeof(checks) / sizeof(*checks); i++) {
 		checks[i].netd = n;
-		ctl_register(n->ctl, checks[i].cmd, flags | CTL_OFTEN, ctl_check, &checks[i]);
+		ctl_register_command(n->ctl, checks[i].cmd, flags | CTL_OFTEN, ctl_check, &checks[i]);
 	}
-	ctl_register(n->ctl, "catch-up", flags | CTL_OFTEN, ctl_catch_up, n);
-	ctl_register(n->ctl, "service-reload", CTL_ROOT | CTL_MEMBER, ctl_reload, n);
+	ctl_register_command(n->ctl, "catch-up", flags | CTL_OFTEN, ctl_catch_up, n);
+	ctl_register_command(n->ctl, "service-reload", CTL_ROOT | CTL_MEMBER, ctl_reload, n);
 	return peer_register_call_handler(n->peers, "service-reload", peer_reload, n);
 }

@@ -66,7 +66,7 @@ char *service_describe_instance_failure(struct netd *n, const struct service_ins
 	return format("%s (last output: %s)", end ?: "failed", line);
 }
 
-bool service_has_instances(struct netd *n, const char *name, unsigned int first)
+bool service_has_instances_from_index(struct netd *n, const char *name, unsigned int first)
 {
 	const struct kddm_object *obj;
 	size_t len = strlen(name);
@@ -222,7 +222,7 @@ json_t *service_to_json(struct netd *n, const struct kddm_object *service)
 				 : NULL);
 }
 
-void service_list_problems(struct netd *n, json_t *problems)
+void service_append_status_warnings(struct netd *n, json_t *problems)
 {
 	const struct kddm_object *obj, *service;
 	char name[APP_NAME_MAX];
@@ -342,5 +342,5 @@ static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 
 void service_list_command_register(struct netd *n)
 {
-	ctl_register(n->ctl, "services", CTL_MEMBER, ctl_services, n);
+	ctl_register_command(n->ctl, "services", CTL_MEMBER, ctl_services, n);
 }

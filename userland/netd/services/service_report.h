@@ -13,10 +13,10 @@ struct netd;
 /* Returns a row of `netctl services`. It contains no secrets. */
 json_t *service_to_json(struct netd *n, const struct kddm_object *service);
 /* Appends a warning for `netctl status` for each service that lacks an instance. */
-void service_list_problems(struct netd *n, json_t *problems);
+void service_append_status_warnings(struct netd *n, json_t *problems);
 
 /* Returns true if an instance with at least the index `first` has a record. */
-bool service_has_instances(struct netd *n, const char *name, unsigned int first);
+bool service_has_instances_from_index(struct netd *n, const char *name, unsigned int first);
 /* Returns the service that args["name"] names. Otherwise fails `r` and returns NULL. */
 const struct kddm_object *service_find_for_request(struct netd *n, struct ctl_request *r, json_t *args);
 

@@ -41,7 +41,7 @@ static void answer(void *arg)
 
 	json_object_foreach(affected, name, unused)
 	{
-		if (service_has_instances(c->netd, name, 0))
+		if (service_has_instances_from_index(c->netd, name, 0))
 			json_array_append_new(dependents, json_string(name));
 	}
 	json_object_set(affected, c->name, json_true());
@@ -58,7 +58,7 @@ enum outcome { OUTCOME_OPEN, OUTCOME_DONE, OUTCOME_FAILED };
 static enum outcome start_outcome(struct service_command *c, const struct service_record *service,
 				  const struct service_instance_record **failed)
 {
-	bool open = service_has_instances(c->netd, c->name, service->instances), restarts = false,
+	bool open = service_has_instances_from_index(c->netd, c->name, service->instances), restarts = false,
 	     is_blocked = false;
 	const enum order order = service_deps_check_can_start(c->netd, c->name, NULL);
 
@@ -146,7 +146,7 @@ static void settle(struct service_command *c)
 		outcome = start_outcome(c, obj->value, &failed);
 	else if (c->wanted.goal == SERVICE_DELETE
 			 ? obj != NULL
-			 : service_has_instances(c->netd, c->name, 0) ||
+			 : service_has_instances_from_index(c->netd, c->name, 0) ||
 				   service_deps_has_running_dependents(c->netd, c->name))
 		outcome = OUTCOME_OPEN;
 	else
@@ -162,7 +162,7 @@ void service_reply_to_finished_commands(struct netd *n)
 	for (struct service_command *c = waiting, *next; c; c = next) {
 		next = c->next;
 		services_schedule_reconcile(NO_QUORUM_MS / 10);
-		if (member_get_status(n->member) == MEMBER_LIVE) {
+		if (member_get_own_status(n->member) == MEMBER_LIVE) {
 			c->live_ms = uv_now(n->loop);
 			settle(c);
 		} else if (uv_now(n->loop) - c->live_ms >= NO_QUORUM_MS) {

@@ -144,7 +144,7 @@ static void add_running_facts(struct pass *p, const struct service_instance *i,
 			    service_deps_has_running_dependents(n, i->service);
 	} else if (instance_is_outdated(f->service, v)) {
 		if (v->state == INSTANCE_RUNNING)
-			rolling_restart_gather_facts(n, i, service, f, p->why);
+			rolling_restart_fill_decision_inputs(n, i, service, f, p->why);
 	} else if (generation && (uint64_t)json_integer_value(generation) != v->generation) {
 		f->is_mistaken = true;
 	} else if (hello) {
@@ -331,7 +331,7 @@ static void examine_service(struct pass *p, const struct kddm_object *obj)
 			strcpy(i.value.app, name);
 		p->interrupted |= !find_write("", 0) || !instance_choose_and_assign_node(p->netd, &i);
 	}
-	if (service->goal == SERVICE_DELETE && !service_has_instances(p->netd, name, 0)) {
+	if (service->goal == SERVICE_DELETE && !service_has_instances_from_index(p->netd, name, 0)) {
 		struct kddm_batch *b = kddm_batch_new(p->netd->kddm, true);
 
 		kddm_remove(b, p->netd->sets.services, obj->key, obj->key_len, obj->version);
@@ -394,7 +394,7 @@ static void examine_all(uv_timer_t *t)
 {
 	struct netd *n = services.netd;
 
-	if (apps_initial_reconcile_is_done(n) && member_get_status(n->member) == MEMBER_LIVE)
+	if (apps_initial_reconcile_is_done(n) && member_get_own_status(n->member) == MEMBER_LIVE)
 		examine_tables(n);
 	else if (kddm_count_objects(n->sets.services) || member_cluster_is_shut_down(n->member))
 		services_schedule_reconcile(RETRY_MS / 10);
@@ -510,7 +510,7 @@ int services_start(struct netd *n)
 	beat_start(&services.beat);
 	service_list_command_register(n);
 	service_state_table_init(n);
-	err = service_commands_register(n) ?: rolling_restart_init(n) ?: data_carrier_commands_register(n) ?: cluster_shutdown_command_register(n) ?: service_local_files_sync_start(n);
+	err = service_commands_register(n) ?: rolling_restart_register_dry_run_handler(n) ?: data_carrier_commands_register(n) ?: cluster_shutdown_command_register(n) ?: service_local_files_sync_start(n);
 	for (size_t i = 0; !err && i < sizeof(watched) / sizeof(*watched); i++)
 		err = kddm_add_observer(watched[i], &other, n);
 	return err ?: kddm_add_observer(n->sets.services, &own, n) ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, OBJECT_CONF), &settings, n);
@@ -522,7 +522,7 @@ void services_stop(struct netd *n)
 	uv_timer_stop(&services.timer);
 	beat_stop(&services.beat);
 	service_fail_waiting_commands();
-	instance_launch_abandon_all();
+	instance_launch_terminate_all();
 	rolling_restart_prune_stale_state();
 	service_state_table_cleanup();
 	service_local_files_sync_stop();

@@ -74,14 +74,14 @@ void service_deps_invalidate_cache(void);
 
 /* ---- rolling.c ---- */
 
-int rolling_restart_init(struct netd *n);
+int rolling_restart_register_dry_run_handler(struct netd *n);
 /* Returns an array with an element for each index below `count`, which the caller frees. */
 struct sibling_instance_status *instance_list_siblings(struct netd *n, const char *service,
 						       unsigned int count);
 /* Adds the facts about a running instance that is outdated. `why` is the buffer for the obstacle. */
-void rolling_restart_gather_facts(struct netd *n, const struct service_instance *i,
-				  const struct kddm_object *service, struct instance_decision_inputs *f,
-				  char why[WHY_SIZE]);
+void rolling_restart_fill_decision_inputs(struct netd *n, const struct service_instance *i,
+					  const struct kddm_object *service,
+					  struct instance_decision_inputs *f, char why[WHY_SIZE]);
 void rolling_restart_dry_run_definition(struct netd *n, const char *app, const struct kddm_object *service);
 /* Adds writes that change nothing, so that the batch fails if the reasons to stop the instance no longer hold. */
 void rolling_restart_add_preconditions(struct netd *n, struct kddm_batch *b, const struct service_instance *i,
@@ -99,7 +99,7 @@ bool service_state_table_is_usable(struct netd *n);
 struct service_record service_state_apply_placement_rules(struct netd *n, const struct kddm_object *service,
 							  const char *app);
 /* Returns the input of `ssi-run --service`, which the caller frees. It contains secrets. */
-char *service_state_apply_to_definition(struct netd *n, const struct kddm_object *service, const char *app);
+char *service_state_build_launch_input(struct netd *n, const struct kddm_object *service, const char *app);
 enum kept_state { KEPT_STORED, KEPT_PENDING, KEPT_OTHER_IMAGE };
 /* Stores what the start of a local instance has resolved. */
 enum kept_state service_state_save_after_start(struct netd *n, const struct service_instance *i,
@@ -125,7 +125,7 @@ void instance_launch_describe_exit(const char *app, struct service_instance_exit
 void instance_launch_forget(const char *app);
 /* The same, but keeps an exit that has not been recorded yet. */
 void instance_launch_forget_keep_exit(const char *app);
-void instance_launch_abandon_all(void);
+void instance_launch_terminate_all(void);
 
 /* ---- service_cmd.c and service_wait.c ---- */
 

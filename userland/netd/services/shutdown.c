@@ -194,7 +194,7 @@ static void poll_applications(void *arg)
 	struct shutdown *s = arg;
 	struct netd *n = s->netd;
 
-	if (n->datapath && member_get_status(n->member) == MEMBER_LIVE)
+	if (n->datapath && member_get_own_status(n->member) == MEMBER_LIVE)
 		s->live_ms = uv_now(n->loop);
 	if (!n->datapath || uv_now(n->loop) - s->live_ms >= NO_QUORUM_MS) {
 		shutdown_fail(s, CTL_NO_QUORUM, "see `netctl status`, and repeat the command",
@@ -267,7 +267,7 @@ void cluster_shutdown_end_if_rebooted(struct netd *n)
 {
 	static bool is_writing;
 
-	if (is_writing || !member_cluster_shutdown_is_over(n->member))
+	if (is_writing || !member_should_clear_cluster_shutdown(n->member))
 		return;
 	log_notice("the nodes have booted after a shutdown; starting the services");
 	is_writing = true;
@@ -276,7 +276,7 @@ void cluster_shutdown_end_if_rebooted(struct netd *n)
 
 int cluster_shutdown_command_register(struct netd *n)
 {
-	ctl_register(n->ctl, "shutdown", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_shutdown, n);
+	ctl_register_command(n->ctl, "shutdown", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_shutdown, n);
 	return peer_register_call_handler(n->peers, "shutdown-released", peer_released, n)
 		       ?: peer_register_call_handler(n->peers, "power-off", peer_power_off, n);
 }

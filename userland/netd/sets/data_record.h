@@ -20,7 +20,7 @@ static inline bool data_entry_has_current_copy(const struct data_dir_node_entry 
 }
 
 /* Returns true if `identity` is that of a directory, but not of the one that the entry has recorded. */
-static inline bool data_entry_is_other_directory(const struct data_dir_node_entry *e, uint64_t identity)
+static inline bool data_entry_dir_identity_differs(const struct data_dir_node_entry *e, uint64_t identity)
 {
 	return identity && e->identity && identity != e->identity;
 }

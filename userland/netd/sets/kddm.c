@@ -322,7 +322,7 @@ void kddm_free(struct kddm *k)
 		k->waiters = w->next;
 		free(w);
 	}
-	kddm_fsm_clear(&k->fsm);
+	kddm_fsm_destroy(&k->fsm);
 	kddm_buf_free(&k->inbox);
 	free(k->askers);
 	free(k);
@@ -331,7 +331,7 @@ void kddm_free(struct kddm *k)
 void kddm_clear_all_sets(struct kddm *k)
 {
 	kddm_set_local_node_identity(k, 0, 0);
-	kddm_fsm_forget(&k->fsm);
+	kddm_fsm_reset_and_notify(&k->fsm);
 	k->inbox.len = 0;
 	k->n_askers = 0;
 	k->in_flight = 0;
@@ -362,10 +362,10 @@ struct kddm_set *kddm_next_set(struct kddm *k, uint16_t *id)
 
 int kddm_set_register(struct kddm *k, const struct kddm_set_descriptor *type, struct kddm_set **out)
 {
-	return k->started ? -EBUSY : kddm_fsm_register(&k->fsm, type, out);
+	return k->started ? -EBUSY : kddm_fsm_register_set(&k->fsm, type, out);
 }
 
-void kddm_start(struct kddm *k)
+void kddm_close_set_registration(struct kddm *k)
 {
 	k->started = true;
 }
@@ -588,7 +588,7 @@ int kddm_on_forwarded_requests(struct kddm *k, uint32_t from, const void *entry,
 	while ((req = kddm_request_next(entry, req))) {
 		if (req->node != from)
 			return -EPROTO;
-		if (kddm_fsm_outcome(&k->fsm, req->node, req->incarnation, req->seq))
+		if (kddm_fsm_find_request_outcome(&k->fsm, req->node, req->incarnation, req->seq))
 			continue; /* already applied; the origin gets the outcome from the log */
 		if (k->inbox.len > 64 * KDDM_ENTRY_BYTES_MAX)
 			return -ENOBUFS;
@@ -612,7 +612,8 @@ int kddm_restore_snapshot(struct kddm *k, const void *data, size_t len)
 		return r;
 	while (*p) {
 		struct kddm_batch *b = *p;
-		const struct kddm_outcome *o = kddm_fsm_outcome(&k->fsm, k->node, k->incarnation, b->req.seq);
+		const struct kddm_request_outcome *o =
+			kddm_fsm_find_request_outcome(&k->fsm, k->node, k->incarnation, b->req.seq);
 
 		if (!o) {
 			p = &b->next;

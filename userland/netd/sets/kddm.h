@@ -87,7 +87,7 @@ struct kddm_set_descriptor {
 	bool (*valid)(const void *key, size_t key_len, const void *value, size_t value_len);
 };
 
-/* Returns -EBUSY if called after kddm_start(). */
+/* Returns -EBUSY if called after kddm_close_set_registration(). */
 int kddm_set_register(struct kddm *k, const struct kddm_set_descriptor *type, struct kddm_set **out);
 
 /* Returns the set with this ID, or NULL if none is registered. Lets on_death read other sets. */
@@ -97,7 +97,7 @@ struct kddm_set *kddm_find_set_by_id(struct kddm *k, uint16_t id);
  * end.
  */
 struct kddm_set *kddm_next_set(struct kddm *k, uint16_t *id);
-const struct kddm_set_descriptor *kddm_get_set_type(const struct kddm_set *set);
+const struct kddm_set_descriptor *kddm_get_set_descriptor(const struct kddm_set *set);
 
 /*
  * Reads see the local copy, which may lag. A fenced owner may still see itself as the owner, but its writes

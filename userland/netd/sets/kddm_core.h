@@ -47,7 +47,7 @@ struct kddm_fsm *kddm_get_state_machine(struct kddm *k);
 struct kddm_set *kddm_get_nodes_table(struct kddm *k);
 
 /* After this call, no more sets can be registered. */
-void kddm_start(struct kddm *k);
+void kddm_close_set_registration(struct kddm *k);
 /*
  * Set the node number and incarnation used in requests. Incarnation 0 means that this node is not a live
  * member; all pending requests then fail with -ENOTCONN or -ETIMEDOUT.

@@ -25,12 +25,12 @@ void kddm_fsm_init(struct kddm_fsm *f, struct kddm *kddm, const struct kddm_fsm_
 	f->events = events;
 	f->events_arg = arg;
 	f->outcomes = must(calloc(NODES_MAX + 1, sizeof(f->outcomes[0])));
-	kddm_fsm_register(f, &nodes_type, &f->nodes);
+	kddm_fsm_register_set(f, &nodes_type, &f->nodes);
 }
 
 /* ---- outcomes ---- */
 
-static void outcomes_drop_first(struct kddm_outcomes *o, size_t n)
+static void outcomes_drop_first(struct kddm_node_request_outcomes *o, size_t n)
 {
 	for (size_t i = 0; i < n; i++)
 		free(o->of[i].errors);
@@ -39,14 +39,14 @@ static void outcomes_drop_first(struct kddm_outcomes *o, size_t n)
 	o->n -= n;
 }
 
-static void outcomes_reset(struct kddm_outcomes *o, uint64_t incarnation)
+static void outcomes_reset(struct kddm_node_request_outcomes *o, uint64_t incarnation)
 {
 	outcomes_drop_first(o, o->n);
 	o->low = 0;
 	o->incarnation = incarnation;
 }
 
-static void outcomes_advance(struct kddm_outcomes *o, uint64_t low)
+static void outcomes_advance(struct kddm_node_request_outcomes *o, uint64_t low)
 {
 	size_t n = 0;
 
@@ -60,7 +60,7 @@ static void outcomes_advance(struct kddm_outcomes *o, uint64_t low)
 }
 
 /* Returns the position of `seq`, or where it would be inserted. */
-static size_t outcomes_position(const struct kddm_outcomes *o, uint64_t seq)
+static size_t outcomes_position(const struct kddm_node_request_outcomes *o, uint64_t seq)
 {
 	size_t lo = 0, hi = o->n;
 
@@ -75,14 +75,14 @@ static size_t outcomes_position(const struct kddm_outcomes *o, uint64_t seq)
 	return lo;
 }
 
-static struct kddm_outcome *outcomes_find(const struct kddm_outcomes *o, uint64_t seq)
+static struct kddm_request_outcome *outcomes_find(const struct kddm_node_request_outcomes *o, uint64_t seq)
 {
 	size_t at = outcomes_position(o, seq);
 
 	return at < o->n && o->of[at].seq == seq ? &o->of[at] : NULL;
 }
 
-static struct kddm_outcome *outcomes_add(struct kddm_outcomes *o, uint64_t seq)
+static struct kddm_request_outcome *outcomes_add(struct kddm_node_request_outcomes *o, uint64_t seq)
 {
 	size_t at = outcomes_position(o, seq);
 
@@ -97,10 +97,10 @@ static struct kddm_outcome *outcomes_add(struct kddm_outcomes *o, uint64_t seq)
 	return &o->of[at];
 }
 
-const struct kddm_outcome *kddm_fsm_outcome(struct kddm_fsm *f, uint32_t node, uint64_t incarnation,
-					    uint64_t seq)
+const struct kddm_request_outcome *kddm_fsm_find_request_outcome(struct kddm_fsm *f, uint32_t node,
+								 uint64_t incarnation, uint64_t seq)
 {
-	struct kddm_outcomes *o;
+	struct kddm_node_request_outcomes *o;
 
 	if (node > NODES_MAX)
 		return NULL;
@@ -110,7 +110,7 @@ const struct kddm_outcome *kddm_fsm_outcome(struct kddm_fsm *f, uint32_t node, u
 
 /* ---- sets ---- */
 
-int kddm_fsm_register(struct kddm_fsm *f, const struct kddm_set_descriptor *type, struct kddm_set **out)
+int kddm_fsm_register_set(struct kddm_fsm *f, const struct kddm_set_descriptor *type, struct kddm_set **out)
 {
 	if (!type->id || type->id >= KDDM_TYPES_MAX || type->key_len > KDDM_KEY_MAX)
 		return -EINVAL;
@@ -122,7 +122,7 @@ int kddm_fsm_register(struct kddm_fsm *f, const struct kddm_set_descriptor *type
 	return 0;
 }
 
-void kddm_fsm_clear(struct kddm_fsm *f)
+void kddm_fsm_destroy(struct kddm_fsm *f)
 {
 	for (size_t i = 0; i < KDDM_TYPES_MAX; i++)
 		kddm_set_free(f->set[i]);
@@ -265,7 +265,7 @@ static void purge_set(struct kddm_fsm *f, struct kddm_set *set, uint32_t node)
 	kddm_buf_free(&keys);
 }
 
-void kddm_fsm_purge(struct kddm_fsm *f, uint32_t node)
+void kddm_fsm_apply_node_death(struct kddm_fsm *f, uint32_t node)
 {
 	for (size_t i = 0; i < KDDM_TYPES_MAX; i++)
 		if (f->set[i] && f->set[i] != f->nodes)
@@ -348,7 +348,7 @@ static int apply_op(struct kddm_fsm *f, const struct kddm_wire_op *op)
 		return apply_object_op(f, op);
 	memcpy(&info, kddm_op_value(op), op->value_len < sizeof(info) ? op->value_len : sizeof(info));
 	info.name[sizeof(info.name) - 1] = info.address[sizeof(info.address) - 1] = 0;
-	return nodes_apply(f, op->kind, &info);
+	return nodes_apply_membership_op(f, op->kind, &info);
 }
 
 /* Sets errors[i] to the positive errno of operation i. Returns true if all operations succeeded. */
@@ -398,7 +398,7 @@ static void apply_new_request(struct kddm_fsm *f, const struct kddm_wire_request
 {
 	uint8_t *errors = must(calloc(req->n_ops + 1, 1));
 	bool clean = apply_ops(f, req, errors);
-	struct kddm_outcome *out;
+	struct kddm_request_outcome *out;
 
 	notify_outcome(f, req, f->index, 0, req->n_ops, errors);
 	if (!req->node) {
@@ -416,8 +416,8 @@ static void apply_new_request(struct kddm_fsm *f, const struct kddm_wire_request
 
 static void apply_request(struct kddm_fsm *f, const struct kddm_wire_request *req)
 {
-	struct kddm_outcomes *o;
-	struct kddm_outcome *known;
+	struct kddm_node_request_outcomes *o;
+	struct kddm_request_outcome *known;
 
 	if (!request_is_live(f, req)) {
 		notify_outcome(f, req, f->index, -ENOTCONN, 0, NULL);

@@ -20,23 +20,23 @@
 #define KDDM_TYPES_MAX 64
 #define KDDM_WINDOW    1024 /* unacknowledged outcomes per node */
 
-struct kddm_outcome {
+struct kddm_request_outcome {
 	uint64_t seq;
 	uint64_t index;
 	uint32_t n_ops;
 	uint8_t *errors; /* positive errno of each operation; NULL: all 0 */
 };
 
-struct kddm_outcomes { /* for one incarnation of a node, ordered by seq */
+struct kddm_node_request_outcomes { /* for one incarnation of a node, ordered by seq */
 	uint64_t incarnation;
 	uint64_t low;
 	size_t n, size;
-	struct kddm_outcome *of;
+	struct kddm_request_outcome *of;
 };
 
 struct kddm_fsm_events {
 	/*
-	 * Called when the outcome of a request is known locally. `errors` is as in struct kddm_outcome.
+	 * Called when the outcome of a request is known locally. `errors` is as in struct kddm_request_outcome.
 	 * Status -ENOTCONN means that the request was refused because its incarnation is not up.
 	 */
 	void (*outcome)(void *arg, uint32_t node, uint64_t incarnation, uint64_t seq, uint64_t index,
@@ -48,8 +48,8 @@ struct kddm_fsm {
 	struct kddm *kddm;		      /* passed to on_death */
 	struct kddm_set *set[KDDM_TYPES_MAX]; /* indexed by type ID */
 	struct kddm_set *nodes;
-	struct kddm_outcomes *outcomes; /* indexed by node number, NODES_MAX + 1 elements */
-	uint64_t index;			/* index of the last applied entry */
+	struct kddm_node_request_outcomes *outcomes; /* indexed by node number, NODES_MAX + 1 elements */
+	uint64_t index;				     /* index of the last applied entry */
 	uint64_t applied_ops;
 	struct kddm_change *changes; /* changes made by the request being applied */
 	size_t n_changes, changes_size;
@@ -58,15 +58,15 @@ struct kddm_fsm {
 };
 
 void kddm_fsm_init(struct kddm_fsm *f, struct kddm *kddm, const struct kddm_fsm_events *events, void *arg);
-void kddm_fsm_clear(struct kddm_fsm *f);
-int kddm_fsm_register(struct kddm_fsm *f, const struct kddm_set_descriptor *type, struct kddm_set **out);
+void kddm_fsm_destroy(struct kddm_fsm *f);
+int kddm_fsm_register_set(struct kddm_fsm *f, const struct kddm_set_descriptor *type, struct kddm_set **out);
 
 /* Returns -EPROTO, with the state unchanged, if the entry is malformed. */
 int kddm_fsm_apply(struct kddm_fsm *f, uint64_t index, const void *data, size_t len);
 
 /* Returns the outcome of a request if it is still stored, else NULL. */
-const struct kddm_outcome *kddm_fsm_outcome(struct kddm_fsm *f, uint32_t node, uint64_t incarnation,
-					    uint64_t seq);
+const struct kddm_request_outcome *kddm_fsm_find_request_outcome(struct kddm_fsm *f, uint32_t node,
+								 uint64_t incarnation, uint64_t seq);
 
 /*
  * Serialize the whole state (appended to `out`), or restore it. A damaged snapshot gives -EPROTO and leaves
@@ -74,7 +74,7 @@ const struct kddm_outcome *kddm_fsm_outcome(struct kddm_fsm *f, uint32_t node, u
  */
 void kddm_fsm_snapshot(struct kddm_fsm *f, struct kddm_buf *out);
 int kddm_fsm_restore(struct kddm_fsm *f, const void *data, size_t len);
-void kddm_fsm_forget(struct kddm_fsm *f); /* empty the state and notify the apply callbacks */
+void kddm_fsm_reset_and_notify(struct kddm_fsm *f); /* empty the state and notify the apply callbacks */
 /* Returns a hash of the state, for comparing replicas. */
 uint64_t kddm_fsm_digest(struct kddm_fsm *f);
 
@@ -83,8 +83,8 @@ void kddm_fsm_put(struct kddm_fsm *f, struct kddm_set *set, const void *key, siz
 		  const void *value, size_t value_len, uint32_t owner);
 int kddm_fsm_remove(struct kddm_fsm *f, struct kddm_set *set, const void *key, size_t key_len);
 /* Remove all objects that the node owns, or call on_death for sets that define it. */
-void kddm_fsm_purge(struct kddm_fsm *f, uint32_t node);
+void kddm_fsm_apply_node_death(struct kddm_fsm *f, uint32_t node);
 /* nodes.c: apply one membership operation. Returns 0 or a negative errno. */
-int nodes_apply(struct kddm_fsm *f, uint8_t kind, const struct node_info *info);
+int nodes_apply_membership_op(struct kddm_fsm *f, uint8_t kind, const struct node_info *info);
 
 #endif

@@ -293,7 +293,7 @@ size_t kddm_count_objects(const struct kddm_set *set)
 	return set->count;
 }
 
-const struct kddm_set_descriptor *kddm_get_set_type(const struct kddm_set *set)
+const struct kddm_set_descriptor *kddm_get_set_descriptor(const struct kddm_set *set)
 {
 	return set->type;
 }

@@ -90,7 +90,7 @@ static void write_set(struct kddm_set *set, struct kddm_buf *out)
 	}
 }
 
-static void write_outcomes(const struct kddm_outcomes *from, uint32_t node, struct kddm_buf *out)
+static void write_outcomes(const struct kddm_node_request_outcomes *from, uint32_t node, struct kddm_buf *out)
 {
 	struct snap_node *s = kddm_buf_add(out, sizeof(*s));
 
@@ -99,7 +99,7 @@ static void write_outcomes(const struct kddm_outcomes *from, uint32_t node, stru
 	s->incarnation = from->incarnation;
 	s->low = from->low;
 	for (size_t i = 0; i < from->n; i++) {
-		const struct kddm_outcome *o = &from->of[i];
+		const struct kddm_request_outcome *o = &from->of[i];
 		size_t errors = o->errors ? round8(o->n_ops) : 0;
 		struct snap_outcome *w = kddm_buf_add(out, sizeof(*w) + errors);
 
@@ -212,7 +212,7 @@ static int read_set(struct kddm_fsm *f, struct reader *r, bool store)
 	return 0;
 }
 
-static int read_outcome(struct reader *r, struct kddm_outcome *out, bool store)
+static int read_outcome(struct reader *r, struct kddm_request_outcome *out, bool store)
 {
 	const struct snap_outcome *o = take(r, sizeof(*o));
 	const void *errors = NULL;
@@ -226,7 +226,7 @@ static int read_outcome(struct reader *r, struct kddm_outcome *out, bool store)
 	}
 	if (!store)
 		return 0;
-	*out = (struct kddm_outcome){.seq = o->seq, .index = o->index, .n_ops = o->n_ops};
+	*out = (struct kddm_request_outcome){.seq = o->seq, .index = o->index, .n_ops = o->n_ops};
 	if (errors) {
 		out->errors = malloc(o->n_ops + 1);
 		if (!out->errors)
@@ -240,8 +240,8 @@ static int read_outcome(struct reader *r, struct kddm_outcome *out, bool store)
 static int read_outcomes(struct kddm_fsm *f, struct reader *r, uint32_t *next, bool store)
 {
 	const struct snap_node *s = take(r, sizeof(*s));
-	struct kddm_outcome unused;
-	struct kddm_outcomes *to;
+	struct kddm_request_outcome unused;
+	struct kddm_node_request_outcomes *to;
 
 	if (!s || s->node > NODES_MAX || s->node < *next || s->count > KDDM_WINDOW)
 		return -EPROTO;
@@ -293,7 +293,7 @@ static void clear_state(struct kddm_fsm *f)
 		if (f->set[i])
 			kddm_set_clear(f->set[i]);
 	for (size_t i = 0; i <= NODES_MAX; i++) {
-		struct kddm_outcomes *o = &f->outcomes[i];
+		struct kddm_node_request_outcomes *o = &f->outcomes[i];
 
 		for (size_t j = 0; j < o->n; j++)
 			free(o->of[j].errors);
@@ -322,7 +322,7 @@ int kddm_fsm_restore(struct kddm_fsm *f, const void *data, size_t len)
 	return 0;
 }
 
-void kddm_fsm_forget(struct kddm_fsm *f)
+void kddm_fsm_reset_and_notify(struct kddm_fsm *f)
 {
 	clear_state(f);
 	f->index = f->applied_ops = 0;

@@ -13,7 +13,7 @@ static bool object_valid(const void *key, size_t key_len, const void *value, siz
 {
 	if (key_len > strlen(PREVIOUS) &&
 	    !memcmp((const char *)key + key_len - strlen(PREVIOUS), PREVIOUS, strlen(PREVIOUS)))
-		return service_definition_is_valid(value, value_len);
+		return service_record_is_valid(value, value_len);
 	return key_len && key_len < APP_NAME_MAX && value_len && !((const char *)value)[value_len - 1];
 }
 

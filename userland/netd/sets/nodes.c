@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * The rules of the `nodes` table; see nodes.h. nodes_apply() is part of the deterministic state machine and
+ * The rules of the `nodes` table; see nodes.h. nodes_apply_membership_op() is part of the deterministic state machine and
  * depends only on the state and the operation.
  */
 #include <ctype.h>
@@ -122,7 +122,7 @@ static int apply_join(struct kddm_fsm *f, const struct node_info *info)
 	if (!new.number)
 		return -ENOSPC;
 	if (old)
-		kddm_fsm_purge(f, old->number);
+		kddm_fsm_apply_node_death(f, old->number);
 	new.state = NODE_JOINING;
 	new.flags &= NODE_WITNESS;
 	new.lease_ms = 0;
@@ -143,7 +143,7 @@ static int apply_up(struct kddm_fsm *f, const struct node_info *info)
 	if (old->state == NODE_DEAD && old->incarnation == info->incarnation)
 		return -ESTALE;
 	if (old->incarnation != info->incarnation)
-		kddm_fsm_purge(f, old->number);
+		kddm_fsm_apply_node_death(f, old->number);
 	new = *old;
 	new.changed_ms = old->state == NODE_UP && old->incarnation == info->incarnation ? old->changed_ms
 											: info->changed_ms;
@@ -173,7 +173,7 @@ static int apply_dead(struct kddm_fsm *f, const struct node_info *info)
 	new.lease_ms = 0;
 	new.changed_ms = info->changed_ms;
 	store(f, &new);
-	kddm_fsm_purge(f, info->number);
+	kddm_fsm_apply_node_death(f, info->number);
 	return 0;
 }
 
@@ -192,7 +192,7 @@ static int apply_leave(struct kddm_fsm *f, const struct node_info *info)
 	new.lease_ms = 0;
 	new.changed_ms = info->changed_ms;
 	store(f, &new);
-	kddm_fsm_purge(f, info->number);
+	kddm_fsm_apply_node_death(f, info->number);
 	return 0;
 }
 
@@ -212,7 +212,7 @@ static int apply_lease(struct kddm_fsm *f, const struct node_info *info)
 	return 0;
 }
 
-int nodes_apply(struct kddm_fsm *f, uint8_t kind, const struct node_info *info)
+int nodes_apply_membership_op(struct kddm_fsm *f, uint8_t kind, const struct node_info *info)
 {
 	switch (kind) {
 	case KDDM_OP_NODE_JOIN:

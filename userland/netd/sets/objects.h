@@ -211,7 +211,7 @@ bool tables_read_app_record(const struct replicated_tables *sets, const char *ap
 bool tables_read_migration_record(const struct replicated_tables *sets, const char *app,
 				  struct migration_record *out, const struct kddm_object **obj);
 
-/* Register these tables and their on_death rules. Call before kddm_start(). */
+/* Register these tables and their on_death rules. Call before kddm_close_set_registration(). */
 int tables_register_replicated(struct kddm *k, struct replicated_tables *out);
 
 #endif

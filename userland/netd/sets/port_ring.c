@@ -11,14 +11,14 @@ struct quotas {
 	unsigned int want[RING_MEMBERS], has[RING_MEMBERS];
 };
 
-void ring_begin(struct port_ring *r)
+void port_ring_init(struct port_ring *r)
 {
 	memset(r->first, RING_NOBODY, sizeof(r->first));
 	memset(r->also, RING_NOBODY, sizeof(r->also));
 	memset(r->next, RING_NOBODY, sizeof(r->next));
 }
 
-int ring_place(const struct port_ring *r, uint32_t member)
+int port_ring_find_backend_slot(const struct port_ring *r, uint32_t member)
 {
 	for (int i = 0; member && i < RING_MEMBERS; i++)
 		if (r->member[i] == member)
@@ -26,7 +26,7 @@ int ring_place(const struct port_ring *r, uint32_t member)
 	return -1;
 }
 
-unsigned int ring_has(const struct port_ring *r, int place)
+unsigned int port_ring_count_backend_buckets(const struct port_ring *r, int place)
 {
 	unsigned int n = 0;
 
@@ -46,7 +46,7 @@ static uint64_t neg_log2(uint32_t x)
 }
 
 /* Uses weighted rendezvous hashing, so that few buckets change their backup when the backends change. */
-uint8_t ring_backup(const struct port_ring *r, int share)
+uint8_t port_ring_bucket_backup_slot(const struct port_ring *r, int share)
 {
 	uint8_t best = RING_NOBODY;
 	uint64_t least = 0;
@@ -66,13 +66,13 @@ uint8_t ring_backup(const struct port_ring *r, int share)
 	return best;
 }
 
-bool ring_note_backup_used(struct port_ring *r, int place, uint32_t others)
+bool port_ring_mark_backup_used(struct port_ring *r, int place, uint32_t others)
 {
 	bool news = false;
 
 	for (int i = 0; i < RING_SHARES && others; i++) {
 		if (r->first[i] == RING_NOBODY || !(others & 1u << r->first[i]) || r->may[i] & 1u << place ||
-		    ring_backup(r, i) != place)
+		    port_ring_bucket_backup_slot(r, i) != place)
 			continue;
 		r->may[i] |= 1u << place;
 		news = true;
@@ -95,9 +95,9 @@ static void mark_old_backups(struct port_ring *r, const struct port_ring *was)
 
 		if (same && !weighed)
 			continue;
-		old = ring_backup(was, i);
+		old = port_ring_bucket_backup_slot(was, i);
 		if (old != RING_NOBODY && r->member[old] == was->member[old] &&
-		    (!same || ring_backup(r, i) != old))
+		    (!same || port_ring_bucket_backup_slot(r, i) != old))
 			r->may[i] |= 1u << old;
 	}
 }
@@ -118,7 +118,7 @@ static void leave(struct port_ring *r, int place)
 	}
 }
 
-bool ring_takes(const struct port_ring *r, int place)
+bool port_ring_backend_has_buckets(const struct port_ring *r, int place)
 {
 	for (int i = 0; i < RING_SHARES; i++)
 		if (r->first[i] == place || r->next[i] == place || r->also[i] == place)
@@ -126,7 +126,8 @@ bool ring_takes(const struct port_ring *r, int place)
 	return false;
 }
 
-static const struct ring_member *find(const struct ring_member *members, size_t n, uint16_t member)
+static const struct port_ring_backend *find(const struct port_ring_backend *members, size_t n,
+					    uint16_t member)
 {
 	for (size_t i = 0; i < n; i++)
 		if (members[i].member == member)
@@ -134,14 +135,15 @@ static const struct ring_member *find(const struct ring_member *members, size_t 
 	return NULL;
 }
 
-static void update_members(struct port_ring *r, const struct ring_member *members, size_t n)
+static void update_members(struct port_ring *r, const struct port_ring_backend *members, size_t n)
 {
 	for (int i = 0; i < RING_MEMBERS; i++) {
-		const struct ring_member *m = find(members, n, r->member[i]);
+		const struct port_ring_backend *m = find(members, n, r->member[i]);
 
-		/* A backend reports the end of its last connection itself, see ring_forget(). */
+		/* A backend reports the end of its last connection itself, see port_ring_clear_drained_buckets(). */
 		if (r->member[i] &&
-		    (!m || (m->ends && !r->weight[i] && !ring_takes(r, i) && !ring_lingers(r, i))))
+		    (!m || (m->ends && !r->weight[i] && !port_ring_backend_has_buckets(r, i) &&
+			    !port_ring_backend_is_draining(r, i))))
 			leave(r, i);
 		else if (m)
 			r->node[i] = m->node;
@@ -149,7 +151,7 @@ static void update_members(struct port_ring *r, const struct ring_member *member
 	for (size_t i = 0; i < n; i++) {
 		int place = 0;
 
-		if (members[i].ends || ring_place(r, members[i].member) >= 0)
+		if (members[i].ends || port_ring_find_backend_slot(r, members[i].member) >= 0)
 			continue;
 		while (place < RING_MEMBERS && r->member[place])
 			place++;
@@ -163,14 +165,14 @@ static void update_members(struct port_ring *r, const struct ring_member *member
 /* ---- bucket assignment ---- */
 
 /* Set the weights and return their sum. If all are 0, use equal weights, because some backend must answer. */
-static uint64_t set_weights(struct port_ring *r, const struct ring_member *members, size_t n)
+static uint64_t set_weights(struct port_ring *r, const struct port_ring_backend *members, size_t n)
 {
 	uint64_t all = 0;
 
 	memset(r->weight, 0, sizeof(r->weight));
 	for (int equal = 0; equal < 2 && !all; equal++) {
 		for (size_t i = 0; i < n; i++) {
-			int place = members[i].ends ? -1 : ring_place(r, members[i].member);
+			int place = members[i].ends ? -1 : port_ring_find_backend_slot(r, members[i].member);
 
 			if (place >= 0)
 				all += r->weight[place] = equal ? 1 : members[i].weight;
@@ -180,7 +182,8 @@ static uint64_t set_weights(struct port_ring *r, const struct ring_member *membe
 }
 
 /* Compute the quotas by the largest remainder method. */
-static void compute_quotas(struct port_ring *r, const struct ring_member *members, size_t n, struct quotas *q)
+static void compute_quotas(struct port_ring *r, const struct port_ring_backend *members, size_t n,
+			   struct quotas *q)
 {
 	uint64_t rest[RING_MEMBERS], all = set_weights(r, members, n);
 	unsigned int left = all ? RING_SHARES : 0;
@@ -236,7 +239,7 @@ static void assign_bucket(struct port_ring *r, struct quotas *q, int share, int 
 		r->first[share] = r->also[share] = (uint8_t)to;
 }
 
-bool ring_balance(struct port_ring *r, const struct ring_member *members, size_t n)
+bool port_ring_rebalance(struct port_ring *r, const struct port_ring_backend *members, size_t n)
 {
 	struct port_ring was = *r;
 	struct quotas q = {};
@@ -266,19 +269,19 @@ bool ring_balance(struct port_ring *r, const struct ring_member *members, size_t
 
 /* ---- stepwise handover ---- */
 
-bool ring_settled(const struct port_ring *r)
+bool port_ring_rebalance_is_done(const struct port_ring *r)
 {
 	return !memcmp(r->next, r->first, sizeof(r->next)) && !memcmp(r->also, r->first, sizeof(r->also));
 }
 
-bool ring_settle(struct port_ring *r)
+bool port_ring_advance_rebalance(struct port_ring *r)
 {
 	struct port_ring was = *r;
 
 	memcpy(r->also, r->first, sizeof(r->also));
 	memcpy(r->first, r->next, sizeof(r->first));
 	mark_old_backups(r, &was);
-	return !ring_settled(&was);
+	return !port_ring_rebalance_is_done(&was);
 }
 
 static bool lingers(const struct port_ring *r, int place, int share)
@@ -287,7 +290,7 @@ static bool lingers(const struct port_ring *r, int place, int share)
 	       r->next[share] != place;
 }
 
-bool ring_lingers(const struct port_ring *r, int place)
+bool port_ring_backend_is_draining(const struct port_ring *r, int place)
 {
 	for (int i = 0; i < RING_SHARES; i++)
 		if (lingers(r, place, i))
@@ -295,7 +298,7 @@ bool ring_lingers(const struct port_ring *r, int place)
 	return false;
 }
 
-bool ring_forget(struct port_ring *r, int place, const bool has[RING_SHARES])
+bool port_ring_clear_drained_buckets(struct port_ring *r, int place, const bool has[RING_SHARES])
 {
 	bool any = false;
 
@@ -314,7 +317,7 @@ bool ring_forget(struct port_ring *r, int place, const bool has[RING_SHARES])
  * A node does one socket lookup however many backends it hosts, so its first backend with a claim
  * represents all of them.
  */
-static uint8_t node_representative(const struct ring_view *view, int place)
+static uint8_t node_representative(const struct port_ring_local_state *view, int place)
 {
 	int best = place;
 
@@ -329,9 +332,9 @@ static uint8_t node_representative(const struct ring_view *view, int place)
  * Every node enters the backup in its table, because in director mode it must forward packets to the
  * backup.
  */
-static void activate_backup(struct port_ring *r, const struct ring_view *view, int share)
+static void activate_backup(struct port_ring *r, const struct port_ring_local_state *view, int share)
 {
-	uint8_t stand_in = ring_backup(r, share);
+	uint8_t stand_in = port_ring_bucket_backup_slot(r, share);
 
 	if (stand_in == RING_NOBODY || (stand_in == view->place && !view->stands_in))
 		return;
@@ -339,7 +342,8 @@ static void activate_backup(struct port_ring *r, const struct ring_view *view, i
 	r->may[share] |= 1u << stand_in;
 }
 
-int ring_table(const struct port_ring *ring, const struct ring_view *view, struct dip_group *out)
+int port_ring_build_datapath_table(const struct port_ring *ring, const struct port_ring_local_state *view,
+				   struct dip_group *out)
 {
 	struct port_ring r = *ring;
 	uint8_t one[RING_MEMBERS];
@@ -349,7 +353,7 @@ int ring_table(const struct port_ring *ring, const struct ring_view *view, struc
 	for (int i = 0; i < RING_MEMBERS; i++)
 		one[i] = node_representative(view, i);
 	if (view->place >= 0)
-		ring_note_backup_used(&r, view->place, view->stood_in);
+		port_ring_mark_backup_used(&r, view->place, view->stood_in);
 	for (int i = 0; i < RING_SHARES; i++) {
 		struct dip_share *s = &out->share[i];
 

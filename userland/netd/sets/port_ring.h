@@ -46,32 +46,32 @@ struct port_ring {
 static_assert(sizeof(struct port_ring) <= KDDM_VALUE_MAX, "a ring must fit in one object");
 
 /* Returns true if this object in `ports` is a ring. */
-static inline bool port_is_ring(const struct kddm_object *obj)
+static inline bool port_object_is_ring(const struct kddm_object *obj)
 {
 	return obj->value_len >= sizeof(struct port_ring) &&
 	       ((const struct port_claim_record *)obj->value)->flags & PORT_RING;
 }
 
 /* Returns true if this object in `ports` is the claim of a backend. */
-static inline bool port_is_member(const struct kddm_object *obj)
+static inline bool port_object_is_backend_claim(const struct kddm_object *obj)
 {
 	const struct port_claim_key *k = (const struct port_claim_key *)obj->key;
 
 	return k->vip != PORT_VIP_LOCAL && k->node;
 }
 
-static inline bool port_is_shared(const struct kddm_object *obj)
+static inline bool port_object_is_load_balanced(const struct kddm_object *obj)
 {
-	return port_is_ring(obj) || port_is_member(obj);
+	return port_object_is_ring(obj) || port_object_is_backend_claim(obj);
 }
 
 /* Returns true if both keys refer to the same port, ignoring the backend. */
-static inline bool port_same(const struct port_claim_key *a, const struct port_claim_key *b)
+static inline bool port_keys_have_same_port(const struct port_claim_key *a, const struct port_claim_key *b)
 {
 	return a->vip == b->vip && a->proto == b->proto && a->port == b->port;
 }
 
-struct ring_member {
+struct port_ring_backend {
 	uint16_t member, node;
 	uint16_t weight; /* 0: no new clients, unless all weights are 0 */
 	/*
@@ -81,42 +81,42 @@ struct ring_member {
 	bool ends;
 };
 
-/* Initialize an empty ring. Call before the first ring_balance(). */
-void ring_begin(struct port_ring *r);
+/* Initialize an empty ring. Call before the first port_ring_rebalance(). */
+void port_ring_init(struct port_ring *r);
 /*
  * Rebalance the ring for these backends. Returns true if it changed. Backends beyond RING_MEMBERS get no
  * buckets.
  */
-bool ring_balance(struct port_ring *r, const struct ring_member *members, size_t n);
+bool port_ring_rebalance(struct port_ring *r, const struct port_ring_backend *members, size_t n);
 /*
  * Take the next step once all nodes have applied the current ring. Returns true if there was a step to
  * take.
  */
-bool ring_settle(struct port_ring *r);
-bool ring_settled(const struct port_ring *r);
+bool port_ring_advance_rebalance(struct port_ring *r);
+bool port_ring_rebalance_is_done(const struct port_ring *r);
 /* Returns the slot (place) of a backend, or -1 if it is not in the ring. */
-int ring_place(const struct port_ring *r, uint32_t member);
+int port_ring_find_backend_slot(const struct port_ring *r, uint32_t member);
 /* Returns the number of buckets in which this backend accepts, or is about to accept, new clients. */
-unsigned int ring_has(const struct port_ring *r, int place);
+unsigned int port_ring_count_backend_buckets(const struct port_ring *r, int place);
 /* Returns true if the backend is the current, previous or future backend of any bucket. */
-bool ring_takes(const struct port_ring *r, int place);
+bool port_ring_backend_has_buckets(const struct port_ring *r, int place);
 /* Returns true if the backend may have connections in a bucket where it accepts no new clients. */
-bool ring_lingers(const struct port_ring *r, int place);
+bool port_ring_backend_is_draining(const struct port_ring *r, int place);
 /*
  * Record that the backend has connections only in the buckets with has[i] set and in those where it accepts
  * new clients. Returns true if the ring changed.
  */
-bool ring_forget(struct port_ring *r, int place, const bool has[RING_SHARES]);
+bool port_ring_clear_drained_buckets(struct port_ring *r, int place, const bool has[RING_SHARES]);
 /* Returns the slot of the bucket's backup backend, or RING_NOBODY if it has none. */
-uint8_t ring_backup(const struct port_ring *r, int share);
+uint8_t port_ring_bucket_backup_slot(const struct port_ring *r, int share);
 /*
  * Record that the backend at `place` may have connections in the buckets where it is the backup for
  * `others` (a bitmap of slots). Returns true if the ring changed.
  */
-bool ring_note_backup_used(struct port_ring *r, int place, uint32_t others);
+bool port_ring_mark_backup_used(struct port_ring *r, int place, uint32_t others);
 
 /* A node's local state in addition to the ring. The bitmaps have one bit per slot. */
-struct ring_view {
+struct port_ring_local_state {
 	uint16_t node[RING_MEMBERS]; /* current node of each backend */
 	uint32_t claimed;	     /* backends that still have a claim */
 	int place;		     /* slot of the local or arriving backend; -1 if none */
@@ -129,6 +129,7 @@ struct ring_view {
  * Build this node's data path table from the ring. Backends on the same node are merged into one slot.
  * Returns the local backend's slot in that table, or -1.
  */
-int ring_table(const struct port_ring *r, const struct ring_view *view, struct dip_group *out);
+int port_ring_build_datapath_table(const struct port_ring *r, const struct port_ring_local_state *view,
+				   struct dip_group *out);
 
 #endif

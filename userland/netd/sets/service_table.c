@@ -53,7 +53,7 @@ const struct kddm_object *service_find_instance(const struct replicated_tables *
 	return kddm_find(sets->services, key, strlen(key));
 }
 
-bool service_definition_is_valid(const struct service_record *v, size_t len)
+bool service_record_is_valid(const struct service_record *v, size_t len)
 {
 	return len > sizeof(*v) && v->text_at >= sizeof(*v) && v->text_at < len &&
 	       !((const char *)v)[len - 1] && v->goal >= SERVICE_RUN && v->goal <= SERVICE_DELETE &&
@@ -74,8 +74,7 @@ static bool object_valid(const void *key, size_t key_len, const void *value, siz
 
 	if (!name || name >= APP_NAME_MAX || key_len >= INSTANCE_KEY_SIZE || memchr(key, 0, key_len))
 		return false;
-	return name == key_len ? service_definition_is_valid(value, value_len)
-			       : instance_valid(value, value_len);
+	return name == key_len ? service_record_is_valid(value, value_len) : instance_valid(value, value_len);
 }
 
 /* The rule of `apps` has run already, so an application that is still there has migrated. */

@@ -87,7 +87,7 @@ struct service_instance_record {
 
 extern const struct kddm_set_descriptor services_type;
 
-bool service_definition_is_valid(const struct service_record *v, size_t len);
+bool service_record_is_valid(const struct service_record *v, size_t len);
 bool service_object_is_definition(const struct kddm_object *obj);
 /* Returns a new reference to the definition of a service. It contains secrets. */
 struct json_t *service_parse_definition(const struct kddm_object *obj);

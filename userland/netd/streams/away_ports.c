@@ -106,7 +106,7 @@ static void update_file(void *netd, uint64_t index)
 	known = true;
 }
 
-void away_ports_file_remove(void)
+void remote_ports_file_remove(void)
 {
 	unlink(AWAY_PORTS_FILE);
 	known = false;
@@ -135,7 +135,7 @@ static const struct kddm_observer_ops linker = {
 	.entry_done = update_file,
 };
 
-int away_ports_file_start_updates(struct netd *n)
+int remote_ports_file_start_updates(struct netd *n)
 {
 	return kddm_add_observer(n->sets.apps, &linker, n) ?: kddm_add_observer(n->sets.ports, &linker, n);
 }

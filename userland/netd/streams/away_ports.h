@@ -6,8 +6,8 @@
 struct netd;
 
 /* Return 0 or -errno. */
-int away_ports_file_start_updates(struct netd *n);
+int remote_ports_file_start_updates(struct netd *n);
 /* Remove the file after this node has left its cluster. */
-void away_ports_file_remove(void);
+void remote_ports_file_remove(void);
 
 #endif

@@ -302,6 +302,6 @@ static void cmd_streams(void *arg, struct ctl_request *ctl, json_t *args)
 
 int relay_list_command_register(struct netd *n)
 {
-	ctl_register(n->ctl, "streams", CTL_MEMBER, cmd_streams, n);
+	ctl_register_command(n->ctl, "streams", CTL_MEMBER, cmd_streams, n);
 	return peer_register_call_handler(n->peers, HELD_OPEN_REQUEST, peer_open, n);
 }

@@ -178,5 +178,5 @@ static void ctl_explain(void *arg, struct ctl_request *r, json_t *args)
 
 void home_explain_start(struct netd *n)
 {
-	ctl_register(n->ctl, "explain-local", CTL_MEMBER, ctl_explain, n);
+	ctl_register_command(n->ctl, "explain-local", CTL_MEMBER, ctl_explain, n);
 }

@@ -263,7 +263,7 @@ static enum streams_mode reported_mode;
 void homes_leave(void)
 {
 	reported_away = -1;
-	away_ports_file_remove();
+	remote_ports_file_remove();
 }
 
 static void app_inserted(void *arg, const struct kddm_object *obj)
@@ -312,7 +312,7 @@ static const struct kddm_observer_ops app_linker = {
 
 int homes_start(struct netd *n)
 {
-	ctl_register(n->ctl, "stream-port", CTL_ROOT | CTL_OFTEN, ctl_port, n);
+	ctl_register_command(n->ctl, "stream-port", CTL_ROOT | CTL_OFTEN, ctl_port, n);
 	home_explain_start(n);
-	return kddm_add_observer(n->sets.apps, &app_linker, n) ?: away_ports_file_start_updates(n);
+	return kddm_add_observer(n->sets.apps, &app_linker, n) ?: remote_ports_file_start_updates(n);
 }

@@ -70,7 +70,7 @@ static void peer_ready(void *arg, uint32_t from, json_t *request, struct peer_ca
 	deferred_call_schedule(n->loop, 0, poll_streams, w);
 }
 
-int relay_ready_handler_register(struct netd *n)
+int relay_start_request_handler_register(struct netd *n)
 {
 	return peer_register_call_handler(n->peers, READY_REQUEST, peer_ready, n);
 }

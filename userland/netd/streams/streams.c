@@ -458,15 +458,19 @@ int streams_start(struct netd *n)
 	uv_timer_init(n->loop, &replay_timer);
 	uv_unref((uv_handle_t *)&replay_timer);
 	replay_timer.data = n;
-	ctl_register(n->ctl, "stream-carrier", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_carrier,
-		     n);
-	ctl_register(n->ctl, "stream-call", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_call, n);
-	ctl_register(n->ctl, "stream-node", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_node, n);
-	ctl_register(n->ctl, "stream-home", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_home, n);
-	ctl_register(n->ctl, "stream-place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_place, n);
+	ctl_register_command(n->ctl, "stream-carrier", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN,
+			     ctl_carrier, n);
+	ctl_register_command(n->ctl, "stream-call", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_call,
+			     n);
+	ctl_register_command(n->ctl, "stream-node", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_node,
+			     n);
+	ctl_register_command(n->ctl, "stream-home", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_home,
+			     n);
+	ctl_register_command(n->ctl, "stream-place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN,
+			     ctl_place, n);
 	err = err ?: kddm_add_observer(n->sets.apps, &app_linker, n);
 	err = err ?: peer_register_stream_handler(n->peers, "connections", peer_connections, n);
-	err = err ?: homes_start(n) ?: localhost_query_handler_register(n) ?: relay_ready_handler_register(n);
+	err = err ?: homes_start(n) ?: localhost_query_handler_register(n) ?: relay_start_request_handler_register(n);
 	err = err ?: adopted_start(n);
 	renewed_start(n);
 	return err ?: peer_register_stream_handler(n->peers, "loopback", peer_loopback, n);

@@ -41,7 +41,7 @@ const char *volumes_mount_point_of_app(struct netd *n, const char *app)
 
 bool volume_app_is_running(struct netd *n, const char *app)
 {
-	const enum supervisor_state state = supervisor_get_state(
+	const enum supervisor_state state = supervisor_get_lifecycle_state(
 		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app));
 
 	return state == SUPERVISOR_RUNNING || state == SUPERVISOR_FROZEN_BY_USER;
@@ -167,14 +167,14 @@ static bool is_ready(const struct waiter *w, const struct volume_table_record *v
 		return false;
 	switch (w->need) {
 	case VOLUME_TO_START:
-		return volume_is_writable(v, &f) && v->phase != VOLUME_HANDOVER && !f.mounted &&
+		return volume_is_writable_on_this_node(v, &f) && v->phase != VOLUME_HANDOVER && !f.mounted &&
 		       is_checked(l, v, &f) && allow_mount(l, v, w->app);
 	case VOLUME_TO_LEAVE:
 		return v->phase == VOLUME_MIRRORED && v->mirror.node == f.target &&
 		       f.drbd.link == DRBD_CONNECTED && !f.drbd.unsynced_bytes;
 	case VOLUME_TO_RESTORE:
 		l->arrival = volume_read_app_migration(w->netd, v, &m) ? m.id : 0;
-		return (volume_is_split_for_migration(v, &f) || volume_is_writable(v, &f)) &&
+		return (volume_is_split_for_migration(v, &f) || volume_is_writable_on_this_node(v, &f)) &&
 		       allow_mount(l, v, w->app);
 	default:
 		return v->owner.node == f.self;
@@ -334,8 +334,8 @@ void volume_measure_usage(struct volume_local_copy *l, const struct volume_table
 	struct netd *n = l->netd;
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), v->app);
 
-	if (uv_now(n->loop) - l->measured_ms < MEASURE_MS || supervisor_get_state(k) != SUPERVISOR_RUNNING ||
-	    !volume_node_of_using_app(&n->sets, v))
+	if (uv_now(n->loop) - l->measured_ms < MEASURE_MS ||
+	    supervisor_get_lifecycle_state(k) != SUPERVISOR_RUNNING || !volume_node_of_using_app(&n->sets, v))
 		return;
 	l->measured_ms = uv_now(n->loop);
 	supervisor_send_request(k, json_pack("{ss}", "op", "volume"), -1, MEASURE_MS, on_measured, l);

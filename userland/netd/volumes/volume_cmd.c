@@ -181,7 +181,7 @@ static json_t *edit_create(struct command *c, struct volume_table_record *v)
 static void announce(struct command *c, const struct volume_table_record *v, uint64_t compared_bytes)
 {
 	if (!c->notice && v->phase == VOLUME_MIRRORED)
-		c->notice = volume_unmirrored_time_warning(compared_bytes);
+		c->notice = volume_resync_duration_warning(compared_bytes);
 }
 
 /* ext4 writes the new inode tables, which take 1/64 of the added space. */
@@ -312,7 +312,7 @@ static void on_probed(void *arg, int status, json_t *answer)
 		finish(c,
 		       answer_error(field_string(answer, "remedy"), "%s: %s",
 				    member_node_name(c->netd->member, c->probed[0]),
-				    answer_why(status, answer)),
+				    answer_describe_failure(status, answer)),
 		       false);
 }
 
@@ -384,7 +384,7 @@ static void begin(struct netd *n, struct ctl_request *r, json_t *args, edit_fn *
 	json_auto_t *request = json_pack("{sI}", "bytes", field_int(args, "bytes"));
 	struct command *c;
 
-	if (!app_name_usable(name)) {
+	if (!app_name_is_valid(name)) {
 		ctl_fail(r, CTL_USAGE, "use 1 to 63 letters, digits, '.', '_' and '-'",
 			 "invalid volume name");
 		return;
@@ -426,9 +426,9 @@ static void ctl_del(void *arg, struct ctl_request *r, json_t *args)
 
 void volume_commands_register(struct netd *n)
 {
-	ctl_register(n->ctl, "volume-create", CTL_ROOT | CTL_QUORUM, ctl_create, n);
-	ctl_register(n->ctl, "volume-grow", CTL_ROOT | CTL_QUORUM, ctl_grow, n);
-	ctl_register(n->ctl, "volume-move", CTL_ROOT | CTL_QUORUM, ctl_move, n);
-	ctl_register(n->ctl, "volume-verify", CTL_ROOT | CTL_QUORUM, ctl_verify, n);
-	ctl_register(n->ctl, "volume-del", CTL_ROOT | CTL_QUORUM, ctl_del, n);
+	ctl_register_command(n->ctl, "volume-create", CTL_ROOT | CTL_QUORUM, ctl_create, n);
+	ctl_register_command(n->ctl, "volume-grow", CTL_ROOT | CTL_QUORUM, ctl_grow, n);
+	ctl_register_command(n->ctl, "volume-move", CTL_ROOT | CTL_QUORUM, ctl_move, n);
+	ctl_register_command(n->ctl, "volume-verify", CTL_ROOT | CTL_QUORUM, ctl_verify, n);
+	ctl_register_command(n->ctl, "volume-del", CTL_ROOT | CTL_QUORUM, ctl_del, n);
 }

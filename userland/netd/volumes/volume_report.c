@@ -146,7 +146,7 @@ static void add_problem(json_t *list, const char *severity, json_t *text, const 
 					      remedy));
 }
 
-void volumes_list_problems(struct netd *n, json_t *list)
+void volumes_append_status_warnings(struct netd *n, json_t *list)
 {
 	json_auto_t *rows = volumes_to_json(n);
 	json_t *row;
@@ -186,11 +186,11 @@ json_t *volumes_mirror_replacement_warning(struct netd *n, const char *app, uint
 {
 	const struct volume_table_record *v = volume_record_of_object(volume_find_by_app(&n->sets, app));
 
-	return v && v->mirror.node != target && v->copies > 1 ? volume_unmirrored_time_warning(v->bytes)
+	return v && v->mirror.node != target && v->copies > 1 ? volume_resync_duration_warning(v->bytes)
 							      : NULL;
 }
 
-json_t *volume_unmirrored_time_warning(uint64_t bytes)
+json_t *volume_resync_duration_warning(uint64_t bytes)
 {
 	const unsigned long long seconds = bytes / VOLUME_ASSUMED_BYTES_PER_S + 1;
 	const bool is_short = seconds < 120;
@@ -233,7 +233,7 @@ static void ctl_notice(void *arg, struct ctl_request *r, json_t *args)
 	moves = v && v->copies > 1 && v->mirror.node &&
 		(app_rules_check(&rules, RULES_START, member_node_name(n->member, v->mirror.node), false) ||
 		 app_rules_check(&rules, RULES_START, member_node_name(n->member, v->owner.node), false));
-	ctl_reply_ok(r, moves ? json_pack("[{so}]", "notice", volume_unmirrored_time_warning(v->bytes))
+	ctl_reply_ok(r, moves ? json_pack("[{so}]", "notice", volume_resync_duration_warning(v->bytes))
 			      : json_array());
 }
 
@@ -244,6 +244,6 @@ static void ctl_volumes(void *arg, struct ctl_request *r, json_t *args)
 
 void volume_status_commands_register(struct netd *n)
 {
-	ctl_register(n->ctl, "volumes", CTL_MEMBER | CTL_OFTEN, ctl_volumes, n);
-	ctl_register(n->ctl, "volume-notice", CTL_MEMBER, ctl_notice, n);
+	ctl_register_command(n->ctl, "volumes", CTL_MEMBER | CTL_OFTEN, ctl_volumes, n);
+	ctl_register_command(n->ctl, "volume-notice", CTL_MEMBER, ctl_notice, n);
 }

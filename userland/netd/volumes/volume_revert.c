@@ -57,7 +57,8 @@ static void on_reverted(void *arg, const struct kddm_batch_result *result)
 		volume_health_monitor_stop(revert->local);
 	}
 	peer_call_answer(revert->call,
-			 err ? answer_error("try again", "%s", answer_why(err, NULL)) : json_incref(done));
+			 err ? answer_error("try again", "%s", answer_describe_failure(err, NULL))
+			     : json_incref(done));
 }
 
 static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -125,6 +126,6 @@ static void ctl_revert(void *arg, struct ctl_request *r, json_t *args)
 
 int volume_revert_command_register(struct netd *n)
 {
-	ctl_register(n->ctl, "volume-revert", CTL_ROOT | CTL_QUORUM, ctl_revert, n);
+	ctl_register_command(n->ctl, "volume-revert", CTL_ROOT | CTL_QUORUM, ctl_revert, n);
 	return peer_register_call_handler(n->peers, REVERT_OP, peer_revert, n);
 }

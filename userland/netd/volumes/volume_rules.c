@@ -44,7 +44,8 @@ bool volume_has_all_copies_in_sync(const struct volume_table_record *v)
 	return v->copies == 1 ? v->phase == VOLUME_ALONE && !v->mirror.node : v->phase == VOLUME_MIRRORED;
 }
 
-bool volume_is_writable(const struct volume_table_record *v, const struct volume_decision_inputs *f)
+bool volume_is_writable_on_this_node(const struct volume_table_record *v,
+				     const struct volume_decision_inputs *f)
 {
 	return !f->doubtful && v->owner.node == f->self && f->drbd.primary && is_up_to_date(f) &&
 	       !f->drbd.held && f->health == HEALTH_SOUND;

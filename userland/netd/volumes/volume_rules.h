@@ -66,7 +66,8 @@ bool volume_apply_step_to_record(struct volume_table_record *v, enum volume_step
 				 const struct volume_decision_inputs *f, uint64_t now_ms);
 
 /* Returns true if an application may mount the volume on this node, or resume with it. */
-bool volume_is_writable(const struct volume_table_record *v, const struct volume_decision_inputs *f);
+bool volume_is_writable_on_this_node(const struct volume_table_record *v,
+				     const struct volume_decision_inputs *f);
 /* Returns true if the target of a migration may restore the application, and then switch over. */
 bool volume_is_split_for_migration(const struct volume_table_record *v,
 				   const struct volume_decision_inputs *f);

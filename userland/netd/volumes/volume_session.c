@@ -126,7 +126,7 @@ static int filter_plaintext(const struct volume_local_copy *l, const struct volu
 	return plaintext_filter_add(ends->other.sa.sa_family, other, (uint16_t)l->number);
 }
 
-void volume_session_adopt_after_restart(struct volume_local_copy *l)
+void volume_session_restore_plaintext_filter(struct volume_local_copy *l)
 {
 	_close_ int fd = l->session.is_filtered
 				 ? -1

@@ -50,7 +50,7 @@ bool volume_read_app_migration(struct netd *n, const struct volume_table_record 
 static void add_migration(const struct volume_local_copy *l, const struct volume_table_record *v,
 			  struct volume_decision_inputs *f)
 {
-	const enum supervisor_state state = supervisor_get_state(
+	const enum supervisor_state state = supervisor_get_lifecycle_state(
 		supervisors_find_by_app_name(apps_get_supervisor_connections(l->netd->apps), v->app));
 	struct migration_record m;
 
@@ -112,7 +112,7 @@ facts_of(struct volume_local_copy *l, const struct volume_table_record *v, const
 /* A join replays the history of the tables. */
 static bool tables_are_current(struct netd *n)
 {
-	return n && apps_initial_reconcile_is_done(n) && member_get_status(n->member) >= MEMBER_LIVE;
+	return n && apps_initial_reconcile_is_done(n) && member_get_own_status(n->member) >= MEMBER_LIVE;
 }
 
 bool volumes_any_is_mounted(struct netd *n)
@@ -229,7 +229,7 @@ static void examine(struct volume_local_copy *l, const struct drbd_state *drbd)
 	if (is_attached && (drbd->flush_failed || l->watch.evidence.flush_failed))
 		volume_mark_disk_failed(l, "the disk has failed to flush its cache; see `dmesg`");
 	if (is_attached)
-		volume_session_adopt_after_restart(l);
+		volume_session_restore_plaintext_filter(l);
 	volume_health_monitor_update(l, v, is_attached && !l->report.failed);
 	f = facts_of(l, v, drbd);
 	if (v && volume_copy_on_node(v, f.self))
@@ -278,7 +278,7 @@ static void examine_all(uv_timer_t *timer)
 		if (volumes.locals[i] && volumes.locals[i]->activity == VOLUME_UNCHECKED)
 			check_predecessor(volumes.locals[i]);
 	volume_complete_ready_waiters(n);
-	if (!volumes.any_local || (!tables_are_current(n) && member_get_status(n->member) != MEMBER_IDLE))
+	if (!volumes.any_local || (!tables_are_current(n) && member_get_own_status(n->member) != MEMBER_IDLE))
 		return;
 	watch_drbd(n);
 	if (drbd_state_read(VOLUME_FIRST, VOLUMES_MAX, states) < 0)

@@ -56,7 +56,7 @@ bool volumes_is_available_on_node(struct netd *n, const struct volume_table_reco
 
 /* Returns the rows of `netctl volumes`. */
 json_t *volumes_to_json(struct netd *n);
-void volumes_list_problems(struct netd *n, json_t *list);
+void volumes_append_status_warnings(struct netd *n, json_t *list);
 /* Returns a warning if a migration to `target` would give up the mirror of the application's volume, or NULL. */
 json_t *volumes_mirror_replacement_warning(struct netd *n, const char *app, uint32_t target);
 /* Returns true if this node has a volume mounted. */

@@ -145,7 +145,7 @@ void volume_session_offer_keys_to_mirror(struct volume_local_copy *l, const stru
 /* Counts a session that ends before its handshake. */
 void volume_session_count_failure(struct volume_local_copy *l, const struct volume_decision_inputs *f);
 /* Filters the plaintext of a session that an earlier netd has begun. */
-void volume_session_adopt_after_restart(struct volume_local_copy *l);
+void volume_session_restore_plaintext_filter(struct volume_local_copy *l);
 uint64_t volume_random_id(void);
 
 /* ---- volume_apps.c ---- */
@@ -177,13 +177,13 @@ void volume_commands_register(struct netd *n);
 int volume_revert_command_register(struct netd *n);
 void volume_status_commands_register(struct netd *n);
 /* Says for how long the volume is without its mirror if `bytes` have to be compared. */
-json_t *volume_unmirrored_time_warning(uint64_t bytes);
+json_t *volume_resync_duration_warning(uint64_t bytes);
 
 static inline uint64_t volume_get_cluster_generation(struct netd *n)
 {
 	struct member_cluster_status cluster;
 
-	member_describe_cluster(n->member, &cluster);
+	member_get_cluster_status(n->member, &cluster);
 	return cluster.generation;
 }
 
@@ -195,7 +195,7 @@ static inline bool volume_record_predates_recovery(struct netd *n, const struct 
 
 static inline bool volume_node_runs_release_0_3(struct netd *n, uint32_t node)
 {
-	return node && !member_has_feature_level(n->member, node, LEVEL_0_4);
+	return node && !member_node_has_feature_level(n->member, node, LEVEL_0_4);
 }
 
 static inline bool volume_copy_is_usable(struct netd *n, const struct volume_copy *c)

@@ -186,7 +186,7 @@ static json_t *inspect(json_t *args)
 	if (!checkpoint)
 		lock_handover_omit_from_target_check(migrate_exclusive_dirs(),
 						     json_object_get(reply, "files"));
-	json_object_set_new(reply, "placement", ckpt_tasks_read_affinity(pids));
+	json_object_set_new(reply, "placement", ckpt_tasks_read_target_requirements(pids));
 	json_object_update_new(reply, json_pack("{so sb si ss si so*}", "cpu", migrate_cpu(), "tracks",
 						migrate_tracks(), "conns", conns, "conns_why", why, "notices",
 						(int)notice_count(), "parted", split_conns));
@@ -196,7 +196,7 @@ static json_t *inspect(json_t *args)
 	json_object_set_new(reply, "fast_sockets", json_pack("[ii]", sockets.ipv4, sockets.ipv6));
 	if (!checkpoint)
 		json_object_update_new(reply, json_pack("{so* so*}", "size", inspect_size(), "executed",
-							root_executed(pids)));
+							rootfs_list_executed_files(pids)));
 	ckpt_check_data_dirs_migratable(pids, migrate_data(), reply);
 	return reply;
 }

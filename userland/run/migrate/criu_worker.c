@@ -323,6 +323,6 @@ int migrate_take_inside(const char *blob, const int *fds, int n)
 	struct ckpt_job j = job_of(order, fds[0]);
 
 	setsid();
-	report_result(&j, ckpt_apply_precopy_data_rounds(&j, (unsigned int)field_int(order, "upto")));
+	report_result(&j, ckpt_apply_precopy_data_dir_changes(&j, (unsigned int)field_int(order, "upto")));
 	return 0;
 }

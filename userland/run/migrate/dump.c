@@ -80,7 +80,7 @@ void migrate_stream_close(void)
 static void refuse_dump(json_t *list)
 {
 	char text[PATH_MAX + 256];
-	const char *remedy = ckpt_format_refusal(list, text, sizeof(text));
+	const char *remedy = ckpt_format_first_refusal(list, text, sizeof(text));
 
 	migrate_answer_retry(SUPERVISOR_CALLED, remedy, text);
 }
@@ -299,7 +299,7 @@ static void freeze(void)
 	migrate_rt_priority(true);
 	migrate_memory_hurry();
 	if (migration.terms.awaits)
-		ckpt_set_realtime_priority(pids, true);
+		ckpt_set_app_realtime_priority(pids, true);
 	migrate_parent_begin_dump(pids);
 	if (worker_tell(&migration.holder, "go") == 0) {
 		freeze_seized();

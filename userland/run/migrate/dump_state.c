@@ -158,9 +158,9 @@ static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ER
 	int users[3], n;
 
 	migrate_pipes(pipes, migration.terms.checkpoint);
-	n = ckpt_dump_verify_and_save_extras(&o, pids, pipes, users, error);
+	n = ckpt_dump_verify_and_save_non_criu_state(&o, pids, pipes, users, error);
 	if (n >= 0 && write_app(pipes, users) < 0) {
-		ckpt_dump_roll_back_connections(&o, pids);
+		ckpt_dump_resume_conns_after_abort(&o, pids);
 		n = refuse(-ENOSPC, "cannot write the supervisor's state to the image directory", error);
 	}
 	if (n >= 0 && migration.terms.checkpoint)
@@ -199,7 +199,7 @@ void migrate_held(json_t *message)
 		reply = json_pack("{sI si sI si so*}", "frozen_at_ms", (json_int_t)migration.frozen_at_ms,
 				  "fast_sockets", ckpt_dump_count_fastpath_sockets(), "bytes",
 				  (json_int_t)ckpt_image_dir_count_bytes(migration.dir), "sockets", n,
-				  "notes", ckpt_collect_freeze_warnings(migration.dir));
+				  "notes", ckpt_load_freeze_check_notes(migration.dir));
 		migrate_memory_count(message, pids, reply);
 		migrate_answer_ok(reply);
 		ckpt_dump_suppress_fin_and_rst(&o, pids); /* the `send` request waits for this */

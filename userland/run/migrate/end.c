@@ -78,8 +78,8 @@ static void destroy_local_copy(const char *went, bool repeated)
 {
 	_free_ pid_t *frozen = run.state == RUN_DUMPED ? migrate_pids() : NULL;
 
-	ckpt_set_realtime_priority(frozen,
-				   false); /* closing thousands of sockets must not monopolise a CPU */
+	ckpt_set_app_realtime_priority(frozen,
+				       false); /* closing thousands of sockets must not monopolise a CPU */
 	migrate_set_phase(MIGRATE_NONE);
 	migrate_rt_priority(false);
 	migrate_data_stop();

@@ -113,7 +113,7 @@ struct migration {
 	/* Target only. */
 	/*
 	 * Target: what the restore worker can prepare before the freeze, or NULL. "sockets" has the expected
-	 * connections of the fast path, as [IPv4, IPv6], and "executed" the files for root_cache().
+	 * connections of the fast path, as [IPv4, IPv6], and "executed" the files for rootfs_load_files_into_page_cache().
 	 * "forks_workers" announces worker processes.
 	 */
 	json_t *hints;

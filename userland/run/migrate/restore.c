@@ -73,7 +73,7 @@ static bool pipes_are_ours(const struct ckpt_fd_list *all)
 	int users[3];
 
 	migrate_pipes(ino, false);
-	ckpt_count_fds_per_pipe(all, ino, users);
+	ckpt_count_fds_per_stdio_pipe(all, ino, users);
 	for (size_t i = 0; i < 3; i++)
 		if (users[i] != json_integer_value(json_array_get(wanted, i)))
 			return false;
@@ -146,7 +146,7 @@ void migrate_restore_undone(void)
 	streams_ask(STREAMS_UNDONE, run.opts.name, 0, NULL, 0, NULL);
 	migrate_data_over(false);
 	made_files_undo(migration.dir);
-	ckpt_release_unix_socket_paths(migration.dir);
+	ckpt_remove_leftover_unix_socket_files(migration.dir);
 	migrate_set_phase(MIGRATE_NONE);
 	migrate_perf_close();
 	run.pid = run.main_pid = 0;
@@ -183,7 +183,7 @@ static void restore_held(void)
 					    run.ns.cgroup, "cgroup_id", (json_int_t)run.ns.cgroup_id));
 		/* Do the remaining work while the cluster commits the switchover. */
 		home_register();
-		ckpt_restore_finish(&o, pids, all);
+		ckpt_restore_sockopts_and_tcp_clocks(&o, pids, all);
 		notice_import(json_object_get(migration.app, "notices"));
 		/* before the processes can exec other programs */
 		migrate_cpu_import(with_init, json_object_get(migration.app, "cpu"),

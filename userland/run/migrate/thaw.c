@@ -128,10 +128,10 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 				      field_true(args, "keep");
 	pids = migrate_pids();
 	o = migrate_outside();
-	held = ckpt_process_is_traced(pids);
+	held = ckpt_first_process_is_traced(pids);
 	if (migration.terms.keep_images && migration.rounds)
 		ckpt_mark(pids);
-	ckpt_dump_roll_back_connections(&o, pids);
+	ckpt_dump_resume_conns_after_abort(&o, pids);
 	if (held && migration.terms.locks == LOCKS_HELD)
 		migrate_stop_all(pids, SIGCONT); /* cancels the pending SIGSTOP while CRIU still holds them */
 	migrate_set_phase(SOURCE_UNDOES);

@@ -158,7 +158,7 @@ static int early_send_worker(struct jsonline *to, json_t *order, int fd)
 	int err;
 
 	progress_to = to;
-	ckpt_prefault_memory();
+	ckpt_prefault_own_stack_and_heap();
 	err = ckpt_send_images(fd, dir, &(struct ckpt_image_send_gate){await_next_stage, to->fd}, progress,
 			       (void *)"send", error);
 	return migrate_report(to, err, ckpt_image_dir_count_bytes(dir), error);

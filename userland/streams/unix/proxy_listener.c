@@ -58,7 +58,7 @@ static const char *choose_node(struct proxy_listener *s)
 	if (open)
 		return open;
 	memcpy(path, s->name.text, s->name.len);
-	s->uses_node = s->uses_node || home_sockets_is_path_bound(path);
+	s->uses_node = s->uses_node || home_sockets_is_stream_bound_at_path(path);
 	return s->uses_node ? requests_node : s->home;
 }
 

@@ -148,7 +148,8 @@ const char *server_lasting_node(const char *app, const char *node, const struct 
 	if (strcmp(node, requests_node))
 		return node;
 	memcpy(path, name->text, name->len);
-	return announce_has(home, name) || listeners_have(home, name) || !home_sockets_is_path_bound(path)
+	return announce_has(home, name) || listeners_have(home, name) ||
+			       !home_sockets_is_stream_bound_at_path(path)
 		       ? home
 		       : node;
 }

@@ -55,9 +55,9 @@ json_t *data_dirs_local_identities_to_json(struct netd *n, const char *app, json
 void data_dirs_check_migration_target(struct netd *n, const char *app, json_t *desc, const char *node,
 				      json_t *refusals);
 /* Announces a copy on `node`. After -EAGAIN, try again every DATA_AGAIN_MS. */
-int data_dirs_announce_migration_copy(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc,
-				      const char *node);
-int data_dirs_announce_restore_copy(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc);
+int data_dirs_add_migration_copy_to_batch(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc,
+					  const char *node);
+int data_dirs_add_restore_copy_to_batch(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc);
 /* Returns true if copies of the directories are announced on this node and are not yet the current ones. */
 bool data_dirs_have_incoming_copy(struct netd *n, const char *app);
 /* Makes those copies the current ones. `restored` means that they come from a checkpoint. */
@@ -66,7 +66,8 @@ int data_dirs_add_switchover_to_batch(struct kddm_batch *b, struct netd *n, cons
 void data_dirs_commit_switchover(struct netd *n, const char *app, bool restored,
 				 void (*done)(void *arg, int status), void *arg);
 /* On the source, reverses the switchover to a node on which the application has never run. */
-int data_dirs_revert_switchover(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc);
+int data_dirs_add_switchover_undo_to_batch(struct kddm_batch *b, struct netd *n, const char *app,
+					   json_t *desc);
 /* Returns the node that the table names for the directories, or NULL. */
 const char *data_dirs_find_current_node(struct netd *n, const char *app, json_t *desc);
 /* Returns true if the current copy is on this node. Its supervisor must then not replace it with a link. */

@@ -79,7 +79,8 @@ static const struct service_record *service_of(struct netd *n, const char *app)
 	return obj ? obj->value : NULL;
 }
 
-const char *data_dir_find_later_service_user(struct netd *n, const struct data_dir_record *v, const char *app)
+const char *data_dir_find_service_with_later_use(struct netd *n, const struct data_dir_record *v,
+						 const char *app)
 {
 	for (int i = 0; i < DATA_NAMES && *v->names[i] && strcmp(v->names[i], app) != 0; i++) {
 		const struct service_record *s = service_of(n, v->names[i]);
@@ -111,7 +112,7 @@ const char *data_dir_find_conflicting_service(struct netd *n, const char *name, 
 	const struct kddm_object *obj = data_table_find_app_dir(&n->sets, name, dir)
 						?: current_at(n, node, dir);
 
-	return obj ? data_dir_find_later_service_user(n, data_record_of_object(obj), name) : NULL;
+	return obj ? data_dir_find_service_with_later_use(n, data_record_of_object(obj), name) : NULL;
 }
 
 static const char *self(const struct claim *c)
@@ -361,7 +362,7 @@ static int check_earlier_name(struct claim *c, const struct data_dir_record *v)
 /* A service keeps its directory between two starts. While it is stopped, it lends it, but not to a service. */
 static int check_service(struct claim *c, const struct data_dir_record *v)
 {
-	const char *other = data_dir_find_later_service_user(c->netd, v, c->app);
+	const char *other = data_dir_find_service_with_later_use(c->netd, v, c->app);
 
 	if (!other || c->running ||
 	    (service_of(c->netd, other)->goal != SERVICE_RUN && !service_of(c->netd, c->app)))
@@ -418,7 +419,8 @@ static int claim_dir(struct claim *c, struct kddm_batch *b, const char *dir, uin
 	/* A start that waits for another node asks again and again, and must not write each time. */
 	fresh = obj && !strcmp(v.names[0], c->app) &&
 		v.used_ms[0] == (here ? c->used_ms : last_use(c->netd, c->app));
-	data_record_set_owner_app(&v, c->app, used_ms, data_dir_find_later_service_user(c->netd, &v, c->app));
+	data_record_set_owner_app(&v, c->app, used_ms,
+				  data_dir_find_service_with_later_use(c->netd, &v, c->app));
 	if (here && current->state == DATA_CURRENT) /* the user may have replaced the directory */
 		data_record_find_or_add_node_entry(&v, c->node)->state = DATA_ARRIVED;
 	return data_table_put(b, &c->netd->sets, obj, &v) ?: !fresh;
@@ -532,7 +534,7 @@ static void on_written(void *arg, int status, uint64_t index)
 
 	if (status < 0 && !c->error)
 		c->error = answer_error("see `netctl status`", "cannot record the data directories: %s",
-					answer_why(status, NULL));
+					answer_describe_failure(status, NULL));
 	if (c->netd->apps && !c->error && c->done && !strcmp(c->node, self(c)))
 		await_tasks(c);
 	else

@@ -116,7 +116,7 @@ static const char *current_state(const struct command *c, const struct data_dir_
 		return "unreachable";
 	if (data_dirs_survey_get_result(c->seen, current->node, v->path) && !seen_identity(c, v))
 		return "missing";
-	return data_entry_is_other_directory(current, seen_identity(c, v)) ? "foreign" : "current";
+	return data_entry_dir_identity_differs(current, seen_identity(c, v)) ? "foreign" : "current";
 }
 
 static void list_record(const struct command *c, const struct data_dir_record *v, json_t *rows)
@@ -262,7 +262,7 @@ static int prune_record(struct command *c, struct kddm_batch *b, const struct kd
 	if (json_array_size(c->result) == before)
 		return 0;
 	if (current && seen_identity(c, &v) &&
-	    !data_entry_is_other_directory(current, seen_identity(c, &v)) &&
+	    !data_entry_dir_identity_differs(current, seen_identity(c, &v)) &&
 	    !tables_read_migration_record(&c->netd->sets, v.names[0], NULL, NULL))
 		return data_table_put(b, &c->netd->sets, obj, &v);
 	ctl_fail(c->request, CTL_FAILED,
@@ -305,7 +305,7 @@ static int accept_record(struct command *c, struct kddm_batch *b, const struct k
 			 identity ? "is restoring" : "is down, or has no directory", v.path);
 		return -EPERM;
 	}
-	if (!data_entry_is_other_directory(current, identity))
+	if (!data_entry_dir_identity_differs(current, identity))
 		return 0;
 	data_record_adopt_foreign_dir(&v, identity, realtime_ms());
 	json_array_append_new(c->result, row(&v, current->node, "", "current", v.generation, v.since_ms,
@@ -561,10 +561,10 @@ static void ctl_locate(void *arg, struct ctl_request *r, json_t *args)
 
 void data_dirs_commands_register(struct netd *n)
 {
-	ctl_register(n->ctl, "data", CTL_MEMBER, ctl_list, n);
-	ctl_register(n->ctl, "data-revert", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_revert, n);
-	ctl_register(n->ctl, "data-prune", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_prune, n);
-	ctl_register(n->ctl, "data-accept", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_accept, n);
-	ctl_register(n->ctl, "data-forget", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_forget, n);
-	ctl_register(n->ctl, "data-locate", CTL_ROOT | CTL_OFTEN, ctl_locate, n);
+	ctl_register_command(n->ctl, "data", CTL_MEMBER, ctl_list, n);
+	ctl_register_command(n->ctl, "data-revert", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_revert, n);
+	ctl_register_command(n->ctl, "data-prune", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_prune, n);
+	ctl_register_command(n->ctl, "data-accept", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_accept, n);
+	ctl_register_command(n->ctl, "data-forget", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_forget, n);
+	ctl_register_command(n->ctl, "data-locate", CTL_ROOT | CTL_OFTEN, ctl_locate, n);
 }

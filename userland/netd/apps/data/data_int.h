@@ -33,8 +33,8 @@ const char *data_dir_path_at_index(json_t *desc, size_t i);
 /* Returns true if an application other than `app` runs or is starting with the directory. */
 bool data_dir_is_used_by_other_app(struct netd *n, const struct data_dir_record *v, const char *app);
 /* Returns the name under which a declared service, other than that of `app`, has used the directory after `app`, or NULL. */
-const char *data_dir_find_later_service_user(struct netd *n, const struct data_dir_record *v,
-					     const char *app);
+const char *data_dir_find_service_with_later_use(struct netd *n, const struct data_dir_record *v,
+						 const char *app);
 /* Returns a value for `used_ms` that is above those of all records of `app`, whatever the clocks say. */
 uint64_t data_dirs_next_use_timestamp(struct netd *n, const char *app);
 /* Returns true if the table knows all directories. Otherwise begins to record them. */

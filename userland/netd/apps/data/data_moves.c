@@ -154,7 +154,7 @@ static int expect(struct kddm_batch *b, struct netd *n, const char *app, const c
 			DATA_ARRIVED; /* as at any start, because the user may have replaced the directory */
 	else
 		e->incoming = INCOMING_PENDING;
-	data_record_set_owner_app(&v, app, used_ms, data_dir_find_later_service_user(n, &v, app));
+	data_record_set_owner_app(&v, app, used_ms, data_dir_find_service_with_later_use(n, &v, app));
 	return data_table_put(b, &n->sets, obj, &v);
 }
 
@@ -171,15 +171,15 @@ static int expect_all(struct kddm_batch *b, struct netd *n, const char *app, jso
 	return err;
 }
 
-int data_dirs_announce_migration_copy(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc,
-				      const char *node)
+int data_dirs_add_migration_copy_to_batch(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc,
+					  const char *node)
 {
 	if (!data_dirs_table_is_enabled(n))
 		return 0;
 	return data_dirs_ensure_recorded(n, app, desc) ? expect_all(b, n, app, desc, node) : -EAGAIN;
 }
 
-int data_dirs_announce_restore_copy(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc)
+int data_dirs_add_restore_copy_to_batch(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc)
 {
 	return data_dirs_table_is_enabled(n) ? expect_all(b, n, app, desc, self(n)) : 0;
 }
@@ -265,7 +265,8 @@ void data_dirs_commit_switchover(struct netd *n, const char *app, bool restored,
 }
 
 /* No node does its task while the migration has a record, so the stale copy is still at its path. */
-int data_dirs_revert_switchover(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc)
+int data_dirs_add_switchover_undo_to_batch(struct kddm_batch *b, struct netd *n, const char *app,
+					   json_t *desc)
 {
 	struct data_dir_record v;
 	const char *dir;

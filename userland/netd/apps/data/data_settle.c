@@ -205,13 +205,13 @@ static bool is_undecided(struct netd *n, const struct data_dir_record *v)
 {
 	const char *app = v->names[0];
 	/* A restore that waits has announced nothing, so the pending copy is that of an earlier attempt. */
-	const bool restores = underway_is(n, app, UNDERWAY_RESTART) &&
-			      !underway_is(n, app, UNDERWAY_AWAITS_DATA);
+	const bool restores = app_operation_is_in_progress(n, app, UNDERWAY_RESTART) &&
+			      !app_operation_is_in_progress(n, app, UNDERWAY_AWAITS_DATA);
 
 	return tables_read_migration_record(&n->sets, app, NULL, NULL) ||
 	       (data_record_entry_for_node(v, member_own_node_name(n->member))->incoming ==
 			INCOMING_PENDING &&
-		(restores || supervisor_get_state(supervisors_find_by_app_name(
+		(restores || supervisor_get_lifecycle_state(supervisors_find_by_app_name(
 				     apps_get_supervisor_connections(n->apps), app)) == SUPERVISOR_RESTORED));
 }
 
@@ -219,7 +219,7 @@ static bool is_undecided(struct netd *n, const struct data_dir_record *v)
 static void adopt_running(struct netd *n, const char *app)
 {
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
-	enum supervisor_state state = supervisor_get_state(k);
+	enum supervisor_state state = supervisor_get_lifecycle_state(k);
 	struct app_record v;
 
 	if (!data_dir_path_at_index(supervisor_get_status_json(k), 0) ||
@@ -227,7 +227,7 @@ static void adopt_running(struct netd *n, const char *app)
 	    state == SUPERVISOR_MOVED || state == SUPERVISOR_EXITED)
 		return;
 	if (v.node != member_own_node_number(n->member) ||
-	    underway_is(n, app, UNDERWAY_MOVE | UNDERWAY_RESTART) ||
+	    app_operation_is_in_progress(n, app, UNDERWAY_MOVE | UNDERWAY_RESTART) ||
 	    !data_dirs_ensure_recorded(n, app, supervisor_get_status_json(k)))
 		adoption_due = true;
 }
@@ -239,7 +239,7 @@ static void settle(uv_timer_t *t)
 
 	if (!apps_initial_reconcile_is_done(n))
 		return; /* see data_dirs_reconcile_with_table() */
-	if (member_get_status(n->member) ==
+	if (member_get_own_status(n->member) ==
 	    MEMBER_JOINING) { /* the log may show tasks that were done long ago */
 		settle_in(RETRY_MS);
 		return;

@@ -11,7 +11,7 @@ static int commit(const struct data_dir_node_entry *e, char *const *dirs, uint64
 	*identity = data_place_identity(*dirs);
 	if (!*identity)
 		return -ENOENT;
-	if (data_entry_is_other_directory(e, *identity))
+	if (data_entry_dir_identity_differs(e, *identity))
 		return -DATA_EFOREIGN;
 	data_place_settle(dirs);
 	return data_place_commit(dirs);

@@ -36,14 +36,14 @@ static_assert(FRONT_NODES == NODES_MAX + 1, "the plan needs an element for every
 struct acted {
 	uint32_t flags; /* DIP_VIP_* */
 	uint32_t front;
-	struct front_pair pair; /* as last passed to the load-balanced ports */
-	size_t nodes;		/* number of nodes that expose the VIP */
-	uint8_t mac[6];		/* of this node's interface */
-	int tells;		/* announcements still to be sent */
+	struct director_node_pair pair; /* as last passed to the load-balanced ports */
+	size_t nodes;			/* number of nodes that expose the VIP */
+	uint8_t mac[6];			/* of this node's interface */
+	int tells;			/* announcements still to be sent */
 };
 
 struct front {
-	struct datapath *dp; /* NULL after front_stop() */
+	struct datapath *dp; /* NULL after director_selection_stop() */
 	uv_timer_t look, tell;
 	int refs; /* held by the timers and by a pending write */
 	bool writes;
@@ -66,16 +66,16 @@ static const char *text_of(const struct vip *v)
 	return ipaddr_text(&addr);
 }
 
-bool front_wanted(const struct datapath *dp, const struct vip *v)
+bool director_is_used_by_vip(const struct datapath *dp, const struct vip *v)
 {
 	if (v->value.mode == VIP_AUTO)
 		return way_entry_get(dp, v).way == WAY_FRONT;
 	return v->value.mode != VIP_SHARED;
 }
 
-uint32_t front_flags(const struct datapath *dp, const struct vip *v)
+uint32_t director_get_vip_bpf_flags(const struct datapath *dp, const struct vip *v)
 {
-	if (!front_wanted(dp, v))
+	if (!director_is_used_by_vip(dp, v))
 		return 0;
 	if (front_entry_get(dp, v).node == datapath_own_node_number(dp) ||
 	    (dp->front && front_backup_announces(dp->front->deputy, v)))
@@ -83,9 +83,9 @@ uint32_t front_flags(const struct datapath *dp, const struct vip *v)
 	return DIP_VIP_FRONT;
 }
 
-struct front_pair front_pair_of(const struct datapath *dp, const struct vip *v)
+struct director_node_pair director_get_primary_and_backup(const struct datapath *dp, const struct vip *v)
 {
-	return dp->front ? dp->front->acted[v->value.index].pair : (struct front_pair){};
+	return dp->front ? dp->front->acted[v->value.index].pair : (struct director_node_pair){};
 }
 
 /* ---- planning ---- */
@@ -111,8 +111,8 @@ static bool awaits_links(const struct datapath *dp, const struct vip *v)
 	const struct kddm_object *obj;
 	struct link_entry link;
 
-	if (!v->added_ms || uv_now(dp->netd->loop) - v->added_ms >= LINKS_MS || !front_wanted(dp, v) ||
-	    front_entry_get(dp, v).node)
+	if (!v->added_ms || uv_now(dp->netd->loop) - v->added_ms >= LINKS_MS ||
+	    !director_is_used_by_vip(dp, v) || front_entry_get(dp, v).node)
 		return false;
 	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 	{
@@ -133,7 +133,7 @@ static void plan(const struct datapath *dp, struct front_seat seats[DATAPATH_VIP
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = &dp->vips[i];
 
-		if (!v->used || !front_wanted(dp, v) || awaits_links(dp, v))
+		if (!v->used || !director_is_used_by_vip(dp, v) || awaits_links(dp, v))
 			continue;
 		seats[i].seed = (uint64_t)i << 32;
 		seats[i].holder = (uint16_t)front_entry_get(dp, v).node;
@@ -162,7 +162,7 @@ static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip
 
 static int fill_fault(struct datapath *dp, struct kddm_batch *b, const struct vip *v)
 {
-	struct reachability_fault fault = reachability_get_local_vip_fault(dp, v);
+	struct vip_reachability_fault fault = reachability_get_local_vip_fault(dp, v);
 	struct fault_entry e;
 
 	snprintf(e.cause, sizeof(e.cause), "%s", reachability_fault_cause_name(fault.cause));
@@ -264,7 +264,7 @@ static void apply_director(struct front *f, struct vip *v)
 {
 	const struct front_seat *seat = &f->seats[v->value.index];
 	struct acted *was = &f->acted[v->value.index];
-	uint32_t flags = front_flags(f->dp, v);
+	uint32_t flags = director_get_vip_bpf_flags(f->dp, v);
 	size_t nodes = count_fit(seat);
 
 	if (flags != v->flags)
@@ -284,7 +284,7 @@ static void apply_director(struct front *f, struct vip *v)
 		uv_timer_start(&f->tell, on_announce, 0, 0);
 	}
 	if (seat->holder != was->pair.front || seat->deputy != was->pair.deputy) {
-		was->pair = (struct front_pair){seat->holder, seat->deputy};
+		was->pair = (struct director_node_pair){seat->holder, seat->deputy};
 		datapath_lb_groups_write_to_bpf(f->dp);
 	}
 	was->flags = flags;
@@ -328,7 +328,7 @@ static void on_update(uv_timer_t *t)
 		write_entries(f);
 }
 
-void front_schedule_update(struct datapath *dp)
+void director_schedule_selection(struct datapath *dp)
 {
 	if (dp->front)
 		uv_timer_start(&dp->front->look, on_update, 0, 0);
@@ -336,18 +336,18 @@ void front_schedule_update(struct datapath *dp)
 
 /* ---- status reporting ---- */
 
-bool front_pending(const struct datapath *dp, const struct vip *v)
+bool director_selection_is_pending(const struct datapath *dp, const struct vip *v)
 {
 	struct front_entry e = front_entry_get(dp, v);
 
-	return front_wanted(dp, v) ? !e.node || e.step == FRONT_TAKING : flood_undecided(dp, v);
+	return director_is_used_by_vip(dp, v) ? !e.node || e.step == FRONT_TAKING : flood_undecided(dp, v);
 }
 
-bool front_has_problem(const struct datapath *dp, const struct vip *v)
+bool director_vip_is_unreachable(const struct datapath *dp, const struct vip *v)
 {
 	struct front_entry e = front_entry_get(dp, v);
 
-	return front_wanted(dp, v) && (!e.node || e.step == FRONT_FAILED);
+	return director_is_used_by_vip(dp, v) && (!e.node || e.step == FRONT_FAILED);
 }
 
 static void add_problem(json_t *list, json_t *text, const char *remedy)
@@ -374,7 +374,7 @@ static void report_nonparticipants(const struct datapath *dp, const struct vip *
 	}
 }
 
-void front_problems(const struct datapath *dp, json_t *list)
+void director_list_problems(const struct datapath *dp, json_t *list)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = &dp->vips[i];
@@ -382,7 +382,7 @@ void front_problems(const struct datapath *dp, json_t *list)
 
 		if (node)
 			report_nonparticipants(dp, v, list);
-		if (!v->used || !front_has_problem(dp, v))
+		if (!v->used || !director_vip_is_unreachable(dp, v))
 			continue;
 		if (node)
 			add_problem(list,
@@ -400,22 +400,22 @@ void front_problems(const struct datapath *dp, json_t *list)
 			    "the tunnel needs the vxlan module, UDP port 7948, and IPv4 between the nodes");
 }
 
-void front_describe(const struct datapath *dp, const struct vip *v, json_t *o)
+void director_add_fields_to_vip_json(const struct datapath *dp, const struct vip *v, json_t *o)
 {
 	struct way_entry found = way_entry_get(dp, v);
-	uint32_t node = front_wanted(dp, v) ? front_entry_get(dp, v).node : 0;
+	uint32_t node = director_is_used_by_vip(dp, v) ? front_entry_get(dp, v).node : 0;
 	const char *why =
 		found.way ? found.why
 			  : "not tested yet: the test needs two nodes, and all nodes must run this release";
 
-	json_object_set_new(o, "way", json_string(front_wanted(dp, v) ? "front" : "shared"));
+	json_object_set_new(o, "way", json_string(director_is_used_by_vip(dp, v) ? "front" : "shared"));
 	json_object_set_new(
 		o, "why", json_string(v->value.mode == VIP_AUTO ? why : "the mode is configured explicitly"));
 	json_object_set_new(o, "front", json_string(node ? datapath_node_name(dp, node) : ""));
 }
 
-enum datapath_handover datapath_director_handover_state(struct datapath *dp, uint32_t node,
-							struct ipaddr *addr)
+enum datapath_handover datapath_get_director_handover_state(struct datapath *dp, uint32_t node,
+							    struct ipaddr *addr)
 {
 	enum datapath_handover worst = HANDOVER_DONE;
 
@@ -445,7 +445,7 @@ enum datapath_handover datapath_director_handover_state(struct datapath *dp, uin
 static void entry_changed(void *arg, const struct kddm_object *obj)
 {
 	if (front_entry_matters(obj))
-		front_schedule_update(arg);
+		director_schedule_selection(arg);
 }
 
 static void entry_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
@@ -455,19 +455,19 @@ static void entry_updated(void *arg, const struct kddm_object *old, const struct
 
 static void node_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	front_schedule_update(arg);
+	director_schedule_selection(arg);
 }
 
 static void reset(void *arg)
 {
-	front_schedule_update(arg);
+	director_schedule_selection(arg);
 }
 
 static const struct kddm_observer_ops entry_linker = {
 	.insert = entry_changed, .update = entry_updated, .remove = entry_changed, .reset = reset};
 static const struct kddm_observer_ops node_linker = {.update = node_updated};
 
-int front_start(struct datapath *dp)
+int director_selection_start(struct datapath *dp)
 {
 	struct front *f = calloc(1, sizeof(*f));
 
@@ -482,7 +482,7 @@ int front_start(struct datapath *dp)
 	f->deputy = front_backup_new(dp);
 	f->hooks = front_hooks_new(dp);
 	if (!f->deputy || !f->hooks || flood_start(dp)) {
-		front_stop(dp);
+		director_selection_stop(dp);
 		return -ENOMEM;
 	}
 	return kddm_add_observer(front_entries(dp), &entry_linker, dp)
@@ -495,7 +495,7 @@ static void on_closed(uv_handle_t *timer)
 	put(timer->data);
 }
 
-void front_stop(struct datapath *dp)
+void director_selection_stop(struct datapath *dp)
 {
 	struct front *f = dp->front;
 

@@ -22,29 +22,29 @@ struct datapath;
 struct vip;
 
 /* Node numbers of the director and the backup director; 0 means none. */
-struct front_pair {
+struct director_node_pair {
 	uint16_t front, deputy;
 };
 
 /* Returns 0 or -errno. */
-int front_start(struct datapath *dp);
-void front_stop(struct datapath *dp);
+int director_selection_start(struct datapath *dp);
+void director_selection_stop(struct datapath *dp);
 /* Schedules a re-evaluation of the directors in this event loop iteration. */
-void front_schedule_update(struct datapath *dp);
+void director_schedule_selection(struct datapath *dp);
 
 /* Returns true if the VIP uses a director, by configuration or as the result of mode `auto`. */
-bool front_wanted(const struct datapath *dp, const struct vip *v);
+bool director_is_used_by_vip(const struct datapath *dp, const struct vip *v);
 /* Returns the DIP_VIP_* flags for this node's BPF table. */
-uint32_t front_flags(const struct datapath *dp, const struct vip *v);
+uint32_t director_get_vip_bpf_flags(const struct datapath *dp, const struct vip *v);
 /* Returns the VIP's director and backup. datapath_lb_groups_write_to_bpf() is called when they change. */
-struct front_pair front_pair_of(const struct datapath *dp, const struct vip *v);
+struct director_node_pair director_get_primary_and_backup(const struct datapath *dp, const struct vip *v);
 /* Returns true while the VIP's mode or director is still being determined. vip-add waits for that. */
-bool front_pending(const struct datapath *dp, const struct vip *v);
+bool director_selection_is_pending(const struct datapath *dp, const struct vip *v);
 /* Adds "way", "why" and "front" to the VIP's entry in the `vips` output. */
-void front_describe(const struct datapath *dp, const struct vip *v, json_t *o);
+void director_add_fields_to_vip_json(const struct datapath *dp, const struct vip *v, json_t *o);
 /* Returns true if a director problem makes the VIP unreachable for clients. */
-bool front_has_problem(const struct datapath *dp, const struct vip *v);
+bool director_vip_is_unreachable(const struct datapath *dp, const struct vip *v);
 /* Adds the director problems of all VIPs to the problem list of `status`. */
-void front_problems(const struct datapath *dp, json_t *list);
+void director_list_problems(const struct datapath *dp, json_t *list);
 
 #endif

@@ -96,11 +96,11 @@ static void on_beat(void *arg)
 		if (!w->front)
 			continue;
 		if (w->speaks)
-			front_schedule_update(d->dp);
+			director_schedule_selection(d->dp);
 		if (is_away(d, w->front))
 			w->missed = 0;
 		else if (++w->missed > MISSED_MAX)
-			front_schedule_update(d->dp);
+			director_schedule_selection(d->dp);
 		if (!already_polled(d, i))
 			call(d, w->front);
 	}

@@ -19,7 +19,7 @@ struct front_backup *front_backup_new(struct datapath *dp);
 void front_backup_free(struct front_backup *d);
 /*
  * Makes this node the backup of director `front` (0 for none) for the VIP with this index.
- * front_schedule_update() is called when the director stops replying.
+ * director_schedule_selection() is called when the director stops replying.
  */
 void front_backup_watch(struct front_backup *d, int index, uint32_t front);
 /* Returns true if this node should ask the cluster for the director role. */

@@ -45,7 +45,7 @@ static void run_ended(struct run *r, bool good)
 		/* wait a full interval before the retry */
 		r->again.last_ms = uv_now(r->hooks->dp->netd->loop);
 	}
-	front_schedule_update(r->hooks->dp);
+	director_schedule_selection(r->hooks->dp);
 }
 
 static void exited(void *arg, const struct spawn_result *result)
@@ -62,7 +62,7 @@ static void on_retry(void *arg)
 
 	beat_stop(&r->again);
 	r->state = RUN_NONE;
-	front_schedule_update(r->hooks->dp);
+	director_schedule_selection(r->hooks->dp);
 }
 
 static void warn_of_skipped(void)

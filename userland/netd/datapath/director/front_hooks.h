@@ -16,7 +16,7 @@ struct front_hooks *front_hooks_new(struct datapath *dp);
 void front_hooks_free(struct front_hooks *h);
 /*
  * Call while this node is the director according to `e`. Runs the hooks unless they have already succeeded,
- * and returns their progress. front_schedule_update() is called when that may have changed.
+ * and returns their progress. director_schedule_selection() is called when that may have changed.
  */
 enum front_step front_hooks_step(struct front_hooks *h, const struct vip *v, const struct front_entry *e);
 /*

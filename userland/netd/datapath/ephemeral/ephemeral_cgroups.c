@@ -9,7 +9,7 @@
 
 static void set_cgroup_source(struct datapath *dp, uint64_t cgroup, bool node)
 {
-	int err = dp->bpf ? dip_bpf_set_cgroup_source_ip(dp->bpf, cgroup, node) : 0;
+	int err = dp->bpf ? dip_bpf_set_cgroup_uses_node_ip(dp->bpf, cgroup, node) : 0;
 
 	if (err)
 		log_err("cannot select the source address of an application: %s", strerror(-err));

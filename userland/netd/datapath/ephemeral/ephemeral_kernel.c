@@ -88,7 +88,7 @@ void ephemeral_ports_remove_kernel_config(struct datapath *dp)
 		log_warn("cannot remove the source routes and port reservations: %s", strerror(-err));
 }
 
-bool ephemeral_ports_is_lease_pending(const struct datapath *dp)
+bool ephemeral_ports_is_first_lease_pending(const struct datapath *dp)
 {
 	const struct ephemeral_ports *s = dp->ephemeral_ports;
 
@@ -160,7 +160,7 @@ void ephemeral_expire_peer_reservations(struct ephemeral_ports *s)
 	s->stale = true;
 }
 
-void ephemeral_restore_reserved_ports(struct ephemeral_ports *s)
+void ephemeral_repair_reserved_ports_sysctl(struct ephemeral_ports *s)
 {
 	trouble(s, source_reserved_set(&s->foreign, &s->closed), RESERVED);
 }

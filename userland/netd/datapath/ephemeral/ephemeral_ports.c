@@ -102,7 +102,7 @@ static void on_check(void *arg)
 	if (s->stale)
 		ephemeral_ports_apply_to_kernel(dp);
 	else if (s->routed && thorough)
-		ephemeral_restore_reserved_ports(s);
+		ephemeral_repair_reserved_ports_sysctl(s);
 	want = ephemeral_desired_block_count(s);
 	s->exhausted = have >= ephemeral_max_blocks_allowed(s);
 	if (have < want)

@@ -11,7 +11,7 @@ uint32_t ephemeral_ports_find_lease_holder(const struct datapath *dp, uint16_t p
 	return dp->lessee[port / BLOCK_PORTS];
 }
 
-bool ephemeral_ports_is_releasable(const struct datapath *dp, uint16_t port)
+bool ephemeral_ports_lessee_can_release_port(const struct datapath *dp, uint16_t port)
 {
 	return dp->gives[port / BLOCK_PORTS];
 }

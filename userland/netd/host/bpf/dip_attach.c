@@ -181,7 +181,7 @@ static int take_overtaken(const struct dip_bpf *d, enum dip_prog prog, int ifind
 	return take_fd(fd);
 }
 
-int dip_bpf_attach(struct dip_bpf *d, enum dip_prog prog, int target, uint32_t flags, const char *name)
+int dip_bpf_attach_prog(struct dip_bpf *d, enum dip_prog prog, int target, uint32_t flags, const char *name)
 {
 	/* A tcx chain ends at the first verdict, and these two pass on all that is not theirs. */
 	bool first = prog == DIP_PROG_TC_IN || prog == DIP_PROG_TC_OUT;
@@ -270,7 +270,7 @@ int dip_bpf_remove_pinned_links(const char *dir, const char *name)
 	return err ? err : n;
 }
 
-int dip_bpf_detach(struct dip_bpf *d, const char *name)
+int dip_bpf_detach_link(struct dip_bpf *d, const char *name)
 {
 	int n = dip_bpf_remove_pinned_links(d->dir, name);
 

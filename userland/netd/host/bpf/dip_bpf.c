@@ -60,7 +60,7 @@ int dip_bpf_event_ringbuf_fd(const struct dip_bpf *d)
 	return bpf_map__fd(d->skel->maps.dip_events);
 }
 
-int dip_bpf_set_cgroup_source_ip(const struct dip_bpf *d, uint64_t cgroup, bool node)
+int dip_bpf_set_cgroup_uses_node_ip(const struct dip_bpf *d, uint64_t cgroup, bool node)
 {
 	int fd = bpf_map__fd(d->skel->maps.dip_node_groups), err;
 	__u8 one = 1;
@@ -165,7 +165,7 @@ static int load_programs(struct dip_bpf *d, const struct dip_bpf_opts *opts, uin
 		return dip_bpf_record_error(err, "mmap of dip_groups");
 	d->mem.groups = groups;
 	for (unsigned int i = 0; i < DIP_WANTS_MAX; i++) /* clear traces left by a previous netd */
-		dip_bpf_trace_flow(d, i, NULL);
+		dip_bpf_set_flow_trace_filter(d, i, NULL);
 	err = init_tables(d, self, again);
 	if (err || opts->no_pin)
 		return err;

@@ -77,8 +77,8 @@ int dip_bpf_event_ringbuf_fd(const struct dip_bpf *d); /* fd of the ring buffer 
  * there. A link whose interface, cgroup or namespace is gone is replaced. `target` is an ifindex, or the fd
  * of a cgroup or namespace. `prog` determines the attach type. `flags` is XDP_FLAGS_* for XDP, otherwise 0.
  */
-int dip_bpf_attach(struct dip_bpf *d, enum dip_prog prog, int target, uint32_t flags, const char *name);
-int dip_bpf_detach(struct dip_bpf *d, const char *name);
+int dip_bpf_attach_prog(struct dip_bpf *d, enum dip_prog prog, int target, uint32_t flags, const char *name);
+int dip_bpf_detach_link(struct dip_bpf *d, const char *name);
 /* Converts a file name in PIN_DIR/links back to the link name, in place. */
 void dip_bpf_link_name_from_pin_file(char *file);
 /*
@@ -115,7 +115,7 @@ bool dip_bpf_has_pending_conn(const struct dip_bpf *d, const struct dip_pending_
 const struct reuseport *dip_bpf_get_reuseport_selector(const struct dip_bpf *d);
 
 /* Sets whether this cgroup's processes connect from the node's own address (`node`) or from a VIP. */
-int dip_bpf_set_cgroup_source_ip(const struct dip_bpf *d, uint64_t cgroup, bool node);
+int dip_bpf_set_cgroup_uses_node_ip(const struct dip_bpf *d, uint64_t cgroup, bool node);
 
 /*
  * Return the counters summed over all CPUs: the total, or those of one VIP (its index, or
@@ -136,7 +136,7 @@ int dip_bpf_read_port_stats(const struct dip_bpf *d, unsigned int vip, bool udp,
  * Traces a flow in one of DIP_WANTS_MAX slots. want->on is a nonzero ID, chosen by the caller, that the
  * events carry. A NULL `want` stops tracing, although events may still arrive afterwards.
  */
-void dip_bpf_trace_flow(struct dip_bpf *d, unsigned int slot, const struct dip_want *want);
+void dip_bpf_set_flow_trace_filter(struct dip_bpf *d, unsigned int slot, const struct dip_want *want);
 int dip_bpf_trace_ringbuf_fd(const struct dip_bpf *d); /* fd of the ring buffer map */
 
 /*

@@ -85,7 +85,7 @@ static void pick_trace(struct dip_bpf *d)
 	__atomic_store_n(&d->mem.conf->vip_pick, pick, __ATOMIC_RELEASE);
 }
 
-void dip_bpf_trace_flow(struct dip_bpf *d, unsigned int slot, const struct dip_want *want)
+void dip_bpf_set_flow_trace_filter(struct dip_bpf *d, unsigned int slot, const struct dip_want *want)
 {
 	struct dip_want *w = &d->wants->want[slot];
 	__u32 on = want ? want->on : 0;

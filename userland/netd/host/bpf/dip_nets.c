@@ -64,8 +64,8 @@ static int peers_index(struct dip_net *net)
 	return 0;
 }
 
-int dip_peer_set(struct dip_table_pointers *m, unsigned int vip, uint16_t node, const uint8_t mac[6],
-		 bool tunnel)
+int dip_peer_set_mac(struct dip_table_pointers *m, unsigned int vip, uint16_t node, const uint8_t mac[6],
+		     bool tunnel)
 {
 	struct dip_peer p = {.word = 0}, was;
 	struct dip_net *net;
@@ -87,7 +87,7 @@ int dip_peer_set(struct dip_table_pointers *m, unsigned int vip, uint16_t node, 
 	return err;
 }
 
-int dip_peer_get(const struct dip_table_pointers *m, unsigned int vip, uint16_t node, uint8_t mac[6])
+int dip_peer_get_mac(const struct dip_table_pointers *m, unsigned int vip, uint16_t node, uint8_t mac[6])
 {
 	struct dip_peer p;
 
@@ -100,8 +100,8 @@ int dip_peer_get(const struct dip_table_pointers *m, unsigned int vip, uint16_t 
 	return 0;
 }
 
-void dip_net_set(struct dip_table_pointers *m, unsigned int vip, const union dip_addr *own,
-		 uint32_t tunnel_ifindex, uint16_t mss)
+void dip_vip_set_network_params(struct dip_table_pointers *m, unsigned int vip, const union dip_addr *own,
+				uint32_t tunnel_ifindex, uint16_t mss)
 {
 	struct dip_net *net = &m->conf->nets[vip & (DIP_VIPS_MAX - 1)];
 

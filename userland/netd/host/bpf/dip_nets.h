@@ -16,12 +16,12 @@ extern "C" {
  * Sets the MAC of a peer or of this node; NULL removes it. `tunnel` means that the peer is behind a router.
  * Returns -ENOSPC if the MAC does not fit into the hash index.
  */
-int dip_peer_set(struct dip_table_pointers *m, unsigned int vip, uint16_t node, const uint8_t mac[6],
-		 bool tunnel);
-int dip_peer_get(const struct dip_table_pointers *m, unsigned int vip, uint16_t node, uint8_t mac[6]);
+int dip_peer_set_mac(struct dip_table_pointers *m, unsigned int vip, uint16_t node, const uint8_t mac[6],
+		     bool tunnel);
+int dip_peer_get_mac(const struct dip_table_pointers *m, unsigned int vip, uint16_t node, uint8_t mac[6]);
 
-void dip_net_set(struct dip_table_pointers *m, unsigned int vip, const union dip_addr *own,
-		 uint32_t tunnel_ifindex, uint16_t mss);
+void dip_vip_set_network_params(struct dip_table_pointers *m, unsigned int vip, const union dip_addr *own,
+				uint32_t tunnel_ifindex, uint16_t mss);
 
 #ifdef __cplusplus
 }

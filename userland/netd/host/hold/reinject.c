@@ -348,8 +348,8 @@ static void pin_to_cpu(cpu_set_t *was)
 	}
 }
 
-struct reinject_losses reinject_saved_packets(struct dip_bpf *bpf, struct sockdiag *diag, int hold_ifindex,
-					      const uint8_t *file, size_t size)
+struct reinject_loss_counts reinject_saved_packets(struct dip_bpf *bpf, struct sockdiag *diag,
+						   int hold_ifindex, const uint8_t *file, size_t size)
 {
 	struct giver g = {.fd = packet_socket(dip_bpf_get_tables(bpf)->conf->mark),
 			  .ifindex = hold_ifindex,
@@ -359,7 +359,7 @@ struct reinject_losses reinject_saved_packets(struct dip_bpf *bpf, struct sockdi
 	struct queued q;
 	cpu_set_t cpus;
 	size_t at = 0;
-	struct reinject_losses lost = {0};
+	struct reinject_loss_counts lost = {0};
 
 	pin_to_cpu(&cpus);
 	for (int i = 0; queued_next(file, size, &at, &q, &data); i++) {

@@ -18,13 +18,13 @@ struct sockdiag;
 /* Retransmits the SYN-ACK of a handshake in progress. */
 void resend_synack(const struct queued *q);
 
-struct reinject_losses {
+struct reinject_loss_counts {
 	unsigned int datagrams, connections;
 	int error; /* the cause of the first loss, as -errno */
 };
 
 /* Injects the records of a file in order. A connection that cannot be restored is reset. */
-struct reinject_losses reinject_saved_packets(struct dip_bpf *bpf, struct sockdiag *diag, int hold_ifindex,
-					      const uint8_t *file, size_t size);
+struct reinject_loss_counts reinject_saved_packets(struct dip_bpf *bpf, struct sockdiag *diag,
+						   int hold_ifindex, const uint8_t *file, size_t size);
 
 #endif

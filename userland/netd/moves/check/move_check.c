@@ -189,7 +189,7 @@ static void check_work(uv_work_t *work)
 		if (strlen(path) < PATH_MAX && strchr("/|=", *path))
 			move_check_needed_file(job->refusals, job->files, job->app, path, file);
 		else if (*path == '+')
-			move_check_closed_file_conflict(job->notes, job->app, path + 1, file);
+			move_check_closed_file_name_conflict(job->notes, job->app, path + 1, file);
 		else if (*path == ':')
 			check_service(job->refusals, path + 1, file);
 		else if (*path == '%')
@@ -199,7 +199,7 @@ static void check_work(uv_work_t *work)
 		else if (*path == '?')
 			move_check_path_exists(job->refusals, path + 1, file);
 		else if (*path == '*')
-			move_check_probe_requirement(job->refusals, path + 1, file, *job->source);
+			move_check_requirement_by_probing(job->refusals, path + 1, file, *job->source);
 		else if (*path == '~')
 			check_user(job->refusals, path + 1, file);
 		else if (!strchr("#@^&", *path)) /* see move_data.h, move_program.h and move_ports.h */
@@ -230,7 +230,7 @@ static void on_check_done(uv_work_t *work, int status)
 	free(job);
 }
 
-void move_omit_init_from_needed_files(json_t *files)
+void move_omit_ssi_init_from_needed_files(json_t *files)
 {
 	static const char own[] = "/netssi/ssi-init";
 	const char *path;
@@ -246,7 +246,7 @@ void move_omit_init_from_needed_files(json_t *files)
 	}
 }
 
-bool move_target_already_holds_data(json_t *desc)
+bool move_target_already_has_data_dirs(json_t *desc)
 {
 	const char *node = field_string(desc, "data_node");
 
@@ -269,7 +269,7 @@ void move_check_on_target(struct netd *n, const struct move_requirements *needs,
 		job->program = json_deep_copy(needs->program);
 		job->data = json_deep_copy(json_object_get(needs->desc, "data"));
 		job->image = json_deep_copy(json_object_get(needs->desc, "image"));
-		job->data_there = move_target_already_holds_data(needs->desc);
+		job->data_there = move_target_already_has_data_dirs(needs->desc);
 		snprintf(job->app, sizeof(job->app), "%s", field_text(needs->desc, "name"));
 		snprintf(job->source, sizeof(job->source), "%s", needs->source ?: "");
 		job->data_recorded = data_dirs_local_identities_to_json(n, job->app, needs->desc);
@@ -315,7 +315,7 @@ json_t *move_check_refusals_to_error(json_t *refusals, enum move_checked_for pur
 	return r;
 }
 
-json_t *move_check_list_notes(json_t *checked)
+json_t *move_check_get_notes_from_reply(json_t *checked)
 {
 	return json_incref(json_object_get(checked, "notes")) ?: json_array();
 }
@@ -329,7 +329,7 @@ static bool has_note(json_t *notes, json_t *note)
 	return false;
 }
 
-void move_check_add_notes(json_t *checked, json_t *answer)
+void move_check_merge_reply_notes(json_t *checked, json_t *answer)
 {
 	json_t *notes = json_object_get(checked, "notes"), *note;
 	size_t i;

@@ -16,7 +16,7 @@ struct netd;
  * True if the application migrates to the node that already has its --data directories, which are then not
  * transferred.
  */
-bool move_target_already_holds_data(json_t *desc);
+bool move_target_already_has_data_dirs(json_t *desc);
 
 /* Requirements to check on this node. NULL fields are skipped. */
 struct move_requirements {
@@ -24,7 +24,7 @@ struct move_requirements {
 	json_t *files; /* from ckpt_list_target_requirements() */
 	/*
 	 * The supervisor's hello. Its --data directories must be replaceable, or must exist if
-	 * move_target_already_holds_data().
+	 * move_target_already_has_data_dirs().
 	 */
 	json_t *desc;
 	json_t *program;    /* see move_program_locate_files_on_target() */
@@ -43,7 +43,7 @@ void move_check_on_target(struct netd *n, const struct move_requirements *needs,
  * Remove ssi-init from the ckpt_list_target_requirements() list. It normally stays on its node, and its binary differs between
  * releases and compilers. If it has to migrate, it is either sent as a program file or rejected by CRIU.
  */
-void move_omit_init_from_needed_files(json_t *files);
+void move_omit_ssi_init_from_needed_files(json_t *files);
 
 #define MOVE_REFUSALS_MAX 64
 /* Append a refusal or a note to the list. For use by the individual checks. */
@@ -54,7 +54,7 @@ void move_add_refusal(json_t *list, const char *path, const char *remedy, const 
  */
 void move_check_needed_file(json_t *refusals, json_t *files, const char *app, const char *key, json_t *file);
 /* move_check_files.c: add a note if the name of a closed runtime file is taken. */
-void move_check_closed_file_conflict(json_t *notes, const char *app, const char *path, json_t *file);
+void move_check_closed_file_name_conflict(json_t *notes, const char *app, const char *path, json_t *file);
 /* move_check_files.c: compare the content of a read-only file of the right size; see move_contents.h. */
 void move_check_file_content(json_t *refusals, json_t *notes, const char *path, json_t *file);
 
@@ -62,8 +62,8 @@ void move_check_file_content(json_t *refusals, json_t *notes, const char *path, 
 enum move_checked_for { FOR_MIGRATION, FOR_CHECKPOINT, FOR_RESTORE };
 json_t *move_check_refusals_to_error(json_t *refusals, enum move_checked_for purpose);
 /* Returns the notes in the supervisor's reply to `check`, which may be NULL. The caller frees the array. */
-json_t *move_check_list_notes(json_t *checked);
+json_t *move_check_get_notes_from_reply(json_t *checked);
 /* Adds the notes in a later answer, from the target or from the dump, to those in `checked`. */
-void move_check_add_notes(json_t *checked, json_t *answer);
+void move_check_merge_reply_notes(json_t *checked, json_t *answer);
 
 #endif

@@ -177,7 +177,7 @@ static bool is_own_runtime_file(const char *app, const char *path, json_t *file,
 		(inode == st->st_ino || (made_mark_read(path, &m) && m.inode == inode)));
 }
 
-void move_check_closed_file_conflict(json_t *notes, const char *app, const char *path, json_t *file)
+void move_check_closed_file_name_conflict(json_t *notes, const char *app, const char *path, json_t *file)
 {
 	struct stat st;
 

@@ -71,7 +71,7 @@ static void probe_name(json_t *refusals, const char *shown, json_t *need)
 				 "a file that the application uses is missing on the target node");
 }
 
-void move_check_probe_requirement(json_t *refusals, const char *text, json_t *need, bool connections)
+void move_check_requirement_by_probing(json_t *refusals, const char *text, json_t *need, bool connections)
 {
 	const char *kind = field_text(need, "kind");
 

@@ -15,6 +15,6 @@
 #include <stdbool.h>
 
 /* Routes are checked only with `connections`, because a checkpoint is usually restored without them. */
-void move_check_probe_requirement(json_t *refusals, const char *text, json_t *need, bool connections);
+void move_check_requirement_by_probing(json_t *refusals, const char *text, json_t *need, bool connections);
 
 #endif

@@ -37,7 +37,7 @@ static uint64_t count(json_t *o, const char *field)
 	return n > 0 ? (uint64_t)n : 0;
 }
 
-void move_estimate_set_node_speeds(struct move_source *s, json_t *speed)
+void move_estimate_set_speeds_from_reply(struct move_source *s, json_t *speed)
 {
 	struct freeze_time_node_speeds *both = &s->estimate.nodes;
 	double slowness = field_number(speed, "slowness");
@@ -91,7 +91,7 @@ static uint64_t read_data_bytes(const struct move_source *s, json_t *size)
 
 static struct freeze_time_workload work_of(const struct move_source *s, json_t *size)
 {
-	const double share = 1 - move_workers_process_fraction(s) * (1 - WORKER_COST);
+	const double share = 1 - move_worker_procs_expected_fraction(s) * (1 - WORKER_COST);
 	uint64_t frozen = frozen_memory(s);
 
 	return (struct freeze_time_workload){

@@ -19,7 +19,7 @@ struct move_freeze_estimate {
 /* Returns this node's speed, for the target's reply to the checks. */
 json_t *move_estimate_local_speed_json(struct netd *n);
 /* Takes the target's speed from that reply. */
-void move_estimate_set_node_speeds(struct move_source *s, json_t *speed);
+void move_estimate_set_speeds_from_reply(struct move_source *s, json_t *speed);
 /*
  * Estimates the freeze from what is known so far. Returns a blocker if that exceeds the migration's limit,
  * otherwise NULL.

@@ -257,7 +257,7 @@ void move_program_get_distro_name(char out[PROGRAM_RELEASE])
 }
 
 /* The loader's cache is left out, because the application normally does not use it at the freeze. */
-json_t *move_program_send_totals_json(const struct move_program_files *p)
+json_t *move_program_totals_to_send_json(const struct move_program_files *p)
 {
 	json_int_t files = 0, bytes = 0;
 

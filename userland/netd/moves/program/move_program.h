@@ -71,7 +71,7 @@ void move_program_record_target_reply(struct move_program_files *p, json_t *answ
 json_t *move_program_target_path_map(const struct move_program_files *p);
 json_t *move_program_list_unlinked_files(const struct move_program_files *p);
 /* Returns {"files","bytes"} for the files to send, or NULL if there are none. */
-json_t *move_program_send_totals_json(const struct move_program_files *p);
+json_t *move_program_totals_to_send_json(const struct move_program_files *p);
 /*
  * Returns a note for `netctl migrate --dry-run` if the target runs a different distribution release,
  * otherwise NULL.

@@ -32,9 +32,10 @@ static bool check_source(void *arg)
 
 	return step_runner_call_supervisor(&s->steps,
 					   json_pack("{ss sb sb sb so*}", "op", "check", "notes", 1,
-						     "workers", move_workers_are_wanted(s), "streams",
-						     move_localhost_can_relay_conns(s), "target_sockets",
-						     move_localhost_target_dgram_sockets(s)),
+						     "workers", move_worker_procs_should_be_detected(s),
+						     "streams", move_localhost_can_relay_conns(s),
+						     "target_sockets",
+						     move_localhost_get_target_dgram_sockets(s)),
 					   MOVE_CHECK_MS);
 }
 
@@ -107,7 +108,7 @@ static bool on_source_checked(void *arg, json_t *answer)
 	json_t *refusals = json_object_get(answer, "refusals");
 
 	s->checked = json_incref(answer);
-	move_omit_init_from_needed_files(json_object_get(answer, "files"));
+	move_omit_ssi_init_from_needed_files(json_object_get(answer, "files"));
 	s->refusals = json_is_array(refusals) ? json_incref(refusals) : json_array();
 	s->memory = (uint64_t)field_int(answer, "memory");
 	s->notices = field_int(answer, "notices") > 0;
@@ -168,7 +169,7 @@ static enum step_failure on_target_check_failed(void *arg, int status, json_t *e
 	if (status < 0)
 		return STEP_FAILS;
 	if (field_true(error, "loading"))
-		move_retry_on_target_loading(s);
+		move_retry_extend_for_target_startup(s);
 	add_target_refusal(s, json_object_get(error, "error"), NULL, json_object_get(error, "remedy"));
 	return STEP_CONTINUES;
 }
@@ -179,7 +180,7 @@ static json_t *dry_run_answer(struct move_source *s)
 				   move_source_target_name(s), "dry_run", 1, "refusals", s->refusals, "notes",
 				   json_object_get(s->checked, "notes"));
 
-	json_object_set_new(answer, "program", move_program_send_totals_json(s->program));
+	json_object_set_new(answer, "program", move_program_totals_to_send_json(s->program));
 	json_array_append_new(json_object_get(answer, "notes"),
 			      move_program_distro_mismatch_note(s->program, move_source_target_name(s)));
 	if (s->streams)
@@ -190,7 +191,7 @@ static json_t *dry_run_answer(struct move_source *s)
 			answer, "local_connections",
 			json_integer((json_int_t)json_array_size(json_object_get(s->checked, "parted"))));
 	move_conns_add_method_to_result(&s->conns, answer);
-	move_workers_add_to_result(s, answer);
+	move_worker_procs_add_to_result(s, answer);
 	move_estimate_add_to_result(s, answer);
 	return answer;
 }
@@ -205,7 +206,7 @@ static void refuse_newer_settings(struct move_source *s)
 					"--type notify-reload"),
 		    *remedy = json_string("upgrade the node");
 
-	if (!member_has_feature_level(s->netd->member, s->dst, LEVEL_0_4) &&
+	if (!member_node_has_feature_level(s->netd->member, s->dst, LEVEL_0_4) &&
 	    (json_object_get(settings, "post-stop") || json_object_get(settings, "runtime-directory") ||
 	     field_equals(settings, "kill-mode", "control-group") ||
 	     field_equals(settings, "type", "notify-reload")))
@@ -236,7 +237,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 		add_target_refusal(s, json_object_get(r, "reason"), json_object_get(r, "path"),
 				   json_object_get(r, "remedy"));
 	}
-	move_check_add_notes(s->checked, answer);
+	move_check_merge_reply_notes(s->checked, answer);
 	move_localhost_note_changed_servers(s, json_object_get(s->checked, "notes"));
 	move_affinity_note_mismatches(json_object_get(s->checked, "notes"),
 				      json_object_get(s->checked, "placement"),
@@ -244,13 +245,13 @@ static bool on_target_checked(void *arg, json_t *answer)
 	if (field_true(answer, "streams"))
 		/* true even if the list is still empty */
 		s->streams = json_object_get(s->checked, "parted");
-	move_data_stream_decide_use(s, answer);
+	move_data_dir_stream_decide_use(s, answer);
 	move_program_record_target_reply(s->program, json_object_get(answer, "program"));
 	move_memory_stream_decide_use(s, answer);
-	move_workers_decide_use(s, answer);
+	move_worker_procs_decide_use(s, answer);
 	s->conns.has_workers = s->workers.used;
 	move_conns_choose_method(&s->conns, s->netd, s->checked, answer, move_source_target_name(s));
-	move_estimate_set_node_speeds(s, json_object_get(answer, "speed"));
+	move_estimate_set_speeds_from_reply(s, json_object_get(answer, "speed"));
 	if (answer) /* a target that has rejected the request has not named its features */
 		refuse_missing_features(s, answer);
 	if (json_array_size(s->refusals))
@@ -259,10 +260,10 @@ static bool on_target_checked(void *arg, json_t *answer)
 		move_source_finish_and_reply(s, dry_run_answer(s));
 	else if (json_array_size(s->refusals))
 		move_source_finish_and_reply(s, move_check_refusals_to_error(s->refusals, FOR_MIGRATION));
-	else if (!move_source_app_owns_name(s))
+	else if (!move_source_app_still_owns_name(s))
 		move_source_finish_and_reply(s, answer_error("`netctl apps` shows its current node",
 							     "the application exited in the meantime"));
-	return !move_source_is_over(s);
+	return !move_source_must_stop_steps(s);
 }
 
 const struct operation_step source_check_there = {
@@ -293,7 +294,7 @@ static bool record(void *arg)
 	if (!err)
 		err = move_batch_set_app_state(b, n, s->app, m.src, APP_MOVING, 0);
 	if (!err)
-		err = data_dirs_announce_migration_copy(
+		err = data_dirs_add_migration_copy_to_batch(
 			b, n, s->app, supervisor_get_status_json(move_source_find_supervisor(s)),
 			move_source_target_name(s));
 	s->data_busy = err == -EAGAIN;
@@ -308,7 +309,7 @@ static bool recorded(void *arg, json_t *answer)
 
 	move_source_set_state(s, SOURCE_MOVES);
 	if (refusal) /* a member of its --apart group claimed the target first */
-		move_source_fail(s, "%s", answer_why(0, refusal));
+		move_source_fail(s, "%s", answer_describe_failure(0, refusal));
 	json_decref(refusal);
 	return allowed;
 }
@@ -319,7 +320,7 @@ static enum step_failure on_record_failed(void *arg, int status, json_t *error)
 
 	/* -ESTALE: a node has recorded a task in the meantime; see apps/data/data_settle.c */
 	if ((s->data_busy || status == -ESTALE) && s->steps.tries < DATA_TRIES &&
-	    move_source_app_owns_name(s))
+	    move_source_app_still_owns_name(s))
 		return STEP_AGAIN;
 	if (s->data_busy)
 		snprintf(s->why, sizeof(s->why), DATA_NOT_READY);
@@ -452,7 +453,7 @@ static bool notice(void *arg)
 
 	if (!s->notices)
 		return false;
-	request = move_build_advance_notice_request(s->netd, "moving", s->dst, &ms);
+	request = move_build_app_notice_request(s->netd, "moving", s->dst, &ms);
 	return step_runner_call_supervisor(&s->steps, request, ms);
 }
 
@@ -470,7 +471,8 @@ static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 	struct move_source *s = arg;
 
 	loss_report(s->app, "check the program if it must prepare for a migration",
-		    "cannot notify the application of the migration: %s", answer_why(status, error));
+		    "cannot notify the application of the migration: %s",
+		    answer_describe_failure(status, error));
 	return STEP_CONTINUES;
 }
 
@@ -521,7 +523,7 @@ static bool on_criu_ready(void *arg, json_t *answer)
 const struct operation_step source_ready = {
 	.begin = ready,
 	.done = on_criu_ready,
-	.failed = move_retry_on_supervisor_failure,
+	.failed = move_retry_classify_supervisor_failure,
 	.what = "cannot prepare the dump",
 };
 
@@ -529,7 +531,8 @@ static bool stream(void *arg)
 {
 	struct move_source *s = arg;
 
-	return move_steps_open_stream(s, "move-image", move_source_build_restore_hello(s, s->pipes, true));
+	return move_steps_open_stream_to_target(s, "move-image",
+						move_source_build_restore_hello(s, s->pipes, true));
 }
 
 const struct operation_step source_stream = {.begin = stream,
@@ -610,7 +613,7 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 		return answer_error("try again when it is running", "the application is still starting");
 	if (v.flags & APP_FROZEN)
 		return answer_error("run `netctl thaw` first", "the application is frozen");
-	if (underway_is(n, app, UNDERWAY_CHECKPOINT))
+	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT))
 		return busy_error("wait for the checkpoint to finish",
 				  "the application is being checkpointed");
 	return placement_rules_check_migration(n, app, dst, 0);
@@ -641,7 +644,7 @@ void move_source_begin_migration(struct netd *n, const char *app, const struct m
 	s->conns.avoided = order->avoids_module;
 	s->call = call;
 	if (s->how != MOVE_DRY_RUN)
-		underway_begin(&s->underway, UNDERWAY_MOVE, s->app);
+		app_operation_register(&s->underway, UNDERWAY_MOVE, s->app);
 	move_steps_run(s);
 	move_source_unref(s);
 }

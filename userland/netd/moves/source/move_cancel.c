@@ -81,6 +81,6 @@ static void ctl_cancel(void *arg, struct ctl_request *r, json_t *args)
 
 int move_cancel_register_handlers(struct netd *n)
 {
-	ctl_register(n->ctl, "cancel", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_cancel, n);
+	ctl_register_command(n->ctl, "cancel", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_cancel, n);
 	return peer_register_call_handler(n->peers, "move-cancel", peer_cancel, n);
 }

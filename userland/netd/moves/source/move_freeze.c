@@ -141,7 +141,7 @@ static bool dump(void *arg)
 		s->t_freeze = uv_hrtime();
 	if (s->queues) /* no final handshake ACK can reach this node any more */
 		move_images_save_half_open_conns(s->netd->datapath, s->app);
-	s->queued = move_images_open_queue_file(s->app);
+	s->queued = move_images_open_socket_queue_file(s->app);
 	pause_watchdog_set_wait_condition(s->pause, move_source_estimate_reread_bytes(s),
 					  "CRIU has dumped the application");
 	return step_runner_call_supervisor_with_fd(&s->steps, move_source_build_dump_request(s, "dump"),
@@ -164,7 +164,7 @@ static bool dumped(void *arg, json_t *answer)
 			"the application opened a connection or a port while it was being frozen; try again");
 		return false;
 	}
-	move_check_add_notes(s->checked, answer);
+	move_check_merge_reply_notes(s->checked, answer);
 	s->dumped = json_copy(answer);
 	json_object_del(s->dumped, "state");
 	s->sent.bytes += (uint64_t)field_int(answer, "followed_bytes");
@@ -175,7 +175,7 @@ static bool dumped(void *arg, json_t *answer)
 const struct operation_step source_dump = {
 	.begin = dump,
 	.done = dumped,
-	.failed = move_retry_on_supervisor_failure,
+	.failed = move_retry_classify_supervisor_failure,
 	.what = "cannot dump the application",
 };
 

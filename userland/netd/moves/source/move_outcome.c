@@ -54,7 +54,7 @@ static void source_target_done(void *arg, int status, json_t *answer)
 		state_losses_add_from_message(s->app, answer);
 	} else if (!*s->why || s->copy == COPY_RETURNED) {
 		snprintf(s->why, sizeof(s->why), "%s: %s", move_source_target_name(s),
-			 answer_why(status, answer));
+			 answer_describe_failure(status, answer));
 	}
 	s->t_resumed = uv_hrtime();
 	if (source_record_read(s, &m) && m.step == MOVE_FLIPPED)
@@ -112,22 +112,22 @@ static json_t *source_summary(struct move_source *s)
 	json_int_t last = (json_int_t)source_dumped_bytes(s);
 
 	move_conns_add_method_to_result(&s->conns, o);
-	move_workers_add_to_result(s, o);
+	move_worker_procs_add_to_result(s, o);
 	move_estimate_add_to_result(s, o);
 	if (s->program) /* NULL if netd was restarted during the migration */
-		json_object_set_new(o, "program", move_program_send_totals_json(s->program));
+		json_object_set_new(o, "program", move_program_totals_to_send_json(s->program));
 	if (s->notices)
 		json_object_set_new(o, "notice_ms", json_integer(s->notice_ms));
 	json_object_set_new(o, "rounds_end", json_string(s->sent.end ?: ""));
 	if (s->progress.throttle)
 		json_object_set_new(o, "throttle_percent", json_integer(s->progress.throttle));
-	move_data_stream_add_to_result(s, o);
+	move_data_dir_stream_add_to_result(s, o);
 	if (s->verifies && (s->memory_stream || s->data.used))
 		json_object_set_new(o, "verified", json_true());
 	last += s->data.frozen.sent;
 	json_object_set_new(o, "frozen_bytes", json_integer(last));
 	json_object_set_new(o, "bytes", json_integer(last + (json_int_t)s->sent.bytes));
-	json_object_set_new(o, "notes", move_check_list_notes(s->checked));
+	json_object_set_new(o, "notes", move_check_get_notes_from_reply(s->checked));
 	move_bulk_add_path_to_result(&s->bulk, o);
 	json_object_update_missing(o, s->dumped);
 	json_object_update_missing(o, s->resumed);
@@ -145,7 +145,7 @@ static void source_connect_stdio(struct move_source *s)
 	if (tables_read_app_record(&s->netd->sets, s->app, &v, NULL) && v.since_ms == s->since_ms)
 		move_stdio_connect_to_app_node(s->netd, s->app);
 	else if (s->resumed && member_node_is_alive(s->netd->member, s->dst))
-		move_stdio_drain_from_node(s->netd, s->app, s->dst);
+		move_stdio_fetch_final_output(s->netd, s->app, s->dst);
 	else
 		apps_notify_supervisor_app_lost(s->netd, s->app, s->dst);
 }
@@ -155,11 +155,12 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 	struct move_source *s = arg;
 	struct migration_record m;
 
-	apps_apply_source_address(s->netd, move_source_find_supervisor(s), false); /* its cgroup is gone */
+	apps_set_outgoing_source_address(s->netd, move_source_find_supervisor(s),
+					 false); /* its cgroup is gone */
 	if (status == -ETIMEDOUT || error)
 		loss_report(s->app, "kill its supervisor on the source node",
 			    "cannot remove the frozen copy on the source node: %s",
-			    answer_why(status, error));
+			    answer_describe_failure(status, error));
 	datapath_destroy_leftover_connections(s->netd->datapath, s->app);
 	datapath_hold_release_packets(s->netd->datapath, s->app);
 	if (source_record_read(s, &m))
@@ -204,7 +205,7 @@ static void source_discard(struct move_source *s)
 static bool source_has_ended(struct move_source *s, int status)
 {
 	return status == -ENOTCONN ||
-	       supervisor_get_state(move_source_find_supervisor(s)) == SUPERVISOR_EXITED;
+	       supervisor_get_lifecycle_state(move_source_find_supervisor(s)) == SUPERVISOR_EXITED;
 }
 
 static const char *rollback_remedy(const struct move_source *s)
@@ -225,14 +226,14 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 	}
 	if (!over && (status < 0 || error))
 		loss_report(s->app, "check its state with `netctl apps`", "cannot resume the application: %s",
-			    answer_why(status, error));
+			    answer_describe_failure(status, error));
 	/* The source discards its hold queue at the switchover. */
 	if (!over && s->copy == COPY_RETURNED && move_has_unheld_ports(s->netd, s->app))
 		loss_report(s->app, "clients must repeat those requests",
 			    "datagrams and connection attempts that arrived during the freeze may be lost");
-	if (over && move_source_app_owns_name(s))
+	if (over && move_source_app_still_owns_name(s))
 		apps_release_name(s->netd, s->app);
-	move_images_reinject_queues_from_fd(s->netd->datapath, s->app, s->queued, QUEUED_CONNECTION);
+	move_images_reinject_socket_queues_from_fd(s->netd->datapath, s->app, s->queued, QUEUED_CONNECTION);
 	datapath_hold_release_packets(s->netd->datapath, s->app);
 	move_record_remove(s->netd, s->app);
 	if (!over && status == 0 && !error && !s->cancel)
@@ -254,13 +255,14 @@ static void source_roll_back(struct move_source *s, const char *reason)
 		snprintf(s->why, sizeof(s->why), "%s", reason);
 	pause_watchdog_set_wait_condition(s->pause, 0, "the supervisor resumes the application");
 	if (!s->cancel && s->again == AGAIN_NOT &&
-	    (move_memory_retry_without_stream(s) ||
-	     (s->dumped &&
-	      (move_program_files_have_changed(s->program, s->why) || move_workers_disable_for_retry(s)))))
+	    (move_memory_should_retry_without_stream(s) ||
+	     (s->dumped && (move_program_files_have_changed(s->program, s->why) ||
+			    move_worker_procs_disable_for_retry(s)))))
 		s->again = AGAIN_RAN;
 	if (s->to_undo) {
 		if (s->queued < 0) /* netd has restarted */
-			move_images_reinject_queues(s->netd->datapath, s->app, NULL, QUEUED_CONNECTION);
+			move_images_reinject_socket_queues(s->netd->datapath, s->app, NULL,
+							   QUEUED_CONNECTION);
 		move_source_ask_supervisor(s, json_pack("{ss}", "op", "thaw"), MOVE_BULK_MS, source_thawed);
 	} else {
 		s->pending++;
@@ -289,8 +291,9 @@ static bool source_can_abort(struct move_source *s)
  */
 static void source_finish_unrecorded(struct move_source *s)
 {
-	enum supervisor_state state = s->netd->apps ? supervisor_get_state(move_source_find_supervisor(s))
-						    : SUPERVISOR_UNKNOWN;
+	enum supervisor_state state = s->netd->apps
+					      ? supervisor_get_lifecycle_state(move_source_find_supervisor(s))
+					      : SUPERVISOR_UNKNOWN;
 	struct migration_record m;
 
 	if (s->state >= SOURCE_DISCARDS || source_record_read(s, &m))
@@ -353,10 +356,11 @@ static void source_abort(struct move_source *s)
 		err = move_batch_return_app_to_source(
 			b, n, s->app, s->dst, supervisor_get_status(move_source_find_supervisor(s))->pid);
 	if (!err && s->copy == COPY_RETURNED)
-		err = data_dirs_revert_switchover(b, n, s->app,
-						  supervisor_get_status_json(move_source_find_supervisor(s)))
+		err = data_dirs_add_switchover_undo_to_batch(
+			      b, n, s->app, supervisor_get_status_json(move_source_find_supervisor(s)))
 			      ?: volumes_batch_undo_switchover(b, n, s->app);
-	if (!err && move_source_app_owns_name(s)) /* otherwise it exited, and the name may have a new owner */
+	if (!err &&
+	    move_source_app_still_owns_name(s)) /* otherwise it exited, and the name may have a new owner */
 		err = move_batch_set_app_state(b, n, s->app, member_own_node_number(n->member), APP_RUNNING,
 					       0);
 	move_source_submit_table_changes(s, b, err, source_abort_committed);

@@ -34,7 +34,7 @@ static void enforce_max_pause(struct move_source *s)
 	const uint64_t ms = (uv_hrtime() - s->t_freeze) / NS_PER_MS;
 
 	if (!s->max_pause_ms || s->t_freeze == s->t_start || ms <= s->max_pause_ms ||
-	    bytes_left(&s->progress) <= CONVERGED_MAX || move_source_is_over(s))
+	    bytes_left(&s->progress) <= CONVERGED_MAX || move_source_must_stop_steps(s))
 		return;
 	s->again = AGAIN_MOMENTARY;
 	move_source_fail(s,
@@ -57,7 +57,7 @@ void move_progress_on_event(struct netd *n, const char *app, json_t *event)
 	s->progress.left[part] = left > 0 ? (uint64_t)left : 0;
 	if (part == PART_DATA) {
 		s->progress.changed = (uint64_t)field_int(event, "changed");
-		move_data_stream_record_totals(s, event);
+		move_data_dir_stream_record_totals(s, event);
 	}
 	sample(s);
 	enforce_max_pause(s);

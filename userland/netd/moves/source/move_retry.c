@@ -149,13 +149,13 @@ void move_retry_on_refusal(struct move_source *s)
 }
 
 /* The target waits for most of MOVE_PEER_MS before each such answer. */
-void move_retry_on_target_loading(struct move_source *s)
+void move_retry_extend_for_target_startup(struct move_source *s)
 {
 	if (s->retries < DATAPATH_LOAD_MS / MOVE_PEER_MS)
 		s->until_ns = uv_hrtime() + LIMIT_NS;
 }
 
-enum step_failure move_retry_on_supervisor_failure(void *arg, int status, json_t *error)
+enum step_failure move_retry_classify_supervisor_failure(void *arg, int status, json_t *error)
 {
 	json_int_t code = field_int(error, "code");
 	struct move_source *s = arg;

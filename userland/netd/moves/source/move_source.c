@@ -61,7 +61,7 @@ void move_source_unref(struct move_source *s)
 	pace_limiter_unref(s->bulk.pace);
 	close_fd(&s->queued);
 	json_decref(s->checked);
-	move_localhost_replies_free(&s->localhost);
+	move_localhost_server_replies_free(&s->localhost);
 	move_program_files_free(s->program);
 	json_decref(s->refusals);
 	json_decref(s->pipes);
@@ -77,7 +77,7 @@ void move_source_set_state(struct move_source *s, enum source_state state)
 	s->state = state;
 }
 
-bool move_source_is_over(const struct move_source *s)
+bool move_source_must_stop_steps(const struct move_source *s)
 {
 	return s->state > SOURCE_MOVES;
 }
@@ -94,7 +94,7 @@ void move_source_finish_and_reply(struct move_source *s, json_t *answer)
 		json_decref(answer);
 	s->call = NULL;
 	move_cancel_answer_pending_request(s);
-	underway_end(&s->underway);
+	app_operation_unregister(&s->underway);
 	move_source_set_state(s, SOURCE_ENDED);
 }
 
@@ -108,7 +108,7 @@ const char *move_source_target_name(const struct move_source *s)
 	return member_node_name(s->netd->member, s->dst);
 }
 
-bool move_source_app_owns_name(struct move_source *s)
+bool move_source_app_still_owns_name(struct move_source *s)
 {
 	struct app_record v;
 
@@ -148,8 +148,8 @@ json_t *move_source_build_restore_hello(struct move_source *s, json_t *pipes, bo
 {
 	return json_pack("{ss sI sI sb sb sb sO* sO* sO*}", "app", s->app, "id", (json_int_t)s->id, "group",
 			 (json_int_t)s->id, "ahead", ahead, "conns", s->conns.apart, "alone", s->alone,
-			 "pipes", pipes, "sockets", move_fastpath_socket_count(s->checked), "executed",
-			 json_object_get(s->checked, "executed"));
+			 "pipes", pipes, "sockets", move_tcp_fastpath_sockets_to_precreate(s->checked),
+			 "executed", json_object_get(s->checked, "executed"));
 }
 
 void move_source_ask_supervisor(struct move_source *s, json_t *request, unsigned int ms,

@@ -47,7 +47,7 @@ struct move_source {
 	enum source_state state;
 	enum move_copy copy;
 	unsigned int pending; /* references: the step engine and pending callbacks */
-	struct underway underway;
+	struct app_operation_entry underway;
 	bool to_undo;	/* an abort requires the supervisor to roll back */
 	bool data_busy; /* the records of the data directories do not yet allow the migration */
 	enum move_retry again;
@@ -58,7 +58,7 @@ struct move_source {
 	bool notices;			       /* the processes asked to be notified in advance */
 	json_int_t notice_ms;		       /* time that they took to prepare */
 	bool tracks;			       /* the kernel can track dirty pages */
-	struct move_workers_decision workers;
+	struct move_worker_procs_decision workers;
 	bool memory_stream;  /* the large mappings have a stream of their own; see move_memory.h */
 	bool avoids_library; /* the target's CRIU has run without the preloaded library */
 	bool verifies;	     /* the target compares streamed memory and data with the frozen source */
@@ -66,16 +66,16 @@ struct move_source {
 	struct move_precopy_stats sent; /* pre-copy statistics */
 	/* stream to the target's supervisor, opened before the freeze; -1 if none */
 	int stream;
-	int queued; /* see move_images_open_queue_file() */
+	int queued; /* see move_images_open_socket_queue_file() */
 	struct move_bulk_network_path bulk;
-	struct move_data_stream_stats data;
+	struct move_data_dir_stream_stats data;
 	struct move_progress progress;
 	struct move_tcp_conns_method conns;
 	bool alone;	 /* ssi-init is not migrated; the target starts its own */
 	bool queues;	 /* connections waiting for accept() are migrated */
 	bool streams;	 /* connections to local programs, if any, are relayed by ssi-streams */
 	json_t *checked; /* the supervisor's reply to `check` */
-	struct move_localhost_replies localhost;
+	struct move_localhost_server_replies localhost;
 	struct move_program_files *program;
 	json_t *refusals; /* blockers found on either node */
 	json_t *pipes;	  /* pipes to processes outside the application, for the target */
@@ -100,7 +100,7 @@ struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id
 void move_source_unref(struct move_source *s);
 void move_source_set_state(struct move_source *s, enum source_state state);
 /* True if no further step may start. */
-bool move_source_is_over(const struct move_source *s);
+bool move_source_must_stop_steps(const struct move_source *s);
 /* Finish the migration and send `answer` (stolen) to the requester. Pending calls complete on their own. */
 void move_source_finish_and_reply(struct move_source *s, json_t *answer);
 
@@ -108,7 +108,7 @@ void move_source_finish_and_reply(struct move_source *s, json_t *answer);
  * True if the name still belongs to the migrating application. After an exit, a new application on any node
  * may have taken it.
  */
-bool move_source_app_owns_name(struct move_source *s);
+bool move_source_app_still_owns_name(struct move_source *s);
 struct supervisor *move_source_find_supervisor(struct move_source *s);
 /* Returns the name of the target node. */
 const char *move_source_target_name(const struct move_source *s);
@@ -148,7 +148,7 @@ void move_steps_run(struct move_source *s);
 /* Migration-specific step requests, used like those in apps/steps.h. */
 
 /* Open a stream to the target and store it in s->stream. */
-bool move_steps_open_stream(struct move_source *s, const char *name, json_t *hello);
+bool move_steps_open_stream_to_target(struct move_source *s, const char *name, json_t *hello);
 /* Run pre-copy with move_precopy_run_rounds() and store the result in s->sent. */
 bool move_steps_run_precopy(struct move_source *s, uint64_t memory, bool archives);
 
@@ -179,11 +179,11 @@ bool move_source_schedule_retry(struct move_source *s);
 /* Like move_source_schedule_retry(), if all of s->refusals may be momentary. */
 void move_retry_on_refusal(struct move_source *s);
 /* Extends the time for retries, because the target is still loading its data path. */
-void move_retry_on_target_loading(struct move_source *s);
+void move_retry_extend_for_target_startup(struct move_source *s);
 /* True if the remedy of a refusal or an error is to try again. */
 bool move_retry_refusal_is_transient(json_t *refusal);
 /* A `failed` callback that sets s->again from the code of the supervisor's error. */
-enum step_failure move_retry_on_supervisor_failure(void *arg, int status, json_t *error);
+enum step_failure move_retry_classify_supervisor_failure(void *arg, int status, json_t *error);
 /* Cancel a scheduled retry. Returns false if there is none. */
 bool move_retry_cancel(const char *app);
 

@@ -14,7 +14,7 @@ static bool agree_on_fastpath(void *arg)
 
 	if (s->avoids_library)
 		json_object_del(s->checked, "fastpath");
-	return move_fastpath_negotiate(&s->steps, s->checked, s->dst);
+	return move_tcp_fastpath_negotiate(&s->steps, s->checked, s->dst);
 }
 
 static const struct operation_step source_fastpath = {.begin = agree_on_fastpath};
@@ -66,7 +66,7 @@ static bool migration_is_over(void *arg)
 {
 	struct move_source *s = arg;
 
-	if (!move_source_is_over(s))
+	if (!move_source_must_stop_steps(s))
 		return false;
 	move_source_roll_back(s);
 	return true;
@@ -76,7 +76,8 @@ static void on_step_failed(void *arg, const char *what, int status, json_t *erro
 {
 	struct move_source *s = arg;
 
-	move_source_fail(s, "%s: %s", what ?: move_source_target_name(s), answer_why(status, error));
+	move_source_fail(s, "%s: %s", what ?: move_source_target_name(s),
+			 answer_describe_failure(status, error));
 }
 
 static void release(void *arg)
@@ -105,12 +106,12 @@ static void stream_opened(void *arg, int status, int fd)
 	struct move_source *s = arg;
 	_close_ int stream = fd;
 
-	if (status == 0 && !move_source_is_over(s))
+	if (status == 0 && !move_source_must_stop_steps(s))
 		s->stream = take_fd(stream);
 	step_runner_deliver_reply(&s->steps, status, NULL, NULL);
 }
 
-bool move_steps_open_stream(struct move_source *s, const char *name, json_t *hello)
+bool move_steps_open_stream_to_target(struct move_source *s, const char *name, json_t *hello)
 {
 	move_bulk_open_stream(s->netd, &s->bulk, s->dst, name, hello, stream_opened, s);
 	json_decref(hello);

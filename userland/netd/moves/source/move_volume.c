@@ -50,7 +50,7 @@ static bool check_target(void *arg)
 
 static enum step_failure on_no_room(void *arg, int status, json_t *error)
 {
-	refuse(arg, answer_why(status, error));
+	refuse(arg, answer_describe_failure(status, error));
 	return STEP_CONTINUES;
 }
 

@@ -171,9 +171,9 @@ static void copy_discarded(void *arg, int status, json_t *ok, json_t *error)
 	move_target_unref(t);
 }
 
-void move_target_discard_restored_copy(struct move_target *t)
+void move_target_discard_copy(struct move_target *t)
 {
-	if (!move_target_state_is_active(t->state))
+	if (!move_target_state_expects_copy_to_run(t->state))
 		return;
 	move_target_set_state(t, move_target_state_after_abandon(t->state));
 	move_target_ask_supervisor(t, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS, copy_discarded);
@@ -183,14 +183,14 @@ void move_copy_fail(struct move_target *t, const char *fmt, ...)
 {
 	va_list ap;
 
-	if (!move_target_state_is_active(t->state))
+	if (!move_target_state_expects_copy_to_run(t->state))
 		return;
 	va_start(ap, fmt);
 	vsnprintf(t->why, sizeof(t->why), fmt, ap);
 	va_end(ap);
 	withdraw_token(t);
 	log_err("migration of %s from %s: %s", t->app, member_node_name(t->netd->member, t->src), t->why);
-	move_target_discard_restored_copy(t);
+	move_target_discard_copy(t);
 }
 
 /* ---- resuming the copy ---- */
@@ -217,7 +217,7 @@ static void on_copy_running(struct move_target *t)
 		   member_node_name(n->member, t->src));
 	datapath_hold_get_stats(n->datapath, t->app, &stats);
 	copy_publish_pid(t);
-	move_stdio_log_if_origin_down(n, t->app);
+	move_stdio_redirect_to_log_if_origin_down(n, t->app);
 	if (!member_node_is_alive(n->member, t->src))
 		move_record_remove(n, t->app);
 	if (stats.dropped > stats.duplicates)
@@ -250,7 +250,8 @@ static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
 	if (!failed || !withdraw_token(t))
 		datapath_hold_release_packets(t->netd->datapath, t->app);
 	if (failed)
-		move_copy_fail(t, "cannot resume the restored copy: %s", answer_why(status, error));
+		move_copy_fail(t, "cannot resume the restored copy: %s",
+			       answer_describe_failure(status, error));
 	else
 		on_copy_running(t);
 	move_target_unref(t);
@@ -265,8 +266,8 @@ static void on_resume_timeout(void *arg, const char *why)
 	struct move_target *t = arg;
 	struct supervisor *k = move_target_find_supervisor(t);
 
-	if (move_target_state_is_active(t->state) && member_node_is_alive(t->netd->member, t->src) &&
-	    withdraw_token(t)) {
+	if (move_target_state_expects_copy_to_run(t->state) &&
+	    member_node_is_alive(t->netd->member, t->src) && withdraw_token(t)) {
 		move_copy_fail(t, "%s", why);
 	} else if (t->state == TARGET_HAS_TOKEN && !copy_has_token(t)) {
 		loss_report(t->app, "check the supervisor with `netctl apps`",
@@ -285,7 +286,7 @@ static void on_data_arrived(void *arg, int status)
 
 	if (status < 0)
 		move_copy_fail(t, "cannot record that the data directories have arrived: %s",
-			       answer_why(status, NULL));
+			       answer_describe_failure(status, NULL));
 	else
 		move_target_resume_copy_if_ready(t);
 	move_target_unref(t);
@@ -296,7 +297,7 @@ static void on_volume_owned(void *arg, json_t *error)
 	struct move_target *t = arg;
 
 	if (error)
-		move_copy_fail(t, "%s", answer_why(0, error));
+		move_copy_fail(t, "%s", answer_describe_failure(0, error));
 	else
 		move_target_resume_copy_if_ready(t);
 	move_target_unref(t);
@@ -331,7 +332,7 @@ void move_target_resume_copy_if_ready(struct move_target *t)
 	t->pause = pause_watchdog_start(n, t->app, FREEZE_FOR_MOVE, NULL, on_resume_timeout, t);
 	pause_watchdog_set_wait_condition(t->pause, 0, "the restored application resumes on %s",
 					  member_own_node_name(n->member));
-	move_images_reinject_queues(n->datapath, t->app, NULL, 0);
+	move_images_reinject_socket_queues(n->datapath, t->app, NULL, 0);
 	request = json_pack("{ss ss}", "op", "resume", "node", member_own_node_name(n->member));
 	if (t->state == TARGET_HAS_TOKEN)
 		json_object_set_new(request, "permit", json_string(token_of(t).path));
@@ -384,7 +385,7 @@ static json_t *copy_outcome(struct netd *n, const char *app, uint64_t id)
 	if (apps_initial_reconcile_is_done(n) &&
 	    (!tables_read_migration_record(&n->sets, app, &m, NULL) || m.id != id || m.step != MOVE_FLIPPED))
 		return answer;
-	if (apps_initial_reconcile_is_done(n) && supervisor_get_state(k) == SUPERVISOR_RUNNING) {
+	if (apps_initial_reconcile_is_done(n) && supervisor_get_lifecycle_state(k) == SUPERVISOR_RUNNING) {
 		json_decref(answer);
 		return json_object();
 	}

@@ -48,7 +48,7 @@ bool move_target_on_supervisor_ready(struct netd *n, const char *app)
 static bool datapath_is_ready(struct datapath *dp, const char *app)
 {
 	return (datapath_get_bpf(dp) || !datapath_is_bringing_up_vips(dp)) &&
-	       datapath_are_app_vips_up(dp, app);
+	       datapath_are_app_vips_exposed(dp, app);
 }
 
 /* The source keeps retrying while the answer has "loading". */
@@ -71,10 +71,11 @@ static json_t *prepare_refuse(struct netd *n, const char *app)
 	if (move_target_find(n, app))
 		return answer_error("try again in a moment",
 				    "an earlier migration is still being cleaned up");
-	if (k && (supervisor_get_state(k) != SUPERVISOR_MOVED || !apps_lookup_if_started_here(n, app, &v)))
+	if (k && (supervisor_get_lifecycle_state(k) != SUPERVISOR_MOVED ||
+		  !apps_lookup_if_started_here(n, app, &v)))
 		return answer_error("`netctl apps` shows its current node",
 				    "a supervisor with this name already exists on the node, in state %s",
-				    supervisor_state_name(supervisor_get_state(k)));
+				    supervisor_state_name(supervisor_get_lifecycle_state(k)));
 	if (datapath_last_error(n->datapath))
 		return answer_error("see `netctl status` on the target node", "%s",
 				    datapath_last_error(n->datapath));
@@ -104,7 +105,7 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 	/* A source of release 0.3 requires "images", "image_layout", "hostnames" and "settings". */
 	peer_call_answer(check->call,
 			 json_pack("{sO sO* si sb sb sO* so* so* sb si sb sb sb sb so}", "refusals", refusals,
-				   "notes", notes, "conns", move_conns_import_format_version(check->netd),
+				   "notes", notes, "conns", move_conns_importable_format_version(check->netd),
 				   "groups", check->groups, "streams", check->streams, "program", program,
 				   "online", online, "speed", move_estimate_local_speed_json(check->netd),
 				   "images", true, "image_layout", IMAGE_LAYOUT_RUNTIME, "hostnames", true,
@@ -123,7 +124,7 @@ static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct
 		peer_call_answer(call, answer_error(NULL, "out of memory"));
 		return;
 	}
-	move_omit_init_from_needed_files(json_object_get(request, "files"));
+	move_omit_ssi_init_from_needed_files(json_object_get(request, "files"));
 	loopback_omit_relayed_services(n, request);
 	*check =
 		(struct prepare_check){n,
@@ -133,7 +134,7 @@ static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct
 				       !home || field_true(supervisor_get_status_json(home), "unix_peers"),
 				       !home || field_true(supervisor_get_status_json(home), "memory_stream"),
 				       !home || field_true(supervisor_get_status_json(home), "data_stream"),
-				       move_workers_describe_support(home)};
+				       move_worker_procs_describe_support(home)};
 	move_check_on_target(n,
 			     &(struct move_requirements){
 				     .cpu = json_object_get(request, "cpu"),
@@ -219,11 +220,11 @@ static bool must_wait(struct prepare_later *l)
 		    : NULL;
 	struct datapath *dp = l->netd->datapath;
 
-	if (app && (move_target_find(l->netd, app) || ephemeral_ports_is_lease_pending(dp) ||
+	if (app && (move_target_find(l->netd, app) || ephemeral_ports_is_first_lease_pending(dp) ||
 		    (datapath_is_bringing_up_vips(dp) && !datapath_is_ready(dp, app))))
 		return l->ready++ < READY_STEPS;
-	return (supervisor_get_state(k) == SUPERVISOR_EXITED ||
-		supervisor_get_state(k) == SUPERVISOR_STARTING) &&
+	return (supervisor_get_lifecycle_state(k) == SUPERVISOR_EXITED ||
+		supervisor_get_lifecycle_state(k) == SUPERVISOR_STARTING) &&
 	       l->exited++ < EXITED_STEPS;
 }
 

@@ -147,8 +147,8 @@ static void target_memory_begun(void *arg, int status, json_t *ok, json_t *error
 {
 	struct move_target *t = arg;
 
-	if (move_target_state_is_active(t->state) && (status < 0 || error))
-		move_copy_fail(t, "cannot receive the memory: %s", answer_why(status, error));
+	if (move_target_state_expects_copy_to_run(t->state) && (status < 0 || error))
+		move_copy_fail(t, "cannot receive the memory: %s", answer_describe_failure(status, error));
 	move_target_unref(t);
 }
 
@@ -185,8 +185,9 @@ static void target_data_begun(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_target *t = arg;
 
-	if (move_target_state_is_active(t->state) && (status < 0 || error))
-		move_copy_fail(t, "cannot receive the data directories: %s", answer_why(status, error));
+	if (move_target_state_expects_copy_to_run(t->state) && (status < 0 || error))
+		move_copy_fail(t, "cannot receive the data directories: %s",
+			       answer_describe_failure(status, error));
 	move_target_unref(t);
 }
 
@@ -196,7 +197,7 @@ static void peer_data(void *arg, uint32_t from, json_t *hello, int fd)
 	_close_ int stream = fd;
 	struct move_target *t = target_of(arg, from, hello);
 
-	if (t && move_target_state_is_active(t->state))
+	if (t && move_target_state_expects_copy_to_run(t->state))
 		move_target_ask_supervisor(t, json_pack("{ss}", "op", "data-recv"), stream, MOVE_BULK_MS,
 					   target_data_begun);
 }
@@ -206,7 +207,7 @@ static void target_round_received(void *arg, int status, json_t *ok, json_t *err
 	struct move_target *t = arg;
 
 	if (t->state == TARGET_ROUND && (status < 0 || error))
-		move_copy_fail(t, "%s", answer_why(status, error));
+		move_copy_fail(t, "%s", answer_describe_failure(status, error));
 	if (t->state == TARGET_ROUND) {
 		move_target_set_state(t, TARGET_AWAITS);
 		t->rounds++;
@@ -232,7 +233,7 @@ static void peer_await(void *arg, uint32_t from, json_t *request, struct peer_ca
 {
 	struct move_target *t = target_of(arg, from, request);
 
-	if (t && t->state >= TARGET_READY && move_target_state_is_active(t->state))
+	if (t && t->state >= TARGET_READY && move_target_state_expects_copy_to_run(t->state))
 		peer_call_answer(call, json_object());
 	else if (t && !t->await && !t->restore)
 		t->await = call;
@@ -276,7 +277,7 @@ static bool target_check_write(struct move_target *t, int status, const char *wh
 	if (!t->netd->moves || status == -ENOTCONN)
 		return false;
 	if (status < 0 && t->step != MOVE_FLIPPED)
-		move_copy_fail(t, "%s: %s", what, answer_why(status, NULL));
+		move_copy_fail(t, "%s: %s", what, answer_describe_failure(status, NULL));
 	return true;
 }
 
@@ -284,7 +285,7 @@ static int target_complete_fill(void *arg, struct kddm_batch *b)
 {
 	struct move_target *t = arg;
 
-	if (target_record_step(t) != MOVE_PREPARED || !move_target_state_is_active(t->state))
+	if (target_record_step(t) != MOVE_PREPARED || !move_target_state_expects_copy_to_run(t->state))
 		return KDDM_NO_CHANGE;
 	return move_batch_set_record_step(b, t->netd, t->app, MOVE_IMAGE_COMPLETE, NULL);
 }
@@ -308,9 +309,10 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 							     .done = target_complete_done};
 	struct move_target *t = arg;
 
-	if (move_target_state_is_active(t->state) && (status < 0 || error))
-		move_copy_fail(t, "the images did not arrive completely: %s", answer_why(status, error));
-	if (!move_target_state_is_active(t->state)) {
+	if (move_target_state_expects_copy_to_run(t->state) && (status < 0 || error))
+		move_copy_fail(t, "the images did not arrive completely: %s",
+			       answer_describe_failure(status, error));
+	if (!move_target_state_expects_copy_to_run(t->state)) {
 		move_target_unref(t);
 		return;
 	}
@@ -344,7 +346,7 @@ static void on_volume_split(void *arg, json_t *error)
 	struct move_target *t = arg;
 
 	if (error)
-		move_copy_fail(t, "%s", answer_why(0, error));
+		move_copy_fail(t, "%s", answer_describe_failure(0, error));
 	else if (t->state == TARGET_RESTORES)
 		target_ask_restore(t);
 	move_target_unref(t);
@@ -367,13 +369,14 @@ static void target_restored(void *arg, int status, json_t *ok, json_t *error)
 		return;
 	}
 	if (status < 0 || error) {
-		move_copy_fail(t, "cannot restore the application: %s", answer_why(status, error));
+		move_copy_fail(t, "cannot restore the application: %s",
+			       answer_describe_failure(status, error));
 		move_target_unref(t);
 		return;
 	}
 	t->pid = (uint32_t)field_int(ok, "pid");
 	/* The cgroup is new even if the supervisor is not. */
-	apps_apply_source_address(t->netd, move_target_find_supervisor(t), true);
+	apps_set_outgoing_source_address(t->netd, move_target_find_supervisor(t), true);
 	move_target_set_state(t, TARGET_SUSPENDED);
 	target_may_flip(t);
 	move_target_resume_copy_if_ready(
@@ -453,7 +456,7 @@ void move_target_on_record_changed(struct netd *n, const char *app, const struct
 		move_target_resume_copy_if_ready(t);
 	} else if (m->step == MOVE_ABORTED && t->step != MOVE_FLIPPED) {
 		snprintf(t->why, sizeof(t->why), "the migration was aborted: %s", m->reason);
-		move_target_discard_restored_copy(t);
+		move_target_discard_copy(t);
 	}
 }
 
@@ -468,7 +471,7 @@ void move_target_on_record_removed(struct netd *n, const char *app, const struct
 		return;
 	if (!*t->why)
 		snprintf(t->why, sizeof(t->why), "the migration ended because the source node is gone");
-	move_target_discard_restored_copy(t);
+	move_target_discard_copy(t);
 }
 
 /* The source sends this request after its dump, while the last images are still in transit. */
@@ -477,7 +480,7 @@ static void peer_restore(void *arg, uint32_t from, json_t *request, struct peer_
 	const struct move_target *t = target_of(arg, from, request);
 	const char *app = field_string(request, "app");
 
-	if (t && move_target_state_is_active(t->state))
+	if (t && move_target_state_expects_copy_to_run(t->state))
 		volumes_allow_mirror_split(arg, t->app, t->id);
 	if (app && strlen(app) < APP_NAME_MAX)
 		move_target_answer_restore_outcome(arg, app, (uint64_t)field_int(request, "id"), from, call);
@@ -502,7 +505,7 @@ void move_target_finish_all_unrecorded(struct netd *n)
 void move_target_reconcile_with_record(struct netd *n, const char *app, const struct migration_record *m)
 {
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
-	enum supervisor_state state = supervisor_get_state(k);
+	enum supervisor_state state = supervisor_get_lifecycle_state(k);
 	struct move_target *t;
 
 	if (move_target_find(n, app) ||
@@ -531,7 +534,7 @@ int move_target_register_handlers(struct netd *n)
 {
 	int err;
 
-	err = move_prepare_register_handler(n) ?: move_bulk_init(n);
+	err = move_prepare_register_handler(n) ?: move_bulk_network_init(n);
 	if (!err)
 		err = peer_register_stream_handler(n->peers, "move-data", peer_data, n);
 	if (!err)

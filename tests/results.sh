@@ -18,7 +18,7 @@ is_local() { [[ ${TESTED-} = local-* ]]; }
 # Every change to a file updates its ctime, even a change that is later undone.
 sources_digest()
 {
-	(cd "$TEST_TOP" && find . \( -name build -type d -o -name .git -o -path "./$(output_dir)" -o -path "./$RESULTS_NAME" \) -prune -o \
+	(cd "$TEST_TOP" && find . \( -name build -type d -o -name .git -o -name __pycache__ -o -path "./$(output_dir)" -o -path "./$RESULTS_NAME" \) -prune -o \
 		-type f ! -name '*.swp' ! -name '*~' -printf '%p %C@\n' | LC_ALL=C sort | sha256sum)
 }
 

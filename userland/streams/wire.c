@@ -16,7 +16,7 @@
 
 #include "userland/lib/util/cleanup.h"
 
-#define FRESH_MS	     2000 /* netd sends the revocation hash once a second */
+#define FRESH_MS	     2000 /* the first revocation hash can arrive after the first connection */
 #define KEEPALIVE_IDLE_S     3	  /* idle seconds before TCP keepalive probes start */
 #define KEEPALIVE_INTERVAL_S 1
 

@@ -62,9 +62,8 @@ void renewed_resend(void)
 	sent_hash = 0;
 }
 
-static void send_revocations(void *arg)
+void renewed_send_if_changed(struct netd *n)
 {
-	struct netd *n = arg;
 	uint32_t mark;
 
 	if (!apps_initial_reconcile_is_done(n))
@@ -72,6 +71,11 @@ static void send_revocations(void *arg)
 	mark = revocation_hash(n);
 	if (mark != sent_hash && streams_tell_kept_out(mark) == 0)
 		sent_hash = mark;
+}
+
+static void send_revocations(void *arg)
+{
+	renewed_send_if_changed(arg);
 }
 
 void renewed_start(struct netd *n)

@@ -190,8 +190,10 @@ static void on_stream_opened(void *arg, int status, int fd)
 	struct opening *o = arg;
 	_close_ int stream = fd;
 
-	if (status == 0)
+	if (status == 0) {
+		renewed_send_if_changed(o->netd);
 		ctl_attach_fd_to_reply(o->request, stream);
+	}
 	answer(o->request, status == 0 ? "stream" : "later",
 	       status == 0 && o->netd->member ? member_node_name(o->netd->member, o->node) : NULL);
 	free(o);
@@ -326,6 +328,7 @@ static void peer_connections(void *arg, uint32_t from, json_t *hello, int fd)
 	const char *app = field_string(hello, "app");
 	bool calls = field_true(hello, "calls");
 
+	renewed_send_if_changed(n);
 	if (app && strlen(app) < APP_NAME_MAX && is_known(n, from) && (calls || !is_elsewhere(n, app)) &&
 	    streams_tell(calls ? STREAMS_CALLS : STREAMS_CARRIER, app, member_node_name(n->member, from),
 			 stream) < 0)
@@ -447,6 +450,7 @@ static void peer_loopback(void *arg, uint32_t from, json_t *hello, int fd)
 	struct netd *n = arg;
 	_close_ int stream = fd;
 
+	renewed_send_if_changed(n);
 	if (is_known(n, from) && streams_tell_node(member_node_name(n->member, from), stream) < 0)
 		wake_for_others(n);
 }

@@ -222,15 +222,16 @@ check_progress()
 }
 came() { ! is_there "$1.result" || fail "round $round (SEED=$SEED), $what: $1 says $(cat "$NETDIR/share/$name.$1.result")"; is_there "$1.came"; }
 
-udp_counters()
+socket_states()
 {
 	local node
 	for node in n1 n2 n3; do
 		echo "$node: $(on $node nstat -as 'Udp*Err*' UdpNoPorts 'Icmp*Unreach*' | awk '!/^#/ { print $1, $2 }' | xargs)"
 		on $node ss -Huanm src 127.0.0.1
+		on $node ss -Htanoep "( sport 5432 or dport 5432 )"
 	done
 }
-at_exit '[ $rc = 0 ] || udp_counters'
+at_exit '[ $rc = 0 ] || socket_states'
 
 VIA=n1
 for ((round = 1; round <= ROUNDS; round++)); do

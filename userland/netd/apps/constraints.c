@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "apps.h"
+#include "await_start.h"
 #include "supervisors.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -255,11 +256,18 @@ static void on_changed(void *arg, int status, uint64_t index)
 	change_free(c);
 }
 
-/* Steals `rules`. */
-static void change_begin(struct netd *n, struct ctl_request *r, const char *app, json_t *rules)
+static void change_submit(void *arg)
 {
 	static const struct kddm_write_retry_ops write = {
 		.fill = change_fill, .done = on_changed, .limit_ms = WAIT_MS};
+	struct change *c = arg;
+
+	kddm_write_with_retry(c->netd->kddm, &write, c);
+}
+
+/* Steals `rules`. */
+static void change_begin(struct netd *n, struct ctl_request *r, const char *app, json_t *rules)
+{
 	struct change *c = malloc(sizeof(*c));
 
 	if (!c) {
@@ -270,7 +278,7 @@ static void change_begin(struct netd *n, struct ctl_request *r, const char *app,
 	}
 	*c = (struct change){.netd = n, .request = r, .rules = rules};
 	snprintf(c->app, sizeof(c->app), "%s", app);
-	kddm_write_with_retry(n->kddm, &write, c);
+	app_await_start(n, c->app, change_submit, c);
 }
 
 void placement_rules_sync_with_supervisor(struct netd *n, const char *app)

@@ -12,6 +12,7 @@
 
 #include "apps.h"
 #include "ask.h"
+#include "await_start.h"
 #include "supervisors.h"
 #include "underway.h"
 #include "userland/netd/ctl/answer.h"
@@ -144,7 +145,7 @@ static json_t *freeze_refuse(struct netd *n, const char *app, struct app_record 
 	return NULL;
 }
 
-static void peer_freeze(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+static void begin_freeze(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
 	const char *app = "";
@@ -173,6 +174,11 @@ static void peer_freeze(void *arg, uint32_t from, json_t *request, struct peer_c
 	snprintf(f->app, sizeof(f->app), "%s", app);
 	supervisor_send_request(k, json_pack("{ss}", "op", frozen ? "pause" : "unpause"), -1, SUPERVISOR_MS,
 				freeze_done, f);
+}
+
+static void peer_freeze(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	app_await_start_then_handle(arg, from, request, call, begin_freeze);
 }
 
 static void freeze_or_thaw(struct netd *n, struct ctl_request *r, json_t *args, bool frozen)

@@ -11,6 +11,7 @@
 
 #include "userland/lib/proto/manifest.h"
 #include "userland/netd/apps/ask.h"
+#include "userland/netd/apps/await_start.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/member/member.h"
@@ -133,7 +134,7 @@ static const struct operation_step *const steps[] = {
 static const struct operation_step_sequence checkpoint_sequence = {steps, checkpoint_on_steps_completed,
 								   checkpoint_on_step_failed};
 
-static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+static void begin_checkpoint(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
 	const char *app = "", *dir = "";
@@ -164,6 +165,11 @@ static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct pe
 	app_operation_register(&c->underway, UNDERWAY_CHECKPOINT, c->app);
 	c->steps = (struct step_runner){.netd = n, .app = c->app, .arg = c};
 	step_runner_start_sequence(&c->steps, &checkpoint_sequence);
+}
+
+static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	app_await_start_then_handle(arg, from, request, call, begin_checkpoint);
 }
 
 int checkpoint_start(struct netd *n)

@@ -12,6 +12,7 @@
 #include "move_images.h"
 #include "move_list.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/await_start.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/moves/program/program_sweep.h"
 #include "userland/netd/moves/move_fastpath.h"
@@ -435,7 +436,7 @@ static void move_run(void *arg)
  * Wait until the data path has loaded. Before that, netd cannot steer the ports to another node, and this
  * node would refuse their clients.
  */
-static void peer_move_run(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+static void move_run_after_datapath(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct move_run *r = calloc(1, sizeof(*r));
 	struct netd *n = arg;
@@ -447,6 +448,11 @@ static void peer_move_run(void *arg, uint32_t from, json_t *request, struct peer
 	*r = (struct move_run){n, json_incref(request), call};
 	if (!datapath_defer_call_if_loading(n->datapath, move_run, r))
 		move_run(r);
+}
+
+static void peer_move_run(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	app_await_start_then_handle(arg, from, request, call, move_run_after_datapath);
 }
 
 /* ---- startup and shutdown ---- */

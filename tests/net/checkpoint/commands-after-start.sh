@@ -4,6 +4,7 @@
 # application wait for that record. A gate before CRIU keeps a restore in that state until netd has received the command.
 # shellcheck disable=SC2016 # expanded on the nodes
 . "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/data.sh"
 cluster_up 2
 gate_criu n1 "$IN_MIGRATION"
 cluster_vip 2

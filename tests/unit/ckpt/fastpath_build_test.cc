@@ -79,7 +79,7 @@ TEST(FastpathBuilder, WakesEpollForUnreadData)
 	fastpath_image image = {};
 	const int one = 1;
 	epoll_event event;
-	builder b;
+	fastpath_socket_builder b;
 
 	enter_private_network();
 	memcpy(profile.option[0].value, &one, sizeof(one));
@@ -101,7 +101,7 @@ TEST(FastpathBuilder, LeavesThePortAvailableForTheListener)
 	fastpath_image image = {};
 	const int one = 1;
 	int listener;
-	builder b;
+	fastpath_socket_builder b;
 
 	enter_private_network();
 	image.profile = &profile;
@@ -124,7 +124,7 @@ TEST(FastpathBuilder, ConnectsDuringTheDumpAndRepeatsFailures)
 	fastpath_image image = {};
 	int dumped[2], blocker;
 	bool early = false;
-	builder b;
+	fastpath_socket_builder b;
 
 	enter_private_network();
 	c[1].first = 1;

@@ -9,6 +9,7 @@ cluster_up 2
 gate_criu n1 "$IN_MIGRATION"
 cluster_vip 2
 long_lease
+tmpdir
 on n1 ssi-run --detach sleep 1d
 on n1 netctl checkpoint sleep /var/tmp/saved
 

@@ -3,7 +3,7 @@
 # parts
 # Verifies that the remains of an earlier server or client do not affect its successor.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-parts listener late_syn reservation
+parts listener late_syn reservation fin_wait
 cluster_up
 cluster_vip
 
@@ -71,6 +71,30 @@ for _ in range(int(sys.argv[1])): s.send(b"ping\n"); s.recv(9); time.sleep(0.05)
 	on n1 ssi-run --home n2 python3 -S -c "$program" 1
 }
 clients_are() { [ "$(cli client list | grep -c addr=)" = "$1" ]; }
+
+fin_wait()
+{
+	local program='import socket, time
+s = socket.create_connection(("127.0.0.1", 6379), source_address=("127.0.0.1", 40001))
+while True: s.send(b"incr pings\n"); assert s.recv(99); time.sleep(0.05)'
+	step "a client migrates to a node on which a closed connection with the same ports still waits for a FIN"
+	on n2 python3 -S -c 'import socket, time
+listener = socket.create_server(("127.0.0.1", 6379))
+client = socket.create_connection(("127.0.0.1", 6379), source_address=("127.0.0.1", 40001))
+server = listener.accept()[0]
+server.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
+client.close(); server.recv(1)
+while ":9C41 0100007F:18EB 05" not in open("/proc/net/tcp").read(): time.sleep(0.01)
+server.setsockopt(socket.IPPROTO_TCP, 19, 1)  # with TCP_REPAIR, the socket closes silently'
+	redis n1 --name server
+	wait_for "the server" 10 answers
+	on n1 ssi-run --detach --name client python3 -S -c "$program"
+	wait_for "the connection" 10 clients_are 2
+	on n2 ss -Htno state fin-wait-2 sport 40001 | has timewait
+	on n1 netctl migrate client n2
+	cli del pings
+	wait_for "a request from n2" 10 eval 'cli exists pings | has 1'
+}
 
 for part in "${PARTS[@]}"; do
 	"$part"

@@ -13,9 +13,10 @@
 #include "userland/lib/kernel/net/nl.h"
 #include "userland/lib/kernel/net/sock_diag.h"
 
-#define LOOPBACK   1   /* ifindex of lo in every network namespace */
-#define BATCH_SIZE 64  /* queries per batch; the replies must fit in the socket buffer */
-#define ANSWER_MAX 256 /* only the start of a reply is needed */
+#define LOOPBACK	1   /* ifindex of lo in every network namespace */
+#define BATCH_SIZE	64  /* queries per batch; the replies must fit in the socket buffer */
+#define ANSWER_MAX	256 /* only the start of a reply is needed */
+#define TIME_WAIT_TIMER 3   /* see sock_diag(7) */
 
 static struct nl *nl;
 
@@ -62,6 +63,24 @@ int local_socket(const struct loopback_pair *p)
 
 	err = err ?: nl_talk(nl, put_request(buf, p), found, &state);
 	return err < 0 && err != -ENOENT ? err : state;
+}
+
+static int found_time_wait(const struct nlmsghdr *nlh, void *is)
+{
+	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
+
+	*(bool *)is = m->idiag_timer == TIME_WAIT_TIMER;
+	return MNL_CB_OK;
+}
+
+bool local_socket_is_time_wait(const struct loopback_pair *p)
+{
+	char buf[REQUEST_SIZE] __attribute__((aligned(8)));
+	bool is = false;
+
+	if (nl || nl_open(NETLINK_SOCK_DIAG, 0, 0, &nl) == 0)
+		nl_talk(nl, put_request(buf, p), found_time_wait, &is);
+	return is;
 }
 
 static int found_any(const struct nlmsghdr *nlh, void *any)

@@ -17,6 +17,8 @@ int local_socket(const struct loopback_pair *p);
  * program or its peer has closed it.
  */
 uint64_t local_socket_cgroup(const struct loopback_pair *p);
+/* Return true if that socket is a time-wait socket, which a closed socket in the state FIN_WAIT2 is too. */
+bool local_socket_is_time_wait(const struct loopback_pair *p);
 /* Return true if a local socket accepts connections to this address. */
 bool local_listener(const struct loopback_end *at);
 /* Destroy the socket that sends in direction p, if the kernel permits it. */

@@ -173,7 +173,7 @@ static bool is_taken(int state)
 
 /*
  * `state` may be that of a reservation which an earlier entry has released. A request socket outlasts the
- * listener that left this node, so it is destroyed when the end returns.
+ * listener that left this node, so it is destroyed when the end returns. A restore replaces any time-wait socket.
  */
 static bool is_in_use(const struct loopback_pair *p, int state)
 {
@@ -181,7 +181,7 @@ static bool is_in_use(const struct loopback_pair *p, int state)
 		return false;
 	if (state == TCP_SYN_RECV && !local_listener(&p->from))
 		local_socket_destroy(p);
-	return is_taken(local_socket(p));
+	return is_taken(local_socket(p)) && !local_socket_is_time_wait(p);
 }
 
 /*

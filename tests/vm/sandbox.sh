@@ -102,7 +102,7 @@ mariadb()
 nats()
 {
 	on_all 'systemctl stop nats-server; echo "port: 4222" >/etc/nats-server.conf'
-	take_over nats-server nats-server
+	take_over nats-server nats-server --node n1 # no data directory ties it to a node
 	exercise "exec 3<>/dev/tcp/$VIP/4222; while printf 'PING\r\n' >&3 && read -r line <&3; do echo \$line; sleep 0.5; done" nats-server
 }
 

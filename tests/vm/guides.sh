@@ -8,9 +8,9 @@
 # and a local image that of the registry's. volumes/volume-backup.sh, volumes/volume-failover.sh and nfs.sh run the other sections.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
+parts readme volumes databases # before the helpers that need programs of the tree
 . "$TEST_TOP/tests/net/support/guides.sh"
 . "$TEST_TOP/tests/net/support/images/lib.sh"
-parts readme volumes databases
 
 on_all() { for node in n1 n2 n3; do on $node sh -ec "$1"; done; }
 

@@ -134,6 +134,25 @@ static void avoid_being_killed(void)
 	value_write(OOM_SCORE_ADJ_MIN, "/proc/self/oom_score_adj");
 }
 
+static void on_thread_death(int sig)
+{
+	_exit(1);
+}
+
+/*
+ * A stopped thread dies only with its process. The kernel reports the first thread's death only after the others have
+ * been reaped, so a remote call in that thread would wait forever. The tracer's exit releases all of them.
+ */
+static bool work_unless_killed(const struct paused_process *all, pause_work_fn *work, int *fds, int n)
+{
+	sigset_t deaths;
+
+	sigemptyset(&deaths);
+	sigaddset(&deaths, SIGCHLD);
+	sigprocmask(SIG_UNBLOCK, &deaths, NULL);
+	return work(all, fds, n);
+}
+
 static void __attribute__((noreturn)) run_child(pid_t pid, int parent, pause_work_fn *work, int *fds, int n)
 {
 	struct paused_process all = {pid};
@@ -145,7 +164,9 @@ static void __attribute__((noreturn)) run_child(pid_t pid, int parent, pause_wor
 	parent = dup2(parent, 3);
 	close_range(4, ~0U, 0);
 	sched_setscheduler(0, SCHED_RR, &(struct sched_param){.sched_priority = CKPT_RT_PRIORITY});
-	done = stop_all(&all) && work(&all, fds, n);
+	sigaction(SIGCHLD, &(struct sigaction){.sa_handler = on_thread_death, .sa_flags = SA_NOCLDSTOP},
+		  NULL);
+	done = stop_all(&all) && work_unless_killed(&all, work, fds, n);
 	resume_all(&all);
 	_exit(!done || fdpass_send(parent, "", 1, fds, n, 0) < 0);
 }

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Tests the child that stops the threads of a process. */
+#include <csignal>
+#include <gtest/gtest.h>
+#include <sys/wait.h>
+#include <thread>
+
+extern "C" {
+#include "ckpt/memory/pause.h"
+
+void ckpt_events_before_round(void)
+{
+}
+void blocked_syscall_prepare_restart(pid_t)
+{
+}
+}
+
+class Pause : public testing::Test {
+      protected:
+	pid_t process = 0;
+
+	void SetUp() override
+	{
+		int ready[2];
+		char byte;
+
+		if (geteuid())
+			GTEST_SKIP() << "suspending seccomp needs root";
+		ASSERT_EQ(pipe(ready), 0);
+		process = fork();
+		if (!process) {
+			for (int i = 0; i < 3; i++)
+				std::thread(pause).detach();
+			close(ready[1]);
+			pause();
+			_exit(1);
+		}
+		close(ready[1]);
+		ASSERT_EQ(read(ready[0], &byte, 1), 0);
+		close(ready[0]);
+		alarm(60); /* ends a test that hangs */
+	}
+	void TearDown() override
+	{
+		if (process > 0 && kill(process, SIGKILL) == 0)
+			waitpid(process, nullptr, 0);
+		alarm(0);
+	}
+};
+
+static bool has_four_threads(const struct paused_process *p, int *, int)
+{
+	return p->n == 4;
+}
+
+TEST_F(Pause, AllThreadsAreStopped)
+{
+	EXPECT_TRUE(pause_process_and_call(process, has_four_threads, nullptr, 0));
+	EXPECT_EQ(waitpid(process, nullptr, WNOHANG), 0);
+}
+
+/* A remote call waits in the same way. */
+static bool kill_and_await_first_thread(const struct paused_process *p, int *, int)
+{
+	kill(p->pid, SIGKILL);
+	return waitpid(p->pid, nullptr, __WALL) < 0;
+}
+
+TEST_F(Pause, AProcessThatIsKilledMeanwhileCanBeReaped)
+{
+	EXPECT_FALSE(pause_process_and_call(process, kill_and_await_first_thread, nullptr, 0));
+	EXPECT_EQ(waitpid(process, nullptr, 0), process);
+	process = 0;
+}

@@ -149,8 +149,9 @@ wait_for "an answer" 10 serves
 stop web
 
 step "placement rules apply, and localhost follows the application"
-# nc closes its side at once. By default, socat then waits only half a second for the reply.
-on n1 sh -c 'setsid socat -t 60 TCP-LISTEN:9000,bind=127.0.0.1,fork,reuseaddr "EXEC:echo from-n1" </dev/null >/dev/null 2>&1 &'
+# nc closes its side at once, after which socat sometimes drops the output of a child. The reply is therefore a file.
+on n1 sh -c 'echo from-n1 >/run/reply
+	setsid socat -U TCP-LISTEN:9000,bind=127.0.0.1,fork,reuseaddr OPEN:/run/reply </dev/null >/dev/null 2>&1 &'
 wait_for "the server on localhost" 10 on n1 nc -z 127.0.0.1 9000
 on n1 ssi-run --detach --name caller --nodes n1,n2 --image $IMAGES:busybox \
 	sh -c 'until [ -e /go ]; do usleep 50000; done; nc 127.0.0.1 9000; echo "nc: $?"; exec sleep 1000'

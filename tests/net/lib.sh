@@ -309,7 +309,7 @@ count_begin()
 }
 count_end()
 {
-	on client pkill -TERM -x count-client
+	on client pkill -TERM -x count-client || fail "the client has exited early: $(cat "$TMP/count.err")"
 	wait $COUNTER || fail "connections broke: $(cat "$TMP/count.err") $(tail -n 1 "$TMP/count")"
 	tail -n 1 "$TMP/count"
 }

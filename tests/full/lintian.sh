@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # alone
-# Verify that the packages build reproducibly and that lintian reports nothing except one known override.
+# Verify that the packages build reproducibly and that lintian reports nothing except the two overrides.
 . "${TEST_TOP:?}/tests/lib.sh"
 . "$TEST_TOP/tests/net/support/packages.sh"
 
@@ -10,7 +10,8 @@ look()
 	{ apt-get -qq update && apt-get -qq -y install --no-install-recommends lintian; } >/tmp/lintian.log 2>&1 </dev/null ||
 		fail "cannot install lintian: $(tail -n 5 /tmp/lintian.log)"
 	lintian --allow-root --show-overrides "$TEST_O"/deb/*.deb | tee /tmp/said
-	assert_eq "$(grep -v '^N:' /tmp/said)" 'O: netssi: statically-linked-binary [usr/libexec/netssi/ssi-init]' "lintian output"
+	assert_eq "$(grep -v '^N:' /tmp/said | sort)" 'O: netssi: statically-linked-binary [usr/libexec/netssi/ssi-init]
+O: netssi: uses-dpkg-database-directly [usr/bin/ssi-run]' "lintian output"
 }
 
 case ${1-} in

@@ -124,6 +124,8 @@ int move_target_register_handlers(struct netd *n);
 void move_target_on_record_changed(struct netd *n, const char *app, const struct migration_record *m);
 void move_target_on_record_removed(struct netd *n, const char *app, const struct migration_record *m);
 void move_target_reconcile_with_record(struct netd *n, const char *app, const struct migration_record *m);
+/* Removes the resume tokens of the migrations that were aborted while netd was not running. */
+void move_target_remove_stale_tokens(struct netd *n);
 /* Finish all incoming migrations whose records were removed without a notification. */
 void move_target_finish_all_unrecorded(struct netd *n);
 /* The application's supervisor is ready for the images. Returns false if no migration is waiting for it. */

@@ -221,4 +221,5 @@ void moves_reconcile_with_records(struct netd *n)
 		settle_record(n, app, &m);
 	}
 	supervisors_for_each(apps_get_supervisor_connections(n->apps), n, settle_by_name);
+	move_target_remove_stale_tokens(n);
 }

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/util/dirs.h"
 #include "userland/netd/moves/move_images.h"
 #include "move_target.h"
 #include "userland/lib/util/cleanup.h"
@@ -73,6 +74,33 @@ void move_target_remove_resume_token(struct move_target *t)
 {
 	unlink(token_of(t).path);
 	unlink(token_withdrawn(t).path);
+}
+
+/* Sets `app` from the name of a token. Returns false for any other name. */
+static bool parse_token_name(const char *name, char app[APP_NAME_MAX])
+{
+	const char *id = strrchr(name, '.');
+	int at = 0;
+
+	sscanf(name, ".run.%n", &at);
+	sscanf(name, ".undone.%n", &at);
+	return at && id > name + at &&
+	       snprintf(app, APP_NAME_MAX, "%.*s", (int)(id - name - at), name + at) < APP_NAME_MAX;
+}
+
+/* The copy of an application that is assigned to this node may be about to take its token. */
+void move_target_remove_stale_tokens(struct netd *n)
+{
+	char app[APP_NAME_MAX];
+	struct app_record v;
+
+	dir_each(e, opendir(MOVE_IMAGE_DIR)) {
+		if (!parse_token_name(e.name, app) || tables_read_migration_record(&n->sets, app, NULL, NULL))
+			continue;
+		if (!tables_read_app_record(&n->sets, app, &v, NULL) ||
+		    v.node != member_own_node_number(n->member))
+			unlinkat(dirfd(e.stream), e.name, 0);
+	}
 }
 
 static bool copy_has_token(const struct move_target *t)

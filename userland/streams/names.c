@@ -27,8 +27,9 @@
 #define POLL_MS	    100	 /* polling interval; the kernel has no event for new listeners */
 #define CPU_DIVISOR 50	 /* polling uses at most 1/50 of a CPU */
 #define SETTLE_MS   1000 /* keep rescanning, since a server may chmod its socket after listen() */
-#define NONE_MS	    5000 /* retry interval for a home node that does not exist */
-#define NAMES_MAX   (1 << 20)
+#define NONE_MS \
+	250 /* retry interval for an absent home node, which lacks the application's sockets until it is asked */
+#define NAMES_MAX (1 << 20)
 
 /* ---- on the home node ---- */
 
@@ -209,6 +210,8 @@ int names_take(struct carrier *c, const struct frame *f)
 	bytes_add(&c->names, f->data, f->len);
 	if (f->number)
 		return 0;
+	if (!strcmp(c->node, away_app_home_of(c->app->name)))
+		away_app_note_home_is_present(c->app->name);
 	err = apply_list(c->app->name, c->names.data, c->names.len);
 	bytes_drop(&c->names, c->names.len);
 	return err < 0 ? -EPROTO : 0; /* the carrier is closed, and the home node then resends the list */

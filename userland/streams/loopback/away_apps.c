@@ -30,6 +30,7 @@ struct guest {
 	uint64_t cgroup;
 	struct watch supervisor; /* idle connection, watched only for hangup */
 	int64_t again_ms;	 /* earliest time to query the home node for its listeners */
+	bool home_is_absent;
 };
 
 static LIST_HEAD(, guest) guests = LIST_HEAD_INITIALIZER(guests);
@@ -190,7 +191,18 @@ bool away_app_defer_query(const char *app, const char *home, int64_t again_ms)
 	if (!g || strcmp(away_app_home(g->home), home))
 		return false;
 	g->again_ms = again_ms;
+	if (g->home_is_absent)
+		return false;
+	g->home_is_absent = true;
 	return true;
+}
+
+void away_app_note_home_is_present(const char *app)
+{
+	struct guest *g = find(app);
+
+	if (g)
+		g->home_is_absent = false;
 }
 
 static void supervisor_ended(void *of, uint32_t events)

@@ -39,9 +39,10 @@ void away_apps_ask_serves(void);
 /* Call fn for each application with a remote home, unless away_app_defer_query() has deferred it. */
 void away_apps_ask(int64_t now_ms, void (*fn)(const char *app, const char *home));
 /*
- * Defer the next query to the application's home node until again_ms. Return false if the application is
- * not here or has a different home.
+ * The application's home node is absent, so defer the next query until again_ms. Return false if that was known
+ * already, or if the application is not here or has a different home.
  */
 bool away_app_defer_query(const char *app, const char *home, int64_t again_ms);
+void away_app_note_home_is_present(const char *app);
 
 #endif

@@ -37,6 +37,7 @@
 #include "task_state.lskel.h"
 #include "tcp_connections.lskel.h"
 #include "unix_access.skel.h"
+#include "worker_state.lskel.h"
 
 static int load(const char *name, const void *(*elf_bytes)(size_t *size))
 {
@@ -115,6 +116,7 @@ int main(void)
 	PROBE_LIGHT(aio_requests, "fail", "applications cannot be migrated or checkpointed");
 	PROBE_LIGHT(tcp_connections, "warn", "migrations with many connections are slow");
 	PROBE_LIGHT(open_sockets, "warn", "the freeze of an application with many sockets is longer");
+	PROBE_LIGHT(worker_state, "warn", "the freeze of an application with many processes is longer");
 	PROBE_LIGHT(deadlines, "warn", "timed waits start again after a migration");
 	PROBE_LIGHT(file_writes, "warn",
 		    "changed files of a data directory are read completely during the freeze");

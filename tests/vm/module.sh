@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 600
 # nodes: 1
-# Verifies that netd warns and works without ssi_core if the loaded module is from another release, as after
-# an upgrade, and that the matching module can replace it under traffic. Also verifies that `netctl check`
+# Verifies that netd replaces an ssi_core from another release under traffic, as after an upgrade, and that it warns
+# and works without the module if the installed one is from that release too. Also verifies that `netctl check`
 # diagnoses kernels that cannot load or fully use the module.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -39,13 +39,21 @@ on client /share/count-client -i 20 $VIP >"$TMP/count" 2>"$TMP/count.err" </dev/
 COUNTER=$!
 wait_for "the client counts" 20 counting
 
-step "load the mismatched module, pinned by a queue device from an earlier netd"
+step "netd replaces the mismatched module, although a queue device from an earlier netd pins it"
 on n1 systemctl stop netd
 on n1 sh -c 'rm /sys/fs/bpf/netssi/links/dip_claim_*; ip link del ssi-hold'
 wait_for "the module can be unloaded" 20 unload
 on n1 insmod /share/ssi_core.ko
 on n1 ip link add ssi-hold type ssi_hold
 assert_fails 1 unload
+on n1 systemctl start netd
+mode_is ssi_core synchronous
+on n1 journalctl -u netd | has 'reloaded the module ssi_core'
+
+step "the installed module is mismatched too"
+on n1 systemctl stop netd
+on n1 netd --unload-core
+put
 on n1 systemctl start netd
 mode_is tap asynchronous
 assert_eq "$(check_says)" warn
@@ -54,7 +62,8 @@ on n1 journalctl -u netd | has 'from another release, queueing packets in netd'
 try_listen 7001
 
 step "replace it with the matching module"
-wait_for "the mismatched module can be unloaded" 20 unload
+cp "$TEST_O/kmod/ssi_core.ko" "$share/"
+put
 on n1 systemctl restart netd
 mode_is ssi_core synchronous
 assert_eq "$(check_says)" ok

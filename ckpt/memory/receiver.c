@@ -9,6 +9,7 @@
 #include <stdarg.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 
 #include "ckpt/images/compress.h"
@@ -21,6 +22,7 @@
 #define DRAIN_MS    2000
 
 struct receiver {
+	bool had_huge_pages; /* this process had not disabled them */
 	int stream, posix_dir;
 	struct memory_stream_frame_header frame;
 	struct received_memory_area *areas, *area; /* all of them, and the one that the frame names */
@@ -228,6 +230,13 @@ static int free_pages(struct receiver *r)
 	return madvise(r->area->base + at, len, MADV_DONTNEED) < 0 ? cannot_store(r) : 0;
 }
 
+/* With the policy "always", the first page of a sparse block would take 2 MB. MADV_NOHUGEPAGE would leave a flag. */
+static void allow_huge_pages(const struct receiver *r, bool allow)
+{
+	if (r->had_huge_pages)
+		prctl(PR_SET_THP_DISABLE, !allow, 0, 0, 0);
+}
+
 /*
  * fork() and mremap() then handle one page table entry instead of 512. MADV_HUGEPAGE would leave a flag on the
  * application's mapping. A failure only makes the restore slower.
@@ -239,8 +248,10 @@ static int collapse(struct receiver *r)
 	if (r->area->segment || r->frame.first % MEMORY_HUGE_PAGES || r->frame.count != MEMORY_HUGE_PAGES)
 		return malformed(r);
 	at = r->area->base + r->frame.first * MEMORY_PAGE;
+	allow_huge_pages(r, true);
 	madvise(at, MEMORY_PAGE, MADV_POPULATE_WRITE);
 	madvise(at, MEMORY_HUGE, MADV_COLLAPSE);
+	allow_huge_pages(r, false);
 	return 0;
 }
 
@@ -370,6 +381,8 @@ int memory_receive_stream(int stream, int posix_dir, struct received_memory_area
 	r->posix_dir = posix_dir;
 	r->areas = areas;
 	r->reply.abilities = MEMORY_RESHAPES | (overcommit_is_allowed() ? MEMORY_OVERCOMMITS : 0);
+	r->had_huge_pages = prctl(PR_GET_THP_DISABLE, 0, 0, 0, 0) == 0;
+	allow_huge_pages(r, false);
 	while (!err && r->frame.type != MEMORY_END) {
 		err = transfer(r, &r->frame, sizeof(r->frame), POLLIN);
 		if (!err && (r->frame.area >= MEMORY_AREAS || r->frame.len > sizeof(r->payload)))
@@ -379,6 +392,7 @@ int memory_receive_stream(int stream, int posix_dir, struct received_memory_area
 		r->area = &areas[r->frame.area];
 		err = transfer(r, &r->payload, r->frame.len, POLLIN) ?: apply(r);
 	}
+	allow_huge_pages(r, true);
 	if (*r->reply.error)
 		report_error(r);
 	return err;

@@ -15,14 +15,18 @@ redis n1
 wait_for "an answer" 20 answers
 before=$(anonymous_kb n1)
 
-# Redis gets two huge pages before it disables them, so only its first migration needs pre-copy.
-step "a process that has disabled huge pages does not grow, and a small one needs no pre-copy"
+# Redis gets two huge pages before it disables them. Each further one would add nearly 2 MB.
+step "a process with sparse memory does not grow, and an idle one needs only one iteration of pre-copy"
 on n1 netctl migrate redis-server n2
 kept=$(kept_programs)
 for node in n1 n2; do
-	assert_eq "$(get n1 "migrate redis-server $node" '.[0].rounds')" 1 "iterations, including the freeze"
-	assert [ "$(anonymous_kb $node)" -lt "$before" ]
+	assert [ "$(get n1 "migrate redis-server $node" '.[0].rounds')" -le 2 ] # including the freeze
+	assert [ "$(anonymous_kb $node)" -lt $((before + 512)) ]
 done
+
+step "a process with less than 4 MB needs no pre-copy"
+on n1 ssi-run --detach sleep 1d
+assert_eq "$(get n1 "migrate sleep n2" '.[0].rounds')" 1 "iterations, including the freeze"
 
 step "a node verifies the programs only once"
 assert_eq "$(kept_programs)" "$kept" "the IDs of the pinned programs"

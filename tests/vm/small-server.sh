@@ -24,10 +24,10 @@ for node in n1 n2; do
 	assert [ "$(anonymous_kb $node)" -lt $((before + 512)) ]
 done
 
-step "a process with less than 4 MB needs no pre-copy"
-on n1 ssi-run --detach sleep 1d
-assert_eq "$(get n1 "migrate sleep n2" '.[0].rounds')" 1 "iterations, including the freeze"
-
 step "a node verifies the programs only once"
 assert_eq "$(kept_programs)" "$kept" "the IDs of the pinned programs"
 assert answers
+
+step "a process with less than 4 MB needs no pre-copy"
+on n1 ssi-run --detach sleep 1d
+assert_eq "$(get n1 "migrate sleep n2" '.[0].rounds')" 1 "iterations, including the freeze"

@@ -20,10 +20,11 @@ boot() { cluster kill client && LAYER=$1 cluster start client; }
 on client modprobe ssi_core
 loads_all_but ''
 
-# claim_hooks calls ssi_core, which the other kernels lack here. loopback_pending calls a function of Linux 6.8.
+# claim_hooks calls ssi_core, which the other kernels lack here. loopback_pending calls a function of Linux 6.8, and
+# worker_state reads a field of Linux 6.9.
 fetch_oldest_kernel
 boot "$OLDEST"
-loads_all_but 'claim_hooks|loopback_pending'
+loads_all_but 'claim_hooks|loopback_pending|worker_state'
 fetch_kernel
 boot "$BACKPORT"
 loads_all_but claim_hooks

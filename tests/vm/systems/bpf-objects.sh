@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
-# nodes: client
+# nodes: 0
 # Loads every BPF object on Linux 6.12, on Linux 6.1 and on the backports kernel.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -17,6 +17,7 @@ loads_all_but()
 }
 boot() { cluster kill client && LAYER=$1 cluster start client; }
 
+CLIENT_MEMORY=800 cluster up --nodes 0 --owner $$ # the backports kernel runs out of the default
 on client modprobe ssi_core
 loads_all_but ''
 

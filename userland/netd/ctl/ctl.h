@@ -171,8 +171,8 @@ json_t *ctl_time_to_json(uint64_t unix_ms);
 void ctl_json_set_time_field(json_t *o, const char *key, uint64_t unix_ms);
 
 /*
- * Publish an event for `netctl watch`, e.g. ctl_publish(c, "port", obj). Steals the reference. Events
- * published before ctl_server_set_ready() are dropped.
+ * Publish an event for `netctl watch`, e.g. ctl_publish_event_to_watchers(c, "port", obj).
+ * Steals the reference. Events published before ctl_server_set_ready() are dropped.
  */
 void ctl_publish_event_to_watchers(struct ctl_server *c, const char *kind, json_t *object);
 

@@ -230,7 +230,11 @@ static int free_pages(struct receiver *r)
 	return madvise(r->area->base + at, len, MADV_DONTNEED) < 0 ? cannot_store(r) : 0;
 }
 
-/* With the policy "always", the first page of a sparse block would take 2 MB. MADV_NOHUGEPAGE would leave a flag. */
+/*
+ * With the policy "always", the first page of a sparse block would take 2 MB. MADV_NOHUGEPAGE would leave a flag.
+ * Huge pages stay disabled after the stream, or khugepaged would fill such a block before the restore. Each
+ * restored process gets its own setting (ckpt/preload/huge_pages.c).
+ */
 static void allow_huge_pages(const struct receiver *r, bool allow)
 {
 	if (r->had_huge_pages)
@@ -392,7 +396,6 @@ int memory_receive_stream(int stream, int posix_dir, struct received_memory_area
 		r->area = &areas[r->frame.area];
 		err = transfer(r, &r->payload, r->frame.len, POLLIN) ?: apply(r);
 	}
-	allow_huge_pages(r, true);
 	if (*r->reply.error)
 		report_error(r);
 	return err;

@@ -8,6 +8,7 @@
 reuse_cluster 2
 
 anonymous_kb() { on "$1" sh -c 'awk "/^RssAnon/ { print \$2 }" /proc/$(pgrep -x redis-server)/status'; }
+scan_every() { on "$2" sh -c "echo $1 >/sys/kernel/mm/transparent_hugepage/khugepaged/scan_sleep_millisecs"; }
 kept_programs() { on n2 sh -ec 'for pin in /sys/fs/bpf/netssi-kept-*; do bpftool -j prog show pinned $pin; done' | jq -se 'map(.id)'; }
 
 on n1 grep -qF '[always]' /sys/kernel/mm/transparent_hugepage/enabled
@@ -17,12 +18,14 @@ before=$(anonymous_kb n1)
 
 # Redis gets two huge pages before it disables them. Each further one would add nearly 2 MB.
 step "a process with sparse memory does not grow, and an idle one needs only one iteration of pre-copy"
+each_node scan_every 50 # khugepaged then finds every block that is unprotected during a restore
 on n1 netctl migrate redis-server n2
 kept=$(kept_programs)
 for node in n1 n2; do
 	assert [ "$(get n1 "migrate redis-server $node" '.[0].rounds')" -le 2 ] # including the freeze
 	assert [ "$(anonymous_kb $node)" -lt $((before + 512)) ]
 done
+each_node scan_every 10000
 
 step "a node verifies the programs only once"
 assert_eq "$(kept_programs)" "$kept" "the IDs of the pinned programs"

@@ -86,7 +86,7 @@ static int pack_data(struct ckpt_job *j)
 	int err;
 
 	if (j->data_stream)
-		return data_dirs_mark_streamed(j->dir, j->error);
+		return data_dirs_write_stream_marker_to_images(j->dir, j->error);
 	err = j->rounds ? data_dirs_archive_precopy_round(j->dir, j->dir, migrated_dirs(j), false, true,
 							  j->error)
 			: data_dirs_archive_to_images(j->dir, migrated_dirs(j), j->error);
@@ -157,7 +157,7 @@ int ckpt_dump_app(struct ckpt_job *j)
 
 	ckpt_events_before_dump(j, running);
 	find_watched(j, running);
-	memory_tracker_set_criu_env(j->flags_reader);
+	memory_tracker_pass_flags_reader_to_criu(j->flags_reader);
 	if (j->workers)
 		setenv(WORKERS_ENV, "1", 1);
 	aio_set_bpf_counter_program(j->aio_counter);
@@ -170,7 +170,7 @@ int ckpt_dump_app(struct ckpt_job *j)
 	err = err ?: app_volume_flush(true, j->error) ?: app_volume_flush(true, j->error);
 	err = err ?: j->reached(j, CKPT_READY);
 	if (!err) {
-		criu_raise_priority(&criu);
+		criu_set_realtime_priority(&criu);
 		j->frozen_at_ms = realtime_ms();
 	}
 	/* CRIU freezes all processes here. */

@@ -61,7 +61,7 @@ struct ckpt_job {
 	bool workers;	/* dump: hide worker processes from CRIU; see workers/workers.h */
 	/* -1, or in a dump the socket to the tracker, and in a restore the memory stream; see tracker.h */
 	int memory;
-	unsigned int flags_reader; /* dump: for memory_tracker_set_criu_env() */
+	unsigned int flags_reader; /* dump: for memory_tracker_pass_flags_reader_to_criu() */
 	unsigned int aio_counter;  /* dump, pre-copy: for aio_set_bpf_counter_program() */
 	int lo_block;		   /* dump: fd that controls the loopback block (lib/loaders/lo_block.h) */
 	bool plain_fds;		   /* dump: ckpt_events_need_fds() was false */

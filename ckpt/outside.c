@@ -53,7 +53,7 @@ static void forget_peers(void)
 {
 	json_decref(late_peers);
 	late_peers = NULL;
-	ckpt_node_socket_table_free(take_ptr(node_sockets));
+	ckpt_node_inet_socket_table_free(take_ptr(node_sockets));
 }
 
 static void inspect_peers(const struct ckpt_supervisor_context *o, const pid_t *pids)
@@ -63,9 +63,10 @@ static void inspect_peers(const struct ckpt_supervisor_context *o, const pid_t *
 
 	forget_peers();
 	fastpath_skip_exported_fds_in_scans(fast == FAST_UNUSED ? NULL : pids, o->dir);
-	late_peers = ckpt_find_external_conn_blockers(pids, node ?: ckpt_node_socket_table_read(), relayed);
+	late_peers =
+		ckpt_find_external_conn_blockers(pids, node ?: ckpt_node_inet_socket_table_read(), relayed);
 	fds_iteration_filter_clear();
-	loopback_conns_detach_on_source(relayed, o->streams, o->dir, o->relays_pending);
+	loopback_conns_queue_packets_on_source(relayed, o->streams, o->dir, o->relays_pending);
 	json_decref(relayed);
 }
 
@@ -84,11 +85,11 @@ struct ckpt_fd_list *ckpt_list_fds_except_exported_conns(const struct ckpt_super
 
 int ckpt_dump_prepare(const struct ckpt_supervisor_context *o, const pid_t *pids, char *const *data)
 {
-	int err = ckpt_save_log_and_pid_file_list(pids, data, o->dir);
+	int err = ckpt_save_log_pid_and_lock_file_list(pids, data, o->dir);
 	struct fastpath_socket_counts n;
 
 	err = err ?: ckpt_thread_sched_attrs_save(pids, o->dir) ?: home_sockets_save_list_to_images(pids, o->streams, o->home, data, o->dir);
-	err = err ?: socket_state_prepare_dump(o->dir);
+	err = err ?: socket_state_create_empty_file_for_dump(o->dir);
 	if (err < 0)
 		return err;
 	ckpt_socket_options_read_defaults();
@@ -96,7 +97,7 @@ int ckpt_dump_prepare(const struct ckpt_supervisor_context *o, const pid_t *pids
 	ckpt_tasks_load_bpf_programs();
 	forget_peers();
 	fast = o->fastpath && o->tcp != CKPT_TCP_CLOSED &&
-			       (o->workers || fastpath_has_enough_connections(pids, &n))
+			       (o->workers || fastpath_meets_connection_threshold(pids, &n))
 		       ? FAST_CHOSEN
 		       : FAST_UNUSED;
 	fast_sockets = 0;
@@ -127,7 +128,7 @@ void ckpt_dump_inspect_frozen_processes(const struct ckpt_supervisor_context *o,
 	/* Which sockets remain for CRIU is not known yet in these cases. */
 	if (fast != FAST_UNUSED) {
 		forget_peers();
-		node_sockets = ckpt_node_socket_table_read();
+		node_sockets = ckpt_node_inet_socket_table_read();
 		return;
 	}
 	inspect_peers(o, pids);
@@ -169,8 +170,8 @@ static int save_sockets(const struct ckpt_supervisor_context *o, const struct ck
 {
 	bool written = ckpt_socket_options_save(all, o->dir) == 0 &&
 		       socket_nonlocal_addresses_save(all, o->dir) == 0 &&
-		       ckpt_socket_queues_save(all, o->dir, o->accepts,
-					       loopback_conns_store_unaccepted_if_relayed) == 0;
+		       ckpt_save_datagrams_and_unaccepted_conns(
+			       all, o->dir, o->accepts, loopback_conns_store_unaccepted_if_relayed) == 0;
 	int err = loopback_conns_send_unaccepted_to_relay(o->streams, o->dir, error);
 
 	if (err || written)
@@ -185,7 +186,7 @@ static int save_extra_state(const struct ckpt_supervisor_context *o, const struc
 	int err = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_check_no_fds_in_flight(all, error) : 0;
 
 	err = err ?: socket_state_save(all, o->dir, o->streams, error);
-	err = err ?: loopback_conns_get_detach_result(error) ?: keep_pipes(o, all, stdio, error);
+	err = err ?: loopback_conns_get_source_queueing_result(error) ?: keep_pipes(o, all, stdio, error);
 	if (!err) {
 		dump_losses.listeners = unix_listeners_hand_over_to_relay(all, o->streams, o->home, o->dir);
 		dump_losses.senders = socket_state_loses_sender_addresses();
@@ -196,7 +197,7 @@ static int save_extra_state(const struct ckpt_supervisor_context *o, const struc
 static int count_fast_sockets(const struct ckpt_supervisor_context *o, const pid_t *pids,
 			      char error[CKPT_ERROR_MAX])
 {
-	int n = fast == FAST_UNUSED ? 0 : fastpath_verify_fd_counts(pids, o->dir, error);
+	int n = fast == FAST_UNUSED ? 0 : fastpath_verify_no_fds_lost_since_export(pids, o->dir, error);
 
 	fast_sockets = n < 0 ? 0 : n;
 	return n < 0 ? n : 0;
@@ -214,7 +215,7 @@ int ckpt_dump_verify_and_save_non_criu_state(const struct ckpt_supervisor_contex
 		return n == -EOPNOTSUPP ? -EAGAIN : n; /* the module accepted all sockets in the check */
 	all = ckpt_list_fds_except_exported_conns(o, of_criu);
 	n = count_fast_sockets(o, of_criu, error)
-		    ?: (o->tcp == CKPT_TCP_MODULE ? n : ckpt_count_tcp_connections(all, error));
+		    ?: (o->tcp == CKPT_TCP_MODULE ? n : ckpt_count_and_check_tcp_connections(all, error));
 	err = n < 0 ? n
 		    : ckpt_verify_images_match_processes(CKPT_AFTER_DUMP, of_criu, all, o->dir, o->tcp,
 							 error);
@@ -276,12 +277,12 @@ void ckpt_dump_resume_conns_after_abort(const struct ckpt_supervisor_context *o,
 	dump_losses = (struct dump_losses){0};
 	ckpt_close_held_unaccepted_conns(true);
 	unblock_loopback(o, pids);
-	if (socket_state_put_back_errors(pids, o->dir) < 0)
+	if (socket_state_restore_errors_after_abort(pids, o->dir) < 0)
 		o->lost("pending errors of UDP sockets were lost", 0, RESTART_IF_STUCK);
-	if (o->tcp != CKPT_TCP_MODULE || ckpt_conns_resume(pids, 0, error) >= 0)
+	if (o->tcp != CKPT_TCP_MODULE || ckpt_conns_activate(pids, 0, error) >= 0)
 		return;
 	o->lost(error, 0, RECONNECT);
-	ckpt_tcp_repair_disable(pids);
+	ckpt_tcp_repair_disable_on_all_conns(pids);
 }
 
 /* ---- restore ---------------------------------------------------------------------------------------- */
@@ -311,7 +312,7 @@ static void advance_clocks(const struct ckpt_supervisor_context *o, const struct
 int ckpt_restore_verify_and_import_conns(const struct ckpt_supervisor_context *o, const pid_t *pids,
 					 const struct ckpt_fd_list *all, char error[CKPT_ERROR_MAX])
 {
-	int err = fastpath_verify_fd_counts(pids, o->dir, error);
+	int err = fastpath_verify_no_fds_lost_since_export(pids, o->dir, error);
 
 	err = err < 0 ? err
 		      : ckpt_verify_images_match_processes(CKPT_AFTER_RESTORE, pids, all, o->dir, o->tcp,
@@ -354,7 +355,7 @@ static void activate_connections(const struct ckpt_supervisor_context *o)
 	_free_ pid_t *pids = o->pids();
 	char error[CKPT_ERROR_MAX];
 
-	if (ckpt_conns_resume(pids, (uint32_t)frozen_ms(o) + CLOCK_SLACK_MS, error) < 0)
+	if (ckpt_conns_activate(pids, (uint32_t)frozen_ms(o) + CLOCK_SLACK_MS, error) < 0)
 		o->lost(error, 0, RECONNECT);
 }
 
@@ -388,8 +389,8 @@ void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o)
 		activate_passed(o);
 }
 
-void ckpt_restore_sched_after_resume(const pid_t *pids, const char *dir)
+void ckpt_restore_sched_attrs_after_resume(const pid_t *pids, const char *dir)
 {
-	ckpt_set_app_realtime_priority(pids, false);
+	ckpt_set_frozen_app_rt_priority_boost(pids, false);
 	ckpt_thread_sched_attrs_restore(pids, dir);
 }

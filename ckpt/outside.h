@@ -13,7 +13,7 @@
  *   restore  restored, frozen  CKPT_HELD   ckpt_restore_verify_and_import_conns(), ckpt_restore_sockopts_and_tcp_clocks()
  *            about to resume               ckpt_restore_activate_connections()
  *                              CKPT_RUNS
- *   both     running                       ckpt_restore_sched_after_resume()
+ *   both     running                       ckpt_restore_sched_attrs_after_resume()
  *
  * Errors are negative errnos, with a message in `error` where that parameter exists. PID lists hold host
  * PIDs and are 0-terminated.
@@ -103,6 +103,6 @@ void ckpt_restore_sockopts_and_tcp_clocks(const struct ckpt_supervisor_context *
 void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o);
 
 /* Restores the scheduling attributes of the threads once the processes are running. */
-void ckpt_restore_sched_after_resume(const pid_t *pids, const char *dir);
+void ckpt_restore_sched_attrs_after_resume(const pid_t *pids, const char *dir);
 
 #endif

@@ -13,10 +13,10 @@
  * Forks with this PID in the innermost namespace, or with the next free one, so that CRIU stays clear of
  * the application's PIDs. Returns -errno on failure.
  */
-pid_t ckpt_fork_with_pid(pid_t pid);
+pid_t ckpt_fork_with_pid_or_next_free(pid_t pid);
 
 /* Returns a thread's state as ps(1) shows it, or 'X' if it has exited. */
-char ckpt_process_state(pid_t tid);
+char ckpt_thread_state_letter(pid_t tid);
 /* Returns the tracer of the first process, normally CRIU, or 0. */
 pid_t ckpt_find_tracer(const pid_t *pids);
 bool ckpt_first_process_is_traced(const pid_t *pids);
@@ -30,7 +30,7 @@ bool ckpt_all_threads_are_traced(const pid_t *pids);
 #define CKPT_RT_PRIORITY_FROZEN 1
 #define CKPT_RT_PRIORITY	2
 /* Boosts all threads to CKPT_RT_PRIORITY_FROZEN, or removes the boost. */
-void ckpt_set_app_realtime_priority(const pid_t *pids, bool on);
+void ckpt_set_frozen_app_rt_priority_boost(const pid_t *pids, bool on);
 /* Prefaults the caller's stack and heap before the freeze begins. */
 void ckpt_prefault_own_stack_and_heap(void);
 /*

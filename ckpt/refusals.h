@@ -72,17 +72,17 @@ json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data);
  *
  * ckpt_find_external_conn_blockers() returns the ckpt_find_blockers() refusals for connections to outside programs that cannot be
  * relayed; the caller frees them. If `follow` is not NULL, it receives the relayable connections in the
- * format of loopback_conns_detach_on_source(). It takes `node`, which is the result of ckpt_node_socket_table_read().
+ * format of loopback_conns_queue_packets_on_source(). It takes `node`, which is the result of ckpt_node_inet_socket_table_read().
  *
  * ckpt_check_no_new_mounts() returns -errno with a message in `error` if the program has mounted a file system
  * since ckpt_find_blockers(), because that mount would be lost.
  */
 struct inet_socket_table;
-struct inet_socket_table *ckpt_node_socket_table_read(void);
-void ckpt_node_socket_table_free(struct inet_socket_table *node);
+struct inet_socket_table *ckpt_node_inet_socket_table_read(void);
+void ckpt_node_inet_socket_table_free(struct inet_socket_table *node);
 json_t *ckpt_find_external_conn_blockers(const pid_t *pids, struct inet_socket_table *node, json_t *follow);
 int ckpt_check_no_new_mounts(const pid_t *pids, char error[CKPT_ERROR_MAX]);
 /* Returns the notes of the checks during the freeze, or NULL if there are none. The caller frees them. */
-json_t *ckpt_load_freeze_check_notes(const char *images);
+json_t *ckpt_load_notes_of_checks_in_freeze(const char *images);
 
 #endif

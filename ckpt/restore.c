@@ -76,7 +76,7 @@ static int patch_images(struct ckpt_job *j)
 	if (err < 0)
 		snprintf(j->error, sizeof(j->error), "cannot read the process images: %s", strerror(-err));
 	else
-		ckpt_patch_poll_timeouts(j->dir);
+		ckpt_patch_interrupted_polls_in_images(j->dir);
 	return err ?: ckpt_events_patch(j);
 }
 
@@ -90,7 +90,7 @@ static int place_directories(struct ckpt_job *j, pid_t *syncs)
 
 	if (!j->copy_data || !*j->data)
 		return 0;
-	if (!data_dirs_is_marked_streamed(j->dir))
+	if (!data_dirs_images_have_stream_marker(j->dir))
 		err = j->rounds ? data_dirs_apply_precopy_round(j->dir, j->data, false, true, j->error)
 				: data_dirs_extract_to_staging(j->dir, j->data, j->error);
 	err = err ?: data_hardlinks_restore_across_dirs(j->dir, j->data, j->error) ?: j->reached(j, CKPT_UNPACKED);
@@ -112,7 +112,7 @@ static int fix_names(struct ckpt_job *j)
 
 	err = err ?: workers_resolve_target_file_paths(j->dir, migrated_dirs(j), j->program, j->error);
 	if (!err && j->streams &&
-	    (err = unix_listeners_mark_criu_external(j->dir, j->streams)
+	    (err = unix_listeners_mark_external_in_images(j->dir, j->streams)
 			   ?: external_pipes_patch_images(j->dir)) < 0)
 		snprintf(j->error, sizeof(j->error), "cannot update the sockets and pipes in the images: %s",
 			 strerror(-err));
@@ -243,7 +243,7 @@ int ckpt_restore_app(struct ckpt_job *j)
 			 strerror(errno));
 		return -EAGAIN;
 	}
-	err = rootfs_prepare_mounts(j->error);
+	err = rootfs_mount_data_independent_parts(j->error);
 	if (err)
 		return err;
 	rootfs_load_files_into_page_cache(j->executed);
@@ -263,14 +263,14 @@ int ckpt_restore_app(struct ckpt_job *j)
 		err = dev_shm_extract_from_images(j->dir, j->error);
 	err = err ?: patch_images(j) ?: home_sockets_create_proxies(j);
 	err = err ?: ckpt_create_target_runtime_files(j->dir, j->error);
-	err = err ?: place_directories(j, &syncs) ?: rootfs_mount(j->error) ?: sandbox_bind_mounts(j->error);
+	err = err ?: place_directories(j, &syncs) ?: rootfs_mount_volume_and_assemble_root(j->error) ?: sandbox_bind_mounts(j->error);
 	err = err ?: fix_names(j) ?: ckpt_check_file_locks_available(j->dir, j->error);
 	err = err ?: peercred_plan_build_from_images(j->dir, criu.pid, j->error);
 	err = err ?: fastpath_restore_begin_connecting(j->dir, j->tcp, j->error);
 	if (!err)
-		criu_raise_priority(&criu);
+		criu_set_realtime_priority(&criu);
 	err = err ?: mount_nested_proc(j, &criu);
-	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_wait_for_connections(j->error);
+	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_await_sockets_installed(j->error);
 	err = err ?: ckpt_events_load(j);
 	/*
 	 * The processes are restored and stopped. Once their data is on disk, they wait until this node

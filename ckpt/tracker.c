@@ -50,7 +50,7 @@ static pid_t *pids_without_workers(void)
 {
 	pid_t *pids = must(hooks.pids());
 
-	workers_remove_from_pid_list(pids);
+	workers_filter_out_of_pid_list(pids);
 	return pids;
 }
 
@@ -72,11 +72,11 @@ void memory_tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader,
 	for_sender.progress = hooks.progress;
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* each process takes several fds */
 		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
-	shm_segment_init_lookup(ipc_init);
+	shm_segment_init_dev_shm_and_device_ids(ipc_init);
 	memory_sender_begin_stream(stream, &for_sender);
 	memory_sender_send_control_frame(
 		MEMORY_SYNC); /* the target may be slow to start, and a stream that nobody reads times out */
-	private_memory_start_tracking(flags_reader);
+	private_memory_init_mapping_flags_reader(flags_reader);
 }
 
 static uint64_t collect(enum tracker_stage stage)
@@ -101,7 +101,7 @@ static uint64_t running_round(enum tracker_stage stage)
 	marked = collect(stage);
 	memory_sender_begin_round(marked + shared_memory_bytes_to_compare());
 	pids = must(hooks.pids());
-	settled = !interrupted(0) && wait_for_running_syscalls(pids, interrupted) &&
+	settled = !interrupted(0) && wait_for_running_syscalls_to_finish(pids, interrupted) &&
 		  wait_for_aio_requests(pids, stage == STAGE_ATTACHES ? AIO_PAUSE : AIO_LOOK);
 	missed = private_memory_send_dirty_pages(stage, !settled);
 	shared_memory_send_dirty_pages(!settled);
@@ -133,14 +133,14 @@ int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *round, c
 		const uint64_t missed = running_round(STAGE_ATTACHES);
 
 		round->left = collect(STAGE_FOLLOWS);
-		if (missed + bytes_above_limit(round->left, 2 * memory_sender_bytes_read_in_round()) <=
+		if (missed + bytes_in_excess_of(round->left, 2 * memory_sender_bytes_read_in_round()) <=
 		    MISSED_MAX_BYTES)
 			break;
 	}
 	round->bytes = memory_sender_take_sent_byte_count();
 	pids = pids_without_workers();
 	resident_bytes(pids, &anonymous, &shared);
-	round->untracked = bytes_above_limit(anonymous, private_memory_tracked_bytes()) +
+	round->untracked = bytes_in_excess_of(anonymous, private_memory_tracked_bytes()) +
 			   shared_memory_bytes_left_to_criu(*pids, shared);
 	round->untracked +=
 		(shared_memory_bytes_to_compare() + workers_private_page_bytes()) / COMPARE_SPEEDUP;
@@ -171,10 +171,10 @@ static int32_t inner_id(pid_t pid, const char *key)
 }
 
 /* The parent of a nested PID 1 has an ID of another namespace. */
-static void add_process(struct memory_plan *plan, pid_t pid)
+static void add_process(struct memory_placement_plan *plan, pid_t pid)
 {
 	const pid_t parent = procfs_stat(pid).parent;
-	struct memory_plan_entry e = {.kind = PLAN_PROCESS, .pid = inner_id(pid, "NSpid")};
+	struct memory_placement_plan_entry e = {.kind = PLAN_PROCESS, .pid = inner_id(pid, "NSpid")};
 
 	e.process.session = inner_id(pid, "NSsid");
 	if (e.pid != 1)
@@ -187,14 +187,14 @@ static void write_plan(const char *images)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_free_ pid_t *pids = pids_without_workers();
-	struct memory_plan plan = {0};
+	struct memory_placement_plan plan = {0};
 	int err;
 
 	private_memory_forget_stale_processes(pids);
-	private_memory_untrack_large_fork_parents(pids);
+	private_memory_untrack_if_large_child_forked(pids);
 	for (const pid_t *p = pids; *p; p++)
 		add_process(&plan, *p);
-	memory_plan_link_process_tree(&plan);
+	memory_plan_resolve_pids_to_indexes(&plan);
 	workers_add_page_store_to_memory_plan(&plan);
 	shared_memory_add_to_plan(&plan);
 	shared_memory_omit_from_dev_shm_archive(dir);
@@ -219,13 +219,13 @@ static void after_dump(const char *images, bool verify)
 {
 	_free_ pid_t *others = pids_without_workers();
 
-	workers_validate_after_criu_dump(images, others);
+	workers_recheck_eligibility_after_dump(images, others);
 	private_memory_collect_dirty_pages(NULL, STAGE_DUMPED);
 	private_memory_send_dirty_pages(STAGE_DUMPED, false);
 	shared_memory_link_files_on_target();
 	if (verify) {
-		private_memory_verify_pages();
-		shared_memory_verify_pages();
+		private_memory_verify_pages_on_target();
+		shared_memory_verify_pages_on_target();
 	}
 	memory_sender_send_control_frame(MEMORY_END);
 }
@@ -264,7 +264,7 @@ static bool serve_offers(int worker, const char *images)
 		else
 			workers_tell_criu_pids_to_skip(worker, images);
 	}
-	workers_on_all_processes_stopped();
+	workers_stop_accepting_candidates();
 	if (!hear(worker, TRACKER_FROZEN))
 		return false;
 	frozen_pids = must(hooks.pids());
@@ -278,7 +278,8 @@ static void answer(int worker, struct reply *reply)
 	send(worker, reply, sizeof(*reply), MSG_NOSIGNAL);
 }
 
-int memory_tracker_run_final_rounds(int worker, const char *images, bool verify, char error[CKPT_ERROR_MAX])
+int memory_tracker_run_rounds_and_serve_dump(int worker, const char *images, bool verify,
+					     char error[CKPT_ERROR_MAX])
 {
 	struct reply reply = {0};
 
@@ -299,7 +300,7 @@ int memory_tracker_run_final_rounds(int worker, const char *images, bool verify,
 
 /* ---- the dump worker ---- */
 
-void memory_tracker_set_criu_env(unsigned int flags_reader)
+void memory_tracker_pass_flags_reader_to_criu(unsigned int flags_reader)
 {
 	char id[16];
 

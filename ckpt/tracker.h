@@ -40,7 +40,8 @@ int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *result, 
  * Runs rounds until the freeze, and then serves `worker`. With `verify`, the target compares every page in the
  * freeze.
  */
-int memory_tracker_run_final_rounds(int worker, const char *images, bool verify, char error[CKPT_ERROR_MAX]);
+int memory_tracker_run_rounds_and_serve_dump(int worker, const char *images, bool verify,
+					     char error[CKPT_ERROR_MAX]);
 
 /* ---- in the dump worker; `tracker` may be -1 ---- */
 
@@ -53,7 +54,7 @@ struct memory_tracker_byte_totals {
 };
 
 /* Call before CRIU starts. `flags_reader` is 0 if there is no tracker. */
-void memory_tracker_set_criu_env(unsigned int flags_reader);
+void memory_tracker_pass_flags_reader_to_criu(unsigned int flags_reader);
 void memory_tracker_notify_dump_phase(int tracker, enum tracker_news news);
 /* Returns 0, or -errno with a message in `error`. -EAGAIN means that another attempt may succeed. */
 int memory_tracker_await_reply(int tracker, struct memory_tracker_byte_totals *totals,

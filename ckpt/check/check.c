@@ -59,13 +59,13 @@ static void check_anon(struct migration_check *c, const struct ckpt_process_fd *
 					   "inotify",	"[fanotify]",  "[pidfd]"};
 	char reason[128];
 
-	if (strcmp(kind, "inotify") == 0 && check_has_unrestorable_watches(c, f))
+	if (strcmp(kind, "inotify") == 0 && check_has_unrestorable_inotify_watches(c, f))
 		migration_check_add_fd_refusal(
 			c, f,
 			"an inotify watch on a file system without file handles, such as an overlay "
 			"or /proc, cannot be migrated",
 			"configure the program to poll, or to watch files on another file system");
-	else if (strcmp(kind, "[fanotify]") == 0 && check_has_unrestorable_watches(c, f))
+	else if (strcmp(kind, "[fanotify]") == 0 && check_has_unrestorable_inotify_watches(c, f))
 		migration_check_add_fd_refusal(
 			c, f,
 			"a fanotify mark on a file system without file handles, such as an overlay, "
@@ -183,7 +183,7 @@ static void refuse_pipe(struct migration_check *c, const struct ckpt_process_fd 
 /* Returns true if no outside program can open the FIFO: it is unlinked or in a data directory. */
 static bool is_private_fifo(const struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	return !f->st.st_nlink || files_is_in_data_dirs(c->data, f->link);
+	return !f->st.st_nlink || files_path_is_in_data_dirs(c->data, f->link);
 }
 
 /*
@@ -203,7 +203,7 @@ static void check_both_ends(struct migration_check *c, const struct ckpt_process
 			"make the program open only one end, or use a socket");
 	else if (read || write)
 		refuse_pipe(c, f);
-	external_pipes_record_fifo_access(f->st.st_ino, read, write);
+	external_pipes_record_outside_fifo_users(f->st.st_ino, read, write);
 }
 
 /*
@@ -216,7 +216,7 @@ static void check_writerless_fifo(struct migration_check *c, const struct ckpt_p
 	    is_private_fifo(c, f))
 		return;
 	refuse_pipe(c, f);
-	external_pipes_record_fifo_access(f->st.st_ino, false, true);
+	external_pipes_record_outside_fifo_users(f->st.st_ino, false, true);
 }
 
 static void check_pipe(struct migration_check *c, const struct ckpt_process_fd *f)
@@ -236,13 +236,13 @@ static void check_pipe(struct migration_check *c, const struct ckpt_process_fd *
 		check_writerless_fifo(c, f);
 		return;
 	}
-	if (!check_is_inode_in_scm_rights(c, f->st.st_ino))
+	if (!check_is_inode_in_unread_scm_rights(c, f->st.st_ino))
 		refuse_pipe(c, f);
 }
 
 /* ---- sockets ---------------------------------------------------------------------------------------- */
 
-/* check_node_local_connection_peers() has sorted the sockets. */
+/* check_node_local_connections_migratable() has sorted the sockets. */
 static bool is_own_socket(const struct migration_check *c, ino_t inode)
 {
 	return c->n_unix && bsearch(&inode, c->unix_sockets, c->n_unix, sizeof(inode), compare_inodes);
@@ -329,13 +329,13 @@ static void check_unix(struct migration_check *c, const struct ckpt_process_fd *
 	json_t *refusals = c->refusals;
 	ino_t peer;
 
-	check_unread_scm_rights_fds(c, f, fd, check_fd);
+	check_unread_scm_rights_fds_migratable(c, f, fd, check_fd);
 	if (type == SOCK_DGRAM && reconnects_by_name(fd, c->split_conns))
 		return;
 	peer = unix_pairs_peer(&c->pairs, f->st.st_ino);
 	if (peer && type == SOCK_DGRAM && is_own_socket(c, peer))
 		check_own_peer(c, f, fd, peer);
-	if (!peer || is_own_socket(c, peer) || check_is_inode_in_scm_rights(c, peer))
+	if (!peer || is_own_socket(c, peer) || check_is_inode_in_unread_scm_rights(c, peer))
 		return;
 	if (c->split_conns && can_relay(f, fd))
 		c->refusals = c->split_conns;
@@ -474,7 +474,7 @@ static void check_fd(void *arg, const struct ckpt_process_fd *f)
 		return;
 	check_shm(c, f->pid, f->fd, f->link);
 	check_secret(c, f->pid, f->fd, f->link);
-	check_notification_or_pty_fd_migratable(c, f);
+	check_anon_inode_or_pty_fd_migratable(c, f);
 	if (strncmp(f->link, "anon_inode:", 11) == 0)
 		check_anon(c, f, f->link + 11);
 	else if (S_ISFIFO(f->st.st_mode))
@@ -525,7 +525,7 @@ bool ckpt_all_threads_are_traced(const pid_t *pids)
 	return true;
 }
 
-char ckpt_process_state(pid_t tid)
+char ckpt_thread_state_letter(pid_t tid)
 {
 	return procfs_stat(tid).state;
 }
@@ -609,27 +609,27 @@ json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *con
 				    .ipc_host = ipc_host,
 				    .split_conns = split_conns};
 
-	multicast_groups_read_node_list();
+	multicast_groups_read_host_memberships();
 	check_collect_node_inet_sockets(&c, true);
 	fds_for_each(pids, collect_unix, &c);
-	check_node_local_connection_peers(&c);
+	check_node_local_connections_migratable(&c);
 	migration_check_socket_state(&c);
 	collect_pipes(&c);
-	check_pipe_count(&c);
+	check_criu_pipe_count_limit(&c);
 	fds_for_each(pids, check_fd, &c);
-	check_shared_clone_resources(&c);
+	check_refuse_shared_mm_fs_or_fd_table(&c);
 	check_ipc_objects_migratable(&c);
 	check_process_tree_restorable(&c);
 	ckpt_tasks_check_restorable(&c);
-	check_pending_aio_poll_requests(&c);
-	check_all_hardlinked_deleted_files(&c);
+	check_refuse_pending_aio_poll_requests(&c);
+	check_all_deleted_files_link_remap_safe(&c);
 	check_files_can_be_reopened(&c);
 	if (notes)
-		json_decref(runtime_files_list_closed_before_freeze(&c));
+		json_decref(runtime_files_list_migratable_closed_files(&c));
 	if (pids && *pids) {
 		check_refuse_mounts_below_data_dirs(&c, *pids, data);
 		check_app_mounts_migratable(&c);
-		check_overlayfs_inotify_watches(&c);
+		check_overlayfs_inotify_watches_migratable(&c);
 	}
 	for (const pid_t *p = pids; p && *p; p++) {
 		check_namespaces_migratable(&c, *p);

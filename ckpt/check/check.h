@@ -22,14 +22,14 @@ void check_namespace_fd_migratable(struct migration_check *c, const struct ckpt_
 void check_set_last_external_conn_peer_name(struct migration_check *c, const char *who);
 
 /* check_peers.c. Call it after all the application's sockets have been collected. */
-void check_node_local_connection_peers(struct migration_check *c);
+void check_node_local_connections_migratable(struct migration_check *c);
 /* Formats a process for messages, for example "redis-server (pid 12)". */
 void check_format_process_name(pid_t pid, char *out, size_t size);
 /*
  * Returns true if this pipe or connection end is in an SCM_RIGHTS message that the application has not
  * read. It then migrates with the application.
  */
-bool check_is_inode_in_scm_rights(struct migration_check *c, ino_t inode);
+bool check_is_inode_in_unread_scm_rights(struct migration_check *c, ino_t inode);
 /* Adds the loopback UDP services that the processes send to, for ckpt_list_target_requirements(). */
 void target_require_loopback_udp_services(json_t *files, const pid_t *pids);
 
@@ -50,8 +50,9 @@ void target_require_network_settings(json_t *list, const pid_t *pids);
 
 /* check_descriptors.c. check_refuse_unsupported_fd() returns true if it has refused the fd. */
 bool check_refuse_unsupported_fd(struct migration_check *c, const struct ckpt_process_fd *f);
-void check_unread_scm_rights_fds(struct migration_check *c, const struct ckpt_process_fd *f, int fd,
-				 void (*check_fd)(void *c, const struct ckpt_process_fd *f));
+void check_unread_scm_rights_fds_migratable(struct migration_check *c, const struct ckpt_process_fd *f,
+					    int fd,
+					    void (*check_fd)(void *c, const struct ckpt_process_fd *f));
 
 /* check_epoll.c */
 void check_epoll_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f);
@@ -63,7 +64,7 @@ void check_signals_and_timers_migratable(struct migration_check *c, pid_t pid);
 void check_memory_mappings_migratable(struct migration_check *c, pid_t pid);
 
 /* check_aio.c. target_require_aio_rings() adds to a ckpt_list_target_requirements() list. */
-void check_pending_aio_poll_requests(struct migration_check *c);
+void check_refuse_pending_aio_poll_requests(struct migration_check *c);
 void target_require_aio_rings(json_t *list, const pid_t *pids);
 
 /* check_family.c */
@@ -71,22 +72,22 @@ void check_process_tree_restorable(struct migration_check *c);
 
 /* check_limits.c */
 void check_process_resource_limits(struct migration_check *c, pid_t pid);
-void check_pipe_count(struct migration_check *c); /* needs pipe_ends */
+void check_criu_pipe_count_limit(struct migration_check *c); /* needs pipe_ends */
 
 /*
  * check_shared.c. check_is_zombie() returns true for a zombie, which shares nothing but compares equal to
  * other zombies in kcmp().
  */
-void check_shared_clone_resources(struct migration_check *c);
+void check_refuse_shared_mm_fs_or_fd_table(struct migration_check *c);
 bool check_is_zombie(pid_t pid);
 
 /*
- * check_files.c. check_stat_in_app_root() resolves `path` in the process's root. check_has_unrestorable_watches() returns true if
+ * check_files.c. check_stat_in_app_root() resolves `path` in the process's root. check_has_unrestorable_inotify_watches() returns true if
  * an inotify fd has watches that CRIU cannot reopen.
  */
 int check_stat_in_app_root(pid_t pid, const char *path, struct stat *st);
-bool check_has_unrestorable_watches(const struct migration_check *c, const struct ckpt_process_fd *f);
-void check_overlayfs_inotify_watches(struct migration_check *c);
+bool check_has_unrestorable_inotify_watches(const struct migration_check *c, const struct ckpt_process_fd *f);
+void check_overlayfs_inotify_watches_migratable(struct migration_check *c);
 /*
  * check_is_writable_sqlite_db() returns true for an SQLite database that is open for writing. check_refuse_sqlite_db_in_data_dir() refuses
  * one that is in a data directory.

@@ -12,7 +12,7 @@
 #define RING_HEADER_BYTES 32
 
 /* The tracker and the data sender are forked after a check, and so inherit the counter. */
-void check_pending_aio_poll_requests(struct migration_check *c)
+void check_refuse_pending_aio_poll_requests(struct migration_check *c)
 {
 	struct aio_counts counts;
 

@@ -44,7 +44,7 @@ static struct survey {
 	json_t *files;
 	int64_t until_ms;
 	json_int_t entries, recent_bytes;
-	struct data_freeze_cost cost;
+	struct data_freeze_cost_estimate cost;
 	char *const *names; /* of the directories, as the application has them */
 	void *hard_links;
 	bool is_migration;
@@ -64,7 +64,7 @@ static bool is_per_node(const char *path)
 {
 	static char *const dirs[] = {"/usr", "/etc", "/var/log", "/run", "/dev", "/proc", "/sys", NULL};
 
-	return files_is_in_data_dirs(dirs, path);
+	return files_path_is_in_data_dirs(dirs, path);
 }
 
 static bool is_on_shared_storage(const char *path)
@@ -87,12 +87,12 @@ static void check_symlink(const char *path)
 	struct stat st;
 
 	if (image_root.file || survey.links == LINKS_MAX || !realpath(path, real) ||
-	    files_is_in_data_dirs(survey.check.data, real) || is_per_node(real) || stat(real, &st) < 0 ||
+	    files_path_is_in_data_dirs(survey.check.data, real) || is_per_node(real) || stat(real, &st) < 0 ||
 	    !(S_ISDIR(st.st_mode) || S_ISREG(st.st_mode)) || json_object_get(survey.files, to))
 		return;
 	survey.links++;
 	if (S_ISDIR(st.st_mode) &&
-	    !runtime_file_path_below_tmp_dir(real)) /* a temporary directory may migrate too */
+	    !runtime_file_strip_tmp_dir_prefix(real)) /* a temporary directory may migrate too */
 		json_object_set_new(survey.files, to, json_pack("{ss}", "link", path));
 	if (is_on_shared_storage(real))
 		return;

@@ -89,8 +89,9 @@ static bool passed_fd_blocks(const struct migration_check *c, int fd,
 }
 
 /* Peeking leaves a socket unchanged only at its first message, and only without an offset or a pending error. */
-void check_unread_scm_rights_fds(struct migration_check *c, const struct ckpt_process_fd *f, int fd,
-				 void (*check_fd)(void *c, const struct ckpt_process_fd *f))
+void check_unread_scm_rights_fds_migratable(struct migration_check *c, const struct ckpt_process_fd *f,
+					    int fd,
+					    void (*check_fd)(void *c, const struct ckpt_process_fd *f))
 {
 	char control[CMSG_SPACE(FDS_PER_MESSAGE * sizeof(int))] __attribute__((aligned(8))), byte;
 	struct msghdr m = {.msg_iov = &(struct iovec){&byte, 1},

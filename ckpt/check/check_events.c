@@ -85,7 +85,7 @@ static void check_pidfd(struct migration_check *c, const struct ckpt_process_fd 
 			"make the program close it");
 }
 
-void check_notification_or_pty_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f)
+void check_anon_inode_or_pty_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	if (strcmp(f->link, "anon_inode:inotify") == 0 && c->notes && has_unread(f))
 		migration_check_add_fd_note(

@@ -5,7 +5,7 @@
 
 #include "ckpt/proc/refusal.h"
 
-void check_notification_or_pty_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f);
+void check_anon_inode_or_pty_fd_migratable(struct migration_check *c, const struct ckpt_process_fd *f);
 void check_ipc_objects_migratable(struct migration_check *c);
 
 #endif

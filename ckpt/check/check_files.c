@@ -60,7 +60,7 @@ static bool is_mounted(pid_t pid, unsigned int device)
 	return false;
 }
 
-bool check_has_unrestorable_watches(const struct migration_check *c, const struct ckpt_process_fd *f)
+bool check_has_unrestorable_inotify_watches(const struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	unsigned int device, last = 0;
 	unsigned long long inode;
@@ -73,7 +73,7 @@ bool check_has_unrestorable_watches(const struct migration_check *c, const struc
 	while (info && !lost && fgets(line, sizeof(line), info)) {
 		if (!fsnotify_parse_fdinfo_watch(line, &inode, &device) || device == last)
 			continue;
-		lost = !fsnotify_is_overlay_searchable(f->pid, c->data, device) &&
+		lost = !fsnotify_watch_search_covers_overlay(f->pid, c->data, device) &&
 		       (lacks_file_handles(f->pid, device) ||
 			(!is_mounted(*c->pids, device) && !is_mounted(0, device)));
 		last = device;
@@ -83,7 +83,7 @@ bool check_has_unrestorable_watches(const struct migration_check *c, const struc
 	return lost;
 }
 
-void check_overlayfs_inotify_watches(struct migration_check *c)
+void check_overlayfs_inotify_watches_migratable(struct migration_check *c)
 {
 	bool complete;
 
@@ -126,7 +126,7 @@ bool check_is_writable_sqlite_db(const struct ckpt_process_fd *f)
  */
 void check_refuse_sqlite_db_in_data_dir(struct migration_check *c, const struct ckpt_process_fd *f)
 {
-	if (files_is_in_data_dirs(c->data, f->link) && !app_volume_is_on_device(f->st.st_dev) &&
+	if (files_path_is_in_data_dirs(c->data, f->link) && !app_volume_has_device_number(f->st.st_dev) &&
 	    check_is_writable_sqlite_db(f))
 		migration_check_add_fd_refusal(
 			c, f,
@@ -148,7 +148,7 @@ void check_refuse_mounts_below_data_dirs(struct migration_check *c, pid_t pid, c
 	struct procfs_mount mount;
 
 	while (data && *data && procfs_next_mount(&mounts, &mount)) {
-		if (!image_inner(mount.path) && files_is_in_data_dirs(data, mount.path) &&
+		if (!image_inner(mount.path) && files_path_is_in_data_dirs(data, mount.path) &&
 		    !is_data_dir(data, mount.path) && !sandbox_has_mount(mount.path))
 			migration_check_add_refusal(
 				c, pid, -1, mount.path,

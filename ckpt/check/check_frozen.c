@@ -28,7 +28,7 @@ static void inspect_file(void *arg, const struct ckpt_used_file *f)
 {
 	struct still *s = arg;
 
-	check_hardlinked_deleted_file(&s->check, f);
+	check_deleted_file_link_remap_safe(&s->check, f);
 	file_owners_write_record(s->out, f);
 	runtime_files_add_open_file(&s->runfiles, f);
 }
@@ -75,7 +75,7 @@ int ckpt_save_file_owners_and_runtime_files(const pid_t *pids, char *const *data
 	return err ?: late;
 }
 
-json_t *ckpt_load_freeze_check_notes(const char *images)
+json_t *ckpt_load_notes_of_checks_in_freeze(const char *images)
 {
 	char path[PATH_MAX];
 

@@ -98,7 +98,7 @@ void check_process_resource_limits(struct migration_check *c, pid_t pid)
 	check_groups(c, pid);
 }
 
-void check_pipe_count(struct migration_check *c)
+void check_criu_pipe_count_limit(struct migration_check *c)
 {
 	size_t n[2] = {0};
 	char reason[96];

@@ -108,7 +108,7 @@ static void count_sent(void *arg, const struct ckpt_process_fd *f)
 		*(int *)arg += n;
 }
 
-bool check_is_inode_in_scm_rights(struct migration_check *c, ino_t inode)
+bool check_is_inode_in_unread_scm_rights(struct migration_check *c, ino_t inode)
 {
 	if (!c->sent_known)
 		fds_for_each(c->pids, count_sent, &c->sent);
@@ -139,7 +139,8 @@ void check_format_process_name(pid_t pid, char *out, size_t size)
 static void refuse(struct migration_check *c, const struct inet_socket_table_entry *own, ino_t inode,
 		   const char *reason, const char *remedy)
 {
-	bool called = socket_table_find_server_at(&c->peers, own->protocol, &own->laddr, own->lport);
+	bool called =
+		socket_table_find_listener_by_address(&c->peers, own->protocol, &own->laddr, own->lport);
 	const struct holder *at = holders_among(&c->own, c->pids, inode);
 	char where[64];
 
@@ -254,7 +255,7 @@ static void check_one(struct migration_check *c, const struct inet_socket_table_
 	 * Without a holder, the socket is in flight between two of the application's processes, or has just
 	 * been closed. In the second case, its last packets still have to be relayed.
 	 */
-	if (!pid && !(c->follow && can_relay(own) && !check_is_inode_in_scm_rights(c, has->inode)))
+	if (!pid && !(c->follow && can_relay(own) && !check_is_inode_in_unread_scm_rights(c, has->inode)))
 		return;
 	refuse_outside(c, own, inode, pid);
 }
@@ -278,7 +279,7 @@ static void check_udp_client(struct migration_check *c, const struct inet_socket
 	refuse_outside(c, &own, own.inode, pid);
 }
 
-void check_node_local_connection_peers(struct migration_check *c)
+void check_node_local_connections_migratable(struct migration_check *c)
 {
 	socket_table_sort(&c->peers);
 	if (c->n_unix)
@@ -362,7 +363,7 @@ static void free_check(struct migration_check *c)
 	free(c->peers.sock);
 }
 
-struct inet_socket_table *ckpt_node_socket_table_read(void)
+struct inet_socket_table *ckpt_node_inet_socket_table_read(void)
 {
 	struct inet_socket_table *node = malloc(sizeof(*node));
 	struct migration_check c = {0};
@@ -374,7 +375,7 @@ struct inet_socket_table *ckpt_node_socket_table_read(void)
 	return node;
 }
 
-void ckpt_node_socket_table_free(struct inet_socket_table *node)
+void ckpt_node_inet_socket_table_free(struct inet_socket_table *node)
 {
 	if (node)
 		free(node->sock);
@@ -387,7 +388,7 @@ json_t *ckpt_find_external_conn_blockers(const pid_t *pids, struct inet_socket_t
 
 	free(node);
 	fds_for_each(pids, collect, &c);
-	check_node_local_connection_peers(&c);
+	check_node_local_connections_migratable(&c);
 	if (follow) {
 		follow_datagrams(&c);
 		follow_listeners(&c);

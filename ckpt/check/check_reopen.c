@@ -120,7 +120,7 @@ static void check_file(void *arg, const struct ckpt_used_file *f)
 	snprintf(name, sizeof(name), "%s", f->name);
 	if (files_strip_deleted_suffix(name))
 		check_deleted(r->check, f, name);
-	else if (r->viewer && f->st.st_nlink && !files_is_provided_on_every_node(name))
+	else if (r->viewer && f->st.st_nlink && !files_path_is_provided_on_every_node(name))
 		check_reachable(r, f);
 }
 

@@ -80,7 +80,7 @@ static void check_fd_tables(struct migration_check *c, pid_t *pids, size_t n)
 	}
 }
 
-void check_shared_clone_resources(struct migration_check *c)
+void check_refuse_shared_mm_fs_or_fd_table(struct migration_check *c)
 {
 	static const struct {
 		int what;

@@ -25,7 +25,7 @@ static json_int_t content_bytes(const struct stat *st)
 	return st->st_blocks * S_BLKSIZE < st->st_size ? st->st_blocks * S_BLKSIZE : st->st_size;
 }
 
-void data_freeze_cost_add_dir_entry(struct data_freeze_cost *cost, const struct stat *st)
+void data_freeze_cost_add_dir_entry(struct data_freeze_cost_estimate *cost, const struct stat *st)
 {
 	cost->entries++;
 	if (S_ISREG(st->st_mode) && st->st_ctime + DATA_SLOW_WRITE_S >= time(NULL))
@@ -44,7 +44,7 @@ static bool is_32_bit(pid_t pid)
 	       head[EI_CLASS] == ELFCLASS32;
 }
 
-static void add_walk(struct data_freeze_cost *cost, struct migration_check *c, const char *dir,
+static void add_walk(struct data_freeze_cost_estimate *cost, struct migration_check *c, const char *dir,
 		     const char *cause, const char *remedy)
 {
 	char reason[256];
@@ -74,7 +74,8 @@ static void find_mapped_files(json_t *sizes, pid_t pid, const char *dir)
 	}
 }
 
-static void add_mapped_files(struct data_freeze_cost *cost, struct migration_check *c, const char *dir)
+static void add_mapped_files(struct data_freeze_cost_estimate *cost, struct migration_check *c,
+			     const char *dir)
 {
 	json_auto_t *sizes = json_object();
 	json_int_t bytes = 0;
@@ -98,7 +99,7 @@ static void add_mapped_files(struct data_freeze_cost *cost, struct migration_che
 		migration_check_add_note(c, 0, -1, dir, reason, USE_DISK);
 }
 
-void data_freeze_cost_finish_directory(struct data_freeze_cost *cost, struct migration_check *c,
+void data_freeze_cost_finish_directory(struct data_freeze_cost_estimate *cost, struct migration_check *c,
 				       const char *dir)
 {
 	const pid_t *narrow = c->pids;

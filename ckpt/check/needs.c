@@ -92,9 +92,9 @@ static void add_binary_name(struct files *fs, const char *path, const char *show
 {
 	char key[PATH_MAX + 8], hex[2 * PATH_MAX] = "";
 
-	if (!fs->addresses || image_root.file || runtime_file_path_below_tmp_dir(path) ||
-	    files_is_under_var_log(path) || files_is_provided_on_every_node(path) ||
-	    files_is_in_data_dirs(fs->data, path) || fs->bytes >= FILES_BYTES)
+	if (!fs->addresses || image_root.file || runtime_file_strip_tmp_dir_prefix(path) ||
+	    files_path_is_under_var_log(path) || files_path_is_provided_on_every_node(path) ||
+	    files_path_is_in_data_dirs(fs->data, path) || fs->bytes >= FILES_BYTES)
 		return;
 	for (size_t i = 0; i < PATH_MAX - 1 && path[i]; i++)
 		snprintf(hex + 2 * i, 3, "%02x", (unsigned char)path[i]);
@@ -111,9 +111,10 @@ static void add_file(struct files *fs, const char *path, const struct stat *st, 
 
 	if (key && strcmp(key, path) != 0)
 		add_binary_name(fs, path, key);
-	else if (key && path[0] == '/' && !files_is_in_data_dirs(fs->data, path) &&
-		 !files_is_provided_on_every_node(path) && (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) &&
-		 fs->bytes < FILES_BYTES && !is_listed(fs, key, grows, log)) {
+	else if (key && path[0] == '/' && !files_path_is_in_data_dirs(fs->data, path) &&
+		 !files_path_is_provided_on_every_node(path) &&
+		 (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) && fs->bytes < FILES_BYTES &&
+		 !is_listed(fs, key, grows, log)) {
 		fs->bytes += strlen(key) + FILE_BYTES;
 		file = json_pack("{sI sb sI sI}", "size",
 				 (json_int_t)(!S_ISREG(st->st_mode) ? -1
@@ -161,7 +162,7 @@ static bool is_gone(const struct files *fs, const char *path, const struct stat 
 {
 	struct stat there;
 
-	return runtime_file_path_below_tmp_dir(path) &&
+	return runtime_file_strip_tmp_dir_prefix(path) &&
 	       (check_stat_in_app_root(fs->pid, path, &there) < 0 || there.st_ino != st->st_ino);
 }
 
@@ -209,15 +210,15 @@ static void need_dir(struct files *fs, const char *path)
 /* Adds the parent directories that `path` needs. */
 static void add_parent_dirs(void *fs, const char *path)
 {
-	runtime_file_path_below_tmp_dir(path) ? runtime_file_for_each_parent_dir(path, add_dir, fs)
-					      : need_dir(fs, path);
+	runtime_file_strip_tmp_dir_prefix(path) ? runtime_file_for_each_parent_dir(path, add_dir, fs)
+						: need_dir(fs, path);
 }
 
 /* Adds a file whose content does not matter, unless it migrates with the application. */
 static void need_name(struct files *fs, const char *path, const char *reason)
 {
 	if (!fs->addresses || image_root.file || fs->bytes >= FILES_BYTES ||
-	    files_is_provided_on_every_node(path) || files_is_in_data_dirs(fs->data, path) ||
+	    files_path_is_provided_on_every_node(path) || files_path_is_in_data_dirs(fs->data, path) ||
 	    json_object_get(fs->created.paths, path))
 		return;
 	fs->bytes += strlen(path) + 2 * FILE_BYTES;
@@ -242,7 +243,7 @@ static void add_log_dirs(struct files *fs, const char *log)
 
 	for (const char *at = log; (at = strchr(at + 1, '/'));) {
 		snprintf(dir, sizeof(dir), "%.*s", (int)(at - log), log);
-		if (!files_is_under_var_log(dir) || json_object_get(fs->list, dir) ||
+		if (!files_path_is_under_var_log(dir) || json_object_get(fs->list, dir) ||
 		    !runtime_file_stat_with_parent(dir, &in, &st))
 			continue;
 		add_dir(fs, dir, &in, &st);
@@ -340,8 +341,8 @@ static void add_pipe(struct files *fs, const struct ckpt_process_fd *f)
 	char key[PATH_MAX + 1];
 	json_t *pipe;
 
-	if (f->link[0] != '/' || !f->st.st_nlink || files_is_in_data_dirs(fs->data, f->link) ||
-	    files_is_provided_on_every_node(f->link))
+	if (f->link[0] != '/' || !f->st.st_nlink || files_path_is_in_data_dirs(fs->data, f->link) ||
+	    files_path_is_provided_on_every_node(f->link))
 		return;
 	snprintf(key, sizeof(key), "|%s", f->link);
 	pipe = json_pack("{sb}", "grows", 1);
@@ -355,7 +356,7 @@ static bool is_pid_or_lock_file(const struct ckpt_process_fd *f, char text[PID_M
 	_close_ int fd = -1;
 
 	if (f->st.st_size >= PID_MARK_MAX || !S_ISREG(f->st.st_mode) ||
-	    !runtime_file_path_below_tmp_dir(f->link))
+	    !runtime_file_strip_tmp_dir_prefix(f->link))
 		return false;
 	fd = fds_reopen_for_reading(f);
 	return fd >= 0 && pid_mark_read(fd, text) == 0;
@@ -369,7 +370,7 @@ static bool is_pid_or_lock_file(const struct ckpt_process_fd *f, char text[PID_M
 static json_t *creation_attrs(const struct files *fs, const struct ckpt_process_fd *f, int flags)
 {
 	bool writes = (flags & O_ACCMODE) != O_RDONLY,
-	     log = writes && flags & O_APPEND && files_is_under_var_log(f->link),
+	     log = writes && flags & O_APPEND && files_path_is_under_var_log(f->link),
 	     own = writes || (!f->st.st_size && f->st.st_uid == fs->user);
 	char text[PID_MARK_MAX];
 	struct stat in = {0}, st;
@@ -395,8 +396,8 @@ static void need_link_dir(struct files *fs, const char *link, const char *name, 
 	json_t *need;
 
 	snprintf(dir, sizeof(dir), "%.*s/.", (int)(strrchr(name, '/') - name), name);
-	if (image_root.file || files_is_provided_on_every_node(name) ||
-	    files_is_in_data_dirs(programs, name) || files_is_in_data_dirs(fs->data, name) ||
+	if (image_root.file || files_path_is_provided_on_every_node(name) ||
+	    files_path_is_in_data_dirs(programs, name) || files_path_is_in_data_dirs(fs->data, name) ||
 	    statfs(link, &type) < 0 || type.f_type == OVERLAYFS_SUPER_MAGIC ||
 	    check_stat_in_app_root(fs->pid, dir, &st) < 0)
 		return;
@@ -450,7 +451,7 @@ static void add_open_file(struct files *fs, const struct ckpt_process_fd *f)
 		return;
 	}
 	log = creation_attrs(fs, f, flags);
-	if (log && files_is_under_var_log(name))
+	if (log && files_path_is_under_var_log(name))
 		add_log_dirs(fs, name);
 	else if (log)
 		runtime_file_for_each_parent_dir(name, add_dir, fs);
@@ -558,7 +559,7 @@ static bool has_database(const struct files *fs, const char *dir)
 
 	json_array_foreach(fs->databases, i, path)
 	{
-		if (files_is_in_data_dirs(dirs, json_string_value(path)))
+		if (files_path_is_in_data_dirs(dirs, json_string_value(path)))
 			return true;
 	}
 	return false;
@@ -698,7 +699,7 @@ static void add_executable(json_t *files, pid_t pid)
 
 static void add_closed_files(json_t *files, const pid_t *pids, char *const *data)
 {
-	json_t *created = runtime_files_list_closed_before_freeze(
+	json_t *created = runtime_files_list_migratable_closed_files(
 		       &(struct migration_check){.pids = pids, .data = data}),
 	       *file;
 	char key[PATH_MAX + 1];
@@ -791,7 +792,7 @@ json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data)
 	json_t *files;
 	uid_t last = 0;
 
-	multicast_groups_read_node_list();
+	multicast_groups_read_host_memberships();
 	files = list(pids, data, true);
 	runtime_files_exclude_used_by_others(files, pids);
 	add_closed_files(files, pids, data);
@@ -810,7 +811,7 @@ json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data)
 
 /* ---- logs ------------------------------------------------------------------------------------- */
 
-int ckpt_save_log_and_pid_file_list(const pid_t *pids, char *const *data, const char *dir)
+int ckpt_save_log_pid_and_lock_file_list(const pid_t *pids, char *const *data, const char *dir)
 {
 	json_t *files = list(pids, data, false), *logs = json_object(), *file, *log;
 	char path[PATH_MAX];

@@ -62,7 +62,7 @@ static long count_lines(pid_t pid, const char *name, const char *prefix)
 
 static bool is_below(const char *path, const char *dir)
 {
-	return files_is_in_data_dirs((char *const[]){(char *)dir, NULL}, path);
+	return files_path_is_in_data_dirs((char *const[]){(char *)dir, NULL}, path);
 }
 
 /* The application's cgroup is created only after the check. */

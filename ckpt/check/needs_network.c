@@ -61,7 +61,7 @@ static void add_address(struct network_needs *n, const struct open_socket *s)
 	memcpy(&local, s->local, sizeof(local));
 	if ((address_is_node_specific(&local) || (IN6_IS_ADDR_LOOPBACK(&local) && s->peer)) &&
 	    !json_object_get(n->list, address_text(&local, text)) && !has_ended(n, s) &&
-	    !socket_can_bind_nonlocal_address(s))
+	    !socket_is_restorable_without_local_address(s))
 		json_object_set_new(n->list, text, json_object());
 }
 

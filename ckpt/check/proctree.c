@@ -259,8 +259,8 @@ static int compare_files(const struct proctree_snapshot *was, const struct proct
 	return err ?: compare_sharing(things, n, error);
 }
 
-int proctree_snapshot_compare(struct proctree_snapshot *was, struct proctree_snapshot *is,
-			      char error[CKPT_ERROR_MAX])
+int proctree_snapshot_verify_nothing_lost(struct proctree_snapshot *was, struct proctree_snapshot *is,
+					  char error[CKPT_ERROR_MAX])
 {
 	sort(was);
 	sort(is);

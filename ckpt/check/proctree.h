@@ -55,8 +55,8 @@ void proctree_snapshot_free(struct proctree_snapshot *c);
  * Additional files are allowed, because CRIU keeps its own open until the processes resume. Returns 0, or
  * -EXDEV with the first difference in `error`. Sorts both snapshots.
  */
-int proctree_snapshot_compare(struct proctree_snapshot *was, struct proctree_snapshot *is,
-			      char error[CKPT_ERROR_MAX]);
+int proctree_snapshot_verify_nothing_lost(struct proctree_snapshot *was, struct proctree_snapshot *is,
+					  char error[CKPT_ERROR_MAX]);
 
 /*
  * Finds a process that CRIU cannot restore below `root`, the root process of the images. Sorts c.
@@ -84,7 +84,7 @@ int proctree_snapshot_from_kernel_without_fds(struct proctree_snapshot *c, const
  */
 int proctree_snapshot_from_kernel(struct proctree_snapshot *c, const pid_t *pids,
 				  const struct ckpt_fd_list *all, bool connections);
-int proctree_snapshot_from_images(struct proctree_snapshot *c, const char *images, const struct fds_set *but,
-				  bool connections);
+int proctree_snapshot_from_images(struct proctree_snapshot *c, const char *images,
+				  const struct fds_pid_fd_set *but, bool connections);
 
 #endif

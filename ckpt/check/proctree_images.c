@@ -20,7 +20,7 @@ enum pipe_field { PIPE_THING = 2 };
 
 struct reading {
 	struct proctree_snapshot *proctree;
-	const struct fds_set *but;
+	const struct fds_pid_fd_set *but;
 	int dir;
 	bool connections;
 	struct proctree_open_fd *known; /* entries of files.img, sorted by file ID, which is stored in `fd` */
@@ -36,7 +36,7 @@ static int each_message(struct reading *r, const char *image, uint32_t kind,
 	_free_ unsigned char *data = NULL;
 	struct protobuf_reader file, message;
 	size_t size = 0;
-	int err = criu_image_load(r->dir, image, &data, &size);
+	int err = criu_image_read_whole_file(r->dir, image, &data, &size);
 
 	if (err)
 		return err;
@@ -142,7 +142,7 @@ static void add_open_fd(struct reading *r, struct protobuf_reader m)
 		f = *known;
 	f.pid = r->pid;
 	f.fd = (int)protobuf_get_field(m, FD_NUMBER).value;
-	if (!fds_set_contains(r->but, f.pid, f.fd))
+	if (!fds_pid_fd_set_contains(r->but, f.pid, f.fd))
 		proctree_snapshot_add_fd(r->proctree, &f);
 }
 
@@ -168,8 +168,8 @@ static int read_fds(struct reading *r, struct proctree_process *p)
 	return err == -ENOENT ? 0 : err; /* the process has no open files */
 }
 
-int proctree_snapshot_from_images(struct proctree_snapshot *c, const char *images, const struct fds_set *but,
-				  bool connections)
+int proctree_snapshot_from_images(struct proctree_snapshot *c, const char *images,
+				  const struct fds_pid_fd_set *but, bool connections)
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct reading r = {.proctree = c, .but = but, .dir = dir, .connections = connections};

@@ -16,7 +16,7 @@ int ckpt_verify_images_match_processes(enum ckpt_side side, const pid_t *pids, c
 {
 	_cleanup_(proctree_snapshot_free) struct proctree_snapshot kernel = {0};
 	_cleanup_(proctree_snapshot_free) struct proctree_snapshot written = {0};
-	struct fds_set carried = {0};
+	struct fds_pid_fd_set carried = {0};
 	int err;
 
 	if (tcp == CKPT_TCP_MODULE)
@@ -29,6 +29,6 @@ int ckpt_verify_images_match_processes(enum ckpt_side side, const pid_t *pids, c
 			 strerror(-err));
 		return err;
 	}
-	return side == CKPT_AFTER_DUMP ? proctree_snapshot_compare(&kernel, &written, error)
-				       : proctree_snapshot_compare(&written, &kernel, error);
+	return side == CKPT_AFTER_DUMP ? proctree_snapshot_verify_nothing_lost(&kernel, &written, error)
+				       : proctree_snapshot_verify_nothing_lost(&written, &kernel, error);
 }

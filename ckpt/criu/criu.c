@@ -128,7 +128,8 @@ static void put_options(struct protobuf_writer *m, const struct criu_process *c)
 		protobuf_put_varint_field(m, CRIU_OPTS_TRACK_MEM, 1);
 	protobuf_put_varint_field(
 		m, j->tcp != CKPT_TCP_IMAGES ? CRIU_OPTS_TCP_CLOSE : CRIU_OPTS_TCP_ESTABLISHED, 1);
-	protobuf_put_varint_field(m, CRIU_OPTS_TCP_SKIP_IN_FLIGHT, 1); /* see ckpt_socket_queues_save() */
+	protobuf_put_varint_field(m, CRIU_OPTS_TCP_SKIP_IN_FLIGHT,
+				  1); /* see ckpt_save_datagrams_and_unaccepted_conns() */
 	protobuf_put_varint_field(m, CRIU_OPTS_EXT_UNIX_SK, 1);
 	protobuf_put_varint_field(m, CRIU_OPTS_FILE_LOCKS, 1);
 	protobuf_put_varint_field(m, CRIU_OPTS_LINK_REMAP, 1);
@@ -279,7 +280,7 @@ static pid_t fork_at(pid_t pid, uint64_t flags)
 	return r < 0 ? -errno : (pid_t)r;
 }
 
-pid_t ckpt_fork_with_pid(pid_t pid)
+pid_t ckpt_fork_with_pid_or_next_free(pid_t pid)
 {
 	return fork_at(pid, 0);
 }
@@ -314,7 +315,7 @@ static void boost_self(void)
 	sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &param);
 }
 
-void criu_raise_priority(const struct criu_process *c)
+void criu_set_realtime_priority(const struct criu_process *c)
 {
 	const struct sched_param param = {.sched_priority = CKPT_RT_PRIORITY};
 

@@ -67,7 +67,7 @@ int criu_run_until_notification(struct criu_process *c, const char *point);
  */
 int criu_complete_orphaned_restore(int sock);
 /* Gives CRIU real-time priority from now on, because its run time counts towards the freeze. */
-void criu_raise_priority(const struct criu_process *c);
+void criu_set_realtime_priority(const struct criu_process *c);
 /*
  * `err` is 0 or the error of the failed step. On error, restored processes are killed and dumped processes
  * resume. Returns 0 or -errno. If the caller's own step failed, the result is -ECANCELED and job->error is

@@ -18,7 +18,7 @@ static int open_image(int dir, const char *name, uint32_t kind, unsigned char **
 		      struct protobuf_reader *out)
 {
 	size_t size = 0;
-	int err = criu_image_load(dir, name, data, &size);
+	int err = criu_image_read_whole_file(dir, name, data, &size);
 
 	if (err)
 		return err;

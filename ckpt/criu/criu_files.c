@@ -141,7 +141,7 @@ int criu_files_img_change_paths(int dir, struct criu_files_img_path_change (*to)
 	_free_ unsigned char *data = NULL;
 	struct changes c = {.to = to, .arg = arg};
 	size_t size = 0;
-	int err = criu_image_load(dir, CRIU_FILES_NAME, &data, &size);
+	int err = criu_image_read_whole_file(dir, CRIU_FILES_NAME, &data, &size);
 
 	c.entries = (struct protobuf_reader){data, data + size};
 	err = err ?: criu_image_check_and_skip_magic(&c.entries, CRIU_IMAGE_FILES);
@@ -206,7 +206,7 @@ int criu_files_img_append_fields(const char *images, const struct criu_files_img
 	struct additions a = {.more = more};
 	struct protobuf_reader rest, entry;
 	size_t size = 0;
-	int err = dir < 0 ? -errno : criu_image_load(dir, CRIU_FILES_NAME, &data, &size);
+	int err = dir < 0 ? -errno : criu_image_read_whole_file(dir, CRIU_FILES_NAME, &data, &size);
 	struct protobuf_writer first;
 	bool any = false;
 
@@ -271,7 +271,7 @@ int criu_files_img_rewrite_entries(
 	_free_ unsigned char *data = NULL;
 	struct protobuf_reader rest, entry;
 	size_t size = 0;
-	int err = criu_image_load(dir, CRIU_FILES_NAME, &data, &size);
+	int err = criu_image_read_whole_file(dir, CRIU_FILES_NAME, &data, &size);
 	bool any = false;
 
 	r.entries = (struct protobuf_reader){data, data + size};

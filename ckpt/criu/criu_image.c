@@ -13,7 +13,7 @@
 #include "userland/lib/util/cleanup.h"
 
 /* There is no size limit, because a program with much fragmented memory has a very long pagemap. */
-int criu_image_load(int dir, const char *name, unsigned char **data, size_t *size)
+int criu_image_read_whole_file(int dir, const char *name, unsigned char **data, size_t *size)
 {
 	_close_ int fd = openat(dir, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	struct stat st;
@@ -65,7 +65,7 @@ int criu_image_load_single_entry(int dir, const char *name, uint32_t kind, unsig
 {
 	struct protobuf_reader file;
 	size_t size;
-	int err = criu_image_load(dir, name, data, &size);
+	int err = criu_image_read_whole_file(dir, name, data, &size);
 
 	if (err)
 		return err;
@@ -123,7 +123,8 @@ static int put_only(FILE *f, const void *arg)
 	return criu_image_write_magic(f, o->kind) ?: criu_image_write_entry(f, o->message, o->len);
 }
 
-int criu_image_replace_single_entry(int dir, const char *name, uint32_t kind, const void *message, size_t len)
+int criu_image_replace_file_with_one_entry(int dir, const char *name, uint32_t kind, const void *message,
+					   size_t len)
 {
 	return criu_image_replace_file(dir, name, put_only, &(struct only){kind, message, len});
 }

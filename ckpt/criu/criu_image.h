@@ -21,7 +21,7 @@
 #define CRIU_IMAGE_PAGEMAP 0x56084025U
 
 /* Reads a whole file. The caller frees `data`, even on failure. Returns 0 or -errno. */
-int criu_image_load(int dir, const char *name, unsigned char **data, size_t *size);
+int criu_image_read_whole_file(int dir, const char *name, unsigned char **data, size_t *size);
 
 /* Checks and skips the magic numbers. Returns -EPROTO if the image is not of this kind. */
 int criu_image_check_and_skip_magic(struct protobuf_reader *file, uint32_t kind);
@@ -42,7 +42,7 @@ int criu_image_write_entry(FILE *f, const void *message, size_t len);
 /* Atomically replaces the named file with the output of `put`. Returns 0 or -errno. */
 int criu_image_replace_file(int dir, const char *name, int (*put)(FILE *f, const void *arg), const void *arg);
 /* Like criu_image_replace_file(), for a single-message image. */
-int criu_image_replace_single_entry(int dir, const char *name, uint32_t kind, const void *message,
-				    size_t len);
+int criu_image_replace_file_with_one_entry(int dir, const char *name, uint32_t kind, const void *message,
+					   size_t len);
 
 #endif

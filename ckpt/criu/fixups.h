@@ -11,7 +11,7 @@
  * CKPT_POLLS_FILE.
  */
 #define CKPT_POLLS_FILE "polls"
-void ckpt_patch_poll_timeouts(const char *images);
+void ckpt_patch_interrupted_polls_in_images(const char *images);
 /* Sets MAP_NORESERVE on large mappings that only reserve address space. */
 int ckpt_patch_mappings_noreserve(const char *images);
 /* Makes the page maps of CRIU 4.2 readable for CRIU 4.1, including those of the pre-copy iterations. */

@@ -52,7 +52,7 @@ static int patch_pagemap(int dir, const char *name)
 	_free_ unsigned char *data = NULL;
 	struct protobuf_reader file, rest, entry;
 	size_t size;
-	int err = criu_image_load(dir, name, &data, &size);
+	int err = criu_image_read_whole_file(dir, name, &data, &size);
 
 	if (err)
 		return err;

@@ -89,11 +89,11 @@ static void patch_core_image(int dir, const char *name, const char *tid, json_t 
 		return;
 	regs = nested_message(nested_message(core, CORE_X86), X86_REGS);
 	if (regs.at && rewind_poll(regs, waits, tid))
-		criu_image_replace_single_entry(dir, name, CRIU_IMAGE_CORE, core.at,
-						(size_t)(core.end - core.at));
+		criu_image_replace_file_with_one_entry(dir, name, CRIU_IMAGE_CORE, core.at,
+						       (size_t)(core.end - core.at));
 }
 
-void ckpt_patch_poll_timeouts(const char *images)
+void ckpt_patch_interrupted_polls_in_images(const char *images)
 {
 	int tid, end;
 	char path[PATH_MAX], number[16];
@@ -112,7 +112,7 @@ void ckpt_patch_poll_timeouts(const char *images)
 
 #else /* on other architectures, poll() returns EINTR */
 
-void ckpt_patch_poll_timeouts(const char *images)
+void ckpt_patch_interrupted_polls_in_images(const char *images)
 {
 }
 

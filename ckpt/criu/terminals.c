@@ -70,14 +70,14 @@ int terminals_load(struct terminals *all, int images)
 	_free_ unsigned char *infos = NULL, *files = NULL;
 	struct protobuf_reader in, fs;
 	size_t size = 0;
-	int err = criu_image_load(images, CRIU_TERMINALS_NAME, &infos, &size);
+	int err = criu_image_read_whole_file(images, CRIU_TERMINALS_NAME, &infos, &size);
 
 	*all = (struct terminals){0};
 	in = (struct protobuf_reader){infos, infos + size};
 	if (err == -ENOENT || (!err && !size))
 		return 0;
 	err = err ?: criu_image_check_and_skip_magic(&in, CRIU_IMAGE_TERMINALS);
-	err = err ?: criu_image_load(images, CRIU_FILES_NAME, &files, &size);
+	err = err ?: criu_image_read_whole_file(images, CRIU_FILES_NAME, &files, &size);
 	fs = (struct protobuf_reader){files, files + size};
 	return err ?: criu_image_check_and_skip_magic(&fs, CRIU_IMAGE_FILES) ?: load(all, in, fs);
 }

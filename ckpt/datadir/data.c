@@ -78,7 +78,7 @@ static int unpack(const char *archive, int into, const char *dir, char error[CKP
 {
 	struct data_tar_invocation t = {.dir = into, .frozen = true};
 
-	if (into >= 0 && data_tar_extract(&t, archive) == 0)
+	if (into >= 0 && data_tar_extract_and_remove_archive(&t, archive) == 0)
 		return 0;
 	snprintf(error, CKPT_ERROR_MAX, "cannot extract %s: %s; check the free space", dir,
 		 into < 0 ? strerror(-into) : t.why);
@@ -109,7 +109,7 @@ int data_dirs_extract_to_staging(const char *images, char *const *dirs, char err
 	return err;
 }
 
-int data_dirs_mark_streamed(const char *images, char error[CKPT_ERROR_MAX])
+int data_dirs_write_stream_marker_to_images(const char *images, char error[CKPT_ERROR_MAX])
 {
 	char path[PATH_MAX];
 
@@ -120,7 +120,7 @@ int data_dirs_mark_streamed(const char *images, char error[CKPT_ERROR_MAX])
 	return -EIO;
 }
 
-bool data_dirs_is_marked_streamed(const char *images)
+bool data_dirs_images_have_stream_marker(const char *images)
 {
 	char path[PATH_MAX];
 

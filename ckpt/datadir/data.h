@@ -35,8 +35,8 @@ int data_dirs_apply_precopy_round(const char *images, char *const *dirs, bool fi
 				  char error[CKPT_ERROR_MAX]);
 
 /* A mark in the images says that the staging copies are filled by a stream (datastream/stream.h) instead. */
-int data_dirs_mark_streamed(const char *images, char error[CKPT_ERROR_MAX]);
-bool data_dirs_is_marked_streamed(const char *images);
+int data_dirs_write_stream_marker_to_images(const char *images, char error[CKPT_ERROR_MAX]);
+bool data_dirs_images_have_stream_marker(const char *images);
 
 /*
  * Returns the directories as the processes see them, with root-owned symlinks resolved, followed by the place

@@ -155,7 +155,7 @@ static void put_path(struct data_blocks *b, const char *path, uint64_t n)
 	fwrite(&n, sizeof(n), 1, b->after);
 }
 
-int data_block_delta_keep_unchanged_file(struct data_blocks *b, const char *path)
+int data_block_delta_keep_file_checksums(struct data_blocks *b, const char *path)
 {
 	size_t n;
 
@@ -318,7 +318,7 @@ int data_dir_open_regular_file(int dir, const char *path, int flags)
 	return open(fd_path(at).text, flags | O_NONBLOCK | O_CLOEXEC);
 }
 
-int data_block_delta_send_changed_file(struct data_blocks *b, const char *path, struct stat *st)
+int data_block_delta_write_changed_blocks(struct data_blocks *b, const char *path, struct stat *st)
 {
 	_close_ int fd = data_dir_open_regular_file(b->dir, path, O_RDONLY);
 

@@ -40,14 +40,14 @@ int data_tar_create_empty(const char *archive);
 /* Returns true if tar can parse every member of the archive. This reads only the headers. */
 bool data_tar_is_valid(int dir, const char *archive);
 /* Extracts the archive and then removes it. */
-int data_tar_extract(struct data_tar_invocation *t, const char *archive);
+int data_tar_extract_and_remove_archive(struct data_tar_invocation *t, const char *archive);
 
 /*
  * Files of at least DATA_LARGE bytes are sent as changed blocks.
  *
  * In each iteration, the source calls data_block_delta_begin_round() for directory number i (it returns NULL if out of
- * memory or space). For each large file in strcmp() order, it then calls data_block_delta_send_changed_file() if the file
- * changed or data_block_delta_keep_unchanged_file() if not, and finally data_block_delta_end_round(). data_block_delta_send_changed_file() returns 1 if it
+ * memory or space). For each large file in strcmp() order, it then calls data_block_delta_write_changed_blocks() if the file
+ * changed or data_block_delta_keep_file_checksums() if not, and finally data_block_delta_end_round(). data_block_delta_write_changed_blocks() returns 1 if it
  * sent the file, 0 if tar must handle it, or -errno. It fills in `st`, with zeros if the file is gone. The
  * checksums of the target's copy are kept in `base`.
  *
@@ -57,8 +57,8 @@ int data_tar_extract(struct data_tar_invocation *t, const char *archive);
 struct data_blocks;
 struct data_blocks *data_block_delta_begin_round(const char *images, const char *base, int i, const char *dir,
 						 bool first);
-int data_block_delta_send_changed_file(struct data_blocks *b, const char *path, struct stat *st);
-int data_block_delta_keep_unchanged_file(struct data_blocks *b, const char *path);
+int data_block_delta_write_changed_blocks(struct data_blocks *b, const char *path, struct stat *st);
+int data_block_delta_keep_file_checksums(struct data_blocks *b, const char *path);
 int data_block_delta_end_round(struct data_blocks *b);
 int data_block_delta_apply(const char *images, int i, int into);
 
@@ -78,7 +78,7 @@ struct data_prealloc_list_writer {
 	bool failed;
 };
 /* Returns the bytes to preallocate in the copy of the regular file `fd`, or 0. */
-uint64_t data_file_preallocated_bytes(int fd, uint64_t size, uint64_t allocated);
+uint64_t data_file_get_bytes_to_preallocate(int fd, uint64_t size, uint64_t allocated);
 void data_prealloc_list_add_file(struct data_prealloc_list_writer *s, const char *path, uint64_t size,
 				 uint64_t allocated);
 int data_prealloc_list_close(struct data_prealloc_list_writer *s);

@@ -367,8 +367,8 @@ static int send_large(struct data_blocks *b, struct seen *s)
 	int r;
 
 	if (!s->by_tar)
-		return data_block_delta_keep_unchanged_file(b, s->path);
-	r = data_block_delta_send_changed_file(b, s->path, &st);
+		return data_block_delta_keep_file_checksums(b, s->path);
+	r = data_block_delta_write_changed_blocks(b, s->path, &st);
 	s->by_tar = r == 0;
 	s->again |= st.st_ino != s->ino || ns(&st.st_ctim) != s->ctime_ns;
 	return r < 0 ? r : 0;
@@ -611,7 +611,7 @@ static int apply_round(const char *images, int i, const char *dir, bool first, b
 		err = prune_all(copy, &l);
 	err = err ?: data_block_delta_apply(images, i, copy);
 	if (!err) {
-		err = data_tar_extract(&t, archive);
+		err = data_tar_extract_and_remove_archive(&t, archive);
 		snprintf(error, CKPT_ERROR_MAX, "%s", t.why);
 	}
 	err = err ?: data_prealloc_list_apply(images, i, copy);

@@ -47,7 +47,7 @@ static bool is_allocated(uint64_t size, uint64_t allocated)
 	return allocated >= size && allocated >= DATA_SLACK(0);
 }
 
-uint64_t data_file_preallocated_bytes(int fd, uint64_t size, uint64_t allocated)
+uint64_t data_file_get_bytes_to_preallocate(int fd, uint64_t size, uint64_t allocated)
 {
 	if (!is_allocated(size, allocated))
 		return 0;
@@ -63,7 +63,7 @@ void data_prealloc_list_add_file(struct data_prealloc_list_writer *s, const char
 	if (!is_allocated(size, allocated) || s->failed)
 		return;
 	fd = data_dir_open_regular_file(s->dir, path, O_RDONLY);
-	allocated = data_file_preallocated_bytes(fd, size, allocated);
+	allocated = data_file_get_bytes_to_preallocate(fd, size, allocated);
 	space_path(list, s->images, s->i);
 	s->out = s->out ?: fopen(list, "we");
 	s->failed = !s->out || fprintf(s->out, "%" PRIu64 " %s%c", allocated, path, 0) < 0;

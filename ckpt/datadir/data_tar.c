@@ -250,7 +250,7 @@ bool data_tar_is_valid(int dir, const char *archive)
 	return in >= 0 && run(argv, &t, in, -1) == 0;
 }
 
-int data_tar_extract(struct data_tar_invocation *t, const char *archive)
+int data_tar_extract_and_remove_archive(struct data_tar_invocation *t, const char *archive)
 {
 	char *const argv[] = {"tar",  "--extract", "--file=-", "--same-owner", "--same-permissions",
 			      OWNERS, NULL};

@@ -56,7 +56,7 @@ static void end_submission(struct pending_aio_writes *aio, uint32_t submitter)
 	calls->n = kept;
 }
 
-void aio_writes_track_pending_write(struct data_dir_stream_sender *s, const struct file_write *w)
+void aio_writes_track_pending_write(struct data_stream_sender *s, const struct file_write *w)
 {
 	if (w->kind == FILE_WRITE_SUBMITTED)
 		end_submission(&s->aio, w->submitter);
@@ -65,7 +65,7 @@ void aio_writes_track_pending_write(struct data_dir_stream_sender *s, const stru
 }
 
 /* A submitter that is exiting is no longer listed among the application's processes. */
-static bool have_completed(const struct data_dir_stream_sender *s, enum aio_patience patience)
+static bool have_completed(const struct data_stream_sender *s, enum aio_patience patience)
 {
 	_free_ pid_t *all = s->aio.incomplete ? s->source.pids() : NULL;
 
@@ -74,7 +74,7 @@ static bool have_completed(const struct data_dir_stream_sender *s, enum aio_pati
 }
 
 /* The dump waits for all requests before it announces the freeze. */
-void aio_writes_record_completed_as_changes(struct data_dir_stream_sender *s, enum aio_patience patience)
+void aio_writes_record_completed_as_changes(struct data_stream_sender *s, enum aio_patience patience)
 {
 	const bool is_frozen = s->pass >= DATA_PASS_FROZEN;
 	struct pending_aio_writes *aio = &s->aio;
@@ -91,7 +91,7 @@ void aio_writes_record_completed_as_changes(struct data_dir_stream_sender *s, en
 	aio->incomplete = false;
 }
 
-void aio_writes_free(struct data_dir_stream_sender *s)
+void aio_writes_free(struct data_stream_sender *s)
 {
 	free(s->aio.submitting.write);
 	free(s->aio.in_flight.write);

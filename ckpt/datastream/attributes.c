@@ -58,8 +58,8 @@ ssize_t file_attrs_serialize(int fd, const struct stat *st, char *payload)
 {
 	const struct data_stream_file_attrs attrs = {
 		.reserved = S_ISREG(st->st_mode)
-				    ? data_file_preallocated_bytes(fd, (uint64_t)st->st_size,
-								   (uint64_t)st->st_blocks * S_BLKSIZE)
+				    ? data_file_get_bytes_to_preallocate(fd, (uint64_t)st->st_size,
+									 (uint64_t)st->st_blocks * S_BLKSIZE)
 				    : 0,
 		.mtime_s = st->st_mtim.tv_sec,
 		.mtime_ns = (uint32_t)st->st_mtim.tv_nsec,

@@ -77,13 +77,14 @@ static bool may_be_truncated(struct file_tree_inode *n, uint32_t truncation)
 	return is_new;
 }
 
-void file_changes_detect_truncation(struct data_sender_dir_state *d, struct file_tree_inode *n, uint64_t size)
+void file_changes_mark_changed_if_truncated(struct data_sender_dir_state *d, struct file_tree_inode *n,
+					    uint64_t size)
 {
 	if (d->sender->tracer && n->modified)
 		n->pending.all |= may_be_truncated(n, file_writes_truncation(d->sender->tracer, size));
 }
 
-void file_changes_record_write(struct data_dir_stream_sender *s, const struct file_write *w)
+void file_changes_record_write(struct data_stream_sender *s, const struct file_write *w)
 {
 	for_each_dir(d, s)
 		index_for_each(l, &d->tree.by_inode, w->inode) {
@@ -111,7 +112,7 @@ static void on_write(void *sender, const struct file_write *w)
 		file_changes_record_write(sender, w);
 }
 
-void file_changes_queue_all_for_compare(struct data_dir_stream_sender *s)
+void file_changes_queue_all_for_compare(struct data_stream_sender *s)
 {
 	for_each_dir(d, s)
 		index_for_all(l, &d->tree.by_handle)
@@ -126,7 +127,7 @@ static void suspect_modified(struct data_sender_dir_state *d)
 	}
 }
 
-static void on_doubts(struct data_dir_stream_sender *s, unsigned int doubts)
+static void on_doubts(struct data_stream_sender *s, unsigned int doubts)
 {
 	s->aio.incomplete |= doubts & 1U << FILE_DOUBT_SUBMITTED;
 	if (doubts & 1U << FILE_DOUBT_UNPROTECTED)
@@ -204,7 +205,7 @@ static void read_events(struct data_sender_dir_state *d)
 }
 
 /* A doubt is raised after the events that it refers to, so those are read before it is applied. */
-void file_changes_collect_events(struct data_dir_stream_sender *s)
+void file_changes_collect_events(struct data_stream_sender *s)
 {
 	const unsigned int doubts = s->tracer ? file_writes_read(s->tracer) : 0;
 
@@ -269,7 +270,7 @@ static void watch_dir(struct data_sender_dir_state *d)
 	}
 }
 
-void file_changes_begin_tracking(struct data_dir_stream_sender *s)
+void file_changes_begin_tracking(struct data_stream_sender *s)
 {
 	bool any = false;
 
@@ -283,7 +284,7 @@ void file_changes_begin_tracking(struct data_dir_stream_sender *s)
 	mapped_files_find_unreported_mappings(s, true);
 }
 
-void file_changes_end_tracking(struct data_dir_stream_sender *s)
+void file_changes_end_tracking(struct data_stream_sender *s)
 {
 	for_each_dir(d, s)
 		close_fd(&d->notify);

@@ -27,7 +27,7 @@ static uint64_t min(uint64_t a, uint64_t b)
 
 static int put_data(const struct file *f, uint64_t at, size_t len)
 {
-	char *payload = data_stream_reserve_payload(f->dir->sender);
+	char *payload = data_stream_reserve_payload_buffer(f->dir->sender);
 	const ssize_t n = payload ? file_pread_full(f->fd, payload, len, at) : -ECONNRESET;
 
 	if (n > 0)
@@ -39,7 +39,7 @@ static int put_data(const struct file *f, uint64_t at, size_t len)
 
 static int put_sums(const struct file *f, uint64_t at, size_t len)
 {
-	struct data_dir_stream_sender *s = f->dir->sender;
+	struct data_stream_sender *s = f->dir->sender;
 	struct data_block_checksum sums[CHUNK_BLOCKS];
 	const int n = file_read_chunk_and_checksum_blocks(&s->summer, f->fd, at, len, sums);
 
@@ -54,7 +54,7 @@ static int put_sums(const struct file *f, uint64_t at, size_t len)
 
 static int put_chunks(const struct file *f, uint64_t at, uint64_t end, chunk_fn *put)
 {
-	struct data_dir_stream_sender *s = f->dir->sender;
+	struct data_stream_sender *s = f->dir->sender;
 	int err = 0;
 
 	for (; !err && at < end; at += RECORD_CHUNK) {
@@ -89,7 +89,7 @@ static int put_range(const struct file *f, uint64_t at, uint64_t end, chunk_fn *
 static int put_changes(const struct file *f, struct file_tree_inode *n, struct data_stream_record_header open,
 		       const char *path)
 {
-	struct data_dir_stream_sender *s = f->dir->sender;
+	struct data_stream_sender *s = f->dir->sender;
 	const uint64_t size = open.b, kept = min(n->size, size);
 	struct inode_pending_changes p;
 	int err;
@@ -115,7 +115,7 @@ static int put_changes(const struct file *f, struct file_tree_inode *n, struct d
 
 static int put_attributes(struct data_sender_dir_state *d, int fd, const struct stat *st)
 {
-	char *payload = data_stream_reserve_payload(d->sender);
+	char *payload = data_stream_reserve_payload_buffer(d->sender);
 	const ssize_t len = payload ? file_attrs_serialize(fd, st, payload) : -ECONNRESET;
 
 	if (len > 0)
@@ -144,7 +144,7 @@ static int put_node(struct data_sender_dir_state *d, struct file_tree_inode *n)
 		return data_sender_record_path_error(d, path, fd);
 	if (n->type == S_IFREG) {
 		n->stored = min(f.size, (uint64_t)st.st_blocks * S_BLKSIZE);
-		file_changes_detect_truncation(d, n, f.size);
+		file_changes_mark_changed_if_truncated(d, n, f.size);
 		mapped_files_start_dirty_tracking(d, n, fd);
 	}
 	if (n->type != S_IFREG || n->pending.all || !n->size || !st.st_size)

@@ -27,8 +27,7 @@ struct mapping {
 
 /* ---- finding the mappings ---- */
 
-void mapped_files_record_access_mode(struct data_dir_stream_sender *s, uint64_t inode,
-				     enum mapping_access access)
+void mapped_files_record_access_mode(struct data_stream_sender *s, uint64_t inode, enum mapping_access access)
 {
 	struct hash_multimap_link *l = hash_multimap_find_next(&s->mappings, inode, NULL);
 	struct mapping *m = l ? link_owner(l, struct mapping, link) : must(calloc(1, sizeof(*m)));
@@ -38,7 +37,7 @@ void mapped_files_record_access_mode(struct data_dir_stream_sender *s, uint64_t 
 	m->access = access > m->access ? access : m->access;
 }
 
-void mapped_files_assume_all_writable(struct data_dir_stream_sender *s)
+void mapped_files_assume_all_writable(struct data_stream_sender *s)
 {
 	index_for_all(m, &s->mappings)
 		mapped_files_record_access_mode(s, m->key, MAPPING_WRITES);
@@ -69,7 +68,7 @@ static void note_by_path(struct data_sender_dir_state *d, const char *mapped, en
 }
 
 /* The tracer does not see the mprotect() calls of other programs. */
-static void find_mappings_of(struct data_dir_stream_sender *s, pid_t pid, bool is_own)
+static void find_mappings_of(struct data_stream_sender *s, pid_t pid, bool is_own)
 {
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
 	struct procfs_map map;
@@ -96,7 +95,7 @@ static bool is_own_process(const pid_t *own, pid_t pid)
 	return own && *own;
 }
 
-void mapped_files_find_unreported_mappings(struct data_dir_stream_sender *s, bool of_others)
+void mapped_files_find_unreported_mappings(struct data_stream_sender *s, bool of_others)
 {
 	_free_ pid_t *own = s->source.pids();
 
@@ -109,7 +108,7 @@ void mapped_files_find_unreported_mappings(struct data_dir_stream_sender *s, boo
 			find_mappings_of(s, e.number, false);
 }
 
-void mapped_files_free_index(struct data_dir_stream_sender *s)
+void mapped_files_free_index(struct data_stream_sender *s)
 {
 	for (size_t i = 0; i < s->mappings.size; i++)
 		for (struct hash_multimap_link *l = s->mappings.slots[i], *next; l; l = next) {
@@ -129,7 +128,7 @@ static bool changes_unseen(const struct hash_multimap_link *mapping, const struc
 	       (access == MAPPING_UNTRACKED || (access == MAPPING_WRITES && !n->reports_dirty_pages));
 }
 
-void mapped_files_queue_untracked(struct data_sender_dir_state *d)
+void mapped_files_queue_untracked_for_compare(struct data_sender_dir_state *d)
 {
 	index_for_all(m, &d->sender->mappings)
 		index_for_each(l, &d->tree.by_inode, m->key)
@@ -149,7 +148,7 @@ uint64_t mapped_files_count_untracked_bytes(struct data_sender_dir_state *d)
 	return bytes;
 }
 
-void mapped_files_reset_dirty_tracking(struct data_dir_stream_sender *s)
+void mapped_files_reset_dirty_tracking(struct data_stream_sender *s)
 {
 	for_each_dir(d, s)
 		index_for_all(l, &d->tree.by_handle)
@@ -166,7 +165,7 @@ static bool has_page_cache(int fd)
 
 void mapped_files_start_dirty_tracking(struct data_sender_dir_state *d, struct file_tree_inode *n, int fd)
 {
-	struct data_dir_stream_sender *s = d->sender;
+	struct data_stream_sender *s = d->sender;
 	struct hash_multimap_link *m = hash_multimap_find_next(&s->mappings, n->by_inode.key, NULL);
 
 	if (!m || link_owner(m, struct mapping, link)->access != MAPPING_WRITES || n->reports_dirty_pages ||

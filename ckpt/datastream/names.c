@@ -106,7 +106,7 @@ int data_sender_open_source_inode(struct data_sender_dir_state *d, const struct 
 static int put(struct data_sender_dir_state *d, struct data_stream_record_header head,
 	       const struct file_tree_dentry *first, const struct file_tree_dentry *second, const char *text)
 {
-	char *payload = data_stream_reserve_payload(d->sender);
+	char *payload = data_stream_reserve_payload_buffer(d->sender);
 	int len, more;
 
 	if (!payload)
@@ -164,8 +164,8 @@ static int attach(struct data_sender_dir_state *d, struct file_tree_inode *n, st
 
 	if (n->type != S_IFDIR)
 		return add_name(d, old->dir == d->tree.spare ? RECORD_RENAME : RECORD_LINK, old, dir, text);
-	if (file_tree_is_below_ancestor(dir,
-					n)) { /* renames since `dir` was opened have reversed their order */
+	if (file_tree_is_dir_at_or_below(dir,
+					 n)) { /* renames since `dir` was opened have reversed their order */
 		file_tree_mark_dentry_changed(&d->tree, dir, text);
 		return 0;
 	}
@@ -191,8 +191,8 @@ static struct file_tree_inode *find_elsewhere(const struct data_sender_dir_state
 static int link_across(struct data_sender_dir_state *other, const struct file_tree_inode *existing,
 		       struct data_sender_dir_state *d, const struct file_tree_dentry *name)
 {
-	struct data_dir_stream_sender *s = d->sender;
-	char *payload = data_stream_reserve_payload(s);
+	struct data_stream_sender *s = d->sender;
+	char *payload = data_stream_reserve_payload_buffer(s);
 	int len, more;
 
 	if (!payload)

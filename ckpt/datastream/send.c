@@ -17,7 +17,7 @@
 
 int data_sender_record_path_error(struct data_sender_dir_state *d, const char *path, int err)
 {
-	struct data_dir_stream_sender *s = d->sender;
+	struct data_stream_sender *s = d->sender;
 
 	if (!*s->error)
 		snprintf(s->error, sizeof(s->error), "cannot read %.300s%.500s: %s", d->name, path + 1,
@@ -25,14 +25,14 @@ int data_sender_record_path_error(struct data_sender_dir_state *d, const char *p
 	return err;
 }
 
-static int result(const struct data_dir_stream_sender *s, int err, char error[CKPT_ERROR_MAX])
+static int result(const struct data_stream_sender *s, int err, char error[CKPT_ERROR_MAX])
 {
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "%s", *s->error ? s->error : strerror(-err));
 	return err;
 }
 
-struct data_transfer_stats data_sender_get_transfer_stats(const struct data_dir_stream_sender *s)
+struct data_transfer_stats data_sender_get_transfer_stats(const struct data_stream_sender *s)
 {
 	struct data_transfer_stats stats = {.sent = s->sent,
 					    .left = s->in_progress + s->aio.in_flight.bytes,
@@ -48,20 +48,20 @@ struct data_transfer_stats data_sender_get_transfer_stats(const struct data_dir_
 	return stats;
 }
 
-void data_sender_collect_file_changes(struct data_dir_stream_sender *s)
+void data_sender_collect_file_changes(struct data_stream_sender *s)
 {
 	file_changes_collect_events(s);
 	s->collected_ms = monotonic_ms();
 }
 
-void data_sender_wait_for_aio_writes(struct data_dir_stream_sender *s, enum aio_patience patience)
+void data_sender_wait_for_aio_writes(struct data_stream_sender *s, enum aio_patience patience)
 {
 	data_sender_collect_file_changes(s);
 	aio_writes_record_completed_as_changes(s, patience);
 }
 
 /* In the freeze, only other programs can cause further reports, and a pass that followed them might never end. */
-void data_sender_poll_changes_and_report_progress(struct data_dir_stream_sender *s)
+void data_sender_poll_changes_and_report_progress(struct data_stream_sender *s)
 {
 	const int64_t now = monotonic_ms();
 
@@ -78,7 +78,7 @@ void data_sender_poll_changes_and_report_progress(struct data_dir_stream_sender 
 /* ---- planning a pass ---- */
 
 /* Reading the directory would put events into the application's fanotify group, which blocks the dump. */
-static void postpone_if_watched(struct data_dir_stream_sender *s)
+static void postpone_if_watched(struct data_stream_sender *s)
 {
 	_free_ pid_t *pids = s->source.pids();
 
@@ -86,7 +86,7 @@ static void postpone_if_watched(struct data_dir_stream_sender *s)
 		d->postponed |= data_watch_find(pids, d->name) != DATA_UNWATCHED;
 }
 
-static bool has_untracked(const struct data_dir_stream_sender *s)
+static bool has_untracked(const struct data_stream_sender *s)
 {
 	for_each_dir(d, s)
 		if (d->untracked || d->missed)
@@ -141,7 +141,7 @@ static int plan(struct data_sender_dir_state *d)
 		begin_walk(d);
 	/* DATA_PASS_FROZEN has already compared the mapped files of a tracked directory. */
 	if (pass == DATA_PASS_LAST ? d->walking || d->postponed : pass != DATA_PASS_FOLLOW)
-		mapped_files_queue_untracked(d);
+		mapped_files_queue_untracked_for_compare(d);
 	return check_not_replaced(d);
 }
 
@@ -158,14 +158,14 @@ static uint64_t suspected_bytes(const struct data_sender_dir_state *d)
 	return bytes;
 }
 
-static int commit(struct data_dir_stream_sender *s, bool durably)
+static int commit(struct data_stream_sender *s, bool durably)
 {
 	return data_stream_send_and_await_ack(
 		s, (struct data_stream_record_header){.type = RECORD_COMMIT, .a = durably}, NULL);
 }
 
 /* Sends what is queued. Afterwards the blocks that the receiver has asked for are queued. */
-static int sweep(struct data_dir_stream_sender *s, uint64_t *compared)
+static int sweep(struct data_stream_sender *s, uint64_t *compared)
 {
 	int err = 0;
 
@@ -183,7 +183,7 @@ static int sweep(struct data_dir_stream_sender *s, uint64_t *compared)
 	return err ?: s->unconfirmed ? commit(s, false) : 0;
 }
 
-static struct data_sender_dir_state *find_unfinished(struct data_dir_stream_sender *s)
+static struct data_sender_dir_state *find_unfinished(struct data_stream_sender *s)
 {
 	for_each_dir(d, s) {
 		if (!TAILQ_EMPTY(&d->tree.queue[QUEUE_NAMES]) || !TAILQ_EMPTY(&d->tree.queue[QUEUE_CONTENT]))
@@ -193,7 +193,7 @@ static struct data_sender_dir_state *find_unfinished(struct data_dir_stream_send
 }
 
 /* Work remains if another program has renamed something in the freeze. */
-static int finish_queues(struct data_dir_stream_sender *s)
+static int finish_queues(struct data_stream_sender *s)
 {
 	uint64_t compared = 0;
 	struct data_sender_dir_state *d;
@@ -214,7 +214,7 @@ static int finish_queues(struct data_dir_stream_sender *s)
 	return err;
 }
 
-static int run_pass(struct data_dir_stream_sender *s)
+static int run_pass(struct data_stream_sender *s)
 {
 	uint64_t compared = 0, again = 0, mapped = 0;
 	int err = 0;
@@ -241,8 +241,7 @@ static int run_pass(struct data_dir_stream_sender *s)
 	return err;
 }
 
-int data_sender_run_sync_pass(struct data_dir_stream_sender *s, enum data_pass pass,
-			      char error[CKPT_ERROR_MAX])
+int data_sender_run_sync_pass(struct data_stream_sender *s, enum data_pass pass, char error[CKPT_ERROR_MAX])
 {
 	s->pass = pass;
 	s->began_ns = clock_read_ns(CLOCK_REALTIME);
@@ -250,12 +249,12 @@ int data_sender_run_sync_pass(struct data_dir_stream_sender *s, enum data_pass p
 	return result(s, run_pass(s), error);
 }
 
-int data_sender_finish_transfer(struct data_dir_stream_sender *s, bool verify, char error[CKPT_ERROR_MAX])
+int data_sender_finish_transfer(struct data_stream_sender *s, bool verify, char error[CKPT_ERROR_MAX])
 {
 	int err = 0;
 
 	for_each_dir(d, s)
-		err = err ?: verify ? data_sender_send_file_digests(d) : 0;
+		err = err ?: verify ? data_sender_send_verification_digests(d) : 0;
 	return result(s,
 		      err
 			      ?: data_stream_send_and_await_ack(
@@ -290,7 +289,7 @@ static int make_tree(struct data_sender_dir_state *d)
 	return 0;
 }
 
-static int begin(struct data_dir_stream_sender *s)
+static int begin(struct data_stream_sender *s)
 {
 	int err = 0;
 
@@ -310,10 +309,10 @@ static int begin(struct data_dir_stream_sender *s)
 				  s->summer.key);
 }
 
-struct data_dir_stream_sender *data_sender_new(const struct data_sender_config *source, int stream,
-					       char error[CKPT_ERROR_MAX])
+struct data_stream_sender *data_sender_new(const struct data_sender_config *source, int stream,
+					   char error[CKPT_ERROR_MAX])
 {
-	struct data_dir_stream_sender *s = must(calloc(1, sizeof(*s)));
+	struct data_stream_sender *s = must(calloc(1, sizeof(*s)));
 
 	s->source = *source;
 	s->stream = stream;
@@ -330,7 +329,7 @@ struct data_dir_stream_sender *data_sender_new(const struct data_sender_config *
 	return NULL;
 }
 
-void data_sender_free(struct data_dir_stream_sender *s)
+void data_sender_free(struct data_stream_sender *s)
 {
 	file_changes_end_tracking(s);
 	for_each_dir(d, s) {

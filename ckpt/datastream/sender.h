@@ -23,13 +23,13 @@
 #define WIRE_BUFFER (RECORD_PAYLOAD_MAX + RECORD_CHUNK)
 
 struct data_sender_dir_state {
-	struct data_dir_stream_sender *sender;
+	struct data_stream_sender *sender;
 	uint16_t number;
 	const char *name;
 	int fd;
 	long fs_type;
 	unsigned int device; /* of the file system, which on Btrfs and overlays is not what stat() reports */
-	struct file_tree tree;
+	struct file_tree_index tree;
 	uint32_t serial; /* numbers the readings of directories and the names in RECORD_SPARE */
 	bool has_old;	 /* see RECORD_OLD */
 	bool postponed;	 /* it may be read only after CRIU's dump */
@@ -54,7 +54,7 @@ struct pending_aio_writes {
 	bool incomplete; /* other writes may be in flight too */
 };
 
-struct data_dir_stream_sender {
+struct data_stream_sender {
 	struct data_sender_config source;
 	struct data_sender_dir_state *dirs;
 	uint16_t n;
@@ -86,7 +86,7 @@ struct data_dir_stream_sender {
 /* ---- send.c ---- */
 
 /* Call often during a pass. Collects changes and reports progress when that is due. */
-void data_sender_poll_changes_and_report_progress(struct data_dir_stream_sender *s);
+void data_sender_poll_changes_and_report_progress(struct data_stream_sender *s);
 /* Records a message about `path`, a PATH of format.h, unless there is one already. Returns `err`. */
 int data_sender_record_path_error(struct data_sender_dir_state *d, const char *path, int err);
 
@@ -111,17 +111,17 @@ int data_sender_send_changed_content(struct data_sender_dir_state *d);
 
 /* ---- changes.c ---- */
 
-void file_changes_begin_tracking(struct data_dir_stream_sender *s);
-void file_changes_end_tracking(struct data_dir_stream_sender *s);
+void file_changes_begin_tracking(struct data_stream_sender *s);
+void file_changes_end_tracking(struct data_stream_sender *s);
 /* Call for each new node, before reading it. */
 void file_changes_watch_inode(struct data_sender_dir_state *d, int fd, mode_t type);
-void file_changes_collect_events(struct data_dir_stream_sender *s);
-void file_changes_record_write(struct data_dir_stream_sender *s, const struct file_write *w);
+void file_changes_collect_events(struct data_stream_sender *s);
+void file_changes_record_write(struct data_stream_sender *s, const struct file_write *w);
 /* Queues all regular files for a comparison. */
-void file_changes_queue_all_for_compare(struct data_dir_stream_sender *s);
+void file_changes_queue_all_for_compare(struct data_stream_sender *s);
 /* Call with a file's present size, before its pending changes are taken. */
-void file_changes_detect_truncation(struct data_sender_dir_state *d, struct file_tree_inode *n,
-				    uint64_t size);
+void file_changes_mark_changed_if_truncated(struct data_sender_dir_state *d, struct file_tree_inode *n,
+					    uint64_t size);
 /* Returns true if a walk that finds this state must compare the file. */
 bool file_changes_is_comparison_needed(const struct data_sender_dir_state *d, const struct file_tree_inode *n,
 				       const struct stat *st);
@@ -139,13 +139,13 @@ enum mapping_access {
 	MAPPING_UNTRACKED, /* the file also gets AIO writes of another program, which may bypass the page cache */
 };
 
-void mapped_files_record_access_mode(struct data_dir_stream_sender *s, uint64_t inode,
+void mapped_files_record_access_mode(struct data_stream_sender *s, uint64_t inode,
 				     enum mapping_access access);
-void mapped_files_assume_all_writable(struct data_dir_stream_sender *s);
+void mapped_files_assume_all_writable(struct data_stream_sender *s);
 /* Looks for mappings that the tracer has not reported. Those of other programs take too long for the freeze. */
-void mapped_files_find_unreported_mappings(struct data_dir_stream_sender *s, bool of_others);
+void mapped_files_find_unreported_mappings(struct data_stream_sender *s, bool of_others);
 /* Queues the files that can change without a report. */
-void mapped_files_queue_untracked(struct data_sender_dir_state *d);
+void mapped_files_queue_untracked_for_compare(struct data_sender_dir_state *d);
 /* Returns their size. */
 uint64_t mapped_files_count_untracked_bytes(struct data_sender_dir_state *d);
 /* Call before a file's pending changes are taken, and the second one between that and reading them. */
@@ -153,31 +153,30 @@ void mapped_files_start_dirty_tracking(struct data_sender_dir_state *d, struct f
 void mapped_files_write_back_dirty_pages(struct data_sender_dir_state *d, struct file_tree_inode *n, int fd,
 					 bool may_be_much);
 /* Call after reports were lost. */
-void mapped_files_reset_dirty_tracking(struct data_dir_stream_sender *s);
-void mapped_files_free_index(struct data_dir_stream_sender *s);
+void mapped_files_reset_dirty_tracking(struct data_stream_sender *s);
+void mapped_files_free_index(struct data_stream_sender *s);
 
 /* ---- aio_writes.c ---- */
 
-void aio_writes_track_pending_write(struct data_dir_stream_sender *s, const struct file_write *w);
+void aio_writes_track_pending_write(struct data_stream_sender *s, const struct file_write *w);
 /* Applies the held writes if they have completed. */
-void aio_writes_record_completed_as_changes(struct data_dir_stream_sender *s, enum aio_patience patience);
-void aio_writes_free(struct data_dir_stream_sender *s);
+void aio_writes_record_completed_as_changes(struct data_stream_sender *s, enum aio_patience patience);
+void aio_writes_free(struct data_stream_sender *s);
 
 /* ---- wire.c ---- */
 
 /* Returns RECORD_PAYLOAD_MAX bytes for the payload of the next record, or NULL after an error. */
-char *data_stream_reserve_payload(struct data_dir_stream_sender *s);
+char *data_stream_reserve_payload_buffer(struct data_stream_sender *s);
 /* Completes the record whose payload is in that space. */
-void data_stream_finish_reserved_record(struct data_dir_stream_sender *s,
-					struct data_stream_record_header head);
-int data_stream_write_record(struct data_dir_stream_sender *s, struct data_stream_record_header head,
+void data_stream_finish_reserved_record(struct data_stream_sender *s, struct data_stream_record_header head);
+int data_stream_write_record(struct data_stream_sender *s, struct data_stream_record_header head,
 			     const void *payload);
 /* Sends a record that the receiver confirms, and waits for that. */
-int data_stream_send_and_await_ack(struct data_dir_stream_sender *s, struct data_stream_record_header head,
+int data_stream_send_and_await_ack(struct data_stream_sender *s, struct data_stream_record_header head,
 				   const void *payload);
 
 /* ---- verify.c ---- */
 
-int data_sender_send_file_digests(struct data_sender_dir_state *d);
+int data_sender_send_verification_digests(struct data_sender_dir_state *d);
 
 #endif

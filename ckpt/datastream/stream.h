@@ -56,22 +56,21 @@ enum data_pass {
 	DATA_PASS_LAST,	  /* follows DATA_PASS_FROZEN; afterwards the copy is complete */
 };
 
-struct data_dir_stream_sender;
+struct data_stream_sender;
 
 /* Returns NULL after an error. The sender owns `stream`. */
-struct data_dir_stream_sender *data_sender_new(const struct data_sender_config *source, int stream,
-					       char error[CKPT_ERROR_MAX]);
-void data_sender_free(struct data_dir_stream_sender *s);
+struct data_stream_sender *data_sender_new(const struct data_sender_config *source, int stream,
+					   char error[CKPT_ERROR_MAX]);
+void data_sender_free(struct data_stream_sender *s);
 /* Reads the kernel's reports. Call it every DATA_COLLECT_MS between passes, or they may overflow. */
 #define DATA_COLLECT_MS 10
-void data_sender_collect_file_changes(struct data_dir_stream_sender *s);
+void data_sender_collect_file_changes(struct data_stream_sender *s);
 /* Call before a round, so that it includes the AIO writes so far even if the program always has some in flight. */
-void data_sender_wait_for_aio_writes(struct data_dir_stream_sender *s, enum aio_patience patience);
-int data_sender_run_sync_pass(struct data_dir_stream_sender *s, enum data_pass pass,
-			      char error[CKPT_ERROR_MAX]);
+void data_sender_wait_for_aio_writes(struct data_stream_sender *s, enum aio_patience patience);
+int data_sender_run_sync_pass(struct data_stream_sender *s, enum data_pass pass, char error[CKPT_ERROR_MAX]);
 /* Ends the transfer after the last pass. With `verify`, both nodes first read and compare all of their copy. */
-int data_sender_finish_transfer(struct data_dir_stream_sender *s, bool verify, char error[CKPT_ERROR_MAX]);
-struct data_transfer_stats data_sender_get_transfer_stats(const struct data_dir_stream_sender *s);
+int data_sender_finish_transfer(struct data_stream_sender *s, bool verify, char error[CKPT_ERROR_MAX]);
+struct data_transfer_stats data_sender_get_transfer_stats(const struct data_stream_sender *s);
 
 /* ---- target ---- */
 

@@ -73,7 +73,7 @@ bool file_tree_inode_has_identity(const struct file_tree_inode *n, const struct 
 	return n->by_handle.key == id->handle && n->by_inode.key == id->inode && n->stamp == id->stamp;
 }
 
-struct file_tree_inode *file_tree_find_inode(const struct file_tree *t, const struct file_identity *id)
+struct file_tree_inode *file_tree_find_inode(const struct file_tree_index *t, const struct file_identity *id)
 {
 	index_for_each(l, &t->by_handle, id->handle) {
 		if (file_tree_inode_has_identity(link_owner(l, struct file_tree_inode, by_handle), id))
@@ -82,7 +82,8 @@ struct file_tree_inode *file_tree_find_inode(const struct file_tree *t, const st
 	return NULL;
 }
 
-struct file_tree_inode *file_tree_add_inode(struct file_tree *t, const struct file_identity *id, mode_t type)
+struct file_tree_inode *file_tree_add_inode(struct file_tree_index *t, const struct file_identity *id,
+					    mode_t type)
 {
 	struct file_tree_inode *n = must(calloc(1, sizeof(*n)));
 
@@ -93,14 +94,14 @@ struct file_tree_inode *file_tree_add_inode(struct file_tree *t, const struct fi
 	return n;
 }
 
-static void dequeue(struct file_tree *t, struct file_tree_inode *n, enum queue q)
+static void dequeue(struct file_tree_index *t, struct file_tree_inode *n, enum queue q)
 {
 	if (n->queued[q])
 		TAILQ_REMOVE(&t->queue[q], n, queue[q]);
 	n->queued[q] = 0;
 }
 
-static void node_free(struct file_tree *t, struct file_tree_inode *n)
+static void node_free(struct file_tree_index *t, struct file_tree_inode *n)
 {
 	for (enum queue q = 0; q < QUEUES; q++)
 		dequeue(t, n, q);
@@ -116,8 +117,8 @@ static uint64_t name_key(const struct file_tree_inode *dir, const char *text)
 	return fnv1a(FNV1A_START ^ (uintptr_t)dir, text);
 }
 
-struct file_tree_dentry *file_tree_find_dentry(const struct file_tree *t, const struct file_tree_inode *dir,
-					       const char *text)
+struct file_tree_dentry *file_tree_find_dentry(const struct file_tree_index *t,
+					       const struct file_tree_inode *dir, const char *text)
 {
 	const uint64_t key = name_key(dir, text);
 
@@ -130,7 +131,7 @@ struct file_tree_dentry *file_tree_find_dentry(const struct file_tree *t, const 
 	return NULL;
 }
 
-struct file_tree_dentry *file_tree_add_dentry(struct file_tree *t, struct file_tree_inode *dir,
+struct file_tree_dentry *file_tree_add_dentry(struct file_tree_index *t, struct file_tree_inode *dir,
 					      const char *text, struct file_tree_inode *n)
 {
 	struct file_tree_dentry *name = must(calloc(1, sizeof(*name) + strlen(text) + 1));
@@ -144,7 +145,7 @@ struct file_tree_dentry *file_tree_add_dentry(struct file_tree *t, struct file_t
 	return name;
 }
 
-void file_tree_remove_dentry(struct file_tree *t, struct file_tree_dentry *name)
+void file_tree_remove_dentry(struct file_tree_index *t, struct file_tree_dentry *name)
 {
 	index_remove(&t->names, &name->link);
 	LIST_REMOVE(name, of_dir);
@@ -154,14 +155,14 @@ void file_tree_remove_dentry(struct file_tree *t, struct file_tree_dentry *name)
 	free(name);
 }
 
-bool file_tree_is_below_ancestor(const struct file_tree_inode *dir, const struct file_tree_inode *ancestor)
+bool file_tree_is_dir_at_or_below(const struct file_tree_inode *dir, const struct file_tree_inode *ancestor)
 {
 	while (dir != ancestor && !LIST_EMPTY(&dir->names))
 		dir = LIST_FIRST(&dir->names)->dir;
 	return dir == ancestor;
 }
 
-int file_tree_build_dentry_path(const struct file_tree *t, const struct file_tree_dentry *name,
+int file_tree_build_dentry_path(const struct file_tree_index *t, const struct file_tree_dentry *name,
 				char path[PATH_MAX])
 {
 	const struct file_tree_inode *top = t->root;
@@ -182,16 +183,16 @@ int file_tree_build_dentry_path(const struct file_tree *t, const struct file_tre
 	return (int)(path + PATH_MAX - 1 - at);
 }
 
-void file_tree_init(struct file_tree *t, const struct file_identity *root)
+void file_tree_init(struct file_tree_index *t, const struct file_identity *root)
 {
-	*t = (struct file_tree){.epoch = 2, .spare = must(calloc(1, sizeof(*t->spare)))};
+	*t = (struct file_tree_index){.epoch = 2, .spare = must(calloc(1, sizeof(*t->spare)))};
 	for (enum queue q = 0; q < QUEUES; q++)
 		TAILQ_INIT(&t->queue[q]);
 	t->root = file_tree_add_inode(t, root, S_IFDIR);
 	file_tree_mark_whole_inode_changed(t, t->root);
 }
 
-void file_tree_free(struct file_tree *t)
+void file_tree_free(struct file_tree_index *t)
 {
 	for (size_t i = 0; i < t->names.size; i++)
 		while (t->names.slots[i]) {
@@ -211,7 +212,7 @@ void file_tree_free(struct file_tree *t)
 
 /* ---- queues ---- */
 
-void file_tree_enqueue_inode(struct file_tree *t, struct file_tree_inode *n, enum queue q)
+void file_tree_enqueue_inode(struct file_tree_index *t, struct file_tree_inode *n, enum queue q)
 {
 	if (n->queued[q] || n == t->spare)
 		return;
@@ -219,14 +220,14 @@ void file_tree_enqueue_inode(struct file_tree *t, struct file_tree_inode *n, enu
 	TAILQ_INSERT_TAIL(&t->queue[q], n, queue[q]);
 }
 
-void file_tree_enqueue_inode_at_front(struct file_tree *t, struct file_tree_inode *n, enum queue q)
+void file_tree_enqueue_inode_at_front(struct file_tree_index *t, struct file_tree_inode *n, enum queue q)
 {
 	dequeue(t, n, q);
 	n->queued[q] = t->epoch - 1;
 	TAILQ_INSERT_HEAD(&t->queue[q], n, queue[q]);
 }
 
-struct file_tree_inode *file_tree_dequeue_inode(struct file_tree *t, enum queue q)
+struct file_tree_inode *file_tree_dequeue_inode(struct file_tree_index *t, enum queue q)
 {
 	struct file_tree_inode *n = TAILQ_FIRST(&t->queue[q]);
 
@@ -279,14 +280,15 @@ static uint64_t merge_ranges(struct inode_pending_changes *p, uint64_t gap)
 	return bytes;
 }
 
-void file_tree_set_expected_send_bytes(struct file_tree *t, struct file_tree_inode *file, uint64_t bytes)
+void file_tree_set_expected_send_bytes(struct file_tree_index *t, struct file_tree_inode *file,
+				       uint64_t bytes)
 {
 	t->expected += bytes - file->expected;
 	file->expected = bytes;
 }
 
 /* Programs write the same ranges repeatedly, so a full list is merged before it grows. */
-static void make_room(struct file_tree *t, struct file_tree_inode *file)
+static void make_room(struct file_tree_index *t, struct file_tree_inode *file)
 {
 	struct inode_pending_changes *p = &file->pending;
 	uint64_t bytes = merge_ranges(p, 0);
@@ -298,7 +300,7 @@ static void make_room(struct file_tree *t, struct file_tree_inode *file)
 		file_tree_set_expected_send_bytes(t, file, bytes);
 }
 
-void file_tree_mark_byte_range_changed(struct file_tree *t, struct file_tree_inode *file, uint64_t from,
+void file_tree_mark_byte_range_changed(struct file_tree_index *t, struct file_tree_inode *file, uint64_t from,
 				       uint64_t to)
 {
 	const struct byte_range range = {from, to};
@@ -313,7 +315,7 @@ void file_tree_mark_byte_range_changed(struct file_tree *t, struct file_tree_ino
 	file_tree_set_expected_send_bytes(t, file, file->expected + range_bytes(&range));
 }
 
-void file_tree_mark_whole_inode_changed(struct file_tree *t, struct file_tree_inode *n)
+void file_tree_mark_whole_inode_changed(struct file_tree_index *t, struct file_tree_inode *n)
 {
 	n->pending.all = true;
 	file_tree_enqueue_inode(t, n, QUEUE_CONTENT);
@@ -323,7 +325,7 @@ void file_tree_mark_whole_inode_changed(struct file_tree *t, struct file_tree_in
 	file_tree_enqueue_inode(t, n, QUEUE_NAMES);
 }
 
-void file_tree_mark_dentry_changed(struct file_tree *t, struct file_tree_inode *dir, const char *text)
+void file_tree_mark_dentry_changed(struct file_tree_index *t, struct file_tree_inode *dir, const char *text)
 {
 	if (dir->pending.all || dir->pending.len > PENDING_MAX) {
 		file_tree_mark_whole_inode_changed(t, dir);
@@ -333,7 +335,8 @@ void file_tree_mark_dentry_changed(struct file_tree *t, struct file_tree_inode *
 	file_tree_enqueue_inode(t, dir, QUEUE_NAMES);
 }
 
-struct inode_pending_changes file_tree_take_pending_changes(struct file_tree *t, struct file_tree_inode *n)
+struct inode_pending_changes file_tree_take_pending_changes(struct file_tree_index *t,
+							    struct file_tree_inode *n)
 {
 	struct inode_pending_changes p = n->pending;
 

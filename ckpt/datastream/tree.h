@@ -84,7 +84,7 @@ struct file_tree_dentry {
 	char text[];
 };
 
-struct file_tree {
+struct file_tree_index {
 	struct file_tree_inode *root, *spare; /* RECORD_COPY and RECORD_SPARE, which have no names */
 	struct hash_multimap by_handle, by_inode, names;
 	TAILQ_HEAD(, file_tree_inode) queue[QUEUES];
@@ -93,39 +93,42 @@ struct file_tree {
 	uint64_t changed;  /* see struct data_transfer_stats */
 };
 
-void file_tree_init(struct file_tree *t, const struct file_identity *root);
-void file_tree_free(struct file_tree *t);
+void file_tree_init(struct file_tree_index *t, const struct file_identity *root);
+void file_tree_free(struct file_tree_index *t);
 
 bool file_tree_inode_has_identity(const struct file_tree_inode *n, const struct file_identity *id);
-struct file_tree_inode *file_tree_find_inode(const struct file_tree *t, const struct file_identity *id);
-struct file_tree_inode *file_tree_add_inode(struct file_tree *t, const struct file_identity *id, mode_t type);
-struct file_tree_dentry *file_tree_find_dentry(const struct file_tree *t, const struct file_tree_inode *dir,
-					       const char *text);
-struct file_tree_dentry *file_tree_add_dentry(struct file_tree *t, struct file_tree_inode *dir,
+struct file_tree_inode *file_tree_find_inode(const struct file_tree_index *t, const struct file_identity *id);
+struct file_tree_inode *file_tree_add_inode(struct file_tree_index *t, const struct file_identity *id,
+					    mode_t type);
+struct file_tree_dentry *file_tree_find_dentry(const struct file_tree_index *t,
+					       const struct file_tree_inode *dir, const char *text);
+struct file_tree_dentry *file_tree_add_dentry(struct file_tree_index *t, struct file_tree_inode *dir,
 					      const char *text, struct file_tree_inode *n);
 /* Also frees the node if this was its last name. A directory must then be empty. */
-void file_tree_remove_dentry(struct file_tree *t, struct file_tree_dentry *name);
+void file_tree_remove_dentry(struct file_tree_index *t, struct file_tree_dentry *name);
 /* Returns true if `dir` is `ancestor` or lies below it. */
-bool file_tree_is_below_ancestor(const struct file_tree_inode *dir, const struct file_tree_inode *ancestor);
+bool file_tree_is_dir_at_or_below(const struct file_tree_inode *dir, const struct file_tree_inode *ancestor);
 /* Builds the PATH of format.h; `name` is NULL for the root. Returns its length, or -ENAMETOOLONG. */
-int file_tree_build_dentry_path(const struct file_tree *t, const struct file_tree_dentry *name,
+int file_tree_build_dentry_path(const struct file_tree_index *t, const struct file_tree_dentry *name,
 				char path[PATH_MAX]);
 
 /* ---- pending work ---- */
 
-void file_tree_enqueue_inode(struct file_tree *t, struct file_tree_inode *n, enum queue q);
+void file_tree_enqueue_inode(struct file_tree_index *t, struct file_tree_inode *n, enum queue q);
 /* Queues a node so that the current epoch's file_tree_dequeue_inode() still returns it. */
-void file_tree_enqueue_inode_at_front(struct file_tree *t, struct file_tree_inode *n, enum queue q);
+void file_tree_enqueue_inode_at_front(struct file_tree_index *t, struct file_tree_inode *n, enum queue q);
 /* Dequeues a node that was queued before `epoch` was last incremented. Returns NULL if there is none. */
-struct file_tree_inode *file_tree_dequeue_inode(struct file_tree *t, enum queue q);
+struct file_tree_inode *file_tree_dequeue_inode(struct file_tree_index *t, enum queue q);
 
 /* These also queue the node. */
-void file_tree_mark_whole_inode_changed(struct file_tree *t, struct file_tree_inode *n);
-void file_tree_mark_byte_range_changed(struct file_tree *t, struct file_tree_inode *file, uint64_t from,
+void file_tree_mark_whole_inode_changed(struct file_tree_index *t, struct file_tree_inode *n);
+void file_tree_mark_byte_range_changed(struct file_tree_index *t, struct file_tree_inode *file, uint64_t from,
 				       uint64_t to);
-void file_tree_mark_dentry_changed(struct file_tree *t, struct file_tree_inode *dir, const char *text);
-void file_tree_set_expected_send_bytes(struct file_tree *t, struct file_tree_inode *file, uint64_t bytes);
+void file_tree_mark_dentry_changed(struct file_tree_index *t, struct file_tree_inode *dir, const char *text);
+void file_tree_set_expected_send_bytes(struct file_tree_index *t, struct file_tree_inode *file,
+				       uint64_t bytes);
 /* Returns the pending changes, whose list the caller frees. A file's ranges are sorted and disjoint. */
-struct inode_pending_changes file_tree_take_pending_changes(struct file_tree *t, struct file_tree_inode *n);
+struct inode_pending_changes file_tree_take_pending_changes(struct file_tree_index *t,
+							    struct file_tree_inode *n);
 
 #endif

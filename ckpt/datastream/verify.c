@@ -12,7 +12,7 @@ static int verify_entry(struct data_sender_dir_state *d, int fd, char path[PATH_
 
 static void tick(void *sender)
 {
-	struct data_dir_stream_sender *s = sender;
+	struct data_stream_sender *s = sender;
 
 	s->summed += RECORD_CHUNK;
 	data_sender_poll_changes_and_report_progress(s);
@@ -41,7 +41,7 @@ static int verify_children(struct data_sender_dir_state *d, int path_fd, char pa
 
 static int verify_entry(struct data_sender_dir_state *d, int fd, char path[PATH_MAX])
 {
-	struct data_dir_stream_sender *s = d->sender;
+	struct data_stream_sender *s = d->sender;
 	struct file_verification_digest digest;
 	const int err = file_compute_digest(&s->summer, fd, &digest, tick, s);
 	const size_t len = strlen(path) + 1;
@@ -49,7 +49,7 @@ static int verify_entry(struct data_sender_dir_state *d, int fd, char path[PATH_
 
 	if (err || S_ISSOCK(digest.mode))
 		return err;
-	payload = data_stream_reserve_payload(s);
+	payload = data_stream_reserve_payload_buffer(s);
 	if (!payload)
 		return -ECONNRESET;
 	memcpy(mempcpy(payload, &digest, sizeof(digest)), path, len);
@@ -59,7 +59,7 @@ static int verify_entry(struct data_sender_dir_state *d, int fd, char path[PATH_
 	return S_ISDIR(digest.mode) ? verify_children(d, fd, path) : 0;
 }
 
-int data_sender_send_file_digests(struct data_sender_dir_state *d)
+int data_sender_send_verification_digests(struct data_sender_dir_state *d)
 {
 	char path[PATH_MAX] = RECORD_COPY;
 	const int err = verify_entry(d, d->fd, path);

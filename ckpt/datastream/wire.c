@@ -8,7 +8,7 @@
 
 #include "ckpt/datastream/sender.h"
 
-static int broken(struct data_dir_stream_sender *s, const char *how)
+static int broken(struct data_stream_sender *s, const char *how)
 {
 	if (!*s->error)
 		snprintf(s->error, sizeof(s->error), "the stream of the data directories %s", how);
@@ -28,7 +28,7 @@ static void on_need(struct data_sender_dir_state *d, const struct data_stream_re
 	d->sender->needed = true;
 }
 
-static int on_reply(struct data_dir_stream_sender *s, const struct data_stream_record_header *h,
+static int on_reply(struct data_stream_sender *s, const struct data_stream_record_header *h,
 		    const char *payload)
 {
 	if (h->type == RECORD_DONE && s->awaited) {
@@ -46,7 +46,7 @@ static int on_reply(struct data_dir_stream_sender *s, const struct data_stream_r
 	return 0;
 }
 
-static int read_replies(struct data_dir_stream_sender *s)
+static int read_replies(struct data_stream_sender *s)
 {
 	const ssize_t n = recv(s->stream, s->in + s->in_len, sizeof(s->in) - s->in_len, MSG_DONTWAIT);
 	struct data_stream_record_header h;
@@ -70,7 +70,7 @@ static int read_replies(struct data_dir_stream_sender *s)
 }
 
 /* Writes the buffer, and waits for the confirmations that are due. */
-static int flush(struct data_dir_stream_sender *s)
+static int flush(struct data_stream_sender *s)
 {
 	size_t done = 0;
 	int err = 0;
@@ -95,25 +95,24 @@ static int flush(struct data_dir_stream_sender *s)
 }
 
 /* Checksums are small, but the receiver should compute its own at the same time as the sender. */
-char *data_stream_reserve_payload(struct data_dir_stream_sender *s)
+char *data_stream_reserve_payload_buffer(struct data_stream_sender *s)
 {
 	if (s->out_len >= RECORD_CHUNK / 16 && flush(s) < 0)
 		return NULL;
 	return s->out + s->out_len + sizeof(struct data_stream_record_header);
 }
 
-void data_stream_finish_reserved_record(struct data_dir_stream_sender *s,
-					struct data_stream_record_header head)
+void data_stream_finish_reserved_record(struct data_stream_sender *s, struct data_stream_record_header head)
 {
 	memcpy(s->out + s->out_len, &head, sizeof(head));
 	s->out_len += sizeof(head) + head.len;
 	s->unconfirmed = true;
 }
 
-int data_stream_write_record(struct data_dir_stream_sender *s, struct data_stream_record_header head,
+int data_stream_write_record(struct data_stream_sender *s, struct data_stream_record_header head,
 			     const void *payload)
 {
-	char *space = data_stream_reserve_payload(s);
+	char *space = data_stream_reserve_payload_buffer(s);
 
 	if (!space)
 		return -ECONNRESET;
@@ -123,7 +122,7 @@ int data_stream_write_record(struct data_dir_stream_sender *s, struct data_strea
 	return 0;
 }
 
-int data_stream_send_and_await_ack(struct data_dir_stream_sender *s, struct data_stream_record_header head,
+int data_stream_send_and_await_ack(struct data_stream_sender *s, struct data_stream_record_header head,
 				   const void *payload)
 {
 	const int err = data_stream_write_record(s, head, payload);

@@ -49,7 +49,7 @@ static int register_again(int fd)
 }
 
 /* Our own descriptor with the program's number, if there is one, is set aside for a moment. */
-int fasync_enable(int fd, int number)
+int fasync_enable_with_fd_number(int fd, int number)
 {
 	int own_flags = fcntl(number, F_GETFD), err;
 	_close_ int own = own_flags < 0 ? -1 : fcntl(number, F_DUPFD_CLOEXEC, 0);

@@ -78,11 +78,11 @@ void blocked_syscall_save_for_thread(pid_t tid)
 
 	if (!getenv(EVENTS_DEADLINES_ENV) || lookup(tid) || registers_get(tid, &regs) < 0)
 		return;
-	call = blocked_syscall_inspect_thread(tid, regs);
+	call = blocked_syscall_read_from_stopped_thread(tid, regs);
 	remember(&call);
 	call.tid = nested_pid_inner(tid);
 	if (call.method != RESUME_NOTHING)
-		tracee_append_record_to_dump_file(BLOCKED_CALLS_FILE, &call, sizeof(call));
+		tracee_append_image_record_if_dumping(BLOCKED_CALLS_FILE, &call, sizeof(call));
 }
 
 /* The application's monotonic clock does not count the freeze, so the remaining times do not either. */

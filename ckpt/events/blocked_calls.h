@@ -43,7 +43,7 @@ struct blocked_syscall {
 #endif
 
 /* blocked_calls_find.c: describes the call of a stopped thread that CRIU has not changed yet. */
-struct blocked_syscall blocked_syscall_inspect_thread(pid_t tid, struct user_regs_struct regs);
+struct blocked_syscall blocked_syscall_read_from_stopped_thread(pid_t tid, struct user_regs_struct regs);
 /* Returns the register with the relative timeout of a call that has no restart block, or NULL. */
 unsigned long long *blocked_syscall_get_timeout_register(int number, struct user_regs_struct *regs);
 

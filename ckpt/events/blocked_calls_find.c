@@ -205,7 +205,7 @@ static long long interrupted_call(struct blocked_syscall *call, struct user_regs
 
 #endif
 
-struct blocked_syscall blocked_syscall_inspect_thread(pid_t tid, struct user_regs_struct regs)
+struct blocked_syscall blocked_syscall_read_from_stopped_thread(pid_t tid, struct user_regs_struct regs)
 {
 	struct blocked_syscall call = {.tid = tid, .ip = REG_IP(&regs), .sp = REG_SP(&regs)};
 	const long long result = interrupted_call(&call, &regs);

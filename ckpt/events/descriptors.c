@@ -203,7 +203,8 @@ static enum entry_field patch_one(void *saved, struct protobuf_reader entry, FIL
 	if (part(entry, ENTRY_EVENTFD).at && patch_eventfd(saved, entry, out))
 		return ENTRY_EVENTFD;
 	if (part(entry, ENTRY_EPOLL).at &&
-	    epoll_patch_image_entry(part(entry, ENTRY_EPOLL), saved_file(saved, entry, NULL), out))
+	    epoll_patch_edge_and_oneshot_in_image(part(entry, ENTRY_EPOLL), saved_file(saved, entry, NULL),
+						  out))
 		return ENTRY_EPOLL;
 	stripped = fasync_strip_from_image_entry(entry, out);
 	if (stripped)
@@ -243,7 +244,7 @@ static int load_one(void *arg, struct protobuf_reader entry, const struct ckpt_p
 {
 	const struct loading *l = arg;
 	json_t *file = saved_file(l->saved, entry, NULL);
-	int err = is_async(l->saved, entry) ? fasync_enable(fd, f->fd) : 0;
+	int err = is_async(l->saved, entry) ? fasync_enable_with_fd_number(fd, f->fd) : 0;
 
 	if (err || !file)
 		return err;

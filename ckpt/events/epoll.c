@@ -123,7 +123,7 @@ static bool copy_group(struct protobuf_reader epoll, json_t *edges, enum group g
 	return any;
 }
 
-bool epoll_patch_image_entry(struct protobuf_reader epoll, json_t *edges, FILE *out)
+bool epoll_patch_edge_and_oneshot_in_image(struct protobuf_reader epoll, json_t *edges, FILE *out)
 {
 	bool spent = copy_group(epoll, edges, FIRED, out);
 

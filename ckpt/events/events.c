@@ -101,13 +101,13 @@ static void find_external(void *arg, const struct ckpt_process_fd *f)
 
 void ckpt_events_frozen(const pid_t *pids)
 {
-	pty_unread_data_capture(pids);
+	pty_unread_data_read_from_terminals(pids);
 	fds_for_each(pids, find_external, NULL);
 }
 
 static int save_ipc(void)
 {
-	sysv_ipc_save_state(saved);
+	sysv_ipc_save_state_missed_by_criu(saved);
 	return mqueues_save_queues(saved);
 }
 
@@ -126,7 +126,7 @@ int ckpt_events_save(struct ckpt_job *j)
 	_close_ int dir = open_images(j);
 	int err;
 
-	err = report(j, "save the unread data of a terminal", pty_unread_data_save(saved));
+	err = report(j, "save the unread data of a terminal", pty_unread_data_add_to_saved_state(saved));
 	err = err ?: report(j, "save an event descriptor", notification_fds_save_state(dir, saved));
 	err = err ?: report(j, "save a ping socket", ping_sockets_patch_images(dir));
 	if (!err && j->own_ipc)
@@ -163,7 +163,7 @@ int ckpt_events_patch(struct ckpt_job *j)
 
 static int load_ipc(void)
 {
-	return sysv_ipc_restore_state(saved) ?: mqueues_restore_queues(saved);
+	return sysv_ipc_restore_state_missed_by_criu(saved) ?: mqueues_restore_queues(saved);
 }
 
 int ckpt_events_load(struct ckpt_job *j)

@@ -57,7 +57,7 @@ void mqueues_mark_fd_external(const struct ckpt_process_fd *f, json_t *external)
 		return;
 	open_queues = open_queues ?: json_object();
 	json_object_set_new(open_queues, inode,
-			    json_pack("{sO si}", "key", saved_state_mark_fd_external(f, external), "fd",
+			    json_pack("{sO si}", "key", criu_external_list_add_fd(f, external), "fd",
 				      mqueue_reopen(f->pid, f->fd)));
 }
 
@@ -95,7 +95,7 @@ static int save_queue(int queue, const char *name, json_t *saved)
 		json_array_append_new(messages,
 				      json_pack("{so si}", "text", saved_state_encode_bytes(text, (size_t)n),
 						"priority", (int)priority));
-	saved_state_append(
+	saved_state_append_to_json_array(
 		saved, "mqueues",
 		json_pack(
 			"{so si sI sI sI sI sO sb sO*}", "name", saved_state_encode_bytes(name, strlen(name)),

@@ -24,16 +24,16 @@ int notification_fds_restore_state(int dir, json_t *saved);
 
 /*
  * epoll.c. `epoll` is the message in files.img. epoll_get_delivered_edge_events() returns {FD: EVENTS} or NULL, and
- * epoll_patch_image_entry() returns true if it has written a new message.
+ * epoll_patch_edge_and_oneshot_in_image() returns true if it has written a new message.
  */
 bool epoll_has_edge_triggered_entries(struct protobuf_reader epoll);
 json_t *epoll_get_delivered_edge_events(struct protobuf_reader epoll, pid_t pid, int fd);
-bool epoll_patch_image_entry(struct protobuf_reader epoll, json_t *edges, FILE *out);
+bool epoll_patch_edge_and_oneshot_in_image(struct protobuf_reader epoll, json_t *edges, FILE *out);
 
 /* async.c. fasync_strip_from_image_entry() is a callback for criu_files_img_rewrite_entries(); fasync_is_set_in_image_entry() covers the other files. */
 enum entry_field fasync_strip_from_image_entry(struct protobuf_reader entry, FILE *out);
 bool fasync_is_set_in_image_entry(struct protobuf_reader entry);
-int fasync_enable(int fd, int number);
+int fasync_enable_with_fd_number(int fd, int number);
 
 /* inotify.c: queues IN_Q_OVERFLOW, using a temporary file in `dir`. */
 int inotify_inject_overflow_event(int inotify, int dir);
@@ -43,8 +43,8 @@ int process_timers_patch_images(int dir);
 
 /* pty_data.c. The other steps do nothing unless pty_unread_data_record_fd_if_pty() finds a pseudoterminal. */
 void pty_unread_data_record_fd_if_pty(const struct ckpt_process_fd *f);
-void pty_unread_data_capture(const pid_t *pids);
-int pty_unread_data_save(json_t *saved);
+void pty_unread_data_read_from_terminals(const pid_t *pids);
+int pty_unread_data_add_to_saved_state(json_t *saved);
 void pty_unread_data_patch_images(int dir, json_t *saved);
 int pty_unread_data_restore(json_t *saved);
 
@@ -67,13 +67,13 @@ int ping_sockets_patch_images(int dir);
 int ping_sockets_rebind_after_restore(int dir);
 
 /* sysv.c, in the caller's IPC namespace. */
-void sysv_ipc_save_state(json_t *saved);
-int sysv_ipc_restore_state(json_t *saved);
+void sysv_ipc_save_state_missed_by_criu(json_t *saved);
+int sysv_ipc_restore_state_missed_by_criu(json_t *saved);
 
-/* saved.c: helpers for `saved`. saved_state_append() takes the reference to `item`. */
-void saved_state_append(json_t *saved, const char *key, json_t *item);
+/* saved.c: helpers for `saved`. saved_state_append_to_json_array() takes the reference to `item`. */
+void saved_state_append_to_json_array(json_t *saved, const char *key, json_t *item);
 /* Makes CRIU dump the file as an external one. Returns the key, which `external` owns. */
-json_t *saved_state_mark_fd_external(const struct ckpt_process_fd *f, json_t *external);
+json_t *criu_external_list_add_fd(const struct ckpt_process_fd *f, json_t *external);
 json_t *saved_state_encode_bytes(const void *data, size_t len);
 /* The caller frees the result. Returns NULL if `text` is invalid. */
 unsigned char *saved_state_decode_bytes(const json_t *text, size_t *len);

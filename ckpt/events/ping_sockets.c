@@ -39,7 +39,7 @@ int ping_sockets_patch_images(int dir)
 {
 	_free_ unsigned char *inodes = NULL;
 	size_t size = 0;
-	int err = criu_image_load(dir, PING_SOCKETS_FILE, &inodes, &size);
+	int err = criu_image_read_whole_file(dir, PING_SOCKETS_FILE, &inodes, &size);
 
 	if (err)
 		return err == -ENOENT ? 0 : err;

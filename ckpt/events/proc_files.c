@@ -74,14 +74,14 @@ void procfs_fds_save_as_external(const struct ckpt_process_fd *f, json_t *extern
 	if (strncmp(inner, PROC, strlen(PROC)) != 0 || criu_can_open(f, path))
 		return;
 	fd = fds_dup_from_process(f);
-	key = saved_state_mark_fd_external(f, external);
-	saved_state_append(saved, "proc-files",
-			   json_pack("{sO ss% ss si si si sI}", "key", key, "proc", f->link,
-				     (size_t)(path - f->link - 1), "path", has_exited(f) ? "" : path, "pid",
-				     process_pid_in_own_namespace(f->pid), "fd", f->fd, "flags",
-				     fds_read_fdinfo_number(f, "flags: %o") |
-					     (S_ISDIR(f->st.st_mode) ? O_DIRECTORY : 0),
-				     "position", (json_int_t)lseek(fd, 0, SEEK_CUR)));
+	key = criu_external_list_add_fd(f, external);
+	saved_state_append_to_json_array(
+		saved, "proc-files",
+		json_pack("{sO ss% ss si si si sI}", "key", key, "proc", f->link,
+			  (size_t)(path - f->link - 1), "path", has_exited(f) ? "" : path, "pid",
+			  process_pid_in_own_namespace(f->pid), "fd", f->fd, "flags",
+			  fds_read_fdinfo_number(f, "flags: %o") | (S_ISDIR(f->st.st_mode) ? O_DIRECTORY : 0),
+			  "position", (json_int_t)lseek(fd, 0, SEEK_CUR)));
 }
 
 /* ---- restore ---- */

@@ -309,12 +309,13 @@ static void take_terminal(const struct end *e, bool slave_open)
 		json_object_update_new(data,
 				       json_pack("{si si}", "pid", nested_pid_inner(e->pid), "fd", e->fd));
 		json_array_append(taken, data);
-		put(master, slave, data); /* pty_unread_data_save() repeats this and reports errors */
+		put(master, slave,
+		    data); /* pty_unread_data_add_to_saved_state() repeats this and reports errors */
 	}
 	json_decref(data);
 }
 
-void pty_unread_data_capture(const pid_t *pids)
+void pty_unread_data_read_from_terminals(const pid_t *pids)
 {
 	if (!ends.n)
 		return;
@@ -331,7 +332,7 @@ void pty_unread_data_capture(const pid_t *pids)
 	}
 }
 
-int pty_unread_data_save(json_t *saved)
+int pty_unread_data_add_to_saved_state(json_t *saved)
 {
 	int err;
 
@@ -345,7 +346,7 @@ int pty_unread_data_save(json_t *saved)
 		if (fd >= 0)
 			fcntl(fd, F_SETFL, ends.list[i].flags);
 		if (fd >= 0 && ends.list[i].flags & O_ASYNC)
-			fasync_enable(fd, ends.list[i].fd);
+			fasync_enable_with_fd_number(fd, ends.list[i].fd);
 	}
 	return err;
 }

@@ -9,7 +9,7 @@
 
 static const char digits[] = "0123456789abcdef";
 
-void saved_state_append(json_t *saved, const char *key, json_t *item)
+void saved_state_append_to_json_array(json_t *saved, const char *key, json_t *item)
 {
 	if (!json_object_get(saved, key))
 		json_object_set_new(saved, key, json_array());
@@ -43,7 +43,7 @@ unsigned char *saved_state_decode_bytes(const json_t *text, size_t *len)
 }
 
 /* The key goes first, because a dump drops the keys that do not fit in its message to CRIU. */
-json_t *saved_state_mark_fd_external(const struct ckpt_process_fd *f, json_t *external)
+json_t *criu_external_list_add_fd(const struct ckpt_process_fd *f, json_t *external)
 {
 	json_t *key = json_sprintf("file[%x:%llx]", (unsigned int)fds_read_fdinfo_number(f, "mnt_id: %u"),
 				   (unsigned long long)f->st.st_ino);

@@ -10,7 +10,7 @@
 
 #include "ckpt/events/parts.h"
 
-void sysv_ipc_save_state(json_t *saved)
+void sysv_ipc_save_state_missed_by_criu(json_t *saved)
 {
 	struct shmid_ds segment;
 	struct shm_info shm;
@@ -21,13 +21,13 @@ void sysv_ipc_save_state(json_t *saved)
 	for (int i = shmctl(0, SHM_INFO, (struct shmid_ds *)&shm); i >= 0; i--) {
 		id = shmctl(i, SHM_STAT_ANY, &segment);
 		if (id >= 0 && segment.shm_perm.mode & SHM_LOCKED)
-			saved_state_append(saved, "locked_segments", json_integer(id));
+			saved_state_append_to_json_array(saved, "locked_segments", json_integer(id));
 		if (id >= 0 && segment.shm_perm.mode & SHM_DEST)
-			saved_state_append(saved, "removed_segments", json_integer(id));
+			saved_state_append_to_json_array(saved, "removed_segments", json_integer(id));
 	}
 	for (int i = semctl(0, 0, SEM_INFO, &sem); i >= 0; i--)
 		if ((id = semctl(i, 0, SEM_STAT_ANY, &set)) >= 0 && set.sem_otime)
-			saved_state_append(saved, "used_semaphores", json_integer(id));
+			saved_state_append_to_json_array(saved, "used_semaphores", json_integer(id));
 }
 
 /* Performs an operation that leaves the values unchanged. */
@@ -58,7 +58,7 @@ static int each_id(json_t *ids, int (*fn)(int id))
 	return 0;
 }
 
-int sysv_ipc_restore_state(json_t *saved)
+int sysv_ipc_restore_state_missed_by_criu(json_t *saved)
 {
 	return each_id(json_object_get(saved, "locked_segments"), lock) ?: each_id(json_object_get(saved, "removed_segments"), remove_segment)
 		       ?: each_id(json_object_get(saved, "used_semaphores"), touch);

@@ -92,15 +92,15 @@ static int patch_process(void *arg, pid_t pid)
 		changed |= patch_timer(p, pid, &timer);
 	if (!changed)
 		return 0;
-	return criu_image_replace_single_entry(p->dir, name, CRIU_IMAGE_CORE, core.at,
-					       (size_t)(core.end - core.at));
+	return criu_image_replace_file_with_one_entry(p->dir, name, CRIU_IMAGE_CORE, core.at,
+						      (size_t)(core.end - core.at));
 }
 
 int process_timers_patch_images(int dir)
 {
 	_free_ unsigned char *late = NULL;
 	size_t size = 0;
-	int err = criu_image_load(dir, TIMER_SIGNALS_FILE, &late, &size);
+	int err = criu_image_read_whole_file(dir, TIMER_SIGNALS_FILE, &late, &size);
 	struct patching p = {dir, (const struct expired_timer_signal *)late, size / sizeof(*p.late)};
 
 	return err && err != -ENOENT ? err : criu_images_for_each_process(dir, patch_process, &p);

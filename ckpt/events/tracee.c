@@ -9,7 +9,7 @@
 
 #include "ckpt/events/preload.h"
 
-void tracee_append_record_to_dump_file(const char *file, const void *record, size_t size)
+void tracee_append_image_record_if_dumping(const char *file, const void *record, size_t size)
 {
 	const char *dir = getenv(EVENTS_SAVE_ENV);
 	char path[PATH_MAX];

@@ -10,7 +10,7 @@
 #include "ckpt/task/registers.h"
 
 /* Appends a record to a file in the image directory. Does nothing unless CRIU is writing a dump. */
-void tracee_append_record_to_dump_file(const char *file, const void *record, size_t size);
+void tracee_append_image_record_if_dumping(const char *file, const void *record, size_t size);
 
 /* blocked_calls.c. blocked_syscall_prepare_restart() is the last change before a detach, and includes vector_registers_restore(). */
 void blocked_syscall_save_for_thread(pid_t tid);

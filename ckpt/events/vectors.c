@@ -111,7 +111,8 @@ bool vector_registers_save(pid_t tid)
 		return false;
 	}
 	v->tid = nested_pid_inner(tid);
-	tracee_append_record_to_dump_file(VECTORS_FILE, v, offsetof(struct vectors, header) + header.size);
+	tracee_append_image_record_if_dumping(VECTORS_FILE, v,
+					      offsetof(struct vectors, header) + header.size);
 	v->tid = tid;
 	return true;
 }

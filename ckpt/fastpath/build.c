@@ -249,16 +249,16 @@ int fastpath_builder_restore_connection(struct fastpath_socket_builder *b, int f
  * Repair mode has replaced SO_REUSEADDR, and ssi_core keeps what it finds. The option stays on until the
  * activation, because CRIU could not bind the listener otherwise.
  */
-int fastpath_builder_prepare_ssi_core_import(struct fastpath_socket_builder *b, int fd,
-					     const struct fastpath_image_tcp_connection *c)
+int fastpath_builder_connect_for_module_import(struct fastpath_socket_builder *b, int fd,
+					       const struct fastpath_image_tcp_connection *c)
 {
 	return restore_file(b, fd, c, false) ?: connect_silently(fd, &c->state)
 		       ?: setsockopt_uint(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 }
 
 /* As with CRIU's --tcp-close, poll() reports a hangup, and reading and writing fail. */
-int fastpath_builder_restore_as_closed(struct fastpath_socket_builder *b, int fd,
-				       const struct fastpath_image_tcp_connection *c)
+int fastpath_builder_restore_sockopts_only(struct fastpath_socket_builder *b, int fd,
+					   const struct fastpath_image_tcp_connection *c)
 {
 	int err = restore_file(b, fd, c, true);
 

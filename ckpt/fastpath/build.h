@@ -27,10 +27,10 @@ void fastpath_builder_init(struct fastpath_socket_builder *b, const struct fastp
 int fastpath_builder_restore_connection(struct fastpath_socket_builder *b, int fd,
 					const struct fastpath_image_tcp_connection *c);
 /* Sets the options that ssi_core does not import, and connects the socket in repair mode. */
-int fastpath_builder_prepare_ssi_core_import(struct fastpath_socket_builder *b, int fd,
-					     const struct fastpath_image_tcp_connection *c);
+int fastpath_builder_connect_for_module_import(struct fastpath_socket_builder *b, int fd,
+					       const struct fastpath_image_tcp_connection *c);
 /* Restores only the options. The connection is lost, or an older ssi_core imports it later. */
-int fastpath_builder_restore_as_closed(struct fastpath_socket_builder *b, int fd,
-				       const struct fastpath_image_tcp_connection *c);
+int fastpath_builder_restore_sockopts_only(struct fastpath_socket_builder *b, int fd,
+					   const struct fastpath_image_tcp_connection *c);
 
 #endif

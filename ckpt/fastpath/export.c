@@ -151,7 +151,8 @@ static uint32_t read_profile(struct fastpath_export_state *x, const struct fastp
 	_close_ int fd = pidfd_cache_dup_process_fd(l, f->pid, f->is.fd);
 	struct fastpath_sockopt_set p;
 
-	if (fd < 0 || !fastpath_export_socket_options(fd, f->is.state.flags & TCP_EXPORT_IPV6, &p))
+	if (fd < 0 ||
+	    !fastpath_export_read_sockopts_if_supported(fd, f->is.state.flags & TCP_EXPORT_IPV6, &p))
 		return NO_PROFILE;
 	fastpath_export_buffer_append(&x->profiles, &p, sizeof(p));
 	return (uint32_t)(x->profiles.len / sizeof(p) - 1);

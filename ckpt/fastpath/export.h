@@ -46,7 +46,7 @@ int fastpath_export_list_process_fds(pid_t pid, struct fastpath_export_buffer *f
  * profile.c: reads the options of the socket. Returns false if it has an option that the fast path does not
  * migrate.
  */
-bool fastpath_export_socket_options(int fd, bool ipv6, struct fastpath_sockopt_set *p);
+bool fastpath_export_read_sockopts_if_supported(int fd, bool ipv6, struct fastpath_sockopt_set *p);
 
 /* epoll.c: the last step, which fills `entries` and `epolls`. Returns 0 or -errno. */
 int fastpath_export_epoll_entries(struct fastpath_export_state *x);

@@ -3,18 +3,18 @@
  * The fast path migrates established TCP connections in bulk. CRIU spends more than fifty system calls on
  * each socket, and its check of epoll entries is quadratic, so these connections are hidden from it.
  *
- *   source  supervisor  fastpath_has_enough_connections()             before the freeze
+ *   source  supervisor  fastpath_meets_connection_threshold()             before the freeze
  *           worker      fastpath_load_bpf_iterator()             before the freeze
  *                       fastpath_export_sockets()           writes FASTPATH_IMAGE when the processes are frozen
  *           CRIU        preload/hide.c              omits the exported fds and their epoll entries
  *                       preload/hide_diag.c         omits their sockets from sock_diag
- *           supervisor  fastpath_verify_fd_counts(), fastpath_sockets_enter_tcp_repair(); on an abort, fastpath_sockets_leave_tcp_repair()
+ *           supervisor  fastpath_verify_no_fds_lost_since_export(), fastpath_sockets_enter_tcp_repair(); on an abort, fastpath_sockets_leave_tcp_repair()
  *   target  worker      fastpath_restore_precreate_sockets()  creates unconnected sockets before the freeze
  *                       fastpath_restore_connect_during_dump()    connects them in repair mode during the dump
  *                       fastpath_restore_begin_connecting()    connects the rest while CRIU restores
  *           processes   preload/install.c           takes the sockets, and adds their epoll entries
- *           worker      fastpath_restore_wait_for_connections()
- *           supervisor  fastpath_verify_fd_counts()
+ *           worker      fastpath_restore_await_sockets_installed()
+ *           supervisor  fastpath_verify_no_fds_lost_since_export()
  *           worker      fastpath_activate_restored_sockets()         when the processes are about to resume
  *
  * If both nodes have ssi_core, the sockets are hidden and created in the same way, but the worker only
@@ -38,7 +38,7 @@ struct fastpath_socket_counts {
 };
 
 /* Counts the connections of running processes approximately. Returns true if there are enough of them. */
-bool fastpath_has_enough_connections(const pid_t *pids, struct fastpath_socket_counts *n);
+bool fastpath_meets_connection_threshold(const pid_t *pids, struct fastpath_socket_counts *n);
 /* Loads the BPF iterator. Without it, fastpath_export_sockets() exports nothing. */
 int fastpath_load_bpf_iterator(void);
 /* Predicts whether the export hides all these fds, which ascend and which only this stopped process has. */
@@ -56,7 +56,7 @@ void fastpath_skip_exported_fds_in_scans(const pid_t *pids, const char *dir);
  * Checks that the processes have no fewer fds than at the export. The comparison with CRIU's images covers the
  * ones that were not exported. Returns the number of exported fds.
  */
-int fastpath_verify_fd_counts(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
+int fastpath_verify_no_fds_lost_since_export(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
 /*
  * Puts the exported sockets into repair mode, so that they send no FIN or RST when the processes are killed.
  * The processes must not run until fastpath_sockets_leave_tcp_repair(), which is also needed after an error.
@@ -71,7 +71,7 @@ void fastpath_restore_connect_during_dump(const char *dir, enum ckpt_tcp tcp, in
 /* Validates the image. The caller must not fork with a copy of its fds until fastpath_activate_restored_sockets(). */
 int fastpath_restore_begin_connecting(const char *dir, enum ckpt_tcp tcp, char error[CKPT_ERROR_MAX]);
 /* Waits for the connections, and checks that every restored process has completed its part. */
-int fastpath_restore_wait_for_connections(char error[CKPT_ERROR_MAX]);
+int fastpath_restore_await_sockets_installed(char error[CKPT_ERROR_MAX]);
 /* Takes the restored connections out of repair mode. */
 void fastpath_activate_restored_sockets(void);
 

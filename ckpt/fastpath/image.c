@@ -73,7 +73,7 @@ static int map_file(struct fastpath_image *im, int opened)
 	return err;
 }
 
-int fastpath_image_map(struct fastpath_image *im, int dir)
+int fastpath_image_open_at_dirfd(struct fastpath_image *im, int dir)
 {
 	return map_file(im, openat(dir, FASTPATH_IMAGE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW));
 }
@@ -177,7 +177,7 @@ bool fastpath_image_is_valid(const struct fastpath_image *im)
 
 /* ---- searching ---- */
 
-size_t fastpath_image_find_fd_index(const struct fastpath_image *im, int pid, int fd)
+size_t fastpath_image_fd_index_lower_bound(const struct fastpath_image *im, int pid, int fd)
 {
 	size_t low = 0, high = fastpath_image_count_section_items(im, FASTPATH_FD);
 
@@ -194,7 +194,7 @@ size_t fastpath_image_find_fd_index(const struct fastpath_image *im, int pid, in
 
 uint32_t fastpath_image_connection_of_fd(const struct fastpath_image *im, int pid, int fd)
 {
-	const size_t i = fastpath_image_find_fd_index(im, pid, fd);
+	const size_t i = fastpath_image_fd_index_lower_bound(im, pid, fd);
 
 	return i < fastpath_image_count_section_items(im, FASTPATH_FD) && im->fd[i].pid == pid &&
 			       im->fd[i].fd == fd

@@ -16,7 +16,7 @@
 #define FASTPATH_IMAGE CKPT_FASTPATH
 #define FASTPATH_MAGIC "SSIFAST1"
 /*
- * The restore worker writes a struct fastpath_fd_handover_table to this file. Each process appends one byte when it has
+ * The restore worker writes a struct fastpath_worker_socket_fd_table to this file. Each process appends one byte when it has
  * installed its sockets and epoll entries.
  */
 #define FASTPATH_HANDOVER "fastpath.handover"
@@ -103,27 +103,27 @@ static inline size_t fastpath_image_count_section_items(const struct fastpath_im
 	return im->header.count[of];
 }
 
-struct fastpath_fd_handover_table {
+struct fastpath_worker_socket_fd_table {
 	int32_t pid;  /* of the worker */
 	int32_t fd[]; /* its socket for each connection */
 };
 
-static inline size_t fastpath_fd_handover_table_size(const struct fastpath_image *im)
+static inline size_t fastpath_worker_socket_fd_table_size(const struct fastpath_image *im)
 {
-	return sizeof(struct fastpath_fd_handover_table) +
+	return sizeof(struct fastpath_worker_socket_fd_table) +
 	       fastpath_image_count_section_items(im, FASTPATH_CONNECTION) * sizeof(int32_t);
 }
 
 /* These return 0 or -errno. fastpath_image_parse() only finds the sections in 8-byte aligned `data`. */
 int fastpath_image_parse(struct fastpath_image *im, const void *data, size_t size);
-int fastpath_image_map(struct fastpath_image *im, int dir);
+int fastpath_image_open_at_dirfd(struct fastpath_image *im, int dir);
 int fastpath_image_open(struct fastpath_image *im, const char *dir);
 int fastpath_image_write(const struct fastpath_image *im, const char *dir);
 void fastpath_image_close(struct fastpath_image *im);
 /* Returns true if all indexes, offsets and lengths are in range, and the fds are sorted. */
 bool fastpath_image_is_valid(const struct fastpath_image *im);
 /* Returns the index of the first fd that is not before (pid, fd). It may be the number of fds. */
-size_t fastpath_image_find_fd_index(const struct fastpath_image *im, int pid, int fd);
+size_t fastpath_image_fd_index_lower_bound(const struct fastpath_image *im, int pid, int fd);
 /* Returns the connection of an fd, or FASTPATH_VISIBLE. A closed image has none. */
 uint32_t fastpath_image_connection_of_fd(const struct fastpath_image *im, int pid, int fd);
 /* Orders two open files as kcmp(2) does. Returns -1, 0 or 1, or -2 if they cannot be compared. */

@@ -44,7 +44,7 @@ static bool has_many_fds(const pid_t *pids)
 	return n >= CONNECTIONS_MIN;
 }
 
-bool fastpath_has_enough_connections(const pid_t *pids, struct fastpath_socket_counts *n)
+bool fastpath_meets_connection_threshold(const pid_t *pids, struct fastpath_socket_counts *n)
 {
 	_free_ uint8_t *seen = has_many_fds(pids) ? calloc(INODE_BITS / 8, 1) : NULL;
 
@@ -76,8 +76,8 @@ static struct range fds_of(const struct fastpath_image *im, pid_t pid)
 {
 	pid_t inner = process_pid_in_own_namespace(pid);
 
-	return (struct range){im->fd + fastpath_image_find_fd_index(im, inner, 0),
-			      im->fd + fastpath_image_find_fd_index(im, inner + 1, 0)};
+	return (struct range){im->fd + fastpath_image_fd_index_lower_bound(im, inner, 0),
+			      im->fd + fastpath_image_fd_index_lower_bound(im, inner + 1, 0)};
 }
 
 static size_t count_hidden(struct range r)
@@ -111,7 +111,7 @@ void fastpath_skip_exported_fds_in_scans(const pid_t *pids, const char *dir)
 		restrict_to_visible(*pids, fds_of(&im, *pids));
 }
 
-int fastpath_verify_fd_counts(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
+int fastpath_verify_no_fds_lost_since_export(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
 {
 	_image_ im;
 	int err = fastpath_image_open(&im, dir);

@@ -115,7 +115,7 @@ static int start_server(struct probe *p)
 		    connect(p->client[i], (struct sockaddr *)&server, len) < 0)
 			return -errno;
 	}
-	pid = ckpt_fork_with_pid(SERVER_PID);
+	pid = ckpt_fork_with_pid_or_next_free(SERVER_PID);
 	if (pid == 0)
 		serve(p, listener);
 	p->job.root = p->job.init = pid;
@@ -176,7 +176,7 @@ static int restore(struct probe *p)
 		p->job.pipes[i].fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
 	err = criu_start_process(&criu, &p->job, CRIU_RESTORE)
 		      ?: fastpath_restore_begin_connecting(IMAGES, CKPT_TCP_IMAGES, p->job.error);
-	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_wait_for_connections(p->job.error);
+	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_await_sockets_installed(p->job.error);
 	if (!err)
 		fastpath_activate_restored_sockets();
 	return criu_finish_or_roll_back(&criu, err);

@@ -133,7 +133,7 @@ static bool differs(int fd, int fresh, int level, int name)
 	       memcmp(&is, &usual, sizeof(is)) != 0;
 }
 
-bool fastpath_export_socket_options(int fd, bool ipv6, struct fastpath_sockopt_set *p)
+bool fastpath_export_read_sockopts_if_supported(int fd, bool ipv6, struct fastpath_sockopt_set *p)
 {
 	_close_ int fresh = socket(ipv6 ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 

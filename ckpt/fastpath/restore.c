@@ -28,7 +28,7 @@
 
 /* A worker runs one restore. The image stays mapped, so that the activation cannot fail to read it. */
 static struct fastpath_image image;
-static struct fastpath_fd_handover_table *handover;
+static struct fastpath_worker_socket_fd_table *handover;
 static int handover_file = -1;
 static enum ckpt_tcp connections;
 static int assign_error; /* of fastpath_restore_connect_during_dump() */
@@ -82,7 +82,7 @@ static int assign_sockets(void)
 	close_spare(&spare[0], needed[0]);
 	close_spare(&spare[1], needed[1]);
 	fastpath_raise_open_file_limit(n);
-	handover = malloc(fastpath_fd_handover_table_size(&image));
+	handover = malloc(fastpath_worker_socket_fd_table_size(&image));
 	if (!handover)
 		return -ENOMEM;
 	handover->pid = getpid();
@@ -99,7 +99,7 @@ static int assign_sockets(void)
 
 static int write_handover(const char *dir)
 {
-	size_t size = fastpath_fd_handover_table_size(&image);
+	size_t size = fastpath_worker_socket_fd_table_size(&image);
 	char path[PATH_MAX];
 	ssize_t n;
 
@@ -179,8 +179,8 @@ static step_fn *first_step(enum ckpt_tcp tcp)
 {
 	if (tcp == CKPT_TCP_IMAGES)
 		return fastpath_builder_restore_connection;
-	return tcp == CKPT_TCP_MODULE && conns_take_prepared() ? fastpath_builder_prepare_ssi_core_import
-							       : fastpath_builder_restore_as_closed;
+	return tcp == CKPT_TCP_MODULE && conns_take_prepared() ? fastpath_builder_connect_for_module_import
+							       : fastpath_builder_restore_sockopts_only;
 }
 
 static int load_image(const char *dir, enum ckpt_tcp tcp)
@@ -278,7 +278,7 @@ int fastpath_restore_begin_connecting(const char *dir, enum ckpt_tcp tcp, char e
 
 static bool all_processes_installed(void)
 {
-	size_t size = fastpath_fd_handover_table_size(&image);
+	size_t size = fastpath_worker_socket_fd_table_size(&image);
 	struct stat st;
 
 	for (size_t i = 0; i < fastpath_image_count_section_items(&image, FASTPATH_FD); i++)
@@ -292,12 +292,12 @@ static int release(struct fastpath_socket_builder *b, int fd, const struct fastp
 		tcp_repair_end(fd, c->state.flags & TCP_EXPORT_REUSEADDR);
 	else if (connections == CKPT_TCP_MODULE && !(c->state.flags & TCP_EXPORT_REUSEADDR))
 		setsockopt_uint(fd, SOL_SOCKET, SO_REUSEADDR,
-				0); /* see fastpath_builder_prepare_ssi_core_import() */
+				0); /* see fastpath_builder_connect_for_module_import() */
 	close(fd);
 	return 0;
 }
 
-int fastpath_restore_wait_for_connections(char error[CKPT_ERROR_MAX])
+int fastpath_restore_await_sockets_installed(char error[CKPT_ERROR_MAX])
 {
 	int err = handover ? finish_work() : 0;
 

@@ -163,7 +163,7 @@ static void prune(void)
 /* CRIU runs in the same namespace, and its files belong to the node. */
 static bool is_tracked_place(const char *path)
 {
-	return runtime_file_path_below_tmp_dir(path) && strncmp(path, "/run/netssi/", 12) != 0 &&
+	return runtime_file_strip_tmp_dir_prefix(path) && strncmp(path, "/run/netssi/", 12) != 0 &&
 	       strncmp(path, "/run/criu", 9) != 0;
 }
 

@@ -24,9 +24,9 @@ bool check_is_watching_deleted_tmpfs_file(const struct ckpt_process_fd *f);
 /* mounts.c */
 void check_app_mounts_migratable(struct migration_check *c);
 
-/* links.c. check_hardlinked_deleted_file() checks a single file; `arg` is the struct migration_check. */
-void check_all_hardlinked_deleted_files(struct migration_check *c);
+/* links.c. check_deleted_file_link_remap_safe() checks a single file; `arg` is the struct migration_check. */
+void check_all_deleted_files_link_remap_safe(struct migration_check *c);
 
-void check_hardlinked_deleted_file(void *arg, const struct ckpt_used_file *f);
+void check_deleted_file_link_remap_safe(void *arg, const struct ckpt_used_file *f);
 
 #endif

@@ -48,7 +48,7 @@ static bool is_exclusive(json_t *dirs, const char *path)
 	return false;
 }
 
-void lock_handover_omit_from_target_check(json_t *dirs, json_t *files)
+void lock_handover_omit_locks_from_target_check(json_t *dirs, json_t *files)
 {
 	const char *path;
 	json_t *file;
@@ -67,7 +67,8 @@ static void keep_exclusive(json_t *dirs, pid_t pid, const struct task_file_lock 
 
 	for (size_t i = 0, count; i < n; i += count) {
 		count = task_file_locks_count_same_fd(all + i, n - i);
-		if (all[i].pid != inner || !is_exclusive(dirs, task_file_lock_path(pid, &all[i], path)))
+		if (all[i].pid != inner ||
+		    !is_exclusive(dirs, task_file_lock_get_locked_file_path(pid, &all[i], path)))
 			continue;
 		for (size_t k = 0; k < count && selected.n < n; k++) {
 			selected.owner[selected.n] = pid;
@@ -81,8 +82,8 @@ static int put_selected(FILE *to, const void *unused)
 	return fwrite(selected.lock, sizeof(*selected.lock), selected.n, to) == selected.n ? 0 : -EIO;
 }
 
-int lock_handover_select_locks(json_t *dirs, const pid_t *pids, const char *images,
-			       char error[CKPT_ERROR_MAX])
+int lock_handover_select_and_save_locks(json_t *dirs, const pid_t *pids, const char *images,
+					char error[CKPT_ERROR_MAX])
 {
 	_close_ int dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_free_ struct task_file_lock *all = NULL;
@@ -112,7 +113,7 @@ static int write_back(const char *dir, char error[CKPT_ERROR_MAX])
 	_close_ int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct stat st;
 	const int err = fd < 0 || fstat(fd, &st) < 0 ||
-					(!app_volume_is_on_device(st.st_dev) && syncfs(fd) < 0)
+					(!app_volume_has_device_number(st.st_dev) && syncfs(fd) < 0)
 				? -errno
 				: 0;
 
@@ -122,7 +123,7 @@ static int write_back(const char *dir, char error[CKPT_ERROR_MAX])
 	return err;
 }
 
-int lock_handover_flush_cached_data(json_t *dirs, char error[CKPT_ERROR_MAX])
+int lock_handover_flush_data_to_file_server(json_t *dirs, char error[CKPT_ERROR_MAX])
 {
 	int err = 0;
 
@@ -133,7 +134,7 @@ int lock_handover_flush_cached_data(json_t *dirs, char error[CKPT_ERROR_MAX])
 
 int lock_handover_release_locks(json_t *dirs, int criu_socket, char error[CKPT_ERROR_MAX])
 {
-	int err = lock_handover_flush_cached_data(dirs, error);
+	int err = lock_handover_flush_data_to_file_server(dirs, error);
 
 	if (err)
 		return err;
@@ -173,7 +174,8 @@ static int take_back(pid_t pid, const struct task_file_lock *lock, int64_t deadl
 
 	if (err)
 		return err;
-	while ((err = task_file_lock_set(&r, lock, lock->type)) == -EAGAIN && monotonic_ms() < deadline)
+	while ((err = task_file_lock_set_in_tracee(&r, lock, lock->type)) == -EAGAIN &&
+	       monotonic_ms() < deadline)
 		usleep(STEP_US);
 	late = tracee_restore_saved_state(&r);
 	/* A killed process cannot be detached, and its parent learns of the exit only after its tracer. */
@@ -192,7 +194,8 @@ int lock_handover_reacquire_locks(char error[CKPT_ERROR_MAX])
 		err = take_back(selected.owner[i], &selected.lock[i], deadline);
 		if (err)
 			snprintf(error, CKPT_ERROR_MAX, "the lock on %.800s could not be taken back: %s",
-				 task_file_lock_path(selected.owner[i], &selected.lock[i], path),
+				 task_file_lock_get_locked_file_path(selected.owner[i], &selected.lock[i],
+								     path),
 				 task_file_lock_strerror(err));
 	}
 	return err;

@@ -41,7 +41,7 @@ static bool is_safe(const char *name)
 	return stat(*at ? at : "/", &st) == 0 && !(st.st_mode & (S_IWGRP | S_IWOTH));
 }
 
-void check_hardlinked_deleted_file(void *arg, const struct ckpt_used_file *f)
+void check_deleted_file_link_remap_safe(void *arg, const struct ckpt_used_file *f)
 {
 	char name[PATH_MAX], stored[PATH_MAX];
 
@@ -61,9 +61,9 @@ void check_hardlinked_deleted_file(void *arg, const struct ckpt_used_file *f)
 			"remove its other hard links, or make the program close it");
 }
 
-void check_all_hardlinked_deleted_files(struct migration_check *c)
+void check_all_deleted_files_link_remap_safe(struct migration_check *c)
 {
-	files_for_each_used_by_pids(c->pids, check_hardlinked_deleted_file, c);
+	files_for_each_used_by_pids(c->pids, check_deleted_file_link_remap_safe, c);
 }
 
 /* ---- links left by a killed CRIU ---- */
@@ -109,7 +109,7 @@ static void clean_parent_dir(struct left *l, const char *link)
 		return;
 	while (!d) {
 		*strrchr(name, '/') = '\0';
-		if (!files_is_in_data_dirs(l->data, name))
+		if (!files_path_is_in_data_dirs(l->data, name))
 			return;
 		d = open_inside(l->pid, name);
 	}

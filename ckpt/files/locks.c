@@ -87,7 +87,7 @@ static int image_open(struct image *i, int dir, const char *name, uint32_t kind)
 	int err;
 
 	*i = (struct image){0};
-	err = criu_image_load(dir, name, &i->data, &size);
+	err = criu_image_read_whole_file(dir, name, &i->data, &size);
 	if (err)
 		return err;
 	i->messages = (struct protobuf_reader){i->data, i->data + size};

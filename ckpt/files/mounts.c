@@ -88,8 +88,8 @@ static void compare_mounts(struct migration_check *c, pid_t pid)
 
 		if (json_object_get(node, key) || is_ours(path, key, names) || sandbox_has_mount(path))
 			continue;
-		if (!files_is_in_data_dirs(c->data,
-					   path)) /* check_refuse_mounts_below_data_dirs() reports those */
+		if (!files_path_is_in_data_dirs(
+			    c->data, path)) /* check_refuse_mounts_below_data_dirs() reports those */
 			migration_check_add_refusal(c, pid, -1, path, OWN_MOUNT, REMEDY);
 	}
 	json_decref(node);

@@ -24,9 +24,9 @@
 
 void file_owners_write_record(FILE *f, const struct ckpt_used_file *file)
 {
-	uid_t uid = file->user == 0 && files_is_under_var_log(file->name) ? ANYBODY : file->st.st_uid;
+	uid_t uid = file->user == 0 && files_path_is_under_var_log(file->name) ? ANYBODY : file->st.st_uid;
 
-	if (files_is_provided_on_every_node(file->name))
+	if (files_path_is_provided_on_every_node(file->name))
 		return;
 	fprintf(f, "%u %u %s%c", uid, file->st.st_gid, file->name, 0);
 	if (file->user == file->st.st_uid) /* either record may match */
@@ -78,8 +78,8 @@ void file_owners_free(struct saved_file_owners *o)
 }
 
 /* Several deleted files may have the same name. */
-int file_owners_check_owner_acceptable(const struct saved_file_owners *o, const char *name,
-				       const struct stat *st, bool writes)
+int file_owners_check_against_saved_owner(const struct saved_file_owners *o, const char *name,
+					  const struct stat *st, bool writes)
 {
 	const struct owner key = {.name = (char *)name}, *end = o->list + o->n;
 	const struct owner *at = o->n ? bsearch(&key, o->list, o->n, sizeof(key), by_name) : NULL;

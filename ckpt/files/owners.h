@@ -26,7 +26,7 @@ void file_owners_free(struct saved_file_owners *o);
  * Returns 1 if the owner in `st` is acceptable for the file saved under `name`, 0 if it is not, or -ENOENT
  * if no such file was saved.
  */
-int file_owners_check_owner_acceptable(const struct saved_file_owners *o, const char *name,
-				       const struct stat *st, bool writes);
+int file_owners_check_against_saved_owner(const struct saved_file_owners *o, const char *name,
+					  const struct stat *st, bool writes);
 
 #endif

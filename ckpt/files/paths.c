@@ -90,7 +90,8 @@ static void add(struct names *names, struct protobuf_reader entry)
 		n.text = text_of(protobuf_get_field(file, FILE_NAME).bytes);
 	if (!n.text && !n.file)
 		return;
-	n.log = flags & O_APPEND && (flags & O_ACCMODE) == O_RDWR && n.text && files_is_under_var_log(n.text);
+	n.log = flags & O_APPEND && (flags & O_ACCMODE) == O_RDWR && n.text &&
+		files_path_is_under_var_log(n.text);
 	names->list = grow(names->list, &names->size, names->n * sizeof(n), sizeof(n));
 	names->list[names->n++] = n;
 }
@@ -122,7 +123,7 @@ static int each_message(struct names *names, const char *image, uint32_t kind,
 	_free_ unsigned char *data = NULL;
 	struct protobuf_reader file, message;
 	size_t size = 0;
-	int err = criu_image_load(names->dir, image, &data, &size);
+	int err = criu_image_read_whole_file(names->dir, image, &data, &size);
 
 	file = (struct protobuf_reader){data, data + size};
 	err = err ?: criu_image_check_and_skip_magic(&file, kind);
@@ -458,8 +459,8 @@ static int resolve_names(struct names *names, char *const *data, json_t *program
 	return fix_names(names, error);
 }
 
-int ckpt_resolve_path_list_on_target(const char *images, char *const *data, json_t *program, char **paths,
-				     char error[CKPT_ERROR_MAX])
+int ckpt_translate_path_list_for_target(const char *images, char *const *data, json_t *program, char **paths,
+					char error[CKPT_ERROR_MAX])
 {
 	_names_ names = {.dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
 	int err;
@@ -521,15 +522,15 @@ static void verify_owner(struct opened *o, const struct name *n, const struct st
 	char name[PATH_MAX + sizeof(DELETED)];
 	int fits;
 
-	if (!o->owners || files_is_provided_on_every_node(n->text) ||
+	if (!o->owners || files_path_is_provided_on_every_node(n->text) ||
 	    !(S_ISREG(st->st_mode) || S_ISDIR(st->st_mode) || S_ISFIFO(st->st_mode)))
 		return;
 	snprintf(name, sizeof(name), "%s%s", was->text, removed ? DELETED : "");
-	fits = file_owners_check_owner_acceptable(o->owners, name, st, n->writes);
+	fits = file_owners_check_against_saved_owner(o->owners, name, st, n->writes);
 	if (fits < 0 && S_ISDIR(st->st_mode) &&
 	    !removed) { /* CRIU recreates a deleted directory under its old name */
 		strcat(name, DELETED);
-		fits = file_owners_check_owner_acceptable(o->owners, name, st, n->writes);
+		fits = file_owners_check_against_saved_owner(o->owners, name, st, n->writes);
 	}
 	if (fits == 0 || (fits < 0 && n->way == LOOSE))
 		record_mismatch(o, n,

@@ -20,7 +20,7 @@
  * directory.
  */
 #define CKPT_LOGS_FILE "logs"
-int ckpt_save_log_and_pid_file_list(const pid_t *pids, char *const *data, const char *images);
+int ckpt_save_log_pid_and_lock_file_list(const pid_t *pids, char *const *data, const char *images);
 /*
  * Called during the freeze, before CRIU dumps. Saves the owners of the open files, and the runtime files
  * (see below), to the image directory. Returns -EPERM if CRIU, as root, would create a link in a directory
@@ -49,8 +49,8 @@ void ckpt_remove_criu_link_remap_files(const pid_t *pids, char *const *data);
 int ckpt_resolve_file_paths_in_images(const char *images, char *const *data, json_t *program,
 				      char error[CKPT_ERROR_MAX]);
 /* Replaces each allocated path of a NULL-terminated list in the same way. */
-int ckpt_resolve_path_list_on_target(const char *images, char *const *data, json_t *program, char **paths,
-				     char error[CKPT_ERROR_MAX]);
+int ckpt_translate_path_list_for_target(const char *images, char *const *data, json_t *program, char **paths,
+					char error[CKPT_ERROR_MAX]);
 int ckpt_set_mounts_nosymfollow(bool on);
 int ckpt_verify_restored_open_files(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
 /* Checks that every file lock in the images can be acquired here. CRIU would block on a conflict. */

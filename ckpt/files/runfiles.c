@@ -34,7 +34,7 @@
 #define SECOND	 1000000000LL /* ns */
 #define SLACK_NS 20000000     /* file timestamps lag behind the clock */
 
-const char *runtime_file_path_below_tmp_dir(const char *path)
+const char *runtime_file_strip_tmp_dir_prefix(const char *path)
 {
 	static const char *const roots[] = {"/run/", "/tmp/", "/var/tmp/", "/var/run/"};
 
@@ -57,7 +57,7 @@ bool runtime_file_stat_with_parent(const char *path, struct stat *in, struct sta
 
 void runtime_file_for_each_parent_dir(const char *path, runfiles_dir_fn *fn, void *arg)
 {
-	const char *at = runtime_file_path_below_tmp_dir(path);
+	const char *at = runtime_file_strip_tmp_dir_prefix(path);
 	char dir[PATH_MAX];
 	struct stat in, st;
 
@@ -106,7 +106,7 @@ int runtime_file_open_if_eligible(const char *path, const struct stat *st, uid_t
 	_close_ int above = -1, fd = -1;
 	struct stat there;
 
-	if (!runtime_file_path_below_tmp_dir(path) || st->st_uid != user || st->st_nlink != 1 ||
+	if (!runtime_file_strip_tmp_dir_prefix(path) || st->st_uid != user || st->st_nlink != 1 ||
 	    !(S_ISREG(st->st_mode) || S_ISFIFO(st->st_mode)))
 		return -1;
 	above = safe_path_above(path, &last, false);
@@ -144,7 +144,7 @@ static void put_dir(void *arg, const char *dir, const struct stat *in, const str
 {
 	struct runtime_files_save_state *b = arg;
 
-	if (!json_object_get(b->list, dir) && !files_is_in_data_dirs(b->data, dir))
+	if (!json_object_get(b->list, dir) && !files_path_is_in_data_dirs(b->data, dir))
 		json_object_set_new(b->list, dir,
 				    json_pack("{si si si si}", "mode", (int)st->st_mode, "uid",
 					      (int)st->st_uid, "gid", (int)st->st_gid, "above",
@@ -238,7 +238,7 @@ static const char *put_closed(struct runtime_files_save_state *b, const struct c
 
 void runtime_files_add_closed_files(struct runtime_files_save_state *b, struct migration_check *c)
 {
-	runtime_files_for_each_unsaved(b, c, put_closed);
+	runtime_files_for_each_unsaved_created_file(b, c, put_closed);
 }
 
 /*
@@ -252,9 +252,9 @@ void runtime_files_add_open_file(struct runtime_files_save_state *b, const struc
 	_close_ int fd = -1;
 	json_t *key;
 
-	if (!runtime_file_path_below_tmp_dir(f->name) || f->st.st_uid != f->user || *b->wrong ||
+	if (!runtime_file_strip_tmp_dir_prefix(f->name) || f->st.st_uid != f->user || *b->wrong ||
 	    S_ISDIR(f->st.st_mode) || json_object_get(b->list, f->name) ||
-	    files_is_in_data_dirs(b->data, f->name))
+	    files_path_is_in_data_dirs(b->data, f->name))
 		return;
 	fd = runtime_file_open_if_eligible(f->name, &f->st, f->user, &b->created, &in);
 	key = fd < 0 ? NULL : jsonline_string(f->name, PATH_MAX);

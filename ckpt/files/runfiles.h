@@ -27,7 +27,7 @@
  * If `path` is below a node-local temporary directory such as /run/ or /tmp/, returns the rest of the path.
  * Otherwise returns NULL.
  */
-const char *runtime_file_path_below_tmp_dir(const char *path);
+const char *runtime_file_strip_tmp_dir_prefix(const char *path);
 
 /*
  * Returns true if the file is on a node-local file system. A file on shared storage already exists on the
@@ -48,7 +48,7 @@ void runtime_file_for_each_parent_dir(const char *path, runfiles_dir_fn *fn, voi
 /* An extended attribute of the directories that were created for an application on this node. */
 #define RUNFILES_MADE_DIR "trusted.netssi.directory"
 /* Creates a directory as a restore does, unless it exists. */
-void runtime_files_make_dir(const char *path, mode_t mode, uid_t uid, gid_t gid);
+void runtime_files_create_dir_if_missing(const char *path, mode_t mode, uid_t uid, gid_t gid);
 
 /* Returns the file's birth time in ns, or -1 if the file system does not report it. */
 static inline int64_t runtime_file_birth_time_ns(int fd)
@@ -106,12 +106,12 @@ int runtime_files_finish_saving(struct runtime_files_save_state *b, char error[C
  */
 typedef const char *runfiles_created_fn(struct runtime_files_save_state *b, const struct ckpt_used_file *f,
 					int fd, const struct stat *in);
-void runtime_files_for_each_unsaved(struct runtime_files_save_state *b, struct migration_check *c,
-				    runfiles_created_fn *fn);
+void runtime_files_for_each_unsaved_created_file(struct runtime_files_save_state *b,
+						 struct migration_check *c, runfiles_created_fn *fn);
 /*
  * Before the freeze, adds the same notes to `c`. Returns {PATH: {"size"}} for the regular files that would
  * migrate. The caller frees it.
  */
-json_t *runtime_files_list_closed_before_freeze(struct migration_check *c);
+json_t *runtime_files_list_migratable_closed_files(struct migration_check *c);
 
 #endif

@@ -37,8 +37,8 @@ static bool is_handled_elsewhere(const struct runtime_files_save_state *b, const
 {
 	char *const images[] = {(char *)b->images, NULL};
 
-	return files_is_in_data_dirs(b->data, path) || is_data_copy(b->data, path) ||
-	       files_is_in_data_dirs(images, path);
+	return files_path_is_in_data_dirs(b->data, path) || is_data_copy(b->data, path) ||
+	       files_path_is_in_data_dirs(images, path);
 }
 
 /* CRIU binds sockets again, and home_place.c makes its mount points on each node. */
@@ -99,8 +99,8 @@ static int open_entry(const char *path, struct stat *in, struct stat *st)
 	return take_fd(fd);
 }
 
-void runtime_files_for_each_unsaved(struct runtime_files_save_state *b, struct migration_check *c,
-				    runfiles_created_fn *fn)
+void runtime_files_for_each_unsaved_created_file(struct runtime_files_save_state *b,
+						 struct migration_check *c, runfiles_created_fn *fn)
 {
 	const char *path, *why;
 	size_t files = 0;
@@ -145,12 +145,12 @@ static const char *count_file(struct runtime_files_save_state *b, const struct c
 	return NULL;
 }
 
-json_t *runtime_files_list_closed_before_freeze(struct migration_check *c)
+json_t *runtime_files_list_migratable_closed_files(struct migration_check *c)
 {
 	struct runtime_files_save_state b = {
 		.data = c->data, .list = json_object(), .created = created_files_query_list(c->pids)};
 
-	runtime_files_for_each_unsaved(&b, c, count_file);
+	runtime_files_for_each_unsaved_created_file(&b, c, count_file);
 	json_decref(b.created.paths);
 	return b.list;
 }

@@ -48,7 +48,7 @@ static pid_t *list_other_pids(const pid_t *pids)
 /* Read-only users do not block migration: they can keep reading the old copy. */
 static void check_outside_user(void *arg, const struct ckpt_used_file *f)
 {
-	json_t *file = runtime_file_path_below_tmp_dir(f->name) ? json_object_get(arg, f->name) : NULL;
+	json_t *file = runtime_file_strip_tmp_dir_prefix(f->name) ? json_object_get(arg, f->name) : NULL;
 	const struct ckpt_process_fd fd = {.pid = f->pid, .fd = f->fd};
 
 	if (!json_object_get(file, "made") || (ino_t)field_int(file, "inode") != f->st.st_ino ||

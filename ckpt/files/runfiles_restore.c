@@ -161,7 +161,7 @@ static void make_dir(struct making *m, const char *name, int above, const struct
 		json_array_append_new(m->files, json_string(name));
 }
 
-void runtime_files_make_dir(const char *path, mode_t mode, uid_t uid, gid_t gid)
+void runtime_files_create_dir_if_missing(const char *path, mode_t mode, uid_t uid, gid_t gid)
 {
 	const struct how h = {.mode = (int)mode, .uid = (int)uid, .gid = (int)gid};
 	const char *last;
@@ -551,7 +551,7 @@ static void drop_closed_marks(json_t *early, int images)
 		if (!loaded && file_owners_load_from_images(&open_files, images) < 0)
 			return;
 		loaded = true;
-		if (file_owners_check_owner_acceptable(&open_files, name, &(struct stat){0}, false) ==
+		if (file_owners_check_against_saved_owner(&open_files, name, &(struct stat){0}, false) ==
 		    -ENOENT)
 			json_object_del(early, name);
 	}

@@ -84,7 +84,7 @@ static int each_socket_path(const char *images, int (*fn)(const struct place *p,
 	_cleanup_(seen_free) struct seen seen = {0};
 	struct protobuf_reader all, entry;
 	size_t size = 0;
-	int err = dir < 0 ? -errno : criu_image_load(dir, CRIU_FILES_NAME, &data, &size);
+	int err = dir < 0 ? -errno : criu_image_read_whole_file(dir, CRIU_FILES_NAME, &data, &size);
 	struct place p;
 
 	all = (struct protobuf_reader){data, data + size};

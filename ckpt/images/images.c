@@ -329,7 +329,7 @@ int ckpt_send_images(int fd, const char *dir, const struct ckpt_image_send_gate 
 	_free_ char *buf = malloc(BUFFER);
 	struct transfer t = {.fd = fd,
 			     .buf = buf,
-			     .of = ckpt_image_dir_count_bytes(dir),
+			     .of = ckpt_image_dir_count_bytes_to_send(dir),
 			     .progress = progress,
 			     .arg = arg,
 			     .error = error};
@@ -563,7 +563,7 @@ void ckpt_image_dir_remove(const char *dir)
 		unlink(dir);
 }
 
-uint64_t ckpt_image_dir_count_bytes(const char *dir)
+uint64_t ckpt_image_dir_count_bytes_to_send(const char *dir)
 {
 	uint64_t bytes = 0;
 

@@ -26,7 +26,7 @@ int ckpt_image_dir_create(const char *dir);
  */
 void ckpt_image_dir_remove(const char *dir);
 /* Returns the number of bytes that ckpt_send_images() would send. */
-uint64_t ckpt_image_dir_count_bytes(const char *dir);
+uint64_t ckpt_image_dir_count_bytes_to_send(const char *dir);
 
 /* ---- streaming ---- */
 
@@ -63,7 +63,7 @@ int ckpt_receive_images(int fd, const char *dir, ckpt_progress_fn *progress, voi
  * stored in DIR/1, DIR/2, and so on. Each is the parent of the next, and the last is the parent of the
  * final images in DIR, which are incomplete without them.
  */
-#define CKPT_PARENT "parent" /* symlink created by CRIU or precopy_round_link_parent_dir() */
+#define CKPT_PARENT "parent" /* symlink created by CRIU or precopy_round_create_parent_symlink() */
 /* Builds the path of an iteration's directory. Iteration 0 is DIR itself. */
 void precopy_round_build_dir_path(char *out, size_t size, const char *dir, unsigned int round);
 /*
@@ -74,7 +74,7 @@ void precopy_round_build_parent_path(char *out, size_t size, unsigned int before
 /* Returns true if the iteration has memory images and not just data directories. */
 bool precopy_round_has_memory_images(const char *dir, unsigned int round);
 /* Makes iteration `before` the parent of `round`. Returns 0 or -errno. */
-int precopy_round_link_parent_dir(const char *dir, unsigned int round, unsigned int before);
+int precopy_round_create_parent_symlink(const char *dir, unsigned int round, unsigned int before);
 /*
  * Truncates the bulk data of an iteration that has been sent. It can still be the parent of a dump, but not
  * of a restore.

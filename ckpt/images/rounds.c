@@ -32,7 +32,7 @@ bool precopy_round_has_memory_images(const char *dir, unsigned int round)
 	return round && access(image, F_OK) == 0;
 }
 
-int precopy_round_link_parent_dir(const char *dir, unsigned int round, unsigned int before)
+int precopy_round_create_parent_symlink(const char *dir, unsigned int round, unsigned int before)
 {
 	char path[PATH_MAX], link[PATH_MAX + sizeof(CKPT_PARENT)], parent[16];
 

@@ -450,7 +450,8 @@ static int load_round(const char *from, const char *dir, unsigned int k, unsigne
 	if (in < 0 || out < 0)
 		return fail(error, -errno, "the checkpoint is incomplete: %s%s: %s", in < 0 ? there : here,
 			    of, strerror(errno));
-	if (precopy_round_has_memory_images(dir, before) && precopy_round_link_parent_dir(dir, k, before) < 0)
+	if (precopy_round_has_memory_images(dir, before) &&
+	    precopy_round_create_parent_symlink(dir, k, before) < 0)
 		return fail(error, -EIO, "%s: cannot create a symbolic link in this directory", here);
 	return load_images(json_object_get(round, "images"), in, out, of, bytes, error);
 }

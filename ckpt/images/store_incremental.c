@@ -127,7 +127,7 @@ static int link_rounds(const char *before, const char *dir, json_t *rounds)
 		precopy_round_build_dir_path(to, sizeof(to), dir, k);
 		err = link_images(from, to, json_object_get(json_array_get(rounds, k - 1), "images"));
 		if (!err && precopy_round_has_memory_images(dir, k - 1))
-			err = precopy_round_link_parent_dir(dir, k, k - 1);
+			err = precopy_round_create_parent_symlink(dir, k, k - 1);
 	}
 	return err;
 }

@@ -69,11 +69,11 @@ static bool create_userfaultfds(const struct paused_process *process, int *fds, 
 	return i < process->n && create_in(process->tid[i], pidfd_open(process->pid, 0), fds, n);
 }
 
-bool write_protect_create_remote_uffds(pid_t pid, uint64_t features, int *fds, int n)
+bool write_protect_create_uffds_in_process(pid_t pid, uint64_t features, int *fds, int n)
 {
 	bool enabled = true;
 
-	if (!pause_process_and_call(pid, create_userfaultfds, fds, n))
+	if (!pause_process_and_run_as_tracer(pid, create_userfaultfds, fds, n))
 		return false;
 	for (int i = 0; i < n; i++)
 		enabled = enabled && write_protect_enable_uffd_features(fds[i], features);

@@ -16,14 +16,14 @@
 enum pagemap_field { PAGEMAP_ADDRESS = 1, PAGEMAP_PAGES = 2, PAGEMAP_PAGES_64 = 5 };
 
 struct preparation {
-	struct vma_protection_list *layout;
-	const struct memory_plan *plan;
+	struct vma_deferred_mprotect_list *layout;
+	const struct memory_placement_plan *plan;
 	int images;
 	bool has_task_state; /* it restores the locks; the images of the first releases lack it */
 	bool overcommits;
 	/* The rest belongs to the current process, and advances with the addresses. */
 	pid_t pid;
-	const struct memory_plan_entry *range;
+	const struct memory_placement_plan_entry *range;
 	unsigned char *pagemap; /* it is loaded on demand */
 	struct protobuf_reader unread;
 	uint64_t data_start, data_end;
@@ -31,7 +31,7 @@ struct preparation {
 
 static void begin_process(struct preparation *p, pid_t pid)
 {
-	const struct memory_plan_entry *process = memory_plan_find_process(p->plan, pid);
+	const struct memory_placement_plan_entry *process = memory_plan_find_process(p->plan, pid);
 
 	p->pid = pid;
 	p->range = process ? process + 1 : NULL;
@@ -42,7 +42,7 @@ static void begin_process(struct preparation *p, pid_t pid)
 
 static void protect_later(struct preparation *p, const struct mm_image_mapping *m)
 {
-	struct vma_protection_list *l = p->layout;
+	struct vma_deferred_mprotect_list *l = p->layout;
 
 	l->list = grow(l->list, &l->size, l->n * sizeof(*l->list), sizeof(*l->list));
 	l->list[l->n++] = (struct layout_protection){p->pid, m->start, m->end, m->was.protection};
@@ -58,7 +58,7 @@ static void load_pagemap(struct preparation *p)
 	size_t size;
 
 	snprintf(name, sizeof(name), "pagemap-%d.img", p->pid);
-	if (criu_image_load(p->images, name, &p->pagemap, &size) < 0) {
+	if (criu_image_read_whole_file(p->images, name, &p->pagemap, &size) < 0) {
 		p->pagemap = p->pagemap ?: must(malloc(1));
 		return;
 	}
@@ -184,7 +184,8 @@ static void prepare_run(void *arg, pid_t pid, struct mm_image_mapping *run, size
 		defer_locks(run, n);
 }
 
-int vma_merge_pieces_in_images(struct vma_protection_list *layout, int images, const struct memory_plan *plan)
+int vma_merge_split_mappings_in_images(struct vma_deferred_mprotect_list *layout, int images,
+				       const struct memory_placement_plan *plan)
 {
 	struct preparation p = {layout, plan, images, faccessat(images, TASKS_FILE, F_OK, 0) == 0,
 				overcommit_is_allowed()};

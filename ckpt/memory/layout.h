@@ -3,7 +3,7 @@
  * Keeps the pieces of a mapping mergeable across a restore. mprotect(), madvise() and mlock() split a mapping, and the
  * kernel merges the pieces when they are equal again, provided that their pages have entered one mapping. mremap()
  * fails across pieces that do not merge. The pieces are therefore filled as one mapping and split afterwards:
- * `struct vma_protection_list` lists their protections, and ckpt/task/restore.h adds their advice and locks.
+ * `struct vma_deferred_mprotect_list` lists their protections, and ckpt/task/restore.h adds their advice and locks.
  */
 #ifndef SSI_CKPT_MEMORY_LAYOUT_H
 #define SSI_CKPT_MEMORY_LAYOUT_H
@@ -12,7 +12,7 @@
 
 #include "ckpt/memory/plan.h"
 
-struct vma_protection_list {
+struct vma_deferred_mprotect_list {
 	struct layout_protection {
 		pid_t pid;
 		uint64_t start, end, protection;
@@ -21,7 +21,7 @@ struct vma_protection_list {
 };
 
 /* Changes the images before CRIU reads them. `plan` may be empty. Returns 0 or -errno. */
-int vma_merge_pieces_in_images(struct vma_protection_list *layout, int images,
-			       const struct memory_plan *plan);
+int vma_merge_split_mappings_in_images(struct vma_deferred_mprotect_list *layout, int images,
+				       const struct memory_placement_plan *plan);
 
 #endif

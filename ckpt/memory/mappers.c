@@ -222,7 +222,7 @@ static const struct write_tracked_mm *add_attached(struct write_tracked_mm *fres
 }
 
 /* The lock is free while the process stops, because it may be waiting for the thread. */
-const struct write_tracked_mm *tracked_mm_attach_process(pid_t pid)
+const struct write_tracked_mm *tracked_mm_start_tracking_process(pid_t pid)
 {
 	struct write_tracked_mm fresh = {
 		.pid = pid, .pagemap = pagemap_open(pid), .maps = proc_maps_open(pid)};
@@ -230,7 +230,7 @@ const struct write_tracked_mm *tracked_mm_attach_process(pid_t pid)
 	_close_ int uffd = -1;
 
 	if (fresh.pagemap >= 0 && start_thread() &&
-	    write_protect_create_remote_uffds(pid, EVENTS, &fresh.uffd, 1))
+	    write_protect_create_uffds_in_process(pid, EVENTS, &fresh.uffd, 1))
 		m = add_attached(&fresh, uffd = fresh.uffd);
 	if (m)
 		take_fd(uffd);
@@ -298,7 +298,7 @@ void tracked_mm_scan_and_drop_exited(void (*scan)(const struct write_tracked_mm 
 		next = m->next;
 		/* The kernel withdraws the unread report of an munmap() if it kills the process. */
 		if (registered < m->registered || (has_ended && tracked_mm_has_main_thread_exited(m->pid)))
-			write_tracking_set_lost();
+			write_tracking_set_writes_missed();
 		m->registered = registered;
 		if (!has_ended)
 			continue;
@@ -308,7 +308,7 @@ void tracked_mm_scan_and_drop_exited(void (*scan)(const struct write_tracked_mm 
 	reset_fork_count();
 }
 
-void tracked_mm_drop_unmatched_forks(void)
+void tracked_mm_resolve_all_pending_forks(void)
 {
 	HOLD_LOCK();
 
@@ -317,21 +317,21 @@ void tracked_mm_drop_unmatched_forks(void)
 
 /* ---- the flag ---- */
 
-void write_tracking_set_lost(void)
+void write_tracking_set_writes_missed(void)
 {
 	HOLD_LOCK();
 
 	is_lost = true;
 }
 
-bool write_tracking_is_lost(void)
+bool write_tracking_has_missed_writes(void)
 {
 	HOLD_LOCK();
 
 	return is_lost;
 }
 
-bool write_tracking_test_and_clear_lost(void)
+bool write_tracking_test_and_clear_writes_missed(void)
 {
 	HOLD_LOCK();
 	const bool was_lost = is_lost;

@@ -25,17 +25,17 @@ struct write_tracked_mm {
 /* Both return NULL if the process is not a mapper. A mapper stays valid until tracked_mm_scan_and_drop_exited(). */
 const struct write_tracked_mm *tracked_mm_find_by_pid(pid_t pid);
 /* Stops the process for a moment. */
-const struct write_tracked_mm *tracked_mm_attach_process(pid_t pid);
+const struct write_tracked_mm *tracked_mm_start_tracking_process(pid_t pid);
 bool tracked_mm_any_exist(void);
 /* Returns true if only the main thread has exited. /proc then shows no mappings, but the others can write. */
 bool tracked_mm_has_main_thread_exited(pid_t pid);
 /* Forgets the mappers whose processes have exited or called exec, after a last call of `scan` for each. */
 void tracked_mm_scan_and_drop_exited(void (*scan)(const struct write_tracked_mm *m));
 /* Call when all processes are stopped. A child that has not been found by now has ended unseen. */
-void tracked_mm_drop_unmatched_forks(void);
+void tracked_mm_resolve_all_pending_forks(void);
 
-void write_tracking_set_lost(void);
-bool write_tracking_is_lost(void);
-bool write_tracking_test_and_clear_lost(void); /* also clears the flag */
+void write_tracking_set_writes_missed(void);
+bool write_tracking_has_missed_writes(void);
+bool write_tracking_test_and_clear_writes_missed(void); /* also clears the flag */
 
 #endif

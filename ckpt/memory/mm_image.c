@@ -107,7 +107,7 @@ static int replace_image(int images, const char *name, struct protobuf_reader mm
 	err = put_message(to, mm, list);
 	if (fclose(to) != 0)
 		return -ENOMEM;
-	return err ?: criu_image_replace_single_entry(images, name, CRIU_IMAGE_MM, text, len);
+	return err ?: criu_image_replace_file_with_one_entry(images, name, CRIU_IMAGE_MM, text, len);
 }
 
 /* ---- all images ---- */

@@ -31,7 +31,7 @@ static inline page_hash_t page_hash(const struct page_hash_key *key, const void 
 }
 
 /* Call after filling in `word`. */
-static inline void page_hash_key_precompute(struct page_hash_key *key)
+static inline void page_hash_key_precompute_zero_page_hash(struct page_hash_key *key)
 {
 	key->of_zeros = 0;
 	for (size_t i = 0; i < PAGE_WORDS; i += 2)

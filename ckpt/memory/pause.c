@@ -171,7 +171,7 @@ static void __attribute__((noreturn)) run_child(pid_t pid, int parent, pause_wor
 	_exit(!done || fdpass_send(parent, "", 1, fds, n, 0) < 0);
 }
 
-bool pause_process_and_call(pid_t pid, pause_work_fn *work, int *fds, int n)
+bool pause_process_and_run_as_tracer(pid_t pid, pause_work_fn *work, int *fds, int n)
 {
 	pid_t child;
 	int ends[2];

@@ -17,6 +17,6 @@ struct paused_process {
  * descriptors that it has put into `fds`. Returns false otherwise, or if the process could not be stopped.
  */
 typedef bool pause_work_fn(const struct paused_process *process, int *fds, int n);
-bool pause_process_and_call(pid_t pid, pause_work_fn *work, int *fds, int n);
+bool pause_process_and_run_as_tracer(pid_t pid, pause_work_fn *work, int *fds, int n);
 
 #endif

@@ -25,7 +25,7 @@ enum plan_kind { PLAN_PROCESS = 1, PLAN_RANGE, PLAN_SEGMENT, PLAN_STORE };
  * PIDs are those of the images. The ranges of a process follow it, sorted by address. After the processes comes the
  * store, which has the pages of the worker processes, if there are any. The segments come last.
  */
-struct memory_plan_entry {
+struct memory_placement_plan_entry {
 	uint32_t kind;
 	union {
 		int32_t pid;   /* of a process */
@@ -33,7 +33,7 @@ struct memory_plan_entry {
 	};
 	union {
 		struct {
-			/* After memory_plan_link_process_tree(), these are indexes of entries, or -1. */
+			/* After memory_plan_resolve_pids_to_indexes(), these are indexes of entries, or -1. */
 			int32_t parent, session;
 			/* The region follows the carrier. These three are 0 if the process has no ranges. */
 			uint64_t carrier, carrier_size, region_size;
@@ -49,49 +49,52 @@ struct memory_plan_entry {
 	};
 };
 
-struct memory_plan {
-	struct memory_plan_entry *entry;
+struct memory_placement_plan {
+	struct memory_placement_plan_entry *entry;
 	size_t n, size;
-	const struct memory_plan_entry **by_pid; /* the processes, once the plan is loaded or linked */
+	const struct memory_placement_plan_entry *
+		*by_pid; /* the processes, once the plan is loaded or linked */
 	size_t processes;
 };
 
 #define plan_each(e, plan) \
-	for (const struct memory_plan_entry *e = (plan)->entry; e < (plan)->entry + (plan)->n; e++)
-#define plan_each_range(r, plan, process)                       \
-	for (const struct memory_plan_entry *r = (process) + 1; \
+	for (const struct memory_placement_plan_entry *e = (plan)->entry; e < (plan)->entry + (plan)->n; e++)
+#define plan_each_range(r, plan, process)                                 \
+	for (const struct memory_placement_plan_entry *r = (process) + 1; \
 	     r < (plan)->entry + (plan)->n && r->kind == PLAN_RANGE; r++)
 
-void memory_plan_add_entry(struct memory_plan *plan, const struct memory_plan_entry *entry);
-void memory_plan_free(struct memory_plan *plan);
-const struct memory_plan_entry *memory_plan_find_process(const struct memory_plan *plan, int32_t pid);
+void memory_plan_add_entry(struct memory_placement_plan *plan,
+			   const struct memory_placement_plan_entry *entry);
+void memory_plan_free(struct memory_placement_plan *plan);
+const struct memory_placement_plan_entry *memory_plan_find_process(const struct memory_placement_plan *plan,
+								   int32_t pid);
 /*
  * Returns how much of a mapping lies in the ranges of its process. A mapping can span several ranges or exceed them,
  * because registering one may merge it with its neighbours. `*range` begins as the entry after the process, and the
  * addresses must ascend from call to call.
  */
-uint64_t memory_plan_covered_bytes_of_mapping(const struct memory_plan *plan,
-					      const struct memory_plan_entry **range, uint64_t start,
-					      uint64_t end);
+uint64_t memory_plan_covered_bytes_of_mapping(const struct memory_placement_plan *plan,
+					      const struct memory_placement_plan_entry **range,
+					      uint64_t start, uint64_t end);
 /* Replaces the PIDs of parents and session leaders, so that following them needs no search. */
-void memory_plan_link_process_tree(struct memory_plan *plan);
+void memory_plan_resolve_pids_to_indexes(struct memory_placement_plan *plan);
 
 /* `images` is a directory fd. Both return 0 or -errno. The caller frees the plan in either case. */
-int memory_plan_save(const struct memory_plan *plan, int images);
-int memory_plan_load(struct memory_plan *plan, int images);
+int memory_plan_save(const struct memory_placement_plan *plan, int images);
+int memory_plan_load(struct memory_placement_plan *plan, int images);
 
 /* Returns true if the plan refers only to memory in `areas`, and each range fits into its carrier. */
 struct received_memory_area;
-bool memory_plan_fits_received_areas(const struct memory_plan *plan,
+bool memory_plan_fits_received_areas(const struct memory_placement_plan *plan,
 				     const struct received_memory_area *areas);
 
 /* The processes with ranges that CRIU may create through one process, including that process itself. */
 struct memory_plan_descendants {
-	const struct memory_plan_entry **process;
+	const struct memory_placement_plan_entry **process;
 	size_t n, size;
 };
 
 /* Returns a list for each entry, and after these the list for a helper of CRIU. */
-struct memory_plan_descendants *memory_plan_build_descendant_lists(const struct memory_plan *plan);
+struct memory_plan_descendants *memory_plan_build_descendant_lists(const struct memory_placement_plan *plan);
 
 #endif

@@ -70,7 +70,7 @@ static void attach(pid_t pid, bool may_share)
 	pagemap = pagemap_open(pid);
 	memory = proc_mem_open(pid);
 	if (pagemap < 0 || memory < 0 ||
-	    !write_protect_create_remote_uffds(pid, 0, fresh.uffd, PROTECT_FDS_MAX))
+	    !write_protect_create_uffds_in_process(pid, 0, fresh.uffd, PROTECT_FDS_MAX))
 		return;
 	fresh.pagemap = take_fd(pagemap);
 	fresh.memory = take_fd(memory);
@@ -97,7 +97,7 @@ void private_memory_forget_stale_processes(const pid_t *pids)
 		}
 		*link = p->next;
 		tdelete(p, &processes_by_pid, tracker_compare_pids);
-		private_ranges_leave_to_criu(p, true);
+		private_ranges_untrack_for_criu_to_dump(p, true);
 		free(p->ranges.list);
 		free(p->lost.list);
 		for (int i = 0; i < PROTECT_FDS_MAX; i++)
@@ -178,7 +178,7 @@ uint64_t private_memory_collect_dirty_pages(const pid_t *pids, enum tracker_stag
 		attach(*pids, true);
 	each_tracked(p) {
 		if (stage < STAGE_FROZEN)
-			private_ranges_rescan_mappings(p, stage);
+			private_ranges_rescan_and_register_mappings(p, stage);
 		each_range(r, &p->ranges) {
 			if (stage != STAGE_DUMPED)
 				find_absent(p, r);
@@ -240,7 +240,7 @@ static uint64_t find_room(pid_t pid, uint64_t size)
 	return at;
 }
 
-void private_memory_untrack_large_fork_parents(const pid_t *pids)
+void private_memory_untrack_if_large_child_forked(const pid_t *pids)
 {
 	for (; *pids && processes; pids++) {
 		struct private_memory_tracked_process *parent =
@@ -248,18 +248,18 @@ void private_memory_untrack_large_fork_parents(const pid_t *pids)
 
 		if (parent && !parent->is_left_to_criu &&
 		    procfs_status(*pids, "RssAnon", 0, 0) > procfs_status(parent->pid, "RssAnon", 0, 0) / 4)
-			private_ranges_leave_to_criu(parent, true);
+			private_ranges_untrack_for_criu_to_dump(parent, true);
 	}
 }
 
 /* Neighbours in an area become one entry, so the target places them as one mapping. Returns the size of the slots. */
-static uint64_t add_ranges(struct memory_plan *plan, const struct private_memory_range_list *ranges)
+static uint64_t add_ranges(struct memory_placement_plan *plan, const struct private_memory_range_list *ranges)
 {
 	const struct private_memory_range *end = ranges->list + ranges->n;
 	uint64_t used = 0;
 
 	each_range(r, ranges) {
-		struct memory_plan_entry e = {.kind = PLAN_RANGE, .area = r->area->id};
+		struct memory_placement_plan_entry e = {.kind = PLAN_RANGE, .area = r->area->id};
 
 		/* A huge page survives mremap() only if it stays aligned. */
 		e.range = (typeof(e.range)){r->start, r->end, r->start - r->area->base,
@@ -272,7 +272,7 @@ static uint64_t add_ranges(struct memory_plan *plan, const struct private_memory
 	return used;
 }
 
-void private_memory_add_to_plan(struct memory_plan *plan, pid_t pid)
+void private_memory_add_to_plan(struct memory_placement_plan *plan, pid_t pid)
 {
 	const size_t owner = plan->n - 1;
 	uint64_t used, carrier_size, region_size, room;
@@ -280,15 +280,15 @@ void private_memory_add_to_plan(struct memory_plan *plan, pid_t pid)
 
 	if (!p || p->is_left_to_criu)
 		return;
-	private_ranges_rescan_mappings(p, STAGE_FROZEN);
-	private_ranges_leave_to_criu(p, false);
+	private_ranges_rescan_and_register_mappings(p, STAGE_FROZEN);
+	private_ranges_untrack_for_criu_to_dump(p, false);
 	used = add_ranges(plan, &p->ranges);
 	carrier_size = used + MEMORY_HUGE;
 	region_size = memory_round_up_to_huge_page(p->mapped + carrier_size) + MEMORY_HUGE;
 	room = used ? find_room(pid, MEMORY_HUGE + carrier_size + region_size) : 0;
 	if (!room) {
 		plan->n = owner + 1;
-		private_ranges_leave_to_criu(p, true);
+		private_ranges_untrack_for_criu_to_dump(p, true);
 		return;
 	}
 	plan->entry[owner].process.carrier = room + MEMORY_HUGE;
@@ -314,7 +314,7 @@ static void verify_region(void *arg, const struct page_region *region)
 				     v->next);
 }
 
-void private_memory_verify_pages(void)
+void private_memory_verify_pages_on_target(void)
 {
 	const struct pm_scan_arg existing = {.category_anyof_mask = PAGE_EXISTS, .return_mask = PAGE_EXISTS};
 

@@ -34,7 +34,7 @@ static int flags_reader = -1; /* the BPF iterator over the flags of mappings */
 static bool reads_inaccessible;
 static uint64_t sparse_budget; /* for the large, nearly empty mappings in all runs */
 
-void private_memory_start_tracking(unsigned int flags_reader_id)
+void private_memory_init_mapping_flags_reader(unsigned int flags_reader_id)
 {
 	flags_reader = task_snapshot_open_bpf_program(flags_reader_id);
 	reads_inaccessible = proc_mem_can_read_prot_none();
@@ -247,7 +247,7 @@ static const struct private_memory_range *find_origin(const struct private_memor
 
 		if (size_of(v) < LARGE_BYTES)
 			break;
-		found = memory_area_count_matching_samples(
+		found = memory_area_count_sample_pages_matching_at(
 			v->area, memory_area_address_to_page_index(v->area, v->start), common_pages(v, r),
 			r->start);
 		if (found > most || (found && found == most && v->start == r->start)) {
@@ -322,7 +322,7 @@ static void place_run(const struct private_memory_tracked_process *p, const stru
 	const bool may_join = size_of(&whole) >= LARGE_BYTES || stage == STAGE_FROZEN;
 
 	if (!(may_join && (join_area(&whole, run->above) || join_area(&whole, run->below))) &&
-	    deserves_area(p->pagemap, &whole, memory_area_total_count()))
+	    deserves_area(p->pagemap, &whole, memory_sender_count_areas()))
 		whole.area = memory_area_new_private(p->memory, whole.start, whole.end);
 	if (!whole.area)
 		return;
@@ -414,7 +414,8 @@ static void replace_ranges(struct private_memory_tracked_process *p, struct priv
 	p->ranges = now;
 }
 
-void private_ranges_rescan_mappings(struct private_memory_tracked_process *p, enum tracker_stage stage)
+void private_ranges_rescan_and_register_mappings(struct private_memory_tracked_process *p,
+						 enum tracker_stage stage)
 {
 	struct private_memory_range_list found = list_mappings(p);
 	struct run run;
@@ -432,7 +433,7 @@ void private_ranges_rescan_mappings(struct private_memory_tracked_process *p, en
 	free(found.list);
 }
 
-void private_ranges_leave_to_criu(struct private_memory_tracked_process *p, bool all)
+void private_ranges_untrack_for_criu_to_dump(struct private_memory_tracked_process *p, bool all)
 {
 	struct private_memory_range_list kept = {0};
 

@@ -47,9 +47,10 @@ struct private_memory_tracked_process {
 };
 
 /* Reads the mappings again, and registers the new ones. */
-void private_ranges_rescan_mappings(struct private_memory_tracked_process *p, enum tracker_stage stage);
+void private_ranges_rescan_and_register_mappings(struct private_memory_tracked_process *p,
+						 enum tracker_stage stage);
 /* Gives up the unreadable ranges, or all of them. */
-void private_ranges_leave_to_criu(struct private_memory_tracked_process *p, bool all);
+void private_ranges_untrack_for_criu_to_dump(struct private_memory_tracked_process *p, bool all);
 
 /* What the processes so far would use up. */
 struct private_ranges_predicted_usage {

@@ -22,7 +22,7 @@
  * The process stops for a moment. Returns false if that was not possible.
  */
 #define PROTECT_FDS_MAX 3
-bool write_protect_create_remote_uffds(pid_t pid, uint64_t features, int *fds, int n);
+bool write_protect_create_uffds_in_process(pid_t pid, uint64_t features, int *fds, int n);
 bool write_protect_enable_uffd_features(int uffd, uint64_t features);
 
 /*

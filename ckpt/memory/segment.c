@@ -34,7 +34,7 @@ static dev_t device_of(int fd)
 	return fstat(fd, &st) == 0 ? st.st_dev : 0;
 }
 
-void shm_segment_init_lookup(pid_t init)
+void shm_segment_init_dev_shm_and_device_ids(pid_t init)
 {
 	_close_ int memfd = memfd_create("", MFD_CLOEXEC);
 	char path[64];

@@ -17,7 +17,7 @@ struct shared_memory_segment {
 };
 
 /* Call first. `init` has the application's private /dev/shm, and is 0 if the application uses the node's IPC. */
-void shm_segment_init_lookup(pid_t init);
+void shm_segment_init_dev_shm_and_device_ids(pid_t init);
 
 /* Returns 0 if the mapping cannot belong to a segment. */
 enum segment_kind shm_segment_kind_of_mapping(const struct procfs_map *map);

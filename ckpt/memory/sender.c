@@ -144,7 +144,7 @@ void memory_sender_begin_stream(int stream, const struct memory_sender_hooks *ho
 	if (pack_new(&out.pack) < 0 ||
 	    getrandom(out.key.word, sizeof(out.key.word), 0) != (ssize_t)sizeof(out.key.word))
 		memory_sender_set_error(-ENOMEM, "cannot start the memory tracker: %s", strerror(errno));
-	page_hash_key_precompute(&out.key);
+	page_hash_key_precompute_zero_page_hash(&out.key);
 	put_frame(MEMORY_KEY, NULL, 0, 0, sizeof(out.key));
 	put(&out.key, sizeof(out.key));
 }
@@ -343,7 +343,7 @@ struct memory_sender_area *memory_area_new_shared(int file,
 	return a;
 }
 
-unsigned int memory_area_total_count(void)
+unsigned int memory_sender_count_areas(void)
 {
 	return out.areas;
 }
@@ -439,8 +439,8 @@ static uint64_t read_batch(const struct memory_sender_area *a)
 	return failed;
 }
 
-unsigned int memory_area_count_matching_samples(const struct memory_sender_area *a, uint32_t first,
-						uint32_t count, uint64_t address)
+unsigned int memory_area_count_sample_pages_matching_at(const struct memory_sender_area *a, uint32_t first,
+							uint32_t count, uint64_t address)
 {
 	unsigned int found = 0;
 

@@ -56,7 +56,7 @@ struct memory_sender_area *memory_area_move_pages_to_new_area(struct memory_send
 							      uint32_t count, uint64_t start, uint64_t end);
 /* Extends a private area if necessary. Returns false if it cannot hold these addresses. */
 bool memory_area_grow_to_cover(struct memory_sender_area *a, uint64_t start, uint64_t end);
-unsigned int memory_area_total_count(void);
+unsigned int memory_sender_count_areas(void);
 void memory_area_destroy(struct memory_sender_area *a);
 void memory_area_send_shm_file_attrs(const struct memory_sender_area *a,
 				     const struct memory_stream_shm_file_attrs *link);
@@ -75,8 +75,8 @@ void memory_area_discard_pages(struct memory_sender_area *a, uint32_t first, uin
 uint64_t memory_area_dirty_bytes(const struct memory_sender_area *a, uint32_t first, uint32_t end);
 
 /* Returns how many of a few samples of these pages the process now has from `address` on. */
-unsigned int memory_area_count_matching_samples(const struct memory_sender_area *a, uint32_t first,
-						uint32_t count, uint64_t address);
+unsigned int memory_area_count_sample_pages_matching_at(const struct memory_sender_area *a, uint32_t first,
+							uint32_t count, uint64_t address);
 
 /*
  * Reads the marked pages and sends those that differ. With `keep`, they stay marked. Returns false if a page

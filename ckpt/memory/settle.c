@@ -165,7 +165,7 @@ static size_t list_busy(const pid_t *pids, struct busy_thread **list)
 	return n;
 }
 
-bool wait_for_running_syscalls(const pid_t *pids, bool (*interrupted)(int wait_ms))
+bool wait_for_running_syscalls_to_finish(const pid_t *pids, bool (*interrupted)(int wait_ms))
 {
 	const int64_t limit = monotonic_ms() + LIMIT_MS;
 	_free_ struct busy_thread *busy = NULL;
@@ -197,7 +197,8 @@ bool wait_for_aio_requests(const pid_t *pids, enum aio_patience patience)
 			pids++;
 		else if (monotonic_ms() < limit)
 			usleep(AIO_STEP_US);
-		else if (patience != AIO_PAUSE || !pause_process_and_call(*pids++, await_requests, NULL, 0))
+		else if (patience != AIO_PAUSE ||
+			 !pause_process_and_run_as_tracer(*pids++, await_requests, NULL, 0))
 			return false;
 	}
 	return true;

@@ -7,7 +7,7 @@
 #include <sys/types.h>
 
 /* Returns false if some system call may still be in progress. */
-bool wait_for_running_syscalls(const pid_t *pids, bool (*interrupted)(int wait_ms));
+bool wait_for_running_syscalls_to_finish(const pid_t *pids, bool (*interrupted)(int wait_ms));
 
 enum aio_patience {
 	AIO_LOOK,  /* one look */

@@ -75,7 +75,7 @@ static struct segment *new_segment(pid_t pid, const struct procfs_map *map)
 	fresh.area->keeps_zeros =
 		shm_segment_is_writable_via_fd(&fresh.file); /* they may have been preallocated */
 	if (fresh.tracking)
-		write_tracking_set_lost(); /* nothing has been sent yet */
+		write_tracking_set_writes_missed(); /* nothing has been sent yet */
 	return segments = memcpy(must(malloc(sizeof(fresh))), &fresh, sizeof(fresh));
 }
 
@@ -164,7 +164,7 @@ static bool list_views_of(pid_t pid, bool may_add)
 		views.list[views.n++] = (struct view){pid, s, map->start, map->end, map->offset};
 	}
 	if (views.n == first && has_tracked_segment() && tracked_mm_has_main_thread_exited(pid))
-		write_tracking_set_lost();
+		write_tracking_set_writes_missed();
 	return maps >= 0;
 }
 
@@ -190,7 +190,7 @@ static bool register_view(const struct view *v, enum tracker_stage stage)
 {
 	const struct write_tracked_mm *m = tracked_mm_find_by_pid(v->pid)
 						   ?: stage == STAGE_ATTACHES
-						      ? tracked_mm_attach_process(v->pid)
+						      ? tracked_mm_start_tracking_process(v->pid)
 						      : NULL;
 	_close_ int pagemap = pagemap_open(v->pid);
 
@@ -284,7 +284,7 @@ static void scan_tracked(struct view *v, const struct write_tracked_mm *m, bool 
 
 	v->pagemap = m->pagemap;
 	if (pagemap_scan(m->pagemap, v->start, v->end, written, note_written, v) < 0)
-		write_tracking_set_lost();
+		write_tracking_set_writes_missed();
 }
 
 static void scan_view(struct view *v, enum tracker_stage stage)
@@ -309,7 +309,7 @@ static void scan_retired(const struct write_tracked_mm *m)
 		if (v.segment && v.segment->tracking && pagemap_is_uffd_registered(m->pagemap, v.start))
 			scan_tracked(&v, m, false);
 		else if (v.segment && v.segment->tracking)
-			write_tracking_set_lost();
+			write_tracking_set_writes_missed();
 	}
 }
 
@@ -338,9 +338,9 @@ static bool update_views(const struct memory_tracker_hooks *hooks, enum tracker_
 		enum coverage coverage;
 
 		tracked_mm_scan_and_drop_exited(scan_retired);
-		unseen |= write_tracking_test_and_clear_lost();
+		unseen |= write_tracking_test_and_clear_writes_missed();
 		if (unseen && tracked_mm_any_exist() && stage < STAGE_FROZEN) {
-			complete = wait_for_running_syscalls(pids, hooks->interrupted);
+			complete = wait_for_running_syscalls_to_finish(pids, hooks->interrupted);
 			free(pids);
 			pids = must(hooks->pids());
 		}
@@ -354,7 +354,7 @@ static bool update_views(const struct memory_tracker_hooks *hooks, enum tracker_
 		if (coverage == VIEWS_MISSING || hooks->interrupted(0))
 			break;
 	}
-	write_tracking_set_lost();
+	write_tracking_set_writes_missed();
 	return true;
 }
 
@@ -379,7 +379,7 @@ uint64_t shared_memory_collect_dirty_pages(const struct memory_tracker_hooks *ho
 	if (stage < STAGE_FROZEN)
 		drop_segments(is_outdated);
 	else
-		tracked_mm_drop_unmatched_forks();
+		tracked_mm_resolve_all_pending_forks();
 	unseen = update_views(hooks, stage);
 	if (stage < STAGE_FROZEN)
 		drop_segments(is_unmapped);
@@ -387,8 +387,8 @@ uint64_t shared_memory_collect_dirty_pages(const struct memory_tracker_hooks *ho
 		scan_view(&views.list[i], stage);
 	tracked_mm_scan_and_drop_exited(scan_retired);
 	if (has_sparse_segment() && node_may_have_unmapped())
-		write_tracking_set_lost(); /* also for the next round, because the kernel counts a page before it unmaps it */
-	unseen |= write_tracking_is_lost();
+		write_tracking_set_writes_missed(); /* also for the next round, because the kernel counts a page before it unmaps it */
+	unseen |= write_tracking_has_missed_writes();
 	each_segment(s) {
 		bool whole;
 
@@ -424,22 +424,22 @@ uint64_t shared_memory_bytes_left_to_criu(pid_t pid, uint64_t resident)
 	each_segment(s) {
 		const uint64_t size = s->guarded ? 0 : s->file.description.size;
 
-		resident = bytes_above_limit(resident, size);
-		named = bytes_above_limit(named, s->file.description.kind == SEGMENT_MEMFD ? 0 : size);
+		resident = bytes_in_excess_of(resident, size);
+		named = bytes_in_excess_of(named, s->file.description.kind == SEGMENT_MEMFD ? 0 : size);
 	}
 	return named > resident ? named : resident;
 }
 
-void shared_memory_add_to_plan(struct memory_plan *plan)
+void shared_memory_add_to_plan(struct memory_placement_plan *plan)
 {
 	drop_segments(is_left_to_criu);
 	each_segment(s) {
 		s->attached =
 			shm_segment_may_have_other_mappings(&s->file, s->views); /* before CRIU attaches it */
-		memory_plan_add_entry(
-			plan, &(struct memory_plan_entry){.kind = PLAN_SEGMENT,
-							  .area = s->area->id,
-							  .segment = {s->file.st.st_dev, s->file.st.st_ino}});
+		memory_plan_add_entry(plan, &(struct memory_placement_plan_entry){
+						    .kind = PLAN_SEGMENT,
+						    .area = s->area->id,
+						    .segment = {s->file.st.st_dev, s->file.st.st_ino}});
 	}
 }
 
@@ -474,7 +474,7 @@ void shared_memory_link_files_on_target(void)
 	}
 }
 
-void shared_memory_verify_pages(void)
+void shared_memory_verify_pages_on_target(void)
 {
 	each_segment(s)
 		memory_area_verify_on_target(s->area, 0, s->area->pages);

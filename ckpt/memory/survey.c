@@ -29,7 +29,7 @@ struct segments {
 	void *tree;
 	unsigned int taken;
 	uint64_t in_memfds, tracked;
-	struct memory_freeze_estimate *survey;
+	struct memory_freeze_bytes_estimate *survey;
 };
 
 static int by_key(const void *a, const void *b)
@@ -97,7 +97,7 @@ static void classify_segment(const void *node, VISIT visit, void *arg)
 }
 
 /* Returns the bytes that the tracker would take. */
-static uint64_t survey_shared(struct memory_freeze_estimate *s, const pid_t *pids)
+static uint64_t survey_shared(struct memory_freeze_bytes_estimate *s, const pid_t *pids)
 {
 	struct segments all = {.survey = s};
 	struct procfs_map map;
@@ -113,7 +113,7 @@ static uint64_t survey_shared(struct memory_freeze_estimate *s, const pid_t *pid
 	twalk_r(all.tree, classify_segment, &all);
 	tdestroy(all.tree, free);
 	s->bytes[SURVEY_SEGMENTS] =
-		bytes_above_limit(all.in_memfds + shm_total_posix_and_sysv_bytes(*pids), all.tracked);
+		bytes_in_excess_of(all.in_memfds + shm_total_posix_and_sysv_bytes(*pids), all.tracked);
 	return all.tracked;
 }
 
@@ -125,7 +125,7 @@ static uint64_t anonymous_bytes(pid_t pid)
 }
 
 /* Returns the bytes that the tracker would take. */
-static uint64_t survey_private(struct memory_freeze_estimate *s, const pid_t *pids, uint64_t anonymous)
+static uint64_t survey_private(struct memory_freeze_bytes_estimate *s, const pid_t *pids, uint64_t anonymous)
 {
 	struct private_ranges_predicted_usage forecast = {0};
 	uint64_t tracked = 0;
@@ -134,37 +134,38 @@ static uint64_t survey_private(struct memory_freeze_estimate *s, const pid_t *pi
 		const uint64_t own = anonymous_bytes(*pids);
 		/* Measuring the shared part takes time, and only a large relative can hold much of it. */
 		const uint64_t eligible =
-			private_memory_trackable_bytes(*pids, bytes_above_limit(anonymous, own) > own / 4);
+			private_memory_trackable_bytes(*pids, bytes_in_excess_of(anonymous, own) > own / 4);
 		const uint64_t left = eligible ? private_ranges_predict_untracked_bytes(&forecast, *pids) : 0;
 
 		s->bytes[SURVEY_PROCESSES] += eligible ? 0 : own;
 		s->bytes[SURVEY_MAPPINGS] += left;
-		tracked += bytes_above_limit(eligible, left);
+		tracked += bytes_in_excess_of(eligible, left);
 	}
 	return tracked;
 }
 
 /* ---- the result ---- */
 
-static void leave_shared_to_criu(struct memory_freeze_estimate *s, uint64_t in_segments)
+static void leave_shared_to_criu(struct memory_freeze_bytes_estimate *s, uint64_t in_segments)
 {
 	s->bytes[SURVEY_NO_TRACKER] = in_segments;
 	s->bytes[SURVEY_DESCRIPTOR] = s->bytes[SURVEY_CROWDED] = 0;
 }
 
-struct memory_freeze_estimate memory_freeze_estimate_compute(const pid_t *pids, const pid_t *others,
-							     pid_t ipc_init, bool has_alternative)
+struct memory_freeze_bytes_estimate memory_freeze_bytes_estimate_compute(const pid_t *pids,
+									 const pid_t *others, pid_t ipc_init,
+									 bool has_alternative)
 {
 	uint64_t anonymous = 0, in_segments, tracked = 0;
 	const bool has_workers = others != pids;
-	struct memory_freeze_estimate s = {0};
+	struct memory_freeze_bytes_estimate s = {0};
 	bool can_track;
 
 	for (const pid_t *pid = others; *pid; pid++)
 		anonymous += anonymous_bytes(*pid);
-	shm_segment_init_lookup(ipc_init);
+	shm_segment_init_dev_shm_and_device_ids(ipc_init);
 	in_segments = survey_shared(&s, pids);
-	shm_segment_init_lookup(0); /* an open /dev/shm would keep its memory allocated */
+	shm_segment_init_dev_shm_and_device_ids(0); /* an open /dev/shm would keep its memory allocated */
 	s.total = anonymous + in_segments + s.bytes[SURVEY_SEGMENTS];
 	can_track = (has_workers || s.total >= WORTHWHILE_BYTES) && write_tracking_works() &&
 		    task_flags_reader();
@@ -180,7 +181,7 @@ struct memory_freeze_estimate memory_freeze_estimate_compute(const pid_t *pids, 
 	return s;
 }
 
-void memory_freeze_estimate_add_notes(const struct memory_freeze_estimate *s, json_t *notes)
+void memory_freeze_bytes_estimate_add_notes(const struct memory_freeze_bytes_estimate *s, json_t *notes)
 {
 	static const struct {
 		const char *memory, *remedy;

@@ -19,7 +19,7 @@ enum survey_cause {
 	SURVEY_CAUSES
 };
 
-struct memory_freeze_estimate {
+struct memory_freeze_bytes_estimate {
 	bool pays;	 /* this node can track writes, and the application gains from it */
 	uint64_t total;	 /* includes the shared memory that no process has touched */
 	uint64_t frozen; /* the sum of `bytes`, with a share for compared memory */
@@ -28,12 +28,13 @@ struct memory_freeze_estimate {
 
 /*
  * Call during a snapshot of the fds of `pids`. `has_alternative` means that CRIU can pre-copy the memory instead.
- * `ipc_init` is as for shm_segment_init_lookup(). `others` are the processes that are not workers (workers/workers.h); it is
+ * `ipc_init` is as for shm_segment_init_dev_shm_and_device_ids(). `others` are the processes that are not workers (workers/workers.h); it is
  * `pids` itself if there are too few workers to start the tracker for.
  */
-struct memory_freeze_estimate memory_freeze_estimate_compute(const pid_t *pids, const pid_t *others,
-							     pid_t ipc_init, bool has_alternative);
+struct memory_freeze_bytes_estimate memory_freeze_bytes_estimate_compute(const pid_t *pids,
+									 const pid_t *others, pid_t ipc_init,
+									 bool has_alternative);
 /* Adds a note for each cause that matters. `notes` may be NULL. */
-void memory_freeze_estimate_add_notes(const struct memory_freeze_estimate *s, json_t *notes);
+void memory_freeze_bytes_estimate_add_notes(const struct memory_freeze_bytes_estimate *s, json_t *notes);
 
 #endif

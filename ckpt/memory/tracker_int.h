@@ -14,7 +14,7 @@
 #define COMPARE_SPEEDUP 8   /* comparing a page is this much faster than copying it */
 #define SEGMENTS_MAX	256 /* the target's CRIU needs an fd for each */
 
-static inline uint64_t bytes_above_limit(uint64_t bytes, uint64_t over)
+static inline uint64_t bytes_in_excess_of(uint64_t bytes, uint64_t over)
 {
 	return bytes > over ? bytes - over : 0;
 }
@@ -46,13 +46,14 @@ bool tracker_is_vfork_child(pid_t pid);
 uint64_t private_memory_collect_dirty_pages(const pid_t *pids, enum tracker_stage stage);
 /* Returns the marked bytes of the mappings that have vanished or moved since the collection. */
 uint64_t private_memory_send_dirty_pages(enum tracker_stage stage, bool keep);
-void private_memory_add_to_plan(struct memory_plan *plan,
+void private_memory_add_to_plan(struct memory_placement_plan *plan,
 				pid_t pid); /* the last entry is that of the process */
-void private_memory_verify_pages(void);
+void private_memory_verify_pages_on_target(void);
 uint64_t private_memory_tracked_bytes(void); /* returns the resident size of the tracked memory */
-void private_memory_start_tracking(unsigned int flags_reader_id); /* after the first reply of the target */
+void private_memory_init_mapping_flags_reader(
+	unsigned int flags_reader_id); /* after the first reply of the target */
 /* Leaves a process to CRIU if it has forked a large child since, which could otherwise not share its pages. */
-void private_memory_untrack_large_fork_parents(const pid_t *pids);
+void private_memory_untrack_if_large_child_forked(const pid_t *pids);
 /* Forgets the processes that have exited or called exec, and those that `pids` lacks, unless it is NULL. */
 void private_memory_forget_stale_processes(const pid_t *pids);
 bool private_memory_is_tracked(pid_t pid);
@@ -64,8 +65,8 @@ uint64_t private_memory_trackable_bytes(pid_t pid, bool may_share);
 uint64_t shared_memory_collect_dirty_pages(const struct memory_tracker_hooks *hooks,
 					   enum tracker_stage stage);
 void shared_memory_send_dirty_pages(bool keep);
-void shared_memory_add_to_plan(struct memory_plan *plan);
-void shared_memory_verify_pages(void);
+void shared_memory_add_to_plan(struct memory_placement_plan *plan);
+void shared_memory_verify_pages_on_target(void);
 /* The files in /dev/shm that the plan has are omitted from its archive, and get their names after their contents. */
 void shared_memory_omit_from_dev_shm_archive(int images);
 void shared_memory_link_files_on_target(void);

@@ -56,10 +56,10 @@ static void begin_listing(DIR *d, pid_t pid)
 	static bool searched;
 
 	if (!searched)
-		fastpath_image_map(&image, criu_get_image_dir());
+		fastpath_image_open_at_dirfd(&image, criu_get_image_dir());
 	searched = true;
 	listing.pid = pid;
-	listing.next = fastpath_image_find_fd_index(&image, pid, 0);
+	listing.next = fastpath_image_fd_index_lower_bound(&image, pid, 0);
 	listing.dir = has_next() ? d : NULL;
 }
 

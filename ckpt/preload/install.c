@@ -46,10 +46,10 @@ static void check(int err, const char *what, int fd)
 	_exit(1);
 }
 
-static const struct fastpath_fd_handover_table *map_handover(int dir)
+static const struct fastpath_worker_socket_fd_table *map_handover(int dir)
 {
 	_close_ int fd = openat(dir, FASTPATH_HANDOVER, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	void *map = mmap(NULL, fastpath_fd_handover_table_size(&image), PROT_READ, MAP_PRIVATE, fd, 0);
+	void *map = mmap(NULL, fastpath_worker_socket_fd_table_size(&image), PROT_READ, MAP_PRIVATE, fd, 0);
 
 	check(map == MAP_FAILED ? -errno : 0, "TCP connections", image.fd[from].fd);
 	return map;
@@ -84,7 +84,7 @@ static int take_socket(int worker, int its_fd, const struct fastpath_image_fd *f
  */
 static void take_sockets(int dir)
 {
-	const struct fastpath_fd_handover_table *h = map_handover(dir);
+	const struct fastpath_worker_socket_fd_table *h = map_handover(dir);
 	_close_ int worker = open_worker(h->pid);
 	_free_ int *gaps = malloc((to - from) * sizeof(*gaps));
 	size_t n = 0;
@@ -98,7 +98,7 @@ static void take_sockets(int dir)
 	}
 	while (n)
 		close(gaps[--n]);
-	munmap((void *)h, fastpath_fd_handover_table_size(&image));
+	munmap((void *)h, fastpath_worker_socket_fd_table_size(&image));
 }
 
 static size_t first_entry(void)
@@ -134,10 +134,10 @@ static void begin_install(int dir)
 {
 	pid_t pid = getpid();
 
-	if (self || fastpath_image_map(&image, dir) < 0)
+	if (self || fastpath_image_open_at_dirfd(&image, dir) < 0)
 		return;
-	from = fastpath_image_find_fd_index(&image, pid, 0);
-	to = fastpath_image_find_fd_index(&image, pid + 1, 0);
+	from = fastpath_image_fd_index_lower_bound(&image, pid, 0);
+	to = fastpath_image_fd_index_lower_bound(&image, pid + 1, 0);
 	if (from == to) {
 		fastpath_image_close(&image);
 		return;
@@ -162,7 +162,7 @@ static void finish_install(int dir)
 EXPORTED pid_t getpgrp(void)
 {
 	if (criu_get_image_dir) {
-		check(peercred_recreate_connections(criu_get_image_dir()),
+		check(peercred_recreate_conns_for_own_pid(criu_get_image_dir()),
 		      "peer credentials of a UNIX socket", -1);
 		begin_install(criu_get_image_dir());
 	}

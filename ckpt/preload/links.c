@@ -28,7 +28,7 @@ static bool is_in_proc(int dir)
 }
 
 /* The kernel has resolved the path, so it ends in a symbolic link only if the link itself is watched. */
-int inotify_symlink_adjust_open_flags(int dir, const char *path, int flags)
+int inotify_watched_symlink_open_flags(int dir, const char *path, int flags)
 {
 	struct stat64 st;
 

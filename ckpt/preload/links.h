@@ -3,6 +3,6 @@
 #define SSI_PRELOAD_LINKS_H
 
 /* Returns the flags for an openat() call, with which CRIU may be opening the file of an inotify watch. */
-int inotify_symlink_adjust_open_flags(int dir, const char *path, int flags);
+int inotify_watched_symlink_open_flags(int dir, const char *path, int flags);
 
 #endif

@@ -12,7 +12,7 @@
 bool memory_synthesize_smaps_on_criu_open(int dir, const char *path, int *fd);
 
 /* memory_place.c. Call after CRIU has opened a file. */
-void memory_advance_restore_on_image_open(const char *path);
+void memory_receive_or_restore_on_image_open(const char *path);
 /* Moves the private pages to their addresses in the stopped processes. Returns 0, or -errno with a message. */
 int memory_remap_received_pages(int images, char error[CKPT_ERROR_MAX]);
 
@@ -24,9 +24,10 @@ int memory_file_preallocation_save(int images, int process, pid_t pid);
 int memory_file_preallocation_restore(int images, char error[CKPT_ERROR_MAX]);
 
 /* memory_segments.c, for memory_place.c. shm_segments_adopt_received() borrows its arguments. */
-struct memory_plan;
+struct memory_placement_plan;
 struct received_memory_area;
-void shm_segments_adopt_received(const struct memory_plan *plan, struct received_memory_area *areas);
+void shm_segments_adopt_received(const struct memory_placement_plan *plan,
+				 struct received_memory_area *areas);
 void shm_segments_replace_memfd_on_image_open(const char *path);
 /* Returns true if the application must get CRIU's IPC namespace, because segments are waiting there. */
 bool shm_segments_need_criu_ipc_ns(void);

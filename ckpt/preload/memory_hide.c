@@ -30,7 +30,7 @@
 #define EXPORTED      __attribute__((visibility("default")))
 #define VM_LOCKED_BIT 13
 
-static struct memory_plan plan;
+static struct memory_placement_plan plan;
 
 /* The hidden mappings of the process that CRIU is dumping, sorted by address. */
 static struct {
@@ -77,14 +77,14 @@ static void put_empty(FILE *to, uint64_t start, uint64_t size, const char *flags
 }
 
 /* CRIU collects a stack in its region if another mapping ends where the stack begins. */
-static void put_carrier(FILE *to, const struct memory_plan_entry *p)
+static void put_carrier(FILE *to, const struct memory_placement_plan_entry *p)
 {
 	put_empty(to, p->process.carrier - MEMORY_PAGE, MEMORY_PAGE, "nr");
 	put_empty(to, p->process.carrier, p->process.carrier_size, "gd nr");
 }
 
 /* The mapping is locked when its pages are in place. CRIU would fill it with zeros. */
-static uint64_t hide_mapping(const struct memory_plan_entry **range, const struct procfs_map *map,
+static uint64_t hide_mapping(const struct memory_placement_plan_entry **range, const struct procfs_map *map,
 			     uint64_t flags)
 {
 	const bool is_private = map->perms[3] == 'p';
@@ -107,11 +107,11 @@ static FILE *open_flags(pid_t pid)
 	return iterator < 0 ? NULL : fdopen(iterator, "r");
 }
 
-static bool put_smaps(FILE *to, pid_t pid, const struct memory_plan_entry *process)
+static bool put_smaps(FILE *to, pid_t pid, const struct memory_placement_plan_entry *process)
 {
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
 	_fclose_ FILE *all_flags = open_flags(pid);
-	const struct memory_plan_entry *range = process + 1;
+	const struct memory_placement_plan_entry *range = process + 1;
 	bool owes_carrier = process->process.carrier;
 
 	while (all_flags && procfs_next_line(&maps)) {
@@ -136,7 +136,7 @@ static bool put_smaps(FILE *to, pid_t pid, const struct memory_plan_entry *proce
 	return all_flags && maps.file;
 }
 
-static int make_smaps(pid_t pid, const struct memory_plan_entry *process)
+static int make_smaps(pid_t pid, const struct memory_placement_plan_entry *process)
 {
 	_close_ int fd = memfd_create("smaps", MFD_CLOEXEC);
 	_fclose_ FILE *to = fd < 0 ? NULL : fdopen(dup(fd), "w");
@@ -153,7 +153,7 @@ static bool has_segments(void)
 
 static bool hide_pages(pid_t pid, int *fd)
 {
-	const struct memory_plan_entry *process;
+	const struct memory_placement_plan_entry *process;
 
 	hidden.pid = pid;
 	hidden.n = 0;

@@ -37,13 +37,13 @@
 #define MOVE	 (MREMAP_MAYMOVE | MREMAP_FIXED)
 
 static struct received_memory_area *areas; /* NULL without a memory stream */
-static struct memory_plan plan;
+static struct memory_placement_plan plan;
 static struct memory_plan_descendants *heirs;
-static struct vma_protection_list layout;
+static struct vma_deferred_mprotect_list layout;
 static struct received_memory_area store;
 /* Shared with all children, and indexed like the plan: the address of a process's part of the region. */
 static uint64_t *placed;
-static const struct memory_plan_entry *self; /* the process that this one becomes, or NULL */
+static const struct memory_placement_plan_entry *self; /* the process that this one becomes, or NULL */
 
 static void __attribute__((noreturn)) give_up(const char *what)
 {
@@ -94,12 +94,12 @@ static void prepare_restore(void)
 	prepared = true;
 	if (areas)
 		load_plan();
-	errno = -vma_merge_pieces_in_images(&layout, criu_get_image_dir(), &plan);
+	errno = -vma_merge_split_mappings_in_images(&layout, criu_get_image_dir(), &plan);
 	if (errno)
 		give_up("the images of the mappings");
 }
 
-void memory_advance_restore_on_image_open(const char *path)
+void memory_receive_or_restore_on_image_open(const char *path)
 {
 	const int saved = errno;
 
@@ -140,7 +140,7 @@ static void pass_area(uint32_t area, enum passing step)
 		inherited_by[area]++;
 }
 
-static void pass_areas(const struct memory_plan_entry *child, enum passing step)
+static void pass_areas(const struct memory_placement_plan_entry *child, enum passing step)
 {
 	const struct memory_plan_descendants *wanting = &heirs[child ? (size_t)(child - plan.entry) : plan.n];
 
@@ -165,7 +165,7 @@ EXPORTED long syscall(long number, ...)
 	struct clone_args *clone;
 	long arg[6], result;
 	va_list more;
-	const struct memory_plan_entry *child;
+	const struct memory_placement_plan_entry *child;
 	int saved;
 
 	real = real ?: (long (*)(long, ...))dlsym(RTLD_NEXT, "syscall");
@@ -270,7 +270,7 @@ static int save_rseq(pid_t pid, struct rseq_copies *all)
 	return err;
 }
 
-static long move_ranges(struct tracee_syscall_context *r, const struct memory_plan_entry *p)
+static long move_ranges(struct tracee_syscall_context *r, const struct memory_placement_plan_entry *p)
 {
 	const uint64_t part = placed[p - plan.entry], size = p->process.carrier_size;
 	long result = part ? remote_call(r, SYS_madvise, part, size, MADV_DOFORK) : -ENOENT;
@@ -305,11 +305,11 @@ static long refresh_rseq(struct tracee_syscall_context *r)
 		       ?: remote_call(r, SYS_rseq, c.rseq_abi_pointer, c.rseq_abi_size, 0, c.signature);
 }
 
-static int place_process(const struct memory_plan_entry *p)
+static int place_process(const struct memory_placement_plan_entry *p)
 {
 	struct rseq_copies rseq = {0};
 	struct tracee_syscall_context r = {0};
-	long err = tracee_select_thread(&r, p->pid) ?: save_rseq(r.tid, &rseq) ?: move_ranges(&r, p);
+	long err = tracee_switch_to_thread_by_saved_tid(&r, p->pid) ?: save_rseq(r.tid, &rseq) ?: move_ranges(&r, p);
 	int late;
 
 	for (size_t i = 0; !err && i < rseq.n; i++)
@@ -327,7 +327,7 @@ static int protect_mappings(char error[CKPT_ERROR_MAX])
 	int late;
 
 	for (const struct layout_protection *p = layout.list; !err && p < layout.list + layout.n; p++)
-		err = tracee_select_thread(&r, p->pid)
+		err = tracee_switch_to_thread_by_saved_tid(&r, p->pid)
 			      ?: remote_call(&r, SYS_mprotect, p->start, p->end - p->start, p->protection);
 	late = tracee_restore_saved_state(&r);
 	err = err ?: late;

@@ -47,7 +47,7 @@ static char *anchor(const struct received_memory_area *area)
 	return mmap(NULL, anchor_size(area->segment), PROT_NONE, MAP_SHARED | MAP_NORESERVE, fd, 0);
 }
 
-void shm_segments_adopt_received(const struct memory_plan *plan, struct received_memory_area *areas)
+void shm_segments_adopt_received(const struct memory_placement_plan *plan, struct received_memory_area *areas)
 {
 	kept = mmap(NULL, (plan->n + 1) * sizeof(*kept), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS,
 		    -1, 0);

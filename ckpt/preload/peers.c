@@ -38,16 +38,16 @@ void peercred_save_for_socket(int sock)
 	if (!id)
 		return;
 	id->pid = nested_pid_inner(id->pid);
-	tracee_append_record_to_dump_file(PEERS_FILE, id, peercred_record_size(id));
+	tracee_append_image_record_if_dumping(PEERS_FILE, id, peercred_record_size(id));
 }
 
 /* ---- restore ---- */
 
 static struct peercred_restore_plan plan;
-static pid_t restoring;	  /* the process that has called peercred_recreate_connections() */
+static pid_t restoring;	  /* the process that has called peercred_recreate_conns_for_own_pid() */
 static void *stay_active; /* tree of the inodes whose shutdown() is skipped */
 
-int peercred_recreate_connections(int images)
+int peercred_recreate_conns_for_own_pid(int images)
 {
 	if (!getenv(EVENTS_LOAD_ENV) || restoring == getpid())
 		return 0;

@@ -60,8 +60,8 @@ static int fork_workers(char error[CKPT_ERROR_MAX])
 {
 	is_forking = true;
 	return workers_fork_from_restored_parents(memory_get_worker_pages_area()->base,
-						  memory_get_worker_pages_area()->pages, workers_keep_stopped,
-						  error);
+						  memory_get_worker_pages_area()->pages,
+						  workers_keep_stopped_until_parent_detach, error);
 }
 
 /* A difference that `verify` has found is a bug, so it does not lead to another attempt. */
@@ -69,7 +69,7 @@ static int restore_tasks(int images, char error[CKPT_ERROR_MAX])
 {
 	char cause[CKPT_ERROR_MAX] = "the images lack its attributes";
 	const int err = tasks_finish_restore(
-		images, &(struct late_forked_task_hooks){workers_contain_pid, fork_workers}, error);
+		images, &(struct late_forked_task_hooks){workers_image_contains_pid, fork_workers}, error);
 
 	if (err ? !is_forking || err == -EBADMSG : is_forking || !workers_exist_in_image())
 		return err;

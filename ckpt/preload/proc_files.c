@@ -86,7 +86,7 @@ int procfs_fds_reopen_after_restore(int images, char error[CKPT_ERROR_MAX])
 		err = -errno;
 	while (!err && list >= 0 && read(list, &f, sizeof(f)) == sizeof(f)) {
 		f.path[sizeof(f.path) - 1] = '\0';
-		err = tracee_select_thread(&r, f.pid)
+		err = tracee_switch_to_thread_by_saved_tid(&r, f.pid)
 			      ?: *f.path ? replace(&r, &f, f.path, f.flags)
 					 : replace_exited(&r, &f);
 	}

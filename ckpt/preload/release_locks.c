@@ -29,7 +29,7 @@ static int release(const struct task_file_lock *lock)
 
 	if (trace(PTRACE_SETOPTIONS, r.tid, 0, REMOTE_OPTIONS | PTRACE_O_EXITKILL) < 0)
 		return -errno;
-	err = task_file_lock_set(&r, lock, F_UNLCK);
+	err = task_file_lock_set_in_tracee(&r, lock, F_UNLCK);
 	if (tracee_restore_saved_state(&r) < 0)
 		kill(r.tid, SIGKILL);
 	return trace(PTRACE_SETOPTIONS, r.tid, 0, REMOTE_OPTIONS) < 0 ? -errno : err;
@@ -40,7 +40,7 @@ static int release_all(void)
 	_close_ int images = open(getenv(EVENTS_SAVE_ENV) ?: "", O_PATH | O_DIRECTORY | O_CLOEXEC);
 	_free_ unsigned char *data = NULL;
 	size_t size = 0;
-	int err = criu_image_load(images, LOCKS_HANDED_FILE, &data, &size);
+	int err = criu_image_read_whole_file(images, LOCKS_HANDED_FILE, &data, &size);
 
 	released = true;
 	for (size_t i = 0; !err && i < size / sizeof(struct task_file_lock); i++)

@@ -50,7 +50,7 @@ void cpu_unpin_tracer_and_tracee(void)
 	sched_setaffinity(0, sizeof(own_cpus), &own_cpus);
 }
 
-void cpu_unpin_and_select_next_tracee(pid_t tid)
+void cpu_unpin_and_set_next_tracee_to_pin(pid_t tid)
 {
 	cpu_unpin_tracer_and_tracee();
 	prepared = tid;

@@ -84,7 +84,7 @@ static void present_ping_as_udp(int fd, int *protocol)
 	    fstat(fd, &st) < 0)
 		return;
 	inode = (uint32_t)st.st_ino;
-	tracee_append_record_to_dump_file(PING_SOCKETS_FILE, &inode, sizeof(inode));
+	tracee_append_image_record_if_dumping(PING_SOCKETS_FILE, &inode, sizeof(inode));
 	*protocol = IPPROTO_UDP;
 }
 

@@ -84,11 +84,11 @@ void job_control_save_stop_state(pid_t tid)
 	if (!stopped && !was_continued(tid))
 		return;
 	tsearch((void *)(intptr_t)tid, &noted, compare_addresses);
-	tracee_append_record_to_dump_file(stopped ? STOPPED_FILE : CONTINUED_FILE,
-					  &(struct stopped){nested_pid_inner(tid),
-							    nested_pid_inner(procfs_stat(tid).parent),
-							    stopped && was_reported(tid)},
-					  sizeof(struct stopped));
+	tracee_append_image_record_if_dumping(stopped ? STOPPED_FILE : CONTINUED_FILE,
+					      &(struct stopped){nested_pid_inner(tid),
+								nested_pid_inner(procfs_stat(tid).parent),
+								stopped && was_reported(tid)},
+					      sizeof(struct stopped));
 }
 
 /* ---- restore ---- */
@@ -210,7 +210,7 @@ static void each_process(const char *dir, const char *file, void (*fn)(const str
 		fn(&list[--n]);
 }
 
-bool job_control_restore_and_test_detached(pid_t tid)
+bool job_control_restore_all_check_tid_detached(pid_t tid)
 {
 	const char *dir = getenv(EVENTS_LOAD_ENV);
 	static bool done;

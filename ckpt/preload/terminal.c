@@ -250,7 +250,7 @@ EXPORTED int openat64(int dir, const char *path, int flags, ...)
 		va_end(more);
 	}
 	thp_restore_setting_on_criu_open(dir, path);
-	fd = (int)syscall(SYS_openat, dir, path, inotify_symlink_adjust_open_flags(dir, path, flags), mode);
-	memory_advance_restore_on_image_open(path);
+	fd = (int)syscall(SYS_openat, dir, path, inotify_watched_symlink_open_flags(dir, path, flags), mode);
+	memory_receive_or_restore_on_image_open(path);
 	return fd;
 }

@@ -59,7 +59,8 @@ static void note_queue(pid_t tid, uint32_t flags)
 	for (; (n = trace(PTRACE_PEEKSIGINFO, tid, &at, list)) > 0; at.off += (uint64_t)n)
 		for (long i = 0; i < n; i++)
 			if (is_new(tid, &list[i], &timer))
-				tracee_append_record_to_dump_file(TIMER_SIGNALS_FILE, &timer, sizeof(timer));
+				tracee_append_image_record_if_dumping(TIMER_SIGNALS_FILE, &timer,
+								      sizeof(timer));
 }
 
 /* CRIU reads the registers of every thread once more after it has saved the timers. */

@@ -38,7 +38,7 @@ static void before_request(enum __ptrace_request request, pid_t tid, long addr, 
 		timer_signals_save_late_arrivals(tid);
 		job_control_save_stop_state(tid);
 	} else if (request == PTRACE_SETREGSET && addr == NT_PRSTATUS) {
-		cpu_unpin_and_select_next_tracee(tid);
+		cpu_unpin_and_set_next_tracee_to_pin(tid);
 	} else if (request == PTRACE_CONT && data) {
 		interrupt_again(tid);
 	} else if (request == PTRACE_CONT || request == PTRACE_SYSCALL) {
@@ -53,7 +53,7 @@ static void before_request(enum __ptrace_request request, pid_t tid, long addr, 
 /* Returns true if the thread is already detached. Its workers may run only after the stopped processes have stopped. */
 static bool release_early(pid_t tid)
 {
-	const bool is_released = job_control_restore_and_test_detached(tid);
+	const bool is_released = job_control_restore_all_check_tid_detached(tid);
 
 	cpu_unpin_tracer_and_tracee();
 	workers_detach_children_of(tid);

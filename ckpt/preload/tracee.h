@@ -13,13 +13,13 @@
 void keep_thread_stopped_after_file_unlock(pid_t tid);
 
 /* same_cpu.c */
-void cpu_unpin_and_select_next_tracee(pid_t tid);
+void cpu_unpin_and_set_next_tracee_to_pin(pid_t tid);
 void cpu_pin_tracer_and_tracee(pid_t tid);
 void cpu_unpin_tracer_and_tracee(void);
 
-/* stop_reports.c. job_control_restore_and_test_detached() returns true if the thread has already been detached. */
+/* stop_reports.c. job_control_restore_all_check_tid_detached() returns true if the thread has already been detached. */
 void job_control_save_stop_state(pid_t tid);
-bool job_control_restore_and_test_detached(pid_t tid);
+bool job_control_restore_all_check_tid_detached(pid_t tid);
 /* Returns the mask of the signals that are pending for the whole process. */
 uint64_t process_pending_signal_mask(pid_t pid);
 

@@ -38,7 +38,7 @@ static void *workers, *offered_parents, *seized;
 
 /* ---- holding the workers ---- */
 
-void workers_keep_stopped(pid_t parent, pid_t pid)
+void workers_keep_stopped_until_parent_detach(pid_t parent, pid_t pid)
 {
 	vector_push(held, (struct held){parent, pid});
 	must(tree_do(tsearch, workers, pid));
@@ -107,7 +107,7 @@ static void offer_child(pid_t parent, pid_t pid)
 	struct worker_candidate_message offer = {
 		OFFER_CHILD, parent, pid, tree_do(tfind, seized, pid) ? await_stop(pid) : WORKER_EXITED};
 
-	if (!offer.obstacle && !worker_thread_get_context(pid, &offer.thread))
+	if (!offer.obstacle && !worker_get_thread_context(pid, &offer.thread))
 		offer.obstacle = WORKER_REGISTERS;
 	if (!offer.obstacle)
 		blocked_syscall_save_for_thread(pid);
@@ -126,7 +126,7 @@ static void accept_answer(pid_t parent, size_t children)
 	n = TEMP_FAILURE_RETRY(recvfrom(MEMORY_STREAM_FD, answer, size, 0, NULL, NULL));
 	for (ssize_t i = 1; i < n / (ssize_t)sizeof(*answer); i++) {
 		waitpid(answer[i], NULL, __WALL | WNOHANG); /* CRIU also waits for any process */
-		workers_keep_stopped(parent, answer[i]);
+		workers_keep_stopped_until_parent_detach(parent, answer[i]);
 	}
 }
 

@@ -13,7 +13,7 @@ bool workers_hide_from_proc_children(int dir, const char *path, int *fd);
 bool workers_is_ptrace_request_redundant(enum __ptrace_request request, pid_t tid);
 
 /* A worker stays stopped until CRIU detaches from its parent. */
-void workers_keep_stopped(pid_t parent, pid_t pid);
+void workers_keep_stopped_until_parent_detach(pid_t parent, pid_t pid);
 void workers_detach_children_of(pid_t parent);
 /* Kills the workers that are still held. */
 void workers_kill_stopped(void);

@@ -29,13 +29,13 @@ static int by_name(const void *a, const void *b)
 	return (x->fd > y->fd) - (x->fd < y->fd);
 }
 
-void fds_set_sort(struct fds_set *set)
+void fds_pid_fd_set_sort(struct fds_pid_fd_set *set)
 {
 	if (set->n)
 		qsort(set->names, set->n, sizeof(*set->names), by_name);
 }
 
-bool fds_set_contains(const struct fds_set *set, pid_t inner, int fd)
+bool fds_pid_fd_set_contains(const struct fds_pid_fd_set *set, pid_t inner, int fd)
 {
 	const struct fds_name key = {inner, fd};
 
@@ -81,7 +81,7 @@ void fds_iteration_filter_clear(void)
 	restrictions = NULL;
 }
 
-void fds_for_each_proc_entry(pid_t pid, void (*fn)(void *arg, int dir, const char *name), void *arg)
+void fds_for_each_proc_fd_dir_entry(pid_t pid, void (*fn)(void *arg, int dir, const char *name), void *arg)
 {
 	const struct fds_iteration_filter *only = fds_iteration_filter_get(pid);
 	struct dirent *e;
@@ -133,11 +133,11 @@ static void each_fd_of(pid_t pid, bool (*leave_out)(void *arg, int fd),
 {
 	_close_ int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
 
-	fds_for_each_proc_entry(pid, visit_fd, &(struct visit){pid, pidfd, leave_out, fn, arg});
+	fds_for_each_proc_fd_dir_entry(pid, visit_fd, &(struct visit){pid, pidfd, leave_out, fn, arg});
 }
 
-void fds_for_each_except(pid_t pid, bool (*leave_out)(void *arg, int fd),
-			 void (*fn)(void *arg, const struct ckpt_process_fd *f), void *arg)
+void fds_for_each_of_pid_filtered(pid_t pid, bool (*leave_out)(void *arg, int fd),
+				  void (*fn)(void *arg, const struct ckpt_process_fd *f), void *arg)
 {
 	each_fd_of(pid, leave_out, fn, arg);
 }

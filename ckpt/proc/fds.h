@@ -21,7 +21,7 @@ struct ckpt_process_fd {
 };
 
 /* A sorted set of fds. PIDs are those of the application's namespace. */
-struct fds_set {
+struct fds_pid_fd_set {
 	struct fds_name {
 		pid_t inner;
 		int fd;
@@ -29,9 +29,9 @@ struct fds_set {
 	size_t n;
 };
 
-void fds_set_sort(struct fds_set *set);
+void fds_pid_fd_set_sort(struct fds_pid_fd_set *set);
 /* A NULL set is empty. */
-bool fds_set_contains(const struct fds_set *set, pid_t inner, int fd);
+bool fds_pid_fd_set_contains(const struct fds_pid_fd_set *set, pid_t inner, int fd);
 
 /*
  * Until fds_iteration_filter_clear(), iterations visit only these fds of the frozen process, and do not read its
@@ -47,7 +47,7 @@ void fds_iteration_filter_set(pid_t pid, const int *fds, size_t n);
 const struct fds_iteration_filter *fds_iteration_filter_get(pid_t pid);
 void fds_iteration_filter_clear(void);
 /* Calls fn with /proc/PID/fd and the name of each fd in it. */
-void fds_for_each_proc_entry(pid_t pid, void (*fn)(void *arg, int dir, const char *name), void *arg);
+void fds_for_each_proc_fd_dir_entry(pid_t pid, void (*fn)(void *arg, int dir, const char *name), void *arg);
 
 /* Calls fn for each open file of each process. Processes that exit in the meantime are skipped. */
 void fds_for_each(const pid_t *pids, void (*fn)(void *arg, const struct ckpt_process_fd *f), void *arg);
@@ -69,8 +69,8 @@ bool fds_has_snapshot_of_pids(const pid_t *pids);
  * Like fds_for_each() for one process, but does not read the links. An fd for which leave_out() returns true is
  * skipped before it is examined.
  */
-void fds_for_each_except(pid_t pid, bool (*leave_out)(void *arg, int fd),
-			 void (*fn)(void *arg, const struct ckpt_process_fd *f), void *arg);
+void fds_for_each_of_pid_filtered(pid_t pid, bool (*leave_out)(void *arg, int fd),
+				  void (*fn)(void *arg, const struct ckpt_process_fd *f), void *arg);
 /* Duplicates the process's fd into this process. Returns the new fd, which the caller closes, or -errno. */
 int fds_dup_from_process(const struct ckpt_process_fd *f);
 /* Fills in the device, inode and mode. */

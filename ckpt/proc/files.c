@@ -119,7 +119,7 @@ void files_for_each_used_by_pids(const pid_t *pids, void (*fn)(void *arg, const 
 		visit_link(&w, dir, "cwd", -1);
 		visit_link(&w, dir, "root", -1);
 		if (!known)
-			fds_for_each_proc_entry(*pids, visit_fd, &w);
+			fds_for_each_proc_fd_dir_entry(*pids, visit_fd, &w);
 		visit_maps(&w);
 	}
 	json_decref(mapped);
@@ -139,7 +139,7 @@ int files_open_in_app_root(pid_t pid, const char *path, int flags)
 	return image_open(root, inner ?: path, flags);
 }
 
-bool files_is_under_var_log(const char *path)
+bool files_path_is_under_var_log(const char *path)
 {
 	char real[PATH_MAX];
 	size_t len;
@@ -150,7 +150,7 @@ bool files_is_under_var_log(const char *path)
 	return len > 1 && strncmp(path, real, len) == 0 && path[len] == '/';
 }
 
-bool files_is_provided_on_every_node(const char *path)
+bool files_path_is_provided_on_every_node(const char *path)
 {
 	static const char *const roots[] = {"/proc", "/sys", "/dev"};
 
@@ -175,7 +175,7 @@ bool files_strip_deleted_suffix(char *path)
 	return true;
 }
 
-bool files_is_in_data_dirs(char *const *dirs, const char *path)
+bool files_path_is_in_data_dirs(char *const *dirs, const char *path)
 {
 	if (image_inner(path))
 		return image_migrates(path);

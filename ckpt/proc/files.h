@@ -26,14 +26,14 @@ void files_for_each_used_by_pids(const pid_t *pids, void (*fn)(void *arg, const 
 				 void *arg);
 
 /* Returns true for paths that the kernel or the supervisor provides on every node: /proc, /sys, /dev, a private /tmp. */
-bool files_is_provided_on_every_node(const char *path);
+bool files_path_is_provided_on_every_node(const char *path);
 /* Returns true if the path is below /var/log, even if /var/log is a symlink to another disk. */
-bool files_is_under_var_log(const char *path);
+bool files_path_is_under_var_log(const char *path);
 
 /* If `path` is an absolute path ending in " (deleted)", strips that suffix and returns true. */
 bool files_strip_deleted_suffix(char *path);
 /* Returns true if `path` is one of `dirs` or is below one. */
-bool files_is_in_data_dirs(char *const *dirs, const char *path);
+bool files_path_is_in_data_dirs(char *const *dirs, const char *path);
 
 /* Opens a path that /proc shows for the process. Returns a negative value on failure. */
 int files_open_in_app_root(pid_t pid, const char *path, int flags);

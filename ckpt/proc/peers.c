@@ -71,9 +71,10 @@ static const struct inet_socket_table_entry *find(const struct inet_socket_table
 	return p->n ? bsearch(key, p->sock, p->n, sizeof(*key), by_address) : NULL;
 }
 
-const struct inet_socket_table_entry *socket_table_find_server_at(const struct inet_socket_table *p,
-								  int protocol, const struct in6_addr *addr,
-								  uint16_t port)
+const struct inet_socket_table_entry *socket_table_find_listener_by_address(const struct inet_socket_table *p,
+									    int protocol,
+									    const struct in6_addr *addr,
+									    uint16_t port)
 {
 	struct inet_socket_table_entry key = {.protocol = (uint8_t)protocol, .lport = port, .laddr = *addr};
 
@@ -85,7 +86,7 @@ const struct inet_socket_table_entry *
 socket_table_find_parent_listener(const struct inet_socket_table *p,
 				  const struct inet_socket_table_entry *child)
 {
-	const struct inet_socket_table_entry *found = socket_table_find_server_at(
+	const struct inet_socket_table_entry *found = socket_table_find_listener_by_address(
 						     p, child->protocol, &child->laddr, child->lport),
 					     *s = found;
 
@@ -109,7 +110,7 @@ const struct inet_socket_table_entry *socket_table_find_other_end(const struct i
 
 	if (other || one->protocol == IPPROTO_TCP || !one->rport)
 		return other;
-	return socket_table_find_server_at(p, one->protocol, &one->raddr, one->rport);
+	return socket_table_find_listener_by_address(p, one->protocol, &one->raddr, one->rport);
 }
 
 bool inet_address_is_loopback(const struct in6_addr *addr)

@@ -38,9 +38,10 @@ void socket_table_sort(struct inet_socket_table *p);
 const struct inet_socket_table_entry *socket_table_find_other_end(const struct inet_socket_table *p,
 								  const struct inet_socket_table_entry *one);
 /* Returns the socket that listens or receives datagrams at this address and port, or NULL. */
-const struct inet_socket_table_entry *socket_table_find_server_at(const struct inet_socket_table *p,
-								  int protocol, const struct in6_addr *addr,
-								  uint16_t port);
+const struct inet_socket_table_entry *socket_table_find_listener_by_address(const struct inet_socket_table *p,
+									    int protocol,
+									    const struct in6_addr *addr,
+									    uint16_t port);
 /* Returns the listener on which an unaccepted TCP connection waits, or NULL. */
 const struct inet_socket_table_entry *
 socket_table_find_parent_listener(const struct inet_socket_table *p,

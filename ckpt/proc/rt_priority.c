@@ -35,7 +35,7 @@ static void boost_thread(pid_t tid, bool on)
 		sched_setscheduler(tid, on ? BOOST_POLICY : SCHED_OTHER, &param);
 }
 
-void ckpt_set_app_realtime_priority(const pid_t *pids, bool on)
+void ckpt_set_frozen_app_rt_priority_boost(const pid_t *pids, bool on)
 {
 	for (; pids && *pids; pids++)
 		proc_each_thread(e, *pids)

@@ -80,7 +80,7 @@ int app_volume_flush(bool empty_journal, char error[CKPT_ERROR_MAX])
 	return 0;
 }
 
-bool app_volume_is_on_device(dev_t device)
+bool app_volume_has_device_number(dev_t device)
 {
 	struct stat st;
 
@@ -110,7 +110,7 @@ int app_volume_used_percent(pid_t pid)
 		return place == -ENOENT ? -ENXIO : place;
 	if (fstat(place, &st) < 0 || fstatvfs(place, &fs) < 0)
 		return -errno;
-	return app_volume_is_on_device(st.st_dev)
+	return app_volume_has_device_number(st.st_dev)
 		       ? MAX(percent(fs.f_bavail, fs.f_blocks), percent(fs.f_favail, fs.f_files))
 		       : -ENXIO;
 }

@@ -30,7 +30,7 @@ int app_volume_mount(char error[CKPT_ERROR_MAX]);
 int app_volume_flush(bool empty_journal, char error[CKPT_ERROR_MAX]);
 
 /* Returns true if `device` is the volume's. */
-bool app_volume_is_on_device(dev_t device);
+bool app_volume_has_device_number(dev_t device);
 /* Returns the percentage in use, or -errno. -ENXIO means that the volume is not mounted for `pid`. */
 int app_volume_used_percent(pid_t pid);
 

@@ -14,7 +14,7 @@
  * image. `pids` is 0-terminated.
  */
 json_t *rootfs_list_executed_files(const pid_t *pids);
-/* Call this after rootfs_prepare_mounts(). `files` may be NULL. Errors are ignored. */
+/* Call this after rootfs_mount_data_independent_parts(). `files` may be NULL. Errors are ignored. */
 void rootfs_load_files_into_page_cache(json_t *files);
 
 #endif

@@ -203,7 +203,7 @@ static int make_parts(char error[CKPT_ERROR_MAX])
 	return failed(error, "/dev", err) ?: failed(error, "/proc", make_proc()) ?: failed(error, "/sys/fs/cgroup", make_cgroup());
 }
 
-int rootfs_prepare_mounts(char error[CKPT_ERROR_MAX])
+int rootfs_mount_data_independent_parts(char error[CKPT_ERROR_MAX])
 {
 	mode_t mask = umask(0);
 	int err = image_root.file ? make_parts(error) : 0;
@@ -385,7 +385,7 @@ static int fill_root(int root, bool is_new, char error[CKPT_ERROR_MAX])
 
 	for (const struct image_mount *m = image_root.mounts;
 	     is_new && !err && m < image_root.mounts + image_root.n_mounts; m++)
-		if (m->kind == IMAGE_VOLUME && (err = rootfs_populate_empty_volume(root, m)) < 0)
+		if (m->kind == IMAGE_VOLUME && (err = rootfs_populate_empty_data_dir_from_image(root, m)) < 0)
 			snprintf(error, CKPT_ERROR_MAX,
 				 "cannot copy the image's %.400s to the empty directory %.400s: %s", m->place,
 				 m->source, strerror(-err));
@@ -413,7 +413,7 @@ static int assemble(char error[CKPT_ERROR_MAX])
 	return err || image_root.nested ? err : bind_proc(root, error);
 }
 
-int rootfs_mount(char error[CKPT_ERROR_MAX])
+int rootfs_mount_volume_and_assemble_root(char error[CKPT_ERROR_MAX])
 {
 	mode_t mask = umask(0);
 	int err = app_volume_mount(error) ?: image_root.file ? assemble(error) : 0;

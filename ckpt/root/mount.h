@@ -25,9 +25,9 @@
 #define ROOT_CONFIG "config.json" /* the OCI image configuration */
 
 /* Mounts the parts that do not depend on migrated directories. A restore does this before the freeze. */
-int rootfs_prepare_mounts(char error[CKPT_ERROR_MAX]);
+int rootfs_mount_data_independent_parts(char error[CKPT_ERROR_MAX]);
 /* Mounts the application's volume, and assembles the root once the data directories are in place. */
-int rootfs_mount(char error[CKPT_ERROR_MAX]);
+int rootfs_mount_volume_and_assemble_root(char error[CKPT_ERROR_MAX]);
 /*
  * Completes the root of a program that is PID 1 of a nested PID namespace. `program` is its PID in the outer
  * one, or 0 for the caller. With `nofollow`, the symlinks in /proc stay disabled until ckpt_nofollow(false).

@@ -117,7 +117,7 @@ static int adopt(int to, const struct stat *wanted)
 	return 0;
 }
 
-int rootfs_populate_empty_volume(int root, const struct image_mount *volume)
+int rootfs_populate_empty_data_dir_from_image(int root, const struct image_mount *volume)
 {
 	struct stat st = {.st_uid = image_root.uid, .st_gid = image_root.gid, .st_mode = DEFAULT_MODE};
 	_close_ int source = safe_path_open(volume->source, false), to = openat(source, ".", DIRECTORY);

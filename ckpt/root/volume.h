@@ -9,7 +9,7 @@
  * `root` is the overlay, before anything is mounted in it. Does nothing if the volume has any file, and leaves
  * it empty after a failure. Returns 0 or -errno.
  */
-int rootfs_populate_empty_volume(int root, const struct image_mount *volume);
+int rootfs_populate_empty_data_dir_from_image(int root, const struct image_mount *volume);
 /* Returns true if `name` in the directory `at` is an empty directory. */
 bool is_empty_directory_at(int at, const char *name);
 

@@ -48,7 +48,7 @@ static bool is_on_overlay(const char *dir)
 	return statfs(dir, &fs) == 0 && fs.f_type == OVERLAYFS_SUPER_MAGIC;
 }
 
-bool fsnotify_is_overlay_searchable(pid_t pid, char *const *data, unsigned int device)
+bool fsnotify_watch_search_covers_overlay(pid_t pid, char *const *data, unsigned int device)
 {
 	struct stat st;
 
@@ -77,7 +77,7 @@ static void collect(void *arg, const struct ckpt_process_fd *f)
 	info = procfs_open(f->pid, name);
 	while (procfs_next_line(&info)) {
 		if (!fsnotify_parse_fdinfo_watch(info.line, &inode, &device) ||
-		    !fsnotify_is_overlay_searchable(f->pid, search.data, device))
+		    !fsnotify_watch_search_covers_overlay(f->pid, search.data, device))
 			continue;
 		snprintf(name, sizeof(name), "%x:%llx", device, inode);
 		json_object_set_new(search.inodes, name, json_null());

@@ -14,7 +14,7 @@
 /* Parses a line of fdinfo. Returns false unless it describes an inotify watch or a fanotify mark on an inode. */
 bool fsnotify_parse_fdinfo_watch(const char *line, unsigned long long *inode, unsigned int *device);
 /* Returns true if fsnotify_list_overlay_watch_paths() searches the overlay with the kernel's device number `device`. */
-bool fsnotify_is_overlay_searchable(pid_t pid, char *const *data, unsigned int device);
+bool fsnotify_watch_search_covers_overlay(pid_t pid, char *const *data, unsigned int device);
 /*
  * Returns a new array of the watched paths, or NULL if the processes watch nothing in these overlays. `pids` is
  * 0-terminated. Sets *complete to false if a file has no path or if the list is too long for CRIU.

@@ -132,7 +132,7 @@ static void read_connection(struct connection *c, const char *at, const char *en
 	}
 }
 
-static void add_plain(struct fds_set *set, const char *at, const char *end)
+static void add_plain(struct fds_pid_fd_set *set, const char *at, const char *end)
 {
 	const struct ssi_conn_part *p;
 	struct connection c;
@@ -149,13 +149,13 @@ static void add_plain(struct fds_set *set, const char *at, const char *end)
 	}
 }
 
-void ckpt_conns_plain(const char *dir, struct fds_set *set)
+void ckpt_conns_plain(const char *dir, struct fds_pid_fd_set *set)
 {
 	char path[PATH_MAX], *all;
 	_close_ int fd = -1;
 	struct stat st;
 
-	*set = (struct fds_set){0};
+	*set = (struct fds_pid_fd_set){0};
 	snprintf(path, sizeof(path), "%s/" CKPT_CONNS_FILE, dir);
 	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
 	if (fd < 0 || fstat(fd, &st) < 0 || st.st_size < (off_t)sizeof(struct ssi_conn_head))
@@ -165,7 +165,7 @@ void ckpt_conns_plain(const char *dir, struct fds_set *set)
 		return;
 	add_plain(set, all + sizeof(struct ssi_conn_head), all + st.st_size);
 	munmap(all, (size_t)st.st_size);
-	fds_set_sort(set);
+	fds_pid_fd_set_sort(set);
 }
 
 /* ---- requests ------------------------------------------------------------------------------ */
@@ -282,7 +282,7 @@ int ckpt_conns_import(const pid_t *pids, const char *dir, char error[CKPT_ERROR_
 				     error);
 }
 
-int ckpt_conns_resume(const pid_t *pids, uint32_t advance_ms, char error[CKPT_ERROR_MAX])
+int ckpt_conns_activate(const pid_t *pids, uint32_t advance_ms, char error[CKPT_ERROR_MAX])
 {
 	return send_request((struct request){SSI_CORE_CMD_RUN, SSI_CORE_A_ADVANCE, advance_ms}, pids, error);
 }

@@ -9,6 +9,6 @@
  * Lists the fds of the connections whose options ssi_core saved completely in the file. The set is empty if
  * there is no file. The caller frees set->names.
  */
-void ckpt_conns_plain(const char *dir, struct fds_set *set);
+void ckpt_conns_plain(const char *dir, struct fds_pid_fd_set *set);
 
 #endif

@@ -83,7 +83,7 @@ static void read_groups(const char *path, int family)
 		fclose(f);
 }
 
-void multicast_groups_read_node_list(void)
+void multicast_groups_read_host_memberships(void)
 {
 	n_groups = 0;
 	read_groups("/proc/self/net/igmp", AF_INET);
@@ -153,12 +153,12 @@ static json_t *text_of(const struct sockaddr_storage *addr)
 	return json_string(text);
 }
 
-void multicast_groups_record_socket(const struct ckpt_process_fd *f, int fd)
+void multicast_groups_record_socket_memberships(const struct ckpt_process_fd *f, int fd)
 {
 	struct filter filter;
 
 	if (!saved) {
-		multicast_groups_read_node_list();
+		multicast_groups_read_host_memberships();
 		saved = json_array();
 	}
 	for (size_t i = 0; i < n_groups; i++) {

@@ -18,8 +18,8 @@
 
 struct listing {
 	struct ckpt_fd_list *all;
-	size_t size;		       /* allocated bytes */
-	const struct fds_set *carried; /* connections exported by ssi_core */
+	size_t size;			      /* allocated bytes */
+	const struct fds_pid_fd_set *carried; /* connections exported by ssi_core */
 	pid_t pid, inner;
 	size_t from, to; /* range in `all` of this process's sockets, sorted by fd */
 };
@@ -36,7 +36,7 @@ static void list_socket(void *arg, const struct open_socket *s)
 {
 	struct listing *l = arg;
 
-	if (!fds_set_contains(l->carried, l->inner, s->fd))
+	if (!fds_pid_fd_set_contains(l->carried, l->inner, s->fd))
 		put(l, &(struct ckpt_process_fd){.pid = l->pid,
 						 .fd = s->fd,
 						 .link = "",
@@ -56,7 +56,7 @@ static bool is_listed(void *arg, int fd)
 	const struct ckpt_process_fd key = {.fd = fd};
 	struct listing *l = arg;
 
-	return fds_set_contains(l->carried, l->inner, fd) ||
+	return fds_pid_fd_set_contains(l->carried, l->inner, fd) ||
 	       (l->to > l->from &&
 		bsearch(&key, l->all->fd + l->from, l->to - l->from, sizeof(key), by_number));
 }
@@ -78,12 +78,12 @@ static void list_process(struct listing *l, pid_t pid)
 	else
 		open_sockets_each(pid, list_socket, l);
 	l->to = l->all->n; /* unlisted sockets are examined like other files */
-	fds_for_each_except(pid, is_listed, list_one, l);
+	fds_for_each_of_pid_filtered(pid, is_listed, list_one, l);
 }
 
 struct ckpt_fd_list *ckpt_fd_list_read(const pid_t *pids, const char *dir)
 {
-	struct fds_set carried = {0};
+	struct fds_pid_fd_set carried = {0};
 	struct listing l = {.all = calloc(1, sizeof(*l.all)), .carried = &carried};
 
 	if (!l.all)

@@ -316,7 +316,7 @@ static void save_socket(void *arg, const struct ckpt_process_fd *f)
 	if (!(kind & STREAM) || !f->socket.peer)
 		kind |= IDLE;
 	if (was && kind & DATAGRAM)
-		multicast_groups_record_socket(f, fd);
+		multicast_groups_record_socket_memberships(f, fd);
 	for (size_t i = 0; i < OPTIONS && was; i++) {
 		struct value v;
 

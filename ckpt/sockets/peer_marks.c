@@ -84,7 +84,7 @@ static int read_sockets(struct planning *p)
 {
 	struct protobuf_reader all, entry;
 	size_t size = 0;
-	int err = criu_image_load(p->dir, CRIU_FILES_NAME, &p->files, &size);
+	int err = criu_image_read_whole_file(p->dir, CRIU_FILES_NAME, &p->files, &size);
 
 	all = (struct protobuf_reader){p->files, p->files + size};
 	err = err ?: criu_image_check_and_skip_magic(&all, CRIU_IMAGE_FILES);
@@ -277,7 +277,7 @@ static int act_as(const struct peercred_restore_plan *plan, int actor, pid_t pid
 
 static bool needs_temporary(const struct peercred_restore_job *job, int actor)
 {
-	return peercred_job_needs_call_from_end(job, actor) && !job->actor[actor].restored;
+	return peercred_job_needs_syscall_from_end(job, actor) && !job->actor[actor].restored;
 }
 
 /* One process handles all jobs of a PID, when the first of them is reached. */
@@ -320,7 +320,7 @@ static int prepare(struct planning *p, const char *images, pid_t criu)
 {
 	struct peercred_restore_plan plan;
 	size_t size = 0;
-	int err = criu_image_load(p->dir, PEERS_FILE, &p->identities, &size);
+	int err = criu_image_read_whole_file(p->dir, PEERS_FILE, &p->identities, &size);
 
 	/* The application has no such sockets, or an earlier release wrote the images. */
 	if (err == -ENOENT || (!err && !size))

@@ -167,7 +167,7 @@ static int act(const struct peercred_restore_job *job, int actor, const struct u
 	return err ?: send_sockets(job, SENDS_ENDS, m.ends, 2);
 }
 
-bool peercred_job_needs_call_from_end(const struct peercred_restore_job *job, int actor)
+bool peercred_job_needs_syscall_from_end(const struct peercred_restore_job *job, int actor)
 {
 	return actor == 0 ? job->kind != PEER_LISTENER : job->kind == PEER_CONNECTION;
 }
@@ -180,7 +180,7 @@ int peercred_plan_run_jobs_for_pid(const struct peercred_restore_plan *plan, int
 	for (size_t i = 0; !err && i < plan->n; i++) {
 		const struct peer_actor *a = &plan->job[i].actor[actor];
 
-		if (peercred_job_needs_call_from_end(&plan->job[i], actor) && a->pid == pid &&
+		if (peercred_job_needs_syscall_from_end(&plan->job[i], actor) && a->pid == pid &&
 		    a->restored == restored)
 			err = act(&plan->job[i], actor, peercred_plan_get_credentials(plan, a));
 	}

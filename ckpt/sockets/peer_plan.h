@@ -67,7 +67,7 @@ int peercred_plan_mmap(struct peercred_restore_plan *plan, int images);
 const struct unix_peer_credentials *peercred_plan_get_credentials(const struct peercred_restore_plan *plan,
 								  const struct peer_actor *actor);
 /* Returns true if the job needs a call from actor 0 or 1. */
-bool peercred_job_needs_call_from_end(const struct peercred_restore_job *job, int actor);
+bool peercred_job_needs_syscall_from_end(const struct peercred_restore_job *job, int actor);
 /* Makes the calls of actor 0 or 1 in all jobs in which it has this PID. Actor 1 waits for actor 0. */
 int peercred_plan_run_jobs_for_pid(const struct peercred_restore_plan *plan, int actor, pid_t pid,
 				   bool restored);

@@ -390,8 +390,8 @@ static int write_file(const struct records *r, const char *dir, const char *name
 	return fd < 0 || write(fd, r->file, r->len) != (ssize_t)r->len ? -EIO : 0;
 }
 
-int ckpt_socket_queues_save(const struct ckpt_fd_list *all, const char *dir, bool connections,
-			    ckpt_relay_fn *relay)
+int ckpt_save_datagrams_and_unaccepted_conns(const struct ckpt_fd_list *all, const char *dir,
+					     bool connections, ckpt_relay_fn *relay)
 {
 	struct saving s = {.connections = connections, .relay = relay};
 	int err = holding_find(&s.holding, IPPROTO_UDP)

@@ -137,7 +137,7 @@ int socket_records_for_each(const char *dir, record_fn *fn, void *arg)
 	int err;
 
 	snprintf(path, sizeof(path), "%s/" SOCKET_STATE_FILE, dir);
-	err = criu_image_load(AT_FDCWD, path, &file, &size);
+	err = criu_image_read_whole_file(AT_FDCWD, path, &file, &size);
 	if (err)
 		return err == -ENOENT ? 0 : err;
 	for (size_t at = 0; at < size; at += r.len) {

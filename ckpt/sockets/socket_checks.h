@@ -19,7 +19,7 @@ bool socket_was_ever_connected(int fd);
 void migration_check_socket_state(struct migration_check *c);
 
 /*
- * multicast.c; call multicast_groups_read_node_list() first. `fd` is our duplicate of a non-TCP socket. multicast_add_interfaces_to_requirements() adds
+ * multicast.c; call multicast_groups_read_host_memberships() first. `fd` is our duplicate of a non-TCP socket. multicast_add_interfaces_to_requirements() adds
  * the interfaces that the socket needs to a ckpt_list_target_requirements() list.
  */
 void migration_check_raw_socket_multicast(struct migration_check *c, const struct ckpt_process_fd *f, int fd);

@@ -148,7 +148,7 @@ static void add_connection(void *arg, const struct ckpt_process_fd *f)
 	}
 }
 
-int ckpt_count_tcp_connections(const struct ckpt_fd_list *all, char error[CKPT_ERROR_MAX])
+int ckpt_count_and_check_tcp_connections(const struct ckpt_fd_list *all, char error[CKPT_ERROR_MAX])
 {
 	struct connections c = {0};
 
@@ -171,7 +171,7 @@ static void repair_off(void *arg, const struct ckpt_process_fd *f)
 	sockopt_set(fd, SOL_SOCKET, SO_REUSEADDR, 1);
 }
 
-void ckpt_tcp_repair_disable(const pid_t *pids)
+void ckpt_tcp_repair_disable_on_all_conns(const pid_t *pids)
 {
 	fds_for_each(pids, repair_off, NULL);
 }
@@ -183,7 +183,7 @@ static void repair_on(void *arg, const struct ckpt_process_fd *f)
 	tcp_repair_begin(fd);
 }
 
-void ckpt_tcp_repair_enable(const pid_t *pids)
+void ckpt_tcp_repair_enable_on_all_conns(const pid_t *pids)
 {
 	fds_for_each(pids, repair_on, NULL);
 }

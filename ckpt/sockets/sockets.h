@@ -34,11 +34,11 @@ int ckpt_open_warmup_perf_event(void);
 /* ---- TCP connections saved by CRIU ---- */
 
 /* Counts the TCP connections. Fails if one has data that CRIU would lose. */
-int ckpt_count_tcp_connections(const struct ckpt_fd_list *all, char error[CKPT_ERROR_MAX]);
+int ckpt_count_and_check_tcp_connections(const struct ckpt_fd_list *all, char error[CKPT_ERROR_MAX]);
 /* Takes sockets out of repair mode after CRIU has exited without doing so. */
-void ckpt_tcp_repair_disable(const pid_t *pids);
+void ckpt_tcp_repair_disable_on_all_conns(const pid_t *pids);
 /* Puts all connections into repair mode, in which they close without a FIN or RST. */
-void ckpt_tcp_repair_enable(const pid_t *pids);
+void ckpt_tcp_repair_enable_on_all_conns(const pid_t *pids);
 /* Advances the TCP timestamp clocks of restored, still stopped processes by a further `ms`. */
 void ckpt_tcp_advance_timestamps(const struct ckpt_fd_list *all, uint32_t ms);
 
@@ -60,7 +60,7 @@ int ckpt_conns_check_no_fds_in_flight(const struct ckpt_fd_list *all, char error
 /* Imports the connections into the sockets of the restored, still stopped processes. They stay inactive. */
 int ckpt_conns_import(const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX]);
 /* Activates exported or imported connections, advancing their timestamp clocks by advance_ms. */
-int ckpt_conns_resume(const pid_t *pids, uint32_t advance_ms, char error[CKPT_ERROR_MAX]);
+int ckpt_conns_activate(const pid_t *pids, uint32_t advance_ms, char error[CKPT_ERROR_MAX]);
 
 /* ---- socket options ---- */
 
@@ -87,8 +87,8 @@ int ckpt_socket_options_restore(const struct ckpt_fd_list *all, const pid_t *pid
  */
 struct queued;
 typedef bool ckpt_relay_fn(const struct queued *q, const uint8_t *data);
-int ckpt_socket_queues_save(const struct ckpt_fd_list *all, const char *dir, bool connections,
-			    ckpt_relay_fn *relay);
+int ckpt_save_datagrams_and_unaccepted_conns(const struct ckpt_fd_list *all, const char *dir,
+					     bool connections, ckpt_relay_fn *relay);
 void ckpt_close_held_unaccepted_conns(bool silent);
 /*
  * Unaccepted loopback connections from the application to itself are saved in a separate file, and

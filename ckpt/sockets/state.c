@@ -30,7 +30,7 @@ static bool has_file(const char *dir)
 
 static bool consumed; /* the last dump has taken errors out of UDP sockets */
 
-int socket_state_prepare_dump(const char *dir)
+int socket_state_create_empty_file_for_dump(const char *dir)
 {
 	char path[PATH_MAX];
 	_close_ int fd =
@@ -128,14 +128,14 @@ int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool rela
 	if (err)
 		return err;
 	err = save_sockets(&s, error);
-	/* The file is also written after an error, because socket_state_put_back_errors() reads it. */
+	/* The file is also written after an error, because socket_state_restore_errors_after_abort() reads it. */
 	if (socket_records_write(&s, dir) == 0 || err)
 		return err;
 	snprintf(error, CKPT_ERROR_MAX, "cannot write the socket state to the image directory");
 	return -ENOSPC;
 }
 
-void socket_state_drain_source_queues(void)
+void socket_state_discard_migrated_queue_data(void)
 {
 	consumed = false;
 	unix_backlog_close_held_listeners(true);
@@ -160,11 +160,11 @@ static int restore_record(void *holders, const struct socket_state_record *r, co
 	case RECORD_UNIX_RESET:
 		return unix_pending_reset_restore(fd, r, data);
 	case RECORD_UNIX_CLIENT:
-		return unix_backlog_load_client_creds(r, data);
+		return unix_backlog_load_next_client_creds(r, data);
 	case RECORD_UNIX_WAITING:
 		return unix_backlog_restore(fd, other, r, data);
 	case RECORD_UNIX_SENDER:
-		return unix_message_sender_restore(holders, fd, other, r, data);
+		return unix_message_requeue_from_saved_sender(holders, fd, other, r, data);
 	case RECORD_UNIX_UNSENT:
 		return unix_datagram_resend_from_record(holders, fd, other, r, data);
 	default:
@@ -186,7 +186,7 @@ static int apply(const pid_t *pids, const char *dir, record_fn *fn)
 	return err;
 }
 
-int socket_state_put_back_errors(const pid_t *pids, const char *dir)
+int socket_state_restore_errors_after_abort(const pid_t *pids, const char *dir)
 {
 	bool needed = consumed;
 

@@ -20,7 +20,7 @@
 /* ---- source ---- */
 
 /* Call this before the freeze. The preloaded library tests for the file. */
-int socket_state_prepare_dump(const char *dir);
+int socket_state_create_empty_file_for_dump(const char *dir);
 /*
  * Call this after CRIU's dump. `relayed` is true if ssi-streams takes over the listening sockets. Returns
  * -EBUSY if a socket has state that cannot be migrated.
@@ -30,15 +30,15 @@ int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool rela
 /*
  * ssi-streams keeps a datagram socket on the home node, and relays its unread datagrams. That would lose the
  * address of a sender that migrates too. Returns true if the first `n` datagrams, which CRIU has saved, must
- * therefore be restored from the images. socket_state_drain_source_queues() then removes them from the socket.
+ * therefore be restored from the images. socket_state_discard_migrated_queue_data() then removes them from the socket.
  */
 bool socket_state_mark_datagrams_for_restore(uint32_t inode, size_t n);
 /* After those calls, returns true if an unread datagram of a relayed socket will lose its sender's address. */
 bool socket_state_loses_sender_addresses(void);
 /* After an aborted dump, puts back the errors that saving has consumed. */
-int socket_state_put_back_errors(const pid_t *pids, const char *dir);
+int socket_state_restore_errors_after_abort(const pid_t *pids, const char *dir);
 /* Once the application runs elsewhere, discards the migrated connections and datagrams, which would also be relayed. */
-void socket_state_drain_source_queues(void);
+void socket_state_discard_migrated_queue_data(void);
 
 /* ---- target ---- */
 
@@ -48,7 +48,8 @@ int socket_state_patch_criu_images(const char *dir);
  * CRIU restores no datagrams in a socket that ssi-streams provides. Takes over those of the socket's saved
  * datagrams that the application has sent itself, and sets their iov_base to NULL.
  */
-int socket_state_defer_own_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams, size_t n);
+int socket_state_defer_self_sent_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams,
+					   size_t n);
 /* Restores the state just before the processes resume. `pids` returns a list that this function frees. */
 int socket_state_restore(pid_t *(*pids)(void), const char *dir);
 

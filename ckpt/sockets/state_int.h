@@ -110,20 +110,20 @@ int unix_backlog_save(struct app_socket_set *s, const struct ckpt_process_fd *f)
 bool unix_backlog_can_be_saved(const struct app_socket_set *s, const struct ckpt_process_fd *f);
 /* Closes the listeners that unix_backlog_save() has kept, after removing the saved connections if `drain`. */
 void unix_backlog_close_held_listeners(bool drain);
-int unix_backlog_load_client_creds(const struct socket_state_record *r, const uint8_t *data);
+int unix_backlog_load_next_client_creds(const struct socket_state_record *r, const uint8_t *data);
 /* `client` is -1 if the client had closed its socket. This changes the IDs of the calling process. */
 int unix_backlog_restore(int listener, int client, const struct socket_state_record *r, const uint8_t *data);
 int unix_pending_reset_save(struct app_socket_set *s, const struct ckpt_process_fd *f);
 int unix_pending_reset_restore(int fd, const struct socket_state_record *r, const uint8_t *data);
 
 /* The address at which this process reaches a socket. `file` is -1, or an fd that the caller closes. */
-struct unix_reachable_address {
+struct unix_socket_connect_address {
 	struct sockaddr_un un;
 	socklen_t len;
 	int file;
 };
 
-struct unix_reachable_address unix_get_reachable_address(int fd);
+struct unix_socket_connect_address unix_socket_get_connect_address(int fd);
 
 /* ---- unix_senders.c ---- */
 
@@ -135,8 +135,8 @@ bool unix_messages_can_be_resent(const struct app_socket_set *s, const struct ck
 bool unix_socket_is_relayed(const struct app_socket_set *s, const struct ckpt_process_fd *f, int fd);
 int unix_message_senders_save(struct app_socket_set *s, const struct ckpt_process_fd *f);
 /* `sender` is -1 if it is not one of the application's sockets. */
-int unix_message_sender_restore(const struct ns_to_host_pid_map *h, int fd, int sender,
-				const struct socket_state_record *r, const uint8_t *data);
+int unix_message_requeue_from_saved_sender(const struct ns_to_host_pid_map *h, int fd, int sender,
+					   const struct socket_state_record *r, const uint8_t *data);
 /* Adds a RECORD_UNIX_UNSENT if the RECORD_UNIX_SENDER `r` says that the application sent this datagram. */
 bool unix_datagram_add_resend_record(struct app_socket_set *s, const struct socket_state_record *r,
 				     const uint8_t *data, struct iovec datagram);
@@ -146,7 +146,7 @@ int unix_datagram_resend_from_record(const struct ns_to_host_pid_map *h, int fd,
 /* ---- unix_held.c ---- */
 
 /* Records which kinds of named senders the unread datagrams of a relayed socket have. */
-void unix_relayed_dgram_note_senders(const struct ckpt_process_fd *f, bool own, bool foreign);
+void unix_relayed_dgram_record_sender_kinds(const struct ckpt_process_fd *f, bool own, bool foreign);
 /* Forgets the sockets, after removing the migrated datagrams from them if `drain`. */
 void unix_relayed_dgram_release_sockets(bool drain);
 

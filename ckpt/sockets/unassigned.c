@@ -17,7 +17,7 @@ bool address_is_node_specific(const struct in6_addr *address)
 	       (!IN6_IS_ADDR_V4MAPPED(address) || address->s6_addr32[3]);
 }
 
-bool socket_can_bind_nonlocal_address(const struct open_socket *s)
+bool socket_is_restorable_without_local_address(const struct open_socket *s)
 {
 	struct in6_addr local;
 
@@ -43,7 +43,7 @@ int socket_nonlocal_addresses_save(const struct ckpt_fd_list *all, const char *d
 		    last->protocol == s->protocol && memcmp(last->local, s->local, sizeof(s->local)) == 0)
 			continue;
 		last = s;
-		if (!socket_can_bind_nonlocal_address(s))
+		if (!socket_is_restorable_without_local_address(s))
 			continue;
 		list = list ?: fopen(path, "we");
 		if (!list || fwrite(s->local, sizeof(s->local), 1, list) != 1)

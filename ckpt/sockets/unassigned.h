@@ -19,7 +19,7 @@ struct open_socket;
 /* Returns false for a wildcard or loopback address, which every node has. */
 bool address_is_node_specific(const struct in6_addr *address);
 /* Returns true if the socket can be restored on a node that lacks its address. */
-bool socket_can_bind_nonlocal_address(const struct open_socket *s);
+bool socket_is_restorable_without_local_address(const struct open_socket *s);
 /* Returns 0 or -errno. */
 int socket_nonlocal_addresses_save(const struct ckpt_fd_list *all, const char *dir);
 

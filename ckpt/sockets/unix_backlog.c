@@ -104,9 +104,9 @@ void unix_backlog_close_held_listeners(bool drain)
  * The socket's own path is never used. It is valid only in the application's mount namespace, and its user
  * could replace it with a symlink to a socket of root's. Opening the file needs CAP_NET_ADMIN.
  */
-struct unix_reachable_address unix_get_reachable_address(int fd)
+struct unix_socket_connect_address unix_socket_get_connect_address(int fd)
 {
-	struct unix_reachable_address a = {
+	struct unix_socket_connect_address a = {
 		.un.sun_family = AF_UNIX, .len = sizeof(a.un), .file = unix_path_open(fd)};
 
 	if (a.file >= 0)
@@ -126,7 +126,7 @@ static struct unix_peer_credentials *identity_in(const struct socket_state_recor
 
 struct connecting {
 	int client;
-	struct unix_reachable_address to;
+	struct unix_socket_connect_address to;
 };
 
 static int connect_now(void *connecting)
@@ -138,8 +138,8 @@ static int connect_now(void *connecting)
 
 static int connect_as(int client, int listener, const struct unix_peer_credentials *id)
 {
-	struct connecting c = {client,
-			       unix_get_reachable_address(listener)}; /* while this process is still root */
+	struct connecting c = {
+		client, unix_socket_get_connect_address(listener)}; /* while this process is still root */
 	int flags = fcntl(client, F_GETFL), err;
 
 	fcntl(client, F_SETFL, flags | O_NONBLOCK);
@@ -179,7 +179,7 @@ static int open_substitute(int listener)
 
 static struct unix_peer_credentials *next_client; /* NULL if an earlier release wrote the records */
 
-int unix_backlog_load_client_creds(const struct socket_state_record *r, const uint8_t *data)
+int unix_backlog_load_next_client_creds(const struct socket_state_record *r, const uint8_t *data)
 {
 	free(next_client);
 	next_client = identity_in(r, data);

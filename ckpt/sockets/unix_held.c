@@ -20,7 +20,7 @@ static struct queue {
 } *queues;
 static size_t n_queues, queues_size;
 
-void unix_relayed_dgram_note_senders(const struct ckpt_process_fd *f, bool own, bool foreign)
+void unix_relayed_dgram_record_sender_kinds(const struct ckpt_process_fd *f, bool own, bool foreign)
 {
 	queues = grow(queues, &queues_size, n_queues * sizeof(*queues), sizeof(*queues));
 	queues[n_queues++] = (struct queue){.inode = (uint32_t)f->socket.inode,
@@ -84,7 +84,7 @@ static int rewrite_record(void *rewriting, const struct socket_state_record *r, 
 	return 0;
 }
 
-int socket_state_defer_own_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams, size_t n)
+int socket_state_defer_self_sent_datagrams(const char *dir, uint32_t inode, struct iovec *datagrams, size_t n)
 {
 	struct rewriting w = {.inode = inode, .next = datagrams, .end = datagrams + n};
 	int err = socket_records_for_each(dir, rewrite_record, &w) ?: socket_records_write(&w.to, dir);

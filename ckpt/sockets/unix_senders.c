@@ -193,7 +193,7 @@ static void save_messages(struct app_socket_set *s, const struct ckpt_process_fd
 					     sizeof(sent));
 	}
 	if (!peer && s->relayed)
-		unix_relayed_dgram_note_senders(f, own, foreign);
+		unix_relayed_dgram_record_sender_kinds(f, own, foreign);
 }
 
 int unix_message_senders_save(struct app_socket_set *s, const struct ckpt_process_fd *f)
@@ -239,7 +239,7 @@ static int send_to(int fd, int sender, struct message *m, const struct ucred *cr
 {
 	char control[CONTROL_MAX] __attribute__((aligned(8))) = {0};
 	struct msghdr h = {.msg_iov = &m->data, .msg_iovlen = 1, .msg_control = control};
-	struct unix_reachable_address to = unix_get_reachable_address(fd);
+	struct unix_socket_connect_address to = unix_socket_get_connect_address(fd);
 	ssize_t n;
 
 	if (sockopt_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_DGRAM && to.len > sizeof(to.un.sun_family)) {
@@ -309,8 +309,8 @@ static struct sent sent_in(const struct ns_to_host_pid_map *h, const uint8_t *da
 	return sent;
 }
 
-int unix_message_sender_restore(const struct ns_to_host_pid_map *h, int fd, int sender,
-				const struct socket_state_record *r, const uint8_t *data)
+int unix_message_requeue_from_saved_sender(const struct ns_to_host_pid_map *h, int fd, int sender,
+					   const struct socket_state_record *r, const uint8_t *data)
 {
 	int offset = sockopt_get(fd, SOL_SOCKET, SO_PEEK_OFF),
 	    size = sockopt_get(sender, SOL_SOCKET, SO_SNDBUF);

@@ -148,5 +148,5 @@ void task_snapshot_check_restorable(struct migration_check *c, const struct task
 		if (t->tid == t->pid && t->value[ATTR_LOCK_FUTURE])
 			check_lock_limit(c, t->outer_pid);
 	}
-	task_snapshot_check_file_locks(c, all);
+	task_snapshot_check_mmap_file_locks(c, all);
 }

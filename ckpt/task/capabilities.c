@@ -63,7 +63,7 @@ static int patch_core(int dir, const char *name, pid_t tid, struct task_snapshot
 		return 0; /* readdir() may list a replaced image again */
 	thread = must(protobuf_copy_replacing_field(old_thread, THREAD_CREDS, creds, len, &len));
 	whole = must(protobuf_copy_replacing_field(core, CORE_THREAD, thread, len, &len));
-	return criu_image_replace_single_entry(dir, name, CRIU_IMAGE_CORE, whole, len);
+	return criu_image_replace_file_with_one_entry(dir, name, CRIU_IMAGE_CORE, whole, len);
 }
 
 int ckpt_tasks_patch_apparmor_caps(const char *images)

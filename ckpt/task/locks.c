@@ -34,7 +34,7 @@ int task_file_locks_load_image(int images, const char *name, struct task_file_lo
 	_free_ unsigned char *data = NULL;
 	struct protobuf_reader file, entry;
 	size_t size = 0, allocated = 0;
-	int err = criu_image_load(images, name, &data, &size);
+	int err = criu_image_read_whole_file(images, name, &data, &size);
 
 	*all = NULL;
 	*n = 0;
@@ -58,7 +58,8 @@ size_t task_file_locks_count_same_fd(const struct task_file_lock *first, size_t 
 	return count;
 }
 
-int task_file_lock_set(struct tracee_syscall_context *r, const struct task_file_lock *lock, int type)
+int task_file_lock_set_in_tracee(struct tracee_syscall_context *r, const struct task_file_lock *lock,
+				 int type)
 {
 	const struct flock range = {.l_type = (short)type, .l_start = lock->start, .l_len = lock->length};
 	const int operation = type == F_UNLCK ? LOCK_UN : type == F_WRLCK ? LOCK_EX : LOCK_SH;
@@ -71,7 +72,8 @@ int task_file_lock_set(struct tracee_syscall_context *r, const struct task_file_
 				tracee_copy_syscall_argument(r, &range, sizeof(range)));
 }
 
-const char *task_file_lock_path(pid_t pid, const struct task_file_lock *lock, char path[PATH_MAX])
+const char *task_file_lock_get_locked_file_path(pid_t pid, const struct task_file_lock *lock,
+						char path[PATH_MAX])
 {
 	char link[64];
 	ssize_t len;
@@ -101,11 +103,12 @@ int tasks_restore_file_locks(struct tracee_syscall_context *r, int images, char 
 
 	for (size_t i = 0; !err && i < n; i++) {
 		if (late || all[i].kind == LOCK_KIND_POSIX)
-			err = tracee_select_thread(r, all[i].pid)
-				      ?: task_file_lock_set(r, &all[i], all[i].type);
+			err = tracee_switch_to_thread_by_saved_tid(r, all[i].pid)
+				      ?: task_file_lock_set_in_tracee(r, &all[i], all[i].type);
 		if (err)
 			snprintf(error, CKPT_ERROR_MAX, "cannot restore the lock on %.800s: %s",
-				 task_file_lock_path(r->tid, &all[i], path), task_file_lock_strerror(err));
+				 task_file_lock_get_locked_file_path(r->tid, &all[i], path),
+				 task_file_lock_strerror(err));
 	}
 	return err;
 }

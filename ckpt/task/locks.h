@@ -32,9 +32,11 @@ int task_file_locks_load_image(int images, const char *name, struct task_file_lo
 /* Counts the consecutive locks, of at most `n`, that have the same process and fd as the first. */
 size_t task_file_locks_count_same_fd(const struct task_file_lock *first, size_t n);
 /* Sets the lock to `type`, which may be F_UNLCK, in the selected thread. A conflict is -EAGAIN. */
-int task_file_lock_set(struct tracee_syscall_context *r, const struct task_file_lock *lock, int type);
+int task_file_lock_set_in_tracee(struct tracee_syscall_context *r, const struct task_file_lock *lock,
+				 int type);
 /* Returns `path` with the name of the locked file, or with "" if the process has exited. */
-const char *task_file_lock_path(pid_t pid, const struct task_file_lock *lock, char path[PATH_MAX]);
+const char *task_file_lock_get_locked_file_path(pid_t pid, const struct task_file_lock *lock,
+						char path[PATH_MAX]);
 const char *task_file_lock_strerror(int err);
 
 #endif

@@ -70,7 +70,7 @@ static bool is_mapped_twice(const struct task_snapshot *all, const struct task_r
 	return false;
 }
 
-void task_snapshot_classify_file_locks(struct task_snapshot *all, const pid_t *pids)
+void task_snapshot_classify_mmap_file_locks(struct task_snapshot *all, const pid_t *pids)
 {
 	bool by_fd = false;
 	struct stat last = {0};
@@ -97,7 +97,7 @@ void task_snapshot_classify_file_locks(struct task_snapshot *all, const pid_t *p
 	}
 }
 
-void task_snapshot_check_file_locks(struct migration_check *c, const struct task_snapshot *all)
+void task_snapshot_check_mmap_file_locks(struct migration_check *c, const struct task_snapshot *all)
 {
 	char link[96], path[256], last[sizeof(path)] = "";
 

@@ -157,7 +157,7 @@ int tracee_restore_saved_state(struct tracee_syscall_context *r)
 	return 0;
 }
 
-int tracee_select_thread(struct tracee_syscall_context *r, pid_t saved_tid)
+int tracee_switch_to_thread_by_saved_tid(struct tracee_syscall_context *r, pid_t saved_tid)
 {
 	pid_t tid = nested_pid_outer(saved_tid);
 	int err = tid == r->tid ? 0 : tracee_restore_saved_state(r);

@@ -50,6 +50,6 @@ int tracee_restore_saved_state(struct tracee_syscall_context *r);
  * Switches to the thread that has this ID in the images, so that consecutive records of one thread share the
  * set-up. r->tid is then the ID for the caller's own system calls.
  */
-int tracee_select_thread(struct tracee_syscall_context *r, pid_t saved_tid);
+int tracee_switch_to_thread_by_saved_tid(struct tracee_syscall_context *r, pid_t saved_tid);
 
 #endif

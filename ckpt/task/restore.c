@@ -114,7 +114,7 @@ static void correct_attribute(struct restore *s, const struct task_thread *was, 
 static int correct_thread(struct restore *s, const struct task_thread *was)
 {
 	const struct task_thread *is = task_snapshot_find_thread(&s->is, was->tid);
-	int err = is ? tracee_select_thread(&s->remote, was->tid) : 0;
+	int err = is ? tracee_switch_to_thread_by_saved_tid(&s->remote, was->tid) : 0;
 
 	if (err || !is)
 		return err;
@@ -155,7 +155,7 @@ static int correct_range(struct restore *s, size_t *next)
 	const struct task_range joined = take_ranges(s, next), *was = &joined;
 	struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
 	__u32 lacks = task_vma_missing_flags(was, &s->is);
-	int err = lacks ? tracee_select_thread(&s->remote, was->pid) : 0;
+	int err = lacks ? tracee_switch_to_thread_by_saved_tid(&s->remote, was->pid) : 0;
 
 	if (err || !lacks)
 		return err;
@@ -169,7 +169,7 @@ static int correct_range(struct restore *s, size_t *next)
 static int enter_directory(struct tracee_syscall_context *r, const struct task_cwd *d,
 			   char error[CKPT_ERROR_MAX])
 {
-	long err = tracee_select_thread(r, d->tid)
+	long err = tracee_switch_to_thread_by_saved_tid(r, d->tid)
 			   ?: remote_call(r, SYS_chdir,
 					  tracee_copy_syscall_argument(r, d->path, strlen(d->path) + 1));
 

@@ -33,7 +33,7 @@ static int read_tasks(struct task_snapshot *all, const pid_t *pids)
 		err = task_snapshot_read_from_kernel(all, readers.threads, *p)
 			      ?: task_snapshot_read_from_kernel(all, readers.ranges, *p);
 	task_snapshot_sort(all);
-	task_snapshot_classify_file_locks(all, pids);
+	task_snapshot_classify_mmap_file_locks(all, pids);
 	return err;
 }
 
@@ -96,7 +96,7 @@ static bool has_unix_peers(const pid_t *pids)
 	return found;
 }
 
-json_t *ckpt_tasks_read_target_requirements(const pid_t *pids)
+json_t *ckpt_tasks_read_cpu_numa_peercred_needs(const pid_t *pids)
 {
 	__u64 cpus[TASK_CPU_WORDS] = {0}, nodes = 0;
 	_tasks_ all = {0};

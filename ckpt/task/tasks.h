@@ -17,7 +17,7 @@ void ckpt_tasks_check_restorable(struct migration_check *c);
  * Returns {"cpus", "nodes"}: the numbers of the CPUs and NUMA nodes that the processes have selected.
  * "unix_peers" is true if they have UNIX connections or listeners, whose credentials release 0.2 loses.
  */
-json_t *ckpt_tasks_read_target_requirements(const pid_t *pids);
+json_t *ckpt_tasks_read_cpu_numa_peercred_needs(const pid_t *pids);
 /* Writes the state of the frozen processes to `images`. Fails if they have acquired state that is refused. */
 int ckpt_tasks_save_snapshot(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
 /* On the target, makes the BPF programs available to the code that runs in CRIU (restore.h). */
@@ -32,11 +32,11 @@ struct task_snapshot;
 void task_snapshot_check_restorable(struct migration_check *c, const struct task_snapshot *all);
 
 /*
- * mapped_locks.c. After task_snapshot_classify_file_locks(), RANGE_FILE_LOCK marks only the locks that no fd holds, and
- * RANGE_FLOCK those among them that ranges.c can take again. task_snapshot_check_file_locks() refuses the others.
+ * mapped_locks.c. After task_snapshot_classify_mmap_file_locks(), RANGE_FILE_LOCK marks only the locks that no fd holds, and
+ * RANGE_FLOCK those among them that ranges.c can take again. task_snapshot_check_mmap_file_locks() refuses the others.
  */
-void task_snapshot_classify_file_locks(struct task_snapshot *all, const pid_t *pids);
-void task_snapshot_check_file_locks(struct migration_check *c, const struct task_snapshot *all);
+void task_snapshot_classify_mmap_file_locks(struct task_snapshot *all, const pid_t *pids);
+void task_snapshot_check_mmap_file_locks(struct migration_check *c, const struct task_snapshot *all);
 
 /*
  * landlock.c. task_probe_landlock_domain_bit() forks at its first call. It returns the domain's bit in security_words,

@@ -25,7 +25,7 @@ static long change_and_return(struct tracee_syscall_context *r, const struct tas
 
 static int restore_one(struct tracee_syscall_context *r, const struct task_undo *u)
 {
-	long err = tracee_select_thread(r, u->pid) ?: change_and_return(r, u, true);
+	long err = tracee_switch_to_thread_by_saved_tid(r, u->pid) ?: change_and_return(r, u, true);
 
 	return (int)(err == -ERANGE ? change_and_return(r, u, false) : err);
 }

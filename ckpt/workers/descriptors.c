@@ -252,8 +252,8 @@ static enum worker_obstacle check_own(struct worker_description_draft *w, const 
 		       : WORKER_QUALIFIES;
 }
 
-enum worker_obstacle worker_describe_descriptors(struct worker_description_draft *w,
-						 const struct worker_parent_state *p)
+enum worker_obstacle worker_describe_fds(struct worker_description_draft *w,
+					 const struct worker_parent_state *p)
 {
 	/* The lists are incomplete, so only the freeze decides. */
 	if (p->activity == WORKER_IS_RUNNING &&

@@ -47,9 +47,9 @@ void worker_parent_state_read(struct worker_parent_state *p, pid_t pid, enum wor
 			      const struct worker_migration_options *terms);
 void worker_parent_state_free(struct worker_parent_state *p);
 /* Replaces the description, except the thread and the pages. */
-enum worker_obstacle worker_describe_or_find_obstacle(struct worker_description_draft *w,
-						      const struct worker_parent_state *p);
-void worker_draft_free(struct worker_description_draft *w);
+enum worker_obstacle worker_describe_if_eligible(struct worker_description_draft *w,
+						 const struct worker_parent_state *p);
+void worker_description_draft_free(struct worker_description_draft *w);
 
 /* survey.c. Calls fn with each running process that has enough children. The list of the children is 0-terminated. */
 typedef void worker_family_fn(void *arg, struct worker_parent_state *p, const pid_t *children);
@@ -63,8 +63,8 @@ bool worker_pid_is_referenced_by_fd(pid_t inner);
 /* mappings.c and descriptors.c */
 enum worker_obstacle worker_describe_mappings(struct worker_description_draft *w,
 					      const struct worker_parent_state *p);
-enum worker_obstacle worker_describe_descriptors(struct worker_description_draft *w,
-						 const struct worker_parent_state *p);
+enum worker_obstacle worker_describe_fds(struct worker_description_draft *w,
+					 const struct worker_parent_state *p);
 /* Returns true if the target could not turn a child of this process into a worker. */
 bool worker_parent_has_unsupported_mappings(const struct worker_process_snapshot *parent);
 int worker_compare_fds_by_open_file(const void *a, const void *b);

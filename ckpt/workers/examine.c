@@ -234,8 +234,8 @@ static bool is_large(const struct worker_description_draft *w, const struct work
 	       private_memory_trackable_bytes(w->pid, true);
 }
 
-enum worker_obstacle worker_describe_or_find_obstacle(struct worker_description_draft *w,
-						      const struct worker_parent_state *p)
+enum worker_obstacle worker_describe_if_eligible(struct worker_description_draft *w,
+						 const struct worker_parent_state *p)
 {
 	if (p->obstacle)
 		return p->obstacle;
@@ -248,11 +248,11 @@ enum worker_obstacle worker_describe_or_find_obstacle(struct worker_description_
 		return WORKER_LARGE;
 	w->record = (struct worker_process_record){.task = w->state.process.task};
 	w->mappings.n = w->descriptors.n = w->entries.n = 0;
-	return compare_attributes(w, p) ?: describe_places(w, p) ?: worker_describe_mappings(w, p) ?: worker_describe_descriptors(w, p) ?: compare_limits(w, p)
+	return compare_attributes(w, p) ?: describe_places(w, p) ?: worker_describe_mappings(w, p) ?: worker_describe_fds(w, p) ?: compare_limits(w, p)
  ?: worker_pid_is_referenced_by_fd(w->record.task.is.pid) ? WORKER_REFERENCED : WORKER_QUALIFIES;
 }
 
-void worker_draft_free(struct worker_description_draft *w)
+void worker_description_draft_free(struct worker_description_draft *w)
 {
 	worker_snapshot_free(&w->state);
 	vector_free(w->mappings);

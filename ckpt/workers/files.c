@@ -41,9 +41,9 @@ static bool is_stateless_device(const struct stat *st)
 /* Only the dump of a process that CRIU migrates carries the contents of a runtime file. */
 static bool can_be_opened_again(const char *path, const struct stat *st, char *const *data)
 {
-	if (runtime_file_path_below_tmp_dir(path) && !files_is_in_data_dirs(data, path))
+	if (runtime_file_strip_tmp_dir_prefix(path) && !files_path_is_in_data_dirs(data, path))
 		return false;
-	if (files_is_provided_on_every_node(path) && strncmp(path, SHM, strlen(SHM)) != 0 &&
+	if (files_path_is_provided_on_every_node(path) && strncmp(path, SHM, strlen(SHM)) != 0 &&
 	    !sandbox_is_private(path))
 		return is_stateless_device(st);
 	return S_ISREG(st->st_mode) || S_ISDIR(st->st_mode);
@@ -69,9 +69,9 @@ static struct worker_file_record *examine_file(const struct known_file *k, char 
 					    st.st_mode,
 					    st.st_uid,
 					    st.st_gid,
-					    files_is_provided_on_every_node(path) ? FILE_IS_VIRTUAL
-					    : files_is_under_var_log(path)	  ? FILE_IS_LOG
-										  : FILE_KEEPS_OWNER,
+					    files_path_is_provided_on_every_node(path) ? FILE_IS_VIRTUAL
+					    : files_path_is_under_var_log(path)	       ? FILE_IS_LOG
+										       : FILE_KEEPS_OWNER,
 					    .path_size = ((uint32_t)len + 8) & ~7U};
 	if (k->is_mapped && S_ISREG(st.st_mode)) {
 		_close_ int fd = open(link, O_RDONLY | O_NONBLOCK | O_NOATIME | O_CLOEXEC);

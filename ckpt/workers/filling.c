@@ -34,7 +34,7 @@ static int flush_copies(pid_t pid, struct copy_batch *b)
 	return err;
 }
 
-static int copy_pages(struct worker_page_restore_thread *f, const struct worker_description *w, int memory)
+static int copy_pages(struct worker_page_copy_thread *f, const struct worker_description *w, int memory)
 {
 	static struct copy_batch b;
 	int err = 0;
@@ -61,7 +61,7 @@ static int copy_pages(struct worker_page_restore_thread *f, const struct worker_
 	return err ?: flush_copies(w->record->task.is.pid, &b);
 }
 
-static int verify_pages(struct worker_page_restore_thread *f, const struct worker_description *w, int memory)
+static int verify_pages(struct worker_page_copy_thread *f, const struct worker_description *w, int memory)
 {
 	uint32_t checksum;
 
@@ -76,7 +76,7 @@ static int verify_pages(struct worker_page_restore_thread *f, const struct worke
 	return 0;
 }
 
-static int fill_memory(struct worker_page_restore_thread *f, const struct worker_description *w)
+static int fill_memory(struct worker_page_copy_thread *f, const struct worker_description *w)
 {
 	_close_ int memory = -1;
 	char path[32];
@@ -90,7 +90,7 @@ static int fill_memory(struct worker_page_restore_thread *f, const struct worker
 
 static void *serve_requests(void *arg)
 {
-	struct worker_page_restore_thread *f = arg;
+	struct worker_page_copy_thread *f = arg;
 
 	while (TEMP_FAILURE_RETRY(sem_wait(&f->requested)) == 0 && f->worker) {
 		f->err = fill_memory(f, f->worker);
@@ -100,12 +100,12 @@ static void *serve_requests(void *arg)
 }
 
 /* CRIU's signal handlers expect to run in its only thread. */
-int page_copy_thread_start(struct worker_page_restore_thread *f, char *store, size_t store_pages)
+int page_copy_thread_start(struct worker_page_copy_thread *f, char *store, size_t store_pages)
 {
 	sigset_t all, before;
 	int err;
 
-	*f = (struct worker_page_restore_thread){.store = store, .store_pages = store_pages};
+	*f = (struct worker_page_copy_thread){.store = store, .store_pages = store_pages};
 	sem_init(&f->requested, 0, 0);
 	sem_init(&f->completed, 0, 0);
 	sigfillset(&all);
@@ -115,14 +115,15 @@ int page_copy_thread_start(struct worker_page_restore_thread *f, char *store, si
 	return -err;
 }
 
-void page_copy_thread_submit_worker(struct worker_page_restore_thread *f, const struct worker_description *w)
+void page_copy_thread_submit_worker_pages(struct worker_page_copy_thread *f,
+					  const struct worker_description *w)
 {
 	f->worker = w;
 	f->is_pending = true;
 	sem_post(&f->requested);
 }
 
-int page_copy_thread_await_result(struct worker_page_restore_thread *f)
+int page_copy_thread_await_result(struct worker_page_copy_thread *f)
 {
 	if (f->is_pending)
 		TEMP_FAILURE_RETRY(sem_wait(&f->completed));
@@ -130,9 +131,9 @@ int page_copy_thread_await_result(struct worker_page_restore_thread *f)
 	return f->err;
 }
 
-void page_copy_thread_stop(struct worker_page_restore_thread *f)
+void page_copy_thread_stop(struct worker_page_copy_thread *f)
 {
 	page_copy_thread_await_result(f);
-	page_copy_thread_submit_worker(f, NULL);
+	page_copy_thread_submit_worker_pages(f, NULL);
 	pthread_join(f->thread, NULL);
 }

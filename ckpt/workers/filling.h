@@ -9,7 +9,7 @@
 #include "ckpt/error.h"
 #include "ckpt/workers/image.h"
 
-struct worker_page_restore_thread {
+struct worker_page_copy_thread {
 	char *store;
 	size_t store_pages;
 	pthread_t thread;
@@ -22,11 +22,12 @@ struct worker_page_restore_thread {
 };
 
 /* The thread takes the next free PID. Returns 0 or -errno. */
-int page_copy_thread_start(struct worker_page_restore_thread *f, char *store, size_t store_pages);
+int page_copy_thread_start(struct worker_page_copy_thread *f, char *store, size_t store_pages);
 /* The worker must be stopped, with all its mappings. Only one request can be pending. */
-void page_copy_thread_submit_worker(struct worker_page_restore_thread *f, const struct worker_description *w);
+void page_copy_thread_submit_worker_pages(struct worker_page_copy_thread *f,
+					  const struct worker_description *w);
 /* Returns the result of the last request. -EBADMSG means that `verify` has found a difference. */
-int page_copy_thread_await_result(struct worker_page_restore_thread *f);
-void page_copy_thread_stop(struct worker_page_restore_thread *f);
+int page_copy_thread_await_result(struct worker_page_copy_thread *f);
+void page_copy_thread_stop(struct worker_page_copy_thread *f);
 
 #endif

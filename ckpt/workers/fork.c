@@ -28,7 +28,7 @@ static VECTOR(pid_t) sorted_pids;
 struct forking {
 	void (*forked)(pid_t parent, pid_t pid);
 	char *error;
-	struct worker_page_restore_thread filling;
+	struct worker_page_copy_thread filling;
 	/* The rest belongs to the present parent. */
 	struct tracee_syscall_context parent;
 	struct syscall_script_shared_context channel;
@@ -47,7 +47,7 @@ static int open_readers(int images)
 	_free_ unsigned char *data = NULL;
 	size_t size = 0;
 
-	return criu_image_load(images, WORKERS_READERS, &data, &size)
+	return criu_image_read_whole_file(images, WORKERS_READERS, &data, &size)
 		       ?: size != sizeof(struct worker_readers)
 			  ? -EPROTO
 			  : worker_open_bpf_iterator_programs((void *)data);
@@ -77,7 +77,7 @@ bool workers_exist_in_image(void)
 	return image.workers.n;
 }
 
-bool workers_contain_pid(pid_t pid)
+bool workers_image_contains_pid(pid_t pid)
 {
 	return sorted_pids.n && bsearch(&pid, sorted_pids.at, sorted_pids.n, sizeof(pid), compare_ints);
 }
@@ -266,7 +266,7 @@ static long queue_signal(struct tracee_syscall_context *r, const struct worker_s
 static long finish_thread(const struct forking *f, const struct worker_process_record *w)
 {
 	struct tracee_syscall_context r = {.tid = w->task.is.pid, .instruction = f->instruction};
-	long err = worker_thread_set_context(r.tid, &w->thread);
+	long err = worker_set_thread_context(r.tid, &w->thread);
 	int late;
 
 	for (uint32_t i = 0; !err && i < w->task.signals; i++)
@@ -301,7 +301,7 @@ static int fork_family(struct forking *f, const struct worker_description *first
 	for (const struct worker_description *w = first; !err && w < end; w++) {
 		err = start_worker(f, w) ?: (w > first ? finish_worker(f, w - 1) : 0) ?: await_script(f, w);
 		if (!err)
-			page_copy_thread_submit_worker(&f->filling, w);
+			page_copy_thread_submit_worker_pages(&f->filling, w);
 	}
 	return err ?: finish_worker(f, end - 1) ?: release_parent(f);
 }

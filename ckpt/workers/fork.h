@@ -19,6 +19,6 @@ int workers_fork_from_restored_parents(char *store, size_t store_pages,
 				       void (*forked)(pid_t parent, pid_t pid), char error[CKPT_ERROR_MAX]);
 /* Call after workers_load_descriptions(). */
 bool workers_exist_in_image(void);
-bool workers_contain_pid(pid_t pid);
+bool workers_image_contains_pid(pid_t pid);
 
 #endif

@@ -206,7 +206,8 @@ int workers_image_load(struct workers_image *image, int images)
 	int err;
 
 	*image = (struct workers_image){0};
-	err = criu_image_load(images, WORKERS_IMAGE, &data, &size) ?: workers_image_parse(image, data, size);
+	err = criu_image_read_whole_file(images, WORKERS_IMAGE, &data, &size)
+		      ?: workers_image_parse(image, data, size);
 	image->data = data;
 	return err;
 }

@@ -21,7 +21,7 @@ static VECTOR(const char *) paths;
 
 /* The restore worker holds the connections of the fast path. */
 static struct fastpath_image connections;
-static struct fastpath_fd_handover_table *handover;
+static struct fastpath_worker_socket_fd_table *handover;
 static int holder = -1;
 
 /* The second end of each pipe waits here for its descriptor. */
@@ -34,7 +34,7 @@ static VECTOR(struct waiting_end) waiting;
 static int load_paths(int images)
 {
 	size_t size = 0;
-	const int err = criu_image_load(images, WORKERS_PATHS, &path_text, &size);
+	const int err = criu_image_read_whole_file(images, WORKERS_PATHS, &path_text, &size);
 
 	for (size_t at = 0; !err && at < size && !path_text[size - 1];
 	     at += strlen((char *)path_text + at) + 1)
@@ -46,13 +46,13 @@ static int load_connections(int images)
 {
 	unsigned char *data = NULL;
 	size_t size = 0;
-	int err = fastpath_image_map(&connections, images);
+	int err = fastpath_image_open_at_dirfd(&connections, images);
 
 	if (err)
 		return err == -ENOENT ? 0 : err;
-	err = criu_image_load(images, FASTPATH_HANDOVER, &data, &size);
-	handover = (struct fastpath_fd_handover_table *)data;
-	if (err || size < fastpath_fd_handover_table_size(&connections))
+	err = criu_image_read_whole_file(images, FASTPATH_HANDOVER, &data, &size);
+	handover = (struct fastpath_worker_socket_fd_table *)data;
+	if (err || size < fastpath_worker_socket_fd_table_size(&connections))
 		return err ?: -EPROTO;
 	holder = pidfd_open(handover->pid, 0);
 	return holder < 0 ? -errno : 0;
@@ -93,8 +93,8 @@ static const char *find_difference(const struct worker_file_record *was, const s
 }
 
 /* O_NONBLOCK keeps a FIFO or a lease at that path from blocking CRIU. */
-int worker_open_file(const struct worker_description *w, uint32_t file, uint32_t flags,
-		     char error[CKPT_ERROR_MAX])
+int worker_file_opener_open(const struct worker_description *w, uint32_t file, uint32_t flags,
+			    char error[CKPT_ERROR_MAX])
 {
 	const struct open_how how = {.flags = flags | O_NONBLOCK | O_NOCTTY | O_CLOEXEC,
 				     .resolve = RESOLVE_NO_SYMLINKS};
@@ -174,7 +174,8 @@ int worker_create_fd_from_record(const struct worker_description *w, const struc
 				 char error[CKPT_ERROR_MAX])
 {
 	const bool is_named = d->origin == DESCRIPTOR_FILE;
-	_close_ int fd = is_named ? worker_open_file(w, d->file, d->flags, error) : create_unnamed(w, d);
+	_close_ int fd = is_named ? worker_file_opener_open(w, d->file, d->flags, error)
+				  : create_unnamed(w, d);
 
 	if (is_named && (fd < 0 || !d->value || lseek(fd, (off_t)d->value, SEEK_SET) >= 0))
 		return take_fd(fd);

@@ -151,7 +151,7 @@ static uint32_t pass_file(struct script *s, int fd)
 
 static uint32_t receive_file(struct script *s, uint32_t file, uint32_t flags)
 {
-	const uint32_t fd = pass_file(s, s->err ?: worker_open_file(s->w, file, flags, s->error));
+	const uint32_t fd = pass_file(s, s->err ?: worker_file_opener_open(s->w, file, flags, s->error));
 
 	receive_passed(s);
 	return fd;

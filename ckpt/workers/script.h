@@ -34,8 +34,8 @@ int syscall_script_generate(const struct syscall_script_shared_context *channel,
 /* opening.c. The last two return an fd instead of 0. */
 int worker_file_opener_init(int images, const struct workers_image *image);
 void worker_file_opener_cleanup(void);
-int worker_open_file(const struct worker_description *w, uint32_t file, uint32_t flags,
-		     char error[CKPT_ERROR_MAX]);
+int worker_file_opener_open(const struct worker_description *w, uint32_t file, uint32_t flags,
+			    char error[CKPT_ERROR_MAX]);
 int worker_create_fd_from_record(const struct worker_description *w, const struct worker_fd_record *d,
 				 char error[CKPT_ERROR_MAX]);
 

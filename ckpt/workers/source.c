@@ -61,7 +61,7 @@ static struct candidate *get_candidate(pid_t pid)
 	return c;
 }
 
-void workers_remove_from_pid_list(pid_t *pids)
+void workers_filter_out_of_pid_list(pid_t *pids)
 {
 	pid_t *to = pids;
 
@@ -91,7 +91,7 @@ static bool precopy_pages(struct candidate *c, const struct worker_parent_state 
 {
 	for (int attempt = 0; attempt < 3; attempt++) {
 		c->state = CANDIDATE_REJECTED;
-		if (worker_describe_or_find_obstacle(&c->draft, p))
+		if (worker_describe_if_eligible(&c->draft, p))
 			return false;
 		c->state = worker_pages_send_to_store(&c->draft, p, false) ? CANDIDATE_PRECOPIED
 									   : CANDIDATE_UNREADABLE;
@@ -131,7 +131,7 @@ static void forget_unseen(void)
 		candidates.at[i] = candidates.at[--candidates.n];
 		tdelete(c, &by_pid, tracker_compare_pids);
 		worker_pages_free_store_slots(&c->draft);
-		worker_draft_free(&c->draft);
+		worker_description_draft_free(&c->draft);
 		free(c);
 	}
 }
@@ -167,7 +167,7 @@ static void begin_family(pid_t inner)
 static enum worker_obstacle examine_stopped(pid_t pid, const struct worker_candidate_message *offer)
 {
 	struct candidate *c = get_candidate(pid);
-	const enum worker_obstacle obstacle = worker_describe_or_find_obstacle(&c->draft, offering);
+	const enum worker_obstacle obstacle = worker_describe_if_eligible(&c->draft, offering);
 
 	if (obstacle || c->state == CANDIDATE_UNREADABLE)
 		return obstacle ?: WORKER_MAPPING;
@@ -207,19 +207,19 @@ void workers_tell_criu_pids_to_skip(int criu, const char *images)
 	offering = NULL;
 }
 
-void workers_on_all_processes_stopped(void)
+void workers_stop_accepting_candidates(void)
 {
 	offers_have_ended = true;
 }
 
 /* ---- the image ---- */
 
-void workers_add_page_store_to_memory_plan(struct memory_plan *plan)
+void workers_add_page_store_to_memory_plan(struct memory_placement_plan *plan)
 {
 	if (frozen.n && worker_pages_get_store_area())
 		memory_plan_add_entry(plan,
-				      &(struct memory_plan_entry){.kind = PLAN_STORE,
-								  .area = worker_pages_get_store_area()->id});
+				      &(struct memory_placement_plan_entry){
+					      .kind = PLAN_STORE, .area = worker_pages_get_store_area()->id});
 }
 
 /* Other processes could act on the worker until they were stopped themselves. Only their signals are acceptable.
@@ -288,7 +288,7 @@ void workers_write_image(const char *images)
 		memory_sender_set_error(-ENOSPC, "cannot write %s: %s", path, strerror(errno));
 }
 
-void workers_validate_after_criu_dump(const char *images, const pid_t *others)
+void workers_recheck_eligibility_after_dump(const char *images, const pid_t *others)
 {
 	_cleanup_(fastpath_image_close) struct fastpath_image exported = {0};
 

@@ -74,13 +74,13 @@ void worker_for_each_candidate_parent(const pid_t *pids, const struct worker_mig
 
 static void survey_family(void *arg, struct worker_parent_state *p, const pid_t *children)
 {
-	_cleanup_(worker_draft_free) struct worker_description_draft w = {0};
+	_cleanup_(worker_description_draft_free) struct worker_description_draft w = {0};
 	struct worker_eligibility_verdicts *verdicts = arg;
 
 	for (; (w.pid = *children); children++)
 		vector_push(verdicts->all,
 			    (struct worker_eligibility_verdict){
-				    .pid = w.pid, .obstacle = worker_describe_or_find_obstacle(&w, p)});
+				    .pid = w.pid, .obstacle = worker_describe_if_eligible(&w, p)});
 }
 
 static bool open_readers(void)

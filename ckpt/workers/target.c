@@ -51,7 +51,7 @@ int workers_resolve_target_file_paths(const char *images, char *const *data, jso
 		return 0;
 	for (size_t i = 0; !err && i < image.files.n; i++)
 		paths[i] = must(strdup(image.files.at[i]->path));
-	err = err ?: ckpt_resolve_path_list_on_target(images, data, program, paths, error) ?: criu_image_replace_file(dir, WORKERS_PATHS, put_paths, paths);
+	err = err ?: ckpt_translate_path_list_for_target(images, data, program, paths, error) ?: criu_image_replace_file(dir, WORKERS_PATHS, put_paths, paths);
 	if (err && !*error)
 		snprintf(error, CKPT_ERROR_MAX, "cannot load the descriptions of the worker processes: %s",
 			 strerror(-err));

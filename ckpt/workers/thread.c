@@ -61,7 +61,7 @@ static bool may_be_in_sequence(pid_t pid, const struct worker_thread_context *t)
 	return sequence;
 }
 
-bool worker_thread_get_context(pid_t pid, struct worker_thread_context *out)
+bool worker_get_thread_context(pid_t pid, struct worker_thread_context *out)
 {
 	struct __ptrace_rseq_configuration rseq = {0};
 
@@ -111,7 +111,7 @@ static struct user_regs_struct rewound(struct user_regs_struct regs)
 	return regs;
 }
 
-int worker_thread_set_context(pid_t pid, const struct worker_thread_context *t)
+int worker_set_thread_context(pid_t pid, const struct worker_thread_context *t)
 {
 	const struct user_regs_struct regs = rewound(t->regs);
 
@@ -195,12 +195,12 @@ int syscall_interpreter_get_last_call(pid_t pid, uint64_t *call, int64_t *result
 
 #else /* workers_format() is 0, so no node calls these functions */
 
-bool worker_thread_get_context(pid_t pid, struct worker_thread_context *out)
+bool worker_get_thread_context(pid_t pid, struct worker_thread_context *out)
 {
 	return false;
 }
 
-int worker_thread_set_context(pid_t pid, const struct worker_thread_context *t)
+int worker_set_thread_context(pid_t pid, const struct worker_thread_context *t)
 {
 	return -ENOSYS;
 }

@@ -18,9 +18,9 @@ struct worker_thread_context {
 };
 
 /* Returns false if the thread has state that the structure cannot hold. */
-bool worker_thread_get_context(pid_t pid, struct worker_thread_context *out);
+bool worker_get_thread_context(pid_t pid, struct worker_thread_context *out);
 /* Sets the registers and the signal mask. An interrupted system call is rewound. Returns 0 or -errno. */
-int worker_thread_set_context(pid_t pid, const struct worker_thread_context *t);
+int worker_set_thread_context(pid_t pid, const struct worker_thread_context *t);
 
 /*
  * The interpreter makes the calls of an array until one has the number CALL_END or another result than expected.

@@ -12,7 +12,7 @@
 
 #define VERDICTS_FILE "workers.verdicts"
 
-const char *worker_obstacle_text(enum worker_obstacle obstacle)
+const char *worker_ineligibility_reason_text(enum worker_obstacle obstacle)
 {
 	static const char *const texts[WORKER_OBSTACLES] = {
 		[WORKER_EXITED] = "has exited",
@@ -136,8 +136,9 @@ json_t *worker_verdicts_summary_to_json(const struct worker_eligibility_verdicts
 	for (enum worker_obstacle i = WORKER_EXITED; i < WORKER_OBSTACLES; i++)
 		if (found[i].n)
 			json_array_append_new(reasons,
-					      json_pack("{ss si si}", "reason", worker_obstacle_text(i),
-							"processes", found[i].n, "pid", found[i].pid));
+					      json_pack("{ss si si}", "reason",
+							worker_ineligibility_reason_text(i), "processes",
+							found[i].n, "pid", found[i].pid));
 	return json_pack("{si si so}", "forked", forked, "criu", (int)count_pids(pids) - forked, "reasons",
 			 reasons);
 }

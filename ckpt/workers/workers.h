@@ -9,7 +9,7 @@
  *           tracker     workers_examine_candidate_child()  describes a child, or names its obstacle
  *                       workers_tell_criu_pids_to_skip()  records the verdicts, and tells CRIU whom to omit
  *                       workers_write_image()    when all processes are stopped
- *                       workers_validate_after_criu_dump()     after CRIU has dumped the other processes
+ *                       workers_recheck_eligibility_after_dump()     after CRIU has dumped the other processes
  *   target  supervisor  workers_pass_bpf_progs_to_criu()
  *           worker      workers_resolve_target_file_paths()
  *           CRIU        workers_fork_from_restored_parents() (fork.h)
@@ -45,16 +45,16 @@ void workers_init_migration_source(const struct worker_migration_options *terms,
 /* With `may_attach`, the memory tracker attaches to their parents. */
 void workers_precopy_private_pages(const pid_t *pids, bool may_attach, bool (*interrupted)(int wait_ms));
 /* Removes the processes that were workers in the last round, or that are workers in the freeze. */
-void workers_remove_from_pid_list(pid_t *pids);
+void workers_filter_out_of_pid_list(pid_t *pids);
 /* Returns the size of the pages that the freeze will compare. */
 uint64_t workers_private_page_bytes(void);
 void workers_examine_candidate_child(const struct worker_candidate_message *offer);
 void workers_tell_criu_pids_to_skip(int criu, const char *images);
 /* Call when CRIU has stopped all processes. It ends the offers. */
-void workers_on_all_processes_stopped(void);
-void workers_add_page_store_to_memory_plan(struct memory_plan *plan);
+void workers_stop_accepting_candidates(void);
+void workers_add_page_store_to_memory_plan(struct memory_placement_plan *plan);
 void workers_write_image(const char *images);
-void workers_validate_after_criu_dump(const char *images, const pid_t *others);
+void workers_recheck_eligibility_after_dump(const char *images, const pid_t *others);
 
 /* ---- target.c; both return 0, or -errno with a message in `error` ---- */
 

@@ -278,8 +278,8 @@ static void share_port(struct bench *b, unsigned short port, int place)
 	for (int i = 0; i < DIP_GROUP_SHARES; i++)
 		g.share[i] =
 			(struct dip_share){.may = 1u << place, .first = (__u8)place, .also = (__u8)place};
-	dip_group_set_backends(&b->mem, port, &g);
-	dip_port_slot_set_group(&b->mem, 0, false, port, port, 0, 2, 0);
+	dip_lb_group_set_backends(&b->mem, port, &g);
+	dip_port_slot_set_lb_group(&b->mem, 0, false, port, port, 0, 2, 0);
 }
 
 /*

@@ -42,7 +42,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	LIST_INIT(&c.requests);
 	ctl_watch_init(&c);
 	uv_timer_init(&loop, &c.tick);
-	if (ctl_conn_open(&c, s.fd, &peer) < 0)
+	if (ctl_conn_create_from_accepted_fd(&c, s.fd, &peer) < 0)
 		close(s.fd);
 	while (fuzz_next(&s)) {
 		uv_run(&loop, UV_RUN_NOWAIT);

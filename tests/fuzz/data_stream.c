@@ -90,7 +90,7 @@ static void send_with_replies(const uint8_t *data, size_t size)
 {
 	char *const dirs[] = {old, NULL}, error[CKPT_ERROR_MAX] = "";
 	struct fuzz_stream s;
-	struct data_dir_stream_sender *sender = data_sender_new(
+	struct data_stream_sender *sender = data_sender_new(
 		&(struct data_sender_config){dirs, NULL, no_pids, progress}, feed(&s, data, size), error);
 
 	fuzz_check(!sender != !*error);

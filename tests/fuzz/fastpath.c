@@ -18,7 +18,7 @@ static void follow_fd(const struct fastpath_image *im, size_t i)
 	const struct fastpath_image_fd *f = &im->fd[i];
 	const struct fastpath_image_tcp_connection *c;
 
-	if (fastpath_image_find_fd_index(im, f->pid, f->fd) != i)
+	if (fastpath_image_fd_index_lower_bound(im, f->pid, f->fd) != i)
 		abort();
 	if (f->connection == FASTPATH_VISIBLE)
 		return;

@@ -85,7 +85,7 @@ static void fill_tables(void)
 		}
 	}
 	dip_assign_default_responders(&mem, live, 3);
-	dip_tables_set_hold_ifindex(&mem, 1);
+	dip_tables_set_hold_device_ifindex(&mem, 1);
 }
 
 static void make_tables(void)

@@ -71,7 +71,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	err = ckpt_receive_images(s.fd, path, NULL, NULL, &bytes, error);
 	fuzz_check(!err == !*error);
 	fuzz_check(bytes <= size * 256 /* maximum LZ4 compression ratio */ &&
-		   (err || ckpt_image_dir_count_bytes(path) <= bytes));
+		   (err || ckpt_image_dir_count_bytes_to_send(path) <= bytes));
 	fuzz_check(entries(parent_dir()) == 1);
 	only_files(path);
 	close(s.fd);

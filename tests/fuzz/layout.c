@@ -11,8 +11,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	const struct memory_plan plan = {0};
-	struct vma_protection_list layout = {0};
+	const struct memory_placement_plan plan = {0};
+	struct vma_deferred_mprotect_list layout = {0};
 	const uint8_t *rest;
 	char dir[64];
 	int images;
@@ -22,8 +22,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	rest = fuzz_image(dir, "mm-3.img", CRIU_IMAGE_MM, data + 1, data + size, data[0]);
 	fuzz_image(dir, "pagemap-3.img", CRIU_IMAGE_PAGEMAP, rest, data + size, size);
 	images = open(dir, O_RDONLY | O_DIRECTORY);
-	if (vma_merge_pieces_in_images(&layout, images, &plan) == 0)
-		fuzz_check(vma_merge_pieces_in_images(&layout, images, &plan) == 0);
+	if (vma_merge_split_mappings_in_images(&layout, images, &plan) == 0)
+		fuzz_check(vma_merge_split_mappings_in_images(&layout, images, &plan) == 0);
 	free(layout.list);
 	close(images);
 	ckpt_image_dir_remove(dir);

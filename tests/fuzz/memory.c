@@ -53,7 +53,7 @@ int madvise(void *at, size_t len, int advice)
 	return advice == MADV_COLLAPSE ? 0 : (int)syscall(SYS_madvise, at, len, advice);
 }
 
-static void check_plan(const struct memory_plan *plan, const struct received_memory_area *areas)
+static void check_plan(const struct memory_placement_plan *plan, const struct received_memory_area *areas)
 {
 	struct memory_plan_descendants *heirs = memory_plan_build_descendant_lists(plan);
 
@@ -76,8 +76,8 @@ static void check_plan(const struct memory_plan *plan, const struct received_mem
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static struct received_memory_area areas[MEMORY_AREAS];
-	struct memory_plan_entry entries[PLAN_MAX];
-	struct memory_plan plan = {entries};
+	struct memory_placement_plan_entry entries[PLAN_MAX];
+	struct memory_placement_plan plan = {entries};
 	int ends[2];
 	ssize_t n;
 

@@ -75,7 +75,7 @@ static void on_message(void *arg, uint32_t from, uint8_t type, uint64_t id, cons
 
 static void answer_now(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	peer_call_answer(call, json_incref(request ? request : json_null()));
+	peer_call_send_reply(call, json_incref(request ? request : json_null()));
 }
 
 static void ignore_answer(void *arg, int status, json_t *answer)

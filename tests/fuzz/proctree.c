@@ -54,7 +54,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	fuzz_check(proctree_snapshot_from_images(&a, dir, NULL, true) ==
 		   proctree_snapshot_from_images(&b, dir, NULL, true));
 	fuzz_check(a.processes == b.processes && a.files == b.files);
-	fuzz_check(!proctree_snapshot_compare(&a, &b, error) == !*error);
+	fuzz_check(!proctree_snapshot_verify_nothing_lost(&a, &b, error) == !*error);
 	proctree_find_unrestorable_process(&a, 3, &who);
 	proctree_snapshot_free(&a);
 	proctree_snapshot_free(&b);

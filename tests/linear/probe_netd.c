@@ -95,7 +95,7 @@ static size_t text_len(const char text[PROBE_TEXT])
 
 static void look_up(struct ask *a)
 {
-	const struct kddm_object *obj = kddm_find(probe.set, a->req.key, text_len(a->req.key));
+	const struct kddm_object *obj = kddm_find_object(probe.set, a->req.key, text_len(a->req.key));
 
 	if (!obj)
 		return;

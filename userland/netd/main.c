@@ -140,7 +140,7 @@ static void on_status(void *arg, enum member_status status)
 		datapath_leave_cluster(n->datapath);
 		fence_terminate_all_local_apps(n);
 		fence_clear_deadline();
-		apps_on_cluster_left(n);
+		apps_suspend_until_next_reconcile(n);
 		streams_leave();
 	}
 }
@@ -252,7 +252,7 @@ static void warn_loopback_only(struct netd *n, const char *app, uint8_t proto, u
 static const struct port_claims_callbacks claims_events = {
 	.local = warn_loopback_only,
 	.busy = checkpoint_busy,
-	.refused = apps_report_balanced_port_refused,
+	.refused = apps_warn_or_kill_on_lb_port_refusal,
 	.terminated = fence_app_is_being_terminated,
 };
 
@@ -478,7 +478,7 @@ static int start_parts(struct netd *n)
 		{"jobs", jobs_subsystem_init},
 		{"services", services_start},
 		{"checkpoints", checkpoint_start},
-		{"freeze", freeze_commands_register},
+		{"freeze", freeze_thaw_commands_register},
 		{"restarts", restart_start},
 		{"membership commands", membership_commands_register},
 		{"setting commands", cluster_setting_commands_register},
@@ -518,7 +518,7 @@ static int run(struct netd *n)
 	main_state.term.data = main_state.intr.data = main_state.ready_wait.data = n;
 	if (make_dirs() < 0 || start_parts(n) < 0)
 		return 1;
-	fence_on_netd_started(n);
+	fence_apply_membership_at_startup(n);
 	uv_signal_start(&main_state.term, on_signal, SIGTERM);
 	uv_signal_start(&main_state.intr, on_signal, SIGINT);
 	uv_timer_start(&main_state.ready_wait, on_ready_wait,

@@ -133,7 +133,7 @@ static bool any_away(bool *untold)
 
 static void send_all_lists(void)
 {
-	json_t *all = home_sockets_list_unix_listeners(exclude_none, NULL, NULL);
+	json_t *all = home_sockets_list_node_unix_listeners(exclude_none, NULL, NULL);
 	struct carrier *c;
 	const struct app *a;
 

@@ -107,12 +107,12 @@ class Layout : public Reserved {
 			14, fields({{1, start}, {2, end}, {5, (uint64_t)prot}, {6, USUAL}, {7, 1 | 1 << 9}}));
 	}
 	/* Returns the number of mappings that are protected after the restore. */
-	size_t prepare(struct memory_plan plan = {})
+	size_t prepare(struct memory_placement_plan plan = {})
 	{
-		struct vma_protection_list layout = {};
+		struct vma_deferred_mprotect_list layout = {};
 
 		put(top + "/tasks", "");
-		EXPECT_EQ(0, vma_merge_pieces_in_images(&layout, dirfd(dir(top).get()), &plan));
+		EXPECT_EQ(0, vma_merge_split_mappings_in_images(&layout, dirfd(dir(top).get()), &plan));
 		free(layout.list);
 		return layout.n;
 	}
@@ -138,9 +138,9 @@ TEST_F(Layout, PieceLargerThanTheMemoryIsNotMadeWritable)
 
 TEST_F(Layout, MappingIsProtectedIfAnyPartIsStreamed)
 {
-	struct memory_plan_entry entries[3] = {{PLAN_PROCESS, {2}}, {PLAN_RANGE}, {PLAN_RANGE}};
-	const struct memory_plan_entry *process = entries, *range = entries + 1;
-	const struct memory_plan plan = {entries, 3, sizeof(entries), &process, 1};
+	struct memory_placement_plan_entry entries[3] = {{PLAN_PROCESS, {2}}, {PLAN_RANGE}, {PLAN_RANGE}};
+	const struct memory_placement_plan_entry *process = entries, *range = entries + 1;
+	const struct memory_placement_plan plan = {entries, 3, sizeof(entries), &process, 1};
 
 	entries[1].range = {GB, 2 * GB};
 	entries[2].range = {2 * GB, 3 * GB};
@@ -271,7 +271,7 @@ class Polls : public PatchedImages {
 	string again(const string &before)
 	{
 		put(name(top, "core", 5), before);
-		ckpt_patch_poll_timeouts(top.c_str());
+		ckpt_patch_interrupted_polls_in_images(top.c_str());
 		return got(name(top, "core", 5));
 	}
 	/*
@@ -321,7 +321,7 @@ TEST_F(Polls, PollInterruptedByPreCopy)
 TEST_F(Polls, Damaged)
 {
 	put(name(top, "core", 5), core((uint64_t)-EINTR, POLL, 0x401000));
-	damaged(name(top, "core", 5), [&] { ckpt_patch_poll_timeouts(top.c_str()); });
+	damaged(name(top, "core", 5), [&] { ckpt_patch_interrupted_polls_in_images(top.c_str()); });
 }
 
 #endif

@@ -42,7 +42,7 @@ bool spaces_join(pid_t, bool)
 {
 	return true;
 }
-int rootfs_prepare_mounts(char[CKPT_ERROR_MAX])
+int rootfs_mount_data_independent_parts(char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
@@ -57,7 +57,7 @@ int app_volume_flush(bool, char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
-int rootfs_mount(char[CKPT_ERROR_MAX])
+int rootfs_mount_volume_and_assemble_root(char[CKPT_ERROR_MAX])
 {
 	return 0;
 }
@@ -79,7 +79,7 @@ int criu_run_until_notification(struct criu_process *, const char *point)
 {
 	return step(point);
 }
-void criu_raise_priority(const struct criu_process *)
+void criu_set_realtime_priority(const struct criu_process *)
 {
 }
 void ckpt_prefault_own_stack_and_heap(void)
@@ -111,11 +111,11 @@ int data_dirs_archive_to_images(const char *, char *const *, char[CKPT_ERROR_MAX
 {
 	return step("directories");
 }
-int data_dirs_mark_streamed(const char *, char[CKPT_ERROR_MAX])
+int data_dirs_write_stream_marker_to_images(const char *, char[CKPT_ERROR_MAX])
 {
 	return step("streamed directories");
 }
-bool data_dirs_is_marked_streamed(const char *)
+bool data_dirs_images_have_stream_marker(const char *)
 {
 	return false;
 }
@@ -150,7 +150,7 @@ int data_hardlinks_restore_across_dirs(const char *, char *const *, char[CKPT_ER
 {
 	return 0;
 }
-void memory_tracker_set_criu_env(unsigned int)
+void memory_tracker_pass_flags_reader_to_criu(unsigned int)
 {
 }
 void memory_tracker_notify_dump_phase(int, enum tracker_news news)
@@ -189,7 +189,7 @@ int ckpt_events_load(struct ckpt_job *)
 {
 	return 0;
 }
-int unix_listeners_mark_criu_external(const char *, const char *)
+int unix_listeners_mark_external_in_images(const char *, const char *)
 {
 	return step("listening sockets");
 }
@@ -225,7 +225,7 @@ int ckpt_tasks_patch_apparmor_caps(const char *)
 {
 	return 0;
 }
-void ckpt_patch_poll_timeouts(const char *)
+void ckpt_patch_interrupted_polls_in_images(const char *)
 {
 }
 int ckpt_create_target_runtime_files(const char *, char[CKPT_ERROR_MAX])
@@ -292,7 +292,7 @@ int fastpath_restore_begin_connecting(const char *, enum ckpt_tcp, char[CKPT_ERR
 {
 	return 0;
 }
-int fastpath_restore_wait_for_connections(char[CKPT_ERROR_MAX])
+int fastpath_restore_await_sockets_installed(char[CKPT_ERROR_MAX])
 {
 	return 0;
 }

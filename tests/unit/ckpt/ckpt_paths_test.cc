@@ -177,13 +177,13 @@ TEST_F(Names, GroupMayDifferForOwner)
 	fclose(f);
 	ASSERT_EQ(0, file_owners_load_from_images(&o, images));
 	here.st_mode = S_IFREG | 0640;
-	EXPECT_EQ(1, file_owners_check_owner_acceptable(&o, "/had", &here, true));
-	EXPECT_EQ(0, file_owners_check_owner_acceptable(&o, "/had by another", &here, true));
+	EXPECT_EQ(1, file_owners_check_against_saved_owner(&o, "/had", &here, true));
+	EXPECT_EQ(0, file_owners_check_against_saved_owner(&o, "/had by another", &here, true));
 	here.st_mode = S_IFREG | 0660;
-	EXPECT_EQ(0, file_owners_check_owner_acceptable(&o, "/had", &here, true))
+	EXPECT_EQ(0, file_owners_check_against_saved_owner(&o, "/had", &here, true))
 		<< "another group can write to the file";
 	here.st_gid = 7;
-	EXPECT_EQ(1, file_owners_check_owner_acceptable(&o, "/had", &here, true))
+	EXPECT_EQ(1, file_owners_check_against_saved_owner(&o, "/had", &here, true))
 		<< "the same group as on the source node";
 	file_owners_free(&o);
 	close(images);

@@ -104,7 +104,7 @@ class Blocks : public ::testing::Test {
 		return st.st_size;
 	}
 	/*
-	 * Transfers the changed files, with names in byte order. Files that data_block_delta_send_changed_file() declines are
+	 * Transfers the changed files, with names in byte order. Files that data_block_delta_write_changed_blocks() declines are
 	 * copied whole, as tar would do. Returns the size of the block stream.
 	 */
 	off_t move(const std::vector<string> &changed, const std::vector<string> &same, bool first)
@@ -120,10 +120,10 @@ class Blocks : public ::testing::Test {
 		EXPECT_TRUE(b);
 		for (const string &name : names) {
 			if (std::count(same.begin(), same.end(), name)) {
-				EXPECT_EQ(0, data_block_delta_keep_unchanged_file(b, name.c_str()));
+				EXPECT_EQ(0, data_block_delta_keep_file_checksums(b, name.c_str()));
 				continue;
 			}
-			int r = data_block_delta_send_changed_file(b, name.c_str(), &st);
+			int r = data_block_delta_write_changed_blocks(b, name.c_str(), &st);
 
 			EXPECT_GE(r, 0);
 			if (r == 0)

@@ -231,7 +231,7 @@ TEST_F(Data, TarIsConfinedToDirectory)
 	sh("mkdir secret more && printf x >secret/file && printf x >more/new && ln -s " + top +
 	   "/secret one/out");
 	sh("tar -cf in.tar --transform s,more,out, more/new");
-	EXPECT_NE(0, data_tar_extract(&t, (top + "/in.tar").c_str()));
+	EXPECT_NE(0, data_tar_extract_and_remove_archive(&t, (top + "/in.tar").c_str()));
 	EXPECT_FALSE(there(top + "/secret/new"));
 	sh("printf 'out/file\\0' >names");
 	EXPECT_NE(0, data_tar_create(&t, (top + "/out.tar").c_str(), (top + "/names").c_str()));

@@ -106,7 +106,8 @@ TEST(FastpathBuilder, LeavesThePortAvailableForTheListener)
 	enter_private_network();
 	image.profile = &profile;
 	fastpath_builder_init(&b, &image);
-	ASSERT_EQ(0, fastpath_builder_prepare_ssi_core_import(&b, fastpath_builder_create_socket(false), &c));
+	ASSERT_EQ(0,
+		  fastpath_builder_connect_for_module_import(&b, fastpath_builder_create_socket(false), &c));
 	listener = socket(AF_INET, SOCK_STREAM, 0);
 	ASSERT_EQ(0, setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)));
 	EXPECT_EQ(0, bind(listener, (const sockaddr *)&any, sizeof(any)));
@@ -156,7 +157,7 @@ TEST(FastpathBuilder, ConnectsDuringTheDumpAndRepeatsFailures)
 	close(blocker);
 	EXPECT_EQ(0, fastpath_restore_begin_connecting(dir, CKPT_TCP_IMAGES, error)) << error;
 	std::ofstream(path + "/" FASTPATH_HANDOVER, std::ios::app) << '\n'; /* the process has its sockets */
-	EXPECT_EQ(0, fastpath_restore_wait_for_connections(error)) << error;
+	EXPECT_EQ(0, fastpath_restore_await_sockets_installed(error)) << error;
 	EXPECT_TRUE(is_connected_to(":1111"));
 	EXPECT_EQ(0, system(("rm -r " + path).c_str()));
 }
@@ -182,7 +183,8 @@ static int verify_hidden(pid_t pid, int sockets, char error[CKPT_ERROR_MAX])
 	image.connection = &c;
 	image.fd = fds.data();
 	image.byte = "";
-	result = fastpath_image_write(&image, dir) ?: fastpath_verify_fd_counts(pids, dir, error);
+	result = fastpath_image_write(&image, dir)
+			 ?: fastpath_verify_no_fds_lost_since_export(pids, dir, error);
 	EXPECT_EQ(0, system(("rm -r " + path).c_str()));
 	return result;
 }

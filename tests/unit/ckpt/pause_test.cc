@@ -56,7 +56,7 @@ static bool has_four_threads(const struct paused_process *p, int *, int)
 
 TEST_F(Pause, AllThreadsAreStopped)
 {
-	EXPECT_TRUE(pause_process_and_call(process, has_four_threads, nullptr, 0));
+	EXPECT_TRUE(pause_process_and_run_as_tracer(process, has_four_threads, nullptr, 0));
 	EXPECT_EQ(waitpid(process, nullptr, WNOHANG), 0);
 }
 
@@ -69,7 +69,7 @@ static bool kill_and_await_first_thread(const struct paused_process *p, int *, i
 
 TEST_F(Pause, AProcessThatIsKilledMeanwhileCanBeReaped)
 {
-	EXPECT_FALSE(pause_process_and_call(process, kill_and_await_first_thread, nullptr, 0));
+	EXPECT_FALSE(pause_process_and_run_as_tracer(process, kill_and_await_first_thread, nullptr, 0));
 	EXPECT_EQ(waitpid(process, nullptr, 0), process);
 	process = 0;
 }

@@ -71,26 +71,26 @@ class Proctree : public ::testing::Test {
 		was = is = {};
 		SetUp();
 		change();
-		EXPECT_EQ(-EXDEV, proctree_snapshot_compare(&was, &is, error)) << words;
+		EXPECT_EQ(-EXDEV, proctree_snapshot_verify_nothing_lost(&was, &is, error)) << words;
 		EXPECT_NE(string::npos, string(error).find(words)) << error;
 	}
 };
 
 TEST_F(Proctree, EquivalentSnapshotsMatch)
 {
-	EXPECT_EQ(0, proctree_snapshot_compare(&was, &is, error)) << error;
+	EXPECT_EQ(0, proctree_snapshot_verify_nothing_lost(&was, &is, error)) << error;
 	std::swap(is.process[0], is.process[2]);
 	std::swap(is.file[0], is.file[7]);
-	EXPECT_EQ(0, proctree_snapshot_compare(&was, &is, error)) << error;
+	EXPECT_EQ(0, proctree_snapshot_verify_nothing_lost(&was, &is, error)) << error;
 	snprintf(is.process[1].name, sizeof(is.process[1].name), "another");
-	EXPECT_EQ(0, proctree_snapshot_compare(&was, &is, error)) << "after exec: " << error;
+	EXPECT_EQ(0, proctree_snapshot_verify_nothing_lost(&was, &is, error)) << "after exec: " << error;
 }
 
 TEST_F(Proctree, EmptySnapshotsMatch)
 {
 	struct proctree_snapshot a = {}, b = {};
 
-	EXPECT_EQ(0, proctree_snapshot_compare(&a, &b, error));
+	EXPECT_EQ(0, proctree_snapshot_verify_nothing_lost(&a, &b, error));
 	proctree_snapshot_free(&a);
 	proctree_snapshot_free(&b);
 }
@@ -121,8 +121,8 @@ TEST_F(Proctree, IgnoresZombiesOfInit)
 
 	for (const auto &p : ended)
 		proctree_snapshot_add_process(&was, &p);
-	EXPECT_EQ(0, proctree_snapshot_compare(&was, &is, error)) << error;
-	EXPECT_EQ(0, proctree_snapshot_compare(&is, &was, error)) << error;
+	EXPECT_EQ(0, proctree_snapshot_verify_nothing_lost(&was, &is, error)) << error;
+	EXPECT_EQ(0, proctree_snapshot_verify_nothing_lost(&is, &was, error)) << error;
 	differs(
 		[&] {
 			const struct proctree_process waited = {9, 3, 9, 9, 0};
@@ -159,8 +159,8 @@ TEST_F(Proctree, UnknownPipeIdentityMatches)
 {
 	is.file[1].thing = is.file[5].thing = 0;
 	was.file[1].thing = 99;
-	EXPECT_EQ(0, proctree_snapshot_compare(&was, &is, error)) << error;
-	EXPECT_EQ(0, proctree_snapshot_compare(&is, &was, error)) << error;
+	EXPECT_EQ(0, proctree_snapshot_verify_nothing_lost(&was, &is, error)) << error;
+	EXPECT_EQ(0, proctree_snapshot_verify_nothing_lost(&is, &was, error)) << error;
 }
 
 TEST_F(Proctree, IgnoresExtraFilesOfCriu)
@@ -168,10 +168,10 @@ TEST_F(Proctree, IgnoresExtraFilesOfCriu)
 	const struct proctree_open_fd own = {3, 1000, PROCTREE_SOCKET, 55};
 
 	proctree_snapshot_add_fd(&is, &own);
-	EXPECT_EQ(0, proctree_snapshot_compare(&was, &is, error)) << error;
+	EXPECT_EQ(0, proctree_snapshot_verify_nothing_lost(&was, &is, error)) << error;
 	proctree_snapshot_add_fd(&was, &own);
 	is.files--;
-	EXPECT_EQ(-EXDEV, proctree_snapshot_compare(&was, &is, error));
+	EXPECT_EQ(-EXDEV, proctree_snapshot_verify_nothing_lost(&was, &is, error));
 }
 
 /*
@@ -278,8 +278,8 @@ TEST_F(SnapshotFromImages, ListsProcessesAndFiles)
 
 TEST_F(SnapshotFromImages, ConnectionsSavedOutsideCriu)
 {
-	struct fds_set::fds_name name = {3, 6};
-	const struct fds_set but = {&name, 1};
+	struct fds_pid_fd_set::fds_name name = {3, 6};
+	const struct fds_pid_fd_set but = {&name, 1};
 
 	ASSERT_EQ(0, proctree_snapshot_from_images(&c, top.c_str(), &but, false));
 	EXPECT_EQ(4u, c.files);

@@ -115,7 +115,7 @@ TEST_F(Images, RoundTrip)
 	sender.join();
 	EXPECT_EQ(0, sent);
 	EXPECT_EQ(big.size() + 4, bytes);
-	EXPECT_EQ(bytes, ckpt_image_dir_count_bytes(from.c_str()));
+	EXPECT_EQ(bytes, ckpt_image_dir_count_bytes_to_send(from.c_str()));
 	EXPECT_TRUE(got("pages-1.img") == big);
 	EXPECT_EQ("core", got("core-1.img"));
 	EXPECT_EQ(0, access((to + "/empty.img").c_str(), F_OK));
@@ -199,7 +199,7 @@ TEST_F(ImagesDuringDump, EveryFileArrivesOnce)
 	finish();
 	EXPECT_EQ(0, sent) << send_error;
 	EXPECT_EQ(0, received) << error;
-	EXPECT_EQ(ckpt_image_dir_count_bytes(from.c_str()), bytes);
+	EXPECT_EQ(ckpt_image_dir_count_bytes_to_send(from.c_str()), bytes);
 	EXPECT_TRUE(got(early) == pages);
 	EXPECT_EQ("before the watch", got("core-1.img"));
 	EXPECT_EQ("second", got("files.img"));
@@ -311,13 +311,13 @@ TEST_F(Images, IterationsAreChained)
 	put("1/pages-1.img", "pages");
 	put("1/pagemap-1.img", "map");
 	put("pages-1.img", "last");
-	EXPECT_EQ(0, precopy_round_link_parent_dir(from.c_str(), 2, 1));
-	EXPECT_EQ(0, precopy_round_link_parent_dir(from.c_str(), 0, 2));
+	EXPECT_EQ(0, precopy_round_create_parent_symlink(from.c_str(), 2, 1));
+	EXPECT_EQ(0, precopy_round_create_parent_symlink(from.c_str(), 0, 2));
 	EXPECT_EQ(4, readlink((from + "/2/parent").c_str(), target, sizeof(target)));
 	EXPECT_STREQ("../1", target);
 	EXPECT_EQ(0, stat((from + "/parent/parent/pages-1.img").c_str(), &st));
 	EXPECT_EQ(5, st.st_size);
-	EXPECT_EQ(4u, ckpt_image_dir_count_bytes(from.c_str()));
+	EXPECT_EQ(4u, ckpt_image_dir_count_bytes_to_send(from.c_str()));
 	precopy_round_truncate_sent_data(from.c_str(), 1);
 	EXPECT_EQ(0, stat((from + "/1/pages-1.img").c_str(), &st));
 	EXPECT_EQ(0, st.st_size);

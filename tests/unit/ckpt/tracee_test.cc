@@ -21,7 +21,7 @@ void blocked_syscall_prepare_restart(pid_t)
 void keep_thread_stopped_after_file_unlock(pid_t)
 {
 }
-void cpu_unpin_and_select_next_tracee(pid_t)
+void cpu_unpin_and_set_next_tracee_to_pin(pid_t)
 {
 }
 void cpu_pin_tracer_and_tracee(pid_t)
@@ -33,7 +33,7 @@ void cpu_unpin_tracer_and_tracee(void)
 void job_control_save_stop_state(pid_t)
 {
 }
-bool job_control_restore_and_test_detached(pid_t)
+bool job_control_restore_all_check_tid_detached(pid_t)
 {
 	return false;
 }

@@ -97,7 +97,7 @@ struct Replica {
 	}
 	const kddm_object *find(const std::string &key)
 	{
-		return kddm_find(set, key.data(), key.size());
+		return kddm_find_object(set, key.data(), key.size());
 	}
 };
 
@@ -305,7 +305,7 @@ TEST_F(KddmFsm, NodeFailureRemovesItsObjectsAndFencesItsRequests)
 	EXPECT_EQ(r.find("a"), nullptr);
 	EXPECT_NE(r.find("shared"), nullptr);
 	EXPECT_NE(r.find("mine"), nullptr);
-	EXPECT_EQ(kddm_find(r.heirs, "h", 1)->owner, 1u);
+	EXPECT_EQ(kddm_find_object(r.heirs, "h", 1)->owner, 1u);
 	EXPECT_EQ(nodes_find_by_number(r.f->nodes, 2)->state, NODE_DEAD);
 	r.apply(Entry(2, 2).op(KDDM_OP_PUT, "late", "").done());
 	EXPECT_EQ(r.find("late"), nullptr);

@@ -57,7 +57,7 @@ TEST(Lease, GrantNeedsAMajorityOfOurTermInALaterRound)
 	lease_holder_init(&h, 7);
 	r = lease_holder_build_renew_request(&h, 10 * MS);
 	ASSERT_TRUE(lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 12 * MS));
-	EXPECT_FALSE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
+	EXPECT_FALSE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
 	ASSERT_TRUE(supervisor.round(13 * MS));
 	EXPECT_FALSE(lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5));
 	EXPECT_FALSE(
@@ -70,8 +70,8 @@ TEST(Lease, GrantNeedsAMajorityOfOurTermInALaterRound)
 	node_info other = up(3);
 	lease_grantor_on_renew_request(supervisor.k.get(), &other, &r, 15 * MS);
 	ASSERT_TRUE(lease_grantor_on_voter_ack(supervisor.k.get(), 3, supervisor.k->round, 5));
-	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
-	EXPECT_FALSE(lease_grantor_grant(supervisor.k.get(), &other, LEASE, &g));
+	ASSERT_TRUE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
+	EXPECT_FALSE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &other, LEASE, &g));
 	EXPECT_EQ(g.sent_ns, 10 * MS);
 }
 
@@ -89,7 +89,7 @@ TEST(Lease, ExtendedLeaseEndsWhenHolderReplacesIt)
 	supervisor.round(7 * MS);
 	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
 	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
-	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
+	ASSERT_TRUE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
 	ASSERT_EQ(g.lease_ms, 10000u);
 	/*
 	 * The node's netd is back, but its BPF tables still hold the extended lease, so that lease stays in
@@ -98,15 +98,15 @@ TEST(Lease, ExtendedLeaseEndsWhenHolderReplacesIt)
 	r = {7, 100 * MS, 0, 0, 0, 0};
 	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 101 * MS);
 	EXPECT_EQ(lease_grantor_node_is_restarting(supervisor.k.get(), &n), 0);
-	EXPECT_EQ(lease_grantor_desired_lease_ms(supervisor.k.get(), &n, LEASE, 102 * MS), 10000u);
+	EXPECT_EQ(lease_grantor_node_entry_lease_ms(supervisor.k.get(), &n, LEASE, 102 * MS), 10000u);
 	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 9000 * MS));
 	/* A delayed LEASE_SETTLED renewal from before the stop has no effect. */
 	r = {7, 4 * MS, 0, 0, 0, LEASE_SETTLED};
 	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 103 * MS);
-	EXPECT_EQ(lease_grantor_desired_lease_ms(supervisor.k.get(), &n, LEASE, 104 * MS), 10000u);
+	EXPECT_EQ(lease_grantor_node_entry_lease_ms(supervisor.k.get(), &n, LEASE, 104 * MS), 10000u);
 	r = {7, 200 * MS, 0, 0, 0, LEASE_SETTLED};
 	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 201 * MS);
-	EXPECT_EQ(lease_grantor_desired_lease_ms(supervisor.k.get(), &n, LEASE, 202 * MS), 0u);
+	EXPECT_EQ(lease_grantor_node_entry_lease_ms(supervisor.k.get(), &n, LEASE, 202 * MS), 0u);
 	n.lease_ms = 0;
 	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 600 * MS));
 	EXPECT_TRUE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 700 * MS));
@@ -128,14 +128,14 @@ TEST(Lease, ReorderedRenewalsAreIgnored)
 	supervisor.round(52 * MS);
 	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
 	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
-	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
+	ASSERT_TRUE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
 	ASSERT_EQ(g.lease_ms, 10000u);
 	r = {7, 10 * MS, 0, 0, 0, LEASE_SETTLED};
 	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 53 * MS);
 	r = {7, 20 * MS, 0, 0, 0, LEASE_SETTLED};
 	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 54 * MS);
 	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 5000 * MS));
-	EXPECT_EQ(lease_grantor_desired_lease_ms(supervisor.k.get(), &n, LEASE, 60 * MS), 10000u);
+	EXPECT_EQ(lease_grantor_node_entry_lease_ms(supervisor.k.get(), &n, LEASE, 60 * MS), 10000u);
 }
 
 /* The node sends a renewal after the leader has proposed its failure, but before that entry is applied. */
@@ -149,11 +149,11 @@ TEST(Lease, NoGrantAfterFailureIsDecided)
 	ASSERT_TRUE(lease_grantor_on_renew_request(supervisor.k.get(), &n, &r,
 						   2 * MS)); /* awaits a confirmation round */
 	ASSERT_TRUE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, (LEASE + 100) * MS));
-	lease_grantor_stop_granting(supervisor.k.get(), &n);
+	lease_grantor_stop_granting_to_node(supervisor.k.get(), &n);
 	supervisor.round((LEASE + 101) * MS);
 	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
 	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
-	EXPECT_FALSE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
+	EXPECT_FALSE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
 	r = {7, (LEASE + 102) * MS, 0, 0, 0, 0};
 	EXPECT_FALSE(lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, (LEASE + 103) * MS));
 	n.incarnation = r.incarnation = 8;
@@ -279,7 +279,7 @@ TEST(Lease, JoiningNodeIsNeverOverdue)
 	node_info n = up(2);
 
 	n.state = NODE_JOINING;
-	EXPECT_EQ(lease_grantor_desired_lease_ms(supervisor.k.get(), &n, LEASE, 100 * MS), 0u);
+	EXPECT_EQ(lease_grantor_node_entry_lease_ms(supervisor.k.get(), &n, LEASE, 100 * MS), 0u);
 	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 100 * MS));
 	n.state = NODE_UP;
 	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 9000 * MS));
@@ -297,7 +297,7 @@ TEST(Lease, RenewalOfDeadNodeStartsNoFurtherRounds)
 	ASSERT_TRUE(supervisor.round(2 * MS));
 	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
 	ASSERT_TRUE(lease_grantor_on_voter_ack(supervisor.k.get(), 3, supervisor.k->round, 5));
-	EXPECT_FALSE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
+	EXPECT_FALSE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_FALSE(supervisor.round(3 * MS));
 }
 
@@ -324,11 +324,11 @@ TEST(Lease, LongLeaseIsCommittedBeforeItIsGiven)
 	lease_grant g;
 
 	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 6 * MS);
-	EXPECT_EQ(lease_grantor_desired_lease_ms(supervisor.k.get(), &n, LEASE, 6 * MS), 10000u);
+	EXPECT_EQ(lease_grantor_node_entry_lease_ms(supervisor.k.get(), &n, LEASE, 6 * MS), 10000u);
 	supervisor.round(7 * MS);
 	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
 	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
-	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
+	ASSERT_TRUE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_EQ(g.lease_ms, LEASE); /* the extension is not committed yet */
 	n.lease_ms = 10000;
 	r.sent_ns = 8 * MS;
@@ -336,7 +336,7 @@ TEST(Lease, LongLeaseIsCommittedBeforeItIsGiven)
 	supervisor.round(200 * MS);
 	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
 	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
-	ASSERT_TRUE(lease_grantor_grant(supervisor.k.get(), &n, LEASE, &g));
+	ASSERT_TRUE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_EQ(g.lease_ms, 10000u);
 	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 10000 * MS));
 	EXPECT_TRUE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 11400 * MS));
@@ -349,8 +349,8 @@ TEST(Lease, LongLeaseIsCommittedBeforeItIsGiven)
 	r.want_ms = 0;
 	r.sent_ns = 6000 * MS;
 	lease_grantor_on_renew_request(next.k.get(), &n, &r, 6000 * MS);
-	EXPECT_EQ(lease_grantor_desired_lease_ms(next.k.get(), &n, LEASE, 6001 * MS), 10000u);
-	EXPECT_EQ(lease_grantor_desired_lease_ms(next.k.get(), &n, LEASE, 15001 * MS), 0u);
+	EXPECT_EQ(lease_grantor_node_entry_lease_ms(next.k.get(), &n, LEASE, 6001 * MS), 10000u);
+	EXPECT_EQ(lease_grantor_node_entry_lease_ms(next.k.get(), &n, LEASE, 15001 * MS), 0u);
 }
 
 /*
@@ -425,7 +425,7 @@ int violations(unsigned seed, bool from_receipt)
 		    lease_grantor_on_voter_ack(k, 1, k->round, term)) {
 			Message m = {t + rng() % 300 * MS, 1, leader, {}, {}};
 
-			if (lease_grantor_grant(k, &n, LEASE, &m.grant) && rng() % 4)
+			if (lease_grantor_take_confirmed_grant(k, &n, LEASE, &m.grant) && rng() % 4)
 				net.push(m);
 		}
 		if (lease_grantor_is_lease_expired(k, &n, LEASE, t)) {

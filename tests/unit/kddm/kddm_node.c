@@ -193,7 +193,7 @@ static void next_serial(void)
 
 static void get(const char *key)
 {
-	const struct kddm_object *obj = kddm_find(node.set, key, strlen(key));
+	const struct kddm_object *obj = kddm_find_object(node.set, key, strlen(key));
 
 	if (obj)
 		say("ok %.*s owner %u version %llu", (int)obj->value_len, (const char *)obj->value,

@@ -49,7 +49,7 @@ TEST(KddmSet, AgreesWithMapInContentAndOrder)
 		ASSERT_EQ(text(obj->key, obj->key_len), it->first);
 		ASSERT_EQ(text(obj->value, obj->value_len), it->second);
 		ASSERT_EQ(reinterpret_cast<uintptr_t>(obj->value) % 8, 0u);
-		ASSERT_EQ(kddm_find(set, it->first.data(), it->first.size()), obj);
+		ASSERT_EQ(kddm_find_object(set, it->first.data(), it->first.size()), obj);
 		++it;
 	}
 	kddm_set_free(set);

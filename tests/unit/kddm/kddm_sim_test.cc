@@ -429,9 +429,9 @@ int Sim::violations()
 		/* Keys are unique, so a request must never find that its key already exists. */
 		bad += p.status == 0 && p.op != 0;
 		bad += p.status == 0 && (!at.count(p.key) || at[p.key] > p.index);
-		bad += p.status == 0 && !kddm_find(nodes[0]->set, p.key.data(), p.key.size());
+		bad += p.status == 0 && !kddm_find_object(nodes[0]->set, p.key.data(), p.key.size());
 		bad += (p.status == -EAGAIN || p.status == -ENOTCONN) &&
-		       kddm_find(nodes[0]->set, p.key.data(), p.key.size()) != nullptr;
+		       kddm_find_object(nodes[0]->set, p.key.data(), p.key.size()) != nullptr;
 	}
 	for (auto &n : nodes) {
 		bad += kddm_fsm_digest(kddm_get_state_machine(n->k)) !=

@@ -317,18 +317,18 @@ void kddm_mark_voted(kddm_mark *m)
 	d.mark_synced = d.mark;
 }
 
-int member_state_load(struct member *)
+int member_identity_load(struct member *)
 {
 	return 1;
 }
-int member_state_save(struct member *m)
+int member_identity_save(struct member *m)
 {
 	cur->node->disk.generation = m->id.generation;
 	cur->node->disk.recover = m->id.recover;
 	cur->node->disk.diverged = m->id.diverged;
 	return 0;
 }
-void member_state_wipe(struct member *)
+void member_wipe_on_disk_state(struct member *)
 {
 }
 bool member_disk_is_full(struct member *)

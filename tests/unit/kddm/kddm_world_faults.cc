@@ -351,7 +351,7 @@ std::vector<std::string> world_run(uint64_t seed, Bugs bugs, std::map<std::strin
 		w.violation("cluster not recovered 40 s after the last fault: %s", w.state().c_str());
 	for (Node &n : w.nodes) { /* each port that was granted and not released must still be owned */
 		for (auto &s : n.sockets) {
-			auto *o = n.p ? kddm_find(n.p->set, &s.first, sizeof(s.first)) : nullptr;
+			auto *o = n.p ? kddm_find_object(n.p->set, &s.first, sizeof(s.first)) : nullptr;
 
 			if (w.violations.empty() && s.second.acked && (!o || o->owner != n.p->m->self))
 				w.violation("n%u was granted port %u and does not have it", n.n, s.first);

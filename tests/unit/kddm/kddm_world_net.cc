@@ -113,7 +113,7 @@ void peers_tick(struct peers *)
 void peers_reauthenticate_links(struct peers *)
 {
 }
-bool peers_is_linked(const struct peers *, uint32_t)
+bool peers_has_link_to_node(const struct peers *, uint32_t)
 {
 	return false;
 }
@@ -196,7 +196,7 @@ void peer_call(struct peers *p, uint32_t number, const char *name, json_t *reque
 			 });
 }
 
-void peer_call_answer(struct peer_call *call, json_t *answer)
+void peer_call_send_reply(struct peer_call *call, json_t *answer)
 {
 	std::shared_ptr<json_t> copy(answer, json_decref);
 

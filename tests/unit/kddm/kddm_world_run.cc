@@ -174,7 +174,7 @@ static void on_ready(void *arg)
 	for (auto &s : n->sockets)
 		ports.push_back(s.first);
 	for (uint32_t port : ports) {
-		const kddm_object *o = kddm_find(p->set, &port, sizeof(port));
+		const kddm_object *o = kddm_find_object(p->set, &port, sizeof(port));
 
 		n->sockets[port].asking = false;
 		if (o && o->owner != p->m->self)
@@ -451,7 +451,7 @@ static void on_claimed(void *arg, const kddm_batch_result *r)
 		s->second.acked = true;
 		return;
 	}
-	o = kddm_find(p->set, &c->port, sizeof(c->port));
+	o = kddm_find_object(p->set, &c->port, sizeof(c->port));
 	if (r->status == -ETIMEDOUT && o && o->owner == p->m->self)
 		return;
 	n->sockets.erase(s);
@@ -483,7 +483,8 @@ void World::act(Node &n)
 		Process *p = n.p.get();
 		uint32_t port = static_cast<uint32_t>(dice(PORTS));
 
-		for (uint32_t i = 0; greedy && i < PORTS && kddm_find(p->set, &port, sizeof(port)); i++)
+		for (uint32_t i = 0; greedy && i < PORTS && kddm_find_object(p->set, &port, sizeof(port));
+		     i++)
 			port = (port + 1) % PORTS;
 		auto s = n.sockets.find(port);
 
@@ -492,10 +493,10 @@ void World::act(Node &n)
 		if (dice(greedy ? 8 : 2) == 0) {
 			write_note(p);
 		} else if (s == n.sockets.end()) {
-			if (!kddm_find(p->set, &port, sizeof(port)))
+			if (!kddm_find_object(p->set, &port, sizeof(port)))
 				ask_for_port(p, port);
 		} else if (!s->second.asking) {
-			const kddm_object *o = kddm_find(p->set, &port, sizeof(port));
+			const kddm_object *o = kddm_find_object(p->set, &port, sizeof(port));
 
 			n.sockets.erase(s); /* close the socket before releasing the claim */
 			if (o && o->owner == p->m->self) {

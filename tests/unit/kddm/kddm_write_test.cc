@@ -80,14 +80,14 @@ class Write : public PlayedCore {
 	}
 	uint32_t on()
 	{
-		const kddm_object *obj = kddm_find(lamps, &NUMBER, sizeof(NUMBER));
+		const kddm_object *obj = kddm_find_object(lamps, &NUMBER, sizeof(NUMBER));
 
 		return obj ? static_cast<const Lamp *>(obj->value)->on : 99;
 	}
 	static int fill(void *arg, kddm_batch *b)
 	{
 		auto *w = static_cast<Write *>(arg);
-		const kddm_object *obj = kddm_find(w->lamps, &NUMBER, sizeof(NUMBER));
+		const kddm_object *obj = kddm_find_object(w->lamps, &NUMBER, sizeof(NUMBER));
 		Lamp lamp = {1};
 
 		w->fills++;
@@ -142,7 +142,8 @@ TEST_F(Write, IsRetriedAfterVersionConflict)
 
 	before = [](Write *w) -> int {
 		return w->fills < 4 ? 1
-				    : static_cast<int>(kddm_find(w->lamps, &NUMBER, sizeof(NUMBER))->version);
+				    : static_cast<int>(
+					      kddm_find_object(w->lamps, &NUMBER, sizeof(NUMBER))->version);
 	};
 	light(&how);
 	for (int i = 0; i < 10; i++)

@@ -162,7 +162,7 @@ class Objects : public ::testing::Test {
 	}
 	const struct kddm_object *port()
 	{
-		return kddm_find(sets.ports, &port_claim_key, sizeof(port_claim_key));
+		return kddm_find_object(sets.ports, &port_claim_key, sizeof(port_claim_key));
 	}
 	void expect_port(uint32_t node, uint8_t state)
 	{
@@ -177,7 +177,7 @@ class Objects : public ::testing::Test {
 	}
 	const struct kddm_object *app_object()
 	{
-		return kddm_find(sets.apps, app, strlen(app));
+		return kddm_find_object(sets.apps, app, strlen(app));
 	}
 	void expect_app(uint32_t node, uint8_t state)
 	{
@@ -191,7 +191,7 @@ class Objects : public ::testing::Test {
 	}
 	uint8_t step()
 	{
-		const struct kddm_object *o = kddm_find(sets.moves, app, strlen(app));
+		const struct kddm_object *o = kddm_find_object(sets.moves, app, strlen(app));
 		struct migration_record m;
 
 		if (!o)
@@ -217,7 +217,7 @@ TEST_F(Objects, FailoverWritesMigrationInOldFormat)
 	die(SRC);
 	ASSERT_EQ(MOVE_FLIPPED, step());
 	EXPECT_EQ(offsetof(struct migration_record, still_ms),
-		  kddm_find(sets.moves, app, strlen(app))->value_len);
+		  kddm_find_object(sets.moves, app, strlen(app))->value_len);
 }
 
 TEST_F(Objects, FailoverWritesApplicationInOldFormat)
@@ -248,15 +248,17 @@ TEST_F(Objects, PinnedPortSurvivesNodeFailure)
 	v.flags = PORT_PINNED;
 	own(OBJECT_PORTS, &port_claim_key, sizeof(port_claim_key), &v, sizeof(v), SRC);
 	die(SRC);
-	obj = kddm_find(sets.ports, &port_claim_key, sizeof(port_claim_key));
+	obj = kddm_find_object(sets.ports, &port_claim_key, sizeof(port_claim_key));
 	ASSERT_TRUE(obj);
 	EXPECT_EQ(obj->owner, 0u);
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	EXPECT_EQ(v.node, SRC);
 	die(DST);
-	EXPECT_TRUE(kddm_find(sets.ports, &port_claim_key, sizeof(port_claim_key))) << "another node failed";
+	EXPECT_TRUE(kddm_find_object(sets.ports, &port_claim_key, sizeof(port_claim_key)))
+		<< "another node failed";
 	node_op(KDDM_OP_NODE_LEAVE, SRC);
-	EXPECT_FALSE(kddm_find(sets.ports, &port_claim_key, sizeof(port_claim_key))) << "it left for good";
+	EXPECT_FALSE(kddm_find_object(sets.ports, &port_claim_key, sizeof(port_claim_key)))
+		<< "it left for good";
 }
 
 TEST_F(Objects, UnrelatedNodeFailureChangesNothing)

@@ -214,56 +214,58 @@ constexpr name_event ENDS[] = {NAME_EXITED, NAME_SUPERVISOR_GONE, NAME_NO_HELLO,
 TEST(AppsName, ReleasedWhenProgramExits)
 {
 	for (name_event e : ENDS) {
-		app_name_usage f = {};
+		app_name_claim_state f = {};
 
-		EXPECT_EQ(NAME_ENDS, app_name_decide_action(e, &f)) << e;
+		EXPECT_EQ(NAME_ENDS, app_name_decide_keep_start_or_release(e, &f)) << e;
 		f.wanted = f.waits = true;
-		EXPECT_EQ(NAME_ENDS, app_name_decide_action(e, &f)) << "a standby waits for this release";
+		EXPECT_EQ(NAME_ENDS, app_name_decide_keep_start_or_release(e, &f))
+			<< "a standby waits for this release";
 	}
 }
 
 TEST(AppsName, KeptDuringMigration)
 {
 	for (name_event e : ENDS) {
-		app_name_usage f = {};
+		app_name_claim_state f = {};
 
 		f.moves = true;
-		EXPECT_EQ(NAME_STAYS, app_name_decide_action(e, &f)) << e;
+		EXPECT_EQ(NAME_STAYS, app_name_decide_keep_start_or_release(e, &f)) << e;
 	}
 }
 
 TEST(AppsName, KeptByStandbyThatOwnsIt)
 {
-	app_name_usage f = {};
+	app_name_claim_state f = {};
 
 	f.wanted = f.has = true;
-	EXPECT_EQ(NAME_STAYS, app_name_decide_action(NAME_SUPERVISOR_GONE, &f));
-	EXPECT_EQ(NAME_STAYS, app_name_decide_action(NAME_NO_HELLO, &f));
-	EXPECT_EQ(NAME_ENDS, app_name_decide_action(NAME_EXITED, &f)) << "the standby's own program exited";
+	EXPECT_EQ(NAME_STAYS, app_name_decide_keep_start_or_release(NAME_SUPERVISOR_GONE, &f));
+	EXPECT_EQ(NAME_STAYS, app_name_decide_keep_start_or_release(NAME_NO_HELLO, &f));
+	EXPECT_EQ(NAME_ENDS, app_name_decide_keep_start_or_release(NAME_EXITED, &f))
+		<< "the standby's own program exited";
 }
 
 TEST(AppsName, RestoreWaitsForSupervisor)
 {
-	app_name_usage f = {};
+	app_name_claim_state f = {};
 
 	f.restarts = true;
-	EXPECT_EQ(NAME_STAYS, app_name_decide_action(NAME_NO_HELLO, &f));
-	EXPECT_EQ(NAME_STAYS, app_name_decide_action(NAME_GRANTED, &f));
-	EXPECT_EQ(NAME_ENDS, app_name_decide_action(NAME_SUPERVISOR_GONE, &f))
+	EXPECT_EQ(NAME_STAYS, app_name_decide_keep_start_or_release(NAME_NO_HELLO, &f));
+	EXPECT_EQ(NAME_STAYS, app_name_decide_keep_start_or_release(NAME_GRANTED, &f));
+	EXPECT_EQ(NAME_ENDS, app_name_decide_keep_start_or_release(NAME_SUPERVISOR_GONE, &f))
 		<< "the application already had a supervisor";
 }
 
 TEST(AppsName, LateGrant)
 {
-	app_name_usage f = {};
+	app_name_claim_state f = {};
 
-	EXPECT_EQ(NAME_ENDS, app_name_decide_action(NAME_GRANTED, &f))
+	EXPECT_EQ(NAME_ENDS, app_name_decide_keep_start_or_release(NAME_GRANTED, &f))
 		<< "no request waits for the name any more";
 	f.wanted = true;
-	EXPECT_EQ(NAME_STAYS, app_name_decide_action(NAME_GRANTED, &f))
+	EXPECT_EQ(NAME_STAYS, app_name_decide_keep_start_or_release(NAME_GRANTED, &f))
 		<< "the answer to the claim is on its way";
 	f.waits = true;
-	EXPECT_EQ(NAME_STARTS, app_name_decide_action(NAME_GRANTED, &f));
+	EXPECT_EQ(NAME_STARTS, app_name_decide_keep_start_or_release(NAME_GRANTED, &f));
 }
 
 /* ---- a program that ran on another node ---- */
@@ -276,20 +278,21 @@ TEST(AppsElsewhere, FindsNodeThatTookOver)
 	m.src = SELF;
 	m.dst = OTHER;
 	v.node = SELF;
-	EXPECT_EQ(0u, app_find_takeover_node(SELF, NULL, NULL));
-	EXPECT_EQ(0u, app_find_takeover_node(SELF, NULL, &v));
+	EXPECT_EQ(0u, app_find_node_that_took_over(SELF, NULL, NULL));
+	EXPECT_EQ(0u, app_find_node_that_took_over(SELF, NULL, &v));
 	for (move_step step : {MOVE_PREPARED, MOVE_IMAGE_COMPLETE, MOVE_FLIPPED, MOVE_ABORTED}) {
 		bool gone = step == MOVE_IMAGE_COMPLETE || step == MOVE_FLIPPED;
 
 		m.step = step;
-		EXPECT_EQ(gone ? OTHER : 0, app_find_takeover_node(SELF, &m, &v)) << step;
+		EXPECT_EQ(gone ? OTHER : 0, app_find_node_that_took_over(SELF, &m, &v)) << step;
 	}
 	v.node = THIRD;
-	EXPECT_EQ(THIRD, app_find_takeover_node(SELF, &m, &v)) << "the migration from this node was aborted";
+	EXPECT_EQ(THIRD, app_find_node_that_took_over(SELF, &m, &v))
+		<< "the migration from this node was aborted";
 	m.step = MOVE_FLIPPED;
 	m.src = OTHER;
-	EXPECT_EQ(THIRD, app_find_takeover_node(SELF, &m, &v)) << "a migration from another node";
-	EXPECT_EQ(0u, app_find_takeover_node(0, &m, &v)) << "this node does not know its number";
+	EXPECT_EQ(THIRD, app_find_node_that_took_over(SELF, &m, &v)) << "a migration from another node";
+	EXPECT_EQ(0u, app_find_node_that_took_over(0, &m, &v)) << "this node does not know its number";
 }
 
 TEST(AppsElsewhere, OnlySupervisorLeftBehindIsToldOfLoss)

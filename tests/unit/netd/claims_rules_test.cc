@@ -351,17 +351,17 @@ TEST(ClaimsSocket, CreatedFromEvent)
 	dip_event ev = event("10.0.0.9");
 	claims_listening_socket s;
 
-	ASSERT_TRUE(claims_socket_from_event(&ev, NULL, false, &s));
+	ASSERT_TRUE(claims_parse_listener_from_socket_event(&ev, NULL, false, &s));
 	EXPECT_TRUE(covers(s, "10.0.0.9"));
 	EXPECT_EQ(12u, s.cookie);
 	EXPECT_EQ(77u, s.pid);
 	EXPECT_EQ(sizeof(s.comm) - 1, strlen(s.comm));
 	EXPECT_FALSE(s.resolve);
-	ASSERT_TRUE(claims_socket_from_event(&ev, NULL, true, &s));
+	ASSERT_TRUE(claims_parse_listener_from_socket_event(&ev, NULL, true, &s));
 	EXPECT_EQ(0u, s.pid) << "the PID belongs to another namespace";
 	EXPECT_TRUE(s.resolve);
 	ev = event("::1");
-	ASSERT_TRUE(claims_socket_from_event(&ev, NULL, false, &s));
+	ASSERT_TRUE(claims_parse_listener_from_socket_event(&ev, NULL, false, &s));
 	EXPECT_TRUE(s.loopback);
 }
 
@@ -370,12 +370,12 @@ TEST(ClaimsSocket, NoIPv4UntilKnownDualStack)
 	dip_event ev = event("::");
 	claims_listening_socket s, asked = sock("::", 80);
 
-	ASSERT_TRUE(claims_socket_from_event(&ev, NULL, false, &s));
+	ASSERT_TRUE(claims_parse_listener_from_socket_event(&ev, NULL, false, &s));
 	EXPECT_FALSE(covers(s, "10.0.0.9"));
 	EXPECT_TRUE(covers(s, "fd00::9"));
 	EXPECT_TRUE(s.resolve);
 	asked.expected_ms = 1;
-	ASSERT_TRUE(claims_socket_from_event(&ev, &asked, false, &s));
+	ASSERT_TRUE(claims_parse_listener_from_socket_event(&ev, &asked, false, &s));
 	EXPECT_TRUE(covers(s, "10.0.0.9")) << "the claim request showed a dual-stack socket";
 	EXPECT_FALSE(s.resolve);
 	EXPECT_EQ(0u, s.expected_ms);
@@ -386,18 +386,20 @@ TEST(ClaimsSocket, IgnoresEphemeralClientSocket)
 	dip_event ev = event("0.0.0.0", IPPROTO_UDP, DIP_EV_EPHEMERAL);
 	claims_listening_socket s;
 
-	EXPECT_FALSE(claims_socket_from_event(&ev, NULL, false, &s));
+	EXPECT_FALSE(claims_parse_listener_from_socket_event(&ev, NULL, false, &s));
 	ev = event("10.0.0.9", IPPROTO_UDP, DIP_EV_EPHEMERAL);
-	EXPECT_TRUE(claims_socket_from_event(&ev, NULL, false, &s)) << "it is bound to the address";
+	EXPECT_TRUE(claims_parse_listener_from_socket_event(&ev, NULL, false, &s))
+		<< "it is bound to the address";
 	ev = event("0.0.0.0", IPPROTO_UDP);
-	EXPECT_TRUE(claims_socket_from_event(&ev, NULL, false, &s)) << "it asked for this port";
+	EXPECT_TRUE(claims_parse_listener_from_socket_event(&ev, NULL, false, &s))
+		<< "it asked for this port";
 }
 
 /* ---- a port that another node has leased ---- */
 
 TEST(ClaimsLent, AskedOnceThenAnswered)
 {
-	leased_port_loan_request l = {};
+	claims_lessee_request l = {};
 
 	EXPECT_EQ(EAGAIN, claims_decide_leased_port_access(NULL, OTHER, 0));
 	l.lessee = OTHER;
@@ -405,13 +407,13 @@ TEST(ClaimsLent, AskedOnceThenAnswered)
 	EXPECT_EQ(EINPROGRESS, claims_decide_leased_port_access(&l, OTHER, 1000000))
 		<< "the request has its own timeout";
 	EXPECT_EQ(EINPROGRESS, claims_decide_leased_port_access(&l, THIRD, 0)) << "the answer decides";
-	claims_port_loan_record_reply(&l, 0, true, 1000);
+	claims_lessee_request_record_reply(&l, 0, true, 1000);
 	EXPECT_EQ(0, claims_decide_leased_port_access(&l, OTHER, 1000));
 	EXPECT_EQ(EAGAIN, claims_decide_leased_port_access(&l, THIRD, 1000))
 		<< "it has another lessee by now";
-	claims_port_loan_record_reply(&l, 0, false, 1000);
+	claims_lessee_request_record_reply(&l, 0, false, 1000);
 	EXPECT_EQ(EADDRINUSE, claims_decide_leased_port_access(&l, OTHER, 1000));
-	claims_port_loan_record_reply(&l, -ETIMEDOUT, false, 1000);
+	claims_lessee_request_record_reply(&l, -ETIMEDOUT, false, 1000);
 	EXPECT_EQ(EINPROGRESS, claims_decide_leased_port_access(&l, OTHER, 1000));
 }
 
@@ -419,12 +421,12 @@ TEST(ClaimsLent, AnswerExpires)
 {
 	for (int status : {0, -ETIMEDOUT}) {
 		for (bool given : {false, true}) {
-			leased_port_loan_request l = {};
+			claims_lessee_request l = {};
 
 			l.lessee = OTHER;
-			claims_port_loan_record_reply(&l, status, given, 1000);
-			EXPECT_FALSE(claims_port_loan_has_expired(&l, l.until_ms));
-			EXPECT_TRUE(claims_port_loan_has_expired(&l, l.until_ms + 1));
+			claims_lessee_request_record_reply(&l, status, given, 1000);
+			EXPECT_FALSE(claims_lessee_request_has_expired(&l, l.until_ms));
+			EXPECT_TRUE(claims_lessee_request_has_expired(&l, l.until_ms + 1));
 			EXPECT_EQ(EAGAIN, claims_decide_leased_port_access(&l, OTHER, l.until_ms + 1));
 			EXPECT_LT(l.until_ms, 1000u + 10000)
 				<< "after OUTPORTS_GIVEN_MS the lessee reuses the port";
@@ -434,9 +436,9 @@ TEST(ClaimsLent, AnswerExpires)
 
 /* ---- sockets that share a UDP port (SO_REUSEPORT) ---- */
 
-reuseport_group_facts group(reuseport_chooser chooser, size_t n = 4)
+reuseport_group_decision_input group(reuseport_chooser chooser, size_t n = 4)
 {
-	reuseport_group_facts g = {};
+	reuseport_group_decision_input g = {};
 
 	g.n = n;
 	g.app = true;
@@ -445,14 +447,14 @@ reuseport_group_facts group(reuseport_chooser chooser, size_t n = 4)
 	return g;
 }
 
-claims_group_action chosen(const reuseport_group_facts &g)
+claims_group_action chosen(const reuseport_group_decision_input &g)
 {
-	return claims_decide_reuseport_action(&g);
+	return claims_decide_reuseport_selector_action(&g);
 }
 
 TEST(ClaimsShared, AttachesSelectorForApplications)
 {
-	reuseport_group_facts g = group(REUSEPORT_KERNEL);
+	reuseport_group_decision_input g = group(REUSEPORT_KERNEL);
 
 	EXPECT_EQ(GROUP_REBUILD, chosen(g));
 	g.app = false;
@@ -465,7 +467,7 @@ TEST(ClaimsShared, KeepsApplicationsOwnSelector)
 {
 	for (bool settled : {false, true}) {
 		for (bool came : {false, true}) {
-			reuseport_group_facts g = group(REUSEPORT_OWN);
+			reuseport_group_decision_input g = group(REUSEPORT_OWN);
 
 			g.settled = settled;
 			g.came = came;
@@ -476,7 +478,7 @@ TEST(ClaimsShared, KeepsApplicationsOwnSelector)
 
 TEST(ClaimsShared, WaitsForApplicationsOwnSelector)
 {
-	reuseport_group_facts g = group(REUSEPORT_KERNEL), ours = group(REUSEPORT_OURS);
+	reuseport_group_decision_input g = group(REUSEPORT_KERNEL), ours = group(REUSEPORT_OURS);
 
 	g.settled = ours.settled = false;
 	EXPECT_EQ(GROUP_WAITS, chosen(g));
@@ -485,7 +487,7 @@ TEST(ClaimsShared, WaitsForApplicationsOwnSelector)
 
 TEST(ClaimsShared, RebuiltAfterMigration)
 {
-	reuseport_group_facts g = group(REUSEPORT_OURS);
+	reuseport_group_decision_input g = group(REUSEPORT_OURS);
 
 	g.came = true;
 	EXPECT_EQ(GROUP_REBUILD, chosen(g));

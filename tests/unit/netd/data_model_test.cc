@@ -86,7 +86,7 @@ class World {
 			interrupt();
 		else if (dice < 97)
 			revert(node);
-		else if (step == IDLE && !data_entry_has_current_copy(entry(node)) && entry(node)->old)
+		else if (step == IDLE && !data_entry_node_has_current_copy(entry(node)) && entry(node)->old)
 			data_record_find_or_add_node_entry(&v, node.c_str())->old = OLD_PRUNED;
 	}
 
@@ -276,7 +276,7 @@ class World {
 	void revert(const std::string &node)
 	{
 		if (step != IDLE || entry(node)->old != OLD_KEPT ||
-		    data_entry_has_current_copy(entry(node)) || data_entry_pending_task(entry(node)))
+		    data_entry_node_has_current_copy(entry(node)) || data_entry_pending_task(entry(node)))
 			return;
 		left[current()] = latest;
 		latest = left[node];

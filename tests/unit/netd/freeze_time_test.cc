@@ -12,7 +12,7 @@ const uint64_t MB = 1000000;
 
 struct Freeze : testing::Test {
 	freeze_time_workload work = {};
-	freeze_time_node_speeds nodes = {1, 0};
+	freeze_time_cpu_and_link_speed nodes = {1, 0};
 	freeze_time_corrections history = {};
 
 	Freeze()

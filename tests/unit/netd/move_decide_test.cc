@@ -172,13 +172,13 @@ class Moves {
 			m.seen = MOVE_FLIPPED;
 			next(m, "the target hears of the flip", &was);
 		} else if (was.record == MOVE_PREPARED && was.target >= TARGET_RESTORES &&
-			   move_target_state_expects_copy_to_run(was.target)) {
+			   move_target_state_expects_app_to_run(was.target)) {
 			m.record = m.seen = MOVE_IMAGE_COMPLETE;
 			next(m, "the record says that the image is complete", &was);
 		}
 		m = was;
 		if (was.record == MOVE_ABORTED && was.seen != MOVE_FLIPPED &&
-		    move_target_state_expects_copy_to_run(was.target)) {
+		    move_target_state_expects_app_to_run(was.target)) {
 			give_up(m);
 			next(m, "the target hears of the abort", &was);
 			m = was;
@@ -198,7 +198,7 @@ class Moves {
 		}
 		m = was;
 		/* The target's supervisor times out, or reports that the copy has died. */
-		if (move_target_state_expects_copy_to_run(was.target) &&
+		if (move_target_state_expects_app_to_run(was.target) &&
 		    !(was.target == TARGET_HAS_TOKEN && was.there == RUNS)) {
 			give_up(m);
 			next(m, "the target gives it up", &was);
@@ -299,7 +299,7 @@ class Moves {
 	/* Models move_target_reconcile_with_record(). */
 	void restart(Moment &m, enum supervisor_state k)
 	{
-		m.target = move_target_state_after_restart(k, m.record);
+		m.target = move_target_state_after_netd_restart(k, m.record);
 		m.seen = m.record;
 		if (k == SUPERVISOR_RUNNING)
 			become(m, TARGET_ENDED);

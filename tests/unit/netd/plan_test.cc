@@ -256,7 +256,7 @@ TEST(Balance, TriesAnotherTargetAfterARefusal)
 	c.add("b", 1, 0.5, 0.1, R"({"move":"manual"})");
 	c.nodes[0].hot = PLAN_SUSTAINED;
 	ASSERT_TRUE(placement_next_balancing_move(c.index(), &m));
-	placement_exclude_move_target(&m);
+	placement_mark_move_target_refused(&m);
 	EXPECT_EQ(c.balance(), "a>n3");
 }
 
@@ -354,7 +354,7 @@ struct Simulation {
 		for (size_t i = 0; i < programs.size(); i++)
 			now.add(std::to_string(i), programs[i].node, programs[i].cpu * uniform(low, high),
 				programs[i].gib, programs[i].rules);
-		placement_smooth_node_loads(now.index(), &before.p);
+		placement_smooth_load_and_count_overload(now.index(), &before.p);
 		if (placement_next_balancing_move(&now.p, &m)) {
 			migrate(moved = atoi(m.app->name), m.to->number);
 			m.app->node->hot = 0;

@@ -112,7 +112,7 @@ class Cluster {
 			if (t.records[i].owner != node)
 				continue;
 			if (!t.apps[i])
-				service_instance_mark_node_lost(&t.records[i].value, node);
+				service_instance_unassign_on_node_loss(&t.records[i].value, node);
 			t.records[i].owner = t.apps[i];
 			t.records[i].version = log.size();
 		}
@@ -313,7 +313,7 @@ class Cluster {
 			r.value.index = i;
 			r.value.state = INSTANCE_UNPLACED;
 			s.process.stopping |= s.process.alive; /* an orphan */
-			if (node == leader && instance_is_wanted(&t.service, i))
+			if (node == leader && instance_should_be_running(&t.service, i))
 				assign(node, i, t, r);
 			return;
 		}
@@ -393,7 +393,8 @@ TEST(ServiceModel, RecoversAfterAnyFaultsAndThenRests)
 		const size_t entries = c.log.size();
 
 		for (unsigned int i = 0; i < SLOTS; i++) {
-			ASSERT_EQ(c.copies(i), instance_is_wanted(&service, i) ? 1u : 0u) << "instance " << i;
+			ASSERT_EQ(c.copies(i), instance_should_be_running(&service, i) ? 1u : 0u)
+				<< "instance " << i;
 			ASSERT_EQ(c.tables().records[i].owner, c.tables().apps[i]);
 			ASSERT_EQ(c.tables().records[i].value.state, c.copies(i) ? INSTANCE_RUNNING : 0);
 		}

@@ -461,7 +461,7 @@ class Explorer {
 	{
 		volume_table_record v = value_of(w);
 
-		volume_transfer_ownership(&v, i + 1, phase, 0);
+		volume_record_set_sole_current_copy(&v, i + 1, phase, 0);
 		write_record(w, record_of(v), false);
 	}
 
@@ -506,12 +506,12 @@ class Explorer {
 			w.source = i;
 			add(w, "dumps", true);
 		} else if (is_target && n.app == ABSENT &&
-			   (volume_is_split_for_migration(&v, &f) ||
+			   (volume_mirror_is_split_for_migration(&v, &f) ||
 			    volume_is_writable_on_this_node(&v, &f))) {
 			n.app = RESTORED;
 			add(w, "restores");
 		} else if (is_target && n.app == RESTORED && w.move != MOVE_FLIPPED &&
-			   (is_owner || volume_is_split_for_migration(&v, &f))) {
+			   (is_owner || volume_mirror_is_split_for_migration(&v, &f))) {
 			if (!is_owner)
 				give(w, VOLUME_HANDOVER);
 			w.move = MOVE_FLIPPED;

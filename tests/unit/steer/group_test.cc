@@ -91,8 +91,8 @@ struct Node : steer::World {
 		view.silent = view.stood_in = misses(r);
 		view.stands_in = true;
 		place = port_ring_build_datapath_table(&r, &view, &g);
-		dip_group_set_backends(&mem, 5, &g);
-		dip_port_slot_set_group(&mem, 0, false, PORT, 5, place, place < 0 ? NODES + 1 : number, 0);
+		dip_lb_group_set_backends(&mem, 5, &g);
+		dip_port_slot_set_lb_group(&mem, 0, false, PORT, 5, place, place < 0 ? NODES + 1 : number, 0);
 		known = r;
 	}
 	uint32_t misses(const port_ring &r) const
@@ -330,7 +330,7 @@ struct Cluster {
 	void alarm(uint16_t at, uint16_t silent)
 	{
 		for (auto &n : node)
-			dip_group_set_heartbeat_deadline(&n->mem, 5, n->number == at ? 0 : NOW);
+			dip_lb_group_set_heartbeat_deadline(&n->mem, 5, n->number == at ? 0 : NOW);
 		node[at - 1]->silent = silent;
 		node[at - 1]->learn(node[at - 1]->known);
 	}
@@ -342,12 +342,12 @@ struct Cluster {
 	{
 		spread();
 		if (port_ring_find_backend_slot(&ring, at) >= 0)
-			port_ring_mark_backup_used(&ring, port_ring_find_backend_slot(&ring, at),
-						   node[at - 1]->misses(ring));
+			port_ring_mark_backup_may_have_conns(&ring, port_ring_find_backend_slot(&ring, at),
+							     node[at - 1]->misses(ring));
 		node[at - 1]->silent = 0;
 		spread();
 		for (auto &n : node)
-			dip_group_set_heartbeat_deadline(&n->mem, 5, 0);
+			dip_lb_group_set_heartbeat_deadline(&n->mem, 5, 0);
 	}
 	void forget()
 	{
@@ -437,7 +437,7 @@ TEST(Group, BackupsTakeNewClientsOfUnreachableBackendByWeight)
 	for (auto &n : c.node) {
 		n->silent = 0;
 		n->learn(c.ring);
-		dip_group_set_heartbeat_deadline(&n->mem, 5, 0);
+		dip_lb_group_set_heartbeat_deadline(&n->mem, 5, 0);
 	}
 	for (uint32_t i = c.server.size() - 5000; i < c.server.size(); i++)
 		ASSERT_TRUE(c.goes_on(i)) << c.why(i);
@@ -495,7 +495,7 @@ TEST(Group, FalseAlarmsWithDirectorBreakNoConnection)
 				continue;
 			c.alarm(n, missed);
 			/* The unreachable node's heartbeat promise has expired. */
-			dip_group_set_heartbeat_deadline(&c.node[n - 1]->mem, 5, NOW);
+			dip_lb_group_set_heartbeat_deadline(&c.node[n - 1]->mem, 5, NOW);
 		}
 		c.unheard = 0;
 		c.traffic(1000, 4000);

@@ -708,7 +708,7 @@ TEST_F(Pinned, TablesOfAnotherAbiAreReplaced)
 	dip_bpf *old, *ro;
 
 	ASSERT_EQ(load(), 0) << dip_bpf_last_error();
-	EXPECT_FALSE(dip_bpf_has_replaced_old_tables(d));
+	EXPECT_FALSE(dip_bpf_has_replaced_incompatible_tables(d));
 	ASSERT_EQ(dip_bpf_attach_prog(d, DIP_PROG_XDP, if_nametoindex("v0"), 0, "xdp-v0"), 0)
 		<< dip_bpf_last_error();
 	const uint32_t first = xdp_on_v0();
@@ -725,7 +725,7 @@ TEST_F(Pinned, TablesOfAnotherAbiAreReplaced)
 	EXPECT_EQ(dip_bpf_get_tables(old)->conf->lease_expiry, 4711u);
 	ASSERT_EQ(load(&reused), 0) << dip_bpf_last_error();
 	EXPECT_FALSE(reused);
-	EXPECT_TRUE(dip_bpf_has_replaced_old_tables(d));
+	EXPECT_TRUE(dip_bpf_has_replaced_incompatible_tables(d));
 	EXPECT_EQ(dip_bpf_get_tables(d)->conf->abi, (unsigned)DIP_ABI);
 	EXPECT_EQ(dip_bpf_get_tables(old)->conf->lease_expiry, 4711u); /* the old programs keep their lease */
 	EXPECT_EQ(xdp_on_v0(), first);

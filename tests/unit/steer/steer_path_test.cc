@@ -157,7 +157,7 @@ struct Path : ::testing::Test {
 		strcpy(r.ifr_name, "hold0");
 		ASSERT_EQ(ioctl(tap, TUNSETIFF, &r), 0);
 		sh("sysctl -qw net.ipv6.conf.hold0.disable_ipv6=1; ip link set hold0 up");
-		dip_tables_set_hold_ifindex(mem(), if_nametoindex("hold0"));
+		dip_tables_set_hold_device_ifindex(mem(), if_nametoindex("hold0"));
 	}
 	void TearDown() override
 	{

@@ -511,10 +511,10 @@ static void set_group(dip_table_pointers *m, const Words &w)
 	}
 	g.silent = silent ? 1u << s.first : 0;
 	std::fill_n(g.share, DIP_GROUP_SHARES, s);
-	dip_group_set_backends(m, id, &g);
-	dip_group_set_heartbeat_deadline(m, id, doubts);
-	dip_port_slot_set_group(m, vip_index(m, w[1]), w[2] == "udp", port, id, place,
-				place < 0 ? g.node[0] : (uint16_t)m->conf->self, held ? DIP_SLOT_HELD : 0);
+	dip_lb_group_set_backends(m, id, &g);
+	dip_lb_group_set_heartbeat_deadline(m, id, doubts);
+	dip_port_slot_set_lb_group(m, vip_index(m, w[1]), w[2] == "udp", port, id, place,
+				   place < 0 ? g.node[0] : (uint16_t)m->conf->self, held ? DIP_SLOT_HELD : 0);
 }
 
 static void set_front(dip_table_pointers *m, const Words &w)
@@ -530,7 +530,7 @@ static void set_front(dip_table_pointers *m, const Words &w)
 	s.flags = DIP_VIP_FRONT | (w.back() == "speaks" ? DIP_VIP_SPEAKS : 0);
 	std::copy_n(v.mac, 6, s.mac);
 	dip_vip_add(m, &s);
-	dip_vip_set_network_params(m, v.index, &own.a, 0, 0);
+	dip_vip_set_own_addr_tunnel_and_mss(m, v.index, &own.a, 0, 0);
 }
 
 static void apply(dip_table_pointers *m, const std::string &line)
@@ -578,7 +578,7 @@ static void apply(dip_table_pointers *m, const std::string &line)
 	} else if (cmd == "flow") {
 		set_flow(m, w);
 	} else if (cmd == "queue") {
-		dip_tables_set_hold_ifindex(m, number(arg(1)));
+		dip_tables_set_hold_device_ifindex(m, number(arg(1)));
 	} else if (cmd != "lease") {
 		bad("unknown line of tables: " + line);
 	}

@@ -204,7 +204,7 @@ TEST_F(Module, ThroughATunnel)
 	ASSERT_EQ(dip_module_detach_device(rig.queue), 0);
 	ASSERT_EQ(dip_module_attach_device(rig.bpf, rig.queue, SSI_DIP_TUNNEL), 0);
 	dip_peer_set_mac(rig.mem, 0, 3, mac, true);
-	dip_vip_set_network_params(rig.mem, 0, &none, rig.queue, 0x0500);
+	dip_vip_set_own_addr_tunnel_and_mss(rig.mem, 0, &none, rig.queue, 0x0500);
 	EXPECT_EQ(rig.run(From::WIRE, {frame(to_80 + own)}),
 		  fate("in FORWARD", 0, {},
 		       {frame(to_80 + "dmac=02:00:00:00:00:03 smac=02:00:00:00:00:02")}));
@@ -217,7 +217,7 @@ TEST_F(Module, ThroughATunnel)
 	lower[14 + 20 + 17] = 0xb4;
 	EXPECT_EQ(rig.run(From::STACK, {syn}), fate("out OWNED", 0, {lower}));
 	dip_peer_set_mac(rig.mem, 0, 3, mac, false);
-	dip_vip_set_network_params(rig.mem, 0, &none, 0, 0);
+	dip_vip_set_own_addr_tunnel_and_mss(rig.mem, 0, &none, 0, 0);
 }
 
 TEST_F(Module, NoMarkGoesIntoATunnel)
@@ -228,13 +228,13 @@ TEST_F(Module, NoMarkGoesIntoATunnel)
 	dip_addr none{};
 
 	dip_peer_set_mac(rig.mem, 0, 3, mac, true);
-	dip_vip_set_network_params(rig.mem, 0, &none, rig.queue, 0);
+	dip_vip_set_own_addr_tunnel_and_mss(rig.mem, 0, &none, rig.queue, 0);
 	sh("tc qdisc add dev wire clsact && tc filter add dev wire ingress matchall action skbedit mark 7");
 	sh("tc qdisc add dev queue clsact && tc filter add dev queue egress handle 7 fw action drop");
 	EXPECT_EQ(rig.run(From::WIRE, {frame}).held.size(), 1u);
 	sh("tc qdisc del dev wire clsact && tc qdisc del dev queue clsact");
 	dip_peer_set_mac(rig.mem, 0, 3, mac, false);
-	dip_vip_set_network_params(rig.mem, 0, &none, 0, 0);
+	dip_vip_set_own_addr_tunnel_and_mss(rig.mem, 0, &none, 0, 0);
 }
 
 /*

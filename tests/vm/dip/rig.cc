@@ -186,7 +186,7 @@ void Rig::tables(const steer::Vector &v)
 		for (auto &vip : side)
 			vip.ifindex = vip.ifindex ? wire : 0;
 	if (mem->conf->hold_ifindex)
-		dip_tables_set_hold_ifindex(mem, queue);
+		dip_tables_set_hold_device_ifindex(mem, queue);
 	forget();
 }
 

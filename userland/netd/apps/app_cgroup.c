@@ -144,7 +144,7 @@ void app_cgroup_kill_all_frozen(void)
  * systemd removes empty scopes itself. Without it, the processes may still be exiting, so removal is retried
  * for a while. The cgroup is kept if a new supervisor appears.
  */
-void app_cgroup_remove(struct netd *n, const char *name)
+void app_cgroup_remove_when_empty(struct netd *n, const char *name)
 {
 	struct drop *d = sd_booted() > 0 ? NULL : calloc(1, sizeof(*d));
 

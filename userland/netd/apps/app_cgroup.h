@@ -13,7 +13,7 @@ void app_cgroup_path(const char *name, char out[PATH_MAX]);
  * Remove the cgroup of application `name` as soon as it is empty. Called when the supervisor has exited,
  * possibly without cleaning up.
  */
-void app_cgroup_remove(struct netd *n, const char *name);
+void app_cgroup_remove_when_empty(struct netd *n, const char *name);
 
 /* Kill all processes of the application without involving its supervisor. */
 void app_cgroup_kill(const char *name);

@@ -65,7 +65,7 @@ static bool health_needs_update(struct netd *n, const char *app, struct app_reco
 		return false;
 	was = *v;
 	copy_health(v, supervisor_get_status(k));
-	v->modes = app_localhost_modes_from_hello(supervisor_get_status_json(k));
+	v->modes = app_localhost_modes_from_supervisor_hello(supervisor_get_status_json(k));
 	return v->flags != was.flags || v->modes != was.modes ||
 	       memcmp(v->health_why, was.health_why, sizeof(was.health_why));
 }

@@ -135,8 +135,8 @@ static void peer_history(void *arg, uint32_t from, json_t *request, struct peer_
 			      json_integer_value(after));
 	}
 	tail_trim(&t, field_int(request, "lines"));
-	peer_call_answer(call, json_pack("{so sI sb}", "lines", t.lines, "from", t.from, "full",
-					 found.gl_pathc && disk_is_full()));
+	peer_call_send_reply(call, json_pack("{so sI sb}", "lines", t.lines, "from", t.from, "full",
+					     found.gl_pathc && disk_is_full()));
 }
 
 /* ---- all nodes ---- */

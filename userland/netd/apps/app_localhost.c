@@ -30,7 +30,7 @@ enum streams_mode app_localhost_mode(const struct netd *n, const struct app_reco
 	return mode == STREAMS_AUTO && v->modes & MODES_HOME_ONLY ? STREAMS_FOLLOW : mode;
 }
 
-uint8_t app_localhost_modes_from_hello(json_t *hello)
+uint8_t app_localhost_modes_from_supervisor_hello(json_t *hello)
 {
 	int tcp = field_contains(hello, "flags", "local-tcp") ? TCP_AUTO : TCP_PLAIN;
 

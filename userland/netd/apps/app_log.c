@@ -183,7 +183,7 @@ static void peer_app_log(void *arg, uint32_t from, json_t *request, struct peer_
 	json_int_t lines = field_int(request, "lines");
 	json_t *answer = app && lines >= 0 ? tail(app, (size_t)lines) : NULL;
 
-	peer_call_answer(call, answer ?: json_object());
+	peer_call_send_reply(call, answer ?: json_object());
 }
 
 int app_log_register_peer_handler(struct netd *n)

@@ -60,10 +60,10 @@ static int release_fill(void *arg, struct kddm_batch *b)
 		return KDDM_NO_CHANGE;
 	l->tried = true;
 	return kddm_remove(b, n->sets.apps, l->name, strlen(l->name), obj->version)
-		       ?: claims_release_all_app_ports(n->claims, b, l->name);
+		       ?: claims_add_app_port_releases_to_batch(n->claims, b, l->name);
 }
 
-void apps_release_name(struct netd *n, const char *name)
+void apps_release_name_claim(struct netd *n, const char *name)
 {
 	static const struct kddm_write_retry_ops release = {.fill = release_fill, .done = on_run_written};
 	const struct kddm_object *obj;

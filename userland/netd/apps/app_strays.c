@@ -58,7 +58,7 @@ static void on_writes(uv_poll_t *poll, int status, int events)
 	}
 }
 
-void app_cgroup_escape_monitor_start(uv_loop_t *loop)
+void app_cgroup_start_returning_escaped_pids(uv_loop_t *loop)
 {
 	_close_ int fd = fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY | O_CLOEXEC);
 
@@ -73,7 +73,7 @@ void app_cgroup_escape_monitor_start(uv_loop_t *loop)
 	uv_unref((uv_handle_t *)&strays.poll);
 }
 
-void app_cgroup_escape_monitor_stop(void)
+void app_cgroup_stop_returning_escaped_pids(void)
 {
 	deferred_call_cancel(&strays.due);
 	if (strays.fd >= 0)

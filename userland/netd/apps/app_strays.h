@@ -5,7 +5,7 @@
 
 #include <uv.h>
 
-void app_cgroup_escape_monitor_start(uv_loop_t *loop);
-void app_cgroup_escape_monitor_stop(void);
+void app_cgroup_start_returning_escaped_pids(uv_loop_t *loop);
+void app_cgroup_stop_returning_escaped_pids(void);
 
 #endif

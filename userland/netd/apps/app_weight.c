@@ -36,8 +36,8 @@ static int fill_weight_update(void *arg, struct kddm_batch *b)
 		return KDDM_NO_CHANGE;
 	v.share = w->share;
 	if (apps_must_persist_setting_changes(w->netd, &v))
-		service_state_table_set_field(b, &w->netd->sets, w->app, "weight",
-					      json_integer(w->share - 1));
+		service_state_batch_add_set_field(b, &w->netd->sets, w->app, "weight",
+						  json_integer(w->share - 1));
 	return kddm_put(b, w->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
 }
 

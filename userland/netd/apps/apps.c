@@ -57,7 +57,7 @@ void apps_show_message_to_user(struct netd *n, const char *name, const char *tex
 					supervisor_ignore_reply, NULL);
 }
 
-void apps_report_balanced_port_refused(struct netd *n, const char *name, uint16_t port, const char *why)
+void apps_warn_or_kill_on_lb_port_refusal(struct netd *n, const char *name, uint16_t port, const char *why)
 {
 	struct supervisor *k = n->apps ? supervisors_find_by_app_name(n->apps->supervisors, name) : NULL;
 	struct app_record v;
@@ -75,7 +75,7 @@ void apps_report_balanced_port_refused(struct netd *n, const char *name, uint16_
 		-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
-void apps_set_outgoing_source_address(struct netd *n, struct supervisor *k, bool node)
+void apps_set_use_node_source_address(struct netd *n, struct supervisor *k, bool node)
 {
 	const struct supervisor_status *status = supervisor_get_status(k);
 
@@ -93,19 +93,19 @@ const char *app_home_node(const struct netd *n, const struct app_record *v)
 
 static enum name_does decide_name_action(struct netd *n, const char *name, enum name_event event)
 {
-	struct app_name_usage f = {
-		.moves = kddm_find(n->sets.moves, name, strlen(name)),
+	struct app_name_claim_state f = {
+		.moves = kddm_find_object(n->sets.moves, name, strlen(name)),
 		.restarts = app_operation_is_in_progress(n, name, UNDERWAY_RESTART),
 	};
 
-	pending_starts_fill_app_name_usage(n, name, &f);
-	return app_name_decide_action(event, &f);
+	pending_starts_fill_app_name_claim_state(n, name, &f);
+	return app_name_decide_keep_start_or_release(event, &f);
 }
 
-void apps_release_name_after_exit(struct netd *n, const char *name)
+void apps_release_name_claim_after_exit(struct netd *n, const char *name)
 {
 	if (decide_name_action(n, name, NAME_SUPERVISOR_GONE) == NAME_ENDS)
-		apps_release_name(n, name);
+		apps_release_name_claim(n, name);
 }
 
 /* ---- supervisor events ---- */
@@ -121,7 +121,7 @@ static void on_supervisor_hello(void *arg, struct supervisor *k)
 {
 	struct netd *n = arg;
 
-	apps_set_outgoing_source_address(n, k, true);
+	apps_set_use_node_source_address(n, k, true);
 	data_dirs_reconcile_with_table();
 	if (!pending_starts_on_supervisor_hello(n, k))
 		n->apps->events->hello(n, k);
@@ -153,7 +153,7 @@ static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_ev
 		json_object_set_new(publish, "app", json_string(supervisor_get_app_name(k)));
 		ctl_publish_event_to_watchers(n->ctl, "app-exited", publish);
 		if (decide_name_action(n, supervisor_get_app_name(k), NAME_EXITED) == NAME_ENDS)
-			apps_release_name(n, supervisor_get_app_name(k));
+			apps_release_name_claim(n, supervisor_get_app_name(k));
 	}
 	if (what == SUPERVISOR_EVENT_HEALTH)
 		app_health_handle_supervisor_event(n, supervisor_get_app_name(k), event);
@@ -183,10 +183,10 @@ static void supervisor_gone(void *arg, struct supervisor *k)
 	     supervisor_get_lifecycle_state(k) == SUPERVISOR_FROZEN_BY_USER) &&
 	    strrchr(supervisor_get_app_name(k), '\0')[-1] != '@')
 		kill_orphan(k);
-	apps_set_outgoing_source_address(n, k, false);
+	apps_set_use_node_source_address(n, k, false);
 	n->apps->events->gone(n, k);
-	apps_release_name_after_exit(n, supervisor_get_app_name(k));
-	app_cgroup_remove(n, supervisor_get_app_name(k));
+	apps_release_name_claim_after_exit(n, supervisor_get_app_name(k));
+	app_cgroup_remove_when_empty(n, supervisor_get_app_name(k));
 	if (json_object_get(supervisor_get_status_json(k), "image")) /* it may have been killed */
 		layer_sweep(n->loop);
 }
@@ -200,7 +200,7 @@ static void supervisor_unheard(void *arg, const char *name)
 		return; /* apps_reconcile_with_supervisors() will handle it */
 	n->apps->events->unheard(n, name);
 	if (decide_name_action(n, name, NAME_NO_HELLO) == NAME_ENDS)
-		apps_release_name(n, name);
+		apps_release_name_claim(n, name);
 }
 
 static const struct supervisor_event_callbacks supervisor_events = {
@@ -229,11 +229,11 @@ static void app_granted(struct netd *n, const char *name)
 	case NAME_STAYS:
 		break;
 	case NAME_STARTS:
-		pending_starts_on_name_granted(n, name);
+		pending_starts_on_app_name_granted(n, name);
 		break;
 	case NAME_ENDS:
 		log_notice("application %s: the start was abandoned before the name was granted", name);
-		apps_release_name(n, name);
+		apps_release_name_claim(n, name);
 	}
 }
 
@@ -320,7 +320,7 @@ static void app_entry_done(void *arg, uint64_t index)
 	/* Leaving the cluster clears the drain flag too, but the supervisors must then stay drained. */
 	if (n->apps->drained && !drained &&
 	    member_node_is_alive(n->member, member_own_node_number(n->member)))
-		supervisors_for_each(n->apps->supervisors, n, undrain_supervisor);
+		supervisors_for_each_app_name(n->apps->supervisors, n, undrain_supervisor);
 	n->apps->drained = drained;
 	pending_starts_retry_standbys(n);
 }
@@ -351,16 +351,16 @@ void apps_reconcile_with_supervisors(struct netd *n)
 		    decide_name_action(n, name, NAME_FORGOTTEN) != NAME_ENDS)
 			continue;
 		log_notice("application %s exited while netd was down", name);
-		apps_release_name(n, name);
+		apps_release_name_claim(n, name);
 	}
 	n->apps->settled = true;
 	n->apps->events->reconcile(n);
 	data_dirs_reconcile_with_table();
-	supervisors_for_each(n->apps->supervisors, n, undrain_supervisor);
+	supervisors_for_each_app_name(n->apps->supervisors, n, undrain_supervisor);
 	pending_starts_retry_standbys(n);
 }
 
-void apps_on_cluster_left(struct netd *n)
+void apps_suspend_until_next_reconcile(struct netd *n)
 {
 	if (n->apps)
 		n->apps->settled = false;
@@ -378,9 +378,9 @@ int apps_subsystem_start(struct netd *n, const struct apps_supervisor_callbacks 
 	err = supervisors_start_discovery(n, &supervisor_events, n, &a->supervisors);
 	if (err < 0)
 		return err;
-	pending_starts_init(n);
+	pending_starts_init_and_register_command(n);
 	placement_rules_register_command(n);
-	app_cgroup_escape_monitor_start(n->loop);
+	app_cgroup_start_returning_escaped_pids(n->loop);
 	err = apps_commands_register(n) ?: data_dirs_subsystem_start(n);
 	if (err < 0)
 		return err;
@@ -394,7 +394,7 @@ void apps_subsystem_stop(struct netd *n)
 	supervisors_close_all_connections(n->apps->supervisors);
 	pending_starts_cleanup(n);
 	data_dirs_subsystem_stop();
-	app_cgroup_escape_monitor_stop();
+	app_cgroup_stop_returning_escaped_pids();
 	free(n->apps);
 	n->apps = NULL;
 }

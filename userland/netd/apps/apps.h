@@ -43,23 +43,23 @@ void apps_subsystem_stop(struct netd *n);
 /* Reconcile the `apps` table with the local supervisors after netd starts or rejoins the cluster. */
 void apps_reconcile_with_supervisors(struct netd *n);
 /* Stops acting on the tables until the next apps_reconcile_with_supervisors(), because a join replays their history. */
-void apps_on_cluster_left(struct netd *n);
+void apps_suspend_until_next_reconcile(struct netd *n);
 /* True once apps_reconcile_with_supervisors() has run. From then on the replicated tables can be trusted. */
 bool apps_initial_reconcile_is_done(const struct netd *n);
 
 /* Release the name if this node still owns it. */
-void apps_release_name(struct netd *n, const char *name);
+void apps_release_name_claim(struct netd *n, const char *name);
 /*
  * Release the name of an exited application, unless a migration is in progress or a standby already owns
  * the name.
  */
-void apps_release_name_after_exit(struct netd *n, const char *name);
+void apps_release_name_claim_after_exit(struct netd *n, const char *name);
 
 /*
  * Make the application's outgoing connections use the node's address (`node` is true), or undo that.
  * Applies only if the application was started with `--source node` and has a cgroup.
  */
-void apps_set_outgoing_source_address(struct netd *n, struct supervisor *k, bool node);
+void apps_set_use_node_source_address(struct netd *n, struct supervisor *k, bool node);
 
 /*
  * Change a local application from starting to running, retrying until the change is committed. Does nothing
@@ -106,10 +106,11 @@ void apps_show_message_to_user(struct netd *n, const char *name, const char *tex
  * Tell the application's user that a limit prevents load-balancing `port`. An application that has only just
  * started is terminated, so that its ssi-run fails.
  */
-void apps_report_balanced_port_refused(struct netd *n, const char *name, uint16_t port, const char *why);
+void apps_warn_or_kill_on_lb_port_refusal(struct netd *n, const char *name, uint16_t port, const char *why);
 
 #define APPS_WAITING_SIZE 256
 /* Returns the names of the applications whose restart waits for `netctl resume` of `node`, or NULL. */
-const char *apps_list_restarts_awaiting_resume(struct netd *n, uint32_t node, char names[APPS_WAITING_SIZE]);
+const char *apps_list_restarts_awaiting_node_resume(struct netd *n, uint32_t node,
+						    char names[APPS_WAITING_SIZE]);
 
 #endif

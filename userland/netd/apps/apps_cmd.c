@@ -169,7 +169,7 @@ static void on_waiting(void *arg, json_t *answers)
 
 static void peer_waiting(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	peer_call_answer(call, json_pack("{so}", "waiting", pending_starts_waiting_to_json(arg)));
+	peer_call_send_reply(call, json_pack("{so}", "waiting", pending_starts_waiting_to_json(arg)));
 }
 
 /*
@@ -207,9 +207,9 @@ static void relay_answer(void *arg, int status, json_t *ok, json_t *error)
 	struct peer_call *call = arg;
 
 	if (status < 0)
-		peer_call_answer(call, answer_error(NULL, "the supervisor disconnected"));
+		peer_call_send_reply(call, answer_error(NULL, "the supervisor disconnected"));
 	else
-		peer_call_answer(call, json_incref(ok ? ok : error));
+		peer_call_send_reply(call, json_incref(ok ? ok : error));
 }
 
 static json_t *hello_with_node(struct netd *n, struct supervisor *k)
@@ -228,11 +228,11 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 	const char *op = field_string(request, "op");
 
 	if (k && op && !strcmp(op, "hello")) {
-		peer_call_answer(call, hello_with_node(n, k));
+		peer_call_send_reply(call, hello_with_node(n, k));
 		return;
 	}
 	if (!k || !op || (strcmp(op, "signal") && strcmp(op, "logs"))) {
-		peer_call_answer(call, answer_error(NULL, "the application is not running on this node"));
+		peer_call_send_reply(call, answer_error(NULL, "the application is not running on this node"));
 		return;
 	}
 	supervisor_send_request(k, json_copy(request), -1, SUPERVISOR_MS, relay_answer, call);

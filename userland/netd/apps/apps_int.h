@@ -26,14 +26,15 @@ struct apps_subsystem {
 };
 
 /* starts.c: the app-start command */
-void pending_starts_init(struct netd *n);
+void pending_starts_init_and_register_command(struct netd *n);
 void pending_starts_cleanup(struct netd *n);
 /* A supervisor has connected. Returns true if a pending start was waiting for it. */
 bool pending_starts_on_supervisor_hello(struct netd *n, struct supervisor *k);
 /* Fill in the fields of `f` that describe a pending local start of this name. */
-void pending_starts_fill_app_name_usage(struct netd *n, const char *name, struct app_name_usage *f);
+void pending_starts_fill_app_name_claim_state(struct netd *n, const char *name,
+					      struct app_name_claim_state *f);
 /* This node was granted a name that a local standby is waiting for. */
-void pending_starts_on_name_granted(struct netd *n, const char *name);
+void pending_starts_on_app_name_granted(struct netd *n, const char *name);
 /* Returns the standbys and restarts that wait on this node, as rows of the `apps` command. */
 json_t *pending_starts_waiting_to_json(struct netd *n);
 /* Retry the waiting standbys because a name was released or the cluster regained its quorum. */

@@ -92,7 +92,8 @@ enum start_event app_start_event_from_claim_result(const struct app_start_name_c
 
 /* ---- names owned by this node ---- */
 
-enum name_does app_name_decide_action(enum name_event event, const struct app_name_usage *f)
+enum name_does app_name_decide_keep_start_or_release(enum name_event event,
+						     const struct app_name_claim_state *f)
 {
 	switch (event) {
 	case NAME_GRANTED:
@@ -120,7 +121,8 @@ enum name_does app_name_decide_action(enum name_event event, const struct app_na
 
 /* ---- applications that ran on another node ---- */
 
-uint32_t app_find_takeover_node(uint32_t self, const struct migration_record *m, const struct app_record *v)
+uint32_t app_find_node_that_took_over(uint32_t self, const struct migration_record *m,
+				      const struct app_record *v)
 {
 	if (!self)
 		return 0;

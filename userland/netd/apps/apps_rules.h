@@ -95,7 +95,7 @@ enum name_event {
 	NAME_FORGOTTEN	      /* a restarted netd found no supervisor */
 };
 
-struct app_name_usage {
+struct app_name_claim_state {
 	bool moves;    /* a migration record exists */
 	bool restarts; /* a restore from a checkpoint is waiting for its supervisor */
 	bool wanted;   /* a local start requests the name */
@@ -109,7 +109,8 @@ enum name_does {
 	NAME_ENDS,   /* the name is released */
 };
 
-enum name_does app_name_decide_action(enum name_event event, const struct app_name_usage *f);
+enum name_does app_name_decide_keep_start_or_release(enum name_event event,
+						     const struct app_name_claim_state *f);
 
 /* ---- applications that ran on another node ---- */
 
@@ -117,7 +118,8 @@ enum name_does app_name_decide_action(enum name_event event, const struct app_na
  * Returns the node that has taken over one of this node's applications, or 0 if none is known. `m` and `v`
  * are the migration record and the application record; either may be NULL.
  */
-uint32_t app_find_takeover_node(uint32_t self, const struct migration_record *m, const struct app_record *v);
+uint32_t app_find_node_that_took_over(uint32_t self, const struct migration_record *m,
+				      const struct app_record *v);
 
 /* How the supervisor that stayed on this node reports the end of its migrated application. */
 enum name_loss {

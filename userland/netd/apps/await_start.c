@@ -59,8 +59,8 @@ static void handle_call(void *arg)
 	free(h);
 }
 
-void app_await_start_then_handle(struct netd *n, uint32_t from, json_t *request, struct peer_call *call,
-				 peer_handler_fn *handler)
+void app_await_start_then_handle_peer_request(struct netd *n, uint32_t from, json_t *request,
+					      struct peer_call *call, peer_handler_fn *handler)
 {
 	struct held_call *h = must(malloc(sizeof(*h)));
 

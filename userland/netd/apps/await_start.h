@@ -13,7 +13,7 @@ struct netd;
 /* Calls `then` at once unless `app` is starting, and otherwise after at most two seconds. `app` must outlast the wait. */
 void app_await_start(struct netd *n, const char *app, void (*then)(void *arg), void *arg);
 /* The same for a peer's request that names the application in "app". The handler's argument is `n`. */
-void app_await_start_then_handle(struct netd *n, uint32_t from, json_t *request, struct peer_call *call,
-				 peer_handler_fn *handler);
+void app_await_start_then_handle_peer_request(struct netd *n, uint32_t from, json_t *request,
+					      struct peer_call *call, peer_handler_fn *handler);
 
 #endif

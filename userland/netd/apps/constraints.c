@@ -33,7 +33,7 @@ const char *placement_rules_from_json(json_t *desc, struct app_rules *rules)
 	return app_rules_parse(json_object_get(desc, "rules"), rules);
 }
 
-uint32_t placement_find_eligible_node_by_name(struct netd *n, struct ctl_request *r, const char *name)
+uint32_t placement_find_eligible_node_or_reply_error(struct netd *n, struct ctl_request *r, const char *name)
 {
 	uint32_t node = member_find_node_by_name(n->member, name);
 
@@ -53,7 +53,7 @@ bool placement_rules_validate_node_names(struct netd *n, struct ctl_request *r, 
 	char *list = *copy.nodes ? copy.nodes : NULL;
 
 	while (list)
-		if (!placement_find_eligible_node_by_name(n, r, strsep(&list, ",")))
+		if (!placement_find_eligible_node_or_reply_error(n, r, strsep(&list, ",")))
 			return false;
 	return true;
 }
@@ -64,7 +64,7 @@ bool placement_rules_validate_node_names(struct netd *n, struct ctl_request *r, 
 static bool occupies(struct netd *n, const struct kddm_object *obj, const struct app_record *v, uint32_t node,
 		     uint64_t entry)
 {
-	const struct kddm_object *move = kddm_find(n->sets.moves, obj->key, obj->key_len);
+	const struct kddm_object *move = kddm_find_object(n->sets.moves, obj->key, obj->key_len);
 	struct migration_record m;
 
 	if (v->node == node)
@@ -160,7 +160,7 @@ static void add_problems(struct netd *n, bool movable, json_t *groups, json_t *p
 }
 
 /* The first member of a group on a node keeps it, so those that cannot migrate go first. */
-void placement_rules_list_violations(struct netd *n, json_t *problems)
+void placement_rules_append_violation_warnings(struct netd *n, json_t *problems)
 {
 	json_t *groups = json_object();
 
@@ -194,7 +194,7 @@ static void keep_rules(struct change *c, struct kddm_batch *b)
 	json_t *rules = json_copy(json_object_get(kept, "rules")) ?: json_object();
 
 	json_object_update(rules, c->rules);
-	service_state_table_set_field(b, &c->netd->sets, c->app, "rules", rules);
+	service_state_batch_add_set_field(b, &c->netd->sets, c->app, "rules", rules);
 }
 
 static int change_fill(void *arg, struct kddm_batch *b)

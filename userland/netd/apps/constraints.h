@@ -20,7 +20,7 @@ struct netd;
 const char *placement_rules_from_json(json_t *desc, struct app_rules *rules);
 
 /* Returns the node with this name if it may run applications. Otherwise fails `r` and returns 0. */
-uint32_t placement_find_eligible_node_by_name(struct netd *n, struct ctl_request *r, const char *name);
+uint32_t placement_find_eligible_node_or_reply_error(struct netd *n, struct ctl_request *r, const char *name);
 /*
  * Returns false after failing `r` if --nodes names anything else. Check only what a user has just entered:
  * the removal of a node must not prevent restarts and restores.
@@ -43,7 +43,7 @@ json_t *placement_rules_check_migration(struct netd *n, const char *app, uint32_
 /* Copies the rules of a local application to its supervisor, or back if the record has lost them. */
 void placement_rules_sync_with_supervisor(struct netd *n, const char *app);
 /* Appends a warning for `netctl status` for each application that breaks a rule on its node. */
-void placement_rules_list_violations(struct netd *n, json_t *problems);
+void placement_rules_append_violation_warnings(struct netd *n, json_t *problems);
 
 void placement_rules_register_command(struct netd *n);
 

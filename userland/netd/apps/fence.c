@@ -150,8 +150,8 @@ static const char *new_owner_name(struct netd *n, const char *name)
 	struct app_record v;
 	bool moves = tables_read_migration_record(&n->sets, name, &m, NULL),
 	     known = tables_read_app_record(&n->sets, name, &v, NULL);
-	uint32_t node = app_find_takeover_node(member_own_node_number(n->member), moves ? &m : NULL,
-					       known ? &v : NULL);
+	uint32_t node = app_find_node_that_took_over(member_own_node_number(n->member), moves ? &m : NULL,
+						     known ? &v : NULL);
 
 	return node ? member_node_name(n->member, node) : NULL;
 }
@@ -183,7 +183,7 @@ void fence_terminate_all_local_apps(struct netd *n)
 	fence.file.record->incarnation = 0;
 	fence.kill_at_ms = uv_now(n->loop) + GRACE_MS;
 	if (n->apps)
-		supervisors_for_each(n->apps->supervisors, n, discard);
+		supervisors_for_each_app_name(n->apps->supervisors, n, discard);
 }
 
 bool fence_app_is_being_terminated(const char *name)
@@ -258,7 +258,7 @@ int fence_subsystem_start(struct netd *n)
 	return 0;
 }
 
-void fence_on_netd_started(struct netd *n)
+void fence_apply_membership_at_startup(struct netd *n)
 {
 	struct fence_record *r = fence.file.record;
 

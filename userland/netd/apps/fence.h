@@ -16,7 +16,7 @@ struct netd;
 /* Call before the control socket exists, because ssi-fence recognizes an older netd by that socket. */
 int fence_subsystem_start(struct netd *n);
 /* Call once it is known whether this node belongs to a cluster. */
-void fence_on_netd_started(struct netd *n);
+void fence_apply_membership_at_startup(struct netd *n);
 void fence_subsystem_stop(void);
 
 /* The lease now expires at `expiry_ns` (CLOCK_MONOTONIC), or was given up if that is 0. */

@@ -36,7 +36,7 @@ static bool is_paused(struct supervisor *k)
 static void freeze_end(struct freeze *f, json_t *answer)
 {
 	if (f->call)
-		peer_call_answer(f->call, answer);
+		peer_call_send_reply(f->call, answer);
 	else
 		json_decref(answer);
 	free(f);
@@ -85,7 +85,7 @@ static void freeze_written(void *arg, int status, uint64_t index)
 					   "the application is no longer running on this node"));
 	else
 		freeze_end(f, answer_error(NULL, "cannot record the new state in the cluster: %s",
-					   answer_describe_failure(status, NULL)));
+					   rpc_reply_describe_failure(status, NULL)));
 }
 
 /*
@@ -122,7 +122,7 @@ static void freeze_done(void *arg, int status, json_t *ok, json_t *error)
 
 	if (status < 0)
 		freeze_end(f, answer_error(NULL, "the supervisor does not respond: %s",
-					   answer_describe_failure(status, NULL)));
+					   rpc_reply_describe_failure(status, NULL)));
 	else if (error)
 		freeze_end(f, json_incref(error));
 	else
@@ -157,7 +157,7 @@ static void begin_freeze(void *arg, uint32_t from, json_t *request, struct peer_
 
 	if (json_unpack(request, "{ss sb}", "app", &app, "frozen", &frozen) < 0 ||
 	    strlen(app) >= APP_NAME_MAX) {
-		peer_call_answer(call, answer_error(NULL, "malformed request"));
+		peer_call_send_reply(call, answer_error(NULL, "malformed request"));
 		return;
 	}
 	refused = freeze_refuse(n, app, &v);
@@ -166,7 +166,7 @@ static void begin_freeze(void *arg, uint32_t from, json_t *request, struct peer_
 		refused = freeze_answer(n, app, frozen, false);
 	f = refused ? NULL : calloc(1, sizeof(*f));
 	if (!f) {
-		peer_call_answer(call, refused ? refused : answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, refused ? refused : answer_error(NULL, "out of memory"));
 		return;
 	}
 	f->netd = n;
@@ -178,7 +178,7 @@ static void begin_freeze(void *arg, uint32_t from, json_t *request, struct peer_
 
 static void peer_freeze(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	app_await_start_then_handle(arg, from, request, call, begin_freeze);
+	app_await_start_then_handle_peer_request(arg, from, request, call, begin_freeze);
 }
 
 static void freeze_or_thaw(struct netd *n, struct ctl_request *r, json_t *args, bool frozen)
@@ -208,7 +208,7 @@ static void ctl_thaw(void *arg, struct ctl_request *r, json_t *args)
 	freeze_or_thaw(arg, r, args, false);
 }
 
-int freeze_commands_register(struct netd *n)
+int freeze_thaw_commands_register(struct netd *n)
 {
 	ctl_register_command(n->ctl, "freeze", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_freeze, n);
 	ctl_register_command(n->ctl, "thaw", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_thaw, n);

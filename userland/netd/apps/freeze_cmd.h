@@ -8,7 +8,7 @@
 
 struct netd;
 
-int freeze_commands_register(struct netd *n);
+int freeze_thaw_commands_register(struct netd *n);
 /* Update APP_FROZEN to match the state reported by the supervisor of the local application `name`. */
 void freeze_sync_state_from_supervisor(struct netd *n, const char *name);
 

@@ -33,7 +33,7 @@ static inline const struct kddm_object *queued_job_find_table_entry(struct netd 
 {
 	const struct queued_job_table_key key = queued_job_make_table_key(name);
 
-	return kddm_find(kddm_find_set_by_id(n->kddm, OBJECT_CONF), key.text, key.len);
+	return kddm_find_object(kddm_find_set_by_id(n->kddm, OBJECT_CONF), key.text, key.len);
 }
 
 #endif

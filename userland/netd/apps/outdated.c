@@ -132,7 +132,7 @@ static void on_scan_done(uv_work_t *work, int status)
 		if (l->needs_next_scan[i])
 			peer_outdated(l->netd, 0, NULL, l->calls[i]);
 		else
-			peer_call_answer(l->calls[i], json_incref(l->apps));
+			peer_call_send_reply(l->calls[i], json_incref(l->apps));
 	}
 	json_decref(l->apps);
 	free(l);
@@ -147,7 +147,7 @@ static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer
 	struct look *l;
 
 	if (is_known && has_all_local_apps(n, known.apps)) {
-		peer_call_answer(call, json_incref(known.apps));
+		peer_call_send_reply(call, json_incref(known.apps));
 		return;
 	}
 	if (current_scan && current_scan->n < CALLS_MAX) {
@@ -156,7 +156,7 @@ static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer
 		return;
 	}
 	if (current_scan) {
-		peer_call_answer(
+		peer_call_send_reply(
 			call,
 			answer_error(
 				"check that node for a hung file system",
@@ -165,7 +165,7 @@ static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer
 	}
 	l = calloc(1, sizeof(*l));
 	if (!l) {
-		peer_call_answer(call, answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
 		return;
 	}
 	l->work.data = l;

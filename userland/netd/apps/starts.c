@@ -90,7 +90,8 @@ static const char *restarts_key(char key[32], uint32_t node)
 	return key;
 }
 
-const char *apps_list_restarts_awaiting_resume(struct netd *n, uint32_t node, char names[APPS_WAITING_SIZE])
+const char *apps_list_restarts_awaiting_node_resume(struct netd *n, uint32_t node,
+						    char names[APPS_WAITING_SIZE])
 {
 	char key[32];
 
@@ -121,7 +122,7 @@ static void publish_restarts(struct netd *n)
 		if (s->restart && s->state == START_WAITS && len + strlen(s->name) + 2 < sizeof(names))
 			len += (size_t)snprintf(names + len, sizeof(names) - len, "%s%s", len ? ", " : "",
 						s->name);
-	if (!strcmp(names, apps_list_restarts_awaiting_resume(n, self, old) ?: ""))
+	if (!strcmp(names, apps_list_restarts_awaiting_node_resume(n, self, old) ?: ""))
 		return;
 	n->apps->publishing = true;
 	member_set_setting(n->member, restarts_key(key, self), len ? names : NO_RESTARTS,
@@ -154,11 +155,11 @@ static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 	struct start *s = arg;
 
 	if (status < 0 || error) {
-		apps_release_name(s->netd, s->name);
-		start_fail(s, CTL_FAILED, NULL, answer_describe_failure(status, error));
+		apps_release_name_claim(s->netd, s->name);
+		start_fail(s, CTL_FAILED, NULL, rpc_reply_describe_failure(status, error));
 		return;
 	}
-	s->value.modes = app_localhost_modes_from_hello(ok);
+	s->value.modes = app_localhost_modes_from_supervisor_hello(ok);
 	apps_publish_running_record(s->netd, s->name, &s->value, (uint32_t)field_int(ok, "pid"));
 	ctl_reply_ok(s->request,
 		     json_pack("[{ssss}]", "app", s->name, "node",
@@ -198,13 +199,13 @@ static void start_launch(void *arg, const char *data_node, json_t *error)
 	struct start *s = arg;
 
 	if (error) {
-		apps_release_name(s->netd, s->name);
+		apps_release_name_claim(s->netd, s->name);
 		start_fail(s, CTL_FAILED, field_string(error, "remedy"), field_text(error, "error"));
 		return;
 	}
 	if (data_node && !s->takes_data_node &&
 	    strcmp(data_node, supervisor_get_status(start_supervisor(s))->data_node) != 0) {
-		apps_release_name(s->netd, s->name);
+		apps_release_name_claim(s->netd, s->name);
 		start_fail(
 			s, CTL_FAILED, "start it with the current ssi-run",
 			"an ssi-run of an earlier release would use the wrong copy of the data directories");
@@ -236,7 +237,7 @@ static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct start *s = arg;
 
-	apps_set_outgoing_source_address(s->netd, start_supervisor(s), true);
+	apps_set_use_node_source_address(s->netd, start_supervisor(s), true);
 	if (status < 0 || error) {
 		on_start_reply(s, status, ok, error);
 		return;
@@ -258,8 +259,9 @@ static enum rules_verdict rules_verdict(struct start *s, uint64_t entry)
 {
 	struct netd *n = s->netd;
 	const struct supervisor *k = start_supervisor(s);
-	const char *data_node = data_dirs_find_current_node(n, s->name, supervisor_get_status_json(k))
-					?: supervisor_get_status(k)->data_node;
+	const char *data_node =
+		data_dirs_find_node_with_current_copy(n, s->name, supervisor_get_status_json(k))
+			?: supervisor_get_status(k)->data_node;
 
 	if (s->again)
 		return RULES_ALLOW;
@@ -361,7 +363,7 @@ static void restart_meets_name(struct start *s)
 	if (v.node != member_own_node_number(s->netd->member))
 		start_refuse(s, -EEXIST);
 	else if (v.state == APP_RUNNING)
-		apps_release_name(s->netd, s->name);
+		apps_release_name_claim(s->netd, s->name);
 }
 
 static void start_claimed(void *arg, const struct kddm_batch_result *result)
@@ -374,7 +376,7 @@ static void start_claimed(void *arg, const struct kddm_batch_result *result)
 	switch (start_step(s, app_start_event_from_claim_result(&c))) {
 	case START_PREPARES:
 		if (!is_standby(s) && rules_verdict(s, result->index) == RULES_NOT_APART) {
-			apps_release_name(s->netd, s->name);
+			apps_release_name_claim(s->netd, s->name);
 			start_forbid(s, RULES_NOT_APART);
 			break;
 		}
@@ -469,7 +471,8 @@ static struct start *start_find(struct netd *n, const char *name)
 	return s;
 }
 
-void pending_starts_fill_app_name_usage(struct netd *n, const char *name, struct app_name_usage *f)
+void pending_starts_fill_app_name_claim_state(struct netd *n, const char *name,
+					      struct app_name_claim_state *f)
 {
 	const struct start *s = start_find(n, name);
 	struct app_record v;
@@ -483,7 +486,7 @@ void pending_starts_fill_app_name_usage(struct netd *n, const char *name, struct
 		 (tables_read_app_record(&n->sets, name, &v, NULL) && v.since_ms == s->value.since_ms);
 }
 
-void pending_starts_on_name_granted(struct netd *n, const char *name)
+void pending_starts_on_app_name_granted(struct netd *n, const char *name)
 {
 	struct start *s = start_find(n, name);
 
@@ -497,7 +500,7 @@ void pending_starts_retry_standbys(struct netd *n)
 		next = s->next;
 		if (s->state != START_WAITS)
 			continue;
-		if (!kddm_find(n->sets.apps, s->name, strlen(s->name)))
+		if (!kddm_find_object(n->sets.apps, s->name, strlen(s->name)))
 			start_claim(s);
 		else if (s->restart)
 			restart_meets_name(s);
@@ -698,7 +701,7 @@ static void start_when_loaded(void *arg, struct ctl_request *r, json_t *args)
 		continue_start(e);
 }
 
-void pending_starts_init(struct netd *n)
+void pending_starts_init_and_register_command(struct netd *n)
 {
 	uv_timer_init(n->loop, &yield_timer);
 	uv_unref((uv_handle_t *)&yield_timer);

@@ -147,8 +147,8 @@ struct supervisor *supervisors_find_by_app_name(struct supervisors *ks, const ch
 	return k && (*k)->hello ? *k : NULL;
 }
 
-void supervisors_for_each(struct supervisors *ks, struct netd *n,
-			  void (*fn)(struct netd *n, const char *name))
+void supervisors_for_each_app_name(struct supervisors *ks, struct netd *n,
+				   void (*fn)(struct netd *n, const char *name))
 {
 	for (struct supervisor *k = LIST_FIRST(&ks->list), *next; k; k = next) {
 		next = LIST_NEXT(k, link);

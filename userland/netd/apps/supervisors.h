@@ -45,8 +45,8 @@ void supervisors_close_all_connections(struct supervisors *ks);
 int supervisors_connect_by_app_name(struct supervisors *ks, const char *name);
 struct supervisor *supervisors_find_by_app_name(struct supervisors *ks, const char *name);
 
-void supervisors_for_each(struct supervisors *ks, struct netd *n,
-			  void (*fn)(struct netd *n, const char *name));
+void supervisors_for_each_app_name(struct supervisors *ks, struct netd *n,
+				   void (*fn)(struct netd *n, const char *name));
 
 /*
  * Start a supervisor that waits for the images of an application. `desc` is the hello of the source's

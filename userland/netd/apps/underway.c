@@ -8,20 +8,20 @@
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/netd.h"
 
-static struct app_operation_entry *all;
+static struct app_operation_in_progress *all;
 
-void app_operation_register(struct app_operation_entry *u, enum underway_what what, const char *app)
+void app_operation_register(struct app_operation_in_progress *u, enum underway_what what, const char *app)
 {
 	u->what = what;
 	u->app = app;
 	u->next = all;
 	all = u;
-	state_losses_begin_collecting(app);
+	app_state_losses_begin_collecting(app);
 }
 
-void app_operation_unregister(struct app_operation_entry *u)
+void app_operation_unregister(struct app_operation_in_progress *u)
 {
-	struct app_operation_entry **p = &all;
+	struct app_operation_in_progress **p = &all;
 
 	while (*p && *p != u)
 		p = &(*p)->next;
@@ -31,7 +31,7 @@ void app_operation_unregister(struct app_operation_entry *u)
 
 bool app_operation_any_in_progress(unsigned int what)
 {
-	const struct app_operation_entry *u = all;
+	const struct app_operation_in_progress *u = all;
 
 	while (u && !(u->what & what))
 		u = u->next;
@@ -40,8 +40,8 @@ bool app_operation_any_in_progress(unsigned int what)
 
 bool app_operation_is_in_progress(struct netd *n, const char *app, unsigned int what)
 {
-	for (const struct app_operation_entry *u = all; u; u = u->next)
+	for (const struct app_operation_in_progress *u = all; u; u = u->next)
 		if (u->what & what && strcmp(u->app, app) == 0)
 			return true;
-	return what & UNDERWAY_MOVE && kddm_find(n->sets.moves, app, strlen(app));
+	return what & UNDERWAY_MOVE && kddm_find_object(n->sets.moves, app, strlen(app));
 }

@@ -19,15 +19,15 @@ enum underway_what {
 };
 
 /* Embedded in the operation's context. */
-struct app_operation_entry {
-	struct app_operation_entry *next;
+struct app_operation_in_progress {
+	struct app_operation_in_progress *next;
 	enum underway_what what;
 	const char *app; /* borrowed */
 };
 
-void app_operation_register(struct app_operation_entry *u, enum underway_what what, const char *app);
+void app_operation_register(struct app_operation_in_progress *u, enum underway_what what, const char *app);
 /* Does nothing if the operation is not registered. */
-void app_operation_unregister(struct app_operation_entry *u);
+void app_operation_unregister(struct app_operation_in_progress *u);
 
 /*
  * True if any operation in the mask `what` is in progress for `app`. A migration record counts too,

@@ -145,13 +145,13 @@ static void begin_checkpoint(void *arg, uint32_t from, json_t *request, struct p
 	if (json_unpack(request, "{ss ss sb s?i s?i}", "app", &app, "dir", &dir, "leave", &leave, "keep_s",
 			&keep_s, "versions", &versions) < 0 ||
 	    strlen(app) >= APP_NAME_MAX || strlen(dir) >= CHECKPOINT_DIR_MAX) {
-		peer_call_answer(call, answer_error(NULL, "malformed request"));
+		peer_call_send_reply(call, answer_error(NULL, "malformed request"));
 		return;
 	}
 	refused = check_preconditions(n, app);
 	c = refused ? NULL : calloc(1, sizeof(*c));
 	if (!c) {
-		peer_call_answer(call, refused ? refused : answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, refused ? refused : answer_error(NULL, "out of memory"));
 		return;
 	}
 	c->netd = n;
@@ -169,7 +169,7 @@ static void begin_checkpoint(void *arg, uint32_t from, json_t *request, struct p
 
 static void peer_checkpoint(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	app_await_start_then_handle(arg, from, request, call, begin_checkpoint);
+	app_await_start_then_handle_peer_request(arg, from, request, call, begin_checkpoint);
 }
 
 int checkpoint_start(struct netd *n)

@@ -131,8 +131,8 @@ static bool send_notice(void *arg)
 	checkpoint_set_state(c, CHECKPOINT_NOTIFIES);
 	if (field_int(c->checked, "notices") <= 0)
 		return false;
-	request = move_build_app_notice_request(c->netd, "saving", member_own_node_number(c->netd->member),
-						&ms);
+	request = move_build_app_advance_notice_request(c->netd, "saving",
+							member_own_node_number(c->netd->member), &ms);
 	return step_runner_call_supervisor(&c->steps, request, ms);
 }
 
@@ -143,7 +143,7 @@ static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 
 	loss_report(c->app, "repeat the checkpoint if the program must prepare for it",
 		    "cannot notify the application of the checkpoint: %s",
-		    answer_describe_failure(status, error));
+		    rpc_reply_describe_failure(status, error));
 	return STEP_CONTINUES;
 }
 

@@ -71,7 +71,7 @@ static int copy_program(void *arg)
 	char before[CHECKPOINT_DIR_MAX + 16];
 
 	snprintf(before, sizeof(before), "%s/%u", c->dir, c->number - 1);
-	c->copies = checkpoint_program_save_files(&c->program, c->images, before, &c->copied);
+	c->copies = checkpoint_binaries_save(&c->program, c->images, before, &c->copied);
 	return c->copies ? 0 : -errno;
 }
 

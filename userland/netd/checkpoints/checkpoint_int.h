@@ -19,7 +19,7 @@
 
 struct checkpoint_operation {
 	struct step_runner steps;
-	struct app_operation_entry underway;
+	struct app_operation_in_progress underway;
 	struct netd *netd;
 	struct peer_call *call;
 	char app[APP_NAME_MAX];

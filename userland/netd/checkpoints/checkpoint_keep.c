@@ -40,7 +40,7 @@ static bool hold_ports(void *arg)
 	datapath_hold_defer_release(n->datapath, c->app);
 	return step_runner_submit_table_batch(
 		&c->steps, b,
-		b ? move_batch_hold_ports(b, n, c->app, member_own_node_number(n->member)) : -ENOMEM);
+		b ? move_batch_put_ports_on_hold(b, n, c->app, member_own_node_number(n->member)) : -ENOMEM);
 }
 
 const struct operation_step checkpoint_hold = {.begin = hold_ports,
@@ -63,9 +63,8 @@ int checkpoint_count_connections_to_keep(struct checkpoint_operation *c)
 {
 	struct kddm_batch *b = kddm_batch_new(c->netd->kddm, false);
 
-	c->connections =
-		b ? datapath_silence_checkpointed_app_conns(c->netd->datapath, b, c->app, c->since_ms, 0)
-		  : -ENOMEM;
+	c->connections = b ? datapath_kept_conns_add_to_batch(c->netd->datapath, b, c->app, c->since_ms, 0)
+			   : -ENOMEM;
 	if (b)
 		kddm_batch_free(b);
 	return c->connections;
@@ -89,10 +88,10 @@ static bool reserve_connections(void *arg)
 	b = kddm_batch_new(n->kddm, true);
 	err = b ? move_batch_transfer_ports(b, n, c->app, member_own_node_number(n->member)) : -ENOMEM;
 	if (!err)
-		err = datapath_add_orphan_flow_exceptions(n->datapath, b, c->app);
+		err = datapath_add_orphan_conn_exceptions_to_batch(n->datapath, b, c->app);
 	if (err >= 0)
-		err = datapath_silence_checkpointed_app_conns(n->datapath, b, c->app, c->since_ms,
-							      c->since_ms + c->keep_s * 1000ULL);
+		err = datapath_kept_conns_add_to_batch(n->datapath, b, c->app, c->since_ms,
+						       c->since_ms + c->keep_s * 1000ULL);
 	if (err >= 0 && err != c->connections)
 		err = -EAGAIN;
 	return step_runner_submit_table_batch(&c->steps, b, err);
@@ -142,7 +141,8 @@ static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 	struct checkpoint_operation *c = arg;
 
 	loss_report(c->app, "they reopen when the cluster is available again",
-		    "the application's ports are still on hold: %s", answer_describe_failure(status, error));
+		    "the application's ports are still on hold: %s",
+		    rpc_reply_describe_failure(status, error));
 	return STEP_CONTINUES;
 }
 

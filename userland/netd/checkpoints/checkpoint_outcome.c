@@ -33,7 +33,7 @@ static void finish_checkpoint(struct checkpoint_operation *c, json_t *answer)
 	app_operation_unregister(&c->underway);
 	pause_watchdog_stop(&c->pause);
 	claims_schedule_app_port_recheck(c->netd->claims, c->app);
-	peer_call_answer(c->call, state_losses_finish_into_reply(c->app, answer));
+	peer_call_send_reply(c->call, app_state_losses_finish_and_add_to_reply(c->app, answer));
 	json_decref(c->checked);
 	json_decref(c->shared);
 	json_decref(c->about);
@@ -112,5 +112,5 @@ void checkpoint_on_step_failed(void *arg, const char *what, int status, json_t *
 					"%s: %s", what, c->overdue));
 	else
 		checkpoint_roll_back_and_fail(c, answer_error(field_string(error, "remedy"), "%s: %s", what,
-							      answer_describe_failure(status, error)));
+							      rpc_reply_describe_failure(status, error)));
 }

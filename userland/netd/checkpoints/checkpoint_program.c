@@ -67,8 +67,8 @@ static bool list(json_t *all, const struct program_file *f, size_t *bytes)
 	return true;
 }
 
-json_t *checkpoint_program_save_files(const struct program_files *files, const char *images,
-				      const char *before, uint64_t *bytes)
+json_t *checkpoint_binaries_save(const struct program_files *files, const char *images, const char *before,
+				 uint64_t *bytes)
 {
 	_close_ int to = open_dir(images, true), from = open_dir(before, false);
 	json_t *all = json_array();
@@ -113,7 +113,7 @@ static int store_file(int from, json_t *file)
 	return fd < 0 ? -errno : file_store_put(NETD_FILES_DIR, &f, fd);
 }
 
-int checkpoint_program_copy_files_to_store(const char *version, json_t *program, json_t *send,
+int checkpoint_binaries_copy_to_file_store(const char *version, json_t *program, json_t *send,
 					   const char **file)
 {
 	_close_ int from = open_dir(version, false);
@@ -132,7 +132,7 @@ int checkpoint_program_copy_files_to_store(const char *version, json_t *program,
 	return err;
 }
 
-json_t *checkpoint_program_list_required_files(json_t *program)
+json_t *checkpoint_binaries_list_required(json_t *program)
 {
 	json_t *list = json_is_array(program) ? json_array() : NULL, *f;
 	size_t i;
@@ -147,7 +147,7 @@ json_t *checkpoint_program_list_required_files(json_t *program)
 	return list;
 }
 
-json_t *checkpoint_program_map_relocated_files(json_t *program, json_t *there)
+json_t *checkpoint_binaries_map_changed_paths(json_t *program, json_t *there)
 {
 	json_t *names = json_object(), *f;
 	size_t i;

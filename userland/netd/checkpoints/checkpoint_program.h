@@ -20,20 +20,20 @@
  * Copy the files into the directory `images`. `before` is the path of the previous version, which need not
  * exist. Adds the bytes written to *bytes. Returns the manifest list, or NULL with errno set.
  */
-json_t *checkpoint_program_save_files(const struct program_files *files, const char *images,
-				      const char *before, uint64_t *bytes);
+json_t *checkpoint_binaries_save(const struct program_files *files, const char *images, const char *before,
+				 uint64_t *bytes);
 /*
- * checkpoint_program_list_required_files() converts a manifest's list for move_program_locate_files_on_target() and returns NULL if an
- * older manifest has none. checkpoint_program_map_relocated_files() returns {name: path} for the files that have a
+ * checkpoint_binaries_list_required() converts a manifest's list for move_program_locate_files_on_target() and returns NULL if an
+ * older manifest has none. checkpoint_binaries_map_changed_paths() returns {name: path} for the files that have a
  * different path on this node.
  */
-json_t *checkpoint_program_list_required_files(json_t *program);
-json_t *checkpoint_program_map_relocated_files(json_t *program, json_t *there);
+json_t *checkpoint_binaries_list_required(json_t *program);
+json_t *checkpoint_binaries_map_changed_paths(json_t *program, json_t *there);
 /*
  * Copy files from a checkpoint version into this node's file store. `send` holds their indexes in the list
  * `program`. Returns 0, or -errno with *file set to the failing path (borrowed from the list).
  */
-int checkpoint_program_copy_files_to_store(const char *version, json_t *program, json_t *send,
+int checkpoint_binaries_copy_to_file_store(const char *version, json_t *program, json_t *send,
 					   const char **file);
 
 #endif

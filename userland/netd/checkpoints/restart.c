@@ -82,7 +82,7 @@ static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_
 
 	if (!r || refused) {
 		free(r);
-		peer_call_answer(call, refused ?: answer_error(NULL, "malformed request"));
+		peer_call_send_reply(call, refused ?: answer_error(NULL, "malformed request"));
 		return;
 	}
 	r->netd = n;

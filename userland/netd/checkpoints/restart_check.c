@@ -116,18 +116,19 @@ static bool check(void *arg)
 {
 	struct restore_operation *r = arg;
 	json_t *m = r->dir.manifest;
-	json_t *program = checkpoint_program_list_required_files(json_object_get(m, "program"));
+	json_t *program = checkpoint_binaries_list_required(json_object_get(m, "program"));
 
 	if (supervisors_find_by_app_name(apps_get_supervisor_connections(r->netd->apps), r->app))
 		restore_roll_back_and_fail(r, answer_error("try again in a moment",
 							   "a supervisor with this name is still running"));
 	else
-		move_check_on_target(r->netd,
-				     &(struct move_requirements){.cpu = json_object_get(m, "cpu"),
-								 .files = json_object_get(m, "files"),
-								 .desc = json_object_get(m, "desc"),
-								 .program = program},
-				     on_check_done, r);
+		move_check_requirements_on_target(
+			r->netd,
+			&(struct move_requirements){.cpu = json_object_get(m, "cpu"),
+						    .files = json_object_get(m, "files"),
+						    .desc = json_object_get(m, "desc"),
+						    .program = program},
+			on_check_done, r);
 	json_decref(program);
 	return true;
 }
@@ -136,8 +137,8 @@ static bool checked(void *arg, json_t *refusals)
 {
 	struct restore_operation *r = arg;
 
-	data_dirs_check_migration_target(r->netd, r->app, json_object_get(r->dir.manifest, "desc"),
-					 member_own_node_name(r->netd->member), refusals);
+	data_dirs_append_migration_blockers(r->netd, r->app, json_object_get(r->dir.manifest, "desc"),
+					    member_own_node_name(r->netd->member), refusals);
 	if (!json_array_size(refusals))
 		return true;
 	restore_roll_back_and_fail(r, move_check_refusals_to_error(refusals, FOR_RESTORE));
@@ -152,7 +153,7 @@ static int load_program_files(void *arg)
 {
 	struct restore_operation *r = arg;
 	const char *file = "";
-	int err = checkpoint_program_copy_files_to_store(r->dir.from,
+	int err = checkpoint_binaries_copy_to_file_store(r->dir.from,
 							 json_object_get(r->dir.manifest, "program"),
 							 json_object_get(r->program, "send"), &file);
 
@@ -226,10 +227,10 @@ static bool renew(void *arg)
 	r->connections = (int)field_int(kept, "connections");
 	r->kept_since_ms = (uint64_t)field_int(kept, "since_ms");
 	r->kept_until_ms = r->kept_since_ms + (uint64_t)field_int(kept, "seconds") * 1000;
-	there = datapath_checkpoint_conns_renew(n->datapath, b, r->app, r->kept_since_ms,
-						datapath_unix_time_ms() + RENEW_MS);
+	there = datapath_kept_conns_renew_in_batch(n->datapath, b, r->app, r->kept_since_ms,
+						   datapath_unix_time_ms() + RENEW_MS);
 	if (there > 0 && there == r->connections &&
-	    datapath_checkpoint_ports_claim(n->datapath, b, r->app, r->kept_since_ms) == 0) {
+	    datapath_kept_conns_claim_ports_in_batch(n->datapath, b, r->app, r->kept_since_ms) == 0) {
 		r->renewed = there;
 		datapath_hold_defer_release(n->datapath, r->app); /* until the application runs */
 		return step_runner_submit_table_batch(&r->steps, b, 0);
@@ -275,7 +276,7 @@ static enum step_failure on_ports_wait_failed(void *arg, int status, json_t *err
 	struct restore_operation *r = arg;
 
 	r->error = answer_error("try again", "cannot take over the kept connections: %s",
-				answer_describe_failure(status, error));
+				rpc_reply_describe_failure(status, error));
 	return STEP_FAILS;
 }
 
@@ -295,7 +296,7 @@ static void describe(struct restore_operation *r, struct app_record *v)
 				 .origin = self,
 				 .state = APP_STARTING,
 				 .flags = APP_DETACHED,
-				 .modes = app_localhost_modes_from_hello(desc),
+				 .modes = app_localhost_modes_from_supervisor_hello(desc),
 				 .uid = (uint32_t)field_int(desc, "uid"),
 				 .since_ms = (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000};
 	placement_rules_from_json(desc, &v->rules);
@@ -356,7 +357,7 @@ static enum step_failure on_claim_failed(void *arg, int status, json_t *error)
 		   : status == -EEXIST
 			   ? answer_error("`netctl apps` shows its node", "%s is already running", r->app)
 			   : answer_error("see `netctl status`", "cannot claim the application name: %s",
-					  answer_describe_failure(status, error));
+					  rpc_reply_describe_failure(status, error));
 	return STEP_FAILS;
 }
 

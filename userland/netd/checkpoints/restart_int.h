@@ -18,7 +18,7 @@
 struct restore_operation {
 	struct step_runner steps;
 	struct restore_operation *next;
-	struct app_operation_entry underway; /* registered once the name is known */
+	struct app_operation_in_progress underway; /* registered once the name is known */
 	struct netd *netd;
 	unsigned int load_polls; /* waits for the VIP while the data path was loading */
 	struct peer_call *call;

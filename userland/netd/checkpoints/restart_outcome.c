@@ -51,7 +51,8 @@ static void finish_restore(struct restore_operation *r, json_t *answer)
 	app_operation_unregister(&r->underway);
 	pause_watchdog_stop(&r->pause);
 	claims_schedule_app_port_recheck(r->netd->claims, r->app);
-	peer_call_answer(r->call, r->underway.app ? state_losses_finish_into_reply(r->app, answer) : answer);
+	peer_call_send_reply(
+		r->call, r->underway.app ? app_state_losses_finish_and_add_to_reply(r->app, answer) : answer);
 	json_decref(r->dir.manifest);
 	json_decref(r->notes);
 	json_decref(r->program);
@@ -85,9 +86,10 @@ static void return_kept_connections(struct restore_operation *r)
 	struct netd *n = r->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, false);
 
-	if (b && datapath_checkpoint_conns_renew(n->datapath, b, r->app, r->kept_since_ms, r->kept_until_ms) +
-				 datapath_checkpoint_ports_release(n->datapath, b, r->app) >
-			 0)
+	if (b &&
+	    datapath_kept_conns_renew_in_batch(n->datapath, b, r->app, r->kept_since_ms, r->kept_until_ms) +
+			    datapath_kept_conns_release_ports_in_batch(n->datapath, b, r->app) >
+		    0)
 		kddm_batch_submit(b, NULL, NULL);
 	else if (b)
 		kddm_batch_free(b);
@@ -102,7 +104,7 @@ static void release_name(struct restore_operation *r)
 	if (k)
 		supervisor_send_request(k, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS,
 					supervisor_ignore_reply, NULL);
-	apps_release_name(r->netd, r->app);
+	apps_release_name_claim(r->netd, r->app);
 }
 
 void restore_roll_back_and_fail(struct restore_operation *r, json_t *error)
@@ -126,10 +128,11 @@ void restore_on_step_failed(void *arg, const char *what, int status, json_t *err
 	else if (what == restart_resume.what &&
 		 data_dirs_are_local(r->netd, r->app, json_object_get(r->dir.manifest, "desc")))
 		restore_roll_back_and_fail(
-			r, answer_error("the checkpoint's data is now the current copy, and `netctl data` "
-					"lists the copies that it has replaced",
-					"%s: %s", what,
-					*r->overdue ? r->overdue : answer_describe_failure(status, error)));
+			r,
+			answer_error("the checkpoint's data is now the current copy, and `netctl data` "
+				     "lists the copies that it has replaced",
+				     "%s: %s", what,
+				     *r->overdue ? r->overdue : rpc_reply_describe_failure(status, error)));
 	else if (*r->overdue)
 		restore_roll_back_and_fail(
 			r, answer_error("check the disk and what CRIU is waiting for, or raise the "
@@ -139,5 +142,5 @@ void restore_on_step_failed(void *arg, const char *what, int status, json_t *err
 	else
 		restore_roll_back_and_fail(
 			r, answer_error(remedy && *remedy ? remedy : "see `journalctl -u netd` on that node",
-					"%s: %s", what, answer_describe_failure(status, error)));
+					"%s: %s", what, rpc_reply_describe_failure(status, error)));
 }

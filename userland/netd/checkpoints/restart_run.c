@@ -95,17 +95,16 @@ static void on_pause_timeout(void *arg, const char *why)
 static bool load(void *arg)
 {
 	struct restore_operation *r = arg;
-	json_t *request = move_build_image_dir_request("load", r->app);
+	json_t *request = move_build_request_with_image_dir("load", r->app);
 
 	r->pause = pause_watchdog_start(r->netd, r->app, FREEZE_FOR_RESTART, field_string(request, "dir"),
 					on_pause_timeout, r);
 	pause_watchdog_set_wait_condition(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
 					  "%s has been read", r->dir.from);
 	json_object_set_new(request, "from", json_string(r->dir.from));
-	json_object_set_new(
-		request, "program",
-		checkpoint_program_map_relocated_files(json_object_get(r->dir.manifest, "program"),
-						       json_object_get(r->program, "there")));
+	json_object_set_new(request, "program",
+			    checkpoint_binaries_map_changed_paths(json_object_get(r->dir.manifest, "program"),
+								  json_object_get(r->program, "there")));
 	return step_runner_call_supervisor(&r->steps, request, MOVE_ROUND_MS);
 }
 
@@ -125,11 +124,11 @@ const struct operation_step restart_load = {
 static bool restore(void *arg)
 {
 	struct restore_operation *r = arg;
-	json_t *request = move_build_image_dir_request("restore", r->app);
+	json_t *request = move_build_request_with_image_dir("restore", r->app);
 
 	json_object_set_new(request, "connect", json_boolean(r->renewed));
 	json_object_set_new(request, "data_recorded",
-			    json_boolean(data_dirs_have_incoming_copy(r->netd, r->app)));
+			    json_boolean(data_dirs_have_incoming_local_copy(r->netd, r->app)));
 	json_object_set_new(request, "criu", json_string(r->netd->conf.criu));
 	pause_watchdog_set_wait_condition(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
 					  "CRIU has restored the application");
@@ -208,7 +207,7 @@ static bool release(void *arg)
 		return false;
 	b = kddm_batch_new(n->kddm, false);
 	if (b && move_batch_transfer_ports(b, n, r->app, member_own_node_number(n->member)) == 0 &&
-	    datapath_checkpoint_conns_remove(n->datapath, b, r->app, r->kept_since_ms) >= 0) {
+	    datapath_kept_conns_remove_in_batch(n->datapath, b, r->app, r->kept_since_ms) >= 0) {
 		kddm_batch_submit(b, released, r);
 		return true;
 	}
@@ -220,7 +219,8 @@ static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 	struct restore_operation *r = arg;
 
 	loss_report(r->app, "they resume when the cluster is available again",
-		    "the restored connections are still on hold: %s", answer_describe_failure(status, error));
+		    "the restored connections are still on hold: %s",
+		    rpc_reply_describe_failure(status, error));
 	return STEP_CONTINUES;
 }
 

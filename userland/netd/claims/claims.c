@@ -61,7 +61,7 @@ static bool add_key(struct port_claims_subsystem *c, struct claims_port_key_list
 static void mark(struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
 	if (add_key(c, &c->dirty, k))
-		claims_schedule_update(c, 0);
+		claims_schedule_reconcile(c, 0);
 }
 
 /*
@@ -102,7 +102,8 @@ bool claims_socket_covers_port(const struct port_claims_subsystem *c, const stru
 	return claims_decide_socket_covers_port(s, k, v ? &addr : NULL, self_of(c));
 }
 
-void claims_on_socket_changed(struct port_claims_subsystem *c, const struct claims_listening_socket *s)
+void claims_mark_socket_ports_for_reconcile(struct port_claims_subsystem *c,
+					    const struct claims_listening_socket *s)
 {
 	struct port_claim_key k = {.proto = s->proto, .port = s->port};
 
@@ -124,7 +125,7 @@ static void mark_all(struct port_claims_subsystem *c)
 	struct claims_listening_socket *s;
 	int i;
 
-	claims_for_each(c, i, s) claims_on_socket_changed(c, s);
+	claims_for_each(c, i, s) claims_mark_socket_ports_for_reconcile(c, s);
 	/*
 	 * A claim without an owner may be pinned to this node and have lost its owner when the node failed.
 	 */
@@ -193,7 +194,7 @@ static bool is_unreplaced(const struct port_claims_subsystem *c, const struct po
 	    llabs(realtime_ms() - (int64_t)a.moved_ms) > HANDOVER_MS)
 		return false;
 	theirs.node = a.node;
-	obj = kddm_find(c->netd->sets.ports, &theirs, sizeof(theirs));
+	obj = kddm_find_object(c->netd->sets.ports, &theirs, sizeof(theirs));
 	if (obj)
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	return strcmp(v.app, app);
@@ -245,7 +246,7 @@ static bool exceeds_group_limit(const struct port_claims_subsystem *c, const str
 int claims_check_socket_may_use_port(struct port_claims_subsystem *c, const struct port_claim_key *k,
 				     const struct claims_listening_socket *s)
 {
-	const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
+	const struct kddm_object *obj = kddm_find_object(c->netd->sets.ports, k, sizeof(*k));
 	struct port_claim_decision_input p = port_of(c, k, obj, s);
 	int rc;
 
@@ -307,7 +308,7 @@ static int take(struct port_claims_subsystem *c, struct kddm_batch *b, const str
 		struct claims_listening_socket *s)
 {
 	struct port_claim_record v = {.since_ms = realtime_ms()};
-	int rc = claims_request_port_from_lessee(c, k);
+	int rc = claims_check_or_request_leased_port(c, k);
 
 	if (rc == EADDRINUSE)
 		lost_race(c, k, NULL);
@@ -320,7 +321,7 @@ static int take(struct port_claims_subsystem *c, struct kddm_batch *b, const str
 	if (k->node)
 		claims_lb_fill_weight_and_flags(c, &v);
 	else
-		datapath_port_open_on_claim_submit(c->netd->datapath, k, v.app);
+		datapath_port_delay_open_on_claim_submit(c->netd->datapath, k, v.app);
 	return kddm_put_and_take_ownership(b, c->netd->sets.ports, k, sizeof(*k), &v, sizeof(v), KDDM_ABSENT,
 					   self_of(c));
 }
@@ -374,13 +375,13 @@ static int end(struct port_claims_subsystem *c, struct kddm_batch *b, const stru
 		schedule_recheck(c, obj->key);
 		return keep(c, b, obj, p);
 	}
-	return claims_release_source_port(c, b, obj, p->claim.app);
+	return claims_add_source_port_release_to_batch(c, b, obj, p->claim.app);
 }
 
 static int reconcile_key(struct port_claims_subsystem *c, struct kddm_batch *b,
 			 const struct port_claim_key *k)
 {
-	const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
+	const struct kddm_object *obj = kddm_find_object(c->netd->sets.ports, k, sizeof(*k));
 	struct port_claim_record v = {};
 	struct claims_listening_socket *s;
 	struct port_claim_decision_input p;
@@ -423,7 +424,8 @@ static int reconcile_key(struct port_claims_subsystem *c, struct kddm_batch *b,
 	return 1;
 }
 
-int claims_release_all_app_ports(struct port_claims_subsystem *c, struct kddm_batch *b, const char *app)
+int claims_add_app_port_releases_to_batch(struct port_claims_subsystem *c, struct kddm_batch *b,
+					  const char *app)
 {
 	const struct kddm_object *obj;
 	struct port_claim_record v;
@@ -439,7 +441,7 @@ int claims_release_all_app_ports(struct port_claims_subsystem *c, struct kddm_ba
 		    v.flags & (PORT_PINNED | PORT_SOURCE) ||
 		    (k->vip != PORT_VIP_LOCAL && claims_source_port_has_open_conn(c, k)))
 			continue;
-		err = claims_release_source_port(c, b, obj, app);
+		err = claims_add_source_port_release_to_batch(c, b, obj, app);
 	}
 	return err == -E2BIG ? 0 : err; /* the remaining claims are removed with their sockets */
 }
@@ -460,7 +462,7 @@ static void committed(void *arg, const struct kddm_batch_result *res)
 	c->busy = (struct claims_port_key_list){};
 	c->submitting = false;
 	for (size_t i = 0; i < busy.n && !c->stopped; i++)
-		datapath_port_open_on_claim_result(c->netd->datapath, &busy.key[i]);
+		datapath_port_end_open_delay_unless_waiting(c->netd->datapath, &busy.key[i]);
 	if (res->status && res->status != -ENOTCONN)
 		wait = RETRY_MS;
 	/* After -ENOTCONN, all keys are marked again when this node rejoins the cluster. */
@@ -468,7 +470,7 @@ static void committed(void *arg, const struct kddm_batch_result *res)
 		mark(c, &busy.key[i]);
 	free(busy.key);
 	if (c->dirty.n)
-		claims_schedule_update(c, wait);
+		claims_schedule_reconcile(c, wait);
 	if (!c->stopped)
 		claims_bind_requests_answer_pending(c);
 	put(c);
@@ -479,7 +481,7 @@ static bool needs_dump(struct port_claims_subsystem *c)
 {
 	for (size_t i = 0; i < c->dirty.n; i++) {
 		const struct port_claim_key *k = &c->dirty.key[i];
-		const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
+		const struct kddm_object *obj = kddm_find_object(c->netd->sets.ports, k, sizeof(*k));
 		const struct claims_listening_socket *s = sock_for(c, k, 0);
 		const bool ours = obj && obj->owner == self_of(c);
 
@@ -501,7 +503,7 @@ static void refresh_sockets(struct port_claims_subsystem *c)
 	c->unresolved = false;
 	c->rescan = c->unread;
 	if (c->unread)
-		claims_schedule_update(c, UNREAD_MS);
+		claims_schedule_reconcile(c, UNREAD_MS);
 	if (all)
 		mark_all(c);
 }
@@ -528,7 +530,7 @@ static void submit(struct port_claims_subsystem *c)
 		return;
 	b = kddm_batch_new(c->netd->kddm, false);
 	if (!b) {
-		claims_schedule_update(c, RETRY_MS);
+		claims_schedule_reconcile(c, RETRY_MS);
 		return;
 	}
 	take_batch(c);
@@ -558,19 +560,19 @@ static void on_reconcile_timer(uv_timer_t *timer)
 	struct port_claims_subsystem *c = timer->data;
 
 	if (claims_mark_source_ports_for_recheck(c, mark))
-		claims_schedule_update(c, OUTGOING_POLL_MS);
+		claims_schedule_reconcile(c, OUTGOING_POLL_MS);
 	mark_rechecks(c);
 	refresh_sockets(c);
 	submit(c);
 	claims_reuseport_sync_to_bpf(c);
 	if (c->left.n)
-		claims_schedule_update(c, (unsigned int)(c->left_at - uv_now(timer->loop)) + 1);
+		claims_schedule_reconcile(c, (unsigned int)(c->left_at - uv_now(timer->loop)) + 1);
 	claims_bind_requests_answer_pending(c);
 	if (c->unresolved && c->submitting)
-		claims_schedule_update(c, RETRY_MS);
+		claims_schedule_reconcile(c, RETRY_MS);
 }
 
-void claims_schedule_update(struct port_claims_subsystem *c, unsigned int ms)
+void claims_schedule_reconcile(struct port_claims_subsystem *c, unsigned int ms)
 {
 	if (!c->stopped && (!uv_is_active((uv_handle_t *)&c->soon) || ms < uv_timer_get_due_in(&c->soon)))
 		uv_timer_start(&c->soon, on_reconcile_timer, ms, 0);
@@ -587,7 +589,7 @@ static void hook_burst_done(void *arg)
 	struct port_claims_subsystem *c = arg;
 
 	if (c->dirty.n || c->unresolved)
-		claims_schedule_update(c, 0);
+		claims_schedule_reconcile(c, 0);
 }
 
 static void hook_lost(void *arg)
@@ -596,7 +598,7 @@ static void hook_lost(void *arg)
 
 	log_notice("socket events were lost: rescanning all sockets");
 	c->rescan = true;
-	claims_schedule_update(c, 0);
+	claims_schedule_reconcile(c, 0);
 }
 
 static const struct sockevents_ops sockevents_ops = {
@@ -632,7 +634,7 @@ void claims_resync_with_kernel_sockets(struct port_claims_subsystem *c)
 				strerror(-err));
 	}
 	c->rescan = true;
-	claims_schedule_update(c, 0);
+	claims_schedule_reconcile(c, 0);
 	claims_lb_schedule_hash_ring_update(c); /* changes made before the data path was ready were skipped */
 }
 
@@ -680,7 +682,7 @@ static void any_reset(void *arg)
 	struct port_claims_subsystem *c = arg;
 
 	c->rescan = true;
-	claims_schedule_update(c, 0);
+	claims_schedule_reconcile(c, 0);
 }
 
 static const struct kddm_observer_ops port_linker = {
@@ -699,7 +701,7 @@ void claims_schedule_app_port_recheck(struct port_claims_subsystem *c, const cha
 
 	if (!c)
 		return;
-	claims_for_each(c, i, s) if (!strcmp(s->app, app)) claims_on_socket_changed(c, s);
+	claims_for_each(c, i, s) if (!strcmp(s->app, app)) claims_mark_socket_ports_for_reconcile(c, s);
 	kddm_for_each(c->netd->sets.ports, obj)
 	{
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
@@ -708,7 +710,7 @@ void claims_schedule_app_port_recheck(struct port_claims_subsystem *c, const cha
 	}
 }
 
-uint16_t claims_find_node_pinned_port(struct port_claims_subsystem *c, const char *app, bool *udp)
+uint16_t claims_find_app_port_pinned_to_own_node(struct port_claims_subsystem *c, const char *app, bool *udp)
 {
 	const struct kddm_object *obj;
 	struct claims_listening_socket *s;
@@ -803,7 +805,7 @@ int claims_subsystem_start(struct netd *n, const struct port_claims_callbacks *e
 	if (!err)
 		err = kddm_add_observer(n->sets.vips, &vip_linker, c);
 	claims_register_port_commands(c);
-	return err ?: claims_port_loans_init(c) ?: claims_lb_hash_rings_init(c) ?: claims_lb_register_bpf_sync_handler(c);
+	return err ?: claims_lessee_requests_init(c) ?: claims_lb_hash_rings_init(c) ?: claims_register_bpf_in_sync_query_handler(c);
 }
 
 static void on_closed(uv_handle_t *handle)
@@ -822,7 +824,7 @@ void claims_subsystem_stop(struct netd *n)
 	sockevents_close(c->sockevents);
 	c->sockevents = NULL;
 	claims_bind_requests_close_channel(c, false);
-	claims_port_loans_cleanup(c);
+	claims_lessee_requests_cleanup(c);
 	claims_lb_hash_rings_cleanup(c);
 	claims_socket_table_clear(c);
 	free(c->dirty.key);

@@ -54,13 +54,13 @@ struct ipaddr claims_get_listener_bind_address(uint8_t family, const struct port
  * those ports. Returns 0 or -errno. For -EADDRINUSE and -EAGAIN (retry shortly), `why` receives an
  * explanation.
  */
-int claims_hold_app_source_ports(struct port_claims_subsystem *c, struct kddm_batch *b, const char *app,
-				 uint32_t dst, char *why, size_t size);
+int claims_add_source_port_holds_to_batch(struct port_claims_subsystem *c, struct kddm_batch *b,
+					  const char *app, uint32_t dst, char *why, size_t size);
 /*
  * Returns a port that the application listens on and that the operator pinned to this node, or 0 if there
  * is none.
  */
-uint16_t claims_find_node_pinned_port(struct port_claims_subsystem *c, const char *app, bool *udp);
+uint16_t claims_find_app_port_pinned_to_own_node(struct port_claims_subsystem *c, const char *app, bool *udp);
 /*
  * Returns true, with an explanation in `why`, if the application attached its own reuseport BPF program
  * (SO_ATTACH_REUSEPORT_*). CRIU cannot preserve such a program.
@@ -72,18 +72,20 @@ bool claims_app_has_reuseport_bpf_prog(struct port_claims_subsystem *c, const ch
 	"socket "                                                                                       \
 	"after a migration anyway"
 /*
- * Adds flow exceptions for connections that other processes opened since claims_hold_app_source_ports(). Returns
+ * Adds flow exceptions for connections that other processes opened since claims_add_source_port_holds_to_batch(). Returns
  * the number added or -errno.
  */
-int claims_add_new_flow_exceptions(struct port_claims_subsystem *c, struct kddm_batch *b, const char *app);
-/* Returns true if the application has connections or sockets that claims_hold_app_source_ports() did not cover. */
+int claims_add_new_flow_exceptions_to_batch(struct port_claims_subsystem *c, struct kddm_batch *b,
+					    const char *app);
+/* Returns true if the application has connections or sockets that claims_add_source_port_holds_to_batch() did not cover. */
 bool claims_app_has_unheld_source_ports(struct port_claims_subsystem *c, const char *app);
 
 /*
  * Adds the removal of an exited application's claims to the batch that frees its name, so that a successor
  * with that name on another node finds the ports free. Returns 0 or -errno.
  */
-int claims_release_all_app_ports(struct port_claims_subsystem *c, struct kddm_batch *b, const char *app);
+int claims_add_app_port_releases_to_batch(struct port_claims_subsystem *c, struct kddm_batch *b,
+					  const char *app);
 
 /*
  * Schedules a comparison of the application's claims with its sockets. Call this after a checkpoint or

@@ -165,7 +165,7 @@ static void handle_claim_request(struct claims_asks *a, struct notice *n)
 	ask->cookie = n->sock.cookie;
 	ask->next = a->all;
 	a->all = ask;
-	claims_schedule_update(c, 0);
+	claims_schedule_reconcile(c, 0);
 }
 
 static void handle_request_ended(struct claims_asks *a, const struct notice *n)

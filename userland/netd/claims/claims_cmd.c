@@ -139,7 +139,7 @@ static void add_lessee(void *arg, const struct member_node_status *node)
 
 	if (l->node && l->node != number)
 		return;
-	ranges = ephemeral_ports_format_node_ranges(l->n->datapath, number, l->port);
+	ranges = ephemeral_ports_format_leased_ranges(l->n->datapath, number, l->port);
 	if (!ranges)
 		return;
 	o = json_pack("{ss,sn,ss,si,ss,ss,si,ss,ss,si,si,sn,ss}", "proto", "any", "vip", "addr", "", "port",
@@ -218,7 +218,8 @@ static json_t *pin_result(const struct pin *p)
 	json_t *list = json_array();
 
 	for (size_t i = 0; i < p->n; i++) {
-		const struct kddm_object *obj = kddm_find(n->sets.ports, &p->key[i], sizeof(p->key[i]));
+		const struct kddm_object *obj =
+			kddm_find_object(n->sets.ports, &p->key[i], sizeof(p->key[i]));
 		json_t *o = obj ? claims_port_claim_to_json(n, obj)
 				: json_pack("{so,si,ss}", "vip", vip_text(n, p->key[i].vip), "port",
 					    p->key[i].port, "proto",
@@ -311,7 +312,7 @@ static bool pin_keys(struct pin *p)
 static int pin_conflict(struct pin *p, const struct port_claim_key *k)
 {
 	const struct kddm_object *obj = claims_lb_find_conflicting_claim(p->c, k, p->node)
-						?: kddm_find(p->c->netd->sets.ports, k, sizeof(*k));
+						?: kddm_find_object(p->c->netd->sets.ports, k, sizeof(*k));
 	const char *full = obj ? NULL : claims_lb_describe_exceeded_limit(p->c, k);
 	struct port_claim_record v;
 
@@ -347,7 +348,7 @@ static int pin_conflict(struct pin *p, const struct port_claim_key *k)
  */
 static int pin_remove(struct pin *p, struct kddm_batch *b, const struct port_claim_key *k)
 {
-	const struct kddm_object *obj = kddm_find(p->c->netd->sets.ports, k, sizeof(*k));
+	const struct kddm_object *obj = kddm_find_object(p->c->netd->sets.ports, k, sizeof(*k));
 	struct port_claim_record v;
 
 	if (!obj)
@@ -408,8 +409,8 @@ static uint32_t lessee_to_ask(const struct pin *p, unsigned int port)
 
 	for (size_t i = 0; i < p->n && lessee && lessee != p->node; i++)
 		if (p->key[i].port == port &&
-		    !kddm_find(p->c->netd->sets.ports, &p->key[i], sizeof(p->key[i])) &&
-		    !claims_port_has_backend(p->c, &p->key[i]))
+		    !kddm_find_object(p->c->netd->sets.ports, &p->key[i], sizeof(p->key[i])) &&
+		    !claims_lb_port_has_backend(p->c, &p->key[i]))
 			return lessee;
 	return 0;
 }
@@ -480,7 +481,7 @@ static bool exceeds_group_limit(const struct pin *p)
 	size_t more = 0;
 
 	for (size_t i = 0; i < p->n; i++)
-		more += !claims_port_has_backend(p->c, &p->key[i]);
+		more += !claims_lb_port_has_backend(p->c, &p->key[i]);
 	return more && claims_lb_count_ports(p->c) + more > DIP_GROUPS;
 }
 
@@ -498,7 +499,7 @@ static bool all_pinned(struct pin *p)
 {
 	for (size_t i = 0; i < p->n; i++) {
 		const struct kddm_object *obj =
-			kddm_find(p->c->netd->sets.ports, &p->key[i], sizeof(p->key[i]));
+			kddm_find_object(p->c->netd->sets.ports, &p->key[i], sizeof(p->key[i]));
 		struct port_claim_record v;
 
 		if (!obj)
@@ -567,7 +568,7 @@ static bool pin_prepare(struct pin *p, json_t *args)
 static bool has_backends(const struct pin *p)
 {
 	for (size_t i = 0; i < p->n; i++)
-		if (!kddm_find(p->c->netd->sets.ports, &p->key[i], sizeof(p->key[i])))
+		if (!kddm_find_object(p->c->netd->sets.ports, &p->key[i], sizeof(p->key[i])))
 			return false;
 	return true;
 }

@@ -136,7 +136,7 @@ static void ring_new(struct port_ring *r, const struct members *m)
 static int ring_write(struct claims_groups *g, struct kddm_batch *b, const struct port_claim_key *k)
 {
 	struct kddm_set *ports = netd_of(g)->sets.ports;
-	const struct kddm_object *obj = kddm_find(ports, k, sizeof(*k));
+	const struct kddm_object *obj = kddm_find_object(ports, k, sizeof(*k));
 	struct members m = {};
 	struct port_ring r;
 	uint16_t first;
@@ -219,7 +219,8 @@ bool claims_lb_hash_ring_is_installed(const struct port_claims_subsystem *c, con
 	struct port_claim_key whole = *k;
 
 	whole.node = 0;
-	return kddm_find(c->netd->sets.ports, &whole, sizeof(whole)) && c->groups->made <= c->groups->open;
+	return kddm_find_object(c->netd->sets.ports, &whole, sizeof(whole)) &&
+	       c->groups->made <= c->groups->open;
 }
 
 /* ---- advancing a ring change once all nodes have applied the previous step ---- */
@@ -321,7 +322,7 @@ static void mark_used_bucket(void *arg, const struct sockdiag_sock *s)
 {
 	struct holds *h = arg;
 	struct dip_flow f = {};
-	struct pinned_tcp_flow_key k;
+	struct tcp_flow_exception_key k;
 
 	if (!datapath_flow_key_from_socket(h->netd->datapath, s, &k) || k.vip != h->port.vip ||
 	    k.lport != h->port.port)
@@ -336,7 +337,7 @@ static int forget_fill(void *arg, struct kddm_batch *b)
 {
 	struct holds *h = arg;
 	struct netd *n = h->netd;
-	const struct kddm_object *obj = kddm_find(n->sets.ports, &h->port, sizeof(h->port));
+	const struct kddm_object *obj = kddm_find_object(n->sets.ports, &h->port, sizeof(h->port));
 
 	/* If the ring has changed since the scan, leave it to the next scan. */
 	if (!obj || obj->version != h->version ||
@@ -392,7 +393,7 @@ static bool backend_is_local(struct netd *n, const struct kddm_object *ring, int
 	if (r->node[place] != self)
 		return false;
 	k.node = r->member[place];
-	claim = kddm_find(n->sets.ports, &k, sizeof(k));
+	claim = kddm_find_object(n->sets.ports, &k, sizeof(k));
 	if (!claim)
 		return true;
 	tables_copy_value_zero_padded(claim, &v, sizeof(v));

@@ -39,7 +39,7 @@
 
 /* A TCP connection on a VIP. */
 struct claims_vip_tcp_connection {
-	struct pinned_tcp_flow_key key;
+	struct tcp_flow_exception_key key;
 	uint64_t cgroup;
 	bool held; /* a process has the socket open */
 };
@@ -113,8 +113,9 @@ bool claims_netd_is_in_nested_pid_ns(void);
 void claims_resolve_socket_owners(struct port_claims_subsystem *c);
 
 /* claims.c */
-void claims_on_socket_changed(struct port_claims_subsystem *c, const struct claims_listening_socket *s);
-void claims_schedule_update(struct port_claims_subsystem *c, unsigned int ms);
+void claims_mark_socket_ports_for_reconcile(struct port_claims_subsystem *c,
+					    const struct claims_listening_socket *s);
+void claims_schedule_reconcile(struct port_claims_subsystem *c, unsigned int ms);
 bool claims_socket_covers_port(const struct port_claims_subsystem *c, const struct claims_listening_socket *s,
 			       const struct port_claim_key *k);
 
@@ -131,8 +132,8 @@ bool claims_source_port_has_open_conn(struct port_claims_subsystem *c, const str
  * Adds the removal of a claim to the batch, with flow exceptions for connections that are still closing.
  * Returns 0 or -errno.
  */
-int claims_release_source_port(struct port_claims_subsystem *c, struct kddm_batch *b,
-			       const struct kddm_object *port, const char *app);
+int claims_add_source_port_release_to_batch(struct port_claims_subsystem *c, struct kddm_batch *b,
+					    const struct kddm_object *port, const char *app);
 /*
  * For a source port that other processes also use, adds flow exceptions for its connections, or sets
  * PORT_TOLD once all have one. Returns the number of changes or -errno.
@@ -155,14 +156,14 @@ void claims_bind_requests_close_channel(struct port_claims_subsystem *c,
 void claims_bind_requests_answer_pending(struct port_claims_subsystem *c);
 
 /* claims_lent.c */
-int claims_port_loans_init(struct port_claims_subsystem *c);
-void claims_port_loans_cleanup(struct port_claims_subsystem *c);
+int claims_lessee_requests_init(struct port_claims_subsystem *c);
+void claims_lessee_requests_cleanup(struct port_claims_subsystem *c);
 /*
  * Checks whether an unclaimed port may be claimed. Returns 0 if so, EADDRINUSE if the leasing node has an
  * outgoing connection on it, or EINPROGRESS while that node is being asked; the port's sockets are
  * rechecked after its reply.
  */
-int claims_request_port_from_lessee(struct port_claims_subsystem *c, const struct port_claim_key *k);
+int claims_check_or_request_leased_port(struct port_claims_subsystem *c, const struct port_claim_key *k);
 /*
  * Asks `lessee` to release the ports `first` to `last`, all or none. The reply is {"given": true} on
  * success; otherwise "used" may name a port in use. The caller must claim the ports within
@@ -201,10 +202,10 @@ int claims_lb_backend_client_percent(struct netd *n, const struct kddm_object *p
 const struct kddm_object *claims_lb_find_conflicting_claim(const struct port_claims_subsystem *c,
 							   const struct port_claim_key *k, uint32_t node);
 /* Given a backend's key, returns true if the port already has a backend. */
-bool claims_port_has_backend(const struct port_claims_subsystem *c, const struct port_claim_key *k);
+bool claims_lb_port_has_backend(const struct port_claims_subsystem *c, const struct port_claim_key *k);
 
 /* claims_share.c */
-int claims_lb_register_bpf_sync_handler(struct port_claims_subsystem *c);
+int claims_register_bpf_in_sync_query_handler(struct port_claims_subsystem *c);
 /*
  * Asks all nodes whether their BPF tables match the replicated state. The callback receives the name of a
  * node that is out of date or did not respond, or NULL.

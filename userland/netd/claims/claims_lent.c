@@ -31,10 +31,10 @@
 
 struct claims_lent {
 	struct claims_lent *next;
-	struct port_claims_subsystem *c; /* NULL after claims_port_loans_cleanup() */
+	struct port_claims_subsystem *c; /* NULL after claims_lessee_requests_cleanup() */
 	uint16_t port;
 	uint8_t proto;
-	struct leased_port_loan_request loan; /* times are uv_now() values */
+	struct claims_lessee_request loan; /* times are uv_now() values */
 };
 
 /* ---- requesting node ---- */
@@ -43,7 +43,7 @@ static struct claims_lent **lent_at(struct port_claims_subsystem *c, const struc
 	struct claims_lent **at = &c->lent, *l;
 
 	while ((l = *at) && (l->port != k->port || l->proto != k->proto)) {
-		if (claims_port_loan_has_expired(&l->loan, uv_now(c->netd->loop))) {
+		if (claims_lessee_request_has_expired(&l->loan, uv_now(c->netd->loop))) {
 			*at = l->next;
 			free(l);
 		} else {
@@ -73,13 +73,14 @@ static void on_reply(void *arg, int status, json_t *answer)
 		free(l);
 		return;
 	}
-	claims_port_loan_record_reply(&l->loan, status, field_true(answer, "given"), uv_now(c->netd->loop));
+	claims_lessee_request_record_reply(&l->loan, status, field_true(answer, "given"),
+					   uv_now(c->netd->loop));
 	if (status)
 		return;
 	for (s = c->by_port[l->port % CLAIMS_CHAINS]; s; s = s->next_port)
 		if (s->port == l->port && s->proto == l->proto)
-			claims_on_socket_changed(c, s);
-	claims_schedule_update(c, 0);
+			claims_mark_socket_ports_for_reconcile(c, s);
+	claims_schedule_reconcile(c, 0);
 }
 
 static void ask(struct port_claims_subsystem *c, struct claims_lent **at, const struct port_claim_key *k,
@@ -109,7 +110,7 @@ void claims_ask_lessee_to_release_ports(struct port_claims_subsystem *c, uint32_
 	json_decref(request);
 }
 
-int claims_request_port_from_lessee(struct port_claims_subsystem *c, const struct port_claim_key *k)
+int claims_check_or_request_leased_port(struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
 	uint32_t lessee =
 		k->vip == PORT_VIP_LOCAL ? 0 : ephemeral_ports_find_lease_holder(c->netd->datapath, k->port);
@@ -117,7 +118,8 @@ int claims_request_port_from_lessee(struct port_claims_subsystem *c, const struc
 	int rc;
 
 	/* If the port is already load-balanced, the leasing node would report its own backend as a user. */
-	if (!lessee || lessee == datapath_own_node_number(c->netd->datapath) || claims_port_has_backend(c, k))
+	if (!lessee || lessee == datapath_own_node_number(c->netd->datapath) ||
+	    claims_lb_port_has_backend(c, k))
 		return 0;
 	l = *lent_at(c, k);
 	rc = claims_decide_leased_port_access(l ? &l->loan : NULL, lessee, uv_now(c->netd->loop));
@@ -136,7 +138,7 @@ bool claims_port_is_used_by_lessee(struct port_claims_subsystem *c, const struct
 	return l && l->loan.state == LENT_USED;
 }
 
-void claims_port_loans_cleanup(struct port_claims_subsystem *c)
+void claims_lessee_requests_cleanup(struct port_claims_subsystem *c)
 {
 	struct claims_lent *l;
 
@@ -190,7 +192,8 @@ static void check_and_reply(uv_timer_t *t)
 	if (err || g->used)
 		ephemeral_ports_unreserve_for_peer(dp, g->first, g->last);
 	if (!g->c->stopped)
-		peer_call_answer(g->call, json_pack("{sb,si}", "given", !err && !g->used, "used", g->used));
+		peer_call_send_reply(g->call,
+				     json_pack("{sb,si}", "given", !err && !g->used, "used", g->used));
 	if (!--g->c->refs)
 		free(g->c);
 	uv_close((uv_handle_t *)t, give_closed);
@@ -220,7 +223,7 @@ static void on_give(void *arg, uint32_t from, json_t *request, struct peer_call 
 	if (!g || (proto != IPPROTO_TCP && proto != IPPROTO_UDP) || !all_ours(dp, first, last) ||
 	    ephemeral_ports_reserve_for_peer(dp, (uint16_t)first, (uint16_t)last)) {
 		free(g);
-		peer_call_answer(call, json_pack("{sb}", "given", false));
+		peer_call_send_reply(call, json_pack("{sb}", "given", false));
 		return;
 	}
 	*g = (struct give){.c = c,
@@ -234,7 +237,7 @@ static void on_give(void *arg, uint32_t from, json_t *request, struct peer_call 
 	uv_timer_start(&g->timer, check_and_reply, CHECK_DELAY_MS, 0);
 }
 
-int claims_port_loans_init(struct port_claims_subsystem *c)
+int claims_lessee_requests_init(struct port_claims_subsystem *c)
 {
 	return peer_register_call_handler(c->netd->peers, "port-give", on_give, c);
 }

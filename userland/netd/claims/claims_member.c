@@ -39,10 +39,10 @@ const struct kddm_object *claims_lb_find_conflicting_claim(const struct port_cla
 	if (k->vip == PORT_VIP_LOCAL || !k->node)
 		return NULL;
 	whole.node = 0;
-	obj = kddm_find(c->netd->sets.ports, &whole, sizeof(whole));
+	obj = kddm_find_object(c->netd->sets.ports, &whole, sizeof(whole));
 	if (obj && !port_object_is_ring(obj))
 		return obj;
-	if (kddm_find(c->netd->sets.ports, k, sizeof(*k)))
+	if (kddm_find_object(c->netd->sets.ports, k, sizeof(*k)))
 		return NULL;
 	/* A node can run only one backend per port, and another one may have migrated to this node. */
 	return datapath_lb_find_backend_on_node(c->netd->datapath, k, node, k->node);
@@ -56,7 +56,7 @@ bool claims_lb_port_needs_first_hash_ring(const struct port_claims_subsystem *c,
 	const struct kddm_object *obj;
 
 	whole.node = 0;
-	if (!port_object_is_backend_claim(member) || kddm_find(n->sets.ports, &whole, sizeof(whole)))
+	if (!port_object_is_backend_claim(member) || kddm_find_object(n->sets.ports, &whole, sizeof(whole)))
 		return false;
 	kddm_for_each(n->sets.ports, obj)
 	{
@@ -88,7 +88,7 @@ static size_t count_new_before(const struct port_claims_subsystem *c, const stru
 
 	for (size_t i = 0; i < c->busy.n && memcmp(&c->busy.key[i], k, sizeof(*k)); i++)
 		n += c->busy.key[i].vip != PORT_VIP_LOCAL && c->busy.key[i].node &&
-		     !claims_port_has_backend(c, &c->busy.key[i]);
+		     !claims_lb_port_has_backend(c, &c->busy.key[i]);
 	return n;
 }
 
@@ -98,7 +98,7 @@ const char *claims_lb_describe_exceeded_limit(const struct port_claims_subsystem
 	const struct kddm_object *obj;
 	size_t members = 0;
 
-	if (k->vip == PORT_VIP_LOCAL || !k->node || kddm_find(c->netd->sets.ports, k, sizeof(*k)))
+	if (k->vip == PORT_VIP_LOCAL || !k->node || kddm_find_object(c->netd->sets.ports, k, sizeof(*k)))
 		return NULL;
 	kddm_for_each(c->netd->sets.ports, obj)
 		members += port_object_is_backend_claim(obj) && port_keys_have_same_port(obj->key, k);
@@ -110,7 +110,7 @@ const char *claims_lb_describe_exceeded_limit(const struct port_claims_subsystem
 	return NULL;
 }
 
-bool claims_port_has_backend(const struct port_claims_subsystem *c, const struct port_claim_key *k)
+bool claims_lb_port_has_backend(const struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
 	const struct kddm_object *obj;
 
@@ -157,7 +157,7 @@ int claims_lb_backend_client_percent(struct netd *n, const struct kddm_object *p
 
 	k.node = 0;
 	if (port_object_is_backend_claim(port))
-		ring = kddm_find(n->sets.ports, &k, sizeof(k));
+		ring = kddm_find_object(n->sets.ports, &k, sizeof(k));
 	if (ring && port_object_is_ring(ring))
 		place = port_ring_find_backend_slot(ring->value, member);
 	return place < 0
@@ -173,7 +173,7 @@ static bool takes_clients(const struct port_claims_subsystem *c, const struct kd
 	const struct kddm_object *ring;
 
 	whole.node = 0;
-	ring = kddm_find(c->netd->sets.ports, &whole, sizeof(whole));
+	ring = kddm_find_object(c->netd->sets.ports, &whole, sizeof(whole));
 	return !ring || !port_object_is_ring(ring) ||
 	       port_ring_backend_has_buckets(ring->value, port_ring_find_backend_slot(ring->value, name));
 }
@@ -189,7 +189,7 @@ static void count_served(void *arg, const struct sockdiag_sock *d)
 	struct served *s = arg;
 	struct datapath *dp = s->claims->netd->datapath;
 	const struct kddm_object *claim;
-	struct pinned_tcp_flow_key k;
+	struct tcp_flow_exception_key k;
 
 	/* closed, with no data left to send */
 	if (!datapath_flow_key_from_socket(dp, d, &k) || (!d->inode && !d->unsent))

@@ -35,7 +35,7 @@ struct calls {
 	struct port_map ports;	     /* port numbers of those keys, for a fast lookup */
 	struct port_claim_key known; /* last key seen; thousands of consecutive connections may share a port */
 	bool listens;		     /* the application listens on `known` */
-	struct pinned_tcp_flow_key *own; /* its outgoing connections that have a flow exception */
+	struct tcp_flow_exception_key *own; /* its outgoing connections that have a flow exception */
 	size_t n_own, own_size;
 	size_t n_calls;				 /* number of its outgoing connections */
 	struct claims_vip_tcp_connection *other; /* other processes' connections from the same ports */
@@ -96,12 +96,12 @@ static void add_source_port(struct calls *s, const struct port_claim_key *k)
 static void add_own_flow(struct calls *s, const struct sockdiag_sock *d)
 {
 	struct datapath *dp = s->c->netd->datapath;
-	struct pinned_tcp_flow_key k;
+	struct tcp_flow_exception_key k;
 
 	if (!d->inode || s->listens || !datapath_flow_key_from_socket(dp, d, &k))
 		return;
 	s->n_calls++;
-	if (!kddm_find(s->c->netd->sets.flows, &k, sizeof(k)))
+	if (!kddm_find_object(s->c->netd->sets.flows, &k, sizeof(k)))
 		return;
 	s->own = grow(s->own, &s->own_size, s->n_own * sizeof(k), sizeof(k));
 	s->own[s->n_own++] = k;
@@ -193,7 +193,7 @@ static int add_exception(struct port_claims_subsystem *c, struct kddm_batch *b,
 	char app[APP_NAME_MAX] = "";
 
 	claims_find_app_of_cgroup(conn->cgroup, app);
-	return datapath_flow_add_exception(c->netd->datapath, b, &conn->key, app, conn->held);
+	return datapath_add_flow_exception_to_batch(c->netd->datapath, b, &conn->key, app, conn->held);
 }
 
 /* Returns true if the application has source port claims from an earlier migration. */
@@ -259,8 +259,8 @@ static int check_takeover(const struct calls *s, const struct kddm_object *obj, 
 	return -EAGAIN;
 }
 
-int claims_hold_app_source_ports(struct port_claims_subsystem *c, struct kddm_batch *b, const char *app,
-				 uint32_t dst, char *why, size_t size)
+int claims_add_source_port_holds_to_batch(struct port_claims_subsystem *c, struct kddm_batch *b,
+					  const char *app, uint32_t dst, char *why, size_t size)
 {
 	uint32_t self = datapath_own_node_number(c->netd->datapath);
 	struct kddm_set *flows = c->netd->sets.flows;
@@ -277,7 +277,7 @@ int claims_hold_app_source_ports(struct port_claims_subsystem *c, struct kddm_ba
 		err = dump(c, scan_other_socket, &s) ?: add_other_exceptions(&s, b, why, size);
 	for (size_t i = 0; i < s.n && !err; i++) {
 		const struct port_claim_key *k = &s.key[i];
-		const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
+		const struct kddm_object *obj = kddm_find_object(c->netd->sets.ports, k, sizeof(*k));
 
 		err = obj ? check_takeover(&s, obj, why, size) : 0;
 		if (!err)
@@ -291,7 +291,8 @@ int claims_hold_app_source_ports(struct port_claims_subsystem *c, struct kddm_ba
 	return err;
 }
 
-int claims_add_new_flow_exceptions(struct port_claims_subsystem *c, struct kddm_batch *b, const char *app)
+int claims_add_new_flow_exceptions_to_batch(struct port_claims_subsystem *c, struct kddm_batch *b,
+					    const char *app)
 {
 	struct calls s = {.c = c, .app = app};
 	int rc = any_claimed(&s) ? dump(c, scan_other_socket, &s) : 0, added = 0;
@@ -333,7 +334,7 @@ static void add_conn(struct port_claims_subsystem *c, const struct sockdiag_sock
 /* Returns true if other processes use or used this source port too. */
 static bool is_shared(const struct port_claims_subsystem *c, const struct port_claim_key *k)
 {
-	const struct kddm_object *obj = kddm_find(c->netd->sets.ports, k, sizeof(*k));
+	const struct kddm_object *obj = kddm_find_object(c->netd->sets.ports, k, sizeof(*k));
 	struct port_claim_record v = {};
 
 	if (obj)
@@ -385,8 +386,8 @@ static bool is_from(const struct claims_vip_tcp_connection *conn, const struct p
 	return k->proto == IPPROTO_TCP && conn->key.vip == k->vip && conn->key.lport == k->port;
 }
 
-int claims_release_source_port(struct port_claims_subsystem *c, struct kddm_batch *b,
-			       const struct kddm_object *port, const char *app)
+int claims_add_source_port_release_to_batch(struct port_claims_subsystem *c, struct kddm_batch *b,
+					    const struct kddm_object *port, const char *app)
 {
 	const struct port_claim_key *k = port->key;
 	int err = k->proto == IPPROTO_TCP && k->vip != PORT_VIP_LOCAL ? refresh(c) : 0;
@@ -395,7 +396,8 @@ int claims_release_source_port(struct port_claims_subsystem *c, struct kddm_batc
 		const struct claims_vip_tcp_connection *conn = &c->calls.conn[i];
 
 		if (!conn->held && is_from(conn, k))
-			err = datapath_flow_add_exception(c->netd->datapath, b, &conn->key, app, false);
+			err = datapath_add_flow_exception_to_batch(c->netd->datapath, b, &conn->key, app,
+								   false);
 	}
 	return err < 0 ? err : kddm_remove(b, c->netd->sets.ports, k, sizeof(*k), port->version);
 }
@@ -415,7 +417,7 @@ int claims_add_source_port_flow_exceptions(struct port_claims_subsystem *c, stru
 			continue;
 		rc = add_exception(c, b, conn);
 		added += rc > 0;
-		all &= kddm_find(c->netd->sets.flows, &conn->key, sizeof(conn->key)) != NULL;
+		all &= kddm_find_object(c->netd->sets.flows, &conn->key, sizeof(conn->key)) != NULL;
 	}
 	tables_copy_value_zero_padded(port, &v, sizeof(v));
 	if (rc < 0 || added || !all || v.flags & PORT_TOLD || v.state != PORT_OWNED)

@@ -120,7 +120,7 @@ static void diag_fn(void *arg, const struct sockdiag_sock *d)
 	if (s->only6 == d->only6)
 		return;
 	s->only6 = d->only6;
-	claims_on_socket_changed(c, s);
+	claims_mark_socket_ports_for_reconcile(c, s);
 }
 
 /* Sockets whose PID is unknown, sorted by inode. */
@@ -208,5 +208,5 @@ void claims_resolve_socket_owners(struct port_claims_subsystem *c)
 		any |= s->resolve;
 	}
 	if (any)
-		claims_schedule_update(c, LIST_MS);
+		claims_schedule_reconcile(c, LIST_MS);
 }

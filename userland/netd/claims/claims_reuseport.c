@@ -178,14 +178,14 @@ static void attach(struct list *l, const struct reuseport *r)
 static void update_group(struct list *l, struct listed *s, size_t n)
 {
 	const char *app = app_of(s, n);
-	const struct reuseport_group_facts g = {
+	const struct reuseport_group_decision_input g = {
 		.n = n,
 		.app = app,
 		.chooser = s->sock.chooser,
 		.settled = l->settled,
 		.came = app && l->came && !strcmp(l->came, app),
 	};
-	enum claims_group_action does = claims_decide_reuseport_action(&g);
+	enum claims_group_action does = claims_decide_reuseport_selector_action(&g);
 	int err;
 
 	l->waits |= does == GROUP_WAITS;
@@ -272,7 +272,7 @@ void claims_reuseport_sync_to_bpf(struct port_claims_subsystem *c)
 		claims_reuseport_note_check_done(&c->shared,
 						 update_groups(c, r, NULL, now >= c->shared.settled_ms));
 	if (c->shared.state == SHARED_SETTLES)
-		claims_schedule_update(c, (unsigned int)(c->shared.settled_ms - now));
+		claims_schedule_reconcile(c, (unsigned int)(c->shared.settled_ms - now));
 }
 
 void claims_rebuild_app_reuseport_groups(struct port_claims_subsystem *c, const char *app)

@@ -14,8 +14,9 @@
 
 /* ---- sockets ---- */
 
-bool claims_socket_from_event(const struct dip_event *ev, const struct claims_listening_socket *known,
-			      bool foreign, struct claims_listening_socket *out)
+bool claims_parse_listener_from_socket_event(const struct dip_event *ev,
+					     const struct claims_listening_socket *known, bool foreign,
+					     struct claims_listening_socket *out)
 {
 	struct claims_listening_socket s = {
 		.cookie = ev->cookie,
@@ -132,15 +133,15 @@ void claims_fill_claim_from_socket(struct port_claim_record *v, const struct cla
 
 /* ---- a port leased by another node ---- */
 
-bool claims_port_loan_has_expired(const struct leased_port_loan_request *l, uint64_t now_ms)
+bool claims_lessee_request_has_expired(const struct claims_lessee_request *l, uint64_t now_ms)
 {
 	return l->state != LENT_ASKED && l->until_ms < now_ms;
 }
 
-int claims_decide_leased_port_access(const struct leased_port_loan_request *l, uint32_t lessee,
-				     uint64_t now_ms)
+int claims_decide_leased_port_access(const struct claims_lessee_request *l, uint32_t lessee, uint64_t now_ms)
 {
-	if (!l || claims_port_loan_has_expired(l, now_ms) || (l->state != LENT_ASKED && l->lessee != lessee))
+	if (!l || claims_lessee_request_has_expired(l, now_ms) ||
+	    (l->state != LENT_ASKED && l->lessee != lessee))
 		return EAGAIN;
 	switch (l->state) {
 	case LENT_GIVEN:
@@ -152,8 +153,8 @@ int claims_decide_leased_port_access(const struct leased_port_loan_request *l, u
 	}
 }
 
-void claims_port_loan_record_reply(struct leased_port_loan_request *l, int status, bool given,
-				   uint64_t now_ms)
+void claims_lessee_request_record_reply(struct claims_lessee_request *l, int status, bool given,
+					uint64_t now_ms)
 {
 	l->state = status ? LENT_AWAY : given ? LENT_GIVEN : LENT_USED;
 	l->until_ms = now_ms + (status ? RETRY_MS : given ? GIVEN_MS : USED_MS);
@@ -180,7 +181,8 @@ void claims_reuseport_note_check_done(struct reuseport_check_schedule *s, bool w
 	s->state = waits ? SHARED_SETTLES : SHARED_KNOWN;
 }
 
-enum claims_group_action claims_decide_reuseport_action(const struct reuseport_group_facts *g)
+enum claims_group_action
+claims_decide_reuseport_selector_action(const struct reuseport_group_decision_input *g)
 {
 	bool fresh = g->chooser == REUSEPORT_KERNEL;
 

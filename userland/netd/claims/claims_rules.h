@@ -40,8 +40,9 @@ struct claims_listening_socket {
  * entry or NULL. `foreign` means that the event's PID is from another namespace. Returns false for a client
  * socket, which needs no claim.
  */
-bool claims_socket_from_event(const struct dip_event *ev, const struct claims_listening_socket *known,
-			      bool foreign, struct claims_listening_socket *out);
+bool claims_parse_listener_from_socket_event(const struct dip_event *ev,
+					     const struct claims_listening_socket *known, bool foreign,
+					     struct claims_listening_socket *out);
 /*
  * Returns true if the socket uses the port `k`. `vip` is the key's address, or NULL for a loopback port or
  * an unknown VIP.
@@ -104,22 +105,21 @@ enum claims_lent_state {
 	LENT_USED, /* the node has an outgoing connection on the port */
 };
 
-struct leased_port_loan_request {
+struct claims_lessee_request {
 	uint16_t lessee;
 	enum claims_lent_state state;
 	uint64_t until_ms; /* expiry time; ignored in state LENT_ASKED */
 };
 
-bool claims_port_loan_has_expired(const struct leased_port_loan_request *l, uint64_t now_ms);
+bool claims_lessee_request_has_expired(const struct claims_lessee_request *l, uint64_t now_ms);
 /*
  * Decides whether a port leased by `lessee` may be claimed. Returns 0, EADDRINUSE, EINPROGRESS, or EAGAIN
  * if the node must be asked first. `l` is NULL if it has not been asked.
  */
-int claims_decide_leased_port_access(const struct leased_port_loan_request *l, uint32_t lessee,
-				     uint64_t now_ms);
+int claims_decide_leased_port_access(const struct claims_lessee_request *l, uint32_t lessee, uint64_t now_ms);
 /* Records the node's reply. `status` is the result of the peer request. */
-void claims_port_loan_record_reply(struct leased_port_loan_request *l, int status, bool given,
-				   uint64_t now_ms);
+void claims_lessee_request_record_reply(struct claims_lessee_request *l, int status, bool given,
+					uint64_t now_ms);
 
 /* ---- sockets that share a UDP port ---- */
 
@@ -142,7 +142,7 @@ bool claims_reuseport_check_is_due(const struct reuseport_check_schedule *s, uin
 void claims_reuseport_note_check_done(struct reuseport_check_schedule *s, bool waits);
 
 /* The unconnected sockets of one reuseport group. Input for deciding who selects among them. */
-struct reuseport_group_facts {
+struct reuseport_group_decision_input {
 	size_t n;
 	bool app; /* at least one socket belongs to an application */
 	enum reuseport_chooser chooser;
@@ -158,6 +158,7 @@ enum claims_group_action {
 	GROUP_REBUILD, /* netd's program selects; register all sockets */
 };
 
-enum claims_group_action claims_decide_reuseport_action(const struct reuseport_group_facts *g);
+enum claims_group_action
+claims_decide_reuseport_selector_action(const struct reuseport_group_decision_input *g);
 
 #endif

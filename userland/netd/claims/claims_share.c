@@ -43,11 +43,11 @@ static void on_ask(void *arg, uint32_t from, json_t *request, struct peer_call *
 {
 	const struct port_claims_subsystem *c = arg;
 
-	peer_call_answer(call, json_pack("{sb}", "synced",
-					 datapath_lb_groups_are_synced_to_bpf(c->netd->datapath)));
+	peer_call_send_reply(call, json_pack("{sb}", "synced",
+					     datapath_lb_groups_are_synced_to_bpf(c->netd->datapath)));
 }
 
-int claims_lb_register_bpf_sync_handler(struct port_claims_subsystem *c)
+int claims_register_bpf_in_sync_query_handler(struct port_claims_subsystem *c)
 {
 	return peer_register_call_handler(c->netd->peers, "port-shares", on_ask, c);
 }

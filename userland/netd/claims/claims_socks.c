@@ -62,7 +62,7 @@ static void sock_remove(struct port_claims_subsystem *c, struct claims_listening
 	*at = s->next;
 	unchain_port(c, s);
 	claims_reuseport_on_socket_changed(c, s);
-	claims_on_socket_changed(c, s);
+	claims_mark_socket_ports_for_reconcile(c, s);
 	free(s);
 }
 
@@ -94,7 +94,7 @@ static struct claims_listening_socket *sock_insert(struct port_claims_subsystem 
 	c->unresolved |= s->resolve;
 	chain_port(c, s);
 	claims_reuseport_on_socket_changed(c, s);
-	claims_on_socket_changed(c, s);
+	claims_mark_socket_ports_for_reconcile(c, s);
 	return s;
 }
 
@@ -140,7 +140,7 @@ static void sock_begin(struct port_claims_subsystem *c, const struct dip_event *
 	struct claims_listening_socket s;
 	bool fresh = !known;
 
-	if (!claims_socket_from_event(ev, known, claims_netd_is_in_nested_pid_ns(), &s) ||
+	if (!claims_parse_listener_from_socket_event(ev, known, claims_netd_is_in_nested_pid_ns(), &s) ||
 	    !claims_find_app_of_cgroup(ev->cgroup, s.app))
 		return;
 	/* Ignore the sockets that CRIU creates to probe kernel features. */
@@ -193,7 +193,7 @@ static bool has_claim(const struct port_claims_subsystem *c, const struct claims
 
 	k.node = claims_lb_get_app_backend_id(c, s->app);
 	for (k.vip = 0; k.vip < DATAPATH_VIPS; k.vip++) {
-		obj = kddm_find(c->netd->sets.ports, &k, sizeof(k));
+		obj = kddm_find_object(c->netd->sets.ports, &k, sizeof(k));
 		if (!obj)
 			continue;
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));

@@ -277,7 +277,7 @@ static void cmd_leave(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	if (!force && (volumes_refuse_leave_if_node_needed(n, r, node) ||
-		       services_refuse_leave_if_has_data(n, r, node)))
+		       services_refuse_leave_if_node_has_data(n, r, node)))
 		return;
 	if (!node || node != member_own_node_number(n->member) || force) {
 		begin_leave(n, r, node, name, force);

@@ -46,8 +46,8 @@ static void add_node(void *arg, const struct member_node_status *node)
 {
 	struct node_list *l = arg;
 	const struct node_info *info = node->info;
-	const struct kddm_object *obj = kddm_find(kddm_find_set_by_id(l->n->kddm, NODES_TYPE_ID),
-						  &info->number, sizeof(info->number));
+	const struct kddm_object *obj = kddm_find_object(kddm_find_set_by_id(l->n->kddm, NODES_TYPE_ID),
+							 &info->number, sizeof(info->number));
 	char incarnation[24];
 	json_t *o;
 
@@ -58,7 +58,7 @@ static void add_node(void *arg, const struct member_node_status *node)
 		      l->transport, "epoch", (json_int_t)(obj ? obj->epoch : 0), "addr", address_text(info),
 		      "peer_addr", info->address);
 	json_object_set_new(o, "witness", json_boolean(info->flags & NODE_WITNESS));
-	json_object_set_new(o, "no_vote", json_boolean(member_raft_id_is_nonvoter(info->raft_id)));
+	json_object_set_new(o, "no_vote", json_boolean(member_raft_id_is_permanent_nonvoter(info->raft_id)));
 	json_object_set_new(o, "level", json_integer(member_node_feature_level(l->n->member, info->number)));
 	json_object_set_new(o, "serving", json_boolean(info->flags & NODE_SERVES));
 	json_object_set_new(o, "suspect", node->suspect < 0 ? json_null() : json_boolean(node->suspect));
@@ -143,7 +143,7 @@ static void cmd_nodes(void *arg, struct ctl_request *r, json_t *args)
 
 static void peer_nodes(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	peer_call_answer(call, json_pack("{s:o}", "nodes", nodes_json(arg)));
+	peer_call_send_reply(call, json_pack("{s:o}", "nodes", nodes_json(arg)));
 }
 
 /* ---- sets, status, version ---- */

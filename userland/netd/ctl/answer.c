@@ -25,7 +25,7 @@ json_t *answer_error(const char *remedy, const char *fmt, ...)
 	return o;
 }
 
-const char *answer_describe_failure(int status, json_t *error)
+const char *rpc_reply_describe_failure(int status, json_t *error)
 {
 	static char text[512];
 	const char *why = field_string(error, "error");

@@ -11,6 +11,6 @@ __attribute__((format(printf, 2, 3))) json_t *answer_error(const char *remedy, c
  * Describe a failed supervisor_send_request() or peer_call() in one line. `error` may be NULL. The string is valid
  * until the next call.
  */
-const char *answer_describe_failure(int status, json_t *error);
+const char *rpc_reply_describe_failure(int status, json_t *error);
 
 #endif

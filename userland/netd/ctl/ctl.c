@@ -189,7 +189,7 @@ static void admit(struct ctl_server *c, int fd)
 		reject_client(fd);
 		return;
 	}
-	if (ctl_conn_open(c, fd, &peer) == 0)
+	if (ctl_conn_create_from_accepted_fd(c, fd, &peer) == 0)
 		take_fd(owned);
 }
 
@@ -224,7 +224,7 @@ static void on_tick(uv_timer_t *tick)
 
 	for (r = LIST_FIRST(&c->requests); r; r = next) {
 		next = LIST_NEXT(r, link);
-		ctl_conn_check_deadline(r);
+		ctl_conn_handle_timeout_if_due(r);
 	}
 	if (!uv_is_active((uv_handle_t *)&c->listener))
 		uv_poll_start(&c->listener, UV_READABLE, on_client);

@@ -445,7 +445,7 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 		ctl_conn_close_now(r);
 }
 
-void ctl_conn_check_deadline(struct ctl_request *r)
+void ctl_conn_handle_timeout_if_due(struct ctl_request *r)
 {
 	if (!r->ctl || !r->deadline || uv_now(r->ctl->loop) < r->deadline)
 		return;
@@ -463,7 +463,7 @@ void ctl_conn_check_deadline(struct ctl_request *r)
 	}
 }
 
-int ctl_conn_open(struct ctl_server *c, int fd, const struct ucred *peer)
+int ctl_conn_create_from_accepted_fd(struct ctl_server *c, int fd, const struct ucred *peer)
 {
 	struct ctl_request *r = calloc(1, sizeof(*r));
 	int s;
@@ -523,7 +523,7 @@ void ctl_attach_fd_to_reply(struct ctl_request *r, int fd)
 		r->fds[r->n_fds++] = own;
 }
 
-int ctl_detach_client_socket(struct ctl_request *r)
+int ctl_take_over_client_socket(struct ctl_request *r)
 {
 	int fd;
 

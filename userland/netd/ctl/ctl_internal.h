@@ -117,11 +117,11 @@ void ctl_dispatch_request(struct ctl_request *r, json_t *request); /* borrowed *
 void ctl_run_request_handler(struct ctl_request *r);
 
 /* ctl_conn.c */
-int ctl_conn_open(struct ctl_server *c, int fd,
-		  const struct ucred *peer); /* takes ownership of fd on success */
+int ctl_conn_create_from_accepted_fd(struct ctl_server *c, int fd,
+				     const struct ucred *peer); /* takes ownership of fd on success */
 void ctl_conn_close_now(struct ctl_request *r);
 void ctl_conn_close_after_flush(struct ctl_request *r); /* close once all output is sent */
-void ctl_conn_check_deadline(struct ctl_request *r);
+void ctl_conn_handle_timeout_if_due(struct ctl_request *r);
 /*
  * ctl_conn_queue_output_line() appends one malloc()ed line and takes ownership of it. ctl_conn_flush() sends as much as
  * the client accepts, and closes the connection if the client is gone.

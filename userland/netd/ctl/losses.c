@@ -12,7 +12,7 @@
 
 static json_t *collected; /* {app: [note]} */
 
-void state_losses_begin_collecting(const char *app)
+void app_state_losses_begin_collecting(const char *app)
 {
 	collected = collected ?: json_object();
 	if (!json_object_get(collected, app))
@@ -44,7 +44,7 @@ void loss_report(const char *app, const char *remedy, const char *fmt, ...)
 	json_decref(note);
 }
 
-void state_losses_add_from_message(const char *app, json_t *message)
+void app_state_losses_add_from_message(const char *app, json_t *message)
 {
 	json_t *note;
 	size_t i;
@@ -69,7 +69,7 @@ static void extend_error(json_t *answer, json_t *losses)
 							 : ""));
 }
 
-json_t *state_losses_finish_into_reply(const char *app, json_t *answer)
+json_t *app_state_losses_finish_and_add_to_reply(const char *app, json_t *answer)
 {
 	json_t *losses = json_object_get(collected, app);
 

@@ -102,7 +102,7 @@ void datapath_unref(struct datapath *dp)
 }
 
 /* Once loaded and synchronized, the BPF tables match the replicated state and may hold a lease again. */
-void datapath_restore_lease_if_synced(struct datapath *dp)
+void datapath_reenable_node_lease_if_synced(struct datapath *dp)
 {
 	if (!dp->outdated || !dp->bpf || !dp->synced)
 		return;
@@ -143,7 +143,7 @@ static void on_retry(void *arg)
 		vips_host_sync_addresses_and_nftables(dp);
 	datapath_reattach_lost_cgroup_hooks(dp);
 	/* These programs miss the close of UDP sockets that another version's programs saw being bound. */
-	if (dp->synced && dp->bpf && dip_bpf_has_replaced_old_tables(dp->bpf))
+	if (dp->synced && dp->bpf && dip_bpf_has_replaced_incompatible_tables(dp->bpf))
 		dp->events->resync(dp->netd);
 	if (dp->synced && dp->push_pending)
 		datapath_nodes_send_own_mac(dp);
@@ -156,7 +156,7 @@ static void on_watch(uv_poll_t *poll, int status, int events)
 
 	if (status < 0) /* the socket overflowed, and libuv stopped polling it */
 		uv_poll_start(poll, UV_READABLE, on_watch);
-	while ((what = rtnl_watch_read(dp->watch, dp->rtnl)) > 0)
+	while ((what = rtnl_watch_read_change_flags(dp->watch, dp->rtnl)) > 0)
 		seen |= what;
 	if (seen & RTNL_NEW_RULE) /* it may take the VIPs' packets, so do not wait */
 		vip_rules_keep_first(dp->rtnl);
@@ -171,14 +171,14 @@ int datapath_sync_bpf_with_cluster(struct datapath *dp)
 {
 	dp->synced = true;
 	/* New BPF tables have no lease yet. They need one before the programs are swapped. */
-	if (dp->bpf && dip_bpf_has_replaced_old_tables(dp->bpf))
+	if (dp->bpf && dip_bpf_has_replaced_incompatible_tables(dp->bpf))
 		datapath_set_node_lease_expiry(dp, member_lease_expiry_ns(dp->netd->member));
 	if (dp->bpf)
 		dip_tables_set_own_node_number(dip_bpf_get_tables(dp->bpf), datapath_own_node_number(dp));
 	apply_all(dp);
 	datapath_ports_write_to_bpf(dp, NULL);
 	datapath_write_node_lease_to_bpf(dp);
-	datapath_restore_lease_if_synced(dp);
+	datapath_reenable_node_lease_if_synced(dp);
 	dp->events->resync(dp->netd);
 	if (!member_node_is_witness(dp->netd->member, datapath_own_node_number(dp)))
 		datapath_load_bpf(dp); /* load early so that the first VIP need not wait */
@@ -289,17 +289,17 @@ int datapath_start(struct netd *n, const struct datapath_callbacks *events)
 	vip_rules_keep_first(dp->rtnl);
 	dp->leftovers = true;
 	n->datapath = dp;
-	vips_start_tracking(dp);
-	datapath_nodes_start_tracking(dp);
-	datapath_flows_start_tracking(dp);
-	datapath_ports_start_tracking(dp);
+	vips_observe_replicated_table(dp);
+	datapath_nodes_observe_replicated_table(dp);
+	datapath_flows_observe_replicated_table(dp);
+	datapath_ports_observe_replicated_tables(dp);
 	if (ephemeral_ports_start(dp))
 		datapath_set_error(dp, "cannot track the cluster's ephemeral port leases");
 	if (group_heartbeat_start(dp))
 		datapath_set_error(dp, "cannot start heartbeats for load-balanced ports");
 	vips_register_add_del_commands(dp);
 	vips_register_list_command(dp);
-	vips_xdp_start_timer(dp);
+	vips_xdp_start_rolling_attach_timer(dp);
 	if (director_selection_start(dp))
 		datapath_set_error(dp, "cannot track the cluster's directors");
 	if (reachability_tests_start(dp))
@@ -320,9 +320,9 @@ void datapath_stop(struct netd *n)
 		return;
 	n->datapath = NULL;
 	dp->synced = false;
-	datapath_load_handle_event(dp, DATAPATH_STOP);
+	datapath_load_state_machine_handle_event(dp, DATAPATH_STOP);
 	datapath_ports_cancel_delayed_opens(dp);
-	datapath_flows_stop_tracking(dp);
+	datapath_flows_stop_observing_table(dp);
 	group_heartbeat_stop(dp);
 	reachability_tests_stop(dp);
 	director_selection_stop(dp);
@@ -333,7 +333,7 @@ void datapath_stop(struct netd *n)
 	claim_lsm_close(take_ptr(dp->lsm));
 	dp->hold = NULL;
 	dp->bpf = NULL;
-	datapath_hold_free_deferrals(dp);
+	datapath_hold_free_deferral_records(dp);
 	uv_close((uv_handle_t *)&dp->watch_poll, on_closed);
 	uv_close((uv_handle_t *)&dp->settle, on_closed);
 	beat_stop(&dp->retry);
@@ -377,8 +377,8 @@ json_t *datapath_status_json(struct datapath *dp)
 	json_array_append_new(problems, ephemeral_ports_describe_problem(dp));
 	json_array_append_new(problems, vips_hooks_problem(dp));
 	json_array_append_new(problems, vips_host_describe_problem(dp));
-	director_list_problems(dp, problems);
-	vip_reachability_append_problems(dp, problems);
+	director_append_status_problems(dp, problems);
+	reachability_append_status_problems(dp, problems);
 	json_object_set_new(o, "problems", problems);
 	return o;
 }

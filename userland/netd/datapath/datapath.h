@@ -130,7 +130,7 @@ void datapath_hold_get_stats(struct datapath *dp, const char *app, struct hold_s
  * Adds flow exceptions to the batch for orphaned connections on the application's ports, which stay on this
  * node. Skips those already in the table `flows`. Returns the number added or -errno.
  */
-int datapath_add_orphan_flow_exceptions(struct datapath *dp, struct kddm_batch *b, const char *app);
+int datapath_add_orphan_conn_exceptions_to_batch(struct datapath *dp, struct kddm_batch *b, const char *app);
 /*
  * Prepares for an application that migrates back to this node. The kernel keeps a closed connection for a
  * minute, and would refuse to restore a connection that reuses its source port. This destroys such
@@ -142,23 +142,23 @@ void datapath_destroy_time_wait_sockets(struct datapath *dp, const char *app);
  * Connections that are kept while their application is checkpointed. No node responds to them until
  * `until_ms`. The application name and `since_ms` identify the checkpoint.
  *
- * datapath_silence_checkpointed_app_conns() records the connections that the frozen application has now, datapath_checkpoint_conns_renew()
- * changes their expiry, and datapath_checkpoint_conns_remove() deletes them. Each returns the number of connections or
+ * datapath_kept_conns_add_to_batch() records the connections that the frozen application has now, datapath_kept_conns_renew_in_batch()
+ * changes their expiry, and datapath_kept_conns_remove_in_batch() deletes them. Each returns the number of connections or
  * -errno. Renewals are conditional on the entries' versions.
  */
-int datapath_silence_checkpointed_app_conns(struct datapath *dp, struct kddm_batch *b, const char *app,
-					    uint64_t since_ms, uint64_t until_ms);
-int datapath_checkpoint_conns_renew(struct datapath *dp, struct kddm_batch *b, const char *app,
-				    uint64_t since_ms, uint64_t until_ms);
-int datapath_checkpoint_conns_remove(struct datapath *dp, struct kddm_batch *b, const char *app,
-				     uint64_t since_ms);
+int datapath_kept_conns_add_to_batch(struct datapath *dp, struct kddm_batch *b, const char *app,
+				     uint64_t since_ms, uint64_t until_ms);
+int datapath_kept_conns_renew_in_batch(struct datapath *dp, struct kddm_batch *b, const char *app,
+				       uint64_t since_ms, uint64_t until_ms);
+int datapath_kept_conns_remove_in_batch(struct datapath *dp, struct kddm_batch *b, const char *app,
+					uint64_t since_ms);
 /*
- * For a restore: datapath_checkpoint_ports_claim() claims and holds the ports of the kept connections on this node
- * (-E2BIG if there are too many), and datapath_checkpoint_ports_release() releases them.
+ * For a restore: datapath_kept_conns_claim_ports_in_batch() claims and holds the ports of the kept connections on this node
+ * (-E2BIG if there are too many), and datapath_kept_conns_release_ports_in_batch() releases them.
  */
-int datapath_checkpoint_ports_claim(struct datapath *dp, struct kddm_batch *b, const char *app,
-				    uint64_t since_ms);
-int datapath_checkpoint_ports_release(struct datapath *dp, struct kddm_batch *b, const char *app);
+int datapath_kept_conns_claim_ports_in_batch(struct datapath *dp, struct kddm_batch *b, const char *app,
+					     uint64_t since_ms);
+int datapath_kept_conns_release_ports_in_batch(struct datapath *dp, struct kddm_batch *b, const char *app);
 uint64_t datapath_unix_time_ms(void);
 
 /* Returns true if the VIPs of all the application's ports are exposed on this node. */
@@ -172,7 +172,7 @@ bool datapath_is_bringing_up_vips(const struct datapath *dp);
  * Destroys the leftover connections of an application that migrated away. The resulting packets are not
  * sent because another node owns the ports.
  */
-void datapath_destroy_leftover_connections(struct datapath *dp, const char *app);
+void datapath_destroy_migrated_app_connections(struct datapath *dp, const char *app);
 
 /* Returns a new reference to the data for `status`: {"xdp", "vips", "datapath", "hold", ..., "problem"}. */
 json_t *datapath_status_json(struct datapath *dp);

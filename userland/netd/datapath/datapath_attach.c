@@ -26,7 +26,8 @@ void datapath_open_hold_queue(struct datapath *dp)
 			 strerror(-err));
 	}
 	dp->queue_hooks = HOOKS_NONE;
-	dip_tables_set_hold_ifindex(dip_bpf_get_tables(dp->bpf), dp->hold ? hold_ifindex(dp->hold) : 0);
+	dip_tables_set_hold_device_ifindex(dip_bpf_get_tables(dp->bpf),
+					   dp->hold ? hold_ifindex(dp->hold) : 0);
 }
 
 static uint64_t slice_inode(void)
@@ -105,7 +106,7 @@ int datapath_attach_socket_hooks(struct datapath *dp)
 	if (!err)
 		attach_lsm(dp);
 	if (!err)
-		datapath_load_handle_event(dp, DATAPATH_HOOKED);
+		datapath_load_state_machine_handle_event(dp, DATAPATH_HOOKED);
 	dp->slice = slice_inode();
 	return err;
 }
@@ -116,7 +117,7 @@ void datapath_reattach_lost_cgroup_hooks(struct datapath *dp)
 	if (dp->state != DATAPATH_ATTACHED || dp->slice == slice_inode())
 		return;
 	log_warn("cgroup " NETD_CGROUP " was removed; recreating it");
-	datapath_load_handle_event(dp, DATAPATH_UNHOOKED);
+	datapath_load_state_machine_handle_event(dp, DATAPATH_UNHOOKED);
 	datapath_attach_socket_hooks(dp);
 	dp->events->resync(dp->netd); /* events were missed in the meantime */
 }
@@ -137,7 +138,7 @@ void datapath_remove_from_kernel(struct datapath *dp)
 	struct dip_bpf *bpf = dp->bpf;
 	bool under_way = datapath_state_busy(dp->state);
 
-	datapath_load_handle_event(dp, DATAPATH_UNWANTED);
+	datapath_load_state_machine_handle_event(dp, DATAPATH_UNWANTED);
 	dp->bpf = NULL;
 	dp->events->resync(dp->netd); /* the event reader must let go of these maps' ring buffer */
 	dp->bpf = bpf;

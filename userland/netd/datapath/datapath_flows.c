@@ -32,7 +32,7 @@
 #define FIN_WAIT2	  5
 #define TIME_WAIT	  6
 
-static struct port_claim_key port_key(const struct pinned_tcp_flow_key *k)
+static struct port_claim_key port_key(const struct tcp_flow_exception_key *k)
 {
 	return (struct port_claim_key){.vip = k->vip, .proto = IPPROTO_TCP, .port = k->lport};
 }
@@ -47,7 +47,7 @@ static struct port_flow_exception_counts *flow_port(const struct datapath *dp, c
 	return p;
 }
 
-bool datapath_port_has_local_exceptions(const struct datapath *dp, const struct port_claim_key *k)
+bool datapath_port_has_local_flow_exceptions(const struct datapath *dp, const struct port_claim_key *k)
 {
 	const struct port_flow_exception_counts *p = flow_port(dp, k);
 
@@ -80,7 +80,7 @@ static void count(struct datapath *dp, const struct kddm_object *obj)
 		dp->flow_ports = p;
 	}
 	p->all++;
-	datapath_checkpoint_conns_arm_expiry(dp, obj);
+	datapath_kept_conns_arm_expiry_timer(dp, obj);
 	p->here += obj->owner == datapath_own_node_number(dp);
 	if (p->here && !uv_is_active((uv_handle_t *)&dp->flows_look))
 		uv_timer_start(&dp->flows_look, poll_exceptions, POLL_MS, POLL_MS);
@@ -115,7 +115,7 @@ static void count_none(struct datapath *dp)
 }
 
 /* ---- writing the BPF tables ---- */
-static const struct vip *spec(struct datapath *dp, const struct pinned_tcp_flow_key *k,
+static const struct vip *spec(struct datapath *dp, const struct tcp_flow_exception_key *k,
 			      struct dip_flow_tuple *f)
 {
 	struct port_claim_key port = port_key(k);
@@ -190,7 +190,7 @@ static size_t put_all(struct datapath *dp, const struct vip *v)
 
 	kddm_for_each(dp->netd->sets.flows, obj)
 	{
-		if (((const struct pinned_tcp_flow_key *)obj->key)->vip != v->value.index)
+		if (((const struct tcp_flow_exception_key *)obj->key)->vip != v->value.index)
 			continue;
 		table_put(dp, obj);
 		n++;
@@ -214,7 +214,7 @@ static void apply_vip(struct datapath *dp, const struct vip *v)
 	put_all(dp, v);
 }
 
-void datapath_flows_write_to_bpf(struct datapath *dp, const struct vip *only)
+void datapath_flow_exceptions_write_to_bpf(struct datapath *dp, const struct vip *only)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].exposed && dp->bpf && (!only || only == &dp->vips[i]))
@@ -229,7 +229,7 @@ static void flow_reset(void *arg)
 	count_none(dp);
 	kddm_for_each(dp->netd->sets.flows, obj) count(dp, obj);
 	if (dp->synced)
-		datapath_flows_write_to_bpf(dp, NULL);
+		datapath_flow_exceptions_write_to_bpf(dp, NULL);
 }
 
 static const struct kddm_observer_ops linker = {
@@ -243,18 +243,18 @@ static const struct kddm_observer_ops linker = {
 struct closed {
 	struct datapath *dp;
 	const char *app; /* scan this application's ports; NULL scans all ports with exceptions */
-	struct pinned_tcp_flow_key *key;
+	struct tcp_flow_exception_key *key;
 	size_t n, size; /* elements used, bytes allocated */
 };
 
 bool datapath_flow_key_from_socket(struct datapath *dp, const struct sockdiag_sock *s,
-				   struct pinned_tcp_flow_key *k)
+				   struct tcp_flow_exception_key *k)
 {
 	const struct vip *v = s->proto == IPPROTO_TCP && s->rport ? vips_find_by_address(dp, &s->addr) : NULL;
 
 	if (!v)
 		return false;
-	*k = (struct pinned_tcp_flow_key){
+	*k = (struct tcp_flow_exception_key){
 		.vip = v->value.index, .family = s->raddr.family, .lport = s->port, .rport = s->rport};
 	memcpy(k->raddr, s->raddr.addr, sizeof(k->raddr));
 	return true;
@@ -264,10 +264,10 @@ bool datapath_socket_has_flow_exception(void *arg, const struct sockdiag_sock *s
 {
 	struct datapath *dp = arg;
 	const struct kddm_object *obj;
-	struct pinned_tcp_flow_record v = {};
-	struct pinned_tcp_flow_key k;
+	struct tcp_flow_exception_record v = {};
+	struct tcp_flow_exception_key k;
 
-	obj = datapath_flow_key_from_socket(dp, s, &k) ? kddm_find(dp->netd->sets.flows, &k, sizeof(k))
+	obj = datapath_flow_key_from_socket(dp, s, &k) ? kddm_find_object(dp->netd->sets.flows, &k, sizeof(k))
 						       : NULL;
 	if (!obj || obj->owner != datapath_own_node_number(dp))
 		return false;
@@ -295,7 +295,7 @@ bool datapath_port_migrates_with_app(const struct datapath *dp, const struct por
 static bool is_closed_outgoing(const struct datapath *dp, const struct port_claim_key *k,
 			       const struct sockdiag_sock *s)
 {
-	const struct kddm_object *obj = kddm_find(dp->netd->sets.ports, k, sizeof(*k));
+	const struct kddm_object *obj = kddm_find_object(dp->netd->sets.ports, k, sizeof(*k));
 	struct port_claim_record v = {};
 
 	if (obj)
@@ -309,13 +309,13 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 {
 	struct closed *c = arg;
 	struct port_claim_key port;
-	struct pinned_tcp_flow_key k;
+	struct tcp_flow_exception_key k;
 
 	if ((c->app && s->inode) || !datapath_flow_key_from_socket(c->dp, s, &k))
 		return;
 	port = port_key(&k);
 	if (c->app ? !datapath_port_migrates_with_app(c->dp, &port, c->app)
-		   : !datapath_port_has_local_exceptions(c->dp, &port))
+		   : !datapath_port_has_local_flow_exceptions(c->dp, &port))
 		return;
 	if (c->app && is_closed_outgoing(c->dp, &port, s))
 		return;
@@ -326,7 +326,7 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 static bool any_held(const struct datapath *dp)
 {
 	const struct kddm_object *obj;
-	struct pinned_tcp_flow_record v;
+	struct tcp_flow_exception_record v;
 
 	kddm_for_each(dp->netd->sets.flows, obj)
 	{
@@ -386,13 +386,13 @@ static void gather_time_wait(void *arg, const struct sockdiag_sock *s)
 	struct waits *w = arg;
 	const struct kddm_object *obj;
 	struct port_claim_key port;
-	struct pinned_tcp_flow_key k;
+	struct tcp_flow_exception_key k;
 
 	/* A socket that still has a cgroup is not a timewait socket. Destroying it would reset the peer. */
 	if (s->inode || s->cgroup || !datapath_flow_key_from_socket(w->dp, s, &k))
 		return;
 	port = port_key(&k);
-	obj = kddm_find(w->dp->netd->sets.ports, &port, sizeof(port));
+	obj = kddm_find_object(w->dp->netd->sets.ports, &port, sizeof(port));
 	if (!obj || !brings_source(w->dp, obj, w->app))
 		return;
 	w->sock = grow(w->sock, &w->size, w->n * sizeof(*s), sizeof(*s));
@@ -416,13 +416,13 @@ uint64_t datapath_unix_time_ms(void)
 	return realtime_ms();
 }
 
-int datapath_flow_add_exception(struct datapath *dp, struct kddm_batch *b,
-				const struct pinned_tcp_flow_key *k, const char *app, bool held)
+int datapath_add_flow_exception_to_batch(struct datapath *dp, struct kddm_batch *b,
+					 const struct tcp_flow_exception_key *k, const char *app, bool held)
 {
 	struct kddm_set *flows = dp->netd->sets.flows;
-	const struct kddm_object *obj = kddm_find(flows, k, sizeof(*k));
+	const struct kddm_object *obj = kddm_find_object(flows, k, sizeof(*k));
 	uint32_t self = datapath_own_node_number(dp);
-	struct pinned_tcp_flow_record v = {
+	struct tcp_flow_exception_record v = {
 		.node = (uint16_t)self, .held = held, .since_ms = datapath_unix_time_ms()};
 
 	if (obj ? obj->owner == self : !datapath_flow_exceptions_have_space(dp, 1))
@@ -431,7 +431,7 @@ int datapath_flow_add_exception(struct datapath *dp, struct kddm_batch *b,
 	return kddm_put_and_take_ownership(b, flows, k, sizeof(*k), &v, sizeof(v), KDDM_ANY, self) ?: 1;
 }
 
-int datapath_add_orphan_flow_exceptions(struct datapath *dp, struct kddm_batch *b, const char *app)
+int datapath_add_orphan_conn_exceptions_to_batch(struct datapath *dp, struct kddm_batch *b, const char *app)
 {
 	struct closed c = {.dp = dp, .app = app};
 	int rc = gather_all(&c), added = 0;
@@ -445,7 +445,7 @@ int datapath_add_orphan_flow_exceptions(struct datapath *dp, struct kddm_batch *
 		c.n = EXCEPTIONS_MAX;
 	}
 	for (size_t i = 0; i < c.n && rc >= 0; i++) {
-		rc = datapath_flow_add_exception(dp, b, &c.key[i], app, false);
+		rc = datapath_add_flow_exception_to_batch(dp, b, &c.key[i], app, false);
 		added += rc > 0;
 	}
 	free(c.key);
@@ -455,7 +455,7 @@ int datapath_add_orphan_flow_exceptions(struct datapath *dp, struct kddm_batch *
 /* ---- removing exceptions ---- */
 static int by_key(const void *a, const void *b)
 {
-	return memcmp(a, b, sizeof(struct pinned_tcp_flow_key));
+	return memcmp(a, b, sizeof(struct tcp_flow_exception_key));
 }
 
 /*
@@ -465,7 +465,7 @@ static int by_key(const void *a, const void *b)
 static bool is_obsolete(const struct closed *c, const struct kddm_object *obj)
 {
 	struct port_claim_key k = port_key(obj->key);
-	const struct kddm_object *port = kddm_find(c->dp->netd->sets.ports, &k, sizeof(k));
+	const struct kddm_object *port = kddm_find_object(c->dp->netd->sets.ports, &k, sizeof(k));
 	struct port_claim_record v = {};
 
 	if (port)
@@ -524,9 +524,9 @@ static void cmd_flows(void *arg, struct ctl_request *r, json_t *args)
 
 	kddm_for_each(dp->netd->sets.flows, obj)
 	{
-		const struct pinned_tcp_flow_key *k = obj->key;
+		const struct tcp_flow_exception_key *k = obj->key;
 		struct ipaddr remote = ipaddr_of(k->family, k->raddr), vip;
-		struct pinned_tcp_flow_record v;
+		struct tcp_flow_exception_record v;
 		json_t *o;
 
 		if (k->vip >= DATAPATH_VIPS || !dp->vips[k->vip].used)
@@ -543,14 +543,14 @@ static void cmd_flows(void *arg, struct ctl_request *r, json_t *args)
 	ctl_reply_ok(r, list);
 }
 
-void datapath_flows_start_tracking(struct datapath *dp)
+void datapath_flows_observe_replicated_table(struct datapath *dp)
 {
 	if (kddm_add_observer(dp->netd->sets.flows, &linker, dp))
 		datapath_set_error(dp, "cannot track the cluster's flow exceptions");
 	ctl_register_command(dp->netd->ctl, "flows", CTL_MEMBER, cmd_flows, dp);
 }
 
-void datapath_flows_stop_tracking(struct datapath *dp)
+void datapath_flows_stop_observing_table(struct datapath *dp)
 {
 	uv_timer_stop(&dp->flows_look);
 	uv_timer_stop(&dp->kept_look);

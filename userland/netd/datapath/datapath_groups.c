@@ -23,7 +23,7 @@ static const struct kddm_object *claim_at(const struct datapath *dp, const struc
 	struct port_claim_key key = *k;
 
 	key.node = member;
-	return kddm_find(dp->netd->sets.ports, &key, sizeof(key));
+	return kddm_find_object(dp->netd->sets.ports, &key, sizeof(key));
 }
 
 const struct kddm_object *datapath_find_port_claim(const struct datapath *dp, const struct port_claim_key *k,
@@ -102,7 +102,8 @@ static int group_at(struct datapath *dp, const struct port_claim_key *k)
 	struct dip_slot s = {};
 
 	if (v)
-		s = dip_port_slot_get(dip_bpf_get_tables(dp->bpf), v->slot, port_is_udp(k), k->port);
+		s = dip_port_slot_get(dip_bpf_get_tables(dp->bpf), v->slot, port_claim_key_is_udp(k),
+				      k->port);
 	return s.state == DIP_SLOT_GROUP ? s.epoch % DIP_GROUPS : -1;
 }
 
@@ -124,8 +125,9 @@ static int find_free_group(struct datapath *dp)
 		struct ipaddr addr = v ? vip_ip_address(v) : (struct ipaddr){};
 		union dip_addr key = ipaddr_dip(&addr);
 		int slot = v ? dip_vip_get_by_address(mem, addr.family, &key, NULL) : -1;
-		struct dip_slot s = slot < 0 ? (struct dip_slot){}
-					     : dip_port_slot_get(mem, slot, port_is_udp(k), k->port);
+		struct dip_slot s = slot < 0
+					    ? (struct dip_slot){}
+					    : dip_port_slot_get(mem, slot, port_claim_key_is_udp(k), k->port);
 
 		if (s.state == DIP_SLOT_GROUP)
 			used |= 1ull << s.epoch % DIP_GROUPS;
@@ -190,11 +192,11 @@ static bool group_update_backup(const struct datapath *dp, struct group *g)
 	bool untold;
 
 	g->view.stands_in = g->view.place >= 0 && g->own.state == PORT_OWNED;
-	if (g->view.place < 0 || port_is_udp(g->key)) /* UDP leaves no connections behind */
+	if (g->view.place < 0 || port_claim_key_is_udp(g->key)) /* UDP leaves no connections behind */
 		return false;
 	now = g->view.stands_in ? g->view.silent : 0;
 	g->view.stood_in |= now;
-	untold = port_ring_mark_backup_used(&told, g->view.place, g->view.stood_in) ||
+	untold = port_ring_mark_backup_may_have_conns(&told, g->view.place, g->view.stood_in) ||
 		 (g->view.stood_in && dp->groups.forgets);
 	if (!untold)
 		g->view.stood_in = now;
@@ -205,8 +207,8 @@ static bool group_update_backup(const struct datapath *dp, struct group *g)
 static bool group_holds(struct datapath *dp, const struct group *g)
 {
 	struct hold_key key = datapath_hold_key_for_port(g->vip, g->key);
-	struct dip_slot s = dip_port_slot_get(dip_bpf_get_tables(dp->bpf), g->vip->slot, port_is_udp(g->key),
-					      g->key->port);
+	struct dip_slot s = dip_port_slot_get(dip_bpf_get_tables(dp->bpf), g->vip->slot,
+					      port_claim_key_is_udp(g->key), g->key->port);
 	bool here = g->own.node == datapath_own_node_number(dp);
 	/* A closed port stays closed until the migration releases it. */
 	bool waits = g->own.state && s.state == DIP_SLOT_GROUP && (s.flags & DIP_SLOT_HELD || !s.next) &&
@@ -256,12 +258,12 @@ static void group_write(struct datapath *dp, struct group *g, bool held)
 	dp->groups.untold = (dp->groups.untold & ~bit) | (untold ? bit : 0);
 	dp->groups.pulsed = (dp->groups.pulsed & ~bit) | (pulses ? bit : 0);
 	table.moves_to = group_moves_to(dp, g);
-	dip_group_set_backends(mem, (unsigned int)g->number, &table);
+	dip_lb_group_set_backends(mem, (unsigned int)g->number, &table);
 	group_heartbeat_follow(dp);
-	dip_port_slot_set_group(mem, g->vip->slot, port_is_udp(g->key), g->key->port, (unsigned int)g->number,
-				place, place < 0 ? g->ring.port.node : (uint16_t)datapath_own_node_number(dp),
-				(g->ring.port.flags & PORT_CLIENT ? DIP_SLOT_CLIENT : 0) |
-					(held ? DIP_SLOT_HELD : 0));
+	dip_port_slot_set_lb_group(
+		mem, g->vip->slot, port_claim_key_is_udp(g->key), g->key->port, (unsigned int)g->number,
+		place, place < 0 ? g->ring.port.node : (uint16_t)datapath_own_node_number(dp),
+		(g->ring.port.flags & PORT_CLIENT ? DIP_SLOT_CLIENT : 0) | (held ? DIP_SLOT_HELD : 0));
 }
 
 /* Called when the hold queue has drained. */
@@ -305,7 +307,7 @@ void datapath_lb_groups_write_to_bpf(struct datapath *dp)
 	}
 }
 
-void datapath_lb_group_on_removed(struct datapath *dp, const struct port_claim_key *k)
+void datapath_lb_group_stop_heartbeat(struct datapath *dp, const struct port_claim_key *k)
 {
 	int number = group_at(dp, k);
 
@@ -316,7 +318,7 @@ void datapath_lb_group_on_removed(struct datapath *dp, const struct port_claim_k
 	group_heartbeat_follow(dp);
 }
 
-void datapath_lb_groups_on_vip_withdraw(struct datapath *dp, const struct vip *v)
+void datapath_lb_groups_stop_vip_heartbeats(struct datapath *dp, const struct vip *v)
 {
 	const struct kddm_object *obj;
 
@@ -324,13 +326,13 @@ void datapath_lb_groups_on_vip_withdraw(struct datapath *dp, const struct vip *v
 	{
 		if (port_object_is_ring(obj) &&
 		    ((const struct port_claim_key *)obj->key)->vip == v->value.index)
-			datapath_lb_group_on_removed(dp, obj->key);
+			datapath_lb_group_stop_heartbeat(dp, obj->key);
 	}
 }
 
 /* ---- buckets served as a backup backend ---- */
 
-int datapath_lb_record_backup_buckets(struct datapath *dp, struct kddm_batch *b)
+int datapath_lb_add_backup_buckets_to_batch(struct datapath *dp, struct kddm_batch *b)
 {
 	const struct kddm_object *obj;
 	struct group g;
@@ -338,7 +340,7 @@ int datapath_lb_record_backup_buckets(struct datapath *dp, struct kddm_batch *b)
 	kddm_for_each(dp->netd->sets.ports, obj)
 	{
 		if (!port_object_is_ring(obj) || !group_read(dp, obj, &g) || g.view.place < 0 ||
-		    !port_ring_mark_backup_used(&g.ring, g.view.place, g.view.stood_in))
+		    !port_ring_mark_backup_may_have_conns(&g.ring, g.view.place, g.view.stood_in))
 			continue;
 		g.ring.changed_ms = datapath_unix_time_ms();
 		return kddm_put(b, dp->netd->sets.ports, g.key, sizeof(*g.key), &g.ring, sizeof(g.ring),

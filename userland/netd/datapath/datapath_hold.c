@@ -167,7 +167,7 @@ void datapath_hold_release_packets(struct datapath *dp, const char *app)
 	}
 }
 
-void datapath_hold_free_deferrals(struct datapath *dp)
+void datapath_hold_free_deferral_records(struct datapath *dp)
 {
 	struct deferred *d;
 

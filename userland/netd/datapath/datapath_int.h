@@ -140,11 +140,11 @@ void datapath_write_node_lease_to_bpf(struct datapath *dp);
  * Call after loading and after synchronizing. Once both are done, the BPF tables match the replicated
  * state.
  */
-void datapath_restore_lease_if_synced(struct datapath *dp);
+void datapath_reenable_node_lease_if_synced(struct datapath *dp);
 
 /* datapath_load.c */
 /* Feeds an event into the dp->state machine. */
-void datapath_load_handle_event(struct datapath *dp, enum datapath_event event);
+void datapath_load_state_machine_handle_event(struct datapath *dp, enum datapath_event event);
 /*
  * Loads the programs and tables without attaching them. Returns 0 if loaded, -EINPROGRESS, or -errno with
  * dp->error set.
@@ -165,19 +165,19 @@ void datapath_reattach_lost_cgroup_hooks(struct datapath *dp);
 void datapath_recreate_lost_hold_device(struct datapath *dp);
 
 /* datapath_nodes.c */
-void datapath_nodes_start_tracking(struct datapath *dp);
+void datapath_nodes_observe_replicated_table(struct datapath *dp);
 void datapath_nodes_write_to_bpf(struct datapath *dp);
 void datapath_nodes_update_peer_macs(struct datapath *dp); /* updates only the peer MACs */
 /*
  * Returns the MAC that a node announced for its VIPs, or else that of its cluster interface. All zeros if
  * unknown.
  */
-const uint8_t *datapath_nodes_get_mac(const struct datapath *dp, const struct node_info *info);
+const uint8_t *datapath_nodes_get_vip_segment_mac(const struct datapath *dp, const struct node_info *info);
 /* Sends this node's MAC on the VIP segment to the peers, as it may have changed. */
 void datapath_nodes_send_own_mac(struct datapath *dp);
 
 /* datapath_ports.c */
-void datapath_ports_start_tracking(struct datapath *dp);
+void datapath_ports_observe_replicated_tables(struct datapath *dp);
 /* Returns the port's VIP if it is exposed on this node, or NULL. */
 const struct vip *datapath_port_get_exposed_vip(struct datapath *dp, const struct port_claim_key *k);
 /* Rewrite the slots of all ports of one VIP (of all VIPs if `only` is NULL), or the slot of one port. */
@@ -197,13 +197,13 @@ void datapath_port_end_packet_hold(struct datapath *dp, const struct vip *v, con
 void datapath_lb_group_write_to_bpf(struct datapath *dp, const struct port_claim_key *k);
 void datapath_lb_groups_write_to_bpf(struct datapath *dp);
 /* Call before the port's slot is reused. */
-void datapath_lb_group_on_removed(struct datapath *dp, const struct port_claim_key *k);
+void datapath_lb_group_stop_heartbeat(struct datapath *dp, const struct port_claim_key *k);
 /* Does the same for all ports of a VIP. Call before the VIP is withdrawn. */
-void datapath_lb_groups_on_vip_withdraw(struct datapath *dp, const struct vip *v);
+void datapath_lb_groups_stop_vip_heartbeats(struct datapath *dp, const struct vip *v);
 /* A kddm_write.h fill function that records the buckets this node served as a backup backend. */
-int datapath_lb_record_backup_buckets(struct datapath *dp, struct kddm_batch *b);
+int datapath_lb_add_backup_buckets_to_batch(struct datapath *dp, struct kddm_batch *b);
 
-static inline bool port_is_udp(const struct port_claim_key *k)
+static inline bool port_claim_key_is_udp(const struct port_claim_key *k)
 {
 	return k->proto == IPPROTO_UDP;
 }
@@ -215,7 +215,7 @@ static inline struct hold_key datapath_hold_key_for_port(const struct vip *v, co
 
 /* datapath_opening.c */
 /* Called when a claim is committed. Returns true if it is this node's claim and the port will open later. */
-bool datapath_port_delay_open_on_claim(struct datapath *dp, const struct kddm_object *port);
+bool datapath_port_delay_open_on_claim_commit(struct datapath *dp, const struct kddm_object *port);
 /* Cancel the delayed opening of one port, or of all ports. */
 void datapath_port_cancel_delayed_open(struct datapath *dp, const struct port_claim_key *k);
 void datapath_ports_cancel_delayed_opens(struct datapath *dp);
@@ -227,17 +227,17 @@ void datapath_ports_cancel_delayed_opens(struct datapath *dp);
  */
 bool datapath_hold_is_release_deferred(const struct datapath *dp, const char *app);
 bool datapath_hold_is_start_postponed(const struct datapath *dp, const char *app);
-void datapath_hold_free_deferrals(struct datapath *dp);
+void datapath_hold_free_deferral_records(struct datapath *dp);
 
 /* datapath_flows.c */
-void datapath_flows_start_tracking(struct datapath *dp);
-void datapath_flows_stop_tracking(struct datapath *dp);
+void datapath_flows_observe_replicated_table(struct datapath *dp);
+void datapath_flows_stop_observing_table(struct datapath *dp);
 /* Writes the exceptions of one VIP, or of all. Call before writing the VIP's ports. */
-void datapath_flows_write_to_bpf(struct datapath *dp, const struct vip *only);
+void datapath_flow_exceptions_write_to_bpf(struct datapath *dp, const struct vip *only);
 /*
  * Return true if any connection of the port, or this particular socket, stays on this node by an exception.
  */
-bool datapath_port_has_local_exceptions(const struct datapath *dp, const struct port_claim_key *k);
+bool datapath_port_has_local_flow_exceptions(const struct datapath *dp, const struct port_claim_key *k);
 bool datapath_socket_has_flow_exception(void *dp, const struct sockdiag_sock *s);
 
 /* Returns true if this node owns the port and it migrates with the application. */
@@ -250,7 +250,7 @@ void datapath_expect_half_open_conns(struct datapath *dp, const uint8_t *file, s
 void datapath_free_expected_half_open_conns(void);
 
 /* vips.c */
-void vips_start_tracking(struct datapath *dp);
+void vips_observe_replicated_table(struct datapath *dp);
 void vips_apply_to_kernel(struct datapath *dp);
 bool vips_any_exposed(const struct datapath *dp);
 /* Returns true if a VIP was withdrawn a moment ago because it could not be exposed. */
@@ -273,7 +273,7 @@ struct vip_failure_reason {
 int vips_check_can_expose(struct datapath *dp, struct vip *v, struct vip_failure_reason *why);
 
 /* vips_xdp.c */
-void vips_xdp_start_timer(struct datapath *dp);
+void vips_xdp_start_rolling_attach_timer(struct datapath *dp);
 /*
  * Attaches the XDP program that drops other nodes' packets in the driver, at once or in this node's turn.
  * Sets v->xdp.
@@ -304,13 +304,13 @@ typedef void vips_probe_fn(void *arg, const uint8_t *holder);
 int vips_probe_duplicate_address(struct datapath *dp, const struct vip *v, vips_probe_fn *done, void *arg);
 
 /* vips_check.c: a peer_handler_fn whose `arg` is the data path. */
-void vips_on_peer_check_request(void *arg, uint32_t from, json_t *request, struct peer_call *call);
+void vips_on_peer_can_expose_request(void *arg, uint32_t from, json_t *request, struct peer_call *call);
 
 /* vips_cmd.c: commands */
 void vips_register_add_del_commands(struct datapath *dp);
 
 /* datapath_kept.c: called when an entry of the table `flows` is added or changed. */
-void datapath_checkpoint_conns_arm_expiry(struct datapath *dp, const struct kddm_object *obj);
-void datapath_checkpoint_conns_expire(uv_timer_t *t);
+void datapath_kept_conns_arm_expiry_timer(struct datapath *dp, const struct kddm_object *obj);
+void datapath_kept_conns_remove_expired(uv_timer_t *t);
 
 #endif

@@ -27,11 +27,11 @@
 struct gathered {
 	struct datapath *dp;
 	const char *app;
-	struct pinned_tcp_flow_key *key;
+	struct tcp_flow_exception_key *key;
 	size_t n, size; /* elements used, bytes allocated */
 };
 
-static struct port_claim_key port_of(const struct pinned_tcp_flow_key *f)
+static struct port_claim_key port_of(const struct tcp_flow_exception_key *f)
 {
 	return (struct port_claim_key){.vip = f->vip, .proto = IPPROTO_TCP, .port = f->lport};
 }
@@ -40,7 +40,7 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 {
 	struct gathered *g = arg;
 	struct port_claim_key port;
-	struct pinned_tcp_flow_key k;
+	struct tcp_flow_exception_key k;
 
 	if (!s->inode || !datapath_flow_key_from_socket(g->dp, s, &k))
 		return;
@@ -52,10 +52,10 @@ static void gather(void *arg, const struct sockdiag_sock *s)
 	g->key[g->n++] = k;
 }
 
-int datapath_silence_checkpointed_app_conns(struct datapath *dp, struct kddm_batch *b, const char *app,
-					    uint64_t since_ms, uint64_t until_ms)
+int datapath_kept_conns_add_to_batch(struct datapath *dp, struct kddm_batch *b, const char *app,
+				     uint64_t since_ms, uint64_t until_ms)
 {
-	struct pinned_tcp_flow_record v = {.since_ms = since_ms, .until_ms = until_ms};
+	struct tcp_flow_exception_record v = {.since_ms = since_ms, .until_ms = until_ms};
 	struct gathered g = {.dp = dp, .app = app};
 	int err = sockdiag_dump(dp->diag, IPPROTO_TCP, STATES, gather, &g);
 
@@ -69,7 +69,7 @@ int datapath_silence_checkpointed_app_conns(struct datapath *dp, struct kddm_bat
 }
 
 static bool is_kept(const struct kddm_object *obj, const char *app, uint64_t since_ms,
-		    struct pinned_tcp_flow_record *v)
+		    struct tcp_flow_exception_record *v)
 {
 	tables_copy_value_zero_padded(obj, v, sizeof(*v));
 	return !obj->owner && v->since_ms == since_ms && !strcmp(v->app, app);
@@ -81,7 +81,7 @@ static int change_kept(struct datapath *dp, struct kddm_batch *b, const char *ap
 {
 	struct kddm_set *flows = dp->netd->sets.flows;
 	const struct kddm_object *obj;
-	struct pinned_tcp_flow_record v;
+	struct tcp_flow_exception_record v;
 	int n = 0, err = 0;
 
 	kddm_for_each(flows, obj)
@@ -96,14 +96,14 @@ static int change_kept(struct datapath *dp, struct kddm_batch *b, const char *ap
 	return err ?: n;
 }
 
-int datapath_checkpoint_conns_renew(struct datapath *dp, struct kddm_batch *b, const char *app,
-				    uint64_t since_ms, uint64_t until_ms)
+int datapath_kept_conns_renew_in_batch(struct datapath *dp, struct kddm_batch *b, const char *app,
+				       uint64_t since_ms, uint64_t until_ms)
 {
 	return change_kept(dp, b, app, since_ms, until_ms);
 }
 
-int datapath_checkpoint_conns_remove(struct datapath *dp, struct kddm_batch *b, const char *app,
-				     uint64_t since_ms)
+int datapath_kept_conns_remove_in_batch(struct datapath *dp, struct kddm_batch *b, const char *app,
+					uint64_t since_ms)
 {
 	return change_kept(dp, b, app, since_ms, 0);
 }
@@ -116,15 +116,15 @@ static bool added(const struct port_claim_key *seen, size_t n, const struct port
 	return false;
 }
 
-int datapath_checkpoint_ports_claim(struct datapath *dp, struct kddm_batch *b, const char *app,
-				    uint64_t since_ms)
+int datapath_kept_conns_claim_ports_in_batch(struct datapath *dp, struct kddm_batch *b, const char *app,
+					     uint64_t since_ms)
 {
 	uint16_t self = (uint16_t)datapath_own_node_number(dp);
 	struct port_claim_record pv = {
 		.node = self, .next = self, .state = PORT_HOLD, .since_ms = datapath_unix_time_ms()};
 	struct port_claim_key seen[PORTS_MAX];
 	const struct kddm_object *obj;
-	struct pinned_tcp_flow_record v;
+	struct tcp_flow_exception_record v;
 	size_t n = 0;
 	int err = 0;
 
@@ -144,7 +144,7 @@ int datapath_checkpoint_ports_claim(struct datapath *dp, struct kddm_batch *b, c
 	return err;
 }
 
-int datapath_checkpoint_ports_release(struct datapath *dp, struct kddm_batch *b, const char *app)
+int datapath_kept_conns_release_ports_in_batch(struct datapath *dp, struct kddm_batch *b, const char *app)
 {
 	const struct kddm_object *obj;
 	struct port_claim_record pv;
@@ -162,27 +162,27 @@ int datapath_checkpoint_ports_release(struct datapath *dp, struct kddm_batch *b,
 
 /* ---- expiry ---- */
 
-void datapath_checkpoint_conns_arm_expiry(struct datapath *dp, const struct kddm_object *obj)
+void datapath_kept_conns_arm_expiry_timer(struct datapath *dp, const struct kddm_object *obj)
 {
 	if (!obj->owner && !uv_is_active((uv_handle_t *)&dp->kept_look))
-		uv_timer_start(&dp->kept_look, datapath_checkpoint_conns_expire, POLL_MS, POLL_MS);
+		uv_timer_start(&dp->kept_look, datapath_kept_conns_remove_expired, POLL_MS, POLL_MS);
 }
 
 /* The leader removes expired entries. The node that restored the application removes the others. */
-static bool should_remove(struct datapath *dp, const struct pinned_tcp_flow_record *v, uint64_t now)
+static bool should_remove(struct datapath *dp, const struct tcp_flow_exception_record *v, uint64_t now)
 {
 	return (v->until_ms <= now && member_is_leader(dp->netd->member)) ||
 	       dp->events->kept_over(dp->netd, v->app);
 }
 
 /* The version check prevents removing an entry that a restore renews at the same time. */
-void datapath_checkpoint_conns_expire(uv_timer_t *t)
+void datapath_kept_conns_remove_expired(uv_timer_t *t)
 {
 	struct datapath *dp = t->data;
 	uint64_t now = datapath_unix_time_ms();
 	struct kddm_batch *b = kddm_batch_new(dp->netd->kddm, false);
 	const struct kddm_object *obj;
-	struct pinned_tcp_flow_record v;
+	struct tcp_flow_exception_record v;
 	size_t kept = 0, n = 0;
 
 	kddm_for_each(dp->netd->sets.flows, obj)

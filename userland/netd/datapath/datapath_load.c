@@ -30,7 +30,7 @@ struct load_waiter {
 	void *arg;
 };
 
-void datapath_load_handle_event(struct datapath *dp, enum datapath_event event)
+void datapath_load_state_machine_handle_event(struct datapath *dp, enum datapath_event event)
 {
 	int next = datapath_state_next(dp->state, event);
 
@@ -110,13 +110,13 @@ static void load_work(uv_work_t *work)
 static void finish_load(struct datapath *dp, struct load_job *job)
 {
 	if (job->err) {
-		datapath_load_handle_event(dp, DATAPATH_FAILED);
+		datapath_load_state_machine_handle_event(dp, DATAPATH_FAILED);
 		if (strcmp(dp->error, job->error)) /* the load is retried */
 			bpf_log_report(&job->log);
 		datapath_set_error(dp, "%s", job->error);
 		return;
 	}
-	datapath_load_handle_event(dp, DATAPATH_LOAD_DONE);
+	datapath_load_state_machine_handle_event(dp, DATAPATH_LOAD_DONE);
 	dp->bpf = take_ptr(job->bpf);
 	dp->lsm = take_ptr(job->lsm);
 	memcpy(dp->lsm_error, job->lsm_error, sizeof(dp->lsm_error));
@@ -124,16 +124,16 @@ static void finish_load(struct datapath *dp, struct load_job *job)
 		dip_tables_set_own_node_number(dip_bpf_get_tables(dp->bpf), datapath_own_node_number(dp));
 	dip_tables_set_netns_cookie(dip_bpf_get_tables(dp->bpf), netns_cookie());
 	datapath_open_hold_queue(dp);
-	ephemeral_ports_on_datapath_loaded(dp);
+	ephemeral_ports_write_cgroups_to_bpf(dp);
 	datapath_write_node_lease_to_bpf(dp);
 	datapath_set_error(dp, "%s", "");
 	log_info("data path loaded%s", job->reused ? ", reusing the existing tables"
-				       : dip_bpf_has_replaced_old_tables(dp->bpf)
+				       : dip_bpf_has_replaced_incompatible_tables(dp->bpf)
 					       ? ", replacing another version"
 					       : "");
 	dp->events->resync(dp->netd);
 	vips_apply_to_kernel(dp);
-	datapath_restore_lease_if_synced(dp);
+	datapath_reenable_node_lease_if_synced(dp);
 }
 
 static void notify_waiters(struct datapath *dp)
@@ -203,7 +203,7 @@ int datapath_load_bpf(struct datapath *dp)
 	if (dp->bpf)
 		return 0;
 	if (dp->state != DATAPATH_OUT) {
-		datapath_load_handle_event(dp, DATAPATH_WANTED);
+		datapath_load_state_machine_handle_event(dp, DATAPATH_WANTED);
 		return -EINPROGRESS;
 	}
 	err = check_kernel(dp);
@@ -220,7 +220,7 @@ int datapath_load_bpf(struct datapath *dp)
 		free(job);
 		return err;
 	}
-	datapath_load_handle_event(dp, DATAPATH_WANTED);
+	datapath_load_state_machine_handle_event(dp, DATAPATH_WANTED);
 	dp->handles++;
 	datapath_write_node_lease_to_bpf(dp);
 	return -EINPROGRESS;
@@ -251,7 +251,7 @@ static void finish_unload(struct datapath *dp)
 {
 	bool again = dp->state == DATAPATH_RELOADING;
 
-	datapath_load_handle_event(dp, DATAPATH_UNLOAD_DONE);
+	datapath_load_state_machine_handle_event(dp, DATAPATH_UNLOAD_DONE);
 	if (!again || datapath_load_bpf(dp) != -EINPROGRESS)
 		notify_waiters(dp);
 }

@@ -37,7 +37,7 @@ static bool any_mac(const uint8_t mac[6])
 	return memcmp(mac, none, sizeof(none));
 }
 
-const uint8_t *datapath_nodes_get_mac(const struct datapath *dp, const struct node_info *info)
+const uint8_t *datapath_nodes_get_vip_segment_mac(const struct datapath *dp, const struct node_info *info)
 {
 	const uint8_t *told = dp->told_mac[info->number <= NODES_MAX ? info->number : 0];
 
@@ -55,7 +55,7 @@ static void peer_apply(struct datapath *dp, const struct vip *v, const struct no
 	else if (link_entry_get(dp, v, info->number, &link))
 		tunnel = front_tunnel_reaches(v, &link);
 	else if (info->state == NODE_UP)
-		memcpy(link.mac, datapath_nodes_get_mac(dp, info), 6);
+		memcpy(link.mac, datapath_nodes_get_vip_segment_mac(dp, info), 6);
 	if (dip_peer_set_mac(dip_bpf_get_tables(dp->bpf), v->slot, info->number,
 			     any_mac(link.mac) ? link.mac : NULL, tunnel) == -ENOSPC)
 		log_err("the peer table is full: cannot add the MAC of node %s", info->name);
@@ -156,15 +156,15 @@ static void on_mac(void *arg, uint32_t from, json_t *request, struct peer_call *
 	uint8_t mac[6];
 
 	if (!text || !mac_parse(text, mac)) {
-		peer_call_answer(call, json_pack("{ss,si}", "error", "missing or invalid MAC address", "code",
-						 CTL_USAGE));
+		peer_call_send_reply(call, json_pack("{ss,si}", "error", "missing or invalid MAC address",
+						     "code", CTL_USAGE));
 		return;
 	}
 	if (from <= NODES_MAX && nodes_find_by_number(nodes_set(dp), from)) {
 		memcpy(dp->told_mac[from], mac, sizeof(mac));
 		peer_apply_all(dp, nodes_find_by_number(nodes_set(dp), from));
 	}
-	peer_call_answer(call, json_object());
+	peer_call_send_reply(call, json_object());
 }
 
 /* ---- apply callbacks ---- */
@@ -205,7 +205,7 @@ static const struct kddm_observer_ops linker = {
 	.reset = changed_reset,
 };
 
-void datapath_nodes_start_tracking(struct datapath *dp)
+void datapath_nodes_observe_replicated_table(struct datapath *dp)
 {
 	if (kddm_add_observer(nodes_set(dp), &linker, dp) ||
 	    peer_register_call_handler(dp->netd->peers, "vip-mac", on_mac, dp))

@@ -69,8 +69,9 @@ static struct opening *begin(struct datapath *dp, const struct vip *v, const str
 	o->key = *k;
 	o->next = dp->openings;
 	dp->openings = o;
-	dip_port_slot_set_packet_hold(mem, v->slot, port_is_udp(k), k->port, self, self,
-				      dip_port_slot_get(mem, v->slot, port_is_udp(k), k->port).epoch);
+	dip_port_slot_set_packet_hold(
+		mem, v->slot, port_claim_key_is_udp(k), k->port, self, self,
+		dip_port_slot_get(mem, v->slot, port_claim_key_is_udp(k), k->port).epoch);
 	return o;
 }
 
@@ -78,13 +79,15 @@ static struct opening *begin(struct datapath *dp, const struct vip *v, const str
 static uint32_t remote_responder(struct datapath *dp, const struct port_claim_key *k)
 {
 	uint32_t lessee = dp->lessee[k->port / BLOCK_PORTS];
-	uint32_t home =
-		lessee ?: dip_port_default_responder(dip_bpf_get_tables(dp->bpf), port_is_udp(k), k->port);
+	uint32_t home = lessee
+				?: dip_port_default_responder(dip_bpf_get_tables(dp->bpf),
+							      port_claim_key_is_udp(k), k->port);
 
 	return home == datapath_own_node_number(dp) ? 0 : home;
 }
 
-void datapath_port_open_on_claim_submit(struct datapath *dp, const struct port_claim_key *k, const char *app)
+void datapath_port_delay_open_on_claim_submit(struct datapath *dp, const struct port_claim_key *k,
+					      const char *app)
 {
 	const struct vip *v = datapath_port_get_exposed_vip(dp, k);
 
@@ -93,7 +96,7 @@ void datapath_port_open_on_claim_submit(struct datapath *dp, const struct port_c
 }
 
 /* If the claim failed, the port has another owner or none, and its slot must be rewritten. */
-void datapath_port_open_on_claim_result(struct datapath *dp, const struct port_claim_key *k)
+void datapath_port_end_open_delay_unless_waiting(struct datapath *dp, const struct port_claim_key *k)
 {
 	struct opening *o = find(dp, k);
 
@@ -124,7 +127,7 @@ static void on_responder_applied(void *arg, int status)
 	dp->events->claim_known(dp->netd);
 }
 
-bool datapath_port_delay_open_on_claim(struct datapath *dp, const struct kddm_object *port)
+bool datapath_port_delay_open_on_claim_commit(struct datapath *dp, const struct kddm_object *port)
 {
 	const struct port_claim_key *k = port->key;
 	const struct vip *v = datapath_port_get_exposed_vip(dp, k);

@@ -11,9 +11,10 @@
 struct datapath;
 
 /* Called before a claim for `app` is submitted. */
-void datapath_port_open_on_claim_submit(struct datapath *dp, const struct port_claim_key *k, const char *app);
+void datapath_port_delay_open_on_claim_submit(struct datapath *dp, const struct port_claim_key *k,
+					      const char *app);
 /* Called when the claim was committed or has failed. */
-void datapath_port_open_on_claim_result(struct datapath *dp, const struct port_claim_key *k);
+void datapath_port_end_open_delay_unless_waiting(struct datapath *dp, const struct port_claim_key *k);
 /* Returns true if the claim is not committed yet or the default responder may not have applied it. */
 bool datapath_port_open_is_pending(const struct datapath *dp, const struct port_claim_key *k);
 

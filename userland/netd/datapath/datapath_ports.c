@@ -31,11 +31,11 @@ void datapath_port_write_owner_to_bpf(struct datapath *dp, const struct vip *v,
 				      const struct port_claim_key *k, const struct port_claim_record *pv,
 				      uint16_t epoch, bool releasing)
 {
-	if (pv->flags & PORT_SOURCE && !port_is_udp(k) && !releasing)
+	if (pv->flags & PORT_SOURCE && !port_claim_key_is_udp(k) && !releasing)
 		dip_port_slot_set_leased(dip_bpf_get_tables(dp->bpf), v->slot, false, k->port, pv->node);
 	else
-		dip_port_slot_set_owner(dip_bpf_get_tables(dp->bpf), v->slot, port_is_udp(k), k->port,
-					pv->node, epoch, releasing);
+		dip_port_slot_set_owner(dip_bpf_get_tables(dp->bpf), v->slot, port_claim_key_is_udp(k),
+					k->port, pv->node, epoch, releasing);
 }
 
 /* Called when the hold queue has drained. Opens the slot if this node still owns the port. */
@@ -50,7 +50,7 @@ static void on_queue_drained(void *arg, struct hold_key key)
 	if (!v)
 		return;
 	k.vip = v->value.index;
-	obj = kddm_find(dp->netd->sets.ports, &k, sizeof(k));
+	obj = kddm_find_object(dp->netd->sets.ports, &k, sizeof(k));
 	if (!obj || obj->owner != datapath_own_node_number(dp) || !datapath_port_get_exposed_vip(dp, &k))
 		return;
 	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
@@ -81,7 +81,7 @@ static bool is_migrating_here(void *arg, uint8_t proto, uint16_t port)
 {
 	const struct comer *c = arg;
 	struct port_claim_key k = {.vip = c->v->value.index, .proto = proto, .port = port};
-	const struct kddm_object *obj = kddm_find(c->dp->netd->sets.ports, &k, sizeof(k));
+	const struct kddm_object *obj = kddm_find_object(c->dp->netd->sets.ports, &k, sizeof(k));
 	struct port_claim_record pv;
 
 	if (obj && port_object_is_ring(obj))
@@ -122,8 +122,9 @@ static void apply_hold(struct datapath *dp, const struct vip *v, const struct po
 		 * begins, this application's packets are sent from here.
 		 */
 		if (pv->flags & PORT_SOURCE &&
-		    dip_port_slot_get(mem, v->slot, port_is_udp(k), k->port).owner != self)
-			dip_port_slot_set_leased(mem, v->slot, port_is_udp(k), k->port, (uint16_t)self);
+		    dip_port_slot_get(mem, v->slot, port_claim_key_is_udp(k), k->port).owner != self)
+			dip_port_slot_set_leased(mem, v->slot, port_claim_key_is_udp(k), k->port,
+						 (uint16_t)self);
 		return;
 	}
 	dp->comers |= pv->next == self && pv->node != self;
@@ -135,7 +136,8 @@ static void apply_hold(struct datapath *dp, const struct vip *v, const struct po
 	} else if (dp->hold) {
 		hold_discard(dp->hold, datapath_hold_key_for_port(v, k));
 	}
-	dip_port_slot_set_packet_hold(mem, v->slot, port_is_udp(k), k->port, pv->node, pv->next, epoch);
+	dip_port_slot_set_packet_hold(mem, v->slot, port_claim_key_is_udp(k), k->port, pv->node, pv->next,
+				      epoch);
 }
 
 /* Writes the slot of an unclaimed port. */
@@ -154,7 +156,7 @@ static void slot_set_unclaimed(struct datapath *dp, const struct vip *v, bool ud
 /* A claim or the ring of a load-balanced port was added, changed or removed. */
 static void shared_changed(struct datapath *dp, const struct vip *v, const struct port_claim_key *k)
 {
-	dip_bpf_set_port_stats_enabled(dp->bpf, v->slot, port_is_udp(k), k->port,
+	dip_bpf_set_port_stats_enabled(dp->bpf, v->slot, port_claim_key_is_udp(k), k->port,
 				       datapath_lb_find_backend_on_node(dp, k, datapath_own_node_number(dp),
 									0));
 	datapath_lb_group_write_to_bpf(dp, k);
@@ -170,9 +172,9 @@ static void port_freed(struct datapath *dp, const struct port_claim_key *k)
 		shared_changed(dp, v, k);
 		return;
 	}
-	datapath_lb_group_on_removed(dp, k);
-	slot_set_unclaimed(dp, v, port_is_udp(k), k->port);
-	dip_bpf_set_port_stats_enabled(dp->bpf, v->slot, port_is_udp(k), k->port, false);
+	datapath_lb_group_stop_heartbeat(dp, k);
+	slot_set_unclaimed(dp, v, port_claim_key_is_udp(k), k->port);
+	dip_bpf_set_port_stats_enabled(dp->bpf, v->slot, port_claim_key_is_udp(k), k->port, false);
 	if (dp->hold)
 		hold_discard(dp->hold, datapath_hold_key_for_port(v, k));
 }
@@ -187,7 +189,7 @@ static void on_reinjected(void *arg, struct hold_key key)
  */
 void datapath_port_end_packet_hold(struct datapath *dp, const struct vip *v, const struct port_claim_key *k)
 {
-	if (dp->hold && datapath_port_has_local_exceptions(dp, k))
+	if (dp->hold && datapath_port_has_local_flow_exceptions(dp, k))
 		hold_release(dp->hold, datapath_hold_key_for_port(v, k), on_reinjected, dp);
 	else if (dp->hold)
 		hold_discard(dp->hold, datapath_hold_key_for_port(v, k));
@@ -211,7 +213,7 @@ static void apply(struct datapath *dp, const struct kddm_object *obj)
 	}
 	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
 	if (pv.node == datapath_own_node_number(dp))
-		dip_bpf_set_port_stats_enabled(dp->bpf, v->slot, port_is_udp(k), k->port, true);
+		dip_bpf_set_port_stats_enabled(dp->bpf, v->slot, port_claim_key_is_udp(k), k->port, true);
 	if (pv.state == PORT_HOLD) {
 		apply_hold(dp, v, k, &pv, obj->epoch);
 	} else if (pv.node == datapath_own_node_number(dp)) {
@@ -224,7 +226,7 @@ static void apply(struct datapath *dp, const struct kddm_object *obj)
 
 void datapath_port_write_to_bpf(struct datapath *dp, const struct port_claim_key *k)
 {
-	const struct kddm_object *obj = kddm_find(dp->netd->sets.ports, k, sizeof(*k));
+	const struct kddm_object *obj = kddm_find_object(dp->netd->sets.ports, k, sizeof(*k));
 
 	if (obj)
 		apply(dp, obj);
@@ -234,7 +236,7 @@ void datapath_port_write_to_bpf(struct datapath *dp, const struct port_claim_key
 
 static void changed_insert(void *arg, const struct kddm_object *obj)
 {
-	if (port_object_is_load_balanced(obj) || !datapath_port_delay_open_on_claim(arg, obj))
+	if (port_object_is_load_balanced(obj) || !datapath_port_delay_open_on_claim_commit(arg, obj))
 		apply(arg, obj);
 }
 
@@ -277,7 +279,8 @@ static void reset_unclaimed_slots(struct datapath *dp, const struct vip *v, uint
 		k.port = (uint16_t)(first + i % n);
 		if (slot_is_unclaimed(dp, v, udp, k.port))
 			continue;
-		if (!kddm_find(dp->netd->sets.ports, &k, sizeof(k)) && !datapath_port_open_is_pending(dp, &k))
+		if (!kddm_find_object(dp->netd->sets.ports, &k, sizeof(k)) &&
+		    !datapath_port_open_is_pending(dp, &k))
 			slot_set_unclaimed(dp, v, udp, k.port);
 	}
 }
@@ -288,7 +291,7 @@ void datapath_ports_write_to_bpf(struct datapath *dp, const struct vip *only)
 
 	if (!dp->synced || !dp->bpf)
 		return;
-	datapath_flows_write_to_bpf(dp, only);
+	datapath_flow_exceptions_write_to_bpf(dp, only);
 	if (!only)
 		dp->groups.pulsed = dp->groups.untold = 0;
 	kddm_for_each(dp->netd->sets.ports, obj)
@@ -372,7 +375,7 @@ static const struct kddm_observer_ops block_linker = {
 	.reset = block_reset,
 };
 
-void datapath_ports_start_tracking(struct datapath *dp)
+void datapath_ports_observe_replicated_tables(struct datapath *dp)
 {
 	if (kddm_add_observer(dp->netd->sets.ports, &linker, dp) ||
 	    kddm_add_observer(dp->netd->sets.blocks, &block_linker, dp))
@@ -414,7 +417,7 @@ bool datapath_is_holding_packets(struct datapath *dp)
 	return false;
 }
 
-void datapath_destroy_leftover_connections(struct datapath *dp, const char *app)
+void datapath_destroy_migrated_app_connections(struct datapath *dp, const char *app)
 {
 	const struct kddm_object *obj;
 	struct port_claim_record pv;

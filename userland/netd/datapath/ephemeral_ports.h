@@ -35,7 +35,7 @@ void ephemeral_ports_remove_kernel_config(struct datapath *dp);
 /* Sets whether this cgroup's processes connect from the node's own address (`node`) or from a VIP. */
 void ephemeral_ports_set_cgroup_source_ip(struct datapath *dp, uint64_t cgroup, bool node);
 /* Writes the per-cgroup settings into newly loaded BPF maps. */
-void ephemeral_ports_on_datapath_loaded(struct datapath *dp);
+void ephemeral_ports_write_cgroups_to_bpf(struct datapath *dp);
 
 /* Returns a `status` problem (a new reference) if the ephemeral ports are nearly exhausted, else NULL. */
 json_t *ephemeral_ports_describe_problem(struct datapath *dp);
@@ -44,7 +44,7 @@ json_t *ephemeral_ports_describe_problem(struct datapath *dp);
  * string such as "32768-33279,40000-40063". Returns NULL if there are none, or if `port` is nonzero and not
  * among them.
  */
-char *ephemeral_ports_format_node_ranges(struct datapath *dp, uint32_t node, uint16_t port);
+char *ephemeral_ports_format_leased_ranges(struct datapath *dp, uint32_t node, uint16_t port);
 /*
  * ephemeral_ports_reserve_for_peer() reserves leased ports for EPHEMERAL_PORTS_GIVEN_MS because another node is about to
  * claim them; after that, the claims keep them reserved. Returns 0 or -errno. ephemeral_ports_unreserve_for_peer() cancels

@@ -114,8 +114,8 @@ static void write_reset_deadline(const struct group_heartbeat *p)
 	if (p->n && (until_ns <= uv_hrtime() || dip_bpf_time_to_jiffies(p->dp->bpf, until_ns, &jiffies)))
 		jiffies = 1; /* a deadline in the past */
 	for (uint64_t left = p->dp->groups.pulsed; left; left &= left - 1)
-		dip_group_set_heartbeat_deadline(dip_bpf_get_tables(p->dp->bpf),
-						 (unsigned int)__builtin_ctzll(left), jiffies);
+		dip_lb_group_set_heartbeat_deadline(dip_bpf_get_tables(p->dp->bpf),
+						    (unsigned int)__builtin_ctzll(left), jiffies);
 }
 
 struct call {
@@ -225,7 +225,7 @@ static void on_heartbeat(void *arg, uint32_t from, json_t *request, struct peer_
 			json_object_set_new(answer, "former", json_true());
 		promise(dp->groups.pulse, answer);
 	}
-	peer_call_answer(send_heartbeat, answer);
+	peer_call_send_reply(send_heartbeat, answer);
 }
 
 /* ---- acting as a backup backend ---- */
@@ -234,7 +234,7 @@ static int fill_backup_record(void *arg, struct kddm_batch *b)
 {
 	struct group_heartbeat *p = arg;
 
-	return p->dp ? datapath_lb_record_backup_buckets(p->dp, b) : KDDM_NO_CHANGE;
+	return p->dp ? datapath_lb_add_backup_buckets_to_batch(p->dp, b) : KDDM_NO_CHANGE;
 }
 
 /* If the write failed, the next heartbeat retries it. */

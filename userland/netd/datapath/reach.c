@@ -138,7 +138,7 @@ static struct vip_reachability_fault explain_missed_probe(struct series *s, cons
 	if (seen & TAP_CONTROL)
 		return fault(REACH_SWITCH, "the network does not deliver packets for it with the MAC %s",
 			     mac_text(mac_for_clients(v), mac));
-	if (seen & TAP_RESOLVE || (watched && front_hooks_exist())) {
+	if (seen & TAP_RESOLVE || (watched && director_takeover_hooks_exist())) {
 		s->filtered_until_ms = uv_now(s->reach->dp->netd->loop) + FILTERED_MS;
 		return (struct vip_reachability_fault){};
 	}
@@ -155,7 +155,7 @@ static struct vip_reachability_fault check_resolution(const struct vip *v, bool 
 		return fault(REACH_CONFLICT, "%.17s %sanswers ARP for it", other, resolved ? "also " : "");
 	if (resolved || other)
 		return (struct vip_reachability_fault){};
-	ignore = vips_host_get_arp_ignore(v);
+	ignore = vips_host_read_arp_ignore_sysctl(v);
 	if (ignore > 2)
 		return fault(REACH_RESOLUTION, "ARP requests get no answer, because arp_ignore is %d",
 			     ignore);
@@ -272,7 +272,8 @@ static bool must_resolve(const struct series *s, size_t before)
 		return false;
 	if (!(s->setup.flags & DIP_VIP_FRONT))
 		return before < RESOLVERS;
-	return s->setup.director == datapath_own_node_number(s->reach->dp) && !front_hooks_exist();
+	return s->setup.director == datapath_own_node_number(s->reach->dp) &&
+	       !director_takeover_hooks_exist();
 }
 
 /* The other nodes take turns, so that a fault of one of them does not fail consecutive tests. */
@@ -336,14 +337,14 @@ int reachability_tests_start(struct datapath *dp)
 		r->series[i] = (struct series){.reach = r, .tap = -1};
 	beat_start(&r->tick);
 	dp->reach = r;
-	return reachability_test_client_start(dp);
+	return reachability_peer_test_handler_start(dp);
 }
 
 void reachability_tests_stop(struct datapath *dp)
 {
 	struct reach *r = dp->reach;
 
-	reachability_test_client_stop(dp);
+	reachability_peer_test_handler_stop(dp);
 	if (!r)
 		return;
 	beat_stop(&r->tick);

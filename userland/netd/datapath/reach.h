@@ -43,9 +43,9 @@ struct vip_reachability_fault {
 
 /* Return 0 or -errno. */
 int reachability_tests_start(struct datapath *dp);
-int reachability_test_client_start(struct datapath *dp);
+int reachability_peer_test_handler_start(struct datapath *dp);
 void reachability_tests_stop(struct datapath *dp);
-void reachability_test_client_stop(struct datapath *dp);
+void reachability_peer_test_handler_stop(struct datapath *dp);
 
 /* Returns this node's current result. director_schedule_selection() is called when it changes. */
 struct vip_reachability_fault reachability_get_local_vip_fault(const struct datapath *dp,
@@ -55,6 +55,6 @@ const char *reachability_fault_cause_name(enum reach_cause cause);
 /* Returns true if any node has published a fault of the VIP. */
 bool reachability_vip_has_fault(const struct datapath *dp, const struct vip *v);
 /* Adds the published faults of all nodes to the problem list of `status`. */
-void vip_reachability_append_problems(const struct datapath *dp, json_t *list);
+void reachability_append_status_problems(const struct datapath *dp, json_t *list);
 
 #endif

@@ -50,8 +50,8 @@ struct reach_client {
 
 static void refuse(struct peer_call *call)
 {
-	peer_call_answer(call, json_pack("{ss,si}", "error", "this node cannot test the VIP now", "code",
-					 CTL_FAILED));
+	peer_call_send_reply(call, json_pack("{ss,si}", "error", "this node cannot test the VIP now", "code",
+					     CTL_FAILED));
 }
 
 /* The data path drops the other nodes' neighbour advertisements before a socket sees them, but counts them. */
@@ -96,9 +96,9 @@ static void finish(struct reach_client *c, struct test *t)
 	if (t->from.family == DIP_INET6)
 		resolved = adverts(c->dp) != t->adverts ||
 			   tcx_ahead(c->dp->vips[t->index].link.index, false, ahead);
-	peer_call_answer(t->call,
-			 json_pack("{ss,sb,ss*}", "from", ipaddr_text(&t->from), "resolved", resolved,
-				   "other", t->has_other ? mac_text(t->other, other) : NULL));
+	peer_call_send_reply(t->call,
+			     json_pack("{ss,sb,ss*}", "from", ipaddr_text(&t->from), "resolved", resolved,
+				       "other", t->has_other ? mac_text(t->other, other) : NULL));
 	free(t);
 }
 
@@ -205,7 +205,7 @@ static void on_request(void *arg, uint32_t from, json_t *request, struct peer_ca
 	c->tests = t;
 }
 
-int reachability_test_client_start(struct datapath *dp)
+int reachability_peer_test_handler_start(struct datapath *dp)
 {
 	struct reach_client *c = calloc(1, sizeof(*c));
 
@@ -218,7 +218,7 @@ int reachability_test_client_start(struct datapath *dp)
 	return peer_register_call_handler(dp->netd->peers, REACH_REQUEST, on_request, dp->netd);
 }
 
-void reachability_test_client_stop(struct datapath *dp)
+void reachability_peer_test_handler_stop(struct datapath *dp)
 {
 	struct reach_client *c = dp->reach_client;
 

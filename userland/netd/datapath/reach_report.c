@@ -70,7 +70,7 @@ bool reachability_vip_has_fault(const struct datapath *dp, const struct vip *v)
 	return list_faults(dp, v, NULL) > 0;
 }
 
-void vip_reachability_append_problems(const struct datapath *dp, json_t *list)
+void reachability_append_status_problems(const struct datapath *dp, json_t *list)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].used)

@@ -101,7 +101,7 @@ static int check_link(struct datapath *dp, const struct ipaddr *addr, unsigned i
 	if (dev[0])
 		index = link->index;
 	if (!err)
-		err = rtnl_find_interface_for_subnet(dp->rtnl, index, addr, &index, &net_prefix, own);
+		err = rtnl_find_interface_on_subnet_of_addr(dp->rtnl, index, addr, &index, &net_prefix, own);
 	if (err == -EINTR && own->family) {
 		guess = err;
 		err = 0;
@@ -151,10 +151,10 @@ static int far_link(struct datapath *dp, uint8_t family, const char *dev, struct
 	if (index <= 0)
 		return index ?: -ENODEV;
 	return rtnl_link_get(dp->rtnl, dev[0] ? 0 : index, dev, link)
-		       ?: rtnl_get_first_address(dp->rtnl, link->index, family, own);
+		       ?: rtnl_get_first_global_address(dp->rtnl, link->index, family, own);
 }
 
-/* Like check_hardlinked_deleted_file(), but in director mode also accepts a node that is behind a router. */
+/* Like check_deleted_file_link_remap_safe(), but in director mode also accepts a node that is behind a router. */
 static int find_link(struct datapath *dp, const struct vip *v, unsigned int prefix, struct rtnl_link *link,
 		     struct ipaddr *own, bool *far, struct vip_failure_reason *why)
 {
@@ -202,7 +202,7 @@ int vips_check_can_expose(struct datapath *dp, struct vip *v, struct vip_failure
 		return refuse(why, "use its parent interface",
 			      "interface %s is an ipvlan, which receives packets only for its own addresses",
 			      found.name);
-	if (rtnl_is_gateway(dp->rtnl, addr) > 0)
+	if (rtnl_address_is_route_gateway(dp->rtnl, addr) > 0)
 		return refuse(why, "choose a free address", "%s is the gateway of a route on that node",
 			      ipaddr_text(addr));
 	/* Cloud agents add a VIP to the interface of its director, which does no harm. */
@@ -328,12 +328,12 @@ static void withdraw(struct datapath *dp, struct vip *v)
 	if (!v->exposed)
 		return;
 	if (dp->bpf)
-		datapath_lb_groups_on_vip_withdraw(dp, v);
+		datapath_lb_groups_stop_vip_heartbeats(dp, v);
 	v->exposed = false;
 	v->hooks = HOOKS_NONE;
 	rtnl_add_or_del_local_route(dp->rtnl, false, &addr, v->link.index);
 	if (addr.family == DIP_INET) /* vips_host_sync_addresses_and_nftables() may have added it */
-		rtnl_purge_address(dp->rtnl, &addr);
+		rtnl_purge_own_address(dp->rtnl, &addr);
 	if (!v->link.bridge)
 		rtnl_add_or_del_mac_filter(dp->rtnl, false, v->link.index, v->value.mac);
 	rtnl_add_or_del_neighbour(dp->rtnl, false, v->link.index, &addr, NULL);
@@ -685,7 +685,7 @@ static void changed_reset(void *arg)
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		struct vip *v = &dp->vips[i];
 
-		if (v->used && !kddm_find(dp->netd->sets.vips, &v->key, sizeof(v->key)))
+		if (v->used && !kddm_find_object(dp->netd->sets.vips, &v->key, sizeof(v->key)))
 			drop_deleted(dp, &v->key);
 	}
 	kddm_for_each(dp->netd->sets.vips, obj) load_vip(dp, obj);
@@ -699,7 +699,7 @@ static const struct kddm_observer_ops linker = {
 	.reset = changed_reset,
 };
 
-void vips_start_tracking(struct datapath *dp)
+void vips_observe_replicated_table(struct datapath *dp)
 {
 	vips_hooks_start(dp);
 	if (kddm_add_observer(dp->netd->sets.vips, &linker, dp))

@@ -19,7 +19,8 @@ struct check {
 
 static void check_fail(struct peer_call *call, const char *remedy, const char *text)
 {
-	peer_call_answer(call, json_pack("{ss,si,ss}", "error", text, "code", CTL_FAILED, "remedy", remedy));
+	peer_call_send_reply(call,
+			     json_pack("{ss,si,ss}", "error", text, "code", CTL_FAILED, "remedy", remedy));
 }
 
 static void check_loaded(void *arg)
@@ -28,7 +29,7 @@ static void check_loaded(void *arg)
 	struct datapath *dp = c->dp;
 
 	if (dp->bpf)
-		peer_call_answer(c->call, json_pack("{sb}", "far", c->vip.far));
+		peer_call_send_reply(c->call, json_pack("{sb}", "far", c->vip.far));
 	else
 		check_fail(c->call, "see `netctl status` and the netd log on that node", dp->error);
 	free(c);
@@ -49,7 +50,7 @@ static const char *node_of_mac(struct datapath *dp, const uint8_t mac[6])
 	{
 		const struct node_info *info = obj->value;
 
-		if (!memcmp(datapath_nodes_get_mac(dp, info), mac, 6))
+		if (!memcmp(datapath_nodes_get_vip_segment_mac(dp, info), mac, 6))
 			return info->name;
 	}
 	return NULL;
@@ -93,7 +94,7 @@ static bool check_parse(json_t *request, struct vip *v, bool *force)
 	return true;
 }
 
-void vips_on_peer_check_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+void vips_on_peer_can_expose_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct check *c = calloc(1, sizeof(*c));
 	struct datapath *dp = arg;

@@ -184,7 +184,7 @@ static const char *problem_of(const struct request *r, enum exposure exposure)
 
 	if (exposure != EXPOSED)
 		return "it is not exposed on all nodes";
-	if (r->changed && v && director_vip_is_unreachable(r->dp, v))
+	if (r->changed && v && director_fault_makes_vip_unreachable(r->dp, v))
 		return "it has no director, or a takeover hook failed";
 	return NULL;
 }
@@ -218,7 +218,8 @@ static bool mode_pending(const struct request *r)
 	if (!v || !director_selection_is_pending(r->dp, v))
 		return false;
 	/* A VIP that this node cannot expose may never get a director, so wait only briefly. */
-	if (!director_is_used_by_vip(r->dp, v) || (!v->exposed && director_vip_is_unreachable(r->dp, v)))
+	if (!director_is_used_by_vip(r->dp, v) ||
+	    (!v->exposed && director_fault_makes_vip_unreachable(r->dp, v)))
 		return waited_ms(r) < FLOOD_TEST_MS;
 	return waited_ms(r) < HOOKS_MS;
 }
@@ -257,7 +258,8 @@ static void applied(void *arg, int status)
 /* Two nodes may have chosen the same index concurrently. The later entry is removed. */
 static bool lost_index(const struct request *r)
 {
-	const struct kddm_object *mine = kddm_find(r->dp->netd->sets.vips, &r->key, sizeof(r->key)), *obj;
+	const struct kddm_object *mine = kddm_find_object(r->dp->netd->sets.vips, &r->key, sizeof(r->key)),
+				 *obj;
 	struct vip_record v;
 
 	kddm_for_each(r->dp->netd->sets.vips, obj)
@@ -405,7 +407,7 @@ static void add_checked(void *arg, json_t *answers)
  */
 static int compare_existing(struct request *r, json_t *args, bool mac_given)
 {
-	const struct kddm_object *obj = kddm_find(r->dp->netd->sets.vips, &r->key, sizeof(r->key));
+	const struct kddm_object *obj = kddm_find_object(r->dp->netd->sets.vips, &r->key, sizeof(r->key));
 	struct vip_record was, is;
 
 	if (!obj)
@@ -673,7 +675,7 @@ static void cmd_del(void *arg, struct ctl_request *ctl, json_t *args)
 		free(r);
 		return;
 	}
-	obj = kddm_find(r->dp->netd->sets.vips, &r->key, sizeof(r->key));
+	obj = kddm_find_object(r->dp->netd->sets.vips, &r->key, sizeof(r->key));
 	if (!obj) {
 		ctl_reply_ok(ctl, json_pack("[{ss,sb}]", "addr", vip_address_text(&r->key), "changed", 0));
 		free(r);
@@ -701,6 +703,6 @@ void vips_register_add_del_commands(struct datapath *dp)
 	ctl_register_command(n->ctl, "vip-add-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN,
 			     cmd_add_check, dp);
 	ctl_register_command(n->ctl, "vip-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_del, dp);
-	if (peer_register_call_handler(n->peers, "vip-check", vips_on_peer_check_request, dp))
+	if (peer_register_call_handler(n->peers, "vip-check", vips_on_peer_can_expose_request, dp))
 		log_err("cannot register the peer handlers for VIPs");
 }

@@ -61,9 +61,9 @@ static void load_work(uv_work_t *work)
 
 static void answer(struct peer_call *call, int err)
 {
-	peer_call_answer(call, !err ? json_object()
-				    : json_pack("{ss,si,ss,sb}", "error", NO_MODULE, "code", CTL_FAILED,
-						"remedy", NO_MODULE_REMEDY, "refused", 1));
+	peer_call_send_reply(call, !err ? json_object()
+					: json_pack("{ss,si,ss,sb}", "error", NO_MODULE, "code", CTL_FAILED,
+						    "remedy", NO_MODULE_REMEDY, "refused", 1));
 }
 
 static void load_done(uv_work_t *work, int status)
@@ -147,13 +147,13 @@ int vips_hooks_attach_tunnel(struct datapath *dp, int ifindex, const char *pin)
 
 	dip_module_list_attached_devices(SSI_DIP_TUNNEL, &hooked, 1);
 	if (for_own_devices(dp) == HOOKS_NETFILTER) {
-		if (hooked != ifindex || dip_bpf_has_replaced_old_tables(dp->bpf))
+		if (hooked != ifindex || dip_bpf_has_replaced_incompatible_tables(dp->bpf))
 			err = dip_module_attach_device(dp->bpf, ifindex, SSI_DIP_TUNNEL);
 		if (!err)
 			dip_bpf_detach_link(dp->bpf, pin);
 		return err;
 	}
-	if (dip_bpf_link_state(dp->bpf, DIP_PROG_TC_TUNNEL, ifindex, pin) != DIP_LINK_OURS)
+	if (dip_bpf_get_pinned_link_prog_state(dp->bpf, DIP_PROG_TC_TUNNEL, ifindex, pin) != DIP_LINK_OURS)
 		err = dip_bpf_attach_prog(dp->bpf, DIP_PROG_TC_TUNNEL, ifindex, 0, pin);
 	return err || !hooked ? err : dip_module_detach_device(hooked);
 }
@@ -250,8 +250,9 @@ static int attach_module(struct datapath *dp, struct vip *v)
 /* Returns true if this netd or a previous one attached BPF programs to the interface. */
 static bool has_bpf(const struct datapath *dp, const struct vip *v)
 {
-	return v->hooks == HOOKS_EBPF || dip_bpf_link_state(dp->bpf, DIP_PROG_TC_IN, v->link.index,
-							    pin_of("in", v).name) != DIP_LINK_NONE;
+	return v->hooks == HOOKS_EBPF ||
+	       dip_bpf_get_pinned_link_prog_state(dp->bpf, DIP_PROG_TC_IN, v->link.index,
+						  pin_of("in", v).name) != DIP_LINK_NONE;
 }
 
 /*

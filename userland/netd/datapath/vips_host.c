@@ -37,7 +37,7 @@ static int setting(const char *family, const char *dev, const char *name)
 	return fd >= 0 && read(fd, &digit, 1) == 1 ? digit - '0' : 0;
 }
 
-int vips_host_get_arp_ignore(const struct vip *v)
+int vips_host_read_arp_ignore_sysctl(const struct vip *v)
 {
 	int all, own;
 
@@ -84,9 +84,9 @@ void vips_host_sync_addresses_and_nftables(struct datapath *dp)
 		struct ipaddr addr = vip_ip_address(v);
 
 		/* With arp_ignore, the kernel answers only for addresses of the interface. */
-		if (v->exposed && (vips_host_get_arp_ignore(v) ||
+		if (v->exposed && (vips_host_read_arp_ignore_sysctl(v) ||
 				   (v->key.family == DIP_INET && !strcmp(dp->netd->conf.list_vips, "yes"))))
-			rtnl_add_or_del_address(dp->rtnl, true, &addr, v->link.index);
+			rtnl_add_or_del_non_source_address(dp->rtnl, true, &addr, v->link.index);
 	}
 	keep_nft_tables(dp);
 }

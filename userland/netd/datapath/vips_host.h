@@ -27,7 +27,7 @@ void vips_host_sync_addresses_and_nftables(struct datapath *dp);
 /* Aborts the TCP connections on a VIP that the cluster no longer has. */
 void vips_host_abort_tcp_connections(struct datapath *dp, const struct ipaddr *addr);
 /* Returns the value of net.ipv4.conf.*.arp_ignore that applies to the VIP's interface. */
-int vips_host_get_arp_ignore(const struct vip *v);
+int vips_host_read_arp_ignore_sysctl(const struct vip *v);
 /* Returns a problem for `status`, or NULL. */
 json_t *vips_host_describe_problem(const struct datapath *dp);
 

@@ -64,7 +64,7 @@ json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct
 			state = "degraded";
 		json_array_append_new(nodes, one);
 	}
-	if (here && (director_vip_is_unreachable(dp, here) || reachability_vip_has_fault(dp, here)))
+	if (here && (director_fault_makes_vip_unreachable(dp, here) || reachability_vip_has_fault(dp, here)))
 		state = "degraded";
 	if (!dev[0] && v->index < DATAPATH_VIPS)
 		dev = dp->vips[v->index].link.name;
@@ -137,7 +137,8 @@ static void on_state(void *arg, uint32_t from, json_t *request, struct peer_call
 					vips_hooks_name(v->hooks), "mac", mac, "xdp", v->xdp, "state",
 					vip_own_state(dp, v), "waits", vips_xdp_is_attach_pending(dp, v)));
 	}
-	peer_call_answer(call, json_pack("{so,sb}", "vips", list, "loading", datapath_load_is_pending(dp)));
+	peer_call_send_reply(call,
+			     json_pack("{so,sb}", "vips", list, "loading", datapath_load_is_pending(dp)));
 }
 
 void vips_register_list_command(struct datapath *dp)

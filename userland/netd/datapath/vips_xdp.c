@@ -112,7 +112,7 @@ static void attach(struct datapath *dp, struct vip *v)
 void vips_xdp_attach(struct datapath *dp, struct vip *v)
 {
 	struct pin pin = pin_of(v->link.name);
-	enum dip_link is = dip_bpf_link_state(dp->bpf, DIP_PROG_XDP, v->link.index, pin.name);
+	enum dip_link is = dip_bpf_get_pinned_link_prog_state(dp->bpf, DIP_PROG_XDP, v->link.index, pin.name);
 
 	if (!strcmp(dp->netd->conf.xdp, "off")) {
 		if (is != DIP_LINK_NONE)
@@ -122,7 +122,7 @@ void vips_xdp_attach(struct datapath *dp, struct vip *v)
 	}
 	/* A program that uses another version's tables must be replaced at once. */
 	v->xdp_waits = is != DIP_LINK_OURS &&
-		       !(is == DIP_LINK_OTHER && dip_bpf_has_replaced_old_tables(dp->bpf)) &&
+		       !(is == DIP_LINK_OTHER && dip_bpf_has_replaced_incompatible_tables(dp->bpf)) &&
 		       takes_turns(dp, v->link.name);
 	if (v->xdp_waits)
 		v->xdp = mode_of(v->link.index);
@@ -146,14 +146,14 @@ bool vips_xdp_may_detach_now(struct datapath *dp, const char *ifname)
 void vips_xdp_detach(struct datapath *dp, struct vip *v)
 {
 	struct pin pin = pin_of(v->link.name);
-	enum dip_link is = dip_bpf_link_state(dp->bpf, DIP_PROG_XDP, v->link.index, pin.name);
+	enum dip_link is = dip_bpf_get_pinned_link_prog_state(dp->bpf, DIP_PROG_XDP, v->link.index, pin.name);
 
 	v->xdp_waits = false;
 	v->xdp = "none";
 	if (is == DIP_LINK_NONE)
 		return;
 	if (vips_xdp_may_detach_now(dp, v->link.name) ||
-	    (is == DIP_LINK_OTHER && dip_bpf_has_replaced_old_tables(dp->bpf)))
+	    (is == DIP_LINK_OTHER && dip_bpf_has_replaced_incompatible_tables(dp->bpf)))
 		dip_bpf_detach_link(dp->bpf, pin.name);
 	else /* until this node's turn, XDP drops the same packets as the module */
 		v->xdp = mode_of(v->link.index);
@@ -371,7 +371,8 @@ static bool advance_turn(struct datapath *dp)
 static void on_tick(void *arg)
 {
 	struct datapath *dp = arg;
-	const struct kddm_object *turn = dp->synced ? kddm_find(conf_of(dp), TURN, strlen(TURN)) : NULL;
+	const struct kddm_object *turn = dp->synced ? kddm_find_object(conf_of(dp), TURN, strlen(TURN))
+						    : NULL;
 	uint32_t holder = holder_of(dp, turn);
 
 	member_request_extended_lease(dp->netd->member, holder ? LEASE_MS : 0);
@@ -390,7 +391,7 @@ static void on_tick(void *arg)
 		submit(dp, turn, true);
 }
 
-void vips_xdp_start_timer(struct datapath *dp)
+void vips_xdp_start_rolling_attach_timer(struct datapath *dp)
 {
 	dp->xdp_tick = (struct beat){.every_ms = TICK_MS, .due = on_tick, .arg = dp};
 	beat_start(&dp->xdp_tick);

@@ -154,7 +154,7 @@ static void peer_check(void *arg, uint32_t from, json_t *request, struct peer_ca
 	if (!allowed)
 		log_notice("refused a command from %s, because netd.conf has exec = no",
 			   member_node_name(n->member, from));
-	peer_call_answer(call, json_pack("{sb}", "allowed", allowed));
+	peer_call_send_reply(call, json_pack("{sb}", "allowed", allowed));
 }
 
 /* The child forks and exits at once, so that the command outlives netd. */

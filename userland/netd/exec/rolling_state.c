@@ -54,7 +54,7 @@ static const char *value_of(struct netd *n, const char *key, char value[ROLLING_
 static uint64_t version_of(struct netd *n, const char *key)
 {
 	const struct kddm_object *obj =
-		kddm_find(kddm_find_set_by_id(n->kddm, CONF_TYPE_ID), key, strlen(key));
+		kddm_find_object(kddm_find_set_by_id(n->kddm, CONF_TYPE_ID), key, strlen(key));
 
 	return obj ? obj->version : KDDM_ABSENT;
 }
@@ -118,7 +118,7 @@ static void peer_locked(void *arg, uint32_t from, json_t *request, struct peer_c
 	struct flock lock = {.l_type = F_WRLCK};
 	bool locked = fd >= 0 && fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 
-	peer_call_answer(call, json_pack("{sb}", "locked", locked));
+	peer_call_send_reply(call, json_pack("{sb}", "locked", locked));
 }
 
 /* ---- rolling-put ---- */

@@ -276,8 +276,8 @@ static int addr_search(struct rtnl *r, struct addr_search *s)
 	return nl_dump(r->nl, nlh, NULL, addr_cb, s);
 }
 
-int rtnl_find_interface_for_subnet(struct rtnl *r, int index, const struct ipaddr *addr, int *out_index,
-				   uint8_t *out_prefix, struct ipaddr *own)
+int rtnl_find_interface_on_subnet_of_addr(struct rtnl *r, int index, const struct ipaddr *addr,
+					  int *out_index, uint8_t *out_prefix, struct ipaddr *own)
 {
 	struct addr_search s = {.addr = *addr, .index = index};
 	int err = addr_search(r, &s);
@@ -300,7 +300,7 @@ int rtnl_find_foreign_address_ifindex(struct rtnl *r, const struct ipaddr *addr)
 	return s.exact ?: err;
 }
 
-int rtnl_get_first_address(struct rtnl *r, int index, uint8_t family, struct ipaddr *own)
+int rtnl_get_first_global_address(struct rtnl *r, int index, uint8_t family, struct ipaddr *own)
 {
 	struct addr_search s = {.addr.family = family, .index = index};
 	int err = addr_search(r, &s);
@@ -412,7 +412,7 @@ static int any_interesting(const char *buf, int left, const struct rtnl *own)
 	return found;
 }
 
-int rtnl_watch_read(struct rtnl *r, const struct rtnl *own)
+int rtnl_watch_read_change_flags(struct rtnl *r, const struct rtnl *own)
 {
 	ssize_t n;
 	int found;

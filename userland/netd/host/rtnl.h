@@ -47,17 +47,17 @@ int rtnl_link_del(struct rtnl *r, int index);
  * -ENODEV if there is none. -EINTR means that every dump was interrupted; if own->family is set, the result
  * is valid but a longer prefix may exist.
  */
-int rtnl_find_interface_for_subnet(struct rtnl *r, int index, const struct ipaddr *addr, int *out_index,
-				   uint8_t *out_prefix, struct ipaddr *own);
+int rtnl_find_interface_on_subnet_of_addr(struct rtnl *r, int index, const struct ipaddr *addr,
+					  int *out_index, uint8_t *out_prefix, struct ipaddr *own);
 /* Returns the ifindex on which something other than netd configured `addr`, 0 if there is none, or -errno. */
 int rtnl_find_foreign_address_ifindex(struct rtnl *r, const struct ipaddr *addr);
 /* Gets the interface's first global address of a family. Returns -ENODEV if it has none. */
-int rtnl_get_first_address(struct rtnl *r, int index, uint8_t family, struct ipaddr *own);
+int rtnl_get_first_global_address(struct rtnl *r, int index, uint8_t family, struct ipaddr *own);
 /* Returns 1 if `addr` is the next hop of a route, 0 if not, or -errno. */
-int rtnl_is_gateway(struct rtnl *r, const struct ipaddr *addr);
+int rtnl_address_is_route_gateway(struct rtnl *r, const struct ipaddr *addr);
 
 /* Adds `addr` to interface `index` in such a way that the kernel never selects it as a source. */
-int rtnl_add_or_del_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index);
+int rtnl_add_or_del_non_source_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index);
 /* Makes `addr` local: by a local route for IPv4, or as an address of interface `index` for IPv6. */
 int rtnl_add_or_del_local_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index);
 /* Routes packets for `addr` out of interface `index`, with `own` as the source. */
@@ -82,7 +82,7 @@ int rtnl_route_get_output_ifindex(struct rtnl *r, const struct ipaddr *addr, int
  */
 int rtnl_purge_own_objects(struct rtnl *r, bool (*keep)(void *arg, const struct ipaddr *addr), void *arg);
 /* Removes the address from all interfaces on which netd has added it. */
-int rtnl_purge_address(struct rtnl *r, const struct ipaddr *addr);
+int rtnl_purge_own_address(struct rtnl *r, const struct ipaddr *addr);
 
 struct nlmsghdr;
 typedef int rtnl_fn(const struct nlmsghdr *nlh, void *arg);
@@ -90,17 +90,17 @@ typedef int rtnl_fn(const struct nlmsghdr *nlh, void *arg);
 int rtnl_send_and_receive(struct rtnl *r, struct nlmsghdr *nlh, rtnl_fn *cb, void *arg);
 int rtnl_dump(struct rtnl *r, struct nlmsghdr *nlh, void (*again)(void *arg), rtnl_fn *cb, void *arg);
 
-/* What rtnl_watch_read() reports. */
+/* What rtnl_watch_read_change_flags() reports. */
 #define RTNL_CHANGED  0x01 /* a link, an address, a rule, a route in `main`, or forwarding */
 #define RTNL_VANISHED 0x02 /* one of netd's objects was deleted other than through `own` */
 #define RTNL_NEW_RULE 0x04 /* other software added a rule */
 
 /*
- * Monitors the kernel's network configuration. The fd becomes readable on a change. rtnl_watch_read()
+ * Monitors the kernel's network configuration. The fd becomes readable on a change. rtnl_watch_read_change_flags()
  * returns the flags above, 0 if no messages remain, or -errno.
  */
 int rtnl_watch_open(struct rtnl **out);
 int rtnl_watch_fd(const struct rtnl *r);
-int rtnl_watch_read(struct rtnl *r, const struct rtnl *own);
+int rtnl_watch_read_change_flags(struct rtnl *r, const struct rtnl *own);
 
 #endif

@@ -50,7 +50,7 @@ static int gateway_cb(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-int rtnl_is_gateway(struct rtnl *r, const struct ipaddr *addr)
+int rtnl_address_is_route_gateway(struct rtnl *r, const struct ipaddr *addr)
 {
 	struct gateway_search s = {.addr = *addr};
 	int err = dump(r, RTM_GETROUTE, ipaddr_af(addr), gateway_cb, &s);
@@ -86,7 +86,7 @@ static int route(struct rtnl *r, bool add, const struct ipaddr *addr, unsigned c
  * it, and no prefix route is created. An IPv4 address has host scope instead. The kernel lists it first, so
  * it needs a label, or SIOCGIFADDR would return it as the interface's address.
  */
-int rtnl_add_or_del_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
+int rtnl_add_or_del_non_source_address(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
 {
 	static const uint32_t flags = IFA_F_NODAD | IFA_F_NOPREFIXROUTE;
 	static const struct ifa_cacheinfo life = {.ifa_prefered = 0, .ifa_valid = UINT32_MAX};
@@ -115,7 +115,7 @@ int rtnl_add_or_del_address(struct rtnl *r, bool add, const struct ipaddr *addr,
 int rtnl_add_or_del_local_route(struct rtnl *r, bool add, const struct ipaddr *addr, int index)
 {
 	if (addr->family == DIP_INET6)
-		return rtnl_add_or_del_address(r, add, addr, index);
+		return rtnl_add_or_del_non_source_address(r, add, addr, index);
 	return route(r, add, addr, RTN_LOCAL, RT_TABLE_LOCAL, if_nametoindex("lo"), NULL);
 }
 
@@ -310,7 +310,7 @@ static int remove_object(struct rtnl *r, const struct found *f)
 {
 	switch (f->kind) {
 	case ADDRESS:
-		return rtnl_add_or_del_address(r, false, &f->addr, f->index);
+		return rtnl_add_or_del_non_source_address(r, false, &f->addr, f->index);
 	case LOCAL:
 		return rtnl_add_or_del_local_route(r, false, &f->addr, f->index);
 	case ROUTE:
@@ -326,7 +326,7 @@ static bool is_other(void *addr, const struct ipaddr *found)
 	return !ipaddr_equal(addr, found);
 }
 
-int rtnl_purge_address(struct rtnl *r, const struct ipaddr *addr)
+int rtnl_purge_own_address(struct rtnl *r, const struct ipaddr *addr)
 {
 	struct purge p = {.keep = is_other, .arg = (void *)addr};
 	int err = dump(r, RTM_GETADDR, ipaddr_af(addr), addr_cb, &p);

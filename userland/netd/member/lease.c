@@ -173,8 +173,8 @@ static uint32_t lease_to_give(const struct lease_grantor_node_state *n, const st
 	return n->want_ms;
 }
 
-bool lease_grantor_grant(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
-			 struct lease_grant *out)
+bool lease_grantor_take_confirmed_grant(struct lease_grantor *k, const struct node_info *info,
+					uint32_t lease_ms, struct lease_grant *out)
 {
 	struct lease_grantor_node_state *n = &k->node[info->number];
 	bool live = info->state == NODE_UP && info->incarnation == n->incarnation && !n->doomed;
@@ -237,15 +237,15 @@ bool lease_grantor_is_lease_expired(struct lease_grantor *k, const struct node_i
 	return now_ns > latest_expiry_ns(node_of(k, info, now_ns), info, lease_ms);
 }
 
-void lease_grantor_stop_granting(struct lease_grantor *k, const struct node_info *info)
+void lease_grantor_stop_granting_to_node(struct lease_grantor *k, const struct node_info *info)
 {
 	struct lease_grantor_node_state *n = &k->node[info->number];
 
 	n->doomed = n->incarnation == info->incarnation;
 }
 
-uint32_t lease_grantor_desired_lease_ms(struct lease_grantor *k, const struct node_info *info,
-					uint32_t lease_ms, uint64_t now_ns)
+uint32_t lease_grantor_node_entry_lease_ms(struct lease_grantor *k, const struct node_info *info,
+					   uint32_t lease_ms, uint64_t now_ns)
 {
 	struct lease_grantor_node_state *n;
 

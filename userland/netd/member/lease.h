@@ -129,8 +129,8 @@ bool lease_grantor_on_voter_ack(struct lease_grantor *k, uint32_t voter, uint64_
  * Call after lease_grantor_on_voter_ack() returned true. If the node has a confirmed renewal, consumes it, fills
  * `out` and returns true.
  */
-bool lease_grantor_grant(struct lease_grantor *k, const struct node_info *info, uint32_t lease_ms,
-			 struct lease_grant *out);
+bool lease_grantor_take_confirmed_grant(struct lease_grantor *k, const struct node_info *info,
+					uint32_t lease_ms, struct lease_grant *out);
 
 /*
  * Count the node's lease from `since_ns` rather than from the election. The caller guarantees that no lease
@@ -145,13 +145,13 @@ bool lease_grantor_is_lease_expired(struct lease_grantor *k, const struct node_i
  * Grant no more leases to this incarnation in this term. Used once the leader has decided to remove the
  * node or declare it dead, while it waits for the lease to expire or the entry to commit.
  */
-void lease_grantor_stop_granting(struct lease_grantor *k, const struct node_info *info);
+void lease_grantor_stop_granting_to_node(struct lease_grantor *k, const struct node_info *info);
 /*
  * Returns the lease_ms that the node's table entry should have, to start or end an extended lease. Equals
  * info->lease_ms if no change is needed.
  */
-uint32_t lease_grantor_desired_lease_ms(struct lease_grantor *k, const struct node_info *info,
-					uint32_t lease_ms, uint64_t now_ns);
+uint32_t lease_grantor_node_entry_lease_ms(struct lease_grantor *k, const struct node_info *info,
+					   uint32_t lease_ms, uint64_t now_ns);
 /*
  * Returns 1 if the node requested an extended lease because its netd is stopping, 0 if not, and -1 if the
  * node has not renewed in this term.

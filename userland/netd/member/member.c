@@ -21,7 +21,7 @@ static void nodes_update(void *arg, const struct kddm_object *old, const struct 
 	if (is->flags & ~was->flags & NODE_AWAY) {
 		member_on_peer_shutdown(m);
 		if (is->number == m->self)
-			member_lease_renew(m); /* the extended lease can be granted now */
+			member_lease_mark_renewal_due(m); /* the extended lease can be granted now */
 	}
 	if (was->state == is->state && was->incarnation == is->incarnation)
 		return;
@@ -131,7 +131,7 @@ struct peers *member_get_peer_connections(struct member *m)
 
 int member_rejoin_cluster_at_startup(struct member *m)
 {
-	int r = member_state_load(m);
+	int r = member_identity_load(m);
 
 	if (r <= 0)
 		return r;

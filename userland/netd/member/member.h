@@ -195,7 +195,7 @@ bool member_is_leader(const struct member *m);
 /* Returns false if this node has a reason to believe that its tables lack changes. */
 bool member_are_tables_up_to_date(struct member *m);
 /* Returns true on a leader with which the node has not yet renewed its lease, as after a power cut. */
-bool member_node_has_not_renewed_yet(const struct member *m, uint32_t node);
+bool member_node_has_not_renewed_lease_yet(const struct member *m, uint32_t node);
 uint64_t member_lease_expiry_ns(const struct member *m);	    /* CLOCK_MONOTONIC; 0: no lease */
 bool member_node_is_witness(const struct member *m, uint32_t node); /* a witness only votes */
 /*

@@ -68,7 +68,7 @@ static void survey_nodes(struct survey *s, struct kddm_set *nodes, const struct 
 
 		if (!server && is_member(info) && info->state != NODE_DEAD)
 			s->missing = s->missing ? s->missing : info;
-		if (member_raft_id_is_nonvoter(info->raft_id))
+		if (member_raft_id_is_permanent_nonvoter(info->raft_id))
 			continue;
 		s->members += info->state == NODE_UP || info->state == NODE_DEAD;
 		s->joining += info->state == NODE_JOINING;
@@ -91,7 +91,7 @@ static void survey_servers(struct survey *s, struct kddm_set *nodes, const struc
 			s->spare = server;
 		if (server->role != MEMBER_VOTER)
 			continue;
-		if (member_raft_id_is_nonvoter(server->raft_id)) {
+		if (member_raft_id_is_permanent_nonvoter(server->raft_id)) {
 			if (server->raft_id != self)
 				s->unfit_voter = server;
 			continue;

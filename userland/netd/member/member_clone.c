@@ -79,7 +79,7 @@ void member_clone_add_instance_id_to_json(const struct member *m, json_t *obj)
 	json_object_set_new(obj, "instance", json_string(text));
 }
 
-void member_answer_clone_check(const struct member *m, struct secure_conn *c)
+void member_clone_reply_with_instance_id(const struct member *m, struct secure_conn *c)
 {
 	json_t *reply = json_object();
 
@@ -244,7 +244,8 @@ bool member_refuse_if_clone(struct member *m, struct secure_conn *c, json_t *hel
 				      instance); /* check whether the accepted instance still runs */
 		return true;
 	}
-	connected = peers_is_linked(m->peers, info->number) || member_raft_has_inbound_link(m, raft_id);
+	connected = peers_has_link_to_node(m->peers, info->number) ||
+		    member_raft_has_inbound_link(m, raft_id);
 	if (!connected || is_from_node_address(info, c) || is_first_stream(t, hello)) {
 		accept_instance(t, instance);
 		if (!is_from_node_address(info, c))

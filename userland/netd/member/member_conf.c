@@ -31,7 +31,7 @@ static const struct kddm_set_descriptor conf_type = {
 
 const char *member_get_setting(struct member *m, const char *key, char *buf, size_t size)
 {
-	const struct kddm_object *obj = kddm_find(m->conf, key, strlen(key));
+	const struct kddm_object *obj = kddm_find_object(m->conf, key, strlen(key));
 
 	if (!obj || obj->value_len >= size)
 		return NULL;
@@ -178,7 +178,7 @@ const char *member_validate_setting(const char *key, const char *value)
 
 static uint64_t version_of(struct member *m, const char *key)
 {
-	const struct kddm_object *obj = kddm_find(m->conf, key, strlen(key));
+	const struct kddm_object *obj = kddm_find_object(m->conf, key, strlen(key));
 
 	return obj ? obj->version : KDDM_ABSENT;
 }

@@ -129,7 +129,7 @@ static void rejoin(struct member *m)
 	if (!r && !strcmp(m->id.transport, "tipc"))
 		transport_tipc_format_address((uint32_t)(m->id.raft_id & 0x7fffffff), m->id.address);
 	if (!r)
-		r = member_state_save(m);
+		r = member_identity_save(m);
 	if (!r)
 		r = member_consensus_start(m, false);
 	if (r < 0 && member_disk_on_consensus_start_failure(m, r) < 0)
@@ -156,10 +156,10 @@ static void request_readmission(struct member *m, uint64_t now)
 	char text[2 * sizeof(struct node_info) + 1];
 	struct node_info info;
 
-	if (m->disk->asking || !member_known_addresses_get(m, 0) ||
+	if (m->disk->asking || !member_known_addresses_get_nth(m, 0) ||
 	    retry_step(&m->disk->ask, ASK_MS, now) != RETRY_TRY)
 		return;
-	c.address = member_known_addresses_get(m, m->disk->next++);
+	c.address = member_known_addresses_get_nth(m, m->disk->next++);
 	member_fill_own_node_info(m, &info);
 	member_encode_hex(&info, sizeof(info), text);
 	c.hello = member_make_hello(m, "join");
@@ -225,14 +225,14 @@ static void on_halted(struct member *m)
 {
 	if (member_is_stopping(m))
 		return;
-	if (m->disk->trouble == TROUBLE_DAMAGED && member_known_addresses_get(m, 0))
+	if (m->disk->trouble == TROUBLE_DAMAGED && member_known_addresses_get_nth(m, 0))
 		rejoin(m);
 }
 
 static int damaged(struct member *m, const char *why)
 {
 	member_known_addresses_load(m);
-	if (member_known_addresses_get(m, 0))
+	if (member_known_addresses_get_nth(m, 0))
 		set_trouble(
 			m, TROUBLE_DAMAGED,
 			"wait until the other nodes have declared its old incarnation dead; see `netctl "
@@ -263,7 +263,7 @@ static void halt_diverged(struct member *m)
 {
 	snprintf(m->id.diverged, sizeof(m->id.diverged), "%s", kddm_raft_failure(m->raft));
 	report_diverged(m);
-	if (member_state_save(m) < 0)
+	if (member_identity_save(m) < 0)
 		log_err("cannot write to %s: the divergence will be forgotten when netd restarts",
 			m->state_dir);
 	member_own_node_fence(m);
@@ -289,7 +289,7 @@ int member_consensus_start_from_disk(struct member *m)
 {
 	int r;
 
-	member_consensus_on_saved_membership(m);
+	member_consensus_mark_as_cluster_member(m);
 	if (m->id.diverged[0]) {
 		report_diverged(m);
 		return 0;
@@ -393,7 +393,7 @@ static void on_forgot_reply(void *arg, int status, json_t *answer)
  * written immediately but synced slightly later. If a power failure in between also truncates the log, the
  * follower cannot detect the loss, and the leader would wait for those entries forever.
  */
-void member_disk_report_lost_entries(struct member *m, uint64_t raft_id, uint64_t stored)
+void member_disk_notify_node_of_lost_entries(struct member *m, uint64_t raft_id, uint64_t stored)
 {
 	const struct node_info *info = nodes_find_by_raft_id(m->nodes, raft_id);
 	json_t *request;
@@ -420,7 +420,7 @@ static void handle_forgot(void *arg, uint32_t from, json_t *request, struct peer
 		m->disk->forgot_term = term;
 		m->disk->forgot_ms = member_now_ms();
 	}
-	peer_call_answer(call, json_object());
+	peer_call_send_reply(call, json_object());
 }
 
 void member_disk_monitor_init(struct member *m)

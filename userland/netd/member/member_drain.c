@@ -81,7 +81,7 @@ static const char *keep_key(char key[32], uint32_t node)
 
 static uint64_t version_of(struct member *m, const char *key)
 {
-	const struct kddm_object *obj = kddm_find(
+	const struct kddm_object *obj = kddm_find_object(
 		kddm_find_set_by_id(member_get_replicated_tables(m), OBJECT_CONF), key, strlen(key));
 
 	return obj ? obj->version : 0;
@@ -116,7 +116,8 @@ void member_drain_mark_admin_requested(struct member *m, uint32_t node, bool unt
 	member_set_setting(m, keep_key(key, node), value, done, arg);
 }
 
-void member_drain_clear_after_rolling_op(struct member *m, uint32_t node, member_done_fn *done, void *arg)
+void member_drain_clear_unless_admin_requested(struct member *m, uint32_t node, member_done_fn *done,
+					       void *arg)
 {
 	char key[32], value[64];
 

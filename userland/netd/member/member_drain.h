@@ -24,11 +24,12 @@ void member_drain_clear_flag(struct member *m, uint32_t node, member_done_fn *do
 
 /*
  * A rolling operation drains and resumes nodes with the same flag. member_drain_mark_admin_requested() records, after the
- * flag is set, that an administrator wants the drain too. member_drain_clear_after_rolling_op() then leaves it in place.
+ * flag is set, that an administrator wants the drain too. member_drain_clear_unless_admin_requested() then leaves it in place.
  */
 void member_drain_mark_admin_requested(struct member *m, uint32_t node, bool until_boot, member_done_fn *done,
 				       void *arg);
-void member_drain_clear_after_rolling_op(struct member *m, uint32_t node, member_done_fn *done, void *arg);
+void member_drain_clear_unless_admin_requested(struct member *m, uint32_t node, member_done_fn *done,
+					       void *arg);
 
 /*
  * Call once, before the node is in a cluster. Registers a callback that clears the drain flag of a node

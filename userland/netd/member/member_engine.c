@@ -40,7 +40,7 @@ bool member_belongs_to_cluster(const struct member *m)
 	return m->parts->engine != ENGINE_OUT;
 }
 
-void member_consensus_on_saved_membership(struct member *m)
+void member_consensus_mark_as_cluster_member(struct member *m)
 {
 	engine_transition(m, ENGINE_BELONGS);
 }
@@ -148,7 +148,7 @@ static void on_send(void *arg, const struct raft_message *message)
 
 static void on_forgot(void *arg, uint64_t id, uint64_t stored)
 {
-	member_disk_report_lost_entries(arg, id, stored);
+	member_disk_notify_node_of_lost_entries(arg, id, stored);
 }
 
 static void on_heartbeat(void *arg)
@@ -250,11 +250,11 @@ int member_consensus_start(struct member *m, bool bootstrap)
 	if (!r)
 		r = start_raft(m, bootstrap);
 	if (!r && m->id.recover) {
-		member_schedule_eviction_after_recovery(m);
+		member_schedule_failing_nodes_after_recovery(m);
 		m->id.recover = false;
-		r = member_state_save(m);
+		r = member_identity_save(m);
 	}
-	member_update_status(m);
+	member_update_own_status(m);
 	return r;
 }
 
@@ -311,7 +311,7 @@ static void after_leaving(struct member *m)
 	member_end_incarnation(m);
 	bearer_stop(m->bearer, true);
 	m->bearer = NULL;
-	member_state_wipe(m);
+	member_wipe_on_disk_state(m);
 	engine_transition(m, ENGINE_LEFT);
 	m->self = 0;
 	memset(&m->id, 0, sizeof(m->id));
@@ -319,7 +319,7 @@ static void after_leaving(struct member *m)
 	member_disk_on_cluster_left(m);
 	member_clone_on_cluster_left(m);
 	kddm_clear_all_sets(m->kddm);
-	member_update_status(m);
+	member_update_own_status(m);
 	log_notice("%s; netd is idle", member_join_is_rolling_back(m)
 					       ? "the failed init or join was rolled back"
 					       : "this machine has left the cluster");

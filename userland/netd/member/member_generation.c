@@ -124,7 +124,7 @@ static void note_conflicting_cluster(struct member *m, const char *address)
 
 	snprintf(o->text, sizeof(o->text), OTHER_TEXT, address ?: "an unknown address");
 	o->seen_ms = member_now_ms();
-	if (member_log_text_check_and_mark_new(m, o->text))
+	if (member_log_once_is_first_occurrence(m, o->text))
 		log_err("%s; " OTHER_REMEDY, o->text);
 }
 
@@ -162,8 +162,8 @@ bool member_refuse_if_other_generation(struct member *m, struct secure_conn *c, 
 		return true;
 	case GENERATION_NEWER:
 		note_newer_generation(m, tcp);
-		member_refuse_peer(m, c, "wait",
-				   "this node was dropped by a cluster rebuild and is rejoining");
+		member_refuse_hello(m, c, "wait",
+				    "this node was dropped by a cluster rebuild and is rejoining");
 		return true;
 	case GENERATION_OTHER:
 		break;
@@ -260,7 +260,7 @@ static void abandon_generation(struct member *m)
 	log_err("the cluster was rebuilt without %s; releasing its resources and rejoining through %s",
 		m->id.name, by);
 	strcpy(m->id.rejoin, by);
-	if (member_state_save(m) < 0) {
+	if (member_identity_save(m) < 0) {
 		m->id.rejoin[0] = 0;
 		return;
 	}
@@ -281,7 +281,7 @@ static void on_rejoined(void *arg, const struct member_error *error)
 	log_warn("cannot rejoin the cluster: %s; %s; retrying", error->text, error->remedy);
 	m->id = m->generations->again;
 	member_cluster_key_load(m);
-	member_state_save(m);
+	member_identity_save(m);
 }
 
 static void rejoin(struct member *m)

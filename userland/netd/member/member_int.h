@@ -129,7 +129,7 @@ struct member {
 	struct member_generations *generations;	  /* member_generation.c */
 	struct member_recovery *recovery;	  /* member_recover.c */
 	struct member_clones *twins;		  /* member_clone.c */
-	struct member_job *job;			  /* member_job.h; NULL if no job is running */
+	struct member_join_leave_op *job;	  /* member_job.h; NULL if no job is running */
 	struct member_departure *departure;	  /* member_leave.c */
 	struct member_ending *ending;		  /* member_stop.c */
 };
@@ -150,8 +150,8 @@ uint64_t member_unix_time_ms(void);
 void member_consensus_init(struct member *m);
 enum member_engine member_consensus_get_state(const struct member *m);
 bool member_consensus_is_running(const struct member *m);
-bool member_belongs_to_cluster(const struct member *m);	     /* in a cluster, running or not */
-void member_consensus_on_saved_membership(struct member *m); /* on-disk state shows membership */
+bool member_belongs_to_cluster(const struct member *m);		/* in a cluster, running or not */
+void member_consensus_mark_as_cluster_member(struct member *m); /* on-disk state shows membership */
 /* start the engine; m->id must be set */
 int member_consensus_start(struct member *m, bool bootstrap);
 void member_consensus_stop(struct member *m,
@@ -163,7 +163,7 @@ void member_consensus_stop_and_wipe_state(struct member *m);
 void member_event_loop_init_handles(struct member *m);
 void member_on_leader_heartbeat(struct member *m); /* the leader's heartbeat has arrived */
 /* Leader: returns true while the next round should wait. `more`: further renewals are expected. */
-bool member_is_batching_lease_renewals(struct member *m, bool more);
+bool member_should_delay_lease_round(struct member *m, bool more);
 /*
  * Close the connections to `node`. Deferred until later in this loop iteration, because closing completes
  * pending calls.
@@ -178,9 +178,9 @@ void member_fill_own_node_info(struct member *m, struct node_info *info);
 bool member_has_caught_up(const struct member *m); /* the replicated tables have caught up */
 bool member_holds_lease(const struct member *m);   /* holds a lease, which implies a quorum */
 const struct lease_holder *member_get_own_lease(const struct member *m);
-void member_lease_renew(struct member *m); /* renew as soon as possible */
+void member_lease_mark_renewal_due(struct member *m); /* renew as soon as possible */
 /* renew along with another node, unless just renewed */
-void member_lease_renew_early(struct member *m);
+void member_lease_mark_due_unless_just_renewed(struct member *m);
 void member_lease_extend_for_restart(struct member *m,
 				     unsigned int ms); /* request a lease that covers a netd restart */
 /* Stop answering on the VIPs immediately, regardless of any granted lease. */
@@ -189,14 +189,14 @@ uint32_t
 member_request_number(const struct member *m); /* number in the request core, else KDDM_LEADER_UNNUMBERED */
 void member_fail_pending_table_requests(
 	struct member *m); /* no longer a live member: fail its pending requests */
-void member_update_status(struct member *m);
+void member_update_own_status(struct member *m);
 void member_begin_incarnation(struct member *m, bool next); /* `next`: use a new incarnation */
 void member_end_incarnation(struct member *m);		    /* the next start uses a new incarnation */
 void member_own_node_fence(struct member *m);		    /* the same, and fence this node now */
 void member_on_lease_granted(struct member *m, const struct lease_grant *g);
 void member_own_node_tick(struct member *m);
-void member_own_node_check_caught_up(struct member *m);	  /* each loop iteration: check for catch-up */
-void member_own_node_report_if_lagging(struct member *m); /* report if this node is lagging */
+void member_own_node_go_live_if_caught_up(struct member *m); /* each loop iteration: check for catch-up */
+void member_own_node_report_if_lagging(struct member *m);    /* report if this node is lagging */
 
 /* member_stop.c */
 void member_shutdown_state_init(struct member *m);
@@ -214,13 +214,13 @@ bool member_leader_may_grant_lease(const struct member *m); /* leader: an entry 
 bool member_leader_is_caught_up(const struct member *m);    /* leader: earlier terms' entries are applied */
 bool member_leader_is_any_renewal_late(struct member *m);   /* leader: a node is late with its renewal */
 void member_leader_tick(struct member *m);
-void member_leader_check_node_leases(struct member *m); /* each loop iteration */
+void member_track_leader_and_run_lease_round(struct member *m); /* each loop iteration */
 void member_leader_on_lease_renew_request(struct member *m, uint32_t from,
 					  const struct lease_renew_request *r);
 void member_leader_on_lease_round_ack(struct member *m, uint32_t from, uint64_t round, uint64_t term);
 void member_leader_add_log_persist_waiter(
 	struct member *m, uint32_t node); /* `node` waits for entries that the leader is writing to disk */
-void member_leader_notify_log_persisted(struct member *m); /* each loop iteration */
+void member_leader_notify_log_persist_waiters(struct member *m); /* each loop iteration */
 /*
  * Leader: remove a node permanently. If `silent`, the node has already stopped answering and is removed
  * now; otherwise it is removed after its lease has expired.
@@ -230,7 +230,8 @@ void member_leader_remove_node(struct member *m, const struct node_info *info, b
 bool member_leader_is_node_removal_requested(const struct member *m, const struct node_info *info);
 /* The leader's view of a node: applied index, remaining lease time, and whether renewals are missing. */
 uint64_t member_leader_node_applied_index(const struct member *m, uint32_t node);
-bool member_leader_has_node_renewed(const struct member *m, uint32_t node); /* has renewed in this term */
+bool member_leader_has_node_renewed_lease(const struct member *m,
+					  uint32_t node); /* has renewed in this term */
 uint64_t member_leader_node_lease_left_ms(struct member *m, const struct node_info *info);
 bool member_leader_is_node_renewal_late(struct member *m, const struct node_info *info);
 
@@ -267,7 +268,8 @@ void member_handle_join_hello(struct member *m, struct secure_conn *c, json_t *h
 
 /* member_leave.c */
 void member_leave_init(struct member *m);
-void member_leave_on_confirmed(struct member *m);     /* another node reports that this node was removed */
+void member_leave_on_own_removal_confirmed(
+	struct member *m);			      /* another node reports that this node was removed */
 bool member_leave_is_pending(const struct member *m); /* a leave is pending and may already have committed */
 /* leave committed; the engine runs while its vote is needed */
 bool member_has_left_cluster(const struct member *m);
@@ -283,13 +285,13 @@ int member_node_is_suspected(struct member *m, const struct node_info *info);
 
 /* member_recover.c */
 void member_quorum_recovery_init(struct member *m);
-void member_schedule_eviction_after_recovery(
+void member_schedule_failing_nodes_after_recovery(
 	struct member *m); /* this node is the only voter of a new generation */
 /*
  * Leader, after a recovery: marks the other nodes that are listed as up as failed, and removes those that are
  * listed as joining. Returns false while any such node remains.
  */
-bool member_evict_nodes_after_recovery(struct member *m);
+bool member_fail_other_nodes_after_recovery(struct member *m);
 
 /* member_generation.c */
 void member_cluster_generation_init(struct member *m);
@@ -312,8 +314,8 @@ int member_clone_detection_init(struct member *m); /* -EIO if getrandom() fails 
 void member_clone_add_instance_id_to_json(const struct member *m, json_t *obj);
 /* If the hello comes from a known or suspected clone, refuses it and returns true. */
 bool member_refuse_if_clone(struct member *m, struct secure_conn *c, json_t *hello);
-void member_answer_clone_check(const struct member *m,
-			       struct secure_conn *c); /* reply with the instance ID */
+void member_clone_reply_with_instance_id(const struct member *m,
+					 struct secure_conn *c); /* reply with the instance ID */
 /* Handle a refusal of this node's hello, which may say that this machine is a clone. */
 void member_clone_on_hello_refused(struct member *m, json_t *reply);
 /* Returns an error message if two machines run as the same node (possibly this one), else NULL. */
@@ -328,11 +330,11 @@ void member_handle_hello(void *arg, struct secure_conn *c, const char *identity,
 json_t *member_make_hello(void *arg, const char *purpose);
 uint64_t member_get_json_hex_field(json_t *obj, const char *name); /* hex ID in a hello; 0 if absent */
 /* Returns "" if both nodes support a common protocol version, else an error message. */
-const char *member_check_protocol_version(json_t *hello);
+const char *member_describe_protocol_mismatch(json_t *hello);
 
 /* Refuse a hello. The sender keeps retrying, so each reason is logged only once. */
-void member_refuse_peer(struct member *m, struct secure_conn *c, const char *remedy, const char *text);
-bool member_log_text_check_and_mark_new(struct member *m, const char *text);
+void member_refuse_hello(struct member *m, struct secure_conn *c, const char *remedy, const char *text);
+bool member_log_once_is_first_occurrence(struct member *m, const char *text);
 /* Handle the refusal of an outgoing connection. */
 void member_on_hello_refused(struct member *m, json_t *reply);
 
@@ -378,13 +380,13 @@ void member_known_addresses_init(struct member *m);
 void member_known_addresses_load(struct member *m);
 void member_known_addresses_add(struct member *m, const char *address);
 /* Returns the i-th known address, wrapping around, or NULL if none is known. */
-const char *member_known_addresses_get(const struct member *m, size_t i);
+const char *member_known_addresses_get_nth(const struct member *m, size_t i);
 void member_known_addresses_save_changes(struct member *m);
 
 /* member_state.c */
-int member_state_load(struct member *m); /* 1: loaded, 0: no state, or a negative errno */
-int member_state_save(struct member *m);
-void member_state_wipe(struct member *m);
+int member_identity_load(struct member *m); /* 1: loaded, 0: no state, or a negative errno */
+int member_identity_save(struct member *m);
+void member_wipe_on_disk_state(struct member *m);
 int member_raft_prepare_log_dir(struct member *m,
 				bool fresh); /* create the directory; read or generate the Raft ID */
 bool member_disk_is_full(struct member *m);
@@ -401,7 +403,7 @@ void member_disk_on_cluster_left(struct member *m); /* the log has been removed 
 bool member_is_rejoining_with_empty_log(
 	const struct member *m); /* waiting for readmission with an empty log */
 /* Leader: notify a node that it has lost entries that it had acknowledged. */
-void member_disk_report_lost_entries(struct member *m, uint64_t raft_id, uint64_t stored);
+void member_disk_notify_node_of_lost_entries(struct member *m, uint64_t raft_id, uint64_t stored);
 /* Handle a failure of member_consensus_start() or its preparation. Returns 0 if handled, else `r`. */
 int member_disk_on_consensus_start_failure(struct member *m, int r);
 void member_disk_monitor_tick(struct member *m);

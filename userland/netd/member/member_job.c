@@ -35,10 +35,10 @@ void member_call_done_with_error(member_done_fn *done, void *arg, int code, cons
 	done(arg, &e);
 }
 
-struct member_job *member_join_leave_op_new(struct member *m, enum job_kind kind, unsigned int limit_ms,
-					    member_done_fn *done, void *arg)
+struct member_join_leave_op *member_join_leave_op_new(struct member *m, enum job_kind kind,
+						      unsigned int limit_ms, member_done_fn *done, void *arg)
 {
-	struct member_job *j;
+	struct member_join_leave_op *j;
 
 	if (m->job || member_is_stopping(m) || (m->secure && !member_consensus_is_running(m))) {
 		member_call_done_with_error(done, arg, 1, "wait for it to finish",
@@ -56,7 +56,7 @@ struct member_job *member_join_leave_op_new(struct member *m, enum job_kind kind
 
 void member_join_leave_op_finish(struct member *m, const struct member_error *error)
 {
-	struct member_job *j = m->job;
+	struct member_join_leave_op *j = m->job;
 
 	m->job = NULL;
 	explicit_bzero(j->secret, sizeof(j->secret));
@@ -66,7 +66,7 @@ void member_join_leave_op_finish(struct member *m, const struct member_error *er
 
 void member_join_leave_op_fail(struct member *m, int code, const char *remedy, const char *fmt, ...)
 {
-	struct member_job *j = m->job;
+	struct member_join_leave_op *j = m->job;
 	va_list ap;
 
 	if (j->step == JOB_FAILED)
@@ -81,7 +81,7 @@ void member_join_leave_op_fail(struct member *m, int code, const char *remedy, c
 		return;
 	}
 	if (j->kind != JOB_LEAVE)
-		member_state_wipe(m);
+		member_wipe_on_disk_state(m);
 	member_join_leave_op_finish(m, &m->job->failure);
 }
 
@@ -90,7 +90,7 @@ bool member_join_is_rolling_back(const struct member *m)
 	return m->job && m->job->step == JOB_FAILED;
 }
 
-struct member_job *member_join_leave_op_get_running(const struct member *m, enum job_kind kind)
+struct member_join_leave_op *member_join_leave_op_get_running(const struct member *m, enum job_kind kind)
 {
 	return m->job && m->job->kind == kind && m->job->step != JOB_FAILED ? m->job : NULL;
 }
@@ -139,7 +139,7 @@ static int fill_nodes_min(void *arg, struct kddm_batch *b)
 {
 	struct nodes_min *n = arg;
 
-	if (kddm_find(n->m->conf, NODES_MIN, strlen(NODES_MIN)))
+	if (kddm_find_object(n->m->conf, NODES_MIN, strlen(NODES_MIN)))
 		return KDDM_NO_CHANGE; /* already set, possibly to another value */
 	return kddm_put(b, n->m->conf, NODES_MIN, strlen(NODES_MIN), n->text, strlen(n->text), KDDM_ABSENT);
 }
@@ -166,7 +166,7 @@ static void set_nodes_min(struct member *m, unsigned int number)
 
 static void job_timed_out(struct member *m)
 {
-	struct member_job *j = m->job;
+	struct member_join_leave_op *j = m->job;
 
 	if (j->kind == JOB_JOIN)
 		member_join_leave_op_fail(
@@ -197,7 +197,7 @@ static void job_timed_out(struct member *m)
 
 void member_join_leave_op_tick(struct member *m)
 {
-	struct member_job *j = m->job;
+	struct member_join_leave_op *j = m->job;
 	enum retry_step step;
 
 	if (!j || j->step == JOB_FAILED)

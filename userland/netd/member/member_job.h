@@ -16,7 +16,7 @@ enum job_kind { JOB_INIT, JOB_JOIN, JOB_LEAVE };
  */
 enum job_step { JOB_ASKS, JOB_ACCEPTED, JOB_FAILED };
 
-struct member_job {
+struct member_join_leave_op {
 	enum job_kind kind;
 	member_done_fn *done;
 	void *arg;
@@ -39,11 +39,11 @@ struct member_job {
  * On failure, reports the error to `done` and returns NULL. Otherwise finish the job with exactly one of
  * member_join_leave_op_finish() and member_join_leave_op_fail().
  */
-struct member_job *member_join_leave_op_new(struct member *m, enum job_kind kind, unsigned int limit_ms,
-					    member_done_fn *done, void *arg);
+struct member_join_leave_op *member_join_leave_op_new(struct member *m, enum job_kind kind,
+						      unsigned int limit_ms, member_done_fn *done, void *arg);
 void member_join_leave_op_finish(struct member *m, const struct member_error *error);
 /* Returns the running job if it is of this kind and has not failed, else NULL. */
-struct member_job *member_join_leave_op_get_running(const struct member *m, enum job_kind kind);
+struct member_join_leave_op *member_join_leave_op_get_running(const struct member *m, enum job_kind kind);
 /* Fail the job. Partial work is rolled back before the error is reported. */
 void member_join_leave_op_fail(struct member *m, int code, const char *remedy, const char *fmt, ...)
 	__attribute__((format(printf, 4, 5)));
@@ -54,12 +54,14 @@ json_t *member_build_refusal_reply(int code, const char *remedy, const char *fmt
 	__attribute__((format(printf, 3, 4)));
 
 /* member_machine.c: these functions fill in m->id. On error they fail the job and return a negative errno. */
-int member_set_name(struct member *m, const char *name);
+int member_choose_own_node_name(struct member *m, const char *name);
 /* `peer` is "IP:PORT" of a member, used to select the source address, or NULL. */
-int member_set_address(struct member *m, const struct member_local_node_config *machine, const char *peer);
+int member_detect_own_address(struct member *m, const struct member_local_node_config *machine,
+			      const char *peer);
 int member_choose_cluster_transport(struct member *m, const struct member_local_node_config *machine);
-int member_prepare_raft_dir(struct member *m); /* create the Raft directory and set the transport address */
-int member_start_raft_engine(struct member *m, bool bootstrap);
+int member_init_raft_dir_and_address(
+	struct member *m); /* create the Raft directory and set the transport address */
+int member_start_consensus_and_save_identity(struct member *m, bool bootstrap);
 
 /* member_leave.c */
 void member_leave_request_node_removal(struct member *m); /* called repeatedly during a leave job */

@@ -53,16 +53,17 @@ static void start_init(struct member *m, const struct member_local_node_config *
 	uint8_t cluster[16];
 
 	memset(&m->id, 0, sizeof(m->id));
-	if (member_set_name(m, machine->name) < 0 || member_set_address(m, machine, NULL) < 0 ||
+	if (member_choose_own_node_name(m, machine->name) < 0 ||
+	    member_detect_own_address(m, machine, NULL) < 0 ||
 	    member_choose_cluster_transport(m, machine) < 0 || prepare_key(m) < 0 ||
-	    member_prepare_raft_dir(m) < 0)
+	    member_init_raft_dir_and_address(m) < 0)
 		return;
 	if (getrandom(cluster, sizeof(cluster), 0) != sizeof(cluster)) {
 		member_join_leave_op_fail(m, 1, "try again", "cannot get random numbers from the kernel");
 		return;
 	}
 	member_encode_hex(cluster, sizeof(cluster), m->id.cluster);
-	if (!member_start_raft_engine(m, true))
+	if (!member_start_consensus_and_save_identity(m, true))
 		log_notice("created a new cluster: node %s at %s over %s%s", m->id.name, m->id.tcp,
 			   m->id.transport, m->insecure ? ", IN CLEAR TEXT" : "");
 }
@@ -70,7 +71,7 @@ static void start_init(struct member *m, const struct member_local_node_config *
 void member_create_cluster(struct member *m, const struct member_local_node_config *machine,
 			   unsigned int nodes_min, member_done_fn *done, void *arg)
 {
-	struct member_job *j;
+	struct member_join_leave_op *j;
 
 	if (member_belongs_to_cluster(m) && !m->job && same_machine(m, machine)) {
 		done(arg, NULL);
@@ -95,7 +96,7 @@ void member_create_cluster(struct member *m, const struct member_local_node_conf
 static void on_join_reply(void *arg, int status, json_t *reply, int fd)
 {
 	struct member *m = arg;
-	struct member_job *j = member_join_leave_op_get_running(m, JOB_JOIN);
+	struct member_join_leave_op *j = member_join_leave_op_get_running(m, JOB_JOIN);
 
 	if (fd >= 0)
 		close(fd);
@@ -110,7 +111,7 @@ static void on_join_reply(void *arg, int status, json_t *reply, int fd)
 
 static void send_join_request(struct member *m)
 {
-	struct member_job *j = m->job;
+	struct member_join_leave_op *j = m->job;
 	struct secure_connect_params c = {.address = j->peer,
 					  .identity = j->identity,
 					  .key = j->secret,
@@ -160,14 +161,14 @@ static void join_cluster(struct member *m, json_t *reply)
 					  "%s sent no valid cluster ID", m->job->peer);
 		return;
 	}
-	if (member_choose_cluster_transport(m, &none) < 0 || member_prepare_raft_dir(m) < 0)
+	if (member_choose_cluster_transport(m, &none) < 0 || member_init_raft_dir_and_address(m) < 0)
 		return;
 	if (store_received_key(m, reply) < 0) {
 		member_join_leave_op_fail(m, 1, "make its directory writable",
 					  "the key cannot be stored in %s", m->keys.path);
 		return;
 	}
-	if (member_start_raft_engine(m, false))
+	if (member_start_consensus_and_save_identity(m, false))
 		return;
 	member_known_addresses_add(
 		m, m->job->peer); /* to ask for the key, should it be rotated during the join */
@@ -222,14 +223,15 @@ static void start_join(struct member *m, const struct member_local_node_config *
 					   .find_key = member_find_psk_by_identity,
 					   .hello = unexpected_hello,
 					   .arg = m};
-	struct member_job *j = m->job;
+	struct member_join_leave_op *j = m->job;
 	struct secure_connect_params c = {
 		.address = j->peer, .identity = j->identity, .key = j->secret, .done = on_query, .arg = m};
 
 	memset(&m->id, 0, sizeof(m->id));
 	m->id.witness = machine->witness;
 	m->id.no_vote = machine->no_vote;
-	if (member_set_name(m, machine->name) < 0 || member_set_address(m, machine, j->peer) < 0)
+	if (member_choose_own_node_name(m, machine->name) < 0 ||
+	    member_detect_own_address(m, machine, j->peer) < 0)
 		return;
 	if (secure_context_new(&sp, &m->secure) < 0) {
 		member_join_leave_op_fail(m, 1, "try again", "out of memory");
@@ -246,7 +248,7 @@ void member_join_cluster(struct member *m, const struct member_local_node_config
 			 const char *secret, member_done_fn *done, void *arg)
 {
 	char hint[TRANSPORT_ADDRESS_MAX], address[TRANSPORT_ADDRESS_MAX];
-	struct member_job *j;
+	struct member_join_leave_op *j;
 
 	if (member_belongs_to_cluster(m) && !m->job) {
 		member_call_done_with_error(done, arg, 1, "run `netctl leave` first",
@@ -375,7 +377,7 @@ void member_handle_join_hello(struct member *m, struct secure_conn *c, json_t *h
 
 static void answer_call(void *arg, json_t *reply)
 {
-	peer_call_answer(arg, reply);
+	peer_call_send_reply(arg, reply);
 }
 
 static void handle_join(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -385,8 +387,8 @@ static void handle_join(void *arg, uint32_t from, json_t *request, struct peer_c
 	if (member_is_leader(m))
 		register_node(m, field_string(request, "info"), answer_call, call);
 	else
-		peer_call_answer(call,
-				 member_build_refusal_reply(1, "try again", "the leader has just changed"));
+		peer_call_send_reply(call, member_build_refusal_reply(1, "try again",
+								      "the leader has just changed"));
 }
 
 void member_register_join_request_handler(struct member *m)

@@ -49,7 +49,7 @@ void member_known_addresses_load(struct member *m)
 	fclose(f);
 }
 
-const char *member_known_addresses_get(const struct member *m, size_t i)
+const char *member_known_addresses_get_nth(const struct member *m, size_t i)
 {
 	return m->known->n ? m->known->address[i % m->known->n] : NULL;
 }

@@ -106,7 +106,7 @@ static void note_leader(struct member *m)
 		m->lead->former.incarnation = info->incarnation;
 	}
 	kddm_resend_pending_requests(m->kddm);
-	member_lease_renew(m); /* renew with the new leader immediately */
+	member_lease_mark_renewal_due(m); /* renew with the new leader immediately */
 }
 
 static size_t list_voters(struct member *m, uint32_t *out)
@@ -158,7 +158,7 @@ static void give_grant(struct member *m, const struct node_info *info)
 {
 	struct lease_grant g;
 
-	if (!lease_grantor_grant(&m->lead->grantor, info, member_lease_duration_ms(m), &g))
+	if (!lease_grantor_take_confirmed_grant(&m->lead->grantor, info, member_lease_duration_ms(m), &g))
 		return;
 	g.applied = kddm_get_state_machine(m->kddm)->index;
 	if (info->number == m->self)
@@ -234,7 +234,8 @@ static void adjust_lease(struct member *m, const struct node_info *info, uint64_
 
 	if (info->state != NODE_UP)
 		return;
-	wanted = lease_grantor_desired_lease_ms(&m->lead->grantor, info, member_lease_duration_ms(m), now_ns);
+	wanted = lease_grantor_node_entry_lease_ms(&m->lead->grantor, info, member_lease_duration_ms(m),
+						   now_ns);
 	away = lease_grantor_node_is_restarting(&m->lead->grantor, info);
 	if (away < 0)
 		away = !!(info->flags & NODE_AWAY);
@@ -252,14 +253,14 @@ bool member_leader_is_caught_up(const struct member *m)
 	return kddm_raft_applied(m->raft) >= m->lead->elected_index;
 }
 
-bool member_leader_has_node_renewed(const struct member *m, uint32_t node)
+bool member_leader_has_node_renewed_lease(const struct member *m, uint32_t node)
 {
 	return m->lead->grantor.node[node].sent_ns;
 }
 
-bool member_node_has_not_renewed_yet(const struct member *m, uint32_t node)
+bool member_node_has_not_renewed_lease_yet(const struct member *m, uint32_t node)
 {
-	return member_is_leader(m) && node != m->self && !member_leader_has_node_renewed(m, node);
+	return member_is_leader(m) && node != m->self && !member_leader_has_node_renewed_lease(m, node);
 }
 
 uint64_t member_leader_node_applied_index(const struct member *m, uint32_t node)
@@ -304,8 +305,8 @@ static void declare_dead(struct member *m, const struct node_info *info, uint64_
 		return;
 	log_warn("%s did not renew its lease in time: declared dead", info->name);
 	dead.changed_ms = member_unix_time_ms();
-	lease_grantor_stop_granting(&m->lead->grantor,
-				    info); /* a renewal could arrive before the entry commits */
+	lease_grantor_stop_granting_to_node(&m->lead->grantor,
+					    info); /* a renewal could arrive before the entry commits */
 	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_DEAD, &dead, NULL, NULL);
 }
 
@@ -330,7 +331,7 @@ void member_leader_remove_node(struct member *m, const struct node_info *info, b
 	m->lead->charge[info->number].out_ms = now;
 	m->lead->charge[info->number].out_id = info->raft_id;
 	if (info->state == NODE_UP)
-		lease_grantor_stop_granting(&m->lead->grantor, info);
+		lease_grantor_stop_granting_to_node(&m->lead->grantor, info);
 	if (info->state != NODE_UP || silent)
 		submit_leave(m, info, now);
 }
@@ -423,7 +424,7 @@ void member_leader_add_log_persist_waiter(struct member *m, uint32_t node)
  * Tell requesters how far the leader has stored the log. A requester that has also stored the entry then
  * knows that it is committed.
  */
-void member_leader_notify_log_persisted(struct member *m)
+void member_leader_notify_log_persist_waiters(struct member *m)
 {
 	uint64_t term = kddm_raft_term(m->raft), index;
 
@@ -444,13 +445,13 @@ void member_leader_notify_log_persisted(struct member *m)
 
 /* ---- loop hooks ---- */
 
-void member_leader_check_node_leases(struct member *m)
+void member_track_leader_and_run_lease_round(struct member *m)
 {
 	note_leadership(m);
 	note_leader(m);
 	if (!member_is_leader(m))
 		return;
-	if (!member_is_batching_lease_renewals(m, expects_renewals(m)))
+	if (!member_should_delay_lease_round(m, expects_renewals(m)))
 		run_round(m);
 	kddm_raft_notify_commits(m->raft);
 }
@@ -460,7 +461,7 @@ static void register_first_node(struct member *m)
 {
 	struct node_info info;
 
-	if (kddm_count_objects(m->nodes) || !kddm_is_idle(m->kddm))
+	if (kddm_count_objects(m->nodes) || !kddm_has_no_pending_proposals(m->kddm))
 		return;
 	member_fill_own_node_info(m, &info);
 	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_JOIN, &info, NULL, NULL);

@@ -66,13 +66,13 @@ static void handle_leave(void *arg, uint32_t from, json_t *request, struct peer_
 		.silent = field_true(request, "silent"),
 	};
 
-	peer_call_answer(call, take_out(arg, from, &t));
+	peer_call_send_reply(call, take_out(arg, from, &t));
 }
 
 static void leave_answered(struct member *m, json_t *answer)
 {
 	const char *error = field_string(answer, "error");
-	struct member_job *j = member_join_leave_op_get_running(m, JOB_LEAVE);
+	struct member_join_leave_op *j = member_join_leave_op_get_running(m, JOB_LEAVE);
 
 	if (!j)
 		return;
@@ -81,7 +81,8 @@ static void leave_answered(struct member *m, json_t *answer)
 	else if (field_true(answer, "gone") && j->node != m->self)
 		member_join_leave_op_finish(m, NULL);
 	else if (field_true(answer, "gone"))
-		member_leave_on_confirmed(m); /* removed before the leave entry arrived, so it never will */
+		member_leave_on_own_removal_confirmed(
+			m); /* removed before the leave entry arrived, so it never will */
 }
 
 static void on_leave_answer(void *arg, int status, json_t *answer)
@@ -92,7 +93,7 @@ static void on_leave_answer(void *arg, int status, json_t *answer)
 
 void member_leave_request_node_removal(struct member *m)
 {
-	struct member_job *j = m->job;
+	struct member_join_leave_op *j = m->job;
 	json_t *request;
 
 	if (j->node == m->self) /* stop answering first: the commit releases this node's resources */
@@ -135,7 +136,7 @@ static bool is_last_to_vote(struct member *m)
 		const struct node_info *info = obj->value;
 
 		if (info->state == NODE_UP && info->number != m->self &&
-		    !member_raft_id_is_nonvoter(info->raft_id))
+		    !member_raft_id_is_permanent_nonvoter(info->raft_id))
 			return false;
 	}
 	return others_up(m) && kddm_raft_role(m->raft, m->id.raft_id) == RAFT_VOTER;
@@ -152,7 +153,7 @@ void member_remove_node_from_cluster(struct member *m, uint32_t node, bool force
 				     void *arg)
 {
 	const struct node_info *info;
-	struct member_job *j;
+	struct member_join_leave_op *j;
 
 	if (!member_belongs_to_cluster(m)) {
 		member_call_done_with_error(done, arg, 4, "run `netctl init` or `netctl join`",
@@ -289,7 +290,7 @@ void member_leave_finish_when_safe(struct member *m)
  * Accept another node's report that this node has left. The leave entry may never arrive once this node is
  * outside the Raft configuration.
  */
-void member_leave_on_confirmed(struct member *m)
+void member_leave_on_own_removal_confirmed(struct member *m)
 {
 	if (member_leave_is_pending(m))
 		m->job->step = JOB_ACCEPTED;
@@ -297,7 +298,7 @@ void member_leave_on_confirmed(struct member *m)
 
 bool member_leave_is_pending(const struct member *m)
 {
-	const struct member_job *j = member_join_leave_op_get_running(m, JOB_LEAVE);
+	const struct member_join_leave_op *j = member_join_leave_op_get_running(m, JOB_LEAVE);
 
 	return j && j->node == m->self;
 }

@@ -140,7 +140,7 @@ bool member_refuse_if_version_too_old(struct member *m, struct secure_conn *c, j
 		snprintf(text, sizeof(text),
 			 "the cluster uses the table `%s`, which the connecting node's release does not know",
 			 table->name);
-		member_refuse_peer(m, c, "upgrade the node", text);
+		member_refuse_hello(m, c, "upgrade the node", text);
 		return true;
 	}
 	if (raft_id && member_has_caught_up(m) && recorded_level(m, raft_id) != level &&

@@ -52,7 +52,7 @@ static uint64_t hash_of(const char *text)
 }
 
 /* Returns true if `text` was not logged recently. Refusals repeat with every connection attempt. */
-bool member_log_text_check_and_mark_new(struct member *m, const char *text)
+bool member_log_once_is_first_occurrence(struct member *m, const char *text)
 {
 	uint64_t h = hash_of(text);
 
@@ -63,9 +63,9 @@ bool member_log_text_check_and_mark_new(struct member *m, const char *text)
 	return true;
 }
 
-void member_refuse_peer(struct member *m, struct secure_conn *c, const char *remedy, const char *text)
+void member_refuse_hello(struct member *m, struct secure_conn *c, const char *remedy, const char *text)
 {
-	if (member_log_text_check_and_mark_new(m, text))
+	if (member_log_once_is_first_occurrence(m, text))
 		log_warn("refused a connection from %s: %s; %s", secure_conn_peer_address(c), text, remedy);
 	secure_conn_reply_and_close(c, json_pack("{ss si ss}", "error", text, "code", 1, "remedy", remedy));
 }
@@ -79,12 +79,12 @@ void member_on_hello_refused(struct member *m, json_t *reply)
 		return;
 	member_cluster_generation_on_hello_refused(m, reply);
 	member_clone_on_hello_refused(m, reply);
-	if (member_log_text_check_and_mark_new(m, error))
+	if (member_log_once_is_first_occurrence(m, error))
 		log_warn("another node refused this node's connection: %s; %s", error,
 			 remedy ? remedy : "see netd's log on that node");
 }
 
-const char *member_check_protocol_version(json_t *hello)
+const char *member_describe_protocol_mismatch(json_t *hello)
 {
 	static char text[128];
 	json_int_t v = field_int(hello, "v");
@@ -135,7 +135,7 @@ static void hello_member(struct member *m, struct secure_conn *c, const char *pu
 	if (!strcmp(purpose, "key"))
 		member_handle_key_fetch_hello(m, c);
 	else if (!strcmp(purpose, "generation")) /* a probe, and the generations match */
-		member_answer_clone_check(m, c);
+		member_clone_reply_with_instance_id(m, c);
 	else if (!strcmp(purpose, "peer"))
 		peers_accept_link_hello(m->peers, c, from);
 	else if (!strcmp(purpose, "stream"))
@@ -165,12 +165,12 @@ void member_handle_hello(void *arg, struct secure_conn *c, const char *identity,
 	const char *cluster = field_string(hello, "cluster");
 	struct member *m = arg;
 
-	if (!purpose || *member_check_protocol_version(hello)) {
+	if (!purpose || *member_describe_protocol_mismatch(hello)) {
 		if (purpose)
 			member_record_version_mismatch(m, hello);
-		member_refuse_peer(m, c, MEMBER_VERSION_REMEDY,
-				   purpose ? member_check_protocol_version(hello)
-					   : "the hello message has no purpose field");
+		member_refuse_hello(m, c, MEMBER_VERSION_REMEDY,
+				    purpose ? member_describe_protocol_mismatch(hello)
+					    : "the hello message has no purpose field");
 		return;
 	}
 	if (member_is_stopping(m) || !member_consensus_is_running(m)) {
@@ -242,12 +242,12 @@ static void on_message(void *arg, uint32_t from, uint8_t type, uint64_t id, cons
 		kddm_on_applied_index_report(m->kddm, from, id);
 	} else if (type == PEER_LEASE_RENEW && len == sizeof(struct lease_renew_request)) {
 		member_leader_on_lease_renew_request(m, from, data);
-		member_lease_renew_early(m);
+		member_lease_mark_due_unless_just_renewed(m);
 	} else if (type == PEER_LEASE_GRANT && len == sizeof(struct lease_grant)) {
 		member_on_lease_granted(m, data);
 	} else if (type == PEER_ROUND && word) {
 		answer_round(m, from, id);
-		member_lease_renew_early(m);
+		member_lease_mark_due_unless_just_renewed(m);
 	} else if (type == PEER_ROUND_ACK && word) {
 		member_leader_on_lease_round_ack(m, from, id, *word);
 	}
@@ -264,7 +264,7 @@ static void on_link(void *arg, uint32_t node, bool up)
 static void on_refused(void *arg, uint32_t node, json_t *reply)
 {
 	if (field_int(reply, "code") == 4)
-		member_leave_on_confirmed(arg);
+		member_leave_on_own_removal_confirmed(arg);
 	member_on_hello_refused(arg, reply);
 }
 

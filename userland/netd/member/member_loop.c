@@ -67,8 +67,8 @@ static void on_check(uv_check_t *h)
 
 	drop_links(m);
 	if (m->raft) {
-		member_leader_check_node_leases(m);
-		member_own_node_check_caught_up(m);
+		member_track_leader_and_run_lease_round(m);
+		member_own_node_go_live_if_caught_up(m);
 	}
 	kddm_run_done_callbacks(m->kddm);
 }
@@ -147,7 +147,7 @@ static void on_tick(uv_timer_t *t)
 	member_feature_level_tick(m);
 	member_known_addresses_save_changes(m);
 	member_key_rotation_tick(m);
-	member_update_status(m);
+	member_update_own_status(m);
 	member_join_leave_op_tick(m);
 	member_cluster_generation_tick(m);
 	member_clone_detection_tick(m);
@@ -171,10 +171,10 @@ static void on_gather_expired(uv_timer_t *t)
 
 	m->loop->gather = GATHER_EXPIRED;
 	if (m->raft)
-		member_leader_check_node_leases(m);
+		member_track_leader_and_run_lease_round(m);
 }
 
-bool member_is_batching_lease_renewals(struct member *m, bool more)
+bool member_should_delay_lease_round(struct member *m, bool more)
 {
 	struct member_loop *l = m->loop;
 
@@ -198,7 +198,7 @@ static void on_prepare(uv_prepare_t *h)
 	if (m->raft)
 		kddm_send_queued_requests(m->kddm);
 	if (m->raft && member_is_leader(m))
-		member_leader_notify_log_persisted(m);
+		member_leader_notify_log_persist_waiters(m);
 	member_raft_flush_messages(m);
 	peers_flush(m->peers);
 }

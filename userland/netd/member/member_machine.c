@@ -86,7 +86,7 @@ static bool find_source(const char *peer, char ip[INET6_ADDRSTRLEN])
 	return fd >= 0 && !getsockname(fd, (struct sockaddr *)&a, &len) && ip_text((struct sockaddr *)&a, ip);
 }
 
-int member_set_name(struct member *m, const char *name)
+int member_choose_own_node_name(struct member *m, const char *name)
 {
 	char host[NODES_NAME_SIZE] = "";
 
@@ -104,7 +104,8 @@ int member_set_name(struct member *m, const char *name)
 	return 0;
 }
 
-int member_set_address(struct member *m, const struct member_local_node_config *machine, const char *peer)
+int member_detect_own_address(struct member *m, const struct member_local_node_config *machine,
+			      const char *peer)
 {
 	uint16_t port = machine->port ? machine->port : MEMBER_PORT;
 	char ip[INET6_ADDRSTRLEN] = "";
@@ -151,7 +152,7 @@ int member_choose_cluster_transport(struct member *m, const struct member_local_
 	return 0;
 }
 
-int member_prepare_raft_dir(struct member *m)
+int member_init_raft_dir_and_address(struct member *m)
 {
 	int r = member_raft_prepare_log_dir(m, true);
 
@@ -175,12 +176,12 @@ int member_prepare_raft_dir(struct member *m)
 	return 0;
 }
 
-int member_start_raft_engine(struct member *m, bool bootstrap)
+int member_start_consensus_and_save_identity(struct member *m, bool bootstrap)
 {
 	int r = member_consensus_start(m, bootstrap);
 
 	if (!r)
-		r = member_state_save(m);
+		r = member_identity_save(m);
 	if (r == -EADDRINUSE)
 		member_join_leave_op_fail(
 			m, 1, "stop the program that listens on that port, or set another port in netd.conf",

@@ -14,7 +14,7 @@
 #define NO_VOTE_MASK 0xffffffff80000000ull /* the other bits stay random: they are the TIPC instance */
 #define NO_VOTE_MARK 0x6e6f766f80000000ull
 
-static inline bool member_raft_id_is_nonvoter(uint64_t raft_id)
+static inline bool member_raft_id_is_permanent_nonvoter(uint64_t raft_id)
 {
 	return (raft_id & NO_VOTE_MASK) == NO_VOTE_MARK;
 }

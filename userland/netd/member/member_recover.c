@@ -149,7 +149,7 @@ static void start_recovery(struct recovery *r)
 
 	m->id.recover = true;
 	if (!err)
-		err = member_state_save(m);
+		err = member_identity_save(m);
 	if (err < 0) {
 		m->id.generation = was;
 		m->id.recover = false;
@@ -253,9 +253,9 @@ static void handle_survivor(void *arg, uint32_t from, json_t *request, struct pe
 	struct member *m = arg;
 	struct copy copy = m->raft ? own_copy(m) : (struct copy){0};
 
-	peer_call_answer(call, json_pack("{sI sI sI sb}", "term", (json_int_t)copy.term, "last",
-					 (json_int_t)copy.last, "commit", (json_int_t)copy.commit, "leased",
-					 member_holds_lease(m)));
+	peer_call_send_reply(call, json_pack("{sI sI sI sb}", "term", (json_int_t)copy.term, "last",
+					     (json_int_t)copy.last, "commit", (json_int_t)copy.commit,
+					     "leased", member_holds_lease(m)));
 }
 
 /* ---- the first leader of a generation ---- */
@@ -271,12 +271,12 @@ void member_quorum_recovery_init(struct member *m)
 	peer_register_call_handler(m->peers, "member.survivor", handle_survivor, m);
 }
 
-void member_schedule_eviction_after_recovery(struct member *m)
+void member_schedule_failing_nodes_after_recovery(struct member *m)
 {
 	m->recovery->settles = true;
 }
 
-bool member_evict_nodes_after_recovery(struct member *m)
+bool member_fail_other_nodes_after_recovery(struct member *m)
 {
 	const struct kddm_object *obj;
 	uint64_t now = member_now_ms();

@@ -78,7 +78,7 @@ static bool entry_parse(const struct kddm_object *obj, struct entry *e)
 
 static const struct kddm_object *entry_find(struct member *m)
 {
-	return kddm_find(m->conf, ENTRY, strlen(ENTRY));
+	return kddm_find_object(m->conf, ENTRY, strlen(ENTRY));
 }
 
 static void end_connections(struct member *m)
@@ -186,7 +186,7 @@ static void handle_generation(void *arg, uint32_t from, json_t *request, struct 
 	struct member *m = arg;
 
 	apply_key_entry(m);
-	peer_call_answer(call, json_pack("{si}", "generation", (int)m->keys.generation));
+	peer_call_send_reply(call, json_pack("{si}", "generation", (int)m->keys.generation));
 }
 
 static bool lacks_key(const struct member *m, const struct node_info *info)
@@ -370,7 +370,7 @@ static void on_key(void *arg, int status, json_t *reply, int fd)
 	if (!status)
 		handle_key_reply(m, reply);
 	if (status == -EREMOTEIO && field_int(reply, "code") == 4)
-		member_leave_on_confirmed(m);
+		member_leave_on_own_removal_confirmed(m);
 	if (status != -EACCES)
 		return;
 	if (!s->refused)
@@ -384,7 +384,7 @@ static void ask_for_key(struct member *m)
 {
 	struct member_rotating *s = m->rotating;
 	struct secure_connect_params c = {
-		.address = member_known_addresses_get(m, s->next), .done = on_key, .arg = m};
+		.address = member_known_addresses_get_nth(m, s->next), .done = on_key, .arg = m};
 
 	s->next++;
 	c.hello = member_make_hello(m, "key");
@@ -403,7 +403,8 @@ static void check_key_outdated(struct member *m)
 		s->refused = false;
 		return;
 	}
-	if (!member_known_addresses_get(m, 0) || s->asking || (s->same_ms && now - s->same_ms < SAME_KEY_MS))
+	if (!member_known_addresses_get_nth(m, 0) || s->asking ||
+	    (s->same_ms && now - s->same_ms < SAME_KEY_MS))
 		return;
 	old = now - s->alone_ms > NO_LEASE_MS || (s->unknown_ms && now - s->unknown_ms < UNKNOWN_MS);
 	if (old && retry_step(&s->ask, ASK_MS, now) == RETRY_TRY)

@@ -67,7 +67,7 @@ bool member_are_tables_up_to_date(struct member *m)
 	return member_get_own_status(m) == MEMBER_LIVE && member_get_leader(m) && !m->own->behind;
 }
 
-void member_lease_renew(struct member *m)
+void member_lease_mark_renewal_due(struct member *m)
 {
 	m->own->holder.sent_ns = 0;
 }
@@ -81,7 +81,7 @@ void member_request_extended_lease(struct member *m, unsigned int ms)
 void member_lease_extend_for_restart(struct member *m, unsigned int ms)
 {
 	m->own->holder.want_ms = ms;
-	member_lease_renew(m);
+	member_lease_mark_renewal_due(m);
 }
 
 void member_lease_give_up_now(struct member *m)
@@ -180,7 +180,7 @@ enum member_status member_get_own_status(const struct member *m)
 	return m->own->status == MEMBER_LIVE ? compute_status(m) : m->own->status;
 }
 
-void member_update_status(struct member *m)
+void member_update_own_status(struct member *m)
 {
 	set_status(m, compute_status(m));
 }
@@ -213,14 +213,14 @@ static void note_slow_start(struct member *m)
  * The first grant of an incarnation contains the leader's applied index. The replicated tables are current
  * once this node has reached that index.
  */
-void member_own_node_check_caught_up(struct member *m)
+void member_own_node_go_live_if_caught_up(struct member *m)
 {
 	if (m->own->life != LIFE_CATCHES_UP || kddm_get_state_machine(m->kddm)->index < m->own->ready_index)
 		return;
 	life_transition(m, LIFE_CAUGHT_UP);
 	m->params.events->ready(m->params.arg);
 	m->params.events->lease(m->params.arg, m->own->holder.expiry_ns);
-	member_update_status(m);
+	member_update_own_status(m);
 	log_notice("%s is a live member (node %u)", m->id.name, m->self);
 }
 
@@ -269,7 +269,7 @@ void member_on_lease_granted(struct member *m, const struct lease_grant *g)
 	life_transition(m, LIFE_GRANTED);
 	if (member_has_caught_up(m))
 		m->params.events->lease(m->params.arg, m->own->holder.expiry_ns);
-	member_update_status(m);
+	member_update_own_status(m);
 }
 
 void member_end_incarnation(struct member *m)
@@ -302,7 +302,7 @@ static void fence_self(struct member *m)
 	member_lease_give_up_now(m);
 	m->params.events->fenced(m->params.arg);
 	member_begin_incarnation(m, true);
-	member_update_status(m);
+	member_update_own_status(m);
 }
 
 static void on_up_answer(void *arg, int status, json_t *answer)
@@ -358,15 +358,15 @@ static void handle_up(void *arg, uint32_t from, json_t *request, struct peer_cal
 
 	if (!member_is_leader(m) || !text || strlen(text) != 2 * sizeof(info) ||
 	    member_decode_hex(text, &info, sizeof(info)) < 0 || info.number != from) {
-		peer_call_answer(call,
-				 json_pack("{ss si ss}", "error", "the contacted node is not the leader",
-					   "code", 1, "remedy", "the request is retried automatically"));
+		peer_call_send_reply(call,
+				     json_pack("{ss si ss}", "error", "the contacted node is not the leader",
+					       "code", 1, "remedy", "the request is retried automatically"));
 		return;
 	}
 	info.changed_ms = member_unix_time_ms();
 	if (!is_already_up(m, &info))
 		kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_UP, &info, NULL, NULL);
-	peer_call_answer(call, json_object());
+	peer_call_send_reply(call, json_object());
 }
 
 /* Send a renewal if one is due within `early_ms`. */
@@ -387,7 +387,7 @@ static void renew_lease(struct member *m, uint64_t early_ms)
 	if (member_is_leader(m))
 		member_leader_on_lease_renew_request(m, m->self, &r);
 	else if (peers_send(m->peers, member_get_leader(m), PEER_LEASE_RENEW, 0, &r, sizeof(r)) < 0)
-		member_lease_renew(m);
+		member_lease_mark_renewal_due(m);
 }
 
 /*
@@ -395,7 +395,7 @@ static void renew_lease(struct member *m, uint64_t early_ms)
  * that arrive together. Skip this while a renewal is pending: a newer one would replace it and wait for the
  * next round, possibly forever.
  */
-void member_lease_renew_early(struct member *m)
+void member_lease_mark_due_unless_just_renewed(struct member *m)
 {
 	const struct lease_holder *h = &m->own->holder;
 
@@ -435,7 +435,7 @@ void member_own_node_tick(struct member *m)
 		renew_lease(m, MEMBER_TICK_MS); /* the next tick may be late */
 	else
 		member_lease_give_up_now(m);
-	member_own_node_check_caught_up(m);
+	member_own_node_go_live_if_caught_up(m);
 	if (member_has_caught_up(m) && m->own->serving >= 0 && ((own_flags(m) ^ own->flags) & NODE_SERVES))
 		request_node_up(m); /* publishes the changed flag */
 }

@@ -87,7 +87,7 @@ static void path_of(const char *dir, const char *name, char out[256])
 
 /* ---- identity ---- */
 
-int member_state_load(struct member *m)
+int member_identity_load(struct member *m)
 {
 	struct member_identity *id = &m->id;
 	char path[256], text[4096];
@@ -121,7 +121,7 @@ int member_state_load(struct member *m)
 	return 1;
 }
 
-int member_state_save(struct member *m)
+int member_identity_save(struct member *m)
 {
 	const struct member_identity *id = &m->id;
 	char path[256];
@@ -155,7 +155,7 @@ static void remove_files(const char *dir)
 			unlinkat(e.dir, e.name, 0);
 }
 
-void member_state_wipe(struct member *m)
+void member_wipe_on_disk_state(struct member *m)
 {
 	char path[256];
 

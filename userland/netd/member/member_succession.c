@@ -58,10 +58,10 @@ static void handle_question(void *arg, uint32_t from, json_t *request, struct pe
 	uint64_t ago_ms = (member_now_ns() - confirmed_before(&m->succession->confirmed, term)) / MS;
 
 	if (term != (uint64_t)field_int(request, "term"))
-		peer_call_answer(call, json_object());
+		peer_call_send_reply(call, json_object());
 	else
-		peer_call_answer(call, json_pack("{sI sI}", "term", (json_int_t)term, "ago_ms",
-						 (json_int_t)ago_ms));
+		peer_call_send_reply(call, json_pack("{sI sI}", "term", (json_int_t)term, "ago_ms",
+						     (json_int_t)ago_ms));
 }
 
 /* The reply's transit time makes the result later than the true time, which is safe. */

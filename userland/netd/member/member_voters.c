@@ -100,9 +100,9 @@ static bool another_could_lead(struct member *m)
 
 		other |= info->raft_id != m->id.raft_id && info->state == NODE_UP &&
 			 !(info->flags & (NODE_WITNESS | NODE_AWAY)) &&
-			 !member_raft_id_is_nonvoter(info->raft_id) &&
+			 !member_raft_id_is_permanent_nonvoter(info->raft_id) &&
 			 kddm_raft_role(m->raft, info->raft_id) == RAFT_VOTER &&
-			 member_leader_has_node_renewed(m, info->number);
+			 member_leader_has_node_renewed_lease(m, info->number);
 	}
 	return other;
 }
@@ -119,7 +119,7 @@ bool member_try_transfer_leadership(struct member *m)
 
 void member_voter_reconfig_tick(struct member *m)
 {
-	if (member_evict_nodes_after_recovery(m))
+	if (member_fail_other_nodes_after_recovery(m))
 		change_configuration(m);
 	if (m->id.witness || m->id.no_vote) /* these lead only while no other node can */
 		member_try_transfer_leadership(m);

@@ -43,13 +43,13 @@ struct move_manager {
 };
 
 /* Build {"op":op,"dir":…}, a supervisor request that operates on the application's image directory. */
-json_t *move_build_image_dir_request(const char *op, const char *app);
+json_t *move_build_request_with_image_dir(const char *op, const char *app);
 /*
  * Build the request that notifies the application's processes in advance ("moving" to `node`, or "saving"
  * on it). Stores the timeout for the reply in *timeout_ms.
  */
-json_t *move_build_app_notice_request(struct netd *n, const char *what, uint32_t node,
-				      unsigned int *timeout_ms);
+json_t *move_build_app_advance_notice_request(struct netd *n, const char *what, uint32_t node,
+					      unsigned int *timeout_ms);
 
 /*
  * Add an update of the migration record's step to a batch. The update is conditional on the version read
@@ -58,15 +58,15 @@ json_t *move_build_app_notice_request(struct netd *n, const char *what, uint32_t
 int move_batch_set_record_step(struct kddm_batch *b, struct netd *n, const char *app, enum move_step step,
 			       const char *reason);
 /*
- * Add port updates to a batch. move_batch_hold_ports() puts the application's local ports on hold for `dst`.
+ * Add port updates to a batch. move_batch_put_ports_on_hold() puts the application's local ports on hold for `dst`.
  * move_batch_transfer_ports() assigns its held ports to `node`.
  */
-int move_batch_hold_ports(struct kddm_batch *b, struct netd *n, const char *app, uint32_t dst);
+int move_batch_put_ports_on_hold(struct kddm_batch *b, struct netd *n, const char *app, uint32_t dst);
 int move_batch_transfer_ports(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node);
 /*
  * True if the application has a local port that is not on hold, because it was opened after the hold began.
  */
-bool move_has_unheld_ports(struct netd *n, const char *app);
+bool move_app_has_ports_not_on_hold(struct netd *n, const char *app);
 /*
  * Add updates that take back the ports and the name that the switchover gave to `from`. The copy on that
  * node must never have run.
@@ -111,7 +111,7 @@ void move_source_on_record_changed(struct netd *n, const char *app, const struct
 void move_source_on_record_removed(struct netd *n, const char *app, const struct migration_record *m);
 void move_source_reconcile_with_record(struct netd *n, const char *app, const struct migration_record *m);
 /* Finish all outgoing migrations whose records were removed without a notification. */
-void move_source_finish_all_unrecorded(struct netd *n);
+void move_source_finish_all_with_removed_record(struct netd *n);
 /*
  * The application exited. Pending requests to its supervisor may go unanswered until the supervisor exits
  * too.
@@ -125,18 +125,18 @@ void move_target_on_record_changed(struct netd *n, const char *app, const struct
 void move_target_on_record_removed(struct netd *n, const char *app, const struct migration_record *m);
 void move_target_reconcile_with_record(struct netd *n, const char *app, const struct migration_record *m);
 /* Removes the resume tokens of the migrations that were aborted while netd was not running. */
-void move_target_remove_stale_tokens(struct netd *n);
+void move_target_remove_stale_resume_tokens(struct netd *n);
 /* Finish all incoming migrations whose records were removed without a notification. */
-void move_target_finish_all_unrecorded(struct netd *n);
+void move_target_finish_all_with_removed_record(struct netd *n);
 /* The application's supervisor is ready for the images. Returns false if no migration is waiting for it. */
 bool move_target_on_supervisor_ready(struct netd *n, const char *app);
 /* CRIU has started on this node and is waiting for the images. */
-void move_target_on_criu_waiting(struct netd *n, const char *app);
+void move_target_on_criu_awaiting_images(struct netd *n, const char *app);
 /*
  * The restored copy died before it ran, whichever request was pending. The source resumes its own copy,
  * taking the application back if necessary.
  */
-void move_target_on_restored_copy_died(struct netd *n, const char *app, const char *why);
+void move_target_on_app_died_before_resume(struct netd *n, const char *app, const char *why);
 /* The application exited. It may have run, if it had already been told to resume. */
 void move_target_on_app_exited(struct netd *n, const char *app);
 void move_target_on_supervisor_gone(struct netd *n, const char *app);
@@ -149,7 +149,7 @@ void move_stdio_connect_to_app_node(struct netd *n, const char *app);
  * Like move_stdio_connect_to_app_node(), for a node where the application has exited but its output and exit status may
  * still be pending.
  */
-void move_stdio_fetch_final_output(struct netd *n, const char *app, uint32_t node);
+void move_stdio_connect_for_exited_app_output(struct netd *n, const char *app, uint32_t node);
 /*
  * Either supervisor reported that the stdio stream is down. `place` names the node that the stream last
  * came from, or is NULL.

@@ -34,14 +34,14 @@ static void peer_bulk(void *arg, uint32_t from, json_t *request, struct peer_cal
 	int r;
 
 	if (!*own_address) {
-		peer_call_answer(call, answer_error(NULL, "it has no bulk_address"));
+		peer_call_send_reply(call, answer_error(NULL, "it has no bulk_address"));
 		return;
 	}
 	r = peer_add_listen_address(n->peers,
 				    path_address(own_smc ? BULK_SMC : BULK_TCP, own_address, address));
-	peer_call_answer(call,
-			 r < 0 ? answer_error(NULL, "it cannot listen on %s: %s", own_address, strerror(-r))
-			       : json_pack("{ss sb}", "address", own_address, "smc", own_smc));
+	peer_call_send_reply(call, r < 0 ? answer_error(NULL, "it cannot listen on %s: %s", own_address,
+							strerror(-r))
+					 : json_pack("{ss sb}", "address", own_address, "smc", own_smc));
 }
 
 int move_bulk_network_init(struct netd *n)
@@ -80,7 +80,7 @@ static enum step_failure target_declined(void *arg, int status, json_t *error)
 	struct move_source *s = arg;
 
 	snprintf(s->bulk.why, sizeof(s->bulk.why), "%s offers no bulk network: %s",
-		 move_source_target_name(s), answer_describe_failure(status, error));
+		 move_source_target_name(s), rpc_reply_describe_failure(status, error));
 	return STEP_CONTINUES;
 }
 

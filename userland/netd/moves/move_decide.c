@@ -68,7 +68,7 @@ bool move_target_transition_is_valid(enum target_state from, enum target_state t
 	return next[from] & TO(to);
 }
 
-bool move_target_state_expects_copy_to_run(enum target_state s)
+bool move_target_state_expects_app_to_run(enum target_state s)
 {
 	return s <= TARGET_MAY_RUN;
 }
@@ -85,7 +85,7 @@ enum target_state move_target_state_after_abandon(enum target_state s)
 	return s < TARGET_SUSPENDED ? TARGET_DISCARDS : s < TARGET_HAS_TOKEN ? TARGET_UNDOES : TARGET_LOSES;
 }
 
-enum target_state move_target_state_after_restart(enum supervisor_state k, enum move_step step)
+enum target_state move_target_state_after_netd_restart(enum supervisor_state k, enum move_step step)
 {
 	switch (k) {
 	case SUPERVISOR_RESTORED:

@@ -68,7 +68,7 @@ enum target_state {
 
 bool move_target_transition_is_valid(enum target_state from, enum target_state to);
 /* True if the local copy is still expected to run. */
-bool move_target_state_expects_copy_to_run(enum target_state s);
+bool move_target_state_expects_app_to_run(enum target_state s);
 
 enum target_does {
 	TARGET_WAITS,
@@ -81,7 +81,7 @@ enum target_does move_target_decide_action(enum target_state s, enum move_step s
 /* Returns the next state when a copy that was expected to run is abandoned. */
 enum target_state move_target_state_after_abandon(enum target_state s);
 /* Derive the target's state from the state of the local supervisor after netd restarts. */
-enum target_state move_target_state_after_restart(enum supervisor_state k, enum move_step step);
+enum target_state move_target_state_after_netd_restart(enum supervisor_state k, enum move_step step);
 
 /* ---- both sides, after netd restarts ---- */
 

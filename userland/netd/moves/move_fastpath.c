@@ -68,7 +68,7 @@ static bool switched_off(const struct netd *n)
 static void answer(struct peer_call *call, bool agrees)
 {
 	if (call)
-		peer_call_answer(call, json_pack("{sb}", "fastpath", agrees));
+		peer_call_send_reply(call, json_pack("{sb}", "fastpath", agrees));
 }
 
 static void on_test_exit(void *arg, const struct spawn_result *result)

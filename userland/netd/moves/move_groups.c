@@ -8,7 +8,7 @@
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/netd.h"
 
-bool move_multicast_can_rejoin(struct netd *n, const char *app)
+bool move_multicast_supervisor_can_rejoin(struct netd *n, const char *app)
 {
 	struct supervisor *k =
 		app ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app) : NULL;
@@ -24,7 +24,7 @@ const char *move_multicast_iface_refusal_reason(json_t *on)
 			 "node does not have";
 }
 
-json_t *move_multicast_check_target_rejoins(json_t *files, json_t *answer)
+json_t *move_multicast_refuse_unless_target_rejoins(json_t *files, json_t *answer)
 {
 	const char *name;
 	json_t *on;

@@ -58,7 +58,7 @@ static void peer_checks(void *arg, uint32_t from, json_t *request, struct peer_c
 			json_array_append_new(checks, check_entry(s));
 		else if (s->state == SOURCE_MOVES && s->bulk.pace)
 			json_object_set_new(progress, s->app, move_progress_to_json(s));
-	peer_call_answer(call, json_pack("{so so}", "checks", checks, "progress", progress));
+	peer_call_send_reply(call, json_pack("{so so}", "checks", checks, "progress", progress));
 }
 
 /* ---- on the node that received the command ---- */
@@ -97,7 +97,7 @@ static void add_checks(struct netd *n, json_t *list, json_t *checks)
 	{
 		const char *app = field_string(check, "app");
 
-		if (app && !kddm_find(n->sets.moves, app, strlen(app)))
+		if (app && !kddm_find_object(n->sets.moves, app, strlen(app)))
 			json_array_append(list, check);
 	}
 }

@@ -206,7 +206,7 @@ static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 	if (json_array_size(json_object_get(s->checked, "parted")))
 		return s->steps.tries < READY_TRIES ? STEP_AGAIN : STEP_FAILS;
 	loss_report(s->app, "see `netctl check`", "cannot relay the application's local connections: %s",
-		    answer_describe_failure(status, error));
+		    rpc_reply_describe_failure(status, error));
 	s->streams = false;
 	return STEP_CONTINUES;
 }
@@ -316,7 +316,7 @@ static json_t *join_names(json_t *names)
 	return json_string(text);
 }
 
-void move_localhost_note_changed_servers(const struct move_source *s, json_t *notes)
+void move_localhost_note_names_changing_server(const struct move_source *s, json_t *notes)
 {
 	const struct move_localhost_server_replies *l = &s->localhost;
 	char home[NODE_NAME_MAX];

@@ -29,7 +29,7 @@ bool move_localhost_can_relay_conns(const struct move_source *s);
 /* Returns the target's datagram sockets in the format of node_names_set(), or NULL. */
 json_t *move_localhost_get_target_dgram_sockets(const struct move_source *s);
 /* Add a note for the names that lead to another server after the migration. `notes` may be NULL. */
-void move_localhost_note_changed_servers(const struct move_source *s, json_t *notes);
+void move_localhost_note_names_changing_server(const struct move_source *s, json_t *notes);
 void move_localhost_server_replies_free(struct move_localhost_server_replies *l);
 
 #endif

@@ -58,7 +58,7 @@ static bool track(void *arg)
 	if (!s->memory_stream)
 		return false;
 	s->to_undo = true;
-	request = move_build_image_dir_request("memory-track", s->app);
+	request = move_build_request_with_image_dir("memory-track", s->app);
 	json_object_set_new(request, "verify", json_boolean(s->verifies));
 	json_object_set_new(request, "workers", json_boolean(s->workers.used));
 	json_object_set_new(request, "same_kernel", json_boolean(s->workers.same_kernel));

@@ -14,8 +14,8 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/kddm_write.h"
 
-json_t *move_build_app_notice_request(struct netd *n, const char *what, uint32_t node,
-				      unsigned int *timeout_ms)
+json_t *move_build_app_advance_notice_request(struct netd *n, const char *what, uint32_t node,
+					      unsigned int *timeout_ms)
 {
 	unsigned int limit = member_get_setting_uint_or_default(n->member, "notice_ms", NOTICE_LIMIT_MS);
 
@@ -24,7 +24,7 @@ json_t *move_build_app_notice_request(struct netd *n, const char *what, uint32_t
 			 member_node_name(n->member, node), "limit_ms", (int)limit);
 }
 
-json_t *move_build_image_dir_request(const char *op, const char *app)
+json_t *move_build_request_with_image_dir(const char *op, const char *app)
 {
 	char dir[sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX + 1];
 
@@ -56,7 +56,7 @@ static bool port_of(const struct kddm_object *obj, const char *app, struct port_
 	return k->vip != PORT_VIP_LOCAL && strcmp(v->app, app) == 0;
 }
 
-int move_batch_hold_ports(struct kddm_batch *b, struct netd *n, const char *app, uint32_t dst)
+int move_batch_put_ports_on_hold(struct kddm_batch *b, struct netd *n, const char *app, uint32_t dst)
 {
 	const struct kddm_object *obj;
 	struct port_claim_record v;
@@ -74,7 +74,7 @@ int move_batch_hold_ports(struct kddm_batch *b, struct netd *n, const char *app,
 	return err;
 }
 
-bool move_has_unheld_ports(struct netd *n, const char *app)
+bool move_app_has_ports_not_on_hold(struct netd *n, const char *app)
 {
 	const struct kddm_object *obj;
 	struct port_claim_record v;

@@ -61,10 +61,10 @@ static bool is_relayed(struct netd *n, json_t *request, enum streams_mode mode, 
 	       has_server_with_same_home(n, field_text(request, "app"), port);
 }
 
-void loopback_omit_relayed_services(struct netd *n, json_t *request)
+void loopback_omit_relayed_from_requirements(struct netd *n, json_t *request)
 {
 	const struct app_record app = {
-		.modes = app_localhost_modes_from_hello(json_object_get(request, "desc"))};
+		.modes = app_localhost_modes_from_supervisor_hello(json_object_get(request, "desc"))};
 	enum streams_mode mode = app_localhost_mode(n, &app);
 	json_t *files = json_object_get(request, "files");
 	const char *where;

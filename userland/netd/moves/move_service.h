@@ -19,6 +19,6 @@ bool loopback_udp_port_is_taken(const char *where);
  * mode auto, a service is known to be the home node's only if that node is the source, or if the service is an
  * application with the same home.
  */
-void loopback_omit_relayed_services(struct netd *n, json_t *request);
+void loopback_omit_relayed_from_requirements(struct netd *n, json_t *request);
 
 #endif

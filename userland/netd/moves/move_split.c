@@ -3,7 +3,7 @@
 #include "move_split.h"
 #include "userland/lib/util/json_fields.h"
 
-void move_refuse_split_connections(json_t *split_conns, json_t *refusals)
+void move_refuse_conns_to_local_programs(json_t *split_conns, json_t *refusals)
 {
 	json_t *entry;
 	size_t i;
@@ -17,7 +17,7 @@ void move_refuse_split_connections(json_t *split_conns, json_t *refusals)
 	}
 }
 
-void move_note_split_connections(json_t *split_conns, json_t *notes)
+void move_note_conns_to_local_programs(json_t *split_conns, json_t *notes)
 {
 	json_t *entry;
 	size_t i;

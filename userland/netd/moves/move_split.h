@@ -10,11 +10,11 @@
 #include <jansson.h>
 
 /* Report the connections as migration blockers. `split_conns` may be NULL. */
-void move_refuse_split_connections(json_t *split_conns, json_t *refusals);
+void move_refuse_conns_to_local_programs(json_t *split_conns, json_t *refusals);
 /*
  * Report the connections as preserved: add one note each, in the refusal format
  * {"reason","fd","path","pid","remedy"}.
  */
-void move_note_split_connections(json_t *split_conns, json_t *notes);
+void move_note_conns_to_local_programs(json_t *split_conns, json_t *notes);
 
 #endif

@@ -82,7 +82,8 @@ static void stdio_stream(void *arg, int status, int fd)
 	}
 	if (status < 0 && (lives || (member_node_is_alive(i->netd->member, i->node) && ++i->tries < TRIES))) {
 		log_warn("%s: cannot open the stdio stream to %s: %s", i->app,
-			 member_node_name(i->netd->member, i->node), answer_describe_failure(status, NULL));
+			 member_node_name(i->netd->member, i->node),
+			 rpc_reply_describe_failure(status, NULL));
 		deferred_call_schedule(i->netd->loop, RETRY_MS, retry, i);
 		return;
 	}
@@ -154,7 +155,7 @@ static void introduce(struct netd *n, const char *app, uint32_t node, const char
 	connect_stdio(i);
 }
 
-void move_stdio_fetch_final_output(struct netd *n, const char *app, uint32_t node)
+void move_stdio_connect_for_exited_app_output(struct netd *n, const char *app, uint32_t node)
 {
 	introduce(n, app, node, NULL);
 }
@@ -164,7 +165,7 @@ void move_stdio_connect_to_app_node(struct netd *n, const char *app)
 	struct app_record v;
 
 	if (apps_lookup_if_started_here(n, app, &v))
-		move_stdio_fetch_final_output(n, app, v.node);
+		move_stdio_connect_for_exited_app_output(n, app, v.node);
 }
 
 /* ---- applications that have lost the stream to their original supervisor ---- */
@@ -299,11 +300,12 @@ static void peer_stdio_again(void *arg, uint32_t from, json_t *request, struct p
 	const char *app = field_string(request, "app");
 
 	if (!app || strlen(app) >= APP_NAME_MAX || !supervisor_may_exist(n, app)) {
-		peer_call_answer(call, answer_error(NULL, "the application has no supervisor on this node"));
+		peer_call_send_reply(call,
+				     answer_error(NULL, "the application has no supervisor on this node"));
 		return;
 	}
-	peer_call_answer(call, json_object());
-	move_stdio_fetch_final_output(n, app, from);
+	peer_call_send_reply(call, json_object());
+	move_stdio_connect_for_exited_app_output(n, app, from);
 }
 
 void move_stdio_on_stream_lost(struct netd *n, const char *app, const char *place)
@@ -323,8 +325,8 @@ void move_stdio_on_stream_lost(struct netd *n, const char *app, const char *plac
 	else if (apps_lookup_if_started_here(n, app, &v))
 		move_stdio_connect_to_app_node(n, app);
 	else if (node && member_node_is_alive(n->member, node))
-		move_stdio_fetch_final_output(n, app,
-					      node); /* it exited there, but output may still be pending */
+		move_stdio_connect_for_exited_app_output(
+			n, app, node); /* it exited there, but output may still be pending */
 	else
 		apps_notify_supervisor_app_lost(n, app, node);
 }
@@ -355,7 +357,7 @@ static void signal_sent(void *arg, int status, json_t *answer)
 {
 	if (status < 0 || json_object_get(answer, "error"))
 		log_warn("cannot deliver a signal to a migrated application: %s",
-			 answer_describe_failure(status, answer));
+			 rpc_reply_describe_failure(status, answer));
 }
 
 void move_stdio_forward_signal(struct netd *n, const char *app, int sig)

@@ -43,7 +43,7 @@ static void settle_ours(struct netd *n, struct supervisor *k)
 	}
 	/* The supervisor is waiting for its output to be read, which may never happen. */
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_EXITED)
-		apps_release_name_after_exit(n, app);
+		apps_release_name_claim_after_exit(n, app);
 }
 
 static void settle_ask(struct netd *n, struct supervisor *k, const char *op, bool ours, uint32_t node)
@@ -150,16 +150,16 @@ void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum superv
 	case SUPERVISOR_EVENT_PROGRESS:
 		if (!field_true(event, "stalled"))
 			pause_watchdog_note_progress(app);
-		move_progress_on_event(n, app, event);
+		move_progress_update_from_supervisor_event(n, app, event);
 		break;
 	case SUPERVISOR_EVENT_RESTORER:
-		move_target_on_criu_waiting(n, app);
+		move_target_on_criu_awaiting_images(n, app);
 		break;
 	case SUPERVISOR_EVENT_UNRESTORED:
-		move_target_on_restored_copy_died(n, app, field_string(event, "error") ?: "?");
+		move_target_on_app_died_before_resume(n, app, field_string(event, "error") ?: "?");
 		break;
 	case SUPERVISOR_EVENT_LOSS:
-		state_losses_add_from_message(app, event);
+		app_state_losses_add_from_message(app, event);
 		break;
 	case SUPERVISOR_EVENT_STAGE:
 	case SUPERVISOR_EVENT_HEALTH:
@@ -220,6 +220,6 @@ void moves_reconcile_with_records(struct netd *n)
 		tables_copy_value_zero_padded(obj, &m, sizeof(m));
 		settle_record(n, app, &m);
 	}
-	supervisors_for_each(apps_get_supervisor_connections(n->apps), n, settle_by_name);
-	move_target_remove_stale_tokens(n);
+	supervisors_for_each_app_name(apps_get_supervisor_connections(n->apps), n, settle_by_name);
+	move_target_remove_stale_resume_tokens(n);
 }

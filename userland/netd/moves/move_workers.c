@@ -11,7 +11,7 @@
 
 #define ATTEMPTS_WITH_WORKERS 2 /* an obstacle that only the freeze finds must not prevent the migration */
 
-json_t *move_worker_procs_describe_support(struct supervisor *home)
+json_t *move_worker_procs_target_support_json(struct supervisor *home)
 {
 	const bool is_current = !home ||
 				field_int(supervisor_get_status_json(home), "workers") == WORKERS_FORMAT;
@@ -21,7 +21,7 @@ json_t *move_worker_procs_describe_support(struct supervisor *home)
 }
 
 /* The value 0 of both settings is "auto". */
-bool move_worker_procs_should_be_detected(struct move_source *s)
+bool move_worker_procs_detection_is_needed(struct move_source *s)
 {
 	if (member_get_setting_uint(s->netd->member, "workers"))
 		s->workers.why = "the setting `workers` selects CRIU";
@@ -32,7 +32,7 @@ bool move_worker_procs_should_be_detected(struct move_source *s)
 	return !s->workers.why;
 }
 
-void move_worker_procs_decide_use(struct move_source *s, json_t *answer)
+void move_worker_procs_decide_criu_bypass(struct move_source *s, json_t *answer)
 {
 	json_t *here = json_object_get(s->checked, "workers"), *there = json_object_get(answer, "workers");
 

@@ -103,7 +103,7 @@ static void release_ended(struct netd *n, const char *app)
 	datapath_hold_release_packets(n->datapath, app);
 	if (tables_read_app_record(&n->sets, app, &v, NULL) && v.node == member_own_node_number(n->member) &&
 	    v.state != APP_STARTING)
-		apps_release_name(n, app);
+		apps_release_name_claim(n, app);
 }
 
 static void move_removed(void *arg, const struct kddm_object *old)
@@ -131,8 +131,8 @@ static void resync_after_snapshot(void *arg)
 	if (!apps_initial_reconcile_is_done(n))
 		return;
 	kddm_for_each(n->sets.moves, obj) move_changed(n, obj);
-	move_source_finish_all_unrecorded(n);
-	move_target_finish_all_unrecorded(n);
+	move_source_finish_all_with_removed_record(n);
+	move_target_finish_all_with_removed_record(n);
 }
 
 /*
@@ -192,7 +192,7 @@ static int vip_index(struct netd *n, const char *addr)
 
 	if (inet_pton(k.family == 6 ? AF_INET6 : AF_INET, addr, k.addr) != 1)
 		return -1;
-	obj = kddm_find(n->sets.vips, &k, sizeof(k));
+	obj = kddm_find_object(n->sets.vips, &k, sizeof(k));
 	if (!obj)
 		return -1;
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
@@ -251,7 +251,7 @@ bool moves_resolve_app_name(struct netd *n, json_t *args, char *app, bool *bad)
 				  node ? member_find_node_by_name(n->member, node)
 				       : member_own_node_number(n->member),
 				  (uint32_t)pid, app);
-	return !*bad && kddm_find(n->sets.apps, app, strlen(app));
+	return !*bad && kddm_find_object(n->sets.apps, app, strlen(app));
 }
 
 /* ---- progress for the client that waits; this cycle frees its struct move_watch ---- */
@@ -303,7 +303,7 @@ static void migrate_done(void *arg, int status, json_t *answer)
 	if (status < 0)
 		ctl_fail(w->request, CTL_FAILED, "`netctl moves` and `netctl apps` show where it is",
 			 "%s: the node that runs the application did not respond: %s", w->app,
-			 answer_describe_failure(status, NULL));
+			 rpc_reply_describe_failure(status, NULL));
 	else if (error)
 		ctl_fail(w->request, CTL_FAILED,
 			 remedy && *remedy ? remedy : "see `journalctl -u netd` on both nodes", "%s: %s",
@@ -342,7 +342,7 @@ void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
 				"no application has this port or PID, or several share the port");
 		return;
 	}
-	if (!placement_find_eligible_node_by_name(n, r, node))
+	if (!placement_find_eligible_node_or_reply_error(n, r, node))
 		return;
 	if (v.node != member_find_node_by_name(n->member, node) &&
 	    member_node_is_drained(n->member, member_find_node_by_name(n->member, node))) {
@@ -418,7 +418,7 @@ static void move_run(void *arg)
 		return;
 	if (json_unpack(r->request, "{ss si s?b s?i}", "app", &app, "node", &node, "dry_run", &dry_run,
 			"max_pause_ms", &max_pause_ms) < 0)
-		peer_call_answer(r->call, answer_error(NULL, "malformed request"));
+		peer_call_send_reply(r->call, answer_error(NULL, "malformed request"));
 	else
 		move_source_begin_migration(
 			r->netd, app,
@@ -442,7 +442,7 @@ static void move_run_after_datapath(void *arg, uint32_t from, json_t *request, s
 	struct netd *n = arg;
 
 	if (!r) {
-		peer_call_answer(call, answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
 		return;
 	}
 	*r = (struct move_run){n, json_incref(request), call};
@@ -452,7 +452,7 @@ static void move_run_after_datapath(void *arg, uint32_t from, json_t *request, s
 
 static void peer_move_run(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	app_await_start_then_handle(arg, from, request, call, move_run_after_datapath);
+	app_await_start_then_handle_peer_request(arg, from, request, call, move_run_after_datapath);
 }
 
 /* ---- startup and shutdown ---- */

@@ -416,7 +416,7 @@ void peers_reauthenticate_links(struct peers *p)
 			connect_to(&p->peer[i]);
 }
 
-bool peers_is_linked(const struct peers *p, uint32_t node)
+bool peers_has_link_to_node(const struct peers *p, uint32_t node)
 {
 	return node && node <= NODES_MAX && p->peer[node].links;
 }
@@ -488,8 +488,8 @@ static void run_call(struct peers *p, uint32_t from, uint64_t id, const char *na
 	if (h && h->call && request)
 		h->call(h->arg, from, request, call);
 	else
-		peer_call_answer(call, error_answer("the contacted node does not support this request",
-						    "run the same version on all nodes"));
+		peer_call_send_reply(call, error_answer("the contacted node does not support this request",
+							"run the same version on all nodes"));
 }
 
 static void complete_call(struct peers *p, uint32_t from, uint64_t id, json_t *answer)
@@ -502,7 +502,7 @@ static void complete_call(struct peers *p, uint32_t from, uint64_t id, json_t *a
 	}
 }
 
-void peer_call_answer(struct peer_call *call, json_t *answer)
+void peer_call_send_reply(struct peer_call *call, json_t *answer)
 {
 	struct peers *p = call->peers;
 	char *text;

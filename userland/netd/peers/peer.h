@@ -30,12 +30,12 @@ void peer_call(struct peers *p, uint32_t node, const char *name, json_t *request
 	       peer_answer_fn *done, void *arg);
 
 /*
- * A handler must reply exactly once, now or later, with peer_call_answer(), which steals the reference to
+ * A handler must reply exactly once, now or later, with peer_call_send_reply(), which steals the reference to
  * `answer`. `from` is the authenticated node number.
  */
 typedef void peer_handler_fn(void *arg, uint32_t from, json_t *request, struct peer_call *call);
 int peer_register_call_handler(struct peers *p, const char *name, peer_handler_fn *fn, void *arg);
-void peer_call_answer(struct peer_call *call, json_t *answer);
+void peer_call_send_reply(struct peer_call *call, json_t *answer);
 
 /*
  * Open a stream. `done` gets ownership of a connected stream fd that supports blocking I/O, or a negative

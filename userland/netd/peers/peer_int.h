@@ -85,7 +85,7 @@ void peers_flush(struct peers *p); /* call before the loop sleeps */
 void peers_tick(struct peers *p);
 /* Open an additional link to every connected peer, in order to authenticate again with the current key. */
 void peers_reauthenticate_links(struct peers *p);
-bool peers_is_linked(const struct peers *p, uint32_t node);
+bool peers_has_link_to_node(const struct peers *p, uint32_t node);
 void peers_close_links_to_node(struct peers *p, uint32_t node); /* close its links and fail its calls */
 int64_t peers_latency_us(struct peers *p, uint32_t node);	/* -1 if unknown */
 

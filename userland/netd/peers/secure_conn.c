@@ -16,7 +16,7 @@
 
 /* ---- closing ---- */
 
-void secure_conn_unlink(struct secure_conn *c)
+void secure_conn_remove_from_context(struct secure_conn *c)
 {
 	struct secure_conn **p = &c->secure->conns;
 
@@ -38,7 +38,7 @@ void secure_conn_free(struct secure_conn *c)
 	json_decref(c->hello);
 	secure_conn_buffer_free(&c->in);
 	secure_conn_buffer_free(&c->out);
-	secure_conn_unlink(c);
+	secure_conn_remove_from_context(c);
 	free(c);
 }
 
@@ -248,7 +248,7 @@ static struct secure_conn *conn_new(struct secure_context *s, int fd, const char
 	c->net_fd = fd;
 	c->local_fd = -1;
 	snprintf(c->peer, sizeof(c->peer), "%s", peer);
-	c->host = secure_remote_host_get(s, peer);
+	c->host = secure_remote_host_get_or_create(s, peer);
 	uv_timer_init(s->loop, &c->timer);
 	uv_poll_init(s->loop, &c->net, fd);
 	c->timer.data = c->net.data = c;

@@ -100,8 +100,8 @@ struct secure_conn {
 void secure_context_finish_close_if_idle(struct secure_context *s);
 
 /* secure_listen.c */
-struct secure_remote_host *secure_remote_host_get(struct secure_context *s,
-						  const char *peer); /* takes a reference */
+struct secure_remote_host *secure_remote_host_get_or_create(struct secure_context *s,
+							    const char *peer); /* takes a reference */
 void secure_remote_host_put(struct secure_context *s, struct secure_remote_host *h);
 void secure_conn_track_unauthenticated(struct secure_conn *c);
 void secure_conn_untrack_unauthenticated(struct secure_conn *c);  /* no-op if not pending */
@@ -116,7 +116,7 @@ void secure_conn_close_and_notify(struct secure_conn *c);
 void secure_conn_detach_from_loop(
 	struct secure_conn *c); /* close the handles, then start the thread or free it */
 void secure_conn_free(struct secure_conn *c);
-void secure_conn_unlink(struct secure_conn *c);
+void secure_conn_remove_from_context(struct secure_conn *c);
 void secure_conn_on_timeout(uv_timer_t *t);
 
 /* secure_hello.c */

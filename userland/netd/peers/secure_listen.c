@@ -33,7 +33,7 @@ static struct secure_remote_host *host_find(const struct secure_context *s, cons
 	return h;
 }
 
-struct secure_remote_host *secure_remote_host_get(struct secure_context *s, const char *peer)
+struct secure_remote_host *secure_remote_host_get_or_create(struct secure_context *s, const char *peer)
 {
 	struct secure_remote_host *h = host_find(s, peer);
 

@@ -226,12 +226,12 @@ void secure_conn_start_relay_thread(struct secure_conn *c)
 
 	c->urgency.ahead = field_true(c->hello, "ahead");
 	if (field_true(c->hello, "patient"))
-		transport_extend_timeouts(c->net_fd);
+		transport_tolerate_stalled_reader(c->net_fd);
 	c->urgency.group = field_int(c->hello, "group");
 	json_decref(c->hello);
 	c->hello = NULL;
 	fcntl(c->local_fd, F_SETFL, fcntl(c->local_fd, F_GETFL) | O_NONBLOCK);
-	secure_conn_unlink(c);
+	secure_conn_remove_from_context(c);
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &old);
 	if (pthread_create(&thread, NULL, pump_main, c)) {

@@ -178,7 +178,7 @@ static void tcp_tune(int fd)
 }
 
 /* TCP_USER_TIMEOUT also limits how long the peer's window may stay closed. */
-void transport_extend_timeouts(int fd)
+void transport_tolerate_stalled_reader(int fd)
 {
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(unsigned int){0}, sizeof(unsigned int));
 }

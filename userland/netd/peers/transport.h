@@ -42,7 +42,7 @@ const char *transport_name_for_address(const char *address);
 /* Returns "tcp", "tipc" or "smc-r": the protocol that an established connection to `address` actually uses. */
 const char *transport_negotiated_protocol_name(const char *address, int fd);
 /* Keep a connection open while its peer reads nothing. A dead peer is then noticed only after minutes. */
-void transport_extend_timeouts(int fd);
+void transport_tolerate_stalled_reader(int fd);
 /* Close a socket without blocking. Closing an SMC socket waits for its handshake, which can outlast a lease. */
 void transport_close(int fd);
 /* Make close() wait until all data is sent, where the kernel would otherwise discard it after 2 s (SMC). */

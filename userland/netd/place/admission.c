@@ -36,7 +36,7 @@ size_t job_admission_count_queued(void)
 	return jobs.backlog.size;
 }
 
-size_t job_admission_count_queued_here(void)
+size_t job_admission_count_submitted_here(void)
 {
 	return jobs.own;
 }
@@ -159,7 +159,7 @@ static bool is_out_of_line(const struct queued_job *job)
 static void adjust(void *arg, struct placement_snapshot *p)
 {
 	const struct kddm_object *turn =
-		kddm_find(job_entry_get_table(jobs.netd), TURN_KEY, strlen(TURN_KEY));
+		kddm_find_object(job_entry_get_table(jobs.netd), TURN_KEY, strlen(TURN_KEY));
 	size_t n;
 	_free_ struct queued_job *front =
 		job_index_list_start_candidates(&jobs.backlog, p, is_out_of_line, &n);
@@ -174,7 +174,7 @@ static void adjust(void *arg, struct placement_snapshot *p)
 	jobs.turn = turn ? turn->version : KDDM_ABSENT;
 	snprintf(jobs.next, sizeof(jobs.next), "%s", next ? next->name : "");
 	if (!next || strcmp(next->name, jobs.tried.name))
-		placement_exclude_all_nodes(NULL, p);
+		placement_adjust_to_choose_no_node(NULL, p);
 }
 
 static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
@@ -218,7 +218,7 @@ static void try_next(void)
 		jobs.tried = (struct queued_job){0};
 	rules = jobs.tried.rules;
 	app_rules_parse(json_object_get(supervisor_get_status_json(k), "rules"), &rules);
-	placement_choose_node(jobs.netd, &query);
+	placement_choose_node_by_policy_or_planner(jobs.netd, &query);
 }
 
 /* ---- entries and their supervisors ---- */

@@ -18,6 +18,6 @@ int job_admission_init(struct netd *n);
 void job_admission_schedule_recheck(const char *name);
 /* These return the number of entries in the queue, and of those that were submitted on this node. */
 size_t job_admission_count_queued(void);
-size_t job_admission_count_queued_here(void);
+size_t job_admission_count_submitted_here(void);
 
 #endif

@@ -141,7 +141,8 @@ static struct backlog_entry *first_for(struct job_index *b, const struct placeme
 	struct backlog_cursor *c = cursor_of(b, node);
 	struct backlog_entry *e = c->passed ? TAILQ_NEXT(c->passed, link) : TAILQ_FIRST(&b->waiting);
 
-	for (; e && (!job_queue_job_could_use_node(&e->job, node) || skip(&e->job)); e = TAILQ_NEXT(e, link))
+	for (; e && (!job_queue_job_could_ever_fit_node(&e->job, node) || skip(&e->job));
+	     e = TAILQ_NEXT(e, link))
 		c->passed = e;
 	return e;
 }

@@ -129,8 +129,8 @@ static json_t *round_result(struct round *r)
 static void round_end(struct round *r, const char *error)
 {
 	if (r->call) {
-		peer_call_answer(r->call,
-				 error ? answer_error("see `netctl status`", "%s", error) : round_result(r));
+		peer_call_send_reply(r->call, error ? answer_error("see `netctl status`", "%s", error)
+						    : round_result(r));
 		load_survey_free(&r->survey);
 	} else {
 		load_survey_free(&balancer.before);
@@ -169,7 +169,7 @@ static void move_refused(struct round *r, json_t *reason, bool other_targets)
 	if (r->kind == ROUND_AUTO && !app->refused)
 		back_off(r, reason);
 	json_object_set_new(r->stays, app->name, reason);
-	placement_exclude_move_target(&r->move);
+	placement_mark_move_target_refused(&r->move);
 	if (!other_targets || __builtin_popcountll(app->refused) >= TARGETS_MAX)
 		app->held = "it cannot be migrated";
 	round_next(r);
@@ -204,7 +204,7 @@ static void on_migrated(void *arg, int status, json_t *answer)
 	r->failed = true;
 	move_refused(r,
 		     json_sprintf("its migration to %s failed: %s", r->move.to->name,
-				  answer_describe_failure(status, answer)),
+				  rpc_reply_describe_failure(status, answer)),
 		     false);
 }
 
@@ -246,7 +246,7 @@ static void on_dry_run(void *arg, int status, json_t *answer)
 		move_refused(r,
 			     json_sprintf("it cannot migrate to %s: %s", m->to->name,
 					  blocker ? field_text(blocker, "reason")
-						  : answer_describe_failure(status, answer)),
+						  : rpc_reply_describe_failure(status, answer)),
 			     blocker);
 	} else if (r->kind == ROUND_DRY_RUN) {
 		move_accepted(r, NULL);
@@ -351,7 +351,7 @@ static void add_history(struct round *r)
 			p->nodes[i].hot = placement_node_is_overloaded(p, &p->nodes[i]) ? PLAN_SUSTAINED : 0;
 		return;
 	}
-	placement_smooth_node_loads(p, &balancer.before.plan);
+	placement_smooth_load_and_count_overload(p, &balancer.before.plan);
 	json_object_foreach_safe(balancer.backoff, next, name, wait)
 	{
 		if (!placement_find_app(p, name))
@@ -450,7 +450,7 @@ static void on_tick(uv_timer_t *t)
 		return;
 	}
 	forget();
-	placement_policy_retry_if_failed(n);
+	placement_policy_dry_run_if_failed(n);
 }
 
 /* The timer runs only while there is an application to balance or a failure of the policy to clear. */
@@ -486,9 +486,9 @@ static void peer_balance(void *arg, uint32_t from, json_t *request, struct peer_
 	bool dry_run = field_true(request, "dry_run");
 
 	if (!leads(arg))
-		peer_call_answer(call, answer_error("try again", "the leader has changed"));
+		peer_call_send_reply(call, answer_error("try again", "the leader has changed"));
 	else if (!round_begin(arg, dry_run ? ROUND_DRY_RUN : ROUND_COMMAND, call))
-		peer_call_answer(call, answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
 }
 
 static void ctl_balance(void *arg, struct ctl_request *r, json_t *args)

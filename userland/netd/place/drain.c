@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * `netctl drain` marks the node as drained and then migrates its applications one at a time, each to the
- * node that placement_choose_node() selects. The client gets an event for each. If the client disconnects, the
+ * node that placement_choose_node_by_policy_or_planner() selects. The client gets an event for each. If the client disconnects, the
  * drain stops after the current migration.
  */
 #include "drain.h"
@@ -235,7 +235,7 @@ static void drain_moved(void *arg, int status, json_t *answer)
 		return;
 	} else if (tables_read_app_record(&d->netd->sets, d->app, &v, NULL) && v.node == d->node &&
 		   !drain_undecided(d)) {
-		drain_refused(d, error ? error : answer_describe_failure(status, NULL),
+		drain_refused(d, error ? error : rpc_reply_describe_failure(status, NULL),
 			      field_string(answer, "remedy"));
 	}
 	drain_next(d);
@@ -373,14 +373,14 @@ static void drain_choose(struct drain *d)
 {
 	uint64_t age_ms = uv_now(d->netd->loop) - d->since_ms;
 
-	placement_choose_node(d->netd,
-			      &(struct placement_query){.app = d->app,
-							.occasion = RULES_DRAIN,
-							.age_ms = age_ms < SAMPLE_MS ? (unsigned int)age_ms
-										     : SAMPLE_MS,
-							.adjust = drain_close_tried,
-							.done = drain_chosen,
-							.arg = d});
+	placement_choose_node_by_policy_or_planner(
+		d->netd,
+		&(struct placement_query){.app = d->app,
+					  .occasion = RULES_DRAIN,
+					  .age_ms = age_ms < SAMPLE_MS ? (unsigned int)age_ms : SAMPLE_MS,
+					  .adjust = drain_close_tried,
+					  .done = drain_chosen,
+					  .arg = d});
 }
 
 static void drain_next(struct drain *d)
@@ -409,7 +409,7 @@ static void drain_next(struct drain *d)
 		uv_timer_start(&d->retry, drain_retry, BUSY_RETRY_MS, 0);
 		return;
 	}
-	if (kddm_find(d->netd->sets.moves, d->app, strlen(d->app)) || v.state == APP_STARTING) {
+	if (kddm_find_object(d->netd->sets.moves, d->app, strlen(d->app)) || v.state == APP_STARTING) {
 		drain_postpone(d);
 		return;
 	}
@@ -545,7 +545,7 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 	}
 	*rs = (struct resume){n, r, node, field_true(args, "rolling")};
 	if (rs->rolling)
-		member_drain_clear_after_rolling_op(n->member, node, resume_done, rs);
+		member_drain_clear_unless_admin_requested(n->member, node, resume_done, rs);
 	else
 		member_drain_clear_flag(n->member, node, resume_done, rs);
 }
@@ -566,8 +566,8 @@ static void peer_handover(void *arg, uint32_t from, json_t *request, struct peer
 {
 	struct netd *n = arg;
 
-	supervisors_for_each(apps_get_supervisor_connections(n->apps), n, hand_over);
-	peer_call_answer(call, json_object());
+	supervisors_for_each_app_name(apps_get_supervisor_connections(n->apps), n, hand_over);
+	peer_call_send_reply(call, json_object());
 }
 
 /* Tell one supervisor to exit, with a message for its user. */
@@ -582,7 +582,7 @@ static void peer_handover_one(void *arg, uint32_t from, json_t *request, struct 
 	if (text && supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)
 		supervisor_send_request(k, json_pack("{ss ss}", "op", "handover", "text", text), -1,
 					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
-	peer_call_answer(call, json_object());
+	peer_call_send_reply(call, json_object());
 }
 
 static void peer_count(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -590,10 +590,10 @@ static void peer_count(void *arg, uint32_t from, json_t *request, struct peer_ca
 	struct netd *n = arg;
 	const char *app = field_string(request, "app");
 
-	peer_call_answer(call,
-			 json_pack("{si}", "connections",
-				   app && n->claims ? claims_lb_count_backend_connections(n->claims, app)
-						    : -EINVAL));
+	peer_call_send_reply(call,
+			     json_pack("{si}", "connections",
+				       app && n->claims ? claims_lb_count_backend_connections(n->claims, app)
+							: -EINVAL));
 }
 
 int drain_start(struct netd *n)

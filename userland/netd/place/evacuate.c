@@ -158,7 +158,7 @@ static void on_migrated(void *arg, int status, json_t *answer)
 	}
 	log_warn("cannot migrate application %s to %s: %s", evacuation.app,
 		 member_node_name(n->member, evacuation.tried[evacuation.n_tried - 1]),
-		 error ?: answer_describe_failure(status, NULL));
+		 error ?: rpc_reply_describe_failure(status, NULL));
 	try_target(n);
 }
 
@@ -206,7 +206,7 @@ static void try_target(struct netd *n)
 		next_app(n);
 	else if (evacuation.n_tried < TARGETS &&
 		 app_rules_check(&v.rules, RULES_BALANCE, NULL, false) == RULES_ALLOW)
-		placement_choose_node(n, &query);
+		placement_choose_node_by_policy_or_planner(n, &query);
 	else
 		fail_over(n);
 }

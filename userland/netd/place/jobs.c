@@ -98,7 +98,7 @@ static void check_capacity(struct netd *n, struct submission *s)
 {
 	struct app_rules rules = s->job.rules;
 	const struct placement_query query = {
-		s->job.name, &rules, RULES_START, PLACE_START_AGE_MS, placement_exclude_all_nodes,
+		s->job.name, &rules, RULES_START, PLACE_START_AGE_MS, placement_adjust_to_choose_no_node,
 		on_checked,  s};
 	const char *pin = s->job.pin ? member_node_name(n->member, s->job.pin) : NULL;
 	enum rules_verdict verdict = app_rules_check(&rules, RULES_START, pin, false);
@@ -108,7 +108,7 @@ static void check_capacity(struct netd *n, struct submission *s)
 	if (verdict != RULES_ALLOW)
 		on_checked(s, 0, PLAN_NEVER, app_rules_text(verdict));
 	else
-		placement_choose_node(n, &query);
+		placement_choose_node_by_policy_or_planner(n, &query);
 }
 
 /* Returns false after failing the request. A job that is submitted again keeps its place. */
@@ -138,7 +138,7 @@ static bool read_submission(struct netd *n, struct ctl_request *r, json_t *args,
 		refuse_name(r, name);
 	else
 		return (again || placement_rules_validate_node_names(n, r, &job->rules)) &&
-		       (!*pin || (job->pin = placement_find_eligible_node_by_name(n, r, pin)));
+		       (!*pin || (job->pin = placement_find_eligible_node_or_reply_error(n, r, pin)));
 	return false;
 }
 
@@ -159,7 +159,7 @@ static bool has_room(struct netd *n, struct ctl_request *r)
 	if (job_admission_count_queued() + arriving >= limit)
 		ctl_fail(r, CTL_FAILED, "wait until jobs have started, or run `netctl set queue_max N`",
 			 "the job queue is full: its limit is %u jobs", limit);
-	else if (job_admission_count_queued_here() + arriving >= own_limit())
+	else if (job_admission_count_submitted_here() + arriving >= own_limit())
 		ctl_fail(r, CTL_FAILED,
 			 "submit the job on another node, or raise LimitNOFILE of netd.service",
 			 "the job queue is full: netd's limit of open files permits %zu jobs from this node",
@@ -258,7 +258,7 @@ static void list_one(struct listing *l, const char *name)
 {
 	struct queued_job job;
 
-	add_started(l, kddm_find(l->netd->sets.apps, name, strlen(name)));
+	add_started(l, kddm_find_object(l->netd->sets.apps, name, strlen(name)));
 	if (job_entry_parse(queued_job_find_table_entry(l->netd, name), &job))
 		add_queued(l, &job);
 }

@@ -187,7 +187,7 @@ static void answer(struct peer_call *call)
 	json_t *reply = json_pack("{sb}", "draining", drain_in_progress());
 
 	json_object_update(reply, load.sample);
-	peer_call_answer(call, reply);
+	peer_call_send_reply(call, reply);
 }
 
 static void part_done(void)

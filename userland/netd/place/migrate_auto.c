@@ -82,12 +82,13 @@ static void close_tried(void *arg, struct placement_snapshot *p)
 
 static void search_next(struct search *s)
 {
-	placement_choose_node(s->netd, &(struct placement_query){.app = s->app,
-								 .occasion = RULES_MIGRATE,
-								 .age_ms = s->n_tried ? RETRY_MS : 0,
-								 .adjust = close_tried,
-								 .done = on_chosen,
-								 .arg = s});
+	placement_choose_node_by_policy_or_planner(
+		s->netd, &(struct placement_query){.app = s->app,
+						   .occasion = RULES_MIGRATE,
+						   .age_ms = s->n_tried ? RETRY_MS : 0,
+						   .adjust = close_tried,
+						   .done = on_chosen,
+						   .arg = s});
 }
 
 static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
@@ -112,7 +113,7 @@ static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 	search_next(s);
 }
 
-void migrate_auto_register_command(struct netd *n)
+void migrate_register_auto_target_command(struct netd *n)
 {
 	ctl_register_command(n->ctl, "migrate", CTL_ROOT | CTL_QUORUM, ctl_migrate, n);
 }

@@ -5,6 +5,6 @@
 struct netd;
 
 /* Extends the `migrate` command with the node "auto". Call it after moves_subsystem_start(). */
-void migrate_auto_register_command(struct netd *n);
+void migrate_register_auto_target_command(struct netd *n);
 
 #endif

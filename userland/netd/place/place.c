@@ -119,7 +119,7 @@ static void on_choice_samples(void *arg, json_t *samples)
 		choice_end(c, outcome, why_none(c, outcome));
 }
 
-void placement_choose_node(struct netd *n, const struct placement_query *query)
+void placement_choose_node_by_policy_or_planner(struct netd *n, const struct placement_query *query)
 {
 	struct choice *c = calloc(1, sizeof(*c));
 
@@ -138,7 +138,7 @@ void placement_choose_node(struct netd *n, const struct placement_query *query)
 	load_survey_request_samples(n, query->age_ms, SURVEY_RECENT_MS, on_choice_samples, c);
 }
 
-void placement_exclude_all_nodes(void *arg, struct placement_snapshot *p)
+void placement_adjust_to_choose_no_node(void *arg, struct placement_snapshot *p)
 {
 	for (size_t i = 0; i < p->n_nodes; i++)
 		p->nodes[i].closed = true;
@@ -185,7 +185,7 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 	if (wrong || !name || strlen(name) >= APP_NAME_MAX)
 		ctl_fail(r, CTL_USAGE, "see ssi-run(1)", "%s", wrong ?: "invalid application name");
 	else if (placement_rules_validate_node_names(arg, r, &rules) && (q.arg = command_new(arg, r, args)))
-		placement_choose_node(arg, &q);
+		placement_choose_node_by_policy_or_planner(arg, &q);
 }
 
 static json_t *nodes_with_advice(struct netd *n, const struct load_survey *s)
@@ -229,7 +229,7 @@ int placement_subsystem_init(struct netd *n)
 {
 	ctl_register_command(n->ctl, "place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_place, n);
 	ctl_register_command(n->ctl, "load", CTL_MEMBER, ctl_load, n);
-	migrate_auto_register_command(n);
+	migrate_register_auto_target_command(n);
 	evacuate_on_link_loss_init(n);
 	return node_load_register_peer_handler(n) ?: drain_start(n) ?: balance_start(n);
 }

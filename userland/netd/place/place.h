@@ -25,9 +25,9 @@ struct placement_query {
  * Asks the operator's policy, or else the planner. The query is copied. `done` is called exactly once,
  * possibly before this returns, and with PLAN_FULL if netd is shutting down.
  */
-void placement_choose_node(struct netd *n, const struct placement_query *query);
+void placement_choose_node_by_policy_or_planner(struct netd *n, const struct placement_query *query);
 /* An `adjust` function for a query that must not choose a node. The policy is then not asked. */
-void placement_exclude_all_nodes(void *arg, struct placement_snapshot *p);
+void placement_adjust_to_choose_no_node(void *arg, struct placement_snapshot *p);
 
 /* Starts the whole subsystem. */
 int placement_subsystem_init(struct netd *n);

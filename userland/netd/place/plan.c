@@ -107,7 +107,8 @@ static double smoothed(double now, double before)
 	return larger(now, (now + 2 * before) / 3);
 }
 
-void placement_smooth_node_loads(struct placement_snapshot *p, const struct placement_snapshot *before)
+void placement_smooth_load_and_count_overload(struct placement_snapshot *p,
+					      const struct placement_snapshot *before)
 {
 	for (struct placement_node *node = p->nodes; node < p->nodes + p->n_nodes; node++) {
 		const struct placement_node *was = placement_find_node_by_number(before, node->number);
@@ -149,7 +150,7 @@ static uint64_t bit_of(const struct placement_node *node)
 	return 1ULL << node->number % 64;
 }
 
-void placement_exclude_move_target(const struct placement_move *move)
+void placement_mark_move_target_refused(const struct placement_move *move)
 {
 	move->app->refused |= bit_of(move->to);
 	move->app->examined = false;

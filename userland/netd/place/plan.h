@@ -39,7 +39,7 @@ struct placement_app {
 	struct placement_node *node; /* NULL if it has not started yet */
 	double cpu, memory;
 	const char *held; /* why the balancer must not migrate it now, or NULL */
-	uint64_t refused; /* nodes excluded by placement_exclude_move_target() */
+	uint64_t refused; /* nodes excluded by placement_mark_move_target_refused() */
 	bool shared;	  /* a backend of a load-balanced port */
 	/* Its localhost connections to other nodes, and their other end if that is the same for all. */
 	unsigned int split;
@@ -76,7 +76,8 @@ bool placement_node_is_overloaded(const struct placement_snapshot *p, const stru
  * Counts the overloaded rounds, and smooths CPU demand so that it rises at once and falls slowly. `before`
  * is the previous round, and is empty for the first.
  */
-void placement_smooth_node_loads(struct placement_snapshot *p, const struct placement_snapshot *before);
+void placement_smooth_load_and_count_overload(struct placement_snapshot *p,
+					      const struct placement_snapshot *before);
 
 /* Returns why `to` cannot take the application, or NULL if it can. Load is not considered. */
 const char *placement_why_node_refuses_app(const struct placement_snapshot *p,
@@ -102,13 +103,13 @@ struct placement_move {
 
 /*
  * Finds the most urgent balancing migration, and returns false if there is none. Before the next call,
- * pass it to placement_account_for_move() or placement_exclude_move_target().
+ * pass it to placement_account_for_move() or placement_mark_move_target_refused().
  */
 bool placement_next_balancing_move(struct placement_snapshot *p, struct placement_move *move);
 /* Accounts for a migration in the snapshot. */
 void placement_account_for_move(const struct placement_move *move);
 /* Records that the target has refused the application. */
-void placement_exclude_move_target(const struct placement_move *move);
+void placement_mark_move_target_refused(const struct placement_move *move);
 /* Returns why the balancer must not migrate the application to any node, or NULL. */
 const char *placement_why_app_is_immovable(const struct placement_app *app);
 /* Returns why the balancer leaves the application on its node. */

@@ -205,7 +205,7 @@ static void on_recheck_samples(void *arg, json_t *samples)
 	placement_policy_run_program(arg, s, RULES_BALANCE, NULL, on_rechecked, s);
 }
 
-void placement_policy_retry_if_failed(struct netd *n)
+void placement_policy_dry_run_if_failed(struct netd *n)
 {
 	char text[POLICY_PROBLEM_SIZE];
 

@@ -26,7 +26,7 @@ struct placement_move placement_policy_parse_move(const struct placement_snapsho
 /* Returns why the last run of the policy on `node` failed, or NULL. This is known on every node. */
 const char *placement_policy_last_error(struct netd *n, uint32_t node, char text[POLICY_PROBLEM_SIZE]);
 /* If the policy has failed on this node, runs it again without effect, so that a repair clears the failure. */
-void placement_policy_retry_if_failed(struct netd *n);
+void placement_policy_dry_run_if_failed(struct netd *n);
 
 /* Sets a key of the table `conf`, or returns false if it has that value. A missing key counts as "-". */
 bool placement_set_cluster_conf_key(struct netd *n, const char *key, const char *value);

@@ -50,7 +50,7 @@ void job_queue_sort(struct queued_job *jobs, size_t n)
 		qsort(jobs, n, sizeof(*jobs), job_queue_compare_order);
 }
 
-bool job_queue_job_could_use_node(const struct queued_job *job, const struct placement_node *node)
+bool job_queue_job_could_ever_fit_node(const struct queued_job *job, const struct placement_node *node)
 {
 	return !node->closed && (!job->pin || job->pin == node->number) && job->rules.cpus <= node->cpus &&
 	       job->rules.memory <= node->memory_total &&
@@ -60,7 +60,7 @@ bool job_queue_job_could_use_node(const struct queued_job *job, const struct pla
 static bool has_room(const struct placement_snapshot *p, const struct queued_job *job)
 {
 	for (const struct placement_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
-		if (job_queue_job_could_use_node(job, node) &&
+		if (job_queue_job_could_ever_fit_node(job, node) &&
 		    node->reserved_cpus + job->rules.cpus <= node->cpus &&
 		    node->reserved_memory + job->rules.memory <= node->memory_total)
 			return true;
@@ -70,7 +70,7 @@ static bool has_room(const struct placement_snapshot *p, const struct queued_job
 static void close_nodes(struct placement_snapshot *p, const struct queued_job *job, bool usable)
 {
 	for (struct placement_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
-		node->closed |= job_queue_job_could_use_node(job, node) == usable;
+		node->closed |= job_queue_job_could_ever_fit_node(job, node) == usable;
 }
 
 const struct queued_job *job_queue_next_startable_job(struct placement_snapshot *p,

@@ -30,7 +30,7 @@ bool job_queue_parse_job(const char *text, struct queued_job *job);
 int job_queue_compare_order(const void *a, const void *b);
 void job_queue_sort(struct queued_job *jobs, size_t n);
 /* Returns true if the job could start on the node once other jobs have exited. */
-bool job_queue_job_could_use_node(const struct queued_job *job, const struct placement_node *node);
+bool job_queue_job_could_ever_fit_node(const struct queued_job *job, const struct placement_node *node);
 
 /*
  * Returns the first of the sorted jobs that `owner` may start now, or NULL. No job overtakes an earlier one

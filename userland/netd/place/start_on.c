@@ -62,7 +62,7 @@ static void ctl_start_on(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 	bool bad = false;
 	const char *name = ctl_arg_string(args, "node", "", &bad);
-	uint32_t node = placement_find_eligible_node_by_name(n, r, name);
+	uint32_t node = placement_find_eligible_node_or_reply_error(n, r, name);
 
 	if (!node)
 		return;

@@ -112,7 +112,7 @@ static void check_drained(struct netd *n, json_t *problems)
 			 info->name);
 		problem(problems, "notice", remedy, "node %s is drained: it accepts no applications",
 			info->name);
-		if (!apps_list_restarts_awaiting_resume(n, info->number, apps))
+		if (!apps_list_restarts_awaiting_node_resume(n, info->number, apps))
 			continue;
 		snprintf(remedy, sizeof(remedy), "run `netctl resume %s`, or use ssi-run on another node",
 			 info->name);
@@ -309,7 +309,7 @@ json_t *ctl_status_object(struct netd *n)
 		volumes_append_status_warnings(n, problems);
 		service_append_status_warnings(n, problems);
 		check_apps(n, problems);
-		placement_rules_list_violations(n, problems);
+		placement_rules_append_violation_warnings(n, problems);
 		check_policy(n, problems);
 	}
 	set_condition(o, problems);

@@ -98,8 +98,8 @@ static void on_explain(void *arg, uint32_t from, json_t *request, struct peer_ca
 	json_t *o;
 
 	if (flow_arg_parse(request, &q)) {
-		peer_call_answer(call,
-				 json_pack("{ss,si}", "error", "malformed request", "code", CTL_FAILED));
+		peer_call_send_reply(call,
+				     json_pack("{ss,si}", "error", "malformed request", "code", CTL_FAILED));
 		return;
 	}
 	if (datapath_get_bpf(dp))
@@ -118,7 +118,7 @@ static void on_explain(void *arg, uint32_t from, json_t *request, struct peer_ca
 	if (v && v->exposed && (r.verdict == DIP_ACCEPT || r.verdict == DIP_HOLD || r.verdict == DIP_LOOK))
 		json_object_set_new(o, "checks",
 				    explain_host(arg, v, &q.client, q.proto, q.port, r.reason == DIP_R_HOME));
-	peer_call_answer(call, o);
+	peer_call_send_reply(call, o);
 }
 
 /* ---- combining the verdicts of all nodes ---- */
@@ -162,7 +162,7 @@ static const struct kddm_object *claim_of(struct netd *n, const struct flow_arg 
 	const struct vip *v = vips_find_by_address(n->datapath, &q->vip);
 	struct port_claim_key k = {
 		.vip = v ? v->value.index : PORT_VIP_LOCAL, .proto = q->proto, .port = q->port};
-	const struct kddm_object *obj = v ? kddm_find(n->sets.ports, &k, sizeof(k)) : NULL;
+	const struct kddm_object *obj = v ? kddm_find_object(n->sets.ports, &k, sizeof(k)) : NULL;
 
 	if (obj && port_object_is_ring(obj)) /* use the claim of the backend that gets the client */
 		return *node ? datapath_lb_find_backend_on_node(n->datapath, &k,

@@ -122,13 +122,13 @@ static bool is_leased(struct netd *n, const struct vip *v, uint8_t proto, uint16
 	const struct port_claim_key k = {.vip = v->value.index, .proto = proto, .port = port};
 
 	return ephemeral_ports_find_lease_holder(n->datapath, port) &&
-	       !kddm_find(n->sets.ports, &k, sizeof(k));
+	       !kddm_find_object(n->sets.ports, &k, sizeof(k));
 }
 
 static void check_application(struct netd *n, const struct vip *v, uint8_t proto, uint16_t port, json_t *list)
 {
 	const struct port_claim_key k = {.vip = v->value.index, .proto = proto, .port = port};
-	const struct kddm_object *obj = kddm_find(n->sets.ports, &k, sizeof(k));
+	const struct kddm_object *obj = kddm_find_object(n->sets.ports, &k, sizeof(k));
 	char text[160], remedy[96];
 	struct port_claim_record pv;
 	struct app_record app;

@@ -167,8 +167,8 @@ static void on_scan_done(uv_work_t *work, int status)
 {
 	struct look *l = work->data;
 
-	peer_call_answer(l->call,
-			 json_pack("{so sI}", "processes", l->found, "left_out", (json_int_t)l->left_out));
+	peer_call_send_reply(l->call, json_pack("{so sI}", "processes", l->found, "left_out",
+						(json_int_t)l->left_out));
 	json_decref(l->apps);
 	free(l);
 }
@@ -181,7 +181,7 @@ static void peer_processes(void *arg, uint32_t from, json_t *request, struct pee
 	struct app_record v;
 
 	if (!l) {
-		peer_call_answer(call, answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
 		return;
 	}
 	l->work.data = l;

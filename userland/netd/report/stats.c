@@ -118,7 +118,7 @@ static void on_stats(void *arg, uint32_t from, json_t *request, struct peer_call
 	struct netd *n = arg;
 	bool ports = field_true(request, "ports");
 
-	peer_call_answer(call, json_pack("{so}", "stats", ports ? stats_ports(n) : stats_reasons(n)));
+	peer_call_send_reply(call, json_pack("{so}", "stats", ports ? stats_ports(n) : stats_reasons(n)));
 }
 
 struct stats_request {

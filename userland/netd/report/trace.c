@@ -235,20 +235,20 @@ static void on_trace(void *arg, uint32_t from, json_t *request, struct peer_call
 	if (!err && field_true(request, "end")) {
 		if (w)
 			unwatch(n, slot);
-		peer_call_answer(call, json_object());
+		peer_call_send_reply(call, json_object());
 		return;
 	}
 	if (!err && !w)
 		err = datapath_get_bpf(n->datapath) ? watch(n, &want, &w) : -ENODEV;
 	if (err) {
-		peer_call_answer(call,
-				 json_pack("{ss,si}", "error", trace_error_text(err), "code", CTL_FAILED));
+		peer_call_send_reply(call, json_pack("{ss,si}", "error", trace_error_text(err), "code",
+						     CTL_FAILED));
 		return;
 	}
 	w->asked_ms = uv_now(n->loop);
 	ring_buffer__consume(n->trace->ring);
 	dip_module_read_trace_events(&n->trace->module, on_sample, n->trace);
-	peer_call_answer(call, answer(n, w, since > 0 ? (uint64_t)since : 0));
+	peer_call_send_reply(call, answer(n, w, since > 0 ? (uint64_t)since : 0));
 }
 
 int trace_start(struct netd *n)

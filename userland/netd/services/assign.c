@@ -101,7 +101,7 @@ uint32_t service_node_required_by_data(struct netd *n, const struct kddm_object 
 	if (!definition)
 		return 0;
 	service_name_from_key(service, name);
-	v = service_state_apply_placement_rules(n, service, name);
+	v = service_state_get_record_with_saved_rules(n, service, name);
 	node = v.flags & SERVICE_VOLUME ? volume_node(n, &v, name, field_text(definition, "volume"))
 					: service_recorded_data_node(n, name, definition);
 	return node ?: v.first_node;
@@ -110,7 +110,7 @@ uint32_t service_node_required_by_data(struct netd *n, const struct kddm_object 
 bool instance_may_start_on_node(struct netd *n, const struct service_instance *i,
 				const struct kddm_object *service, uint32_t node)
 {
-	const struct service_record v = service_state_apply_placement_rules(n, service, i->value.app);
+	const struct service_record v = service_state_get_record_with_saved_rules(n, service, i->value.app);
 	uint32_t data_node = service_node_required_by_data(n, service);
 	bool name_fits = !strchr(i->value.app, '@') == !(v.flags & SERVICE_SHARED);
 
@@ -148,7 +148,7 @@ static bool has_room(struct netd *n, const struct service_instance *i, const str
 uint32_t instance_choose_restart_node(struct netd *n, const struct service_instance *i,
 				      const struct kddm_object *service, uint32_t node, char why[WHY_SIZE])
 {
-	const struct service_record v = service_state_apply_placement_rules(n, service, i->value.app);
+	const struct service_record v = service_state_get_record_with_saved_rules(n, service, i->value.app);
 	const uint32_t data_node = service_node_required_by_data(n, service);
 
 	if (data_node)
@@ -310,13 +310,14 @@ static void choose(void)
 					      .adjust = adjust,
 					      .done = on_chosen};
 
-	placement_choose_node(choice.netd, &query);
+	placement_choose_node_by_policy_or_planner(choice.netd, &query);
 }
 
 bool instance_choose_and_assign_node(struct netd *n, const struct service_instance *i)
 {
 	const struct kddm_object *obj = service_find(&n->sets, i->service);
-	const struct service_record with_rules = service_state_apply_placement_rules(n, obj, i->value.app),
+	const struct service_record with_rules =
+					    service_state_get_record_with_saved_rules(n, obj, i->value.app),
 				    *service = &with_rules;
 	uint32_t data_node = service_node_required_by_data(n, obj);
 	char why[WHY_SIZE];
@@ -331,8 +332,8 @@ bool instance_choose_and_assign_node(struct netd *n, const struct service_instan
 		snprintf(why, sizeof(why), "another application with its name is running on %s",
 			 member_node_name(n->member, app.node));
 		write_waiting(n, i, service,
-			      app_may_be_data_carrier(&app) ? "its data is being migrated" : why,
-			      app_may_be_data_carrier(&app));
+			      app_may_be_data_move_placeholder(&app) ? "its data is being migrated" : why,
+			      app_may_be_data_move_placeholder(&app));
 	} else if (refuses_data(n, service, data_node, why)) {
 		write_waiting(n, i, service, why, false);
 	} else if (data_node) {

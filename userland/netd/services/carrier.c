@@ -36,7 +36,7 @@ static bool has_directories(const struct kddm_object *service)
 
 static char *carrier_definition(struct netd *n, const struct kddm_object *service, const char *name)
 {
-	const struct service_record v = service_state_apply_placement_rules(n, service, name);
+	const struct service_record v = service_state_get_record_with_saved_rules(n, service, name);
 	json_auto_t *definition = service_parse_definition(service);
 	json_auto_t *carrier = json_pack("{s[] s[ss] sb s{so}}", "options", "command", "sleep", CARRIER_TIME,
 					 SERVICE_CARRIER, true, "kept", "rules", app_rules_json(&v.rules));
@@ -51,10 +51,10 @@ static char *carrier_definition(struct netd *n, const struct kddm_object *servic
 static void on_started(void *call, const struct spawn_result *result)
 {
 	if (netd->apps)
-		peer_call_answer(call, result->failure
-					       ? answer_error("see `netctl data`", "cannot move the data: %s",
-							      service_failure(result->output))
-					       : json_pack("{sb}", "carried", true));
+		peer_call_send_reply(call, result->failure ? answer_error("see `netctl data`",
+									  "cannot move the data: %s",
+									  service_failure(result->output))
+							   : json_pack("{sb}", "carried", true));
 }
 
 static void peer_carry(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -71,7 +71,8 @@ static void peer_carry(void *arg, uint32_t from, json_t *request, struct peer_ca
 					  .arg = call};
 
 	if (!definition || spawn_child_process(netd->loop, &run, NULL) < 0)
-		peer_call_answer(call, answer_error("try again", "cannot start moving the data of %s", name));
+		peer_call_send_reply(call,
+				     answer_error("try again", "cannot start moving the data of %s", name));
 }
 
 static bool is_carrier(struct supervisor *k)
@@ -87,7 +88,7 @@ static void peer_end(void *arg, uint32_t from, json_t *request, struct peer_call
 	if (is_carrier(k))
 		supervisor_send_request(k, json_pack("{ss}", "op", "stop"), -1, SUPERVISOR_MS,
 					supervisor_ignore_reply, NULL);
-	peer_call_answer(call, json_object());
+	peer_call_send_reply(call, json_object());
 }
 
 /* The result is empty once the carrier is gone. */
@@ -126,12 +127,12 @@ static void ctl_carry(void *arg, struct ctl_request *r, json_t *args)
 		ask_node(netd, r, node, "service-carry", json_incref(args), START_MS + ASK_MS);
 }
 
-bool app_may_be_data_carrier(const struct app_record *app)
+bool app_may_be_data_move_placeholder(const struct app_record *app)
 {
 	return !strcmp(app->cmd, "sleep " CARRIER_TIME);
 }
 
-bool data_carrier_app_is_abandoned(struct netd *n, const char *name, const struct app_record *app)
+bool data_move_placeholder_is_done_or_idle(struct netd *n, const char *name, const struct app_record *app)
 {
 	const int64_t used_ms = (int64_t)(app->moved_ms ?: app->since_ms);
 
@@ -142,7 +143,7 @@ bool data_carrier_app_is_abandoned(struct netd *n, const char *name, const struc
 	       (app->node != app->origin || llabs(realtime_ms() - used_ms) >= IDLE_MS);
 }
 
-bool services_refuse_leave_if_has_data(struct netd *n, struct ctl_request *r, uint32_t node)
+bool services_refuse_leave_if_node_has_data(struct netd *n, struct ctl_request *r, uint32_t node)
 {
 	const struct kddm_object *obj;
 
@@ -162,7 +163,7 @@ bool services_refuse_leave_if_has_data(struct netd *n, struct ctl_request *r, ui
 	return false;
 }
 
-int data_carrier_commands_register(struct netd *n)
+int data_move_placeholder_commands_register(struct netd *n)
 {
 	netd = n;
 	ctl_register_command(n->ctl, "service-carry", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_carry, n);

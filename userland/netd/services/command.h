@@ -26,7 +26,7 @@ struct service_command {
 	struct service_record
 		wanted; /* with `definition`, the request; after the write, the value that was stored */
 	bool changed, has_previous;
-	size_t kills;		    /* see service_kill_log_position() */
+	size_t kills;		    /* see service_stop_timeout_log_position() */
 	uint64_t begun_ms, live_ms; /* uv_now(); the latter is when this node last had a lease */
 };
 
@@ -40,6 +40,6 @@ bool service_command_validate(struct service_command *c);
 int service_command_add_to_batch(struct service_command *c, struct kddm_batch *b, struct service_record *v);
 
 /* service_wait.c: takes over the command after its write, and answers it. */
-void service_command_await_result(struct service_command *c);
+void service_command_reply_when_finished(struct service_command *c);
 
 #endif

@@ -8,7 +8,7 @@
 #define BACKOFF_FIRST_MS 100
 #define BACKOFF_BASE_MS	 1000
 
-bool instance_is_wanted(const struct service_record *service, unsigned int index)
+bool instance_should_be_running(const struct service_record *service, unsigned int index)
 {
 	return service && service->goal == SERVICE_RUN && index < service->instances;
 }
@@ -190,7 +190,7 @@ static enum instance_action decide_running(const struct instance_decision_inputs
 		return ACT_WRITE;
 	if (v->state == INSTANCE_STOPPING)
 		return ACT_STOP;
-	if (!instance_is_wanted(f->service, v->index) || f->halted)
+	if (!instance_should_be_running(f->service, v->index) || f->halted)
 		return f->needed ? ACT_NOTHING : change(f, step, INSTANCE_STOPPING);
 	if (v->state == INSTANCE_RUNNING)
 		return instance_is_outdated(f->service, v) ? decide_outdated(f, step) : explain(f, step, "");
@@ -220,7 +220,7 @@ static enum instance_action decide_absent(const struct instance_decision_inputs 
 					  struct instance_next_action *step)
 {
 	const struct service_instance_record *v = f->instance;
-	bool wanted = instance_is_wanted(f->service, v->index);
+	bool wanted = instance_should_be_running(f->service, v->index);
 	bool ended = v->state == INSTANCE_RUNNING || v->state == INSTANCE_STOPPING ||
 		     (v->state == INSTANCE_STARTING && f->launch == LAUNCH_OVER);
 
@@ -255,7 +255,7 @@ static enum instance_action decide(const struct instance_decision_inputs *f,
 		return ACT_CANCEL;
 	if (f->app_node || f->owner || !f->leader)
 		return ACT_NOTHING;
-	return instance_is_wanted(f->service, f->instance->index) ? ACT_ASSIGN : ACT_REMOVE;
+	return instance_should_be_running(f->service, f->instance->index) ? ACT_ASSIGN : ACT_REMOVE;
 }
 
 void instance_decide_next_action(const struct instance_decision_inputs *f, struct instance_next_action *step)

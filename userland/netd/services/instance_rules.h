@@ -85,7 +85,7 @@ struct instance_next_action {
 
 void instance_decide_next_action(const struct instance_decision_inputs *f, struct instance_next_action *step);
 
-bool instance_is_wanted(const struct service_record *service, unsigned int index);
+bool instance_should_be_running(const struct service_record *service, unsigned int index);
 /* Returns true if the instance was started before the last restart or change of the definition. */
 bool instance_is_outdated(const struct service_record *service, const struct service_instance_record *v);
 /* `all` has one element for each wanted instance. */

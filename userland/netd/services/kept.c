@@ -27,8 +27,8 @@ bool service_state_table_is_usable(struct netd *n)
 
 /* ---- reading ---- */
 
-struct service_record service_state_apply_placement_rules(struct netd *n, const struct kddm_object *service,
-							  const char *app)
+struct service_record
+service_state_get_record_with_saved_rules(struct netd *n, const struct kddm_object *service, const char *app)
 {
 	json_auto_t *kept = service_state_table_get(&n->sets, app);
 	struct service_record v = *(const struct service_record *)service->value;
@@ -88,8 +88,8 @@ static enum kept_state add_image(json_t *kept, json_t *used)
 }
 
 /* Each command that restarts the service rewrites its object, so a write for an earlier definition fails. */
-enum kept_state service_state_save_after_start(struct netd *n, const struct service_instance *i,
-					       const struct app_record *app)
+enum kept_state service_state_save_resolved_at_start(struct netd *n, const struct service_instance *i,
+						     const struct app_record *app)
 {
 	struct supervisor *k =
 		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), i->value.app);
@@ -111,9 +111,9 @@ enum kept_state service_state_save_after_start(struct netd *n, const struct serv
 	if (lacks_home)
 		json_object_set_new(own, "home", json_string(app_home_node(n, app)));
 	if (lacks_home && own != common)
-		service_state_table_put(b, &n->sets, i->value.app, own);
+		service_state_batch_add_put(b, &n->sets, i->value.app, own);
 	if (image == KEPT_PENDING || own == common)
-		service_state_table_put(b, &n->sets, i->service, common);
+		service_state_batch_add_put(b, &n->sets, i->service, common);
 	submit(b, i->value.app);
 	return KEPT_PENDING;
 }

@@ -61,7 +61,7 @@ enum launch_state instance_launch_get_state(const char *app)
 	return !l ? LAUNCH_NONE : l->launcher ? LAUNCH_RUNS : LAUNCH_OVER;
 }
 
-void instance_launch_forget(const char *app)
+void instance_launch_reset_if_finished(const char *app)
 {
 	struct launch **p = link_of(app), *l = *p;
 
@@ -71,12 +71,12 @@ void instance_launch_forget(const char *app)
 	free(l);
 }
 
-void instance_launch_forget_keep_exit(const char *app)
+void instance_launch_reset_unless_app_ran(const char *app)
 {
 	const struct launch *l = *link_of(app);
 
 	if (l && !l->has_run)
-		instance_launch_forget(app);
+		instance_launch_reset_if_finished(app);
 }
 
 /* ---- the start ---- */
@@ -96,7 +96,8 @@ static void on_launched(void *arg, const struct spawn_result *result)
 
 	l->launcher = NULL;
 	if (result->status == RUN_TAKEN && !l->has_run && monotonic_ms() - cancelled_ms < CANCEL_MS) {
-		instance_launch_forget(l->app); /* the start is repeated, and does not count as a failure */
+		instance_launch_reset_if_finished(
+			l->app); /* the start is repeated, and does not count as a failure */
 		services_schedule_reconcile(POLL_MS);
 		return;
 	}
@@ -225,7 +226,7 @@ static void copy_output(const char *app, char *to, size_t size)
 	json_decref(lines);
 }
 
-void instance_launch_describe_exit(const char *app, struct service_instance_exit_info *last)
+void instance_launch_get_exit_info(const char *app, struct service_instance_exit_info *last)
 {
 	const struct launch *l = *link_of(app);
 
@@ -240,10 +241,10 @@ void instance_launch_describe_exit(const char *app, struct service_instance_exit
 		copy_output(app, last->output, sizeof(last->output));
 }
 
-void instance_launch_terminate_all(void)
+void instance_launch_terminate_all_launchers(void)
 {
 	while (launches) {
 		spawn_terminate_and_forget_child(&launches->launcher);
-		instance_launch_forget(launches->app);
+		instance_launch_reset_if_finished(launches->app);
 	}
 }

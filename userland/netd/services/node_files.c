@@ -28,7 +28,7 @@
 #define POLL_MS	     100
 
 static struct {
-	struct netd *netd; /* NULL after service_local_files_sync_stop() */
+	struct netd *netd; /* NULL after service_unit_and_log_reconciler_stop() */
 	struct later *due;
 	struct child *blocker;
 	json_t *blocked; /* {UNIT: true} of the last run of the blocker; NULL if unknown */
@@ -65,7 +65,7 @@ static void remove_unused_logs(struct netd *n)
 			continue;
 		unlink(found.gl_pathv[i]);
 		snprintf(output, sizeof(output), NETD_RUN_DIR "/log/%s", file);
-		if (!kddm_find(n->sets.apps, name, strlen(name)))
+		if (!kddm_find_object(n->sets.apps, name, strlen(name)))
 			unlink(output);
 	}
 }
@@ -161,9 +161,9 @@ static void on_described(void *call, const struct spawn_result *result)
 	json_t *description = result && !result->failure ? json_loads(result->output, 0, NULL) : NULL;
 
 	if (files.netd)
-		peer_call_answer(call, description
-					       ?: answer_error("see `journalctl -u netd` on that node",
-							       "ssi-run cannot read the unit"));
+		peer_call_send_reply(call, description
+						   ?: answer_error("see `journalctl -u netd` on that node",
+								   "ssi-run cannot read the unit"));
 	else
 		json_decref(description);
 }
@@ -223,10 +223,10 @@ struct resumption {
 static void on_resumed(void *call, const struct spawn_result *result)
 {
 	if (files.netd)
-		peer_call_answer(call, result && !result->failure
-					       ? json_object()
-					       : answer_error("see `systemctl status` there",
-							      "the unit does not start"));
+		peer_call_send_reply(call, result && !result->failure
+						   ? json_object()
+						   : answer_error("see `systemctl status` there",
+								  "the unit does not start"));
 }
 
 /* This node may not have applied the removal of the service yet. */
@@ -244,7 +244,7 @@ static void resume_when_unblocked(void *arg)
 		return;
 	}
 	if (files.netd && !r->starts)
-		peer_call_answer(r->call, json_object());
+		peer_call_send_reply(r->call, json_object());
 	else if (files.netd && (is_blocked || spawn_child_process(files.netd->loop, &start, NULL) < 0))
 		on_resumed(r->call, NULL);
 	free(r);
@@ -274,7 +274,7 @@ static void ctl_await_free(void *arg, struct ctl_request *r, json_t *args)
 	datapath_ask(((struct netd *)arg)->datapath, 0, "unit-resume", args, RESUME_MS, on_descriptions, r);
 }
 
-int service_local_files_sync_start(struct netd *n)
+int service_unit_and_log_reconciler_start(struct netd *n)
 {
 	static const struct kddm_observer_ops linker = {
 		.insert = on_changed, .update = on_updated, .remove = on_changed, .reset = on_reset};
@@ -288,7 +288,7 @@ int service_local_files_sync_start(struct netd *n)
 		       ?: kddm_add_observer(n->sets.services, &linker, n);
 }
 
-void service_local_files_sync_stop(void)
+void service_unit_and_log_reconciler_stop(void)
 {
 	files.netd = NULL;
 	deferred_call_cancel(&files.due);

@@ -9,7 +9,7 @@
 struct netd;
 
 /* Also registers the command `unit-describe`. */
-int service_local_files_sync_start(struct netd *n);
-void service_local_files_sync_stop(void);
+int service_unit_and_log_reconciler_start(struct netd *n);
+void service_unit_and_log_reconciler_stop(void);
 
 #endif

@@ -122,7 +122,7 @@ static bool is_ready(struct netd *n, const struct service_instance_record *v)
 	struct app_record app;
 
 	return v->state == INSTANCE_RUNNING && tables_read_app_record(&n->sets, v->app, &app, NULL) &&
-	       !(app.flags & APP_FAILING) && !member_node_has_not_renewed_yet(n->member, app.node);
+	       !(app.flags & APP_FAILING) && !member_node_has_not_renewed_lease_yet(n->member, app.node);
 }
 
 /* Returns the effect of the service `name` on one that starts after it. */

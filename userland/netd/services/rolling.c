@@ -71,7 +71,7 @@ static void on_tried(void *call, const struct spawn_result *result)
 	const char *why = *result->output ? service_failure(result->output) : "ssi-run has failed";
 
 	if (netd->apps)
-		peer_call_answer(
+		peer_call_send_reply(
 			call, json_pack("{so*}", "failure",
 					result->failure ? jsonline_string(why, WHY_SIZE - NODES_NAME_SIZE - 8)
 							: NULL));
@@ -251,8 +251,9 @@ void rolling_restart_add_preconditions(struct netd *n, struct kddm_batch *b, con
 		rewrite(n, b, service_find_instance(&n->sets, i->service, other));
 }
 
-void rolling_restart_redirect_clients(struct netd *n, struct kddm_batch *b, const struct service_instance *i,
-				      const struct service_record *service)
+void rolling_restart_batch_add_backend_drain(struct netd *n, struct kddm_batch *b,
+					     const struct service_instance *i,
+					     const struct service_record *service)
 {
 	_free_ struct sibling_instance_status *all =
 		instance_list_siblings(n, i->service, service->instances);

@@ -217,7 +217,7 @@ static int put_other_kept(const struct change *ch)
 			tables_key_to_app_name(obj, name);
 			kept = service_state_table_get(ch->sets, name);
 			forget_changed(ch, kept);
-			err = service_state_table_put(ch->batch, ch->sets, name, kept);
+			err = service_state_batch_add_put(ch->batch, ch->sets, name, kept);
 		}
 	}
 	return err;
@@ -232,7 +232,7 @@ static int put_kept(const struct change *ch)
 	int err = 0;
 
 	if (ch->is->goal == SERVICE_DELETE || (is_ordered && (ch->redefines || !ch->old)))
-		err = service_state_table_put(ch->batch, ch->sets, KEPT_ORDER, empty);
+		err = service_state_batch_add_put(ch->batch, ch->sets, KEPT_ORDER, empty);
 	if (!ch->restarts && !ch->redefines && !ch->is_undoable)
 		return err;
 	if (ch->old) {
@@ -240,8 +240,8 @@ static int put_kept(const struct change *ch)
 		change_image(ch, kept);
 	}
 	if (ch->is_undoable)
-		err = err ?: service_state_put_prev_definition(ch->batch, ch->sets, ch->service);
-	return err ?: service_state_table_put(ch->batch, ch->sets, ch->command->name, kept) ?: put_other_kept(ch);
+		err = err ?: service_state_batch_add_prev_definition(ch->batch, ch->sets, ch->service);
+	return err ?: service_state_batch_add_put(ch->batch, ch->sets, ch->command->name, kept) ?: put_other_kept(ch);
 }
 
 /* ---- fewer instances ---- */

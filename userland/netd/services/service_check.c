@@ -166,7 +166,7 @@ static bool find_node(struct service_command *c, const char *name, uint16_t *out
 
 	*out = (uint16_t)(info && info->state == NODE_LEFT
 				  ? info->number
-				  : placement_find_eligible_node_by_name(c->netd, c->request, name));
+				  : placement_find_eligible_node_or_reply_error(c->netd, c->request, name));
 	return *out;
 }
 

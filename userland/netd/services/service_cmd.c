@@ -43,7 +43,7 @@ static void on_written(void *arg, const struct kddm_batch_result *result)
 
 	if (!status && c->netd->ctl) {
 		c->changed = true;
-		service_command_await_result(c);
+		service_command_reply_when_finished(c);
 	} else {
 		decide(c, may_retry && uv_now(c->netd->loop) - c->begun_ms < WRITE_MS ? 0 : status);
 	}
@@ -62,7 +62,7 @@ static void write_change(struct service_command *c)
 	}
 	kddm_batch_free(b);
 	if (r == KDDM_NO_CHANGE)
-		service_command_await_result(c);
+		service_command_reply_when_finished(c);
 	else
 		decide(c, r);
 }
@@ -88,7 +88,7 @@ static struct service_command *command_new(const struct handler *h, struct ctl_r
 				      .request = r,
 				      .verb = h->verb,
 				      .args = json_incref(args),
-				      .kills = service_kill_log_position(),
+				      .kills = service_stop_timeout_log_position(),
 				      .begun_ms = uv_now(h->netd->loop)};
 	field_copy(args, "name", c->name, sizeof(c->name));
 	return c;
@@ -128,9 +128,9 @@ static void ctl_catch_up(void *arg, struct ctl_request *r, json_t *args)
 
 static void on_reloaded(void *arg, int status, json_t *ok, json_t *error)
 {
-	peer_call_answer(arg, status < 0 ? answer_error("see `netctl logs`", "%s",
-							answer_describe_failure(status, NULL))
-					 : json_incref(ok ?: error));
+	peer_call_send_reply(arg, status < 0 ? answer_error("see `netctl logs`", "%s",
+							    rpc_reply_describe_failure(status, NULL))
+					     : json_incref(ok ?: error));
 }
 
 static void peer_reload(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -145,8 +145,8 @@ static void peer_reload(void *arg, uint32_t from, json_t *request, struct peer_c
 		supervisor_send_request(k, json_pack("{ss}", "op", "reload"), -1, RELOAD_MS, on_reloaded,
 					call);
 	else
-		peer_call_answer(call,
-				 answer_error("try again", "the application is not running on this node"));
+		peer_call_send_reply(call, answer_error("try again",
+							"the application is not running on this node"));
 }
 
 static void ctl_reload(void *arg, struct ctl_request *r, json_t *args)

@@ -66,7 +66,7 @@ char *service_describe_instance_failure(struct netd *n, const struct service_ins
 	return format("%s (last output: %s)", end ?: "failed", line);
 }
 
-bool service_has_instances_from_index(struct netd *n, const char *name, unsigned int first)
+bool service_has_instance_at_or_above_index(struct netd *n, const char *name, unsigned int first)
 {
 	const struct kddm_object *obj;
 	size_t len = strlen(name);
@@ -89,7 +89,7 @@ bool service_has_instances_from_index(struct netd *n, const char *name, unsigned
 static json_t *kills; /* the last ones: [{"service","text"}] */
 static size_t kills_total;
 
-void service_kill_log_append(struct netd *n, const struct service_instance_record *v)
+void service_stop_timeout_log_append(struct netd *n, const struct service_instance_record *v)
 {
 	_free_ char *text = service_describe_instance_exit(n, &v->last);
 
@@ -101,12 +101,12 @@ void service_kill_log_append(struct netd *n, const struct service_instance_recor
 				 json_sprintf("%s %s", v->app, text ?: "was killed")));
 }
 
-size_t service_kill_log_position(void)
+size_t service_stop_timeout_log_position(void)
 {
 	return kills_total;
 }
 
-json_t *service_kill_log_list_since(size_t mark, json_t *services)
+json_t *service_stop_timeout_log_list_since(size_t mark, json_t *services)
 {
 	json_t *texts = json_array(), *kill;
 	size_t i;
@@ -243,7 +243,7 @@ void service_append_status_warnings(struct netd *n, json_t *problems)
 			continue;
 		service_name_from_key(obj, name);
 		service = service_find(&n->sets, name);
-		if (!service || !instance_is_wanted(service->value, v->index))
+		if (!service || !instance_should_be_running(service->value, v->index))
 			continue;
 		why = service_describe_instance_failure(n, v);
 		json_array_append_new(

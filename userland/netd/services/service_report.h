@@ -16,7 +16,7 @@ json_t *service_to_json(struct netd *n, const struct kddm_object *service);
 void service_append_status_warnings(struct netd *n, json_t *problems);
 
 /* Returns true if an instance with at least the index `first` has a record. */
-bool service_has_instances_from_index(struct netd *n, const char *name, unsigned int first);
+bool service_has_instance_at_or_above_index(struct netd *n, const char *name, unsigned int first);
 /* Returns the service that args["name"] names. Otherwise fails `r` and returns NULL. */
 const struct kddm_object *service_find_for_request(struct netd *n, struct ctl_request *r, json_t *args);
 
@@ -28,9 +28,9 @@ char *service_describe_instance_failure(struct netd *n, const struct service_ins
 void service_list_command_register(struct netd *n);
 
 /* Records an instance that was killed at the end of its stop timeout. Every node sees each such change of a record. */
-void service_kill_log_append(struct netd *n, const struct service_instance_record *v);
-size_t service_kill_log_position(void);
+void service_stop_timeout_log_append(struct netd *n, const struct service_instance_record *v);
+size_t service_stop_timeout_log_position(void);
 /* Returns a new array of sentences about the kills after `mark`. `services` is NULL, or an object with the names to report. */
-json_t *service_kill_log_list_since(size_t mark, json_t *services);
+json_t *service_stop_timeout_log_list_since(size_t mark, json_t *services);
 
 #endif

@@ -41,12 +41,12 @@ static void answer(void *arg)
 
 	json_object_foreach(affected, name, unused)
 	{
-		if (service_has_instances_from_index(c->netd, name, 0))
+		if (service_has_instance_at_or_above_index(c->netd, name, 0))
 			json_array_append_new(dependents, json_string(name));
 	}
 	json_object_set(affected, c->name, json_true());
 	add_unless_empty(row, "dependents", dependents);
-	add_unless_empty(row, "killed", service_kill_log_list_since(c->kills, affected));
+	add_unless_empty(row, "killed", service_stop_timeout_log_list_since(c->kills, affected));
 	json_object_set_new(row, "changed", json_boolean(c->changed));
 	ctl_reply_ok(c->request, row);
 	end_wait(c);
@@ -58,8 +58,8 @@ enum outcome { OUTCOME_OPEN, OUTCOME_DONE, OUTCOME_FAILED };
 static enum outcome start_outcome(struct service_command *c, const struct service_record *service,
 				  const struct service_instance_record **failed)
 {
-	bool open = service_has_instances_from_index(c->netd, c->name, service->instances), restarts = false,
-	     is_blocked = false;
+	bool open = service_has_instance_at_or_above_index(c->netd, c->name, service->instances),
+	     restarts = false, is_blocked = false;
 	const enum order order = service_deps_check_can_start(c->netd, c->name, NULL);
 
 	for (unsigned int i = 0; i < service->instances; i++) {
@@ -92,7 +92,7 @@ static void fail_start(struct service_command *c, const struct service_instance_
 {
 	_free_ char *why = service_describe_instance_failure(c->netd, v);
 	json_auto_t *own = json_pack("{sb}", c->name, true),
-		    *kills = service_kill_log_list_since(c->kills, own);
+		    *kills = service_stop_timeout_log_list_since(c->kills, own);
 	const char *kill = json_string_value(json_array_get(kills, 0));
 	const bool may_return = c->verb == VERB_ADD && c->has_previous;
 	char remedy[2 * APP_NAME_MAX + 128];
@@ -146,7 +146,7 @@ static void settle(struct service_command *c)
 		outcome = start_outcome(c, obj->value, &failed);
 	else if (c->wanted.goal == SERVICE_DELETE
 			 ? obj != NULL
-			 : service_has_instances_from_index(c->netd, c->name, 0) ||
+			 : service_has_instance_at_or_above_index(c->netd, c->name, 0) ||
 				   service_deps_has_running_dependents(c->netd, c->name))
 		outcome = OUTCOME_OPEN;
 	else
@@ -174,7 +174,7 @@ void service_reply_to_finished_commands(struct netd *n)
 	}
 }
 
-void service_command_await_result(struct service_command *c)
+void service_command_reply_when_finished(struct service_command *c)
 {
 	if (field_true(c->args, "no_wait")) {
 		answer(c);

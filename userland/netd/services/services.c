@@ -139,7 +139,7 @@ static void add_running_facts(struct pass *p, const struct service_instance *i,
 	json_t *generation = json_object_get(hello, "generation");
 	enum kept_state kept;
 
-	if (f->halted || !instance_is_wanted(f->service, v->index)) {
+	if (f->halted || !instance_should_be_running(f->service, v->index)) {
 		f->needed = (f->halted || f->service->goal != SERVICE_RUN) &&
 			    service_deps_has_running_dependents(n, i->service);
 	} else if (instance_is_outdated(f->service, v)) {
@@ -148,7 +148,7 @@ static void add_running_facts(struct pass *p, const struct service_instance *i,
 	} else if (generation && (uint64_t)json_integer_value(generation) != v->generation) {
 		f->is_mistaken = true;
 	} else if (hello) {
-		kept = service_state_save_after_start(n, i, app);
+		kept = service_state_save_resolved_at_start(n, i, app);
 		f->is_mistaken = kept == KEPT_OTHER_IMAGE;
 		f->ready = v->state == INSTANCE_STARTING && kept == KEPT_STORED &&
 			   instance_launch_app_is_ready(n, v->app, app);
@@ -226,11 +226,11 @@ static void write_step(struct pass *p, const struct service_instance *i, const s
 		rolling_restart_add_preconditions(n, b, i, service);
 	if (!removes && step->next.state == INSTANCE_STOPPING && is_shared && v->goal == SERVICE_RUN &&
 	    service_deps_check_can_start(n, i->service, NULL) != ORDER_HALT)
-		rolling_restart_redirect_clients(n, b, i, v);
+		rolling_restart_batch_add_backend_drain(n, b, i, v);
 	if ((removes || !step->owner) && i->value.state == INSTANCE_STOPPING && v &&
 	    v->goal != SERVICE_DELETE && !is_shared && service_state_table_is_usable(n))
-		service_state_table_set_field(b, &n->sets, i->service, "node",
-					      json_string(member_own_node_name(n->member)));
+		service_state_batch_add_set_field(b, &n->sets, i->service, "node",
+						  json_string(member_own_node_name(n->member)));
 	instance_submit_record_change(n, i, removes ? NULL : &step->next, removes ? 0 : step->owner, b);
 }
 
@@ -242,7 +242,7 @@ static void record_failure(struct pass *p, const struct service_instance *i,
 
 	*last = (struct service_instance_exit_info){.time_ms = (uint64_t)realtime_ms(),
 						    .node = (uint16_t)p->self};
-	instance_launch_describe_exit(i->value.app, last);
+	instance_launch_get_exit_info(i->value.app, last);
 	text = service_describe_instance_exit(p->netd, last);
 	log_warn("service %s %s", i->value.app, text ?: "failed");
 	instance_submit_record_change(p->netd, i, &step->next, step->owner, NULL);
@@ -321,7 +321,7 @@ static void examine_service(struct pass *p, const struct kddm_object *obj)
 	char name[APP_NAME_MAX];
 
 	service_name_from_key(obj, name);
-	for (unsigned int index = 0; instance_is_wanted(service, index); index++) {
+	for (unsigned int index = 0; instance_should_be_running(service, index); index++) {
 		if (service_find_instance(&p->netd->sets, name, index) || find_write(name, index))
 			continue;
 		struct service_instance i = {.value = {.index = (uint16_t)index, .state = INSTANCE_UNPLACED}};
@@ -331,7 +331,7 @@ static void examine_service(struct pass *p, const struct kddm_object *obj)
 			strcpy(i.value.app, name);
 		p->interrupted |= !find_write("", 0) || !instance_choose_and_assign_node(p->netd, &i);
 	}
-	if (service->goal == SERVICE_DELETE && !service_has_instances_from_index(p->netd, name, 0)) {
+	if (service->goal == SERVICE_DELETE && !service_has_instance_at_or_above_index(p->netd, name, 0)) {
 		struct kddm_batch *b = kddm_batch_new(p->netd->kddm, true);
 
 		kddm_remove(b, p->netd->sets.services, obj->key, obj->key_len, obj->version);
@@ -354,8 +354,9 @@ static void stop_other_apps(struct pass *p)
 			continue;
 		tables_key_to_app_name(obj, name);
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
-		if (v.flags & APP_SERVICE ? !json_object_get(p->known, name)
-					  : is_shut_down || data_carrier_app_is_abandoned(p->netd, name, &v))
+		if (v.flags & APP_SERVICE
+			    ? !json_object_get(p->known, name)
+			    : is_shut_down || data_move_placeholder_is_done_or_idle(p->netd, name, &v))
 			stop_app(p, name);
 	}
 }
@@ -456,12 +457,12 @@ static void on_service_updated(void *arg, const struct kddm_object *old, const s
 	}
 	if (is && is->state == INSTANCE_STOPPING && is->last.time_ms != was->last.time_ms &&
 	    !strcmp(is->app, was->app))
-		service_kill_log_append(arg, is);
+		service_stop_timeout_log_append(arg, is);
 	if (is && obj->owner == member_own_node_number(((struct netd *)arg)->member) &&
 	    (is->state == INSTANCE_RUNNING || is->since_ms == was->since_ms))
-		instance_launch_forget_keep_exit(was->app);
+		instance_launch_reset_unless_app_ran(was->app);
 	else
-		instance_launch_forget(was->app);
+		instance_launch_reset_if_finished(was->app);
 }
 
 static void on_service_inserted(void *arg, const struct kddm_object *obj)
@@ -470,7 +471,7 @@ static void on_service_inserted(void *arg, const struct kddm_object *obj)
 	if (service_object_is_definition(obj))
 		service_deps_invalidate_cache();
 	else
-		instance_launch_forget(((const struct service_instance_record *)obj->value)->app);
+		instance_launch_reset_if_finished(((const struct service_instance_record *)obj->value)->app);
 }
 
 static void on_service_removed(void *arg, const struct kddm_object *old)
@@ -510,7 +511,7 @@ int services_start(struct netd *n)
 	beat_start(&services.beat);
 	service_list_command_register(n);
 	service_state_table_init(n);
-	err = service_commands_register(n) ?: rolling_restart_register_dry_run_handler(n) ?: data_carrier_commands_register(n) ?: cluster_shutdown_command_register(n) ?: service_local_files_sync_start(n);
+	err = service_commands_register(n) ?: rolling_restart_register_dry_run_handler(n) ?: data_move_placeholder_commands_register(n) ?: cluster_shutdown_command_register(n) ?: service_unit_and_log_reconciler_start(n);
 	for (size_t i = 0; !err && i < sizeof(watched) / sizeof(*watched); i++)
 		err = kddm_add_observer(watched[i], &other, n);
 	return err ?: kddm_add_observer(n->sets.services, &own, n) ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, OBJECT_CONF), &settings, n);
@@ -522,8 +523,8 @@ void services_stop(struct netd *n)
 	uv_timer_stop(&services.timer);
 	beat_stop(&services.beat);
 	service_fail_waiting_commands();
-	instance_launch_terminate_all();
+	instance_launch_terminate_all_launchers();
 	rolling_restart_prune_stale_state();
 	service_state_table_cleanup();
-	service_local_files_sync_stop();
+	service_unit_and_log_reconciler_stop();
 }

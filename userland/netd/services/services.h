@@ -18,6 +18,6 @@ void services_stop(struct netd *n);
 void services_on_app_exited(struct supervisor *k, json_t *event);
 void services_on_supervisor_changed(void);
 /* Fails the request and returns true if `node` has the data of a service. */
-bool services_refuse_leave_if_has_data(struct netd *n, struct ctl_request *r, uint32_t node);
+bool services_refuse_leave_if_node_has_data(struct netd *n, struct ctl_request *r, uint32_t node);
 
 #endif

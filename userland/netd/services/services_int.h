@@ -87,8 +87,9 @@ void rolling_restart_dry_run_definition(struct netd *n, const char *app, const s
 void rolling_restart_add_preconditions(struct netd *n, struct kddm_batch *b, const struct service_instance *i,
 				       const struct kddm_object *service);
 /* Adds the change that sends the new clients of a stopping backend to the others. */
-void rolling_restart_redirect_clients(struct netd *n, struct kddm_batch *b, const struct service_instance *i,
-				      const struct service_record *service);
+void rolling_restart_batch_add_backend_drain(struct netd *n, struct kddm_batch *b,
+					     const struct service_instance *i,
+					     const struct service_record *service);
 /* Call after each examination. Forgets the instances that it has not asked about. */
 void rolling_restart_prune_stale_state(void);
 
@@ -96,14 +97,14 @@ void rolling_restart_prune_stale_state(void);
 
 bool service_state_table_is_usable(struct netd *n);
 /* Returns the service's object with the rules of `netctl rules`. */
-struct service_record service_state_apply_placement_rules(struct netd *n, const struct kddm_object *service,
-							  const char *app);
+struct service_record
+service_state_get_record_with_saved_rules(struct netd *n, const struct kddm_object *service, const char *app);
 /* Returns the input of `ssi-run --service`, which the caller frees. It contains secrets. */
 char *service_state_build_launch_input(struct netd *n, const struct kddm_object *service, const char *app);
 enum kept_state { KEPT_STORED, KEPT_PENDING, KEPT_OTHER_IMAGE };
 /* Stores what the start of a local instance has resolved. */
-enum kept_state service_state_save_after_start(struct netd *n, const struct service_instance *i,
-					       const struct app_record *app);
+enum kept_state service_state_save_resolved_at_start(struct netd *n, const struct service_instance *i,
+						     const struct app_record *app);
 /* Removes the objects of deleted services. Only the leader calls this function. */
 void service_state_prune_deleted(struct netd *n);
 void service_state_table_init(struct netd *n);
@@ -120,12 +121,12 @@ bool instance_launch_app_is_ready(struct netd *n, const char *app, const struct 
 /* Returns true if the stop timeout has ended the application, and `v` does not say so yet. */
 bool instance_was_killed_on_stop_timeout(const struct service_instance_record *v);
 /* Describes why the application has ended on this node. */
-void instance_launch_describe_exit(const char *app, struct service_instance_exit_info *last);
+void instance_launch_get_exit_info(const char *app, struct service_instance_exit_info *last);
 /* Returns to LAUNCH_NONE, unless ssi-run is still running. */
-void instance_launch_forget(const char *app);
+void instance_launch_reset_if_finished(const char *app);
 /* The same, but keeps an exit that has not been recorded yet. */
-void instance_launch_forget_keep_exit(const char *app);
-void instance_launch_terminate_all(void);
+void instance_launch_reset_unless_app_ran(const char *app);
+void instance_launch_terminate_all_launchers(void);
 
 /* ---- service_cmd.c and service_wait.c ---- */
 
@@ -136,11 +137,11 @@ void service_fail_waiting_commands(void);
 
 /* ---- carrier.c ---- */
 
-int data_carrier_commands_register(struct netd *n);
+int data_move_placeholder_commands_register(struct netd *n);
 /* Only its own node knows for certain whether an application is a carrier. */
-bool app_may_be_data_carrier(const struct app_record *app);
+bool app_may_be_data_move_placeholder(const struct app_record *app);
 /* Returns true if the local application is a carrier that has arrived, or that no migration has used for some time. */
-bool data_carrier_app_is_abandoned(struct netd *n, const char *name, const struct app_record *app);
+bool data_move_placeholder_is_done_or_idle(struct netd *n, const char *name, const struct app_record *app);
 
 /* ---- shutdown.c ---- */
 

@@ -32,7 +32,7 @@ struct shutdown {
 	bool powers_off;
 	uint64_t live_ms,
 		idle_ms; /* uv_now() when this node last had a lease, and when an application last ran */
-	size_t kills;	 /* see service_kill_log_position() */
+	size_t kills;	 /* see service_stop_timeout_log_position() */
 	json_t *running; /* {APP: true} */
 	json_t *result;
 };
@@ -56,9 +56,9 @@ static void peer_released(void *arg, uint32_t from, json_t *request, struct peer
 {
 	struct netd *n = arg;
 
-	peer_call_answer(call,
-			 json_pack("{sb}", "released",
-				   member_cluster_is_shut_down(n->member) && !volumes_any_is_mounted(n)));
+	peer_call_send_reply(call,
+			     json_pack("{sb}", "released",
+				       member_cluster_is_shut_down(n->member) && !volumes_any_is_mounted(n)));
 }
 
 static void on_powered_off(void *arg, const struct spawn_result *result)
@@ -85,7 +85,7 @@ static void peer_power_off(void *arg, uint32_t from, json_t *request, struct pee
 
 	if (obeys)
 		deferred_call_schedule(n->loop, POWER_OFF_MS, power_off, n);
-	peer_call_answer(call, json_pack("{sb}", "off", obeys));
+	peer_call_send_reply(call, json_pack("{sb}", "off", obeys));
 }
 
 /* ---- on the node of the command ---- */
@@ -114,9 +114,9 @@ static void finish(void *arg, json_t *powered_off)
 
 	json_object_foreach(powered_off, node, answer)
 		json_array_append_new(field_true(answer, "off") ? nodes : failed, json_string(node));
-	json_object_update_new(s->result,
-			       json_pack("{so so so}", "killed", service_kill_log_list_since(s->kills, NULL),
-					 "powered_off", nodes, "unreached", failed));
+	json_object_update_new(s->result, json_pack("{so so so}", "killed",
+						    service_stop_timeout_log_list_since(s->kills, NULL),
+						    "powered_off", nodes, "unreached", failed));
 	ctl_reply_ok(s->request, json_incref(s->result));
 	shutdown_free(s);
 }
@@ -249,7 +249,7 @@ static void ctl_shutdown(void *arg, struct ctl_request *r, json_t *args)
 	*s = (struct shutdown){.netd = n,
 			       .request = r,
 			       .powers_off = field_true(args, "poweroff"),
-			       .kills = service_kill_log_position(),
+			       .kills = service_stop_timeout_log_position(),
 			       .result = json_pack("{sb s[]}", "cancelled", field_true(args, "cancel"),
 						   "stopped")};
 	kddm_read_barrier(n->kddm, begin, s);

@@ -26,7 +26,7 @@ const struct data_dir_node_entry *data_record_find_current_copy(const struct dat
 {
 	data_for_each_entry(v, e)
 	{
-		if (data_entry_has_current_copy(e))
+		if (data_entry_node_has_current_copy(e))
 			return e;
 	}
 	return NULL;
@@ -150,7 +150,7 @@ void data_record_revert_to_old_copy(struct data_dir_record *v, const char *node,
 	supersede(v, node, DATA_RETURNING, true, now_ms);
 }
 
-void data_record_adopt_foreign_dir(struct data_dir_record *v, uint64_t identity, uint64_t now_ms)
+void data_record_adopt_unknown_dir_as_current(struct data_dir_record *v, uint64_t identity, uint64_t now_ms)
 {
 	struct data_dir_node_entry *e = (struct data_dir_node_entry *)data_record_find_current_copy(v);
 

@@ -14,7 +14,7 @@
 #define data_for_each_entry(v, e) \
 	for (const struct data_dir_node_entry *e = (v)->entries; e < (v)->entries + DATA_NODES; e++)
 
-static inline bool data_entry_has_current_copy(const struct data_dir_node_entry *e)
+static inline bool data_entry_node_has_current_copy(const struct data_dir_node_entry *e)
 {
 	return e->state != DATA_ABSENT && e->state != DATA_STALE;
 }
@@ -50,7 +50,7 @@ void data_record_undo_switchover(struct data_dir_record *v, const char *node);
 /* Makes the old copy on `node` the current one. The node must have no task. */
 void data_record_revert_to_old_copy(struct data_dir_record *v, const char *node, uint64_t now_ms);
 /* Makes the foreign directory `identity` on the current node the current copy. */
-void data_record_adopt_foreign_dir(struct data_dir_record *v, uint64_t identity, uint64_t now_ms);
+void data_record_adopt_unknown_dir_as_current(struct data_dir_record *v, uint64_t identity, uint64_t now_ms);
 
 /* The next thing that a node has to do to make its disk agree with its entry. */
 enum data_task {

@@ -25,7 +25,7 @@ static bool data_valid(const void *key, size_t key_len, const void *value, size_
 	{
 		if (!memchr(e->node, 0, sizeof(e->node)))
 			return false;
-		current += data_entry_has_current_copy(e);
+		current += data_entry_node_has_current_copy(e);
 	}
 	return current <= 1;
 }
@@ -81,13 +81,13 @@ static struct data_dir_record_key new_key(const struct replicated_tables *sets,
 {
 	struct data_dir_record_key key = {.hash = fnv1a(fnv1a(FNV1A_START, v->entries[0].node), v->path)};
 
-	while (kddm_find(sets->data, &key, sizeof(key)))
+	while (kddm_find_object(sets->data, &key, sizeof(key)))
 		key.serial++;
 	return key;
 }
 
-int data_table_put(struct kddm_batch *b, const struct replicated_tables *sets, const struct kddm_object *obj,
-		   const struct data_dir_record *v)
+int data_table_batch_add_put(struct kddm_batch *b, const struct replicated_tables *sets,
+			     const struct kddm_object *obj, const struct data_dir_record *v)
 {
 	const struct data_dir_record_key key = obj ? *(const struct data_dir_record_key *)obj->key
 						   : new_key(sets, v);

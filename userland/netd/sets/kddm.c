@@ -261,7 +261,7 @@ static void on_entry_done(void *arg, uint64_t index)
 		kddm_on_applied_index_report(k, k->node, 0);
 }
 
-static const struct kddm_fsm_events fsm_events = {
+static const struct kddm_fsm_callbacks fsm_events = {
 	.outcome = on_outcome,
 	.entry_done = on_entry_done,
 };
@@ -542,7 +542,7 @@ static bool has_work(struct kddm *k)
 	return k->inbox.len || has_unsent(&k->node_ops, SENT_MAX) || has_unsent(&k->pending, SENT_MAX);
 }
 
-bool kddm_is_idle(struct kddm *k)
+bool kddm_has_no_pending_proposals(struct kddm *k)
 {
 	return !k->in_flight && !has_work(k);
 }

@@ -110,7 +110,7 @@ const struct kddm_set_descriptor *kddm_get_set_descriptor(const struct kddm_set 
 ssize_t kddm_copy_value(struct kddm_set *set, const void *key, size_t key_len, void *value, size_t size,
 			uint64_t *version);
 /* Returns NULL if there is no such object. */
-const struct kddm_object *kddm_find(struct kddm_set *set, const void *key, size_t key_len);
+const struct kddm_object *kddm_find_object(struct kddm_set *set, const void *key, size_t key_len);
 const struct kddm_object *kddm_first_object(struct kddm_set *set);
 const struct kddm_object *kddm_next_object(struct kddm_set *set, const struct kddm_object *obj);
 size_t kddm_count_objects(const struct kddm_set *set);

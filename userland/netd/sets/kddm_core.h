@@ -77,9 +77,9 @@ int kddm_restore_snapshot(struct kddm *k, const void *data, size_t len);
 void kddm_on_applied_index_query(struct kddm *k, uint32_t from, uint64_t index, uint64_t id);
 void kddm_on_applied_index_report(struct kddm *k, uint32_t from, uint64_t id);
 
-void kddm_send_queued_requests(struct kddm *k); /* before the loop sleeps: send the queued requests */
-void kddm_run_done_callbacks(struct kddm *k);	/* run `done` callbacks */
-void kddm_tick(struct kddm *k);			/* call about every 50 ms */
-bool kddm_is_idle(struct kddm *k);		/* leader: nothing to propose, nothing in flight */
+void kddm_send_queued_requests(struct kddm *k);	    /* before the loop sleeps: send the queued requests */
+void kddm_run_done_callbacks(struct kddm *k);	    /* run `done` callbacks */
+void kddm_tick(struct kddm *k);			    /* call about every 50 ms */
+bool kddm_has_no_pending_proposals(struct kddm *k); /* leader: nothing to propose, nothing in flight */
 
 #endif

@@ -18,7 +18,7 @@ struct kddm_change {
 	struct kddm_object *old, *new;
 };
 
-void kddm_fsm_init(struct kddm_fsm *f, struct kddm *kddm, const struct kddm_fsm_events *events, void *arg)
+void kddm_fsm_init(struct kddm_fsm *f, struct kddm *kddm, const struct kddm_fsm_callbacks *events, void *arg)
 {
 	memset(f, 0, sizeof(*f));
 	f->kddm = kddm;
@@ -198,7 +198,7 @@ static void put_object(struct kddm_fsm *f, struct kddm_set *set, const void *key
 void kddm_fsm_put(struct kddm_fsm *f, struct kddm_set *set, const void *key, size_t key_len,
 		  const void *value, size_t value_len, uint32_t owner)
 {
-	const struct kddm_object *old = kddm_find(set, key, key_len);
+	const struct kddm_object *old = kddm_find_object(set, key, key_len);
 	uint64_t epoch = old && old->owner == owner ? old->epoch : f->index;
 
 	put_object(f, set, key, key_len, value, value_len, owner, epoch);
@@ -239,7 +239,7 @@ static void collect_keys(struct kddm_set *set, uint32_t node, struct kddm_buf *k
 static void purge_object(struct kddm_fsm *f, struct kddm_set *set, uint32_t node, const void *key,
 			 size_t key_len)
 {
-	const struct kddm_object *obj = kddm_find(set, key, key_len);
+	const struct kddm_object *obj = kddm_find_object(set, key, key_len);
 
 	if (!obj)
 		return;
@@ -321,7 +321,7 @@ static int apply_object_op(struct kddm_fsm *f, const struct kddm_wire_op *op)
 	r = check_valid(set, op);
 	if (r < 0)
 		return r;
-	obj = kddm_find(set, key, op->key_len);
+	obj = kddm_find_object(set, key, op->key_len);
 	r = check_expected(op, obj);
 	if (r < 0)
 		return r;

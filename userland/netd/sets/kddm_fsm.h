@@ -34,7 +34,7 @@ struct kddm_node_request_outcomes { /* for one incarnation of a node, ordered by
 	struct kddm_request_outcome *of;
 };
 
-struct kddm_fsm_events {
+struct kddm_fsm_callbacks {
 	/*
 	 * Called when the outcome of a request is known locally. `errors` is as in struct kddm_request_outcome.
 	 * Status -ENOTCONN means that the request was refused because its incarnation is not up.
@@ -53,11 +53,11 @@ struct kddm_fsm {
 	uint64_t applied_ops;
 	struct kddm_change *changes; /* changes made by the request being applied */
 	size_t n_changes, changes_size;
-	const struct kddm_fsm_events *events;
+	const struct kddm_fsm_callbacks *events;
 	void *events_arg;
 };
 
-void kddm_fsm_init(struct kddm_fsm *f, struct kddm *kddm, const struct kddm_fsm_events *events, void *arg);
+void kddm_fsm_init(struct kddm_fsm *f, struct kddm *kddm, const struct kddm_fsm_callbacks *events, void *arg);
 void kddm_fsm_destroy(struct kddm_fsm *f);
 int kddm_fsm_register_set(struct kddm_fsm *f, const struct kddm_set_descriptor *type, struct kddm_set **out);
 

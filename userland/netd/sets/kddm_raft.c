@@ -218,7 +218,7 @@ static int configure_and_start(struct kddm_raft *kr, const struct kddm_raft_conf
 	rv = bootstrap || c->recover ? bootstrap_single_voter(kr, c) : 0;
 	if (!rv)
 		rv = raft_start(&kr->raft);
-	return rv ? rv : kddm_raft_check_became_leader(kr);
+	return rv ? rv : kddm_raft_update_leader_state(kr);
 }
 
 /* Record a start failure. Corrupt files mark the log as damaged, because retrying cannot fix them. */

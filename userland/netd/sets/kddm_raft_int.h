@@ -53,6 +53,6 @@ void kddm_raft_install_io_hooks(struct kddm_raft *kr);
 /* kddm_raft_members.c: call a few times per second. */
 void kddm_raft_fail_stuck_config_change(struct kddm_raft *kr);
 /* Call after anything that may have made this node the leader. Returns 0 or a libraft error code. */
-int kddm_raft_check_became_leader(struct kddm_raft *kr);
+int kddm_raft_update_leader_state(struct kddm_raft *kr);
 
 #endif

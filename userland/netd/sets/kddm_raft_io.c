@@ -58,7 +58,7 @@ static int begin_term(struct kddm_raft *kr)
 	return 0;
 }
 
-int kddm_raft_check_became_leader(struct kddm_raft *kr)
+int kddm_raft_update_leader_state(struct kddm_raft *kr)
 {
 	bool leads = raft_state(&kr->raft) == RAFT_LEADER;
 	int rv = leads && !kr->leads && is_sole_voter(kr) ? begin_term(kr) : 0;
@@ -283,7 +283,7 @@ static void on_recv(struct raft_io *io, struct raft_message *m)
 	else
 		kr->recv(io, m);
 	kr->told = false;
-	kddm_raft_check_became_leader(kr);
+	kddm_raft_update_leader_state(kr);
 }
 
 void kddm_raft_set_election_ms(struct kddm_raft *kr, unsigned int ms)
@@ -304,7 +304,7 @@ void kddm_raft_tick(struct kddm_raft *kr)
 	kddm_log_snapshots_tick(&kr->log);
 	kr->tick(&kr->log.io);
 	kddm_raft_fail_stuck_config_change(kr);
-	kddm_raft_check_became_leader(kr);
+	kddm_raft_update_leader_state(kr);
 }
 
 static void on_tick(struct raft_io *io)

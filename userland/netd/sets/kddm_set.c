@@ -251,7 +251,7 @@ struct kddm_object *kddm_set_insert(struct kddm_set *set, struct kddm_object *ob
 	return old;
 }
 
-const struct kddm_object *kddm_find(struct kddm_set *set, const void *key, size_t key_len)
+const struct kddm_object *kddm_find_object(struct kddm_set *set, const void *key, size_t key_len)
 {
 	struct kddm_entry *e = find(set, key, key_len);
 
@@ -261,7 +261,7 @@ const struct kddm_object *kddm_find(struct kddm_set *set, const void *key, size_
 ssize_t kddm_copy_value(struct kddm_set *set, const void *key, size_t key_len, void *value, size_t size,
 			uint64_t *version)
 {
-	const struct kddm_object *obj = kddm_find(set, key, key_len);
+	const struct kddm_object *obj = kddm_find_object(set, key, key_len);
 
 	if (!obj)
 		return -ENOENT;

@@ -6,7 +6,7 @@
  *
  *	static int fill(void *arg, struct kddm_batch *b)
  *	{
- *		const struct kddm_object *obj = kddm_find(lamps, ...);
+ *		const struct kddm_object *obj = kddm_find_object(lamps, ...);
  *
  *		if (!obj || is_lit(obj))
  *			return KDDM_NO_CHANGE;

@@ -26,7 +26,7 @@ const struct kddm_set_descriptor kept_type = {
 
 json_t *service_state_table_get(const struct replicated_tables *sets, const char *key)
 {
-	const struct kddm_object *obj = kddm_find(sets->kept, key, strlen(key));
+	const struct kddm_object *obj = kddm_find_object(sets->kept, key, strlen(key));
 
 	return (obj ? json_loads(obj->value, 0, NULL) : NULL) ?: json_object();
 }
@@ -34,30 +34,30 @@ json_t *service_state_table_get(const struct replicated_tables *sets, const char
 static int put(struct kddm_batch *b, const struct replicated_tables *sets, const char *key, const void *value,
 	       size_t len)
 {
-	const struct kddm_object *obj = kddm_find(sets->kept, key, strlen(key));
+	const struct kddm_object *obj = kddm_find_object(sets->kept, key, strlen(key));
 
 	return kddm_put(b, sets->kept, key, strlen(key), value, len, obj ? obj->version : KDDM_ABSENT);
 }
 
-int service_state_table_put(struct kddm_batch *b, const struct replicated_tables *sets, const char *key,
-			    json_t *value)
+int service_state_batch_add_put(struct kddm_batch *b, const struct replicated_tables *sets, const char *key,
+				json_t *value)
 {
 	_free_ char *text = json_dumps(value, JSON_COMPACT);
 
 	return text ? put(b, sets, key, text, strlen(text) + 1) : -ENOMEM;
 }
 
-int service_state_table_set_field(struct kddm_batch *b, const struct replicated_tables *sets, const char *key,
-				  const char *field, json_t *value)
+int service_state_batch_add_set_field(struct kddm_batch *b, const struct replicated_tables *sets,
+				      const char *key, const char *field, json_t *value)
 {
 	json_auto_t *all = service_state_table_get(sets, key);
 
 	json_object_set_new(all, field, value);
-	return service_state_table_put(b, sets, key, all);
+	return service_state_batch_add_put(b, sets, key, all);
 }
 
-int service_state_put_prev_definition(struct kddm_batch *b, const struct replicated_tables *sets,
-				      const struct kddm_object *service)
+int service_state_batch_add_prev_definition(struct kddm_batch *b, const struct replicated_tables *sets,
+					    const struct kddm_object *service)
 {
 	char key[KDDM_KEY_MAX];
 
@@ -71,7 +71,7 @@ const struct kddm_object *service_state_get_prev_definition(const struct replica
 	char key[KDDM_KEY_MAX];
 
 	snprintf(key, sizeof(key), "%s" PREVIOUS, service);
-	return kddm_find(sets->kept, key, strlen(key));
+	return kddm_find_object(sets->kept, key, strlen(key));
 }
 
 void service_state_key_to_service_name(const struct kddm_object *obj, char name[APP_NAME_MAX])

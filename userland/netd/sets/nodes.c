@@ -32,7 +32,7 @@ _Static_assert(sizeof(struct node_info) == 200, "the size of node_info is part o
 
 const struct node_info *nodes_find_by_number(struct kddm_set *nodes, uint32_t number)
 {
-	const struct kddm_object *obj = kddm_find(nodes, &number, sizeof(number));
+	const struct kddm_object *obj = kddm_find_object(nodes, &number, sizeof(number));
 
 	return obj && obj->value_len >= sizeof(struct node_info) ? obj->value : NULL;
 }

@@ -85,10 +85,10 @@ static bool block_valid(const void *key, size_t key_len, const void *value, size
 
 static bool flow_valid(const void *key, size_t key_len, const void *value, size_t value_len)
 {
-	const struct pinned_tcp_flow_key *k = key;
-	const struct pinned_tcp_flow_record *v = value;
+	const struct tcp_flow_exception_key *k = key;
+	const struct tcp_flow_exception_record *v = value;
 
-	return key_len == sizeof(*k) && value_len >= offsetof(struct pinned_tcp_flow_record, until_ms) &&
+	return key_len == sizeof(*k) && value_len >= offsetof(struct tcp_flow_exception_record, until_ms) &&
 	       k->vip < 16 && (k->family == 4 || k->family == 6) && !k->pad &&
 	       (v->node || value_len >= sizeof(*v)) && memchr(v->app, 0, sizeof(v->app));
 }
@@ -98,7 +98,7 @@ static bool find_migration(struct kddm *k, const char *app, size_t len, struct m
 {
 	const struct kddm_object *obj;
 
-	obj = len ? kddm_find(kddm_find_set_by_id(k, OBJECT_MOVES), app, len) : NULL;
+	obj = len ? kddm_find_object(kddm_find_set_by_id(k, OBJECT_MOVES), app, len) : NULL;
 	if (!obj)
 		return false;
 	tables_copy_value_zero_padded(obj, out, sizeof(*out));
@@ -256,7 +256,7 @@ static const struct kddm_set_descriptor blocks_type = {
 static const struct kddm_set_descriptor flows_type = {
 	.id = OBJECT_FLOWS,
 	.name = "flows",
-	.key_len = sizeof(struct pinned_tcp_flow_key),
+	.key_len = sizeof(struct tcp_flow_exception_key),
 	.valid = flow_valid,
 };
 
@@ -269,7 +269,7 @@ void tables_key_to_app_name(const struct kddm_object *obj, char name[APP_NAME_MA
 static bool read_named(struct kddm_set *set, const char *name, void *out, size_t size,
 		       const struct kddm_object **obj)
 {
-	const struct kddm_object *o = name[0] ? kddm_find(set, name, strlen(name)) : NULL;
+	const struct kddm_object *o = name[0] ? kddm_find_object(set, name, strlen(name)) : NULL;
 
 	if (o && out)
 		tables_copy_value_zero_padded(o, out, size);

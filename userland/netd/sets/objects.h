@@ -179,7 +179,7 @@ struct ephemeral_port_block_lease {
  * the port migrated with another program that used the same source port. The owner is the node with the
  * socket.
  */
-struct pinned_tcp_flow_key {
+struct tcp_flow_exception_key {
 	uint8_t vip;	       /* vip_value.index */
 	uint8_t family;	       /* 4 or 6 */
 	uint16_t lport, rport; /* VIP port and peer port, in host byte order */
@@ -187,7 +187,7 @@ struct pinned_tcp_flow_key {
 	uint8_t raddr[16]; /* peer address; IPv4 uses the first four bytes */
 };
 
-struct pinned_tcp_flow_record {
+struct tcp_flow_exception_record {
 	uint16_t node; /* the object's owner; 0: reserved for a checkpoint, no node answers */
 	uint8_t held;  /* a program holds the socket */
 	uint8_t pad[5];

@@ -66,7 +66,7 @@ uint8_t port_ring_bucket_backup_slot(const struct port_ring *r, int share)
 	return best;
 }
 
-bool port_ring_mark_backup_used(struct port_ring *r, int place, uint32_t others)
+bool port_ring_mark_backup_may_have_conns(struct port_ring *r, int place, uint32_t others)
 {
 	bool news = false;
 
@@ -353,7 +353,7 @@ int port_ring_build_datapath_table(const struct port_ring *ring, const struct po
 	for (int i = 0; i < RING_MEMBERS; i++)
 		one[i] = node_representative(view, i);
 	if (view->place >= 0)
-		port_ring_mark_backup_used(&r, view->place, view->stood_in);
+		port_ring_mark_backup_may_have_conns(&r, view->place, view->stood_in);
 	for (int i = 0; i < RING_SHARES; i++) {
 		struct dip_share *s = &out->share[i];
 

@@ -113,7 +113,7 @@ uint8_t port_ring_bucket_backup_slot(const struct port_ring *r, int share);
  * Record that the backend at `place` may have connections in the buckets where it is the backup for
  * `others` (a bitmap of slots). Returns true if the ring changed.
  */
-bool port_ring_mark_backup_used(struct port_ring *r, int place, uint32_t others);
+bool port_ring_mark_backup_may_have_conns(struct port_ring *r, int place, uint32_t others);
 
 /* A node's local state in addition to the ring. The bitmaps have one bit per slot. */
 struct port_ring_local_state {

@@ -41,7 +41,7 @@ void service_format_instance_key(const char *service, unsigned int index, char k
 
 const struct kddm_object *service_find(const struct replicated_tables *sets, const char *name)
 {
-	return *name && !strchr(name, '/') ? kddm_find(sets->services, name, strlen(name)) : NULL;
+	return *name && !strchr(name, '/') ? kddm_find_object(sets->services, name, strlen(name)) : NULL;
 }
 
 const struct kddm_object *service_find_instance(const struct replicated_tables *sets, const char *service,
@@ -50,7 +50,7 @@ const struct kddm_object *service_find_instance(const struct replicated_tables *
 	char key[INSTANCE_KEY_SIZE];
 
 	service_format_instance_key(service, index, key);
-	return kddm_find(sets->services, key, strlen(key));
+	return kddm_find_object(sets->services, key, strlen(key));
 }
 
 bool service_record_is_valid(const struct service_record *v, size_t len)
@@ -84,9 +84,9 @@ static void instance_on_death(struct kddm *k, const struct kddm_object *obj, uin
 	struct service_instance_record v;
 
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
-	app = *v.app ? kddm_find(kddm_find_set_by_id(k, OBJECT_APPS), v.app, strlen(v.app)) : NULL;
+	app = *v.app ? kddm_find_object(kddm_find_set_by_id(k, OBJECT_APPS), v.app, strlen(v.app)) : NULL;
 	if (!app)
-		service_instance_mark_node_lost(&v, dead);
+		service_instance_unassign_on_node_loss(&v, dead);
 	kddm_put_during_node_death(k, OBJECT_SERVICES, obj->key, obj->key_len, &v, sizeof(v),
 				   app ? app->owner : 0);
 }

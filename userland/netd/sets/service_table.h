@@ -105,7 +105,7 @@ bool service_find_name_by_volume(const struct replicated_tables *sets, const cha
 				 char name[APP_NAME_MAX]);
 
 /* Records that the instance was lost with `node`. */
-static inline void service_instance_mark_node_lost(struct service_instance_record *v, uint32_t node)
+static inline void service_instance_unassign_on_node_loss(struct service_instance_record *v, uint32_t node)
 {
 	if (v->state == INSTANCE_RUNNING) {
 		v->last = (struct service_instance_exit_info){.node = (uint16_t)node, .kind = END_NODE};

@@ -34,7 +34,7 @@ const struct kddm_set_descriptor volumes_type = {
 
 const struct kddm_object *volume_find(const struct replicated_tables *sets, const char *name)
 {
-	return name && *name ? kddm_find(sets->volumes, name, strlen(name)) : NULL;
+	return name && *name ? kddm_find_object(sets->volumes, name, strlen(name)) : NULL;
 }
 
 uint32_t volume_node_of_using_app(const struct replicated_tables *sets, const struct volume_table_record *v)
@@ -58,8 +58,8 @@ const struct kddm_object *volume_find_by_app(const struct replicated_tables *set
 	return obj;
 }
 
-int volume_put_record(struct kddm_batch *b, const struct replicated_tables *sets,
-		      const struct kddm_object *obj, const struct volume_table_record *v)
+int volume_batch_add_put_or_remove(struct kddm_batch *b, const struct replicated_tables *sets,
+				   const struct kddm_object *obj, const struct volume_table_record *v)
 {
 	if (v->phase == VOLUME_DELETING && !v->former[0])
 		return kddm_remove(b, sets->volumes, obj->key, obj->key_len, obj->version);

@@ -174,7 +174,7 @@ static void on_list_done(uv_work_t *work, int status)
 		rest_keep(l->list, l->file);
 	else if (l->file >= 0)
 		close(l->file);
-	peer_call_answer(l->call, status == 0 ? l->answer : answer_error(NULL, "netd is shutting down"));
+	peer_call_send_reply(l->call, status == 0 ? l->answer : answer_error(NULL, "netd is shutting down"));
 	free(l);
 }
 
@@ -190,7 +190,7 @@ static void peer_held(void *arg, uint32_t from, json_t *request, struct peer_cal
 	if (!l) {
 		if (file >= 0)
 			close(file);
-		peer_call_answer(
+		peer_call_send_reply(
 			call,
 			answer_error("try again",
 				     "too many concurrent requests for the list of relayed connections"));

@@ -220,7 +220,7 @@ static void question_unref(struct question *q)
 	if (--q->pending)
 		return;
 	if (q->call)
-		peer_call_answer(q->call, open_servers(q));
+		peer_call_send_reply(q->call, open_servers(q));
 	else
 		q->done(q->arg, show_all(q));
 	json_decref(q->entries);
@@ -284,7 +284,7 @@ static void peer_open(void *arg, uint32_t from, json_t *request, struct peer_cal
 
 	snprintf(q.app, sizeof(q.app), "%s", field_text(request, "app"));
 	if (!*q.app || !q.netd->datapath || !begin(&q, 0))
-		peer_call_answer(call, json_object());
+		peer_call_send_reply(call, json_object());
 }
 
 static void on_listed(void *ctl, json_t *list)

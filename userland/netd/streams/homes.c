@@ -37,7 +37,7 @@ struct place {
 static bool claimed_from_home(struct netd *n, const char *home, const struct port_claim_key *k,
 			      struct place *out)
 {
-	const struct kddm_object *port = kddm_find(n->sets.ports, k, sizeof(*k));
+	const struct kddm_object *port = kddm_find_object(n->sets.ports, k, sizeof(*k));
 	struct port_claim_record v;
 	struct app_record app;
 
@@ -87,7 +87,7 @@ static bool has_foreign_listener(struct netd *n, const char *home, uint32_t node
 {
 	const struct port_claim_key k = {
 		.proto = proto, .port = port, .vip = PORT_VIP_LOCAL, .node = (uint16_t)node};
-	const struct kddm_object *obj = kddm_find(n->sets.ports, &k, sizeof(k));
+	const struct kddm_object *obj = kddm_find_object(n->sets.ports, &k, sizeof(k));
 	struct port_claim_record v;
 	struct app_record app;
 

@@ -49,8 +49,8 @@ static void poll_streams(void *arg)
 		deferred_call_schedule(w->netd->loop, POLL_MS, poll_streams, w);
 		return;
 	}
-	peer_call_answer(w->call,
-			 ready ? json_pack("{sb}", "pending", w->reply.features & STREAMS_RECREATES_PENDING)
+	peer_call_send_reply(
+		w->call, ready ? json_pack("{sb}", "pending", w->reply.features & STREAMS_RECREATES_PENDING)
 			       : answer_error("see `journalctl -u netd`", "ssi-streams does not answer"));
 	close_fd(&w->fd);
 	free(w);
@@ -62,7 +62,7 @@ static void peer_ready(void *arg, uint32_t from, json_t *request, struct peer_ca
 	struct wait *w = n->member ? malloc(sizeof(*w)) : NULL;
 
 	if (!w) {
-		peer_call_answer(call, answer_error(NULL, "cannot start ssi-streams"));
+		peer_call_send_reply(call, answer_error(NULL, "cannot start ssi-streams"));
 		return;
 	}
 	*w = (struct wait){.netd = n, .call = call, .until_ms = uv_now(n->loop) + READY_MS / 2, .fd = -1};
@@ -70,7 +70,7 @@ static void peer_ready(void *arg, uint32_t from, json_t *request, struct peer_ca
 	deferred_call_schedule(n->loop, 0, poll_streams, w);
 }
 
-int relay_start_request_handler_register(struct netd *n)
+int relay_register_daemon_start_handler(struct netd *n)
 {
 	return peer_register_call_handler(n->peers, READY_REQUEST, peer_ready, n);
 }

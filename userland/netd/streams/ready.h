@@ -12,6 +12,6 @@ struct netd;
 #define READY_REQUEST "stream-ready"
 #define READY_MS      30000
 
-int relay_start_request_handler_register(struct netd *n);
+int relay_register_daemon_start_handler(struct netd *n);
 
 #endif

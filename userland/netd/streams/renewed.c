@@ -57,12 +57,12 @@ static uint32_t revocation_hash(struct netd *n)
 
 static uint32_t sent_hash; /* last hash sent to the running ssi-streams */
 
-void renewed_resend(void)
+void relay_revocation_mark_unsent(void)
 {
 	sent_hash = 0;
 }
 
-void renewed_send_if_changed(struct netd *n)
+void relay_revocation_send_if_changed(struct netd *n)
 {
 	uint32_t mark;
 
@@ -75,10 +75,10 @@ void renewed_send_if_changed(struct netd *n)
 
 static void send_revocations(void *arg)
 {
-	renewed_send_if_changed(arg);
+	relay_revocation_send_if_changed(arg);
 }
 
-void renewed_start(struct netd *n)
+void relay_revocation_start_periodic_check(struct netd *n)
 {
 	static struct beat look = {.every_ms = CHECK_MS, .due = send_revocations};
 

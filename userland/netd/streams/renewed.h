@@ -9,10 +9,10 @@
 
 struct netd;
 
-void renewed_start(struct netd *n);
+void relay_revocation_start_periodic_check(struct netd *n);
 /* Call after starting a new ssi-streams, so that the current state is sent again. */
-void renewed_resend(void);
+void relay_revocation_mark_unsent(void);
 /* Call before ssi-streams gets a connection. It takes the first state that it hears for that of its connections. */
-void renewed_send_if_changed(struct netd *n);
+void relay_revocation_send_if_changed(struct netd *n);
 
 #endif

@@ -153,7 +153,7 @@ static void peer_localhost(void *arg, uint32_t from, json_t *request, struct pee
 
 	if (home && n->member)
 		add_names(n, home, field_string(request, "target"), answer);
-	peer_call_answer(call, answer);
+	peer_call_send_reply(call, answer);
 }
 
 bool localhost_reply_has_relay_enabled(json_t *answer)

@@ -83,7 +83,7 @@ void streams_wake(struct netd *n)
 	if (err < 0)
 		log_err("cannot start ssi-streams: %s", strerror(-err));
 	else
-		renewed_resend();
+		relay_revocation_mark_unsent();
 }
 
 void streams_leave(void)
@@ -191,7 +191,7 @@ static void on_stream_opened(void *arg, int status, int fd)
 	_close_ int stream = fd;
 
 	if (status == 0) {
-		renewed_send_if_changed(o->netd);
+		relay_revocation_send_if_changed(o->netd);
 		ctl_attach_fd_to_reply(o->request, stream);
 	}
 	answer(o->request, status == 0 ? "stream" : "later",
@@ -328,7 +328,7 @@ static void peer_connections(void *arg, uint32_t from, json_t *hello, int fd)
 	const char *app = field_string(hello, "app");
 	bool calls = field_true(hello, "calls");
 
-	renewed_send_if_changed(n);
+	relay_revocation_send_if_changed(n);
 	if (app && strlen(app) < APP_NAME_MAX && is_known(n, from) && (calls || !is_elsewhere(n, app)) &&
 	    streams_tell(calls ? STREAMS_CALLS : STREAMS_CARRIER, app, member_node_name(n->member, from),
 			 stream) < 0)
@@ -389,7 +389,7 @@ static void peer_home(void *arg, uint32_t from, json_t *request, struct peer_cal
 {
 	const char *home = field_string(request, "home");
 
-	peer_call_answer(call, json_pack("{sb}", "there", home && is_home(home)));
+	peer_call_send_reply(call, json_pack("{sb}", "there", home && is_home(home)));
 }
 
 /* ---- locate an application whose supervisor was killed while it was frozen ---- */
@@ -450,7 +450,7 @@ static void peer_loopback(void *arg, uint32_t from, json_t *hello, int fd)
 	struct netd *n = arg;
 	_close_ int stream = fd;
 
-	renewed_send_if_changed(n);
+	relay_revocation_send_if_changed(n);
 	if (is_known(n, from) && streams_tell_node(member_node_name(n->member, from), stream) < 0)
 		wake_for_others(n);
 }
@@ -474,8 +474,8 @@ int streams_start(struct netd *n)
 			     ctl_place, n);
 	err = err ?: kddm_add_observer(n->sets.apps, &app_linker, n);
 	err = err ?: peer_register_stream_handler(n->peers, "connections", peer_connections, n);
-	err = err ?: homes_start(n) ?: localhost_query_handler_register(n) ?: relay_start_request_handler_register(n);
+	err = err ?: homes_start(n) ?: localhost_query_handler_register(n) ?: relay_register_daemon_start_handler(n);
 	err = err ?: adopted_start(n);
-	renewed_start(n);
+	relay_revocation_start_periodic_check(n);
 	return err ?: peer_register_stream_handler(n->peers, "loopback", peer_loopback, n);
 }

@@ -29,7 +29,7 @@ static const char *option_part(struct netd *n, const char *app, size_t index)
 		json_array_get(json_object_get(json_object_get(hello, "settings"), "volume"), index));
 }
 
-const char *volumes_name_of_app(struct netd *n, const char *app)
+const char *volumes_volume_name_for_app(struct netd *n, const char *app)
 {
 	return option_part(n, app, 0);
 }
@@ -174,7 +174,8 @@ static bool is_ready(const struct waiter *w, const struct volume_table_record *v
 		       f.drbd.link == DRBD_CONNECTED && !f.drbd.unsynced_bytes;
 	case VOLUME_TO_RESTORE:
 		l->arrival = volume_read_app_migration(w->netd, v, &m) ? m.id : 0;
-		return (volume_is_split_for_migration(v, &f) || volume_is_writable_on_this_node(v, &f)) &&
+		return (volume_mirror_is_split_for_migration(v, &f) ||
+			volume_is_writable_on_this_node(v, &f)) &&
 		       allow_mount(l, v, w->app);
 	default:
 		return v->owner.node == f.self;
@@ -187,8 +188,8 @@ static const char *awaited_name(const struct waiter *w)
 	char standby[APP_NAME_MAX + 1];
 
 	snprintf(standby, sizeof(standby), "%s@", w->app);
-	return volumes_name_of_app(w->netd, w->app)
-		       ?: w->need == VOLUME_TO_START ? volumes_name_of_app(w->netd, standby)
+	return volumes_volume_name_for_app(w->netd, w->app)
+		       ?: w->need == VOLUME_TO_START ? volumes_volume_name_for_app(w->netd, standby)
 						     : NULL;
 }
 
@@ -238,7 +239,7 @@ bool volumes_await_ready(struct netd *n, const char *app, enum volume_need need,
 {
 	struct waiter w = {.next = waiters, .netd = n, .need = need, .done = done, .arg = arg};
 	const struct volume_table_record *v =
-		volume_record_of_object(volume_find(&n->sets, volumes_name_of_app(n, app)));
+		volume_record_of_object(volume_find(&n->sets, volumes_volume_name_for_app(n, app)));
 
 	snprintf(w.app, sizeof(w.app), "%s", app);
 	if (!awaited_name(&w) ||
@@ -276,22 +277,22 @@ static int take(struct kddm_batch *b, struct netd *n, const char *app, condition
 	struct volume_table_record v;
 
 	if (!obj)
-		return volumes_name_of_app(n, app) ? -ENODATA : 0;
+		return volumes_volume_name_for_app(n, app) ? -ENODATA : 0;
 	v = *volume_record_of_object(obj);
 	if (v.owner.node == member_own_node_number(n->member))
 		return 0;
 	if (!l || (l->activity == VOLUME_RUNS && l->step == VOLUME_EVICT) || !may(&v, &f))
 		return -ENODATA;
-	volume_transfer_ownership(&v, f.self, phase, (uint64_t)realtime_ms());
-	return volume_put_record(b, &n->sets, obj, &v);
+	volume_record_set_sole_current_copy(&v, f.self, phase, (uint64_t)realtime_ms());
+	return volume_batch_add_put_or_remove(b, &n->sets, obj, &v);
 }
 
 int volumes_batch_add_switchover(struct kddm_batch *b, struct netd *n, const char *app)
 {
-	return take(b, n, app, volume_is_split_for_migration, VOLUME_HANDOVER);
+	return take(b, n, app, volume_mirror_is_split_for_migration, VOLUME_HANDOVER);
 }
 
-int volumes_batch_undo_switchover(struct kddm_batch *b, struct netd *n, const char *app)
+int volumes_batch_add_switchover_undo(struct kddm_batch *b, struct netd *n, const char *app)
 {
 	int err = take(b, n, app, volume_may_undo_switchover, VOLUME_ALONE);
 
@@ -329,7 +330,7 @@ static void on_measured(void *arg, int status, json_t *ok, json_t *error)
 }
 
 /* The file system is mounted only in the application's namespace. */
-void volume_measure_usage(struct volume_local_copy *l, const struct volume_table_record *v)
+void volume_request_fs_usage_measurement(struct volume_local_copy *l, const struct volume_table_record *v)
 {
 	struct netd *n = l->netd;
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), v->app);

@@ -214,7 +214,7 @@ static json_t *edit_move(struct command *c, struct volume_table_record *v)
 	if (volume_copy_on_node(v, v->next.node))
 		return answer_error(SEE_VOLUMES, "it already has a copy on %s",
 				    member_node_name(n->member, v->next.node));
-	if (volume_check_app_rules_on_node(n, c->name, v, v->next.node) == RULES_OTHER_NODES)
+	if (volume_check_app_placement_on_node(n, c->name, v, v->next.node) == RULES_OTHER_NODES)
 		return answer_error("choose another node, or change that option first",
 				    "--nodes of its application excludes %s",
 				    member_node_name(n->member, v->next.node));
@@ -238,7 +238,7 @@ static json_t *edit_verify(struct command *c, struct volume_table_record *v)
 	if (!volume_copy_is_usable(c->netd, &v->owner) || !volume_copy_is_usable(c->netd, &v->mirror))
 		return answer_error(SEE_VOLUMES, "it does not have two usable copies to compare");
 	if (v->verification.cause != VERIFY_REQUESTED)
-		volume_begin_verification(v, VERIFY_REQUESTED);
+		volume_record_begin_verification(v, VERIFY_REQUESTED);
 	return NULL;
 }
 
@@ -255,8 +255,8 @@ static json_t *refuse_in_use(struct command *c, const struct volume_table_record
 
 static json_t *edit_del(struct command *c, struct volume_table_record *v)
 {
-	volume_retire_copy(v, &v->owner);
-	volume_retire_copy(v, &v->mirror);
+	volume_drop_copy_and_schedule_erase(v, &v->owner);
+	volume_drop_copy_and_schedule_erase(v, &v->mirror);
 	v->next = (struct volume_copy){0};
 	v->phase = VOLUME_DELETING;
 	return refuse_in_use(c, v);
@@ -312,7 +312,7 @@ static void on_probed(void *arg, int status, json_t *answer)
 		finish(c,
 		       answer_error(field_string(answer, "remedy"), "%s: %s",
 				    member_node_name(c->netd->member, c->probed[0]),
-				    answer_describe_failure(status, answer)),
+				    rpc_reply_describe_failure(status, answer)),
 		       false);
 }
 
@@ -336,7 +336,7 @@ static void write_new(struct command *c, const struct volume_table_record *v)
 {
 	static const char key[] = "volumes/created";
 	struct kddm_set *conf = kddm_find_set_by_id(c->netd->kddm, OBJECT_CONF);
-	const struct kddm_object *last = kddm_find(conf, key, strlen(key));
+	const struct kddm_object *last = kddm_find_object(conf, key, strlen(key));
 	struct kddm_batch *b = must(kddm_batch_new(c->netd->kddm, true));
 
 	kddm_put(b, conf, key, strlen(key), c->name, strlen(c->name), last ? last->version : KDDM_ABSENT);

@@ -35,14 +35,15 @@ static void on_probed(void *arg, const struct spawn_result *result)
 	if (!p->netd->apps)
 		return;
 	if (result->failure)
-		peer_call_answer(p->call, answer_error(NULL, "%s", volume_helper_error_text(result)));
+		peer_call_send_reply(p->call, answer_error(NULL, "%s", volume_helper_error_text(result)));
 	else if (room < p->bytes)
-		peer_call_answer(p->call, answer_error("free space in " VOLUME_STATE_DIR
-						       ", enlarge the block device, or use a smaller size",
-						       "there is room for only %lld of %lld MiB", room >> 20,
-						       p->bytes >> 20));
+		peer_call_send_reply(p->call,
+				     answer_error("free space in " VOLUME_STATE_DIR
+						  ", enlarge the block device, or use a smaller size",
+						  "there is room for only %lld of %lld MiB", room >> 20,
+						  p->bytes >> 20));
 	else
-		peer_call_answer(p->call, json_pack("{sI}", "room", room));
+		peer_call_send_reply(p->call, json_pack("{sI}", "room", room));
 }
 
 static void peer_probe(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -83,8 +84,8 @@ static bool find_user(struct netd *n, const char *name, const struct volume_tabl
 	return true;
 }
 
-enum rules_verdict volume_check_app_rules_on_node(struct netd *n, const char *name,
-						  const struct volume_table_record *v, uint32_t node)
+enum rules_verdict volume_check_app_placement_on_node(struct netd *n, const char *name,
+						      const struct volume_table_record *v, uint32_t node)
 {
 	char user[APP_NAME_MAX];
 	struct app_rules rules;
@@ -106,7 +107,7 @@ uint32_t volume_best_node_for_new_copy(struct netd *n, const char *name, const s
 	json_object_foreach(answers, node_name, answer)
 	{
 		const uint32_t node = member_find_node_by_name(n->member, node_name);
-		const enum rules_verdict verdict = volume_check_app_rules_on_node(n, name, v, node);
+		const enum rules_verdict verdict = volume_check_app_placement_on_node(n, name, v, node);
 		const json_int_t room = field_int(answer, "room");
 		const json_int_t worth = verdict == RULES_ALLOW ? room : verdict == RULES_NOT_APART && room;
 
@@ -139,7 +140,7 @@ static bool needs_new_mirror(struct netd *n, const char *name, const struct volu
 	if (volume_record_predates_recovery(n, v) || v->copies < 2 || v->next.node ||
 	    !volume_copy_is_usable(n, &v->owner))
 		return false;
-	if (volume_check_app_rules_on_node(n, name, v, v->mirror.node) == RULES_OTHER_NODES)
+	if (volume_check_app_placement_on_node(n, name, v, v->mirror.node) == RULES_OTHER_NODES)
 		return true;
 	if (v->phase != VOLUME_ALONE || mirror_works)
 		return false;

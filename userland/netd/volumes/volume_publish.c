@@ -82,7 +82,7 @@ static void schedule_verification(struct netd *n, struct volume_table_record *v,
 	if (interval_ms && v->phase == VOLUME_MIRRORED && !v->verification.cause && !f->other_is_0_3 &&
 	    (uint64_t)realtime_ms() >= v->verification.ended_ms + interval_ms &&
 	    !volumes_any_is_being_verified())
-		volume_begin_verification(v, VERIFY_SCHEDULED);
+		volume_record_begin_verification(v, VERIFY_SCHEDULED);
 }
 
 bool volume_publish_copy_status(struct volume_local_copy *l, const struct kddm_object *obj,

@@ -94,7 +94,7 @@ static json_t *verification_json(const struct volume_table_record *v)
 static const char *failover_obstacle(struct netd *n, const char *name, const struct volume_table_record *v)
 {
 	const enum rules_verdict verdict =
-		v->copies > 1 ? volume_check_app_rules_on_node(n, name, v, v->mirror.node) : RULES_ALLOW;
+		v->copies > 1 ? volume_check_app_placement_on_node(n, name, v, v->mirror.node) : RULES_ALLOW;
 
 	return verdict == RULES_OTHER_NODES ? "--nodes" : verdict == RULES_NOT_APART ? "--apart" : NULL;
 }

@@ -56,9 +56,9 @@ static void on_reverted(void *arg, const struct kddm_batch_result *result)
 		*revert->local->damage = '\0';
 		volume_health_monitor_stop(revert->local);
 	}
-	peer_call_answer(revert->call,
-			 err ? answer_error("try again", "%s", answer_describe_failure(err, NULL))
-			     : json_incref(done));
+	peer_call_send_reply(revert->call,
+			     err ? answer_error("try again", "%s", rpc_reply_describe_failure(err, NULL))
+				 : json_incref(done));
 }
 
 static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -80,12 +80,12 @@ static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_c
 							    : v.since_ms));
 	}
 	if (json_object_get(answer, "error") || field_true(request, "dry_run")) {
-		peer_call_answer(call, answer);
+		peer_call_send_reply(call, answer);
 		return;
 	}
-	volume_transfer_ownership(&v, self, VOLUME_ALONE, (uint64_t)realtime_ms());
+	volume_record_set_sole_current_copy(&v, self, VOLUME_ALONE, (uint64_t)realtime_ms());
 	v.generation = volume_get_cluster_generation(n);
-	volume_recreate_mirror(&v); /* DRBD would take that copy for the newer one */
+	volume_mark_mirror_for_recreation(&v); /* DRBD would take that copy for the newer one */
 	v.owner.report = (struct volume_copy_status){0};
 	v.owner.generation = 0;
 	revert = must(malloc(sizeof(*revert)));

@@ -51,8 +51,8 @@ bool volume_is_writable_on_this_node(const struct volume_table_record *v,
 	       !f->drbd.held && f->health == HEALTH_SOUND;
 }
 
-bool volume_is_split_for_migration(const struct volume_table_record *v,
-				   const struct volume_decision_inputs *f)
+bool volume_mirror_is_split_for_migration(const struct volume_table_record *v,
+					  const struct volume_decision_inputs *f)
 {
 	return v->phase == VOLUME_MIRRORED && v->mirror.node == f->self && f->drbd.primary &&
 	       is_up_to_date(f) && f->health == HEALTH_SOUND;
@@ -291,8 +291,8 @@ enum volume_step volume_decide_next_step(const struct volume_table_record *v,
 
 /* ---- changes to the record ---- */
 
-void volume_transfer_ownership(struct volume_table_record *v, uint32_t node, enum volume_phase phase,
-			       uint64_t now_ms)
+void volume_record_set_sole_current_copy(struct volume_table_record *v, uint32_t node,
+					 enum volume_phase phase, uint64_t now_ms)
 {
 	const struct volume_copy previous = v->owner;
 
@@ -320,7 +320,7 @@ bool volume_clear_pending_erase(struct volume_table_record *v, uint32_t node)
 	return kept < VOLUME_FORMER_MAX;
 }
 
-void volume_retire_copy(struct volume_table_record *v, struct volume_copy *copy)
+void volume_drop_copy_and_schedule_erase(struct volume_table_record *v, struct volume_copy *copy)
 {
 	if (copy->node) {
 		memmove(v->former + 1, v->former, sizeof(v->former) - sizeof(*v->former));
@@ -331,20 +331,20 @@ void volume_retire_copy(struct volume_table_record *v, struct volume_copy *copy)
 
 static void replace_mirror(struct volume_table_record *v, uint32_t node, uint64_t now_ms)
 {
-	volume_retire_copy(v, &v->mirror);
+	volume_drop_copy_and_schedule_erase(v, &v->mirror);
 	volume_clear_pending_erase(v, node);
 	v->mirror = node == v->next.node ? v->next : (struct volume_copy){.node = node};
 	v->next = (struct volume_copy){0};
 	v->since_ms = now_ms;
 }
 
-void volume_recreate_mirror(struct volume_table_record *v)
+void volume_mark_mirror_for_recreation(struct volume_table_record *v)
 {
 	v->mirror.bytes = 0;
 	v->mirror.report = (struct volume_copy_status){0};
 }
 
-void volume_begin_verification(struct volume_table_record *v, enum volume_verify_cause cause)
+void volume_record_begin_verification(struct volume_table_record *v, enum volume_verify_cause cause)
 {
 	if (v->verification.cause < cause)
 		v->verification.cause = cause;
@@ -356,13 +356,13 @@ static void pair(struct volume_table_record *v, uint64_t session)
 	v->phase = is_paired(v) ? v->phase : VOLUME_SYNCING;
 	v->session = session;
 	if (v->owner.reattached || v->mirror.reattached)
-		volume_begin_verification(v, VERIFY_REATTACHED);
+		volume_record_begin_verification(v, VERIFY_REATTACHED);
 	v->seeded = v->owner.reattached = v->mirror.reattached = false;
 }
 
 static void part(struct volume_table_record *v, uint64_t now_ms)
 {
-	volume_transfer_ownership(v, v->owner.node, VOLUME_SYNCING, now_ms);
+	volume_record_set_sole_current_copy(v, v->owner.node, VOLUME_SYNCING, now_ms);
 	v->session = VOLUME_SESSION_ENDS;
 }
 
@@ -385,7 +385,7 @@ bool volume_apply_step_to_record(struct volume_table_record *v, enum volume_step
 {
 	switch (step) {
 	case VOLUME_GO_ALONE:
-		volume_transfer_ownership(v, f->self, VOLUME_ALONE, now_ms);
+		volume_record_set_sole_current_copy(v, f->self, VOLUME_ALONE, now_ms);
 		return true;
 	case VOLUME_PAIR:
 		pair(v, f->offer);
@@ -397,7 +397,7 @@ bool volume_apply_step_to_record(struct volume_table_record *v, enum volume_step
 		replace_mirror(v, wanted_mirror(v, f), now_ms);
 		return true;
 	case VOLUME_RECREATE:
-		volume_recreate_mirror(v);
+		volume_mark_mirror_for_recreation(v);
 		return true;
 	case VOLUME_ANNOUNCE:
 		(v->owner.node == f->self ? &v->owner : &v->mirror)->reattached = true;

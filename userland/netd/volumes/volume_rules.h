@@ -69,8 +69,8 @@ bool volume_apply_step_to_record(struct volume_table_record *v, enum volume_step
 bool volume_is_writable_on_this_node(const struct volume_table_record *v,
 				     const struct volume_decision_inputs *f);
 /* Returns true if the target of a migration may restore the application, and then switch over. */
-bool volume_is_split_for_migration(const struct volume_table_record *v,
-				   const struct volume_decision_inputs *f);
+bool volume_mirror_is_split_for_migration(const struct volume_table_record *v,
+					  const struct volume_decision_inputs *f);
 /* Returns true if the source of a migration may reverse the switchover. */
 bool volume_may_undo_switchover(const struct volume_table_record *v, const struct volume_decision_inputs *f);
 /* Returns true if the volume has all its copies where they should be, and all are current. */
@@ -83,14 +83,14 @@ bool volume_may_disconnect_gracefully(const struct volume_table_record *v,
 bool volume_needs_barriers(const struct volume_table_record *v);
 
 /* Begins a verification from the first block. */
-void volume_begin_verification(struct volume_table_record *v, enum volume_verify_cause cause);
+void volume_record_begin_verification(struct volume_table_record *v, enum volume_verify_cause cause);
 /* Makes the mirror's node create its copy again, with the blocks that it has. */
-void volume_recreate_mirror(struct volume_table_record *v);
+void volume_mark_mirror_for_recreation(struct volume_table_record *v);
 /* Makes the copy on `node` the only current one. */
-void volume_transfer_ownership(struct volume_table_record *v, uint32_t node, enum volume_phase phase,
-			       uint64_t now_ms);
+void volume_record_set_sole_current_copy(struct volume_table_record *v, uint32_t node,
+					 enum volume_phase phase, uint64_t now_ms);
 /* Empties `copy`, whose node has to erase its files. */
-void volume_retire_copy(struct volume_table_record *v, struct volume_copy *copy);
+void volume_drop_copy_and_schedule_erase(struct volume_table_record *v, struct volume_copy *copy);
 bool volume_node_must_erase_copy(const struct volume_table_record *v, uint32_t node);
 /* Removes `node` from the nodes that have to erase a copy. Returns false if it was not among them. */
 bool volume_clear_pending_erase(struct volume_table_record *v, uint32_t node);

@@ -126,7 +126,7 @@ static int filter_plaintext(const struct volume_local_copy *l, const struct volu
 	return plaintext_filter_add(ends->other.sa.sa_family, other, (uint16_t)l->number);
 }
 
-void volume_session_restore_plaintext_filter(struct volume_local_copy *l)
+void volume_session_restore_nftables_filter(struct volume_local_copy *l)
 {
 	_close_ int fd = l->session.is_filtered
 				 ? -1
@@ -197,16 +197,16 @@ static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_ca
 	    v->owner.node != from || v->mirror.node != f.self || f.drbd.primary || f.health != HEALTH_SOUND ||
 	    v->mirror.synchronous != l->watch.evidence.synchronous ||
 	    volume_decide_next_step(v, &f) != VOLUME_WAIT) {
-		peer_call_answer(call, json_pack("{sb}", "busy", true));
+		peer_call_send_reply(call, json_pack("{sb}", "busy", true));
 		return;
 	}
 	if (OPENSSL_hexstr2buf_ex((uint8_t *)&keys, sizeof(keys), &size, field_text(request, "keys"), '\0') &&
 	    size == sizeof(keys))
 		why = install(l, v, &keys, request);
 	explicit_bzero(&keys, sizeof(keys));
-	peer_call_answer(call, why ? answer_error(NULL, "%s", why)
-				   : json_pack("{sb ss}", "sha256", true, "bulk",
-					       *field_text(request, "bulk") ? bulk_address(n) : ""));
+	peer_call_send_reply(call, why ? answer_error(NULL, "%s", why)
+				       : json_pack("{sb ss}", "sha256", true, "bulk",
+						   *field_text(request, "bulk") ? bulk_address(n) : ""));
 }
 
 /* ---- the owner's side ---- */
@@ -261,7 +261,8 @@ void volume_session_offer_keys_to_mirror(struct volume_local_copy *l, const stru
 	peer_call(l->netd->peers, v->mirror.node, OFFER_OP, request, OFFER_MS, on_answer, offer);
 }
 
-void volume_session_count_failure(struct volume_local_copy *l, const struct volume_decision_inputs *f)
+void volume_session_count_handshake_failure(struct volume_local_copy *l,
+					    const struct volume_decision_inputs *f)
 {
 	if (l->session.begun_ms && f->drbd.link == DRBD_STANDALONE)
 		l->session.refusals++;

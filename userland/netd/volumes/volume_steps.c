@@ -78,7 +78,7 @@ void volume_submit_record_change(struct netd *n, const struct kddm_object *obj,
 {
 	struct kddm_batch *b = must(kddm_batch_new(n->kddm, true));
 
-	volume_put_record(b, &n->sets, obj, v);
+	volume_batch_add_put_or_remove(b, &n->sets, obj, v);
 	kddm_batch_submit(b, done, arg);
 }
 
@@ -188,7 +188,7 @@ static void withdraw_growth(struct volume_local_copy *l)
 	v = *volume_record_of_object(obj);
 	v.bytes = v.owner.bytes;
 	if (v.mirror.bytes > v.bytes) /* it was created during the growth */
-		volume_recreate_mirror(&v);
+		volume_mark_mirror_for_recreation(&v);
 	clear_failure(l);
 	volume_submit_change_and_mark_busy(l, obj, &v);
 }
@@ -307,7 +307,7 @@ static void prepare_run(struct volume_local_copy *l, const struct volume_table_r
 	if (l->step == VOLUME_COMPARE)
 		l->compared = v->verification;
 	if (l->step == VOLUME_ISOLATE)
-		volume_session_count_failure(l, f);
+		volume_session_count_handshake_failure(l, f);
 	else
 		l->session.offer = 0;
 	if (l->step == VOLUME_CONNECT)

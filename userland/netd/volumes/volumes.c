@@ -207,7 +207,7 @@ static void act(struct volume_local_copy *l, const struct kddm_object *obj,
 	if (!volume_copy_on_node(v, f->self) || f->migration || volume_publish_copy_status(l, obj, f))
 		return;
 	if (v->owner.node == f->self && !f->target) {
-		volume_measure_usage(l, v);
+		volume_request_fs_usage_measurement(l, v);
 		volume_replace_unusable_mirror(l, v);
 	}
 }
@@ -229,7 +229,7 @@ static void examine(struct volume_local_copy *l, const struct drbd_state *drbd)
 	if (is_attached && (drbd->flush_failed || l->watch.evidence.flush_failed))
 		volume_mark_disk_failed(l, "the disk has failed to flush its cache; see `dmesg`");
 	if (is_attached)
-		volume_session_restore_plaintext_filter(l);
+		volume_session_restore_nftables_filter(l);
 	volume_health_monitor_update(l, v, is_attached && !l->report.failed);
 	f = facts_of(l, v, drbd);
 	if (v && volume_copy_on_node(v, f.self))

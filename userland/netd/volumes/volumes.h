@@ -19,7 +19,7 @@ void volumes_stop(void);
 /* ---- starts and migrations ---- */
 
 /* Return the name of the application's volume and its mount point, or NULL. */
-const char *volumes_name_of_app(struct netd *n, const char *app);
+const char *volumes_volume_name_for_app(struct netd *n, const char *app);
 const char *volumes_mount_point_of_app(struct netd *n, const char *app);
 
 enum volume_need {
@@ -39,7 +39,7 @@ void volumes_allow_mirror_split(struct netd *n, const char *app, uint64_t id);
 
 /* These add the volume to the switchover of a migration, and to its reversal. They return 0 or -errno. */
 int volumes_batch_add_switchover(struct kddm_batch *b, struct netd *n, const char *app);
-int volumes_batch_undo_switchover(struct kddm_batch *b, struct netd *n, const char *app);
+int volumes_batch_add_switchover_undo(struct kddm_batch *b, struct netd *n, const char *app);
 
 /* ---- placement ---- */
 

@@ -143,9 +143,10 @@ int volume_register_key_offer_handler(struct netd *n);
 /* Carries out VOLUME_PAIR. */
 void volume_session_offer_keys_to_mirror(struct volume_local_copy *l, const struct volume_table_record *v);
 /* Counts a session that ends before its handshake. */
-void volume_session_count_failure(struct volume_local_copy *l, const struct volume_decision_inputs *f);
+void volume_session_count_handshake_failure(struct volume_local_copy *l,
+					    const struct volume_decision_inputs *f);
 /* Filters the plaintext of a session that an earlier netd has begun. */
-void volume_session_restore_plaintext_filter(struct volume_local_copy *l);
+void volume_session_restore_nftables_filter(struct volume_local_copy *l);
 uint64_t volume_random_id(void);
 
 /* ---- volume_apps.c ---- */
@@ -155,7 +156,7 @@ void volume_complete_ready_waiters(struct netd *n);
 /* Kills the application that has mounted the copy, unless a migration has made sure that it never runs. */
 void volume_kill_app_using_it(struct volume_local_copy *l, const struct volume_decision_inputs *f,
 			      const char *why);
-void volume_measure_usage(struct volume_local_copy *l, const struct volume_table_record *v);
+void volume_request_fs_usage_measurement(struct volume_local_copy *l, const struct volume_table_record *v);
 
 /* ---- volume_place.c ---- */
 
@@ -164,8 +165,8 @@ int volume_space_probe_handler_register(struct netd *n);
 uint32_t volume_best_node_for_new_copy(struct netd *n, const char *name, const struct volume_table_record *v,
 				       json_t *answers);
 /* Says whether the application or service that uses the volume could start on `node`. */
-enum rules_verdict volume_check_app_rules_on_node(struct netd *n, const char *name,
-						  const struct volume_table_record *v, uint32_t node);
+enum rules_verdict volume_check_app_placement_on_node(struct netd *n, const char *name,
+						      const struct volume_table_record *v, uint32_t node);
 /* Lets the owner replace a mirror that has been unusable for too long, or on which its user may not start. */
 void volume_replace_unusable_mirror(struct volume_local_copy *l, const struct volume_table_record *v);
 /* Lets the leader stop waiting for nodes that have left the cluster to erase their copies. */

@@ -185,7 +185,8 @@ static int mount_in_child(int report)
 	_close_ int init = pidfd_open(run.ns.init, 0);
 
 	if (setns(init, CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWCGROUP) == 0 &&
-	    rootfs_prepare_mounts(error) == 0 && rootfs_mount(error) == 0 && set_up_sandbox(error) == 0 &&
+	    rootfs_mount_data_independent_parts(error) == 0 &&
+	    rootfs_mount_volume_and_assemble_root(error) == 0 && set_up_sandbox(error) == 0 &&
 	    (!waiting || rootfs_mount_proc(waiting, false, error) == 0))
 		return 0;
 	write(report, error, strlen(error));

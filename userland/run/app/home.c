@@ -65,7 +65,7 @@ static int update_names(const char *blob, const int *fds, int n)
 	sandbox_select(blob + 1);
 	err = n > 2 ? home_sockets_update_proxies(run.opts.name, fds[2],
 						  data_dirs_resolve_symlinks(run.opts.data))
-		    : home_sockets_repair_proxies(run.opts.name, *blob == EARLY);
+		    : home_sockets_recreate_missing_proxies(run.opts.name, *blob == EARLY);
 	if (err < 0)
 		log_err("%s: cannot make the UNIX sockets of home node %s reachable: %s", run.opts.name,
 			run.home, strerror(-err));

@@ -62,7 +62,7 @@ static int init_set_up(void)
 /* The worker is itself in the program's PID namespace, because it could not adopt orphans otherwise. */
 static pid_t fork_beside(pid_t high)
 {
-	pid_t pid = spaces_enter(self->first, "pid", CLONE_NEWPID) ?: ckpt_fork_with_pid(high);
+	pid_t pid = spaces_enter(self->first, "pid", CLONE_NEWPID) ?: ckpt_fork_with_pid_or_next_free(high);
 
 	if (pid != 0) {
 		spaces_enter(1, "pid", CLONE_NEWPID);
@@ -80,7 +80,8 @@ static pid_t fork_for(int flags)
 	pid_t pid;
 
 	if (flags & APP_NS_APART)
-		return (flags & APP_NS_BESIDE ? fork_beside : ckpt_fork_with_pid)((pid_t)high_pid_base() + 1);
+		return (flags & APP_NS_BESIDE ? fork_beside
+					      : ckpt_fork_with_pid_or_next_free)((pid_t)high_pid_base() + 1);
 	pid = self->nested ? (pid_t)syscall(SYS_clone3, &nested, sizeof(nested)) : fork();
 	return pid < 0 ? -errno : pid;
 }
@@ -129,7 +130,7 @@ static pid_t init_run_below(const struct init_request *r, const int *fds, int n,
 
 	if (pipe2(p, O_CLOEXEC) < 0)
 		return -errno;
-	above = ckpt_fork_with_pid(APP_NS_FIRST);
+	above = ckpt_fork_with_pid_or_next_free(APP_NS_FIRST);
 	if (above == 0) {
 		setsid();
 		pid = init_run(r, fds, n, own);

@@ -184,14 +184,14 @@ static json_t *inspect(json_t *args)
 	keep_lasting(json_object_get(reply, "refusals"), true, split_conns, checkpoint);
 	omit_proxied(json_object_get(reply, "files"), split_conns);
 	if (!checkpoint)
-		lock_handover_omit_from_target_check(migrate_exclusive_dirs(),
-						     json_object_get(reply, "files"));
-	json_object_set_new(reply, "placement", ckpt_tasks_read_target_requirements(pids));
+		lock_handover_omit_locks_from_target_check(migrate_exclusive_dirs(),
+							   json_object_get(reply, "files"));
+	json_object_set_new(reply, "placement", ckpt_tasks_read_cpu_numa_peercred_needs(pids));
 	json_object_update_new(reply, json_pack("{so sb si ss si so*}", "cpu", migrate_cpu(), "tracks",
 						migrate_tracks(), "conns", conns, "conns_why", why, "notices",
 						(int)notice_count(), "parted", split_conns));
 	json_object_set_new(reply, "fastpath",
-			    json_boolean(fastpath_has_enough_connections(pids, &sockets) ||
+			    json_boolean(fastpath_meets_connection_threshold(pids, &sockets) ||
 					 field_true(reply, "workers_pay")));
 	json_object_set_new(reply, "fast_sockets", json_pack("[ii]", sockets.ipv4, sockets.ipv6));
 	if (!checkpoint)

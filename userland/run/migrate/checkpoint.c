@@ -33,7 +33,7 @@ static bool is_in_data(const char *path)
 			return false;
 		*slash = '\0';
 	}
-	return files_is_in_data_dirs(data_dirs_resolve_symlinks(run.opts.data), real);
+	return files_path_is_in_data_dirs(data_dirs_resolve_symlinks(run.opts.data), real);
 }
 
 void migrate_place(struct supervisor_request rq, json_t *args, int fd)

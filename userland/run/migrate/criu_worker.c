@@ -248,7 +248,7 @@ int migrate_dump_inside(const char *blob, const int *fds, int n)
 	j.reached = dump_reached;
 	setsid();
 	worker_protect();
-	report_result(&j, lock_handover_flush_cached_data(migrate_exclusive_dirs(), j.error)
+	report_result(&j, lock_handover_flush_data_to_file_server(migrate_exclusive_dirs(), j.error)
 				  ?: ckpt_dump_app(&j));
 	return 0;
 }

@@ -88,7 +88,7 @@ static pid_t *application_pids(void)
 }
 
 struct sending {
-	struct data_dir_stream_sender *sender;
+	struct data_stream_sender *sender;
 	bool verify, follows, complete;
 	uint64_t reported; /* data_stats.sent in the last reply */
 	struct data_transfer_stats before_freeze;

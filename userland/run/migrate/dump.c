@@ -299,7 +299,7 @@ static void freeze(void)
 	migrate_rt_priority(true);
 	migrate_memory_hurry();
 	if (migration.terms.awaits)
-		ckpt_set_app_realtime_priority(pids, true);
+		ckpt_set_frozen_app_rt_priority_boost(pids, true);
 	migrate_parent_begin_dump(pids);
 	if (worker_tell(&migration.holder, "go") == 0) {
 		freeze_seized();

@@ -198,8 +198,8 @@ void migrate_held(json_t *message)
 		worker_tell(&migration.mover, "others");
 		reply = json_pack("{sI si sI si so*}", "frozen_at_ms", (json_int_t)migration.frozen_at_ms,
 				  "fast_sockets", ckpt_dump_count_fastpath_sockets(), "bytes",
-				  (json_int_t)ckpt_image_dir_count_bytes(migration.dir), "sockets", n,
-				  "notes", ckpt_load_freeze_check_notes(migration.dir));
+				  (json_int_t)ckpt_image_dir_count_bytes_to_send(migration.dir), "sockets", n,
+				  "notes", ckpt_load_notes_of_checks_in_freeze(migration.dir));
 		migrate_memory_count(message, pids, reply);
 		migrate_answer_ok(reply);
 		ckpt_dump_suppress_fin_and_rst(&o, pids); /* the `send` request waits for this */

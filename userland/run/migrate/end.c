@@ -78,8 +78,8 @@ static void destroy_local_copy(const char *went, bool repeated)
 {
 	_free_ pid_t *frozen = run.state == RUN_DUMPED ? migrate_pids() : NULL;
 
-	ckpt_set_app_realtime_priority(frozen,
-				       false); /* closing thousands of sockets must not monopolise a CPU */
+	ckpt_set_frozen_app_rt_priority_boost(
+		frozen, false); /* closing thousands of sockets must not monopolise a CPU */
 	migrate_set_phase(MIGRATE_NONE);
 	migrate_rt_priority(false);
 	migrate_data_stop();
@@ -87,7 +87,7 @@ static void destroy_local_copy(const char *went, bool repeated)
 	app_ns_destroy(&run.ns);
 	worker_stop(&migration.holder);
 	migrate_memory_stop();
-	socket_state_drain_source_queues();
+	socket_state_discard_migrated_queue_data();
 	if (!repeated) /* ssi-streams would replace the connections to the application's node */
 		streams_went(run.opts.name, went);
 	home_unregister();
@@ -96,7 +96,7 @@ static void destroy_local_copy(const char *went, bool repeated)
 		const struct ckpt_supervisor_context o = migrate_outside();
 
 		ckpt_dump_report_lost_state(&o);
-		unix_listeners_unlink_paths(migration.dir);
+		unix_listeners_unlink_unrelayed_paths(migration.dir);
 		ckpt_remove_source_runtime_files(migration.dir);
 	}
 	migrate_throttle_end();

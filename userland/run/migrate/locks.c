@@ -23,7 +23,7 @@ int migrate_locks_select(const pid_t *pids, char error[CKPT_ERROR_MAX])
 
 	if (err || !migrate_exclusive_dirs() || migration.terms.checkpoint)
 		return err;
-	return lock_handover_select_locks(migrate_exclusive_dirs(), pids, migration.dir, error);
+	return lock_handover_select_and_save_locks(migrate_exclusive_dirs(), pids, migration.dir, error);
 }
 
 void migrate_locks_release(void (*then)(void))

@@ -96,9 +96,9 @@ static int track(struct jsonline *to, json_t *order, int stream)
 		note_workers(json_object_get(command, "workers"));
 		err = field_equals(command, "do", "round")
 			      ? run_round(error)
-			      : memory_tracker_run_final_rounds(jsonline_take_fd(to),
-								field_string(order, "dir"),
-								field_true(order, "verify"), error);
+			      : memory_tracker_run_rounds_and_serve_dump(jsonline_take_fd(to),
+									 field_string(order, "dir"),
+									 field_true(order, "verify"), error);
 		json_decref(command);
 	}
 	return err ? migrate_report(to, err, 0, error) : 0;
@@ -188,13 +188,13 @@ void migrate_memory_offer(const pid_t *pids, bool with_workers, json_t *reply)
 							  data_dirs_resolve_symlinks(run.opts.data));
 	_free_ pid_t *others = worker_verdicts_list_criu_pids(&verdicts, PIDS_OF_HOST, pids);
 	const bool has_workers = worker_verdicts_count_workers(&verdicts) >= WORKERS_FAMILY_MIN;
-	const struct memory_freeze_estimate survey = memory_freeze_estimate_compute(
+	const struct memory_freeze_bytes_estimate survey = memory_freeze_bytes_estimate_compute(
 		pids, has_workers ? others : pids, ipc_init(), migrate_tracks());
 	_free_ pid_t *migrated = migrate_pids_without_init(pids);
 
 	json_object_set_new(reply, "workers", workers_offer(&verdicts, migrated));
 	json_object_set_new(reply, "workers_pay", json_boolean(has_workers && survey.pays));
-	memory_freeze_estimate_add_notes(&survey, json_object_get(reply, "notes"));
+	memory_freeze_bytes_estimate_add_notes(&survey, json_object_get(reply, "notes"));
 	if ((json_int_t)survey.total > field_int(reply, "memory"))
 		json_object_set_new(reply, "memory", json_integer((json_int_t)survey.total));
 	if (survey.pays)

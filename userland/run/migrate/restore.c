@@ -196,7 +196,7 @@ static void restore_scheduling(void)
 {
 	_free_ pid_t *pids = migrate_pids();
 
-	ckpt_restore_sched_after_resume(pids, migration.dir);
+	ckpt_restore_sched_attrs_after_resume(pids, migration.dir);
 }
 
 static void on_resumed(void)
@@ -242,7 +242,7 @@ static void begin_restore(void)
 	 * Block loopback traffic only now, because on its first run CRIU probes the kernel with a
 	 * connection to itself.
 	 */
-	err = err ?: loopback_conns_attach_on_target(run.opts.name, migration.dir, error) ?: lo_block_set(lo_block_fd(), LO_BLOCK_IN);
+	err = err ?: loopback_conns_queue_packets_on_target(run.opts.name, migration.dir, error) ?: lo_block_set(lo_block_fd(), LO_BLOCK_IN);
 	err = err
 		      ?: worker_send(&migration.holder,
 				     json_pack("{ss si ss*}", "do", "go", "rounds", (int)migration.rounds,

@@ -84,7 +84,7 @@ static void on_round_written(void)
 	}
 	migration.rounds++;
 	migrate_await_next();
-	migrate_answer_ok(json_pack("{sI}", "bytes", (json_int_t)ckpt_image_dir_count_bytes(path)));
+	migrate_answer_ok(json_pack("{sI}", "bytes", (json_int_t)ckpt_image_dir_count_bytes_to_send(path)));
 }
 
 static void retry_round(const char *text)

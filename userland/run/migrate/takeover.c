@@ -46,7 +46,7 @@ void migrate_silence_copy(void)
 		return;
 	freeze_namespace();
 	pids = app_ns_list_pids(&run.ns);
-	ckpt_tcp_repair_enable(pids);
+	ckpt_tcp_repair_enable_on_all_conns(pids);
 }
 
 static bool criu_has_exited(void)

@@ -34,7 +34,7 @@ void migrate_note_stopped(const pid_t *pids)
 	free(stopped);
 	stopped = calloc(room, sizeof(*stopped));
 	for (const pid_t *p = pids; stopped && p && *p; p++)
-		if (ckpt_process_state(*p) == 'T')
+		if (ckpt_thread_state_letter(*p) == 'T')
 			stopped[n++] = *p;
 }
 
@@ -140,7 +140,7 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 	if (worker_tell(&migration.holder, "undo") == 0 && held)
 		return;
 	worker_stop(&migration.holder);
-	ckpt_tcp_repair_disable(pids);
+	ckpt_tcp_repair_disable_on_all_conns(pids);
 	migrate_thawed();
 	migrate_answer_ok(NULL);
 }
@@ -153,7 +153,7 @@ void migrate_thaw_after_kill(void)
 	_free_ pid_t *pids = migrate_pids();
 
 	if (!migration.terms.conns_apart)
-		ckpt_tcp_repair_disable(pids);
+		ckpt_tcp_repair_disable_on_all_conns(pids);
 	migrate_thawed();
 }
 
@@ -167,7 +167,7 @@ void migrate_thawed(void)
 		return;
 	if (migration.dir[0])
 		ckpt_thread_restore_cpu_affinity(pids, migration.dir);
-	ckpt_restore_sched_after_resume(pids, migration.dir);
+	ckpt_restore_sched_attrs_after_resume(pids, migration.dir);
 	ckpt_close_held_unaccepted_conns(true);
 	streams_ask(STREAMS_STAYS, run.opts.name, 0, NULL, 0, NULL);
 	local_tcp_begin();

@@ -53,7 +53,7 @@ static int send_worker(struct jsonline *to, json_t *order, int fd)
 
 	progress_to = to;
 	return migrate_report(to, ckpt_send_images(fd, dir, NULL, progress, (void *)"send", error),
-			      ckpt_image_dir_count_bytes(dir), error);
+			      ckpt_image_dir_count_bytes_to_send(dir), error);
 }
 
 static int recv_worker(struct jsonline *to, json_t *order, int fd)
@@ -161,7 +161,7 @@ static int early_send_worker(struct jsonline *to, json_t *order, int fd)
 	ckpt_prefault_own_stack_and_heap();
 	err = ckpt_send_images(fd, dir, &(struct ckpt_image_send_gate){await_next_stage, to->fd}, progress,
 			       (void *)"send", error);
-	return migrate_report(to, err, ckpt_image_dir_count_bytes(dir), error);
+	return migrate_report(to, err, ckpt_image_dir_count_bytes_to_send(dir), error);
 }
 
 /* A result that arrives before the `send` request is saved as its reply. */
@@ -292,8 +292,8 @@ static int recv_place(json_t *args, char *path, size_t size, bool more)
 	if (err == 0 && more && mkdir(path, 0700) < 0)
 		err = -errno;
 	if (err == 0 && precopy_round_has_memory_images(migration.dir, migration.rounds))
-		err = precopy_round_link_parent_dir(migration.dir, more ? migration.rounds + 1 : 0,
-						    migration.rounds);
+		err = precopy_round_create_parent_symlink(migration.dir, more ? migration.rounds + 1 : 0,
+							  migration.rounds);
 	return err;
 }
 

@@ -42,8 +42,8 @@ static bool may_hold_data(const char *path)
 	static char *const others[] = {"/run",	   "/tmp",	"/var/tmp", "/var/cache", "/var/log", "/etc",
 				       "/usr/bin", "/usr/sbin", "/usr/lib", "/usr/share", NULL};
 
-	return path[1] && !files_is_provided_on_every_node(path) && !files_is_under_var_log(path) &&
-	       !files_is_in_data_dirs(others, path);
+	return path[1] && !files_path_is_provided_on_every_node(path) && !files_path_is_under_var_log(path) &&
+	       !files_path_is_in_data_dirs(others, path);
 }
 
 /* The link of an fd has the permissions with which the file was opened. */

@@ -46,7 +46,7 @@ static int classify_mount(const struct procfs_mount *m, const struct statx *own)
 {
 	struct statx node;
 
-	if (files_is_in_data_dirs(netssi_dirs, m->path) ||
+	if (files_path_is_in_data_dirs(netssi_dirs, m->path) ||
 	    (sandbox_path_is_within(m->path, PROBE_CREDENTIALS) && strcmp(m->path, PROBE_CREDENTIALS)))
 		return 0;
 	if (strstr(m->root, "/systemd/inaccessible/"))

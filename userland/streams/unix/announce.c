@@ -160,12 +160,12 @@ static void make_parents(json_t *list, const char *path, const struct unix_liste
 	struct unix_listener_spec dir;
 	char key[OWN_SOCKETS_KEY];
 
-	for (const char *end = runtime_file_path_below_tmp_dir(path); end && (end = strchr(end, '/'));
+	for (const char *end = runtime_file_strip_tmp_dir_prefix(path); end && (end = strchr(end, '/'));
 	     end++) {
 		snprintf(key, sizeof(key), "%.*s", (int)(end - path), path);
 		if (app_unix_sockets_parse_list_entry(key, json_object_get(list, key), &dir) &&
 		    !dir.name.type && (is_directly_in_run(key) || may_create(sock, key)))
-			runtime_files_make_dir(key, dir.mode, dir.uid, dir.gid);
+			runtime_files_create_dir_if_missing(key, dir.mode, dir.uid, dir.gid);
 	}
 }
 

@@ -52,14 +52,14 @@ const char *data_dir_find_conflicting_service(struct netd *n, const char *name, 
 /* Returns {DIR: identity} for the directories whose current copy is on this node, as a new reference. */
 json_t *data_dirs_local_identities_to_json(struct netd *n, const char *app, json_t *desc);
 /* Appends the blockers that keep the directories from being copied to `node`. */
-void data_dirs_check_migration_target(struct netd *n, const char *app, json_t *desc, const char *node,
-				      json_t *refusals);
+void data_dirs_append_migration_blockers(struct netd *n, const char *app, json_t *desc, const char *node,
+					 json_t *refusals);
 /* Announces a copy on `node`. After -EAGAIN, try again every DATA_AGAIN_MS. */
 int data_dirs_add_migration_copy_to_batch(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc,
 					  const char *node);
 int data_dirs_add_restore_copy_to_batch(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc);
 /* Returns true if copies of the directories are announced on this node and are not yet the current ones. */
-bool data_dirs_have_incoming_copy(struct netd *n, const char *app);
+bool data_dirs_have_incoming_local_copy(struct netd *n, const char *app);
 /* Makes those copies the current ones. `restored` means that they come from a checkpoint. */
 int data_dirs_add_switchover_to_batch(struct kddm_batch *b, struct netd *n, const char *app, bool restored);
 /* The same in a log entry of its own. `status` is 0 or -errno. */
@@ -69,7 +69,7 @@ void data_dirs_commit_switchover(struct netd *n, const char *app, bool restored,
 int data_dirs_add_switchover_undo_to_batch(struct kddm_batch *b, struct netd *n, const char *app,
 					   json_t *desc);
 /* Returns the node that the table names for the directories, or NULL. */
-const char *data_dirs_find_current_node(struct netd *n, const char *app, json_t *desc);
+const char *data_dirs_find_node_with_current_copy(struct netd *n, const char *app, json_t *desc);
 /* Returns true if the current copy is on this node. Its supervisor must then not replace it with a link. */
 bool data_dirs_are_local(struct netd *n, const char *app, json_t *desc);
 

@@ -36,7 +36,7 @@ struct claim {
 
 static struct claim *claims;
 
-const char *data_dir_path_at_index(json_t *desc, size_t i)
+const char *data_dir_get_path_from_app_description(json_t *desc, size_t i)
 {
 	const char *dir = json_string_value(json_array_get(json_object_get(desc, "data"), i));
 
@@ -100,7 +100,8 @@ static const struct kddm_object *current_at(struct netd *n, const char *node, co
 	kddm_for_each(n->sets.data, obj)
 	{
 		if (!strcmp(data_record_of_object(obj)->path, dir) &&
-		    data_entry_has_current_copy(data_record_entry_for_node(data_record_of_object(obj), node)))
+		    data_entry_node_has_current_copy(
+			    data_record_entry_for_node(data_record_of_object(obj), node)))
 			return obj;
 	}
 	return NULL;
@@ -323,7 +324,7 @@ static int make_room(struct claim *c, struct kddm_batch *b, const struct kddm_ob
 	else
 		return refuse(c, dir, "choose another directory; " FORGET, owner,
 			      "overlaps %s, a data directory of application %s", v.path, owner);
-	return data_table_put(b, &c->netd->sets, obj, &v);
+	return data_table_batch_add_put(b, &c->netd->sets, obj, &v);
 }
 
 /* ---- existing records ---- */
@@ -423,7 +424,7 @@ static int claim_dir(struct claim *c, struct kddm_batch *b, const char *dir, uin
 				  data_dir_find_service_with_later_use(c->netd, &v, c->app));
 	if (here && current->state == DATA_CURRENT) /* the user may have replaced the directory */
 		data_record_find_or_add_node_entry(&v, c->node)->state = DATA_ARRIVED;
-	return data_table_put(b, &c->netd->sets, obj, &v) ?: !fresh;
+	return data_table_batch_add_put(b, &c->netd->sets, obj, &v) ?: !fresh;
 }
 
 /* An application that starts without directories leaves its earlier ones to other applications. */
@@ -440,7 +441,7 @@ static int idle_fill(struct claim *c, struct kddm_batch *b)
 			continue;
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		v.idle = true;
-		err = data_table_put(b, &c->netd->sets, obj, &v);
+		err = data_table_batch_add_put(b, &c->netd->sets, obj, &v);
 		if (err < 0)
 			break;
 	}
@@ -458,7 +459,7 @@ static int claim_fill(void *arg, struct kddm_batch *b)
 
 	if (!c->netd->apps)
 		return KDDM_NO_CHANGE;
-	if (!data_dir_path_at_index(c->desc, 0))
+	if (!data_dir_get_path_from_app_description(c->desc, 0))
 		return idle_fill(c, b);
 	used_ms = data_dirs_next_use_timestamp(c->netd, c->app);
 	*c->node = '\0';
@@ -534,7 +535,7 @@ static void on_written(void *arg, int status, uint64_t index)
 
 	if (status < 0 && !c->error)
 		c->error = answer_error("see `netctl status`", "cannot record the data directories: %s",
-					answer_describe_failure(status, NULL));
+					rpc_reply_describe_failure(status, NULL));
 	if (c->netd->apps && !c->error && c->done && !strcmp(c->node, self(c)))
 		await_tasks(c);
 	else
@@ -570,7 +571,9 @@ void data_dirs_claim_for_app(struct netd *n, const char *app, json_t *desc, data
 	struct app_record v = {0};
 	struct claim *c;
 
-	if (!desc || !(data_dir_path_at_index(desc, 0) || data_table_find_last_used_by_app(&n->sets, app)) ||
+	if (!desc ||
+	    !(data_dir_get_path_from_app_description(desc, 0) ||
+	      data_table_find_last_used_by_app(&n->sets, app)) ||
 	    !data_dirs_table_is_enabled(n)) {
 		if (done)
 			done(arg, NULL, NULL);
@@ -590,7 +593,7 @@ void data_dirs_claim_for_app(struct netd *n, const char *app, json_t *desc, data
 		data_dirs_survey_all_nodes(n, json_object_get(desc, "data"), false, on_surveyed, c);
 }
 
-bool data_dirs_ensure_recorded(struct netd *n, const char *app, json_t *desc)
+bool data_dirs_check_or_start_recording(struct netd *n, const char *app, json_t *desc)
 {
 	const struct claim *c = claims;
 

@@ -81,7 +81,7 @@ static bool has_old_copy(const struct command *c, const struct data_dir_record *
 {
 	json_t *look = data_dirs_survey_get_result(c->seen, e->node, v->path);
 
-	return e->old == OLD_KEPT && !data_entry_has_current_copy(e) &&
+	return e->old == OLD_KEPT && !data_entry_node_has_current_copy(e) &&
 	       (!look || is_unmoved(e, look) || json_object_get(look, "moved"));
 }
 
@@ -221,7 +221,7 @@ static int revert_record(struct command *c, struct kddm_batch *b, const struct k
 					    (json_int_t)v.generation));
 	json_array_append_new(c->result, o);
 	data_record_revert_to_old_copy(&v, node, realtime_ms());
-	return data_table_put(b, &c->netd->sets, obj, &v);
+	return data_table_batch_add_put(b, &c->netd->sets, obj, &v);
 }
 
 /* The directories of the application's last start return together, so that they match. */
@@ -253,7 +253,7 @@ static int prune_record(struct command *c, struct kddm_batch *b, const struct kd
 
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	for (struct data_dir_node_entry *e = v.entries; e < v.entries + DATA_NODES; e++) {
-		if (e->old != OLD_KEPT || data_entry_has_current_copy(e) ||
+		if (e->old != OLD_KEPT || data_entry_node_has_current_copy(e) ||
 		    (c->node && strcmp(e->node, c->node) != 0))
 			continue;
 		json_array_append_new(c->result, old_row(c, &v, e));
@@ -264,7 +264,7 @@ static int prune_record(struct command *c, struct kddm_batch *b, const struct kd
 	if (current && seen_identity(c, &v) &&
 	    !data_entry_dir_identity_differs(current, seen_identity(c, &v)) &&
 	    !tables_read_migration_record(&c->netd->sets, v.names[0], NULL, NULL))
-		return data_table_put(b, &c->netd->sets, obj, &v);
+		return data_table_batch_add_put(b, &c->netd->sets, obj, &v);
 	ctl_fail(c->request, CTL_FAILED,
 		 "try again later, or return to an old copy with `netctl data revert`",
 		 "%s: the old copies of %s are kept, because the current copy is unreachable, missing, "
@@ -307,10 +307,10 @@ static int accept_record(struct command *c, struct kddm_batch *b, const struct k
 	}
 	if (!data_entry_dir_identity_differs(current, identity))
 		return 0;
-	data_record_adopt_foreign_dir(&v, identity, realtime_ms());
+	data_record_adopt_unknown_dir_as_current(&v, identity, realtime_ms());
 	json_array_append_new(c->result, row(&v, current->node, "", "current", v.generation, v.since_ms,
 					     data_dirs_survey_get_result(c->seen, current->node, v.path)));
-	return data_table_put(b, &c->netd->sets, obj, &v);
+	return data_table_batch_add_put(b, &c->netd->sets, obj, &v);
 }
 
 static int plan_accept(struct command *c, struct kddm_batch *b)
@@ -361,7 +361,7 @@ static int forget_record(struct command *c, struct kddm_batch *b, const struct k
 	}
 	if (!*v.names[0])
 		memset(v.entries, 0, sizeof(v.entries));
-	return data_table_put(b, &c->netd->sets, obj, &v);
+	return data_table_batch_add_put(b, &c->netd->sets, obj, &v);
 }
 
 static int plan_forget(struct command *c, struct kddm_batch *b)

@@ -26,8 +26,9 @@ static inline bool data_dirs_table_is_enabled(struct netd *n)
 }
 
 /* Returns directory number `i` of the description, or NULL after the last. An image's layer is omitted. */
-const char *data_dir_path_at_index(json_t *desc, size_t i);
-#define data_for_each_dir(desc, i, dir) for (size_t i = 0; ((dir) = data_dir_path_at_index(desc, i)); i++)
+const char *data_dir_get_path_from_app_description(json_t *desc, size_t i);
+#define data_for_each_dir(desc, i, dir) \
+	for (size_t i = 0; ((dir) = data_dir_get_path_from_app_description(desc, i)); i++)
 
 /* data_claim.c */
 /* Returns true if an application other than `app` runs or is starting with the directory. */
@@ -38,7 +39,7 @@ const char *data_dir_find_service_with_later_use(struct netd *n, const struct da
 /* Returns a value for `used_ms` that is above those of all records of `app`, whatever the clocks say. */
 uint64_t data_dirs_next_use_timestamp(struct netd *n, const char *app);
 /* Returns true if the table knows all directories. Otherwise begins to record them. */
-bool data_dirs_ensure_recorded(struct netd *n, const char *app, json_t *desc);
+bool data_dirs_check_or_start_recording(struct netd *n, const char *app, json_t *desc);
 
 /* data_settle.c */
 /* Returns the error of the last attempt at this node's task for `dir`, or 0. */

@@ -13,16 +13,17 @@ static const char *self(struct netd *n)
 	return member_own_node_name(n->member);
 }
 
-const char *data_dirs_find_current_node(struct netd *n, const char *app, json_t *desc)
+const char *data_dirs_find_node_with_current_copy(struct netd *n, const char *app, json_t *desc)
 {
-	return data_dir_path_at_index(desc, 0)
-		       ? data_table_node_with_current_copy(&n->sets, app, data_dir_path_at_index(desc, 0))
+	return data_dir_get_path_from_app_description(desc, 0)
+		       ? data_table_node_with_current_copy(&n->sets, app,
+							   data_dir_get_path_from_app_description(desc, 0))
 		       : NULL;
 }
 
 bool data_dirs_are_local(struct netd *n, const char *app, json_t *desc)
 {
-	return !strcmp(data_dirs_find_current_node(n, app, desc) ?: "", self(n));
+	return !strcmp(data_dirs_find_node_with_current_copy(n, app, desc) ?: "", self(n));
 }
 
 /* ---- blockers ---- */
@@ -38,7 +39,7 @@ json_t *data_dirs_local_identities_to_json(struct netd *n, const char *app, json
 		const struct data_dir_node_entry *e =
 			obj ? data_record_entry_for_node(data_record_of_object(obj), self(n)) : NULL;
 
-		if (e && data_entry_has_current_copy(e))
+		if (e && data_entry_node_has_current_copy(e))
 			json_object_set_new(all, dir, json_integer((json_int_t)e->identity));
 	}
 	return all;
@@ -86,8 +87,8 @@ static void check_record(struct netd *n, const struct data_dir_record *v, const 
 				    owner, node));
 }
 
-void data_dirs_check_migration_target(struct netd *n, const char *app, json_t *desc, const char *node,
-				      json_t *refusals)
+void data_dirs_append_migration_blockers(struct netd *n, const char *app, json_t *desc, const char *node,
+					 json_t *refusals)
 {
 	const struct kddm_object *obj;
 	const char *dir;
@@ -117,7 +118,7 @@ static bool is_ready(struct netd *n, const char *app, json_t *desc, const char *
 	bool ready;
 
 	if (!*field_text(desc, "data_node"))
-		data_dirs_check_migration_target(n, app, desc, node, refusals);
+		data_dirs_append_migration_blockers(n, app, desc, node, refusals);
 	ready = !json_array_size(refusals);
 	json_decref(refusals);
 	kddm_for_each(n->sets.data, obj)
@@ -147,7 +148,7 @@ static int expect(struct kddm_batch *b, struct netd *n, const char *app, const c
 	    (!follows && data_entry_pending_task(data_record_entry_for_node(&v, self(n)))))
 		return -EAGAIN;
 	e = data_record_find_or_add_node_entry(&v, node);
-	if (!e || (follows && !data_entry_has_current_copy(e)))
+	if (!e || (follows && !data_entry_node_has_current_copy(e)))
 		return -EAGAIN;
 	if (follows)
 		e->state =
@@ -155,7 +156,7 @@ static int expect(struct kddm_batch *b, struct netd *n, const char *app, const c
 	else
 		e->incoming = INCOMING_PENDING;
 	data_record_set_owner_app(&v, app, used_ms, data_dir_find_service_with_later_use(n, &v, app));
-	return data_table_put(b, &n->sets, obj, &v);
+	return data_table_batch_add_put(b, &n->sets, obj, &v);
 }
 
 static int expect_all(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc, const char *node)
@@ -176,7 +177,7 @@ int data_dirs_add_migration_copy_to_batch(struct kddm_batch *b, struct netd *n, 
 {
 	if (!data_dirs_table_is_enabled(n))
 		return 0;
-	return data_dirs_ensure_recorded(n, app, desc) ? expect_all(b, n, app, desc, node) : -EAGAIN;
+	return data_dirs_check_or_start_recording(n, app, desc) ? expect_all(b, n, app, desc, node) : -EAGAIN;
 }
 
 int data_dirs_add_restore_copy_to_batch(struct kddm_batch *b, struct netd *n, const char *app, json_t *desc)
@@ -186,7 +187,7 @@ int data_dirs_add_restore_copy_to_batch(struct kddm_batch *b, struct netd *n, co
 
 /* ---- the switchover ---- */
 
-bool data_dirs_have_incoming_copy(struct netd *n, const char *app)
+bool data_dirs_have_incoming_local_copy(struct netd *n, const char *app)
 {
 	const struct kddm_object *obj;
 
@@ -210,7 +211,7 @@ int data_dirs_add_switchover_to_batch(struct kddm_batch *b, struct netd *n, cons
 			continue;
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		data_record_switch_over_to_node(&v, self(n), restored, realtime_ms());
-		err = data_table_put(b, &n->sets, obj, &v);
+		err = data_table_batch_add_put(b, &n->sets, obj, &v);
 	}
 	return err;
 }
@@ -233,7 +234,7 @@ static int arrival_fill(void *arg, struct kddm_batch *b)
 	if (!n->apps || !tables_read_app_record(&n->sets, a->app, &v, NULL) ||
 	    v.node != member_own_node_number(n->member))
 		return -ESRCH;
-	return data_dirs_have_incoming_copy(n, a->app)
+	return data_dirs_have_incoming_local_copy(n, a->app)
 		       ? data_dirs_add_switchover_to_batch(b, n, a->app, a->restored)
 		       : KDDM_NO_CHANGE;
 }
@@ -246,7 +247,7 @@ static void on_arrived(void *arg, int status, uint64_t index)
 	if (n->apps) {
 		json_t *desc = supervisor_get_status_json(
 			supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), a->app));
-		const char *node = data_dirs_find_current_node(n, a->app, desc);
+		const char *node = data_dirs_find_node_with_current_copy(n, a->app, desc);
 
 		a->done(a->arg, status ?: node && strcmp(node, self(n)) != 0 ? -ESTALE : 0);
 	}
@@ -281,7 +282,7 @@ int data_dirs_add_switchover_undo_to_batch(struct kddm_batch *b, struct netd *n,
 			continue;
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
 		data_record_undo_switchover(&v, self(n));
-		err = data_table_put(b, &n->sets, obj, &v);
+		err = data_table_batch_add_put(b, &n->sets, obj, &v);
 	}
 	return err;
 }

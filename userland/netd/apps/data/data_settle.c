@@ -64,7 +64,7 @@ static void task_free(struct task *t)
 /* Returns the record if it is unchanged since the task began. */
 static const struct kddm_object *task_record(const struct task *t)
 {
-	const struct kddm_object *obj = kddm_find(t->netd->sets.data, &t->key, sizeof(t->key));
+	const struct kddm_object *obj = kddm_find_object(t->netd->sets.data, &t->key, sizeof(t->key));
 
 	return obj && obj->version == t->version ? obj : NULL;
 }
@@ -86,7 +86,7 @@ static int done_fill(void *arg, struct kddm_batch *b)
 		return KDDM_NO_CHANGE;
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	data_record_mark_task_done(&v, t->entry.node, t->identity);
-	return data_table_put(b, &t->netd->sets, obj, &v);
+	return data_table_batch_add_put(b, &t->netd->sets, obj, &v);
 }
 
 static void on_recorded(void *arg, int status, uint64_t index)
@@ -222,13 +222,13 @@ static void adopt_running(struct netd *n, const char *app)
 	enum supervisor_state state = supervisor_get_lifecycle_state(k);
 	struct app_record v;
 
-	if (!data_dir_path_at_index(supervisor_get_status_json(k), 0) ||
+	if (!data_dir_get_path_from_app_description(supervisor_get_status_json(k), 0) ||
 	    !tables_read_app_record(&n->sets, app, &v, NULL) || v.rules.job || state == SUPERVISOR_STARTING ||
 	    state == SUPERVISOR_MOVED || state == SUPERVISOR_EXITED)
 		return;
 	if (v.node != member_own_node_number(n->member) ||
 	    app_operation_is_in_progress(n, app, UNDERWAY_MOVE | UNDERWAY_RESTART) ||
-	    !data_dirs_ensure_recorded(n, app, supervisor_get_status_json(k)))
+	    !data_dirs_check_or_start_recording(n, app, supervisor_get_status_json(k)))
 		adoption_due = true;
 }
 
@@ -256,7 +256,7 @@ static void settle(uv_timer_t *t)
 	}
 	if (adoption_due && data_dirs_table_is_enabled(n)) {
 		adoption_due = false;
-		supervisors_for_each(apps_get_supervisor_connections(n->apps), n, adopt_running);
+		supervisors_for_each_app_name(apps_get_supervisor_connections(n->apps), n, adopt_running);
 	}
 	if (adoption_due)
 		settle_in(RETRY_MS);

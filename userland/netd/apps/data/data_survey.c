@@ -111,7 +111,7 @@ static void on_looked(uv_work_t *work, int status)
 	struct survey *s = work->data;
 
 	if (s->netd->apps)
-		peer_call_answer(s->call, json_incref(s->looks));
+		peer_call_send_reply(s->call, json_incref(s->looks));
 	json_decref(s->looks);
 	json_decref(s->paths);
 	free(s);

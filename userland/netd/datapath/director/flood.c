@@ -128,7 +128,7 @@ static void burst_end(struct flood *f, struct ear *e)
 
 	e->burst = (struct burst){};
 	if (b.kind == FLOOD_ECHO) {
-		peer_call_answer(b.call, json_pack("{si}", "sent", b.sent));
+		peer_call_send_reply(b.call, json_pack("{si}", "sent", b.sent));
 	} else if (b.kind == FLOOD_COORDINATOR) {
 		f->round.sent = b.sent;
 		query_counts(f);
@@ -175,8 +175,8 @@ static struct ear *probe_for_request(struct netd *n, json_t *request, struct pee
 
 	if (f && index >= 0 && index < DATAPATH_VIPS && f->ear[index].fd >= 0 && f->dp->vips[index].exposed)
 		return &f->ear[index];
-	peer_call_answer(call, json_pack("{ss,si}", "error", "the VIP is not exposed on this node", "code",
-					 CTL_FAILED));
+	peer_call_send_reply(call, json_pack("{ss,si}", "error", "the VIP is not exposed on this node",
+					     "code", CTL_FAILED));
 	return NULL;
 }
 
@@ -187,9 +187,10 @@ static void on_echo(void *arg, uint32_t from, json_t *request, struct peer_call 
 	struct netd *n = arg;
 
 	if (e && (e->burst.kind || frames < 1 || frames > FLOOD_MOST))
-		peer_call_answer(call, json_pack("{ss,si}", "error",
-						 "a probe is already running, or the frame count is invalid",
-						 "code", CTL_FAILED));
+		peer_call_send_reply(call,
+				     json_pack("{ss,si}", "error",
+					       "a probe is already running, or the frame count is invalid",
+					       "code", CTL_FAILED));
 	else if (e)
 		burst_begin(n->datapath->flood, e,
 			    (struct burst){.kind = FLOOD_ECHO, .frames = (unsigned int)frames, .call = call});
@@ -218,9 +219,9 @@ static void on_count_request(void *arg, uint32_t from, json_t *request, struct p
 	struct netd *n = arg;
 
 	if (e)
-		peer_call_answer(call,
-				 json_pack("{si,si,si}", "kind", e->kind, "heard",
-					   flood_probe_received(e->fd), "traffic", traffic(n->datapath, e)));
+		peer_call_send_reply(call, json_pack("{si,si,si}", "kind", e->kind, "heard",
+						     flood_probe_received(e->fd), "traffic",
+						     traffic(n->datapath, e)));
 }
 
 /* ---- coordinator ---- */

@@ -78,7 +78,7 @@ uint32_t director_get_vip_bpf_flags(const struct datapath *dp, const struct vip 
 	if (!director_is_used_by_vip(dp, v))
 		return 0;
 	if (front_entry_get(dp, v).node == datapath_own_node_number(dp) ||
-	    (dp->front && front_backup_announces(dp->front->deputy, v)))
+	    (dp->front && director_backup_should_announce_vip_early(dp->front->deputy, v)))
 		return DIP_VIP_FRONT | DIP_VIP_SPEAKS;
 	return DIP_VIP_FRONT;
 }
@@ -179,10 +179,10 @@ static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v
 	if (e.node == self && seat->fit[self] == FIT_NONE)
 		return front_entry_put(f->dp, b, v, NULL);
 	if (e.node == self) {
-		e.step = front_hooks_step(f->hooks, v, &e);
+		e.step = director_takeover_hooks_run_or_poll(f->hooks, v, &e);
 		return front_entry_put(f->dp, b, v, &e);
 	}
-	if (seat->next != self && !(seat->deputy == self && front_backup_takes(f->deputy, v)))
+	if (seat->next != self && !(seat->deputy == self && director_backup_should_take_over(f->deputy, v)))
 		return 0;
 	e = (struct front_entry){.node = self, .former = e.node ?: f->acted[v->value.index].front};
 	return front_entry_put(f->dp, b, v, &e);
@@ -312,14 +312,14 @@ static void on_update(uv_timer_t *t)
 		struct vip *v = &dp->vips[i];
 		bool exposed = dp->synced && dp->bpf && v->exposed;
 
-		front_backup_watch(f->deputy, i,
-				   exposed && f->seats[i].deputy == self ? f->seats[i].holder : 0);
+		director_backup_set_monitored_director(
+			f->deputy, i, exposed && f->seats[i].deputy == self ? f->seats[i].holder : 0);
 		if (exposed)
 			apply_director(f, v);
 		else
 			f->acted[i] = (struct acted){};
 		if (!exposed || f->seats[i].holder != self)
-			front_hooks_end(f->hooks, i);
+			director_takeover_hooks_terminate(f->hooks, i);
 		if (awaits_links(dp, v) && !uv_is_active((uv_handle_t *)t))
 			uv_timer_start(t, on_update, RETRY_MS, 0);
 	}
@@ -343,7 +343,7 @@ bool director_selection_is_pending(const struct datapath *dp, const struct vip *
 	return director_is_used_by_vip(dp, v) ? !e.node || e.step == FRONT_TAKING : flood_undecided(dp, v);
 }
 
-bool director_vip_is_unreachable(const struct datapath *dp, const struct vip *v)
+bool director_fault_makes_vip_unreachable(const struct datapath *dp, const struct vip *v)
 {
 	struct front_entry e = front_entry_get(dp, v);
 
@@ -374,7 +374,7 @@ static void report_nonparticipants(const struct datapath *dp, const struct vip *
 	}
 }
 
-void director_list_problems(const struct datapath *dp, json_t *list)
+void director_append_status_problems(const struct datapath *dp, json_t *list)
 {
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = &dp->vips[i];
@@ -382,7 +382,7 @@ void director_list_problems(const struct datapath *dp, json_t *list)
 
 		if (node)
 			report_nonparticipants(dp, v, list);
-		if (!v->used || !director_vip_is_unreachable(dp, v))
+		if (!v->used || !director_fault_makes_vip_unreachable(dp, v))
 			continue;
 		if (node)
 			add_problem(list,
@@ -479,8 +479,8 @@ int director_selection_start(struct datapath *dp)
 	uv_timer_init(dp->netd->loop, &f->tell);
 	f->look.data = f->tell.data = f;
 	dp->front = f;
-	f->deputy = front_backup_new(dp);
-	f->hooks = front_hooks_new(dp);
+	f->deputy = director_backup_new(dp);
+	f->hooks = director_takeover_hooks_new(dp);
 	if (!f->deputy || !f->hooks || flood_start(dp)) {
 		director_selection_stop(dp);
 		return -ENOMEM;
@@ -504,8 +504,8 @@ void director_selection_stop(struct datapath *dp)
 	dp->front = NULL;
 	f->dp = NULL;
 	flood_stop(dp);
-	front_backup_free(f->deputy);
-	front_hooks_free(f->hooks);
+	director_backup_free(f->deputy);
+	director_takeover_hooks_free(f->hooks);
 	uv_close((uv_handle_t *)&f->look, on_closed);
 	uv_close((uv_handle_t *)&f->tell, on_closed);
 }

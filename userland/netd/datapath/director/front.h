@@ -43,8 +43,8 @@ bool director_selection_is_pending(const struct datapath *dp, const struct vip *
 /* Adds "way", "why" and "front" to the VIP's entry in the `vips` output. */
 void director_add_fields_to_vip_json(const struct datapath *dp, const struct vip *v, json_t *o);
 /* Returns true if a director problem makes the VIP unreachable for clients. */
-bool director_vip_is_unreachable(const struct datapath *dp, const struct vip *v);
+bool director_fault_makes_vip_unreachable(const struct datapath *dp, const struct vip *v);
 /* Adds the director problems of all VIPs to the problem list of `status`. */
-void director_list_problems(const struct datapath *dp, json_t *list);
+void director_append_status_problems(const struct datapath *dp, json_t *list);
 
 #endif

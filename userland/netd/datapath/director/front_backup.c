@@ -22,7 +22,7 @@ struct watch {
 };
 
 struct front_backup {
-	struct datapath *dp; /* NULL after front_backup_free() */
+	struct datapath *dp; /* NULL after director_backup_free() */
 	struct beat beat;
 	bool beats;
 	int refs; /* held by the owner and by pending polls */
@@ -66,7 +66,7 @@ static void call(struct front_backup *d, uint32_t node)
 
 static void on_call(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	peer_call_answer(call, json_object());
+	peer_call_send_reply(call, json_object());
 }
 
 static bool already_polled(const struct front_backup *d, int index)
@@ -113,7 +113,7 @@ static bool recently_replaced(const struct front_backup *d, int index)
 	       uv_now(d->dp->netd->loop) - d->watch[index].since_ms < YIELD_MS;
 }
 
-void front_backup_watch(struct front_backup *d, int index, uint32_t front)
+void director_backup_set_monitored_director(struct front_backup *d, int index, uint32_t front)
 {
 	bool any = false;
 
@@ -132,19 +132,19 @@ void front_backup_watch(struct front_backup *d, int index, uint32_t front)
 	d->beats = any;
 }
 
-bool front_backup_takes(const struct front_backup *d, const struct vip *v)
+bool director_backup_should_take_over(const struct front_backup *d, const struct vip *v)
 {
 	const struct watch *w = &d->watch[v->value.index];
 
 	return w->speaks || (w->missed > MISSED_MAX && !recently_replaced(d, v->value.index));
 }
 
-bool front_backup_announces(const struct front_backup *d, const struct vip *v)
+bool director_backup_should_announce_vip_early(const struct front_backup *d, const struct vip *v)
 {
 	return d->watch[v->value.index].speaks;
 }
 
-struct front_backup *front_backup_new(struct datapath *dp)
+struct front_backup *director_backup_new(struct datapath *dp)
 {
 	struct front_backup *d = calloc(1, sizeof(*d));
 
@@ -158,7 +158,7 @@ struct front_backup *front_backup_new(struct datapath *dp)
 	return d;
 }
 
-void front_backup_free(struct front_backup *d)
+void director_backup_free(struct front_backup *d)
 {
 	if (!d)
 		return;

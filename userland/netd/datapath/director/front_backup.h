@@ -15,20 +15,20 @@ struct front_backup;
 struct vip;
 
 /* Returns NULL if memory runs out. */
-struct front_backup *front_backup_new(struct datapath *dp);
-void front_backup_free(struct front_backup *d);
+struct front_backup *director_backup_new(struct datapath *dp);
+void director_backup_free(struct front_backup *d);
 /*
  * Makes this node the backup of director `front` (0 for none) for the VIP with this index.
  * director_schedule_selection() is called when the director stops replying.
  */
-void front_backup_watch(struct front_backup *d, int index, uint32_t front);
+void director_backup_set_monitored_director(struct front_backup *d, int index, uint32_t front);
 /* Returns true if this node should ask the cluster for the director role. */
-bool front_backup_takes(const struct front_backup *d, const struct vip *v);
+bool director_backup_should_take_over(const struct front_backup *d, const struct vip *v);
 /*
  * Returns true if this node should announce the VIP even before the cluster has agreed, which may take a
  * leader election. That is the case when the heartbeat of a load-balanced port has lost the director. The
  * heartbeat is faster and can tell when this node is the one that is cut off.
  */
-bool front_backup_announces(const struct front_backup *d, const struct vip *v);
+bool director_backup_should_announce_vip_early(const struct front_backup *d, const struct vip *v);
 
 #endif

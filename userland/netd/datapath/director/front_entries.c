@@ -54,7 +54,7 @@ bool front_entry_matters(const struct kddm_object *obj)
 /* Reads an entry. Returns NULL, with an empty `text`, if it does not exist. */
 static const struct kddm_object *get(const struct datapath *dp, struct key k, char text[TEXT_SIZE])
 {
-	const struct kddm_object *obj = kddm_find(front_entries(dp), k.text, strlen(k.text));
+	const struct kddm_object *obj = kddm_find_object(front_entries(dp), k.text, strlen(k.text));
 
 	snprintf(text, TEXT_SIZE, "%.*s", obj ? (int)obj->value_len : 0, obj ? (const char *)obj->value : "");
 	return obj;

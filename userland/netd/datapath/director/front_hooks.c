@@ -94,19 +94,20 @@ static int start_hooks(struct run *r, const struct vip *v, uint32_t former)
 				   &(struct spawn_options){args, env, .done = exited, .arg = r}, &r->process);
 }
 
-bool front_hooks_exist(void)
+bool director_takeover_hooks_exist(void)
 {
 	return !access(HOOKS_DIR, F_OK);
 }
 
-enum front_step front_hooks_step(struct front_hooks *h, const struct vip *v, const struct front_entry *e)
+enum front_step director_takeover_hooks_run_or_poll(struct front_hooks *h, const struct vip *v,
+						    const struct front_entry *e)
 {
 	struct run *r = &h->run[v->value.index];
 	int err;
 
 	if (!v->exposed)
 		return e->step;
-	if (r->state == RUN_NONE && (e->step == FRONT_HAS || !front_hooks_exist()))
+	if (r->state == RUN_NONE && (e->step == FRONT_HAS || !director_takeover_hooks_exist()))
 		r->state = RUN_GOOD;
 	if (r->state == RUN_NONE && (err = start_hooks(r, v, e->former))) {
 		log_err("cannot run the hooks in " HOOKS_DIR ": %s", uv_strerror(err));
@@ -117,7 +118,7 @@ enum front_step front_hooks_step(struct front_hooks *h, const struct vip *v, con
 	return r->state == RUN_GOOD ? FRONT_HAS : FRONT_FAILED;
 }
 
-void front_hooks_end(struct front_hooks *h, int index)
+void director_takeover_hooks_terminate(struct front_hooks *h, int index)
 {
 	struct run *r = &h->run[index];
 
@@ -126,7 +127,7 @@ void front_hooks_end(struct front_hooks *h, int index)
 	r->state = RUN_NONE;
 }
 
-struct front_hooks *front_hooks_new(struct datapath *dp)
+struct front_hooks *director_takeover_hooks_new(struct datapath *dp)
 {
 	struct front_hooks *h = calloc(1, sizeof(*h));
 
@@ -139,9 +140,9 @@ struct front_hooks *front_hooks_new(struct datapath *dp)
 	return h;
 }
 
-void front_hooks_free(struct front_hooks *h)
+void director_takeover_hooks_free(struct front_hooks *h)
 {
 	for (int i = 0; h && i < DATAPATH_VIPS; i++)
-		front_hooks_end(h, i);
+		director_takeover_hooks_terminate(h, i);
 	free(h);
 }

@@ -10,19 +10,20 @@
 
 struct front_hooks;
 
-bool front_hooks_exist(void);
+bool director_takeover_hooks_exist(void);
 /* Returns NULL if memory runs out. */
-struct front_hooks *front_hooks_new(struct datapath *dp);
-void front_hooks_free(struct front_hooks *h);
+struct front_hooks *director_takeover_hooks_new(struct datapath *dp);
+void director_takeover_hooks_free(struct front_hooks *h);
 /*
  * Call while this node is the director according to `e`. Runs the hooks unless they have already succeeded,
  * and returns their progress. director_schedule_selection() is called when that may have changed.
  */
-enum front_step front_hooks_step(struct front_hooks *h, const struct vip *v, const struct front_entry *e);
+enum front_step director_takeover_hooks_run_or_poll(struct front_hooks *h, const struct vip *v,
+						    const struct front_entry *e);
 /*
  * Call when this node is not the director of the VIP with this index. Terminates running hooks, which might
  * otherwise pull the VIP back.
  */
-void front_hooks_end(struct front_hooks *h, int index);
+void director_takeover_hooks_terminate(struct front_hooks *h, int index);
 
 #endif

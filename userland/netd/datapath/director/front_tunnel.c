@@ -80,8 +80,8 @@ void front_tunnel_apply(struct datapath *dp)
 		if (!v->exposed)
 			continue;
 		dp->tunnel_error = reach_peers(dp, v, &index) ?: dp->tunnel_error;
-		dip_vip_set_network_params(dip_bpf_get_tables(dp->bpf), v->slot, &own, index > 0 ? index : 0,
-					   mss_of(v));
+		dip_vip_set_own_addr_tunnel_and_mss(dip_bpf_get_tables(dp->bpf), v->slot, &own,
+						    index > 0 ? index : 0, mss_of(v));
 	}
 	if (!index && !datapath_is_bringing_up_vips(dp) && tunnel_remove(dp->rtnl) > 0)
 		dip_bpf_detach_link(dp->bpf, PIN);

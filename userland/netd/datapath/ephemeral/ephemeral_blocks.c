@@ -14,7 +14,7 @@ static void committed(void *arg, const struct kddm_batch_result *res)
 
 	s->submitting = false;
 	if (!s->stopped && !res->status)
-		ephemeral_schedule_usage_check(s);
+		ephemeral_schedule_reservation_update(s);
 	ephemeral_ports_unref(s);
 }
 
@@ -77,7 +77,7 @@ static void on_leases_applied(void *arg, int status)
 	s->waiting = false;
 	for (unsigned int i = 0; i < BLOCKS && !s->stopped && !status; i++) {
 		struct ephemeral_port_block_key k = {.number = i};
-		const struct kddm_object *obj = kddm_find(s->dp->netd->sets.blocks, &k, sizeof(k));
+		const struct kddm_object *obj = kddm_find_object(s->dp->netd->sets.blocks, &k, sizeof(k));
 
 		if (s->state[i] == LEASED && obj && obj->version <= s->known)
 			s->state[i] = OURS;
@@ -87,7 +87,7 @@ static void on_leases_applied(void *arg, int status)
 	ephemeral_ports_unref(s);
 }
 
-void ephemeral_wait_peers_applied_leases(struct ephemeral_ports *s)
+void ephemeral_start_wait_peers_applied_leases(struct ephemeral_ports *s)
 {
 	const struct kddm_object *obj;
 	uint64_t version = 0;
@@ -126,7 +126,7 @@ void ephemeral_return_blocks_to_cluster(struct ephemeral_ports *s, bool all)
 		if (s->state[i] == NONE ||
 		    (!all && (s->state[i] != LEAVING || ephemeral_count_used_ports_in_block(s, i))))
 			continue;
-		obj = kddm_find(s->dp->netd->sets.blocks, &k, sizeof(k));
+		obj = kddm_find_object(s->dp->netd->sets.blocks, &k, sizeof(k));
 		n += obj && !kddm_remove(b, s->dp->netd->sets.blocks, &k, sizeof(k), obj->version);
 	}
 	if (b)

@@ -33,7 +33,7 @@ void ephemeral_ports_set_cgroup_source_ip(struct datapath *dp, uint64_t cgroup, 
 	set_cgroup_source(dp, cgroup, node);
 }
 
-void ephemeral_ports_on_datapath_loaded(struct datapath *dp)
+void ephemeral_ports_write_cgroups_to_bpf(struct datapath *dp)
 {
 	for (size_t i = 0; dp->ephemeral_ports && i < dp->ephemeral_ports->n_groups; i++)
 		set_cgroup_source(dp, dp->ephemeral_ports->groups[i], true);

@@ -98,7 +98,7 @@ void ephemeral_lease_more_blocks(struct ephemeral_ports *s, unsigned int more);
  * Waits until all nodes have applied the new leases; otherwise they would refuse the replies. Leases added
  * meanwhile wait for the next call.
  */
-void ephemeral_wait_peers_applied_leases(struct ephemeral_ports *s);
+void ephemeral_start_wait_peers_applied_leases(struct ephemeral_ports *s);
 /* Returns the unused blocks in state LEAVING to the cluster, or all blocks if `all` is set. */
 void ephemeral_return_blocks_to_cluster(struct ephemeral_ports *s, bool all);
 /* A block is first closed to new connections, and returned once a later dump shows it unused. */
@@ -113,6 +113,6 @@ void ephemeral_repair_reserved_ports_sysctl(struct ephemeral_ports *s);
 
 /* ephemeral_ports.c */
 void ephemeral_ports_unref(struct ephemeral_ports *s);
-void ephemeral_schedule_usage_check(struct ephemeral_ports *s);
+void ephemeral_schedule_reservation_update(struct ephemeral_ports *s);
 
 #endif

@@ -45,7 +45,7 @@ static void foreign_ports(const struct ephemeral_ports *s, struct port_map *m)
 	 */
 	kddm_for_each(s->dp->netd->sets.flows, obj)
 	{
-		const struct pinned_tcp_flow_key *k = obj->key;
+		const struct tcp_flow_exception_key *k = obj->key;
 
 		if (s->state[k->lport / BLOCK_PORTS] == OURS && obj->owner != ephemeral_own_node_number(s))
 			port_map_add(m, k->lport);
@@ -148,7 +148,7 @@ void ephemeral_ports_unreserve_for_peer(struct datapath *dp, uint16_t first, uin
 		return;
 	for (unsigned int port = first; port <= last; port++)
 		s->given.word[port / 64] &= ~(1ull << port % 64);
-	ephemeral_schedule_usage_check(s);
+	ephemeral_schedule_reservation_update(s);
 }
 
 void ephemeral_expire_peer_reservations(struct ephemeral_ports *s)

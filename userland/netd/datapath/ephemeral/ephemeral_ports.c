@@ -26,7 +26,7 @@ void ephemeral_ports_unref(struct ephemeral_ports *s)
 	free(s);
 }
 
-void ephemeral_schedule_usage_check(struct ephemeral_ports *s)
+void ephemeral_schedule_reservation_update(struct ephemeral_ports *s)
 {
 	s->stale = true;
 	if (!s->stopped)
@@ -44,7 +44,7 @@ static void block_insert(void *arg, const struct kddm_object *obj)
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	s->old |= !(v.flags & BLOCK_GIVES);
 	s->state[k->number] = LEASED;
-	ephemeral_schedule_usage_check(s);
+	ephemeral_schedule_reservation_update(s);
 }
 
 static void block_reset(void *arg)
@@ -55,7 +55,7 @@ static void block_reset(void *arg)
 	s->self = ephemeral_own_node_number(s);
 	memset(s->state, NONE, sizeof(s->state));
 	kddm_for_each(s->dp->netd->sets.blocks, obj) block_insert(s, obj);
-	ephemeral_schedule_usage_check(s);
+	ephemeral_schedule_reservation_update(s);
 }
 
 static void read_range(struct ephemeral_ports *s)
@@ -98,7 +98,7 @@ static void on_check(void *arg)
 		ephemeral_upgrade_old_block_flags(s);
 		return;
 	}
-	ephemeral_wait_peers_applied_leases(s);
+	ephemeral_start_wait_peers_applied_leases(s);
 	if (s->stale)
 		ephemeral_ports_apply_to_kernel(dp);
 	else if (s->routed && thorough)
@@ -132,7 +132,7 @@ static void block_remove(void *arg, const struct kddm_object *old)
 	if (s->state[k->number] == NONE)
 		return;
 	s->state[k->number] = NONE;
-	ephemeral_schedule_usage_check(s);
+	ephemeral_schedule_reservation_update(s);
 }
 
 static const struct kddm_observer_ops block_linker = {
@@ -148,7 +148,7 @@ static void port_changed(void *arg, const struct kddm_object *obj)
 	const struct port_claim_key *k = obj->key;
 
 	if (k->vip != PORT_VIP_LOCAL && s->state[k->port / BLOCK_PORTS] == OURS)
-		ephemeral_schedule_usage_check(s);
+		ephemeral_schedule_reservation_update(s);
 }
 
 static void port_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
@@ -165,10 +165,10 @@ static const struct kddm_observer_ops port_linker = {
 static void flow_changed(void *arg, const struct kddm_object *obj)
 {
 	struct ephemeral_ports *s = arg;
-	const struct pinned_tcp_flow_key *k = obj->key;
+	const struct tcp_flow_exception_key *k = obj->key;
 
 	if (s->state[k->lport / BLOCK_PORTS] == OURS && obj->owner != ephemeral_own_node_number(s))
-		ephemeral_schedule_usage_check(s);
+		ephemeral_schedule_reservation_update(s);
 }
 
 static void flow_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)

@@ -32,7 +32,7 @@ static void remove_lent_ports(const struct datapath *dp, uint32_t node, struct p
 	}
 }
 
-char *ephemeral_ports_format_node_ranges(struct datapath *dp, uint32_t node, uint16_t port)
+char *ephemeral_ports_format_leased_ranges(struct datapath *dp, uint32_t node, uint16_t port)
 {
 	struct port_map m = {};
 	bool any = false;

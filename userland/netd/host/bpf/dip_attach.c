@@ -121,17 +121,17 @@ static int link_swap(const char *path, enum dip_prog prog, int target, int prog_
 	if (link == -ENOENT)
 		return 0;
 	if (link < 0)
-		return dip_bpf_record_error(link, path);
+		return dip_bpf_set_last_error(link, path);
 	if (!link_fits(link, prog, target)) {
 		bpf_link_detach(link);
 		close(link);
-		return unlink(path) ? dip_bpf_record_error(-errno, path) : 0;
+		return unlink(path) ? dip_bpf_set_last_error(-errno, path) : 0;
 	}
 	err = prog == DIP_PROG_XDP && dip_bpf_link_runs_program(link, prog_fd)
 		      ? 0
 		      : bpf_link_update(link, prog_fd, NULL);
 	close(link);
-	return err ? dip_bpf_record_error(err, path) : 1;
+	return err ? dip_bpf_set_last_error(err, path) : 1;
 }
 
 static bool is_tc(enum dip_prog prog)
@@ -153,8 +153,8 @@ static int clsact_attach_pinned(const struct dip_bpf *d, enum dip_prog prog, int
 	unlink(path);
 	err = clsact_attach(ifindex, progs[prog].type == BPF_TCX_EGRESS, CLSACT_DATAPATH, prog_fd);
 	if (err)
-		return dip_bpf_record_error(err, "tc filter");
-	return bpf_obj_pin(prog_fd, path) ? dip_bpf_record_error(-errno, path) : 0;
+		return dip_bpf_set_last_error(err, "tc filter");
+	return bpf_obj_pin(prog_fd, path) ? dip_bpf_set_last_error(-errno, path) : 0;
 }
 
 /*
@@ -192,7 +192,7 @@ int dip_bpf_attach_prog(struct dip_bpf *d, enum dip_prog prog, int target, uint3
 
 	snprintf(path, sizeof(path), "%s/" LINKS, d->dir);
 	if (mkdir(path, 0700) && errno != EEXIST)
-		return dip_bpf_record_error(-errno, path);
+		return dip_bpf_set_last_error(-errno, path);
 	err = link_path(d, name, path);
 	if (err)
 		return err;
@@ -207,13 +207,14 @@ int dip_bpf_attach_prog(struct dip_bpf *d, enum dip_prog prog, int target, uint3
 	if (link == -EINVAL && is_tc(prog))
 		return clsact_attach_pinned(d, prog, target, fd, name);
 	if (link < 0)
-		return dip_bpf_record_error(link, progs[prog].name);
-	err = bpf_obj_pin(link, path) ? dip_bpf_record_error(-errno, path) : 0;
+		return dip_bpf_set_last_error(link, progs[prog].name);
+	err = bpf_obj_pin(link, path) ? dip_bpf_set_last_error(-errno, path) : 0;
 	close(link);
 	return err;
 }
 
-enum dip_link dip_bpf_link_state(const struct dip_bpf *d, enum dip_prog prog, int target, const char *name)
+enum dip_link dip_bpf_get_pinned_link_prog_state(const struct dip_bpf *d, enum dip_prog prog, int target,
+						 const char *name)
 {
 	_close_ int link = -1;
 	char path[PATH_MAX];
@@ -275,6 +276,6 @@ int dip_bpf_detach_link(struct dip_bpf *d, const char *name)
 	int n = dip_bpf_remove_pinned_links(d->dir, name);
 
 	if (n < 0)
-		return dip_bpf_record_error(n, name);
+		return dip_bpf_set_last_error(n, name);
 	return n ? 0 : dip_fail(-ENOENT, "%s: no such link", name);
 }

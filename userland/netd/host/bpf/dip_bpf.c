@@ -38,7 +38,7 @@ int dip_fail(int err, const char *fmt, ...)
 	return err;
 }
 
-int dip_bpf_record_error(int err, const char *what)
+int dip_bpf_set_last_error(int err, const char *what)
 {
 	if (err == -EPERM || err == -EACCES)
 		return dip_fail(err, "%s: not permitted; run as root (CAP_BPF, CAP_NET_ADMIN)", what);
@@ -50,7 +50,7 @@ struct dip_table_pointers *dip_bpf_get_tables(struct dip_bpf *d)
 	return &d->mem;
 }
 
-bool dip_bpf_has_replaced_old_tables(const struct dip_bpf *d)
+bool dip_bpf_has_replaced_incompatible_tables(const struct dip_bpf *d)
 {
 	return d->foreign;
 }
@@ -108,7 +108,7 @@ static int flows_size(struct dip_bpf *d, unsigned int bits, int reused)
 	else
 		err = bpf_map__set_value_size(d->skel->maps.bss_flows, (__u32)size);
 	d->skel->rodata->dip_flow_mask = (__u32)(size / sizeof(struct dip_bucket)) - 1;
-	return err ? dip_bpf_record_error(err, "dip_flows") : 0;
+	return err ? dip_bpf_set_last_error(err, "dip_flows") : 0;
 }
 
 /* Initializes new tables for node `self`, or checks the ABI of reused ones. */
@@ -145,7 +145,7 @@ static int load_programs(struct dip_bpf *d, const struct dip_bpf_opts *opts, uin
 				"the kernel rejects the BPF programs (%s); see netctl check and netd's log",
 				strerror(-err));
 	if (err)
-		return dip_bpf_record_error(err, "cannot load the BPF programs");
+		return dip_bpf_set_last_error(err, "cannot load the BPF programs");
 	d->pending_conns = dip_bpf_probe_reqsk_support();
 	dip_bpf_load_half_open_iterator(d);
 	err = dip_bpf_mmap_tables(d, bpf_map__fd(d->skel->maps.bss_conf),
@@ -157,12 +157,12 @@ static int load_programs(struct dip_bpf *d, const struct dip_bpf_opts *opts, uin
 	err = dip_bpf_mmap_map_value(bpf_map__fd(d->skel->maps.bss_wants), sizeof(struct dip_wants), false,
 				     &wants);
 	if (err)
-		return dip_bpf_record_error(err, "mmap of dip_wants");
+		return dip_bpf_set_last_error(err, "mmap of dip_wants");
 	d->wants = wants;
 	err = dip_bpf_mmap_map_value(bpf_map__fd(d->skel->maps.bss_groups), sizeof(struct dip_groups), false,
 				     &groups);
 	if (err)
-		return dip_bpf_record_error(err, "mmap of dip_groups");
+		return dip_bpf_set_last_error(err, "mmap of dip_groups");
 	d->mem.groups = groups;
 	for (unsigned int i = 0; i < DIP_WANTS_MAX; i++) /* clear traces left by a previous netd */
 		dip_bpf_set_flow_trace_filter(d, i, NULL);
@@ -184,7 +184,7 @@ static int load(struct dip_bpf *d, const struct dip_bpf_opts *opts, uint16_t sel
 				BTF_PATH);
 	d->skel = dip__open();
 	if (!d->skel)
-		return dip_bpf_record_error(-errno, "cannot open the BPF object");
+		return dip_bpf_set_last_error(-errno, "cannot open the BPF object");
 	if (!opts->no_pin) {
 		err = dir_make(d);
 		again = err ? err : dip_bpf_reuse_pinned_maps(d);
@@ -239,7 +239,7 @@ static int open_map(struct dip_bpf *d, const char *name)
 	if (fd == -ENOENT)
 		return dip_fail(fd, "%s does not exist: this node has never served a VIP; is netd running?",
 				path);
-	return fd < 0 ? dip_bpf_record_error(fd, path) : fd;
+	return fd < 0 ? dip_bpf_set_last_error(fd, path) : fd;
 }
 
 int dip_bpf_open_tables_readonly(struct dip_bpf **out, const char *pin_dir)

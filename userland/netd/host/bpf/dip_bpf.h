@@ -69,7 +69,7 @@ struct dip_table_pointers *dip_bpf_get_tables(struct dip_bpf *d);
 int dip_bpf_prog_fd(const struct dip_bpf *d, enum dip_prog prog);
 const char *dip_bpf_prog_name(enum dip_prog prog);
 /* Returns true if new tables were created because the pinned ones belonged to another version. */
-bool dip_bpf_has_replaced_old_tables(const struct dip_bpf *d);
+bool dip_bpf_has_replaced_incompatible_tables(const struct dip_bpf *d);
 int dip_bpf_event_ringbuf_fd(const struct dip_bpf *d); /* fd of the ring buffer map */
 
 /*
@@ -86,7 +86,8 @@ void dip_bpf_link_name_from_pin_file(char *file);
  * program.
  */
 enum dip_link { DIP_LINK_NONE, DIP_LINK_OTHER, DIP_LINK_OURS };
-enum dip_link dip_bpf_link_state(const struct dip_bpf *d, enum dip_prog prog, int target, const char *name);
+enum dip_link dip_bpf_get_pinned_link_prog_state(const struct dip_bpf *d, enum dip_prog prog, int target,
+						 const char *name);
 /* Detaches all links and removes all pins. Used when the node leaves the cluster. */
 int dip_bpf_detach_and_unpin_all(const char *pin_dir);
 

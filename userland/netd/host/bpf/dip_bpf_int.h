@@ -66,7 +66,7 @@ int dip_bpf_pin_clock_prog(struct dip_bpf *d);
 bool dip_bpf_link_runs_program(int link, int prog);
 
 /* Record a message for dip_bpf_last_error() and return `err`. */
-int dip_bpf_record_error(int err, const char *what);
+int dip_bpf_set_last_error(int err, const char *what);
 __attribute__((format(printf, 2, 3))) int dip_fail(int err, const char *fmt, ...);
 
 #endif /* SSI_DIP_BPF_INT_H */

@@ -23,7 +23,7 @@ int dip_bpf_pin_clock_prog(struct dip_bpf *d)
 		return err;
 	unlink(path);
 	err = bpf_obj_pin(bpf_program__fd(d->skel->progs.dip_clock), path);
-	return err ? dip_bpf_record_error(err, path) : 0;
+	return err ? dip_bpf_set_last_error(err, path) : 0;
 }
 
 static int clock_run(int prog, uint64_t monotonic_ns, uint64_t *jiffies)
@@ -41,7 +41,7 @@ static int clock_run(int prog, uint64_t monotonic_ns, uint64_t *jiffies)
 	ns = (uint64_t)tick.tv_sec * 1000000000 + (uint64_t)tick.tv_nsec;
 	err = bpf_prog_test_run_opts(prog, &run);
 	if (err)
-		return dip_bpf_record_error(err, "dip_clock");
+		return dip_bpf_set_last_error(err, "dip_clock");
 	*jiffies = now.jiffies;
 	if (monotonic_ns > now.monotonic)
 		*jiffies += (monotonic_ns - now.monotonic) / ns;
@@ -68,7 +68,7 @@ static int lease_write(int conf, int clock, uint64_t monotonic_ns)
 		err = clock_run(clock, monotonic_ns, &jiffies);
 	err = err ? err : dip_bpf_mmap_map_value(conf, size, false, &p);
 	if (err)
-		return dip_bpf_record_error(err, "lease");
+		return dip_bpf_set_last_error(err, "lease");
 	m.conf = p;
 	if (m.conf->abi == DIP_ABI)
 		dip_set_node_lease_expiry(&m, jiffies);

@@ -34,7 +34,7 @@ int dip_bpf_read_vip_stats(const struct dip_bpf *d, unsigned int vip, struct dip
 
 	memset(out, 0, sizeof(*out));
 	err = sum_cpus(d->stats_fd, vip, (__u64 *)out, sizeof(*out) / sizeof(__u64));
-	return err ? dip_bpf_record_error(err, "dip_stats") : 0;
+	return err ? dip_bpf_set_last_error(err, "dip_stats") : 0;
 }
 
 int dip_bpf_read_total_stats(const struct dip_bpf *d, struct dip_stats *out)
@@ -44,7 +44,7 @@ int dip_bpf_read_total_stats(const struct dip_bpf *d, struct dip_stats *out)
 	memset(out, 0, sizeof(*out));
 	for (__u32 i = 0; i < DIP_STATS && !err; i++)
 		err = sum_cpus(d->stats_fd, i, (__u64 *)out, sizeof(*out) / sizeof(__u64));
-	return err ? dip_bpf_record_error(err, "dip_stats") : 0;
+	return err ? dip_bpf_set_last_error(err, "dip_stats") : 0;
 }
 
 int dip_bpf_set_port_stats_enabled(struct dip_bpf *d, unsigned int vip, bool udp, uint16_t port, bool on)

@@ -7,7 +7,7 @@ static void put16(__u16 *p, __u16 v)
 }
 
 /* New backends are written before any bucket refers to them, and old ones are cleared last. */
-void dip_group_set_backends(struct dip_table_pointers *m, unsigned int group, const struct dip_group *want)
+void dip_lb_group_set_backends(struct dip_table_pointers *m, unsigned int group, const struct dip_group *want)
 {
 	struct dip_group *g = &m->groups[group % DIP_GROUPS];
 
@@ -25,13 +25,13 @@ void dip_group_set_backends(struct dip_table_pointers *m, unsigned int group, co
 		put16(&g->node[i], want->node[i]);
 }
 
-void dip_group_set_heartbeat_deadline(struct dip_table_pointers *m, unsigned int group, uint64_t jiffies)
+void dip_lb_group_set_heartbeat_deadline(struct dip_table_pointers *m, unsigned int group, uint64_t jiffies)
 {
 	__atomic_store_n(&m->groups[group % DIP_GROUPS].doubt_at, jiffies, __ATOMIC_RELEASE);
 }
 
-void dip_port_slot_set_group(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port,
-			     unsigned int group, int place, uint16_t node, uint8_t flags)
+void dip_port_slot_set_lb_group(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port,
+				unsigned int group, int place, uint16_t node, uint8_t flags)
 {
 	struct dip_slot s = {.state = DIP_SLOT_GROUP, .owner = node, .next = (__u16)(place + 1)};
 

@@ -81,23 +81,23 @@ int dip_bpf_mmap_tables(struct dip_bpf *d, int conf, int ports, int flows, void 
 	err = err ? err : dip_bpf_get_map_value_size(ports, &ports_size);
 	err = err ? err : dip_bpf_get_map_value_size(flows, &d->flows_size);
 	if (err)
-		return dip_bpf_record_error(err, "BPF maps");
+		return dip_bpf_set_last_error(err, "BPF maps");
 	if (conf_size != sizeof(struct dip_conf) || ports_size != sizeof(struct dip_slot) * DIP_SLOTS ||
 	    d->flows_size % sizeof(struct dip_bucket) || (d->flows_size & (d->flows_size - 1)))
 		return dip_fail(-EPROTO, "%s holds tables of another netssi version; stop netd and remove it",
 				d->dir);
 	err = dip_bpf_mmap_map_value(conf, conf_size, ro, &p);
 	if (err)
-		return dip_bpf_record_error(err, "mmap of dip_conf");
+		return dip_bpf_set_last_error(err, "mmap of dip_conf");
 	d->mem.conf = p;
 	p = mapped;
 	err = p ? 0 : dip_bpf_mmap_map_value(ports, ports_size, ro, &p);
 	if (err)
-		return dip_bpf_record_error(err, "mmap of dip_ports");
+		return dip_bpf_set_last_error(err, "mmap of dip_ports");
 	d->mem.ports = p;
 	err = dip_bpf_mmap_map_value(flows, d->flows_size, ro, &p);
 	if (err)
-		return dip_bpf_record_error(err, "mmap of dip_flows");
+		return dip_bpf_set_last_error(err, "mmap of dip_flows");
 	d->mem.flows = p;
 	d->mem.flow_mask = (uint32_t)(d->flows_size / sizeof(struct dip_bucket)) - 1;
 	d->mem.grace = ro ? NULL : grace;

@@ -84,7 +84,7 @@ int dip_module_attach_device(struct dip_bpf *d, int ifindex, enum ssi_dip_role r
 	struct nlmsghdr *nlh;
 
 	if (err)
-		return dip_bpf_record_error(err, "the module dip");
+		return dip_bpf_set_last_error(err, "the module dip");
 	nlh = genl_message(g, SSI_DIP_CMD_ATTACH, 0);
 	mnl_attr_put_u32(nlh, SSI_DIP_A_IFINDEX, (uint32_t)ifindex);
 	mnl_attr_put_u8(nlh, SSI_DIP_A_ROLE, role);

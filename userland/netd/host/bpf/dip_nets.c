@@ -100,8 +100,8 @@ int dip_peer_get_mac(const struct dip_table_pointers *m, unsigned int vip, uint1
 	return 0;
 }
 
-void dip_vip_set_network_params(struct dip_table_pointers *m, unsigned int vip, const union dip_addr *own,
-				uint32_t tunnel_ifindex, uint16_t mss)
+void dip_vip_set_own_addr_tunnel_and_mss(struct dip_table_pointers *m, unsigned int vip,
+					 const union dip_addr *own, uint32_t tunnel_ifindex, uint16_t mss)
 {
 	struct dip_net *net = &m->conf->nets[vip & (DIP_VIPS_MAX - 1)];
 

@@ -20,8 +20,8 @@ int dip_peer_set_mac(struct dip_table_pointers *m, unsigned int vip, uint16_t no
 		     bool tunnel);
 int dip_peer_get_mac(const struct dip_table_pointers *m, unsigned int vip, uint16_t node, uint8_t mac[6]);
 
-void dip_vip_set_network_params(struct dip_table_pointers *m, unsigned int vip, const union dip_addr *own,
-				uint32_t tunnel_ifindex, uint16_t mss);
+void dip_vip_set_own_addr_tunnel_and_mss(struct dip_table_pointers *m, unsigned int vip,
+					 const union dip_addr *own, uint32_t tunnel_ifindex, uint16_t mss);
 
 #ifdef __cplusplus
 }

@@ -87,7 +87,7 @@ static int map_reuse(struct bpf_map *map, const char *path)
 				"directory",
 				path);
 	if (fd < 0)
-		return dip_bpf_record_error(fd, path);
+		return dip_bpf_set_last_error(fd, path);
 	err = bpf_map_get_info_by_fd(fd, &info, &len);
 	if (!err && !map_fits(map, &info)) {
 		close(fd);
@@ -101,7 +101,7 @@ static int map_reuse(struct bpf_map *map, const char *path)
 	if (!err)
 		err = bpf_map__reuse_fd(map, fd);
 	close(fd);
-	return err ? dip_bpf_record_error(err, path) : 0;
+	return err ? dip_bpf_set_last_error(err, path) : 0;
 }
 
 /* Returns 1 if the pinned dip_conf has this version's ABI, 0 if not, or -errno. */
@@ -112,13 +112,13 @@ static int pins_fit(const char *conf)
 	void *p;
 
 	if (fd < 0)
-		return dip_bpf_record_error(fd, conf);
+		return dip_bpf_set_last_error(fd, conf);
 	err = dip_bpf_get_map_value_size(fd, &size);
 	if (!err && size == sizeof(struct dip_conf))
 		err = dip_bpf_mmap_map_value(fd, size, true, &p);
 	close(fd);
 	if (err)
-		return dip_bpf_record_error(err, conf);
+		return dip_bpf_set_last_error(err, conf);
 	if (size != sizeof(struct dip_conf))
 		return 0;
 	err = ((struct dip_conf *)p)->abi == DIP_ABI;
@@ -206,9 +206,9 @@ int dip_bpf_detach_and_unpin_all(const char *pin_dir)
 
 	n = dip_bpf_remove_pinned_links(dir, NULL);
 	if (n < 0)
-		return dip_bpf_record_error(n, dir);
+		return dip_bpf_set_last_error(n, dir);
 	n = dip_bpf_unpin_maps_and_progs(dir);
 	if (n < 0)
 		return n == -ENOENT ? 0 : n;
-	return rmdir(dir) ? dip_bpf_record_error(-errno, dir) : 0;
+	return rmdir(dir) ? dip_bpf_set_last_error(-errno, dir) : 0;
 }

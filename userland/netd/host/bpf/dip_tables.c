@@ -77,7 +77,7 @@ void dip_tables_set_own_node_number(struct dip_table_pointers *m, uint16_t self)
 	__atomic_store_n(&m->conf->self, self, __ATOMIC_RELEASE);
 }
 
-void dip_tables_set_hold_ifindex(struct dip_table_pointers *m, uint32_t tap_ifindex)
+void dip_tables_set_hold_device_ifindex(struct dip_table_pointers *m, uint32_t tap_ifindex)
 {
 	__atomic_store_n(&m->conf->hold_ifindex, tap_ifindex, __ATOMIC_RELEASE);
 }

@@ -51,7 +51,7 @@ int dip_tables_init(struct dip_table_pointers *m, uint16_t self);
 /* Returns 0 if the memory holds tables of this ABI, written by a previous netd. */
 int dip_tables_check_abi(const struct dip_table_pointers *m);
 void dip_tables_set_own_node_number(struct dip_table_pointers *m, uint16_t self);
-void dip_tables_set_hold_ifindex(struct dip_table_pointers *m, uint32_t tap_ifindex);
+void dip_tables_set_hold_device_ifindex(struct dip_table_pointers *m, uint32_t tap_ifindex);
 void dip_tables_set_netns_cookie(struct dip_table_pointers *m, uint64_t cookie);
 
 /* The lease expiry is in jiffies64; 0 means no lease. */

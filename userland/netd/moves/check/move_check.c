@@ -181,11 +181,11 @@ static void check_work(uv_work_t *work)
 		job->there = move_program_locate_files_on_target(job->program, job->files, job->refusals,
 								 job->notes);
 	move_check_container_image(job->refusals, job->image);
-	move_locks_omit_leased_files(job->files, job->notes);
+	move_locks_omit_leased_from_requirements(job->files, job->notes);
 	json_object_foreach(job->files, path, file)
 	{
 		if (*path == '/')
-			move_check_file_content(job->refusals, job->notes, path, file);
+			move_check_file_content_matches(job->refusals, job->notes, path, file);
 		if (strlen(path) < PATH_MAX && strchr("/|=", *path))
 			move_check_needed_file(job->refusals, job->files, job->app, path, file);
 		else if (*path == '+')
@@ -253,8 +253,8 @@ bool move_target_already_has_data_dirs(json_t *desc)
 	return node && *node;
 }
 
-void move_check_on_target(struct netd *n, const struct move_requirements *needs, move_check_fn *done,
-			  void *arg)
+void move_check_requirements_on_target(struct netd *n, const struct move_requirements *needs,
+				       move_check_fn *done, void *arg)
 {
 	struct check_job *job = checks < CHECKS_MAX ? calloc(1, sizeof(*job)) : NULL;
 	json_t *busy;

@@ -36,8 +36,8 @@ struct move_requirements {
  * receives the refusals, the notes in the same format, and the result of move_program_locate_files_on_target(), all borrowed.
  */
 typedef void move_check_fn(void *arg, json_t *refusals, json_t *notes, json_t *program);
-void move_check_on_target(struct netd *n, const struct move_requirements *needs, move_check_fn *done,
-			  void *arg);
+void move_check_requirements_on_target(struct netd *n, const struct move_requirements *needs,
+				       move_check_fn *done, void *arg);
 
 /*
  * Remove ssi-init from the ckpt_list_target_requirements() list. It normally stays on its node, and its binary differs between
@@ -56,7 +56,7 @@ void move_check_needed_file(json_t *refusals, json_t *files, const char *app, co
 /* move_check_files.c: add a note if the name of a closed runtime file is taken. */
 void move_check_closed_file_name_conflict(json_t *notes, const char *app, const char *path, json_t *file);
 /* move_check_files.c: compare the content of a read-only file of the right size; see move_contents.h. */
-void move_check_file_content(json_t *refusals, json_t *notes, const char *path, json_t *file);
+void move_check_file_content_matches(json_t *refusals, json_t *notes, const char *path, json_t *file);
 
 /* Combine an array of refusals into one error: {"error","code","remedy"}. */
 enum move_checked_for { FOR_MIGRATION, FOR_CHECKPOINT, FOR_RESTORE };

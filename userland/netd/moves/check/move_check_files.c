@@ -269,7 +269,7 @@ static void check_file(json_t *refusals, json_t *files, const char *app, const c
  * Other code at the same addresses would crash the program, and CRIU would refuse it after the freeze. Data
  * files often differ by design, such as a node's name service cache.
  */
-void move_check_file_content(json_t *refusals, json_t *notes, const char *path, json_t *file)
+void move_check_file_content_matches(json_t *refusals, json_t *notes, const char *path, json_t *file)
 {
 	struct stat st;
 

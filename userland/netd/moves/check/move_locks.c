@@ -73,7 +73,7 @@ static bool check_opens(json_t *file)
 	       json_array_get(json_object_get(file, "log"), 3);
 }
 
-void move_locks_omit_leased_files(json_t *files, json_t *notes)
+void move_locks_omit_leased_from_requirements(json_t *files, json_t *notes)
 {
 	json_t *leased = NULL, *file;
 	const char *path;

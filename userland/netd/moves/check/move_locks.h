@@ -19,6 +19,6 @@ const char *move_locks_refusal_reason(const char *path, json_t *file, const char
  * Removes the files from a ckpt_list_target_requirements() list whose check would break another program's lease, and adds a note
  * for each.
  */
-void move_locks_omit_leased_files(json_t *files, json_t *notes);
+void move_locks_omit_leased_from_requirements(json_t *files, json_t *notes);
 
 #endif

@@ -35,7 +35,7 @@ static double max(double a, double b)
 }
 
 struct freeze_time_prediction freeze_time_estimate(const struct freeze_time_workload *w,
-						   const struct freeze_time_node_speeds *nodes,
+						   const struct freeze_time_cpu_and_link_speed *nodes,
 						   const struct freeze_time_corrections *history)
 {
 	const double cpu_ms[FREEZE_TIME_PARTS] = {

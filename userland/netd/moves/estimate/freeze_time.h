@@ -32,7 +32,7 @@ struct freeze_time_workload {
 	uint64_t data_sent;   /* bytes of them that are known to need sending */
 };
 
-struct freeze_time_node_speeds {
+struct freeze_time_cpu_and_link_speed {
 	double slowness;	/* CPU time relative to the reference machine */
 	unsigned int link_mbit; /* speed of the slower network interface, or 0 if unknown */
 };
@@ -49,7 +49,7 @@ struct freeze_time_prediction {
 };
 
 struct freeze_time_prediction freeze_time_estimate(const struct freeze_time_workload *work,
-						   const struct freeze_time_node_speeds *nodes,
+						   const struct freeze_time_cpu_and_link_speed *nodes,
 						   const struct freeze_time_corrections *history);
 /* Corrects later estimates towards the measurement of the migration that had this `estimate`. */
 void freeze_time_update_corrections(struct freeze_time_corrections *history,

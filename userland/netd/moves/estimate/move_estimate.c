@@ -14,18 +14,18 @@
 
 static struct freeze_time_corrections history; /* of the migrations from this node since netd started */
 
-static struct freeze_time_node_speeds own_speed(struct netd *n)
+static struct freeze_time_cpu_and_link_speed own_speed(struct netd *n)
 {
 	const struct node_info *self = nodes_find_by_number(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID),
 							    member_own_node_number(n->member));
 
-	return (struct freeze_time_node_speeds){node_measure_cpu_slowness(),
-						self ? node_link_speed_mbit(self) : 0};
+	return (struct freeze_time_cpu_and_link_speed){node_measure_cpu_slowness(),
+						       self ? node_cluster_link_speed_mbit(self) : 0};
 }
 
 json_t *move_estimate_local_speed_json(struct netd *n)
 {
-	struct freeze_time_node_speeds own = own_speed(n);
+	struct freeze_time_cpu_and_link_speed own = own_speed(n);
 
 	return json_pack("{sf si}", "slowness", own.slowness, "link_mbit", (int)own.link_mbit);
 }
@@ -37,9 +37,9 @@ static uint64_t count(json_t *o, const char *field)
 	return n > 0 ? (uint64_t)n : 0;
 }
 
-void move_estimate_set_speeds_from_reply(struct move_source *s, json_t *speed)
+void move_estimate_set_target_speed_from_reply(struct move_source *s, json_t *speed)
 {
-	struct freeze_time_node_speeds *both = &s->estimate.nodes;
+	struct freeze_time_cpu_and_link_speed *both = &s->estimate.nodes;
 	double slowness = field_number(speed, "slowness");
 	unsigned int mbit = (unsigned int)count(speed, "link_mbit");
 
@@ -140,12 +140,12 @@ static json_t *too_long(const struct freeze_time_prediction *d, uint32_t limit_m
 		       remedies[p]);
 }
 
-json_t *move_estimate_check_max_pause(struct move_source *s)
+json_t *move_estimate_refuse_if_over_max_pause(struct move_source *s)
 {
 	json_t *size = json_object_get(s->checked, "size");
 	struct freeze_time_workload work = work_of(s, size);
 	struct freeze_time_prediction *d = &s->estimate.freeze;
-	struct freeze_time_node_speeds nodes = s->estimate.nodes;
+	struct freeze_time_cpu_and_link_speed nodes = s->estimate.nodes;
 	const unsigned int mbit = (unsigned int)(s->sent.rate * 8 / 1000000);
 
 	if (mbit && (!nodes.link_mbit || mbit < nodes.link_mbit)) /* pre-copy has measured the real speed */

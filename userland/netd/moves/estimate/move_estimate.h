@@ -11,7 +11,7 @@ struct move_source;
 struct netd;
 
 struct move_freeze_estimate {
-	struct freeze_time_node_speeds nodes;
+	struct freeze_time_cpu_and_link_speed nodes;
 	struct freeze_time_prediction
 		freeze; /* zero if the supervisor is too old to report the application's size */
 };
@@ -19,12 +19,12 @@ struct move_freeze_estimate {
 /* Returns this node's speed, for the target's reply to the checks. */
 json_t *move_estimate_local_speed_json(struct netd *n);
 /* Takes the target's speed from that reply. */
-void move_estimate_set_speeds_from_reply(struct move_source *s, json_t *speed);
+void move_estimate_set_target_speed_from_reply(struct move_source *s, json_t *speed);
 /*
  * Estimates the freeze from what is known so far. Returns a blocker if that exceeds the migration's limit,
  * otherwise NULL.
  */
-json_t *move_estimate_check_max_pause(struct move_source *s);
+json_t *move_estimate_refuse_if_over_max_pause(struct move_source *s);
 /* Adds the fields estimated_ms, estimated_parts and dominant to a result. */
 void move_estimate_add_to_result(const struct move_source *s, json_t *result);
 /* Improves later estimates with the freeze of a completed migration. */

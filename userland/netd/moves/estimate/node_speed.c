@@ -80,7 +80,7 @@ static bool is_cluster_address(const struct sockaddr *a, const struct node_info 
 	       !memcmp(&((const struct sockaddr_in6 *)a)->sin6_addr, self->ipv6, sizeof(self->ipv6));
 }
 
-unsigned int node_link_speed_mbit(const struct node_info *self)
+unsigned int node_cluster_link_speed_mbit(const struct node_info *self)
 {
 	struct ifaddrs *all = NULL;
 	unsigned int mbit = 0;

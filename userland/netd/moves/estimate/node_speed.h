@@ -11,6 +11,6 @@
  */
 double node_measure_cpu_slowness(void);
 /* Returns the speed of the interface with the cluster address in Mbit/s, or 0 if it does not report one. */
-unsigned int node_link_speed_mbit(const struct node_info *self);
+unsigned int node_cluster_link_speed_mbit(const struct node_info *self);
 
 #endif

@@ -117,7 +117,7 @@ int move_program_scan_and_hash_files(void *program)
 	return err;
 }
 
-bool move_program_files_have_changed(struct move_program_files *p, const char *error)
+bool move_program_restore_hit_changed_file(struct move_program_files *p, const char *error)
 {
 	size_t known = p->files.n;
 	char cgroup[PATH_MAX];
@@ -157,7 +157,7 @@ unsigned int move_program_locate_timeout_ms(const struct move_program_files *p)
 	return ms < LOCATE_MS_MAX ? (unsigned int)ms : LOCATE_MS_MAX;
 }
 
-json_t *move_program_list_files(const struct move_program_files *p)
+json_t *move_program_file_list_to_json(const struct move_program_files *p)
 {
 	json_t *list = json_array();
 	size_t bytes = 0;
@@ -175,7 +175,7 @@ json_t *move_program_list_files(const struct move_program_files *p)
 	return list;
 }
 
-void move_program_record_target_reply(struct move_program_files *p, json_t *answer)
+void move_program_store_target_file_locations(struct move_program_files *p, json_t *answer)
 {
 	json_t *there = json_object_get(answer, "there"), *send = json_object_get(answer, "send"), *which;
 	size_t i;

@@ -52,7 +52,7 @@ int move_program_send_files(void *program);
  * target, or if another file that was opened since the check differs there. New files alone prove nothing,
  * because CRIU runs in the same cgroup.
  */
-bool move_program_files_have_changed(struct move_program_files *p, const char *error);
+bool move_program_restore_hit_changed_file(struct move_program_files *p, const char *error);
 
 /*
  * Returns the time that the target may need to checksum the files. After its netd starts, it has to read
@@ -60,9 +60,9 @@ bool move_program_files_have_changed(struct move_program_files *p, const char *e
  */
 unsigned int move_program_locate_timeout_ms(const struct move_program_files *p);
 /* Returns the file list for the target as a new reference. */
-json_t *move_program_list_files(const struct move_program_files *p);
+json_t *move_program_file_list_to_json(const struct move_program_files *p);
 /* Record the target's reply (borrowed). */
-void move_program_record_target_reply(struct move_program_files *p, json_t *answer);
+void move_program_store_target_file_locations(struct move_program_files *p, json_t *answer);
 /*
  * move_program_target_path_map() returns {NAME:PATH} for the files that have a different path on the target.
  * move_program_list_unlinked_files() returns the names of unlinked files, which CRIU must leave out of the images.

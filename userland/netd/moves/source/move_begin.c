@@ -32,7 +32,7 @@ static bool check_source(void *arg)
 
 	return step_runner_call_supervisor(&s->steps,
 					   json_pack("{ss sb sb sb so*}", "op", "check", "notes", 1,
-						     "workers", move_worker_procs_should_be_detected(s),
+						     "workers", move_worker_procs_detection_is_needed(s),
 						     "streams", move_localhost_can_relay_conns(s),
 						     "target_sockets",
 						     move_localhost_get_target_dgram_sockets(s)),
@@ -51,9 +51,9 @@ static void check_data(struct move_source *s)
 	const char *node = supervisor_get_status(move_source_find_supervisor(s))->data_node;
 
 	if (!*node)
-		data_dirs_check_migration_target(s->netd, s->app,
-						 supervisor_get_status_json(move_source_find_supervisor(s)),
-						 move_source_target_name(s), s->refusals);
+		data_dirs_append_migration_blockers(
+			s->netd, s->app, supervisor_get_status_json(move_source_find_supervisor(s)),
+			move_source_target_name(s), s->refusals);
 	else if (member_find_node_by_name(s->netd->member, node) != s->dst)
 		add_local_refusal(s,
 				  json_sprintf("the application has not started yet: it is waiting for %s, "
@@ -68,7 +68,7 @@ static void check_ports(struct move_source *s)
 {
 	struct netd *n = s->netd;
 	bool udp = false;
-	uint16_t pinned = claims_find_node_pinned_port(n->claims, s->app, &udp);
+	uint16_t pinned = claims_find_app_port_pinned_to_own_node(n->claims, s->app, &udp);
 	struct kddm_batch *b;
 	char why[256] = "";
 	int err;
@@ -86,9 +86,9 @@ static void check_ports(struct move_source *s)
 		return;
 	}
 	b = kddm_batch_new(n->kddm, true);
-	err = b ? move_batch_hold_ports(b, n, s->app, s->dst) : -ENOMEM;
+	err = b ? move_batch_put_ports_on_hold(b, n, s->app, s->dst) : -ENOMEM;
 	if (!err)
-		err = claims_hold_app_source_ports(n->claims, b, s->app, s->dst, why, sizeof(why));
+		err = claims_add_source_port_holds_to_batch(n->claims, b, s->app, s->dst, why, sizeof(why));
 	if (b)
 		kddm_batch_free(b);
 	if (err == -E2BIG)
@@ -138,7 +138,7 @@ static bool check_target(void *arg)
 			  "desc", supervisor_get_status_json(move_source_find_supervisor(s)), "cpu",
 			  json_object_get(s->checked, "cpu"), "files", json_object_get(s->checked, "files"));
 
-	json_object_set_new(request, "program", move_program_list_files(s->program));
+	json_object_set_new(request, "program", move_program_file_list_to_json(s->program));
 	json_object_set_new(request, "from_home",
 			    json_boolean(s->localhost.home && s->localhost.home == s->localhost.source));
 	return step_runner_call_peer(&s->steps, s->dst, "move-prepare", request,
@@ -184,8 +184,8 @@ static json_t *dry_run_answer(struct move_source *s)
 	json_array_append_new(json_object_get(answer, "notes"),
 			      move_program_distro_mismatch_note(s->program, move_source_target_name(s)));
 	if (s->streams)
-		move_note_split_connections(json_object_get(s->checked, "parted"),
-					    json_object_get(answer, "notes"));
+		move_note_conns_to_local_programs(json_object_get(s->checked, "parted"),
+						  json_object_get(answer, "notes"));
 	if (json_array_size(json_object_get(s->checked, "parted"))) /* the balancer does not split them */
 		json_object_set_new(
 			answer, "local_connections",
@@ -215,15 +215,16 @@ static void refuse_newer_settings(struct move_source *s)
 
 static void refuse_missing_features(struct move_source *s, json_t *answer)
 {
-	json_auto_t *lost = move_multicast_check_target_rejoins(json_object_get(s->checked, "files"), answer);
+	json_auto_t *lost =
+		move_multicast_refuse_unless_target_rejoins(json_object_get(s->checked, "files"), answer);
 
 	if (!field_true(answer, "streams"))
-		move_refuse_split_connections(json_object_get(s->checked, "parted"), s->refusals);
+		move_refuse_conns_to_local_programs(json_object_get(s->checked, "parted"), s->refusals);
 	if (lost)
 		add_target_refusal(s, json_object_get(lost, "reason"), json_object_get(lost, "path"),
 				   json_object_get(lost, "remedy"));
 	refuse_newer_settings(s);
-	json_array_append_new(s->refusals, move_estimate_check_max_pause(s));
+	json_array_append_new(s->refusals, move_estimate_refuse_if_over_max_pause(s));
 }
 
 static bool on_target_checked(void *arg, json_t *answer)
@@ -238,7 +239,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 				   json_object_get(r, "remedy"));
 	}
 	move_check_merge_reply_notes(s->checked, answer);
-	move_localhost_note_changed_servers(s, json_object_get(s->checked, "notes"));
+	move_localhost_note_names_changing_server(s, json_object_get(s->checked, "notes"));
 	move_affinity_note_mismatches(json_object_get(s->checked, "notes"),
 				      json_object_get(s->checked, "placement"),
 				      json_object_get(answer, "online"));
@@ -246,16 +247,16 @@ static bool on_target_checked(void *arg, json_t *answer)
 		/* true even if the list is still empty */
 		s->streams = json_object_get(s->checked, "parted");
 	move_data_dir_stream_decide_use(s, answer);
-	move_program_record_target_reply(s->program, json_object_get(answer, "program"));
+	move_program_store_target_file_locations(s->program, json_object_get(answer, "program"));
 	move_memory_stream_decide_use(s, answer);
-	move_worker_procs_decide_use(s, answer);
+	move_worker_procs_decide_criu_bypass(s, answer);
 	s->conns.has_workers = s->workers.used;
 	move_conns_choose_method(&s->conns, s->netd, s->checked, answer, move_source_target_name(s));
-	move_estimate_set_speeds_from_reply(s, json_object_get(answer, "speed"));
+	move_estimate_set_target_speed_from_reply(s, json_object_get(answer, "speed"));
 	if (answer) /* a target that has rejected the request has not named its features */
 		refuse_missing_features(s, answer);
 	if (json_array_size(s->refusals))
-		move_retry_on_refusal(s);
+		move_retry_schedule_if_refusals_transient(s);
 	if (s->how == MOVE_DRY_RUN)
 		move_source_finish_and_reply(s, dry_run_answer(s));
 	else if (json_array_size(s->refusals))
@@ -309,7 +310,7 @@ static bool recorded(void *arg, json_t *answer)
 
 	move_source_set_state(s, SOURCE_MOVES);
 	if (refusal) /* a member of its --apart group claimed the target first */
-		move_source_fail(s, "%s", answer_describe_failure(0, refusal));
+		move_source_fail(s, "%s", rpc_reply_describe_failure(0, refusal));
 	json_decref(refusal);
 	return allowed;
 }
@@ -425,7 +426,7 @@ const struct operation_step source_rounds = {
 static bool check_limit(void *arg)
 {
 	struct move_source *s = arg;
-	json_t *blocker = move_estimate_check_max_pause(s), *error;
+	json_t *blocker = move_estimate_refuse_if_over_max_pause(s), *error;
 
 	if (!blocker)
 		return false;
@@ -453,7 +454,7 @@ static bool notice(void *arg)
 
 	if (!s->notices)
 		return false;
-	request = move_build_app_notice_request(s->netd, "moving", s->dst, &ms);
+	request = move_build_app_advance_notice_request(s->netd, "moving", s->dst, &ms);
 	return step_runner_call_supervisor(&s->steps, request, ms);
 }
 
@@ -472,7 +473,7 @@ static enum step_failure on_notice_failed(void *arg, int status, json_t *error)
 
 	loss_report(s->app, "check the program if it must prepare for a migration",
 		    "cannot notify the application of the migration: %s",
-		    answer_describe_failure(status, error));
+		    rpc_reply_describe_failure(status, error));
 	return STEP_CONTINUES;
 }
 
@@ -601,7 +602,7 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 				    member_node_name(n->member, dst));
 	if (other && other->how == MOVE_DRY_RUN)
 		return busy_error("try again in a moment", "a dry run is examining the application");
-	if (other || kddm_find(n->sets.moves, app, strlen(app)))
+	if (other || kddm_find_object(n->sets.moves, app, strlen(app)))
 		return busy_error("`netctl moves` shows the progress",
 				  "the application is already being migrated");
 	if (claims_lb_node_has_other_backend(n->claims, app, dst, &rival))
@@ -631,7 +632,7 @@ void move_source_begin_migration(struct netd *n, const char *app, const struct m
 		return;
 	}
 	if (!s) {
-		peer_call_answer(call, refused ? refused : answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, refused ? refused : answer_error(NULL, "out of memory"));
 		return;
 	}
 	s->how = order->how;

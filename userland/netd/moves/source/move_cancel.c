@@ -32,7 +32,7 @@ void move_cancel_answer_pending_request(struct move_source *s)
 
 	s->cancel = NULL;
 	if (call)
-		peer_call_answer(call, cancel_outcome(s->netd, s->app, true));
+		peer_call_send_reply(call, cancel_outcome(s->netd, s->app, true));
 }
 
 static void peer_cancel(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -42,17 +42,17 @@ static void peer_cancel(void *arg, uint32_t from, json_t *request, struct peer_c
 	struct move_source *s;
 
 	if (!app || strlen(app) >= APP_NAME_MAX) {
-		peer_call_answer(call, answer_error(NULL, "malformed request"));
+		peer_call_send_reply(call, answer_error(NULL, "malformed request"));
 		return;
 	}
 	s = move_source_find(n, app);
 	if (!s) {
 		bool waited = move_retry_cancel(app);
 
-		peer_call_answer(call, cancel_outcome(n, app, waited));
+		peer_call_send_reply(call, cancel_outcome(n, app, waited));
 	} else if (s->cancel) {
-		peer_call_answer(call, answer_error("wait for the cancellation to finish",
-						    "the migration is already being cancelled"));
+		peer_call_send_reply(call, answer_error("wait for the cancellation to finish",
+							"the migration is already being cancelled"));
 	} else {
 		s->cancel = call;
 		move_source_fail(s, "the %s was cancelled", s->how == MOVE_DRY_RUN ? "dry run" : "migration");

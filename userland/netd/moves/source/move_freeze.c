@@ -68,16 +68,17 @@ static bool hold_ports(void *arg)
 	if (!err)
 		err = move_batch_set_record_step(b, n, s->app, MOVE_PREPARED, NULL);
 	if (!err)
-		err = move_batch_hold_ports(b, n, s->app, s->dst);
+		err = move_batch_put_ports_on_hold(b, n, s->app, s->dst);
 	if (!err) /* an abort writes this too, so this ensures that the abort fits into one entry */
 		err = move_batch_set_app_state(b, n, s->app, member_own_node_number(n->member), APP_MOVING,
 					       0);
 	if (!err)
-		err = claims_hold_app_source_ports(n->claims, b, s->app, s->dst, s->why, sizeof(s->why));
+		err = claims_add_source_port_holds_to_batch(n->claims, b, s->app, s->dst, s->why,
+							    sizeof(s->why));
 	if (err == -EAGAIN) /* -EAGAIN would be reported as a missing quorum */
 		err = -EBUSY;
 	if (!err)
-		err = datapath_add_orphan_flow_exceptions(n->datapath, b, s->app);
+		err = datapath_add_orphan_conn_exceptions_to_batch(n->datapath, b, s->app);
 	return step_runner_submit_table_batch(&s->steps, b, err);
 }
 
@@ -156,7 +157,7 @@ static bool dumped(void *arg, json_t *answer)
 
 	sockdiag_note_closing(diag, true);
 	if (claims_app_has_unheld_source_ports(s->netd->claims, s->app) ||
-	    move_has_unheld_ports(s->netd, s->app)) {
+	    move_app_has_ports_not_on_hold(s->netd, s->app)) {
 		sockdiag_note_closing(diag, false);
 		s->again = AGAIN_OPENED;
 		move_source_fail(
@@ -190,8 +191,8 @@ static bool pin_remaining_flows(void *arg)
 {
 	struct move_source *s = arg;
 	struct kddm_batch *b = kddm_batch_new(s->netd->kddm, false);
-	int n = datapath_add_orphan_flow_exceptions(s->netd->datapath, b, s->app);
-	int others = n < 0 ? 0 : claims_add_new_flow_exceptions(s->netd->claims, b, s->app);
+	int n = datapath_add_orphan_conn_exceptions_to_batch(s->netd->datapath, b, s->app);
+	int others = n < 0 ? 0 : claims_add_new_flow_exceptions_to_batch(s->netd->claims, b, s->app);
 
 	sockdiag_note_closing(datapath_get_sock_diag(s->netd->datapath), false);
 	n = others < 0 ? others : n + others;
@@ -214,8 +215,8 @@ static bool send_images(void *arg)
 	pause_watchdog_set_wait_condition(s->pause, 0, "%s has received the images",
 					  move_source_target_name(s));
 	move_source_query_restore_outcome(s);
-	return step_runner_call_supervisor_with_fd(&s->steps, move_build_image_dir_request("send", s->app),
-						   stream, MOVE_ROUND_MS);
+	return step_runner_call_supervisor_with_fd(
+		&s->steps, move_build_request_with_image_dir("send", s->app), stream, MOVE_ROUND_MS);
 }
 
 const struct operation_step source_send = {.begin = send_images, .what = "cannot send the images"};

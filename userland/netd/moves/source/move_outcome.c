@@ -51,10 +51,10 @@ static void source_target_done(void *arg, int status, json_t *answer)
 							      : COPY_REPORTED;
 	if (status == 0 && !error) {
 		s->resumed = json_incref(answer);
-		state_losses_add_from_message(s->app, answer);
+		app_state_losses_add_from_message(s->app, answer);
 	} else if (!*s->why || s->copy == COPY_RETURNED) {
 		snprintf(s->why, sizeof(s->why), "%s: %s", move_source_target_name(s),
-			 answer_describe_failure(status, answer));
+			 rpc_reply_describe_failure(status, answer));
 	}
 	s->t_resumed = uv_hrtime();
 	if (source_record_read(s, &m) && m.step == MOVE_FLIPPED)
@@ -145,7 +145,7 @@ static void source_connect_stdio(struct move_source *s)
 	if (tables_read_app_record(&s->netd->sets, s->app, &v, NULL) && v.since_ms == s->since_ms)
 		move_stdio_connect_to_app_node(s->netd, s->app);
 	else if (s->resumed && member_node_is_alive(s->netd->member, s->dst))
-		move_stdio_fetch_final_output(s->netd, s->app, s->dst);
+		move_stdio_connect_for_exited_app_output(s->netd, s->app, s->dst);
 	else
 		apps_notify_supervisor_app_lost(s->netd, s->app, s->dst);
 }
@@ -155,13 +155,13 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 	struct move_source *s = arg;
 	struct migration_record m;
 
-	apps_set_outgoing_source_address(s->netd, move_source_find_supervisor(s),
+	apps_set_use_node_source_address(s->netd, move_source_find_supervisor(s),
 					 false); /* its cgroup is gone */
 	if (status == -ETIMEDOUT || error)
 		loss_report(s->app, "kill its supervisor on the source node",
 			    "cannot remove the frozen copy on the source node: %s",
-			    answer_describe_failure(status, error));
-	datapath_destroy_leftover_connections(s->netd->datapath, s->app);
+			    rpc_reply_describe_failure(status, error));
+	datapath_destroy_migrated_app_connections(s->netd->datapath, s->app);
 	datapath_hold_release_packets(s->netd->datapath, s->app);
 	if (source_record_read(s, &m))
 		move_record_remove(s->netd, s->app);
@@ -226,18 +226,18 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 	}
 	if (!over && (status < 0 || error))
 		loss_report(s->app, "check its state with `netctl apps`", "cannot resume the application: %s",
-			    answer_describe_failure(status, error));
+			    rpc_reply_describe_failure(status, error));
 	/* The source discards its hold queue at the switchover. */
-	if (!over && s->copy == COPY_RETURNED && move_has_unheld_ports(s->netd, s->app))
+	if (!over && s->copy == COPY_RETURNED && move_app_has_ports_not_on_hold(s->netd, s->app))
 		loss_report(s->app, "clients must repeat those requests",
 			    "datagrams and connection attempts that arrived during the freeze may be lost");
 	if (over && move_source_app_still_owns_name(s))
-		apps_release_name(s->netd, s->app);
+		apps_release_name_claim(s->netd, s->app);
 	move_images_reinject_socket_queues_from_fd(s->netd->datapath, s->app, s->queued, QUEUED_CONNECTION);
 	datapath_hold_release_packets(s->netd->datapath, s->app);
 	move_record_remove(s->netd, s->app);
 	if (!over && status == 0 && !error && !s->cancel)
-		move_source_schedule_retry(s);
+		move_source_schedule_retry_if_allowed(s);
 	move_source_finish_and_reply(s,
 				     answer_error(rollback_remedy(s),
 						  over ? "not migrated, and exited on the source node: %s"
@@ -256,7 +256,7 @@ static void source_roll_back(struct move_source *s, const char *reason)
 	pause_watchdog_set_wait_condition(s->pause, 0, "the supervisor resumes the application");
 	if (!s->cancel && s->again == AGAIN_NOT &&
 	    (move_memory_should_retry_without_stream(s) ||
-	     (s->dumped && (move_program_files_have_changed(s->program, s->why) ||
+	     (s->dumped && (move_program_restore_hit_changed_file(s->program, s->why) ||
 			    move_worker_procs_disable_for_retry(s)))))
 		s->again = AGAIN_RAN;
 	if (s->to_undo) {
@@ -358,7 +358,7 @@ static void source_abort(struct move_source *s)
 	if (!err && s->copy == COPY_RETURNED)
 		err = data_dirs_add_switchover_undo_to_batch(
 			      b, n, s->app, supervisor_get_status_json(move_source_find_supervisor(s)))
-			      ?: volumes_batch_undo_switchover(b, n, s->app);
+			      ?: volumes_batch_add_switchover_undo(b, n, s->app);
 	if (!err &&
 	    move_source_app_still_owns_name(s)) /* otherwise it exited, and the name may have a new owner */
 		err = move_batch_set_app_state(b, n, s->app, member_own_node_number(n->member), APP_RUNNING,
@@ -503,7 +503,7 @@ void move_source_reconcile_with_record(struct netd *n, const char *app, const st
 	move_source_unref(s);
 }
 
-void move_source_finish_all_unrecorded(struct netd *n)
+void move_source_finish_all_with_removed_record(struct netd *n)
 {
 	for (struct move_source *s = n->moves->sources, *next; s; s = next) {
 		next = s->next;

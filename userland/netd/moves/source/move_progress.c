@@ -43,7 +43,7 @@ static void enforce_max_pause(struct move_source *s)
 			 (unsigned long long)ms, (double)bytes_left(&s->progress) / (1 << 20));
 }
 
-void move_progress_on_event(struct netd *n, const char *app, json_t *event)
+void move_progress_update_from_supervisor_event(struct netd *n, const char *app, json_t *event)
 {
 	struct move_source *s = move_source_find(n, app);
 	const char *what = field_text(event, "what");

@@ -25,7 +25,7 @@ struct move_progress {
 	} sample;
 };
 
-void move_progress_on_event(struct netd *n, const char *app, json_t *event);
+void move_progress_update_from_supervisor_event(struct netd *n, const char *app, json_t *event);
 /* Returns the fields that `netctl moves` shows. */
 json_t *move_progress_to_json(struct move_source *s);
 

@@ -58,7 +58,8 @@ static void again_step(void *arg)
 	struct again *a = arg;
 
 	a->timer = NULL;
-	if (a->netd->moves && kddm_find(a->netd->sets.moves, a->app, strlen(a->app)) && ++a->steps < STEPS) {
+	if (a->netd->moves && kddm_find_object(a->netd->sets.moves, a->app, strlen(a->app)) &&
+	    ++a->steps < STEPS) {
 		a->timer = deferred_call_schedule(a->netd->loop, STEP_MS, again_step, a);
 		return;
 	}
@@ -78,7 +79,7 @@ bool move_retry_cancel(const char *app)
 		return false;
 	call = a->call;
 	again_end(a);
-	peer_call_answer(
+	peer_call_send_reply(
 		call,
 		answer_error("run the same command again to migrate it",
 			     "not migrated, still running on the source node: the migration was cancelled"));
@@ -103,7 +104,7 @@ bool move_retry_schedule(struct netd *n, const char *app, struct move_attempt_pa
 	return true;
 }
 
-bool move_source_schedule_retry(struct move_source *s)
+bool move_source_schedule_retry_if_allowed(struct move_source *s)
 {
 	struct move_attempt_params order = {.dst = s->dst,
 					    .how = s->how,
@@ -134,7 +135,7 @@ bool move_retry_refusal_is_transient(json_t *refusal)
 }
 
 /* The first attempt had no lasting refusal, so one that has appeared since may also go away. */
-void move_retry_on_refusal(struct move_source *s)
+void move_retry_schedule_if_refusals_transient(struct move_source *s)
 {
 	json_t *refusal;
 	size_t i;
@@ -145,7 +146,7 @@ void move_retry_on_refusal(struct move_source *s)
 			return;
 	}
 	s->again = AGAIN_MOMENTARY;
-	move_source_schedule_retry(s);
+	move_source_schedule_retry_if_allowed(s);
 }
 
 /* The target waits for most of MOVE_PEER_MS before each such answer. */

@@ -167,7 +167,7 @@ static void rounds_sent(void *arg, int status, json_t *ok, json_t *error)
 	r->sent[r->n] += (uint64_t)field_int(ok, "bytes");
 	r->momentary |= field_int(error, "code") == SUPERVISOR_CALLED;
 	if ((status < 0 || error) && !*r->here)
-		snprintf(r->here, sizeof(r->here), "%s", answer_describe_failure(status, error));
+		snprintf(r->here, sizeof(r->here), "%s", rpc_reply_describe_failure(status, error));
 	rounds_answered(r);
 }
 
@@ -194,7 +194,7 @@ static void rounds_received(void *arg, int status, json_t *answer)
 	struct move_rounds *r = arg;
 
 	if (status < 0 || json_object_get(answer, "error"))
-		snprintf(r->there, sizeof(r->there), "%s", answer_describe_failure(status, answer));
+		snprintf(r->there, sizeof(r->there), "%s", rpc_reply_describe_failure(status, answer));
 	rounds_answered(r);
 }
 
@@ -213,7 +213,7 @@ static void rounds_stream(void *arg, int status, int fd)
 
 	if (status < 0 || !move_source_find_supervisor(s)) {
 		snprintf(r->here, sizeof(r->here), "cannot open a stream to the target node: %s",
-			 answer_describe_failure(status < 0 ? status : -ENOTCONN, NULL));
+			 rpc_reply_describe_failure(status < 0 ? status : -ENOTCONN, NULL));
 		rounds_answered(r);
 		return;
 	}
@@ -221,7 +221,7 @@ static void rounds_stream(void *arg, int status, int fd)
 	request = round_hello(r);
 	peer_call(s->netd->peers, s->dst, "move-round", request, MOVE_ROUND_MS, rounds_received, r);
 	json_decref(request);
-	request = move_build_image_dir_request("round", s->app);
+	request = move_build_request_with_image_dir("round", s->app);
 	json_object_set_new(request, "criu", json_string(s->netd->conf.criu));
 	json_object_set_new(request, "rounds", json_integer(r->n));
 	json_object_set_new(request, "memory", json_boolean(r->memory));
@@ -259,7 +259,7 @@ static void on_throttled(void *arg, int status, json_t *ok, json_t *error)
 	if (r->unthrottled || !record_of(r, &m)) {
 		snprintf(reason, sizeof(reason),
 			 "pre-copy did not converge, and the application could not be throttled: %.200s",
-			 answer_describe_failure(status, error));
+			 rpc_reply_describe_failure(status, error));
 		move_add_refusal(json_object_get(s->checked, "notes"), "",
 				 field_string(error, "remedy") ?: "migrate it when it is less busy", reason);
 		rounds_next(r);

@@ -87,9 +87,9 @@ void move_source_finish_and_reply(struct move_source *s, json_t *answer)
 	pause_watchdog_stop(&s->pause);
 	pace_remove_rate_limit(s->bulk.pace);
 	if (s->call && s->how != MOVE_DRY_RUN)
-		state_losses_finish_into_reply(s->app, answer);
+		app_state_losses_finish_and_add_to_reply(s->app, answer);
 	if (s->call)
-		peer_call_answer(s->call, answer);
+		peer_call_send_reply(s->call, answer);
 	else
 		json_decref(answer);
 	s->call = NULL;
@@ -125,7 +125,7 @@ uint64_t move_source_estimate_reread_bytes(struct move_source *s)
 
 json_t *move_source_build_dump_request(struct move_source *s, const char *op)
 {
-	json_t *request = move_build_image_dir_request(op, s->app);
+	json_t *request = move_build_request_with_image_dir(op, s->app);
 
 	json_object_set_new(request, "conns", json_boolean(s->conns.apart));
 	json_object_set(request, "fastpath", json_object_get(s->checked, "fastpath"));

@@ -47,7 +47,7 @@ struct move_source {
 	enum source_state state;
 	enum move_copy copy;
 	unsigned int pending; /* references: the step engine and pending callbacks */
-	struct app_operation_entry underway;
+	struct app_operation_in_progress underway;
 	bool to_undo;	/* an abort requires the supervisor to roll back */
 	bool data_busy; /* the records of the data directories do not yet allow the migration */
 	enum move_retry again;
@@ -58,7 +58,7 @@ struct move_source {
 	bool notices;			       /* the processes asked to be notified in advance */
 	json_int_t notice_ms;		       /* time that they took to prepare */
 	bool tracks;			       /* the kernel can track dirty pages */
-	struct move_worker_procs_decision workers;
+	struct move_worker_procs_bypass_decision workers;
 	bool memory_stream;  /* the large mappings have a stream of their own; see move_memory.h */
 	bool avoids_library; /* the target's CRIU has run without the preloaded library */
 	bool verifies;	     /* the target compares streamed memory and data with the frozen source */
@@ -175,9 +175,9 @@ void move_source_abort_orphan_record(struct netd *n, const char *app);
 bool move_retry_schedule(struct netd *n, const char *app, struct move_attempt_params order,
 			 struct peer_call *call);
 /* Like move_retry_schedule(), if s->again allows a retry. */
-bool move_source_schedule_retry(struct move_source *s);
-/* Like move_source_schedule_retry(), if all of s->refusals may be momentary. */
-void move_retry_on_refusal(struct move_source *s);
+bool move_source_schedule_retry_if_allowed(struct move_source *s);
+/* Like move_source_schedule_retry_if_allowed(), if all of s->refusals may be momentary. */
+void move_retry_schedule_if_refusals_transient(struct move_source *s);
 /* Extends the time for retries, because the target is still loading its data path. */
 void move_retry_extend_for_target_startup(struct move_source *s);
 /* True if the remedy of a refusal or an error is to try again. */

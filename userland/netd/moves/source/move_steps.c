@@ -77,7 +77,7 @@ static void on_step_failed(void *arg, const char *what, int status, json_t *erro
 	struct move_source *s = arg;
 
 	move_source_fail(s, "%s: %s", what ?: move_source_target_name(s),
-			 answer_describe_failure(status, error));
+			 rpc_reply_describe_failure(status, error));
 }
 
 static void release(void *arg)

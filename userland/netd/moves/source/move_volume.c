@@ -36,10 +36,11 @@ static bool check_target(void *arg)
 	if (!v)
 		return false;
 	if (v->mirror.node != s->dst)
-		return step_runner_call_peer(&s->steps, s->dst, VOLUME_PROBE_OP,
-					     volumes_build_space_probe_request(
-						     volumes_name_of_app(s->netd, s->app) ?: "", v, "", ""),
-					     VOLUME_PROBE_MS);
+		return step_runner_call_peer(
+			&s->steps, s->dst, VOLUME_PROBE_OP,
+			volumes_build_space_probe_request(volumes_volume_name_for_app(s->netd, s->app) ?: "",
+							  v, "", ""),
+			VOLUME_PROBE_MS);
 	if (v->mirror.report.failed || *v->owner.report.error)
 		refuse(s, v->mirror.report.failed ? v->mirror.report.error : v->owner.report.error);
 	else if (v->phase != VOLUME_MIRRORED && s->how == MOVE_DRY_RUN)
@@ -50,7 +51,7 @@ static bool check_target(void *arg)
 
 static enum step_failure on_no_room(void *arg, int status, json_t *error)
 {
-	refuse(arg, answer_describe_failure(status, error));
+	refuse(arg, rpc_reply_describe_failure(status, error));
 	return STEP_CONTINUES;
 }
 

@@ -89,7 +89,7 @@ static bool parse_token_name(const char *name, char app[APP_NAME_MAX])
 }
 
 /* The copy of an application that is assigned to this node may be about to take its token. */
-void move_target_remove_stale_tokens(struct netd *n)
+void move_target_remove_stale_resume_tokens(struct netd *n)
 {
 	char app[APP_NAME_MAX];
 	struct app_record v;
@@ -144,7 +144,7 @@ static void poll_returned(void *arg)
 		move_record_remove(n, t->app);
 	if (tables_read_app_record(&n->sets, t->app, &v, NULL) &&
 	    v.node == member_own_node_number(n->member) && v.since_ms == t->since_ms) {
-		apps_release_name(n, t->app);
+		apps_release_name_claim(n, t->app);
 		apps_notify_supervisor_app_lost(
 			n, t->app, t->src); /* notify the original supervisor if it is on this node */
 	}
@@ -188,20 +188,20 @@ static void copy_discarded(void *arg, int status, json_t *ok, json_t *error)
 
 	if (status == -ETIMEDOUT) /* the supervisor is hung too */
 		app_cgroup_kill(t->app);
-	datapath_destroy_leftover_connections(t->netd->datapath, t->app);
+	datapath_destroy_migrated_app_connections(t->netd->datapath, t->app);
 	if (return_to_source(t))
 		return;
 	if (t->step == MOVE_FLIPPED) { /* this was the last copy, so the application is lost */
 		move_record_remove(t->netd, t->app);
-		apps_release_name(t->netd, t->app);
+		apps_release_name_claim(t->netd, t->app);
 	}
 	move_target_finish_and_reply(t, answer_error(NULL, "%s", t->why));
 	move_target_unref(t);
 }
 
-void move_target_discard_copy(struct move_target *t)
+void move_target_discard_restored_app(struct move_target *t)
 {
-	if (!move_target_state_expects_copy_to_run(t->state))
+	if (!move_target_state_expects_app_to_run(t->state))
 		return;
 	move_target_set_state(t, move_target_state_after_abandon(t->state));
 	move_target_ask_supervisor(t, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS, copy_discarded);
@@ -211,14 +211,14 @@ void move_copy_fail(struct move_target *t, const char *fmt, ...)
 {
 	va_list ap;
 
-	if (!move_target_state_expects_copy_to_run(t->state))
+	if (!move_target_state_expects_app_to_run(t->state))
 		return;
 	va_start(ap, fmt);
 	vsnprintf(t->why, sizeof(t->why), fmt, ap);
 	va_end(ap);
 	withdraw_token(t);
 	log_err("migration of %s from %s: %s", t->app, member_node_name(t->netd->member, t->src), t->why);
-	move_target_discard_copy(t);
+	move_target_discard_restored_app(t);
 }
 
 /* ---- resuming the copy ---- */
@@ -257,7 +257,7 @@ static void on_copy_running(struct move_target *t)
 			   (json_int_t)stats.duplicates, "held_dropped",
 			   (json_int_t)(stats.dropped - stats.duplicates), "stall_ms", (int)stats.ms_max);
 	json_object_update_missing(answer, t->received);
-	move_target_finish_and_reply(t, state_losses_finish_into_reply(t->app, answer));
+	move_target_finish_and_reply(t, app_state_losses_finish_and_add_to_reply(t->app, answer));
 }
 
 static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
@@ -266,7 +266,7 @@ static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
 	bool failed = status < 0 || error;
 
 	/*
-	 * Ignore a late reply. Either the copy never ran (move_target_on_restored_copy_died()) or it is already
+	 * Ignore a late reply. Either the copy never ran (move_target_on_app_died_before_resume()) or it is already
 	 * running (on_resume_timeout()).
 	 */
 	if (t->state != TARGET_HAS_TOKEN && t->state != TARGET_MAY_RUN) {
@@ -279,7 +279,7 @@ static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
 		datapath_hold_release_packets(t->netd->datapath, t->app);
 	if (failed)
 		move_copy_fail(t, "cannot resume the restored copy: %s",
-			       answer_describe_failure(status, error));
+			       rpc_reply_describe_failure(status, error));
 	else
 		on_copy_running(t);
 	move_target_unref(t);
@@ -294,8 +294,8 @@ static void on_resume_timeout(void *arg, const char *why)
 	struct move_target *t = arg;
 	struct supervisor *k = move_target_find_supervisor(t);
 
-	if (move_target_state_expects_copy_to_run(t->state) &&
-	    member_node_is_alive(t->netd->member, t->src) && withdraw_token(t)) {
+	if (move_target_state_expects_app_to_run(t->state) && member_node_is_alive(t->netd->member, t->src) &&
+	    withdraw_token(t)) {
 		move_copy_fail(t, "%s", why);
 	} else if (t->state == TARGET_HAS_TOKEN && !copy_has_token(t)) {
 		loss_report(t->app, "check the supervisor with `netctl apps`",
@@ -314,9 +314,9 @@ static void on_data_arrived(void *arg, int status)
 
 	if (status < 0)
 		move_copy_fail(t, "cannot record that the data directories have arrived: %s",
-			       answer_describe_failure(status, NULL));
+			       rpc_reply_describe_failure(status, NULL));
 	else
-		move_target_resume_copy_if_ready(t);
+		move_target_resume_restored_app_if_ready(t);
 	move_target_unref(t);
 }
 
@@ -325,13 +325,13 @@ static void on_volume_owned(void *arg, json_t *error)
 	struct move_target *t = arg;
 
 	if (error)
-		move_copy_fail(t, "%s", answer_describe_failure(0, error));
+		move_copy_fail(t, "%s", rpc_reply_describe_failure(0, error));
 	else
-		move_target_resume_copy_if_ready(t);
+		move_target_resume_restored_app_if_ready(t);
 	move_target_unref(t);
 }
 
-void move_target_resume_copy_if_ready(struct move_target *t)
+void move_target_resume_restored_app_if_ready(struct move_target *t)
 {
 	struct netd *n = t->netd;
 	const char *data_node;
@@ -340,7 +340,7 @@ void move_target_resume_copy_if_ready(struct move_target *t)
 	if (move_target_decide_action(t->state, t->step) != TARGET_RUNS)
 		return;
 	/* The source has failed. Its failure handed over the application before the directories were on disk. */
-	if (data_dirs_have_incoming_copy(n, t->app)) {
+	if (data_dirs_have_incoming_local_copy(n, t->app)) {
 		t->pending++;
 		data_dirs_commit_switchover(n, t->app, false, on_data_arrived, t);
 		return;
@@ -350,8 +350,8 @@ void move_target_resume_copy_if_ready(struct move_target *t)
 		return;
 	}
 	/* A restarted netd has rolled the directories back before the supervisor reconnected. */
-	data_node = data_dirs_find_current_node(n, t->app,
-						supervisor_get_status_json(move_target_find_supervisor(t)));
+	data_node = data_dirs_find_node_with_current_copy(
+		n, t->app, supervisor_get_status_json(move_target_find_supervisor(t)));
 	if (data_node && strcmp(data_node, member_own_node_name(n->member)) != 0) {
 		move_copy_fail(t, "the current copy of the data directories is on %s", data_node);
 		return;
@@ -369,7 +369,7 @@ void move_target_resume_copy_if_ready(struct move_target *t)
 
 /* ---- events from the supervisor and requests from the source ---- */
 
-void move_target_on_restored_copy_died(struct netd *n, const char *app, const char *why)
+void move_target_on_app_died_before_resume(struct netd *n, const char *app, const char *why)
 {
 	struct move_target *t = move_target_find(n, app);
 
@@ -429,12 +429,13 @@ void move_target_answer_restore_outcome(struct netd *n, const char *app, uint64_
 	struct move_target *t = move_target_find(n, app);
 
 	if (!t || t->id != id || t->src != from) {
-		peer_call_answer(call, copy_outcome(n, app, id));
+		peer_call_send_reply(call, copy_outcome(n, app, id));
 	} else if (t->state == TARGET_RETURNED) {
-		peer_call_answer(call, returned_answer(t));
+		peer_call_send_reply(call, returned_answer(t));
 	} else {
 		if (t->restore) /* the source's previous connection broke */
-			peer_call_answer(t->restore, answer_error(NULL, "superseded by a repeated request"));
+			peer_call_send_reply(t->restore,
+					     answer_error(NULL, "superseded by a repeated request"));
 		t->restore = call;
 	}
 }

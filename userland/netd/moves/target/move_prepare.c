@@ -103,14 +103,15 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 	if (!check->unix_peers)
 		json_object_del(online, "unix_peers");
 	/* A source of release 0.3 requires "images", "image_layout", "hostnames" and "settings". */
-	peer_call_answer(check->call,
-			 json_pack("{sO sO* si sb sb sO* so* so* sb si sb sb sb sb so}", "refusals", refusals,
-				   "notes", notes, "conns", move_conns_importable_format_version(check->netd),
-				   "groups", check->groups, "streams", check->streams, "program", program,
-				   "online", online, "speed", move_estimate_local_speed_json(check->netd),
-				   "images", true, "image_layout", IMAGE_LAYOUT_RUNTIME, "hostnames", true,
-				   "settings", true, "memory_stream", check->memory_stream, "data_stream",
-				   check->data_stream, "workers", check->workers));
+	peer_call_send_reply(check->call,
+			     json_pack("{sO sO* si sb sb sO* so* so* sb si sb sb sb sb so}", "refusals",
+				       refusals, "notes", notes, "conns",
+				       move_conns_importable_format_version(check->netd), "groups",
+				       check->groups, "streams", check->streams, "program", program, "online",
+				       online, "speed", move_estimate_local_speed_json(check->netd), "images",
+				       true, "image_layout", IMAGE_LAYOUT_RUNTIME, "hostnames", true,
+				       "settings", true, "memory_stream", check->memory_stream, "data_stream",
+				       check->data_stream, "workers", check->workers));
 	free(check);
 }
 
@@ -121,31 +122,32 @@ static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct
 	struct supervisor *home = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
 	if (!check) {
-		peer_call_answer(call, answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
 		return;
 	}
 	move_omit_ssi_init_from_needed_files(json_object_get(request, "files"));
-	loopback_omit_relayed_services(n, request);
+	loopback_omit_relayed_from_requirements(n, request);
 	*check =
 		(struct prepare_check){n,
 				       call,
-				       move_multicast_can_rejoin(n, app),
+				       move_multicast_supervisor_can_rejoin(n, app),
 				       !home || supervisor_get_status(home)->streams,
 				       !home || field_true(supervisor_get_status_json(home), "unix_peers"),
 				       !home || field_true(supervisor_get_status_json(home), "memory_stream"),
 				       !home || field_true(supervisor_get_status_json(home), "data_stream"),
-				       move_worker_procs_describe_support(home)};
-	move_check_on_target(n,
-			     &(struct move_requirements){
-				     .cpu = json_object_get(request, "cpu"),
-				     .files = json_object_get(request, "files"),
-				     .desc = json_object_get(request, "desc"),
-				     .source = member_node_name(n->member, from),
-				     /* An older supervisor can open files only by their original paths. */
-				     .program = home && !supervisor_get_status(home)->program
-							? NULL
-							: json_object_get(request, "program")},
-			     prepare_checked, check);
+				       move_worker_procs_target_support_json(home)};
+	move_check_requirements_on_target(
+		n,
+		&(struct move_requirements){
+			.cpu = json_object_get(request, "cpu"),
+			.files = json_object_get(request, "files"),
+			.desc = json_object_get(request, "desc"),
+			.source = member_node_name(n->member, from),
+			/* An older supervisor can open files only by their original paths. */
+			.program = home && !supervisor_get_status(home)->program
+					   ? NULL
+					   : json_object_get(request, "program")},
+		prepare_checked, check);
 }
 
 static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_call *call)
@@ -159,12 +161,12 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
 	if (json_unpack(request, "{ss sI sb so}", "app", &app, "id", &id, "dry_run", &dry_run, "desc",
 			&desc) < 0 ||
 	    strlen(app) >= APP_NAME_MAX || !json_is_object(desc)) {
-		peer_call_answer(call, answer_error(NULL, "malformed request"));
+		peer_call_send_reply(call, answer_error(NULL, "malformed request"));
 		return;
 	}
 	refused = prepare_refuse(n, app);
 	if (refused) {
-		peer_call_answer(call, refused);
+		peer_call_send_reply(call, refused);
 		return;
 	}
 	if (dry_run) {
@@ -173,7 +175,7 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
 	}
 	t = move_target_new(n, app, (uint64_t)id, from, TARGET_AWAITS);
 	if (!t) {
-		peer_call_answer(call, answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
 		return;
 	}
 	if (node_localhost_mode(n) != STREAMS_STAY) /* the application may use another node's localhost */
@@ -252,7 +254,7 @@ static void later_step(void *arg)
 		return;
 	}
 	if (over)
-		peer_call_answer(l->call, answer_error(NULL, "the migration was aborted"));
+		peer_call_send_reply(l->call, answer_error(NULL, "the migration was aborted"));
 	else if (n->apps)
 		prepare(n, l->from, l->request, l->call);
 	json_decref(l->request);

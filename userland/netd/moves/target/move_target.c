@@ -51,7 +51,7 @@ struct move_target *move_target_new(struct netd *n, const char *app, uint64_t id
 	snprintf(t->app, sizeof(t->app), "%s", app);
 	t->next = n->moves->targets;
 	n->moves->targets = t;
-	state_losses_begin_collecting(app);
+	app_state_losses_begin_collecting(app);
 	return t;
 }
 
@@ -100,9 +100,9 @@ void move_target_answer_pending_calls(struct move_target *t, json_t *answer)
 
 	t->prepare = t->round = t->await = t->restore = NULL;
 	if (await)
-		peer_call_answer(await, json_deep_copy(answer) ?: json_object());
+		peer_call_send_reply(await, json_deep_copy(answer) ?: json_object());
 	if (call)
-		peer_call_answer(call, answer);
+		peer_call_send_reply(call, answer);
 	else
 		json_decref(answer);
 }
@@ -111,7 +111,8 @@ void move_target_finish_and_reply(struct move_target *t, json_t *answer)
 {
 	pause_watchdog_stop(&t->pause);
 	move_target_remove_resume_token(t);
-	state_losses_finish_into_reply(t->app, NULL); /* the losses of a discarded copy do not matter */
+	app_state_losses_finish_and_add_to_reply(t->app,
+						 NULL); /* the losses of a discarded copy do not matter */
 	move_target_answer_pending_calls(t, answer);
 	move_target_set_state(t, TARGET_ENDED);
 	datapath_hold_release_packets(t->netd->datapath, t->app);
@@ -130,7 +131,7 @@ static struct move_target *target_of(struct netd *n, uint32_t from, json_t *requ
 /* Build a request that may start CRIU, from the hello of a stream. */
 static json_t *recv_request(struct move_target *t, const char *op, json_t *hello)
 {
-	json_t *recv = move_build_image_dir_request(op, t->app);
+	json_t *recv = move_build_request_with_image_dir(op, t->app);
 
 	json_object_set(recv, "conns", json_object_get(hello, "conns") ?: json_false());
 	json_object_set(recv, "alone", json_object_get(hello, "alone") ?: json_false());
@@ -147,8 +148,8 @@ static void target_memory_begun(void *arg, int status, json_t *ok, json_t *error
 {
 	struct move_target *t = arg;
 
-	if (move_target_state_expects_copy_to_run(t->state) && (status < 0 || error))
-		move_copy_fail(t, "cannot receive the memory: %s", answer_describe_failure(status, error));
+	if (move_target_state_expects_app_to_run(t->state) && (status < 0 || error))
+		move_copy_fail(t, "cannot receive the memory: %s", rpc_reply_describe_failure(status, error));
 	move_target_unref(t);
 }
 
@@ -185,9 +186,9 @@ static void target_data_begun(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_target *t = arg;
 
-	if (move_target_state_expects_copy_to_run(t->state) && (status < 0 || error))
+	if (move_target_state_expects_app_to_run(t->state) && (status < 0 || error))
 		move_copy_fail(t, "cannot receive the data directories: %s",
-			       answer_describe_failure(status, error));
+			       rpc_reply_describe_failure(status, error));
 	move_target_unref(t);
 }
 
@@ -197,7 +198,7 @@ static void peer_data(void *arg, uint32_t from, json_t *hello, int fd)
 	_close_ int stream = fd;
 	struct move_target *t = target_of(arg, from, hello);
 
-	if (t && move_target_state_expects_copy_to_run(t->state))
+	if (t && move_target_state_expects_app_to_run(t->state))
 		move_target_ask_supervisor(t, json_pack("{ss}", "op", "data-recv"), stream, MOVE_BULK_MS,
 					   target_data_begun);
 }
@@ -207,7 +208,7 @@ static void target_round_received(void *arg, int status, json_t *ok, json_t *err
 	struct move_target *t = arg;
 
 	if (t->state == TARGET_ROUND && (status < 0 || error))
-		move_copy_fail(t, "%s", answer_describe_failure(status, error));
+		move_copy_fail(t, "%s", rpc_reply_describe_failure(status, error));
 	if (t->state == TARGET_ROUND) {
 		move_target_set_state(t, TARGET_AWAITS);
 		t->rounds++;
@@ -222,9 +223,10 @@ static void peer_round(void *arg, uint32_t from, json_t *request, struct peer_ca
 	struct move_target *t = target_of(arg, from, request);
 
 	if (!t || t->round || t->restore)
-		peer_call_answer(call, answer_error(NULL, "the migration was aborted on the target node"));
+		peer_call_send_reply(call,
+				     answer_error(NULL, "the migration was aborted on the target node"));
 	else if (field_int(request, "round") <= t->rounds)
-		peer_call_answer(call, json_object());
+		peer_call_send_reply(call, json_object());
 	else
 		t->round = call;
 }
@@ -233,15 +235,16 @@ static void peer_await(void *arg, uint32_t from, json_t *request, struct peer_ca
 {
 	struct move_target *t = target_of(arg, from, request);
 
-	if (t && t->state >= TARGET_READY && move_target_state_expects_copy_to_run(t->state))
-		peer_call_answer(call, json_object());
+	if (t && t->state >= TARGET_READY && move_target_state_expects_app_to_run(t->state))
+		peer_call_send_reply(call, json_object());
 	else if (t && !t->await && !t->restore)
 		t->await = call;
 	else
-		peer_call_answer(call, answer_error(NULL, "the migration was aborted on the target node"));
+		peer_call_send_reply(call,
+				     answer_error(NULL, "the migration was aborted on the target node"));
 }
 
-void move_target_on_criu_waiting(struct netd *n, const char *app)
+void move_target_on_criu_awaiting_images(struct netd *n, const char *app)
 {
 	struct move_target *t = move_target_find(n, app);
 	struct peer_call *call = t ? t->await : NULL;
@@ -252,7 +255,7 @@ void move_target_on_criu_waiting(struct netd *n, const char *app)
 		move_target_set_state(t, TARGET_READY);
 	t->await = NULL;
 	if (call)
-		peer_call_answer(call, json_object());
+		peer_call_send_reply(call, json_object());
 }
 
 /* ---- recording that the images are complete ---- */
@@ -277,7 +280,7 @@ static bool target_check_write(struct move_target *t, int status, const char *wh
 	if (!t->netd->moves || status == -ENOTCONN)
 		return false;
 	if (status < 0 && t->step != MOVE_FLIPPED)
-		move_copy_fail(t, "%s: %s", what, answer_describe_failure(status, NULL));
+		move_copy_fail(t, "%s: %s", what, rpc_reply_describe_failure(status, NULL));
 	return true;
 }
 
@@ -285,7 +288,7 @@ static int target_complete_fill(void *arg, struct kddm_batch *b)
 {
 	struct move_target *t = arg;
 
-	if (target_record_step(t) != MOVE_PREPARED || !move_target_state_expects_copy_to_run(t->state))
+	if (target_record_step(t) != MOVE_PREPARED || !move_target_state_expects_app_to_run(t->state))
 		return KDDM_NO_CHANGE;
 	return move_batch_set_record_step(b, t->netd, t->app, MOVE_IMAGE_COMPLETE, NULL);
 }
@@ -309,10 +312,10 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 							     .done = target_complete_done};
 	struct move_target *t = arg;
 
-	if (move_target_state_expects_copy_to_run(t->state) && (status < 0 || error))
+	if (move_target_state_expects_app_to_run(t->state) && (status < 0 || error))
 		move_copy_fail(t, "the images did not arrive completely: %s",
-			       answer_describe_failure(status, error));
-	if (!move_target_state_expects_copy_to_run(t->state)) {
+			       rpc_reply_describe_failure(status, error));
+	if (!move_target_state_expects_app_to_run(t->state)) {
 		move_target_unref(t);
 		return;
 	}
@@ -331,11 +334,11 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 
 static void target_ask_restore(struct move_target *t)
 {
-	json_t *request = move_build_image_dir_request("restore", t->app);
+	json_t *request = move_build_request_with_image_dir("restore", t->app);
 
 	json_object_set_new(request, "criu", json_string(t->netd->conf.criu));
 	json_object_set_new(request, "data_recorded",
-			    json_boolean(data_dirs_have_incoming_copy(t->netd, t->app)));
+			    json_boolean(data_dirs_have_incoming_local_copy(t->netd, t->app)));
 	move_target_create_resume_token(t);
 	datapath_destroy_time_wait_sockets(t->netd->datapath, t->app);
 	move_target_ask_supervisor(t, request, -1, MOVE_ROUND_MS, target_restored);
@@ -346,7 +349,7 @@ static void on_volume_split(void *arg, json_t *error)
 	struct move_target *t = arg;
 
 	if (error)
-		move_copy_fail(t, "%s", answer_describe_failure(0, error));
+		move_copy_fail(t, "%s", rpc_reply_describe_failure(0, error));
 	else if (t->state == TARGET_RESTORES)
 		target_ask_restore(t);
 	move_target_unref(t);
@@ -370,16 +373,16 @@ static void target_restored(void *arg, int status, json_t *ok, json_t *error)
 	}
 	if (status < 0 || error) {
 		move_copy_fail(t, "cannot restore the application: %s",
-			       answer_describe_failure(status, error));
+			       rpc_reply_describe_failure(status, error));
 		move_target_unref(t);
 		return;
 	}
 	t->pid = (uint32_t)field_int(ok, "pid");
 	/* The cgroup is new even if the supervisor is not. */
-	apps_set_outgoing_source_address(t->netd, move_target_find_supervisor(t), true);
+	apps_set_use_node_source_address(t->netd, move_target_find_supervisor(t), true);
 	move_target_set_state(t, TARGET_SUSPENDED);
 	target_may_flip(t);
-	move_target_resume_copy_if_ready(
+	move_target_resume_restored_app_if_ready(
 		t); /* if the source has failed, this node already owns the application */
 	move_target_unref(t);
 }
@@ -453,10 +456,10 @@ void move_target_on_record_changed(struct netd *n, const char *app, const struct
 		return;
 	if (m->step == MOVE_FLIPPED) {
 		t->step = MOVE_FLIPPED;
-		move_target_resume_copy_if_ready(t);
+		move_target_resume_restored_app_if_ready(t);
 	} else if (m->step == MOVE_ABORTED && t->step != MOVE_FLIPPED) {
 		snprintf(t->why, sizeof(t->why), "the migration was aborted: %s", m->reason);
-		move_target_discard_copy(t);
+		move_target_discard_restored_app(t);
 	}
 }
 
@@ -471,7 +474,7 @@ void move_target_on_record_removed(struct netd *n, const char *app, const struct
 		return;
 	if (!*t->why)
 		snprintf(t->why, sizeof(t->why), "the migration ended because the source node is gone");
-	move_target_discard_copy(t);
+	move_target_discard_restored_app(t);
 }
 
 /* The source sends this request after its dump, while the last images are still in transit. */
@@ -480,17 +483,17 @@ static void peer_restore(void *arg, uint32_t from, json_t *request, struct peer_
 	const struct move_target *t = target_of(arg, from, request);
 	const char *app = field_string(request, "app");
 
-	if (t && move_target_state_expects_copy_to_run(t->state))
+	if (t && move_target_state_expects_app_to_run(t->state))
 		volumes_allow_mirror_split(arg, t->app, t->id);
 	if (app && strlen(app) < APP_NAME_MAX)
 		move_target_answer_restore_outcome(arg, app, (uint64_t)field_int(request, "id"), from, call);
 	else
-		peer_call_answer(call, answer_error(NULL, "malformed request"));
+		peer_call_send_reply(call, answer_error(NULL, "malformed request"));
 }
 
 /* ---- recovery after a netd restart or a Raft snapshot ---- */
 
-void move_target_finish_all_unrecorded(struct netd *n)
+void move_target_finish_all_with_removed_record(struct netd *n)
 {
 	for (struct move_target *t = n->moves->targets, *next; t; t = next) {
 		struct migration_record m, gone = {.id = t->id};
@@ -511,7 +514,7 @@ void move_target_reconcile_with_record(struct netd *n, const char *app, const st
 	if (move_target_find(n, app) ||
 	    (!k && supervisors_connect_by_app_name(apps_get_supervisor_connections(n->apps), app) == 0))
 		return; /* already handled, or the supervisor's hello is still to arrive */
-	t = move_target_new(n, app, m->id, m->src, move_target_state_after_restart(state, m->step));
+	t = move_target_new(n, app, m->id, m->src, move_target_state_after_netd_restart(state, m->step));
 	if (!t)
 		return;
 	t->step = m->step;
@@ -521,7 +524,7 @@ void move_target_reconcile_with_record(struct netd *n, const char *app, const st
 			move_record_remove(n, app);
 		move_target_finish_and_reply(t, NULL);
 	} else if (state == SUPERVISOR_RESTORED && m->step == MOVE_FLIPPED) {
-		move_target_resume_copy_if_ready(t);
+		move_target_resume_restored_app_if_ready(t);
 	} else {
 		move_copy_fail(t, "%s",
 			       k ? "netd restarted during the migration"

@@ -61,11 +61,11 @@ void move_target_finish_and_reply(struct move_target *t, json_t *answer);
 void move_target_create_resume_token(struct move_target *t);
 void move_target_remove_resume_token(struct move_target *t);
 /* Resume the copy if it is restored and the switchover has been applied on this node. */
-void move_target_resume_copy_if_ready(struct move_target *t);
+void move_target_resume_restored_app_if_ready(struct move_target *t);
 /* Discard the copy, because the migration ended before the switchover or the copy is incomplete. */
-void move_target_discard_copy(struct move_target *t);
+void move_target_discard_restored_app(struct move_target *t);
 /*
- * Like move_target_discard_copy(), with a reason. Before the switchover, the source is informed and aborts. After
+ * Like move_target_discard_restored_app(), with a reason. Before the switchover, the source is informed and aborts. After
  * a switchover caused by the source's failure, this was the last copy.
  */
 __attribute__((format(printf, 2, 3))) void move_copy_fail(struct move_target *t, const char *fmt, ...);

@@ -24,7 +24,7 @@ step "systemd restarts a crashed netd, and the node keeps its incarnation"
 incarnation=$(get n1 nodes '.[] | select(.node == "n2").incarnation')
 # netd holds the cluster key in memory, so it must not dump core under settings that make other processes do
 # so.
-assert_eq "$(on n2 systemctl show -P LimitCORE netd)" 0
+assert_eq "$(on n2 systemctl show -P LimitCORESoft netd)" 0
 on n2 sysctl -qw kernel.core_pattern=/run/core.%e
 # Wait for the exec of sleep. Before that, the core file would be named after the shell.
 on n2 sh -c 'ulimit -c unlimited; sleep 1000 & until grep -qx sleep /proc/$!/comm; do :; done; kill -ABRT $!; wait' || :

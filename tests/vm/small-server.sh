@@ -20,8 +20,9 @@ before=$(anonymous_kb n1)
 step "a process with sparse memory does not grow, and an idle one needs only one iteration of pre-copy"
 each_node scan_every 50 # khugepaged then finds every block that is unprotected during a restore
 on n1 netctl migrate redis-server n2
-kept=$(kept_programs)
-for node in n1 n2; do
+on n1 netctl migrate redis-server n1
+kept=$(kept_programs) # n2 has now been a target and a source, and each role loads its own programs
+for node in n2 n1; do
 	assert [ "$(get n1 "migrate redis-server $node" '.[0].rounds')" -le 2 ] # including the freeze
 	assert [ "$(anonymous_kb $node)" -lt $((before + 512)) ]
 done

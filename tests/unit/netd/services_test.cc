@@ -285,7 +285,7 @@ class Cluster {
 
 	static enum instance_turn turn_of(const Tables &t, unsigned int i)
 	{
-		sibling_instance_status all[SLOTS] = {};
+		service_instance_status all[SLOTS] = {};
 
 		for (unsigned int k = 0; k < SLOTS; k++) {
 			all[k].value = t.records[k].version ? &t.records[k].value : nullptr;

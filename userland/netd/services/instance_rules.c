@@ -19,8 +19,8 @@ bool instance_is_outdated(const struct service_record *service, const struct ser
 }
 
 /* Instances that get no clients restart first, and otherwise the lower index does. */
-static bool holds_up(const struct service_record *service, const struct sibling_instance_status *other,
-		     const struct sibling_instance_status *own)
+static bool holds_up(const struct service_record *service, const struct service_instance_status *other,
+		     const struct service_instance_status *own)
 {
 	const struct service_instance_record *v = other->value;
 	const bool is_stuck = v && *v->waits && v->serial == service->serial;
@@ -33,12 +33,12 @@ static bool holds_up(const struct service_record *service, const struct sibling_
 }
 
 enum instance_turn instance_decide_rolling_restart_turn(const struct service_record *service,
-							const struct sibling_instance_status *all,
+							const struct service_instance_status *all,
 							unsigned int index)
 {
 	bool is_last = all[index].serves && service->instances > 1, follows = false;
 
-	for (const struct sibling_instance_status *other = all; other < all + service->instances; other++) {
+	for (const struct service_instance_status *other = all; other < all + service->instances; other++) {
 		if (other == all + index)
 			continue;
 		if (holds_up(service, other, all + index))
@@ -51,7 +51,7 @@ enum instance_turn instance_decide_rolling_restart_turn(const struct service_rec
 
 /* Among healthy instances, an outdated one is worth less, because it would have to restart. */
 int instance_scale_down_keep_priority(const struct service_record *service,
-				      const struct sibling_instance_status *s)
+				      const struct service_instance_status *s)
 {
 	const struct service_instance_record *v = s->value;
 

@@ -33,7 +33,7 @@ enum instance_turn {
 };
 
 /* One instance of a service, as the others see it. */
-struct sibling_instance_status {
+struct service_instance_status {
 	const struct service_instance_record *value; /* NULL if the leader has not created it yet */
 	bool healthy;				     /* it is running, and its health check does not fail */
 	bool serves;				     /* it is healthy, and gets new clients */
@@ -90,11 +90,11 @@ bool instance_should_be_running(const struct service_record *service, unsigned i
 bool instance_is_outdated(const struct service_record *service, const struct service_instance_record *v);
 /* `all` has one element for each wanted instance. */
 enum instance_turn instance_decide_rolling_restart_turn(const struct service_record *service,
-							const struct sibling_instance_status *all,
+							const struct service_instance_status *all,
 							unsigned int index);
 /* When the number of instances is lowered, those with the highest values stay. */
 int instance_scale_down_keep_priority(const struct service_record *service,
-				      const struct sibling_instance_status *s);
+				      const struct service_instance_status *s);
 /* Returns the time until the next start of an instance in INSTANCE_BACKOFF. */
 uint64_t instance_restart_backoff_left_ms(const struct service_instance_record *v, uint64_t now_ms);
 

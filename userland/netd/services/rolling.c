@@ -144,13 +144,13 @@ static bool gets_clients(struct netd *n, const struct app_record *app)
 		!member_node_is_drained(n->member, app->node));
 }
 
-struct sibling_instance_status *instance_list_siblings(struct netd *n, const char *service,
-						       unsigned int count)
+struct service_instance_status *service_list_instance_statuses(struct netd *n, const char *service,
+							       unsigned int count)
 {
-	struct sibling_instance_status *all = must(calloc(count + 1, sizeof(*all)));
+	struct service_instance_status *all = must(calloc(count + 1, sizeof(*all)));
 	struct app_record app;
 
-	for (struct sibling_instance_status *s = all; s < all + count; s++) {
+	for (struct service_instance_status *s = all; s < all + count; s++) {
 		const struct kddm_object *obj =
 			service_find_instance(&n->sets, service, (unsigned int)(s - all));
 
@@ -165,7 +165,7 @@ struct sibling_instance_status *instance_list_siblings(struct netd *n, const cha
 
 /* This node measures the time itself, so that neither another node's clock nor its release matters. */
 static bool others_are_stable(struct netd *n, struct candidate *c, const struct kddm_object *service,
-			      const struct sibling_instance_status *all)
+			      const struct service_instance_status *all)
 {
 	const struct service_record *s = service->value;
 	json_auto_t *definition = service_parse_definition(service);
@@ -185,7 +185,7 @@ static bool others_are_stable(struct netd *n, struct candidate *c, const struct 
 
 /* An instance on a drained node serves again as soon as the drain has migrated it. */
 static bool may_get_company(struct netd *n, struct candidate *c, const struct service_record *s,
-			    const struct sibling_instance_status *all)
+			    const struct service_instance_status *all)
 {
 	const uint64_t now = uv_now(n->loop);
 
@@ -204,7 +204,8 @@ void rolling_restart_fill_decision_inputs(struct netd *n, const struct service_i
 {
 	const struct service_record *s = service->value;
 	struct candidate *c = candidate_of(i->value.app, s->serial);
-	_free_ struct sibling_instance_status *all = instance_list_siblings(n, i->service, s->instances);
+	_free_ struct service_instance_status *all =
+		service_list_instance_statuses(n, i->service, s->instances);
 	const enum order order = service_deps_check_can_start(n, i->service, why);
 	const uint32_t node = order > ORDER_SOON ? 0
 						 : instance_choose_restart_node(n, i, service, f->self, why);
@@ -241,7 +242,7 @@ void rolling_restart_add_preconditions(struct netd *n, struct kddm_batch *b, con
 				       const struct kddm_object *service)
 {
 	const unsigned int count = ((const struct service_record *)service->value)->instances;
-	_free_ struct sibling_instance_status *all = instance_list_siblings(n, i->service, count);
+	_free_ struct service_instance_status *all = service_list_instance_statuses(n, i->service, count);
 	unsigned int other = 0;
 
 	rewrite(n, b, service);
@@ -255,8 +256,8 @@ void rolling_restart_batch_add_backend_drain(struct netd *n, struct kddm_batch *
 					     const struct service_instance *i,
 					     const struct service_record *service)
 {
-	_free_ struct sibling_instance_status *all =
-		instance_list_siblings(n, i->service, service->instances);
+	_free_ struct service_instance_status *all =
+		service_list_instance_statuses(n, i->service, service->instances);
 	const struct kddm_object *obj;
 	bool has_successor = false;
 	struct app_record app;

@@ -267,8 +267,8 @@ static int renumber(const struct change *ch, unsigned int from, unsigned int to)
 /* Swaps the worst instance that would stay with the best that would go, as long as that is a gain. */
 static int keep_best_instances(const struct change *ch)
 {
-	_free_ struct sibling_instance_status *all =
-		instance_list_siblings(ch->command->netd, ch->command->name, ch->was.instances);
+	_free_ struct service_instance_status *all =
+		service_list_instance_statuses(ch->command->netd, ch->command->name, ch->was.instances);
 	int worth[SERVICE_INSTANCES_MAX], err = 0;
 	const unsigned int count = ch->is->instances;
 

@@ -76,8 +76,8 @@ void service_deps_invalidate_cache(void);
 
 int rolling_restart_register_dry_run_handler(struct netd *n);
 /* Returns an array with an element for each index below `count`, which the caller frees. */
-struct sibling_instance_status *instance_list_siblings(struct netd *n, const char *service,
-						       unsigned int count);
+struct service_instance_status *service_list_instance_statuses(struct netd *n, const char *service,
+							       unsigned int count);
 /* Adds the facts about a running instance that is outdated. `why` is the buffer for the obstacle. */
 void rolling_restart_fill_decision_inputs(struct netd *n, const struct service_instance *i,
 					  const struct kddm_object *service,

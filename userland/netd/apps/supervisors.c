@@ -471,19 +471,47 @@ void supervisors_close_all_connections(struct supervisors *ks)
 
 /* ---- spawning a supervisor on the migration target ---- */
 
+struct supervisor_spawn {
+	struct netd *netd;
+	supervisor_start_failed_fn *failed; /* NULL once a later operation has spawned its own supervisor */
+	char app[APP_NAME_MAX + 1];
+	LIST_ENTRY(supervisor_spawn) link;
+};
+
+static LIST_HEAD(, supervisor_spawn) spawns;
+
+/* The child exits when the supervisor is ready in the background, or has failed. */
 static void spawn_exited(void *arg, const struct spawn_result *result)
 {
-	if (result->failure)
-		log_err("cannot start the supervisor for a migrated application");
+	_free_ struct supervisor_spawn *spawn = arg;
+
+	LIST_REMOVE(spawn, link);
+	if (!result->failure)
+		return;
+	log_err("the new supervisor of %s %s", spawn->app, result->failure);
+	if (spawn->failed && spawn->netd->apps) /* `apps` is NULL during the shutdown */
+		spawn->failed(spawn->netd, spawn->app);
 }
 
-int supervisors_spawn_for_restore(struct supervisors *ks, json_t *desc)
+int supervisors_spawn_for_restore(struct netd *n, const char *app, json_t *desc,
+				  supervisor_start_failed_fn *failed)
 {
 	char *argv[] = {"ssi-run", "--keeper", NULL};
 	_free_ char *text = json_dumps(desc, JSON_COMPACT);
+	struct supervisor_spawn *spawn = must(malloc(sizeof(*spawn))), *earlier;
+	const struct spawn_options options = {argv, .input = text, .done = spawn_exited, .arg = spawn};
+	int err;
 
-	return text ? spawn_child_process(ks->netd->loop,
-					  &(struct spawn_options){argv, .input = text, .done = spawn_exited},
-					  NULL)
-		    : -ENOMEM;
+	*spawn = (struct supervisor_spawn){n, failed};
+	snprintf(spawn->app, sizeof(spawn->app), "%s", app);
+	err = text ? spawn_child_process(n->loop, &options, NULL) : -ENOMEM;
+	if (err < 0) {
+		free(spawn);
+		return err;
+	}
+	LIST_FOREACH(earlier, &spawns, link)
+		if (strcmp(earlier->app, app) == 0)
+			earlier->failed = NULL;
+	LIST_INSERT_HEAD(&spawns, spawn, link);
+	return 0;
 }

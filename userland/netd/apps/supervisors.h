@@ -48,11 +48,14 @@ struct supervisor *supervisors_find_by_app_name(struct supervisors *ks, const ch
 void supervisors_for_each_app_name(struct supervisors *ks, struct netd *n,
 				   void (*fn)(struct netd *n, const char *name));
 
+typedef void supervisor_start_failed_fn(struct netd *n, const char *app);
+
 /*
  * Start a supervisor that waits for the images of an application. `desc` is the hello of the source's
- * supervisor. The new supervisor connects like any other. Returns 0 or -errno.
+ * supervisor. The new supervisor connects like any other, or else `failed` is called. Returns 0 or -errno.
  */
-int supervisors_spawn_for_restore(struct supervisors *ks, json_t *desc);
+int supervisors_spawn_for_restore(struct netd *n, const char *app, json_t *desc,
+				  supervisor_start_failed_fn *failed);
 
 const char *supervisor_get_app_name(const struct supervisor *k);
 

@@ -22,11 +22,19 @@
 
 /* ---- spawn a supervisor that waits for images ---- */
 
+static void on_supervisor_start_failed(struct netd *n, const char *app)
+{
+	struct restore_operation *r = restore_find_by_app_name(app);
+
+	if (r && r->state == RESTART_STARTS)
+		step_runner_deliver_reply(&r->steps, -ECHILD, NULL, NULL);
+}
+
 static bool spawn_supervisor(void *arg)
 {
 	struct restore_operation *r = arg;
-	int err = supervisors_spawn_for_restore(apps_get_supervisor_connections(r->netd->apps),
-						json_object_get(r->dir.manifest, "desc"));
+	int err = supervisors_spawn_for_restore(r->netd, r->app, json_object_get(r->dir.manifest, "desc"),
+						on_supervisor_start_failed);
 
 	if (err == 0)
 		return step_runner_await_external_reply(&r->steps, HELLO_MS);
@@ -49,16 +57,18 @@ static bool on_supervisor_hello(void *arg, json_t *answer)
 	return true;
 }
 
-static enum step_failure on_hello_timeout(void *arg, int status, json_t *error)
+static enum step_failure on_no_hello(void *arg, int status, json_t *error)
 {
 	struct restore_operation *r = arg;
 
-	r->error = answer_error("see `journalctl -u netd` on that node", "cannot start a supervisor");
+	r->error = answer_error("see `journalctl -u netd` on that node", "%s",
+				status == -ETIMEDOUT ? "the new supervisor does not respond"
+						     : "cannot start a supervisor");
 	return STEP_FAILS;
 }
 
 const struct operation_step restart_supervisor = {
-	.begin = spawn_supervisor, .done = on_supervisor_hello, .failed = on_hello_timeout};
+	.begin = spawn_supervisor, .done = on_supervisor_hello, .failed = on_no_hello};
 
 /* ---- load the images ---- */
 

@@ -210,23 +210,50 @@ static void accept_one(struct watch *w, short revents)
 
 /* ---- Listening socket ---- */
 
+/* A holder removes the file before it releases the lock, so a lock on a removed file reserves nothing. */
+static int try_lock(const char *path)
+{
+	for (;;) {
+		_close_ int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+		struct stat st;
+
+		if (fd < 0)
+			return -errno;
+		if (flock(fd, LOCK_EX | LOCK_NB) < 0)
+			return -EADDRINUSE;
+		if (fstat(fd, &st) < 0 || st.st_nlink)
+			return take_fd(fd);
+	}
+}
+
 /* Returns the locked file, which lists the data directories of this supervisor only, or -errno. */
 static int lock_name(const char *name, int tries)
 {
-	_close_ int fd = -1;
 	char path[128];
+	int fd, err;
 
 	mkdir(SUPERVISOR_LOCKS, 0700);
 	snprintf(path, sizeof(path), SUPERVISOR_LOCKS "/%s", name);
-	fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (fd < 0)
-		return -errno;
-	while (flock(fd, LOCK_EX | LOCK_NB) < 0) {
-		if (errno != EWOULDBLOCK || tries-- <= 0)
-			return -EADDRINUSE;
+	while ((fd = try_lock(path)) == -EADDRINUSE && tries-- > 0)
 		usleep(100000);
+	err = fd < 0 ? 0 : data_dirs_note(fd, run.opts.data);
+	if (err) {
+		unlink(path);
+		close(fd);
 	}
-	return data_dirs_note(fd, run.opts.data) ?: take_fd(fd);
+	return err ?: fd;
+}
+
+static void release_name(void)
+{
+	char path[128];
+
+	snprintf(path, sizeof(path), SUPERVISOR_LOCKS "/%s", socket_name);
+	if (lock_fd >= 0) {
+		unlink(path);
+		close(lock_fd);
+	}
+	lock_fd = -1;
 }
 
 static void socket_path(char *path, size_t size, const char *prefix, const char *name)
@@ -253,6 +280,7 @@ static int open_socket(void)
 	    listen(fd, MAX_CONNS) == 0 && rename(sa.sun_path, path) == 0)
 		return fd;
 	err = -errno;
+	unlink(sa.sun_path);
 	close(fd);
 	return err;
 }
@@ -277,6 +305,7 @@ int supervisor_listen(const struct supervisor_handlers *h)
 	fd = lock_fd < 0 ? lock_fd : open_socket();
 	if (fd < 0) {
 		log_err("cannot listen in " SUPERVISOR_DIR ": %s", strerror(-fd));
+		release_name();
 		return fd;
 	}
 	listener = (struct watch){.fd = fd, .events = POLLIN, .fn = accept_one};
@@ -287,18 +316,6 @@ int supervisor_listen(const struct supervisor_handlers *h)
 void supervisor_note_data(char *const *dirs)
 {
 	data_dirs_note(lock_fd, dirs);
-}
-
-static void release_name(void)
-{
-	char path[128];
-
-	snprintf(path, sizeof(path), SUPERVISOR_LOCKS "/%s", socket_name);
-	if (lock_fd >= 0) {
-		unlink(path);
-		close(lock_fd);
-	}
-	lock_fd = -1;
 }
 
 int supervisor_take_name(void)

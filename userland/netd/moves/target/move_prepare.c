@@ -150,6 +150,14 @@ static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct
 		prepare_checked, check);
 }
 
+static void on_supervisor_start_failed(struct netd *n, const char *app)
+{
+	struct move_target *t = move_target_find(n, app);
+
+	if (t && t->prepare)
+		move_copy_fail(t, "cannot start a supervisor; see `journalctl -u netd` on the target node");
+}
+
 static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_call *call)
 {
 	const char *app = NULL;
@@ -191,7 +199,7 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
 		move_target_on_supervisor_ready(n, app);
 		return;
 	}
-	err = supervisors_spawn_for_restore(apps_get_supervisor_connections(n->apps), desc);
+	err = supervisors_spawn_for_restore(n, app, desc, on_supervisor_start_failed);
 	if (err < 0)
 		move_copy_fail(t, "cannot start a supervisor: %s", strerror(-err));
 }

@@ -1,0 +1,42 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# runs in: check-full
+# Verifies that a supervisor that cannot start is reported without a timeout, and leaves no lock file or socket.
+# shellcheck disable=SC2016 # expanded on the nodes
+. "${TEST_TOP:?}/tests/net/lib.sh"
+. "$TEST_TOP/tests/net/support/data.sh"
+cluster_up 2
+cluster_vip 2
+tmpdir
+
+leaves_nothing() { assert_empty on "$1" find /run/netssi/lock /run/netssi/apps -name "*$2" ! -type d; }
+
+on n1 mkdir -p /srv/store
+on n1 ssi-run --detach --name store --data /srv/store sleep 1d
+
+step "a migration to a node with a full /run"
+on n2 sh -c 'mount -o remount,size=$(($(df --output=used -k /run | tail -n 1) + 64))k /run; ! cat /dev/zero >/run/fill'
+says 1 'still running on the source node.*cannot start a supervisor' n1 netctl migrate store n2
+leaves_nothing n2 store
+on n2 sh -c 'rm /run/fill; mount -o remount,size=50% /run'
+wait_get n1 moves length 0
+
+step "a supervisor that has waited for the name keeps a lock file, although its predecessor removes the old one"
+on n2 flock /run/netssi/lock/store sh -c 'touch /run/locked
+	until [ "$(pgrep -cx ssi-run)" = 2 ] && grep -q nanosleep "/proc/$(pgrep -nx ssi-run)/wchan"; do sleep 0.01; done
+	rm /run/netssi/lock/store' &
+wait_for "the lock" 10 on n2 test -e /run/locked
+on n1 netctl migrate store n2
+wait $!
+assert_fails 1 on n2 flock -n /run/netssi/lock/store true
+
+step "a restore whose supervisor cannot create its socket"
+on n1 ssi-run --detach --name idle sleep 1d
+on n1 netctl checkpoint idle /var/tmp/saved
+wait_for "the supervisor's exit" 20 on n1 test ! -e /run/netssi/lock/idle
+wait_get n1 apps 'map(.app) | join(" ")' store
+on n1 mkdir /run/netssi/apps/idle
+says 1 'cannot start a supervisor' n1 netctl restore /var/tmp/saved
+leaves_nothing n1 idle
+on n1 rmdir /run/netssi/apps/idle
+on n1 netctl restore /var/tmp/saved

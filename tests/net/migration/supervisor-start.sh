@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check-full
-# Verifies that a supervisor that cannot start is reported without a timeout, and leaves no lock file or socket.
+# Verifies that a supervisor that cannot start is reported as the cause of the failure, and leaves no lock file or socket.
 # shellcheck disable=SC2016 # expanded on the nodes
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/data.sh"

@@ -96,6 +96,6 @@ assert_fails 1 on n3 pgrep -f '^sleep 400'
 
 step "misspelt schemes and malformed numbers are refused"
 for option in --health={htps:443/,HTTP:80/,tpc:80,http://localhost:80/,https:x} --health-failures={3x,,+3,4294967299} \
-	--weight={5x,' 5',-0,99999999999999999999} --health-{interval,timeout}=1x; do
-	assert_fails 125 on n1 ssi-run --share "$option" true 2>/dev/null
+	--weight={5x,' 5',-0,99999999999999999999} --cpus=+1 --health-{interval,timeout}=1x; do
+	assert_fails 125 on n1 ssi-run --share "$option" true
 done

@@ -44,6 +44,12 @@ static json_t *parse_number(const struct run_option *s, const char *text)
 	return read_number(text, 10, s->min, s->max, &n) ? json_integer(n) : NULL;
 }
 
+/* Unlike parse_number(), this refuses a sign and leading spaces. */
+static json_t *parse_digits(const struct run_option *s, const char *text)
+{
+	return *text >= '0' && *text <= '9' ? parse_number(s, text) : NULL;
+}
+
 static json_t *parse_mode(const struct run_option *s, const char *text)
 {
 	long long n;
@@ -277,14 +283,14 @@ const struct run_option run_options[RUN_OPTIONS_MAX] = {
 	{"calls", parse_choice, "movable or all", SWITCH(calls_all, "calls-all")},
 	{"affinity", parse_choice, "connection or client", SWITCH(by_client, "by-client")},
 	{"share", SWITCH(share, NULL)},
-	{"weight", parse_number, "0 to 1000", OPTION_RESTARTS, 0, OPTS_WEIGHT_MAX, FIELD(NUMBER, weight),
+	{"weight", parse_digits, "0 to 1000", OPTION_RESTARTS, 0, OPTS_WEIGHT_MAX, FIELD(NUMBER, weight),
 	 .hello_key = "weight"},
 	{"local-tcp", parse_choice, "plain, auto or spin", OPTION_RESTARTS, LOCAL_TCP_PLAIN, LOCAL_TCP_SPIN,
 	 FIELD(NUMBER, local_tcp)},
 	{"health", UTF8, .target = TO_HEALTH},
 	{"health-interval", HEALTH_TIME, FIELD(NUMBER, health.interval_ms)},
 	{"health-timeout", HEALTH_TIME, FIELD(NUMBER, health.timeout_ms)},
-	{"health-failures", parse_number, "1 to 1000", OPTION_RESTARTS, 1, HEALTH_FAILURES_MAX,
+	{"health-failures", parse_digits, "1 to 1000", OPTION_RESTARTS, 1, HEALTH_FAILURES_MAX,
 	 FIELD(NUMBER, health.failures)},
 	{"help", .target = TO_HELP},
 	{"version", .target = TO_VERSION},
@@ -301,7 +307,7 @@ const struct run_option run_options[RUN_OPTIONS_MAX] = {
 	{"move", UTF8, .target = TO_RULES},
 	{"checkpoint", UTF8, .target = TO_RULES},
 	{"job", .target = TO_RULES},
-	{"cpus", parse_number, "a whole number from 1 to 65535", 0, 1, CPUS_MAX, TO_RULES},
+	{"cpus", parse_digits, "a whole number from 1 to 65535", 0, 1, CPUS_MAX, TO_RULES},
 	{"memory", parse_size, "a size with its unit, such as 512M, 1.5GiB or 2GB", 0, 0, LLONG_MAX,
 	 TO_RULES},
 

@@ -8,6 +8,8 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 
+#define APPLIED_MS 500 /* a node that hangs must not delay the command for long */
+
 static const struct member_setting_definition *setting_named(const char *key)
 {
 	const struct member_setting_definition *s;
@@ -36,19 +38,46 @@ struct setting_change {
 	const struct member_setting_definition *s;
 };
 
+/* Also called after the timeout, because the change is committed. */
+static void setting_applied(void *arg, int status)
+{
+	struct setting_change *c = arg;
+	json_t *o = setting_json(c->n, c->s);
+
+	json_object_set_new(o, "changed", json_true());
+	ctl_reply_ok(c->r, json_pack("[o]", o));
+	free(c);
+}
+
+struct node_numbers {
+	uint32_t number[NODES_MAX];
+	size_t n;
+};
+
+static void add_node_if_up(void *arg, const struct member_node_status *node)
+{
+	struct node_numbers *up = arg;
+
+	if (node->info->state == NODE_UP && up->n < NODES_MAX)
+		up->number[up->n++] = node->info->number;
+}
+
+/* The operator's next command may read the setting on any node, for example on the source of a migration. */
 static void setting_done(void *arg, const struct member_error *error)
 {
 	struct setting_change *c = arg;
-	json_t *o;
+	struct member_cluster_status cluster;
+	struct node_numbers up = {0};
 
 	if (error) {
 		ctl_fail(c->r, error->code, error->remedy, "%s", error->text);
-	} else {
-		o = setting_json(c->n, c->s);
-		json_object_set_new(o, "changed", json_true());
-		ctl_reply_ok(c->r, json_pack("[o]", o));
+		free(c);
+		return;
 	}
-	free(c);
+	member_for_each_node(c->n->member, add_node_if_up, &up);
+	member_get_cluster_status(c->n->member, &cluster);
+	kddm_wait_applied_on_nodes(c->n->kddm, cluster.applied_index, up.number, up.n, APPLIED_MS,
+				   setting_applied, c);
 }
 
 /* Check that a source port block fits into this node's ephemeral port range. Otherwise fail the request. */

@@ -6,7 +6,7 @@ RELEASES := $(if $(call selected,upgrade from-release released-memory released-n
 	skipped-release),release-0.2) \
 	$(if $(call selected,upgrade released-restart routing-rules),release-0.1) \
 	$(if $(call selected,upgrade from-first-release),first-release)
-ALL_RELEASES := released release-0.2 release-0.1 first-release
+ALL_RELEASES := released release-0.3 release-0.2 release-0.1 first-release
 
 ifeq ($(INSIDE),)
 # Extract the source of an earlier release from the git history. This runs outside the tree because the

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 
 #define POLL_US	  20000
@@ -25,50 +26,68 @@ static void end_carrier(const char *name)
 	}
 }
 
-static int migrate_carrier(struct netctl *c, json_t *args, netctl_event_fn *event, json_t **result)
+static int migrate_carrier(struct netctl *c, json_t *args, netctl_event_fn *event, json_t **answer)
 {
 	int r;
 
 	json_object_del(args, "max_pause_ms"); /* no client waits during this freeze */
-	r = netctl_request(c, "migrate", json_incref(args), event, result);
+	json_decref(take_ptr(*answer));
+	r = netctl_call(c, "migrate", json_incref(args), event, answer);
 	end_carrier(field_text(args, "app"));
-	if (r == EXIT_OK)
-		json_object_set_new(json_array_get(*result, 0), "data_only", json_true());
+	json_object_set_new(json_array_get(json_object_get(*answer, "result"), 0), "data_only", json_true());
+	return r;
+}
+
+/* Prints no error. Returns 0 with netd's last answer, or -errno. */
+static int migrate(struct netctl *c, json_t *args, netctl_event_fn *event, json_t **answer)
+{
+	json_auto_t *request = args, *carrier = NULL;
+	const char *name = field_string(args, "app");
+	int r = netctl_call(c, "migrate", json_incref(request), event, answer);
+
+	if (r < 0 || !name || !strstr(field_text(*answer, "error"), "no such application"))
+		return r;
+	r = netctl_call(c, "service-carry", json_pack("{ss}", "name", name), NULL, &carrier);
+	if (json_array_size(json_object_get(carrier, "result")))
+		return migrate_carrier(c, request, event, answer);
+	if (field_string(carrier, "error") && !netctl_is_unknown_request(carrier)) {
+		json_decref(*answer);
+		*answer = take_ptr(carrier);
+	}
 	return r;
 }
 
 int service_data_migrate(struct netctl *c, json_t *args, netctl_event_fn *event, json_t **result)
 {
-	json_auto_t *request = args, *answer = NULL, *carrier = NULL;
-	const char *name = field_string(args, "app");
-	int r = netctl_call(c, "migrate", json_incref(request), event, &answer);
+	json_auto_t *answer = NULL;
+	const int r = migrate(c, args, event, &answer);
 
-	if (r < 0)
-		return netctl_no_answer(r);
-	if (name && strstr(field_text(answer, "error"), "no such application"))
-		r = netctl_request_if_known(c, "service-carry", json_pack("{ss}", "name", name), &carrier);
-	if (json_array_size(carrier))
-		return migrate_carrier(c, request, event, result);
 	*result = json_incref(json_object_get(answer, "result"));
-	return r ?: netctl_status_of(answer);
+	return r < 0 ? netctl_no_answer(r) : netctl_status_of(answer);
 }
 
-static void drain_one(struct netctl *c, const char *name, json_t *drained)
+/* Data that stays is no failure: a reboot does not harm it, and `netctl leave` refuses to give it up. */
+static int drain_one(struct netctl *c, const char *name, json_t *drained)
 {
-	json_auto_t *result = NULL;
+	json_auto_t *answer = NULL;
+	int r;
 
 	if (!c->json)
 		fprintf(stderr, "  the data of %s ...\n", name);
-	if (service_data_migrate(c, json_pack("{ss ss}", "app", name, "node", "auto"), NULL, &result) ==
-	    EXIT_OK) {
-		json_array_extend(json_object_get(drained, "moved"), result);
-		json_object_set_new(drained, "changed", json_true());
-		return;
+	r = migrate(c, json_pack("{ss ss}", "app", name, "node", "auto"), NULL, &answer);
+	if (r < 0)
+		return netctl_no_answer(r);
+	if (field_string(answer, "error")) {
+		json_array_append_new(
+			json_object_get(drained, "data_stayed"),
+			json_pack("{ss ss ss}", "app", name, "reason", field_text(answer, "error"), "remedy",
+				  *field_text(answer, "remedy") ? field_text(answer, "remedy")
+								: "see `netctl migrate --dry-run`"));
+		return EXIT_OK;
 	}
-	json_array_append_new(json_object_get(drained, "stayed"),
-			      json_pack("{ss ss ss}", "app", name, "reason",
-					"the service is not running, and its data could not be moved",
-					"remedy", "see `netctl migrate --dry-run`"));
+	json_array_extend(json_object_get(drained, "moved"), json_object_get(answer, "result"));
+	json_object_set_new(drained, "changed", json_true());
+	return EXIT_OK;
 }
 
 static bool has_stayed(json_t *drained, const char *name)
@@ -84,15 +103,16 @@ static bool has_stayed(json_t *drained, const char *name)
 int service_data_drain(struct netctl *c, const char *node, json_t *drained)
 {
 	json_auto_t *services = NULL;
-	const int r = netctl_request_optional(c, "catch-up", NULL)
-			      ?: netctl_request(c, "services", NULL, NULL, &services);
+	int r = netctl_request_optional(c, "catch-up", NULL)
+			?: netctl_request(c, "services", NULL, NULL, &services);
 	json_t *row;
 	size_t i;
 
 	json_array_foreach(services, i, row)
 	{
-		if (field_equals(row, "data_node", node) && !has_stayed(drained, field_text(row, "service")))
-			drain_one(c, field_text(row, "service"), drained);
+		if (r == EXIT_OK && field_equals(row, "data_node", node) &&
+		    !has_stayed(drained, field_text(row, "service")))
+			r = drain_one(c, field_text(row, "service"), drained);
 	}
 	return r;
 }

@@ -52,6 +52,19 @@ on n1 netctl service start b | has -x 'b is running on n2'
 on n1 netctl service stop b
 on n1 netctl migrate b n3
 
+step "a drain only notes the data that cannot move"
+for rule in --nodes=n3 --move=never; do
+	on n3 netctl service add pinned --node n3 "$rule" --data /srv/c -- sleep 1d
+	on n3 netctl service stop pinned
+	on n3 netctl drain | tee "$TMP/out"
+	has '^note: pinned is not running, and its data stays on n3' "$TMP/out"
+	assert_eq "$(on n3 netctl -j drain 2>&1 | jq -c '.[0] | [.stayed, .data_stayed[].app]')" '[[],"pinned"]'
+	assert_fails 1 on n3 netctl leave
+	on n3 netctl resume
+	on n3 netctl service del pinned
+done
+on n1 netctl migrate b n3
+
 step "a node with such data cannot leave before a drain has moved the data"
 assert_fails 1 on n3 netctl leave 2>"$TMP/err"
 has 'only current data of service b' "$TMP/err"

@@ -49,6 +49,9 @@ static int print_drained(json_t *o)
 	size_t i;
 
 	json_array_foreach(moved, i, a) print_losses(a);
+	json_array_foreach(json_object_get(o, "data_stayed"), i, a)
+		printf("note: %s is not running, and its data stays on %s: %s; %s\n", field_or_dash(a, "app"),
+		       node, field_or_dash(a, "reason"), field_or_dash(a, "remedy"));
 	json_array_foreach(json_object_get(o, "idle"), i, a)
 		printf("%s stays but is idle: the other backends of its ports serve all clients\n",
 		       json_string_value(a));
@@ -155,6 +158,7 @@ static int drain(struct netctl *c, json_t *vips, json_t *before, const char *nod
 		c, "netctl: the current migration continues and the node accepts no new applications; "
 		   "repeat the command to migrate the rest");
 	r = netctl_request(c, "drain", args, print_progress, &result);
+	json_object_set_new(json_array_get(result, 0), "data_stayed", json_array());
 	/* The data of a stopped service can wait for a node that only reboots. */
 	if (r == EXIT_OK && !c->rolling && !netctl_option(c, "until-boot"))
 		r = service_data_drain(c, node, json_array_get(result, 0));

@@ -51,6 +51,18 @@ static bool is_quoted(const struct scan *s)
 	return s->place == IN_SINGLE || s->place == IN_DOUBLE;
 }
 
+/* A script that inserts a value from a CRLF file into a line leaves a CR between two words. */
+static void blank_stray_returns(char *text)
+{
+	struct scan s = {0};
+
+	if (!strchr(text, '\n'))
+		return;
+	for (; *text; scan_next(&s, *text++))
+		if (*text == '\r' && !is_quoted(&s) && !s.escaped && (text[1] == ' ' || text[1] == '\t'))
+			*text = ' ';
+}
+
 /* Returns the first line ending outside quotes. */
 static const char *file_ending(const char *text)
 {
@@ -64,10 +76,12 @@ static const char *file_ending(const char *text)
 /* Between quotes, only the file's own ending is converted, because an exported value may contain any other. */
 void words_unify_endings(char *text)
 {
-	const char *ending = file_ending(text);
+	const char *ending;
 	struct scan s = {0};
 	char *to = text;
 
+	blank_stray_returns(text);
+	ending = file_ending(text);
 	for (const char *from = text; *from; to++) {
 		const char *match = is_quoted(&s) ? ending : strncmp(from, "\r\n", 2) ? "\r" : "\r\n";
 		const bool ends = !strncmp(from, match, strlen(match));
@@ -88,39 +102,53 @@ static bool is_expansion(const char *at)
 	       (*at == '$' && at[1] && (isalnum((unsigned char)at[1]) || strchr("_{([@*#?-$!", at[1])));
 }
 
+/* Returns true if `at` is a backslash that continues its line, even if no line follows. */
+static bool is_continuation(const char *at)
+{
+	return *at == '\\' && (at[1] == '\n' || !at[1]);
+}
+
+/* Returns the warning about the word that begins at `at`, or NULL. */
+static const char *start_warning(const char *at)
+{
+	if (*at == '~')
+		return "~ is not expanded; write the whole path, or quote the word";
+	if (*at == '\\' && at[1] && !at[1 + strspn(at + 1, " \t")])
+		return "the blank after the last backslash is an argument; delete it to continue the line";
+	return NULL;
+}
+
 /*
  * Copy one word from *from to `to`, removing its quotes. Returns false for an unterminated quote or a shell
- * metacharacter.
+ * metacharacter. Sets *why as words_split() does.
  */
 static bool take_word(char **from, char *to, const char **why)
 {
 	char quote = '\0', c;
 
-	*why = "a shell would replace this ~; write the whole path, or quote the word";
-	if (**from == '~')
-		return false;
+	*why = *why ?: start_warning(*from);
 	for (; (c = **from) && (quote || !strchr(BLANKS, c)); ++*from) {
 		if (c == quote) {
 			quote = '\0';
 		} else if (!quote && (c == '"' || c == '\'')) {
 			quote = c;
-		} else if (c == '\\' && quote != '\'' && (*from)[1] == '\n') {
-			++*from;
-		} else if (c == '\\' && (*from)[1] &&
-			   (!quote || (quote == '"' && strchr("$`\"\\", (*from)[1])))) {
+		} else if (quote != '\'' && is_continuation(*from)) {
+			*from += (*from)[1] == '\n';
+		} else if (c == '\\' && (!quote || (quote == '"' && strchr("$`\"\\", (*from)[1])))) {
 			*to++ = *++*from;
-		} else if (quote == '"' && is_expansion(*from)) {
-			*why = "variables and commands are not expanded; use single quotes or a backslash "
-			       "for $ and `";
-			return false;
 		} else if (!quote && strchr("$`;&|<>()", c)) {
 			*why = "shell syntax is not supported; quote special characters";
 			return false;
 		} else {
+			if (quote == '"' && is_expansion(*from))
+				*why = "$ and ` are passed on as they are, although a shell would expand "
+				       "them "
+				       "between double quotes; use single quotes or a backslash";
 			*to++ = c;
 		}
 	}
-	*why = "a closing quote is missing";
+	if (quote)
+		*why = "a closing quote is missing";
 	*from += c != '\0';
 	*to = '\0';
 	return !quote;
@@ -130,10 +158,11 @@ int words_split(char *line, const char *words[WORDS_MAX], const char **why)
 {
 	int n = 0;
 
+	*why = NULL;
 	for (;;) {
 		line += strspn(line, BLANKS);
-		if (!strncmp(line, "\\\n", 2)) {
-			line += 2;
+		if (is_continuation(line)) {
+			line++;
 			continue;
 		}
 		if (!*line || *line == '#')

@@ -42,10 +42,31 @@ step "an unchanged service that fails does not block the file"
 assert_fails 1 apply <<<'service add bad -- false' 2>"$TMP/err"
 has 'service bad exited with status 1' "$TMP/err"
 assert_eq "$(apply <<<$'service add bad -- false\nset lease_ms 5000')" 'changed: set lease_ms 5000'
+on n1 netctl service add waits --after bad --health false --no-wait -- sleep 1d
+apply <<<'service add waits --after bad --health false -- sleep 1d' 2>&1 | has ':1: warning: the service is unchanged, but'
+
+step "a service is not deleted if its replacement fails"
+assert_fails 1 apply <<<$'service add worse -- false\nservice del api' 2>"$TMP/err"
+has 'service worse exited with status 1' "$TMP/err"
+assert_eq "$(get n1 'service show api' '.[0].state')" running
+on n1 netctl service del worse
+
+step "expansions stay text, and a last backslash is no argument"
+cat >"$TMP/literal" <<'END'
+service add one --stopped -- echo "$A `b`" ~/c \
+
+service add two --stopped -- echo \
+END
+apply <"$TMP/literal" 2>"$TMP/err"
+assert_eq "$(cut -d' ' -f2,3 "$TMP/err")" '-:1: warning:'
+# shellcheck disable=SC2016
+assert_eq "$(get n1 'service show one' '.[0].definition.command | join(",")')" 'echo,$A `b`,~/c'
+assert_eq "$(get n1 'service show two' '.[0].definition.command | join(",")')" echo
+assert_eq "$(apply -j <"$TMP/literal" 2>&1 | jq -c 'map([.changed, has("warning")])')" '[[false,true],[false,false]]'
 
 step "a wrong line is refused before any line runs"
 # shellcheck disable=SC2016
-for line in 'service add x --env "A=$HOME" -- true' 'service add x --after none -- true' 'service del db'; do
+for line in 'service add x --env A=$HOME -- true' 'service add x --after none -- true' 'service del db'; do
 	! apply <<<$'service add api --after db -- sleep 2d\n'"$line" 2>"$TMP/err" || fail "accepted: $line"
 	has ':2: ' "$TMP/err"
 done

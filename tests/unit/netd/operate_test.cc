@@ -52,8 +52,8 @@ TEST(Words, LinesContinueInQuotesAndAfterABackslash)
 	EXPECT_EQ(words_next_line(&rest), nullptr);
 }
 
-/* Returns the words of all commands, or nothing if a line is refused. */
-std::optional<Words> read_file(std::string text)
+/* Returns the words of all commands, or nothing if a line is refused or, unless `may_warn`, causes a warning. */
+std::optional<Words> read_file(std::string text, bool may_warn = false)
 {
 	char *rest = text.data(), *line;
 	Words all;
@@ -63,7 +63,7 @@ std::optional<Words> read_file(std::string text)
 		const char *words[WORDS_MAX], *why;
 		const int n = words_split(line, words, &why);
 
-		if (n < 0)
+		if (n < 0 || (why && !may_warn))
 			return std::nullopt;
 		all.insert(all.end(), words, words + n);
 	}
@@ -95,7 +95,7 @@ Words ask_shell(const std::string &arguments)
 	return words;
 }
 
-TEST(Words, AnAcceptedLineMeansWhatItMeansInAShellWithAnyEnding)
+TEST(Words, ALineWithoutAWarningIsReadAsByAShell)
 {
 	const char *pieces[] = {"a",	"d", " ", " ", "'",    "\"",   "\"", "\\",
 				"\\\\", "$", "#", "~", "\\\n", "'\n'", "`"};
@@ -106,7 +106,7 @@ TEST(Words, AnAcceptedLineMeansWhatItMeansInAShellWithAnyEnding)
 
 		for (int i = 0; i < 8; i++)
 			text += pieces[random() % std::size(pieces)];
-		text += " z\n";
+		text += random() % 2 ? " z\n" : "\n";
 		std::string copy = text;
 		char *rest = copy.data();
 		const std::optional<Words> words = read_file(text);
@@ -119,6 +119,39 @@ TEST(Words, AnAcceptedLineMeansWhatItMeansInAShellWithAnyEnding)
 		for (const char *ending : {"\r\n", "\r"})
 			EXPECT_EQ(read_file(with_ending(text, ending)), words) << text;
 	}
+}
+
+TEST(Words, ExpansionsStayTextWithAWarning)
+{
+	const std::pair<const char *, const char *> cases[] = {{"\"kill $MAINPID\"", "kill $MAINPID"},
+							       {"\"${A:-b}\"", "${A:-b}"},
+							       {"\"$(id) $$\"", "$(id) $$"},
+							       {"\"`id`\"", "`id`"},
+							       {"~", "~"},
+							       {"~root/x", "~root/x"},
+							       {"\\ ", " "}};
+
+	for (const auto &[text, word] : cases) {
+		EXPECT_EQ(read_file(std::string("a ") + text, true), (Words{"a", word})) << text;
+		EXPECT_FALSE(read_file(std::string("a ") + text)) << text;
+	}
+	EXPECT_EQ(read_file("'$A' \"\\$A\" \"a$\" '~' a~ *"), (Words{"$A", "$A", "a$", "~", "a~", "*"}));
+}
+
+TEST(Words, ALastBackslashIsNoArgument)
+{
+	for (const char *text : {"a \\", "a\\", "a \\\n", "a \\\n\n", "a\\\n \n", "a \\\n# b\n"})
+		for (const char *ending : {"\n", "\r\n", "\r"})
+			EXPECT_EQ(read_file(with_ending(text, ending)), Words{"a"}) << text;
+	EXPECT_EQ(read_file("a \\\\"), (Words{"a", "\\"}));
+}
+
+TEST(Words, AStrayCarriageReturnIsABlank)
+{
+	std::string text = "a\r b '\r c' # d\r e\nf\r\n";
+
+	words_unify_endings(text.data());
+	EXPECT_STREQ(text.c_str(), "a  b '\r c' # d  e\nf\n");
 }
 
 TEST(Words, AnExportedValueKeepsItsCarriageReturns)

@@ -19,7 +19,9 @@
 struct step {
 	struct netctl c;
 	int line;
-	char *text; /* the original text of the line */
+	char *text;	     /* the original text of the line */
+	const char *warning; /* or NULL */
+	bool changes;	     /* according to the check */
 	struct step *next;
 };
 
@@ -57,7 +59,8 @@ static bool is_idempotent(const struct netctl_command *cmd)
 static int parse_line(struct netctl *c, char *line, struct step **out)
 {
 	const char *words[WORDS_MAX], *why;
-	char *text = strdup(typed_trim(line));
+	_free_ char *untrimmed = must(strdup(line));
+	char *text = must(strdup(typed_trim(untrimmed)));
 	int n = words_split(line, words, &why), skip = n > 0 && !strcmp(words[0], "netctl"), r;
 	struct step *s = n > skip ? calloc(1, sizeof(*s)) : NULL;
 
@@ -67,6 +70,7 @@ static int parse_line(struct netctl *c, char *line, struct step **out)
 		return n < 0 ? print_error(EXIT_USAGE, why, "cannot parse this line") : EXIT_OK;
 	}
 	s->text = text;
+	s->warning = why;
 	r = netctl_parse(&s->c, n - skip, words + skip);
 	if (r != EXIT_OK)
 		return r;
@@ -95,6 +99,13 @@ static void free_steps(struct step *s)
 	}
 }
 
+/* With -j, the warning is only a field of the result, because standard error is reserved for a JSON error. */
+static void warn(const char *path, const struct step *s)
+{
+	if (s->warning && !s->c.json)
+		fprintf(stderr, "netctl: %s:%d: warning: %s\n", path, s->line, s->warning);
+}
+
 /* Parse the whole file before anything is changed. The parsed words point into `text`. */
 static int parse_all(struct netctl *c, const char *path, char *text, struct step **first)
 {
@@ -112,6 +123,8 @@ static int parse_all(struct netctl *c, const char *path, char *text, struct step
 		r = parse_line(c, line, end);
 		if (*end) {
 			(*end)->line = first_line;
+			if (r == EXIT_OK)
+				warn(path, *end);
 			end = &(*end)->next;
 		}
 	}
@@ -123,9 +136,9 @@ static int parse_all(struct netctl *c, const char *path, char *text, struct step
 static void add_row(json_t *rows, const struct step *s, bool changed, json_t *difference)
 {
 	json_array_append_new(rows,
-			      json_pack("{so sb sO*}", "command",
+			      json_pack("{so sb sO* ss*}", "command",
 					json_string(s->text) ?: jsonline_string(s->text, strlen(s->text)),
-					"changed", changed, "difference", difference));
+					"changed", changed, "difference", difference, "warning", s->warning));
 }
 
 /* Adds what each command would change to `plan`. */
@@ -137,6 +150,7 @@ static int check_steps(struct netctl *c, const char *path, struct step *s, json_
 	for (; s && r == EXIT_OK; s = s->next) {
 		print_where(path, s->line);
 		r = apply_check(&s->c, &model);
+		s->changes = model.changes;
 		add_row(plan, s, model.changes, model.difference);
 	}
 	print_where(NULL, 0);
@@ -144,8 +158,29 @@ static int check_steps(struct netctl *c, const char *path, struct step *s, json_
 	return r;
 }
 
+/* Such a service neither delays nor fails the file. */
+static bool is_unchanged_and_down(const struct step *s, json_t *row)
+{
+	return s->c.command == &cmd_service_add && json_is_false(json_object_get(row, "changed")) &&
+	       field_int(row, "wanted") && !field_equals(row, "state", "running");
+}
+
+/*
+ * A file may replace a service with a new one, which must then run before the old one is deleted. That wait is
+ * impossible while a later line may add something that the new service needs.
+ */
+static bool awaits_new_services(const struct step *s)
+{
+	if (s->c.command != &cmd_service_del || !s->changes)
+		return false;
+	while ((s = s->next))
+		if (s->changes && (s->c.command == &cmd_service_add || s->c.command == &cmd_vip_add))
+			return false;
+	return true;
+}
+
 /* Adds the results of the services that have yet to start to `pending`. */
-static int run_steps(const char *path, struct step *s, json_t *done, json_t *pending)
+static int run_steps(struct netctl *c, const char *path, struct step *s, json_t *done, json_t *pending)
 {
 	int r = EXIT_OK;
 
@@ -155,8 +190,18 @@ static int run_steps(const char *path, struct step *s, json_t *done, json_t *pen
 
 		print_where(path, s->line);
 		s->c.take = &result;
-		r = s->c.command->run(&s->c);
+		if (awaits_new_services(s)) {
+			r = service_file_await(c, pending);
+			json_array_clear(pending);
+		}
+		r = r ?: s->c.command->run(&s->c);
 		row = json_array_get(result, 0);
+		if (is_unchanged_and_down(s, row)) {
+			s->warning =
+				"the service is unchanged, but not all of its instances are running; see "
+				"`netctl services`";
+			warn(path, s);
+		}
 		if (r == EXIT_OK)
 			add_row(done, s, !json_is_false(json_object_get(row, "changed")), NULL);
 		if (service_file_is_pending(row))
@@ -206,7 +251,7 @@ static int run_apply(struct netctl *c)
 	if (r == EXIT_OK && netctl_option(c, "dry-run")) {
 		show_done(c, plan, "would change", false);
 	} else if (r == EXIT_OK) {
-		r = run_steps(path, steps, done, pending);
+		r = run_steps(c, path, steps, done, pending);
 		show_done(c, done, "changed", r != EXIT_OK);
 		fflush(stdout);
 		r = r ?: service_file_await(c, pending);

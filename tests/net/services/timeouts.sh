@@ -12,6 +12,11 @@ step "a recovery may take longer than the default start timeout"
 on n1 netctl service add recovers --nodes n1 --no-wait --start-timeout 1h --health 'test -e /share/recovered' --health-interval 1s -- \
 	sh -c 'sleep 95; touch /share/recovered; exec sleep 1d'
 
+step "a short start timeout leaves a minute for the first health check"
+on n1 netctl service add warms --nodes n1 --start-timeout 1s --health 'test -e /share/warm' --health-interval 1s -- \
+	sh -c 'sleep 15; touch /share/warm; exec sleep 1d'
+on n1 netctl service del warms
+
 step "by default, a service has more than a few seconds to save its data"
 saves='trap "touch /share/saving; for i in \$(seq $0); do sleep 1; done; touch /share/saved; exit" TERM; sleep 1d & wait'
 on n1 netctl service add db --nodes n1 -- sh -c "$saves" 8

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -23,8 +24,9 @@
 #include "userland/run/app/run.h"
 #include "userland/run/base/cgroup.h"
 
-#define SUSPEND_MS   3000 /* pause after a migration request, because another may follow */
-#define EARLY_MS     100  /* first interval between early probes; it doubles up to EARLY_MAX_MS */
+#define FIRST_MS     60000 /* the least time for the first successful check */
+#define SUSPEND_MS   3000  /* pause after a migration request, because another may follow */
+#define EARLY_MS     100   /* first interval between early probes; it doubles up to EARLY_MAX_MS */
 #define EARLY_MAX_MS 1000
 #define GONE_TRIES   1000 /* 1 ms each */
 #define WHY_MAX	     256
@@ -95,8 +97,10 @@ static bool is_fenced(void)
 
 static bool is_starting(void)
 {
-	return !run.opts.health.served && (!health.running_since || lifecycle_start_ms() < 0 ||
-					   loop_now_ms() - health.running_since <= lifecycle_start_ms());
+	const int start_ms = lifecycle_start_ms();
+
+	return !run.opts.health.served && (!health.running_since || start_ms < 0 ||
+					   loop_now_ms() - health.running_since <= MAX(start_ms, FIRST_MS));
 }
 
 /*

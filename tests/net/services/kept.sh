@@ -53,7 +53,8 @@ on n1 netctl service add box --node n1 --image "$IMAGES:busybox" -- sleep 1000
 retag 2
 crash box
 on n1 netctl migrate box n2
-on n1 netctl service restart box
+on n1 netctl service restart box 2>"$TMP/err"
+has '^note: box keeps its image' "$TMP/err"
 assert_eq "$(build)" 1
 on n1 netctl service restart box --pull
 assert_eq "$(build)" 2

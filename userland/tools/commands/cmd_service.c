@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/proto/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
@@ -169,17 +170,15 @@ static int run_change(struct netctl *c)
 		      NULL);
 }
 
-#define CHANGE_COMMAND(verb, text, ...)                                                             \
-	const struct netctl_command cmd_service_##verb = {.name = "service " #verb,                 \
-							  .summary = text,                          \
-							  .args = {NAME_ARG},                       \
-							  .options = {NO_WAIT_OPTION, __VA_ARGS__}, \
+#define CHANGE_COMMAND(verb, text)                                                     \
+	const struct netctl_command cmd_service_##verb = {.name = "service " #verb,    \
+							  .summary = text,             \
+							  .args = {NAME_ARG},          \
+							  .options = {NO_WAIT_OPTION}, \
 							  .run = run_change}
 
 CHANGE_COMMAND(start, "start a stopped service, or retry a failing one now");
 CHANGE_COMMAND(stop, "stop a service until the next start");
-CHANGE_COMMAND(restart, "restart a service, one instance at a time",
-	       {"pull", NULL, VALUE_NONE, NULL, "use the image that the service's tag names now"});
 
 /* Sets *rows to the service with its secrets, or to an empty array. */
 static int read_stored(const struct netctl *c, json_t **rows)
@@ -193,6 +192,33 @@ static int read_stored(const struct netctl *c, json_t **rows)
 						   1, "missing_ok", 1),
 					 NULL, rows);
 }
+
+/* A script may rebuild an image and expect the restart to deploy it. */
+static int run_restart(struct netctl *c)
+{
+	json_auto_t *rows = NULL;
+	const int r = run_change(c);
+	json_t *definition;
+
+	if (r != EXIT_OK || c->json || netctl_option(c, "pull") || read_stored(c, &rows) != EXIT_OK)
+		return r;
+	definition = json_object_get(json_array_get(rows, 0), "definition");
+	if (service_option(definition, "--image") &&
+	    strcmp(service_option(definition, "--pull") ?: "", "always"))
+		fprintf(stderr,
+			"note: %s keeps its image; to take the one that its tag names now, add --pull\n",
+			c->arg[0]);
+	return r;
+}
+
+const struct netctl_command cmd_service_restart = {
+	.name = "service restart",
+	.summary = "restart a service, one instance at a time",
+	.args = {NAME_ARG},
+	.options = {NO_WAIT_OPTION,
+		    {"pull", NULL, VALUE_NONE, NULL, "use the image that the service's tag names now"}},
+	.run = run_restart,
+};
 
 static int run_del(struct netctl *c)
 {

@@ -85,7 +85,7 @@ override COMMIT :=
 endif
 
 include mk/releases.mk
-RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter setup,$(or $(SUITE),setup))),released)
+RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter setup,$(or $(SUITE),setup))),release-0.3)
 
 help:
 	@echo 'make                 build everything'

@@ -2,8 +2,9 @@
 # The earlier releases that the selected tests need. Each has a file in mk/ that names its commit.
 RELEASES := $(if $(call selected,upgrade from-release released-memory released-node released-package released-containers released-data \
 	released-restart routing-rules skipped-release volume-upgrade),released) \
-	$(if $(call selected,upgrade from-older-release released-containers released-data released-restart routing-rules \
-	skipped-release),release-0.2) \
+	$(if $(call selected,upgrade from-release-0.3 released-containers released-memory released-restart routing-rules \
+	skipped-release volume-upgrade),release-0.3) \
+	$(if $(call selected,upgrade from-release-0.2 released-containers released-data released-restart routing-rules),release-0.2) \
 	$(if $(call selected,upgrade released-restart routing-rules),release-0.1) \
 	$(if $(call selected,upgrade from-first-release),first-release)
 ALL_RELEASES := released release-0.3 release-0.2 release-0.1 first-release

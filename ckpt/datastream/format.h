@@ -35,7 +35,8 @@ enum record_type {
 	RECORD_ERROR, /* payload: the message */
 };
 
-#define RECORD_LINKS_ACROSS 1 /* the feature that RECORD_LINK can name another directory; 0.3 lacks it */
+/* The feature that RECORD_LINK can name another directory. A waiting supervisor of release 0.3 lacks it. */
+#define RECORD_LINKS_ACROSS 1
 
 struct data_stream_record_header {
 	uint16_t type;

@@ -199,8 +199,8 @@ static int link_across(struct data_sender_dir_state *other, const struct file_tr
 		return -ECONNRESET;
 	if (!s->links_across) {
 		snprintf(s->error, sizeof(s->error),
-			 "the target's release would split the hard links between %.400s and %.400s; upgrade "
-			 "that node first",
+			 "an older ssi-run waits on the target and would split the hard links between %.400s "
+			 "and %.400s; restart the application",
 			 other->name, d->name);
 		return -EXDEV;
 	}

@@ -44,7 +44,7 @@ enum memory_frame_type {
 	MEMORY_MOVE,
 };
 
-/* A receiver of release 0.3 has none of these. */
+/* A waiting supervisor of release 0.3 has none of these. */
 enum memory_ability {
 	MEMORY_RESHAPES = 1, /* it moves and extends areas, and restores the protection of their mappings */
 	MEMORY_OVERCOMMITS = 2, /* the unused parts of an area do not count against a limit */

@@ -47,7 +47,7 @@ static int mount_content(void)
 {
 	_free_ char *device = realpath(volume_device_link(app_volume.name).path, NULL);
 	_close_ int place = device ? safe_path_open(app_volume.place, true) : -errno, content = -1;
-	char options[64] = VOLUME_MOUNT_OPTIONS; /* netd of release 0.3 does not choose them */
+	char options[64] = VOLUME_MOUNT_OPTIONS; /* unless netd has chosen others */
 
 	if (place < 0)
 		return place;

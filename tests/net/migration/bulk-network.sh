@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that migrations use the network of bulk_address, and fall back to the cluster network. If the released
-# version is built, n3 runs it. tests/vm/bulk/rdma.sh covers SMC-R.
+# Verifies that migrations use the network of bulk_address, and fall back to the cluster network.
+# tests/vm/bulk/rdma.sh covers SMC-R.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip

@@ -3,6 +3,7 @@
 # Verifies a rolling upgrade from the released version to this one, as described in docs/how-to/operate.md,
 # with applications started by the released ssi-run. At each stage, the mixed cluster must handle port
 # claims, traffic, migrations in every direction and checkpoints.
+# shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
 start_with_release "${RELEASE:-released}"
 TEST_NAME=upgrade-from-${RELEASE:-released}
@@ -150,6 +151,13 @@ on n1 ssi-run --detach --name before python3 /share/numbers 7530
 wait_get n1 "ports --app before" length 2
 mkdir -m 700 "$NETDIR/share/before"
 on n1 netctl checkpoint before /share/before
+case ${RELEASE-} in
+'' | release-0.3)
+	on n1 netctl service add lasting --node n2 --env KEPT=yes -- sleep 1d
+	wait_get n1 'apps lasting' '.[0].state' running
+	lasting=$(get n1 'apps lasting' '.[0].pid')
+	;;
+esac
 if [ -z "${RELEASE-}" ]; then
 	for node in n3 n1 n2; do
 		upgrade $node
@@ -161,6 +169,14 @@ else
 	upgrade_together $NODES
 	stage "all nodes are upgraded at the same time"
 	services
+fi
+
+if [ -n "${lasting-}" ]; then
+	step "a service has kept its process, and starts again from the stored definition"
+	assert_eq "$(get n1 'apps lasting' '.[0] | "\(.node) \(.pid)"')" "n2 $lasting"
+	on n1 netctl service restart lasting
+	wait_get n1 'apps lasting' ".[0] | .state == \"running\" and .pid != $lasting" true
+	assert_eq "$(on "$(get n1 'apps lasting' '.[0].node')" sh -c 'grep -az ^KEPT= /proc/$(pgrep -xf "sleep 1d")/environ | tr -d "\0"')" KEPT=yes
 fi
 
 step "new applications get the new ssi-init"

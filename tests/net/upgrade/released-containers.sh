@@ -1,11 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that images which release 0.2, the previous release and this one have started migrate and are restored in
-# both directions between the last two, and that an image's checkpoint of release 0.2 is restored.
+# Verifies that images which releases 0.2 and 0.3, the previous release and this one have started migrate and are restored
+# in both directions between the last two, and that an image's checkpoints of releases 0.2 and 0.3 are restored.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
 . "$TEST_TOP/tests/net/support/images/lib.sh"
 start_with_release release-0.2
+need_release release-0.3
 need_release released
 cluster_up 2
 cluster_vip 2
@@ -39,18 +40,32 @@ travels()
 	stop "$1" KILL
 }
 
-for app in old saved; do
-	on n2 ssi-run --detach --name $app --image $IMAGES:busybox sleep 1d
-	runs_on $app n2
-done
-checkpoint saved n2
+# run_and_save VERSION: leaves the application runs-VERSION and the checkpoint saved-VERSION.
+run_and_save()
+{
+	local app
+	for app in "runs-$1" "saved-$1"; do
+		on n2 ssi-run --detach --name "$app" --image $IMAGES:busybox sleep 1d
+		runs_on "$app" n2
+	done
+	checkpoint "saved-$1" n2
+}
+
+run_and_save 0.2
+for node in n1 n2; do upgrade $node release-0.3; done
+run_and_save 0.3
 for node in n1 n2; do upgrade $node released; done
 upgrade n1
 
 step "an image that release 0.2 has started keeps its layout"
-travels old has_old_layout
-on n1 netctl restore /share/saved
-assert has_old_layout saved
+travels runs-0.2 has_old_layout
+on n1 netctl restore /share/saved-0.2
+assert has_old_layout saved-0.2
+
+step "so does an image that release 0.3 has started"
+travels runs-0.3 has_new_layout
+on n1 netctl restore /share/saved-0.3
+assert has_new_layout saved-0.3
 
 step "the previous release starts an image, also for this one"
 on n2 ssi-run --detach --name previous --image $IMAGES:busybox sleep 1d

@@ -1,50 +1,70 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 2400
-# A volume that release 0.3 has created keeps every commit while its nodes are upgraded one at a time.
+# A volume that release 0.3 has stored opens whole, and one of the previous release keeps every commit while its nodes
+# are upgraded one at a time.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
 . "$TEST_TOP/tests/net/support/releases.sh"
+need_release release-0.3
 need_release released
 
 # install_programs NODE ARCHIVE: keeps the kernel modules.
 install_programs() { on "$1" sh -c 'tar -xf /share/$0.tar -C /usr/local --unlink-first; systemctl daemon-reload; systemctl restart netd' "$2"; }
 pack_programs() { (cd "$1/usr/local" && find bin sbin libexec lib/systemd ! -type d | tar -cf "$VMDIR/share/$2.tar" -T -); }
 
+pack_programs "$TEST_O/release-0.3/build/stage" older
 pack_programs "$TEST_O/released/build/stage" old
 pack_programs "$TEST_O/stage" new
-for node in n1 n2 n3; do install_programs $node old; done
+is_verified() { wait_volume "$1" '.verification | "\(.results > 0) \(.repaired_bytes)"' 'true 0'; }
+
+for node in n1 n2 n3; do install_programs $node older; done
 volumes_up 10000
 on n1 netctl --version | has ' 0\.3'
-on n1 netctl volume create db --size 32M --nodes n1,n2
 on n1 netctl volume create idle --size 16M --nodes n2,n3
 on n2 ssi-run --volume idle:/srv/idle sh -c 'echo kept >/srv/idle/file'
+
+step "a volume of release 0.3 is verified and opens after an upgrade that skips a release"
+on n1 netctl set lease_ms 60000 # the nodes refuse each other until two are upgraded
+for node in n1 n2 n3; do install_programs $node new; done
+all_up n1
+is_verified idle
+wait_volume idle '.copies | all(.synchronous)' true
+assert_eq "$(on n3 ssi-run --volume idle:/srv/idle cat /srv/idle/file)" kept
+
+step "the previous release creates a volume"
+for node in n1 n2 n3; do
+	install_programs $node old
+	all_up $node
+done
+on n1 netctl set lease_ms 10000
+on n1 netctl --version | has ' 0\.4'
+on n1 netctl volume create db --size 32M --nodes n1,n2
 add_sqlite db
 client_begin db sqlite 7100 20
 
-step "an upgraded mirror becomes synchronous, and takes the volume by migration"
+step "an upgraded mirror is verified, and takes the volume by migration"
 install_programs n2 new
 ASK=n2
-wait_volume db '.copies[1].synchronous' true
-refuses 'upgrade the nodes of both copies' n2 netctl volume verify db
-on n2 netctl migrate db n2
+all_up n2
 wait_healthy db
-on n2 grep -x barrier /proc/fs/ext4/drbd29000/options
-on n2 netctl migrate db n1
-wait_healthy db
+on n2 netctl volume verify db
+for node in n2 n1; do
+	on n2 netctl migrate db $node
+	wait_healthy db
+done
 client_undisturbed db
 
-step "an owner of release 0.3 gets a new mirror for a damaged one"
+step "an owner of the previous release gets a new mirror for a damaged one"
 on n2 truncate -s 0 "$(image db)"
-wait_for "the new mirror" 20 slowly logged n2 'volume db: the new mirror is on n2'
+wait_for "the new mirror" 20 slowly logged n1 'volume db: the new mirror is on n2'
 wait_healthy db
 client_undisturbed db
 
-step "after the upgrade, both volumes are verified and fail over"
+step "after the upgrade, the volume fails over"
 install_programs n1 new
 install_programs n3 new
-wait_volume db '.verification | "\(.results > 0) \(.repaired_bytes)"' 'true 0'
-wait_volume idle '.verification | "\(.results > 0) \(.repaired_bytes)"' 'true 0'
+all_up n3
 client_undisturbed db
 roles
 cluster kill n1

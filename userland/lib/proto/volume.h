@@ -102,7 +102,7 @@ struct volume_order {
 	bool consents;	       /* a disconnect may use the other node's consent */
 	bool seeded;	       /* DRBD compares new copies only where either has data */
 	bool barriers;	       /* a copy has a volatile write cache */
-	bool sha256;	       /* the other node uses this checksum too */
+	bool sha256;	       /* the checksum; older releases of netd may choose BLAKE2b */
 	bool limits_rate;      /* of a comparison */
 };
 

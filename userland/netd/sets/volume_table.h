@@ -19,7 +19,6 @@ enum volume_phase {
 	VOLUME_DELETING,
 };
 
-/* Release 0.3 takes every fault for COPY_FAILED. */
 enum volume_fault {
 	COPY_WORKS,
 	COPY_FAILED, /* the disk has reported an error, or the copy cannot be attached or mounted */
@@ -75,7 +74,7 @@ struct volume_table_record {
 	uint16_t former[VOLUME_FORMER_MAX]; /* nodes that have yet to erase a copy */
 	char app[APP_NAME_MAX];
 	char from[VOLUME_FROM_SIZE];
-	/* Release 0.3 drops the following fields whenever it writes the record. They then read as 0. */
+	/* The following fields read as 0 in a record that release 0.3 has stored. */
 	struct volume_verification verification;
 	uint64_t fsck_ms; /* Unix time at which errors of the file system were last repaired */
 };

@@ -172,7 +172,7 @@ static json_t *edit_create(struct command *c, struct volume_table_record *v)
 				    VOLUMES_MAX);
 	*v = fresh;
 	error = json_object_get(c->args, "nodes") ? take_named_nodes(c, v) : choose_nodes(c, v);
-	v->seeded = !*v->owner.device && !volume_node_runs_release_0_3(c->netd, v->owner.node);
+	v->seeded = !*v->owner.device;
 	return error;
 }
 
@@ -232,9 +232,6 @@ static json_t *edit_move(struct command *c, struct volume_table_record *v)
 
 static json_t *edit_verify(struct command *c, struct volume_table_record *v)
 {
-	if (volume_node_runs_release_0_3(c->netd, v->owner.node) ||
-	    volume_node_runs_release_0_3(c->netd, v->mirror.node))
-		return answer_error("upgrade the nodes of both copies", "a node cannot verify its copy");
 	if (!volume_copy_is_usable(c->netd, &v->owner) || !volume_copy_is_usable(c->netd, &v->mirror))
 		return answer_error(SEE_VOLUMES, "it does not have two usable copies to compare");
 	if (v->verification.cause != VERIFY_REQUESTED)
@@ -389,8 +386,6 @@ static void begin(struct netd *n, struct ctl_request *r, json_t *args, edit_fn *
 			 "invalid volume name");
 		return;
 	}
-	if (!member_require_feature_level(n->member, r, LEVEL_0_3, "volumes"))
-		return;
 	c = must(malloc(sizeof(*c)));
 	*c = (struct command){n, r, json_incref(args), name, edit};
 	if (edit == edit_create && !json_object_get(args, "nodes"))

@@ -79,7 +79,7 @@ static void schedule_verification(struct netd *n, struct volume_table_record *v,
 {
 	const uint64_t interval_ms = member_get_setting_uint(n->member, "volume_verify_ms");
 
-	if (interval_ms && v->phase == VOLUME_MIRRORED && !v->verification.cause && !f->other_is_0_3 &&
+	if (interval_ms && v->phase == VOLUME_MIRRORED && !v->verification.cause &&
 	    (uint64_t)realtime_ms() >= v->verification.ended_ms + interval_ms &&
 	    !volumes_any_is_being_verified())
 		volume_record_begin_verification(v, VERIFY_SCHEDULED);

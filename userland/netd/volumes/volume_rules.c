@@ -135,11 +135,6 @@ static bool session_has_ended(const struct volume_table_record *v, const struct 
 	return f->overdue || f->drbd.link == DRBD_STANDALONE || v->mirror.report.failed;
 }
 
-static bool is_verifying(const struct volume_table_record *v, const struct volume_decision_inputs *f)
-{
-	return v->verification.cause && !f->other_is_0_3;
-}
-
 static bool is_synchronized(const struct volume_decision_inputs *f)
 {
 	return f->drbd.link == DRBD_CONNECTED && is_up_to_date(f) && f->drbd.peer_disk == DRBD_UP_TO_DATE;
@@ -149,11 +144,11 @@ static bool is_synchronized(const struct volume_decision_inputs *f)
 static enum volume_step owner_connected(const struct volume_table_record *v,
 					const struct volume_decision_inputs *f)
 {
-	const bool is_unproven = is_verifying(v, f) && v->verification.cause >= VERIFY_REATTACHED &&
+	const bool is_unproven = v->verification.cause >= VERIFY_REATTACHED &&
 				 v->bytes <= VOLUME_VERIFY_FIRST_BYTES;
 
 	if (f->drbd.unsynced_bytes)
-		return is_verifying(v, f) || f->drbd.compares ? VOLUME_WAIT : VOLUME_PART;
+		return v->verification.cause || f->drbd.compares ? VOLUME_WAIT : VOLUME_PART;
 	return v->phase == VOLUME_SYNCING && !is_unproven ? VOLUME_CONFIRM : VOLUME_WAIT;
 }
 
@@ -198,7 +193,7 @@ static enum volume_step owner_step(const struct volume_table_record *v,
 static enum volume_step mirror_verifies(const struct volume_table_record *v,
 					const struct volume_decision_inputs *f)
 {
-	if (!is_verifying(v, f) || !is_synchronized(f) || f->drbd.compares ||
+	if (!v->verification.cause || !is_synchronized(f) || f->drbd.compares ||
 	    v->session == VOLUME_SESSION_ENDS)
 		return VOLUME_WAIT;
 	return f->compared ? VOLUME_ADVANCE : VOLUME_COMPARE;
@@ -241,20 +236,10 @@ static enum volume_step keep_unused(const struct volume_decision_inputs *f)
 					     : once_isolated(f, VOLUME_WAIT);
 }
 
-static enum volume_step damaged_step(const struct volume_table_record *v,
-				     const struct volume_decision_inputs *f)
-{
-	if (f->other_is_0_3 && f->other_up && v->mirror.node == f->self && v->phase == VOLUME_ALONE &&
-	    !v->owner.report.failed)
-		return VOLUME_RECREATE;
-	return keep_unused(f);
-}
-
 static enum volume_step detached_step(const struct volume_copy *own, const struct volume_decision_inputs *f)
 {
-	/* Only the owner can disconnect from a failed mirror without a hold, but release 0.3 ignores the report. */
-	if (f->drbd.disk == DRBD_DISKLESS && f->drbd.peer_primary && f->other_up &&
-	    (!f->other_is_0_3 || !own->report.failed))
+	/* Only the owner can disconnect from a failed mirror without a hold. */
+	if (f->drbd.disk == DRBD_DISKLESS && f->drbd.peer_primary && f->other_up)
 		return VOLUME_WAIT;
 	return once_detached(f, own->generation && !own->reattached ? VOLUME_ANNOUNCE : VOLUME_ATTACH);
 }
@@ -279,7 +264,7 @@ enum volume_step volume_decide_next_step(const struct volume_table_record *v,
 	if (!own->bytes)
 		return once_detached(f, VOLUME_CREATE);
 	if (f->health == HEALTH_DAMAGED)
-		return damaged_step(v, f);
+		return keep_unused(f);
 	if (f->drbd.disk <= DRBD_DISKLESS)
 		return detached_step(own, f);
 	/* Every step would wait for a disk that hangs, but an eviction first kills the application. */

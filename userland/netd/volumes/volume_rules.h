@@ -52,10 +52,9 @@ struct volume_decision_inputs {
 	bool tried;	 /* the file system has been mounted since the copy became writable */
 	bool has_errors; /* ext4 has recorded an error */
 	bool compared; /* DRBD has begun to compare the chunk at the verification's position in this session */
-	bool other_is_0_3; /* the node of the other copy knows neither damage nor verifications */
-	bool other_up;	   /* the node of the other copy has not been declared dead */
-	bool overdue;	   /* the connection has been down for too long */
-	bool refused;	   /* DRBD has repeatedly given up its handshake */
+	bool other_up; /* the node of the other copy has not been declared dead */
+	bool overdue;  /* the connection has been down for too long */
+	bool refused;  /* DRBD has repeatedly given up its handshake */
 };
 
 /* `v` is NULL if the node's device belongs to no volume of the cluster. */

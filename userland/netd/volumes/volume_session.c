@@ -174,7 +174,6 @@ static const char *install(struct volume_local_copy *l, const struct volume_tabl
 	}
 	l->session.offer = keys->id;
 	l->session.ends = ends;
-	l->session.sha256 = field_true(message, "sha256");
 	OPENSSL_buf2hexstr_ex(l->session.secret, sizeof(l->session.secret), NULL, keys->secret,
 			      sizeof(keys->secret), '\0');
 	return NULL;
@@ -182,6 +181,7 @@ static const char *install(struct volume_local_copy *l, const struct volume_tabl
 
 /* ---- the mirror's side ---- */
 
+/* Without "sha256" in the request and the reply, a node of release 0.4 would choose another checksum. */
 static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;

@@ -256,7 +256,7 @@ struct volume_order volume_build_helper_request(const struct volume_local_copy *
 	o.parent = (uint32_t)getpid();
 	o.seeded = v->seeded;
 	o.barriers = volume_needs_barriers(v);
-	o.sha256 = l->session.sha256;
+	o.sha256 = true;
 	o.limits_rate = v->verification.cause == VERIFY_SCHEDULED ||
 			(v->verification.cause == VERIFY_REATTACHED && v->bytes > VOLUME_VERIFY_FIRST_BYTES);
 	strcpy(o.device, own->device);

@@ -102,7 +102,6 @@ facts_of(struct volume_local_copy *l, const struct volume_table_record *v, const
 		f.doubtful = volume_record_predates_recovery(n, v);
 		f.user = volume_node_of_using_app(&n->sets, v);
 		f.other_up = member_node_is_alive(n->member, volume_peer_copy_node(v, f.self));
-		f.other_is_0_3 = volume_node_runs_release_0_3(n, volume_peer_copy_node(v, f.self));
 		f.compared = !memcmp(&l->compared, &v->verification, sizeof(l->compared));
 		add_migration(l, v, &f);
 	}
@@ -137,8 +136,7 @@ bool volumes_any_is_being_verified(void)
 		const struct volume_table_record *v = volume_record_of_object(obj);
 
 		if (v->owner.node == member_own_node_number(volumes.netd->member) && v->verification.cause &&
-		    v->phase == VOLUME_MIRRORED &&
-		    !volume_node_runs_release_0_3(volumes.netd, v->mirror.node))
+		    v->phase == VOLUME_MIRRORED)
 			return true;
 	}
 	return false;

@@ -69,7 +69,7 @@ struct volume_local_copy {
 		uint64_t offer;
 		struct volume_ends ends;
 		char secret[VOLUME_SECRET_SIZE];
-		bool sha256, is_filtered;
+		bool is_filtered;
 		uint64_t begun_ms;		 /* 0 unless the handshake is awaited */
 		uint64_t linked_ms;		 /* when the link was last seen up, or the session began */
 		unsigned int timeouts, refusals; /* consecutive sessions that ended in this way */
@@ -192,11 +192,6 @@ static inline uint64_t volume_get_cluster_generation(struct netd *n)
 static inline bool volume_record_predates_recovery(struct netd *n, const struct volume_table_record *v)
 {
 	return v->phase != VOLUME_DELETING && v->generation != volume_get_cluster_generation(n);
-}
-
-static inline bool volume_node_runs_release_0_3(struct netd *n, uint32_t node)
-{
-	return node && !member_node_has_feature_level(n->member, node, LEVEL_0_4);
 }
 
 static inline bool volume_copy_is_usable(struct netd *n, const struct volume_copy *c)

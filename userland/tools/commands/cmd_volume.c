@@ -226,7 +226,7 @@ static int run_create(struct netctl *c)
 	return change(c, "volume-create", json_incref(args), "was created");
 }
 
-/* netd of release 0.3 also knows the dry run, but has no notice. */
+/* The notice comes from a dry run, so that the user reads it before the wait begins. */
 static int announce_and_change(struct netctl *c, const char *cmd, json_t *args, const char *done)
 {
 	json_t *trial = json_copy(args);

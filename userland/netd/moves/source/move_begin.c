@@ -11,7 +11,6 @@
 
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/data/data.h"
-#include "userland/netd/member/member_level.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/moves/move_groups.h"
 #include "userland/netd/moves/move_split.h"
@@ -196,23 +195,6 @@ static json_t *dry_run_answer(struct move_source *s)
 	return answer;
 }
 
-/* A supervisor of release 0.3 would ignore these settings. */
-static void refuse_newer_settings(struct move_source *s)
-{
-	json_t *settings =
-		json_object_get(supervisor_get_status_json(move_source_find_supervisor(s)), "settings");
-	json_auto_t *reason =
-			    json_string("its release lacks --post-stop, --kill-mode, --runtime-directory and "
-					"--type notify-reload"),
-		    *remedy = json_string("upgrade the node");
-
-	if (!member_node_has_feature_level(s->netd->member, s->dst, LEVEL_0_4) &&
-	    (json_object_get(settings, "post-stop") || json_object_get(settings, "runtime-directory") ||
-	     field_equals(settings, "kill-mode", "control-group") ||
-	     field_equals(settings, "type", "notify-reload")))
-		add_target_refusal(s, reason, NULL, remedy);
-}
-
 static void refuse_missing_features(struct move_source *s, json_t *answer)
 {
 	json_auto_t *lost =
@@ -223,7 +205,6 @@ static void refuse_missing_features(struct move_source *s, json_t *answer)
 	if (lost)
 		add_target_refusal(s, json_object_get(lost, "reason"), json_object_get(lost, "path"),
 				   json_object_get(lost, "remedy"));
-	refuse_newer_settings(s);
 	json_array_append_new(s->refusals, move_estimate_refuse_if_over_max_pause(s));
 }
 

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/image/root.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/host/later.h"
@@ -102,16 +101,13 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 
 	if (!check->unix_peers)
 		json_object_del(online, "unix_peers");
-	/* A source of release 0.3 requires "images", "image_layout", "hostnames" and "settings". */
-	peer_call_send_reply(check->call,
-			     json_pack("{sO sO* si sb sb sO* so* so* sb si sb sb sb sb so}", "refusals",
-				       refusals, "notes", notes, "conns",
-				       move_conns_importable_format_version(check->netd), "groups",
-				       check->groups, "streams", check->streams, "program", program, "online",
-				       online, "speed", move_estimate_local_speed_json(check->netd), "images",
-				       true, "image_layout", IMAGE_LAYOUT_RUNTIME, "hostnames", true,
-				       "settings", true, "memory_stream", check->memory_stream, "data_stream",
-				       check->data_stream, "workers", check->workers));
+	peer_call_send_reply(
+		check->call,
+		json_pack("{sO sO* si sb sb sO* so* so* sb sb so}", "refusals", refusals, "notes", notes,
+			  "conns", move_conns_importable_format_version(check->netd), "groups", check->groups,
+			  "streams", check->streams, "program", program, "online", online, "speed",
+			  move_estimate_local_speed_json(check->netd), "memory_stream", check->memory_stream,
+			  "data_stream", check->data_stream, "workers", check->workers));
 	free(check);
 }
 

@@ -266,6 +266,9 @@ int netctl_change(struct netctl *c, const char *cmd, json_t *args, const char *d
 		return r;
 	first = json_array_get(result, 0);
 	if (!netctl_json(c, result)) {
+		if (field_string(first, "remaining"))
+			fprintf(stderr, "note: %s still remains on this machine; see `journalctl -u netd`\n",
+				field_text(first, "remaining"));
 		if (json_is_false(json_object_get(first, "changed")))
 			printf("unchanged\n");
 		else if (field)

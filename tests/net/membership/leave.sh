@@ -18,8 +18,7 @@ wait_for "the port to stay" 5 owner_is n2 n1
 
 step "leave --force terminates the application, and the standby takes over"
 on n1 netctl leave --force
-gone() { ! on n1 pgrep redis-server >/dev/null; }
-wait_for "the old instance to end" 10 gone
+assert_fails 1 on n1 pgrep --runstates D,R,S redis-server
 wait_get n2 apps '.[0].node' n3 20
 wait_for "an answer" 10 answers
 

@@ -143,7 +143,7 @@ step "a node that leaves the cluster lifts the block"
 on n1 netctl service add own --unit own --nodes n1
 wait_for "n3 blocks the unit" 10 blocked n3 own
 on n3 netctl leave
-wait_for "n3 unblocks the unit" 10 eval "! blocked n3 own"
+assert_fails 1 blocked n3 own
 
 step "the last node shuts down although it has no quorum"
 on n1 netctl service add own --unit own --nodes n1 --stop-timeout infinity

@@ -136,6 +136,11 @@ void fence_set_deadline_from_lease(struct netd *n, uint64_t expiry_ns)
 	replace_old_guard(n);
 }
 
+bool fence_guard_is_running(void)
+{
+	return fence_party_pid(&fence.file, FENCE_GUARD);
+}
+
 void fence_clear_deadline(void)
 {
 	fence.expiry_ns = 0;

@@ -30,6 +30,7 @@ void fence_terminate_all_local_apps(struct netd *n);
 bool fence_app_is_being_terminated(const char *name);
 /* This node is no longer a member, so ssi-fence can exit. */
 void fence_clear_deadline(void);
+bool fence_guard_is_running(void);
 
 /* Adds to the problem list of `status`. */
 void fence_append_status_problems(struct netd *n, json_t *list);

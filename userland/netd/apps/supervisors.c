@@ -147,6 +147,14 @@ struct supervisor *supervisors_find_by_app_name(struct supervisors *ks, const ch
 	return k && (*k)->hello ? *k : NULL;
 }
 
+bool supervisors_any_is_busy(const struct supervisors *ks)
+{
+	for (const struct supervisor *k = LIST_FIRST(&ks->list); k; k = LIST_NEXT(k, link))
+		if (k->requests || supervisor_get_lifecycle_state(k) != SUPERVISOR_MOVED)
+			return true;
+	return false;
+}
+
 void supervisors_for_each_app_name(struct supervisors *ks, struct netd *n,
 				   void (*fn)(struct netd *n, const char *name))
 {

@@ -45,6 +45,8 @@ void supervisors_close_all_connections(struct supervisors *ks);
 int supervisors_connect_by_app_name(struct supervisors *ks, const char *name);
 struct supervisor *supervisors_find_by_app_name(struct supervisors *ks, const char *name);
 
+/* Returns false if each supervisor has answered all requests, and only waits for an application on another node. */
+bool supervisors_any_is_busy(const struct supervisors *ks);
 void supervisors_for_each_app_name(struct supervisors *ks, struct netd *n,
 				   void (*fn)(struct netd *n, const char *name));
 

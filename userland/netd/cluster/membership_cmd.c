@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cluster_cmd.h"
+#include "departure.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
@@ -36,14 +37,24 @@ static json_t *self_json(struct netd *n, bool changed)
 			 member_own_node_name(n->member), "cluster", c.id, "transport", c.transport ?: "");
 }
 
+static void reply_left(void *arg, const char *remaining)
+{
+	_free_ struct change *ch = arg;
+
+	ctl_reply_ok(ch->r,
+		     json_pack("[{s:b, s:s, s:s*}]", "changed", 1, "node", ch->left, "remaining", remaining));
+}
+
 static void changed(void *arg, const struct member_error *error)
 {
 	struct change *ch = arg;
 
+	if (!error && *ch->left) {
+		departure_await(ch->n, reply_left, ch);
+		return;
+	}
 	if (error)
 		ctl_fail(ch->r, error->code, error->remedy, "%s", error->text);
-	else if (*ch->left)
-		ctl_reply_ok(ch->r, json_pack("[{s:b, s:s}]", "changed", 1, "node", ch->left));
 	else
 		ctl_reply_ok(ch->r, self_json(ch->n, true));
 	free(ch);

@@ -24,7 +24,7 @@
  *   init       name? addr? bearer? nodes_min?           -> changed node cluster transport
  *   token      ttl_s?       -> token expires
  *   join       addr port? token|key name? my_addr? bearer? witness? no_vote?  -> as init
- *   leave      node? force?                             -> changed node
+ *   leave      node? force?                             -> changed node remaining?
  *   recover    force?                                   -> changed node given_up[] rejoining[]
  *   settings                -> key value default text
  *   set        key value                                -> changed, and as settings

@@ -80,6 +80,7 @@ bool datapath_is_synced(const struct datapath *dp);
 const char *datapath_last_error(const struct datapath *dp); /* NULL if there is no error */
 /* Removes everything from the kernel. Called when the node leaves the cluster. */
 void datapath_leave_cluster(struct datapath *dp);
+bool datapath_is_unloaded(const struct datapath *dp);
 
 /*
  * Sets the lease expiry (CLOCK_MONOTONIC, ns), until which this node may respond on the VIPs. 0 revokes the

@@ -195,6 +195,11 @@ bool datapath_load_is_pending(const struct datapath *dp)
 	return (programs_are_loading(dp) && !dp->error[0]) || (dp->module.under_way && !dp->module.failed_ms);
 }
 
+bool datapath_is_unloaded(const struct datapath *dp)
+{
+	return dp->state == DATAPATH_OUT;
+}
+
 int datapath_load_bpf(struct datapath *dp)
 {
 	struct load_job *job;

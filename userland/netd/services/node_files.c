@@ -102,6 +102,11 @@ static bool is_any_blocked(void)
 	return glob(UNIT_BLOCK_FILES, 0, NULL, &found) == 0;
 }
 
+bool services_have_proxies(void)
+{
+	return files.blocker || files.due || is_any_blocked();
+}
+
 static void block_units(struct netd *n)
 {
 	json_auto_t *units = wanted_units(n);

@@ -6,10 +6,14 @@
 #ifndef SSI_NODE_FILES_H
 #define SSI_NODE_FILES_H
 
+#include <stdbool.h>
+
 struct netd;
 
 /* Also registers the command `unit-describe`. */
 int service_unit_and_log_reconciler_start(struct netd *n);
 void service_unit_and_log_reconciler_stop(void);
+/* Returns true while a unit is blocked on this node, or the files are about to change. */
+bool services_have_proxies(void);
 
 #endif

@@ -86,6 +86,13 @@ void streams_wake(struct netd *n)
 		relay_revocation_mark_unsent();
 }
 
+bool streams_is_running(void)
+{
+	_close_ int lock = open(STREAMS_LOCK, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+
+	return lock >= 0 && flock(lock, LOCK_SH | LOCK_NB) < 0;
+}
+
 void streams_leave(void)
 {
 	streams_tell(STREAMS_LEFT, "", "", -1);

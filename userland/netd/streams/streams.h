@@ -6,6 +6,8 @@
 #ifndef SSI_NETD_STREAMS_H
 #define SSI_NETD_STREAMS_H
 
+#include <stdbool.h>
+
 struct netd;
 
 int streams_start(struct netd *n);
@@ -15,5 +17,6 @@ void streams_wake(struct netd *n);
 int streams_notify(struct netd *n);
 /* Notify ssi-streams that this node has left its cluster. */
 void streams_leave(void);
+bool streams_is_running(void);
 
 #endif

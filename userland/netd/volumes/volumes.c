@@ -114,6 +114,17 @@ static bool tables_are_current(struct netd *n)
 	return n && apps_initial_reconcile_is_done(n) && member_get_own_status(n->member) >= MEMBER_LIVE;
 }
 
+bool volumes_any_is_attached(void)
+{
+	for (int i = 0; i < VOLUMES_MAX; i++) {
+		const struct volume_local_copy *l = volumes.locals[i];
+
+		if (l && (l->activity == VOLUME_RUNS || configured_id(l->number)))
+			return true;
+	}
+	return false;
+}
+
 bool volumes_any_is_mounted(struct netd *n)
 {
 	const struct kddm_object *obj;

@@ -59,6 +59,8 @@ json_t *volumes_to_json(struct netd *n);
 void volumes_append_status_warnings(struct netd *n, json_t *list);
 /* Returns a warning if a migration to `target` would give up the mirror of the application's volume, or NULL. */
 json_t *volumes_mirror_replacement_warning(struct netd *n, const char *app, uint32_t target);
+/* Returns true if this node has the device of a volume, or is still changing one. */
+bool volumes_any_is_attached(void);
 /* Returns true if this node has a volume mounted. */
 bool volumes_any_is_mounted(struct netd *n);
 /* Fails the request and returns true if a volume depends on `node`. */

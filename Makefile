@@ -103,7 +103,7 @@ help:
 	@echo 'sudo make bench      run the benchmarks, or one with SUITE=guests|repair|steer|kddm|dip|migrate|stream|relayed|groups|idle|setup|plan|balance|exec|image|short_circuit|tmpfiles|queue|services|volume|size|curve|workers'
 	@echo 'make lint            run the formatting, static and layering checks; make format FILES="..." reformats files'
 	@echo 'sudo make deps       install the build and runtime dependencies (Debian 13)'
-	@echo 'sudo make install    install under DESTDIR and prefix ($(prefix)); uninstall removes the files'
+	@echo 'sudo make install    install under DESTDIR and prefix ($(prefix)); uninstall removes the files, and with PURGE=1 the stored state'
 	@echo 'sudo make deb        build Debian packages in $(O)/deb'
 	@echo 'sudo make bundle     build a tar archive, a deb and an rpm for other distributions in $(O)/bundle'
 	@echo 'sudo make tree       create or update the Debian 13 root file system used for builds and tests ($(TREE))'
@@ -400,4 +400,4 @@ endif
 install: manifest
 	$(Q)scripts/install install $(MANIFEST) '$(DESTDIR)'
 uninstall: manifest
-	$(Q)scripts/install uninstall $(MANIFEST) '$(DESTDIR)'
+	$(Q)scripts/install $(if $(filter 1,$(PURGE)),purge,uninstall) $(MANIFEST) '$(DESTDIR)'

@@ -40,7 +40,7 @@ systemctl -q disable netd.service
 
 %postun
 [ "$1" = 0 ] || exit 0
-set -- remove
+if [ "${NETSSI_PURGE-}" = 1 ]; then set -- purge; else set -- remove; fi
 %include %{_topdir}/postrm
 
 %files -f %{_topdir}/files

@@ -24,7 +24,7 @@ declare -A install=(
 ) remove=(
 	[n1]='/usr/lib/netssi/setup/uninstall --purge'
 	[n2]='dpkg --purge netssi'
-	[n3]='rpm --force-debian -e netssi'
+	[n3]='NETSSI_PURGE=1 rpm --force-debian -e netssi'
 )
 booted() { wait_for "$1 has booted" 20 on "$1" systemctl -q is-active multi-user.target 2>/dev/null; }
 files() { on "$1" find /usr /sys/fs/bpf /etc/systemd/system ! -type d -o -name '*netssi*' | sort; }
@@ -85,8 +85,9 @@ on n4 netctl migrate server n4
 
 for node in n1 n2 n3; do
 	step "$node: ${remove[$node]}"
-	on $node netctl leave
-	on $node sh -c "${remove[$node]}"
+	on $node install -D /dev/null /var/lib/netssi-files/images/stored
+	on $node sh -c "netctl leave && ${remove[$node]}"
+	assert_empty on $node find /var/lib /etc -path '*/netssi*' -type f ! -path '/var/lib/systemd/*'
 	files $node | comm -13 "$TMP/$node" - | lacks . || fail "files are left"
 	assert_fails 1 on $node pgrep -x netd
 	assert_empty on $node systemctl list-units --no-legend 'netssi*' 'netd*'

@@ -217,11 +217,27 @@ static int delete_module(const char *name)
 	return kernel_module_unload(name, MODULE_WAIT_MS);
 }
 
+/* The rules belong to the operator, and have no effect without the hooks. */
+static void remove_dip(void)
+{
+	const int err = kernel_module_unload("dip", MODULE_NOTICE_MS);
+
+	if (err == -EAGAIN && dip_module_list_attached_devices(SSI_DIP_INTERFACE, &(int){0}, 1) == 0)
+		fputs("netd: the module dip stays loaded while iptables rules with -j DIP exist; if you "
+		      "uninstall "
+		      "netssi, also delete them from the saved ruleset, which would fail to load\n",
+		      stderr);
+	else
+		report(err, "module dip");
+}
+
 static void remove_modules(void)
 {
-	static const char *const modules[] = {"dip", "dynstream", "ssi_core"};
+	static const char *const modules[] = {"dynstream", "ssi_core"};
 	char path[64];
 
+	if (dip_module_is_loaded())
+		remove_dip();
 	for (size_t i = 0; i < sizeof(modules) / sizeof(modules[0]); i++) {
 		snprintf(path, sizeof(path), "/sys/module/%s", modules[i]);
 		if (!access(path, F_OK))
@@ -338,6 +354,7 @@ int cleanup_leftover_kernel_state(void)
 	remove_files(NETD_RUN_DIR "/apps", true);
 	if (failed)
 		return 1;
-	puts("no netssi state is left in the kernel");
+	if (!dip_module_is_loaded())
+		puts("no netssi state is left in the kernel");
 	return 0;
 }

@@ -341,8 +341,11 @@ bool dip_module_probe(struct module_look *m)
 		return would_load(m);
 	read_line("/sys/module/dip/version", version, sizeof(version));
 	return atoi(version) == DIP_ABI ||
-	       refuse(m, "run `systemctl restart netd`, which loads the installed module",
-		      "the loaded module is from another release");
+	       refuse(m,
+		      "install this release's netssi-dkms and reboot when convenient; BPF programs serve "
+		      "until then",
+		      "the loaded module is from another release, and either DIP rules keep it loaded or no "
+		      "newer one is installed");
 }
 
 bool dynstream_module_probe(struct module_look *m)

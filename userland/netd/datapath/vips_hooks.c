@@ -6,6 +6,9 @@
  * When the data path changes, the new hooks are attached before the old ones are removed. In between, a
  * packet passes both, which reach the same verdict from the same tables. Only packets released from the
  * hold queue must not be processed twice, and the event loop releases none while this code runs.
+ *
+ * The BPF programs serve an interface for as long as the module cannot. That is also how a module of another
+ * release is replaced: it is unused once its hooks are gone, unless the operator's DIP rules still refer to it.
  */
 #include "datapath_int.h"
 
@@ -17,6 +20,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/bpf/dip_module.h"
+#include "userland/netd/host/modules.h"
 
 #define LOAD_RETRY_MS 10000
 
@@ -56,7 +60,7 @@ static void load_work(uv_work_t *work)
 {
 	struct load_job *job = work->data;
 
-	job->err = dip_module_load();
+	job->err = kernel_module_load_dip();
 }
 
 static void answer(struct peer_call *call, int err)
@@ -73,8 +77,8 @@ static void load_done(uv_work_t *work, int status)
 
 	dp->module = (struct dip_loading){.failed_ms = job->err ? uv_now(work->loop) : 0};
 	if (!datapath_state_stopped(dp->state)) {
-		if (job->call)
-			answer(job->call, job->err);
+		if (job->call) /* an upgrade must not make the command for an existing VIP fail */
+			answer(job->call, job->err == -EPROTO ? 0 : job->err);
 		datapath_schedule_vip_check(dp);
 	}
 	free(job);
@@ -100,14 +104,14 @@ static int load(struct datapath *dp, struct peer_call *call)
 }
 
 /*
- * Returns 0 if the module is loaded, -EINPROGRESS during the first attempt, or -ENOENT after a failure,
+ * Returns 0 if this release's module is loaded, -EINPROGRESS during the first attempt, or -ENOENT after a failure,
  * also during retries.
  */
 static int module_status(struct datapath *dp)
 {
 	const struct dip_loading *m = &dp->module;
 
-	if (!m->under_way && dip_module_is_loaded())
+	if (!m->under_way && dip_module_is_loaded() && !kernel_module_dip_is_outdated())
 		return 0;
 	if (!m->under_way && (!m->failed_ms || uv_now(dp->netd->loop) - m->failed_ms >= LOAD_RETRY_MS))
 		load(dp, NULL);
@@ -233,12 +237,8 @@ static int attach_module(struct datapath *dp, struct vip *v)
 	}
 	err = dip_module_attach_device(dp->bpf, v->link.index, SSI_DIP_INTERFACE);
 	if (err) {
-		snprintf(v->state, sizeof(v->state), "cannot attach to %s: %.160s%s", v->link.name,
-			 dip_bpf_last_error(),
-			 err == -EPROTO ? "; delete the iptables rules with -j DIP, and restart netd" : "");
-		if (err ==
-		    -EPROTO) /* its tables get no more leases, and it cannot be unloaded while hooked */
-			dip_module_detach_device(0);
+		snprintf(v->state, sizeof(v->state), "cannot attach to %s: %s", v->link.name,
+			 dip_bpf_last_error());
 		return err;
 	}
 	dip_bpf_detach_link(dp->bpf, pin_of("out", v).name);
@@ -255,26 +255,37 @@ static bool has_bpf(const struct datapath *dp, const struct vip *v)
 						  pin_of("in", v).name) != DIP_LINK_NONE;
 }
 
-/*
- * Switches the data path. If that fails, an interface that already has hooks keeps them until a retry
- * succeeds.
- */
-static int switch_hooks(struct datapath *dp, struct vip *v, enum vip_hooks hooks)
+/* If the module cannot be used, the BPF programs serve the interface until a retry succeeds. */
+static int switch_to_module(struct datapath *dp, struct vip *v)
 {
-	int err = hooks == HOOKS_EBPF ? attach_bpf(dp, v) : attach_module(dp, v);
+	const bool is_outdated = kernel_module_dip_is_outdated();
+	int err = attach_module(dp, v);
 
-	if (!err || !(hooks == HOOKS_EBPF ? v->hooks == HOOKS_NETFILTER : has_bpf(dp, v)))
+	if (!err || (err == -EINPROGRESS && !is_outdated && !has_bpf(dp, v)))
 		return err;
 	dp->postponed = true;
-	if (v->hooks == HOOKS_NETFILTER)
-		dip_bpf_detach_link(dp->bpf, pin_of("out", v).name);
-	return v->hooks == HOOKS_NONE ? attach_bpf(dp, v) : 0;
+	err = v->hooks == HOOKS_NONE ? attach_bpf(dp, v) : 0;
+	if (err && is_outdated) /* its tables get no more leases, and it cannot be unloaded while hooked */
+		dip_module_detach_device(0);
+	return err;
+}
+
+/* If the BPF programs cannot be attached, an interface keeps the module's hooks until a retry succeeds. */
+static int switch_to_bpf(struct datapath *dp, struct vip *v)
+{
+	const int err = attach_bpf(dp, v);
+
+	if (!err || v->hooks != HOOKS_NETFILTER)
+		return err;
+	dp->postponed = true;
+	dip_bpf_detach_link(dp->bpf, pin_of("out", v).name);
+	return 0;
 }
 
 int vips_hooks_attach(struct datapath *dp, struct vip *v)
 {
 	enum vip_hooks was = v->hooks, hooks = wanted_on(dp, v->link.index);
-	int err = was == hooks ? 0 : switch_hooks(dp, v, hooks);
+	int err = was == hooks ? 0 : hooks == HOOKS_EBPF ? switch_to_bpf(dp, v) : switch_to_module(dp, v);
 
 	if (err)
 		return err;

@@ -15,6 +15,7 @@
 #include "userland/netd/host/hold/hold.h"
 
 #define POLL_MS	   50
+#define UNHOOK_MS  1000 /* for the event loop to remove the hooks of an outdated dip */
 #define REPLACE_MS 5000 /* the node's lease must outlast the restart of netd */
 
 /* The kernel frees an unpinned BPF program, and its reference to a module, only a few RCU grace periods later. */
@@ -35,26 +36,42 @@ int kernel_module_unload_ssi_core(unsigned int limit_ms)
 	return hold_remove() ?: kernel_module_unload(SSI_CORE_FAMILY, limit_ms);
 }
 
-static int unload_dip(unsigned int limit_ms)
+static bool is_outdated(const char *name, long version)
 {
-	return dip_module_detach_device(0) ?: kernel_module_unload(SSI_DIP_FAMILY, limit_ms);
+	return value_read("", version, "/sys/module/%s/version", name) != version;
 }
 
-static void replace_if_outdated(const char *name, long version, int (*unload)(unsigned int limit_ms))
+static void load_again(const char *name, long version)
 {
-	int err;
-
-	if (value_read("", version, "/sys/module/%s/version", name) == version)
-		return;
-	err = unload(REPLACE_MS);
-	if (err)
-		log_warn("cannot unload the module %s of another release: %s", name, strerror(-err));
-	else if (child_run_silently((const char *const[]){"modprobe", name, NULL}) == 0)
+	if (child_run_silently((const char *const[]){"modprobe", name, NULL}) == 0 &&
+	    !is_outdated(name, version))
 		log_notice("reloaded the module %s, which was from another release", name);
 }
 
+bool kernel_module_dip_is_outdated(void)
+{
+	return is_outdated(SSI_DIP_FAMILY, DIP_ABI);
+}
+
+int kernel_module_load_dip(void)
+{
+	if (kernel_module_dip_is_outdated() && !kernel_module_unload(SSI_DIP_FAMILY, UNHOOK_MS))
+		load_again(SSI_DIP_FAMILY, DIP_ABI);
+	return dip_module_load() ?: kernel_module_dip_is_outdated() ? -EPROTO : 0;
+}
+
+/* A dip that has hooks keeps serving until the new tables are ready; see vips_hooks.c. */
 void kernel_modules_replace_outdated(void)
 {
-	replace_if_outdated(SSI_DIP_FAMILY, DIP_ABI, unload_dip);
-	replace_if_outdated(SSI_CORE_FAMILY, SSI_CORE_VERSION, kernel_module_unload_ssi_core);
+	int err;
+
+	if (kernel_module_dip_is_outdated() && !kernel_module_unload(SSI_DIP_FAMILY, 0))
+		load_again(SSI_DIP_FAMILY, DIP_ABI);
+	if (!is_outdated(SSI_CORE_FAMILY, SSI_CORE_VERSION))
+		return;
+	err = kernel_module_unload_ssi_core(REPLACE_MS);
+	if (err)
+		log_warn("cannot unload the module ssi_core of another release: %s", strerror(-err));
+	else
+		load_again(SSI_CORE_FAMILY, SSI_CORE_VERSION);
 }

@@ -87,7 +87,7 @@ for node in n1 n2 n3; do
 	step "$node: ${remove[$node]}"
 	on $node install -D /dev/null /var/lib/netssi-files/images/stored
 	on $node sh -c "netctl leave && ${remove[$node]}"
-	assert_empty on $node find /var/lib /etc -path '*/netssi*' -type f ! -path '/var/lib/systemd/*'
+	assert on $node test ! -e /var/lib/netssi-files
 	files $node | comm -13 "$TMP/$node" - | lacks . || fail "files are left"
 	assert_fails 1 on $node pgrep -x netd
 	assert_empty on $node systemctl list-units --no-legend 'netssi*' 'netd*'

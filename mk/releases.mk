@@ -8,13 +8,15 @@ RELEASES := $(if $(call selected,upgrade from-release released-memory released-n
 	$(if $(call selected,upgrade released-restart routing-rules),release-0.1) \
 	$(if $(call selected,upgrade from-first-release),first-release)
 ALL_RELEASES := released release-0.3 release-0.2 release-0.1 first-release
+# The tests in tests/net/compat need only the source of these releases.
+RELEASE_SOURCES := $(if $(filter check check-full check-net,$(GOALS)),released release-0.3)
 
 ifeq ($(INSIDE),)
 # Extract the source of an earlier release from the git history. This runs outside the tree because the
 # tree has no git; the source is compiled inside.
 $(ALL_RELEASES:%=$(O)/%/Makefile): $(O)/%/Makefile: mk/%
 	$(Q)rm -rf $(@D) && mkdir -p $(@D)
-	$(Q)git archive "$$(cat $<)" | tar -x -m -C $(@D) || echo "the git history does not contain $$(cat $<); its upgrade tests are skipped"
+	$(Q)git archive "$$(cat $<)" | tar -x -m -C $(@D) || echo "the git history does not contain $$(cat $<); the tests that need it are skipped"
 else
 .SECONDEXPANSION:
 # Build the installed files of a release. The empty ALL keeps its unit tests out of `stage`.

@@ -27,7 +27,7 @@ $(call prog,netd-far,$(netd_but_version) tests/net/support/version_far.c,$(NETD_
 net_scripts := $(filter-out tests/net/support/%,$(shell ls -r tests/net/*/*.sh))
 # These tests need another installation than the bundle, or files that it omits.
 ifneq ($(SYSTEM),)
-net_scripts := $(filter-out $(addprefix tests/net/,upgrade/% netboot/% jobs/drmaa% cli/libnetssi.sh),$(net_scripts))
+net_scripts := $(filter-out $(addprefix tests/net/,upgrade/% compat/% netboot/% jobs/drmaa% cli/libnetssi.sh),$(net_scripts))
 endif
 NET_TESTS += $(shell grep -l '^. runs in: check' $(net_scripts))
 FULL_NET_TESTS += $(shell grep -L '^. runs in: check$$' $(net_scripts))

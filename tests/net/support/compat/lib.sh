@@ -1,0 +1,95 @@
+# shellcheck shell=bash
+# SPDX-License-Identifier: GPL-2.0
+# Runs the tests of earlier releases against the staged installation. A test is named VERSION/TOPIC/NAME.
+. "${TEST_TOP:?}/tests/lib.sh"
+
+# The file in mk/ that names the commit of each version. mk/releases.mk extracts these sources.
+declare -A RELEASE_OF=([0.3]=release-0.3 [0.4]=released)
+COMPAT=$TEST_TOP/tests/net/support/compat
+
+# scripts_of RELEASE FOLDER...: check-status has git but no extracted source, and the tree has no git.
+scripts_of()
+{
+	git -C "$TEST_TOP" ls-tree -r --name-only "$(<"$TEST_TOP/mk/$1")" "${@:2}" 2>/dev/null ||
+		(cd "$TEST_O/$1" && find "${@:2}" -name '*.sh' | LC_ALL=C sort) 2>/dev/null
+}
+
+# old_tests TOPIC...: print the tests of all versions. A version without its source is one test, which is skipped.
+old_tests()
+{
+	local version
+	for version in "${!RELEASE_OF[@]}"; do
+		scripts_of "${RELEASE_OF[$version]}" "${@/#/tests/net/}" | sed -n "s|^tests/net/\(.*\)\.sh\$|$version/\1|p" | grep . ||
+			echo "$version"
+	done
+}
+
+# build_helpers SOURCE OUTPUT PROGRAM...: the release's Makefile would also build its whole library and BPF objects.
+build_helpers()
+(
+	cd "$1" || exit
+	mkdir -p "$2"
+	exec 9>"$2/lock"
+	flock 9
+	for program in "${@:3}"; do
+		[ ! "$2/$program" -nt Makefile ] || continue
+		link=(-static)
+		[ "$program" != supervisor-call ] || link=(userland/lib/util/{jsonline,log}.c -ljansson)
+		gcc -O2 -D_GNU_SOURCE -I. -Iinclude -Iinclude/uapi -o "$2/$program" "tests/net/support/${program//-/_}.c" "${link[@]}"
+	done
+)
+
+# copy_helpers FROM TO PROGRAM...: the cluster of 0.3 installs every helper, so the others become scripts that fail.
+copy_helpers()
+{
+	local program
+	for program in count-{client,server,udp} rawsend held changing-memory supervisor-call; do
+		printf '#!/bin/sh\necho "%s was not built for this test" >&2\nexit 127\n' "$program" >"$2/$program"
+	done
+	for program in "${@:3}"; do
+		install "$1/$program" "$2"
+	done
+}
+
+# copy_tests VERSION SOURCE COPY
+copy_tests()
+{
+	mkdir "$3"
+	tar -c -C "$2" --anchored --exclude=./build . | tar -x -C "$3"
+	"$COMPAT/waive.py" "$TEST_TOP/tests/net/compat/waivers" "$1" "$3" "${!RELEASE_OF[@]}"
+	cat "$COMPAT/fields.sh" >>"$3/tests/net/support/fields.sh"
+}
+
+# link_product OUTPUT: put the current installation where the tests expect that of their own release.
+link_product()
+{
+	cp -al "$TEST_O/stage" "$1"
+	find "$1"/stage/usr/local/{bin,sbin,libexec} -type f -exec ln -t "$1/bin" {} +
+	[ ! -d "$TEST_O/drmaa-python" ] || cp -al "$TEST_O/drmaa-python" "$1"
+}
+
+# run_old_test TEST HELPER...: run TEST with these programs of its own release, and exit unless it passes.
+run_old_test()
+{
+	local version=${1%%/*} source helpers output script limit tree=${TREE:-build/tree}
+	source=$TEST_O/${RELEASE_OF[$version]} helpers=$TEST_O/old/$version
+	[ -e "$source/Makefile" ] || skip "the git history, for the tests of release $version"
+	build_helpers "$source" "$helpers" "${@:2}"
+
+	# The path is short because it becomes part of mount options.
+	output=$(mktemp -d "$TEST_O/old/XXXX")
+	at_exit "rm -rf --one-file-system '$output'"
+	mkdir -p "$output"/{bin,layer} "$TEST_O/layer"
+	copy_helpers "$helpers" "$output/bin" "${@:2}"
+	link_product "$output"
+	copy_tests "$version" "$source" "$output/src"
+
+	script=$output/src/tests/net/${1#*/}.sh
+	limit=$(sed -n 's/^# timeout: *\([0-9]*\).*/\1/p' "$script")
+	[[ $tree = /* ]] || tree=$TEST_TOP/$tree
+	# A symbolic link to the cached layers would dangle in the namespaces of the cluster.
+	# shellcheck disable=SC2016
+	env -C "$output/src" PATH="${PATH#"$TEST_O/bin:"}" TEST_TOP="$output/src" CURRENT_TOP="$TEST_TOP" O="$output" \
+		STAGE="$output/stage" TREE="$tree" unshare -m sh -c 'mount --bind "$0" "$O/layer" && exec "$@"' "$TEST_O/layer" \
+		timeout --verbose --foreground -k 10 "${limit:-600}" "$script"
+}

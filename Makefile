@@ -147,7 +147,7 @@ outside = $(filter-out $(CURDIR)/%,$(filter /%,$(abspath $(O)) $(abspath $(TREE)
 $(filter-out manifest,$(FORWARD)): forward ; @:
 manifest: forward ; @:
 ifeq ($(COMMIT),)
-forward: tree $(patsubst %,$(O)/%/Makefile,$(RELEASES) $(RELEASE_SOURCES)) $(if $(call selected,drmaa-python),$(O)/drmaa-python)
+forward: tree $(patsubst %,$(O)/%/Makefile,$(RELEASES) $(RELEASE_SOURCES)) $(if $(call selected,compat %drmaa-python %-jobs),$(O)/drmaa-python)
 	+@unset MAKEFLAGS MFLAGS MAKELEVEL; TREE='$(TREE)' $(if $(filter check-full,$(GOALS)),$(RECORD) facts) \
 		scripts/tree run $(outside:%=--bind %) \
 		make --no-print-directory -j$(JOBS) $(flags) $(MAKEOVERRIDES) $(FORWARD); rc=$$?; \

@@ -68,10 +68,26 @@ link_product()
 	[ ! -d "$TEST_O/drmaa-python" ] || cp -al "$TEST_O/drmaa-python" "$1"
 }
 
+# run_script OUTPUT SCRIPT: run each part of the script with its own cluster, as the runner of its release does.
+run_script()
+{
+	local tree=${TREE:-build/tree} names='' limit name
+	[[ $tree = /* ]] || tree=$TEST_TOP/$tree
+	local settings=(PATH="${PATH#"$TEST_O/bin:"}" TEST_TOP="$1/src" CURRENT_TOP="$TEST_TOP" O="$1" STAGE="$1/stage" TREE="$tree")
+	limit=$(sed -n 's/^# timeout: *\([0-9]*\).*/\1/p' "$2")
+	! grep -qx '# parts' "$2" || names=$(env "${settings[@]}" PART='?' "$2")
+	for name in ${names:-""}; do
+		# A symbolic link to the cached layers would dangle in the namespaces of the cluster.
+		# shellcheck disable=SC2016
+		env -C "$1/src" "${settings[@]}" PART="$name" unshare -m sh -c 'mount --bind "$0" "$O/layer" && exec "$@"' "$TEST_O/layer" \
+			timeout --verbose --foreground -k 10 "${limit:-600}" "$2"
+	done
+}
+
 # run_old_test TEST HELPER...: run TEST with these programs of its own release, and exit unless it passes.
 run_old_test()
 {
-	local version=${1%%/*} source helpers output script limit tree=${TREE:-build/tree}
+	local version=${1%%/*} source helpers output
 	source=$TEST_O/${RELEASE_OF[$version]} helpers=$TEST_O/old/$version
 	[ -e "$source/Makefile" ] || skip "the git history, for the tests of release $version"
 	build_helpers "$source" "$helpers" "${@:2}"
@@ -84,12 +100,5 @@ run_old_test()
 	link_product "$output"
 	copy_tests "$version" "$source" "$output/src"
 
-	script=$output/src/tests/net/${1#*/}.sh
-	limit=$(sed -n 's/^# timeout: *\([0-9]*\).*/\1/p' "$script")
-	[[ $tree = /* ]] || tree=$TEST_TOP/$tree
-	# A symbolic link to the cached layers would dangle in the namespaces of the cluster.
-	# shellcheck disable=SC2016
-	env -C "$output/src" PATH="${PATH#"$TEST_O/bin:"}" TEST_TOP="$output/src" CURRENT_TOP="$TEST_TOP" O="$output" \
-		STAGE="$output/stage" TREE="$tree" unshare -m sh -c 'mount --bind "$0" "$O/layer" && exec "$@"' "$TEST_O/layer" \
-		timeout --verbose --foreground -k 10 "${limit:-600}" "$script"
+	run_script "$output" "$output/src/tests/net/${1#*/}.sh"
 }

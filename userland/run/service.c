@@ -118,7 +118,7 @@ static enum opts_result prepare_start(struct run_opts *o, json_t *definition, co
 		return OPTS_ERROR;
 	log_init("ssi-run", LOG_INFO); /* stderr is no longer the journal */
 	run_to_null(0, 0);
-	service_reset_process(field_true(kept, "many_files"));
+	service_reset_process(field_true(json_object_get(definition, "unit"), "probe"));
 	service_await_boot(field_string(json_object_get(definition, "unit"), "name"));
 	json_array_append_new(words, json_sprintf("--name=%.*s", (int)strcspn(app, "@"), app));
 	add_environment(json_object_get(definition, "unit"));

@@ -18,7 +18,6 @@
 #include "userland/run/base/systemd.h"
 
 #define DEFAULT_PATH	  "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-#define MANY_FILES	  65536
 #define IOPRIO_OF_PROCESS 1
 #define POLL_US		  200000
 
@@ -70,14 +69,16 @@ static void reset_scheduling(void)
 		sched_setaffinity(0, sizeof(cpus), cpus);
 }
 
-void service_reset_process(bool many_files)
+void service_reset_process(bool is_unit)
 {
+	/* Most servers do not raise their own limits, and systemd's default of 1,024 files turns their clients away. */
+	static const rlim_t least[RLIM_NLIMITS] = {[RLIMIT_NOFILE] = 65536, [RLIMIT_MEMLOCK] = 8 << 20};
 	_cleanup_(sd_bus_close_unrefp) sd_bus *bus = open_manager();
 
 	if (value_write(0, "/proc/self/oom_score_adj") < 0)
 		log_warn("cannot reset the OOM score: %m");
 	for (int resource = 0; resource < RLIM_NLIMITS; resource++)
-		reset_limit(bus, resource, many_files && resource == RLIMIT_NOFILE ? MANY_FILES : 0);
+		reset_limit(bus, resource, is_unit ? 0 : least[resource]);
 	reset_scheduling();
 	umask(022);
 	clearenv();

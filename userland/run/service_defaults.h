@@ -5,8 +5,8 @@
 
 #include <stdbool.h>
 
-/* Replaces what this process has inherited from netd. `many_files` keeps the limit for open files of release 0.3. */
-void service_reset_process(bool many_files);
+/* Replaces what this process has inherited from netd. With `is_unit`, the limits are exactly those of systemd. */
+void service_reset_process(bool is_unit);
 /* While the machine boots, waits for its mounts and for what `unit`, which may be NULL, is ordered after. */
 void service_await_boot(const char *unit);
 

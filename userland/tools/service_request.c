@@ -17,6 +17,7 @@
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/units.h"
 #include "userland/tools/service_unit.h"
+#include "userland/tools/service_written.h"
 
 #define MIN_HEALTHY_MAX_MS 86400000
 #define MESSAGES_MAX	   4096
@@ -224,12 +225,6 @@ static int describe(struct netctl *c, const char *name, json_t *definition, json
 	return EXIT_OK;
 }
 
-static bool has_same(json_t *a, json_t *b, const char *key)
-{
-	return json_object_get(a, key) == json_object_get(b, key) ||
-	       json_equal(json_object_get(a, key), json_object_get(b, key));
-}
-
 /*
  * Options that mean the same as the stored ones are replaced by those, so that the definition is unchanged. So are
  * the resolved directories, because a path may be a link on this node and not on another one.
@@ -239,11 +234,11 @@ static void keep_spelling(const char *name, json_t *definition, json_t *descript
 	json_auto_t *stored = NULL;
 	char text[MESSAGES_MAX];
 
-	if (!old || !has_same(old, definition, "unit"))
+	if (!old || !fields_match(old, definition, "unit"))
 		return;
-	if (!has_same(old, definition, "options")) {
+	if (!fields_match(old, definition, "options")) {
 		ask_ssi_run(name, old, &stored, text);
-		if (!has_same(stored, description, "meaning"))
+		if (!fields_match(stored, description, "meaning"))
 			return;
 	}
 	json_object_set(definition, "options", json_object_get(old, "options"));
@@ -286,26 +281,62 @@ static int complete_environment(json_t *definition, json_t *from_files, json_t *
 	return r;
 }
 
+/* ---- the whole request ---- */
+
+/* Sets *is_kept if the instances can keep running. A second call does not read the files of --env-file again. */
+static int derive(struct netctl *c, json_t *args, json_t *old, bool *is_kept)
+{
+	json_t *definition = json_object_get(args, "definition");
+	const char *name = field_text(args, "name");
+	json_auto_t *description = NULL;
+	int r = describe(c, name, definition, &description);
+
+	r = r ?: complete_environment(definition, json_object_get(description, "env"), old);
+	if (r != EXIT_OK)
+		return r;
+	json_object_del(definition, "env_files");
+	keep_spelling(name, definition, description, old);
+	json_object_set(definition, "data", json_object_get(description, "data"));
+	json_object_set(definition, "volume", json_object_get(description, "volume"));
+	json_object_set(args, "rules", json_object_get(description, "rules"));
+	json_object_set(args, "share", json_object_get(description, "share"));
+	*is_kept = service_keep_derived(definition, old);
+	return EXIT_OK;
+}
+
+/* Compares the request with a service whose unit is stored in an earlier form. */
+static int try_stored_form(struct netctl *c, json_t *args, json_t *row, bool *is_kept)
+{
+	json_t *old = json_object_get(row, "definition");
+	int r = service_unit_read(c, args, row, false);
+
+	if (r == EXIT_OK && service_keep_translation(json_object_get(args, "definition"), old))
+		r = derive(c, args, old, is_kept);
+	if (*is_kept && !c->take && !c->json)
+		fprintf(stderr,
+			"note: %s gets the unit's sandbox, resource limits and current environment from "
+			"`netctl service restart`\n",
+			field_text(args, "name"));
+	return r;
+}
+
+/* A change that restarts the service anyway takes the current form of the translation. */
 int service_request_complete(struct netctl *c, json_t *args, json_t *row)
 {
-	json_t *definition = json_object_get(args, "definition"), *old = json_object_get(row, "definition"),
-	       *description = NULL;
-	const char *unit = field_string(args, "unit"), *name = field_text(args, "name");
-	int r = unit ? service_unit_read(c, args, row) : EXIT_OK;
+	json_t *definition = json_object_get(args, "definition"), *old = json_object_get(row, "definition");
+	const char *unit = field_string(args, "unit");
+	const bool is_older = unit && service_has_unit(old, unit) && service_has_older_form(old);
+	bool is_kept = false;
+	int r = is_older && !field_true(args, "renews") ? try_stored_form(c, args, row, &is_kept) : EXIT_OK;
 
-	r = r ?: describe(c, name, definition, &description);
-	r = r ?: complete_environment(definition, json_object_get(description, "env"), old);
-	if (r == EXIT_OK) {
-		json_object_del(definition, "env_files");
-		keep_spelling(name, definition, description, old);
-		json_object_set(definition, "data", json_object_get(description, "data"));
-		json_object_set(definition, "volume", json_object_get(description, "volume"));
-		json_object_set(args, "rules", json_object_get(description, "rules"));
-		json_object_set(args, "share", json_object_get(description, "share"));
-	}
+	if (r != EXIT_OK || is_kept)
+		return r;
+	r = unit ? service_unit_read(c, args, row, true) : EXIT_OK;
+	if (r == EXIT_OK && unit && !is_older)
+		service_keep_translation(definition, old);
+	r = r ?: derive(c, args, old, &is_kept);
 	if (r == EXIT_OK && unit && !field_true(args, "is_revision") &&
 	    !(c->take && is_unchanged(definition, old)))
 		r = service_unit_take(c, args, !old);
-	json_decref(description);
 	return r;
 }

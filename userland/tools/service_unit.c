@@ -54,7 +54,7 @@ static json_t *given_directories(json_t *definition)
 									      : NULL;
 }
 
-static bool has_unit(json_t *definition, const char *unit)
+bool service_has_unit(json_t *definition, const char *unit)
 {
 	const char *name = field_text(json_object_get(definition, "unit"), "name");
 
@@ -67,7 +67,7 @@ static json_t *describe_request(json_t *args, json_t *row)
 {
 	json_t *definition = json_object_get(args, "definition"), *old = json_object_get(row, "definition");
 	json_auto_t *was_given = given_directories(old);
-	const bool keeps = has_unit(old, field_text(args, "unit")) && !was_given &&
+	const bool keeps = service_has_unit(old, field_text(args, "unit")) && !was_given &&
 			   !field_true(args, "confirms");
 	const char *node = json_string_value(json_array_get(json_object_get(row, "nodes"), 0))
 				   ?: field_string(json_object_get(args, "resolved"), "node") ?: field_string(definition, "node");
@@ -84,23 +84,16 @@ static json_t *describe_request(json_t *args, json_t *row)
 			 "volume", option_values(json_object_get(definition, "options"), "--volume"));
 }
 
-/* Nodes of release 0.3 do not know these options, and have no sandbox to leave out. */
-static void remove_unit_options(json_t *options)
+int service_unit_read(struct netctl *c, json_t *args, json_t *row, bool probes)
 {
-	for (size_t i = json_array_size(options); i-- > 0;)
-		if (is_option(json_array_get(options, i), UNIT_NO_SANDBOX) ||
-		    is_option(json_array_get(options, i), UNIT_NO_DATA))
-			json_array_remove(options, i);
-}
-
-int service_unit_read(struct netctl *c, json_t *args, json_t *row)
-{
+	json_t *request = describe_request(args, row);
 	json_t *definition = json_object_get(args, "definition"), *description;
 	json_auto_t *result = NULL;
 	int r;
 
 	netctl_slow(c, "netctl: examining %s ...", field_text(args, "unit"));
-	r = query(c, "unit-describe", describe_request(args, row), &result);
+	json_object_set_new(request, "probes", json_boolean(probes));
+	r = query(c, "unit-describe", request, &result);
 	if (r != EXIT_OK)
 		return r;
 	json_decref(local);
@@ -113,8 +106,6 @@ int service_unit_read(struct netctl *c, json_t *args, json_t *row)
 	json_object_set(args, "is_assumed", json_object_get(description, "is_assumed"));
 	if (field_true(description, "is_assumed") && !row) /* its data, if it has any, is expected here */
 		json_object_set(args, "examined_on", json_object_get(local, "node"));
-	if (!field_true(json_object_get(description, "unit"), "probe"))
-		remove_unit_options(json_object_get(definition, "options"));
 	return EXIT_OK;
 }
 
@@ -262,7 +253,7 @@ const char *service_unit_other_user(const struct netctl *c, const char *unit, co
 	query(c, "services", json_pack("{sb}", "given", true), &rows);
 	json_array_foreach(rows, i, row)
 	{
-		if (has_unit(json_object_get(row, "definition"), unit) &&
+		if (service_has_unit(json_object_get(row, "definition"), unit) &&
 		    !field_equals(row, "service", service))
 			return field_text(row, "service");
 	}

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 400
-# Under systemd, a service gets systemd's limits and waits for the mounts, and no process of it escapes the fence.
+# Under systemd, a service gets systemd's limits with more open files and waits for the mounts, and no process of it escapes the fence.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/systemd.sh"
@@ -12,13 +12,15 @@ share=$NETDIR/share
 unit() { on n1 sh -c "cat >/etc/systemd/system/$1; systemctl daemon-reload"; }
 
 step "nothing of netd's process leaks into a service"
-describe='cat /proc/self/limits /proc/self/oom_score_adj; nice; ionice; umask'
+describe='grep -v "open files" /proc/self/limits; cat /proc/self/oom_score_adj; nice; ionice; umask'
 on n1 sh -c 'renice -n 5 -p $0; ionice -c 3 -p $0' "$(on n1 pgrep -x netd)"
 echo "$describe" >"$share/describe"
 unit plain.service <<<$'[Service]\nType=oneshot\nExecStart=sh /share/describe\nStandardOutput=file:/share/of-unit'
 on n1 systemctl start plain
 on n1 netctl service add plain --nodes n1 --health 'test -e /share/described' -- sh -c 'sh /share/describe >/share/of-service; touch /share/described; exec sleep 1d'
 diff "$share"/of-{unit,service}
+read -r soft hard < <(on n1 prlimit --nofile --noheadings -o SOFT,HARD --pid "$(get n1 'apps plain' '.[0].pid')")
+assert_eq "$soft" $((hard < 65536 ? hard : 65536)) "the limit of open files"
 on n1 netctl service del plain
 
 step "after a boot, a service starts only when the remote file systems are mounted"

@@ -15,9 +15,15 @@
  *   after    only with --after: the sorted names of the services
  *   min_healthy_ms  only with --min-healthy
  *
+ * "data", "volume" and the translation are derived from what the operator wrote, and are never a difference by themselves
+ * (tools/service_written.h). The translation has two forms: with "probe", and without, as release 0.3 stored it. A change of
+ * the unit is found by translating it again in the stored form, so the "options", "command", "sandbox", "after" and "before"
+ * of a released form never change. A better translation is a new form, and a value that is read at each start needs none.
+ * netctl of release 0.4 compares all fields, so a new field or form may be stored only when all nodes have LEVEL_0_5.
+ *
  * For a start, netd adds these fields:
  *
- *   kept     the fields of netd/sets/kept_table.h, and "many_files" for a definition of release 0.3
+ *   kept     the fields of netd/sets/kept_table.h
  *   generation  that of the service; the hello repeats it
  *   carrier  true for the application of netd/services/carrier.c, which then has that key in its settings
  *

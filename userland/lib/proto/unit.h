@@ -8,7 +8,7 @@
  *
  * The request has these optional fields:
  *
- *   probes      netd sets it if all nodes have level 0.4
+ *   probes      false for the form of translation without "probe" (service.h); netd makes true the default
  *   service     the name of the service
  *   no_sandbox  true with --no-sandbox
  *   given       the directories of --data, or none with --no-data

@@ -15,7 +15,6 @@
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/spawn.h"
-#include "userland/netd/member/member_level.h"
 #include "userland/netd/member/member_shutdown.h"
 #include "userland/netd/peers/peer.h"
 
@@ -122,8 +121,7 @@ static void ctl_carry(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_FAILED, "start that node, or see `netctl data revert --help`",
 			 "%s: its data is on node %s, which is not up", name,
 			 member_node_name(netd->member, node));
-	else if (member_require_feature_level(netd->member, r, LEVEL_0_4,
-					      "migrations of the data of a stopped service"))
+	else
 		ask_node(netd, r, node, "service-carry", json_incref(args), START_MS + ASK_MS);
 }
 

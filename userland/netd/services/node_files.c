@@ -15,7 +15,6 @@
 #include "userland/netd/host/later.h"
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member.h"
-#include "userland/netd/member/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/paths.h"
 #include "userland/netd/peers/peer.h"
@@ -198,17 +197,16 @@ static void on_descriptions(void *request, json_t *answers)
 	ctl_reply_ok(request, result);
 }
 
-/* The field "node" names the node with the data. Release 0.3 would ignore the directories in the request. */
+/* The field "node" names the node with the data. */
 static void ctl_describe(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	const uint32_t named = member_find_node_by_name(n->member, field_text(args, "node"));
 	const bool is_usable = named && member_node_is_alive(n->member, named) &&
-			       !member_node_is_witness(n->member, named) &&
-			       member_node_has_feature_level(n->member, named, LEVEL_0_4);
+			       !member_node_is_witness(n->member, named);
 
-	json_object_set_new(args, "probes",
-			    json_boolean(member_all_have_feature_level(n->member, LEVEL_0_4)));
+	if (!json_object_get(args, "probes"))
+		json_object_set(args, "probes", json_true());
 	datapath_ask(n->datapath,
 		     field_true(args, "all") ? 0
 		     : is_usable	     ? named

@@ -9,7 +9,6 @@
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member_drain.h"
-#include "userland/netd/member/member_level.h"
 #include "userland/netd/peers/peer.h"
 
 #define MIN_HEALTHY_MS 10000
@@ -92,7 +91,6 @@ static void peer_try(void *arg, uint32_t from, json_t *request, struct peer_call
 						      .output = (char[]){"cannot run ssi-run"}});
 }
 
-/* A node of release 0.3 answers with an error, and cannot be checked. */
 static void on_verdict(void *id, int status, json_t *answer)
 {
 	const char *failure = status < 0 ? "the node does not respond" : field_string(answer, "failure");
@@ -136,12 +134,9 @@ static const char *recent_failure(struct netd *n, struct candidate *c)
 
 /* ---- the other instances ---- */
 
-/* A node of release 0.3 restarts its instance in the order of the indexes, even if it is idle. */
 static bool gets_clients(struct netd *n, const struct app_record *app)
 {
-	return !member_node_has_feature_level(n->member, app->node, LEVEL_0_4) ||
-	       (app->share != 1 && !(app->flags & APP_FROZEN) &&
-		!member_node_is_drained(n->member, app->node));
+	return app->share != 1 && !(app->flags & APP_FROZEN) && !member_node_is_drained(n->member, app->node);
 }
 
 struct service_instance_status *service_list_instance_statuses(struct netd *n, const char *service,

@@ -93,13 +93,15 @@ static bool apply_verb(struct change *ch)
 	json_auto_t *kept = service_state_table_get(ch->sets, c->name);
 	struct service_record *v = ch->is;
 
-	if (c->verb == VERB_ADD || c->verb == VERB_ROLLBACK)
+	if (c->definition && c->verb != VERB_AWAIT)
 		apply_definition(ch);
-	else if (c->verb != VERB_AWAIT)
+	if (!c->definition || c->verb == VERB_RESTART)
 		v->goal = c->verb == VERB_STOP	? SERVICE_STOP
 			  : c->verb == VERB_DEL ? SERVICE_DELETE
 						: SERVICE_RUN;
 	ch->restarts |= c->verb == VERB_RESTART || (ch->was.goal != SERVICE_RUN && v->goal == SERVICE_RUN);
+	if (ch->restarts && c->verb != VERB_ROLLBACK)
+		v->flags &= ~SERVICE_FEW_FILES;
 	ch->redefines |= field_true(c->args, "pull") && json_object_get(kept, "image");
 	if (!ch->restarts && !ch->redefines && !(retries && !all_running(ch)) &&
 	    !memcmp(&ch->was, v, sizeof(*v)))

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Checks a command against the current tables, before anything is written. */
-#include <fnmatch.h>
-
 #include "command.h"
 #include "service_report.h"
 #include "userland/lib/util/json_fields.h"
@@ -33,8 +31,7 @@ static const char *read_add(json_t *args, struct service_record *v)
 	v->flags = (field_true(args, "share") ? SERVICE_SHARED : 0) |
 		   (json_array_size(json_object_get(definition, "data")) ? SERVICE_DATA : 0) |
 		   (field_string(definition, "volume") ? SERVICE_VOLUME : 0) |
-		   (json_array_size(json_object_get(definition, "after")) ? SERVICE_AFTER : 0) |
-		   SERVICE_DEFAULT_FILES;
+		   (json_array_size(json_object_get(definition, "after")) ? SERVICE_AFTER : 0);
 	if (!app_name_is_valid(field_text(args, "name")))
 		return "the name is not valid; use 1 to 63 letters, digits, '.', '_' and '-'";
 	if (!json_is_object(definition))
@@ -185,21 +182,6 @@ static bool check_nodes(struct service_command *c, bool is_new)
 	return !first || find_node(c, first, &c->wanted.first_node);
 }
 
-/* Returns an option of ssi-run that release 0.3 does not know, or NULL. */
-static const char *find_newer_option(json_t *definition)
-{
-	json_t *word;
-	size_t i;
-
-	json_array_foreach(json_object_get(definition, "options"), i, word)
-	{
-		if (!fnmatch("@(--@(post-stop|kill-mode|runtime-directory)?(=*)|?(--type=)notify-reload)",
-			     json_string_value(word) ?: "", FNM_EXTMATCH))
-			return json_string_value(word);
-	}
-	return NULL;
-}
-
 static bool check_definition(struct service_command *c)
 {
 	const struct kddm_object *service = stored_service(c);
@@ -216,20 +198,9 @@ static bool check_definition(struct service_command *c)
 			 member_node_name(n->member, app.node));
 		return false;
 	}
-	if (flags & SERVICE_AFTER &&
-	    !(member_require_feature_level(n->member, c->request, LEVEL_0_4, "--after") &&
-	      check_order(c, json_object_get(c->definition, "after"))))
-		return false;
-	if (field_true(json_object_get(c->definition, "unit"), "probe") &&
-	    !member_require_feature_level(n->member, c->request, LEVEL_0_4, "the sandbox of a unit"))
-		return false;
-	if (find_newer_option(c->definition) &&
-	    !member_require_feature_level(n->member, c->request, LEVEL_0_4, find_newer_option(c->definition)))
-		return false;
-	if (!service && field_string(json_object_get(c->args, "resolved"), "digest") &&
-	    !member_require_feature_level(n->member, c->request, LEVEL_0_4, "--resolved digest"))
-		return false;
-	return member_require_feature_level(n->member, c->request, LEVEL_0_3, "services") &&
+	/* A node of release 0.4 can keep a member of release 0.3 in the cluster, which knows no table `kept`. */
+	return member_require_feature_level(n->member, c->request, LEVEL_0_4, "services") &&
+	       (!(flags & SERVICE_AFTER) || check_order(c, json_object_get(c->definition, "after"))) &&
 	       check_nodes(c, !service) && (!(flags & SERVICE_VOLUME) || check_volume(c)) &&
 	       (!(flags & SERVICE_DATA) || check_data_node(c, old));
 }
@@ -253,9 +224,6 @@ static bool check_rollback(struct service_command *c)
 {
 	const struct kddm_object *previous = service_state_get_prev_definition(&c->netd->sets, c->name);
 
-	if (!member_require_feature_level(c->netd->member, c->request, LEVEL_0_4,
-					  "`netctl service rollback`"))
-		return false;
 	if (!previous) {
 		ctl_fail(c->request, CTL_FAILED, "define it again with `netctl service add`",
 			 "service %s has no previous definition", c->name);
@@ -267,14 +235,22 @@ static bool check_rollback(struct service_command *c)
 	return check_definition(c);
 }
 
-static bool check_await(struct service_command *c, const struct kddm_object *service)
+/* args[key] is the definition that netctl has read. */
+static bool check_unchanged(struct service_command *c, const struct kddm_object *service, const char *key)
 {
-	c->definition = service_parse_definition(service);
-	if (json_equal(c->definition, json_object_get(c->args, "definition")))
+	json_auto_t *stored = service_parse_definition(service);
+
+	if (json_equal(stored, json_object_get(c->args, key)))
 		return true;
 	ctl_fail(c->request, CTL_FAILED, "see `netctl services`",
 		 "service %s was changed by another command meanwhile", c->name);
 	return false;
+}
+
+static bool check_await(struct service_command *c, const struct kddm_object *service)
+{
+	c->definition = service_parse_definition(service);
+	return check_unchanged(c, service, "definition");
 }
 
 /* A restart that has to wait would take the only instance down at some unexpected time. */
@@ -285,10 +261,6 @@ static bool check_restart(struct service_command *c, const struct kddm_object *s
 	struct service_instance i = {0};
 	char why[WHY_SIZE];
 
-	if (field_true(c->args, "pull") &&
-	    !member_require_feature_level(c->netd->member, c->request, LEVEL_0_4,
-					  "`netctl service restart --pull`"))
-		return false;
 	if (!obj || v->instances > 1 || v->goal != SERVICE_RUN)
 		return true;
 	strcpy(i.service, c->name);
@@ -324,6 +296,9 @@ bool service_command_validate(struct service_command *c)
 	}
 	if (c->verb == VERB_ROLLBACK)
 		return check_rollback(c);
+	/* A restart can bring a new translation of the service's unit. */
+	if (c->verb == VERB_RESTART && json_object_get(c->args, "definition"))
+		return check_unchanged(c, service, "replaces") && check_restart(c, service) && check_add(c);
 	return c->verb == VERB_AWAIT ? check_await(c, service)
 				     : c->verb != VERB_RESTART || check_restart(c, service);
 }

@@ -11,6 +11,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member_shutdown.h"
+#include "userland/netd/sets/feature_level.h"
 #include "userland/netd/sets/kept_table.h"
 
 __attribute__((format(printf, 1, 2))) static char *format(const char *fmt, ...)
@@ -252,6 +253,68 @@ void service_append_status_warnings(struct netd *n, json_t *problems)
 				  json_sprintf("service %s %s", *v->app ? v->app : name, why ?: "failed"),
 				  "remedy", json_sprintf("see `netctl service show %s`", name)));
 	}
+}
+
+/* ---- services that an earlier release has defined or started ---- */
+
+static bool sets_file_limit(json_t *definition)
+{
+	json_t *word;
+	size_t i;
+
+	json_array_foreach(json_object_get(definition, "options"), i, word)
+	{
+		if (strstr(json_string_value(word) ?: "", "nofile="))
+			return true;
+	}
+	return false;
+}
+
+static bool runs_since_release_0_4(struct netd *n, const char *name, unsigned int instances)
+{
+	for (unsigned int i = 0; i < instances; i++) {
+		const struct kddm_object *obj = service_find_instance(&n->sets, name, i);
+		const struct service_instance_record *v = obj ? obj->value : NULL;
+
+		if (v && v->state == INSTANCE_RUNNING && v->level < LEVEL_0_5)
+			return true;
+	}
+	return false;
+}
+
+/* Returns NULL if `netctl service restart` would change nothing. */
+static const char *restart_gain(struct netd *n, const struct kddm_object *service, const char *name)
+{
+	const struct service_record *v = service->value;
+	json_auto_t *definition = v->goal == SERVICE_RUN ? service_parse_definition(service) : NULL;
+	json_t *unit = json_object_get(definition, "unit");
+
+	if (unit)
+		return field_true(unit, "probe")
+			       ? NULL
+			       : "the unit's sandbox, resource limits and current environment";
+	if (definition && v->flags & SERVICE_FEW_FILES && !sets_file_limit(definition) &&
+	    runs_since_release_0_4(n, name, v->instances))
+		return "a limit of 65,536 open files";
+	return NULL;
+}
+
+json_t *service_list_restart_gains(struct netd *n)
+{
+	const struct kddm_object *obj;
+	json_t *list = json_array();
+	char name[APP_NAME_MAX];
+
+	kddm_for_each(n->sets.services, obj)
+	{
+		const char *gain;
+
+		service_name_from_key(obj, name);
+		gain = service_object_is_definition(obj) ? restart_gain(n, obj, name) : NULL;
+		if (gain)
+			json_array_append_new(list, json_pack("{ss ss}", "service", name, "gain", gain));
+	}
+	return list;
 }
 
 /* ---- commands ---- */

@@ -72,10 +72,7 @@ static enum outcome start_outcome(struct service_command *c, const struct servic
 			restarts |= instance_is_outdated(service, v);
 		} else if (current && *v->waits && (!v->ordered || order > ORDER_SOON)) {
 			*failed = v;
-			/* A node of release 0.3 waits for every instance with a lower index. */
-			is_blocked |=
-				!instance_is_outdated(service, v) ||
-				(v->state == INSTANCE_RUNNING && !service_state_table_is_usable(c->netd));
+			is_blocked |= !instance_is_outdated(service, v);
 		} else if (current && v->failures && !*v->waits && v->state != INSTANCE_RUNNING) {
 			*failed = v;
 			return OUTCOME_FAILED;

@@ -19,6 +19,7 @@
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/host/beat.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/member/member_shutdown.h"
 #include "userland/netd/sets/kept_table.h"
 
@@ -221,7 +222,10 @@ static void write_step(struct pass *p, const struct service_instance *i, const s
 	const bool removes = step->action == ACT_REMOVE, is_shared = v && v->flags & SERVICE_SHARED;
 	struct netd *n = p->netd;
 	struct kddm_batch *b = kddm_batch_new(n->kddm, true);
+	struct service_instance_record next = step->next;
 
+	if (i->value.state == INSTANCE_STARTING && next.state == INSTANCE_RUNNING)
+		next.level = (uint8_t)member_node_feature_level(n->member, member_own_node_number(n->member));
 	if (step->action == ACT_REPLACE)
 		rolling_restart_add_preconditions(n, b, i, service);
 	if (!removes && step->next.state == INSTANCE_STOPPING && is_shared && v->goal == SERVICE_RUN &&
@@ -231,7 +235,7 @@ static void write_step(struct pass *p, const struct service_instance *i, const s
 	    v->goal != SERVICE_DELETE && !is_shared && service_state_table_is_usable(n))
 		service_state_batch_add_set_field(b, &n->sets, i->service, "node",
 						  json_string(member_own_node_name(n->member)));
-	instance_submit_record_change(n, i, removes ? NULL : &step->next, removes ? 0 : step->owner, b);
+	instance_submit_record_change(n, i, removes ? NULL : &next, removes ? 0 : step->owner, b);
 }
 
 static void record_failure(struct pass *p, const struct service_instance *i,

@@ -15,7 +15,6 @@
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/host/spawn.h"
-#include "userland/netd/member/member_level.h"
 #include "userland/netd/member/member_shutdown.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -241,11 +240,8 @@ static void begin(void *arg, int status)
 static void ctl_shutdown(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	struct shutdown *s;
+	struct shutdown *s = must(malloc(sizeof(*s)));
 
-	if (!member_require_feature_level(n->member, r, LEVEL_0_4, "`netctl shutdown`"))
-		return;
-	s = must(malloc(sizeof(*s)));
 	*s = (struct shutdown){.netd = n,
 			       .request = r,
 			       .powers_off = field_true(args, "poweroff"),

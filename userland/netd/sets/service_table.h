@@ -19,11 +19,11 @@
 
 enum service_goal { SERVICE_RUN = 1, SERVICE_STOP, SERVICE_DELETE };
 
-#define SERVICE_SHARED	      0x01 /* the instances are backends of load-balanced ports */
-#define SERVICE_DATA	      0x02 /* the service has --data directories */
-#define SERVICE_VOLUME	      0x04
-#define SERVICE_AFTER	      0x08
-#define SERVICE_DEFAULT_FILES 0x10 /* a definition of release 0.3 keeps its higher limit for open files */
+#define SERVICE_SHARED	  0x01 /* the instances are backends of load-balanced ports */
+#define SERVICE_DATA	  0x02 /* the service has --data directories */
+#define SERVICE_VOLUME	  0x04
+#define SERVICE_AFTER	  0x08
+#define SERVICE_FEW_FILES 0x10 /* set by release 0.4, whose starts then have systemd's limit of open files */
 
 /* The definition (lib/proto/service.h) follows as JSON text with a NUL. */
 struct service_record {
@@ -79,7 +79,8 @@ struct service_instance_record {
 	uint16_t index;
 	uint8_t state;	 /* enum instance_state */
 	uint8_t ordered; /* `waits` is about --after, a shutdown or a carrier */
-	uint8_t pad[4];
+	uint8_t level;	 /* feature level of the node that last started the instance; 0 before LEVEL_0_5 */
+	uint8_t pad[3];
 	char app[APP_NAME_MAX]; /* "" until an instance of a shared service is first assigned */
 	char waits[256];	/* why the instance has no node or, in INSTANCE_RUNNING, is not restarted */
 	struct service_instance_exit_info last;

@@ -65,7 +65,7 @@ static void note_log_rotation(json_t *description, const char *unit, const char 
 	}
 }
 
-/* Nodes of release 0.3 run no probe, so the definition has the environment. */
+/* A translation without "probe" contains the environment. */
 static void store_environment(json_t *description, const struct unit_probe *probe)
 {
 	json_t *env = json_object_get(json_object_get(description, "unit"), "env"), *variable;
@@ -79,9 +79,6 @@ static void store_environment(json_t *description, const struct unit_probe *prob
 	}
 	json_object_del(env, "INVOCATION_ID");
 	json_object_del(env, "CREDENTIALS_DIRECTORY");
-	add_note(description, "some nodes have an older release, so the environment is read only now and the "
-			      "sandbox is left "
-			      "out; add the service again after the upgrade");
 }
 
 static json_t *find_configuration(const struct unit_data *data, const struct unit_probe *probe)
@@ -145,7 +142,7 @@ static json_t *probe_and_translate(struct unit_source *u, json_t *request)
 	if (unit_probe_run(&probe, u,
 			   &(struct probe_terms){field_text(u->settings, "User"),
 						 field_text(u->settings, "Group"), command,
-						 .sandbox = terms.sandbox, .is_trial = terms.probes}) < 0)
+						 .sandbox = terms.sandbox, .is_trial = true}) < 0)
 		return failure(json_string(probe.error), "correct the unit");
 	return translate(u, request, &probe, terms);
 }

@@ -19,8 +19,6 @@
 
 #define CONFIGURATION "*.@(conf|cnf|cfg|ini|toml|yml|yaml|json|xml|properties)"
 
-static bool follows_includes; /* nodes of release 0.3 do not */
-
 static bool is_configuration(const char *path)
 {
 	return fnmatch("/etc/?*/?*", path, 0) == 0 ||
@@ -90,7 +88,7 @@ static void add_path(json_t *facts, const char *kind, const char *path, int dept
 	snprintf(pattern, sizeof(pattern), "%s %s", kind, path);
 	if (S_ISREG(st.st_mode) && !json_object_get(facts, pattern) && (file = fopen(path, "re")))
 		add_fact(facts, kind, path, digest_of(file));
-	if (file && follows_includes && !strcmp(kind, "file") && depth < DEPTH_MAX)
+	if (file && !strcmp(kind, "file") && depth < DEPTH_MAX)
 		add_included(facts, file, depth);
 	snprintf(pattern, sizeof(pattern), "%s/*", path);
 	if (S_ISDIR(st.st_mode) && depth < DEPTH_MAX && glob(pattern, 0, NULL, &below) == 0)
@@ -162,8 +160,7 @@ static void add_environment_files(json_t *facts, json_t *files)
 
 		glob(pattern, 0, NULL, &found);
 		for (size_t k = 0; k < found.gl_pathc; k++)
-			if (follows_includes || !strcmp(found.gl_pathv[k], pattern))
-				add_path(facts, "file", found.gl_pathv[k], 0);
+			add_path(facts, "file", found.gl_pathv[k], 0);
 	}
 }
 
@@ -175,7 +172,6 @@ json_t *unit_facts(json_t *properties, json_t *files, json_t *paths)
 	json_t *facts = json_object(), *item;
 	size_t i;
 
-	follows_includes = paths;
 	if (user)
 		add_fact(facts, "user", user->pw_name,
 			 json_sprintf("UID %u, GID %u", user->pw_uid, user->pw_gid));

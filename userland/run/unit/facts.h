@@ -8,7 +8,7 @@
 /* Returns the files and directories with the configuration that the paths in the set `named` lead to, outside `data`. */
 json_t *unit_configuration_paths(json_t *named, json_t *data);
 /*
- * `paths` is such an array, or NULL for the facts that release 0.3 has.
+ * `paths` is such an array.
  * Returns an object such as {"user redis":"UID 101, GID 103","file /etc/a":"SHA-256 0a1b"}, without missing things.
  */
 json_t *unit_facts(json_t *properties, json_t *files, json_t *paths);

@@ -355,13 +355,6 @@ static bool holds_anyway(const char *key, const char *value)
 	       !strstr(value, ".service") && !strstr(value, ".mount");
 }
 
-/* Without a probe at each start, the settings that only netssi 0.4 applies are not kept. */
-static bool is_replayed(const struct translation *t, const char *key)
-{
-	return unit_setting_replay(key) == REPLAY_ALWAYS &&
-	       (t->terms->probes || strstr(key, "Environment") || strstr(key, "Directory"));
-}
-
 /* Sets the fields "sandbox" and "omitted". */
 static void sort_the_rest(struct translation *t, json_t *unit)
 {
@@ -372,7 +365,8 @@ static void sort_the_rest(struct translation *t, json_t *unit)
 	{
 		if (t->terms->sandbox && unit_setting_replay(key) >= REPLAY_SANDBOX)
 			json_array_append_new(sandbox, json_string(key));
-		else if (!is_replayed(t, key) && !holds_anyway(key, json_string_value(value) ?: ""))
+		else if (unit_setting_replay(key) != REPLAY_ALWAYS &&
+			 !holds_anyway(key, json_string_value(value) ?: ""))
 			json_array_append_new(omitted, json_string(key));
 	}
 	json_object_set_new(unit, "sandbox", sandbox);

@@ -7,7 +7,7 @@
 
 struct translation_terms {
 	json_t *data; /* {PATH: true} */
-	bool probes;  /* each start runs a probe; without this, the result suits nodes of release 0.3 */
+	bool probes; /* each start runs a probe; this selects the form of the translation (lib/proto/service.h) */
 	bool sandbox;
 	bool has_no_data; /* a state directory is created on each node instead of being migrated */
 };

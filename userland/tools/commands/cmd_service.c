@@ -14,6 +14,7 @@
 #include "userland/tools/service_request.h"
 #include "userland/tools/service_takeover.h"
 #include "userland/tools/service_text.h"
+#include "userland/tools/service_written.h"
 
 #define NAME_ARG       {.value = "NAME", .kind = VALUE_SERVICE}
 #define NO_WAIT_OPTION {"no-wait", NULL, VALUE_NONE, NULL, "return once the change is stored"}
@@ -194,20 +195,38 @@ static int read_stored(const struct netctl *c, json_t **rows)
 }
 
 /* A script may rebuild an image and expect the restart to deploy it. */
-static int run_restart(struct netctl *c)
+static void note_kept_image(struct netctl *c, json_t *definition)
 {
-	json_auto_t *rows = NULL;
-	const int r = run_change(c);
-	json_t *definition;
-
-	if (r != EXIT_OK || c->json || netctl_option(c, "pull") || read_stored(c, &rows) != EXIT_OK)
-		return r;
-	definition = json_object_get(json_array_get(rows, 0), "definition");
-	if (service_option(definition, "--image") &&
+	if (!c->json && !netctl_option(c, "pull") && service_option(definition, "--image") &&
 	    strcmp(service_option(definition, "--pull") ?: "", "always"))
 		fprintf(stderr,
 			"note: %s keeps its image; to take the one that its tag names now, add --pull\n",
 			c->arg[0]);
+}
+
+/* Returns false if the service has yet to be restarted. */
+static bool renew(struct netctl *c, json_t *stored)
+{
+	json_auto_t *row = service_takeover_renew(c, stored, netctl_option(c, "no-wait"));
+	json_auto_t *result = json_pack("[O*]", row);
+
+	service_warn_of_kills(row);
+	if (row && !netctl_json(c, result))
+		print_result(row);
+	return row;
+}
+
+static int run_restart(struct netctl *c)
+{
+	json_auto_t *rows = NULL;
+	int r = read_stored(c, &rows);
+	json_t *definition = json_object_get(json_array_get(rows, 0), "definition");
+
+	if (r != EXIT_OK || (service_has_older_form(definition) && renew(c, json_array_get(rows, 0))))
+		return r;
+	r = run_change(c);
+	if (r == EXIT_OK)
+		note_kept_image(c, definition);
 	return r;
 }
 

@@ -32,6 +32,27 @@ static void print_condition(json_t *o)
 		       field_int(o, "nodes"), field_or_dash(o, "leader"));
 }
 
+/* Prints one line for all services with the same gain. */
+static void print_restart_gains(json_t *gains)
+{
+	json_auto_t *groups = json_object();
+	const char *gain;
+	json_t *item;
+	size_t i;
+
+	json_array_foreach(gains, i, item)
+	{
+		const char *names = field_string(groups, field_text(item, "gain"));
+
+		json_object_set_new(groups, field_text(item, "gain"),
+				    json_sprintf("%s%s%s", names ?: "", names ? ", " : "",
+						 field_text(item, "service")));
+	}
+	json_object_foreach(groups, gain, item)
+		printf("  note       %s would gain %s from `netctl service restart`\n",
+		       json_string_value(item), gain);
+}
+
 static void print_details(json_t *o)
 {
 	json_t *datapath = json_object_get(o, "datapath");
@@ -57,6 +78,7 @@ static void print_details(json_t *o)
 	print_count(o, "ports", "port", "ports", ", ");
 	print_count(o, "apps", "application", "applications", ", ");
 	print_count(o, "moves", "migration", "migrations", "\n");
+	print_restart_gains(json_object_get(o, "restart_gains"));
 }
 
 /* As with every command, the exit status is 4 if the node is not in a cluster and 3 if there is no quorum. */

@@ -32,6 +32,7 @@ on n1 netctl -f - <"$TMP/wanted" | tee "$TMP/out"
 assert_eq "$(grep -c '^changed: ' "$TMP/out")" 4
 on n2 netctl apply - <"$TMP/wanted" | tee "$TMP/out"
 assert_eq "$(cat "$TMP/out")" unchanged
+printf 'set notice_ms 1600 \\\n\n' | on n1 netctl -f - --dry-run | has -x 'would change: set notice_ms 1600'
 
 step "export prints the configuration in a form that apply accepts"
 on n3 netctl export | tee "$TMP/export"

@@ -55,12 +55,23 @@ static bool is_idempotent(const struct netctl_command *cmd)
 	       cmd == &cmd_volume_create;
 }
 
+/* Returns a copy of the line for reports, without a final backslash that continues nothing. */
+static char *line_label(const char *line)
+{
+	_free_ char *copy = must(strdup(line));
+	char *text = typed_trim(copy);
+	const size_t len = strlen(text);
+
+	if (len && text[len - 1] == '\\')
+		text[len - 1] = '\0';
+	return must(strdup(typed_trim(text)));
+}
+
 /* For an empty line, returns 0 and sets *out to NULL. */
 static int parse_line(struct netctl *c, char *line, struct step **out)
 {
 	const char *words[WORDS_MAX], *why;
-	_free_ char *untrimmed = must(strdup(line));
-	char *text = must(strdup(typed_trim(untrimmed)));
+	char *text = line_label(line);
 	int n = words_split(line, words, &why), skip = n > 0 && !strcmp(words[0], "netctl"), r;
 	struct step *s = n > skip ? calloc(1, sizeof(*s)) : NULL;
 

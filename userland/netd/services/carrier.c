@@ -149,13 +149,15 @@ bool services_refuse_leave_if_node_has_data(struct netd *n, struct ctl_request *
 	{
 		if (!node || !has_directories(obj) || service_node_required_by_data(n, obj) != node)
 			continue;
-		ctl_fail(r, CTL_FAILED,
-			 member_node_is_alive(n->member, node)
-				 ? "run `netctl drain` first, or use --force to give the data up"
-				 : "start the node, return to an old copy with `netctl data revert`, or use "
-				   "--force",
-			 "node %s has the only current data of service %.*s",
-			 member_node_name(n->member, node), (int)obj->key_len, (const char *)obj->key);
+		ctl_fail(
+			r, CTL_FAILED,
+			member_node_is_alive(n->member, node)
+				? "run `netctl drain` first and follow its notes, or use --force to give the "
+				  "data up"
+				: "start the node, return to an old copy with `netctl data revert`, or use "
+				  "--force",
+			"node %s has the only current data of service %.*s",
+			member_node_name(n->member, node), (int)obj->key_len, (const char *)obj->key);
 		return true;
 	}
 	return false;

@@ -31,6 +31,7 @@
 #include "userland/netd/checkpoints/checkpoint.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/cluster/cluster_cmd.h"
+#include "userland/netd/cluster/departure.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/exec/exec.h"
@@ -138,6 +139,7 @@ static void on_status(void *arg, enum member_status status)
 		ctl_on_quorum_regained(n->ctl);
 	if (status == MEMBER_IDLE) { /* the node left the cluster, which released its application names */
 		datapath_leave_cluster(n->datapath);
+		departure_release_relays(n);
 		fence_terminate_all_local_apps(n);
 		fence_clear_deadline();
 		apps_suspend_until_next_reconcile(n);

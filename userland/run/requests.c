@@ -265,7 +265,7 @@ static void op_handover(struct supervisor_request rq, json_t *args, int fd)
 		run_end(run.opts.job ? RUN_EXIT : 0);
 		return;
 	}
-	if (!run.drained)
+	if (!run.drained && !field_true(args, "left"))
 		run_say("%s continues to run on %s; this node is drained, and relays the output as long as "
 			"it is up",
 			run.opts.name, node ? node : run.place);

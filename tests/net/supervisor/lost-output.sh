@@ -56,3 +56,14 @@ job left
 on n1 netctl leave
 assert_fails 125 wait $job
 wait_get n2 'apps left' '.[0].state' running
+
+step "that also holds without a drain"
+on n2 ssi-run --name undrained sleep 1d </dev/null 2>"$TMP/err" &
+job=$!
+wait_get n3 'apps undrained' '.[0].state' running
+for app in left undrained; do on n2 netctl migrate $app n3; done
+on n2 netctl leave
+wait_for "the supervisor reports the departure" 10 grep -q 'this node has left the cluster' "$TMP/err"
+assert_fails 125 wait $job
+lacks 'is drained' <"$TMP/err" || fail "the supervisor reports a drain"
+wait_get n3 'apps undrained' '.[0].state' running

@@ -273,10 +273,10 @@
  * lost  text  (moved)
  *     Reports that the application was lost. The supervisor tells the user and exits with 125.
  *
- * handover  node or text  (moved)
- *     With `node`: this node is drained. The supervisor keeps relaying, but SIGTERM now ends only the
- *     supervisor. An older supervisor exits at once. With `text`: a checkpoint has stopped the
- *     application, and the supervisor exits with 0, or with 125 for a job.
+ * handover  node, left or text  (moved)
+ *     With `node`: this node is drained. The supervisor keeps relaying, but SIGTERM now ends only the supervisor.
+ *     An older supervisor exits at once. `left` is the same without a message, because a discard follows. With
+ *     `text`: a checkpoint has stopped the application, and the supervisor exits with 0, or with 125 for a job.
  *
  * undrain  (moved)
  *     This node is no longer drained, so the supervisor forwards SIGTERM again.

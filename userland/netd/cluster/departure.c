@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/fence.h"
@@ -25,6 +26,21 @@ struct departure {
 	departure_done_fn *done;
 	void *arg;
 };
+
+static void release_relay(struct netd *n, const char *name)
+{
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name);
+
+	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)
+		supervisor_send_request(k, json_pack("{ss sb}", "op", "handover", "left", true), -1,
+					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+}
+
+void departure_release_relays(struct netd *n)
+{
+	if (n->apps)
+		supervisors_for_each_app_name(apps_get_supervisor_connections(n->apps), n, release_relay);
+}
 
 static const char *find_remaining(struct netd *n)
 {
@@ -59,6 +75,8 @@ static void check(void *arg)
 		deferred_call_schedule(d->netd->loop, POLL_MS, check, d);
 		return;
 	}
+	if (remaining)
+		log_warn("%s still remains after this node has left the cluster", remaining);
 	d->done(d->arg, remaining);
 	free(d);
 }

@@ -66,9 +66,13 @@ int service_data_migrate(struct netctl *c, json_t *args, netctl_event_fn *event,
 	return r < 0 ? netctl_no_answer(r) : netctl_status_of(answer);
 }
 
-/* Data that stays is no failure: a reboot does not harm it, and `netctl leave` refuses to give it up. */
-static int drain_one(struct netctl *c, const char *name, json_t *drained)
+/*
+ * Data that stays is no failure: a reboot does not harm it, and `netctl leave` refuses to give it up. A reboot would harm
+ * a service that has started meanwhile, or a cluster that has lost its quorum.
+ */
+static int drain_one(struct netctl *c, json_t *service, json_t *drained)
 {
+	const char *name = field_text(service, "service");
 	json_auto_t *answer = NULL;
 	int r;
 
@@ -77,9 +81,11 @@ static int drain_one(struct netctl *c, const char *name, json_t *drained)
 	r = migrate(c, json_pack("{ss ss}", "app", name, "node", "auto"), NULL, &answer);
 	if (r < 0)
 		return netctl_no_answer(r);
+	if (field_int(answer, "code") >= EXIT_NO_QUORUM)
+		return netctl_status_of(answer);
 	if (field_string(answer, "error")) {
 		json_array_append_new(
-			json_object_get(drained, "data_stayed"),
+			json_object_get(drained, field_int(service, "running") ? "stayed" : "data_stayed"),
 			json_pack("{ss ss ss}", "app", name, "reason", field_text(answer, "error"), "remedy",
 				  *field_text(answer, "remedy") ? field_text(answer, "remedy")
 								: "see `netctl migrate --dry-run`"));
@@ -112,7 +118,7 @@ int service_data_drain(struct netctl *c, const char *node, json_t *drained)
 	{
 		if (r == EXIT_OK && field_equals(row, "data_node", node) &&
 		    !has_stayed(drained, field_text(row, "service")))
-			r = drain_one(c, field_text(row, "service"), drained);
+			r = drain_one(c, row, drained);
 	}
 	return r;
 }

@@ -46,6 +46,15 @@ on n3 /src/scripts/install uninstall /src/manifest '' 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'keeping /etc/netssi until a purge'
 assert_empty on n3 systemctl list-units --no-legend 'netssi*' 'netd*'
 
+step "a purge with the wrong prefix spares the running node, and a refused removal names the process"
+on n4 sh -c 'sed "s|:/|:/opt/wrong/|" /src/manifest >/src/wrong'
+assert_fails 1 on n4 /src/scripts/install purge /src/wrong '' 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" 'nothing was purged'
+assert_fails 1 on n3 sh -c 'cp /bin/sleep /tmp/ssi-run; /tmp/ssi-run 1d & echo $! >&2
+	until [ /proc/$!/exe -ef /tmp/ssi-run ]; do :; done
+	/src/packaging/debian/netssi.prerm remove; rc=$?; kill $!; exit $rc' 2>"$TMP/err"
+assert_match "$(cat "$TMP/err")" "end these processes: $(head -n 1 "$TMP/err")\$"
+
 step "the removal from a member keeps its units blocked"
 on n4 /src/scripts/install uninstall /src/manifest ''
 assert is_blocked n4 one
@@ -68,3 +77,8 @@ assert on n4 test ! -e /run/netssi -a ! -e /run/stopped
 step "a second purge deletes the directories that have become empty"
 on n4 sh -ec 'cd /var/lib; umount netssi-files/a*; rm -r netssi-volumes/db.1; /src/packaging/debian/netssi.postrm purge'
 assert_empty on n4 find /var/lib -maxdepth 1 -name 'netssi-*'
+
+step "a purge keeps the volumes if their directory leads into a directory that it deletes"
+on n4 sh -ec 'cd /var/lib; mkdir -p netssi-files/volumes/db.1; touch netssi-files/volumes/db.1/data netssi-files/stored
+	ln -s netssi-files/volumes netssi-volumes; /src/packaging/debian/netssi.postrm purge'
+assert_eq "$(on n4 find /var/lib/netssi-files -type f)" /var/lib/netssi-files/volumes/db.1/data

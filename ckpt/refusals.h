@@ -19,7 +19,7 @@
 	"run this release with `netctl set streams auto` on both nodes to relay it; or " CHECK_TOGETHER
 
 /*
- * Returns an array of {"reason","fd","path","pid","remedy"}, which is empty if nothing blocks migration.
+ * Returns an array of blocker_new() objects, which is empty if nothing blocks migration.
  * The caller frees it.
  *
  *   pipes     inodes of the three stdio pipes, which may lead outside the application

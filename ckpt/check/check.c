@@ -61,35 +61,37 @@ static void check_anon(struct migration_check *c, const struct ckpt_process_fd *
 
 	if (strcmp(kind, "inotify") == 0 && check_has_unrestorable_inotify_watches(c, f))
 		migration_check_add_fd_refusal(
-			c, f,
+			c, KIND_WATCH, f,
 			"an inotify watch on a file system without file handles, such as an overlay "
 			"or /proc, cannot be migrated",
 			"configure the program to poll, or to watch files on another file system");
 	else if (strcmp(kind, "[fanotify]") == 0 && check_has_unrestorable_inotify_watches(c, f))
 		migration_check_add_fd_refusal(
-			c, f,
+			c, KIND_WATCH, f,
 			"a fanotify mark on a file system without file handles, such as an overlay, "
 			"cannot be migrated",
 			"put the watched files on another file system");
 	else if (strcmp(kind, "inotify") == 0 && check_is_watching_deleted_tmpfs_file(f))
 		migration_check_add_fd_refusal(
-			c, f, "an inotify watch on a deleted file of a tmpfs cannot be migrated",
+			c, KIND_CLOSING_FILE, f,
+			"an inotify watch on a deleted file of a tmpfs cannot be migrated",
 			"try again after the program has closed the file");
 	for (size_t i = 0; i < sizeof(fine) / sizeof(fine[0]); i++)
 		if (strcmp(kind, fine[i]) == 0)
 			return;
 	if (strstr(kind, "io_uring"))
-		migration_check_add_fd_refusal(c, f, "an io_uring instance cannot be migrated",
+		migration_check_add_fd_refusal(c, KIND_IO_URING, f, "an io_uring instance cannot be migrated",
 					       "restart the application without --calls all");
 	else if (strstr(kind, "bpf"))
-		migration_check_add_fd_refusal(c, f, "BPF maps, programs and links cannot be migrated",
+		migration_check_add_fd_refusal(c, KIND_BPF, f,
+					       "BPF maps, programs and links cannot be migrated",
 					       "run the program without BPF");
 	else if (strstr(kind, "perf_event"))
-		migration_check_add_fd_refusal(c, f, "a perf event cannot be migrated",
+		migration_check_add_fd_refusal(c, KIND_DESCRIPTOR, f, "a perf event cannot be migrated",
 					       "stop profiling the program");
 	else {
 		snprintf(reason, sizeof(reason), "an open file of type %.80s cannot be migrated", kind);
-		migration_check_add_fd_refusal(c, f, reason, "make the program close it");
+		migration_check_add_fd_refusal(c, KIND_DESCRIPTOR, f, reason, "make the program close it");
 	}
 }
 
@@ -116,7 +118,8 @@ static void collect_pipe(void *arg, const struct ckpt_process_fd *f)
 	flags = fds_read_fdinfo_number(f, "flags: %o");
 	mode = flags < 0 ? O_RDWR : flags & O_ACCMODE;
 	if (flags >= 0 && (flags & O_DIRECT))
-		migration_check_add_fd_refusal(c, f, "a pipe in packet mode (O_DIRECT) cannot be migrated",
+		migration_check_add_fd_refusal(c, KIND_DESCRIPTOR, f,
+					       "a pipe in packet mode (O_DIRECT) cannot be migrated",
 					       "make the program use a plain pipe or a socket");
 	c->pipe_ends[c->n_pipe_ends++] = (struct migration_check_pipe_ends){.dev = f->st.st_dev,
 									    .inode = f->st.st_ino,
@@ -173,7 +176,8 @@ static void refuse_pipe(struct migration_check *c, const struct ckpt_process_fd 
 
 	if (c->split_conns)
 		c->refusals = c->split_conns;
-	migration_check_add_fd_refusal(c, f, "the other end of this pipe is held outside the application",
+	migration_check_add_fd_refusal(c, KIND_OUTSIDE_PEER, f,
+				       "the other end of this pipe is held outside the application",
 				       CHECK_FOLLOW);
 	if (c->refusals == c->split_conns)
 		name_other_end(c, f);
@@ -199,7 +203,8 @@ static void check_both_ends(struct migration_check *c, const struct ckpt_process
 		write = pipes_relay_idle && !is_private_fifo(c, f);
 	if (read && write)
 		migration_check_add_fd_refusal(
-			c, f, "both the application and outside programs read and write this named pipe",
+			c, KIND_OUTSIDE_CONN, f,
+			"both the application and outside programs read and write this named pipe",
 			"make the program open only one end, or use a socket");
 	else if (read || write)
 		refuse_pipe(c, f);
@@ -317,7 +322,8 @@ static void check_own_peer(struct migration_check *c, const struct ckpt_process_
 	    getpeername(fd, (struct sockaddr *)&name, &len) == 0 &&
 	    len <= offsetof(struct sockaddr_un, sun_path))
 		migration_check_add_fd_refusal(
-			c, f, "the unnamed peer of this datagram socket has been connected elsewhere",
+			c, KIND_SOCKET_STATE, f,
+			"the unnamed peer of this datagram socket has been connected elsewhere",
 			"make the program close this socket");
 }
 
@@ -339,8 +345,9 @@ static void check_unix(struct migration_check *c, const struct ckpt_process_fd *
 		return;
 	if (c->split_conns && can_relay(f, fd))
 		c->refusals = c->split_conns;
-	migration_check_add_fd_refusal(
-		c, f, "this UNIX socket is connected to a process outside the application", CHECK_FOLLOW);
+	migration_check_add_fd_refusal(c, KIND_OUTSIDE_PEER, f,
+				       "this UNIX socket is connected to a process outside the application",
+				       CHECK_FOLLOW);
 	if (c->refusals == c->split_conns)
 		name_unix_peer(c, fd);
 	c->refusals = refusals;
@@ -366,11 +373,11 @@ static void check_netlink(struct migration_check *c, const struct ckpt_process_f
 	struct pollfd p = {.fd = fd, .events = POLLIN};
 
 	if (poll(&p, 1, 0) > 0)
-		migration_check_add_fd_refusal(c, f, "this netlink socket has unread messages",
+		migration_check_add_fd_refusal(c, KIND_UNREAD, f, "this netlink socket has unread messages",
 					       "try again after the program has read them");
 	if (has_unsupported_groups(fd))
 		migration_check_add_fd_refusal(
-			c, f,
+			c, KIND_SOCKET_STATE, f,
 			"a netlink socket that has joined a group above 32, or any group without "
 			"bind(), cannot be migrated",
 			"make the program close it");
@@ -393,7 +400,7 @@ static void check_socket(struct migration_check *c, const struct ckpt_process_fd
 	if (fd < 0)
 		return;
 	if (has_deleted_interface(fd))
-		migration_check_add_fd_refusal(c, f,
+		migration_check_add_fd_refusal(c, KIND_SOCKET_STATE, f,
 					       "this socket is bound to an interface that has been deleted",
 					       "make the program close it");
 	domain = int_option(fd, SO_DOMAIN);
@@ -412,7 +419,8 @@ static void check_socket(struct migration_check *c, const struct ckpt_process_fd
 		return;
 	default:
 		snprintf(reason, sizeof(reason), "a socket of address family %d cannot be migrated", domain);
-		migration_check_add_fd_refusal(c, f, reason, "make the program use TCP, UDP or UNIX sockets");
+		migration_check_add_fd_refusal(c, KIND_PROTOCOL, f, reason,
+					       "make the program use TCP, UDP or UNIX sockets");
 	}
 }
 
@@ -442,10 +450,10 @@ static void check_char(struct migration_check *c, const struct ckpt_process_fd *
 		return;
 	if (major_nr == 4 || major_nr == 5)
 		migration_check_add_fd_refusal(
-			c, f, "a terminal of this node cannot be migrated",
+			c, KIND_TERMINAL, f, "a terminal of this node cannot be migrated",
 			"redirect this fd; only fds 0 to 2 are migrated automatically");
 	else
-		migration_check_add_fd_refusal(c, f, "an open device cannot be migrated",
+		migration_check_add_fd_refusal(c, KIND_DEVICE, f, "an open device cannot be migrated",
 					       "make the program close it");
 }
 
@@ -453,7 +461,7 @@ static void check_char(struct migration_check *c, const struct ckpt_process_fd *
 static void check_shm(struct migration_check *c, pid_t pid, int fd, const char *path)
 {
 	if (c->ipc_host && strncmp(image_inner(path) ?: path, CKPT_SHM "/", strlen(CKPT_SHM "/")) == 0)
-		migration_check_add_refusal(c, pid, fd, path,
+		migration_check_add_refusal(c, KIND_HOST_IPC, pid, fd, path,
 					    "POSIX shared memory shared with the host cannot be migrated",
 					    "restart the application without --ipc host");
 }
@@ -461,7 +469,7 @@ static void check_shm(struct migration_check *c, pid_t pid, int fd, const char *
 static void check_secret(struct migration_check *c, pid_t pid, int fd, const char *path)
 {
 	if (strncmp(path, "/secretmem", strlen("/secretmem")) == 0)
-		migration_check_add_refusal(c, pid, fd, path,
+		migration_check_add_refusal(c, KIND_SECRET_MEMORY, pid, fd, path,
 					    "secret memory (memfd_secret) cannot be migrated",
 					    "configure the program not to use memfd_secret");
 }
@@ -484,7 +492,7 @@ static void check_fd(void *arg, const struct ckpt_process_fd *f)
 	else if (S_ISCHR(f->st.st_mode))
 		check_char(c, f);
 	else if (S_ISBLK(f->st.st_mode))
-		migration_check_add_fd_refusal(c, f, "an open block device cannot be migrated",
+		migration_check_add_fd_refusal(c, KIND_DEVICE, f, "an open block device cannot be migrated",
 					       "make the program close it");
 	else if (S_ISREG(f->st.st_mode)) {
 		check_refuse_sqlite_db_in_data_dir(c, f);
@@ -538,7 +546,7 @@ static void check_code(struct migration_check *c, pid_t pid, const char *rights)
 {
 	if (rights[1] != 'w' && rights[3] == 's')
 		migration_check_add_refusal(
-			c, pid, -1, "",
+			c, KIND_SHARED_CODE, pid, -1, "",
 			"the lowest executable mapping of this process is shared, so CRIU cannot inject "
 			"its code",
 			"disable shared executable memory in the program; for PHP, set "
@@ -555,7 +563,7 @@ static void check_mapped_socket(struct migration_check *c, pid_t pid, const stru
 	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, map->start, map->end);
 	if (getxattr(path, "system.sockprotoname", protocol, sizeof(protocol) - 1) > 0 &&
 	    strcmp(protocol, "PACKET") != 0)
-		migration_check_add_refusal(c, pid, -1, map->path,
+		migration_check_add_refusal(c, KIND_MAPPING, pid, -1, map->path,
 					    "a socket that is mapped into memory cannot be migrated",
 					    "configure the program not to use TCP_ZEROCOPY_RECEIVE");
 }
@@ -581,16 +589,16 @@ static void check_maps(struct migration_check *c, pid_t pid)
 		check_mapped_socket(c, pid, &map);
 		if (strncmp(file, "/dev/", 5) == 0 && strncmp(file, "/dev/zero", 9) != 0 &&
 		    strncmp(file, "/dev/shm/", 9) != 0)
-			migration_check_add_refusal(c, pid, -1, file,
+			migration_check_add_refusal(c, KIND_DEVICE, pid, -1, file,
 						    "mapped device memory cannot be migrated",
 						    "make the program unmap and close the device");
 		if (c->ipc_host && strncmp(file, "/SYSV", 5) == 0)
 			migration_check_add_refusal(
-				c, pid, -1, file,
+				c, KIND_HOST_IPC, pid, -1, file,
 				"System V shared memory shared with the host cannot be migrated",
 				"restart the application without --ipc host");
 		if (strstr(file, "io_uring"))
-			migration_check_add_refusal(c, pid, -1, file,
+			migration_check_add_refusal(c, KIND_IO_URING, pid, -1, file,
 						    "an io_uring instance cannot be migrated",
 						    "restart the application without --calls all");
 	}
@@ -637,7 +645,8 @@ json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *con
 		check_signals_and_timers_migratable(&c, *p);
 		check_memory_mappings_migratable(&c, *p);
 		if (tracer_of(*p))
-			migration_check_add_refusal(&c, *p, -1, "", "a debugger is attached to this process",
+			migration_check_add_refusal(&c, KIND_DEBUGGER, *p, -1, "",
+						    "a debugger is attached to this process",
 						    "detach gdb or strace first");
 		check_maps(&c, *p);
 	}

@@ -52,15 +52,16 @@ bool check_refuse_unsupported_fd(struct migration_check *c, const struct ckpt_pr
 {
 	if (is_unusable_path(f))
 		migration_check_add_fd_refusal(
-			c, f, "an O_PATH descriptor for a socket, pipe, terminal or memfd cannot be migrated",
+			c, KIND_DESCRIPTOR, f,
+			"an O_PATH descriptor for a socket, pipe, terminal or memfd cannot be migrated",
 			"make the program close it");
 	else if (!*f->link)
 		migration_check_add_fd_refusal(
-			c, f, "a file whose path is longer than 4,095 bytes cannot be migrated",
+			c, KIND_PATH, f, "a file whose path is longer than 4,095 bytes cannot be migrated",
 			"make the program close it, or move the file");
 	else if (signals_other_thread(f))
 		migration_check_add_fd_refusal(
-			c, f,
+			c, KIND_DESCRIPTOR, f,
 			"a descriptor that signals a thread other than the main one (F_OWNER_TID) "
 			"cannot be migrated",
 			"make the program direct the signals to its process with F_SETOWN");
@@ -117,7 +118,7 @@ void check_unread_scm_rights_fds_migratable(struct migration_check *c, const str
 	}
 	if (blocks)
 		migration_check_add_fd_refusal(
-			c, f,
+			c, KIND_UNREAD, f,
 			"an unread message holds a terminal or another descriptor that cannot be "
 			"migrated there",
 			"try again after the program has read the message");

@@ -126,7 +126,7 @@ static void refuse_entry(struct migration_check *c, const struct ckpt_process_fd
 
 	snprintf(name, sizeof(name), "former fd %u, inode %lu", e->slot.tfd, e->inode);
 	migration_check_add_refusal(
-		c, f->pid, f->fd, name,
+		c, KIND_CLOSING_FILE, f->pid, f->fd, name,
 		"an epoll instance still has a file that its process has closed, because another "
 		"process has it open",
 		"try again after that process has closed it, or make the program use EPOLL_CTL_DEL");

@@ -40,11 +40,11 @@ static void check_mqueue(struct migration_check *c, const struct ckpt_process_fd
 
 	if (c->ipc_host || strchr(f->link + 1, '/'))
 		migration_check_add_fd_refusal(
-			c, f, "a POSIX message queue of the node cannot be migrated",
+			c, KIND_HOST_IPC, f, "a POSIX message queue of the node cannot be migrated",
 			c->ipc_host ? OWN_IPC : "make the program open its queues with mq_open()");
 	else if (mqueue_notifies(queue))
 		migration_check_add_fd_refusal(
-			c, f, "a registration with mq_notify() cannot be migrated",
+			c, KIND_MQ_NOTIFY, f, "a registration with mq_notify() cannot be migrated",
 			"make the program wait for the queue with poll() or mq_receive()");
 }
 
@@ -77,11 +77,13 @@ static void check_pidfd(struct migration_check *c, const struct ckpt_process_fd 
 	while (*own && *own != pid)
 		own++;
 	if (fds_read_fdinfo_number(f, "flags: %o") & O_EXCL) /* PIDFD_THREAD */
-		migration_check_add_fd_refusal(c, f, "a pidfd for a thread cannot be migrated",
+		migration_check_add_fd_refusal(c, KIND_DESCRIPTOR, f,
+					       "a pidfd for a thread cannot be migrated",
 					       "make the program close it");
 	else if (pid > 0 && !*own && !strchr("ZX", procfs_stat(pid).state))
 		migration_check_add_fd_refusal(
-			c, f, "a pidfd for a process outside the application cannot be migrated",
+			c, KIND_DESCRIPTOR, f,
+			"a pidfd for a process outside the application cannot be migrated",
 			"make the program close it");
 }
 
@@ -92,16 +94,17 @@ void check_anon_inode_or_pty_fd_migratable(struct migration_check *c, const stru
 			c, f, "unread inotify events are replaced by one IN_Q_OVERFLOW event",
 			"make the program rescan its files after IN_Q_OVERFLOW, as inotify(7) advises");
 	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 && has_unread(f))
-		migration_check_add_fd_refusal(c, f, "this fanotify group has unread events",
+		migration_check_add_fd_refusal(c, KIND_UNREAD, f, "this fanotify group has unread events",
 					       "try again after the program has read them");
 	else if (strcmp(f->link, "anon_inode:[fanotify]") == 0 &&
 		 fds_read_fdinfo_number(f, "fanotify sdev:%x") >= 0)
 		migration_check_add_fd_refusal(
-			c, f, "a fanotify mark on a whole file system cannot be migrated",
+			c, KIND_WATCH, f, "a fanotify mark on a whole file system cannot be migrated",
 			"make the program mark mounts or directories, or restart it on the target node");
 	else if (strcmp(f->link, "anon_inode:[timerfd]") == 0 &&
 		 fds_read_fdinfo_number(f, "clockid: %u") >= CLOCK_REALTIME_ALARM)
-		migration_check_add_fd_refusal(c, f, "a timerfd on an alarm clock cannot be migrated",
+		migration_check_add_fd_refusal(c, KIND_TIMER, f,
+					       "a timerfd on an alarm clock cannot be migrated",
 					       "make the program use CLOCK_REALTIME or CLOCK_BOOTTIME");
 	else if (strcmp(f->link, "anon_inode:[eventpoll]") == 0)
 		check_epoll_fd_migratable(c, f);
@@ -110,7 +113,8 @@ void check_anon_inode_or_pty_fd_migratable(struct migration_check *c, const stru
 	else if (S_ISCHR(f->st.st_mode) && f->st.st_rdev == makedev(5, 2) &&
 		 fds_read_fdinfo_number(f, "tty-index: %u") > TERMINALS_MAX)
 		migration_check_add_fd_refusal(
-			c, f, "CRIU cannot migrate a pseudoterminal with a number above 1000",
+			c, KIND_CRIU_LIMIT, f,
+			"CRIU cannot migrate a pseudoterminal with a number above 1000",
 			"close some of the node's terminals, and make the program open a new one");
 	else if (S_ISDIR(f->st.st_mode))
 		check_directory(c, f);
@@ -163,7 +167,7 @@ static void check_host_ipc(struct migration_check *c)
 		return;
 	if (used_since((realtime_ms() - boottime_ms() + started_ms) / 1000 - 1))
 		migration_check_add_refusal(
-			c, c->root, -1, "",
+			c, KIND_HOST_IPC, c->root, -1, "",
 			"the application shares the node's System V objects, and some have been used "
 			"since it "
 			"started",
@@ -210,7 +214,7 @@ static void check_own_ipc(struct migration_check *c)
 	empty = spaces_ipc_empty();
 	if (!empty && has_large_message())
 		migration_check_add_refusal(
-			c, c->root, -1, "",
+			c, KIND_UNREAD, c->root, -1, "",
 			"an unread System V message of more than 8,192 bytes cannot be migrated",
 			"try again after the program has read it");
 	setns(own, CLONE_NEWIPC);

@@ -90,14 +90,14 @@ void check_overlayfs_inotify_watches_migratable(struct migration_check *c)
 	json_decref(fsnotify_list_overlay_watch_paths(c->pids, c->data, &complete));
 	if (!complete && !image_root.file)
 		migration_check_add_refusal(
-			c, *c->pids, -1, "",
+			c, KIND_WATCH, *c->pids, -1, "",
 			"on a file system without file handles, such as an overlay, a file watch "
 			"migrates only "
 			"if it is one of a few hundred in a data directory, and the overlay has xino=on",
 			"configure the program to poll, or to watch files on another file system");
 	else if (!complete)
 		migration_check_add_refusal(
-			c, *c->pids, -1, IMAGE_ROOT,
+			c, KIND_WATCH, *c->pids, -1, IMAGE_ROOT,
 			"the program has inotify watches on deleted files of the image, or on hundreds of "
 			"its files",
 			"put the watched files into a volume with --data DIR:PLACE");
@@ -129,7 +129,7 @@ void check_refuse_sqlite_db_in_data_dir(struct migration_check *c, const struct 
 	if (files_path_is_in_data_dirs(c->data, f->link) && !app_volume_has_device_number(f->st.st_dev) &&
 	    check_is_writable_sqlite_db(f))
 		migration_check_add_fd_refusal(
-			c, f,
+			c, KIND_SQLITE, f,
 			"SQLite would not recognise this open database after migration and could corrupt it",
 			"keep the database on a volume (netctl volume create, --volume), or make the program "
 			"close the database and try again");
@@ -151,7 +151,7 @@ void check_refuse_mounts_below_data_dirs(struct migration_check *c, pid_t pid, c
 		if (!image_inner(mount.path) && files_path_is_in_data_dirs(data, mount.path) &&
 		    !is_data_dir(data, mount.path) && !sandbox_has_mount(mount.path))
 			migration_check_add_refusal(
-				c, pid, -1, mount.path,
+				c, KIND_MOUNT, pid, -1, mount.path,
 				"a file system mounted inside a data directory would not be migrated",
 				"unmount it, or pass each of the neighbouring directories to --data "
 				"separately");

@@ -39,7 +39,7 @@ static void check_open_files(struct migration_check *c, pid_t pid)
 	if (prlimit(pid, RLIMIT_NOFILE, NULL, &files) < 0) {
 		if (errno == EPERM)
 			migration_check_add_refusal(
-				c, pid, -1, "",
+				c, KIND_NO_PRIVILEGE, pid, -1, "",
 				"cannot read the resource limits of another user's process without "
 				"CAP_SYS_RESOURCE",
 				"run netd with CAP_SYS_RESOURCE (containers often drop it), or run the "
@@ -47,7 +47,7 @@ static void check_open_files(struct migration_check *c, pid_t pid)
 	} else if (files.rlim_cur != RLIM_INFINITY &&
 		   count_fds_below(pid, files.rlim_cur) + CRIU_FDS > files.rlim_cur) {
 		migration_check_add_refusal(
-			c, pid, -1, "",
+			c, KIND_FD_LIMIT, pid, -1, "",
 			"this process has reached its open file limit, and CRIU needs to open two more "
 			"files in it",
 			"try again after it has closed a file or exited, or raise its open file limit");
@@ -65,7 +65,7 @@ static void check_address_space(struct migration_check *c, pid_t pid)
 		     criu_parasite_size_kib(procfs_status(pid, "Threads", 0, 0));
 	if ((rlim_t)needed_kib > space.rlim_cur / 1024)
 		migration_check_add_refusal(
-			c, pid, -1, "",
+			c, KIND_RESOURCE_LIMIT, pid, -1, "",
 			"this process has reached its address space limit, and CRIU needs to map its "
 			"code into it",
 			"raise the limit with `prlimit --pid PID --as=BYTES`");
@@ -84,7 +84,7 @@ static void check_groups(struct migration_check *c, pid_t pid)
 			groups += *at == ' ';
 		if (groups > CRIU_GROUPS || strlen(status.line) > CRIU_LINE_BYTES)
 			migration_check_add_refusal(
-				c, pid, -1, "",
+				c, KIND_CRIU_LIMIT, pid, -1, "",
 				"this process has more supplementary groups than CRIU can save",
 				"run the program as a user with at most 350 groups");
 		return;
@@ -112,7 +112,7 @@ void check_criu_pipe_count_limit(struct migration_check *c)
 			 "the application reads from %zu %spipes, but CRIU supports at most %d", n[named],
 			 named ? "named " : "", CRIU_PIPES);
 		migration_check_add_refusal(
-			c, *c->pids, -1, "", reason,
+			c, KIND_CRIU_LIMIT, *c->pids, -1, "", reason,
 			"make the program use UNIX sockets, or wait until fewer pipes are open");
 	}
 }

@@ -40,7 +40,7 @@ static void refuse(struct migration_check *c, pid_t pid, const struct space *s)
 
 	snprintf(reason, sizeof(reason), "this process has %s namespace of its own", s->words);
 	migration_check_add_refusal(
-		c, pid, -1, s->name, reason,
+		c, KIND_NAMESPACE, pid, -1, s->name, reason,
 		s == spaces
 			? "disable the program's sandboxing (PrivateTmp or similar)"
 			: "restart the application without --calls all; it then runs without namespaces or "
@@ -74,7 +74,7 @@ void check_namespace_fd_migratable(struct migration_check *c, const struct ckpt_
 	ino_t own = sscanf(f->link, "%15[a-z]:[", name) == 1 ? namespace_inode(f->pid, name) : 0;
 
 	if (own && own != f->st.st_ino)
-		migration_check_add_fd_refusal(c, f,
+		migration_check_add_fd_refusal(c, KIND_NAMESPACE, f,
 					       "a file descriptor for another namespace cannot be migrated",
 					       "make the program close it");
 }

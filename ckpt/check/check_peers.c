@@ -136,8 +136,8 @@ void check_format_process_name(pid_t pid, char *out, size_t size)
  * `own` is a socket of the application, held by a process or queued on its listener. The refusal shows the
  * address of the server side.
  */
-static void refuse(struct migration_check *c, const struct inet_socket_table_entry *own, ino_t inode,
-		   const char *reason, const char *remedy)
+static void refuse(struct migration_check *c, enum error_kind kind, const struct inet_socket_table_entry *own,
+		   ino_t inode, const char *reason, const char *remedy)
 {
 	bool called =
 		socket_table_find_listener_by_address(&c->peers, own->protocol, &own->laddr, own->lport);
@@ -146,7 +146,7 @@ static void refuse(struct migration_check *c, const struct inet_socket_table_ent
 
 	inet_format_address_and_port(called ? &own->laddr : &own->raddr, called ? own->lport : own->rport,
 				     where, sizeof(where));
-	migration_check_add_refusal(c, at ? at->pid : 0, at ? at->fd : -1, where, reason, remedy);
+	migration_check_add_refusal(c, kind, at ? at->pid : 0, at ? at->fd : -1, where, reason, remedy);
 }
 
 /* Packets can be relayed if both addresses are loopback addresses. */
@@ -190,7 +190,10 @@ static void refuse_outside(struct migration_check *c, const struct inet_socket_t
 		 "this node-local connection to %s, outside the application, cannot be migrated", who);
 	if (can_relay(own) && c->split_conns)
 		c->refusals = c->split_conns;
-	refuse(c, own, inode, reason, can_relay(own) ? CHECK_FOLLOW : REMEDY);
+	if (can_relay(own))
+		refuse(c, KIND_OUTSIDE_PEER, own, inode, reason, CHECK_FOLLOW);
+	else
+		refuse(c, KIND_OUTSIDE_CONN, own, inode, reason, REMEDY);
 	if (c->refusals == c->split_conns)
 		check_set_last_external_conn_peer_name(c, who);
 	c->refusals = refusals;
@@ -208,7 +211,7 @@ static void refuse_undelivered(struct migration_check *c, const struct inet_sock
 	}
 	if (can_relay(own) && c->split_conns)
 		c->refusals = c->split_conns;
-	refuse(c, own, inode,
+	refuse(c, KIND_UNREAD, own, inode,
 	       "the peer has closed this connection, but some of its data has not been delivered yet",
 	       "try again after the program has read the data");
 	if (c->refusals == c->split_conns)
@@ -229,7 +232,8 @@ static void check_one(struct migration_check *c, const struct inet_socket_table_
 	}
 	if (own->state == TCP_SYN_RECV && !c->split_conns && can_relay(own) && other &&
 	    other->state == TCP_ESTABLISHED && is_own(c, other->inode))
-		refuse(c, other, other->inode, "the application has not finished a TCP handshake with itself",
+		refuse(c, KIND_UNACCEPTED, other, other->inode,
+		       "the application has not finished a TCP handshake with itself",
 		       "try again after the program has accepted the connection");
 	if (own->state == TCP_SYN_RECV)
 		return;

@@ -2,11 +2,9 @@
 /* Records the reasons why a migration is refused, and the notes about state that is not migrated. */
 #include "ckpt/proc/refusal.h"
 
-#include <limits.h>
 #include <string.h>
 
 #include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
 
 #define MAX_ENTRIES 64
 
@@ -25,31 +23,30 @@ static bool is_listed(json_t *list, const char *path, const char *reason)
 	return false;
 }
 
-static void add_entry(json_t *list, pid_t pid, int fd, const char *path, const char *reason,
-		      const char *remedy)
+static void add_entry(json_t *list, enum error_kind kind, pid_t pid, int fd, const char *path,
+		      const char *reason, const char *remedy)
 {
 	if (!list || json_array_size(list) >= MAX_ENTRIES || is_listed(list, path, reason))
 		return;
-	json_array_append_new(list, json_pack("{ss si so si ss}", "reason", reason, "fd", fd, "path",
-					      jsonline_string(path, PATH_MAX), "pid", pid, "remedy", remedy));
+	json_array_append_new(list, blocker_new(kind, pid, fd, path, reason, remedy));
 }
 
-void migration_check_add_refusal(struct migration_check *c, pid_t pid, int fd, const char *path,
-				 const char *reason, const char *remedy)
+void migration_check_add_refusal(struct migration_check *c, enum error_kind kind, pid_t pid, int fd,
+				 const char *path, const char *reason, const char *remedy)
 {
-	add_entry(c->refusals, pid, fd, path, reason, remedy);
+	add_entry(c->refusals, kind, pid, fd, path, reason, remedy);
 }
 
-void migration_check_add_fd_refusal(struct migration_check *c, const struct ckpt_process_fd *f,
-				    const char *reason, const char *remedy)
+void migration_check_add_fd_refusal(struct migration_check *c, enum error_kind kind,
+				    const struct ckpt_process_fd *f, const char *reason, const char *remedy)
 {
-	migration_check_add_refusal(c, f->pid, f->fd, f->link, reason, remedy);
+	migration_check_add_refusal(c, kind, f->pid, f->fd, f->link, reason, remedy);
 }
 
 void migration_check_add_note(struct migration_check *c, pid_t pid, int fd, const char *path,
 			      const char *reason, const char *remedy)
 {
-	add_entry(c->notes, pid, fd, path, reason, remedy);
+	add_entry(c->notes, KIND_NONE, pid, fd, path, reason, remedy);
 }
 
 void migration_check_add_fd_note(struct migration_check *c, const struct ckpt_process_fd *f,

@@ -12,6 +12,7 @@
 #include "ckpt/proc/inode_owners.h"
 #include "ckpt/proc/peers.h"
 #include "ckpt/proc/unix_pairs.h"
+#include "userland/lib/util/error_kind.h"
 
 struct migration_check_pipe_ends {
 	dev_t dev;
@@ -48,18 +49,15 @@ struct migration_check {
 	json_t *follow;
 };
 
-/*
- * Records a refusal. Pass -1 for no fd and "" for no path. Begin the remedy with "try again" if the state is
- * usually brief; netd then does so itself for a few seconds.
- */
-void migration_check_add_refusal(struct migration_check *c, pid_t pid, int fd, const char *path,
-				 const char *reason, const char *remedy);
-void migration_check_add_fd_refusal(struct migration_check *c, const struct ckpt_process_fd *f,
-				    const char *reason, const char *remedy);
+/* Records a refusal. Pass -1 for no fd and "" for no path. */
+void migration_check_add_refusal(struct migration_check *c, enum error_kind kind, pid_t pid, int fd,
+				 const char *path, const char *reason, const char *remedy);
+void migration_check_add_fd_refusal(struct migration_check *c, enum error_kind kind,
+				    const struct ckpt_process_fd *f, const char *reason, const char *remedy);
 
 /*
  * Records state that is not migrated and that the program can safely run without. The note appears in the
- * output of --dry-run and in the result of a migration or a checkpoint. The arguments are those of
+ * output of --dry-run and in the result of a migration or a checkpoint. The other arguments are those of
  * migration_check_add_refusal(), and a path is likewise listed only once for each reason.
  */
 void migration_check_add_note(struct migration_check *c, pid_t pid, int fd, const char *path,

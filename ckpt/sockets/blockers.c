@@ -29,17 +29,19 @@ static const struct flagged blocking[] = {
 	/* The kernel numbers the completions, and the target would begin again at 0. */
 	{OPEN_SOCKET_ZEROCOPY,
 	 {"this socket has made zero-copy sends, whose completions cannot be migrated",
-	  "configure the program not to use MSG_ZEROCOPY"}},
+	  "configure the program not to use MSG_ZEROCOPY", KIND_ZEROCOPY}},
 	{OPEN_SOCKET_CORKED,
 	 {"a partly written datagram (UDP_CORK or MSG_MORE) cannot be migrated",
-	  "try again after the program has sent it"}},
+	  "try again after the program has sent it", KIND_UNSENT}},
 	{OPEN_SOCKET_URGENT,
-	 {"urgent data that has not been delivered cannot be migrated", "try again after it has been read"}},
+	 {"urgent data that has not been delivered cannot be migrated", "try again after it has been read",
+	  KIND_UNREAD}},
 	{OPEN_SOCKET_EBPF_FILTER,
-	 {"an eBPF socket filter (SO_ATTACH_BPF) cannot be migrated", "run the program without BPF"}},
+	 {"an eBPF socket filter (SO_ATTACH_BPF) cannot be migrated", "run the program without BPF",
+	  KIND_BPF}},
 	{OPEN_SOCKET_IPSEC,
 	 {"the IPsec policy of a socket cannot be migrated",
-	  "define the policy with `ip xfrm policy` on all nodes"}},
+	  "define the policy with `ip xfrm policy` on all nodes", KIND_SOCKET_KEYS}},
 };
 
 static const struct migration_blocker *unix_blocker(const struct app_socket_set *s,
@@ -48,12 +50,13 @@ static const struct migration_blocker *unix_blocker(const struct app_socket_set 
 	static const struct migration_blocker
 		backlog = {"a connection that waits for accept() has a large write, urgent data or file "
 			   "descriptors, which cannot be migrated",
-			   "try again after the program has accepted it"},
-		empty = {"an unread UNIX message of length 0 cannot be migrated", READ_FIRST},
-		reset = {"unread data on a UNIX connection that was reset cannot be migrated", READ_FIRST},
+			   "try again after the program has accepted it", KIND_UNACCEPTED},
+		empty = {"an unread UNIX message of length 0 cannot be migrated", READ_FIRST, KIND_UNREAD},
+		reset = {"unread data on a UNIX connection that was reset cannot be migrated", READ_FIRST,
+			 KIND_UNREAD},
 		creds = {"this UNIX socket has unread messages with credentials (SO_PASSCRED) from a peer "
 			 "that is closed or outside the application",
-			 READ_FIRST};
+			 READ_FIRST, KIND_UNREAD};
 	_close_ int fd = -1;
 
 	if (f->socket.state == TCP_LISTEN)
@@ -84,7 +87,7 @@ const struct migration_blocker *socket_find_migration_blocker(const struct app_s
 {
 	static const struct migration_blocker ulp = {
 		"a TCP upper-layer protocol, such as tls, cannot be migrated",
-		"disable kernel TLS (kTLS) in the program's configuration"};
+		"disable kernel TLS (kTLS) in the program's configuration", KIND_SOCKET_KEYS};
 
 	if (f->socket.flags & OPEN_SOCKET_ULP && ulp_is_in_use(f))
 		return &ulp;
@@ -100,17 +103,17 @@ const struct migration_blocker *socket_find_migration_blocker(const struct app_s
 static const struct flagged lost[] = {
 	{OPEN_SOCKET_ULP,
 	 {"this connection is prepared for kernel TLS, which it can no longer enable after migration",
-	  "let the program fall back to TLS in user space, as OpenSSL does"}},
+	  "let the program fall back to TLS in user space, as OpenSSL does", KIND_NONE}},
 	{OPEN_SOCKET_IP_OPTIONS,
 	 {"IP options are not migrated, nor are IPv6 extension headers, flow labels, anycast addresses, "
 	  "IPV6_MTU and IPV6_PKTINFO",
-	  "restart the program on the target if its packets need them"}},
+	  "restart the program on the target if its packets need them", KIND_NONE}},
 	{OPEN_SOCKET_INTERFACE,
 	 {"the outgoing interface (IP_MULTICAST_IF or IP_UNICAST_IF) reverts to the default",
-	  "give the target a route for the destination through the intended interface"}},
+	  "give the target a route for the destination through the intended interface", KIND_NONE}},
 	{OPEN_SOCKET_SELECTOR,
 	 {"the BPF program that selects a socket of this SO_REUSEPORT group is not migrated",
-	  "restart the program on the target if it needs more than an even distribution"}},
+	  "restart the program on the target if it needs more than an even distribution", KIND_NONE}},
 };
 
 static void note_errors(struct migration_check *c, const struct ckpt_process_fd *f)
@@ -169,7 +172,8 @@ static void check_path(struct migration_check *c, const struct ckpt_process_fd *
 	fstat(file, &st);
 	if (is_renamed_relative(fd, file))
 		migration_check_add_fd_refusal(
-			c, f, "a socket that was bound to a relative path and renamed cannot be migrated",
+			c, KIND_SOCKET_STATE, f,
+			"a socket that was bound to a relative path and renamed cannot be migrated",
 			"configure the program with the socket's absolute path");
 	else if (is == UNIX_PATH_UNKNOWN || st.st_nlink > 1)
 		migration_check_add_fd_note(c, f,
@@ -188,7 +192,7 @@ static void check_one(struct migration_check *c, const struct app_socket_set *s,
 	snprintf(link, sizeof(link), "socket:[%llu]", (unsigned long long)f.socket.inode);
 	f.link = link;
 	if (b)
-		migration_check_add_fd_refusal(c, &f, b->reason, b->remedy);
+		migration_check_add_fd_refusal(c, b->kind, &f, b->reason, b->remedy);
 	if (unix_socket_owns_path(&f.socket))
 		check_path(c, &f);
 	for (size_t i = 0; i < sizeof(lost) / sizeof(lost[0]); i++)
@@ -216,7 +220,8 @@ void migration_check_socket_state(struct migration_check *c)
 	struct listing l = {.all.relayed = c->split_conns};
 
 	if (!open_sockets_prepare()) {
-		migration_check_add_refusal(c, 0, -1, "", "the application's sockets cannot be examined",
+		migration_check_add_refusal(c, KIND_NO_PRIVILEGE, 0, -1, "",
+					    "the application's sockets cannot be examined",
 					    "allow ssi-run to load BPF programs");
 		return;
 	}

@@ -122,7 +122,8 @@ void migration_check_raw_socket_multicast(struct migration_check *c, const struc
 		if (!is_member(fd, &groups[i], &filter))
 			continue;
 		migration_check_add_fd_refusal(
-			c, f, "the multicast group membership of a raw socket cannot be migrated",
+			c, KIND_SOCKET_STATE, f,
+			"the multicast group membership of a raw socket cannot be migrated",
 			"make the program leave the group, or run it without multicast");
 		return;
 	}

@@ -10,6 +10,7 @@
 #include <sys/un.h>
 
 #include "ckpt/sockets/open.h"
+#include "userland/lib/util/error_kind.h"
 
 /* ---- records.c: SOCKET_STATE_FILE is a sequence of records, each followed by `len` bytes ---- */
 
@@ -154,6 +155,7 @@ void unix_relayed_dgram_release_sockets(bool drain);
 
 struct migration_blocker {
 	const char *reason, *remedy;
+	enum error_kind kind; /* KIND_NONE for a note */
 };
 
 /* Returns the reason why the socket cannot be migrated at this moment, or NULL. */

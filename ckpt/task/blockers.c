@@ -20,55 +20,47 @@
 #define RESTART_THERE "restart the application on the target node instead"
 
 static const struct {
-	void (*record)(struct migration_check *c, pid_t pid, int fd, const char *path, const char *reason,
-		       const char *remedy);
+	enum error_kind kind; /* KIND_NONE for a note */
 	const char *reason, *remedy;
 } traits[TASK_TRAITS] = {
-	[TRAIT_LANDLOCK] = {migration_check_add_refusal, "a Landlock sandbox cannot be migrated",
+	[TRAIT_LANDLOCK] = {KIND_LANDLOCK, "a Landlock sandbox cannot be migrated",
 			    "restart the application without --calls all; it then runs without Landlock"},
-	[TRAIT_OWN_FILES] = {migration_check_add_refusal,
+	[TRAIT_OWN_FILES] = {KIND_THREAD_STATE,
 			     "a thread with its own file descriptor table cannot be migrated",
 			     "wait until the thread has exited, or " RESTART_THERE},
-	[TRAIT_OWN_ROOT] = {migration_check_add_refusal,
-			    "a thread with its own root directory cannot be migrated",
+	[TRAIT_OWN_ROOT] = {KIND_THREAD_STATE, "a thread with its own root directory cannot be migrated",
 			    "wait until the thread has exited, or " RESTART_THERE},
-	[TRAIT_OWN_NAMESPACES] = {migration_check_add_refusal,
-				  "a thread in its own namespace cannot be migrated",
+	[TRAIT_OWN_NAMESPACES] = {KIND_NAMESPACE, "a thread in its own namespace cannot be migrated",
 				  "wait until the thread has exited, or " RESTART_THERE},
 	[TRAIT_SHARED_UNDO] =
-		{migration_check_add_refusal,
+		{KIND_SHARED_STATE,
 		 "SEM_UNDO adjustments that do not belong to exactly one process (CLONE_SYSVSEM) "
 		 "cannot be migrated",
 		 "make the program use ordinary threads or processes"},
-	[TRAIT_DEADLINE] = {migration_check_add_refusal,
+	[TRAIT_DEADLINE] = {KIND_SCHEDULING,
 			    "a thread with the policy SCHED_DEADLINE or SCHED_EXT cannot be migrated",
 			    "change its policy with chrt first"},
-	[TRAIT_CORE_COOKIE] = {migration_check_add_refusal,
-			       "a core scheduling cookie (PR_SCHED_CORE) cannot be migrated", RESTART_THERE},
-	[TRAIT_DISPATCH] = {migration_check_add_refusal,
+	[TRAIT_CORE_COOKIE] = {KIND_SCHEDULING, "a core scheduling cookie (PR_SCHED_CORE) cannot be migrated",
+			       RESTART_THERE},
+	[TRAIT_DISPATCH] = {KIND_CALL_DISPATCH,
 			    "system call interception (PR_SET_SYSCALL_USER_DISPATCH) cannot be migrated",
 			    RESTART_THERE},
-	[TRAIT_IO_PORTS] = {migration_check_add_refusal,
-			    "access to the node's I/O ports (ioperm, iopl) cannot be migrated",
+	[TRAIT_IO_PORTS] = {KIND_IO_PORTS, "access to the node's I/O ports (ioperm, iopl) cannot be migrated",
 			    RESTART_THERE},
-	[TRAIT_LDT] = {migration_check_add_refusal,
-		       "a local descriptor table (modify_ldt) cannot be migrated", RESTART_THERE},
+	[TRAIT_LDT] = {KIND_LDT, "a local descriptor table (modify_ldt) cannot be migrated", RESTART_THERE},
 	/* The program created this keyring and knows its keys by serial numbers, which the kernel chooses. */
-	[TRAIT_OWN_KEYRING] = {migration_check_add_refusal,
-			       "a process or thread keyring (keyrings(7)) cannot be migrated",
+	[TRAIT_OWN_KEYRING] = {KIND_KEYRING, "a process or thread keyring (keyrings(7)) cannot be migrated",
 			       "make the program keep its keys in memory or in files; for Kerberos, use a "
 			       "FILE: credential cache"},
-	[TRAIT_SESSION_KEYS] = {migration_check_add_note, "the keys in the session keyring are not migrated",
+	[TRAIT_SESSION_KEYS] = {KIND_NONE, "the keys in the session keyring are not migrated",
 				"make the program add them again if it needs them"},
 	[TRAIT_EXIT_SIGNAL] =
-		{migration_check_add_note,
-		 "a child that was created with another exit signal sends SIGCHLD after migration",
+		{KIND_NONE, "a child that was created with another exit signal sends SIGCHLD after migration",
 		 "make its parent wait with __WALL"},
-	[TRAIT_SCHED_HINTS] = {migration_check_add_note,
+	[TRAIT_SCHED_HINTS] = {KIND_NONE,
 			       "time slices and utilization clamps (sched_setattr) are not migrated",
 			       "set them again with chrt or uclampset"},
-	[TRAIT_CPU_TIME] = {migration_check_add_note,
-			    "CPU time (clock(), getrusage(), RLIMIT_CPU) restarts from zero",
+	[TRAIT_CPU_TIME] = {KIND_NONE, "CPU time (clock(), getrusage(), RLIMIT_CPU) restarts from zero",
 			    "measure intervals with CLOCK_MONOTONIC if the program cannot tolerate that"},
 };
 
@@ -119,13 +111,22 @@ static void check_lock_limit(struct migration_check *c, pid_t pid)
 	if (prlimit(pid, RLIMIT_MEMLOCK, NULL, &limit) == 0 && (rlim_t)needed_kib > limit.rlim_cur / 1024 &&
 	    !may_lock_any_amount(pid))
 		migration_check_add_refusal(
-			c, pid, -1, "",
+			c, KIND_RESOURCE_LIMIT, pid, -1, "",
 			"this process has reached its limit of locked memory, and CRIU needs to map its "
 			"code into it",
 			"raise the limit with `prlimit --pid PID --memlock=BYTES`");
 }
 
 /* ---- all tasks ---- */
+
+static void record_trait(struct migration_check *c, pid_t pid, int k)
+{
+	if (traits[k].kind)
+		migration_check_add_refusal(c, traits[k].kind, pid, -1, "", traits[k].reason,
+					    traits[k].remedy);
+	else
+		migration_check_add_note(c, pid, -1, "", traits[k].reason, traits[k].remedy);
+}
 
 void task_snapshot_check_restorable(struct migration_check *c, const struct task_snapshot *all)
 {
@@ -143,7 +144,7 @@ void task_snapshot_check_restorable(struct migration_check *c, const struct task
 		}
 		for (int k = 0; k < TASK_TRAITS; k++)
 			if ((has & ~seen) >> k & 1)
-				traits[k].record(c, t->outer_pid, -1, "", traits[k].reason, traits[k].remedy);
+				record_trait(c, t->outer_pid, k);
 		seen |= has;
 		if (t->tid == t->pid && t->value[ATTR_LOCK_FUTURE])
 			check_lock_limit(c, t->outer_pid);

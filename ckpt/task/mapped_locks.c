@@ -109,7 +109,8 @@ void task_snapshot_check_mmap_file_locks(struct migration_check *c, const struct
 			continue;
 		memcpy(last, path, sizeof(last));
 		migration_check_add_refusal(
-			c, pid, -1, path, "a lock that only a mapping of this file keeps cannot be migrated",
+			c, KIND_LOCK, pid, -1, path,
+			"a lock that only a mapping of this file keeps cannot be migrated",
 			"make the program keep the file open while it holds the lock");
 	}
 }

@@ -25,9 +25,10 @@ unsigned int if_nametoindex(const char *name)
 	return (unsigned int)strlen(name);
 }
 
-void move_add_refusal(json_t *list, const char *path, const char *remedy, const char *reason)
+void move_add_refusal(json_t *list, enum error_kind kind, const char *path, const char *remedy,
+		      const char *reason)
 {
-	fuzz_check(path && *remedy && *reason);
+	fuzz_check(kind && path && *remedy && *reason);
 }
 
 static void run_probes(json_t *needs)

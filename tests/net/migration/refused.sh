@@ -100,7 +100,7 @@ rc=0
 on n2 netctl migrate all n2 --dry-run -j >"$TMP/json" || rc=$?
 assert_eq $rc 1 "exit status with -j"
 assert_eq "$(jq '.[0].refusals | length' "$TMP/json")" "$(wc -l <"$TMP/out")"
-jq -e '.[0].refusals | all(.reason and .remedy and .path != null and .pid != null and .fd != null)' "$TMP/json" >/dev/null
+jq -e '.[0].refusals | all(.reason and .remedy and .kind and .transient != null and .path != null and .pid != null and .fd != null)' "$TMP/json" >/dev/null
 cannot migrate all n2
 assert_match "$(cat "$TMP/err")" "pid [0-9]+ fd [0-9]+ .*and [0-9]+ more"
 untouched all "$pid"

@@ -3,6 +3,7 @@
 #include "move_groups.h"
 
 #include "userland/lib/kernel/net/interface.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisors.h"
@@ -32,11 +33,11 @@ json_t *move_multicast_refuse_unless_target_rejoins(json_t *files, json_t *answe
 	json_object_foreach(files, name, on)
 	{
 		if (*name == '%' && !field_true(answer, "groups"))
-			return json_pack(
-				"{ss ss ss}", "reason",
+			return blocker_new(
+				KIND_TARGET_RELEASE, 0, -1, name + 1,
 				"the application has joined a multicast group, which the target node cannot "
 				"rejoin",
-				"path", name + 1, "remedy",
+
 				"restart the application, because an ssi-run of an earlier release waits "
 				"there");
 	}

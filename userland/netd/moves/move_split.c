@@ -28,6 +28,8 @@ void move_note_conns_to_local_programs(json_t *split_conns, json_t *notes)
 		json_t *note = json_copy(entry);
 
 		json_object_del(note, "with");
+		json_object_del(note, "kind");
+		json_object_del(note, "transient");
 		json_object_set_new(
 			note, "reason",
 			json_sprintf("the connection with %s, which stays on this node, is preserved", with));

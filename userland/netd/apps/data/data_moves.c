@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "data_int.h"
+#include "userland/lib/util/error_kind.h"
 
 static const char *self(struct netd *n)
 {
@@ -52,8 +53,9 @@ static bool is_record_of(const struct data_dir_record *v, const char *app, const
 
 static void add_refusal(json_t *refusals, const char *dir, json_t *reason, json_t *remedy)
 {
-	json_array_append_new(refusals, json_pack("{so si ss si so}", "reason", reason, "fd", -1, "path", dir,
-						  "pid", 0, "remedy", remedy));
+	json_array_append_new(refusals, error_set_kind(json_pack("{so si ss si so}", "reason", reason, "fd",
+								 -1, "path", dir, "pid", 0, "remedy", remedy),
+						       KIND_DATA_IN_USE));
 }
 
 static void check_record(struct netd *n, const struct data_dir_record *v, const char *app, const char *dir,

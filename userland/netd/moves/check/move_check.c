@@ -35,11 +35,11 @@
 
 static int checks; /* checks in progress; event loop thread only */
 
-void move_add_refusal(json_t *list, const char *path, const char *remedy, const char *reason)
+void move_add_refusal(json_t *list, enum error_kind kind, const char *path, const char *remedy,
+		      const char *reason)
 {
 	if (json_array_size(list) < MOVE_REFUSALS_MAX)
-		json_array_append_new(list, json_pack("{s:s s:i s:s s:i s:s}", "reason", reason, "fd", -1,
-						      "path", path, "pid", 0, "remedy", remedy));
+		json_array_append_new(list, blocker_new(kind, 0, -1, path, reason, remedy));
 }
 
 /* ---- CPU ---- */
@@ -56,7 +56,7 @@ static bool check_platform(json_t *refusals, json_t *wanted)
 	json_decref(own);
 	if (!same)
 		move_add_refusal(
-			refusals, "",
+			refusals, KIND_TARGET_PLATFORM, "",
 			"choose a node with the same platform, or start the application again on the "
 			"target node",
 			reason);
@@ -84,7 +84,7 @@ static void check_cpu(json_t *refusals, json_t *wanted)
 		return;
 	snprintf(reason, sizeof(reason), "the target's CPU lacks features that the application may use: %s",
 		 missing);
-	move_add_refusal(refusals, "",
+	move_add_refusal(refusals, KIND_TARGET_CPU, "",
 			 "migrate it to a node with the same CPU model, or start it on the target node",
 			 reason);
 }
@@ -97,7 +97,7 @@ static void check_interface(json_t *refusals, const char *name, json_t *on)
 
 	if (reason)
 		move_add_refusal(
-			refusals, name,
+			refusals, KIND_TARGET_NETWORK, name,
 			"have it join the group on the VIP's interface, or create an interface with this "
 			"name on the target node",
 			reason);
@@ -112,12 +112,13 @@ static void check_address(json_t *refusals, const char *text)
 		return;
 	if (IN6_IS_ADDR_LOOPBACK(&address))
 		move_add_refusal(
-			refusals, "::1", "run `sysctl net.ipv6.conf.lo.disable_ipv6=0` on the target node",
+			refusals, KIND_TARGET_NETWORK, "::1",
+			"run `sysctl net.ipv6.conf.lo.disable_ipv6=0` on the target node",
 			"the application has a connection on this address, which the target node does "
 			"not have");
 	else
 		move_add_refusal(
-			refusals, text,
+			refusals, KIND_TARGET_NETWORK, text,
 			"use the VIP, which migrates with the application, for its listeners, its clients "
 			"and its outgoing connections (no --source node)",
 			"the application has a socket with this address, which the target node does not "
@@ -139,7 +140,8 @@ static void check_service(json_t *refusals, const char *where, json_t *service)
 		 "the application sends datagrams to %.80s at this address, but nothing receives them "
 		 "on the target node",
 		 taker ?: "a program");
-	move_add_refusal(refusals, where, "start the same service on the target node", reason);
+	move_add_refusal(refusals, KIND_TARGET_NETWORK, where, "start the same service on the target node",
+			 reason);
 }
 
 /* Processes and files store the UID, not the user name, so the UID must match. */
@@ -154,7 +156,7 @@ static void check_user(json_t *refusals, const char *name, json_t *user)
 	snprintf(reason, sizeof(reason),
 		 "user %.64s has UID %u on the target node, not %lld, so it would not own its files", name,
 		 pw.pw_uid, (long long)uid);
-	move_add_refusal(refusals, "",
+	move_add_refusal(refusals, KIND_TARGET_USER, "",
 			 "give the user the same UID on all nodes: usermod -u, then chown its files", reason);
 }
 
@@ -281,7 +283,7 @@ void move_check_requirements_on_target(struct netd *n, const struct move_require
 		return;
 	}
 	busy = json_array();
-	move_add_refusal(busy, "",
+	move_add_refusal(busy, KIND_BUSY, "",
 			 "try again; if that does not help, check the target node for a hung file system",
 			 "too many checks are in progress on the target node");
 	done(arg, busy, NULL, NULL);

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Checks on the target node for migration blockers, such as missing files, directories that cannot be
- * replaced and missing CPU features. Each blocker is reported as a refusal,
- * {"reason","fd","path","pid","remedy"}, the same format that ckpt_find_blockers() uses on the source.
+ * replaced and missing CPU features. Each blocker is reported as a refusal; see blocker_new().
  */
 #ifndef SSI_MOVE_CHECK_H
 #define SSI_MOVE_CHECK_H
 
 #include <jansson.h>
 #include <stdbool.h>
+
+#include "userland/lib/util/error_kind.h"
 
 struct netd;
 
@@ -47,7 +48,9 @@ void move_omit_ssi_init_from_needed_files(json_t *files);
 
 #define MOVE_REFUSALS_MAX 64
 /* Append a refusal or a note to the list. For use by the individual checks. */
-void move_add_refusal(json_t *list, const char *path, const char *remedy, const char *reason);
+void move_add_refusal(json_t *list, enum error_kind kind, const char *path, const char *remedy,
+		      const char *reason);
+#define move_add_note(list, ...) move_add_refusal(list, KIND_NONE, __VA_ARGS__)
 /*
  * move_check_files.c: check one file, FIFO or UNIX socket from the ckpt_list_target_requirements() list of `app`. `key` is its
  * key in that list.

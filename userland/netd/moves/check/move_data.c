@@ -59,7 +59,7 @@ static bool check_writable(json_t *refusals, const struct parent *p)
 	else if (!err && fs.f_blocks && !fs.f_bavail)
 		err = ENOSPC;
 	if (err)
-		move_add_refusal(refusals, p->path,
+		move_add_refusal(refusals, err == ENOSPC ? KIND_NO_SPACE : KIND_DATA_DIR, p->path,
 				 err == ENOSPC	? "free some space on the target node"
 				 : err == EROFS ? "mount it read-write on the target node"
 						: "make it a directory that root can write to",
@@ -120,8 +120,8 @@ static void check_space(const struct move_data_dir_requirements *d, size_t i, co
 			 what, (unsigned long long)inodes + STAGING_INODES, (unsigned long long)fs.f_favail);
 	else
 		return;
-	move_add_refusal(refusals, p->path, "free some space on the target node, or choose another node",
-			 reason);
+	move_add_refusal(refusals, KIND_NO_SPACE, p->path,
+			 "free some space on the target node, or choose another node", reason);
 }
 
 static bool lacks(const struct parent *p, const char *attribute)
@@ -135,11 +135,11 @@ static void check_features(const struct move_data_dir_requirements *d, const cha
 	static const char remedy[] = "put the directory on a file system such as ext4 or XFS on all nodes";
 
 	if (json_is_true(needs_of(d, dir, "acls")) && lacks(p, "system.posix_acl_access"))
-		move_add_refusal(notes, dir, remedy,
-				 "ACLs are lost, because the target's file system lacks them");
+		move_add_note(notes, dir, remedy,
+			      "ACLs are lost, because the target's file system lacks them");
 	if (json_is_true(needs_of(d, dir, "xattrs")) && lacks(p, "user.netssi"))
-		move_add_refusal(notes, dir, remedy,
-				 "extended attributes are lost, because the target's file system lacks them");
+		move_add_note(notes, dir, remedy,
+			      "extended attributes are lost, because the target's file system lacks them");
 }
 
 static uint64_t mount_of(const struct parent *p)
@@ -164,7 +164,7 @@ static void check_hard_links(const struct move_data_dir_requirements *d, const c
 	snprintf(reason, sizeof(reason),
 		 "this directory has hard links to files in %s, which is on another mount on the target node",
 		 linked);
-	move_add_refusal(refusals, dir, "put both directories on one mount there", reason);
+	move_add_refusal(refusals, KIND_DATA_DIR, dir, "put both directories on one mount there", reason);
 }
 
 /* The source adds the note's field "renames" to its estimate. */
@@ -179,8 +179,8 @@ static void check_renames(const struct move_data_dir_requirements *d, const char
 	snprintf(reason, sizeof(reason),
 		 "this directory is a mount point on the target node, so the freeze renames its %lld entries",
 		 json_integer_value(entries));
-	move_add_refusal(notes, dir, "pass a directory below the mount point to --data if downtime matters",
-			 reason);
+	move_add_note(notes, dir, "pass a directory below the mount point to --data if downtime matters",
+		      reason);
 	json_object_set(json_array_get(notes, index), "renames", entries);
 }
 
@@ -194,19 +194,19 @@ static void check_unused(json_t *refusals, const char *dir, const char *app)
 	if (data_dirs_taken(dir, app, other)) {
 		snprintf(reason, sizeof(reason), "application %s uses this directory, or a part of it",
 			 other);
-		move_add_refusal(refusals, dir, "start one of the two with a different --data directory",
-				 reason);
+		move_add_refusal(refusals, KIND_DATA_IN_USE, dir,
+				 "start one of the two with a different --data directory", reason);
 	} else if (data_user_find(dir, &user)) {
-		move_add_refusal(refusals, dir, DATA_USER_REMEDY, user.reason);
+		move_add_refusal(refusals, KIND_DATA_IN_USE, dir, DATA_USER_REMEDY, user.reason);
 	}
 }
 
 static void check_mount_point(json_t *refusals, const char *dir)
 {
 	if (!data_mount_is_usable(dir))
-		move_add_refusal(refusals, dir, DATA_MOUNT_REMEDY, DATA_MOUNT_REASON);
+		move_add_refusal(refusals, KIND_DATA_DIR, dir, DATA_MOUNT_REMEDY, DATA_MOUNT_REASON);
 	else if (data_mount_is_tampered(dir))
-		move_add_refusal(refusals, dir, DATA_TAMPERED_REMEDY, DATA_TAMPERED_REASON);
+		move_add_refusal(refusals, KIND_DATA_DIR, dir, DATA_TAMPERED_REMEDY, DATA_TAMPERED_REASON);
 }
 
 /* A link can name the next node only in a cluster whose table of data directories is not yet in use. */
@@ -217,17 +217,20 @@ static void check_current(json_t *refusals, const char *dir, json_t *recorded)
 
 	if (data_place_link(dir, node)) {
 		snprintf(reason, sizeof(reason), "the directory was migrated again, to %s", node);
-		move_add_refusal(refusals, dir, "start the application on that node", reason);
+		move_add_refusal(refusals, KIND_DATA_ELSEWHERE, dir, "start the application on that node",
+				 reason);
 	} else if (!identity) {
 		move_add_refusal(
-			refusals, dir,
+			refusals, KIND_DATA_ELSEWHERE, dir,
 			"mount its file system there, return to an old copy with `netctl data revert`, or "
 			"start afresh after `netctl data forget`",
 			"the directory does not exist on the target node");
 	} else if (wanted && identity != wanted) {
-		move_add_refusal(refusals, dir, DATA_FOREIGN_REMEDY, DATA_FOREIGN_REASON);
+		move_add_refusal(refusals, KIND_DATA_ELSEWHERE, dir, DATA_FOREIGN_REMEDY,
+				 DATA_FOREIGN_REASON);
 	} else if (!recorded && data_place_unsettled(dir)) {
-		move_add_refusal(refusals, dir, DATA_UNSETTLED_REMEDY, DATA_UNSETTLED_REASON);
+		move_add_refusal(refusals, KIND_DATA_ELSEWHERE, dir, DATA_UNSETTLED_REMEDY,
+				 DATA_UNSETTLED_REASON);
 	}
 }
 
@@ -245,7 +248,7 @@ static void check_linked_directories(json_t *refusals, json_t *files)
 		snprintf(reason, sizeof(reason),
 			 "the symbolic link %s leads to this directory, which is missing on the target node",
 			 field_string(entry, "link") ?: "?");
-		move_add_refusal(refusals, key + 1,
+		move_add_refusal(refusals, KIND_TARGET_FILE, key + 1,
 				 "also pass it to ssi-run --data, or provide it on the target node", reason);
 	}
 }

@@ -100,7 +100,7 @@ static void check_socket(void *arg, const struct sockdiag_sock *s)
 		return;
 	snprintf(remedy, sizeof(remedy),
 		 "stop that program; `ss -%cap sport = :%u` on the target node names it", *protocol, s->port);
-	move_add_refusal(search->refusals, key + 1, remedy,
+	move_add_refusal(search->refusals, KIND_PORT_TAKEN, key + 1, remedy,
 			 "another program has this port on the target node");
 	json_object_del(search->files, key);
 }

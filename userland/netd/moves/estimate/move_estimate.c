@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node_speed.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/source/move_converge.h"
@@ -112,8 +113,9 @@ static struct freeze_time_workload work_of(const struct move_source *s, json_t *
 
 static json_t *blocker(json_t *reason, const char *remedy)
 {
-	return json_pack("{so si ss si ss}", "reason", reason, "fd", -1, "path", "", "pid", 0, "remedy",
-			 remedy);
+	return error_set_kind(json_pack("{so si ss si ss}", "reason", reason, "fd", -1, "path", "", "pid", 0,
+					"remedy", remedy),
+			      KIND_MAX_PAUSE);
 }
 
 static json_t *too_long(const struct freeze_time_prediction *d, uint32_t limit_ms)

@@ -73,7 +73,7 @@ static void note_executable(json_t *notes, json_t *files, const char *path, cons
 
 	snprintf(key, sizeof(key), "^%s", path);
 	if (json_object_get(files, key) && strcmp(place, path) != 0)
-		move_add_refusal(
+		move_add_note(
 			notes, path,
 			"if the program restarts itself or finds its files through that path, restart it "
 			"after the migration",
@@ -114,7 +114,7 @@ json_t *move_program_locate_files_on_target(json_t *program, json_t *files, json
 		bytes += (uint64_t)size;
 	}
 	if (runs_there && file_store_refuse(NETD_FILES_DIR, bytes, why, remedy) < 0)
-		move_add_refusal(refusals, NETD_FILES_DIR, remedy, why);
+		move_add_refusal(refusals, KIND_TARGET_FILE, NETD_FILES_DIR, remedy, why);
 	move_program_get_distro_name(release);
 	return json_pack("{so so ss}", "there", there, "send", send, "release", release);
 }

@@ -38,10 +38,12 @@ static bool check_source(void *arg)
 					   MOVE_CHECK_MS);
 }
 
-static void add_local_refusal(struct move_source *s, json_t *reason, json_t *remedy)
+static void add_local_refusal(struct move_source *s, enum error_kind kind, json_t *reason, json_t *remedy)
 {
-	json_array_append_new(s->refusals, json_pack("{s:o s:i s:s s:i s:o}", "reason", reason, "fd", -1,
-						     "path", "", "pid", 0, "remedy", remedy));
+	json_array_append_new(s->refusals,
+			      error_set_kind(json_pack("{s:o s:i s:s s:i s:o}", "reason", reason, "fd", -1,
+						       "path", "", "pid", 0, "remedy", remedy),
+					     kind));
 }
 
 /* An application that is waiting for its --data directories may migrate only to the node that has them. */
@@ -54,7 +56,7 @@ static void check_data(struct move_source *s)
 			s->netd, s->app, supervisor_get_status_json(move_source_find_supervisor(s)),
 			move_source_target_name(s), s->refusals);
 	else if (member_find_node_by_name(s->netd->member, node) != s->dst)
-		add_local_refusal(s,
+		add_local_refusal(s, KIND_DATA_ELSEWHERE,
 				  json_sprintf("the application has not started yet: it is waiting for %s, "
 					       "which has its --data "
 					       "directories",
@@ -73,7 +75,7 @@ static void check_ports(struct move_source *s)
 	int err;
 
 	if (pinned) {
-		add_local_refusal(s,
+		add_local_refusal(s, KIND_PORT_PINNED,
 				  json_sprintf("the application listens on port %u, which is pinned to %s",
 					       pinned, member_own_node_name(n->member)),
 				  json_sprintf("run `netctl port del :%u%s` first", pinned,
@@ -81,7 +83,7 @@ static void check_ports(struct move_source *s)
 		return;
 	}
 	if (claims_app_has_reuseport_bpf_prog(n->claims, s->app, why, sizeof(why))) {
-		add_local_refusal(s, json_string(why), json_string(CLAIMS_REUSEPORT_PROG_REMEDY));
+		add_local_refusal(s, KIND_BPF, json_string(why), json_string(CLAIMS_REUSEPORT_PROG_REMEDY));
 		return;
 	}
 	b = kddm_batch_new(n->kddm, true);
@@ -91,13 +93,13 @@ static void check_ports(struct move_source *s)
 	if (b)
 		kddm_batch_free(b);
 	if (err == -E2BIG)
-		add_local_refusal(s,
+		add_local_refusal(s, KIND_MANY_PORTS,
 				  json_string("the application uses more listening and source ports than can "
 					      "be migrated at once"),
 				  json_string("try again when it has fewer connections"));
 	else if (err == -EADDRINUSE)
 		add_local_refusal(
-			s, json_string(why),
+			s, KIND_PORT_TAKEN, json_string(why),
 			json_string("stop the program that uses the port, or close the connection"));
 }
 
@@ -148,16 +150,16 @@ static bool check_target(void *arg)
  * Add a blocker reported by the target, prefixed with its name. It has no PID or fd, since those refer to
  * this node.
  */
-static void add_target_refusal(struct move_source *s, json_t *reason, json_t *path, json_t *remedy)
+static void add_target_refusal(struct move_source *s, json_t *r)
 {
+	const char *remedy = field_text(r, "remedy");
 	char text[512];
 
-	snprintf(text, sizeof(text), "%s: %s", move_source_target_name(s), json_string_value(reason) ?: "?");
+	snprintf(text, sizeof(text), "%s: %s", move_source_target_name(s),
+		 field_string(r, "reason") ?: field_text(r, "error"));
 	json_array_append_new(s->refusals,
-			      json_pack("{s:s s:i s:s s:i s:s}", "reason", text, "fd", -1, "path",
-					json_string_value(path) ?: "", "pid", 0, "remedy",
-					json_string_value(remedy)
-						?: "see `journalctl -u netd` on the target node"));
+			      blocker_new(error_kind_of(r) ?: KIND_FAILED, 0, -1, field_text(r, "path"), text,
+					  *remedy ? remedy : "see `journalctl -u netd` on the target node"));
 }
 
 /* If the target rejects the request outright, record that as one more blocker. */
@@ -169,7 +171,7 @@ static enum step_failure on_target_check_failed(void *arg, int status, json_t *e
 		return STEP_FAILS;
 	if (field_true(error, "loading"))
 		move_retry_extend_for_target_startup(s);
-	add_target_refusal(s, json_object_get(error, "error"), NULL, json_object_get(error, "remedy"));
+	add_target_refusal(s, error);
 	return STEP_CONTINUES;
 }
 
@@ -203,8 +205,7 @@ static void refuse_missing_features(struct move_source *s, json_t *answer)
 	if (!field_true(answer, "streams"))
 		move_refuse_conns_to_local_programs(json_object_get(s->checked, "parted"), s->refusals);
 	if (lost)
-		add_target_refusal(s, json_object_get(lost, "reason"), json_object_get(lost, "path"),
-				   json_object_get(lost, "remedy"));
+		add_target_refusal(s, lost);
 	json_array_append_new(s->refusals, move_estimate_refuse_if_over_max_pause(s));
 }
 
@@ -216,8 +217,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 
 	json_array_foreach(json_object_get(answer, "refusals"), i, r)
 	{
-		add_target_refusal(s, json_object_get(r, "reason"), json_object_get(r, "path"),
-				   json_object_get(r, "remedy"));
+		add_target_refusal(s, r);
 	}
 	move_check_merge_reply_notes(s->checked, answer);
 	move_localhost_note_names_changing_server(s, json_object_get(s->checked, "notes"));

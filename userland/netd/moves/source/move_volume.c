@@ -18,14 +18,14 @@ static void refuse(struct move_source *s, const char *why)
 
 	snprintf(reason, sizeof(reason), "%s cannot hold a copy of the volume: %s",
 		 move_source_target_name(s), why);
-	move_add_refusal(s->refusals, volumes_mount_point_of_app(s->netd, s->app) ?: "",
+	move_add_refusal(s->refusals, KIND_VOLUME, volumes_mount_point_of_app(s->netd, s->app) ?: "",
 			 "choose another node; `netctl volumes` shows the copies", reason);
 }
 
 static void note(struct move_source *s, const char *text, const char *remedy)
 {
-	move_add_refusal(json_object_get(s->checked, "notes"),
-			 volumes_mount_point_of_app(s->netd, s->app) ?: "", remedy, text);
+	move_add_note(json_object_get(s->checked, "notes"), volumes_mount_point_of_app(s->netd, s->app) ?: "",
+		      remedy, text);
 }
 
 static bool check_target(void *arg)

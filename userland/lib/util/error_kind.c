@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Builds errors and blockers, and reads their kinds. */
+#include "error_kind.h"
+
+#include <string.h>
+
+#include "json_fields.h"
+#include "jsonline.h"
+
+#define TEXT_MAX 65536
+
+#define KIND_ROW(id, name, code, transient, description) [KIND_##id] = {name, code, transient},
+static const struct {
+	const char *name;
+	int code;
+	bool transient;
+} kinds[KIND_COUNT] = {ERROR_KINDS(KIND_ROW)};
+
+json_t *error_set_kind(json_t *o, enum error_kind kind)
+{
+	if (kind) {
+		json_object_set_new(o, "kind", json_string(kinds[kind].name));
+		json_object_set_new(o, "transient", json_boolean(kinds[kind].transient));
+	}
+	return o;
+}
+
+/* Peers and supervisors of release 0.4 and earlier send no kind. Only this function may match their text. */
+static enum error_kind kind_of_old_reply(json_t *o)
+{
+	static const struct {
+		const char *field, *text;
+		enum error_kind kind;
+	} phrases[] = {
+		{"error", "no such application", KIND_NO_SUCH_APP},
+		{"error", "CRIU has not loaded netssi's library", KIND_PRELOAD},
+		{"error", "a worker process was not restored", KIND_WORKER_RESTORE},
+		{"remedy", "of netctl and netd with `netctl version`", KIND_UNKNOWN_REQUEST},
+	};
+	const json_int_t code = field_int(o, "code");
+
+	for (size_t i = 0; i < sizeof(phrases) / sizeof(*phrases); i++)
+		if (strstr(field_text(o, phrases[i].field), phrases[i].text))
+			return phrases[i].kind;
+	if (code > KIND_FAILED && code <= KIND_DRAINED)
+		return (enum error_kind)code;
+	return strncmp(field_text(o, "remedy"), "try again", strlen("try again")) ? KIND_FAILED : KIND_BUSY;
+}
+
+enum error_kind error_kind_of(json_t *o)
+{
+	const char *name = field_string(o, "kind");
+
+	if (!field_string(o, "error") && !field_string(o, "reason"))
+		return KIND_NONE;
+	if (!name)
+		return kind_of_old_reply(o);
+	for (enum error_kind kind = KIND_FAILED; kind < KIND_COUNT; kind++)
+		if (strcmp(kinds[kind].name, name) == 0)
+			return kind;
+	return field_true(o, "transient") ? KIND_BUSY : KIND_FAILED; /* a kind of a later release */
+}
+
+bool error_is_transient(json_t *o)
+{
+	return kinds[error_kind_of(o)].transient;
+}
+
+json_t *error_new(enum error_kind kind, const char *remedy, const char *text)
+{
+	if (kind <= KIND_NONE || kind >= KIND_COUNT)
+		kind = KIND_FAILED;
+	return error_set_kind(json_pack("{so si so}", "error", jsonline_string(text, TEXT_MAX), "code",
+					kinds[kind].code, "remedy", jsonline_string(remedy ?: "", TEXT_MAX)),
+			      kind);
+}
+
+json_t *blocker_new(enum error_kind kind, pid_t pid, int fd, const char *path, const char *reason,
+		    const char *remedy)
+{
+	return error_set_kind(json_pack("{so si so si so}", "reason", jsonline_string(reason, TEXT_MAX), "fd",
+					fd, "path", jsonline_string(path, TEXT_MAX), "pid", pid, "remedy",
+					jsonline_string(remedy, TEXT_MAX)),
+			      kind);
+}

@@ -11,6 +11,7 @@
 
 #include "ckpt/memory/segment.h"
 #include "ckpt/memory/sender.h"
+#include "ckpt/memory/sharing.h"
 #include "ckpt/memory/tracker_int.h"
 #include "ckpt/workers/workers.h"
 #include "userland/lib/kernel/procfs.h"
@@ -41,7 +42,7 @@ static void resident_bytes(const pid_t *pids, uint64_t *anonymous, uint64_t *sha
 	for (*anonymous = *shared = 0; *pids; pids++) {
 		const uint64_t own = status_bytes(*pids, "RssShmem");
 
-		*anonymous += status_bytes(*pids, "RssAnon");
+		*anonymous += memory_anonymous_bytes(*pids);
 		*shared = own > *shared ? own : *shared;
 	}
 }

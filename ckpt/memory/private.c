@@ -8,6 +8,7 @@
 #include <sys/syscall.h>
 
 #include "ckpt/memory/private_ranges.h"
+#include "ckpt/memory/sharing.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -28,24 +29,14 @@ bool tracker_is_vfork_child(pid_t pid)
 	return syscall(SYS_kcmp, pid, procfs_stat(pid).parent, KCMP_VM, 0, 0) == 0;
 }
 
-static uint64_t proportional_bytes(pid_t pid)
-{
-	_procfs_ struct procfs rollup = procfs_open(pid, "smaps_rollup");
-	uint64_t kb = 0;
-
-	while (procfs_next_line(&rollup) && sscanf(rollup.line, "Pss_Anon: %" SCNu64, &kb) != 1)
-		;
-	return kb << 10;
-}
-
 /* Only CRIU can restore the sharing of pages after a fork(). Without it, the memory would multiply. */
 uint64_t private_memory_trackable_bytes(pid_t pid, bool may_share)
 {
-	const uint64_t bytes = (uint64_t)procfs_status(pid, "RssAnon", 0, 0) << 10;
+	const uint64_t bytes = memory_anonymous_bytes(pid);
 
 	if (bytes < PROCESS_MIN_BYTES || procfs_stat(pid).state == 'T' || tracker_is_vfork_child(pid))
 		return 0;
-	return !may_share || proportional_bytes(pid) >= bytes / 4 * 3 ? bytes : 0;
+	return !may_share || memory_proportional_bytes(pid) >= bytes / 4 * 3 ? bytes : 0;
 }
 
 static struct private_memory_tracked_process *find_process(pid_t pid)

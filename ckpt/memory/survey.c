@@ -4,9 +4,11 @@
 
 #include <search.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "ckpt/memory/private_ranges.h"
 #include "ckpt/memory/segment.h"
+#include "ckpt/memory/sharing.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/proc/refusal.h"
 #include "userland/lib/kernel/write_tracking.h"
@@ -28,8 +30,8 @@ struct found_segment {
 struct segments {
 	void *tree;
 	unsigned int taken;
-	uint64_t in_memfds, tracked;
-	struct memory_freeze_bytes_estimate *survey;
+	uint64_t in_memfds, tracked, in_huge_pages;
+	struct memory_survey *survey;
 };
 
 static int by_key(const void *a, const void *b)
@@ -73,13 +75,18 @@ static void add_view(struct segments *all, pid_t pid, const struct procfs_map *m
 	shm_segment_close(&file);
 }
 
-static void add_unmapped_memfd(void *arg, const struct ckpt_process_fd *f)
+static void add_unnamed_file(void *arg, const struct ckpt_process_fd *f)
 {
+	const uint64_t bytes = (uint64_t)f->st.st_blocks * S_BLKSIZE;
 	struct segments *all = arg;
 
-	if (strncmp(f->link, "/memfd:", 7) == 0 &&
-	    !find_segment(all, f->st.st_dev, f->st.st_ino, SEGMENT_MEMFD)->views++)
-		all->in_memfds += (uint64_t)f->st.st_blocks * S_BLKSIZE;
+	if (!S_ISREG(f->st.st_mode) || f->st.st_nlink || strncmp(f->link, "/dev/shm/", 9) == 0 ||
+	    find_segment(all, f->st.st_dev, f->st.st_ino, SEGMENT_MEMFD)->views++)
+		return;
+	if (strncmp(f->link, "/memfd:", 7) == 0)
+		all->in_memfds += bytes;
+	else
+		all->survey->bytes[SURVEY_DELETED] += MIN(bytes, (uint64_t)f->st.st_size);
 }
 
 static void classify_segment(const void *node, VISIT visit, void *arg)
@@ -90,6 +97,7 @@ static void classify_segment(const void *node, VISIT visit, void *arg)
 	if ((visit != leaf && visit != postorder) || !s->bytes)
 		return;
 	all->tracked += s->bytes;
+	all->in_huge_pages += s->has_huge_pages ? s->bytes : 0;
 	if (s->has_descriptor)
 		all->survey->bytes[SURVEY_DESCRIPTOR] += s->bytes;
 	else if (shared_memory_choose_tracking_mode(s->views, s->size, s->has_huge_pages) == TRACKING_NONE)
@@ -97,11 +105,12 @@ static void classify_segment(const void *node, VISIT visit, void *arg)
 }
 
 /* Returns the bytes that the tracker would take. */
-static uint64_t survey_shared(struct memory_freeze_bytes_estimate *s, const pid_t *pids)
+static uint64_t survey_shared(struct memory_survey *s, const pid_t *pids, pid_t ipc_init)
 {
 	struct segments all = {.survey = s};
 	struct procfs_map map;
 
+	shm_segment_init_dev_shm_and_device_ids(ipc_init);
 	for (const pid_t *pid = pids; *pid; pid++) {
 		_procfs_ struct procfs maps = procfs_open(*pid, "maps");
 
@@ -109,29 +118,63 @@ static uint64_t survey_shared(struct memory_freeze_bytes_estimate *s, const pid_
 			if (shm_segment_kind_of_mapping(&map))
 				add_view(&all, *pid, &map);
 	}
-	fds_for_each(pids, add_unmapped_memfd, &all);
+	fds_for_each(pids, add_unnamed_file, &all);
 	twalk_r(all.tree, classify_segment, &all);
 	tdestroy(all.tree, free);
 	s->bytes[SURVEY_SEGMENTS] =
 		bytes_in_excess_of(all.in_memfds + shm_total_posix_and_sysv_bytes(*pids), all.tracked);
+	shm_segment_init_dev_shm_and_device_ids(0); /* an open /dev/shm would keep its memory allocated */
+	s->footprint.dumped += all.tracked + s->bytes[SURVEY_SEGMENTS];
+	/* The pool of hugetlbfs is not a part of the available memory. */
+	s->footprint.resident += all.tracked - all.in_huge_pages + s->bytes[SURVEY_SEGMENTS];
+	s->footprint.files = s->bytes[SURVEY_DELETED];
 	return all.tracked;
 }
 
 /* ---- private memory ---- */
 
-static uint64_t anonymous_bytes(pid_t pid)
+static uint64_t sum_of(uint64_t (*measure)(pid_t pid), const pid_t *pids)
 {
-	return (uint64_t)procfs_status(pid, "RssAnon", 0, 0) << 10;
+	uint64_t bytes = 0;
+
+	for (; *pids; pids++)
+		bytes += measure(*pids);
+	return bytes;
+}
+
+/* Adds up the anonymous pages that a restore allocates. */
+static void survey_sharing(struct memory_survey *s, const pid_t *pids, const pid_t *others)
+{
+	const uint64_t all = sum_of(memory_anonymous_bytes, pids);
+	uint64_t own = 0, with_others = 0;
+
+	for (const pid_t *pid = pids; *pid; pid++) {
+		struct memory_sharing one = {.own = memory_anonymous_bytes(*pid)};
+
+		/* The comparison takes time, and only large relatives can have much of this memory. */
+		if (bytes_in_excess_of(all, one.own) > one.own / 64)
+			one = memory_sharing_with(*pid, procfs_stat(*pid).parent);
+		own += one.own;
+		with_others += one.with_others;
+		if (*pid == *others)
+			others++;
+		else
+			s->bytes[SURVEY_WORKERS] += one.own;
+	}
+	s->footprint.dumped += all;
+	s->footprint.resident += own;
+	if (with_others >= NOTE_MIN_BYTES)
+		s->growth = bytes_in_excess_of(own, sum_of(memory_proportional_bytes, pids));
 }
 
 /* Returns the bytes that the tracker would take. */
-static uint64_t survey_private(struct memory_freeze_bytes_estimate *s, const pid_t *pids, uint64_t anonymous)
+static uint64_t survey_private(struct memory_survey *s, const pid_t *pids, uint64_t anonymous)
 {
 	struct private_ranges_predicted_usage forecast = {0};
 	uint64_t tracked = 0;
 
 	for (; *pids; pids++) {
-		const uint64_t own = anonymous_bytes(*pids);
+		const uint64_t own = memory_anonymous_bytes(*pids);
 		/* Measuring the shared part takes time, and only a large relative can hold much of it. */
 		const uint64_t eligible =
 			private_memory_trackable_bytes(*pids, bytes_in_excess_of(anonymous, own) > own / 4);
@@ -146,26 +189,23 @@ static uint64_t survey_private(struct memory_freeze_bytes_estimate *s, const pid
 
 /* ---- the result ---- */
 
-static void leave_shared_to_criu(struct memory_freeze_bytes_estimate *s, uint64_t in_segments)
+static void leave_shared_to_criu(struct memory_survey *s, uint64_t in_segments)
 {
 	s->bytes[SURVEY_NO_TRACKER] = in_segments;
-	s->bytes[SURVEY_DESCRIPTOR] = s->bytes[SURVEY_CROWDED] = 0;
+	s->bytes[SURVEY_DESCRIPTOR] = s->bytes[SURVEY_WORKERS] = s->bytes[SURVEY_CROWDED] = 0;
 }
 
-struct memory_freeze_bytes_estimate memory_freeze_bytes_estimate_compute(const pid_t *pids,
-									 const pid_t *others, pid_t ipc_init,
-									 bool has_alternative)
+struct memory_survey memory_survey(const pid_t *pids, const pid_t *others, pid_t ipc_init,
+				   bool has_alternative)
 {
-	uint64_t anonymous = 0, in_segments, tracked = 0;
+	const uint64_t anonymous = sum_of(memory_anonymous_bytes, others);
+	uint64_t in_segments, tracked = 0;
 	const bool has_workers = others != pids;
-	struct memory_freeze_bytes_estimate s = {0};
+	struct memory_survey s = {0};
 	bool can_track;
 
-	for (const pid_t *pid = others; *pid; pid++)
-		anonymous += anonymous_bytes(*pid);
-	shm_segment_init_dev_shm_and_device_ids(ipc_init);
-	in_segments = survey_shared(&s, pids);
-	shm_segment_init_dev_shm_and_device_ids(0); /* an open /dev/shm would keep its memory allocated */
+	in_segments = survey_shared(&s, pids, ipc_init);
+	survey_sharing(&s, pids, others);
 	s.total = anonymous + in_segments + s.bytes[SURVEY_SEGMENTS];
 	can_track = (has_workers || s.total >= WORTHWHILE_BYTES) && write_tracking_works() &&
 		    task_flags_reader();
@@ -176,18 +216,43 @@ struct memory_freeze_bytes_estimate memory_freeze_bytes_estimate_compute(const p
 		(!has_alternative || tracked >= anonymous / 2 || (has_workers && anonymous < NOTE_MIN_BYTES));
 	if (!s.pays)
 		leave_shared_to_criu(&s, in_segments);
-	for (enum survey_cause c = 0; c < SURVEY_CAUSES; c++)
+	for (enum survey_cause c = 0; c < SURVEY_DELETED; c++) {
 		s.frozen += s.bytes[c] / (c <= SURVEY_CROWDED ? COMPARE_SPEEDUP : 1);
+		s.footprint.untracked += c <= SURVEY_CROWDED ? 0 : s.bytes[c];
+	}
 	return s;
 }
 
-void memory_freeze_bytes_estimate_add_notes(const struct memory_freeze_bytes_estimate *s, json_t *notes)
+struct footprint memory_survey_footprint(const pid_t *pids, pid_t ipc_init)
+{
+	struct memory_survey s = {0};
+
+	survey_shared(&s, pids, ipc_init);
+	survey_sharing(&s, pids, pids);
+	return s.footprint;
+}
+
+static void add_growth_note(uint64_t growth, json_t *notes)
+{
+	char reason[192];
+
+	snprintf(reason, sizeof(reason),
+		 "the application needs %llu MB more memory after the migration, because each process gets "
+		 "its own copy of the pages that it shares with others but not with its parent",
+		 (unsigned long long)growth >> 20);
+	migration_check_add_note(&(struct migration_check){.notes = notes}, 0, -1, "", reason,
+				 "let the parent replace its children first");
+}
+
+void memory_survey_add_notes(const struct memory_survey *s, json_t *notes)
 {
 	static const struct {
 		const char *memory, *remedy;
 	} texts[SURVEY_CAUSES] = {
 		[SURVEY_DESCRIPTOR] = {"in memfds or files in /dev/shm",
 				       "use anonymous or System V shared memory"},
+		[SURVEY_WORKERS] = {"that worker processes do not share with their parent",
+				    "migrate when the application has fewer or smaller worker processes"},
 		[SURVEY_CROWDED] = {"of shared memory whose page tables would not fit into the free memory",
 				    "migrate when the application has fewer processes"},
 		[SURVEY_PROCESSES] = {"in processes that are small, are stopped or share memory after fork()",
@@ -201,6 +266,8 @@ void memory_freeze_bytes_estimate_add_notes(const struct memory_freeze_bytes_est
 			 "remove the files in /dev/shm and the segments that the application does not need"},
 		[SURVEY_NO_TRACKER] = {"of shared memory that the memory tracker does not handle",
 				       "see `netctl check`"},
+		[SURVEY_DELETED] = {"in deleted files that are still open",
+				    "keep large files under a name in a data directory"},
 	};
 	char reason[256];
 
@@ -213,4 +280,6 @@ void memory_freeze_bytes_estimate_add_notes(const struct memory_freeze_bytes_est
 		migration_check_add_note(&(struct migration_check){.notes = notes}, 0, -1, "", reason,
 					 texts[c].remedy);
 	}
+	if (s->growth >= NOTE_MIN_BYTES)
+		add_growth_note(s->growth, notes);
 }

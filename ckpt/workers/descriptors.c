@@ -66,7 +66,7 @@ static enum worker_obstacle describe_own(struct worker_fd_record *d, const struc
 		return WORKER_SOCKET;
 	case WORKER_FILE_CONNECTION:
 		d->origin = DESCRIPTOR_CONNECTION;
-		return p->terms->has_fastpath ? WORKER_QUALIFIES : WORKER_SOCKET;
+		return p->terms->has_fastpath ? WORKER_QUALIFIES : WORKER_SLOW_CONNECTION;
 	case WORKER_FILE_IDLE_PIPE:
 		d->origin = DESCRIPTOR_PIPE;
 		return f->flags & O_DIRECT ? WORKER_DESCRIPTOR : WORKER_QUALIFIES;
@@ -245,10 +245,10 @@ static enum worker_obstacle check_own(struct worker_description_draft *w, const 
 		own += worker_fd_needs_own_open_file(d);
 	}
 	if (own > WORKER_OWN_FDS_MAX)
-		return WORKER_LIMITS;
+		return WORKER_MANY_FILES;
 	return n && p->activity == WORKER_IS_STOPPED &&
 			       !fastpath_can_hide_fds_from_criu(w->pid, connections, n)
-		       ? WORKER_SOCKET
+		       ? WORKER_SLOW_CONNECTION
 		       : WORKER_QUALIFIES;
 }
 

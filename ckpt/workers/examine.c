@@ -5,6 +5,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
+#include "ckpt/memory/sharing.h"
 #include "ckpt/memory/tracker_int.h"
 #include "ckpt/workers/draft.h"
 #include "userland/lib/kernel/procfs.h"
@@ -53,14 +54,14 @@ static enum worker_obstacle examine_parent(struct worker_parent_state *p)
 
 	if (!worker_snapshot_read_from_kernel(&p->state, p->pid, p->activity) ||
 	    !worker_read_threads_and_sem_undo(&tasks, p->pid))
-		return WORKER_EXITED;
+		return WORKER_PARENT;
 	p->attributes = tasks.thread[0];
 	if (tasks.threads > 1 || p->attributes.value[ATTR_LOCK_FUTURE] ||
 	    worker_parent_has_unsupported_mappings(&p->state))
 		return WORKER_PARENT;
 	if (worker_snapshot_max_fd_plus_one(&p->state) + HELPER_FDS >
 	    p->state.process.task.limit[RLIMIT_NOFILE].soft)
-		return WORKER_LIMITS;
+		return WORKER_PARENT;
 	p->status = read_status(p->pid);
 	vector_reserve(p->by_file, p->state.fds.n + 1);
 	vector_each(f, p->state.fds)
@@ -225,13 +226,21 @@ static enum worker_obstacle compare_limits(struct worker_description_draft *w,
 
 /* ---- all steps ---- */
 
-static bool is_large(const struct worker_description_draft *w, const struct worker_parent_state *p)
+/* The freeze has no time for this, and uses the result of pre-copy. */
+static enum worker_obstacle weigh_memory(const struct worker_description_draft *w,
+					 const struct worker_parent_state *p)
 {
+	struct memory_sharing sharing;
+
 	if (private_memory_is_tracked(w->pid))
-		return true;
-	return p->activity == WORKER_IS_RUNNING &&
-	       (uint64_t)procfs_status(w->pid, "RssAnon", 0, 0) << 10 > LARGE_BYTES &&
-	       private_memory_trackable_bytes(w->pid, true);
+		return WORKER_TRACKED;
+	if (p->activity != WORKER_IS_RUNNING || memory_anonymous_bytes(w->pid) <= LARGE_BYTES)
+		return WORKER_QUALIFIES;
+	sharing = memory_sharing_with(w->pid, p->pid);
+	if (sharing.with_others > LARGE_BYTES)
+		return WORKER_SIBLINGS;
+	return sharing.own > LARGE_BYTES && private_memory_trackable_bytes(w->pid, true) ? WORKER_LARGE
+											 : WORKER_QUALIFIES;
 }
 
 enum worker_obstacle worker_describe_if_eligible(struct worker_description_draft *w,
@@ -244,11 +253,9 @@ enum worker_obstacle worker_describe_if_eligible(struct worker_description_draft
 		return WORKER_EXITED;
 	if (w->state.process.obstacle)
 		return w->state.process.obstacle;
-	if (is_large(w, p))
-		return WORKER_LARGE;
 	w->record = (struct worker_process_record){.task = w->state.process.task};
 	w->mappings.n = w->descriptors.n = w->entries.n = 0;
-	return compare_attributes(w, p) ?: describe_places(w, p) ?: worker_describe_mappings(w, p) ?: worker_describe_fds(w, p) ?: compare_limits(w, p)
+	return weigh_memory(w, p) ?: compare_attributes(w, p) ?: describe_places(w, p) ?: worker_describe_mappings(w, p) ?: worker_describe_fds(w, p) ?: compare_limits(w, p)
  ?: worker_pid_is_referenced_by_fd(w->record.task.is.pid) ? WORKER_REFERENCED : WORKER_QUALIFIES;
 }
 

@@ -7,10 +7,10 @@
 #define SSI_CKPT_WORKERS_OFFER_H
 
 #include "ckpt/workers/thread.h"
+#include "userland/lib/proto/workers.h"
 
 #define WORKERS_ENV "SSI_WORKERS" /* set in a dump that may have workers */
 
-#define WORKERS_FAMILY_MIN 4	 /* CRIU migrates fewer children in about the same time */
 #define WORKERS_FAMILY_MAX 32767 /* the answer must fit into one message */
 
 /* The values differ from those of enum tracker_news. */

@@ -18,6 +18,7 @@
 struct candidate {
 	struct worker_description_draft draft; /* it begins with the key, its PID */
 	enum { CANDIDATE_REJECTED, CANDIDATE_PRECOPIED, CANDIDATE_UNREADABLE, CANDIDATE_FROZEN } state;
+	enum worker_obstacle obstacle;		  /* the last one that pre-copy has found */
 	unsigned int round;			  /* the last one that has seen the process */
 	const struct worker_parent_state *parent; /* in the freeze */
 };
@@ -90,8 +91,12 @@ struct precopy {
 static bool precopy_pages(struct candidate *c, const struct worker_parent_state *p)
 {
 	for (int attempt = 0; attempt < 3; attempt++) {
+		const enum worker_obstacle obstacle = worker_describe_if_eligible(&c->draft, p);
+
 		c->state = CANDIDATE_REJECTED;
-		if (worker_describe_if_eligible(&c->draft, p))
+		if (!private_memory_is_tracked(c->draft.pid))
+			c->obstacle = obstacle;
+		if (obstacle)
 			return false;
 		c->state = worker_pages_send_to_store(&c->draft, p, false) ? CANDIDATE_PRECOPIED
 									   : CANDIDATE_UNREADABLE;
@@ -161,7 +166,7 @@ static void begin_family(pid_t inner)
 				 &terms);
 	if (!offering->obstacle &&
 	    !worker_read_anon_pagemap(&offering->frames, offering->pid, &offering->state))
-		offering->obstacle = WORKER_EXITED;
+		offering->obstacle = WORKER_PARENT;
 }
 
 static enum worker_obstacle examine_stopped(pid_t pid, const struct worker_candidate_message *offer)
@@ -169,8 +174,13 @@ static enum worker_obstacle examine_stopped(pid_t pid, const struct worker_candi
 	struct candidate *c = get_candidate(pid);
 	const enum worker_obstacle obstacle = worker_describe_if_eligible(&c->draft, offering);
 
-	if (obstacle || c->state == CANDIDATE_UNREADABLE)
-		return obstacle ?: WORKER_MAPPING;
+	/* The tracker follows a child because of an earlier obstacle, which is the reason to report. */
+	if (obstacle == WORKER_TRACKED && c->obstacle > WORKER_EXITED)
+		return c->obstacle;
+	if (obstacle || c->obstacle == WORKER_SIBLINGS)
+		return obstacle ?: WORKER_SIBLINGS;
+	if (c->state == CANDIDATE_UNREADABLE)
+		return WORKER_UNREADABLE;
 	c->state = CANDIDATE_FROZEN;
 	c->parent = offering;
 	c->draft.record.thread = offer->thread;

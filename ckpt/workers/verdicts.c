@@ -26,9 +26,12 @@ const char *worker_ineligibility_reason_text(enum worker_obstacle obstacle)
 		[WORKER_FILTERS] = "has other seccomp filters than its parent",
 		[WORKER_TIMERS] = "has a POSIX timer or a CPU timer",
 		[WORKER_SIGNALS] = "has too many pending signals",
-		[WORKER_ATTRIBUTE] = "has another process attribute than its parent",
-		[WORKER_CREDENTIALS] = "has credentials that its parent cannot give it",
-		[WORKER_PARENT] = "has a parent with several threads, with sealed memory or with mlockall()",
+		[WORKER_ATTRIBUTE] = "has another process attribute than its parent, or a special one such "
+				     "as a protection key",
+		[WORKER_CREDENTIALS] =
+			"has more than 64 groups, or credentials that its parent cannot give it",
+		[WORKER_PARENT] = "has a parent that has several threads, sealed memory, mlockall() or no "
+				  "free descriptors, or that has exited",
 		[WORKER_LIMITS] = "needs higher resource limits than its parent can give it",
 		[WORKER_REGISTERS] = "uses unusual registers or a restartable sequence",
 		[WORKER_PROGRAM] =
@@ -42,6 +45,11 @@ const char *worker_ineligibility_reason_text(enum worker_obstacle obstacle)
 		[WORKER_SHARED_FILE] = "shares an open file with another process than its parent",
 		[WORKER_DESCRIPTOR] = "has an unusual descriptor, or a pipe that is in use",
 		[WORKER_EPOLL] = "has an epoll entry whose state cannot be reproduced",
+		[WORKER_SIBLINGS] = "shares more than 32 MB with other processes but not with its parent",
+		[WORKER_TRACKED] = "did not qualify during pre-copy",
+		[WORKER_UNREADABLE] = "has guard pages or other memory that cannot be read",
+		[WORKER_SLOW_CONNECTION] = "has its own TCP connection that cannot take the fast path",
+		[WORKER_MANY_FILES] = "has too many open files of its own",
 	};
 
 	return texts[obstacle];

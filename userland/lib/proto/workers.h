@@ -9,6 +9,8 @@
 /* No checkpoint has this format, so a release supports only its own. */
 #define WORKERS_FORMAT 1
 
+#define WORKERS_FAMILY_MIN 4 /* CRIU migrates fewer children in about the same time */
+
 /* This text begins the error of a restore that CRIU alone may be able to complete. */
 #define WORKERS_FAILURE "a worker process was not restored"
 

@@ -38,12 +38,14 @@ void move_worker_procs_decide_criu_bypass(struct move_source *s, json_t *answer)
 
 	if (s->workers.why || !field_int(here, "forked"))
 		return;
-	if (field_int(here, "format") != field_int(there, "format"))
+	if (!answer)
+		s->workers.why = "the target node has refused the migration";
+	else if (field_int(here, "format") != field_int(there, "format"))
 		s->workers.why =
 			"the target node has another release, or is not amd64 with Linux 6.12 or later";
-	else if (!field_true(s->checked, "workers_pay"))
+	else if (field_int(here, "forked") < WORKERS_FAMILY_MIN)
 		s->workers.why = "fewer than four children of one parent qualify";
-	else if (!s->memory_stream)
+	else if (!s->memory_stream || !field_true(s->checked, "workers_pay"))
 		s->workers.why = "netssi cannot pre-copy the memory of this application";
 	s->workers.used = !s->workers.why;
 	s->workers.same_kernel = field_equals(there, "kernel", workers_kernel_build().text);

@@ -143,7 +143,9 @@ static json_t *inspect_files(const pid_t *pids, json_t *split_conns, json_t *arg
 			  ckpt_list_target_requirements(pids, data_dirs_resolve_symlinks(run.opts.data)),
 			  "notes", notes, "memory", (json_int_t)ckpt_memory(pids));
 
-	if (!checkpoint)
+	if (checkpoint)
+		migrate_memory_measure(pids, reply);
+	else
 		migrate_memory_offer(pids, field_true(args, "workers"), reply);
 	return reply;
 }

@@ -188,19 +188,25 @@ void migrate_memory_offer(const pid_t *pids, bool with_workers, json_t *reply)
 							  data_dirs_resolve_symlinks(run.opts.data));
 	_free_ pid_t *others = worker_verdicts_list_criu_pids(&verdicts, PIDS_OF_HOST, pids);
 	const bool has_workers = worker_verdicts_count_workers(&verdicts) >= WORKERS_FAMILY_MIN;
-	const struct memory_freeze_bytes_estimate survey = memory_freeze_bytes_estimate_compute(
-		pids, has_workers ? others : pids, ipc_init(), migrate_tracks());
+	const struct memory_survey survey =
+		memory_survey(pids, has_workers ? others : pids, ipc_init(), migrate_tracks());
 	_free_ pid_t *migrated = migrate_pids_without_init(pids);
 
 	json_object_set_new(reply, "workers", workers_offer(&verdicts, migrated));
+	json_object_set_new(reply, "footprint", footprint_to_json(survey.footprint));
 	json_object_set_new(reply, "workers_pay", json_boolean(has_workers && survey.pays));
-	memory_freeze_bytes_estimate_add_notes(&survey, json_object_get(reply, "notes"));
+	memory_survey_add_notes(&survey, json_object_get(reply, "notes"));
 	if ((json_int_t)survey.total > field_int(reply, "memory"))
 		json_object_set_new(reply, "memory", json_integer((json_int_t)survey.total));
 	if (survey.pays)
 		json_object_set_new(reply, "memory_stream", stream_offer(pids, survey.frozen));
 	else
 		json_object_set_new(reply, "frozen_memory", json_integer((json_int_t)survey.frozen));
+}
+
+void migrate_memory_measure(const pid_t *pids, json_t *reply)
+{
+	json_object_set_new(reply, "footprint", footprint_to_json(memory_survey_footprint(pids, ipc_init())));
 }
 
 void migrate_memory_track(struct supervisor_request rq, json_t *args, int fd)

@@ -316,6 +316,8 @@ bool migrate_parent_stale(const pid_t *pids);
 
 /* Adds "memory_stream" and notes to the reply to `check`, and corrects "memory". Needs a snapshot of the fds. */
 void migrate_memory_offer(const pid_t *pids, bool with_workers, json_t *reply);
+/* Adds only the footprint, which is all that a checkpoint needs. */
+void migrate_memory_measure(const pid_t *pids, json_t *reply);
 /* Returns NULL while the tracker runs, and otherwise the reason why it does not. */
 const char *migrate_memory_error(void);
 /* Makes the tracker continue on its own until the freeze. It then serves this socket, which stays open. */

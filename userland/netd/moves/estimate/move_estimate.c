@@ -6,6 +6,7 @@
 
 #include "node_speed.h"
 #include "userland/lib/util/error_kind.h"
+#include "userland/lib/proto/footprint.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/source/move_converge.h"
@@ -99,7 +100,7 @@ static struct freeze_time_workload work_of(const struct move_source *s, json_t *
 		.processes = (uint64_t)(share * (double)count(size, "processes")),
 		.threads = (uint64_t)(share * (double)count(size, "threads")),
 		.mappings = (uint64_t)(share * (double)count(size, "mappings")),
-		.memory = frozen,
+		.memory = frozen + footprint_from_json(json_object_get(s->checked, "footprint")).files,
 		.copied_memory = s->memory_stream ? 0 : s->memory - frozen,
 		.connections = count(size, "connections"),
 		.fast_path = field_true(s->checked, "fastpath") &&

@@ -104,11 +104,6 @@ static void stub_request(struct supervisor_request rq, json_t *args, int fd)
 				 json_string_value(json_object_get(args, "criu")) ?: "");
 }
 
-void notice_tell(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-
 void submit_admit(struct supervisor_request rq, json_t *args, int fd)
 {
 	stub_request(rq, args, fd);
@@ -145,34 +140,12 @@ void enter_request(struct supervisor_request rq, json_t *args, int fd)
 	stub_request(rq, args, fd);
 }
 
-#define STUB(name)                                                              \
-	void migrate_##name(struct supervisor_request rq, json_t *args, int fd) \
-	{                                                                       \
-		stub_request(rq, args, fd);                                     \
+#define SUPERVISOR_OP(id, name, type, ...)                                               \
+	void migrate_##id(struct supervisor_request rq, const struct type *args, int fd) \
+	{                                                                                \
+		stub_request(rq, args->json, fd);                                        \
 	}
-STUB(check)
-STUB(round)
-STUB(ready)
-STUB(dump)
-STUB(send)
-STUB(recv)
-STUB(restore)
-STUB(resume)
-STUB(thaw)
-STUB(discard)
-STUB(stdio)
-STUB(moved)
-STUB(place)
-STUB(share)
-STUB(seal)
-STUB(load)
-STUB(data_send)
-STUB(data_round)
-STUB(data_recv)
-STUB(memory_track)
-STUB(memory_round)
-STUB(memory_recv)
-STUB(throttle)
+#include "userland/lib/proto/message_list.h"
 
 void freeze_app(struct supervisor_request rq, json_t *args, int fd)
 {
@@ -180,11 +153,6 @@ void freeze_app(struct supervisor_request rq, json_t *args, int fd)
 	stub_request(rq, args, fd);
 }
 void freeze_thaw(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-	freeze_over();
-}
-void freeze_still(struct supervisor_request rq, json_t *args, int fd)
 {
 	stub_request(rq, args, fd);
 	freeze_over();

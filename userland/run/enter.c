@@ -13,6 +13,7 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/lib/proto/enter.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
@@ -223,7 +224,7 @@ static void end_session(pid_t pid)
 void enter_before(const char *op, json_t *args)
 {
 	/* A migration's check may be a dry run. A checkpoint's check would refuse the session's connections. */
-	bool checkpoint = !strcmp(op, "check") && !json_object_get(args, "streams");
+	bool checkpoint = !strcmp(op, "check") && DECODE(check_request, args).streams == MAYBE_ABSENT;
 
 	if (!checkpoint && strcmp(op, "ready") && strcmp(op, "dump") && strcmp(op, "still"))
 		return;

@@ -10,7 +10,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "userland/lib/proto/workers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
@@ -42,29 +41,21 @@ static bool may_omit_init(void)
 	return run.state != RUN_WAITING || run.opts.recorded || !run.opts.health.what;
 }
 
-/* A peer uses a feature only if the hello names it. */
-static const char *const features[] = {"data_stream",	"throttle", "rounds", "conns",	  "early",
-				       "awaits",	"share",    "still",  "groups",	  "permits",
-				       "program",	"streams",  "record", "fastpath", "unix_peers",
-				       "memory_stream", NULL};
-
 static json_t *run_hello(const char *name)
 {
-	json_auto_t *hello = NULL;
+	json_auto_t *hello = NULL, *health = health_json();
+	struct supervisor_features can = current_features;
 
 	if (run.ns.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
 		app_find_pids();
-	hello = json_pack("{sI ss ss si si sI ss ss ss sI so* sb sb si sb}", "submission",
-			  (json_int_t)run.submission, "name", name, "state", run_state_name(run.state), "pid",
-			  run.pid, "main", run.main_pid, "cgroup_id", (json_int_t)run.ns.cgroup_id, "cgroup",
-			  run.ns.cgroup, "origin", run.origin, "home", run.home, "since",
-			  (json_int_t)run.since_ms, "health", health_json(), "alone", may_omit_init(),
-			  "undecided", run.state == RUN_KILLED, "workers", WORKERS_FORMAT, "starting",
-			  lifecycle_may_be_unready());
+	can.without_init = may_omit_init();
+	hello = ENCODE(supervisor_hello, .name = name, .state = run_state_name(run.state), .pid = run.pid,
+		       .main_pid = run.main_pid, .cgroup = run.ns.cgroup, .cgroup_id = run.ns.cgroup_id,
+		       .origin = run.origin, .home = run.home, .submission = run.submission,
+		       .since_ms = run.since_ms, .health = health, .starting = lifecycle_may_be_unready(),
+		       .undecided = run.state == RUN_KILLED, .can = can);
 	if (json_object_update_new(hello, opts_to_json(&run.opts)) < 0)
 		return NULL;
-	for (const char *const *feature = features; *feature; feature++)
-		json_object_set_new(hello, *feature, json_true());
 	return json_pack("{sO}", "hello", hello);
 }
 
@@ -278,60 +269,38 @@ static void op_undrain(struct supervisor_request rq, json_t *args, int fd)
 	supervisor_ok(rq, NULL);
 }
 
+#define SUPERVISOR_OP(id, name, type, ...)                                          \
+	static void decode_##id(struct supervisor_request rq, json_t *args, int fd) \
+	{                                                                           \
+		migrate_##id(rq, &DECODE(type, args), fd);                          \
+	}
+#include "userland/lib/proto/message_list.h"
+
 static const struct {
 	const char *op;
 	supervisor_op_fn *fn;
 } ops[] = {
-	{"prepare", op_prepare},
-	{"go", op_go},
-	{"say", op_say},
-	{"volume", op_volume},
-	{"weight", op_weight},
-	{"rules", op_rules},
-	{"admit", submit_admit},
-	{"refuse", op_refuse},
-	{"undrain", op_undrain},
-	{"stop", op_stop},
-	{"signal", op_signal},
-	{"reload", lifecycle_reload},
-	{"logs", op_logs},
-	{"enter", enter_request},
-	{"lost", op_lost},
-	{"check", migrate_check},
-	{"ready", migrate_ready},
-	{"dump", migrate_dump},
-	{"send", migrate_send},
-	{"recv", migrate_recv},
-	{"data-send", migrate_data_send},
-	{"data-round", migrate_data_round},
-	{"data-recv", migrate_data_recv},
-	{"restore", migrate_restore},
-	{"resume", migrate_resume},
-	{"thaw", migrate_thaw},
-	{"discard", migrate_discard},
-	{"stdio", migrate_stdio},
-	{"moved", migrate_moved},
-	{"handover", op_handover},
-	{"place", migrate_place},
-	{"share", migrate_share},
-	{"seal", migrate_seal},
-	{"load", migrate_load},
-	{"pause", freeze_app},
-	{"unpause", freeze_thaw},
-	{"round", migrate_round},
-	{"memory-track", migrate_memory_track},
-	{"memory-round", migrate_memory_round},
-	{"memory-recv", migrate_memory_recv},
-	{"throttle", migrate_throttle},
-	{"notice", notice_tell},
-	{"still", freeze_still},
+	{"prepare", op_prepare}, {"go", op_go},
+	{"say", op_say},	 {"volume", op_volume},
+	{"weight", op_weight},	 {"rules", op_rules},
+	{"admit", submit_admit}, {"refuse", op_refuse},
+	{"undrain", op_undrain}, {"stop", op_stop},
+	{"signal", op_signal},	 {"reload", lifecycle_reload},
+	{"logs", op_logs},	 {"enter", enter_request},
+	{"lost", op_lost},	 {"handover", op_handover},
+	{"pause", freeze_app},	 {"unpause", freeze_thaw},
+#define SUPERVISOR_OP(id, name, ...) {name, decode_##id},
+#include "userland/lib/proto/message_list.h"
 };
 
 static void dispatch(struct supervisor_request rq, json_t *line, int fd)
 {
 	const char *op = field_string(line, "op");
+	json_auto_t *malformed = message_error(message_find_call(MESSAGE_TO_SUPERVISOR, op)->request, line);
 
-	if (op && lifecycle_refuses(rq, op)) {
+	if (malformed)
+		supervisor_error(rq, field_text(malformed, "remedy"), "%s", field_text(malformed, "error"));
+	if (malformed || (op && lifecycle_refuses(rq, op))) {
 		close_fd(&fd);
 		return;
 	}

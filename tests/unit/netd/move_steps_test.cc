@@ -78,7 +78,7 @@ STEP(dump, nullptr, "not dumped");
 STEP(pin_flows, nullptr, "no flows");
 STEP(send, nullptr, "not sent");
 
-bool move_tcp_fastpath_negotiate(struct step_runner *, json_t *, uint32_t)
+bool move_tcp_fastpath_negotiate(struct step_runner *, bool *, uint32_t)
 {
 	return false;
 }

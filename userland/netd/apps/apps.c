@@ -65,7 +65,7 @@ void apps_warn_or_kill_on_lb_port_refusal(struct netd *n, const char *name, uint
 
 	if (!k || !tables_read_app_record(&n->sets, name, &v, NULL))
 		return;
-	fatal = supervisor_get_status(k)->record && (int64_t)(realtime_ms() - v.since_ms) < STARTUP_MS;
+	fatal = supervisor_get_status(k)->can.record && (int64_t)(realtime_ms() - v.since_ms) < STARTUP_MS;
 	supervisor_send_request(
 		k,
 		json_pack("{ss so}", "op", fatal ? "refuse" : "say", "text",
@@ -306,7 +306,7 @@ static void undrain_supervisor(struct netd *n, const char *name)
 {
 	struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, name);
 
-	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && supervisor_get_status(k)->record &&
+	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && supervisor_get_status(k)->can.record &&
 	    !member_node_is_drained(n->member, member_own_node_number(n->member)))
 		supervisor_send_request(k, json_pack("{ss}", "op", "undrain"), -1, SUPERVISOR_MS,
 					supervisor_ignore_reply, NULL);

@@ -171,8 +171,8 @@ static void discard(struct netd *n, const char *name)
 		"node may have taken it over",
 		name);
 	supervisor_send_request(k,
-				json_pack("{ss ss* ss}", "op", "discard", "node", new_owner_name(n, name),
-					  "why", "this node was declared dead or has left the cluster"),
+				REQUEST(discard, .node = new_owner_name(n, name),
+					.why = "this node was declared dead or has left the cluster"),
 				-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 

@@ -34,6 +34,7 @@ struct supervisor_request {
 	struct supervisor_request *next;
 	struct supervisor *supervisor;
 	json_int_t id;
+	message_fields_fn *reply;
 	uv_timer_t timer;
 	supervisor_done_fn *done;
 	void *arg;
@@ -117,6 +118,7 @@ static enum supervisor_health read_health(json_t *hello)
 static void parse_status(struct supervisor *k)
 {
 	json_t *h = k->hello, *health = json_object_get(h, "health");
+	const struct supervisor_hello hello = DECODE(supervisor_hello, h);
 
 	k->status = (struct supervisor_status){
 		.state = lookup_name(h, "state", state_names, sizeof(state_names) / sizeof(*state_names)),
@@ -124,19 +126,14 @@ static void parse_status(struct supervisor *k)
 		.health_why = field_text(health, "why"),
 		.uncertain = field_true(health, "uncertain"),
 		.weight = (int)field_int(h, "weight"),
-		.record = field_true(h, "record"),
-		.pid = (uint32_t)field_int(h, "pid"),
-		.cgroup_id = (uint64_t)field_int(h, "cgroup_id"),
-		.origin = field_text(h, "origin"),
+		.pid = (uint32_t)hello.pid,
+		.cgroup_id = hello.cgroup_id,
+		.origin = hello.origin ?: "",
 		.data_node = field_text(h, "data_node"),
 		.data = json_array_size(json_object_get(h, "data")) > 0,
 		.source_node = field_contains(h, "flags", "source-node"),
-		.undecided = field_true(h, "undecided"),
-		.alone = field_true(h, "alone"),
-		.permits = field_true(h, "permits"),
-		.groups = field_true(h, "groups"),
-		.program = field_true(h, "program"),
-		.streams = field_true(h, "streams"),
+		.undecided = hello.undecided,
+		.can = hello.can,
 	};
 }
 
@@ -222,13 +219,14 @@ void supervisor_send_request(struct supervisor *k, json_t *request, int fd, unsi
 	if (r) {
 		r->supervisor = k;
 		r->id = ++k->last_id;
+		r->reply = message_find_call(MESSAGE_TO_SUPERVISOR, field_string(request, "op"))->reply;
 		r->done = done;
 		r->arg = arg;
 		json_object_set_new(request, "id", json_integer(r->id));
 		if (fd >= 0)
 			json_object_set_new(request, "fd", json_true());
 		err = jsonline_send_now(&k->line, request, &fd, fd >= 0);
-		if (err == -EMSGSIZE && (fd < 0 || k->status.program))
+		if (err == -EMSGSIZE && (fd < 0 || k->status.can.program))
 			err = send_long(k, request, fd);
 	}
 	json_decref(request);
@@ -275,7 +273,9 @@ static void supervisor_answer(struct supervisor *k, json_t *line)
 	json_object_del(ok, "data_node"); /* internal; not to be passed on to the client */
 	for (struct supervisor_request *r = k->requests; r; r = r->next) {
 		if (r->id == id) {
-			request_end(r, 0, ok, ok ? NULL : line);
+			json_auto_t *malformed = message_error(r->reply, ok);
+
+			request_end(r, 0, malformed ? NULL : ok, ok ? malformed : line);
 			return;
 		}
 	}
@@ -309,11 +309,21 @@ static void supervisor_close(struct supervisor *k)
 		k->all->events->unheard(k->all->arg, k->name);
 }
 
+static bool is_malformed(const struct supervisor *k, message_fields_fn *fields, json_t *message)
+{
+	json_auto_t *error = message_error(fields, message);
+
+	if (error)
+		log_err("application %s: its supervisor has sent a %s", k->name, field_text(error, "error"));
+	return error;
+}
+
 static int supervisor_hello_line(struct supervisor *k, json_t *hello)
 {
 	const char *name = field_string(hello, "name");
 
-	if (k->hello || !name || strcmp(name, k->name) != 0)
+	if (k->hello || !name || strcmp(name, k->name) != 0 ||
+	    is_malformed(k, supervisor_hello_fields, hello))
 		return -EPROTO;
 	k->hello = json_incref(hello);
 	parse_status(k);
@@ -333,7 +343,10 @@ static int supervisor_line(struct supervisor *k, json_t *line)
 	o = json_object_get(line, "event");
 	if (o) {
 		static const char *const kept[] = {"state", "health", "starting"};
+		const char *kind = field_string(o, "kind");
 
+		if (is_malformed(k, message_find_call(MESSAGE_FROM_SUPERVISOR, kind)->request, o))
+			return -EPROTO;
 		for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)
 			if (json_object_get(o, kept[i]))
 				json_object_set(k->hello, kept[i], json_object_get(o, kept[i]));

@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/lib/proto/supervisor.h"
 
 struct supervisor;
@@ -83,11 +84,15 @@ struct supervisor_status {
 	bool data;	  /* the application has --data directories, which migrate with it */
 	bool source_node; /* outgoing connections use the node's address */
 	bool undecided;
-	/* Protocol features that the supervisor supports. A supervisor may be older than netd. */
-	bool alone, permits, groups, program, streams, record;
+	struct supervisor_features can; /* a supervisor may be older than netd */
 };
 /* Returns an empty status if `k` is NULL. */
 const struct supervisor_status *supervisor_get_status(const struct supervisor *k);
+/* Returns the features of `k`, or for NULL those of a supervisor that this node would start. */
+static inline const struct supervisor_features *supervisor_can(const struct supervisor *k)
+{
+	return k ? &supervisor_get_status(k)->can : &current_features;
+}
 enum supervisor_state supervisor_get_lifecycle_state(const struct supervisor *k);
 const char *supervisor_state_name(enum supervisor_state state);
 /*

@@ -14,6 +14,7 @@
 #include "userland/netd/apps/await_start.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/claims/claims.h"
+#include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/move_fastpath.h"
 
@@ -61,8 +62,8 @@ static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 			 "%s is a service, so the cluster would start it again at once", app);
 		return;
 	}
-	request = json_pack("{ss ss sb si si}", "app", app, "dir", dir, "leave", leave, "keep_s", (int)keep_s,
-			    "versions", (int)versions);
+	request = ENCODE(checkpoint_request, .app = app, .dir = dir, .leave = leave,
+			 .keep_s = (uint32_t)keep_s, .versions = (uint32_t)versions);
 	ask_node(n, r, v.node, "checkpoint-run", request, MOVE_ROUND_MS);
 }
 
@@ -100,8 +101,8 @@ static bool agree_on_fastpath(void *arg)
 {
 	struct checkpoint_operation *c = arg;
 
-	return c->then == THEN_KEEPS &&
-	       move_tcp_fastpath_negotiate(&c->steps, c->checked, MOVE_FASTPATH_ANY_NODE);
+	c->plan.fastpath = !c->plan.closed && c->checked.fastpath;
+	return move_tcp_fastpath_negotiate(&c->steps, &c->plan.fastpath, MOVE_FASTPATH_ANY_NODE);
 }
 
 static const struct operation_step checkpoint_fastpath = {.begin = agree_on_fastpath};
@@ -137,31 +138,27 @@ static const struct operation_step_sequence checkpoint_sequence = {steps, checkp
 static void begin_checkpoint(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *app = "", *dir = "";
-	struct checkpoint_operation *c;
-	json_t *refused;
-	int leave = 0, keep_s = 0, versions = 0;
+	const struct checkpoint_request args = DECODE(checkpoint_request, request);
+	json_t *refused = args.dir && strlen(args.dir) < CHECKPOINT_DIR_MAX
+				  ? check_preconditions(n, args.app)
+				  : answer_error(NULL, "malformed request");
+	struct checkpoint_operation *c = refused ? NULL : calloc(1, sizeof(*c));
 
-	if (json_unpack(request, "{ss ss sb s?i s?i}", "app", &app, "dir", &dir, "leave", &leave, "keep_s",
-			&keep_s, "versions", &versions) < 0 ||
-	    strlen(app) >= APP_NAME_MAX || strlen(dir) >= CHECKPOINT_DIR_MAX) {
-		peer_call_send_reply(call, answer_error(NULL, "malformed request"));
-		return;
-	}
-	refused = check_preconditions(n, app);
-	c = refused ? NULL : calloc(1, sizeof(*c));
 	if (!c) {
 		peer_call_send_reply(call, refused ? refused : answer_error(NULL, "out of memory"));
 		return;
 	}
 	c->netd = n;
 	c->call = call;
-	c->then = leave ? THEN_RUNS : keep_s ? THEN_KEEPS : THEN_ENDS;
-	c->keep_s = (unsigned int)keep_s;
-	c->versions = versions;
-	snprintf(c->app, sizeof(c->app), "%s", app);
-	snprintf(c->dir, sizeof(c->dir), "%s", dir);
-	snprintf(c->images, sizeof(c->images), "%s/.%s", dir, app);
+	c->then = args.leave ? THEN_RUNS : args.keep_s ? THEN_KEEPS : THEN_ENDS;
+	c->keep_s = args.keep_s;
+	c->versions = args.versions;
+	snprintf(c->app, sizeof(c->app), "%s", args.app);
+	snprintf(c->dir, sizeof(c->dir), "%s", args.dir);
+	snprintf(c->images, sizeof(c->images), "%s/.%s", args.dir, args.app);
+	c->plan = (struct migration_plan){
+		.dir = c->images, .criu = n->conf.criu, .checkpoint = true, .closed = c->then != THEN_KEEPS};
+	c->plan.queues = !c->plan.closed && datapath_can_restore_accept_queue(n->datapath);
 	app_operation_register(&c->underway, UNDERWAY_CHECKPOINT, c->app);
 	c->steps = (struct step_runner){.netd = n, .app = c->app, .arg = c};
 	step_runner_start_sequence(&c->steps, &checkpoint_sequence);

@@ -9,27 +9,20 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
 
-json_t *checkpoint_build_supervisor_request(const struct checkpoint_operation *c, const char *op)
-{
-	return json_pack("{ss ss si ss}", "op", op, "dir", c->images, "rounds", (int)c->rounds, "criu",
-			 c->netd->conf.criu);
-}
-
 /* ---- validate the directory ---- */
 
 static bool request_place(void *arg)
 {
 	struct checkpoint_operation *c = arg;
 
-	return step_runner_call_supervisor(&c->steps, json_pack("{ss ss}", "op", "place", "dir", c->dir),
-					   SUPERVISOR_MS);
+	return step_runner_call_supervisor(&c->steps, REQUEST(place, .dir = c->dir), SUPERVISOR_MS);
 }
 
 static bool on_place_reply(void *arg, json_t *answer)
 {
 	struct checkpoint_operation *c = arg;
 
-	c->number = (unsigned int)field_int(answer, "number");
+	c->number = DECODE(place_reply, answer).number;
 	return true;
 }
 
@@ -42,19 +35,17 @@ static bool request_check(void *arg)
 {
 	struct checkpoint_operation *c = arg;
 
-	return step_runner_call_supervisor(&c->steps, json_pack("{ss sb}", "op", "check", "notes", 1),
-					   MOVE_CHECK_MS);
+	return step_runner_call_supervisor(&c->steps, REQUEST(check, .notes = true), MOVE_CHECK_MS);
 }
 
 static bool on_check_reply(void *arg, json_t *answer)
 {
 	struct checkpoint_operation *c = arg;
-	json_t *refusals = json_object_get(answer, "refusals");
 
-	c->checked = json_incref(answer);
-	if (!json_array_size(refusals))
+	c->checked = DECODE(check_reply, json_incref(answer));
+	if (!json_array_size(c->checked.refusals))
 		return true;
-	checkpoint_roll_back_and_fail(c, move_check_refusals_to_error(refusals, FOR_CHECKPOINT));
+	checkpoint_roll_back_and_fail(c, move_check_refusals_to_error(c->checked.refusals, FOR_CHECKPOINT));
 	return false;
 }
 
@@ -70,16 +61,15 @@ static bool request_share(void *arg)
 {
 	struct checkpoint_operation *c = arg;
 
-	return step_runner_call_supervisor(&c->steps, checkpoint_build_supervisor_request(c, "share"),
-					   MOVE_BULK_MS);
+	return step_runner_call_supervisor(&c->steps, REQUEST(share, .plan = c->plan), MOVE_BULK_MS);
 }
 
 static bool on_share_reply(void *arg, json_t *answer)
 {
 	struct checkpoint_operation *c = arg;
 
-	c->shared = json_incref(answer);
-	c->rounds = (unsigned int)field_int(answer, "rounds");
+	c->shared = DECODE(share_reply, answer);
+	c->plan.rounds = c->shared.rounds;
 	return true;
 }
 
@@ -92,16 +82,14 @@ const struct operation_step checkpoint_share = {
 static bool request_predump(void *arg)
 {
 	struct checkpoint_operation *c = arg;
-	bool tracks = field_true(c->checked, "tracks");
+	bool tracks = c->checked.tracks;
 	json_t *request;
 
-	if (c->then != THEN_RUNS || !field_true(c->shared, "links") ||
+	if (c->then != THEN_RUNS || !c->shared.links ||
 	    (!tracks && !supervisor_get_status(checkpoint_find_supervisor(c))->data))
 		return false;
-	request = checkpoint_build_supervisor_request(c, "round");
-	json_object_set_new(request, "keep", json_true());
-	json_object_set_new(request, "memory", json_boolean(tracks));
-	json_object_set_new(request, "limit_ms", json_integer(pause_watchdog_timeout_ms(c->netd)));
+	request = REQUEST(round, .plan = c->plan, .keep = true, .memory = tracks,
+			  .limit_ms = pause_watchdog_timeout_ms(c->netd));
 	return step_runner_call_supervisor(&c->steps, request, MOVE_ROUND_MS);
 }
 
@@ -109,8 +97,8 @@ static bool on_predump_done(void *arg, json_t *answer)
 {
 	struct checkpoint_operation *c = arg;
 
-	c->bytes = field_int(answer, "bytes");
-	c->rounds++;
+	c->bytes = (json_int_t)DECODE(bytes_reply, answer).bytes;
+	c->plan.rounds++;
 	return true;
 }
 
@@ -129,7 +117,7 @@ static bool send_notice(void *arg)
 	json_t *request;
 
 	checkpoint_set_state(c, CHECKPOINT_NOTIFIES);
-	if (field_int(c->checked, "notices") <= 0)
+	if (!c->checked.notices)
 		return false;
 	request = move_build_app_advance_notice_request(c->netd, "saving",
 							member_own_node_number(c->netd->member), &ms);

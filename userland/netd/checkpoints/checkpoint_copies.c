@@ -46,7 +46,7 @@ static bool start_file_scan(void *arg)
 
 	c->data = json_deep_copy(json_object_get(hello, "data"));
 	c->image = json_deep_copy(json_object_get(json_object_get(hello, "image"), "file"));
-	c->contents = move_contents_select_readonly_files(json_object_get(c->checked, "files"));
+	c->contents = move_contents_select_readonly_files(c->checked.files);
 	return step_runner_run_in_thread(&c->steps, read_program, c);
 }
 
@@ -54,7 +54,7 @@ static bool on_files_scanned(void *arg, json_t *answer)
 {
 	struct checkpoint_operation *c = arg;
 
-	json_object_update(json_object_get(c->checked, "files"), c->contents);
+	json_object_update(c->checked.files, c->contents);
 	return true;
 }
 

@@ -35,15 +35,12 @@ static void on_pause_timeout(void *arg, const char *why)
 	if (!k)
 		return;
 	supervisor_send_signal(k, SIGCONT);
-	supervisor_send_request(k, json_pack("{ss}", "op", "thaw"), -1, MOVE_BULK_MS, supervisor_ignore_reply,
-				NULL);
+	supervisor_send_request(k, REQUEST(thaw), -1, MOVE_BULK_MS, supervisor_ignore_reply, NULL);
 }
 
 static bool dump(void *arg)
 {
 	struct checkpoint_operation *c = arg;
-	bool keeps = c->then == THEN_KEEPS;
-	json_t *request = checkpoint_build_supervisor_request(c, "dump");
 
 	checkpoint_set_state(c, CHECKPOINT_WRITES);
 	c->pause =
@@ -51,14 +48,9 @@ static bool dump(void *arg)
 	pause_watchdog_set_wait_condition(
 		c->pause, supervisor_get_status(checkpoint_find_supervisor(c))->data ? DATA_MAX : 0,
 		"CRIU has dumped the application to %s", c->dir);
-	json_object_set_new(request, "save", json_true());
-	json_object_set_new(request, "close", json_boolean(!keeps));
-	json_object_set(request, "fastpath", keeps ? json_object_get(c->checked, "fastpath") : NULL);
-	json_object_set_new(request, "queues",
-			    json_boolean(keeps && datapath_can_restore_accept_queue(c->netd->datapath)));
 	c->t_freeze = uv_hrtime();
 	c->since_ms = datapath_unix_time_ms();
-	return step_runner_call_supervisor(&c->steps, request, MOVE_ROUND_MS);
+	return step_runner_call_supervisor(&c->steps, REQUEST(dump, .plan = c->plan), MOVE_ROUND_MS);
 }
 
 /*
@@ -94,18 +86,16 @@ static json_t *build_description(struct supervisor *k)
 	return desc;
 }
 
-static json_t *build_manifest_info(struct checkpoint_operation *c, json_t *dumped)
+static json_t *build_manifest_info(struct checkpoint_operation *c, uint64_t time_ms)
 {
-	json_t *files = json_object_get(c->checked, "files"), *o;
+	json_t *files = c->checked.files, *o;
 	struct utsname u;
 
 	uname(&u);
 	o = json_pack("{s:s s:s s:I s:s s:o s:O? s:o}", "app", c->app, "node",
-		      member_own_node_name(c->netd->member), "time_ms",
-		      (json_int_t)field_int(dumped, "frozen_at_ms"), "kernel", u.release, "desc",
-		      build_description(checkpoint_find_supervisor(c)), "cpu",
-		      json_object_get(c->checked, "cpu"), "files",
-		      files ? json_incref(files) : json_object());
+		      member_own_node_name(c->netd->member), "time_ms", (json_int_t)time_ms, "kernel",
+		      u.release, "desc", build_description(checkpoint_find_supervisor(c)), "cpu",
+		      c->checked.cpu, "files", files ? json_incref(files) : json_object());
 	if (c->then == THEN_KEEPS)
 		json_object_set_new(o, "kept",
 				    json_pack("{sI si si}", "since_ms", (json_int_t)c->since_ms, "seconds",
@@ -115,6 +105,7 @@ static json_t *build_manifest_info(struct checkpoint_operation *c, json_t *dumpe
 
 static bool dumped(void *arg, json_t *answer)
 {
+	const struct dump_reply reply = DECODE(dump_reply, answer);
 	struct checkpoint_operation *c = arg;
 
 	if (c->then == THEN_KEEPS && (checkpoint_count_connections_to_keep(c) < 0 ||
@@ -124,9 +115,9 @@ static bool dumped(void *arg, json_t *answer)
 			-ENOTSUP, NULL);
 		return false;
 	}
-	c->bytes += field_int(answer, "bytes");
-	move_check_merge_reply_notes(c->checked, answer);
-	c->about = build_manifest_info(c, answer);
+	c->bytes += (json_int_t)reply.bytes;
+	move_check_merge_notes(c->checked.notes, reply.notes);
+	c->about = build_manifest_info(c, reply.frozen_at_ms);
 	return true;
 }
 
@@ -144,8 +135,7 @@ static bool request_thaw(struct checkpoint_operation *c, bool keep)
 {
 	checkpoint_set_state(c, CHECKPOINT_THAWS);
 	pause_watchdog_set_wait_condition(c->pause, 0, "the supervisor resumes the application");
-	return step_runner_call_supervisor(&c->steps, json_pack("{ss sb}", "op", "thaw", "keep", keep),
-					   MOVE_BULK_MS);
+	return step_runner_call_supervisor(&c->steps, REQUEST(thaw, .keep = keep), MOVE_BULK_MS);
 }
 
 static bool on_app_running(void *arg, json_t *answer)
@@ -200,21 +190,19 @@ static bool seal(void *arg)
 	snprintf(to, sizeof(to), "%s/%u", c->dir, c->number);
 	pause_watchdog_set_wait_condition(c->pause, ((uint64_t)c->bytes + dirty_bytes()) * FREEZE_DISK_FACTOR,
 					  "the checkpoint is synced to disk");
-	return step_runner_call_supervisor(&c->steps,
-					   json_pack("{ss ss sO si}", "op", "seal", "to", to, "about",
-						     c->about, "versions", c->versions),
-					   MOVE_ROUND_MS);
+	return step_runner_call_supervisor(
+		&c->steps, REQUEST(seal, .to = to, .about = c->about, .versions = c->versions),
+		MOVE_ROUND_MS);
 }
 
 static bool sealed(void *arg, json_t *answer)
 {
 	struct checkpoint_operation *c = arg;
-	json_t *number = json_object_get(answer, "number");
+	const struct seal_reply reply = DECODE(seal_reply, answer);
 
 	checkpoint_set_state(c, CHECKPOINT_SEALED);
-	c->bytes = field_int(answer, "bytes") + (json_int_t)c->copied;
-	if (number)
-		c->number = (unsigned int)json_integer_value(number);
+	c->bytes = (json_int_t)(reply.bytes + c->copied);
+	c->number = reply.number ?: c->number;
 	snprintf(c->images, sizeof(c->images), "%s/%u", c->dir, c->number);
 	return true;
 }
@@ -262,7 +250,7 @@ static bool discard(void *arg)
 	if (c->then == THEN_RUNS)
 		return false;
 	checkpoint_set_state(c, CHECKPOINT_DISCARDS);
-	return step_runner_call_supervisor(&c->steps, json_pack("{ss}", "op", "discard"), SUPERVISOR_MS);
+	return step_runner_call_supervisor(&c->steps, REQUEST(discard), SUPERVISOR_MS);
 }
 
 /* A lost connection is not an error: the supervisor may have exited with the application. */

@@ -29,13 +29,13 @@ struct checkpoint_operation {
 	/* current location of the images, complete or not */
 	char images[CHECKPOINT_DIR_MAX + APP_NAME_MAX + 2];
 	unsigned int number;
-	int versions;		      /* versions to keep in dir, 0 = all */
-	unsigned int keep_s;	      /* seconds for which the connections are kept */
-	uint64_t since_ms;	      /* timestamp that identifies this checkpoint's kept connections */
-	int connections;	      /* number of kept connections */
-	json_t *checked;	      /* the supervisor's reply to `check` */
-	json_t *shared;		      /* its reply to `share`: data reused from the previous version */
-	unsigned int rounds;	      /* pre-dumps that the images build on, reused or new */
+	unsigned int versions; /* versions to keep in dir, 0 = all */
+	unsigned int keep_s;   /* seconds for which the connections are kept */
+	uint64_t since_ms;     /* timestamp that identifies this checkpoint's kept connections */
+	int connections;       /* number of kept connections */
+	struct migration_plan plan;
+	struct check_reply checked; /* holds a reference to its `json` */
+	struct share_reply shared;
 	json_t *about;		      /* for the manifest */
 	json_t *data;		      /* copy of the --data directory list for a worker thread */
 	json_t *image;		      /* likewise, the file of its container image, or NULL */
@@ -54,8 +54,6 @@ struct checkpoint_operation {
 /* checkpoint_ahead.c */
 extern const struct operation_step checkpoint_place, checkpoint_check, checkpoint_share, checkpoint_round,
 	checkpoint_notice;
-/* Build {"op":op,"dir":…,"rounds":…}, a supervisor request that operates on the images. */
-json_t *checkpoint_build_supervisor_request(const struct checkpoint_operation *c, const char *op);
 
 /* checkpoint_freeze.c */
 extern const struct operation_step checkpoint_dump, checkpoint_resume, checkpoint_seal,

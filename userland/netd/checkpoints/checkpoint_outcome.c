@@ -34,8 +34,7 @@ static void finish_checkpoint(struct checkpoint_operation *c, json_t *answer)
 	pause_watchdog_stop(&c->pause);
 	claims_schedule_app_port_recheck(c->netd->claims, c->app);
 	peer_call_send_reply(c->call, app_state_losses_finish_and_add_to_reply(c->app, answer));
-	json_decref(c->checked);
-	json_decref(c->shared);
+	json_decref(c->checked.json);
 	json_decref(c->about);
 	json_decref(c->contents);
 	json_decref(c->copies);
@@ -51,14 +50,13 @@ static void finish_checkpoint(struct checkpoint_operation *c, json_t *answer)
 void checkpoint_on_steps_completed(void *arg)
 {
 	struct checkpoint_operation *c = arg;
-	json_t *since = json_object_get(c->shared, "since");
 	json_t *o = json_pack("{s:s s:s s:s s:i s:b s:f s:I}", "app", c->app, "node",
 			      member_own_node_name(c->netd->member), "dir", c->dir, "version", (int)c->number,
 			      "running", c->then == THEN_RUNS, "frozen_ms", c->frozen_ms, "bytes", c->bytes);
 
-	json_object_set_new(o, "notes", move_check_get_notes_from_reply(c->checked));
-	if (json_integer_value(since))
-		json_object_set(o, "since", since);
+	json_object_set_new(o, "notes", json_incref(c->checked.notes) ?: json_array());
+	if (c->shared.since)
+		json_object_set_new(o, "since", json_integer(c->shared.since));
 	if (c->then == THEN_KEEPS) {
 		json_object_set_new(o, "connections", json_integer(c->connections));
 		ctl_json_set_time_field(o, "kept_until", c->since_ms + c->keep_s * 1000ULL);

@@ -35,7 +35,7 @@ static void ctl_restart(void *arg, struct ctl_request *r, json_t *args)
 			 "%s: not a live node that can run applications", name ?: "this node");
 		return;
 	}
-	ask_node(n, r, node, "restart-run", json_pack("{ss}", "dir", dir), MOVE_ROUND_MS);
+	ask_node(n, r, node, "restart-run", ENCODE(dir_request, .dir = dir), MOVE_ROUND_MS);
 }
 
 /* ---- request handler, on the restoring node ---- */
@@ -75,7 +75,7 @@ static const struct operation_step_sequence restart_sequence = {steps, restore_o
 static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *dir = field_string(request, "dir");
+	const char *dir = DECODE(dir_request, request).dir;
 	struct restore_operation *r =
 		dir && *dir == '/' && strlen(dir) < RESTART_DIR_MAX ? calloc(1, sizeof(*r)) : NULL;
 	json_t *refused = restore_check_node_is_ready(n);

@@ -102,8 +102,8 @@ static void release_name(struct restore_operation *r)
 		supervisors_find_by_app_name(apps_get_supervisor_connections(r->netd->apps), r->app);
 
 	if (k)
-		supervisor_send_request(k, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, REQUEST(discard), -1, SUPERVISOR_MS, supervisor_ignore_reply,
+					NULL);
 	apps_release_name_claim(r->netd, r->app);
 }
 

@@ -97,24 +97,23 @@ static void on_pause_timeout(void *arg, const char *why)
 
 	snprintf(r->overdue, sizeof(r->overdue), "%s", why);
 	if (k)
-		supervisor_send_request(k, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS,
-					on_discard_reply, strdup(r->app));
+		supervisor_send_request(k, REQUEST(discard), -1, SUPERVISOR_MS, on_discard_reply,
+					strdup(r->app));
 }
 
 /* The pause timeout applies from this step on. */
 static bool load(void *arg)
 {
 	struct restore_operation *r = arg;
-	json_t *request = move_build_request_with_image_dir("load", r->app);
+	json_auto_t *program = checkpoint_binaries_map_changed_paths(
+		json_object_get(r->dir.manifest, "program"), json_object_get(r->program, "there"));
+	char dir[MOVE_DIR_MAX];
+	json_t *request = REQUEST(load, .plan = move_plan_new(r->netd, r->app, dir), .from = r->dir.from,
+				  .program = program);
 
-	r->pause = pause_watchdog_start(r->netd, r->app, FREEZE_FOR_RESTART, field_string(request, "dir"),
-					on_pause_timeout, r);
+	r->pause = pause_watchdog_start(r->netd, r->app, FREEZE_FOR_RESTART, dir, on_pause_timeout, r);
 	pause_watchdog_set_wait_condition(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
 					  "%s has been read", r->dir.from);
-	json_object_set_new(request, "from", json_string(r->dir.from));
-	json_object_set_new(request, "program",
-			    checkpoint_binaries_map_changed_paths(json_object_get(r->dir.manifest, "program"),
-								  json_object_get(r->program, "there")));
 	return step_runner_call_supervisor(&r->steps, request, MOVE_ROUND_MS);
 }
 
@@ -122,7 +121,7 @@ static bool loaded(void *arg, json_t *answer)
 {
 	struct restore_operation *r = arg;
 
-	r->dir.bytes = field_int(answer, "bytes");
+	r->dir.bytes = (json_int_t)DECODE(load_reply, answer).bytes;
 	return true;
 }
 
@@ -134,12 +133,11 @@ const struct operation_step restart_load = {
 static bool restore(void *arg)
 {
 	struct restore_operation *r = arg;
-	json_t *request = move_build_request_with_image_dir("restore", r->app);
+	char dir[MOVE_DIR_MAX];
+	json_t *request = REQUEST(restore, .plan = move_plan_new(r->netd, r->app, dir),
+				  .reconnect = r->renewed,
+				  .data_recorded = data_dirs_have_incoming_local_copy(r->netd, r->app));
 
-	json_object_set_new(request, "connect", json_boolean(r->renewed));
-	json_object_set_new(request, "data_recorded",
-			    json_boolean(data_dirs_have_incoming_local_copy(r->netd, r->app)));
-	json_object_set_new(request, "criu", json_string(r->netd->conf.criu));
 	pause_watchdog_set_wait_condition(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
 					  "CRIU has restored the application");
 	return step_runner_call_supervisor(&r->steps, request, MOVE_ROUND_MS);
@@ -175,17 +173,15 @@ static bool resume(void *arg)
 	 */
 	move_images_reinject_socket_queues(r->netd->datapath, r->app, NULL, r->renewed ? 0 : QUEUED_DATAGRAM);
 	pause_watchdog_set_wait_condition(r->pause, 0, "the application is running");
-	return step_runner_call_supervisor(&r->steps,
-					   json_pack("{ss ss}", "op", "resume", "node",
-						     member_own_node_name(r->netd->member)),
-					   MOVE_BULK_MS);
+	return step_runner_call_supervisor(
+		&r->steps, REQUEST(resume, .node = member_own_node_name(r->netd->member)), MOVE_BULK_MS);
 }
 
 static bool resumed(void *arg, json_t *answer)
 {
 	struct restore_operation *r = arg;
 
-	r->pid = (uint32_t)field_int(answer, "pid");
+	r->pid = (uint32_t)DECODE(restore_reply, answer).pid;
 	apps_mark_running(r->netd, r->app, r->pid);
 	return true;
 }

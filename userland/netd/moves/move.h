@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/ctl/answer.h"
@@ -42,8 +43,9 @@ struct move_manager {
 	struct introduction *introductions;
 };
 
-/* Build {"op":op,"dir":…}, a supervisor request that operates on the application's image directory. */
-json_t *move_build_request_with_image_dir(const char *op, const char *app);
+#define MOVE_DIR_MAX (sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX)
+/* Returns a plan without options. It borrows `dir`, which is set to the application's image directory. */
+struct migration_plan move_plan_new(struct netd *n, const char *app, char dir[MOVE_DIR_MAX]);
 /*
  * Build the request that notifies the application's processes in advance ("moving" to `node`, or "saving"
  * on it). Stores the timeout for the reply in *timeout_ms.

@@ -41,7 +41,7 @@ static void peer_bulk(void *arg, uint32_t from, json_t *request, struct peer_cal
 				    path_address(own_smc ? BULK_SMC : BULK_TCP, own_address, address));
 	peer_call_send_reply(call, r < 0 ? answer_error(NULL, "it cannot listen on %s: %s", own_address,
 							strerror(-r))
-					 : json_pack("{ss sb}", "address", own_address, "smc", own_smc));
+					 : ENCODE(bulk_reply, .address = own_address, .smc = own_smc));
 }
 
 int move_bulk_network_init(struct netd *n)
@@ -86,13 +86,13 @@ static enum step_failure target_declined(void *arg, int status, json_t *error)
 
 static bool target_answered(void *arg, json_t *answer)
 {
-	const char *address = field_string(answer, "address");
+	const struct bulk_reply reply = DECODE(bulk_reply, answer);
 	struct move_source *s = arg;
 	struct move_bulk_network_path *b = &s->bulk;
 
-	if (!address || transport_tcp_normalize_address(address, 0, b->address) < 0)
+	if (!reply.address || transport_tcp_normalize_address(reply.address, 0, b->address) < 0)
 		return true;
-	b->path = own_smc && field_true(answer, "smc") ? BULK_SMC : BULK_TCP;
+	b->path = own_smc && reply.smc ? BULK_SMC : BULK_TCP;
 	if (b->path == BULK_TCP && !strcmp(s->netd->conf.bulk, "smc"))
 		snprintf(b->why, sizeof(b->why), "RDMA was not used: SMC is not enabled on %s",
 			 own_smc ? move_source_target_name(s) : "the source node");

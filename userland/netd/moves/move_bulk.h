@@ -3,8 +3,6 @@
  * Selects the network for the streams of a migration. If both nodes have a `bulk_address` in netd.conf, the source
  * connects to the target's, by SMC-R if both ask for it. When a connection fails, the source takes the next path for
  * the rest of the migration.
- *
- *   call "move-bulk" {}  ->  {"address", "smc"}; the target starts to listen
  */
 #ifndef SSI_MOVE_BULK_H
 #define SSI_MOVE_BULK_H

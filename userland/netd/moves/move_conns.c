@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/kernel/net/conns.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/netd.h"
@@ -19,21 +20,23 @@ int move_conns_importable_format_version(const struct netd *n)
 	return switched_off(n) ? 0 : conns_format();
 }
 
-void move_conns_choose_method(struct move_tcp_conns_method *c, const struct netd *n, json_t *here,
-			      json_t *there, const char *node)
+void move_conns_choose_method(struct move_source *s, const struct prepare_reply *target)
 {
-	json_int_t writes = field_int(here, "conns");
-	json_int_t reads = field_int(there, "conns");
-	const char *why = field_string(here, "conns_why") ?: "the supervisor is from an older release";
+	struct move_tcp_conns_method *c = &s->conns;
+	const struct netd *n = s->netd;
+	const int writes = s->checked.conns, reads = target->conns;
+	const char *why = s->checked.conns_why ?: "the supervisor is from an older release", *node = s->to;
 
-	c->apart = writes && writes == reads && !switched_off(n) && !c->avoided && !c->has_workers;
-	if (c->apart)
+	/* The module needs the restored processes before the workers exist. */
+	s->plan.conns_apart = writes && writes == reads && !switched_off(n) && !c->avoided &&
+			      !s->plan.workers;
+	if (s->plan.conns_apart)
 		c->why[0] = '\0';
 	else if (switched_off(n))
 		snprintf(c->why, sizeof(c->why), "netd.conf selects CRIU");
 	else if (!writes)
 		snprintf(c->why, sizeof(c->why), "%s", why);
-	else if (c->has_workers)
+	else if (s->plan.workers)
 		snprintf(c->why, sizeof(c->why),
 			 "the fast path migrates the connections of worker processes");
 	else if (c->avoided)
@@ -46,8 +49,8 @@ void move_conns_choose_method(struct move_tcp_conns_method *c, const struct netd
 			 node);
 }
 
-void move_conns_add_method_to_result(const struct move_tcp_conns_method *c, json_t *o)
+void move_conns_add_method_to_result(const struct move_source *s, json_t *o)
 {
-	json_object_set_new(o, "connections_by", json_string(c->apart ? "ssi_core" : "criu"));
-	json_object_set_new(o, "connections_why", json_string(c->why));
+	json_object_set_new(o, "connections_by", json_string(s->plan.conns_apart ? "ssi_core" : "criu"));
+	json_object_set_new(o, "connections_why", json_string(s->conns.why));
 }

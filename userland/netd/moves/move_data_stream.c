@@ -7,26 +7,25 @@
 
 #define WHAT "cannot copy the data directories"
 
-void move_data_dir_stream_decide_use(struct move_source *s, json_t *answer)
+void move_data_dir_stream_decide_use(struct move_source *s, const struct prepare_reply *target)
 {
 	struct supervisor *k = move_source_find_supervisor(s);
 
-	s->data.used = supervisor_get_status(k)->data && !*supervisor_get_status(k)->data_node &&
-		       field_true(supervisor_get_status_json(k), "data_stream") &&
-		       field_true(answer, "data_stream");
+	s->plan.data_stream = supervisor_get_status(k)->data && !*supervisor_get_status(k)->data_node &&
+			      supervisor_can(k)->data_stream && target->data_stream;
 }
 
-void move_data_dir_stream_record_totals(struct move_source *s, json_t *event)
+void move_data_dir_stream_record_totals(struct move_source *s, const struct transfer_progress *event)
 {
-	s->sent.bytes += (uint64_t)field_int(event, "followed");
-	s->data.frozen.sent += field_int(event, "frozen");
-	s->data.frozen.compared += field_int(event, "compared");
-	s->data.frozen.examined += field_int(event, "examined");
+	s->sent.bytes += event->followed;
+	s->data.frozen.sent += (json_int_t)event->frozen;
+	s->data.frozen.compared += (json_int_t)event->compared;
+	s->data.frozen.examined += (json_int_t)event->examined;
 }
 
 void move_data_dir_stream_add_to_result(const struct move_source *s, json_t *result)
 {
-	if (s->data.used)
+	if (s->plan.data_stream)
 		json_object_update_new(result,
 				       json_pack("{sI sI}", "data_compared_bytes", s->data.frozen.compared,
 						 "data_examined", s->data.frozen.examined));
@@ -37,10 +36,10 @@ static bool open_stream(void *arg)
 {
 	struct move_source *s = arg;
 
-	return s->data.used &&
+	return s->plan.data_stream &&
 	       move_steps_open_stream_to_target(s, "move-data",
-						json_pack("{sb ss sI sI}", "patient", 1, "app", s->app, "id",
-							  (json_int_t)s->id, "group", (json_int_t)s->id));
+						ENCODE(move_stream, .move = {s->app, s->id}, .group = s->id,
+						       .patient = true));
 }
 
 const struct operation_step source_data_stream = {.begin = open_stream, .what = WHAT};
@@ -48,13 +47,12 @@ const struct operation_step source_data_stream = {.begin = open_stream, .what = 
 static bool hand_over(void *arg)
 {
 	struct move_source *s = arg;
-	_close_ int stream = s->data.used ? take_fd(s->stream) : -1;
+	_close_ int stream = s->plan.data_stream ? take_fd(s->stream) : -1;
 
-	s->to_undo |= s->data.used;
-	return s->data.used && step_runner_call_supervisor_with_fd(&s->steps,
-								   json_pack("{ss sb}", "op", "data-send",
-									     "verify", s->verifies),
-								   stream, SUPERVISOR_MS);
+	s->to_undo |= s->plan.data_stream;
+	return s->plan.data_stream &&
+	       step_runner_call_supervisor_with_fd(&s->steps, REQUEST(data_send, .plan = s->plan), stream,
+						   SUPERVISOR_MS);
 }
 
 const struct operation_step source_data_send = {.begin = hand_over, .what = WHAT};
@@ -63,19 +61,19 @@ static bool follow(void *arg)
 {
 	struct move_source *s = arg;
 
-	return s->data.used &&
-	       step_runner_call_supervisor(&s->steps, json_pack("{ss sb}", "op", "data-round", "follow", 1),
-					   MOVE_ROUND_MS);
+	return s->plan.data_stream &&
+	       step_runner_call_supervisor(&s->steps, REQUEST(data_round, .follow = true), MOVE_ROUND_MS);
 }
 
 static bool follows(void *arg, json_t *answer)
 {
+	const struct data_round_reply reply = DECODE(data_round_reply, answer);
 	struct move_source *s = arg;
 
-	s->sent.bytes += (uint64_t)field_int(answer, "bytes");
-	s->data.left = (uint64_t)field_int(answer, "left");
-	s->data.compared = (uint64_t)field_int(answer, "compared");
-	s->data.walked = (uint64_t)field_int(answer, "walked");
+	s->sent.bytes += reply.bytes;
+	s->data.left = reply.left;
+	s->data.compared = reply.compared;
+	s->data.walked = reply.walked;
 	return true;
 }
 

@@ -2,8 +2,6 @@
 /*
  * The stream of the data directories (ckpt/datastream/stream.h). If a supervisor of release 0.2 takes part, the
  * directories are archived into the images instead.
- *
- *   stream "move-data" {"app", "id"}
  */
 #ifndef SSI_MOVE_DATA_STREAM_H
 #define SSI_MOVE_DATA_STREAM_H
@@ -11,9 +9,10 @@
 #include "userland/netd/apps/steps.h"
 
 struct move_source;
+struct prepare_reply;
+struct transfer_progress;
 
 struct move_data_dir_stream_stats {
-	bool used;
 	uint64_t left, compared,
 		walked; /* the work in the freeze, as in struct data_transfer_stats; 0 before pre-copy */
 	struct {
@@ -22,9 +21,9 @@ struct move_data_dir_stream_stats {
 };
 
 /* Decides from the target's answer to the dry run of "move-prepare" whether the stream is used. */
-void move_data_dir_stream_decide_use(struct move_source *s, json_t *answer);
+void move_data_dir_stream_decide_use(struct move_source *s, const struct prepare_reply *target);
 /* Takes the totals from the sender's last `progress` event. */
-void move_data_dir_stream_record_totals(struct move_source *s, json_t *event);
+void move_data_dir_stream_record_totals(struct move_source *s, const struct transfer_progress *event);
 /* Adds them to the result of the migration. */
 void move_data_dir_stream_add_to_result(const struct move_source *s, json_t *result);
 /* Open the stream, and hand it to the source's supervisor. */

@@ -68,7 +68,7 @@ static bool switched_off(const struct netd *n)
 static void answer(struct peer_call *call, bool agrees)
 {
 	if (call)
-		peer_call_send_reply(call, json_pack("{sb}", "fastpath", agrees));
+		peer_call_send_reply(call, ENCODE(fastpath_reply, .agrees = agrees));
 }
 
 static void on_test_exit(void *arg, const struct spawn_result *result)
@@ -103,17 +103,15 @@ static void run_test(struct netd *n, struct peer_call *call)
 /* An application that returns to its home node finds its first supervisor there, which may be older. */
 static bool has_old_supervisor(struct netd *n, const char *app)
 {
-	struct supervisor *k =
-		app ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app) : NULL;
-
-	return k && !field_true(supervisor_get_status_json(k), "fastpath");
+	return !supervisor_can(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app))
+			->fastpath;
 }
 
 static void peer_fastpath(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
 
-	if (switched_off(n) || has_old_supervisor(n, field_string(request, "app")))
+	if (switched_off(n) || has_old_supervisor(n, DECODE(app_request, request).app))
 		answer(call, false);
 	else if (has_passed(n))
 		answer(call, true);
@@ -147,7 +145,7 @@ int move_tcp_fastpath_init(struct netd *n)
 
 struct question {
 	struct step_runner *steps;
-	json_t *checked;
+	bool *allowed;
 	uint32_t target;
 	unsigned int pending;
 };
@@ -158,7 +156,6 @@ static void finish_one(struct question *q)
 
 	if (--q->pending)
 		return;
-	json_decref(q->checked);
 	free(q);
 	step_runner_deliver_reply(s, 0, NULL, NULL);
 }
@@ -167,8 +164,7 @@ static void on_answer(void *arg, int status, json_t *reply)
 {
 	struct question *q = arg;
 
-	if (status || !field_true(reply, "fastpath"))
-		json_object_set_new(q->checked, "fastpath", json_false());
+	*q->allowed &= !status && DECODE(fastpath_reply, reply).agrees;
 	finish_one(q);
 }
 
@@ -188,21 +184,19 @@ static void ask_node(void *arg, const struct member_node_status *node)
 		on_answer(q, -1, NULL);
 		return;
 	}
-	request = json_pack("{ss}", "app", q->steps->app);
+	request = ENCODE(app_request, .app = q->steps->app);
 	peer_call(n->peers, id, "move-fastpath", request, ANSWER_MS, on_answer, q);
 	json_decref(request);
 }
 
-bool move_tcp_fastpath_negotiate(struct step_runner *s, json_t *checked, uint32_t target)
+bool move_tcp_fastpath_negotiate(struct step_runner *s, bool *allowed, uint32_t target)
 {
-	bool wanted = field_true(checked, "fastpath");
-	struct question *q = wanted ? malloc(sizeof(*q)) : NULL;
+	struct question *q;
 
-	if (!q) {
-		json_object_del(checked, "fastpath");
+	if (!*allowed)
 		return false;
-	}
-	*q = (struct question){.steps = s, .checked = json_incref(checked), .target = target, .pending = 1};
+	q = must(malloc(sizeof(*q)));
+	*q = (struct question){.steps = s, .allowed = allowed, .target = target, .pending = 1};
 	member_for_each_node(s->netd->member, ask_node, q);
 	finish_one(q);
 	return true;

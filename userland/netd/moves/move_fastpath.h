@@ -15,8 +15,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "userland/lib/util/json_fields.h"
-
 struct netd;
 struct step_runner;
 
@@ -24,16 +22,9 @@ struct step_runner;
 
 int move_tcp_fastpath_init(struct netd *n);
 /*
- * A step's request, as in steps.h. `checked` is the supervisor's reply to `check`, whose field "fastpath" is
- * true if the application has enough connections. The field is set to false unless all nodes agree, and the
- * step never fails.
+ * A step's request, as in steps.h. *allowed is true if the application has enough connections. It is cleared
+ * unless all nodes agree, and the step never fails.
  */
-bool move_tcp_fastpath_negotiate(struct step_runner *s, json_t *checked, uint32_t target);
-
-/* Returns how many sockets the target should create before the freeze, as a borrowed value, or NULL. */
-static inline json_t *move_tcp_fastpath_sockets_to_precreate(json_t *checked)
-{
-	return field_true(checked, "fastpath") ? json_object_get(checked, "fast_sockets") : NULL;
-}
+bool move_tcp_fastpath_negotiate(struct step_runner *s, bool *allowed, uint32_t target);
 
 #endif

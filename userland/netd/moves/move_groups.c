@@ -9,14 +9,6 @@
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/netd.h"
 
-bool move_multicast_supervisor_can_rejoin(struct netd *n, const char *app)
-{
-	struct supervisor *k =
-		app ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app) : NULL;
-
-	return !k || supervisor_get_status(k)->groups;
-}
-
 const char *move_multicast_iface_refusal_reason(json_t *on)
 {
 	return interface_find(on)
@@ -25,14 +17,14 @@ const char *move_multicast_iface_refusal_reason(json_t *on)
 			 "node does not have";
 }
 
-json_t *move_multicast_refuse_unless_target_rejoins(json_t *files, json_t *answer)
+json_t *move_multicast_refuse_unless_target_rejoins(json_t *files, bool rejoins)
 {
 	const char *name;
 	json_t *on;
 
 	json_object_foreach(files, name, on)
 	{
-		if (*name == '%' && !field_true(answer, "groups"))
+		if (*name == '%' && !rejoins)
 			return blocker_new(
 				KIND_TARGET_RELEASE, 0, -1, name + 1,
 				"the application has joined a multicast group, which the target node cannot "

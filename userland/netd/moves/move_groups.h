@@ -9,13 +9,6 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-struct netd;
-
-/*
- * On the target: true if the supervisor will rejoin the groups. An existing supervisor may predate an
- * upgrade.
- */
-bool move_multicast_supervisor_can_rejoin(struct netd *n, const char *app);
 /*
  * On the target: returns why groups cannot be joined on the interface `on` (an entry of ckpt_list_target_requirements()), or
  * NULL if they can.
@@ -25,6 +18,6 @@ const char *move_multicast_iface_refusal_reason(json_t *on);
  * On the source: returns a new refusal if the application has multicast memberships and the target did not
  * confirm that it rejoins them, otherwise NULL.
  */
-json_t *move_multicast_refuse_unless_target_rejoins(json_t *files, json_t *answer);
+json_t *move_multicast_refuse_unless_target_rejoins(json_t *files, bool rejoins);
 
 #endif

@@ -118,7 +118,7 @@ static bool ask_open(void *arg)
 	struct move_source *s = arg;
 	struct app_record v;
 
-	return s->localhost.source && json_array_size(json_object_get(s->checked, "parted")) &&
+	return s->localhost.source && json_array_size(s->checked.parted) &&
 	       tables_read_app_record(&s->netd->sets, s->app, &v, NULL) && v.moved_ms &&
 	       step_runner_call_peer(&s->steps, member_own_node_number(s->netd->member), HELD_OPEN_REQUEST,
 				     json_pack("{ss}", "app", s->app), OPEN_MS);
@@ -139,7 +139,7 @@ bool move_localhost_can_relay_conns(const struct move_source *s)
 	       localhost_reply_has_relay_enabled(s->localhost.target);
 }
 
-json_t *move_localhost_get_target_dgram_sockets(const struct move_source *s)
+char *move_localhost_target_sockets(const struct move_source *s)
 {
 	_free_ char *list = NULL;
 	size_t len;
@@ -154,7 +154,7 @@ json_t *move_localhost_get_target_dgram_sockets(const struct move_source *s)
 		if (ftell(f) < DATAGRAMS_TEXT_MAX)
 			fprintf(f, "\n%s\n", name);
 	}
-	return fclose(f) == 0 && len ? json_string(list) : NULL;
+	return fclose(f) == 0 && len ? take_ptr(list) : NULL;
 }
 
 void move_localhost_server_replies_free(struct move_localhost_server_replies *l)
@@ -171,7 +171,8 @@ void move_localhost_server_replies_free(struct move_localhost_server_replies *l)
 
 static bool await_streams(struct move_source *s, uint32_t node)
 {
-	return s->streams && step_runner_call_peer(&s->steps, node, READY_REQUEST, json_object(), READY_MS);
+	return s->plan.streams &&
+	       step_runner_call_peer(&s->steps, node, READY_REQUEST, json_object(), READY_MS);
 }
 
 /* The target goes first, so that both nodes start ssi-streams at the same time. */
@@ -179,7 +180,7 @@ static bool await_there(void *arg)
 {
 	struct move_source *s = arg;
 
-	if (s->streams)
+	if (s->plan.streams)
 		streams_wake(s->netd);
 	return await_streams(s, s->dst);
 }
@@ -203,24 +204,24 @@ static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 		return STEP_FAILS;
 	if (node_localhost_mode(s->netd) != STREAMS_AUTO)
 		return STEP_CONTINUES;
-	if (json_array_size(json_object_get(s->checked, "parted")))
+	if (json_array_size(s->checked.parted))
 		return s->steps.tries < READY_TRIES ? STEP_AGAIN : STEP_FAILS;
 	loss_report(s->app, "see `netctl check`", "cannot relay the application's local connections: %s",
 		    rpc_reply_describe_failure(status, error));
-	s->streams = false;
+	s->plan.streams = false;
 	return STEP_CONTINUES;
 }
 
 static bool on_ready_there(void *arg, json_t *answer)
 {
-	((struct move_source *)arg)->localhost.pending = field_true(answer, "pending");
+	((struct move_source *)arg)->plan.pending = field_true(answer, "pending");
 	return true;
 }
 
 /* The source recreates the connections after a rollback. */
 static bool on_ready_here(void *arg, json_t *answer)
 {
-	((struct move_source *)arg)->localhost.pending &= field_true(answer, "pending");
+	((struct move_source *)arg)->plan.pending &= field_true(answer, "pending");
 	return true;
 }
 

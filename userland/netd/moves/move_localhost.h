@@ -14,7 +14,6 @@ struct move_source;
 struct move_localhost_server_replies {
 	json_t *target, *source, *home;
 	json_t *open; /* see HELD_OPEN_REQUEST */
-	bool pending; /* both nodes can recreate unaccepted loopback TCP connections */
 };
 
 /* Before the checks: query the three nodes. */
@@ -26,8 +25,8 @@ extern const struct operation_step source_streams_here, source_streams_there;
 
 /* Can the application's connections to local programs be relayed from the target? */
 bool move_localhost_can_relay_conns(const struct move_source *s);
-/* Returns the target's datagram sockets in the format of node_names_set(), or NULL. */
-json_t *move_localhost_get_target_dgram_sockets(const struct move_source *s);
+/* Returns the target's datagram sockets in the format of node_names_set(), or NULL. The caller frees them. */
+char *move_localhost_target_sockets(const struct move_source *s);
 /* Add a note for the names that lead to another server after the migration. `notes` may be NULL. */
 void move_localhost_note_names_changing_server(const struct move_source *s, json_t *notes);
 void move_localhost_server_replies_free(struct move_localhost_server_replies *l);

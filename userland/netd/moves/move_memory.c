@@ -12,15 +12,10 @@
 
 enum { MEMORY_AUTO, MEMORY_CRIU }; /* the values of the setting `memory` */
 
-static json_t *offer_of(const struct move_source *s)
+void move_memory_stream_decide_use(struct move_source *s, const struct prepare_reply *target)
 {
-	return json_object_get(s->checked, "memory_stream");
-}
-
-void move_memory_stream_decide_use(struct move_source *s, json_t *answer)
-{
-	s->memory_stream = offer_of(s) && field_true(answer, "memory_stream") && !s->avoids_library &&
-			   member_get_setting_uint(s->netd->member, "memory") == MEMORY_AUTO;
+	s->plan.memory_stream = s->checked.memory_stream && target->memory_stream && !s->avoids_library &&
+				member_get_setting_uint(s->netd->member, "memory") == MEMORY_AUTO;
 }
 
 bool move_memory_should_retry_without_stream(struct move_source *s)
@@ -35,15 +30,13 @@ bool move_memory_should_retry_without_stream(struct move_source *s)
 static bool open_stream(void *arg)
 {
 	struct move_source *s = arg;
-	json_t *hello;
+	const struct ready_reply offer = DECODE(memory_offer, s->checked.memory_stream).ready;
 
-	if (!s->memory_stream)
+	if (!s->plan.memory_stream)
 		return false;
-	s->alone = s->alone && field_true(offer_of(s), "alone");
-	hello = move_source_build_restore_hello(s, json_object_get(offer_of(s), "pipes"), false);
-	json_object_set_new(hello, "forks_workers", json_boolean(s->workers.used));
-	json_object_set_new(hello, "patient", json_true()); /* the target may have to reclaim memory */
-	return move_steps_open_stream_to_target(s, "move-memory", hello);
+	s->plan.without_init &= offer.without_init;
+	return move_steps_open_stream_to_target(s, "move-memory",
+						move_source_build_restore_hello(s, offer.pipes, true));
 }
 
 const struct operation_step source_memory_stream = {.begin = open_stream,
@@ -53,17 +46,12 @@ static bool track(void *arg)
 {
 	struct move_source *s = arg;
 	_close_ int stream = take_fd(s->stream);
-	json_t *request;
 
-	if (!s->memory_stream)
+	if (!s->plan.memory_stream)
 		return false;
 	s->to_undo = true;
-	request = move_build_request_with_image_dir("memory-track", s->app);
-	json_object_set_new(request, "verify", json_boolean(s->verifies));
-	json_object_set_new(request, "workers", json_boolean(s->workers.used));
-	json_object_set_new(request, "same_kernel", json_boolean(s->workers.same_kernel));
-	json_object_set(request, "fastpath", json_object_get(s->checked, "fastpath"));
-	return step_runner_call_supervisor_with_fd(&s->steps, request, stream, MOVE_PEER_MS);
+	return step_runner_call_supervisor_with_fd(&s->steps, REQUEST(memory_track, .plan = s->plan), stream,
+						   MOVE_PEER_MS);
 }
 
 const struct operation_step source_memory_track = {.begin = track,

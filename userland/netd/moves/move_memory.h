@@ -10,12 +10,14 @@
 #include "userland/netd/apps/steps.h"
 
 struct move_source;
+struct prepare_reply;
 
-/* Sets s->memory_stream from the target's answer to the dry run of "move-prepare". */
-void move_memory_stream_decide_use(struct move_source *s, json_t *answer);
-/* Open the stream, and hand it to the source's supervisor. */ /* Returns true if the failure in s->why calls for another attempt without the stream and the fast path. */
+/* Sets s->plan.memory_stream from the target's answer to the dry run of "move-prepare". */
+void move_memory_stream_decide_use(struct move_source *s, const struct prepare_reply *target);
+/* Returns true if the failure in s->why calls for another attempt without the stream and the fast path. */
 bool move_memory_should_retry_without_stream(struct move_source *s);
 
+/* Open the stream, and hand it to the source's supervisor. */
 extern const struct operation_step source_memory_stream, source_memory_track;
 
 #endif

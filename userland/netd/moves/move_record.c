@@ -20,16 +20,15 @@ json_t *move_build_app_advance_notice_request(struct netd *n, const char *what, 
 	unsigned int limit = member_get_setting_uint_or_default(n->member, "notice_ms", NOTICE_LIMIT_MS);
 
 	*timeout_ms = limit + SUPERVISOR_MS;
-	return json_pack("{ss ss ss si}", "op", "notice", "what", what, "node",
-			 member_node_name(n->member, node), "limit_ms", (int)limit);
+	return REQUEST(notice, .what = what, .node = member_node_name(n->member, node), .limit_ms = limit);
 }
 
-json_t *move_build_request_with_image_dir(const char *op, const char *app)
+struct migration_plan move_plan_new(struct netd *n, const char *app, char dir[MOVE_DIR_MAX])
 {
-	char dir[sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX + 1];
+	_Static_assert(MESSAGE_NAME_MAX == APP_NAME_MAX, "the handlers rely on the length of a name");
 
-	snprintf(dir, sizeof(dir), MOVE_IMAGE_DIR "/%s", app);
-	return json_pack("{ss ss}", "op", op, "dir", dir);
+	snprintf(dir, MOVE_DIR_MAX, MOVE_IMAGE_DIR "/%s", app);
+	return (struct migration_plan){.dir = dir, .criu = n->conf.criu};
 }
 
 int move_batch_set_record_step(struct kddm_batch *b, struct netd *n, const char *app, enum move_step step,

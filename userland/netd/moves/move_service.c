@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "userland/lib/proto/message.h"
 #include "bpf/loopback/loopback_call.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
@@ -53,20 +54,19 @@ static bool has_server_with_same_home(struct netd *n, const char *client, uint16
 	       *homes_route(n, app_home_node(n, &app), IPPROTO_UDP, port).app;
 }
 
-static bool is_relayed(struct netd *n, json_t *request, enum streams_mode mode, uint16_t port)
+static bool is_relayed(struct netd *n, const struct prepare_request *request, enum streams_mode mode,
+		       uint16_t port)
 {
 	if (mode != STREAMS_AUTO)
 		return mode == STREAMS_FOLLOW && !loopback_is_node_service(port, true);
-	return field_true(request, "from_home") ||
-	       has_server_with_same_home(n, field_text(request, "app"), port);
+	return request->from_home || has_server_with_same_home(n, request->move.app, port);
 }
 
-void loopback_omit_relayed_from_requirements(struct netd *n, json_t *request)
+void loopback_omit_relayed_from_requirements(struct netd *n, const struct prepare_request *request)
 {
-	const struct app_record app = {
-		.modes = app_localhost_modes_from_supervisor_hello(json_object_get(request, "desc"))};
+	const struct app_record app = {.modes = app_localhost_modes_from_supervisor_hello(request->desc)};
 	enum streams_mode mode = app_localhost_mode(n, &app);
-	json_t *files = json_object_get(request, "files");
+	json_t *files = request->files;
 	const char *where;
 	json_t *service;
 	void *next;

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 
 struct netd;
+struct prepare_request;
 
 /*
  * True if a local socket receives datagrams sent to "ADDRESS:PORT" or "[ADDRESS]:PORT". Also true if
@@ -19,6 +20,6 @@ bool loopback_udp_port_is_taken(const char *where);
  * mode auto, a service is known to be the home node's only if that node is the source, or if the service is an
  * application with the same home.
  */
-void loopback_omit_relayed_from_requirements(struct netd *n, json_t *request);
+void loopback_omit_relayed_from_requirements(struct netd *n, const struct prepare_request *request);
 
 #endif

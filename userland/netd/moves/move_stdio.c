@@ -92,10 +92,9 @@ static void stdio_stream(void *arg, int status, int fd)
 		introduction_end(i);
 		return;
 	}
-	supervisor_send_request(k,
-				json_pack("{ss ss*}", "op", "moved", "node",
-					  lives ? member_node_name(i->netd->member, i->node) : NULL),
-				stream, SUPERVISOR_MS, on_stream_passed, i);
+	supervisor_send_request(
+		k, REQUEST(moved, .node = lives ? member_node_name(i->netd->member, i->node) : NULL), stream,
+		SUPERVISOR_MS, on_stream_passed, i);
 }
 
 /* Open the stream to the application's current node, or to its last node if it has exited. */
@@ -187,8 +186,7 @@ static void redirect_to_log(struct netd *n, const char *app)
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
 	if (k)
-		supervisor_send_request(k, json_pack("{ss}", "op", "stdio"), -1, SUPERVISOR_MS, on_redirected,
-					strdup(app));
+		supervisor_send_request(k, REQUEST(stdio), -1, SUPERVISOR_MS, on_redirected, strdup(app));
 }
 
 /*
@@ -289,7 +287,7 @@ static bool supervisor_may_exist(struct netd *n, const char *app)
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_STARTING)
-		return field_int(supervisor_get_status_json(k), "submission");
+		return DECODE(supervisor_hello, supervisor_get_status_json(k)).submission;
 	return k ? supervisor_get_lifecycle_state(k) != SUPERVISOR_EXITED
 		 : supervisors_connect_by_app_name(apps_get_supervisor_connections(n->apps), app) == 0;
 }
@@ -349,8 +347,8 @@ static void peer_stdio(void *arg, uint32_t from, json_t *hello, int fd)
 		app ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app) : NULL;
 
 	if (k)
-		supervisor_send_request(k, json_pack("{ss}", "op", "stdio"), stream, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, REQUEST(stdio), stream, SUPERVISOR_MS, supervisor_ignore_reply,
+					NULL);
 }
 
 static void signal_sent(void *arg, int status, json_t *answer)

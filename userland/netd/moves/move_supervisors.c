@@ -46,7 +46,7 @@ static void settle_ours(struct netd *n, struct supervisor *k)
 		apps_release_name_claim_after_exit(n, app);
 }
 
-static void settle_ask(struct netd *n, struct supervisor *k, const char *op, bool ours, uint32_t node)
+static void settle_ask(struct supervisor *k, json_t *request, bool ours)
 {
 	const char *app = supervisor_get_app_name(k);
 
@@ -54,10 +54,8 @@ static void settle_ask(struct netd *n, struct supervisor *k, const char *op, boo
 		log_notice("application %s is %s on this node and is assigned %s; sending '%s' to its "
 			   "supervisor",
 			   app, supervisor_state_name(supervisor_get_lifecycle_state(k)),
-			   ours ? "here" : "elsewhere or nowhere", op);
-	supervisor_send_request(
-		k, json_pack("{ss ss*}", "op", op, "node", node ? member_node_name(n->member, node) : NULL),
-		-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+			   ours ? "here" : "elsewhere or nowhere", field_text(request, "op"));
+	supervisor_send_request(k, request, -1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 static void settle(struct netd *n, struct supervisor *k)
@@ -92,11 +90,13 @@ static void settle(struct netd *n, struct supervisor *k)
 		move_target_reconcile_with_record(n, app, &(struct migration_record){.step = MOVE_FLIPPED});
 		break;
 	case SUPERVISOR_THAWS:
-		settle_ask(n, k, "thaw", ours, v.node);
+		settle_ask(k, REQUEST(thaw), ours);
 		break;
 	case SUPERVISOR_DISCARDS:
-		settle_ask(n, k, "discard", ours,
-			   data_dirs_are_local(n, app, supervisor_get_status_json(k)) ? 0 : v.node);
+		if (data_dirs_are_local(n, app, supervisor_get_status_json(k)))
+			v.node = 0;
+		settle_ask(k, REQUEST(discard, .node = v.node ? member_node_name(n->member, v.node) : NULL),
+			   ours);
 		break;
 	}
 }
@@ -148,15 +148,15 @@ void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum superv
 		move_stdio_on_stream_lost(n, app, field_string(event, "node"));
 		break;
 	case SUPERVISOR_EVENT_PROGRESS:
-		if (!field_true(event, "stalled"))
+		if (!DECODE(transfer_progress, event).stalled)
 			pause_watchdog_note_progress(app);
-		move_progress_update_from_supervisor_event(n, app, event);
+		move_progress_update_from_supervisor_event(n, app, &DECODE(transfer_progress, event));
 		break;
 	case SUPERVISOR_EVENT_RESTORER:
 		move_target_on_criu_awaiting_images(n, app);
 		break;
 	case SUPERVISOR_EVENT_UNRESTORED:
-		move_target_on_app_died_before_resume(n, app, field_string(event, "error") ?: "?");
+		move_target_on_app_died_before_resume(n, app, DECODE(restore_failure, event).error ?: "?");
 		break;
 	case SUPERVISOR_EVENT_LOSS:
 		app_state_losses_add_from_message(app, event);

@@ -11,12 +11,9 @@
 
 #define ATTEMPTS_WITH_WORKERS 2 /* an obstacle that only the freeze finds must not prevent the migration */
 
-json_t *move_worker_procs_target_support_json(struct supervisor *home)
+json_t *move_worker_procs_target_support_json(int format)
 {
-	const bool is_current = !home ||
-				field_int(supervisor_get_status_json(home), "workers") == WORKERS_FORMAT;
-
-	return json_pack("{si ss}", "format", is_current ? workers_format() : 0, "kernel",
+	return json_pack("{si ss}", "format", format == WORKERS_FORMAT ? workers_format() : 0, "kernel",
 			 workers_kernel_build().text);
 }
 
@@ -32,28 +29,28 @@ bool move_worker_procs_detection_is_needed(struct move_source *s)
 	return !s->workers.why;
 }
 
-void move_worker_procs_decide_criu_bypass(struct move_source *s, json_t *answer)
+void move_worker_procs_decide_criu_bypass(struct move_source *s, const struct prepare_reply *target)
 {
-	json_t *here = json_object_get(s->checked, "workers"), *there = json_object_get(answer, "workers");
+	json_t *here = s->checked.workers, *there = target->workers;
 
 	if (s->workers.why || !field_int(here, "forked"))
 		return;
-	if (!answer)
+	if (!target->json)
 		s->workers.why = "the target node has refused the migration";
 	else if (field_int(here, "format") != field_int(there, "format"))
 		s->workers.why =
 			"the target node has another release, or is not amd64 with Linux 6.12 or later";
 	else if (field_int(here, "forked") < WORKERS_FAMILY_MIN)
 		s->workers.why = "fewer than four children of one parent qualify";
-	else if (!s->memory_stream || !field_true(s->checked, "workers_pay"))
+	else if (!s->plan.memory_stream || !s->checked.workers_pay)
 		s->workers.why = "netssi cannot pre-copy the memory of this application";
-	s->workers.used = !s->workers.why;
-	s->workers.same_kernel = field_equals(there, "kernel", workers_kernel_build().text);
+	s->plan.workers = !s->workers.why;
+	s->plan.same_kernel = field_equals(there, "kernel", workers_kernel_build().text);
 }
 
 bool move_worker_procs_disable_for_retry(struct move_source *s)
 {
-	if (!s->workers.used || !strstr(s->why, WORKERS_FAILURE))
+	if (!s->plan.workers || !strstr(s->why, WORKERS_FAILURE))
 		return false;
 	s->retries = ATTEMPTS_WITH_WORKERS - 1;
 	return true;
@@ -61,16 +58,15 @@ bool move_worker_procs_disable_for_retry(struct move_source *s)
 
 double move_worker_procs_expected_fraction(const struct move_source *s)
 {
-	json_t *expected = json_object_get(s->checked, "workers");
+	json_t *expected = s->checked.workers;
 	const double forked = field_number(expected, "forked");
 
-	return s->workers.used ? forked / (forked + field_number(expected, "criu")) : 0;
+	return s->plan.workers ? forked / (forked + field_number(expected, "criu")) : 0;
 }
 
 void move_worker_procs_add_to_result(const struct move_source *s, json_t *result)
 {
-	json_t *workers = json_deep_copy(json_object_get(s->dumped, "workers")
-						 ?: json_object_get(s->checked, "workers"));
+	json_t *workers = json_deep_copy(DECODE(dump_reply, s->dumped).workers ?: s->checked.workers);
 
 	if (!workers) /* the supervisor is from an older release, or netd was restarted */
 		return;

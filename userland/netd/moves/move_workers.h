@@ -7,21 +7,20 @@
 #include <stdbool.h>
 
 struct move_source;
-struct supervisor;
+struct prepare_reply;
 
 struct move_worker_procs_bypass_decision {
-	bool used, same_kernel;
 	const char *
 		why; /* if they are not used: a static text, or NULL if the supervisor's check has the reason */
 };
 
-/* Returns the target's part of the agreement. `home` is its existing supervisor for the application, or NULL. */
-json_t *move_worker_procs_target_support_json(struct supervisor *home);
+/* Returns the target's part of the agreement. `format` is that of its supervisor. */
+json_t *move_worker_procs_target_support_json(int format);
 
 /* Returns true if the supervisor's check must look for workers. */
 bool move_worker_procs_detection_is_needed(struct move_source *s);
-/* Call after move_memory_stream_decide_use(). `answer` is the target's. */
-void move_worker_procs_decide_criu_bypass(struct move_source *s, json_t *answer);
+/* Call after move_memory_stream_decide_use(). */
+void move_worker_procs_decide_criu_bypass(struct move_source *s, const struct prepare_reply *target);
 /* Call for a rollback. Returns true if the next attempt, which then has no workers, may succeed. */
 bool move_worker_procs_disable_for_retry(struct move_source *s);
 /* Returns the share of the processes that the check expects to be workers. */

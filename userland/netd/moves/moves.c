@@ -365,9 +365,9 @@ void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
 	snprintf(w->app, sizeof(w->app), "%s", app);
 	w->next = n->moves->watches;
 	n->moves->watches = w;
-	request = json_pack("{ss si sb si sI}", "app", app, "node",
-			    (int)member_find_node_by_name(n->member, node), "dry_run", dry_run,
-			    "max_pause_ms", (int)max_pause_ms, "bandwidth", (json_int_t)bandwidth);
+	request = ENCODE(move_run_request, .app = app, .node = member_find_node_by_name(n->member, node),
+			 .dry_run = dry_run, .max_pause_ms = (uint32_t)max_pause_ms,
+			 .bandwidth = (uint64_t)bandwidth);
 	deferred_call_schedule(n->loop, PROGRESS_MS, ask_progress, w);
 	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, migrate_done, w);
 	json_decref(request);
@@ -375,7 +375,7 @@ void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
 
 struct move_run {
 	struct netd *netd;
-	json_t *request;
+	struct move_run_request request;
 	struct peer_call *call;
 	unsigned int waited_ms;
 };
@@ -396,11 +396,10 @@ static void move_run_later(void *arg)
  */
 static bool await_previous_removal(struct move_run *r)
 {
-	const char *app = field_string(r->request, "app");
 	struct migration_record m;
 
-	if (!app || r->waited_ms >= REMOVAL_MS ||
-	    !tables_read_migration_record(&r->netd->sets, app, &m, NULL) ||
+	if (r->waited_ms >= REMOVAL_MS ||
+	    !tables_read_migration_record(&r->netd->sets, r->request.app, &m, NULL) ||
 	    (m.step != MOVE_FLIPPED && m.step != MOVE_ABORTED))
 		return false;
 	r->waited_ms += REMOVAL_STEP_MS;
@@ -410,25 +409,16 @@ static bool await_previous_removal(struct move_run *r)
 
 static void move_run(void *arg)
 {
-	int node = 0, dry_run = 0, max_pause_ms = 0;
 	struct move_run *r = arg;
-	const char *app = NULL;
+	const struct move_attempt_params order = {.dst = r->request.node,
+						  .how = r->request.dry_run ? MOVE_DRY_RUN : MOVE_RUNNING,
+						  .max_pause_ms = r->request.max_pause_ms,
+						  .bandwidth = r->request.bandwidth};
 
 	if (await_previous_removal(r))
 		return;
-	if (json_unpack(r->request, "{ss si s?b s?i}", "app", &app, "node", &node, "dry_run", &dry_run,
-			"max_pause_ms", &max_pause_ms) < 0)
-		peer_call_send_reply(r->call, answer_error(NULL, "malformed request"));
-	else
-		move_source_begin_migration(
-			r->netd, app,
-			&(struct move_attempt_params){.dst = (uint32_t)node,
-						      .how = dry_run ? MOVE_DRY_RUN : MOVE_RUNNING,
-						      .max_pause_ms = (uint32_t)max_pause_ms,
-						      .bandwidth =
-							      (uint64_t)field_int(r->request, "bandwidth")},
-			r->call);
-	json_decref(r->request);
+	move_source_begin_migration(r->netd, r->request.app, &order, r->call);
+	json_decref(r->request.json);
 	free(r);
 }
 
@@ -445,7 +435,7 @@ static void move_run_after_datapath(void *arg, uint32_t from, json_t *request, s
 		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
 		return;
 	}
-	*r = (struct move_run){n, json_incref(request), call};
+	*r = (struct move_run){n, DECODE(move_run_request, json_incref(request)), call};
 	if (!datapath_defer_call_if_loading(n->datapath, move_run, r))
 		move_run(r);
 }

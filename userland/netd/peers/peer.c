@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/message.h"
 #include "peer_int.h"
 #include "secure_log.h"
 #include "userland/lib/util/cleanup.h"
@@ -64,6 +65,7 @@ struct call { /* outgoing call awaiting a reply */
 	struct call *next;
 	uint64_t id, deadline_ms;
 	uint32_t node;
+	message_fields_fn *reply;
 	peer_answer_fn *done;
 	void *arg;
 };
@@ -139,10 +141,11 @@ void peers_set_own_node_number(struct peers *p, uint32_t self)
 static void call_end(struct peers *p, struct call **at, int status, json_t *answer)
 {
 	struct call *c = *at;
+	json_auto_t *malformed = message_error(c->reply, answer);
 
 	*at = c->next;
 	if (c->done)
-		c->done(c->arg, status, answer);
+		c->done(c->arg, status, malformed ?: answer);
 	free(c);
 }
 
@@ -481,11 +484,14 @@ static void run_call(struct peers *p, uint32_t from, uint64_t id, const char *na
 {
 	struct peer_call *call = must(calloc(1, sizeof(*call)));
 	struct handler *h = name ? handler_find(p, name) : NULL;
+	json_t *malformed = message_error(message_find_call(MESSAGE_TO_PEER, name)->request, request);
 
 	call->peers = p;
 	call->id = id;
 	call->from = from;
-	if (h && h->call && request)
+	if (malformed)
+		peer_call_send_reply(call, malformed);
+	else if (h && h->call && request)
 		h->call(h->arg, from, request, call);
 	else
 		peer_call_send_reply(call, error_answer("the contacted node does not support this request",
@@ -542,6 +548,7 @@ void peer_call(struct peers *p, uint32_t node, const char *name, json_t *request
 	c->id = p->next_id++;
 	c->node = node;
 	c->deadline_ms = now_ms() + timeout_ms;
+	c->reply = message_find_call(MESSAGE_TO_PEER, name)->reply;
 	c->done = done;
 	c->arg = arg;
 	c->next = p->calls;
@@ -691,6 +698,8 @@ void peers_accept_stream_hello(struct peers *p, struct secure_conn *c, uint32_t 
 	const char *name = field_string(hello, "name");
 	struct handler *h = name ? handler_find(p, name) : NULL;
 	json_t *inner, *to = json_object_get(hello, "to");
+	json_auto_t *malformed = message_error(message_find_call(MESSAGE_TO_PEER, name)->request,
+					       json_object_get(hello, "hello"));
 	int fd;
 
 	if (to && json_integer_value(to) != p->self) {
@@ -701,6 +710,11 @@ void peers_accept_stream_hello(struct peers *p, struct secure_conn *c, uint32_t 
 	if (!h || !h->accept) {
 		secure_conn_refuse_hello(c, 1, "run the same version on all nodes",
 					 "the contacted node does not support this stream type");
+		return;
+	}
+	if (malformed) {
+		secure_conn_refuse_hello(c, 1, field_text(malformed, "remedy"), "%s",
+					 field_text(malformed, "error"));
 		return;
 	}
 	inner = json_incref(json_object_get(hello, "hello"));

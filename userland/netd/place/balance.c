@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/message.h"
 #include "policy.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
@@ -210,8 +211,8 @@ static void on_migrated(void *arg, int status, json_t *answer)
 
 static void ask_source(struct round *r, bool dry_run, peer_answer_fn *done)
 {
-	json_t *request = json_pack("{ss si sb}", "app", r->move.app->name, "node", (int)r->move.to->number,
-				    "dry_run", dry_run);
+	json_t *request = ENCODE(move_run_request, .app = r->move.app->name, .node = r->move.to->number,
+				 .dry_run = dry_run);
 
 	peer_call(r->netd->peers, r->move.app->node->number, "move-run", request, MOVE_ROUND_MS, done, r);
 	json_decref(request);

@@ -243,8 +243,8 @@ static void drain_moved(void *arg, int status, json_t *answer)
 
 static void drain_move(struct drain *d)
 {
-	json_t *request = json_pack("{ss si si}", "app", d->app, "node", (int)d->target, "max_pause_ms",
-				    d->max_pause_ms);
+	json_t *request = ENCODE(move_run_request, .app = d->app, .node = d->target,
+				 .max_pause_ms = (uint32_t)d->max_pause_ms);
 	json_t *node = json_string(member_node_name(d->netd->member, d->target));
 
 	if (!json_equal(json_object_get(d->told, d->app), node))

@@ -179,7 +179,7 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 	log_notice("migrating application %s to %s, which has a link", evacuation.app,
 		   member_node_name(n->member, node));
 	evacuation.tried[evacuation.n_tried++] = node;
-	request = json_pack("{ss si}", "app", evacuation.app, "node", (int)node);
+	request = ENCODE(move_run_request, .app = evacuation.app, .node = node);
 	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, on_migrated, n);
 	json_decref(request);
 }

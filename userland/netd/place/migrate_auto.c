@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/message.h"
 #include "place.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
@@ -66,7 +67,7 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 		return;
 	}
 	s->tried[s->n_tried++] = node;
-	request = json_pack("{ss si sb}", "app", s->app, "node", (int)node, "dry_run", 1);
+	request = ENCODE(move_run_request, .app = s->app, .node = node, .dry_run = true);
 	peer_call(s->netd->peers, v.node, "move-run", request, MOVE_ROUND_MS, on_dry_run, s);
 	json_decref(request);
 }

@@ -154,8 +154,8 @@ static void reply_if_all_ready(void)
 	loop_timer(&late, -1);
 	asked = (struct supervisor_request){0};
 	if (rq.conn)
-		supervisor_ok(rq, json_pack("{si si sI}", "told", (int)n_told, "ready", (int)n_ready, "ms",
-					    (json_int_t)(loop_now_ms() - told_at_ms)));
+		supervisor_ok(rq, ENCODE(notice_reply, .told = n_told, .ready = n_ready,
+					 .ms = (uint64_t)(loop_now_ms() - told_at_ms)));
 }
 
 /* Frees the slots of processes that exited without unsubscribing. This is done only when a slot is needed. */
@@ -286,14 +286,13 @@ static void on_announcement_timeout(struct timer *t)
 		notice_stayed();
 }
 
-void notice_tell(struct supervisor_request rq, json_t *args, int fd)
+void notice_tell(struct supervisor_request rq, const struct notice_request *args)
 {
-	const char *what = field_text(args, "what");
-	const char *node = field_text(args, "node");
-	json_int_t max = field_int(args, "limit_ms");
+	const char *what = args->what ?: "", *node = args->node ?: "";
+	const unsigned int max = args->limit_ms;
 	enum notice_what notice = strcmp(what, "saving") ? NOTICE_MOVING : NOTICE_SAVING;
 
-	if (run.state != RUN_RUNNING || asked.conn || max < 0 || max > INT32_MAX ||
+	if (run.state != RUN_RUNNING || asked.conn || max > INT32_MAX ||
 	    (notice == NOTICE_MOVING && strcmp(what, "moving"))) {
 		supervisor_error(rq, NULL, "cannot send this notice now; the application's state is %s",
 				 run_state_name(run.state));
@@ -305,7 +304,7 @@ void notice_tell(struct supervisor_request rq, json_t *args, int fd)
 	n_told = n_ready = 0;
 	told_at_ms = loop_now_ms();
 	for (struct listener *l = list; l < list + LISTENERS_MAX; l++) {
-		unsigned int limit = l->limit_ms < max ? l->limit_ms : (unsigned int)max;
+		unsigned int limit = l->limit_ms < max ? l->limit_ms : max;
 
 		n_told += l->pid != 0;
 		l->until_ms = l->pid && limit ? told_at_ms + limit : 0;

@@ -8,6 +8,7 @@
 
 #include <stdbool.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/run/app/control.h"
 
 /* Creates the socket and exports its path in the environment for the application. Returns 0 or -errno. */
@@ -20,7 +21,7 @@ unsigned int notice_count(void);
  * Handler of the `notice` request. Notifies all subscribers and replies when each is ready or has timed
  * out.
  */
-supervisor_op_fn notice_tell;
+void notice_tell(struct supervisor_request rq, const struct notice_request *args);
 /*
  * Tells the subscribers that the announced operation was aborted or has finished, and that they remain on
  * this node.

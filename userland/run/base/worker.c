@@ -128,9 +128,16 @@ int worker_inside(struct worker *w, struct app_namespaces *s, app_ns_fn *above, 
 	return 0;
 }
 
+static struct jsonline supervisor; /* in a child */
+
+void worker_report(json_t *line)
+{
+	jsonline_send(&supervisor, line, NULL, 0);
+	json_decref(line);
+}
+
 static void child(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order, int sock, int fd)
 {
-	struct jsonline to;
 	sigset_t none;
 
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -142,8 +149,8 @@ static void child(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t 
 	dup2(fd, 4);
 	close_range(5, ~0U, 0);
 	open_sockets_forget();
-	jsonline_init(&to, 3);
-	_exit(fn(&to, order, 4) ? 1 : 0);
+	jsonline_init(&supervisor, 3);
+	_exit(fn(&supervisor, order, 4) ? 1 : 0);
 }
 
 int worker_fork(struct worker *w, int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order,

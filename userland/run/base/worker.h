@@ -33,6 +33,8 @@ int worker_fork(struct worker *w, int (*fn)(struct jsonline *to, json_t *order, 
 		int fd);
 int worker_send(struct worker *w, json_t *line); /* steals `line` */
 int worker_tell(struct worker *w, const char *what);
+/* Call in a worker of worker_fork(). Sends `line` to the supervisor, and steals it. */
+void worker_report(json_t *line);
 void worker_stop(struct worker *w);
 /* Stops a worker that has finished its job. Its exit takes milliseconds, for which nothing has to wait. */
 void worker_dismiss(struct worker *w);

@@ -191,7 +191,7 @@ void freeze_thaw(struct supervisor_request rq, json_t *args, int fd)
 
 static bool still;
 
-void freeze_still(struct supervisor_request rq, json_t *args, int fd)
+void migrate_still(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	int err;
 

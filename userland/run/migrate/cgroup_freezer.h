@@ -11,11 +11,10 @@ supervisor_op_fn freeze_app, freeze_thaw;
 void freeze_over(void);
 
 /*
- * Brief freeze before a dump, during which the state remains "running". freeze_seized() is called after
- * CRIU was told to begin, and thaws the cgroup once CRIU has seized all processes. freeze_still_end() thaws
- * it unconditionally.
+ * The request `still` is a brief freeze before a dump, during which the state remains "running".
+ * freeze_seized() is called after CRIU was told to begin, and thaws the cgroup once CRIU has seized all
+ * processes. freeze_still_end() thaws it unconditionally.
  */
-supervisor_op_fn freeze_still;
 void freeze_seized(void);
 void freeze_still_end(void);
 

@@ -132,22 +132,19 @@ static void omit_proxied(json_t *files, json_t *split_conns)
 	}
 }
 
-/* Returns the fields of the reply that come from the open files, which are read only once for all of them. */
-static json_t *inspect_files(const pid_t *pids, json_t *split_conns, json_t *args, bool checkpoint)
+/* Sets the fields that come from the open files, which are read only once for all of them. */
+static void inspect_files(const pid_t *pids, const struct check_request *args, struct check_reply *reply)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
-	json_t *notes = field_true(args, "notes") ? json_array() : NULL;
-	json_t *refusals = scan_blockers(pids, true, split_conns, notes, checkpoint);
-	json_t *reply =
-		json_pack("{so so so* sI}", "refusals", refusals, "files",
-			  ckpt_list_target_requirements(pids, data_dirs_resolve_symlinks(run.opts.data)),
-			  "notes", notes, "memory", (json_int_t)ckpt_memory(pids));
+	const bool checkpoint = args->streams == MAYBE_ABSENT;
 
+	reply->refusals = scan_blockers(pids, true, reply->parted, reply->notes, checkpoint);
+	reply->files = ckpt_list_target_requirements(pids, data_dirs_resolve_symlinks(run.opts.data));
+	reply->memory = ckpt_memory(pids);
 	if (checkpoint)
 		migrate_memory_measure(pids, reply);
 	else
-		migrate_memory_offer(pids, field_true(args, "workers"), reply);
-	return reply;
+		migrate_memory_offer(pids, args->workers, reply);
 }
 
 pid_t *migrate_pids_without_init(const pid_t *all)
@@ -172,38 +169,39 @@ static json_t *inspect_size(void)
 	return ckpt_count_app_resources(pids);
 }
 
-static json_t *inspect(json_t *args)
+static json_t *inspect(const struct check_request *args)
 {
-	json_t *split_conns = field_true(args, "streams") ? json_array() : NULL, *reply;
-	bool checkpoint = !json_object_get(args, "streams"); /* only a migration has this field */
+	const bool checkpoint = args->streams == MAYBE_ABSENT;
 	char why[CKPT_ERROR_MAX] = "";
-	int conns = migrate_conns(why);
+	struct check_reply reply = {.parted = args->streams == MAYBE_TRUE ? json_array() : NULL,
+				    .notes = args->notes ? json_array() : NULL,
+				    .conns = migrate_conns(why),
+				    .conns_why = why};
 	struct fastpath_socket_counts sockets;
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
+	json_t *json;
 
-	node_names_set(field_string(args, "target_sockets"));
-	reply = inspect_files(pids, split_conns, args, checkpoint);
-	keep_lasting(json_object_get(reply, "refusals"), true, split_conns, checkpoint);
-	omit_proxied(json_object_get(reply, "files"), split_conns);
-	if (!checkpoint)
-		lock_handover_omit_locks_from_target_check(migrate_exclusive_dirs(),
-							   json_object_get(reply, "files"));
-	json_object_set_new(reply, "placement", ckpt_tasks_read_cpu_numa_peercred_needs(pids));
-	json_object_update_new(reply, json_pack("{so sb si ss si so*}", "cpu", migrate_cpu(), "tracks",
-						migrate_tracks(), "conns", conns, "conns_why", why, "notices",
-						(int)notice_count(), "parted", split_conns));
-	json_object_set_new(reply, "fastpath",
-			    json_boolean(fastpath_meets_connection_threshold(pids, &sockets) ||
-					 field_true(reply, "workers_pay")));
-	json_object_set_new(reply, "fast_sockets", json_pack("[ii]", sockets.ipv4, sockets.ipv6));
-	if (!checkpoint)
-		json_object_update_new(reply, json_pack("{so* so*}", "size", inspect_size(), "executed",
-							rootfs_list_executed_files(pids)));
-	ckpt_check_data_dirs_migratable(pids, migrate_data(), reply);
-	return reply;
+	node_names_set(args->target_sockets);
+	inspect_files(pids, args, &reply);
+	keep_lasting(reply.refusals, true, reply.parted, checkpoint);
+	omit_proxied(reply.files, reply.parted);
+	reply.placement = ckpt_tasks_read_cpu_numa_peercred_needs(pids);
+	reply.cpu = migrate_cpu();
+	reply.tracks = migrate_tracks();
+	reply.notices = (uint32_t)notice_count();
+	reply.fastpath = fastpath_meets_connection_threshold(pids, &sockets) || reply.workers_pay;
+	reply.fast_sockets = json_pack("[ii]", sockets.ipv4, sockets.ipv6);
+	if (!checkpoint) {
+		lock_handover_omit_locks_from_target_check(migrate_exclusive_dirs(), reply.files);
+		reply.size = inspect_size();
+		reply.executed = rootfs_list_executed_files(pids);
+	}
+	json = ENCODE_NEW(check_reply, reply);
+	ckpt_check_data_dirs_migratable(pids, migrate_data(), json);
+	return json;
 }
 
-void migrate_check(struct supervisor_request rq, json_t *args, int fd)
+void migrate_check(struct supervisor_request rq, const struct check_request *args, int fd)
 {
 	if (run.state != RUN_RUNNING)
 		supervisor_error(rq, NULL, "the application is not running on this node; its state is %s",

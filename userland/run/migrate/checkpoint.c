@@ -36,9 +36,10 @@ static bool is_in_data(const char *path)
 	return files_path_is_in_data_dirs(data_dirs_resolve_symlinks(run.opts.data), real);
 }
 
-void migrate_place(struct supervisor_request rq, json_t *args, int fd)
+void migrate_place(struct supervisor_request rq, const struct dir_request *args, int fd)
 {
 	char error[CKPT_ERROR_MAX] = "";
+	const char *dir = args->dir ?: "";
 	unsigned int number = 0;
 
 	if (run.state != RUN_RUNNING)
@@ -52,17 +53,17 @@ void migrate_place(struct supervisor_request rq, json_t *args, int fd)
 		supervisor_error(rq, "try again in a moment",
 				 "the application is being migrated to its data directories on %s",
 				 run.opts.data_node);
-	else if (is_in_data(field_text(args, "dir")))
+	else if (is_in_data(dir))
 		supervisor_error(rq, "choose a directory outside its --data directories",
-				 "%s is in a data directory of the application", field_text(args, "dir"));
-	else if (ckpt_check_dir(field_text(args, "dir"), &number, error) < 0)
+				 "%s is in a data directory of the application", dir);
+	else if (ckpt_check_dir(dir, &number, error) < 0)
 		supervisor_error(
 			rq,
 			"use a directory that is empty or contains only checkpoints, and that only root "
 			"controls",
 			"%s", error);
 	else
-		supervisor_ok(rq, json_pack("{si}", "number", (int)number));
+		supervisor_ok(rq, ENCODE(place_reply, .number = number));
 }
 
 /* ---- Incremental checkpoints ---- */
@@ -74,6 +75,7 @@ void migrate_place(struct supervisor_request rq, json_t *args, int fd)
 static struct {
 	char version[PATH_MAX];
 	uint32_t crc; /* CRC of its manifest */
+	bool reused;  /* the present checkpoint builds on it */
 } last;
 
 void migrate_untracked(void)
@@ -94,99 +96,87 @@ static bool can_be_incremental(const char *dir)
 	       (!migrate_tracks() || (ckpt_marked(pids) && !migrate_remapped(pids)));
 }
 
+/* `order` is unused, because the child has a copy of the supervisor's variables. */
 static int share_worker(struct jsonline *to, json_t *order, int fd)
 {
-	const char *before = field_text(order, "before"), *dir = field_text(order, "dir");
-	int n = *before ? ckpt_share(before, (uint32_t)field_int(order, "crc"), dir) : 0;
-	json_t *answer = n < 0 ? json_pack("{ss}", "error", strerror(-n))
-			       : json_pack("{si sb si}", "rounds", n, "links", ckpt_links(dir), "since",
-					   n ? atoi(strrchr(before, '/') + 1) : 0);
+	const int n = last.reused ? ckpt_share(last.version, last.crc, migration.dir) : 0;
 
-	jsonline_send(to, answer, NULL, 0);
-	json_decref(answer);
-	return n < 0 ? n : 0;
+	if (n < 0)
+		return migrate_report(n, 0, strerror(-n));
+	worker_report(ENCODE(share_reply, .rounds = (uint32_t)n, .links = ckpt_links(migration.dir),
+			     .since = n ? (uint32_t)atoi(strrchr(last.version, '/') + 1) : 0));
+	return 0;
 }
 
 static bool on_shared(json_t *answer)
 {
-	migration.rounds = (unsigned int)field_int(answer, "rounds");
+	migration.rounds = DECODE(share_reply, answer).rounds;
 	migrate_await_next();
 	return false;
 }
 
-void migrate_share(struct supervisor_request rq, json_t *args, int fd)
+void migrate_share(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
 	int err;
 
 	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
 		return;
 	migrate_unready();
-	err = migrate_take_dir(args);
+	err = migrate_take_dir(&args->plan);
 	if (err < 0) {
 		migrate_answer_error("check the checkpoint directory and its free space", strerror(-err));
 		return;
 	}
-	migrate_mover(share_worker,
-		      json_pack("{ss ss sI}", "dir", migration.dir, "before",
-				can_be_incremental(migration.dir) ? last.version : "", "crc",
-				(json_int_t)last.crc),
-		      open("/dev/null", O_RDONLY | O_CLOEXEC), on_shared);
+	last.reused = can_be_incremental(migration.dir);
+	migrate_mover(share_worker, NULL, open("/dev/null", O_RDONLY | O_CLOEXEC), on_shared);
 }
 
 /* ---- Writing ---- */
 
 static int seal_worker(struct jsonline *to, json_t *order, int fd)
 {
+	const struct seal_request args = DECODE(seal_request, order);
 	char error[CKPT_ERROR_MAX] = "";
-	json_int_t versions = field_int(order, "versions");
-	_free_ char *place = strdup(field_text(order, "dir"));
+	_free_ char *place = strdup(migration.dir);
 	struct ckpt_sealed s;
-	int err = ckpt_seal(field_text(order, "dir"), field_text(order, "to"),
-			    json_object_get(order, "about"), &s, error);
-	json_t *answer;
+	int err = ckpt_seal(migration.dir, args.to, args.about, &s, error);
 
 	if (err < 0)
-		return migrate_report(to, err, 0, error);
-	if (versions > 0)
-		ckpt_prune(dirname(place), field_text(json_object_get(order, "about"), "app"), s.number,
-			   (unsigned int)versions);
-	answer = json_pack("{sI si sI}", "bytes", (json_int_t)s.bytes, "number", (int)s.number, "crc",
-			   (json_int_t)s.crc);
-	jsonline_send(to, answer, NULL, 0);
-	json_decref(answer);
+		return migrate_report(err, 0, error);
+	if (args.versions)
+		ckpt_prune(dirname(place), field_text(args.about, "app"), s.number, args.versions);
+	worker_report(ENCODE(seal_reply, .bytes = s.bytes, .number = s.number, .crc = s.crc));
 	return 0;
 }
 
 /* Forgets the image directory without removing it, because it is now a checkpoint. */
 static bool on_sealed(json_t *answer)
 {
+	const struct seal_reply sealed = DECODE(seal_reply, answer);
 	char *slash = strrchr(migration.dir, '/');
 
 	if (migration.rounds) {
-		snprintf(last.version, sizeof(last.version), "%.*s/%d", (int)(slash - migration.dir),
-			 migration.dir, (int)field_int(answer, "number"));
-		last.crc = (uint32_t)field_int(answer, "crc");
+		snprintf(last.version, sizeof(last.version), "%.*s/%u", (int)(slash - migration.dir),
+			 migration.dir, sealed.number);
+		last.crc = sealed.crc;
 	}
 	migration.dir[0] = '\0';
 	migrate_drop_images();
 	return false;
 }
 
-void migrate_seal(struct supervisor_request rq, json_t *args, int fd)
+void migrate_seal(struct supervisor_request rq, const struct seal_request *args, int fd)
 {
 	if (!migrate_begin(rq,
 			   (run.state == RUN_DUMPED || run.state == RUN_RUNNING) && migrate_images_complete(),
 			   "a completed dump"))
 		return;
-	if (*field_text(args, "to") != '/' || !json_is_object(json_object_get(args, "about"))) {
+	if (!args->to || *args->to != '/' || !json_is_object(args->about)) {
 		migrate_answer_error(NULL, "malformed request");
 		return;
 	}
-	migrate_mover(seal_worker,
-		      json_pack("{ss sO sO sI}", "dir", migration.dir, "to", json_object_get(args, "to"),
-				"about", json_object_get(args, "about"), "versions",
-				field_int(args, "versions")),
-		      open("/dev/null", O_RDONLY | O_CLOEXEC), on_sealed);
+	migrate_mover(seal_worker, json_incref(args->json), open("/dev/null", O_RDONLY | O_CLOEXEC),
+		      on_sealed);
 }
 
 /* ---- Reading ---- */
@@ -196,23 +186,20 @@ static int load_worker(struct jsonline *to, json_t *order, int fd)
 	char error[CKPT_ERROR_MAX] = "";
 	unsigned int rounds = 0;
 	uint64_t bytes = 0;
-	int err = ckpt_load(field_text(order, "from"), field_text(order, "dir"), &rounds, &bytes, error);
-	json_t *answer;
+	int err = ckpt_load(DECODE(load_request, order).from ?: "", migration.dir, &rounds, &bytes, error);
 
 	if (err < 0)
-		return migrate_report(to, err, bytes, error);
-	answer = json_pack("{sI si}", "bytes", (json_int_t)bytes, "rounds", (int)rounds);
-	jsonline_send(to, answer, NULL, 0);
-	json_decref(answer);
+		return migrate_report(err, bytes, error);
+	worker_report(ENCODE(load_reply, .bytes = bytes, .rounds = rounds));
 	return 0;
 }
 
 /* Assembles the data directories from the iterations, as if these had been received one by one. */
 static bool on_loaded(json_t *answer)
 {
-	unsigned int rounds = (unsigned int)field_int(answer, "rounds");
+	unsigned int rounds = DECODE(load_reply, answer).rounds;
 
-	migration.terms = (struct migrate_terms){.from_checkpoint = true};
+	migration.from_checkpoint = true;
 	if (rounds && run.opts.n_data) {
 		migrate_unpack(rounds, answer);
 		return true;
@@ -221,26 +208,26 @@ static bool on_loaded(json_t *answer)
 	return false;
 }
 
-void migrate_load(struct supervisor_request rq, json_t *args, int fd)
+void migrate_load(struct supervisor_request rq, const struct load_request *args, int fd)
 {
 	int err;
 
 	if (!migrate_begin(rq, run.state == RUN_WAITING && run.ns.init >= 0,
 			   "a supervisor that is waiting for images"))
 		return;
-	if (is_in_data(field_text(args, "from"))) {
+	if (is_in_data(args->from ?: "")) {
 		migrate_answer_error("move the checkpoint out of that directory",
 				     "the checkpoint is in a data directory that the restore would replace");
 		return;
 	}
 	migration.before = run.state;
-	err = migrate_take_dir(args);
+	migrate_adopt_plan(&args->plan);
+	err = migrate_take_dir(&args->plan);
 	if (err < 0) {
 		migrate_answer_error("use a directory under /run", strerror(-err));
 		return;
 	}
-	migration.program = json_incref(json_object_get(args, "program"));
-	migrate_mover(load_worker,
-		      json_pack("{ss ss}", "dir", migration.dir, "from", field_text(args, "from")),
-		      open("/dev/null", O_RDONLY | O_CLOEXEC), on_loaded);
+	migration.program = json_incref(args->program);
+	migrate_mover(load_worker, json_incref(args->json), open("/dev/null", O_RDONLY | O_CLOEXEC),
+		      on_loaded);
 }

@@ -208,40 +208,45 @@ static void relink_past_sandbox(int dir, json_t *opened)
 	}
 }
 
-static struct ckpt_job job_of(json_t *order, int to)
+/* The worker never frees the order, from which the job borrows. */
+static struct ckpt_job begin_job(struct job_order *order, const char *blob, int to)
 {
+	const struct migration_plan *plan = &order->plan;
+
+	*order = DECODE(job_order, json_loads(blob, 0, NULL));
 	jsonline_init(&supervisor_conn, to);
 	open_sockets_forget();
-	sandbox_select(field_string(order, "sandbox"));
+	sandbox_select(field_string(order->json, "sandbox")); /* see worker_inside() */
 	return (struct ckpt_job){
-		.criu = field_string(order, "criu"),
+		.criu = plan->criu && *plan->criu ? plan->criu : "criu",
 		.preload = installed_helper("ssi-adopt.so"),
-		.streams = field_true(order, "streams") ? run.opts.name : NULL,
-		.dir = path_past_sandbox(field_string(order, "dir")),
-		.parent = field_string(order, "parent"),
+		.streams = plan->streams ? run.opts.name : NULL,
+		.dir = path_past_sandbox(plan->dir),
+		.parent = order->parent,
 		.data = run.opts.data,
-		.copy_data = field_true(order, "data"),
-		.data_stream = field_true(order, "data_stream"),
-		.rounds = (unsigned int)field_int(order, "rounds"),
+		.copy_data = order->copy_data,
+		.data_stream = plan->data_stream,
+		.rounds = plan->rounds,
 		.init = run.ns.first,
-		.root = field_true(order, "without_init") ? MAIN_PID : run.ns.first,
-		.tcp = (enum ckpt_tcp)field_int(order, "tcp"),
+		.root = plan->without_init ? MAIN_PID : run.ns.first,
+		.tcp = order->tcp,
 		.own_ipc = !run.opts.ipc_host,
-		.fresh_ipc = field_true(order, "fresh_ipc"),
-		.fastpath = field_true(order, "fastpath"),
-		.workers = field_true(order, "workers"),
-		.plain_fds = field_true(order, "plain_fds"),
+		.fresh_ipc = order->fresh_ipc,
+		.fastpath = order->hides_conns,
+		.workers = plan->workers,
+		.plain_fds = order->plain_fds,
 		.memory = -1,
-		.flags_reader = (unsigned int)field_int(order, "flags_reader"),
-		.aio_counter = (unsigned int)field_int(order, "aio_counter"),
-		.executed = json_object_get(order, "executed"),
-		.external = json_object_get(order, "external"),
+		.flags_reader = order->flags_reader,
+		.aio_counter = order->aio_counter,
+		.executed = order->hints.executed,
+		.external = plan->external,
 	};
 }
 
 int migrate_dump_inside(const char *blob, const int *fds, int n)
 {
-	struct ckpt_job j = job_of(json_loads(blob, 0, NULL), fds[0]);
+	struct job_order order;
+	struct ckpt_job j = begin_job(&order, blob, fds[0]);
 
 	j.lo_block = n > 1 ? fds[1] : -1;
 	j.memory = n > 2 ? fds[2] : -1;
@@ -255,21 +260,21 @@ int migrate_dump_inside(const char *blob, const int *fds, int n)
 
 int migrate_restore_inside(const char *blob, const int *fds, int n)
 {
-	json_t *order = json_loads(blob, 0, NULL), *pipes = json_object_get(order, "pipes");
-	struct ckpt_job j = job_of(order, fds[0]);
+	struct job_order order;
+	struct ckpt_job j = begin_job(&order, blob, fds[0]);
 	struct fastpath_socket_counts expected;
 	char path[PATH_MAX + 16];
 
-	if (json_unpack(order, "{s[ii]}", "sockets", &expected.ipv4, &expected.ipv6) == 0)
+	if (json_unpack(order.hints.sockets, "[ii]", &expected.ipv4, &expected.ipv6) == 0)
 		fastpath_restore_precreate_sockets(expected);
 	snprintf(path, sizeof(path), "%s/" MIGRATE_PROGRAM, j.dir);
 	j.program = json_load_file(path, 0, NULL);
 	for (int i = 0; i < 3 && i + 1 < n; i++) {
 		j.pipes[i].fd = fds[i + 1];
-		j.pipes[i].inode = (uint64_t)json_integer_value(json_array_get(pipes, (size_t)i));
+		j.pipes[i].inode = (uint64_t)json_integer_value(json_array_get(order.hints.pipes, (size_t)i));
 	}
 	j.memory = n > 4 ? fds[4] : -1;
-	if (field_true(run.opts.settings, SETTING_SANDBOX) && field_true(order, "from_checkpoint"))
+	if (field_true(run.opts.settings, SETTING_SANDBOX) && order.from_checkpoint)
 		relink_past_sandbox(open(j.dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), json_object());
 	j.streams = run.opts.name; /* the images show whether there are proxied connections */
 	j.home_only = run.opts.follows;
@@ -306,23 +311,22 @@ static int start_abort_watcher(struct ckpt_job *j, enum ckpt_point at)
 
 int migrate_round_inside(const char *blob, const int *fds, int n)
 {
-	json_t *order = json_loads(blob, 0, NULL);
-	struct ckpt_job j = job_of(order, fds[0]);
+	struct job_order order;
+	struct ckpt_job j = begin_job(&order, blob, fds[0]);
 
 	j.reached = start_abort_watcher;
 	setsid();
 	worker_protect();
-	report_result(&j, ckpt_write_precopy_round(&j, path_past_sandbox(field_string(order, "base")),
-						   field_true(order, "memory")));
+	report_result(&j, ckpt_write_precopy_round(&j, path_past_sandbox(order.base), order.memory));
 	return 0;
 }
 
 int migrate_take_inside(const char *blob, const int *fds, int n)
 {
-	json_t *order = json_loads(blob, 0, NULL);
-	struct ckpt_job j = job_of(order, fds[0]);
+	struct job_order order;
+	struct ckpt_job j = begin_job(&order, blob, fds[0]);
 
 	setsid();
-	report_result(&j, ckpt_apply_precopy_data_dir_changes(&j, (unsigned int)field_int(order, "upto")));
+	report_result(&j, ckpt_apply_precopy_data_dir_changes(&j, order.upto));
 	return 0;
 }

@@ -41,21 +41,9 @@ static void become_worker(struct jsonline *to)
 	prctl(PR_SET_NAME, "ssi-data");
 }
 
-static void tell(json_t *line)
-{
-	jsonline_send(supervisor, line, NULL, 0);
-	json_decref(line);
-}
-
-static int tell_error(const char *error)
-{
-	tell(json_pack("{so}", "error", jsonline_string(error, CKPT_ERROR_MAX)));
-	return -EIO;
-}
-
 static void tell_complete(void)
 {
-	tell(json_pack("{sb}", "complete", true));
+	worker_report(json_pack("{sb}", "complete", true));
 }
 
 /* An exit takes time, especially with the tracking, and the application is still frozen. */
@@ -64,22 +52,22 @@ static int await_kill(void)
 	return pause();
 }
 
-static json_t *progress_event(const struct data_transfer_stats *stats)
+static void tell_event(const struct data_transfer_stats *stats, struct transfer_progress event)
 {
-	return json_pack("{ss ss sI sI sI}", "kind", "progress", "what", "data", "bytes",
-			 (json_int_t)stats->sent, "of", (json_int_t)(stats->sent + stats->left), "changed",
-			 (json_int_t)stats->changed);
+	event.what = "data";
+	event.bytes = stats->sent;
+	event.of = stats->sent + stats->left;
+	event.changed = stats->changed;
+	worker_report(json_pack("{so}", "event", message_encode_call(&progress_event_call, &event)));
 }
 
 static void tell_progress(const struct data_transfer_stats *stats)
 {
 	static uint64_t told;
 	const uint64_t work = stats->sent + stats->summed + stats->examined;
-	json_t *event = progress_event(stats);
 
-	json_object_set_new(event, "stalled", json_boolean(work == told));
+	tell_event(stats, (struct transfer_progress){.stalled = work == told});
 	told = work;
-	tell(json_pack("{so}", "event", event));
 }
 
 static pid_t *application_pids(void)
@@ -106,9 +94,10 @@ static int send_round(struct sending *s, bool may_pause)
 		return err;
 	stats = data_sender_get_transfer_stats(s->sender);
 	tell_progress(&stats);
-	tell(json_pack("{s{sI sI sI sI}}", "round", "bytes", (json_int_t)(stats.sent - s->reported), "left",
-		       (json_int_t)stats.left, "compared", (json_int_t)stats.compared, "walked",
-		       (json_int_t)stats.walked));
+	worker_report(
+		json_pack("{so}", "round",
+			  ENCODE(data_round_reply, .bytes = stats.sent - s->reported, .left = stats.left,
+				 .compared = stats.compared, .walked = stats.walked)));
 	s->reported = stats.sent;
 	return 0;
 }
@@ -118,14 +107,11 @@ static int send_last(struct sending *s)
 	int err = data_sender_run_sync_pass(s->sender, DATA_PASS_LAST, s->error);
 	const struct data_transfer_stats stats = data_sender_get_transfer_stats(s->sender);
 	const struct data_transfer_stats *before = &s->before_freeze;
-	json_t *event = progress_event(&stats);
 
-	json_object_update_new(event, json_pack("{sI sI sI sI}", "followed",
-						(json_int_t)(before->sent - s->reported), "frozen",
-						(json_int_t)(stats.sent - before->sent), "compared",
-						(json_int_t)(stats.summed - before->summed), "examined",
-						(json_int_t)(stats.examined - before->examined)));
-	tell(json_pack("{so}", "event", event));
+	tell_event(&stats, (struct transfer_progress){.followed = before->sent - s->reported,
+						      .frozen = stats.sent - before->sent,
+						      .compared = stats.summed - before->summed,
+						      .examined = stats.examined - before->examined});
 	err = err ?: data_sender_finish_transfer(s->sender, s->verify, s->error);
 	s->complete = !err;
 	return err;
@@ -168,7 +154,7 @@ static int send_worker(struct jsonline *to, json_t *order, int fd)
 	char cgroup[PATH_MAX];
 	const struct data_sender_config source = {run.opts.data, cgroup, application_pids, tell_progress,
 						  wait_for_aio_requests};
-	struct sending s = {.verify = field_true(order, "verify")};
+	struct sending s = {.verify = DECODE(migration_plan, order).verify};
 	int err = 0;
 
 	become_worker(to);
@@ -177,7 +163,7 @@ static int send_worker(struct jsonline *to, json_t *order, int fd)
 	while (s.sender && !err && !s.complete)
 		err = send_step(&s);
 	if (!s.complete)
-		return tell_error(s.error);
+		return migrate_report(-EIO, 0, s.error);
 	tell_complete();
 	return await_kill();
 }
@@ -208,7 +194,7 @@ static int receive_worker(struct jsonline *to, json_t *order, int fd)
 	else
 		err = data_stream_receive_directories(targets, (unsigned int)run.opts.n_data, fd,
 						      tell_complete, error);
-	return err ? tell_error(error) : await_kill();
+	return err ? migrate_report(-EIO, 0, error) : await_kill();
 }
 
 /* ---- code that runs in the supervisor ---- */
@@ -288,19 +274,19 @@ static bool fits(struct supervisor_request rq, bool state_fits, int fd)
 	return false;
 }
 
-void migrate_data_send(struct supervisor_request rq, json_t *args, int fd)
+void migrate_data_send(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
 	if (fits(rq, run.state == RUN_RUNNING, fd))
-		start_worker(rq, args, fd, send_worker);
+		start_worker(rq, args->json, fd, send_worker);
 }
 
 /* A pre-dump of CRIU fails if it finds the processes stopped. None runs beside the tracker or the last round. */
-static bool may_pause_application(json_t *args)
+static bool may_pause_application(const struct data_round_request *args)
 {
-	return field_true(args, "follow") || !migrate_tracks() || !migrate_memory_error();
+	return args->follow || !migrate_tracks() || !migrate_memory_error();
 }
 
-void migrate_data_round(struct supervisor_request rq, json_t *args, int fd)
+void migrate_data_round(struct supervisor_request rq, const struct data_round_request *args, int fd)
 {
 	close_fd(&fd);
 	answer_round(NULL);
@@ -308,12 +294,11 @@ void migrate_data_round(struct supervisor_request rq, json_t *args, int fd)
 	if (data.state != TRANSFER_RUNS)
 		answer_round(NULL);
 	else
-		worker_send(&data.worker,
-			    json_pack("{ss sb sb}", "do", "round", "follow", field_true(args, "follow"),
-				      "may_pause", may_pause_application(args)));
+		worker_send(&data.worker, json_pack("{ss sb sb}", "do", "round", "follow", args->follow,
+						    "may_pause", may_pause_application(args)));
 }
 
-void migrate_data_recv(struct supervisor_request rq, json_t *args, int fd)
+void migrate_data_recv(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	const bool waits = (run.state == RUN_WAITING || run.state == RUN_MOVED) &&
 			   migration.dirs <= DIRS_STAGED;
@@ -322,7 +307,7 @@ void migrate_data_recv(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	migration.before = run.state;
 	migration.dirs = DIRS_STAGED;
-	start_worker(rq, args, fd, receive_worker);
+	start_worker(rq, args->json, fd, receive_worker);
 }
 
 bool migrate_data_streams(void)

@@ -38,8 +38,8 @@
 #define READY_MS	30000 /* a prepared CRIU is stopped if no `dump` arrives in this time */
 
 /* Steps that follow a request, in order. */
-static void start_dump(json_t *args, enum migrate_phase phase);
-static int launch_criu(json_t *args, const pid_t *pids);
+static void start_dump(const struct migration_plan *plan, enum migrate_phase phase);
+static int launch_criu(const pid_t *pids, bool may_leave_init);
 static void on_dump_message(json_t *message);
 static void on_dump_exit(void);
 static void dump_failed(const char *error, json_t *message);
@@ -47,15 +47,20 @@ static void freeze(void);
 
 /* ---- Request handlers ---- */
 
-void migrate_ready(struct supervisor_request rq, json_t *args, int fd)
+void migrate_notice(struct supervisor_request rq, const struct notice_request *args, int fd)
+{
+	notice_tell(rq, args);
+}
+
+void migrate_ready(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
 	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
 		return;
 	migrate_unready();
-	start_dump(args, SOURCE_STARTS);
+	start_dump(&args->plan, SOURCE_STARTS);
 }
 
-void migrate_dump(struct supervisor_request rq, json_t *args, int fd)
+void migrate_dump(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
 	_close_ int stream = fd;
 
@@ -65,7 +70,7 @@ void migrate_dump(struct supervisor_request rq, json_t *args, int fd)
 	if (migration.phase == SOURCE_READY)
 		freeze();
 	else
-		start_dump(args, SOURCE_STARTS_FOR_DUMP);
+		start_dump(&args->plan, SOURCE_STARTS_FOR_DUMP);
 }
 
 void migrate_stream_close(void)
@@ -95,17 +100,16 @@ static void refuse_needs_init(const char *error)
 }
 
 /* `phase` is SOURCE_STARTS, or SOURCE_STARTS_FOR_DUMP to freeze as soon as CRIU is ready. */
-static void start_dump(json_t *args, enum migrate_phase phase)
+static void start_dump(const struct migration_plan *plan, enum migrate_phase phase)
 {
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
-	struct migrate_terms terms = migrate_terms_of(args);
-	bool may_leave_init = terms.without_init;
-	json_t *split_conns = terms.streams ? json_array() : NULL;
-	json_t *list = migrate_refusals(may_leave_init, split_conns, terms.checkpoint);
+	const bool may_leave_init = plan->without_init;
+	json_t *split_conns = plan->streams ? json_array() : NULL;
+	json_t *list = migrate_refusals(may_leave_init, split_conns, plan->checkpoint);
 	int err;
 
 	json_decref(split_conns);
-	if (!terms.memory_stream) /* it may be left over from an earlier migration */
+	if (!plan->memory_stream) /* it may be left over from an earlier migration */
 		migrate_memory_stop();
 	if (json_array_size(list) > 0) {
 		migrate_stream_close();
@@ -119,51 +123,23 @@ static void start_dump(json_t *args, enum migrate_phase phase)
 	/* including those left by a killed supervisor */
 	ckpt_remove_criu_link_remap_files(pids, data_dirs_resolve_symlinks(run.opts.data));
 	app_find_pids();
-	terms.without_init = may_leave_init && run.main_pid &&
-			     ckpt_can_omit_init_process(pids, run.pid, run.main_pid);
-	migration.terms = terms;
-	if (!terms.data_stream) /* it may be left over from an earlier migration */
+	migrate_adopt_plan(plan);
+	migration.plan.without_init = may_leave_init && run.main_pid &&
+				      ckpt_can_omit_init_process(pids, run.pid, run.main_pid);
+	if (!plan->data_stream) /* it may be left over from an earlier migration */
 		migrate_data_stop();
 	migrate_set_phase(phase);
-	if ((phase == SOURCE_STARTS_FOR_DUMP || terms.memory_stream) && may_leave_init &&
-	    !terms.without_init) {
+	if ((phase == SOURCE_STARTS_FOR_DUMP || plan->memory_stream) && may_leave_init &&
+	    !migration.plan.without_init) {
 		migrate_thawed();
 		refuse_needs_init("the application has started a background process");
 		return;
 	}
-	err = launch_criu(args, pids);
+	err = launch_criu(pids, may_leave_init);
 	if (err < 0) {
 		migrate_thawed();
 		migrate_answer_error("use a directory under /run", strerror(-err));
 	}
-}
-
-/* netd retries without "alone" if an IPC object appears just before the freeze. */
-static bool may_omit_ipc(json_t *args)
-{
-	return migration.terms.awaits && !run.opts.ipc_host && field_true(args, "alone");
-}
-
-static json_t *make_dump_order(json_t *args, const pid_t *pids)
-{
-	json_t *o = json_pack("{ss ss si sb sb si sb sb}", "criu", migrate_criu(args) ?: "criu", "dir",
-			      migration.dir, "tcp", (int)migrate_tcp(), "data", migrate_data() != NULL,
-			      "fresh_ipc", may_omit_ipc(args), "rounds", (int)migration.rounds,
-			      "without_init", migration.terms.without_init, "streams",
-			      migration.terms.streams);
-	char parent[16];
-
-	json_object_set_new(o, "aio_counter", json_integer(aio_requests_load()));
-	json_object_set_new(o, "fastpath", json_boolean(ckpt_dump_uses_fastpath()));
-	json_object_set_new(o, "data_stream", json_boolean(migration.terms.data_stream));
-	json_object_set_new(o, "plain_fds", json_boolean(!ckpt_events_need_fds(pids)));
-	json_object_set(o, "external", json_object_get(args, "external"));
-	/* Iterations shared with the previous checkpoint have memory images even without dirty tracking. */
-	if (migrate_tracks() && precopy_round_has_memory_images(migration.dir, migration.rounds)) {
-		precopy_round_build_parent_path(parent, sizeof(parent), migration.rounds, false);
-		json_object_set_new(o, "parent", json_string(parent));
-	}
-	return o;
 }
 
 /* The tracker learns of the worker only afterwards, so that it does not take it for a part of the application. */
@@ -175,8 +151,6 @@ static int start_with_tracker(json_t *order)
 		json_decref(order);
 		return -EMFILE;
 	}
-	json_object_set_new(order, "flags_reader", json_integer(task_flags_reader()));
-	json_object_set_new(order, "workers", json_boolean(migration.terms.workers));
 	err = worker_inside(&migration.holder, &run.ns, NULL, migrate_dump_inside, order,
 			    (int[]){lo_block_fd(), ends[0]}, 2);
 	if (!err)
@@ -187,10 +161,12 @@ static int start_with_tracker(json_t *order)
 }
 
 /* Starts CRIU, which does as much as it can while the application is still running. */
-static int launch_criu(json_t *args, const pid_t *pids)
+static int launch_criu(const pid_t *pids, bool may_leave_init)
 {
 	struct ckpt_supervisor_context o;
-	int err = migrate_take_dir(args);
+	char parent[16] = "";
+	json_t *order;
+	int err = migrate_take_dir(&migration.plan);
 
 	migrate_untracked();
 	if (err < 0)
@@ -204,10 +180,19 @@ static int launch_criu(json_t *args, const pid_t *pids)
 		return err;
 	migration.holder.on_message = on_dump_message;
 	migration.holder.ended = on_dump_exit;
-	if (migration.terms.memory_stream)
-		return start_with_tracker(make_dump_order(args, pids));
-	return worker_inside(&migration.holder, &run.ns, NULL, migrate_dump_inside,
-			     make_dump_order(args, pids), (int[]){lo_block_fd()}, 1);
+	/* Iterations shared with the previous checkpoint have memory images even without dirty tracking. */
+	if (migrate_tracks() && precopy_round_has_memory_images(migration.dir, migration.rounds))
+		precopy_round_build_parent_path(parent, sizeof(parent), migration.rounds, false);
+	/* netd retries with ssi-init if an IPC object appears just before the freeze. */
+	order = ENCODE(job_order, .plan = migration.plan, .tcp = migrate_tcp(), .copy_data = migrate_data(),
+		       .fresh_ipc = migration.plan.awaits && !run.opts.ipc_host && may_leave_init,
+		       .parent = *parent ? parent : NULL, .aio_counter = aio_requests_load(),
+		       .flags_reader = migration.plan.memory_stream ? task_flags_reader() : 0,
+		       .hides_conns = ckpt_dump_uses_fastpath(), .plain_fds = !ckpt_events_need_fds(pids));
+	if (migration.plan.memory_stream)
+		return start_with_tracker(order);
+	return worker_inside(&migration.holder, &run.ns, NULL, migrate_dump_inside, order,
+			     (int[]){lo_block_fd()}, 1);
 }
 
 /* ---- CRIU is ready ---- */
@@ -234,7 +219,7 @@ static void on_ready_timeout(struct timer *t)
 static void criu_is_ready(void)
 {
 	static struct timer timer = {.fn = on_ready_timeout};
-	uint64_t ino[3];
+	json_auto_t *pipes = NULL;
 
 	if (migration.phase == SOURCE_ABORTED) {
 		worker_stop(&migration.holder);
@@ -250,9 +235,8 @@ static void criu_is_ready(void)
 	limits_suspend_throttle(false);
 	migrate_rt_priority(true);
 	loop_timer(&timer, READY_MS);
-	migrate_pipes(ino, migration.terms.checkpoint);
-	migrate_answer_ok(json_pack("{s[III] sb}", "pipes", (json_int_t)ino[0], (json_int_t)ino[1],
-				    (json_int_t)ino[2], "alone", migration.terms.without_init));
+	pipes = migrate_pipes_json(migration.plan.checkpoint);
+	migrate_answer_ok(ENCODE(ready_reply, .pipes = pipes, .without_init = migration.plan.without_init));
 }
 
 /* ---- Freezing ---- */
@@ -278,7 +262,7 @@ static void freeze(void)
 	_free_ pid_t *pids = migrate_pids();
 
 	migrate_set_phase(SOURCE_FREEZES);
-	if (migration.terms.memory_stream && migrate_memory_error()) {
+	if (migration.plan.memory_stream && migrate_memory_error()) {
 		dump_failed(migrate_memory_error(), NULL);
 		return;
 	}
@@ -287,18 +271,18 @@ static void freeze(void)
 	relay_freeze(true);
 	limits_suspend_throttle(true);
 	local_tcp_end();
-	if (!migration.terms.queues && drain_backlog() > 0 && !migration.terms.closed) {
+	if (!migration.plan.queues && drain_backlog() > 0 && !migration.plan.closed) {
 		worker_stop(&migration.holder);
 		migrate_thawed();
 		migrate_answer_retry(SUPERVISOR_CALLED, "try again when the application is less busy",
 				     "the application does not accept its pending connections");
 		return;
 	}
-	if (migration.terms.streams)
-		streams_leaves(run.opts.name, migration.terms.to);
+	if (migration.plan.streams)
+		streams_leaves(run.opts.name, migration.plan.to ?: "");
 	migrate_rt_priority(true);
 	migrate_memory_hurry();
-	if (migration.terms.awaits)
+	if (migration.plan.awaits)
 		ckpt_set_frozen_app_rt_priority_boost(pids, true);
 	migrate_parent_begin_dump(pids);
 	if (worker_tell(&migration.holder, "go") == 0) {

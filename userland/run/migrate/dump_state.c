@@ -50,7 +50,7 @@ void migrate_collect_state(void)
 	json_decref(cpu);
 	cpu = migrate_cpu();
 	json_decref(programs);
-	programs = migration.terms.workers ? migrate_cpu_programs(frozen_pids) : NULL;
+	programs = migration.plan.workers ? migrate_cpu_programs(frozen_pids) : NULL;
 }
 
 /* ---- Validating the images ---- */
@@ -157,13 +157,13 @@ static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ER
 	uint64_t pipes[3];
 	int users[3], n;
 
-	migrate_pipes(pipes, migration.terms.checkpoint);
+	migrate_pipes(pipes, migration.plan.checkpoint);
 	n = ckpt_dump_verify_and_save_non_criu_state(&o, pids, pipes, users, error);
 	if (n >= 0 && write_app(pipes, users) < 0) {
 		ckpt_dump_resume_conns_after_abort(&o, pids);
 		n = refuse(-ENOSPC, "cannot write the supervisor's state to the image directory", error);
 	}
-	if (n >= 0 && migration.terms.checkpoint)
+	if (n >= 0 && migration.plan.checkpoint)
 		ckpt_dump_report_lost_state(&o);
 	if (n == -ENOSPC)
 		*remedy = "free some memory: the images are stored in /run";
@@ -192,16 +192,14 @@ void migrate_held(json_t *message)
 	note_data();
 	n = validate_images(of_criu, &remedy, error) ?: migrate_locks_select(of_criu, error) ?: write_rest(pids, &remedy, error);
 	if (n >= 0) {
-		json_t *reply;
+		struct dump_reply reply = {.frozen_at_ms = (uint64_t)migration.frozen_at_ms, .sockets = n};
 
 		migrate_set_phase(SOURCE_WRITTEN);
 		worker_tell(&migration.mover, "others");
-		reply = json_pack("{sI si sI si so*}", "frozen_at_ms", (json_int_t)migration.frozen_at_ms,
-				  "fast_sockets", ckpt_dump_count_fastpath_sockets(), "bytes",
-				  (json_int_t)ckpt_image_dir_count_bytes_to_send(migration.dir), "sockets", n,
-				  "notes", ckpt_load_notes_of_checks_in_freeze(migration.dir));
-		migrate_memory_count(message, pids, reply);
-		migrate_answer_ok(reply);
+		reply.fast_sockets = ckpt_dump_count_fastpath_sockets();
+		reply.bytes = ckpt_image_dir_count_bytes_to_send(migration.dir);
+		reply.notes = ckpt_load_notes_of_checks_in_freeze(migration.dir);
+		migrate_answer_ok(migrate_memory_count(message, pids, reply));
 		ckpt_dump_suppress_fin_and_rst(&o, pids); /* the `send` request waits for this */
 		return;
 	}

@@ -105,13 +105,13 @@ static void destroy_local_copy(const char *went, bool repeated)
 	run.pid = run.main_pid = 0;
 }
 
-void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
+void migrate_discard(struct supervisor_request rq, const struct discard_request *args, int fd)
 {
 	bool stays = !run.opts.supervisor && !run.opts.detach;
 	bool away = run.state == RUN_DUMPED || run.state == RUN_KILLED;
 	bool was_here = run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER;
 	bool repeated = run.state == RUN_MOVED && migration.phase == MIGRATE_NONE; /* by a restarted netd */
-	const char *why = field_string(args, "why");
+	const char *why = args->why;
 
 	migrate_answer_error("", "the operation was aborted");
 	ckpt_close_held_unaccepted_conns(true);
@@ -121,17 +121,16 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	 * An older netd uses no resume token. The application may then have run already, so keep the data
 	 * directories: they may be the only current copy.
 	 */
-	if (migration.phase == TARGET_RESUMES && !migration.resume_token[0] &&
-	    !migration.terms.from_checkpoint) {
+	if (migration.phase == TARGET_RESUMES && !migration.resume_token[0] && !migration.from_checkpoint) {
 		app_ns_destroy(&run.ns);
 		migrate_data_over(true);
 	}
 	if (migrate_is_target(migration.phase) || migration.dirs != DIRS_NONE)
 		migrate_restore_undone();
 	/* Without a node, the application does not run elsewhere. */
-	destroy_local_copy(away ? field_string(args, "node") : NULL, repeated);
+	destroy_local_copy(away ? args->node : NULL, repeated);
 	if (away)
-		leave_data(field_string(args, "node"));
+		leave_data(args->node);
 	data_gate_remove();
 	app_image_release();
 	relay_freeze(false);
@@ -164,13 +163,12 @@ void migrate_discard(struct supervisor_request rq, json_t *args, int fd)
 	app_signals_release();
 }
 
-void migrate_moved(struct supervisor_request rq, json_t *args, int fd)
+void migrate_moved(struct supervisor_request rq, const struct moved_request *args, int fd)
 {
-	const char *node = field_string(args, "node");
+	const char *node = args->node;
 
 	if (run.state != RUN_MOVED || fd < 0) {
-		if (fd >= 0)
-			close(fd);
+		close_fd(&fd);
 		supervisor_error(rq, NULL,
 				 "this supervisor's application has not been migrated to another node");
 		return;
@@ -183,11 +181,10 @@ void migrate_moved(struct supervisor_request rq, json_t *args, int fd)
 	supervisor_ok(rq, NULL);
 }
 
-void migrate_stdio(struct supervisor_request rq, json_t *args, int fd)
+void migrate_stdio(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	if (!run.user_away || (fd < 0 && !relay_user_lost())) {
-		if (fd >= 0)
-			close(fd);
+		close_fd(&fd);
 		supervisor_error(rq, NULL, "the application's stdio is already connected to a user or a log");
 		return;
 	}
@@ -205,7 +202,7 @@ void migrate_ended(void)
 	 * only copy of the migrated files.
 	 */
 	bool undo = migrate_is_target(migration.phase) &&
-		    (migration.phase != TARGET_RESUMES || migration.terms.from_checkpoint);
+		    (migration.phase != TARGET_RESUMES || migration.from_checkpoint);
 
 	worker_stop(&migration.mover);
 	worker_stop(&migration.holder);

@@ -21,7 +21,7 @@ int migrate_locks_select(const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
 	const int err = nfs_ofd_locks_fix_type_in_image(pids, migration.dir, error);
 
-	if (err || !migrate_exclusive_dirs() || migration.terms.checkpoint)
+	if (err || !migrate_exclusive_dirs() || migration.plan.checkpoint)
 		return err;
 	return lock_handover_select_and_save_locks(migrate_exclusive_dirs(), pids, migration.dir, error);
 }
@@ -33,16 +33,16 @@ void migrate_locks_release(void (*then)(void))
 	} else if (worker_tell(&migration.holder, "unlock") < 0) {
 		migrate_answer_error("try again", "CRIU exited unexpectedly");
 	} else {
-		migration.terms.locks = LOCKS_RELEASING;
+		migration.locks = LOCKS_RELEASING;
 		after_release = then;
 	}
 }
 
 void migrate_locks_released(const char *error)
 {
-	if (migration.terms.locks != LOCKS_RELEASING || migration.phase != SOURCE_SENDS)
+	if (migration.locks != LOCKS_RELEASING || migration.phase != SOURCE_SENDS)
 		return;
-	migration.terms.locks = LOCKS_RELEASED;
+	migration.locks = LOCKS_RELEASED;
 	if (*error)
 		migrate_answer_error("check the directory and its file server, then try again", error);
 	else
@@ -52,10 +52,10 @@ void migrate_locks_released(const char *error)
 bool migrate_locks_take_back(void)
 {
 	const struct supervisor_request thaw = migration.rq;
-	const enum migrate_locks was = migration.terms.locks;
+	const enum migrate_locks was = migration.locks;
 	char error[CKPT_ERROR_MAX];
 
-	migration.terms.locks = LOCKS_HELD;
+	migration.locks = LOCKS_HELD;
 	if (was == LOCKS_HELD || lock_handover_reacquire_locks(error) == 0)
 		return true;
 	run_say("%s is killed, because %s", run.opts.name, error);

@@ -20,8 +20,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/run/migrate/migrate_int.h"
 
-#define PROGRESS_MS 250
-#define REMEDY	    "the application continues to run; try again"
+#define REMEDY "the application continues to run; try again"
 
 static pid_t ipc_init(void)
 {
@@ -30,24 +29,9 @@ static pid_t ipc_init(void)
 
 /* ---- In the tracker ---- */
 
-static struct jsonline *supervisor;
-
-static void report(json_t *line)
-{
-	jsonline_send(supervisor, line, NULL, 0);
-	json_decref(line);
-}
-
 static void progress(uint64_t bytes, uint64_t of)
 {
-	static int64_t told_ms;
-
-	told_ms = told_ms ?: monotonic_ms();
-	if (monotonic_ms() - told_ms < PROGRESS_MS)
-		return;
-	told_ms = monotonic_ms();
-	report(json_pack("{s{ss ss sI sI}}", "event", "kind", "progress", "what", "memory", "bytes",
-			 (json_int_t)bytes, "of", (json_int_t)of));
+	migrate_report_progress("memory", bytes, of);
 }
 
 static pid_t *list_pids(void)
@@ -69,39 +53,38 @@ static int run_round(char error[CKPT_ERROR_MAX])
 	const int err = memory_tracker_run_precopy_round(&round, error);
 
 	if (!err)
-		report(json_pack("{sI sI sI sI}", "bytes", (json_int_t)round.bytes, "left",
-				 (json_int_t)round.left, "untracked", (json_int_t)round.untracked, "ms",
-				 (json_int_t)(monotonic_ms() - began_ms)));
+		worker_report(ENCODE(memory_round_reply, .bytes = round.bytes, .left = round.left,
+				     .untracked = round.untracked,
+				     .ms = (uint64_t)(monotonic_ms() - began_ms)));
 	return err;
 }
 
 /* After its work the tracker waits to be killed, because ending the protection would lengthen the freeze. */
-static int track(struct jsonline *to, json_t *order, int stream)
+static int track(struct jsonline *to, json_t *json, int stream)
 {
+	const struct job_order order = DECODE(job_order, json);
+	const struct migration_plan *plan = &order.plan;
 	char error[CKPT_ERROR_MAX] = "";
 	json_t *command;
 	int err = 0;
 
 	prctl(PR_SET_NAME, "ssi-tracker");
-	supervisor = to;
-	memory_tracker_start(stream, ipc_init(), (unsigned int)field_int(order, "flags_reader"),
+	memory_tracker_start(stream, ipc_init(), order.flags_reader,
 			     &(struct memory_tracker_hooks){.pids = list_pids, .progress = progress});
-	if (field_true(order, "workers"))
+	if (plan->workers)
 		workers_init_migration_source(
-			&(struct worker_migration_options){
-				field_true(order, "fastpath"), field_true(order, "same_kernel"),
-				field_true(order, "verify"), data_dirs_resolve_symlinks(run.opts.data)},
+			&(struct worker_migration_options){plan->fastpath, plan->same_kernel, plan->verify,
+							   data_dirs_resolve_symlinks(run.opts.data)},
 			run.ns.init);
 	while (!err && jsonline_recv(to, &command) > 0) {
 		note_workers(json_object_get(command, "workers"));
 		err = field_equals(command, "do", "round")
 			      ? run_round(error)
-			      : memory_tracker_run_rounds_and_serve_dump(jsonline_take_fd(to),
-									 field_string(order, "dir"),
-									 field_true(order, "verify"), error);
+			      : memory_tracker_run_rounds_and_serve_dump(jsonline_take_fd(to), plan->dir,
+									 plan->verify, error);
 		json_decref(command);
 	}
-	return err ? migrate_report(to, err, 0, error) : 0;
+	return err ? migrate_report(err, 0, error) : 0;
 }
 
 /* ---- In the supervisor ---- */
@@ -153,20 +136,18 @@ static void on_tracker_message(json_t *message)
 		end_tracker(field_string(message, "error"));
 	} else if (tracker.asked) {
 		tracker.asked = false;
-		tracker.bytes += (uint64_t)field_int(message, "bytes");
+		tracker.bytes += DECODE(memory_round_reply, message).bytes;
 		supervisor_ok(tracker.rq, json_copy(message));
 	}
 }
 
 static json_t *stream_offer(const pid_t *pids, uint64_t untracked)
 {
-	uint64_t ino[3];
+	json_auto_t *pipes = migrate_pipes_json(false);
 
-	migrate_pipes(ino, false);
-	return json_pack("{s[III] sb sI}", "pipes", (json_int_t)ino[0], (json_int_t)ino[1],
-			 (json_int_t)ino[2], "alone",
-			 run.main_pid && ckpt_can_omit_init_process(pids, run.pid, run.main_pid), "untracked",
-			 (json_int_t)untracked);
+	return ENCODE(memory_offer, .ready.pipes = pipes, .untracked = untracked,
+		      .ready.without_init = run.main_pid &&
+					    ckpt_can_omit_init_process(pids, run.pid, run.main_pid));
 }
 
 static json_t *workers_offer(const struct worker_eligibility_verdicts *verdicts, const pid_t *pids)
@@ -182,7 +163,7 @@ static json_t *workers_offer(const struct worker_eligibility_verdicts *verdicts,
 	return offer;
 }
 
-void migrate_memory_offer(const pid_t *pids, bool with_workers, json_t *reply)
+void migrate_memory_offer(const pid_t *pids, bool with_workers, struct check_reply *reply)
 {
 	_verdicts_ verdicts = workers_predict_eligibility(with_workers && !run.ns.nested ? pids : NULL,
 							  data_dirs_resolve_symlinks(run.opts.data));
@@ -192,24 +173,24 @@ void migrate_memory_offer(const pid_t *pids, bool with_workers, json_t *reply)
 		memory_survey(pids, has_workers ? others : pids, ipc_init(), migrate_tracks());
 	_free_ pid_t *migrated = migrate_pids_without_init(pids);
 
-	json_object_set_new(reply, "workers", workers_offer(&verdicts, migrated));
-	json_object_set_new(reply, "footprint", footprint_to_json(survey.footprint));
-	json_object_set_new(reply, "workers_pay", json_boolean(has_workers && survey.pays));
-	memory_survey_add_notes(&survey, json_object_get(reply, "notes"));
-	if ((json_int_t)survey.total > field_int(reply, "memory"))
-		json_object_set_new(reply, "memory", json_integer((json_int_t)survey.total));
+	reply->workers = workers_offer(&verdicts, migrated);
+	reply->workers_pay = has_workers && survey.pays;
+	reply->footprint = footprint_to_json(survey.footprint);
+	memory_survey_add_notes(&survey, reply->notes);
+	if (survey.total > reply->memory)
+		reply->memory = survey.total;
 	if (survey.pays)
-		json_object_set_new(reply, "memory_stream", stream_offer(pids, survey.frozen));
+		reply->memory_stream = stream_offer(pids, survey.frozen);
 	else
-		json_object_set_new(reply, "frozen_memory", json_integer((json_int_t)survey.frozen));
+		reply->frozen_memory = survey.frozen;
 }
 
-void migrate_memory_measure(const pid_t *pids, json_t *reply)
+void migrate_memory_measure(const pid_t *pids, struct check_reply *reply)
 {
-	json_object_set_new(reply, "footprint", footprint_to_json(memory_survey_footprint(pids, ipc_init())));
+	reply->footprint = footprint_to_json(memory_survey_footprint(pids, ipc_init()));
 }
 
-void migrate_memory_track(struct supervisor_request rq, json_t *args, int fd)
+void migrate_memory_track(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
 	_close_ int stream = fd;
 	int err;
@@ -219,20 +200,21 @@ void migrate_memory_track(struct supervisor_request rq, json_t *args, int fd)
 	migrate_memory_stop();
 	tracker.rq = rq;
 	tracker.bytes = 0;
-	json_object_set_new(args, "flags_reader", json_integer(task_flags_reader()));
 	*tracker.error = '\0';
 	tracker.worker.on_message = on_tracker_message;
 	tracker.worker.ended = on_tracker_exit;
-	err = stream < 0 || !field_string(args, "dir")
-		      ? -EINVAL
-		      : worker_fork(&tracker.worker, track, json_incref(args), take_fd(stream));
+	err = stream < 0 || !args->plan.dir ? -EINVAL
+					    : worker_fork(&tracker.worker, track,
+							  ENCODE(job_order, .plan = args->plan,
+								 .flags_reader = task_flags_reader()),
+							  take_fd(stream));
 	if (err < 0)
 		migrate_answer_error(REMEDY, strerror(-err));
 	else
 		migrate_answer_ok(NULL);
 }
 
-void migrate_memory_round(struct supervisor_request rq, json_t *args, int fd)
+void migrate_memory_round(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	close_fd(&fd);
 	if (tracker.asked) {
@@ -270,19 +252,23 @@ void migrate_memory_hurry(void)
 				   &(struct sched_param){.sched_priority = CKPT_RT_PRIORITY});
 }
 
-void migrate_memory_count(json_t *held, const pid_t *pids, json_t *reply)
+json_t *migrate_memory_count(json_t *held, const pid_t *pids, struct dump_reply reply)
 {
-	const json_int_t before = field_int(held, "memory_before"), frozen = field_int(held, "memory_frozen");
+	const uint64_t before = (uint64_t)field_int(held, "memory_before"),
+		       frozen = (uint64_t)field_int(held, "memory_frozen");
 	_verdicts_ verdicts = worker_verdicts_load(migration.dir);
+	json_t *json;
 
-	if (!migration.terms.memory_stream)
-		return;
-	if (migration.terms.workers)
-		json_object_set_new(reply, "workers", worker_verdicts_summary_to_json(&verdicts, pids));
-	json_object_update_new(reply, json_pack("{sI sI sI sI}", "bytes", field_int(reply, "bytes") + frozen,
-						"compared_bytes", field_int(held, "memory_compared"),
-						"followed_bytes", before, "memory_stream_bytes",
-						(json_int_t)tracker.bytes + before + frozen));
+	reply.bytes += frozen;
+	if (migration.plan.workers)
+		reply.workers = worker_verdicts_summary_to_json(&verdicts, pids);
+	json = ENCODE_NEW(dump_reply, reply);
+	if (migration.plan.memory_stream)
+		json_object_update_new(json,
+				       ENCODE(dump_memory, .bytes = tracker.bytes + before + frozen,
+					      .followed = before,
+					      .compared = (uint64_t)field_int(held, "memory_compared")));
+	return json;
 }
 
 void migrate_memory_requester_gone(unsigned int conn)

@@ -39,7 +39,7 @@ static bool has_images(void)
 
 static bool is_checkpoint(void)
 {
-	return migration.terms.checkpoint;
+	return migration.plan.checkpoint;
 }
 
 const struct migration_hooks migrate_hooks = {
@@ -117,7 +117,7 @@ static bool being_removed(const char *dir)
 
 void migrate_drop_images(void)
 {
-	if (migration.dir[0] && migration.terms.checkpoint)
+	if (migration.dir[0] && migration.plan.checkpoint)
 		remove_in_child(migration.dir);
 	else if (migration.dir[0])
 		ckpt_image_dir_remove(migration.dir);
@@ -147,13 +147,13 @@ void migrate_perf_close(void)
 struct ckpt_supervisor_context migrate_outside(void)
 {
 	return (struct ckpt_supervisor_context){.dir = migration.dir,
-						.streams = migration.terms.streams ? run.opts.name : NULL,
+						.streams = migration.plan.streams ? run.opts.name : NULL,
 						.home = run.home,
 						.tcp = migrate_tcp(),
-						.accepts = !migration.terms.closed,
-						.relays_pending = migration.terms.pending,
-						.fastpath = migration.terms.fastpath,
-						.workers = migration.terms.workers,
+						.accepts = !migration.plan.closed,
+						.relays_pending = migration.plan.pending,
+						.fastpath = migration.plan.fastpath,
+						.workers = migration.plan.workers,
 						.frozen_at_ms = migration.frozen_at_ms,
 						.pids = migrate_pids,
 						.lost = run_loss};
@@ -193,9 +193,17 @@ void migrate_pipes(uint64_t pipes[3], bool checkpoint)
 		pipes[i] = ino[i];
 }
 
+json_t *migrate_pipes_json(bool checkpoint)
+{
+	uint64_t ino[3];
+
+	migrate_pipes(ino, checkpoint);
+	return json_pack("[III]", (json_int_t)ino[0], (json_int_t)ino[1], (json_int_t)ino[2]);
+}
+
 pid_t *migrate_pids_of(const pid_t *all)
 {
-	pid_t omitted = migration.terms.without_init ? app_ns_host_pid(all, ROOT_PID) : 0, *pids;
+	pid_t omitted = migration.plan.without_init ? app_ns_host_pid(all, ROOT_PID) : 0, *pids;
 	size_t n = 0;
 
 	while (all && all[n])
@@ -214,47 +222,28 @@ pid_t *migrate_pids(void)
 	return migrate_pids_of(all);
 }
 
-struct migrate_terms migrate_terms_of(json_t *args)
+void migrate_adopt_plan(const struct migration_plan *plan)
 {
-	struct migrate_terms terms = {
-		.conns_apart = field_true(args, "conns"),
-		.fastpath = field_true(args, "fastpath"),
-		.memory_stream = field_true(args, "memory_stream"),
-		.workers = field_true(args, "workers"),
-		.without_init = field_true(args, "alone"),
-		.checkpoint = field_true(args, "save"),
-		.closed = field_true(args, "close"),
-		.data_stream = field_true(args, "data_stream"),
-		.queues = field_true(args, "queues"),
-		.awaits = field_true(args, "able"),
-		.streams = field_true(args, "streams"),
-		.pending = field_true(args, "pending"),
-	};
-
-	snprintf(terms.to, sizeof(terms.to), "%s", field_text(args, "to"));
-	return terms;
+	json_incref(plan->json);
+	json_decref(migration.plan.json);
+	migration.plan = *plan;
+	migration.keep_images = migration.from_checkpoint = migration.reconnect = migration.data_recorded =
+		false;
+	migration.locks = LOCKS_HELD;
 }
 
-int migrate_take_dir(json_t *args)
+int migrate_take_dir(const struct migration_plan *plan)
 {
-	const char *dir = field_string(args, "dir");
-	json_int_t rounds = field_int(args, "rounds");
+	const char *dir = plan->dir;
 
 	if (!dir || *dir != '/' || strlen(dir) >= sizeof(migration.dir))
 		return -EINVAL;
-	if (rounds || migrate_memory_arrives())
-		return rounds == migration.rounds && strcmp(dir, migration.dir) == 0 ? 0 : -ESTALE;
+	if (plan->rounds || migrate_memory_arrives())
+		return plan->rounds == migration.rounds && strcmp(dir, migration.dir) == 0 ? 0 : -ESTALE;
 	migrate_drop_images();
 	if (being_removed(dir))
 		return -EBUSY;
 	snprintf(migration.dir, sizeof(migration.dir), "%s", dir);
 	limits_update();
 	return ckpt_image_dir_create(dir);
-}
-
-const char *migrate_criu(json_t *args)
-{
-	const char *criu = field_string(args, "criu");
-
-	return criu && *criu ? criu : NULL;
 }

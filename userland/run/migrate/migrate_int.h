@@ -51,33 +51,6 @@
 /* Source: state of the locks in the --exclusive directories. */
 enum migrate_locks { LOCKS_HELD, LOCKS_RELEASING, LOCKS_RELEASED };
 
-/*
- * Options of a migration or checkpoint, and the capabilities of the nodes involved. They are taken from the
- * request that starts it (`ready`, `dump`, `recv` or `load`) and remain valid until the next such request.
- */
-struct migrate_terms {
-	bool conns_apart;  /* ssi_core migrates TCP connections instead of CRIU */
-	bool without_init; /* the images omit ssi-init; each node starts its own */
-	/* Source only. */
-	bool fastpath;		   /* every possible target can restore the images of the fast path */
-	bool memory_stream;	   /* the tracker copies the large mappings */
-	bool workers;		   /* the tracker also takes worker processes from CRIU */
-	bool checkpoint;	   /* checkpoint: the freeze ends if the requester disconnects */
-	bool data_stream;	   /* the images omit the data directories */
-	bool closed;		   /* checkpoint without TCP connections */
-	bool queues;		   /* connections in the accept queue can be migrated */
-	bool awaits;		   /* the target restores thread priorities and has a fresh IPC namespace */
-	bool streams;		   /* UNIX connections to local programs can be split across nodes */
-	bool pending;		   /* unaccepted localhost connections can be split too */
-	char to[STREAMS_NODE_MAX]; /* target node, or "" if unknown */
-	bool keep_images;	   /* set by `thaw`: keep the images for `seal` */
-	enum migrate_locks locks;  /* set by `send` */
-	/* Target only. */
-	bool from_checkpoint; /* the images come from a checkpoint */
-	bool reconnect;	      /* set by `restore`: also restore the checkpoint's TCP connections */
-	bool data_recorded;   /* set by `restore`: netd decides the fate of the swapped --data directories */
-};
-
 /* Target: state of the data directories received with the images. */
 enum migrate_dirs {
 	DIRS_NONE,
@@ -94,10 +67,10 @@ enum migrate_memory {
 };
 
 struct migration {
-	enum migrate_phase phase; /* changed only by migrate_set_phase() */
-	struct migrate_terms terms;
-	struct worker holder; /* worker that runs CRIU or unpacks data directories */
-	struct worker mover;  /* worker that sends or receives images */
+	enum migrate_phase phase;   /* changed only by migrate_set_phase() */
+	struct migration_plan plan; /* see migrate_adopt_plan() */
+	struct worker holder;	    /* worker that runs CRIU or unpacks data directories */
+	struct worker mover;	    /* worker that sends or receives images */
 	struct supervisor_request rq;
 	bool busy;			   /* `rq` has not been answered yet */
 	struct supervisor_request gave_up; /* SOURCE_ABORTED: answered once the application resumes */
@@ -107,18 +80,17 @@ struct migration {
 	int perf_fd;			   /* held open during a dump or restore */
 	int64_t frozen_at_ms;		   /* CLOCK_REALTIME on the source node */
 	/* Source only. */
-	int stream;	/* stream passed with `dump`, or -1 */
-	json_t *sent;	/* sender's result if it arrived before `send`, or NULL */
-	uint64_t *data; /* identities of the data directories at the freeze */
+	int stream;		  /* stream passed with `dump`, or -1 */
+	json_t *sent;		  /* sender's result if it arrived before `send`, or NULL */
+	uint64_t *data;		  /* identities of the data directories at the freeze */
+	bool keep_images;	  /* set by `thaw`: keep the images for `seal` */
+	enum migrate_locks locks; /* set by `send` */
 	/* Target only. */
-	/*
-	 * Target: what the restore worker can prepare before the freeze, or NULL. "sockets" has the expected
-	 * connections of the fast path, as [IPv4, IPv6], and "executed" the files for rootfs_load_files_into_page_cache().
-	 * "forks_workers" announces worker processes.
-	 */
-	json_t *hints;
-	json_t *program;       /* for struct ckpt_job; passed with `recv` or `load` */
-	enum run_state before; /* previous state: RUN_WAITING, or RUN_MOVED if migrating back */
+	struct restore_hints hints;    /* holds a reference to its `json` */
+	bool from_checkpoint;	       /* the images come from a checkpoint */
+	bool reconnect, data_recorded; /* as in `restore` */
+	json_t *program;	       /* for struct ckpt_job; passed with `recv` or `load` */
+	enum run_state before;	       /* previous state: RUN_WAITING, or RUN_MOVED if migrating back */
 	enum migrate_dirs dirs;
 	enum migrate_memory memory;
 	char resume_token[PATH_MAX]; /* resume token: file to unlink before resuming, or "" */
@@ -156,17 +128,13 @@ void migrate_answer_retry(int code, const char *remedy, const char *text);
 /* Answers the request that aborted a dump or pre-copy iteration, now that the application has resumed. */
 void migrate_answer_gave_up(void);
 
-/*
- * Parsers for fields common to several requests. migrate_criu() returns the CRIU binary, or NULL if none is
- * given.
- */
-const char *migrate_criu(json_t *args);
-struct migrate_terms migrate_terms_of(json_t *args);
+/* Begins an operation with the plan of `ready`, `dump`, `recv` or `load`, which is valid until the next one. */
+void migrate_adopt_plan(const struct migration_plan *plan);
 /*
  * Selects the image directory, which is either created empty or must hold the number of iterations given in
- * the request. Returns 0 or -errno.
+ * the plan. Returns 0 or -errno.
  */
-int migrate_take_dir(json_t *args);
+int migrate_take_dir(const struct migration_plan *plan);
 /* Removes the images. Checkpoint images on disk are removed by a child process. */
 void migrate_drop_images(void);
 
@@ -177,13 +145,14 @@ void migrate_drop_images(void);
 pid_t *migrate_pids(void);
 /* Returns a copy of the result of app_ns_list_pids() without the processes that the images omit. */
 pid_t *migrate_pids_of(const pid_t *all);
-/* The same before the terms are known: ssi-init is omitted if that is possible. */
+/* The same before the plan is known: ssi-init is omitted if that is possible. */
 pid_t *migrate_pids_without_init(const pid_t *all);
 /*
  * Gets the inodes of the application's stdio pipes on this node. Set `checkpoint` for a checkpoint, after
  * whose restore all stdio is relayed.
  */
 void migrate_pipes(uint64_t pipes[3], bool checkpoint);
+json_t *migrate_pipes_json(bool checkpoint);
 /*
  * Returns the data directories to migrate, or NULL if there are none or they are already on the target
  * node.
@@ -197,11 +166,10 @@ static inline char *const *migrate_data(void)
  */
 static inline enum ckpt_tcp migrate_tcp(void)
 {
-	if (migration.terms.conns_apart)
+	if (migration.plan.conns_apart)
 		return CKPT_TCP_MODULE;
-	return migration.terms.closed || (migration.terms.from_checkpoint && !migration.terms.reconnect)
-		       ? CKPT_TCP_CLOSED
-		       : CKPT_TCP_IMAGES;
+	return migration.plan.closed || (migration.from_checkpoint && !migration.reconnect) ? CKPT_TCP_CLOSED
+											    : CKPT_TCP_IMAGES;
 }
 struct ckpt_supervisor_context migrate_outside(void);
 /* Keep a perf event open while the application is frozen; see ckpt_open_warmup_perf_event(). */
@@ -239,8 +207,9 @@ void migrate_cpu_import(const pid_t *pids, json_t *features, json_t *programs);
 typedef bool migrate_done_fn(json_t *answer);
 void migrate_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order, int fd,
 		   migrate_done_fn *done);
-/* Sends the result line from the child process. Returns `err`. */
-int migrate_report(struct jsonline *to, int err, uint64_t bytes, const char *error);
+/* These send an event or the result line from the child process. migrate_report() returns `err`. */
+void migrate_report_progress(const char *what, uint64_t bytes, uint64_t of);
+int migrate_report(int err, uint64_t bytes, const char *error);
 /* Sends a directory. `done` is as for migrate_mover(). Closes `fd`. */
 void migrate_send_dir(const char *dir, int fd, migrate_done_fn *done);
 /*
@@ -314,18 +283,18 @@ bool migrate_parent_stale(const pid_t *pids);
 
 /* ---- memory.c: source ---- */
 
-/* Adds "memory_stream" and notes to the reply to `check`, and corrects "memory". Needs a snapshot of the fds. */
-void migrate_memory_offer(const pid_t *pids, bool with_workers, json_t *reply);
-/* Adds only the footprint, which is all that a checkpoint needs. */
-void migrate_memory_measure(const pid_t *pids, json_t *reply);
+/* Sets the memory and the workers in the reply to `check`, and adds notes. Needs a snapshot of the fds. */
+void migrate_memory_offer(const pid_t *pids, bool with_workers, struct check_reply *reply);
+/* Sets only the footprint, which is all that a checkpoint needs. */
+void migrate_memory_measure(const pid_t *pids, struct check_reply *reply);
 /* Returns NULL while the tracker runs, and otherwise the reason why it does not. */
 const char *migrate_memory_error(void);
 /* Makes the tracker continue on its own until the freeze. It then serves this socket, which stays open. */
 void migrate_memory_follow(int worker);
 /* Gives the tracker real-time priority. */
 void migrate_memory_hurry(void);
-/* Adds the tracker's bytes from the worker's "held" to the reply to `dump`. */
-void migrate_memory_count(json_t *held, const pid_t *pids, json_t *reply);
+/* Encodes the reply to `dump`, whose values it steals, with the tracker's bytes from the worker's "held". */
+json_t *migrate_memory_count(json_t *held, const pid_t *pids, struct dump_reply reply);
 /* Ends the tracking, if there is any. A dump in progress then rolls back. */
 void migrate_memory_stop(void);
 void migrate_memory_requester_gone(unsigned int conn);
@@ -406,9 +375,7 @@ void migrate_silence_copy(void);
 /* ---- criu_worker.c ---- */
 
 /*
- * Entry points for worker_inside(). The order contains the fields of struct ckpt_job "criu", "dir",
- * "rounds", "tcp", "data" and "without_init". A dump adds "parent", "fresh_ipc" and "external"; a restore
- * the inodes "pipes"; a pre-copy iteration "base" and "memory"; and unpacking "upto".
+ * Entry points for worker_inside(). The order is a struct job_order.
  *
  * The workers are forked from a copy of the supervisor made when the namespaces were created, so they do
  * not see later changes to its variables.

@@ -105,14 +105,14 @@ bool migrate_is_returning(void)
 /* Returns the text that tells the user the outcome of a failed restore. */
 static const char *failure_outcome(void)
 {
-	return migration.terms.from_checkpoint ? "nothing was started"
-					       : "the application continues to run on the source node";
+	return migration.from_checkpoint ? "nothing was started"
+					 : "the application continues to run on the source node";
 }
 
 /* The data directories have been unpacked next to their final paths. Swaps them into place. */
 static void restore_unpacked(void)
 {
-	int err = migration.terms.from_checkpoint ? data_place_mark_restored(run.opts.data) : 0;
+	int err = migration.from_checkpoint ? data_place_mark_restored(run.opts.data) : 0;
 	char error[CKPT_ERROR_MAX] = "";
 
 	if (err < 0)
@@ -161,6 +161,12 @@ static void reject_restore(const char *remedy, const char *text)
 	migrate_answer_error(remedy, text);
 }
 
+static json_t *restored_reply(const char *home)
+{
+	return ENCODE(restore_reply, .pid = run.pid, .main_pid = run.main_pid, .cgroup = run.ns.cgroup,
+		      .cgroup_id = run.ns.cgroup_id, .home = home);
+}
+
 static void restore_held(void)
 {
 	_free_ pid_t *with_init = app_ns_list_pids(&run.ns), *pids = migrate_pids_of(with_init);
@@ -177,10 +183,9 @@ static void restore_held(void)
 		app_set_pids(with_init);
 		run.state = RUN_RESTORED;
 		migrate_set_phase(TARGET_RESTORED);
-		if (migration.dirs == DIRS_IN_PLACE && migration.terms.data_recorded)
+		if (migration.dirs == DIRS_IN_PLACE && migration.data_recorded)
 			migration.dirs = DIRS_IN_DOUBT;
-		migrate_answer_ok(json_pack("{si si ss sI}", "pid", run.pid, "main", run.main_pid, "cgroup",
-					    run.ns.cgroup, "cgroup_id", (json_int_t)run.ns.cgroup_id));
+		migrate_answer_ok(restored_reply(NULL));
 		/* Do the remaining work while the cluster commits the switchover. */
 		home_register();
 		ckpt_restore_sockopts_and_tcp_clocks(&o, pids, all);
@@ -208,15 +213,15 @@ static void on_resumed(void)
 	run.place[0] = '\0';
 	data_gate_open();
 	/* A migration replies first, because packets stay queued until netd knows that the application runs. */
-	if (migration.terms.from_checkpoint)
+	if (migration.from_checkpoint)
 		restore_scheduling();
-	migrate_answer_ok(json_pack("{si si ss}", "pid", run.pid, "main", run.main_pid, "home", run.home));
-	if (!migration.terms.from_checkpoint)
+	migrate_answer_ok(restored_reply(run.home));
+	if (!migration.from_checkpoint)
 		restore_scheduling();
 	migrate_rt_priority(false); /* not earlier, or the application's boosted threads would preempt us */
-	app_arrived(migration.dir, json_object_get(migration.app, "health"), migration.terms.from_checkpoint);
+	app_arrived(migration.dir, json_object_get(migration.app, "health"), migration.from_checkpoint);
 	app_signals_release();
-	notice_arrived(migration.terms.from_checkpoint);
+	notice_arrived(migration.from_checkpoint);
 	migrate_perf_close();
 	migrate_drop_images();
 	if (migration.dirs >= DIRS_IN_PLACE) {
@@ -257,7 +262,7 @@ static void begin_restore(void)
 void migrate_report_restorer(void)
 {
 	loop_timer(&criu_late, -1);
-	supervisor_event(json_pack("{ss}", "kind", "restorer"));
+	supervisor_event(EVENT_OF(restorer));
 }
 
 static void on_criu_late(struct timer *t)
@@ -281,18 +286,18 @@ static const char *restore_remedy(const char *error)
 	if (strstr(error, "Address already in use"))
 		return "`netctl ports` shows who owns the port";
 	if (strstr(error, CKPT_LOCKED))
-		return migration.terms.from_checkpoint
+		return migration.from_checkpoint
 			       ? "nothing was started; end the program that holds the lock"
 			       : "the application continues to run on the source node; see `netctl "
 				 "migrate --dry-run` "
 				 "for details";
 	if (strstr(error, CKPT_TOO_LARGE))
-		return migration.terms.from_checkpoint
+		return migration.from_checkpoint
 			       ? "nothing was started; move the file away so that it can be recreated"
 			       : "the application continues to run on the source node; move the file "
 				 "away so that it "
 				 "can be recreated";
-	if (migration.terms.from_checkpoint)
+	if (migration.from_checkpoint)
 		return "nothing was started; files must have the same path and content as when the "
 		       "checkpoint was written";
 	return "the application continues to run on the source node; files must have the same path "
@@ -308,8 +313,7 @@ static void restore_died(const char *error)
 	bool asked = migration.phase == TARGET_RESUMES;
 
 	migrate_restore_undone();
-	supervisor_event(
-		json_pack("{ss so}", "kind", "unrestored", "error", jsonline_string(error, CKPT_ERROR_MAX)));
+	supervisor_event(EVENT_OF(unrestored, .error = error));
 	if (asked)
 		migrate_answer_error(failure_outcome(), error);
 }
@@ -375,7 +379,7 @@ static void on_restore_exit(void)
 		on_exit_during_resume();
 	} else if (migration.phase == TARGET_STARTS || migration.phase == TARGET_STARTED) {
 		migrate_set_phase(TARGET_STARTS); /* `restore` starts another CRIU */
-		if (migration.terms.without_init)
+		if (migration.plan.without_init)
 			app_ns_destroy(&run.ns); /* the old ssi-init would conflict with the new one */
 		migrate_report_restorer();
 	} else {
@@ -394,17 +398,19 @@ static int write_program(void)
 
 int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, int memory)
 {
-	json_t *order = json_pack("{ss ss si sb sb si sO*}", "criu", criu, "dir", migration.dir, "tcp",
-				  (int)migrate_tcp(), "data", migrate_data() != NULL, "without_init",
-				  migration.terms.without_init, "rounds", (int)migration.rounds, "pipes",
-				  pipes);
+	struct job_order order = {.plan = migration.plan,
+				  .hints = migration.hints,
+				  .tcp = migrate_tcp(),
+				  .copy_data = migrate_data(),
+				  .from_checkpoint = migration.from_checkpoint};
 	int child[4] = {-1, -1, -1, memory}, err;
 
 	migration.memory = memory < 0 ? MEMORY_IN_IMAGES : MEMORY_PRECOPIED;
-	json_object_update(order, migration.hints);
-	json_object_set_new(order, "from_checkpoint", json_boolean(migration.terms.from_checkpoint));
+	order.plan.criu = criu;
+	order.plan.rounds = migration.rounds;
+	order.hints.pipes = pipes;
 	if (phase == TARGET_STARTS_WITH_IMAGES) /* the freeze has begun */
-		json_object_del(order, "executed");
+		order.hints.executed = NULL;
 	early_exit_status = -1;
 	migrate_perf_open();
 	migration.holder.on_message = on_restore_message;
@@ -412,7 +418,7 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, 
 	relay_freeze(true);
 	open_sockets_prepare();
 	ckpt_tasks_load_bpf_programs();
-	if (field_true(order, "forks_workers"))
+	if (order.hints.forks_workers)
 		worker_readers_load();
 	err = write_program() ?: app_prepare() ?: lo_block_begin(cgroup_mount(), run.ns.cgroup, false);
 	if (err == 0)
@@ -422,18 +428,17 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, 
 		migrate_set_phase(phase);
 	if (err == 0)
 		err = worker_inside(&migration.holder, &run.ns,
-				    migration.terms.without_init ? app_root_for_restore : NULL,
-				    migrate_restore_inside, json_incref(order), child, memory < 0 ? 3 : 4);
-	json_decref(order);
+				    migration.plan.without_init ? app_root_for_restore : NULL,
+				    migrate_restore_inside, message_encode(job_order_fields, &order), child,
+				    memory < 0 ? 3 : 4);
 	for (int i = 0; i < 3; i++)
-		if (child[i] >= 0)
-			close(child[i]);
+		close_fd(&child[i]);
 	return err;
 }
 
-void migrate_restore(struct supervisor_request rq, json_t *args, int fd)
+void migrate_restore(struct supervisor_request rq, const struct restore_request *args, int fd)
 {
-	const char *dir = field_string(args, "dir");
+	const char *dir = args->plan.dir;
 	int err = 0;
 
 	if (!migrate_begin(rq, run.state == RUN_WAITING || run.state == RUN_MOVED, "received images"))
@@ -443,8 +448,8 @@ void migrate_restore(struct supervisor_request rq, json_t *args, int fd)
 				     "no images were received in this directory");
 		return;
 	}
-	migration.terms.reconnect = field_true(args, "connect");
-	migration.terms.data_recorded = field_true(args, "data_recorded");
+	migration.reconnect = args->reconnect;
+	migration.data_recorded = args->data_recorded;
 	if (migration.phase == TARGET_STARTED)
 		begin_restore();
 	else if (migration.holder.busy)
@@ -453,8 +458,7 @@ void migrate_restore(struct supervisor_request rq, json_t *args, int fd)
 		err = -ECHILD;
 	else
 		err = load_app()
-			      ?: migrate_prestart(migrate_criu(args) ?: "criu",
-						  json_object_get(migration.app, "pipes"),
+			      ?: migrate_prestart(args->plan.criu, json_object_get(migration.app, "pipes"),
 						  TARGET_STARTS_WITH_IMAGES, -1);
 	if (err < 0) {
 		migrate_restore_undone();
@@ -484,9 +488,8 @@ static void import_log(void)
 	free(buf);
 }
 
-void migrate_resume(struct supervisor_request rq, json_t *args, int fd)
+void migrate_resume(struct supervisor_request rq, const struct resume_request *args, int fd)
 {
-	const char *node = field_string(args, "node");
 	struct ckpt_supervisor_context o = migrate_outside();
 	int err;
 
@@ -503,7 +506,7 @@ void migrate_resume(struct supervisor_request rq, json_t *args, int fd)
 	migrate_set_phase(TARGET_RESUMES);
 	if (migration.dirs >= DIRS_IN_PLACE)
 		data_place_settle(run.opts.data);
-	snprintf(run.here, sizeof(run.here), "%s", node ?: "");
+	snprintf(run.here, sizeof(run.here), "%s", args->node ?: "");
 	if (!*run.home)
 		memcpy(run.home, run.here, sizeof(run.home));
 	err = relay_import(migration.dir, json_object_get(migration.app, "stdio"));
@@ -513,7 +516,7 @@ void migrate_resume(struct supervisor_request rq, json_t *args, int fd)
 	relay_freeze(false);
 	ckpt_restore_activate_connections(&o);
 	streams_ask(STREAMS_RUNS, run.opts.name, 0, NULL, 0, NULL);
-	snprintf(migration.resume_token, sizeof(migration.resume_token), "%s", field_text(args, "permit"));
+	snprintf(migration.resume_token, sizeof(migration.resume_token), "%s", args->token ?: "");
 	err = worker_send(&migration.holder,
 			  json_pack("{ss ss}", "do", "go", "permit", migration.resume_token));
 	import_log();			/* new output comes after the imported log, because only we read it */

@@ -84,7 +84,7 @@ static void on_round_written(void)
 	}
 	migration.rounds++;
 	migrate_await_next();
-	migrate_answer_ok(json_pack("{sI}", "bytes", (json_int_t)ckpt_image_dir_count_bytes_to_send(path)));
+	migrate_answer_ok(ENCODE(bytes_reply, .bytes = ckpt_image_dir_count_bytes_to_send(path)));
 }
 
 static void retry_round(const char *text)
@@ -120,54 +120,50 @@ static void on_round_exit(void)
 									  : migrate_why_criu_ended());
 }
 
-static int start_round(json_t *args)
+static int start_round(const struct round_request *args)
 {
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
-	bool memory = field_true(args, "memory"), builds = false;
+	bool builds = false;
 	char path[PATH_MAX], parent[16];
-	json_int_t limit_ms;
 	json_t *order;
-	int err = migrate_take_dir(args);
+	int err = migrate_take_dir(&args->plan);
 
 	precopy_round_build_dir_path(path, sizeof(path), migration.dir, migration.rounds + 1);
 	if (err == 0 && mkdir(path, 0700) < 0)
 		err = -errno;
 	if (err < 0)
 		return err;
-	if (memory) {
+	if (args->memory) {
 		migrate_untracked();
 		builds = migrate_parent_begin(pids);
 		log_debug("%s: %u huge pages split", run.opts.name, ckpt_split_huge(pids));
 		migrate_perf_open();
 	}
-	order = json_pack("{ss ss ss si sb}", "criu", migrate_criu(args) ?: "criu", "dir", path, "base",
-			  migration.dir, "rounds", (int)migration.rounds, "memory", memory);
-	json_object_set_new(order, "aio_counter", json_integer(aio_requests_load()));
-	json_object_set_new(order, "data_stream",
-			    json_boolean(!field_true(args, "keep") && migrate_data_streams()));
-	if (builds) {
+	if (builds)
 		precopy_round_build_parent_path(parent, sizeof(parent), migration.rounds, true);
-		json_object_set_new(order, "parent", json_string(parent));
-	}
+	/* The rest of the plan describes the final dump. */
+	order = ENCODE(job_order, .plan.dir = path, .plan.criu = args->plan.criu,
+		       .plan.rounds = migration.rounds,
+		       .plan.data_stream = !args->keep && migrate_data_streams(), .base = migration.dir,
+		       .memory = args->memory, .parent = builds ? parent : NULL,
+		       .aio_counter = aio_requests_load());
 	migration.holder.on_message = on_round_message;
 	migration.holder.ended = on_round_exit;
 	migrate_set_phase(SOURCE_ROUND);
 	limits_suspend_throttle(true);
-	limit_ms = field_int(args, "limit_ms");
-	migrate_set_watchdog(limit_ms > 0 ? (unsigned int)limit_ms : HELD_MS, false);
+	migrate_set_watchdog(args->limit_ms ?: HELD_MS, false);
 	return worker_inside(&migration.holder, &run.ns, NULL, migrate_round_inside, order, NULL, 0);
 }
 
-void migrate_round(struct supervisor_request rq, json_t *args, int fd)
+void migrate_round(struct supervisor_request rq, const struct round_request *args, int fd)
 {
 	int err;
 
 	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application")) {
-		if (fd >= 0)
-			close(fd);
+		close_fd(&fd);
 		return;
 	}
-	if (fd < 0 && !field_true(args, "keep")) {
+	if (fd < 0 && !args->keep) {
 		migrate_answer_error(NULL, "the request has no stream fd");
 		return;
 	}

@@ -81,9 +81,8 @@ void migrate_requester_gone(unsigned int conn)
 		return;
 	if (migration.busy && dump_in_progress()) {
 		abort_dump(migration.rq);
-	} else if (run.state == RUN_DUMPED && migration.terms.checkpoint &&
-		   migration.phase != SOURCE_UNDOES) {
-		migrate_thaw(migration.rq, NULL, -1);
+	} else if (run.state == RUN_DUMPED && migration.plan.checkpoint && migration.phase != SOURCE_UNDOES) {
+		migrate_thaw(migration.rq, &(struct thaw_request){0}, -1);
 	} else if (run.state == RUN_MOVED &&
 		   (migration.phase == TARGET_STARTS || migration.phase == TARGET_STARTED)) {
 		/*
@@ -95,7 +94,7 @@ void migrate_requester_gone(unsigned int conn)
 	}
 }
 
-void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
+void migrate_thaw(struct supervisor_request rq, const struct thaw_request *args, int fd)
 {
 	_free_ pid_t *pids = NULL;
 	struct ckpt_supervisor_context o;
@@ -124,15 +123,14 @@ void migrate_thaw(struct supervisor_request rq, json_t *args, int fd)
 		"", "the operation was aborted"); /* fails the request that waited for the transfer */
 	if (!migrate_begin(rq, run.state == RUN_DUMPED, "a frozen application"))
 		return;
-	migration.terms.keep_images = (migration.terms.keep_images || migrate_images_complete()) &&
-				      field_true(args, "keep");
+	migration.keep_images = (migration.keep_images || migrate_images_complete()) && args->keep;
 	pids = migrate_pids();
 	o = migrate_outside();
 	held = ckpt_first_process_is_traced(pids);
-	if (migration.terms.keep_images && migration.rounds)
+	if (migration.keep_images && migration.rounds)
 		ckpt_mark(pids);
 	ckpt_dump_resume_conns_after_abort(&o, pids);
-	if (held && migration.terms.locks == LOCKS_HELD)
+	if (held && migration.locks == LOCKS_HELD)
 		migrate_stop_all(pids, SIGCONT); /* cancels the pending SIGSTOP while CRIU still holds them */
 	migrate_set_phase(SOURCE_UNDOES);
 	migrate_set_watchdog(MIGRATE_UNDO_MS, true);
@@ -152,7 +150,7 @@ void migrate_thaw_after_kill(void)
 {
 	_free_ pid_t *pids = migrate_pids();
 
-	if (!migration.terms.conns_apart)
+	if (!migration.plan.conns_apart)
 		ckpt_tcp_repair_disable_on_all_conns(pids);
 	migrate_thawed();
 }
@@ -178,7 +176,7 @@ void migrate_thawed(void)
 	migrate_stream_close();
 	migrate_data_stop();
 	migrate_throttle_end();
-	if (migration.phase == SOURCE_UNDOES && migration.terms.keep_images) {
+	if (migration.phase == SOURCE_UNDOES && migration.keep_images) {
 		migrate_set_phase(SOURCE_KEPT);
 		migrate_await_next();
 	} else {

@@ -22,7 +22,7 @@ static void on_sampled(struct timer *t);
 
 static struct {
 	struct supervisor_request rq; /* the last request */
-	json_int_t percent;
+	unsigned int percent;
 	uint64_t usual_us; /* CPU time per second before the throttle; 0 until it is known */
 	uint64_t used_us;  /* at the start of the sample */
 	int64_t sampled_ns;
@@ -36,7 +36,7 @@ static uint64_t used_us(void)
 
 static void apply(void)
 {
-	const uint64_t us = throttle.usual_us * (uint64_t)throttle.percent / 100;
+	const uint64_t us = throttle.usual_us * throttle.percent / 100;
 	const int err = limits_throttle(us > LEAST_US ? us : LEAST_US);
 
 	if (err < 0)
@@ -54,17 +54,15 @@ static void on_sampled(struct timer *t)
 	apply();
 }
 
-void migrate_throttle(struct supervisor_request rq, json_t *args, int fd)
+void migrate_throttle(struct supervisor_request rq, const struct throttle_request *args, int fd)
 {
-	const json_int_t percent = field_int(args, "percent");
-
 	close_fd(&fd);
-	if (run.state != RUN_RUNNING || percent < 1 || percent > 99 || throttle.timer.at_ms) {
+	if (run.state != RUN_RUNNING || args->percent < 1 || args->percent > 99 || throttle.timer.at_ms) {
 		supervisor_error(rq, NULL, "the application cannot be throttled now");
 		return;
 	}
 	throttle.rq = rq;
-	throttle.percent = percent;
+	throttle.percent = args->percent;
 	if (throttle.usual_us) {
 		apply();
 		return;

@@ -6,6 +6,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "ckpt/images/images.h"
 #include "ckpt/processes.h"
 #include "userland/lib/util/json_fields.h"
@@ -15,34 +17,26 @@
 
 #define PROGRESS_MS 250 /* time-based, so that netd sees progress even on a slow network */
 
-static struct jsonline *progress_to;
-
-static void progress(void *arg, uint64_t bytes, uint64_t of)
+void migrate_report_progress(const char *what, uint64_t bytes, uint64_t of)
 {
 	static int64_t told_ms;
-	struct timespec ts;
-	json_t *line;
-	int64_t ms;
 
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	ms = (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-	told_ms = told_ms ?: ms;
-	if (ms - told_ms < PROGRESS_MS)
+	told_ms = told_ms ?: monotonic_ms();
+	if (monotonic_ms() - told_ms < PROGRESS_MS)
 		return;
-	told_ms = ms;
-	line = json_pack("{s{ss ss sI sI}}", "event", "kind", "progress", "what", (const char *)arg, "bytes",
-			 (json_int_t)bytes, "of", (json_int_t)of);
-	jsonline_send(progress_to, line, NULL, 0);
-	json_decref(line);
+	told_ms = monotonic_ms();
+	worker_report(json_pack("{so}", "event", EVENT_OF(progress, .what = what, .bytes = bytes, .of = of)));
 }
 
-int migrate_report(struct jsonline *to, int err, uint64_t bytes, const char *error)
+static void progress(void *what, uint64_t bytes, uint64_t of)
 {
-	json_t *line = err < 0 ? json_pack("{so}", "error", jsonline_string(error, CKPT_ERROR_MAX))
-			       : json_pack("{sI}", "bytes", (json_int_t)bytes);
+	migrate_report_progress(what, bytes, of);
+}
 
-	jsonline_send(to, line, NULL, 0);
-	json_decref(line);
+int migrate_report(int err, uint64_t bytes, const char *error)
+{
+	worker_report(err < 0 ? json_pack("{so}", "error", jsonline_string(error, CKPT_ERROR_MAX))
+			      : ENCODE(bytes_reply, .bytes = bytes));
 	return err;
 }
 
@@ -51,8 +45,7 @@ static int send_worker(struct jsonline *to, json_t *order, int fd)
 	const char *dir = field_string(order, "dir");
 	char error[CKPT_ERROR_MAX] = "";
 
-	progress_to = to;
-	return migrate_report(to, ckpt_send_images(fd, dir, NULL, progress, (void *)"send", error),
+	return migrate_report(ckpt_send_images(fd, dir, NULL, progress, (void *)"send", error),
 			      ckpt_image_dir_count_bytes_to_send(dir), error);
 }
 
@@ -63,9 +56,8 @@ static int recv_worker(struct jsonline *to, json_t *order, int fd)
 	uint64_t bytes = 0;
 	int err;
 
-	progress_to = to;
 	err = ckpt_receive_images(fd, dir, progress, (void *)"recv", &bytes, error);
-	return migrate_report(to, err, bytes, error);
+	return migrate_report(err, bytes, error);
 }
 
 static migrate_done_fn *mover_done;
@@ -116,39 +108,18 @@ void migrate_send_dir(const char *dir, int fd, migrate_done_fn *done)
 	migrate_mover(send_worker, json_pack("{ss}", "dir", dir), fd, done);
 }
 
-static bool require_stream_fd(int fd)
-{
-	if (fd < 0)
-		migrate_answer_error(NULL, "the request has no stream fd");
-	return fd >= 0;
-}
-
 /* ---- Early send: all but the end of the transfer is sent before the `send` request ---- */
 
-/*
- * Waits for a command. "go" means that CRIU's images are ready, "others" that all files are, and "end" that
- * `send` was requested.
- */
-static bool await_command(struct jsonline *from, const char *what)
-{
-	json_t *line = NULL;
-	const char *word;
-	bool is;
+static struct jsonline *commands_from;
 
-	if (jsonline_recv(from, &line) <= 0)
-		return false;
-	word = field_string(line, "do");
-	is = word && strcmp(word, what) == 0;
-	json_decref(line);
-	return is;
-}
-
+/* "go" means that CRIU's images are ready, "others" that all files are, and "end" that `send` was requested. */
 static bool await_next_stage(void *arg, enum ckpt_pause before)
 {
 	static const char *const commands[] = {
 		[CKPT_IMAGES] = "go", [CKPT_OTHERS] = "others", [CKPT_END] = "end"};
+	json_auto_t *line = NULL;
 
-	return await_command(progress_to, commands[before]);
+	return jsonline_recv(commands_from, &line) > 0 && field_equals(line, "do", commands[before]);
 }
 
 static int early_send_worker(struct jsonline *to, json_t *order, int fd)
@@ -157,11 +128,11 @@ static int early_send_worker(struct jsonline *to, json_t *order, int fd)
 	char error[CKPT_ERROR_MAX] = "";
 	int err;
 
-	progress_to = to;
+	commands_from = to;
 	ckpt_prefault_own_stack_and_heap();
 	err = ckpt_send_images(fd, dir, &(struct ckpt_image_send_gate){await_next_stage, to->fd}, progress,
 			       (void *)"send", error);
-	return migrate_report(to, err, ckpt_image_dir_count_bytes_to_send(dir), error);
+	return migrate_report(err, ckpt_image_dir_count_bytes_to_send(dir), error);
 }
 
 /* A result that arrives before the `send` request is saved as its reply. */
@@ -203,7 +174,7 @@ static void complete_images(void)
 /* Complete images let the target restore the application, so the data directories must have arrived before. */
 static void end_early_send(void)
 {
-	if (migration.terms.data_stream && *migrate_data_error())
+	if (migration.plan.data_stream && *migrate_data_error())
 		migrate_answer_error("the application continues to run; try again", migrate_data_error());
 	else if (migration.sent)
 		on_transfer_message(migration.sent);
@@ -211,11 +182,10 @@ static void end_early_send(void)
 		migrate_locks_release(complete_images);
 }
 
-void migrate_send(struct supervisor_request rq, json_t *args, int fd)
+void migrate_send(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
 	if (!migrate_begin(rq, run.state == RUN_DUMPED && migrate_images_complete(), "a completed dump")) {
-		if (fd >= 0)
-			close(fd);
+		close_fd(&fd);
 		return;
 	}
 	if (fd >= 0) {
@@ -262,8 +232,8 @@ void migrate_unpack(unsigned int upto, json_t *answer)
 	err = app_prepare();
 	if (err == 0)
 		err = worker_inside(&migration.mover, &run.ns, NULL, migrate_take_inside,
-				    json_pack("{ss si si}", "dir", migration.dir, "rounds",
-					      (int)migration.rounds, "upto", (int)upto),
+				    ENCODE(job_order, .plan.dir = migration.dir,
+					   .plan.rounds = migration.rounds, .upto = upto),
 				    NULL, 0);
 	if (err < 0)
 		migrate_answer_error("try again", strerror(-err));
@@ -284,9 +254,9 @@ static bool on_round_received(json_t *answer)
  * Prepares the directory for the incoming data: another pre-copy iteration if `more` is set, otherwise the
  * final images.
  */
-static int recv_place(json_t *args, char *path, size_t size, bool more)
+static int recv_place(char *path, size_t size, bool more)
 {
-	int err = migrate_take_dir(args);
+	int err = migrate_take_dir(&migration.plan);
 
 	precopy_round_build_dir_path(path, size, migration.dir, more ? migration.rounds + 1 : 0);
 	if (err == 0 && more && mkdir(path, 0700) < 0)
@@ -301,7 +271,7 @@ static int recv_place(json_t *args, char *path, size_t size, bool more)
  * This can take seconds on a busy node, so the receiver must be running already: a source of release 0.1 waits
  * only 2 s, and a stream that nobody reads times out.
  */
-static void start_criu_ahead(json_t *args)
+static void start_criu_ahead(void)
 {
 	int err;
 
@@ -311,7 +281,7 @@ static void start_criu_ahead(json_t *args)
 		return;
 	}
 	migrate_rt_priority(false);
-	err = migrate_prestart(migrate_criu(args), json_object_get(args, "pipes"), TARGET_STARTS, -1);
+	err = migrate_prestart(migration.plan.criu, migration.hints.pipes, TARGET_STARTS, -1);
 	migrate_rt_priority(true);
 	if (err == 0)
 		return;
@@ -320,40 +290,41 @@ static void start_criu_ahead(json_t *args)
 }
 
 /* Closes `fd` if the request is refused. */
-static bool begin_recv(struct supervisor_request rq, json_t *args, int fd)
+static bool begin_recv(struct supervisor_request rq, const struct recv_request *args, int fd)
 {
 	if (!migrate_begin(rq, (run.state == RUN_WAITING || run.state == RUN_MOVED) && run.ns.init >= 0,
 			   "a supervisor that is waiting for images")) {
-		if (fd >= 0)
-			close(fd);
+		close_fd(&fd);
 		return false;
 	}
-	if (!require_stream_fd(fd))
+	if (fd < 0) {
+		migrate_answer_error(NULL, "the request has no stream fd");
 		return false;
-	migration.terms = migrate_terms_of(args);
+	}
+	migrate_adopt_plan(&args->plan);
 	migration.before = run.state;
 	return true;
 }
 
-static void take_hints(json_t *args)
+static void take_hints(const struct recv_request *args)
 {
-	json_decref(migration.hints);
-	migration.hints = json_pack("{sO* sO* sO*}", "sockets", json_object_get(args, "sockets"),
-				    "forks_workers", json_object_get(args, "forks_workers"), "executed",
-				    json_object_get(args, "executed"));
+	json_decref(migration.hints.json);
+	json_incref(args->json);
+	migration.hints = args->hints;
 	json_decref(migration.program);
-	migration.program = json_incref(json_object_get(args, "program"));
+	migration.program = json_incref(args->program);
 }
 
-void migrate_memory_recv(struct supervisor_request rq, json_t *args, int fd)
+void migrate_memory_recv(struct supervisor_request rq, const struct recv_request *args, int fd)
 {
 	int err;
 
 	if (!begin_recv(rq, args, fd))
 		return;
-	err = migrate_is_target(migration.phase) || !migrate_criu(args) ? -EINVAL : migrate_take_dir(args);
+	err = migrate_is_target(migration.phase) || !args->plan.criu ? -EINVAL
+								     : migrate_take_dir(&migration.plan);
 	take_hints(args);
-	err = err ?: migrate_prestart(migrate_criu(args), json_object_get(args, "pipes"), TARGET_STARTS, fd);
+	err = err ?: migrate_prestart(migration.plan.criu, migration.hints.pipes, TARGET_STARTS, fd);
 	close(fd);
 	if (err < 0)
 		migrate_answer_error("use a directory under /run", strerror(-err));
@@ -361,15 +332,15 @@ void migrate_memory_recv(struct supervisor_request rq, json_t *args, int fd)
 		migrate_answer_ok(NULL);
 }
 
-void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
+void migrate_recv(struct supervisor_request rq, const struct recv_request *args, int fd)
 {
-	bool more = field_true(args, "more");
+	bool more = args->more;
 	char path[PATH_MAX];
 	int err;
 
 	if (!begin_recv(rq, args, fd))
 		return;
-	err = recv_place(args, path, sizeof(path), more);
+	err = recv_place(path, sizeof(path), more);
 	take_hints(args);
 	migrate_rt_priority(!more);
 	if (!more)
@@ -380,6 +351,6 @@ void migrate_recv(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	}
 	migrate_mover(recv_worker, json_pack("{ss}", "dir", path), fd, more ? on_round_received : NULL);
-	if (migration.mover.busy && migrate_criu(args) && !more && json_object_get(args, "pipes"))
-		start_criu_ahead(args);
+	if (migration.mover.busy && args->plan.criu && !more && args->hints.pipes)
+		start_criu_ahead();
 }

@@ -317,11 +317,6 @@ json_t *move_check_refusals_to_error(json_t *refusals, enum move_checked_for pur
 	return r;
 }
 
-json_t *move_check_get_notes_from_reply(json_t *checked)
-{
-	return json_incref(json_object_get(checked, "notes")) ?: json_array();
-}
-
 static bool has_note(json_t *notes, json_t *note)
 {
 	json_t *other;
@@ -331,12 +326,12 @@ static bool has_note(json_t *notes, json_t *note)
 	return false;
 }
 
-void move_check_merge_reply_notes(json_t *checked, json_t *answer)
+void move_check_merge_notes(json_t *notes, json_t *later)
 {
-	json_t *notes = json_object_get(checked, "notes"), *note;
+	json_t *note;
 	size_t i;
 
-	json_array_foreach(json_object_get(answer, "notes"), i, note)
+	json_array_foreach(later, i, note)
 	{
 		if (!has_note(notes, note))
 			json_array_append(notes, note);

@@ -64,9 +64,7 @@ void move_check_file_content_matches(json_t *refusals, json_t *notes, const char
 /* Combine an array of refusals into one error: {"error","code","remedy"}. */
 enum move_checked_for { FOR_MIGRATION, FOR_CHECKPOINT, FOR_RESTORE };
 json_t *move_check_refusals_to_error(json_t *refusals, enum move_checked_for purpose);
-/* Returns the notes in the supervisor's reply to `check`, which may be NULL. The caller frees the array. */
-json_t *move_check_get_notes_from_reply(json_t *checked);
-/* Adds the notes in a later answer, from the target or from the dump, to those in `checked`. */
-void move_check_merge_reply_notes(json_t *checked, json_t *answer);
+/* Adds the notes from the target or from the dump to those of `check`, without duplicates. */
+void move_check_merge_notes(json_t *notes, json_t *later);
 
 #endif

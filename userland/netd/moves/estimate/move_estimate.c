@@ -57,25 +57,24 @@ static uint64_t frozen_memory(const struct move_source *s)
 {
 	uint64_t left = s->sent.end ? s->sent.left : CONVERGED_BYTES;
 
-	if (s->memory_stream) /* the result of pre-copy includes the untracked memory */
-		return left +
-		       (s->sent.end ? 0 : count(json_object_get(s->checked, "memory_stream"), "untracked"));
-	if (!s->tracks || move_precopy_check_convergence(s->memory, NULL, 0) != ENOUGH_NOT ||
+	if (s->plan.memory_stream) /* the result of pre-copy includes the untracked memory */
+		return left + (s->sent.end ? 0 : DECODE(memory_offer, s->checked.memory_stream).untracked);
+	if (!s->checked.tracks || move_precopy_check_convergence(s->checked.memory, NULL, 0) != ENOUGH_NOT ||
 	    (s->sent.end && !s->sent.rounds))
-		return s->memory;
-	left += count(s->checked, "frozen_memory"); /* CRIU's pre-dumps omit shared memory */
-	return left < s->memory ? left : s->memory;
+		return s->checked.memory;
+	left += s->checked.frozen_memory; /* CRIU's pre-dumps omit shared memory */
+	return left < s->checked.memory ? left : s->checked.memory;
 }
 
 /* The supervisor's check predicts the stream's work, and pre-copy measures it. */
 static uint64_t examined_data_files(const struct move_source *s, json_t *size)
 {
-	uint64_t files = s->data.used ? s->data.walked ?: count(size, "data_walked")
-				      : count(size, "data_files");
+	uint64_t files = s->plan.data_stream ? s->data.walked ?: count(size, "data_walked")
+					     : count(size, "data_files");
 	json_t *note;
 	size_t i;
 
-	json_array_foreach(json_object_get(s->checked, "notes"), i, note)
+	json_array_foreach(s->checked.notes, i, note)
 	{
 		files += count(note, "renames");
 	}
@@ -84,7 +83,7 @@ static uint64_t examined_data_files(const struct move_source *s, json_t *size)
 
 static uint64_t read_data_bytes(const struct move_source *s, json_t *size)
 {
-	if (!s->data.used)
+	if (!s->plan.data_stream)
 		return count(size, "data_bytes");
 	return (s->data.compared ?: count(size, "data_compared")) + s->data.left;
 }
@@ -100,11 +99,10 @@ static struct freeze_time_workload work_of(const struct move_source *s, json_t *
 		.processes = (uint64_t)(share * (double)count(size, "processes")),
 		.threads = (uint64_t)(share * (double)count(size, "threads")),
 		.mappings = (uint64_t)(share * (double)count(size, "mappings")),
-		.memory = frozen + footprint_from_json(json_object_get(s->checked, "footprint")).files,
-		.copied_memory = s->memory_stream ? 0 : s->memory - frozen,
+		.memory = frozen + footprint_from_json(s->checked.footprint).files,
+		.copied_memory = s->plan.memory_stream ? 0 : s->checked.memory - frozen,
 		.connections = count(size, "connections"),
-		.fast_path = field_true(s->checked, "fastpath") &&
-			     strcmp(s->netd->conf.connections, "criu") != 0,
+		.fast_path = s->plan.fastpath && strcmp(s->netd->conf.connections, "criu") != 0,
 		.descriptors = (uint64_t)(share * (double)count(size, "descriptors")),
 		.data_files = examined_data_files(s, size),
 		.data_bytes = read_data_bytes(s, size),
@@ -145,7 +143,7 @@ static json_t *too_long(const struct freeze_time_prediction *d, uint32_t limit_m
 
 json_t *move_estimate_refuse_if_over_max_pause(struct move_source *s)
 {
-	json_t *size = json_object_get(s->checked, "size");
+	json_t *size = s->checked.size;
 	struct freeze_time_workload work = work_of(s, size);
 	struct freeze_time_prediction *d = &s->estimate.freeze;
 	struct freeze_time_cpu_and_link_speed nodes = s->estimate.nodes;

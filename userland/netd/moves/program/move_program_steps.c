@@ -12,7 +12,7 @@ static bool program(void *arg)
 	struct move_source *s = arg;
 
 	s->program = move_program_files_new(
-		s->app, json_object_get(s->checked, "files"),
+		s->app, s->checked.files,
 		json_object_get(supervisor_get_status_json(move_source_find_supervisor(s)), "data"));
 	if (s->program &&
 	    !json_object_get(supervisor_get_status_json(move_source_find_supervisor(s)), "image"))
@@ -25,7 +25,7 @@ static bool on_scanned(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 
-	json_object_update(json_object_get(s->checked, "files"), s->program->contents);
+	json_object_update(s->checked.files, s->program->contents);
 	return true;
 }
 

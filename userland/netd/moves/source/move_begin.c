@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/moves/check/move_check.h"
@@ -28,14 +29,14 @@
 static bool check_source(void *arg)
 {
 	struct move_source *s = arg;
+	_free_ char *sockets = move_localhost_target_sockets(s);
 
-	return step_runner_call_supervisor(&s->steps,
-					   json_pack("{ss sb sb sb so*}", "op", "check", "notes", 1,
-						     "workers", move_worker_procs_detection_is_needed(s),
-						     "streams", move_localhost_can_relay_conns(s),
-						     "target_sockets",
-						     move_localhost_get_target_dgram_sockets(s)),
-					   MOVE_CHECK_MS);
+	return step_runner_call_supervisor(
+		&s->steps,
+		REQUEST(check, .notes = true, .workers = move_worker_procs_detection_is_needed(s),
+			.streams = move_localhost_can_relay_conns(s) ? MAYBE_TRUE : MAYBE_FALSE,
+			.target_sockets = sockets),
+		MOVE_CHECK_MS);
 }
 
 static void add_local_refusal(struct move_source *s, enum error_kind kind, json_t *reason, json_t *remedy)
@@ -106,14 +107,11 @@ static void check_ports(struct move_source *s)
 static bool on_source_checked(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
-	json_t *refusals = json_object_get(answer, "refusals");
 
-	s->checked = json_incref(answer);
-	move_omit_ssi_init_from_needed_files(json_object_get(answer, "files"));
-	s->refusals = json_is_array(refusals) ? json_incref(refusals) : json_array();
-	s->memory = (uint64_t)field_int(answer, "memory");
-	s->notices = field_int(answer, "notices") > 0;
-	s->tracks = field_true(answer, "tracks");
+	s->checked = DECODE(check_reply, json_incref(answer));
+	s->plan.fastpath = s->checked.fastpath;
+	move_omit_ssi_init_from_needed_files(s->checked.files);
+	s->refusals = json_incref(s->checked.refusals) ?: json_array();
 	check_data(s);
 	check_ports(s);
 	return true;
@@ -134,14 +132,12 @@ const struct operation_step source_check_here = {
 static bool check_target(void *arg)
 {
 	struct move_source *s = arg;
-	json_t *request =
-		json_pack("{ss sI sb sO? sO? sO?}", "app", s->app, "id", (json_int_t)s->id, "dry_run", 1,
-			  "desc", supervisor_get_status_json(move_source_find_supervisor(s)), "cpu",
-			  json_object_get(s->checked, "cpu"), "files", json_object_get(s->checked, "files"));
+	json_auto_t *program = move_program_file_list_to_json(s->program);
+	json_t *request = ENCODE(prepare_request, .move = {s->app, s->id}, .dry_run = true,
+				 .desc = supervisor_get_status_json(move_source_find_supervisor(s)),
+				 .cpu = s->checked.cpu, .files = s->checked.files, .program = program,
+				 .from_home = s->localhost.home && s->localhost.home == s->localhost.source);
 
-	json_object_set_new(request, "program", move_program_file_list_to_json(s->program));
-	json_object_set_new(request, "from_home",
-			    json_boolean(s->localhost.home && s->localhost.home == s->localhost.source));
 	return step_runner_call_peer(&s->steps, s->dst, "move-prepare", request,
 				     MOVE_PEER_MS + move_program_locate_timeout_ms(s->program));
 }
@@ -179,31 +175,28 @@ static json_t *dry_run_answer(struct move_source *s)
 {
 	json_t *answer = json_pack("{s:s s:s s:b s:O s:O*}", "app", s->app, "node",
 				   move_source_target_name(s), "dry_run", 1, "refusals", s->refusals, "notes",
-				   json_object_get(s->checked, "notes"));
+				   s->checked.notes);
 
 	json_object_set_new(answer, "program", move_program_totals_to_send_json(s->program));
 	json_array_append_new(json_object_get(answer, "notes"),
 			      move_program_distro_mismatch_note(s->program, move_source_target_name(s)));
-	if (s->streams)
-		move_note_conns_to_local_programs(json_object_get(s->checked, "parted"),
-						  json_object_get(answer, "notes"));
-	if (json_array_size(json_object_get(s->checked, "parted"))) /* the balancer does not split them */
-		json_object_set_new(
-			answer, "local_connections",
-			json_integer((json_int_t)json_array_size(json_object_get(s->checked, "parted"))));
-	move_conns_add_method_to_result(&s->conns, answer);
+	if (s->plan.streams)
+		move_note_conns_to_local_programs(s->checked.parted, json_object_get(answer, "notes"));
+	if (json_array_size(s->checked.parted)) /* the balancer does not split them */
+		json_object_set_new(answer, "local_connections",
+				    json_integer((json_int_t)json_array_size(s->checked.parted)));
+	move_conns_add_method_to_result(s, answer);
 	move_worker_procs_add_to_result(s, answer);
 	move_estimate_add_to_result(s, answer);
 	return answer;
 }
 
-static void refuse_missing_features(struct move_source *s, json_t *answer)
+static void refuse_missing_features(struct move_source *s, const struct prepare_reply *target)
 {
-	json_auto_t *lost =
-		move_multicast_refuse_unless_target_rejoins(json_object_get(s->checked, "files"), answer);
+	json_auto_t *lost = move_multicast_refuse_unless_target_rejoins(s->checked.files, target->groups);
 
-	if (!field_true(answer, "streams"))
-		move_refuse_conns_to_local_programs(json_object_get(s->checked, "parted"), s->refusals);
+	if (!target->streams)
+		move_refuse_conns_to_local_programs(s->checked.parted, s->refusals);
 	if (lost)
 		add_target_refusal(s, lost);
 	json_array_append_new(s->refusals, move_estimate_refuse_if_over_max_pause(s));
@@ -212,30 +205,26 @@ static void refuse_missing_features(struct move_source *s, json_t *answer)
 static bool on_target_checked(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
+	const struct prepare_reply reply = DECODE(prepare_reply, answer);
 	json_t *r;
 	size_t i;
 
-	json_array_foreach(json_object_get(answer, "refusals"), i, r)
+	json_array_foreach(reply.refusals, i, r)
 	{
 		add_target_refusal(s, r);
 	}
-	move_check_merge_reply_notes(s->checked, answer);
-	move_localhost_note_names_changing_server(s, json_object_get(s->checked, "notes"));
-	move_affinity_note_mismatches(json_object_get(s->checked, "notes"),
-				      json_object_get(s->checked, "placement"),
-				      json_object_get(answer, "online"));
-	if (field_true(answer, "streams"))
-		/* true even if the list is still empty */
-		s->streams = json_object_get(s->checked, "parted");
-	move_data_dir_stream_decide_use(s, answer);
-	move_program_store_target_file_locations(s->program, json_object_get(answer, "program"));
-	move_memory_stream_decide_use(s, answer);
-	move_worker_procs_decide_criu_bypass(s, answer);
-	s->conns.has_workers = s->workers.used;
-	move_conns_choose_method(&s->conns, s->netd, s->checked, answer, move_source_target_name(s));
-	move_estimate_set_target_speed_from_reply(s, json_object_get(answer, "speed"));
+	move_check_merge_notes(s->checked.notes, reply.notes);
+	move_localhost_note_names_changing_server(s, s->checked.notes);
+	move_affinity_note_mismatches(s->checked.notes, s->checked.placement, reply.online);
+	s->plan.streams = reply.streams && s->checked.parted; /* even if the list is still empty */
+	move_data_dir_stream_decide_use(s, &reply);
+	move_program_store_target_file_locations(s->program, reply.program);
+	move_memory_stream_decide_use(s, &reply);
+	move_worker_procs_decide_criu_bypass(s, &reply);
+	move_conns_choose_method(s, &reply);
+	move_estimate_set_target_speed_from_reply(s, reply.speed);
 	if (answer) /* a target that has rejected the request has not named its features */
-		refuse_missing_features(s, answer);
+		refuse_missing_features(s, &reply);
 	if (json_array_size(s->refusals))
 		move_retry_schedule_if_refusals_transient(s);
 	if (s->how == MOVE_DRY_RUN)
@@ -324,23 +313,23 @@ const struct operation_step source_record = {
 static bool prepare(void *arg)
 {
 	struct move_source *s = arg;
-	json_t *request = json_pack("{ss sI sb sO?}", "app", s->app, "id", (json_int_t)s->id, "dry_run", 0,
-				    "desc", supervisor_get_status_json(move_source_find_supervisor(s)));
+	json_auto_t *program = move_program_target_path_map(s->program);
+	json_t *request = ENCODE(prepare_request, .move = {s->app, s->id}, .program = program,
+				 .desc = supervisor_get_status_json(move_source_find_supervisor(s)));
 
-	json_object_set_new(request, "program", move_program_target_path_map(s->program));
-	json_object_set_new(request, "streams", json_boolean(s->streams));
 	return step_runner_call_peer(&s->steps, s->dst, "move-prepare", request, MOVE_PEER_MS);
 }
 
 /* Use only features that both supervisors support, since either may be older than netd. */
 static bool prepared(void *arg, json_t *answer)
 {
+	const struct prepare_reply reply = DECODE(prepare_reply, answer);
 	struct move_source *s = arg;
 
-	s->verifies = member_get_setting_uint(s->netd->member, "verify");
+	s->plan.verify = member_get_setting_uint(s->netd->member, "verify");
 	/* an application that keeps opening ports probably forks too; see move_retry.c */
-	s->alone = s->how != MOVE_STILL && field_true(answer, "alone");
-	s->queues = field_true(answer, "queues") && datapath_can_restore_accept_queue(s->netd->datapath);
+	s->plan.without_init = s->how != MOVE_STILL && reply.without_init;
+	s->plan.queues = reply.queues && datapath_can_restore_accept_queue(s->netd->datapath);
 	return true;
 }
 
@@ -354,8 +343,8 @@ const struct operation_step source_prepare = {.begin = prepare, .done = prepared
  */
 static bool is_untracked(const struct move_source *s)
 {
-	return !s->tracks && !s->memory_stream &&
-	       move_precopy_check_convergence(s->memory, NULL, 0) == ENOUGH_NOT;
+	return !s->checked.tracks && !s->plan.memory_stream &&
+	       move_precopy_check_convergence(s->checked.memory, NULL, 0) == ENOUGH_NOT;
 }
 
 /* Memory can be pre-copied only if this kernel tracks dirty pages. --data directories always can. */
@@ -366,16 +355,17 @@ static bool rounds(void *arg)
 	bool data = here->data && !*here->data_node;
 
 	s->to_undo = true; /* from here on an abort must roll back the supervisor's work */
-	if (s->memory_stream)
-		return move_steps_run_precopy(s, 0, data && !s->data.used);
+	if (s->plan.memory_stream)
+		return move_steps_run_precopy(s, 0, data && !s->plan.data_stream);
 	if (is_untracked(s))
 		s->sent.end = "untracked";
-	else if (!s->tracks && !data)
+	else if (!s->checked.tracks && !data)
 		s->sent.end =
 			move_precopy_stop_reason_name(ENOUGH_SMALL); /* there is too little to pre-copy */
-	if (!s->tracks && !data)
+	if (!s->checked.tracks && !data)
 		return false;
-	return move_steps_run_precopy(s, s->tracks ? s->memory : 0, data && !s->data.used);
+	return move_steps_run_precopy(s, s->checked.tracks ? s->checked.memory : 0,
+				      data && !s->plan.data_stream);
 }
 
 static bool rounds_done(void *arg, json_t *answer)
@@ -433,7 +423,7 @@ static bool notice(void *arg)
 	unsigned int ms;
 	json_t *request;
 
-	if (!s->notices)
+	if (!s->checked.notices)
 		return false;
 	request = move_build_app_advance_notice_request(s->netd, "moving", s->dst, &ms);
 	return step_runner_call_supervisor(&s->steps, request, ms);
@@ -443,7 +433,7 @@ static bool on_notice_reply(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 
-	s->notice_ms = field_int(answer, "ms");
+	s->notice_ms = (json_int_t)DECODE(notice_reply, answer).ms;
 	return true;
 }
 
@@ -484,21 +474,20 @@ static void on_pause_timeout(void *arg, const char *why)
 static bool ready(void *arg)
 {
 	struct move_source *s = arg;
-	char images[sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX + 1];
 
-	snprintf(images, sizeof(images), MOVE_IMAGE_DIR "/%s", s->app);
-	s->pause = pause_watchdog_start(s->netd, s->app, FREEZE_NONE, images, on_pause_timeout, s);
+	s->plan.external = move_program_list_unlinked_files(s->program);
+	s->pause = pause_watchdog_start(s->netd, s->app, FREEZE_NONE, s->dir, on_pause_timeout, s);
 	pause_watchdog_set_wait_condition(s->pause, 0, "CRIU is ready");
-	return step_runner_call_supervisor(&s->steps, move_source_build_dump_request(s, "ready"),
-					   MOVE_BULK_MS);
+	return step_runner_call_supervisor(&s->steps, REQUEST(ready, .plan = s->plan), MOVE_BULK_MS);
 }
 
 static bool on_criu_ready(void *arg, json_t *answer)
 {
+	const struct ready_reply reply = DECODE(ready_reply, answer);
 	struct move_source *s = arg;
 
-	s->alone = field_true(answer, "alone");
-	s->pipes = json_incref(json_object_get(answer, "pipes"));
+	s->plan.without_init = reply.without_init;
+	s->pipes = json_incref(reply.pipes);
 	return true;
 }
 
@@ -514,7 +503,7 @@ static bool stream(void *arg)
 	struct move_source *s = arg;
 
 	return move_steps_open_stream_to_target(s, "move-image",
-						move_source_build_restore_hello(s, s->pipes, true));
+						move_source_build_restore_hello(s, s->pipes, false));
 }
 
 const struct operation_step source_stream = {.begin = stream,
@@ -530,8 +519,7 @@ static bool await(void *arg)
 
 	pause_watchdog_set_wait_condition(s->pause, 0, "%s is ready for the images",
 					  move_source_target_name(s));
-	return step_runner_call_peer(&s->steps, s->dst, "move-await",
-				     json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id),
+	return step_runner_call_peer(&s->steps, s->dst, "move-await", ENCODE(move_id, s->app, s->id),
 				     MOVE_AWAIT_MS);
 }
 

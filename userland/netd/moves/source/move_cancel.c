@@ -37,15 +37,10 @@ void move_cancel_answer_pending_request(struct move_source *s)
 
 static void peer_cancel(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *app = field_string(request, "app");
+	const char *app = DECODE(app_request, request).app;
 	struct netd *n = arg;
-	struct move_source *s;
+	struct move_source *s = move_source_find(n, app);
 
-	if (!app || strlen(app) >= APP_NAME_MAX) {
-		peer_call_send_reply(call, answer_error(NULL, "malformed request"));
-		return;
-	}
-	s = move_source_find(n, app);
 	if (!s) {
 		bool waited = move_retry_cancel(app);
 
@@ -76,7 +71,7 @@ static void ctl_cancel(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	ask_node(n, r, tables_read_migration_record(&n->sets, app, &m, NULL) ? m.src : v.node, "move-cancel",
-		 json_pack("{ss}", "app", app), MOVE_BULK_MS);
+		 ENCODE(app_request, .app = app), MOVE_BULK_MS);
 }
 
 int move_cancel_register_handlers(struct netd *n)

@@ -32,7 +32,7 @@ static bool freeze_early(void *arg)
 	s->t_freeze = uv_hrtime();
 	pause_watchdog_set_pause_reason(s->pause, FREEZE_FOR_MOVE);
 	pause_watchdog_set_wait_condition(s->pause, 0, "all processes are frozen");
-	return step_runner_call_supervisor(&s->steps, json_pack("{ss}", "op", "still"), SUPERVISOR_MS);
+	return step_runner_call_supervisor(&s->steps, REQUEST(still), SUPERVISOR_MS);
 }
 
 const struct operation_step source_freeze_early = {.begin = freeze_early,
@@ -140,13 +140,13 @@ static bool dump(void *arg)
 	datapath_hold_start_now(s->netd->datapath, s->app);
 	if (s->how != MOVE_STILL)
 		s->t_freeze = uv_hrtime();
-	if (s->queues) /* no final handshake ACK can reach this node any more */
+	if (s->plan.queues) /* no final handshake ACK can reach this node any more */
 		move_images_save_half_open_conns(s->netd->datapath, s->app);
 	s->queued = move_images_open_socket_queue_file(s->app);
 	pause_watchdog_set_wait_condition(s->pause, move_source_estimate_reread_bytes(s),
 					  "CRIU has dumped the application");
-	return step_runner_call_supervisor_with_fd(&s->steps, move_source_build_dump_request(s, "dump"),
-						   stream, MOVE_ROUND_MS);
+	return step_runner_call_supervisor_with_fd(&s->steps, REQUEST(dump, .plan = s->plan), stream,
+						   MOVE_ROUND_MS);
 }
 
 /* The application is frozen, so pin_remaining_flows(), which runs next, can reuse this connection scan. */
@@ -165,10 +165,10 @@ static bool dumped(void *arg, json_t *answer)
 			"the application opened a connection or a port while it was being frozen; try again");
 		return false;
 	}
-	move_check_merge_reply_notes(s->checked, answer);
+	move_check_merge_notes(s->checked.notes, DECODE(dump_reply, answer).notes);
 	s->dumped = json_copy(answer);
 	json_object_del(s->dumped, "state");
-	s->sent.bytes += (uint64_t)field_int(answer, "followed_bytes");
+	s->sent.bytes += DECODE(dump_memory, answer).followed;
 	json_object_del(s->dumped, "followed_bytes");
 	return true;
 }
@@ -215,8 +215,8 @@ static bool send_images(void *arg)
 	pause_watchdog_set_wait_condition(s->pause, 0, "%s has received the images",
 					  move_source_target_name(s));
 	move_source_query_restore_outcome(s);
-	return step_runner_call_supervisor_with_fd(
-		&s->steps, move_build_request_with_image_dir("send", s->app), stream, MOVE_ROUND_MS);
+	return step_runner_call_supervisor_with_fd(&s->steps, REQUEST(send, .plan.dir = s->dir), stream,
+						   MOVE_ROUND_MS);
 }
 
 const struct operation_step source_send = {.begin = send_images, .what = "cannot send the images"};

@@ -39,6 +39,7 @@ static void source_settle(struct move_source *s);
 static void source_target_done(void *arg, int status, json_t *answer)
 {
 	struct move_source *s = arg;
+	const struct move_failure failure = DECODE(move_failure, answer);
 	json_t *error = json_object_get(answer, "error");
 	struct migration_record m;
 
@@ -46,9 +47,9 @@ static void source_target_done(void *arg, int status, json_t *answer)
 		move_source_unref(s);
 		return;
 	}
-	s->copy = field_true(answer, "returned")	      ? COPY_RETURNED
-		  : status < 0 || field_true(answer, "later") ? COPY_NO_REPLY
-							      : COPY_REPORTED;
+	s->copy = failure.returned		? COPY_RETURNED
+		  : status < 0 || failure.later ? COPY_NO_REPLY
+						: COPY_REPORTED;
 	if (status == 0 && !error) {
 		s->resumed = json_incref(answer);
 		app_state_losses_add_from_message(s->app, answer);
@@ -68,7 +69,7 @@ static void source_target_done(void *arg, int status, json_t *answer)
 /* This request starts nothing. The target replies when its copy is running or has failed. */
 void move_source_query_restore_outcome(struct move_source *s)
 {
-	json_t *request = json_pack("{ss sI}", "app", s->app, "id", (json_int_t)s->id);
+	json_t *request = ENCODE(move_id, s->app, s->id);
 
 	s->pending++;
 	peer_call(s->netd->peers, s->dst, "move-restore", request, MOVE_ROUND_MS, source_target_done, s);
@@ -101,7 +102,7 @@ static void source_schedule_query(struct move_source *s)
 
 static uint64_t source_dumped_bytes(const struct move_source *s)
 {
-	return (uint64_t)field_int(s->dumped, "bytes");
+	return DECODE(dump_reply, s->dumped).bytes;
 }
 
 static json_t *source_summary(struct move_source *s)
@@ -111,23 +112,23 @@ static json_t *source_summary(struct move_source *s)
 			      (double)(s->t_resumed - s->t_start) / 1e6, "rounds", (int)s->sent.rounds + 1);
 	json_int_t last = (json_int_t)source_dumped_bytes(s);
 
-	move_conns_add_method_to_result(&s->conns, o);
+	move_conns_add_method_to_result(s, o);
 	move_worker_procs_add_to_result(s, o);
 	move_estimate_add_to_result(s, o);
 	if (s->program) /* NULL if netd was restarted during the migration */
 		json_object_set_new(o, "program", move_program_totals_to_send_json(s->program));
-	if (s->notices)
+	if (s->checked.notices)
 		json_object_set_new(o, "notice_ms", json_integer(s->notice_ms));
 	json_object_set_new(o, "rounds_end", json_string(s->sent.end ?: ""));
 	if (s->progress.throttle)
 		json_object_set_new(o, "throttle_percent", json_integer(s->progress.throttle));
 	move_data_dir_stream_add_to_result(s, o);
-	if (s->verifies && (s->memory_stream || s->data.used))
+	if (s->plan.verify && (s->plan.memory_stream || s->plan.data_stream))
 		json_object_set_new(o, "verified", json_true());
 	last += s->data.frozen.sent;
 	json_object_set_new(o, "frozen_bytes", json_integer(last));
 	json_object_set_new(o, "bytes", json_integer(last + (json_int_t)s->sent.bytes));
-	json_object_set_new(o, "notes", move_check_get_notes_from_reply(s->checked));
+	json_object_set_new(o, "notes", json_incref(s->checked.notes) ?: json_array());
 	move_bulk_add_path_to_result(&s->bulk, o);
 	json_object_update_missing(o, s->dumped);
 	json_object_update_missing(o, s->resumed);
@@ -191,8 +192,7 @@ static void source_discard(struct move_source *s)
 		return;
 	move_source_set_state(s, SOURCE_DISCARDS);
 	move_source_ask_supervisor(s,
-				   json_pack("{ss ss*}", "op", "discard", "node",
-					     keeps_data ? NULL : move_source_target_name(s)),
+				   REQUEST(discard, .node = keeps_data ? NULL : move_source_target_name(s)),
 				   SUPERVISOR_MS, source_discarded);
 }
 
@@ -263,7 +263,7 @@ static void source_roll_back(struct move_source *s, const char *reason)
 		if (s->queued < 0) /* netd has restarted */
 			move_images_reinject_socket_queues(s->netd->datapath, s->app, NULL,
 							   QUEUED_CONNECTION);
-		move_source_ask_supervisor(s, json_pack("{ss}", "op", "thaw"), MOVE_BULK_MS, source_thawed);
+		move_source_ask_supervisor(s, REQUEST(thaw), MOVE_BULK_MS, source_thawed);
 	} else {
 		s->pending++;
 		source_thawed(s, move_source_find_supervisor(s) ? 0 : -ENOTCONN, NULL, NULL);

@@ -43,20 +43,20 @@ static void enforce_max_pause(struct move_source *s)
 			 (unsigned long long)ms, (double)bytes_left(&s->progress) / (1 << 20));
 }
 
-void move_progress_update_from_supervisor_event(struct netd *n, const char *app, json_t *event)
+void move_progress_update_from_supervisor_event(struct netd *n, const char *app,
+						const struct transfer_progress *event)
 {
 	struct move_source *s = move_source_find(n, app);
-	const char *what = field_text(event, "what");
+	const char *what = event->what ?: "";
 	const enum move_part part = !strcmp(what, "data")     ? PART_DATA
 				    : !strcmp(what, "memory") ? PART_MEMORY
 							      : PART_IMAGES;
-	const json_int_t left = field_int(event, "of") - field_int(event, "bytes");
 
 	if (!s || !s->bulk.pace)
 		return;
-	s->progress.left[part] = left > 0 ? (uint64_t)left : 0;
+	s->progress.left[part] = event->of > event->bytes ? event->of - event->bytes : 0;
 	if (part == PART_DATA) {
-		s->progress.changed = (uint64_t)field_int(event, "changed");
+		s->progress.changed = event->changed;
 		move_data_dir_stream_record_totals(s, event);
 	}
 	sample(s);

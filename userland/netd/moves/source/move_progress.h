@@ -7,6 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "userland/lib/proto/message.h"
+
 struct move_source;
 struct netd;
 
@@ -25,7 +27,8 @@ struct move_progress {
 	} sample;
 };
 
-void move_progress_update_from_supervisor_event(struct netd *n, const char *app, json_t *event);
+void move_progress_update_from_supervisor_event(struct netd *n, const char *app,
+						const struct transfer_progress *event);
 /* Returns the fields that `netctl moves` shows. */
 json_t *move_progress_to_json(struct move_source *s);
 

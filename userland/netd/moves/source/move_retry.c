@@ -165,6 +165,6 @@ enum step_failure move_retry_classify_supervisor_failure(void *arg, int status, 
 		s->again = AGAIN_OPENED;
 	else if (code == SUPERVISOR_CALLED)
 		s->again = AGAIN_MOMENTARY;
-	s->conns.avoided |= code == SUPERVISOR_CALLED && s->conns.apart;
+	s->conns.avoided |= code == SUPERVISOR_CALLED && s->plan.conns_apart;
 	return STEP_FAILS;
 }

@@ -65,7 +65,6 @@ static uint64_t measured_rate(const struct move_rounds *r)
 static void rounds_end(struct move_rounds *r, enum enough end)
 {
 	struct move_precopy_stats sent = {.rounds = r->n,
-					  .image_rounds = has_images(r) ? r->n : 0,
 					  .left = expected_rest(r),
 					  .rate = measured_rate(r),
 					  .end = move_precopy_stop_reason_name(end),
@@ -157,6 +156,7 @@ static void rounds_answered(struct move_rounds *r)
 		progress->dirty_rate = (r->sent[r->n] - r->data_sent) * 1000 / r->previous_ms;
 	r->images_sent += r->sent[r->n] - r->memory_sent - r->data_sent;
 	r->n++;
+	r->source->plan.rounds += has_images(r);
 	publish_progress(r);
 }
 
@@ -164,7 +164,7 @@ static void rounds_sent(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_rounds *r = arg;
 
-	r->sent[r->n] += (uint64_t)field_int(ok, "bytes");
+	r->sent[r->n] += DECODE(bytes_reply, ok).bytes;
 	r->momentary |= field_int(error, "code") == SUPERVISOR_CALLED;
 	if ((status < 0 || error) && !*r->here)
 		snprintf(r->here, sizeof(r->here), "%s", rpc_reply_describe_failure(status, error));
@@ -173,11 +173,12 @@ static void rounds_sent(void *arg, int status, json_t *ok, json_t *error)
 
 static void memory_sent(void *arg, int status, json_t *ok, json_t *error)
 {
+	const struct memory_round_reply reply = DECODE(memory_round_reply, ok);
 	struct move_rounds *r = arg;
 
-	r->memory_sent = (uint64_t)field_int(ok, "bytes");
-	r->memory_left = (uint64_t)(field_int(ok, "left") + field_int(ok, "untracked"));
-	r->source->progress.left[PART_MEMORY] = (uint64_t)field_int(ok, "left");
+	r->memory_sent = reply.bytes;
+	r->memory_left = reply.left + reply.untracked;
+	r->source->progress.left[PART_MEMORY] = reply.left;
 	rounds_sent(r, status, ok, error);
 }
 
@@ -185,7 +186,7 @@ static void data_sent(void *arg, int status, json_t *ok, json_t *error)
 {
 	struct move_rounds *r = arg;
 
-	r->data_sent = (uint64_t)field_int(ok, "bytes");
+	r->data_sent = DECODE(data_round_reply, ok).bytes;
 	rounds_sent(r, status, ok, error);
 }
 
@@ -200,8 +201,7 @@ static void rounds_received(void *arg, int status, json_t *answer)
 
 static json_t *round_hello(const struct move_rounds *r)
 {
-	return json_pack("{ss sI si}", "app", r->source->app, "id", (json_int_t)r->source->id, "round",
-			 (int)r->n + 1);
+	return ENCODE(move_stream, .move = {r->source->app, r->source->id}, .round = r->n + 1);
 }
 
 static void rounds_stream(void *arg, int status, int fd)
@@ -221,11 +221,8 @@ static void rounds_stream(void *arg, int status, int fd)
 	request = round_hello(r);
 	peer_call(s->netd->peers, s->dst, "move-round", request, MOVE_ROUND_MS, rounds_received, r);
 	json_decref(request);
-	request = move_build_request_with_image_dir("round", s->app);
-	json_object_set_new(request, "criu", json_string(s->netd->conf.criu));
-	json_object_set_new(request, "rounds", json_integer(r->n));
-	json_object_set_new(request, "memory", json_boolean(r->memory));
-	json_object_set_new(request, "limit_ms", json_integer(pause_watchdog_timeout_ms(s->netd)));
+	request = REQUEST(round, .plan = s->plan, .memory = r->memory,
+			  .limit_ms = pause_watchdog_timeout_ms(s->netd));
 	ask(r, request, stream, rounds_sent);
 }
 
@@ -235,11 +232,11 @@ static void rounds_begin(struct move_rounds *r)
 	json_t *hello = round_hello(r);
 
 	r->began = uv_hrtime();
-	r->pending = 1U + s->memory_stream + s->data.used + has_images(r);
-	if (s->memory_stream)
-		ask(r, json_pack("{ss}", "op", "memory-round"), -1, memory_sent);
-	if (s->data.used)
-		ask(r, json_pack("{ss}", "op", "data-round"), -1, data_sent);
+	r->pending = 1U + s->plan.memory_stream + s->plan.data_stream + has_images(r);
+	if (s->plan.memory_stream)
+		ask(r, REQUEST(memory_round), -1, memory_sent);
+	if (s->plan.data_stream)
+		ask(r, REQUEST(data_round), -1, data_sent);
 	if (has_images(r))
 		move_bulk_open_stream(s->netd, &s->bulk, s->dst, "move-image", hello, rounds_stream, r);
 	json_decref(hello);
@@ -260,7 +257,7 @@ static void on_throttled(void *arg, int status, json_t *ok, json_t *error)
 		snprintf(reason, sizeof(reason),
 			 "pre-copy did not converge, and the application could not be throttled: %.200s",
 			 rpc_reply_describe_failure(status, error));
-		move_add_note(json_object_get(s->checked, "notes"), "",
+		move_add_note(s->checked.notes, "",
 			      field_string(error, "remedy") ?: "migrate it when it is less busy", reason);
 		rounds_next(r);
 		return;
@@ -278,7 +275,7 @@ static bool throttle(struct move_rounds *r)
 
 	/* The archives are written in the application's cgroup. */
 	if (r->unthrottled || r->archives ||
-	    !field_true(supervisor_get_status_json(move_source_find_supervisor(s)), "throttle"))
+	    !supervisor_get_status(move_source_find_supervisor(s))->can.throttle)
 		return false;
 	/* The target keeps every pre-dump in RAM. */
 	if (r->images_sent > r->memory + MAX(r->memory / 2, IMAGES_SLACK))
@@ -286,7 +283,7 @@ static bool throttle(struct move_rounds *r)
 	r->asked = move_precopy_next_cpu_throttle(s->progress.throttle, r->n, r->ms, s->max_pause_ms);
 	if (!r->asked)
 		return false;
-	ask(r, json_pack("{ss si}", "op", "throttle", "percent", (int)r->asked), -1, on_throttled);
+	ask(r, REQUEST(throttle, .percent = r->asked), -1, on_throttled);
 	return true;
 }
 
@@ -294,7 +291,8 @@ static void rounds_next(struct move_rounds *r)
 {
 	const struct move_source *s = r->source;
 	const enum enough e = move_precopy_check_convergence(
-		r->archives || s->memory_stream || s->data.used ? UINT64_MAX : r->memory, r->sent, r->n);
+		r->archives || s->plan.memory_stream || s->plan.data_stream ? UINT64_MAX : r->memory, r->sent,
+		r->n);
 	struct migration_record m;
 
 	if (!record_of(r, &m)) {

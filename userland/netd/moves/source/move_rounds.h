@@ -10,7 +10,6 @@ struct move_source;
 
 struct move_precopy_stats {
 	unsigned int rounds;
-	unsigned int image_rounds; /* those that have left a directory of images */
 	uint64_t bytes;
 	uint64_t left; /* expected size of the next iteration, without the stream of the data directories */
 	uint64_t rate; /* bytes per second in the last iteration; 0 if it was small or limited by --bandwidth */

@@ -40,6 +40,10 @@ struct move_source *move_source_new(struct netd *n, const char *app, uint64_t id
 	if (tables_read_app_record(&n->sets, app, &v, NULL) && v.state != APP_STARTING)
 		s->since_ms = v.since_ms;
 	snprintf(s->app, sizeof(s->app), "%s", app);
+	snprintf(s->to, sizeof(s->to), "%s", member_node_name(n->member, dst));
+	s->plan = move_plan_new(n, app, s->dir);
+	s->plan.to = s->to;
+	s->plan.awaits = true;
 	s->next = n->moves->sources;
 	n->moves->sources = s;
 	return s;
@@ -60,7 +64,8 @@ void move_source_unref(struct move_source *s)
 	close_fd(&s->stream);
 	pace_limiter_unref(s->bulk.pace);
 	close_fd(&s->queued);
-	json_decref(s->checked);
+	json_decref(s->checked.json);
+	json_decref(s->plan.external);
 	move_localhost_server_replies_free(&s->localhost);
 	move_program_files_free(s->program);
 	json_decref(s->refusals);
@@ -118,38 +123,22 @@ bool move_source_app_still_owns_name(struct move_source *s)
 
 uint64_t move_source_estimate_reread_bytes(struct move_source *s)
 {
-	return supervisor_get_status(move_source_find_supervisor(s))->data && !s->data.used
+	return supervisor_get_status(move_source_find_supervisor(s))->data && !s->plan.data_stream
 		       ? s->sent.bytes * DISK_SLOWER
 		       : 0;
 }
 
-json_t *move_source_build_dump_request(struct move_source *s, const char *op)
+json_t *move_source_build_restore_hello(struct move_source *s, json_t *pipes, bool for_memory)
 {
-	json_t *request = move_build_request_with_image_dir(op, s->app);
+	const struct restore_hints hints = {.pipes = pipes,
+					    .sockets = s->plan.fastpath ? s->checked.fast_sockets : NULL,
+					    .executed = s->checked.executed,
+					    .forks_workers = for_memory && s->plan.workers};
 
-	json_object_set_new(request, "conns", json_boolean(s->conns.apart));
-	json_object_set(request, "fastpath", json_object_get(s->checked, "fastpath"));
-	json_object_set_new(request, "data_stream", json_boolean(s->data.used));
-	json_object_set_new(request, "queues", json_boolean(s->queues));
-	json_object_set_new(request, "able", json_true());
-	json_object_set_new(request, "alone", json_boolean(s->alone));
-	json_object_set_new(request, "streams", json_boolean(s->streams));
-	json_object_set_new(request, "pending", json_boolean(s->localhost.pending));
-	json_object_set_new(request, "to", json_string(move_source_target_name(s)));
-	json_object_set_new(request, "rounds", json_integer(s->sent.image_rounds));
-	json_object_set_new(request, "memory_stream", json_boolean(s->memory_stream));
-	json_object_set_new(request, "workers", json_boolean(s->workers.used));
-	json_object_set_new(request, "criu", json_string(s->netd->conf.criu));
-	json_object_set_new(request, "external", move_program_list_unlinked_files(s->program));
-	return request;
-}
-
-json_t *move_source_build_restore_hello(struct move_source *s, json_t *pipes, bool ahead)
-{
-	return json_pack("{ss sI sI sb sb sb sO* sO* sO*}", "app", s->app, "id", (json_int_t)s->id, "group",
-			 (json_int_t)s->id, "ahead", ahead, "conns", s->conns.apart, "alone", s->alone,
-			 "pipes", pipes, "sockets", move_tcp_fastpath_sockets_to_precreate(s->checked),
-			 "executed", json_object_get(s->checked, "executed"));
+	/* The memory stream is patient, because the target may have to reclaim memory. */
+	return ENCODE(move_stream, .move = {s->app, s->id}, .hints = hints,
+		      .conns_apart = s->plan.conns_apart, .without_init = s->plan.without_init,
+		      .group = s->id, .ahead = !for_memory, .patient = for_memory);
 }
 
 void move_source_ask_supervisor(struct move_source *s, json_t *request, unsigned int ms,

@@ -41,8 +41,10 @@ struct move_source {
 	uint64_t since_ms;
 	uint32_t dst;
 	enum move_how how;
-	uint32_t max_pause_ms; /* limit for the estimated freeze, 0 if none */
-	uint64_t bandwidth;    /* limit for pre-copy in bytes per second, 0 if none */
+	uint32_t max_pause_ms;	    /* limit for the estimated freeze, 0 if none */
+	uint64_t bandwidth;	    /* limit for pre-copy in bytes per second, 0 if none */
+	struct migration_plan plan; /* owns `external`, and borrows the next two members */
+	char dir[MOVE_DIR_MAX], to[NODE_NAME_MAX];
 	struct move_freeze_estimate estimate;
 	enum source_state state;
 	enum move_copy copy;
@@ -55,14 +57,9 @@ struct move_source {
 	uint64_t until_ns;
 	char why[256];			       /* reason for the failure */
 	uint64_t t_start, t_freeze, t_resumed; /* uv_hrtime */
-	bool notices;			       /* the processes asked to be notified in advance */
 	json_int_t notice_ms;		       /* time that they took to prepare */
-	bool tracks;			       /* the kernel can track dirty pages */
 	struct move_worker_procs_bypass_decision workers;
-	bool memory_stream;  /* the large mappings have a stream of their own; see move_memory.h */
-	bool avoids_library; /* the target's CRIU has run without the preloaded library */
-	bool verifies;	     /* the target compares streamed memory and data with the frozen source */
-	uint64_t memory;     /* the application's memory size in bytes */
+	bool avoids_library;		/* the target's CRIU has run without the preloaded library */
 	struct move_precopy_stats sent; /* pre-copy statistics */
 	/* stream to the target's supervisor, opened before the freeze; -1 if none */
 	int stream;
@@ -71,10 +68,7 @@ struct move_source {
 	struct move_data_dir_stream_stats data;
 	struct move_progress progress;
 	struct move_tcp_conns_method conns;
-	bool alone;	 /* ssi-init is not migrated; the target starts its own */
-	bool queues;	 /* connections waiting for accept() are migrated */
-	bool streams;	 /* connections to local programs, if any, are relayed by ssi-streams */
-	json_t *checked; /* the supervisor's reply to `check` */
+	struct check_reply checked; /* holds a reference to its `json` */
 	struct move_localhost_server_replies localhost;
 	struct move_program_files *program;
 	json_t *refusals; /* blockers found on either node */
@@ -118,10 +112,8 @@ const char *move_source_target_name(const struct move_source *s);
  */
 uint64_t move_source_estimate_reread_bytes(struct move_source *s);
 
-/* Build the supervisor request "ready" or "dump". Both take the same arguments. */
-json_t *move_source_build_dump_request(struct move_source *s, const char *op);
-/* Build the hello of a stream that starts CRIU on the target. `pipes` is borrowed. See peer.h for `ahead`. */
-json_t *move_source_build_restore_hello(struct move_source *s, json_t *pipes, bool ahead);
+/* Build the hello of a stream that starts CRIU on the target. `pipes` is borrowed. */
+json_t *move_source_build_restore_hello(struct move_source *s, json_t *pipes, bool for_memory);
 
 /* These take a reference, which the callback must drop. */
 void move_source_ask_supervisor(struct move_source *s, json_t *request, unsigned int ms,

@@ -12,9 +12,8 @@ static bool agree_on_fastpath(void *arg)
 {
 	struct move_source *s = arg;
 
-	if (s->avoids_library)
-		json_object_del(s->checked, "fastpath");
-	return move_tcp_fastpath_negotiate(&s->steps, s->checked, s->dst);
+	s->plan.fastpath &= !s->avoids_library;
+	return move_tcp_fastpath_negotiate(&s->steps, &s->plan.fastpath, s->dst);
 }
 
 static const struct operation_step source_fastpath = {.begin = agree_on_fastpath};

@@ -63,7 +63,7 @@ void move_target_create_resume_token(struct move_target *t)
 	struct resume_token p = token_of(t);
 	_close_ int fd = -1;
 
-	if (!supervisor_get_status(move_target_find_supervisor(t))->permits)
+	if (!supervisor_get_status(move_target_find_supervisor(t))->can.permits)
 		return;
 	fd = open(p.path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0)
@@ -156,7 +156,7 @@ static json_t *returned_answer(const struct move_target *t)
 {
 	json_t *answer = answer_error(NULL, "%s", t->why);
 
-	json_object_set_new(answer, "returned", json_true());
+	json_object_update_new(answer, ENCODE(move_failure, .returned = true));
 	return answer;
 }
 
@@ -204,7 +204,7 @@ void move_target_discard_restored_app(struct move_target *t)
 	if (!move_target_state_expects_app_to_run(t->state))
 		return;
 	move_target_set_state(t, move_target_state_after_abandon(t->state));
-	move_target_ask_supervisor(t, json_pack("{ss}", "op", "discard"), -1, SUPERVISOR_MS, copy_discarded);
+	move_target_ask_supervisor(t, REQUEST(discard), -1, SUPERVISOR_MS, copy_discarded);
 }
 
 void move_copy_fail(struct move_target *t, const char *fmt, ...)
@@ -253,9 +253,8 @@ static void on_copy_running(struct move_target *t)
 			    "TCP peers retransmit them; migrate under less load if UDP clients do not",
 			    "%llu packets that arrived during the freeze were dropped",
 			    (unsigned long long)(stats.dropped - stats.duplicates));
-	answer = json_pack("{sI sI sI si}", "held_packets", (json_int_t)stats.packets, "held_duplicates",
-			   (json_int_t)stats.duplicates, "held_dropped",
-			   (json_int_t)(stats.dropped - stats.duplicates), "stall_ms", (int)stats.ms_max);
+	answer = ENCODE(move_outcome, .held = stats.packets, .duplicates = stats.duplicates,
+			.dropped = stats.dropped - stats.duplicates, .stall_ms = (uint32_t)stats.ms_max);
 	json_object_update_missing(answer, t->received);
 	move_target_finish_and_reply(t, app_state_losses_finish_and_add_to_reply(t->app, answer));
 }
@@ -273,8 +272,7 @@ static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
 		move_target_unref(t);
 		return;
 	}
-	if (json_object_get(ok, "pid"))
-		t->pid = (uint32_t)field_int(ok, "pid");
+	t->pid = (uint32_t)DECODE(restore_reply, ok).pid ?: t->pid;
 	if (!failed || !withdraw_token(t))
 		datapath_hold_release_packets(t->netd->datapath, t->app);
 	if (failed)
@@ -334,6 +332,7 @@ static void on_volume_owned(void *arg, json_t *error)
 void move_target_resume_restored_app_if_ready(struct move_target *t)
 {
 	struct netd *n = t->netd;
+	const struct resume_token token = token_of(t);
 	const char *data_node;
 	json_t *request;
 
@@ -361,9 +360,8 @@ void move_target_resume_restored_app_if_ready(struct move_target *t)
 	pause_watchdog_set_wait_condition(t->pause, 0, "the restored application resumes on %s",
 					  member_own_node_name(n->member));
 	move_images_reinject_socket_queues(n->datapath, t->app, NULL, 0);
-	request = json_pack("{ss ss}", "op", "resume", "node", member_own_node_name(n->member));
-	if (t->state == TARGET_HAS_TOKEN)
-		json_object_set_new(request, "permit", json_string(token_of(t).path));
+	request = REQUEST(resume, .node = member_own_node_name(n->member),
+			  .token = t->state == TARGET_HAS_TOKEN ? token.path : NULL);
 	move_target_ask_supervisor(t, request, -1, MOVE_ROUND_MS, copy_resumed);
 }
 
@@ -419,7 +417,7 @@ static json_t *copy_outcome(struct netd *n, const char *app, uint64_t id)
 	}
 	if (!apps_initial_reconcile_is_done(n) ||
 	    (!k && supervisors_connect_by_app_name(apps_get_supervisor_connections(n->apps), app) == 0))
-		json_object_set_new(answer, "later", json_true());
+		json_object_update_new(answer, ENCODE(move_failure, .later = true));
 	return answer;
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/host/later.h"
@@ -33,13 +34,12 @@
 bool move_target_on_supervisor_ready(struct netd *n, const char *app)
 {
 	struct move_target *t = move_target_find(n, app);
-	const struct supervisor_status *can =
-		supervisor_get_status(t ? move_target_find_supervisor(t) : NULL);
 
 	if (t && t->prepare)
-		move_target_answer_pending_calls(t, json_pack("{sb sb}", "queues",
-							      datapath_can_restore_accept_queue(n->datapath),
-							      "alone", can->alone));
+		move_target_answer_pending_calls(
+			t, ENCODE(prepare_reply, .queues = datapath_can_restore_accept_queue(n->datapath),
+				  .without_init = supervisor_get_status(move_target_find_supervisor(t))
+							  ->can.without_init));
 	return t;
 }
 
@@ -90,60 +90,50 @@ static json_t *prepare_refuse(struct netd *n, const char *app)
 struct prepare_check {
 	struct netd *netd;
 	struct peer_call *call;
-	bool groups, streams, unix_peers, memory_stream, data_stream;
-	json_t *workers;
+	struct supervisor_features can;
 };
 
 static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *program)
 {
-	struct prepare_check *check = arg;
-	json_t *online = move_affinity_list_online_cpus_numa();
+	_free_ struct prepare_check *check = arg;
+	const struct prepare_reply reply = {
+		.refusals = json_incref(refusals),
+		.notes = json_incref(notes),
+		.program = json_incref(program),
+		.online = move_affinity_list_online_cpus_numa(),
+		.speed = move_estimate_local_speed_json(check->netd),
+		.conns = move_conns_importable_format_version(check->netd),
+		.groups = check->can.groups,
+		.streams = check->can.streams,
+		.memory_stream = check->can.memory_stream,
+		.data_stream = check->can.data_stream,
+		.workers = move_worker_procs_target_support_json(check->can.workers),
+	};
 
-	if (!check->unix_peers)
-		json_object_del(online, "unix_peers");
-	peer_call_send_reply(
-		check->call,
-		json_pack("{sO sO* si sb sb sO* so* so* sb sb so}", "refusals", refusals, "notes", notes,
-			  "conns", move_conns_importable_format_version(check->netd), "groups", check->groups,
-			  "streams", check->streams, "program", program, "online", online, "speed",
-			  move_estimate_local_speed_json(check->netd), "memory_stream", check->memory_stream,
-			  "data_stream", check->data_stream, "workers", check->workers));
-	free(check);
+	if (!check->can.unix_peers)
+		json_object_del(reply.online, "unix_peers");
+	peer_call_send_reply(check->call, ENCODE_NEW(prepare_reply, reply));
 }
 
-static void prepare_check(struct netd *n, uint32_t from, json_t *request, struct peer_call *call)
+static void prepare_check(struct netd *n, uint32_t from, const struct prepare_request *request,
+			  struct peer_call *call)
 {
-	struct prepare_check *check = malloc(sizeof(*check));
-	const char *app = field_string(request, "app");
-	struct supervisor *home = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
+	struct prepare_check *check = must(malloc(sizeof(*check)));
+	const struct supervisor_features *can = supervisor_can(
+		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), request->move.app));
+	const struct move_requirements needs = {
+		.cpu = request->cpu,
+		.files = request->files,
+		.desc = request->desc,
+		.source = member_node_name(n->member, from),
+		/* An older supervisor can open files only by their original paths. */
+		.program = can->program ? request->program : NULL,
+	};
 
-	if (!check) {
-		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
-		return;
-	}
-	move_omit_ssi_init_from_needed_files(json_object_get(request, "files"));
+	move_omit_ssi_init_from_needed_files(request->files);
 	loopback_omit_relayed_from_requirements(n, request);
-	*check =
-		(struct prepare_check){n,
-				       call,
-				       move_multicast_supervisor_can_rejoin(n, app),
-				       !home || supervisor_get_status(home)->streams,
-				       !home || field_true(supervisor_get_status_json(home), "unix_peers"),
-				       !home || field_true(supervisor_get_status_json(home), "memory_stream"),
-				       !home || field_true(supervisor_get_status_json(home), "data_stream"),
-				       move_worker_procs_target_support_json(home)};
-	move_check_requirements_on_target(
-		n,
-		&(struct move_requirements){
-			.cpu = json_object_get(request, "cpu"),
-			.files = json_object_get(request, "files"),
-			.desc = json_object_get(request, "desc"),
-			.source = member_node_name(n->member, from),
-			/* An older supervisor can open files only by their original paths. */
-			.program = home && !supervisor_get_status(home)->program
-					   ? NULL
-					   : json_object_get(request, "program")},
-		prepare_checked, check);
+	*check = (struct prepare_check){n, call, *can};
+	move_check_requirements_on_target(n, &needs, prepare_checked, check);
 }
 
 static void on_supervisor_start_failed(struct netd *n, const char *app)
@@ -154,30 +144,24 @@ static void on_supervisor_start_failed(struct netd *n, const char *app)
 		move_copy_fail(t, "cannot start a supervisor; see `journalctl -u netd` on the target node");
 }
 
-static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_call *call)
+static void prepare(struct netd *n, uint32_t from, const struct prepare_request *request,
+		    struct peer_call *call)
 {
-	const char *app = NULL;
-	json_t *desc = NULL, *refused;
-	json_int_t id = 0;
+	const char *app = request->move.app;
+	json_t *refused = json_is_object(request->desc) ? prepare_refuse(n, app)
+							: answer_error(NULL, "malformed request");
 	struct move_target *t;
-	int dry_run = 0, err;
+	int err;
 
-	if (json_unpack(request, "{ss sI sb so}", "app", &app, "id", &id, "dry_run", &dry_run, "desc",
-			&desc) < 0 ||
-	    strlen(app) >= APP_NAME_MAX || !json_is_object(desc)) {
-		peer_call_send_reply(call, answer_error(NULL, "malformed request"));
-		return;
-	}
-	refused = prepare_refuse(n, app);
 	if (refused) {
 		peer_call_send_reply(call, refused);
 		return;
 	}
-	if (dry_run) {
+	if (request->dry_run) {
 		prepare_check(n, from, request, call);
 		return;
 	}
-	t = move_target_new(n, app, (uint64_t)id, from, TARGET_AWAITS);
+	t = move_target_new(n, app, request->move.id, from, TARGET_AWAITS);
 	if (!t) {
 		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
 		return;
@@ -185,7 +169,7 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
 	if (node_localhost_mode(n) != STREAMS_STAY) /* the application may use another node's localhost */
 		streams_wake(n);
 	t->prepare = call;
-	t->program = json_incref(json_object_get(request, "program"));
+	t->program = json_incref(request->program);
 	/*
 	 * However the ports come to this node, including through a source failure, packets must stay queued
 	 * until the copy runs.
@@ -195,7 +179,7 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
 		move_target_on_supervisor_ready(n, app);
 		return;
 	}
-	err = supervisors_spawn_for_restore(n, app, desc, on_supervisor_start_failed);
+	err = supervisors_spawn_for_restore(n, app, request->desc, on_supervisor_start_failed);
 	if (err < 0)
 		move_copy_fail(t, "cannot start a supervisor: %s", strerror(-err));
 }
@@ -208,7 +192,7 @@ static void prepare(struct netd *n, uint32_t from, json_t *request, struct peer_
 struct prepare_later {
 	struct netd *netd;
 	uint32_t from;
-	json_t *request;
+	struct prepare_request request;
 	struct peer_call *call;
 	int ready, exited; /* polls spent waiting for this node and for the supervisor */
 	bool recorded;	   /* the migration record has been seen */
@@ -220,14 +204,13 @@ struct prepare_later {
  */
 static bool must_wait(struct prepare_later *l)
 {
-	const char *app = field_string(l->request, "app");
+	const char *app = l->request.move.app;
 	struct supervisor *k =
-		app ? supervisors_find_by_app_name(apps_get_supervisor_connections(l->netd->apps), app)
-		    : NULL;
+		supervisors_find_by_app_name(apps_get_supervisor_connections(l->netd->apps), app);
 	struct datapath *dp = l->netd->datapath;
 
-	if (app && (move_target_find(l->netd, app) || ephemeral_ports_is_first_lease_pending(dp) ||
-		    (datapath_is_bringing_up_vips(dp) && !datapath_is_ready(dp, app))))
+	if (move_target_find(l->netd, app) || ephemeral_ports_is_first_lease_pending(dp) ||
+	    (datapath_is_bringing_up_vips(dp) && !datapath_is_ready(dp, app)))
 		return l->ready++ < READY_STEPS;
 	return (supervisor_get_lifecycle_state(k) == SUPERVISOR_EXITED ||
 		supervisor_get_lifecycle_state(k) == SUPERVISOR_STARTING) &&
@@ -237,11 +220,10 @@ static bool must_wait(struct prepare_later *l)
 /* True if the requesting migration was abandoned. A copy created now would never be told to terminate. */
 static bool request_is_obsolete(struct prepare_later *l)
 {
-	const char *app = field_string(l->request, "app");
-	json_int_t id = field_int(l->request, "id");
+	const char *app = l->request.move.app;
 	struct migration_record m;
-	bool there = app && tables_read_migration_record(&l->netd->sets, app, &m, NULL) &&
-		     m.id == (uint64_t)id && m.step == MOVE_PREPARED;
+	bool there = tables_read_migration_record(&l->netd->sets, app, &m, NULL) &&
+		     m.id == l->request.move.id && m.step == MOVE_PREPARED;
 
 	l->recorded |= there;
 	return (l->recorded && !there) || !member_node_is_alive(l->netd->member, l->from);
@@ -260,19 +242,20 @@ static void later_step(void *arg)
 	if (over)
 		peer_call_send_reply(l->call, answer_error(NULL, "the migration was aborted"));
 	else if (n->apps)
-		prepare(n, l->from, l->request, l->call);
-	json_decref(l->request);
+		prepare(n, l->from, &l->request, l->call);
+	json_decref(l->request.json);
 	free(l);
 }
 
 static void peer_prepare(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	struct prepare_later now = {.netd = n, .from = from, .request = request, .call = call}, *l;
+	const struct prepare_request args = DECODE(prepare_request, request);
+	struct prepare_later now = {.netd = n, .from = from, .request = args, .call = call}, *l;
 
 	l = must_wait(&now) ? malloc(sizeof(*l)) : NULL;
 	if (!l) {
-		prepare(n, from, request, call);
+		prepare(n, from, &args, call);
 		return;
 	}
 	*l = now;

@@ -49,6 +49,7 @@ struct move_target *move_target_new(struct netd *n, const char *app, uint64_t id
 	t->src = src;
 	t->state = state;
 	snprintf(t->app, sizeof(t->app), "%s", app);
+	t->plan = move_plan_new(n, app, t->dir);
 	t->next = n->moves->targets;
 	n->moves->targets = t;
 	app_state_losses_begin_collecting(app);
@@ -122,26 +123,23 @@ void move_target_finish_and_reply(struct move_target *t, json_t *answer)
 
 static struct move_target *target_of(struct netd *n, uint32_t from, json_t *request)
 {
-	const char *app = field_string(request, "app");
-	struct move_target *t = app ? move_target_find(n, app) : NULL;
+	const struct move_id move = DECODE(move_id, request);
+	struct move_target *t = move_target_find(n, move.app);
 
-	return t && t->src == from && t->id == (uint64_t)field_int(request, "id") ? t : NULL;
+	return t && t->src == from && t->id == move.id ? t : NULL;
 }
 
-/* Build a request that may start CRIU, from the hello of a stream. */
-static json_t *recv_request(struct move_target *t, const char *op, json_t *hello)
+/* Takes the target's part of the plan from the hello of a stream, and builds the request that may start CRIU. */
+static json_t *recv_request(struct move_target *t, const struct message_call *op, json_t *hello)
 {
-	json_t *recv = move_build_request_with_image_dir(op, t->app);
+	const struct move_stream stream = DECODE(move_stream, hello);
 
-	json_object_set(recv, "conns", json_object_get(hello, "conns") ?: json_false());
-	json_object_set(recv, "alone", json_object_get(hello, "alone") ?: json_false());
-	json_object_set(recv, "pipes", json_object_get(hello, "pipes"));
-	json_object_set(recv, "sockets", json_object_get(hello, "sockets"));
-	json_object_set(recv, "forks_workers", json_object_get(hello, "forks_workers"));
-	json_object_set(recv, "executed", json_object_get(hello, "executed"));
-	json_object_set(recv, "program", t->program);
-	json_object_set_new(recv, "criu", json_string(t->netd->conf.criu));
-	return recv;
+	t->plan.conns_apart = stream.conns_apart;
+	t->plan.without_init = stream.without_init;
+	return message_encode_call(op, &(struct recv_request){.plan = t->plan,
+							      .hints = stream.hints,
+							      .more = stream.round,
+							      .program = t->program});
 }
 
 static void target_memory_begun(void *arg, int status, json_t *ok, json_t *error)
@@ -159,8 +157,8 @@ static void peer_memory(void *arg, uint32_t from, json_t *hello, int fd)
 	_close_ int stream = fd;
 	struct move_target *t = target_of(arg, from, hello);
 
-	if (t && t->state == TARGET_AWAITS && !t->rounds)
-		move_target_ask_supervisor(t, recv_request(t, "memory-recv", hello), stream, MOVE_BULK_MS,
+	if (t && t->state == TARGET_AWAITS && !t->plan.rounds)
+		move_target_ask_supervisor(t, recv_request(t, &memory_recv_call, hello), stream, MOVE_BULK_MS,
 					   target_memory_begun);
 }
 
@@ -169,16 +167,12 @@ static void peer_image(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	_close_ int stream = fd;
 	struct move_target *t = target_of(arg, from, hello);
-	json_int_t round = field_int(hello, "round");
-	json_t *recv;
+	const unsigned int round = DECODE(move_stream, hello).round;
 
-	if (!t || t->state != TARGET_AWAITS || (round && round != t->rounds + 1))
+	if (!t || t->state != TARGET_AWAITS || (round && round != t->plan.rounds + 1))
 		return;
 	move_target_set_state(t, round ? TARGET_ROUND : TARGET_RECEIVES);
-	recv = recv_request(t, "recv", hello);
-	json_object_set_new(recv, "rounds", json_integer(t->rounds));
-	json_object_set_new(recv, "more", json_boolean(round));
-	move_target_ask_supervisor(t, recv, stream, MOVE_ROUND_MS,
+	move_target_ask_supervisor(t, recv_request(t, &recv_call, hello), stream, MOVE_ROUND_MS,
 				   round ? target_round_received : target_received);
 }
 
@@ -199,8 +193,7 @@ static void peer_data(void *arg, uint32_t from, json_t *hello, int fd)
 	struct move_target *t = target_of(arg, from, hello);
 
 	if (t && move_target_state_expects_app_to_run(t->state))
-		move_target_ask_supervisor(t, json_pack("{ss}", "op", "data-recv"), stream, MOVE_BULK_MS,
-					   target_data_begun);
+		move_target_ask_supervisor(t, REQUEST(data_recv), stream, MOVE_BULK_MS, target_data_begun);
 }
 
 static void target_round_received(void *arg, int status, json_t *ok, json_t *error)
@@ -211,7 +204,7 @@ static void target_round_received(void *arg, int status, json_t *ok, json_t *err
 		move_copy_fail(t, "%s", rpc_reply_describe_failure(status, error));
 	if (t->state == TARGET_ROUND) {
 		move_target_set_state(t, TARGET_AWAITS);
-		t->rounds++;
+		t->plan.rounds++;
 		if (t->round)
 			move_target_answer_pending_calls(t, json_object());
 	}
@@ -225,7 +218,7 @@ static void peer_round(void *arg, uint32_t from, json_t *request, struct peer_ca
 	if (!t || t->round || t->restore)
 		peer_call_send_reply(call,
 				     answer_error(NULL, "the migration was aborted on the target node"));
-	else if (field_int(request, "round") <= t->rounds)
+	else if (DECODE(move_stream, request).round <= t->plan.rounds)
 		peer_call_send_reply(call, json_object());
 	else
 		t->round = call;
@@ -334,11 +327,9 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 
 static void target_ask_restore(struct move_target *t)
 {
-	json_t *request = move_build_request_with_image_dir("restore", t->app);
+	json_t *request = REQUEST(restore, .plan = t->plan,
+				  .data_recorded = data_dirs_have_incoming_local_copy(t->netd, t->app));
 
-	json_object_set_new(request, "criu", json_string(t->netd->conf.criu));
-	json_object_set_new(request, "data_recorded",
-			    json_boolean(data_dirs_have_incoming_local_copy(t->netd, t->app)));
 	move_target_create_resume_token(t);
 	datapath_destroy_time_wait_sockets(t->netd->datapath, t->app);
 	move_target_ask_supervisor(t, request, -1, MOVE_ROUND_MS, target_restored);
@@ -377,7 +368,7 @@ static void target_restored(void *arg, int status, json_t *ok, json_t *error)
 		move_target_unref(t);
 		return;
 	}
-	t->pid = (uint32_t)field_int(ok, "pid");
+	t->pid = (uint32_t)DECODE(restore_reply, ok).pid;
 	/* The cgroup is new even if the supervisor is not. */
 	apps_set_use_node_source_address(t->netd, move_target_find_supervisor(t), true);
 	move_target_set_state(t, TARGET_SUSPENDED);
@@ -481,14 +472,11 @@ void move_target_on_record_removed(struct netd *n, const char *app, const struct
 static void peer_restore(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	const struct move_target *t = target_of(arg, from, request);
-	const char *app = field_string(request, "app");
+	const struct move_id move = DECODE(move_id, request);
 
 	if (t && move_target_state_expects_app_to_run(t->state))
 		volumes_allow_mirror_split(arg, t->app, t->id);
-	if (app && strlen(app) < APP_NAME_MAX)
-		move_target_answer_restore_outcome(arg, app, (uint64_t)field_int(request, "id"), from, call);
-	else
-		peer_call_send_reply(call, answer_error(NULL, "malformed request"));
+	move_target_answer_restore_outcome(arg, move.app, move.id, from, call);
 }
 
 /* ---- recovery after a netd restart or a Raft snapshot ---- */

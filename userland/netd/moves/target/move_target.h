@@ -19,8 +19,9 @@ struct move_target {
 	/* start time that identifies the application after it was returned to the source */
 	uint64_t since_ms;
 	enum target_state state;
-	enum move_step step;  /* the record's step as known here, from IMAGE_COMPLETE on */
-	unsigned int rounds;  /* pre-copy iterations received */
+	enum move_step step;	    /* the record's step as known here, from IMAGE_COMPLETE on */
+	struct migration_plan plan; /* `rounds` counts the iterations received */
+	char dir[MOVE_DIR_MAX];
 	unsigned int pending; /* references held by pending callbacks */
 	uint32_t pid;
 	json_t *received; /* statistics from the supervisor */

@@ -1,0 +1,412 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The messages of migrations and checkpoints. This file is included once for each use, with these macros:
+ *
+ *   MESSAGE(structure, fields)
+ *   FIELD(type, member, wire name, first release, description)    message.h lists the types; 3 is release 0.3
+ *   PART(structure, member)                                       the fields of another message, not nested
+ *   SUPERVISOR_OP(identifier, wire name, request, reply, description)
+ *   PEER_OP(identifier, wire name, request, reply, description)
+ *   SUPERVISOR_EVENT(identifier, wire name, message, description)
+ *
+ * The description of a request to the supervisor begins with the state that it requires, and with "fd" if a
+ * stream is passed. Its handler is migrate_IDENTIFIER() in run/migrate.
+ */
+/* clang-format off */
+#ifndef MESSAGE
+#define MESSAGE(...)
+#endif
+#ifndef CALL /* stands for each of the last three macros, unless SUPERVISOR_OP is defined */
+#define CALL(...)
+#endif
+#ifndef SUPERVISOR_OP
+#define SUPERVISOR_OP(...) CALL(TO_SUPERVISOR, __VA_ARGS__)
+#endif
+#define PEER_OP(...) CALL(TO_PEER, __VA_ARGS__)
+#define SUPERVISOR_EVENT(id, name, type, about) CALL(FROM_SUPERVISOR, id##_event, name, type, empty, about)
+
+MESSAGE(empty, )
+
+/* ---- The supervisor's hello; supervisor.h has the fields that describe the application ---- */
+
+MESSAGE(supervisor_features,
+	FIELD(bool, without_init, "alone", 1, "It can restore images that omit ssi-init.")
+	FIELD(bool, data_stream, "data_stream", 3, "It has the requests data-send, data-round and data-recv.")
+	FIELD(bool, fastpath, "fastpath", 1, "It can restore the images of the fast path.")
+	FIELD(bool, groups, "groups", 1, "It can restore multicast group memberships.")
+	FIELD(bool, memory_stream, "memory_stream", 3, "It has the request memory-recv.")
+	FIELD(bool, permits, "permits", 1, "It takes a resume token.")
+	FIELD(bool, program, "program", 1, "It takes program files at other paths, and two fds in a request.")
+	FIELD(bool, record, "record", 1, "Its images have the start record. It has weight and refuse.")
+	FIELD(bool, streams, "streams", 1, "It reports the application's state changes to ssi-streams.")
+	FIELD(bool, throttle, "throttle", 3, "It has the request throttle.")
+	FIELD(bool, unix_peers, "unix_peers", 3, "It restores the peer credentials of UNIX sockets.")
+	FIELD(int, workers, "workers", 4, "Its WORKERS_FORMAT."))
+MESSAGE(supervisor_hello,
+	FIELD(text, name, "name", 1, "The name of the socket.")
+	FIELD(text, state, "state", 1, "See SUPERVISOR_STATES.")
+	FIELD(int, pid, "pid", 1, "The host PID of the root process, or 0.")
+	FIELD(int, main_pid, "main", 1, "The host PID of the program, or 0.")
+	FIELD(text, cgroup, "cgroup", 1, "The path relative to the cgroup2 mount.")
+	FIELD(u64, cgroup_id, "cgroup_id", 1, "The ID of that cgroup.")
+	FIELD(text, origin, "origin", 1, "The node on which ssi-run started the application.")
+	FIELD(text, home, "home", 1, "The home node.")
+	FIELD(u64, submission, "submission", 1, "Identifies a start from another node; see run/remote.h.")
+	FIELD(u64, since_ms, "since", 1, "The start time in Unix milliseconds.")
+	FIELD(json, health, "health", 1, "The health check and its state; see supervisor.h.")
+	FIELD(bool, starting, "starting", 4, "The program is not ready, or --post runs. See the event stage.")
+	FIELD(bool, undecided, "undecided", 1, "It was killed in a freeze, and awaits thaw or discard.")
+	PART(supervisor_features, can))
+
+/* ---- The plan: netd decides it, and the supervisor and its workers receive it as a whole ---- */
+
+MESSAGE(migration_plan,
+	FIELD(text, dir, "dir", 1, "The image directory, which is the same in all requests.")
+	FIELD(text, criu, "criu", 1, "The CRIU executable.")
+	FIELD(u32, rounds, "rounds", 1, "The pre-copy iterations that the directory already has.")
+	FIELD(bool, conns_apart, "conns", 1, "ssi_core migrates the TCP connections instead of CRIU.")
+	FIELD(bool, without_init, "alone", 1, "The images omit ssi-init, because the target starts its own.")
+	/* The remaining fields are set only on the source. */
+	FIELD(text, to, "to", 1, "The target node.")
+	FIELD(bool, checkpoint, "save", 1, "A checkpoint: the freeze ends if the requester disconnects.")
+	FIELD(bool, closed, "close", 1, "The checkpoint omits the TCP connections.")
+	FIELD(bool, fastpath, "fastpath", 1, "Every possible target can restore the images of the fast path.")
+	FIELD(bool, queues, "queues", 1, "Connections that wait for accept() can be migrated.")
+	FIELD(bool, awaits, "able", 1, "The target restores thread priorities and has a fresh IPC namespace.")
+	FIELD(bool, streams, "streams", 1, "ssi-streams may split connections to local programs.")
+	FIELD(bool, pending, "pending", 3, "Unaccepted localhost connections can be split too.")
+	FIELD(bool, memory_stream, "memory_stream", 3, "The tracker copies the large mappings.")
+	FIELD(bool, data_stream, "data_stream", 3, "A stream copies the data directories, not the images.")
+	FIELD(bool, verify, "verify", 3, "The target compares both streams with the frozen source.")
+	FIELD(bool, workers, "workers", 4, "The tracker also takes worker processes from CRIU.")
+	FIELD(bool, same_kernel, "same_kernel", 4, "With workers: both nodes run the same kernel build.")
+	FIELD(json, external, "external", 1, "CRIU's keys for the program files that were unlinked."))
+MESSAGE(plan_request, PART(migration_plan, plan))
+MESSAGE(restore_hints,
+	FIELD(json, pipes, "pipes", 1, "As in ready_reply. With it, CRIU starts before the images arrive.")
+	FIELD(json, sockets, "sockets", 1, "The sockets to create for the fast path, as [IPv4, IPv6].")
+	FIELD(json, executed, "executed", 1, "The files to load into the page cache.")
+	FIELD(bool, forks_workers, "forks_workers", 4, "The restore will fork worker processes."))
+MESSAGE(bytes_reply, FIELD(u64, bytes, "bytes", 1, "The size of the images."))
+
+/* ---- Requests to the supervisor of the source ---- */
+
+MESSAGE(check_request,
+	FIELD(bool, notes, "notes", 1, "Also lists the state that is not migrated.")
+	FIELD(maybe, streams, "streams", 1, "As in the plan. It is absent for a checkpoint, and only then.")
+	FIELD(text, target_sockets, "target_sockets", 1, "The target's datagram sockets, one in each line.")
+	FIELD(bool, workers, "workers", 4, "Looks for worker processes."))
+MESSAGE(check_reply,
+	FIELD(json, refusals, "refusals", 1, "The blockers, as [{reason, fd, path, pid, remedy}].")
+	FIELD(json, parted, "parted", 1, "Likewise, what would block the migration without streams.")
+	FIELD(json, notes, "notes", 1, "Likewise, the state that is not migrated.")
+	FIELD(json, files, "files", 1, "What the target must have; see ckpt_list_target_requirements().")
+	FIELD(json, cpu, "cpu", 1, "The CPU features that the application may use.")
+	FIELD(json, placement, "placement", 1, "The CPUs, NUMA nodes and peer credentials that it uses.")
+	FIELD(json, size, "size", 1, "The counts from which the freeze is estimated.")
+	FIELD(json, executed, "executed", 1, "For the restore hints.")
+	FIELD(json, fast_sockets, "fast_sockets", 1, "For the restore hints.")
+	FIELD(bool, fastpath, "fastpath", 1, "The fast path pays.")
+	FIELD(int, conns, "conns", 1, "The format in which ssi_core can export the connections, or 0.")
+	FIELD(text, conns_why, "conns_why", 1, "The reason if it cannot.")
+	FIELD(u32, notices, "notices", 1, "The processes that have subscribed to notices (notice.h).")
+	FIELD(bool, tracks, "tracks", 1, "CRIU can track dirty pages, so its pre-dumps are possible.")
+	FIELD(u64, memory, "memory", 1, "Bytes of memory; for a migration, with unmapped shared memory.")
+	FIELD(json, footprint, "footprint", 5, "The memory that the restored application needs; see footprint.h.")
+	FIELD(json, memory_stream, "memory_stream", 3, "A memory_offer, if the memory stream pays.")
+	FIELD(u64, frozen_memory, "frozen_memory", 4, "Otherwise, the bytes that pre-dumps leave to the freeze.")
+	FIELD(json, workers, "workers", 4, "The processes that are expected to be workers, and the format.")
+	FIELD(bool, workers_pay, "workers_pay", 4, "The tracker should take the workers."))
+SUPERVISOR_OP(check, "check", check_request, check_reply,
+	"running: Finds the blockers, and the requirements on the target.")
+
+MESSAGE(notice_request,
+	FIELD(text, what, "what", 1, "Either moving or saving.")
+	FIELD(text, node, "node", 1, "The target node.")
+	FIELD(u32, limit_ms, "limit_ms", 1, "The longest wait for processes that have asked for time."))
+MESSAGE(notice_reply,
+	FIELD(u32, told, "told", 1, "The processes that were notified.")
+	FIELD(u32, ready, "ready", 1, "The processes that have answered.")
+	FIELD(u64, ms, "ms", 1, "The time that they took."))
+SUPERVISOR_OP(notice, "notice", notice_request, notice_reply,
+	"running: Notifies the subscribed processes. A thaw or a failed dump withdraws the notice.")
+
+MESSAGE(round_request,
+	PART(migration_plan, plan)
+	FIELD(bool, memory, "memory", 1, "CRIU pre-dumps the memory.")
+	FIELD(bool, keep, "keep", 1, "For a checkpoint: there is no fd, and the images stay.")
+	FIELD(u32, limit_ms, "limit_ms", 1, "How long CRIU may hold the application without progress."))
+SUPERVISOR_OP(round, "round", round_request, bytes_reply,
+	"running, fd: Sends the changes since the last iteration. Pre-copy ends with dump, with thaw, or "
+	"after 11 minutes without a request.")
+
+SUPERVISOR_OP(memory_track, "memory-track", plan_request, empty,
+	"running, fd: Starts the tracker, which writes the memory stream. It ends with the migration, or when "
+	"the requester disconnects before the freeze.")
+MESSAGE(memory_round_reply,
+	FIELD(u64, bytes, "bytes", 3, "The bytes that were sent.")
+	FIELD(u64, left, "left", 3, "The bytes that have changed meanwhile.")
+	FIELD(u64, untracked, "untracked", 3, "The memory that is left to CRIU.")
+	FIELD(u64, ms, "ms", 3, "The duration."))
+SUPERVISOR_OP(memory_round, "memory-round", empty, memory_round_reply,
+	"running: Sends the changed pages, and may overlap with round. After ready, the tracker needs no requests.")
+
+SUPERVISOR_OP(data_send, "data-send", plan_request, empty,
+	"running, fd: Starts to track the data directories. The request send waits for the end of this stream.")
+MESSAGE(data_round_request, FIELD(bool, follow, "follow", 3, "Keeps sending the changes until the freeze."))
+MESSAGE(data_round_reply,
+	FIELD(u64, bytes, "bytes", 3, "The bytes that were sent since the last reply.")
+	FIELD(u64, left, "left", 3, "The bytes that the freeze would send.")
+	FIELD(u64, compared, "compared", 3, "The bytes that the freeze would compare.")
+	FIELD(u64, walked, "walked", 3, "The entries that the freeze would examine."))
+SUPERVISOR_OP(data_round, "data-round", data_round_request, data_round_reply,
+	"running: Sends the changes of the data directories, and may overlap with other requests.")
+
+MESSAGE(throttle_request, FIELD(u32, percent, "percent", 3, "A share of the CPU time that was used before."))
+SUPERVISOR_OP(throttle, "throttle", throttle_request, empty,
+	"running: Slows the application until the migration ends or this connection closes.")
+
+MESSAGE(ready_reply,
+	FIELD(json, pipes, "pipes", 1, "The inodes of the three stdio pipes.")
+	FIELD(bool, without_init, "alone", 1, "ssi-init can be omitted. This corrects the plan."))
+MESSAGE(memory_offer,
+	PART(ready_reply, ready)
+	FIELD(u64, untracked, "untracked", 3, "The memory that would be left to CRIU."))
+SUPERVISOR_OP(ready, "ready", plan_request, ready_reply,
+	"running: Starts CRIU, so that a dump can freeze at once. This lasts until dump or thaw, or for 30 s.")
+SUPERVISOR_OP(still, "still", empty, empty,
+	"running: After ready, freezes the cgroup until the dump has begun, or until thaw.")
+
+MESSAGE(dump_reply,
+	FIELD(u64, frozen_at_ms, "frozen_at_ms", 1, "The start of the freeze in Unix milliseconds.")
+	FIELD(u64, bytes, "bytes", 1, "The bytes to be sent in the freeze.")
+	FIELD(int, sockets, "sockets", 1, "The connections in the images.")
+	FIELD(int, fast_sockets, "fast_sockets", 1, "The connections that take the fast path.")
+	FIELD(json, notes, "notes", 1, "State that was found in the freeze and is not migrated.")
+	FIELD(json, workers, "workers", 4, "The processes that were taken as workers."))
+MESSAGE(dump_memory, /* is added to dump_reply only with the memory stream */
+	FIELD(u64, bytes, "memory_stream_bytes", 3, "The total of the stream.")
+	FIELD(u64, followed, "followed_bytes", 3, "The part between the last memory-round and the freeze.")
+	FIELD(u64, compared, "compared_bytes", 3, "The bytes that the tracker has read in the freeze."))
+SUPERVISOR_OP(dump, "dump", plan_request, dump_reply,
+	"running, optional fd: Writes the images, and leaves the application frozen. All but the end of the "
+	"transfer is sent as soon as it is available.")
+SUPERVISOR_OP(send, "send", plan_request, bytes_reply,
+	"frozen, optional fd: Sends the images, or completes the stream of dump. Replies when all have arrived.")
+
+MESSAGE(thaw_request, FIELD(bool, keep, "keep", 1, "Keeps the images for seal."))
+SUPERVISOR_OP(thaw, "thaw", thaw_request, empty,
+	"any: Resumes the application after a checkpoint, or after an abort has been committed.")
+
+/* ---- Requests to the supervisor of the target. It is waiting, or moved if the application returns. ---- */
+
+MESSAGE(recv_request,
+	PART(migration_plan, plan)
+	PART(restore_hints, hints)
+	FIELD(bool, more, "more", 1, "The transfer is a pre-copy iteration, not the final images.")
+	FIELD(json, program, "program", 1, "The program files that have another path here, as {name: path}."))
+SUPERVISOR_OP(recv, "recv", recv_request, bytes_reply, "waiting, fd: Receives images.")
+SUPERVISOR_OP(memory_recv, "memory-recv", recv_request, empty,
+	"waiting, fd: Starts CRIU, which reads the memory stream and reports failures through it. The final recv "
+	"must repeat the plan.")
+SUPERVISOR_OP(data_recv, "data-recv", empty, empty,
+	"waiting, fd: Starts to receive the data directories into their staging copies.")
+
+MESSAGE(restore_request,
+	PART(migration_plan, plan)
+	FIELD(bool, reconnect, "connect", 1, "Also restores the connections of a checkpoint.")
+	FIELD(bool, data_recorded, "data_recorded", 3, "After the reply, only netd may roll back the data."))
+MESSAGE(restore_reply,
+	FIELD(int, pid, "pid", 1, "As in the hello.")
+	FIELD(int, main_pid, "main", 1, "As in the hello.")
+	FIELD(text, cgroup, "cgroup", 1, "As in the hello.")
+	FIELD(u64, cgroup_id, "cgroup_id", 1, "As in the hello.")
+	FIELD(text, home, "home", 1, "As in the hello; only in the reply to resume."))
+SUPERVISOR_OP(restore, "restore", restore_request, restore_reply,
+	"waiting: Restores the processes, and leaves them stopped.")
+
+MESSAGE(resume_request,
+	FIELD(text, node, "node", 1, "The name of this node, which is reported to the processes.")
+	FIELD(text, token, "permit", 1, "A file to unlink first. If it is gone, the processes never run."))
+SUPERVISOR_OP(resume, "resume", resume_request, restore_reply,
+	"restored: Resumes the application, and replies once it runs.")
+
+/* ---- Requests after a migration ---- */
+
+MESSAGE(discard_request,
+	FIELD(text, node, "node", 1, "The node that runs it now. The data directories become symlinks to it.")
+	FIELD(text, why, "why", 1, "Is shown to the user of an application that was running."))
+SUPERVISOR_OP(discard, "discard", discard_request, empty,
+	"any: Kills the local copy without letting it send a packet, and removes the images. A foreground "
+	"supervisor stays, in the state moved. Any other exits after the reply.")
+SUPERVISOR_OP(stdio, "stdio", empty, empty,
+	"any, optional fd: Relays fds 0 to 2 over this stream from now on, or else writes the output to the log.")
+MESSAGE(moved_request, FIELD(text, node, "node", 1, "The application's node; absent if it has exited."))
+SUPERVISOR_OP(moved, "moved", moved_request, empty,
+	"moved, fd: The foreground supervisor relays its own stdio over the stream.")
+
+/* ---- Requests for checkpoints ---- */
+
+MESSAGE(dir_request, FIELD(text, dir, "dir", 1, "The absolute path of the checkpoint directory."))
+MESSAGE(place_reply, FIELD(u32, number, "number", 1, "The next version."))
+SUPERVISOR_OP(place, "place", dir_request, place_reply,
+	"running: Checks that the directory can hold a checkpoint.")
+
+MESSAGE(share_reply,
+	FIELD(u32, rounds, "rounds", 1, "The pre-copy iterations that are reused.")
+	FIELD(u32, since, "since", 1, "The version that they come from, or 0.")
+	FIELD(bool, links, "links", 1, "The directory supports iterations."))
+SUPERVISOR_OP(share, "share", plan_request, share_reply,
+	"running: Creates the image directory with the images that it has in common with the previous version.")
+
+MESSAGE(seal_request,
+	FIELD(text, to, "to", 1, "The path of the version. If it is taken, the next free one is used.")
+	FIELD(json, about, "about", 1, "The fields of the manifest.")
+	FIELD(u32, versions, "versions", 1, "The versions to keep, or 0 for all."))
+MESSAGE(seal_reply,
+	FIELD(u64, bytes, "bytes", 1, "The size of the version.")
+	FIELD(u32, number, "number", 1, "Its number.")
+	FIELD(u32, crc, "crc", 1, "The CRC of its manifest."))
+SUPERVISOR_OP(seal, "seal", seal_request, seal_reply,
+	"frozen or running: Turns the complete images into a checkpoint.")
+
+MESSAGE(load_request,
+	PART(migration_plan, plan)
+	FIELD(text, from, "from", 1, "The path of the version.")
+	FIELD(json, program, "program", 1, "As for recv."))
+MESSAGE(load_reply,
+	FIELD(u64, bytes, "bytes", 1, "The size of the images.")
+	FIELD(u32, rounds, "rounds", 1, "Their pre-copy iterations."))
+SUPERVISOR_OP(load, "load", load_request, load_reply,
+	"waiting: Copies a checkpoint to the image directory, for restore.")
+
+/* ---- Events from the supervisor ---- */
+
+MESSAGE(transfer_progress,
+	FIELD(text, what, "what", 1, "One of send, recv, memory and data. Only data has more than bytes and of.")
+	FIELD(u64, bytes, "bytes", 1, "The bytes so far.")
+	FIELD(u64, of, "of", 1, "The expected total.")
+	FIELD(u64, changed, "changed", 3, "The bytes that the application has changed so far.")
+	FIELD(bool, stalled, "stalled", 3, "No work was done since the last event.")
+	FIELD(u64, followed, "followed", 3, "At the end: the bytes between the last data-round and the freeze.")
+	FIELD(u64, frozen, "frozen", 3, "At the end: the bytes that were sent in the freeze.")
+	FIELD(u64, compared, "compared", 3, "At the end: the bytes that were compared in the freeze.")
+	FIELD(u64, examined, "examined", 3, "At the end: the entries that were examined in the freeze."))
+SUPERVISOR_EVENT(progress, "progress", transfer_progress, "A transfer is under way.")
+SUPERVISOR_EVENT(restorer, "restorer", empty,
+	"The target's CRIU is waiting for the images, is slow to start, or has exited.")
+MESSAGE(restore_failure, FIELD(text, error, "error", 1, "The reason."))
+SUPERVISOR_EVENT(unrestored, "unrestored", restore_failure,
+	"The restored processes died before they ran.")
+
+/* ---- Calls and streams between nodes ---- */
+
+MESSAGE(move_run_request,
+	FIELD(name, app, "app", 1, "The application.")
+	FIELD(u32, node, "node", 1, "The number of the target node.")
+	FIELD(bool, dry_run, "dry_run", 1, "Only reports the blockers and the estimate.")
+	FIELD(u32, max_pause_ms, "max_pause_ms", 1, "The limit for the estimated freeze, or 0.")
+	FIELD(u64, bandwidth, "bandwidth", 3, "The limit for pre-copy in bytes per second, or 0."))
+PEER_OP(move_run, "move-run", move_run_request, empty,
+	"To the source: migrates an application. The reply is the result that netctl prints.")
+MESSAGE(app_request, FIELD(name, app, "app", 1, "The application."))
+PEER_OP(move_cancel, "move-cancel", app_request, empty,
+	"To the source: aborts the migration. The reply is the result that netctl prints.")
+
+MESSAGE(move_id,
+	FIELD(name, app, "app", 1, "The application.")
+	FIELD(u64, id, "id", 1, "The ID in the migration record."))
+MESSAGE(prepare_request,
+	PART(move_id, move)
+	FIELD(bool, dry_run, "dry_run", 1, "Only checks the requirements. Every migration does this first.")
+	FIELD(json, desc, "desc", 1, "The hello of the source's supervisor.")
+	FIELD(json, program, "program", 1, "The program files to locate, or without dry_run as for recv.")
+	FIELD(json, cpu, "cpu", 1, "Dry run: as in check_reply.")
+	FIELD(json, files, "files", 1, "Dry run: as in check_reply.")
+	FIELD(bool, from_home, "from_home", 1, "Dry run: the source is the application's home node."))
+MESSAGE(prepare_reply,
+	FIELD(bool, queues, "queues", 1, "The target can restore connections that wait for accept().")
+	FIELD(bool, without_init, "alone", 1, "Its supervisor can start its own ssi-init.")
+	/* The remaining fields answer a dry run. */
+	FIELD(json, refusals, "refusals", 1, "As in check_reply.")
+	FIELD(json, notes, "notes", 1, "As in check_reply.")
+	FIELD(json, program, "program", 1, "Where the program files are, and which must be sent.")
+	FIELD(json, online, "online", 1, "The target's CPUs and NUMA nodes.")
+	FIELD(json, speed, "speed", 1, "The speeds of its CPU and its link.")
+	FIELD(int, conns, "conns", 1, "The format that its ssi_core can import, or 0.")
+	FIELD(bool, groups, "groups", 1, "As in supervisor_features.")
+	FIELD(bool, streams, "streams", 1, "As in supervisor_features.")
+	FIELD(bool, memory_stream, "memory_stream", 3, "As in supervisor_features.")
+	FIELD(bool, data_stream, "data_stream", 3, "As in supervisor_features.")
+	FIELD(json, workers, "workers", 4, "Its format for worker processes, and its kernel build."))
+PEER_OP(move_prepare, "move-prepare", prepare_request, prepare_reply,
+	"To the target: provides a supervisor that waits for the images.")
+
+MESSAGE(bulk_reply,
+	FIELD(text, address, "address", 1, "The address at which the target now listens.")
+	FIELD(bool, smc, "smc", 1, "It accepts SMC."))
+PEER_OP(move_bulk, "move-bulk", empty, bulk_reply, "To the target: offers its bulk network.")
+MESSAGE(fastpath_reply, FIELD(bool, agrees, "fastpath", 1, "The test of the fast path has passed."))
+PEER_OP(move_fastpath, "move-fastpath", app_request, fastpath_reply,
+	"To the source and each possible target: agrees on the fast path.")
+
+MESSAGE(move_stream,
+	PART(move_id, move)
+	PART(restore_hints, hints)
+	FIELD(u32, round, "round", 1, "The number of the pre-copy iteration, or 0.")
+	FIELD(bool, conns_apart, "conns", 1, "As in the plan.")
+	FIELD(bool, without_init, "alone", 1, "As in the plan.")
+	FIELD(bool, ahead, "ahead", 1, "See peer_stream_open().")
+	FIELD(u64, group, "group", 3, "See peer_stream_open().")
+	FIELD(bool, patient, "patient", 3, "See peer_stream_open()."))
+PEER_OP(move_image, "move-image", move_stream, empty, "A stream to the target, for recv.")
+PEER_OP(move_memory, "move-memory", move_stream, empty, "A stream to the target, for memory-recv.")
+PEER_OP(move_data, "move-data", move_stream, empty, "A stream to the target, for data-recv.")
+PEER_OP(move_round, "move-round", move_stream, empty, "To the target: waits for the iteration.")
+PEER_OP(move_await, "move-await", move_id, empty, "To the target: waits for the event restorer.")
+
+MESSAGE(move_outcome,
+	FIELD(u64, held, "held_packets", 1, "The packets that were held in the freeze.")
+	FIELD(u64, duplicates, "held_duplicates", 1, "The retransmissions among them.")
+	FIELD(u64, dropped, "held_dropped", 1, "The other packets that were dropped.")
+	FIELD(u32, stall_ms, "stall_ms", 1, "The longest wait of a packet."))
+MESSAGE(move_failure, /* is added to the error reply */
+	FIELD(bool, returned, "returned", 1, "The copy never ran, so the source takes the application back.")
+	FIELD(bool, later, "later", 1, "netd has restarted, so the source must ask again."))
+PEER_OP(move_restore, "move-restore", move_id, move_outcome,
+	"To the target: waits until the copy runs or has failed. It starts nothing, and may be repeated.")
+
+MESSAGE(checkpoint_request,
+	FIELD(name, app, "app", 1, "The application.")
+	FIELD(text, dir, "dir", 1, "The absolute path of the checkpoint directory.")
+	FIELD(bool, leave, "leave", 1, "Leaves the application running.")
+	FIELD(u32, keep_s, "keep_s", 1, "The seconds for which the connections are kept.")
+	FIELD(u32, versions, "versions", 1, "As for seal."))
+PEER_OP(checkpoint_run, "checkpoint-run", checkpoint_request, empty,
+	"To the application's node: writes a checkpoint. The reply is the result that netctl prints.")
+PEER_OP(restart_run, "restart-run", dir_request, empty,
+	"To the target: restores a checkpoint. The reply is the result that netctl prints.")
+
+/* ---- The supervisor's order to a worker that runs a job; ckpt/job.h explains the members ---- */
+
+MESSAGE(job_order,
+	PART(migration_plan, plan)
+	PART(restore_hints, hints)
+	FIELD(u32, tcp, "tcp", 1, "An enum ckpt_tcp.")
+	FIELD(bool, copy_data, "data", 1, "The target does not have the data directories yet.")
+	FIELD(text, parent, "parent", 1, "Dump, pre-copy: the previous images.")
+	FIELD(u32, aio_counter, "aio_counter", 3, "Dump, pre-copy: the ID of a BPF program.")
+	FIELD(u32, flags_reader, "flags_reader", 3, "Dump: the ID of a BPF program.")
+	FIELD(bool, fresh_ipc, "fresh_ipc", 1, "Dump: the images may omit the IPC namespace.")
+	FIELD(bool, hides_conns, "hides_conns", 5, "Dump: the fast path is allowed and has connections.")
+	FIELD(bool, plain_fds, "plain_fds", 1, "Dump: no fd needs a repair of its image.")
+	FIELD(bool, memory, "memory", 1, "Pre-copy: also dumps the memory.")
+	FIELD(text, base, "base", 1, "Pre-copy: the directory of all iterations.")
+	FIELD(u32, upto, "upto", 1, "Unpacking: the last iteration.")
+	FIELD(bool, from_checkpoint, "from_checkpoint", 4, "Restore: the images come from a checkpoint."))
+
+#undef MESSAGE
+#undef FIELD
+#undef PART
+#undef CALL
+#undef SUPERVISOR_OP

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/tools/service_written.h"
 
+#include <fnmatch.h>
+
 #include "userland/lib/proto/service.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/tools/service_text.h"
@@ -35,15 +37,26 @@ static json_t *comparable_options(json_t *fresh, json_t *stored)
 	return options;
 }
 
-/* Only the variables of both count, because systemd adds some that release 0.3 did not store. */
-static bool has_same_values(json_t *fresh, json_t *stored)
+/*
+ * systemd adds variables that release 0.3 did not store, and UnsetEnvironment= removes some that it did. A trial has
+ * no variables for the unit's directories, which are compared as options.
+ */
+static bool has_same_environment(json_t *fresh, json_t *stored)
 {
+	json_t *now = json_object_get(fresh, "env"), *before = json_object_get(stored, "env"),
+	       *assigned = json_object_get(fresh, "assigned"), *value;
 	const char *name;
-	json_t *value;
 
-	json_object_foreach(stored, name, value)
+	json_object_foreach(now, name, value)
 	{
-		if (json_object_get(fresh, name) && !json_equal(json_object_get(fresh, name), value))
+		if (json_object_get(before, name) ? !fields_match(now, before, name)
+						  : field_true(assigned, name))
+			return false;
+	}
+	json_object_foreach(before, name, value)
+	{
+		if (!json_object_get(now, name) && !field_true(assigned, name) &&
+		    fnmatch("@(RUNTIME|STATE|CACHE|LOGS|CONFIGURATION)_DIRECTORY", name, FNM_EXTMATCH))
 			return false;
 	}
 	return true;
@@ -64,8 +77,7 @@ static bool is_same_unit(json_t *fresh, json_t *stored)
 		return fields_match(fresh, stored, "options") && fields_match(fresh, stored, "sandbox") &&
 		       fields_match(fresh, stored, "after") && fields_match(fresh, stored, "before");
 	options = comparable_options(fresh, stored);
-	return json_equal(options, json_object_get(stored, "options")) &&
-	       has_same_values(json_object_get(fresh, "env"), json_object_get(stored, "env"));
+	return json_equal(options, json_object_get(stored, "options")) && has_same_environment(fresh, stored);
 }
 
 bool service_keep_translation(json_t *definition, json_t *old)

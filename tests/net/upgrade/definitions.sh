@@ -116,6 +116,12 @@ assert has 'warning: writer does not start with the unit.s sandbox' "$TMP/err"
 assert test "$(get n1 'apps writer' '.[0].pid')" != "$before"
 add n1 writer --unit writer --node n1 | has ^unchanged
 
+step "an added or removed variable is a change"
+for text in 'WORD=one\nMORE=new' '#WORD=one'; do
+	for node in "${nodes[@]}"; do on $node sh -c 'printf "$0\n" >/etc/default/demo' "$text"; done
+	on n1 netctl apply --dry-run /share/of-0.3 | has 'service add rotated$'
+done
+
 step "a change of the unit or of its environment is applied"
 for node in "${nodes[@]}"; do
 	on $node sh -c 'cd /usr/lib/systemd/system; sed -i "s/demo \${NAME}/demo new/" edited.service last.service

@@ -65,8 +65,36 @@ static void note_log_rotation(json_t *description, const char *unit, const char 
 	}
 }
 
-/* A translation without "probe" contains the environment. */
-static void store_environment(json_t *description, const struct unit_probe *probe)
+static void add_assigned_name(json_t *names, const char *line)
+{
+	const char *name = line + strspn(line, " \t");
+	const size_t length = strcspn(name, "= \t");
+
+	if (name[length + strspn(name + length, " \t")] == '=')
+		json_object_setn_new(names, name, length, json_true());
+}
+
+/* Returns the set of variables that the operator has written, as opposed to those that systemd adds. */
+static json_t *assigned_names(json_t *settings)
+{
+	json_t *names = json_object(), *item;
+	_free_ char *line = NULL;
+	size_t i, size = 0;
+
+	json_array_foreach(json_object_get(settings, "Environment"), i, item)
+		add_assigned_name(names, json_string_value(item) ?: "");
+	json_array_foreach(json_object_get(settings, "EnvironmentFiles"), i, item)
+	{
+		_fclose_ FILE *file = fopen(json_string_value(json_array_get(item, 0)) ?: "", "re");
+
+		while (file && getline(&line, &size, file) > 0)
+			add_assigned_name(names, line);
+	}
+	return names;
+}
+
+/* A translation without "probe" contains the environment, for the comparison with one that release 0.3 has stored. */
+static void store_environment(json_t *description, const struct unit_probe *probe, json_t *settings)
 {
 	json_t *env = json_object_get(json_object_get(description, "unit"), "env"), *variable;
 	size_t i;
@@ -79,6 +107,7 @@ static void store_environment(json_t *description, const struct unit_probe *prob
 	}
 	json_object_del(env, "INVOCATION_ID");
 	json_object_del(env, "CREDENTIALS_DIRECTORY");
+	json_object_set_new(json_object_get(description, "unit"), "assigned", assigned_names(settings));
 }
 
 static json_t *find_configuration(const struct unit_data *data, const struct unit_probe *probe)
@@ -123,7 +152,7 @@ static json_t *translate(struct unit_source *u, json_t *request, const struct un
 	if (terms.probes)
 		json_object_set_new(description, "paths", find_configuration(&data, probe));
 	else
-		store_environment(description, probe);
+		store_environment(description, probe, u->settings);
 	note_log_rotation(description, field_text(u->state, "Id"), field_text(request, "service"));
 	return description;
 }

@@ -136,7 +136,7 @@ while read -r how what; do
 	signal n3 STOP "$how" "$what"
 	cluster heal n3
 	wait_for "the switchover" 20 step_is flipped
-	undone 'until the restored application resumes on n3.*datagrams and connection attempts'
+	undone 'until the restored application resumes on n3'
 	signal n3 CONT "$how" "$what" || :
 done <<-END
 	-f $CRIU

@@ -105,9 +105,13 @@ void datapath_fence_own_node(struct datapath *dp);
  * The target calls datapath_hold_defer_release() before the switchover and keeps queueing until it calls
  * datapath_hold_release_packets() when the restored application runs. The source calls datapath_hold_postpone_start() first
  * and keeps accepting packets until it calls datapath_hold_start_now() when the target is known to queue.
- * Otherwise packets in between would be queued only on the source and be lost.
+ * Otherwise packets in between would be queued only on the source and be lost. The source goes on queueing after
+ * the switchover, until datapath_hold_end_on_source() or the release, because the target can return the application.
  */
 void datapath_hold_postpone_start(struct datapath *dp, const char *app);
+void datapath_hold_end_on_source(struct datapath *dp, const char *app);
+/* For a returned application: returns true if the source's queue has missed no packet since the switchover. */
+bool datapath_hold_has_all_packets(struct datapath *dp, const char *app);
 void datapath_hold_start_now(struct datapath *dp, const char *app);
 void datapath_hold_defer_release(struct datapath *dp, const char *app);
 void datapath_hold_release_packets(struct datapath *dp, const char *app);

@@ -15,6 +15,7 @@ struct deferred {
 	struct deferred *next;
 	char app[APP_NAME_MAX];
 	bool late;	 /* the source keeps accepting packets until the target queues */
+	bool keeps;	 /* the source also queues after the switchover, because the application can return */
 	uint8_t *queued; /* saved contents of the socket queues, or NULL */
 	size_t n_queued;
 };
@@ -47,7 +48,51 @@ void datapath_hold_postpone_start(struct datapath *dp, const char *app)
 	datapath_hold_defer_release(dp, app);
 	d = find(dp, app);
 	if (d)
-		d->late = true;
+		d->late = d->keeps = true;
+}
+
+bool datapath_hold_outlasts_switchover(const struct datapath *dp, const char *app)
+{
+	const struct deferred *d = find(dp, app);
+
+	return d && d->keeps;
+}
+
+void datapath_hold_end_on_source(struct datapath *dp, const char *app)
+{
+	struct deferred *d = find(dp, app);
+	const struct kddm_object *obj;
+	struct port_claim_record pv;
+
+	if (!d || !d->keeps)
+		return;
+	d->keeps = false;
+	kddm_for_each(dp->netd->sets.ports, obj)
+	{
+		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
+		if (pv.node != datapath_own_node_number(dp) && !strcmp(pv.app, app))
+			datapath_port_write_to_bpf(dp, obj->key);
+	}
+}
+
+/* A director or another backend stops sending packets to the source at the switchover. */
+bool datapath_hold_has_all_packets(struct datapath *dp, const char *app)
+{
+	const struct kddm_object *obj;
+	struct port_claim_record pv;
+
+	kddm_for_each(dp->netd->sets.ports, obj)
+	{
+		const struct port_claim_key *k = obj->key;
+		const struct vip *v = datapath_port_get_exposed_vip(dp, k);
+
+		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
+		if (v && pv.node == datapath_own_node_number(dp) && !strcmp(pv.app, app) &&
+		    (k->node || director_is_used_by_vip(dp, v) ||
+		     !datapath_hold_outlasts_switchover(dp, app)))
+			return false;
+	}
+	return dp->hold;
 }
 
 void datapath_hold_start_now(struct datapath *dp, const char *app)
@@ -150,6 +195,7 @@ void datapath_hold_release_packets(struct datapath *dp, const char *app)
 	struct port_claim_record pv;
 
 	dp->events->settle(dp->netd, app);
+	datapath_hold_end_on_source(dp, app);
 	while ((d = *at) && strcmp(d->app, app))
 		at = &d->next;
 	if (d) {

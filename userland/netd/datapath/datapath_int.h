@@ -227,6 +227,8 @@ void datapath_ports_cancel_delayed_opens(struct datapath *dp);
  */
 bool datapath_hold_is_release_deferred(const struct datapath *dp, const char *app);
 bool datapath_hold_is_start_postponed(const struct datapath *dp, const char *app);
+/* Returns true on the source of a migration until the application has certainly left. */
+bool datapath_hold_outlasts_switchover(const struct datapath *dp, const char *app);
 void datapath_hold_free_deferral_records(struct datapath *dp);
 
 /* datapath_flows.c */

@@ -2,11 +2,12 @@
 /*
  * Mirrors the replicated tables `ports` and `blocks` into the port slots. A port belongs to the node that
  * claimed it, otherwise to the node that leased its block, otherwise to no node. Slots are updated
- * immediately, with three exceptions:
+ * immediately, with four exceptions:
  *
  * - The queue is set up before a slot changes to HOLD.
  * - A port that migrated here opens only when the migration allows it (datapath_hold.c) and
  *   its queue has been reinjected.
+ * - A port that migrated away stays on hold until the application runs on the target.
  * - A new local claim opens only when the default responder has applied it (datapath_opening.c).
  */
 #include "datapath_int.h"
@@ -218,7 +219,8 @@ static void apply(struct datapath *dp, const struct kddm_object *obj)
 		apply_hold(dp, v, k, &pv, obj->epoch);
 	} else if (pv.node == datapath_own_node_number(dp)) {
 		apply_own(dp, v, k, &pv, obj->epoch);
-	} else {
+	} else if (!dp->hold || !hold_is_held(dp->hold, datapath_hold_key_for_port(v, k)) ||
+		   !datapath_hold_outlasts_switchover(dp, pv.app)) {
 		datapath_port_write_owner_to_bpf(dp, v, k, &pv, obj->epoch, false);
 		datapath_port_end_packet_hold(dp, v, k);
 	}

@@ -191,6 +191,7 @@ static void source_discard(struct move_source *s)
 	if (s->state == SOURCE_DISCARDS)
 		return;
 	move_source_set_state(s, SOURCE_DISCARDS);
+	datapath_hold_end_on_source(s->netd->datapath, s->app); /* the killed copy must send nothing */
 	move_source_ask_supervisor(s,
 				   REQUEST(discard, .node = keeps_data ? NULL : move_source_target_name(s)),
 				   SUPERVISOR_MS, source_discarded);
@@ -227,8 +228,7 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 	if (!over && (status < 0 || error))
 		loss_report(s->app, "check its state with `netctl apps`", "cannot resume the application: %s",
 			    rpc_reply_describe_failure(status, error));
-	/* The source discards its hold queue at the switchover. */
-	if (!over && s->copy == COPY_RETURNED && move_app_has_ports_not_on_hold(s->netd, s->app))
+	if (!over && s->copy == COPY_RETURNED && !datapath_hold_has_all_packets(s->netd->datapath, s->app))
 		loss_report(s->app, "clients must repeat those requests",
 			    "datagrams and connection attempts that arrived during the freeze may be lost");
 	if (over && move_source_app_still_owns_name(s))

@@ -31,7 +31,8 @@ enum ckpt_point {
 	CKPT_UNPACKED,	/* restore: the data directories are staged and must now be swapped in */
 	CKPT_HELD,	/* the dump or restore is complete, and the processes are frozen */
 	CKPT_COULD_RUN, /* restore: the last connections are activated when the callback returns */
-	CKPT_RESUMES,	/* restore: the processes resume when the callback returns */
+	CKPT_FAILED,	/* restore: a step after CKPT_HELD has failed; the callback must keep CRIU waiting */
+	CKPT_RESUMES,	/* restore: the callback hands the streams over, and then the processes resume */
 	CKPT_RUNS,	/* restore: the processes are running */
 };
 

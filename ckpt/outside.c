@@ -368,12 +368,17 @@ static void activate_passed(const struct ckpt_supervisor_context *o)
 	ckpt_fd_list_free(all);
 }
 
+void ckpt_restore_after_switchover(const struct ckpt_supervisor_context *o)
+{
+	unblock_loopback(o, NULL);
+	if (o->tcp != CKPT_TCP_MODULE && frozen_ms(o) + CLOCK_SLACK_MS > caught_up_ms)
+		advance_clocks_again(o);
+}
+
 void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o)
 {
-	int err;
+	int err = ckpt_replay_loopback_datagrams(o->dir);
 
-	unblock_loopback(o, NULL);
-	err = ckpt_replay_loopback_datagrams(o->dir);
 	if (err < 0)
 		o->lost("unread datagrams from local senders were lost", err, "the senders must repeat them");
 	err = socket_state_restore(o->pids, o->dir);
@@ -383,8 +388,6 @@ void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o)
 			err, RESTART_IF_STUCK);
 	if (o->tcp == CKPT_TCP_MODULE)
 		activate_connections(o);
-	else if (frozen_ms(o) + CLOCK_SLACK_MS > caught_up_ms)
-		advance_clocks_again(o);
 	if (fds_in_flight)
 		activate_passed(o);
 }

@@ -11,7 +11,8 @@
  *            frozen                        ckpt_dump_recheck_blockers(), ckpt_dump_verify_and_save_non_criu_state()
  *            resume on abort               ckpt_dump_resume_conns_after_abort()
  *   restore  restored, frozen  CKPT_HELD   ckpt_restore_verify_and_import_conns(), ckpt_restore_sockopts_and_tcp_clocks()
- *            about to resume               ckpt_restore_activate_connections()
+ *            switched over                 ckpt_restore_after_switchover()
+ *            complete        CKPT_RESUMES  ckpt_restore_activate_connections()
  *                              CKPT_RUNS
  *   both     running                       ckpt_restore_sched_attrs_after_resume()
  *
@@ -99,7 +100,12 @@ int ckpt_restore_verify_and_import_conns(const struct ckpt_supervisor_context *o
 /* Does the restore steps that cannot fail. They overlap with the cluster's agreement on the switchover. */
 void ckpt_restore_sockopts_and_tcp_clocks(const struct ckpt_supervisor_context *o, const pid_t *pids,
 					  const struct ckpt_fd_list *all);
-/* Activates the connections once this node owns the processes, just before they resume. */
+/* Call when this node owns the processes, before CRIU ends the repair mode of their connections. */
+void ckpt_restore_after_switchover(const struct ckpt_supervisor_context *o);
+/*
+ * Refills the queues of the sockets, and activates the remaining connections. This cannot be undone, because some
+ * sockets belong to ssi-streams too. All processes must exist, because messages name their senders.
+ */
 void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o);
 
 /* Restores the scheduling attributes of the threads once the processes are running. */

@@ -39,6 +39,7 @@
 #include "ckpt/root/cache.h"
 #include "ckpt/root/mount.h"
 #include "userland/lib/util/dirs.h"
+#include "userland/lib/util/fault_point.h"
 
 static char *const *migrated_dirs(const struct ckpt_job *j)
 {
@@ -229,13 +230,102 @@ int ckpt_restore_wait_for_fd_or_exit(struct ckpt_job *j, int word)
 	return *j->error ? -ECHILD : 0;
 }
 
+/* ---- the steps from CRIU's first image to the hand-over ---- */
+
+struct restore {
+	struct ckpt_job *job;
+	struct criu_process criu;
+	pid_t syncs;
+	long last_pid;
+	bool is_confirmed; /* this node owns the application */
+};
+
+static int build_processes(struct restore *r)
+{
+	criu_set_realtime_priority(&r->criu);
+	return mount_nested_proc(r->job, &r->criu) ?: criu_run_until_notification(&r->criu, CRIU_RESTORED);
+}
+
+static int await_fast_sockets(struct restore *r)
+{
+	return fastpath_restore_await_sockets_installed(r->job->error);
+}
+
+static int load_events(struct restore *r)
+{
+	return ckpt_events_load(r->job);
+}
+
+static int await_disk_and_init(struct restore *r)
+{
+	let_init_join(r->job);
+	return wait_for_sync(r->job, r->syncs) ?: check_init_alive(r->job);
+}
+
+static int await_switchover(struct restore *r)
+{
+	int err;
+
+	r->job->criu_socket = r->criu.sock;
+	err = r->job->reached(r->job, CKPT_HELD);
+	r->is_confirmed = !err;
+	return err;
+}
+
+/* CRIU ends the repair mode of the connections, and runs the steps in preload/plugin.c. */
+static int complete_processes(struct restore *r)
+{
+	value_write(r->last_pid, LAST_PID);
+	return criu_run_until_notification(&r->criu, CRIU_COULD_RUN);
+}
+
+/* CRIU unlinks files by path up to this point, but uses no paths after it. */
+static int finish_mounts(struct restore *r)
+{
+	ckpt_set_mounts_nosymfollow(false);
+	return sandbox_apply_mount_attrs(r->job->error);
+}
+
+static int activate_connections(struct restore *r)
+{
+	const int err = r->job->reached(r->job, CKPT_COULD_RUN);
+
+	if (err)
+		return err;
+	if (r->job->tcp == CKPT_TCP_IMAGES)
+		windows_announce(r->job->dir);
+	fastpath_activate_restored_sockets();
+	return 0;
+}
+
+/* Work that can fail belongs here at the latest. After a failure, the application returns to the source unchanged. */
+static const struct late_step {
+	const char *name;
+	int (*run)(struct restore *r);
+} late_steps[] = {
+	{"processes", build_processes},	  {"fast-path", await_fast_sockets},
+	{"events", load_events},	  {"disk", await_disk_and_init},
+	{"switchover", await_switchover}, {"completion", complete_processes},
+	{"mounts", finish_mounts},	  {"activation", activate_connections},
+};
+
+static int run_late_steps(struct restore *r)
+{
+	int err = 0;
+
+	for (size_t i = 0; !err && i < sizeof(late_steps) / sizeof(late_steps[0]); i++)
+		err = late_steps[i].run(r) ?: fault_point(late_steps[i].name, r->job->error, CKPT_ERROR_MAX);
+	/* CRIU ignores a refusal at its last point, and would resume the processes. */
+	if (err && r->is_confirmed && r->criu.waits)
+		r->job->reached(r->job, CKPT_FAILED);
+	return err;
+}
+
 /* ---- the restore sequence ---- */
 
 int ckpt_restore_app(struct ckpt_job *j)
 {
-	struct criu_process criu;
-	pid_t syncs = 0;
-	long last_pid;
+	struct restore r = {.job = j};
 	int err;
 
 	if (j->own_ipc && unshare(CLONE_NEWIPC) < 0) {
@@ -247,11 +337,11 @@ int ckpt_restore_app(struct ckpt_job *j)
 	if (err)
 		return err;
 	rootfs_load_files_into_page_cache(j->executed);
-	last_pid = skip_pids_past_self();
+	r.last_pid = skip_pids_past_self();
 	ckpt_events_before_restore(j);
 	j->reached(j, CKPT_PREPARED);
 	/* CRIU proceeds as far as it can without images. */
-	err = criu_start_process(&criu, j, CRIU_RESTORE) ?: check_stream_reader(j, criu.pid);
+	err = criu_start_process(&r.criu, j, CRIU_RESTORE) ?: check_stream_reader(j, r.criu.pid);
 	close_fd(&j->memory); /* the source must notice if CRIU exits */
 	ckpt_prefault_own_stack_and_heap();
 	err = err ?: j->reached(j, CKPT_READY);
@@ -263,38 +353,13 @@ int ckpt_restore_app(struct ckpt_job *j)
 		err = dev_shm_extract_from_images(j->dir, j->error);
 	err = err ?: patch_images(j) ?: home_sockets_create_proxies(j);
 	err = err ?: ckpt_create_target_runtime_files(j->dir, j->error);
-	err = err ?: place_directories(j, &syncs) ?: rootfs_mount_volume_and_assemble_root(j->error) ?: sandbox_bind_mounts(j->error);
+	err = err ?: place_directories(j, &r.syncs) ?: rootfs_mount_volume_and_assemble_root(j->error) ?: sandbox_bind_mounts(j->error);
 	err = err ?: fix_names(j) ?: ckpt_check_file_locks_available(j->dir, j->error);
-	err = err ?: peercred_plan_build_from_images(j->dir, criu.pid, j->error);
+	err = err ?: peercred_plan_build_from_images(j->dir, r.criu.pid, j->error);
 	err = err ?: fastpath_restore_begin_connecting(j->dir, j->tcp, j->error);
-	if (!err)
-		criu_set_realtime_priority(&criu);
-	err = err ?: mount_nested_proc(j, &criu);
-	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_await_sockets_installed(j->error);
-	err = err ?: ckpt_events_load(j);
-	/*
-	 * The processes are restored and stopped. Once their data is on disk, they wait until this node
-	 * owns them.
-	 */
-	if (!err)
-		let_init_join(j);
-	err = err ?: wait_for_sync(j, syncs) ?: check_init_alive(j);
-	j->criu_socket = criu.sock;
-	err = err ?: j->reached(j, CKPT_HELD);
-	if (!err)
-		value_write(last_pid, LAST_PID);
-	err = err ?: criu_run_until_notification(&criu, CRIU_COULD_RUN);
-	/* CRIU unlinks files by path up to this point, but uses no paths after it. */
-	if (!err)
-		ckpt_set_mounts_nosymfollow(false);
-	err = err ?: sandbox_apply_mount_attrs(j->error) ?: j->reached(j, CKPT_COULD_RUN);
-	if (!err && j->tcp == CKPT_TCP_IMAGES)
-		windows_announce(j->dir);
-	if (!err)
-		fastpath_activate_restored_sockets();
-	err = err ?: j->reached(j, CKPT_RESUMES);
-	err = err ?: criu_run_until_notification(&criu, CRIU_RUNS) ?: j->reached(j, CKPT_RUNS);
-	return criu_finish_or_roll_back(&criu, err);
+	err = err ?: run_late_steps(&r) ?: j->reached(j, CKPT_RESUMES);
+	err = err ?: criu_run_until_notification(&r.criu, CRIU_RUNS) ?: j->reached(j, CKPT_RUNS);
+	return criu_finish_or_roll_back(&r.criu, err);
 }
 
 int ckpt_apply_precopy_data_dir_changes(struct ckpt_job *j, unsigned int upto)

@@ -445,6 +445,12 @@ static int check_plugin(const struct criu_process *c)
 	return -ENOTRECOVERABLE;
 }
 
+/* A CRIU that reports a failure before its last point has killed the processes without resuming them. */
+static int error_before(const char *point)
+{
+	return point && strcmp(point, CRIU_COULD_RUN) == 0 ? -ENOTRECOVERABLE : -EIO;
+}
+
 /* If `point` is NULL, runs CRIU to completion. */
 int criu_run_until_notification(struct criu_process *c, const char *point)
 {
@@ -459,7 +465,7 @@ int criu_run_until_notification(struct criu_process *c, const char *point)
 	while (err == 0) {
 		err = recv_response(c, &r);
 		if (err == 0 && r.type != CRIU_NOTIFY)
-			return r.success && !point ? 0 : -EIO;
+			return r.success && !point ? 0 : error_before(point);
 		c->root = (pid_t)r.pid;
 		c->waits = err == 0 && point && strcmp(r.script, point) == 0;
 		if (c->waits)

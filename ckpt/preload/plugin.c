@@ -25,6 +25,7 @@
 #include "userland/lib/proto/workers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/dirs.h"
+#include "userland/lib/util/fault_point.h"
 
 #define EXPORTED       __attribute__((visibility("default")))
 #define PLUGIN_VERSION 0x200
@@ -61,7 +62,8 @@ static int fork_workers(char error[CKPT_ERROR_MAX])
 	is_forking = true;
 	return workers_fork_from_restored_parents(memory_get_worker_pages_area()->base,
 						  memory_get_worker_pages_area()->pages,
-						  workers_keep_stopped_until_parent_detach, error);
+						  workers_keep_stopped_until_parent_detach, error)
+		       ?: fault_point("workers", error, CKPT_ERROR_MAX);
 }
 
 /* A difference that `verify` has found is a bug, so it does not lead to another attempt. */
@@ -79,9 +81,23 @@ static int restore_tasks(int images, char error[CKPT_ERROR_MAX])
 	return err ?: -EPROTO;
 }
 
+static const struct completion_step {
+	const char *name;
+	int (*run)(int images, char error[CKPT_ERROR_MAX]);
+} steps[] = {
+	{"pages", memory_remap_received_pages},
+	{"proc-files", procfs_fds_reopen_after_restore},
+	{"descriptions", workers_load_descriptions},
+	{"tasks", restore_tasks},
+};
+
 static int complete_processes(int images, char error[CKPT_ERROR_MAX])
 {
-	return memory_remap_received_pages(images, error) ?: procfs_fds_reopen_after_restore(images, error) ?: workers_load_descriptions(images, error) ?: restore_tasks(images, error);
+	int err = 0;
+
+	for (size_t i = 0; !err && i < sizeof(steps) / sizeof(steps[0]); i++)
+		err = steps[i].run(images, error) ?: fault_point(steps[i].name, error, CKPT_ERROR_MAX);
+	return err;
 }
 
 /*

@@ -327,7 +327,7 @@ static int reached(struct ckpt_job *, enum ckpt_point at)
 	static const std::map<enum ckpt_point, const char *> names = {
 		{CKPT_PREPARED, "prepared"},	   {CKPT_READY, "word: ready"}, {CKPT_FROZEN, "frozen"},
 		{CKPT_UNPACKED, "word: in place"}, {CKPT_HELD, "word: held"},	{CKPT_COULD_RUN, "word: run"},
-		{CKPT_RESUMES, "resumes"},	   {CKPT_RUNS, "runs"}};
+		{CKPT_RESUMES, "resumes"},	   {CKPT_RUNS, "runs"},		{CKPT_FAILED, "failed"}};
 
 	return step(names.at(at));
 }

@@ -128,6 +128,12 @@ static int restore_ready(struct ckpt_job *j)
 	return await_any_reply(j);
 }
 
+/* Reports before CRIU cleans up. "still" means that no process has run. */
+static void report_never_ran(const struct ckpt_job *j)
+{
+	send_line(json_pack("{so sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "still", 1));
+}
+
 static int restore_held(struct ckpt_job *j)
 {
 	json_t *held = json_pack("{sb}", "held", 1);
@@ -137,8 +143,7 @@ static int restore_held(struct ckpt_job *j)
 	json_decref(held);
 	if (ckpt_restore_wait_for_fd_or_exit(j, supervisor_conn.fd) == 0)
 		return await_decision(j);
-	/* Report before CRIU cleans up. "still" means that no process has run. */
-	send_line(json_pack("{so sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "still", 1));
+	report_never_ran(j);
 	return -ECHILD;
 }
 
@@ -156,8 +161,12 @@ static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 	case CKPT_COULD_RUN:
 		take_resume_token();
 		return 0;
+	case CKPT_FAILED:
+		report_never_ran(j);
+		block_forever();
 	case CKPT_RESUMES:
-		send_field("resuming", json_true()); /* see takeover.c */
+		if (report_and_wait(j, "resuming")) /* see takeover.c */
+			block_forever();
 		made_files_forget(j->dir);
 		return 0;
 	default:

@@ -218,7 +218,9 @@ void migrate_ended(void)
 	 * A restored application that never ran must return its proxied sockets, or clients on its home
 	 * node would wait forever.
 	 */
-	streams_ask(undo ? STREAMS_UNDONE : STREAMS_STAYS, run.opts.name, 0, NULL, 0, NULL);
+	streams_ask(migrate_is_target(migration.phase) && (undo || !migrate_is_handed_over()) ? STREAMS_UNDONE
+											      : STREAMS_STAYS,
+		    run.opts.name, 0, NULL, 0, NULL);
 	migrate_perf_close();
 	migrate_drop_images();
 	migrate_rounds_ended();

@@ -366,6 +366,7 @@ void migrate_data_over(bool stays);
 void migrate_takeover_begin(int socket);
 void migrate_takeover_resuming(void);
 void migrate_takeover_end(void);
+bool migrate_is_handed_over(void); /* true from "resuming" until the processes run */
 /* Call if the worker is killed in TARGET_RESUMES. */
 enum migrate_copy { COPY_NEVER_RAN, COPY_RUNS, COPY_MAY_HAVE_RUN };
 enum migrate_copy migrate_take_over(void);

@@ -20,6 +20,7 @@
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/fault_point.h"
 #include "userland/lib/loaders/lo_block.h"
 #include "userland/lib/loaders/worker_state.h"
 #include "userland/lib/util/json_fields.h"
@@ -138,6 +139,7 @@ void migrate_restore_undone(void)
 		relay_leave();
 	notice_forget();
 	home_unregister();
+	relay_unload();
 	relay_freeze(false);
 	migrate_silence_copy();
 	app_ns_destroy(&run.ns);
@@ -167,6 +169,16 @@ static json_t *restored_reply(const char *home)
 		      .cgroup_id = run.ns.cgroup_id, .home = home);
 }
 
+static int load_stdio(char error[CKPT_ERROR_MAX])
+{
+	const int err = relay_load(migration.dir, json_object_get(migration.app, "stdio"));
+
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, "cannot read the buffered standard input and output: %s",
+			 strerror(-err));
+	return err ?: fault_point("stdio", error, CKPT_ERROR_MAX);
+}
+
 static void restore_held(void)
 {
 	_free_ pid_t *with_init = app_ns_list_pids(&run.ns), *pids = migrate_pids_of(with_init);
@@ -177,7 +189,7 @@ static void restore_held(void)
 	if (!pipes_are_ours(all)) {
 		reject_restore("use the same CRIU version on both nodes",
 			       "CRIU did not connect the application's stdio");
-	} else if (ckpt_restore_verify_and_import_conns(&o, pids, all, error) < 0) {
+	} else if (load_stdio(error) ?: ckpt_restore_verify_and_import_conns(&o, pids, all, error) ?: fault_point("comparison", error, sizeof(error))) {
 		reject_restore(failure_outcome(), error);
 	} else {
 		app_set_pids(with_init);
@@ -325,6 +337,46 @@ static void take_resume_token(void)
 		unlink(migration.resume_token);
 }
 
+/* An aborted migration must leave the local log unchanged. */
+static void import_log(void)
+{
+	char path[PATH_MAX + 16];
+	char *buf = run.opts.detach ? malloc(MIGRATE_LOG_CARRIED) : NULL;
+	_close_ int fd = -1;
+	ssize_t n;
+
+	if (run.opts.detach && (n = logfile_open(run.opts.name, 1)) < 0)
+		run_loss("the application's output is discarded, because its log file cannot be opened",
+			 (int)n, "repair the log directory on this node, and migrate the application again");
+	snprintf(path, sizeof(path), "%s/" MIGRATE_LOG_FILE, migration.dir);
+	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	if (buf && fd >= 0 && (n = read(fd, buf, MIGRATE_LOG_CARRIED)) > 0)
+		logfile_write(buf, (size_t)n);
+	free(buf);
+}
+
+/*
+ * The processes are complete, and no step that can fail remains. Nothing here can be undone: the relays drop the
+ * data that they have kept for the source, and end their connections to it.
+ */
+static void hand_over(void)
+{
+	const struct ckpt_supervisor_context o = migrate_outside();
+	int err;
+
+	migrate_takeover_resuming();
+	fault_trace("hand-over");
+	err = relay_import(json_object_get(migration.app, "stdio"));
+	if (err < 0)
+		run_loss("buffered standard input or output was lost", err,
+			 "check the application's input and output for a gap");
+	relay_freeze(false);
+	ckpt_restore_activate_connections(&o);
+	streams_ask(STREAMS_RUNS, run.opts.name, 0, NULL, 0, NULL);
+	worker_tell(&migration.holder, "go"); /* on_exit_during_resume() replaces a killed worker */
+	import_log(); /* new output comes after the imported log, because only we read it */
+}
+
 static void on_restore_message(json_t *message)
 {
 	const char *error = field_string(message, "error");
@@ -339,7 +391,7 @@ static void on_restore_message(json_t *message)
 		migrate_takeover_begin(jsonline_take_fd(&migration.holder.line));
 		restore_held();
 	} else if (json_object_get(message, "resuming")) {
-		migrate_takeover_resuming();
+		hand_over();
 	} else if (json_object_get(message, "running")) {
 		on_resumed();
 	} else if (error && (migration.phase == TARGET_RESTORED || field_true(message, "still"))) {
@@ -467,27 +519,6 @@ void migrate_restore(struct supervisor_request rq, const struct restore_request 
 	}
 }
 
-/*
- * Imports the log only after this node owns the application, so that an aborted migration leaves the local
- * log unchanged.
- */
-static void import_log(void)
-{
-	char path[PATH_MAX + 16];
-	char *buf = run.opts.detach ? malloc(MIGRATE_LOG_CARRIED) : NULL;
-	_close_ int fd = -1;
-	ssize_t n;
-
-	if (run.opts.detach && (n = logfile_open(run.opts.name, 1)) < 0)
-		run_loss("the application's output is discarded, because its log file cannot be opened",
-			 (int)n, "repair the log directory on this node, and migrate the application again");
-	snprintf(path, sizeof(path), "%s/" MIGRATE_LOG_FILE, migration.dir);
-	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	if (buf && fd >= 0 && (n = read(fd, buf, MIGRATE_LOG_CARRIED)) > 0)
-		logfile_write(buf, (size_t)n);
-	free(buf);
-}
-
 void migrate_resume(struct supervisor_request rq, const struct resume_request *args, int fd)
 {
 	struct ckpt_supervisor_context o = migrate_outside();
@@ -509,19 +540,10 @@ void migrate_resume(struct supervisor_request rq, const struct resume_request *a
 	snprintf(run.here, sizeof(run.here), "%s", args->node ?: "");
 	if (!*run.home)
 		memcpy(run.home, run.here, sizeof(run.home));
-	err = relay_import(migration.dir, json_object_get(migration.app, "stdio"));
-	if (err < 0) /* resume anyway, because this node now owns the application */
-		run_loss("buffered standard input or output was lost", err,
-			 "check the application's input and output for a gap");
-	relay_freeze(false);
-	ckpt_restore_activate_connections(&o);
-	streams_ask(STREAMS_RUNS, run.opts.name, 0, NULL, 0, NULL);
+	ckpt_restore_after_switchover(&o);
 	snprintf(migration.resume_token, sizeof(migration.resume_token), "%s", args->token ?: "");
 	err = worker_send(&migration.holder,
 			  json_pack("{ss ss}", "do", "go", "permit", migration.resume_token));
-	import_log();			/* new output comes after the imported log, because only we read it */
-	if (err < 0 && err != -EPIPE) { /* -EPIPE: the worker has exited; its last message is read next */
-		migrate_answer_error("try again", strerror(-err));
-		app_ended(SIGKILL);
-	}
+	if (err < 0 && err != -EPIPE) /* -EPIPE: the worker has exited; its last message is read next */
+		restore_died(strerror(-err));
 }

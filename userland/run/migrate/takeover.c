@@ -5,7 +5,8 @@
  * CRIU resumes the processes if its last notification fails, even if their sockets are still in repair mode.
  * The supervisor therefore holds a duplicate of the worker's connection to CRIU, so that CRIU keeps waiting
  * for the reply. The worker reports "resuming" when only that reply remains. Before this report, the
- * processes have never run and return to the source. After it, the supervisor sends the reply itself.
+ * processes have never run and return to the source. After it, the supervisor has handed the streams
+ * over, and sends the reply itself.
  */
 #include <poll.h>
 
@@ -28,6 +29,11 @@ void migrate_takeover_begin(int socket)
 void migrate_takeover_resuming(void)
 {
 	resuming = true;
+}
+
+bool migrate_is_handed_over(void)
+{
+	return resuming;
 }
 
 void migrate_takeover_end(void)

@@ -81,8 +81,11 @@ void relay_freeze(bool frozen);
  * object.
  */
 json_t *relay_export(const char *dir);
-/* Restores in-flight data on the target node and refills the stdin pipe. Call after relay_pipes(). */
-int relay_import(const char *dir, json_t *state);
+/* Reads those files on the target node, and changes nothing else. relay_unload() forgets their data. */
+int relay_load(const char *dir, json_t *state);
+void relay_unload(void);
+/* Restores the loaded data and refills the stdin pipe, which cannot be undone. Call after relay_pipes(). */
+int relay_import(json_t *state);
 /* Closes the pipes after the application has been migrated together with their contents. */
 void relay_leave(void);
 

@@ -147,6 +147,28 @@ static int read_file(const char *dir, const char *name, char **out, size_t *len)
 	return *len == (size_t)st.st_size ? 0 : -EIO;
 }
 
+static struct {
+	char *data;
+	size_t len;
+} loaded[3];
+
+void relay_unload(void)
+{
+	for (int i = 0; i < 3; i++)
+		free(take_ptr(loaded[i].data));
+}
+
+int relay_load(const char *dir, json_t *state)
+{
+	int err = 0;
+
+	relay_unload();
+	for (int i = 0; !err && i < 3; i++)
+		if (i == 0 || !field_true(json_object_get(state, names[i]), "closed"))
+			err = read_file(dir, names[i], &loaded[i].data, &loaded[i].len);
+	return err;
+}
+
 /*
  * Writes data back into the pipe of channel `i` and returns the number of bytes written. `size` is the
  * pipe's previous capacity, increased only for data that fits nowhere else. Otherwise a slow reader's pipe
@@ -220,14 +242,12 @@ static int import_output(int i, const char *data, size_t len, uint64_t at, size_
 	return fill_pipe(i, data + part, len, len > pipe ? len : pipe) == len ? 0 : -ENOBUFS;
 }
 
-static int import_chan(const char *dir, int i, json_t *state, bool home)
+static int import_chan(int i, json_t *state, bool home)
 {
 	uint64_t at = (uint64_t)field_int(state, "at");
 	size_t pipe = (size_t)field_int(state, "pipe");
 	bool closed = field_true(state, "closed");
 	struct chan *c = &io.chans[i];
-	_free_ char *data = NULL;
-	size_t len;
 	int err;
 
 	c->sent = 0;
@@ -235,10 +255,8 @@ static int import_chan(const char *dir, int i, json_t *state, bool home)
 		c->closed = true;
 		return 0;
 	}
-	err = read_file(dir, names[i], &data, &len);
-	if (err == 0)
-		err = i == 0 ? import_stdin(data, len, at, pipe, home)
-			     : import_output(i, data, len, at, pipe, home);
+	err = i == 0 ? import_stdin(loaded[i].data, loaded[i].len, at, pipe, home)
+		     : import_output(i, loaded[i].data, loaded[i].len, at, pipe, home);
 	if (i == 0) { /* even if stdin is closed, the data already received stays readable */
 		c->closed |= closed;
 		c->eof |= (!home || closed) && field_true(state, "end");
@@ -259,18 +277,19 @@ static void deliver_pending_signals(json_t *arrived)
 		io.events->signalled(left.sig[i]);
 }
 
-int relay_import(const char *dir, json_t *state)
+int relay_import(json_t *state)
 {
 	bool home = io.user == RELAY_REAL; /* migrating back to the user's node */
 	int err = 0;
 
 	for (int i = 0; i < 3; i++) {
-		int r = import_chan(dir, i, json_object_get(state, names[i]), home);
+		int r = import_chan(i, json_object_get(state, names[i]), home);
 
 		if (r < 0)
 			err = r;
 		io.gap |= r < 0 && i > 0;
 	}
+	relay_unload();
 	io.gap |= field_true(state, "gap");
 	io.logged = !home && field_true(state, "logged");
 	history_import(json_object_get(state, "history"));

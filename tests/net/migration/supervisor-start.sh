@@ -30,6 +30,30 @@ on n1 netctl migrate store n2
 wait $!
 assert_fails 1 on n2 flock -n /run/netssi/lock/store true
 
+step "a supervisor of an earlier attempt fails after the next attempt has started its own"
+on n1 ssi-run --detach --name again sleep 1d
+on n2 flock /run/netssi/lock/again sh -c 'touch /run/taken; while [ -e /run/taken ]; do sleep 0.05; done' &
+wait_for "the lock" 10 on n2 test -e /run/taken
+# stop_waiter: stops the new supervisor that waits for the name, and sets `waiter` to its PID.
+stop_waiter()
+{
+	waiter=$(on n2 sh -c 'for p in $(pgrep -x ssi-run); do ! grep -q nanosleep /proc/$p/wchan || ! kill -STOP $p || echo $p; done')
+	[ -n "$waiter" ]
+}
+on n1 netctl migrate again n2 &
+wait_for "the first supervisor" 10 stop_waiter
+first=$waiter
+on n1 netctl cancel again
+assert_fails 1 wait $!
+wait_get n1 moves length 0
+on n1 netctl migrate again n2 &
+wait_for "the second supervisor" 10 stop_waiter
+on n2 kill -KILL "$first"
+wait_for "netd notices the failure" 10 grep -q 'the new supervisor of again' "$NETDIR/log/n2/netd.log"
+on n2 sh -c "rm /run/taken; kill -CONT $waiter"
+wait $!
+on n1 netctl signal again KILL
+
 step "a restore whose supervisor cannot create its socket"
 on n1 ssi-run --detach --name idle sleep 1d
 on n1 netctl checkpoint idle /var/tmp/saved

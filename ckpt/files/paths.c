@@ -632,9 +632,10 @@ static void mapped_at(struct opened *o, uint64_t address, char link[96])
 
 static void verify_mapping(struct opened *o, struct protobuf_reader m)
 {
-	const struct name *n = protobuf_get_field(m, MAPPING_STATUS).value & STATUS_FILE
-				       ? untrusted_name(o, protobuf_get_field(m, MAPPING_FILE).value)
-				       : NULL;
+	/* ckpt/memory/layout.c uses the upper half of the ID. */
+	const uint32_t id = (uint32_t)protobuf_get_field(m, MAPPING_FILE).value;
+	const struct name *n =
+		protobuf_get_field(m, MAPPING_STATUS).value & STATUS_FILE ? untrusted_name(o, id) : NULL;
 	char link[96];
 
 	if (!n)

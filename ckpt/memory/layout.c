@@ -8,12 +8,19 @@
 #include "ckpt/memory/mm_image.h"
 #include "ckpt/memory/overcommit.h"
 #include "ckpt/task/state.h"
-#include "userland/lib/util/grow.h"
+#include "userland/lib/util/vector.h"
 
 #define READ_WRITE	  (PROT_READ | PROT_WRITE)
 #define CHARGED_MAX_BYTES (1 << 20) /* of a piece that is made writable on a node without overcommit */
 
 enum pagemap_field { PAGEMAP_ADDRESS = 1, PAGEMAP_PAGES = 2, PAGEMAP_PAGES_64 = 5 };
+
+/* A private mapping, and its protection while CRIU fills it. */
+struct private_mapping {
+	struct layout_protection wanted;
+	uint64_t while_filled;
+	uint64_t offset; /* 0 without a file */
+};
 
 struct preparation {
 	struct vma_deferred_mprotect_list *layout;
@@ -21,6 +28,8 @@ struct preparation {
 	int images;
 	bool has_task_state; /* it restores the locks; the images of the first releases lack it */
 	bool overcommits;
+	VECTOR(struct private_mapping) private;
+	bool has_guards, has_locks, has_other_offsets;
 	/* The rest belongs to the current process, and advances with the addresses. */
 	pid_t pid;
 	const struct memory_placement_plan_entry *range;
@@ -40,12 +49,15 @@ static void begin_process(struct preparation *p, pid_t pid)
 	p->data_start = p->data_end = 0;
 }
 
-static void protect_later(struct preparation *p, const struct mm_image_mapping *m)
+static struct layout_protection protection_of(const struct preparation *p, const struct mm_image_mapping *m)
 {
-	struct vma_deferred_mprotect_list *l = p->layout;
+	return (struct layout_protection){p->pid, m->start, m->end, m->was.protection};
+}
 
+static void protect_later(struct vma_deferred_mprotect_list *l, struct layout_protection wanted)
+{
 	l->list = grow(l->list, &l->size, l->n * sizeof(*l->list), sizeof(*l->list));
-	l->list[l->n++] = (struct layout_protection){p->pid, m->start, m->end, m->was.protection};
+	l->list[l->n++] = wanted;
 }
 
 /* ---- the pages in the images ---- */
@@ -167,7 +179,7 @@ static void prepare_anonymous(struct preparation *p, struct mm_image_mapping *ru
 											  m->start, m->end);
 
 		if (m->was.protection != (is_streamed ? READ_WRITE : m->is.protection))
-			protect_later(p, m);
+			protect_later(p->layout, protection_of(p, m));
 	}
 }
 
@@ -182,6 +194,69 @@ static void prepare_run(void *arg, pid_t pid, struct mm_image_mapping *run, size
 		prepare_anonymous(p, run, n);
 	if (p->has_task_state)
 		defer_locks(run, n);
+	for (size_t i = 0; kind & (MM_ANONYMOUS_PRIVATE | MM_FILE_PRIVATE) && i < n; i++)
+		vector_push(p->private, (struct private_mapping){protection_of(p, &run[i]),
+								 run[i].is.protection | PROT_WRITE,
+								 kind & MM_FILE_PRIVATE ? run[i].offset : 0});
+	for (size_t i = 0; p->has_task_state && i < n; i++)
+		p->has_locks |= (run[i].is.flags & MAP_LOCKED) != 0;
+	p->has_guards |= (kind & MM_GUARD) != 0;
+}
+
+/* ---- inherited mappings ---- */
+
+static int by_bounds(const void *a, const void *b)
+{
+	const struct layout_protection *x = a, *y = b;
+
+	return (x->start > y->start) - (x->start < y->start) ?: (x->end > y->end) - (x->end < y->end);
+}
+
+static int by_process(const void *a, const void *b)
+{
+	return ((const struct layout_protection *)a)->pid - ((const struct layout_protection *)b)->pid;
+}
+
+/*
+ * CRIU lets a child inherit a private mapping of its parent that has the same bounds, so that they share its pages. It
+ * then corrects the child's protection only if that lacks PROT_WRITE, and never its offset in the file.
+ */
+static void compare_relatives(struct preparation *p)
+{
+	const size_t before = p->layout->n;
+
+	if (p->private.n)
+		qsort(p->private.at, p->private.n, sizeof(*p->private.at), by_bounds);
+	for (const struct private_mapping *first = p->private.at, *end; first < vector_end(p->private);
+	     first = end) {
+		bool differ = false;
+
+		for (end = first; end < vector_end(p->private) && by_bounds(first, end) == 0; end++) {
+			differ |= end->while_filled != first->while_filled;
+			p->has_other_offsets |= end->offset != first->offset;
+		}
+		for (; differ && first < end; first++)
+			if (first->wanted.protection & PROT_WRITE)
+				protect_later(p->layout, first->wanted);
+	}
+	if (p->layout->n > before)
+		qsort(p->layout->list, p->layout->n, sizeof(*p->layout->list), by_process);
+}
+
+/*
+ * CRIU compares all 64 bits of the files' IDs before a mapping is inherited, but opens a file by the lower half. With
+ * the offset in the upper half, only the same part of a file is inherited. The kernel adds no guard to a locked mapping.
+ */
+static void patch_rare_cases(void *arg, pid_t pid, struct mm_image_mapping *run, size_t n)
+{
+	const struct preparation *p = arg;
+
+	for (struct mm_image_mapping *m = run; m < run + n; m++) {
+		if (p->has_other_offsets && m->status & MM_FILE_PRIVATE)
+			m->is.object = (uint32_t)m->was.object | m->offset / (uint64_t)getpagesize() << 32;
+		if (p->has_guards && p->has_locks)
+			m->is.flags &= ~(uint64_t)MAP_LOCKED;
+	}
 }
 
 int vma_merge_split_mappings_in_images(struct vma_deferred_mprotect_list *layout, int images,
@@ -189,8 +264,12 @@ int vma_merge_split_mappings_in_images(struct vma_deferred_mprotect_list *layout
 {
 	struct preparation p = {layout, plan, images, faccessat(images, TASKS_FILE, F_OK, 0) == 0,
 				overcommit_is_allowed()};
-	const int err = mm_images_patch_mappings(images, prepare_run, &p);
+	int err = mm_images_patch_mappings(images, prepare_run, &p);
 
+	compare_relatives(&p);
+	if (!err && (p.has_other_offsets || (p.has_guards && p.has_locks)))
+		err = mm_images_patch_mappings(images, patch_rare_cases, &p);
+	vector_free(p.private);
 	free(p.pagemap);
 	return err;
 }

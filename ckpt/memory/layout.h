@@ -4,6 +4,8 @@
  * kernel merges the pieces when they are equal again, provided that their pages have entered one mapping. mremap()
  * fails across pieces that do not merge. The pieces are therefore filled as one mapping and split afterwards:
  * `struct vma_deferred_mprotect_list` lists their protections, and ckpt/task/restore.h adds their advice and locks.
+ *
+ * The list also has the mappings that CRIU may restore with the protection of a relative's.
  */
 #ifndef SSI_CKPT_MEMORY_LAYOUT_H
 #define SSI_CKPT_MEMORY_LAYOUT_H

@@ -23,10 +23,9 @@ static struct mm_image_mapping parse_mapping(struct protobuf_reader vma)
 	while (protobuf_decode_next_field(&vma, &f) > 0)
 		if (f.number <= VMA_STATUS)
 			value[f.number] = f.value;
-	settings = (struct mm_settings){value[VMA_PROT], value[VMA_FLAGS]};
-	return (struct mm_image_mapping){value[VMA_START],  value[VMA_END],    value[VMA_OFFSET],
-					 value[VMA_OBJECT], value[VMA_STATUS], settings,
-					 settings};
+	settings = (struct mm_settings){value[VMA_PROT], value[VMA_FLAGS], value[VMA_OBJECT]};
+	return (struct mm_image_mapping){value[VMA_START],  value[VMA_END], value[VMA_OFFSET],
+					 value[VMA_STATUS], settings,	    settings};
 }
 
 static int parse_mappings(struct protobuf_reader mm, struct mm_image_mapping **list, size_t *n)
@@ -48,7 +47,7 @@ static bool continues(const struct mm_image_mapping *a, const struct mm_image_ma
 {
 	return a->end == b->start && !((a->status ^ b->status) & ~(uint64_t)MM_HEAP) &&
 	       (a->status & MM_ANONYMOUS_PRIVATE ||
-		(a->object == b->object && a->offset + (b->start - a->start) == b->offset));
+		(a->was.object == b->was.object && a->offset + (b->start - a->start) == b->offset));
 }
 
 /* ---- writing ---- */
@@ -74,6 +73,7 @@ static int put_mapping(FILE *to, struct protobuf_reader vma, const struct mm_ima
 	memcpy(inner.data, vma.at, inner.len);
 	put_change(&inner, VMA_PROT, m->was.protection, m->is.protection);
 	put_change(&inner, VMA_FLAGS, m->was.flags, m->is.flags);
+	put_change(&inner, VMA_OBJECT, m->was.object, m->is.object);
 	protobuf_put_nested_message(&outer, MM_VMA, &inner);
 	return outer.failed || fwrite(outer.data, outer.len, 1, to) != 1 ? -EIO : 0;
 }

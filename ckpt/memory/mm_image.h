@@ -8,12 +8,18 @@
 
 #include "ckpt/criu/criu_rpc.h"
 
-enum mm_status { MM_REGULAR = 1 << 0, MM_HEAP = 1 << 5, MM_ANONYMOUS_PRIVATE = 1 << 9 };
+enum mm_status {
+	MM_REGULAR = 1 << 0,
+	MM_HEAP = 1 << 5,
+	MM_FILE_PRIVATE = 1 << 6,
+	MM_ANONYMOUS_PRIVATE = 1 << 9,
+	MM_GUARD = 1 << 16
+};
 
 struct mm_image_mapping {
-	uint64_t start, end, offset, object, status;
+	uint64_t start, end, offset, status;
 	struct mm_settings {
-		uint64_t protection, flags;
+		uint64_t protection, flags, object;
 	} was, is; /* `is` may be changed */
 };
 

@@ -5,7 +5,7 @@ $(call lib,ckpt,$(filter-out ckpt/preload/%,$(sort $(wildcard ckpt/*.c ckpt/*/*.
 # links, such as those of shared libraries, are not followed.
 ADOPT := $(O)/bin/ssi-adopt.so
 ADOPT_OBJS := $(patsubst %.c,$(O)/pic/%.o,$(sort $(wildcard ckpt/preload/*.c)) \
-	$(patsubst %,ckpt/task/%.c,aio attributes compare locks ranges remote restore state state_file undo) \
+	$(patsubst %,ckpt/task/%.c,aio attributes compare guards locks ranges remote restore state state_file undo) \
 	ckpt/sockets/peer_identity.c ckpt/sockets/peer_plan.c \
 	ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c userland/lib/kernel/procfs.c \
 	userland/lib/proto/local_services.c userland/lib/proto/streams.c)

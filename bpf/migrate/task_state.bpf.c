@@ -368,6 +368,20 @@ static __always_inline __u32 range_flags(__u64 vm)
 	       BIT(vm, VM_SEQ_READ_BIT) * RANGE_SEQUENTIAL | BIT(vm, VM_RAND_READ_BIT) * RANGE_RANDOM;
 }
 
+/* A private mapping of /dev/zero has a file but no operations, and one of huge pages may have a hidden file. */
+static __always_inline enum task_range_type range_type(struct vm_area_struct *vma, __u64 vm)
+{
+	if (vm & VM_SPECIAL && !BIT(vm, VM_HUGETLB_BIT))
+		return RANGE_SPECIAL;
+	if (BIT(vm, VM_MAYSHARE_BIT))
+		return RANGE_SHARED;
+	if (vma->vm_ops && !BIT(vm, VM_HUGETLB_BIT))
+		return RANGE_PRIVATE_FILE;
+	if (BIT(vm, VM_GROWSDOWN_BIT))
+		return RANGE_STACK;
+	return BIT(vm, VM_DROPPABLE_BIT) ? RANGE_DROPPABLE : RANGE_ANONYMOUS;
+}
+
 SEC("iter/task_vma")
 int task_ranges(struct bpf_iter__task_vma *ctx)
 {
@@ -380,20 +394,20 @@ int task_ranges(struct bpf_iter__task_vma *ctx)
 
 	if (!task || !vma)
 		return 0;
-	vm = BPF_CORE_READ(vma, vm_flags);
-	if (vm & VM_SPECIAL && !BIT(vm, VM_HUGETLB_BIT))
-		return 0;
+	vm = vma->vm_flags;
 	policy = (void *)OPTIONAL(vma, vm_policy, 0);
 	file = BPF_CORE_READ(vma, vm_file);
-	range.flags = range_flags(vm) | lock_flags(task, file, vm);
+	range.type = range_type(vma, vm);
+	if (range.type != RANGE_SPECIAL)
+		range.flags = range_flags(vm) | lock_flags(task, file, vm);
 	range.pkey = vm >> VM_PKEY_SHIFT & VM_PKEY_MASK;
 	if (range.pkey && !BIT(own_pkeys(BPF_CORE_READ(vma, vm_mm)), range.pkey))
 		range.pkey = 0;
-	if (!range.flags && !range.pkey && !policy)
-		return 0;
 	range.pid = number_at(BPF_CORE_READ(task, group_leader), level_of(task));
-	range.start = BPF_CORE_READ(vma, vm_start);
-	range.end = BPF_CORE_READ(vma, vm_end);
+	range.start = vma->vm_start;
+	range.end = vma->vm_end;
+	range.first_page = range.type == RANGE_PRIVATE_FILE ? vma->vm_pgoff : 0;
+	range.may_have_guards = BIT(vm, VM_MAYBE_GUARD_BIT);
 	range.protection = vm & VM_PROTECTION;
 	range.policy = policy_mode(policy);
 	range.policy_nodes = policy_nodes(policy);

@@ -5,7 +5,8 @@
 
 #include <linux/types.h>
 
-enum task_record { TASK_THREAD, TASK_UNDO, TASK_RANGE };
+/* A supervisor of release 0.4 passes its own iterators to CRIU. Their ranges end before `type`. */
+enum task_record { TASK_THREAD, TASK_UNDO, TASK_RANGE_0_4, TASK_RANGE };
 
 /* The value of an attribute that this kernel lacks, or of a process attribute in a secondary thread. */
 #define TASK_UNKNOWN (~0ULL)
@@ -116,13 +117,26 @@ enum task_range_flag {
 	RANGE_FLOCK = 1 << 13,	    /* the mapping is shared, and its only lock is an exclusive flock() */
 };
 
-/* A mapping with at least one flag, a protection key or a memory policy. */
+enum task_range_type {
+	RANGE_UNTYPED, /* release 0.4 lists only the mappings with a flag, a protection key or a memory policy */
+	RANGE_ANONYMOUS,
+	RANGE_STACK, /* it grows down */
+	RANGE_DROPPABLE,
+	RANGE_PRIVATE_FILE,
+	RANGE_SHARED,
+	RANGE_SPECIAL, /* the kernel or a driver has chosen its properties, as for the vDSO */
+};
+
+/* A mapping. */
 struct task_range {
 	__u32 kind;
 	__s32 pid;
 	__u64 start, end;
 	__u32 flags, protection, pkey, policy;
 	__u64 policy_nodes;
+	__u32 type;
+	__u32 may_have_guards; /* kernels before Linux 6.19 do not record this */
+	__u64 first_page;      /* the position of RANGE_PRIVATE_FILE in its file */
 };
 
 /* The output of a separate iterator, for every mapping. It has no kind. */

@@ -34,6 +34,8 @@
 #define VM_PROTECTION	   7	      /* the same bits as PROT_READ, PROT_WRITE and PROT_EXEC */
 #define VM_SPECIAL	   0x10044400 /* the vDSO, devices and hugetlbfs */
 #define VM_MAYSHARE_BIT	   7
+#define VM_GROWSDOWN_BIT   8
+#define VM_MAYBE_GUARD_BIT 11
 #define VM_LOCKED_BIT	   13
 #define VM_SEQ_READ_BIT	   15
 #define VM_RAND_READ_BIT   16
@@ -47,6 +49,7 @@
 #define VM_MERGEABLE_BIT   31
 #define VM_PKEY_SHIFT	   32
 #define VM_PKEY_MASK	   15
+#define VM_DROPPABLE_BIT   40
 #define VM_SEALED_BIT	   42
 #define VM_SEALED_BIT_6_10 63
 

@@ -194,9 +194,23 @@ static int correct(struct restore *s, char error[CKPT_ERROR_MAX])
 	return err;
 }
 
+/* CRIU installs only the guards that it has found, so the other mappings need no search. */
+static int read_guards(struct restore *s)
+{
+	int err = 0;
+
+	for (size_t i = 0; !err && i < s->was.ranges; i++)
+		if (s->was.range[i].may_have_guards)
+			err = task_snapshot_read_guards(&s->is, &s->was.range[i],
+							nested_pid_outer(s->was.range[i].pid));
+	if (err == -EINVAL || err == -ENOTTY) /* kernels before Linux 6.15 cannot list them */
+		s->was.guards = err = 0;
+	return err;
+}
+
 static int verify(struct restore *s, char error[CKPT_ERROR_MAX])
 {
-	int err = (s->changed ? read_restored(s) : 0) ?: tasks_verify_restored_state(&s->was, &s->is, error);
+	int err = (s->changed ? read_restored(s) : 0) ?: read_guards(s) ?: tasks_verify_restored_state(&s->was, &s->is, error);
 	size_t len = strlen(error);
 
 	if (err == -EXDEV && s->refusal)

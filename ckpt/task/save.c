@@ -24,14 +24,42 @@ void ckpt_tasks_load_bpf_programs(void)
 		task_probe_landlock_domain_bit();
 }
 
-static int read_tasks(struct task_snapshot *all, const pid_t *pids)
+static bool is_listed(pid_t pid, const pid_t *pids)
+{
+	while (pids && *pids && *pids != pid)
+		pids++;
+	return pids && *pids;
+}
+
+/* Without `whole`, only the mappings remain that need more than mmap() to be restored. */
+static int read_ranges(struct task_snapshot *all, int reader, pid_t pid, bool whole)
+{
+	size_t kept = all->ranges;
+	int err = task_snapshot_read_from_kernel(all, reader, pid);
+
+	for (size_t i = kept; !err && i < all->ranges; i++) {
+		const struct task_range *r = &all->range[i];
+
+		if (r->type == RANGE_SPECIAL || !(whole || r->flags || r->pkey || r->policy))
+			continue;
+		if (whole && r->may_have_guards)
+			err = task_snapshot_read_guards(all, r, pid);
+		all->range[kept] = *r;
+		all->range[kept++].may_have_guards &= whole;
+	}
+	all->ranges = kept;
+	return err;
+}
+
+/* The snapshot gets all mappings of the processes in `whole`, which may be NULL. */
+static int read_tasks(struct task_snapshot *all, const pid_t *pids, const pid_t *whole)
 {
 	struct task_readers readers;
 	int err = task_readers_load(&readers);
 
 	for (const pid_t *p = pids; !err && p && *p; p++)
 		err = task_snapshot_read_from_kernel(all, readers.threads, *p)
-			      ?: task_snapshot_read_from_kernel(all, readers.ranges, *p);
+			      ?: read_ranges(all, readers.ranges, *p, is_listed(*p, whole));
 	task_snapshot_sort(all);
 	task_snapshot_classify_mmap_file_locks(all, pids);
 	return err;
@@ -40,7 +68,7 @@ static int read_tasks(struct task_snapshot *all, const pid_t *pids)
 void ckpt_tasks_check_restorable(struct migration_check *c)
 {
 	_tasks_ all = {0};
-	int err = read_tasks(&all, c->pids);
+	int err = read_tasks(&all, c->pids, NULL);
 	char reason[128];
 
 	if (!err) {
@@ -101,7 +129,7 @@ json_t *ckpt_tasks_read_cpu_numa_peercred_needs(const pid_t *pids)
 	__u64 cpus[TASK_CPU_WORDS] = {0}, nodes = 0;
 	_tasks_ all = {0};
 
-	read_tasks(&all, pids); /* ckpt_tasks_check_restorable() reports a failure */
+	read_tasks(&all, pids, NULL); /* ckpt_tasks_check_restorable() reports a failure */
 	forget_default_affinity(&all);
 	for (size_t i = 0; i < all.threads; i++) {
 		for (int word = 0; word < TASK_CPU_WORDS; word++)
@@ -168,10 +196,11 @@ static int write_tasks(const struct task_snapshot *all, const char *images, char
 	return -ENOSPC;
 }
 
-int ckpt_tasks_save_snapshot(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX])
+int ckpt_tasks_save_snapshot(const pid_t *pids, const pid_t *of_criu, const char *images,
+			     char error[CKPT_ERROR_MAX])
 {
 	_tasks_ all = {0};
-	int err = read_tasks(&all, pids);
+	int err = read_tasks(&all, pids, of_criu);
 
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, UNREADABLE ": %s", strerror(-err));

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <linux/bpf.h>
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
@@ -32,6 +33,18 @@ void task_snapshot_add_memory_range(struct task_snapshot *all, const struct task
 	all->range[all->ranges++] = *range;
 }
 
+void task_snapshot_add_guard(struct task_snapshot *all, const struct task_range *guard)
+{
+	struct task_range *last = all->guards ? &all->guard[all->guards - 1] : NULL;
+
+	if (last && last->pid == guard->pid && last->end == guard->start) {
+		last->end = guard->end;
+		return;
+	}
+	all->guard = grow(all->guard, &all->guard_size, all->guards * sizeof(*guard), sizeof(*guard));
+	all->guard[all->guards++] = *guard;
+}
+
 void task_snapshot_add_cwd(struct task_snapshot *all, pid_t tid, const char *path)
 {
 	struct task_cwd d = {tid, strdup(path)};
@@ -49,6 +62,7 @@ void task_snapshot_free(struct task_snapshot *all)
 	free(all->thread);
 	free(all->undo);
 	free(all->range);
+	free(all->guard);
 	free(all->directory);
 	*all = (struct task_snapshot){0};
 }
@@ -84,6 +98,17 @@ int task_snapshot_open_bpf_iterator(int program, pid_t pid)
 	return (int)syscall(SYS_bpf, BPF_ITER_CREATE, &attr, sizeof(attr));
 }
 
+static size_t take_range(struct task_snapshot *all, const void *record, size_t len, size_t size)
+{
+	struct task_range range = {0};
+
+	if (len < size)
+		return 0;
+	memcpy(&range, record, size);
+	task_snapshot_add_memory_range(all, &range);
+	return size;
+}
+
 /* Returns the size of the record, or 0 if it is incomplete. All sizes are multiples of 8. */
 static size_t take_record(struct task_snapshot *all, const void *record, size_t len)
 {
@@ -95,11 +120,10 @@ static size_t take_record(struct task_snapshot *all, const void *record, size_t 
 			return 0;
 		task_snapshot_add_thread(all, record);
 		return sizeof(struct task_thread);
+	case TASK_RANGE_0_4:
+		return take_range(all, record, len, offsetof(struct task_range, type));
 	case TASK_RANGE:
-		if (len < sizeof(struct task_range))
-			return 0;
-		task_snapshot_add_memory_range(all, record);
-		return sizeof(struct task_range);
+		return take_range(all, record, len, sizeof(struct task_range));
 	default:
 		task_snapshot_add_sem_undo(all, record);
 		return sizeof(struct task_undo);
@@ -147,12 +171,23 @@ static int by_address(const void *a, const void *b)
 	return (x->start >= y->end) - (x->end <= y->start);
 }
 
+/* They are many, and usually in order already. */
+static void sort_ranges(struct task_range *range, size_t n)
+{
+	size_t ordered = 1;
+
+	while (ordered < n && by_address(&range[ordered - 1], &range[ordered]) < 0)
+		ordered++;
+	if (ordered < n)
+		qsort(range, n, sizeof(*range), by_address);
+}
+
 void task_snapshot_sort(struct task_snapshot *all)
 {
 	if (all->threads)
 		qsort(all->thread, all->threads, sizeof(*all->thread), by_tid);
-	if (all->ranges)
-		qsort(all->range, all->ranges, sizeof(*all->range), by_address);
+	sort_ranges(all->range, all->ranges);
+	sort_ranges(all->guard, all->guards);
 }
 
 const struct task_thread *task_snapshot_find_thread(const struct task_snapshot *all, pid_t tid)

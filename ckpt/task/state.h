@@ -31,14 +31,16 @@ struct task_snapshot {
 	struct task_thread *thread;
 	struct task_undo *undo;
 	struct task_range *range;
+	struct task_range *guard; /* of MADV_GUARD_INSTALL; each has only its process and its addresses */
 	struct task_cwd *directory;
-	size_t threads, undos, ranges, directories;
-	size_t thread_size, undo_size, range_size, directory_size;
+	size_t threads, undos, ranges, guards, directories;
+	size_t thread_size, undo_size, range_size, guard_size, directory_size;
 };
 
 void task_snapshot_add_thread(struct task_snapshot *all, const struct task_thread *thread);
 void task_snapshot_add_sem_undo(struct task_snapshot *all, const struct task_undo *undo);
 void task_snapshot_add_memory_range(struct task_snapshot *all, const struct task_range *range);
+void task_snapshot_add_guard(struct task_snapshot *all, const struct task_range *guard);
 void task_snapshot_add_cwd(struct task_snapshot *all, pid_t tid, const char *path);
 void task_snapshot_free(struct task_snapshot *all);
 #define _tasks_ __attribute__((cleanup(task_snapshot_free))) struct task_snapshot
@@ -53,7 +55,10 @@ int task_snapshot_open_bpf_iterator(int program, pid_t pid);
  */
 int task_snapshot_read_from_kernel(struct task_snapshot *all, int program, pid_t pid);
 
-/* Sorts the threads by ID and the ranges by process and address. The look-ups below need that order. */
+/* guards.c. Adds the guard pages in a range. `pid` is the caller's ID for its process. Returns 0 or -errno. */
+int task_snapshot_read_guards(struct task_snapshot *all, const struct task_range *range, pid_t pid);
+
+/* Sorts the threads by ID, and the ranges and guards by process and address. The look-ups below need that order. */
 void task_snapshot_sort(struct task_snapshot *all);
 const struct task_thread *task_snapshot_find_thread(const struct task_snapshot *all, pid_t tid);
 /* Returns the range of the process that contains `address`, or NULL. */

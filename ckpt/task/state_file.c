@@ -5,7 +5,8 @@
  *
  *   thread TID PID KEY=VALUE...      KEY is from attributes.c, or cpusN for word N of the CPU mask
  *   undo PID SET NUMBER AMOUNT
- *   range PID START END FLAGS PROTECTION PKEY POLICY NODES
+ *   range PID START END FLAGS PROTECTION PKEY POLICY NODES TYPE GUARDS PAGE      release 0.4 ends with NODES
+ *   guard PID START END
  *   directory TID PATH               two hexadecimal digits for each byte
  */
 #include <errno.h>
@@ -52,9 +53,13 @@ void task_snapshot_write_text(const struct task_snapshot *all, FILE *to)
 	for (size_t i = 0; i < all->ranges; i++) {
 		const struct task_range *r = &all->range[i];
 
-		fprintf(to, "range %d %llx %llx %x %x %x %x %llx\n", r->pid, r->start, r->end, r->flags,
-			r->protection, r->pkey, r->policy, r->policy_nodes);
+		fprintf(to, "range %d %llx %llx %x %x %x %x %llx %x %x %llx\n", r->pid, r->start, r->end,
+			r->flags, r->protection, r->pkey, r->policy, r->policy_nodes, r->type,
+			r->may_have_guards, r->first_page);
 	}
+	for (size_t i = 0; i < all->guards; i++)
+		fprintf(to, "guard %d %llx %llx\n", all->guard[i].pid, all->guard[i].start,
+			all->guard[i].end);
 }
 
 /* Returns the place for the value of `key`, or NULL. Keys normally follow each other in the table's order. */
@@ -114,12 +119,23 @@ static bool parse_undo(struct task_snapshot *all, char *text)
 static bool parse_range(struct task_snapshot *all, char *text)
 {
 	struct task_range r = {.kind = TASK_RANGE};
+	const int n = sscanf(text, "%9d %llx %llx %x %x %x %x %llx %x %x %llx", &r.pid, &r.start, &r.end,
+			     &r.flags, &r.protection, &r.pkey, &r.policy, &r.policy_nodes, &r.type,
+			     &r.may_have_guards, &r.first_page);
 
-	if (sscanf(text, "%9d %llx %llx %x %x %x %x %llx", &r.pid, &r.start, &r.end, &r.flags, &r.protection,
-		   &r.pkey, &r.policy, &r.policy_nodes) != 8 ||
-	    r.pid <= 0 || r.start >= r.end)
+	if ((n != 8 && n != 11) || r.pid <= 0 || r.start >= r.end)
 		return false;
 	task_snapshot_add_memory_range(all, &r);
+	return true;
+}
+
+static bool parse_guard(struct task_snapshot *all, char *text)
+{
+	struct task_range g = {0};
+
+	if (sscanf(text, "%9d %llx %llx", &g.pid, &g.start, &g.end) != 3 || g.pid <= 0 || g.start >= g.end)
+		return false;
+	task_snapshot_add_guard(all, &g);
 	return true;
 }
 
@@ -146,6 +162,7 @@ int task_snapshot_parse(struct task_snapshot *all, FILE *from)
 	} records[] = {{"thread ", parse_thread},
 		       {"undo ", parse_undo},
 		       {"range ", parse_range},
+		       {"guard ", parse_guard},
 		       {"directory ", parse_directory}};
 	_free_ char *line = NULL;
 	size_t size = 0;

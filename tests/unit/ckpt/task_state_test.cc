@@ -61,8 +61,10 @@ TEST(TaskState, EveryAttributeHasItsOwnKey)
 
 TEST(TaskState, SurvivesTheFile)
 {
-	const std::string text = "thread 3 3 uid=21 mdwe=1 cpus0=2 cpus15=8000000000000000\n"
-				 "directory 4 2f610a62\nundo 3 32769 2 -7\nrange 3 1000 3000 5 3 1 8002 1\n";
+	const std::string text =
+		"thread 3 3 uid=21 mdwe=1 cpus0=2 cpus15=8000000000000000\n"
+		"directory 4 2f610a62\nundo 3 32769 2 -7\nrange 3 1000 3000 5 3 1 8002 1 4 1 7\n"
+		"guard 3 1000 2000\n";
 	Snapshot s(text);
 
 	EXPECT_EQ(0, s.result);
@@ -79,7 +81,8 @@ TEST(TaskState, IgnoresAdditionsOfLaterReleases)
 TEST(TaskState, RejectsDamagedRecords)
 {
 	for (const char *text : {"thread 0 3", "thread 3 3 uid", "thread 3 3 uid=", "undo 3 1 2 40000",
-				 "range 3 2000 1000 0 0 0 0 0", "directory 3 2f6"})
+				 "range 3 2000 1000 0 0 0 0 0", "range 3 1000 2000 0 0 0 0 0 1",
+				 "guard 3 2000 2000", "directory 3 2f6"})
 		EXPECT_EQ(-EPROTO, Snapshot(text).result) << text;
 }
 
@@ -118,4 +121,54 @@ TEST(TaskState, ComparesRangesThatWereSplitOrMerged)
 	EXPECT_NE("", difference(locked, "range 4 2000 5000 1 3 0 0 0"));
 	EXPECT_NE("", difference("range 3 2000 5000 0 3 2 0 0", "range 3 2000 5000 0 3 1 0 0"));
 	EXPECT_EQ("", difference("range 3 2000 5000 80 3 0 2 1", "thread 3 3"));
+}
+
+/* A mapping of process 3 from 0x2000 to 0x5000. */
+static std::string mapping(unsigned int flags, int protection, task_range_type type, int page = 0)
+{
+	char line[96];
+
+	snprintf(line, sizeof(line), "range 3 2000 5000 %x %x 0 0 0 %x 0 %x\n", flags, protection, type,
+		 page);
+	return line;
+}
+
+TEST(TaskState, FindsChangedMappings)
+{
+	const std::string plain = mapping(0, 3, RANGE_ANONYMOUS), file = mapping(0, 1, RANGE_PRIVATE_FILE, 2);
+
+	EXPECT_EQ("the memory of process 3 at 0x2000 would change its protection from rwx to rw-",
+		  difference(mapping(0, 7, RANGE_ANONYMOUS), plain));
+	EXPECT_NE("", difference(plain, mapping(0, 7, RANGE_ANONYMOUS)));
+	for (auto flag : {RANGE_LOCKED, RANGE_SEALED, RANGE_WIPE_ON_FORK, RANGE_DONT_FORK, RANGE_DONT_DUMP})
+		EXPECT_NE("", difference(plain, mapping(flag, 3, RANGE_ANONYMOUS))) << flag;
+	for (auto type : {RANGE_STACK, RANGE_DROPPABLE, RANGE_PRIVATE_FILE, RANGE_SHARED})
+		EXPECT_NE("", difference(plain, mapping(0, 3, type))) << type;
+	EXPECT_EQ("the memory of process 3 at 0x4000 would not be mapped",
+		  difference(plain, "range 3 1000 4000 0 3 0 0 0 1 0 0"));
+	EXPECT_EQ("the memory of process 3 at 0x2000 would show another part of its file",
+		  difference(file, mapping(0, 1, RANGE_PRIVATE_FILE, 3)));
+	EXPECT_EQ("", difference(file, "range 3 1000 6000 0 1 0 0 0 4 0 1"));
+}
+
+TEST(TaskState, AcceptsMappingsOfOtherKernelsAndReleases)
+{
+	const std::string code = mapping(0, 5, RANGE_ANONYMOUS);
+
+	EXPECT_EQ("", difference(code, mapping(RANGE_NOT_HUGE | RANGE_MERGEABLE, 5, RANGE_ANONYMOUS)));
+	EXPECT_EQ("", difference(code, mapping(0, 5, RANGE_SPECIAL))) << "it is the vDSO again";
+	EXPECT_EQ("", difference(mapping(RANGE_DONT_DUMP, 1, RANGE_ANONYMOUS), mapping(0, 1, RANGE_SPECIAL)));
+	EXPECT_EQ("", difference(mapping(0, 3, RANGE_STACK), "range 3 3000 5000 0 3 0 0 0 2 0 0"));
+	EXPECT_EQ("", difference(code, "range 3 8000 9000 20 3 0 0 0")) << "the iterator of release 0.4";
+	EXPECT_EQ("", difference("range 3 2000 5000 20 3 0 0 0", mapping(RANGE_DONT_DUMP, 3, RANGE_SHARED)))
+		<< "the images of release 0.4";
+}
+
+TEST(TaskState, ComparesGuards)
+{
+	EXPECT_EQ("", difference("guard 3 1000 3000", "guard 3 1000 2000\nguard 3 2000 3000"));
+	EXPECT_EQ("the memory of process 3 at 0x1000 would have other guard pages",
+		  difference("guard 3 1000 3000", "guard 3 1000 2000"));
+	EXPECT_NE("", difference("guard 3 1000 3000", "thread 3 3"));
+	EXPECT_NE("", difference("thread 3 3", "guard 3 1000 3000"));
 }

@@ -56,7 +56,9 @@ static bool is_as_described(const struct worker_vma *v, const struct worker_mapp
 
 static bool is_as_in_parent(const struct worker_vma *v, const struct worker_vma *parent)
 {
-	return parent && !((v->flags ^ parent->flags) & VMA_CREATED) && v->object == parent->object &&
+	const uint64_t compared = VMA_CREATED | VMA_NOT_INHERITED | VMA_DONT_DUMP | VMA_SEALED;
+
+	return parent && !((v->flags ^ parent->flags) & compared) && v->object == parent->object &&
 	       (!v->object || v->offset - v->start == parent->offset - parent->start);
 }
 

@@ -7,17 +7,9 @@
 #define SSI_CKPT_WORKERS_DRAFT_H
 
 #include "ckpt/memory/sender.h"
+#include "ckpt/workers/frames.h"
 #include "ckpt/workers/image.h"
 #include "ckpt/workers/workers.h"
-
-/* An anonymous page, with its entry in /proc/PID/pagemap. */
-struct anon_pagemap_entry {
-	uint64_t address, entry;
-};
-
-struct anon_pagemap {
-	VECTOR(struct anon_pagemap_entry) all;
-};
 
 struct worker_parent_state {
 	pid_t pid;
@@ -29,6 +21,7 @@ struct worker_parent_state {
 	char *status;			  /* the lines that a worker must have too */
 	VECTOR(struct worker_fd) by_file; /* its fds, sorted by their open files */
 	struct anon_pagemap frames;
+	struct task_snapshot guards;
 };
 
 struct worker_description_draft {
@@ -67,6 +60,8 @@ enum worker_obstacle worker_describe_fds(struct worker_description_draft *w,
 					 const struct worker_parent_state *p);
 /* Returns true if the target could not turn a child of this process into a worker. */
 bool worker_parent_has_unsupported_mappings(const struct worker_process_snapshot *parent);
+/* Lists the guard pages in p->guards. Returns false if the process has exited. */
+bool worker_parent_read_guards(struct worker_parent_state *p);
 int worker_compare_fds_by_open_file(const void *a, const void *b);
 
 /*
@@ -80,10 +75,7 @@ uint32_t worker_file_table_count(void);
 /* Examines the files again, and writes them. Returns false if one of them can no longer be opened. */
 bool worker_file_table_write(FILE *to, char *const *data);
 
-/* pages.c. The first two return false if they cannot read the process. */
-bool worker_read_anon_pagemap(struct anon_pagemap *frames, pid_t pid,
-			      const struct worker_process_snapshot *s);
-/* Sends the worker's own pages to the store, and describes all its pages. */
+/* pages.c. Sends the worker's own pages to the store, and describes all its pages. Returns false if it cannot read them. */
 bool worker_pages_send_to_store(struct worker_description_draft *w, const struct worker_parent_state *p,
 				bool with_checksums);
 void worker_pages_free_store_slots(struct worker_description_draft *w);

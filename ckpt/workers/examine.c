@@ -53,7 +53,7 @@ static enum worker_obstacle examine_parent(struct worker_parent_state *p)
 	_tasks_ tasks = {0};
 
 	if (!worker_snapshot_read_from_kernel(&p->state, p->pid, p->activity) ||
-	    !worker_read_threads_and_sem_undo(&tasks, p->pid))
+	    !worker_read_threads_and_sem_undo(&tasks, p->pid) || !worker_parent_read_guards(p))
 		return WORKER_PARENT;
 	p->attributes = tasks.thread[0];
 	if (tasks.threads > 1 || p->attributes.value[ATTR_LOCK_FUTURE] ||
@@ -83,6 +83,7 @@ void worker_parent_state_free(struct worker_parent_state *p)
 	free(p->status);
 	vector_free(p->by_file);
 	vector_free(p->frames.all);
+	task_snapshot_free(&p->guards);
 }
 
 static bool parent_can(const struct worker_parent_state *p, int capability)

@@ -1,19 +1,20 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Describes the mappings of a child by their differences from those of its parent. See draft.h. */
+#include <errno.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 
 #include "ckpt/workers/draft.h"
+#include "userland/lib/util/cleanup.h"
 
-#define VMA_NOT_INHERITED (1ULL << 17 | 1ULL << 25) /* MADV_DONTFORK and MADV_WIPEONFORK */
-#define VMA_LOCKED	  (1ULL << 13 | 1ULL << 19)
-#define VMA_HUGETLB	  (1ULL << 22)
-#define VMA_SEALED	  (1ULL << 42 | 1ULL << 63)
-/* The program cannot observe these: the tracker's protection, the accounting and the soft-dirty bit. */
-#define VMA_INCIDENTAL (1ULL << 12 | 1ULL << 20 | 1ULL << 27)
+#define VMA_LOCKED  (1ULL << 13 | 1ULL << 19)
+#define VMA_HUGETLB (1ULL << 22)
+/* The program cannot observe these: the tracker's protection, the accounting, the soft-dirty bit, and the hint at guards. */
+#define VMA_INCIDENTAL (1ULL << 12 | 1ULL << 20 | 1ULL << 27 | VMA_MAYBE_GUARD)
 /* The permissions that follow from the file, and the advice that tasks_finish_restore() gives again. */
 #define VMA_PERMISSIONS 0x78ULL
-#define VMA_ADVICE	(3ULL << 15 | 1ULL << 26 | 7ULL << 29 | VMA_NOT_INHERITED | VMA_LOCKED)
+#define VMA_ADVICE	(3ULL << 15 | VMA_DONT_DUMP | 7ULL << 29 | VMA_NOT_INHERITED | VMA_LOCKED)
 #define VMA_KNOWN	(VMA_CREATED | VMA_INCIDENTAL | VMA_PERMISSIONS | VMA_ADVICE)
 
 static bool is_untouchable(const struct worker_vma *v)
@@ -138,6 +139,83 @@ static enum worker_obstacle add_ordinary(struct worker_description_draft *w,
 	return obstacle ?: at < v->end ? add_new(w, p, v, at, v->end) : WORKER_QUALIFIES;
 }
 
+/* ---- guard pages ---- */
+
+#define GUARD_INSTALL 102 /* MADV_GUARD_INSTALL of Linux 6.13 */
+
+/* Returns true if this kernel has guards, but does not set VMA_MAYBE_GUARD. The first call tries that out. */
+static bool has_unmarked_guards(void)
+{
+	static enum { UNKNOWN, NO, YES } answer;
+	_cleanup_(worker_snapshot_free) struct worker_process_snapshot own = {0};
+	void *page;
+
+	if (answer)
+		return answer == YES;
+	page = mmap(NULL, WORKER_PAGE, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	if (page == MAP_FAILED)
+		return true;
+	/* The kernel also refuses a guard in a locked mapping. */
+	munlock(page, WORKER_PAGE);
+	answer = madvise(page, WORKER_PAGE, GUARD_INSTALL) < 0 && errno == EINVAL ? NO : YES;
+	worker_snapshot_read_from_kernel(&own, getpid(), WORKER_IS_RUNNING);
+	vector_each(v, own.vmas)
+		if (v->flags & VMA_MAYBE_GUARD)
+			answer = NO;
+	munmap(page, WORKER_PAGE);
+	return answer == YES;
+}
+
+/*
+ * Before Linux 6.19, only `has_pages` shows that a mapping may have guards. Unless the search is `thorough`, it omits
+ * the private ones among those, in which pages.c finds a guard unreadable. Kernels before 6.15 cannot list guards, and
+ * CRIU cannot dump a parent that has some there.
+ */
+static bool read_guards(struct task_snapshot *to, pid_t pid, const struct worker_process_snapshot *s,
+			bool thorough)
+{
+	int err = 0;
+
+	for (const struct worker_vma *v = s->vmas.at; !err && v < vector_end(s->vmas); v++)
+		if (v->flags & VMA_MAYBE_GUARD || (v->has_pages && has_unmarked_guards() &&
+						   (thorough || v->flags & (VMA_SHARED | VMA_DROPPABLE))))
+			err = task_snapshot_read_guards(
+				to, &(struct task_range){.start = v->start, .end = v->end}, pid);
+	return !err || err == -EINVAL;
+}
+
+bool worker_parent_read_guards(struct worker_parent_state *p)
+{
+	return read_guards(&p->guards, p->pid, &p->state, true);
+}
+
+/* A worker gets the guards in the mappings that it keeps, and no others. */
+static enum worker_obstacle compare_guards(const struct worker_description_draft *w,
+					   const struct worker_parent_state *p)
+{
+	_tasks_ own = {0};
+	_tasks_ inherited = {0};
+
+	if (!read_guards(&own, w->pid, &w->state, p->guards.guards))
+		return WORKER_EXITED;
+	vector_each(m, w->mappings) {
+		for (size_t i = 0; m->origin == ORIGIN_KEPT && i < p->guards.guards; i++) {
+			const struct task_range *g = &p->guards.guard[i];
+			const struct task_range common = {.start = g->start > m->start ? g->start : m->start,
+							  .end = g->end < m->end ? g->end : m->end};
+
+			if (common.start < common.end)
+				task_snapshot_add_guard(&inherited, &common);
+		}
+	}
+	if (own.guards != inherited.guards ||
+	    (own.guards && memcmp(own.guard, inherited.guard, own.guards * sizeof(*own.guard)) != 0))
+		return WORKER_GUARDS;
+	return WORKER_QUALIFIES;
+}
+
+/* ---- all mappings ---- */
+
 enum worker_obstacle worker_describe_mappings(struct worker_description_draft *w,
 					      const struct worker_parent_state *p)
 {
@@ -156,5 +234,5 @@ enum worker_obstacle worker_describe_mappings(struct worker_description_draft *w
 		if (obstacle)
 			return obstacle;
 	}
-	return WORKER_QUALIFIES;
+	return compare_guards(w, p);
 }

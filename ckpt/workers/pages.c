@@ -4,69 +4,10 @@
  * have slots in the store, which is one area of the memory stream. Their hashes show which have changed. See draft.h.
  */
 #include <errno.h>
-#include <string.h>
 
 #include "ckpt/memory/protect.h"
 #include "ckpt/workers/draft.h"
 #include "userland/lib/util/cleanup.h"
-
-#define ENTRY_FRAME	(3ULL << 62 | ((1ULL << 55) - 1)) /* or the place in the swap area */
-#define ENTRY_EXCLUSIVE (1ULL << 56)
-#define ENTRIES_AT_ONCE 512
-
-/* ---- frames ---- */
-
-struct frame_listing {
-	struct anon_pagemap *frames;
-	int pagemap;
-	bool has_failed;
-};
-
-static void list_region(void *arg, const struct page_region *region)
-{
-	struct frame_listing *l = arg;
-	uint64_t entry[ENTRIES_AT_ONCE] = {0};
-
-	for (uint64_t page = region->start / MEMORY_PAGE, end = region->end / MEMORY_PAGE; page < end;) {
-		const size_t n = end - page < ENTRIES_AT_ONCE ? end - page : ENTRIES_AT_ONCE,
-			     size = n * sizeof(*entry);
-
-		l->has_failed |= pread(l->pagemap, entry, size, (off_t)(page * sizeof(*entry))) !=
-				 (ssize_t)size;
-		for (size_t i = 0; i < n; i++)
-			vector_push(l->frames->all,
-				    (struct anon_pagemap_entry){page++ * MEMORY_PAGE, entry[i]});
-	}
-}
-
-/* The kernel may discard the pages of a droppable mapping at any time, so they are not migrated. */
-static bool has_anonymous_pages(const struct worker_vma *v)
-{
-	return v->has_pages && !(v->flags & (VMA_SHARED | VMA_DROPPABLE));
-}
-
-bool worker_read_anon_pagemap(struct anon_pagemap *frames, pid_t pid, const struct worker_process_snapshot *s)
-{
-	const struct pm_scan_arg anonymous = {.category_inverted = PAGE_IS_FILE | PAGE_IS_PFNZERO,
-					      .category_mask = PAGE_IS_FILE | PAGE_IS_PFNZERO,
-					      .category_anyof_mask = PAGE_EXISTS,
-					      .return_mask = PAGE_IS_FILE};
-	_close_ int pagemap = pagemap_open(pid);
-	struct frame_listing l = {frames, pagemap, pagemap < 0};
-
-	frames->all.n = 0;
-	for (const struct worker_vma *v = s->vmas.at; v < vector_end(s->vmas) && !l.has_failed; v++) {
-		const uint64_t start = v->start;
-
-		if (!has_anonymous_pages(v))
-			continue;
-		while (v + 1 < vector_end(s->vmas) && has_anonymous_pages(v + 1))
-			v++;
-		if (pagemap_scan(pagemap, start, v->end, anonymous, list_region, &l) < 0)
-			return false;
-	}
-	return !l.has_failed && pagemap_is_address_space_alive(pagemap);
-}
 
 /* ---- the store ---- */
 
@@ -151,14 +92,8 @@ static void add_own(struct division *d, uint64_t address)
 	add_to_runs(d->w, address, d->vma->flags & VMA_WRITE ? RUN_OWN : RUN_PROTECTED, page.number);
 }
 
-/* The kernel may have moved the parent's page since it was listed, and given its frame to the worker. */
-static bool is_same_frame(const struct anon_pagemap_entry *own, const struct anon_pagemap_entry *parent)
-{
-	return !((own->entry ^ parent->entry) & ENTRY_FRAME) && !(own->entry & ENTRY_EXCLUSIVE);
-}
-
 static void divide_pages(struct worker_description_draft *w, const struct anon_pagemap *all,
-			 const struct anon_pagemap *of_parent, bool lists_inherited)
+			 const struct anon_pagemap *of_parent, const int memory[2], bool lists_inherited)
 {
 	struct division d = {w, w->mappings.at, w->state.vmas.at, {w->stored.at, w->stored.n}};
 	const struct anon_pagemap_entry *own = all->all.at, *parent = of_parent->all.at;
@@ -169,13 +104,17 @@ static void divide_pages(struct worker_description_draft *w, const struct anon_p
 		const uint64_t at = own < vector_end(all->all) ? own->address : UINT64_MAX;
 		const uint64_t parent_at = parent < vector_end(of_parent->all) ? parent->address : UINT64_MAX;
 
-		if (parent_at < at && is_kept(&d, parent_at))
-			add_to_runs(w, parent_at, RUN_DROPPED, 0);
-		else if (at < parent_at ||
-			 (at == parent_at && !(is_same_frame(own, parent) && is_kept(&d, at))))
+		if (parent_at < at) {
+			if (is_kept(&d, parent_at))
+				add_to_runs(w, parent_at, RUN_DROPPED, 0);
+		} else if (at < parent_at || !is_kept(&d, at)) {
 			add_own(&d, at);
-		else if (at == parent_at && lists_inherited)
-			add_to_runs(w, at, RUN_INHERITED, 0);
+		} else if (!(own->entry & parent->entry & ENTRY_GUARD)) { /* fork() copies a guard */
+			if (!worker_page_is_inherited(own, parent, memory))
+				add_own(&d, at);
+			else if (lists_inherited)
+				add_to_runs(w, at, RUN_INHERITED, 0);
+		}
 		own += at <= parent_at;
 		parent += parent_at <= at;
 	}
@@ -188,10 +127,11 @@ bool worker_pages_send_to_store(struct worker_description_draft *w, const struct
 {
 	static struct anon_pagemap frames;
 	_close_ int memory = proc_mem_open(w->pid);
+	_close_ int of_parent = proc_mem_open(p->pid);
 
 	if (!worker_pages_get_store_area() || !worker_read_anon_pagemap(&frames, w->pid, &w->state))
 		return false;
-	divide_pages(w, &frames, &p->frames, with_checksums);
+	divide_pages(w, &frames, &p->frames, (int[]){memory, of_parent}, with_checksums);
 	if (!memory_area_grow_to_cover(store, 0, slots * MEMORY_PAGE))
 		memory_sender_set_error(-EFBIG, "the worker processes have too much memory");
 	if (memory_sender_get_error(NULL) ||

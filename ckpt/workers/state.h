@@ -13,13 +13,17 @@
 #include "userland/lib/util/vector.h"
 
 /* The kernel's flags of a mapping. */
-#define VMA_PROTECTION 7ULL /* the same bits as PROT_READ, PROT_WRITE and PROT_EXEC */
-#define VMA_WRITE      (1ULL << 1)
-#define VMA_MAY_WRITE  (1ULL << 5)
-#define VMA_SHARED     (1ULL << 7)
-#define VMA_GROWS_DOWN (1ULL << 8)
-#define VMA_NO_RESERVE (1ULL << 21)
-#define VMA_DROPPABLE  (1ULL << 40)
+#define VMA_PROTECTION	  7ULL /* the same bits as PROT_READ, PROT_WRITE and PROT_EXEC */
+#define VMA_WRITE	  (1ULL << 1)
+#define VMA_MAY_WRITE	  (1ULL << 5)
+#define VMA_SHARED	  (1ULL << 7)
+#define VMA_GROWS_DOWN	  (1ULL << 8)
+#define VMA_MAYBE_GUARD	  (1ULL << 11) /* from Linux 6.19 */
+#define VMA_NO_RESERVE	  (1ULL << 21)
+#define VMA_DROPPABLE	  (1ULL << 40)
+#define VMA_NOT_INHERITED (1ULL << 17 | 1ULL << 25) /* MADV_DONTFORK and MADV_WIPEONFORK */
+#define VMA_DONT_DUMP	  (1ULL << 26)
+#define VMA_SEALED	  (1ULL << 42 | 1ULL << 63)
 /* These follow from the arguments of mmap(). */
 #define VMA_CREATED (VMA_PROTECTION | VMA_SHARED | VMA_GROWS_DOWN | VMA_NO_RESERVE | VMA_DROPPABLE)
 

@@ -50,6 +50,7 @@ const char *worker_ineligibility_reason_text(enum worker_obstacle obstacle)
 		[WORKER_UNREADABLE] = "has guard pages or other memory that cannot be read",
 		[WORKER_SLOW_CONNECTION] = "has its own TCP connection that cannot take the fast path",
 		[WORKER_MANY_FILES] = "has too many open files of its own",
+		[WORKER_GUARDS] = "has other guard pages than its parent",
 	};
 
 	return texts[obstacle];

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Finds out which anonymous pages a worker still shares with its parent. */
+#ifndef SSI_CKPT_WORKERS_FRAMES_H
+#define SSI_CKPT_WORKERS_FRAMES_H
+
+#include "ckpt/workers/state.h"
+
+#define ENTRY_GUARD (1ULL << 58)
+
+/* An anonymous page, with its entry in /proc/PID/pagemap. */
+struct anon_pagemap_entry {
+	uint64_t address, entry;
+};
+
+struct anon_pagemap {
+	VECTOR(struct anon_pagemap_entry) all;
+};
+
+/* Returns false if the process cannot be read. */
+bool worker_read_anon_pagemap(struct anon_pagemap *frames, pid_t pid,
+			      const struct worker_process_snapshot *s);
+/* `memory` has the fds of /proc/PID/mem for the worker and for its parent. Both entries have the same address. */
+bool worker_page_is_inherited(const struct anon_pagemap_entry *own, const struct anon_pagemap_entry *parent,
+			      const int memory[2]);
+
+#endif

@@ -26,6 +26,7 @@
 #include "ckpt/check/check.h"
 #include "ckpt/check/check_events.h"
 #include "ckpt/datadir/data.h"
+#include "ckpt/memory/protect.h"
 #include "ckpt/sockets/multicast.h"
 #include "ckpt/external/pipes.h"
 #include "ckpt/processes.h"
@@ -540,11 +541,18 @@ char ckpt_thread_state_letter(pid_t tid)
 
 /*
  * CRIU injects its first instructions into the lowest executable mapping. The kernel does not allow that
- * write if the mapping is shared and read-only.
+ * write if the mapping is shared and read-only, or begins with a guard page.
  */
-static void check_code(struct migration_check *c, pid_t pid, const char *rights)
+static void check_code(struct migration_check *c, pid_t pid, const struct procfs_map *map)
 {
-	if (rights[1] != 'w' && rights[3] == 's')
+	_close_ int pagemap = pagemap_open(pid);
+
+	if (pagemap_has_guard_pages(pagemap, map->start, map->start + (uint64_t)getpagesize()))
+		migration_check_add_refusal(
+			c, KIND_MAPPING, pid, -1, "",
+			"the lowest executable mapping of this process begins with a guard page",
+			"make the program remove that guard with MADV_GUARD_REMOVE");
+	if (map->perms[1] != 'w' && map->perms[3] == 's')
 		migration_check_add_refusal(
 			c, KIND_SHARED_CODE, pid, -1, "",
 			"the lowest executable mapping of this process is shared, so CRIU cannot inject "
@@ -579,7 +587,7 @@ static void check_maps(struct migration_check *c, pid_t pid)
 		const char *file = map.path;
 
 		if (!code && map.perms[2] == 'x') {
-			check_code(c, pid, map.perms);
+			check_code(c, pid, &map);
 			code = true;
 		}
 		if (!*file)

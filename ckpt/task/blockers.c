@@ -6,6 +6,7 @@
 #include <linux/capability.h>
 #include <linux/keyctl.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -128,6 +129,25 @@ static void record_trait(struct migration_check *c, pid_t pid, int k)
 		migration_check_add_note(c, pid, -1, "", traits[k].reason, traits[k].remedy);
 }
 
+/* CRIU makes every private mapping readable while it dumps the pages. */
+static void check_seals(struct migration_check *c, const struct task_snapshot *all)
+{
+	pid_t refused = 0;
+
+	for (size_t i = 0; i < all->ranges; i++) {
+		const struct task_range *r = &all->range[i];
+		const struct task_thread *t;
+
+		if (!(r->flags & RANGE_SEALED) || r->protection & PROT_READ || r->type == RANGE_SHARED ||
+		    r->pid == refused || !(t = task_snapshot_find_thread(all, r->pid)))
+			continue;
+		refused = r->pid;
+		migration_check_add_refusal(c, KIND_MAPPING, t->outer_pid, -1, "",
+					    "sealed memory that is not readable cannot be migrated",
+					    "make the program call mseal() only for readable memory");
+	}
+}
+
 void task_snapshot_check_restorable(struct migration_check *c, const struct task_snapshot *all)
 {
 	const __u32 landlock = task_probe_landlock_domain_bit();
@@ -149,5 +169,6 @@ void task_snapshot_check_restorable(struct migration_check *c, const struct task
 		if (t->tid == t->pid && t->value[ATTR_LOCK_FUTURE])
 			check_lock_limit(c, t->outer_pid);
 	}
+	check_seals(c, all);
 	task_snapshot_check_mmap_file_locks(c, all);
 }

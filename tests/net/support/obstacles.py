@@ -284,6 +284,12 @@ def mapped_event():
     return idle(unmap(at, mmap.PAGESIZE))
 
 
+def sealed_reservation():
+    at = libc.mmap(None, mmap.PAGESIZE, 0, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS, -1, ctypes.c_long(0))
+    pid = child(lambda: call("syscall", 462, ctypes.c_void_p(at), ctypes.c_size_t(mmap.PAGESIZE), ctypes.c_long(0)))  # mseal()
+    return idle(lambda: reap(pid))
+
+
 def truncated_mapping():
     fd = create("/tmp/truncated")
     os.write(fd, bytes(8192))

@@ -541,17 +541,10 @@ char ckpt_thread_state_letter(pid_t tid)
 
 /*
  * CRIU injects its first instructions into the lowest executable mapping. The kernel does not allow that
- * write if the mapping is shared and read-only, or begins with a guard page.
+ * write if the mapping is shared and read-only.
  */
 static void check_code(struct migration_check *c, pid_t pid, const struct procfs_map *map)
 {
-	_close_ int pagemap = pagemap_open(pid);
-
-	if (pagemap_has_guard_pages(pagemap, map->start, map->start + (uint64_t)getpagesize()))
-		migration_check_add_refusal(
-			c, KIND_MAPPING, pid, -1, "",
-			"the lowest executable mapping of this process begins with a guard page",
-			"make the program remove that guard with MADV_GUARD_REMOVE");
 	if (map->perms[1] != 'w' && map->perms[3] == 's')
 		migration_check_add_refusal(
 			c, KIND_SHARED_CODE, pid, -1, "",
@@ -559,6 +552,17 @@ static void check_code(struct migration_check *c, pid_t pid, const struct procfs
 			"its code",
 			"disable shared executable memory in the program; for PHP, set "
 			"opcache.jit_buffer_size=0");
+}
+
+/* CRIU writes its code to the start of one executable mapping, and makes the process look for a vDSO in the others. */
+static void check_code_guard(struct migration_check *c, pid_t pid, int pagemap, const struct procfs_map *map)
+{
+	if (map->perms[2] == 'x' &&
+	    pagemap_has_guard_pages(pagemap, map->start, map->start + (uint64_t)getpagesize()))
+		migration_check_add_refusal(
+			c, KIND_MAPPING, pid, -1, map->path,
+			"an executable mapping that begins with a guard page cannot be migrated",
+			"make the program protect that page with mprotect() instead");
 }
 
 /* CRIU takes every mapped socket for a packet socket, and aborts on any other. */
@@ -580,6 +584,7 @@ static void check_mapped_socket(struct migration_check *c, pid_t pid, const stru
 static void check_maps(struct migration_check *c, pid_t pid)
 {
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	_close_ int pagemap = pagemap_open(pid);
 	struct procfs_map map;
 	bool code = false;
 
@@ -590,6 +595,7 @@ static void check_maps(struct migration_check *c, pid_t pid)
 			check_code(c, pid, &map);
 			code = true;
 		}
+		check_code_guard(c, pid, pagemap, &map);
 		if (!*file)
 			continue;
 		check_shm(c, pid, -1, file);

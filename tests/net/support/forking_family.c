@@ -268,6 +268,16 @@ static void change(void)
 
 /* ---- the family ---- */
 
+/* A guard at the start of an executable mapping blocks migration. */
+static void record(void)
+{
+	observe(recorded);
+	for (size_t i = 0; i < PAGES; i++)
+		if (!recorded[i].is_readable && strstr(recorded[i].flags, " ex"))
+			remove_guards((struct range){arena + i * page_size, page_size});
+	observe(recorded);
+}
+
 static void perform(enum task task)
 {
 	if (task == COMPARE)
@@ -275,7 +285,7 @@ static void perform(enum task task)
 	else if (task == CHANGE)
 		change();
 	else
-		observe(recorded);
+		record();
 }
 
 /* Returns true in the new member. */

@@ -72,7 +72,8 @@ static long map_locked(struct tracee_syscall_context *r, const struct task_range
 			 ?: remote_call(r, SYS_mmap, range->start, range->end - range->start,
 					range->protection, MAP_SHARED | MAP_FIXED, fd, offset);
 	remote_call(r, SYS_close, fd);
-	return result;
+	/* mlockall(MCL_FUTURE) is in effect again, but may be younger than the mapping. */
+	return result < 0 ? result : remote_call(r, SYS_munlock, range->start, range->end - range->start);
 }
 
 int task_vma_restore_flags(struct tracee_syscall_context *r, const struct task_range *was, __u32 lacks)

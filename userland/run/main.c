@@ -199,7 +199,7 @@ static void relay_lost(bool spoke)
 	/* A migration is in progress. The node that runs the application afterwards gets a new stream. */
 	if (run.state == RUN_DUMPED || run.state == RUN_RESTORED)
 		return;
-	supervisor_event(json_pack("{ss ss}", "kind", "stdio-lost", "node", run.place));
+	supervisor_event(EVENT_OF(stdio_lost, .node = run.place));
 }
 
 static void on_stream_retry(struct timer *t)

@@ -219,56 +219,6 @@ static void op_logs(struct supervisor_request rq, json_t *args, int fd)
 		supervisor_ok(rq, json_pack("{so}", "lines", logfile_lines(max > 0 ? (size_t)max : 0)));
 }
 
-static void op_lost(struct supervisor_request rq, json_t *args, int fd)
-{
-	const char *text = field_string(args, "text");
-
-	if (run.state != RUN_MOVED) {
-		supervisor_error(rq, NULL, "the application runs on this node");
-		return;
-	}
-	supervisor_ok(rq, NULL);
-	run_say("%s was lost: %s", run.opts.name, text ? text : "its node failed");
-	relay_stream_gone(RUN_EXIT << 8);
-}
-
-static void op_handover(struct supervisor_request rq, json_t *args, int fd)
-{
-	const char *text = field_string(args, "text");
-	const char *node = field_string(args, "node");
-
-	if (run.state != RUN_MOVED) {
-		supervisor_error(rq, NULL,
-				 "the application has not been migrated to another node; its state is %s",
-				 run_state_name(run.state));
-		return;
-	}
-	supervisor_ok(rq, NULL);
-	/*
-	 * A checkpoint has stopped the application. A service manager must not restart it, and the submitter of
-	 * a job must not take it for finished.
-	 */
-	if (text) {
-		run_say("%s: %s%s", run.opts.name, text,
-			run.opts.job ? "; the job is unfinished, and after `netctl restore` it writes to "
-				       "`netctl logs`"
-				     : "");
-		run_end(run.opts.job ? RUN_EXIT : 0);
-		return;
-	}
-	if (!run.drained && !field_true(args, "left"))
-		run_say("%s continues to run on %s; this node is drained, and relays the output as long as "
-			"it is up",
-			run.opts.name, node ? node : run.place);
-	run.drained = true;
-}
-
-static void op_undrain(struct supervisor_request rq, json_t *args, int fd)
-{
-	run.drained = false;
-	supervisor_ok(rq, NULL);
-}
-
 #define SUPERVISOR_OP(id, name, type, ...)                                          \
 	static void decode_##id(struct supervisor_request rq, json_t *args, int fd) \
 	{                                                                           \
@@ -280,15 +230,21 @@ static const struct {
 	const char *op;
 	supervisor_op_fn *fn;
 } ops[] = {
-	{"prepare", op_prepare}, {"go", op_go},
-	{"say", op_say},	 {"volume", op_volume},
-	{"weight", op_weight},	 {"rules", op_rules},
-	{"admit", submit_admit}, {"refuse", op_refuse},
-	{"undrain", op_undrain}, {"stop", op_stop},
-	{"signal", op_signal},	 {"reload", lifecycle_reload},
-	{"logs", op_logs},	 {"enter", enter_request},
-	{"lost", op_lost},	 {"handover", op_handover},
-	{"pause", freeze_app},	 {"unpause", freeze_thaw},
+	{"prepare", op_prepare},
+	{"go", op_go},
+	{"say", op_say},
+	{"volume", op_volume},
+	{"weight", op_weight},
+	{"rules", op_rules},
+	{"admit", submit_admit},
+	{"refuse", op_refuse},
+	{"stop", op_stop},
+	{"signal", op_signal},
+	{"reload", lifecycle_reload},
+	{"logs", op_logs},
+	{"enter", enter_request},
+	{"pause", freeze_app},
+	{"unpause", freeze_thaw},
 #define SUPERVISOR_OP(id, name, ...) {name, decode_##id},
 #include "userland/lib/proto/message_list.h"
 };

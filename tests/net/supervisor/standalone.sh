@@ -67,6 +67,7 @@ on n1 pkill -TERM -o -f 'ssi-run --name plain'
 assert_fails 143 wait $!
 on n1 ssi-run --name bykeeper sleep 1000 &
 wait_for "the application runs" 5 on n1 sh -c 'supervisor-call bykeeper check | grep -q ok'
+assert_match "$(on n1 supervisor-call bykeeper check notes=7 || :)" 'malformed message.*notes' "a wrong type"
 on n1 supervisor-call bykeeper signal sig=10
 assert_fails 138 wait $!
 

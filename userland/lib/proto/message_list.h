@@ -51,7 +51,7 @@ MESSAGE(supervisor_hello,
 	FIELD(u64, cgroup_id, "cgroup_id", 1, "The ID of that cgroup.")
 	FIELD(text, origin, "origin", 1, "The node on which ssi-run started the application.")
 	FIELD(text, home, "home", 1, "The home node.")
-	FIELD(u64, submission, "submission", 1, "Identifies a start from another node; see run/remote.h.")
+	FIELD(u64, submission, "submission", 3, "Identifies a start from another node; see run/remote.h.")
 	FIELD(u64, since_ms, "since", 1, "The start time in Unix milliseconds.")
 	FIELD(json, health, "health", 1, "The health check and its state; see supervisor.h.")
 	FIELD(bool, starting, "starting", 4, "The program is not ready, or --post runs. See the event stage.")
@@ -244,6 +244,15 @@ SUPERVISOR_OP(stdio, "stdio", empty, empty,
 MESSAGE(moved_request, FIELD(text, node, "node", 1, "The application's node; absent if it has exited."))
 SUPERVISOR_OP(moved, "moved", moved_request, empty,
 	"moved, fd: The foreground supervisor relays its own stdio over the stream.")
+MESSAGE(handover_request,
+	FIELD(text, node, "node", 1, "The application's node. This one is drained, so SIGTERM is not forwarded.")
+	FIELD(bool, left, "left", 5, "Likewise, because this node has left the cluster.")
+	FIELD(text, text, "text", 1, "A checkpoint has stopped it. The supervisor exits with 0, for a job 125."))
+SUPERVISOR_OP(handover, "handover", handover_request, empty,
+	"moved: Releases the foreground supervisor. After a drain, an older one exits and a newer one relays.")
+SUPERVISOR_OP(undrain, "undrain", empty, empty, "moved: The supervisor forwards SIGTERM again.")
+MESSAGE(lost_request, FIELD(text, text, "text", 1, "The reason, which is shown to the user."))
+SUPERVISOR_OP(lost, "lost", lost_request, empty, "moved: The application was lost. Exits with 125.")
 
 /* ---- Requests for checkpoints ---- */
 
@@ -298,6 +307,13 @@ SUPERVISOR_EVENT(restorer, "restorer", empty,
 MESSAGE(restore_failure, FIELD(text, error, "error", 1, "The reason."))
 SUPERVISOR_EVENT(unrestored, "unrestored", restore_failure,
 	"The restored processes died before they ran.")
+MESSAGE(state_loss, FIELD(json, notes, "notes", 1, "See loss_note.h."))
+SUPERVISOR_EVENT(loss, "loss", state_loss, "State was lost, which the result of the operation must report.")
+MESSAGE(stdio_loss, FIELD(text, node, "node", 1, "That of the last moved; empty if it never replied."))
+SUPERVISOR_EVENT(stdio_lost, "stdio-lost", stdio_loss,
+	"The stdio stream broke. The event is repeated every second until stdio and moved bring a new one.")
+MESSAGE(user_signal, FIELD(int, sig, "sig", 1, "The signal that netd must forward."))
+SUPERVISOR_EVENT(signal, "signal", user_signal, "Only from an older supervisor that is moved and has no stream.")
 
 /* ---- Calls and streams between nodes ---- */
 
@@ -312,6 +328,11 @@ PEER_OP(move_run, "move-run", move_run_request, empty,
 MESSAGE(app_request, FIELD(name, app, "app", 1, "The application."))
 PEER_OP(move_cancel, "move-cancel", app_request, empty,
 	"To the source: aborts the migration. The reply is the result that netctl prints.")
+
+MESSAGE(checks_reply,
+	FIELD(json, checks, "checks", 1, "The migrations that have no record yet, as netctl moves lists them.")
+	FIELD(json, progress, "progress", 3, "The progress of the others, by application."))
+PEER_OP(move_checks, "move-checks", empty, checks_reply, "To any node: lists its outgoing migrations.")
 
 MESSAGE(move_id,
 	FIELD(name, app, "app", 1, "The application.")
@@ -346,6 +367,9 @@ MESSAGE(bulk_reply,
 	FIELD(text, address, "address", 1, "The address at which the target now listens.")
 	FIELD(bool, smc, "smc", 1, "It accepts SMC."))
 PEER_OP(move_bulk, "move-bulk", empty, bulk_reply, "To the target: offers its bulk network.")
+MESSAGE(streams_ready, FIELD(bool, pending, "pending", 3, "It can recreate unaccepted localhost connections."))
+PEER_OP(stream_ready, "stream-ready", empty, streams_ready, "To both nodes: waits until ssi-streams serves.")
+PEER_OP(program_files, "program-files", app_request, empty, "A stream to the target; see program_stream.h.")
 MESSAGE(fastpath_reply, FIELD(bool, agrees, "fastpath", 1, "The test of the fast path has passed."))
 PEER_OP(move_fastpath, "move-fastpath", app_request, fastpath_reply,
 	"To the source and each possible target: agrees on the fast path.")
@@ -375,6 +399,8 @@ MESSAGE(move_failure, /* is added to the error reply */
 	FIELD(bool, later, "later", 1, "netd has restarted, so the source must ask again."))
 PEER_OP(move_restore, "move-restore", move_id, move_outcome,
 	"To the target: waits until the copy runs or has failed. It starts nothing, and may be repeated.")
+PEER_OP(stdio_stream, "stdio", app_request, empty, "A stream to the application's node, for stdio.")
+PEER_OP(stdio_again, "stdio-again", app_request, empty, "To the origin node: asks for a new stdio stream.")
 
 MESSAGE(checkpoint_request,
 	FIELD(name, app, "app", 1, "The application.")
@@ -384,6 +410,10 @@ MESSAGE(checkpoint_request,
 	FIELD(u32, versions, "versions", 1, "As for seal."))
 PEER_OP(checkpoint_run, "checkpoint-run", checkpoint_request, empty,
 	"To the application's node: writes a checkpoint. The reply is the result that netctl prints.")
+MESSAGE(origin_notice,
+	FIELD(name, app, "app", 1, "The application.")
+	FIELD(text, text, "text", 1, "As for handover."))
+PEER_OP(origin_handover, "handover", origin_notice, empty, "To the origin node: a checkpoint has stopped it.")
 PEER_OP(restart_run, "restart-run", dir_request, empty,
 	"To the target: restores a checkpoint. The reply is the result that netctl prints.")
 
@@ -395,7 +425,7 @@ MESSAGE(job_order,
 	FIELD(u32, tcp, "tcp", 1, "An enum ckpt_tcp.")
 	FIELD(bool, copy_data, "data", 1, "The target does not have the data directories yet.")
 	FIELD(text, parent, "parent", 1, "Dump, pre-copy: the previous images.")
-	FIELD(u32, aio_counter, "aio_counter", 3, "Dump, pre-copy: the ID of a BPF program.")
+	FIELD(u32, aio_counter, "aio_counter", 4, "Dump, pre-copy: the ID of a BPF program.")
 	FIELD(u32, flags_reader, "flags_reader", 3, "Dump: the ID of a BPF program.")
 	FIELD(bool, fresh_ipc, "fresh_ipc", 1, "Dump: the images may omit the IPC namespace.")
 	FIELD(bool, hides_conns, "hides_conns", 5, "Dump: the fast path is allowed and has connections.")

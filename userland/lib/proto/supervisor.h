@@ -51,6 +51,7 @@
  * Only one of round, ready, dump, send, recv, restore, resume and thaw can be in progress at a time. A
  * request that fails leaves the state unchanged, except for `resume`.
  *
+ * message_list.h declares the requests and events of migrations and checkpoints. The others follow here.
  * Each heading below lists the request's main fields, with "?" for optional ones and "+ fd" for a passed
  * fd, and in parentheses the state that it requires.
  *
@@ -104,36 +105,13 @@
  * logs  lines
  *     Returns the last output of a detached application. Reply: {"lines":[…]}.
  *
- * Requests: migrations and checkpoints
- * ------------------------------------
- *
- * message_list.h declares these requests and their events, except for the following.
- *
- * lost  text  (moved)
- *     Reports that the application was lost. The supervisor tells the user and exits with 125.
- *
- * handover  node, left or text  (moved)
- *     With `node`: this node is drained. The supervisor keeps relaying, but SIGTERM now ends only the supervisor.
- *     An older supervisor exits at once. `left` is the same without a message, because a discard follows. With
- *     `text`: a checkpoint has stopped the application, and the supervisor exits with 0, or with 125 for a job.
- *
- * undrain  (moved)
- *     This node is no longer drained, so the supervisor forwards SIGTERM again.
- *
  * Events
  * ------
  *
  *   exited      {"status"} or {"signal","oom"?}: the application has exited.
  *   started     The application was started on another node (run/remote.h). New state: moved.
  *   unpaused    A paused application was resumed to deliver a terminating signal.
- *   signal      {"sig"}: netd must forward this signal. Only older supervisors send it, in the
- *               state moved when they have no stream.
  *   health      {"health","why"}: the health state has changed. "health" is as in the hello.
- *   loss        {"notes"}: the application has lost state, and netd reports that in the result of the
- *               current operation. See lib/proto/loss_note.h.
- *   stdio-lost  {"node"}: the stdio stream broke. "node" is that of the last `moved`, or "" if the
- *               other end never replied. netd must send `stdio` and `moved` with a new stream.
- *               Until then, the application's supervisor repeats the event every second.
  *
  * Stdio streams
  * -------------

@@ -284,8 +284,8 @@ void apps_notify_supervisor_app_lost(struct netd *n, const char *name, uint32_t 
 		snprintf(text, sizeof(text), "it was running on %s, which failed",
 			 member_node_name(n->member, node));
 	}
-	supervisor_send_request(k, json_pack("{ss ss}", "op", "lost", "text", text), -1, SUPERVISOR_MS,
-				supervisor_ignore_reply, NULL);
+	supervisor_send_request(k, REQUEST(lost, .text = text), -1, SUPERVISOR_MS, supervisor_ignore_reply,
+				NULL);
 }
 
 static void app_removed(void *arg, const struct kddm_object *old)
@@ -308,8 +308,8 @@ static void undrain_supervisor(struct netd *n, const char *name)
 
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && supervisor_get_status(k)->can.record &&
 	    !member_node_is_drained(n->member, member_own_node_number(n->member)))
-		supervisor_send_request(k, json_pack("{ss}", "op", "undrain"), -1, SUPERVISOR_MS,
-					supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, REQUEST(undrain), -1, SUPERVISOR_MS, supervisor_ignore_reply,
+					NULL);
 }
 
 static void app_entry_done(void *arg, uint64_t index)

@@ -213,7 +213,7 @@ static int send_long(struct supervisor *k, json_t *request, int fd)
 void supervisor_send_request(struct supervisor *k, json_t *request, int fd, unsigned int timeout_ms,
 			     supervisor_done_fn *done, void *arg)
 {
-	struct supervisor_request *r = calloc(1, sizeof(*r));
+	struct supervisor_request *r = k ? calloc(1, sizeof(*r)) : NULL;
 	int err = -ENOMEM;
 
 	if (r) {

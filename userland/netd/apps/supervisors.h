@@ -114,7 +114,7 @@ typedef void supervisor_done_fn(void *arg, int status, json_t *ok, json_t *error
 void supervisor_send_signal(struct supervisor *k, int sig);
 /* A `done` callback for requests whose reply is irrelevant. */
 void supervisor_ignore_reply(void *arg, int status, json_t *ok, json_t *error);
-/* Send `request` (stolen) to the supervisor, with `fd` unless it is -1. The caller still owns `fd`. */
+/* Sends `request` (stolen), with `fd` (borrowed) unless it is -1. If `k` is NULL, `done` gets -ENOTCONN at once. */
 void supervisor_send_request(struct supervisor *k, json_t *request, int fd, unsigned int timeout_ms,
 			     supervisor_done_fn *done, void *arg);
 

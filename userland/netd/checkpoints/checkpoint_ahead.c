@@ -4,7 +4,6 @@
  */
 #include "checkpoint_int.h"
 
-#include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"

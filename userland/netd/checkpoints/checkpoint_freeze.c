@@ -225,15 +225,15 @@ static bool notify_origin(void *arg)
 	struct member *m = c->netd->member;
 	const char *name = supervisor_get_status(checkpoint_find_supervisor(c))->origin;
 	uint32_t origin = *name ? member_find_node_by_name(m, name) : 0;
+	char text[sizeof(c->images) + NODE_NAME_MAX + 64];
 
 	if (c->then == THEN_RUNS || !origin || origin == member_own_node_number(m) ||
 	    !member_node_is_alive(m, origin))
 		return false;
+	snprintf(text, sizeof(text), "terminated after being checkpointed to %s on %s", c->images,
+		 member_own_node_name(m));
 	return step_runner_call_peer(&c->steps, origin, "handover",
-				     json_pack("{s:s s:o}", "app", c->app, "text",
-					       json_sprintf("terminated after being checkpointed to %s on %s",
-							    c->images, member_own_node_name(m))),
-				     MOVE_PEER_MS);
+				     ENCODE(origin_notice, .app = c->app, .text = text), MOVE_PEER_MS);
 }
 
 static enum step_failure on_notify_failed(void *arg, int status, json_t *error)
@@ -269,8 +269,8 @@ static bool discarded(void *arg, json_t *answer)
 	c->frozen_ms = frozen_ms(c);
 	snprintf(text, sizeof(text), "terminated after being checkpointed to %s", c->images);
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)
-		supervisor_send_request(k, json_pack("{ss ss}", "op", "handover", "text", text), -1,
-					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, REQUEST(handover, .text = text), -1, SUPERVISOR_MS,
+					supervisor_ignore_reply, NULL);
 	return true;
 }
 

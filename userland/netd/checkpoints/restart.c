@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/ask.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"

@@ -32,8 +32,8 @@ static void release_relay(struct netd *n, const char *name)
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name);
 
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)
-		supervisor_send_request(k, json_pack("{ss sb}", "op", "handover", "left", true), -1,
-					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, REQUEST(handover, .left = true), -1, SUPERVISOR_MS,
+					supervisor_ignore_reply, NULL);
 }
 
 void departure_release_relays(struct netd *n)

@@ -9,7 +9,6 @@
 
 #include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/moves/check/move_check.h"
 

@@ -7,7 +7,6 @@
 
 #include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/kernel/net/conns.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/netd/netd.h"
 
 static bool switched_off(const struct netd *n)

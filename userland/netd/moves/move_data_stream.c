@@ -3,7 +3,6 @@
 
 #include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
 
 #define WHAT "cannot copy the data directories"
 

@@ -10,7 +10,6 @@
 
 #include "userland/lib/proto/fastpath_probe.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/steps.h"

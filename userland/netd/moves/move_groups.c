@@ -4,10 +4,6 @@
 
 #include "userland/lib/kernel/net/interface.h"
 #include "userland/lib/util/error_kind.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/apps/apps.h"
-#include "userland/netd/apps/supervisors.h"
-#include "userland/netd/netd.h"
 
 const char *move_multicast_iface_refusal_reason(json_t *on)
 {

@@ -51,14 +51,14 @@ static json_t *check_entry(const struct move_source *s)
 static void peer_checks(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	json_t *checks = json_array(), *progress = json_object();
+	const struct checks_reply reply = {.checks = json_array(), .progress = json_object()};
 
 	for (struct move_source *s = n->moves ? n->moves->sources : NULL; s; s = s->next)
 		if (s->state == SOURCE_CHECKS)
-			json_array_append_new(checks, check_entry(s));
+			json_array_append_new(reply.checks, check_entry(s));
 		else if (s->state == SOURCE_MOVES && s->bulk.pace)
-			json_object_set_new(progress, s->app, move_progress_to_json(s));
-	peer_call_send_reply(call, json_pack("{so so}", "checks", checks, "progress", progress));
+			json_object_set_new(reply.progress, s->app, move_progress_to_json(s));
+	peer_call_send_reply(call, ENCODE_NEW(checks_reply, reply));
 }
 
 /* ---- on the node that received the command ---- */
@@ -80,8 +80,8 @@ static void add_records(struct netd *n, json_t *list, json_t *answers)
 		tables_key_to_app_name(obj, app);
 		tables_copy_value_zero_padded(obj, &m, sizeof(m));
 		entry = move_list_record_to_json(n, app, &m);
-		progress = json_object_get(json_object_get(answers, member_node_name(n->member, m.src)),
-					   "progress");
+		progress = DECODE(checks_reply, json_object_get(answers, member_node_name(n->member, m.src)))
+				   .progress;
 		json_object_update_missing(entry, json_object_get(progress, app));
 		json_array_append_new(list, entry);
 	}
@@ -111,7 +111,7 @@ static void on_answers(void *arg, json_t *answers)
 	if (l->netd->moves) { /* NULL during shutdown */
 		add_records(l->netd, list, answers);
 		json_object_foreach(answers, node, answer)
-			add_checks(l->netd, list, json_object_get(answer, "checks"));
+			add_checks(l->netd, list, DECODE(checks_reply, answer).checks);
 	}
 	ctl_reply_ok(l->request, list);
 	free(l);

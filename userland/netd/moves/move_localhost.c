@@ -214,14 +214,14 @@ static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 
 static bool on_ready_there(void *arg, json_t *answer)
 {
-	((struct move_source *)arg)->plan.pending = field_true(answer, "pending");
+	((struct move_source *)arg)->plan.pending = DECODE(streams_ready, answer).pending;
 	return true;
 }
 
 /* The source recreates the connections after a rollback. */
 static bool on_ready_here(void *arg, json_t *answer)
 {
-	((struct move_source *)arg)->plan.pending &= field_true(answer, "pending");
+	((struct move_source *)arg)->plan.pending &= DECODE(streams_ready, answer).pending;
 	return true;
 }
 

@@ -12,7 +12,6 @@
 #include "userland/lib/proto/message.h"
 #include "bpf/loopback/loopback_call.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/netd.h"

@@ -14,7 +14,6 @@
 
 #include "move.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/member/member.h"
@@ -121,7 +120,7 @@ static void connect_stdio(struct introduction *i)
 		introduction_end(i);
 		return;
 	}
-	hello = json_pack("{ss}", "app", i->app);
+	hello = ENCODE(app_request, .app = i->app);
 	i->began = uv_now(n->loop);
 	peer_stream_open(n->peers, i->node, "stdio", hello, stdio_stream, i);
 	json_decref(hello);
@@ -231,7 +230,7 @@ static void on_origin_reply(void *arg, int status, json_t *answer)
 static void question_ask(void *arg)
 {
 	struct question *q = arg;
-	json_t *request = json_pack("{ss}", "app", q->app);
+	json_t *request = ENCODE(app_request, .app = q->app);
 
 	if (q->netd->apps)
 		peer_call(q->netd->peers, q->origin, "stdio-again", request, MOVE_PEER_MS, on_origin_reply,
@@ -295,9 +294,9 @@ static bool supervisor_may_exist(struct netd *n, const char *app)
 static void peer_stdio_again(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *app = field_string(request, "app");
+	const char *app = DECODE(app_request, request).app;
 
-	if (!app || strlen(app) >= APP_NAME_MAX || !supervisor_may_exist(n, app)) {
+	if (!supervisor_may_exist(n, app)) {
 		peer_call_send_reply(call,
 				     answer_error(NULL, "the application has no supervisor on this node"));
 		return;
@@ -342,13 +341,10 @@ static void peer_stdio(void *arg, uint32_t from, json_t *hello, int fd)
 {
 	struct netd *n = arg;
 	_close_ int stream = fd;
-	const char *app = field_string(hello, "app");
-	struct supervisor *k =
-		app ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app) : NULL;
+	const char *app = DECODE(app_request, hello).app;
 
-	if (k)
-		supervisor_send_request(k, REQUEST(stdio), stream, SUPERVISOR_MS, supervisor_ignore_reply,
-					NULL);
+	supervisor_send_request(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app),
+				REQUEST(stdio), stream, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 static void signal_sent(void *arg, int status, json_t *answer)

@@ -142,10 +142,10 @@ void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum superv
 		move_target_on_app_exited(n, app);
 		break;
 	case SUPERVISOR_EVENT_SIGNAL:
-		move_stdio_forward_signal(n, app, (int)field_int(event, "sig"));
+		move_stdio_forward_signal(n, app, DECODE(user_signal, event).sig);
 		break;
 	case SUPERVISOR_EVENT_STDIO_LOST:
-		move_stdio_on_stream_lost(n, app, field_string(event, "node"));
+		move_stdio_on_stream_lost(n, app, DECODE(stdio_loss, event).node);
 		break;
 	case SUPERVISOR_EVENT_PROGRESS:
 		if (!DECODE(transfer_progress, event).stalled)

@@ -261,7 +261,7 @@ static void ask_progress(void *arg);
 static void on_progress(void *arg, int status, json_t *answer)
 {
 	struct move_watch *w = arg;
-	json_t *event = json_copy(json_object_get(json_object_get(answer, "progress"), w->app));
+	json_t *event = json_copy(json_object_get(DECODE(checks_reply, answer).progress, w->app));
 
 	if (event && w->request && w->netd->moves) {
 		json_object_update_new(event, json_pack("{ss ss}", "what", "move", "step", "copying"));

@@ -556,10 +556,8 @@ static void hand_over(struct netd *n, const char *name)
 	struct app_record v;
 
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && apps_lookup_if_started_here(n, name, &v))
-		supervisor_send_request(k,
-					json_pack("{ss ss}", "op", "handover", "node",
-						  member_node_name(n->member, v.node)),
-					-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+		supervisor_send_request(k, REQUEST(handover, .node = member_node_name(n->member, v.node)), -1,
+					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 static void peer_handover(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -574,14 +572,13 @@ static void peer_handover(void *arg, uint32_t from, json_t *request, struct peer
 static void peer_handover_one(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
-	const char *app = field_string(request, "app");
-	const char *text = field_string(request, "text");
+	const struct origin_notice args = DECODE(origin_notice, request);
 	struct supervisor *k =
-		app ? supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app) : NULL;
+		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), args.app);
 
-	if (text && supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)
-		supervisor_send_request(k, json_pack("{ss ss}", "op", "handover", "text", text), -1,
-					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+	if (args.text && supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)
+		supervisor_send_request(k, REQUEST(handover, .text = args.text), -1, SUPERVISOR_MS,
+					supervisor_ignore_reply, NULL);
 	peer_call_send_reply(call, json_object());
 }
 

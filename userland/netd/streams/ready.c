@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/lib/proto/streams_features.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/ctl/answer.h"
@@ -49,9 +50,10 @@ static void poll_streams(void *arg)
 		deferred_call_schedule(w->netd->loop, POLL_MS, poll_streams, w);
 		return;
 	}
-	peer_call_send_reply(
-		w->call, ready ? json_pack("{sb}", "pending", w->reply.features & STREAMS_RECREATES_PENDING)
-			       : answer_error("see `journalctl -u netd`", "ssi-streams does not answer"));
+	peer_call_send_reply(w->call,
+			     ready ? ENCODE(streams_ready,
+					    .pending = w->reply.features & STREAMS_RECREATES_PENDING)
+				   : answer_error("see `journalctl -u netd`", "ssi-streams does not answer"));
 	close_fd(&w->fd);
 	free(w);
 }

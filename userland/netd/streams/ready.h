@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The peer request "stream-ready", which starts ssi-streams and is answered when it serves requests. A
- * migration waits for this before the freeze, because the first start loads BPF programs. The answer has
- * "pending": true if ssi-streams can recreate unaccepted loopback TCP connections.
+ * migration waits for this before the freeze, because the first start loads BPF programs.
  */
 #ifndef SSI_NETD_STREAMS_READY_H
 #define SSI_NETD_STREAMS_READY_H

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/lib/proto/loss_note.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/control.h"
@@ -11,9 +12,11 @@
 
 void run_loss(const char *what, int err, const char *remedy)
 {
+	json_auto_t *notes = NULL;
 	char reason[LOSS_REASON_MAX];
 
 	snprintf(reason, sizeof(reason), "%s%s%s", what, err ? ": " : "", err ? strerror(-err) : "");
 	log_warn("%s: %s", run.opts.name, reason);
-	supervisor_event(json_pack("{ss s[o]}", "kind", "loss", "notes", loss_note(reason, remedy)));
+	notes = json_pack("[o]", loss_note(reason, remedy));
+	supervisor_event(EVENT_OF(loss, .notes = notes));
 }

@@ -26,7 +26,6 @@
 #include "ckpt/proc/fds.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fd_path.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/notice.h"
 #include "userland/run/base/inbox.h"

@@ -195,6 +195,51 @@ void migrate_stdio(struct supervisor_request rq, const struct empty *args, int f
 	supervisor_ok(rq, NULL);
 }
 
+void migrate_lost(struct supervisor_request rq, const struct lost_request *args, int fd)
+{
+	if (run.state != RUN_MOVED) {
+		supervisor_error(rq, NULL, "the application runs on this node");
+		return;
+	}
+	supervisor_ok(rq, NULL);
+	run_say("%s was lost: %s", run.opts.name, args->text ?: "its node failed");
+	relay_stream_gone(RUN_EXIT << 8);
+}
+
+void migrate_handover(struct supervisor_request rq, const struct handover_request *args, int fd)
+{
+	if (run.state != RUN_MOVED) {
+		supervisor_error(rq, NULL,
+				 "the application has not been migrated to another node; its state is %s",
+				 run_state_name(run.state));
+		return;
+	}
+	supervisor_ok(rq, NULL);
+	/*
+	 * A checkpoint has stopped the application. A service manager must not restart it, and the submitter of
+	 * a job must not take it for finished.
+	 */
+	if (args->text) {
+		run_say("%s: %s%s", run.opts.name, args->text,
+			run.opts.job ? "; the job is unfinished, and after `netctl restore` it writes to "
+				       "`netctl logs`"
+				     : "");
+		run_end(run.opts.job ? RUN_EXIT : 0);
+		return;
+	}
+	if (!run.drained && !args->left)
+		run_say("%s continues to run on %s; this node is drained, and relays the output as long as "
+			"it is up",
+			run.opts.name, args->node ?: run.place);
+	run.drained = true;
+}
+
+void migrate_undrain(struct supervisor_request rq, const struct empty *args, int fd)
+{
+	run.drained = false;
+	supervisor_ok(rq, NULL);
+}
+
 void migrate_ended(void)
 {
 	/*

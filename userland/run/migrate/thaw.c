@@ -14,7 +14,6 @@
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/streams.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/migrate/cgroup_freezer.h"
 #include "userland/run/app/local_tcp.h"

@@ -11,7 +11,6 @@
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/run/app/limits.h"
 #include "userland/run/migrate/migrate_int.h"
 

@@ -45,7 +45,7 @@ static bool open_files_stream(void *arg)
 
 	if (!s->program->n_which)
 		return false;
-	return move_steps_open_stream_to_target(s, "program-files", json_pack("{ss}", "app", s->app));
+	return move_steps_open_stream_to_target(s, "program-files", ENCODE(app_request, .app = s->app));
 }
 
 const struct operation_step source_files_way = {.begin = open_files_stream,

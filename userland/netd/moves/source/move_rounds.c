@@ -84,14 +84,7 @@ static void rounds_end(struct move_rounds *r, enum enough end)
 /* Steals `request`. */
 static void ask(struct move_rounds *r, json_t *request, int fd, supervisor_done_fn *done)
 {
-	struct supervisor *k = move_source_find_supervisor(r->source);
-
-	if (k) {
-		supervisor_send_request(k, request, fd, MOVE_ROUND_MS, done, r);
-		return;
-	}
-	json_decref(request);
-	done(r, -ENOTCONN, NULL, NULL);
+	supervisor_send_request(move_source_find_supervisor(r->source), request, fd, MOVE_ROUND_MS, done, r);
 }
 
 /* ---- publishing progress in the migration record ---- */

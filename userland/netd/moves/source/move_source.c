@@ -144,15 +144,8 @@ json_t *move_source_build_restore_hello(struct move_source *s, json_t *pipes, bo
 void move_source_ask_supervisor(struct move_source *s, json_t *request, unsigned int ms,
 				supervisor_done_fn *done)
 {
-	struct supervisor *k = move_source_find_supervisor(s);
-
 	s->pending++;
-	if (k) {
-		supervisor_send_request(k, request, -1, ms, done, s);
-		return;
-	}
-	json_decref(request);
-	done(s, -ENOTCONN, NULL, NULL);
+	supervisor_send_request(move_source_find_supervisor(s), request, -1, ms, done, s);
 }
 
 void move_source_submit_table_changes(struct move_source *s, struct kddm_batch *b, int err,

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The steps on the source that give the target a current copy of the application's volume. */
 #include "move_source.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"

@@ -84,15 +84,8 @@ struct supervisor *move_target_find_supervisor(struct move_target *t)
 void move_target_ask_supervisor(struct move_target *t, json_t *request, int fd, unsigned int ms,
 				supervisor_done_fn *done)
 {
-	struct supervisor *k = move_target_find_supervisor(t);
-
 	t->pending++;
-	if (k) {
-		supervisor_send_request(k, request, fd, ms, done, t);
-		return;
-	}
-	json_decref(request);
-	done(t, -ENOTCONN, NULL, NULL);
+	supervisor_send_request(move_target_find_supervisor(t), request, fd, ms, done, t);
 }
 
 void move_target_answer_pending_calls(struct move_target *t, json_t *answer)

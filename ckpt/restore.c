@@ -13,6 +13,7 @@
 
 #include "ckpt/criu/adopt.h"
 #include "ckpt/criu/criu.h"
+#include "ckpt/criu/oom_score.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/datadir/data_links.h"
 #include "ckpt/events/events.h"
@@ -251,6 +252,11 @@ static int await_fast_sockets(struct restore *r)
 	return fastpath_restore_await_sockets_installed(r->job->error);
 }
 
+static int restore_oom_scores(struct restore *r)
+{
+	return oom_score_restore(r->job->dir, r->job->error);
+}
+
 static int load_events(struct restore *r)
 {
 	return ckpt_events_load(r->job);
@@ -303,10 +309,11 @@ static const struct late_step {
 	const char *name;
 	int (*run)(struct restore *r);
 } late_steps[] = {
-	{"processes", build_processes},	  {"fast-path", await_fast_sockets},
-	{"events", load_events},	  {"disk", await_disk_and_init},
-	{"switchover", await_switchover}, {"completion", complete_processes},
-	{"mounts", finish_mounts},	  {"activation", activate_connections},
+	{"processes", build_processes},	      {"fast-path", await_fast_sockets},
+	{"oom-scores", restore_oom_scores},   {"events", load_events},
+	{"disk", await_disk_and_init},	      {"switchover", await_switchover},
+	{"completion", complete_processes},   {"mounts", finish_mounts},
+	{"activation", activate_connections},
 };
 
 static int run_late_steps(struct restore *r)

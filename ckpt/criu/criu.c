@@ -30,6 +30,7 @@
 #include "ckpt/images/images.h"
 #include "ckpt/job.h"
 #include "ckpt/processes.h"
+#include "ckpt/criu/oom_score.h"
 #include "ckpt/criu/terminals.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/procfs.h"
@@ -223,15 +224,6 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 		setenv(MEMORY_STREAM_ENV, "1", 1);
 }
 
-/*
- * CRIU does not restore an OOM score adjustment of 0. Those processes would inherit the caller's exemption from
- * the OOM killer.
- */
-static void reset_oom_score(void)
-{
-	value_write(0, "/proc/self/oom_score_adj");
-}
-
 /* The sandbox may forbid CRIU, its libraries or its start script. CRIU returns once it is loaded; see preload/sandbox.c. */
 static void leave_sandbox(const struct ckpt_job *j)
 {
@@ -256,7 +248,7 @@ static void __attribute__((noreturn)) run_criu(const struct ckpt_job *j, int soc
 	close_range((unsigned int)(CRIU_FD + n), ~0U, 0);
 	signal(SIGPIPE, SIG_DFL);
 	if (restore)
-		reset_oom_score();
+		oom_score_volunteer();
 	else
 		leave_sandbox(j);
 	set_environment(j, restore);

@@ -127,7 +127,7 @@ static uint64_t survey_shared(struct memory_survey *s, const pid_t *pids, pid_t 
 	s->footprint.dumped += all.tracked + s->bytes[SURVEY_SEGMENTS];
 	/* The pool of hugetlbfs is not a part of the available memory. */
 	s->footprint.resident += all.tracked - all.in_huge_pages + s->bytes[SURVEY_SEGMENTS];
-	s->footprint.files = s->bytes[SURVEY_DELETED];
+	s->footprint.deleted = s->bytes[SURVEY_DELETED];
 	return all.tracked;
 }
 

@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "userland/lib/proto/footprint.h"
+#include "userland/lib/proto/message.h"
 
 /* The kinds of memory that lengthen the freeze with their size. The first three are compared, and the others copied. */
 enum survey_cause {

@@ -3,3 +3,4 @@
 include $(filter-out tests/unit/build.mk,$(sort $(wildcard tests/unit/*.mk)))
 UNIT_TESTS += tests/unit/arrows.sh tests/unit/runner.sh
 $(call gtest,procfs_test,tests/unit/procfs_test.cc,)
+$(call gtest,free_memory_test,tests/unit/free_memory_test.cc,)

@@ -14,6 +14,7 @@
 extern "C" {
 #include "ckpt/criu/adopt.h"
 #include "ckpt/criu/criu.h"
+#include "ckpt/criu/oom_score.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/events/events.h"
 #include "ckpt/images/images.h"
@@ -184,6 +185,10 @@ void ckpt_events_before_restore(const struct ckpt_job *)
 int ckpt_events_patch(struct ckpt_job *)
 {
 	return step("timers");
+}
+int oom_score_restore(const char *, char *)
+{
+	return 0;
 }
 int ckpt_events_load(struct ckpt_job *)
 {

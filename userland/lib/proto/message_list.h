@@ -96,6 +96,12 @@ MESSAGE(check_request,
 	FIELD(maybe, streams, "streams", 1, "As in the plan. It is absent for a checkpoint, and only then.")
 	FIELD(text, target_sockets, "target_sockets", 1, "The target's datagram sockets, one in each line.")
 	FIELD(bool, workers, "workers", 4, "Looks for worker processes."))
+MESSAGE(footprint, /* the bytes that a restore needs; a migration keeps its images in a tmpfs */
+	FIELD(u64, resident, "resident", 5, "The restored application. A page that stays shared counts once.")
+	FIELD(u64, dumped, "dumped", 5, "The pages in the images if CRIU copies all memory.")
+	FIELD(u64, untracked, "untracked", 5, "The pages in the images if the target takes the memory stream.")
+	FIELD(u64, deleted, "deleted", 5, "The deleted files in the images.")
+	FIELD(u64, tmpfs_data, "tmpfs_data", 5, "As in prepare_reply, once that is known."))
 MESSAGE(check_reply,
 	FIELD(json, refusals, "refusals", 1, "The blockers, as [{reason, fd, path, pid, remedy}].")
 	FIELD(json, parted, "parted", 1, "Likewise, what would block the migration without streams.")
@@ -112,7 +118,7 @@ MESSAGE(check_reply,
 	FIELD(u32, notices, "notices", 1, "The processes that have subscribed to notices (notice.h).")
 	FIELD(bool, tracks, "tracks", 1, "CRIU can track dirty pages, so its pre-dumps are possible.")
 	FIELD(u64, memory, "memory", 1, "Bytes of memory; for a migration, with unmapped shared memory.")
-	FIELD(json, footprint, "footprint", 5, "The memory that the restored application needs; see footprint.h.")
+	FIELD(json, footprint, "footprint", 5, "A footprint, which is also kept in the manifest of a checkpoint.")
 	FIELD(json, memory_stream, "memory_stream", 3, "A memory_offer, if the memory stream pays.")
 	FIELD(u64, frozen_memory, "frozen_memory", 4, "Otherwise, the bytes that pre-dumps leave to the freeze.")
 	FIELD(json, workers, "workers", 4, "The processes that are expected to be workers, and the format.")
@@ -339,6 +345,7 @@ MESSAGE(move_id,
 	FIELD(u64, id, "id", 1, "The ID in the migration record."))
 MESSAGE(prepare_request,
 	PART(move_id, move)
+	PART(footprint, footprint)
 	FIELD(bool, dry_run, "dry_run", 1, "Only checks the requirements. Every migration does this first.")
 	FIELD(json, desc, "desc", 1, "The hello of the source's supervisor.")
 	FIELD(json, program, "program", 1, "The program files to locate, or without dry_run as for recv.")
@@ -353,6 +360,7 @@ MESSAGE(prepare_reply,
 	FIELD(json, notes, "notes", 1, "As in check_reply.")
 	FIELD(json, program, "program", 1, "Where the program files are, and which must be sent.")
 	FIELD(json, online, "online", 1, "The target's CPUs and NUMA nodes.")
+	FIELD(u64, tmpfs_data, "tmpfs_data", 5, "The bytes of the data directories that it would keep in memory.")
 	FIELD(json, speed, "speed", 1, "The speeds of its CPU and its link.")
 	FIELD(int, conns, "conns", 1, "The format that its ssi_core can import, or 0.")
 	FIELD(bool, groups, "groups", 1, "As in supervisor_features.")
@@ -362,6 +370,11 @@ MESSAGE(prepare_reply,
 	FIELD(json, workers, "workers", 4, "Its format for worker processes, and its kernel build."))
 PEER_OP(move_prepare, "move-prepare", prepare_request, prepare_reply,
 	"To the target: provides a supervisor that waits for the images.")
+MESSAGE(abandon_request,
+	PART(move_id, move)
+	FIELD(json, blocker, "blocker", 5, "The reason and the remedy for the user."))
+PEER_OP(move_abandon, "move-abandon", abandon_request, empty,
+	"To the source: aborts the migration, because the target is running out of memory.")
 
 MESSAGE(bulk_reply,
 	FIELD(text, address, "address", 1, "The address at which the target now listens.")

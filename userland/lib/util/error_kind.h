@@ -90,6 +90,7 @@
 	X(TARGET_CPU, "target-cpu", 1, 0, "The target's CPUs do not suit the program.") \
 	X(TARGET_KERNEL, "target-kernel", 1, 0, "The target lacks a module, protocol or AppArmor profile.") \
 	X(TARGET_LIMIT, "target-limit", 1, 0, "A sysctl or another limit of the target is too strict.") \
+	X(TARGET_MEMORY, "target-memory", 1, 0, "The target has too little memory for the application.") \
 	X(TARGET_NETWORK, "target-network", 1, 0, "The target lacks an address, link, route or service.") \
 	X(TARGET_USER, "target-user", 1, 0, "The program's user has another UID on the target.") \
 	X(TARGET_FILE, "target-file", 1, 0, "A file is missing, different or unusable on the target.") \

@@ -20,6 +20,7 @@
 #include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/kernel/procfs.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/netd/host/later.h"
 
 #define RETRY_MS 50
@@ -34,6 +35,42 @@ struct drop {
 void app_cgroup_path(const char *name, char out[PATH_MAX])
 {
 	snprintf(out, PATH_MAX, "%.3000s/" NETD_CGROUP "/%s", cgroup_root() ?: "", app_scope(name).name);
+}
+
+/* Returns -1 without the memory controller. */
+static long long charged_anonymous(const char *dir)
+{
+	const long long resident = value_read("anon ", -1, "%s/memory.stat", dir);
+
+	return resident < 0 ? -1 : resident + value_read("", 0, "%s/memory.swap.current", dir);
+}
+
+uint64_t app_cgroup_charged_bytes(const char *name)
+{
+	char dir[PATH_MAX];
+	long long bytes;
+
+	app_cgroup_path(name, dir);
+	bytes = charged_anonymous(dir);
+	return bytes < 0 ? 0 : (uint64_t)(bytes + value_read("shmem ", 0, "%s/memory.stat", dir));
+}
+
+uint64_t app_cgroup_anonymous_bytes(const char *name)
+{
+	char dir[PATH_MAX], path[PATH_MAX + 16];
+	_fclose_ FILE *procs = NULL;
+	long long bytes;
+	int pid;
+
+	app_cgroup_path(name, dir);
+	bytes = charged_anonymous(dir);
+	if (bytes >= 0)
+		return (uint64_t)bytes;
+	snprintf(path, sizeof(path), "%s/cgroup.procs", dir);
+	procs = fopen(path, "re");
+	for (bytes = 0; procs && fscanf(procs, "%d", &pid) == 1;)
+		bytes += (procfs_status(pid, "RssAnon", 0, 0) + procfs_status(pid, "VmSwap", 0, 0)) << 10;
+	return (uint64_t)bytes;
 }
 
 static void try_remove_cgroup(void *arg)

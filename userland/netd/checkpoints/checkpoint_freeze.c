@@ -96,6 +96,7 @@ static json_t *build_manifest_info(struct checkpoint_operation *c, uint64_t time
 		      member_own_node_name(c->netd->member), "time_ms", (json_int_t)time_ms, "kernel",
 		      u.release, "desc", build_description(checkpoint_find_supervisor(c)), "cpu",
 		      c->checked.cpu, "files", files ? json_incref(files) : json_object());
+	json_object_set(o, "footprint", c->checked.footprint);
 	if (c->then == THEN_KEEPS)
 		json_object_set_new(o, "kept",
 				    json_pack("{sI si si}", "since_ms", (json_int_t)c->since_ms, "seconds",

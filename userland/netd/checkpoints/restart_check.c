@@ -112,12 +112,25 @@ static void on_check_done(void *arg, json_t *refusals, json_t *notes, json_t *pr
 	step_runner_deliver_reply(&r->steps, 0, refusals, NULL);
 }
 
+/*
+ * The large images stay in the checkpoint's directory. An older checkpoint does not say which pages are shared, so only
+ * its largest process is certain to be needed.
+ */
+static struct memory_need need_of(const struct restart_dir *d)
+{
+	json_t *measured = json_object_get(d->manifest, "footprint");
+
+	return (struct memory_need){measured ? DECODE(footprint, measured).resident
+					     : (uint64_t)d->largest_pages};
+}
+
 static bool check(void *arg)
 {
 	struct restore_operation *r = arg;
 	json_t *m = r->dir.manifest;
 	json_t *program = checkpoint_binaries_list_required(json_object_get(m, "program"));
 
+	r->arrival = (struct arrival){r->app, need_of(&r->dir), restore_on_memory_short, r};
 	if (supervisors_find_by_app_name(apps_get_supervisor_connections(r->netd->apps), r->app))
 		restore_roll_back_and_fail(r, answer_error("try again in a moment",
 							   "a supervisor with this name is still running"));
@@ -127,7 +140,8 @@ static bool check(void *arg)
 			&(struct move_requirements){.cpu = json_object_get(m, "cpu"),
 						    .files = json_object_get(m, "files"),
 						    .desc = json_object_get(m, "desc"),
-						    .program = program},
+						    .program = program,
+						    .memory = &r->arrival.need},
 			on_check_done, r);
 	json_decref(program);
 	return true;
@@ -139,8 +153,10 @@ static bool checked(void *arg, json_t *refusals)
 
 	data_dirs_append_migration_blockers(r->netd, r->app, json_object_get(r->dir.manifest, "desc"),
 					    member_own_node_name(r->netd->member), refusals);
-	if (!json_array_size(refusals))
+	if (!json_array_size(refusals)) {
+		capacity_begin_arrival(r->netd->loop, &r->arrival);
 		return true;
+	}
 	restore_roll_back_and_fail(r, move_check_refusals_to_error(refusals, FOR_RESTORE));
 	return false;
 }

@@ -97,6 +97,8 @@ static bool examine_images(struct restart_dir *d, const char *below, json_t *rou
 				      "the checkpoint %.300s is damaged: %.64s%s has the wrong size or type",
 				      d->from, name, of);
 		d->bytes += st.st_size;
+		if (strncmp(name, "pages-", strlen("pages-")) == 0 && st.st_size > d->largest_pages)
+			d->largest_pages = st.st_size;
 	}
 	return true;
 }

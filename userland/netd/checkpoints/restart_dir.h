@@ -14,6 +14,7 @@ struct restart_dir {
 	unsigned int version;
 	json_t *manifest;	      /* see lib/proto/manifest.h; owned by the caller */
 	json_int_t bytes;	      /* total size of the images */
+	json_int_t largest_pages;     /* size of the largest image of memory pages */
 	char error[512], remedy[160]; /* "" on success */
 };
 

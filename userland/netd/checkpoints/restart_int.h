@@ -13,6 +13,7 @@
 #include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/apps/steps.h"
 #include "userland/netd/apps/underway.h"
+#include "userland/netd/moves/check/capacity.h"
 #include "userland/netd/moves/move.h"
 
 struct restore_operation {
@@ -37,6 +38,8 @@ struct restore_operation {
 	uint32_t pid;
 	bool data_busy; /* the records of the data directories do not yet allow the restore */
 	json_t *error;	/* overrides the failed step's default error */
+	struct arrival arrival;
+	json_t *shortage; /* the blocker, if the node has run short of memory */
 	struct freeze_watch *pause;
 	char overdue[256]; /* timeout message, "" if there was no timeout */
 };
@@ -47,6 +50,9 @@ extern const struct operation_step restart_catch_up, restart_read, restart_check
 /* restart_run.c */
 extern const struct operation_step restart_supervisor, restart_load, restart_restore, restart_data,
 	restart_resume, restart_release;
+
+/* restart_run.c: the `abort` of the arrival. */
+void restore_on_memory_short(void *arg, json_t *blocker);
 
 /* restart.c: returns an error if this node cannot restore an application now, otherwise NULL. */
 json_t *restore_check_node_is_ready(struct netd *n);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/claims/claims.h"
@@ -49,11 +50,13 @@ static void finish_restore(struct restore_operation *r, json_t *answer)
 		p = &(*p)->next;
 	*p = r->next;
 	app_operation_unregister(&r->underway);
+	capacity_end_arrival(&r->arrival);
 	pause_watchdog_stop(&r->pause);
 	claims_schedule_app_port_recheck(r->netd->claims, r->app);
 	peer_call_send_reply(
 		r->call, r->underway.app ? app_state_losses_finish_and_add_to_reply(r->app, answer) : answer);
 	json_decref(r->dir.manifest);
+	json_decref(r->shortage);
 	json_decref(r->notes);
 	json_decref(r->program);
 	free(r);
@@ -125,6 +128,11 @@ void restore_on_step_failed(void *arg, const char *what, int status, json_t *err
 
 	if (r->error)
 		restore_roll_back_and_fail(r, take_ptr(r->error));
+	else if (r->shortage)
+		restore_roll_back_and_fail(r, error_set_kind(answer_error(field_text(r->shortage, "remedy"),
+									  "nothing was started: %s",
+									  field_text(r->shortage, "reason")),
+							     KIND_TARGET_MEMORY));
 	else if (what == restart_resume.what &&
 		 data_dirs_are_local(r->netd, r->app, json_object_get(r->dir.manifest, "desc")))
 		restore_roll_back_and_fail(

@@ -88,17 +88,41 @@ static void on_discard_reply(void *arg, int status, json_t *ok, json_t *error)
 	supervisor_send_signal(k, SIGKILL);
 }
 
-/* Timeout handler. Asks the supervisor to discard the application, which makes the pending request fail. */
-static void on_pause_timeout(void *arg, const char *why)
+/* Asks the supervisor to discard the application, which makes the pending request fail. */
+static void discard(struct restore_operation *r)
 {
-	struct restore_operation *r = arg;
 	struct supervisor *k =
 		supervisors_find_by_app_name(apps_get_supervisor_connections(r->netd->apps), r->app);
 
-	snprintf(r->overdue, sizeof(r->overdue), "%s", why);
 	if (k)
 		supervisor_send_request(k, REQUEST(discard), -1, SUPERVISOR_MS, on_discard_reply,
 					strdup(r->app));
+}
+
+static void on_pause_timeout(void *arg, const char *why)
+{
+	struct restore_operation *r = arg;
+
+	snprintf(r->overdue, sizeof(r->overdue), "%s", why);
+	discard(r);
+}
+
+void restore_on_memory_short(void *arg, json_t *blocker)
+{
+	struct restore_operation *r = arg;
+
+	r->shortage = json_incref(blocker);
+	if (r->netd->apps && r->state == RESTART_LOADS)
+		discard(r);
+}
+
+/* The shortage may have arisen when no request was pending that could fail. */
+static bool has_memory(struct restore_operation *r)
+{
+	if (!r->shortage)
+		return true;
+	restore_on_step_failed(r, NULL, -ENOMEM, NULL);
+	return false;
 }
 
 /* The pause timeout applies from this step on. */
@@ -122,7 +146,7 @@ static bool loaded(void *arg, json_t *answer)
 	struct restore_operation *r = arg;
 
 	r->dir.bytes = (json_int_t)DECODE(load_reply, answer).bytes;
-	return true;
+	return has_memory(r);
 }
 
 const struct operation_step restart_load = {
@@ -143,7 +167,16 @@ static bool restore(void *arg)
 	return step_runner_call_supervisor(&r->steps, request, MOVE_ROUND_MS);
 }
 
-const struct operation_step restart_restore = {.begin = restore, .what = "cannot restore the application"};
+static bool restored(void *arg, json_t *answer)
+{
+	struct restore_operation *r = arg;
+
+	capacity_end_arrival(&r->arrival);
+	return has_memory(r);
+}
+
+const struct operation_step restart_restore = {
+	.begin = restore, .done = restored, .what = "cannot restore the application"};
 
 static void on_data_arrived(void *arg, int status)
 {

@@ -12,10 +12,15 @@
 
 enum { MEMORY_AUTO, MEMORY_CRIU }; /* the values of the setting `memory` */
 
+bool move_memory_wants_stream(const struct move_source *s)
+{
+	return s->checked.memory_stream && !s->avoids_library &&
+	       member_get_setting_uint(s->netd->member, "memory") == MEMORY_AUTO;
+}
+
 void move_memory_stream_decide_use(struct move_source *s, const struct prepare_reply *target)
 {
-	s->plan.memory_stream = s->checked.memory_stream && target->memory_stream && !s->avoids_library &&
-				member_get_setting_uint(s->netd->member, "memory") == MEMORY_AUTO;
+	s->plan.memory_stream = move_memory_wants_stream(s) && target->memory_stream;
 }
 
 bool move_memory_should_retry_without_stream(struct move_source *s)

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 
+#include "ckpt/criu/oom_score.h"
 #include "ckpt/datastream/stream.h"
 #include "ckpt/processes.h"
 #include "userland/lib/appfiles/data_place.h"
@@ -187,6 +188,7 @@ static int receive_worker(struct jsonline *to, json_t *order, int fd)
 	int err = 0;
 
 	become_worker(to);
+	oom_score_volunteer();
 	for (int i = 0; !err && i < run.opts.n_data; i++)
 		err = open_target(&targets[i], run.opts.data[i], error);
 	if (err)

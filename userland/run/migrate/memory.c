@@ -175,7 +175,7 @@ void migrate_memory_offer(const pid_t *pids, bool with_workers, struct check_rep
 
 	reply->workers = workers_offer(&verdicts, migrated);
 	reply->workers_pay = has_workers && survey.pays;
-	reply->footprint = footprint_to_json(survey.footprint);
+	reply->footprint = ENCODE_NEW(footprint, survey.footprint);
 	memory_survey_add_notes(&survey, reply->notes);
 	if (survey.total > reply->memory)
 		reply->memory = survey.total;
@@ -187,7 +187,9 @@ void migrate_memory_offer(const pid_t *pids, bool with_workers, struct check_rep
 
 void migrate_memory_measure(const pid_t *pids, struct check_reply *reply)
 {
-	reply->footprint = footprint_to_json(memory_survey_footprint(pids, ipc_init()));
+	const struct footprint measured = memory_survey_footprint(pids, ipc_init());
+
+	reply->footprint = ENCODE_NEW(footprint, measured);
 }
 
 void migrate_memory_track(struct supervisor_request rq, const struct plan_request *args, int fd)

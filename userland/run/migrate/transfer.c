@@ -8,6 +8,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "ckpt/criu/oom_score.h"
 #include "ckpt/images/images.h"
 #include "ckpt/processes.h"
 #include "userland/lib/util/json_fields.h"
@@ -56,6 +57,7 @@ static int recv_worker(struct jsonline *to, json_t *order, int fd)
 	uint64_t bytes = 0;
 	int err;
 
+	oom_score_volunteer();
 	err = ckpt_receive_images(fd, dir, progress, (void *)"recv", &bytes, error);
 	return migrate_report(err, bytes, error);
 }

@@ -17,6 +17,7 @@
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/moves/move.h"
 #include "userland/netd/moves/move_groups.h"
+#include "capacity.h"
 #include "move_data.h"
 #include "move_kernel.h"
 #include "move_locks.h"
@@ -167,6 +168,9 @@ struct check_job {
 	char app[APP_NAME_MAX], source[64];
 	bool data_there;
 	json_t *data_recorded;
+	uint64_t tmpfs_data;
+	struct memory_need *memory; /* this and the next are only for the event loop thread */
+	json_t *desc;
 	move_check_fn *done;
 	void *arg;
 };
@@ -209,9 +213,10 @@ static void check_work(uv_work_t *work)
 	}
 	if (*job->source) /* a restore reports the owner of a port itself */
 		move_check_port_conflicts(job->refusals, job->files, job->app);
-	move_check_data_dirs(&(struct move_data_dir_requirements){job->data, job->files, job->app,
-								  job->data_there, job->data_recorded},
-			     job->refusals, job->notes);
+	job->tmpfs_data = move_check_data_dirs(&(struct move_data_dir_requirements){job->data, job->files,
+										    job->app, job->data_there,
+										    job->data_recorded},
+					       job->refusals, job->notes);
 }
 
 static void on_check_done(uv_work_t *work, int status)
@@ -219,7 +224,12 @@ static void on_check_done(uv_work_t *work, int status)
 	struct check_job *job = work->data;
 
 	checks--;
+	if (job->memory) {
+		job->memory->staged += job->tmpfs_data;
+		capacity_check(*job->memory, job->desc, job->refusals, job->notes);
+	}
 	job->done(job->arg, job->refusals, job->notes, job->there);
+	json_decref(job->desc);
 	json_decref(job->cpu);
 	json_decref(job->files);
 	json_decref(job->data);
@@ -266,6 +276,8 @@ void move_check_requirements_on_target(struct netd *n, const struct move_require
 		job->work.data = job;
 		job->done = done;
 		job->arg = arg;
+		job->memory = needs->memory;
+		job->desc = json_incref(needs->desc);
 		job->cpu = json_deep_copy(needs->cpu);
 		job->files = json_deep_copy(needs->files);
 		job->program = json_deep_copy(needs->program);

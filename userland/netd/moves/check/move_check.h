@@ -11,6 +11,7 @@
 
 #include "userland/lib/util/error_kind.h"
 
+struct memory_need;
 struct netd;
 
 /*
@@ -30,6 +31,8 @@ struct move_requirements {
 	json_t *desc;
 	json_t *program;    /* see move_program_locate_files_on_target() */
 	const char *source; /* the node that the application comes from */
+	/* Must stay valid until the check is done, which adds the data directories in a tmpfs to it. */
+	struct memory_need *memory;
 };
 
 /*

@@ -4,11 +4,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/vfs.h>
 #include <sys/xattr.h>
 
 #include "move_check.h"
@@ -122,6 +124,14 @@ static void check_space(const struct move_data_dir_requirements *d, size_t i, co
 		return;
 	move_add_refusal(refusals, KIND_NO_SPACE, p->path,
 			 "free some space on the target node, or choose another node", reason);
+}
+
+static bool is_in_memory(const struct parent *p)
+{
+	struct statfs fs;
+
+	return statfs(p->path, &fs) == 0 &&
+	       (fs.f_type == TMPFS_MAGIC || fs.f_type == (__fsword_t)RAMFS_MAGIC);
 }
 
 static bool lacks(const struct parent *p, const char *attribute)
@@ -255,8 +265,9 @@ static void check_linked_directories(json_t *refusals, json_t *files)
 
 /* ---- entry points ---- */
 
-void move_check_data_dirs(const struct move_data_dir_requirements *d, json_t *refusals, json_t *notes)
+uint64_t move_check_data_dirs(const struct move_data_dir_requirements *d, json_t *refusals, json_t *notes)
 {
+	uint64_t in_memory = 0;
 	struct parent p;
 
 	for (size_t i = 0; i < json_array_size(d->dirs); i++) {
@@ -272,12 +283,15 @@ void move_check_data_dirs(const struct move_data_dir_requirements *d, json_t *re
 		find_parent(dir, &p);
 		if (check_writable(refusals, &p))
 			check_space(d, i, &p, refusals);
+		if (is_in_memory(&p))
+			in_memory += (uint64_t)json_integer_value(needs_of(d, dir, "bytes"));
 		check_features(d, dir, &p, notes);
 		check_hard_links(d, dir, &p, refusals);
 		check_mount_point(refusals, dir);
 		check_renames(d, dir, notes);
 	}
 	check_linked_directories(refusals, d->files);
+	return in_memory;
 }
 
 bool move_data_dir_is_usable(const char *dir)

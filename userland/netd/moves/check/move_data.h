@@ -5,6 +5,7 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 struct move_data_dir_requirements {
 	json_t *dirs;	 /* the --data directories */
@@ -13,7 +14,8 @@ struct move_data_dir_requirements {
 	bool there;	 /* the directories are not copied, and must already be on this node */
 	json_t *recorded; /* data_dirs_local_identities_to_json(); netd finishes an interrupted swap of these directories */
 };
-void move_check_data_dirs(const struct move_data_dir_requirements *d, json_t *refusals, json_t *notes);
+/* Returns the bytes of the directories that this node would keep in memory. */
+uint64_t move_check_data_dirs(const struct move_data_dir_requirements *d, json_t *refusals, json_t *notes);
 
 /* Returns true if `dir` could be a --data directory of an application that migrates to this node. */
 bool move_data_dir_is_usable(const char *dir);

@@ -6,7 +6,7 @@
 
 #include "node_speed.h"
 #include "userland/lib/util/error_kind.h"
-#include "userland/lib/proto/footprint.h"
+#include "userland/lib/proto/message.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/source/move_converge.h"
@@ -99,7 +99,7 @@ static struct freeze_time_workload work_of(const struct move_source *s, json_t *
 		.processes = (uint64_t)(share * (double)count(size, "processes")),
 		.threads = (uint64_t)(share * (double)count(size, "threads")),
 		.mappings = (uint64_t)(share * (double)count(size, "mappings")),
-		.memory = frozen + footprint_from_json(s->checked.footprint).files,
+		.memory = frozen + DECODE(footprint, s->checked.footprint).deleted,
 		.copied_memory = s->plan.memory_stream ? 0 : s->checked.memory - frozen,
 		.connections = count(size, "connections"),
 		.fast_path = s->plan.fastpath && strcmp(s->netd->conf.connections, "criu") != 0,

@@ -134,6 +134,7 @@ static bool check_target(void *arg)
 	struct move_source *s = arg;
 	json_auto_t *program = move_program_file_list_to_json(s->program);
 	json_t *request = ENCODE(prepare_request, .move = {s->app, s->id}, .dry_run = true,
+				 .footprint = move_footprint(s, move_memory_wants_stream(s)),
 				 .desc = supervisor_get_status_json(move_source_find_supervisor(s)),
 				 .cpu = s->checked.cpu, .files = s->checked.files, .program = program,
 				 .from_home = s->localhost.home && s->localhost.home == s->localhost.source);
@@ -202,17 +203,24 @@ static void refuse_missing_features(struct move_source *s, const struct prepare_
 	json_array_append_new(s->refusals, move_estimate_refuse_if_over_max_pause(s));
 }
 
+static void add_target_refusals(struct move_source *s, json_t *refusals)
+{
+	json_t *r;
+	size_t i;
+
+	json_array_foreach(refusals, i, r)
+	{
+		add_target_refusal(s, r);
+	}
+}
+
 static bool on_target_checked(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 	const struct prepare_reply reply = DECODE(prepare_reply, answer);
-	json_t *r;
-	size_t i;
+	json_auto_t *sampled = NULL;
 
-	json_array_foreach(reply.refusals, i, r)
-	{
-		add_target_refusal(s, r);
-	}
+	add_target_refusals(s, reply.refusals);
 	move_check_merge_notes(s->checked.notes, reply.notes);
 	move_localhost_note_names_changing_server(s, s->checked.notes);
 	move_affinity_note_mismatches(s->checked.notes, s->checked.placement, reply.online);
@@ -220,6 +228,9 @@ static bool on_target_checked(void *arg, json_t *answer)
 	move_data_dir_stream_decide_use(s, &reply);
 	move_program_store_target_file_locations(s->program, reply.program);
 	move_memory_stream_decide_use(s, &reply);
+	s->target_memory.tmpfs_data = reply.tmpfs_data;
+	sampled = move_footprint_check_sample(s);
+	add_target_refusals(s, sampled);
 	move_worker_procs_decide_criu_bypass(s, &reply);
 	move_conns_choose_method(s, &reply);
 	move_estimate_set_target_speed_from_reply(s, reply.speed);
@@ -315,6 +326,7 @@ static bool prepare(void *arg)
 	struct move_source *s = arg;
 	json_auto_t *program = move_program_target_path_map(s->program);
 	json_t *request = ENCODE(prepare_request, .move = {s->app, s->id}, .program = program,
+				 .footprint = move_footprint(s, s->plan.memory_stream),
 				 .desc = supervisor_get_status_json(move_source_find_supervisor(s)));
 
 	return step_runner_call_peer(&s->steps, s->dst, "move-prepare", request, MOVE_PEER_MS);
@@ -333,7 +345,16 @@ static bool prepared(void *arg, json_t *answer)
 	return true;
 }
 
-const struct operation_step source_prepare = {.begin = prepare, .done = prepared};
+static enum step_failure on_prepare_failed(void *arg, int status, json_t *error)
+{
+	struct move_source *s = arg;
+
+	json_array_append(s->refusals, error); /* for its remedy */
+	return STEP_FAILS;
+}
+
+const struct operation_step source_prepare = {
+	.begin = prepare, .done = prepared, .failed = on_prepare_failed};
 
 /* ---- pre-copy ---- */
 

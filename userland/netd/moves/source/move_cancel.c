@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * `netctl cancel`: the source aborts the migration as if it had failed. This is possible only until the
- * switchover is committed, so the reply says where the application ended up.
+ * switchover is committed, so the reply says where the application ended up. A target that is running out of memory
+ * asks for the same.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "move_source.h"
@@ -54,6 +56,23 @@ static void peer_cancel(void *arg, uint32_t from, json_t *request, struct peer_c
 	}
 }
 
+/* The broken streams may have been noticed first, so this reason replaces theirs. */
+static void peer_abandon(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	const struct abandon_request abandon = DECODE(abandon_request, request);
+	struct move_source *s = move_source_find(arg, abandon.move.app);
+	json_t *blocker = abandon.blocker;
+
+	if (s && s->dst == from && s->id == abandon.move.id && !s->cancel) {
+		snprintf(s->why, sizeof(s->why), "%s: %s", move_source_target_name(s),
+			 field_text(blocker, "reason"));
+		json_array_insert(s->refusals, 0, blocker); /* for its remedy */
+		s->again = AGAIN_NOT;
+		move_source_roll_back(s);
+	}
+	peer_call_send_reply(call, json_object());
+}
+
 static void ctl_cancel(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
@@ -77,5 +96,6 @@ static void ctl_cancel(void *arg, struct ctl_request *r, json_t *args)
 int move_cancel_register_handlers(struct netd *n)
 {
 	ctl_register_command(n->ctl, "cancel", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_cancel, n);
-	return peer_register_call_handler(n->peers, "move-cancel", peer_cancel, n);
+	return peer_register_call_handler(n->peers, "move-cancel", peer_cancel, n)
+		       ?: peer_register_call_handler(n->peers, "move-abandon", peer_abandon, n);
 }

@@ -17,6 +17,7 @@
 #include "userland/netd/moves/move_localhost.h"
 #include "userland/netd/moves/estimate/move_estimate.h"
 #include "userland/netd/moves/program/move_program.h"
+#include "move_footprint.h"
 #include "move_progress.h"
 #include "move_rounds.h"
 #include "userland/netd/apps/freeze_watch.h"
@@ -59,7 +60,8 @@ struct move_source {
 	uint64_t t_start, t_freeze, t_resumed; /* uv_hrtime */
 	json_int_t notice_ms;		       /* time that they took to prepare */
 	struct move_worker_procs_bypass_decision workers;
-	bool avoids_library;		/* the target's CRIU has run without the preloaded library */
+	bool avoids_library; /* the target's CRIU has run without the preloaded library */
+	struct move_target_memory target_memory;
 	struct move_precopy_stats sent; /* pre-copy statistics */
 	/* stream to the target's supervisor, opened before the freeze; -1 if none */
 	int stream;

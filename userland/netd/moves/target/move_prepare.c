@@ -91,6 +91,8 @@ struct prepare_check {
 	struct netd *netd;
 	struct peer_call *call;
 	struct supervisor_features can;
+	struct memory_need memory;
+	uint64_t images; /* memory.staged before the check */
 };
 
 static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *program)
@@ -108,6 +110,7 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 		.memory_stream = check->can.memory_stream,
 		.data_stream = check->can.data_stream,
 		.workers = move_worker_procs_target_support_json(check->can.workers),
+		.tmpfs_data = check->memory.staged - check->images,
 	};
 
 	if (!check->can.unix_peers)
@@ -125,6 +128,7 @@ static void prepare_check(struct netd *n, uint32_t from, const struct prepare_re
 		.cpu = request->cpu,
 		.files = request->files,
 		.desc = request->desc,
+		.memory = &check->memory,
 		.source = member_node_name(n->member, from),
 		/* An older supervisor can open files only by their original paths. */
 		.program = can->program ? request->program : NULL,
@@ -132,7 +136,8 @@ static void prepare_check(struct netd *n, uint32_t from, const struct prepare_re
 
 	move_omit_ssi_init_from_needed_files(request->files);
 	loopback_omit_relayed_from_requirements(n, request);
-	*check = (struct prepare_check){n, call, *can};
+	*check = (struct prepare_check){n, call, *can, capacity_need(request->footprint, can->memory_stream)};
+	check->images = check->memory.staged;
 	move_check_requirements_on_target(n, &needs, prepare_checked, check);
 }
 
@@ -144,15 +149,46 @@ static void on_supervisor_start_failed(struct netd *n, const char *app)
 		move_copy_fail(t, "cannot start a supervisor; see `journalctl -u netd` on the target node");
 }
 
+/*
+ * The source would otherwise see only a broken stream, so it learns the reason first. If the source has failed, this is
+ * the last copy, which is worth the risk.
+ */
+static void on_memory_short(void *arg, json_t *blocker)
+{
+	struct move_target *t = arg;
+	json_auto_t *request = ENCODE(abandon_request, .move = {t->app, t->id}, .blocker = blocker);
+
+	if (!t->netd->moves || t->step == MOVE_FLIPPED)
+		return;
+	peer_call(t->netd->peers, t->src, "move-abandon", request, MOVE_PEER_MS, NULL, NULL);
+	move_copy_fail(t, "%s", field_text(blocker, "reason"));
+}
+
+/* Another migration may have been admitted since the check. */
+static json_t *refuse_memory(struct memory_need need)
+{
+	json_auto_t *refusals = json_array();
+	json_t *blocker;
+
+	capacity_check(need, NULL, refusals, NULL);
+	blocker = json_array_get(refusals, 0);
+	return blocker ? error_new(KIND_TARGET_MEMORY, field_text(blocker, "remedy"),
+				   field_text(blocker, "reason"))
+		       : NULL;
+}
+
 static void prepare(struct netd *n, uint32_t from, const struct prepare_request *request,
 		    struct peer_call *call)
 {
+	const struct memory_need need = capacity_need(request->footprint, true);
 	const char *app = request->move.app;
 	json_t *refused = json_is_object(request->desc) ? prepare_refuse(n, app)
 							: answer_error(NULL, "malformed request");
 	struct move_target *t;
 	int err;
 
+	if (!refused && !request->dry_run)
+		refused = refuse_memory(need);
 	if (refused) {
 		peer_call_send_reply(call, refused);
 		return;
@@ -169,6 +205,8 @@ static void prepare(struct netd *n, uint32_t from, const struct prepare_request 
 	if (node_localhost_mode(n) != STREAMS_STAY) /* the application may use another node's localhost */
 		streams_wake(n);
 	t->prepare = call;
+	t->arrival = (struct arrival){t->app, need, on_memory_short, t};
+	capacity_begin_arrival(n->loop, &t->arrival);
 	t->program = json_incref(request->program);
 	/*
 	 * However the ports come to this node, including through a source failure, packets must stay queued

@@ -60,6 +60,8 @@ void move_target_set_state(struct move_target *t, enum target_state state)
 {
 	assert(move_target_transition_is_valid(t->state, state));
 	t->state = state;
+	if (state == TARGET_SUSPENDED || !move_target_state_expects_app_to_run(state))
+		capacity_end_arrival(&t->arrival);
 }
 
 void move_target_unref(struct move_target *t)

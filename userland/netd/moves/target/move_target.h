@@ -6,6 +6,7 @@
 #ifndef SSI_MOVE_TARGET_H
 #define SSI_MOVE_TARGET_H
 
+#include "userland/netd/moves/check/capacity.h"
 #include "userland/netd/moves/move.h"
 #include "userland/netd/moves/move_decide.h"
 #include "userland/netd/apps/freeze_watch.h"
@@ -28,6 +29,7 @@ struct move_target {
 	/* program files with a different path here (move_program.h); NULL with an older supervisor */
 	json_t *program;
 	char why[256];
+	struct arrival arrival;	    /* ends when the copy is restored or abandoned */
 	struct freeze_watch *pause; /* watchdog, started after the switchover */
 	struct peer_call *prepare;  /* answered when the supervisor is waiting */
 	struct peer_call *round;    /* answered when the iteration has arrived */

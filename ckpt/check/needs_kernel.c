@@ -15,14 +15,16 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
 #include "userland/lib/kernel/lsm.h"
 
 /* Hardly any node has lower limits, so smaller needs are not listed. */
 #define MAPPINGS_GRANTED 1024
 #define FDS_GRANTED	 1024
 #define PORTS_MAX	 1024 /* keeps the list within a message; the restore checks further ones */
+#define PID_MAX_LIMIT	 (4L << 20)
 #define PIDS_GRANTED	 32768
-#define WORKER_PIDS	 1025 /* the supervisor reserves the highest PIDs of the namespace */
+#define WORKER_PIDS	 1025
 /* CRIU has this many mappings and fds of its own in a process while it restores it. */
 #define CRIU_MAPPINGS 128
 #define CRIU_FDS      32
@@ -190,9 +192,32 @@ static void add_apparmor_profile(json_t *list, pid_t pid)
 	json_object_set_new(json_object_get(need, "profiles"), name, json_true());
 }
 
+static pid_t highest_thread_id(pid_t pid)
+{
+	pid_t highest = 0;
+
+	proc_each_thread(thread, pid) {
+		const pid_t id = process_pid_in_own_namespace(thread.number);
+
+		highest = MAX(highest, id);
+	}
+	return highest;
+}
+
 static long huge_page_kib(void)
 {
 	return value_read("Hugepagesize:", 2048, "/proc/meminfo");
+}
+
+/*
+ * The target's workers take a range of PIDs that is free on the source. If its pid_max is too low for that, they take
+ * the highest ones. From Linux 6.14, the application's namespace can have a higher pid_max than this process.
+ */
+static long needed_pid_max(long pid)
+{
+	const long own = value_read("", PID_MAX_LIMIT, "/proc/sys/kernel/pid_max");
+
+	return MIN(pid + WORKER_PIDS, pid < own ? own : PID_MAX_LIMIT);
 }
 
 void target_require_kernel_features(json_t *list, const pid_t *pids)
@@ -202,16 +227,16 @@ void target_require_kernel_features(json_t *list, const pid_t *pids)
 	fds_for_each(pids, add_fd, &k);
 	target_require_aio_rings(list, pids);
 	for (; pids && *pids; pids++) {
-		long mappings = count_lines(*pids, "maps", ""), pid = process_pid_in_own_namespace(*pids);
+		long mappings = count_lines(*pids, "maps", "");
 		long huge_kib =
 			procfs_status(*pids, "HugetlbPages", 0, 0); /* processes may share the pages */
 
 		k.mappings = MAX(k.mappings, mappings);
-		k.pid = MAX(k.pid, pid);
+		k.pid = MAX(k.pid, highest_thread_id(*pids));
 		k.huge_kib = MAX(k.huge_kib, huge_kib);
 		add_apparmor_profile(list, *pids);
 	}
-	target_require_sysctl_minimum(list, "kernel.pid_max", k.pid + WORKER_PIDS, PIDS_GRANTED);
+	target_require_sysctl_minimum(list, "kernel.pid_max", needed_pid_max(k.pid), PIDS_GRANTED);
 	target_require_sysctl_minimum(list, "vm.nr_hugepages", k.huge_kib ? k.huge_kib / huge_page_kib() : 0,
 				      0);
 	target_require_sysctl_minimum(list, "vm.max_map_count", k.mappings + CRIU_MAPPINGS, MAPPINGS_GRANTED);

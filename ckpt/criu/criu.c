@@ -269,6 +269,11 @@ static pid_t fork_at(pid_t pid, uint64_t flags)
 	do
 		r = syscall(SYS_clone3, &args, sizeof(args));
 	while (r < 0 && errno == EEXIST && ++pid < end);
+	if (r < 0 && (errno == EEXIST ||
+		      errno == EINVAL)) { /* the application has these PIDs, or pid_max is reached */
+		args.set_tid = args.set_tid_size = 0;
+		r = syscall(SYS_clone3, &args, sizeof(args));
+	}
 	return r < 0 ? -errno : (pid_t)r;
 }
 

@@ -86,6 +86,7 @@ MESSAGE(restore_hints,
 	FIELD(json, pipes, "pipes", 1, "As in ready_reply. With it, CRIU starts before the images arrive.")
 	FIELD(json, sockets, "sockets", 1, "The sockets to create for the fast path, as [IPv4, IPv6].")
 	FIELD(json, executed, "executed", 1, "The files to load into the page cache.")
+	FIELD(int, free_pids, "free_pids", 5, "Starts a range of PIDs that the application does not use.")
 	FIELD(bool, forks_workers, "forks_workers", 4, "The restore will fork worker processes."))
 MESSAGE(bytes_reply, FIELD(u64, bytes, "bytes", 1, "The size of the images."))
 
@@ -112,6 +113,7 @@ MESSAGE(check_reply,
 	FIELD(json, size, "size", 1, "The counts from which the freeze is estimated.")
 	FIELD(json, executed, "executed", 1, "For the restore hints.")
 	FIELD(json, fast_sockets, "fast_sockets", 1, "For the restore hints.")
+	FIELD(int, free_pids, "free_pids", 5, "For the restore hints.")
 	FIELD(bool, fastpath, "fastpath", 1, "The fast path pays.")
 	FIELD(int, conns, "conns", 1, "The format in which ssi_core can export the connections, or 0.")
 	FIELD(text, conns_why, "conns_why", 1, "The reason if it cannot.")

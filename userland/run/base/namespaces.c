@@ -51,6 +51,7 @@ static pid_t run_in(struct app_namespaces *s, app_ns_fn *above, app_ns_fn *fn, c
 		return -EMSGSIZE;
 	r.op = REQUEST_RUN;
 	r.pid = s->first;
+	r.free_pids = s->free_pids;
 	r.flags = flags;
 	r.fn = fn;
 	r.above = above;
@@ -71,6 +72,17 @@ pid_t app_ns_run_function_below(struct app_namespaces *s, app_ns_fn *above, app_
 				const int *fds, int n)
 {
 	return run_in(s, above, fn, blob, fds, n, APP_NS_APART);
+}
+
+pid_t app_ns_find_free_pids(struct app_namespaces *s)
+{
+	static struct init_request r;
+	pid_t found = 0;
+
+	r.op = REQUEST_FREE_PIDS;
+	if (!s->nested && !cgroup_is_fenced(s->cgroup))
+		found = transact(s, &r, offsetof(struct init_request, blob) + 1, NULL, 0);
+	return found < 0 ? 0 : found;
 }
 
 int app_ns_kill_process(struct app_namespaces *s, pid_t pid, int sig)

@@ -36,8 +36,9 @@ struct app_namespaces {
 	bool own_cgroups;     /* create a cgroup namespace */
 	struct cgroup_terms terms;
 
-	pid_t first; /* namespace PID of the first process; if it is nested, 0 until app_ns_set_first() */
-	pid_t init;  /* host PID of PID 1; 0 if closed */
+	pid_t free_pids; /* before a restore: app_ns_find_free_pids() on the source, or 0 */
+	pid_t first;	 /* namespace PID of the first process; if it is nested, 0 until app_ns_set_first() */
+	pid_t init;	 /* host PID of PID 1; 0 if closed */
 	int ctl;
 	bool is_set_up;
 	struct watch events;
@@ -56,8 +57,8 @@ struct app_namespaces {
 };
 
 /*
- * The process is a worker and not part of the application. It gets a high PID that cannot collide with
- * those in images, and must create its own session or process group.
+ * The process is a worker and not part of the application. It gets one of the highest PIDs or of `free_pids`, which do
+ * not collide with those in images, and must create its own session or process group.
  */
 #define APP_NS_APART   0x01
 #define APP_NS_SESSION 0x02 /* the worker serves `netctl enter` */
@@ -78,6 +79,8 @@ pid_t app_ns_run_function(struct app_namespaces *s, app_ns_fn *fn, const char *b
  */
 pid_t app_ns_run_function_below(struct app_namespaces *s, app_ns_fn *above, app_ns_fn *fn, const char *blob,
 				const int *fds, int n);
+/* Returns the start of a range of PIDs that the application does not use and will not reach soon, or 0. */
+pid_t app_ns_find_free_pids(struct app_namespaces *s);
 /* A negative `pid` selects a process group. */
 int app_ns_kill_process(struct app_namespaces *s, pid_t pid, int sig);
 /* Signals all workers and their process groups. */

@@ -29,13 +29,47 @@
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/fdpass.h"
 
-#define HIGH_PIDS 1024 /* worker PIDs start this far below pid_max */
+#define WORKER_PIDS 1024 /* the range for the workers, CRIU and its helpers */
+#define WRAP_PID    300	 /* the kernel continues here after pid_max */
 
 static struct app_namespaces *self; /* the copy that PID 1 and its children have */
 
-static long high_pid_base(void)
+static pid_t pid_max(void)
 {
-	return value_read("", 32768, "/proc/sys/kernel/pid_max") - HIGH_PIDS;
+	return (pid_t)value_read("", 32768, "/proc/sys/kernel/pid_max");
+}
+
+static pid_t first_worker_pid(pid_t free_pids)
+{
+	const pid_t highest = pid_max() - WORKER_PIDS;
+
+	return (free_pids > 0 && free_pids < highest ? free_pids : highest) + 1;
+}
+
+/* kill() also finds threads, and with a negative number process groups. */
+static bool is_free(pid_t pid)
+{
+	return kill(pid, 0) < 0 && errno == ESRCH && kill(-pid, 0) < 0 && errno == ESRCH;
+}
+
+/* Searches backwards from the last PID, because the application reaches those last. Settles for the longest range. */
+static pid_t find_free_pids(void)
+{
+	const pid_t end = pid_max();
+	pid_t pid = (pid_t)value_read("", 0, "/proc/sys/kernel/ns_last_pid"), best = 0;
+
+	for (int left = end, length = 0, longest = 0; left && longest < WORKER_PIDS; left--, pid--) {
+		if (pid < WRAP_PID) {
+			pid = end - 1;
+			length = 0;
+		}
+		length = is_free(pid) ? length + 1 : 0;
+		if (length > longest) {
+			longest = length;
+			best = pid;
+		}
+	}
+	return best;
 }
 
 static ssize_t receive(int fd, struct init_request *r, int *fds, int *n)
@@ -74,21 +108,21 @@ static pid_t fork_beside(pid_t high)
 }
 
 /* Returns like fork(), but with -errno. */
-static pid_t fork_for(int flags)
+static pid_t fork_for(const struct init_request *r)
 {
 	struct clone_args nested = {.flags = CLONE_NEWPID, .exit_signal = SIGCHLD};
 	pid_t pid;
 
-	if (flags & APP_NS_APART)
-		return (flags & APP_NS_BESIDE ? fork_beside
-					      : ckpt_fork_with_pid_or_next_free)((pid_t)high_pid_base() + 1);
+	if (r->flags & APP_NS_APART)
+		return (r->flags & APP_NS_BESIDE ? fork_beside : ckpt_fork_with_pid_or_next_free)(
+			first_worker_pid(r->free_pids));
 	pid = self->nested ? (pid_t)syscall(SYS_clone3, &nested, sizeof(nested)) : fork();
 	return pid < 0 ? -errno : pid;
 }
 
 static pid_t init_run(const struct init_request *r, const int *fds, int n, const int *own)
 {
-	pid_t pid = fork_for(r->flags);
+	pid_t pid = fork_for(r);
 	sigset_t none;
 
 	if (pid != 0)
@@ -164,6 +198,8 @@ static void init_serve_request(int ctl, const int *own)
 		self->first = r.pid;
 	if (r.op == REQUEST_SET_UP)
 		answer = init_set_up();
+	else if (r.op == REQUEST_FREE_PIDS)
+		answer = find_free_pids();
 	else if (r.op == REQUEST_KILL)
 		answer = kill(r.pid, r.sig) < 0 ? -errno : 0;
 	else

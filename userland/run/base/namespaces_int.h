@@ -9,8 +9,9 @@
 #include "userland/run/base/namespaces.h"
 
 struct init_request {
-	enum { REQUEST_SET_UP, REQUEST_RUN, REQUEST_KILL } op;
+	enum { REQUEST_SET_UP, REQUEST_RUN, REQUEST_KILL, REQUEST_FREE_PIDS } op;
 	pid_t pid; /* the process to signal, or the current value of ns.first */
+	pid_t free_pids;
 	int sig;
 	int flags;
 	app_ns_fn *fn, *above; /* if `above` is NULL, `fn` runs as a child of PID 1 */

@@ -194,6 +194,7 @@ static json_t *inspect(const struct check_request *args)
 	if (!checkpoint) {
 		lock_handover_omit_locks_from_target_check(migrate_exclusive_dirs(), reply.files);
 		reply.size = inspect_size();
+		reply.free_pids = app_ns_find_free_pids(&run.ns);
 		reply.executed = rootfs_list_executed_files(pids);
 	}
 	json = ENCODE_NEW(check_reply, reply);

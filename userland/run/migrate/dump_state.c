@@ -111,9 +111,10 @@ static json_t *app_json(json_t *stdio, const uint64_t inodes[3], const int n[3])
 		json_array_append_new(pipes, json_integer((json_int_t)inodes[i]));
 		json_array_append_new(users, json_integer(n[i]));
 	}
-	return json_pack("{so so so sI so so}", "pipes", pipes, "users", users, "stdio", stdio,
+	return json_pack("{so so so sI so so si}", "pipes", pipes, "users", users, "stdio", stdio,
 			 "frozen_at_ms", (json_int_t)migration.frozen_at_ms, "notices", notice_export(),
-			 "cpu", json_incref(cpu));
+			 "cpu", json_incref(cpu), "free_pids",
+			 migration.plan.checkpoint ? app_ns_find_free_pids(&run.ns) : 0);
 }
 
 static int write_log(void)

@@ -463,6 +463,8 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, 
 	order.hints.pipes = pipes;
 	if (phase == TARGET_STARTS_WITH_IMAGES) /* the freeze has begun */
 		order.hints.executed = NULL;
+	run.ns.free_pids = migration.from_checkpoint ? (pid_t)field_int(migration.app, "free_pids")
+						     : migration.hints.free_pids;
 	early_exit_status = -1;
 	migrate_perf_open();
 	migration.holder.on_message = on_restore_message;

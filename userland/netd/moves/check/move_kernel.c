@@ -52,6 +52,14 @@ static void check_upper_bound(json_t *refusals, const char *name, long long valu
 		move_add_refusal(refusals, KIND_TARGET_LIMIT, name, remedy, reason);
 }
 
+/* The suggestion leaves room for growth, as far as the kernel accepts. */
+static long long suggested_limit(const char *name, long long least)
+{
+	const long long most = strcmp(name, "kernel.pid_max") == 0 ? 4 << 20 : INT_MAX & ~63;
+
+	return 2 * least > most && least <= most ? most : 2 * least;
+}
+
 void move_check_sysctl(json_t *refusals, const char *name, json_t *need)
 {
 	const char *usage = field_string(need, "besides");
@@ -66,7 +74,8 @@ void move_check_sysctl(json_t *refusals, const char *name, json_t *need)
 		return;
 	snprintf(reason, sizeof(reason),
 		 "this limit is %lld on the target node, but the application needs %lld", limit, least);
-	snprintf(remedy, sizeof(remedy), "run `sysctl %.100s=%lld` on the target node", name, 2 * least);
+	snprintf(remedy, sizeof(remedy), "run `sysctl %.100s=%lld` on the target node", name,
+		 suggested_limit(name, least));
 	move_add_refusal(refusals, KIND_TARGET_LIMIT, name, remedy, reason);
 }
 

@@ -133,6 +133,7 @@ json_t *move_source_build_restore_hello(struct move_source *s, json_t *pipes, bo
 	const struct restore_hints hints = {.pipes = pipes,
 					    .sockets = s->plan.fastpath ? s->checked.fast_sockets : NULL,
 					    .executed = s->checked.executed,
+					    .free_pids = s->checked.free_pids,
 					    .forks_workers = for_memory && s->plan.workers};
 
 	/* The memory stream is patient, because the target may have to reclaim memory. */

@@ -281,8 +281,12 @@ static int await_switchover(struct restore *r)
 /* CRIU ends the repair mode of the connections, and runs the steps in preload/plugin.c. */
 static int complete_processes(struct restore *r)
 {
-	value_write(r->last_pid, LAST_PID);
-	return criu_run_until_notification(&r->criu, CRIU_COULD_RUN);
+	const int err = criu_run_until_notification(&r->criu, CRIU_COULD_RUN);
+
+	value_write(r->last_pid, LAST_PID); /* the images of older releases have no better value */
+	if (!err)
+		ckpt_events_continue_pids(r->job);
+	return err;
 }
 
 /* CRIU unlinks files by path up to this point, but uses no paths after it. */

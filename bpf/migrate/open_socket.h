@@ -52,8 +52,11 @@ struct open_socket {
 	__u8 type;		/* SOCK_STREAM etc. */
 	__u16 error;		/* the pending error, which SO_ERROR would return and clear */
 	__u32 flags;		/* enum open_socket_flag */
-	__u32 queued;		/* length of the receive queue, or of a UNIX accept queue */
-	__be32 local[4];	/* IP only: the local address, with IPv4 mapped */
+	union {
+		__u32 queued;	  /* length of the receive queue, or of a UNIX accept queue */
+		__u32 next_watch; /* of an inotify instance: the number of its next watch */
+	};
+	__be32 local[4]; /* IP only: the local address, with IPv4 mapped */
 };
 
 #endif

@@ -62,8 +62,25 @@ struct inode {
 	unsigned long i_ino;
 };
 
+struct dentry {
+	struct {
+		const unsigned char *name;
+	} d_name;
+};
+
+struct fsnotify_group {
+	struct {
+		struct {
+			unsigned int idr_next;
+		} idr;
+	} inotify_data;
+};
+
 struct file {
 	struct inode *f_inode;
+	struct {
+		struct dentry *dentry;
+	} f_path;
 	void *private_data;
 };
 
@@ -308,6 +325,18 @@ static __always_inline __u32 unix_flags(const struct open_socket *s, const struc
 	return flags;
 }
 
+static __always_inline __u32 next_watch(const struct file *file)
+{
+	const struct fsnotify_group *group = BPF_CORE_READ(file, private_data);
+	char name[16] = {0};
+
+	bpf_probe_read_kernel_str(name, sizeof(name), BPF_CORE_READ(file, f_path.dentry, d_name.name));
+	if (!bpf_core_field_exists(group->inotify_data) ||
+	    __builtin_memcmp(name, "inotify", sizeof("inotify")))
+		return 0;
+	return BPF_CORE_READ(group, inotify_data.idr.idr_next);
+}
+
 /*
  * The verifier checks a global function once. If this one were static, it would be checked for each state of
  * the loop that calls it, which delays every supervisor's start by more than a second on Linux 6.18.
@@ -317,9 +346,12 @@ __noinline int describe(struct open_socket *out, __u64 address)
 	const struct file *file = (void *)address;
 	const struct inode *inode = BPF_CORE_READ(file, f_inode);
 	const struct socket *sock = BPF_CORE_READ(file, private_data);
+	const unsigned long magic = BPF_CORE_READ(inode, i_sb, s_magic);
 	const struct sock___open *sk;
 
-	if (!out || !sock || BPF_CORE_READ(inode, i_sb, s_magic) != SOCKFS_MAGIC)
+	if (out && magic == ANON_INODE_FS_MAGIC)
+		out->next_watch = next_watch(file);
+	if (!out || !sock || magic != SOCKFS_MAGIC)
 		return 0;
 	sk = (void *)BPF_CORE_READ(sock, sk);
 	out->inode = BPF_CORE_READ(inode, i_ino);

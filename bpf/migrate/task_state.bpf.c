@@ -215,6 +215,16 @@ static __always_inline __u64 may_use_amx(struct task_struct *task)
 	return BIT(BPF_CORE_READ(fpu, perm.__state_perm), XFEATURE_XTILE_DATA);
 }
 
+static __always_inline __u64 next_timer_id(struct signal_struct *signal)
+{
+	struct signal_struct___6_12 *older = (void *)signal;
+	struct signal_struct___6_1 *oldest = (void *)signal;
+
+	if (HAS(signal, next_posix_timer_id.counter))
+		return (__u32)BPF_CORE_READ(signal, next_posix_timer_id.counter);
+	return OPTIONAL(older, next_posix_timer_id, OPTIONAL(oldest, posix_timer_id, TASK_UNKNOWN));
+}
+
 static __noinline void read_process(struct task_thread *out, struct task_struct *task)
 {
 	struct signal_struct *signal = BPF_CORE_READ(task, signal);
@@ -230,6 +240,7 @@ static __noinline void read_process(struct task_thread *out, struct task_struct 
 	out->value[ATTR_LIMITS] = limits;
 	out->value[ATTR_HANDLERS] = handlers;
 	out->value[ATTR_SUBREAPER] = BPF_CORE_READ_BITFIELD_PROBED(signal, is_child_subreaper);
+	out->value[ATTR_NEXT_TIMER] = next_timer_id(signal);
 	out->value[ATTR_AMX] = may_use_amx(task);
 	set_trait(out, TRAIT_EXIT_SIGNAL, BPF_CORE_READ(task, exit_signal) != SIGCHLD);
 }

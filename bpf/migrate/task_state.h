@@ -5,8 +5,11 @@
 
 #include <linux/types.h>
 
-/* A supervisor of release 0.4 passes its own iterators to CRIU. Their ranges end before `type`. */
-enum task_record { TASK_THREAD, TASK_UNDO, TASK_RANGE_0_4, TASK_RANGE };
+/*
+ * A supervisor of release 0.4 passes its own iterators to CRIU, so a record that changes its size needs a new kind.
+ * Their ranges end before `type`.
+ */
+enum task_record { TASK_THREAD_0_4, TASK_UNDO, TASK_RANGE_0_4, TASK_RANGE, TASK_THREAD };
 
 /* The value of an attribute that this kernel lacks, or of a process attribute in a secondary thread. */
 #define TASK_UNKNOWN (~0ULL)
@@ -56,6 +59,7 @@ enum task_attribute {
 	ATTR_PKEYS,
 	ATTR_LOCK_FUTURE,
 	ATTR_MDWE,
+	ATTR_NEXT_TIMER, /* TASK_THREAD_0_4 lacks the attributes from here on */
 	TASK_ATTRIBUTES
 };
 

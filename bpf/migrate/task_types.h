@@ -153,6 +153,9 @@ struct super_block {
 struct inode {
 	unsigned short i_mode;
 	unsigned long i_ino;
+	struct {
+		__u32 val;
+	} i_uid, i_gid;
 	struct super_block *i_sb;
 	struct file_lock_context *i_flctx;
 };
@@ -167,6 +170,7 @@ struct path {
 };
 struct fown_struct {
 	struct pid *pid;
+	int signum;
 };
 struct file {
 	unsigned int f_flags;
@@ -286,6 +290,15 @@ struct signal_struct {
 	unsigned int is_child_subreaper : 1;
 	unsigned long long sum_sched_runtime;
 	struct rlimit rlim[1];
+	struct {
+		int counter;
+	} next_posix_timer_id;
+};
+struct signal_struct___6_12 {
+	unsigned int next_posix_timer_id;
+};
+struct signal_struct___6_1 {
+	int posix_timer_id;
 };
 
 struct k_sigaction {
@@ -411,6 +424,11 @@ struct proc_inode {
 };
 struct pipe_inode_info {
 	unsigned int head, tail, max_usage, files;
+};
+struct eventpoll {
+	__u32 busy_poll_usecs;
+	__u16 busy_poll_budget;
+	_Bool prefer_busy_poll;
 };
 struct eventfd_ctx {
 	__u64 count;

@@ -129,14 +129,14 @@ static __always_inline void hash_ip_options(__u64 *h, const struct inet_sock *in
 	hash_ipv6_flags(h, np);
 }
 
-/* Reads the recipient of SIGURG (F_SETOWN). Linux 6.12 moved it into a separate allocation. */
+/* Returns true after F_SETOWN or F_SETSIG. Linux 6.12 moved both settings into a separate allocation. */
 static __always_inline bool has_owner(const struct file *file)
 {
 	const struct file___embedded_owner *old = (const void *)file;
 
 	if (bpf_core_field_exists(old->f_owner.pid))
-		return IS_SET(old, f_owner.pid);
-	return file->f_owner && BPF_CORE_READ(file, f_owner, pid);
+		return IS_SET(old, f_owner.pid) || BPF_CORE_READ(old, f_owner.signum);
+	return file->f_owner && (BPF_CORE_READ(file, f_owner, pid) || BPF_CORE_READ(file, f_owner, signum));
 }
 
 /* Returns true if other kernel objects are attached to the socket, such as a filter or keys. */

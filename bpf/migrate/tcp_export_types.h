@@ -43,6 +43,7 @@ struct inode {
 
 struct fown_struct {
 	void *pid;
+	int signum;
 };
 
 struct file {
@@ -62,6 +63,7 @@ struct file {
 struct file___embedded_owner {
 	struct {
 		void *pid;
+		int signum;
 	} f_owner;
 };
 

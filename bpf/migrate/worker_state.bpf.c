@@ -393,12 +393,27 @@ static __noinline enum worker_file_kind socket_kind(struct socket *socket)
 									: WORKER_FILE_TCP;
 }
 
-static __noinline enum worker_file_kind pipe_kind(struct pipe_inode_info *pipe)
+/* The target gives a new pipe to the user and group of its process. */
+static __noinline enum worker_file_kind pipe_kind(struct task_struct *task, struct file *file)
 {
+	struct pipe_inode_info *pipe = BPF_CORE_READ(file, private_data);
+
+	if ((BPF_CORE_READ(file, f_inode, i_mode) & 07777) != 0600 ||
+	    BPF_CORE_READ(file, f_inode, i_uid.val) != BPF_CORE_READ(task, real_cred, fsuid.val) ||
+	    BPF_CORE_READ(file, f_inode, i_gid.val) != BPF_CORE_READ(task, real_cred, fsgid.val))
+		return WORKER_FILE_OTHER;
 	return BPF_CORE_READ(pipe, head) == BPF_CORE_READ(pipe, tail) && BPF_CORE_READ(pipe, files) == 2 &&
 			       BPF_CORE_READ(pipe, max_usage) == PIPE_BUFFERS
 		       ? WORKER_FILE_IDLE_PIPE
 		       : WORKER_FILE_OTHER;
+}
+
+static __noinline enum worker_file_kind epoll_kind(struct eventpoll *set)
+{
+	return OPTIONAL(set, busy_poll_usecs, 0) || OPTIONAL(set, busy_poll_budget, 0) ||
+			       OPTIONAL(set, prefer_busy_poll, 0)
+		       ? WORKER_FILE_OTHER
+		       : WORKER_FILE_EPOLL;
 }
 
 static __noinline enum worker_file_kind read_anonymous(struct worker_fd *out, struct file *file)
@@ -408,7 +423,7 @@ static __noinline enum worker_file_kind read_anonymous(struct worker_fd *out, st
 
 	bpf_probe_read_kernel_str(name, sizeof(name), BPF_CORE_READ(file, f_path.dentry, d_name.name));
 	if (bpf_strncmp(name, sizeof(name), "[eventpoll]") == 0)
-		return WORKER_FILE_EPOLL;
+		return epoll_kind(BPF_CORE_READ(file, private_data));
 	if (bpf_strncmp(name, sizeof(name), "[signalfd]") == 0) {
 		out->value = ~word_at(BPF_CORE_READ(file, private_data));
 		return WORKER_FILE_SIGNALFD;
@@ -420,14 +435,15 @@ static __noinline enum worker_file_kind read_anonymous(struct worker_fd *out, st
 	return WORKER_FILE_EVENTFD;
 }
 
-static __noinline enum worker_file_kind read_contents(struct worker_fd *out, struct file *file)
+static __noinline enum worker_file_kind read_contents(struct worker_fd *out, struct task_struct *task,
+						      struct file *file)
 {
 	const __u64 magic = BPF_CORE_READ(file, f_inode, i_sb, s_magic);
 
 	if (magic == SOCKFS_MAGIC)
 		return socket_kind(BPF_CORE_READ(file, private_data));
 	if (magic == PIPEFS_MAGIC)
-		return pipe_kind(BPF_CORE_READ(file, private_data));
+		return pipe_kind(task, file);
 	if (magic == ANON_INODE_FS_MAGIC)
 		return read_anonymous(out, file);
 	out->value = BPF_CORE_READ(file, f_pos);
@@ -467,7 +483,7 @@ static __noinline void read_users_of_file(struct worker_fd *out, struct task_str
 	out->has_process_lock = (lock & RANGE_POSIX_LOCK) != 0;
 	out->has_file_lock = lock & RANGE_FILE_LOCK || (locks && word_at(ADDRESS(locks, flc_lease)) !=
 									 (__u64)ADDRESS(locks, flc_lease));
-	out->has_owner = owner != NULL;
+	out->has_owner = owner || (BPF_CORE_READ(file, f_owner) && BPF_CORE_READ(file, f_owner, signum));
 	out->owner = id_at(owner, level_of(task));
 	out->subject = id_at(subject_of(file), level_of(task));
 	if (watchers.at)
@@ -488,7 +504,7 @@ static __always_inline void write_fd(struct seq_file *seq, struct task_struct *t
 	out.references = (HAS(file, f_ref) ? OPTIONAL(file, f_ref.refcnt.counter, 0) + 1
 					   : OPTIONAL(file, f_count.counter, 0)) -
 			 borrowed;
-	out.kind = read_contents(&out, file);
+	out.kind = read_contents(&out, task, file);
 	read_name(&out.name, ADDRESS(file, f_path));
 	read_users_of_file(&out, task, file);
 	bpf_seq_write(seq, &out, sizeof(out));

@@ -106,7 +106,7 @@ enum worker_file_kind {
 	WORKER_FILE_SOCKET,	/* except TCP */
 	WORKER_FILE_TCP,	/* except the next kind */
 	WORKER_FILE_CONNECTION, /* it is established, and its addresses differ */
-	WORKER_FILE_IDLE_PIPE,	/* it is empty, has the default size, and has two open files */
+	WORKER_FILE_IDLE_PIPE, /* it is empty, has the default size, owner and mode, and has two open files */
 	WORKER_FILE_EPOLL,
 	WORKER_FILE_SIGNALFD,
 	WORKER_FILE_EVENTFD,
@@ -123,7 +123,8 @@ struct worker_fd {
 	__s32 owner;	/* the PID or group of F_SETOWN, or 0 */
 	__s32 subject;	/* the peer of a UNIX socket, the process of a file in /proc, or 0 */
 	__u8 kind, cloexec, is_semaphore;
-	__u8 has_file_lock, has_process_lock, has_owner;
+	__u8 has_file_lock, has_process_lock;
+	__u8 has_owner; /* or a signal of F_SETSIG */
 	__u16 pad;
 };
 

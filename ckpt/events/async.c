@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "ckpt/criu/criu_files.h"
+#include "ckpt/events/fd_number.h"
 #include "ckpt/events/parts.h"
-#include "userland/lib/util/cleanup.h"
 
 #define INOTIFY_FLAGS  2
 #define PIPE_FLAGS     3
@@ -48,18 +48,9 @@ static int register_again(int fd)
 												   : 0;
 }
 
-/* Our own descriptor with the program's number, if there is one, is set aside for a moment. */
 int fasync_enable_with_fd_number(int fd, int number)
 {
-	int own_flags = fcntl(number, F_GETFD), err;
-	_close_ int own = own_flags < 0 ? -1 : fcntl(number, F_DUPFD_CLOEXEC, 0);
+	_borrowed_number_ borrowed = fd_number_borrow(number, fd);
 
-	if (fd == number || (own_flags >= 0 && own < 0) || dup2(fd, number) < 0)
-		return register_again(fd);
-	err = register_again(number);
-	if (own < 0)
-		close(number);
-	else
-		dup3(own, number, own_flags & FD_CLOEXEC ? O_CLOEXEC : 0);
-	return err;
+	return register_again(borrowed.number < 0 ? fd : number);
 }

@@ -3,12 +3,14 @@
  * Corrects CRIU's handling of event descriptors:
  *
  *   eventfd   CRIU restores only the low 32 bits of the counter, and not EFD_SEMAPHORE.
- *   epoll     Events that the program has received are reported again; see epoll.c.
+ *   epoll     Events that the program has received are reported again, and the settings for busy
+ *             polling are lost; see epoll.c. Entries get other fd numbers; see epoll_numbers.c.
  *   timerfd   An absolute timer fires up to a second early, and again if it has already fired. A periodic
  *             timer that has expired is disarmed.
- *   inotify   Unread events are lost. The program gets IN_Q_OVERFLOW instead.
+ *   inotify   Unread events are lost. The program gets IN_Q_OVERFLOW instead. Watch numbers are reused.
+ *   pipe      The owner and mode are lost, so a program that is not root cannot open its pipe in /dev/fd.
  *
- * The images show which descriptors need work, so a process without them costs no system calls.
+ * The images show which descriptors need work.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -53,6 +55,21 @@ static json_t *saved_id(json_t *saved, uint64_t id, json_t *fresh)
 static json_t *saved_file(json_t *saved, struct protobuf_reader entry, json_t *fresh)
 {
 	return saved_id(saved, protobuf_get_field(entry, ENTRY_ID).value, fresh);
+}
+
+/*
+ * One number for an epoll or inotify instance, or 0. It has its own key, because release 0.4 takes any object of an
+ * inotify instance for unread events.
+ */
+static uint64_t saved_setting(json_t *saved, struct protobuf_reader entry, uint64_t fresh)
+{
+	char key[32];
+
+	snprintf(key, sizeof(key), "setting-%llu",
+		 (unsigned long long)protobuf_get_field(entry, ENTRY_ID).value);
+	if (fresh)
+		json_object_set_new(saved, key, json_integer((json_int_t)fresh));
+	return (uint64_t)field_int(saved, key);
 }
 
 /* ---- timerfd ---- */
@@ -160,26 +177,77 @@ static bool patch_eventfd(json_t *saved, struct protobuf_reader entry, FILE *out
 	return true;
 }
 
+/* ---- pipes ---- */
+
+#define PIPE_INODE 2
+#define PIPE_MODE  (S_IFIFO | 0600)
+
+static const char *pipe_key(uint32_t inode, char key[32])
+{
+	snprintf(key, 32, "pipe-%u", inode);
+	return key;
+}
+
+void pipe_owner_save(const struct ckpt_process_fd *f, json_t *saved)
+{
+	const struct stat *st = &f->st;
+	char key[32];
+
+	if (strncmp(f->link, "pipe:", strlen("pipe:")) == 0 &&
+	    (st->st_uid || st->st_gid || st->st_mode != PIPE_MODE))
+		json_object_set_new(saved, pipe_key((uint32_t)st->st_ino, key),
+				    json_pack("{sI sI si}", "uid", (json_int_t)st->st_uid, "gid",
+					      (json_int_t)st->st_gid, "mode", (int)st->st_mode));
+}
+
+static json_t *saved_owner(json_t *saved, struct protobuf_reader entry)
+{
+	struct protobuf_reader pipe = part(entry, ENTRY_PIPE);
+	char key[32];
+
+	return pipe.at ? json_object_get(saved,
+					 pipe_key((uint32_t)protobuf_get_field(pipe, PIPE_INODE).value, key))
+		       : NULL;
+}
+
+static int load_owner(json_t *owner, int fd)
+{
+	if (fchown(fd, (uid_t)field_int(owner, "uid"), (gid_t)field_int(owner, "gid")) < 0)
+		return -errno;
+	return fchmod(fd, (mode_t)field_int(owner, "mode") & 0777) < 0 ? -errno : 0;
+}
+
 /* ---- all descriptors ---- */
 
 static bool may_need_saving(void *saved, struct protobuf_reader entry)
 {
 	return part(entry, ENTRY_INOTIFY).at || part(entry, ENTRY_EVENTFD).at ||
-	       follows_wall_clock(part(entry, ENTRY_TIMER)) ||
-	       epoll_has_edge_triggered_entries(part(entry, ENTRY_EPOLL));
+	       part(entry, ENTRY_EPOLL).at || follows_wall_clock(part(entry, ENTRY_TIMER));
+}
+
+static void save_inotify(json_t *saved, struct protobuf_reader entry, int fd)
+{
+	int unread = 0;
+
+	saved_setting(saved, entry, inotify_next_watch(fd));
+	if (ioctl(fd, FIONREAD, &unread) == 0 && unread)
+		saved_file(saved, entry, json_pack("{si}", "unread", unread));
+}
+
+static void save_epoll(json_t *saved, struct protobuf_reader entry, pid_t pid, int fd)
+{
+	saved_setting(saved, entry, epoll_busy_polling(fd));
+	saved_file(saved, entry, epoll_save_entries(part(entry, ENTRY_EPOLL), pid, fd));
 }
 
 static int save_one(void *saved, struct protobuf_reader entry, const struct ckpt_process_fd *f, int fd)
 {
-	int unread = 0;
-
 	if (part(entry, ENTRY_TIMER).at)
 		return save_deadline(saved, entry, fd);
 	if (part(entry, ENTRY_EPOLL).at)
-		saved_file(saved, entry,
-			   epoll_get_delivered_edge_events(part(entry, ENTRY_EPOLL), f->pid, fd));
-	else if (part(entry, ENTRY_INOTIFY).at && ioctl(fd, FIONREAD, &unread) == 0 && unread)
-		saved_file(saved, entry, json_pack("{si}", "unread", unread));
+		save_epoll(saved, entry, f->pid, fd);
+	else if (part(entry, ENTRY_INOTIFY).at)
+		save_inotify(saved, entry, fd);
 	else if (fds_read_fdinfo_number(&(struct ckpt_process_fd){.pid = getpid(), .fd = fd},
 					"eventfd-semaphore: %u") > 0)
 		saved_file(saved, entry, json_pack("{sb}", "semaphore", true));
@@ -203,8 +271,7 @@ static enum entry_field patch_one(void *saved, struct protobuf_reader entry, FIL
 	if (part(entry, ENTRY_EVENTFD).at && patch_eventfd(saved, entry, out))
 		return ENTRY_EVENTFD;
 	if (part(entry, ENTRY_EPOLL).at &&
-	    epoll_patch_edge_and_oneshot_in_image(part(entry, ENTRY_EPOLL), saved_file(saved, entry, NULL),
-						  out))
+	    epoll_patch_entries(part(entry, ENTRY_EPOLL), saved_file(saved, entry, NULL), out))
 		return ENTRY_EPOLL;
 	stripped = fasync_strip_from_image_entry(entry, out);
 	if (stripped)
@@ -236,8 +303,17 @@ static bool needs_loading(void *arg, struct protobuf_reader entry)
 {
 	const struct loading *l = arg;
 
-	return is_async(l->saved, entry) ||
+	return is_async(l->saved, entry) || saved_setting(l->saved, entry, 0) ||
+	       saved_owner(l->saved, entry) ||
 	       (saved_file(l->saved, entry, NULL) && !part(entry, ENTRY_EPOLL).at);
+}
+
+static int load_inotify(const struct loading *l, struct protobuf_reader entry, int fd)
+{
+	const uint32_t next = (uint32_t)saved_setting(l->saved, entry, 0);
+	const int err = saved_file(l->saved, entry, NULL) ? inotify_inject_overflow_event(fd, l->dir) : 0;
+
+	return err || !next ? err : inotify_set_next_watch(fd, next);
 }
 
 static int load_one(void *arg, struct protobuf_reader entry, const struct ckpt_process_fd *f, int fd)
@@ -246,12 +322,16 @@ static int load_one(void *arg, struct protobuf_reader entry, const struct ckpt_p
 	json_t *file = saved_file(l->saved, entry, NULL);
 	int err = is_async(l->saved, entry) ? fasync_enable_with_fd_number(fd, f->fd) : 0;
 
+	if (!err && saved_owner(l->saved, entry))
+		return load_owner(saved_owner(l->saved, entry), fd);
+	if (!err && part(entry, ENTRY_INOTIFY).at)
+		return load_inotify(l, entry, fd);
+	if (part(entry, ENTRY_EPOLL).at)
+		epoll_set_busy_polling(fd, saved_setting(l->saved, entry, 0));
 	if (err || !file)
 		return err;
 	if (part(entry, ENTRY_TIMER).at)
 		return load_deadline(part(entry, ENTRY_TIMER), fd, field_int(file, "deadline"));
-	if (part(entry, ENTRY_INOTIFY).at)
-		return inotify_inject_overflow_event(fd, l->dir);
 	return part(entry, ENTRY_EVENTFD).at && eventfd_write(fd, (eventfd_t)field_int(file, "count")) < 0
 		       ? -errno
 		       : 0;

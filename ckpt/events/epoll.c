@@ -11,6 +11,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "ckpt/criu/criu_files.h"
@@ -22,8 +23,9 @@
 
 #define EDGES_MAX 256 /* each entry adds four system calls to the freeze */
 
-enum epoll_field { EPOLL_TARGET = 4 };
-enum target_field { TARGET_FD = 2, TARGET_EVENTS = 3 };
+/* Older headers lack EPIOCSPARAMS and EPIOCGPARAMS. */
+#define SET_BUSY_POLLING _IOW(0x8a, 1, uint64_t)
+#define GET_BUSY_POLLING _IOR(0x8a, 2, uint64_t)
 
 static uint32_t events_of(const struct protobuf_field *f)
 {
@@ -41,7 +43,7 @@ static const char *key_of(const struct protobuf_field *f, char key[16])
 	return key;
 }
 
-bool epoll_has_edge_triggered_entries(struct protobuf_reader epoll)
+static bool has_few_edges(struct protobuf_reader epoll)
 {
 	struct protobuf_field f;
 	size_t n = 0;
@@ -63,7 +65,7 @@ static int ready_events(pid_t pid, const struct protobuf_field *f)
 	return domain == AF_UNIX && poll(&p, 1, 0) > 0 ? p.revents & EPOLL_READY_MASK : 0;
 }
 
-json_t *epoll_get_delivered_edge_events(struct protobuf_reader epoll, pid_t pid, int fd)
+static json_t *received_edges(struct protobuf_reader epoll, pid_t pid, int fd)
 {
 	struct pollfd instance = {.fd = fd, .events = POLLIN};
 	json_t *edges = json_object();
@@ -80,6 +82,16 @@ json_t *epoll_get_delivered_edge_events(struct protobuf_reader epoll, pid_t pid,
 	return NULL;
 }
 
+json_t *epoll_save_entries(struct protobuf_reader epoll, pid_t pid, int fd)
+{
+	json_t *entries = has_few_edges(epoll) ? received_edges(epoll, pid, fd) : NULL,
+	       *numbers = epoll_original_numbers(epoll, pid, fd);
+
+	if (numbers)
+		json_object_set_new(entries = entries ?: json_object(), "numbers", numbers);
+	return entries;
+}
+
 static uint32_t received(const struct protobuf_field *f, json_t *edges)
 {
 	char key[16];
@@ -88,12 +100,13 @@ static uint32_t received(const struct protobuf_field *f, json_t *edges)
 					     : 0;
 }
 
-/* Appends the received events to the entry; if a field occurs twice, the last value wins. */
-static void put_marked(const struct protobuf_field *f, uint32_t ready, FILE *out)
+/* Writes the entry with other events and data; if a field occurs twice, the last value wins. */
+static void put_changed(const struct protobuf_field *f, uint32_t events, uint64_t data, FILE *out)
 {
 	struct protobuf_writer target = {0}, field = {0};
 
-	protobuf_put_varint_field(&target, TARGET_EVENTS, events_of(f) | ready << EPOLL_RECEIVED_SHIFT);
+	protobuf_put_varint_field(&target, TARGET_EVENTS, events);
+	protobuf_put_varint_field(&target, TARGET_DATA, data);
 	protobuf_put_varint_field(&field, EPOLL_TARGET, (uint64_t)(f->bytes.end - f->bytes.at) + target.len);
 	field.data[0] |= 2; /* the wire type of a message */
 	fwrite(field.data, 1, field.len, out);
@@ -101,32 +114,63 @@ static void put_marked(const struct protobuf_field *f, uint32_t ready, FILE *out
 	fwrite(target.data, 1, target.len, out);
 }
 
+static void put_number(const struct protobuf_field *f, json_t *numbers, size_t index, FILE *out)
+{
+	char key[24];
+
+	snprintf(key, sizeof(key), "%zu", index);
+	if (json_object_get(numbers, key))
+		put_changed(f, EPOLL_NUMBER_MARK, (uint64_t)field_int(numbers, key), out);
+}
+
 /* The order in the patched image. An edge that turns out to be new must not precede a one-shot entry. */
 enum group { FIRED, RECEIVED, OTHER };
 
 static bool copy_group(struct protobuf_reader epoll, json_t *edges, enum group group, FILE *out)
 {
+	json_t *numbers = json_object_get(edges, "numbers");
 	struct protobuf_field f;
+	size_t entries = 0;
 	bool any = false;
 
 	for (const unsigned char *at = epoll.at; protobuf_decode_next_field(&epoll, &f) > 0; at = epoll.at) {
 		uint32_t ready = received(&f, edges);
 
+		entries += f.number == EPOLL_TARGET;
 		if (group != (ready ? RECEIVED : epoll_has_oneshot_fired(events_of(&f)) ? FIRED : OTHER))
 			continue;
 		any = true;
+		if (numbers && f.number == EPOLL_TARGET)
+			put_number(&f, numbers, entries - 1, out);
 		if (ready)
-			put_marked(&f, ready, out);
+			put_changed(&f, events_of(&f) | ready << EPOLL_RECEIVED_SHIFT,
+				    protobuf_get_field(f.bytes, TARGET_DATA).value, out);
 		else
 			fwrite(at, 1, (size_t)(epoll.at - at), out);
 	}
 	return any;
 }
 
-bool epoll_patch_edge_and_oneshot_in_image(struct protobuf_reader epoll, json_t *edges, FILE *out)
+bool epoll_patch_entries(struct protobuf_reader epoll, json_t *entries, FILE *out)
 {
-	bool spent = copy_group(epoll, edges, FIRED, out);
+	const bool has_fired = copy_group(epoll, entries, FIRED, out);
 
-	spent |= edges && copy_group(epoll, edges, RECEIVED, out);
-	return spent && copy_group(epoll, edges, OTHER, out);
+	if (entries)
+		copy_group(epoll, entries, RECEIVED, out);
+	return (has_fired || entries) && copy_group(epoll, entries, OTHER, out);
+}
+
+uint64_t epoll_busy_polling(int fd)
+{
+	uint64_t params = 0;
+
+	ioctl(fd, GET_BUSY_POLLING, &params);
+	return params;
+}
+
+/* The settings affect only latency, so a kernel without them is no obstacle. */
+void epoll_set_busy_polling(int fd, uint64_t params)
+{
+	if (params)
+		ioctl(fd, SET_BUSY_POLLING, &params);
 }

@@ -18,7 +18,7 @@
 #include "userland/lib/loaders/deadlines.h"
 #include "userland/lib/util/cleanup.h"
 
-#define EVENTS_FILE "events" /* absent if there is nothing to save */
+#define EVENTS_FILE "events" /* the images of older releases may lack it */
 
 static json_t *saved;
 static json_t *external; /* the job's list of external files */
@@ -61,10 +61,11 @@ static void expect_descriptor(void *arg, const struct ckpt_process_fd *f)
 	pty_unread_data_record_fd_if_pty(f);
 }
 
-/* Major number 1 has /dev/null and the like; other devices may be terminals. */
+/* Major number 1 has /dev/null and the like; other devices may be terminals. inotify.c needs the BPF program too. */
 static void find_special_fd(void *found, const struct ckpt_process_fd *f)
 {
-	if (S_ISCHR(f->st.st_mode) && major(f->st.st_rdev) != 1)
+	if ((S_ISCHR(f->st.st_mode) && major(f->st.st_rdev) != 1) ||
+	    strcmp(f->link, "anon_inode:inotify") == 0)
 		*(bool *)found = true;
 }
 
@@ -93,31 +94,30 @@ void ckpt_events_before_dump(struct ckpt_job *j, const pid_t *pids)
 	fds_for_each(examined, expect_descriptor, NULL);
 }
 
-static void find_external(void *arg, const struct ckpt_process_fd *f)
+static void examine_frozen_fd(void *arg, const struct ckpt_process_fd *f)
 {
 	mqueues_mark_fd_external(f, external);
 	procfs_fds_save_as_external(f, external, saved);
+	pipe_owner_save(f, saved);
 }
 
 void ckpt_events_frozen(const pid_t *pids)
 {
 	pty_unread_data_read_from_terminals(pids);
-	fds_for_each(pids, find_external, NULL);
+	fds_for_each(pids, examine_frozen_fd, NULL);
 }
 
 static int save_ipc(void)
 {
-	sysv_ipc_save_state_missed_by_criu(saved);
+	sysv_save(saved);
 	return mqueues_save_queues(saved);
 }
 
 static int write_saved(int dir)
 {
-	_close_ int fd = -1;
+	_close_ int fd =
+		openat(dir, EVENTS_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
 
-	if (!json_object_size(saved))
-		return 0;
-	fd = openat(dir, EVENTS_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
 	return fd < 0 || json_dumpfd(saved, fd, JSON_COMPACT) < 0 ? -errno : 0;
 }
 
@@ -131,6 +131,7 @@ int ckpt_events_save(struct ckpt_job *j)
 	err = err ?: report(j, "save a ping socket", ping_sockets_patch_images(dir));
 	if (!err && j->own_ipc)
 		err = report(j, "save the application's message queues", in_ipc_namespace(j, save_ipc));
+	next_pid_save(saved, j->root);
 	return err ?: report(j, "write to the image directory", write_saved(dir));
 }
 
@@ -163,7 +164,7 @@ int ckpt_events_patch(struct ckpt_job *j)
 
 static int load_ipc(void)
 {
-	return sysv_ipc_restore_state_missed_by_criu(saved) ?: mqueues_restore_queues(saved);
+	return sysv_restore(saved) ?: mqueues_restore_queues(saved);
 }
 
 int ckpt_events_load(struct ckpt_job *j)
@@ -173,7 +174,12 @@ int ckpt_events_load(struct ckpt_job *j)
 
 	err = err ?: report(j, "bind a ping socket", ping_sockets_rebind_after_restore(dir));
 	err = err ?: report(j, "restore the unread data of a terminal", pty_unread_data_restore(saved));
-	if (!err && j->own_ipc && json_object_size(saved))
+	if (!err && j->own_ipc)
 		err = report(j, "restore the application's IPC objects", in_ipc_namespace(j, load_ipc));
 	return err;
+}
+
+void ckpt_events_continue_pids(const struct ckpt_job *j)
+{
+	next_pid_restore(saved, j->root);
 }

@@ -24,5 +24,7 @@ int ckpt_events_save(struct ckpt_job *j);
 void ckpt_events_before_restore(const struct ckpt_job *j);
 int ckpt_events_patch(struct ckpt_job *j);
 int ckpt_events_load(struct ckpt_job *j);
+/* Restore: once no step creates a process any more. */
+void ckpt_events_continue_pids(const struct ckpt_job *j);
 
 #endif

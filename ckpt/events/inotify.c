@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Tells a restored program that it has missed inotify events. No call can queue an event, but the kernel
+ * Continues the numbers of an instance's watches, so that a new watch is not taken for one that was removed.
+ *
+ * Also tells a restored program that it has missed inotify events. No call can queue an event, but the kernel
  * queues IN_Q_OVERFLOW when the queue is full, and programs answer that by scanning their files again. So the
  * queue is filled with events of a temporary file, and these are read again.
  */
@@ -12,11 +14,33 @@
 #include <unistd.h>
 
 #include "ckpt/events/parts.h"
+#include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/util/cleanup.h"
 
 #define SCRATCH	    ".overflow"
 #define FIRST_BATCH 8192 /* pairs of events that fill a queue of the default size */
 #define EVENT	    ((int)sizeof(struct inotify_event))
+
+#define SET_NEXT_WATCH _IOW('I', 0, int32_t) /* <linux/inotify.h> conflicts with <sys/inotify.h> */
+
+static void copy_next_watch(void *next, const struct open_socket *file)
+{
+	*(uint32_t *)next = file->next_watch;
+}
+
+/* A trial watch would reveal the number too, but its removal would leave an event in the program's queue. */
+uint32_t inotify_next_watch(int inotify)
+{
+	uint32_t next = 0;
+
+	open_sockets_own_file(inotify, copy_next_watch, &next);
+	return next > 1 && next <= INT32_MAX ? next : 0;
+}
+
+int inotify_set_next_watch(int inotify, uint32_t next)
+{
+	return ioctl(inotify, SET_NEXT_WATCH, (unsigned long)next) < 0 ? -errno : 0;
+}
 
 static int queued_bytes(int inotify)
 {

@@ -17,25 +17,36 @@
 #include "ckpt/criu/criu_files.h"
 #include "ckpt/proc/fds.h"
 
-/* descriptors.c: eventfd, epoll, timerfd and inotify. */
+/* descriptors.c: eventfd, epoll, timerfd, inotify and pipes. */
+void pipe_owner_save(const struct ckpt_process_fd *f, json_t *saved);
 int notification_fds_save_state(int dir, json_t *saved);
 int notification_fds_patch_images(int dir, json_t *saved);
 int notification_fds_restore_state(int dir, json_t *saved);
 
 /*
- * epoll.c. `epoll` is the message in files.img. epoll_get_delivered_edge_events() returns {FD: EVENTS} or NULL, and
- * epoll_patch_edge_and_oneshot_in_image() returns true if it has written a new message.
+ * epoll.c and epoll_numbers.c. `epoll` is the message in files.img, and `fd` a duplicate of the instance.
+ * epoll_save_entries() returns {FD: RECEIVED EVENTS, "numbers": epoll_original_numbers()}, or NULL if that is empty.
+ * epoll_patch_entries() returns true if it has written a new message.
  */
-bool epoll_has_edge_triggered_entries(struct protobuf_reader epoll);
-json_t *epoll_get_delivered_edge_events(struct protobuf_reader epoll, pid_t pid, int fd);
-bool epoll_patch_edge_and_oneshot_in_image(struct protobuf_reader epoll, json_t *edges, FILE *out);
+enum epoll_field { EPOLL_TARGET = 4 };
+enum target_field { TARGET_ID = 1, TARGET_FD, TARGET_EVENTS, TARGET_DATA, TARGET_INODE = 6 };
+json_t *epoll_save_entries(struct protobuf_reader epoll, pid_t pid, int fd);
+bool epoll_patch_entries(struct protobuf_reader epoll, json_t *entries, FILE *out);
+/* Returns {INDEX: NUMBER} for the entries that have another number in the image, or NULL. */
+json_t *epoll_original_numbers(struct protobuf_reader epoll, pid_t pid, int fd);
+/* The value is a struct epoll_params, or 0 for the defaults. */
+uint64_t epoll_busy_polling(int fd);
+void epoll_set_busy_polling(int fd, uint64_t params);
 
 /* async.c. fasync_strip_from_image_entry() is a callback for criu_files_img_rewrite_entries(); fasync_is_set_in_image_entry() covers the other files. */
 enum entry_field fasync_strip_from_image_entry(struct protobuf_reader entry, FILE *out);
 bool fasync_is_set_in_image_entry(struct protobuf_reader entry);
 int fasync_enable_with_fd_number(int fd, int number);
 
-/* inotify.c: queues IN_Q_OVERFLOW, using a temporary file in `dir`. */
+/* inotify.c. The number of the next watch is 0 if it is unknown or the first. */
+uint32_t inotify_next_watch(int inotify);
+int inotify_set_next_watch(int inotify, uint32_t next);
+/* Queues IN_Q_OVERFLOW, using a temporary file in `dir`. */
 int inotify_inject_overflow_event(int inotify, int dir);
 
 /* timers.c: interval timers and POSIX timers. */
@@ -66,9 +77,13 @@ int procfs_fds_patch_images(int dir, json_t *saved);
 int ping_sockets_patch_images(int dir);
 int ping_sockets_rebind_after_restore(int dir);
 
+/* next_pid.c. `root` is a process of the application. */
+void next_pid_save(json_t *saved, pid_t root);
+void next_pid_restore(json_t *saved, pid_t root);
+
 /* sysv.c, in the caller's IPC namespace. */
-void sysv_ipc_save_state_missed_by_criu(json_t *saved);
-int sysv_ipc_restore_state_missed_by_criu(json_t *saved);
+void sysv_save(json_t *saved);
+int sysv_restore(json_t *saved);
 
 /* saved.c: helpers for `saved`. saved_state_append_to_json_array() takes the reference to `item`. */
 void saved_state_append_to_json_array(json_t *saved, const char *key, json_t *item);

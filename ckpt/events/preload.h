@@ -42,6 +42,8 @@ struct expired_timer_signal {
  */
 #define EPOLL_READY_MASK     (EPOLLIN | EPOLLPRI | EPOLLOUT | EPOLLERR | EPOLLHUP)
 #define EPOLL_RECEIVED_SHIFT 16
+/* An entry with these events is not added. Its data is the fd number with which the next entry is added. */
+#define EPOLL_NUMBER_MARK (1U << 24)
 
 /* The kernel clears all events of a one-shot entry when it fires, even the two that it always adds. */
 static inline bool epoll_has_oneshot_fired(uint32_t events)

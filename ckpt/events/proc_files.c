@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Migrates the open files in /proc that CRIU cannot open again: those of threads, which it creates only after
- * the files, and those whose process or thread has exited.
+ * the files, those that name a descriptor or mapping, which may not exist yet, and those whose process or thread has
+ * exited.
  *
  * CRIU dumps such a file as an external one, under a key. The target replaces the key with the directory /proc,
  * and ckpt/preload/proc_files.c replaces that directory with the file once the threads exist.
@@ -27,11 +28,26 @@
 
 /* ---- dump ---- */
 
-/* A new process with the same PID has other inodes. */
+/* Returns the end of the directory of the process or thread if the link names a descriptor or mapping, or NULL. */
+static const char *find_entry(const char *link)
+{
+	return strstr(link, "/fd/") ?: strstr(link, "/fdinfo/") ?: strstr(link, "/map_files/");
+}
+
+/*
+ * A new process with the same PID has other inodes. So has a descriptor that was closed and opened again, but its
+ * old file in /proc works again.
+ */
 static bool has_exited(const struct ckpt_process_fd *f)
 {
+	const char *entry = find_entry(f->link);
+	char dir[PATH_MAX];
 	struct stat st;
 
+	if (entry) {
+		snprintf(dir, sizeof(dir), "%.*s", (int)(entry - f->link), f->link);
+		return stat(dir, &st) < 0;
+	}
 	return stat(f->link, &st) < 0 || st.st_ino != f->st.st_ino;
 }
 
@@ -57,7 +73,7 @@ static bool criu_can_open(const struct ckpt_process_fd *f, const char *path)
 
 	if (sscanf(path, "%d%n", &id, &end) != 1)
 		return true;
-	if (has_exited(f))
+	if (find_entry(path) || has_exited(f))
 		return false;
 	if (sscanf(path + end, "/task/%d", &tid) == 1)
 		return tid == id;
@@ -75,11 +91,12 @@ void procfs_fds_save_as_external(const struct ckpt_process_fd *f, json_t *extern
 		return;
 	fd = fds_dup_from_process(f);
 	key = criu_external_list_add_fd(f, external);
+	/* The link of a closed descriptor's file ends with " (deleted)". */
 	saved_state_append_to_json_array(
 		saved, "proc-files",
-		json_pack("{sO ss% ss si si si sI}", "key", key, "proc", f->link,
-			  (size_t)(path - f->link - 1), "path", has_exited(f) ? "" : path, "pid",
-			  process_pid_in_own_namespace(f->pid), "fd", f->fd, "flags",
+		json_pack("{sO ss% ss% si si si sI}", "key", key, "proc", f->link,
+			  (size_t)(path - f->link - 1), "path", path, has_exited(f) ? 0 : strcspn(path, " "),
+			  "pid", process_pid_in_own_namespace(f->pid), "fd", f->fd, "flags",
 			  fds_read_fdinfo_number(f, "flags: %o") | (S_ISDIR(f->st.st_mode) ? O_DIRECTORY : 0),
 			  "position", (json_int_t)lseek(fd, 0, SEEK_CUR)));
 }

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "ckpt/events/preload.h"
+#include "ckpt/events/fd_number.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fd_path.h"
 
@@ -77,13 +78,33 @@ static int add_edge_triggered(int epoll, int fd, struct epoll_event event)
 	return 0;
 }
 
+static int add(int epoll, int fd, struct epoll_event *event)
+{
+	if (epoll_has_oneshot_fired(event->events))
+		return add_fired(epoll, fd, event);
+	if (event->events >> EPOLL_RECEIVED_SHIFT & EPOLL_READY_MASK)
+		return add_edge_triggered(epoll, fd, *event);
+	return control(epoll, EPOLL_CTL_ADD, fd, event);
+}
+
+static int add_with_number(int epoll, int fd, int number, struct epoll_event *event)
+{
+	_borrowed_number_ borrowed = fd_number_borrow(number, fd);
+
+	return borrowed.number < 0 ? -1 : add(number == epoll ? borrowed.own : epoll, number, event);
+}
+
 EXPORTED int epoll_ctl(int epoll, int op, int fd, struct epoll_event *event)
 {
-	if (op == EPOLL_CTL_ADD && epoll_has_oneshot_fired(event->events))
-		return add_fired(epoll, fd, event);
-	if (op == EPOLL_CTL_ADD && event->events >> EPOLL_RECEIVED_SHIFT & EPOLL_READY_MASK)
-		return add_edge_triggered(epoll, fd, *event);
-	return control(epoll, op, fd, event);
+	static int number = -1;
+
+	if (op != EPOLL_CTL_ADD)
+		return control(epoll, op, fd, event);
+	if (event->events != EPOLL_NUMBER_MARK)
+		return number < 0 ? add(epoll, fd, event)
+				  : add_with_number(epoll, fd, take_fd(number), event);
+	number = (int)event->data.u64;
+	return 0;
 }
 
 EXPORTED int eventfd(unsigned int count, int flags)

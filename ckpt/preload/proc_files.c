@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -75,6 +76,34 @@ static long replace_exited(struct tracee_syscall_context *r, const struct saved_
 	return err;
 }
 
+/*
+ * The file of a closed descriptor works again once that number is reused, so the number is in use for a moment. A
+ * process can arrange that only for its own descriptors.
+ */
+static long replace_closed(struct tracee_syscall_context *r, const struct saved_procfs_fd *f)
+{
+	const char *entry = strstr(f->path, "/fd");
+	unsigned int number;
+	long err;
+
+	if (!entry || atoi(f->path) != f->pid || sscanf(entry, "/%*[a-z]/%u", &number) != 1 ||
+	    remote_call(r, SYS_fcntl, number, F_GETFD) != -EBADF ||
+	    remote_call(r, SYS_dup3, f->fd, number, 0) < 0)
+		return -ENOENT;
+	err = replace(r, f, f->path, f->flags);
+	remote_call(r, SYS_close, number);
+	return err;
+}
+
+static long reopen(struct tracee_syscall_context *r, const struct saved_procfs_fd *f)
+{
+	long err = *f->path ? replace(r, f, f->path, f->flags) : -ENOENT;
+
+	if (err == -ENOENT)
+		err = replace_closed(r, f);
+	return err == -ENOENT ? replace_exited(r, f) : err;
+}
+
 int procfs_fds_reopen_after_restore(int images, char error[CKPT_ERROR_MAX])
 {
 	_close_ int list = openat(images, PROC_FILES_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
@@ -86,9 +115,7 @@ int procfs_fds_reopen_after_restore(int images, char error[CKPT_ERROR_MAX])
 		err = -errno;
 	while (!err && list >= 0 && read(list, &f, sizeof(f)) == sizeof(f)) {
 		f.path[sizeof(f.path) - 1] = '\0';
-		err = tracee_switch_to_thread_by_saved_tid(&r, f.pid)
-			      ?: *f.path ? replace(&r, &f, f.path, f.flags)
-					 : replace_exited(&r, &f);
+		err = tracee_switch_to_thread_by_saved_tid(&r, f.pid) ?: reopen(&r, &f);
 	}
 	late = tracee_restore_saved_state(&r);
 	err = err ?: late;

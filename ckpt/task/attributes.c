@@ -8,17 +8,21 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
+#include <time.h>
 
+#include "ckpt/task/registers.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 
 /* Older headers lack these constants. */
 #define PRCTL_SET_MDWE	       65
 #define PRCTL_SET_MEMORY_MERGE 67
+#define PRCTL_CHOOSE_TIMER_IDS 77     /* PR_TIMER_CREATE_RESTORE_IDS */
 #define ARCH_REQUEST_FEATURE   0x1023 /* ARCH_REQ_XCOMP_PERM */
 #define FEATURE_AMX	       18
 
-#define NODE_BITS 64
+#define NODE_BITS	64
+#define TIMER_STEPS_MAX 256 /* each adds two remote calls to the freeze */
 
 /* Defines a setter that makes one system call. */
 #define SETTER(name, ...)                                                                              \
@@ -87,6 +91,32 @@ static long set_pkeys(struct tracee_syscall_context *r, const struct task_thread
 	return key;
 }
 
+/* Creates a timer and deletes it. Returns its ID, which is `wanted` only with PRCTL_CHOOSE_TIMER_IDS. */
+static long use_timer_id(struct tracee_syscall_context *r, long wanted)
+{
+	const unsigned long at = tracee_copy_syscall_argument(r, &wanted, sizeof(wanted));
+	long id, err = remote_call(r, SYS_timer_create, CLOCK_MONOTONIC, 0, at);
+
+	if (err || trace(PTRACE_PEEKDATA, r->tid, at, &id) < 0)
+		return err ?: -errno;
+	return remote_call(r, SYS_timer_delete, (unsigned long)id) ?: id;
+}
+
+/* Before Linux 6.15, only using the IDs advances the counter. */
+static long set_next_timer(struct tracee_syscall_context *r, const struct task_thread *was, __u64 value)
+{
+	const long last = (long)value - 1;
+	long id = 0;
+
+	if (value && remote_call(r, SYS_prctl, PRCTL_CHOOSE_TIMER_IDS, 1) == 0) {
+		id = use_timer_id(r, last);
+		return remote_call(r, SYS_prctl, PRCTL_CHOOSE_TIMER_IDS, 0) ?: id;
+	}
+	while (value && value <= TIMER_STEPS_MAX && (id = use_timer_id(r, 0)) >= 0 && id < last)
+		;
+	return id;
+}
+
 const struct task_attribute_descriptor task_attributes[TASK_ATTRIBUTES] = {
 	[ATTR_UID] = {"uid", "real user ID", RULE_SAME, NULL},
 	[ATTR_EUID] = {"euid", "effective user ID", RULE_SAME, NULL},
@@ -131,6 +161,7 @@ const struct task_attribute_descriptor task_attributes[TASK_ATTRIBUTES] = {
 	[ATTR_PKEYS] = {"pkeys", "protection keys", RULE_SAME, set_pkeys},
 	[ATTR_LOCK_FUTURE] = {"mlockall", "mlockall() setting", RULE_SAME, set_lock_future},
 	[ATTR_MDWE] = {"mdwe", "PR_SET_MDWE protection", RULE_KEEPS_BITS, set_mdwe},
+	[ATTR_NEXT_TIMER] = {"nexttimer", "ID of the next POSIX timer", RULE_ANY, set_next_timer},
 };
 
 bool task_attribute_violates_restore_rule(enum task_attribute attribute, __u64 was, __u64 is)

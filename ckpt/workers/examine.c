@@ -141,6 +141,7 @@ static bool may_differ(enum task_attribute attribute)
 	case ATTR_SUBREAPER:
 	case ATTR_UMASK:
 	case ATTR_DUMP_FILTER:
+	case ATTR_NEXT_TIMER:
 		return true;
 	default:
 		return false;

@@ -23,7 +23,7 @@ is_intact()
 }
 
 : "${STATES:=session adopted job zombie threads attributes pending timers lock-posix pairs terminal ipc
-	continued}"
+	continued next-pid}"
 for state in $STATES; do
 	step "$state"
 	on n1 ssi-run --detach --name "$state" --image $IMAGES:empty --mount /usr:/usr:ro --mount /share:/share \

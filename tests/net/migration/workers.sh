@@ -12,9 +12,10 @@ cluster_vip 2
 long_lease
 tmpdir
 
-QUALIFYING=(plain memory overlapping stack writer files events signals attributes dontfork)
+QUALIFYING=(plain memory overlapping stack writer files events numbers signals attributes dontfork)
 declare -A REASONS=([threads]='several threads' [lock]='file lock' [deleted]='deleted' [unix]='socket'
-	[busy_pipe]='pipe that is in use' [own_shared]='shared memory' [fired]='epoll entry' [watched]='is named by')
+	[busy_pipe]='pipe that is in use' [own_shared]='shared memory' [fired]='epoll entry' [watched]='is named by'
+	[own_signal]='unusual descriptor' [socket_signal]='unusual descriptor' [pipe_owner]='unusual descriptor' [busy_polling]='unusual descriptor')
 
 states()
 {
@@ -22,10 +23,10 @@ states()
 	step "children with every kind of state take their paths three times"
 	workers_begin -- exec exec plain
 	client open "${QUALIFYING[@]}" "${!REASONS[@]}" watcher
-	assert_match "$(on n1 netctl migrate workers n2 --dry-run)" "processes: $((${#QUALIFYING[@]} + 3)) forked from their parents, 10 by CRIU"
+	assert_match "$(on n1 netctl migrate workers n2 --dry-run)" "processes: $((${#QUALIFYING[@]} + 3)) forked from their parents, $((${#REASONS[@]} + 2)) by CRIU"
 	for i in 1 2 3; do
 		migrate
-		assert_eq "$(result '.workers | "\(.forked) \(.criu)"')" "$((${#QUALIFYING[@]} + 3)) 10"
+		assert_eq "$(result '.workers | "\(.forked) \(.criu)"')" "$((${#QUALIFYING[@]} + 3)) $((${#REASONS[@]} + 2))"
 		for kind in "${!REASONS[@]}"; do
 			result '.workers.reasons[].reason' | has "${REASONS[$kind]}"
 		done

@@ -308,6 +308,124 @@ def epoll_one_shot():
 
 
 @case
+def epoll_numbers():
+    """Entries keep the numbers with which they were added: a child's, a closed one, and that of the instance itself."""
+    poll, (r, w), (ask, asked) = select.epoll(), os.pipe(), os.pipe()
+    poll.register(r, select.EPOLLIN)
+    pid = os.fork()
+    if pid == 0:
+        poll.register(os.dup2(r, 700), select.EPOLLIN)
+        [libc.close(fd) for fd in range(3, 700) if fd not in (poll.fileno(), ask)]
+        os.read(ask, 1)
+        os._exit(-libc.epoll_ctl(poll.fileno(), 2, 700, None))
+    poll.register(os.dup2(w, 701), select.EPOLLOUT | select.EPOLLONESHOT)
+    os.close(701)
+    same(poll.poll(0), [(701, select.EPOLLOUT)])
+    other = os.dup(poll.fileno())
+    os.dup2(w, poll.fileno())
+    call("epoll_ctl", other, 1, poll.fileno(), struct.pack("QQ", 0, 0))
+    os.dup2(other, poll.fileno())
+
+    def entries():
+        with open("/proc/self/fdinfo/%d" % other) as f:
+            return sorted(line.split()[1:6:2] for line in f if line.startswith("tfd"))
+
+    until(lambda: len(entries()) == 4, "the child has added its entry")
+    before = entries()
+    yield
+    after = entries()
+    os.write(asked, b"x")
+    same(os.waitpid(pid, 0)[1], 0, "the status of EPOLL_CTL_DEL in the child")
+    same(after, before, "entries")
+    for fd in r, w, ask, asked, other:
+        os.close(fd)
+
+
+@case
+def epoll_busy_polling():
+    poll, params = select.epoll(), struct.pack("IHBB", 50, 8, 1, 0)
+    is_supported = libc.ioctl(poll.fileno(), 0x40088A01, params) == 0  # from Linux 6.9
+    yield
+    assert not is_supported or fcntl.ioctl(poll, 0x80088A02, bytes(8)) == params
+
+
+def continues(use):
+    """The numbers that use() takes and releases do not start again. The count passes a cycle of System V indexes."""
+    last = [use() for _ in range(70)][-1]
+    yield
+    now = use()
+    assert now > last, "%d follows %d" % (now, last)
+
+
+@case
+def pids_continue():
+    def use():
+        return os.waitpid(os.fork() or os._exit(0), 0)[0]
+
+    return continues(use)
+
+
+@case
+def watch_numbers_continue():
+    fd = call("inotify_init1", 0)
+
+    def use():
+        assert not readable(fd), "an event without a watch"
+        watch = call("inotify_add_watch", fd, b"/", 4)
+        call("inotify_rm_watch", fd, watch)
+        os.read(fd, 16)
+        return watch
+
+    yield from continues(use)
+    os.close(fd)
+
+
+@case
+def timer_ids_continue():
+    def use():
+        timer = ctypes.c_void_p()
+        call("timer_create", time.CLOCK_MONOTONIC, None, ctypes.byref(timer))
+        call("timer_delete", timer)
+        return timer.value or 0
+
+    return continues(use)
+
+
+@case
+def sysv_ids_continue():
+    def use(get, remove, *args):
+        number = call(get, 0, *args, 0o600)
+        call(remove, number, 0, 0, 0)
+        return number
+
+    kinds = [continues(lambda kind=kind: use(*kind)) for kind in (("shmget", "shmctl", 1), ("semget", "semctl", 1), ("msgget", "msgctl"))]
+    [next(kind) for kind in kinds]
+    yield
+    [next(kind, None) for kind in kinds]
+
+
+@case
+def proc_files_of_descriptors():
+    """Files in /proc that name a higher descriptor, a closed one and a mapping."""
+    os.dup2(os.dup2(os.open("/etc/passwd", os.O_RDONLY), 710), 711)
+    os.lseek(710, 5, os.SEEK_SET)
+    region = mmap.mmap(710, 1, mmap.MAP_PRIVATE)
+    start = ctypes.addressof(ctypes.c_char.from_buffer(region))
+    infos = [os.open("/proc/%s/fdinfo/%d" % name, os.O_RDONLY) for name in (("self", 710), ("thread-self", 710), ("self", 711))]
+    links = [os.open("/proc/self/" + name, os.O_PATH | os.O_NOFOLLOW)
+             for name in ("fd/710", "map_files/%x-%x" % (start, start + mmap.PAGESIZE))]
+    os.close(711)
+    same(os.read(infos[0], 4), b"pos:")
+    yield
+    same(libc.fcntl(711, fcntl.F_GETFD), -1, "the closed descriptor")
+    os.dup2(710, 711)
+    same([os.read(fd, 7)[:size] for fd, size in zip(infos, (3, 7, 7))], [b"\t5\n", b"pos:\t5\n", b"pos:\t5\n"])
+    same([os.readlink("", dir_fd=fd) for fd in links], ["/etc/passwd"] * 2)
+    for fd in *infos, *links, 710, 711:
+        os.close(fd)
+
+
+@case
 def stopped_children():
     """A stop is reported exactly once, whether the parent has waited for it or not."""
     told, tell = os.pipe()
@@ -565,6 +683,18 @@ def descriptor_attributes():
     reap(sleeper)
     changed = ["%s %s: %r, not %r" % (*key, after[key], was) for key, was in before.items() if after[key] != was]
     assert not changed, "; ".join(changed)
+
+
+@case
+def pipe_owner():
+    r, w = os.pipe()
+    os.fchown(r, 1, 2)
+    os.fchmod(r, 0o640)
+    yield
+    st = os.fstat(w)
+    same((st.st_uid, st.st_gid, st.st_mode & 0o777), (1, 2, 0o640))
+    os.close(r)
+    os.close(w)
 
 
 @case

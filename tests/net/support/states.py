@@ -80,6 +80,35 @@ def alone():
     yield from unchanged(os.getpid)
 
 
+def next_pid():
+    """A new child does not get the PID of an earlier one."""
+    def use():
+        return os.waitpid(os.fork() or os._exit(0), 0)[0]
+
+    while True:
+        last = [use() for _ in range(20)][-1]
+        yield
+        now = use()
+        assert now > last, "%d follows %d" % (now, last)
+
+
+def highest_pids():
+    """Children and a thread with PIDs that a restore would use for itself, and with the last one."""
+    def use(pid):
+        with open("/proc/sys/kernel/ns_last_pid", "w") as last:
+            last.write(str(pid - 1))
+
+    with open("/proc/sys/kernel/pid_max") as f:
+        end = int(f.read())
+    use(end - 1024)
+    pids = [sleeper() for _ in range(8)]
+    threading.Thread(target=time.sleep, args=[1e6], daemon=True).start()
+    use(end - 1)
+    pids.append(sleeper())
+    same(pids[-1], end - 1)
+    yield from unchanged(lambda: [asleep(pid) for pid in pids])
+
+
 def children():
     r, w = os.pipe()
     pids = [sleeper() for _ in range(3)]
@@ -920,7 +949,7 @@ def more():
 
 def rest():
     """The cases that would disturb those of `many` and `more`."""
-    return combined(alone, late_daemon, lock_ofd, timers, attributes)
+    return combined(alone, next_pid, late_daemon, lock_ofd, timers, attributes)
 
 
 def become_child():

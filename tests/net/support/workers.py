@@ -19,7 +19,7 @@ counters = mmap.mmap(-1, int(os.environ.get("WORKERS_SHARED_MB", 1)) << 20)
 counters[:] = b"\1" * len(counters)
 ledger = memoryview(mmap.mmap(-1, PAGE)).cast("q")
 RECEIVER, SENT, FORKED, WATCHED = range(4)
-parent_pipe = os.pipe()
+parent_pipe, parent_poll = os.pipe(), select.epoll()
 
 
 def unchanged(look):
@@ -160,6 +160,17 @@ def events():
         os.write(pipe[1], b"x")
         assert sorted(fd for fd, _ in poll.poll(0)) == sorted([signals, pipe[0]])
         os.read(signals, 128), os.read(pipe[0], 1)
+
+
+def numbers():
+    """Timer IDs continue, and an entry in an inherited epoll set keeps the number of a duplicate."""
+    timer, fd = ctypes.c_void_p(), os.dup2(parent_pipe[0], 400)
+    for expected in range(1000):
+        assert libc.timer_create(time.CLOCK_MONOTONIC, None, ctypes.byref(timer)) == libc.timer_delete(timer) == 0
+        assert (timer.value or 0) == expected, timer
+        parent_poll.register(fd, select.EPOLLIN)
+        yield
+        parent_poll.unregister(fd)
 
 
 def signals():
@@ -336,6 +347,31 @@ def fired():
     yield from unchanged(lambda: poll.poll(0))
 
 
+def own_signal():
+    """F_SETSIG on a file without an owner."""
+    fd = os.open("/etc/passwd", os.O_RDONLY)
+    fcntl.fcntl(fd, fcntl.F_SETSIG, signal.SIGRTMIN)
+    yield from unchanged(lambda: fcntl.fcntl(fd, fcntl.F_GETSIG))
+
+
+def socket_signal():
+    """The same on the client's connection, which then cannot take the fast path."""
+    fcntl.fcntl(client, fcntl.F_SETSIG, signal.SIGRTMIN)
+    yield from unchanged(lambda: fcntl.fcntl(client, fcntl.F_GETSIG))
+
+
+def pipe_owner():
+    reader, _ = os.pipe()
+    os.fchown(reader, 1, 1)
+    yield from unchanged(lambda: os.fstat(reader)[4:6])
+
+
+def busy_polling():
+    poll = select.epoll()
+    fcntl.ioctl(poll, 0x40088A01, (50).to_bytes(8, "little"))  # EPIOCSPARAMS
+    yield from unchanged(lambda: fcntl.ioctl(poll, 0x80088A02, bytes(8)))
+
+
 def watched():
     """A sibling has one of its files in /proc open."""
     ledger[WATCHED] = os.getpid()
@@ -351,6 +387,8 @@ def watcher():
 
 
 def serve(connection):
+    global client
+    client = connection
     lines = connection.makefile("rw", 1)
     state = globals()[lines.readline().strip()]()
     while True:

@@ -190,6 +190,9 @@ int oom_score_restore(const char *, char *)
 {
 	return 0;
 }
+void ckpt_events_continue_pids(const struct ckpt_job *)
+{
+}
 int ckpt_events_load(struct ckpt_job *)
 {
 	return 0;

@@ -117,7 +117,7 @@ static void select_socket(void *arg, const struct open_socket *s)
 		among->fn(among->arg, s);
 }
 
-int open_sockets_among(pid_t pid, const int *fds, size_t n, open_sockets_fn *fn, void *arg)
+static int list_among(pid_t pid, bool only_sockets, const int *fds, size_t n, open_sockets_fn *fn, void *arg)
 {
 	int err;
 
@@ -126,7 +126,17 @@ int open_sockets_among(pid_t pid, const int *fds, size_t n, open_sockets_fn *fn,
 	memset(cursor->skipped, 0xff, sizeof(cursor->skipped));
 	for (size_t i = 0; i < n; i++)
 		cursor->skipped[(unsigned int)fds[i] % OPEN_SOCKET_FILTER_BITS / 8] &= ~(1U << fds[i] % 8);
-	err = open_sockets_each(pid, select_socket, &(struct selection){fds, fds + n, fn, arg});
+	err = list_fds(pid, only_sockets, select_socket, &(struct selection){fds, fds + n, fn, arg});
 	memset(cursor->skipped, 0, sizeof(cursor->skipped));
 	return err;
+}
+
+int open_sockets_among(pid_t pid, const int *fds, size_t n, open_sockets_fn *fn, void *arg)
+{
+	return list_among(pid, true, fds, n, fn, arg);
+}
+
+int open_sockets_own_file(int fd, open_sockets_fn *fn, void *arg)
+{
+	return open_sockets_prepare() ? list_among(getpid(), false, &fd, 1, fn, arg) : -ENOENT;
 }

@@ -25,6 +25,8 @@
 #include <unistd.h>
 
 #include "ckpt/criu/criu.h"
+#include "ckpt/events/events.h"
+#include "ckpt/events/preload.h"
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/fastpath/image.h"
 #include "ckpt/fastpath/lender.h"
@@ -37,13 +39,19 @@
 #define SERVER_ADDRESS "192.0.2.2"
 #define SERVER_PID     1000 /* clear of the PIDs that CRIU takes */
 #define CONNECTIONS    3    /* the last one has the highest fd, which is left to CRIU */
+#define CLOSED_FD      100  /* the number of an epoll entry of the server */
 #define TIMEOUT_MS     20000
 #define UNSHARED_ENV   "SSI_PROBE_UNSHARED" /* the PID that has entered its own mount namespace */
 
 struct probe {
 	struct ckpt_job job;
 	int client[CONNECTIONS];
+	bool all_hooks;
 };
+
+/* The server replies with the index of a hook that has had no effect. */
+enum hook { HOOK_NONE, HOOK_PTRACE, HOOK_EPOLL, HOOK_PLUGIN, HOOKS };
+static const char *const hook_names[HOOKS] = {NULL, "ptrace()", "epoll_ctl()", "the plugin"};
 
 static int fail(struct probe *p, int err, const char *what)
 {
@@ -77,11 +85,29 @@ static int set_up_namespaces(void)
 
 /* ---- the server ---- */
 
-/* Echoes the bytes of the connections that epoll reports. */
+static int control_closed_fd(int epoll, int op)
+{
+	_close_ int fd = dup2(0, CLOSED_FD);
+
+	return epoll_ctl(epoll, op, fd, &(struct epoll_event){0});
+}
+
+static enum hook find_failed_hook(int epoll, int fdinfo, bool was_interrupted)
+{
+	if (was_interrupted)
+		return HOOK_PTRACE;
+	if (control_closed_fd(epoll, EPOLL_CTL_MOD) < 0)
+		return HOOK_EPOLL;
+	return pread(fdinfo, &(char){0}, 1, 0) == 1 ? HOOK_NONE : HOOK_PLUGIN;
+}
+
+/* Answers the bytes of the connections that epoll reports. */
 static void __attribute__((noreturn)) serve(struct probe *p, int listener)
 {
+	const bool all_hooks = p->all_hooks;
+	bool was_interrupted = false;
 	struct epoll_event event;
-	int epoll;
+	int epoll, fdinfo;
 	char byte;
 
 	setsid();
@@ -89,14 +115,22 @@ static void __attribute__((noreturn)) serve(struct probe *p, int listener)
 	if (chdir("/") < 0 || dup2(listener, 0) < 0 || close_range(1, ~0U, 0) < 0)
 		_exit(1);
 	epoll = epoll_create1(0);
+	fdinfo = all_hooks && control_closed_fd(epoll, EPOLL_CTL_ADD) == 0
+			 ? open("/proc/self/fdinfo/0", O_RDONLY)
+			 : -1;
 	for (int i = 0; i < CONNECTIONS; i++) {
 		event = (struct epoll_event){.events = EPOLLIN, .data.fd = accept(0, NULL, NULL)};
 		epoll_ctl(epoll, EPOLL_CTL_ADD, event.data.fd, &event);
 	}
-	for (;;)
-		if (epoll_wait(epoll, &event, 1, -1) == 1 &&
-		    (read(event.data.fd, &byte, 1) != 1 || write(event.data.fd, &byte, 1) != 1))
+	for (;;) {
+		while (epoll_wait(epoll, &event, 1, -1) != 1)
+			was_interrupted = true;
+		if (read(event.data.fd, &byte, 1) != 1)
 			_exit(1);
+		byte = (char)(all_hooks ? find_failed_hook(epoll, fdinfo, was_interrupted) : HOOK_NONE);
+		if (write(event.data.fd, &byte, 1) != 1)
+			_exit(1);
+	}
 }
 
 static int start_server(struct probe *p)
@@ -127,11 +161,16 @@ static int exchange_bytes(struct probe *p, const char *what)
 {
 	for (int i = 0; i < CONNECTIONS; i++) {
 		struct pollfd reply = {.fd = p->client[i], .events = POLLIN};
-		char byte = 'x';
+		unsigned char byte = 0;
 
 		if (send(reply.fd, &byte, 1, MSG_NOSIGNAL) != 1 || poll(&reply, 1, TIMEOUT_MS) != 1 ||
 		    read(reply.fd, &byte, 1) != 1)
 			return fail(p, -ECONNRESET, what);
+		if (byte && byte < HOOKS) {
+			snprintf(p->job.error, sizeof(p->job.error), "the hook in %s has no effect",
+				 hook_names[byte]);
+			return -ENOTSUP;
+		}
 		setsockopt_uint(reply.fd, SOL_TCP, TCP_QUICKACK, 1);
 	}
 	return 0;
@@ -155,11 +194,17 @@ static int dump(struct probe *p)
 {
 	const pid_t pids[] = {p->job.root, 0};
 	struct criu_process criu;
-	int err = criu_start_process(&criu, &p->job, CRIU_DUMP)
-			  ?: criu_run_until_notification(&criu, CRIU_ALL_STOPPED);
+	int err;
 
+	if (p->all_hooks)
+		ckpt_events_before_dump(&p->job, pids);
+	err = criu_start_process(&criu, &p->job, CRIU_DUMP)
+		      ?: criu_run_until_notification(&criu, CRIU_ALL_STOPPED);
 	err = err ?: fastpath_export_sockets(pids, (pid_t[]){0}, IMAGES, true, p->job.error) ?: check_exported(p);
-	err = err ?: criu_run_until_notification(&criu, CRIU_WRITTEN) ?: fastpath_sockets_enter_tcp_repair(pids, IMAGES, p->job.error);
+	if (!err && p->all_hooks)
+		ckpt_events_frozen(pids);
+	err = err ?: criu_run_until_notification(&criu, CRIU_WRITTEN) ?: p->all_hooks ? ckpt_events_save(&p->job) : 0;
+	err = err ?: fastpath_sockets_enter_tcp_repair(pids, IMAGES, p->job.error);
 	err = criu_finish_or_roll_back(&criu, err);
 	if (!err)
 		waitpid(p->job.root, NULL, 0);
@@ -174,7 +219,11 @@ static int restore(struct probe *p)
 
 	for (int i = 0; i < 3; i++)
 		p->job.pipes[i].fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-	err = criu_start_process(&criu, &p->job, CRIU_RESTORE)
+	unsetenv(EVENTS_SAVE_ENV);
+	unsetenv(EVENTS_DEADLINES_ENV);
+	if (p->all_hooks)
+		ckpt_events_before_restore(&p->job);
+	err = criu_start_process(&criu, &p->job, CRIU_RESTORE) ?: (p->all_hooks ? ckpt_events_patch(&p->job) : 0)
 		      ?: fastpath_restore_begin_connecting(IMAGES, CKPT_TCP_IMAGES, p->job.error);
 	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_await_sockets_installed(p->job.error);
 	if (!err)
@@ -199,7 +248,7 @@ static int run_probe(struct probe *p)
  * CRIU cannot dump a mapping whose mount belongs to another namespace, so this program is executed again in
  * the new one. Returns 0 in that second run, or -1 with errno set.
  */
-static int enter_mount_namespace(const char *criu)
+static int enter_mount_namespace(const char *option, const char *criu)
 {
 	char self[PATH_MAX], pid[16];
 
@@ -208,10 +257,11 @@ static int enter_mount_namespace(const char *criu)
 		return 0;
 	if (!realpath("/proc/self/exe", self) || setenv(UNSHARED_ENV, pid, 1) < 0 || unshare(CLONE_NEWNS) < 0)
 		return -1;
-	return execl(self, self, FASTPATH_PROBE_OPTION, criu, NULL);
+	return execl(self, self, option, criu, NULL);
 }
 
-int fastpath_self_test_dump_restore(const char *criu, const char *preload, char error[CKPT_ERROR_MAX])
+int fastpath_self_test_dump_restore(const char *option, const char *criu, const char *preload,
+				    char error[CKPT_ERROR_MAX])
 {
 	struct probe *p = mmap(NULL, sizeof(*p), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	struct pollfd exited = {.events = POLLIN};
@@ -219,8 +269,12 @@ int fastpath_self_test_dump_restore(const char *criu, const char *preload, char 
 	pid_t pid;
 
 	if (p != MAP_FAILED)
-		p->job = (struct ckpt_job){.criu = criu, .preload = preload, .dir = IMAGES, .memory = -1};
-	pid = p == MAP_FAILED || enter_mount_namespace(criu) < 0 || unshare(CLONE_NEWPID) < 0 ? -1 : fork();
+		*p = (struct probe){
+			{.criu = criu, .preload = preload, .dir = IMAGES, .memory = -1, .plain_fds = true},
+			.all_hooks = strcmp(option, HOOKS_PROBE_OPTION) == 0};
+	pid = p == MAP_FAILED || enter_mount_namespace(option, criu) < 0 || unshare(CLONE_NEWPID) < 0
+		      ? -1
+		      : fork();
 	if (pid < 0) {
 		snprintf(error, CKPT_ERROR_MAX, "cannot start the test: %s", strerror(errno));
 		return -EAGAIN;

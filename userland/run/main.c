@@ -476,11 +476,11 @@ static int run_supervisor(void)
 	return run_loop();
 }
 
-static int test_fast_path(const char *criu)
+static int test_criu(const char *option, const char *criu)
 {
 	char error[CKPT_ERROR_MAX];
 
-	if (fastpath_self_test_dump_restore(criu, installed_helper("ssi-adopt.so"), error) == 0)
+	if (fastpath_self_test_dump_restore(option, criu, installed_helper("ssi-adopt.so"), error) == 0)
 		return 0;
 	puts(error);
 	return 1;
@@ -499,8 +499,8 @@ int main(int argc, char **argv)
 		null = open("/dev/null", O_RDWR);
 	while (null >= 0 && null < 3);
 	close(null);
-	if (argc == 3 && strcmp(argv[1], FASTPATH_PROBE_OPTION) == 0)
-		return test_fast_path(argv[2]);
+	if (argc == 3 && (!strcmp(argv[1], FASTPATH_PROBE_OPTION) || !strcmp(argv[1], HOOKS_PROBE_OPTION)))
+		return test_criu(argv[1], argv[2]);
 	if (argc == 3 && strcmp(argv[1], UNIT_DESCRIBE_OPTION) == 0)
 		return unit_describe_main(argv[2]);
 	if (argc >= 2 && strcmp(argv[1], UNIT_BLOCK_OPTION) == 0)

@@ -5,10 +5,13 @@
 
 #include <stdbool.h>
 
+#define CRIU_NEWEST_TESTED "4.2.1"
+
 struct criu_program {
 	char path[256];	  /* as configured in netd.conf */
 	char version[32]; /* empty if CRIU cannot be run */
 	bool too_old;	  /* this version cannot dump TCP sockets on the running kernel */
+	bool untested;	  /* it is newer than CRIU_NEWEST_TESTED */
 };
 
 void criu_program_probe(struct criu_program *criu);

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies what `netctl check` and netd report about rejected BPF programs and about other distributions.
+# Verifies what `netctl check` and netd report about rejected BPF programs, a newer CRIU and other distributions.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 NETD=0 cluster_up 1
 tmpdir
@@ -22,6 +22,26 @@ on n1 netctl init
 assert_fails 1 on n1 netctl vip add $VIP/24 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" 'the kernel rejects the BPF programs.*netctl check'
 assert_match "$(cat "$TMP/netd")" 'processed [0-9]+ insns'
+
+step "a CRIU that is newer than the tested ones gets a warning, and its hooks are tried"
+# newer_criu LINE: configures a wrapper that runs the line before a dump or restore.
+newer_criu()
+{
+	on n1 sh -c 'cat >/etc/netssi/criu; chmod +x /etc/netssi/criu; echo "criu = /etc/netssi/criu" >/etc/netssi/netd.conf' <<END
+#!/bin/sh
+[ "\$2" != --version ] || exec echo "Version: 4.10"
+$1
+exec $real "\$@"
+END
+}
+real=$(on n1 sh -c 'sed -n "s/^criu = //p" /etc/netssi/netd.conf 2>/dev/null | grep . || command -v criu')
+newer_criu :
+assert_match "$(says criu 'netctl check --no-bpf')" '^warn: 4.10 is newer than the tested .* hooks work on a small process'
+newer_criu 'unset CRIU_LIBS_DIR'
+assert_match "$(says criu 'netctl check --no-bpf')" '^fail: 4.10 is newer .* hooks do not work.*ssi-run --test-hooks'
+assert_match "$(on n1 ssi-run --test-hooks /etc/netssi/criu || :)" 'the hook in the plugin has no effect'
+newer_criu 'unset SSI_EVENTS_SAVE'
+assert_match "$(on n1 ssi-run --test-hooks /etc/netssi/criu || :)" 'the hook in ptrace\(\) has no effect'
 
 step "a remedy names the host's package manager"
 on n1 sh -c 'echo "criu = /missing" >/etc/netssi/netd.conf'

@@ -202,6 +202,23 @@ static void check_fast_path(json_t *list, char *criu)
 		    remedy);
 }
 
+/* The hooks in ckpt/preload depend on CRIU's internals, which any version may change. */
+static void check_untested_criu(json_t *list, struct criu_program *criu)
+{
+	char *const test[] = {"ssi-run", HOOKS_PROBE_OPTION, criu->path, NULL};
+	const bool works = quiet_run(test) == 0;
+	char text[192], remedy[400];
+
+	snprintf(text, sizeof(text), "%s is newer than the tested " CRIU_NEWEST_TESTED ", %s", criu->version,
+		 works ? "but netssi's hooks work on a small process"
+		       : "and netssi's hooks do not work with it");
+	snprintf(remedy, sizeof(remedy),
+		 "install CRIU " CRIU_NEWEST_TESTED "; `ssi-run " HOOKS_PROBE_OPTION " %s` prints the reason",
+		 criu->path);
+	add(list, "criu", works ? "warn" : "fail", text,
+	    works ? "migrate a test copy of each application, or install CRIU " CRIU_NEWEST_TESTED : remedy);
+}
+
 static void check_criu(json_t *list)
 {
 	struct criu_program criu;
@@ -223,12 +240,18 @@ static void check_criu(json_t *list)
 	else if (criu.too_old)
 		add(list, "criu", "warn", text,
 		    "use the bundle, or install CRIU 4.2.1 or newer and set criu = PATH in netd.conf");
+	else if (geteuid() != 0 && criu.untested)
+		add(list, "criu", "warn", "newer than the tested " CRIU_NEWEST_TESTED,
+		    "run this as root to test it");
 	else if (geteuid() != 0)
 		add(list, "criu", "ok", "installed (run as root to test it)", "");
 	else if (quiet_run(check) != 0)
 		add(list, "criu", "fail", "does not work on this kernel", remedy);
 	else {
-		add(list, "criu", "ok", "works on this kernel", "");
+		if (criu.untested)
+			check_untested_criu(list, &criu);
+		else
+			add(list, "criu", "ok", "works on this kernel", "");
 		check_fast_path(list, criu.path);
 	}
 }

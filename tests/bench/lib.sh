@@ -10,6 +10,7 @@
 #   calc FORMAT EXPRESSION  evaluate and print an awk expression
 #   holds CONDITION         print true or false
 #   median VALUE...         print the median
+#   spread OURS THEIRS      print the range of two lists of values that were measured in turns, and of their ratios
 #   die MESSAGE             exit with an error; use it when a measurement fails
 rows=''
 
@@ -42,6 +43,15 @@ bench_end()
 calc() { awk "BEGIN { printf \"$1\", $2 }"; }
 holds() { awk "BEGIN { exit !($1) }" && echo true || echo false; }
 median() { tr ' ' '\n' <<<"$*" | sort -g | awk '{ v[NR] = $1 } END { print v[int((NR + 1) / 2)] }'; }
+range() { tr ' ' '\n' <<<"$*" | sort -g | awk '{ v[NR] = $1 }
+	END { q = int((NR + 3) / 4); printf "%s to %s (middle half %s to %s)", v[1], v[NR], v[q], v[NR + 1 - q] }'; }
+
+spread()
+{
+	local ratios
+	ratios=$(paste <(tr ' ' '\n' <<<"$1") <(tr ' ' '\n' <<<"$2") | awk '{ printf "%.2f\n", $1 / $2 }')
+	echo "# spread: $(range "$1"); baseline $(range "$2"); ratio of each pair $(range "$ratios")"
+}
 
 # Prints the elapsed and the busy time of a guest with one CPU from /proc/timer_list, in ns. With INSTRUCTIONS, the clock
 # advances by 1 ns for each instruction, so the busy time is the number of instructions.

@@ -4,12 +4,14 @@
 # shellcheck disable=SC2016,SC2034
 O=$TEST_O
 layer postgresql openssl mariadb-server sysbench
+nodes_form()
 {
-	cluster_up 2
 	cluster_vip 2
 	on n1 netctl set lease_ms 30000
-	tmpdir
 } >/dev/null 2>&1
+cluster_up 2 >/dev/null 2>&1
+nodes_form
+tmpdir
 
 # measure APP WAIT-BEGIN WAIT-END: migrate APP back and forth. WAIT-END prints the longest wait since WAIT-BEGIN.
 # Sets the medians $waited, $frozen and $total, all in milliseconds.
@@ -22,7 +24,7 @@ measure()
 		sleep 1 # the first requests on the target count too
 		$3 >"$TMP/wait"
 		waits+=("$(cat "$TMP/wait")") totals+=("$(jq '.[0].total_ms | round' "$TMP/moved")") freezes+=("$(jq '.[0].frozen_ms | round' "$TMP/moved")")
-		echo "# $1: waited ${waits[-1]} ms; $(jq -c '.[0] | {frozen_ms, total_ms, rounds, bytes, frozen_bytes, compared_bytes, data_compared_bytes, workers}' "$TMP/moved")"
+		echo "# $1: waited ${waits[-1]} ms; $(jq -c '.[0] | {frozen_ms, total_ms, rounds, throttle_percent, bytes, frozen_bytes, compared_bytes, data_compared_bytes, workers}' "$TMP/moved")"
 	done
 	waited=$(median "${waits[@]}") total=$(median "${totals[@]}") frozen=$(median "${freezes[@]}")
 }
@@ -117,10 +119,12 @@ postgres_begin()
 
 has_transactions() { (($(sql 'select count(*) from pgbench_history') >= $1)); }
 
+postgres_unload() { on client sh -c 'pkill -x pgbench; rm -f /tmp/waits.*'; }
+
 # postgres_load CONNECTIONS: replaces the clients, and returns when nearly every backend has worked.
 postgres_load()
 {
-	on client sh -c 'pkill -x pgbench; rm -f /tmp/waits.*'
+	postgres_unload
 	sql 'truncate pgbench_history'
 	pgbench -n -c $(($1 - 1)) -R 200 -T 86400 >/dev/null 2>&1 &
 	pgbench -n -c 1 -R 1000 -T 86400 -f /share/select.sql -l --log-prefix /tmp/waits >/dev/null 2>&1 &

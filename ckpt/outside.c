@@ -85,6 +85,7 @@ struct ckpt_fd_list *ckpt_list_fds_except_exported_conns(const struct ckpt_super
 
 int ckpt_dump_prepare(const struct ckpt_supervisor_context *o, const pid_t *pids, char *const *data)
 {
+	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
 	int err = ckpt_save_log_pid_and_lock_file_list(pids, data, o->dir);
 	struct fastpath_socket_counts n;
 

@@ -583,7 +583,7 @@ static void check_mapped_socket(struct migration_check *c, pid_t pid, const stru
 /* Checks for memory that is shared with a device or with outside processes. */
 static void check_maps(struct migration_check *c, pid_t pid)
 {
-	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	_procfs_ struct procfs maps = fds_open_maps(pid);
 	_close_ int pagemap = pagemap_open(pid);
 	struct procfs_map map;
 	bool code = false;
@@ -622,7 +622,9 @@ json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *con
 			   bool ipc_host, json_t *split_conns, json_t *notes)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
+	json_auto_t *no_databases = json_object();
 	struct migration_check c = {.refusals = json_array(),
+				    .no_databases = no_databases,
 				    .notes = notes,
 				    .pids = pids,
 				    .root = root,

@@ -35,7 +35,7 @@ void target_require_aio_rings(json_t *list, const pid_t *pids)
 	json_int_t total = 0, smallest = 0;
 
 	for (; pids && *pids; pids++) {
-		_procfs_ struct procfs maps = procfs_open(*pids, "maps");
+		_procfs_ struct procfs maps = fds_open_maps(*pids);
 		struct procfs_map map;
 
 		while (procfs_next_map(&maps, &map)) {

@@ -105,18 +105,24 @@ void check_overlayfs_inotify_watches_migratable(struct migration_check *c)
 
 /* ---- data directories ---- */
 
-bool check_is_writable_sqlite_db(const struct ckpt_process_fd *f)
+bool check_is_writable_sqlite_db(const struct ckpt_process_fd *f, json_t *others)
 {
 	static const char begins[] = "SQLite format 3";
-	char head[sizeof(begins)] = "";
+	char head[sizeof(begins)] = "", key[48];
 	_close_ int fd = -1;
 
-	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || f->st.st_size < (off_t)sizeof(head) ||
-	    fds_access_mode(f) == O_RDONLY)
+	if (!S_ISREG(f->st.st_mode) || !f->st.st_nlink || f->st.st_size < (off_t)sizeof(head))
+		return false;
+	snprintf(key, sizeof(key), "%jx %jx", (uintmax_t)f->st.st_dev, (uintmax_t)f->st.st_ino);
+	if (json_object_get(others, key) || fds_access_mode(f) == O_RDONLY)
 		return false;
 	fd = fds_reopen_for_reading(f);
-	return fd >= 0 && pread(fd, head, sizeof(head), 0) == sizeof(head) &&
-	       memcmp(head, begins, sizeof(head)) == 0;
+	if (fd < 0 || pread(fd, head, sizeof(head), 0) != sizeof(head))
+		return false;
+	if (memcmp(head, begins, sizeof(head)) == 0)
+		return true;
+	json_object_set_new_nocheck(others, key, json_null());
+	return false;
 }
 
 /*
@@ -127,7 +133,7 @@ bool check_is_writable_sqlite_db(const struct ckpt_process_fd *f)
 void check_refuse_sqlite_db_in_data_dir(struct migration_check *c, const struct ckpt_process_fd *f)
 {
 	if (files_path_is_in_data_dirs(c->data, f->link) && !app_volume_has_device_number(f->st.st_dev) &&
-	    check_is_writable_sqlite_db(f))
+	    check_is_writable_sqlite_db(f, c->no_databases))
 		migration_check_add_fd_refusal(
 			c, KIND_SQLITE, f,
 			"SQLite would not recognise this open database after migration and could corrupt it",

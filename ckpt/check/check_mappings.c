@@ -52,7 +52,7 @@ static void check_executable(struct migration_check *c, pid_t pid)
 
 void check_memory_mappings_migratable(struct migration_check *c, pid_t pid)
 {
-	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	_procfs_ struct procfs maps = fds_open_maps(pid);
 	struct attachment segment = {0};
 	struct procfs_map map;
 	bool whole = true;

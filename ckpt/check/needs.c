@@ -56,11 +56,12 @@ struct files {
 	bool addresses; /* the list is for the check, and not only for its logs */
 	size_t bytes;	/* estimated size of the file and directory entries */
 	struct created_tmp_file_list created;
-	off_t runfiles;	   /* total bytes of runtime files */
-	json_t *databases; /* open SQLite databases */
-	json_t *cwds;	   /* working directories that could be --data directories, as keys */
-	pid_t pid;	   /* process being scanned */
-	uid_t user;	   /* its effective UID */
+	off_t runfiles;	      /* total bytes of runtime files */
+	json_t *databases;    /* open SQLite databases */
+	json_t *no_databases; /* for check_is_writable_sqlite_db() */
+	json_t *cwds;	      /* working directories that could be --data directories, as keys */
+	pid_t pid;	      /* process being scanned */
+	uid_t user;	      /* its effective UID */
 };
 
 static void select_process(struct files *fs, pid_t pid)
@@ -458,7 +459,7 @@ static void add_open_file(struct files *fs, const struct ckpt_process_fd *f)
 	add_file(fs, name, &f->st, log || (flags & O_ACCMODE) != O_RDONLY, log);
 	target_require_file_locks_acquirable(json_object_get(fs->list, name), f);
 	mark_runtime_file(fs, name, name, &f->st);
-	if (fs->addresses && !log && check_is_writable_sqlite_db(f))
+	if (fs->addresses && !log && check_is_writable_sqlite_db(f, fs->no_databases))
 		json_array_append_new(fs->databases, json_string(name));
 	json_decref(log);
 }
@@ -492,6 +493,9 @@ static void add_mapped(struct files *fs, struct procfs_map *map)
 	if (files_strip_deleted_suffix(map->path)) {
 		if (fs->addresses && stat(link, &st) == 0)
 			add_deleted(fs, link, map->path, &st);
+	} else if (!procfs_map_writes_file(map) && json_object_get(fs->list, map->path) &&
+		   !runtime_file_strip_tmp_dir_prefix(map->path)) {
+		return; /* forked processes map the same libraries */
 	} else if (check_stat_in_app_root(fs->pid, map->path, &st) == 0) {
 		add_file(fs, map->path, &st, procfs_map_writes_file(map), NULL);
 		mark_runtime_file(fs, map->path, map->path, &st);
@@ -500,7 +504,7 @@ static void add_mapped(struct files *fs, struct procfs_map *map)
 
 static void add_maps(struct files *fs, pid_t pid)
 {
-	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	_procfs_ struct procfs maps = fds_open_maps(pid);
 	struct procfs_map map;
 	char last[PATH_MAX] = "";
 	bool written = false;
@@ -632,7 +636,9 @@ static void translate_image_paths(json_t *files)
 static json_t *list(const pid_t *pids, char *const *data, bool addresses)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
+	json_auto_t *no_databases = json_object();
 	struct files fs = {.list = json_object(),
+			   .no_databases = no_databases,
 			   .data = data,
 			   .addresses = addresses,
 			   .created = created_files_query_list(pids),

@@ -52,9 +52,10 @@ void target_require_sysctl_minimum(json_t *list, const char *sysctl, long least,
 		json_object_set_new(list, key, json_pack("{sI}", "least", (json_int_t)least));
 }
 
-static long count_lines(pid_t pid, const char *name, const char *prefix)
+/* Closes the file. */
+static long count_lines(struct procfs opened, const char *prefix)
 {
-	_procfs_ struct procfs file = procfs_open(pid, name);
+	_procfs_ struct procfs file = opened;
 	long n = 0;
 
 	while (procfs_next_line(&file))
@@ -165,9 +166,9 @@ static void add_fd(void *arg, const struct ckpt_process_fd *f)
 	k->inotifies += strcmp(f->link, "anon_inode:inotify") == 0;
 	k->fanotifies += strcmp(f->link, "anon_inode:[fanotify]") == 0;
 	if (strcmp(f->link, "anon_inode:inotify") == 0)
-		k->watches += count_lines(f->pid, info, "inotify wd:");
+		k->watches += count_lines(procfs_open(f->pid, info), "inotify wd:");
 	else if (strcmp(f->link, "anon_inode:[eventpoll]") == 0)
-		k->epoll_entries += count_lines(f->pid, info, "tfd:");
+		k->epoll_entries += count_lines(procfs_open(f->pid, info), "tfd:");
 	else if (S_ISSOCK(f->st.st_mode) &&
 		 (!open_socket_is_plain(&f->socket) || f->socket.state == TCP_CLOSE))
 		add_socket(k, f);
@@ -227,7 +228,7 @@ void target_require_kernel_features(json_t *list, const pid_t *pids)
 	fds_for_each(pids, add_fd, &k);
 	target_require_aio_rings(list, pids);
 	for (; pids && *pids; pids++) {
-		long mappings = count_lines(*pids, "maps", "");
+		long mappings = count_lines(fds_open_maps(*pids), "");
 		long huge_kib =
 			procfs_status(*pids, "HugetlbPages", 0, 0); /* processes may share the pages */
 

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "ckpt/datastream/sender.h"
+#include "ckpt/memory/protect.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
@@ -68,21 +69,32 @@ static void note_by_path(struct data_sender_dir_state *d, const char *mapped, en
 }
 
 /* The tracer does not see the mprotect() calls of other programs. */
+static void note_mapping(struct data_stream_sender *s, pid_t pid, const struct procfs_map *map, bool is_own)
+{
+	const bool writes = procfs_map_writes_file(map);
+	const enum mapping_access access = writes || !is_own ? MAPPING_WRITES : MAPPING_READS;
+
+	if (map->perms[3] != 's' || (!writes && !may_become_writable(pid, map)))
+		return;
+	mapped_files_record_access_mode(s, file_key(map->device, map->inode), access);
+	for_each_dir(d, s)
+		note_by_path(d, map->path, access);
+}
+
+/* Linux 6.11 can list the shared mappings alone, which are few. */
 static void find_mappings_of(struct data_stream_sender *s, pid_t pid, bool is_own)
 {
-	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	_close_ int fd = proc_maps_open(pid);
+	struct shared_mappings_iterator shared = {fd};
+	_procfs_ struct procfs maps = {0};
 	struct procfs_map map;
 
-	while (procfs_next_map(&maps, &map)) {
-		const bool writes = procfs_map_writes_file(&map);
-		const enum mapping_access access = writes || !is_own ? MAPPING_WRITES : MAPPING_READS;
-
-		if (map.perms[3] != 's' || (!writes && !may_become_writable(pid, &map)))
-			continue;
-		mapped_files_record_access_mode(s, file_key(map.device, map.inode), access);
-		for_each_dir(d, s)
-			note_by_path(d, map.path, access);
-	}
+	while (shared_mappings_next(&shared))
+		note_mapping(s, pid, &shared.map, is_own);
+	if (errno != ENOENT)
+		maps = procfs_open(pid, "maps");
+	while (procfs_next_map(&maps, &map))
+		note_mapping(s, pid, &map, is_own);
 }
 
 /* A process that starts during the search is in the application if its parent is. */

@@ -58,6 +58,8 @@ bool shared_mappings_next(struct shared_mappings_iterator *list)
 	list->map = (struct procfs_map){
 		q.vma_start, q.vma_end, q.vma_offset, "---s", q.dev_major << 20 | q.dev_minor,
 		q.inode,     list->path};
+	if (q.vma_flags & PROCMAP_QUERY_VMA_WRITABLE)
+		list->map.perms[1] = 'w';
 	return true;
 }
 

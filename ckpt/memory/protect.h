@@ -49,7 +49,10 @@ uint64_t pagemap_count_pages_to_dump(int pagemap, uint64_t start, uint64_t end);
 /* Looks for pages that MADV_GUARD_INSTALL has replaced. */
 bool pagemap_has_guard_pages(int pagemap, uint64_t start, uint64_t end);
 
-/* Lists the shared mappings of an address space, even after its process has exited. Only `maps` must be set. */
+/*
+ * Lists the shared mappings of an address space, even after its process has exited. Only `maps` must be set. At the end
+ * of a complete list, errno is ENOENT.
+ */
 struct shared_mappings_iterator {
 	int maps;
 	struct procfs_map map;

@@ -7,6 +7,7 @@
 
 #include "ckpt/memory/plan.h"
 #include "ckpt/memory/protect.h"
+#include "ckpt/proc/fds.h"
 #include "userland/lib/util/cleanup.h"
 
 #define ENTRY_PRESENT	(1ULL << 63)
@@ -73,7 +74,7 @@ struct memory_sharing memory_sharing_with(pid_t pid, pid_t parent)
 					      .category_anyof_mask = PAGE_EXISTS,
 					      .return_mask = PAGE_IS_FILE};
 	_close_ int own = pagemap_open(pid), theirs = pagemap_open(parent);
-	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	_procfs_ struct procfs maps = fds_open_maps(pid);
 	const uint64_t all = memory_anonymous_bytes(pid);
 	struct comparison c = {own, theirs};
 	struct procfs_map map;

@@ -112,7 +112,7 @@ static uint64_t survey_shared(struct memory_survey *s, const pid_t *pids, pid_t 
 
 	shm_segment_init_dev_shm_and_device_ids(ipc_init);
 	for (const pid_t *pid = pids; *pid; pid++) {
-		_procfs_ struct procfs maps = procfs_open(*pid, "maps");
+		_procfs_ struct procfs maps = fds_open_maps(*pid);
 
 		while (procfs_next_map(&maps, &map))
 			if (shm_segment_kind_of_mapping(&map))

@@ -46,9 +46,10 @@ bool fds_pid_fd_set_contains(const struct fds_pid_fd_set *set, pid_t inner, int 
 
 static void *restrictions; /* tree of struct fds_iteration_filter */
 
+/* The entries of both trees begin with their PID. */
 static int by_pid(const void *a, const void *b)
 {
-	return ((const struct fds_iteration_filter *)a)->pid - ((const struct fds_iteration_filter *)b)->pid;
+	return *(const pid_t *)a - *(const pid_t *)b;
 }
 
 void fds_iteration_filter_set(pid_t pid, const int *fds, size_t n)
@@ -144,10 +145,20 @@ void fds_for_each_of_pid_filtered(pid_t pid, bool (*leave_out)(void *arg, int fd
 
 /* ---- snapshots ---- */
 
+#define KEPT_MAPS_BYTES (32 << 20)
+
+struct kept_maps {
+	pid_t pid;
+	size_t len;
+	char *text;
+};
+
 struct fds_snapshot {
 	const pid_t *pids;
 	struct ckpt_process_fd *list; /* owns the links */
 	size_t n, size;		      /* elements used, bytes allocated */
+	void *maps;		      /* tree of struct kept_maps */
+	size_t maps_bytes;
 	/* while the snapshot is taken: */
 	pid_t pid, previous; /* `previous` is 0 unless it has the same user */
 	size_t *latest;	     /* by fd number: 1 + the index of the latest entry, or 0 */
@@ -242,10 +253,42 @@ struct fds_snapshot *fds_snapshot_begin(const pid_t *pids)
 	return snapshot = s;
 }
 
+static struct kept_maps *keep_maps(pid_t pid)
+{
+	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	struct kept_maps *kept = must(calloc(1, sizeof(*kept)));
+	size_t size = 0;
+	/* The text has no NUL, so this reads all of it. */
+	const ssize_t len = maps.file ? getdelim(&kept->text, &size, '\0', maps.file) : 0;
+
+	kept->pid = pid;
+	kept->len = len > 0 ? (size_t)len : 0;
+	snapshot->maps_bytes += size;
+	must(tsearch(kept, &snapshot->maps, by_pid));
+	return kept;
+}
+
+struct procfs fds_open_maps(pid_t pid)
+{
+	struct kept_maps **found = snapshot ? tfind(&pid, &snapshot->maps, by_pid) : NULL, *kept;
+
+	if (!found && (!snapshot || snapshot->maps_bytes > KEPT_MAPS_BYTES))
+		return procfs_open(pid, "maps");
+	kept = found ? *found : keep_maps(pid);
+	return (struct procfs){.file = kept->len ? must(fmemopen(kept->text, kept->len, "r")) : NULL};
+}
+
+static void free_kept_maps(void *kept)
+{
+	free(((struct kept_maps *)kept)->text);
+	free(kept);
+}
+
 void fds_snapshot_end(struct fds_snapshot **s)
 {
 	if (!*s)
 		return;
+	tdestroy((*s)->maps, free_kept_maps);
 	for (size_t i = 0; i < (*s)->n; i++)
 		free((char *)(*s)->list[i].link);
 	free((*s)->list);

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/types.h>
 
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/loaders/open_sockets.h"
 
 struct ckpt_process_fd {
@@ -65,6 +66,8 @@ struct fds_snapshot *fds_snapshot_begin(const pid_t *pids);
 void fds_snapshot_end(struct fds_snapshot **s);
 bool fds_has_snapshot_of_pids(const pid_t *pids);
 #define _fds_snapshot_ __attribute__((cleanup(fds_snapshot_end))) struct fds_snapshot
+/* Like procfs_open() for maps, but a snapshot reads each process only once. Close the file before the snapshot ends. */
+struct procfs fds_open_maps(pid_t pid);
 /*
  * Like fds_for_each() for one process, but does not read the links. An fd for which leave_out() returns true is
  * skipped before it is examined.

@@ -78,7 +78,7 @@ static bool is_new_mapping(const struct walk *w, const struct procfs_map *map)
 static void visit_maps(const struct walk *w)
 {
 	_close_ int dir = open_in_proc(w->pid, "map_files");
-	_procfs_ struct procfs maps = procfs_open(w->pid, "maps");
+	_procfs_ struct procfs maps = fds_open_maps(w->pid);
 	struct procfs_map map;
 	char link[64];
 

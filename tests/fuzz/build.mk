@@ -82,6 +82,6 @@ $(call fuzzer,start_record,userland/lib/kernel/sandbox.c userland/run/app/option
 $(call fuzzer,unit_text,userland/lib/util/unit_file.c userland/lib/kernel/sandbox.c userland/run/unit/syntax.c \
 	userland/run/app/options/option_table.c userland/run/app/options/settings.c userland/lib/util/units.c,-ljansson)
 $(call fuzzer,data_links,ckpt/datadir/data_links.c userland/lib/util/safe_path.c,)
-$(call fuzzer,data_stream,$(wildcard ckpt/datastream/*.c) ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c \
+$(call fuzzer,data_stream,$(wildcard ckpt/datastream/*.c) ckpt/memory/protect.c ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c \
 	userland/lib/appfiles/data_dirs.c userland/lib/appfiles/data_users.c userland/lib/kernel/running_fds.c userland/lib/image/root.c \
 	userland/lib/kernel/procfs.c userland/lib/util/safe_path.c,-ljansson)

@@ -38,6 +38,22 @@ TEST(Procfs, MappingPathKeepsSpacesAndMayBeEmpty)
 	EXPECT_FALSE(procfs_parse_map(detail, &map));
 }
 
+TEST(Procfs, MapNeedsAllFields)
+{
+	const std::string whole = "ffffffffff600000-ffffffffff601000 r-xs 0001a000 103:0f 9";
+	struct procfs_map map;
+	std::string line;
+
+	for (size_t n = 0; n < whole.size(); n++)
+		EXPECT_FALSE(procfs_parse_map((line = whole.substr(0, n)).data(), &map)) << line;
+	ASSERT_TRUE(procfs_parse_map((line = whole).data(), &map));
+	EXPECT_EQ(map.start, 0xffffffffff600000u);
+	EXPECT_STREQ(map.perms, "r-xs");
+	EXPECT_EQ(map.offset, 0x1a000u);
+	EXPECT_EQ(map.device, 0x103u << 20 | 0xf);
+	EXPECT_EQ(map.inode, 9u);
+}
+
 TEST(Procfs, CommandNameCannotForgeStatFields)
 {
 	ASSERT_EQ(prctl(PR_SET_NAME, "a) Z 1\n(b"), 0);

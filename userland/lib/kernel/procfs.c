@@ -2,7 +2,6 @@
 /* Parsers for the per-process files in /proc; proc(5) describes the formats. */
 #include "userland/lib/kernel/procfs.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -34,19 +33,43 @@ bool procfs_next_line(struct procfs *p)
 	return len > 0;
 }
 
+/* Returns the text after a number and its separator, or NULL. `text` may be NULL. */
+static char *parse_field(char *text, unsigned int base, char separator, uint64_t *value)
+{
+	const char *first = text;
+
+	for (*value = 0; text; text++) {
+		if (*text >= '0' && *text <= '9')
+			*value = *value * base + (uint64_t)(*text - '0');
+		else if (base == 16 && *text >= 'a' && *text <= 'f')
+			*value = *value * base + (uint64_t)(*text - 'a' + 10);
+		else
+			break;
+	}
+	return text == first || (*text && *text != '\n' && *text != separator) ? NULL
+									       : text + (*text != '\0');
+}
+
+/* A migration parses hundreds of lines for each process, and sscanf() takes as long as the kernel needs to write them. */
 bool procfs_parse_map(char *line, struct procfs_map *map)
 {
-	unsigned int major_nr, minor_nr;
-	uint64_t inode;
-	int end = 0;
+	const size_t letters = sizeof(map->perms) - 1;
+	uint64_t major_nr, minor_nr, inode;
+	char *at;
 
 	*map = (struct procfs_map){0};
-	if (sscanf(line, "%" SCNx64 "-%" SCNx64 " %4s %" SCNx64 " %x:%x %" SCNu64 " %n", &map->start,
-		   &map->end, map->perms, &map->offset, &major_nr, &minor_nr, &inode, &end) != 7)
+	at = parse_field(parse_field(line, 16, '-', &map->start), 16, ' ', &map->end);
+	if (!at || strcspn(at, " ") != letters || !at[letters])
 		return false;
-	map->device = major_nr << 20 | minor_nr;
+	memcpy(map->perms, at, letters);
+	at = parse_field(at + letters + 1, 16, ' ', &map->offset);
+	at = parse_field(parse_field(at, 16, ':', &major_nr), 16, ' ', &minor_nr);
+	at = parse_field(at, 10, ' ', &inode);
+	if (!at)
+		return false;
+	map->device = (unsigned int)(major_nr << 20 | minor_nr);
 	map->inode = inode;
-	map->path = line + end;
+	map->path = at + strspn(at, " \n");
 	return true;
 }
 

@@ -124,7 +124,7 @@ static int result(char error[CKPT_ERROR_MAX])
 int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *round, char error[CKPT_ERROR_MAX])
 {
 	_free_ pid_t *pids = NULL;
-	uint64_t anonymous, shared;
+	uint64_t anonymous, shared, sampled;
 
 	/*
 	 * A round that has missed a moving mapping would look as if pre-copy had converged. After a move before the
@@ -139,6 +139,10 @@ int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *round, c
 			break;
 	}
 	round->bytes = memory_sender_take_sent_byte_count();
+	workers_resend_sample();
+	sampled = memory_sender_take_sent_byte_count();
+	round->bytes += sampled;
+	round->left += sampled * (WORKERS_SAMPLE_SHARE - 1);
 	pids = pids_without_workers();
 	resident_bytes(pids, &anonymous, &shared);
 	round->untracked = bytes_in_excess_of(anonymous, private_memory_tracked_bytes()) +
@@ -146,6 +150,13 @@ int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *round, c
 	round->untracked +=
 		(shared_memory_bytes_to_compare() + workers_private_page_bytes()) / COMPARE_SPEEDUP;
 	return result(error);
+}
+
+void memory_tracker_catch_up(int until_readable)
+{
+	interrupter = until_readable;
+	running_round(STAGE_FOLLOWS);
+	interrupter = -1;
 }
 
 /* The rounds take at most half of a CPU. */

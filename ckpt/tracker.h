@@ -36,6 +36,8 @@ struct memory_tracker_round_stats {
 void memory_tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader,
 			  const struct memory_tracker_hooks *hooks);
 int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *result, char error[CKPT_ERROR_MAX]);
+/* Runs one round without a result. The next function reports a failure. */
+void memory_tracker_catch_up(int until_readable);
 /*
  * Runs rounds until the freeze, and then serves `worker`. With `verify`, the target compares every page in the
  * freeze.

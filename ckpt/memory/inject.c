@@ -62,11 +62,12 @@ static bool create_in(pid_t tid, int process, int *fds, int n)
 
 static bool create_userfaultfds(const struct paused_process *process, int *fds, int n)
 {
+	_close_ int pidfd = pidfd_open(process->pid, 0);
 	size_t i = 0;
 
 	while (i < process->n && may_be_in_sequence(process->tid[i]))
 		i++;
-	return i < process->n && create_in(process->tid[i], pidfd_open(process->pid, 0), fds, n);
+	return i < process->n && create_in(process->tid[i], pidfd, fds, n);
 }
 
 bool write_protect_create_uffds_in_process(pid_t pid, uint64_t features, int *fds, int n)

@@ -79,15 +79,19 @@ static struct write_tracked_mm *add_mapper(struct write_tracked_mm fresh, int uf
 	return mappers = take_ptr(m);
 }
 
-static uint64_t registered_bytes(int maps, int pagemap)
+/* The kernel walks all mappings of the process to find the shared ones. */
+static struct registered_views find_registered(int maps, int pagemap)
 {
 	struct shared_mappings_iterator list = {maps};
-	uint64_t bytes = 0;
+	struct registered_views found = {0};
 
-	while (shared_mappings_next(&list))
-		if (pagemap_is_uffd_registered(pagemap, list.map.start))
-			bytes += list.map.end - list.map.start;
-	return bytes;
+	while (shared_mappings_next(&list)) {
+		if (!pagemap_is_uffd_registered(pagemap, list.map.start))
+			continue;
+		found.bytes += list.map.end - list.map.start;
+		found.one = list.map.start;
+	}
+	return found;
 }
 
 /* ---- forks; the caller holds the lock ---- */
@@ -98,8 +102,8 @@ static bool adopt_child(pid_t pid, int uffd)
 	struct write_tracked_mm fresh = {
 		.pid = pid, .pagemap = pagemap_open(pid), .maps = proc_maps_open(pid)};
 
-	fresh.registered = registered_bytes(fresh.maps, fresh.pagemap);
-	if (fresh.registered && !tracker_is_vfork_child(pid)) {
+	fresh.registered = find_registered(fresh.maps, fresh.pagemap);
+	if (fresh.registered.bytes && !tracker_is_vfork_child(pid)) {
 		fresh.keeper = address_space_hold_reference(pid);
 		if (add_mapper(fresh, uffd))
 			return true;
@@ -263,7 +267,9 @@ static bool is_current(const struct write_tracked_mm *m)
 {
 	_close_ int pagemap = pagemap_open(m->pid);
 
-	return pagemap >= 0 && registered_bytes(m->maps, pagemap);
+	return pagemap >= 0 &&
+	       ((m->registered.bytes && pagemap_is_uffd_registered(pagemap, m->registered.one)) ||
+		find_registered(m->maps, pagemap).bytes);
 }
 
 static void remove_mapper(struct write_tracked_mm *m)
@@ -293,11 +299,12 @@ void tracked_mm_scan_and_drop_exited(void (*scan)(const struct write_tracked_mm 
 {
 	for (struct write_tracked_mm *m = first_mapper(), *next; m; m = next) {
 		const bool has_ended = !is_current(m);
-		const uint64_t registered = registered_bytes(m->maps, m->pagemap);
+		const struct registered_views registered = find_registered(m->maps, m->pagemap);
 
 		next = m->next;
 		/* The kernel withdraws the unread report of an munmap() if it kills the process. */
-		if (registered < m->registered || (has_ended && tracked_mm_has_main_thread_exited(m->pid)))
+		if (registered.bytes < m->registered.bytes ||
+		    (has_ended && tracked_mm_has_main_thread_exited(m->pid)))
 			write_tracking_set_writes_missed();
 		m->registered = registered;
 		if (!has_ended)

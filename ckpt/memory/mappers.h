@@ -19,7 +19,9 @@ struct write_tracked_mm {
 	/* The rest is private. */
 	struct write_tracked_mm *next;
 	struct keeper *keeper;
-	uint64_t registered; /* the size of its registered views at the last look */
+	struct registered_views {
+		uint64_t bytes, one; /* their size, and the address of one */
+	} registered;		     /* at the last look */
 };
 
 /* Both return NULL if the process is not a mapper. A mapper stays valid until tracked_mm_scan_and_drop_exited(). */

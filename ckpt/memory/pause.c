@@ -11,6 +11,7 @@
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 
 #include "ckpt/events/events.h"
@@ -139,24 +140,53 @@ static void on_thread_death(int sig)
 	_exit(1);
 }
 
+static void mask_deaths(int how)
+{
+	sigset_t deaths;
+
+	sigemptyset(&deaths);
+	sigaddset(&deaths, SIGCHLD);
+	sigprocmask(how, &deaths, NULL);
+}
+
 /*
  * A stopped thread dies only with its process. The kernel reports the first thread's death only after the others have
  * been reaped, so a remote call in that thread would wait forever. The tracer's exit releases all of them.
  */
 static bool work_unless_killed(const struct paused_process *all, pause_work_fn *work, int *fds, int n)
 {
-	sigset_t deaths;
-
-	sigemptyset(&deaths);
-	sigaddset(&deaths, SIGCHLD);
-	sigprocmask(SIG_UNBLOCK, &deaths, NULL);
+	mask_deaths(SIG_UNBLOCK);
 	return work(all, fds, n);
 }
 
-static void __attribute__((noreturn)) run_child(pid_t pid, int parent, pause_work_fn *work, int *fds, int n)
+struct order {
+	pid_t pid;
+	pause_work_fn *work;
+	int n;
+};
+
+/* Returns true if the child can take another order. Only its exit releases a thread that has not stopped or has died. */
+static bool serve_order(int parent, const struct order *order)
 {
-	struct paused_process all = {pid};
-	bool done;
+	struct paused_process all = {order->pid};
+	int fds[FDPASS_MAX];
+	const bool done = stop_all(&all) && work_unless_killed(&all, order->work, fds, order->n);
+	bool is_free;
+
+	resume_all(&all);
+	is_free = !is_late && waitpid(-1, NULL, WNOHANG | __WALL) < 0;
+	mask_deaths(SIG_BLOCK);
+	if (!done || fdpass_send(parent, &is_free, sizeof(is_free), fds, order->n, 0) < 0)
+		return false;
+	for (int i = 0; i < order->n; i++)
+		close(fds[i]);
+	free(all.tid);
+	return is_free;
+}
+
+static void __attribute__((noreturn)) run_child(int parent)
+{
+	struct order order;
 
 	avoid_being_killed();
 	prctl(PR_SET_NAME, "ssi-inject");
@@ -166,27 +196,64 @@ static void __attribute__((noreturn)) run_child(pid_t pid, int parent, pause_wor
 	sched_setscheduler(0, SCHED_RR, &(struct sched_param){.sched_priority = CKPT_RT_PRIORITY});
 	sigaction(SIGCHLD, &(struct sigaction){.sa_handler = on_thread_death, .sa_flags = SA_NOCLDSTOP},
 		  NULL);
-	done = stop_all(&all) && work_unless_killed(&all, work, fds, n);
-	resume_all(&all);
-	_exit(!done || fdpass_send(parent, "", 1, fds, n, 0) < 0);
+	while (recv(parent, &order, sizeof(order), 0) == sizeof(order) && serve_order(parent, &order))
+		;
+	_exit(0);
+}
+
+/* ---- the caller ---- */
+
+static struct {
+	pid_t pid;  /* 0 if there is no child */
+	pid_t last; /* the process of its last order */
+	int socket;
+	bool is_shared;
+} child;
+
+static bool start_child(void)
+{
+	int ends[2];
+
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0)
+		return false;
+	ckpt_events_before_round(); /* for the deadlines of the calls that the stop interrupts */
+	child.pid = fork();
+	if (child.pid == 0)
+		run_child(ends[1]);
+	close(ends[1]);
+	child.socket = ends[0];
+	return true;
+}
+
+static void end_child(void)
+{
+	if (!child.pid)
+		return;
+	close(child.socket);
+	if (child.pid > 0)
+		waitpid(child.pid, NULL, 0);
+	child.pid = 0;
+}
+
+void pause_share_tracer(bool is_shared)
+{
+	child.is_shared = is_shared;
+	end_child();
 }
 
 bool pause_process_and_run_as_tracer(pid_t pid, pause_work_fn *work, int *fds, int n)
 {
-	pid_t child;
-	int ends[2];
-	bool done;
+	const struct order order = {pid, work, n};
+	bool done, is_free = false;
 
-	if (procfs_stat(pid).state == 'T' || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) < 0)
+	if (pid == child.last) /* the child remembers the calls that the last stop has interrupted */
+		end_child();
+	if (procfs_stat(pid).state == 'T' || (!child.pid && !start_child()))
 		return false;
-	ckpt_events_before_round(); /* for the deadlines of the calls that the stop interrupts */
-	child = fork();
-	if (child == 0)
-		run_child(pid, ends[1], work, fds, n);
-	close(ends[1]);
-	done = fdpass_recv(ends[0], &(char){0}, 1, fds, n, 0) == 1;
-	close(ends[0]);
-	if (child > 0)
-		waitpid(child, NULL, 0);
+	child.last = pid;
+	done = send(child.socket, &order, sizeof(order), MSG_NOSIGNAL) == sizeof(order) &&
+	       fdpass_recv(child.socket, &is_free, sizeof(is_free), fds, n, 0) == sizeof(is_free);
+	if (!is_free || !child.is_shared)
+		end_child();
 	return done;
 }

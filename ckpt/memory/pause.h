@@ -18,5 +18,10 @@ struct paused_process {
  */
 typedef bool pause_work_fn(const struct paused_process *process, int *fds, int n);
 bool pause_process_and_run_as_tracer(pid_t pid, pause_work_fn *work, int *fds, int n);
+/*
+ * Forking the child takes longer than its work. While `is_shared` is set, one child serves consecutive calls. The caller
+ * must not return to a process after it has paused another.
+ */
+void pause_share_tracer(bool is_shared);
 
 #endif

@@ -9,6 +9,7 @@
 #include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/socket.h>
+#include <sys/uio.h>
 
 #include "ckpt/error.h"
 #include "ckpt/images/compress.h"
@@ -527,15 +528,43 @@ bool memory_area_send_dirty_pages(struct memory_sender_area *a, uint32_t first, 
 	return readable;
 }
 
-/* Returns a mask as read_batch() does. */
-static uint64_t read_scattered(int memory, const struct memory_area_page_ref *pages)
+static uint32_t run_length(const struct memory_area_page_ref *pages, uint32_t i)
 {
+	uint32_t n = 1;
+
+	while (i + n < batch.n && pages[i + n].address == pages[i].address + n * MEMORY_PAGE &&
+	       pages[i + n].is_exclusive == pages[i].is_exclusive)
+		n++;
+	return n;
+}
+
+/* This needs one call and one copy. It pins the pages, which costs nothing if no other process maps them. */
+static bool read_exclusive(pid_t pid, const struct memory_area_page_ref *pages)
+{
+	struct iovec here[MEMORY_BATCH], there[MEMORY_BATCH];
+	size_t n = 0, bytes = 0;
+
+	for (uint32_t i = 0, run; i < batch.n; i += run) {
+		run = run_length(pages, i);
+		if (!pages[i].is_exclusive)
+			continue;
+		here[n] = (struct iovec){batch.page[i], run * MEMORY_PAGE};
+		there[n++] = (struct iovec){(void *)pages[i].address, run * MEMORY_PAGE};
+		bytes += run * MEMORY_PAGE;
+	}
+	return n && process_vm_readv(pid, here, n, there, n, 0) == (ssize_t)bytes;
+}
+
+/* Returns a mask as read_batch() does. */
+static uint64_t read_scattered(pid_t pid, int memory, const struct memory_area_page_ref *pages)
+{
+	const bool has_exclusive = read_exclusive(pid, pages);
 	uint64_t failed = 0;
 
 	for (uint32_t i = 0, run; i < batch.n; i += run) {
-		for (run = 1;
-		     i + run < batch.n && pages[i + run].address == pages[i].address + run * MEMORY_PAGE;)
-			run++;
+		run = run_length(pages, i);
+		if (has_exclusive && pages[i].is_exclusive)
+			continue;
 		if (pread(memory, (char *)batch.page + i * MEMORY_PAGE, run * MEMORY_PAGE,
 			  (off_t)pages[i].address) != (ssize_t)(run * MEMORY_PAGE))
 			failed |= ~0ULL >> (64 - run) << i;
@@ -544,7 +573,7 @@ static uint64_t read_scattered(int memory, const struct memory_area_page_ref *pa
 	return failed;
 }
 
-bool memory_area_send_listed_pages(struct memory_sender_area *a, int memory,
+bool memory_area_send_listed_pages(struct memory_sender_area *a, pid_t pid, int memory,
 				   const struct memory_area_page_ref *pages, size_t n)
 {
 	bool readable = true;
@@ -552,7 +581,7 @@ bool memory_area_send_listed_pages(struct memory_sender_area *a, int memory,
 	for (size_t done = 0; done < n && !out.err; done += batch.n) {
 		for (batch.n = 0; batch.n < MEMORY_BATCH && done + batch.n < n; batch.n++)
 			batch.number[batch.n] = pages[done + batch.n].number;
-		readable &= send_batch(a, read_scattered(memory, pages + done), false);
+		readable &= send_batch(a, read_scattered(pid, memory, pages + done), false);
 	}
 	return readable;
 }

@@ -88,8 +88,9 @@ bool memory_area_send_dirty_pages(struct memory_sender_area *a, uint32_t first, 
 struct memory_area_page_ref {
 	uint64_t address;
 	uint32_t number;
+	bool is_exclusive; /* no other process maps the page */
 };
-bool memory_area_send_listed_pages(struct memory_sender_area *a, int memory,
+bool memory_area_send_listed_pages(struct memory_sender_area *a, pid_t pid, int memory,
 				   const struct memory_area_page_ref *pages, size_t n);
 
 /* Make the target compare its pages with the present contents, or with zeros. */

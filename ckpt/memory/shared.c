@@ -14,6 +14,7 @@
 
 #include "ckpt/images/images.h"
 #include "ckpt/memory/mappers.h"
+#include "ckpt/memory/pause.h"
 #include "ckpt/memory/protect.h"
 #include "ckpt/memory/segment.h"
 #include "ckpt/memory/sender.h"
@@ -243,6 +244,7 @@ static enum coverage register_views(enum tracker_stage stage)
 {
 	enum coverage coverage = VIEWS_KNOWN;
 
+	pause_share_tracer(true);
 	each_view(v) {
 		struct segment *s = v->segment;
 		const struct write_tracked_mm *m = s->tracking ? tracked_mm_find_by_pid(v->pid) : NULL;
@@ -258,6 +260,7 @@ static enum coverage register_views(enum tracker_stage stage)
 		else if (coverage == VIEWS_KNOWN)
 			coverage = VIEWS_ADDED;
 	}
+	pause_share_tracer(false);
 	return coverage;
 }
 

@@ -78,6 +78,8 @@ bool worker_file_table_write(FILE *to, char *const *data);
 /* pages.c. Sends the worker's own pages to the store, and describes all its pages. Returns false if it cannot read them. */
 bool worker_pages_send_to_store(struct worker_description_draft *w, const struct worker_parent_state *p,
 				bool with_checksums);
+/* Sends the changes of the pages that are in the store already. */
+void worker_pages_resend(const struct worker_description_draft *w);
 void worker_pages_free_store_slots(struct worker_description_draft *w);
 uint64_t worker_pages_stored_bytes(void);
 const struct memory_sender_area *worker_pages_get_store_area(void);

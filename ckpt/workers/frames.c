@@ -3,34 +3,34 @@
 #include "ckpt/workers/frames.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "ckpt/memory/protect.h"
 #include "ckpt/memory/stream.h"
 #include "userland/lib/util/cleanup.h"
 
-#define ENTRY_FRAME	(3ULL << 62 | ((1ULL << 55) - 1)) /* or the place in the swap area */
-#define ENTRY_EXCLUSIVE (1ULL << 56)
-#define ENTRY_SWAPPED	(1ULL << 62)
-#define ENTRIES_AT_ONCE 512
+#define ENTRY_FRAME	  (3ULL << 62 | ((1ULL << 55) - 1)) /* or the place in the swap area */
+#define ENTRY_SWAPPED	  (1ULL << 62)
+#define ENTRIES_AT_ONCE	  512
+#define SCANNED_GAP_BYTES (1 << 20)
 
 struct frame_listing {
 	struct anon_pagemap *frames;
 	int pagemap;
 	bool has_failed;
+	const struct worker_vma *vma, *end; /* the rest of the current scan */
 };
 
-static void list_region(void *arg, const struct page_region *region)
+static void list_pages(struct frame_listing *l, uint64_t page, uint64_t end)
 {
-	struct frame_listing *l = arg;
-	uint64_t entry[ENTRIES_AT_ONCE] = {0};
+	uint64_t entry[ENTRIES_AT_ONCE];
 
-	for (uint64_t page = region->start / MEMORY_PAGE, end = region->end / MEMORY_PAGE; page < end;) {
-		const size_t n = end - page < ENTRIES_AT_ONCE ? end - page : ENTRIES_AT_ONCE,
-			     size = n * sizeof(*entry);
+	while (page < end && !l->has_failed) {
+		const size_t n = MIN(end - page, ENTRIES_AT_ONCE), size = n * sizeof(*entry);
 
-		l->has_failed |= pread(l->pagemap, entry, size, (off_t)(page * sizeof(*entry))) !=
-				 (ssize_t)size;
-		for (size_t i = 0; i < n; i++)
+		l->has_failed = pread(l->pagemap, entry, size, (off_t)(page * sizeof(*entry))) !=
+				(ssize_t)size;
+		for (size_t i = 0; i < n && !l->has_failed; i++)
 			vector_push(l->frames->all,
 				    (struct anon_pagemap_entry){page++ * MEMORY_PAGE, entry[i]});
 	}
@@ -40,6 +40,25 @@ static void list_region(void *arg, const struct page_region *region)
 static bool has_anonymous_pages(const struct worker_vma *v)
 {
 	return v->has_pages && !(v->flags & (VMA_SHARED | VMA_DROPPABLE));
+}
+
+/* Lists the parts of the region that are in mappings with anonymous pages. */
+static void list_region(void *arg, const struct page_region *region)
+{
+	struct frame_listing *l = arg;
+
+	while (l->vma < l->end && l->vma->end <= region->start)
+		l->vma++;
+	for (const struct worker_vma *v = l->vma; v < l->end && v->start < region->end; v++)
+		if (has_anonymous_pages(v))
+			list_pages(l, MAX(v->start, region->start) / MEMORY_PAGE,
+				   MIN(v->end, region->end) / MEMORY_PAGE);
+}
+
+/* Walking the code of a library takes less time than another request. */
+static bool joins_scan(const struct worker_vma *v)
+{
+	return has_anonymous_pages(v) || v->end - v->start <= SCANNED_GAP_BYTES;
 }
 
 bool worker_read_anon_pagemap(struct anon_pagemap *frames, pid_t pid, const struct worker_process_snapshot *s)
@@ -52,14 +71,13 @@ bool worker_read_anon_pagemap(struct anon_pagemap *frames, pid_t pid, const stru
 	struct frame_listing l = {frames, pagemap, pagemap < 0};
 
 	frames->all.n = 0;
-	for (const struct worker_vma *v = s->vmas.at; v < vector_end(s->vmas) && !l.has_failed; v++) {
-		const uint64_t start = v->start;
-
-		if (!has_anonymous_pages(v))
+	for (l.end = s->vmas.at; l.end < vector_end(s->vmas) && !l.has_failed;) {
+		l.vma = l.end++;
+		if (!has_anonymous_pages(l.vma))
 			continue;
-		while (v + 1 < vector_end(s->vmas) && has_anonymous_pages(v + 1))
-			v++;
-		if (pagemap_scan(pagemap, start, v->end, anonymous, list_region, &l) < 0)
+		while (l.end < vector_end(s->vmas) && joins_scan(l.end))
+			l.end++;
+		if (pagemap_scan(pagemap, l.vma->start, l.end[-1].end, anonymous, list_region, &l) < 0)
 			return false;
 	}
 	return !l.has_failed && pagemap_is_address_space_alive(pagemap);

@@ -5,7 +5,8 @@
 
 #include "ckpt/workers/state.h"
 
-#define ENTRY_GUARD (1ULL << 58)
+#define ENTRY_GUARD	(1ULL << 58)
+#define ENTRY_EXCLUSIVE (1ULL << 56) /* no other process maps the page */
 
 /* An anonymous page, with its entry in /proc/PID/pagemap. */
 struct anon_pagemap_entry {

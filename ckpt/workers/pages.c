@@ -78,9 +78,10 @@ static void release_below(struct division *d, uint64_t address)
 		vector_push(free_slots, d->before.at[d->next_before].number);
 }
 
-static void add_own(struct division *d, uint64_t address)
+static void add_own(struct division *d, const struct anon_pagemap_entry *own)
 {
-	struct memory_area_page_ref page = {address};
+	const uint64_t address = own->address;
+	struct memory_area_page_ref page = {address, .is_exclusive = own->entry & ENTRY_EXCLUSIVE};
 
 	release_below(d, address);
 	page.number = d->next_before < d->before.n && d->before.at[d->next_before].address == address
@@ -108,10 +109,10 @@ static void divide_pages(struct worker_description_draft *w, const struct anon_p
 			if (is_kept(&d, parent_at))
 				add_to_runs(w, parent_at, RUN_DROPPED, 0);
 		} else if (at < parent_at || !is_kept(&d, at)) {
-			add_own(&d, at);
+			add_own(&d, own);
 		} else if (!(own->entry & parent->entry & ENTRY_GUARD)) { /* fork() copies a guard */
 			if (!worker_page_is_inherited(own, parent, memory))
-				add_own(&d, at);
+				add_own(&d, own);
 			else if (lists_inherited)
 				add_to_runs(w, at, RUN_INHERITED, 0);
 		}
@@ -135,10 +136,17 @@ bool worker_pages_send_to_store(struct worker_description_draft *w, const struct
 	if (!memory_area_grow_to_cover(store, 0, slots * MEMORY_PAGE))
 		memory_sender_set_error(-EFBIG, "the worker processes have too much memory");
 	if (memory_sender_get_error(NULL) ||
-	    !memory_area_send_listed_pages(store, memory, w->stored.at, w->stored.n))
+	    !memory_area_send_listed_pages(store, w->pid, memory, w->stored.at, w->stored.n))
 		return false;
 	for (struct worker_page_run *r = w->runs.at; with_checksums && r < vector_end(w->runs); r++)
 		if (!worker_checksum_page_run(memory, r, &r->checksum))
 			return false;
 	return true;
+}
+
+void worker_pages_resend(const struct worker_description_draft *w)
+{
+	_close_ int memory = proc_mem_open(w->pid);
+
+	memory_area_send_listed_pages(store, w->pid, memory, w->stored.at, w->stored.n);
 }

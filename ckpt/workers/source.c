@@ -152,6 +152,12 @@ void workers_precopy_private_pages(const pid_t *pids, bool may_attach, bool (*in
 		forget_unseen();
 }
 
+void workers_resend_sample(void)
+{
+	for (size_t i = WORKERS_SAMPLE_SHARE / 2; i < candidates.n; i += WORKERS_SAMPLE_SHARE)
+		worker_pages_resend(&candidates.at[i]->draft);
+}
+
 /* ---- the verdicts ---- */
 
 static struct worker_eligibility_verdicts verdicts;

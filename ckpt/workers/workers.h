@@ -44,6 +44,9 @@ struct worker_eligibility_verdicts workers_predict_eligibility(const pid_t *pids
 void workers_init_migration_source(const struct worker_migration_options *terms, pid_t init);
 /* With `may_attach`, the memory tracker attaches to their parents. */
 void workers_precopy_private_pages(const pid_t *pids, bool may_attach, bool (*interrupted)(int wait_ms));
+/* Only a comparison shows how much the workers have changed since then. This one covers a share of them. */
+#define WORKERS_SAMPLE_SHARE 8
+void workers_resend_sample(void);
 /* Removes the processes that were workers in the last round, or that are workers in the freeze. */
 void workers_filter_out_of_pid_list(pid_t *pids);
 /* Returns the size of the pages that the freeze will compare. */

@@ -2,6 +2,7 @@
 /* Tests the child that stops the threads of a process. */
 #include <csignal>
 #include <gtest/gtest.h>
+#include <sys/eventfd.h>
 #include <sys/wait.h>
 #include <thread>
 
@@ -22,11 +23,15 @@ class Pause : public testing::Test {
 
 	void SetUp() override
 	{
+		if (geteuid())
+			GTEST_SKIP() << "suspending seccomp needs root";
+		start();
+	}
+	void start()
+	{
 		int ready[2];
 		char byte;
 
-		if (geteuid())
-			GTEST_SKIP() << "suspending seccomp needs root";
 		ASSERT_EQ(pipe(ready), 0);
 		process = fork();
 		if (!process) {
@@ -72,4 +77,40 @@ TEST_F(Pause, AProcessThatIsKilledMeanwhileCanBeReaped)
 	EXPECT_FALSE(pause_process_and_run_as_tracer(process, kill_and_await_first_thread, nullptr, 0));
 	EXPECT_EQ(waitpid(process, nullptr, 0), process);
 	process = 0;
+}
+
+static bool pass_own_pid(const struct paused_process *p, int *fds, int)
+{
+	fds[0] = eventfd(getpid(), 0);
+	return p->n == 4;
+}
+
+static eventfd_t tracer_of(pid_t process)
+{
+	eventfd_t tracer = 0;
+	int fd;
+
+	if (pause_process_and_run_as_tracer(process, pass_own_pid, &fd, 1)) {
+		eventfd_read(fd, &tracer);
+		close(fd);
+	}
+	return tracer;
+}
+
+TEST_F(Pause, ASharedTracerIsReplacedAfterAFailureAndForARepeatedProcess)
+{
+	const pid_t first = process;
+
+	start();
+	pause_share_tracer(true);
+	const eventfd_t tracer = tracer_of(first);
+	EXPECT_NE(tracer, 0u);
+	EXPECT_EQ(tracer_of(process), tracer);
+	EXPECT_NE(tracer_of(process), tracer);
+	EXPECT_FALSE(pause_process_and_run_as_tracer(first, kill_and_await_first_thread, nullptr, 0));
+	EXPECT_EQ(waitpid(first, nullptr, 0), first);
+	const eventfd_t last = tracer_of(process);
+	EXPECT_NE(last, 0u);
+	pause_share_tracer(false);
+	EXPECT_EQ(kill((pid_t)last, 0), -1);
 }

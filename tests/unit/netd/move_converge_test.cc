@@ -130,3 +130,13 @@ TEST(MoveThrottle, ShortIterationNeedsNoneUnlessMaxPauseIsShorter)
 	EXPECT_EQ(move_precopy_next_cpu_throttle(0, 2, 80, 1000), 0U);
 	EXPECT_EQ(move_precopy_next_cpu_throttle(0, 2, 80, 100), 50U);
 }
+
+TEST(MoveFloor, IsReachedWhenTheWorkersOutweighTheChanges)
+{
+	EXPECT_TRUE(move_precopy_is_at_floor(50 * MiB, 25 * MiB, 100 * MiB));
+	EXPECT_FALSE(move_precopy_is_at_floor(50 * MiB, 25 * MiB, 10 * MiB)) << "the network is slow";
+	EXPECT_FALSE(move_precopy_is_at_floor(200 * MiB, 25 * MiB, 0))
+		<< "the workers rewrite all their memory";
+	EXPECT_FALSE(move_precopy_is_at_floor(50 * MiB, MiB, 0))
+		<< "a few small workers share a busy segment";
+}

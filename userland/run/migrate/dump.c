@@ -105,9 +105,12 @@ static void start_dump(const struct migration_plan *plan, enum migrate_phase pha
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	const bool may_leave_init = plan->without_init;
 	json_t *split_conns = plan->streams ? json_array() : NULL;
-	json_t *list = migrate_refusals(may_leave_init, split_conns, plan->checkpoint);
+	json_t *list;
 	int err;
 
+	if (plan->workers)
+		migrate_memory_catch_up();
+	list = migrate_refusals(may_leave_init, split_conns, plan->checkpoint);
 	json_decref(split_conns);
 	if (!plan->memory_stream) /* it may be left over from an earlier migration */
 		migrate_memory_stop();

@@ -78,10 +78,13 @@ static int track(struct jsonline *to, json_t *json, int stream)
 			run.ns.init);
 	while (!err && jsonline_recv(to, &command) > 0) {
 		note_workers(json_object_get(command, "workers"));
-		err = field_equals(command, "do", "round")
-			      ? run_round(error)
-			      : memory_tracker_run_rounds_and_serve_dump(jsonline_take_fd(to), plan->dir,
-									 plan->verify, error);
+		if (field_equals(command, "do", "round"))
+			err = run_round(error);
+		else if (field_equals(command, "do", "finish"))
+			err = memory_tracker_run_rounds_and_serve_dump(jsonline_take_fd(to), plan->dir,
+								       plan->verify, error);
+		else if (to->start == to->len) /* a command that has been read could not interrupt it */
+			memory_tracker_catch_up(to->fd);
 		json_decref(command);
 	}
 	return err ? migrate_report(err, 0, error) : 0;
@@ -235,6 +238,11 @@ const char *migrate_memory_error(void)
 	return tracker.worker.busy ? NULL
 	       : *tracker.error	   ? tracker.error
 				   : "the memory is not being tracked";
+}
+
+void migrate_memory_catch_up(void)
+{
+	worker_send(&tracker.worker, command_for("catch-up"));
 }
 
 void migrate_memory_follow(int worker)

@@ -291,6 +291,8 @@ void migrate_memory_measure(const pid_t *pids, struct check_reply *reply);
 const char *migrate_memory_error(void);
 /* Makes the tracker continue on its own until the freeze. It then serves this socket, which stays open. */
 void migrate_memory_follow(int worker);
+/* Lets the tracker send the changes while the supervisor checks the application for the last time. */
+void migrate_memory_catch_up(void);
 /* Gives the tracker real-time priority. */
 void migrate_memory_hurry(void);
 /* Encodes the reply to `dump`, whose values it steals, with the tracker's bytes from the worker's "held". */

@@ -5,9 +5,8 @@
  */
 #include "move_converge.h"
 
-#include <stdbool.h>
-
-#define SHORT_MS 100 /* a last iteration of this length is not worth a throttle */
+#define SHORT_MS     100 /* a last iteration of this length is not worth a throttle */
+#define FLOOR_FACTOR 3	 /* the freeze also describes, forks and fills each worker that it compares */
 
 enum enough move_precopy_check_convergence(uint64_t memory, const uint64_t *sent, unsigned int n)
 {
@@ -16,6 +15,11 @@ enum enough move_precopy_check_convergence(uint64_t memory, const uint64_t *sent
 	if (n > 1 && sent[n - 1] > sent[n - 2] / 4 * 3)
 		return ENOUGH_STEADY;
 	return n < ROUNDS_MAX ? ENOUGH_NOT : ENOUGH_LIMIT;
+}
+
+bool move_precopy_is_at_floor(uint64_t changes, uint64_t fixed, uint64_t rate)
+{
+	return changes <= fixed * FLOOR_FACTOR && (!rate || changes <= rate);
 }
 
 unsigned int move_precopy_next_cpu_throttle(unsigned int percent, unsigned int n, uint64_t ms,

@@ -3,6 +3,7 @@
 #ifndef SSI_MOVE_CONVERGE_H
 #define SSI_MOVE_CONVERGE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define ROUNDS_MAX	     8
@@ -21,6 +22,12 @@ enum enough {
  * each of the `n` iterations so far (at most ROUNDS_THROTTLED_MAX).
  */
 enum enough move_precopy_check_convergence(uint64_t memory, const uint64_t *sent, unsigned int n);
+/*
+ * Every iteration and the freeze compare all pages of the worker processes, which takes as long as sending `fixed` bytes.
+ * Returns true if the work for these processes outweighs the `changes` that are left, so another iteration gains little.
+ * That assumes a fast network, so the changes must take at most a second at `rate` bytes per second, unless that is 0.
+ */
+bool move_precopy_is_at_floor(uint64_t changes, uint64_t fixed, uint64_t rate);
 /*
  * Call after ENOUGH_STEADY or ENOUGH_LIMIT. Returns the percentage of its usual CPU time that the application
  * gets in another iteration, or 0 to end pre-copy. `percent` is the current throttle or 0, `ms` the duration of

@@ -30,6 +30,7 @@ struct move_rounds {
 	uint64_t images_sent;		 /* in all iterations */
 	uint64_t memory_sent, data_sent; /* the shares of the two streams in the last iteration */
 	uint64_t memory_left;		 /* what the freeze would send of the memory after it */
+	uint64_t memory_fixed;		 /* the part of that which does not depend on the changes */
 	uint64_t began, ms;		 /* of the last iteration: uv_hrtime(), and its duration */
 	uint64_t previous_ms;		 /* the time in which the application made the changes that it sent */
 	unsigned int n, pending;
@@ -170,6 +171,7 @@ static void memory_sent(void *arg, int status, json_t *ok, json_t *error)
 	struct move_rounds *r = arg;
 
 	r->memory_sent = reply.bytes;
+	r->memory_fixed = reply.untracked;
 	r->memory_left = reply.left + reply.untracked;
 	r->source->progress.left[PART_MEMORY] = reply.left;
 	rounds_sent(r, status, ok, error);
@@ -280,6 +282,14 @@ static bool throttle(struct move_rounds *r)
 	return true;
 }
 
+/* With --max-pause, even a small gain can decide whether the application migrates. */
+static bool is_at_floor(const struct move_rounds *r)
+{
+	return r->n && r->source->plan.workers && !r->source->max_pause_ms &&
+	       move_precopy_is_at_floor(r->memory_left - r->memory_fixed + r->sent[r->n - 1] - r->memory_sent,
+					r->memory_fixed, measured_rate(r));
+}
+
 static void rounds_next(struct move_rounds *r)
 {
 	const struct move_source *s = r->source;
@@ -291,6 +301,8 @@ static void rounds_next(struct move_rounds *r)
 	if (!record_of(r, &m)) {
 		snprintf(r->here, sizeof(r->here), "the migration was aborted");
 		rounds_end(r, ENOUGH_LIMIT);
+	} else if (e != ENOUGH_SMALL && is_at_floor(r)) {
+		rounds_end(r, ENOUGH_STEADY);
 	} else if (e == ENOUGH_NOT) {
 		rounds_begin(r);
 	} else if (e == ENOUGH_SMALL || !throttle(r)) {

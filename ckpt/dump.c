@@ -144,8 +144,7 @@ static int end_dump(struct criu_process *criu, int err)
 {
 	int result = criu_finish_or_roll_back(criu, err);
 
-	return err == -EAGAIN || (result == -EIO && !strstr(criu->job->error, strerror(ENOSPC))) ? -EAGAIN
-												 : result;
+	return err == -EAGAIN || (result == -EIO && criu->job->kind != KIND_NO_SPACE) ? -EAGAIN : result;
 }
 
 int ckpt_dump_app(struct ckpt_job *j)

@@ -15,6 +15,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "userland/lib/util/error_kind.h"
+
 #define CKPT_ERROR_MAX 1024
 
 /*
@@ -84,6 +86,7 @@ struct ckpt_job {
 	bool needs_all; /* dump: failed because init or the IPC namespace was omitted; retry with both */
 	/* error message, including CRIU's errors; "" if `reached` aborted the job */
 	char error[CKPT_ERROR_MAX];
+	enum error_kind kind; /* of `error`, if the returned errno does not tell */
 };
 
 /*

@@ -35,7 +35,6 @@
 #include "ckpt/workers/workers.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/values.h"
-#include "userland/lib/proto/fastpath_probe.h"
 #include "userland/lib/util/cleanup.h"
 #include "ckpt/root/cache.h"
 #include "ckpt/root/mount.h"
@@ -131,9 +130,9 @@ static int check_stream_reader(struct ckpt_job *j, pid_t criu)
 {
 	if (j->memory < 0 || !criu_is_preload_library_missing(criu))
 		return 0;
-	snprintf(j->error, sizeof(j->error), PRELOAD_FAILURE "; see `netctl check`");
+	snprintf(j->error, sizeof(j->error), "CRIU has not loaded netssi's library; see `netctl check`");
 	memory_refuse_stream(j->memory, j->error);
-	return -ENOTSUP;
+	return -ELIBACC;
 }
 
 /* CRIU creates a nested PID namespace, whose /proc must be mounted before the processes open their files. */

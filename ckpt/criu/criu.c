@@ -60,6 +60,16 @@ static const char *error_text(const char *line)
 	return at ? at + 3 : NULL;
 }
 
+/* CRIU names the cause of a failure only in its log. */
+static enum error_kind kind_in_log(const char *text)
+{
+	if (strstr(text, "has bad size") || strstr(text, "has bad build-ID"))
+		return KIND_FILE_CHANGED;
+	if (strstr(text, strerrordesc_np(EADDRINUSE)))
+		return KIND_PORT_TAKEN;
+	return strstr(text, strerrordesc_np(ENOSPC)) ? KIND_NO_SPACE : KIND_NONE;
+}
+
 static void error_from_log(struct ckpt_job *j, const char *log, const char *what)
 {
 	char path[4096], line[1024], last[2][384] = {"", ""};
@@ -83,6 +93,7 @@ static void error_from_log(struct ckpt_job *j, const char *log, const char *what
 		fclose(f);
 	snprintf(j->error, sizeof(j->error), "%s%s%s%s%s", what, last[0][0] ? ": " : "", last[0],
 		 last[1][0] ? "; " : "", last[1]);
+	j->kind = kind_in_log(j->error);
 }
 
 /* ---- request ---------------------------------------------------------------------------- */
@@ -439,6 +450,8 @@ static int check_plugin(const struct criu_process *c)
 	if (len < 0)
 		return 0;
 	c->job->error[len] = '\0';
+	if (unlinkat(c->dir, CRIU_WORKERS_LINK, 0) == 0)
+		c->job->kind = KIND_WORKER_RESTORE;
 	return -ENOTRECOVERABLE;
 }
 
@@ -526,6 +539,7 @@ int criu_finish_or_roll_back(struct criu_process *c, int err)
 	bool refused = err && (c->waits || c->first_image >= 0); /* one of the caller's steps failed */
 	int status;
 
+	c->job->kind = c->job->kind ?: error_kind_of_errno(err);
 	if (c->pid > 0 && refused && !c->touched)
 		kill(c->pid, SIGKILL);
 	else if (refused && reply_to_notify(c, false) == 0)

@@ -36,6 +36,8 @@
  * processes before they ran. criu_until(CRIU_COULD_RUN) and criu_finish_or_roll_back() then return -ENOTRECOVERABLE.
  */
 #define CRIU_FAILURE_LINK "plugin-failure"
+#define CRIU_WORKERS_LINK \
+	"worker-failure" /* also exists if that failure is of the kind KIND_WORKER_RESTORE */
 
 /* If this variable is set, CRIU must join the mount namespace of PID 1 before it looks at the processes. */
 #define CRIU_RETURNS_ENV "SSI_CRIU_RETURNS"

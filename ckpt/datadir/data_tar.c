@@ -193,7 +193,9 @@ static int run(char *const argv[], struct data_tar_invocation *t, int in, int ou
 		return r;
 	}
 	changes = only_changes(errors, t);
-	return (r == CHANGED || r == ERRORS) && changes && !t->frozen ? 0 : -EIO;
+	if ((r == CHANGED || r == ERRORS) && changes && !t->frozen)
+		return 0;
+	return strstr(t->why, strerrordesc_np(ENOSPC)) ? -ENOSPC : -EIO;
 }
 
 /* ---- creating and extracting ---- */

@@ -225,8 +225,10 @@ int ckpt_check_file_locks_available(const char *images, char error[CKPT_ERROR_MA
 		    !file_lock_taken(name, &l))
 			continue;
 		snprintf(error, CKPT_ERROR_MAX,
-			 "%.800s: the application has locked this file, but " CKPT_LOCKED, name);
-		return -EBUSY;
+			 "%.800s: the application has locked this file, but another process holds the lock "
+			 "on the target node",
+			 name);
+		return -ENOLCK;
 	}
 	return 0;
 }

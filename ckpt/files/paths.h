@@ -53,8 +53,7 @@ int ckpt_translate_path_list_for_target(const char *images, char *const *data, j
 					char error[CKPT_ERROR_MAX]);
 int ckpt_set_mounts_nosymfollow(bool on);
 int ckpt_verify_restored_open_files(const pid_t *pids, const char *images, char error[CKPT_ERROR_MAX]);
-/* Checks that every file lock in the images can be acquired here. CRIU would block on a conflict. */
-#define CKPT_LOCKED "another process holds the lock on the target node"
+/* Checks that every file lock in the images can be acquired here, or returns -ENOLCK. CRIU would block. */
 int ckpt_check_file_locks_available(const char *images, char error[CKPT_ERROR_MAX]);
 
 /*
@@ -63,10 +62,9 @@ int ckpt_check_file_locks_available(const char *images, char error[CKPT_ERROR_MA
  *
  * ckpt_create_target_runtime_files() creates the missing ones on the target, and made_files_undo() in
  * lib/appfiles/made_files.h reverts that. It returns -EEXIST if another program uses a path or, before
- * creating anything, if the files to overwrite are too large to back up. ckpt_remove_source_runtime_files() removes the
+ * creating anything, -EFBIG if the files to overwrite are too large to back up. ckpt_remove_source_runtime_files() removes the
  * migrated files from the source after the processes have exited.
  */
-#define CKPT_TOO_LARGE "the existing file has grown too large to be overwritten safely"
 int ckpt_create_target_runtime_files(const char *images, char error[CKPT_ERROR_MAX]);
 void ckpt_remove_source_runtime_files(const char *images);
 /*

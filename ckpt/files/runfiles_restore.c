@@ -518,7 +518,10 @@ static int check_overwritten_size(struct making *m, json_t *all)
 		largest = size;
 		of = name;
 	}
-	return kept > MADE_FILES_KEPT_MAX ? refuse(m, of, CKPT_TOO_LARGE) : 0;
+	if (kept <= MADE_FILES_KEPT_MAX)
+		return 0;
+	refuse(m, of, "the existing file has grown too large to be overwritten safely");
+	return -EFBIG;
 }
 
 /* ---- entry points ---- */

@@ -373,6 +373,7 @@ void memory_refuse_stream(int stream, const char *reason)
 
 	r->stream = stream;
 	snprintf(r->reply.error, sizeof(r->reply.error), "%s", reason);
+	r->reply.abilities = MEMORY_NO_READER;
 	report_error(r);
 }
 

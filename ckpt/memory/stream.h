@@ -48,6 +48,7 @@ enum memory_frame_type {
 enum memory_ability {
 	MEMORY_RESHAPES = 1, /* it moves and extends areas, and restores the protection of their mappings */
 	MEMORY_OVERCOMMITS = 2, /* the unused parts of an area do not count against a limit */
+	MEMORY_NO_READER = 4,	/* with an error: CRIU lacks the library that reads the stream */
 };
 
 struct memory_stream_frame_header {

@@ -22,7 +22,6 @@
 #include "ckpt/preload/workers.h"
 #include "ckpt/task/restore.h"
 #include "ckpt/workers/fork.h"
-#include "userland/lib/proto/workers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/fault_point.h"
@@ -77,7 +76,9 @@ static int restore_tasks(int images, char error[CKPT_ERROR_MAX])
 		return err;
 	if (err)
 		snprintf(cause, sizeof(cause), "%s", error);
-	snprintf(error, CKPT_ERROR_MAX, WORKERS_FAILURE ": %.900s", cause);
+	snprintf(error, CKPT_ERROR_MAX, "a worker process was not restored: %.900s", cause);
+	if (symlinkat(".", images, CRIU_WORKERS_LINK) < 0)
+		perror(error);
 	return err ?: -EPROTO;
 }
 

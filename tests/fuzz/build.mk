@@ -27,7 +27,7 @@ $(call fuzzer,message,userland/netd/sets/kddm_message.c userland/netd/sets/kddm_
 MESSAGE_SRCS := userland/lib/proto/message.c userland/lib/util/jsonline.c userland/lib/util/log.c
 $(call fuzzer,message_codec,$(MESSAGE_SRCS),-ljansson)
 $(call fuzzer,peer,userland/netd/sets/kddm_op.c userland/netd/peers/secure_log.c $(MESSAGE_SRCS),-ljansson)
-$(call fuzzer,ctl,$(ctl_srcs) userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson -luv)
+$(call fuzzer,ctl,$(ctl_srcs) $(patsubst %,userland/lib/util/%.c,error_kind jsonline log),-ljansson -luv)
 $(call fuzzer,supervisors,userland/netd/host/spawn.c userland/netd/host/later.c $(MESSAGE_SRCS),-ljansson -luv)
 $(call fuzzer,supervisor,$(addprefix userland/run/app/options/,health_spec.c option_table.c opts_json.c settings.c) \
 	userland/lib/util/units.c userland/run/base/loop.c userland/lib/appfiles/data_dirs.c $(MESSAGE_SRCS),-ljansson)

@@ -15,6 +15,7 @@ $(call gtest,data_test,tests/unit/ckpt/data_test.cc ckpt/root/app_volume.c ckpt/
 $(call gtest,data_blocks_test,tests/unit/ckpt/data_blocks_test.cc ckpt/datadir/data_blocks.c,)
 $(call gtest,data_ranges_test,tests/unit/ckpt/data_ranges_test.cc ckpt/datastream/file.c ckpt/datastream/attributes.c \
 	ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c,)
+$(call gtest,error_kind_test,tests/unit/error_kind_test.cc,-ljansson)
 $(call gtest,move_decide_test,tests/unit/netd/move_decide_test.cc userland/netd/moves/move_decide.c,)
 $(call gtest,move_steps_test,tests/unit/netd/move_steps_test.cc userland/netd/moves/source/move_steps.c \
 	userland/netd/apps/steps.c userland/netd/host/later.c userland/netd/ctl/answer.c,-ljansson -luv)

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
@@ -156,7 +157,8 @@ int netctl_status_of(json_t *answer)
 		return EXIT_OK;
 	if (code < EXIT_FAILED || code > EXIT_NO_NETD)
 		code = EXIT_FAILED;
-	return print_error(code, field_string(answer, "remedy"), "%s", field_string(answer, "error"));
+	return print_error_of(error_kind_of(answer), code, field_string(answer, "remedy"), "%s",
+			      field_string(answer, "error"));
 }
 
 int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **result)
@@ -179,11 +181,9 @@ int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event
 	return r;
 }
 
-/* netd has no error code for an unknown request, but all releases give the same advice. */
 bool netctl_is_unknown_request(json_t *answer)
 {
-	return field_int(answer, "code") == EXIT_USAGE &&
-	       strstr(field_text(answer, "remedy"), "netctl version");
+	return error_kind_of(answer) == KIND_UNKNOWN_REQUEST;
 }
 
 int netctl_request_if_known(struct netctl *c, const char *cmd, json_t *args, json_t **result)

@@ -6,6 +6,7 @@
 
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 
 #define POLL_US	  20000
@@ -45,7 +46,7 @@ static int migrate(struct netctl *c, json_t *args, netctl_event_fn *event, json_
 	const char *name = field_string(args, "app");
 	int r = netctl_call(c, "migrate", json_incref(request), event, answer);
 
-	if (r < 0 || !name || !strstr(field_text(*answer, "error"), "no such application"))
+	if (r < 0 || !name || error_kind_of(*answer) != KIND_NO_SUCH_APP)
 		return r;
 	r = netctl_call(c, "service-carry", json_pack("{ss}", "name", name), NULL, &carrier);
 	if (json_array_size(json_object_get(carrier, "result")))
@@ -84,11 +85,14 @@ static int drain_one(struct netctl *c, json_t *service, json_t *drained)
 	if (field_int(answer, "code") >= EXIT_NO_QUORUM)
 		return netctl_status_of(answer);
 	if (field_string(answer, "error")) {
-		json_array_append_new(
-			json_object_get(drained, field_int(service, "running") ? "stayed" : "data_stayed"),
-			json_pack("{ss ss ss}", "app", name, "reason", field_text(answer, "error"), "remedy",
-				  *field_text(answer, "remedy") ? field_text(answer, "remedy")
-								: "see `netctl migrate --dry-run`"));
+		json_array_append_new(json_object_get(drained, field_int(service, "running") ? "stayed"
+											     : "data_stayed"),
+				      error_set_kind(json_pack("{ss ss ss}", "app", name, "reason",
+							       field_text(answer, "error"), "remedy",
+							       *field_text(answer, "remedy")
+								       ? field_text(answer, "remedy")
+								       : "see `netctl migrate --dry-run`"),
+						     error_cause(answer)));
 		return EXIT_OK;
 	}
 	json_array_extend(json_object_get(drained, "moved"), json_object_get(answer, "result"));

@@ -19,36 +19,36 @@ at_exit "kill $! 2>/dev/null"
 wait_for "a server outside" 5 on n1 test -S /var/tmp/held/socket
 on n2 sh -c 'mkdir /var/tmp/held && echo another >/var/tmp/held/other && mkfifo /var/tmp/held/pipe'
 
-# Each line has an argument for `held`, which names the resource to open, and a pattern for the expected
-# refusal.
+# Each line has an argument for `held`, which names the resource to open, the kind of the expected
+# refusal, and a pattern for its text.
 cat >"$TMP/kinds" <<'END'
-uring;io_uring
-bpf;BPF maps
-perf;perf event
-queue;mq_notify
-thread;pidfd for a thread
-protocol=262;MPTCP
-protocol=132;SCTP
-md5=7101;MD5
-tls=7102;tls
-zerocopy=7104;zero-copy
-urgent=7103;urgent data
-open=/dev/net/tun;/dev/net/tun.*device
-unix=/var/tmp/held/socket;UNIX socket is connected to a process outside
-written=/var/tmp/held/pipe;other end of this pipe
-open=/var/tmp/held/here;/var/tmp/held/here.*n2: .*is missing on the target node
-map=/var/tmp/held/other;/var/tmp/held/other.*n2: .*differs on the target node
-removed=/var/tmp/held/users/file;/var/tmp/held/users/file.*deleted file has other hard links
-packets;pipe in packet mode
-shared=vm;CLONE_VM
-shared=fs;CLONE_FS
-secret;memfd_secret
-netlink;netlink socket has unread messages
-credentials;SO_PASSCRED
-watch=/var/tmp/held;overlay
-code;lowest executable mapping of this process is shared
-address=10.77.0.1;10.77.0.1: n2: .*socket with this address
-space;network namespace of its own
+uring;io-uring;io_uring
+bpf;bpf;BPF maps
+perf;descriptor;perf event
+queue;mq-notify;mq_notify
+thread;descriptor;pidfd for a thread
+protocol=262;protocol;MPTCP
+protocol=132;protocol;SCTP
+md5=7101;socket-keys;MD5
+tls=7102;socket-keys;tls
+zerocopy=7104;zerocopy;zero-copy
+urgent=7103;unread;urgent data
+open=/dev/net/tun;device;/dev/net/tun.*device
+unix=/var/tmp/held/socket;outside-peer;UNIX socket is connected to a process outside
+written=/var/tmp/held/pipe;outside-peer;other end of this pipe
+open=/var/tmp/held/here;target-file;/var/tmp/held/here.*n2: .*is missing on the target node
+map=/var/tmp/held/other;target-file;/var/tmp/held/other.*n2: .*differs on the target node
+removed=/var/tmp/held/users/file;deleted-file;/var/tmp/held/users/file.*deleted file has other hard links
+packets;descriptor;pipe in packet mode
+shared=vm;shared-state;CLONE_VM
+shared=fs;shared-state;CLONE_FS
+secret;secret-memory;memfd_secret
+netlink;unread;netlink socket has unread messages
+credentials;unread;SO_PASSCRED
+watch=/var/tmp/held;watch;overlay
+code;shared-code;lowest executable mapping of this process is shared
+address=10.77.0.1;target-network;10.77.0.1: n2: .*socket with this address
+space;namespace;network namespace of its own
 END
 
 cannot()
@@ -90,7 +90,7 @@ pid=$(pid_of all)
 on n1 netctl logs all >"$TMP/held"
 grep '^no ' "$TMP/held" || :
 cannot migrate all n2 --dry-run
-while IFS=';' read -r kind words; do
+while IFS=';' read -r kind expected words; do
 	if grep -q "^no $kind:" "$TMP/held"; then continue; fi
 	grep -E "$words" "$TMP/out" | has '; .' || fail "$kind: nothing of '$words' in: $(cat "$TMP/out")"
 done <"$TMP/kinds"
@@ -101,6 +101,13 @@ on n2 netctl migrate all n2 --dry-run -j >"$TMP/json" || rc=$?
 assert_eq $rc 1 "exit status with -j"
 assert_eq "$(jq '.[0].refusals | length' "$TMP/json")" "$(wc -l <"$TMP/out")"
 jq -e '.[0].refusals | all(.reason and .remedy and .kind and .transient != null and .path != null and .pid != null and .fd != null)' "$TMP/json" >/dev/null
+while IFS=';' read -r kind expected words; do
+	grep -q "^no $kind:" "$TMP/held" ||
+		assert_eq "$(jq -r --arg words "$words" 'first(.[0].refusals[] | select("\(.path): \(.reason)" | test($words))) |
+			"\(.kind) \(.transient == (.kind == "unread"))"' "$TMP/json")" "$expected true" "$kind"
+done <"$TMP/kinds"
+cannot migrate nothing n2 -j
+assert_eq "$(jq -c '[.kind, .transient, .code]' "$TMP/err")" '["no-such-app",false,1]'
 cannot migrate all n2
 assert_match "$(cat "$TMP/err")" "pid [0-9]+ fd [0-9]+ .*and [0-9]+ more"
 untouched all "$pid"
@@ -142,6 +149,8 @@ on n1 ssi-run --detach --name few sh -c 'ulimit -n 4; exec sleep 1000'
 wait_for "the program has set its limit" 5 on n1 pgrep -x sleep
 cannot migrate few n2
 assert_match "$(cat "$TMP/err")" 'reached its open file limit.*raise its open file limit'
+cannot checkpoint few /var/tmp/few -j
+assert_eq "$(jq -c '[.kind, .transient]' "$TMP/err")" '["fd-limit",true]'
 on n1 netctl signal few KILL
 on n1 ssi-run --detach --name nobody --user nobody sleep 1000
 if [ $((0x$(on n1 sed -n 's/^CapEff:\t*//p' /proc/self/status) >> 24 & 1)) = 1 ]; then
@@ -212,7 +221,7 @@ on n1 netctl signal user KILL
 
 step "each blocker is also reported on its own"
 i=0
-while IFS=';' read -r kind words <&3; do
+while IFS=';' read -r kind expected words <&3; do
 	if grep -q "^no $kind:" "$TMP/held"; then continue; fi
 	i=$((i + 1))
 	start alone$i "$kind"

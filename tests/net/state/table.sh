@@ -88,8 +88,8 @@ restarts()
 	look
 }
 
-# refused_as PATTERN: check that --dry-run and the migration both fail with PATTERN and leave the program
-# intact.
+# refused_as PATTERN KIND: check that --dry-run and the migration both fail with PATTERN, that the error has
+# this KIND, and that the program is intact.
 refused_as()
 {
 	local words
@@ -97,7 +97,9 @@ refused_as()
 	sed -i '/^note: /d' "$TMP/out"
 	assert_eq "$(wc -l <"$TMP/out")" 1 "reasons: $(cat "$TMP/out")"
 	grep -E "$1.*; ." "$TMP/out" >/dev/null || fail "$case: nothing of '$1' in: $(cat "$TMP/out")"
-	! on n1 netctl migrate "$case" n2 >/dev/null 2>"$TMP/err" || fail "$case moved"
+	! on n1 netctl migrate "$case" n2 -j >/dev/null 2>"$TMP/json" || fail "$case moved"
+	assert_eq "$(jq -r .kind "$TMP/json")" "$2"
+	jq -r '"\(.error); \(.remedy)"' "$TMP/json" >"$TMP/err"
 	words=$(cat "$TMP/out")
 	grep -F "${words#pid * fd }" "$TMP/err" >/dev/null || grep -F "${words#pid * }" "$TMP/err" >/dev/null ||
 		fail "$case: --dry-run says '$words', the move '$(cat "$TMP/err")'"
@@ -113,7 +115,7 @@ state()
 	step "$case $*${reason:+: refused}"
 	start "$@"
 	if [ -n "$reason" ]; then
-		refused_as "$reason"
+		refused_as "${reason#* }" "${reason%% *}"
 		if [ -n "$again" ]; then
 			end
 			start

@@ -192,8 +192,9 @@ TEST_F(Runfiles, NoOverwriteIfBackupIsTooLarge)
 		ASSERT_EQ(0, truncate(large.c_str(), size));
 		const std::map<string, string> all = {{"/a", own(small, 3)}, {"/b", own(large, 3)}};
 		if (size > rest) {
-			EXPECT_EQ(-EEXIST, make(all, "old"));
-			EXPECT_EQ(large + ": " CKPT_TOO_LARGE, why);
+			EXPECT_EQ(-EFBIG, make(all, "old"));
+			EXPECT_EQ(large + ": the existing file has grown too large to be overwritten safely",
+				  why);
 			EXPECT_EQ("newer", got(small)) << "before anything is touched";
 			EXPECT_EQ(size, (off_t)std::filesystem::file_size(large));
 			EXPECT_FALSE(std::filesystem::exists(top + "/" MADE_FILES_WAS));

@@ -100,7 +100,7 @@ void move_source_roll_back(struct move_source *s)
 	undone = true;
 	s->state = SOURCE_ENDED;
 }
-void move_source_fail(struct move_source *s, const char *fmt, ...)
+void move_source_fail_as(struct move_source *s, enum error_kind kind, const char *fmt, ...)
 {
 	va_list ap;
 

@@ -9,7 +9,4 @@
 #define FASTPATH_PROBE_OPTION "--test-fast-path"
 #define HOOKS_PROBE_OPTION    "--test-hooks" /* also tests other hooks; see ckpt/preload/README.md */
 
-/* This text begins the error of a restore that needs the memory stream or the fast path, and can have neither. */
-#define PRELOAD_FAILURE "CRIU has not loaded netssi's library"
-
 #endif

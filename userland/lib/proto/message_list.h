@@ -104,7 +104,7 @@ MESSAGE(footprint, /* the bytes that a restore needs; a migration keeps its imag
 	FIELD(u64, deleted, "deleted", 5, "The deleted files in the images.")
 	FIELD(u64, tmpfs_data, "tmpfs_data", 5, "As in prepare_reply, once that is known."))
 MESSAGE(check_reply,
-	FIELD(json, refusals, "refusals", 1, "The blockers, as [{reason, fd, path, pid, remedy}].")
+	FIELD(json, refusals, "refusals", 1, "The blockers; see blocker_new().")
 	FIELD(json, parted, "parted", 1, "Likewise, what would block the migration without streams.")
 	FIELD(json, notes, "notes", 1, "Likewise, the state that is not migrated.")
 	FIELD(json, files, "files", 1, "What the target must have; see ckpt_list_target_requirements().")
@@ -312,7 +312,9 @@ MESSAGE(transfer_progress,
 SUPERVISOR_EVENT(progress, "progress", transfer_progress, "A transfer is under way.")
 SUPERVISOR_EVENT(restorer, "restorer", empty,
 	"The target's CRIU is waiting for the images, is slow to start, or has exited.")
-MESSAGE(restore_failure, FIELD(text, error, "error", 1, "The reason."))
+MESSAGE(restore_failure,
+	FIELD(text, error, "error", 1, "The reason.")
+	FIELD(json, cause, "cause", 5, "The same error with its kind; see error_new()."))
 SUPERVISOR_EVENT(unrestored, "unrestored", restore_failure,
 	"The restored processes died before they ran.")
 MESSAGE(state_loss, FIELD(json, notes, "notes", 1, "See loss_note.h."))

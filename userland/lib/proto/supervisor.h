@@ -38,7 +38,7 @@
  * --------
  *
  *   request  {"id":N,"op":OP,…}
- *   reply    {"id":N,"ok":{"state","data_node",…}} or {"id":N,"error","code","remedy"}
+ *   reply    {"id":N,"ok":{"state","data_node",…}} or {"id":N,"error","code","remedy","kind","transient"}
  *   event    {"event":{"kind":…,…}}
  *
  * Every "ok" contains the state after the request. The table `ops` in run/requests.c maps each OP to its

@@ -11,9 +11,6 @@
 
 #define WORKERS_FAMILY_MIN 4 /* CRIU migrates fewer children in about the same time */
 
-/* This text begins the error of a restore that CRIU alone may be able to complete. */
-#define WORKERS_FAILURE "a worker process was not restored"
-
 /* Returns WORKERS_FORMAT, or 0 if this node is not amd64 with Linux 6.12 or later. */
 static inline int workers_format(void)
 {

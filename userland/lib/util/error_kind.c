@@ -2,12 +2,13 @@
 /* Builds errors and blockers, and reads their kinds. */
 #include "error_kind.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "json_fields.h"
 #include "jsonline.h"
 
-#define TEXT_MAX 65536
+#define TEXT_MAX 4096
 
 #define KIND_ROW(id, name, code, transient, description) [KIND_##id] = {name, code, transient},
 static const struct {
@@ -35,6 +36,8 @@ static enum error_kind kind_of_old_reply(json_t *o)
 		{"error", "no such application", KIND_NO_SUCH_APP},
 		{"error", "CRIU has not loaded netssi's library", KIND_PRELOAD},
 		{"error", "a worker process was not restored", KIND_WORKER_RESTORE},
+		{"error", "has bad size", KIND_FILE_CHANGED},
+		{"error", "has bad build-ID", KIND_FILE_CHANGED},
 		{"remedy", "of netctl and netd with `netctl version`", KIND_UNKNOWN_REQUEST},
 	};
 	const json_int_t code = field_int(o, "code");
@@ -64,6 +67,24 @@ enum error_kind error_kind_of(json_t *o)
 bool error_is_transient(json_t *o)
 {
 	return kinds[error_kind_of(o)].transient;
+}
+
+enum error_kind error_cause(json_t *cause)
+{
+	const enum error_kind kind = error_kind_of(cause);
+
+	return kinds[kind].code == 1 ? kind : kinds[kind].transient ? KIND_BUSY : KIND_FAILED;
+}
+
+enum error_kind error_kind_of_errno(int err)
+{
+	static const enum error_kind of[] = {[ENOSPC] = KIND_NO_SPACE,
+					     [EFBIG] = KIND_FILE_TOO_LARGE,
+					     [ENOLCK] = KIND_LOCK,
+					     [ELIBACC] = KIND_PRELOAD,
+					     [EADDRINUSE] = KIND_PORT_TAKEN};
+
+	return err < 0 && (size_t)-err < sizeof(of) / sizeof(*of) ? of[-err] : KIND_NONE;
 }
 
 json_t *error_new(enum error_kind kind, const char *remedy, const char *text)

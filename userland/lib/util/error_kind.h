@@ -26,10 +26,12 @@
 	X(DRAINED, "drained", 8, 0, "The node is drained.") \
 	X(UNKNOWN_REQUEST, "unknown-request", 2, 0, "This release of netd does not know the request.") \
 	X(BUSY, "busy", 1, 1, "Another operation, a start or a failure was in the way.") \
+	X(IN_PROGRESS, "in-progress", 1, 0, "The application is being migrated or checkpointed.") \
 	X(NO_SUCH_APP, "no-such-app", 1, 0, "No application has this name.") \
 	X(NO_SPACE, "no-space", 1, 0, "A file system is full.") \
 	X(PRELOAD, "preload", 1, 0, "CRIU has not loaded netssi's library.") \
 	X(WORKER_RESTORE, "worker-restore", 1, 0, "A worker process was not restored.") \
+	X(FILE_CHANGED, "file-changed", 1, 1, "CRIU found a file that differs from the one in the dump.") \
 	X(FILE_TOO_LARGE, "file-too-large", 1, 0, "An existing file is too large to be overwritten safely.") \
 	/* Blockers */ \
 	X(DEBUGGER, "debugger", 1, 0, "A debugger is attached.") \
@@ -106,6 +108,10 @@ json_t *error_set_kind(json_t *o, enum error_kind kind);
 /* Returns the kind of an error or a blocker from any release, or KIND_NONE if `o` is neither. */
 enum error_kind error_kind_of(json_t *o);
 bool error_is_transient(json_t *o);
+/* Returns the kind, always one with code 1, for an error that reports the failure `cause`, which may be NULL. */
+enum error_kind error_cause(json_t *cause);
+/* Returns the kind that a negative errno of ckpt stands for, or KIND_NONE. */
+enum error_kind error_kind_of_errno(int err);
 
 /* Returns {"error","code","remedy","kind","transient"}. `remedy` may be NULL. */
 json_t *error_new(enum error_kind kind, const char *remedy, const char *text);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "error_kind.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/print.h"
 
@@ -127,7 +128,7 @@ void print_where(const char *file, int line)
 	out.line = line;
 }
 
-int print_error(int code, const char *remedy, const char *fmt, ...)
+int print_error_of(int kind, int code, const char *remedy, const char *fmt, ...)
 {
 	_free_ char *text = NULL, *placed = NULL;
 	va_list ap;
@@ -145,7 +146,8 @@ int print_error(int code, const char *remedy, const char *fmt, ...)
 		json_t *error = json_pack("{s:o, s:i, s:o}", "error", jsonline_string(text ?: "", 65536),
 					  "code", code, "remedy", jsonline_string(remedy ?: "", 65536));
 
-		print_json(stderr, error, false);
+		kind = kind ?: code > KIND_FAILED && code <= KIND_NO_NETD ? code : KIND_FAILED;
+		print_json(stderr, error_set_kind(error, kind), false);
 		json_decref(error);
 	} else {
 		fprintf(stderr, "%s: %s%s%s\n", out.program, text ?: "", remedy && *remedy ? "; " : "",

@@ -33,8 +33,10 @@ enum print_style print_state_style(const char *word);
 /* Prints JSON on one line, or indented if `pretty` is set. */
 void print_json(FILE *f, const json_t *value, bool pretty);
 
-/* Prints "PROGRAM: error; remedy" or {"error","code","remedy"}. Returns `code`. */
-__attribute__((format(printf, 3, 4))) int print_error(int code, const char *remedy, const char *fmt, ...);
+/* Prints "PROGRAM: error; remedy" or the fields of error_new(). `kind` is an enum error_kind, or 0 to derive it from `code`. Returns `code`. */
+__attribute__((format(printf, 4, 5))) int print_error_of(int kind, int code, const char *remedy,
+							 const char *fmt, ...);
+#define print_error(...) print_error_of(0, __VA_ARGS__)
 
 /*
  * Flushes stdout and returns `status`. If any output was lost, prints an error, and returns `failure` in

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "apps.h"
@@ -112,8 +113,8 @@ static void on_log_lines_reply(void *arg, int status, json_t *answer)
 	const char *node = member_node_name(s->netd->member, s->node);
 
 	if (status < 0 || !lines)
-		ctl_fail(s->request, CTL_FAILED, "try again",
-			 "the log of %s is on %s, which does not respond", s->app, node);
+		ctl_fail(s->request, KIND_BUSY, "try again", "the log of %s is on %s, which does not respond",
+			 s->app, node);
 	else
 		ctl_reply_ok(s->request,
 			     json_pack("[{sO ss ss}]", "lines", lines, "state", "ended", "node", node));
@@ -128,8 +129,8 @@ static void search_unref(struct search *s)
 		request_log(s, s->node, s->lines, on_log_lines_reply, s);
 		return;
 	}
-	ctl_fail(s->request, CTL_FAILED, "`netctl apps` lists the applications", "%s: no such application",
-		 s->app);
+	ctl_fail(s->request, KIND_NO_SUCH_APP, "`netctl apps` lists the applications",
+		 "%s: no such application", s->app);
 	free(s);
 }
 

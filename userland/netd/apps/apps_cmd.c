@@ -18,6 +18,7 @@
 #include "job_key.h"
 #include "supervisors.h"
 #include "outdated.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/ctl/answer.h"
@@ -53,7 +54,7 @@ void apps_reply_unknown_app_error(struct netd *n, struct ctl_request *r, const c
 		if (len && !strncmp(other, name, len) && other[len] == '@')
 			snprintf(remedy, sizeof(remedy), "name one of its backends, such as %s", other);
 	}
-	ctl_fail(r, CTL_FAILED, remedy, "%s: no such application", name);
+	ctl_fail(r, KIND_NO_SUCH_APP, remedy, "%s: no such application", name);
 }
 
 /* Append without duplicates, because a port is claimed once per VIP. */

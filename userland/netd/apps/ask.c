@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -25,7 +26,7 @@ static void on_node_reply(void *arg, int status, json_t *answer)
 	if (status < 0)
 		ctl_reply_table_write_error(a->request, status, a->node);
 	else if (error)
-		ctl_fail(a->request, CTL_FAILED,
+		ctl_fail(a->request, error_cause(answer),
 			 remedy && *remedy ? remedy : "see `journalctl -u netd` on that node", "%s", error);
 	else
 		ctl_reply_ok(a->request, json_pack("[O]", answer));

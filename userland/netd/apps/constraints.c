@@ -234,7 +234,7 @@ static void change_answer(struct change *c, int status, bool changed)
 	json_t *row;
 
 	if (status == -EINPROGRESS) {
-		ctl_fail(c->request, CTL_FAILED, "try again when it is running", "%s is still starting",
+		ctl_fail(c->request, KIND_BUSY, "try again when it is running", "%s is still starting",
 			 c->app);
 	} else if (status && status != -ENOENT) {
 		ctl_reply_table_write_error(c->request, status, c->app);

@@ -138,7 +138,8 @@ static json_t *freeze_refuse(struct netd *n, const char *app, struct app_record 
 	if (app_operation_is_in_progress(n, app, UNDERWAY_MOVE))
 		return answer_error("`netctl moves` shows the progress", "the application is being migrated");
 	if (v->state != APP_RUNNING)
-		return answer_error("try again when it is running", "the application is still starting");
+		return answer_error_of(KIND_BUSY, "try again when it is running",
+				       "the application is still starting");
 	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT))
 		return answer_error("wait for the checkpoint to finish",
 				    "the application is being checkpointed");

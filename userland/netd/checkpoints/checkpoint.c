@@ -85,7 +85,8 @@ static json_t *check_preconditions(struct netd *n, const char *app)
 			"use the application's own mechanism to save its state",
 			"the application is a load-balanced backend and shares its ports with other nodes");
 	if (v.state != APP_RUNNING)
-		return answer_error("try again when it is running", "the application is still starting");
+		return answer_error_of(KIND_BUSY, "try again when it is running",
+				       "the application is still starting");
 	if (v.flags & APP_FROZEN)
 		return answer_error("run `netctl thaw` first", "the application is frozen");
 	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT))

@@ -109,6 +109,7 @@ void checkpoint_on_step_failed(void *arg, const char *what, int status, json_t *
 					"pause_ms`",
 					"%s: %s", what, c->overdue));
 	else
-		checkpoint_roll_back_and_fail(c, answer_error(field_string(error, "remedy"), "%s: %s", what,
-							      rpc_reply_describe_failure(status, error)));
+		checkpoint_roll_back_and_fail(
+			c, answer_error_of(error_cause(error), field_string(error, "remedy"), "%s: %s", what,
+					   rpc_reply_describe_failure(status, error)));
 }

@@ -132,7 +132,8 @@ static bool check(void *arg)
 
 	r->arrival = (struct arrival){r->app, need_of(&r->dir), restore_on_memory_short, r};
 	if (supervisors_find_by_app_name(apps_get_supervisor_connections(r->netd->apps), r->app))
-		restore_roll_back_and_fail(r, answer_error("try again in a moment",
+		restore_roll_back_and_fail(r,
+					   answer_error_of(KIND_BUSY, "try again in a moment",
 							   "a supervisor with this name is still running"));
 	else
 		move_check_requirements_on_target(
@@ -291,8 +292,8 @@ static enum step_failure on_ports_wait_failed(void *arg, int status, json_t *err
 {
 	struct restore_operation *r = arg;
 
-	r->error = answer_error("try again", "cannot take over the kept connections: %s",
-				rpc_reply_describe_failure(status, error));
+	r->error = answer_error_of(KIND_BUSY, "try again", "cannot take over the kept connections: %s",
+				   rpc_reply_describe_failure(status, error));
 	return STEP_FAILS;
 }
 

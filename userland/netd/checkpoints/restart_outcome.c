@@ -149,6 +149,8 @@ void restore_on_step_failed(void *arg, const char *what, int status, json_t *err
 					"%s: %s", what, r->overdue));
 	else
 		restore_roll_back_and_fail(
-			r, answer_error(remedy && *remedy ? remedy : "see `journalctl -u netd` on that node",
+			r,
+			answer_error_of(error_cause(error),
+					remedy && *remedy ? remedy : "see `journalctl -u netd` on that node",
 					"%s: %s", what, rpc_reply_describe_failure(status, error)));
 }

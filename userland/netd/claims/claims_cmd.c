@@ -11,6 +11,7 @@
 
 #include "userland/lib/proto/pins.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/ephemeral_ports.h"
@@ -426,7 +427,7 @@ static void report_not_released(struct pin *p, int status, json_t *answer)
 		return;
 	p->refused = true;
 	if (status)
-		ctl_fail(p->ctl, CTL_FAILED, "try again in a moment; `netctl nodes` shows which nodes are up",
+		ctl_fail(p->ctl, KIND_BUSY, "try again in a moment; `netctl nodes` shows which nodes are up",
 			 "the node that leased the port as an ephemeral port does not respond");
 	else if (used)
 		ctl_fail(p->ctl, CTL_FAILED, "close that connection, or choose another port",

@@ -10,7 +10,7 @@
 #include "ctl.h"
 #include "userland/lib/util/json_fields.h"
 
-json_t *answer_error(const char *remedy, const char *fmt, ...)
+json_t *answer_error_of(enum error_kind kind, const char *remedy, const char *fmt, ...)
 {
 	char text[512];
 	va_list ap;
@@ -22,7 +22,7 @@ json_t *answer_error(const char *remedy, const char *fmt, ...)
 	o = json_pack("{sssi}", "error", text, "code", CTL_FAILED);
 	if (remedy)
 		json_object_set_new(o, "remedy", json_string(remedy));
-	return o;
+	return error_set_kind(o, kind ?: KIND_FAILED);
 }
 
 const char *rpc_reply_describe_failure(int status, json_t *error)

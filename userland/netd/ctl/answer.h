@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Helpers for replies from peers and supervisors. A reply is either a result or {"error","code","remedy"}. */
+/* Helpers for replies from peers and supervisors. A reply is either a result or an error_new() object. */
 #ifndef SSI_ANSWER_H
 #define SSI_ANSWER_H
 
 #include <jansson.h>
 
+#include "userland/lib/util/error_kind.h"
+
 /* Build an error reply with the code CTL_FAILED. `remedy` may be NULL. */
-__attribute__((format(printf, 2, 3))) json_t *answer_error(const char *remedy, const char *fmt, ...);
+__attribute__((format(printf, 3, 4))) json_t *answer_error_of(enum error_kind kind, const char *remedy,
+							      const char *fmt, ...);
+#define answer_error(...) answer_error_of(KIND_FAILED, __VA_ARGS__)
 /*
  * Describe a failed supervisor_send_request() or peer_call() in one line. `error` may be NULL. The string is valid
  * until the next call.

@@ -13,6 +13,7 @@
 
 #include "ctl_internal.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
@@ -124,7 +125,8 @@ void ctl_dispatch_request(struct ctl_request *r, json_t *request)
 	}
 	cmd = find(r->ctl, name);
 	if (!cmd) {
-		ctl_fail(r, CTL_USAGE, "compare the versions of netctl and netd with `netctl version`",
+		ctl_fail(r, KIND_UNKNOWN_REQUEST,
+			 "compare the versions of netctl and netd with `netctl version`",
 			 "this netd does not support the command '%.32s'", name);
 		return;
 	}

@@ -7,7 +7,7 @@
  *   <- {"part":[…]}                       zero or more: the first objects of a long result
  *   <- {"result":[…]}                     last line on success: an array of objects, and
  *                                         "stale":true if this node's tables may be out of date
- *   <- {"error":"…","code":N,"remedy":"…"}  last line on failure; N is netctl's exit status
+ *   <- {"error":"…","code":N,…}  last line on failure, from error_new(); N is netctl's exit status
  *
  * Each connection carries one command. A client that closes or half-closes its end
  * counts as disconnected. Access is checked by peer credentials: root may run every
@@ -94,6 +94,7 @@ struct ctl_request;
 #define CTL_QUORUM 0x04 /* requires a quorum, else fails with code 3 */
 #define CTL_OFTEN  0x08 /* sent frequently by netssi's own programs; not logged */
 
+/* ctl_fail() also accepts an enum error_kind, which implies its code. */
 enum ctl_code { CTL_FAILED = 1, CTL_USAGE = 2, CTL_NO_QUORUM = 3, CTL_NO_NETD = 4 };
 
 /*

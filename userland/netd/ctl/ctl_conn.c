@@ -12,6 +12,7 @@
 
 #include "ctl_internal.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/util/log.h"
 
@@ -319,8 +320,7 @@ void ctl_fail(struct ctl_request *r, int code, const char *remedy, const char *f
 	if (vasprintf(&error, fmt, ap) < 0)
 		error = NULL;
 	va_end(ap);
-	line = json_pack("{s:o, s:i, s:o}", "error", jsonline_string(error ?: "out of memory", 4096), "code",
-			 code, "remedy", jsonline_string(remedy ?: "", 4096));
+	line = error_new(code, remedy, error ?: "out of memory");
 	text = line ? jsonline_text(line, &len) : NULL;
 	json_decref(line);
 	if (text && r->ctl)
@@ -366,7 +366,7 @@ void ctl_reply_table_write_error(struct ctl_request *r, int status, const char *
 		ctl_fail(r, CTL_FAILED, "see `netctl status`", "%s: not found", what);
 		break;
 	case -ESTALE:
-		ctl_fail(r, CTL_FAILED, "try again", "%s: changed concurrently by another request", what);
+		ctl_fail(r, KIND_BUSY, "try again", "%s: changed concurrently by another request", what);
 		break;
 	default:
 		ctl_fail(r, CTL_FAILED, "see `journalctl -u netd`", "%s: %s", what, strerror(-status));
@@ -414,7 +414,7 @@ static void read_request(struct ctl_request *r)
 		}
 		s = got > 0 ? jsonline_next(&r->in, &request) : 0;
 		if (s == 0 && got > 0 && total_input_bytes(r->ctl) > CTL_INPUT) {
-			refuse(r, CTL_FAILED, "try again", "netd is receiving too many long requests");
+			refuse(r, KIND_BUSY, "try again", "netd is receiving too many long requests");
 			return;
 		}
 	} while (got > 0 && s == 0);

@@ -14,6 +14,7 @@
 #include <sys/param.h>
 #include <time.h>
 
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/datapath/director/front.h"
 #include "userland/lib/util/cleanup.h"
@@ -279,7 +280,7 @@ static void roll_back(struct request *r)
 		kddm_batch_submit(b, NULL, NULL);
 	else if (b)
 		kddm_batch_free(b);
-	ctl_fail(r->ctl, CTL_FAILED, "try again", "another VIP was added at the same time");
+	ctl_fail(r->ctl, KIND_BUSY, "try again", "another VIP was added at the same time");
 	free(r);
 }
 

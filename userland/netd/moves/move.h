@@ -138,7 +138,7 @@ void move_target_on_criu_awaiting_images(struct netd *n, const char *app);
  * The restored copy died before it ran, whichever request was pending. The source resumes its own copy,
  * taking the application back if necessary.
  */
-void move_target_on_app_died_before_resume(struct netd *n, const char *app, const char *why);
+void move_target_on_app_died_before_resume(struct netd *n, const char *app, json_t *error);
 /* The application exited. It may have run, if it had already been told to resume. */
 void move_target_on_app_exited(struct netd *n, const char *app);
 void move_target_on_supervisor_gone(struct netd *n, const char *app);

@@ -4,7 +4,6 @@
 
 #include <string.h>
 
-#include "userland/lib/proto/fastpath_probe.h"
 #include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
@@ -25,7 +24,7 @@ void move_memory_stream_decide_use(struct move_source *s, const struct prepare_r
 
 bool move_memory_should_retry_without_stream(struct move_source *s)
 {
-	if (s->avoids_library || !strstr(s->why, PRELOAD_FAILURE))
+	if (s->avoids_library || s->kind != KIND_PRELOAD)
 		return false;
 	s->avoids_library = true;
 	return true;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Reports connections to programs on the source node as blockers or as notes. */
 #include "move_split.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 
 void move_refuse_conns_to_local_programs(json_t *split_conns, json_t *refusals)
@@ -13,7 +14,7 @@ void move_refuse_conns_to_local_programs(json_t *split_conns, json_t *refusals)
 		json_t *refusal = json_copy(entry);
 
 		json_object_del(refusal, "with");
-		json_array_append_new(refusals, refusal);
+		json_array_append_new(refusals, error_set_kind(refusal, KIND_OUTSIDE_PEER));
 	}
 }
 

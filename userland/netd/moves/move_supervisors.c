@@ -156,7 +156,7 @@ void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum superv
 		move_target_on_criu_awaiting_images(n, app);
 		break;
 	case SUPERVISOR_EVENT_UNRESTORED:
-		move_target_on_app_died_before_resume(n, app, DECODE(restore_failure, event).error ?: "?");
+		move_target_on_app_died_before_resume(n, app, DECODE(restore_failure, event).cause ?: event);
 		break;
 	case SUPERVISOR_EVENT_LOSS:
 		app_state_losses_add_from_message(app, event);

@@ -50,7 +50,7 @@ void move_worker_procs_decide_criu_bypass(struct move_source *s, const struct pr
 
 bool move_worker_procs_disable_for_retry(struct move_source *s)
 {
-	if (!s->plan.workers || !strstr(s->why, WORKERS_FAILURE))
+	if (!s->plan.workers || s->kind != KIND_WORKER_RESTORE)
 		return false;
 	s->retries = ATTEMPTS_WITH_WORKERS - 1;
 	return true;

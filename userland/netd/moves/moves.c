@@ -11,6 +11,7 @@
 #include "move.h"
 #include "move_images.h"
 #include "move_list.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/await_start.h"
 #include "userland/netd/host/later.h"
@@ -305,7 +306,7 @@ static void migrate_done(void *arg, int status, json_t *answer)
 			 "%s: the node that runs the application did not respond: %s", w->app,
 			 rpc_reply_describe_failure(status, NULL));
 	else if (error)
-		ctl_fail(w->request, CTL_FAILED,
+		ctl_fail(w->request, error_cause(answer),
 			 remedy && *remedy ? remedy : "see `journalctl -u netd` on both nodes", "%s: %s",
 			 w->app, error);
 	else

@@ -487,7 +487,7 @@ static void peer_balance(void *arg, uint32_t from, json_t *request, struct peer_
 	bool dry_run = field_true(request, "dry_run");
 
 	if (!leads(arg))
-		peer_call_send_reply(call, answer_error("try again", "the leader has changed"));
+		peer_call_send_reply(call, answer_error_of(KIND_BUSY, "try again", "the leader has changed"));
 	else if (!round_begin(arg, dry_run ? ROUND_DRY_RUN : ROUND_COMMAND, call))
 		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
 }

@@ -91,8 +91,10 @@ static json_t *values_of(json_t *object)
 /* `name` is that of an application or a VIP. */
 static void set_stayed(struct drain *d, const char *name, const char *reason, const char *remedy)
 {
-	json_object_set_new(d->stayed, name,
-			    json_pack("{ss ss ss}", "app", name, "reason", reason, "remedy", remedy));
+	json_object_set_new(
+		d->stayed, name,
+		error_set_kind(json_pack("{ss ss ss}", "app", name, "reason", reason, "remedy", remedy),
+			       error_cause(json_object_get(d->refusal, name))));
 }
 
 /*
@@ -176,11 +178,14 @@ static void drain_send_event(struct drain *d, const char *what)
 }
 
 /* Record a refusal. If no other target remains, report this one as the reason. */
-static void drain_refused(struct drain *d, const char *reason, const char *remedy)
+static void drain_refused(struct drain *d, const char *reason, json_t *answer)
 {
 	json_object_set_new(d->tried, drain_tried_key(d, member_node_name(d->netd->member, d->target)),
 			    json_true());
-	json_object_set_new(d->refusal, d->app, json_pack("{ss ss*}", "reason", reason, "remedy", remedy));
+	json_object_set_new(d->refusal, d->app,
+			    error_set_kind(json_pack("{ss ss*}", "reason", reason, "remedy",
+						     field_string(answer, "remedy")),
+					   error_cause(answer)));
 }
 
 /*
@@ -235,8 +240,7 @@ static void drain_moved(void *arg, int status, json_t *answer)
 		return;
 	} else if (tables_read_app_record(&d->netd->sets, d->app, &v, NULL) && v.node == d->node &&
 		   !drain_undecided(d)) {
-		drain_refused(d, error ? error : rpc_reply_describe_failure(status, NULL),
-			      field_string(answer, "remedy"));
+		drain_refused(d, error ? error : rpc_reply_describe_failure(status, NULL), answer);
 	}
 	drain_next(d);
 }

@@ -13,6 +13,7 @@
 #include "start_on.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/apps/apps.h"
@@ -72,7 +73,7 @@ static void submit(struct submission *s)
 	struct kddm_batch *b = s->netd->apps ? kddm_batch_new(s->netd->kddm, true) : NULL;
 
 	if (!b) {
-		ctl_fail(s->request, CTL_FAILED, "try again", "netd is shutting down");
+		ctl_fail(s->request, KIND_BUSY, "try again", "netd is shutting down");
 		submission_free(s);
 		return;
 	}

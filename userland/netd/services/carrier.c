@@ -70,8 +70,8 @@ static void peer_carry(void *arg, uint32_t from, json_t *request, struct peer_ca
 					  .arg = call};
 
 	if (!definition || spawn_child_process(netd->loop, &run, NULL) < 0)
-		peer_call_send_reply(call,
-				     answer_error("try again", "cannot start moving the data of %s", name));
+		peer_call_send_reply(call, answer_error_of(KIND_BUSY, "try again",
+							   "cannot start moving the data of %s", name));
 }
 
 static bool is_carrier(struct supervisor *k)

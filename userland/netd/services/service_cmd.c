@@ -145,8 +145,8 @@ static void peer_reload(void *arg, uint32_t from, json_t *request, struct peer_c
 		supervisor_send_request(k, json_pack("{ss}", "op", "reload"), -1, RELOAD_MS, on_reloaded,
 					call);
 	else
-		peer_call_send_reply(call, answer_error("try again",
-							"the application is not running on this node"));
+		peer_call_send_reply(call, answer_error_of(KIND_BUSY, "try again",
+							   "the application is not running on this node"));
 }
 
 static void ctl_reload(void *arg, struct ctl_request *r, json_t *args)

@@ -192,8 +192,8 @@ static void peer_held(void *arg, uint32_t from, json_t *request, struct peer_cal
 			close(file);
 		peer_call_send_reply(
 			call,
-			answer_error("try again",
-				     "too many concurrent requests for the list of relayed connections"));
+			answer_error_of(KIND_BUSY, "try again",
+					"too many concurrent requests for the list of relayed connections"));
 		return;
 	}
 	*l = (struct look){.call = call, .list = list ?: ++lists, .at = list ? at : 0, .file = file};

@@ -98,7 +98,8 @@ static json_t *migration_refusal(const struct waiter *w, const char *name,
 		return answer_error(SEE_VOLUMES, "volume %s: %s", name, v->owner.report.error);
 	if (v->owner.node != self &&
 	    (w->need == VOLUME_TO_LEAVE || !target || v->phase != VOLUME_MIRRORED || cannot_split(v)))
-		return answer_error("try again", "this node's copy of volume %s is no longer current", name);
+		return answer_error_of(KIND_BUSY, "try again",
+				       "this node's copy of volume %s is no longer current", name);
 	return NULL;
 }
 

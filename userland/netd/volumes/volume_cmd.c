@@ -275,8 +275,8 @@ static void command_free(struct command *c)
 static void finish(struct command *c, json_t *error, bool changed)
 {
 	if (error)
-		ctl_fail(c->request, CTL_FAILED, field_string(error, "remedy"), "volume %s: %s", c->name,
-			 field_text(error, "error"));
+		ctl_fail(c->request, error_cause(error), field_string(error, "remedy"), "volume %s: %s",
+			 c->name, field_text(error, "error"));
 	else
 		ctl_reply_ok(c->request, json_pack("[{ss sb sO*}]", "volume", c->name, "changed", changed,
 						   "notice", c->notice));
@@ -307,9 +307,9 @@ static void on_probed(void *arg, int status, json_t *answer)
 		proceed(c);
 	else
 		finish(c,
-		       answer_error(field_string(answer, "remedy"), "%s: %s",
-				    member_node_name(c->netd->member, c->probed[0]),
-				    rpc_reply_describe_failure(status, answer)),
+		       answer_error_of(error_cause(answer), field_string(answer, "remedy"), "%s: %s",
+				       member_node_name(c->netd->member, c->probed[0]),
+				       rpc_reply_describe_failure(status, answer)),
 		       false);
 }
 

@@ -30,8 +30,8 @@ static json_t *refuse_revert(struct netd *n, const struct volume_table_record *v
 	const struct volume_copy *own = l ? volume_copy_on_node(v, f.self) : NULL;
 
 	if (!own || l->activity != VOLUME_IDLE)
-		return answer_error("try again", "the copy on %s is not ready",
-				    member_own_node_name(n->member));
+		return answer_error_of(KIND_BUSY, "try again", "the copy on %s is not ready",
+				       member_own_node_name(n->member));
 	if (!f.doubtful && has_current_copy(n, v, &f))
 		return answer_error(SEE_VOLUMES,
 				    "a current copy is available, so nothing has to be given up");
@@ -56,9 +56,9 @@ static void on_reverted(void *arg, const struct kddm_batch_result *result)
 		*revert->local->damage = '\0';
 		volume_health_monitor_stop(revert->local);
 	}
-	peer_call_send_reply(revert->call,
-			     err ? answer_error("try again", "%s", rpc_reply_describe_failure(err, NULL))
-				 : json_incref(done));
+	peer_call_send_reply(revert->call, err ? answer_error_of(KIND_BUSY, "try again", "%s",
+								 rpc_reply_describe_failure(err, NULL))
+					       : json_incref(done));
 }
 
 static void peer_revert(void *arg, uint32_t from, json_t *request, struct peer_call *call)

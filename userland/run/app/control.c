@@ -21,6 +21,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/data_dirs.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
@@ -116,9 +117,9 @@ void supervisor_ok(struct supervisor_request rq, json_t *fields)
 void supervisor_refuse(struct supervisor_request rq, int code, const char *remedy, const char *text)
 {
 	struct conn *c = conn_find(rq.conn);
-	json_t *line = json_pack("{sI so si so}", "id", rq.id, "error", jsonline_string(text, 1024), "code",
-				 code, "remedy", remedy ? jsonline_string(remedy, 512) : json_string(""));
+	json_t *line = error_new(code, remedy, text);
 
+	json_object_set_new(line, "id", json_integer(rq.id));
 	if (c)
 		conn_send(c, line);
 	json_decref(line);

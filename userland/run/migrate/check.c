@@ -72,9 +72,8 @@ static void set_checkpoint_remedies(json_t *refusals)
 	json_t *r;
 	size_t i;
 
-	json_array_foreach(refusals, i, r) if (!strcmp(field_text(r, "remedy"), CHECK_FOLLOW))
-		json_object_set_new(r, "remedy",
-				    json_string("make the application close it first; or " CHECK_TOGETHER));
+	json_array_foreach(refusals, i, r) if (error_kind_of(r) == KIND_OUTSIDE_PEER) json_object_set_new(
+		r, "remedy", json_string("make the application close it first; or " CHECK_TOGETHER));
 }
 
 /* Removes the refusals of the first scan that a later scan does not repeat. */

@@ -177,10 +177,13 @@ static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 
 static void report_result(const struct ckpt_job *j, int err)
 {
+	const enum error_kind kind = j->needs_all ? KIND_NEEDS_INIT : err == -EAGAIN ? KIND_INTERRUPTED : j->kind ?: error_kind_of_errno(err) ?: KIND_FAILED;
+
 	if (err && j->error[0]) /* after "running", the supervisor no longer listens */
-		send_line(json_pack("{so sb sb sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX),
-				    "needs_all", j->needs_all, "momentary", err == -EAGAIN, "still",
-				    err == -ENOTRECOVERABLE));
+		send_line(error_set_kind(json_pack("{so sb}", "error",
+						   jsonline_string(j->error, CKPT_ERROR_MAX), "still",
+						   err == -ENOTRECOVERABLE),
+					 kind));
 	else
 		send_field("done", json_boolean(err == 0));
 }

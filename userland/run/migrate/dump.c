@@ -42,7 +42,7 @@ static void start_dump(const struct migration_plan *plan, enum migrate_phase pha
 static int launch_criu(const pid_t *pids, bool may_leave_init);
 static void on_dump_message(json_t *message);
 static void on_dump_exit(void);
-static void dump_failed(const char *error, json_t *message);
+static void dump_failed(const char *error, enum error_kind kind);
 static void freeze(void);
 
 /* ---- Request handlers ---- */
@@ -266,7 +266,7 @@ static void freeze(void)
 
 	migrate_set_phase(SOURCE_FREEZES);
 	if (migration.plan.memory_stream && migrate_memory_error()) {
-		dump_failed(migrate_memory_error(), NULL);
+		dump_failed(migrate_memory_error(), migrate_memory_error_kind());
 		return;
 	}
 	app_signals_hold();
@@ -296,27 +296,25 @@ static void freeze(void)
 		return;
 	}
 	migrate_thawed();
-	migrate_answer_error("try again", "CRIU exited unexpectedly");
+	migrate_answer_retry(KIND_BUSY, "try again", "CRIU exited unexpectedly");
 }
 
 /* ---- Messages from the CRIU worker ---- */
 
-static void dump_failed(const char *error, json_t *message)
+static void dump_failed(const char *error, enum error_kind kind)
 {
 	char remedy[PATH_MAX + 32] =
 		"the application continues to run; `netctl migrate --dry-run` lists what blocks migration";
 
-	if (strstr(error, strerror(ENOSPC)))
+	if (kind == KIND_NO_SPACE)
 		snprintf(remedy, sizeof(remedy), "the application continues to run; free some space in %.*s",
 			 (int)(strrchr(migration.dir, '/') - migration.dir), migration.dir);
 	worker_stop(&migration.holder);
 	migrate_thawed();
-	if (field_true(message, "needs_all"))
+	if (kind == KIND_NEEDS_INIT)
 		refuse_needs_init(error);
-	else if (field_true(message, "momentary"))
-		migrate_answer_retry(SUPERVISOR_CALLED, remedy, error);
 	else
-		migrate_answer_error(remedy, error);
+		migrate_answer_retry(kind, remedy, error);
 }
 
 static void on_dump_message(json_t *message)
@@ -332,7 +330,7 @@ static void on_dump_message(json_t *message)
 	} else if (json_object_get(message, "unlocked")) {
 		migrate_locks_released(field_text(message, "unlocked"));
 	} else if (error) {
-		dump_failed(error, message);
+		dump_failed(error, error_kind_of(message));
 	} else if (json_object_get(message, "done") && run.state == RUN_DUMPED) {
 		worker_stop(&migration.holder);
 		migrate_thawed();
@@ -356,6 +354,6 @@ static void on_dump_exit(void)
 		migrate_locks_released("CRIU exited unexpectedly");
 	} else if (migrate_is_source(migration.phase)) {
 		migrate_thaw_after_kill();
-		migrate_answer_error("try again", "CRIU exited unexpectedly");
+		migrate_answer_retry(KIND_BUSY, "try again", "CRIU exited unexpectedly");
 	}
 }

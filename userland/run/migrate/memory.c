@@ -98,6 +98,7 @@ static struct {
 	bool asked;
 	uint64_t bytes;		    /* sent in the requested rounds */
 	char error[CKPT_ERROR_MAX]; /* why the tracker has ended */
+	enum error_kind kind;
 } tracker;
 
 static json_t *command_for(const char *what)
@@ -115,7 +116,7 @@ static void end_tracker(const char *why)
 		snprintf(tracker.error, sizeof(tracker.error), "%s", why);
 	worker_dismiss(&tracker.worker);
 	if (tracker.asked)
-		supervisor_error(tracker.rq, REMEDY, "%s", tracker.error);
+		supervisor_refuse(tracker.rq, tracker.kind, REMEDY, tracker.error);
 	tracker.asked = false;
 }
 
@@ -136,6 +137,7 @@ static void on_tracker_message(json_t *message)
 	if (event) {
 		supervisor_event(json_incref(event));
 	} else if (field_string(message, "error")) {
+		tracker.kind = error_cause(message);
 		end_tracker(field_string(message, "error"));
 	} else if (tracker.asked) {
 		tracker.asked = false;
@@ -206,6 +208,7 @@ void migrate_memory_track(struct supervisor_request rq, const struct plan_reques
 	tracker.rq = rq;
 	tracker.bytes = 0;
 	*tracker.error = '\0';
+	tracker.kind = KIND_FAILED;
 	tracker.worker.on_message = on_tracker_message;
 	tracker.worker.ended = on_tracker_exit;
 	err = stream < 0 || !args->plan.dir ? -EINVAL
@@ -243,6 +246,11 @@ const char *migrate_memory_error(void)
 void migrate_memory_catch_up(void)
 {
 	worker_send(&tracker.worker, command_for("catch-up"));
+}
+
+enum error_kind migrate_memory_error_kind(void)
+{
+	return tracker.kind;
 }
 
 void migrate_memory_follow(int worker)

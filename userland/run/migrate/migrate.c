@@ -65,22 +65,17 @@ void migrate_answer_ok(json_t *fields)
 
 void migrate_answer_error(const char *remedy, const char *text)
 {
-	struct supervisor_request rq = migration.rq;
-
-	if (!migration.busy)
-		return;
-	migration.busy = false;
-	supervisor_error(rq, remedy, "%s", text);
+	migrate_answer_retry(KIND_FAILED, remedy, text);
 }
 
-void migrate_answer_retry(int code, const char *remedy, const char *text)
+void migrate_answer_retry(enum error_kind kind, const char *remedy, const char *text)
 {
 	struct supervisor_request rq = migration.rq;
 
 	if (!migration.busy)
 		return;
 	migration.busy = false;
-	supervisor_refuse(rq, code, remedy, text);
+	supervisor_refuse(rq, kind, remedy, text);
 }
 
 void migrate_answer_gave_up(void)

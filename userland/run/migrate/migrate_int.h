@@ -37,6 +37,7 @@
 #include "ckpt/job.h"
 #include "ckpt/outside.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/run/migrate/migrate.h"
 #include "userland/run/migrate/phase.h"
 #include "userland/run/app/run.h"
@@ -123,8 +124,8 @@ bool migrate_begin(struct supervisor_request rq, bool state_fits, const char *wa
 /* Reply to the current request, unless it has been answered already. The reference to `fields` is stolen. */
 void migrate_answer_ok(json_t *fields);
 void migrate_answer_error(const char *remedy, const char *text);
-/* Sends an error reply whose `code` (see control.h) tells netd why a retry may succeed. */
-void migrate_answer_retry(int code, const char *remedy, const char *text);
+/* Sends an error reply with a kind, which tells netd whether and how to retry. */
+void migrate_answer_retry(enum error_kind kind, const char *remedy, const char *text);
 /* Answers the request that aborted a dump or pre-copy iteration, now that the application has resumed. */
 void migrate_answer_gave_up(void);
 
@@ -289,6 +290,7 @@ void migrate_memory_offer(const pid_t *pids, bool with_workers, struct check_rep
 void migrate_memory_measure(const pid_t *pids, struct check_reply *reply);
 /* Returns NULL while the tracker runs, and otherwise the reason why it does not. */
 const char *migrate_memory_error(void);
+enum error_kind migrate_memory_error_kind(void);
 /* Makes the tracker continue on its own until the freeze. It then serves this socket, which stays open. */
 void migrate_memory_follow(int worker);
 /* Lets the tracker send the changes while the supervisor checks the application for the last time. */

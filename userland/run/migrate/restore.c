@@ -293,17 +293,17 @@ static void criu_is_ready(void)
 	migrate_report_restorer();
 }
 
-static const char *restore_remedy(const char *error)
+static const char *restore_remedy(enum error_kind kind)
 {
-	if (strstr(error, "Address already in use"))
+	if (kind == KIND_PORT_TAKEN)
 		return "`netctl ports` shows who owns the port";
-	if (strstr(error, CKPT_LOCKED))
+	if (kind == KIND_LOCK)
 		return migration.from_checkpoint
 			       ? "nothing was started; end the program that holds the lock"
 			       : "the application continues to run on the source node; see `netctl "
 				 "migrate --dry-run` "
 				 "for details";
-	if (strstr(error, CKPT_TOO_LARGE))
+	if (kind == KIND_FILE_TOO_LARGE)
 		return migration.from_checkpoint
 			       ? "nothing was started; move the file away so that it can be recreated"
 			       : "the application continues to run on the source node; move the file "
@@ -320,14 +320,15 @@ static const char *restore_remedy(const char *error)
  * The processes died after netd was told that the restore succeeded. They never ran, even if `resume` had
  * already been sent.
  */
-static void restore_died(const char *error)
+static void restore_died(const char *error, enum error_kind kind)
 {
 	bool asked = migration.phase == TARGET_RESUMES;
+	json_auto_t *cause = error_new(kind, NULL, error);
 
 	migrate_restore_undone();
-	supervisor_event(EVENT_OF(unrestored, .error = error));
+	supervisor_event(EVENT_OF(unrestored, .error = error, .cause = cause));
 	if (asked)
-		migrate_answer_error(failure_outcome(), error);
+		migrate_answer_retry(kind, failure_outcome(), error);
 }
 
 /* Consumes the resume token, because a killed CRIU may already have resumed some of the processes. */
@@ -395,7 +396,7 @@ static void on_restore_message(json_t *message)
 	} else if (json_object_get(message, "running")) {
 		on_resumed();
 	} else if (error && (migration.phase == TARGET_RESTORED || field_true(message, "still"))) {
-		restore_died(error);
+		restore_died(error, error_cause(message));
 		/* the failure came after the command to resume */
 	} else if (error && migration.phase == TARGET_RESUMES) {
 		take_resume_token();
@@ -403,7 +404,7 @@ static void on_restore_message(json_t *message)
 		app_ended(early_exit_status < 0 ? SIGKILL : early_exit_status);
 	} else if (error) {
 		migrate_restore_undone();
-		migrate_answer_error(restore_remedy(error), error);
+		migrate_answer_retry(error_cause(message), restore_remedy(error_cause(message)), error);
 	}
 }
 
@@ -411,14 +412,14 @@ static void on_exit_during_resume(void)
 {
 	switch (migrate_take_over()) {
 	case COPY_NEVER_RAN:
-		restore_died("the restore worker was killed");
+		restore_died("the restore worker was killed", KIND_FAILED);
 		break;
 	case COPY_RUNS:
 		on_resumed();
 		break;
 	case COPY_MAY_HAVE_RUN:
 		take_resume_token();
-		migrate_answer_error("try again", "CRIU was killed");
+		migrate_answer_retry(KIND_BUSY, "try again", "CRIU was killed");
 		app_ended(SIGKILL);
 	}
 }
@@ -426,7 +427,7 @@ static void on_exit_during_resume(void)
 static void on_restore_exit(void)
 {
 	if (migration.phase == TARGET_RESTORED) {
-		restore_died("CRIU was killed");
+		restore_died("CRIU was killed", KIND_FAILED);
 	} else if (migration.phase == TARGET_RESUMES) {
 		on_exit_during_resume();
 	} else if (migration.phase == TARGET_STARTS || migration.phase == TARGET_STARTED) {
@@ -436,7 +437,7 @@ static void on_restore_exit(void)
 		migrate_report_restorer();
 	} else {
 		migrate_restore_undone();
-		migrate_answer_error("try again", "CRIU exited unexpectedly");
+		migrate_answer_retry(KIND_BUSY, "try again", "CRIU exited unexpectedly");
 	}
 }
 
@@ -516,7 +517,7 @@ void migrate_restore(struct supervisor_request rq, const struct restore_request 
 						  TARGET_STARTS_WITH_IMAGES, -1);
 	if (err < 0) {
 		migrate_restore_undone();
-		migrate_answer_error("try again",
+		migrate_answer_retry(KIND_BUSY, "try again",
 				     err == -ECHILD ? "CRIU exited unexpectedly" : strerror(-err));
 	}
 }
@@ -547,5 +548,5 @@ void migrate_resume(struct supervisor_request rq, const struct resume_request *a
 	err = worker_send(&migration.holder,
 			  json_pack("{ss ss}", "do", "go", "permit", migration.resume_token));
 	if (err < 0 && err != -EPIPE) /* -EPIPE: the worker has exited; its last message is read next */
-		restore_died(strerror(-err));
+		restore_died(strerror(-err), KIND_FAILED);
 }

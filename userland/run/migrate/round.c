@@ -102,7 +102,7 @@ static void on_round_message(json_t *message)
 	worker_stop(&migration.holder);
 	if (migration.phase == SOURCE_ABORTED)
 		fail_round("", "the operation was aborted");
-	else if (field_true(message, "momentary"))
+	else if (error_kind_of(message) == KIND_INTERRUPTED)
 		retry_round(error);
 	else if (error)
 		fail_round(target < 0 ? "the application continues to run; free some space in the directory"

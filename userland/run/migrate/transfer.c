@@ -36,8 +36,10 @@ static void progress(void *what, uint64_t bytes, uint64_t of)
 
 int migrate_report(int err, uint64_t bytes, const char *error)
 {
-	worker_report(err < 0 ? json_pack("{so}", "error", jsonline_string(error, CKPT_ERROR_MAX))
-			      : ENCODE(bytes_reply, .bytes = bytes));
+	worker_report(
+		err < 0 ? error_set_kind(json_pack("{so}", "error", jsonline_string(error, CKPT_ERROR_MAX)),
+					 error_kind_of_errno(err))
+			: ENCODE(bytes_reply, .bytes = bytes));
 	return err;
 }
 
@@ -89,7 +91,7 @@ static void on_transfer_message(json_t *message)
 
 static void on_transfer_exit(void)
 {
-	migrate_answer_error("try again", "the transfer process was killed");
+	migrate_answer_retry(KIND_BUSY, "try again", "the transfer process was killed");
 }
 
 void migrate_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order, int fd,
@@ -102,7 +104,7 @@ void migrate_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t
 	migration.mover.ended = on_transfer_exit;
 	err = worker_fork(&migration.mover, fn, order, fd);
 	if (err < 0)
-		migrate_answer_error("try again", strerror(-err));
+		migrate_answer_retry(KIND_BUSY, "try again", strerror(-err));
 }
 
 void migrate_send_dir(const char *dir, int fd, migrate_done_fn *done)
@@ -169,7 +171,7 @@ void migrate_send_early(int fd)
 static void complete_images(void)
 {
 	if (worker_tell(&migration.mover, "end") < 0)
-		migrate_answer_error("try again",
+		migrate_answer_retry(KIND_BUSY, "try again",
 				     "there is no image stream, or the sending process was killed");
 }
 
@@ -218,7 +220,8 @@ static void unpacked(json_t *message)
 
 static void unpack_lost(void)
 {
-	migrate_answer_error("try again", "the process that unpacks the data directories was killed");
+	migrate_answer_retry(KIND_BUSY, "try again",
+			     "the process that unpacks the data directories was killed");
 }
 
 void migrate_unpack(unsigned int upto, json_t *answer)
@@ -238,7 +241,7 @@ void migrate_unpack(unsigned int upto, json_t *answer)
 					   .plan.rounds = migration.rounds, .upto = upto),
 				    NULL, 0);
 	if (err < 0)
-		migrate_answer_error("try again", strerror(-err));
+		migrate_answer_retry(KIND_BUSY, "try again", strerror(-err));
 }
 
 /* Assembles the data directories next to their final paths as each iteration arrives. */

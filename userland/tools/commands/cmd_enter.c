@@ -12,6 +12,7 @@
 #include "userland/lib/proto/enter.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/print.h"
@@ -36,8 +37,8 @@ static int find_node(struct netctl *c, char *node, size_t size)
 	}
 	json_decref(apps);
 	if (r == EXIT_OK && !*node)
-		return print_error(EXIT_FAILED, "`netctl apps` lists the applications",
-				   "%s: no such application", c->arg[0]);
+		return print_error_of(KIND_NO_SUCH_APP, EXIT_FAILED, "`netctl apps` lists the applications",
+				      "%s: no such application", c->arg[0]);
 	return r;
 }
 
@@ -72,7 +73,8 @@ static int open_stream(const char *node, int *stream)
 	if (err < 0)
 		r = netctl_no_answer(err);
 	else if (json_object_get(answer, "error"))
-		r = print_error(EXIT_FAILED, field_text(answer, "remedy"), "%s", field_text(answer, "error"));
+		r = print_error_of(error_cause(answer), EXIT_FAILED, field_text(answer, "remedy"), "%s",
+				   field_text(answer, "error"));
 	else if (*stream < 0)
 		*stream = start_local();
 	json_decref(args);

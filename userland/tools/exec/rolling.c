@@ -52,6 +52,7 @@ static struct {
 	unsigned long long run; /* identifies the operation across interruptions */
 	char record[ROLLING_TEXT_SIZE];
 	char problem[400];
+	bool only_warned; /* the problem is a warning of `netctl status` */
 } rolling;
 
 #define for_each_node(n) for (struct node *n = rolling.nodes; n < rolling.nodes + rolling.n_nodes; n++)
@@ -199,6 +200,7 @@ __attribute__((format(printf, 1, 2))) static bool problem(const char *fmt, ...)
 	vsnprintf(rolling.problem, sizeof(rolling.problem), fmt, ap);
 	va_end(ap);
 	print_plain(rolling.problem, "");
+	rolling.only_warned = false;
 	return false;
 }
 
@@ -261,9 +263,11 @@ static bool status_passes(json_t *result, const char *node, bool warnings)
 	{
 		const char *severity = field_text(p, "severity");
 
-		if (passes && (!strcmp(severity, "error") || (warnings && !strcmp(severity, "warning"))))
+		if (passes && (!strcmp(severity, "error") || (warnings && !strcmp(severity, "warning")))) {
 			passes =
 				problem("%s reports the %s \"%s\"", node, severity, field_text(p, "problem"));
+			rolling.only_warned = !strcmp(severity, "warning");
+		}
 	}
 	json_decref(result);
 	return passes;
@@ -297,7 +301,7 @@ static int await(bool (*holds)(const struct node *n), const struct node *n, int6
 	while (!(refresh() ? holds(n) : problem("the local netd does not respond"))) {
 		if (monotonic_ms() - start_ms >= limit_s * 1000)
 			return print_error(EXIT_FAILED,
-					   strstr(rolling.problem, "the warning")
+					   rolling.only_warned
 						   ? "see `netctl status`, or use --ignore-warnings"
 						   : "see `netctl status`",
 					   "%s after %lld s", rolling.problem, (long long)limit_s);

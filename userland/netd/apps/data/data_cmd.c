@@ -13,6 +13,7 @@
 
 #include "data_int.h"
 #include "userland/lib/appfiles/data_place.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/later.h"
 
@@ -538,7 +539,8 @@ static void ctl_forget(void *arg, struct ctl_request *r, json_t *args)
 static void on_located(void *arg, const char *node, json_t *error)
 {
 	if (error)
-		ctl_fail(arg, CTL_FAILED, field_string(error, "remedy"), "%s", field_text(error, "error"));
+		ctl_fail(arg, error_cause(error), field_string(error, "remedy"), "%s",
+			 field_text(error, "error"));
 	else
 		ctl_reply_ok(arg, json_pack("[{ss*}]", "node", node));
 }

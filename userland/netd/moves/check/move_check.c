@@ -304,6 +304,16 @@ void move_check_requirements_on_target(struct netd *n, const struct move_require
 
 /* ---- combining refusals into one error ---- */
 
+/* Returns the kind of the first refusal that a retry would not overcome, or else that of the first one. */
+static enum error_kind lasting_kind(json_t *refusals)
+{
+	json_t *r;
+	size_t i;
+
+	json_array_foreach(refusals, i, r) if (!error_is_transient(r)) return error_cause(r);
+	return error_cause(json_array_get(refusals, 0));
+}
+
 json_t *move_check_refusals_to_error(json_t *refusals, enum move_checked_for purpose)
 {
 	static const char *const verbs[] = {
@@ -323,8 +333,8 @@ json_t *move_check_refusals_to_error(json_t *refusals, enum move_checked_for pur
 	if (more)
 		snprintf(rest, sizeof(rest), " (and %zu more%s)", more,
 			 purpose == FOR_MIGRATION ? ": --dry-run lists them" : "");
-	r = answer_error(field_string(r, "remedy"), "cannot be %s: %.300s%s%s", verbs[purpose], what, reason,
-			 rest);
+	r = answer_error_of(lasting_kind(refusals), field_string(r, "remedy"), "cannot be %s: %.300s%s%s",
+			    verbs[purpose], what, reason, rest);
 	json_object_set(r, "refusals", refusals);
 	return r;
 }

@@ -122,11 +122,6 @@ bool move_program_restore_hit_changed_file(struct move_program_files *p, const c
 	size_t known = p->files.n;
 	char cgroup[PATH_MAX];
 
-	/*
-	 * The check found no such difference, so the file was opened later. The next check decides about it.
-	 */
-	if (strstr(error, "has bad size") || strstr(error, "has bad build-ID"))
-		return true;
 	app_cgroup_path(p->app, cgroup);
 	program_files_rescan(cgroup, NETD_FILES_DIR, &p->files);
 	for (size_t i = known; i < p->files.n; i++)

@@ -49,8 +49,7 @@ int move_program_send_files(void *program);
 /*
  * Call while the application is frozen and the target has failed to restore it. Returns true if `error`
  * names a program file that was not in the list, that is, one executed since the scan that differs on the
- * target, or if another file that was opened since the check differs there. New files alone prove nothing,
- * because CRIU runs in the same cgroup.
+ * target. New files alone prove nothing, because CRIU runs in the same cgroup.
  */
 bool move_program_restore_hit_changed_file(struct move_program_files *p, const char *error);
 

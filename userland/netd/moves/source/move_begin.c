@@ -107,11 +107,15 @@ static void check_ports(struct move_source *s)
 static bool on_source_checked(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
+	json_t *r;
+	size_t i;
 
 	s->checked = DECODE(check_reply, json_incref(answer));
 	s->plan.fastpath = s->checked.fastpath;
 	move_omit_ssi_init_from_needed_files(s->checked.files);
 	s->refusals = json_incref(s->checked.refusals) ?: json_array();
+	/* An older supervisor sends no kinds. */
+	json_array_foreach(s->refusals, i, r) error_set_kind(r, error_kind_of(r));
 	check_data(s);
 	check_ports(s);
 	return true;
@@ -291,7 +295,7 @@ static bool recorded(void *arg, json_t *answer)
 
 	move_source_set_state(s, SOURCE_MOVES);
 	if (refusal) /* a member of its --apart group claimed the target first */
-		move_source_fail(s, "%s", rpc_reply_describe_failure(0, refusal));
+		move_source_fail_as(s, error_cause(refusal), "%s", rpc_reply_describe_failure(0, refusal));
 	json_decref(refusal);
 	return allowed;
 }
@@ -423,7 +427,7 @@ static bool check_limit(void *arg)
 	if (!blocker)
 		return false;
 	json_array_append(s->refusals, blocker); /* for its remedy */
-	error = answer_error(NULL, "%s", field_string(blocker, "reason"));
+	error = answer_error_of(KIND_MAX_PAUSE, NULL, "%s", field_string(blocker, "reason"));
 	step_runner_deliver_reply(&s->steps, 0, NULL, error);
 	json_decref(error);
 	json_decref(blocker);
@@ -564,9 +568,9 @@ const struct operation_step source_await = {.begin = await, .failed = on_await_f
 /* ---- entry points ---- */
 
 /* Tells a drain that the refusal is temporary and does not depend on the target. */
-static json_t *busy_error(const char *remedy, const char *reason)
+static json_t *busy_error(enum error_kind kind, const char *remedy, const char *reason)
 {
-	json_t *error = answer_error(remedy, "%s", reason);
+	json_t *error = answer_error_of(kind, remedy, "%s", reason);
 
 	json_object_set_new(error, "busy", json_true());
 	return error;
@@ -591,9 +595,10 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 		return answer_error("`netctl nodes` shows which nodes are up", "%s is not up",
 				    member_node_name(n->member, dst));
 	if (other && other->how == MOVE_DRY_RUN)
-		return busy_error("try again in a moment", "a dry run is examining the application");
+		return busy_error(KIND_BUSY, "try again in a moment",
+				  "a dry run is examining the application");
 	if (other || kddm_find_object(n->sets.moves, app, strlen(app)))
-		return busy_error("`netctl moves` shows the progress",
+		return busy_error(KIND_IN_PROGRESS, "`netctl moves` shows the progress",
 				  "the application is already being migrated");
 	if (claims_lb_node_has_other_backend(n->claims, app, dst, &rival))
 		return answer_error(
@@ -601,11 +606,12 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 			"%s already serves port %u on %s", rival.name, rival.port,
 			member_node_name(n->member, dst));
 	if (v.state != APP_RUNNING)
-		return answer_error("try again when it is running", "the application is still starting");
+		return answer_error_of(KIND_BUSY, "try again when it is running",
+				       "the application is still starting");
 	if (v.flags & APP_FROZEN)
 		return answer_error("run `netctl thaw` first", "the application is frozen");
 	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT))
-		return busy_error("wait for the checkpoint to finish",
+		return busy_error(KIND_IN_PROGRESS, "wait for the checkpoint to finish",
 				  "the application is being checkpointed");
 	return placement_rules_check_migration(n, app, dst, 0);
 }
@@ -617,7 +623,7 @@ void move_source_begin_migration(struct netd *n, const char *app, const struct m
 	uint64_t id = (uv_hrtime() << 10 | member_own_node_number(n->member)) & INT64_MAX;
 	struct move_source *s = refused ? NULL : move_source_new(n, app, id, order->dst);
 
-	if (move_retry_refusal_is_transient(refused) && move_retry_schedule(n, app, *order, call)) {
+	if (error_is_transient(refused) && move_retry_schedule(n, app, *order, call)) {
 		json_decref(refused);
 		return;
 	}

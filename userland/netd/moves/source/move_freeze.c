@@ -123,7 +123,8 @@ static bool check_no_rival(void *arg, json_t *answer)
 
 	if (!claims_lb_node_has_other_backend(s->netd->claims, s->app, s->dst, &rival))
 		return true;
-	move_source_fail(s, "%s has started to serve port %u on the target node", rival.name, rival.port);
+	move_source_fail_as(s, KIND_PORT_TAKEN, "%s has started to serve port %u on the target node",
+			    rival.name, rival.port);
 	return false;
 }
 
@@ -160,8 +161,8 @@ static bool dumped(void *arg, json_t *answer)
 	    move_app_has_ports_not_on_hold(s->netd, s->app)) {
 		sockdiag_note_closing(diag, false);
 		s->again = AGAIN_OPENED;
-		move_source_fail(
-			s,
+		move_source_fail_as(
+			s, KIND_BUSY,
 			"the application opened a connection or a port while it was being frozen; try again");
 		return false;
 	}

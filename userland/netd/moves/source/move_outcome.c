@@ -54,6 +54,7 @@ static void source_target_done(void *arg, int status, json_t *answer)
 		s->resumed = json_incref(answer);
 		app_state_losses_add_from_message(s->app, answer);
 	} else if (!*s->why || s->copy == COPY_RETURNED) {
+		s->kind = error_cause(answer);
 		snprintf(s->why, sizeof(s->why), "%s: %s", move_source_target_name(s),
 			 rpc_reply_describe_failure(status, answer));
 	}
@@ -238,11 +239,11 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 	move_record_remove(s->netd, s->app);
 	if (!over && status == 0 && !error && !s->cancel)
 		move_source_schedule_retry_if_allowed(s);
-	move_source_finish_and_reply(s,
-				     answer_error(rollback_remedy(s),
-						  over ? "not migrated, and exited on the source node: %s"
-						       : "not migrated, still running on the source node: %s",
-						  s->why));
+	move_source_finish_and_reply(
+		s, answer_error_of(s->kind, rollback_remedy(s),
+				   over ? "not migrated, and exited on the source node: %s"
+					: "not migrated, still running on the source node: %s",
+				   s->why));
 	move_source_unref(s);
 }
 
@@ -256,8 +257,9 @@ static void source_roll_back(struct move_source *s, const char *reason)
 	pause_watchdog_set_wait_condition(s->pause, 0, "the supervisor resumes the application");
 	if (!s->cancel && s->again == AGAIN_NOT &&
 	    (move_memory_should_retry_without_stream(s) ||
-	     (s->dumped && (move_program_restore_hit_changed_file(s->program, s->why) ||
-			    move_worker_procs_disable_for_retry(s)))))
+	     (s->dumped &&
+	      (s->kind == KIND_FILE_CHANGED || move_program_restore_hit_changed_file(s->program, s->why) ||
+	       move_worker_procs_disable_for_retry(s)))))
 		s->again = AGAIN_RAN;
 	if (s->to_undo) {
 		if (s->queued < 0) /* netd has restarted */
@@ -303,7 +305,7 @@ static void source_finish_unrecorded(struct move_source *s)
 		return;
 	}
 	datapath_hold_release_packets(s->netd->datapath, s->app);
-	move_source_finish_and_reply(s, answer_error(NULL, "%s", s->why));
+	move_source_finish_and_reply(s, answer_error_of(s->kind, NULL, "%s", s->why));
 }
 
 /* Retry the abort unless the outcome has been decided in the meantime. */
@@ -370,7 +372,7 @@ void move_source_roll_back(struct move_source *s)
 {
 	switch (s->state) {
 	case SOURCE_CHECKS:
-		move_source_finish_and_reply(s, answer_error(NULL, "%s", s->why));
+		move_source_finish_and_reply(s, answer_error_of(s->kind, NULL, "%s", s->why));
 		break;
 	case SOURCE_MOVES:
 	case SOURCE_ABORTS:
@@ -386,11 +388,12 @@ void move_source_roll_back(struct move_source *s)
 	}
 }
 
-void move_source_fail(struct move_source *s, const char *fmt, ...)
+void move_source_fail_as(struct move_source *s, enum error_kind kind, const char *fmt, ...)
 {
 	va_list ap;
 
 	if (!*s->why) {
+		s->kind = kind;
 		va_start(ap, fmt);
 		vsnprintf(s->why, sizeof(s->why), fmt, ap);
 		va_end(ap);

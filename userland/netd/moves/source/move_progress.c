@@ -37,10 +37,10 @@ static void enforce_max_pause(struct move_source *s)
 	    bytes_left(&s->progress) <= CONVERGED_MAX || move_source_must_stop_steps(s))
 		return;
 	s->again = AGAIN_MOMENTARY;
-	move_source_fail(s,
-			 "refused by --max-pause: after a freeze of %llu ms, %.0f MB were still to be "
-			 "sent; raise --max-pause, or try again when the application changes less",
-			 (unsigned long long)ms, (double)bytes_left(&s->progress) / (1 << 20));
+	move_source_fail_as(s, KIND_MAX_PAUSE,
+			    "refused by --max-pause: after a freeze of %llu ms, %.0f MB were still to be "
+			    "sent; raise --max-pause, or try again when the application changes less",
+			    (unsigned long long)ms, (double)bytes_left(&s->progress) / (1 << 20));
 }
 
 void move_progress_update_from_supervisor_event(struct netd *n, const char *app,

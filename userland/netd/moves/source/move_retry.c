@@ -3,7 +3,7 @@
  * Retries a migration or a dry run whose obstacle is likely to pass. The client's request stays open, so it
  * sees only the result of the last attempt. The obstacles are:
  *
- * - Refusals whose remedy begins with "try again", such as data that the program has yet to read.
+ * - Refusals of a transient kind, such as data that the program has yet to read.
  * - State that arose between the check and the freeze. If it lasts, the check of the next attempt names it.
  *   That attempt leaves the connections to CRIU, which unlike ssi_core also migrates a connect() in progress.
  * - A burst of changes that made the freeze exceed --max-pause. The next attempt pre-copies them.
@@ -20,8 +20,6 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/host/later.h"
-
-#define MOMENTARY_REMEDY "try again"
 
 #define LIMIT_NS       5000000000ull /* no retry is scheduled this long after the first failure */
 #define RETRIES_MIN    2	     /* are made anyway, because one attempt can outlast the limit */
@@ -127,13 +125,6 @@ bool move_source_schedule_retry_if_allowed(struct move_source *s)
 
 /* ---- recognizing momentary obstacles ---- */
 
-bool move_retry_refusal_is_transient(json_t *refusal)
-{
-	const char *remedy = field_text(refusal, "remedy");
-
-	return strncmp(remedy, MOMENTARY_REMEDY, strlen(MOMENTARY_REMEDY)) == 0;
-}
-
 /* The first attempt had no lasting refusal, so one that has appeared since may also go away. */
 void move_retry_schedule_if_refusals_transient(struct move_source *s)
 {
@@ -142,7 +133,7 @@ void move_retry_schedule_if_refusals_transient(struct move_source *s)
 
 	json_array_foreach(s->refusals, i, refusal)
 	{
-		if (!s->retries && !move_retry_refusal_is_transient(refusal))
+		if (!s->retries && !error_is_transient(refusal))
 			return;
 	}
 	s->again = AGAIN_MOMENTARY;

@@ -38,6 +38,7 @@ struct move_rounds {
 	bool unthrottled;	    /* the application cannot be throttled */
 	bool momentary;		    /* see struct move_precopy_stats */
 	char here[400], there[200]; /* error messages from the source and the target */
+	enum error_kind kind;
 	move_rounds_done_fn *done;
 };
 
@@ -69,7 +70,8 @@ static void rounds_end(struct move_rounds *r, enum enough end)
 					  .left = expected_rest(r),
 					  .rate = measured_rate(r),
 					  .end = move_precopy_stop_reason_name(end),
-					  .momentary = r->momentary};
+					  .momentary = r->momentary,
+					  .kind = r->kind};
 	char error[sizeof(r->here) + sizeof(r->there) + 64] = "";
 
 	for (unsigned int i = 0; i < r->n; i++)
@@ -160,6 +162,8 @@ static void rounds_sent(void *arg, int status, json_t *ok, json_t *error)
 
 	r->sent[r->n] += DECODE(bytes_reply, ok).bytes;
 	r->momentary |= field_int(error, "code") == SUPERVISOR_CALLED;
+	if (error && r->kind <= KIND_FAILED)
+		r->kind = error_cause(error);
 	if ((status < 0 || error) && !*r->here)
 		snprintf(r->here, sizeof(r->here), "%s", rpc_reply_describe_failure(status, error));
 	rounds_answered(r);
@@ -189,6 +193,8 @@ static void rounds_received(void *arg, int status, json_t *answer)
 {
 	struct move_rounds *r = arg;
 
+	if (r->kind <= KIND_FAILED)
+		r->kind = error_cause(answer);
 	if (status < 0 || json_object_get(answer, "error"))
 		snprintf(r->there, sizeof(r->there), "%s", rpc_reply_describe_failure(status, answer));
 	rounds_answered(r);

@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "userland/lib/util/error_kind.h"
+
 struct move_source;
 
 struct move_precopy_stats {
@@ -13,8 +15,9 @@ struct move_precopy_stats {
 	uint64_t bytes;
 	uint64_t left; /* expected size of the next iteration, without the stream of the data directories */
 	uint64_t rate; /* bytes per second in the last iteration; 0 if it was small or limited by --bandwidth */
-	const char *end; /* why pre-copy stopped; a static string */
-	bool momentary;	 /* it failed because of the application's state at that moment */
+	const char *end;      /* why pre-copy stopped; a static string */
+	bool momentary;	      /* it failed because of the application's state at that moment */
+	enum error_kind kind; /* of the error */
 };
 
 /*

@@ -8,6 +8,7 @@
 #define SSI_MOVE_SOURCE_H
 
 #include "userland/netd/moves/move.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/netd/moves/move_bulk.h"
 #include "userland/netd/moves/move_conns.h"
 #include "userland/netd/moves/move_workers.h"
@@ -57,6 +58,7 @@ struct move_source {
 	unsigned int retries; /* see struct move_attempt_params */
 	uint64_t until_ns;
 	char why[256];			       /* reason for the failure */
+	enum error_kind kind;		       /* of `why` */
 	uint64_t t_start, t_freeze, t_resumed; /* uv_hrtime */
 	json_int_t notice_ms;		       /* time that they took to prepare */
 	struct move_worker_procs_bypass_decision workers;
@@ -151,7 +153,9 @@ bool move_steps_run_precopy(struct move_source *s, uint64_t memory, bool archive
 /* Roll back the migration, through an abort of the record if there is one, and report s->why. */
 void move_source_roll_back(struct move_source *s);
 /* Like move_source_roll_back(), but first sets the reason if there is none yet. */
-__attribute__((format(printf, 2, 3))) void move_source_fail(struct move_source *s, const char *fmt, ...);
+__attribute__((format(printf, 3, 4))) void move_source_fail_as(struct move_source *s, enum error_kind kind,
+							       const char *fmt, ...);
+#define move_source_fail(s, ...) move_source_fail_as(s, KIND_FAILED, __VA_ARGS__)
 /*
  * Query the target for the outcome of its restore. Call when the images have been, or are about to be,
  * sent.
@@ -174,8 +178,6 @@ bool move_source_schedule_retry_if_allowed(struct move_source *s);
 void move_retry_schedule_if_refusals_transient(struct move_source *s);
 /* Extends the time for retries, because the target is still loading its data path. */
 void move_retry_extend_for_target_startup(struct move_source *s);
-/* True if the remedy of a refusal or an error is to try again. */
-bool move_retry_refusal_is_transient(json_t *refusal);
 /* A `failed` callback that sets s->again from the code of the supervisor's error. */
 enum step_failure move_retry_classify_supervisor_failure(void *arg, int status, json_t *error);
 /* Cancel a scheduled retry. Returns false if there is none. */

@@ -76,8 +76,8 @@ static void on_step_failed(void *arg, const char *what, int status, json_t *erro
 {
 	struct move_source *s = arg;
 
-	move_source_fail(s, "%s: %s", what ?: move_source_target_name(s),
-			 rpc_reply_describe_failure(status, error));
+	move_source_fail_as(s, error_cause(error), "%s: %s", what ?: move_source_target_name(s),
+			    rpc_reply_describe_failure(status, error));
 }
 
 static void release(void *arg)
@@ -121,7 +121,7 @@ bool move_steps_open_stream_to_target(struct move_source *s, const char *name, j
 static void rounds_done(void *arg, const struct move_precopy_stats *sent, const char *error)
 {
 	struct move_source *s = arg;
-	json_t *why = error ? answer_error(NULL, "%s", error) : NULL;
+	json_t *why = error ? answer_error_of(sent->kind, NULL, "%s", error) : NULL;
 
 	s->sent = *sent;
 	step_runner_deliver_reply(&s->steps, 0, NULL, why);

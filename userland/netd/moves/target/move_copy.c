@@ -154,7 +154,7 @@ static void poll_returned(void *arg)
 
 static json_t *returned_answer(const struct move_target *t)
 {
-	json_t *answer = answer_error(NULL, "%s", t->why);
+	json_t *answer = answer_error_of(t->kind, NULL, "%s", t->why);
 
 	json_object_update_new(answer, ENCODE(move_failure, .returned = true));
 	return answer;
@@ -195,7 +195,7 @@ static void copy_discarded(void *arg, int status, json_t *ok, json_t *error)
 		move_record_remove(t->netd, t->app);
 		apps_release_name_claim(t->netd, t->app);
 	}
-	move_target_finish_and_reply(t, answer_error(NULL, "%s", t->why));
+	move_target_finish_and_reply(t, answer_error_of(t->kind, NULL, "%s", t->why));
 	move_target_unref(t);
 }
 
@@ -207,12 +207,13 @@ void move_target_discard_restored_app(struct move_target *t)
 	move_target_ask_supervisor(t, REQUEST(discard), -1, SUPERVISOR_MS, copy_discarded);
 }
 
-void move_copy_fail(struct move_target *t, const char *fmt, ...)
+void move_copy_fail_as(struct move_target *t, enum error_kind kind, const char *fmt, ...)
 {
 	va_list ap;
 
 	if (!move_target_state_expects_app_to_run(t->state))
 		return;
+	t->kind = kind;
 	va_start(ap, fmt);
 	vsnprintf(t->why, sizeof(t->why), fmt, ap);
 	va_end(ap);
@@ -276,8 +277,8 @@ static void copy_resumed(void *arg, int status, json_t *ok, json_t *error)
 	if (!failed || !withdraw_token(t))
 		datapath_hold_release_packets(t->netd->datapath, t->app);
 	if (failed)
-		move_copy_fail(t, "cannot resume the restored copy: %s",
-			       rpc_reply_describe_failure(status, error));
+		move_copy_fail_as(t, error_cause(error), "cannot resume the restored copy: %s",
+				  rpc_reply_describe_failure(status, error));
 	else
 		on_copy_running(t);
 	move_target_unref(t);
@@ -323,7 +324,7 @@ static void on_volume_owned(void *arg, json_t *error)
 	struct move_target *t = arg;
 
 	if (error)
-		move_copy_fail(t, "%s", rpc_reply_describe_failure(0, error));
+		move_copy_fail_as(t, error_cause(error), "%s", rpc_reply_describe_failure(0, error));
 	else
 		move_target_resume_restored_app_if_ready(t);
 	move_target_unref(t);
@@ -367,7 +368,7 @@ void move_target_resume_restored_app_if_ready(struct move_target *t)
 
 /* ---- events from the supervisor and requests from the source ---- */
 
-void move_target_on_app_died_before_resume(struct netd *n, const char *app, const char *why)
+void move_target_on_app_died_before_resume(struct netd *n, const char *app, json_t *error)
 {
 	struct move_target *t = move_target_find(n, app);
 
@@ -379,7 +380,8 @@ void move_target_on_app_died_before_resume(struct netd *n, const char *app, cons
 		move_target_set_state(t, TARGET_SUSPENDED);
 	else if (t->state == TARGET_LOSES)
 		move_target_set_state(t, TARGET_UNDOES);
-	move_copy_fail(t, "the restored copy failed before it ran: %s", why);
+	move_copy_fail_as(t, error_cause(error), "the restored copy failed before it ran: %s",
+			  field_or_dash(error, "error"));
 }
 
 void move_target_on_app_exited(struct netd *n, const char *app)

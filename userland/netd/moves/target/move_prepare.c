@@ -53,7 +53,8 @@ static bool datapath_is_ready(struct datapath *dp, const char *app)
 /* The source keeps retrying while the answer has "loading". */
 static json_t *refuse_not_ready(const struct datapath *dp)
 {
-	json_t *answer = answer_error("try again in a moment", "the VIP is not configured on the node yet");
+	json_t *answer = answer_error_of(KIND_BUSY, "try again in a moment",
+					 "the VIP is not configured on the node yet");
 
 	json_object_set_new(answer, "loading", json_boolean(datapath_load_is_pending(dp)));
 	return answer;
@@ -68,8 +69,8 @@ static json_t *prepare_refuse(struct netd *n, const char *app)
 		return answer_error("choose another node, or run `netctl resume` for the target node first",
 				    "the node is drained");
 	if (move_target_find(n, app))
-		return answer_error("try again in a moment",
-				    "an earlier migration is still being cleaned up");
+		return answer_error_of(KIND_BUSY, "try again in a moment",
+				       "an earlier migration is still being cleaned up");
 	if (k && (supervisor_get_lifecycle_state(k) != SUPERVISOR_MOVED ||
 		  !apps_lookup_if_started_here(n, app, &v)))
 		return answer_error("`netctl apps` shows its current node",
@@ -161,7 +162,7 @@ static void on_memory_short(void *arg, json_t *blocker)
 	if (!t->netd->moves || t->step == MOVE_FLIPPED)
 		return;
 	peer_call(t->netd->peers, t->src, "move-abandon", request, MOVE_PEER_MS, NULL, NULL);
-	move_copy_fail(t, "%s", field_text(blocker, "reason"));
+	move_copy_fail_as(t, KIND_TARGET_MEMORY, "%s", field_text(blocker, "reason"));
 }
 
 /* Another migration may have been admitted since the check. */

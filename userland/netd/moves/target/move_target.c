@@ -142,7 +142,8 @@ static void target_memory_begun(void *arg, int status, json_t *ok, json_t *error
 	struct move_target *t = arg;
 
 	if (move_target_state_expects_app_to_run(t->state) && (status < 0 || error))
-		move_copy_fail(t, "cannot receive the memory: %s", rpc_reply_describe_failure(status, error));
+		move_copy_fail_as(t, error_cause(error), "cannot receive the memory: %s",
+				  rpc_reply_describe_failure(status, error));
 	move_target_unref(t);
 }
 
@@ -176,8 +177,8 @@ static void target_data_begun(void *arg, int status, json_t *ok, json_t *error)
 	struct move_target *t = arg;
 
 	if (move_target_state_expects_app_to_run(t->state) && (status < 0 || error))
-		move_copy_fail(t, "cannot receive the data directories: %s",
-			       rpc_reply_describe_failure(status, error));
+		move_copy_fail_as(t, error_cause(error), "cannot receive the data directories: %s",
+				  rpc_reply_describe_failure(status, error));
 	move_target_unref(t);
 }
 
@@ -196,7 +197,7 @@ static void target_round_received(void *arg, int status, json_t *ok, json_t *err
 	struct move_target *t = arg;
 
 	if (t->state == TARGET_ROUND && (status < 0 || error))
-		move_copy_fail(t, "%s", rpc_reply_describe_failure(status, error));
+		move_copy_fail_as(t, error_cause(error), "%s", rpc_reply_describe_failure(status, error));
 	if (t->state == TARGET_ROUND) {
 		move_target_set_state(t, TARGET_AWAITS);
 		t->plan.rounds++;
@@ -301,8 +302,8 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 	struct move_target *t = arg;
 
 	if (move_target_state_expects_app_to_run(t->state) && (status < 0 || error))
-		move_copy_fail(t, "the images did not arrive completely: %s",
-			       rpc_reply_describe_failure(status, error));
+		move_copy_fail_as(t, error_cause(error), "the images did not arrive completely: %s",
+				  rpc_reply_describe_failure(status, error));
 	if (!move_target_state_expects_app_to_run(t->state)) {
 		move_target_unref(t);
 		return;
@@ -335,7 +336,7 @@ static void on_volume_split(void *arg, json_t *error)
 	struct move_target *t = arg;
 
 	if (error)
-		move_copy_fail(t, "%s", rpc_reply_describe_failure(0, error));
+		move_copy_fail_as(t, error_cause(error), "%s", rpc_reply_describe_failure(0, error));
 	else if (t->state == TARGET_RESTORES)
 		target_ask_restore(t);
 	move_target_unref(t);
@@ -358,8 +359,8 @@ static void target_restored(void *arg, int status, json_t *ok, json_t *error)
 		return;
 	}
 	if (status < 0 || error) {
-		move_copy_fail(t, "cannot restore the application: %s",
-			       rpc_reply_describe_failure(status, error));
+		move_copy_fail_as(t, error_cause(error), "cannot restore the application: %s",
+				  rpc_reply_describe_failure(status, error));
 		move_target_unref(t);
 		return;
 	}

@@ -8,6 +8,7 @@
 
 #include "userland/netd/moves/check/capacity.h"
 #include "userland/netd/moves/move.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/netd/moves/move_decide.h"
 #include "userland/netd/apps/freeze_watch.h"
 
@@ -29,6 +30,7 @@ struct move_target {
 	/* program files with a different path here (move_program.h); NULL with an older supervisor */
 	json_t *program;
 	char why[256];
+	enum error_kind kind;	    /* of `why` */
 	struct arrival arrival;	    /* ends when the copy is restored or abandoned */
 	struct freeze_watch *pause; /* watchdog, started after the switchover */
 	struct peer_call *prepare;  /* answered when the supervisor is waiting */
@@ -71,7 +73,9 @@ void move_target_discard_restored_app(struct move_target *t);
  * Like move_target_discard_restored_app(), with a reason. Before the switchover, the source is informed and aborts. After
  * a switchover caused by the source's failure, this was the last copy.
  */
-__attribute__((format(printf, 2, 3))) void move_copy_fail(struct move_target *t, const char *fmt, ...);
+__attribute__((format(printf, 3, 4))) void move_copy_fail_as(struct move_target *t, enum error_kind kind,
+							     const char *fmt, ...);
+#define move_copy_fail(t, ...) move_copy_fail_as(t, KIND_FAILED, __VA_ARGS__)
 /* Handle the source's query for the outcome of the restore. The query may be repeated. */
 void move_target_answer_restore_outcome(struct netd *n, const char *app, uint64_t id, uint32_t from,
 					struct peer_call *call);

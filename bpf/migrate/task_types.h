@@ -439,6 +439,27 @@ struct in6_addr {
 		__u32 u6_addr32[4];
 	} in6_u;
 };
+struct scm_fp_list {
+	short count;
+	struct file *fp[1];
+};
+struct unix_skb_parms {
+	struct scm_fp_list *fp;
+};
+struct sk_buff {
+	struct sk_buff *next;
+	char cb[48];
+};
+struct sk_buff_head {
+	struct sk_buff *next;
+};
+struct unix_sock {
+	struct {
+		struct {
+			int counter;
+		} nr_fds;
+	} scm_stat;
+};
 struct sock {
 	struct sock_common {
 		__u32 skc_daddr, skc_rcv_saddr;
@@ -448,6 +469,7 @@ struct sock {
 	} __sk_common;
 	__u16 sk_protocol;
 	struct pid *sk_peer_pid;
+	struct sk_buff_head sk_receive_queue;
 };
 struct socket {
 	struct sock *sk;

@@ -19,6 +19,7 @@
 #define RESET_ON_FORK	 0x40000000
 #define STACK_AUTODISARM (1U << 31)
 #define PIPE_BUFFERS	 16
+#define AF_UNIX		 1
 #define AF_INET		 2
 #define AF_INET6	 10
 #define IPPROTO_TCP	 6
@@ -462,6 +463,73 @@ static __noinline struct pid *subject_of(struct file *file)
 	return magic == PROC_SUPER_MAGIC ? BPF_CORE_READ(in_proc, pid) : NULL;
 }
 
+static __always_inline struct pid *owner_of(struct file *file)
+{
+	return BPF_CORE_READ(file, f_owner) ? BPF_CORE_READ(file, f_owner, pid) : NULL;
+}
+
+/* Returns the queue of a UNIX socket whose unread messages hold files, or NULL. */
+static __noinline struct sk_buff_head *queue_with_files(struct file *file)
+{
+	struct socket *socket = BPF_CORE_READ(file, private_data);
+	struct sock *sk = BPF_CORE_READ(socket, sk);
+
+	if (BPF_CORE_READ(file, f_inode, i_sb, s_magic) != SOCKFS_MAGIC ||
+	    BPF_CORE_READ(sk, __sk_common.skc_family) != AF_UNIX ||
+	    !BPF_CORE_READ((struct unix_sock *)sk, scm_stat.nr_fds.counter))
+		return NULL;
+	return ADDRESS(sk, sk_receive_queue);
+}
+
+struct passed_walk {
+	struct sk_buff_head *head;
+	struct sk_buff *at;
+	struct file **files;
+	__s64 named;
+	__u64 level;
+};
+
+static __always_inline void note_named(struct passed_walk *walk, int pid)
+{
+	if (pid)
+		walk->named = walk->named && walk->named != pid ? WORKER_ANY_PID : pid;
+}
+
+static long examine_passed_file(__u32 i, struct passed_walk *walk)
+{
+	struct file *file = (void *)word_at(walk->files + i);
+
+	note_named(walk, id_at(owner_of(file), walk->level));
+	note_named(walk, queue_with_files(file) ? WORKER_ANY_PID : id_at(subject_of(file), walk->level));
+	return 0;
+}
+
+static long examine_next_message(__u32 count, struct passed_walk *walk)
+{
+	struct unix_skb_parms *parameters;
+	struct scm_fp_list *list;
+
+	(void)count;
+	walk->at = (void *)word_at(walk->at); /* both types begin with `next` */
+	if (!walk->at || (void *)walk->at == walk->head)
+		return 1;
+	parameters = (void *)walk->at + bpf_core_field_offset(struct sk_buff, cb);
+	list = BPF_CORE_READ(parameters, fp);
+	walk->files = (void *)list + bpf_core_field_offset(struct scm_fp_list, fp);
+	bpf_loop((__u8)BPF_CORE_READ(list, count), examine_passed_file, walk, 0);
+	return 0;
+}
+
+static __noinline int named_by_passed_files(struct file *file, unsigned int level)
+{
+	struct sk_buff_head *queue = queue_with_files(file);
+	struct passed_walk walk = {queue, (void *)queue, NULL, 0, level};
+
+	if (queue)
+		bpf_loop(LIST_MAX, examine_next_message, &walk, 0);
+	return walk.named;
+}
+
 struct watcher_walk {
 	__u64 at, n;
 };
@@ -477,7 +545,7 @@ static __noinline void read_users_of_file(struct worker_fd *out, struct task_str
 {
 	struct file_lock_context *locks = BPF_CORE_READ(file, f_inode, i_flctx);
 	struct watcher_walk watchers = {(__u64)BPF_CORE_READ(file, f_ep), 0};
-	struct pid *owner = BPF_CORE_READ(file, f_owner) ? BPF_CORE_READ(file, f_owner, pid) : NULL;
+	struct pid *owner = owner_of(file);
 	const __u32 lock = lock_flags(task, file, 0);
 
 	out->has_process_lock = (lock & RANGE_POSIX_LOCK) != 0;
@@ -507,6 +575,7 @@ static __always_inline void write_fd(struct seq_file *seq, struct task_struct *t
 	out.kind = read_contents(&out, task, file);
 	read_name(&out.name, ADDRESS(file, f_path));
 	read_users_of_file(&out, task, file);
+	out.passed = named_by_passed_files(file, level_of(task));
 	bpf_seq_write(seq, &out, sizeof(out));
 }
 

@@ -114,6 +114,8 @@ enum worker_file_kind {
 
 #define WORKER_RUNNING_FDS_MAX 384 /* their records fill the buffer of an iterator */
 
+#define WORKER_ANY_PID (-1)
+
 struct worker_fd {
 	__u64 file, inode_number;
 	__u64 value; /* the position in a named file, the mask of a signalfd, or the counter of an eventfd */
@@ -122,6 +124,8 @@ struct worker_fd {
 	__u32 watchers; /* the epoll entries for this file */
 	__s32 owner;	/* the PID or group of F_SETOWN, or 0 */
 	__s32 subject;	/* the peer of a UNIX socket, the process of a file in /proc, or 0 */
+	__s32 passed;	/* the owner or subject of the files in unread messages, 0, or WORKER_ANY_PID */
+	__u32 unused;
 	__u8 kind, cloexec, is_semaphore;
 	__u8 has_file_lock, has_process_lock;
 	__u8 has_owner; /* or a signal of F_SETSIG */

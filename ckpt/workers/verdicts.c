@@ -20,7 +20,7 @@ const char *worker_ineligibility_reason_text(enum worker_obstacle obstacle)
 		[WORKER_CHILDREN] = "has children",
 		[WORKER_STOPPED] = "is stopped, or its parent has not waited for its continuation",
 		[WORKER_SESSION] = "has its own terminal, or a session or group that other processes need",
-		[WORKER_REFERENCED] = "is named by a pidfd, a socket or an open file of another process",
+		[WORKER_REFERENCED] = "is named by a pidfd, socket, open file, timer or working directory",
 		[WORKER_SHARES] = "shares its memory, descriptor table, directories or signal handlers",
 		[WORKER_NAMESPACES] = "has another namespace, cgroup or root directory than its parent",
 		[WORKER_FILTERS] = "has other seccomp filters than its parent",

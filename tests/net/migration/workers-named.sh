@@ -1,0 +1,34 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# State that names a child still names that child after a migration. The child is a worker process if the state is
+# restored after the workers have been forked, and otherwise CRIU migrates it, in the first attempt.
+. "${TEST_TOP:?}/tests/net/lib.sh"
+cluster_up 2
+cluster_vip 2
+long_lease
+tmpdir
+cp "$TEST_TOP/tests/net/support/named.py" "$NETDIR/share/"
+
+says() { on n1 netctl logs "$1" | has "$2"; }
+
+# try APP FORKED KIND...
+try()
+{
+	local app=$1 node paths=()
+	step "${*:3}"
+	rm -f "$NETDIR/share/moved"
+	on n1 ssi-run --detach --name "$app" python3 /share/named.py "${@:3}"
+	wait_for "the children" 20 says "$app" ready
+	for node in n2 n1; do
+		on n1 netctl migrate "$app" $node -j | jq -c '.[0].workers' | tee "$TMP/workers"
+		paths+=("$(jq -r '.why // .forked' "$TMP/workers")")
+	done
+	touch "$NETDIR/share/moved"
+	wait_for "the comparison" 20 says "$app" 'done\|Error'
+	assert_eq "$(on n1 netctl logs "$app" | xargs)" "ready done"
+	assert_eq "${paths[*]}" "$2 $2" "the number of workers"
+}
+
+try later 8 datagram stream sender_pidfd pending_signal
+try earlier 4 group pidfd owner peer timer directory
+try passed 4 passed_file

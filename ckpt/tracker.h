@@ -8,11 +8,11 @@
  *
  *   worker                      tracker
  *   CRIU stops the processes    examines the children that CRIU offers (workers/offer.h)
- *   tracker_tell(FROZEN)        writes the plan (plan.h), and replies
+ *   TRACKER_FROZEN              writes the plan (plan.h), and replies
  *   memory_tracker_await_reply()
  *   CRIU dumps the rest         sends the last round, and describes the worker processes
- *   tracker_tell(DUMPED)        sends what CRIU's code in the processes has changed, and replies
- *   memory_tracker_await_reply()             once the target has everything
+ *   TRACKER_DUMPED              sends what CRIU's code in the processes has changed, and replies
+ *   memory_tracker_await_reply() returns once the target has everything
  */
 #ifndef SSI_CKPT_TRACKER_H
 #define SSI_CKPT_TRACKER_H

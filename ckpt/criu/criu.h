@@ -33,7 +33,8 @@
 
 /*
  * A symlink in the image directory. It holds the plugin's message if the plugin has killed the restored
- * processes before they ran. criu_until(CRIU_COULD_RUN) and criu_finish_or_roll_back() then return -ENOTRECOVERABLE.
+ * processes before they ran. criu_run_until_notification(CRIU_COULD_RUN) and criu_finish_or_roll_back()
+ * then return -ENOTRECOVERABLE.
  */
 #define CRIU_FAILURE_LINK "plugin-failure"
 #define CRIU_WORKERS_LINK \

@@ -30,7 +30,8 @@ int rootfs_mount_data_independent_parts(char error[CKPT_ERROR_MAX]);
 int rootfs_mount_volume_and_assemble_root(char error[CKPT_ERROR_MAX]);
 /*
  * Completes the root of a program that is PID 1 of a nested PID namespace. `program` is its PID in the outer
- * one, or 0 for the caller. With `nofollow`, the symlinks in /proc stay disabled until ckpt_nofollow(false).
+ * one, or 0 for the caller. With `nofollow`, the symlinks in /proc stay disabled until
+ * ckpt_set_mounts_nosymfollow(false).
  */
 int rootfs_mount_proc(pid_t program, bool nofollow, char error[CKPT_ERROR_MAX]);
 

@@ -10,7 +10,7 @@
  *   SUPERVISOR_EVENT(identifier, wire name, message, description)
  *
  * The description of a request to the supervisor begins with the state that it requires, and with "fd" if a
- * stream is passed. Its handler is migrate_IDENTIFIER() in run/migrate.
+ * stream is passed. Its handler is migrate_<IDENTIFIER>() in run/migrate.
  */
 /* clang-format off */
 #ifndef MESSAGE

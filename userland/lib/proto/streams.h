@@ -30,7 +30,7 @@
 #define STREAMS_CLOSED "stream-closed-%u"
 /* Saved state of a pipe; %u is its ID at dump time. */
 #define STREAMS_PIPE "pipe-%u"
-/* For the restore: one symlink per open pipe end, which points to "PIPE_ID FLAGS" (flags in octal). */
+/* For the restore: one symlink per open pipe end, which points to "ID FLAGS" (flags in octal). */
 #define STREAMS_PIPE_END "pipe-end-%u"
 
 /* The file of STREAMS_SERVERS_SAVE in the image directory; optional. */

@@ -8,7 +8,7 @@
  *	{
  *		struct checkpoint_operation *c = arg;
  *
- *		return steps_supervisor(&c->steps, json_pack("{ss}", "op", "seal"), SUPERVISOR_MS);
+ *		return step_runner_call_supervisor(&c->steps, request, SUPERVISOR_MS);
  *	}
  *	const struct operation_step checkpoint_seal = {.begin = seal, .what = "cannot complete the checkpoint"};
  *
@@ -36,7 +36,7 @@ enum step_failure {
 /* `arg` is the operation's context. */
 struct operation_step {
 	/*
-	 * Issues a request with one of the steps_*() functions below and returns its result. Returns false
+	 * Issues a request with one of the step_runner_*() functions below and returns its result. Returns false
 	 * to skip the step.
 	 */
 	bool (*begin)(void *arg);

@@ -260,7 +260,7 @@ bool vips_any_in_backoff(const struct datapath *dp);
 void vips_withdraw_all(struct datapath *dp); /* withdraws all VIPs, regardless of the replicated table */
 /* Updates the VIP's entry in the BPF tables. Returns 0, or -errno with v->state set. */
 int vips_write_bpf_entry(struct datapath *dp, struct vip *v);
-/* Returns the interface that `devs` (from a vip_value) specifies for the node, or "" if there is none. */
+/* Returns the interface that `devs` (from a vip_record) specifies for the node, or "" if there is none. */
 void vips_get_node_ifname(const char *devs, const char *node, char out[IFNAMSIZ]);
 
 /* A one-line reason for a failure, and its remedy. */

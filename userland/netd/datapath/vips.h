@@ -34,7 +34,7 @@ struct vip {
 	char state[256];	 /* "up", or the reason why it is not */
 };
 
-/* Returns the VIP for a vip_value.index or port_key.vip, or NULL. */
+/* Returns the VIP for a vip_record.index or port_key.vip, or NULL. */
 const struct vip *vips_find_by_index(const struct datapath *dp, unsigned int index);
 struct vip *vips_find_by_address(struct datapath *dp, const struct ipaddr *addr);
 struct ipaddr vip_ip_address(const struct vip *v);

@@ -12,9 +12,11 @@
  * Call order:
  *   member_new()                 starts idle; then register tables (kddm_set_register),
  *                                peer handlers and apply callbacks
- *   member_rejoin_cluster_at_startup()                rejoins if this machine belongs to a cluster,
+ *   member_rejoin_cluster_at_startup()
+ *                                rejoins if this machine belongs to a cluster,
  *                                else returns 0 and stays idle
- *   member_init / _join / _leave from the control socket; complete asynchronously
+ *   member_create_cluster(), member_join_cluster(), member_remove_node_from_cluster()
+ *                                from the control socket; complete asynchronously
  *   member_stop()                at shutdown
  *
  * Everything runs on the event loop thread. Callbacks are invoked from the loop, never from within a

@@ -111,7 +111,7 @@ struct member {
 	uint32_t self;	      /* node number; 0 until this node is in the `nodes` table */
 	uint64_t incarnation; /* member_self.c */
 
-	/* Per-file private state, allocated in that file's member_NAME_new(). */
+	/* Per-file private state, allocated by that file's init function. */
 	struct member_parts *parts;		  /* member_engine.c */
 	struct member_loop *loop;		  /* member_loop.c */
 	struct member_own_life *own;		  /* member_self.c */

@@ -3,7 +3,7 @@
  * Tells what the nodes can do. Each node's feature level is replicated, so the level of a node that is down is
  * known too.
  *
- * An older node rejects the writes to a table that it does not know. Such a table (kddm_type.level) may
+ * An older node rejects the writes to a table that it does not know. Such a table (kddm_set_descriptor.level) may
  * therefore be written only if member_all_have_feature_level(), and older nodes are refused while it has objects.
  */
 #ifndef SSI_MEMBER_LEVEL_H

@@ -83,7 +83,7 @@ void secure_conn_log_protocol_violation(struct secure_conn *c, const char *what)
 typedef void secure_done_fn(void *arg, int status, json_t *reply, int fd);
 struct secure_connect_params {
 	const char *address;
-	const char *identity; /* NULL: secure_params.identity */
+	const char *identity; /* NULL: secure_context_params.identity */
 	const uint8_t *key;   /* NULL: look up with find_key */
 	json_t *hello;	      /* borrowed */
 	bool bulk;

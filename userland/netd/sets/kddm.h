@@ -7,13 +7,10 @@
  * entries, which all nodes apply in the same order. Reads are local and never block. Writes are batches of
  * operations: any node submits one, the leader appends it, a quorum commits it and all nodes apply it.
  *
- *   get / find   read the local copy
- *   grab         become the exclusive owner and raise the object's epoch; fails unless
- *                the version (and thus the epoch) is the expected one
- *   put          write, conditional on an expected version
- *   remove       delete, conditional on an expected version
- *   linker       apply callbacks for insert, update and remove, used to mirror a set
- *                into kernel tables
+ *   kddm_find_object()             reads the local copy
+ *   kddm_put(), kddm_remove()      write or delete an object that has the expected version
+ *   kddm_put_and_take_ownership()  also makes a node the owner, and raises the object's epoch
+ *   kddm_add_observer()            registers apply callbacks, which mirror a set into kernel tables
  *
  * Each object has an owner node (0: none). The entry that declares a node dead removes every object that
  * the node owned, at the same log position on all nodes. A set can override this with `on_death`.
@@ -25,11 +22,10 @@
  *						    .key_len = sizeof(uint32_t)};
  *
  *	kddm_set_register(k, &lamps_type, &lamps);
- *	kddm_link(lamps, &lamps_linker, arg);   (optional: mirror it elsewhere)
  *	...
  *	b = kddm_batch_new(k, false);
- *	kddm_grab(b, lamps, &number, sizeof(number), &lamp, sizeof(lamp), KDDM_ABSENT, self);
- *	kddm_submit(b, on_done, arg);           (exactly one of the racing nodes gets 0)
+ *	kddm_put_and_take_ownership(b, lamps, &number, sizeof(number), &lamp, sizeof(lamp), KDDM_ABSENT, self);
+ *	kddm_batch_submit(b, on_done, arg);     (exactly one of the racing nodes gets 0)
  *
  * Everything runs on the libuv loop thread, without locks. Object pointers are valid until control returns
  * to the loop.
@@ -144,7 +140,7 @@ int kddm_add_observer(struct kddm_set *set, const struct kddm_observer_ops *link
  *            -ENOTCONN   this node is not a cluster member
  * op result: 0, -EEXIST (KDDM_ABSENT expected), -ENOENT, -ESTALE (version differs),
  *            -ECANCELED (another operation of the atomic batch failed), -EINVAL,
- *            -EHOSTDOWN (grab for an owner that is not up)
+ *            -EHOSTDOWN (a new owner that is not up)
  *
  * Concurrent batches are not ordered. To order operations, put them in one batch or wait for `done`.
  */

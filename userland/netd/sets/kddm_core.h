@@ -2,7 +2,7 @@
 /*
  * The request core between the public API (kddm.h) and the consensus engine: forwarding to the leader,
  * retries, outcomes, and waiting until nodes have applied an entry. Time and I/O go through struct
- * kddm_env, so a simulation can run many instances. Single-threaded. `done` callbacks run only in
+ * kddm_io_callbacks, so a simulation can run many instances. Single-threaded. `done` callbacks run only in
  * kddm_run_done_callbacks().
  */
 #ifndef SSI_KDDM_CORE_H

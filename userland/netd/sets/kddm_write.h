@@ -8,13 +8,13 @@
  *	{
  *		const struct kddm_object *obj = kddm_find_object(lamps, ...);
  *
- *		if (!obj || is_lit(obj))
+ *		if (!obj || ((const struct lamp *)obj->value)->on)
  *			return KDDM_NO_CHANGE;
  *		return kddm_put(b, lamps, ..., obj->version);
  *	}
  *	static const struct kddm_write_retry_ops light = {.fill = fill, .done = on_done};
  *	...
- *	kddm_write_begin(k, &light, arg);
+ *	kddm_write_with_retry(k, &light, arg);
  */
 #ifndef SSI_KDDM_WRITE_H
 #define SSI_KDDM_WRITE_H

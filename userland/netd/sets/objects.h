@@ -70,7 +70,7 @@ struct vip_record {
 #define PORT_VIP_LOCAL 0xff /* not on a VIP: a loopback listener, for display */
 
 struct port_claim_key {
-	uint8_t vip;   /* vip_value.index or PORT_VIP_LOCAL */
+	uint8_t vip;   /* vip_record.index or PORT_VIP_LOCAL */
 	uint8_t proto; /* IPPROTO_TCP or IPPROTO_UDP */
 	uint16_t port; /* host byte order */
 	uint16_t node; /* PORT_VIP_LOCAL: the listener's node; backend: its starting node; else 0 */
@@ -180,7 +180,7 @@ struct ephemeral_port_block_lease {
  * socket.
  */
 struct tcp_flow_exception_key {
-	uint8_t vip;	       /* vip_value.index */
+	uint8_t vip;	       /* vip_record.index */
 	uint8_t family;	       /* 4 or 6 */
 	uint16_t lport, rport; /* VIP port and peer port, in host byte order */
 	uint16_t pad;

@@ -96,7 +96,7 @@ struct json_t *service_parse_definition(const struct kddm_object *obj);
 void service_name_from_key(const struct kddm_object *obj, char name[APP_NAME_MAX]);
 void service_format_instance_key(const char *service, unsigned int index, char key[INSTANCE_KEY_SIZE]);
 
-/* These return NULL if there is no such object. Its value is a struct service_record or instance_value. */
+/* These return NULL if there is no such object. Its value is a struct service_record or service_instance_record. */
 const struct kddm_object *service_find(const struct replicated_tables *sets, const char *name);
 const struct kddm_object *service_find_instance(const struct replicated_tables *sets, const char *service,
 						unsigned int index);

@@ -79,7 +79,7 @@ static pid_t *application_pids(void)
 struct sending {
 	struct data_stream_sender *sender;
 	bool verify, follows, complete;
-	uint64_t reported; /* data_stats.sent in the last reply */
+	uint64_t reported; /* data_transfer_stats.sent in the last reply */
 	struct data_transfer_stats before_freeze;
 	char error[CKPT_ERROR_MAX];
 };

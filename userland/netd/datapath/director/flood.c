@@ -39,7 +39,7 @@ struct burst {
 struct ear {
 	int fd; /* probe socket, or -1 */
 	int ifindex;
-	uint64_t since_ms; /* vip_value.since_ms, which identifies this instance of the VIP */
+	uint64_t since_ms; /* vip_record.since_ms, which identifies this instance of the VIP */
 	enum flood_kind kind;
 	struct burst burst;
 	uint64_t packets, counted_ms; /* VIP packet count at the coordinator's last query, and its time */

@@ -22,7 +22,7 @@ int dip_bpf_build_pin_path(const struct dip_bpf *d, const char *name, char out[P
 	return n > 0 && n < PATH_MAX ? 0 : -ENAMETOOLONG;
 }
 
-/* The tables are global data of the programs: section .bss.X is pinned as dip_X. */
+/* The tables are global data of the programs: section .bss.NAME is pinned as dip_<NAME>. */
 #define TABLE_SECTION ".bss."
 
 static bool map_is_table(const struct bpf_map *map)

@@ -575,7 +575,7 @@ static __always_inline void write_fd(struct seq_file *seq, struct task_struct *t
 	out.kind = read_contents(&out, task, file);
 	read_name(&out.name, ADDRESS(file, f_path));
 	read_users_of_file(&out, task, file);
-	out.passed = named_by_passed_files(file, level_of(task));
+	out.value |= (__u32)named_by_passed_files(file, level_of(task));
 	bpf_seq_write(seq, &out, sizeof(out));
 }
 

@@ -116,16 +116,19 @@ enum worker_file_kind {
 
 #define WORKER_ANY_PID (-1)
 
+/* A supervisor of release 0.4 passes its own iterators to the library in CRIU, so the layout must stay. */
 struct worker_fd {
 	__u64 file, inode_number;
-	__u64 value; /* the position in a named file, the mask of a signalfd, or the counter of an eventfd */
+	/*
+	 * The position in a named file, the mask of a signalfd, or the counter of an eventfd. A WORKER_FILE_SOCKET has
+	 * the owner or subject of the files in its unread messages, 0, or WORKER_ANY_PID.
+	 */
+	__u64 value;
 	struct worker_name name;
 	__u32 fd, flags, references;
 	__u32 watchers; /* the epoll entries for this file */
 	__s32 owner;	/* the PID or group of F_SETOWN, or 0 */
 	__s32 subject;	/* the peer of a UNIX socket, the process of a file in /proc, or 0 */
-	__s32 passed;	/* the owner or subject of the files in unread messages, 0, or WORKER_ANY_PID */
-	__u32 unused;
 	__u8 kind, cloexec, is_semaphore;
 	__u8 has_file_lock, has_process_lock;
 	__u8 has_owner; /* or a signal of F_SETSIG */

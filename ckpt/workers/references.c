@@ -50,7 +50,8 @@ void worker_scan_fds_for_pid_references(const pid_t *pids, enum worker_activity 
 		vector_each(f, state.fds) {
 			add_named(f->owner);
 			add_named(f->subject);
-			add_named(f->passed);
+			if (f->kind == WORKER_FILE_SOCKET)
+				add_named((pid_t)f->value);
 		}
 		add_cpu_clocks(*pids);
 		add_directory(*pids);

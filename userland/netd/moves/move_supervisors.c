@@ -131,6 +131,15 @@ void moves_on_supervisor_hello(struct netd *n, struct supervisor *k)
 		settle(n, k);
 }
 
+/* An older supervisor sends only the text. The event cannot stand for the error, because it has its own "kind". */
+static void on_unrestored(struct netd *n, const char *app, json_t *event)
+{
+	const struct restore_failure failure = DECODE(restore_failure, event);
+	json_auto_t *text = ENCODE(restore_failure, .error = failure.error);
+
+	move_target_on_app_died_before_resume(n, app, failure.cause ?: text);
+}
+
 void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum supervisor_event what,
 			       json_t *event)
 {
@@ -156,7 +165,7 @@ void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum superv
 		move_target_on_criu_awaiting_images(n, app);
 		break;
 	case SUPERVISOR_EVENT_UNRESTORED:
-		move_target_on_app_died_before_resume(n, app, DECODE(restore_failure, event).cause ?: event);
+		on_unrestored(n, app, event);
 		break;
 	case SUPERVISOR_EVENT_LOSS:
 		app_state_losses_add_from_message(app, event);

@@ -16,6 +16,7 @@
 #include "userland/lib/proto/message.h"
 #include "userland/lib/proto/enter.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
@@ -202,8 +203,8 @@ void enter_request(struct supervisor_request rq, json_t *args, int fd)
 
 	if (run.state != RUN_RUNNING || run.opts.data_node[0] || run.migration->is_busy() || stream < 0 ||
 	    !program_exists())
-		supervisor_error(rq, "try again",
-				 "the application is not running on this node at the moment");
+		supervisor_refuse(rq, KIND_BUSY, "try again",
+				  "the application is not running on this node at the moment");
 	else if (!start_record_exists())
 		supervisor_error(rq, "restart it", "an older release has started the application");
 	else if (count_sessions() >= SESSIONS)

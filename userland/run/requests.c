@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/run/app/health/health.h"
@@ -177,7 +178,7 @@ static void op_refuse(struct supervisor_request rq, json_t *args, int fd)
 static void op_stop(struct supervisor_request rq, json_t *args, int fd)
 {
 	if ((run.state != RUN_RUNNING && run.state != RUN_FROZEN_BY_USER) || app_signals_held()) {
-		supervisor_error(rq, "try again", "the application is not running at the moment");
+		supervisor_refuse(rq, KIND_BUSY, "try again", "the application is not running at the moment");
 		return;
 	}
 	freeze_over();
@@ -196,7 +197,7 @@ static void op_signal(struct supervisor_request rq, json_t *args, int fd)
 	else if (run.opts.job && run.state == RUN_STARTING && !(run.opts.detach && app_signals_held()))
 		submit_signal(rq, (int)sig);
 	else if ((run.state != RUN_RUNNING && run.state != RUN_FROZEN_BY_USER) || app_signals_held())
-		supervisor_error(rq, "try again", "the application is not running at the moment");
+		supervisor_refuse(rq, KIND_BUSY, "try again", "the application is not running at the moment");
 	else {
 		app_signal((int)sig);
 		if (sig == SIGKILL)

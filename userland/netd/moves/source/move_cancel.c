@@ -67,6 +67,7 @@ static void peer_abandon(void *arg, uint32_t from, json_t *request, struct peer_
 		snprintf(s->why, sizeof(s->why), "%s: %s", move_source_target_name(s),
 			 field_text(blocker, "reason"));
 		json_array_insert(s->refusals, 0, blocker); /* for its remedy */
+		s->kind = error_kind_of(blocker);
 		s->again = AGAIN_NOT;
 		move_source_roll_back(s);
 	}

@@ -37,6 +37,28 @@ int criu_images_for_each_process(int dir, int (*fn)(void *arg, pid_t pid), void 
 	return err;
 }
 
+int criu_images_for_each_fd(int dir, pid_t pid,
+			    int (*fn)(void *arg, pid_t pid, struct protobuf_reader descriptor), void *arg)
+{
+	_free_ unsigned char *ids_data = NULL, *data = NULL;
+	struct protobuf_reader ids, all, descriptor;
+	char name[64];
+	int err;
+
+	snprintf(name, sizeof(name), "ids-%d.img", pid);
+	err = criu_image_load_single_entry(dir, name, CRIU_IMAGE_IDS, &ids_data, &ids);
+	if (!err) {
+		snprintf(name, sizeof(name), "fdinfo-%llu.img",
+			 (unsigned long long)protobuf_get_field(ids, IDS_FILES).value);
+		err = open_image(dir, name, CRIU_IMAGE_FDINFO, &data, &all);
+	}
+	if (err == -ENOENT) /* a zombie, or a process without open files */
+		return 0;
+	while (!err && (err = criu_image_next_entry(&all, &descriptor)) > 0)
+		err = fn(arg, pid, descriptor);
+	return err;
+}
+
 struct search {
 	int dir;
 	struct wanted {
@@ -56,8 +78,9 @@ static int by_id(const void *a, const void *b)
 	return (x->id > y->id) - (x->id < y->id);
 }
 
-static int visit_descriptor(struct search *s, pid_t pid, struct protobuf_reader descriptor)
+static int visit_descriptor(void *arg, pid_t pid, struct protobuf_reader descriptor)
 {
+	struct search *s = arg;
 	const struct ckpt_process_fd f = {.pid = nested_pid_outer(pid),
 					  .fd = (int)protobuf_get_field(descriptor, FD_NUMBER).value};
 	const struct wanted key = {.id = protobuf_get_field(descriptor, FD_ID).value};
@@ -73,24 +96,9 @@ static int visit_descriptor(struct search *s, pid_t pid, struct protobuf_reader 
 
 static int visit_process(void *arg, pid_t pid)
 {
-	_free_ unsigned char *ids_data = NULL, *data = NULL;
-	struct protobuf_reader ids, all, descriptor;
 	struct search *s = arg;
-	char name[64];
-	int err;
 
-	snprintf(name, sizeof(name), "ids-%d.img", pid);
-	err = criu_image_load_single_entry(s->dir, name, CRIU_IMAGE_IDS, &ids_data, &ids);
-	if (!err) {
-		snprintf(name, sizeof(name), "fdinfo-%llu.img",
-			 (unsigned long long)protobuf_get_field(ids, IDS_FILES).value);
-		err = open_image(s->dir, name, CRIU_IMAGE_FDINFO, &data, &all);
-	}
-	if (err == -ENOENT) /* a zombie, or a process without open files */
-		return 0;
-	while (!err && (err = criu_image_next_entry(&all, &descriptor)) > 0)
-		err = visit_descriptor(s, pid, descriptor);
-	return err;
+	return criu_images_for_each_fd(s->dir, pid, visit_descriptor, s);
 }
 
 int criu_images_for_each_open_file(int dir, bool (*wanted)(void *arg, struct protobuf_reader entry),

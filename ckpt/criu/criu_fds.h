@@ -14,6 +14,10 @@
 
 int criu_images_for_each_process(int dir, int (*fn)(void *arg, pid_t pid), void *arg);
 
+/* Calls `fn` for each entry of a process's fdinfo image. This function works in any PID namespace. */
+int criu_images_for_each_fd(int dir, pid_t pid,
+			    int (*fn)(void *arg, pid_t pid, struct protobuf_reader descriptor), void *arg);
+
 /*
  * Calls `fn` once for each wanted entry of files.img that a process has open, with that process's descriptor
  * (only `pid` and `fd` are set) and a temporary duplicate of it.

@@ -30,5 +30,17 @@ try()
 }
 
 try later 8 datagram stream sender_pidfd pending_signal
-try earlier 4 group pidfd owner peer timer directory
-try passed 4 passed_file
+try earlier 4 group pidfd owner peer timer directory lock
+try passed 4 passed_file passed_lock
+
+step "a checkpoint keeps the locks of a shared open file"
+rm "$NETDIR/share/moved"
+on n2 rm -f /run/named.lock /run/named-passed.lock
+on n2 ssi-run --detach --name saved python3 /share/named.py lock passed_lock
+wait_for "the children" 20 says saved ready
+on n2 netctl checkpoint saved /var/tmp/saved
+wait_get n2 apps 'any(.app == "saved")' false
+on n2 netctl restart /var/tmp/saved
+touch "$NETDIR/share/moved"
+wait_for "the comparison" 20 says saved 'done\|Error'
+assert_eq "$(on n2 netctl logs saved | grep -vx ready)" "done"

@@ -78,6 +78,49 @@ def pending_signal():
     return child(lambda: os.kill(os.getppid(), signal.SIGUSR1)), lambda: signal.sigwaitinfo([signal.SIGUSR1]).si_pid
 
 
+def lock_holder(fd, byte):
+    return struct.unpack("hhqqi", fcntl.fcntl(fd, fcntl.F_GETLK, struct.pack("hhqqi", fcntl.F_WRLCK, 0, byte, 1, 0)))[4]
+
+
+def own_locks(fd):
+    lines = (line.split() for line in open(f"/proc/self/fdinfo/{fd}") if line.startswith("lock:"))
+    return sorted((words[2], words[4], *words[7:]) for words in lines)
+
+
+def lock():
+    """The parent and two children lock different bytes through one open file."""
+    fd = os.open("/run/named.lock", os.O_CREAT | os.O_RDWR)
+    os.dup(fd)
+    fcntl.lockf(fd, fcntl.LOCK_EX, 1, 0)
+    fcntl.flock(fd, fcntl.LOCK_SH)
+    before = own_locks(fd)
+    pid = child(lambda: fcntl.lockf(fd, fcntl.LOCK_EX, 1, 1))
+    sibling = child(lambda: fcntl.lockf(fd, fcntl.LOCK_SH, 0, 3))
+
+    def read():
+        assert own_locks(fd) == before, own_locks(fd)
+        assert [lock_holder(fd, byte) for byte in (2, 3, 1 << 40)] == [0, sibling, sibling]
+        return lock_holder(fd, 1)
+    return pid, read
+
+
+def passed_lock():
+    """CRIU finds the open file in an unread message before it finds the fd."""
+    ends = pair()
+    fd = os.open("/run/named-passed.lock", os.O_CREAT | os.O_RDWR)
+    fcntl.flock(fd, fcntl.LOCK_EX)
+    fcntl.fcntl(fd, fcntl.F_OFD_SETLK, struct.pack("hhqqi", fcntl.F_RDLCK, 0, 5, 2, 0))
+    fcntl.lockf(fd, fcntl.LOCK_EX, 1, 0)
+    before = own_locks(fd)
+    socket.send_fds(ends[1], [b"x"], [fd])
+    pid = child(lambda: fcntl.lockf(fd, fcntl.LOCK_EX, 1, 1))
+
+    def read(ends=ends):
+        assert own_locks(fd) == before, own_locks(fd)
+        return lock_holder(fd, 1)
+    return pid, read
+
+
 def group():
     leader = child(os.setpgrp)
     member = child(lambda: os.setpgid(0, leader))

@@ -3,7 +3,7 @@
 #include <signal.h>
 
 #include "ckpt/files/handover.h"
-#include "ckpt/files/lock_kinds.h"
+#include "ckpt/files/lock_image.h"
 #include "userland/run/app/loss.h"
 #include "userland/run/migrate/migrate_int.h"
 
@@ -19,7 +19,7 @@ json_t *migrate_exclusive_dirs(void)
 
 int migrate_locks_select(const pid_t *pids, char error[CKPT_ERROR_MAX])
 {
-	const int err = nfs_ofd_locks_fix_type_in_image(pids, migration.dir, error);
+	const int err = lock_image_correct(pids, migration.dir, error);
 
 	if (err || !migrate_exclusive_dirs() || migration.plan.checkpoint)
 		return err;

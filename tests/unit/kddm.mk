@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0
-$(call prog,kddm_node,tests/unit/kddm/kddm_node.c tests/unit/kddm/kddm_node_main.c \
-	userland/lib/util/log.c,$(O)/lib/kddm.a $(KDDM_LIBS))
+$(call prog,kddm_node,tests/unit/kddm/kddm_node.c tests/unit/kddm/kddm_node_main.c, \
+	$(O)/lib/kddm.a $(O)/lib/ssi.a $(KDDM_LIBS))
 comma := ,
 KDDM_TEST_LIBS := $(O)/asan/kddm.a $(KDDM_LIBS)
 $(call gtest,kddm_set_test,tests/unit/kddm/kddm_set_test.cc userland/lib/util/log.c,$(KDDM_TEST_LIBS))

@@ -30,7 +30,7 @@ struct found_segment {
 struct segments {
 	void *tree;
 	unsigned int taken;
-	uint64_t in_memfds, tracked, in_huge_pages;
+	uint64_t in_memfds, tracked, in_huge_pages, in_huge_sysv;
 	struct memory_survey *survey;
 };
 
@@ -75,6 +75,14 @@ static void add_view(struct segments *all, pid_t pid, const struct procfs_map *m
 	shm_segment_close(&file);
 }
 
+/* A System V segment without a kind is on hugetlbfs, or belongs to the node and is not counted at all. */
+static void add_other_view(struct segments *all, const struct procfs_map *map)
+{
+	if (strncmp(map->path, "/SYSV", 5) == 0 &&
+	    !find_segment(all, shm_segment_device_of_mapping(map), map->inode, SEGMENT_SYSV)->views++)
+		all->in_huge_sysv += map->end - map->start;
+}
+
 static void add_unnamed_file(void *arg, const struct ckpt_process_fd *f)
 {
 	const uint64_t bytes = (uint64_t)f->st.st_blocks * S_BLKSIZE;
@@ -117,6 +125,8 @@ static uint64_t survey_shared(struct memory_survey *s, const pid_t *pids, pid_t 
 		while (procfs_next_map(&maps, &map))
 			if (shm_segment_kind_of_mapping(&map))
 				add_view(&all, *pid, &map);
+			else
+				add_other_view(&all, &map);
 	}
 	fds_for_each(pids, add_unnamed_file, &all);
 	twalk_r(all.tree, classify_segment, &all);
@@ -126,7 +136,8 @@ static uint64_t survey_shared(struct memory_survey *s, const pid_t *pids, pid_t 
 	shm_segment_init_dev_shm_and_device_ids(0); /* an open /dev/shm would keep its memory allocated */
 	s->footprint.dumped += all.tracked + s->bytes[SURVEY_SEGMENTS];
 	/* The pool of hugetlbfs is not a part of the available memory. */
-	s->footprint.resident += all.tracked - all.in_huge_pages + s->bytes[SURVEY_SEGMENTS];
+	s->footprint.resident += all.tracked - all.in_huge_pages +
+				 bytes_in_excess_of(s->bytes[SURVEY_SEGMENTS], all.in_huge_sysv);
 	s->footprint.deleted = s->bytes[SURVEY_DELETED];
 	return all.tracked;
 }

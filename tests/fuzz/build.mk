@@ -30,7 +30,7 @@ $(call fuzzer,peer,userland/netd/sets/kddm_op.c userland/netd/peers/secure_log.c
 $(call fuzzer,ctl,$(ctl_srcs) $(patsubst %,userland/lib/util/%.c,error_kind jsonline log),-ljansson -luv)
 $(call fuzzer,supervisors,userland/netd/host/spawn.c userland/netd/host/later.c $(MESSAGE_SRCS),-ljansson -luv)
 $(call fuzzer,supervisor,$(addprefix userland/run/app/options/,health_spec.c option_table.c opts_json.c settings.c) \
-	userland/lib/util/units.c userland/run/base/loop.c userland/lib/appfiles/data_dirs.c $(MESSAGE_SRCS),-ljansson)
+	userland/lib/util/error_kind.c userland/lib/util/units.c userland/run/base/loop.c userland/lib/appfiles/data_dirs.c $(MESSAGE_SRCS),-ljansson)
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)
 $(call fuzzer,workers,ckpt/workers/image.c ckpt/images/crc32c.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c)
 $(call fuzzer,peer_identity,ckpt/sockets/peer_identity.c,)

@@ -82,6 +82,10 @@ static void play_criu(int sock)
 	_exit(0);
 }
 
+extern "C" void oom_score_volunteer(void)
+{
+}
+
 extern "C" int __wrap_execlp(const char *, const char *, ...)
 {
 	if (is_missing)

@@ -50,6 +50,7 @@ STEP(localhost_home, nullptr, nullptr);
 STEP(check_here, nullptr, "it could not be examined");
 STEP(localhost_open, nullptr, nullptr);
 STEP(program, nullptr, "it could not be read");
+STEP(sample_target, nullptr, nullptr);
 STEP(check_there, nullptr, nullptr);
 STEP(record, record_done, "no record");
 STEP(volume_check, nullptr, nullptr);
@@ -193,6 +194,7 @@ TEST_F(MoveSteps, RunInOrder)
 						   "localhost_open",
 						   "volume_check",
 						   "program",
+						   "sample_target",
 						   "check_there",
 						   "record",
 						   "volume",

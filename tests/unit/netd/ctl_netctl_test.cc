@@ -502,7 +502,8 @@ TEST_F(NetctlTalk, ErrorsKeepTheirCode)
 	EXPECT_EQ("", out);
 	answer("{\"error\":\"the cluster has no quorum\",\"code\":3,\"remedy\":\"bring back nodes\"}\n");
 	EXPECT_EQ(EXIT_NO_QUORUM, run({"vip", "add", "10.0.0.1/24", "-j"}, &out, &err));
-	EXPECT_EQ("{\"error\":\"the cluster has no quorum\",\"code\":3,\"remedy\":\"bring back nodes\"}\n",
+	EXPECT_EQ("{\"error\":\"the cluster has no quorum\",\"code\":3,\"remedy\":\"bring back nodes\","
+		  "\"kind\":\"no-quorum\",\"transient\":true}\n",
 		  err);
 	answer("{\"error\":\"odd\",\"code\":77}\n");
 	EXPECT_EQ(EXIT_FAILED, run({"nodes"}, &out, &err));

@@ -291,8 +291,10 @@ TEST_F(CtlServer, AnswersAndCloses)
 
 TEST_F(CtlServer, ErrorsNameCodeAndRemedy)
 {
-	EXPECT_EQ("{\"code\":1,\"error\":\"bad ? thing 7\",\"remedy\":\"do \\\"this\\\"\"}",
-		  call("{\"cmd\":\"fail\"}"));
+	EXPECT_EQ(
+		"{\"code\":1,\"error\":\"bad ? thing 7\",\"kind\":\"failed\",\"remedy\":\"do \\\"this\\\"\","
+		"\"transient\":false}",
+		call("{\"cmd\":\"fail\"}"));
 	EXPECT_NE(std::string::npos, call("{\"cmd\":\"nope\"}").find("\"code\":2"));
 	EXPECT_NE(std::string::npos, call("{\"args\":{}}").find("\"code\":2"));
 	EXPECT_NE(std::string::npos, call("{\"cmd\":\"echo\",\"args\":[]}").find("\"code\":2"));

@@ -372,7 +372,10 @@ static void activate_passed(const struct ckpt_supervisor_context *o)
 void ckpt_restore_after_switchover(const struct ckpt_supervisor_context *o)
 {
 	unblock_loopback(o, NULL);
-	if (o->tcp != CKPT_TCP_MODULE && frozen_ms(o) + CLOCK_SLACK_MS > caught_up_ms)
+	/* ssi_core starts only sockets that are still in repair mode, which CRIU's last stage would end. */
+	if (o->tcp == CKPT_TCP_MODULE)
+		activate_connections(o);
+	else if (frozen_ms(o) + CLOCK_SLACK_MS > caught_up_ms)
 		advance_clocks_again(o);
 }
 
@@ -387,8 +390,6 @@ void ckpt_restore_activate_connections(const struct ckpt_supervisor_context *o)
 		o->lost("a pending socket error, the addresses of a closed connection or unread data of a "
 			"UNIX socket was lost",
 			err, RESTART_IF_STUCK);
-	if (o->tcp == CKPT_TCP_MODULE)
-		activate_connections(o);
 	if (fds_in_flight)
 		activate_passed(o);
 }

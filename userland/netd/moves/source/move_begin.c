@@ -144,7 +144,7 @@ static bool check_target(void *arg)
 				 .from_home = s->localhost.home && s->localhost.home == s->localhost.source);
 
 	return step_runner_call_peer(&s->steps, s->dst, "move-prepare", request,
-				     MOVE_PEER_MS + move_program_locate_timeout_ms(s->program));
+				     MOVE_CHECK_MS + move_program_locate_timeout_ms(s->program));
 }
 
 /*

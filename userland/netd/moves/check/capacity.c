@@ -9,6 +9,7 @@
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/kernel/free_memory.h"
 #include "userland/lib/proto/app_scope.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/host/later.h"
@@ -19,6 +20,7 @@
 #define FASTEST_IN_MS (8ULL << 20)  /* the watch assumes that the memory cannot fill faster */
 #define WATCH_MIN_MS  5
 #define WATCH_MAX_MS  200
+#define WATCH_REST    20 /* times its own CPU time, so that it does not starve the restore on a slow node */
 
 #define REMEDY "free memory on that node, or choose another node; see `netctl load`"
 
@@ -184,6 +186,7 @@ static bool is_ample(const struct supply *s)
 /* Older arrivals have precedence. */
 static void watch(void *loop)
 {
+	const int64_t begun_ns = clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
 	struct supply s = read_supply();
 	uint64_t ms = minus(MIN(s.free[POOL_NODE], s.free[POOL_SLICE]), FLOOR) / FASTEST_IN_MS;
 
@@ -193,6 +196,7 @@ static void watch(void *loop)
 		if (abort_if_short(&s, POOL_NODE, a) || abort_if_short(&s, POOL_SLICE, a))
 			break;
 	}
+	ms = MAX(ms, (uint64_t)(clock_read_ns(CLOCK_THREAD_CPUTIME_ID) - begun_ns) * WATCH_REST / 1000000);
 	if (arrivals && !timer)
 		timer = deferred_call_schedule(loop, MIN(MAX(ms, WATCH_MIN_MS), WATCH_MAX_MS), watch, loop);
 }

@@ -352,6 +352,7 @@ int ckpt_restore_app(struct ckpt_job *j)
 	j->reached(j, CKPT_PREPARED);
 	/* CRIU proceeds as far as it can without images. */
 	err = criu_start_process(&r.criu, j, CRIU_RESTORE) ?: check_stream_reader(j, r.criu.pid);
+	ckpt_events_set_criu(r.criu.pid);
 	close_fd(&j->memory); /* the source must notice if CRIU exits */
 	ckpt_prefault_own_stack_and_heap();
 	err = err ?: j->reached(j, CKPT_READY);

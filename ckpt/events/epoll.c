@@ -14,7 +14,9 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include "ckpt/criu/criu.h"
 #include "ckpt/criu/criu_files.h"
+#include "ckpt/events/events.h"
 #include "ckpt/events/parts.h"
 #include "ckpt/events/preload.h"
 #include "ckpt/proc/fds.h"
@@ -114,6 +116,13 @@ static void put_changed(const struct protobuf_field *f, uint32_t events, uint64_
 	fwrite(target.data, 1, target.len, out);
 }
 
+static pid_t criu;
+
+void ckpt_events_set_criu(pid_t pid)
+{
+	criu = pid;
+}
+
 static void put_number(const struct protobuf_field *f, json_t *numbers, size_t index, FILE *out)
 {
 	char key[24];
@@ -153,8 +162,12 @@ static bool copy_group(struct protobuf_reader epoll, json_t *edges, enum group g
 
 bool epoll_patch_entries(struct protobuf_reader epoll, json_t *entries, FILE *out)
 {
-	const bool has_fired = copy_group(epoll, entries, FIRED, out);
+	bool has_fired;
 
+	/* Without the library, CRIU would add the mark as a second entry for the same file. */
+	if (json_object_get(entries, "numbers") && criu_is_preload_library_missing(criu))
+		json_object_del(entries, "numbers");
+	has_fired = copy_group(epoll, entries, FIRED, out);
 	if (entries)
 		copy_group(epoll, entries, RECEIVED, out);
 	return (has_fired || entries) && copy_group(epoll, entries, OTHER, out);

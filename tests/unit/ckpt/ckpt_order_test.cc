@@ -182,6 +182,9 @@ int ckpt_events_save(struct ckpt_job *)
 void ckpt_events_before_restore(const struct ckpt_job *)
 {
 }
+void ckpt_events_set_criu(pid_t)
+{
+}
 int ckpt_events_patch(struct ckpt_job *)
 {
 	return step("timers");

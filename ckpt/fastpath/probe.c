@@ -223,7 +223,9 @@ static int restore(struct probe *p)
 	unsetenv(EVENTS_DEADLINES_ENV);
 	if (p->all_hooks)
 		ckpt_events_before_restore(&p->job);
-	err = criu_start_process(&criu, &p->job, CRIU_RESTORE) ?: (p->all_hooks ? ckpt_events_patch(&p->job) : 0)
+	err = criu_start_process(&criu, &p->job, CRIU_RESTORE);
+	ckpt_events_set_criu(criu.pid);
+	err = err ?: (p->all_hooks ? ckpt_events_patch(&p->job) : 0)
 		      ?: fastpath_restore_begin_connecting(IMAGES, CKPT_TCP_IMAGES, p->job.error);
 	err = err ?: criu_run_until_notification(&criu, CRIU_RESTORED) ?: fastpath_restore_await_sockets_installed(p->job.error);
 	if (!err)

@@ -12,6 +12,7 @@ on n1 netctl set lease_ms 10000
 # job NAME: start a job on n1 that prints a line, waits for /share/NAME and prints another. Then drain n1.
 job()
 {
+	: >"$TMP/out" 2>"$TMP/err" # the waits below must not see the previous job's output
 	on n1 ssi-run --name "$1" python3 -uc 'import os, sys, time
 print("first")
 while not os.path.exists("/share/" + sys.argv[1]): time.sleep(0.05)

@@ -15,7 +15,7 @@
  *   after    only with --after: the sorted names of the services
  *   min_healthy_ms  only with --min-healthy
  *
- * "data", "volume" and the translation are derived from what the operator wrote, and are never a difference by themselves
+ * "data", "volume" and the translation are derived from what the operator wrote, and are never a difference on their own
  * (tools/service_written.h). The translation has two forms: with "probe", and without, as release 0.3 stored it. A change of
  * the unit is found by translating it again in the stored form, so the "options", "command", "sandbox", "after" and "before"
  * of a released form never change. A better translation is a new form, and a value that is read at each start needs none.

@@ -197,6 +197,17 @@ TEST(Tables, SlotsKeepTheExceptionsFlag)
 	EXPECT_EQ(dip_port_slot_get(&w.mem, 0, false, 80).flags, DIP_SLOT_LEFT);
 }
 
+TEST(Tables, TargetForwardsLatePacketsAfterRollback)
+{
+	Fresh w;
+
+	for (uint16_t target : {2, 3}) { /* this node is 2 */
+		dip_port_slot_set_packet_hold(&w.mem, 0, true, 80, 1, target, 5);
+		dip_port_slot_set_owner(&w.mem, 0, true, 80, 1, 6, false);
+		EXPECT_EQ(dip_port_slot_get(&w.mem, 0, true, 80).flags, target == 2 ? DIP_SLOT_LEFT : 0);
+	}
+}
+
 TEST(Tables, DefaultRespondersAreBalancedStableAndDeterministic)
 {
 	Fresh a, b;

@@ -59,26 +59,45 @@ const struct kddm_object *datapath_lb_find_backend_on_node(const struct datapath
 	return NULL;
 }
 
+/* The source of a migration ignores the switchover for as long as the target can return the backend. */
+static struct port_claim_record view_claim(struct datapath *dp, const struct kddm_object *claim)
+{
+	const uint32_t self = datapath_own_node_number(dp);
+	struct port_claim_record v;
+
+	tables_copy_value_zero_padded(claim, &v, sizeof(v));
+	if (v.state == PORT_OWNED && datapath_hold_outlasts_switchover(dp, v.app) &&
+	    !datapath_lb_find_backend_on_node(dp, claim->key, self, 0) && dp->hold &&
+	    hold_is_held(dp->hold, datapath_hold_key_for_port(datapath_port_get_exposed_vip(dp, claim->key),
+							      claim->key))) {
+		v.state = PORT_HOLD;
+		v.next = v.node;
+		v.node = (uint16_t)self;
+	}
+	return v;
+}
+
 /*
  * Fills in the node of each backend. Returns the claim of the backend that is on this node or migrating
- * here, or NULL.
+ * here; its state is 0 if there is none.
  */
-static const struct kddm_object *view_members(const struct datapath *dp, const struct port_claim_key *k,
-					      const struct port_ring *r, struct port_ring_local_state *view)
+static struct port_claim_record view_members(struct datapath *dp, const struct port_claim_key *k,
+					     const struct port_ring *r, struct port_ring_local_state *view)
 {
-	const struct kddm_object *own = NULL;
+	const uint32_t self = datapath_own_node_number(dp);
+	struct port_claim_record own = {};
 
 	*view = (struct port_ring_local_state){.place = -1};
 	for (int i = 0; i < RING_MEMBERS; i++) {
 		const struct kddm_object *claim = r->member[i] ? claim_at(dp, k, r->member[i]) : NULL;
+		struct port_claim_record v = {};
 
-		if (claim && !claim->owner) /* pinned to a failed node */
-			claim = NULL;
-		view->node[i] = claim ? (uint16_t)claim->owner : r->node[i];
-		view->claimed |= claim ? 1u << i : 0;
-		if (!own && (claim ? is_on(claim, datapath_own_node_number(dp))
-				   : r->node[i] == datapath_own_node_number(dp))) {
-			own = claim;
+		if (claim && claim->owner) /* a claim that is pinned to a failed node has no owner */
+			v = view_claim(dp, claim);
+		view->node[i] = v.state ? v.node : r->node[i];
+		view->claimed |= v.state ? 1u << i : 0;
+		if (!own.state && (view->node[i] == self || (v.state == PORT_HOLD && v.next == self))) {
+			own = v;
 			view->place = i;
 		}
 	}
@@ -148,15 +167,11 @@ struct group {
 /* Returns false if the port's VIP is not exposed here or no group number is free. */
 static bool group_read(struct datapath *dp, const struct kddm_object *ring, struct group *g)
 {
-	const struct kddm_object *own;
-
 	*g = (struct group){.vip = datapath_port_get_exposed_vip(dp, ring->key), .key = ring->key};
 	if (!g->vip)
 		return false;
 	tables_copy_value_zero_padded(ring, &g->ring, sizeof(g->ring));
-	own = view_members(dp, g->key, &g->ring, &g->view);
-	if (own)
-		tables_copy_value_zero_padded(own, &g->own, sizeof(g->own));
+	g->own = view_members(dp, g->key, &g->ring, &g->view);
 	g->number = group_at(dp, g->key);
 	if (g->number >= 0)
 		g->view.stood_in = dip_bpf_get_tables(dp->bpf)->groups[g->number].stood_in;

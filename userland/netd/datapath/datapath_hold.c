@@ -75,7 +75,7 @@ void datapath_hold_end_on_source(struct datapath *dp, const char *app)
 	}
 }
 
-/* A director or another backend stops sending packets to the source at the switchover. */
+/* After the switchover, a director sends to the target, which copies no packets of a load-balanced port back. */
 bool datapath_hold_has_all_packets(struct datapath *dp, const char *app)
 {
 	const struct kddm_object *obj;
@@ -88,7 +88,7 @@ bool datapath_hold_has_all_packets(struct datapath *dp, const char *app)
 
 		tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
 		if (v && pv.node == datapath_own_node_number(dp) && !strcmp(pv.app, app) &&
-		    (k->node || director_is_used_by_vip(dp, v) ||
+		    ((k->node && director_is_used_by_vip(dp, v)) ||
 		     !datapath_hold_outlasts_switchover(dp, app)))
 			return false;
 	}

@@ -294,7 +294,7 @@ void dip_port_slot_set(struct dip_table_pointers *m, unsigned int vip, bool udp,
 	put64(&m->ports[DIP_SLOT_INDEX(vip, udp, port)].word, slot.word);
 }
 
-/* Returns true if this node served the port before it changed to the state `is`. */
+/* Returns true if this node served the port, or queued its packets, before it changed to the state `is`. */
 static bool has_left(const struct dip_table_pointers *m, bool udp, uint16_t port, struct dip_slot was,
 		     struct dip_slot is)
 {
@@ -304,6 +304,8 @@ static bool has_left(const struct dip_table_pointers *m, bool udp, uint16_t port
 		return false;
 	if (was.state == is.state && was.owner == is.owner)
 		return was.flags & DIP_SLOT_LEFT;
+	if (was.state == DIP_SLOT_HOLD && was.next == self)
+		return true;
 	return (was.state == DIP_SLOT_FREE ? dip_port_default_responder(m, udp, port) : was.owner) == self;
 }
 

@@ -10,6 +10,9 @@ static void round_trip(message_fields_fn *fields, json_t *input, void *zeroed)
 	const char *key;
 	json_t *value;
 
+	/* A kind of a later release becomes a known one. */
+	json_object_del(output, "kind");
+	json_object_del(output, "transient");
 	json_object_foreach(input, key, value) fuzz_check(
 		error || json_is_null(value) || json_equal(json_object_get(output, key) ?: value, value));
 	fuzz_check(error || !message_error(fields, output));

@@ -61,6 +61,25 @@ TEST(Message, AWrongTypeIsAnErrorThatNamesTheField)
 		  "");
 }
 
+TEST(Message, AnErrorOfAnyReleaseHasAKind)
+{
+	const std::pair<json_t *, error_kind> lines[] = {
+		{error_new(KIND_NO_SPACE, "try again", "x"), KIND_NO_SPACE},
+		{json_pack("{ss si}", "error", "x", "code", 7), KIND_INTERRUPTED},
+		{json_pack("{si}", "bytes", 1), KIND_NONE}};
+
+	for (const auto &[line, kind] : lines) {
+		worker_report got = {};
+		json_auto_t *again = message_encode(worker_report_fields,
+						    message_decode(worker_report_fields, line, &got));
+
+		EXPECT_EQ(got.error.kind, kind);
+		EXPECT_EQ(error_kind_of(again), kind);
+		EXPECT_EQ(json_is_true(json_object_get(again, "transient")), kind == KIND_INTERRUPTED);
+		json_decref(line);
+	}
+}
+
 TEST(Message, AcceptsWhatOtherReleasesSend)
 {
 	EXPECT_EQ(error_of(MESSAGE_TO_PEER, "move-prepare", R"({"app":"a","cpu":null,"future":1.5})"), "");

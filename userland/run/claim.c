@@ -113,7 +113,7 @@ static void refused(json_t *answer)
 		loop_timer(&retry, RETRY_MS);
 		return;
 	}
-	if (run.opts.job && (code == SUPERVISOR_DRAINED || code == NO_QUORUM)) {
+	if (run.opts.job && (code == KIND_DRAINED || code == NO_QUORUM)) {
 		if (run.opts.remote)
 			remote_requeue();
 		else
@@ -122,7 +122,7 @@ static void refused(json_t *answer)
 	}
 	run_say("error: %s%s%s", error ? error : "netd refused the request", remedy && *remedy ? "; " : "",
 		remedy ? remedy : "");
-	run_end(code == SUPERVISOR_TAKEN ? RUN_TAKEN : RUN_EXIT);
+	run_end(code == KIND_NAME_TAKEN ? RUN_TAKEN : RUN_EXIT);
 }
 
 static void handle_reply(json_t *answer)

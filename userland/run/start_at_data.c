@@ -36,12 +36,6 @@ static struct worker worker;
 
 /* ---- Child process, needed because the supervisor takes part in the migration ---- */
 
-static void send_line(struct jsonline *to, json_t *line)
-{
-	jsonline_send(to, line, NULL, 0);
-	json_decref(line);
-}
-
 /*
  * Returns a new reference to the entry of `list` ("apps" or "nodes") whose `key` is `name`. Returns NULL if
  * there is none or netd is unreachable.
@@ -76,7 +70,7 @@ static bool data_is_local(void)
  * Updates "node" in the order and tells the supervisor of a change; "" is this node. Returns NULL, or a new
  * reference to netd's error.
  */
-static json_t *locate(struct jsonline *to, json_t *order)
+static json_t *locate(json_t *order)
 {
 	json_t *args = json_pack("{ss}", "app", run.opts.name), *out = NULL;
 	const char *node;
@@ -90,17 +84,17 @@ static json_t *locate(struct jsonline *to, json_t *order)
 		node = "";
 	if (node && !field_equals(order, "node", node)) {
 		json_object_set_new(order, "node", json_string(node));
-		send_line(to, json_pack("{ss}", "node", node));
+		REPORT(.data_node = node);
 	}
 	json_decref(out);
 	return NULL;
 }
 
 /* Waits until the application runs, and the directories are here or on a node that is up. Returns as locate(). */
-static json_t *await_data_node(struct jsonline *to, json_t *order)
+static json_t *await_data_node(json_t *order)
 {
 	for (unsigned int waited = 0;;) {
-		json_t *error = locate(to, order), *its, *there;
+		json_t *error = locate(order), *its, *there;
 		bool runs, down;
 
 		if (error || !*field_text(order, "node"))
@@ -114,7 +108,7 @@ static json_t *await_data_node(struct jsonline *to, json_t *order)
 		if (runs && !down)
 			return NULL;
 		if (down && waited++ % REPORT_EVERY == 0)
-			send_line(to, json_pack("{sb}", "waits", waited == 1));
+			REPORT(.waits = waited == 1 ? MAYBE_TRUE : MAYBE_FALSE);
 		if (waited)
 			sleep(SLOW_POLL_S);
 		else
@@ -152,7 +146,7 @@ static json_t *try_migrate(json_t *order, bool dry_run, int *err)
 	return r;
 }
 
-static int migrate_worker(struct jsonline *to, json_t *order, int fd)
+static int migrate_worker(json_t *order, int fd)
 {
 	json_t *error = NULL;
 	int err = 0;
@@ -161,7 +155,7 @@ static int migrate_worker(struct jsonline *to, json_t *order, int fd)
 		json_decref(error);
 		if (i)
 			sleep(SLOW_POLL_S);
-		error = await_data_node(to, order);
+		error = await_data_node(order);
 		if (error)
 			continue;
 		if (!*field_text(order, "node"))
@@ -173,8 +167,8 @@ static int migrate_worker(struct jsonline *to, json_t *order, int fd)
 			break;
 	}
 	if (err < 0 && !error)
-		error = json_pack("{ss}", "error", "the connection to netd was lost");
-	send_line(to, error ? error : json_object());
+		error = error_new(KIND_NO_NETD, NULL, "the connection to netd was lost");
+	worker_reply(error ? error : json_object());
 	return 0;
 }
 
@@ -214,21 +208,20 @@ static void start_here(void)
 		run_report();
 }
 
-static void on_worker_message(json_t *answer)
+static void on_worker_message(const struct worker_report *report)
 {
-	const char *error = field_string(answer, "error"), *node = field_string(answer, "node");
-	json_t *still = json_object_get(answer, "waits");
+	const char *node = report->data_node;
 
-	if (still) {
-		report_waiting(json_is_true(still));
+	if (report->waits) {
+		report_waiting(report->waits == MAYBE_TRUE);
 	} else if (node && *node) {
 		follow(node);
 	} else if (node) {
 		start_here();
 	} else {
 		worker_stop(&worker);
-		if (error && run.opts.data_node[0])
-			failed(error, field_text(answer, "remedy"));
+		if (report->error.text && run.opts.data_node[0])
+			failed(report->error.text, report->error.remedy ?: "");
 	}
 }
 

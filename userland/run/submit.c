@@ -469,7 +469,7 @@ int submit_begin(void)
 	if (!run.opts.job)
 		return launch() < 0 ? RUN_EXIT : 0;
 	answer = enqueue(false);
-	taken = field_int(answer, "code") == SUPERVISOR_TAKEN;
+	taken = field_int(answer, "code") == KIND_NAME_TAKEN;
 	if (finish_call(answer) < 0)
 		return taken ? RUN_TAKEN : RUN_EXIT;
 	if (run.opts.queued && write(2, "", 1) == 1 && dup2(3, 2) == 2)

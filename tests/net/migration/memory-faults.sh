@@ -25,7 +25,7 @@ migrate_until()
 {
 	[ "$1" != pre-copy ] || slow_link 4mbit
 	[ "$1" = pre-copy ] || on n1 sh -c 'rm -f /run/at-gate; touch /run/shut'
-	on n3 netctl migrate memory n2 >"$TMP/out" 2>&1 &
+	on n3 netctl migrate memory n2 -j >"$TMP/out" 2>&1 &
 	migration=$!
 	wait_for "the tracking" 60 is_tracked
 	[ "$1" != pre-copy ] || return 0
@@ -61,6 +61,7 @@ for at in pre-copy ready plan last-round; do
 	migrate_until $at
 	on n1 pkill -KILL ssi-tracker
 	rolls_back "the memory tracker was killed"
+	[ $at != pre-copy ] || assert has '"kind":"busy"' "$TMP/out"
 
 	step "$at: the target's CRIU is killed"
 	migrate_until $at

@@ -61,6 +61,21 @@ start drained early unread
 on n1 netctl drain n1
 assert_eq "$(node_of drained)" n2
 
+step "a command that netd does not retry says whether its obstacle is transient"
+reload_fails_as()
+{
+	assert_fails 1 on n1 netctl service reload slow -j 2>"$TMP/err"
+	assert_eq "$(jq -r '"\(.kind) \(.transient)"' "$TMP/err")" "$1"
+}
+on n2 netctl service add slow --reload 'touch /share/reloads; while [ -e /share/reloads ]; do sleep 0.05; done' -- sleep 1000
+on n2 netctl service reload slow &
+wait_for "the first reload" 10 test -e "$NETDIR/share/reloads"
+reload_fails_as 'busy true'
+rm "$NETDIR/share/reloads"
+assert wait $!
+on n2 netctl freeze slow
+reload_fails_as 'failed false'
+
 full || exit 0
 step "retrying ends if the obstacle stays"
 on n1 netctl resume n1

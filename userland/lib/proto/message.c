@@ -10,7 +10,7 @@
 #include "userland/lib/util/jsonline.h"
 
 /* The names after the prefix are those of the types in message.h. */
-enum type { IS_end, IS_part, IS_bool, IS_maybe, IS_int, IS_u32, IS_u64, IS_text, IS_name, IS_json };
+enum type { IS_end, IS_part, IS_bool, IS_maybe, IS_int, IS_u32, IS_u64, IS_text, IS_name, IS_json, IS_kind };
 
 struct message_field {
 	enum type type;
@@ -89,6 +89,8 @@ static json_t *encode(json_t *object, message_fields_fn *fields, const char *mes
 	for (const struct message_field *f = fields(); f->type != IS_end; f++)
 		if (f->part)
 			encode(object, f->part, message + f->offset, steal);
+		else if (f->type == IS_kind)
+			error_set_kind(object, *(const message_kind *)(message + f->offset));
 		else
 			json_object_set_new(object, f->wire,
 					    encode_value(f->type, message + f->offset, steal));
@@ -126,6 +128,7 @@ static const char *expected(enum type type, const json_t *value)
 	case IS_u64:
 		return json_is_integer(value) ? NULL : "an integer";
 	case IS_text:
+	case IS_kind:
 		return json_is_string(value) ? NULL : "a string";
 	case IS_name:
 		return json_is_string(value) && json_string_length(value) < MESSAGE_NAME_MAX ? NULL
@@ -135,6 +138,15 @@ static const char *expected(enum type type, const json_t *value)
 	default:
 		return json_is_boolean(value) ? NULL : "true or false";
 	}
+}
+
+static json_t *malformed(const struct message_field *f, const json_t *value)
+{
+	json_auto_t *text = json_sprintf("malformed message: the field \"%s\" must be %s", f->wire,
+					 expected(f->type, value));
+
+	return error_new(KIND_FAILED, "install the same release of netssi on all nodes",
+			 json_string_value(text));
 }
 
 json_t *message_error(message_fields_fn *fields, json_t *object)
@@ -147,11 +159,7 @@ json_t *message_error(message_fields_fn *fields, json_t *object)
 		if (f->part)
 			error = message_error(f->part, object);
 		else if (((value && !json_is_null(value)) || f->type == IS_name) && expected(f->type, value))
-			error = json_pack("{so si ss}", "error",
-					  json_sprintf("malformed message: the field \"%s\" must be %s",
-						       f->wire, expected(f->type, value)),
-					  "code", 1, "remedy",
-					  "install the same release of netssi on all nodes");
+			error = malformed(f, value);
 	}
 	return error;
 }
@@ -181,6 +189,8 @@ void *message_decode(message_fields_fn *fields, json_t *object, void *zeroed)
 
 		if (f->part)
 			message_decode(f->part, object, (char *)zeroed + f->offset);
+		else if (f->type == IS_kind)
+			*(message_kind *)((char *)zeroed + f->offset) = error_kind_of(object);
 		else if (!expected(f->type, value))
 			decode_value(f->type, value, (char *)zeroed + f->offset);
 	}

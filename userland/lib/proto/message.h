@@ -20,6 +20,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "userland/lib/util/error_kind.h"
+
 #define MESSAGE_NAME_MAX 64 /* including the NUL */
 
 /* The types of fields. */
@@ -33,8 +35,9 @@ typedef int message_int;
 typedef uint32_t message_u32;
 typedef uint64_t message_u64; /* negative on the wire from 2^63 on */
 typedef const char *message_text;
-typedef const char *message_name; /* required, and shorter than MESSAGE_NAME_MAX */
-typedef json_t *message_json;	  /* an object or an array */
+typedef const char *message_name;     /* required, and shorter than MESSAGE_NAME_MAX */
+typedef json_t *message_json;	      /* an object or an array */
+typedef enum error_kind message_kind; /* see error_kind_of() and error_set_kind() */
 
 struct message_field;
 typedef const struct message_field *message_fields_fn(void);
@@ -75,7 +78,7 @@ void *message_decode(message_fields_fn *fields, json_t *object, void *zeroed);
 
 /* Returns a call without fields, for which every object is valid, if `name` is NULL or not declared. */
 const struct message_call *message_find_call(enum message_channel channel, const char *name);
-/* Returns NULL if `object` is valid, and otherwise a new {"error","code","remedy"} that names the field. */
+/* Returns NULL if `object` is valid, and otherwise a new error_reply that names the field. */
 json_t *message_error(message_fields_fn *fields, json_t *object);
 
 /* The features of this release's supervisor. */

@@ -26,6 +26,11 @@
 #define SUPERVISOR_EVENT(id, name, type, about) CALL(FROM_SUPERVISOR, id##_event, name, type, empty, about)
 
 MESSAGE(empty, )
+MESSAGE(error_reply, /* can replace any reply; error_new() builds it */
+	FIELD(text, text, "error", 1, "The object and the cause. A successful reply lacks this field.")
+	FIELD(text, remedy, "remedy", 1, "What the user can do; it may be empty.")
+	FIELD(int, code, "code", 1, "The code of the kind, by which earlier releases decide.")
+	FIELD(kind, kind, "kind", 5, "For an earlier release, it is derived from the other fields."))
 
 /* ---- The supervisor's hello; supervisor.h has the fields that describe the application ---- */
 
@@ -314,7 +319,7 @@ SUPERVISOR_EVENT(restorer, "restorer", empty,
 	"The target's CRIU is waiting for the images, is slow to start, or has exited.")
 MESSAGE(restore_failure,
 	FIELD(text, error, "error", 1, "The reason.")
-	FIELD(json, cause, "cause", 5, "The same error with its kind; see error_new()."))
+	FIELD(json, cause, "cause", 5, "The same as an error_reply."))
 SUPERVISOR_EVENT(unrestored, "unrestored", restore_failure,
 	"The restored processes died before they ran.")
 MESSAGE(state_loss, FIELD(json, notes, "notes", 1, "See loss_note.h."))
@@ -380,6 +385,27 @@ MESSAGE(abandon_request,
 PEER_OP(move_abandon, "move-abandon", abandon_request, empty,
 	"To the source: aborts the migration, because the target is running out of memory.")
 
+MESSAGE(localhost_request, /* the names of applications with either home are omitted, except on that home */
+	FIELD(text, home, "home", 2, "Asks for the names. Those of its applications belong to its own localhost.")
+	FIELD(text, target, "target", 3, "A migration's target, which reaches its applications through ssi-streams."))
+MESSAGE(localhost_reply,
+	FIELD(text, mode, "mode", 2, "The setting streams.")
+	FIELD(json, names, "names", 2, "Has keys such as localhost:5432, localhost:8125/udp and /run/x.sock.")
+	FIELD(json, datagrams, "datagrams", 2, "Likewise, UNIX datagram sockets. An abstract name starts with @."))
+PEER_OP(localhost, "localhost", localhost_request, localhost_reply, "To any node: lists its local servers.")
+MESSAGE(open_servers, FIELD(json, open, "open", 2, "{NAME: {node, app}}, with names as in localhost_reply."))
+PEER_OP(open_servers, "open-servers", app_request, open_servers,
+	"To any node: finds the servers on other nodes to which the application is connected.")
+
+MESSAGE(room_request,
+	FIELD(text, volume, "volume", 3, "The name, unless the volume is yet to be created.")
+	FIELD(u64, id, "id", 3, "The ID in its record.")
+	FIELD(u64, bytes, "bytes", 3, "Its size.")
+	FIELD(text, device, "device", 3, "The block device for the copy, or empty for a file.")
+	FIELD(text, from, "from", 3, "The directory with the initial contents, or empty."))
+MESSAGE(room_reply, FIELD(u64, room, "room", 3, "The bytes that are available."))
+PEER_OP(volume_probe, "volume-probe", room_request, room_reply, "To any node: fails unless a copy fits.")
+
 MESSAGE(bulk_reply,
 	FIELD(text, address, "address", 1, "The address at which the target now listens.")
 	FIELD(bool, smc, "smc", 1, "It accepts SMC."))
@@ -434,9 +460,9 @@ PEER_OP(origin_handover, "handover", origin_notice, empty, "To the origin node: 
 PEER_OP(restart_run, "restart-run", dir_request, empty,
 	"To the target: restores a checkpoint. The reply is the result that netctl prints.")
 
-/* ---- The supervisor's order to a worker that runs a job; ckpt/job.h explains the members ---- */
+/* ---- Between the supervisor and its workers, which always have the same release ---- */
 
-MESSAGE(job_order,
+MESSAGE(job_order, /* ckpt/job.h explains the members */
 	PART(migration_plan, plan)
 	PART(restore_hints, hints)
 	FIELD(u32, tcp, "tcp", 1, "An enum ckpt_tcp.")
@@ -451,6 +477,34 @@ MESSAGE(job_order,
 	FIELD(text, base, "base", 1, "Pre-copy: the directory of all iterations.")
 	FIELD(u32, upto, "upto", 1, "Unpacking: the last iteration.")
 	FIELD(bool, from_checkpoint, "from_checkpoint", 4, "Restore: the images come from a checkpoint."))
+MESSAGE(worker_command,
+	FIELD(name, what, "do", 1, "The next step. CRIU's worker knows go, undo and, in a held dump, unlock.")
+	FIELD(u32, rounds, "rounds", 1, "Restore, after ready: the iterations, which may have followed the order.")
+	FIELD(text, sandbox, "sandbox", 4, "Restore, after ready: the rules from the images.")
+	FIELD(text, token, "permit", 1, "Restore, after held: as for resume.")
+	FIELD(bool, follow, "follow", 3, "Data round: as in the request.")
+	FIELD(bool, may_pause, "may_pause", 4, "Data round: the sender may stop the processes to wait for AIO.")
+	FIELD(json, workers, "workers", 3, "Tracker: the PIDs of the supervisor's workers."))
+MESSAGE(worker_report, /* a line that sets none of these fields is the reply to the current request */
+	PART(error_reply, error)
+	FIELD(bool, never_ran, "still", 1, "With an error: no restored process has run.")
+	FIELD(json, event, "event", 1, "An event for netd.")
+	FIELD(bool, prepared, "prepared", 2, "CKPT_PREPARED.")
+	FIELD(bool, ready, "ready", 1, "CKPT_READY. The worker awaits a command.")
+	FIELD(bool, frozen, "frozen", 1, "CKPT_FROZEN.")
+	FIELD(bool, unpacked, "unpacked", 1, "CKPT_UNPACKED. The worker awaits a command.")
+	FIELD(bool, held, "held", 1, "CKPT_HELD. The worker awaits a command. A restore passes CRIU's socket.")
+	FIELD(u64, frozen_at_ms, "frozen_at_ms", 5, "A held dump: as in struct ckpt_job.")
+	FIELD(u64, memory_before, "memory_before", 3, "Likewise.")
+	FIELD(u64, memory_frozen, "memory_frozen", 3, "Likewise.")
+	FIELD(u64, memory_compared, "memory_compared", 3, "Likewise.")
+	FIELD(text, unlocked, "unlocked", 3, "Answers unlock with an error message, which is empty on success.")
+	FIELD(bool, resuming, "resuming", 2, "CKPT_RESUMES. The worker awaits a command.")
+	FIELD(bool, running, "running", 1, "CKPT_RUNS.")
+	FIELD(bool, done, "done", 1, "The job is complete or undone.")
+	FIELD(bool, complete, "complete", 3, "The stream of the data directories has ended.")
+	FIELD(text, data_node, "node", 3, "A start: the node that has the data now; empty for this node.")
+	FIELD(maybe, waits, "waits", 1, "A start: that node is down. Only the first report is true."))
 
 #undef MESSAGE
 #undef FIELD

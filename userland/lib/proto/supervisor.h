@@ -38,7 +38,7 @@
  * --------
  *
  *   request  {"id":N,"op":OP,…}
- *   reply    {"id":N,"ok":{"state","data_node",…}} or {"id":N,"error","code","remedy","kind","transient"}
+ *   reply    {"id":N,"ok":{"state","data_node",…}} or an error_reply with "id"
  *   event    {"event":{"kind":…,…}}
  *
  * Every "ok" contains the state after the request. The table `ops` in run/requests.c maps each OP to its
@@ -143,10 +143,7 @@
 
 #define SUPERVISOR_DIR		"/run/netssi/apps"
 #define SUPERVISOR_LOCKS	"/run/netssi/lock"
-#define SUPERVISOR_TAKEN	5 /* netd's error code for a start: the name is taken */
-#define SUPERVISOR_NOT_ALONE	6 /* error code of `dump`: retry without "alone" */
 #define SUPERVISOR_CALLED	7 /* error code of `round`, `ready` and `dump`: the obstacle may be momentary */
-#define SUPERVISOR_DRAINED	8	 /* netd's error code for a start: the node is drained */
 #define SUPERVISOR_FROZEN_GROUP "frozen" /* child cgroup that holds a paused application */
 
 /* List of X(enum supervisor_state value, name in the protocol). */

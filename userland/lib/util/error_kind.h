@@ -25,6 +25,7 @@
 	X(INTERRUPTED, "interrupted", 7, 1, "The application changed or was busy during the operation.") \
 	X(DRAINED, "drained", 8, 0, "The node is drained.") \
 	X(UNKNOWN_REQUEST, "unknown-request", 2, 0, "This release of netd does not know the request.") \
+	X(NOT_LIVE, "not-live", 4, 1, "This node is joining or rejoining its cluster.") \
 	X(BUSY, "busy", 1, 1, "Another operation, a start or a failure was in the way.") \
 	X(IN_PROGRESS, "in-progress", 1, 0, "The application is being migrated or checkpointed.") \
 	X(NO_SUCH_APP, "no-such-app", 1, 0, "No application has this name.") \

@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/lib/util/error_kind.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -19,15 +19,16 @@ struct ask {
 
 static void on_node_reply(void *arg, int status, json_t *answer)
 {
-	const char *error = field_string(answer, "error");
-	const char *remedy = field_string(answer, "remedy");
+	const struct error_reply error = DECODE(error_reply, answer);
 	struct ask *a = arg;
 
 	if (status < 0)
 		ctl_reply_table_write_error(a->request, status, a->node);
-	else if (error)
+	else if (error.text)
 		ctl_fail(a->request, error_cause(answer),
-			 remedy && *remedy ? remedy : "see `journalctl -u netd` on that node", "%s", error);
+			 error.remedy && *error.remedy ? error.remedy
+						       : "see `journalctl -u netd` on that node",
+			 "%s", error.text);
 	else
 		ctl_reply_ok(a->request, json_pack("[O]", answer));
 	free(a);

@@ -141,8 +141,8 @@ static json_t *freeze_refuse(struct netd *n, const char *app, struct app_record 
 		return answer_error_of(KIND_BUSY, "try again when it is running",
 				       "the application is still starting");
 	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT))
-		return answer_error("wait for the checkpoint to finish",
-				    "the application is being checkpointed");
+		return answer_error_of(KIND_IN_PROGRESS, "wait for the checkpoint to finish",
+				       "the application is being checkpointed");
 	return NULL;
 }
 

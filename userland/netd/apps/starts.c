@@ -156,7 +156,7 @@ static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 
 	if (status < 0 || error) {
 		apps_release_name_claim(s->netd, s->name);
-		start_fail(s, CTL_FAILED, NULL, rpc_reply_describe_failure(status, error));
+		start_fail(s, error_cause(error), NULL, rpc_reply_describe_failure(status, error));
 		return;
 	}
 	s->value.modes = app_localhost_modes_from_supervisor_hello(ok);
@@ -200,7 +200,7 @@ static void start_launch(void *arg, const char *data_node, json_t *error)
 
 	if (error) {
 		apps_release_name_claim(s->netd, s->name);
-		start_fail(s, CTL_FAILED, field_string(error, "remedy"), field_text(error, "error"));
+		start_fail(s, error_cause(error), field_string(error, "remedy"), field_text(error, "error"));
 		return;
 	}
 	if (data_node && !s->takes_data_node &&
@@ -274,7 +274,7 @@ static enum rules_verdict rules_verdict(struct start *s, uint64_t entry)
 static void start_forbid(struct start *s, enum rules_verdict verdict)
 {
 	/* A job that meets another one of its group returns to the queue, as from a drained node. */
-	start_fail(s, verdict == RULES_NOT_APART ? SUPERVISOR_DRAINED : CTL_FAILED,
+	start_fail(s, verdict == RULES_NOT_APART ? KIND_DRAINED : CTL_FAILED,
 		   "start it on another node, for example with --node auto", app_rules_text(verdict));
 }
 
@@ -333,8 +333,8 @@ static void start_refuse(struct start *s, int status)
 		return;
 	}
 	snprintf(text, sizeof(text), "an application with this name is already running on %s", name_owner(s));
-	start_fail(s, SUPERVISOR_TAKEN,
-		   "choose another name with --name, or wait for the name with --standby", text);
+	start_fail(s, KIND_NAME_TAKEN, "choose another name with --name, or wait for the name with --standby",
+		   text);
 }
 
 static struct app_start_name_claim_result claim_facts(struct start *s, int status)
@@ -554,11 +554,10 @@ static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name
 		break;
 	case START_ON_DRAINED:
 		if (member_cluster_is_shut_down(n->member))
-			ctl_fail(r, SUPERVISOR_DRAINED,
-				 "boot the nodes again, or run `netctl shutdown --cancel`",
+			ctl_fail(r, KIND_DRAINED, "boot the nodes again, or run `netctl shutdown --cancel`",
 				 "%s: the cluster is shut down", name);
 		else
-			ctl_fail(r, SUPERVISOR_DRAINED,
+			ctl_fail(r, KIND_DRAINED,
 				 "start it on another node, or run `netctl resume` on this node first",
 				 "%s: this node is drained", name);
 		break;

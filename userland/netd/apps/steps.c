@@ -7,6 +7,7 @@
 
 #include "apps.h"
 #include "supervisors.h"
+#include "userland/lib/proto/message.h"
 #include "userland/netd/host/behind.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/netd.h"
@@ -138,7 +139,7 @@ bool step_runner_call_supervisor(struct step_runner *s, json_t *request, unsigne
 
 static void peer_answered(void *arg, int status, json_t *answer)
 {
-	bool failed = json_object_get(answer, "error");
+	bool failed = DECODE(error_reply, answer).text;
 
 	step_runner_deliver_reply(arg, status, failed ? NULL : answer, failed ? answer : NULL);
 }
@@ -232,4 +233,9 @@ bool step_runner_await_external_reply(struct step_runner *s, unsigned int ms)
 {
 	s->timer = deferred_call_schedule(s->netd->loop, ms, on_reply_timeout, s);
 	return true;
+}
+
+enum step_failure step_ignore_failure(void *arg, int status, json_t *error)
+{
+	return STEP_CONTINUES;
 }

@@ -33,6 +33,9 @@ enum step_failure {
 	STEP_AGAIN,	/* retry after again_ms */
 };
 
+/* The `failed` of a step that the operation can do without. */
+enum step_failure step_ignore_failure(void *arg, int status, json_t *error);
+
 /* `arg` is the operation's context. */
 struct operation_step {
 	/*

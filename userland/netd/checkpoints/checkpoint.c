@@ -90,8 +90,8 @@ static json_t *check_preconditions(struct netd *n, const char *app)
 	if (v.flags & APP_FROZEN)
 		return answer_error("run `netctl thaw` first", "the application is frozen");
 	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT))
-		return answer_error("wait for that checkpoint to finish",
-				    "another checkpoint of the application is in progress");
+		return answer_error_of(KIND_IN_PROGRESS, "wait for that checkpoint to finish",
+				       "another checkpoint of the application is in progress");
 	if (claims_app_has_reuseport_bpf_prog(n->claims, app, why, sizeof(why)))
 		return answer_error(CLAIMS_REUSEPORT_PROG_REMEDY, "%s", why);
 	return placement_verdict_to_error_reply(app,

@@ -9,7 +9,6 @@
 #include <sys/utsname.h>
 
 #include "userland/lib/kernel/values.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -237,12 +236,8 @@ static bool notify_origin(void *arg)
 				     ENCODE(origin_notice, .app = c->app, .text = text), MOVE_PEER_MS);
 }
 
-static enum step_failure on_notify_failed(void *arg, int status, json_t *error)
-{
-	return STEP_CONTINUES;
-}
-
-const struct operation_step checkpoint_notify_origin = {.begin = notify_origin, .failed = on_notify_failed};
+const struct operation_step checkpoint_notify_origin = {.begin = notify_origin,
+							.failed = step_ignore_failure};
 
 static bool discard(void *arg)
 {

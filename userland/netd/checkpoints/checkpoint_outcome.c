@@ -5,8 +5,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
@@ -110,6 +110,6 @@ void checkpoint_on_step_failed(void *arg, const char *what, int status, json_t *
 					"%s: %s", what, c->overdue));
 	else
 		checkpoint_roll_back_and_fail(
-			c, answer_error_of(error_cause(error), field_string(error, "remedy"), "%s: %s", what,
-					   rpc_reply_describe_failure(status, error)));
+			c, answer_error_of(error_cause(error), DECODE(error_reply, error).remedy, "%s: %s",
+					   what, rpc_reply_describe_failure(status, error)));
 }

@@ -34,12 +34,8 @@ static bool catch_up(void *arg)
 	       step_runner_submit_table_batch(&r->steps, kddm_batch_new(r->netd->kddm, false), 0);
 }
 
-static enum step_failure on_catch_up_failed(void *arg, int status, json_t *error)
-{
-	return STEP_CONTINUES; /* restart_claim reports the missing quorum */
-}
-
-const struct operation_step restart_catch_up = {.begin = catch_up, .failed = on_catch_up_failed};
+/* restart_claim reports a missing quorum. */
+const struct operation_step restart_catch_up = {.begin = catch_up, .failed = step_ignore_failure};
 
 /* ---- checkpoint directory ---- */
 

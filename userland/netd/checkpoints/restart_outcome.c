@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
@@ -124,7 +125,7 @@ void restore_roll_back_and_fail(struct restore_operation *r, json_t *error)
 void restore_on_step_failed(void *arg, const char *what, int status, json_t *error)
 {
 	struct restore_operation *r = arg;
-	const char *remedy = field_string(error, "remedy");
+	const char *remedy = DECODE(error_reply, error).remedy;
 
 	if (r->error)
 		restore_roll_back_and_fail(r, take_ptr(r->error));

@@ -8,27 +8,34 @@
 #include <string.h>
 
 #include "ctl.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/proto/message.h"
 
 json_t *answer_error_of(enum error_kind kind, const char *remedy, const char *fmt, ...)
 {
 	char text[512];
 	va_list ap;
-	json_t *o;
 
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	o = json_pack("{sssi}", "error", text, "code", CTL_FAILED);
-	if (remedy)
-		json_object_set_new(o, "remedy", json_string(remedy));
-	return error_set_kind(o, kind ?: KIND_FAILED);
+	return ENCODE(error_reply, text, remedy, CTL_FAILED, kind ?: KIND_FAILED);
+}
+
+json_t *answer_blocker(enum error_kind kind, const char *path, const char *remedy, const char *fmt, ...)
+{
+	char reason[1024];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(reason, sizeof(reason), fmt, ap);
+	va_end(ap);
+	return blocker_new(kind, 0, -1, path, reason, remedy);
 }
 
 const char *rpc_reply_describe_failure(int status, json_t *error)
 {
 	static char text[512];
-	const char *why = field_string(error, "error");
+	const char *why = DECODE(error_reply, error).text;
 
 	snprintf(text, sizeof(text), "%s",
 		 why			? why

@@ -11,6 +11,9 @@
 __attribute__((format(printf, 3, 4))) json_t *answer_error_of(enum error_kind kind, const char *remedy,
 							      const char *fmt, ...);
 #define answer_error(...) answer_error_of(KIND_FAILED, __VA_ARGS__)
+/* Like blocker_new(), for a blocker or a note that concerns no single process. */
+__attribute__((format(printf, 4, 5))) json_t *answer_blocker(enum error_kind kind, const char *path,
+							     const char *remedy, const char *fmt, ...);
 /*
  * Describe a failed supervisor_send_request() or peer_call() in one line. `error` may be NULL. The string is valid
  * until the next call.

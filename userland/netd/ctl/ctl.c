@@ -173,7 +173,7 @@ static void reject_client(int fd)
 {
 	static const char line[] =
 		"{\"error\":\"netd has too many clients\",\"code\":1,\"remedy\":\"stop some netctl "
-		"commands, or try again\",\"busy\":true}\n";
+		"commands, or try again\",\"kind\":\"busy\",\"transient\":true,\"busy\":true}\n";
 
 	if (send(fd, line, sizeof(line) - 1, MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
 		log_debug("ctl: a client disconnected: %s", strerror(errno));

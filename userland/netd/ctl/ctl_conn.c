@@ -350,7 +350,7 @@ void ctl_reply_table_write_error(struct ctl_request *r, int status, const char *
 			 "%s: the outcome is unknown because this node lost contact with the cluster", what);
 		break;
 	case -ENOTCONN: /* check_gates() has refused a node that belongs to no cluster */
-		ctl_fail(r, CTL_NO_NETD, "try again when `netctl status` shows this node as live",
+		ctl_fail(r, KIND_NOT_LIVE, "try again when `netctl status` shows this node as live",
 			 "%s: this node is not a member of the cluster at the moment", what);
 		break;
 	case -EHOSTDOWN:

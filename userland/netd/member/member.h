@@ -96,7 +96,7 @@ struct peers *member_get_peer_connections(struct member *m);
 
 /* Error report of a failed call: a one-line message and the remedy. */
 struct member_error {
-	int code; /* exit code for netctl: 1, 2, 3 or 4 */
+	int code; /* an enum error_kind */
 	char text[256];
 	char remedy[160];
 };

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "member_job.h"
+#include "userland/lib/proto/message.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/sets/kddm_write.h"
 
@@ -41,7 +41,7 @@ struct member_join_leave_op *member_join_leave_op_new(struct member *m, enum job
 	struct member_join_leave_op *j;
 
 	if (m->job || member_is_stopping(m) || (m->secure && !member_consensus_is_running(m))) {
-		member_call_done_with_error(done, arg, 1, "wait for it to finish",
+		member_call_done_with_error(done, arg, KIND_BUSY, "wait for it to finish",
 					    "another init, join or leave is in progress");
 		return NULL;
 	}
@@ -110,11 +110,10 @@ void member_join_leave_op_on_cluster_left(struct member *m)
 
 void member_join_leave_op_fail_with_reply(struct member *m, int status, json_t *reply)
 {
-	const char *error = field_string(reply, "error");
-	const char *remedy = field_string(reply, "remedy");
+	const struct error_reply error = DECODE(error_reply, reply);
 
-	member_join_leave_op_fail(m, 1, remedy ? remedy : "see netd's log on that node", "%s",
-				  error ? error : strerror(-status));
+	member_join_leave_op_fail(m, error_cause(reply), error.remedy ?: "see netd's log on that node", "%s",
+				  error.text ?: strerror(-status));
 }
 
 json_t *member_build_refusal_reply(int code, const char *remedy, const char *fmt, ...)
@@ -125,7 +124,7 @@ json_t *member_build_refusal_reply(int code, const char *remedy, const char *fmt
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	return json_pack("{ss si ss}", "error", text, "code", code, "remedy", remedy);
+	return error_new(code, remedy, text);
 }
 
 /* ---- periodic work ---- */

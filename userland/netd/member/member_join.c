@@ -15,6 +15,7 @@
 
 #include "member_job.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
@@ -59,7 +60,8 @@ static void start_init(struct member *m, const struct member_local_node_config *
 	    member_init_raft_dir_and_address(m) < 0)
 		return;
 	if (getrandom(cluster, sizeof(cluster), 0) != sizeof(cluster)) {
-		member_join_leave_op_fail(m, 1, "try again", "cannot get random numbers from the kernel");
+		member_join_leave_op_fail(m, KIND_BUSY, "try again",
+					  "cannot get random numbers from the kernel");
 		return;
 	}
 	member_encode_hex(cluster, sizeof(cluster), m->id.cluster);
@@ -126,7 +128,7 @@ static void send_join_request(struct member *m)
 	c.hello = member_make_hello(m, "join");
 	json_object_set_new(c.hello, "info", json_string(text));
 	if (!secure_connect(m->secure, &c))
-		member_join_leave_op_fail(m, 1, "try again", "out of memory");
+		member_join_leave_op_fail(m, KIND_BUSY, "try again", "out of memory");
 	json_decref(c.hello);
 }
 
@@ -212,7 +214,7 @@ static void on_query(void *arg, int status, json_t *reply, int fd)
 
 static void unexpected_hello(void *arg, struct secure_conn *c, const char *identity, json_t *hello)
 {
-	secure_conn_refuse_hello(c, 1, "try again later", "the contacted node is not in a cluster");
+	secure_conn_refuse_hello(c, KIND_BUSY, "try again later", "the contacted node is not in a cluster");
 }
 
 static void start_join(struct member *m, const struct member_local_node_config *machine)
@@ -234,13 +236,13 @@ static void start_join(struct member *m, const struct member_local_node_config *
 	    member_detect_own_address(m, machine, j->peer) < 0)
 		return;
 	if (secure_context_new(&sp, &m->secure) < 0) {
-		member_join_leave_op_fail(m, 1, "try again", "out of memory");
+		member_join_leave_op_fail(m, KIND_BUSY, "try again", "out of memory");
 		return;
 	}
 	c.hello = json_pack("{si si ss ss}", "v", (int)member_protocol, "vmin", (int)member_protocol_min,
 			    "purpose", "query", "name", m->id.name);
 	if (!secure_connect(m->secure, &c))
-		member_join_leave_op_fail(m, 1, "try again", "out of memory");
+		member_join_leave_op_fail(m, KIND_BUSY, "try again", "out of memory");
 	json_decref(c.hello);
 }
 
@@ -348,7 +350,7 @@ static void answer_conn(void *arg, json_t *reply)
 static void on_leader_join_reply(void *arg, int status, json_t *answer)
 {
 	if (status)
-		secure_conn_reply_and_close(arg, member_build_refusal_reply(1, "try again",
+		secure_conn_reply_and_close(arg, member_build_refusal_reply(KIND_BUSY, "try again",
 									    "the leader does not answer: %s",
 									    strerror(-status)));
 	else
@@ -387,7 +389,7 @@ static void handle_join(void *arg, uint32_t from, json_t *request, struct peer_c
 	if (member_is_leader(m))
 		register_node(m, field_string(request, "info"), answer_call, call);
 	else
-		peer_call_send_reply(call, member_build_refusal_reply(1, "try again",
+		peer_call_send_reply(call, member_build_refusal_reply(KIND_BUSY, "try again",
 								      "the leader has just changed"));
 }
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "member_int.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
@@ -67,7 +68,7 @@ void member_refuse_hello(struct member *m, struct secure_conn *c, const char *re
 {
 	if (member_log_once_is_first_occurrence(m, text))
 		log_warn("refused a connection from %s: %s; %s", secure_conn_peer_address(c), text, remedy);
-	secure_conn_reply_and_close(c, json_pack("{ss si ss}", "error", text, "code", 1, "remedy", remedy));
+	secure_conn_reply_and_close(c, error_new(KIND_FAILED, remedy, text));
 }
 
 void member_on_hello_refused(struct member *m, json_t *reply)
@@ -174,7 +175,8 @@ void member_handle_hello(void *arg, struct secure_conn *c, const char *identity,
 		return;
 	}
 	if (member_is_stopping(m) || !member_consensus_is_running(m)) {
-		secure_conn_refuse_hello(c, 1, "try again later", "the contacted node is shutting down");
+		secure_conn_refuse_hello(c, KIND_BUSY, "try again later",
+					 "the contacted node is shutting down");
 		return;
 	}
 	if (strcmp(purpose, "query") && (!cluster || strcmp(cluster, m->id.cluster))) {

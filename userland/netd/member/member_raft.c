@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "member_int.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/netd/sets/kddm_message.h"
 
 #define RETRY_MS	   100
@@ -287,7 +288,7 @@ void member_raft_handle_hello(struct member *m, struct secure_conn *c, uint64_t 
 	struct raft_source *s;
 
 	if (!m->raft || !id || !address) {
-		secure_conn_refuse_hello(c, 1, "try again later", "the contacted node is not ready");
+		secure_conn_refuse_hello(c, KIND_BUSY, "try again later", "the contacted node is not ready");
 		return;
 	}
 	s = must(calloc(1, sizeof(*s)));

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "member_int.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 
@@ -290,7 +291,7 @@ void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, member_
 	if (!member_has_caught_up(m) || m->rotating->rotation ||
 	    (entry_parse(obj, &e) && strcmp(e.name, m->keys.name))) {
 		member_call_done_with_error(
-			done, arg, 1, "try again in a moment",
+			done, arg, KIND_BUSY, "try again in a moment",
 			"this node is still catching up or applying the previous rotation");
 		return;
 	}

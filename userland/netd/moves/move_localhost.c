@@ -6,6 +6,8 @@
 #include <stdio.h>
 
 #include "bpf/loopback/loopback_call.h"
+#include "userland/lib/proto/message.h"
+#include "userland/netd/ctl/answer.h"
 #include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
@@ -45,14 +47,9 @@ static bool ask(struct move_source *s, uint32_t node)
 	if (node_localhost_mode(s->netd) != STREAMS_AUTO || !find_home(s, home, &mode))
 		return false;
 	return step_runner_call_peer(&s->steps, node, SERVED_REQUEST,
-				     json_pack("{ss* ss}", "home", mode == STREAMS_AUTO ? home : NULL,
-					       "target", move_source_target_name(s)),
+				     ENCODE(localhost_request, .home = mode == STREAMS_AUTO ? home : NULL,
+					    .target = move_source_target_name(s)),
 				     SERVED_MS);
-}
-
-static enum step_failure on_other_failed(void *arg, int status, json_t *error)
-{
-	return STEP_CONTINUES;
 }
 
 static bool ask_target(void *arg)
@@ -74,7 +71,7 @@ static bool ask_source(void *arg)
 {
 	struct move_source *s = arg;
 
-	return json_object_get(s->localhost.target, "names") &&
+	return DECODE(localhost_reply, s->localhost.target).names &&
 	       ask(s, member_own_node_number(s->netd->member));
 }
 
@@ -85,7 +82,7 @@ static bool on_source_reply(void *arg, json_t *answer)
 }
 
 const struct operation_step source_localhost_source = {
-	.begin = ask_source, .done = on_source_reply, .failed = on_other_failed};
+	.begin = ask_source, .done = on_source_reply, .failed = step_ignore_failure};
 
 static bool ask_home(void *arg)
 {
@@ -110,7 +107,7 @@ static bool on_home_reply(void *arg, json_t *answer)
 }
 
 const struct operation_step source_localhost_home = {
-	.begin = ask_home, .done = on_home_reply, .failed = on_other_failed};
+	.begin = ask_home, .done = on_home_reply, .failed = step_ignore_failure};
 
 /* This asks all nodes, so skip it unless an earlier migration may have left a connection behind. */
 static bool ask_open(void *arg)
@@ -121,17 +118,17 @@ static bool ask_open(void *arg)
 	return s->localhost.source && json_array_size(s->checked.parted) &&
 	       tables_read_app_record(&s->netd->sets, s->app, &v, NULL) && v.moved_ms &&
 	       step_runner_call_peer(&s->steps, member_own_node_number(s->netd->member), HELD_OPEN_REQUEST,
-				     json_pack("{ss}", "app", s->app), OPEN_MS);
+				     ENCODE(app_request, .app = s->app), OPEN_MS);
 }
 
 static bool on_open_reply(void *arg, json_t *answer)
 {
-	((struct move_source *)arg)->localhost.open = json_incref(json_object_get(answer, "open"));
+	((struct move_source *)arg)->localhost.open = json_incref(DECODE(open_servers, answer).open);
 	return true;
 }
 
 const struct operation_step source_localhost_open = {
-	.begin = ask_open, .done = on_open_reply, .failed = on_other_failed};
+	.begin = ask_open, .done = on_open_reply, .failed = step_ignore_failure};
 
 bool move_localhost_can_relay_conns(const struct move_source *s)
 {
@@ -149,7 +146,7 @@ char *move_localhost_target_sockets(const struct move_source *s)
 
 	if (!f)
 		return NULL;
-	json_object_foreach(json_object_get(s->localhost.target, "datagrams"), name, value)
+	json_object_foreach(DECODE(localhost_reply, s->localhost.target).datagrams, name, value)
 	{
 		if (ftell(f) < DATAGRAMS_TEXT_MAX)
 			fprintf(f, "\n%s\n", name);
@@ -238,8 +235,8 @@ const struct operation_step source_streams_here = {.begin = await_here,
 
 static bool serves(json_t *answer, const char *name)
 {
-	return json_object_get(json_object_get(answer, "names"), name) ||
-	       json_object_get(json_object_get(answer, "datagrams"), name);
+	return json_object_get(DECODE(localhost_reply, answer).names, name) ||
+	       json_object_get(DECODE(localhost_reply, answer).datagrams, name);
 }
 
 /* Returns 0 for the name of a UNIX socket. */
@@ -328,21 +325,25 @@ void move_localhost_note_names_changing_server(const struct move_source *s, json
 	if (!l->source || !find_home(s, home, &mode))
 		return;
 	changes = json_object();
-	json_object_foreach(json_object_get(l->source, "names"), key, value) compare(s, home, key, changes);
-	json_object_foreach(json_object_get(l->target, "names"), key, value) compare(s, home, key, changes);
-	json_object_foreach(json_object_get(l->source, "datagrams"), key, value)
+	json_object_foreach(DECODE(localhost_reply, l->source).names, key, value)
+		compare(s, home, key, changes);
+	json_object_foreach(DECODE(localhost_reply, l->target).names, key, value)
+		compare(s, home, key, changes);
+	json_object_foreach(DECODE(localhost_reply, l->source).datagrams, key, value)
 	{
 		if (*key == '/' && serves(l->target, key))
 			compare(s, home, key, changes);
 	}
 	json_object_foreach(changes, key, value)
 	{
+		json_auto_t *names = join_names(value);
+
 		json_array_append_new(
 			notes,
-			json_pack("{s:s+ s:i s:o s:i s:s}", "reason", key,
-				  ", once the application has closed its connections to that server", "fd",
-				  -1, "path", join_names(value), "pid", 0, "remedy",
-				  "to keep using one node's servers, start it with `ssi-run --home NODE`"));
+			answer_blocker(
+				KIND_NONE, json_string_value(names) ?: "",
+				"to keep using one node's servers, start it with `ssi-run --home NODE`",
+				"%s, once the application has closed its connections to that server", key));
 	}
 	json_decref(changes);
 }

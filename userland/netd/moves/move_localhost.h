@@ -10,10 +10,10 @@
 
 struct move_source;
 
-/* The answers of three nodes to the request in streams/served.h. Each is NULL if the node gave none. */
+/* The localhost_reply of three nodes. Each is NULL if the node gave none. */
 struct move_localhost_server_replies {
 	json_t *target, *source, *home;
-	json_t *open; /* see HELD_OPEN_REQUEST */
+	json_t *open; /* as in struct open_servers */
 };
 
 /* Before the checks: query the three nodes. */

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "move.h"
+#include "userland/lib/proto/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/later.h"
@@ -222,7 +223,7 @@ static void on_origin_reply(void *arg, int status, json_t *answer)
 		deferred_call_schedule(q->netd->loop, AGAIN_MS, question_ask, q);
 		return;
 	}
-	if (q->netd->apps && (status < 0 || json_object_get(answer, "error")))
+	if (q->netd->apps && (status < 0 || DECODE(error_reply, answer).text))
 		redirect_to_log(q->netd, q->app);
 	question_end(q);
 }
@@ -349,7 +350,7 @@ static void peer_stdio(void *arg, uint32_t from, json_t *hello, int fd)
 
 static void signal_sent(void *arg, int status, json_t *answer)
 {
-	if (status < 0 || json_object_get(answer, "error"))
+	if (status < 0 || DECODE(error_reply, answer).text)
 		log_warn("cannot deliver a signal to a migrated application: %s",
 			 rpc_reply_describe_failure(status, answer));
 }

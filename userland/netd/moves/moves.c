@@ -11,8 +11,8 @@
 #include "move.h"
 #include "move_images.h"
 #include "move_list.h"
+#include "userland/lib/proto/message.h"
 #include "userland/lib/util/error_kind.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/await_start.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/moves/program/program_sweep.h"
@@ -295,8 +295,7 @@ static void ask_progress(void *arg)
 static void migrate_done(void *arg, int status, json_t *answer)
 {
 	struct move_watch *w = arg, **p = &w->netd->moves->watches;
-	const char *error = field_string(answer, "error");
-	const char *remedy = field_string(answer, "remedy");
+	const struct error_reply error = DECODE(error_reply, answer);
 
 	while (*p != w)
 		p = &(*p)->next;
@@ -305,10 +304,11 @@ static void migrate_done(void *arg, int status, json_t *answer)
 		ctl_fail(w->request, CTL_FAILED, "`netctl moves` and `netctl apps` show where it is",
 			 "%s: the node that runs the application did not respond: %s", w->app,
 			 rpc_reply_describe_failure(status, NULL));
-	else if (error)
+	else if (error.text)
 		ctl_fail(w->request, error_cause(answer),
-			 remedy && *remedy ? remedy : "see `journalctl -u netd` on both nodes", "%s: %s",
-			 w->app, error);
+			 error.remedy && *error.remedy ? error.remedy
+						       : "see `journalctl -u netd` on both nodes",
+			 "%s: %s", w->app, error.text);
 	else
 		ctl_reply_ok(w->request, json_pack("[O]", answer));
 	w->request = NULL;

@@ -475,11 +475,6 @@ int peer_register_stream_handler(struct peers *p, const char *name, peer_accept_
 	return handler_add(p, name, NULL, fn, arg);
 }
 
-static json_t *error_answer(const char *text, const char *remedy)
-{
-	return json_pack("{ss si ss}", "error", text, "code", 1, "remedy", remedy);
-}
-
 static void run_call(struct peers *p, uint32_t from, uint64_t id, const char *name, json_t *request)
 {
 	struct peer_call *call = must(calloc(1, sizeof(*call)));
@@ -494,8 +489,8 @@ static void run_call(struct peers *p, uint32_t from, uint64_t id, const char *na
 	else if (h && h->call && request)
 		h->call(h->arg, from, request, call);
 	else
-		peer_call_send_reply(call, error_answer("the contacted node does not support this request",
-							"run the same version on all nodes"));
+		peer_call_send_reply(call, error_new(KIND_FAILED, "run the same version on all nodes",
+						     "the contacted node does not support this request"));
 }
 
 static void complete_call(struct peers *p, uint32_t from, uint64_t id, json_t *answer)

@@ -9,14 +9,10 @@
 #include <unistd.h>
 
 #include "secure_int.h"
+#include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 
 /* ---- refusals ---- */
-
-static json_t *error_object(int code, const char *remedy, const char *text)
-{
-	return json_pack("{ss si ss}", "error", text, "code", code, "remedy", remedy);
-}
 
 /* Report that an outgoing connection failed before its stream began. */
 static void client_fail(struct secure_conn *c, int status, const char *remedy, const char *text)
@@ -26,7 +22,7 @@ static void client_fail(struct secure_conn *c, int status, const char *remedy, c
 	c->done = NULL;
 	secure_conn_close_and_notify(c);
 	if (done) {
-		json_t *e = error_object(1, remedy, text);
+		json_t *e = error_new(KIND_FAILED, remedy, text);
 
 		done(c->done_arg, status, e, -1);
 		json_decref(e);
@@ -273,7 +269,7 @@ void secure_conn_refuse_hello(struct secure_conn *c, int code, const char *remed
 	va_end(ap);
 	snprintf(line, sizeof(line), "refused: %s", text);
 	peer_log_ratelimited(&c->secure->log, uv_now(c->secure->loop), c->peer, fmt, line);
-	secure_conn_reply_and_close(c, error_object(code, remedy, text));
+	secure_conn_reply_and_close(c, error_new(code, remedy, text));
 }
 
 const char *secure_conn_peer_address(const struct secure_conn *c)

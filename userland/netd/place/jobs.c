@@ -49,7 +49,7 @@ static void submission_free(struct submission *s)
 
 static void refuse_name(struct ctl_request *r, const char *name)
 {
-	ctl_fail(r, SUPERVISOR_TAKEN, "choose another name, or omit --name",
+	ctl_fail(r, KIND_NAME_TAKEN, "choose another name, or omit --name",
 		 "%s: a job or an application with this name already exists", name);
 }
 

@@ -20,10 +20,6 @@ typedef void held_list_fn(void *arg, json_t *list);
 /* Lists the connections that `node` knows, or those of all nodes if it is 0. */
 void relay_list_connections(struct netd *n, uint32_t node, held_list_fn *done, void *arg);
 
-/*
- * The peer request {"app"} finds the servers on other nodes with which the application has open connections.
- * The answer is {"open": {NAME: {"node","app"}}}, with the names of served.h.
- */
 #define HELD_OPEN_REQUEST "open-servers"
 
 /*

@@ -10,6 +10,7 @@
 
 #include "held.h"
 #include "served.h"
+#include "userland/lib/proto/message.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
@@ -210,7 +211,7 @@ static json_t *open_servers(struct question *q)
 			add_server(q, field_text(entry, "kind"), json_array_get(ends, i),
 				   json_array_get(ends, !i), open);
 	}
-	return json_pack("{so}", "open", open);
+	return ENCODE_NEW(open_servers, (struct open_servers){open});
 }
 
 /* ---- querying the nodes ---- */
@@ -282,7 +283,7 @@ static void peer_open(void *arg, uint32_t from, json_t *request, struct peer_cal
 {
 	struct question q = {.netd = arg, .call = call};
 
-	snprintf(q.app, sizeof(q.app), "%s", field_text(request, "app"));
+	snprintf(q.app, sizeof(q.app), "%s", DECODE(app_request, request).app);
 	if (!*q.app || !q.netd->datapath || !begin(&q, 0))
 		peer_call_send_reply(call, json_object());
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Implements the `explain-local` command: where a connection to localhost is routed, and why. */
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/proto/message.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/streams/home_explain.h"
 
@@ -104,7 +105,7 @@ static void ask(struct question *q, uint32_t node, const char *op, peer_answer_f
 static void on_open_reply(void *arg, int status, json_t *reply)
 {
 	_free_ struct question *q = arg;
-	json_t *server = for_port(q, json_object_get(reply, "open"));
+	json_t *server = for_port(q, DECODE(open_servers, reply).open);
 	struct homes_route way;
 
 	if (!q->netd->member)
@@ -121,7 +122,7 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 	_free_ struct question *q = arg;
 	struct member *m = q->netd->member;
 
-	q->served = for_port(q, json_object_get(reply, "names"));
+	q->served = for_port(q, DECODE(localhost_reply, reply).names);
 	if (!localhost_reply_has_relay_enabled(reply))
 		q->mode = STREAMS_STAY;
 	if (status < 0 || !m)

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/apps/apps.h"
@@ -160,7 +161,8 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 		answer(q->request, "later", NULL);
 	} else if (q->near) {
 		answer_node(n, q->request,
-			    json_object_get(json_object_get(reply, "names"), q->name) ? q->near : q->node);
+			    json_object_get(DECODE(localhost_reply, reply).names, q->name) ? q->near
+											   : q->node);
 	} else if (localhost_reply_has_relay_enabled(reply)) {
 		relays_until_ms[q->node] = uv_now(n->loop) + RELAYS_MS;
 		answer_node(n, q->request, q->node);
@@ -172,7 +174,7 @@ static void on_node_reply(void *arg, int status, json_t *reply)
 
 static void ask_node(const struct query *q, const char *home)
 {
-	json_t *request = json_pack("{ss*}", "home", home);
+	json_t *request = ENCODE(localhost_request, .home = home);
 	struct query *copy = malloc(sizeof(*copy));
 
 	if (copy) {

@@ -8,8 +8,8 @@
 
 #include "userland/lib/kernel/net/sock_diag.h"
 #include "userland/lib/proto/local_services.h"
+#include "userland/lib/proto/message.h"
 #include "userland/lib/proto/streams.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/apps/app_localhost.h"
@@ -122,7 +122,7 @@ static void remove_guests(struct netd *n, const char *home, struct listing *l)
 	}
 }
 
-static void add_names(struct netd *n, const char *home, const char *target, json_t *answer)
+static void add_names(struct netd *n, const char *home, const char *target, struct localhost_reply *reply)
 {
 	struct listing l = {.by_inode = json_object()};
 	json_t *names = json_object(), *datagrams = json_object(), *entry;
@@ -141,24 +141,24 @@ static void add_names(struct netd *n, const char *home, const char *target, json
 				    json_string_value(json_array_get(entry, 0)), json_true());
 	}
 	json_decref(l.by_inode);
-	json_object_set_new(answer, "names", names);
-	json_object_set_new(answer, "datagrams", datagrams);
+	reply->names = names;
+	reply->datagrams = datagrams;
 }
 
 static void peer_localhost(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	const char *home = field_string(request, "home");
+	const struct localhost_request args = DECODE(localhost_request, request);
 	struct netd *n = arg;
-	json_t *answer = json_pack("{ss}", "mode", streams_mode_names[node_localhost_mode(n)]);
+	struct localhost_reply reply = {.mode = streams_mode_names[node_localhost_mode(n)]};
 
-	if (home && n->member)
-		add_names(n, home, field_string(request, "target"), answer);
-	peer_call_send_reply(call, answer);
+	if (args.home && n->member)
+		add_names(n, args.home, args.target, &reply);
+	peer_call_send_reply(call, ENCODE_NEW(localhost_reply, reply));
 }
 
 bool localhost_reply_has_relay_enabled(json_t *answer)
 {
-	int mode = streams_mode_named(field_string(answer, "mode"));
+	int mode = streams_mode_named(DECODE(localhost_reply, answer).mode);
 
 	return mode >= 0 && mode != STREAMS_STAY;
 }

@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
@@ -228,7 +229,7 @@ static void on_mode_reply(void *arg, int status, json_t *reply)
 	if (status < 0 || !o->netd->member)
 		answer(o->request, "later", NULL);
 	else if (o->is_call ? localhost_reply_has_relay_enabled(reply)
-			    : json_object_get(reply, "mode") != NULL)
+			    : DECODE(localhost_reply, reply).mode != NULL)
 		open_stream(o->netd, o->request, o->node, "connections", json_incref(o->hello));
 	else
 		answer(o->request, "ended", NULL);

@@ -5,6 +5,7 @@
  */
 #include <sys/param.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/netd/apps/apps_rules.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/member/member_drain.h"
@@ -93,7 +94,8 @@ static json_t *choose_nodes(struct command *c, struct volume_table_record *v)
 {
 	struct netd *n = c->netd;
 	const uint32_t self = member_own_node_number(n->member);
-	const bool fits_here = field_int(json_object_get(c->survey, member_own_node_name(n->member)), "room");
+	const bool fits_here =
+		DECODE(room_reply, json_object_get(c->survey, member_own_node_name(n->member))).room;
 	const char *node;
 	json_t *answer;
 
@@ -303,7 +305,7 @@ static void on_probed(void *arg, int status, json_t *answer)
 {
 	struct command *c = arg;
 
-	if (field_int(answer, "room"))
+	if (DECODE(room_reply, answer).room)
 		proceed(c);
 	else
 		finish(c,
@@ -350,7 +352,8 @@ static void proceed(struct command *c)
 	if (!obj && c->edit != edit_create)
 		error = answer_error("`netctl volumes` lists the volumes", "there is no such volume");
 	else if (v.phase == VOLUME_DELETING && c->edit != edit_del)
-		error = answer_error("wait until its nodes have erased their copies", "it is being deleted");
+		error = answer_error_of(KIND_BUSY, "wait until its nodes have erased their copies",
+					"it is being deleted");
 	else
 		error = c->edit(c, &v);
 	if (error || (obj && !memcmp(&v, volume_record_of_object(obj), sizeof(v))))
@@ -378,7 +381,7 @@ static void on_surveyed(void *arg, json_t *answers)
 static void begin(struct netd *n, struct ctl_request *r, json_t *args, edit_fn *edit)
 {
 	const char *name = field_text(args, "volume");
-	json_auto_t *request = json_pack("{sI}", "bytes", field_int(args, "bytes"));
+	json_auto_t *request = ENCODE(room_request, .bytes = field_int(args, "bytes"));
 	struct command *c;
 
 	if (!app_name_is_valid(name)) {

@@ -2,6 +2,7 @@
 /* Chooses the nodes for new copies. */
 #include <sys/param.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/host/spawn.h"
@@ -23,8 +24,8 @@ struct probe {
 json_t *volumes_build_space_probe_request(const char *name, const struct volume_table_record *v,
 					  const char *device, const char *from)
 {
-	return json_pack("{ss sI sI ss ss}", "volume", name, "id", (json_int_t)v->id, "bytes",
-			 (json_int_t)v->bytes, "device", device, "from", from);
+	return ENCODE(room_request, .volume = name, .id = v->id, .bytes = v->bytes, .device = device,
+		      .from = from);
 }
 
 static void on_probed(void *arg, const struct spawn_result *result)
@@ -43,20 +44,21 @@ static void on_probed(void *arg, const struct spawn_result *result)
 						  "there is room for only %lld of %lld MiB", room >> 20,
 						  p->bytes >> 20));
 	else
-		peer_call_send_reply(p->call, json_pack("{sI}", "room", room));
+		peer_call_send_reply(p->call, ENCODE(room_reply, .room = room));
 }
 
 static void peer_probe(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	struct volume_order order = {.step = VOLUME_PROBE, .id = (uint64_t)field_int(request, "id")};
+	const struct room_request args = DECODE(room_request, request);
+	struct volume_order order = {.step = VOLUME_PROBE, .id = args.id};
 	struct probe *p = must(malloc(sizeof(*p)));
 	const struct spawn_options how = {
 		.output = SPAWN_CAPTURE, .limit_ms = VOLUME_PROBE_MS, .done = on_probed, .arg = p};
 
-	*p = (struct probe){arg, call, field_int(request, "bytes")};
-	field_copy(request, "volume", order.name, sizeof(order.name));
-	field_copy(request, "device", order.device, sizeof(order.device));
-	field_copy(request, "from", order.from, sizeof(order.from));
+	*p = (struct probe){arg, call, (json_int_t)args.bytes};
+	snprintf(order.name, sizeof(order.name), "%s", args.volume ?: "");
+	snprintf(order.device, sizeof(order.device), "%s", args.device ?: "");
+	snprintf(order.from, sizeof(order.from), "%s", args.from ?: "");
 	if (volume_spawn_helper(p->netd, &order, how, NULL) < 0)
 		on_probed(p, &(struct spawn_result){.failure = "cannot be started", .output = (char[]){""}});
 }
@@ -108,7 +110,7 @@ uint32_t volume_best_node_for_new_copy(struct netd *n, const char *name, const s
 	{
 		const uint32_t node = member_find_node_by_name(n->member, node_name);
 		const enum rules_verdict verdict = volume_check_app_placement_on_node(n, name, v, node);
-		const json_int_t room = field_int(answer, "room");
+		const json_int_t room = (json_int_t)DECODE(room_reply, answer).room;
 		const json_int_t worth = verdict == RULES_ALLOW ? room : verdict == RULES_NOT_APART && room;
 
 		if (worth > most && !volume_copy_on_node(v, node) &&

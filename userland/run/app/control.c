@@ -69,10 +69,10 @@ static void conn_send(struct conn *c, json_t *obj)
 	int err = jsonline_send(&c->line, obj, NULL, 0);
 
 	if (err == -EMSGSIZE) {
-		obj = json_pack("{sO* ss si ss}", "id", json_object_get(obj, "id"), "error",
-				"the reply is too long", "code", 1, "remedy", "request less data");
-		err = jsonline_send(&c->line, obj, NULL, 0);
-		json_decref(obj);
+		json_auto_t *error = error_new(KIND_FAILED, "request less data", "the reply is too long");
+
+		json_object_set(error, "id", json_object_get(obj, "id"));
+		err = jsonline_send(&c->line, error, NULL, 0);
 	}
 	if (err < 0)
 		conn_close(c);
@@ -114,26 +114,22 @@ void supervisor_ok(struct supervisor_request rq, json_t *fields)
 	json_decref(line);
 }
 
-void supervisor_refuse(struct supervisor_request rq, int code, const char *remedy, const char *text)
+void supervisor_refuse(struct supervisor_request rq, enum error_kind kind, const char *remedy,
+		       const char *fmt, ...)
 {
 	struct conn *c = conn_find(rq.conn);
-	json_t *line = error_new(code, remedy, text);
-
-	json_object_set_new(line, "id", json_integer(rq.id));
-	if (c)
-		conn_send(c, line);
-	json_decref(line);
-}
-
-void supervisor_error(struct supervisor_request rq, const char *remedy, const char *fmt, ...)
-{
-	char text[1024];
+	char text[4096];
+	json_t *line;
 	va_list ap;
 
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	supervisor_refuse(rq, 1, remedy, text);
+	line = error_new(kind, remedy, text);
+	json_object_set_new(line, "id", json_integer(rq.id));
+	if (c)
+		conn_send(c, line);
+	json_decref(line);
 }
 
 void supervisor_close_after_reply(struct supervisor_request rq)

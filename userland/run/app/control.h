@@ -7,6 +7,7 @@
 #include <stdbool.h>
 
 #include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/error_kind.h"
 
 /* Identifies a request to reply to. It can be stored, and is safe to use after the connection has closed. */
 struct supervisor_request {
@@ -39,10 +40,10 @@ bool supervisor_has_client(void);
 /* Both functions steal the JSON reference. */
 void supervisor_event(json_t *event);
 void supervisor_ok(struct supervisor_request rq, json_t *fields);
-__attribute__((format(printf, 3, 4))) void supervisor_error(struct supervisor_request rq, const char *remedy,
-							    const char *fmt, ...);
-/* Like supervisor_error(), with an error code other than 1. */
-void supervisor_refuse(struct supervisor_request rq, int code, const char *remedy, const char *text);
+__attribute__((format(printf, 4, 5))) void supervisor_refuse(struct supervisor_request rq,
+							     enum error_kind kind, const char *remedy,
+							     const char *fmt, ...);
+#define supervisor_error(rq, ...) supervisor_refuse(rq, KIND_FAILED, __VA_ARGS__)
 /* Closes the connection of `rq` after its next successful reply. */
 void supervisor_close_after_reply(struct supervisor_request rq);
 

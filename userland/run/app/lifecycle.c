@@ -417,10 +417,11 @@ static void on_reload_done(const char *failure)
 
 void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd)
 {
-	if (stage != STAGE_UP || !is_available() || hooks_running() || reload_step) {
-		supervisor_error(rq, "try again",
-				 "%s is being started, stopped, reloaded or migrated, or is frozen",
-				 run.opts.name);
+	if (run.state == RUN_FROZEN_BY_USER) {
+		supervisor_error(rq, "run `netctl thaw` first", "%s is frozen", run.opts.name);
+	} else if (stage != STAGE_UP || !is_available() || hooks_running() || reload_step) {
+		supervisor_refuse(rq, KIND_BUSY, "try again",
+				  "%s is being started, stopped, reloaded or migrated", run.opts.name);
 	} else if (has(SETTING_UNIT) && !has("reload") && !has("reload-signal")) {
 		supervisor_error(
 			rq,
@@ -453,7 +454,7 @@ bool lifecycle_refuses(struct supervisor_request rq, const char *op)
 		strcpy(text, "the application is reloading");
 	else
 		return false;
-	supervisor_refuse(rq, SUPERVISOR_CALLED, "try again when it has finished", text);
+	supervisor_refuse(rq, KIND_INTERRUPTED, "try again when it has finished", "%s", text);
 	return true;
 }
 

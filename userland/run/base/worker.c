@@ -82,7 +82,7 @@ static void on_worker_event(struct watch *watch, short revents)
 	int r = 0;
 
 	while (w->busy && n > 0 && (r = jsonline_next(&w->line, &message)) > 0) {
-		w->on_message(message);
+		w->on_message(&DECODE(worker_report, message));
 		json_decref(message);
 	}
 	if (!w->busy || (r >= 0 && (n > 0 || n == -EAGAIN)))
@@ -128,15 +128,17 @@ int worker_inside(struct worker *w, struct app_namespaces *s, app_ns_fn *above, 
 	return 0;
 }
 
-static struct jsonline supervisor; /* in a child */
+struct jsonline worker_line = {.fd = -1};
 
-void worker_report(json_t *line)
+int worker_reply(json_t *line)
 {
-	jsonline_send(&supervisor, line, NULL, 0);
+	const int err = jsonline_send(&worker_line, line, NULL, 0);
+
 	json_decref(line);
+	return err;
 }
 
-static void child(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order, int sock, int fd)
+static void child(worker_fn *fn, json_t *order, int sock, int fd)
 {
 	sigset_t none;
 
@@ -149,12 +151,11 @@ static void child(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t 
 	dup2(fd, 4);
 	close_range(5, ~0U, 0);
 	open_sockets_forget();
-	jsonline_init(&supervisor, 3);
-	_exit(fn(&supervisor, order, 4) ? 1 : 0);
+	jsonline_init(&worker_line, 3);
+	_exit(fn(order, 4) ? 1 : 0);
 }
 
-int worker_fork(struct worker *w, int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order,
-		int fd)
+int worker_fork(struct worker *w, worker_fn *fn, json_t *order, int fd)
 {
 	int p[2], high, sock;
 	pid_t pid;
@@ -185,11 +186,6 @@ int worker_send(struct worker *w, json_t *line)
 
 	json_decref(line);
 	return err;
-}
-
-int worker_tell(struct worker *w, const char *what)
-{
-	return worker_send(w, json_pack("{ss}", "do", what));
 }
 
 void worker_stop(struct worker *w)

@@ -9,6 +9,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+#include "userland/lib/proto/message.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/run/base/loop.h"
 #include "userland/run/base/namespaces.h"
@@ -18,8 +19,8 @@ struct worker {
 	struct watch w;
 	pid_t pid; /* our child; 0 if it runs under PID 1 */
 	bool busy;
-	void (*on_message)(json_t *message); /* called for each message, which is borrowed */
-	void (*ended)(void);		     /* called when the worker's socket closes */
+	void (*on_message)(const struct worker_report *report);
+	void (*ended)(void); /* called when the worker's socket closes */
 };
 
 /*
@@ -28,13 +29,17 @@ struct worker {
  */
 int worker_inside(struct worker *w, struct app_namespaces *s, app_ns_fn *above, app_ns_fn *fn, json_t *order,
 		  const int *fds, int n);
+typedef int worker_fn(json_t *order, int fd);
 /* Starts a worker as a child of the supervisor. `fd` is passed to it and closed in the caller. */
-int worker_fork(struct worker *w, int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order,
-		int fd);
+int worker_fork(struct worker *w, worker_fn *fn, json_t *order, int fd);
 int worker_send(struct worker *w, json_t *line); /* steals `line` */
-int worker_tell(struct worker *w, const char *what);
-/* Call in a worker of worker_fork(). Sends `line` to the supervisor, and steals it. */
-void worker_report(json_t *line);
+/* Sends a worker_command. The first argument after `w` is its member `what`. */
+#define worker_tell(w, ...) worker_send(w, ENCODE(worker_command, __VA_ARGS__))
+/* In a worker, the connection to the supervisor. A worker of worker_inside() must initialize it. */
+extern struct jsonline worker_line;
+/* Call in a worker. Sends `line` to the supervisor, and steals it. Returns 0 or -errno. */
+int worker_reply(json_t *line);
+#define REPORT(...) worker_reply(ENCODE(worker_report, __VA_ARGS__))
 void worker_stop(struct worker *w);
 /* Stops a worker that has finished its job. Its exit takes milliseconds, for which nothing has to wait. */
 void worker_dismiss(struct worker *w);

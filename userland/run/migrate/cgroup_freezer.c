@@ -150,7 +150,8 @@ void freeze_app(struct supervisor_request rq, json_t *args, int fd)
 		return;
 	err = freeze_all(frozen_cgroup());
 	if (err < 0) {
-		migrate_answer_error(
+		migrate_refuse(
+			KIND_BUSY,
 			"the application continues to run; try again, or find processes in state D with `ps "
 			"-o pid,stat,wchan,comm`",
 			err == -EBUSY ? "not all processes of the application could be frozen"
@@ -183,8 +184,8 @@ void freeze_thaw(struct supervisor_request rq, json_t *args, int fd)
 	if (run.state == RUN_RUNNING)
 		supervisor_ok(rq, NULL);
 	else
-		supervisor_error(rq, "try again", "the application is in state %s",
-				 run_state_name(run.state));
+		supervisor_refuse(rq, KIND_BUSY, "try again", "the application is in state %s",
+				  run_state_name(run.state));
 }
 
 /* ---- Brief freeze before a dump ---- */
@@ -202,7 +203,7 @@ void migrate_still(struct supervisor_request rq, const struct empty *args, int f
 	if (still)
 		migrate_answer_ok(NULL);
 	else
-		migrate_answer_error("the application continues to run; try again", strerror(-err));
+		migrate_refuse(KIND_BUSY, MIGRATE_TRY_AGAIN, strerror(-err));
 }
 
 void freeze_still_end(void)

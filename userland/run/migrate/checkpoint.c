@@ -14,7 +14,6 @@
 #include "ckpt/proc/files.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/options/volume_option.h"
 
@@ -50,9 +49,9 @@ void migrate_place(struct supervisor_request rq, const struct dir_request *args,
 				 "an application with a volume cannot be checkpointed, because its old "
 				 "memory would not match the volume");
 	else if (run.opts.data_node[0])
-		supervisor_error(rq, "try again in a moment",
-				 "the application is being migrated to its data directories on %s",
-				 run.opts.data_node);
+		supervisor_refuse(rq, KIND_BUSY, "try again in a moment",
+				  "the application is being migrated to its data directories on %s",
+				  run.opts.data_node);
 	else if (is_in_data(dir))
 		supervisor_error(rq, "choose a directory outside its --data directories",
 				 "%s is in a data directory of the application", dir);
@@ -97,14 +96,14 @@ static bool can_be_incremental(const char *dir)
 }
 
 /* `order` is unused, because the child has a copy of the supervisor's variables. */
-static int share_worker(struct jsonline *to, json_t *order, int fd)
+static int share_worker(json_t *order, int fd)
 {
 	const int n = last.reused ? ckpt_share(last.version, last.crc, migration.dir) : 0;
 
 	if (n < 0)
 		return migrate_report(n, 0, strerror(-n));
-	worker_report(ENCODE(share_reply, .rounds = (uint32_t)n, .links = ckpt_links(migration.dir),
-			     .since = n ? (uint32_t)atoi(strrchr(last.version, '/') + 1) : 0));
+	worker_reply(ENCODE(share_reply, .rounds = (uint32_t)n, .links = ckpt_links(migration.dir),
+			    .since = n ? (uint32_t)atoi(strrchr(last.version, '/') + 1) : 0));
 	return 0;
 }
 
@@ -133,7 +132,7 @@ void migrate_share(struct supervisor_request rq, const struct plan_request *args
 
 /* ---- Writing ---- */
 
-static int seal_worker(struct jsonline *to, json_t *order, int fd)
+static int seal_worker(json_t *order, int fd)
 {
 	const struct seal_request args = DECODE(seal_request, order);
 	char error[CKPT_ERROR_MAX] = "";
@@ -145,7 +144,7 @@ static int seal_worker(struct jsonline *to, json_t *order, int fd)
 		return migrate_report(err, 0, error);
 	if (args.versions)
 		ckpt_prune(dirname(place), field_text(args.about, "app"), s.number, args.versions);
-	worker_report(ENCODE(seal_reply, .bytes = s.bytes, .number = s.number, .crc = s.crc));
+	worker_reply(ENCODE(seal_reply, .bytes = s.bytes, .number = s.number, .crc = s.crc));
 	return 0;
 }
 
@@ -181,7 +180,7 @@ void migrate_seal(struct supervisor_request rq, const struct seal_request *args,
 
 /* ---- Reading ---- */
 
-static int load_worker(struct jsonline *to, json_t *order, int fd)
+static int load_worker(json_t *order, int fd)
 {
 	char error[CKPT_ERROR_MAX] = "";
 	unsigned int rounds = 0;
@@ -190,7 +189,7 @@ static int load_worker(struct jsonline *to, json_t *order, int fd)
 
 	if (err < 0)
 		return migrate_report(err, bytes, error);
-	worker_report(ENCODE(load_reply, .bytes = bytes, .rounds = rounds));
+	worker_reply(ENCODE(load_reply, .bytes = bytes, .rounds = rounds));
 	return 0;
 }
 

@@ -27,39 +27,19 @@
 #include "userland/run/app/options/settings.h"
 #include "userland/run/migrate/migrate_int.h"
 
-static struct jsonline supervisor_conn = {.fd = -1}; /* connection to the supervisor */
-
-static int send_line(json_t *line)
-{
-	int err = jsonline_send(&supervisor_conn, line, NULL, 0);
-
-	json_decref(line);
-	return err;
-}
-
-static int send_field(const char *what, json_t *value)
-{
-	return send_line(json_pack("{so}", what, value));
-}
-
 /* Returns -ECANCELED if the supervisor has gone, so that the job changes nothing. */
 static int await_any_reply(struct ckpt_job *j)
 {
-	json_t *line = NULL;
+	json_auto_t *line = NULL;
+	struct worker_command command;
 
-	if (jsonline_recv(&supervisor_conn, &line) <= 0)
+	if (jsonline_recv(&worker_line, &line) <= 0)
 		return -ECANCELED;
-	if (json_object_get(line, "rounds")) /* a restore can start before pre-copy */
-		j->rounds = (unsigned int)field_int(line, "rounds");
-	if (json_object_get(line, "sandbox"))
-		sandbox_select(field_string(line, "sandbox"));
-	json_decref(line);
+	command = DECODE(worker_command, line);
+	j->rounds = command.rounds ?: j->rounds;
+	if (command.sandbox)
+		sandbox_select(command.sandbox);
 	return 0;
-}
-
-static int report_and_wait(struct ckpt_job *j, const char *what)
-{
-	return send_field(what, json_true()) < 0 ? -ECANCELED : await_any_reply(j);
 }
 
 /* ---- Deciding whether the frozen processes may run ---- */
@@ -81,19 +61,21 @@ static void release_locks(const struct ckpt_job *j)
 	char error[CKPT_ERROR_MAX] = "";
 
 	lock_handover_release_locks(migrate_exclusive_dirs(), j->criu_socket, error);
-	send_field("unlocked", jsonline_string(error, CKPT_ERROR_MAX));
+	REPORT(.unlocked = error);
 }
 
 static int await_decision(const struct ckpt_job *j)
 {
 	for (;;) {
 		json_auto_t *line = NULL;
+		struct worker_command command;
 
-		if (jsonline_recv(&supervisor_conn, &line) <= 0)
+		if (jsonline_recv(&worker_line, &line) <= 0)
 			block_forever();
-		snprintf(resume_token, sizeof(resume_token), "%s", field_text(line, "permit"));
-		if (!field_equals(line, "do", "unlock"))
-			return field_equals(line, "do", "go") ? 0 : -ECANCELED;
+		command = DECODE(worker_command, line);
+		snprintf(resume_token, sizeof(resume_token), "%s", command.token ?: "");
+		if (strcmp(command.what, "unlock"))
+			return strcmp(command.what, "go") ? -ECANCELED : 0;
 		release_locks(j);
 	}
 }
@@ -110,38 +92,36 @@ static void take_resume_token(void)
 static int dump_reached(struct ckpt_job *j, enum ckpt_point at)
 {
 	if (at == CKPT_READY)
-		return report_and_wait(j, "ready");
+		return REPORT(.ready = true) < 0 ? -ECANCELED : await_any_reply(j);
 	if (at == CKPT_FROZEN)
-		return send_field("frozen", json_true()) < 0 ? -ECANCELED : 0;
-	if (send_line(json_pack("{sI sI sI sI}", "held", (json_int_t)j->frozen_at_ms, "memory_before",
-				(json_int_t)j->memory_before, "memory_frozen", (json_int_t)j->memory_frozen,
-				"memory_compared", (json_int_t)j->memory_compared)) < 0)
+		return REPORT(.frozen = true) < 0 ? -ECANCELED : 0;
+	if (REPORT(.held = true, .frozen_at_ms = j->frozen_at_ms, .memory_before = j->memory_before,
+		   .memory_frozen = j->memory_frozen, .memory_compared = j->memory_compared) < 0)
 		block_forever();
 	return await_decision(j);
 }
 
 static int restore_ready(struct ckpt_job *j)
 {
-	if (send_field("ready", json_true()) < 0)
+	if (REPORT(.ready = true) < 0)
 		return -ECANCELED;
-	fastpath_restore_connect_during_dump(j->dir, j->tcp, supervisor_conn.fd);
+	fastpath_restore_connect_during_dump(j->dir, j->tcp, worker_line.fd);
 	return await_any_reply(j);
 }
 
-/* Reports before CRIU cleans up. "still" means that no process has run. */
+/* Reports before CRIU cleans up. */
 static void report_never_ran(const struct ckpt_job *j)
 {
-	send_line(json_pack("{so sb}", "error", jsonline_string(j->error, CKPT_ERROR_MAX), "still", 1));
+	REPORT(.error.text = j->error, .never_ran = true);
 }
 
 static int restore_held(struct ckpt_job *j)
 {
-	json_t *held = json_pack("{sb}", "held", 1);
+	json_auto_t *held = ENCODE(worker_report, .held = true);
 
-	if (jsonline_send(&supervisor_conn, held, &j->criu_socket, 1) < 0)
+	if (jsonline_send(&worker_line, held, &j->criu_socket, 1) < 0)
 		block_forever();
-	json_decref(held);
-	if (ckpt_restore_wait_for_fd_or_exit(j, supervisor_conn.fd) == 0)
+	if (ckpt_restore_wait_for_fd_or_exit(j, worker_line.fd) == 0)
 		return await_decision(j);
 	report_never_ran(j);
 	return -ECHILD;
@@ -151,11 +131,11 @@ static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 {
 	switch (at) {
 	case CKPT_PREPARED:
-		return send_field("prepared", json_true());
+		return REPORT(.prepared = true);
 	case CKPT_READY:
 		return restore_ready(j);
 	case CKPT_UNPACKED:
-		return report_and_wait(j, "unpacked");
+		return REPORT(.unpacked = true) < 0 ? -ECANCELED : await_any_reply(j);
 	case CKPT_HELD:
 		return restore_held(j);
 	case CKPT_COULD_RUN:
@@ -165,12 +145,12 @@ static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 		report_never_ran(j);
 		block_forever();
 	case CKPT_RESUMES:
-		if (report_and_wait(j, "resuming")) /* see takeover.c */
+		if (REPORT(.resuming = true) < 0 || await_any_reply(j)) /* see takeover.c */
 			block_forever();
 		made_files_forget(j->dir);
 		return 0;
 	default:
-		send_field("running", json_true());
+		REPORT(.running = true);
 		return 0;
 	}
 }
@@ -180,12 +160,9 @@ static void report_result(const struct ckpt_job *j, int err)
 	const enum error_kind kind = j->needs_all ? KIND_NEEDS_INIT : err == -EAGAIN ? KIND_INTERRUPTED : j->kind ?: error_kind_of_errno(err) ?: KIND_FAILED;
 
 	if (err && j->error[0]) /* after "running", the supervisor no longer listens */
-		send_line(error_set_kind(json_pack("{so sb}", "error",
-						   jsonline_string(j->error, CKPT_ERROR_MAX), "still",
-						   err == -ENOTRECOVERABLE),
-					 kind));
+		REPORT(.error = {j->error, .kind = kind}, .never_ran = err == -ENOTRECOVERABLE);
 	else
-		send_field("done", json_boolean(err == 0));
+		REPORT(.done = true);
 }
 
 /* A checkpoint can be in any directory, so the worker and CRIU reach it through an fd. The worker never frees either. */
@@ -226,7 +203,7 @@ static struct ckpt_job begin_job(struct job_order *order, const char *blob, int 
 	const struct migration_plan *plan = &order->plan;
 
 	*order = DECODE(job_order, json_loads(blob, 0, NULL));
-	jsonline_init(&supervisor_conn, to);
+	jsonline_init(&worker_line, to);
 	open_sockets_forget();
 	sandbox_select(field_string(order->json, "sandbox")); /* see worker_inside() */
 	return (struct ckpt_job){
@@ -309,7 +286,7 @@ int migrate_restore_inside(const char *blob, const int *fds, int n)
  */
 static int start_abort_watcher(struct ckpt_job *j, enum ckpt_point at)
 {
-	struct pollfd told = {.fd = supervisor_conn.fd, .events = POLLIN};
+	struct pollfd told = {.fd = worker_line.fd, .events = POLLIN};
 	pid_t worker = getpid();
 
 	if (!run.opts.n_data || fork() != 0)

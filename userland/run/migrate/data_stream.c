@@ -3,8 +3,7 @@
  * Runs the two ends of the stream of the data directories (ckpt/datastream/stream.h). Each is a worker that lives
  * for one migration, beside the workers of the other requests.
  *
- * The sender is told {"do":"round","follow"?,"may_pause"?}, "frozen" and "last". The workers report {"round"}, {"event"},
- * {"complete"} and {"error"}.
+ * The sender is told "round", "frozen" and "last".
  */
 #include <errno.h>
 #include <poll.h>
@@ -17,11 +16,10 @@
 #include "ckpt/processes.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/run/base/cgroup.h"
 #include "userland/run/migrate/migrate_int.h"
 
-enum transfer { TRANSFER_NONE, TRANSFER_RUNS, TRANSFER_COMPLETE, TRANSFER_FAILED };
+enum transfer { TRANSFER_NONE, TRANSFER_RUNS, TRANSFER_COMPLETE, TRANSFER_FAILED, TRANSFER_KILLED };
 
 static struct {
 	enum transfer state;
@@ -34,17 +32,9 @@ static struct {
 
 /* ---- code that runs in the workers ---- */
 
-static struct jsonline *supervisor;
-
-static void become_worker(struct jsonline *to)
-{
-	supervisor = to;
-	prctl(PR_SET_NAME, "ssi-data");
-}
-
 static void tell_complete(void)
 {
-	worker_report(json_pack("{sb}", "complete", true));
+	REPORT(.complete = true);
 }
 
 /* An exit takes time, especially with the tracking, and the application is still frozen. */
@@ -55,11 +45,14 @@ static int await_kill(void)
 
 static void tell_event(const struct data_transfer_stats *stats, struct transfer_progress event)
 {
+	json_auto_t *encoded = NULL;
+
 	event.what = "data";
 	event.bytes = stats->sent;
 	event.of = stats->sent + stats->left;
 	event.changed = stats->changed;
-	worker_report(json_pack("{so}", "event", message_encode_call(&progress_event_call, &event)));
+	encoded = message_encode_call(&progress_event_call, &event);
+	REPORT(.event = encoded);
 }
 
 static void tell_progress(const struct data_transfer_stats *stats)
@@ -95,10 +88,8 @@ static int send_round(struct sending *s, bool may_pause)
 		return err;
 	stats = data_sender_get_transfer_stats(s->sender);
 	tell_progress(&stats);
-	worker_report(
-		json_pack("{so}", "round",
-			  ENCODE(data_round_reply, .bytes = stats.sent - s->reported, .left = stats.left,
-				 .compared = stats.compared, .walked = stats.walked)));
+	worker_reply(ENCODE(data_round_reply, .bytes = stats.sent - s->reported, .left = stats.left,
+			    .compared = stats.compared, .walked = stats.walked));
 	s->reported = stats.sent;
 	return 0;
 }
@@ -118,14 +109,12 @@ static int send_last(struct sending *s)
 	return err;
 }
 
-static int obey(struct sending *s, json_t *command)
+static int obey(struct sending *s, struct worker_command command)
 {
-	const char *what = field_text(command, "do");
-
-	s->follows |= field_true(command, "follow");
-	if (!strcmp(what, "round"))
-		return send_round(s, field_true(command, "may_pause"));
-	if (!strcmp(what, "last"))
+	s->follows |= command.follow;
+	if (!strcmp(command.what, "round"))
+		return send_round(s, command.may_pause);
+	if (!strcmp(command.what, "last"))
 		return send_last(s);
 	s->follows = false;
 	s->before_freeze = data_sender_get_transfer_stats(s->sender);
@@ -135,13 +124,13 @@ static int obey(struct sending *s, json_t *command)
 static int send_step(struct sending *s)
 {
 	json_t *command;
-	int err = jsonline_next(supervisor, &command);
+	int err = jsonline_next(&worker_line, &command);
 
 	if (err > 0) {
-		err = obey(s, command);
+		err = obey(s, DECODE(worker_command, command));
 		json_decref(command);
-	} else if (poll(&(struct pollfd){.fd = supervisor->fd, .events = POLLIN}, 1, DATA_COLLECT_MS) > 0) {
-		err = jsonline_fill(supervisor) > 0 ? 0 : -EPIPE;
+	} else if (poll(&(struct pollfd){.fd = worker_line.fd, .events = POLLIN}, 1, DATA_COLLECT_MS) > 0) {
+		err = jsonline_fill(&worker_line) > 0 ? 0 : -EPIPE;
 	} else if (s->follows) {
 		err = data_sender_run_sync_pass(s->sender, DATA_PASS_FOLLOW, s->error);
 	} else {
@@ -150,7 +139,7 @@ static int send_step(struct sending *s)
 	return err;
 }
 
-static int send_worker(struct jsonline *to, json_t *order, int fd)
+static int send_worker(json_t *order, int fd)
 {
 	char cgroup[PATH_MAX];
 	const struct data_sender_config source = {run.opts.data, cgroup, application_pids, tell_progress,
@@ -158,7 +147,7 @@ static int send_worker(struct jsonline *to, json_t *order, int fd)
 	struct sending s = {.verify = DECODE(migration_plan, order).verify};
 	int err = 0;
 
-	become_worker(to);
+	prctl(PR_SET_NAME, "ssi-data");
 	snprintf(cgroup, sizeof(cgroup), "%s/%s", cgroup_mount(), run.ns.cgroup);
 	s.sender = data_sender_new(&source, fd, s.error);
 	while (s.sender && !err && !s.complete)
@@ -180,14 +169,14 @@ static int open_target(struct data_receiver_target_dir *t, const char *dir, char
 	return spare < 0 ? spare : 0;
 }
 
-static int receive_worker(struct jsonline *to, json_t *order, int fd)
+static int receive_worker(json_t *order, int fd)
 {
 	_free_ struct data_receiver_target_dir *targets =
 		must(calloc((size_t)run.opts.n_data, sizeof(*targets)));
 	char error[CKPT_ERROR_MAX] = "";
 	int err = 0;
 
-	become_worker(to);
+	prctl(PR_SET_NAME, "ssi-data");
 	oom_score_volunteer();
 	for (int i = 0; !err && i < run.opts.n_data; i++)
 		err = open_target(&targets[i], run.opts.data[i], error);
@@ -215,8 +204,8 @@ static void answer_round(json_t *fields)
 	if (fields)
 		supervisor_ok(rq, json_copy(fields));
 	else
-		supervisor_error(rq, "the application continues to run; try again", "%s",
-				 migrate_data_error());
+		supervisor_refuse(rq, migrate_data_error_kind(), MIGRATE_UNHARMED, "%s",
+				  migrate_data_error());
 }
 
 static void end_transfer(enum transfer state, const char *error)
@@ -230,27 +219,26 @@ static void end_transfer(enum transfer state, const char *error)
 		then();
 }
 
-static void on_message(json_t *message)
+static void on_message(const struct worker_report *report)
 {
-	if (json_object_get(message, "event"))
-		supervisor_event(json_incref(json_object_get(message, "event")));
-	else if (json_object_get(message, "round"))
-		answer_round(json_object_get(message, "round"));
-	else if (json_object_get(message, "error"))
-		end_transfer(TRANSFER_FAILED, field_text(message, "error"));
-	else
+	if (report->event)
+		supervisor_event(json_incref(report->event));
+	else if (report->error.text)
+		end_transfer(TRANSFER_FAILED, report->error.text);
+	else if (report->complete)
 		end_transfer(TRANSFER_COMPLETE, "");
+	else
+		answer_round(report->json);
 }
 
 static void on_exit_of_worker(void)
 {
 	if (data.state == TRANSFER_RUNS)
-		end_transfer(TRANSFER_FAILED, "the process that copies the data directories was killed");
+		end_transfer(TRANSFER_KILLED, "the process that copies the data directories was killed");
 }
 
 /* Closes `fd`. */
-static void start_worker(struct supervisor_request rq, json_t *args, int fd,
-			 int (*fn)(struct jsonline *to, json_t *order, int fd))
+static void start_worker(struct supervisor_request rq, json_t *args, int fd, worker_fn *fn)
 {
 	int err;
 
@@ -261,7 +249,7 @@ static void start_worker(struct supervisor_request rq, json_t *args, int fd,
 	err = worker_fork(&data.worker, fn, json_incref(args), fd);
 	data.state = err < 0 ? TRANSFER_NONE : TRANSFER_RUNS;
 	if (err < 0)
-		supervisor_error(rq, "try again", "%s", strerror(-err));
+		supervisor_refuse(rq, KIND_BUSY, "try again", "%s", strerror(-err));
 	else
 		supervisor_ok(rq, NULL);
 }
@@ -296,8 +284,8 @@ void migrate_data_round(struct supervisor_request rq, const struct data_round_re
 	if (data.state != TRANSFER_RUNS)
 		answer_round(NULL);
 	else
-		worker_send(&data.worker, json_pack("{ss sb sb}", "do", "round", "follow", args->follow,
-						    "may_pause", may_pause_application(args)));
+		worker_tell(&data.worker, "round", .follow = args->follow,
+			    .may_pause = may_pause_application(args));
 }
 
 void migrate_data_recv(struct supervisor_request rq, const struct empty *args, int fd)
@@ -322,6 +310,11 @@ const char *migrate_data_error(void)
 	if (data.state == TRANSFER_COMPLETE)
 		return "";
 	return *data.error ? data.error : "the transfer of the data directories was aborted";
+}
+
+enum error_kind migrate_data_error_kind(void)
+{
+	return data.state == TRANSFER_FAILED ? KIND_FAILED : KIND_BUSY;
 }
 
 void migrate_data_frozen(void)

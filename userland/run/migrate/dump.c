@@ -22,7 +22,6 @@
 #include "userland/lib/loaders/aio_requests.h"
 #include "userland/lib/loaders/lo_block.h"
 #include "userland/lib/loaders/task_state.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/run/migrate/migrate_int.h"
@@ -40,7 +39,7 @@
 /* Steps that follow a request, in order. */
 static void start_dump(const struct migration_plan *plan, enum migrate_phase phase);
 static int launch_criu(const pid_t *pids, bool may_leave_init);
-static void on_dump_message(json_t *message);
+static void on_dump_message(const struct worker_report *report);
 static void on_dump_exit(void);
 static void dump_failed(const char *error, enum error_kind kind);
 static void freeze(void);
@@ -87,7 +86,7 @@ static void refuse_dump(json_t *list)
 	char text[PATH_MAX + 256];
 	const char *remedy = ckpt_format_first_refusal(list, text, sizeof(text));
 
-	migrate_answer_retry(SUPERVISOR_CALLED, remedy, text);
+	migrate_refuse(KIND_INTERRUPTED, remedy, text);
 }
 
 /*
@@ -96,7 +95,7 @@ static void refuse_dump(json_t *list)
  */
 static void refuse_needs_init(const char *error)
 {
-	migrate_answer_retry(SUPERVISOR_NOT_ALONE, "the application continues to run; try again", error);
+	migrate_refuse(KIND_NEEDS_INIT, MIGRATE_TRY_AGAIN, error);
 }
 
 /* `phase` is SOURCE_STARTS, or SOURCE_STARTS_FOR_DUMP to freeze as soon as CRIU is ready. */
@@ -277,8 +276,8 @@ static void freeze(void)
 	if (!migration.plan.queues && drain_backlog() > 0 && !migration.plan.closed) {
 		worker_stop(&migration.holder);
 		migrate_thawed();
-		migrate_answer_retry(SUPERVISOR_CALLED, "try again when the application is less busy",
-				     "the application does not accept its pending connections");
+		migrate_refuse(KIND_INTERRUPTED, "try again when the application is less busy",
+			       "the application does not accept its pending connections");
 		return;
 	}
 	if (migration.plan.streams)
@@ -296,7 +295,7 @@ static void freeze(void)
 		return;
 	}
 	migrate_thawed();
-	migrate_answer_retry(KIND_BUSY, "try again", "CRIU exited unexpectedly");
+	migrate_answer_busy("CRIU exited unexpectedly");
 }
 
 /* ---- Messages from the CRIU worker ---- */
@@ -314,24 +313,22 @@ static void dump_failed(const char *error, enum error_kind kind)
 	if (kind == KIND_NEEDS_INIT)
 		refuse_needs_init(error);
 	else
-		migrate_answer_retry(kind, remedy, error);
+		migrate_refuse(kind, remedy, error);
 }
 
-static void on_dump_message(json_t *message)
+static void on_dump_message(const struct worker_report *report)
 {
-	const char *error = field_string(message, "error");
-
-	if (json_object_get(message, "ready")) {
+	if (report->ready) {
 		criu_is_ready();
-	} else if (json_object_get(message, "frozen")) {
+	} else if (report->frozen) {
 		migrate_collect_state();
-	} else if (json_object_get(message, "held")) {
-		migrate_held(message);
-	} else if (json_object_get(message, "unlocked")) {
-		migrate_locks_released(field_text(message, "unlocked"));
-	} else if (error) {
-		dump_failed(error, error_kind_of(message));
-	} else if (json_object_get(message, "done") && run.state == RUN_DUMPED) {
+	} else if (report->held) {
+		migrate_held(report);
+	} else if (report->unlocked) {
+		migrate_locks_released(report->unlocked);
+	} else if (report->error.text) {
+		dump_failed(report->error.text, report->error.kind);
+	} else if (report->done && run.state == RUN_DUMPED) {
 		worker_stop(&migration.holder);
 		migrate_thawed();
 		migrate_answer_ok(NULL);
@@ -354,6 +351,6 @@ static void on_dump_exit(void)
 		migrate_locks_released("CRIU exited unexpectedly");
 	} else if (migrate_is_source(migration.phase)) {
 		migrate_thaw_after_kill();
-		migrate_answer_retry(KIND_BUSY, "try again", "CRIU exited unexpectedly");
+		migrate_answer_busy("CRIU exited unexpectedly");
 	}
 }

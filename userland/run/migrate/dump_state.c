@@ -18,7 +18,6 @@
 #include "ckpt/refusals.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/run/app/start/data_gate.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/base/logfile.h"
@@ -95,10 +94,10 @@ static int validate_images(const pid_t *pids, const char **remedy, char error[CK
 	if (err < 0)
 		return err;
 	/* Remapped pages are not marked dirty, so they would be missing from the images. */
-	*remedy = "the application continues to run; try again";
-	if (migrate_parent_stale(pids))
-		return refuse(-EAGAIN, "the application remapped a large memory area during the dump", error);
-	return 0;
+	if (!migrate_parent_stale(pids))
+		return 0;
+	*remedy = MIGRATE_TRY_AGAIN;
+	return refuse(-EAGAIN, "the application remapped a large memory area during the dump", error);
 }
 
 /* ---- State that CRIU does not handle ---- */
@@ -173,7 +172,7 @@ static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ER
 
 /* ---- After CRIU's dump ---- */
 
-void migrate_held(json_t *message)
+void migrate_held(const struct worker_report *held)
 {
 	_free_ pid_t *pids = take_ptr(frozen_pids);
 	const struct ckpt_supervisor_context o = migrate_outside();
@@ -182,7 +181,7 @@ void migrate_held(json_t *message)
 	const char *remedy;
 	int n;
 
-	migration.frozen_at_ms = field_int(message, "held");
+	migration.frozen_at_ms = (int64_t)held->frozen_at_ms;
 	migrate_stop_all(pids, SIGSTOP);
 	run.state = RUN_DUMPED;
 	if (migration.phase != SOURCE_ABORTED) {
@@ -193,14 +192,14 @@ void migrate_held(json_t *message)
 	note_data();
 	n = validate_images(of_criu, &remedy, error) ?: migrate_locks_select(of_criu, error) ?: write_rest(pids, &remedy, error);
 	if (n >= 0) {
-		struct dump_reply reply = {.frozen_at_ms = (uint64_t)migration.frozen_at_ms, .sockets = n};
+		struct dump_reply reply = {.frozen_at_ms = held->frozen_at_ms, .sockets = n};
 
 		migrate_set_phase(SOURCE_WRITTEN);
 		worker_tell(&migration.mover, "others");
 		reply.fast_sockets = ckpt_dump_count_fastpath_sockets();
 		reply.bytes = ckpt_image_dir_count_bytes_to_send(migration.dir);
 		reply.notes = ckpt_load_notes_of_checks_in_freeze(migration.dir);
-		migrate_answer_ok(migrate_memory_count(message, pids, reply));
+		migrate_answer_ok(migrate_memory_count(held, pids, reply));
 		ckpt_dump_suppress_fin_and_rst(&o, pids); /* the `send` request waits for this */
 		return;
 	}
@@ -209,7 +208,7 @@ void migrate_held(json_t *message)
 	migrate_set_watchdog(MIGRATE_UNDO_MS, true);
 	worker_tell(&migration.holder, "undo"); /* the worker's reply returns the state to running */
 	if (n == -EISCONN || n == -EBUSY || n == -EAGAIN || n == -EPERM) /* state that is new since `check` */
-		migrate_answer_retry(SUPERVISOR_CALLED, remedy, error);
+		migrate_refuse(KIND_INTERRUPTED, remedy, error);
 	else
 		migrate_answer_error(remedy, error);
 }

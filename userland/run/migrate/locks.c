@@ -31,7 +31,7 @@ void migrate_locks_release(void (*then)(void))
 	if (!migrate_exclusive_dirs()) {
 		then();
 	} else if (worker_tell(&migration.holder, "unlock") < 0) {
-		migrate_answer_retry(KIND_BUSY, "try again", "CRIU exited unexpectedly");
+		migrate_answer_busy("CRIU exited unexpectedly");
 	} else {
 		migration.locks = LOCKS_RELEASING;
 		after_release = then;

@@ -17,10 +17,7 @@
 #include "userland/lib/proto/workers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/run/migrate/migrate_int.h"
-
-#define REMEDY "the application continues to run; try again"
 
 static pid_t ipc_init(void)
 {
@@ -53,19 +50,20 @@ static int run_round(char error[CKPT_ERROR_MAX])
 	const int err = memory_tracker_run_precopy_round(&round, error);
 
 	if (!err)
-		worker_report(ENCODE(memory_round_reply, .bytes = round.bytes, .left = round.left,
-				     .untracked = round.untracked,
-				     .ms = (uint64_t)(monotonic_ms() - began_ms)));
+		worker_reply(ENCODE(memory_round_reply, .bytes = round.bytes, .left = round.left,
+				    .untracked = round.untracked,
+				    .ms = (uint64_t)(monotonic_ms() - began_ms)));
 	return err;
 }
 
 /* After its work the tracker waits to be killed, because ending the protection would lengthen the freeze. */
-static int track(struct jsonline *to, json_t *json, int stream)
+static int track(json_t *json, int stream)
 {
 	const struct job_order order = DECODE(job_order, json);
 	const struct migration_plan *plan = &order.plan;
 	char error[CKPT_ERROR_MAX] = "";
-	json_t *command;
+	struct jsonline *to = &worker_line;
+	json_t *line;
 	int err = 0;
 
 	prctl(PR_SET_NAME, "ssi-tracker");
@@ -76,16 +74,18 @@ static int track(struct jsonline *to, json_t *json, int stream)
 			&(struct worker_migration_options){plan->fastpath, plan->same_kernel, plan->verify,
 							   data_dirs_resolve_symlinks(run.opts.data)},
 			run.ns.init);
-	while (!err && jsonline_recv(to, &command) > 0) {
-		note_workers(json_object_get(command, "workers"));
-		if (field_equals(command, "do", "round"))
+	while (!err && jsonline_recv(to, &line) > 0) {
+		const struct worker_command command = DECODE(worker_command, line);
+
+		note_workers(command.workers);
+		if (!strcmp(command.what, "round"))
 			err = run_round(error);
-		else if (field_equals(command, "do", "finish"))
+		else if (!strcmp(command.what, "finish"))
 			err = memory_tracker_run_rounds_and_serve_dump(jsonline_take_fd(to), plan->dir,
 								       plan->verify, error);
 		else if (to->start == to->len) /* a command that has been read could not interrupt it */
 			memory_tracker_catch_up(to->fd);
-		json_decref(command);
+		json_decref(line);
 	}
 	return err ? migrate_report(err, 0, error) : 0;
 }
@@ -103,11 +103,11 @@ static struct {
 
 static json_t *command_for(const char *what)
 {
-	json_t *workers = json_array();
+	json_auto_t *workers = json_array();
 
 	for (size_t i = 0; i < APP_NS_WORKERS; i++)
 		json_array_append_new(workers, json_integer(run.ns.workers[i]));
-	return json_pack("{ss so}", "do", what, "workers", workers);
+	return ENCODE(worker_command, what, .workers = workers);
 }
 
 static void end_tracker(const char *why)
@@ -116,7 +116,7 @@ static void end_tracker(const char *why)
 		snprintf(tracker.error, sizeof(tracker.error), "%s", why);
 	worker_dismiss(&tracker.worker);
 	if (tracker.asked)
-		supervisor_refuse(tracker.rq, tracker.kind, REMEDY, tracker.error);
+		supervisor_refuse(tracker.rq, tracker.kind, MIGRATE_UNHARMED, "%s", tracker.error);
 	tracker.asked = false;
 }
 
@@ -130,19 +130,17 @@ static void on_tracker_exit(void)
 	end_tracker("the memory tracker was killed");
 }
 
-static void on_tracker_message(json_t *message)
+static void on_tracker_message(const struct worker_report *report)
 {
-	json_t *event = json_object_get(message, "event");
-
-	if (event) {
-		supervisor_event(json_incref(event));
-	} else if (field_string(message, "error")) {
-		tracker.kind = error_cause(message);
-		end_tracker(field_string(message, "error"));
+	if (report->event) {
+		supervisor_event(json_incref(report->event));
+	} else if (report->error.text) {
+		tracker.kind = error_cause(report->json);
+		end_tracker(report->error.text);
 	} else if (tracker.asked) {
 		tracker.asked = false;
-		tracker.bytes += DECODE(memory_round_reply, message).bytes;
-		supervisor_ok(tracker.rq, json_copy(message));
+		tracker.bytes += DECODE(memory_round_reply, report->json).bytes;
+		supervisor_ok(tracker.rq, json_copy(report->json));
 	}
 }
 
@@ -208,7 +206,7 @@ void migrate_memory_track(struct supervisor_request rq, const struct plan_reques
 	tracker.rq = rq;
 	tracker.bytes = 0;
 	*tracker.error = '\0';
-	tracker.kind = KIND_FAILED;
+	tracker.kind = KIND_BUSY; /* unless the tracker reports why it ends */
 	tracker.worker.on_message = on_tracker_message;
 	tracker.worker.ended = on_tracker_exit;
 	err = stream < 0 || !args->plan.dir ? -EINVAL
@@ -217,7 +215,7 @@ void migrate_memory_track(struct supervisor_request rq, const struct plan_reques
 								 .flags_reader = task_flags_reader()),
 							  take_fd(stream));
 	if (err < 0)
-		migrate_answer_error(REMEDY, strerror(-err));
+		migrate_refuse(err == -EINVAL ? KIND_FAILED : KIND_BUSY, MIGRATE_UNHARMED, strerror(-err));
 	else
 		migrate_answer_ok(NULL);
 }
@@ -226,7 +224,8 @@ void migrate_memory_round(struct supervisor_request rq, const struct empty *args
 {
 	close_fd(&fd);
 	if (tracker.asked) {
-		supervisor_error(rq, "wait until it has finished", "another round is in progress");
+		supervisor_refuse(rq, KIND_BUSY, "wait until it has finished",
+				  "another round is in progress");
 		return;
 	}
 	tracker.rq = rq;
@@ -270,10 +269,9 @@ void migrate_memory_hurry(void)
 				   &(struct sched_param){.sched_priority = CKPT_RT_PRIORITY});
 }
 
-json_t *migrate_memory_count(json_t *held, const pid_t *pids, struct dump_reply reply)
+json_t *migrate_memory_count(const struct worker_report *held, const pid_t *pids, struct dump_reply reply)
 {
-	const uint64_t before = (uint64_t)field_int(held, "memory_before"),
-		       frozen = (uint64_t)field_int(held, "memory_frozen");
+	const uint64_t before = held->memory_before, frozen = held->memory_frozen;
 	_verdicts_ verdicts = worker_verdicts_load(migration.dir);
 	json_t *json;
 
@@ -282,10 +280,8 @@ json_t *migrate_memory_count(json_t *held, const pid_t *pids, struct dump_reply 
 		reply.workers = worker_verdicts_summary_to_json(&verdicts, pids);
 	json = ENCODE_NEW(dump_reply, reply);
 	if (migration.plan.memory_stream)
-		json_object_update_new(json,
-				       ENCODE(dump_memory, .bytes = tracker.bytes + before + frozen,
-					      .followed = before,
-					      .compared = (uint64_t)field_int(held, "memory_compared")));
+		json_object_update_new(json, ENCODE(dump_memory, .bytes = tracker.bytes + before + frozen,
+						    .followed = before, .compared = held->memory_compared));
 	return json;
 }
 

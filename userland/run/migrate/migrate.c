@@ -20,7 +20,6 @@
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/lo_block.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/run/app/limits.h"
 #include "userland/run/app/loss.h"
 #include "userland/run/stdio/relay.h"
@@ -63,19 +62,14 @@ void migrate_answer_ok(json_t *fields)
 	supervisor_ok(rq, fields);
 }
 
-void migrate_answer_error(const char *remedy, const char *text)
-{
-	migrate_answer_retry(KIND_FAILED, remedy, text);
-}
-
-void migrate_answer_retry(enum error_kind kind, const char *remedy, const char *text)
+void migrate_refuse(enum error_kind kind, const char *remedy, const char *text)
 {
 	struct supervisor_request rq = migration.rq;
 
 	if (!migration.busy)
 		return;
 	migration.busy = false;
-	supervisor_refuse(rq, kind, remedy, text);
+	supervisor_refuse(rq, kind, remedy, "%s", text);
 }
 
 void migrate_answer_gave_up(void)
@@ -162,11 +156,11 @@ void migrate_rt_priority(bool on)
 	sched_setscheduler(0, on ? SCHED_RR : SCHED_OTHER, &param);
 }
 
-/* Makes `rq` the current request if it may start. Otherwise sends an error reply and returns false. */
 bool migrate_begin(struct supervisor_request rq, bool state_fits, const char *wanted)
 {
 	if (migration.busy) {
-		supervisor_error(rq, "wait until it has finished", "another migration step is in progress");
+		supervisor_refuse(rq, KIND_BUSY, "wait until it has finished",
+				  "another migration step is in progress");
 		return false;
 	}
 	if (!state_fits) {

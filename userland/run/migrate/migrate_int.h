@@ -24,10 +24,6 @@
  *   checkpoint.c    checkpoints: place, share, seal, load
  *   cgroup_freezer.c        pause and unpause with the cgroup freezer
  *   criu_worker.c   worker that drives CRIU in the application's namespaces
- *
- * The worker reports with the JSON lines {"ready"}, {"held"}, {"unpacked"}, {"frozen"}, {"resuming"},
- * {"running"}, {"done"} and {"error"}. After each of the first three it waits for {"do":"go"} or
- * {"do":"undo"}. A held dump also answers {"do":"unlock"} with {"unlocked"}, which has an error message or "".
  */
 #ifndef SSI_RUN_MIGRATE_INT_H
 #define SSI_RUN_MIGRATE_INT_H
@@ -123,9 +119,11 @@ static inline bool migrate_memory_arrives(void)
 bool migrate_begin(struct supervisor_request rq, bool state_fits, const char *wanted);
 /* Reply to the current request, unless it has been answered already. The reference to `fields` is stolen. */
 void migrate_answer_ok(json_t *fields);
-void migrate_answer_error(const char *remedy, const char *text);
-/* Sends an error reply with a kind, which tells netd whether and how to retry. */
-void migrate_answer_retry(enum error_kind kind, const char *remedy, const char *text);
+void migrate_refuse(enum error_kind kind, const char *remedy, const char *text);
+#define migrate_answer_error(remedy, text) migrate_refuse(KIND_FAILED, remedy, text)
+#define migrate_answer_busy(text)	   migrate_refuse(KIND_BUSY, "try again", text)
+#define MIGRATE_UNHARMED		   "the application continues to run"
+#define MIGRATE_TRY_AGAIN		   MIGRATE_UNHARMED "; try again"
 /* Answers the request that aborted a dump or pre-copy iteration, now that the application has resumed. */
 void migrate_answer_gave_up(void);
 
@@ -201,13 +199,12 @@ void migrate_cpu_import(const pid_t *pids, json_t *features, json_t *programs);
 /* ---- transfer.c ---- */
 
 /*
- * Runs `fn` in a child process, whose result line, {"bytes"…} or {"error"}, becomes the reply to the
+ * Runs `fn` in a child process, whose result line becomes the reply to the
  * request. If `done` is not NULL, it is called with a successful result and returns true if it will send
  * the reply itself later. Steals `order` and closes `fd`.
  */
 typedef bool migrate_done_fn(json_t *answer);
-void migrate_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order, int fd,
-		   migrate_done_fn *done);
+void migrate_mover(worker_fn *fn, json_t *order, int fd, migrate_done_fn *done);
 /* These send an event or the result line from the child process. migrate_report() returns `err`. */
 void migrate_report_progress(const char *what, uint64_t bytes, uint64_t of);
 int migrate_report(int err, uint64_t bytes, const char *error);
@@ -230,6 +227,7 @@ void migrate_unpack(unsigned int upto, json_t *answer);
 bool migrate_data_streams(void);
 /* Returns "" if the target's copies are complete, and otherwise the reason why they are not. */
 const char *migrate_data_error(void);
+enum error_kind migrate_data_error_kind(void);
 /* Gives the worker real-time priority. */
 void migrate_data_hurry(void);
 /* Source: all processes are frozen, and then CRIU has finished with the directories. */
@@ -298,7 +296,7 @@ void migrate_memory_catch_up(void);
 /* Gives the tracker real-time priority. */
 void migrate_memory_hurry(void);
 /* Encodes the reply to `dump`, whose values it steals, with the tracker's bytes from the worker's "held". */
-json_t *migrate_memory_count(json_t *held, const pid_t *pids, struct dump_reply reply);
+json_t *migrate_memory_count(const struct worker_report *held, const pid_t *pids, struct dump_reply reply);
 /* Ends the tracking, if there is any. A dump in progress then rolls back. */
 void migrate_memory_stop(void);
 void migrate_memory_requester_gone(unsigned int conn);
@@ -324,7 +322,7 @@ void migrate_stream_close(void);
 /* Collects state in parallel with CRIU's dump, when the worker reports that all processes are frozen. */
 void migrate_collect_state(void);
 /* Called when CRIU has written its images. Writes the remaining state and replies to `dump`. */
-void migrate_held(json_t *message);
+void migrate_held(const struct worker_report *held);
 
 /* Records which processes are stopped before the freeze, so that they stay stopped afterwards. */
 void migrate_note_stopped(const pid_t *pids);

@@ -261,9 +261,8 @@ static void begin_restore(void)
 	 */
 	err = err ?: loopback_conns_queue_packets_on_target(run.opts.name, migration.dir, error) ?: lo_block_set(lo_block_fd(), LO_BLOCK_IN);
 	err = err
-		      ?: worker_send(&migration.holder,
-				     json_pack("{ss si ss*}", "do", "go", "rounds", (int)migration.rounds,
-					       "sandbox", app_sandbox.text));
+		      ?: worker_tell(&migration.holder, "go", .rounds = migration.rounds,
+				     .sandbox = app_sandbox.text);
 	if (err == 0)
 		return;
 	migrate_restore_undone();
@@ -328,7 +327,7 @@ static void restore_died(const char *error, enum error_kind kind)
 	migrate_restore_undone();
 	supervisor_event(EVENT_OF(unrestored, .error = error, .cause = cause));
 	if (asked)
-		migrate_answer_retry(kind, failure_outcome(), error);
+		migrate_refuse(kind, failure_outcome(), error);
 }
 
 /* Consumes the resume token, because a killed CRIU may already have resumed some of the processes. */
@@ -378,25 +377,26 @@ static void hand_over(void)
 	import_log(); /* new output comes after the imported log, because only we read it */
 }
 
-static void on_restore_message(json_t *message)
+static void on_restore_message(const struct worker_report *report)
 {
-	const char *error = field_string(message, "error");
+	const char *error = report->error.text;
+	const enum error_kind kind = error_cause(report->json);
 
-	if (json_object_get(message, "prepared")) {
+	if (report->prepared) {
 		loop_timer(&criu_late, CRIU_START_MS);
-	} else if (json_object_get(message, "ready")) {
+	} else if (report->ready) {
 		criu_is_ready();
-	} else if (json_object_get(message, "unpacked")) {
+	} else if (report->unpacked) {
 		restore_unpacked();
-	} else if (json_object_get(message, "held")) {
+	} else if (report->held) {
 		migrate_takeover_begin(jsonline_take_fd(&migration.holder.line));
 		restore_held();
-	} else if (json_object_get(message, "resuming")) {
+	} else if (report->resuming) {
 		hand_over();
-	} else if (json_object_get(message, "running")) {
+	} else if (report->running) {
 		on_resumed();
-	} else if (error && (migration.phase == TARGET_RESTORED || field_true(message, "still"))) {
-		restore_died(error, error_cause(message));
+	} else if (error && (migration.phase == TARGET_RESTORED || report->never_ran)) {
+		restore_died(error, kind);
 		/* the failure came after the command to resume */
 	} else if (error && migration.phase == TARGET_RESUMES) {
 		take_resume_token();
@@ -404,7 +404,7 @@ static void on_restore_message(json_t *message)
 		app_ended(early_exit_status < 0 ? SIGKILL : early_exit_status);
 	} else if (error) {
 		migrate_restore_undone();
-		migrate_answer_retry(error_cause(message), restore_remedy(error_cause(message)), error);
+		migrate_refuse(kind, restore_remedy(kind), error);
 	}
 }
 
@@ -412,14 +412,14 @@ static void on_exit_during_resume(void)
 {
 	switch (migrate_take_over()) {
 	case COPY_NEVER_RAN:
-		restore_died("the restore worker was killed", KIND_FAILED);
+		restore_died("the restore worker was killed", KIND_BUSY);
 		break;
 	case COPY_RUNS:
 		on_resumed();
 		break;
 	case COPY_MAY_HAVE_RUN:
 		take_resume_token();
-		migrate_answer_retry(KIND_BUSY, "try again", "CRIU was killed");
+		migrate_answer_busy("CRIU was killed");
 		app_ended(SIGKILL);
 	}
 }
@@ -427,7 +427,7 @@ static void on_exit_during_resume(void)
 static void on_restore_exit(void)
 {
 	if (migration.phase == TARGET_RESTORED) {
-		restore_died("CRIU was killed", KIND_FAILED);
+		restore_died("CRIU was killed", KIND_BUSY);
 	} else if (migration.phase == TARGET_RESUMES) {
 		on_exit_during_resume();
 	} else if (migration.phase == TARGET_STARTS || migration.phase == TARGET_STARTED) {
@@ -437,7 +437,7 @@ static void on_restore_exit(void)
 		migrate_report_restorer();
 	} else {
 		migrate_restore_undone();
-		migrate_answer_retry(KIND_BUSY, "try again", "CRIU exited unexpectedly");
+		migrate_answer_busy("CRIU exited unexpectedly");
 	}
 }
 
@@ -517,8 +517,7 @@ void migrate_restore(struct supervisor_request rq, const struct restore_request 
 						  TARGET_STARTS_WITH_IMAGES, -1);
 	if (err < 0) {
 		migrate_restore_undone();
-		migrate_answer_retry(KIND_BUSY, "try again",
-				     err == -ECHILD ? "CRIU exited unexpectedly" : strerror(-err));
+		migrate_answer_busy(err == -ECHILD ? "CRIU exited unexpectedly" : strerror(-err));
 	}
 }
 
@@ -545,8 +544,7 @@ void migrate_resume(struct supervisor_request rq, const struct resume_request *a
 		memcpy(run.home, run.here, sizeof(run.home));
 	ckpt_restore_after_switchover(&o);
 	snprintf(migration.resume_token, sizeof(migration.resume_token), "%s", args->token ?: "");
-	err = worker_send(&migration.holder,
-			  json_pack("{ss ss}", "do", "go", "permit", migration.resume_token));
+	err = worker_tell(&migration.holder, "go", .token = migration.resume_token);
 	if (err < 0 && err != -EPIPE) /* -EPIPE: the worker has exited; its last message is read next */
 		restore_died(strerror(-err), KIND_FAILED);
 }

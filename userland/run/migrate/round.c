@@ -13,7 +13,6 @@
 #include "ckpt/memory/memory.h"
 #include "userland/lib/loaders/aio_requests.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/limits.h"
 #include "userland/run/migrate/migrate_int.h"
@@ -54,11 +53,11 @@ void migrate_await_next(void)
 	loop_timer(&timer, NEXT_MS);
 }
 
-static void fail_round(const char *remedy, const char *text)
+static void fail_round(enum error_kind kind, const char *remedy, const char *text)
 {
 	finish();
 	drop();
-	migrate_answer_error(remedy, text);
+	migrate_refuse(kind, remedy, text);
 	migrate_answer_gave_up();
 }
 
@@ -87,25 +86,18 @@ static void on_round_written(void)
 	migrate_answer_ok(ENCODE(bytes_reply, .bytes = ckpt_image_dir_count_bytes_to_send(path)));
 }
 
-static void retry_round(const char *text)
+static void on_round_message(const struct worker_report *report)
 {
-	finish();
-	drop();
-	migrate_answer_retry(SUPERVISOR_CALLED, "the application continues to run; try again", text);
-	migrate_answer_gave_up();
-}
-
-static void on_round_message(json_t *message)
-{
-	const char *error = field_string(message, "error");
+	const char *error = report->error.text;
 
 	worker_stop(&migration.holder);
 	if (migration.phase == SOURCE_ABORTED)
-		fail_round("", "the operation was aborted");
-	else if (error_kind_of(message) == KIND_INTERRUPTED)
-		retry_round(error);
+		fail_round(KIND_FAILED, "", "the operation was aborted");
+	else if (report->error.kind == KIND_INTERRUPTED)
+		fail_round(KIND_INTERRUPTED, MIGRATE_TRY_AGAIN, error);
 	else if (error)
-		fail_round(target < 0 ? "the application continues to run; free some space in the directory"
+		fail_round(KIND_FAILED,
+			   target < 0 ? "the application continues to run; free some space in the directory"
 				      : "the application continues to run; free some memory: the images are "
 					"stored in /run",
 			   error);
@@ -116,8 +108,9 @@ static void on_round_message(json_t *message)
 static void on_round_exit(void)
 {
 	if (migration.phase != MIGRATE_NONE)
-		fail_round("try again", migration.phase == SOURCE_ABORTED ? "the operation was aborted"
-									  : migrate_why_criu_ended());
+		fail_round(KIND_BUSY, "try again",
+			   migration.phase == SOURCE_ABORTED ? "the operation was aborted"
+							     : migrate_why_criu_ended());
 }
 
 static int start_round(const struct round_request *args)
@@ -171,7 +164,7 @@ void migrate_round(struct supervisor_request rq, const struct round_request *arg
 	target = fd;
 	err = start_round(args);
 	if (err < 0)
-		fail_round("use a directory under /run", strerror(-err));
+		fail_round(KIND_FAILED, "use a directory under /run", strerror(-err));
 }
 
 void migrate_rounds_end(struct supervisor_request rq)
@@ -187,7 +180,7 @@ void migrate_rounds_end(struct supervisor_request rq)
 	}
 	if (migration.mover.busy || (migration.dir[0] && !migration.holder.busy)) {
 		worker_stop(&migration.mover);
-		fail_round("", "the operation was aborted");
+		fail_round(KIND_FAILED, "", "the operation was aborted");
 	}
 	supervisor_ok(rq, NULL);
 }

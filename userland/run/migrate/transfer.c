@@ -11,7 +11,6 @@
 #include "ckpt/criu/oom_score.h"
 #include "ckpt/images/images.h"
 #include "ckpt/processes.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/migrate/migrate_int.h"
@@ -21,12 +20,14 @@
 void migrate_report_progress(const char *what, uint64_t bytes, uint64_t of)
 {
 	static int64_t told_ms;
+	json_auto_t *event = NULL;
 
 	told_ms = told_ms ?: monotonic_ms();
 	if (monotonic_ms() - told_ms < PROGRESS_MS)
 		return;
 	told_ms = monotonic_ms();
-	worker_report(json_pack("{so}", "event", EVENT_OF(progress, .what = what, .bytes = bytes, .of = of)));
+	event = EVENT_OF(progress, .what = what, .bytes = bytes, .of = of);
+	REPORT(.event = event);
 }
 
 static void progress(void *what, uint64_t bytes, uint64_t of)
@@ -36,25 +37,23 @@ static void progress(void *what, uint64_t bytes, uint64_t of)
 
 int migrate_report(int err, uint64_t bytes, const char *error)
 {
-	worker_report(
-		err < 0 ? error_set_kind(json_pack("{so}", "error", jsonline_string(error, CKPT_ERROR_MAX)),
-					 error_kind_of_errno(err))
-			: ENCODE(bytes_reply, .bytes = bytes));
+	worker_reply(err < 0 ? error_new(error_kind_of_errno(err), NULL, error)
+			     : ENCODE(bytes_reply, .bytes = bytes));
 	return err;
 }
 
-static int send_worker(struct jsonline *to, json_t *order, int fd)
+static int send_worker(json_t *order, int fd)
 {
-	const char *dir = field_string(order, "dir");
+	const char *dir = DECODE(migration_plan, order).dir;
 	char error[CKPT_ERROR_MAX] = "";
 
 	return migrate_report(ckpt_send_images(fd, dir, NULL, progress, (void *)"send", error),
 			      ckpt_image_dir_count_bytes_to_send(dir), error);
 }
 
-static int recv_worker(struct jsonline *to, json_t *order, int fd)
+static int recv_worker(json_t *order, int fd)
 {
-	const char *dir = field_string(order, "dir");
+	const char *dir = DECODE(migration_plan, order).dir;
 	char error[CKPT_ERROR_MAX] = "";
 	uint64_t bytes = 0;
 	int err;
@@ -66,17 +65,16 @@ static int recv_worker(struct jsonline *to, json_t *order, int fd)
 
 static migrate_done_fn *mover_done;
 
-static void on_transfer_message(json_t *message)
+static void on_transfer_message(const struct worker_report *report)
 {
-	json_t *event = json_object_get(message, "event");
-	const char *error = field_string(message, "error");
+	const char *error = report->error.text;
 
-	if (event) {
-		supervisor_event(json_incref(event));
+	if (report->event) {
+		supervisor_event(json_incref(report->event));
 		return;
 	}
 	if (!error && !mover_done) { /* the restore waits for this reply */
-		migrate_answer_ok(json_copy(message));
+		migrate_answer_ok(json_copy(report->json));
 		worker_dismiss(&migration.mover);
 		return;
 	}
@@ -85,17 +83,16 @@ static void on_transfer_message(json_t *message)
 	if (error)
 		migrate_answer_error(mover_done ? "" : "check the network between the nodes, then try again",
 				     error);
-	else if (!mover_done(message))
-		migrate_answer_ok(json_copy(message));
+	else if (!mover_done(report->json))
+		migrate_answer_ok(json_copy(report->json));
 }
 
 static void on_transfer_exit(void)
 {
-	migrate_answer_retry(KIND_BUSY, "try again", "the transfer process was killed");
+	migrate_answer_busy("the transfer process was killed");
 }
 
-void migrate_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t *order, int fd,
-		   migrate_done_fn *done)
+void migrate_mover(worker_fn *fn, json_t *order, int fd, migrate_done_fn *done)
 {
 	int err;
 
@@ -104,17 +101,15 @@ void migrate_mover(int (*fn)(struct jsonline *to, json_t *order, int fd), json_t
 	migration.mover.ended = on_transfer_exit;
 	err = worker_fork(&migration.mover, fn, order, fd);
 	if (err < 0)
-		migrate_answer_retry(KIND_BUSY, "try again", strerror(-err));
+		migrate_answer_busy(strerror(-err));
 }
 
 void migrate_send_dir(const char *dir, int fd, migrate_done_fn *done)
 {
-	migrate_mover(send_worker, json_pack("{ss}", "dir", dir), fd, done);
+	migrate_mover(send_worker, ENCODE(migration_plan, .dir = dir), fd, done);
 }
 
 /* ---- Early send: all but the end of the transfer is sent before the `send` request ---- */
-
-static struct jsonline *commands_from;
 
 /* "go" means that CRIU's images are ready, "others" that all files are, and "end" that `send` was requested. */
 static bool await_next_stage(void *arg, enum ckpt_pause before)
@@ -123,32 +118,32 @@ static bool await_next_stage(void *arg, enum ckpt_pause before)
 		[CKPT_IMAGES] = "go", [CKPT_OTHERS] = "others", [CKPT_END] = "end"};
 	json_auto_t *line = NULL;
 
-	return jsonline_recv(commands_from, &line) > 0 && field_equals(line, "do", commands[before]);
+	return jsonline_recv(&worker_line, &line) > 0 &&
+	       !strcmp(DECODE(worker_command, line).what, commands[before]);
 }
 
-static int early_send_worker(struct jsonline *to, json_t *order, int fd)
+static int early_send_worker(json_t *order, int fd)
 {
-	const char *dir = field_string(order, "dir");
+	const char *dir = DECODE(migration_plan, order).dir;
 	char error[CKPT_ERROR_MAX] = "";
 	int err;
 
-	commands_from = to;
 	ckpt_prefault_own_stack_and_heap();
-	err = ckpt_send_images(fd, dir, &(struct ckpt_image_send_gate){await_next_stage, to->fd}, progress,
-			       (void *)"send", error);
+	err = ckpt_send_images(fd, dir, &(struct ckpt_image_send_gate){await_next_stage, worker_line.fd},
+			       progress, (void *)"send", error);
 	return migrate_report(err, ckpt_image_dir_count_bytes_to_send(dir), error);
 }
 
 /* A result that arrives before the `send` request is saved as its reply. */
-static void on_early_message(json_t *message)
+static void on_early_message(const struct worker_report *report)
 {
-	if (migration.phase == SOURCE_SENDS || json_object_get(message, "event")) {
-		on_transfer_message(message);
+	if (migration.phase == SOURCE_SENDS || report->event) {
+		on_transfer_message(report);
 		return;
 	}
 	worker_stop(&migration.mover);
 	json_decref(migration.sent);
-	migration.sent = json_incref(message);
+	migration.sent = json_incref(report->json);
 }
 
 static void on_early_exit(void)
@@ -164,24 +159,24 @@ void migrate_send_early(int fd)
 	mover_done = NULL;
 	migration.mover.on_message = on_early_message;
 	migration.mover.ended = on_early_exit;
-	if (worker_fork(&migration.mover, early_send_worker, json_pack("{ss}", "dir", migration.dir), fd) < 0)
+	if (worker_fork(&migration.mover, early_send_worker, ENCODE(migration_plan, .dir = migration.dir),
+			fd) < 0)
 		log_err("%s: cannot start the image transfer: %s", run.opts.name, strerror(errno));
 }
 
 static void complete_images(void)
 {
 	if (worker_tell(&migration.mover, "end") < 0)
-		migrate_answer_retry(KIND_BUSY, "try again",
-				     "there is no image stream, or the sending process was killed");
+		migrate_answer_busy("there is no image stream, or the sending process was killed");
 }
 
 /* Complete images let the target restore the application, so the data directories must have arrived before. */
 static void end_early_send(void)
 {
 	if (migration.plan.data_stream && *migrate_data_error())
-		migrate_answer_error("the application continues to run; try again", migrate_data_error());
+		migrate_refuse(migrate_data_error_kind(), MIGRATE_UNHARMED, migrate_data_error());
 	else if (migration.sent)
-		on_transfer_message(migration.sent);
+		on_transfer_message(&DECODE(worker_report, migration.sent));
 	else
 		migrate_locks_release(complete_images);
 }
@@ -205,9 +200,9 @@ static struct {
 	json_t *answer;
 } unpack;
 
-static void unpacked(json_t *message)
+static void unpacked(const struct worker_report *report)
 {
-	const char *error = field_string(message, "error");
+	const char *error = report->error.text;
 
 	worker_stop(&migration.mover);
 	if (error) {
@@ -220,8 +215,7 @@ static void unpacked(json_t *message)
 
 static void unpack_lost(void)
 {
-	migrate_answer_retry(KIND_BUSY, "try again",
-			     "the process that unpacks the data directories was killed");
+	migrate_answer_busy("the process that unpacks the data directories was killed");
 }
 
 void migrate_unpack(unsigned int upto, json_t *answer)
@@ -241,7 +235,7 @@ void migrate_unpack(unsigned int upto, json_t *answer)
 					   .plan.rounds = migration.rounds, .upto = upto),
 				    NULL, 0);
 	if (err < 0)
-		migrate_answer_retry(KIND_BUSY, "try again", strerror(-err));
+		migrate_answer_busy(strerror(-err));
 }
 
 /* Assembles the data directories next to their final paths as each iteration arrives. */
@@ -355,7 +349,7 @@ void migrate_recv(struct supervisor_request rq, const struct recv_request *args,
 		migrate_answer_error("use a directory under /run", strerror(-err));
 		return;
 	}
-	migrate_mover(recv_worker, json_pack("{ss}", "dir", path), fd, more ? on_round_received : NULL);
+	migrate_mover(recv_worker, ENCODE(migration_plan, .dir = path), fd, more ? on_round_received : NULL);
 	if (migration.mover.busy && args->plan.criu && !more && args->hints.pipes)
 		start_criu_ahead();
 }

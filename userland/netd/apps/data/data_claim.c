@@ -334,9 +334,12 @@ static int check_new_name(struct claim *c, const struct data_dir_record *v, cons
 {
 	const char *owner = v->names[0];
 
-	if (data_record_entry_for_node(v, node)->incoming)
-		return refuse(c, v->path, "try again in a moment", "",
-			      "application %s is bringing its directory with this path to %s", owner, node);
+	if (data_record_entry_for_node(v, node)->incoming) {
+		refuse(c, v->path, "try again in a moment", "",
+		       "application %s is bringing its directory with this path to %s", owner, node);
+		error_set_kind(c->error, KIND_BUSY);
+		return -EPERM;
+	}
 	if (c->running ||
 	    !(json_object_get(data_dirs_survey_get_result(c->seen, self(c), v->path), "before") ||
 	      (strchr(owner, '@') && strchr(c->app, '@'))))

@@ -266,7 +266,9 @@ static int prune_record(struct command *c, struct kddm_batch *b, const struct kd
 	    !data_entry_dir_identity_differs(current, seen_identity(c, &v)) &&
 	    !tables_read_migration_record(&c->netd->sets, v.names[0], NULL, NULL))
 		return data_table_batch_add_put(b, &c->netd->sets, obj, &v);
-	ctl_fail(c->request, CTL_FAILED,
+	ctl_fail(c->request,
+		 tables_read_migration_record(&c->netd->sets, v.names[0], NULL, NULL) ? KIND_BUSY
+										      : KIND_FAILED,
 		 "try again later, or return to an old copy with `netctl data revert`",
 		 "%s: the old copies of %s are kept, because the current copy is unreachable, missing, "
 		 "foreign or migrating",

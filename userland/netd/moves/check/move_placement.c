@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/ctl/answer.h"
 
 static json_t *read_list(const char *path)
 {
@@ -42,12 +43,6 @@ static bool list_has(const char *list, json_int_t number)
 	}
 }
 
-static void add_entry(json_t *list, json_t *reason, const char *remedy)
-{
-	json_array_append_new(list, json_pack("{so si ss si ss}", "reason", reason, "fd", -1, "path", "",
-					      "pid", 0, "remedy", remedy));
-}
-
 static void note_missing(json_t *notes, json_t *used, json_t *online, const char *kind)
 {
 	json_t *number;
@@ -57,10 +52,12 @@ static void note_missing(json_t *notes, json_t *used, json_t *online, const char
 	{
 		if (list_has(json_string_value(online) ?: "", json_integer_value(number)))
 			continue;
-		add_entry(notes,
-			  json_sprintf("the target node lacks %s %d, which the program has selected", kind,
-				       (int)json_integer_value(number)),
-			  "the program will use the others that it has selected, or all if none remains");
+		json_array_append_new(
+			notes, answer_blocker(KIND_NONE, "",
+					      "the program will use the others that it has selected, or all "
+					      "if none remains",
+					      "the target node lacks %s %d, which the program has selected",
+					      kind, (int)json_integer_value(number)));
 		return;
 	}
 }
@@ -68,10 +65,12 @@ static void note_missing(json_t *notes, json_t *used, json_t *online, const char
 void move_affinity_note_mismatches(json_t *notes, json_t *used, json_t *online)
 {
 	if (field_true(used, "unix_peers") && !json_object_get(online, "unix_peers"))
-		add_entry(notes,
-			  json_string("an ssi-run of an earlier release waits on the target node, so "
-				      "SO_PEERCRED of the program's UNIX sockets will report user root"),
-			  "restart the application if it checks the credentials of its peers");
+		json_array_append_new(
+			notes,
+			answer_blocker(KIND_NONE, "",
+				       "restart the application if it checks the credentials of its peers",
+				       "an ssi-run of an earlier release waits on the target node, so "
+				       "SO_PEERCRED of the program's UNIX sockets will report user root"));
 	note_missing(notes, json_object_get(used, "cpus"), json_object_get(online, "cpus"), "CPU");
 	note_missing(notes, json_object_get(used, "nodes"), json_object_get(online, "nodes"), "NUMA node");
 }

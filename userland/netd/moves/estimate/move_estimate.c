@@ -8,6 +8,7 @@
 #include "userland/lib/util/error_kind.h"
 #include "userland/lib/proto/message.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/ctl/answer.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/source/move_converge.h"
 #include "userland/netd/moves/source/move_source.h"
@@ -110,13 +111,6 @@ static struct freeze_time_workload work_of(const struct move_source *s, json_t *
 	};
 }
 
-static json_t *blocker(json_t *reason, const char *remedy)
-{
-	return error_set_kind(json_pack("{so si ss si ss}", "reason", reason, "fd", -1, "path", "", "pid", 0,
-					"remedy", remedy),
-			      KIND_MAX_PAUSE);
-}
-
 static json_t *too_long(const struct freeze_time_prediction *d, uint32_t limit_ms)
 {
 	static const char *const remedies[FREEZE_TIME_PARTS] = {
@@ -133,12 +127,12 @@ static json_t *too_long(const struct freeze_time_prediction *d, uint32_t limit_m
 	};
 	enum freeze_time_part p = freeze_time_dominant_part(d);
 
-	return blocker(json_sprintf("the estimated freeze of %.0f ms exceeds the limit of %u ms; the largest "
-				    "part is %s, at %.0f ms",
-				    d->ms, limit_ms,
-				    p == FREEZE_TIME_BASE ? "the fixed cost" : freeze_time_part_name(p),
-				    d->part_ms[p]),
-		       remedies[p]);
+	return answer_blocker(KIND_MAX_PAUSE, "", remedies[p],
+			      "the estimated freeze of %.0f ms exceeds the limit of %u ms; the largest "
+			      "part is %s, at %.0f ms",
+			      d->ms, limit_ms,
+			      p == FREEZE_TIME_BASE ? "the fixed cost" : freeze_time_part_name(p),
+			      d->part_ms[p]);
 }
 
 json_t *move_estimate_refuse_if_over_max_pause(struct move_source *s)
@@ -156,10 +150,9 @@ json_t *move_estimate_refuse_if_over_max_pause(struct move_source *s)
 	if (!s->max_pause_ms)
 		return NULL;
 	if (!size)
-		return blocker(json_string(
-				       "the freeze cannot be estimated, because the supervisor is from an "
-				       "older release"),
-			       "migrate it once without --max-pause");
+		return answer_blocker(KIND_MAX_PAUSE, "", "migrate it once without --max-pause",
+				      "the freeze cannot be estimated, because the supervisor is from an "
+				      "older release");
 	return d->ms > s->max_pause_ms ? too_long(d, s->max_pause_ms) : NULL;
 }
 

@@ -17,6 +17,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/apps/app_cgroup.h"
+#include "userland/netd/ctl/answer.h"
 #include "userland/netd/moves/check/move_contents.h"
 #include "userland/netd/paths.h"
 
@@ -229,14 +230,12 @@ json_t *move_program_distro_mismatch_note(const struct move_program_files *p, co
 	names = move_program_target_path_map(p);
 	differs = json_object_size(names) && *here && *p->release && strcmp(here, p->release) != 0;
 	json_decref(names);
-	return differs ? json_pack("{so si si ss ss}", "reason",
-				   json_sprintf("the application keeps its loaded libraries from %s; "
-						"libraries that it loads later "
-						"come from %s, which runs %s, and may be incompatible",
-						here, target, p->release),
-				   "pid", 0, "fd", -1, "path", "", "remedy",
-				   "restart it on the target node when convenient")
-		       : NULL;
+	if (!differs)
+		return NULL;
+	return answer_blocker(KIND_NONE, "", "restart it on the target node when convenient",
+			      "the application keeps its loaded libraries from %s; libraries that it "
+			      "loads later come from %s, which runs %s, and may be incompatible",
+			      here, target, p->release);
 }
 
 void move_program_get_distro_name(char out[PROGRAM_RELEASE])

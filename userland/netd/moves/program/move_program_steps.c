@@ -65,6 +65,7 @@ static enum step_failure on_send_failed(void *arg, int status, json_t *error)
 {
 	struct move_source *s = arg;
 
+	s->kind = status == -ESTALE ? KIND_BUSY : KIND_FAILED;
 	snprintf(s->why, sizeof(s->why), "%.250s", s->program->error);
 	return STEP_FAILS;
 }

@@ -39,13 +39,8 @@ static bool check_source(void *arg)
 		MOVE_CHECK_MS);
 }
 
-static void add_local_refusal(struct move_source *s, enum error_kind kind, json_t *reason, json_t *remedy)
-{
-	json_array_append_new(s->refusals,
-			      error_set_kind(json_pack("{s:o s:i s:s s:i s:o}", "reason", reason, "fd", -1,
-						       "path", "", "pid", 0, "remedy", remedy),
-					     kind));
-}
+#define add_local_refusal(s, kind, ...) \
+	json_array_append_new((s)->refusals, answer_blocker(kind, "", __VA_ARGS__))
 
 /* An application that is waiting for its --data directories may migrate only to the node that has them. */
 static void check_data(struct move_source *s)
@@ -57,12 +52,10 @@ static void check_data(struct move_source *s)
 			s->netd, s->app, supervisor_get_status_json(move_source_find_supervisor(s)),
 			move_source_target_name(s), s->refusals);
 	else if (member_find_node_by_name(s->netd->member, node) != s->dst)
-		add_local_refusal(s, KIND_DATA_ELSEWHERE,
-				  json_sprintf("the application has not started yet: it is waiting for %s, "
-					       "which has its --data "
-					       "directories",
-					       node),
-				  json_string("bring that node up, or stop the application"));
+		add_local_refusal(s, KIND_DATA_ELSEWHERE, "bring that node up, or stop the application",
+				  "the application has not started yet: it is waiting for %s, "
+				  "which has its --data directories",
+				  node);
 }
 
 /* Check that the application's ports can be put on hold. The batch is only built, not submitted. */
@@ -76,15 +69,17 @@ static void check_ports(struct move_source *s)
 	int err;
 
 	if (pinned) {
-		add_local_refusal(s, KIND_PORT_PINNED,
-				  json_sprintf("the application listens on port %u, which is pinned to %s",
-					       pinned, member_own_node_name(n->member)),
-				  json_sprintf("run `netctl port del :%u%s` first", pinned,
-					       udp ? "/udp" : ""));
+		char remedy[64];
+
+		snprintf(remedy, sizeof(remedy), "run `netctl port del :%u%s` first", pinned,
+			 udp ? "/udp" : "");
+		add_local_refusal(s, KIND_PORT_PINNED, remedy,
+				  "the application listens on port %u, which is pinned to %s", pinned,
+				  member_own_node_name(n->member));
 		return;
 	}
 	if (claims_app_has_reuseport_bpf_prog(n->claims, s->app, why, sizeof(why))) {
-		add_local_refusal(s, KIND_BPF, json_string(why), json_string(CLAIMS_REUSEPORT_PROG_REMEDY));
+		add_local_refusal(s, KIND_BPF, CLAIMS_REUSEPORT_PROG_REMEDY, "%s", why);
 		return;
 	}
 	b = kddm_batch_new(n->kddm, true);
@@ -94,14 +89,12 @@ static void check_ports(struct move_source *s)
 	if (b)
 		kddm_batch_free(b);
 	if (err == -E2BIG)
-		add_local_refusal(s, KIND_MANY_PORTS,
-				  json_string("the application uses more listening and source ports than can "
-					      "be migrated at once"),
-				  json_string("try again when it has fewer connections"));
+		add_local_refusal(s, KIND_MANY_PORTS, "try again when it has fewer connections",
+				  "the application uses more listening and source ports than can "
+				  "be migrated at once");
 	else if (err == -EADDRINUSE)
-		add_local_refusal(
-			s, KIND_PORT_TAKEN, json_string(why),
-			json_string("stop the program that uses the port, or close the connection"));
+		add_local_refusal(s, KIND_PORT_TAKEN,
+				  "stop the program that uses the port, or close the connection", "%s", why);
 }
 
 static bool on_source_checked(void *arg, json_t *answer)
@@ -154,13 +147,12 @@ static bool check_target(void *arg)
 static void add_target_refusal(struct move_source *s, json_t *r)
 {
 	const char *remedy = field_text(r, "remedy");
-	char text[512];
 
-	snprintf(text, sizeof(text), "%s: %s", move_source_target_name(s),
-		 field_string(r, "reason") ?: field_text(r, "error"));
 	json_array_append_new(s->refusals,
-			      blocker_new(error_kind_of(r) ?: KIND_FAILED, 0, -1, field_text(r, "path"), text,
-					  *remedy ? remedy : "see `journalctl -u netd` on the target node"));
+			      answer_blocker(error_kind_of(r) ?: KIND_FAILED, field_text(r, "path"),
+					     *remedy ? remedy : "see `journalctl -u netd` on the target node",
+					     "%s: %s", move_source_target_name(s),
+					     field_string(r, "reason") ?: field_text(r, "error")));
 }
 
 /* If the target rejects the request outright, record that as one more blocker. */
@@ -557,6 +549,7 @@ static enum step_failure on_await_failed(void *arg, int status, json_t *error)
 		return STEP_FAILS;
 	if (!s->max_pause_ms)
 		return STEP_CONTINUES;
+	s->kind = KIND_BUSY;
 	snprintf(s->why, sizeof(s->why),
 		 "refused by --max-pause: %s is not ready after %d s; try again when it is less busy",
 		 move_source_target_name(s), MOVE_AWAIT_MS / 1000);

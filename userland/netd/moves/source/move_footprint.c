@@ -50,13 +50,9 @@ static bool sampled(void *arg, json_t *answer)
 	return true;
 }
 
-static enum step_failure on_sample_failed(void *arg, int status, json_t *error)
-{
-	return STEP_CONTINUES; /* the next step reports an unreachable target */
-}
-
+/* The next step reports an unreachable target. */
 const struct operation_step source_sample_target = {
-	.begin = sample, .done = sampled, .failed = on_sample_failed};
+	.begin = sample, .done = sampled, .failed = step_ignore_failure};
 
 json_t *move_footprint_check_sample(const struct move_source *s)
 {

@@ -16,7 +16,6 @@
 #include <sys/param.h>
 
 #include "move_source.h"
-#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/host/later.h"
@@ -149,13 +148,13 @@ void move_retry_extend_for_target_startup(struct move_source *s)
 
 enum step_failure move_retry_classify_supervisor_failure(void *arg, int status, json_t *error)
 {
-	json_int_t code = field_int(error, "code");
+	const enum error_kind kind = error_kind_of(error);
 	struct move_source *s = arg;
 
-	if (code == SUPERVISOR_NOT_ALONE)
+	if (kind == KIND_NEEDS_INIT)
 		s->again = AGAIN_OPENED;
-	else if (code == SUPERVISOR_CALLED)
+	else if (kind == KIND_INTERRUPTED)
 		s->again = AGAIN_MOMENTARY;
-	s->conns.avoided |= code == SUPERVISOR_CALLED && s->plan.conns_apart;
+	s->conns.avoided |= kind == KIND_INTERRUPTED && s->plan.conns_apart;
 	return STEP_FAILS;
 }

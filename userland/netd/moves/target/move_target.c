@@ -10,7 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/moves/program/move_program.h"
 #include "userland/netd/moves/move_bulk.h"
@@ -519,22 +518,14 @@ void move_target_reconcile_with_record(struct netd *n, const char *app, const st
 
 int move_target_register_handlers(struct netd *n)
 {
-	int err;
+	struct peers *p = n->peers;
+	int err = move_prepare_register_handler(n) ?: move_bulk_network_init(n);
 
-	err = move_prepare_register_handler(n) ?: move_bulk_network_init(n);
-	if (!err)
-		err = peer_register_stream_handler(n->peers, "move-data", peer_data, n);
-	if (!err)
-		err = peer_register_call_handler(n->peers, "move-round", peer_round, n);
-	if (!err)
-		err = peer_register_call_handler(n->peers, "move-await", peer_await, n);
-	if (!err)
-		err = peer_register_call_handler(n->peers, "move-restore", peer_restore, n);
-	if (!err)
-		err = peer_register_stream_handler(n->peers, "move-image", peer_image, n);
-	if (!err)
-		err = peer_register_stream_handler(n->peers, "move-memory", peer_memory, n);
-	if (!err)
-		err = peer_register_stream_handler(n->peers, "program-files", move_program_receive_files, n);
-	return err;
+	err = err ?: peer_register_call_handler(p, move_round_call.name, peer_round, n);
+	err = err ?: peer_register_call_handler(p, move_await_call.name, peer_await, n);
+	err = err ?: peer_register_call_handler(p, move_restore_call.name, peer_restore, n);
+	err = err ?: peer_register_stream_handler(p, move_data_call.name, peer_data, n);
+	err = err ?: peer_register_stream_handler(p, move_image_call.name, peer_image, n);
+	err = err ?: peer_register_stream_handler(p, move_memory_call.name, peer_memory, n);
+	return err ?: peer_register_stream_handler(p, program_files_call.name, move_program_receive_files, n);
 }

@@ -4,26 +4,29 @@
  * namespaces of the root process of the images, but not those that only its descendants are in.
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
+#include <unistd.h>
 
 #include "ckpt/check/check.h"
 
+/* Following the link would create and destroy an inode each time. */
 static ino_t namespace_inode(pid_t pid, const char *name)
 {
-	char path[64];
-	struct stat st;
+	char path[64], link[64] = "";
+	const char *number;
 
 	snprintf(path, sizeof(path), "/proc/%d/ns/%s", pid, name);
-	return stat(path, &st) < 0 ? 0 : st.st_ino;
+	number = readlink(path, link, sizeof(link) - 1) < 0 ? NULL : strchr(link, '[');
+	return number ? strtoull(number + 1, NULL, 10) : 0;
 }
 
 /* A process that has exited in the meantime counts as not differing. */
 static bool differs(pid_t pid, const char *name, pid_t of, const char *name_of)
 {
-	ino_t own = namespace_inode(pid, name), other = namespace_inode(of, name_of);
+	ino_t own = namespace_inode(pid, name), other = own ? namespace_inode(of, name_of) : 0;
 
-	return own && other && own != other;
+	return other && own != other;
 }
 
 static const struct space {

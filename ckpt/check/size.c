@@ -5,6 +5,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 
+#include "ckpt/proc/fds.h"
 #include "userland/lib/kernel/open_fds.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/loaders/open_sockets.h"
@@ -25,7 +26,7 @@ static void count_connection(void *arg, const struct open_socket *s)
 
 static void count_process(pid_t pid)
 {
-	_procfs_ struct procfs maps = procfs_open(pid, "maps");
+	_procfs_ struct procfs maps = fds_open_maps(pid);
 	const long fds = open_fds_count(pid);
 
 	size.processes++;

@@ -18,8 +18,9 @@
 #include "ckpt/memory/overcommit.h"
 #include "userland/lib/util/cleanup.h"
 
-#define BATCH_BYTES (MEMORY_BATCH * MEMORY_PAGE)
-#define DRAIN_MS    2000
+#define BATCH_BYTES  (MEMORY_BATCH * MEMORY_PAGE)
+#define DRAIN_MS     2000
+#define POPULATE_MIN 16 /* pages; shorter runs mostly replace pages that exist */
 
 struct receiver {
 	bool had_huge_pages; /* this process had not disabled them */
@@ -186,6 +187,8 @@ static int store_run(struct receiver *r, uint32_t first, uint32_t count, const c
 	uint64_t len = count * MEMORY_PAGE;
 
 	if (r->area->base) {
+		if (count >= POPULATE_MIN) /* one call instead of a fault for each page */
+			madvise(r->area->base + at, len, MADV_POPULATE_WRITE);
 		memcpy(r->area->base + at, data, len);
 		return 0;
 	}

@@ -131,7 +131,7 @@ static void omit_proxied(json_t *files, json_t *split_conns)
 	}
 }
 
-/* Sets the fields that come from the open files, which are read only once for all of them. */
+/* Sets the fields that come from the open files and the mappings, which are read only once for all of them. */
 static void inspect_files(const pid_t *pids, const struct check_request *args, struct check_reply *reply)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
@@ -140,10 +140,14 @@ static void inspect_files(const pid_t *pids, const struct check_request *args, s
 	reply->refusals = scan_blockers(pids, true, reply->parted, reply->notes, checkpoint);
 	reply->files = ckpt_list_target_requirements(pids, data_dirs_resolve_symlinks(run.opts.data));
 	reply->memory = ckpt_memory(pids);
-	if (checkpoint)
+	if (checkpoint) {
 		migrate_memory_measure(pids, reply);
-	else
+	} else {
+		_free_ pid_t *migrated = migrate_pids_without_init(pids);
+
 		migrate_memory_offer(pids, args->workers, reply);
+		reply->size = ckpt_count_app_resources(migrated);
+	}
 }
 
 pid_t *migrate_pids_without_init(const pid_t *all)
@@ -159,13 +163,6 @@ pid_t *migrate_pids_without_init(const pid_t *all)
 		if (!omits || *all != run.pid)
 			pids[n++] = *all;
 	return pids;
-}
-
-static json_t *inspect_size(void)
-{
-	_free_ pid_t *all = app_ns_list_pids(&run.ns), *pids = migrate_pids_without_init(all);
-
-	return ckpt_count_app_resources(pids);
 }
 
 static json_t *inspect(const struct check_request *args)
@@ -192,7 +189,6 @@ static json_t *inspect(const struct check_request *args)
 	reply.fast_sockets = json_pack("[ii]", sockets.ipv4, sockets.ipv6);
 	if (!checkpoint) {
 		lock_handover_omit_locks_from_target_check(migrate_exclusive_dirs(), reply.files);
-		reply.size = inspect_size();
 		reply.free_pids = app_ns_find_free_pids(&run.ns);
 		reply.executed = rootfs_list_executed_files(pids);
 	}

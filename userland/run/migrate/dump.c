@@ -15,6 +15,7 @@
 #include "ckpt/job.h"
 #include "ckpt/files/paths.h"
 #include "ckpt/outside.h"
+#include "ckpt/proc/fds.h"
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
 #include "ckpt/sockets/sockets.h"
@@ -122,8 +123,6 @@ static void start_dump(const struct migration_plan *plan, enum migrate_phase pha
 	}
 	json_decref(list);
 	migrate_note_stopped(pids);
-	/* including those left by a killed supervisor */
-	ckpt_remove_criu_link_remap_files(pids, data_dirs_resolve_symlinks(run.opts.data));
 	app_find_pids();
 	migrate_adopt_plan(plan);
 	migration.plan.without_init = may_leave_init && run.main_pid &&
@@ -162,11 +161,23 @@ static int start_with_tracker(json_t *order)
 	return err;
 }
 
+/* These steps share one listing of the open files, which a worker must not inherit. */
+static int prepare_files(const pid_t *pids, bool *plain_fds)
+{
+	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
+	const struct ckpt_supervisor_context o = migrate_outside();
+	char *const *data = data_dirs_resolve_symlinks(run.opts.data);
+
+	ckpt_remove_criu_link_remap_files(pids, data); /* a killed supervisor may have left some */
+	*plain_fds = !ckpt_events_need_fds(pids);
+	return ckpt_dump_prepare(&o, pids, data);
+}
+
 /* Starts CRIU, which does as much as it can while the application is still running. */
 static int launch_criu(const pid_t *pids, bool may_leave_init)
 {
-	struct ckpt_supervisor_context o;
 	char parent[16] = "";
+	bool plain_fds;
 	json_t *order;
 	int err = migrate_take_dir(&migration.plan);
 
@@ -174,10 +185,8 @@ static int launch_criu(const pid_t *pids, bool may_leave_init)
 	if (err < 0)
 		return err;
 	limits_suspend_throttle(true);
-	o = migrate_outside();
 	migrate_perf_open();
-	err = ckpt_dump_prepare(&o, pids, data_dirs_resolve_symlinks(run.opts.data))
-		      ?: lo_block_begin(cgroup_mount(), run.ns.cgroup, false);
+	err = prepare_files(pids, &plain_fds) ?: lo_block_begin(cgroup_mount(), run.ns.cgroup, false);
 	if (err < 0)
 		return err;
 	migration.holder.on_message = on_dump_message;
@@ -190,7 +199,7 @@ static int launch_criu(const pid_t *pids, bool may_leave_init)
 		       .fresh_ipc = migration.plan.awaits && !run.opts.ipc_host && may_leave_init,
 		       .parent = *parent ? parent : NULL, .aio_counter = aio_requests_load(),
 		       .flags_reader = migration.plan.memory_stream ? task_flags_reader() : 0,
-		       .hides_conns = ckpt_dump_uses_fastpath(), .plain_fds = !ckpt_events_need_fds(pids));
+		       .hides_conns = ckpt_dump_uses_fastpath(), .plain_fds = plain_fds);
 	if (migration.plan.memory_stream)
 		return start_with_tracker(order);
 	return worker_inside(&migration.holder, &run.ns, NULL, migrate_dump_inside, order,

@@ -33,7 +33,9 @@ struct move_rounds {
 	uint64_t memory_fixed;		 /* the part of that which does not depend on the changes */
 	uint64_t began, ms;		 /* of the last iteration: uv_hrtime(), and its duration */
 	uint64_t previous_ms;		 /* the time in which the application made the changes that it sent */
+	uint64_t rate;			 /* in bytes a second, or 0 if unknown */
 	unsigned int n, pending;
+	bool only_data;		    /* the last iteration has omitted the memory */
 	unsigned int asked;	    /* the throttle that was last requested */
 	bool unthrottled;	    /* the application cannot be throttled */
 	bool momentary;		    /* see struct move_precopy_stats */
@@ -57,18 +59,11 @@ static uint64_t expected_rest(const struct move_rounds *r)
 	return (left ? left - r->memory_sent - r->data_sent : 0) + r->memory_left;
 }
 
-static uint64_t measured_rate(const struct move_rounds *r)
-{
-	return r->n && r->sent[r->n - 1] > CONVERGED_MAX && !r->source->bandwidth
-		       ? r->sent[r->n - 1] * 1000 / r->ms
-		       : 0;
-}
-
 static void rounds_end(struct move_rounds *r, enum enough end)
 {
 	struct move_precopy_stats sent = {.rounds = r->n,
 					  .left = expected_rest(r),
-					  .rate = measured_rate(r),
+					  .rate = r->rate,
 					  .end = move_precopy_stop_reason_name(end),
 					  .momentary = r->momentary,
 					  .kind = r->kind};
@@ -147,8 +142,12 @@ static void rounds_answered(struct move_rounds *r)
 	r->previous_ms = r->ms;
 	r->ms = (uv_hrtime() - r->began) / NS_PER_MS ?: 1;
 	progress->left[PART_IMAGES] = 0;
-	progress->dirty_known = r->n > 0;
-	if (r->n)
+	if (!r->only_data)
+		r->rate = r->sent[r->n] > CONVERGED_MAX && !r->source->bandwidth
+				  ? r->sent[r->n] * 1000 / r->ms
+				  : 0;
+	progress->dirty_known = r->n > 0 && !r->only_data;
+	if (progress->dirty_known)
 		progress->dirty_rate = (r->sent[r->n] - r->data_sent) * 1000 / r->previous_ms;
 	r->images_sent += r->sent[r->n] - r->memory_sent - r->data_sent;
 	r->n++;
@@ -227,14 +226,33 @@ static void rounds_stream(void *arg, int status, int fd)
 	ask(r, request, stream, rounds_sent);
 }
 
+/*
+ * `changes` are those of the data and the images. With --max-pause, even a small gain can decide whether the
+ * application migrates.
+ */
+static bool is_at_floor(const struct move_rounds *r, uint64_t changes)
+{
+	return r->source->plan.workers && !r->source->max_pause_ms &&
+	       move_precopy_is_at_floor(r->memory_left - r->memory_fixed + changes, r->memory_fixed, r->rate);
+}
+
+/* The first copy of the data does not show how fast they change. That alone is no reason to compare the workers again. */
+static bool needs_only_data(const struct move_rounds *r)
+{
+	return r->n == 1 && r->source->plan.data_stream && r->data_sent < r->memory_sent && is_at_floor(r, 0);
+}
+
 static void rounds_begin(struct move_rounds *r)
 {
 	struct move_source *s = r->source;
+	const bool has_memory = s->plan.memory_stream && !needs_only_data(r);
 	json_t *hello = round_hello(r);
 
 	r->began = uv_hrtime();
-	r->pending = 1U + s->plan.memory_stream + s->plan.data_stream + has_images(r);
-	if (s->plan.memory_stream)
+	r->only_data = s->plan.memory_stream && !has_memory;
+	r->memory_sent = 0;
+	r->pending = 1U + has_memory + s->plan.data_stream + has_images(r);
+	if (has_memory)
 		ask(r, REQUEST(memory_round), -1, memory_sent);
 	if (s->plan.data_stream)
 		ask(r, REQUEST(data_round), -1, data_sent);
@@ -288,14 +306,6 @@ static bool throttle(struct move_rounds *r)
 	return true;
 }
 
-/* With --max-pause, even a small gain can decide whether the application migrates. */
-static bool is_at_floor(const struct move_rounds *r)
-{
-	return r->n && r->source->plan.workers && !r->source->max_pause_ms &&
-	       move_precopy_is_at_floor(r->memory_left - r->memory_fixed + r->sent[r->n - 1] - r->memory_sent,
-					r->memory_fixed, measured_rate(r));
-}
-
 static void rounds_next(struct move_rounds *r)
 {
 	const struct move_source *s = r->source;
@@ -307,7 +317,7 @@ static void rounds_next(struct move_rounds *r)
 	if (!record_of(r, &m)) {
 		snprintf(r->here, sizeof(r->here), "the migration was aborted");
 		rounds_end(r, ENOUGH_LIMIT);
-	} else if (e != ENOUGH_SMALL && is_at_floor(r)) {
+	} else if (e != ENOUGH_SMALL && r->n && is_at_floor(r, r->sent[r->n - 1] - r->memory_sent)) {
 		rounds_end(r, ENOUGH_STEADY);
 	} else if (e == ENOUGH_NOT) {
 		rounds_begin(r);

@@ -215,13 +215,21 @@ static uint64_t latest_expiry_ns(const struct lease_grantor_node_state *n, const
 	return until + margin_ns(longest * MS);
 }
 
+/* If an election takes longer than this, all nodes may have been disconnected. */
+static uint32_t longest_election_ms(uint32_t lease_ms)
+{
+	if (lease_ms <= LEASE_MS_DEFAULT)
+		return MIN(lease_ms, LEASE_ELECTION_MS);
+	return LEASE_ELECTION_MS + 2 * (lease_ms - LEASE_MS_DEFAULT) / ELECTIONS_PER_LEASE;
+}
+
 void lease_grantor_backdate_lease_start(struct lease_grantor *k, const struct node_info *info,
 					uint64_t since_ns, uint32_t lease_ms, uint64_t now_ns)
 {
 	struct lease_grantor_node_state *n = node_of(k, info, now_ns);
 	uint64_t spared_ns = now_ns + LEASE_GRACE_MS * MS;
 
-	if (n->sent_ns || since_ns + MIN(lease_ms, LEASE_ELECTION_MS) * MS < now_ns)
+	if (n->sent_ns || since_ns + longest_election_ms(lease_ms) * MS < now_ns)
 		return;
 	if (since_ns + lease_ms * MS < spared_ns)
 		since_ns = spared_ns - lease_ms * MS;

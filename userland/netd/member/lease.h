@@ -28,10 +28,11 @@
 #define LEASE_MS_MAX	   60000
 #define LEASE_VOTERS_MAX   16
 #define RENEWALS_PER_LEASE 6
-/* if an election takes longer than this or than a lease, all nodes may have been disconnected */
-#define LEASE_ELECTION_MS 1300
-#define LEASE_GRACE_MS	  100 /* time for a deposed but running leader to renew with its successor */
-#define LEASE_STALL_MS	  250 /* a longer gap between ticks (normally 100 or 166 ms) is a stall */
+/* the longest election with the default lease */
+#define LEASE_ELECTION_MS   1300
+#define ELECTIONS_PER_LEASE 4	/* election timeouts in a lease that exceeds the default */
+#define LEASE_GRACE_MS	    100 /* time for a deposed but running leader to renew with its successor */
+#define LEASE_STALL_MS	    250 /* a longer gap between ticks (normally 100 or 166 ms) is a stall */
 
 /* Wire format. */
 struct lease_renew_request {

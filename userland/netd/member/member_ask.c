@@ -88,7 +88,7 @@ void member_for_each_node(struct member *m, void (*fn)(void *arg, const struct m
 		n.leader = info->raft_id == member_leader_raft_id(m);
 		n.suspect = member_node_is_suspected(m, info);
 		n.idle = info->state == NODE_UP && !(info->flags & (NODE_SERVES | NODE_WITNESS)) &&
-			 member_unix_time_ms() - info->changed_ms > IDLE_MS;
+			 llabs((int64_t)(member_unix_time_ms() - info->changed_ms)) > IDLE_MS;
 		n.latency_us = peers_latency_us(m->peers, info->number);
 		if (member_is_leader(m)) {
 			n.applied = member_leader_node_applied_index(m, info->number);
@@ -139,7 +139,7 @@ void member_get_cluster_status(struct member *m, struct member_cluster_status *o
 	out->lease_ms = member_lease_duration_ms(m);
 	out->lease_left_ms = own_lease_left_ms(m);
 	out->quorum = member_holds_lease(m);
-	out->leaderless = out->quorum && !member_get_leader(m) && granted_ns &&
+	out->leaderless = out->quorum && !member_hears_leader(m) && granted_ns &&
 			  member_now_ns() - granted_ns > LEADERLESS_MS * 1000000ull;
 	out->ready = member_has_caught_up(m);
 	out->one_death_from_loss = out->voters_up < 1 || (out->voters_up - 1) * 2 <= out->voters;

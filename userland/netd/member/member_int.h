@@ -66,7 +66,8 @@
 #define MEMBER_PORT	    7946
 #define MEMBER_TICK_MS	    50	/* used while the engine is stopped, and with short leases */
 #define MEMBER_HEARTBEAT_MS 100 /* also the normal tick; commits do not wait for it (kddm_tell.h) */
-#define MEMBER_ELECTION_MS  500 /* reduced for short leases, see member_loop.c */
+#define MEMBER_ELECTION_MS  500 /* for the default lease, see member_loop.c */
+#define MEMBER_SILENT_MS    (2 * MEMBER_ELECTION_MS)
 
 /* Generation of a cluster that was rebuilt from surviving nodes (member_generation.c). */
 #define GENERATION_BYTES 16
@@ -162,6 +163,8 @@ void member_consensus_stop_and_wipe_state(struct member *m);
 /* member_loop.c */
 void member_event_loop_init_handles(struct member *m);
 void member_on_leader_heartbeat(struct member *m); /* the leader's heartbeat has arrived */
+/* Returns false once the leader, or its majority, is silent. With a long lease, the election comes much later. */
+bool member_hears_leader(const struct member *m);
 /* Leader: returns true while the next round should wait. `more`: further renewals are expected. */
 bool member_should_delay_lease_round(struct member *m, bool more);
 /*
@@ -417,6 +420,9 @@ void member_raft_prioritize_messages_to_node(
 	struct member *m, uint32_t node);	   /* `node` waits for a result: send its messages first */
 void member_raft_flush_messages(struct member *m); /* call before the loop sleeps */
 bool member_raft_has_inbound_link(const struct member *m, uint64_t id); /* `id` has an inbound connection */
+bool member_raft_was_just_heard(const struct member *m, uint64_t id);	/* within MEMBER_SILENT_MS */
+/* Returns true if `id` has acted as the leader on its newest connection, and has not asked for votes since. */
+bool member_raft_sends_as_leader(const struct member *m, uint64_t id);
 void member_raft_close_links_to_node(struct member *m, uint64_t id);
 void member_raft_transport_tick(struct member *m);
 void member_raft_transport_stop(struct member *m);

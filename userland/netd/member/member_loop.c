@@ -83,15 +83,48 @@ static void note_stall(struct member *m)
 	m->loop->ticked_ms = now;
 }
 
+static bool holds_for_majority(const struct member *m, bool (*test)(const struct member *m, uint64_t id))
+{
+	const struct raft_configuration *conf = kddm_raft_members(m->raft);
+	unsigned int voters = 0, passed = 0;
+
+	for (const struct raft_server *s = conf->servers; s < conf->servers + conf->n; s++) {
+		if (s->role != RAFT_VOTER)
+			continue;
+		voters++;
+		passed += s->id == m->id.raft_id || test(m, s->id);
+	}
+	return 2 * passed > voters;
+}
+
+bool member_hears_leader(const struct member *m)
+{
+	if (!m->raft || !member_get_leader(m))
+		return false;
+	return kddm_raft_leads(m->raft) ? holds_for_majority(m, member_raft_was_just_heard)
+					: kddm_raft_leaderless_ms(m->raft) < MEMBER_SILENT_MS;
+}
+
+/* Returns true if a silence between the leader and its followers may only mean that a machine is slow. */
+static bool is_leader_connected(struct member *m)
+{
+	return kddm_raft_leads(m->raft) ? holds_for_majority(m, member_raft_has_inbound_link)
+					: member_raft_sends_as_leader(m, kddm_raft_leader(m->raft));
+}
+
 /*
  * Returns the election timeout. No lease is granted without a leader, and an election takes up to twice
- * this time, so it must be short enough to finish before a 1 s lease expires.
+ * this time, so it must be short enough to finish before the leases expire.
  */
 static unsigned int election_ms(struct member *m)
 {
-	return m->params.election_ms
-		       ?: MIN(MEMBER_ELECTION_MS,
-			      MAX(member_lease_duration_ms(m) / 3, 3 * MEMBER_HEARTBEAT_MS));
+	const unsigned int lease_ms = member_lease_duration_ms(m);
+
+	if (m->params.election_ms)
+		return m->params.election_ms;
+	if (lease_ms > LEASE_MS_DEFAULT && m->raft && is_leader_connected(m))
+		return lease_ms / ELECTIONS_PER_LEASE;
+	return MIN(MEMBER_ELECTION_MS, MAX(lease_ms / 3, 3 * MEMBER_HEARTBEAT_MS));
 }
 
 static bool is_idle(struct member *m)

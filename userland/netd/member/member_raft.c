@@ -46,6 +46,7 @@ struct raft_source {
 	struct kddm_message_reader reader;
 	uint64_t heard_ms;
 	bool reading, gone;
+	bool leads; /* see member_raft_sends_as_leader() */
 	char address[TRANSPORT_ADDRESS_MAX];
 };
 
@@ -238,6 +239,10 @@ static bool take_message(void *arg, struct raft_message *message)
 		kddm_message_clear(message);
 		return false;
 	}
+	if (message->type == RAFT_APPEND_ENTRIES || message->type == RAFT_INSTALL_SNAPSHOT)
+		s->leads = true;
+	else if (message->type == RAFT_REQUEST_VOTE)
+		s->leads = false;
 	message->server_id = s->id;
 	message->server_address = s->address;
 	kddm_raft_receive(s->m->raft, message);
@@ -311,6 +316,22 @@ bool member_raft_has_inbound_link(const struct member *m, uint64_t id)
 	for (const struct raft_source *s = m->wires->sources; s; s = s->next)
 		if (s->id == id)
 			return true;
+	return false;
+}
+
+bool member_raft_was_just_heard(const struct member *m, uint64_t id)
+{
+	for (const struct raft_source *s = m->wires->sources; s; s = s->next)
+		if (s->id == id && member_now_ms() - s->heard_ms < MEMBER_SILENT_MS)
+			return true;
+	return false;
+}
+
+bool member_raft_sends_as_leader(const struct member *m, uint64_t id)
+{
+	for (const struct raft_source *s = m->wires->sources; s; s = s->next)
+		if (s->id == id)
+			return s->leads;
 	return false;
 }
 

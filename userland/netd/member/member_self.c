@@ -64,7 +64,7 @@ uint64_t member_lease_expiry_ns(const struct member *m)
 
 bool member_are_tables_up_to_date(struct member *m)
 {
-	return member_get_own_status(m) == MEMBER_LIVE && member_get_leader(m) && !m->own->behind;
+	return member_get_own_status(m) == MEMBER_LIVE && member_hears_leader(m) && !m->own->behind;
 }
 
 void member_lease_mark_renewal_due(struct member *m)

@@ -5,6 +5,7 @@ import time
 
 SHORT_SHARE = 0.6  # of the faults; the others last longer than the lease
 DURING_MIGRATION_SHARE = 0.85
+CLOCK_STEP_SECONDS = (5, 3600, 30 * 86400)
 
 
 @contextlib.contextmanager
@@ -73,8 +74,26 @@ def run_full(world, rng, node):
     world.cluster.disk(node, "free", "/run")
 
 
+@contextlib.contextmanager
+def clock_offset(world, node, seconds):
+    """The repair is a step in the other direction."""
+    world.journal.log(f"the clock of {node} steps by {seconds} s")
+    world.cluster.must("clock", node, str(seconds))
+    yield
+    world.cluster.must("clock", node, "0")
+
+
+def clock_ahead(world, rng, node):
+    return clock_offset(world, node, rng.choice(CLOCK_STEP_SECONDS))
+
+
+def clock_behind(world, rng, node):
+    return clock_offset(world, node, -rng.choice(CLOCK_STEP_SECONDS))
+
+
 # Each fault with its relative frequency.
-FAULTS = {netd_killed: 4, pause: 2, partition: 3, link_cut: 1, quorum_loss: 1, power_cut: 3, disk_full: 2, run_full: 2}
+FAULTS = {netd_killed: 4, pause: 2, partition: 3, link_cut: 1, quorum_loss: 1, power_cut: 3, disk_full: 2, run_full: 2,
+          clock_ahead: 1, clock_behind: 1}
 WITHOUT_LEASE_EXPIRY = (disk_full, run_full)
 
 

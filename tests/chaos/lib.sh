@@ -9,10 +9,11 @@
 
 chaos()
 {
-	local nodes=$1
+	local nodes=$1 clocks=0
 	shift
+	[ "$1" != storm ] || clocks=1
 	# A migration walks the whole table several times, and the host's table is sized for all of its memory.
-	TCP_HASH=4096 cluster_up "$nodes"
+	CLOCKS=$clocks TCP_HASH=4096 cluster_up "$nodes"
 	cluster_vip "$nodes"
 	set -f
 	# shellcheck disable=SC2086

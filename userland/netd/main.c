@@ -50,6 +50,7 @@
 #include "userland/netd/streams/streams.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/lib/loaders/open_sockets.h"
+#include "userland/netd/sets/stamp_age.h"
 
 #define CONF_PATH   NETD_ETC_DIR "/netd.conf"
 #define KEY_PATH    NETD_ETC_DIR "/key"
@@ -445,6 +446,16 @@ static int start_member(struct netd *n)
 	return tables_register_replicated(n->kddm, &n->sets);
 }
 
+static bool is_live(void *member)
+{
+	return member_get_own_status(member) == MEMBER_LIVE;
+}
+
+static int start_stamp_ages(struct netd *n)
+{
+	return stamp_age_start(&n->sets, is_live, n->member);
+}
+
 static int start_datapath(struct netd *n)
 {
 	kernel_modules_replace_outdated();
@@ -470,6 +481,7 @@ static int start_parts(struct netd *n)
 		{"fencing", fence_subsystem_start},
 		{"control socket", start_ctl},
 		{"membership", start_member},
+		{"timestamps", start_stamp_ages},
 		{"data path", start_datapath},
 		{"claims", start_claims},
 		{"applications", start_apps},

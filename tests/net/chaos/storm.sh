@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 7200
-# With random kills, pauses, partitions, power cuts and full disks during migrations, nothing runs twice, no
+# With random kills, pauses, partitions, power cuts, clock steps and full disks during migrations, nothing runs twice, no
 # acknowledged write is lost and nothing leaks. See tests/chaos/README.md.
 . "${TEST_TOP:?}/tests/chaos/lib.sh"
 

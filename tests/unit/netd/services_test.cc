@@ -323,6 +323,7 @@ class Cluster {
 		f.owner = r.owner;
 		f.leader = node == leader;
 		f.now_ms = now;
+		f.age_ms = now - r.value.since_ms;
 		f.app_node = t.apps[i];
 		f.launch = s.launch;
 		f.ready = s.process.ready;
@@ -472,14 +473,13 @@ TEST(ServiceModel, BackoffLimitsTheRateOfStartsUntilACommand)
 	EXPECT_EQ(c.serving(), 1u);
 }
 
-TEST(ServiceRules, AClockThatIsSetBackDoesNotProlongTheBackoff)
+TEST(ServiceRules, TheBackoffIsLimited)
 {
 	service_instance_record v = {};
 
 	v.failures = 4000000000;
-	v.since_ms = 5000000;
-	EXPECT_EQ(instance_restart_backoff_left_ms(&v, v.since_ms), (uint64_t)BACKOFF_MAX_MS);
-	EXPECT_EQ(instance_restart_backoff_left_ms(&v, 1000), 0u);
+	EXPECT_EQ(instance_restart_backoff_left_ms(&v, 0), (uint64_t)BACKOFF_MAX_MS);
+	EXPECT_EQ(instance_restart_backoff_left_ms(&v, BACKOFF_MAX_MS), 0u);
 }
 
 } // namespace

@@ -19,7 +19,6 @@
 #include "supervisors.h"
 #include "underway.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/data/data.h"
@@ -30,6 +29,7 @@
 #include "userland/netd/member/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/host/store/layer_sweep.h"
+#include "userland/netd/sets/stamp_age.h"
 
 #define STARTUP_MS 60000 /* a port that is refused this soon after the start fails the start */
 
@@ -65,7 +65,7 @@ void apps_warn_or_kill_on_lb_port_refusal(struct netd *n, const char *name, uint
 
 	if (!k || !tables_read_app_record(&n->sets, name, &v, NULL))
 		return;
-	fatal = supervisor_get_status(k)->can.record && (int64_t)(realtime_ms() - v.since_ms) < STARTUP_MS;
+	fatal = supervisor_get_status(k)->can.record && stamp_age_ms(v.since_ms) < STARTUP_MS;
 	supervisor_send_request(
 		k,
 		json_pack("{ss so}", "op", fatal ? "refuse" : "say", "text",

@@ -23,6 +23,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/sets/stamp_age.h"
 
 #define TICK_MS		250
 #define TICK_MS_MAX	1000 /* a longer gap means that netd itself was stalled, which is not counted */
@@ -293,19 +294,19 @@ static void add_local_pauses(struct netd *n, json_t *list)
 static void add_move(struct netd *n, const char *app, const struct migration_record *m, json_t *list)
 {
 	const char *src = member_node_name(n->member, m->src), *dst = member_node_name(n->member, m->dst);
-	uint64_t now = datapath_unix_time_ms();
+	uint64_t frozen_ms = stamp_age_ms(m->still_ms);
 	bool flipped = m->step == MOVE_FLIPPED;
 	char until[200], remedy[200];
 
-	if (!m->still_ms || now < m->still_ms + SHOWN_MS || m->step == MOVE_ABORTED || pause_find(app))
+	if (!m->still_ms || frozen_ms < SHOWN_MS || m->step == MOVE_ABORTED || pause_find(app))
 		return;
 	snprintf(until, sizeof(until),
 		 flipped ? "%s reports that the application is running" : "%s has received the application",
 		 dst);
 	snprintf(remedy, sizeof(remedy), "see `netctl status` on %s", flipped ? dst : src);
 	json_array_append_new(list, json_pack("{ss ss ss sI ss ss}", "app", app, "node", flipped ? dst : src,
-					      "for", "move", "ms", (json_int_t)(now - m->still_ms), "until",
-					      until, "remedy", remedy));
+					      "for", "move", "ms", (json_int_t)frozen_ms, "until", until,
+					      "remedy", remedy));
 }
 
 json_t *pause_watchdog_list_long_pauses(struct netd *n)

@@ -18,6 +18,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/moves/check/move_locks.h"
+#include "userland/netd/sets/stamp_age.h"
 
 #define ADDRESS_POLL_MS 100
 #define ADDRESS_POLLS	100
@@ -241,7 +242,8 @@ static bool renew(void *arg)
 	r->kept_since_ms = (uint64_t)field_int(kept, "since_ms");
 	r->kept_until_ms = r->kept_since_ms + (uint64_t)field_int(kept, "seconds") * 1000;
 	there = datapath_kept_conns_renew_in_batch(n->datapath, b, r->app, r->kept_since_ms,
-						   datapath_unix_time_ms() + RENEW_MS);
+						   r->kept_since_ms + stamp_age_ms(r->kept_since_ms) +
+							   RENEW_MS);
 	if (there > 0 && there == r->connections &&
 	    datapath_kept_conns_claim_ports_in_batch(n->datapath, b, r->app, r->kept_since_ms) == 0) {
 		r->renewed = there;

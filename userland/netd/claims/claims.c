@@ -21,6 +21,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/sets/port_ring.h"
+#include "userland/netd/sets/stamp_age.h"
 
 #define RETRY_MS	 500
 #define OUTGOING_POLL_MS 1000
@@ -191,7 +192,7 @@ static bool is_unreplaced(const struct port_claims_subsystem *c, const struct po
 	struct app_record a;
 
 	if (!tables_read_app_record(&c->netd->sets, app, &a, NULL) || a.node == self_of(c) ||
-	    llabs(realtime_ms() - (int64_t)a.moved_ms) > HANDOVER_MS)
+	    stamp_age_ms(a.moved_ms) > HANDOVER_MS)
 		return false;
 	theirs.node = a.node;
 	obj = kddm_find_object(c->netd->sets.ports, &theirs, sizeof(theirs));

@@ -24,6 +24,7 @@
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/nodes.h"
 #include "userland/netd/sets/port_ring.h"
+#include "userland/netd/sets/stamp_age.h"
 
 #define TICK_MS	   1000
 #define WRITE_MS   5000
@@ -413,7 +414,7 @@ static void forget_all(struct claims_groups *g)
 	{
 		const struct port_ring *r = obj->value;
 
-		if (!port_object_is_ring(obj) || datapath_unix_time_ms() <= r->changed_ms + forget_ms(n))
+		if (!port_object_is_ring(obj) || stamp_age_ms(r->changed_ms) <= forget_ms(n))
 			continue;
 		for (int place = 0; place < RING_MEMBERS; place++)
 			if (backend_is_local(n, obj, place) && port_ring_backend_is_draining(r, place))

@@ -16,6 +16,7 @@
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/sets/stamp_age.h"
 
 #define POLL_MS	 200
 #define KEPT_MAX 4096
@@ -169,9 +170,10 @@ void datapath_kept_conns_arm_expiry_timer(struct datapath *dp, const struct kddm
 }
 
 /* The leader removes expired entries. The node that restored the application removes the others. */
-static bool should_remove(struct datapath *dp, const struct tcp_flow_exception_record *v, uint64_t now)
+static bool should_remove(struct datapath *dp, const struct tcp_flow_exception_record *v)
 {
-	return (v->until_ms <= now && member_is_leader(dp->netd->member)) ||
+	return (v->until_ms <= v->since_ms + stamp_age_ms(v->since_ms) &&
+		member_is_leader(dp->netd->member)) ||
 	       dp->events->kept_over(dp->netd, v->app);
 }
 
@@ -179,7 +181,6 @@ static bool should_remove(struct datapath *dp, const struct tcp_flow_exception_r
 void datapath_kept_conns_remove_expired(uv_timer_t *t)
 {
 	struct datapath *dp = t->data;
-	uint64_t now = datapath_unix_time_ms();
 	struct kddm_batch *b = kddm_batch_new(dp->netd->kddm, false);
 	const struct kddm_object *obj;
 	struct tcp_flow_exception_record v;
@@ -191,7 +192,7 @@ void datapath_kept_conns_remove_expired(uv_timer_t *t)
 			continue;
 		kept++;
 		tables_copy_value_zero_padded(obj, &v, sizeof(v));
-		if (n < KDDM_BATCH_MAX && should_remove(dp, &v, now))
+		if (n < KDDM_BATCH_MAX && should_remove(dp, &v))
 			n += !kddm_remove(b, dp->netd->sets.flows, obj->key, obj->key_len, obj->version);
 	}
 	if (!kept)

@@ -16,6 +16,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/sets/stamp_age.h"
 
 #define ASK_MS	  (CHILD_MS + 1000)
 #define STALL_MAX 3 /* a starved application would use at most this many times more CPU time */
@@ -108,8 +109,7 @@ static const char *why_held(struct netd *n, const char *name, const struct app_r
 		return "it is still starting";
 	if (v->flags & APP_FROZEN)
 		return "it is frozen";
-	if (v->moved_ms && llabs(realtime_ms() - (int64_t)v->moved_ms) <
-				   member_get_setting_uint(n->member, "balance_rest_ms"))
+	if (v->moved_ms && stamp_age_ms(v->moved_ms) < member_get_setting_uint(n->member, "balance_rest_ms"))
 		return "its last migration was less than balance_rest_ms ago";
 	return NULL;
 }

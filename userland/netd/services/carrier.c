@@ -7,7 +7,6 @@
 #include "services_int.h"
 #include "userland/lib/proto/service.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/ask.h"
@@ -17,6 +16,7 @@
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member_shutdown.h"
 #include "userland/netd/peers/peer.h"
+#include "userland/netd/sets/stamp_age.h"
 
 #define START_MS     90000
 #define POLL_MS	     500
@@ -132,13 +132,13 @@ bool app_may_be_data_move_placeholder(const struct app_record *app)
 
 bool data_move_placeholder_is_done_or_idle(struct netd *n, const char *name, const struct app_record *app)
 {
-	const int64_t used_ms = (int64_t)(app->moved_ms ?: app->since_ms);
+	const uint64_t used_ms = app->moved_ms ?: app->since_ms;
 
 	if (!is_carrier(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name)))
 		return false;
 	services_schedule_reconcile(POLL_MS);
 	return !tables_read_migration_record(&n->sets, name, NULL, NULL) &&
-	       (app->node != app->origin || llabs(realtime_ms() - used_ms) >= IDLE_MS);
+	       (app->node != app->origin || stamp_age_ms(used_ms) >= IDLE_MS);
 }
 
 bool services_refuse_leave_if_node_has_data(struct netd *n, struct ctl_request *r, uint32_t node)

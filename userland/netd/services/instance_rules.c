@@ -62,19 +62,13 @@ int instance_scale_down_keep_priority(const struct service_record *service,
 	return v->state == INSTANCE_UNPLACED ? 1 : v->failures || v->state == INSTANCE_STOPPING ? 2 : 3;
 }
 
-/* `since_ms` may come from another node's clock, or the clock may have been set back. */
-static uint64_t time_in_state(const struct service_instance_record *v, uint64_t now_ms)
+uint64_t instance_restart_backoff_left_ms(const struct service_instance_record *v, uint64_t age_ms)
 {
-	return now_ms >= v->since_ms ? now_ms - v->since_ms : UINT64_MAX;
-}
-
-uint64_t instance_restart_backoff_left_ms(const struct service_instance_record *v, uint64_t now_ms)
-{
-	uint64_t passed = time_in_state(v, now_ms), delay = BACKOFF_FIRST_MS;
+	uint64_t delay = BACKOFF_FIRST_MS;
 
 	if (v->failures > 1)
 		delay = MIN((uint64_t)BACKOFF_BASE_MS << MIN(v->failures - 2, 16), BACKOFF_MAX_MS);
-	return passed < delay ? delay - passed : 0;
+	return age_ms < delay ? delay - age_ms : 0;
 }
 
 static void enter(struct service_instance_record *v, enum instance_state state, uint64_t now_ms)
@@ -133,7 +127,7 @@ static enum instance_action fail(const struct instance_decision_inputs *f, struc
 	struct service_instance_record *v = &step->next;
 
 	adopt_serial(v, f->service);
-	if (v->state == INSTANCE_RUNNING && time_in_state(v, f->now_ms) >= STABLE_MS) {
+	if (v->state == INSTANCE_RUNNING && f->age_ms >= STABLE_MS) {
 		v->failures = 0;
 		v->failed_on = 0;
 	}
@@ -206,7 +200,7 @@ static enum instance_action decide_backoff(const struct instance_decision_inputs
 
 	if (v->serial != f->service->serial)
 		return restart(f, step);
-	step->wait_ms = instance_restart_backoff_left_ms(v, f->now_ms);
+	step->wait_ms = instance_restart_backoff_left_ms(v, f->age_ms);
 	if (step->wait_ms)
 		return ACT_NOTHING;
 	if (v->failures % FAILURES_PER_NODE)

@@ -44,7 +44,8 @@ struct instance_decision_inputs {
 	const struct service_instance_record *instance;
 	uint32_t self, owner;
 	bool leader;
-	uint64_t now_ms; /* Unix time */
+	uint64_t now_ms; /* Unix time, which is only recorded */
+	uint64_t age_ms; /* how long the instance has been in its state */
 	/* The application with the instance's name: */
 	uint32_t app_node; /* its node if it was started for a service, otherwise 0 */
 	bool name_taken;   /* it exists, and was not started for a service */
@@ -96,7 +97,7 @@ enum instance_turn instance_decide_rolling_restart_turn(const struct service_rec
 int instance_scale_down_keep_priority(const struct service_record *service,
 				      const struct service_instance_status *s);
 /* Returns the time until the next start of an instance in INSTANCE_BACKOFF. */
-uint64_t instance_restart_backoff_left_ms(const struct service_instance_record *v, uint64_t now_ms);
+uint64_t instance_restart_backoff_left_ms(const struct service_instance_record *v, uint64_t age_ms);
 
 /* In a cluster of more than 64 nodes, a failure also makes the leader avoid a few others. */
 static inline uint64_t instance_failed_node_mask_bit(uint32_t node)

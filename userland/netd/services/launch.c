@@ -14,6 +14,7 @@
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/host/spawn.h"
+#include "userland/netd/sets/stamp_age.h"
 
 #define SIDE_BY_SIDE 32	   /* starts that have not claimed their names yet; each is a client of netd */
 #define LISTEN_MS    10000 /* a backend that opens no port counts as ready after this time */
@@ -170,7 +171,7 @@ bool instance_launch_app_is_ready(struct netd *n, const char *app, const struct 
 	if (json_object_get(supervisor_get_status_json(k), "health") &&
 	    (v->flags & (APP_CHECKED | APP_FAILING)) != APP_CHECKED)
 		return false;
-	if (!v->share || has_port(n, app) || llabs(realtime_ms() - (int64_t)v->since_ms) >= LISTEN_MS)
+	if (!v->share || has_port(n, app) || stamp_age_ms(v->since_ms) >= LISTEN_MS)
 		return true;
 	services_schedule_reconcile(POLL_MS);
 	return false;

@@ -22,6 +22,7 @@
 #include "userland/netd/member/member_level.h"
 #include "userland/netd/member/member_shutdown.h"
 #include "userland/netd/sets/kept_table.h"
+#include "userland/netd/sets/stamp_age.h"
 
 #define RETRY_MS    1000 /* between searches for a node, and between requests to stop */
 #define WRITES_MAX  32
@@ -199,7 +200,7 @@ static void stop_instance(struct pass *p, const struct service_instance_record *
 
 	if (!json_object_get(services.stopping, v->app) &&
 	    tables_read_app_record(&p->netd->sets, v->app, &app, NULL) && app.share == 1 &&
-	    llabs(realtime_ms() - (int64_t)v->since_ms) < REDIRECT_MS &&
+	    stamp_age_ms(v->since_ms) < REDIRECT_MS &&
 	    claims_lb_count_backend_connections(p->netd->claims, v->app) == -EBUSY)
 		services_schedule_reconcile(POLL_MS);
 	else
@@ -307,6 +308,7 @@ static void examine_instance(struct pass *p, const struct kddm_object *obj)
 	f.service = service ? service->value : NULL;
 	f.instance = &i.value;
 	f.now_ms = (uint64_t)realtime_ms();
+	f.age_ms = stamp_age_ms(v->since_ms);
 	f.launch = instance_launch_get_state(v->app);
 	if (f.owner == p->self)
 		add_local_facts(p, &i, service, &app, &f);

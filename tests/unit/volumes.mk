@@ -1,2 +1,4 @@
 # SPDX-License-Identifier: GPL-2.0
 $(call gtest,volume_model_test,tests/unit/netd/volume_model_test.cc userland/netd/volumes/volume_rules.c,)
+UNIT_TESTS += tests/unit/volume-outside.sh
+tests/unit/volume-outside.sh: | $(O)/bin/ssi-volume

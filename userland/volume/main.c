@@ -2,6 +2,7 @@
 /* ssi-volume: carries out one step on this node's copy of a volume; see ssi-volume(8). */
 #include <sys/stat.h>
 
+#include "outside.h"
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/kernel/net/ipsec.h"
 #include "userland/lib/kernel/net/plaintext_filter.h"
@@ -233,6 +234,8 @@ int main(int argc, char **argv)
 
 	if (argc == 3 && *argv[1] != '-')
 		return hook_main(argv);
+	if ((argc == 3 || argc == 5) && !strcmp(argv[1], "--outside"))
+		return -outside_main(argv + 2);
 	umask(022);
 	if (!strcmp(option, "--order") && pread(STDIN_FILENO, &order, sizeof(order), 0) > 0)
 		return -carry_out(&order);

@@ -87,6 +87,12 @@ data()
 
 failure()
 {
+	step "a unit that had a volume does not start until its takeover is undone"
+	write_unit demo ExecStart=/usr/local/bin/demo
+	on n1 sh -ec 'ssi-run --block-units demo.service=db; systemctl is-active demo; ssi-run --block-units; systemctl start demo'
+	assert_eq "$(on n1 systemctl show -P SubState demo)" dead
+	on n1 sh -ec 'ssi-run --unit-action resume demo.service; systemctl is-active demo; systemctl stop demo'
+
 	step "a unit that systemd cannot start is refused"
 	write_unit demo ExecStart=/usr/local/bin/demo EnvironmentFile=/missing
 	assert_fails 1 add demo --unit demo

@@ -32,7 +32,14 @@ for round in 1 2; do
 	on n1 netctl enter gitea -- sqlite3 /var/lib/gitea/data/gitea.db "insert into t values ($round)"
 	run_section n1 'Back up'
 	psql 'delete from t'
+	on n1 mkdir -p /backup/db/9999-interrupted/base
 	run_section n1 Restore
 	assert_eq "$(psql 'select count(*) from t')" $round
 	assert_eq "$(on n1 sh -c 'sqlite3 "$(ls -t /backup/gitea/*.db | head -n 1)" "select count(*) from t"')" $round
 done
+
+step "the unit gets the data of the first volume back"
+on n1 netctl service del db
+run_section n1 'Return the data to a unit'
+on n1 systemctl start postgresql@17-main
+assert on n1 runuser -u postgres -- psql -Xc 'table t'

@@ -4,7 +4,9 @@
  *
  *   ssi-run --describe-unit UNIT        Reads a request on stdin, and prints a description, which can contain secrets.
  *   ssi-run --block-units UNIT...       Stops and blocks these units, and unblocks all others (run/base/unit_block.h).
+ *                                       UNIT=VOLUME also guards the unit.
  *   ssi-run --unit-action ACTION UNIT   systemd runs this to start, reload or stop a blocked unit (run/unit/action.c).
+ *                                       netd uses the action "resume" after a failed takeover.
  *
  * The request has these optional fields:
  *
@@ -44,5 +46,13 @@
 #define UNIT_DIR	 "/etc/systemd/system/"
 #define UNIT_BLOCK_FILE	 "zz-netssi-service.conf"
 #define UNIT_BLOCK_FILES UNIT_DIR "*.service.d/" UNIT_BLOCK_FILE
+
+/* This drop-in outlasts a service with a volume, and keeps the unit from starting on the node's outdated files. */
+#define UNIT_GUARD_FILE "zz-netssi-volume.conf"
+/* A format whose arguments are the unit and the volume. */
+#define UNIT_GUARD_STEPS(indent)                                                           \
+	indent "ssi-run --volume %2$s:/mnt/volume -- cp -aT /mnt/volume NEW_DIR\n" indent  \
+	       "(replace the unit's data directory with NEW_DIR)\n" indent "rm '" UNIT_DIR \
+	       "%1$s.d/" UNIT_GUARD_FILE "'; systemctl daemon-reload\n"
 
 #endif

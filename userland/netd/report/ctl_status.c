@@ -298,6 +298,7 @@ json_t *ctl_status_object(struct netd *n)
 	check_pauses(pauses, problems);
 	json_object_set_new(o, "pauses", pauses);
 	json_object_set_new(o, "restart_gains", service_list_restart_gains(n));
+	json_object_set_new(o, "unprotected", volumes_list_unprotected(n));
 	datapath = n->datapath ? datapath_status_json(n->datapath) : NULL;
 	if (datapath) {
 		check_datapath(n, datapath, problems);

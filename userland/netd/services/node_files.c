@@ -79,9 +79,11 @@ static json_t *wanted_units(struct netd *n)
 		json_auto_t *definition = service_object_is_definition(obj) ? service_parse_definition(obj)
 									    : NULL;
 		const char *unit = field_string(json_object_get(definition, "unit"), "name");
+		const char *volume = field_string(definition, "volume");
 
-		if (unit && is_member(n))
-			json_object_set_new(units, unit, json_true());
+		if (unit && is_member(n) && (volume || !json_object_get(units, unit)))
+			json_object_set_new(units, unit,
+					    volume ? json_sprintf("%s=%s", unit, volume) : json_string(unit));
 	}
 	return units;
 }
@@ -119,7 +121,7 @@ static void block_units(struct netd *n)
 		return;
 	argv[argc++] = "ssi-run";
 	argv[argc++] = UNIT_BLOCK_OPTION;
-	json_object_foreach(units, unit, value) argv[argc++] = (char *)unit;
+	json_object_foreach(units, unit, value) argv[argc++] = (char *)json_string_value(value);
 	json_decref(files.blocked);
 	files.blocked = json_incref(units);
 	if (spawn_child_process(n->loop, &(struct spawn_options){.argv = argv, .done = on_blocked},
@@ -237,7 +239,8 @@ static void resume_when_unblocked(void *arg)
 {
 	struct resumption *r = arg;
 	json_auto_t *wanted = files.netd ? wanted_units(files.netd) : NULL;
-	const struct spawn_options start = {.argv = (char *[]){"systemctl", "start", "--", r->unit, NULL},
+	const struct spawn_options start = {.argv = (char *[]){"ssi-run", UNIT_ACTION_OPTION, "resume",
+							       r->unit, NULL},
 					    .done = on_resumed,
 					    .arg = r->call};
 	const bool is_blocked = json_object_get(wanted, r->unit) || files.blocker || files.due;

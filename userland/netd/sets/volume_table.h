@@ -54,6 +54,12 @@ struct volume_verification {
 	uint32_t cause;		 /* enum volume_verify_cause */
 };
 
+/* The result of the last search for data outside the volume. */
+struct volume_outside {
+	uint64_t subject; /* the `app_since_ms` of that time, 1 for the directory `from`, or 0 without a result */
+	char lines[400];
+};
+
 /* Follows VOLUME_PART. The ID of a real session is odd. */
 #define VOLUME_SESSION_ENDS 2
 
@@ -76,7 +82,8 @@ struct volume_table_record {
 	char from[VOLUME_FROM_SIZE];
 	/* The following fields read as 0 in a record that release 0.3 has stored. */
 	struct volume_verification verification;
-	uint64_t fsck_ms; /* Unix time at which errors of the file system were last repaired */
+	uint64_t fsck_ms;	       /* Unix time at which errors of the file system were last repaired */
+	struct volume_outside outside; /* written only if all nodes have LEVEL_0_5 */
 };
 
 extern const struct kddm_set_descriptor volumes_type;

@@ -95,6 +95,8 @@ bool volume_publish_copy_status(struct volume_local_copy *l, const struct kddm_o
 	if (own == &v.owner) {
 		add_owner_problem(l, f, &report);
 		add_owner_figures(l, &v, f, &report);
+		if (l->search.found.subject)
+			v.outside = l->search.found;
 		schedule_verification(l->netd, &v, f);
 		v.fsck_ms = MAX(v.fsck_ms, l->fsck_ms);
 	}

@@ -132,6 +132,7 @@ json_t *volumes_to_json(struct netd *n)
 		json_t *row = volume_json(n, obj);
 		size_t at = json_array_size(rows);
 
+		volume_outside_describe(n, volume_record_of_object(obj), row);
 		while (at && strcmp(field_text(json_array_get(rows, at - 1), "volume"),
 				    field_text(row, "volume")) > 0)
 			at--;

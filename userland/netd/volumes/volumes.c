@@ -188,7 +188,7 @@ static void add_local(struct netd *n, const struct kddm_object *obj)
 
 	if ((volume_copy_on_node(v, self) || volume_node_must_erase_copy(v, self)) &&
 	    (!l || (l->id != v->id && l->activity == VOLUME_IDLE && !l->publishes && !l->watch.watcher &&
-		    !configured_id(v->number))))
+		    !l->search.child && !configured_id(v->number))))
 		l = reset_local(n, v->number, v->id);
 	if (l && l->id == v->id)
 		tables_key_to_app_name(obj, l->name);
@@ -241,6 +241,7 @@ static void examine(struct volume_local_copy *l, const struct drbd_state *drbd)
 		volume_session_restore_nftables_filter(l);
 	volume_health_monitor_update(l, v, is_attached && !l->report.failed);
 	f = facts_of(l, v, drbd);
+	volume_outside_search(l, v, &f);
 	if (v && volume_copy_on_node(v, f.self))
 		volume_publish_fault(l, obj, &f);
 	if (l->watch.evidence.is_aborted && l->watch.evidence.mounted && f.mounted &&

@@ -43,6 +43,13 @@ struct volume_health_monitor {
 	} disks[2];
 };
 
+/* The owner's search for data outside the volume. */
+struct volume_search {
+	struct child *child;
+	uint64_t subject, begun_ms, due_ms;
+	struct volume_outside found;
+};
+
 /* This node's copy of a volume. The object is never freed, but is reused for the next volume with its number. */
 struct volume_local_copy {
 	struct netd *netd;
@@ -61,6 +68,7 @@ struct volume_local_copy {
 	uint64_t fsck_ms; /* as in the record */
 	char damage[VOLUME_REASON_SIZE];
 	struct volume_health_monitor watch;
+	struct volume_search search;
 	uint64_t arrival; /* the ID of the migration whose source has finished writing */
 	struct volume_copy_status report;
 	uint64_t reported_ms, generation_ms, measured_ms;
@@ -157,6 +165,14 @@ void volume_complete_ready_waiters(struct netd *n);
 void volume_kill_app_using_it(struct volume_local_copy *l, const struct volume_decision_inputs *f,
 			      const char *why);
 void volume_request_fs_usage_measurement(struct volume_local_copy *l, const struct volume_table_record *v);
+
+/* ---- volume_outside.c ---- */
+
+/* Begins or ends a search, which leaves its result in `l->search.found`. `v` may be NULL. */
+void volume_outside_search(struct volume_local_copy *l, const struct volume_table_record *v,
+			   const struct volume_decision_inputs *f);
+/* Adds the recorded result to a row of `netctl volumes`. */
+void volume_outside_describe(struct netd *n, const struct volume_table_record *v, json_t *row);
 
 /* ---- volume_place.c ---- */
 

@@ -34,6 +34,12 @@
 #define ACTION(setting, action) setting "=+\"%1$s\" " UNIT_ACTION_OPTION " " action " %%n\n"
 #define TEXT_MAX		(4 * PATH_MAX)
 
+/* The condition holds only while the unit is a proxy. */
+#define GUARD                                                                                                \
+	"# The current data of this unit is on the netssi volume %2$s. To run the unit "                     \
+	"again:\n" UNIT_GUARD_STEPS("#   ") "[Unit]\nConditionPathExists=" UNIT_DIR "%%n.d/" UNIT_BLOCK_FILE \
+					    "\n"
+
 /* Debian's init scripts read these files. Actions such as `nginx rotate` use the PID file, so they run in the service. */
 #define INIT_HOOK "/lib/lsb/init-functions.d/30-netssi"
 #define INIT_HOOK_TEXT                                                                    \
@@ -124,9 +130,14 @@ static int stop_unit(sd_bus *bus, const char *unit)
 
 /* ---- drop-ins ---- */
 
-static void read_drop_in(const char *unit, char text[TEXT_MAX])
+static struct unit_path drop_in_path(const char *unit, const char *file)
 {
-	_close_ int fd = open(make_path(UNIT_DIR, unit, ".d/" UNIT_BLOCK_FILE).text, O_RDONLY | O_CLOEXEC);
+	return make_path(make_path(UNIT_DIR, unit, ".d").text, "/", file);
+}
+
+static void read_drop_in(const char *unit, const char *file, char text[TEXT_MAX])
+{
+	_close_ int fd = open(drop_in_path(unit, file).text, O_RDONLY | O_CLOEXEC);
 	const ssize_t n = read(fd, text, TEXT_MAX - 1);
 
 	text[n > 0 ? n : 0] = '\0';
@@ -143,10 +154,9 @@ static int write_file(const char *path, const char *text)
 	return err ?: fsync(fd) < 0 ? -errno : 0;
 }
 
-static int change_drop_in(const char *unit, const char *text)
+static int change_drop_in(const char *unit, const char *file, const char *text)
 {
-	const struct unit_path dir = make_path(UNIT_DIR, unit, ".d"),
-			       path = make_path(dir.text, "/", UNIT_BLOCK_FILE);
+	const struct unit_path dir = make_path(UNIT_DIR, unit, ".d"), path = drop_in_path(unit, file);
 
 	if (mknod(RELOAD_DUE, S_IFREG | 0600, 0) < 0 && errno != EEXIST)
 		return -errno;
@@ -160,14 +170,14 @@ static int change_drop_in(const char *unit, const char *text)
 }
 
 /* Removes the drop-in if `text` is NULL. The lock keeps a process from relying on a change that systemd has not loaded. */
-static int set_drop_in(sd_bus *bus, const char *unit, const char *text)
+static int set_drop_in(sd_bus *bus, const char *unit, const char *file, const char *text)
 {
 	_close_ int lock = lock_file(RUN_DIR "/units.lock");
 	char old[TEXT_MAX];
 	int r;
 
-	read_drop_in(unit, old);
-	r = lock < 0 ? lock : text && !strcmp(old, text) ? 0 : change_drop_in(unit, text);
+	read_drop_in(unit, file, old);
+	r = lock < 0 ? lock : text && !strcmp(old, text) ? 0 : change_drop_in(unit, file, text);
 	if (r < 0 || access(RELOAD_DUE, F_OK) < 0)
 		return r;
 	r = sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "Reload", NULL, NULL, NULL);
@@ -185,7 +195,7 @@ static int write_proxy(sd_bus *bus, const char *unit)
 						 ACTION("ExecReload", "reload")
 				       : PROXY ACTION("ExecStartPre", "start") ACTION("ExecStop", "stop"),
 		 installed_helper("ssi-run"));
-	return set_drop_in(bus, unit, text);
+	return set_drop_in(bus, unit, UNIT_BLOCK_FILE, text);
 }
 
 /* systemd stops the units with BindsTo= in any job mode, so they are started again. */
@@ -196,10 +206,10 @@ static int block_unit(sd_bus *bus, const char *unit)
 	char old[TEXT_MAX];
 	int err = lock < 0 ? lock : 0;
 
-	read_drop_in(unit, old);
+	read_drop_in(unit, UNIT_BLOCK_FILE, old);
 	if (!err && !strstr(old, UNIT_ACTION_OPTION)) {
 		dependents = unit_active_dependents(bus, unit);
-		err = set_drop_in(bus, unit, CONDITION) ?: stop_unit(bus, unit);
+		err = set_drop_in(bus, unit, UNIT_BLOCK_FILE, CONDITION) ?: stop_unit(bus, unit);
 		unlink(unit_stop_mark(unit).text);
 	}
 	err = err ?: write_proxy(bus, unit);
@@ -219,12 +229,24 @@ static int unblock_unit(sd_bus *bus, const char *unit)
 	const int err = stop_unit(bus, unit);
 
 	unlink(unit_stop_mark(unit).text);
-	return err ?: set_drop_in(bus, unit, NULL);
+	return err ?: set_drop_in(bus, unit, UNIT_BLOCK_FILE, NULL);
+}
+
+/* Removes the guard if `volume` is NULL. */
+static int set_guard(sd_bus *bus, const char *unit, const char *volume)
+{
+	char text[TEXT_MAX];
+
+	if (volume)
+		snprintf(text, sizeof(text), GUARD, unit, volume);
+	else if (access(drop_in_path(unit, UNIT_GUARD_FILE).text, F_OK) < 0)
+		return 0;
+	return set_drop_in(bus, unit, UNIT_GUARD_FILE, volume ? text : NULL);
 }
 
 static bool is_listed(const char *unit, char *const *units)
 {
-	while (*units && strcmp(*units, unit))
+	while (*units && (strcspn(*units, "=") != strlen(unit) || strncmp(*units, unit, strlen(unit))))
 		units++;
 	return *units;
 }
@@ -274,7 +296,20 @@ int unit_block_only(char *const *units)
 		return err;
 	update_init_hook(*units);
 	err = unblock_others(bus, units);
-	for (; *units; units++)
-		err = block_unit(bus, *units) ?: err;
+	for (; *units; units++) {
+		char *volume = *units;
+		const char *unit = strsep(&volume, "=");
+
+		err = set_guard(bus, unit, volume) ?: err;
+		err = block_unit(bus, unit) ?: err;
+	}
 	return err;
+}
+
+int unit_remove_guard(const char *unit)
+{
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+	const int r = sd_booted() > 0 ? manager_open(&bus) : 0;
+
+	return r < 0 || !bus ? r : set_guard(bus, unit, NULL);
 }

@@ -16,8 +16,9 @@
 
 /* Blocks the unit, and waits until its program has stopped. */
 int unit_block(const char *unit);
-/* Blocks the units in the NULL-terminated list, and unblocks all others. */
+/* Blocks the units in the NULL-terminated list, and unblocks all others. UNIT=VOLUME also gets UNIT_GUARD_FILE. */
 int unit_block_only(char *const *units);
+int unit_remove_guard(const char *unit);
 
 /* Returns the names of the running services that require the unit or are bound to it. */
 json_t *unit_active_dependents(sd_bus *bus, const char *unit);

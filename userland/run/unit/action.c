@@ -120,6 +120,9 @@ int unit_action_main(const char *action, const char *unit)
 {
 	const struct unit_path mark = unit_stop_mark(unit);
 
+	if (!strcmp(action, "resume"))
+		return unit_remove_guard(unit) ||
+		       child_run((const char *[]){"systemctl", "start", "--", unit, NULL}, NULL, 0);
 	if (strcmp(action, "start") && strcmp(action, "stop"))
 		return act_on_services(action, unit);
 	if (!strcmp(action, "stop")) {

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "ckpt/proc/files.h"
+#include "userland/lib/appfiles/not_data.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
@@ -13,7 +14,6 @@
 #include "userland/run/base/cgroup.h"
 
 #define DELIMITERS " \t\r\n\"'=,;:()"
-#define NOT_DATA   "*@(.log|_log|.log.[0-9]*|.err|.out|.pid|.lock)"
 
 void unit_collect_paths(json_t *set, const char *text)
 {
@@ -39,8 +39,7 @@ const char *unit_containing_dir(json_t *set, const char *path)
 
 static bool may_hold_data(const char *path)
 {
-	static char *const others[] = {"/run",	   "/tmp",	"/var/tmp", "/var/cache", "/var/log", "/etc",
-				       "/usr/bin", "/usr/sbin", "/usr/lib", "/usr/share", NULL};
+	static char *const others[] = {NOT_DATA_DIRS, NULL};
 
 	return path[1] && !files_path_is_provided_on_every_node(path) && !files_path_is_under_var_log(path) &&
 	       !files_path_is_in_data_dirs(others, path);
@@ -54,7 +53,7 @@ static bool is_written(const struct ckpt_used_file *f)
 
 	snprintf(link, sizeof(link), "/proc/%d/fd/%d", f->pid, f->fd);
 	return S_ISREG(f->st.st_mode) && lstat(link, &st) == 0 && st.st_mode & S_IWUSR &&
-	       fnmatch(NOT_DATA, f->name, FNM_EXTMATCH);
+	       fnmatch(NOT_DATA_NAMES, f->name, FNM_EXTMATCH);
 }
 
 /* A server that confines itself with chroot() has that directory as its working directory too. */

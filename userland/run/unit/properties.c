@@ -169,7 +169,7 @@ static void list_files(struct unit_source *u)
 	{
 		if (strstr(json_string_value(path), "/" UNIT_BLOCK_FILE))
 			u->is_blocked = true;
-		else
+		else if (!strstr(json_string_value(path), "/" UNIT_GUARD_FILE))
 			json_array_append(u->files, path);
 	}
 }

@@ -6,6 +6,7 @@
 
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/proto/service.h"
+#include "userland/lib/proto/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
@@ -15,6 +16,7 @@
 #include "userland/tools/service_takeover.h"
 #include "userland/tools/service_text.h"
 #include "userland/tools/service_written.h"
+#include "userland/tools/volume_notes.h"
 
 #define NAME_ARG       {.value = "NAME", .kind = VALUE_SERVICE}
 #define NO_WAIT_OPTION {"no-wait", NULL, VALUE_NONE, NULL, "return once the change is stored"}
@@ -239,14 +241,28 @@ const struct netctl_command cmd_service_restart = {
 	.run = run_restart,
 };
 
+static void note_guarded_unit(json_t *definition)
+{
+	const char *unit = field_string(json_object_get(definition, "unit"), "name");
+
+	if (unit && field_string(definition, "volume"))
+		fprintf(stderr,
+			"note: %1$s will not start, because its current data is on volume %2$s; to run the "
+			"unit "
+			"again, use a node that has a copy:\n" UNIT_GUARD_STEPS("  "),
+			unit, field_text(definition, "volume"));
+}
+
 static int run_del(struct netctl *c)
 {
 	json_auto_t *rows = NULL;
-	int r = c->take || netctl_option(c, "no-wait") ? EXIT_OK : read_stored(c, &rows);
+	int r = c->take_args ? EXIT_OK : read_stored(c, &rows);
 
 	r = r ?: run_change(c);
-	if (r == EXIT_OK)
+	if (r == EXIT_OK && !c->take && !netctl_option(c, "no-wait"))
 		service_takeover_give_back(c, json_array_get(rows, 0));
+	if (r == EXIT_OK)
+		note_guarded_unit(json_object_get(json_array_get(rows, 0), "definition"));
 	return r;
 }
 
@@ -293,6 +309,8 @@ static int add(struct netctl *c, json_t *args, json_t *old)
 	if (c->take) /* for `netctl -f` */
 		json_object_update_new(args, service_file_request(old, difference));
 	r = change(c, "service-add", json_incref(args), difference);
+	if (r == EXIT_OK && !c->take_args && !field_true(args, "no_wait"))
+		volume_warn_of_outside(field_string(wanted, "volume"));
 	if (r == EXIT_OK && c->take && !c->take_args)
 		json_object_set(json_array_get(*c->take, 0), "request", args);
 	json_decref(difference);

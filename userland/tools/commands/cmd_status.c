@@ -6,6 +6,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
+#include "userland/tools/volume_notes.h"
 
 /* ---- status ---- */
 
@@ -55,7 +56,7 @@ static void print_restart_gains(json_t *gains)
 
 static void print_details(json_t *o)
 {
-	json_t *datapath = json_object_get(o, "datapath");
+	json_t *datapath = json_object_get(o, "datapath"), *unprotected = json_object_get(o, "unprotected");
 	long long lease = field_int(o, "lease_left_ms");
 
 	printf("\n  node       %s%s%s, %s, lease %lld ms left of %lld\n", print_on(PRINT_BOLD),
@@ -79,6 +80,8 @@ static void print_details(json_t *o)
 	print_count(o, "apps", "application", "applications", ", ");
 	print_count(o, "moves", "migration", "migrations", "\n");
 	print_restart_gains(json_object_get(o, "restart_gains"));
+	for (size_t i = 0; i < json_array_size(unprotected); i++)
+		volume_print_outside(stdout, "  note       ", json_array_get(unprotected, i));
 }
 
 /* As with every command, the exit status is 4 if the node is not in a cluster and 3 if there is no quorum. */

@@ -7,6 +7,7 @@
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/units.h"
 #include "userland/tools/netctl.h"
+#include "userland/tools/volume_notes.h"
 
 #define POLL_US	       200000
 #define PROGRESS_POLLS 10
@@ -67,6 +68,7 @@ static const struct table_column columns[] = {
 	{"COPIES", "copies", 0, copies_text},
 	{"VERIFIED", "verification", TABLE_HIDE, verified_text},
 	{"FSCK", "fsck", TABLE_AGE | TABLE_HIDE},
+	{"OUTSIDE", "outside", TABLE_HIDE | TABLE_CUT},
 	{"PROBLEM", "problem", TABLE_HIDE},
 };
 
@@ -176,6 +178,8 @@ static int change(struct netctl *c, const char *cmd, json_t *args, const char *d
 
 	if (r || (r = await_change(c, changed, bytes, &row)))
 		return r;
+	if (row && c->command == &cmd_volume_create)
+		volume_warn_of_outside(c->arg[0]);
 	copies = copies_text(row);
 	if (netctl_json(c, result))
 		return EXIT_OK;

@@ -1,0 +1,26 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# nodes: 2
+# Data outside a volume is named, and a unit does not start on the files that its volume has hidden.
+. "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
+for node in n1 n2; do
+	on $node sh -ec 'mkdir -p /srv/db /srv/fast; ln -s /srv/fast /srv/db/wal
+		printf "#!/bin/sh\necho start >>/srv/db/starts; exec sleep 1d 3>/srv/db/wal/1\n" | install /dev/stdin /usr/local/bin/db
+		printf "[Service]\nExecStart=/usr/local/bin/db\n" >/etc/systemd/system/db.service'
+done
+NODES=2 volumes_up 60000
+named() { on n2 netctl status | has -F 'wal -> /srv/fast, /srv/fast/1 (open for writing);'; }
+
+step "the commands name the link, and the cluster's health is unaffected"
+assert_match "$(on n2 netctl volume create db --size 16M --nodes n1,n2 --from /srv/db 2>&1)" 'wal -> /srv/fast'
+assert_match "$(on n1 netctl service add db --unit db --no-data --volume db:/srv/db 2>&1)" 'wal -> /srv/fast'
+wait_for "the note" 60 slowly named
+! reports outside || fail "the note counts as a problem"
+
+step "the returned unit starts only after the printed steps"
+steps=$(on n1 netctl service del db 2>&1 | sed -n 's|(replace.*|rm -r /srv/db; mv NEW_DIR /srv/db|; s|NEW_DIR|/srv/new|; s/^  //p')
+for node in n1 n2; do
+	assert on $node sh -c 'systemctl start db && ! systemctl is-active db && test ! -e /srv/db/starts'
+done
+on n1 sh -exc "$steps
+	grep start /srv/db/starts; systemctl start db; systemctl is-active db"

@@ -46,6 +46,12 @@ groups:
         annotations:
           summary: "Volume {{ $labels.volume }} has a missing or stale copy"
           description: "Run `netctl volumes` for the cause and the progress."
+      - alert: NetssiVolumeSuspect
+        expr: max by (volume) (netssi_volume_suspect_bytes) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "Volume {{ $labels.volume }} has blocks that differed between its copies or are unreadable"
+          description: "Run `netctl status` for the affected files and the remedy."
       - alert: NetssiVolumeFull
         expr: max by (volume) (netssi_volume_used_percent) >= 90
         labels: {severity: ticket}

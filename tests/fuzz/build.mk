@@ -66,6 +66,7 @@ $(call fuzzer,own_sockets,ckpt/external/own_sockets_format.c userland/lib/proto/
 $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/protocol/packet.c \
 	userland/streams/protocol/packet_frame.c,)
 $(call fuzzer,drbd_state,userland/lib/kernel/drbd_state.c,)
+$(call fuzzer,block_names,userland/volume/block_names.c,)
 $(call fuzzer,queued_text,userland/lib/proto/queued_text.c,)
 $(call fuzzer,tasks,$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file) \
 	userland/lib/kernel/procfs.c userland/lib/kernel/nested_pids.c,)

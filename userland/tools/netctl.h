@@ -93,7 +93,8 @@ struct netctl_command {
 	C(migrate) C(moves) C(cancel) C(drain) C(resume) C(checkpoint) C(restore) C(restart) \
 	C(ipc_save) C(ipc_load) \
 	H("Manage volumes") \
-	C(volumes) C(volume_create) C(volume_grow) C(volume_move) C(volume_verify) C(volume_revert) C(volume_del) \
+	C(volumes) C(volume_create) C(volume_grow) C(volume_move) C(volume_verify) \
+	C(volume_resolve) C(volume_retry) C(volume_revert) C(volume_del) \
 	H("Manage data directories") \
 	C(data) C(data_revert) C(data_prune) C(data_accept) C(data_forget) \
 	H("Run commands and copy files on nodes") \

@@ -3,6 +3,7 @@
  * The storage of a copy. Its directory has the files `data`, which is the image or a symlink to the block device, and
  * `meta`, DRBD's metadata. `meta` is created last, so a copy without it is incomplete. evidence.c adds the file `generation`.
  */
+#include <linux/fs.h>
 #include <linux/loop.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
@@ -133,6 +134,21 @@ static int provide(const struct volume_order *o, const char *path, const char *s
 	if (loop < 0)
 		return fail("cannot create a loop device: %s", strerror(-loop));
 	return replace_symlink(device, volume_run_file(o->number, suffix).path);
+}
+
+/* The kernel chooses the sector size of a loop device from the disk below its file. */
+int backing_sector_bytes(const struct volume_order *o)
+{
+	_close_ int fd = *o->device ? open(o->device, O_RDONLY | O_CLOEXEC)
+				    : open(VOLUME_STATE_DIR, O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+	_close_ int loop = -1;
+	int bytes = 0;
+
+	fcntl(fd, F_SETFL, O_DIRECT);
+	if (fd >= 0 && !*o->device)
+		loop = loop_device_open(fd, O_RDWR, (char[LOOP_DEVICE_SIZE]){""});
+	ioctl(*o->device ? fd : loop, BLKSSZGET, &bytes);
+	return bytes;
 }
 
 /* `option` may be NULL. */
@@ -287,6 +303,7 @@ int backing_erase(const struct volume_order *o)
 	unlink(backing_file(o, "meta").path);
 	unlink(backing_file(o, "meta.new").path);
 	unlink(backing_file(o, "generation").path);
+	versions_remove(o, UINT32_MAX);
 	unlink(data.path);
 	return rmdir(backing_file(o, "").path) < 0 && errno != ENOENT
 		       ? fail("cannot remove %s: %m", backing_file(o, "").path)

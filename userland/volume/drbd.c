@@ -77,8 +77,7 @@ enum {
 #define FENCING_HOLDS_IO 2 /* resource-and-stonith */
 #define PROTOCOL_C	 3
 #define RATE_MAX_KIB	 (4 << 20) /* per second; the kernel's maximum */
-#define RATE_LIMITED_KIB (64 << 10)
-#define BUFFERS_MAX	 131072 /* pages; DRBD requests at most half of them in 100 ms */
+#define BUFFERS_MAX	 131072	   /* pages; DRBD requests at most half of them in 100 ms */
 #define UNMOUNT_TRIES	 500
 #define UNMOUNT_STEP_US	 10000
 
@@ -233,7 +232,8 @@ static int request_connect(const struct volume_order *o)
 	nest = mnl_attr_nest_start(nlh, NEST_NET);
 	mnl_attr_put_strz(nlh, NET_SECRET, o->secret);
 	mnl_attr_put_strz(nlh, NET_HMAC, "sha256");
-	mnl_attr_put_strz(nlh, NET_CHECKSUMS, checksum);
+	if (!o->rewrites)
+		mnl_attr_put_strz(nlh, NET_CHECKSUMS, checksum);
 	mnl_attr_put_strz(nlh, NET_VERIFY, checksum);
 	mnl_attr_put_u32(nlh, NET_PROTOCOL, PROTOCOL_C);
 	mnl_attr_put_u32(nlh, NET_CONNECT_S, 1);
@@ -253,7 +253,7 @@ int drbd_connect(const struct volume_order *o)
 	return set_rate(o->number, RATE_MAX_KIB) ?: save_ends(o) ?: request_connect(o);
 }
 
-int drbd_compare(const struct volume_order *o)
+int drbd_compare(const struct volume_order *o, uint64_t start, uint64_t end)
 {
 	struct nlmsghdr *nlh;
 	struct nlattr *nest;
@@ -262,8 +262,8 @@ int drbd_compare(const struct volume_order *o)
 		return -1;
 	nlh = request(START_VERIFY, o->number);
 	nest = mnl_attr_nest_start(nlh, NEST_VERIFY);
-	mnl_attr_put_u64(nlh, VERIFY_FIRST_SECTOR, o->position >> 9);
-	mnl_attr_put_u64(nlh, VERIFY_END_SECTOR, (o->position + VOLUME_VERIFY_CHUNK_BYTES) >> 9);
+	mnl_attr_put_u64(nlh, VERIFY_FIRST_SECTOR, start >> 9);
+	mnl_attr_put_u64(nlh, VERIFY_END_SECTOR, end >> 9);
 	mnl_attr_nest_end(nlh, nest);
 	return check(submit(nlh), "compare the copies");
 }

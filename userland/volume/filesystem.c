@@ -16,7 +16,7 @@
 #define FSCK_UNCORRECTED 4 /* and all higher exit statuses */
 
 /* Offsets in the first block. The fields are little-endian, except for the second half of the UUID. */
-enum { AT_MOUNT_TIME = 0x42c, AT_STATE = 0x43a, AT_ID = 0x470, AT_WRITTEN = 0x578, AT_ERROR_TIME = 0x5cc };
+enum { AT_STATE = 0x43a, AT_ID = 0x470, AT_WRITTEN = 0x578 };
 
 static uint64_t field_at(const uint8_t *block, size_t offset)
 {
@@ -35,8 +35,6 @@ bool filesystem_read(const char *path, struct superblock *out)
 	out->id = __builtin_bswap64(field_at(block, AT_ID));
 	out->written_kib = field_at(block, AT_WRITTEN);
 	out->has_errors = field_at(block, AT_STATE) & STATE_HAS_ERRORS;
-	out->is_aborted = out->has_errors && (uint32_t)field_at(block, AT_ERROR_TIME) >=
-						     (uint32_t)field_at(block, AT_MOUNT_TIME);
 	return true;
 }
 

@@ -69,7 +69,7 @@ static int probe(const struct volume_order *o)
 {
 	const int64_t room = check_node() || check_source(o->from) ? -1 : backing_room(o);
 
-	return room < 0 || printf("%lld\n", (long long)room) < 0 ? -1 : 0;
+	return room < 0 || printf("%lld %d\n", (long long)room, backing_sector_bytes(o)) < 0 ? -1 : 0;
 }
 
 static int detach(unsigned int number)
@@ -193,9 +193,15 @@ static int carry_out(const struct volume_order *o)
 	case VOLUME_TRY_MOUNT:
 		return evidence_check(o) ?: filesystem_try(o);
 	case VOLUME_COMPARE:
-		return drbd_compare(o);
+		return drbd_compare(o, o->position, o->position + VOLUME_VERIFY_CHUNK_BYTES);
 	case VOLUME_WATCH:
 		return evidence_watch(o);
+	case VOLUME_SCAN:
+		return scan_compare(o);
+	case VOLUME_SERVE:
+		return scan_serve(o);
+	case VOLUME_CHOOSE:
+		return versions_choose(o);
 	default:
 		return fail("unknown step %u; restart netd", o->step);
 	}

@@ -27,15 +27,28 @@ static void read_last_line(FILE *f)
 {
 	char line[sizeof(last_line)];
 
-	rewind(f);
 	for (*last_line = '\0'; fgets(line, sizeof(line), f);)
 		sscanf(line, " %255[^\n]", last_line);
 }
 
+static FILE *capture(const char *const *argv, int *status)
+{
+	FILE *output = must(fdopen(memfd_create("output", MFD_CLOEXEC), "r"));
+
+	*status = child_run(argv, (const int[]){CHILD_INHERITS, fileno(output), fileno(output)}, 3);
+	rewind(output);
+	return output;
+}
+
+FILE *tool_output(const char *const *argv)
+{
+	return capture(argv, &(int){0});
+}
+
 int tool_status(const char *const *argv)
 {
-	_fclose_ FILE *output = must(fdopen(memfd_create("output", MFD_CLOEXEC), "r"));
-	const int status = child_run(argv, (const int[]){CHILD_INHERITS, fileno(output), fileno(output)}, 3);
+	int status;
+	_fclose_ FILE *output = capture(argv, &status);
 
 	if (status < 0) {
 		snprintf(last_line, sizeof(last_line), "%s", strerror(-status));

@@ -11,8 +11,9 @@
 #include "userland/lib/proto/volume.h"
 #include "userland/lib/util/cleanup.h"
 
-#define RESOURCE_PREFIX "netssi-" /* the volume's number follows */
-#define FS_BLOCK	4096
+#define RESOURCE_PREFIX	 "netssi-" /* the volume's number follows */
+#define FS_BLOCK	 VOLUME_BLOCK
+#define RATE_LIMITED_KIB (64 << 10) /* per second */
 
 /* ---- tool.c ---- */
 
@@ -22,6 +23,8 @@ __attribute__((format(printf, 1, 2))) int fail(const char *fmt, ...);
 /* Returns the exit status, and prints nothing. */
 int tool_status(const char *const *argv);
 int tool_run(const char *const *argv);
+/* Returns all that the program has printed, even if it has failed. */
+FILE *tool_output(const char *const *argv);
 /* Returns the last line that the latest program printed. */
 const char *tool_last_line(void);
 /* Reads the first block, past the page cache. Prints nothing, and returns false on failure. */
@@ -47,7 +50,8 @@ int drbd_demote(unsigned int number);
 int drbd_resume(unsigned int number);
 /* `is_zero` says that the added space contains only zeros. */
 int drbd_resize(unsigned int number, uint64_t bytes, bool is_zero);
-int drbd_compare(const struct volume_order *o);
+/* Begins to mark the blocks that differ between these offsets. The next handshake overwrites them on the mirror. */
+int drbd_compare(const struct volume_order *o, uint64_t start, uint64_t end);
 /* Completes the held writes without the mirror, and releases the device. */
 int drbd_evict(unsigned int number);
 int drbd_down(unsigned int number);
@@ -57,6 +61,8 @@ int drbd_down(unsigned int number);
 struct volume_path backing_file(const struct volume_order *o, const char *name);
 /* Returns the bytes that a new copy may have, or -1. */
 int64_t backing_room(const struct volume_order *o);
+/* Returns the sector size that a new copy would have, or 0 if it is unknown. */
+int backing_sector_bytes(const struct volume_order *o);
 int backing_create(const struct volume_order *o);
 /*
  * Provides the devices NUMBER.data and NUMBER.meta, which vanish at the exit unless DRBD has opened them. Returns
@@ -97,7 +103,7 @@ int evidence_watch(const struct volume_order *o);
 
 struct superblock {
 	uint64_t id, written_kib;
-	bool has_errors, is_aborted;
+	bool has_errors;
 };
 
 /* Returns false if the first block of `path` cannot be read. */
@@ -112,6 +118,13 @@ int filesystem_grow(const char *device, uint64_t bytes);
 int filesystem_try(const struct volume_order *o);
 /* Turns flushes on if the volume is mounted without them. */
 int filesystem_use_barriers(unsigned int number);
+
+/* ---- scan_mirror.c, scan_owner.c, versions.c ---- */
+
+int scan_compare(const struct volume_order *o);
+int scan_serve(const struct volume_order *o);
+int versions_choose(const struct volume_order *o);
+void versions_remove(const struct volume_order *o, uint32_t before_epoch);
 
 /* ---- hook.c ---- */
 

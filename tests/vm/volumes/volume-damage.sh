@@ -43,6 +43,7 @@ files()
 	assert_eq "$(on n3 netctl volume verify db)" "volume db: the copies are equal"
 	overwrite "$mirror" 8000
 	assert_eq "$(on n3 netctl volume verify db -j | jq '.[0].repaired_bytes')" 4096
+	on n3 netctl volume resolve db "$owner"
 	on n3 netctl volumes | has '4.1 kB repaired'
 	overwrite "$mirror" 8001
 	overwrite "$mirror" 8002
@@ -84,7 +85,7 @@ snapshots()
 	power_on "$mirror"
 	rebuilt "$mirror" 'older than the cluster has recorded' "$owner"
 
-	step "a change that the generation does not show is repaired before the mirror is current"
+	step "a change that the generation does not show is repaired before the volume is healthy"
 	overwrite "$mirror" 8000
 	cluster kill "$mirror"
 	wait_volume db .state degraded

@@ -97,6 +97,9 @@ recover()
 	client_continues lite
 	client_continues pg
 	wait_for "healthy volumes" 40 slowly same_value n3 volumes 'all(.state == "healthy" and .app)' true
+	# A recent snapshot differs from the other copy. The report of that would satisfy reported_within.
+	get n3 volumes '.[] | select(.saved_bytes > 0) | "netctl volume resolve \(.volume) \(.owner)"' | on n3 sh -e
+	on n3 sh -ec 'netctl volume retry pg; netctl volume retry lite' >/dev/null # the next fault has another cause
 }
 
 on n1 systemctl stop postgresql@17-main

@@ -402,9 +402,28 @@ MESSAGE(room_request,
 	FIELD(u64, id, "id", 3, "The ID in its record.")
 	FIELD(u64, bytes, "bytes", 3, "Its size.")
 	FIELD(text, device, "device", 3, "The block device for the copy, or empty for a file.")
-	FIELD(text, from, "from", 3, "The directory with the initial contents, or empty."))
-MESSAGE(room_reply, FIELD(u64, room, "room", 3, "The bytes that are available."))
+	FIELD(text, from, "from", 3, "The directory with the initial contents, or empty.")
+	FIELD(u32, sector, "sector", 5, "The sector size that the copy must have, or 0."))
+MESSAGE(room_reply,
+	FIELD(u64, room, "room", 3, "The bytes that are available.")
+	FIELD(u32, sector, "sector", 5, "The sector size that the copy would have."))
 PEER_OP(volume_probe, "volume-probe", room_request, room_reply, "To any node: fails unless a copy fits.")
+MESSAGE(scan_hello,
+	FIELD(name, volume, "volume", 5, "The volume.")
+	FIELD(u64, session, "session", 5, "The connection of its copies.")
+	FIELD(u32, epoch, "epoch", 5, "Selects the file of saved versions.")
+	FIELD(bool, patient, "patient", 5, "See peer.h."))
+PEER_OP(volume_scan, "volume-scan", scan_hello, empty, "A stream to the owner; see volume/scan.h.")
+MESSAGE(resolve_request,
+	FIELD(name, volume, "volume", 5, "The volume.")
+	FIELD(u32, node, "node", 5, "The node whose version is chosen.")
+	FIELD(bool, whole, "whole", 5, "The operator has agreed to give up the other copy."))
+MESSAGE(resolve_reply,
+	FIELD(text, volume, "volume", 5, "The volume.")
+	FIELD(text, node, "node", 5, "The chosen node.")
+	FIELD(u64, restored, "restored_bytes", 5, "The size of the blocks that got the chosen version.")
+	FIELD(u64, changed, "changed_bytes", 5, "The size of the blocks that were written later, and stay."))
+PEER_OP(volume_resolve, "volume-resolve", resolve_request, resolve_reply, "To the owner: ends a difference.")
 
 MESSAGE(bulk_reply,
 	FIELD(text, address, "address", 1, "The address at which the target now listens.")

@@ -38,14 +38,20 @@
 #define VOLUME_EXIT_DISK    3 /* the exit status if the copy cannot be flushed */
 #define VOLUME_EXIT_UNGROWN 4 /* the exit status if a growth has failed and the copy has its former size */
 #define VOLUME_EXIT_DAMAGED 5 /* the exit status if the copy does not have the volume's content */
+#define VOLUME_EXIT_MOUNTED \
+	6 /* the exit status if VOLUME_CHOOSE would have to change a mounted file system */
 
 #define VOLUME_VERIFY_CHUNK_BYTES (4ULL << 30)
 #define VOLUME_REASON_SIZE	  221
+#define VOLUME_FILES_SIZE	  512
+#define VOLUME_BLOCK		  4096
+
+enum volume_side { SIDE_OWNER, SIDE_MIRROR, VOLUME_SIDES };
 
 enum volume_step {
 	VOLUME_WAIT,
 	/* ssi-volume carries out these steps. Each can be repeated. */
-	VOLUME_PROBE,	/* print the bytes that are available for a copy */
+	VOLUME_PROBE,	/* print the bytes that are available for a copy, and its sector size */
 	VOLUME_CREATE,	/* allocate a copy */
 	VOLUME_ATTACH,	/* configure the DRBD device */
 	VOLUME_CONNECT, /* begin a session with the other copy */
@@ -59,8 +65,12 @@ enum volume_step {
 	VOLUME_DETACH,
 	VOLUME_ERASE,
 	VOLUME_TRY_MOUNT, /* prove that the file system can be used; an owner first repairs recorded errors */
-	VOLUME_COMPARE,	  /* begin to compare the next chunk of the two copies */
-	VOLUME_WATCH, /* keep NUMBER.evidence up to date; this runs beside the other steps, until netd exits */
+	VOLUME_COMPARE,	  /* let DRBD compare the next chunk; netd scans it instead if all nodes can */
+	/* ssi-volume carries out these beside the other steps. */
+	VOLUME_WATCH,  /* keep NUMBER.evidence up to date, until netd exits */
+	VOLUME_SCAN,   /* compare the next chunk, and print the members of a struct volume_scan_result */
+	VOLUME_SERVE,  /* answer the mirror's scan */
+	VOLUME_CHOOSE, /* restore saved versions, and print the numbers of restored and of changed blocks */
 	/* netd carries out these steps, which change the record. */
 	VOLUME_GO_ALONE, /* this copy becomes the only current one */
 	VOLUME_PAIR,	 /* agree on a new session */
@@ -104,6 +114,19 @@ struct volume_order {
 	bool barriers;	       /* a copy has a volatile write cache */
 	bool sha256;	       /* the checksum; older releases of netd may choose BLAKE2b */
 	bool limits_rate;      /* of a comparison */
+	_Alignas(8) uint32_t nodes[VOLUME_SIDES]; /* begins after the padding of release 0.4 */
+	uint32_t epoch, saved, settled;		  /* see struct volume_findings */
+	uint32_t chosen;			  /* a node */
+	bool only_compares;
+	bool rewrites; /* a resynchronization does not read the mirror, which may have bad sectors */
+};
+
+/* The numbers count blocks. */
+struct volume_scan_result {
+	uint32_t saved;	  /* in all scans of this epoch */
+	uint32_t unsaved; /* they differ, and stay as they are */
+	uint32_t unreadable[VOLUME_SIDES];
+	char files[VOLUME_FILES_SIZE];
 };
 
 /* What the watcher has last found out about an attached copy. */
@@ -115,7 +138,7 @@ struct volume_evidence {
 	bool unlinked;	     /* a file was deleted or replaced, so the copy ends when it is detached */
 	bool mounted;	     /* when the next two fields were read */
 	bool has_errors;     /* ext4 has recorded an error */
-	bool is_aborted;     /* that has happened since the last mount, so ext4 refuses writes */
+	bool is_aborted;     /* the same, for netd of release 0.4 */
 	char damage[VOLUME_REASON_SIZE];
 };
 

@@ -88,14 +88,14 @@ int spawn_child_process(uv_loop_t *loop, const struct spawn_options *s, struct c
 	_close_ int output = s->output == SPAWN_CAPTURE ? open_output() : -1;
 	int log = s->output == SPAWN_SILENT ? -1 : STDERR_FILENO, err;
 	uv_stdio_container_t io[] = {inherit(s->input ? input : s->input_fd),
-				     inherit(output < 0 ? log : output), inherit(log)};
+				     inherit(output < 0 ? log : output), inherit(log), inherit(s->third_fd)};
 	const uv_process_options_t options = {.file = s->argv[0],
 					      .args = s->argv,
 					      .env = s->env,
 					      .cwd = s->env ? "/" : NULL,
 					      .flags = UV_PROCESS_DETACHED,
 					      .stdio = io,
-					      .stdio_count = 3,
+					      .stdio_count = s->third_fd ? 4 : 3,
 					      .exit_cb = on_exited};
 	struct child *c;
 

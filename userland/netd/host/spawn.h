@@ -34,6 +34,7 @@ struct spawn_options {
 	/* Optional. Called once from the event loop, unless spawn_child_process() fails or the child is abandoned. */
 	void (*done)(void *arg, const struct spawn_result *result);
 	void *arg;
+	int third_fd; /* becomes descriptor 3; 0: none */
 };
 
 struct child;

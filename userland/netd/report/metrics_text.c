@@ -211,6 +211,8 @@ static void put_volumes(FILE *f, struct netd *n)
 		{"volume_copies_current", "gauge", "current",
 		 "Copies of each volume that are current and on a node that is up"},
 		{"volume_size_bytes", "gauge", "bytes", "Size of each volume"},
+		{"volume_suspect_bytes", "gauge", "suspect_bytes",
+		 "Blocks that are unreadable, or have differed between the copies and await a decision"},
 		{"volume_used_percent", "gauge", "used_percent",
 		 "Blocks or inodes in use, whichever is higher; 0 if unknown"},
 	};

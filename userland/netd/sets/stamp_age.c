@@ -8,10 +8,11 @@
 #include "port_ring.h"
 #include "service_table.h"
 #include "userland/lib/util/clock.h"
+#include "volume_table.h"
 
 #define SPARE_STAMPS 1024
 
-enum table { APPS, MOVES, SERVICES, PORTS, FLOWS, TABLES };
+enum table { APPS, MOVES, SERVICES, PORTS, FLOWS, VOLUMES, TABLES };
 
 static struct {
 	struct kddm_set *table[TABLES];
@@ -64,6 +65,8 @@ static void note_object(enum table table, const struct kddm_object *obj, bool is
 	} else if (table == FLOWS && !obj->owner) {
 		tables_copy_value_zero_padded(obj, &flow, sizeof(flow));
 		note(flow.since_ms, is_new);
+	} else if (table == VOLUMES) {
+		note(volume_record_of_object(obj)->verification.ended_ms, is_new);
 	}
 }
 
@@ -103,7 +106,7 @@ int stamp_age_start(const struct replicated_tables *t, bool (*is_current)(void *
 		.insert = on_insert, .update = on_update, .reset = rebuild, .entry_done = on_entry_done};
 	int err = 0;
 
-	ages = (typeof(ages)){.table = {t->apps, t->moves, t->services, t->ports, t->flows},
+	ages = (typeof(ages)){.table = {t->apps, t->moves, t->services, t->ports, t->flows, t->volumes},
 			      .is_current = is_current,
 			      .arg = arg};
 	rebuild(NULL);

@@ -14,14 +14,15 @@ static bool copy_valid(const struct volume_copy *c)
 static bool volume_valid(const void *key, size_t key_len, const void *value, size_t value_len)
 {
 	const size_t size_0_3 = offsetof(struct volume_table_record, verification);
-	struct volume_table_record v;
+	struct volume_table_record v = {0};
 
 	if (!key_len || key_len >= VOLUME_NAME_SIZE || memchr(key, '/', key_len) || value_len < size_0_3)
 		return false;
-	memcpy(&v, value, size_0_3);
+	memcpy(&v, value, value_len < sizeof(v) ? value_len : sizeof(v));
 	return v.id && v.bytes && v.number - VOLUME_FIRST < VOLUMES_MAX && v.phase >= VOLUME_ALONE &&
 	       v.phase <= VOLUME_DELETING && copy_valid(&v.owner) && copy_valid(&v.mirror) &&
-	       copy_valid(&v.next) && IS_TERMINATED(v.app) && IS_TERMINATED(v.from);
+	       copy_valid(&v.next) && IS_TERMINATED(v.app) && IS_TERMINATED(v.from) &&
+	       IS_TERMINATED(v.findings.files);
 }
 
 const struct kddm_set_descriptor volumes_type = {

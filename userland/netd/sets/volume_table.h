@@ -44,7 +44,13 @@ struct volume_copy {
 	struct volume_copy_status report;
 };
 
-enum volume_verify_cause { VERIFY_NONE, VERIFY_SCHEDULED, VERIFY_REATTACHED, VERIFY_REQUESTED };
+enum volume_verify_cause {
+	VERIFY_NONE,
+	VERIFY_SCHEDULED,
+	VERIFY_REATTACHED,
+	VERIFY_REQUESTED,
+	VERIFY_DRY_RUN
+};
 
 struct volume_verification {
 	uint64_t position, differing_bytes; /* so far */
@@ -58,6 +64,19 @@ struct volume_verification {
 struct volume_outside {
 	uint64_t subject; /* the `app_since_ms` of that time, 1 for the directory `from`, or 0 without a result */
 	char lines[400];
+};
+
+/* What the verifications have found. The numbers count blocks. */
+struct volume_findings {
+	uint64_t unsaved, unsaved_so_far; /* they still differ */
+	struct volume_unreadable {
+		uint32_t node, blocks;
+		uint32_t so_far;       /* replaces `blocks` when the verification is complete */
+	} unreadable[VOLUME_SIDES];    /* by the roles during the verification */
+	uint32_t epoch;		       /* selects the file of saved versions */
+	uint32_t saved, settled;       /* its entries, and those on which the operator has decided */
+	uint32_t undecided;	       /* 0, or 1 + the chunk whose differences could not be saved */
+	char files[VOLUME_FILES_SIZE]; /* printable ASCII */
 };
 
 /* Follows VOLUME_PART. The ID of a real session is odd. */
@@ -82,8 +101,12 @@ struct volume_table_record {
 	char from[VOLUME_FROM_SIZE];
 	/* The following fields read as 0 in a record that release 0.3 has stored. */
 	struct volume_verification verification;
-	uint64_t fsck_ms;	       /* Unix time at which errors of the file system were last repaired */
-	struct volume_outside outside; /* written only if all nodes have LEVEL_0_5 */
+	uint64_t fsck_ms; /* Unix time at which errors of the file system were last repaired */
+	/* A node of release 0.4 drops the following fields, so they are used only if all nodes have LEVEL_0_5. */
+	struct volume_findings findings;
+	uint32_t sector_bytes; /* of the copies; 0 if unknown */
+	uint32_t retries;      /* counts `netctl volume retry` */
+	struct volume_outside outside;
 };
 
 extern const struct kddm_set_descriptor volumes_type;

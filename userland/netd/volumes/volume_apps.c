@@ -52,7 +52,8 @@ bool volumes_is_available_on_node(struct netd *n, const struct volume_table_reco
 	const struct volume_copy *copy = volume_copy_on_node(v, node);
 
 	return copy && volume_copy_is_usable(n, copy) && !volume_record_predates_recovery(n, v) &&
-	       (copy == &v->owner || v->phase == VOLUME_MIRRORED || volume_copy_is_usable(n, &v->owner));
+	       (copy == &v->owner || v->phase == VOLUME_MIRRORED ||
+		(volume_copy_is_usable(n, &v->owner) && !v->findings.undecided));
 }
 
 /* ---- reasons to give up ---- */
@@ -91,7 +92,10 @@ static json_t *migration_refusal(const struct waiter *w, const char *name,
 	if (!volume_read_app_migration(w->netd, v, &m) || m.step == MOVE_ABORTED)
 		return answer_error(NULL, "the migration has ended");
 	target = volume_copy_on_node(v, m.dst);
-	if (target && target->report.failed)
+	if (w->need == VOLUME_TO_LEAVE && (!target || v->findings.undecided || v->findings.unsaved) &&
+	    volume_must_keep_mirror(v))
+		return volume_refuse_new_mirror(v);
+	if (target && (target->report.failed || (!target->bytes && *target->report.error)))
 		return answer_error(SEE_VOLUMES, "volume %s on %s: %s", name,
 				    member_node_name(w->netd->member, m.dst), target->report.error);
 	if (w->need == VOLUME_TO_LEAVE && *v->owner.report.error)
@@ -164,7 +168,7 @@ static bool is_ready(const struct waiter *w, const struct volume_table_record *v
 	struct volume_local_copy *l = volume_find_local_copy(v, &f);
 	struct migration_record m;
 
-	if (!l || l->activity == VOLUME_RUNS || l->activity == VOLUME_UNCHECKED)
+	if (!l || l->activity == VOLUME_RUNS || l->activity == VOLUME_UNCHECKED || l->resolves)
 		return false;
 	switch (w->need) {
 	case VOLUME_TO_START:
@@ -172,7 +176,8 @@ static bool is_ready(const struct waiter *w, const struct volume_table_record *v
 		       is_checked(l, v, &f) && allow_mount(l, v, w->app);
 	case VOLUME_TO_LEAVE:
 		return v->phase == VOLUME_MIRRORED && v->mirror.node == f.target &&
-		       f.drbd.link == DRBD_CONNECTED && !f.drbd.unsynced_bytes;
+		       !volume_mirror_is_unproven(v) && f.drbd.link == DRBD_CONNECTED &&
+		       !f.drbd.unsynced_bytes;
 	case VOLUME_TO_RESTORE:
 		l->arrival = volume_read_app_migration(w->netd, v, &m) ? m.id : 0;
 		return (volume_mirror_is_split_for_migration(v, &f) ||

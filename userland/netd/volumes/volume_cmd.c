@@ -26,6 +26,7 @@ struct command {
 	edit_fn *edit;
 	json_t *survey;	    /* `create` without --nodes: the answers of all nodes */
 	uint32_t probed[2]; /* the nodes that have been asked for room */
+	uint32_t sector;    /* the sector size on the first of them */
 	json_t *notice;	    /* the change gives up the mirror */
 	unsigned int tries;
 };
@@ -102,6 +103,9 @@ static json_t *choose_nodes(struct command *c, struct volume_table_record *v)
 	v->owner.node = *v->from || (fits_here && !member_node_is_drained(n->member, self))
 				? self
 				: volume_best_node_for_new_copy(n, c->name, v, c->survey);
+	v->sector_bytes =
+		DECODE(room_reply, json_object_get(c->survey, member_node_name(n->member, v->owner.node)))
+			.sector;
 	v->mirror.node = v->copies > 1 ? volume_best_node_for_new_copy(n, c->name, v, c->survey) : 0;
 	if (v->owner.node && (v->mirror.node || v->copies == 1))
 		return NULL;
@@ -112,7 +116,8 @@ static json_t *choose_nodes(struct command *c, struct volume_table_record *v)
 				"run `netctl check` on the nodes, or free space in " VOLUME_STATE_DIR,
 				"too few nodes can hold a copy; %s: %s", node, field_text(answer, "error"));
 	}
-	return answer_error("add or resume a node, or use --copies 1", "too few nodes can hold a copy");
+	return answer_error("add or resume a node whose disk has the same sector size, or use --copies 1",
+			    "too few nodes can hold a copy");
 }
 
 /* `text` is NODE or NODE:DEVICE. */
@@ -158,6 +163,7 @@ static json_t *edit_create(struct command *c, struct volume_table_record *v)
 					    .generation = volume_get_cluster_generation(c->netd),
 					    .number = free_number(c->netd),
 					    .phase = VOLUME_ALONE,
+					    .sector_bytes = c->sector,
 					    .verification.ended_ms = (uint64_t)realtime_ms(),
 					    .copies = field_int(c->args, "copies") == 1 ? 1 : 2};
 	json_t *error = read_size(c, &fresh.bytes);
@@ -178,7 +184,7 @@ static json_t *edit_create(struct command *c, struct volume_table_record *v)
 	return error;
 }
 
-/* ---- grow, move, verify and del ---- */
+/* ---- grow, move, verify, retry and del ---- */
 
 static void announce(struct command *c, const struct volume_table_record *v, uint64_t compared_bytes)
 {
@@ -229,15 +235,35 @@ static json_t *edit_move(struct command *c, struct volume_table_record *v)
 		return answer_error("wait for the mirror, or move the mirror first",
 				    "the copy on %s is the only current one", from);
 	announce(c, v, v->bytes);
-	return NULL;
+	return v->yields ? NULL : volume_refuse_new_mirror(v);
 }
 
 static json_t *edit_verify(struct command *c, struct volume_table_record *v)
 {
+	const enum volume_verify_cause cause = field_true(c->args, "only_compare") ? VERIFY_DRY_RUN
+										   : VERIFY_REQUESTED;
+
 	if (!volume_copy_is_usable(c->netd, &v->owner) || !volume_copy_is_usable(c->netd, &v->mirror))
 		return answer_error(SEE_VOLUMES, "it does not have two usable copies to compare");
-	if (v->verification.cause != VERIFY_REQUESTED)
-		volume_record_begin_verification(v, VERIFY_REQUESTED);
+	if (v->findings.undecided && v->phase == VOLUME_ALONE)
+		return volume_refuse_new_mirror(v);
+	if (cause == VERIFY_DRY_RUN && v->verification.cause && v->verification.cause != cause)
+		return answer_error_of(KIND_BUSY, "wait for its result; " SEE_VOLUMES,
+				       "a verification is running");
+	if (v->verification.cause != cause)
+		volume_record_begin_verification(v, cause);
+	return NULL;
+}
+
+static json_t *edit_retry(struct command *c, struct volume_table_record *v)
+{
+	v->retries++;
+	/* Without a mirror, no verification can withdraw the findings that keep it from being replaced. */
+	if (v->mirror.report.failed == COPY_DAMAGED ||
+	    !member_node_is_alive(c->netd->member, v->mirror.node)) {
+		memset(v->findings.unreadable, 0, sizeof(v->findings.unreadable));
+		v->findings.unsaved = v->findings.undecided ? v->findings.unsaved : 0;
+	}
 	return NULL;
 }
 
@@ -305,6 +331,7 @@ static void on_probed(void *arg, int status, json_t *answer)
 {
 	struct command *c = arg;
 
+	c->sector = c->sector ?: DECODE(room_reply, answer).sector;
 	if (DECODE(room_reply, answer).room)
 		proceed(c);
 	else
@@ -351,16 +378,16 @@ static void proceed(struct command *c)
 
 	if (!obj && c->edit != edit_create)
 		error = answer_error("`netctl volumes` lists the volumes", "there is no such volume");
-	else if (v.phase == VOLUME_DELETING && c->edit != edit_del)
+	else if (v.phase == VOLUME_DELETING && c->edit != edit_del && c->edit != edit_retry)
 		error = answer_error_of(KIND_BUSY, "wait until its nodes have erased their copies",
 					"it is being deleted");
 	else
 		error = c->edit(c, &v);
 	if (error || (obj && !memcmp(&v, volume_record_of_object(obj), sizeof(v))))
 		finish(c, error, false);
-	else if (c->edit == edit_move
-			 ? probe(c, &v, &v.next)
-			 : c->edit != edit_verify && (probe(c, &v, &v.owner) || probe(c, &v, &v.mirror)))
+	else if (c->edit == edit_move ? probe(c, &v, &v.next)
+				      : c->edit != edit_verify && c->edit != edit_retry &&
+						(probe(c, &v, &v.owner) || probe(c, &v, &v.mirror)))
 		return;
 	else if (field_true(c->args, "dry_run"))
 		finish(c, NULL, true);
@@ -417,6 +444,20 @@ static void ctl_verify(void *arg, struct ctl_request *r, json_t *args)
 	begin(arg, r, args, edit_verify);
 }
 
+/* A netd of release 0.4 would ignore an argument of volume-verify, and would repair the mirror. */
+static void ctl_compare(void *arg, struct ctl_request *r, json_t *args)
+{
+	if (member_require_feature_level(((struct netd *)arg)->member, r, LEVEL_0_5,
+					 "`volume verify --dry-run`"))
+		begin(arg, r, args, edit_verify);
+}
+
+static void ctl_retry(void *arg, struct ctl_request *r, json_t *args)
+{
+	if (member_require_feature_level(((struct netd *)arg)->member, r, LEVEL_0_5, "`volume retry`"))
+		begin(arg, r, args, edit_retry);
+}
+
 static void ctl_del(void *arg, struct ctl_request *r, json_t *args)
 {
 	begin(arg, r, args, edit_del);
@@ -428,5 +469,7 @@ void volume_commands_register(struct netd *n)
 	ctl_register_command(n->ctl, "volume-grow", CTL_ROOT | CTL_QUORUM, ctl_grow, n);
 	ctl_register_command(n->ctl, "volume-move", CTL_ROOT | CTL_QUORUM, ctl_move, n);
 	ctl_register_command(n->ctl, "volume-verify", CTL_ROOT | CTL_QUORUM, ctl_verify, n);
+	ctl_register_command(n->ctl, "volume-compare", CTL_ROOT | CTL_QUORUM, ctl_compare, n);
+	ctl_register_command(n->ctl, "volume-retry", CTL_ROOT | CTL_QUORUM, ctl_retry, n);
 	ctl_register_command(n->ctl, "volume-del", CTL_ROOT | CTL_QUORUM, ctl_del, n);
 }

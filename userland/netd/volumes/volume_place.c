@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Chooses the nodes for new copies. */
-#include <sys/param.h>
-
 #include "userland/lib/proto/message.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/datapath/datapath_ask.h"
@@ -19,19 +17,22 @@ struct probe {
 	struct netd *netd;
 	struct peer_call *call;
 	json_int_t bytes;
+	uint32_t sector;
 };
 
 json_t *volumes_build_space_probe_request(const char *name, const struct volume_table_record *v,
 					  const char *device, const char *from)
 {
 	return ENCODE(room_request, .volume = name, .id = v->id, .bytes = v->bytes, .device = device,
-		      .from = from);
+		      .from = from, .sector = v->sector_bytes);
 }
 
 static void on_probed(void *arg, const struct spawn_result *result)
 {
 	_free_ struct probe *p = arg;
-	const json_int_t room = strtoll(result->output, NULL, 10);
+	char *rest;
+	const json_int_t room = strtoll(result->output, &rest, 10);
+	const uint32_t sector = (uint32_t)strtoul(rest, NULL, 10);
 
 	if (!p->netd->apps)
 		return;
@@ -43,19 +44,31 @@ static void on_probed(void *arg, const struct spawn_result *result)
 						  ", enlarge the block device, or use a smaller size",
 						  "there is room for only %lld of %lld MiB", room >> 20,
 						  p->bytes >> 20));
+	else if (sector && p->sector &&
+		 sector != p->sector) /* one disk would reject the other's direct writes */
+		peer_call_send_reply(
+			p->call,
+			answer_error("use disks with the same logical sector size; see `lsblk -t`",
+				     "the disk has sectors of %u bytes, but the other copy has sectors of %u",
+				     sector, p->sector));
 	else
-		peer_call_send_reply(p->call, ENCODE(room_reply, .room = room));
+		peer_call_send_reply(p->call, ENCODE(room_reply, .room = room, .sector = sector));
 }
 
 static void peer_probe(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	const struct room_request args = DECODE(room_request, request);
+	const struct volume_table_record *v =
+		volume_record_of_object(volume_find(&((struct netd *)arg)->sets, args.volume));
 	struct volume_order order = {.step = VOLUME_PROBE, .id = args.id};
 	struct probe *p = must(malloc(sizeof(*p)));
 	const struct spawn_options how = {
 		.output = SPAWN_CAPTURE, .limit_ms = VOLUME_PROBE_MS, .done = on_probed, .arg = p};
 
-	*p = (struct probe){arg, call, (json_int_t)args.bytes};
+	*p = (struct probe){arg, call, (json_int_t)args.bytes, args.sector};
+	if (v && volume_copy_on_node(
+			 v, member_own_node_number(p->netd->member))) /* release 0.4 has accepted any pair */
+		p->sector = 0;
 	snprintf(order.name, sizeof(order.name), "%s", args.volume ?: "");
 	snprintf(order.device, sizeof(order.device), "%s", args.device ?: "");
 	snprintf(order.from, sizeof(order.from), "%s", args.from ?: "");
@@ -97,6 +110,11 @@ enum rules_verdict volume_check_app_placement_on_node(struct netd *n, const char
 		       : RULES_ALLOW;
 }
 
+static bool has_sector_size(json_t *answer, uint32_t bytes)
+{
+	return !bytes || (DECODE(room_reply, answer).sector ?: bytes) == bytes;
+}
+
 /* A node that only --apart excludes is the last resort, because the other application can leave it. */
 uint32_t volume_best_node_for_new_copy(struct netd *n, const char *name, const struct volume_table_record *v,
 				       json_t *answers)
@@ -113,8 +131,8 @@ uint32_t volume_best_node_for_new_copy(struct netd *n, const char *name, const s
 		const json_int_t room = (json_int_t)DECODE(room_reply, answer).room;
 		const json_int_t worth = verdict == RULES_ALLOW ? room : verdict == RULES_NOT_APART && room;
 
-		if (worth > most && !volume_copy_on_node(v, node) &&
-		    !member_node_is_drained(n->member, node)) {
+		if (worth > most && has_sector_size(answer, v->sector_bytes) &&
+		    !volume_copy_on_node(v, node) && !member_node_is_drained(n->member, node)) {
 			most = worth;
 			best = node;
 		}
@@ -132,22 +150,23 @@ static const struct node_info *info_of(struct netd *n, uint32_t node)
 	return info && info->state != NODE_LEFT ? info : NULL;
 }
 
-static bool needs_new_mirror(struct netd *n, const char *name, const struct volume_table_record *v)
+static bool needs_new_mirror(struct volume_local_copy *l, const struct volume_table_record *v)
 {
+	struct netd *n = l->netd;
 	const uint64_t delay_ms = member_get_setting_uint(n->member, "volume_repair_ms");
 	const struct node_info *mirror = info_of(n, v->mirror.node);
 	/* An error stays while a step keeps failing, such as a growth or the release of a former owner's mount. */
 	const bool mirror_works = volume_copy_is_usable(n, &v->mirror) && !*v->mirror.report.error;
 
+	l->unmirrored_ms = mirror_works ? 0 : l->unmirrored_ms ?: uv_now(n->loop);
 	if (volume_record_predates_recovery(n, v) || v->copies < 2 || v->next.node ||
-	    !volume_copy_is_usable(n, &v->owner))
+	    volume_must_keep_mirror(v) || !volume_copy_is_usable(n, &v->owner))
 		return false;
-	if (volume_check_app_placement_on_node(n, name, v, v->mirror.node) == RULES_OTHER_NODES)
+	if (volume_check_app_placement_on_node(n, l->name, v, v->mirror.node) == RULES_OTHER_NODES)
 		return true;
 	if (v->phase != VOLUME_ALONE || mirror_works)
 		return false;
-	return !mirror ||
-	       (delay_ms && (uint64_t)realtime_ms() >= MAX(v->since_ms, mirror->changed_ms) + delay_ms);
+	return !mirror || (delay_ms && uv_now(n->loop) - l->unmirrored_ms >= delay_ms);
 }
 
 static void on_surveyed(void *arg, json_t *answers)
@@ -156,12 +175,14 @@ static void on_surveyed(void *arg, json_t *answers)
 	const struct kddm_object *obj = l->netd->apps ? volume_find_record_of_local_copy(l) : NULL;
 	struct volume_table_record v;
 
-	if (!obj || !needs_new_mirror(l->netd, l->name, volume_record_of_object(obj)))
+	if (!obj || !needs_new_mirror(l, volume_record_of_object(obj)))
 		return;
 	v = *volume_record_of_object(obj);
 	v.next.node = volume_best_node_for_new_copy(l->netd, l->name, &v, answers);
-	if (v.next.node)
-		volume_submit_record_change(l->netd, obj, &v, NULL, NULL);
+	if (!v.next.node)
+		return;
+	l->unmirrored_ms = 0;
+	volume_submit_record_change(l->netd, obj, &v, NULL, NULL);
 }
 
 void volume_replace_unusable_mirror(struct volume_local_copy *l, const struct volume_table_record *v)
@@ -172,7 +193,7 @@ void volume_replace_unusable_mirror(struct volume_local_copy *l, const struct vo
 	if (uv_now(n->loop) < l->survey_ms)
 		return;
 	l->survey_ms = uv_now(n->loop) + CONSIDER_MS;
-	if (!needs_new_mirror(n, l->name, v))
+	if (!needs_new_mirror(l, v))
 		return;
 	l->survey_ms = uv_now(n->loop) + VOLUME_PROBE_MS;
 	request = volumes_build_space_probe_request(l->name, v, "", "");

@@ -2,6 +2,8 @@
 /* Writes what this node knows about its copy to the record. */
 #include <sys/param.h>
 
+#include "userland/lib/kernel/values.h"
+#include "userland/netd/sets/stamp_age.h"
 #include "volumes_int.h"
 
 #define PROGRESS_MS	  2000
@@ -48,6 +50,18 @@ static void add_owner_problem(const struct volume_local_copy *l, const struct vo
 			   "a file of the only current copy was deleted; do not restart this node");
 }
 
+static void add_obstacle(const struct volume_local_copy *l, struct volume_copy_status *report)
+{
+	const char *why = *report->error ? report->error : l->obstacle;
+	char text[VOLUME_REASON_SIZE];
+
+	if (!why)
+		return;
+	snprintf(text, sizeof(text),
+		 l->has_given_up ? "%.170s (no further attempt before `netctl volume retry`)" : "%s", why);
+	set_reason(report, report->failed, text);
+}
+
 /* Progress is published only for a long resynchronization, and at intervals. */
 static void add_owner_figures(const struct volume_local_copy *l, const struct volume_table_record *v,
 			      const struct volume_decision_inputs *f, struct volume_copy_status *report)
@@ -74,14 +88,12 @@ static void add_evidence(struct volume_local_copy *l, struct volume_copy *own)
 	}
 }
 
-static void schedule_verification(struct netd *n, struct volume_table_record *v,
-				  const struct volume_decision_inputs *f)
+static void schedule_verification(struct netd *n, struct volume_table_record *v)
 {
 	const uint64_t interval_ms = member_get_setting_uint(n->member, "volume_verify_ms");
 
 	if (interval_ms && v->phase == VOLUME_MIRRORED && !v->verification.cause &&
-	    (uint64_t)realtime_ms() >= v->verification.ended_ms + interval_ms &&
-	    !volumes_any_is_being_verified())
+	    stamp_age_ms(v->verification.ended_ms) >= interval_ms && !volumes_any_is_being_verified())
 		volume_record_begin_verification(v, VERIFY_SCHEDULED);
 }
 
@@ -97,9 +109,17 @@ bool volume_publish_copy_status(struct volume_local_copy *l, const struct kddm_o
 		add_owner_figures(l, &v, f, &report);
 		if (l->search.found.subject)
 			v.outside = l->search.found;
-		schedule_verification(l->netd, &v, f);
-		v.fsck_ms = MAX(v.fsck_ms, l->fsck_ms);
+		if (v.fsck_ms == l->fsck_ms)
+			l->fsck_ms = 0;
+		v.fsck_ms = l->fsck_ms ?: v.fsck_ms;
 	}
+	if (own == &v.owner && f->drbd.primary && volumes_keep_findings(l->netd)) {
+		schedule_verification(l->netd, &v);
+		if (!v.sector_bytes)
+			v.sector_bytes = (uint32_t)value_read(
+				"", 0, "/sys/block/drbd%u/queue/logical_block_size", l->number);
+	}
+	add_obstacle(l, &report);
 	if (!add_fault(l, own, &report) && l->watch.examined)
 		add_evidence(l, own);
 	own->report = report;

@@ -3,8 +3,15 @@
 #include "volumes_int.h"
 
 #define LOW_SPACE_PERCENT 90
+#define UNDECIDED	  "the copies differ in more blocks than can be saved"
 
 enum condition { HEALTHY, CREATING, SYNCING, DEGRADED, UNAVAILABLE, DELETING };
+
+/* A further verification may still be able to save the differences. */
+static bool awaits_decision(const struct volume_table_record *v)
+{
+	return v->findings.undecided && (!v->verification.cause || v->phase == VOLUME_ALONE);
+}
 
 /* If one node of a pair has failed, the record leaves its phase at once, unless the other copy cannot be trusted. */
 static enum condition condition_of(struct netd *n, const struct volume_table_record *v)
@@ -17,7 +24,7 @@ static enum condition condition_of(struct netd *n, const struct volume_table_rec
 		return CREATING;
 	if (v->mirror.node && !volume_copy_is_usable(n, &v->mirror))
 		return v->phase == VOLUME_SYNCING || v->phase == VOLUME_MIRRORED ? UNAVAILABLE : DEGRADED;
-	if (*v->owner.report.error || *v->mirror.report.error)
+	if (*v->owner.report.error || *v->mirror.report.error || awaits_decision(v))
 		return DEGRADED;
 	return volume_has_all_copies_in_sync(v) ? HEALTHY : SYNCING;
 }
@@ -33,7 +40,14 @@ static const char *copy_state(struct netd *n, const struct volume_table_record *
 		return "stale";
 	if (c == &v->owner || v->phase == VOLUME_MIRRORED)
 		return "current";
-	return v->phase == VOLUME_SYNCING && volume_copy_is_usable(n, &v->owner) ? "syncing" : "stale";
+	return v->phase == VOLUME_SYNCING && !v->findings.undecided && volume_copy_is_usable(n, &v->owner)
+		       ? "syncing"
+		       : "stale";
+}
+
+static json_int_t unreadable_bytes(const struct volume_table_record *v, const struct volume_copy *c)
+{
+	return (json_int_t)volume_unreadable_blocks(v, c->node) * VOLUME_BLOCK;
 }
 
 static json_t *copy_json(struct netd *n, const char *name, const struct volume_table_record *v,
@@ -43,13 +57,14 @@ static json_t *copy_json(struct netd *n, const char *name, const struct volume_t
 
 	if (!c->node)
 		return NULL;
-	return json_pack("{ss ss so? ss? so sb si ss?}", "node", member_node_name(n->member, c->node),
+	return json_pack("{ss ss so? ss? so sb si ss? sI}", "node", member_node_name(n->member, c->node),
 			 "state", state, "synced_percent",
 			 strcmp(state, "syncing") ? NULL : json_integer(v->owner.report.synced_percent),
 			 "device", *c->device ? c->device : NULL, "path",
 			 json_sprintf(VOLUME_STATE_DIR "/%s.%016llx/data", name, (unsigned long long)v->id),
 			 "synchronous", (int)c->synchronous, "generation", (int)c->generation, "error",
-			 *c->report.error ? c->report.error : NULL);
+			 *c->report.error ? c->report.error : NULL, "unreadable_bytes",
+			 unreadable_bytes(v, c));
 }
 
 /* Returns the reason why the volume is not healthy, or NULL. */
@@ -74,7 +89,32 @@ static json_t *problem_of(struct netd *n, const struct volume_table_record *v)
 		if (*copies[i]->report.error)
 			return json_sprintf("%s: %s", node, copies[i]->report.error);
 	}
-	return NULL;
+	return awaits_decision(v) ? json_string(UNDECIDED) : NULL;
+}
+
+json_t *volume_refuse_new_mirror(const struct volume_table_record *v)
+{
+	if (!volume_must_keep_mirror(v))
+		return NULL;
+	if (v->findings.undecided)
+		return answer_error("choose a copy with `netctl volume resolve`", UNDECIDED);
+	return answer_error("follow `netctl status`; if the mirror is lost, make a backup, overwrite the "
+			    "affected files and run `netctl volume retry`",
+			    "the mirror may have the only intact version of some blocks");
+}
+
+static json_t *add_findings(json_t *row, const struct volume_table_record *v)
+{
+	const struct volume_findings *found = &v->findings;
+	const json_int_t saved = (json_int_t)(found->saved - found->settled) * VOLUME_BLOCK;
+	const json_int_t unsaved = (json_int_t)found->unsaved * VOLUME_BLOCK;
+	const json_int_t all =
+		saved + unsaved + unreadable_bytes(v, &v->owner) + unreadable_bytes(v, &v->mirror);
+
+	json_object_update_new(row, json_pack("{sI sI sI sb ss?}", "suspect_bytes", all, "saved_bytes", saved,
+					      "differing_bytes", unsaved, "undecided", (int)found->undecided,
+					      "suspect_files", all ? found->files : NULL));
+	return row;
 }
 
 static json_t *verification_json(const struct volume_table_record *v)
@@ -129,7 +169,7 @@ json_t *volumes_to_json(struct netd *n)
 
 	kddm_for_each(n->sets.volumes, obj)
 	{
-		json_t *row = volume_json(n, obj);
+		json_t *row = add_findings(volume_json(n, obj), volume_record_of_object(obj));
 		size_t at = json_array_size(rows);
 
 		volume_outside_describe(n, volume_record_of_object(obj), row);
@@ -145,6 +185,40 @@ static void add_problem(json_t *list, const char *severity, json_t *text, const 
 {
 	json_array_append_new(list, json_pack("{ss so ss}", "severity", severity, "problem", text, "remedy",
 					      remedy));
+}
+
+static void add_finding(json_t *list, json_t *row, json_int_t bytes, const char *what, const char *remedy)
+{
+	if (bytes)
+		add_problem(list, "warning",
+			    json_sprintf("volume %s: %lld KiB %s; affected: %s", field_text(row, "volume"),
+					 bytes >> 10, what, field_text(row, "suspect_files")),
+			    remedy);
+}
+
+static void warn_of_findings(json_t *list, json_t *row)
+{
+	char what[NODE_NAME_MAX + 32];
+	json_t *copy;
+	size_t i;
+
+	add_finding(
+		list, row, field_int(row, "saved_bytes"),
+		"differed between the copies, and both versions are saved",
+		"check the data and both disks, and choose a version with `netctl volume resolve NAME NODE`");
+	add_finding(list, row, field_int(row, "differing_bytes"), "differ between the copies",
+		    field_true(row, "undecided") ? "the volume cannot fail over until you choose a copy with "
+						   "`netctl volume resolve NAME NODE`"
+						 : "run `netctl volume verify`, which saves both versions");
+	json_array_foreach(json_object_get(row, "copies"), i, copy)
+	{
+		snprintf(what, sizeof(what), "are unreadable on %s", field_text(copy, "node"));
+		add_finding(
+			list, row, field_int(copy, "unreadable_bytes"), what,
+			i ? "if `netctl volume verify` cannot rewrite them, replace the disk or use `netctl "
+			    "volume move`"
+			  : "migrate the application to the mirror's node; the blocks are then rewritten");
+	}
 }
 
 void volumes_append_status_warnings(struct netd *n, json_t *list)
@@ -163,11 +237,14 @@ void volumes_append_status_warnings(struct netd *n, json_t *list)
 				    "revert --help`");
 		else if (field_equals(row, "state", "degraded"))
 			add_problem(list, "warning", json_sprintf("volume %s is degraded: %s", name, why),
-				    "repair that node, or put the copy elsewhere with `netctl volume move`");
+				    !strcmp(why, UNDECIDED) ? "see `netctl volume resolve --help`"
+							    : "repair that node, or put the copy elsewhere "
+							      "with `netctl volume move`");
 		else if (field_int(row, "current") < field_int(row, "wanted"))
 			add_problem(list, "warning",
 				    json_sprintf("volume %s has a copy that is not yet current", name),
 				    "`netctl volumes` shows the progress");
+		warn_of_findings(list, row);
 		if (field_string(row, "mirror_excluded_by"))
 			add_problem(
 				list, "warning",

@@ -2,6 +2,7 @@
 #include "volume_rules.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 static bool is_paired(const struct volume_table_record *v)
 {
@@ -37,9 +38,36 @@ bool volume_node_must_erase_copy(const struct volume_table_record *v, uint32_t n
 	return false;
 }
 
+bool volume_mirror_is_unproven(const struct volume_table_record *v)
+{
+	return v->phase == VOLUME_MIRRORED && v->verification.cause == VERIFY_REATTACHED &&
+	       v->bytes <= VOLUME_VERIFY_FIRST_BYTES && !*v->mirror.report.error;
+}
+
+static struct volume_unreadable unreadable_on(const struct volume_table_record *v, uint32_t node)
+{
+	for (int side = 0; side < VOLUME_SIDES; side++)
+		if (v->findings.unreadable[side].node == node)
+			return v->findings.unreadable[side];
+	return (struct volume_unreadable){node};
+}
+
+uint32_t volume_unreadable_blocks(const struct volume_table_record *v, uint32_t node)
+{
+	return unreadable_on(v, node).blocks;
+}
+
+/* Filling another mirror would also make DRBD detach an owner that has an unreadable block. */
+bool volume_must_keep_mirror(const struct volume_table_record *v)
+{
+	return v->mirror.node &&
+	       (v->findings.undecided || v->findings.unsaved || volume_unreadable_blocks(v, v->owner.node));
+}
+
 bool volume_has_all_copies_in_sync(const struct volume_table_record *v)
 {
-	if (v->next.node || v->yields || v->owner.bytes != v->bytes || v->owner.report.failed)
+	if (v->next.node || v->yields || v->owner.bytes != v->bytes || v->owner.report.failed ||
+	    volume_mirror_is_unproven(v))
 		return false;
 	return v->copies == 1 ? v->phase == VOLUME_ALONE && !v->mirror.node : v->phase == VOLUME_MIRRORED;
 }
@@ -98,6 +126,8 @@ static bool mirror_should_own(const struct volume_table_record *v, const struct 
 /* A volume with one copy has a mirror only while that copy changes its node. */
 static uint32_t wanted_mirror(const struct volume_table_record *v, const struct volume_decision_inputs *f)
 {
+	if (volume_must_keep_mirror(v))
+		return v->mirror.node;
 	if (f->target)
 		return f->target;
 	if (mirror_should_own(v, f))
@@ -119,10 +149,10 @@ static enum volume_step owner_alone(const struct volume_table_record *v,
 	if (wanted_mirror(v, f) != v->mirror.node)
 		return VOLUME_REPLACE;
 	if (f->other_up && v->mirror.bytes && v->mirror.report.failed == COPY_DAMAGED)
-		return VOLUME_RECREATE;
-	if (!f->other_up || v->mirror.bytes != v->bytes || v->mirror.report.failed)
+		return volume_unreadable_blocks(v, f->self) ? VOLUME_WAIT : VOLUME_RECREATE;
+	if (!f->other_up || v->mirror.bytes != v->bytes || v->mirror.report.failed || v->findings.undecided)
 		return VOLUME_WAIT;
-	return f->refused ? VOLUME_RECREATE : VOLUME_PAIR;
+	return f->refused && !volume_must_keep_mirror(v) ? VOLUME_RECREATE : VOLUME_PAIR;
 }
 
 static bool session_has_ended(const struct volume_table_record *v, const struct volume_decision_inputs *f)
@@ -144,12 +174,9 @@ static bool is_synchronized(const struct volume_decision_inputs *f)
 static enum volume_step owner_connected(const struct volume_table_record *v,
 					const struct volume_decision_inputs *f)
 {
-	const bool is_unproven = v->verification.cause >= VERIFY_REATTACHED &&
-				 v->bytes <= VOLUME_VERIFY_FIRST_BYTES;
-
 	if (f->drbd.unsynced_bytes)
 		return v->verification.cause || f->drbd.compares ? VOLUME_WAIT : VOLUME_PART;
-	return v->phase == VOLUME_SYNCING && !is_unproven ? VOLUME_CONFIRM : VOLUME_WAIT;
+	return v->phase == VOLUME_SYNCING && !v->findings.undecided ? VOLUME_CONFIRM : VOLUME_WAIT;
 }
 
 static enum volume_step owner_paired(const struct volume_table_record *v,
@@ -158,16 +185,17 @@ static enum volume_step owner_paired(const struct volume_table_record *v,
 	const enum volume_step disconnect = is_linked(f) && f->drbd.primary ? VOLUME_PART : VOLUME_ISOLATE;
 
 	if (session_has_ended(v, f))
-		return once_isolated(f, may_stand_alone(f, &v->mirror) ? VOLUME_GO_ALONE
-					: f->other_up		       ? VOLUME_PAIR
-								       : VOLUME_WAIT);
+		return once_isolated(f, may_stand_alone(f, &v->mirror)		? VOLUME_GO_ALONE
+					: f->other_up && !v->findings.undecided ? VOLUME_PAIR
+										: VOLUME_WAIT);
 	if (!is_up_to_date(f))
 		return VOLUME_WAIT;
 	if (f->drbd.peer_disk == DRBD_DISKLESS || v->mirror.report.failed)
 		return disconnect;
 	/* The demotion proves that the file system was unmounted, with all its data written to both copies. */
 	if (v->phase == VOLUME_MIRRORED && mirror_should_own(v, f))
-		return f->drbd.primary && !f->mounted ? VOLUME_DEMOTE : VOLUME_WAIT;
+		return f->drbd.primary && !f->mounted && !volume_mirror_is_unproven(v) ? VOLUME_DEMOTE
+										       : VOLUME_WAIT;
 	if (!f->drbd.primary || v->owner.bytes < v->bytes || wanted_mirror(v, f) != v->mirror.node ||
 	    needs_repair(f))
 		return disconnect;
@@ -224,7 +252,7 @@ static enum volume_step mirror_step(const struct volume_table_record *v,
 		return may_connect(v, f) ? once_isolated(f, VOLUME_CONNECT) : mirror_verifies(v, f);
 	if (v->mirror.bytes < v->bytes) /* the owner grows first, because it may withdraw the growth */
 		return once_isolated(f, v->owner.bytes == v->bytes ? VOLUME_GROW : VOLUME_WAIT);
-	return once_isolated(f, f->refused ? VOLUME_RECREATE : VOLUME_WAIT);
+	return once_isolated(f, f->refused && !volume_must_keep_mirror(v) ? VOLUME_RECREATE : VOLUME_WAIT);
 }
 
 /* The copy stays attached, so that `netctl volume revert` can examine it. */
@@ -314,8 +342,17 @@ void volume_drop_copy_and_schedule_erase(struct volume_table_record *v, struct v
 	*copy = (struct volume_copy){0};
 }
 
+void volume_forget_unsaved(struct volume_table_record *v)
+{
+	v->findings.unsaved = v->findings.undecided = 0;
+}
+
 static void replace_mirror(struct volume_table_record *v, uint32_t node, uint64_t now_ms)
 {
+	volume_forget_unsaved(v);
+	if (node &&
+	    v->findings.settled < v->findings.saved) /* a scan brings the saved versions to the new copy */
+		volume_record_begin_verification(v, VERIFY_SCHEDULED);
 	volume_drop_copy_and_schedule_erase(v, &v->mirror);
 	volume_clear_pending_erase(v, node);
 	v->mirror = node == v->next.node ? v->next : (struct volume_copy){.node = node};
@@ -325,15 +362,33 @@ static void replace_mirror(struct volume_table_record *v, uint32_t node, uint64_
 
 void volume_mark_mirror_for_recreation(struct volume_table_record *v)
 {
+	volume_forget_unsaved(v);
 	v->mirror.bytes = 0;
 	v->mirror.report = (struct volume_copy_status){0};
 }
 
+/* The verification of a small copy that has returned runs at full speed too, and migrations wait for it. */
+static int urgency(const struct volume_table_record *v, enum volume_verify_cause cause)
+{
+	if (cause == VERIFY_REATTACHED && v->bytes <= VOLUME_VERIFY_FIRST_BYTES)
+		return 2 * VERIFY_REQUESTED + 1;
+	return cause == VERIFY_DRY_RUN ? 1 : 2 * (int)cause;
+}
+
 void volume_record_begin_verification(struct volume_table_record *v, enum volume_verify_cause cause)
 {
-	if (v->verification.cause < cause)
+	struct volume_findings *found = &v->findings;
+
+	if (!v->verification.cause && cause != VERIFY_DRY_RUN && found->saved &&
+	    found->settled == found->saved) {
+		found->epoch++;
+		found->saved = found->settled = 0;
+	}
+	if (urgency(v, v->verification.cause) < urgency(v, cause))
 		v->verification.cause = cause;
-	v->verification.position = 0;
+	v->verification.position = found->undecided && cause != VERIFY_DRY_RUN
+					   ? (found->undecided - 1) * VOLUME_VERIFY_CHUNK_BYTES
+					   : 0;
 }
 
 static void pair(struct volume_table_record *v, uint64_t session)
@@ -342,6 +397,9 @@ static void pair(struct volume_table_record *v, uint64_t session)
 	v->session = session;
 	if (v->owner.reattached || v->mirror.reattached)
 		volume_record_begin_verification(v, VERIFY_REATTACHED);
+	else if (!v->verification.cause &&
+		 volume_unreadable_blocks(v, v->mirror.node)) /* a scan rewrites them */
+		volume_record_begin_verification(v, VERIFY_SCHEDULED);
 	v->seeded = v->owner.reattached = v->mirror.reattached = false;
 }
 
@@ -349,6 +407,44 @@ static void part(struct volume_table_record *v, uint64_t now_ms)
 {
 	volume_record_set_sole_current_copy(v, v->owner.node, VOLUME_SYNCING, now_ms);
 	v->session = VOLUME_SESSION_ENDS;
+}
+
+static struct volume_unreadable add_unreadable(const struct volume_table_record *v, uint32_t node,
+					       uint32_t blocks, bool is_complete)
+{
+	struct volume_unreadable u = unreadable_on(v, node);
+
+	u.so_far = (v->verification.position ? u.so_far : 0) + blocks;
+	u.blocks = is_complete ? u.so_far : MAX(u.blocks, u.so_far);
+	return u;
+}
+
+/* An earlier finding stays until the verification has passed its chunk. */
+static void add_findings(struct volume_table_record *v, const struct volume_scan_result *scan,
+			 uint64_t now_ms)
+{
+	struct volume_findings *found = &v->findings;
+	struct volume_verification *check = &v->verification;
+	const bool is_last = check->position + VOLUME_VERIFY_CHUNK_BYTES >= v->bytes;
+	const struct volume_unreadable unreadable[] = {
+		add_unreadable(v, v->owner.node, scan->unreadable[SIDE_OWNER], is_last),
+		add_unreadable(v, v->mirror.node, scan->unreadable[SIDE_MIRROR], is_last)};
+
+	memcpy(found->unreadable, unreadable, sizeof(unreadable));
+	found->unsaved_so_far =
+		(check->position && check->cause == VERIFY_DRY_RUN ? found->unsaved_so_far : 0) +
+		scan->unsaved;
+	found->unsaved = is_last ? found->unsaved_so_far : MAX(found->unsaved, found->unsaved_so_far);
+	found->saved = MAX(found->saved, scan->saved);
+	if (*scan->files)
+		memcpy(found->files, scan->files, sizeof(found->files));
+	if (check->cause == VERIFY_DRY_RUN)
+		return;
+	found->undecided = scan->unsaved ? 1 + check->position / VOLUME_VERIFY_CHUNK_BYTES : 0;
+	if (found->undecided) { /* the copies stay connected, so that either has all later writes */
+		volume_record_set_sole_current_copy(v, v->owner.node, VOLUME_SYNCING, now_ms);
+		check->position = v->bytes;
+	}
 }
 
 static void advance(struct volume_table_record *v, uint64_t differing_bytes, uint64_t now_ms)
@@ -391,6 +487,8 @@ bool volume_apply_step_to_record(struct volume_table_record *v, enum volume_step
 		part(v, now_ms);
 		return true;
 	case VOLUME_ADVANCE:
+		if (f->scan)
+			add_findings(v, f->scan, now_ms);
 		advance(v, f->drbd.unsynced_bytes, now_ms);
 		return true;
 	default:

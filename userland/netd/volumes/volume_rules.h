@@ -15,6 +15,7 @@
  *    write, because the source's writes are held, so either node can become the owner.
  * 6. A copy is used only with its watcher's evidence. It takes over, or begins to overwrite a stale mirror, only after
  *    its file system has been mounted. A copy that was attached again gives way to one that was not, and is verified.
+ * 7. Copies whose differences could not be saved begin no session, because a handshake overwrites blocks.
  */
 #ifndef SSI_VOLUME_RULES_H
 #define SSI_VOLUME_RULES_H
@@ -28,7 +29,7 @@ enum volume_migration {
 	VOLUME_ARRIVES, /* it has been dumped on the other node, and does not run here yet */
 };
 
-/* A copy that was attached again counts as current before its verification has ended only if it is larger than this. */
+/* A copy that was attached again is verified before a planned change of owner, unless it is larger than this. */
 #define VOLUME_VERIFY_FIRST_BYTES (1ULL << 30)
 
 enum volume_health {
@@ -44,6 +45,7 @@ struct volume_decision_inputs {
 	uint32_t target; /* the node to which that application is migrating from this one, or 0 */
 	enum volume_migration migration;
 	struct drbd_state drbd;
+	const struct volume_scan_result *scan; /* with `compared`; NULL if DRBD has compared the chunk */
 	enum volume_health health;
 	uint64_t offer; /* the session for which this node has keys and has not yet connected, or 0 */
 	bool isolated;	/* disconnected, and flushed since then */
@@ -51,10 +53,10 @@ struct volume_decision_inputs {
 	bool mounted;
 	bool tried;	 /* the file system has been mounted since the copy became writable */
 	bool has_errors; /* ext4 has recorded an error */
-	bool compared; /* DRBD has begun to compare the chunk at the verification's position in this session */
-	bool other_up; /* the node of the other copy has not been declared dead */
-	bool overdue;  /* the connection has been down for too long */
-	bool refused;  /* DRBD has repeatedly given up its handshake */
+	bool compared;	 /* the chunk at the verification's position has been compared in this session */
+	bool other_up;	 /* the node of the other copy has not been declared dead */
+	bool overdue;	 /* the connection has been down for too long */
+	bool refused;	 /* DRBD has repeatedly given up its handshake */
 };
 
 /* `v` is NULL if the node's device belongs to no volume of the cluster. */
@@ -74,6 +76,11 @@ bool volume_mirror_is_split_for_migration(const struct volume_table_record *v,
 bool volume_may_undo_switchover(const struct volume_table_record *v, const struct volume_decision_inputs *f);
 /* Returns true if the volume has all its copies where they should be, and all are current. */
 bool volume_has_all_copies_in_sync(const struct volume_table_record *v);
+/* Returns true if the mirror may take over only after a failure, because its verification is about to end. */
+bool volume_mirror_is_unproven(const struct volume_table_record *v);
+uint32_t volume_unreadable_blocks(const struct volume_table_record *v, uint32_t node);
+/* Returns true if the mirror may have the only intact version of a block, and so must not be replaced. */
+bool volume_must_keep_mirror(const struct volume_table_record *v);
 
 /* Returns true if a disconnect may use the other node's consent, which DRBD can take from an earlier request. */
 bool volume_may_disconnect_gracefully(const struct volume_table_record *v,
@@ -83,6 +90,8 @@ bool volume_needs_barriers(const struct volume_table_record *v);
 
 /* Begins a verification from the first block. */
 void volume_record_begin_verification(struct volume_table_record *v, enum volume_verify_cause cause);
+/* Call when the mirror's content is given up. */
+void volume_forget_unsaved(struct volume_table_record *v);
 /* Makes the mirror's node create its copy again, with the blocks that it has. */
 void volume_mark_mirror_for_recreation(struct volume_table_record *v);
 /* Makes the copy on `node` the only current one. */

@@ -174,6 +174,8 @@ static const char *install(struct volume_local_copy *l, const struct volume_tabl
 	}
 	l->session.offer = keys->id;
 	l->session.ends = ends;
+	l->session.rewrites = field_true(message, "rewrites") &&
+			      (v->owner.node == self || l->setbacks[SETBACK_DISK].count);
 	OPENSSL_buf2hexstr_ex(l->session.secret, sizeof(l->session.secret), NULL, keys->secret,
 			      sizeof(keys->secret), '\0');
 	return NULL;
@@ -204,9 +206,10 @@ static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_ca
 	    size == sizeof(keys))
 		why = install(l, v, &keys, request);
 	explicit_bzero(&keys, sizeof(keys));
-	peer_call_send_reply(call, why ? answer_error(NULL, "%s", why)
-				       : json_pack("{sb ss}", "sha256", true, "bulk",
-						   *field_text(request, "bulk") ? bulk_address(n) : ""));
+	peer_call_send_reply(call,
+			     why ? answer_error(NULL, "%s", why)
+				 : json_pack("{sb sb ss}", "sha256", true, "rewrites", l->session.rewrites,
+					     "bulk", *field_text(request, "bulk") ? bulk_address(n) : ""));
 }
 
 /* ---- the owner's side ---- */
@@ -240,7 +243,7 @@ static void on_answer(void *arg, int status, json_t *answer)
 	explicit_bzero(offer, sizeof(*offer));
 }
 
-/* After a timeout, the next session uses the other network. */
+/* After a timeout or a broken connection, the next session uses the other network. */
 void volume_session_offer_keys_to_mirror(struct volume_local_copy *l, const struct volume_table_record *v)
 {
 	struct offer *offer = must(malloc(sizeof(*offer)));
@@ -253,9 +256,10 @@ void volume_session_offer_keys_to_mirror(struct volume_local_copy *l, const stru
 	offer->keys.from_owner.spi |= SPI_MIN;
 	offer->keys.from_mirror.spi |= SPI_MIN;
 	OPENSSL_buf2hexstr_ex(text, sizeof(text), NULL, (uint8_t *)&offer->keys, sizeof(offer->keys), '\0');
-	request = json_pack("{sb ss sI ss ss}", "sha256", true, "volume", l->name, "version",
-			    (json_int_t)l->version, "keys", text, "bulk",
-			    l->session.timeouts % 2 ? "" : bulk_address(l->netd));
+	request = json_pack(
+		"{sb sb ss sI ss ss}", "sha256", true, "rewrites", true, "volume", l->name, "version",
+		(json_int_t)l->version, "keys", text, "bulk",
+		(l->session.timeouts + l->setbacks[SETBACK_LINK].count) % 2 ? "" : bulk_address(l->netd));
 	explicit_bzero(text, sizeof(text));
 	l->activity = VOLUME_PROPOSES;
 	peer_call(l->netd->peers, v->mirror.node, OFFER_OP, request, OFFER_MS, on_answer, offer);
@@ -264,11 +268,35 @@ void volume_session_offer_keys_to_mirror(struct volume_local_copy *l, const stru
 void volume_session_count_handshake_failure(struct volume_local_copy *l,
 					    const struct volume_decision_inputs *f)
 {
-	if (l->session.begun_ms && f->drbd.link == DRBD_STANDALONE)
+	if (l->session.begun_ms && f->drbd.link == DRBD_STANDALONE) {
 		l->session.refusals++;
-	else if (l->session.begun_ms && f->overdue)
+	} else if (l->session.begun_ms && f->overdue) {
 		l->session.timeouts++;
+		volume_count_setback(l, SETBACK_HANDSHAKE);
+	}
 	l->session.begun_ms = 0;
+}
+
+void volume_session_watch_link(struct volume_local_copy *l, const struct volume_table_record *v,
+			       const struct volume_decision_inputs *f)
+{
+	const bool is_linked = f->drbd.link >= DRBD_SYNCING;
+	const bool is_new_mirror = !f->other_up || v->mirror.reattached ||
+				   v->mirror.node != l->session.mirror;
+	const bool may_end = is_new_mirror || !f->drbd.primary || f->migration || v->owner.node != f->self ||
+			     v->session == VOLUME_SESSION_ENDS || v->mirror.report.failed == COPY_DAMAGED;
+
+	if (l->session.should_last && !is_linked && !may_end) {
+		log_warn("volume %s: the connection to the mirror has broken%s", l->name,
+			 *l->netd->conf.bulk_address ? "; trying the other network" : "");
+		volume_count_setback(l, SETBACK_LINK);
+	}
+	l->session.should_last = is_linked && !may_end;
+	if (is_linked)
+		l->setbacks[SETBACK_HANDSHAKE].count = 0;
+	if (is_new_mirror)
+		l->setbacks[SETBACK_LINK].count = l->setbacks[SETBACK_HANDSHAKE].count = 0;
+	l->session.mirror = v->mirror.node;
 }
 
 int volume_register_key_offer_handler(struct netd *n)

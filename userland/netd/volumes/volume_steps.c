@@ -14,6 +14,8 @@
 #define MOMENT_MAX_MS 500
 #define RETRY_MS      1000
 #define RETRY_MAX_MS  30000
+#define MOMENTS_MAX   60   /* a longer series of momentary obstacles is reported */
+#define FAILURES_MAX  180  /* they take at least an hour */
 #define REATTACH_MS   5000 /* leaves the mirror time to take over after an I/O error */
 
 /* ---- failures ---- */
@@ -21,6 +23,7 @@
 static void delay_step(struct volume_local_copy *l, enum volume_step step, uint64_t first_ms, uint64_t max_ms)
 {
 	l->delay_ms = l->delayed_step == step ? MIN(MAX(2 * l->delay_ms, first_ms), max_ms) : first_ms;
+	l->failures = l->delayed_step == step ? l->failures + 1 : 1;
 	l->delayed_step = step;
 	l->retry_ms = uv_now(l->netd->loop) + l->delay_ms;
 }
@@ -45,11 +48,15 @@ void volume_mark_disk_failed(struct volume_local_copy *l, const char *why)
 		return;
 	l->report.failed = COPY_FAILED;
 	set_error(l, why);
+	volume_count_setback(l, SETBACK_DISK);
 	delay_step(l, VOLUME_ATTACH, REATTACH_MS, RETRY_MAX_MS);
 }
 
 void volume_on_step_failed(struct volume_local_copy *l, const char *why)
 {
+	if (!why && l->delayed_step == l->step && l->failures >= MOMENTS_MAX)
+		why = l->step == VOLUME_PAIR ? "the mirror's node is not ready for a connection"
+					     : "an earlier ssi-volume has not exited";
 	if (why)
 		set_error(l, why);
 	l->compared.cause = VERIFY_NONE;
@@ -202,7 +209,7 @@ static void on_failure(struct volume_local_copy *l, const struct spawn_result *r
 	if (l->step == VOLUME_CREATE || l->step == VOLUME_ATTACH) /* a damaged copy may have been attached */
 		l->report.failed = is_damaged ? COPY_WORKS : COPY_FAILED;
 	if (l->step == VOLUME_ISOLATE && result->status == VOLUME_EXIT_DISK)
-		l->report.failed = COPY_FAILED;
+		volume_mark_disk_failed(l, volume_helper_error_text(result));
 	volume_on_step_failed(l, volume_helper_error_text(result));
 	if (result->status == VOLUME_EXIT_UNGROWN)
 		withdraw_growth(l);
@@ -226,9 +233,14 @@ static void on_exited(void *arg, const struct spawn_result *result)
 	l->activity = VOLUME_IDLE;
 	if (l->step == VOLUME_TRY_MOUNT && *result->output) {
 		log_warn("volume %s: %s", l->name, volume_helper_error_text(result));
+		volume_count_setback(l, SETBACK_FSCK);
 		l->fsck_ms = (uint64_t)realtime_ms();
 		volume_health_monitor_stop(l);
 	}
+	if (l->step == VOLUME_ATTACH && l->order.stale && !l->order.generation && !l->order.seeded)
+		volume_count_setback(l, SETBACK_REBUILD);
+	if (l->step == VOLUME_ERASE)
+		memset(l->setbacks, 0, sizeof(l->setbacks));
 	if (l->step == VOLUME_CREATE || l->step == VOLUME_GROW || l->step == VOLUME_ERASE)
 		record_result(l);
 	volumes_schedule_reconcile(0);
@@ -259,6 +271,13 @@ struct volume_order volume_build_helper_request(const struct volume_local_copy *
 	o.sha256 = true;
 	o.limits_rate = v->verification.cause == VERIFY_SCHEDULED ||
 			(v->verification.cause == VERIFY_REATTACHED && v->bytes > VOLUME_VERIFY_FIRST_BYTES);
+	o.nodes[SIDE_OWNER] = v->owner.node;
+	o.nodes[SIDE_MIRROR] = v->mirror.node;
+	o.epoch = v->findings.epoch;
+	o.saved = v->findings.saved;
+	o.settled = v->findings.settled;
+	o.only_compares = v->verification.cause == VERIFY_DRY_RUN;
+	o.rewrites = l->session.rewrites;
 	strcpy(o.device, own->device);
 	strcpy(o.from, v->from);
 	if (step == VOLUME_CONNECT)
@@ -304,8 +323,10 @@ static void prepare_run(struct volume_local_copy *l, const struct volume_table_r
 		volume_kill_app_using_it(l, f, "this node no longer has the current copy");
 	if (l->step == VOLUME_DETACH)
 		volume_health_monitor_stop(l);
-	if (l->step == VOLUME_COMPARE)
+	if (l->step == VOLUME_COMPARE) {
 		l->compared = v->verification;
+		l->scan.has_result = false;
+	}
 	if (l->step == VOLUME_ISOLATE)
 		volume_session_count_handshake_failure(l, f);
 	else
@@ -314,6 +335,28 @@ static void prepare_run(struct volume_local_copy *l, const struct volume_table_r
 		l->session.begun_ms = l->session.linked_ms = uv_now(l->netd->loop);
 	if (l->step == VOLUME_CONNECT || l->step == VOLUME_ATTACH)
 		l->isolated = false;
+}
+
+/* Writes may be held until such a step succeeds, so it is never given up. */
+static bool releases_writes(enum volume_step step)
+{
+	return step == VOLUME_ISOLATE || step == VOLUME_RESUME || step == VOLUME_EVICT;
+}
+
+static bool must_wait(struct volume_local_copy *l, enum volume_step step,
+		      const struct volume_decision_inputs *f)
+{
+	const uint64_t now = uv_now(l->netd->loop);
+
+	if ((step != VOLUME_TRY_MOUNT || f->has_errors) && volume_must_back_off(l, step))
+		return true;
+	if (step != l->delayed_step)
+		return false;
+	if (l->failures >= FAILURES_MAX && !releases_writes(step))
+		return l->has_given_up = true;
+	if (now < l->retry_ms)
+		volumes_schedule_reconcile(l->retry_ms - now);
+	return now < l->retry_ms;
 }
 
 bool volume_begin_step(struct volume_local_copy *l, enum volume_step step,
@@ -327,8 +370,10 @@ bool volume_begin_step(struct volume_local_copy *l, enum volume_step step,
 			clear_failure(l);
 		return false;
 	}
-	if (step == l->delayed_step && now < l->retry_ms) {
-		volumes_schedule_reconcile(l->retry_ms - now);
+	if (must_wait(l, step, f))
+		return false;
+	if (step == VOLUME_COMPARE && volumes_keep_findings(l->netd)) {
+		volume_scan_begin(l, volume_record_of_object(obj));
 		return false;
 	}
 	l->step = step;

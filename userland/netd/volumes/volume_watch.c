@@ -22,8 +22,10 @@ static void on_watcher_exit(void *arg, const struct spawn_result *result)
 	struct volume_local_copy *l = arg;
 
 	l->watch.watcher = NULL;
-	if (l->netd->apps && result->failure)
-		log_warn("volume %s: its watcher %s", l->name, result->failure);
+	if (!l->netd->apps || !result->failure)
+		return;
+	log_warn("volume %s: its watcher %s", l->name, result->failure);
+	volume_count_setback(l, SETBACK_WATCHER);
 }
 
 static void start_watcher(struct volume_local_copy *l, const struct volume_table_record *v, uint64_t now)
@@ -36,7 +38,7 @@ static void start_watcher(struct volume_local_copy *l, const struct volume_table
 	err = volume_spawn_helper(l->netd, &order, (struct spawn_options){.done = on_watcher_exit, .arg = l},
 				  &l->watch.watcher);
 	if (err)
-		log_err("volume %s: cannot run ssi-volume: %s", l->name, strerror(-err));
+		on_watcher_exit(l, &(struct spawn_result){.failure = "cannot be started"});
 }
 
 void volume_health_monitor_stop(struct volume_local_copy *l)
@@ -44,7 +46,7 @@ void volume_health_monitor_stop(struct volume_local_copy *l)
 	spawn_terminate_and_forget_child(&l->watch.watcher);
 	unlink(volume_run_file(l->number, "evidence").path);
 	l->watch.started_ms = 0;
-	l->watch.is_fresh = l->watch.evidence.has_errors = l->watch.evidence.is_aborted = false;
+	l->watch.is_fresh = l->watch.evidence.has_errors = false;
 }
 
 void volume_mark_copy_damaged(struct volume_local_copy *l, const char *why)
@@ -124,7 +126,8 @@ void volume_health_monitor_update(struct volume_local_copy *l, const struct volu
 	}
 	if (w->watcher && w->bytes != own->bytes)
 		volume_health_monitor_stop(l);
-	if (!w->watcher && !*l->damage && (!w->started_ms || now - w->started_ms >= RESTART_MS))
+	if (!w->watcher && !*l->damage && (!w->started_ms || now - w->started_ms >= RESTART_MS) &&
+	    !volume_must_back_off(l, VOLUME_WATCH))
 		start_watcher(l, v, now);
 	read_evidence(l, v, own);
 	if (!w->is_fresh && w->watcher)

@@ -75,6 +75,8 @@ static void add_local_facts(struct volume_local_copy *l, struct volume_decision_
 	}
 	if (f->drbd.link != DRBD_CONNECTED)
 		l->compared.cause = VERIFY_NONE;
+	f->drbd.compares |= l->scan.child || l->scan.connects;
+	f->scan = l->scan.has_result ? &l->scan.result : NULL;
 	f->isolated = l->isolated && f->drbd.link == DRBD_STANDALONE;
 	f->mounted = f->drbd.primary && drbd_is_mounted(l->number);
 	/* The mount of a running step proves nothing until that step has succeeded. */
@@ -147,7 +149,7 @@ bool volumes_any_is_being_verified(void)
 		const struct volume_table_record *v = volume_record_of_object(obj);
 
 		if (v->owner.node == member_own_node_number(volumes.netd->member) && v->verification.cause &&
-		    v->phase == VOLUME_MIRRORED)
+		    v->phase == VOLUME_MIRRORED && !*v->mirror.report.error)
 			return true;
 	}
 	return false;
@@ -179,6 +181,13 @@ static struct volume_local_copy *reset_local(struct netd *n, uint32_t number, ui
 	return *l;
 }
 
+/* No callback refers to such a copy. */
+static bool is_unused(const struct volume_local_copy *l)
+{
+	return l->activity == VOLUME_IDLE && !l->publishes && !l->resolves && !l->watch.watcher &&
+	       !l->scan.child && !l->scan.connects && !l->search.child && !configured_id(l->number);
+}
+
 /* The device of an earlier volume with the same number is removed first. */
 static void add_local(struct netd *n, const struct kddm_object *obj)
 {
@@ -187,8 +196,7 @@ static void add_local(struct netd *n, const struct kddm_object *obj)
 	const uint32_t self = member_own_node_number(n->member);
 
 	if ((volume_copy_on_node(v, self) || volume_node_must_erase_copy(v, self)) &&
-	    (!l || (l->id != v->id && l->activity == VOLUME_IDLE && !l->publishes && !l->watch.watcher &&
-		    !l->search.child && !configured_id(v->number))))
+	    (!l || (l->id != v->id && is_unused(l))))
 		l = reset_local(n, v->number, v->id);
 	if (l && l->id == v->id)
 		tables_key_to_app_name(obj, l->name);
@@ -212,7 +220,7 @@ static void act(struct volume_local_copy *l, const struct kddm_object *obj,
 	if (volume_node_must_erase_copy(v, f->self))
 		volume_publish_erase_error(l, obj);
 	if (v->owner.node != f->self)
-		l->report.used_percent = 0;
+		l->unmirrored_ms = l->report.used_percent = 0;
 	if (!volume_copy_on_node(v, f->self) || f->migration || volume_publish_copy_status(l, obj, f))
 		return;
 	if (v->owner.node == f->self && !f->target) {
@@ -235,6 +243,8 @@ static void examine(struct volume_local_copy *l, const struct drbd_state *drbd)
 				 !changes_devices(l);
 	struct volume_decision_inputs f;
 
+	volume_forget_setbacks(l, v);
+	volume_scan_update(l, v, drbd);
 	if (is_attached && (drbd->flush_failed || l->watch.evidence.flush_failed))
 		volume_mark_disk_failed(l, "the disk has failed to flush its cache; see `dmesg`");
 	if (is_attached)
@@ -242,10 +252,12 @@ static void examine(struct volume_local_copy *l, const struct drbd_state *drbd)
 	volume_health_monitor_update(l, v, is_attached && !l->report.failed);
 	f = facts_of(l, v, drbd);
 	volume_outside_search(l, v, &f);
-	if (v && volume_copy_on_node(v, f.self))
+	if (v && volume_copy_on_node(v, f.self)) {
+		volume_session_watch_link(l, v, &f);
 		volume_publish_fault(l, obj, &f);
-	if (l->watch.evidence.is_aborted && l->watch.evidence.mounted && f.mounted &&
-	    l->activity == VOLUME_IDLE)
+	}
+	/* An application starts only on a file system without errors, so these are new. */
+	if (f.has_errors && l->watch.evidence.mounted && f.mounted && l->activity == VOLUME_IDLE)
 		volume_kill_app_using_it(l, &f, "ext4 refuses writes after an error");
 	if (l->activity == VOLUME_IDLE && !l->publishes)
 		act(l, obj, &f);
@@ -349,6 +361,7 @@ int volumes_start(struct netd *n)
 		err = err ?: kddm_add_observer(sets[i], &linker, n);
 	volume_status_commands_register(n);
 	volume_commands_register(n);
+	err = err ?: volume_scan_register(n) ?: volume_resolve_register(n);
 	return err ?: volume_register_key_offer_handler(n) ?: volume_space_probe_handler_register(n) ?: volume_revert_command_register(n);
 }
 

@@ -29,6 +29,17 @@ enum volume_activity {
 	VOLUME_PROPOSES, /* a change to the record */
 };
 
+enum volume_setback {
+	SETBACK_DISK,	   /* the copy was detached */
+	SETBACK_REBUILD,   /* a mirror that was created again has been attached */
+	SETBACK_LINK,	   /* a connection has broken while both nodes were up */
+	SETBACK_HANDSHAKE, /* a session has timed out */
+	SETBACK_FSCK,
+	SETBACK_WATCHER,
+	SETBACK_SCAN,
+	SETBACKS
+};
+
 /* What this node knows about the soundness of its attached copy. */
 struct volume_health_monitor {
 	struct child *watcher;
@@ -62,22 +73,42 @@ struct volume_local_copy {
 	struct volume_order order;     /* the last one for ssi-volume */
 	enum volume_step delayed_step; /* has failed, and is not repeated before `retry_ms` */
 	uint64_t retry_ms, delay_ms;
-	bool isolated, tried, publishes;
+	unsigned int failures; /* of that step, in a row */
+	struct {
+		unsigned int count;
+		uint64_t at_ms;
+	} setbacks[SETBACKS];
+	uint32_t retries;     /* as in the record */
+	const char *obstacle; /* the reason for a back-off, or NULL */
+	bool has_given_up;
+	bool isolated, tried, publishes, resolves;
+	struct {
+		struct child *child;
+		bool connects, has_result;
+		uint64_t session;
+		struct volume_verification
+			of; /* without a cause, unless this node is the mirror in a current scan */
+		struct volume_order order;
+		struct volume_scan_result result;
+	} scan;
 	struct volume_verification
 		compared; /* as it was when this session's last comparison began, or without a cause */
-	uint64_t fsck_ms; /* as in the record */
+	uint64_t fsck_ms; /* for the record; 0 once it is there */
 	char damage[VOLUME_REASON_SIZE];
 	struct volume_health_monitor watch;
 	struct volume_search search;
 	uint64_t arrival; /* the ID of the migration whose source has finished writing */
 	struct volume_copy_status report;
 	uint64_t reported_ms, generation_ms, measured_ms;
-	uint64_t survey_ms; /* the earliest time of the next search for a mirror's node */
+	uint64_t survey_ms;	/* the earliest time of the next search for a mirror's node */
+	uint64_t unmirrored_ms; /* since when the mirror has been unusable, or 0 */
 	struct {
 		uint64_t offer;
 		struct volume_ends ends;
 		char secret[VOLUME_SECRET_SIZE];
-		bool is_filtered;
+		bool is_filtered, rewrites;
+		bool should_last;		 /* the link was up, and nothing explains its end */
+		uint32_t mirror;		 /* the node to which the setbacks of sessions refer */
 		uint64_t begun_ms;		 /* 0 unless the handshake is awaited */
 		uint64_t linked_ms;		 /* when the link was last seen up, or the session began */
 		unsigned int timeouts, refusals; /* consecutive sessions that ended in this way */
@@ -145,6 +176,22 @@ void volume_submit_record_change(struct netd *n, const struct kddm_object *obj,
 struct spawn_result;
 const char *volume_helper_error_text(const struct spawn_result *result);
 
+/* ---- volume_retry.c ---- */
+
+void volume_count_setback(struct volume_local_copy *l, enum volume_setback kind);
+/* Call before each decision. Forgets old setbacks, or all after `netctl volume retry`. `v` may be NULL. */
+void volume_forget_setbacks(struct volume_local_copy *l, const struct volume_table_record *v);
+/* Returns true if the step must not begin, and notes the reason in `l`. */
+bool volume_must_back_off(struct volume_local_copy *l, enum volume_step step);
+
+/* ---- volume_scan.c ---- */
+
+int volume_scan_register(struct netd *n);
+void volume_scan_begin(struct volume_local_copy *l, const struct volume_table_record *v);
+/* Terminates a scan whose session or verification has ended. `v` may be NULL. */
+void volume_scan_update(struct volume_local_copy *l, const struct volume_table_record *v,
+			const struct drbd_state *drbd);
+
 /* ---- volume_session.c ---- */
 
 int volume_register_key_offer_handler(struct netd *n);
@@ -153,6 +200,9 @@ void volume_session_offer_keys_to_mirror(struct volume_local_copy *l, const stru
 /* Counts a session that ends before its handshake. */
 void volume_session_count_handshake_failure(struct volume_local_copy *l,
 					    const struct volume_decision_inputs *f);
+/* Counts a connection that breaks although the mirror's node works. */
+void volume_session_watch_link(struct volume_local_copy *l, const struct volume_table_record *v,
+			       const struct volume_decision_inputs *f);
 /* Filters the plaintext of a session that an earlier netd has begun. */
 void volume_session_restore_nftables_filter(struct volume_local_copy *l);
 uint64_t volume_random_id(void);
@@ -188,13 +238,23 @@ void volume_replace_unusable_mirror(struct volume_local_copy *l, const struct vo
 /* Lets the leader stop waiting for nodes that have left the cluster to erase their copies. */
 void volume_skip_erase_on_departed_nodes(struct netd *n);
 
-/* ---- volume_cmd.c, volume_revert.c, volume_report.c ---- */
+/* ---- volume_cmd.c, volume_revert.c, volume_resolve.c, volume_report.c ---- */
 
 void volume_commands_register(struct netd *n);
 int volume_revert_command_register(struct netd *n);
+int volume_resolve_register(struct netd *n);
 void volume_status_commands_register(struct netd *n);
 /* Says for how long the volume is without its mirror if `bytes` have to be compared. */
 json_t *volume_resync_duration_warning(uint64_t bytes);
+
+/* Returns NULL, or an answer_error() if the mirror must not be given up. */
+json_t *volume_refuse_new_mirror(const struct volume_table_record *v);
+
+/* The records keep their findings only if no node has release 0.4. */
+static inline bool volumes_keep_findings(struct netd *n)
+{
+	return member_all_have_feature_level(n->member, LEVEL_0_5);
+}
 
 static inline uint64_t volume_get_cluster_generation(struct netd *n)
 {

@@ -51,6 +51,9 @@ static char *verified_text(json_t *row)
 	print_bytes(field_number(check, "repaired_bytes"), bytes, sizeof(bytes));
 	if (json_is_integer(json_object_get(check, "percent")))
 		length = asprintf(&text, "running, %d%%", (int)field_int(check, "percent"));
+	else if (field_int(row, "suspect_bytes"))
+		length = asprintf(&text, "%s ago, %lld KiB suspect", age,
+				  field_int(row, "suspect_bytes") >> 10);
 	else if (field_int(check, "repaired_bytes"))
 		length = asprintf(&text, "%s ago, %s repaired", age, bytes);
 	else if (field_int(check, "results"))
@@ -138,7 +141,7 @@ static int report_problem(struct netctl *c, json_t *row, bool is_new)
 	int r;
 
 	if (!is_new || !field_equals(json_array_get(json_object_get(row, "copies"), 0), "state", "failed"))
-		return print_error(EXIT_FAILED, "the cluster keeps trying; see `netctl volumes`",
+		return print_error(EXIT_FAILED, "the change stays pending; see `netctl volumes`",
 				   "volume %s %sis %s: %s", c->arg[0],
 				   c->command == &cmd_volume_grow ? "has grown, but " : "",
 				   field_text(row, "state"), field_text(row, "problem"));
@@ -261,30 +264,72 @@ static int run_move(struct netctl *c)
 				   "was moved");
 }
 
+/* Fails if the verification has left blocks that differ or are unreadable. */
+static int report_unequal(struct netctl *c, json_t *row)
+{
+	const json_int_t differing = field_int(row, "differing_bytes");
+	const json_int_t left = field_int(row, "suspect_bytes") - field_int(row, "saved_bytes");
+	char bytes[32];
+
+	if (!left)
+		return EXIT_OK;
+	print_bytes((double)(differing ?: left), bytes, sizeof(bytes));
+	return print_error(
+		EXIT_FAILED,
+		field_true(row, "undecided")
+			? "the versions cannot be saved, so choose a copy with `netctl volume resolve`"
+		: differing ? "omit --dry-run to save both versions"
+			    : "see `netctl status`",
+		"volume %s: %s %s; affected: %s", c->arg[0], bytes,
+		differing ? "differ, and were not overwritten" : "are unreadable",
+		field_text(row, "suspect_files"));
+}
+
 static int run_verify(struct netctl *c)
 {
+	const bool is_dry = netctl_option(c, "dry-run");
 	json_auto_t *result = NULL, *row = NULL;
-	int r = request(c, "volume-verify", json_object(), &result) ?: await_copies(c, &row);
+	int r = request(c, is_dry ? "volume-compare" : "volume-verify",
+			json_pack("{sb}", "only_compare", is_dry), &result)
+			?: await_copies(c, &row);
 	json_t *repaired = json_object_get(json_object_get(row, "verification"), "repaired_bytes");
 	char bytes[32];
 
-	if (r)
+	if (r || (!is_verifying(c, row) && (r = report_unequal(c, row))))
 		return r;
 	if (field_string(row, "problem"))
 		return report_problem(c, row, false);
 	if (!json_is_integer(repaired))
 		return print_error(EXIT_FAILED, "see `netctl volumes`, and repeat the command",
 				   "volume %s: the verification has ended without a result", c->arg[0]);
-	json_object_set(json_array_get(result, 0), "repaired_bytes", repaired);
+	json_object_update_new(json_array_get(result, 0),
+			       json_pack("{sO sI ss?}", "repaired_bytes", repaired, "saved_bytes",
+					 field_int(row, "saved_bytes"), "suspect_files",
+					 field_string(row, "suspect_files")));
 	if (netctl_json(c, result))
 		return EXIT_OK;
 	print_bytes(json_number_value(repaired), bytes, sizeof(bytes));
 	if (json_integer_value(repaired))
-		printf("volume %s: the copies differed in %s, and the mirror was repaired\n", c->arg[0],
-		       bytes);
+		printf("volume %s: the copies differed in %s, and both now have the version of %s\n",
+		       c->arg[0], bytes, field_text(row, "owner"));
 	else
 		printf("volume %s: the copies are equal\n", c->arg[0]);
+	if (field_int(row, "saved_bytes"))
+		fprintf(stderr,
+			"warning: either version may be damaged, and both are saved; affected: %s\n"
+			"Check the data, and choose a version with `netctl volume resolve %s NODE`.\n",
+			field_text(row, "suspect_files"), c->arg[0]);
 	return EXIT_OK;
+}
+
+static int run_retry(struct netctl *c)
+{
+	json_auto_t *result = NULL;
+	const int r = request(c, "volume-retry", json_object(), &result);
+
+	if (r == EXIT_OK && !netctl_json(c, result))
+		printf("the nodes of volume %s try again; `netctl volumes` shows the progress\n", c->arg[0]);
+	return r;
 }
 
 /* ---- commands that destroy data ---- */
@@ -337,6 +382,34 @@ static int run_revert(struct netctl *c)
 	return r;
 }
 
+static int run_resolve(struct netctl *c)
+{
+	json_auto_t *row = NULL, *result = NULL;
+	int r = read_row(c, &row);
+	const bool whole = field_true(row, "undecided");
+	json_t *done;
+
+	if (!r && whole)
+		r = confirm(c, "all data that only the other copy has");
+	r = r
+		    ?: request(c, "volume-resolve", json_pack("{ss? sb}", "node", c->arg[1], "whole", whole),
+			       &result);
+	if (r || netctl_json(c, result))
+		return r;
+	done = json_array_get(result, 0);
+	if (whole)
+		printf("volume %s now uses the copy on %s, and the other copy is being rebuilt\n", c->arg[0],
+		       c->arg[1]);
+	else
+		printf("volume %s has the version of %s; %lld KiB were restored\n", c->arg[0], c->arg[1],
+		       field_int(done, "restored_bytes") >> 10);
+	if (field_int(done, "changed_bytes"))
+		fprintf(stderr,
+			"warning: %lld KiB were written after the verification, and keep that content\n",
+			field_int(done, "changed_bytes") >> 10);
+	return EXIT_OK;
+}
+
 #define NAME_ARG   {.value = "NAME", .kind = VALUE_VOLUME}
 #define YES_OPTION {.name = "yes", .help = "do not ask for confirmation"}
 
@@ -376,9 +449,25 @@ const struct netctl_command cmd_volume_move = {
 
 const struct netctl_command cmd_volume_verify = {
 	.name = "volume verify",
-	.summary = "compare the copies of a volume, and repair the mirror",
+	.summary = "compare the copies of a volume, and save what differs",
 	.args = {NAME_ARG},
+	.options = {{.name = "dry-run", .help = "only compare, and overwrite nothing"}},
 	.run = run_verify,
+};
+
+const struct netctl_command cmd_volume_resolve = {
+	.name = "volume resolve",
+	.summary = "choose one node's version of the blocks that differed",
+	.args = {NAME_ARG, {.value = "NODE", .kind = VALUE_NODE}},
+	.options = {YES_OPTION},
+	.run = run_resolve,
+};
+
+const struct netctl_command cmd_volume_retry = {
+	.name = "volume retry",
+	.summary = "use a copy again that the cluster has given up",
+	.args = {NAME_ARG},
+	.run = run_retry,
 };
 
 const struct netctl_command cmd_volume_revert = {

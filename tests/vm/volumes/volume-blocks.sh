@@ -7,7 +7,7 @@
 # fault ends in a report. In the part "random", SEED selects the faults, and FAULTS their number.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
-parts changed lasting random
+parts changed sectors loops random
 DISK=/dev/sda FAULT=/sys/module/scsi_debug/parameters FREE_BLOCK=8100
 owner=n1 mirror=n2
 
@@ -91,9 +91,9 @@ changed()
 	start
 }
 
-lasting()
+sectors()
 {
-	local before device
+	local before
 	step "a bad sector of the owner is reported, and detaches nothing"
 	before=$(detachments $owner)
 	spoil $owner "$block"
@@ -117,7 +117,11 @@ lasting()
 	on $mirror sh -c 'echo - 2 0x2a >$(echo /sys/kernel/debug/scsi_debug/*:*:*:*)/error'
 	on n1 netctl volume retry db
 	wait_volume db '"\(.state) \(.suspect_bytes)"' 'healthy 0'
+}
 
+loops()
+{
+	local device
 	step "replication leaves a bulk network that drops large packets"
 	on $owner ss -Htn | has '10\.78\.0.*:29000'
 	on $mirror nft 'add table ip switch; add chain ip switch in { type filter hook prerouting priority -400; }

@@ -157,8 +157,8 @@ static enum volume_step owner_alone(const struct volume_table_record *v,
 
 static bool session_has_ended(const struct volume_table_record *v, const struct volume_decision_inputs *f)
 {
-	if (!f->other_up || f->isolated || f->drbd.held || v->session == VOLUME_SESSION_ENDS ||
-	    v->mirror.report.failed == COPY_HANGS)
+	if (!f->other_up || f->isolated || f->drbd.held || f->has_broken ||
+	    v->session == VOLUME_SESSION_ENDS || v->mirror.report.failed == COPY_HANGS)
 		return true;
 	if (is_linked(f))
 		return f->drbd.peer_disk == DRBD_DISKLESS && !is_up_to_date(f);

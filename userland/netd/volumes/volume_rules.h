@@ -56,6 +56,7 @@ struct volume_decision_inputs {
 	bool compared;	 /* the chunk at the verification's position has been compared in this session */
 	bool other_up;	 /* the node of the other copy has not been declared dead */
 	bool overdue;	 /* the connection has been down for too long */
+	bool has_broken; /* DRBD reconnects without a pause, also over a network on which it stalls */
 	bool refused;	 /* DRBD has repeatedly given up its handshake */
 };
 

@@ -283,15 +283,19 @@ void volume_session_watch_link(struct volume_local_copy *l, const struct volume_
 	const bool is_linked = f->drbd.link >= DRBD_SYNCING;
 	const bool is_new_mirror = !f->other_up || v->mirror.reattached ||
 				   v->mirror.node != l->session.mirror;
-	const bool may_end = is_new_mirror || !f->drbd.primary || f->migration || v->owner.node != f->self ||
-			     v->session == VOLUME_SESSION_ENDS || v->mirror.report.failed == COPY_DAMAGED;
+	const bool may_end = is_new_mirror || !f->drbd.primary || f->drbd.disk != DRBD_UP_TO_DATE ||
+			     f->migration || v->owner.node != f->self || v->session == VOLUME_SESSION_ENDS ||
+			     v->mirror.report.failed == COPY_DAMAGED;
 
-	if (l->session.should_last && !is_linked && !may_end) {
+	if (l->session.link == LINK_SHOULD_LAST && !is_linked && !may_end) {
 		log_warn("volume %s: the connection to the mirror has broken%s", l->name,
 			 *l->netd->conf.bulk_address ? "; trying the other network" : "");
 		volume_count_setback(l, SETBACK_LINK);
+		l->session.link = LINK_HAS_BROKEN;
+		volumes_schedule_reconcile(0);
+	} else if (l->session.link != LINK_HAS_BROKEN) {
+		l->session.link = is_linked && !may_end ? LINK_SHOULD_LAST : LINK_MAY_END;
 	}
-	l->session.should_last = is_linked && !may_end;
 	if (is_linked)
 		l->setbacks[SETBACK_HANDSHAKE].count = 0;
 	if (is_new_mirror)

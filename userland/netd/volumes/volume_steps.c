@@ -333,8 +333,10 @@ static void prepare_run(struct volume_local_copy *l, const struct volume_table_r
 		l->session.offer = 0;
 	if (l->step == VOLUME_CONNECT)
 		l->session.begun_ms = l->session.linked_ms = uv_now(l->netd->loop);
-	if (l->step == VOLUME_CONNECT || l->step == VOLUME_ATTACH)
+	if (l->step == VOLUME_CONNECT || l->step == VOLUME_ATTACH) {
 		l->isolated = false;
+		l->session.link = LINK_MAY_END;
+	}
 }
 
 /* Writes may be held until such a step succeeds, so it is never given up. */

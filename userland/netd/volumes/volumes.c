@@ -84,6 +84,7 @@ static void add_local_facts(struct volume_local_copy *l, struct volume_decision_
 	f->has_errors = l->watch.evidence.has_errors;
 	f->overdue = now - l->session.linked_ms >
 		     CONNECT_MS + member_get_setting_uint(l->netd->member, "lease_ms");
+	f->has_broken = l->session.link == LINK_HAS_BROKEN;
 	f->refused = l->session.refusals >= REFUSALS_MAX;
 }
 

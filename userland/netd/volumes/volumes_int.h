@@ -107,7 +107,7 @@ struct volume_local_copy {
 		struct volume_ends ends;
 		char secret[VOLUME_SECRET_SIZE];
 		bool is_filtered, rewrites;
-		bool should_last;		 /* the link was up, and nothing explains its end */
+		enum { LINK_MAY_END, LINK_SHOULD_LAST, LINK_HAS_BROKEN } link;
 		uint32_t mirror;		 /* the node to which the setbacks of sessions refer */
 		uint64_t begun_ms;		 /* 0 unless the handshake is awaited */
 		uint64_t linked_ms;		 /* when the link was last seen up, or the session began */

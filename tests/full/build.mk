@@ -7,4 +7,4 @@ SOAK_NET_TESTS := $(patsubst %,tests/net/%.sh,chaos/calm chaos/storm images/serv
 	servers/common servers/java servers/locks servers/ssh migration/memory migration/memory-faults \
 	migration/fault-matrix-memory migration/inherited-mappings streams/many services/random)
 SOAK_VM_TESTS := $(patsubst %,tests/vm/%.sh,same/local-tcp-soak postgres dip/dip chaos/random-calm chaos/random-storm \
-	volumes/volume-servers volumes/volume-faults volumes/volume-blocks systems/arm64 fault-matrix-module newest rolling)
+	volumes/volume-servers volumes/volume-faults volumes/volume-blocks systems/arm64 fault-matrix-module late-failures-module newest rolling)

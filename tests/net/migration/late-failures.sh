@@ -5,7 +5,8 @@
 # timeout: 1500
 # Makes each late step of the restore fail while every kind of stream is in use, on the way from the home node and on the way
 # back. No byte may be lost in the rollback or in the next attempt. The steps are those that the target has recorded in a
-# migration (lib/util/fault_point.h), so a new one is tested too. Set STEPS to select some.
+# migration (lib/util/fault_point.h), so a new one is tested too. Set STEPS to select some, and BY to require a method
+# for the connections.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 if full; then parts workers criu; else parts workers; fi
 cluster_up 2
@@ -23,7 +24,7 @@ start_client()
 {
 	local fd
 	mkfifo "$TMP/$1".{in,out}
-	on "$1" python3 /share/echoes.py "${@:2}" <"$TMP/$1.in" >"$TMP/$1.out" &
+	on "$1" env INTERVAL_MS="${INTERVAL_MS:-20}" python3 /share/echoes.py "${@:2}" <"$TMP/$1.in" >"$TMP/$1.out" &
 	exec {fd}>"$TMP/$1.in"
 	requests[$1]=$fd
 	exec {fd}<"$TMP/$1.out"
@@ -46,6 +47,7 @@ attempt() { on n1 netctl migrate echo $there -j >"$TMP/result" 2>&1; }
 arrived()
 {
 	assert_eq "$(jq -c '.[0] | [.workers.forked, .notes]' "$TMP/result")" "[$1,[]]" "the workers and the notes"
+	[ -z "${BY-}" ] || assert_eq "$(jq -r '.[0].connections_by' "$TMP/result")" "$BY"
 	read -r here there <<<"$there $here"
 	check_streams
 }

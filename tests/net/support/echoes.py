@@ -16,6 +16,7 @@ import threading
 import time
 
 PORT, LOCAL_PORT = 7000, 7001
+INTERVAL = int(os.environ.get("INTERVAL_MS", 20)) / 1000
 SOCKET, REQUESTS, REPLIES = "/run/echo.sock", "/run/echo.in", "/run/echo.out"
 
 
@@ -64,7 +65,7 @@ class Stream:
         while True:
             send(b"%d\n" % self.sent)
             self.sent += 1
-            time.sleep(0.02)
+            time.sleep(INTERVAL)
 
     def receive(self, lines):
         for line in lines:

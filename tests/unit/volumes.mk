@@ -2,3 +2,4 @@
 $(call gtest,volume_model_test,tests/unit/netd/volume_model_test.cc userland/netd/volumes/volume_rules.c,)
 UNIT_TESTS += tests/unit/volume-outside.sh
 tests/unit/volume-outside.sh: | $(O)/bin/ssi-volume
+$(call gtest,volume_findings_test,tests/unit/netd/volume_findings_test.cc userland/netd/volumes/volume_rules.c,)

@@ -114,9 +114,9 @@ struct volume_order {
 	bool barriers;	       /* a copy has a volatile write cache */
 	bool sha256;	       /* the checksum; older releases of netd may choose BLAKE2b */
 	bool limits_rate;      /* of a comparison */
-	_Alignas(8) uint32_t nodes[VOLUME_SIDES]; /* begins after the padding of release 0.4 */
-	uint32_t epoch, saved, settled;		  /* see struct volume_findings */
-	uint32_t chosen;			  /* a node */
+	uint32_t nodes[VOLUME_SIDES];
+	uint32_t epoch, saved, settled; /* see struct volume_findings */
+	uint32_t chosen;		/* a node */
 	bool only_compares;
 	bool rewrites; /* a resynchronization does not read the mirror, which may have bad sectors */
 };

@@ -12,13 +12,13 @@ NODES=2 volumes_up 60000
 named() { on n2 netctl status | has -F 'wal -> /srv/fast, /srv/fast/1 (open for writing);'; }
 
 step "the commands name the link, and the cluster's health is unaffected"
-assert_match "$(on n2 netctl volume create db --size 16M --nodes n1,n2 --from /srv/db 2>&1)" 'wal -> /srv/fast'
-assert_match "$(on n1 netctl service add db --unit db --no-data --volume db:/srv/db 2>&1)" 'wal -> /srv/fast'
+assert_match "$(on n2 netctl volume create db --size 16M --nodes n1,n2 --from /srv/db 2>&1 >/dev/null)" 'wal -> /srv/fast'
+assert_match "$(on n1 netctl service add db --unit db --no-data --volume db:/srv/db 2>&1 >/dev/null)" 'wal -> /srv/fast'
 wait_for "the note" 60 slowly named
 ! reports outside || fail "the note counts as a problem"
 
 step "the returned unit starts only after the printed steps"
-steps=$(on n1 netctl service del db 2>&1 | sed -n 's|(replace.*|rm -r /srv/db; mv NEW_DIR /srv/db|; s|NEW_DIR|/srv/new|; s/^  //p')
+steps=$(on n1 netctl service del db 2>&1 >/dev/null | sed -n 's|(replace.*|rm -r /srv/db; mv NEW_DIR /srv/db|; s|NEW_DIR|/srv/new|; s/^  //p')
 for node in n1 n2; do
 	assert on $node sh -c 'systemctl start db && ! systemctl is-active db && test ! -e /srv/db/starts'
 done

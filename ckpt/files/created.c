@@ -140,7 +140,8 @@ struct created_tmp_file_list created_files_query_list(const pid_t *pids)
 	if (answer)
 		c = (struct created_tmp_file_list){field_int(answer, "since"),
 						   json_incref(json_object_get(answer, "paths")),
-						   field_true(answer, "incomplete")};
+						   field_true(answer, "incomplete"),
+						   field_int(answer, "set_back")};
 	json_decref(answer);
 	return c;
 }

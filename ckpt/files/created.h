@@ -26,9 +26,10 @@ void created_files_watcher_handle_events(struct pollfd polls[CREATED_POLLS]);
 /* ---- queries ---- */
 
 struct created_tmp_file_list {
-	int64_t since_ns; /* CLOCK_REALTIME when the application arrived on this node */
-	json_t *paths;	  /* maps absolute paths to the identities of the files; may be NULL */
-	bool incomplete;  /* ssi-tmpwatch is not running, or a limit was reached */
+	int64_t since_ns;    /* CLOCK_REALTIME when the application arrived on this node */
+	json_t *paths;	     /* maps absolute paths to the identities of the files; may be NULL */
+	bool incomplete;     /* ssi-tmpwatch is not running, or a limit was reached */
+	int64_t set_back_ns; /* by how much the clock was set back since the arrival */
 };
 
 /* The caller frees `paths`. This costs one system call in a worker if the application has created nothing. */

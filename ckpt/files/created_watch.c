@@ -53,6 +53,7 @@ static struct {
 	size_t prune_at;
 	unsigned int unanswered; /* requests to ssi-tmpwatch */
 	bool incomplete;
+	int64_t began_ns; /* CLOCK_BOOTTIME at `since_ns` */
 } list;
 
 /* ---- directories ---- */
@@ -332,11 +333,14 @@ static void add_requested(int from)
 static void answer(int to)
 {
 	bool current = catch_up();
+	const int64_t set_back_ns = created_shared->since_ns + clock_read_ns(CLOCK_BOOTTIME) - list.began_ns -
+				    clock_read_ns(CLOCK_REALTIME);
 	json_t *o;
 
 	prune();
-	o = json_pack("{sI sO sb}", "since", (json_int_t)created_shared->since_ns, "paths", list.paths,
-		      "incomplete", list.incomplete || !current);
+	o = json_pack("{sI sO sb sI}", "since", (json_int_t)created_shared->since_ns, "paths", list.paths,
+		      "incomplete", list.incomplete || !current, "set_back",
+		      (json_int_t)(set_back_ns > 0 ? set_back_ns : 0));
 	created_files_write_json_memfd(to, o);
 	json_decref(o);
 }
@@ -383,7 +387,10 @@ void created_files_watcher_start(const char *app, struct pollfd polls[CREATED_PO
 	snprintf(s->app, sizeof(s->app), "%s", app);
 	s->since_ns = clock_read_ns(CLOCK_REALTIME);
 	created_shared = s;
-	list = (typeof(list)){.paths = json_object(), .dirs = json_object(), .prune_at = PRUNE_STEP};
+	list = (typeof(list)){.paths = json_object(),
+			      .dirs = json_object(),
+			      .prune_at = PRUNE_STEP,
+			      .began_ns = clock_read_ns(CLOCK_BOOTTIME)};
 	connect_to_watcher(s);
 	for (struct root *r = roots; r < ROOTS_END; r++)
 		watch_root(r);

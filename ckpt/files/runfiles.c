@@ -92,7 +92,9 @@ bool runtime_file_is_on_local_fs(int fd)
  */
 static bool created_since(int fd, const char *path, const struct created_tmp_file_list *c)
 {
-	int64_t slack = c->incomplete || json_object_get(c->paths, path) ? SLACK_NS : 0;
+	int64_t slack = json_object_get(c->paths, path) ? SLACK_NS + c->set_back_ns
+			: c->incomplete			? SLACK_NS
+							: 0;
 	struct made_mark m;
 
 	return runtime_file_birth_time_ns(fd) >= c->since_ns - slack ||

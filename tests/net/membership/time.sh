@@ -4,7 +4,7 @@
 # parts
 # Delays do not depend on the nodes' wall clocks, and the election timeout follows the lease.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-parts kept ready election
+parts kept ready files election
 CLOCKS=1 cluster_up
 LEASE_MS=60000 cluster_vip
 
@@ -42,6 +42,17 @@ part_ready()
 	cluster clock $follower 7200
 	wait $!
 	has_lasted 10000 "the backend counted as ready"
+}
+
+part_files()
+{
+	step "a temporary file migrates although the clock was set back between the start and its creation"
+	cluster clock n1 3600
+	on n1 env LD_PRELOAD=/clock.so ssi-run --detach --name files sh -c 'echo kept >/tmp/note; exec sleep 1d'
+	wait_for "the file" 5 on n1 test -s /tmp/note
+	cluster clock n1 0
+	on n1 netctl migrate files n2
+	assert_eq "$(on n2 cat /tmp/note)" kept
 }
 
 part_election()

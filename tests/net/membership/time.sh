@@ -46,9 +46,9 @@ part_ready()
 
 part_files()
 {
-	step "a temporary file migrates although the clock was set back between the start and its creation"
+	step "an open temporary file migrates although the clock was set back between the start and its creation"
 	cluster clock n1 3600
-	on n1 env LD_PRELOAD=/clock.so ssi-run --detach --name files sh -c 'echo kept >/tmp/note; exec sleep 1d'
+	on n1 env LD_PRELOAD=/clock.so ssi-run --detach --name files sh -c 'exec 3<>/tmp/note; echo kept >&3; exec sleep 1d'
 	wait_for "the file" 5 on n1 test -s /tmp/note
 	cluster clock n1 0
 	on n1 netctl migrate files n2

@@ -23,8 +23,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	output = (struct iovec){(void *)data, size};
 	block_names(&(struct volume_order){0}, &(uint64_t){7}, 1, text);
-	fuzz_check(*text);
+	fuzz_check(*text && mbstowcs(NULL, text, 0) != (size_t)-1);
 	for (const char *c = text; *c; c++)
-		fuzz_check(isprint((unsigned char)*c));
+		fuzz_check(!iscntrl((unsigned char)*c));
 	return 0;
 }

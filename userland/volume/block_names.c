@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Asks debugfs which files have certain blocks. It reads DRBD's device, whose cache has the metadata of a mounted volume. */
-#include <ctype.h>
+#include <locale.h>
+#include <wchar.h>
+#include <wctype.h>
 
 #include "scan.h"
 
@@ -36,7 +38,23 @@ static const char *next_answer(FILE *f)
 	return NULL;
 }
 
-/* A name need not be valid UTF-8, so its other bytes appear in octal. Returns false if `text` is full. */
+/* Control characters and bytes that are not valid UTF-8 appear in octal. */
+static void print_escaped(FILE *f, const char *text)
+{
+	for (size_t length; *text; text += length) {
+		wchar_t c = 0;
+
+		length = mbrtowc(&c, text, strlen(text), &(mbstate_t){0});
+		if (length <= MB_CUR_MAX && iswprint((wint_t)c) && c != L'\\') {
+			fwrite(text, 1, length, f);
+		} else {
+			fprintf(f, "\\%03o", (unsigned char)*text);
+			length = 1;
+		}
+	}
+}
+
+/* Returns false if `text` is full. */
 static bool add_name(const struct volume_order *o, char *text, const char *name)
 {
 	const size_t length = strlen(text);
@@ -44,8 +62,7 @@ static bool add_name(const struct volume_order *o, char *text, const char *name)
 	size_t size;
 	FILE *f = must(open_memstream(&shown, &size));
 
-	for (const unsigned char *c = (const unsigned char *)name; *c; c++)
-		fprintf(f, isprint(*c) && *c != '\\' ? "%c" : "\\%03o", *c);
+	print_escaped(f, name);
 	fclose(f);
 	fprintf(stderr, "volume %s: a block that differs or is unreadable is in %s\n", o->name, shown);
 	if (length + strlen(", ") + size + sizeof(MORE) > VOLUME_FILES_SIZE)
@@ -71,6 +88,7 @@ void block_names(const struct volume_order *o, const uint64_t *blocks, size_t n,
 	const char *answer;
 	size_t found = 0;
 
+	setlocale(LC_CTYPE, "C.UTF-8");
 	while (found < VERSIONS_MAX && (answer = next_answer(owners))) {
 		const uint64_t inode = strtoull(answer, NULL, 10);
 

@@ -39,8 +39,8 @@ begin()
 	on n1 netctl service add db --volume db:/srv/db -- python3 -Sc 'import os, time
 fd = os.open("/srv/db/busy", os.O_WRONLY | os.O_CREAT | os.O_DSYNC)
 while os.pwrite(fd, os.urandom(8192), 0): time.sleep(0.2)'
-	enter dd if=/dev/urandom of=/srv/db/precious bs=4k count=1 conv=fsync status=none
-	block=$(on n1 debugfs -c -R 'bmap data/precious 0' /dev/drbd29000 2>/dev/null)
+	enter dd if=/dev/urandom of=/srv/db/résumé bs=4k count=1 conv=fsync status=none
+	block=$(on n1 debugfs -c -R 'bmap data/résumé 0' /dev/drbd29000 2>/dev/null)
 	intact=$(checksum n1 "$block")
 }
 
@@ -50,7 +50,7 @@ changed()
 	step "a dry run names the file, and overwrites nothing"
 	change n1 "$block"
 	damaged=$(checksum n1 "$block")
-	refuses '4.1 kB differ.*affected: precious' n2 netctl volume verify db --dry-run
+	refuses '4 KiB differ.*affected: résumé' n2 netctl volume verify db --dry-run
 	assert_eq "$(checksum n2 "$block")" "$intact"
 
 	step "a scheduled verification saves both versions, and reports them until one is chosen"
@@ -59,7 +59,7 @@ changed()
 	on n1 netctl set volume_verify_ms 0
 	wait_volume db '"\(.state) \(.verification.percent)"' 'healthy null'
 	assert_eq "$(checksum n2 "$block")" "$damaged"
-	assert reports '4 KiB differed.*affected: precious'
+	assert reports '4 KiB differed.*that of n1 is in use; affected: résumé'
 	on n2 curl -s http://127.0.0.1:9478/metrics | has -x 'netssi_volume_suspect_bytes{volume="db"} 4096'
 	refuses 'is in use' n2 netctl volume resolve db n2
 	on n2 netctl volume resolve db n1
@@ -81,7 +81,7 @@ changed()
 	step "nothing is overwritten beyond the bound, until a copy is chosen"
 	change n1 "$block"
 	change n1 3500 4200
-	refuses 'were not overwritten.*precious' n1 netctl volume verify db
+	refuses 'were not overwritten.*résumé' n1 netctl volume verify db
 	assert volume_is db '"\(.state) \(.undecided) \(.current)"' 'degraded true 1'
 	refuses '--yes' n1 netctl volume resolve db n2
 	on n1 netctl volume resolve db n2 --yes
@@ -97,13 +97,13 @@ sectors()
 	step "a bad sector of the owner is reported, and detaches nothing"
 	before=$(detachments $owner)
 	spoil $owner "$block"
-	refuses '4.1 kB are unreadable; affected: precious' n1 netctl volume verify db
+	refuses '4 KiB are unreadable; affected: résumé' n1 netctl volume verify db
 	assert reports "unreadable on $owner"
 	assert_eq "$(detachments $owner) $(get n1 services '.[0].restarts')" "$before 0"
 
 	step "the service fails over when it reads that sector, and the former owner is rewritten"
 	change $owner "$block"
-	enter dd if=/srv/db/precious of=/dev/null bs=4k iflag=direct status=none || :
+	enter dd if=/srv/db/résumé of=/dev/null bs=4k iflag=direct status=none || :
 	swap_roles
 	wait_volume db '"\(.state) \(.owner) \(.app)"' "healthy $owner db"
 	assert_eq "$(detachments $mirror)" $((before + 1))
@@ -154,7 +154,7 @@ unreadable_block()
 {
 	[ "$1" = $owner ] || change "$1" "$2"
 	spoil "$1" "$2"
-	refuses '4.1 kB are unreadable' n1 netctl volume verify db
+	refuses '4 KiB are unreadable' n1 netctl volume verify db
 	cure "$1"
 }
 

@@ -71,12 +71,14 @@ struct volume_findings {
 	uint64_t unsaved, unsaved_so_far; /* they still differ */
 	struct volume_unreadable {
 		uint32_t node, blocks;
-		uint32_t so_far;       /* replaces `blocks` when the verification is complete */
-	} unreadable[VOLUME_SIDES];    /* by the roles during the verification */
-	uint32_t epoch;		       /* selects the file of saved versions */
-	uint32_t saved, settled;       /* its entries, and those on which the operator has decided */
-	uint32_t undecided;	       /* 0, or 1 + the chunk whose differences could not be saved */
-	char files[VOLUME_FILES_SIZE]; /* printable ASCII */
+		uint32_t so_far;    /* replaces `blocks` when the verification is complete */
+	} unreadable[VOLUME_SIDES]; /* by the roles during the verification */
+	uint32_t epoch;		    /* selects the file of saved versions */
+	uint32_t saved, settled;    /* its entries, and those on which the operator has decided */
+	uint32_t kept;		    /* the node whose version of the latest entries is in use */
+	uint32_t undecided;	    /* 0, or 1 + the chunk whose differences could not be saved */
+	uint32_t unused;
+	char files[VOLUME_FILES_SIZE]; /* printable UTF-8 */
 };
 
 /* Follows VOLUME_PART. The ID of a real session is odd. */

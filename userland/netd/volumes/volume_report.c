@@ -103,7 +103,7 @@ json_t *volume_refuse_new_mirror(const struct volume_table_record *v)
 			    "the mirror may have the only intact version of some blocks");
 }
 
-static json_t *add_findings(json_t *row, const struct volume_table_record *v)
+static json_t *add_findings(struct netd *n, json_t *row, const struct volume_table_record *v)
 {
 	const struct volume_findings *found = &v->findings;
 	const json_int_t saved = (json_int_t)(found->saved - found->settled) * VOLUME_BLOCK;
@@ -111,9 +111,11 @@ static json_t *add_findings(json_t *row, const struct volume_table_record *v)
 	const json_int_t all =
 		saved + unsaved + unreadable_bytes(v, &v->owner) + unreadable_bytes(v, &v->mirror);
 
-	json_object_update_new(row, json_pack("{sI sI sI sb ss?}", "suspect_bytes", all, "saved_bytes", saved,
-					      "differing_bytes", unsaved, "undecided", (int)found->undecided,
-					      "suspect_files", all ? found->files : NULL));
+	json_object_update_new(row,
+			       json_pack("{sI sI sI sb ss? ss?}", "suspect_bytes", all, "saved_bytes", saved,
+					 "differing_bytes", unsaved, "undecided", (int)found->undecided,
+					 "suspect_files", all ? found->files : NULL, "version_in_use",
+					 saved ? member_node_name(n->member, found->kept) : NULL));
 	return row;
 }
 
@@ -169,7 +171,7 @@ json_t *volumes_to_json(struct netd *n)
 
 	kddm_for_each(n->sets.volumes, obj)
 	{
-		json_t *row = add_findings(volume_json(n, obj), volume_record_of_object(obj));
+		json_t *row = add_findings(n, volume_json(n, obj), volume_record_of_object(obj));
 		size_t at = json_array_size(rows);
 
 		volume_outside_describe(n, volume_record_of_object(obj), row);
@@ -187,37 +189,46 @@ static void add_problem(json_t *list, const char *severity, json_t *text, const 
 					      remedy));
 }
 
-static void add_finding(json_t *list, json_t *row, json_int_t bytes, const char *what, const char *remedy)
+/* Steals `what` and `remedy`. */
+static void add_finding(json_t *list, json_t *row, json_int_t bytes, json_t *what, json_t *remedy)
 {
 	if (bytes)
 		add_problem(list, "warning",
 			    json_sprintf("volume %s: %lld KiB %s; affected: %s", field_text(row, "volume"),
-					 bytes >> 10, what, field_text(row, "suspect_files")),
-			    remedy);
+					 bytes >> 10, json_string_value(what),
+					 field_text(row, "suspect_files")),
+			    json_string_value(remedy));
+	json_decref(what);
+	json_decref(remedy);
 }
 
 static void warn_of_findings(json_t *list, json_t *row)
 {
-	char what[NODE_NAME_MAX + 32];
+	const char *name = field_text(row, "volume");
 	json_t *copy;
 	size_t i;
 
 	add_finding(
 		list, row, field_int(row, "saved_bytes"),
-		"differed between the copies, and both versions are saved",
-		"check the data and both disks, and choose a version with `netctl volume resolve NAME NODE`");
-	add_finding(list, row, field_int(row, "differing_bytes"), "differ between the copies",
-		    field_true(row, "undecided") ? "the volume cannot fail over until you choose a copy with "
-						   "`netctl volume resolve NAME NODE`"
-						 : "run `netctl volume verify`, which saves both versions");
+		json_sprintf("differed between the copies; both versions are saved, and that of %s is in use",
+			     field_text(row, "version_in_use")),
+		json_sprintf("check the data and both disks, and choose a version with `netctl volume "
+			     "resolve %s NODE`",
+			     name));
+	add_finding(list, row, field_int(row, "differing_bytes"), json_string("differ between the copies"),
+		    json_sprintf(field_true(row, "undecided")
+					 ? "choose a copy with `netctl volume resolve %s NODE`"
+					 : "save both versions with `netctl volume verify %s`",
+				 name));
 	json_array_foreach(json_object_get(row, "copies"), i, copy)
 	{
-		snprintf(what, sizeof(what), "are unreadable on %s", field_text(copy, "node"));
 		add_finding(
-			list, row, field_int(copy, "unreadable_bytes"), what,
-			i ? "if `netctl volume verify` cannot rewrite them, replace the disk or use `netctl "
-			    "volume move`"
-			  : "migrate the application to the mirror's node; the blocks are then rewritten");
+			list, row, field_int(copy, "unreadable_bytes"),
+			json_sprintf("are unreadable on %s", field_text(copy, "node")),
+			i ? json_sprintf("replace the disk unless `netctl volume verify %s` can rewrite them",
+					 name)
+			  : json_string("migrate the application to the mirror's node; the blocks are then "
+					"rewritten"));
 	}
 }
 

@@ -32,10 +32,13 @@ static void finish(struct resolution *r, json_t *error)
 	free(r);
 }
 
-static json_t *refuse_mounted(const char *name)
+static json_t *refuse_mounted(const struct volume_local_copy *l)
 {
-	return answer_error("stop its service or application, and repeat the command",
-			    "volume %s is in use, so its content cannot be replaced", name);
+	const struct volume_table_record *v = volume_record_of_object(volume_find_record_of_local_copy(l));
+
+	return answer_error("stop that service or application, and repeat the command",
+			    "the content of volume %s cannot be replaced while it is in use by %s", l->name,
+			    v ? v->app : "");
 }
 
 /* Makes the chosen copy the source of a new mirror. */
@@ -50,7 +53,7 @@ static json_t *choose_whole(struct resolution *r, struct volume_table_record *v,
 		return answer_error("choose the other copy, or restore a backup",
 				    "that copy has unreadable blocks");
 	if (chosen == &v->mirror && (f->user || f->mounted))
-		return refuse_mounted(r->local->name);
+		return refuse_mounted(r->local);
 	if (chosen == &v->mirror)
 		volume_record_set_sole_current_copy(v, chosen->node, VOLUME_ALONE, (uint64_t)realtime_ms());
 	v->mirror.report =
@@ -103,7 +106,7 @@ static void on_chosen(void *arg, const struct spawn_result *result)
 	if (!r->local->netd->apps)
 		free(r);
 	else if (result->status == VOLUME_EXIT_MOUNTED)
-		finish(r, refuse_mounted(r->local->name));
+		finish(r, refuse_mounted(r->local));
 	else if (result->failure || sscanf(result->output, "%u %u", &r->restored, &r->changed) != 2)
 		finish(r, answer_error(SEE_VOLUMES, "volume %s: %s", r->local->name,
 				       volume_helper_error_text(result)));
@@ -147,12 +150,14 @@ static void ctl_resolve(void *arg, struct ctl_request *r, json_t *args)
 	const uint32_t node = member_find_node_by_name(n->member, field_text(args, "node"));
 
 	if (!v || !v->owner.node)
-		ctl_fail(r, CTL_FAILED, "`netctl volumes` lists the volumes", "there is no volume %s", name);
+		ctl_fail(r, CTL_FAILED, "`netctl volumes` lists the volumes",
+			 "volume %s: there is no such volume", name);
 	else if (!node)
 		ctl_fail(r, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node '%s'",
 			 field_text(args, "node"));
 	else if (!v->findings.saved && !v->findings.undecided)
-		ctl_fail(r, CTL_FAILED, "`netctl volume verify` saves them",
+		ctl_fail(r, CTL_FAILED,
+			 "a verification saves new differences, and discards those that you have resolved",
 			 "volume %s has no saved differences", name);
 	else
 		ask_node(n, r, v->owner.node, volume_resolve_call.name,

@@ -435,7 +435,10 @@ static void add_findings(struct volume_table_record *v, const struct volume_scan
 		(check->position && check->cause == VERIFY_DRY_RUN ? found->unsaved_so_far : 0) +
 		scan->unsaved;
 	found->unsaved = is_last ? found->unsaved_so_far : MAX(found->unsaved, found->unsaved_so_far);
-	found->saved = MAX(found->saved, scan->saved);
+	if (scan->saved > found->saved) {
+		found->saved = scan->saved;
+		found->kept = v->owner.node;
+	}
 	if (*scan->files)
 		memcpy(found->files, scan->files, sizeof(found->files));
 	if (check->cause == VERIFY_DRY_RUN)

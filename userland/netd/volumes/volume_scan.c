@@ -23,7 +23,7 @@ static void on_compared(void *arg, const struct spawn_result *result)
 	*r = (struct volume_scan_result){0};
 	drbd_state_read(l->number, 1, &drbd);
 	if (!result->failure &&
-	    sscanf(result->output, "%u %u %u %u %511[ -~]", &r->saved, &r->unsaved,
+	    sscanf(result->output, "%u %u %u %u %511[^\n]", &r->saved, &r->unsaved,
 		   &r->unreadable[SIDE_OWNER], &r->unreadable[SIDE_MIRROR], r->files) >= 4) {
 		l->compared = l->scan.of;
 		l->scan.has_result = true;

@@ -269,18 +269,16 @@ static int report_unequal(struct netctl *c, json_t *row)
 {
 	const json_int_t differing = field_int(row, "differing_bytes");
 	const json_int_t left = field_int(row, "suspect_bytes") - field_int(row, "saved_bytes");
-	char bytes[32];
 
 	if (!left)
 		return EXIT_OK;
-	print_bytes((double)(differing ?: left), bytes, sizeof(bytes));
 	return print_error(
 		EXIT_FAILED,
 		field_true(row, "undecided")
 			? "the versions cannot be saved, so choose a copy with `netctl volume resolve`"
 		: differing ? "omit --dry-run to save both versions"
 			    : "see `netctl status`",
-		"volume %s: %s %s; affected: %s", c->arg[0], bytes,
+		"volume %s: %lld KiB %s; affected: %s", c->arg[0], (differing ?: left) >> 10,
 		differing ? "differ, and were not overwritten" : "are unreadable",
 		field_text(row, "suspect_files"));
 }
@@ -293,7 +291,6 @@ static int run_verify(struct netctl *c)
 			json_pack("{sb}", "only_compare", is_dry), &result)
 			?: await_copies(c, &row);
 	json_t *repaired = json_object_get(json_object_get(row, "verification"), "repaired_bytes");
-	char bytes[32];
 
 	if (r || (!is_verifying(c, row) && (r = report_unequal(c, row))))
 		return r;
@@ -303,15 +300,16 @@ static int run_verify(struct netctl *c)
 		return print_error(EXIT_FAILED, "see `netctl volumes`, and repeat the command",
 				   "volume %s: the verification has ended without a result", c->arg[0]);
 	json_object_update_new(json_array_get(result, 0),
-			       json_pack("{sO sI ss?}", "repaired_bytes", repaired, "saved_bytes",
+			       json_pack("{sb sO sI ss?}", "changed",
+					 !is_dry && field_true(json_array_get(result, 0), "changed"),
+					 "repaired_bytes", repaired, "saved_bytes",
 					 field_int(row, "saved_bytes"), "suspect_files",
 					 field_string(row, "suspect_files")));
 	if (netctl_json(c, result))
 		return EXIT_OK;
-	print_bytes(json_number_value(repaired), bytes, sizeof(bytes));
 	if (json_integer_value(repaired))
-		printf("volume %s: the copies differed in %s, and both now have the version of %s\n",
-		       c->arg[0], bytes, field_text(row, "owner"));
+		printf("volume %s: the copies differed in %lld KiB, and both now have the version of %s\n",
+		       c->arg[0], json_integer_value(repaired) >> 10, field_text(row, "owner"));
 	else
 		printf("volume %s: the copies are equal\n", c->arg[0]);
 	if (field_int(row, "saved_bytes"))
@@ -328,7 +326,8 @@ static int run_retry(struct netctl *c)
 	const int r = request(c, "volume-retry", json_object(), &result);
 
 	if (r == EXIT_OK && !netctl_json(c, result))
-		printf("the nodes of volume %s try again; `netctl volumes` shows the progress\n", c->arg[0]);
+		printf("volume %s: any step that has failed is tried again; see `netctl volumes`\n",
+		       c->arg[0]);
 	return r;
 }
 
@@ -400,6 +399,9 @@ static int run_resolve(struct netctl *c)
 	if (whole)
 		printf("volume %s now uses the copy on %s, and the other copy is being rebuilt\n", c->arg[0],
 		       c->arg[1]);
+	else if (!field_int(done, "restored_bytes"))
+		printf("volume %s keeps its content; you can choose again until the next verification\n",
+		       c->arg[0]);
 	else
 		printf("volume %s has the version of %s; %lld KiB were restored\n", c->arg[0], c->arg[1],
 		       field_int(done, "restored_bytes") >> 10);

@@ -12,5 +12,5 @@ for node in n1 n2; do
 	on $node modprobe ssi_core
 done
 export INTERVAL_MS=700 # a higher rate would saturate the emulated CPUs
-[ "${SOAK-}" = 1 ] || : "${STEPS:=switchover workers activation}"
-STEPS=${STEPS-} PART=workers BY=ssi_core FULL=1 CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/migration/late-failures.sh"
+[ "${SOAK-}" = 1 ] || : "${STEPS:=switchover completion activation}"
+STEPS=${STEPS-} PART=criu BY=ssi_core FULL=1 CLUSTER=$CLUSTER NETDIR=$NETDIR "$TEST_TOP/tests/net/migration/late-failures.sh"

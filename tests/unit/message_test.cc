@@ -34,6 +34,21 @@ TEST(Message, KeepsTheWireNamesOfTheDump)
 	EXPECT_TRUE(json_equal(old, again));
 }
 
+TEST(Message, OnlyProseLosesItsControlCharacters)
+{
+	const worker_command command = {.what = "go", .sandbox = "p /tmp\n"};
+	const error_reply error = {.text = "a\tb"};
+	migration_plan plan = {};
+
+	plan.dir = "/a\tb";
+	json_auto_t *all = json_pack("[ooo]", message_encode(worker_command_fields, &command),
+				     message_encode(migration_plan_fields, &plan),
+				     message_encode(error_reply_fields, &error));
+	EXPECT_STREQ(json_string_value(json_object_get(json_array_get(all, 0), "sandbox")), command.sandbox);
+	EXPECT_STREQ(json_string_value(json_object_get(json_array_get(all, 1), "dir")), plan.dir);
+	EXPECT_STREQ(json_string_value(json_object_get(json_array_get(all, 2), "error")), "a?b");
+}
+
 TEST(Message, OnlyTheCheckOfACheckpointOmitsStreams)
 {
 	for (message_maybe streams : {MAYBE_ABSENT, MAYBE_FALSE, MAYBE_TRUE}) {

@@ -10,7 +10,20 @@
 #include "userland/lib/util/jsonline.h"
 
 /* The names after the prefix are those of the types in message.h. */
-enum type { IS_end, IS_part, IS_bool, IS_maybe, IS_int, IS_u32, IS_u64, IS_text, IS_name, IS_json, IS_kind };
+enum type {
+	IS_end,
+	IS_part,
+	IS_bool,
+	IS_maybe,
+	IS_int,
+	IS_u32,
+	IS_u64,
+	IS_text,
+	IS_prose,
+	IS_name,
+	IS_json,
+	IS_kind
+};
 
 struct message_field {
 	enum type type;
@@ -62,6 +75,13 @@ const struct message_call *message_find_call(enum message_channel channel, const
 	return &undeclared;
 }
 
+static json_t *encode_string(enum type type, const char *text)
+{
+	json_t *exact = type == IS_text ? json_string(text) : NULL;
+
+	return exact || !text ? exact : jsonline_string(text, JSONLINE_MAX);
+}
+
 /* Returns NULL if the field is omitted. */
 static json_t *encode_value(enum type type, const void *at, bool steal)
 {
@@ -80,7 +100,7 @@ static json_t *encode_value(enum type type, const void *at, bool steal)
 	case IS_json:
 		return steal ? *(json_t *const *)at : json_incref(*(json_t *const *)at);
 	default:
-		return *(char *const *)at ? jsonline_string(*(char *const *)at, JSONLINE_MAX) : NULL;
+		return encode_string(type, *(char *const *)at);
 	}
 }
 
@@ -128,6 +148,7 @@ static const char *expected(enum type type, const json_t *value)
 	case IS_u64:
 		return json_is_integer(value) ? NULL : "an integer";
 	case IS_text:
+	case IS_prose:
 	case IS_kind:
 		return json_is_string(value) ? NULL : "a string";
 	case IS_name:

@@ -33,8 +33,9 @@ typedef enum {
 } message_maybe; /* a boolean whose absence has a meaning */
 typedef int message_int;
 typedef uint32_t message_u32;
-typedef uint64_t message_u64; /* negative on the wire from 2^63 on */
-typedef const char *message_text;
+typedef uint64_t message_u64;	      /* negative on the wire from 2^63 on */
+typedef const char *message_text;     /* arrives unchanged if it is valid UTF-8 */
+typedef const char *message_prose;    /* for people; control characters become question marks */
 typedef const char *message_name;     /* required, and shorter than MESSAGE_NAME_MAX */
 typedef json_t *message_json;	      /* an object or an array */
 typedef enum error_kind message_kind; /* see error_kind_of() and error_set_kind() */

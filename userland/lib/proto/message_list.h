@@ -27,8 +27,8 @@
 
 MESSAGE(empty, )
 MESSAGE(error_reply, /* can replace any reply; error_new() builds it */
-	FIELD(text, text, "error", 1, "The object and the cause. A successful reply lacks this field.")
-	FIELD(text, remedy, "remedy", 1, "What the user can do; it may be empty.")
+	FIELD(prose, text, "error", 1, "The object and the cause. A successful reply lacks this field.")
+	FIELD(prose, remedy, "remedy", 1, "What the user can do; it may be empty.")
 	FIELD(int, code, "code", 1, "The code of the kind, by which earlier releases decide.")
 	FIELD(kind, kind, "kind", 5, "For an earlier release, it is derived from the other fields."))
 
@@ -121,7 +121,7 @@ MESSAGE(check_reply,
 	FIELD(int, free_pids, "free_pids", 5, "For the restore hints.")
 	FIELD(bool, fastpath, "fastpath", 1, "The fast path pays.")
 	FIELD(int, conns, "conns", 1, "The format in which ssi_core can export the connections, or 0.")
-	FIELD(text, conns_why, "conns_why", 1, "The reason if it cannot.")
+	FIELD(prose, conns_why, "conns_why", 1, "The reason if it cannot.")
 	FIELD(u32, notices, "notices", 1, "The processes that have subscribed to notices (notice.h).")
 	FIELD(bool, tracks, "tracks", 1, "CRIU can track dirty pages, so its pre-dumps are possible.")
 	FIELD(u64, memory, "memory", 1, "Bytes of memory; for a migration, with unmapped shared memory.")
@@ -248,7 +248,7 @@ SUPERVISOR_OP(resume, "resume", resume_request, restore_reply,
 
 MESSAGE(discard_request,
 	FIELD(text, node, "node", 1, "The node that runs it now. The data directories become symlinks to it.")
-	FIELD(text, why, "why", 1, "Is shown to the user of an application that was running."))
+	FIELD(prose, why, "why", 1, "Is shown to the user of an application that was running."))
 SUPERVISOR_OP(discard, "discard", discard_request, empty,
 	"any: Kills the local copy without letting it send a packet, and removes the images. A foreground "
 	"supervisor stays, in the state moved. Any other exits after the reply.")
@@ -260,11 +260,11 @@ SUPERVISOR_OP(moved, "moved", moved_request, empty,
 MESSAGE(handover_request,
 	FIELD(text, node, "node", 1, "The application's node. This one is drained, so SIGTERM is not forwarded.")
 	FIELD(bool, left, "left", 5, "Likewise, because this node has left the cluster.")
-	FIELD(text, text, "text", 1, "A checkpoint has stopped it. The supervisor exits with 0, for a job 125."))
+	FIELD(prose, text, "text", 1, "A checkpoint has stopped it. The supervisor exits with 0, for a job 125."))
 SUPERVISOR_OP(handover, "handover", handover_request, empty,
 	"moved: Releases the foreground supervisor. After a drain, an older one exits and a newer one relays.")
 SUPERVISOR_OP(undrain, "undrain", empty, empty, "moved: The supervisor forwards SIGTERM again.")
-MESSAGE(lost_request, FIELD(text, text, "text", 1, "The reason, which is shown to the user."))
+MESSAGE(lost_request, FIELD(prose, text, "text", 1, "The reason, which is shown to the user."))
 SUPERVISOR_OP(lost, "lost", lost_request, empty, "moved: The application was lost. Exits with 125.")
 
 /* ---- Requests for checkpoints ---- */
@@ -318,7 +318,7 @@ SUPERVISOR_EVENT(progress, "progress", transfer_progress, "A transfer is under w
 SUPERVISOR_EVENT(restorer, "restorer", empty,
 	"The target's CRIU is waiting for the images, is slow to start, or has exited.")
 MESSAGE(restore_failure,
-	FIELD(text, error, "error", 1, "The reason.")
+	FIELD(prose, error, "error", 1, "The reason.")
 	FIELD(json, cause, "cause", 5, "The same as an error_reply."))
 SUPERVISOR_EVENT(unrestored, "unrestored", restore_failure,
 	"The restored processes died before they ran.")
@@ -474,7 +474,7 @@ PEER_OP(checkpoint_run, "checkpoint-run", checkpoint_request, empty,
 	"To the application's node: writes a checkpoint. The reply is the result that netctl prints.")
 MESSAGE(origin_notice,
 	FIELD(name, app, "app", 1, "The application.")
-	FIELD(text, text, "text", 1, "As for handover."))
+	FIELD(prose, text, "text", 1, "As for handover."))
 PEER_OP(origin_handover, "handover", origin_notice, empty, "To the origin node: a checkpoint has stopped it.")
 PEER_OP(restart_run, "restart-run", dir_request, empty,
 	"To the target: restores a checkpoint. The reply is the result that netctl prints.")
@@ -517,7 +517,7 @@ MESSAGE(worker_report, /* a line that sets none of these fields is the reply to 
 	FIELD(u64, memory_before, "memory_before", 3, "Likewise.")
 	FIELD(u64, memory_frozen, "memory_frozen", 3, "Likewise.")
 	FIELD(u64, memory_compared, "memory_compared", 3, "Likewise.")
-	FIELD(text, unlocked, "unlocked", 3, "Answers unlock with an error message, which is empty on success.")
+	FIELD(prose, unlocked, "unlocked", 3, "Answers unlock with an error message, which is empty on success.")
 	FIELD(bool, resuming, "resuming", 2, "CKPT_RESUMES. The worker awaits a command.")
 	FIELD(bool, running, "running", 1, "CKPT_RUNS.")
 	FIELD(bool, done, "done", 1, "The job is complete or undone.")

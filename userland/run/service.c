@@ -17,8 +17,8 @@
 #include "userland/run/app/run.h"
 #include "userland/run/base/env_file.h"
 #include "userland/run/app/options/volume_option.h"
-#include "userland/run/image/description.h"
 #include "userland/run/service_defaults.h"
+#include "userland/run/trial.h"
 #include "userland/run/unit/unit.h"
 
 #define NO_HEALTH_CHECK "--no-healthcheck"
@@ -140,7 +140,6 @@ static enum opts_result prepare_start(struct run_opts *o, json_t *definition, co
 static enum opts_result try_start(struct run_opts *o, json_t *definition, const char *app)
 {
 	const enum opts_result result = prepare_start(o, definition, app);
-	struct image_start unused;
 
 	if (result != OPTS_RUN)
 		return result;
@@ -148,9 +147,7 @@ static enum opts_result try_start(struct run_opts *o, json_t *definition, const 
 		return OPTS_ERROR;
 	if (service_probed_definition())
 		return unit_capture_start(o, definition, true) < 0 ? OPTS_ERROR : OPTS_DONE;
-	return *o->image_options.reference && image_describe(&o->image_options, o->user, o->cmd, &unused) < 0
-		       ? OPTS_ERROR
-		       : OPTS_DONE;
+	return trial_finds_files(o) ? OPTS_DONE : OPTS_ERROR;
 }
 
 /* ---- ssi-run --describe ---- */

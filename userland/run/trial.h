@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Looks for the files that a start needs, while the instance that the start would replace still runs. */
+#ifndef SSI_RUN_TRIAL_H
+#define SSI_RUN_TRIAL_H
+
+#include "userland/run/app/options/opts.h"
+
+/*
+ * Returns false after printing an error if the start is certain to miss its working directory, its program or the
+ * source of a mount. Imports the image if necessary.
+ */
+bool trial_finds_files(const struct run_opts *o);
+
+#endif

@@ -154,6 +154,12 @@ static void op_volume(struct supervisor_request rq, json_t *args, int fd)
 	supervisor_ok(rq, json_pack("{si}", "used_percent", used < 0 ? 0 : used));
 }
 
+static void op_probe(struct supervisor_request rq, json_t *args, int fd)
+{
+	supervisor_ok(rq,
+		      json_pack("{sb}", "passed", health_has_passed_within(field_int(args, "within_ms"))));
+}
+
 static void op_rules(struct supervisor_request rq, json_t *args, int fd)
 {
 	json_t *rules = json_object_get(args, "rules");
@@ -231,21 +237,14 @@ static const struct {
 	const char *op;
 	supervisor_op_fn *fn;
 } ops[] = {
-	{"prepare", op_prepare},
-	{"go", op_go},
-	{"say", op_say},
-	{"volume", op_volume},
-	{"weight", op_weight},
-	{"rules", op_rules},
-	{"admit", submit_admit},
-	{"refuse", op_refuse},
-	{"stop", op_stop},
-	{"signal", op_signal},
-	{"reload", lifecycle_reload},
-	{"logs", op_logs},
-	{"enter", enter_request},
-	{"pause", freeze_app},
-	{"unpause", freeze_thaw},
+	{"prepare", op_prepare}, {"go", op_go},
+	{"say", op_say},	 {"volume", op_volume},
+	{"weight", op_weight},	 {"probe", op_probe},
+	{"rules", op_rules},	 {"admit", submit_admit},
+	{"refuse", op_refuse},	 {"stop", op_stop},
+	{"signal", op_signal},	 {"reload", lifecycle_reload},
+	{"logs", op_logs},	 {"enter", enter_request},
+	{"pause", freeze_app},	 {"unpause", freeze_thaw},
 #define SUPERVISOR_OP(id, name, ...) {name, decode_##id},
 #include "userland/lib/proto/message_list.h"
 };

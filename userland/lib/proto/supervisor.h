@@ -76,6 +76,9 @@
  * weight  weight
  *     Sets the weight with which the backend is restarted. Reply: {"weight"}.
  *
+ * probe  within_ms
+ *     Reply: {"passed"}, which is true if a health check that began within that time has passed. Otherwise a check starts.
+ *
  * rules  rules
  *     Replaces the rules (lib/proto/app_rules.h), which the hello also has. Reply: {"rules"}.
  *

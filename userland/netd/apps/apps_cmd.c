@@ -232,7 +232,7 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 		peer_call_send_reply(call, hello_with_node(n, k));
 		return;
 	}
-	if (!k || !op || (strcmp(op, "signal") && strcmp(op, "logs"))) {
+	if (!k || !op || (strcmp(op, "signal") && strcmp(op, "logs") && strcmp(op, "probe"))) {
 		peer_call_send_reply(call, answer_error(NULL, "the application is not running on this node"));
 		return;
 	}

@@ -7,11 +7,15 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
+#include "userland/netd/apps/ask.h"
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/peers/peer.h"
+#include "userland/netd/sets/stamp_age.h"
 
 #define MIN_HEALTHY_MS 10000
+#define PROBE_MS       100   /* between requests for the result of a health check */
+#define OLD_CHECK_MS   15000 /* the default interval and timeout of a health check */
 #define ALONE_MS       2000
 #define TRIAL_MS       3600000 /* the import of an image can take long */
 
@@ -29,10 +33,15 @@ struct candidate {
 	uint64_t stable_ms;	/* uv_now() since which the restarted instances have been healthy, or 0 */
 	uint64_t alone_ms;	/* uv_now() since which no other instance has served or migrated, or 0 */
 	uint64_t starts;	/* the sum of their start times */
+	uint64_t until_ms;	/* uv_now() at which --min-healthy ends */
+	unsigned int proven;	/* the instances below this index have passed a health check since then */
+	uintptr_t probe_id;	/* of the request for the next one, or 0 */
+	uint64_t probe_ms;	/* uv_now() from which that request may be repeated */
 };
 
 static struct netd *netd;
 static struct candidate *candidates;
+static uintptr_t last_id;
 
 static struct candidate *candidate_of(const char *app, uint64_t serial)
 {
@@ -111,7 +120,6 @@ static void on_verdict(void *id, int status, json_t *answer)
 
 void rolling_restart_dry_run_definition(struct netd *n, const char *app, const struct kddm_object *service)
 {
-	static uintptr_t last_id;
 	struct candidate *c = candidate_of(app, ((const struct service_record *)service->value)->serial);
 	_free_ char *definition = service_state_build_launch_input(n, service, app);
 	json_auto_t *request = json_pack("{ss ss?}", "app", app, "definition", definition);
@@ -158,6 +166,60 @@ struct service_instance_status *service_list_instance_statuses(struct netd *n, c
 	return all;
 }
 
+/* A netd or supervisor of release 0.4 refuses the request, so its next regular check is awaited. */
+static void on_probed(void *id, int status, json_t *answer)
+{
+	const uint64_t now = uv_now(netd->loop);
+	struct candidate *c = candidates;
+
+	while (c && c->probe_id != (uintptr_t)id)
+		c = c->next;
+	if (!c)
+		return;
+	c->probe_id = 0;
+	if (field_true(answer, "passed") ||
+	    (!status && !json_object_get(answer, "passed") && now >= c->until_ms + OLD_CHECK_MS))
+		c->proven++;
+	else
+		c->probe_ms = now + PROBE_MS;
+	services_schedule_reconcile(0);
+}
+
+static uint64_t time_past_min_healthy(const struct candidate *c, const struct service_instance_record *v)
+{
+	const uint64_t age = stamp_age_ms(v->since_ms), min_healthy = c->until_ms - c->stable_ms;
+
+	return age > min_healthy ? age - min_healthy : 0;
+}
+
+/* A server can hang between two checks, so only a check that begins after --min-healthy shows that it has lasted. */
+static bool others_pass_check(struct netd *n, struct candidate *c, const struct service_record *s,
+			      const struct service_instance_status *all)
+{
+	const uint64_t now = uv_now(n->loop);
+	json_auto_t *request = NULL;
+	struct app_record app;
+
+	for (; !c->probe_id && c->proven < s->instances; c->proven++) {
+		const struct service_instance_record *v = all[c->proven].value;
+
+		if (instance_is_outdated(s, v) || !tables_read_app_record(&n->sets, v->app, &app, NULL) ||
+		    !(app.flags & APP_CHECKED))
+			continue;
+		if (now < c->probe_ms) {
+			services_schedule_reconcile(c->probe_ms - now);
+			return false;
+		}
+		/* An instance that was restarted much earlier needs no additional check. */
+		request = json_pack("{ss ss sI}", "app", v->app, "op", "probe", "within_ms",
+				    (json_int_t)MAX(now - c->until_ms, time_past_min_healthy(c, v)));
+		c->probe_id = ++last_id;
+		peer_call(n->peers, app.node, "app-op", request, ASK_MS, on_probed, (void *)c->probe_id);
+		return false;
+	}
+	return !c->probe_id;
+}
+
 /* This node measures the time itself, so that neither another node's clock nor its release matters. */
 static bool others_are_stable(struct netd *n, struct candidate *c, const struct kddm_object *service,
 			      const struct service_instance_status *all)
@@ -165,17 +227,21 @@ static bool others_are_stable(struct netd *n, struct candidate *c, const struct 
 	const struct service_record *s = service->value;
 	json_auto_t *definition = service_parse_definition(service);
 	json_t *given = json_object_get(definition, "min_healthy_ms");
-	uint64_t starts = 0, now = uv_now(n->loop), until;
+	uint64_t starts = 0, now = uv_now(n->loop);
 
 	for (unsigned int i = 0; i < s->instances; i++)
 		starts += all[i].value && !instance_is_outdated(s, all[i].value) ? all[i].value->since_ms : 0;
-	if (!c->stable_ms || starts != c->starts)
+	if (!c->stable_ms || starts != c->starts) {
 		c->stable_ms = now;
+		c->proven = 0;
+		c->probe_id = 0;
+	}
 	c->starts = starts;
-	until = c->stable_ms + (given ? (uint64_t)json_integer_value(given) : MIN_HEALTHY_MS);
-	if (now < until)
-		services_schedule_reconcile(until - now);
-	return now >= until;
+	c->until_ms = c->stable_ms + (given ? (uint64_t)json_integer_value(given) : MIN_HEALTHY_MS);
+	if (now >= c->until_ms)
+		return c->until_ms == c->stable_ms || others_pass_check(n, c, s, all);
+	services_schedule_reconcile(c->until_ms - now);
+	return false;
 }
 
 /* An instance on a drained node serves again as soon as the drain has migrated it. */

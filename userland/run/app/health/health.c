@@ -43,7 +43,9 @@ static struct {
 	int failures;	       /* consecutive failures */
 	int64_t running_since; /* loop time; 0 if not running on this node */
 	int64_t aside_until;
-	int64_t due_ms;	     /* loop time of the next regular probe */
+	int64_t due_ms; /* loop time of the next regular probe */
+	int64_t begun_ms,
+		passed_ms;   /* loop times at which the last probe and the last successful one began */
 	int early_ms;	     /* current interval between early probes */
 	char why[WHY_MAX];   /* reason for the last failure, or "" */
 	pid_t probe;	     /* PID in the application's namespace, or 0 */
@@ -224,6 +226,7 @@ static bool check_is_trusted(void)
 static void record_result(bool serves, const char *why)
 {
 	run.opts.health.served |= serves;
+	health.passed_ms = serves ? health.begun_ms : 0;
 	health.end_wanted &= !serves; /* the application handled the signal without exiting */
 	/* The sender of a signal decides how long the shutdown may take, and an early probe may fail. */
 	if (health.end_wanted || (!serves && loop_now_ms() < health.due_ms)) {
@@ -326,6 +329,7 @@ static void start_probe(struct timer *t)
 		return;
 	}
 	health.probe = pid;
+	health.begun_ms = loop_now_ms();
 	health.fenced = false;
 	loop_timer(&limit, run.opts.health.timeout_ms);
 }
@@ -381,8 +385,8 @@ void health_import(json_t *state, bool from_checkpoint)
 
 void health_request(const char *op)
 {
-	static const char *const harmless[] = {"prepare", "go",	    "say",    "signal", "logs",
-					       "stdio",	  "weight", "refuse", "enter",	"reload"};
+	static const char *const harmless[] = {"prepare", "go",	    "say",   "signal", "logs", "stdio",
+					       "weight",  "refuse", "enter", "reload", "probe"};
 
 	for (size_t i = 0; i < sizeof(harmless) / sizeof(*harmless); i++)
 		if (!strcmp(op, harmless[i]))
@@ -392,6 +396,17 @@ void health_request(const char *op)
 		return;
 	stop_probe();
 	loop_timer(&next, SUSPEND_MS);
+}
+
+bool health_has_passed_within(int64_t ms)
+{
+	if (!run.opts.health.what || (health.passed_ms && loop_now_ms() - health.passed_ms <= ms))
+		return true;
+	if (health.verdict == VERDICT_OK && !health.probe && run.state == RUN_RUNNING) {
+		health.due_ms = loop_now_ms();
+		loop_timer(&next, 0);
+	}
+	return false;
 }
 
 void health_end_wanted(void)

@@ -20,6 +20,8 @@ void health_begin(void);
  * which a probe's connection would disturb.
  */
 void health_request(const char *op);
+/* Returns true if a check that began in the last `ms` has passed. Otherwise runs the next check now, unless checks fail. */
+bool health_has_passed_within(int64_t ms);
 /* Notes that the application is being terminated on purpose and must not be restarted. */
 void health_end_wanted(void);
 /* Called when a child of PID 1 exits. Returns true if the child was a health probe. */

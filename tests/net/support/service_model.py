@@ -107,9 +107,10 @@ class Service:
                 "--env", f"OWNER={SHARE}", "--env", f"VERSION={definition.version}", "--", *(definition.bad or PROGRAMS[self.name])]
 
     def change(self, definition, instances=None):
-        """A rollback skips the definitions that have not replaced all processes of an earlier one."""
+        """A rollback skips the definitions that have not worked, or have not replaced all processes of an earlier one."""
         running = {p.version for p in self.processes().values()}
-        self.earlier = [(self.now, self.instances)] + [state for state in self.earlier if state[0].version in running]
+        worked = not self.now.bad and self.now.version in running
+        self.earlier = [(self.now, self.instances)] + [state for state in self.earlier if not worked or state[0].version in running]
         self.now, self.instances = definition, instances or self.instances
 
     def processes(self):

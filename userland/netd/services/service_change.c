@@ -85,6 +85,43 @@ static bool previous_still_runs(const struct change *ch)
 	return false;
 }
 
+/* Returns true if the stored definition was started, has never run for long, and has no instance that runs without failures. */
+static bool has_not_worked(const struct change *ch)
+{
+	_free_ struct service_instance_status *all =
+		service_list_instance_statuses(ch->command->netd, ch->command->name, ch->was.instances);
+
+	if (ch->was.flags & SERVICE_WORKED)
+		return false;
+	if (ch->was.goal != SERVICE_RUN)
+		return ch->was.flags & SERVICE_FAILED;
+	for (const struct service_instance_status *s = all; s < all + ch->was.instances; s++)
+		if (s->healthy && !s->value->failures && !instance_is_outdated(&ch->was, s->value))
+			return false;
+	return true;
+}
+
+static bool previous_is_better(const struct change *ch)
+{
+	const struct kddm_object *previous = service_state_get_prev_definition(ch->sets, ch->command->name);
+
+	return previous_still_runs(ch) ||
+	       (previous && ch->was.flags & SERVICE_FAILED &&
+		!(((const struct service_record *)previous->value)->flags & SERVICE_FAILED));
+}
+
+/* The verdict stays with the definition: in the service's object, or in the copy for a rollback. */
+static void judge_definition(struct change *ch)
+{
+	const uint8_t failed = has_not_worked(ch) ? SERVICE_FAILED : 0;
+
+	ch->was.flags = (ch->was.flags & ~SERVICE_FAILED) | failed;
+	if (!ch->redefines || !ch->restarts)
+		ch->is->flags = (ch->is->flags & ~SERVICE_FAILED) | failed;
+	else if (ch->command->verb != VERB_ROLLBACK)
+		ch->is->flags &= ~(SERVICE_FAILED | SERVICE_WORKED);
+}
+
 /* Returns true if the command changes the service. */
 static bool apply_verb(struct change *ch)
 {
@@ -106,8 +143,10 @@ static bool apply_verb(struct change *ch)
 	if (!ch->restarts && !ch->redefines && !(retries && !all_running(ch)) &&
 	    !memcmp(&ch->was, v, sizeof(*v)))
 		return false;
+	if (ch->old)
+		judge_definition(ch);
 	ch->is_undoable = ch->old && (ch->redefines || v->instances != ch->was.instances) &&
-			  (c->verb == VERB_ROLLBACK || !previous_still_runs(ch));
+			  (c->verb == VERB_ROLLBACK || !previous_is_better(ch));
 	v->serial++;
 	/* A rollback leaves the instances alone that still run the previous definition. */
 	if (ch->restarts)
@@ -242,7 +281,9 @@ static int put_kept(const struct change *ch)
 		change_image(ch, kept);
 	}
 	if (ch->is_undoable)
-		err = err ?: service_state_batch_add_prev_definition(ch->batch, ch->sets, ch->service);
+		err = err
+			      ?: service_state_batch_add_prev_definition(ch->batch, ch->sets, ch->service,
+									 ch->was.flags);
 	return err ?: service_state_batch_add_put(ch->batch, ch->sets, ch->command->name, kept) ?: put_other_kept(ch);
 }
 

@@ -156,7 +156,9 @@ static json_t *instance_json(struct netd *n, const struct service_record *servic
 			     const struct kddm_object *obj)
 {
 	const struct service_instance_record *v = obj->value;
-	_free_ char *reason = has_failed(v) ? service_describe_instance_failure(n, v) : NULL;
+	/* After a rollback, the record still says for a moment why the instance was not restarted. */
+	const bool is_current = v->state == INSTANCE_RUNNING && !instance_is_outdated(service, v);
+	_free_ char *reason = has_failed(v) && !is_current ? service_describe_instance_failure(n, v) : NULL;
 	struct app_record app;
 	bool runs = tables_read_app_record(&n->sets, v->app, &app, NULL) && app.flags & APP_SERVICE;
 	uint32_t node = runs ? app.node : obj->owner;

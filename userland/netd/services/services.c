@@ -42,6 +42,7 @@ static struct {
 	struct write writes[WRITES_MAX];
 	uint64_t retry_ms; /* uv_now() from which unplaced instances are tried again */
 	json_t *stopping;  /* {APP: uv_now() of the last request to stop it} */
+	bool is_noting;	   /* a write of SERVICE_WORKED is pending */
 } services;
 
 /* One examination of all instances. */
@@ -82,6 +83,12 @@ static void on_written(void *arg, const struct kddm_batch_result *result)
 
 	*w->service = '\0';
 	services_schedule_reconcile(kddm_result_error(result) ? RETRY_MS / 10 : 0);
+}
+
+static void on_noted(void *arg, const struct kddm_batch_result *result)
+{
+	services.is_noting = false;
+	services_schedule_reconcile(kddm_result_error(result) ? RETRY_MS : 0);
 }
 
 /* If all slots are in use, the end of a write leads to the same decision again. */
@@ -320,6 +327,33 @@ static void examine_instance(struct pass *p, const struct kddm_object *obj)
 
 /* ---- all services ---- */
 
+/* A definition that has worked remains the target of a rollback even if it fails later. */
+static void note_working_definition(struct netd *n, const struct kddm_object *obj, const char *name)
+{
+	const struct service_record *service = obj->value;
+	_free_ struct service_instance_status *all =
+		service_list_instance_statuses(n, name, service->instances);
+	_free_ struct service_record *copy = NULL;
+	struct kddm_batch *b;
+
+	for (const struct service_instance_status *s = all; !copy && s < all + service->instances; s++) {
+		const uint64_t age = s->healthy ? stamp_age_ms(s->value->since_ms) : 0;
+
+		if (!s->healthy || instance_is_outdated(service, s->value))
+			continue;
+		if (age < STABLE_MS)
+			services_schedule_reconcile(STABLE_MS - age);
+		else
+			copy = service_copy_with_flags(obj, service->flags | SERVICE_WORKED);
+	}
+	if (!copy || services.is_noting)
+		return;
+	services.is_noting = true;
+	b = kddm_batch_new(n->kddm, true);
+	kddm_put(b, n->sets.services, obj->key, obj->key_len, copy, obj->value_len, obj->version);
+	kddm_batch_submit(b, on_noted, NULL);
+}
+
 /* The leader creates the records of new instances, and removes a deleted service after its last instance. */
 static void examine_service(struct pass *p, const struct kddm_object *obj)
 {
@@ -337,6 +371,8 @@ static void examine_service(struct pass *p, const struct kddm_object *obj)
 			strcpy(i.value.app, name);
 		p->interrupted |= !find_write("", 0) || !instance_choose_and_assign_node(p->netd, &i);
 	}
+	if (service->goal == SERVICE_RUN && !(service->flags & SERVICE_WORKED))
+		note_working_definition(p->netd, obj, name);
 	if (service->goal == SERVICE_DELETE && !service_has_instance_at_or_above_index(p->netd, name, 0)) {
 		struct kddm_batch *b = kddm_batch_new(p->netd->kddm, true);
 

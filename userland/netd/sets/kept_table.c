@@ -57,12 +57,13 @@ int service_state_batch_add_set_field(struct kddm_batch *b, const struct replica
 }
 
 int service_state_batch_add_prev_definition(struct kddm_batch *b, const struct replicated_tables *sets,
-					    const struct kddm_object *service)
+					    const struct kddm_object *service, uint8_t flags)
 {
+	_free_ struct service_record *copy = service_copy_with_flags(service, flags);
 	char key[KDDM_KEY_MAX];
 
 	snprintf(key, sizeof(key), "%.*s" PREVIOUS, (int)service->key_len, (const char *)service->key);
-	return put(b, sets, key, service->value, service->value_len);
+	return copy ? put(b, sets, key, copy, service->value_len) : -ENOMEM;
 }
 
 const struct kddm_object *service_state_get_prev_definition(const struct replicated_tables *sets,

@@ -11,7 +11,7 @@
  *                    home            the home node
  *                    weight, rules   the values of `netctl weight` and `netctl rules`
  *   NAME@NODE      the last three fields, for one instance of a shared service
- *   NAME/previous  the service's object (service_table.h) before the last change of its definition. It contains secrets.
+ *   NAME/previous  the service's object (service_table.h) to which a rollback returns. It contains secrets.
  *   /order         is rewritten with each change of --after, so that two concurrent changes cannot form a cycle
  */
 #ifndef SSI_KEPT_TABLE_H
@@ -32,7 +32,7 @@ int service_state_batch_add_put(struct kddm_batch *b, const struct replicated_ta
 int service_state_batch_add_set_field(struct kddm_batch *b, const struct replicated_tables *sets,
 				      const char *key, const char *field, struct json_t *value);
 int service_state_batch_add_prev_definition(struct kddm_batch *b, const struct replicated_tables *sets,
-					    const struct kddm_object *service);
+					    const struct kddm_object *service, uint8_t flags);
 
 /* Returns NULL if the definition has never changed. */
 const struct kddm_object *service_state_get_prev_definition(const struct replicated_tables *sets,

@@ -28,6 +28,17 @@ json_t *service_parse_definition(const struct kddm_object *obj)
 	return json_loads((const char *)obj->value + v->text_at, 0, NULL);
 }
 
+struct service_record *service_copy_with_flags(const struct kddm_object *service, uint8_t flags)
+{
+	struct service_record *copy = malloc(service->value_len);
+
+	if (!copy)
+		return NULL;
+	memcpy(copy, service->value, service->value_len);
+	copy->flags = flags;
+	return copy;
+}
+
 void service_name_from_key(const struct kddm_object *obj, char name[APP_NAME_MAX])
 {
 	snprintf(name, APP_NAME_MAX, "%.*s", (int)name_length(obj->key, obj->key_len),

@@ -2,7 +2,8 @@
 /*
  * The replicated table `services`. It has two kinds of objects:
  *
- *   NAME        a service: what the administrator has declared. Only commands change it. It has no owner.
+ *   NAME        a service: what the administrator has declared. Only commands change it, except for
+ *               SERVICE_WORKED. It has no owner.
  *   NAME/INDEX  one instance of that service. Its owner is the node that runs it or must start it, and only
  *               that node changes its state. The leader assigns an instance without an owner. A command that
  *               lowers the number of instances gives the lowest indexes to those that are to stay.
@@ -24,6 +25,8 @@ enum service_goal { SERVICE_RUN = 1, SERVICE_STOP, SERVICE_DELETE };
 #define SERVICE_VOLUME	  0x04
 #define SERVICE_AFTER	  0x08
 #define SERVICE_FEW_FILES 0x10 /* set by release 0.4, whose starts then have systemd's limit of open files */
+#define SERVICE_WORKED	  0x20 /* an instance of this definition has been healthy after a minute of running */
+#define SERVICE_FAILED	  0x40 /* the definition had not worked when the service was last stopped or changed */
 
 /* The definition (lib/proto/service.h) follows as JSON text with a NUL. */
 struct service_record {
@@ -92,6 +95,8 @@ bool service_record_is_valid(const struct service_record *v, size_t len);
 bool service_object_is_definition(const struct kddm_object *obj);
 /* Returns a new reference to the definition of a service. It contains secrets. */
 struct json_t *service_parse_definition(const struct kddm_object *obj);
+/* Returns a copy of a service's value, which the caller frees, or NULL. */
+struct service_record *service_copy_with_flags(const struct kddm_object *service, uint8_t flags);
 /* Copies the name of the service from the key of either kind of object. */
 void service_name_from_key(const struct kddm_object *obj, char name[APP_NAME_MAX]);
 void service_format_instance_key(const char *service, unsigned int index, char key[INSTANCE_KEY_SIZE]);

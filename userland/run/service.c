@@ -120,6 +120,8 @@ static enum opts_result prepare_start(struct run_opts *o, json_t *definition, co
 	run_to_null(0, 0);
 	service_reset_process(field_true(json_object_get(definition, "unit"), "probe"));
 	service_await_boot(field_string(json_object_get(definition, "unit"), "name"));
+	if (unit_read_for_start(definition) < 0)
+		return OPTS_ERROR;
 	json_array_append_new(words, json_sprintf("--name=%.*s", (int)strcspn(app, "@"), app));
 	add_environment(json_object_get(definition, "unit"));
 	add_environment(definition);

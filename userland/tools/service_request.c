@@ -338,5 +338,5 @@ int service_request_complete(struct netctl *c, json_t *args, json_t *row)
 	if (r == EXIT_OK && unit && !field_true(args, "is_revision") &&
 	    !(c->take && is_unchanged(definition, old)))
 		r = service_unit_take(c, args, !old);
-	return r;
+	return r == SERVICE_UNIT_ELSEWHERE ? service_request_complete(c, args, row) : r;
 }

@@ -11,6 +11,7 @@
 #include "userland/tools/service_request.h"
 #include "userland/tools/service_text.h"
 #include "userland/tools/service_unit.h"
+#include "userland/tools/service_written.h"
 
 #define POLL_US	  100000
 #define PROBATION 15 /* polls during which a server that does not report its readiness must keep running */
@@ -120,7 +121,8 @@ static void confirm_data(struct netctl *c, json_t *request)
 	if (!row || service_request_complete(c, revised, row) != EXIT_OK || field_true(revised, "is_assumed"))
 		return;
 	service_unit_print_notes(definition);
-	if (json_equal(definition, json_object_get(request, "definition")))
+	/* The translation also changes if a volume covers the assumed directory. */
+	if (fields_match(definition, json_object_get(request, "definition"), "data"))
 		return;
 	dirs = table_text(json_object_get(definition, "data"), 0);
 	fprintf(stderr,

@@ -121,13 +121,13 @@ static void add_unit_lists(json_t *lines, json_t *unit)
 {
 	_free_ char *sandbox = service_settings_text(json_object_get(unit, "sandbox")),
 		    *omitted = service_settings_text(json_object_get(unit, "omitted"));
-	static const char *const orders[] = {"after", "before"};
+	static const char *const orders[] = {"after", "before", "requires"};
 
 	if (field_true(unit, "probe"))
 		json_array_append_new(lines, json_string("from the unit: the environment at each start"));
 	if (*sandbox)
 		json_array_append_new(lines, json_sprintf("from the unit: the sandbox%s", sandbox));
-	for (size_t k = 0; k < 2; k++)
+	for (size_t k = 0; k < sizeof(orders) / sizeof(*orders); k++)
 		for (size_t i = 0; i < json_array_size(json_object_get(unit, orders[k])); i++)
 			json_array_append_new(lines,
 					      json_sprintf("from the unit: %s %s", orders[k],

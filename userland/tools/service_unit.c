@@ -6,10 +6,9 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/safe_path.h"
+#include "userland/tools/service_survey.h"
 #include "userland/tools/service_takeover.h"
 #include "userland/tools/service_text.h"
-
-#define DIFFERENCES_SHOWN 10
 
 static json_t *local; /* {"node","description"} from the last service_unit_read(); see lib/proto/unit.h */
 
@@ -70,7 +69,7 @@ static json_t *describe_request(json_t *args, json_t *row)
 	const bool keeps = service_has_unit(old, field_text(args, "unit")) && !was_given &&
 			   !field_true(args, "confirms");
 	const char *node = json_string_value(json_array_get(json_object_get(row, "nodes"), 0))
-				   ?: field_string(json_object_get(args, "resolved"), "node") ?: field_string(definition, "node");
+				   ?: field_string(json_object_get(args, "resolved"), "node") ?: field_string(definition, "node") ?: field_string(args, "runs_on");
 
 	return json_pack("{ss ss ss* sb sb sb so* so* so*}", "unit", field_text(args, "unit"), "service",
 			 field_text(args, "name"), "node", node, "no_sandbox",
@@ -109,84 +108,19 @@ int service_unit_read(struct netctl *c, json_t *args, json_t *row, bool probes)
 	return EXIT_OK;
 }
 
-/* ---- comparing the nodes ---- */
+/* ---- accepting the unit ---- */
 
-struct differences {
-	FILE *text;
-	int count;
-};
-
-static void add_difference(struct differences *d, const char *node, const char *what, const char *there,
-			   const char *here)
+static int compare_nodes(json_t *answers, const char *unit, const char *nodes)
 {
-	if (d->count++ >= DIFFERENCES_SHOWN)
-		return;
-	fprintf(d->text, "%s%s: %s ", d->count > 1 ? "; " : "", node, what);
-	if (!there || !here)
-		fputs(there ? "exists only there" : "is missing", d->text);
-	else if (!strncmp(here, "SHA-", strlen("SHA-")))
-		fputs("differs", d->text);
-	else
-		fprintf(d->text, "has %s instead of %s", there, here);
-}
+	_free_ char *text = service_survey_differences(local, answers, nodes);
 
-static void compare(struct differences *d, const char *node, json_t *description)
-{
-	json_t *ours = json_object_get(json_object_get(local, "description"), "facts");
-	json_t *theirs = json_object_get(description, "facts"), *value;
-	const char *what;
-
-	if (!theirs) {
-		fprintf(d->text, "%s%s: %s", d->count++ ? "; " : "", node, field_text(description, "error"));
-		return;
-	}
-	json_object_foreach(ours, what, value)
-	{
-		if (!json_equal(value, json_object_get(theirs, what)))
-			add_difference(d, node, what, field_string(theirs, what), json_string_value(value));
-	}
-	json_object_foreach(theirs, what, value)
-	{
-		if (!json_object_get(ours, what))
-			add_difference(d, node, what, json_string_value(value), NULL);
-	}
-}
-
-static bool is_eligible(const char *node, const char *nodes)
-{
-	size_t len = strlen(node);
-
-	for (const char *at = nodes; at; at = strchr(at, ',') ? strchr(at, ',') + 1 : NULL)
-		if (!strncmp(at, node, len) && (!at[len] || at[len] == ','))
-			return true;
-	return !*nodes;
-}
-
-static int compare_nodes(json_t *result, const char *unit, const char *nodes)
-{
-	struct differences d = {0};
-	_free_ char *text = NULL;
-	json_t *answer;
-	size_t i, size;
-
-	d.text = must(open_memstream(&text, &size));
-	json_array_foreach(result, i, answer)
-	{
-		if (is_eligible(field_text(answer, "node"), nodes))
-			compare(&d, field_text(answer, "node"), json_object_get(answer, "description"));
-	}
-	if (d.count > DIFFERENCES_SHOWN)
-		fprintf(d.text, "; and %d more", d.count - DIFFERENCES_SHOWN);
-	fclose(d.text);
-	if (!d.count)
+	if (!*text)
 		return EXIT_OK;
 	return print_error(
 		EXIT_FAILED,
 		"make the nodes equal, for example with `netctl push`, or exclude some with --nodes",
 		"--unit %s: not all nodes match %s: %s", unit, field_text(local, "node"), text);
 }
-
-/* ---- accepting the unit ---- */
 
 /* systemd creates a state directory only when it first starts the unit. */
 static int make_state_directories(json_t *options)
@@ -281,7 +215,7 @@ static void print_notes(struct netctl *c, json_t *definition, json_t *answers, c
 	const char *unit = field_text(json_object_get(definition, "unit"), "name");
 	_free_ char *omitted =
 		service_settings_text(json_object_get(json_object_get(definition, "unit"), "omitted"));
-	json_auto_t *members = NULL;
+	json_auto_t *members = NULL, *undeclared = service_survey_undeclared(local, answers, nodes);
 	json_t *item;
 	size_t i;
 
@@ -289,6 +223,7 @@ static void print_notes(struct netctl *c, json_t *definition, json_t *answers, c
 	if (*omitted)
 		print_note(unit, "these settings are not applied:%s", omitted);
 	print_data_note(definition, unit);
+	service_print_undeclared(stderr, undeclared, definition);
 	json_array_foreach(answers, i, item)
 	{
 		json_t *dependents = json_object_get(json_object_get(item, "description"), "dependents");
@@ -303,12 +238,13 @@ static void print_notes(struct netctl *c, json_t *definition, json_t *answers, c
 	query(c, "nodes", NULL, &members);
 	json_array_foreach(members, i, item)
 	{
-		if (!field_equals(item, "state", "up") && is_eligible(field_text(item, "node"), nodes))
+		if (!field_equals(item, "state", "up") &&
+		    service_allows_node(field_text(item, "node"), nodes))
 			print_note(unit, "%s is not up and was not checked", field_text(item, "node"));
 	}
 }
 
-/* Sets the field "takeover" to the nodes on which the unit runs. The data of any other node is probably not current. */
+/* Sets the field "takeover" to the nodes on which the unit runs. A new service starts there, because other nodes have other files. */
 static int note_active_nodes(json_t *args, json_t *answers, bool is_new)
 {
 	json_t *definition = json_object_get(args, "definition"), *answer;
@@ -324,11 +260,17 @@ static int note_active_nodes(json_t *args, json_t *answers, bool is_new)
 	if (!json_array_size(active))
 		return EXIT_OK;
 	json_object_set_new(args, "takeover", json_pack("{sO sb}", "nodes", active, "is_new", is_new));
-	if (!is_new || !json_array_size(json_object_get(definition, "data")) ||
-	    json_object_get(definition, "node") ||
-	    json_object_get(json_object_get(args, "resolved"), "node") ||
-	    field_true(json_object_get(local, "description"), "active"))
+	if (!is_new || json_object_get(definition, "node") ||
+	    json_object_get(json_object_get(args, "resolved"), "node"))
 		return EXIT_OK;
+	if (field_true(json_object_get(local, "description"), "active")) {
+		json_object_set(args, "examined_on", json_object_get(local, "node"));
+		return EXIT_OK;
+	}
+	if (!json_array_size(json_object_get(definition, "data")) && !json_object_get(args, "runs_on")) {
+		json_object_set(args, "runs_on", json_array_get(active, 0));
+		return SERVICE_UNIT_ELSEWHERE;
+	}
 	names = table_text(active, 0);
 	return print_error(EXIT_FAILED, "name the node that has the current data with --node",
 			   "--unit %s: it runs on %s, but not on %s", field_text(args, "unit"), names,
@@ -342,10 +284,7 @@ int service_unit_take(struct netctl *c, json_t *args, bool is_new)
 	const char *unit = field_text(translation, "name"),
 		   *nodes = field_text(json_object_get(args, "rules"), "nodes");
 	json_auto_t *answers = NULL;
-	int r = query(c, "unit-describe",
-		      json_pack("{ss sb sO*}", "unit", unit, "all", true, "paths",
-				json_object_get(json_object_get(local, "description"), "paths")),
-		      &answers);
+	int r = query(c, "unit-describe", service_survey_request(local, definition), &answers);
 
 	r = r ?: compare_nodes(answers, unit, nodes) ?: note_active_nodes(args, answers, is_new);
 	if (r != EXIT_OK || c->take_args)

@@ -5,6 +5,8 @@
 
 #include "userland/tools/netctl.h"
 
+#define SERVICE_UNIT_ELSEWHERE (-1)
+
 /* `unit` may lack the suffix ".service". */
 bool service_has_unit(json_t *definition, const char *unit);
 /*
@@ -14,7 +16,8 @@ bool service_has_unit(json_t *definition, const char *unit);
 int service_unit_read(struct netctl *c, json_t *args, json_t *row, bool probes);
 /*
  * Checks the nodes that may run the service, and creates the state directories of a new one. If the unit runs on some
- * nodes, the request gets the field "takeover": {"nodes","is_new"}.
+ * nodes, the request gets the field "takeover": {"nodes","is_new"}. Returns SERVICE_UNIT_ELSEWHERE, at most once, if the
+ * unit must be read again on the node that runs it.
  */
 int service_unit_take(struct netctl *c, json_t *args, bool is_new);
 /* Prints the notes of the last service_unit_read() that have not been printed yet. */

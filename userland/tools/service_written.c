@@ -62,6 +62,13 @@ static bool has_same_environment(json_t *fresh, json_t *stored)
 	return true;
 }
 
+bool service_has_same_order(json_t *fresh, json_t *stored)
+{
+	return fields_match(fresh, stored, "after") && fields_match(fresh, stored, "before") &&
+	       (!json_object_get(stored, "requires") || !json_object_get(fresh, "requires") ||
+		fields_match(fresh, stored, "requires"));
+}
+
 static bool is_same_unit(json_t *fresh, json_t *stored)
 {
 	json_auto_t *options = NULL;
@@ -75,7 +82,7 @@ static bool is_same_unit(json_t *fresh, json_t *stored)
 		return false;
 	if (field_true(stored, "probe"))
 		return fields_match(fresh, stored, "options") && fields_match(fresh, stored, "sandbox") &&
-		       fields_match(fresh, stored, "after") && fields_match(fresh, stored, "before");
+		       service_has_same_order(fresh, stored);
 	options = comparable_options(fresh, stored);
 	return json_equal(options, json_object_get(stored, "options")) && has_same_environment(fresh, stored);
 }

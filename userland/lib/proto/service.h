@@ -9,6 +9,8 @@
  *            three fields above extend or replace it. "sandbox" and "omitted" list the settings that are kept and not
  *            kept. With "probe", each start takes the environment and the sandbox from systemd (run/unit/probe.h),
  *            which also expands "command", and "after" and "before" list the units of After= and Before=.
+ *            From LEVEL_0_5 on, "requires" lists the units whose stop also stops this one. Each start translates
+ *            such a unit again, and takes only --data from the stored "options".
  *   node     only with --node: the node of the first start
  *   data     array: the resolved paths of the --data directories
  *   volume   only with --volume: the name of the volume

@@ -18,7 +18,10 @@
  *   volume      an array with the place of --volume
  *   shares      true with --share, whose instances each have their own files
  *   confirms    the service has just started with assumed directories, so a doubt is a note and not an error
- *   all         only "facts", "active" and "dependents" are wanted, for the "paths" of another node's description
+ *   requires    the translation may have that field; netd sets this
+ *   surveys     the service exists, and has the field "definition"; no probe runs, and "current" replaces "unit"
+ *   all         only "facts", "contents", "active" and "dependents" are wanted, for the "paths" and "writable" of another
+ *               node's description; "covered" lists the directories that follow the service
  *
  * The description is {"error","remedy"}, or has these fields:
  *
@@ -27,6 +30,8 @@
  *   state       only with StateDirectory=: the {"uid","gid","mode"} with which a missing one must be created
  *   is_assumed  the server is not running, so its data directories are not confirmed
  *   paths       the configuration that the running server has led to
+ *   writable    the directories in which the server may store files (run/unit/writable.h)
+ *   contents    {DIRECTORY: checksum}
  *   facts       see run/unit/facts.h
  *   active      the unit's own program is running on this node
  *   dependents  the running services that require the unit

@@ -15,6 +15,7 @@
 #include "userland/netd/host/later.h"
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/paths.h"
 #include "userland/netd/peers/peer.h"
@@ -23,6 +24,7 @@
 #define UNSETTLED_MS 1000
 #define RETRY_MS     30000
 #define DESCRIBE_MS  120000 /* systemd may mount file systems for the probe */
+#define SURVEY_MS    5000   /* `netctl status` must answer although a node does not */
 #define RESUME_MS    240000
 #define POLL_MS	     100
 
@@ -209,11 +211,14 @@ static void ctl_describe(void *arg, struct ctl_request *r, json_t *args)
 
 	if (!json_object_get(args, "probes"))
 		json_object_set(args, "probes", json_true());
+	json_object_set_new(args, "requires",
+			    json_boolean(member_all_have_feature_level(n->member, LEVEL_0_5)));
 	datapath_ask(n->datapath,
 		     field_true(args, "all") ? 0
 		     : is_usable	     ? named
 					     : member_own_node_number(n->member),
-		     "unit-describe", args, DESCRIBE_MS, on_descriptions, r);
+		     "unit-describe", args, field_true(args, "surveys") ? SURVEY_MS : DESCRIBE_MS,
+		     on_descriptions, r);
 }
 
 /* ---- unit-resume starts a unit again after a failed takeover; unit-await-free only waits until that is possible ---- */

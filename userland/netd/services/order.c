@@ -2,6 +2,7 @@
 /* The order in which services start and stop: --after, the order of their units, and the shutdown of the cluster. */
 #include "services_int.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/member/member_shutdown.h"
 
 /* {SERVICE: [SERVICE]}, from --after and from the units. NULL until it is needed. */
@@ -55,31 +56,69 @@ static json_t *reachable(json_t *graph, const char *name)
 }
 
 /* One unit may lie between the two, as postgresql.service does for the instances of its template. */
-static bool unit_follows(json_t *later, json_t *earlier)
+static bool lists_unit(json_t *list, json_t *earlier)
 {
-	json_t *after = json_object_get(later, "after");
-
-	for (size_t i = 0; name_at(after, i); i++)
-		if (field_equals(earlier, "name", name_at(after, i)) ||
-		    field_contains(earlier, "before", name_at(after, i)))
+	for (size_t i = 0; name_at(list, i); i++)
+		if (field_equals(earlier, "name", name_at(list, i)) ||
+		    field_contains(earlier, "before", name_at(list, i)))
 			return true;
-	return field_contains(earlier, "before", field_text(later, "name"));
+	return false;
 }
 
-/* --after takes precedence over the order of the units. */
-static void add_unit_edges(json_t *graph, json_t *units, const char *name)
+static bool unit_follows(json_t *later, json_t *earlier)
 {
+	return lists_unit(json_object_get(later, "after"), earlier) ||
+	       field_contains(earlier, "before", field_text(later, "name"));
+}
+
+/* Release 0.4 has stored only that the unit has such a setting. */
+static bool unit_requires(json_t *later, json_t *earlier)
+{
+	if (json_object_get(later, "requires"))
+		return lists_unit(json_object_get(later, "requires"), earlier);
+	return field_contains(later, "omitted", "Requires") ||
+	       field_contains(later, "omitted", "Requisite") || field_contains(later, "omitted", "BindsTo") ||
+	       field_contains(later, "omitted", "PartOf");
+}
+
+/* Returns true if the service is stopped, or one to which the edges of `graph` lead from it. */
+static bool is_halted(struct netd *n, json_t *graph, const char *name)
+{
+	json_auto_t *all = reachable(graph, name);
+	json_t *unused;
+
+	json_object_set(all, name, json_true());
+	json_object_foreach(all, name, unused)
+	{
+		const struct kddm_object *service = service_find(&n->sets, name);
+
+		if (!service || ((const struct service_record *)service->value)->goal != SERVICE_RUN)
+			return true;
+	}
+	return false;
+}
+
+enum unit_edges {
+	EDGES_REQUIRED, /* the later service stops with the earlier one */
+	EDGES_ORDERING, /* the others, except for those that would stop a service */
+	EDGES_ALL,	/* as in release 0.4, because all nodes must agree on which services run */
+};
+
+/* --after takes precedence over the order of the units. */
+static void add_unit_edges(struct netd *n, json_t *units, const char *name, enum unit_edges kind)
+{
+	json_t *graph = cached_graph, *later = json_object_get(units, name), *unit;
 	const char *other;
-	json_t *unit;
 
 	json_object_foreach(units, other, unit)
 	{
-		json_auto_t *before_other = strcmp(name, other) &&
-							    unit_follows(json_object_get(units, name), unit)
-						    ? reachable(graph, other)
-						    : NULL;
+		json_auto_t *before_other =
+			strcmp(name, other) && unit_follows(later, unit) ? reachable(graph, other) : NULL;
 
-		if (!before_other || json_object_get(before_other, name))
+		if (!before_other || json_object_get(before_other, name) ||
+		    field_contains(graph, name, other) ||
+		    (kind == EDGES_REQUIRED && !unit_requires(later, unit)) ||
+		    (kind == EDGES_ORDERING && is_halted(n, graph, other) && !is_halted(n, graph, name)))
 			continue;
 		if (!json_object_get(graph, name))
 			json_object_set_new(graph, name, json_array());
@@ -89,12 +128,21 @@ static void add_unit_edges(json_t *graph, json_t *units, const char *name)
 
 static json_t *graph_of(struct netd *n)
 {
-	json_auto_t *units = cached_graph ? NULL : collect_field(n, "unit", false);
+	static enum unit_edges cached_kind;
+	const enum unit_edges kind = member_all_have_feature_level(n->member, LEVEL_0_5) ? EDGES_ORDERING
+											 : EDGES_ALL;
+	json_auto_t *units = NULL;
 	const char *name;
 	json_t *unused;
 
-	cached_graph = cached_graph ?: collect_field(n, "after", true);
-	json_object_foreach(units, name, unused) add_unit_edges(cached_graph, units, name);
+	if (cached_graph && kind == cached_kind)
+		return cached_graph;
+	service_deps_invalidate_cache();
+	cached_kind = kind;
+	cached_graph = collect_field(n, "after", true);
+	units = collect_field(n, "unit", false);
+	json_object_foreach(units, name, unused) add_unit_edges(n, units, name, EDGES_REQUIRED);
+	json_object_foreach(units, name, unused) add_unit_edges(n, units, name, kind);
 	return cached_graph;
 }
 

@@ -33,6 +33,7 @@
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
 #include "userland/run/app/start/start_record.h"
+#include "userland/run/app/start/start_refresh.h"
 #include "userland/run/app/start/tmpwatch_start.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/app_image.h"
@@ -129,6 +130,9 @@ static void set_start_instructions(json_t *settings)
 		else
 			unsetenv(text);
 	}
+	unsetenv(INIT_REFRESHES);
+	if (start_refresh)
+		setenv(INIT_REFRESHES, "", 1);
 	unsetenv(INIT_FORKING);
 	pass_main_question();
 	if (lifecycle_is_forking())

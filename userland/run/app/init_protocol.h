@@ -13,6 +13,7 @@
 #define INIT_FORKING	  INIT_PREFIX "FORKING"	     /* the PID file of a forking daemon, or "" */
 #define INIT_REPORT	  INIT_PREFIX "REPORT"	  /* send INIT_STARTED right before the program is executed */
 #define INIT_ASKS_MAIN	  INIT_PREFIX "ASKS_MAIN" /* send INIT_WHO_IS_MAIN when the main process exits */
+#define INIT_REFRESHES	  INIT_PREFIX "REFRESHES" /* send INIT_WANTS_RECORD after each command of --pre */
 #define INIT_REOPENS	  INIT_PREFIX "REOPENS"	  /* a restore adds mounts that cover the files of ssi-init */
 #define INIT_MOUNTS	  INIT_PREFIX "MOUNTS"	  /* the text of lib/kernel/sandbox.h */
 /*
@@ -31,6 +32,9 @@
 /* The supervisor answers this line by queueing the signal INIT_MAIN_IS, with the PID that MAINPID= has set. */
 #define INIT_WHO_IS_MAIN "X_NETSSI_WHO_IS_MAIN=1"
 #define INIT_MAIN_IS	 SIGURG
+/* This line ends with the number of a memfd. The supervisor writes the start record there, and sends the signal. */
+#define INIT_WANTS_RECORD "X_NETSSI_WANTS_RECORD="
+#define INIT_RECORD_READY SIGURG
 
 /* The first character of a command that runs as root instead of the application's user. */
 #define INIT_AS_ROOT '+'

@@ -16,6 +16,7 @@
 #include "userland/run/app/hooks.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
+#include "userland/run/app/start/start_refresh.h"
 #include "userland/run/base/cgroup.h"
 #include "userland/run/base/history.h"
 #include "userland/run/base/systemd.h"
@@ -349,6 +350,10 @@ void lifecycle_notified(const char *line)
 {
 	bool from_init = !strncmp(line, INIT_STARTED, strlen(INIT_STARTED));
 
+	if (stage == STAGE_STARTING && !strncmp(line, INIT_WANTS_RECORD, strlen(INIT_WANTS_RECORD)) &&
+	    start_refresh_answer(atoi(line + strlen(INIT_WANTS_RECORD))) < 0)
+		fail_start("its environment could not be read again after ExecStartPre=; check the unit's "
+			   "EnvironmentFile=");
 	if (from_init && lifecycle_is_forking() && atoi(line + strlen(INIT_STARTED)) > ROOT_PID)
 		daemon_pid = atoi(line + strlen(INIT_STARTED));
 	if (lifecycle_is_notify())

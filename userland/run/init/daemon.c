@@ -22,7 +22,7 @@ bool daemon_is_expected(void)
 	return getenv(INIT_FORKING);
 }
 
-static void notify_supervisor(const char *text)
+void notify_supervisor(const char *text)
 {
 	struct sockaddr_un sa = {.sun_family = AF_UNIX};
 	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);

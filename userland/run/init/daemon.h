@@ -16,5 +16,6 @@ bool daemon_follow(pid_t *cmd, int status);
 pid_t daemon_find(void);
 /* Tells the supervisor that this process is the running program. */
 void daemon_report(pid_t pid);
+void notify_supervisor(const char *text);
 
 #endif

@@ -84,13 +84,13 @@ static const char *exec_remedy(const char *program, int err)
 
 static void __attribute__((noreturn)) exec_as_user(char **argv)
 {
+	char **cmd = prepare_program(argv[1], argv[2], argv[3], argv + 4);
 	int err;
 
-	prepare_program(argv[1], argv[2], argv[3]);
-	execvp(argv[4], argv + 4);
+	execvp(*cmd, cmd);
 	err = errno;
-	fprintf(stderr, "ssi-run: error: cannot run '%s': %s; %s\n", argv[4], strerror(err),
-		exec_remedy(argv[4], err));
+	fprintf(stderr, "ssi-run: error: cannot run '%s': %s; %s\n", *cmd, strerror(err),
+		exec_remedy(*cmd, err));
 	_exit(err == ENOENT ? 127 : 126);
 }
 

@@ -7,11 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/proto/notice.h"
 #include "userland/lib/util/child.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/init/confine.h"
@@ -115,8 +117,53 @@ static const char *take_variable(const char *name)
 	return value;
 }
 
-static void run_commands(const struct user *u)
+/* The supervisor ends a start whose request it cannot answer. */
+static char *fetch_start_record(size_t *len)
 {
+	const int fd = memfd_create("start-record", MFD_CLOEXEC);
+	char request[64], *text;
+	sigset_t answer;
+
+	sigemptyset(&answer);
+	sigaddset(&answer, INIT_RECORD_READY);
+	sigprocmask(SIG_BLOCK, &answer, NULL);
+	snprintf(request, sizeof(request), INIT_WANTS_RECORD "%d\n", fd);
+	notify_supervisor(request);
+	TEMP_FAILURE_RETRY(sigwaitinfo(&answer, NULL));
+	sigprocmask(SIG_UNBLOCK, &answer, NULL);
+	*len = (size_t)lseek(fd, 0, SEEK_END);
+	text = calloc(*len + 1, 1);
+	if (!text || pread(fd, text, *len, 0) <= 0)
+		fail_step("read the unit's environment");
+	close(fd);
+	return text;
+}
+
+/* Replaces the environment as start_record_set_environment() does, and returns the command line. */
+static char **refresh_invocation(void)
+{
+	const char *notice = getenv(NOTICE_ENV), *notify = getenv("NOTIFY_SOCKET");
+	size_t len, n = 0;
+	char *text = fetch_start_record(&len), **cmd = calloc(len / sizeof("arg=") + 2, sizeof(*cmd));
+
+	if (!cmd)
+		_exit(125);
+	clearenv();
+	for (char *entry = text; entry < text + len; entry += strlen(entry) + 1)
+		if (!strncmp(entry, "env=", strlen("env=")))
+			putenv(entry + strlen("env="));
+		else if (!strncmp(entry, "arg=", strlen("arg=")))
+			cmd[n++] = entry + strlen("arg=");
+	if (notice)
+		setenv(NOTICE_ENV, notice, 1);
+	if (notify)
+		setenv("NOTIFY_SOCKET", notify, 1);
+	return cmd;
+}
+
+static char **run_commands(const struct user *u, char **cmd)
+{
+	const bool refreshes = take_variable(INIT_REFRESHES);
 	const char **commands = NULL, *command;
 	unsigned int n = 0;
 	char name[32];
@@ -130,9 +177,13 @@ static void run_commands(const struct user *u)
 		if (!commands)
 			_exit(125);
 	}
-	for (unsigned int i = 0; i < n; i++)
+	for (unsigned int i = 0; i < n; i++) {
 		run_command(commands[i], u);
+		if (refreshes)
+			cmd = refresh_invocation();
+	}
 	free(commands);
+	return cmd;
 }
 
 static struct user take_user(const char *uid, const char *gid, char *groups)
@@ -145,18 +196,19 @@ static struct user take_user(const char *uid, const char *gid, char *groups)
 			     take_variable(INIT_MOUNTS)};
 }
 
-void prepare_program(const char *uid, const char *gid, char *groups)
+char **prepare_program(const char *uid, const char *gid, char *groups, char **cmd)
 {
 	const struct user u = take_user(uid, gid, groups);
 	bool report = take_variable(INIT_REPORT);
 
 	unsetenv(INIT_FORKING);
 	unsetenv(INIT_ASKS_MAIN);
-	run_commands(&u);
+	cmd = run_commands(&u, cmd);
 	become_user(&u, u.confinement);
 	if (report)
 		daemon_report(getpid());
 	confine(&u, u.confinement);
+	return cmd;
 }
 
 void prepare_exec_command(const char *uid, const char *gid, char *groups, const char *command)

@@ -40,7 +40,7 @@ static bool has_evidence(json_t *seen)
 }
 
 /* A database that has only just started may not have opened its files yet. */
-static json_t *observe_server(const struct unit_source *u, const char *service, bool has_data)
+json_t *unit_observe_server(const struct unit_source *u, const char *service, bool has_data)
 {
 	char scope[NAME_MAX + 32];
 
@@ -146,7 +146,7 @@ void unit_data_find(struct unit_data *d, struct unit_source *u, json_t *request,
 	_free_ char *listed = packaged_data(field_text(u->state, "Id"), pgdata),
 		    *real = listed ? realpath(listed, NULL) : NULL;
 	const char *expected = real ?: listed;
-	json_auto_t *seen = observe_server(u, field_text(request, "service"), expected && !is_decided),
+	json_auto_t *seen = unit_observe_server(u, field_text(request, "service"), expected && !is_decided),
 		    *covered = json_object();
 
 	*d = (struct unit_data){json_object(), json_object()};

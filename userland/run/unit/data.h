@@ -15,6 +15,8 @@ struct unit_data {
 	bool is_unknown; /* a database has not shown where its data is */
 };
 
+/* Returns as unit_observe_processes(), for the unit or its service. With `has_data`, waits until a data directory is in use. */
+json_t *unit_observe_server(const struct unit_source *u, const char *service, bool has_data);
 /* `request` is that of lib/proto/unit.h. If a database is not running, its directory is assumed. */
 void unit_data_find(struct unit_data *d, struct unit_source *u, json_t *request, const char *pgdata);
 void unit_data_free(struct unit_data *d);

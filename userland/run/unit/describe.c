@@ -18,6 +18,7 @@
 #include "userland/run/unit/observe.h"
 #include "userland/run/unit/probe.h"
 #include "userland/run/unit/translate.h"
+#include "userland/run/unit/writable.h"
 
 #define LOGROTATE_DIR "/etc/logrotate.d/"
 #define DATA_REMEDY                                                                                     \
@@ -164,6 +165,7 @@ static json_t *probe_and_translate(struct unit_source *u, json_t *request)
 	const struct translation_terms terms = {.probes = field_true(request, "probes"),
 						.sandbox = field_true(request, "probes") &&
 							   !field_true(request, "no_sandbox"),
+						.lists_required = field_true(request, "requires"),
 						.has_no_data = given && !json_array_size(given)};
 	json_auto_t *command = unit_command_words(u->settings);
 	_unit_probe_ probe;
@@ -174,6 +176,42 @@ static json_t *probe_and_translate(struct unit_source *u, json_t *request)
 						 .sandbox = terms.sandbox, .is_trial = true}) < 0)
 		return failure(json_string(probe.error), "correct the unit");
 	return translate(u, request, &probe, terms);
+}
+
+/* A probe would take too long for `netctl status`, so the variables are searched without being expanded. */
+static json_t *survey(struct unit_source *u, json_t *request)
+{
+	json_t *definition = json_object_get(request, "definition"), *item;
+	json_auto_t *seen = unit_observe_server(u, field_text(request, "service"), false);
+	json_auto_t *files = unit_environment_facts(json_object_get(u->settings, "EnvironmentFiles"));
+	json_auto_t *words = unit_command_words(u->settings), *named = json_object(), *data = json_object();
+	size_t i;
+
+	json_object_update(named, json_object_get(seen, "named"));
+	json_array_extend(words, json_object_get(u->settings, "Environment"));
+	json_array_foreach(words, i, item) unit_collect_paths(named, json_string_value(item) ?: "");
+	unit_collect_configured(named, files);
+	json_array_foreach(json_object_get(request, "given"), i, item)
+		json_object_set(data, json_string_value(item), json_true());
+	return json_pack("{so so*}", "paths", unit_configuration_paths(named, data), "current",
+			 field_true(json_object_get(definition, "unit"), "probe")
+				 ? unit_translate_again(u, definition)
+				 : NULL);
+}
+
+static void add_directories(json_t *description, const struct unit_source *u, json_t *request)
+{
+	json_auto_t *seen = NULL;
+
+	if (field_true(request, "all")) {
+		json_object_set_new(description, "contents",
+				    unit_dir_contents(json_object_get(request, "writable"),
+						      json_object_get(request, "covered")));
+		return;
+	}
+	seen = unit_observe_server(u, field_text(request, "service"), false);
+	json_object_set_new(description, "writable",
+			    unit_writable_dirs(u, seen, json_object_get(description, "facts")));
 }
 
 static json_t *describe(const char *unit, json_t *request)
@@ -192,6 +230,7 @@ static json_t *describe(const char *unit, json_t *request)
 					 "postgresql@17-main");
 	description = unit_refusal(&u)
 			      ?: field_true(request, "all") ? json_object()
+			 : field_true(request, "surveys")   ? survey(&u, request)
 							    : probe_and_translate(&u, request);
 	if (json_object_get(description, "error"))
 		return description;
@@ -207,6 +246,7 @@ static json_t *describe(const char *unit, json_t *request)
 				  strncmp(field_text(u.state, "SubState"), "auto-restart",
 					  strlen("auto-restart")),
 			  "dependents", unit_active_dependents(u.bus, field_text(u.state, "Id"))));
+	add_directories(description, &u, request);
 	return description;
 }
 

@@ -148,9 +148,9 @@ json_t *unit_configuration_paths(json_t *named, json_t *data)
 	return paths;
 }
 
-static void add_environment_files(json_t *facts, json_t *files)
+json_t *unit_environment_facts(json_t *files)
 {
-	json_t *item;
+	json_t *facts = json_object(), *item;
 	size_t i;
 
 	json_array_foreach(files, i, item)
@@ -161,6 +161,39 @@ static void add_environment_files(json_t *facts, json_t *files)
 		glob(pattern, 0, NULL, &found);
 		for (size_t k = 0; k < found.gl_pathc; k++)
 			add_path(facts, "file", found.gl_pathv[k], 0);
+	}
+	return facts;
+}
+
+/* A file in /run is written at each start, so only the service's node has the file. */
+static void add_environment_files(json_t *facts, json_t *files)
+{
+	json_auto_t *found = unit_environment_facts(files);
+	const char *key;
+	json_t *digest;
+
+	json_object_foreach(found, key, digest)
+	{
+		if (fnmatch("file ?(/var)/run/*", key, FNM_EXTMATCH))
+			json_object_set(facts, key, digest);
+	}
+}
+
+void unit_collect_configured(json_t *set, json_t *facts)
+{
+	char line[PATH_MAX];
+	const char *key;
+	json_t *unused;
+
+	json_object_foreach(facts, key, unused)
+	{
+		_fclose_ FILE *file = fnmatch("file /!(*/systemd/*)", key, FNM_EXTMATCH)
+					      ? NULL
+					      : fopen(strchr(key, '/'), "re");
+
+		while (file && fgets(line, sizeof(line), file))
+			if (!strchr("#;", line[strspn(line, " \t")]))
+				unit_collect_paths(set, line);
 	}
 }
 

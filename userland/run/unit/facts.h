@@ -12,5 +12,9 @@ json_t *unit_configuration_paths(json_t *named, json_t *data);
  * Returns an object such as {"user redis":"UID 101, GID 103","file /etc/a":"SHA-256 0a1b"}, without missing things.
  */
 json_t *unit_facts(json_t *properties, json_t *files, json_t *paths);
+/* Returns such an object for the property EnvironmentFiles. */
+json_t *unit_environment_facts(json_t *files);
+/* Adds the paths that the configuration files among `facts` mention to the set. */
+void unit_collect_configured(json_t *set, json_t *facts);
 
 #endif

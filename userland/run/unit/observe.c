@@ -89,7 +89,9 @@ json_t *unit_observe_processes(const char *cgroup)
 	while (list && fscanf(list, "%d", pids) == 1) {
 		_procfs_ struct procfs words = procfs_open(*pids ?: -1, "cmdline");
 
-		seen = seen ?: json_pack("{s{} s{} s{}}", "written", "cwd", "named");
+		seen = seen ?: json_pack("{s{} s{} s{} s{}}", "written", "cwd", "named", "users");
+		snprintf(path, sizeof(path), "%u", (uid_t)procfs_status(*pids ?: -1, "Uid", 1, 0));
+		json_object_set(json_object_get(seen, "users"), path, json_true());
 		files_for_each_used_by_pids(pids, note_file, seen);
 		while (words.file && getdelim(&words.line, &words.size, '\0', words.file) > 0)
 			unit_collect_paths(json_object_get(seen, "named"), words.line);

@@ -6,12 +6,13 @@
 #include <jansson.h>
 
 /*
- * `cgroup` is relative to the cgroup2 mount. Returns NULL if it has no process, or else three sets of the form
+ * `cgroup` is relative to the cgroup2 mount. Returns NULL if it has no process, or else these sets of the form
  * {PATH: true}. The first two leave out temporary directories, logs and caches.
  *
  *   written  the directories of the files that are open for writing
  *   cwd      the working directories
  *   named    the paths in the command lines
+ *   users    not paths, but the UIDs of the processes
  */
 json_t *unit_observe_processes(const char *cgroup);
 /* Adds each absolute path in the text to the set. */

@@ -20,6 +20,12 @@
 
 #define LIFETIME_US	     120000000ULL /* ends a probe whose reader was killed */
 #define CREDENTIALS_VARIABLE "CREDENTIALS_DIRECTORY="
+/*
+ * A daemon-reload makes systemd read the waiting probe from a file in which every $ is escaped. This first argument
+ * normally expands to nothing, and thus shows whether that has happened.
+ */
+#define EXPANSION_TEST "$NETSSI_NEVER_SET"
+#define ATTEMPTS       10
 /* These describe the probe's process, cgroup or log. */
 #define OWN_VARIABLES "@(JOURNAL_STREAM|SYSTEMD_EXEC_PID|MEMORY_PRESSURE_W@(ATCH|RITE))=*"
 
@@ -84,13 +90,14 @@ static int close_containers(sd_bus_message *call, int levels)
 
 static int append_command(sd_bus_message *call, const char *program, json_t *words)
 {
-	_free_ const char **argv = must(calloc(json_array_size(words) + 3, sizeof(*argv)));
+	_free_ const char **argv = must(calloc(json_array_size(words) + 4, sizeof(*argv)));
 	int r;
 
 	argv[0] = program;
 	argv[1] = INIT_PROBE;
+	argv[2] = EXPANSION_TEST;
 	for (size_t i = 0; i < json_array_size(words); i++)
-		argv[2 + i] = json_string_value(json_array_get(words, i));
+		argv[3 + i] = json_string_value(json_array_get(words, i));
 	if ((r = sd_bus_message_open_container(call, 'r', "sv")) < 0 ||
 	    (r = sd_bus_message_append(call, "s", "ExecStart")) < 0 ||
 	    (r = sd_bus_message_open_container(call, 'v', "a(sasb)")) < 0 ||
@@ -265,6 +272,8 @@ static int read_process(struct unit_probe *p, const struct unit_source *u, const
 		return -ESRCH;
 	json_array_remove(s->cmd, 0);
 	json_array_remove(s->cmd, 0);
+	if (strstr(json_string_value(json_array_get(s->cmd, 0)) ?: "", EXPANSION_TEST))
+		return -ERESTART;
 	s->env = read_words(s->probe, "environ", OWN_VARIABLES);
 	err = read_credentials(p, field_text(u->state, "Id"))
 		      ?: terms->sandbox ? read_confinement(s, u->settings)
@@ -274,7 +283,7 @@ static int read_process(struct unit_probe *p, const struct unit_source *u, const
 					    &s->mounts);
 }
 
-int unit_probe_run(struct unit_probe *p, struct unit_source *u, const struct probe_terms *terms)
+static int run_once(struct unit_probe *p, struct unit_source *u, const struct probe_terms *terms)
 {
 	json_auto_t *state = NULL;
 	int err;
@@ -292,6 +301,8 @@ int unit_probe_run(struct unit_probe *p, struct unit_source *u, const struct pro
 		snprintf(p->error, sizeof(p->error),
 			 "systemd cannot start a process with the unit's settings; see: journalctl -u %s",
 			 p->name);
+	else if (err == -ERESTART)
+		strcpy(p->error, "systemd was reloaded during each attempt to read the unit; try again");
 	else if (err == -EXDEV)
 		strcpy(p->error,
 		       "the unit's sandbox hides or replaces a directory in the service's options, as "
@@ -304,6 +315,15 @@ int unit_probe_run(struct unit_probe *p, struct unit_source *u, const struct pro
 		strcpy(p->error, "the unit has credentials, which cannot be provided with --ipc host; omit "
 				 "that option");
 	return err ?: *p->error ? -EINVAL : 0;
+}
+
+int unit_probe_run(struct unit_probe *p, struct unit_source *u, const struct probe_terms *terms)
+{
+	int err;
+
+	for (int i = 1; (err = run_once(p, u, terms)) == -ERESTART && i < ATTEMPTS; i++)
+		unit_probe_close(p);
+	return err;
 }
 
 void unit_probe_close(struct unit_probe *p)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Runs the probe for one start of a service. */
+/* Reads the unit and runs the probe for one start of a service. */
 #include "userland/run/base/unit_block.h"
 #include "userland/run/unit/unit.h"
 
@@ -11,7 +11,48 @@
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/options/volume_option.h"
+#include "userland/run/app/start/start_refresh.h"
+#include "userland/run/unit/facts.h"
 #include "userland/run/unit/probe.h"
+#include "userland/run/unit/translate.h"
+
+static struct {
+	json_t *definition;
+	json_t *files, *digests; /* EnvironmentFile=, and what the last probe has found there */
+} started;
+
+static int open_unit(struct unit_source *u, json_t *definition)
+{
+	const char *name = field_text(json_object_get(definition, "unit"), "name");
+	const int err = unit_source_open(u, name) ?: u->reply ? 0 : -ENOENT;
+
+	if (err)
+		log_err("cannot read %s: %s; install or unmask it on this node", name, strerror(-err));
+	return err;
+}
+
+int unit_read_for_start(json_t *definition)
+{
+	json_auto_t *refusal = NULL;
+	_unit_source_ u = {0};
+	int err;
+
+	if (!field_true(json_object_get(definition, "unit"), "probe"))
+		return 0;
+	err = open_unit(&u, definition);
+	if (err)
+		return err;
+	json_object_del(u.state,
+			"TriggeredBy"); /* a socket that was enabled later must not prevent a failover */
+	refusal = unit_refusal(&u);
+	if (refusal) {
+		log_err("%s: %s; %s", field_text(u.state, "Id"), field_text(refusal, "error"),
+			field_text(refusal, "remedy"));
+		return -EINVAL;
+	}
+	json_object_set_new(definition, "unit", unit_translate_again(&u, definition));
+	return 0;
+}
 
 /* The operator's options say where the program writes. */
 static json_t *writable_paths(const struct run_opts *o)
@@ -60,9 +101,9 @@ static int record_probe(struct run_opts *o, const struct unit_probe *probe, json
 	return err;
 }
 
-int unit_capture_start(struct run_opts *o, json_t *definition, bool is_trial)
+static int run_probe(struct unit_probe *probe, struct unit_source *u, const struct run_opts *o, bool is_trial)
 {
-	json_t *unit = json_object_get(definition, "unit");
+	json_t *definition = started.definition, *unit = json_object_get(definition, "unit");
 	json_auto_t *writable = writable_paths(o);
 	char group[16];
 	const struct probe_terms terms = {.user = o->user ?: "",
@@ -74,21 +115,42 @@ int unit_capture_start(struct run_opts *o, json_t *definition, bool is_trial)
 					  .sandbox = !field_contains(definition, "options", UNIT_NO_SANDBOX),
 					  .is_trial = is_trial,
 					  .shares_ipc = o->ipc_host};
-	_unit_source_ u;
-	_unit_probe_ probe = {0};
-	int err = unit_source_open(&u, field_text(unit, "name"));
+	int err;
 
 	snprintf(group, sizeof(group), "%u", o->gid);
-	if (err || !u.reply) {
-		log_err("cannot read %s: %s; install or unmask it on this node", field_text(unit, "name"),
-			strerror(err ? -err : ENOENT));
-		return err ?: -ENOENT;
-	}
-	unit_block(field_text(
-		unit,
-		"name")); /* a unit that stops removes the probe's directories; node_setup() reports errors */
-	err = unit_probe_run(&probe, &u, &terms);
+	json_decref(started.digests);
+	started.digests = unit_environment_facts(started.files);
+	err = unit_probe_run(probe, u, &terms);
 	if (err < 0)
-		log_err("%s", probe.error);
-	return err ?: record_probe(o, &probe, unit);
+		log_err("%s", probe->error);
+	return err;
+}
+
+static int refresh_environment(struct run_opts *o)
+{
+	json_auto_t *digests = unit_environment_facts(started.files);
+	_unit_source_ u = {0};
+	_unit_probe_ probe = {0};
+
+	if (json_equal(digests, started.digests))
+		return 0;
+	return open_unit(&u, started.definition) ?: run_probe(&probe, &u, o, false) ?: start_record_revise(o, &probe.start);
+}
+
+int unit_capture_start(struct run_opts *o, json_t *definition, bool is_trial)
+{
+	json_t *unit = json_object_get(definition, "unit");
+	_unit_source_ u;
+	_unit_probe_ probe = {0};
+	const int err = open_unit(&u, definition);
+
+	if (err)
+		return err;
+	started.definition = definition;
+	started.files = json_incref(json_object_get(u.settings, "EnvironmentFiles"));
+	if (json_array_size(started.files))
+		start_refresh = refresh_environment;
+	/* A unit that stops removes the probe's directories. node_setup() reports errors. */
+	unit_block(field_text(unit, "name"));
+	return run_probe(&probe, &u, o, is_trial) ?: record_probe(o, &probe, unit);
 }

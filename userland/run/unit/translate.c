@@ -8,6 +8,8 @@
 #include <signal.h>
 #include <sys/resource.h>
 
+#include "userland/lib/proto/service.h"
+#include "userland/lib/proto/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/run/app/init_protocol.h"
@@ -378,14 +380,13 @@ static int compare_names(const void *a, const void *b)
 	return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* Returns the sorted services of After= or Before=, without those that systemd adds. */
+/* Returns the sorted services of a setting such as After=, without those that systemd adds. */
 static json_t *ordered_services(struct translation *t, const char *key)
 {
 	json_t *all = json_object_get(t->unit, key), *services = json_array();
 	_free_ const char **names = must(calloc(json_array_size(all) + 1, sizeof(*names)));
 	size_t n = 0;
 
-	take(t, key);
 	for (size_t i = 0; text_at(all, i); i++)
 		if (fnmatch("!(systemd-*).service", text_at(all, i), FNM_EXTMATCH) == 0)
 			names[n++] = text_at(all, i);
@@ -393,6 +394,24 @@ static json_t *ordered_services(struct translation *t, const char *key)
 	for (size_t i = 0; i < n; i++)
 		json_array_append_new(services, json_string(names[i]));
 	return services;
+}
+
+static void add_order(struct translation *t, json_t *unit)
+{
+	static const char *const keys[] = {"Requires", "Requisite", "BindsTo", "PartOf"};
+	json_auto_t *required = json_array();
+
+	TAKE(t, "After", "Before");
+	json_object_update_new(unit,
+			       json_pack("{sb so so}", "probe", true, "after", ordered_services(t, "After"),
+					 "before", ordered_services(t, "Before")));
+	for (size_t i = 0; i < sizeof(keys) / sizeof(*keys); i++) {
+		json_auto_t *services = ordered_services(t, keys[i]);
+
+		json_array_extend(required, services);
+	}
+	if (t->terms->lists_required)
+		json_object_set(unit, "requires", required);
 }
 
 static json_t *refusal(const char *error, const char *remedy)
@@ -475,10 +494,28 @@ json_t *unit_translate(struct unit_source *u, const struct translation_terms *te
 	add_lifecycle(&t);
 	json_object_set_new(unit, "command", t.command);
 	if (terms->probes)
-		json_object_update_new(unit, json_pack("{sb so so}", "probe", true, "after",
-						       ordered_services(&t, "After"), "before",
-						       ordered_services(&t, "Before")));
+		add_order(&t, unit);
 	sort_the_rest(&t, unit);
 	return json_pack("{so sO so*}", "unit", unit, "notes", notes, "state",
 			 terms->has_no_data ? NULL : state_directory(u->settings));
+}
+
+json_t *unit_translate_again(struct unit_source *u, json_t *definition)
+{
+	json_t *stored = json_object_get(definition, "unit"), *options = json_object_get(stored, "options");
+	json_auto_t *data = json_object(), *description = NULL;
+	const struct translation_terms terms = {
+		.data = data,
+		.probes = true,
+		.sandbox = !field_contains(definition, "options", UNIT_NO_SANDBOX),
+		.lists_required = json_object_get(stored, "requires"),
+		.has_no_data = field_contains(definition, "options", UNIT_NO_DATA) &&
+			       !service_option(definition, "--data"),
+	};
+
+	for (size_t i = 0; text_at(options, i); i++)
+		if (!strcmp(text_at(options, i), "--data"))
+			json_object_set(data, text_at(options, ++i), json_true());
+	description = unit_translate(u, &terms);
+	return json_incref(json_object_get(description, "unit"));
 }

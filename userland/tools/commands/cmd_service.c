@@ -13,6 +13,7 @@
 #include "userland/tools/netctl.h"
 #include "userland/tools/service_file.h"
 #include "userland/tools/service_request.h"
+#include "userland/tools/service_survey.h"
 #include "userland/tools/service_takeover.h"
 #include "userland/tools/service_text.h"
 #include "userland/tools/service_written.h"
@@ -84,14 +85,19 @@ static void print_service(json_t *row)
 		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
 	};
 	json_t *instances = json_object_get(row, "instances");
-	json_t *lines = service_lines(json_object_get(row, "definition")), *value;
+	json_t *definition = json_object_get(row, "definition"), *lines, *value;
 	const char *key;
 
+	if (json_object_get(row, "current_unit"))
+		json_object_set(definition, "unit", json_object_get(row, "current_unit"));
+	lines = service_lines(definition);
 	printf("%s: %s\n", field_text(row, "service"), field_text(row, "state"));
 	service_print_lines(lines);
 	json_decref(lines);
 	json_object_foreach(json_object_get(row, "resolved"), key, value)
 		printf("  resolved: %s %s\n", key, json_string_value(value) ?: "");
+	service_print_undeclared(stdout, json_object_get(row, "undeclared"), definition);
+	service_print_differences("warning: ", json_object_get(row, "unit_differences"));
 	if (json_array_size(instances)) {
 		printf("\n");
 		table_print(stdout, instances, columns, N_COLUMNS(columns));
@@ -108,6 +114,7 @@ static int run_show(struct netctl *c)
 	int r = netctl_request(c, "services", args, NULL, &result);
 
 	netctl_warn_if_stale(c);
+	service_survey(json_array_get(result, 0));
 	if (r == EXIT_OK && !netctl_json(c, result))
 		print_service(json_array_get(result, 0));
 	json_decref(result);
@@ -343,8 +350,7 @@ const struct netctl_command cmd_service_add = {
 	.args = {NAME_ARG, {.value = "WORD", .kind = VALUE_ANY, .optional = true, .many = true}},
 	.options = {{"unit", "UNIT", VALUE_TEXT, NULL, "take the definition from a systemd service"},
 		    {"no-sandbox", NULL, VALUE_NONE, NULL, "with --unit: leave out the unit's sandbox"},
-		    {"no-data", NULL, VALUE_NONE, NULL,
-		     "with --unit: no directory migrates with the service"},
+		    {"no-data", NULL, VALUE_NONE, NULL, "with --unit: only --data and --volume hold data"},
 		    {"instances", "N", VALUE_NUMBER, NULL, "with --share: run on N nodes (default: 1)"},
 		    {"node", "NODE", VALUE_NODE, NULL,
 		     "the node of the first start, or with the --data directories"},

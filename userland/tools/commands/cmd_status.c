@@ -6,6 +6,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
+#include "userland/tools/service_survey.h"
 #include "userland/tools/volume_notes.h"
 
 /* ---- status ---- */
@@ -80,6 +81,7 @@ static void print_details(json_t *o)
 	print_count(o, "apps", "application", "applications", ", ");
 	print_count(o, "moves", "migration", "migrations", "\n");
 	print_restart_gains(json_object_get(o, "restart_gains"));
+	service_print_differences("  note       ", json_object_get(o, "unit_differences"));
 	for (size_t i = 0; i < json_array_size(unprotected); i++)
 		volume_print_outside(stdout, "  note       ", json_array_get(unprotected, i));
 }
@@ -104,6 +106,8 @@ static int run_status(struct netctl *c)
 		return r;
 	o = json_array_get(result, 0);
 	r = status_code(o, check);
+	if (r != EXIT_NO_NETD)
+		json_object_set_new(o, "unit_differences", check || r ? json_array() : service_survey_all());
 	if (!netctl_json(c, result)) {
 		print_condition(o);
 		if (!check && r != EXIT_NO_NETD)

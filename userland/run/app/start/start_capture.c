@@ -3,6 +3,7 @@
 #include "userland/run/app/start/start_record.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <linux/ioprio.h>
 #include <sched.h>
 #include <stdarg.h>
@@ -168,6 +169,25 @@ static void put_sandbox(struct draft *d, const struct unit_start *unit)
 		put(d, "credential=%s %s", json_string_value(content), path);
 }
 
+static void put_invocation(struct draft *d, const struct run_opts *o, const struct unit_start *unit)
+{
+	if (json_array_size(unit->cmd))
+		put_strings(d, "arg", unit->cmd);
+	else
+		put_command(d, o->cmd);
+	for (char **variable = environ; !unit->env && *variable; variable++)
+		put(d, "env=%s", *variable);
+	if (o->user && !unit->env) { /* later variables replace earlier ones */
+		put(d, "env=HOME=%s", o->home);
+		put(d, "env=SHELL=%s", o->shell);
+		put(d, "env=USER=%s", o->user);
+		put(d, "env=LOGNAME=%s", o->user);
+	}
+	put_strings(d, "env", unit->env);
+	put_strings(d, "env", o->image_options.env_files);
+	put_strings(d, "env", o->image_options.env);
+}
+
 int start_record_capture_unit(struct run_opts *o, const struct unit_start *unit)
 {
 	struct draft d;
@@ -175,26 +195,26 @@ int start_record_capture_unit(struct run_opts *o, const struct unit_start *unit)
 
 	if (err < 0)
 		return err;
-	if (json_array_size(unit->cmd))
-		put_strings(&d, "arg", unit->cmd);
-	else
-		put_command(&d, o->cmd);
-	for (char **variable = environ; !unit->env && *variable; variable++)
-		put(&d, "env=%s", *variable);
 	if (o->user)
 		put(&d, "groups=%s", o->groups);
-	if (o->user && !unit->env) { /* later variables replace earlier ones */
-		put(&d, "env=HOME=%s", o->home);
-		put(&d, "env=SHELL=%s", o->shell);
-		put(&d, "env=USER=%s", o->user);
-		put(&d, "env=LOGNAME=%s", o->user);
-	}
-	put_strings(&d, "env", unit->env);
-	put_strings(&d, "env", o->image_options.env_files);
-	put_strings(&d, "env", o->image_options.env);
+	put_invocation(&d, o, unit);
 	put_own_attributes(&d, o->settings, unit->probe);
 	put_line(&d, "ignored", unit->probe, "status", "SigIgn:\t");
 	put_sandbox(&d, unit);
+	return draft_end(&d, o);
+}
+
+int start_record_revise(struct run_opts *o, const struct unit_start *unit)
+{
+	size_t len;
+	const char *old = start_record_text(&len);
+	struct draft d;
+
+	d.file = must(open_memstream(&d.text, &d.len));
+	put_invocation(&d, o, unit);
+	for (const char *entry = old; entry < old + len; entry += strlen(entry) + 1)
+		if (fnmatch("@(arg|env)=*", entry, FNM_EXTMATCH) || !fnmatch("env=INVOCATION_ID=*", entry, 0))
+			put(&d, "%s", entry);
 	return draft_end(&d, o);
 }
 

@@ -70,6 +70,8 @@ struct unit_start {
 int start_record_capture(struct run_opts *o);
 /* Like start_record_capture(), but the process provides only what the unit does not. */
 int start_record_capture_unit(struct run_opts *o, const struct unit_start *unit);
+/* Replaces the command and the environment with those of a later probe. */
+int start_record_revise(struct run_opts *o, const struct unit_start *unit);
 /* Like start_record_capture(), with the command, environment and user of an image. */
 int start_record_capture_image(struct run_opts *o, const struct image_start *image);
 /*

@@ -24,7 +24,7 @@ start_postgres()
 			echo "host all all 10.77.0.0/24 trust" >>pg_hba.conf'
 	done
 	on n1 netctl volume create postgres --size 128M --nodes n1,n2 --from $data
-	on n1 netctl service add postgres --unit postgresql@17-main --volume postgres:$data
+	on n1 netctl service add postgres --unit postgresql@17-main --volume postgres:$data 2>&1 | lacks 'service restarts'
 	client_begin postgres postgres 5432
 	assert_eq "$(on n1 ps -o user= -C postgres | sort -u)" postgres
 }

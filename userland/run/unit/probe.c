@@ -22,9 +22,9 @@
 #define CREDENTIALS_VARIABLE "CREDENTIALS_DIRECTORY="
 /*
  * A daemon-reload makes systemd read the waiting probe from a file in which every $ is escaped. This first argument
- * normally expands to nothing, and thus shows whether that has happened.
+ * normally expands to one $, and thus shows whether that has happened.
  */
-#define EXPANSION_TEST "$NETSSI_NEVER_SET"
+#define EXPANSION_TEST "$$"
 #define ATTEMPTS       10
 /* These describe the probe's process, cgroup or log. */
 #define OWN_VARIABLES "@(JOURNAL_STREAM|SYSTEMD_EXEC_PID|MEMORY_PRESSURE_W@(ATCH|RITE))=*"
@@ -272,8 +272,9 @@ static int read_process(struct unit_probe *p, const struct unit_source *u, const
 		return -ESRCH;
 	json_array_remove(s->cmd, 0);
 	json_array_remove(s->cmd, 0);
-	if (strstr(json_string_value(json_array_get(s->cmd, 0)) ?: "", EXPANSION_TEST))
+	if (strcmp(json_string_value(json_array_get(s->cmd, 0)) ?: "", "$"))
 		return -ERESTART;
+	json_array_remove(s->cmd, 0);
 	s->env = read_words(s->probe, "environ", OWN_VARIABLES);
 	err = read_credentials(p, field_text(u->state, "Id"))
 		      ?: terms->sandbox ? read_confinement(s, u->settings)

@@ -195,6 +195,8 @@ static int write_copy(struct unit_source *u, int dir, const char *name)
 {
 	const int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	_fclose_ FILE *out = fd < 0 ? NULL : must(fdopen(fd, "w"));
+	bool is_public = true;
+	struct stat st;
 	json_t *path;
 	size_t i;
 
@@ -206,7 +208,10 @@ static int write_copy(struct unit_source *u, int dir, const char *name)
 
 		if (in) /* a drop-in may be masked, or have been deleted */
 			unit_file_read(in, copy_setting, &(struct unit_copy){out, u});
+		is_public &= !in || (fstat(fileno(in), &st) == 0 && st.st_mode & S_IROTH);
 	}
+	if (is_public) /* systemd would log a warning at each `netctl status` */
+		fchmod(fd, 0644);
 	return fflush(out) || ferror(out) ? -ENOSPC : 0;
 }
 

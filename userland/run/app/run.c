@@ -51,9 +51,9 @@ void run_end(int code)
 	run.migration->ended();
 	app_ns_destroy(&run.ns);
 	app_image_release();
-	supervisor_close();
 	notify_close();
 	notice_close();
+	supervisor_close(); /* last, because the next supervisor can then create those sockets */
 	loop_quit(code);
 }
 

@@ -21,6 +21,16 @@ say()
 	wait_for "the log is '$2'" 5 shows "$2"
 }
 
+step "a NUL byte hides nothing in the log of a service, a running application or one that has exited"
+whole() { [ "$(output n1 "$1")" = 'a?b c' ]; }
+on n1 netctl service add nul -- sh -c 'printf "a\000b\nc\n"; exec sleep 1d'
+on n1 ssi-run --detach --name plain sh -c 'printf "a\000b\nc\n"; exec sleep 1d'
+for name in nul plain; do wait_for "the output of $name" 5 whole $name; done
+on n1 netctl service del nul
+on n1 netctl signal plain KILL
+wait_get n1 apps length 0
+whole plain
+
 on n1 netctl service add app --node n1 -- sh /share/program
 wait_for "the start" 5 shows begins
 on n3 netctl logs app --follow >"$TMP/follow" &

@@ -10,7 +10,7 @@
 #include "userland/lib/proto/history_file.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/output_line.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/member/member.h"
@@ -88,7 +88,7 @@ static size_t read_file(struct tail *t, const char *path, size_t room, const cha
 		cut = false;
 		if (stamp <= after)
 			continue;
-		shown = jsonline_string(rest + 1, (size_t)(end - rest - 1));
+		shown = output_line_to_json(rest + 1, (size_t)(end - rest - 1));
 		json_array_append_new(t->lines, json_pack("[I s+]", stamp, prefix, json_string_value(shown)));
 	}
 	return (size_t)n;

@@ -14,7 +14,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/output_line.h"
 #include "apps.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -26,13 +26,13 @@
 #define ANSWER_MS  5000
 
 /*
- * Returns the end of the file as a NUL-terminated string and stores its mtime in *time_ms. Returns NULL if
+ * Returns the end of the file and stores its length in *len and the mtime in *time_ms. Returns NULL if
  * the file cannot be read.
  */
-static char *read_tail(const char *path, int64_t *time_ms)
+static char *read_tail(const char *path, size_t *len, int64_t *time_ms)
 {
 	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	_free_ char *text = malloc(TAIL_BYTES + 1);
+	_free_ char *text = malloc(TAIL_BYTES);
 	struct stat st;
 	ssize_t n;
 
@@ -41,7 +41,7 @@ static char *read_tail(const char *path, int64_t *time_ms)
 	n = pread(fd, text, TAIL_BYTES, st.st_size > TAIL_BYTES ? st.st_size - TAIL_BYTES : 0);
 	if (n < 0)
 		return NULL;
-	text[n] = 0;
+	*len = (size_t)n;
 	*time_ms = st.st_mtim.tv_sec * 1000LL + st.st_mtim.tv_nsec / 1000000;
 	return take_ptr(text);
 }
@@ -53,20 +53,20 @@ static json_t *tail(const char *app, size_t lines)
 	char path[sizeof(NETD_RUN_DIR) + APP_NAME_MAX + 16];
 	int64_t time_ms;
 	json_t *list;
+	size_t len;
 
 	if (!*app || *app == '.' || strchr(app, '/') || strlen(app) >= APP_NAME_MAX)
 		return NULL;
 	snprintf(path, sizeof(path), NETD_RUN_DIR "/log/%s.log", app);
-	text = read_tail(path, &time_ms);
+	text = read_tail(path, &len, &time_ms);
 	if (!text)
 		return NULL;
 	list = json_array();
-	for (char *line = text, *end; *line; line = end) {
-		end = line + strcspn(line, "\n");
-		json_array_append_new(list, jsonline_string(line, (size_t)(end - line) < LINE_SHOWN
-									  ? (size_t)(end - line)
-									  : LINE_SHOWN));
-		end += *end != 0;
+	for (char *line = text, *end; line < text + len; line = end + 1) {
+		end = memchr(line, '\n', (size_t)(text + len - line)) ?: text + len;
+		json_array_append_new(list, output_line_to_json(line, (size_t)(end - line) < LINE_SHOWN
+									      ? (size_t)(end - line)
+									      : LINE_SHOWN));
 		if (json_array_size(list) > lines)
 			json_array_remove(list, 0);
 	}

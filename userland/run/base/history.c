@@ -18,7 +18,7 @@
 #include "userland/lib/proto/history_file.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/output_line.h"
 
 #define STAMP_MAX	 24
 #define JOURNAL_RETRY_US 1000000
@@ -167,7 +167,7 @@ void history_flush(void)
 json_t *history_export(void)
 {
 	return *history.path ? json_pack("{sI so}", "stamp", (json_int_t)history.stamp, "line",
-					 jsonline_string(history.line, history.len))
+					 output_line_to_json(history.line, history.len))
 			     : NULL;
 }
 

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/output_line.h"
 
 #define LINE_SHOWN 4096
 
@@ -115,7 +115,7 @@ json_t *logfile_lines(size_t max)
 		size_t start = nl ? (size_t)(nl - buf) + 1 : 0, n = end - start;
 
 		json_array_insert_new(lines, 0,
-				      jsonline_string(buf + start, n < LINE_SHOWN ? n : LINE_SHOWN));
+				      output_line_to_json(buf + start, n < LINE_SHOWN ? n : LINE_SHOWN));
 		end = nl ? (size_t)(nl - buf) : 0;
 	}
 	return lines;

@@ -4,14 +4,29 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "member_level.h"
+
 #define OFF	  "0"
 #define TAGS_MAX  16
-#define TAG_LEN	  7 /* the last six hexadecimal digits of an incarnation, and a comma */
+#define TAG_LEN	  7 /* six hexadecimal digits and an enum tag_kind */
 #define MARK_SIZE (TAGS_MAX * TAG_LEN + 1)
 
-static void format_tag(char *to, const struct node_info *info)
+enum tag_kind {
+	TAG_BOOT = ';',
+	TAG_INCARNATION = ',', /* for release 0.4; this tag also changes when the node was declared dead */
+};
+
+struct new_mark {
+	enum tag_kind kind;
+	char text[MARK_SIZE];
+};
+
+/* The upper 48 bits of an incarnation are derived from the boot ID. */
+static void format_tag(char *to, const struct node_info *info, enum tag_kind kind)
 {
-	snprintf(to, TAG_LEN + 1, "%06x,", (unsigned int)(info->incarnation & 0xffffff));
+	const uint64_t id = kind == TAG_BOOT ? info->incarnation >> 16 : info->incarnation;
+
+	snprintf(to, TAG_LEN + 1, "%06x%c", (unsigned int)(id & 0xffffff), kind);
 }
 
 static bool read_mark(struct member *m, char mark[MARK_SIZE])
@@ -27,19 +42,26 @@ bool member_cluster_is_shut_down(struct member *m)
 }
 
 /* A witness is not powered off, so it says nothing about a boot. */
-static void add_node(void *mark, const struct member_node_status *node)
+static bool is_running(const struct node_info *info)
 {
-	if (node->info->state == NODE_UP && !(node->info->flags & NODE_WITNESS) &&
-	    strlen(mark) + TAG_LEN < MARK_SIZE)
-		format_tag(strchr(mark, '\0'), node->info);
+	return info->state == NODE_UP && !(info->flags & NODE_WITNESS);
+}
+
+static void add_node(void *arg, const struct member_node_status *node)
+{
+	struct new_mark *mark = arg;
+
+	if (is_running(node->info) && strlen(mark->text) + TAG_LEN < MARK_SIZE)
+		format_tag(strchr(mark->text, '\0'), node->info, mark->kind);
 }
 
 void member_set_cluster_shutdown(struct member *m, bool on, member_done_fn *done, void *arg)
 {
-	char mark[MARK_SIZE] = "";
+	struct new_mark mark = {.kind = member_all_have_feature_level(m, LEVEL_0_5) ? TAG_BOOT
+										    : TAG_INCARNATION};
 
-	member_for_each_node(m, add_node, mark);
-	member_set_setting(m, MEMBER_SHUTDOWN_KEY, on ? *mark ? mark : "-" : OFF, done, arg);
+	member_for_each_node(m, add_node, &mark);
+	member_set_setting(m, MEMBER_SHUTDOWN_KEY, on ? *mark.text ? mark.text : "-" : OFF, done, arg);
 }
 
 bool member_should_clear_cluster_shutdown(struct member *m)
@@ -47,7 +69,7 @@ bool member_should_clear_cluster_shutdown(struct member *m)
 	char mark[MARK_SIZE], tag[TAG_LEN + 1];
 	const struct kddm_object *obj;
 	size_t listed, unchanged = 0;
-	bool any_is_up = false;
+	bool old_is_up = false, new_is_up = false;
 
 	if (!read_mark(m, mark))
 		return false;
@@ -55,11 +77,13 @@ bool member_should_clear_cluster_shutdown(struct member *m)
 	{
 		const struct node_info *info = obj->value;
 
-		format_tag(tag, info);
+		format_tag(tag, info, strchr(mark, TAG_BOOT) ? TAG_BOOT : TAG_INCARNATION);
 		unchanged += strstr(mark, tag) != NULL;
-		any_is_up |= strstr(mark, tag) && info->state == NODE_UP;
+		old_is_up |= is_running(info) && strstr(mark, tag);
+		new_is_up |= is_running(info) && !strstr(mark, tag);
 	}
 	listed = strlen(mark) / TAG_LEN;
 	/* If the list is incomplete, other nodes may still be about to power off. */
-	return 2 * unchanged < listed || (!any_is_up && (listed < TAGS_MAX || unchanged < listed));
+	return 2 * unchanged < listed ||
+	       (new_is_up && !old_is_up && (listed < TAGS_MAX || unchanged < listed));
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * While the cluster is shut down, no application starts. The mark is the setting "shutdown" in `conf`. It lists the
- * incarnations of up to 16 nodes that were running, so that the leader can tell when they have booted again.
+ * boots of up to 16 nodes that were running, so that the leader can tell when they have booted again.
  */
 #ifndef SSI_MEMBER_SHUTDOWN_H
 #define SSI_MEMBER_SHUTDOWN_H

@@ -226,8 +226,10 @@ static enum instance_action decide_absent(const struct instance_decision_inputs 
 		return ACT_FAIL;
 	if (!wanted)
 		return ACT_REMOVE;
-	if (f->halted)
+	if (f->halted) {
+		step->next.generation = 0; /* as after `service stop`, the next start prefers --node */
 		return change(f, step, INSTANCE_UNPLACED);
+	}
 	if (v->state == INSTANCE_STOPPING || instance_is_outdated(f->service, v))
 		return restart(f, step);
 	if (ended)

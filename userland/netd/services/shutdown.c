@@ -3,6 +3,7 @@
  * `netctl shutdown` sets the mark of member/member_shutdown.h, upon which each node stops its applications. The command
  * waits for that and for the volumes, and then powers the nodes off. It continues if its client disconnects.
  */
+#include <signal.h>
 #include <systemd/sd-daemon.h>
 
 #include "service_report.h"
@@ -23,6 +24,7 @@
 #define POLL_MS	     100
 #define ASK_MS	     5000
 #define RELEASE_MS   120000 /* for the last unmount */
+#define KILL_MS	     5000   /* for the exits and unmounts after --timeout */
 #define POWER_OFF_MS 1000   /* lets the requests reach all nodes first */
 
 struct shutdown {
@@ -34,11 +36,14 @@ struct shutdown {
 	size_t kills;	 /* see service_stop_timeout_log_position() */
 	json_t *running; /* {APP: true} */
 	json_t *result;
+	uint64_t start_ms, timeout_ms; /* the timeout is 0 without --timeout */
+	json_t *signalled;	       /* {APP: the last signal that --timeout has caused} */
 };
 
 static void shutdown_free(struct shutdown *s)
 {
 	json_decref(s->running);
+	json_decref(s->signalled);
 	json_decref(s->result);
 	free(s);
 }
@@ -120,22 +125,78 @@ static void finish(void *arg, json_t *powered_off)
 	shutdown_free(s);
 }
 
+/* ---- --timeout ---- */
+
+static void send_signal(struct shutdown *s, const char *app, int sig)
+{
+	json_auto_t *request = json_pack("{ss ss si}", "app", app, "op", "signal", "sig", sig);
+	struct app_record v;
+
+	if (!tables_read_app_record(&s->netd->sets, app, &v, NULL))
+		return;
+	peer_call(s->netd->peers, v.node, "app-op", request, ASK_MS, NULL, NULL);
+	json_object_set_new(s->signalled, app, json_integer(sig));
+}
+
+static void stop_out_of_order(void *arg, const char *service, const struct service_instance_record *v,
+			      uint32_t owner)
+{
+	struct shutdown *s = arg;
+
+	if (v->state != INSTANCE_STOPPING && !json_object_get(s->signalled, v->app))
+		send_signal(s, v->app, SIGTERM);
+}
+
+static bool has_lasted(const struct shutdown *s, uint64_t ms)
+{
+	return s->timeout_ms && uv_now(s->netd->loop) - s->start_ms >= ms;
+}
+
+/* A database gets half of the time to exit cleanly, even if a service that must stop before it hangs. */
+static void enforce_timeout(struct shutdown *s)
+{
+	const char *app;
+	json_t *unused;
+
+	if (has_lasted(s, s->timeout_ms / 2))
+		service_for_each_instance(s->netd, stop_out_of_order, s);
+	if (!has_lasted(s, s->timeout_ms))
+		return;
+	json_object_foreach(s->running, app, unused)
+	{
+		if (field_int(s->signalled, app) != SIGKILL)
+			json_array_append_new(json_object_get(s->result, "timed_out"), json_string(app));
+		send_signal(s, app,
+			    SIGKILL); /* repeated, because a supervisor refuses signals during a migration */
+	}
+}
+
+/* ---- waiting ---- */
+
+static void stop_waiting(struct shutdown *s)
+{
+	json_auto_t *request = json_object();
+
+	if (s->powers_off)
+		datapath_ask(s->netd->datapath, 0, "power-off", request, ASK_MS, finish, s);
+	else
+		finish(s, NULL);
+}
+
 static void on_released(void *arg, json_t *answers)
 {
 	const char *node = first_without(answers, "released");
-	json_auto_t *request = json_object();
 	struct shutdown *s = arg;
 	char text[160];
 
-	if (!s->netd->datapath || (node && uv_now(s->netd->loop) - s->idle_ms < RELEASE_MS)) {
+	if (!s->netd->datapath ||
+	    (node && (s->timeout_ms || uv_now(s->netd->loop) - s->idle_ms < RELEASE_MS))) {
 		deferred_call_schedule(s->netd->loop, POLL_MS, poll_applications, s);
 	} else if (node) {
 		snprintf(text, sizeof(text), "node %s does not respond, or still has a volume mounted", node);
 		shutdown_fail(s, CTL_FAILED, "see `netctl volumes`, and repeat the command", text);
-	} else if (s->powers_off) {
-		datapath_ask(s->netd->datapath, 0, "power-off", request, ASK_MS, finish, s);
 	} else {
-		finish(s, NULL);
+		stop_waiting(s);
 	}
 }
 
@@ -195,12 +256,16 @@ static void poll_applications(void *arg)
 
 	if (n->datapath && member_get_own_status(n->member) == MEMBER_LIVE)
 		s->live_ms = uv_now(n->loop);
-	if (!n->datapath || uv_now(n->loop) - s->live_ms >= NO_QUORUM_MS) {
+	if (!n->datapath || (!s->timeout_ms && uv_now(n->loop) - s->live_ms >= NO_QUORUM_MS)) {
 		shutdown_fail(s, CTL_NO_QUORUM, "see `netctl status`, and repeat the command",
 			      "this node has lost its quorum");
 	} else if (!member_cluster_is_shut_down(n->member)) {
 		shutdown_fail(s, CTL_FAILED, "see `netctl services`", "it was cancelled");
+	} else if (has_lasted(s, s->timeout_ms + KILL_MS)) {
+		json_object_set_new(s->result, "incomplete", json_true());
+		stop_waiting(s);
 	} else if (follow_applications(s)) {
+		enforce_timeout(s);
 		s->idle_ms = uv_now(n->loop);
 		deferred_call_schedule(n->loop, POLL_MS, poll_applications, s);
 	} else {
@@ -240,14 +305,26 @@ static void begin(void *arg, int status)
 static void ctl_shutdown(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	struct shutdown *s = must(malloc(sizeof(*s)));
+	bool bad = false;
+	const int64_t timeout_s = ctl_arg_int(args, "timeout_s", 0, 1, INT32_MAX, &bad);
+	struct shutdown *s;
 
+	if (bad) {
+		ctl_fail(r, CTL_USAGE, "use a duration such as 90s", "--timeout: bad value");
+		return;
+	}
+	s = must(malloc(sizeof(*s)));
 	*s = (struct shutdown){.netd = n,
 			       .request = r,
 			       .powers_off = field_true(args, "poweroff"),
+			       .start_ms = uv_now(n->loop),
+			       .timeout_ms = (uint64_t)timeout_s * 1000,
+			       .signalled = json_object(),
 			       .kills = service_stop_timeout_log_position(),
 			       .result = json_pack("{sb s[]}", "cancelled", field_true(args, "cancel"),
 						   "stopped")};
+	if (timeout_s)
+		json_object_set_new(s->result, "timed_out", json_array());
 	kddm_read_barrier(n->kddm, begin, s);
 }
 

@@ -77,6 +77,16 @@ has "cannot get the service's image" "$TMP/err"
 on n1 netctl service restart box --pull
 assert_eq "$(get n1 'apps box' '.[0].home') $(build)" 'n1 2'
 
+step "the image migrates with the data of a stopped service"
+retag 3
+on n1 mkdir /srv/db
+on n1 netctl service add db --image "$IMAGES:busybox" --data /srv/db:/data -- sleep 1000
+on n1 netctl service stop db
+retag 4
+for node in n2 n3; do on n1 netctl migrate db $node; done
+on n1 netctl service start db | has 'running on n3'
+on n1 netctl service del db
+
 step "an instance is not ready before it says so, also after a restart of netd and a migration"
 on n1 netctl service add slow --node n2 --no-wait --type notify -- python3 -c 'import os, socket, time
 while not os.path.exists("/share/go"): time.sleep(0.05)

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Only a migration moves a --data directory. For a service that is not running, netctl therefore migrates a carrier: an
- * idle application that has the service's name, directories and rules.
+ * idle application that has the service's name, directories, image file and rules.
  */
+#include <unistd.h>
+
 #include "services.h"
 #include "services_int.h"
 #include "userland/lib/proto/service.h"
@@ -16,11 +18,13 @@
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member_shutdown.h"
 #include "userland/netd/peers/peer.h"
+#include "userland/netd/sets/kept_table.h"
 #include "userland/netd/sets/stamp_age.h"
 
 #define START_MS     90000
 #define POLL_MS	     500
 #define CARRIER_TIME "36500d"
+#define HOLD_IMAGE   "exec sleep " CARRIER_TIME " 3<$0"
 #define IDLE_MS	     60000
 
 static struct netd *netd;
@@ -33,11 +37,21 @@ static bool has_directories(const struct kddm_object *service)
 	       v->flags & SERVICE_DATA;
 }
 
+/* The target may be unable to import the service's image. A migration copies each open file of the file store. */
+static json_t *carrier_command(struct netd *n, const char *name)
+{
+	json_auto_t *kept = service_state_table_get(&n->sets, name);
+	const char *image = field_text(json_object_get(kept, "image"), "file");
+
+	return access(image, F_OK) == 0 ? json_pack("[ssss]", "sh", "-c", HOLD_IMAGE, image)
+					: json_pack("[ss]", "sleep", CARRIER_TIME);
+}
+
 static char *carrier_definition(struct netd *n, const struct kddm_object *service, const char *name)
 {
 	const struct service_record v = service_state_get_record_with_saved_rules(n, service, name);
 	json_auto_t *definition = service_parse_definition(service);
-	json_auto_t *carrier = json_pack("{s[] s[ss] sb s{so}}", "options", "command", "sleep", CARRIER_TIME,
+	json_auto_t *carrier = json_pack("{s[] so sb s{so}}", "options", "command", carrier_command(n, name),
 					 SERVICE_CARRIER, true, "kept", "rules", app_rules_json(&v.rules));
 	json_t *dir;
 	size_t i;
@@ -127,7 +141,7 @@ static void ctl_carry(void *arg, struct ctl_request *r, json_t *args)
 
 bool app_may_be_data_move_placeholder(const struct app_record *app)
 {
-	return !strcmp(app->cmd, "sleep " CARRIER_TIME);
+	return !strcmp(app->cmd, "sleep " CARRIER_TIME) || strstr(app->cmd, HOLD_IMAGE);
 }
 
 bool data_move_placeholder_is_done_or_idle(struct netd *n, const char *name, const struct app_record *app)

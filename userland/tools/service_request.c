@@ -72,6 +72,15 @@ static int set_min_healthy(json_t *definition, const char *text)
 	return EXIT_OK;
 }
 
+/* netd checks the value. */
+static bool is_rule(const char *text)
+{
+	const size_t len = strcspn(text, "=") + 1;
+
+	return !strncmp(text, "move=", len) || !strncmp(text, "checkpoint=", len) ||
+	       !strncmp(text, "nodes=", len) || !strncmp(text, "apart=", len);
+}
+
 static int set_resolved(json_t *resolved, const char *text)
 {
 	static const char characters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:";
@@ -79,9 +88,11 @@ static int set_resolved(json_t *resolved, const char *text)
 	const char *value = text + len + (text[len] == '=');
 	const bool is_name = !strncmp(text, "home=", len + 1) || !strncmp(text, "node=", len + 1);
 
-	if ((!is_name && strncmp(text, "digest=", len + 1)) || !*value || value[strspn(value, characters)] ||
-	    strlen(value) > (is_name ? NAME_LEN_MAX : DIGEST_LEN_MAX) || is_name == !!strchr(value, ':'))
-		return print_error(EXIT_USAGE, "use home=NODE, node=NODE or digest=sha256:HEX",
+	if (!is_rule(text) &&
+	    ((!is_name && strncmp(text, "digest=", len + 1)) || !*value || value[strspn(value, characters)] ||
+	     strlen(value) > (is_name ? NAME_LEN_MAX : DIGEST_LEN_MAX) || is_name == !!strchr(value, ':')))
+		return print_error(EXIT_USAGE,
+				   "use home=NODE, node=NODE, digest=sha256:HEX or a rule such as move=never",
 				   "--resolved: bad value");
 	json_object_setn_new(resolved, text, len, json_string(value));
 	return EXIT_OK;

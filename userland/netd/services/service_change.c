@@ -233,8 +233,13 @@ static json_t *first_kept(const struct change *ch)
 {
 	json_t *resolved = json_object_get(ch->command->args, "resolved");
 	const char *digest = field_string(resolved, "digest");
+	json_auto_t *rules = json_pack("{ss* ss* ss* ss*}", "move", field_string(resolved, "move"),
+				       "checkpoint", field_string(resolved, "checkpoint"), "nodes",
+				       field_string(resolved, "nodes"), "apart",
+				       field_string(resolved, "apart"));
 
-	return json_pack("{ss* so*}", "home", field_string(resolved, "home"), "image",
+	return json_pack("{ss* sO* so*}", "home", field_string(resolved, "home"), "rules",
+			 json_object_size(rules) && !(ch->is->flags & SERVICE_SHARED) ? rules : NULL, "image",
 			 digest ? json_pack("{ss}", "digest", digest) : NULL);
 }
 

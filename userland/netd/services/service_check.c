@@ -43,7 +43,18 @@ static const char *read_add(json_t *args, struct service_record *v)
 		return "--instances: use 1 to 1000";
 	if (instances > 1 && !(v->flags & SERVICE_SHARED))
 		return "--instances requires --share, which load-balances the instances' ports";
-	return app_rules_parse(json_object_get(args, "rules"), &v->rules);
+	return app_rules_parse(json_object_get(args, "resolved"), &(struct app_rules){0})
+		       ?: app_rules_parse(json_object_get(args, "rules"), &v->rules);
+}
+
+/* For a new service, the rules of --resolved override those of the definition. */
+static struct app_rules effective_rules(const struct service_command *c)
+{
+	struct app_rules rules = c->wanted.rules;
+
+	if (!stored_service(c))
+		app_rules_parse(json_object_get(c->args, "resolved"), &rules);
+	return rules;
 }
 
 /* Returns the node on which a service without directories runs or has last run, or 0. */
@@ -81,6 +92,7 @@ static bool check_data_node(struct service_command *c, json_t *old)
 		       inherited = inherited_node(c, old);
 	const uint32_t node = recorded ?: inherited ?: c->wanted.first_node ?: member_own_node_number(n->member);
 	const char *name = member_node_name(n->member, node);
+	const struct app_rules rules = effective_rules(c);
 	json_t *takeover = json_object_get(c->args, "takeover"), *dir;
 	size_t i;
 
@@ -102,7 +114,7 @@ static bool check_data_node(struct service_command *c, json_t *old)
 		return false;
 	}
 	if (member_node_is_witness(n->member, node) ||
-	    app_rules_check(&c->wanted.rules, RULES_START, name, false) != RULES_ALLOW) {
+	    app_rules_check(&rules, RULES_START, name, false) != RULES_ALLOW) {
 		ctl_fail(c->request, CTL_FAILED,
 			 "change --nodes, migrate the service first, or name the node of a new directory "
 			 "with --node",
@@ -173,7 +185,7 @@ static bool check_nodes(struct service_command *c, bool is_new)
 				       ? field_string(json_object_get(c->args, "resolved"), "node")
 				       : NULL;
 	const char *first = exported ?: field_string(c->definition, "node") ?: field_string(c->args, "examined_on");
-	struct app_rules copy = c->wanted.rules;
+	struct app_rules copy = effective_rules(c);
 	uint16_t unused;
 
 	for (char *list = *copy.nodes ? copy.nodes : NULL; list;)

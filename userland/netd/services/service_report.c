@@ -344,6 +344,27 @@ static void hide_secrets(json_t *layer)
 		json_object_iter_set_new(env, it, json_null());
 }
 
+/* Returns true if `netctl rules` or `netctl weight` has changed a backend of the service. */
+static bool has_adjusted_backend(struct netd *n, json_t *row)
+{
+	const struct kddm_object *obj;
+	char name[APP_NAME_MAX];
+
+	kddm_for_each(n->sets.kept, obj)
+	{
+		json_auto_t *kept = NULL;
+
+		service_state_key_to_service_name(obj, name);
+		if (!field_equals(row, "service", name) || !memchr(obj->key, '@', obj->key_len))
+			continue;
+		tables_key_to_app_name(obj, name);
+		kept = service_state_table_get(&n->sets, name);
+		if (json_object_get(kept, "rules") || json_object_get(kept, "weight"))
+			return true;
+	}
+	return false;
+}
+
 static json_t *row_with_definition(struct netd *n, const struct kddm_object *service, bool secrets)
 {
 	const struct service_record *v = service->value;
@@ -354,6 +375,9 @@ static json_t *row_with_definition(struct netd *n, const struct kddm_object *ser
 			    json_pack("{ss* ss* sO*}", "home", field_string(kept, "home"), "digest",
 				      field_string(json_object_get(kept, "image"), "digest"), "node",
 				      json_object_get(row, "data_node")));
+	json_object_update(json_object_get(row, "resolved"), json_object_get(kept, "rules"));
+	if (v->flags & SERVICE_SHARED && has_adjusted_backend(n, row))
+		json_object_set_new(row, "adjusted", json_true());
 	if (!secrets) {
 		hide_secrets(definition);
 		hide_secrets(json_object_get(definition, "unit"));

@@ -161,9 +161,18 @@ static void add_volumes(json_t *list, json_t *volumes)
 static void add_services(json_t *list, json_t *services)
 {
 	json_auto_t *ordered = service_file_order(services);
+	json_t *row;
+	size_t i;
 
-	for (size_t i = 0; i < json_array_size(ordered); i++)
-		add_command(list, service_words(json_array_get(ordered, i)));
+	json_array_foreach(ordered, i, row)
+	{
+		add_command(list, service_words(row));
+		if (field_true(row, "adjusted"))
+			fprintf(stderr,
+				"note: the export omits what `netctl rules` and `netctl weight` have set for "
+				"single backends of %s\n",
+				field_text(row, "service"));
+	}
 }
 
 static void print_words(json_t *words)

@@ -361,7 +361,7 @@ const struct netctl_command cmd_service_add = {
 		    {"min-healthy", "TIME", VALUE_TEXT, NULL,
 		     "how long an instance must be healthy before the next restarts (default: 10s)"},
 		    {"resolved", "KEY=VALUE", VALUE_TEXT, NULL,
-		     "from `netctl export`: the home, data node or image of a new service"},
+		     "from `netctl export`: the home, data node, image or rule of a new service"},
 		    {"stopped", NULL, VALUE_NONE, NULL, "do not run the service until `service start`"},
 		    NO_WAIT_OPTION},
 	.run = run_add,

@@ -31,6 +31,7 @@ PROGRAMS = {
 }
 COMMAND_LINES = {b"count-server\x007431\0": "web", b"sleep\x007432\0": "db", b"sleep\x007433\0": "api"}
 BAD_PROGRAMS = [["sh", "-c", "exit 7"], ["/no/such/program"], ["timeout", "0.5", "count-server", "7431", "late"]]
+SLOW_START = ["sh", "-c", 'sleep 3; exec "$@"', "sh"]
 Process = collections.namedtuple("Process", "service version build")
 
 
@@ -92,6 +93,7 @@ class Definition:
     version: str
     bad: list = None
     build: str = None
+    slow: bool = False  # the server listens only after some seconds
 
 
 @dataclasses.dataclass
@@ -101,10 +103,12 @@ class Service:
     earlier: list = dataclasses.field(default_factory=list)  # (definition, instances) to which a rollback may return
     instances: int = 1
     runs: bool = True
+    permitted: tuple = tuple(NODES)
 
     def words(self, definition):
+        program = definition.bad or SLOW_START * definition.slow + PROGRAMS[self.name]
         return ["service", "add", self.name, *OPTIONS[self.name], "--instances", str(self.instances),
-                "--env", f"OWNER={SHARE}", "--env", f"VERSION={definition.version}", "--", *(definition.bad or PROGRAMS[self.name])]
+                "--env", f"OWNER={SHARE}", "--env", f"VERSION={definition.version}", "--", *program]
 
     def change(self, definition, instances=None):
         """A rollback skips the definitions that have not worked, or have not replaced all processes of an earlier one."""
@@ -273,6 +277,37 @@ class Run:
     def crash(self):
         self.protected = False
         netctl("n1", "signal", self.app(), "KILL")
+        self.check_availability("n1")
+        self.audit()
+
+    def set_rules(self, name, nodes, group):
+        """Returns False if the service is not running."""
+        done = netctl("n1", "rules", name, "--nodes", ",".join(nodes), "--apart", group)
+        if done.returncode == 0:
+            self.services[name].permitted = tuple(nodes)
+        return done.returncode == 0
+
+    def rules(self):
+        """The rules last until the next audit."""
+        self.set_rules("db", NODES, "pair")
+        self.set_rules("api", self.rng.sample(NODES, 2), "pair")
+
+    def crowded_failover(self):
+        """The only node that remains for api has another member of its group."""
+        data_node = get("n1", "service", "show", "db")[0]["data_node"]
+        node = self.rng.choice([n for n in NODES if n != data_node])
+        until("a migration of api", lambda: netctl(node, "migrate", "api", node).returncode == 0)
+        assert self.set_rules("db", NODES, "pair") and self.set_rules("api", [node, data_node], "pair")
+        self.partition(node)
+
+    def rolling_reboot(self):
+        """Each node has a backend that starts slowly. Later commands inherit that definition."""
+        web = self.services["web"]
+        web.change(Definition(next(self.numbers), slow=True), len(NODES))
+        assert netctl("n1", *web.words(web.now)).returncode == 0
+        caller, *others = self.rng.sample(NODES, len(NODES))
+        done = netctl(caller, "exec", ",".join(others), "--rolling", "--reboot", "--", "true")
+        assert done.returncode == 0, done.stderr
         self.audit()
 
     def kill_netd(self):
@@ -281,18 +316,20 @@ class Run:
         cluster("netd", node, "start")
         until("netd", lambda: cluster("exec", node, "--", "netctl", "service", "del", "none").returncode == 1)
 
-    def partition(self):
+    def partition(self, node=None):
         self.protected = False
-        node = self.rng.choice(NODES)
+        node = node or self.rng.choice(NODES)
         other = next(n for n in NODES if n != node)
         cluster("cut", node)
         until("the failover", lambda: any(n["state"] != "up" for n in get(other, "nodes")))
+        self.check_availability(other)
         cluster("heal", node)
         until("the return", lambda: all(n["state"] == "up" for at in NODES for n in get(at, "nodes")))
         self.audit()
 
     def disturb(self):
-        weights = {self.drain: 4, self.migrate: 6, self.lag: 6, self.retag: 3, self.crash: 2, self.kill_netd: 1, self.partition: 0.7}
+        weights = {self.drain: 4, self.migrate: 6, self.lag: 6, self.retag: 3, self.crash: 2, self.kill_netd: 1, self.partition: 0.7,
+                   self.rules: 3}
         action = self.rng.choices(list(weights), list(weights.values()))[0]
         self.counts[action.__name__] += 1
         action()
@@ -304,6 +341,20 @@ class Run:
         assert not os.path.exists(f"{SHARE}/empty"), "db has started on an empty directory"
         builds = {p.build for p in self.watcher.seen if p.service == "api"}
         assert builds <= self.builds, f"api has run from images that nobody asked for: {builds - self.builds}"
+
+    def check_availability(self, observer):
+        """A service that has a permitted, healthy node with its data runs within a bounded time."""
+        def is_settled(service):
+            up = {n["node"]: n for n in get(observer, "nodes") if n["state"] == "up"}
+            rows = {row["service"]: row for row in get(observer, "services")}
+            row = rows[service.name]
+            usable = [n for n in service.permitted if n in up and not up[n].get("drained") and row.get("data_node", n) == n]
+            awaits_db = service.name == "api" and not rows["db"]["running"]
+            return not usable or awaits_db or (row["running"] and service.processes())
+
+        for service in self.services.values():
+            if service.runs and not service.now.bad:
+                until(f"a start of {service}", lambda: is_settled(service))
 
     def converges(self, service):
         wanted = [Process(service.name, service.now.version, service.now.build)] * service.instances
@@ -322,6 +373,10 @@ class Run:
                 service.runs = True
                 netctl("n1", "service", "start", service.name)
             until(service, lambda: self.converges(service))
+        for name in ("db", "api"):
+            until("the removal of the rules", lambda: self.set_rules(name, NODES, "-"))
+        nodes = get("n1", "service", "show", "web")[0]["nodes"]
+        assert len(set(nodes)) == len(nodes), f"two backends share a node: {nodes}"
         assert self.current_homes() == self.homes, "a home node has changed"
         self.watcher.web_was_down, self.protected = False, True
 
@@ -339,10 +394,14 @@ class Run:
                 self.disturb()
             self.command()
             self.check_invariants()
+            if not all(service.processes() for service in self.services.values()):
+                self.check_availability("n1")
             if number % AUDIT_EVERY == 0 or number == count:
                 self.audit()
             if number % (2 * AUDIT_EVERY) == 0:
                 self.pull()
+                self.crowded_failover()
+                self.rolling_reboot()
         print(f"{count} commands: {dict(self.counts)}")
 
 

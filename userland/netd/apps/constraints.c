@@ -20,6 +20,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/kept_table.h"
+#include "userland/netd/sets/service_table.h"
 
 #define WAIT_MS 2000 /* for the other nodes, and for a quorum */
 
@@ -97,6 +98,37 @@ enum rules_verdict placement_rules_check_node(struct netd *n, const char *app, c
 	return app_rules_check(rules, occasion, member_node_name(n->member, node), rival);
 }
 
+bool placement_may_break_apart(struct netd *n, const char *app)
+{
+	json_auto_t *kept = service_state_table_get(&n->sets, app);
+
+	return field_string(kept, "home"); /* the first start stores the home node */
+}
+
+/* The table of ports does not show a backend that is not listening yet. */
+bool placement_node_has_sibling(struct netd *n, const char *app, uint32_t node, uint64_t entry)
+{
+	const size_t len = strcspn(app, "@");
+	const struct kddm_object *obj, *running;
+	struct app_record v;
+
+	if (!app[len])
+		return false;
+	kddm_for_each(n->sets.services, obj)
+	{
+		const struct service_instance_record *other = obj->value;
+
+		if (service_object_is_definition(obj) || strncmp(other->app, app, len + 1) ||
+		    !strcmp(other->app, app))
+			continue;
+		if (tables_read_app_record(&n->sets, other->app, &v, &running)
+			    ? v.node == node || occupies(n, running, &v, node, entry ?: UINT64_MAX)
+			    : obj->owner == node)
+			return true;
+	}
+	return false;
+}
+
 json_t *placement_verdict_to_error_reply(const char *app, enum rules_verdict verdict)
 {
 	char remedy[APP_NAME_MAX + 80];
@@ -116,6 +148,10 @@ json_t *placement_rules_check_migration(struct netd *n, const char *app, uint32_
 	/* An application that is on the way to its --data directories was checked when it was started. */
 	if (!tables_read_app_record(&n->sets, app, &v, NULL) || *supervisor_get_status(k)->data_node)
 		return NULL;
+	if (placement_node_has_sibling(n, app, node, entry))
+		return answer_error("choose another node; `netctl services` shows those in use",
+				    "%s already has an instance of the service",
+				    member_node_name(n->member, node));
 	verdict = placement_rules_check_node(n, app, &v.rules, RULES_MIGRATE, node, entry);
 	if (verdict == RULES_NOT_APART && member_node_is_drained(n->member, v.node))
 		return NULL;

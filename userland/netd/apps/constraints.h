@@ -35,9 +35,13 @@ bool placement_rules_validate_node_names(struct netd *n, struct ctl_request *r,
  */
 enum rules_verdict placement_rules_check_node(struct netd *n, const char *app, const struct app_rules *rules,
 					      enum rules_occasion occasion, uint32_t node, uint64_t entry);
+/* Returns true for an instance of a service that has run before. Such an instance breaks --apart rather than stay down. */
+bool placement_may_break_apart(struct netd *n, const char *app);
+/* Returns true if another instance of the backend's service is assigned to the node, runs there or is migrating there. */
+bool placement_node_has_sibling(struct netd *n, const char *app, uint32_t node, uint64_t entry);
 /* Returns an error reply for the verdict, or NULL for RULES_ALLOW. */
 json_t *placement_verdict_to_error_reply(const char *app, enum rules_verdict verdict);
-/* Combines these two for the migration of a local application. */
+/* Combines these checks for the migration of a local application. */
 json_t *placement_rules_check_migration(struct netd *n, const char *app, uint32_t node, uint64_t entry);
 
 /* Copies the rules of a local application to its supervisor, or back if the record has lost them. */

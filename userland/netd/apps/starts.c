@@ -262,10 +262,13 @@ static enum rules_verdict rules_verdict(struct start *s, uint64_t entry)
 	const char *data_node =
 		data_dirs_find_node_with_current_copy(n, s->name, supervisor_get_status_json(k))
 			?: supervisor_get_status(k)->data_node;
+	struct app_rules rules = s->value.rules;
 
 	if (s->again)
 		return RULES_ALLOW;
-	return placement_rules_check_node(n, s->name, &s->value.rules, RULES_START,
+	if (s->value.flags & APP_SERVICE && placement_may_break_apart(n, s->name))
+		*rules.apart = '\0'; /* services/assign.c has looked for a better node */
+	return placement_rules_check_node(n, s->name, &rules, RULES_START,
 					  (*data_node ? member_find_node_by_name(n->member, data_node) : 0)
 						  ?: member_own_node_number(n->member),
 					  entry);

@@ -26,6 +26,7 @@ struct change { /* a request waiting for a member_*() callback */
 	struct netd *n;
 	struct ctl_request *r;
 	char left[NODES_NAME_SIZE]; /* for `leave`: name of the leaving node */
+	json_t *service_notes;	    /* collected while this node still has the tables */
 };
 
 static json_t *self_json(struct netd *n, bool changed)
@@ -41,8 +42,8 @@ static void reply_left(void *arg, const char *remaining)
 {
 	_free_ struct change *ch = arg;
 
-	ctl_reply_ok(ch->r,
-		     json_pack("[{s:b, s:s, s:s*}]", "changed", 1, "node", ch->left, "remaining", remaining));
+	ctl_reply_ok(ch->r, json_pack("[{s:b, s:s, s:s*, s:o*}]", "changed", 1, "node", ch->left, "remaining",
+				      remaining, "service_notes", ch->service_notes));
 }
 
 static void changed(void *arg, const struct member_error *error)
@@ -57,6 +58,7 @@ static void changed(void *arg, const struct member_error *error)
 		ctl_fail(ch->r, error->code, error->remedy, "%s", error->text);
 	else
 		ctl_reply_ok(ch->r, self_json(ch->n, true));
+	json_decref(ch->service_notes);
 	free(ch);
 }
 
@@ -240,6 +242,7 @@ static void begin_leave(struct netd *n, struct ctl_request *r, uint32_t node, co
 	snprintf(ch->left, sizeof(ch->left), "%s", name ?: member_own_node_name(n->member));
 	if (!*ch->left) /* the node is still joining and has no name yet */
 		strcpy(ch->left, "-");
+	ch->service_notes = services_notes_on_leave(n, ch->left);
 	member_remove_node_from_cluster(n->member, node == member_own_node_number(n->member) ? 0 : node,
 					force, changed, ch);
 }

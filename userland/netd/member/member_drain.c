@@ -126,13 +126,17 @@ void member_drain_clear_unless_admin_requested(struct member *m, uint32_t node, 
 
 /* ---- nodes that leave ---- */
 
-static void mark_cleared(void *arg, const struct member_error *error)
+static void cleared_at_leave(void *arg, const struct member_error *error)
+{
+	/* The write fails if the leader itself has left. The next join then clears the flag. */
+}
+
+static void cleared_at_join(void *arg, const struct member_error *error)
 {
 	if (error)
-		log_warn(
-			"cannot clear the drain flag of a node that left, so it may still be drained when it "
-			"rejoins: %s",
-			error->text);
+		log_warn("cannot clear the drain flag of a node that has rejoined: %s; run `netctl resume` "
+			 "on that node",
+			 error->text);
 }
 
 /* Clear the flag when a node leaves, because another machine may join under the same name. */
@@ -146,7 +150,8 @@ static void node_changed(void *arg, const struct kddm_object *old, const struct 
 	    !member_is_leader(m) || !member_get_setting(m, mark_key(key, is->number), value, sizeof(value)) ||
 	    !strcmp(value, NEVER))
 		return;
-	member_drain_clear_flag(m, is->number, mark_cleared, m);
+	member_drain_clear_flag(m, is->number, is->state == NODE_LEFT ? cleared_at_leave : cleared_at_join,
+				m);
 }
 
 static const struct kddm_observer_ops node_linker = {

@@ -108,8 +108,7 @@ static bool service_can_fail_over(struct netd *n, const struct app_record *v)
 		if (node_is_in_datapath(node) && can_serve(n, node->number) &&
 		    (!volume || volumes_is_available_on_node(n, volume, node->number)) &&
 		    !member_node_is_drained(n->member, node->number) &&
-		    placement_rules_check_node(n, evacuation.app, &v->rules, RULES_START, node->number, 0) ==
-			    RULES_ALLOW)
+		    app_rules_check(&v->rules, RULES_START, node->name, false) == RULES_ALLOW)
 			return true;
 	}
 	return false;

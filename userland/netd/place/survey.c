@@ -10,6 +10,7 @@
 #include "userland/lib/kernel/cpu.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/constraints.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/datapath/links.h"
@@ -162,7 +163,8 @@ static bool serves(void *arg, const struct placement_app *app, const struct plac
 	struct lb_backend_conflict rival;
 	struct netd *n = arg;
 
-	return claims_lb_node_has_other_backend(n->claims, app->name, node->number, &rival);
+	return claims_lb_node_has_other_backend(n->claims, app->name, node->number, &rival) ||
+	       placement_node_has_sibling(n, app->name, node->number, 0);
 }
 
 void load_survey_build_snapshot(struct netd *n, struct load_survey *s, json_t *samples,

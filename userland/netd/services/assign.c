@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "services.h"
 #include "services_int.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
@@ -17,11 +18,18 @@
 
 #define UNKNOWN_NODE (NODES_MAX + 1)
 
+/* The planner is asked for these sets of nodes in turn. */
+enum search {
+	SEARCH_PREFERRED, /* the node of --node, or those on which the instance has not failed */
+	SEARCH_PERMITTED,
+	SEARCH_NOT_APART, /* also the nodes that only --apart excludes */
+};
+
 /* One choice at a time, so that each sees the previous ones. */
 static struct {
 	struct netd *netd;
 	bool pending, delayed;
-	bool choosy; /* only the preferred node, or nodes on which the instance has not failed */
+	enum search search;
 	struct service_instance instance;
 	struct service_record service;
 } choice;
@@ -107,17 +115,6 @@ uint32_t service_node_required_by_data(struct netd *n, const struct kddm_object 
 	return node ?: v.first_node;
 }
 
-bool instance_may_start_on_node(struct netd *n, const struct service_instance *i,
-				const struct kddm_object *service, uint32_t node)
-{
-	const struct service_record v = service_state_get_record_with_saved_rules(n, service, i->value.app);
-	uint32_t data_node = service_node_required_by_data(n, service);
-	bool name_fits = !strchr(i->value.app, '@') == !(v.flags & SERVICE_SHARED);
-
-	return name_fits && !node_refusal(n, &v, node) &&
-	       (data_node ? data_node == node : !vip_mask_with_link_lost_on_node(n->datapath, node));
-}
-
 static bool refuses_data(struct netd *n, const struct service_record *service, uint32_t node,
 			 char why[WHY_SIZE])
 {
@@ -129,20 +126,44 @@ static bool refuses_data(struct netd *n, const struct service_record *service, u
 	return refusal;
 }
 
+static bool breaks_apart(struct netd *n, const char *app, const struct service_record *service, uint32_t node)
+{
+	return placement_rules_check_node(n, app, &service->rules, RULES_START, node, 0) == RULES_NOT_APART;
+}
+
+/* Checks everything but --apart. */
+static bool is_candidate(struct netd *n, const char *app, const struct service_record *service, uint32_t node)
+{
+	return !node_refusal(n, service, node) && !member_node_is_witness(n->member, node) &&
+	       !vip_mask_with_link_lost_on_node(n->datapath, node) &&
+	       !placement_node_has_sibling(n, app, node, 0);
+}
+
+/* Decides for a service without data. A node that breaks --apart is the last resort. */
 static bool has_room(struct netd *n, const struct service_instance *i, const struct service_record *service,
 		     uint32_t node)
 {
-	if (node_refusal(n, service, node) || member_node_is_witness(n->member, node) ||
-	    vip_mask_with_link_lost_on_node(n->datapath, node))
-		return false;
-	for (unsigned int index = 0; index < service->instances; index++) {
-		const struct kddm_object *other = service_find_instance(&n->sets, i->service, index);
+	const char *app = i->value.app;
 
-		if (other && index != i->value.index && other->owner == node)
+	if (!is_candidate(n, app, service, node))
+		return false;
+	if (!breaks_apart(n, app, service, node))
+		return true;
+	for (uint32_t other = 1; other <= NODES_MAX; other++)
+		if (is_candidate(n, app, service, other) && !breaks_apart(n, app, service, other))
 			return false;
-	}
-	return placement_rules_check_node(n, i->value.app, &service->rules, RULES_START, node, 0) ==
-	       RULES_ALLOW;
+	return placement_may_break_apart(n, app);
+}
+
+bool instance_may_start_on_node(struct netd *n, const struct service_instance *i,
+				const struct kddm_object *service, uint32_t node)
+{
+	const struct service_record v = service_state_get_record_with_saved_rules(n, service, i->value.app);
+	uint32_t data_node = service_node_required_by_data(n, service);
+	bool name_fits = !strchr(i->value.app, '@') == !(v.flags & SERVICE_SHARED);
+
+	return name_fits && !node_refusal(n, &v, node) &&
+	       (data_node ? data_node == node : has_room(n, i, &v, node));
 }
 
 uint32_t instance_choose_restart_node(struct netd *n, const struct service_instance *i,
@@ -162,6 +183,43 @@ uint32_t instance_choose_restart_node(struct netd *n, const struct service_insta
 		 member_node_name(n->member, node),
 		 node_refusal(n, &v, node) ?: "has lost a link or is excluded by --apart");
 	return 0;
+}
+
+/* ---- a node that leaves ---- */
+
+static bool lists_other_member(struct netd *n, struct app_rules rules, const char *leaving)
+{
+	for (char *list = rules.nodes, *name; (name = strsep(&list, ","));)
+		if (strcmp(name, leaving) && member_find_node_by_name(n->member, name))
+			return true;
+	return false;
+}
+
+json_t *services_notes_on_leave(struct netd *n, const char *node)
+{
+	const struct kddm_object *obj;
+	char name[APP_NAME_MAX];
+	struct app_rules rules;
+	json_t *notes = NULL;
+
+	kddm_for_each(n->sets.services, obj)
+	{
+		if (!service_object_is_definition(obj))
+			continue;
+		service_name_from_key(obj, name);
+		rules = service_state_get_record_with_saved_rules(n, obj, name).rules;
+		if (!*rules.nodes || app_rules_check(&rules, RULES_START, node, false) != RULES_ALLOW)
+			continue;
+		notes = notes ?: json_array();
+		json_array_append_new(
+			notes,
+			json_sprintf(
+				"service %s has --nodes %s, and %s", name, rules.nodes,
+				lists_other_member(n, rules, node)
+					? "now runs only on the rest of those nodes"
+					: "has no node left; change that option with `netctl service add`"));
+	}
+	return notes;
 }
 
 /* ---- the names of backends ---- */
@@ -255,7 +313,8 @@ static void add_assignment(void *arg, const char *name, const struct service_ins
 		return;
 	node->apps += !runs;
 	node->closed |= !strcmp(name, choice.instance.service) ||
-			(!runs && *group && !strcmp(group, choice.service.rules.apart));
+			(!runs && *group && choice.search != SEARCH_NOT_APART &&
+			 !strcmp(group, choice.service.rules.apart));
 }
 
 static uint32_t preferred_node(void)
@@ -265,13 +324,38 @@ static uint32_t preferred_node(void)
 	return !i->value.generation && !i->value.index ? choice.service.first_node : 0;
 }
 
+static bool is_preferred(uint32_t node)
+{
+	return preferred_node() ? node == preferred_node()
+				: !(choice.instance.value.failed_on & instance_failed_node_mask_bit(node));
+}
+
+/* A node without room would return the instance at once. */
 static void adjust(void *arg, struct placement_snapshot *p)
 {
 	service_for_each_instance(choice.netd, add_assignment, p);
-	for (struct placement_node *node = p->nodes; choice.choosy && node < p->nodes + p->n_nodes; node++)
-		node->closed |= preferred_node() ? node->number != preferred_node()
-						 : !!(choice.instance.value.failed_on &
-						      instance_failed_node_mask_bit(node->number));
+	for (struct placement_node *node = p->nodes; node < p->nodes + p->n_nodes; node++)
+		node->closed = node->closed ||
+			       (choice.search == SEARCH_PREFERRED && !is_preferred(node->number)) ||
+			       !has_room(choice.netd, &choice.instance, &choice.service, node->number);
+}
+
+static enum search widest_search(void)
+{
+	return *choice.service.rules.apart &&
+			       placement_may_break_apart(choice.netd, choice.instance.value.app)
+		       ? SEARCH_NOT_APART
+		       : SEARCH_PERMITTED;
+}
+
+static const char *why_no_node(void)
+{
+	if (*choice.service.rules.apart && choice.search != SEARCH_NOT_APART)
+		return "no permitted node is up, undrained and without another application of its --apart "
+		       "group";
+	return choice.instance.value.index || choice.service.instances > 1
+		       ? "no permitted node is up, undrained and without another instance"
+		       : "no permitted node is up and undrained";
 }
 
 static void choose(void);
@@ -283,19 +367,15 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 	bool current = n->datapath && service &&
 		       ((const struct service_record *)service->value)->serial == choice.service.serial;
 
-	if (current && !node && choice.choosy) {
-		choice.choosy = false;
+	if (current && !node && choice.search < widest_search()) {
+		choice.search++;
 		choose();
 		return;
 	}
 	if (current && node)
 		write_assigned(n, &choice.instance, &choice.service, node);
 	else if (current)
-		write_waiting(n, &choice.instance, &choice.service,
-			      choice.instance.value.index || choice.service.instances > 1
-				      ? "no permitted node is up, undrained and without another instance"
-				      : "no permitted node is up and undrained",
-			      false);
+		write_waiting(n, &choice.instance, &choice.service, why_no_node(), false);
 	choice.pending = false;
 	if (choice.delayed)
 		services_schedule_reconcile(0);
@@ -303,13 +383,16 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 
 static void choose(void)
 {
+	struct app_rules rules = choice.service.rules;
 	const struct placement_query query = {.app = choice.instance.service,
-					      .rules = &choice.service.rules,
+					      .rules = &rules,
 					      .occasion = RULES_START,
 					      .age_ms = PLACE_START_AGE_MS,
 					      .adjust = adjust,
 					      .done = on_chosen};
 
+	if (choice.search == SEARCH_NOT_APART)
+		*rules.apart = '\0';
 	placement_choose_node_by_policy_or_planner(choice.netd, &query);
 }
 
@@ -342,7 +425,7 @@ bool instance_choose_and_assign_node(struct netd *n, const struct service_instan
 		choice.netd = n;
 		choice.instance = *i;
 		choice.service = *service;
-		choice.choosy = preferred_node() || i->value.failed_on;
+		choice.search = preferred_node() || i->value.failed_on ? SEARCH_PREFERRED : SEARCH_PERMITTED;
 		choice.pending = true;
 		choice.delayed = false;
 		choose();

@@ -19,5 +19,7 @@ void services_on_app_exited(struct supervisor *k, json_t *event);
 void services_on_supervisor_changed(void);
 /* Fails the request and returns true if `node` has the data of a service. */
 bool services_refuse_leave_if_node_has_data(struct netd *n, struct ctl_request *r, uint32_t node);
+/* Returns a new array with a sentence for each service whose --nodes lists the leaving node, or NULL if there is none. */
+json_t *services_notes_on_leave(struct netd *n, const char *node);
 
 #endif

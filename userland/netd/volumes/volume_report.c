@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Describes the volumes from the table alone, so that every node gives the same answer. */
+#include "userland/netd/apps/constraints.h"
 #include "volumes_int.h"
 
 #define LOW_SPACE_PERCENT 90
@@ -138,7 +139,9 @@ static const char *failover_obstacle(struct netd *n, const char *name, const str
 	const enum rules_verdict verdict =
 		v->copies > 1 ? volume_check_app_placement_on_node(n, name, v, v->mirror.node) : RULES_ALLOW;
 
-	return verdict == RULES_OTHER_NODES ? "--nodes" : verdict == RULES_NOT_APART ? "--apart" : NULL;
+	if (verdict == RULES_NOT_APART)
+		return placement_may_break_apart(n, v->app) ? NULL : "--apart";
+	return verdict == RULES_OTHER_NODES ? "--nodes" : NULL;
 }
 
 static json_t *volume_json(struct netd *n, const struct kddm_object *obj)

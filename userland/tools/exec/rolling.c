@@ -293,6 +293,31 @@ static bool cluster_is_healthy(const struct node *n)
 	return status_passes(query("status"), "this node", !rolling.options.ignore_warnings);
 }
 
+/* The backends that start on the node must be able to take the clients of the next node. */
+static bool instances_are_ready(const struct node *n)
+{
+	json_auto_t *services = query("services");
+	json_t *service, *instance;
+	size_t i, k;
+
+	json_array_foreach(services, i, service)
+	{
+		json_array_foreach(json_object_get(service, "instances"), k, instance)
+		{
+			if (field_equals(instance, "node", name_of(n)) &&
+			    field_equals(instance, "state", "starting"))
+				return problem("service %s is still starting on %s",
+					       field_text(service, "service"), name_of(n));
+		}
+	}
+	return services || problem("netd does not report the state of the services");
+}
+
+static bool node_is_in_service(const struct node *n)
+{
+	return cluster_is_healthy(n) && instances_are_ready(n);
+}
+
 static int await(bool (*holds)(const struct node *n), const struct node *n, int64_t limit_s)
 {
 	int64_t start_ms = monotonic_ms(), explained_ms = start_ms;
@@ -454,7 +479,7 @@ static int bring_back(struct node *n)
 	n->phase = "health";
 	progress(n, "waiting for a healthy cluster");
 	r = is(n, "witness") || n->keep_drained ? EXIT_OK : resume(n);
-	r = r ?: await(cluster_is_healthy, n, rolling.options.wait_s) ?: store(n, STEP_DONE);
+	r = r ?: await(node_is_in_service, n, rolling.options.wait_s) ?: store(n, STEP_DONE);
 	if (!r)
 		progress(n, is(n, "drained") && !n->keep_drained
 				    ? "done (it was drained meanwhile, and stays drained)"

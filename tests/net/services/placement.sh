@@ -72,4 +72,4 @@ run 0 on "$leader" netctl leave
 assert_match "$err" 'pinned has --nodes n1,n3'
 on "$other" netctl token | on "$leader" netctl join "10.77.0.${other#n}" --token-file -
 wait_get "$other" nodes 'any(.drained)' false
-assert_eq "$(cluster log "$leader" | grep -c 'cannot clear the drain flag')" 0
+cluster log "$leader" | lacks 'cannot clear the drain flag'

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -150,19 +151,20 @@ static int connect_with_fallback(struct place *p)
 	return mapped >= 0 ? mapped : fd;
 }
 
-/* Returns true if our connection is still in the accept queue. Such sockets have no inode. */
+/* Returns true if our connection is still in the accept queue. Such sockets have no inode, like closed ones. */
 static bool in_accept_queue(const struct place *p, int port, int own_port)
 {
 	FILE *f = fopen(p->table, "re");
-	unsigned int at, from;
+	unsigned int at, from, state;
 	unsigned long inode;
 	char line[512];
 	bool found = false;
 
 	while (f && !found && fgets(line, sizeof(line), f))
-		found = sscanf(line, " %*d: %*[0-9A-F]:%x %*[0-9A-F]:%x %*x %*s %*s %*s %*d %*d %lu", &at,
-			       &from, &inode) == 3 &&
-			at == (unsigned int)port && from == (unsigned int)own_port && !inode;
+		found = sscanf(line, " %*d: %*[0-9A-F]:%x %*[0-9A-F]:%x %x %*s %*s %*s %*d %*d %lu", &at,
+			       &from, &state, &inode) == 4 &&
+			at == (unsigned int)port && from == (unsigned int)own_port && !inode &&
+			(state == TCP_ESTABLISHED || state == TCP_SYN_RECV);
 	if (f)
 		fclose(f);
 	return found;

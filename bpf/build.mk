@@ -28,6 +28,9 @@ $(O)/bpf/%.lskel.h: $(O)/bpf/%.bpf.o bpf/build.mk
 # LSM programs for port claims. They need ssi_core and BPF LSM.
 $(call bpf_obj,bpf/ports/claim_hooks.bpf.c)
 
+# The filter of `ssi-run --listen`.
+$(call bpf_obj,bpf/ports/listen_filter.bpf.c)
+
 # Socket selection for SO_REUSEPORT groups.
 $(call bpf_obj,bpf/ports/choose_sock.bpf.c)
 

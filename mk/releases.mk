@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # The earlier releases that the selected tests need. Each has a file in mk/ that names its commit.
 RELEASES := $(if $(call selected,upgrade definitions image-definitions from-release released-memory released-node released-package released-containers released-data \
-	released-capacity released-restart released-workers routing-rules skipped-release volume-upgrade),released) \
+	released-capacity released-listen released-restart released-workers routing-rules skipped-release volume-upgrade),released) \
 	$(if $(call selected,upgrade definitions image-definitions from-release-0.3 released-containers released-memory released-restart routing-rules \
 	skipped-release volume-upgrade),release-0.3) \
 	$(if $(call selected,upgrade from-release-0.2 released-containers released-data released-restart routing-rules),release-0.2) \

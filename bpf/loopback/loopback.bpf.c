@@ -123,7 +123,7 @@ static __always_inline __u32 caller_home(struct __sk_buff *skb)
 
 	for (int i = 1; i <= LEVELS && !home; i++)
 		home = home_of(bpf_skb_ancestor_cgroup_id(skb, i));
-	return home;
+	return home & ~LOOPBACK_HOME_LISTEN;
 }
 
 /* The verifier forbids arithmetic on a socket pointer, but not on a copy. Linux 6.1 has no bpf_rdonly_cast(). */
@@ -168,6 +168,7 @@ find_socket(struct __sk_buff *skb, const struct loopback_pair *p, bool four, boo
 	l.all = sk->family == AF_INET ? !sk->src_ip4
 				      : !(sk->src_ip6[0] | sk->src_ip6[1] | sk->src_ip6[2] | sk->src_ip6[3]);
 	l.home = owner_home(sk);
+	l.all &= !(l.home & LOOPBACK_HOME_LISTEN);
 	bpf_sk_release(sk);
 	return l;
 }

@@ -19,6 +19,7 @@
 #define LOOPBACK_HOME_NUMBER 0xffff
 #define LOOPBACK_HOME_AUTO   0x10000 /* the application also uses this node's localhost */
 #define LOOPBACK_HOME_LOCAL  0x20000 /* struct loopback_way only: this node's rules accept the connection */
+#define LOOPBACK_HOME_LISTEN 0x40000 /* the application has --listen, so no socket has all addresses */
 
 static inline bool loopback_same_home(__u32 a, __u32 b)
 {

@@ -11,18 +11,29 @@
  */
 #include "vmlinux.h"
 #include "bpf/datapath/dip_maps.h"
+#include "listen_list.h"
 #include "sock_note.h"
 #include <bpf/bpf_core_read.h>
 
-#define AF_INET	    2
-#define AF_INET6    10
-#define TCP_LISTEN_ 10
-#define EADDRINUSE_ 98
+#define AF_INET	     2
+#define AF_INET6     10
+#define TCP_LISTEN_  10
+#define EADDRINUSE_  98
+#define GROUP_LEVELS 8
 
 struct {
 	__uint(type, BPF_MAP_TYPE_RINGBUF);
 	__uint(max_entries, 256 * 1024);
 } dip_events SEC(".maps");
+
+/* The cgroups of the applications with --listen. */
+struct {
+	__uint(type, BPF_MAP_TYPE_HASH);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__uint(max_entries, 16384);
+	__type(key, __u64);
+	__type(value, struct listen_list);
+} dip_listen SEC(".maps");
 
 static __always_inline void event_lost(void)
 {
@@ -135,6 +146,32 @@ __noinline int taken(const union dip_addr *addr, __u32 family, __u32 any, __u32 
 	return vip ? taken_by(&t, vip->index, udp, (__u16)port) : DIP_NOBODY;
 }
 
+static __always_inline const struct listen_list *own_listen_list(void)
+{
+	const struct listen_list *list = NULL;
+
+	for (int level = 1; level < GROUP_LEVELS && !list; level++) {
+		__u64 id = bpf_get_current_ancestor_cgroup_id(level);
+
+		list = bpf_map_lookup_elem(&dip_listen, &id);
+	}
+	return list;
+}
+
+/* Like taken(), but with --listen a wildcard address stands only for the listed VIPs. */
+static __always_inline int taken_for_caller(const struct dip_event *ev, __u32 any, __u32 udp)
+{
+	const struct listen_list *list = is_any(&ev->addr) ? own_listen_list() : NULL;
+	int node = DIP_NOBODY;
+
+	if (!list)
+		return taken(&ev->addr, ev->family, any, udp, ev->port);
+	for (int i = 0; i < LISTEN_MAX && list->family[i] && !node; i++)
+		if (any & (list->family[i] == DIP_INET6 ? ANY_INET6 : ANY_INET))
+			node = taken(&list->addr[i], list->family[i], any, udp, ev->port);
+	return node;
+}
+
 static __always_inline void refuse(struct bpf_sock_addr *ctx, struct dip_event *ev)
 {
 	ev->type = DIP_EV_REFUSED;
@@ -177,7 +214,7 @@ static __always_inline int bind_check(struct bpf_sock_addr *ctx, struct dip_even
 		return 1;
 	}
 	ev->port = port;
-	ev->owner = (__u16)taken(&ev->addr, ev->family, any, udp, port);
+	ev->owner = (__u16)taken_for_caller(ev, any, udp);
 	if (!ev->owner)
 		return 1;
 	refuse(ctx, ev);

@@ -54,6 +54,7 @@ class Auditor:
         self.check_applications(self.dead_nodes())
         self.check_service()
         self.check_processes()
+        self.check_listen()
         self.heartbeats.check()
         jobs.check_once(self.world)
         self.world.clients.demand_success()
@@ -123,6 +124,15 @@ class Auditor:
         if groups := self.world.clients.unserved(2 * self.world.patience):
             self.journal.violation("no service", f"{groups} with {self.world.locate()}")
             raise Broken("the workload has not recovered")
+
+    def check_listen(self):
+        """An application with --listen must not answer on its node's address, however it has arrived there."""
+        def check(workload, node):
+            if self.cluster.on("client", "nc", "-nzw1", "10.77.0." + node[1:], str(workload.clients[0].port)):
+                self.journal.violation(f"--listen lost ({workload.name})", node)
+        running = self.world.locate()
+        self.journal.together([(check, workload, running[workload.name]) for workload in self.world.workloads
+                               if "--listen" in workload.command and workload.clients and workload.name in running])
 
     def misplaced(self):
         """Return the differences between the cluster's records and the nodes' populated cgroups."""

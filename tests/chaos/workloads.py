@@ -5,6 +5,7 @@ import os
 
 from cluster import REMOTE
 from journal import until
+from observer import VIP
 from remote import servers
 from world import HOME
 
@@ -209,16 +210,16 @@ WORKLOADS = [
     Database("db", "n2", 3, ["--data", DATA, *REDIS, "--dir", DATA, *DURABLE],
              kept_and_new("db", "counter", 6379, kept=36)),
     Workload("large", "n2", 2, server("large"), kept_and_new("large", "echo", servers.LARGE_PORT)),
-    Service("echo", "n3", 1, ["--", *server("echo")], kept_and_new("echo", "echo", servers.ECHO_PORT)),
+    Service("echo", "n3", 1, ["--listen", VIP, "--", *server("echo")], kept_and_new("echo", "echo", servers.ECHO_PORT)),
     # Its client notices a lost write, and thus a start on an old copy.
-    Service("store", "n3", 2, ["--data", STORE, "--", *REDIS, "--port", "6381", "--dir", STORE, *DURABLE],
+    Service("store", "n3", 2, ["--listen", VIP, "--data", STORE, "--", *REDIS, "--port", "6381", "--dir", STORE, *DURABLE],
             [Clients("store-kept", "counter", 6381, 0.15, True)], STORE),
     Container("container", "n3", 1,
               ["--image", "oci:/share/layout:redis", "--", *REDIS, "--port", "6380", "--dir", "/run"],
               kept_and_new("container", "counter", 6380)),
-    Standby("standby", "n3", 2, ["--standby", "--health", f"tcp:{servers.STANDBY_PORT}", *server("standby")],
+    Standby("standby", "n3", 2, ["--standby", "--listen", VIP, "--health", f"tcp:{servers.STANDBY_PORT}", *server("standby")],
             kept_and_new("standby", "echo", servers.STANDBY_PORT)),
-    Backend("pool@n2", "n2", 1, ["--share", *server("pool", "pool@n2")],
+    Backend("pool@n2", "n2", 1, ["--share", "--listen", VIP, *server("pool", "pool@n2")],
             kept_and_new("pool", "echo", servers.POOL_PORT, kept=4)),
     Backend("pool@n3", "n3", 1, ["--share", *server("pool", "pool@n3")], []),
     Workload("back", HOME, 1, server("back"), [], os.path.dirname(servers.BACK_SOCKET)),

@@ -265,6 +265,7 @@ static int check_service_add(struct netctl *c, struct apply_model *m, json_t *ar
 		json_array_append_new(m->difference, json_string("+ --stopped"));
 	m->changes = json_array_size(m->difference);
 	json_object_set(args, "earlier", m->earlier);
+	json_object_set(args, "vips", m->vips);
 	json_object_set(args, "volume_follows",
 			json_object_get(m->new_volumes,
 					field_text(json_object_get(args, "definition"), "volume")));

@@ -14,6 +14,7 @@
 
 #include <ssi/dip.h>
 
+#include "bpf/ports/listen_list.h"
 #include "userland/lib/kernel/lsm.h"
 #include "userland/lib/kernel/soft_dirty.h"
 #include "userland/lib/loaders/bpf_log.h"
@@ -29,6 +30,7 @@
 #include "exited.lskel.h"
 #include "file_writes.lskel.h"
 #include "handshakes.skel.h"
+#include "listen_filter.skel.h"
 #include "lo_block.skel.h"
 #include "loopback.skel.h"
 #include "loopback_pending.skel.h"
@@ -124,6 +126,7 @@ int main(void)
 	PROBE(accept_queue, "warn", "UNIX connections that wait for accept() block a migration");
 	PROBE(empty_messages, "warn", "UNIX datagram connections to other programs cannot be migrated");
 	PROBE_LIGHT(exited, "warn", "temporary files that an application has closed are not migrated");
+	PROBE(listen_filter, "warn", "applications with --listen cannot run");
 	PROBE(lo_block, "fail", "applications cannot be migrated or checkpointed");
 	if (soft_dirty_works())
 		PROBE_LIGHT(remapped, "warn", "checkpoints and CRIU's pre-copy save all memory each time");

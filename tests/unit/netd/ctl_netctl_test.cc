@@ -422,20 +422,26 @@ class NetctlTalk : public ::testing::Test {
 	void answer(const std::string &lines)
 	{
 		server = std::thread([this, lines] {
-			struct jsonline j;
-			json_t *got = NULL;
-
-			jsonline_init(&j, accept(fd, NULL, NULL));
-			if (jsonline_recv(&j, &got) == 1) {
-				char *s = json_dumps(got, JSON_COMPACT | JSON_SORT_KEYS);
-				request = s;
-				free(s);
-				json_decref(got);
-				ssize_t n = send(j.fd, lines.data(), lines.size(), MSG_NOSIGNAL);
-				(void)n;
-			}
-			jsonline_close(&j);
+			do /* `vip add` asks for the ports first */
+				serve(lines);
+			while (request.find("vip-ports") != std::string::npos);
 		});
+	}
+	void serve(const std::string &lines)
+	{
+		struct jsonline j;
+		json_t *got = NULL;
+
+		jsonline_init(&j, accept(fd, NULL, NULL));
+		if (jsonline_recv(&j, &got) == 1) {
+			char *s = json_dumps(got, JSON_COMPACT | JSON_SORT_KEYS);
+			request = s;
+			free(s);
+			json_decref(got);
+			ssize_t n = send(j.fd, lines.data(), lines.size(), MSG_NOSIGNAL);
+			(void)n;
+		}
+		jsonline_close(&j);
 	}
 	int run(std::initializer_list<const char *> words, std::string *out, std::string *err)
 	{

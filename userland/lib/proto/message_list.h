@@ -397,6 +397,11 @@ MESSAGE(open_servers, FIELD(json, open, "open", 2, "{NAME: {node, app}}, with na
 PEER_OP(open_servers, "open-servers", app_request, open_servers,
 	"To any node: finds the servers on other nodes to which the application is connected.")
 
+MESSAGE(vip_ports_request, FIELD(text, addr, "addr", 5, "The address that is about to become a VIP."))
+MESSAGE(vip_ports_reply, FIELD(json, ports, "ports", 5, "Maps keys such as 80/tcp to applications; absent if unknown."))
+PEER_OP(vip_ports, "vip-ports", vip_ports_request, vip_ports_reply,
+	"To any node: lists its ports that a new VIP would expose.")
+
 MESSAGE(room_request,
 	FIELD(text, volume, "volume", 3, "The name, unless the volume is yet to be created.")
 	FIELD(u64, id, "id", 3, "The ID in its record.")

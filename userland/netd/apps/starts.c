@@ -645,6 +645,10 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	if (refuse_start(n, r, name, standby || again, field_true(args, "carrier")) ||
 	    refuse_nodes(n, r, args, &value.rules))
 		return;
+	/* A restart must not fail because one of the VIPs has been removed since. */
+	if (!again && !service && !field_true(args, "waited") &&
+	    !claims_check_listen_option(n, r, field_string(args, "listen"), NULL))
+		return;
 	/* the home node was set on the first node, or before `streams` was changed */
 	if (again && node_localhost_mode(n) == STREAMS_STAY)
 		home = "";

@@ -619,6 +619,7 @@ void claims_resync_with_kernel_sockets(struct port_claims_subsystem *c)
 		sockevents_close(c->sockevents);
 		c->sockevents = NULL;
 		c->bpf = bpf;
+		claims_register_listen_lists();
 		err = bpf ? sockevents_open(&c->sockevents, c->netd->loop, bpf, &sockevents_ops, c) : 0;
 		if (err)
 			log_err("cannot monitor application sockets: %s", strerror(-err));
@@ -806,6 +807,7 @@ int claims_subsystem_start(struct netd *n, const struct port_claims_callbacks *e
 	if (!err)
 		err = kddm_add_observer(n->sets.vips, &vip_linker, c);
 	claims_register_port_commands(c);
+	err = err ?: claims_register_vip_ports(c);
 	return err ?: claims_lessee_requests_init(c) ?: claims_lb_hash_rings_init(c) ?: claims_register_bpf_in_sync_query_handler(c);
 }
 

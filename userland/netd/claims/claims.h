@@ -12,10 +12,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "bpf/ports/listen_list.h"
 #include "userland/netd/host/ipaddr.h"
 #include "userland/netd/sets/objects.h"
 
 struct port_claims_subsystem;
+struct ctl_request;
 struct kddm_batch;
 struct netd;
 
@@ -43,6 +45,13 @@ void claims_subsystem_stop(struct netd *n);
 
 /* Looks up the application that a cgroup ID belongs to. Returns false if there is none. */
 bool claims_find_app_of_cgroup(uint64_t cgroup, char app[APP_NAME_MAX]);
+/* Returns false if the local application has no --listen. */
+bool claims_read_listen_list(const char *app, struct listen_list *out);
+/*
+ * Fails the request and returns false if --listen has an address that is neither a VIP nor a key of `planned`. Both
+ * `option` and `planned` may be NULL.
+ */
+bool claims_check_listen_option(struct netd *n, struct ctl_request *r, const char *option, json_t *planned);
 /* Returns a new reference to the JSON form of a claim, as shown by `netctl ports`. */
 json_t *claims_port_claim_to_json(struct netd *n, const struct kddm_object *obj);
 /* Returns the address that the claim's listener is bound to, for the given family (DIP_INET or DIP_INET6). */

@@ -12,6 +12,7 @@
  *   claims_member.c     claims of individual backends
  *   claims_share.c      checks that all nodes support load-balanced ports
  *   claims_reuseport.c  UDP sockets that use SO_REUSEPORT
+ *   claims_listen.c     --listen, and the ports that a new VIP would expose
  *   claims_cmd.c        the commands ports, port-add and port-del
  */
 #ifndef SSI_CLAIMS_INT_H
@@ -219,6 +220,11 @@ void claims_reuseport_on_socket_changed(struct port_claims_subsystem *c,
 					const struct claims_listening_socket *s);
 /* Passes pending changes to the reuseport BPF program. */
 void claims_reuseport_sync_to_bpf(struct port_claims_subsystem *c);
+
+/* claims_listen.c */
+/* Passes the lists of all running applications to a newly loaded data path. */
+void claims_register_listen_lists(void);
+int claims_register_vip_ports(struct port_claims_subsystem *c);
 
 /* claims_cmd.c */
 void claims_register_port_commands(struct port_claims_subsystem *c);

@@ -40,6 +40,13 @@ bool claims_parse_listener_from_socket_event(const struct dip_event *ev,
 	return s.proto != IPPROTO_UDP || !(ev->flags & DIP_EV_EPHEMERAL) || !ipaddr_any(&s.addr);
 }
 
+static bool may_appear_on(const struct claims_listening_socket *s, const struct ipaddr *vip)
+{
+	const union dip_addr addr = ipaddr_dip(vip);
+
+	return !s->restricted || listen_list_has(&s->listen, vip->family, &addr);
+}
+
 bool claims_decide_socket_covers_port(const struct claims_listening_socket *s, const struct port_claim_key *k,
 				      const struct ipaddr *vip, uint32_t self)
 {
@@ -47,7 +54,7 @@ bool claims_decide_socket_covers_port(const struct claims_listening_socket *s, c
 		return false;
 	if (k->vip == PORT_VIP_LOCAL)
 		return s->loopback && k->node == self;
-	if (!vip)
+	if (!vip || !may_appear_on(s, vip))
 		return false;
 	if (!ipaddr_any(&s->addr))
 		return ipaddr_equal(&s->addr, vip);

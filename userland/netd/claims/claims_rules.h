@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "bpf/ports/reuseport.h"
+#include "bpf/ports/listen_list.h"
 #include "userland/netd/host/ipaddr.h"
 #include "userland/netd/sets/objects.h"
 
@@ -31,6 +32,8 @@ struct claims_listening_socket {
 	uint32_t pid;
 	char comm[16];
 	char app[APP_NAME_MAX];
+	bool restricted; /* a wildcard socket that appears only on the VIPs in `listen` */
+	struct listen_list listen;
 };
 
 /* ---- sockets ---- */

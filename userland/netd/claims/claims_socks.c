@@ -91,6 +91,9 @@ static struct claims_listening_socket *sock_insert(struct port_claims_subsystem 
 		unchain_port(c, s);
 	}
 	*s = probe;
+	s->restricted = ipaddr_any(&s->addr) && claims_read_listen_list(s->app, &s->listen);
+	/* With `--listen localhost`, a loopback claim leads the clients on other nodes to the socket. */
+	s->loopback |= s->restricted && !s->listen.family[0];
 	c->unresolved |= s->resolve;
 	chain_port(c, s);
 	claims_reuseport_on_socket_changed(c, s);

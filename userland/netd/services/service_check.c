@@ -2,10 +2,12 @@
 /* Checks a command against the current tables, before anything is written. */
 #include "command.h"
 #include "service_report.h"
+#include "userland/lib/proto/service.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/apps_rules.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/apps/data/data.h"
+#include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member_level.h"
 #include "userland/netd/sets/kept_table.h"
@@ -194,6 +196,16 @@ static bool check_nodes(struct service_command *c, bool is_new)
 	return !first || find_node(c, first, &c->wanted.first_node);
 }
 
+/* A command file may add the VIPs in earlier lines, which sets "vips". */
+static bool check_listen(struct service_command *c)
+{
+	const char *option = service_option(c->definition, "--listen");
+
+	return !option ||
+	       (member_require_feature_level(c->netd->member, c->request, LEVEL_0_5, "--listen") &&
+		claims_check_listen_option(c->netd, c->request, option, json_object_get(c->args, "vips")));
+}
+
 static bool check_definition(struct service_command *c)
 {
 	const struct kddm_object *service = stored_service(c);
@@ -212,6 +224,7 @@ static bool check_definition(struct service_command *c)
 	}
 	/* A node of release 0.4 can keep a member of release 0.3 in the cluster, which knows no table `kept`. */
 	return member_require_feature_level(n->member, c->request, LEVEL_0_4, "services") &&
+	       check_listen(c) &&
 	       (!(flags & SERVICE_AFTER) || check_order(c, json_object_get(c->definition, "after"))) &&
 	       check_nodes(c, !service) && (!(flags & SERVICE_VOLUME) || check_volume(c)) &&
 	       (!(flags & SERVICE_DATA) || check_data_node(c, old));

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "userland/lib/image/root.h"
+#include "userland/lib/loaders/listen_filter.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
@@ -232,6 +233,17 @@ int app_root_for_restore(const char *blob, const int *fds, int n_fds)
 	return RUN_EXIT;
 }
 
+static int restrict_listeners(void)
+{
+	const char *option = field_string(run.opts.settings, "listen");
+	int err = option ? listen_filter_attach(cgroup_mount(), run.ns.cgroup, option) : 0;
+
+	if (err < 0)
+		run_say("error: this node cannot enforce --listen for %s: %s; see `netctl check`",
+			run.opts.name, strerror(-err));
+	return err;
+}
+
 /* ---- Code that runs in the supervisor ---- */
 
 int app_prepare(void)
@@ -259,7 +271,7 @@ int app_prepare(void)
 	run.ns.terms.supervisor_stops = lifecycle_has_stop();
 	limits_get(run.ns.terms.limits);
 	watcher = tmpwatch_hold();
-	err = app_ns_create(&run.ns, run.opts.name, !run.opts.ipc_host) ?: limits_update();
+	err = app_ns_create(&run.ns, run.opts.name, !run.opts.ipc_host) ?: limits_update() ?: restrict_listeners();
 	if (err < 0)
 		app_ns_destroy(&run.ns);
 	return err;

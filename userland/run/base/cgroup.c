@@ -69,6 +69,7 @@ static int make_scope(const char *path, pid_t pid, const struct cgroup_terms *te
 		limit_enable(cgroup_mount(), i);
 		limit_enable(dir, i);
 	}
+	cgroup_remove(path); /* a killed predecessor may have left its filter of --listen */
 	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), path);
 	if (mkdir(dir, 0755) < 0 && errno != EEXIST)
 		return -errno;

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "userland/lib/loaders/listen_filter.h"
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/util/log.h"
 
@@ -178,8 +179,10 @@ void app_ns_destroy(struct app_namespaces *s)
 	s->init = 0;
 	memset(s->workers, 0, sizeof(s->workers));
 	memset(s->session, 0, sizeof(s->session));
-	if (s->cgroup[0])
+	if (s->cgroup[0]) {
+		listen_filter_unregister(s->cgroup_id);
 		cgroup_remove(s->cgroup);
+	}
 	s->cgroup[0] = '\0';
 }
 

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "bpf/loopback/loopback_call.h"
+#include "userland/lib/proto/listen.h"
 #include "userland/lib/util/fdpass.h"
 #include "userland/lib/loaders/loopback.h"
 #include "userland/lib/proto/streams.h"
@@ -236,6 +237,8 @@ int away_app_note(const char *app, const char *home, bool home_only, int cgroup,
 	g->supervisor =
 		(struct watch){.fd = fcntl(sock, F_DUPFD_CLOEXEC, 0), .ready = supervisor_ended, .of = g};
 	LIST_INSERT_HEAD(&guests, g, entry);
+	if (listen_list_of_cgroup(cgroup, &(struct listen_list){0}))
+		number |= LOOPBACK_HOME_LISTEN;
 	err = loop_watch(&g->supervisor, EPOLLIN)
 		      ?: loopback_guest(g->cgroup, number | (g->uses_node ? LOOPBACK_HOME_AUTO : 0));
 	if (err < 0)

@@ -158,16 +158,59 @@ static int report_problem(json_t *o)
 		named ? ": " : "", named ? trouble : "");
 }
 
+/* Returns {NODE: {"80/tcp": APP}}, with null for a node that has not answered. The request vip-add reports errors. */
+static json_t *ports_to_expose(struct netctl *c, json_t *args)
+{
+	json_auto_t *answer = NULL;
+
+	netctl_call(c, "vip-ports", json_incref(args), NULL, &answer);
+	return json_incref(json_array_get(json_object_get(answer, "result"), 0));
+}
+
+static void print_ports(FILE *to, json_t *nodes, const char *verb, const char *end)
+{
+	const char *node, *port;
+	json_t *ports, *app;
+
+	json_object_foreach(nodes, node, ports)
+	{
+		if (json_is_null(ports))
+			fprintf(to, "%s the ports of %s, which cannot list them%s\n", verb, node, end);
+		json_object_foreach(ports, port, app)
+		{
+			fprintf(to, "%s port %s of %s on %s%s\n", verb, port, json_string_value(app), node,
+				end);
+		}
+	}
+}
+
+static int preview_vip_add(struct netctl *c, json_t *args, json_t *ports)
+{
+	json_auto_t *result = json_pack("[{ss sb sO*}]", "addr", field_text(args, "addr"), "changed", false,
+					"exposes", ports);
+	int status;
+
+	if (c->take_args)
+		return print_error(EXIT_USAGE, "remove the option",
+				   "a command file cannot contain `vip add --dry-run`");
+	status = netctl_request_optional(c, "vip-add-check", json_incref(args));
+	if (status == EXIT_OK && !ports)
+		return print_error(EXIT_FAILED, "upgrade and restart netd", "netd cannot list the ports");
+	if (status == EXIT_OK && !netctl_json(c, result)) {
+		print_ports(stdout, ports, "would expose", "");
+		printf("%s can be added\n", c->arg[0]);
+	}
+	return status;
+}
+
 static int run_vip_add(struct netctl *c)
 {
-	json_t *args = json_object(), *result = NULL;
+	json_auto_t *args = json_object(), *result = NULL, *ports = NULL;
 	int status;
 	const char *mode = netctl_option(c, "mode"), *mac = netctl_option(c, "mac");
 
-	if (!netctl_put_addr_len(args, c->arg[0])) {
-		json_decref(args);
+	if (!netctl_put_addr_len(args, c->arg[0]))
 		return EXIT_USAGE;
-	}
 	if (c->arg[1])
 		json_object_set_new(args, "dev", json_string(c->arg[1]));
 	if (mode)
@@ -178,13 +221,18 @@ static int run_vip_add(struct netctl *c)
 		json_object_set_new(args, "datapath", json_string(netctl_option(c, "datapath")));
 	if (netctl_option(c, "force"))
 		json_object_set_new(args, "force", json_true());
+	ports = c->take_args ? NULL : ports_to_expose(c, args);
+	if (netctl_option(c, "dry-run"))
+		return preview_vip_add(c, args, ports);
+	if (!c->json)
+		print_ports(stderr, ports, "netctl: about to expose", " ...");
 	netctl_slow(c, "netctl: checking whether all nodes can expose %s ...", c->arg[0]);
-	status = netctl_request(c, "vip-add", args, NULL, &result);
+	status = netctl_request(c, "vip-add", json_incref(args), NULL, &result);
+	json_object_set(json_array_get(result, 0), "exposes", ports);
 	if (status == EXIT_OK && !netctl_json(c, result))
 		print_added(json_array_get(result, 0));
 	if (status == EXIT_OK)
 		status = report_problem(json_array_get(result, 0));
-	json_decref(result);
 	return status;
 }
 
@@ -200,7 +248,9 @@ const struct netctl_command cmd_vip_add = {
 		    {"mac", "MAC", VALUE_MAC, NULL,
 		     "MAC address of the VIP (default: derived from the IP address)"},
 		    {"force", NULL, VALUE_NONE, NULL,
-		     "skip the check whether another machine already uses the address"}},
+		     "skip the check whether another machine already uses the address"},
+		    {"dry-run", NULL, VALUE_NONE, NULL,
+		     "only check the nodes, and list the ports that the VIP would expose"}},
 	.run = run_vip_add,
 };
 

@@ -12,6 +12,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/data/data.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/moves/move_groups.h"
 #include "userland/netd/moves/move_split.h"
@@ -586,6 +587,11 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 				    member_node_name(n->member, dst));
 	if (!member_node_is_alive(n->member, dst))
 		return answer_error("`netctl nodes` shows which nodes are up", "%s is not up",
+				    member_node_name(n->member, dst));
+	if (!member_node_has_feature_level(n->member, dst, LEVEL_0_5) &&
+	    claims_read_listen_list(app, &(struct listen_list){0}))
+		return answer_error("upgrade netssi there, or choose another node",
+				    "the release on %s cannot enforce --listen",
 				    member_node_name(n->member, dst));
 	if (other && other->how == MOVE_DRY_RUN)
 		return busy_error(KIND_BUSY, "try again in a moment",

@@ -118,7 +118,8 @@ enum opts_result option_parse_and_store(struct run_opts *o, const struct run_opt
 {
 	json_auto_t *value = option_parse_value(option, text);
 
-	if (value && !(option->flags & OPTION_ONCE && json_object_get(o->settings, option->name)))
+	if (value &&
+	    !(option->flags & OPTION_ONCE && !o->again && json_object_get(o->settings, option->name)))
 		return store_value(o, option, value, text);
 	log_err("--%s %.80s: use %s", option->name, text, option->valid);
 	return OPTS_ERROR;
@@ -145,6 +146,9 @@ static void add_number(json_t *words, const struct run_option *option, int numbe
 static void add_restart_words(json_t *words, const struct run_opts *o, const struct run_option *option)
 {
 	switch (option->target) {
+	case TO_SETTINGS: /* an earlier release would ignore the setting, but refuses the option */
+		add_option(words, option, field_string(o->settings, option->name));
+		break;
 	case TO_RULES:
 		add_option(words, option, field_string(o->rules, option->name));
 		break;

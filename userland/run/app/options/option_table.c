@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include "userland/lib/proto/listen.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/units.h"
 #include "userland/run/app/options/opts_int.h"
@@ -177,6 +178,13 @@ static json_t *parse_unit(const struct run_option *s, const char *text)
 		       : NULL;
 }
 
+static json_t *parse_listen(const struct run_option *s, const char *text)
+{
+	struct listen_list list;
+
+	return listen_list_parse(text, &list) ? parse_text(s, text) : NULL;
+}
+
 /* Returns [path, mode]. */
 static json_t *parse_directory(const struct run_option *s, const char *text)
 {
@@ -322,6 +330,8 @@ const struct run_option run_options[RUN_OPTIONS_MAX] = {
 	{"health-from-image", .target = TO_IMAGE},
 
 	/* The settings. */
+	{"listen", parse_listen, "the option once, with localhost or up to 16 VIPs, separated by commas",
+	 OPTION_ONCE | OPTION_RESTARTS, 0, COMMAND_MAX},
 	{"memory-max", MEMORY},
 	{"memory-high", MEMORY},
 	{"swap-max", parse_size, "0, or a size with its unit, such as 512M", OPTION_MAY_BE_UNLIMITED, 0,

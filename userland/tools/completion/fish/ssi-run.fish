@@ -2,7 +2,7 @@
 # fish completion for ssi-run. It completes ssi-run's options, then delegates to the wrapped command's
 # completion.
 
-complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --volume --data --source --ipc --home --hostname --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity --node --nodes --apart --move --checkpoint --cpus --memory --image --mount --env --env-file --entrypoint --workdir --pull --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --runtime-directory --kill-mode --post-stop --exclusive --replaces --pre --post --reload --stop --reload-signal --stop-signal --start-timeout --stop-timeout)'
+complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --volume --data --source --ipc --listen --home --hostname --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity --node --nodes --apart --move --checkpoint --cpus --memory --image --mount --env --env-file --entrypoint --workdir --pull --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --runtime-directory --kill-mode --post-stop --exclusive --replaces --pre --post --reload --stop --reload-signal --stop-signal --start-timeout --stop-timeout)'
 complete -c ssi-run -l name -x -d 'application name in the cluster'
 complete -c ssi-run -l user -x -a '(__fish_complete_users)' -d 'run the command as this user'
 complete -c ssi-run -l standby -d 'wait until no application of this name runs'
@@ -10,6 +10,7 @@ complete -c ssi-run -l data -x -a '(__fish_complete_directories)' -d 'directory 
 complete -c ssi-run -l source -x -a 'vip node' -d 'source address of outgoing connections'
 complete -c ssi-run -l ipc -x -a 'own host' -d 'use a private IPC namespace or that of the host'
 complete -c ssi-run -l home -x -d 'home node whose localhost the application uses'
+complete -c ssi-run -l listen -x -a localhost -d 'VIPs on which wildcard sockets are exposed'
 complete -c ssi-run -l local-tcp -x -a 'plain auto spin' -d 'TCP bypass for local connections'
 complete -c ssi-run -l calls -x -a 'movable all' -d 'allow only migratable system calls, or all'
 complete -c ssi-run -l share -d 'load-balance the ports with other nodes'

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Determines on which VIPs a socket appears: the option --listen, and the ports that a new VIP would expose. */
+#include "claims_int.h"
+
+#include <fcntl.h>
+
+#include "userland/lib/kernel/cgroup_root.h"
+#include "userland/lib/loaders/listen_filter.h"
+#include "userland/lib/proto/app_scope.h"
+#include "userland/lib/proto/listen.h"
+#include "userland/lib/proto/message.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/json_fields.h"
+
+#define ASK_MS 2000
+
+static int open_in_slice(const char *name)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%.3000s/" APP_SLICE "/%s", cgroup_root() ?: "", name);
+	return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+bool claims_read_listen_list(const char *app, struct listen_list *out)
+{
+	_close_ int fd = open_in_slice(app_scope(app).name);
+
+	return listen_list_of_cgroup(fd, out);
+}
+
+void claims_register_listen_lists(void)
+{
+	dir_each(e, fdopendir(open_in_slice("."))) {
+		_close_ int fd = open_in_slice(e.name);
+
+		listen_filter_register(fd);
+	}
+}
+
+bool claims_check_listen_option(struct netd *n, struct ctl_request *r, const char *option, json_t *planned)
+{
+	struct listen_list list;
+
+	if (!option || !listen_list_parse(option, &list)) /* ssi-run reports syntax errors */
+		return true;
+	for (int i = 0; i < LISTEN_MAX && list.family[i]; i++) {
+		const struct ipaddr addr = ipaddr_of(list.family[i], &list.addr[i]);
+		struct vip_key key = {.family = addr.family};
+
+		memcpy(key.addr, addr.addr, sizeof(key.addr));
+		if (kddm_find_object(n->sets.vips, &key, sizeof(key)) ||
+		    json_object_get(planned, ipaddr_text(&addr)))
+			continue;
+		ctl_fail(r, CTL_FAILED,
+			 "use localhost or an address from `netctl vips`, or run `netctl vip add` first",
+			 "--listen: %s is not a VIP", ipaddr_text(&addr));
+		return false;
+	}
+	return true;
+}
+
+/* ---- the request vip-ports ---- */
+
+/* The claims cannot answer this question, because a socket has none before the first VIP of its family. */
+static json_t *ports_on_address(struct port_claims_subsystem *c, const struct ipaddr *addr)
+{
+	json_t *ports = json_object();
+	struct claims_listening_socket *s;
+	char name[16];
+	int i;
+
+	claims_socket_table_rescan_kernel(c);
+	claims_for_each(c, i, s)
+	{
+		const struct port_claim_key k = {.proto = s->proto, .port = s->port};
+
+		snprintf(name, sizeof(name), "%u/%s", s->port, s->proto == IPPROTO_UDP ? "udp" : "tcp");
+		if (claims_decide_socket_covers_port(s, &k, addr, 0))
+			json_object_set_new(ports, name, json_string(s->app));
+	}
+	return ports;
+}
+
+static void on_peer_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct port_claims_subsystem *c = arg;
+	json_auto_t *ports = NULL;
+	struct ipaddr addr;
+
+	if (ipaddr_parse(DECODE(vip_ports_request, request).addr ?: "", &addr))
+		ports = vips_find_by_address(c->netd->datapath, &addr) ? json_object()
+								       : ports_on_address(c, &addr);
+	peer_call_send_reply(call, ENCODE(vip_ports_reply, .ports = c->unread ? NULL : ports));
+}
+
+static void on_replies(void *request, json_t *answers)
+{
+	json_t *nodes = json_object(), *answer;
+	const char *node;
+
+	json_object_foreach(answers, node, answer)
+	{
+		json_object_set(nodes, node, DECODE(vip_ports_reply, answer).ports ?: json_null());
+	}
+	ctl_reply_ok(request, json_pack("[o]", nodes));
+}
+
+static void cmd_vip_ports(void *arg, struct ctl_request *r, json_t *args)
+{
+	json_auto_t *request = ENCODE(vip_ports_request, .addr = field_text(args, "addr"));
+	struct netd *n = arg;
+
+	datapath_ask(n->datapath, 0, "vip-ports", request, ASK_MS, on_replies, r);
+}
+
+int claims_register_vip_ports(struct port_claims_subsystem *c)
+{
+	ctl_register_command(c->netd->ctl, "vip-ports", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, cmd_vip_ports,
+			     c->netd);
+	return peer_register_call_handler(c->netd->peers, "vip-ports", on_peer_request, c);
+}

@@ -169,7 +169,7 @@ machine()
 	on n2 systemctl restart demo
 	wait_for "the first restart" 5 has_events started 1
 	on n1 systemctl stop demo
-	on n1 test -d /run/demo
+	on n1 test ! -d /run/demo
 	on n1 systemctl start demo
 	wait_for "the second restart" 5 has_events started 2
 

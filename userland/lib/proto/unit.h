@@ -4,7 +4,7 @@
  *
  *   ssi-run --describe-unit UNIT        Reads a request on stdin, and prints a description, which can contain secrets.
  *   ssi-run --block-units UNIT...       Stops and blocks these units, and unblocks all others (run/base/unit_block.h).
- *                                       UNIT=VOLUME also guards the unit.
+ *                                       UNIT=VOLUME also guards the unit. Each proxy then gets its service's state.
  *   ssi-run --unit-action ACTION UNIT   systemd runs this to start, reload or stop a blocked unit (run/unit/action.c).
  *                                       netd uses the action "resume" after a failed takeover.
  *
@@ -42,6 +42,7 @@
 #define UNIT_DESCRIBE_OPTION "--describe-unit"
 #define UNIT_BLOCK_OPTION    "--block-units"
 #define UNIT_ACTION_OPTION   "--unit-action"
+#define UNIT_EXIT_BUSY	     75 /* of --block-units: a proxy is in use, so the command must be repeated */
 
 /* Options of a service that only concern its unit. */
 #define UNIT_NO_SANDBOX "--no-sandbox"

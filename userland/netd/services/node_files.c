@@ -19,6 +19,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/paths.h"
 #include "userland/netd/peers/peer.h"
+#include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/service_table.h"
 
 #define UNSETTLED_MS 1000
@@ -26,13 +27,17 @@
 #define DESCRIBE_MS  120000 /* systemd may mount file systems for the probe */
 #define SURVEY_MS    5000   /* `netctl status` must answer although a node does not */
 #define RESUME_MS    240000
+#define FOLLOW_MS    10000
 #define POLL_MS	     100
 
 static struct {
 	struct netd *netd; /* NULL after service_unit_and_log_reconciler_stop() */
 	struct later *due;
 	struct child *blocker;
-	json_t *blocked; /* {UNIT: true} of the last run of the blocker; NULL if unknown */
+	json_t *blocked;  /* {UNIT: true} of the last run of the blocker; NULL if unknown */
+	uint64_t changes; /* counts the events after which a proxy may have the wrong state */
+	uint64_t begun,
+		followed; /* `changes` at the start of the last run of the blocker, and of the last one that has ended */
 } files;
 
 /* ---- following the table ---- */
@@ -93,6 +98,11 @@ static json_t *wanted_units(struct netd *n)
 static void on_blocked(void *arg, const struct spawn_result *result)
 {
 	files.blocker = NULL;
+	files.followed = files.begun;
+	if (result && result->status == UNIT_EXIT_BUSY) {
+		update_in(files.changes++ == files.begun ? UNSETTLED_MS : 0);
+		return;
+	}
 	if (!result || result->failure)
 		json_decref(take_ptr(files.blocked));
 	update_in(files.blocked ? 0 : RETRY_MS);
@@ -118,12 +128,14 @@ static void block_units(struct netd *n)
 	json_t *value;
 	size_t argc = 0;
 
-	if (json_equal(units, files.blocked) ||
+	if ((json_equal(units, files.blocked) &&
+	     (files.begun == files.changes || !json_object_size(units))) ||
 	    (!json_object_size(units) && !files.blocked && !is_any_blocked()))
 		return;
 	argv[argc++] = "ssi-run";
 	argv[argc++] = UNIT_BLOCK_OPTION;
 	json_object_foreach(units, unit, value) argv[argc++] = (char *)json_string_value(value);
+	files.begun = files.changes;
 	json_decref(files.blocked);
 	files.blocked = json_incref(units);
 	if (spawn_child_process(n->loop, &(struct spawn_options){.argv = argv, .done = on_blocked},
@@ -139,6 +151,7 @@ static void update(void *arg)
 	files.due = NULL;
 	if (is_member(n) &&
 	    (!apps_initial_reconcile_is_done(n) || member_get_own_status(n->member) != MEMBER_LIVE)) {
+		files.changes++;
 		update_in(UNSETTLED_MS);
 	} else if (!files.blocker) {
 		remove_unused_logs(n);
@@ -146,20 +159,103 @@ static void update(void *arg)
 	}
 }
 
+static void recheck_proxies(void *arg)
+{
+	files.changes++;
+	update_in(0);
+}
+
+static bool has_unit(const char *name)
+{
+	const struct kddm_object *service = files.netd ? service_find(&files.netd->sets, name) : NULL;
+	json_auto_t *definition = service ? service_parse_definition(service) : NULL;
+
+	return json_object_get(definition, "unit");
+}
+
+/* A service has stopped when its last instance is removed. */
 static void on_changed(void *arg, const struct kddm_object *obj)
 {
-	if (service_object_is_definition(obj))
+	char name[APP_NAME_MAX];
+
+	service_name_from_key(obj, name);
+	if (has_unit(name))
+		recheck_proxies(NULL);
+	else if (service_object_is_definition(obj))
 		update_in(0);
 }
 
 static void on_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)
 {
-	on_changed(arg, obj);
+	if (service_object_is_definition(obj))
+		on_changed(arg, obj);
 }
 
-static void on_reset(void *arg)
+static void ctl_unit_changed(void *arg, struct ctl_request *r, json_t *args)
 {
+	recheck_proxies(NULL);
+	ctl_reply_ok(r, NULL);
+}
+
+/* ---- unit-follow: systemd skips a command for a unit that seems to have the requested state already ---- */
+
+struct follower {
+	struct peer_call *call;
+	uint64_t changes;
+	int polls;
+};
+
+static void reply_when_followed(void *arg)
+{
+	struct follower *f = arg;
+
+	if (files.netd && files.followed < f->changes && (files.blocker || files.due) &&
+	    f->polls++ < FOLLOW_MS / POLL_MS) {
+		deferred_call_schedule(files.netd->loop, POLL_MS, reply_when_followed, f);
+		return;
+	}
+	if (files.netd)
+		peer_call_send_reply(f->call, json_object());
+	free(f);
+}
+
+static void on_caught_up(void *call, int status)
+{
+	struct follower *f = must(malloc(sizeof(*f)));
+
+	*f = (struct follower){.call = call, .changes = files.changes};
 	update_in(0);
+	reply_when_followed(f);
+}
+
+static void peer_follow(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	kddm_read_barrier(((struct netd *)arg)->kddm, on_caught_up, call);
+}
+
+struct held_reply {
+	struct ctl_request *request;
+	json_t *row;
+};
+
+static void on_followed(void *arg, json_t *answers)
+{
+	_free_ struct held_reply *held = arg;
+
+	ctl_reply_ok(held->request, held->row);
+}
+
+void service_reply_after_proxies(struct ctl_request *r, json_t *row)
+{
+	struct held_reply *held = must(malloc(sizeof(*held)));
+	json_auto_t *request = json_object();
+
+	*held = (struct held_reply){r, row};
+	ctl_set_disconnect_callback(r, NULL, NULL);
+	if (has_unit(field_text(row, "service")))
+		datapath_ask(files.netd->datapath, 0, "unit-follow", request, FOLLOW_MS, on_followed, held);
+	else
+		on_followed(held, NULL);
 }
 
 /* ---- unit-describe ---- */
@@ -288,14 +384,16 @@ static void ctl_await_free(void *arg, struct ctl_request *r, json_t *args)
 int service_unit_and_log_reconciler_start(struct netd *n)
 {
 	static const struct kddm_observer_ops linker = {
-		.insert = on_changed, .update = on_updated, .remove = on_changed, .reset = on_reset};
+		.insert = on_changed, .update = on_updated, .remove = on_changed, .reset = recheck_proxies};
 
 	files.netd = n;
 	update_in(0);
 	ctl_register_command(n->ctl, "unit-describe", CTL_ROOT | CTL_MEMBER, ctl_describe, n);
 	ctl_register_command(n->ctl, "unit-resume", CTL_ROOT | CTL_MEMBER, ctl_resume, n);
 	ctl_register_command(n->ctl, "unit-await-free", CTL_ROOT | CTL_MEMBER, ctl_await_free, n);
+	ctl_register_command(n->ctl, "unit-changed", CTL_ROOT | CTL_OFTEN, ctl_unit_changed, n);
 	return peer_register_call_handler(n->peers, "unit-describe", peer_describe, n) ?: peer_register_call_handler(n->peers, "unit-resume", peer_resume, n)
+		       ?: peer_register_call_handler(n->peers, "unit-follow", peer_follow, n)
 		       ?: kddm_add_observer(n->sets.services, &linker, n);
 }
 

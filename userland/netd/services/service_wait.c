@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Watches the local tables for the result of a command. The change remains if the client disconnects. */
 #include "command.h"
+#include "node_files.h"
 #include "service_report.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
@@ -48,7 +49,10 @@ static void answer(void *arg)
 	add_unless_empty(row, "dependents", dependents);
 	add_unless_empty(row, "killed", service_stop_timeout_log_list_since(c->kills, affected));
 	json_object_set_new(row, "changed", json_boolean(c->changed));
-	ctl_reply_ok(c->request, row);
+	if (field_true(c->args, "no_wait"))
+		ctl_reply_ok(c->request, row);
+	else
+		service_reply_after_proxies(c->request, row);
 	end_wait(c);
 }
 

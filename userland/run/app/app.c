@@ -29,6 +29,7 @@
 #include "userland/run/app/start/node_setup.h"
 #include "userland/run/base/history.h"
 #include "userland/run/app/pid_one.h"
+#include "userland/run/app/public_pid.h"
 #include "userland/run/base/logfile.h"
 #include "userland/run/base/systemd.h"
 #include "userland/run/app/migration_events.h"
@@ -44,6 +45,8 @@
 #include "userland/lib/util/installed.h"
 #include "userland/run/app/options/volume_option.h"
 #include "ckpt/root/app_volume.h"
+
+static pid_t chosen_pid; /* from public_pid_choose(); PID 1 inherits the value */
 
 /* ---- Code that runs in a child of PID 1 ---- */
 
@@ -205,7 +208,7 @@ static int root_main(const char *blob, const int *fds, int n_fds)
 	close_range(3, ~0U, 0);
 	for (size_t i = 0; run_ignored[i]; i++)
 		signal(run_ignored[i], SIG_DFL);
-	if (apply_start_record(o) < 0)
+	if ((chosen_pid && public_pid_make_next(chosen_pid) < 0) || apply_start_record(o) < 0)
 		return RUN_EXIT;
 	set_instructions(o);
 	if (!o->calls_all)
@@ -270,6 +273,7 @@ int app_prepare(void)
 	run.ns.terms.stop_ms = lifecycle_stop_ms();
 	run.ns.terms.supervisor_stops = lifecycle_has_stop();
 	limits_get(run.ns.terms.limits);
+	chosen_pid = public_pid_choose();
 	watcher = tmpwatch_hold();
 	err = app_ns_create(&run.ns, run.opts.name, !run.opts.ipc_host) ?: limits_update() ?: restrict_listeners();
 	if (err < 0)
@@ -280,9 +284,8 @@ int app_prepare(void)
 void app_set_pids(const pid_t *pids)
 {
 	run.pid = app_ns_host_pid(pids, run.ns.nested ? 1 : ROOT_PID);
-	run.main_pid = run.ns.nested || lifecycle_is_forking() || lifecycle_main_pid() != MAIN_PID
-			       ? run.pid
-			       : app_ns_host_pid(pids, MAIN_PID);
+	run.main_pid = run.ns.nested || lifecycle_is_forking() ? run.pid
+							       : app_ns_host_pid(pids, lifecycle_main_pid());
 	if (run.ns.nested && run.pid)
 		app_ns_set_first(&run.ns, run.pid);
 }
@@ -351,7 +354,7 @@ int app_start(void)
 	node_mark_packaged_data();
 	app_find_pids();
 	run.state = RUN_RUNNING;
-	lifecycle_begin();
+	lifecycle_begin(chosen_pid);
 	health_begin();
 	return 0;
 }

@@ -27,6 +27,14 @@
 /* ssi-init INIT_COMMAND UID GID GROUPS COMMAND becomes a shell that runs a command of the unit. */
 #define INIT_COMMAND "--command"
 
+/*
+ * ssi-init can receive signals on a node in place of a program. The caller blocks all signals, and selects the mode with
+ * argv[0], which also becomes the name of the process. Further arguments of FORWARD_TO_PROCESS are only for `ps`.
+ */
+#define FORWARD_TO_PROCESS "ssi-pid"	/* signals the pidfd on standard input, until that process exits */
+#define FORWARD_TO_COMMAND "ssi-proxy"	/* runs its arguments for each signal */
+#define FORWARD_SIGNAL	   "SSI_SIGNAL" /* the variable in which that command gets the number */
+
 /* An sd_notify line from ssi-init, followed by the PID of the main process. */
 #define INIT_STARTED "X_NETSSI_STARTED="
 /* The supervisor answers this line by queueing the signal INIT_MAIN_IS, with the PID that MAINPID= has set. */

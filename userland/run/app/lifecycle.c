@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "ckpt/job.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
@@ -15,6 +16,7 @@
 #include "userland/run/app/app_image.h"
 #include "userland/run/app/hooks.h"
 #include "userland/run/app/options/settings.h"
+#include "userland/run/app/public_pid.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start/start_refresh.h"
 #include "userland/run/base/cgroup.h"
@@ -43,7 +45,7 @@ static int left_ms; /* of the current timeout, while `tick` is armed */
 static int left_ms_at_exit;
 static bool stop_timed_out, is_hung;
 static enum stage stage;
-static pid_t daemon_pid; /* of a forking daemon, once it is known, or from MAINPID= */
+static pid_t daemon_pid; /* of a forking daemon, from MAINPID=, or from public_pid_choose() */
 static bool others_signalled;
 static enum { RELOAD_NONE, RELOAD_SIGNALLED, RELOAD_BEGUN } reload_step; /* with --type notify-reload */
 static struct supervisor_request reload_request;
@@ -105,6 +107,21 @@ bool lifecycle_stop_timed_out(void)
 pid_t lifecycle_main_pid(void)
 {
 	return run.ns.nested ? 1 : daemon_pid ?: MAIN_PID;
+}
+
+bool lifecycle_can_omit_init(const pid_t *pids)
+{
+	return run.main_pid && lifecycle_main_pid() == MAIN_PID &&
+	       ckpt_can_omit_init_process(pids, run.pid, run.main_pid);
+}
+
+static void set_main_pid(pid_t pid)
+{
+	daemon_pid = pid;
+	if (!pid)
+		return;
+	app_find_pids();
+	public_pid_update();
 }
 
 static const char *main_variable(void)
@@ -268,8 +285,9 @@ static void enter_stage(enum stage next)
 	advance(NULL);
 }
 
-void lifecycle_begin(void)
+void lifecycle_begin(pid_t chosen_pid)
 {
+	set_main_pid(chosen_pid);
 	history_note("started on %s", run.here);
 	enter_stage(lifecycle_needs_notify() ? STAGE_STARTING : STAGE_UP);
 }
@@ -328,8 +346,7 @@ static void take_main_pid(pid_t pid)
 
 	if (pid <= ROOT_PID || pid == lifecycle_main_pid() || !app_ns_host_pid(pids, pid))
 		return;
-	daemon_pid = pid;
-	app_set_pids(pids);
+	set_main_pid(pid);
 }
 
 static void handle_program_line(const char *line)
@@ -355,7 +372,7 @@ void lifecycle_notified(const char *line)
 		fail_start("its environment could not be read again after ExecStartPre=; check the unit's "
 			   "EnvironmentFile=");
 	if (from_init && lifecycle_is_forking() && atoi(line + strlen(INIT_STARTED)) > ROOT_PID)
-		daemon_pid = atoi(line + strlen(INIT_STARTED));
+		set_main_pid(atoi(line + strlen(INIT_STARTED)));
 	if (lifecycle_is_notify())
 		handle_program_line(line);
 	if (stage == STAGE_STARTING && (lifecycle_is_notify() ? !strcmp(line, "READY=1") : from_init))
@@ -487,10 +504,8 @@ void lifecycle_import(const char *dir, bool from_checkpoint)
 	snprintf(path, sizeof(path), "%s/" STAGE_FILE, dir);
 	state = json_load_file(path, 0, NULL);
 	saved = field_int(state, "stage");
-	daemon_pid = (pid_t)field_int(state, "daemon");
+	set_main_pid((pid_t)field_int(state, "daemon"));
 	json_decref(state);
-	if (daemon_pid)
-		app_find_pids();
 	history_note(from_checkpoint ? "restored on %s" : "migrated to %s", run.here);
 	enter_stage(saved < 0 || saved > (from_checkpoint ? STAGE_POST_DUE : STAGE_STOPPING)
 			    ? STAGE_UP

@@ -27,12 +27,14 @@ int lifecycle_start_ms(void);
 /* Returns true if the application was killed because it had not exited in time. */
 bool lifecycle_stop_timed_out(void);
 
-void lifecycle_begin(void);
+void lifecycle_begin(pid_t chosen_pid);
 bool lifecycle_is_starting(void);
 /* Returns "starting" for the hello. */
 bool lifecycle_may_be_unready(void);
 /* Returns the main process's PID as the application sees it. */
 pid_t lifecycle_main_pid(void);
+/* Returns true if the processes can be dumped without ssi-init. The target then expects the program at MAIN_PID. */
+bool lifecycle_can_omit_init(const pid_t *pids);
 /* Handles one line of an sd_notify message. */
 void lifecycle_notified(const char *line);
 /* Runs --stop, sends the stop signal, and kills the application. Each step has its own timeout. Repeats are ignored. */

@@ -30,9 +30,15 @@
 	       "\nStateDirectory=\nRemoveIPC=no\n"                                                           \
 	       "ExecCondition=\nExecStartPre=\nExecStart=\nExecStartPost=\nExecReload=\nExecStop="           \
 	       "\nExecStopPost=\n"                                                                           \
+	       "OOMPolicy=continue\nTimeoutStopSec=infinity\nKillMode=control-group\nKillSignal="            \
+	       "SIGKILL\nRestartKillSignal="                                                                 \
+	       "SIGKILL\n"                                                                                   \
 	       "ExecStart=+" UNIT_PROXY_PROGRAM "\n"
 #define ACTION(setting, action) setting "=+\"%1$s\" " UNIT_ACTION_OPTION " " action " %%n\n"
-#define TEXT_MAX		(4 * PATH_MAX)
+/* systemd skips ExecStop= if the stop interrupts a start or a reload. */
+#define ACTIONS \
+	ACTION("ExecStartPre", "start") ACTION("ExecStartPost", "listen") ACTION("ExecStopPost", "stop")
+#define TEXT_MAX (4 * PATH_MAX)
 
 /* The condition holds only while the unit is a proxy. */
 #define GUARD                                                                                                \
@@ -56,6 +62,10 @@
 /* Dependents are not stopped, and requirements are not started. */
 #define ALONE "ignore-dependencies"
 
+struct unit_path {
+	char text[3 * NAME_MAX];
+};
+
 static struct unit_path make_path(const char *before, const char *unit, const char *after)
 {
 	struct unit_path path;
@@ -64,9 +74,26 @@ static struct unit_path make_path(const char *before, const char *unit, const ch
 	return path;
 }
 
-struct unit_path unit_stop_mark(const char *unit)
+static struct unit_path mark_path(const char *unit, enum proxy_mark mark)
 {
-	return make_path(RUN_DIR "/unit.", unit, ".stopped");
+	static const char *const suffixes[] = {".stopped", ".upgrades", ".only-start", ".only-stop"};
+
+	return make_path(RUN_DIR "/unit.", unit, suffixes[mark]);
+}
+
+int proxy_set_mark(const char *unit, enum proxy_mark mark)
+{
+	return mknod(mark_path(unit, mark).text, S_IFREG | 0600, 0) < 0 && errno != EEXIST ? -errno : 0;
+}
+
+bool proxy_has_mark(const char *unit, enum proxy_mark mark)
+{
+	return access(mark_path(unit, mark).text, F_OK) == 0;
+}
+
+bool proxy_take_mark(const char *unit, enum proxy_mark mark)
+{
+	return unlink(mark_path(unit, mark).text) == 0;
 }
 
 static int lock_file(const char *path)
@@ -78,7 +105,7 @@ static int lock_file(const char *path)
 
 /* ---- the state of a unit ---- */
 
-static bool has_state(sd_bus *bus, const char *unit, const char *wanted)
+bool unit_has_state(sd_bus *bus, const char *unit, const char *wanted)
 {
 	_free_ char *path = NULL, *state = NULL;
 
@@ -86,6 +113,21 @@ static bool has_state(sd_bus *bus, const char *unit, const char *wanted)
 	       sd_bus_get_property_string(bus, MANAGER, path, MANAGER ".Unit", "ActiveState", NULL, &state) >=
 		       0 &&
 	       !strcmp(state, wanted);
+}
+
+bool unit_has_job(sd_bus *bus, const char *unit, const char *type)
+{
+	_cleanup_(sd_bus_message_unrefp) sd_bus_message *jobs = NULL;
+	const char *name, *kind;
+
+	if (sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "ListJobs", NULL, &jobs, NULL) <
+		    0 ||
+	    sd_bus_message_enter_container(jobs, 'a', "(usssoo)") < 0)
+		return false;
+	while (sd_bus_message_read(jobs, "(usssoo)", NULL, &name, &kind, NULL, NULL, NULL) > 0)
+		if (!strcmp(name, unit))
+			return !type || !strcmp(kind, type);
+	return false;
 }
 
 static bool can_reload(sd_bus *bus, const char *unit)
@@ -111,7 +153,7 @@ json_t *unit_active_dependents(sd_bus *bus, const char *unit)
 
 		sd_bus_get_property_strv(bus, MANAGER, path, MANAGER ".Unit", properties[i], NULL, &names);
 		for (char **name = names; name && *name; free(*name++))
-			if (strstr(*name, ".service") && has_state(bus, *name, "active"))
+			if (strstr(*name, ".service") && unit_has_state(bus, *name, "active"))
 				json_array_append_new(active, json_string(*name));
 	}
 	return active;
@@ -120,12 +162,28 @@ json_t *unit_active_dependents(sd_bus *bus, const char *unit)
 /* systemd reports the end of the job before it removes the runtime directories, but replies only afterwards. */
 static int stop_unit(sd_bus *bus, const char *unit)
 {
-	int r = has_state(bus, unit, "inactive") ? 0 : manager_run_unit_job(bus, "StopUnit", unit, ALONE);
+	int r = unit_has_state(bus, unit, "inactive") ? 0
+						      : manager_run_unit_job(bus, "StopUnit", unit, ALONE);
 
 	if (r >= 0)
 		r = sd_bus_call_method(bus, MANAGER, MANAGER_PATH, "org.freedesktop.DBus.Peer", "Ping", NULL,
 				       NULL, NULL);
 	return r >= 0 || r == -ENOENT ? 0 : r;
+}
+
+int proxy_set_active(sd_bus *bus, const char *unit, bool active)
+{
+	const enum proxy_mark mark = active ? PROXY_ONLY_START : PROXY_ONLY_STOP;
+	const int err = proxy_set_mark(unit, mark)
+				?: active ? manager_run_unit_job(bus, "StartUnit", unit, ALONE)
+					  : stop_unit(bus, unit);
+
+	proxy_take_mark(unit, mark);
+	proxy_take_mark(unit, PROXY_RESTARTS);
+	if (!active)
+		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "ResetFailedUnit", NULL, NULL,
+				   "s", unit);
+	return err;
 }
 
 /* ---- drop-ins ---- */
@@ -191,9 +249,7 @@ static int write_proxy(sd_bus *bus, const char *unit)
 	char text[TEXT_MAX];
 
 	snprintf(text, sizeof(text),
-		 can_reload(bus, unit) ? PROXY ACTION("ExecStartPre", "start") ACTION("ExecStop", "stop")
-						 ACTION("ExecReload", "reload")
-				       : PROXY ACTION("ExecStartPre", "start") ACTION("ExecStop", "stop"),
+		 can_reload(bus, unit) ? PROXY ACTIONS ACTION("ExecReload", "reload") : PROXY ACTIONS,
 		 installed_helper("ssi-run"));
 	return set_drop_in(bus, unit, UNIT_BLOCK_FILE, text);
 }
@@ -207,16 +263,15 @@ static int block_unit(sd_bus *bus, const char *unit)
 	int err = lock < 0 ? lock : 0;
 
 	read_drop_in(unit, UNIT_BLOCK_FILE, old);
-	if (!err && !strstr(old, UNIT_ACTION_OPTION)) {
-		dependents = unit_active_dependents(bus, unit);
-		err = set_drop_in(bus, unit, UNIT_BLOCK_FILE, CONDITION) ?: stop_unit(bus, unit);
-		unlink(unit_stop_mark(unit).text);
-	}
+	if (err || strstr(old, UNIT_ACTION_OPTION))
+		return err ?: write_proxy(bus, unit);
+	dependents = unit_active_dependents(bus, unit);
+	err = set_drop_in(bus, unit, UNIT_BLOCK_FILE, CONDITION) ?: stop_unit(bus, unit);
 	err = err ?: write_proxy(bus, unit);
-	if (err || has_state(bus, unit, "active") || access(unit_stop_mark(unit).text, F_OK) == 0)
+	if (err)
 		return err;
 	if (!manager_stops()) /* the result does not matter, because the service works without the proxy */
-		manager_run_unit_job(bus, "StartUnit", unit, ALONE);
+		proxy_set_active(bus, unit, true);
 	for (size_t i = 0; i < json_array_size(dependents); i++)
 		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "StartUnit", NULL, NULL, "ss",
 				   json_string_value(json_array_get(dependents, i)), "fail");
@@ -226,9 +281,8 @@ static int block_unit(sd_bus *bus, const char *unit)
 static int unblock_unit(sd_bus *bus, const char *unit)
 {
 	_close_ int lock = lock_file(make_path(RUN_DIR "/unit.", unit, ".lock").text);
-	const int err = stop_unit(bus, unit);
+	const int err = proxy_set_active(bus, unit, false);
 
-	unlink(unit_stop_mark(unit).text);
 	return err ?: set_drop_in(bus, unit, UNIT_BLOCK_FILE, NULL);
 }
 

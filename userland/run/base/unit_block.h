@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Keeps a packaged systemd unit from starting a second copy of a service. A drop-in first gives the unit a condition
- * that fails, while its own commands stop it. The drop-in then turns it into a proxy: an active unit without a process,
- * which passes reloads and restarts on to the service (unit/action.c). Log rotation, package scripts and units that
+ * that fails, while its own commands stop it. The drop-in then turns it into a proxy: a unit without the program,
+ * which passes systemctl's commands on to the service (unit/action.c). Log rotation, package scripts and units that
  * require it thus keep working. The functions that return int return 0 or -errno, and do nothing without systemd.
  */
 #ifndef SSI_RUN_UNIT_BLOCK_H
@@ -10,24 +10,38 @@
 
 #include <jansson.h>
 #include <limits.h>
+#include <stdbool.h>
 #include <systemd/sd-bus.h>
 
 #define UNIT_PROXY_PROGRAM "/bin/true"
 
 /* Blocks the unit, and waits until its program has stopped. */
 int unit_block(const char *unit);
-/* Blocks the units in the NULL-terminated list, and unblocks all others. UNIT=VOLUME also gets UNIT_GUARD_FILE. */
+/* Blocks the units in the NULL-terminated list, and unblocks all others. UNIT=VOLUME also gets UNIT_GUARD_FILE,
+ * and is shortened to UNIT. */
 int unit_block_only(char *const *units);
 int unit_remove_guard(const char *unit);
 
 /* Returns the names of the running services that require the unit or are bound to it. */
 json_t *unit_active_dependents(sd_bus *bus, const char *unit);
 
-struct unit_path {
-	char text[3 * NAME_MAX];
+/* Files in /run that tell the next command of a proxy why systemd runs it. */
+enum proxy_mark {
+	PROXY_RESTARTS,	  /* the stop has left the service running, so the start must restart it */
+	PROXY_UPGRADES,	  /* a package script has stopped the service, and may start it again */
+	PROXY_ONLY_START, /* the start does not concern the service */
+	PROXY_ONLY_STOP,
 };
 
-/* This file exists from a stop of the proxy until its next successful start. */
-struct unit_path unit_stop_mark(const char *unit);
+int proxy_set_mark(const char *unit, enum proxy_mark mark);
+bool proxy_has_mark(const char *unit, enum proxy_mark mark);
+/* Removes the mark, and returns true if it was set. */
+bool proxy_take_mark(const char *unit, enum proxy_mark mark);
+/* Starts or stops the proxy without any effect on the service. */
+int proxy_set_active(sd_bus *bus, const char *unit, bool active);
+
+bool unit_has_state(sd_bus *bus, const char *unit, const char *wanted);
+/* `type` is a job type of systemd, or NULL for any. */
+bool unit_has_job(sd_bus *bus, const char *unit, const char *type);
 
 #endif

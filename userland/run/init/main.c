@@ -36,6 +36,7 @@
 #include "userland/lib/image/root.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/init/daemon.h"
+#include "userland/run/init/forward.h"
 #include "userland/run/init/prepare.h"
 
 static bool dirs_exist(char *dirs)
@@ -274,6 +275,7 @@ int main(int argc, char **argv)
 	pid_t cmd;
 	int sig;
 
+	forward_signals_if_asked(argv);
 	while (argc > 1 && strcmp(argv[1], INIT_PROBE) == 0)
 		pause();
 	if (argc == 6 && strcmp(argv[1], INIT_COMMAND) == 0)

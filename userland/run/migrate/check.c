@@ -24,6 +24,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/migration_events.h"
+#include "userland/run/app/lifecycle.h"
 
 /*
  * A running program forks and exits processes during the check. Report a blocker only if it appears in this
@@ -42,9 +43,7 @@ static json_t *scan_blockers(const pid_t *pids, bool without_init, json_t *split
 	pipes_relay_idle = run.opts.follows;
 	migrate_pipes(pipes, checkpoint);
 	app_find_pids();
-	root = without_init && run.main_pid && ckpt_can_omit_init_process(pids, run.pid, run.main_pid)
-		       ? run.main_pid
-		       : run.pid;
+	root = without_init && lifecycle_can_omit_init(pids) ? run.main_pid : run.pid;
 	return ckpt_find_blockers(pids, pipes, data_dirs_resolve_symlinks(run.opts.data), root,
 				  run.opts.ipc_host, split_conns, notes);
 }
@@ -152,7 +151,7 @@ static void inspect_files(const pid_t *pids, const struct check_request *args, s
 
 pid_t *migrate_pids_without_init(const pid_t *all)
 {
-	const bool omits = run.main_pid && ckpt_can_omit_init_process(all, run.pid, run.main_pid);
+	const bool omits = lifecycle_can_omit_init(all);
 	size_t n = 0;
 	pid_t *pids;
 

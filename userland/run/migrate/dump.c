@@ -32,6 +32,7 @@
 #include "userland/run/app/local_tcp.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
+#include "userland/run/app/lifecycle.h"
 
 #define BACKLOG_TRIES	100
 #define BACKLOG_STEP_US 5000
@@ -125,8 +126,7 @@ static void start_dump(const struct migration_plan *plan, enum migrate_phase pha
 	migrate_note_stopped(pids);
 	app_find_pids();
 	migrate_adopt_plan(plan);
-	migration.plan.without_init = may_leave_init && run.main_pid &&
-				      ckpt_can_omit_init_process(pids, run.pid, run.main_pid);
+	migration.plan.without_init = may_leave_init && lifecycle_can_omit_init(pids);
 	if (!plan->data_stream) /* it may be left over from an earlier migration */
 		migrate_data_stop();
 	migrate_set_phase(phase);

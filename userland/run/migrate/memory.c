@@ -18,6 +18,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/run/migrate/migrate_int.h"
+#include "userland/run/app/lifecycle.h"
 
 static pid_t ipc_init(void)
 {
@@ -149,8 +150,7 @@ static json_t *stream_offer(const pid_t *pids, uint64_t untracked)
 	json_auto_t *pipes = migrate_pipes_json(false);
 
 	return ENCODE(memory_offer, .ready.pipes = pipes, .untracked = untracked,
-		      .ready.without_init = run.main_pid &&
-					    ckpt_can_omit_init_process(pids, run.pid, run.main_pid));
+		      .ready.without_init = lifecycle_can_omit_init(pids));
 }
 
 static json_t *workers_offer(const struct worker_eligibility_verdicts *verdicts, const pid_t *pids)

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What systemd runs for the proxy of a blocked unit (base/unit_block.h). systemd restarts a unit by stopping and
- * starting it, and some packages do the same in two steps. The stop therefore only leaves a mark, and a start that finds
- * the mark restarts the service.
+ * What systemd runs for the proxy of a blocked unit (base/unit_block.h), and how the proxy follows the state of its
+ * services. docs/internals/units.md explains which starts and stops concern the service.
  */
 #include "userland/lib/util/child.h"
 #include "userland/run/unit/unit.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <sys/stat.h>
+#include <signal.h>
+#include <systemd/sd-daemon.h>
 
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/proto/unit.h"
@@ -17,9 +17,19 @@
 #include "userland/lib/util/installed.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/run/app/init_protocol.h"
 #include "userland/run/base/systemd.h"
 #include "userland/run/base/unit_block.h"
 #include "userland/run/unit/properties.h"
+
+struct proxy {
+	const char *unit;
+	sd_bus *bus;
+	json_t *services; /* the rows of those that run the unit */
+	json_t *status;
+	const char *node;
+	bool is_upgrade;
+};
 
 static bool is_locked(const char *path)
 {
@@ -56,59 +66,116 @@ static json_t *ask_netd(const char *cmd, json_t *args)
 	return json_incref(json_object_get(answer, "result"));
 }
 
-/* An action other than these two is one of the init script, and concerns the log files of this node. */
-static bool act_on_service(const char *action, const char *unit, json_t *service, const char *node,
-			   bool only_here)
+static void read_services(struct proxy *p)
 {
-	const bool is_command = !strcmp(action, "reload") || !strcmp(action, "restart");
-	const char *name = field_text(service, "service"), *app = local_instance(service, node);
-	const char *netctl = installed_helper("netctl");
-	char script[NAME_MAX + 16];
-
-	if (!app && (only_here || !is_command)) {
-		log_notice("service %s does not run on this node, and is left alone", name);
-		return true;
-	}
-	snprintf(script, sizeof(script), "/etc/init.d/%.*s", (int)(strrchr(unit, '.') - unit), unit);
-	return is_command ? !child_run((const char *[]){netctl, "service", action, name, NULL}, NULL, 0)
-			  : !child_run((const char *[]){netctl, "enter", app, "--", script, action, NULL},
-				       NULL, 0);
-}
-
-/*
- * A package upgrade restarts the unit on every node, but has changed the program on this one only. It must not fail
- * because of the cluster.
- */
-static int act_on_services(const char *action, const char *unit)
-{
-	json_auto_t *services = ask_netd("services", json_pack("{sb}", "given", true)),
-		    *status = ask_netd("status", NULL);
-	const char *node = field_text(json_array_get(status, 0), "node");
-	const bool is_upgrade = is_upgrading_packages();
-	int found = 0, failed = 0;
+	json_auto_t *all = ask_netd("services", json_pack("{sb}", "given", true));
 	json_t *service;
 	size_t i;
 
-	json_array_foreach(services, i, service)
+	p->services = json_array();
+	json_array_foreach(all, i, service)
 	{
-		if (!field_equals(json_object_get(json_object_get(service, "definition"), "unit"), "name",
-				  unit))
-			continue;
-		found++;
-		failed += !act_on_service(action, unit, service, node, is_upgrade);
+		if (field_equals(json_object_get(json_object_get(service, "definition"), "unit"), "name",
+				 p->unit))
+			json_array_append(p->services, service);
 	}
-	if (!found)
-		log_err("%s is run by netssi, but netd names no service for it; see `netctl services`, and "
-			"use `netctl service restart NAME` or `reload`",
-			unit);
-	return !is_upgrade && (failed || !found);
+}
+
+static void proxy_close(struct proxy *p)
+{
+	sd_bus_flush_close_unref(p->bus);
+	json_decref(p->services);
+	json_decref(p->status);
+}
+
+/* Returns true only if no process can be running, and none will be started. */
+static bool is_stopped(const struct proxy *p)
+{
+	json_t *service;
+	size_t i;
+
+	json_array_foreach(p->services, i, service)
+	{
+		if (!field_equals(service, "state", "stopped") || field_true(service, "stale"))
+			return false;
+	}
+	return json_array_size(p->services);
+}
+
+/* ---- actions on one service, which return true on success ---- */
+
+typedef bool action_fn(const struct proxy *p, json_t *service, const char *verb);
+
+#define run_netctl(...) (!child_run((const char *[]){installed_helper("netctl"), __VA_ARGS__, NULL}, NULL, 0))
+
+static bool run_verb(const struct proxy *p, json_t *service, const char *verb)
+{
+	return run_netctl("service", verb, field_text(service, "service"));
+}
+
+/* A package upgrade restarts the unit on every node, but has changed the program on this one only. */
+static bool refresh(const struct proxy *p, json_t *service, const char *verb)
+{
+	if (field_int(service, "wanted") && (!p->is_upgrade || local_instance(service, p->node)))
+		return run_verb(p, service, verb);
+	log_notice("service %s does not run on this node, and is left alone", field_text(service, "service"));
+	return json_array_size(p->services) > 1 && !is_stopped(p);
+}
+
+/* Instances on other nodes must continue, so the package's start then restarts the service instead. */
+static bool stop_for_upgrade(const struct proxy *p, json_t *service, const char *verb)
+{
+	if (!local_instance(service, p->node))
+		return true;
+	if (field_int(service, "wanted") != 1 || json_array_size(p->services) > 1)
+		return !proxy_set_mark(p->unit, PROXY_RESTARTS);
+	return !proxy_set_mark(p->unit, PROXY_UPGRADES) && run_verb(p, service, verb);
+}
+
+static bool send_signal(const struct proxy *p, json_t *service, const char *number)
+{
+	json_t *instance;
+	bool is_sent = true;
+	size_t i;
+
+	json_array_foreach(json_object_get(service, "instances"), i, instance)
+		is_sent &= run_netctl("signal", field_text(instance, "app"), number);
+	return is_sent;
+}
+
+/* These actions concern the log files of this node. */
+static bool run_init_script(const struct proxy *p, json_t *service, const char *verb)
+{
+	const char *app = local_instance(service, p->node);
+	char script[NAME_MAX + 16];
+
+	snprintf(script, sizeof(script), "/etc/init.d/%.*s", (int)(strrchr(p->unit, '.') - p->unit), p->unit);
+	return !app || run_netctl("enter", app, "--", script, verb);
+}
+
+/* ---- the commands of the proxy, which return an exit status ---- */
+
+/* A package upgrade must not fail because of the cluster. */
+static int act_on_services(struct proxy *p, action_fn *act, const char *verb)
+{
+	bool has_failed = false;
+	json_t *service;
+	size_t i;
+
+	read_services(p);
+	p->status = ask_netd("status", NULL);
+	p->node = field_text(json_array_get(p->status, 0), "node");
+	json_array_foreach(p->services, i, service) has_failed |= !act(p, service, verb);
+	if (!json_array_size(p->services))
+		log_err("%s is run by netssi, but netd names no service for it; see `netctl services`",
+			p->unit);
+	return !p->is_upgrade && (has_failed || !json_array_size(p->services));
 }
 
 /* A drop-in that sorts after netssi's could give the unit its own program again. */
-static bool is_proxy(const char *unit)
+static bool is_proxy(const struct proxy *p)
 {
-	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
-	json_auto_t *properties = manager_open(&bus) < 0 ? NULL : unit_properties(bus, unit);
+	json_auto_t *properties = unit_properties(p->bus, p->unit);
 	json_t *commands = json_object_get(properties, "ExecStartEx");
 
 	return json_array_size(commands) == 1 &&
@@ -116,37 +183,148 @@ static bool is_proxy(const char *unit)
 		       UNIT_PROXY_PROGRAM);
 }
 
-int unit_action_main(const char *action, const char *unit)
+static bool system_is(sd_bus *bus, const char *wanted)
 {
-	const struct unit_path mark = unit_stop_mark(unit);
+	_free_ char *state = NULL;
 
-	if (!strcmp(action, "resume"))
-		return unit_remove_guard(unit) ||
-		       child_run((const char *[]){"systemctl", "start", "--", unit, NULL}, NULL, 0);
-	if (strcmp(action, "start") && strcmp(action, "stop"))
-		return act_on_services(action, unit);
-	if (!strcmp(action, "stop")) {
-		log_notice("the service keeps running in the cluster; to stop it, use `netctl service stop "
-			   "NAME`");
-		return mknod(mark.text, S_IFREG | 0600, 0) < 0 && errno != EEXIST && errno != ENOENT;
-	}
-	if (!is_proxy(unit)) {
+	sd_bus_get_property_string(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SystemState", NULL, &state);
+	return state && !strcmp(state, wanted);
+}
+
+/* "maintenance" begins with the request for the rescue or emergency mode. */
+static bool is_going_down(sd_bus *bus)
+{
+	return system_is(bus, "stopping") || system_is(bus, "maintenance");
+}
+
+/* netd corrects the state of the proxy once the current job has ended. */
+static void request_correction(void)
+{
+	json_decref(ask_netd("unit-changed", NULL));
+}
+
+static int start_proxy(struct proxy *p)
+{
+	const bool is_only_proxy = proxy_take_mark(p->unit, PROXY_ONLY_START);
+	const bool restarts = proxy_take_mark(p->unit, PROXY_RESTARTS);
+	const bool ends_upgrade = proxy_take_mark(p->unit, PROXY_UPGRADES);
+
+	proxy_take_mark(p->unit, PROXY_ONLY_STOP); /* its writer may have been killed */
+	if (!is_only_proxy)
+		request_correction();
+	if (!is_proxy(p)) {
 		log_err("a drop-in overrides " UNIT_BLOCK_FILE
 			", and would start a second copy of the service; rename it");
 		return 1;
 	}
-	if (access(mark.text, F_OK) < 0)
+	if (is_only_proxy || (p->is_upgrade && !restarts && !ends_upgrade))
 		return 0;
-	return act_on_services("restart", unit) || unlink(mark.text) < 0;
+	if (restarts)
+		return act_on_services(p, refresh, "restart");
+	if (ends_upgrade || (!system_is(p->bus, "initializing") && !system_is(p->bus, "starting")))
+		return act_on_services(p, run_verb, "start");
+	read_services(p);
+	if (is_stopped(p))
+		log_err("a node that is booting does not start a stopped service; use `netctl service "
+			"start`");
+	return is_stopped(p);
+}
+
+/* systemctl ignores a failure of this command, but fails if another job replaces its own. */
+static int cancel_stop(const struct proxy *p)
+{
+	log_err("the service may still be running, so %s stays active; see `netctl status`", p->unit);
+	return proxy_set_mark(p->unit, PROXY_ONLY_START) ||
+	       sd_bus_call_method(p->bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "StartUnit", NULL, NULL, "ss",
+				  p->unit, "ignore-dependencies") < 0;
+}
+
+/* This also runs after a start that has failed. */
+static int stop_proxy(struct proxy *p)
+{
+	const bool restarts = unit_has_job(p->bus, p->unit, "restart");
+
+	proxy_take_mark(p->unit, PROXY_ONLY_START);
+	if (proxy_take_mark(p->unit, PROXY_ONLY_STOP) || is_going_down(p->bus) ||
+	    (!restarts && !unit_has_job(p->bus, p->unit, "stop")))
+		return 0;
+	request_correction();
+	if (restarts)
+		return proxy_set_mark(p->unit, PROXY_RESTARTS) < 0;
+	return act_on_services(p, p->is_upgrade ? stop_for_upgrade : run_verb, "stop") && cancel_stop(p);
+}
+
+/* Leaves a process in the proxy's cgroup, which receives the signals of `systemctl kill`. */
+static int listen_for_signals(const char *unit)
+{
+	_free_ char *self = must(strdup(installed_helper("ssi-run")));
+	sigset_t all;
+
+	sigfillset(&all);
+	sigprocmask(SIG_SETMASK, &all, NULL);
+	if (fork() == 0)
+		execl(installed_helper("ssi-init"), FORWARD_TO_COMMAND, self, UNIT_ACTION_OPTION, "signal",
+		      unit, NULL);
+	return 0;
+}
+
+int unit_action_main(const char *action, const char *unit)
+{
+	_cleanup_(proxy_close) struct proxy p = {.unit = unit, .is_upgrade = is_upgrading_packages()};
+
+	if (!strcmp(action, "resume"))
+		return unit_remove_guard(unit) ||
+		       child_run((const char *[]){"systemctl", "start", "--", unit, NULL}, NULL, 0);
+	if (!strcmp(action, "start"))
+		return manager_open(&p.bus) < 0 || start_proxy(&p);
+	if (!strcmp(action, "stop"))
+		return manager_open(&p.bus) < 0 || stop_proxy(&p);
+	if (!strcmp(action, "listen"))
+		return listen_for_signals(unit);
+	if (!strcmp(action, "signal"))
+		return act_on_services(&p, send_signal, getenv(FORWARD_SIGNAL) ?: "");
+	return act_on_services(&p, strcmp(action, "reload") ? run_init_script : refresh, action);
+}
+
+/* ---- following the services ---- */
+
+static bool is_in_use(const struct proxy *p)
+{
+	return unit_has_job(p->bus, p->unit, NULL) ||
+	       (proxy_has_mark(p->unit, PROXY_RESTARTS) && is_upgrading_packages());
+}
+
+/* Returns false if the call must be repeated. The proxy is read twice, because systemctl may be changing both states. */
+static bool follow_services(const char *unit)
+{
+	_cleanup_(proxy_close) struct proxy p = {.unit = unit};
+	bool was_active;
+
+	if (manager_open(&p.bus) < 0 || is_going_down(p.bus) || is_in_use(&p))
+		return false;
+	was_active = unit_has_state(p.bus, unit, "active");
+	read_services(&p);
+	if (is_in_use(&p) || was_active != unit_has_state(p.bus, unit, "active"))
+		return false;
+	if (!is_upgrading_packages())
+		proxy_take_mark(unit, PROXY_UPGRADES);
+	if (!json_array_size(p.services)) /* the service has just been deleted, or netd is exiting */
+		return true;
+	if (!unit_has_state(p.bus, unit, is_stopped(&p) ? "inactive" : "active"))
+		proxy_set_active(p.bus, unit, !is_stopped(&p));
+	return !field_true(json_array_get(p.services, 0), "stale");
 }
 
 int unit_block_main(char *const *units)
 {
-	int err = unit_block_only(units);
+	const int err = unit_block_only(units);
+	bool is_busy = false;
 
 	if (err < 0)
 		log_err("cannot block packaged units: %s; check that " UNIT_DIR
 			" is writable, and see: systemctl list-jobs",
 			strerror(-err));
-	return err < 0;
+	for (; !err && *units && sd_booted() > 0; units++)
+		is_busy |= !follow_services(*units);
+	return is_busy ? UNIT_EXIT_BUSY : err < 0;
 }

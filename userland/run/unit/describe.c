@@ -3,12 +3,10 @@
 #include "userland/run/unit/unit.h"
 
 #include <errno.h>
-#include <fnmatch.h>
 #include <systemd/sd-daemon.h>
 
 #include "userland/lib/proto/unit.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/table.h"
@@ -16,11 +14,11 @@
 #include "userland/run/unit/data.h"
 #include "userland/run/unit/facts.h"
 #include "userland/run/unit/observe.h"
+#include "userland/run/unit/pid_notes.h"
 #include "userland/run/unit/probe.h"
 #include "userland/run/unit/translate.h"
 #include "userland/run/unit/writable.h"
 
-#define LOGROTATE_DIR "/etc/logrotate.d/"
 #define DATA_REMEDY                                                                                     \
 	"name its data directory with --data DIR, or give " UNIT_NO_DATA " if no file must follow the " \
 	"service"
@@ -42,28 +40,6 @@ static char *list_keys(json_t *set)
 
 	json_object_foreach(set, key, unused) json_array_append_new(list, json_string(key));
 	return must(table_text(list, 0));
-}
-
-/* The PID in such a file is not that of the node. The proxy of the unit covers systemctl and the init script. */
-static void note_log_rotation(json_t *description, const char *unit, const char *service)
-{
-	char name[NAME_MAX + 1];
-
-	snprintf(name, sizeof(name), "%.*s", (int)strcspn(unit, "@"), unit);
-	if (!strchr(unit, '@'))
-		*strrchr(name, '.') = '\0';
-	dir_each(e, opendir(LOGROTATE_DIR)) {
-		_close_ int fd = openat(e.dir, e.name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-		char text[16384] = "";
-
-		if (read(fd, text, sizeof(text) - 1) > 0 && (strstr(e.name, name) || strstr(text, name)) &&
-		    fnmatch("*rotate*@(kill *pid|pid*kill |reopenlogs|systemctl kill)*", text,
-			    FNM_EXTMATCH) == 0)
-			add_note(description,
-				 LOGROTATE_DIR "%s sends a signal that does not reach the service; make it "
-					       "run `netctl signal %s SIGNAL`",
-				 e.name, service);
-	}
 }
 
 static void add_assigned_name(json_t *names, const char *line)
@@ -154,7 +130,7 @@ static json_t *translate(struct unit_source *u, json_t *request, const struct un
 		json_object_set_new(description, "paths", find_configuration(&data, probe));
 	else
 		store_environment(description, probe, u->settings);
-	note_log_rotation(description, field_text(u->state, "Id"), field_text(request, "service"));
+	unit_note_pid_users(json_object_get(description, "notes"), u, field_text(request, "service"));
 	return description;
 }
 

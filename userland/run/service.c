@@ -147,8 +147,8 @@ static enum opts_result try_start(struct run_opts *o, json_t *definition, const 
 		return result;
 	if (!limits_are_supported())
 		return OPTS_ERROR;
-	if (service_probed_definition())
-		return unit_capture_start(o, definition, true) < 0 ? OPTS_ERROR : OPTS_DONE;
+	if (service_probed_definition() && unit_capture_start(o, definition, true) < 0)
+		return OPTS_ERROR;
 	return trial_finds_files(o) ? OPTS_DONE : OPTS_ERROR;
 }
 

@@ -70,6 +70,9 @@ start()
 	on n1 netctl service restart demo
 	started_as 'daemon /srv  1 new'
 	on n2 netctl service show demo | has 'demo new$'
+	write_unit demo 'ExecStart=/usr/local/bin/demo new' WorkingDirectory=/nowhere
+	assert_fails 1 on n1 netctl service restart demo 2>"$TMP/err"
+	assert has 'was not restarted: .*/nowhere' "$TMP/err"
 
 	step "ExecStartPre= sets variables for all later commands"
 	write_unit demo RuntimeDirectory=demo EnvironmentFile=-/run/demo/env User=daemon ProtectSystem=full \

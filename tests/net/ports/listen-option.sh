@@ -72,6 +72,8 @@ on n1 netctl vip del $THIRD
 step "a command file adds a VIP before its service, which answers from each VIP"
 printf '%s\n' "vip add $THIRD/24" "service add c --listen $SECOND,$THIRD -- ${PEER[*]} serve c 7003" | on n1 netctl -f -
 sees client '-/- c/c c/c' 7003 $VIP $SECOND $THIRD
+on n1 netctl vip del $THIRD
+get n1 status '.[0].problems[].problem' | has "service c listens on $THIRD, which is no longer a VIP"
 
 step "a restart after a failed health check keeps the restriction"
 on n1 ssi-run --detach --name sick --listen $SECOND --health '! rm /run/sick' --health-interval 300ms --health-failures 1 \

@@ -19,6 +19,7 @@
 struct port_claims_subsystem;
 struct ctl_request;
 struct kddm_batch;
+struct ipaddr;
 struct netd;
 
 /* Callbacks into higher subsystems. They concern the local node only. */
@@ -52,6 +53,8 @@ bool claims_read_listen_list(const char *app, struct listen_list *out);
  * `option` and `planned` may be NULL.
  */
 bool claims_check_listen_option(struct netd *n, struct ctl_request *r, const char *option, json_t *planned);
+/* The same test, which returns true with that address. */
+bool claims_listen_lacks_vip(struct netd *n, const char *option, json_t *planned, struct ipaddr *addr);
 /* Returns a new reference to the JSON form of a claim, as shown by `netctl ports`. */
 json_t *claims_port_claim_to_json(struct netd *n, const struct kddm_object *obj);
 /* Returns the address that the claim's listener is bound to, for the given family (DIP_INET or DIP_INET6). */

@@ -39,26 +39,34 @@ void claims_register_listen_lists(void)
 	}
 }
 
-bool claims_check_listen_option(struct netd *n, struct ctl_request *r, const char *option, json_t *planned)
+bool claims_listen_lacks_vip(struct netd *n, const char *option, json_t *planned, struct ipaddr *addr)
 {
 	struct listen_list list;
 
 	if (!option || !listen_list_parse(option, &list)) /* ssi-run reports syntax errors */
-		return true;
-	for (int i = 0; i < LISTEN_MAX && list.family[i]; i++) {
-		const struct ipaddr addr = ipaddr_of(list.family[i], &list.addr[i]);
-		struct vip_key key = {.family = addr.family};
-
-		memcpy(key.addr, addr.addr, sizeof(key.addr));
-		if (kddm_find_object(n->sets.vips, &key, sizeof(key)) ||
-		    json_object_get(planned, ipaddr_text(&addr)))
-			continue;
-		ctl_fail(r, CTL_FAILED,
-			 "use localhost or an address from `netctl vips`, or run `netctl vip add` first",
-			 "--listen: %s is not a VIP", ipaddr_text(&addr));
 		return false;
+	for (int i = 0; i < LISTEN_MAX && list.family[i]; i++) {
+		struct vip_key key = {.family = list.family[i]};
+
+		*addr = ipaddr_of(list.family[i], &list.addr[i]);
+		memcpy(key.addr, addr->addr, sizeof(key.addr));
+		if (!kddm_find_object(n->sets.vips, &key, sizeof(key)) &&
+		    !json_object_get(planned, ipaddr_text(addr)))
+			return true;
 	}
-	return true;
+	return false;
+}
+
+bool claims_check_listen_option(struct netd *n, struct ctl_request *r, const char *option, json_t *planned)
+{
+	struct ipaddr addr;
+
+	if (!claims_listen_lacks_vip(n, option, planned, &addr))
+		return true;
+	ctl_fail(r, CTL_FAILED,
+		 "use localhost or an address from `netctl vips`, or run `netctl vip add` first",
+		 "--listen: %s is not a VIP", ipaddr_text(&addr));
+	return false;
 }
 
 /* ---- the request vip-ports ---- */

@@ -7,9 +7,12 @@
 
 #include "services_int.h"
 #include "instance_rules.h"
+#include "userland/lib/proto/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/netd/host/ipaddr.h"
 #include "userland/netd/member/member_shutdown.h"
 #include "userland/netd/sets/feature_level.h"
 #include "userland/netd/sets/kept_table.h"
@@ -225,6 +228,23 @@ json_t *service_to_json(struct netd *n, const struct kddm_object *service)
 				 : NULL);
 }
 
+static void warn_about_deleted_vip(struct netd *n, const struct kddm_object *service, json_t *problems)
+{
+	json_auto_t *definition = service_parse_definition(service);
+	char name[APP_NAME_MAX];
+	struct ipaddr addr;
+
+	if (!instance_should_be_running(service->value, 0) ||
+	    !claims_listen_lacks_vip(n, service_option(definition, "--listen"), NULL, &addr))
+		return;
+	service_name_from_key(service, name);
+	json_array_append_new(problems,
+			      json_pack("{ss so ss}", "severity", "warning", "problem",
+					json_sprintf("service %s listens on %s, which is no longer a VIP",
+						     name, ipaddr_text(&addr)),
+					"remedy", "add the VIP again, or change the service's --listen"));
+}
+
 void service_append_status_warnings(struct netd *n, json_t *problems)
 {
 	const struct kddm_object *obj, *service;
@@ -242,6 +262,8 @@ void service_append_status_warnings(struct netd *n, json_t *problems)
 		const struct service_instance_record *v = obj->value;
 		_free_ char *why = NULL;
 
+		if (service_object_is_definition(obj))
+			warn_about_deleted_vip(n, obj, problems);
 		if (service_object_is_definition(obj) || !has_failed(v))
 			continue;
 		service_name_from_key(obj, name);

@@ -330,7 +330,8 @@ const struct run_option run_options[RUN_OPTIONS_MAX] = {
 	{"health-from-image", .target = TO_IMAGE},
 
 	/* The settings. */
-	{"listen", parse_listen, "the option once, with localhost or up to 16 VIPs, separated by commas",
+	{"listen", parse_listen,
+	 "the option once, with localhost or up to 16 VIPs without a port or prefix, separated by commas",
 	 OPTION_ONCE | OPTION_RESTARTS, 0, COMMAND_MAX},
 	{"memory-max", MEMORY},
 	{"memory-high", MEMORY},

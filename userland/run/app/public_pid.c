@@ -82,9 +82,11 @@ static int reap_holder(void)
 	return status;
 }
 
-/* The holder cannot forward SIGKILL. */
+/* The holder cannot forward SIGKILL. The event may be that of an earlier holder, which had the same fd. */
 static void on_holder_exit(struct watch *w, short revents)
 {
+	if (poll(&(struct pollfd){.fd = w->fd, .events = POLLIN}, 1, 0) <= 0)
+		return;
 	if (reap_holder() == SIGKILL && run.state == RUN_RUNNING)
 		app_signal_program(SIGKILL, false);
 }

@@ -6,7 +6,7 @@
 # a PID file leads to the server.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/units.sh"
-parts verbs machine pid-file
+parts verbs machine scripts bindings pid-file
 add_file /usr/local/bin/demo 755 <<'END'
 #!/usr/bin/python3 -S
 import os, signal, socket, sys
@@ -125,12 +125,74 @@ machine()
 	on n2 systemctl stop demo
 	assert_eq "$(get n2 services '.[0].state')" stopped
 
+	step "a package's stop ends a local instance that is starting"
+	: >"$events"
+	on n1 netctl service start demo --no-wait
+	wait_for "the start" 10 grep -q prepares "$events"
+	node=$(node_of demo)
+	wait_for "the proxy" 10 has_state "$node" active
+	upgrade "$node" 'systemctl stop demo'
+	assert_eq "$(get "$node" services '.[0].state')" stopped
+
 	step "a start that fails is reported, and a stop ends the further attempts"
 	on n1 netctl service add demo --unit demo --stopped --pre false
 	assert_fails 1 on n2 systemctl start demo
 	wait_for "the proxy" 10 has_state n2 active
 	on n2 systemctl stop demo
 	assert_eq "$(get n2 services '.[0].state')" stopped
+	remove_service demo
+}
+
+scripts()
+{
+	step "a unit with a high PID reads its environment again, and its proxy ignores conditions"
+	on n1 touch /run/here
+	write_demo notifies Type=notify EnvironmentFile=-/run/env ExecStartPre=/bin/true \
+		'[Unit]' ConditionPathExists=/run/here AssertPathExists=/run/here StopWhenUnneeded=yes
+	on n1 netctl service add demo --unit demo --nodes n1
+	wait_for "the proxy" 10 has_state n2 active
+
+	step "the package's start works after the lock was free and /run was emptied"
+	upgrade n1 'systemctl stop demo'
+	on n1 netctl service stop demo # waits until netd has checked the proxies
+	on n1 rm -f /run/netssi/unit.demo.service.upgrades
+	upgrade n1 'systemctl start demo'
+	assert_eq "$(take_events)" 'started stopped started'
+
+	step "an unrelated upgrade does not change a script's commands"
+	upgrade n2 'touch /share/held; while test -e /share/held; do sleep 0.1; done' &
+	wait_for "the lock" 10 test -e "$NETDIR/share/held"
+	on n2 sh -c 'systemctl stop demo && systemctl start demo; rm /share/held'
+	wait $!
+	assert_eq "$(take_events)" 'stopped started'
+
+	step "a stop works directly after a failed restart"
+	write_demo notifies Type=notify WorkingDirectory=/nowhere
+	on n2 sh -c '! systemctl restart demo && systemctl stop demo'
+	assert_eq "$(take_events)" stopped
+	remove_service demo
+}
+
+bindings()
+{
+	step "a service continues although the unit in BindsTo= is down on other nodes"
+	write_unit base 'ExecStart=/bin/sleep 1d'
+	write_demo notifies Type=notify '[Unit]' BindsTo=base.service
+	on n1 systemctl start base
+	on n3 systemctl start base
+	on n1 netctl service add demo --unit demo --nodes n1
+	wait_for "the proxy" 10 has_state n3 active
+	on n3 systemctl kill base
+	wait_for "the proxy" 10 has_state n3 inactive
+
+	step "the takeover and the deletion of that unit leave the service running"
+	on n1 netctl service add base --unit base
+	for node in n1 n2 n3; do
+		wait_for "the proxy on $node" 10 has_state $node active
+	done
+	remove_service base
+	wait_for "the proxy" 10 has_state n1 inactive
+	assert_eq "$(take_events), $(get n1 services '.[0].state')" 'started, running'
 	remove_service demo
 }
 
@@ -180,5 +242,6 @@ pid-file()
 }
 
 for part in "${PARTS[@]}"; do
+	: >"$events"
 	"$part"
 done

@@ -22,17 +22,18 @@
 	"file.\n"
 #define CONDITION HEADER "[Unit]\nConditionPathExists=!/\n"
 /* The empty settings could fail, or would remove the service's files when the proxy stops. */
-#define PROXY                                                                                                \
-	HEADER "[Unit]\nStartLimitIntervalSec=0\n[Service]\nType=oneshot\nRemainAfterExit=yes\nRestart=no\n" \
-	       "RestartForceExitStatus=\nExitType=main\nWatchdogSec=0\nTimeoutStartSec=infinity\nPIDFile="   \
-	       "\nWorkingDirectory=\n"                                                                       \
-	       "EnvironmentFile=\nLoadCredential=\nLoadCredentialEncrypted=\nRuntimeDirectory="              \
-	       "\nStateDirectory=\nRemoveIPC=no\n"                                                           \
-	       "ExecCondition=\nExecStartPre=\nExecStart=\nExecStartPost=\nExecReload=\nExecStop="           \
-	       "\nExecStopPost=\n"                                                                           \
-	       "OOMPolicy=continue\nTimeoutStopSec=infinity\nKillMode=control-group\nKillSignal="            \
-	       "SIGKILL\nRestartKillSignal="                                                                 \
-	       "SIGKILL\n"                                                                                   \
+#define PROXY                                                                                              \
+	HEADER "[Unit]\nConditionPathExists=\nAssertPathExists=\nStopWhenUnneeded=no\n"                    \
+	       "StartLimitIntervalSec=0\n[Service]\nType=oneshot\nRemainAfterExit=yes\nRestart=no\n"       \
+	       "RestartForceExitStatus=\nExitType=main\nWatchdogSec=0\nTimeoutStartSec=infinity\nPIDFile=" \
+	       "\nWorkingDirectory=\n"                                                                     \
+	       "EnvironmentFile=\nLoadCredential=\nLoadCredentialEncrypted=\nRuntimeDirectory="            \
+	       "\nStateDirectory=\nRemoveIPC=no\n"                                                         \
+	       "ExecCondition=\nExecStartPre=\nExecStart=\nExecStartPost=\nExecReload=\nExecStop="         \
+	       "\nExecStopPost=\n"                                                                         \
+	       "OOMPolicy=continue\nTimeoutStopSec=infinity\nKillMode=control-group\nKillSignal="          \
+	       "SIGKILL\nRestartKillSignal="                                                               \
+	       "SIGKILL\n"                                                                                 \
 	       "ExecStart=+" UNIT_PROXY_PROGRAM "\n"
 #define ACTION(setting, action) setting "=+\"%1$s\" " UNIT_ACTION_OPTION " " action " %%n\n"
 /* systemd skips ExecStop= if the stop interrupts a start or a reload. */
@@ -40,7 +41,7 @@
 	ACTION("ExecStartPre", "start") ACTION("ExecStartPost", "listen") ACTION("ExecStopPost", "stop")
 #define TEXT_MAX (4 * PATH_MAX)
 
-/* The condition holds only while the unit is a proxy. */
+/* The condition holds only while the unit is a proxy. This file sorts after the one that resets the conditions. */
 #define GUARD                                                                                                \
 	"# The current data of this unit is on the netssi volume %2$s. To run the unit "                     \
 	"again:\n" UNIT_GUARD_STEPS("#   ") "[Unit]\nConditionPathExists=" UNIT_DIR "%%n.d/" UNIT_BLOCK_FILE \
@@ -58,6 +59,8 @@
 
 /* This file exists from before a drop-in changes until systemd has loaded the change. */
 #define RELOAD_DUE RUN_DIR "/units.reload"
+
+#define KEPT_MARKS "/var/lib/netssi/unit."
 
 /* Dependents are not stopped, and requirements are not started. */
 #define ALONE "ignore-dependencies"
@@ -78,12 +81,14 @@ static struct unit_path mark_path(const char *unit, enum proxy_mark mark)
 {
 	static const char *const suffixes[] = {".stopped", ".upgrades", ".only-start", ".only-stop"};
 
-	return make_path(RUN_DIR "/unit.", unit, suffixes[mark]);
+	return make_path(mark == PROXY_UPGRADES ? KEPT_MARKS : RUN_DIR "/unit.", unit, suffixes[mark]);
 }
 
 int proxy_set_mark(const char *unit, enum proxy_mark mark)
 {
-	return mknod(mark_path(unit, mark).text, S_IFREG | 0600, 0) < 0 && errno != EEXIST ? -errno : 0;
+	_close_ int fd = open(mark_path(unit, mark).text, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+	return fd < 0 || fsync(fd) < 0 ? -errno : 0;
 }
 
 bool proxy_has_mark(const char *unit, enum proxy_mark mark)
@@ -141,30 +146,104 @@ static bool can_reload(sd_bus *bus, const char *unit)
 	return can;
 }
 
-json_t *unit_active_dependents(sd_bus *bus, const char *unit)
+/* Returns an object whose keys are the units in the given dependency properties. */
+#define related_units(bus, unit, ...) read_related(bus, unit, (const char *[]){__VA_ARGS__, NULL})
+static json_t *read_related(sd_bus *bus, const char *unit, const char *const *properties)
 {
-	static const char *const properties[] = {"RequiredBy", "BoundBy"};
-	json_t *active = json_array();
+	json_t *units = json_object();
 	_free_ char *path = NULL;
 
-	for (size_t i = 0; i < 2 && (path || sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path) >= 0);
-	     i++) {
+	sd_bus_path_encode(MANAGER_PATH "/unit", unit, &path);
+	for (; path && *properties; properties++) {
 		_free_ char **names = NULL;
 
-		sd_bus_get_property_strv(bus, MANAGER, path, MANAGER ".Unit", properties[i], NULL, &names);
+		sd_bus_get_property_strv(bus, MANAGER, path, MANAGER ".Unit", *properties, NULL, &names);
 		for (char **name = names; name && *name; free(*name++))
-			if (strstr(*name, ".service") && unit_has_state(bus, *name, "active"))
-				json_array_append_new(active, json_string(*name));
+			json_object_set_new(units, *name, json_true());
+	}
+	return units;
+}
+
+#define for_each_unit(units, name)                                                   \
+	for (const char *name = json_object_iter_key(json_object_iter(units)); name; \
+	     name = json_object_iter_key(json_object_iter_next(units, json_object_key_to_iter(name))))
+
+json_t *unit_active_dependents(sd_bus *bus, const char *unit)
+{
+	json_auto_t *units = related_units(bus, unit, "RequiredBy", "BoundBy");
+	json_t *active = json_array();
+
+	for_each_unit(units, name)
+	{
+		if (strstr(name, ".service") && unit_has_state(bus, name, "active"))
+			json_array_append_new(active, json_string(name));
 	}
 	return active;
+}
+
+/* systemd does not let such a unit stay active, and a drop-in cannot remove a dependency. */
+static bool has_lost_binding(sd_bus *bus, const char *unit)
+{
+	json_auto_t *units = related_units(bus, unit, "BindsTo");
+
+	for_each_unit(units, name)
+	{
+		if (!unit_has_job(bus, name, NULL) && !unit_has_state(bus, name, "active"))
+			return true;
+	}
+	return false;
+}
+
+bool unit_stops_by_binding(sd_bus *bus, const char *unit)
+{
+	json_auto_t *units = json_pack("{sb}", unit, true);
+
+	for_each_unit(units, name)
+	{ /* also visits the added units */
+		if (!unit_has_job(bus, name, "stop"))
+			continue;
+		if (has_lost_binding(bus, name))
+			return true;
+		json_object_update_missing_new(units,
+					       related_units(bus, name, "BindsTo", "Requires", "Requisite",
+							     "PartOf", "StopPropagatedFrom"));
+	}
+	return false;
+}
+
+static bool has_proxy(const char *unit);
+
+/* systemd would stop these units in any job mode, and a proxy would pass that on to its service. Consumes `units`. */
+static void stop_proxies(sd_bus *bus, json_t *units, json_t *seen)
+{
+	for_each_unit(units, name)
+	{
+		if (json_object_get(seen, name) || unit_has_state(bus, name, "inactive"))
+			continue;
+		json_object_set_new(seen, name, json_true());
+		stop_proxies(bus,
+			     related_units(bus, name, "BoundBy", "RequiredBy", "RequisiteOf", "ConsistsOf",
+					   "PropagatesStopTo"),
+			     seen);
+		if (has_proxy(name) && !unit_has_job(bus, name, "stop") &&
+		    !proxy_set_mark(name, PROXY_ONLY_STOP)) {
+			manager_run_unit_job(bus, "StopUnit", name, ALONE);
+			proxy_take_mark(name, PROXY_ONLY_STOP);
+		}
+	}
+	json_decref(units);
 }
 
 /* systemd reports the end of the job before it removes the runtime directories, but replies only afterwards. */
 static int stop_unit(sd_bus *bus, const char *unit)
 {
-	int r = unit_has_state(bus, unit, "inactive") ? 0
-						      : manager_run_unit_job(bus, "StopUnit", unit, ALONE);
+	json_auto_t *seen = json_pack("{sb}", unit, true);
+	int r = 0;
 
+	if (!unit_has_state(bus, unit, "inactive")) {
+		stop_proxies(bus, related_units(bus, unit, "BoundBy"), seen);
+		r = manager_run_unit_job(bus, "StopUnit", unit, ALONE);
+	}
 	if (r >= 0)
 		r = sd_bus_call_method(bus, MANAGER, MANAGER_PATH, "org.freedesktop.DBus.Peer", "Ping", NULL,
 				       NULL, NULL);
@@ -174,10 +253,13 @@ static int stop_unit(sd_bus *bus, const char *unit)
 int proxy_set_active(sd_bus *bus, const char *unit, bool active)
 {
 	const enum proxy_mark mark = active ? PROXY_ONLY_START : PROXY_ONLY_STOP;
-	const int err = proxy_set_mark(unit, mark)
-				?: active ? manager_run_unit_job(bus, "StartUnit", unit, ALONE)
-					  : stop_unit(bus, unit);
+	int err;
 
+	if (active && has_lost_binding(bus, unit))
+		return -ENOLINK;
+	err = proxy_set_mark(unit, mark)
+		      ?: active ? manager_run_unit_job(bus, "StartUnit", unit, ALONE)
+				: stop_unit(bus, unit);
 	proxy_take_mark(unit, mark);
 	proxy_take_mark(unit, PROXY_RESTARTS);
 	if (!active)
@@ -199,6 +281,14 @@ static void read_drop_in(const char *unit, const char *file, char text[TEXT_MAX]
 	const ssize_t n = read(fd, text, TEXT_MAX - 1);
 
 	text[n > 0 ? n : 0] = '\0';
+}
+
+static bool has_proxy(const char *unit)
+{
+	char text[TEXT_MAX];
+
+	read_drop_in(unit, UNIT_BLOCK_FILE, text);
+	return strstr(text, UNIT_ACTION_OPTION);
 }
 
 /* The file must survive a power failure, because the unit starts before netd. */
@@ -254,27 +344,28 @@ static int write_proxy(sd_bus *bus, const char *unit)
 	return set_drop_in(bus, unit, UNIT_BLOCK_FILE, text);
 }
 
-/* systemd stops the units with BindsTo= in any job mode, so they are started again. */
+/* systemd stops the units with BindsTo= in any job mode, so they are started again. netd does that for proxies. */
 static int block_unit(sd_bus *bus, const char *unit)
 {
 	_close_ int lock = lock_file(make_path(RUN_DIR "/unit.", unit, ".lock").text);
 	json_auto_t *dependents = NULL;
-	char old[TEXT_MAX];
 	int err = lock < 0 ? lock : 0;
 
-	read_drop_in(unit, UNIT_BLOCK_FILE, old);
-	if (err || strstr(old, UNIT_ACTION_OPTION))
+	if (err || has_proxy(unit))
 		return err ?: write_proxy(bus, unit);
 	dependents = unit_active_dependents(bus, unit);
 	err = set_drop_in(bus, unit, UNIT_BLOCK_FILE, CONDITION) ?: stop_unit(bus, unit);
 	err = err ?: write_proxy(bus, unit);
-	if (err)
+	if (err || manager_stops())
 		return err;
-	if (!manager_stops()) /* the result does not matter, because the service works without the proxy */
-		proxy_set_active(bus, unit, true);
-	for (size_t i = 0; i < json_array_size(dependents); i++)
-		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "StartUnit", NULL, NULL, "ss",
-				   json_string_value(json_array_get(dependents, i)), "fail");
+	proxy_set_active(bus, unit, true); /* the service also works without the proxy */
+	for (size_t i = 0; i < json_array_size(dependents); i++) {
+		const char *name = json_string_value(json_array_get(dependents, i));
+
+		if (!has_proxy(name)) /* this job replaces a stop that is still running */
+			sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "StartUnit", NULL, NULL,
+					   "ss", name, ALONE);
+	}
 	return 0;
 }
 
@@ -283,6 +374,7 @@ static int unblock_unit(sd_bus *bus, const char *unit)
 	_close_ int lock = lock_file(make_path(RUN_DIR "/unit.", unit, ".lock").text);
 	const int err = proxy_set_active(bus, unit, false);
 
+	proxy_take_mark(unit, PROXY_UPGRADES);
 	return err ?: set_drop_in(bus, unit, UNIT_BLOCK_FILE, NULL);
 }
 

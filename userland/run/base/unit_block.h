@@ -25,7 +25,7 @@ int unit_remove_guard(const char *unit);
 /* Returns the names of the running services that require the unit or are bound to it. */
 json_t *unit_active_dependents(sd_bus *bus, const char *unit);
 
-/* Files in /run that tell the next command of a proxy why systemd runs it. */
+/* Files that tell the next command of a proxy why systemd runs it. Only PROXY_UPGRADES survives a reboot. */
 enum proxy_mark {
 	PROXY_RESTARTS,	  /* the stop has left the service running, so the start must restart it */
 	PROXY_UPGRADES,	  /* a package script has stopped the service, and may start it again */
@@ -40,6 +40,8 @@ bool proxy_take_mark(const char *unit, enum proxy_mark mark);
 /* Starts or stops the proxy without any effect on the service. */
 int proxy_set_active(sd_bus *bus, const char *unit, bool active);
 
+/* Returns true if systemd stops the unit, or one that it requires, because a unit in BindsTo= is down. */
+bool unit_stops_by_binding(sd_bus *bus, const char *unit);
 bool unit_has_state(sd_bus *bus, const char *unit, const char *wanted);
 /* `type` is a job type of systemd, or NULL for any. */
 bool unit_has_job(sd_bus *bus, const char *unit, const char *type);

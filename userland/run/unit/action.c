@@ -7,7 +7,6 @@
 #include "userland/run/unit/unit.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <systemd/sd-daemon.h>
 
@@ -21,6 +20,7 @@
 #include "userland/run/base/systemd.h"
 #include "userland/run/base/unit_block.h"
 #include "userland/run/unit/properties.h"
+#include "userland/run/unit/upgrade.h"
 
 struct proxy {
 	const char *unit;
@@ -31,29 +31,16 @@ struct proxy {
 	bool is_upgrade;
 };
 
-static bool is_locked(const char *path)
-{
-	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);
-	struct flock lock = {.l_type = F_WRLCK};
-
-	return fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-}
-
-static bool is_upgrading_packages(void)
-{
-	return is_locked("/var/lib/dpkg/lock") || is_locked("/var/lib/rpm/.rpm.lock");
-}
-
-/* Returns the name of the application, or NULL. */
-static const char *local_instance(json_t *service, const char *node)
+/* Returns the instance in any state, or NULL. */
+static json_t *local_instance(json_t *service, const char *node)
 {
 	json_t *instance;
 	size_t i;
 
 	json_array_foreach(json_object_get(service, "instances"), i, instance)
 	{
-		if (field_equals(instance, "node", node) && field_equals(instance, "state", "running"))
-			return field_string(instance, "app");
+		if (field_equals(instance, "node", node))
+			return instance;
 	}
 	return NULL;
 }
@@ -72,6 +59,7 @@ static void read_services(struct proxy *p)
 	json_t *service;
 	size_t i;
 
+	json_decref(p->services);
 	p->services = json_array();
 	json_array_foreach(all, i, service)
 	{
@@ -127,6 +115,8 @@ static bool stop_for_upgrade(const struct proxy *p, json_t *service, const char 
 {
 	if (!local_instance(service, p->node))
 		return true;
+	if (!field_int(service, "wanted"))
+		return run_verb(p, service, verb);
 	if (field_int(service, "wanted") != 1 || json_array_size(p->services) > 1)
 		return !proxy_set_mark(p->unit, PROXY_RESTARTS);
 	return !proxy_set_mark(p->unit, PROXY_UPGRADES) && run_verb(p, service, verb);
@@ -146,16 +136,17 @@ static bool send_signal(const struct proxy *p, json_t *service, const char *numb
 /* These actions concern the log files of this node. */
 static bool run_init_script(const struct proxy *p, json_t *service, const char *verb)
 {
-	const char *app = local_instance(service, p->node);
+	json_t *instance = local_instance(service, p->node);
 	char script[NAME_MAX + 16];
 
 	snprintf(script, sizeof(script), "/etc/init.d/%.*s", (int)(strrchr(p->unit, '.') - p->unit), p->unit);
-	return !app || run_netctl("enter", app, "--", script, verb);
+	return !field_equals(instance, "state", "running") ||
+	       run_netctl("enter", field_text(instance, "app"), "--", script, verb);
 }
 
 /* ---- the commands of the proxy, which return an exit status ---- */
 
-/* A package upgrade must not fail because of the cluster. */
+/* A package upgrade must not fail because of the cluster, unless the server keeps using the files of this node. */
 static int act_on_services(struct proxy *p, action_fn *act, const char *verb)
 {
 	bool has_failed = false;
@@ -169,7 +160,8 @@ static int act_on_services(struct proxy *p, action_fn *act, const char *verb)
 	if (!json_array_size(p->services))
 		log_err("%s is run by netssi, but netd names no service for it; see `netctl services`",
 			p->unit);
-	return !p->is_upgrade && (has_failed || !json_array_size(p->services));
+	return p->is_upgrade ? has_failed && act == stop_for_upgrade
+			     : has_failed || !json_array_size(p->services);
 }
 
 /* A drop-in that sorts after netssi's could give the unit its own program again. */
@@ -203,11 +195,40 @@ static void request_correction(void)
 	json_decref(ask_netd("unit-changed", NULL));
 }
 
+/* systemd skips the stop of a failed unit. Without its job, systemctl fails but the proxy still becomes active. */
+static int fail_start(struct proxy *p)
+{
+	json_auto_t *properties = unit_properties(p->bus, p->unit);
+	const uint32_t job =
+		(uint32_t)json_integer_value(json_array_get(json_object_get(properties, "Job"), 0));
+
+	read_services(p);
+	return is_stopped(p) || sd_bus_call_method(p->bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "CancelJob",
+						   NULL, NULL, "u", job) < 0;
+}
+
+static void end_upgrade_if_wanted(const struct proxy *p)
+{
+	json_t *service = json_array_get(p->services, 0);
+
+	if (field_int(service, "wanted") && !field_true(service, "stale"))
+		proxy_take_mark(p->unit, PROXY_UPGRADES);
+}
+
+static int start_services(struct proxy *p)
+{
+	const int status = act_on_services(p, run_verb, "start");
+
+	read_services(p);
+	end_upgrade_if_wanted(p);
+	return status && fail_start(p);
+}
+
 static int start_proxy(struct proxy *p)
 {
 	const bool is_only_proxy = proxy_take_mark(p->unit, PROXY_ONLY_START);
 	const bool restarts = proxy_take_mark(p->unit, PROXY_RESTARTS);
-	const bool ends_upgrade = proxy_take_mark(p->unit, PROXY_UPGRADES);
+	const bool ends_upgrade = p->is_upgrade && proxy_has_mark(p->unit, PROXY_UPGRADES);
 
 	proxy_take_mark(p->unit, PROXY_ONLY_STOP); /* its writer may have been killed */
 	if (!is_only_proxy)
@@ -219,10 +240,10 @@ static int start_proxy(struct proxy *p)
 	}
 	if (is_only_proxy || (p->is_upgrade && !restarts && !ends_upgrade))
 		return 0;
-	if (restarts)
-		return act_on_services(p, refresh, "restart");
+	if (restarts && !ends_upgrade)
+		return act_on_services(p, refresh, "restart") && fail_start(p);
 	if (ends_upgrade || (!system_is(p->bus, "initializing") && !system_is(p->bus, "starting")))
-		return act_on_services(p, run_verb, "start");
+		return start_services(p);
 	read_services(p);
 	if (is_stopped(p))
 		log_err("a node that is booting does not start a stopped service; use `netctl service "
@@ -251,6 +272,8 @@ static int stop_proxy(struct proxy *p)
 	request_correction();
 	if (restarts)
 		return proxy_set_mark(p->unit, PROXY_RESTARTS) < 0;
+	if (unit_stops_by_binding(p->bus, p->unit))
+		return 0;
 	return act_on_services(p, p->is_upgrade ? stop_for_upgrade : run_verb, "stop") && cancel_stop(p);
 }
 
@@ -270,7 +293,7 @@ static int listen_for_signals(const char *unit)
 
 int unit_action_main(const char *action, const char *unit)
 {
-	_cleanup_(proxy_close) struct proxy p = {.unit = unit, .is_upgrade = is_upgrading_packages()};
+	_cleanup_(proxy_close) struct proxy p = {.unit = unit, .is_upgrade = unit_is_upgrading(unit)};
 
 	if (!strcmp(action, "resume"))
 		return unit_remove_guard(unit) ||
@@ -291,11 +314,11 @@ int unit_action_main(const char *action, const char *unit)
 static bool is_in_use(const struct proxy *p)
 {
 	return unit_has_job(p->bus, p->unit, NULL) ||
-	       (proxy_has_mark(p->unit, PROXY_RESTARTS) && is_upgrading_packages());
+	       (proxy_has_mark(p->unit, PROXY_RESTARTS) && unit_is_upgrading(p->unit));
 }
 
 /* Returns false if the call must be repeated. The proxy is read twice, because systemctl may be changing both states. */
-static bool follow_services(const char *unit)
+static bool follow_services(const char *unit, bool *has_changed)
 {
 	_cleanup_(proxy_close) struct proxy p = {.unit = unit};
 	bool was_active;
@@ -306,25 +329,29 @@ static bool follow_services(const char *unit)
 	read_services(&p);
 	if (is_in_use(&p) || was_active != unit_has_state(p.bus, unit, "active"))
 		return false;
-	if (!is_upgrading_packages())
-		proxy_take_mark(unit, PROXY_UPGRADES);
+	end_upgrade_if_wanted(&p);
 	if (!json_array_size(p.services)) /* the service has just been deleted, or netd is exiting */
 		return true;
 	if (!unit_has_state(p.bus, unit, is_stopped(&p) ? "inactive" : "active"))
 		proxy_set_active(p.bus, unit, !is_stopped(&p));
+	*has_changed |= was_active != unit_has_state(p.bus, unit, "active");
 	return !field_true(json_array_get(p.services, 0), "stale");
 }
 
 int unit_block_main(char *const *units)
 {
 	const int err = unit_block_only(units);
-	bool is_busy = false;
+	bool is_busy = false, has_changed = !err && sd_booted() > 0;
 
 	if (err < 0)
 		log_err("cannot block packaged units: %s; check that " UNIT_DIR
 			" is writable, and see: systemctl list-jobs",
 			strerror(-err));
-	for (; !err && *units && sd_booted() > 0; units++)
-		is_busy |= !follow_services(*units);
+	/* A change of one proxy can affect those that are bound to it. One round for each unit is enough. */
+	for (size_t round = 0; has_changed && units[round]; round++) {
+		has_changed = false;
+		for (char *const *unit = units; *unit; unit++)
+			is_busy |= !follow_services(*unit, &has_changed);
+	}
 	return is_busy ? UNIT_EXIT_BUSY : err < 0;
 }

@@ -8,6 +8,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/run/app/init_protocol.h"
+#include "userland/run/app/lifecycle.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start/start_record.h"
 
@@ -16,7 +17,7 @@ int (*start_refresh)(struct run_opts *o);
 int start_refresh_answer(int their_fd)
 {
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
-	_close_ int process = pidfd_open(app_ns_host_pid(pids, MAIN_PID), 0);
+	_close_ int process = pidfd_open(app_ns_host_pid(pids, lifecycle_main_pid()), 0);
 	_close_ int fd = pidfd_getfd(process, their_fd, 0);
 	const char *text;
 	struct stat st;

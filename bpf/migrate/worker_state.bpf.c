@@ -2,6 +2,8 @@
 /*
  * Iterators that read what a child process may have changed since fork(), and compare the rest with its parent.
  * They need Linux 6.12. See ckpt/workers/workers.h.
+ *
+ * The loader of a light skeleton fails if the object has more than 32 functions that are not inlined.
  */
 #include "task_reading.h"
 
@@ -46,6 +48,16 @@ static __always_inline void read_name(struct worker_name *out, struct path *path
 {
 	out->mount = (__u64)BPF_CORE_READ(path, mnt);
 	out->dentry = (__u64)BPF_CORE_READ(path, dentry);
+}
+
+/*
+ * The functions that walk the lists of a file are global, so that the verifier checks each of them once and not
+ * for every path of the caller, which takes hundreds of megabytes on Linux 7.3. A global function must receive
+ * kernel addresses as numbers.
+ */
+__noinline __u32 locks_of_file(__u64 task, __u64 file)
+{
+	return lock_flags((void *)task, (void *)file, 0);
 }
 
 /* ---- the comparison with the parent ---- */
@@ -178,7 +190,7 @@ static __always_inline int id_at(struct pid *pid, unsigned int level)
 	return (int)word_at((void *)ADDRESS(pid, numbers) + level * bpf_core_type_size(struct upid));
 }
 
-static __noinline void read_users(struct worker_identity *out, struct cred *cred)
+static __always_inline void read_users(struct worker_identity *out, struct cred *cred)
 {
 	struct group_info *groups = BPF_CORE_READ(cred, group_info);
 	__u64 size;
@@ -198,7 +210,7 @@ static __noinline void read_users(struct worker_identity *out, struct cred *cred
 		bpf_probe_read_kernel(out->supplementary, size, ADDRESS(groups, gid));
 }
 
-static __noinline void read_layout(struct worker_identity *out, struct mm_struct *mm)
+static __always_inline void read_layout(struct worker_identity *out, struct mm_struct *mm)
 {
 	const __u32 size = bpf_core_field_size(mm->saved_auxv);
 
@@ -365,7 +377,7 @@ int worker_vmas(struct bpf_iter__task_vma *ctx)
 		out.offset = vma->vm_pgoff << 12;
 		out.object = (__u64)BPF_CORE_READ(file, f_inode);
 		out.file = (__u64)file;
-		out.has_lock = lock_flags(task, file, out.flags) != 0;
+		out.has_lock = locks_of_file((__u64)as_address(task), (__u64)file) != 0;
 		read_name(&out.name, ADDRESS(file, f_path));
 	} else if (vma->vm_ops) { /* struct vm_special_mapping begins with the name */
 		out.is_special = 1;
@@ -409,7 +421,7 @@ static __noinline enum worker_file_kind pipe_kind(struct task_struct *task, stru
 		       : WORKER_FILE_OTHER;
 }
 
-static __noinline enum worker_file_kind epoll_kind(struct eventpoll *set)
+static __always_inline enum worker_file_kind epoll_kind(struct eventpoll *set)
 {
 	return OPTIONAL(set, busy_poll_usecs, 0) || OPTIONAL(set, busy_poll_budget, 0) ||
 			       OPTIONAL(set, prefer_busy_poll, 0)
@@ -520,9 +532,9 @@ static long examine_next_message(__u32 count, struct passed_walk *walk)
 	return 0;
 }
 
-static __noinline int named_by_passed_files(struct file *file, unsigned int level)
+__noinline int named_by_passed_files(__u64 file, unsigned int level)
 {
-	struct sk_buff_head *queue = queue_with_files(file);
+	struct sk_buff_head *queue = queue_with_files((void *)file);
 	struct passed_walk walk = {queue, (void *)queue, NULL, 0, level};
 
 	if (queue)
@@ -541,12 +553,20 @@ static long count_watcher(__u32 count, struct watcher_walk *walk)
 	return !walk->at;
 }
 
+__noinline __u32 count_watchers(__u64 list)
+{
+	struct watcher_walk walk = {list, 0};
+
+	if (list)
+		bpf_loop(WATCHERS_MAX, count_watcher, &walk, 0);
+	return walk.n;
+}
+
 static __noinline void read_users_of_file(struct worker_fd *out, struct task_struct *task, struct file *file)
 {
 	struct file_lock_context *locks = BPF_CORE_READ(file, f_inode, i_flctx);
-	struct watcher_walk watchers = {(__u64)BPF_CORE_READ(file, f_ep), 0};
 	struct pid *owner = owner_of(file);
-	const __u32 lock = lock_flags(task, file, 0);
+	const __u32 lock = locks_of_file((__u64)task, (__u64)file);
 
 	out->has_process_lock = (lock & RANGE_POSIX_LOCK) != 0;
 	out->has_file_lock = lock & RANGE_FILE_LOCK || (locks && word_at(ADDRESS(locks, flc_lease)) !=
@@ -554,9 +574,7 @@ static __noinline void read_users_of_file(struct worker_fd *out, struct task_str
 	out->has_owner = owner || (BPF_CORE_READ(file, f_owner) && BPF_CORE_READ(file, f_owner, signum));
 	out->owner = id_at(owner, level_of(task));
 	out->subject = id_at(subject_of(file), level_of(task));
-	if (watchers.at)
-		bpf_loop(WATCHERS_MAX, count_watcher, &watchers, 0);
-	out->watchers = watchers.n;
+	out->watchers = count_watchers((__u64)BPF_CORE_READ(file, f_ep));
 }
 
 /* `borrowed` counts the references of the iterator. */
@@ -575,7 +593,7 @@ static __always_inline void write_fd(struct seq_file *seq, struct task_struct *t
 	out.kind = read_contents(&out, task, file);
 	read_name(&out.name, ADDRESS(file, f_path));
 	read_users_of_file(&out, task, file);
-	out.value |= (__u32)named_by_passed_files(file, level_of(task));
+	out.value |= (__u32)named_by_passed_files((__u64)file, level_of(task));
 	bpf_seq_write(seq, &out, sizeof(out));
 }
 

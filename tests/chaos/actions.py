@@ -70,7 +70,7 @@ def migrate_several(world, via, field, *command):
 
 
 def balance(world, rng, via):
-    migrate_several(world, via, "moves", "balance")
+    migrate_several(world, via, "moves", "balance", *rng.choice([[], ["--even"]]))
 
 
 def resume(world, node):
@@ -84,6 +84,8 @@ def drain(world, rng, via):
         if reserved:
             if migrate_several(world, via, "moved", "drain", node):
                 world.journal.count("drains")
+            if rng.random() < 0.5:
+                migrate_several(world, via, "moved", "resume", node, "--return")
             resume(world, node)
 
 

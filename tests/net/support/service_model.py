@@ -260,6 +260,8 @@ class Run:
         for other in NODES:
             cluster("exec", other, "--", "netctl", "resume")
         netctl(node, "drain")
+        if self.rng.random() < 0.5:
+            netctl(node, "resume", "--return")
 
     def migrate(self):
         netctl(self.rng.choice(NODES), "migrate", self.rng.choice([self.app(), "db"]), self.rng.choice(NODES))

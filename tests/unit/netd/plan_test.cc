@@ -398,6 +398,33 @@ TEST(Simulation, NoOscillationAndNoBrokenRuleInAThousandTraces)
 	EXPECT_GT(moves, 1000);
 }
 
+// Odd seeds have rules, which migrate() checks. Without rules, the result must be even.
+TEST(Simulation, EvenSpreadsWithinTheRules)
+{
+	for (unsigned int seed = 0; seed < 1000; seed++) {
+		Simulation s(seed, 0);
+		Cluster c(s.cpus);
+		placement_move m;
+
+		for (size_t i = 0; i < s.programs.size(); i++) {
+			auto &a = s.programs[i];
+
+			if (seed % 2 == 0)
+				a.rules = rules_of("{}");
+			c.add(std::to_string(i), a.node, 0, 0.1, a.rules);
+			if (a.rules.move != RULE_MOVE_NEVER) // migrate() would reject --move manual
+				a.rules.move = RULE_MOVE_AUTO;
+		}
+		for (; placement_next_even_move(c.index(), &m); placement_account_for_move(&m)) {
+			ASSERT_GT(m.app->node->apps, m.to->apps + 1) << "seed " << seed;
+			s.migrate(atoi(m.app->name), m.to->number);
+		}
+		for (Node &a : c.nodes)
+			for (Node &b : c.nodes)
+				ASSERT_TRUE(seed % 2 || a.apps <= b.apps + 1) << "seed " << seed;
+	}
+}
+
 // Both an uneven but low load and an overload of two rounds leave everything in place.
 TEST(Simulation, NoMigrationAtLowLoadOrForShortPeaks)
 {

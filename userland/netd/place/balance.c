@@ -17,8 +17,10 @@
 #include "userland/netd/apps/ask.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/moves/move.h"
 #include "userland/netd/streams/held.h"
+#include "userland/netd/volumes/volumes.h"
 
 #define BACKOFF_MAX_MS 3600000
 #define NEXT_MIN_MS    500 /* range of a policy's "next_ms" */
@@ -39,6 +41,8 @@ struct round {
 	struct netd *netd;
 	enum round_kind kind;
 	struct peer_call *call; /* of the command, else NULL */
+	bool even;
+	uint32_t max_pause_ms;
 	json_t *streams;
 	struct load_survey survey;
 	json_t *wishes; /* the policy's remaining moves; NULL if the planner decides */
@@ -117,6 +121,8 @@ static json_t *round_result(struct round *r)
 						      ?: "the policy leaves it there"
 					    : placement_why_app_stays_on_node(p, app);
 
+		if (r->even)
+			why = placement_why_even_leaves_app(p, app);
 		if (!json_is_null(known))
 			json_array_append_new(stays, json_pack("{ss ss ss}", "app", app->name, "node",
 							       app->node->name, "reason",
@@ -212,7 +218,7 @@ static void on_migrated(void *arg, int status, json_t *answer)
 static void ask_source(struct round *r, bool dry_run, peer_answer_fn *done)
 {
 	json_t *request = ENCODE(move_run_request, .app = r->move.app->name, .node = r->move.to->number,
-				 .dry_run = dry_run);
+				 .dry_run = dry_run, .max_pause_ms = r->max_pause_ms);
 
 	peer_call(r->netd->peers, r->move.app->node->number, "move-run", request, MOVE_ROUND_MS, done, r);
 	json_decref(request);
@@ -226,7 +232,7 @@ static bool may_migrate(struct round *r)
 
 	return leads(n) && !balancer.migrating &&
 	       tables_read_app_record(&n->sets, r->move.app->name, &v, NULL) &&
-	       v.rules.move == RULE_MOVE_AUTO &&
+	       (r->even || v.rules.move == RULE_MOVE_AUTO) &&
 	       (r->call || (member_get_setting_uint(n->member, "balance") == MODE_ON &&
 			    !kddm_count_objects(n->sets.moves)));
 }
@@ -268,6 +274,8 @@ static bool next_move(struct round *r)
 {
 	struct placement_snapshot *p = &r->survey.plan;
 
+	if (r->even)
+		return placement_next_even_move(p, &r->move);
 	while (json_array_size(r->wishes)) {
 		r->move = placement_policy_parse_move(p, json_array_get(r->wishes, 0));
 		json_array_remove(r->wishes, 0);
@@ -362,6 +370,25 @@ static void add_history(struct round *r)
 	}
 }
 
+/* `--even` usually follows a drain, so it ignores balance_rest_ms. It never gives up the mirror of a volume. */
+static void begin_even(struct round *r)
+{
+	struct placement_snapshot *p = &r->survey.plan;
+
+	for (struct placement_app *app = p->apps; app < p->apps + p->n_apps; app++) {
+		const struct volume_table_record *v =
+			volume_record_of_object(volume_find_by_app(&r->netd->sets, app->name));
+
+		if (app->rests)
+			app->held = NULL;
+		for (struct placement_node *to = p->nodes; v && to < p->nodes + p->n_nodes; to++)
+			if (to->number != v->mirror.node)
+				placement_mark_move_target_refused(
+					&(struct placement_move){.app = app, .to = to});
+	}
+	on_policy(r, NULL, NULL);
+}
+
 static void on_samples(void *arg, json_t *samples)
 {
 	struct round *r = arg;
@@ -385,7 +412,10 @@ static void on_samples(void *arg, json_t *samples)
 		json_object_update_new(json_array_get(r->nodes, i),
 				       loads_of(&p->nodes[i], "cpu_load", "memory_load"));
 	}
-	placement_policy_run_program(r->netd, &r->survey, RULES_BALANCE, NULL, on_policy, r);
+	if (r->even)
+		begin_even(r);
+	else
+		placement_policy_run_program(r->netd, &r->survey, RULES_BALANCE, NULL, on_policy, r);
 }
 
 static void on_streams(void *arg, json_t *list)
@@ -397,7 +427,7 @@ static void on_streams(void *arg, json_t *list)
 				    on_samples, r);
 }
 
-static bool round_begin(struct netd *n, enum round_kind kind, struct peer_call *call)
+static bool round_begin(struct netd *n, enum round_kind kind, struct peer_call *call, json_t *options)
 {
 	struct round *r = malloc(sizeof(*r));
 
@@ -406,6 +436,8 @@ static bool round_begin(struct netd *n, enum round_kind kind, struct peer_call *
 	*r = (struct round){.netd = n,
 			    .kind = kind,
 			    .call = call,
+			    .even = field_true(options, "even"),
+			    .max_pause_ms = (uint32_t)field_int(options, "max_pause_ms"),
 			    .nodes = json_array(),
 			    .moves = json_array(),
 			    .stays = json_object()};
@@ -447,7 +479,7 @@ static void on_tick(uv_timer_t *t)
 	if (balancer.observing || !n->datapath)
 		return;
 	if (mode != MODE_OFF && leads(n) && has_work(n)) {
-		round_begin(n, mode == MODE_ON ? ROUND_AUTO : ROUND_ADVISE, NULL);
+		round_begin(n, mode == MODE_ON ? ROUND_AUTO : ROUND_ADVISE, NULL, NULL);
 		return;
 	}
 	forget();
@@ -488,7 +520,7 @@ static void peer_balance(void *arg, uint32_t from, json_t *request, struct peer_
 
 	if (!leads(arg))
 		peer_call_send_reply(call, answer_error_of(KIND_BUSY, "try again", "the leader has changed"));
-	else if (!round_begin(arg, dry_run ? ROUND_DRY_RUN : ROUND_COMMAND, call))
+	else if (!round_begin(arg, dry_run ? ROUND_DRY_RUN : ROUND_COMMAND, call, request))
 		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
 }
 
@@ -497,6 +529,9 @@ static void ctl_balance(void *arg, struct ctl_request *r, json_t *args)
 	struct member_cluster_status cluster;
 	struct netd *n = arg;
 
+	if ((field_true(args, "even") || field_int(args, "max_pause_ms")) &&
+	    !member_require_feature_level(n->member, r, LEVEL_0_5, "balance --even or --max-pause"))
+		return;
 	member_get_cluster_status(n->member, &cluster);
 	if (cluster.leader)
 		ask_node(n, r, cluster.leader, "balance", json_copy(args), MOVE_ROUND_MS);

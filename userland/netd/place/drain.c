@@ -11,8 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "origins.h"
 #include "place.h"
+#include "return.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/claims/claims.h"
@@ -33,7 +36,7 @@
 struct drain {
 	struct netd *netd;
 	struct ctl_request *request;
-	uint32_t node, target;
+	uint32_t node, target, origin;
 	char app[APP_NAME_MAX]; /* the application being migrated */
 	json_t *busy;		/* {APP: true if postponed until the others are done} */
 	json_t *told;		/* {APP: NODE}: targets already announced to the client */
@@ -226,6 +229,25 @@ static bool drain_take_postponed(struct drain *d)
 	return any;
 }
 
+static void drain_recorded(void *arg, const struct member_error *error)
+{
+	struct drain *d = arg;
+
+	if (error)
+		log_warn("cannot record the node to which %s should return: %s", d->app, error->text);
+	drain_next(d);
+}
+
+/* An application keeps an earlier origin whose maintenance has not ended. */
+static uint32_t drain_origin(struct drain *d)
+{
+	uint32_t earlier = origin_of_app(d->netd, d->app);
+
+	return member_node_is_drained(d->netd->member, earlier) || return_is_scheduled(d->netd, earlier)
+		       ? earlier
+		       : d->node;
+}
+
 static void drain_moved(void *arg, int status, json_t *answer)
 {
 	struct drain *d = arg;
@@ -235,7 +257,10 @@ static void drain_moved(void *arg, int status, json_t *answer)
 	if (status == 0 && !error) {
 		json_array_append(d->moved, answer);
 		drain_send_event(d, "moved");
-	} else if (field_true(answer, "busy")) {
+		origin_record(d->netd, d->app, d->origin, d->target, drain_recorded, d);
+		return;
+	}
+	if (field_true(answer, "busy")) {
 		drain_postpone(d);
 		return;
 	} else if (tables_read_app_record(&d->netd->sets, d->app, &v, NULL) && v.node == d->node &&
@@ -361,6 +386,7 @@ static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, co
 		drain_next(d);
 	} else if (node) {
 		d->target = node;
+		d->origin = drain_origin(d);
 		drain_move(d);
 	} else if (refusal) {
 		drain_skip(d, field_string(refusal, "reason"), field_string(refusal, "remedy"));
@@ -448,10 +474,17 @@ static void drain_marked(void *arg, const struct member_error *error)
 	drain_free(d);
 }
 
+static void drain_mark(void *arg)
+{
+	struct drain *d = arg;
+
+	if (!member_drain_set_flag(d->netd->member, d->node, d->until_boot, drain_marked, d))
+		drain_marked(d, NULL);
+}
+
 /* ---- commands --------------------------------------------------------------------------------- */
 
-/* Returns the node named in the request, by default this node. Returns 0 after failing the request. */
-static uint32_t node_arg(struct netd *n, struct ctl_request *r, json_t *args, const char *usage)
+uint32_t drain_node_arg(struct netd *n, struct ctl_request *r, json_t *args, const char *usage)
 {
 	bool bad = false;
 	const char *name = ctl_arg_string(args, "node", NULL, &bad);
@@ -473,7 +506,7 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
 	bool bad = false, until_boot = ctl_arg_bool(args, "until_boot", &bad);
-	uint32_t node = node_arg(n, r, args, "usage: netctl drain [NODE]");
+	uint32_t node = drain_node_arg(n, r, args, "usage: netctl drain [NODE]");
 	struct drain *d = node ? calloc(1, sizeof(*d)) : NULL;
 
 	if (!d) {
@@ -501,8 +534,11 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 	uv_unref((uv_handle_t *)&d->retry); /* a drain must not delay netd's shutdown */
 	d->retry.data = d;
 	ctl_set_disconnect_callback(r, drain_closed, d);
-	if (!member_drain_set_flag(n->member, node, until_boot, drain_marked, d))
-		drain_marked(d, NULL);
+	/* A rolling operation uses `return-forget`, because it may resume and drain a node in order to continue. */
+	if (d->changed && d->keep && !return_is_scheduled(n, node))
+		origins_forget(n, node, drain_mark, d);
+	else
+		drain_mark(d);
 }
 
 struct resume {
@@ -533,7 +569,7 @@ static void resume_done(void *arg, const struct member_error *error)
 static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
-	uint32_t node = node_arg(n, r, args, "usage: netctl resume [NODE]");
+	uint32_t node = drain_node_arg(n, r, args, "usage: netctl resume [NODE]");
 	struct resume *rs;
 
 	if (!node)

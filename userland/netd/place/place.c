@@ -11,6 +11,7 @@
 #include "load.h"
 #include "migrate_auto.h"
 #include "policy.h"
+#include "return.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/constraints.h"
@@ -231,5 +232,5 @@ int placement_subsystem_init(struct netd *n)
 	ctl_register_command(n->ctl, "load", CTL_MEMBER, ctl_load, n);
 	migrate_register_auto_target_command(n);
 	evacuate_on_link_loss_init(n);
-	return node_load_register_peer_handler(n) ?: drain_start(n) ?: balance_start(n);
+	return node_load_register_peer_handler(n) ?: drain_start(n) ?: return_start(n) ?: balance_start(n);
 }

@@ -465,3 +465,53 @@ const char *placement_why_app_stays_on_node(const struct placement_snapshot *p,
 		return "it causes too little of its node's load";
 	return "no permitted node has room for it";
 }
+
+/* ---- even numbers of applications ---- */
+
+static int surplus(const struct placement_app *app, const struct placement_node *to)
+{
+	return (int)app->node->apps - (int)to->apps;
+}
+
+/* An application that hardly uses the CPU may go to a busy node, because the balancer would not undo that. */
+static bool evens_out(const struct placement_snapshot *p, const struct placement_app *app,
+		      const struct placement_node *to)
+{
+	return surplus(app, to) > 1 && !app->held && app->node->sample == PLAN_SAMPLED &&
+	       to->sample == PLAN_SAMPLED &&
+	       (is_worth_moving(app, false) ? fits(p, app, to) : memory_fits(p, app, to)) &&
+	       !placement_why_node_refuses_app(p, app, to, RULES_MIGRATE);
+}
+
+static bool is_better_move(const struct placement_app *app, const struct placement_node *to,
+			   const struct placement_move *best)
+{
+	if (surplus(app, to) != surplus(best->app, best->to))
+		return surplus(app, to) > surplus(best->app, best->to);
+	if (app->rules.move != best->app->rules.move)
+		return app->rules.move == RULE_MOVE_AUTO;
+	return app->memory < best->app->memory;
+}
+
+bool placement_next_even_move(struct placement_snapshot *p, struct placement_move *move)
+{
+	move->app = NULL;
+	for (struct placement_app *app = p->apps; app < p->apps + p->n_apps; app++)
+		for (struct placement_node *to = p->nodes; to < p->nodes + p->n_nodes; to++)
+			if ((!move->app || is_better_move(app, to, move)) && evens_out(p, app, to))
+				*move = (struct placement_move){.app = app, .to = to};
+	if (move->app)
+		snprintf(move->reason, sizeof(move->reason), "%.50s has %u applications, and %.50s has %u",
+			 move->app->node->name, move->app->node->apps, move->to->name, move->to->apps);
+	return move->app;
+}
+
+const char *placement_why_even_leaves_app(const struct placement_snapshot *p, const struct placement_app *app)
+{
+	if (app->rules.move == RULE_MOVE_NEVER)
+		return app_rules_text(RULES_NO_MOVE);
+	for (const struct placement_node *to = p->nodes; to < p->nodes + p->n_nodes; to++)
+		if (!to->closed && surplus(app, to) > 1)
+			return app->held ?: "no permitted node with fewer applications has room for it";
+	return "its node has at most one application more than the others";
+}

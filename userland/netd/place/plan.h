@@ -39,6 +39,7 @@ struct placement_app {
 	struct placement_node *node; /* NULL if it has not started yet */
 	double cpu, memory;
 	const char *held; /* why the balancer must not migrate it now, or NULL */
+	bool rests;	  /* `held` is set only because of balance_rest_ms */
 	uint64_t refused; /* nodes excluded by placement_mark_move_target_refused() */
 	bool shared;	  /* a backend of a load-balanced port */
 	/* Its localhost connections to other nodes, and their other end if that is the same for all. */
@@ -106,6 +107,11 @@ struct placement_move {
  * pass it to placement_account_for_move() or placement_mark_move_target_refused().
  */
 bool placement_next_balancing_move(struct placement_snapshot *p, struct placement_move *move);
+/* Likewise, but finds a migration that makes the numbers of applications on the nodes more even. */
+bool placement_next_even_move(struct placement_snapshot *p, struct placement_move *move);
+/* Returns why placement_next_even_move() leaves the application on its node. */
+const char *placement_why_even_leaves_app(const struct placement_snapshot *p,
+					  const struct placement_app *app);
 /* Accounts for a migration in the snapshot. */
 void placement_account_for_move(const struct placement_move *move);
 /* Records that the target has refused the application. */

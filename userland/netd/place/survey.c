@@ -110,8 +110,6 @@ static const char *why_held(struct netd *n, const char *name, const struct app_r
 		return "it is still starting";
 	if (v->flags & APP_FROZEN)
 		return "it is frozen";
-	if (v->moved_ms && stamp_age_ms(v->moved_ms) < member_get_setting_uint(n->member, "balance_rest_ms"))
-		return "its last migration was less than balance_rest_ms ago";
 	return NULL;
 }
 
@@ -131,6 +129,10 @@ static void add_app(struct netd *n, struct placement_snapshot *p, const struct k
 	app->rules = v.rules;
 	app->shared = v.share;
 	app->held = why_held(n, app->name, &v);
+	app->rests = !app->held && v.moved_ms &&
+		     stamp_age_ms(v.moved_ms) < member_get_setting_uint(n->member, "balance_rest_ms");
+	if (app->rests)
+		app->held = "its last migration was less than balance_rest_ms ago";
 	app->node->apps++;
 	app->node->reserved_cpus += v.rules.cpus;
 	app->node->reserved_memory += v.rules.memory;

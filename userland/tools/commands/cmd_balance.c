@@ -152,13 +152,19 @@ static void print_balance(json_t *o)
 static int run_balance(struct netctl *c)
 {
 	bool dry_run = netctl_option(c, "dry-run");
+	const char *max_pause = netctl_option(c, "max-pause");
+	json_t *args = json_pack("{sb}", "dry_run", dry_run);
 	json_t *result = NULL, *o;
 	int r;
 
+	if (netctl_option(c, "even"))
+		json_object_set_new(args, "even", json_true());
+	if (max_pause)
+		json_object_set_new(args, "max_pause_ms", json_integer(netctl_milliseconds(max_pause)));
 	netctl_slow(c, "netctl: %s ...", dry_run ? "checking the migrations" : "balancing");
 	if (!dry_run)
 		netctl_notice_on_interrupt(c, "netctl: balancing continues; follow it with `netctl moves`");
-	r = netctl_request(c, "balance", json_pack("{sb}", "dry_run", dry_run), NULL, &result);
+	r = netctl_request(c, "balance", args, NULL, &result);
 	o = json_array_get(result, 0);
 	if (r == EXIT_OK && !netctl_json(c, result))
 		print_balance(o);
@@ -172,7 +178,10 @@ static int run_balance(struct netctl *c)
 const struct netctl_command cmd_balance = {
 	.name = "balance",
 	.summary = "migrate applications off overloaded nodes now, and explain each decision",
-	.options = {{"dry-run", NULL, VALUE_NONE, NULL, "only show the migrations and the predicted load"}},
+	.options = {{"dry-run", NULL, VALUE_NONE, NULL, "only show the migrations and the predicted load"},
+		    {"even", NULL, VALUE_NONE, NULL, "give the nodes equal numbers of applications instead"},
+		    {"max-pause", "TIME", VALUE_FREEZE_TIME, NULL,
+		     "leave applications whose estimated freeze is longer"}},
 	.run = run_balance,
 };
 

@@ -202,10 +202,62 @@ const struct netctl_command cmd_drain = {
 	.run = run_drain,
 };
 
+static void print_returned(json_t *o)
+{
+	json_t *moved = json_object_get(o, "moved"), *a;
+	size_t i;
+
+	json_array_foreach(moved, i, a)
+	{
+		printf("%s has returned\n", field_text(a, "app"));
+		print_losses(a);
+	}
+	json_array_foreach(json_object_get(o, "stayed"), i, a)
+		printf("%s does not return: %s; %s\n", field_text(a, "app"), field_text(a, "reason"),
+		       field_text(a, "remedy"));
+	if (field_true(o, "changed"))
+		printf("accepting applications again: %s\n", field_text(o, "node"));
+	else
+		printf("unchanged\n");
+}
+
+static int resume_and_return(struct netctl *c)
+{
+	json_auto_t *args = json_pack("{ss*}", "node", c->arg[0]), *result = NULL, *returned = NULL;
+	const char *max_pause = netctl_option(c, "max-pause");
+	int r = netctl_request(c, "resume", json_copy(args), NULL, &result);
+	json_t *o = json_array_get(result, 0);
+
+	if (r)
+		return r;
+	if (max_pause)
+		json_object_set_new(args, "max_pause_ms", json_integer(netctl_milliseconds(max_pause)));
+	netctl_slow(c, "netctl: migrating the applications back ...");
+	netctl_notice_on_interrupt(c, "netctl: the return continues; follow it with `netctl moves`");
+	r = netctl_request(c, "return", json_copy(args), NULL, &returned);
+	if (r)
+		return r;
+	json_object_update(o, json_array_get(returned, 0));
+	if (json_array_size(json_object_get(o, "moved")))
+		json_object_set_new(o, "changed", json_true());
+	if (!netctl_json(c, result))
+		print_returned(o);
+	if (!json_array_size(json_object_get(o, "stayed")))
+		return EXIT_OK;
+	return c->json ? EXIT_FAILED
+		       : print_error(EXIT_FAILED, "apply the remedies above, then repeat the command",
+				     "not all applications have returned");
+}
+
 static int run_resume(struct netctl *c)
 {
-	json_t *args = json_object();
+	json_t *args;
 
+	if (netctl_option(c, "return"))
+		return resume_and_return(c);
+	if (netctl_option(c, "max-pause"))
+		return print_error(EXIT_USAGE, "add --return", "resume: --max-pause requires --return");
+	args = json_object();
 	if (c->arg[0])
 		json_object_set_new(args, "node", json_string(c->arg[0]));
 	return netctl_change(c, "resume", args, "accepting applications again:", "node");
@@ -215,5 +267,8 @@ const struct netctl_command cmd_resume = {
 	.name = "resume",
 	.summary = "let a drained node accept applications again",
 	.args = {{.value = "NODE", .kind = VALUE_NODE, .optional = true}},
+	.options = {{"return", NULL, VALUE_NONE, NULL, "migrate the applications of the last drain back"},
+		    {"max-pause", "TIME", VALUE_FREEZE_TIME, NULL,
+		     "with --return: leave applications whose estimated freeze is longer"}},
 	.run = run_resume,
 };

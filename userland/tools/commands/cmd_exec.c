@@ -99,7 +99,8 @@ static bool has_input(void)
 
 static int check_options(struct netctl *c)
 {
-	static const char *const rolling_only[] = {"reboot", "wait", "ignore-warnings", "from-start", NULL};
+	static const char *const rolling_only[] = {"reboot",	 "wait",      "ignore-warnings",
+						   "from-start", "no-return", NULL};
 
 	if (netctl_option(c, "rolling"))
 		return netctl_option(c, "group")
@@ -119,6 +120,7 @@ static int run_exec(struct netctl *c)
 	const struct rolling_options options = {.reboot = netctl_option(c, "reboot"),
 						.from_start = netctl_option(c, "from-start"),
 						.ignore_warnings = netctl_option(c, "ignore-warnings"),
+						.no_return = netctl_option(c, "no-return"),
 						.wait_s = wait ? netctl_seconds(wait) : WAIT_S};
 	struct session s = {.input = !isatty(STDIN_FILENO) && !netctl_option(c, "no-input"),
 			    .flags = START_PERSIST};
@@ -159,7 +161,9 @@ const struct netctl_command cmd_exec = {
 		    {"ignore-warnings", NULL, VALUE_NONE, NULL,
 		     "with --rolling: continue although `netctl status` has warnings"},
 		    {"from-start", NULL, VALUE_NONE, NULL,
-		     "with --rolling: repeat the nodes that an unfinished operation has completed"}},
+		     "with --rolling: repeat the nodes that an unfinished operation has completed"},
+		    {"no-return", NULL, VALUE_NONE, NULL,
+		     "with --rolling: do not migrate applications back to their nodes"}},
 	.run = run_exec,
 };
 

@@ -37,6 +37,7 @@ struct node {
 	struct target *target; /* NULL if the node is not selected */
 	json_t *row;	       /* of `netctl nodes` */
 	json_t *drain;	       /* the result of `netctl drain`, or NULL */
+	json_t *returned;      /* the result of the return, or NULL */
 	const char *phase;     /* for the result: what is being done */
 	bool drain_changed;    /* since the following fields were stored */
 	unsigned long long run, boot;
@@ -118,7 +119,7 @@ static json_t *query(const char *cmd)
 }
 
 /* Sends an idempotent request, and repeats it during an election or a restart of netd. Steals `args`. */
-static int change(const char *cmd, json_t *args)
+static int call_with_retry(const char *cmd, json_t *args, json_t **reply)
 {
 	int64_t deadline_ms = monotonic_ms() + NETD_BACK_MS;
 	json_t *answer = NULL;
@@ -130,10 +131,32 @@ static int change(const char *cmd, json_t *args)
 		json_decref(take_ptr(answer));
 		usleep(POLL_US);
 	}
-	err = err < 0 ? netctl_no_answer(err) : netctl_status_of(answer);
-	json_decref(answer);
+	*reply = answer;
 	json_decref(args);
 	return err;
+}
+
+static int change(const char *cmd, json_t *args)
+{
+	json_auto_t *answer = NULL;
+	int err = call_with_retry(cmd, args, &answer);
+
+	return err < 0 ? netctl_no_answer(err) : netctl_status_of(answer);
+}
+
+/* The operation succeeds without the return, so a failure is only a note. Returns a new reference, or NULL. */
+static json_t *request_return(const struct node *n, const char *cmd, bool enable)
+{
+	json_auto_t *answer = NULL;
+	int err;
+
+	if (is(n, "witness") || n->keep_drained)
+		return NULL;
+	err = call_with_retry(cmd, json_pack("{ss sb}", "node", name_of(n), "enable", enable), &answer);
+	if (enable && (err < 0 || field_int(answer, "code")))
+		fprintf(stderr, "note: the applications may not return to %s: %s\n", name_of(n),
+			field_string(answer, "error") ?: "the local netd does not respond");
+	return json_incref(json_array_get(json_object_get(answer, "result"), 0));
 }
 
 static int store(struct node *n, enum step step)
@@ -376,6 +399,8 @@ static int drain(struct node *n)
 	int r;
 
 	progress(n, n->keep_drained ? "draining (it was drained before, and stays drained)" : "draining");
+	if (!is(n, "drained"))
+		request_return(n, "return-forget", false);
 	/* --until-boot leaves an existing drain as it is, even one that an earlier attempt made permanent. */
 	r = last_reboot && !n->keep_drained && is(n, "drained") ? resume(n) : EXIT_OK;
 	r = r ?: netctl_parse(&c, last_reboot || n->keep_drained ? 3 : 2, argv) ?: cmd_drain.run(&c);
@@ -439,6 +464,7 @@ static void print_result(void)
 		o = output_json(n->target);
 		json_object_set_new(o, "step", json_string(is_done(n) ? "done" : n->phase ?: "pending"));
 		json_object_set(o, "drain", n->drain ?: json_null());
+		json_object_set(o, "return", n->returned ?: json_null());
 		json_array_append_new(list, o);
 	}
 	if (!printed)
@@ -457,6 +483,8 @@ static int reboot_node(struct node *n)
 	r = await(may_reboot, n, rolling.options.wait_s) ?: check_drained(n) ?: store(n, STEP_REBOOTING);
 	if (r)
 		return r;
+	if (is(n, "self"))
+		request_return(n, "return-at-boot", !rolling.options.no_return);
 	progress(n, is(n, "self") ? "rebooting this node, which completes the operation" : "rebooting");
 	if (is(n, "self")) /* the shutdown may end this process at any moment */
 		print_result();
@@ -467,7 +495,26 @@ static int reboot_node(struct node *n)
 	if (!rolling.netctl->json)
 		output_take(&t, OUTPUT_LABELLED, 1, NULL, 0);
 	print_error(EXIT_FAILED, NULL, "cannot reboot %s: %s", name_of(n), t.reason);
+	if (is(n, "self"))
+		request_return(n, "return-at-boot", false);
 	return store(n, STEP_RAN) ?: EXIT_FAILED;
+}
+
+static void return_apps(struct node *n)
+{
+	json_t *app;
+	size_t i;
+
+	if (json_array_size(json_object_get(n->drain, "moved")))
+		progress(n, "migrating the applications back");
+	n->returned = request_return(n, "return", true);
+	if (rolling.netctl->json)
+		return;
+	json_array_foreach(json_object_get(n->returned, "moved"), i, app)
+		fprintf(stderr, "  %s has returned\n", field_text(app, "app"));
+	json_array_foreach(json_object_get(n->returned, "stayed"), i, app)
+		fprintf(stderr, "  note: %s does not return: %s; %s\n", field_text(app, "app"),
+			field_text(app, "reason"), field_text(app, "remedy"));
 }
 
 static int bring_back(struct node *n)
@@ -479,7 +526,10 @@ static int bring_back(struct node *n)
 	n->phase = "health";
 	progress(n, "waiting for a healthy cluster");
 	r = is(n, "witness") || n->keep_drained ? EXIT_OK : resume(n);
-	r = r ?: await(node_is_in_service, n, rolling.options.wait_s) ?: store(n, STEP_DONE);
+	r = r ?: await(node_is_in_service, n, rolling.options.wait_s);
+	if (!r && !rolling.options.no_return && !is(n, "drained"))
+		return_apps(n);
+	r = r ?: store(n, STEP_DONE);
 	if (!r)
 		progress(n, is(n, "drained") && !n->keep_drained
 				    ? "done (it was drained meanwhile, and stays drained)"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Rolling maintenance. One node at a time is drained, runs the command, optionally reboots and is resumed.
- * The next node starts when the cluster is healthy.
+ * The next node starts when the cluster is healthy and the applications have returned.
  *
  * The cluster stores each node's step (netd/exec/exec.h), so the same command on any node continues an
  * unfinished operation. The local node comes last. Its drain lasts only until its next boot, because no
@@ -14,7 +14,7 @@
 #include "userland/tools/netctl.h"
 
 struct rolling_options {
-	bool reboot, from_start, ignore_warnings;
+	bool reboot, from_start, ignore_warnings, no_return;
 	int64_t wait_s; /* limit for a reboot, and for the cluster to become healthy */
 };
 

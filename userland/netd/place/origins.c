@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: GPL-2.0
+/* An origin is stored in `conf` as "ORIGIN TARGET APP". The key has a hash, because a name would not fit. */
+#include "origins.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/netd/netd.h"
+#include "userland/netd/sets/kddm_write.h"
+
+#define PREFIX	   "origin/"
+#define KEY_SIZE   32
+#define VALUE_SIZE (APP_NAME_MAX + 32)
+
+static const char *key_of(char key[KEY_SIZE], const char *app)
+{
+	unsigned long long hash = 0xcbf29ce484222325; /* FNV-1a */
+
+	while (*app)
+		hash = (hash ^ (unsigned char)*app++) * 0x100000001b3;
+	snprintf(key, KEY_SIZE, PREFIX "%016llx", hash);
+	return key;
+}
+
+static uint32_t read_origin(struct netd *n, const char *key)
+{
+	char value[VALUE_SIZE];
+	uint32_t origin, target;
+	struct app_record v;
+	int name_at;
+
+	if (!member_get_setting(n->member, key, value, sizeof(value)) ||
+	    sscanf(value, "%u %u %n", &origin, &target, &name_at) != 2 ||
+	    !tables_read_app_record(&n->sets, value + name_at, &v, NULL))
+		return 0;
+	return v.node == target && origin != target ? origin : 0;
+}
+
+uint32_t origin_of_app(struct netd *n, const char *app)
+{
+	char key[KEY_SIZE];
+
+	return read_origin(n, key_of(key, app));
+}
+
+void origin_record(struct netd *n, const char *app, uint32_t origin, uint32_t target, member_done_fn *done,
+		   void *arg)
+{
+	char key[KEY_SIZE], value[VALUE_SIZE];
+
+	snprintf(value, sizeof(value), "%u %u %s", origin, target, app);
+	member_set_setting(n->member, key_of(key, app), value, done, arg);
+}
+
+struct removal {
+	struct netd *netd;
+	uint32_t node;
+	void (*done)(void *arg);
+	void *arg;
+};
+
+static int removal_fill(void *arg, struct kddm_batch *b)
+{
+	struct removal *r = arg;
+	struct kddm_set *conf = kddm_find_set_by_id(r->netd->kddm, OBJECT_CONF);
+	const struct kddm_object *obj;
+	unsigned int count = 0;
+	char key[KEY_SIZE];
+	uint32_t origin;
+
+	kddm_for_each(conf, obj)
+	{
+		snprintf(key, sizeof(key), "%.*s", (int)obj->key_len, (const char *)obj->key);
+		if (strncmp(key, PREFIX, strlen(PREFIX)))
+			continue;
+		origin = read_origin(r->netd, key);
+		if ((!origin || origin == r->node) && count++ < KDDM_BATCH_MAX)
+			kddm_remove(b, conf, obj->key, obj->key_len, obj->version);
+	}
+	return count ? 0 : KDDM_NO_CHANGE;
+}
+
+static void removal_done(void *arg, int status, uint64_t index)
+{
+	_free_ struct removal *r = arg;
+
+	r->done(r->arg);
+}
+
+void origins_forget(struct netd *n, uint32_t node, void (*done)(void *arg), void *arg)
+{
+	static const struct kddm_write_retry_ops write = {
+		.fill = removal_fill, .done = removal_done, .limit_ms = 5000};
+	struct removal *r = n->datapath ? malloc(sizeof(*r)) : NULL;
+
+	if (!r) {
+		done(arg);
+		return;
+	}
+	*r = (struct removal){n, node, done, arg};
+	kddm_write_with_retry(n->kddm, &write, r);
+}

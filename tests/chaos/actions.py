@@ -84,8 +84,7 @@ def drain(world, rng, via):
         if reserved:
             if migrate_several(world, via, "moved", "drain", node):
                 world.journal.count("drains")
-            if rng.random() < 0.5:
-                migrate_several(world, via, "moved", "resume", node, "--return")
+            migrate_several(world, via, "moved", "resume", node, "--return")
             resume(world, node)
 
 

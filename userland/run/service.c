@@ -20,6 +20,7 @@
 #include "userland/run/service_defaults.h"
 #include "userland/run/trial.h"
 #include "userland/run/unit/unit.h"
+#include "userland/run/update.h"
 
 #define NO_HEALTH_CHECK "--no-healthcheck"
 #define LAST_OPTION	"last" /* the value of a final --node, which shows that all options were parsed */
@@ -147,6 +148,8 @@ static enum opts_result try_start(struct run_opts *o, json_t *definition, const 
 		return result;
 	if (!limits_are_supported())
 		return OPTS_ERROR;
+	if (field_true(definition, "update"))
+		return json_dumpfd(update_describe(o), STDOUT_FILENO, JSON_COMPACT) ? OPTS_ERROR : OPTS_DONE;
 	if (service_probed_definition() && unit_capture_start(o, definition, true) < 0)
 		return OPTS_ERROR;
 	return trial_finds_files(o) ? OPTS_DONE : OPTS_ERROR;

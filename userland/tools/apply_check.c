@@ -255,7 +255,8 @@ static int check_service_add(struct netctl *c, struct apply_model *m, json_t *ar
 	const char *name = field_text(args, "name");
 	json_t *row = json_object_get(m->services, name),
 	       *after = json_object_get(json_object_get(args, "definition"), "after");
-	json_auto_t *wanted = json_copy(json_object_get(args, "definition")), *none = json_object();
+	json_auto_t *wanted = json_copy(json_object_get(args, "definition")), *none = json_object(),
+		    *result = NULL;
 	int r;
 
 	json_object_set(wanted, "instances", json_object_get(args, "instances"));
@@ -269,7 +270,9 @@ static int check_service_add(struct netctl *c, struct apply_model *m, json_t *ar
 	json_object_set(args, "volume_follows",
 			json_object_get(m->new_volumes,
 					field_text(json_object_get(args, "definition"), "volume")));
-	r = netctl_request_optional(c, "service-add-check", json_incref(args));
+	r = netctl_request_if_known(c, "service-add-check", json_incref(args), &result);
+	if (row && m->changes && json_array_size(result))
+		m->restart = json_boolean(field_true(json_array_get(result, 0), "restart"));
 	json_object_set_new(m->earlier, name, json_incref(after) ?: json_array());
 	return r;
 }
@@ -326,7 +329,7 @@ int apply_check(struct netctl *c, struct apply_model *m)
 	int r;
 
 	json_decref(m->difference);
-	m->difference = NULL;
+	m->difference = m->restart = NULL;
 	m->changes = false;
 	dry.take = &result;
 	dry.take_args = &args;

@@ -85,7 +85,7 @@ struct netctl_command {
 	H("Show the cluster's state") \
 	C(status) C(nodes) C(vips) C(ports) C(services) C(apps) C(top) C(watch) \
 	H("Manage services") \
-	C(service_add) C(service_start) C(service_stop) C(service_restart) C(service_reload) C(service_show) \
+	C(service_add) C(service_set) C(service_start) C(service_stop) C(service_restart) C(service_reload) C(service_show) \
 	C(service_rollback) C(service_del) \
 	H("Manage applications") \
 	C(jobs) C(ps) C(logs) C(enter) C(signal) C(freeze) C(thaw) C(weight) C(unit) C(images) C(image_del) \

@@ -266,10 +266,10 @@ static bool is_unchanged(json_t *definition, json_t *old)
 
 /* ---- the environment ---- */
 
-/* As with ssi-run, --env takes precedence over --env-file. */
-static int complete_environment(json_t *definition, json_t *from_files, json_t *old)
+/* As with ssi-run, --env takes precedence over --env-file. Both replace the variables of `base`, which may be NULL. */
+static int complete_environment(json_t *definition, json_t *base, json_t *from_files, json_t *old)
 {
-	json_t *env = json_object_get(definition, "env"), *all = json_object(), *value;
+	json_t *env = json_object_get(definition, "env"), *all = json_copy(base) ?: json_object(), *value;
 	const char *name;
 	int r = EXIT_OK;
 
@@ -302,7 +302,9 @@ static int derive(struct netctl *c, json_t *args, json_t *old, bool *is_kept)
 	json_auto_t *description = NULL;
 	int r = describe(c, name, definition, &description);
 
-	r = r ?: complete_environment(definition, json_object_get(description, "env"), old);
+	r = r
+		    ?: complete_environment(definition, json_object_get(args, "base_env"),
+					    json_object_get(description, "env"), old);
 	if (r != EXIT_OK)
 		return r;
 	json_object_del(definition, "env_files");

@@ -181,7 +181,7 @@ json_t *service_difference(json_t *from, json_t *to)
 
 	add_missing(difference, '-', from, to);
 	add_missing(difference, '+', to, from);
-	if (!json_array_size(difference) &&
+	if (!json_array_size(difference) && json_object_get(to, "options") &&
 	    !json_equal(json_object_get(from, "options"), json_object_get(to, "options")))
 		json_array_append_new(difference, json_string("~ the order of the options"));
 	return difference;
@@ -211,4 +211,11 @@ void service_print_lines(json_t *lines)
 {
 	for (size_t i = 0; i < json_array_size(lines); i++)
 		service_print_indented(json_string_value(json_array_get(lines, i)));
+}
+
+void service_print_restart(json_t *restart)
+{
+	if (restart)
+		service_print_indented(json_is_true(restart) ? "This change needs a restart."
+							     : "This change needs no restart.");
 }

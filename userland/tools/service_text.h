@@ -18,6 +18,8 @@ json_t *service_difference(json_t *from, json_t *to);
 /* These replace control characters. `lines` may be NULL. */
 void service_print_indented(const char *text);
 void service_print_lines(json_t *lines);
+/* Prints the field "restart" of a check. A netd of release 0.4 leaves it NULL. */
+void service_print_restart(json_t *restart);
 /* Prints a warning for each instance in the field "killed" of a command's result. */
 void service_warn_of_kills(json_t *result);
 /* Returns the names of unit settings as " A= B=". The caller frees the text. */

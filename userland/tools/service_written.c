@@ -3,6 +3,7 @@
 
 #include <fnmatch.h>
 
+#include "userland/lib/proto/live_options.h"
 #include "userland/lib/proto/service.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/tools/service_text.h"
@@ -101,6 +102,7 @@ static json_t *restarting_fields(json_t *definition)
 	json_t *copy = json_copy(definition);
 
 	json_object_del(copy, "instances");
+	json_object_del(copy, "options");
 	service_remove_ordering(copy);
 	return copy;
 }
@@ -112,7 +114,7 @@ bool service_keep_derived(json_t *definition, json_t *old)
 	const char *key;
 	json_t *unused;
 
-	if (!old || !fields_match(wanted, stored, "unit"))
+	if (!old || !fields_match(wanted, stored, "unit") || !fixed_options_match(definition, old))
 		return false;
 	difference = service_difference(stored, wanted);
 	if (json_array_size(difference))

@@ -94,6 +94,7 @@ class Definition:
     bad: list = None
     build: str = None
     slow: bool = False  # the server listens only after some seconds
+    tuning: int = 100  # the value of the options that need no restart
 
 
 @dataclasses.dataclass
@@ -105,9 +106,13 @@ class Service:
     runs: bool = True
     permitted: tuple = tuple(NODES)
 
+    def live_options(self, definition):
+        names = ["--stop-timeout"] + ["--weight", "--health-timeout"] * (self.name == "web")
+        return [f"{name}={definition.tuning}{'s' * name.endswith('timeout')}" for name in names]
+
     def words(self, definition):
         program = definition.bad or SLOW_START * definition.slow + PROGRAMS[self.name]
-        return ["service", "add", self.name, *OPTIONS[self.name], "--instances", str(self.instances),
+        return ["service", "add", self.name, *OPTIONS[self.name], *self.live_options(definition), "--instances", str(self.instances),
                 "--env", f"OWNER={SHARE}", "--env", f"VERSION={definition.version}", "--", *program]
 
     def change(self, definition, instances=None):
@@ -201,6 +206,13 @@ class Run:
         node, done = self.send(*service.words(service.now))
         self.check_result(node, service, done)
 
+    def tune(self, service):
+        before = service.processes() if self.converges(service) and not self.lagging else None
+        service.change(dataclasses.replace(service.now, tuning=service.now.tuning + self.rng.choice([-1, 1])))
+        node, done = self.send("service", "set", service.name, *service.live_options(service.now))
+        self.check_result(node, service, done)
+        assert not before or (done.returncode == 0 and before == service.processes()), "live options have caused a restart"
+
     def race(self, service):
         """Each of two concurrent definitions is reported as running only if it has run."""
         both = [Definition(next(self.numbers), build=service.now.build) for _ in range(2)]
@@ -221,7 +233,8 @@ class Run:
         node, done = self.send("service", "rollback", service.name)
         if service.earlier:
             stored = get(node, "service", "show", service.name, "--secrets")[0]["definition"]
-            found = [s for s in service.earlier if (s[0].version, s[1]) == (stored["env"]["VERSION"], stored["instances"])]
+            found = [s for s in service.earlier if (s[0].version, s[1]) == (stored["env"]["VERSION"], stored["instances"])
+                     and service.live_options(s[0])[0] in stored["options"]]
             assert found, (service, stored)
             service.earlier = [(service.now, service.instances)]
             service.now, service.instances = found[0]
@@ -244,7 +257,7 @@ class Run:
     def command(self):
         service = self.services[self.rng.choice(["web", "web", "db", "api"])]
         weights = {self.add: 6, self.repeat: 2, self.scale: 2, self.rollback: 3, self.restart: 3, self.toggle: 1 if service.runs else 12,
-                   self.race: 0 if self.lagging else 1}
+                   self.tune: 4, self.race: 0 if self.lagging else 1}
         action = self.rng.choices(list(weights), list(weights.values()))[0]
         action(service)
         if action == self.toggle and service.name == "web":
@@ -379,6 +392,8 @@ class Run:
             until("the removal of the rules", lambda: self.set_rules(name, NODES, "-"))
         nodes = get("n1", "service", "show", "web")[0]["nodes"]
         assert len(set(nodes)) == len(nodes), f"two backends share a node: {nodes}"
+        weights = {app["weight"] for app in get("n1", "apps") if "weight" in app}
+        assert weights == {self.services["web"].now.tuning}, f"the backends have the weights {weights}"
         assert self.current_homes() == self.homes, "a home node has changed"
         self.watcher.web_was_down, self.protected = False, True
 

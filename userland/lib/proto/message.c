@@ -62,6 +62,7 @@ const struct supervisor_features current_features = {
 	.streams = true,
 	.throttle = true,
 	.unix_peers = true,
+	.updates = true,
 	.workers = WORKERS_FORMAT,
 };
 

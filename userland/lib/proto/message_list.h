@@ -46,6 +46,7 @@ MESSAGE(supervisor_features,
 	FIELD(bool, streams, "streams", 1, "It reports the application's state changes to ssi-streams.")
 	FIELD(bool, throttle, "throttle", 3, "It has the request throttle.")
 	FIELD(bool, unix_peers, "unix_peers", 3, "It restores the peer credentials of UNIX sockets.")
+	FIELD(bool, updates, "updates", 5, "It has the request update.")
 	FIELD(int, workers, "workers", 4, "Its WORKERS_FORMAT."))
 MESSAGE(supervisor_hello,
 	FIELD(text, name, "name", 1, "The name of the socket.")
@@ -62,6 +63,17 @@ MESSAGE(supervisor_hello,
 	FIELD(bool, starting, "starting", 4, "The program is not ready, or --post runs. See the event stage.")
 	FIELD(bool, undecided, "undecided", 1, "It was killed in a freeze, and awaits thaw or discard.")
 	PART(supervisor_features, can))
+
+/* ---- New options for a running instance of a service ---- */
+
+MESSAGE(update_request,
+	FIELD(json, options, "options", 5, "The result of update_describe() for the new definition.")
+	FIELD(bool, has_turn, "has_turn", 5, "The health check and the limits may change too."))
+MESSAGE(update_reply,
+	FIELD(bool, needs_turn, "needs_turn", 5, "Nothing has changed, because has_turn is required.")
+	FIELD(json, updated, "updated", 5, "The new generation, settings and health of the hello, or none to ask again."))
+SUPERVISOR_OP(update, "update", update_request, update_reply,
+	"running: Applies all options or none. A new health check must pass first. See run/update.c.")
 
 /* ---- The plan: netd decides it, and the supervisor and its workers receive it as a whole ---- */
 

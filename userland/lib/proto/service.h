@@ -27,6 +27,7 @@
  *
  *   kept     the fields of netd/sets/kept_table.h
  *   generation  that of the service; the hello repeats it
+ *   update   true if --try is only to print the live options (run/update.h) as its last line
  *   carrier  true for the application of netd/services/carrier.c, which then has that key in its settings
  *
  * ssi-run reads a definition in three modes:

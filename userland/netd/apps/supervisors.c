@@ -269,6 +269,10 @@ static void supervisor_answer(struct supervisor *k, json_t *line)
 	for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)
 		if (json_object_get(ok, kept[i]))
 			json_object_set(k->hello, kept[i], json_object_get(ok, kept[i]));
+	if (json_object_get(ok, "updated")) { /* see update_reply */
+		json_object_del(k->hello, "health");
+		json_object_update(k->hello, json_object_get(ok, "updated"));
+	}
 	parse_status(k);
 	json_object_del(ok, "data_node"); /* internal; not to be passed on to the client */
 	for (struct supervisor_request *r = k->requests; r; r = r->next) {

@@ -38,6 +38,8 @@ bool service_command_validate(struct service_command *c);
 
 /* service_change.c: adds the change to the batch, and sets *v to the new value. Returns 0, KDDM_NO_CHANGE or -errno. */
 int service_command_add_to_batch(struct service_command *c, struct kddm_batch *b, struct service_record *v);
+/* Returns true if a validated command would replace the process of an instance. */
+bool service_command_will_restart(struct service_command *c);
 
 /* service_wait.c: takes over the command after its write, and answers it. */
 void service_command_reply_when_finished(struct service_command *c);

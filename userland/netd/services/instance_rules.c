@@ -162,6 +162,8 @@ static enum instance_action decide_outdated(const struct instance_decision_input
 {
 	if (f->obstacle)
 		return explain(f, step, f->obstacle);
+	if (f->is_updatable)
+		return ACT_UPDATE;
 	if (f->trial != TRIAL_PASSED)
 		return f->trial == TRIAL_DUE ? ACT_TRY : ACT_NOTHING;
 	if (f->turn == TURN_NEVER)
@@ -170,6 +172,16 @@ static enum instance_action decide_outdated(const struct instance_decision_input
 		return explain(f, step, "");
 	change(f, step, INSTANCE_STOPPING);
 	return ACT_REPLACE;
+}
+
+/* The new definition has yet to show that it works, so the age of the instance begins again. */
+static enum instance_action record_update(const struct instance_decision_inputs *f,
+					  struct instance_next_action *step)
+{
+	adopt_serial(&step->next, f->service);
+	step->next.generation = f->applied;
+	change(f, step, INSTANCE_RUNNING);
+	return ACT_UPDATED;
 }
 
 /* The application runs on this node. */
@@ -186,6 +198,8 @@ static enum instance_action decide_running(const struct instance_decision_inputs
 		return ACT_STOP;
 	if (!instance_should_be_running(f->service, v->index) || f->halted)
 		return f->needed ? ACT_NOTHING : change(f, step, INSTANCE_STOPPING);
+	if (v->state == INSTANCE_RUNNING && f->applied)
+		return record_update(f, step);
 	if (v->state == INSTANCE_RUNNING)
 		return instance_is_outdated(f->service, v) ? decide_outdated(f, step) : explain(f, step, "");
 	if (instance_is_outdated(f->service, v) || f->is_mistaken)

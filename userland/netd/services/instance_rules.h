@@ -58,7 +58,9 @@ struct instance_decision_inputs {
 	bool needed;	 /* the whole service stops, and services that start after it are still running */
 	bool killed;	 /* the stop timeout has ended the application, and the record does not say so yet */
 	bool is_mistaken; /* the application is from a cancelled start, or has another image than its siblings */
+	uint64_t applied; /* the generation to which the supervisor was updated, if the record has another one */
 	/* For a running instance that is outdated: */
+	bool is_updatable;    /* it needs no new process */
 	const char *obstacle; /* why it could not be started again, or NULL */
 	enum trial_state trial;
 	enum instance_turn turn;
@@ -69,9 +71,11 @@ enum instance_action {
 	ACT_WRITE, /* store `next` with `owner`, unless the record has changed */
 	ACT_FAIL,  /* like ACT_WRITE, after filling in `next.last` */
 	ACT_REPLACE, /* like ACT_WRITE, but fails if another instance has done the same or the service has changed */
-	ACT_REMOVE, /* remove the record, unless it has changed */
-	ACT_ASSIGN, /* find a node, and use instance_mark_assigned_to_node() or instance_set_wait_reason() */
-	ACT_TRY,    /* check whether the definition can start */
+	ACT_REMOVE,  /* remove the record, unless it has changed */
+	ACT_ASSIGN,  /* find a node, and use instance_mark_assigned_to_node() or instance_set_wait_reason() */
+	ACT_TRY,     /* check whether the definition can start */
+	ACT_UPDATE,  /* give the live options to the supervisor */
+	ACT_UPDATED, /* like ACT_WRITE, together with the rules and the weight of the application */
 	ACT_LAUNCH,
 	ACT_CANCEL, /* kill the ssi-run that has not claimed the name yet */
 	ACT_STOP,   /* ask the supervisor to stop the application */
@@ -98,6 +102,20 @@ int instance_scale_down_keep_priority(const struct service_record *service,
 				      const struct service_instance_status *s);
 /* Returns the time until the next start of an instance in INSTANCE_BACKOFF. */
 uint64_t instance_restart_backoff_left_ms(const struct service_instance_record *v, uint64_t age_ms);
+
+/*
+ * The lower half of a generation is the serial of the last change that needs a new process. The upper half is that of a
+ * later change of live options, or 0. A node of release 0.4 compares the whole number, and so restarts its instances.
+ */
+static inline uint32_t generation_of_process(uint64_t generation)
+{
+	return (uint32_t)generation;
+}
+
+static inline uint64_t generation_after_update(uint64_t generation, uint64_t serial)
+{
+	return serial << 32 | generation_of_process(generation);
+}
 
 /* In a cluster of more than 64 nodes, a failure also makes the leader avoid a few others. */
 static inline uint64_t instance_failed_node_mask_bit(uint32_t node)

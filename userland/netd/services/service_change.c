@@ -3,11 +3,15 @@
 #include <errno.h>
 
 #include "command.h"
+#include "userland/lib/proto/live_options.h"
 #include "userland/lib/proto/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/kept_table.h"
+
+#define VERDICT_FLAGS (SERVICE_FAILED | SERVICE_WORKED)
 
 struct change {
 	struct service_command *command;
@@ -19,6 +23,7 @@ struct change {
 	bool redefines;
 	bool is_undoable; /* the old state becomes the one to which a rollback returns */
 	bool restarts;
+	bool updates; /* the options change, which alone may need no restart */
 };
 
 /* ---- the service's object ---- */
@@ -29,7 +34,9 @@ static bool needs_restart(json_t *old, json_t *definition)
 
 	service_remove_ordering(a);
 	service_remove_ordering(b);
-	return !json_equal(a, b);
+	json_object_del(a, "options");
+	json_object_del(b, "options");
+	return !json_equal(a, b) || !fixed_options_match(old, definition);
 }
 
 static void apply_definition(struct change *ch)
@@ -41,6 +48,8 @@ static void apply_definition(struct change *ch)
 
 	ch->restarts = needs_restart(ch->old, ch->definition) ||
 		       (earlier_image && !json_equal(earlier_image, json_object_get(kept, "image")));
+	ch->updates = ch->old && !json_equal(json_object_get(ch->old, "options"),
+					     json_object_get(ch->definition, "options"));
 	ch->redefines = ch->old && (ch->restarts || !json_equal(ch->old, ch->definition));
 	if (field_true(c->args, "stopped"))
 		v->goal = SERVICE_STOP;
@@ -53,6 +62,8 @@ static void apply_definition(struct change *ch)
 	v->first_node = c->wanted.first_node ?: c->wanted.flags & SERVICE_DATA ? v->first_node : 0;
 	v->flags = ch->restarts ? c->wanted.flags
 				: (v->flags & ~SERVICE_AFTER) | (c->wanted.flags & SERVICE_AFTER);
+	if (ch->updates)
+		v->flags = (v->flags & ~VERDICT_FLAGS) | (c->wanted.flags & VERDICT_FLAGS);
 	v->rules = c->wanted.rules;
 }
 
@@ -116,10 +127,18 @@ static void judge_definition(struct change *ch)
 	const uint8_t failed = has_not_worked(ch) ? SERVICE_FAILED : 0;
 
 	ch->was.flags = (ch->was.flags & ~SERVICE_FAILED) | failed;
-	if (!ch->redefines || !ch->restarts)
+	if (!ch->redefines || !(ch->restarts || ch->updates))
 		ch->is->flags = (ch->is->flags & ~SERVICE_FAILED) | failed;
 	else if (ch->command->verb != VERB_ROLLBACK)
-		ch->is->flags &= ~(SERVICE_FAILED | SERVICE_WORKED);
+		ch->is->flags &= ~VERDICT_FLAGS;
+}
+
+/* A rollback leaves the instances alone that still run the previous definition. */
+static uint64_t next_generation(const struct change *ch)
+{
+	if (ch->command->verb == VERB_ROLLBACK && (ch->restarts || previous_still_runs(ch)))
+		return ch->command->wanted.generation;
+	return ch->restarts ? ch->is->serial : generation_after_update(ch->was.generation, ch->is->serial);
 }
 
 /* Returns true if the command changes the service. */
@@ -148,9 +167,8 @@ static bool apply_verb(struct change *ch)
 	ch->is_undoable = ch->old && (ch->redefines || v->instances != ch->was.instances) &&
 			  (c->verb == VERB_ROLLBACK || !previous_is_better(ch));
 	v->serial++;
-	/* A rollback leaves the instances alone that still run the previous definition. */
-	if (ch->restarts)
-		v->generation = c->verb == VERB_ROLLBACK ? c->wanted.generation : v->serial;
+	if (ch->restarts || ch->updates)
+		v->generation = next_generation(ch);
 	return true;
 }
 
@@ -357,4 +375,37 @@ int service_command_add_to_batch(struct service_command *c, struct kddm_batch *b
 		err = put_kept(&ch);
 	}
 	return err ?: v->instances < ch.was.instances ? keep_best_instances(&ch) : 0;
+}
+
+/* ---- the forecast ---- */
+
+static bool instance_will_restart(struct netd *n, const struct service_instance_record *v,
+				  const struct service_record *was, const struct service_record *is)
+{
+	struct app_record app;
+
+	if (!instance_is_outdated(is, v) || !tables_read_app_record(&n->sets, v->app, &app, NULL))
+		return false;
+	return generation_of_process(v->generation) != generation_of_process(is->generation) ||
+	       v->state != INSTANCE_RUNNING || v->level < LEVEL_0_5 ||
+	       member_node_feature_level(n->member, app.node) < LEVEL_0_5 ||
+	       (memcmp(&was->rules, &is->rules, sizeof(is->rules)) &&
+		update_rules_displace(n, v->app, &app, is));
+}
+
+bool service_command_will_restart(struct service_command *c)
+{
+	const struct kddm_object *service = service_find(&c->netd->sets, c->name);
+	struct kddm_batch *unused = kddm_batch_new(c->netd->kddm, true);
+	struct service_record v;
+
+	service_command_add_to_batch(c, unused, &v);
+	kddm_batch_free(unused);
+	for (unsigned int i = 0; service && instance_should_be_running(&v, i); i++) {
+		const struct kddm_object *obj = service_find_instance(&c->netd->sets, c->name, i);
+
+		if (obj && instance_will_restart(c->netd, obj->value, service->value, &v))
+			return true;
+	}
+	return false;
 }

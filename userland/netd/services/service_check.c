@@ -272,6 +272,23 @@ static bool check_unchanged(struct service_command *c, const struct kddm_object 
 	return false;
 }
 
+/* `service set` must not undo a change that it has not read. A repeated write may find its own result. */
+static bool check_base(struct service_command *c, const struct kddm_object *service)
+{
+	json_auto_t *stored = service ? service_parse_definition(service) : NULL;
+	const int instances = service ? ((const struct service_record *)service->value)->instances : 0;
+	json_t *base = json_object_get(c->args, "base");
+
+	if (!base || (json_equal(stored, c->definition) && instances == c->wanted.instances))
+		return true;
+	json_object_set_new(stored, "instances", json_integer(instances));
+	if (json_equal(stored, base))
+		return true;
+	ctl_fail(c->request, CTL_FAILED, "repeat the command",
+		 "service %s was changed by another command meanwhile", c->name);
+	return false;
+}
+
 static bool check_await(struct service_command *c, const struct kddm_object *service)
 {
 	c->definition = service_parse_definition(service);
@@ -307,7 +324,7 @@ bool service_command_validate(struct service_command *c)
 	c->definition = NULL;
 	c->wanted = (struct service_record){0};
 	if (c->verb == VERB_ADD)
-		return check_add(c);
+		return check_add(c) && check_base(c, service);
 	/* As with `vip del`, a command file may delete a service that no longer exists. */
 	if (!(c->verb == VERB_DEL && field_true(c->args, "missing_ok")) &&
 	    !service_find_for_request(c->netd, c->request, c->args))

@@ -106,7 +106,8 @@ static void ctl_check(void *handler, struct ctl_request *r, json_t *args)
 	struct service_command *c = command_new(handler, r, args);
 
 	if (service_command_validate(c))
-		ctl_reply_ok(r, NULL);
+		ctl_reply_ok(r, json_pack("[{sb}]", "restart",
+					  c->definition && service_command_will_restart(c)));
 	service_command_free(c);
 }
 
@@ -166,7 +167,9 @@ int service_commands_register(struct netd *n)
 					   {"service-await", VERB_AWAIT}, {"service-start", VERB_START},
 					   {"service-stop", VERB_STOP},	  {"service-restart", VERB_RESTART},
 					   {"service-del", VERB_DEL}};
-	static struct handler checks[] = {{"service-add-check", VERB_ADD}, {"service-del-check", VERB_DEL}};
+	static struct handler checks[] = {{"service-add-check", VERB_ADD},
+					  {"service-del-check", VERB_DEL},
+					  {"service-rollback-check", VERB_ROLLBACK}};
 	const unsigned int flags = CTL_ROOT | CTL_MEMBER | CTL_QUORUM;
 
 	for (size_t i = 0; i < sizeof(changes) / sizeof(*changes); i++) {

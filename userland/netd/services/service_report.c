@@ -59,6 +59,8 @@ char *service_describe_instance_failure(struct netd *n, const struct service_ins
 	const char *line = strrchr(v->last.output, '\n') ? strrchr(v->last.output, '\n') + 1 : v->last.output;
 	_free_ char *end = NULL;
 
+	if (!strncmp(v->waits, NOT_UPDATED, strlen(NOT_UPDATED)))
+		return strdup(v->waits);
 	if (*v->waits)
 		return format(v->state == INSTANCE_RUNNING ? "keeps running and was not restarted: %s"
 							   : "is waiting: %s",

@@ -120,8 +120,10 @@ static const char *interference(struct service_command *c, const struct kddm_obj
 	if (!now || now->serial == c->wanted.serial)
 		return NULL;
 	if (!c->definition)
-		return c->verb == VERB_RESTART && now->generation < c->wanted.generation ? "rolled back"
-											 : NULL;
+		return c->verb == VERB_RESTART && generation_of_process(now->generation) <
+							  generation_of_process(c->wanted.generation)
+			       ? "rolled back"
+			       : NULL;
 	definition = service_parse_definition(obj);
 	return json_equal(definition, c->definition) && now->instances == c->wanted.instances ? NULL
 											      : "changed";

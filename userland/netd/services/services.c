@@ -162,6 +162,8 @@ static void add_running_facts(struct pass *p, const struct service_instance *i,
 		f->ready = v->state == INSTANCE_STARTING && kept == KEPT_STORED &&
 			   instance_launch_app_is_ready(n, v->app, app);
 	}
+	if (v->state == INSTANCE_RUNNING)
+		update_fill_decision_inputs(n, i, service, app, f);
 }
 
 static void add_local_facts(struct pass *p, const struct service_instance *i,
@@ -234,6 +236,8 @@ static void write_step(struct pass *p, const struct service_instance *i, const s
 
 	if (i->value.state == INSTANCE_STARTING && next.state == INSTANCE_RUNNING)
 		next.level = (uint8_t)member_node_feature_level(n->member, member_own_node_number(n->member));
+	if (step->action == ACT_UPDATED)
+		update_batch_add_app(n, b, i->value.app, service);
 	if (step->action == ACT_REPLACE)
 		rolling_restart_add_preconditions(n, b, i, service);
 	if (!removes && step->next.state == INSTANCE_STOPPING && is_shared && v->goal == SERVICE_RUN &&
@@ -269,6 +273,7 @@ static void carry_out(struct pass *p, const struct service_instance *i, const st
 	case ACT_NOTHING:
 		break;
 	case ACT_WRITE:
+	case ACT_UPDATED:
 	case ACT_REPLACE:
 	case ACT_REMOVE:
 		write_step(p, i, service, step);
@@ -281,6 +286,9 @@ static void carry_out(struct pass *p, const struct service_instance *i, const st
 		break;
 	case ACT_TRY:
 		rolling_restart_dry_run_definition(p->netd, i->value.app, service);
+		break;
+	case ACT_UPDATE:
+		update_advance(p->netd, i->value.app, service);
 		break;
 	case ACT_LAUNCH:
 		instance_launch_begin(p->netd, i->value.app, service);
@@ -421,6 +429,7 @@ static void examine_tables(struct netd *n)
 			examine_service(&p, obj);
 	}
 	stop_other_apps(&p);
+	update_prune_stale_state();
 	rolling_restart_prune_stale_state();
 	if (p.leader) {
 		service_state_prune_deleted(n);

@@ -93,6 +93,24 @@ void rolling_restart_batch_add_backend_drain(struct netd *n, struct kddm_batch *
 /* Call after each examination. Forgets the instances that it has not asked about. */
 void rolling_restart_prune_stale_state(void);
 
+/* ---- update.c ---- */
+
+#define NOT_UPDATED "keeps running with its earlier options: " /* begins the obstacle of an update */
+
+/* Returns true if an instance has to leave its node because it gets these rules. */
+bool update_rules_displace(struct netd *n, const char *name, const struct app_record *app,
+			   const struct service_record *service);
+/* Adds the facts about a running instance, after those of rolling.c. */
+void update_fill_decision_inputs(struct netd *n, const struct service_instance *i,
+				 const struct kddm_object *service, const struct app_record *app,
+				 struct instance_decision_inputs *f);
+void update_advance(struct netd *n, const char *app, const struct kddm_object *service);
+/* Adds the application's record with the service's rules and weight. */
+void update_batch_add_app(struct netd *n, struct kddm_batch *b, const char *name,
+			  const struct kddm_object *service);
+/* Call after each examination. Forgets the instances that it has not asked about. */
+void update_prune_stale_state(void);
+
 /* ---- kept.c: see sets/kept_table.h ---- */
 
 bool service_state_table_is_usable(struct netd *n);

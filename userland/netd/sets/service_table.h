@@ -31,7 +31,7 @@ enum service_goal { SERVICE_RUN = 1, SERVICE_STOP, SERVICE_DELETE };
 /* The definition (lib/proto/service.h) follows as JSON text with a NUL. */
 struct service_record {
 	uint64_t serial;     /* raised by every change, which also ends the back-off of the instances */
-	uint64_t generation; /* serial of the last change that requires a restart */
+	uint64_t generation; /* identifies what the instances must run; see services/instance_rules.h */
 	uint16_t text_at;    /* offset of the definition, so that this structure can grow */
 	uint16_t instances;
 	uint16_t first_node; /* the preferred node after `add` or `start`, or 0 */

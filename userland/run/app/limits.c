@@ -45,13 +45,18 @@ static json_t *option_of(enum limit limit)
 	return json_object_get(run.opts.settings, limit_names[limit].option);
 }
 
+static uint64_t limit_in(json_t *settings, enum limit limit)
+{
+	const char *option = limit_names[limit].option;
+	json_t *value = json_object_get(settings, option) ?: json_object_get(run.opts.unit_limits, option);
+
+	return value ? (uint64_t)json_integer_value(value) : LIMIT_NONE;
+}
+
 void limits_get(uint64_t limits[LIMITS])
 {
-	for (enum limit i = 0; i < LIMITS; i++) {
-		json_t *value = option_of(i) ?: json_object_get(run.opts.unit_limits, limit_names[i].option);
-
-		limits[i] = value ? (uint64_t)json_integer_value(value) : LIMIT_NONE;
-	}
+	for (enum limit i = 0; i < LIMITS; i++)
+		limits[i] = limit_in(run.opts.settings, i);
 }
 
 /* The images of a pre-copy iteration and of the final dump can each be as large as the memory. */
@@ -110,7 +115,7 @@ int limits_throttle(uint64_t cpu_max)
 	int err;
 
 	throttle = cpu_max < own_cpu_max() ? cpu_max : own_cpu_max();
-	err = cgroup_set_cpu_max(run.ns.cgroup, throttle);
+	err = cgroup_set_limit(run.ns.cgroup, LIMIT_CPU_MAX, throttle);
 	if (err < 0)
 		limits_unthrottle();
 	return err;
@@ -133,7 +138,7 @@ void limits_suspend_throttle(bool suspend)
 void limits_unthrottle(void)
 {
 	if (throttle && *run.ns.cgroup)
-		cgroup_set_cpu_max(run.ns.cgroup, own_cpu_max());
+		cgroup_set_limit(run.ns.cgroup, LIMIT_CPU_MAX, own_cpu_max());
 	throttle = 0;
 }
 
@@ -166,4 +171,30 @@ int limits_update(void)
 			return err;
 	}
 	return 0;
+}
+
+bool limits_would_tighten(json_t *settings)
+{
+	for (enum limit i = 0; i < LIMITS; i++)
+		if (limit_in(settings, i) < limit_in(run.opts.settings, i))
+			return true;
+	return false;
+}
+
+static int change_limit(enum limit limit, json_t *from, json_t *to)
+{
+	const uint64_t value = limit_in(to, limit);
+
+	return value == limit_in(from, limit) ? 0 : cgroup_set_limit(run.ns.cgroup, limit, value);
+}
+
+int limits_change(json_t *settings)
+{
+	int err = 0, i = 0;
+
+	while (!err && i < LIMITS)
+		err = change_limit(i++, run.opts.settings, settings);
+	while (err && i > 0)
+		change_limit(--i, settings, run.opts.settings);
+	return err;
 }

@@ -6,6 +6,8 @@
 #ifndef SSI_RUN_LIMITS_H
 #define SSI_RUN_LIMITS_H
 
+#include <jansson.h>
+
 #include "userland/run/base/cgroup_limits.h"
 
 /* If systemd started this process for a service, sets run.opts.unit_limits from that unit and its slices. */
@@ -20,6 +22,10 @@ void limits_get(uint64_t limits[LIMITS]);
  * error if an option cannot be enforced.
  */
 int limits_update(void);
+/* Returns true if `settings` has a lower limit than run.opts.settings. */
+bool limits_would_tighten(json_t *settings);
+/* Writes all limits of `settings`, which is about to replace run.opts.settings, or none. Returns 0 or -errno. */
+int limits_change(json_t *settings);
 
 /* Lowers LIMIT_CPU_MAX for pre-copy. Returns like limit_write(). */
 int limits_throttle(uint64_t cpu_max);

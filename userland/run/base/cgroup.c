@@ -157,31 +157,31 @@ static int systemd_scope(const char *unit, pid_t pid, const struct cgroup_terms 
 	return r < 0 ? r : 0;
 }
 
-static void systemd_set_cpu_max(const char *unit, uint64_t value)
+static void systemd_set_limit(const char *unit, enum limit limit, uint64_t value)
 {
 	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
 
 	if (manager_open(&bus) >= 0)
 		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SetUnitProperties", NULL, NULL,
-				   "sba(sv)", unit, 1, 1, limit_names[LIMIT_CPU_MAX].property, "t", value);
+				   "sba(sv)", unit, 1, 1, limit_names[limit].property, "t", value);
 }
 
 /* ---- With or without systemd ---- */
 
 /* The file is written in any case, because systemd reports success even without the controller. */
-int cgroup_set_cpu_max(const char *path, uint64_t value)
+int cgroup_set_limit(const char *path, enum limit limit, uint64_t value)
 {
 	char dir[1200];
 
 	snprintf(dir, sizeof(dir), "%s/" CGROUP_SLICE, cgroup_mount());
 	if (sd_booted() > 0) {
-		systemd_set_cpu_max(strrchr(path, '/') + 1, value);
+		systemd_set_limit(strrchr(path, '/') + 1, limit, value);
 	} else if (value != LIMIT_NONE) {
-		limit_enable(cgroup_mount(), LIMIT_CPU_MAX);
-		limit_enable(dir, LIMIT_CPU_MAX);
+		limit_enable(cgroup_mount(), limit);
+		limit_enable(dir, limit);
 	}
 	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), path);
-	return limit_write(dir, LIMIT_CPU_MAX, value);
+	return limit_write(dir, limit, value);
 }
 
 int cgroup_of(pid_t pid, char *path, size_t size)

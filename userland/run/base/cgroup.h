@@ -24,8 +24,8 @@ struct cgroup_terms {
 /* Moves `pid` into the scope of `name`. Returns 0, or -errno after printing an error. */
 int cgroup_scope(const char *name, pid_t pid, const struct cgroup_terms *terms, char *path, size_t size,
 		 uint64_t *id);
-/* Changes LIMIT_CPU_MAX of a scope, and gives it the controller if possible. Returns like limit_write(). */
-int cgroup_set_cpu_max(const char *path, uint64_t value);
+/* Changes a limit of a scope, and gives it the controller if possible. Returns like limit_write(). */
+int cgroup_set_limit(const char *path, enum limit limit, uint64_t value);
 /* Gets the cgroup of the process, relative to the mount point. Returns 0 or -errno. */
 int cgroup_of(pid_t pid, char *path, size_t size);
 /* Removes an empty scope. */

@@ -163,6 +163,7 @@ static int check_steps(struct netctl *c, const char *path, struct step *s, json_
 		r = apply_check(&s->c, &model);
 		s->changes = model.changes;
 		add_row(plan, s, model.changes, model.difference);
+		json_object_set(json_array_get(plan, json_array_size(plan) - 1), "restart", model.restart);
 	}
 	print_where(NULL, 0);
 	apply_model_free(&model);
@@ -238,6 +239,7 @@ static void show_done(struct netctl *c, json_t *done, const char *verb, bool fai
 		changed = true;
 		printf("%s: %s\n", verb, field_text(o, "command"));
 		service_print_lines(json_object_get(o, "difference"));
+		service_print_restart(json_object_get(o, "restart"));
 	}
 	if (failed)
 		fputs("netctl: the commands after that line were not run\n", stderr);

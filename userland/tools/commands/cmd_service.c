@@ -13,6 +13,7 @@
 #include "userland/tools/netctl.h"
 #include "userland/tools/service_file.h"
 #include "userland/tools/service_request.h"
+#include "userland/tools/service_set.h"
 #include "userland/tools/service_survey.h"
 #include "userland/tools/service_takeover.h"
 #include "userland/tools/service_text.h"
@@ -157,6 +158,7 @@ static int change(struct netctl *c, const char *cmd, json_t *args, json_t *diffe
 		r = service_takeover_finish(c, args, r);
 	if (r == EXIT_OK && field_true(args, "has_changed"))
 		json_object_set(json_array_get(result, 0), "changed", json_true());
+	json_object_set(json_array_get(result, 0), "restart", json_object_get(args, "restart"));
 	json_decref(args);
 	if (r == EXIT_OK)
 		service_warn_of_kills(json_array_get(result, 0));
@@ -298,16 +300,39 @@ static void announce_new_mirror(json_t *request)
 			field_text(args, "volume"), notice);
 }
 
+/* Lets netd check the change, and adds the field "restart" to `args`. */
+static int check_change(struct netctl *c, const char *cmd, json_t *args)
+{
+	json_auto_t *result = NULL;
+	const int r = netctl_request_if_known(c, cmd, json_incref(args), &result);
+
+	json_object_update(args, json_array_get(result, 0));
+	return r;
+}
+
+static void print_difference(json_t *difference, json_t *args)
+{
+	service_print_lines(difference);
+	if (json_array_size(difference))
+		service_print_restart(json_object_get(args, "restart"));
+}
+
+static json_t *difference_from(json_t *old, json_t *args)
+{
+	json_auto_t *wanted = json_copy(json_object_get(args, "definition"));
+
+	json_object_set(wanted, "instances", json_object_get(args, "instances"));
+	return old ? service_difference(old, wanted) : json_array();
+}
+
 /* The difference is printed first, because the restart may take long or fail. */
 static int add(struct netctl *c, json_t *args, json_t *old)
 {
-	json_t *wanted = json_copy(json_object_get(args, "definition")), *difference;
+	json_auto_t *difference = difference_from(old, args);
 	int r;
 
-	json_object_set(wanted, "instances", json_object_get(args, "instances"));
-	difference = old ? service_difference(old, wanted) : json_array();
 	if (!c->json && !c->take) {
-		service_print_lines(difference);
+		print_difference(difference, args);
 		fflush(stdout);
 		announce_new_mirror(args);
 	}
@@ -317,11 +342,9 @@ static int add(struct netctl *c, json_t *args, json_t *old)
 		json_object_update_new(args, service_file_request(old, difference));
 	r = change(c, "service-add", json_incref(args), difference);
 	if (r == EXIT_OK && !c->take_args && !field_true(args, "no_wait"))
-		volume_warn_of_outside(field_string(wanted, "volume"));
+		volume_warn_of_outside(field_string(json_object_get(args, "definition"), "volume"));
 	if (r == EXIT_OK && c->take && !c->take_args)
 		json_object_set(json_array_get(*c->take, 0), "request", args);
-	json_decref(difference);
-	json_decref(wanted);
 	return r;
 }
 
@@ -336,7 +359,7 @@ static int run_add(struct netctl *c)
 		old = json_object_get(json_array_get(rows, 0), "definition");
 		r = service_request_complete(c, args, json_array_get(rows, 0));
 		if (r == EXIT_OK && old && !c->take) /* so that a refused definition prints no difference */
-			r = netctl_request_optional(c, "service-add-check", json_incref(args));
+			r = check_change(c, "service-add-check", args);
 		r = r ?: add(c, args, old);
 	}
 	json_decref(rows);
@@ -368,15 +391,80 @@ const struct netctl_command cmd_service_add = {
 	.options_end = 1,
 };
 
+static int show_dry_run(struct netctl *c, json_t *args, json_t *old)
+{
+	json_t *difference = difference_from(old, args);
+	json_auto_t *result = json_pack("[{ss sb so sO*}]", "service", c->arg[0], "changed",
+					json_array_size(difference) > 0, "difference", difference, "restart",
+					json_object_get(args, "restart"));
+
+	if (!netctl_json(c, result)) {
+		printf("%s: %s\n", json_array_size(difference) ? "would change" : "unchanged", c->arg[0]);
+		print_difference(difference, args);
+	}
+	return EXIT_OK;
+}
+
+static int set(struct netctl *c, json_t *row)
+{
+	json_t *old = json_object_get(row, "definition");
+	json_auto_t *args = json_object();
+	int r;
+
+	if (!old)
+		return print_error(EXIT_FAILED, "define it with `netctl service add`", "%s: no such service",
+				   c->arg[0]);
+	r = service_set_parse(c, args, row) ?: service_request_complete(c, args, row) ?: check_change(c, "service-add-check", args);
+	/* The takeover of a unit may store several definitions in turn. */
+	if (fields_match(old, json_object_get(args, "definition"), "unit") && !field_true(args, "is_assumed"))
+		json_object_set(args, "base", old);
+	return r ?: (field_true(args, "dry_run") ? show_dry_run : add)(c, args, old);
+}
+
+static int run_set(struct netctl *c)
+{
+	json_auto_t *rows = NULL;
+	bool is_wrong = !c->n_rest;
+
+	for (int i = 0; i < c->n_rest && strcmp(c->rest[i], "--"); i++)
+		netctl_common_option(c, c->rest[i]);
+	if (c->help) {
+		netctl_help_command(c->command);
+		return EXIT_OK;
+	}
+	for (int i = 0; i < NETCTL_OPTIONS; i++)
+		is_wrong |= c->option[i] != NULL;
+	if (is_wrong)
+		return print_error(EXIT_USAGE, "see `netctl service set --help`",
+				   "service set: the options to change must follow the name");
+	return read_stored(c, &rows) ?: set(c, json_array_get(rows, 0));
+}
+
+const struct netctl_command cmd_service_set = {
+	.name = "service set",
+	.summary = "change a part of a service; WORDs are as for `service add`",
+	.args = {NAME_ARG, {.value = "WORD", .kind = VALUE_ANY, .optional = true, .many = true}},
+	.options = {{"instances", "N", VALUE_NUMBER, NULL, "with --share: run on N nodes"},
+		    {"env", "NAME=VALUE", VALUE_ANY, NULL, "set a variable, and keep the others"},
+		    {"unset", "OPTION", VALUE_TEXT, NULL, "remove an option, such as memory-max"},
+		    {"unset-env", "NAME", VALUE_TEXT, NULL, "remove a variable"},
+		    {"dry-run", NULL, VALUE_NONE, NULL,
+		     "only print the difference, and whether a restart follows"},
+		    NO_WAIT_OPTION},
+	.run = run_set,
+	.options_end = 1,
+};
+
 /* netd chooses the definition, so the difference is known only afterwards. */
 static int run_rollback(struct netctl *c)
 {
 	json_auto_t *before = NULL, *result = NULL, *after = NULL, *difference = NULL;
+	json_auto_t *check = json_pack("{ss}", "name", c->arg[0]);
 	struct netctl quiet = *c;
 	int r;
 
 	quiet.take = &result;
-	r = read_stored(c, &before);
+	r = read_stored(c, &before) ?: check_change(c, "service-rollback-check", check);
 	if (r != EXIT_OK)
 		return r;
 	r = run_change(&quiet);
@@ -387,8 +475,9 @@ static int run_rollback(struct netctl *c)
 	difference = service_difference(json_object_get(json_array_get(before, 0), "definition"),
 					json_object_get(json_array_get(after, 0), "definition"));
 	json_object_set(json_array_get(result, 0), "difference", difference);
+	json_object_set(json_array_get(result, 0), "restart", json_object_get(check, "restart"));
 	if (!c->json)
-		service_print_lines(difference);
+		print_difference(difference, check);
 	if (r == EXIT_OK && !netctl_json(c, result))
 		print_result(json_array_get(result, 0));
 	return r;

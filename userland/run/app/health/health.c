@@ -56,6 +56,18 @@ static struct {
 	bool fenced; /* the probe was frozen together with the application, so a failure says nothing */
 } health = {.output = {.fd = -1}};
 
+static struct {
+	enum check_trial state;
+	json_t *check;
+	struct health_spec spec;
+	char why[WHY_MAX];
+} trial;
+
+static const struct health_spec *probed_spec(void)
+{
+	return trial.state == CHECK_PENDING ? &trial.spec : &run.opts.health;
+}
+
 json_t *health_json(void)
 {
 	static const char *const names[] = {"", "ok", "failing", "failing"};
@@ -89,7 +101,7 @@ static bool is_command(void)
 	const char *path, *why;
 	int port;
 
-	return health_kind(run.opts.health.what, &port, &path, &why) == HEALTH_COMMAND;
+	return health_kind(probed_spec()->what, &port, &path, &why) == HEALTH_COMMAND;
 }
 
 static bool is_fenced(void)
@@ -113,6 +125,10 @@ static void schedule_probe(void)
 {
 	int64_t now = loop_now_ms(), wait;
 
+	if (trial.state == CHECK_PENDING || !run.opts.health.what) {
+		loop_timer(&next, trial.state == CHECK_PENDING ? EARLY_MS : -1);
+		return;
+	}
 	if (health.due_ms <= now)
 		health.due_ms = now + run.opts.health.interval_ms;
 	wait = health.due_ms - now;
@@ -127,7 +143,7 @@ static void schedule_probe(void)
 
 /*
  * A app_ns_fn. fds[0] receives the probe's output. fds[1] has the start record, which may have arrived after
- * the process that forks this one was created.
+ * the process that forks this one was created. So may the check, which is in `blob`.
  */
 static int probe_main(const char *blob, const int *fds, int n)
 {
@@ -135,6 +151,7 @@ static int probe_main(const char *blob, const int *fds, int n)
 
 	if (n != 2 || start_record_read(fds[1], &run.opts) < 0)
 		return 1;
+	health_from_json(&run.opts.health, json_loads(blob, 0, NULL));
 	setsid();
 	dup2(null, 0);
 	dup2(fds[0], 1);
@@ -225,6 +242,12 @@ static bool check_is_trusted(void)
 
 static void record_result(bool serves, const char *why)
 {
+	if (trial.state == CHECK_PENDING) {
+		trial.state = serves ? CHECK_PASSED : CHECK_FAILED;
+		snprintf(trial.why, sizeof(trial.why), "%s", why);
+		schedule_probe();
+		return;
+	}
 	run.opts.health.served |= serves;
 	health.passed_ms = serves ? health.begun_ms : 0;
 	health.end_wanted &= !serves; /* the application handled the signal without exiting */
@@ -275,7 +298,7 @@ static void on_probe_timeout(struct timer *t)
 
 	if (is_fenced()) {
 		health.fenced = true;
-		loop_timer(t, run.opts.health.timeout_ms);
+		loop_timer(t, probed_spec()->timeout_ms);
 		return;
 	}
 	stop_probe();
@@ -283,7 +306,7 @@ static void on_probe_timeout(struct timer *t)
 		schedule_probe();
 		return;
 	}
-	snprintf(why, sizeof(why), "no response within %.3g s", run.opts.health.timeout_ms / 1000.0);
+	snprintf(why, sizeof(why), "no response within %.3g s", probed_spec()->timeout_ms / 1000.0);
 	record_result(false, why);
 }
 
@@ -304,12 +327,14 @@ static bool may_probe(void)
 static pid_t spawn_probe(void)
 {
 	_close_ int record = start_record_fd();
+	json_auto_t *check = health_to_json(probed_spec());
+	_free_ char *blob = json_dumps(check, JSON_COMPACT);
 	int out[2];
 	pid_t pid;
 
-	if (record < 0 || pipe2(out, O_CLOEXEC) < 0)
+	if (record < 0 || !blob || pipe2(out, O_CLOEXEC) < 0)
 		return -1;
-	pid = app_ns_run_function(&run.ns, probe_main, NULL, (int[]){out[1], record}, 2,
+	pid = app_ns_run_function(&run.ns, probe_main, blob, (int[]){out[1], record}, 2,
 				  APP_NS_APART | (is_command() ? APP_NS_BESIDE : 0));
 	close(out[1]);
 	fcntl(out[0], F_SETFL, O_NONBLOCK); /* the read end only */
@@ -331,7 +356,7 @@ static void start_probe(struct timer *t)
 	health.probe = pid;
 	health.begun_ms = loop_now_ms();
 	health.fenced = false;
-	loop_timer(&limit, run.opts.health.timeout_ms);
+	loop_timer(&limit, probed_spec()->timeout_ms);
 }
 
 void health_begin(void)
@@ -341,6 +366,52 @@ void health_begin(void)
 	health.aside_until = health.due_ms = 0;
 	health.early_ms = EARLY_MS;
 	schedule_probe();
+}
+
+/* ---- A new check for a running application ---- */
+
+enum check_trial health_try(json_t *check, const char **why)
+{
+	const enum check_trial state = json_equal(check, trial.check) ? trial.state : CHECK_UNTRIED;
+
+	*why = trial.why;
+	if (state != CHECK_UNTRIED) {
+		trial.state = state == CHECK_PENDING ? state : CHECK_UNTRIED;
+		return state;
+	}
+	stop_probe();
+	json_decref(trial.check);
+	free(trial.spec.what);
+	trial.check = json_incref(check);
+	health_from_json(&trial.spec, check);
+	trial.state = CHECK_PENDING;
+	loop_timer(&next, 0);
+	return CHECK_PENDING;
+}
+
+void health_replace(json_t *check, bool has_passed)
+{
+	static char *owned; /* the first check is a word of the command line */
+	const bool served = run.opts.health.served;
+
+	stop_probe();
+	trial.state = CHECK_UNTRIED;
+	free(owned);
+	health_from_json(&run.opts.health, check);
+	owned = run.opts.health.what;
+	run.opts.health.served = served;
+	health.due_ms = 0;
+	if (!owned)
+		health.verdict = VERDICT_NONE;
+	if (has_passed)
+		record_result(true, "");
+	else
+		schedule_probe();
+}
+
+bool health_has_ended(void)
+{
+	return health.verdict == VERDICT_ENDED;
 }
 
 /* ---- Migration ---- */
@@ -385,8 +456,8 @@ void health_import(json_t *state, bool from_checkpoint)
 
 void health_request(const char *op)
 {
-	static const char *const harmless[] = {"prepare", "go",	    "say",   "signal", "logs", "stdio",
-					       "weight",  "refuse", "enter", "reload", "probe"};
+	static const char *const harmless[] = {"prepare", "go",	    "say",   "signal", "logs",	"stdio",
+					       "weight",  "refuse", "enter", "reload", "probe", "update"};
 
 	for (size_t i = 0; i < sizeof(harmless) / sizeof(*harmless); i++)
 		if (!strcmp(op, harmless[i]))

@@ -22,6 +22,16 @@ void health_begin(void);
 void health_request(const char *op);
 /* Returns true if a check that began in the last `ms` has passed. Otherwise runs the next check now, unless checks fail. */
 bool health_has_passed_within(int64_t ms);
+enum check_trial { CHECK_UNTRIED, CHECK_PENDING, CHECK_PASSED, CHECK_FAILED };
+/*
+ * Runs a new check, in the form of health_to_json(), once and without an effect on the application. Call again while the
+ * result is CHECK_PENDING. Sets *why for CHECK_FAILED.
+ */
+enum check_trial health_try(json_t *check, const char **why);
+/* Replaces or removes the check of the running application. */
+void health_replace(json_t *check, bool has_passed);
+/* Returns true if the application is being terminated as unhealthy. */
+bool health_has_ended(void);
 /* Notes that the application is being terminated on purpose and must not be restarted. */
 void health_end_wanted(void);
 /* Called when a child of PID 1 exits. Returns true if the child was a health probe. */

@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Gives new options to an outdated instance that needs no new process. `ssi-run --try` parses them, and the supervisor
+ * applies them together with their generation. The instance's record then follows the supervisor, so a migration or a
+ * restart of netd at any point only repeats a step.
+ */
+#include "services_int.h"
+#include "userland/lib/proto/message.h"
+#include "userland/lib/proto/service.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/jsonline.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/constraints.h"
+#include "userland/netd/apps/supervisors.h"
+#include "userland/netd/host/spawn.h"
+#include "userland/netd/sets/kept_table.h"
+
+#define POLL_MS	 100
+#define RETRY_MS 5000
+#define PARSE_MS 60000
+
+struct update {
+	struct update *next;
+	struct netd *netd;
+	char app[APP_NAME_MAX];
+	uint64_t serial; /* of the service */
+	bool is_seen;	 /* in this examination */
+	bool is_pending; /* a callback will use this structure */
+	bool has_turn, needs_turn;
+	json_t *options;	/* NULL until ssi-run has parsed them */
+	uint64_t due_ms;	/* uv_now() of the next attempt */
+	char failure[WHY_SIZE]; /* of the last attempt, or "" */
+};
+
+static struct update *updates;
+
+static struct update *update_of(struct netd *n, const char *app, const struct service_record *service)
+{
+	struct update *u = updates;
+
+	while (u && (strcmp(u->app, app) || u->serial != service->serial))
+		u = u->next;
+	if (!u) {
+		u = must(malloc(sizeof(*u)));
+		*u = (struct update){.next = updates, .netd = n, .serial = service->serial};
+		snprintf(u->app, sizeof(u->app), "%s", app);
+		updates = u;
+	}
+	u->is_seen = true;
+	return u;
+}
+
+void update_prune_stale_state(void)
+{
+	for (struct update **link = &updates, *u; (u = *link);) {
+		if (u->is_seen || u->is_pending) {
+			u->is_seen = false;
+			link = &u->next;
+			continue;
+		}
+		*link = u->next;
+		json_decref(u->options);
+		free(u);
+	}
+}
+
+static struct supervisor *supervisor_of(struct netd *n, const char *app)
+{
+	return supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
+}
+
+/* ---- the facts ---- */
+
+bool update_rules_displace(struct netd *n, const char *name, const struct app_record *app,
+			   const struct service_record *service)
+{
+	struct app_rules changed = service->rules;
+
+	if (!strcmp(changed.nodes, app->rules.nodes))
+		*changed.nodes = '\0';
+	if (!strcmp(changed.apart, app->rules.apart) || service->flags & (SERVICE_DATA | SERVICE_VOLUME))
+		*changed.apart = '\0';
+	return placement_rules_check_node(n, name, &changed, RULES_START, app->node, 0) != RULES_ALLOW;
+}
+
+void update_fill_decision_inputs(struct netd *n, const struct service_instance *i,
+				 const struct kddm_object *service, const struct app_record *app,
+				 struct instance_decision_inputs *f)
+{
+	const struct service_instance_record *v = &i->value;
+	json_t *hello = supervisor_get_status_json(supervisor_of(n, v->app));
+	const uint64_t applied = (uint64_t)field_int(hello, "generation");
+	const uint32_t process = generation_of_process(v->generation);
+	struct service_record wanted;
+	struct update *u;
+
+	if (applied != v->generation && generation_of_process(applied) == process)
+		f->applied = applied;
+	if (!instance_is_outdated(f->service, v) ||
+	    generation_of_process(f->service->generation) != process ||
+	    (hello && !DECODE(supervisor_hello, hello).can.updates))
+		return;
+	wanted = service_state_get_record_with_saved_rules(n, service, v->app);
+	if (update_rules_displace(n, v->app, app, &wanted))
+		return;
+	u = update_of(n, v->app, f->service);
+	u->has_turn = f->turn == TURN_NOW || f->turn == TURN_NEVER || f->service->instances == 1;
+	f->is_updatable = true;
+	f->obstacle = *u->failure && uv_now(n->loop) < u->due_ms ? u->failure : NULL;
+	if (f->obstacle)
+		services_schedule_reconcile(u->due_ms - uv_now(n->loop));
+}
+
+/* ---- the steps ---- */
+
+static void end_attempt(struct update *u, const char *failure, uint64_t pause_ms)
+{
+	json_auto_t *text = failure ? jsonline_string(failure, WHY_SIZE - sizeof(NOT_UPDATED)) : NULL;
+
+	u->is_pending = false;
+	u->due_ms = uv_now(u->netd->loop) + (failure ? RETRY_MS : pause_ms);
+	*u->failure = '\0';
+	if (text)
+		snprintf(u->failure, sizeof(u->failure), NOT_UPDATED "%s", json_string_value(text));
+	services_schedule_reconcile(0);
+}
+
+static void on_parsed(void *arg, const struct spawn_result *result)
+{
+	const char *last_line = service_failure(result->output);
+	struct update *u = arg;
+
+	u->options = result->failure ? NULL : json_loads(last_line, 0, NULL);
+	end_attempt(u, u->options ? NULL : *last_line ? last_line : "ssi-run has failed", 0);
+}
+
+static void parse_options(struct update *u, const struct kddm_object *service)
+{
+	_free_ char *start = must(service_state_build_launch_input(u->netd, service, u->app)), *input = NULL;
+	json_auto_t *definition = json_loads(start, 0, NULL);
+	struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_TRY_OPTION, u->app, NULL},
+				    .output = SPAWN_CAPTURE,
+				    .limit_ms = PARSE_MS,
+				    .done = on_parsed,
+				    .arg = u};
+
+	json_object_set(definition, "update", json_true());
+	run.input = input = json_dumps(definition, JSON_COMPACT);
+	if (spawn_child_process(u->netd->loop, &run, NULL) < 0)
+		end_attempt(u, "cannot run ssi-run", 0);
+}
+
+static void on_answer(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct update *u = arg;
+
+	u->needs_turn |= DECODE(update_reply, ok).needs_turn;
+	end_attempt(u, field_string(error, "error"), POLL_MS);
+}
+
+void update_advance(struct netd *n, const char *app, const struct kddm_object *service)
+{
+	struct update *u = update_of(n, app, service->value);
+	struct supervisor *k = supervisor_of(n, app);
+
+	if (u->is_pending || (u->needs_turn && !u->has_turn))
+		return;
+	if (!k || uv_now(n->loop) < u->due_ms || tables_read_migration_record(&n->sets, app, NULL, NULL)) {
+		services_schedule_reconcile(POLL_MS);
+		return;
+	}
+	u->is_pending = true;
+	if (u->options)
+		supervisor_send_request(k, REQUEST(update, .options = u->options, .has_turn = u->has_turn),
+					-1, SUPERVISOR_MS, on_answer, u);
+	else
+		parse_options(u, service);
+}
+
+void update_batch_add_app(struct netd *n, struct kddm_batch *b, const char *name,
+			  const struct kddm_object *service)
+{
+	json_auto_t *definition = service_parse_definition(service),
+		    *kept = service_state_table_get(&n->sets, name);
+	const struct service_record wanted = service_state_get_record_with_saved_rules(n, service, name);
+	const char *weight = service_option(definition, "--weight");
+	const struct kddm_object *obj;
+	struct app_record app;
+
+	if (!tables_read_app_record(&n->sets, name, &app, &obj))
+		return;
+	if (!update_rules_displace(n, name, &app, &wanted)) /* a later definition may be stored by now */
+		app.rules = wanted.rules;
+	if (app.rules.move == RULE_MOVE_UNSET)
+		app.rules.move = wanted.flags & SERVICE_DATA ? RULE_MOVE_MANUAL : RULE_MOVE_AUTO;
+	if (app.share && !json_object_get(kept, "weight"))
+		app.share = (uint16_t)(1 + (weight ? atoi(weight) : PORT_WEIGHT));
+	if (!json_object_get(supervisor_get_status_json(supervisor_of(n, name)), "health"))
+		app.flags &= ~(APP_CHECKED | APP_FAILING);
+	kddm_put(b, n->sets.apps, obj->key, obj->key_len, &app, sizeof(app), obj->version);
+}

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/update.h"
+
+#include <string.h>
+
+#include "userland/lib/proto/live_options.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/run/app/health/health.h"
+#include "userland/run/app/limits.h"
+#include "userland/run/app/run.h"
+#include "userland/run/migrate/migrate.h"
+
+static json_t *select_settings(json_t *settings, bool live)
+{
+	json_t *selected = json_object(), *value;
+	const char *name;
+
+	json_object_foreach(settings, name, value)
+	{
+		if (option_is_live(name) == live)
+			json_object_set(selected, name, value);
+	}
+	return selected;
+}
+
+json_t *update_describe(const struct run_opts *o)
+{
+	return json_pack("{sI so so sb}", "generation", o->generation, "settings",
+			 select_settings(o->settings, true), "health", health_to_json(&o->health),
+			 "image_check", o->image_options.health && !o->health.what);
+}
+
+/* As at a start, the options take precedence over the image's HEALTHCHECK. */
+static json_t *wanted_check(json_t *options)
+{
+	json_t *of_image = field_true(options, "image_check") ? json_object_get(run.opts.image, "health")
+							      : NULL;
+	json_t *check = json_copy(of_image) ?: json_object(), *value;
+	const char *key;
+
+	json_object_foreach(json_object_get(options, "health"), key, value)
+	{
+		if (json_is_string(value) || json_integer_value(value))
+			json_object_set(check, key, value);
+	}
+	return check;
+}
+
+enum check_change { NOT_STRICTER, FAILS_SOONER, MAY_NOT_PASS };
+
+static enum check_change compare_check(json_t *check)
+{
+	const struct health_spec *old = &run.opts.health;
+	enum check_change change = NOT_STRICTER;
+	struct health_spec new;
+
+	health_from_json(&new, check);
+	if (new.what && (strcmp(new.what, old->what ?: "") || new.timeout_ms < old->timeout_ms))
+		change = MAY_NOT_PASS;
+	else if (new.what && (new.failures < old->failures || new.interval_ms < old->interval_ms))
+		change = FAILS_SOONER;
+	free(new.what);
+	return change;
+}
+
+/* Returns false after answering the request. */
+static bool passes_trial(struct supervisor_request rq, json_t *check)
+{
+	const char *why = "the application is frozen";
+	const enum check_trial result = run.state == RUN_RUNNING ? health_try(check, &why) : CHECK_FAILED;
+
+	if (result == CHECK_FAILED)
+		supervisor_error(rq, "correct the check", "the new health check has not passed: %s", why);
+	else if (result == CHECK_PENDING)
+		supervisor_ok(rq, NULL);
+	return result == CHECK_PASSED;
+}
+
+static void apply(struct supervisor_request rq, json_t *options, json_t *settings, json_t *check)
+{
+	const int err = limits_change(settings);
+	json_auto_t *updated = NULL;
+
+	if (err) {
+		supervisor_error(rq, "enable the cgroup2 controller", "cannot set the new limits: %s",
+				 strerror(-err));
+		return;
+	}
+	json_decref(run.opts.settings);
+	run.opts.settings = json_incref(settings);
+	run.opts.generation = field_int(options, "generation");
+	health_replace(check, compare_check(check) == MAY_NOT_PASS);
+	updated = json_pack("{sI sO so*}", "generation", run.opts.generation, "settings", settings, "health",
+			    health_json());
+	supervisor_ok(rq, ENCODE(update_reply, .updated = updated));
+}
+
+static bool is_busy(void)
+{
+	return (run.state != RUN_RUNNING && run.state != RUN_FROZEN_BY_USER) || run.migration->is_busy() ||
+	       run.migration->has_images() || limits_are_throttled() || health_has_ended();
+}
+
+void migrate_update(struct supervisor_request rq, const struct update_request *args, int fd)
+{
+	json_auto_t *settings = select_settings(run.opts.settings, false),
+		    *check = wanted_check(args->options);
+	const enum check_change change = compare_check(check);
+
+	json_object_update_new(settings, select_settings(json_object_get(args->options, "settings"), true));
+	if (is_busy())
+		supervisor_ok(rq, NULL);
+	else if (!args->has_turn && (change != NOT_STRICTER || limits_would_tighten(settings)))
+		supervisor_ok(rq, ENCODE(update_reply, .needs_turn = true));
+	else if (change != MAY_NOT_PASS || passes_trial(rq, check))
+		apply(rq, args->options, settings, check);
+}

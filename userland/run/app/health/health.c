@@ -456,8 +456,9 @@ void health_import(json_t *state, bool from_checkpoint)
 
 void health_request(const char *op)
 {
-	static const char *const harmless[] = {"prepare", "go",	    "say",   "signal", "logs",	"stdio",
-					       "weight",  "refuse", "enter", "reload", "probe", "update"};
+	static const char *const harmless[] = {"prepare", "go",	    "say",    "signal", "logs",
+					       "stdio",	  "weight", "refuse", "enter",	"reload",
+					       "probe",	  "update", "rules"};
 
 	for (size_t i = 0; i < sizeof(harmless) / sizeof(*harmless); i++)
 		if (!strcmp(op, harmless[i]))

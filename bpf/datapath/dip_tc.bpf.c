@@ -26,6 +26,7 @@
 #include "mss.h"
 #include "neighbours.h"
 #include "forward.h"
+#include <ssi/dip_expected.h>
 #include <ssi/dip_parse.h>
 
 #define HEADERS	    128		  /* bytes to linearize; enough for all usual headers */
@@ -357,6 +358,8 @@ static __noinline int reinject(struct __sk_buff *skb, int queued)
 		dip_count(DIP_IN, r.reason == DIP_R_REMOTE ? r.reason : DIP_R_GROUP_ELSEWHERE, vip->index);
 		return TC_ACT_SHOT;
 	}
+	if (queued && dip_expects_listener(&t, &f, vip->index) && begins_anew(skb))
+		return TC_ACT_SHOT;
 	if (trace_on(t.conf)) {
 		r = (struct dip_result){DIP_ACCEPT, DIP_R_RELEASED, (__u16)t.conf->self, 0};
 		trace_skb(skb, &f, TRACE_WHAT(&r, DIP_WHERE_TC_TAP));
@@ -446,10 +449,20 @@ __noinline int to_vip(struct __sk_buff *skb, struct dip_flow *f)
 		return forward_frame(skb, r.vip, r.verdict == DIP_HOLD ? r.also : r.node);
 	if (r.verdict != DIP_ACCEPT || r.reason == DIP_R_FRAG_UNKNOWN)
 		return TC_ACT_UNSPEC;
-	if ((r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE) && begins_anew(skb))
+	if ((r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE ||
+	     dip_expects_listener(&t, f, r.vip)) &&
+	    begins_anew(skb))
 		return TC_ACT_SHOT;
 	skb->mark = t.conf->mark;
 	return bpf_redirect(skb->ifindex, BPF_F_INGRESS);
+}
+
+static __always_inline int is_unwanted_refusal(struct __sk_buff *skb, const struct dip_flow *f, __u32 vip)
+{
+	struct dip_tables t = dip_tables();
+	const void *tcp = dip_expects_listener(&t, f, vip) ? group_tcp(skb, f) : NULL;
+
+	return tcp && dip_is_refusal(tcp);
 }
 
 /* Return 1 if a locally generated packet may be transmitted. */
@@ -460,6 +473,10 @@ __noinline int leaves(struct __sk_buff *skb, const struct dip_flow *f)
 
 	if (!f || r.verdict == DIP_PASS)
 		return 1;
+	if (r.verdict == DIP_ACCEPT && is_unwanted_refusal(skb, f, r.vip)) {
+		r.verdict = DIP_DROP;
+		r.reason = DIP_R_RESTARTING;
+	}
 	account(skb, &dip_conf, f, &r, DIP_WHERE_TC_OUT);
 	mss = dip_net_of(&dip_conf, r.vip)->mss;
 	if (mss && f->proto == DIP_PROTO_TCP)

@@ -97,7 +97,9 @@
 	R(GROUP_HELD, LOOK, "the local backend is migrating; another may have this connection")      \
 	R(GROUP_HELD_FIRST, LOOK, "the local backend is migrating and accepts new clients")          \
 	/* reachability test */                                                                      \
-	R(PROBE, DROP, "test packet from another node; it shows that clients reach this one")
+	R(PROBE, DROP, "test packet from another node; it shows that clients reach this one")        \
+	/* services */                                                                               \
+	R(RESTARTING, DROP, "refusal suppressed while a service restarts; the client will retry")
 
 enum dip_verdict {
 #define DIP_V_ENUM(name, text) DIP_##name,

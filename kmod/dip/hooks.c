@@ -6,6 +6,8 @@
  */
 #include <linux/netdevice.h>
 
+#include <ssi/dip_expected.h>
+
 #include "account.h"
 #include "pending_conn.h"
 #include "fragments.h"
@@ -58,6 +60,11 @@ static bool needs_reassembly(const struct dip_packet *p)
 static bool is_syn_without_socket(const struct dip_packet *p, struct dip_result r)
 {
 	return (r.reason == DIP_R_FLOW_HERE || r.reason == DIP_R_GROUP_HERE) && dip_is_unmatched_syn(p);
+}
+
+static bool awaits_listener(const struct dip_packet *p, u32 vip)
+{
+	return dip_expects_listener(&p->maps->tables, &p->flow, vip) && dip_is_unmatched_syn(p);
 }
 
 /* ---- interface ingress ---- */
@@ -216,6 +223,13 @@ unsigned int dip_steer_deferred(const struct dip_link *link, struct sk_buff *skb
 
 /* ---- interface egress ---- */
 
+static bool is_unwanted_refusal(const struct dip_packet *p, u32 vip)
+{
+	const void *tcp = dip_tcp(p);
+
+	return tcp && dip_is_refusal(tcp) && dip_expects_listener(&p->maps->tables, &p->flow, vip);
+}
+
 /* Return true if a packet from the local stack may be sent. */
 static bool egress_allowed(struct dip_packet *p)
 {
@@ -224,6 +238,10 @@ static bool egress_allowed(struct dip_packet *p)
 
 	if (r.verdict == DIP_PASS)
 		return true;
+	if (r.verdict == DIP_ACCEPT && is_unwanted_refusal(p, r.vip)) {
+		r.verdict = DIP_DROP;
+		r.reason = DIP_R_RESTARTING;
+	}
 	dip_account(p, r, DIP_WHERE_TC_OUT);
 	mss = READ_ONCE(dip_net_of(dip_conf_of(p), r.vip)->mss);
 	if (unlikely(mss))
@@ -263,8 +281,9 @@ static unsigned int steer_local_to_vip(struct dip_packet *p)
 		return dip_forward_frame(p, r.vip, r.verdict == DIP_HOLD ? r.also : r.node);
 	if (r.verdict != DIP_ACCEPT || r.reason == DIP_R_FRAG_UNKNOWN)
 		return transmit_local(p);
-	return is_syn_without_socket(p, r) ? NF_DROP
-					   : dip_inject_ingress(p, p->skb->dev, dip_conf_of(p)->mark);
+	if (is_syn_without_socket(p, r) || awaits_listener(p, r.vip))
+		return NF_DROP;
+	return dip_inject_ingress(p, p->skb->dev, dip_conf_of(p)->mark);
 }
 
 static unsigned int handle_egress(const struct dip_link *link, struct sk_buff *skb)
@@ -325,6 +344,8 @@ static unsigned int reinject_packet(struct dip_packet *p, bool queued)
 			  r.vip);
 		return NF_DROP;
 	}
+	if (queued && awaits_listener(p, vip->index))
+		return NF_DROP;
 	dip_trace_packet(p, (struct dip_result){DIP_ACCEPT, DIP_R_RELEASED, dip_conf_of(p)->self},
 			 DIP_WHERE_TC_TAP);
 	return dip_inject_ingress(p, dev, dip_conf_of(p)->mark);

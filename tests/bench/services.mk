@@ -1,3 +1,3 @@
 # SPDX-License-Identifier: GPL-2.0
-# Failover, cold start and idle CPU usage of services.
+# Failover, cold start, restarts and idle CPU usage of services.
 BENCH_SUITES += services

@@ -19,11 +19,11 @@
 #include "userland/tools/service_unit.h"
 #include "userland/tools/service_written.h"
 
-#define MIN_HEALTHY_MAX_MS 86400000
-#define MESSAGES_MAX	   4096
-#define NAME_LEN_MAX	   63
-#define DIGEST_LEN_MAX	   135 /* sha512 */
-#define SEE_HELP	   "see `netctl service add --help`"
+#define DURATION_MAX_MS 86400000
+#define MESSAGES_MAX	4096
+#define NAME_LEN_MAX	63
+#define DIGEST_LEN_MAX	135 /* sha512 */
+#define SEE_HELP	"see `netctl service add --help`"
 
 /* ---- the command line ---- */
 
@@ -61,14 +61,14 @@ static void add_after(json_t *definition, const char *names)
 	}
 }
 
-static int set_min_healthy(json_t *definition, const char *text)
+static int set_duration(json_t *definition, const char *key, const char *option, const char *text)
 {
 	const int64_t ms = units_ms(text, 1000);
 
-	if (ms < 0 || ms > MIN_HEALTHY_MAX_MS)
-		return print_error(EXIT_USAGE, "use a duration from 0 to 24h, such as 30s",
-				   "--min-healthy: bad value");
-	json_object_set_new(definition, "min_healthy_ms", json_integer(ms));
+	if (ms < 0 || ms > DURATION_MAX_MS)
+		return print_error(EXIT_USAGE, "use a duration from 0 to 24h, such as 30s", "--%s: bad value",
+				   option);
+	json_object_set_new(definition, key, json_integer(ms));
 	return EXIT_OK;
 }
 
@@ -105,7 +105,9 @@ static int take_own(json_t *args, const char *option, const char *value)
 	if (!strcmp(option, "env"))
 		return set_variable(env, value);
 	if (!strcmp(option, "min-healthy"))
-		return set_min_healthy(definition, value);
+		return set_duration(definition, "min_healthy_ms", option, value);
+	if (!strcmp(option, "drain-timeout"))
+		return set_duration(definition, "drain_timeout_ms", option, value);
 	if (!strcmp(option, "resolved"))
 		return set_resolved(json_object_get(args, option), value);
 	if (!strcmp(option, "after"))

@@ -12,11 +12,19 @@ static void add_pair(json_t *words, const char *option, json_t *value)
 	json_array_append_new(words, value);
 }
 
+static void add_duration(json_t *words, const char *option, json_t *value)
+{
+	const json_int_t ms = json_integer_value(value);
+
+	if (value)
+		add_pair(words, option,
+			 ms % 1000 ? json_sprintf("%lldms", ms) : json_sprintf("%llds", ms / 1000));
+}
+
 /* Appends the options that netctl itself interprets, except for the environment. */
 static void add_own_options(json_t *words, json_t *definition)
 {
 	json_t *unit = json_object_get(definition, "unit"), *after = json_object_get(definition, "after");
-	const json_int_t ms = field_int(definition, "min_healthy_ms");
 
 	if (unit)
 		add_pair(words, "--unit", json_string(field_text(unit, "name")));
@@ -26,9 +34,8 @@ static void add_own_options(json_t *words, json_t *definition)
 		add_pair(words, "--node", json_string(field_text(definition, "node")));
 	for (size_t i = 0; i < json_array_size(after); i++)
 		add_pair(words, "--after", json_incref(json_array_get(after, i)));
-	if (json_object_get(definition, "min_healthy_ms"))
-		add_pair(words, "--min-healthy",
-			 ms % 1000 ? json_sprintf("%lldms", ms) : json_sprintf("%llds", ms / 1000));
+	add_duration(words, "--min-healthy", json_object_get(definition, "min_healthy_ms"));
+	add_duration(words, "--drain-timeout", json_object_get(definition, "drain_timeout_ms"));
 }
 
 json_t *service_words(json_t *row)

@@ -60,6 +60,9 @@
  * the lease until the claim ends. SPARE means that the owner gives up the port on request unless one of its
  * own programs is using it as a source port.
  *
+ * EXPECTED is independent of the state (dip_expected.h). Readers that predate the flag ignore it and steer
+ * in the same way, so it needs no DIP_ABI of its own.
+ *
  * Groups. The state GROUP marks a load-balanced port. `epoch` is the index into dip_groups. If this node
  * has a backend (member), `next` is 1 + its index in the group and `owner` is this node; otherwise `next`
  * is 0. The client's address, and without DIP_SLOT_CLIENT also its port, selects a hash bucket (struct
@@ -147,6 +150,7 @@ enum dip_slot_state {
 #define DIP_SLOT_SPARE	    0x08 /* leased port that any node may bind; the subsequent claim decides */
 #define DIP_SLOT_CLIENT	    0x10 /* group: all connections of a client go to the same backend */
 #define DIP_SLOT_HELD	    0x20 /* group: the local backend is migrating or its queue is draining */
+#define DIP_SLOT_EXPECTED   0x40 /* TCP: a listener is expected, so no connection is refused */
 #define DIP_SLOT_LEFT	    0x80 /* this node was the previous owner or responder of the port */
 
 /* The state of one port. It is only updated as a whole, with one store to `word`. */

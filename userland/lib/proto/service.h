@@ -16,6 +16,7 @@
  *   volume   only with --volume: the name of the volume
  *   after    only with --after: the sorted names of the services
  *   min_healthy_ms  only with --min-healthy
+ *   drain_timeout_ms  only with --drain-timeout; from LEVEL_0_5 on
  *
  * "data", "volume" and the translation are derived from what the operator wrote, and are never a difference on their own
  * (tools/service_written.h). The translation has two forms: with "probe", and without, as release 0.3 stored it. A change of
@@ -72,6 +73,7 @@ static inline void service_remove_ordering(json_t *definition)
 {
 	json_object_del(definition, "after");
 	json_object_del(definition, "min_healthy_ms");
+	json_object_del(definition, "drain_timeout_ms");
 }
 
 /* Returns the last line of ssi-run's messages, which names the cause of a failure. Modifies `messages`. */

@@ -153,6 +153,11 @@ static struct claims_listening_socket *sock_for(struct port_claims_subsystem *c,
 	return found;
 }
 
+bool claims_port_has_listener(struct port_claims_subsystem *c, const struct port_claim_key *k)
+{
+	return sock_for(c, k, 0);
+}
+
 static bool app_is_remote(const struct port_claims_subsystem *c, const char *app)
 {
 	struct app_record a;

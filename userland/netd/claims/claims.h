@@ -134,6 +134,9 @@ bool claims_lb_node_has_other_backend(const struct port_claims_subsystem *c, con
  * receives new clients, or another -errno.
  */
 int claims_lb_count_backend_connections(const struct port_claims_subsystem *c, const char *app);
+struct port_claim_key;
+/* Returns true if an application on this node listens on the port. */
+bool claims_port_has_listener(struct port_claims_subsystem *c, const struct port_claim_key *k);
 /* Returns true if one more load-balanced port on all VIPs would exceed the limit. */
 bool claims_lb_port_limit_is_reached(const struct port_claims_subsystem *c);
 

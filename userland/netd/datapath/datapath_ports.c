@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "datapath_expected.h"
 #include "datapath_opening.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/conntrack.h"
@@ -303,9 +304,12 @@ void datapath_ports_write_to_bpf(struct datapath *dp, const struct vip *only)
 		if (!only || k->vip == only->value.index)
 			apply(dp, obj);
 	}
-	for (int i = 0; i < DATAPATH_VIPS; i++)
-		if (dp->vips[i].exposed && (!only || only == &dp->vips[i]))
-			reset_unclaimed_slots(dp, &dp->vips[i], 0, 65536);
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		if (!dp->vips[i].exposed || (only && only != &dp->vips[i]))
+			continue;
+		reset_unclaimed_slots(dp, &dp->vips[i], 0, 65536);
+		datapath_expected_write_to_bpf(dp, &dp->vips[i]);
+	}
 }
 
 static void changed_reset(void *arg)

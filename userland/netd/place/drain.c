@@ -25,9 +25,11 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/moves/move.h"
+#include "userland/netd/sets/service_table.h"
 #include "userland/netd/volumes/volumes.h"
 
 #define BUSY_RETRY_MS 100   /* retry interval during another migration or a checkpoint */
+#define CLIENTS_MS    500   /* retry interval while the clients of a backend finish */
 #define SAMPLE_MS     10000 /* how long a sample is used; migrations since then are accounted for */
 #define SHARE_MS      3000  /* how long a drained backend may still receive new clients */
 
@@ -49,6 +51,10 @@ struct drain {
 	json_t *tried;		 /* {"APP NODE": true}: targets that refused an application */
 	json_t *refusal;	 /* {APP: {"reason","remedy"}}: the last target's refusal */
 	json_t *idle;		 /* {APP: APP}: backends that stay, with no clients left */
+	json_t *timed_out;	 /* {APP: APP}: backends that stay, with clients after --drain-timeout */
+	json_t *awaited;	 /* {APP: true}: backends for whose clients the drain has waited */
+	int64_t timeout_s;	 /* --drain-timeout, or -1 */
+	bool is_shutdown;	 /* systemd limits the time, so the timeouts of the services do not apply */
 	uint64_t share_until_ms; /* uv_now() deadline for SHARE_MS, 0 until first needed */
 	uint64_t since_ms;	 /* uv_now() at the start */
 	int max_pause_ms;	 /* limit for each estimated freeze, or 0 */
@@ -77,6 +83,8 @@ static void drain_free(struct drain *d)
 	json_decref(d->tried);
 	json_decref(d->refusal);
 	json_decref(d->idle);
+	json_decref(d->timed_out);
+	json_decref(d->awaited);
 	json_decref(d->busy);
 	json_decref(d->told);
 	uv_close((uv_handle_t *)&d->retry, drain_freed);
@@ -115,16 +123,18 @@ static void drain_hand_over(struct drain *d)
 static void drain_end(struct drain *d)
 {
 	drain_hand_over(d);
-	ctl_reply_ok(d->request,
-		     json_pack("[{s:s s:b s:O s:o s:o}]", "node", member_node_name(d->netd->member, d->node),
-			       "changed", d->changed || json_array_size(d->moved), "moved", d->moved,
-			       "stayed", values_of(d->stayed), "idle", values_of(d->idle)));
+	ctl_reply_ok(d->request, json_pack("[{s:s s:b s:O s:o s:o s:o}]", "node",
+					   member_node_name(d->netd->member, d->node), "changed",
+					   d->changed || json_array_size(d->moved), "moved", d->moved,
+					   "stayed", values_of(d->stayed), "idle", values_of(d->idle),
+					   "timed_out", values_of(d->timed_out)));
 	drain_free(d);
 }
 
 static bool is_pending(struct drain *d, const char *app, const struct app_record *v)
 {
-	return v->node == d->node && !json_object_get(d->stayed, app) && !json_object_get(d->idle, app);
+	return v->node == d->node && !json_object_get(d->stayed, app) && !json_object_get(d->idle, app) &&
+	       !json_object_get(d->timed_out, app);
 }
 
 /* Counts the applications that the drain has yet to handle after the current one. */
@@ -325,6 +335,32 @@ static void drain_skip(struct drain *d, const char *reason, const char *remedy)
 	uv_timer_start(&d->retry, drain_retry, 0, 0);
 }
 
+/* Returns the --drain-timeout of the command or else of the backend's service, or -1 if neither has one. */
+static int64_t drain_timeout_ms(struct drain *d)
+{
+	const struct kddm_object *service =
+		kddm_find_object(d->netd->sets.services, d->app, strcspn(d->app, "@"));
+	json_auto_t *definition = service && !d->is_shutdown ? service_parse_definition(service) : NULL;
+	json_t *ms = json_object_get(definition, "drain_timeout_ms");
+
+	return d->timeout_s >= 0 ? d->timeout_s * 1000 : ms ? json_integer_value(ms) : -1;
+}
+
+static void drain_await_clients(struct drain *d)
+{
+	d->target = 0;
+	if ((int64_t)(uv_now(d->netd->loop) - d->since_ms) >= drain_timeout_ms(d)) {
+		json_object_set_new(d->timed_out, d->app, json_string(d->app));
+		drain_send_event(d, "stays with clients");
+		drain_next(d);
+		return;
+	}
+	if (!field_true(d->awaited, d->app))
+		drain_send_event(d, "waits for its clients");
+	json_object_set_new(d->awaited, d->app, json_true());
+	drain_postpone(d);
+}
+
 static void drain_counted(void *arg, int status, json_t *answer)
 {
 	struct drain *d = arg;
@@ -344,11 +380,13 @@ static void drain_counted(void *arg, int status, json_t *answer)
 	} else if (n < 0) {
 		drain_skip(d, "no other node can take the application, and its connection count is unknown",
 			   "see `netctl status` on that node");
+	} else if (n && drain_timeout_ms(d) >= 0) {
+		drain_await_clients(d);
 	} else if (n) {
 		snprintf(reason, sizeof(reason),
 			 "no other node can take the application; it gets no new clients and has %d %s",
 			 (int)n, n == 1 ? "connection" : "connections");
-		drain_skip(d, reason, "wait until its clients are done, or stop it");
+		drain_skip(d, reason, "wait until its clients are done, or stop it, or use --drain-timeout");
 	} else {
 		json_object_set_new(d->idle, d->app, json_string(d->app));
 		drain_next(d);
@@ -436,7 +474,8 @@ static void drain_next(struct drain *d)
 		return;
 	}
 	if (!found) {
-		uv_timer_start(&d->retry, drain_retry, BUSY_RETRY_MS, 0);
+		uv_timer_start(&d->retry, drain_retry,
+			       json_object_size(d->awaited) ? CLIENTS_MS : BUSY_RETRY_MS, 0);
 		return;
 	}
 	if (kddm_find_object(d->netd->sets.moves, d->app, strlen(d->app)) || v.state == APP_STARTING) {
@@ -527,6 +566,10 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 			    .since_ms = uv_now(n->loop),
 			    .max_pause_ms = (int)ctl_arg_int(args, "max_pause_ms", 0, 1, INT32_MAX, &bad),
 			    .idle = json_object(),
+			    .timed_out = json_object(),
+			    .awaited = json_object(),
+			    .timeout_s = ctl_arg_int(args, "drain_timeout_s", -1, 0, INT32_MAX, &bad),
+			    .is_shutdown = until_boot && !field_true(args, "rolling"),
 			    .busy = json_object(),
 			    .told = json_object()};
 	drains++;

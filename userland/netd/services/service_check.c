@@ -206,6 +206,18 @@ static bool check_listen(struct service_command *c)
 		claims_check_listen_option(c->netd, c->request, option, json_object_get(c->args, "vips")));
 }
 
+static bool check_drain_timeout(struct service_command *c)
+{
+	if (!json_object_get(c->definition, "drain_timeout_ms"))
+		return true;
+	if (c->wanted.flags & SERVICE_SHARED)
+		return member_require_feature_level(c->netd->member, c->request, LEVEL_0_5,
+						    "--drain-timeout");
+	ctl_fail(c->request, CTL_USAGE, "add --share, or use --stop-timeout",
+		 "%s: --drain-timeout applies only to backends", c->name);
+	return false;
+}
+
 static bool check_definition(struct service_command *c)
 {
 	const struct kddm_object *service = stored_service(c);
@@ -224,7 +236,7 @@ static bool check_definition(struct service_command *c)
 	}
 	/* A node of release 0.4 can keep a member of release 0.3 in the cluster, which knows no table `kept`. */
 	return member_require_feature_level(n->member, c->request, LEVEL_0_4, "services") &&
-	       check_listen(c) &&
+	       check_listen(c) && check_drain_timeout(c) &&
 	       (!(flags & SERVICE_AFTER) || check_order(c, json_object_get(c->definition, "after"))) &&
 	       check_nodes(c, !service) && (!(flags & SERVICE_VOLUME) || check_volume(c)) &&
 	       (!(flags & SERVICE_DATA) || check_data_node(c, old));

@@ -9,11 +9,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "expected_ports.h"
 #include "node_files.h"
 #include "service_report.h"
 #include "services_int.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisors.h"
@@ -24,10 +26,11 @@
 #include "userland/netd/sets/kept_table.h"
 #include "userland/netd/sets/stamp_age.h"
 
-#define RETRY_MS    1000 /* between searches for a node, and between requests to stop */
-#define WRITES_MAX  32
-#define REDIRECT_MS 3000 /* how long a stopping backend may still get new clients */
-#define POLL_MS	    20
+#define RETRY_MS      1000 /* between searches for a node, and between requests to stop */
+#define WRITES_MAX    32
+#define REDIRECT_MS   3000 /* how long a stopping backend may still get new clients */
+#define POLL_MS	      20
+#define DRAIN_POLL_MS 250
 
 struct write {
 	char service[APP_NAME_MAX]; /* "" if the slot is free */
@@ -202,16 +205,34 @@ static void stop_app(struct pass *p, const char *app)
 	services_schedule_reconcile(RETRY_MS);
 }
 
-/* Clients that reach a server after it has stopped accepting would be reset when it exits. */
-static void stop_instance(struct pass *p, const struct service_instance_record *v)
+/* --drain-timeout does not delay the stop of the whole service. */
+static uint64_t drain_timeout_ms(struct netd *n, const char *name)
 {
+	const struct kddm_object *service = service_find(&n->sets, name);
+	json_auto_t *definition = NULL;
+
+	if (!service || !instance_should_be_running(service->value, 0) ||
+	    service_deps_check_can_start(n, name, NULL) == ORDER_HALT)
+		return 0;
+	definition = service_parse_definition(service);
+	return (uint64_t)field_int(definition, "drain_timeout_ms");
+}
+
+/* Clients that reach a server after it has stopped accepting would be reset when it exits. */
+static void stop_instance(struct pass *p, const struct service_instance *i)
+{
+	const struct service_instance_record *v = &i->value;
+	const uint64_t age_ms = stamp_age_ms(v->since_ms);
 	struct app_record app;
+	int clients = 0;
 
 	if (!json_object_get(services.stopping, v->app) &&
-	    tables_read_app_record(&p->netd->sets, v->app, &app, NULL) && app.share == 1 &&
-	    stamp_age_ms(v->since_ms) < REDIRECT_MS &&
-	    claims_lb_count_backend_connections(p->netd->claims, v->app) == -EBUSY)
+	    tables_read_app_record(&p->netd->sets, v->app, &app, NULL) && app.share == 1)
+		clients = claims_lb_count_backend_connections(p->netd->claims, v->app);
+	if (clients == -EBUSY && age_ms < REDIRECT_MS)
 		services_schedule_reconcile(POLL_MS);
+	else if (clients && age_ms < drain_timeout_ms(p->netd, i->service))
+		services_schedule_reconcile(DRAIN_POLL_MS);
 	else
 		stop_app(p, v->app);
 }
@@ -297,7 +318,7 @@ static void carry_out(struct pass *p, const struct service_instance *i, const st
 		instance_launch_cancel(i->value.app);
 		break;
 	case ACT_STOP:
-		stop_instance(p, &i->value);
+		stop_instance(p, i);
 	}
 }
 
@@ -430,6 +451,7 @@ static void examine_tables(struct netd *n)
 	}
 	stop_other_apps(&p);
 	update_prune_stale_state();
+	expected_ports_update();
 	rolling_restart_prune_stale_state();
 	if (p.leader) {
 		service_state_prune_deleted(n);
@@ -539,6 +561,7 @@ static void on_beat(void *arg)
 	if (leader && !was_leader)
 		services_schedule_reconcile(0);
 	was_leader = leader;
+	expected_ports_poll();
 }
 
 int services_start(struct netd *n)
@@ -562,7 +585,7 @@ int services_start(struct netd *n)
 	beat_start(&services.beat);
 	service_list_command_register(n);
 	service_state_table_init(n);
-	err = service_commands_register(n) ?: rolling_restart_register_dry_run_handler(n) ?: data_move_placeholder_commands_register(n) ?: cluster_shutdown_command_register(n) ?: service_unit_and_log_reconciler_start(n);
+	err = expected_ports_start(n) ?: service_commands_register(n) ?: rolling_restart_register_dry_run_handler(n) ?: data_move_placeholder_commands_register(n) ?: cluster_shutdown_command_register(n) ?: service_unit_and_log_reconciler_start(n);
 	for (size_t i = 0; !err && i < sizeof(watched) / sizeof(*watched); i++)
 		err = kddm_add_observer(watched[i], &other, n);
 	return err ?: kddm_add_observer(n->sets.services, &own, n) ?: kddm_add_observer(kddm_find_set_by_id(n->kddm, OBJECT_CONF), &settings, n);
@@ -573,6 +596,7 @@ void services_stop(struct netd *n)
 	services.netd = NULL;
 	uv_timer_stop(&services.timer);
 	beat_stop(&services.beat);
+	expected_ports_stop();
 	service_fail_waiting_commands();
 	instance_launch_terminate_all_launchers();
 	rolling_restart_prune_stale_state();

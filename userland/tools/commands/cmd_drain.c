@@ -55,6 +55,8 @@ static int print_drained(json_t *o)
 	json_array_foreach(json_object_get(o, "idle"), i, a)
 		printf("%s stays but is idle: the other backends of its ports serve all clients\n",
 		       json_string_value(a));
+	json_array_foreach(json_object_get(o, "timed_out"), i, a)
+		printf("%s stays and still has clients after the drain timeout\n", json_string_value(a));
 	json_array_foreach(json_object_get(o, "fronts"), i, a)
 		printf("%s is now the director of %s\n", field_or_dash(a, "front"), field_or_dash(a, "addr"));
 	json_array_foreach(stayed, i, a) printf("%s stays: %s; %s\n", field_or_dash(a, "app"),
@@ -154,6 +156,9 @@ static int drain(struct netctl *c, json_t *vips, json_t *before, const char *nod
 	if (netctl_option(c, "max-pause"))
 		json_object_set_new(args, "max_pause_ms",
 				    json_integer(netctl_milliseconds(netctl_option(c, "max-pause"))));
+	if (netctl_option(c, "drain-timeout"))
+		json_object_set_new(args, "drain_timeout_s",
+				    json_integer(netctl_seconds(netctl_option(c, "drain-timeout"))));
 	netctl_notice_on_interrupt(
 		c, "netctl: the current migration continues and the node accepts no new applications; "
 		   "repeat the command to migrate the rest");
@@ -197,6 +202,8 @@ const struct netctl_command cmd_drain = {
 	.summary = "migrate all applications off a node and stop it from accepting new ones",
 	.args = {{.value = "NODE", .kind = VALUE_NODE, .optional = true}},
 	.options = {{"until-boot", NULL, VALUE_NONE, NULL, "end the drain when the node reboots"},
+		    {"drain-timeout", "TIME", VALUE_PERIOD, NULL,
+		     "wait this long for the clients of a backend that stays, then succeed"},
 		    {"max-pause", "TIME", VALUE_FREEZE_TIME, NULL,
 		     "leave applications whose estimated freeze is longer"}},
 	.run = run_drain,

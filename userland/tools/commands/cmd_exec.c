@@ -99,8 +99,8 @@ static bool has_input(void)
 
 static int check_options(struct netctl *c)
 {
-	static const char *const rolling_only[] = {"reboot",	 "wait",      "ignore-warnings",
-						   "from-start", "no-return", NULL};
+	static const char *const rolling_only[] = {
+		"reboot", "wait", "ignore-warnings", "from-start", "no-return", "drain-timeout", NULL};
 
 	if (netctl_option(c, "rolling"))
 		return netctl_option(c, "group")
@@ -158,6 +158,8 @@ const struct netctl_command cmd_exec = {
 		    {"reboot", NULL, VALUE_NONE, NULL, "with --rolling: reboot each node after the command"},
 		    {"wait", "TIME", VALUE_PERIOD, NULL,
 		     "with --rolling: the limit for a reboot and for recovery (default 15m)"},
+		    {"drain-timeout", "TIME", VALUE_PERIOD, NULL,
+		     "with --rolling: wait this long for the clients of a backend that stays"},
 		    {"ignore-warnings", NULL, VALUE_NONE, NULL,
 		     "with --rolling: continue although `netctl status` has warnings"},
 		    {"from-start", NULL, VALUE_NONE, NULL,

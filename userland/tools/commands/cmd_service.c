@@ -383,6 +383,8 @@ const struct netctl_command cmd_service_add = {
 		    {"after", "SERVICE", VALUE_TEXT, NULL, "start when SERVICE is ready, and stop before it"},
 		    {"min-healthy", "TIME", VALUE_TEXT, NULL,
 		     "how long an instance must be healthy before the next restarts (default: 10s)"},
+		    {"drain-timeout", "TIME", VALUE_TEXT, NULL,
+		     "with --share: how long a rollout or drain waits for a backend's clients"},
 		    {"resolved", "KEY=VALUE", VALUE_TEXT, NULL,
 		     "from `netctl export`: the home, data node, image or rule of a new service"},
 		    {"stopped", NULL, VALUE_NONE, NULL, "do not run the service until `service start`"},

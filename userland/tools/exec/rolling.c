@@ -393,7 +393,9 @@ static void print_left_behind(const struct node *n)
 static int drain(struct node *n)
 {
 	bool last_reboot = is(n, "self") && rolling.options.reboot;
-	const char *argv[] = {"drain", name_of(n), "--until-boot"};
+	const char *timeout = netctl_option(rolling.netctl, "drain-timeout");
+	const char *argv[8] = {"drain", name_of(n), "--drain-timeout", timeout};
+	int argc = timeout ? 4 : 2;
 	json_t *result = NULL;
 	struct netctl c = {.json = rolling.netctl->json, .rolling = true, .take = &result};
 	int r;
@@ -403,7 +405,9 @@ static int drain(struct node *n)
 		request_return(n, "return-forget", false);
 	/* --until-boot leaves an existing drain as it is, even one that an earlier attempt made permanent. */
 	r = last_reboot && !n->keep_drained && is(n, "drained") ? resume(n) : EXIT_OK;
-	r = r ?: netctl_parse(&c, last_reboot || n->keep_drained ? 3 : 2, argv) ?: cmd_drain.run(&c);
+	if (last_reboot || n->keep_drained)
+		argv[argc++] = "--until-boot";
+	r = r ?: netctl_parse(&c, argc, argv) ?: cmd_drain.run(&c);
 	n->drain = json_incref(json_array_get(result, 0));
 	json_decref(result);
 	print_left_behind(n);

@@ -36,6 +36,7 @@ void dip_port_slot_set_lb_group(struct dip_table_pointers *m, unsigned int vip, 
 	struct dip_slot s = {.state = DIP_SLOT_GROUP, .owner = node, .next = (__u16)(place + 1)};
 
 	s.epoch = (__u16)group;
-	s.flags = flags | (dip_port_slot_get(m, vip, udp, port).flags & DIP_SLOT_EXCEPTIONS);
+	s.flags = flags |
+		  (dip_port_slot_get(m, vip, udp, port).flags & (DIP_SLOT_EXCEPTIONS | DIP_SLOT_EXPECTED));
 	dip_port_slot_set(m, vip, udp, port, s);
 }

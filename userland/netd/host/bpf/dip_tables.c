@@ -314,7 +314,8 @@ static void slot_change(struct dip_table_pointers *m, unsigned int vip, bool udp
 {
 	struct dip_slot was = dip_port_slot_get(m, vip, udp, port);
 
-	s.flags |= (was.flags & DIP_SLOT_EXCEPTIONS) | (has_left(m, udp, port, was, s) ? DIP_SLOT_LEFT : 0);
+	s.flags |= (was.flags & (DIP_SLOT_EXCEPTIONS | DIP_SLOT_EXPECTED)) |
+		   (has_left(m, udp, port, was, s) ? DIP_SLOT_LEFT : 0);
 	dip_port_slot_set(m, vip, udp, port, s);
 }
 

@@ -76,7 +76,7 @@ struct dip_slot dip_port_slot_get(const struct dip_table_pointers *m, unsigned i
 void dip_port_slot_set(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port,
 		       struct dip_slot slot);
 /*
- * These set a slot's state. They preserve the EXCEPTIONS flag and derive the LEFT flag from the previous
+ * These set a slot's state. They preserve EXCEPTIONS and EXPECTED and derive the LEFT flag from the previous
  * value.
  */
 void dip_port_slot_set_free(struct dip_table_pointers *m, unsigned int vip, bool udp, uint16_t port);

@@ -26,6 +26,7 @@
 #include "userland/lib/util/version.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/fence.h"
+#include "userland/netd/apps/suspension.h"
 #include "userland/netd/apps/freeze_cmd.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/checkpoints/checkpoint.h"
@@ -125,8 +126,19 @@ static void on_fenced(void *arg)
 	struct netd *n = arg;
 
 	log_err("this node was declared dead: terminating its applications and connections");
-	datapath_fence_own_node(n->datapath);
+	datapath_stop_traffic(n->datapath);
+	datapath_destroy_vip_sockets(n->datapath, NULL);
 	fence_terminate_all_local_apps(n);
+}
+
+static void on_suspended(void *arg)
+{
+	suspension_begin(arg);
+}
+
+static bool may_go_live(void *arg)
+{
+	return suspension_settle(arg);
 }
 
 static void on_status(void *arg, enum member_status status)
@@ -190,6 +202,8 @@ static const struct member_callbacks member_events = {
 	.behind = on_behind,
 	.restart = on_restart,
 	.busy = is_busy,
+	.suspended = on_suspended,
+	.may_go_live = may_go_live,
 };
 
 static bool gate_member(void *arg)
@@ -257,6 +271,7 @@ static const struct port_claims_callbacks claims_events = {
 	.busy = checkpoint_busy,
 	.refused = apps_warn_or_kill_on_lb_port_refusal,
 	.terminated = fence_app_is_being_terminated,
+	.suspended = fence_has_suspended_apps,
 };
 
 /* ---- application events ---- */

@@ -143,6 +143,7 @@ static enum ask_answer parse_reply(struct ask *a, json_t *line)
 	const char *node = field_string(first, "node");
 
 	snprintf(a->node, sizeof(a->node), "%s", node ?: "");
+	a->is_suspended = field_true(first, "suspended");
 	if (!state)
 		return ASK_WAITS;
 	if (strcmp(state, "ended") == 0)

@@ -38,9 +38,10 @@ struct ask {
 	struct ask *next;
 	struct ask_for is;
 	char node[STREAMS_NODE_MAX]; /* result of ASK_GOT: a node name, or "" */
-	struct jsonline line;	     /* connection to netd; fd is -1 between attempts */
-	struct watch watch;	     /* watches `line`; the caller supplies the callback */
-	int64_t again_ms;	     /* time of the next attempt, by loop_now() */
+	bool is_suspended;    /* result of ASK_NO_SUCH: the application may return, and keeps its listeners */
+	struct jsonline line; /* connection to netd; fd is -1 between attempts */
+	struct watch watch;   /* watches `line`; the caller supplies the callback */
+	int64_t again_ms;     /* time of the next attempt, by loop_now() */
 	int wait_ms;
 	int64_t silent_ms; /* time of netd's last reply, or of the start of the query */
 };

@@ -26,6 +26,7 @@ struct fence_record {
 		kill_due; /* the applications of an ended incarnation may still exist, so nothing is thawed */
 	uint64_t incarnation;  /* netd's own: that of the running applications; 0 if it does not matter */
 	_Atomic int32_t guard; /* the PID of ssi-fence, unless it is that of release 0.3 */
+	bool is_suspended;     /* netd's own: it is not yet decided which of those applications continue */
 };
 
 /* Each party locks one byte of the file for as long as it runs. */

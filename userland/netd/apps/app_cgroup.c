@@ -158,6 +158,14 @@ void app_cgroup_freeze_all(void)
 	each_scope(freeze_scope);
 }
 
+void app_cgroup_thaw(const char *name)
+{
+	char dir[PATH_MAX];
+
+	app_cgroup_path(name, dir);
+	cgroup_write(dir, "cgroup.freeze", "0");
+}
+
 bool app_cgroup_is_frozen(const char *name)
 {
 	char dir[PATH_MAX];

@@ -27,6 +27,7 @@ bool app_cgroup_contains_pid(const char *name, pid_t pid);
 bool app_cgroup_any_is_populated(void);
 /* Freeze the scope of every application. `netctl freeze` uses a child cgroup and is not affected. */
 void app_cgroup_freeze_all(void);
+void app_cgroup_thaw(const char *name);
 bool app_cgroup_is_frozen(const char *name); /* by app_cgroup_freeze_all() */
 /* Kill the processes in all scopes that app_cgroup_freeze_all() has frozen. */
 void app_cgroup_kill_all_frozen(void);

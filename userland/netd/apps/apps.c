@@ -17,6 +17,7 @@
 #include "constraints.h"
 #include "freeze_cmd.h"
 #include "supervisors.h"
+#include "suspension.h"
 #include "underway.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
@@ -179,9 +180,7 @@ static void supervisor_gone(void *arg, struct supervisor *k)
 	struct netd *n = arg;
 
 	/* A standby that takes over closes its socket NAME@, and connects again as NAME. */
-	if ((supervisor_get_lifecycle_state(k) == SUPERVISOR_RUNNING ||
-	     supervisor_get_lifecycle_state(k) == SUPERVISOR_FROZEN_BY_USER) &&
-	    strrchr(supervisor_get_app_name(k), '\0')[-1] != '@')
+	if (supervisor_runs_app(k) && strrchr(supervisor_get_app_name(k), '\0')[-1] != '@')
 		kill_orphan(k);
 	apps_set_use_node_source_address(n, k, false);
 	n->apps->events->gone(n, k);
@@ -270,7 +269,11 @@ void apps_notify_supervisor_app_lost(struct netd *n, const char *name, uint32_t 
 {
 	struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, name);
 	char text[128] = "it exited on another node";
+	struct app_record v;
 
+	/* A job waits. The caller of another application may start it elsewhere, so it is told at once. */
+	if (suspended_find_app(&n->sets, name, &v) && v.rules.job)
+		return;
 	switch (app_classify_remote_exit(supervisor_get_lifecycle_state(k), node,
 					 node && member_node_is_alive(n->member, node))) {
 	case LOSS_UNREPORTED:
@@ -284,6 +287,7 @@ void apps_notify_supervisor_app_lost(struct netd *n, const char *name, uint32_t 
 		snprintf(text, sizeof(text), "it was running on %s, which failed",
 			 member_node_name(n->member, node));
 	}
+	suspension_release(n, name, NULL, NULL);
 	supervisor_send_request(k, REQUEST(lost, .text = text), -1, SUPERVISOR_MS, supervisor_ignore_reply,
 				NULL);
 }
@@ -296,8 +300,12 @@ static void app_removed(void *arg, const struct kddm_object *old)
 
 	tables_key_to_app_name(old, name);
 	tables_copy_value_zero_padded(old, &v, sizeof(v));
-	if (v.origin == member_own_node_number(n->member) && !member_node_is_alive(n->member, old->owner))
+	if (v.origin == member_own_node_number(n->member) && !member_node_is_alive(n->member, old->owner)) {
+		if (v.rules.job && old->owner != v.origin && suspended_find_app(&n->sets, name, NULL))
+			apps_show_message_to_user(n, name,
+						  "the job's node is unreachable; waiting for its return");
 		apps_notify_supervisor_app_lost(n, name, old->owner);
+	}
 	ctl_publish_event_to_watchers(n->ctl, "app-removed",
 				      json_pack("{s:s%}", "app", old->key, old->key_len));
 }
@@ -381,7 +389,7 @@ int apps_subsystem_start(struct netd *n, const struct apps_supervisor_callbacks 
 	pending_starts_init_and_register_command(n);
 	placement_rules_register_command(n);
 	app_cgroup_start_returning_escaped_pids(n->loop);
-	err = apps_commands_register(n) ?: data_dirs_subsystem_start(n);
+	err = apps_commands_register(n) ?: data_dirs_subsystem_start(n) ?: suspension_start(n);
 	if (err < 0)
 		return err;
 	return kddm_add_observer(n->sets.apps, &app_linker, n);
@@ -394,6 +402,7 @@ void apps_subsystem_stop(struct netd *n)
 	supervisors_close_all_connections(n->apps->supervisors);
 	pending_starts_cleanup(n);
 	data_dirs_subsystem_stop();
+	suspension_stop();
 	app_cgroup_stop_returning_escaped_pids();
 	free(n->apps);
 	n->apps = NULL;

@@ -17,6 +17,8 @@
 #include "ask.h"
 #include "job_key.h"
 #include "supervisors.h"
+#include "suspension.h"
+#include "userland/lib/util/cleanup.h"
 #include "outdated.h"
 #include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
@@ -54,6 +56,8 @@ void apps_reply_unknown_app_error(struct netd *n, struct ctl_request *r, const c
 		if (len && !strncmp(other, name, len) && other[len] == '@')
 			snprintf(remedy, sizeof(remedy), "name one of its backends, such as %s", other);
 	}
+	if (suspended_find_app(&n->sets, name, NULL))
+		strcpy(remedy, "it is suspended on a dead node; see `netctl status`");
 	ctl_fail(r, KIND_NO_SUCH_APP, remedy, "%s: no such application", name);
 }
 
@@ -255,12 +259,41 @@ static void ctl_app_op(struct netd *n, struct ctl_request *r, json_t *args, cons
 	ask_node(n, r, v.node, "app-op", request, ASK_MS);
 }
 
+struct release {
+	struct ctl_request *request;
+	json_t *app;
+};
+
+static void on_released(void *arg, const struct kddm_batch_result *result)
+{
+	_free_ struct release *r = arg;
+
+	if (kddm_result_error(result))
+		ctl_reply_table_write_error(r->request, kddm_result_error(result), json_string_value(r->app));
+	else
+		ctl_reply_ok(r->request, json_pack("[{sO si}]", "app", r->app, "signal", SIGKILL));
+	json_decref(r->app);
+}
+
+static void kill_suspended(struct netd *n, struct ctl_request *r, const char *name)
+{
+	struct release *release = must(malloc(sizeof(*release)));
+
+	*release = (struct release){r, json_string(name)};
+	suspension_release(n, name, on_released, release);
+}
+
 static void ctl_signal(void *arg, struct ctl_request *r, json_t *args)
 {
+	struct netd *n = arg;
+
 	if (!json_is_integer(json_object_get(args, "sig")))
 		ctl_fail(r, CTL_USAGE, "`kill -l` lists the signals", "no signal was specified");
+	else if (field_int(args, "sig") == SIGKILL &&
+		 suspended_find_app(&n->sets, field_text(args, "app"), NULL))
+		kill_suspended(n, r, field_text(args, "app"));
 	else
-		ctl_app_op(arg, r, args, "signal");
+		ctl_app_op(n, r, args, "signal");
 }
 
 /*

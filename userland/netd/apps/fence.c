@@ -170,6 +170,7 @@ static void discard(struct netd *n, const char *name)
 	log_err("terminating application %s: this node was cut off or left the cluster, and another "
 		"node may have taken it over",
 		name);
+	fence.kill_at_ms = uv_now(n->loop) + GRACE_MS;
 	supervisor_send_request(k,
 				REQUEST(discard, .node = new_owner_name(n, name),
 					.why = "this node was declared dead or has left the cluster"),
@@ -181,14 +182,69 @@ static void discard(struct netd *n, const char *name)
  * time to inform the user and to retire the data directories. That time is short, because a supervisor may be
  * waiting for a frozen process, and the name cannot be used on this node until the supervisor has exited.
  */
-void fence_terminate_all_local_apps(struct netd *n)
+static void end_incarnation(bool suspends)
 {
+	fence.file.record->is_suspended = suspends;
 	fence.file.record->kill_due = app_cgroup_any_is_populated();
 	app_cgroup_freeze_all();
 	fence.file.record->incarnation = 0;
+}
+
+void fence_terminate_all_local_apps(struct netd *n)
+{
+	end_incarnation(false);
 	fence.kill_at_ms = uv_now(n->loop) + GRACE_MS;
 	if (n->apps)
 		supervisors_for_each_app_name(n->apps->supervisors, n, discard);
+}
+
+static void discard_unless_running(struct netd *n, const char *name)
+{
+	if (!supervisor_runs_app(supervisors_find_by_app_name(n->apps->supervisors, name)))
+		discard(n, name);
+}
+
+void fence_suspend_local_apps(struct netd *n)
+{
+	end_incarnation(true);
+	supervisors_for_each_app_name(n->apps->supervisors, n, discard_unless_running);
+}
+
+bool fence_has_suspended_apps(void)
+{
+	return fence.file.record->is_suspended;
+}
+
+static void discard_if_marked(struct netd *n, const char *name)
+{
+	if (fence_app_is_being_terminated(name))
+		discard(n, name);
+}
+
+/* The slice stays frozen. A start that has claimed the name of a marked application cannot have got further. */
+void fence_spare_resumed_apps(struct netd *n)
+{
+	const struct kddm_object *obj;
+	char name[APP_NAME_MAX];
+
+	kddm_for_each(n->sets.apps, obj)
+	{
+		tables_key_to_app_name(obj, name);
+		if (obj->owner != member_own_node_number(n->member) ||
+		    ((const struct app_record *)obj->value)->state == APP_STARTING ||
+		    !app_cgroup_is_frozen(name))
+			continue;
+		log_notice("application %s continues: no other instance has started", name);
+		app_cgroup_thaw(name);
+	}
+	supervisors_for_each_app_name(n->apps->supervisors, n, discard_if_marked);
+}
+
+void fence_end_suspension(struct netd *n)
+{
+	fence.file.record->is_suspended = false;
+	deferred_call_schedule(n->loop, fence.kill_at_ms - MIN(fence.kill_at_ms, uv_now(n->loop)), on_check,
+			       n);
 }
 
 bool fence_app_is_being_terminated(const char *name)
@@ -200,7 +256,8 @@ static void on_check(void *arg)
 {
 	struct netd *n = arg;
 
-	if (fence.file.record->kill_due && uv_now(n->loop) >= fence.kill_at_ms) {
+	if (fence.file.record->kill_due && !fence_has_suspended_apps() &&
+	    uv_now(n->loop) >= fence.kill_at_ms) {
 		app_cgroup_kill_all_frozen();
 		fence.file.record->kill_due = false;
 		fence_wake(fence.file.record);
@@ -268,7 +325,8 @@ void fence_apply_membership_at_startup(struct netd *n)
 	struct fence_record *r = fence.file.record;
 
 	if (member_get_own_status(n->member) == MEMBER_IDLE) {
-		if (r->incarnation) /* the node's identity was deleted, and a join would reuse the incarnation */
+		if (r->incarnation ||
+		    r->is_suspended) /* the node's identity was deleted, and a join would reuse the incarnation */
 			fence_terminate_all_local_apps(n);
 		fence_clear_deadline();
 	} else if (fence.is_first && app_cgroup_any_is_populated()) {

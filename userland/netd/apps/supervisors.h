@@ -94,6 +94,13 @@ static inline const struct supervisor_features *supervisor_can(const struct supe
 	return k ? &supervisor_get_status(k)->can : &current_features;
 }
 enum supervisor_state supervisor_get_lifecycle_state(const struct supervisor *k);
+/* Returns true if the application is on this node, and no migration or checkpoint has frozen it. */
+static inline bool supervisor_runs_app(const struct supervisor *k)
+{
+	const enum supervisor_state state = supervisor_get_lifecycle_state(k);
+
+	return state == SUPERVISOR_RUNNING || state == SUPERVISOR_FROZEN_BY_USER;
+}
 const char *supervisor_state_name(enum supervisor_state state);
 /*
  * Returns the status as raw JSON, from which another node can spawn a supervisor, or NULL if `k` is NULL.

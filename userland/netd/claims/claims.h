@@ -38,6 +38,8 @@ struct port_claims_callbacks {
 	void (*refused)(struct netd *n, const char *app, uint16_t port, const char *why);
 	/* Returns true if `app` belongs to an ended incarnation and is about to be killed. */
 	bool (*terminated)(const char *app);
+	/* Returns true until the applications of an ended incarnation have got their claims back or are terminated. */
+	bool (*suspended)(void);
 };
 
 /* Initializes n->claims. Must be called before kddm_close_set_registration(). */

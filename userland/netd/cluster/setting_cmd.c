@@ -5,7 +5,7 @@
 #include "cluster_cmd.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/source_reserved.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/netd.h"
 
 #define APPLIED_MS 500 /* a node that hangs must not delay the command for long */
@@ -119,7 +119,9 @@ static const struct member_setting_definition *parse_set(struct netd *n, struct 
 		ctl_fail(r, CTL_FAILED, "`netctl set` lists the settings", "there is no setting '%s'", key);
 	else if (setting_is(n, s, *value))
 		return s;
-	else if (!block_fits(r, key, *value))
+	else if (!block_fits(r, key, *value) ||
+		 (!strcmp(key, "failover") &&
+		  !member_require_feature_level(n->member, r, LEVEL_0_5, "this setting")))
 		return NULL;
 	else if (member_validate_setting(key, *value))
 		ctl_fail(r, CTL_USAGE, "`netctl set` lists the settings", "%s %s, not \"%s\"", key,

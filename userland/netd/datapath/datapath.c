@@ -209,10 +209,30 @@ void datapath_set_node_lease_expiry(struct datapath *dp, uint64_t expiry_monoton
 			vips_announce_mac(&dp->vips[i]);
 }
 
-static void destroy_vip_sockets(struct datapath *dp, const struct vip *v, int proto)
+struct survivors {
+	struct datapath *dp;
+	const struct vip *vip;
+	bool (*continues)(uint64_t cgroup);
+};
+
+/* A socket without a peer claims its port again. */
+static bool survives(void *arg, const struct sockdiag_sock *sock)
 {
-	struct ipaddr addr = vip_ip_address(v);
-	int n = sockdiag_destroy_addr(dp->diag, proto, &addr, 0, NULL, NULL);
+	const struct survivors *s = arg;
+	const struct port_claim_key k = {
+		.vip = s->vip->value.index, .proto = sock->proto, .port = sock->port};
+	const struct kddm_object *claim = kddm_find_object(s->dp->netd->sets.ports, &k, sizeof(k));
+	const uint32_t node = claim ? claim->owner : s->dp->lessee[k.port / BLOCK_PORTS];
+
+	return s->continues && sock->cgroup && s->continues(sock->cgroup) &&
+	       (!sock->rport || node == datapath_own_node_number(s->dp) ||
+		datapath_socket_has_flow_exception(s->dp, sock));
+}
+
+static void destroy_vip_sockets(struct survivors *s, int proto)
+{
+	struct ipaddr addr = vip_ip_address(s->vip);
+	int n = sockdiag_destroy_addr(s->dp->diag, proto, &addr, 0, survives, s);
 
 	if (n < 0)
 		log_err("cannot destroy the sockets on a VIP: %s", strerror(-n));
@@ -220,7 +240,7 @@ static void destroy_vip_sockets(struct datapath *dp, const struct vip *v, int pr
 		log_notice("destroyed %d sockets on a VIP: this node was declared failed", n);
 }
 
-void datapath_fence_own_node(struct datapath *dp)
+void datapath_stop_traffic(struct datapath *dp)
 {
 	/*
 	 * The BPF tables are not being updated yet, so they may list ports that other nodes take over
@@ -228,11 +248,17 @@ void datapath_fence_own_node(struct datapath *dp)
 	 */
 	dp->outdated |= !dp->bpf || !dp->synced;
 	datapath_set_node_lease_expiry(dp, 0);
+}
+
+void datapath_destroy_vip_sockets(struct datapath *dp, bool (*continues)(uint64_t cgroup))
+{
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		struct survivors s = {dp, &dp->vips[i], continues};
+
 		if (!dp->vips[i].used)
 			continue;
-		destroy_vip_sockets(dp, &dp->vips[i], IPPROTO_TCP);
-		destroy_vip_sockets(dp, &dp->vips[i], IPPROTO_UDP);
+		destroy_vip_sockets(&s, IPPROTO_TCP);
+		destroy_vip_sockets(&s, IPPROTO_UDP);
 	}
 }
 

@@ -90,10 +90,12 @@ void datapath_set_node_lease_expiry(struct datapath *dp, uint64_t expiry_monoton
 /* Sets whether this node lags behind the log. A lagging node is not the default responder for any port. */
 void datapath_set_node_lagging(struct datapath *dp, bool behind);
 /*
- * Fences a node that was declared failed: stops all VIP traffic at once and destroys every socket on a VIP
- * so that none can send later.
+ * Destroys the sockets on the VIPs after this node was declared dead, so that none can send later. If `continues` is not
+ * NULL and returns true for a socket's cgroup, a socket that will get its packets again is spared.
  */
-void datapath_fence_own_node(struct datapath *dp);
+void datapath_destroy_vip_sockets(struct datapath *dp, bool (*continues)(uint64_t cgroup));
+/* Stops all VIP traffic of a node that was declared dead, until its next lease. */
+void datapath_stop_traffic(struct datapath *dp);
 
 /*
  * Packet queueing during migration.

@@ -20,6 +20,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/conntrack.h"
 #include "userland/netd/sets/port_ring.h"
+#include "userland/netd/sets/suspended_table.h"
 
 const struct vip *datapath_port_get_exposed_vip(struct datapath *dp, const struct port_claim_key *k)
 {
@@ -142,12 +143,31 @@ static void apply_hold(struct datapath *dp, const struct vip *v, const struct po
 				      epoch);
 }
 
+/*
+ * Returns the node that gets the packets of an unclaimed port, or 0. Those of a suspended application go to its dead node, so
+ * that no other node refuses them. *gives is set if another program may claim the port.
+ */
+static uint16_t unclaimed_port_node(const struct datapath *dp, const struct vip *v, bool udp, uint16_t port,
+				    bool *gives)
+{
+	const struct port_claim_key k = {
+		.vip = v->value.index, .proto = udp ? IPPROTO_UDP : IPPROTO_TCP, .port = port};
+	const struct ephemeral_port_block_key block = {port / BLOCK_PORTS};
+	const struct replicated_tables *sets = &dp->netd->sets;
+	const uint32_t dead = suspended_node(sets, OBJECT_PORTS, &k, sizeof(k))
+				      ?: suspended_node(sets, OBJECT_BLOCKS, &block, sizeof(block));
+
+	*gives = dead || dp->gives[block.number];
+	return (uint16_t)dead ?: dp->lessee[block.number];
+}
+
 /* Writes the slot of an unclaimed port. */
 static void slot_set_unclaimed(struct datapath *dp, const struct vip *v, bool udp, uint16_t port)
 {
-	uint16_t lessee = dp->lessee[port / BLOCK_PORTS];
+	bool gives;
+	uint16_t lessee = unclaimed_port_node(dp, v, udp, port, &gives);
 
-	if (lessee && dp->gives[port / BLOCK_PORTS])
+	if (lessee && gives)
 		dip_port_slot_set_leased_releasable(dip_bpf_get_tables(dp->bpf), v->slot, udp, port, lessee);
 	else if (lessee)
 		dip_port_slot_set_leased(dip_bpf_get_tables(dp->bpf), v->slot, udp, port, lessee);
@@ -263,10 +283,11 @@ static void changed_remove(void *arg, const struct kddm_object *old)
 static bool slot_is_unclaimed(const struct datapath *dp, const struct vip *v, bool udp, uint16_t port)
 {
 	struct dip_slot s = dip_port_slot_get(dip_bpf_get_tables(dp->bpf), v->slot, udp, port);
-	uint16_t lessee = dp->lessee[port / BLOCK_PORTS];
+	bool gives;
+	uint16_t lessee = unclaimed_port_node(dp, v, udp, port, &gives);
 
 	return lessee ? s.flags & DIP_SLOT_LEASED && s.owner == lessee &&
-				!(s.flags & DIP_SLOT_SPARE) == !dp->gives[port / BLOCK_PORTS]
+				!(s.flags & DIP_SLOT_SPARE) == !gives
 		      : s.state == DIP_SLOT_FREE;
 }
 
@@ -339,14 +360,19 @@ static void record_lease(struct datapath *dp, const struct kddm_object *obj, uin
 	dp->gives[k->number] = node && v.flags & BLOCK_GIVES;
 }
 
+static void reset_on_all_vips(struct datapath *dp, uint32_t first, uint32_t n)
+{
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		if (dp->vips[i].exposed && dp->bpf && dp->synced)
+			reset_unclaimed_slots(dp, &dp->vips[i], first, n);
+}
+
 static void apply_block(struct datapath *dp, const struct kddm_object *obj, uint32_t node)
 {
 	const struct ephemeral_port_block_key *k = obj->key;
 
 	record_lease(dp, obj, node);
-	for (int i = 0; i < DATAPATH_VIPS; i++)
-		if (dp->vips[i].exposed && dp->bpf && dp->synced)
-			reset_unclaimed_slots(dp, &dp->vips[i], k->number * BLOCK_PORTS, BLOCK_PORTS);
+	reset_on_all_vips(dp, k->number * BLOCK_PORTS, BLOCK_PORTS);
 }
 
 static void block_insert(void *arg, const struct kddm_object *obj)
@@ -381,10 +407,33 @@ static const struct kddm_observer_ops block_linker = {
 	.reset = block_reset,
 };
 
+/* ---- the ports of suspended applications ---- */
+
+/* A block that returns to its node keeps its slots until block_insert(), so that none is free for a moment. */
+static void reservation_ended(void *arg, const struct kddm_object *old)
+{
+	const struct kddm_object original = suspended_original(old);
+	struct ephemeral_port_block_key block;
+	struct port_claim_key port;
+	struct datapath *dp = arg;
+
+	if (suspended_origin(old) == OBJECT_PORTS && original.key_len == sizeof(port)) {
+		memcpy(&port, original.key, sizeof(port));
+		reset_on_all_vips(dp, port.port, 1);
+	} else if (suspended_origin(old) == OBJECT_BLOCKS && original.key_len == sizeof(block)) {
+		memcpy(&block, original.key, sizeof(block));
+		if (!kddm_find_object(dp->netd->sets.blocks, &block, sizeof(block)))
+			reset_on_all_vips(dp, block.number * BLOCK_PORTS, BLOCK_PORTS);
+	}
+}
+
+static const struct kddm_observer_ops reservation_linker = {.remove = reservation_ended};
+
 void datapath_ports_observe_replicated_tables(struct datapath *dp)
 {
 	if (kddm_add_observer(dp->netd->sets.ports, &linker, dp) ||
-	    kddm_add_observer(dp->netd->sets.blocks, &block_linker, dp))
+	    kddm_add_observer(dp->netd->sets.blocks, &block_linker, dp) ||
+	    kddm_add_observer(dp->netd->sets.suspended, &reservation_linker, dp))
 		datapath_set_error(dp, "cannot track the cluster's port claims");
 }
 

@@ -54,7 +54,7 @@ struct member_callbacks {
 	 */
 	void (*ready)(void *arg);
 	/*
-	 * This incarnation was declared dead, and other nodes may own its resources now. The callee must
+	 * This incarnation has ended, and other nodes may own its resources now. The callee must
 	 * destroy its VIP sockets and claims before returning. The node then rejoins automatically as a new
 	 * incarnation, and `ready` is called again.
 	 */
@@ -73,6 +73,12 @@ struct member_callbacks {
 	 * shutdown waits for a few seconds at most.
 	 */
 	bool (*busy)(void *arg);
+	/*
+	 * Optional. `suspended` replaces `fenced` if the node was declared dead and keeps its log. `may_go_live` is
+	 * polled before `ready`, while the node can already write to the tables.
+	 */
+	void (*suspended)(void *arg);
+	bool (*may_go_live)(void *arg);
 };
 
 struct member_params {
@@ -262,6 +268,8 @@ member_setting_definition_at(size_t i); /* NULL past the last setting */
 unsigned int member_get_setting_uint(struct member *m, const char *key);
 const char *member_get_setting(struct member *m, const char *key, char *buf, size_t size);
 unsigned int member_get_setting_uint_or_default(struct member *m, const char *key, unsigned int absent);
+/* Returns the time until `netctl set failover off` expires, or 0. */
+uint64_t member_failover_off_ms(struct member *m);
 /* Returns NULL if the value is valid for the setting, else a description of the error. */
 const char *member_validate_setting(const char *key, const char *value);
 void member_set_setting(struct member *m, const char *key, const char *value, member_done_fn *done,

@@ -96,6 +96,13 @@ static const struct member_setting_definition settings[] = {
 	 NULL},
 	{"streams", STREAMS_AUTO, STREAMS_STAY, STREAMS_AUTO, false,
 	 "whose localhost a migrated application uses: auto, follow or stay", streams_mode_names},
+	{"suspend_ms", 0, 2000000000, 600000, false,
+	 "how long the applications and ports of a dead node await its return, unless they are replaced",
+	 NULL},
+	{"failover", 0, 1, 1, false, "off: no node is declared dead, for planned work on the network",
+	 switch_words},
+	{"failover_off_ms", 1000, 604800000, 3600000, false,
+	 "time after which failover turns itself on again", NULL},
 };
 
 const struct member_setting_definition *member_setting_definition_at(size_t i)
@@ -235,6 +242,39 @@ void member_forget_old_lease_duration(struct member *m)
 	kddm_batch_submit(b, NULL, NULL);
 }
 
+/* ---- failover off ---- */
+
+#define OFF_SINCE "failover_since_s" /* Unix time */
+
+static int put_failover(struct member *m, struct kddm_batch *b, const char *value)
+{
+	char now[24];
+
+	snprintf(now, sizeof(now), "%llu", (unsigned long long)member_unix_time_ms() / 1000);
+	return put_conf(m, b, "failover", value) ?: put_conf(m, b, OFF_SINCE, now);
+}
+
+uint64_t member_failover_off_ms(struct member *m)
+{
+	const uint64_t now = member_unix_time_ms();
+	const uint64_t until = member_get_setting_uint_or_default(m, OFF_SINCE, 0) * 1000ULL +
+			       member_get_setting_uint(m, "failover_off_ms");
+
+	return !member_get_setting_uint(m, "failover") && now < until ? until - now : 0;
+}
+
+void member_end_expired_failover_off(struct member *m)
+{
+	struct kddm_batch *b;
+
+	if (member_get_setting_uint(m, "failover") || member_failover_off_ms(m) || !member_holds_lease(m) ||
+	    !kddm_has_no_pending_proposals(m->kddm))
+		return;
+	b = kddm_batch_new(m->kddm, true);
+	put_failover(m, b, "on");
+	kddm_batch_submit(b, NULL, NULL);
+}
+
 /* ---- changing a setting ---- */
 
 #define SET_MS 2000 /* timeout, reached when there is no quorum */
@@ -253,6 +293,8 @@ static int change_fill(void *arg, struct kddm_batch *b)
 
 	if (member_get_setting(c->m, c->key, value, sizeof(value)) && !strcmp(value, c->value))
 		return KDDM_NO_CHANGE;
+	if (!strcmp(c->key, "failover"))
+		return put_failover(c->m, b, c->value);
 	return strcmp(c->key, "lease_ms") ? put_conf(c->m, b, c->key, c->value)
 					  : put_lease(c->m, b, c->value);
 }

@@ -377,6 +377,7 @@ uint32_t member_lease_duration_ms(struct member *m);	    /* lease time for new g
 uint32_t member_max_outstanding_lease_ms(struct member *m); /* longest lease that a node may still hold */
 void member_forget_old_lease_duration(
 	struct member *m); /* leader: drop the old lease time once it has expired */
+void member_end_expired_failover_off(struct member *m); /* leader */
 
 /* member_known.c */
 void member_known_addresses_init(struct member *m);

@@ -299,12 +299,18 @@ bool member_leader_is_any_renewal_late(struct member *m)
 
 static void declare_dead(struct member *m, const struct node_info *info, uint64_t now_ms)
 {
+	struct member_cluster_status cluster;
 	struct node_info dead = *info;
 
 	if (retry_step(&m->lead->charge[info->number].end, END_RETRY_MS, now_ms) != RETRY_TRY)
 		return;
 	log_warn("%s did not renew its lease in time: declared dead", info->name);
 	dead.changed_ms = member_unix_time_ms();
+	if (member_get_setting_uint(m, "suspend_ms") && member_all_have_feature_level(m, LEVEL_0_5)) {
+		member_get_cluster_status(m, &cluster);
+		dead.flags |= NODE_SUSPENDS;
+		dead.lease_ms = cluster.generation;
+	}
 	lease_grantor_stop_granting_to_node(&m->lead->grantor,
 					    info); /* a renewal could arrive before the entry commits */
 	kddm_submit_membership_op(m->kddm, KDDM_OP_NODE_DEAD, &dead, NULL, NULL);
@@ -347,7 +353,7 @@ static void remove_or_declare_dead(struct member *m, const struct node_info *inf
 {
 	if (member_leader_is_node_removal_requested(m, info))
 		submit_leave(m, info, now_ms);
-	else
+	else if (!member_failover_off_ms(m) || m->lead->grantor.node[info->number].doomed)
 		declare_dead(m, info, now_ms);
 }
 
@@ -476,5 +482,6 @@ void member_leader_tick(struct member *m)
 	register_first_node(m);
 	check_node_leases(m);
 	member_forget_old_lease_duration(m);
+	member_end_expired_failover_off(m);
 	member_voter_reconfig_tick(m);
 }

@@ -217,6 +217,8 @@ void member_own_node_go_live_if_caught_up(struct member *m)
 {
 	if (m->own->life != LIFE_CATCHES_UP || kddm_get_state_machine(m->kddm)->index < m->own->ready_index)
 		return;
+	if (m->params.events->may_go_live && !m->params.events->may_go_live(m->params.arg))
+		return;
 	life_transition(m, LIFE_CAUGHT_UP);
 	m->params.events->ready(m->params.arg);
 	m->params.events->lease(m->params.arg, m->own->holder.expiry_ns);
@@ -300,7 +302,7 @@ static void fence_self(struct member *m)
 		m->id.name);
 	member_fail_pending_table_requests(m);
 	member_lease_give_up_now(m);
-	m->params.events->fenced(m->params.arg);
+	(m->params.events->suspended ?: m->params.events->fenced)(m->params.arg);
 	member_begin_incarnation(m, true);
 	member_update_own_status(m);
 }

@@ -16,6 +16,7 @@
 #include "userland/lib/proto/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/apps/suspension.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/member/member.h"
 
@@ -360,6 +361,8 @@ void move_stdio_forward_signal(struct netd *n, const char *app, int sig)
 	struct app_record v;
 	json_t *request;
 
+	if (sig == SIGINT || sig == SIGTERM || sig == SIGHUP || sig == SIGQUIT)
+		suspension_release(n, app, NULL, NULL);
 	if (sig <= 0 || sig >= NSIG || !apps_lookup_if_started_here(n, app, &v))
 		return;
 	request = json_pack("{ss ss si}", "app", app, "op", "signal", "sig", sig);

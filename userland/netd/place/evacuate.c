@@ -122,7 +122,7 @@ static void on_standbys(void *arg, json_t *answers)
 				       : NULL;
 	struct app_record v;
 
-	if (k && is_affected(n, evacuation.app, &v) &&
+	if (k && is_affected(n, evacuation.app, &v) && !member_failover_off_ms(n->member) &&
 	    (has_useful_standby(n, answers) || service_can_fail_over(n, &v))) {
 		log_warn("terminating application %s, so that a node with a link takes over", evacuation.app);
 		supervisor_send_request(

@@ -15,6 +15,7 @@
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/apps/fence.h"
+#include "userland/netd/apps/suspension.h"
 #include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
@@ -308,6 +309,7 @@ json_t *ctl_status_object(struct netd *n)
 		member_for_each_node(n->member, check_node, problems);
 		check_safety(n, &c, problems);
 		check_drained(n, problems);
+		suspension_append_problems(n, problems);
 		volumes_append_status_warnings(n, problems);
 		service_append_status_warnings(n, problems);
 		check_apps(n, problems);

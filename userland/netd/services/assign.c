@@ -13,9 +13,11 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/place/place.h"
 #include "userland/netd/sets/data_table.h"
+#include "userland/netd/sets/suspended_table.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/lib/util/json_fields.h"
 
+#define RESUME_MS    100
 #define UNKNOWN_NODE (NODES_MAX + 1)
 
 /* The planner is asked for these sets of nodes in turn. */
@@ -286,6 +288,11 @@ static void write_assigned(struct netd *n, const struct service_instance *i,
 {
 	struct service_instance_record v = i->value;
 
+	/* A node that has just returned first resumes the application, or releases it. */
+	if (member_node_is_alive(n->member, suspended_node(&n->sets, OBJECT_APPS, v.app, strlen(v.app)))) {
+		services_schedule_reconcile(RESUME_MS);
+		return;
+	}
 	if (!(service->flags & SERVICE_SHARED)) {
 		strcpy(v.app, i->service);
 	} else if (!name_backend(n, i, node, v.app)) {

@@ -81,6 +81,14 @@ struct kddm_set_descriptor {
 	 * -EINVAL.
 	 */
 	bool (*valid)(const void *key, size_t key_len, const void *value, size_t value_len);
+	/*
+	 * One set may have these two rules, which are restricted like on_death. The first precedes on_death if the
+	 * operation has NODE_SUSPENDS. The second follows each put or removal in any set; `old` or `obj` may be NULL.
+	 * A removed object stays readable until the rule returns.
+	 */
+	void (*on_suspension)(struct kddm *k, uint32_t node, uint32_t generation, uint64_t now_ms);
+	void (*on_any_change)(struct kddm *k, uint16_t type, const struct kddm_object *old,
+			      const struct kddm_object *obj);
 };
 
 /* Returns -EBUSY if called after kddm_close_set_registration(). */
@@ -169,7 +177,7 @@ int kddm_remove(struct kddm_batch *b, struct kddm_set *set, const void *key, siz
 /* Takes ownership of the batch. `done` may be NULL. */
 void kddm_batch_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg);
 
-/* For use inside on_death only. Sets are visited in ID order, and later visits see these changes. */
+/* For use inside the rules of a set only. Sets are visited in ID order, and later visits see these changes. */
 int kddm_put_during_node_death(struct kddm *k, uint16_t type, const void *key, size_t key_len,
 			       const void *value, size_t value_len, uint32_t owner);
 int kddm_remove_during_node_death(struct kddm *k, uint16_t type, const void *key, size_t key_len);

@@ -117,6 +117,8 @@ int kddm_fsm_register_set(struct kddm_fsm *f, const struct kddm_set_descriptor *
 	if (f->set[type->id])
 		return -EEXIST;
 	f->set[type->id] = kddm_set_alloc(type);
+	if (type->on_suspension)
+		f->suspending = type;
 	if (out)
 		*out = f->set[type->id];
 	return 0;
@@ -309,22 +311,12 @@ static int check_valid(const struct kddm_set *set, const struct kddm_wire_op *op
 	return 0;
 }
 
-static int apply_object_op(struct kddm_fsm *f, const struct kddm_wire_op *op)
+static int change_object(struct kddm_fsm *f, struct kddm_set *set, const struct kddm_wire_op *op,
+			 const struct kddm_object *obj)
 {
-	struct kddm_set *set = op->type < KDDM_TYPES_MAX ? f->set[op->type] : NULL;
 	const void *key = kddm_op_key(op), *value = kddm_op_value(op);
-	const struct kddm_object *obj;
 	int r;
 
-	if (!set || set == f->nodes)
-		return -EINVAL;
-	r = check_valid(set, op);
-	if (r < 0)
-		return r;
-	obj = kddm_find_object(set, key, op->key_len);
-	r = check_expected(op, obj);
-	if (r < 0)
-		return r;
 	if (op->kind == KDDM_OP_REMOVE)
 		return kddm_fsm_remove(f, set, key, op->key_len);
 	if (op->kind == KDDM_OP_PUT) {
@@ -337,6 +329,28 @@ static int apply_object_op(struct kddm_fsm *f, const struct kddm_wire_op *op)
 		return r;
 	put_object(f, set, key, op->key_len, value, op->value_len, op->owner, f->index);
 	return 0;
+}
+
+static int apply_object_op(struct kddm_fsm *f, const struct kddm_wire_op *op)
+{
+	struct kddm_set *set = op->type < KDDM_TYPES_MAX ? f->set[op->type] : NULL;
+	const void *key = kddm_op_key(op);
+	const struct kddm_object *obj;
+	int r;
+
+	if (!set || set == f->nodes)
+		return -EINVAL;
+	r = check_valid(set, op);
+	if (r < 0)
+		return r;
+	obj = kddm_find_object(set, key, op->key_len);
+	r = check_expected(op, obj);
+	if (r < 0)
+		return r;
+	r = change_object(f, set, op, obj);
+	if (!r && f->suspending)
+		f->suspending->on_any_change(f->kddm, op->type, obj, kddm_find_object(set, key, op->key_len));
+	return r;
 }
 
 static int apply_op(struct kddm_fsm *f, const struct kddm_wire_op *op)

@@ -48,8 +48,9 @@ struct kddm_fsm {
 	struct kddm *kddm;		      /* passed to on_death */
 	struct kddm_set *set[KDDM_TYPES_MAX]; /* indexed by type ID */
 	struct kddm_set *nodes;
-	struct kddm_node_request_outcomes *outcomes; /* indexed by node number, NODES_MAX + 1 elements */
-	uint64_t index;				     /* index of the last applied entry */
+	const struct kddm_set_descriptor *suspending; /* the set with on_suspension, or NULL */
+	struct kddm_node_request_outcomes *outcomes;  /* indexed by node number, NODES_MAX + 1 elements */
+	uint64_t index;				      /* index of the last applied entry */
 	uint64_t applied_ops;
 	struct kddm_change *changes; /* changes made by the request being applied */
 	size_t n_changes, changes_size;

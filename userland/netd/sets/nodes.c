@@ -173,6 +173,8 @@ static int apply_dead(struct kddm_fsm *f, const struct node_info *info)
 	new.lease_ms = 0;
 	new.changed_ms = info->changed_ms;
 	store(f, &new);
+	if (info->flags & NODE_SUSPENDS && f->suspending)
+		f->suspending->on_suspension(f->kddm, info->number, info->lease_ms, info->changed_ms);
 	kddm_fsm_apply_node_death(f, info->number);
 	return 0;
 }

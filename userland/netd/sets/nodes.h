@@ -24,6 +24,8 @@ enum node_state { NODE_JOINING = 1, NODE_UP, NODE_DEAD, NODE_LEFT };
 #define NODE_WITNESS 0x01 /* only votes: no data path, no applications */
 #define NODE_SERVES  0x02 /* its data path is ready, so it can be the default responder for ports */
 #define NODE_AWAY    0x04 /* its netd was stopped on purpose and holds an extended lease */
+/* Only in KDDM_OP_NODE_DEAD, whose `lease_ms` then has the cluster's generation; see suspended_table.h. */
+#define NODE_SUSPENDS 0x08
 
 struct node_info {
 	uint32_t number;

@@ -11,6 +11,7 @@
 #include "nodes.h"
 #include "kept_table.h"
 #include "service_table.h"
+#include "suspended_table.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -313,5 +314,7 @@ int tables_register_replicated(struct kddm *k, struct replicated_tables *out)
 		err = kddm_set_register(k, &volumes_type, &out->volumes);
 	if (!err)
 		err = kddm_set_register(k, &kept_type, &out->kept);
+	if (!err)
+		err = kddm_set_register(k, &suspended_type, &out->suspended);
 	return err;
 }

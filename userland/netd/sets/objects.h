@@ -28,10 +28,11 @@ enum object_type {
 	OBJECT_MOVES = 19,
 	OBJECT_BLOCKS = 20,
 	OBJECT_FLOWS = 21,
-	OBJECT_DATA = 22,     /* data_table.h */
-	OBJECT_SERVICES = 23, /* service_table.h */
-	OBJECT_VOLUMES = 24,  /* volume_table.h */
-	OBJECT_KEPT = 25,     /* kept_table.h */
+	OBJECT_DATA = 22,      /* data_table.h */
+	OBJECT_SERVICES = 23,  /* service_table.h */
+	OBJECT_VOLUMES = 24,   /* volume_table.h */
+	OBJECT_KEPT = 25,      /* kept_table.h */
+	OBJECT_SUSPENDED = 26, /* suspended_table.h */
 };
 
 #define APP_NAME_MAX  64 /* including the NUL */
@@ -200,7 +201,8 @@ struct tcp_flow_exception_record {
 void tables_copy_value_zero_padded(const struct kddm_object *obj, void *dst, size_t size);
 
 struct replicated_tables {
-	struct kddm_set *vips, *ports, *apps, *moves, *blocks, *flows, *data, *services, *volumes, *kept;
+	struct kddm_set *vips, *ports, *apps, *moves, *blocks, *flows, *data, *services, *volumes, *kept,
+		*suspended;
 };
 
 /* Copy the key of an application or migration into a NUL-terminated string. */

@@ -7,12 +7,13 @@
 
 #include "port_ring.h"
 #include "service_table.h"
+#include "suspended_table.h"
 #include "userland/lib/util/clock.h"
 #include "volume_table.h"
 
 #define SPARE_STAMPS 1024
 
-enum table { APPS, MOVES, SERVICES, PORTS, FLOWS, VOLUMES, TABLES };
+enum table { APPS, MOVES, SERVICES, PORTS, FLOWS, VOLUMES, SUSPENDED, TABLES };
 
 static struct {
 	struct kddm_set *table[TABLES];
@@ -67,6 +68,8 @@ static void note_object(enum table table, const struct kddm_object *obj, bool is
 		note(flow.since_ms, is_new);
 	} else if (table == VOLUMES) {
 		note(volume_record_of_object(obj)->verification.ended_ms, is_new);
+	} else if (table == SUSPENDED) {
+		note(((const struct suspended_record *)obj->value)->since_ms, is_new);
 	}
 }
 
@@ -106,7 +109,8 @@ int stamp_age_start(const struct replicated_tables *t, bool (*is_current)(void *
 		.insert = on_insert, .update = on_update, .reset = rebuild, .entry_done = on_entry_done};
 	int err = 0;
 
-	ages = (typeof(ages)){.table = {t->apps, t->moves, t->services, t->ports, t->flows, t->volumes},
+	ages = (typeof(ages)){.table = {t->apps, t->moves, t->services, t->ports, t->flows, t->volumes,
+					t->suspended},
 			      .is_current = is_current,
 			      .arg = arg};
 	rebuild(NULL);

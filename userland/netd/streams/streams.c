@@ -22,6 +22,7 @@
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/sets/suspended_table.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/streams/adopted.h"
 #include "userland/netd/streams/homes.h"
@@ -144,7 +145,8 @@ static void report_replayed(uv_timer_t *t)
 		return;
 	uv_timer_stop(t);
 	for (int i = 0; i < ENDED; i++) {
-		if (ended[i].replayed && !tables_read_app_record(&n->sets, ended[i].app, &v, NULL))
+		if (ended[i].replayed && !tables_read_app_record(&n->sets, ended[i].app, &v, NULL) &&
+		    !suspended_find_app(&n->sets, ended[i].app, NULL))
 			streams_tell(STREAMS_ENDED, ended[i].app, "", -1);
 		ended[i].replayed = false;
 	}
@@ -172,11 +174,21 @@ static void app_removed(void *arg, const struct kddm_object *old)
 	ended[i].replayed = !apps_initial_reconcile_is_done(arg);
 	if (ended[i].replayed)
 		uv_timer_start(&replay_timer, report_replayed, REPLAY_POLL_MS, REPLAY_POLL_MS);
-	else
+	else if (!suspended_find_app(&((struct netd *)arg)->sets, app, NULL))
 		streams_tell(STREAMS_ENDED, app, "", -1);
 }
 
+/* The copy has an owner if the application was resumed. */
+static void suspension_ended(void *arg, const struct kddm_object *old)
+{
+	const struct kddm_object app = suspended_original(old);
+
+	if (suspended_origin(old) == OBJECT_APPS && !old->owner)
+		app_removed(arg, &app);
+}
+
 static const struct kddm_observer_ops app_linker = {.remove = app_removed};
+static const struct kddm_observer_ops suspended_linker = {.remove = suspension_ended};
 
 /* ---- requests on the node of the application's local peer ---- */
 
@@ -281,6 +293,8 @@ static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 		answer(r, "later", NULL);
 	else if (tables_read_app_record(&n->sets, app, &v, NULL))
 		open_carrier(n, r, app, v.node);
+	else if (suspended_find_app(&n->sets, app, NULL))
+		ctl_reply_ok(r, json_pack("[{ss sb}]", "state", "ended", "suspended", true));
 	else if (last && last != member_own_node_number(n->member) && member_node_is_alive(n->member, last))
 		open_carrier(n, r, app, last);
 	else
@@ -481,6 +495,7 @@ int streams_start(struct netd *n)
 	ctl_register_command(n->ctl, "stream-place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN,
 			     ctl_place, n);
 	err = err ?: kddm_add_observer(n->sets.apps, &app_linker, n);
+	err = err ?: kddm_add_observer(n->sets.suspended, &suspended_linker, n);
 	err = err ?: peer_register_stream_handler(n->peers, "connections", peer_connections, n);
 	err = err ?: homes_start(n) ?: localhost_query_handler_register(n) ?: relay_register_daemon_start_handler(n);
 	err = err ?: adopted_start(n);

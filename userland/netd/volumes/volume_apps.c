@@ -41,10 +41,8 @@ const char *volumes_mount_point_of_app(struct netd *n, const char *app)
 
 bool volume_app_is_running(struct netd *n, const char *app)
 {
-	const enum supervisor_state state = supervisor_get_lifecycle_state(
+	return supervisor_runs_app(
 		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app));
-
-	return state == SUPERVISOR_RUNNING || state == SUPERVISOR_FROZEN_BY_USER;
 }
 
 bool volumes_is_available_on_node(struct netd *n, const struct volume_table_record *v, uint32_t node)

@@ -219,8 +219,10 @@ static void use_stream(const struct ask *a, int carrier)
 		memcpy(c->node, a->is.node, sizeof(c->node));
 }
 
-static void handle_gone(const struct ask_for *is, const struct app *app)
+static void handle_gone(const struct ask *a, const struct app *app)
 {
+	const struct ask_for *is = &a->is;
+
 	if (is->kind == ASK_HOME) {
 		home_ended(is->home);
 	} else if (is->kind == ASK_CALL) {
@@ -228,7 +230,8 @@ static void handle_gone(const struct ask_for *is, const struct app *app)
 		if (app)
 			close_unanswered_calls(app, is->node);
 	} else if (is->kind == ASK_APP) {
-		listeners_ended(is->app);
+		if (!a->is_suspended)
+			listeners_ended(is->app);
 		if (app)
 			app_ended(app);
 	}
@@ -247,7 +250,7 @@ static void on_netd_reply(void *of, uint32_t events)
 		use_stream(a, fd);
 		break;
 	case ASK_NO_SUCH:
-		handle_gone(&a->is, app);
+		handle_gone(a, app);
 		break;
 	}
 	ask_free(a);

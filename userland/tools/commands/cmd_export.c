@@ -26,7 +26,8 @@ static void add_settings(json_t *list, json_t *settings)
 
 	json_array_foreach(settings, i, s)
 	{
-		if (json_equal(json_object_get(s, "value"), json_object_get(s, "default")))
+		if (json_equal(json_object_get(s, "value"), json_object_get(s, "default")) ||
+		    field_equals(s, "key", "failover")) /* that setting expires */
 			continue;
 		snprintf(value, sizeof(value), "%d", (int)field_int(s, "value"));
 		add_command(list, json_pack("[s s s]", "set", field_text(s, "key"),

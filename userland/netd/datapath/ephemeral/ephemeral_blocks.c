@@ -3,8 +3,10 @@
 #include "ephemeral_int.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "userland/lib/util/clock.h"
+#include "userland/netd/sets/suspended_table.h"
 
 #define APPLIED_MS 5000
 
@@ -53,6 +55,20 @@ static unsigned int lease_run(struct ephemeral_ports *s, struct kddm_batch *b, u
 	return n;
 }
 
+/* The connections of suspended applications lose their ports only if no other block is free. */
+static void skip_reserved(struct ephemeral_ports *s, bool taken[BLOCKS])
+{
+	struct ephemeral_port_block_key k = {ephemeral_range_first_block(s)};
+	bool has_others = false;
+
+	for (; k.number < ephemeral_range_end_block(s); k.number++) {
+		taken[k.number] = suspended_node(&s->dp->netd->sets, OBJECT_BLOCKS, &k, sizeof(k));
+		has_others |= !taken[k.number] && !s->dp->lessee[k.number];
+	}
+	if (!has_others)
+		memset(taken, 0, BLOCKS * sizeof(*taken));
+}
+
 void ephemeral_lease_more_blocks(struct ephemeral_ports *s, unsigned int more)
 {
 	unsigned int len = ephemeral_blocks_per_lease(s), begin = ephemeral_range_first_block(s) / len,
@@ -63,6 +79,7 @@ void ephemeral_lease_more_blocks(struct ephemeral_ports *s, unsigned int more)
 
 	if (!b)
 		return;
+	skip_reserved(s, taken);
 	for (unsigned int round = 0; round < stride; round++)
 		for (unsigned int i = round; i < places && n < more; i += stride)
 			n += lease_run(s, b, (begin + (start + i) % places) * len, len, more - n, taken);

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# timeout: 400
+# timeout: 200
 # runs in: check, check-full
 # An application that nobody has replaced continues when its node returns, and no other one does.
 # shellcheck disable=SC2016

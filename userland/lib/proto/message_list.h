@@ -339,8 +339,8 @@ SUPERVISOR_EVENT(loss, "loss", state_loss, "State was lost, which the result of 
 MESSAGE(stdio_loss, FIELD(text, node, "node", 1, "That of the last moved; empty if it never replied."))
 SUPERVISOR_EVENT(stdio_lost, "stdio-lost", stdio_loss,
 	"The stdio stream broke. The event is repeated every second until stdio and moved bring a new one.")
-MESSAGE(user_signal, FIELD(int, sig, "sig", 1, "The signal that netd must forward."))
-SUPERVISOR_EVENT(signal, "signal", user_signal, "Only from an older supervisor that is moved and has no stream.")
+MESSAGE(user_signal, FIELD(int, sig, "sig", 1, "The signal that netd must forward, or 0 to give up a suspended job."))
+SUPERVISOR_EVENT(signal, "signal", user_signal, "From a supervisor that is moved. Only an older one sends a number.")
 
 /* ---- Calls and streams between nodes ---- */
 

@@ -302,8 +302,9 @@ static void app_removed(void *arg, const struct kddm_object *old)
 	tables_copy_value_zero_padded(old, &v, sizeof(v));
 	if (v.origin == member_own_node_number(n->member) && !member_node_is_alive(n->member, old->owner)) {
 		if (v.rules.job && old->owner != v.origin && suspended_find_app(&n->sets, name, NULL))
-			apps_show_message_to_user(n, name,
-						  "the job's node is unreachable; waiting for its return");
+			apps_show_message_to_user(
+				n, name,
+				"the job's node is unreachable; waiting for its return, or for an interrupt");
 		apps_notify_supervisor_app_lost(n, name, old->owner);
 	}
 	ctl_publish_event_to_watchers(n->ctl, "app-removed",

@@ -361,7 +361,7 @@ void move_stdio_forward_signal(struct netd *n, const char *app, int sig)
 	struct app_record v;
 	json_t *request;
 
-	if (sig == SIGINT || sig == SIGTERM || sig == SIGHUP || sig == SIGQUIT)
+	if (!sig)
 		suspension_release(n, app, NULL, NULL);
 	if (sig <= 0 || sig >= NSIG || !apps_lookup_if_started_here(n, app, &v))
 		return;

@@ -69,7 +69,8 @@ assert crashed
 cluster check >/dev/null || : # the panic was intentional
 on n1 netctl set tolerance_ms 500
 wait_get n3 "ports :6379" length 0 5
-assert refused 6379
+on n1 netctl set suspend_ms 0
+wait_for "a refusal" 20 refused 6379
 cluster start n2
 up_is n1 3
 assert_empty on n2 systemctl --failed --plain --no-legend

@@ -271,7 +271,7 @@ static const struct port_claims_callbacks claims_events = {
 	.busy = checkpoint_busy,
 	.refused = apps_warn_or_kill_on_lb_port_refusal,
 	.terminated = fence_app_is_being_terminated,
-	.suspended = fence_has_suspended_apps,
+	.suspended = suspension_is_undecided,
 };
 
 /* ---- application events ---- */

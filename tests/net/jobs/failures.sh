@@ -84,6 +84,7 @@ job_is second waiting
 
 step "a job whose node fails reports that and is not run again; that node's waiting jobs disappear"
 hold n3 lost waiting
+on n1 netctl set suspend_ms 1000
 cluster kill n3
 assert_fails 125 wait "${JOB[on-n3]}"
 assert_match "$(cat "$SHARE/on-n3.err")" 'on-n3 was lost: it was running on n3, which failed'

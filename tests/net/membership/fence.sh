@@ -7,6 +7,7 @@
 cluster_up
 cluster_vip
 tmpdir
+on n1 netctl set suspend_ms 1000 # outage.sh tests the applications that continue
 
 dead() { same_value n1 nodes '.[] | select(.node == "n2").state' dead; }
 vip_sockets() { on n2 ss -Htan "src $VIP" | wc -l; }
@@ -24,7 +25,7 @@ done
 wait_for "n2 holds no lease" 10 silent
 wait_for "n2 is declared dead" 10 dead
 wait_for "the node's claim is removed" 5 no_owner n1
-assert refused 6379
+wait_for "a refusal" 10 refused 6379
 
 step "n3 takes over the application name and the port"
 redis n3
@@ -55,6 +56,7 @@ wait_for "the new server on n2 answers" 5 on client timeout 3 nc -z -w 2 $VIP 70
 full || exit 0
 step "after another partition, the application is killed even though its supervisor hangs"
 on n2 pkill -STOP -x ssi-run
+on n1 netctl set suspend_ms 0
 for n in n1 n3; do
 	cluster cut n2 $n
 done

@@ -23,13 +23,15 @@ death()
 	[ $gone -ge $best ] || best=$gone
 }
 
-step "without a standby, connections are refused and do not time out"
+step "without a standby or a suspension, connections are refused and do not time out"
+on n1 netctl set suspend_ms 0
 redis n3
 wait_for "an answer" 5 answers
 death n3
 assert refused 6379
 ! full || assert refused_at_once 6379
 wait_get n1 apps length 0
+on n1 netctl set suspend_ms 600000
 cluster start n3
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
 # A member answers its share of the SYNs for unused ports only when its data path has loaded.

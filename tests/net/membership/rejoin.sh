@@ -5,6 +5,7 @@
 cluster_up
 cluster_vip
 on n1 netctl set lease_ms 3000
+on n1 netctl set suspend_ms 0
 
 n3() { get n1 nodes ".[] | select(.node == \"n3\").$1"; }
 n3_is() { [ "$(n3 state)" = "$1" ]; }

@@ -150,6 +150,7 @@ done
 over
 
 step "clients are refused after the server's node fails"
+on n1 netctl set suspend_ms 0
 cluster kill n2
 wait_get n1 apps length 0 30
 assert_match "$(on n1 python3 -c 'import socket

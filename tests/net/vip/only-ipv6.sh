@@ -34,6 +34,7 @@ done
 count_end
 
 step "the port's owner fails: the port is refused, a new server takes it, and the node rejoins"
+on n1 netctl set suspend_ms 0
 cluster kill n2
 wait_get n1 "ports :6379" length 0 30
 assert_fails 1 on client timeout 10 nc -z -w 8 $VIP 6379

@@ -284,8 +284,7 @@ void apps_notify_supervisor_app_lost(struct netd *n, const char *name, uint32_t 
 		snprintf(text, sizeof(text), "it exited on %s", member_node_name(n->member, node));
 		break;
 	case LOSS_DIED:
-		snprintf(text, sizeof(text), "it was running on %s, which failed",
-			 member_node_name(n->member, node));
+		snprintf(text, sizeof(text), LOST_WITH_NODE, member_node_name(n->member, node));
 	}
 	suspension_release(n, name, NULL, NULL);
 	supervisor_send_request(k, REQUEST(lost, .text = text), -1, SUPERVISOR_MS, supervisor_ignore_reply,

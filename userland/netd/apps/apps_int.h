@@ -13,6 +13,8 @@
 #include "apps.h"
 #include "apps_rules.h"
 
+#define LOST_WITH_NODE "it was running on %s, which failed"
+
 struct kddm_object;
 struct start;
 

@@ -75,6 +75,24 @@ void suspension_begin(struct netd *n)
 	fence_suspend_local_apps(n);
 }
 
+bool suspension_is_undecided(struct netd *n)
+{
+	return fence_has_suspended_apps() ||
+	       !member_node_is_alive(n->member, member_own_node_number(n->member));
+}
+
+/* suspension_begin() follows only at the next tick, and nothing must act on the missing names until then. */
+static void on_reset(void *n)
+{
+	if (suspension_is_undecided(n))
+		apps_suspend_until_next_reconcile(n);
+}
+
+static void on_inserted(void *n, const struct kddm_object *obj)
+{
+	on_reset(n);
+}
+
 static enum verdict decide_own(struct netd *n, const struct suspended_record *v)
 {
 	const struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, v->app);
@@ -145,19 +163,30 @@ bool suspension_release(struct netd *n, const char *name, kddm_done_fn *done, vo
 	return true;
 }
 
-/* An attached job learns of the loss only now. */
+static bool is_job(const struct kddm_object *copy)
+{
+	const struct kddm_object original = suspended_original(copy);
+	struct app_record app;
+
+	tables_copy_value_zero_padded(&original, &app, sizeof(app));
+	return app.rules.job;
+}
+
+/* The caller of a job learns of the loss only now. The copy has an owner if the application was resumed. */
 static void on_removed(void *arg, const struct kddm_object *old)
 {
-	const struct kddm_object original = suspended_original(old);
 	const struct suspended_record *v = old->value;
+	char text[NODE_NAME_MAX + 64];
 	struct netd *n = arg;
-	struct app_record app;
+	struct supervisor *k;
 
 	if (suspended_origin(old) != OBJECT_APPS || old->owner || !apps_initial_reconcile_is_done(n))
 		return;
-	tables_copy_value_zero_padded(&original, &app, sizeof(app));
-	if (app.origin == member_own_node_number(n->member))
-		apps_notify_supervisor_app_lost(n, v->app, v->node);
+	k = supervisors_find_by_app_name(n->apps->supervisors, v->app);
+	snprintf(text, sizeof(text), LOST_WITH_NODE, member_node_name(n->member, v->node));
+	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && is_job(old))
+		supervisor_send_request(k, REQUEST(lost, .text = text), -1, SUPERVISOR_MS,
+					supervisor_ignore_reply, NULL);
 }
 
 void suspension_append_problems(struct netd *n, json_t *list)
@@ -193,7 +222,8 @@ void suspension_append_problems(struct netd *n, json_t *list)
 
 int suspension_start(struct netd *n)
 {
-	static const struct kddm_observer_ops observer = {.remove = on_removed};
+	static const struct kddm_observer_ops observer = {
+		.insert = on_inserted, .remove = on_removed, .reset = on_reset};
 
 	suspension.started_ms = uv_now(n->loop);
 	suspension.check = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = n};

@@ -532,7 +532,8 @@ static void submit(struct port_claims_subsystem *c)
 	struct kddm_batch *b;
 	size_t n = 0;
 
-	if (!datapath_is_synced(c->netd->datapath) || c->submitting || !c->dirty.n || c->events->suspended())
+	if (!datapath_is_synced(c->netd->datapath) || c->submitting || !c->dirty.n ||
+	    c->events->suspended(c->netd))
 		return;
 	b = kddm_batch_new(c->netd->kddm, false);
 	if (!b) {

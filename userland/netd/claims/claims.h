@@ -39,7 +39,7 @@ struct port_claims_callbacks {
 	/* Returns true if `app` belongs to an ended incarnation and is about to be killed. */
 	bool (*terminated)(const char *app);
 	/* Returns true until the applications of an ended incarnation have got their claims back or are terminated. */
-	bool (*suspended)(void);
+	bool (*suspended)(struct netd *n);
 };
 
 /* Initializes n->claims. Must be called before kddm_close_set_registration(). */

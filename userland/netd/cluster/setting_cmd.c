@@ -149,7 +149,8 @@ static void cmd_set(void *arg, struct ctl_request *r, json_t *args)
 
 	if (!s)
 		return;
-	if (setting_is(n, s, value)) {
+	/* A repeated `failover off` begins its time again. */
+	if (setting_is(n, s, value) && (strcmp(s->key, "failover") || strcmp(value, "off"))) {
 		o = setting_json(n, s);
 		json_object_set_new(o, "changed", json_false());
 		ctl_reply_ok(r, json_pack("[o]", o));

@@ -417,8 +417,7 @@ static void reservation_ended(void *arg, const struct kddm_object *old)
 	struct port_claim_key port;
 	struct datapath *dp = arg;
 
-	if (suspended_origin(old) == OBJECT_PORTS && original.key_len == sizeof(port)) {
-		memcpy(&port, original.key, sizeof(port));
+	if (suspended_port(old, &port)) {
 		reset_on_all_vips(dp, port.port, 1);
 	} else if (suspended_origin(old) == OBJECT_BLOCKS && original.key_len == sizeof(block)) {
 		memcpy(&block, original.key, sizeof(block));

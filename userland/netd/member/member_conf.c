@@ -283,6 +283,7 @@ struct conf_change {
 	struct member *m;
 	member_done_fn *done;
 	void *arg;
+	uint64_t failover_version; /* of OFF_SINCE before the change */
 	char key[CONF_KEY_SIZE], value[CONF_VALUE_SIZE];
 };
 
@@ -291,10 +292,10 @@ static int change_fill(void *arg, struct kddm_batch *b)
 	struct conf_change *c = arg;
 	char value[CONF_VALUE_SIZE];
 
+	if (!strcmp(c->key, "failover") && version_of(c->m, OFF_SINCE) == c->failover_version)
+		return put_failover(c->m, b, c->value);
 	if (member_get_setting(c->m, c->key, value, sizeof(value)) && !strcmp(value, c->value))
 		return KDDM_NO_CHANGE;
-	if (!strcmp(c->key, "failover"))
-		return put_failover(c->m, b, c->value);
 	return strcmp(c->key, "lease_ms") ? put_conf(c->m, b, c->key, c->value)
 					  : put_lease(c->m, b, c->value);
 }
@@ -331,7 +332,8 @@ void member_set_setting(struct member *m, const char *key, const char *value, me
 		return;
 	}
 	c = must(calloc(1, sizeof(*c)));
-	*c = (struct conf_change){.m = m, .done = done, .arg = arg};
+	*c = (struct conf_change){
+		.m = m, .done = done, .arg = arg, .failover_version = version_of(m, OFF_SINCE)};
 	snprintf(c->key, sizeof(c->key), "%s", key);
 	snprintf(c->value, sizeof(c->value), "%s", value);
 	kddm_write_with_retry(m->kddm, &write, c);

@@ -289,7 +289,7 @@ static void write_assigned(struct netd *n, const struct service_instance *i,
 	struct service_instance_record v = i->value;
 
 	/* A node that has just returned first resumes the application, or releases it. */
-	if (member_node_is_alive(n->member, suspended_node(&n->sets, OBJECT_APPS, v.app, strlen(v.app)))) {
+	if (node == suspended_node(&n->sets, OBJECT_APPS, v.app, strlen(v.app))) {
 		services_schedule_reconcile(RESUME_MS);
 		return;
 	}

@@ -267,6 +267,14 @@ const struct kddm_set_descriptor suspended_type = {
 
 /* ---- for netd ---- */
 
+bool suspended_port(const struct kddm_object *obj, struct port_claim_key *key)
+{
+	if (suspended_origin(obj) != OBJECT_PORTS || obj->key_len != 1 + sizeof(*key))
+		return false;
+	memcpy(key, suspended_original(obj).key, sizeof(*key));
+	return true;
+}
+
 uint32_t suspended_node(const struct replicated_tables *sets, enum object_type type, const void *key,
 			size_t key_len)
 {

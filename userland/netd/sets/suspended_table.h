@@ -31,6 +31,8 @@ static inline enum object_type suspended_origin(const struct kddm_object *obj)
 
 /* Returns the object as it was in its table. Its key is not aligned. */
 struct kddm_object suspended_original(const struct kddm_object *obj);
+/* Returns true, with its key, if this is the copy of a port's claim. */
+bool suspended_port(const struct kddm_object *obj, struct port_claim_key *key);
 /* Returns the node for which an object is reserved, or 0. */
 uint32_t suspended_node(const struct replicated_tables *sets, enum object_type type, const void *key,
 			size_t key_len);

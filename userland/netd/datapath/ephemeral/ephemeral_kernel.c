@@ -7,6 +7,7 @@
 
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/source_route.h"
+#include "userland/netd/sets/suspended_table.h"
 
 #define RESERVED "net.ipv4.ip_local_reserved_ports"
 
@@ -21,6 +22,19 @@ static bool must_reserve(const struct ephemeral_ports *s, const struct kddm_obje
 
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	return v.node != ephemeral_own_node_number(s) || v.state == PORT_HOLD || v.flags & PORT_SOURCE;
+}
+
+/* The replies to these ports go to the dead node. */
+static void add_suspended_ports(const struct ephemeral_ports *s, struct port_map *m)
+{
+	const struct kddm_object *obj;
+	struct port_claim_key k;
+
+	kddm_for_each(s->dp->netd->sets.suspended, obj)
+	{
+		if (suspended_port(obj, &k) && s->state[k.port / BLOCK_PORTS] == OURS)
+			port_map_add(m, k.port);
+	}
 }
 
 static void foreign_ports(const struct ephemeral_ports *s, struct port_map *m)
@@ -39,6 +53,7 @@ static void foreign_ports(const struct ephemeral_ports *s, struct port_map *m)
 		    must_reserve(s, obj))
 			port_map_add(m, k->port);
 	}
+	add_suspended_ports(s, m);
 	/*
 	 * Reserve ports with a closing connection on a node that the application left. A new connection
 	 * from them would get no reply.

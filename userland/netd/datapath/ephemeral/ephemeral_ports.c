@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "userland/netd/host/source_route.h"
+#include "userland/netd/sets/suspended_table.h"
 
 #define CHECK_MS	 200
 #define FULL_CHECK_EVERY 10 /* every Nth check rereads the sysctls, which others may change */
@@ -162,6 +163,16 @@ static const struct kddm_observer_ops port_linker = {
 	.remove = port_changed,
 };
 
+static void suspension_ended(void *arg, const struct kddm_object *old)
+{
+	struct port_claim_key k;
+
+	if (suspended_port(old, &k))
+		port_changed(arg, &(struct kddm_object){.key = &k});
+}
+
+static const struct kddm_observer_ops suspended_linker = {.remove = suspension_ended};
+
 static void flow_changed(void *arg, const struct kddm_object *obj)
 {
 	struct ephemeral_ports *s = arg;
@@ -205,6 +216,7 @@ int ephemeral_ports_start(struct datapath *dp)
 	dp->ephemeral_ports = s;
 	err = kddm_add_observer(dp->netd->sets.blocks, &block_linker, s);
 	err = err ?: kddm_add_observer(dp->netd->sets.ports, &port_linker, s);
+	err = err ?: kddm_add_observer(dp->netd->sets.suspended, &suspended_linker, s);
 	return err ?: kddm_add_observer(dp->netd->sets.flows, &flow_linker, s);
 }
 

@@ -54,6 +54,7 @@ def prolong(world, rng, via):
 
 def checkpoint(world, rng, via):
     app = world.some_app(rng)
+    world.handled.add(app)
     if "@" not in app and world.cluster.netctl(via, "checkpoint", app, "/var/checkpoint-" + app, "--leave-running",
                                                "--keep", "2"):
         world.journal.count("checkpoints")

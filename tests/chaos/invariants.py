@@ -7,6 +7,8 @@ import jobs
 from journal import Broken, until
 from world import HOME
 
+NETWORK_FAULTS = {"partition", "link-cut", "quorum-loss"}
+
 
 class Heartbeats:
     """Checks that each instance counts without repeats, and never runs again once its successor has started."""
@@ -99,13 +101,18 @@ class Auditor:
             self.journal.violation("node declared dead without a fault", node)
         return dead
 
+    def may_be_lost(self, workload, node, is_dead):
+        """A node that was only unreachable resumes an application, unless that was migrating or is replaced."""
+        faults, app = self.world.faults.get(node, set()), workload.name
+        was_busy = app in self.world.handled or self.world.targets[app]
+        return workload.may_exit(faults) or is_dead and (faults - NETWORK_FAULTS or was_busy or workload.fails_over())
+
     def check_applications(self, dead):
-        """An application may be lost only with its node."""
         running = self.world.locate()
         for workload in self.world.workloads:
             if workload.name not in running:
                 nodes = self.world.possible_nodes(workload.name)
-                if nodes & dead or any(workload.may_exit(self.world.faults.get(node, ())) for node in nodes):
+                if any(self.may_be_lost(workload, node, node in dead) for node in nodes):
                     self.journal.count("applications-restarted")
                 else:
                     log = self.cluster.on(HOME, "netctl", "logs", workload.name, "--lines", "5").out

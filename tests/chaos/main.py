@@ -11,6 +11,7 @@ import threading
 import time
 
 import faults
+import partitions
 import plants
 from actions import ACTIONS
 from cluster import Cluster
@@ -35,7 +36,7 @@ def parse_options():
         return text.split(",")
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
-    add("mode", choices=["calm", "storm", "planted"])
+    add("mode", choices=["calm", "storm", "partitions", "planted"])
     add("goals", nargs="*", type=goal, metavar="COUNT=N", help="run until these counts of the summary are reached")
     add("--seed", type=int, default=1)
     add("--shards", type=int, default=1, help="the number of runs that divide the goals")
@@ -139,6 +140,10 @@ class Run:
         for thread in filter(None, threads):
             thread.join()
 
+    def partitions_round(self):
+        for _ in range(FAULTS_PER_ROUND):
+            partitions.inject(self.world, self.rng, self.auditor, self.options.lease)
+
     def planted_round(self):
         plants.plant(self.world)
 
@@ -155,7 +160,7 @@ class Run:
         self.journal.together((self.cluster.disk, node, "mount") for node in world.nodes)
         leaks = Leaks(world)
         self.start_workload()
-        auditor = Auditor(world)
+        auditor = self.auditor = Auditor(world)
         auditor.audit(self.rng)
         while True:
             # The first round of the default seed has the users' default, which the other tests do not cover.

@@ -84,6 +84,10 @@ class Workload:
         """Return whether the program itself exits after these faults of its node."""
         return False
 
+    def fails_over(self):
+        """Return whether the cluster replaces the application when its node is declared dead."""
+        return False
+
 
 class Proxy(Workload):
     def arguments(self, world):
@@ -130,6 +134,9 @@ class Service(Workload):
         """The home node is vacated only at the end of the run."""
         if node == HOME:
             world.cluster.must_on(HOME, "netctl", "service", "del", self.name)
+
+    def fails_over(self):
+        return not self.directory
 
 
 class Mirrored(Service):
@@ -189,6 +196,9 @@ class Standby(Workload):
         pids = world.cluster.on(node, "pgrep", "-P", "1", "-f", f"^ssi-run --detach --name {self.name} ").out.split()
         if pids:
             world.cluster.on(node, "kill", *pids)
+
+    def fails_over(self):
+        return True
 
 
 class Backend(Workload):

@@ -28,6 +28,7 @@ class World:
     def begin_round(self):
         self.faults = collections.defaultdict(set)  # the faults of each node
         self.targets = collections.defaultdict(set)  # where each application's failed migrations may have taken it
+        self.handled = set()  # the applications with a migration or a checkpoint
         self.rotated = False
 
     def available(self):
@@ -54,6 +55,7 @@ class World:
 
     def migrated(self, app, node):
         self.location[app] = node
+        self.handled.add(app)
         self.journal.count("migrations", "migrations." + app.replace("@", "-").split("-")[0])
 
     def set_verify(self, verifies):

@@ -22,7 +22,8 @@ $(call gtest,secure_stream_test,tests/unit/kddm/secure_stream_test.cc userland/l
 $(call gtest,kddm_history_test,tests/unit/kddm/kddm_history_test.cc,$(KDDM_TEST_LIBS))
 $(call gtest,kddm_tell_test,tests/unit/kddm/kddm_tell_test.cc userland/lib/util/log.c,$(KDDM_TEST_LIBS))
 # The cluster simulation overrides functions of libuv, libraft and netd at link time.
-WORLD_SRCS := $(addprefix tests/unit/kddm/,kddm_world_loop.cc kddm_world_net.cc kddm_world_messages.cc kddm_world_disk.cc kddm_played_log.cc kddm_world_run.cc kddm_world_faults.cc kddm_world_test.cc) userland/lib/util/log.c
+WORLD_SRCS := $(addprefix tests/unit/kddm/,kddm_world_loop.cc kddm_world_net.cc kddm_world_messages.cc kddm_world_disk.cc kddm_played_log.cc kddm_world_run.cc kddm_world_apps.cc kddm_world_faults.cc kddm_world_test.cc) userland/lib/util/log.c
+WORLD_SRCS += $(addprefix userland/netd/sets/,objects.c data_record.c) $(wildcard userland/netd/sets/*_table.c)
 WORLD_LIBS := $(KDDM_TEST_LIBS) -Wl,-z,muldefs -Wl,--wrap=clock_gettime -Wl,--wrap=kddm_apply_log_entry
 $(call gtest,kddm_world_test,$(WORLD_SRCS),$(WORLD_LIBS))
 # Build the simulation with one product source modified by sed, to verify that it finds the injected bug.
@@ -34,8 +35,9 @@ $(O)/mutant/$1.c: userland/netd/$2 tests/unit/kddm.mk
 	@{ printf '%s\n' '#include <stdint.h>' 'uint64_t world_mutant_now(void);' 'extern const char *world_mutant;' \
 		'const char *world_mutant = "$3";'; sed '$4' $$<; } >$$@
 $(O)/asan/$(O)/mutant/$1.o: CPPFLAGS += -Iuserland/netd/$(dir $2)
-$(call gtest,kddm_world_$1_test,$(WORLD_SRCS) $(O)/mutant/$1.c,$(WORLD_LIBS))
+$(call gtest,kddm_world_$1_test,$(filter-out userland/netd/$2,$(WORLD_SRCS)) $(O)/mutant/$1.c,$(WORLD_LIBS))
 endef
 world_mutant = $(eval $(call world_mutant_rules,$1,$2,$3,$4))
 $(call world_mutant,received,member/lease.c,leases counted from when they arrive,s/uint64_t expiry = g->sent_ns +/uint64_t expiry = world_mutant_now() +/)
 $(call world_mutant,twice,sets/kddm_fsm.c,duplicate requests are not detected,s/known = outcomes_find(o$(comma) req->seq)/known = NULL/;s/if (req->seq < o->low)/if (0)/)
+$(call world_mutant,replaced,sets/suspended_table.c,a replaced application stays suspended,s/if (copy)/if (copy \&\& type != OBJECT_APPS)/)

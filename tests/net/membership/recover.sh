@@ -77,3 +77,18 @@ for n in n1 n2 n3 n4 n5; do cluster kill $n & done; wait
 for n in n1 n2 n3 n4 n5; do cluster start $n & done; wait
 up_is n3 5 40
 wait_get n5 vips '.[0].addr' $VIP
+
+step "a suspended application never resumes after a recovery, because the log may lack its replacement"
+on n5 ssi-run --detach --name frozen sleep 5d
+cluster cut n5
+wait_get n1 status 'any(.[0].problems[].problem; startswith("frozen is suspended"))' true 30
+for n in n2 n3 n4; do cluster kill $n; done
+wait_get n1 status '.[0].quorum' false 15
+wait_for "n1 knows no leader" 10 no_leader
+on n1 netctl recover --force
+assert on n5 pgrep -fx 'sleep 5d'
+cluster heal n5
+up_is n1 2 60
+wait_for "the end of the application" 20 on n5 sh -c "! pgrep -fx 'sleep 5d'"
+wait_get n1 apps 'any(.app == "frozen")' false
+wait_get n1 status 'any(.[0].problems[].problem; startswith("frozen is suspended"))' false

@@ -21,6 +21,7 @@
 
 extern "C" {
 #include "userland/netd/member/member_int.h"
+#include "userland/netd/sets/objects.h"
 }
 
 constexpr uint64_t MS = 1000000;
@@ -29,7 +30,7 @@ constexpr uint32_t PORTS = 6;
 struct World;
 struct Node;
 
-/* Injected bugs. Two more require modified product sources and are separate builds; see kddm.mk. */
+/* Injected bugs. Three more require modified product sources and are separate builds; see kddm.mk. */
 struct Bugs {
 	bool fresh_id = false;	  /* use a new Raft ID on each boot */
 	bool old_id = false;	  /* keep the old Raft ID after the log was wiped */
@@ -91,6 +92,18 @@ struct Process {
 	std::map<uint64_t, std::pair<peer_answer_fn *, void *>> calls;
 	std::map<uint64_t, struct secure_connect_params> connects;
 	uint64_t next_call = 1;
+	/* named applications */
+	replicated_tables tables = {};
+	bool settling = false; /* a write of settle_apps() is pending */
+
+	void register_apps();
+	bool settle_apps(); /* resume or release the suspended applications; true when none is left */
+};
+
+struct App {
+	uint64_t newest = 0;	 /* the instance that has started last */
+	uint64_t claimed = 0;	 /* the instance that has got the name last */
+	uint64_t claimed_at = 0; /* log index */
 };
 
 struct Socket {
@@ -118,6 +131,8 @@ struct Node {
 	uint64_t lease_ns = 0;
 	std::map<uint32_t, uint32_t> table; // port -> node
 	std::map<uint32_t, Socket> sockets;
+	std::map<std::string, uint64_t> instances; /* by application; frozen without a lease */
+	bool suspended = false;			   /* the instances stay frozen even with a lease */
 
 	uint64_t clock() const;
 	std::string address() const;
@@ -158,6 +173,8 @@ struct World {
 	std::map<uint64_t, raft_index> effects;
 	std::map<std::pair<uint32_t, uint64_t>, uint32_t> owners; // port, epoch -> node
 	std::map<std::string, unsigned> did;
+	std::map<std::string, App> apps;
+	std::set<uint64_t> started; /* all instances so far */
 
 	World(uint64_t seed, unsigned n_nodes, Bugs bugs);
 	~World();
@@ -202,6 +219,8 @@ struct World {
 	void renewed(Node &n);
 	void look();
 	void act(Node &n);
+	void act_on_apps(Node &n);
+	void check_apps();
 	void fault();
 	void late_answers();
 	void break_disk(Node &n);

@@ -324,12 +324,15 @@ std::vector<std::string> world_run(uint64_t seed, Bugs bugs, std::map<std::strin
 	/* These seeds stress leases: every free port is claimed immediately, and grants arrive too late. */
 	bool around_renewals = seed % 4 == 0;
 	bool leaving = seed % 8 == 5, failing_disks = seed % 8 == 3;
+	bool with_apps = seed % 8 == 2 || seed % 8 == 4 || seed % 8 == 7;
 
 	w.greedy = around_renewals || leaving;
 	for (int i = 0; i < 120 && w.violations.empty(); i++) {
 		w.run(20 + w.dice(120));
 		for (size_t k = w.dice(4); k; k--)
 			w.act(w.nodes[w.dice(w.nodes.size())]);
+		for (int k = 0; with_apps && k < 2; k++)
+			w.act_on_apps(w.nodes[w.dice(w.nodes.size())]);
 		w.whole = w.whole || (w.settled() && w.voters() == 3);
 		if (around_renewals && w.dice(8) == 0)
 			w.late_answers();

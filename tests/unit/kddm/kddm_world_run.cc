@@ -184,7 +184,7 @@ static void on_ready(void *arg)
 	}
 }
 
-static void on_fenced(void *arg)
+static void on_suspended(void *arg)
 {
 	auto *p = static_cast<Process *>(arg);
 
@@ -192,7 +192,24 @@ static void on_fenced(void *arg)
 		return;
 	p->node->w->did["fenced"]++;
 	p->node->sockets.clear();
+	p->node->suspended = true;
 	p->node->lease_ns = 0;
+}
+
+static void on_fenced(void *arg)
+{
+	auto *p = static_cast<Process *>(arg);
+
+	on_suspended(p);
+	if (!p->muted)
+		p->node->instances.clear();
+}
+
+static bool may_go_live(void *arg)
+{
+	auto *p = static_cast<Process *>(arg);
+
+	return p->muted || p->settle_apps();
 }
 
 static void on_status(void *, enum member_status)
@@ -239,6 +256,8 @@ World::World(uint64_t seed, unsigned n_nodes, Bugs bugs) : rng(seed), bugs(bugs)
 	::events.lease = on_lease;
 	::events.ready = on_ready;
 	::events.fenced = on_fenced;
+	::events.suspended = on_suspended;
+	::events.may_go_live = may_go_live;
 	::events.status = on_status;
 	::events.restart = on_restart;
 	for (uint32_t i = 1; i <= n_nodes; i++) {
@@ -295,6 +314,7 @@ void World::start(Node &n)
 		kddm_set_register(member_get_replicated_tables(p->m), &note_type, nullptr);
 		kddm_add_observer(p->set, &port_linker, p);
 		kddm_add_observer(notes_of(p), &note_linker, p);
+		p->register_apps();
 		p->m->insecure = true;
 		strcpy(p->m->id.cluster, "0123456789abcdef0123456789abcdef");
 		snprintf(p->m->id.name, sizeof(p->m->id.name), "n%u", n.n);
@@ -342,6 +362,7 @@ void World::power_off(Node &n)
 	n.disk.mark = n.disk.mark_synced;
 	n.sockets.clear();
 	n.table.clear();
+	n.instances.clear();
 	n.lease_ns = 0;
 	n.boot++;
 	n.generation = 1;
@@ -537,6 +558,7 @@ void World::run(uint64_t ms)
 		events.pop();
 		run();
 		look();
+		check_apps();
 	}
 	now = end;
 }

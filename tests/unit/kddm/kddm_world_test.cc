@@ -104,6 +104,30 @@ TEST_F(World_, SchedulesThatOnceFailed)
 		EXPECT_EQ(run_one(seed, Bugs(), nullptr), "") << seed;
 }
 
+/* The random schedules reach the outcomes of a suspension too rarely to guarantee each of them. */
+TEST_F(World_, OnlyUnreplacedApplicationsResume)
+{
+	if (&world_mutant)
+		GTEST_SKIP();
+	World w(11, 3, Bugs());
+
+	for (int i = 0; i < 40 && w.violations.empty(); i++) {
+		Node &n = w.nodes[w.dice(3)];
+
+		for (bool cut : {true, false}) {
+			for (Node &each : w.nodes)
+				w.cut(n, each, cut);
+			for (uint64_t steps = 10 + w.dice(cut ? 60 : 20); steps; steps--) {
+				w.act_on_apps(w.nodes[w.dice(3)]);
+				w.run(100);
+			}
+		}
+	}
+	EXPECT_TRUE(w.violations.empty()) << w.violations[0];
+	for (const char *d : {"resumed", "replaced", "replaced and ended"})
+		EXPECT_GT(w.did[d], 0u) << d;
+}
+
 Node *leader_of(World &w, const Node *but)
 {
 	for (Node &n : w.nodes)

@@ -9,8 +9,11 @@
 #include <vector>
 
 extern "C" {
+#include "userland/netd/sets/data_table.h"
 #include "userland/netd/sets/kddm_core.h"
 #include "userland/netd/sets/objects.h"
+#include "userland/netd/sets/suspended_table.h"
+#include "userland/netd/sets/volume_table.h"
 }
 
 namespace {
@@ -76,7 +79,7 @@ class Objects : public ::testing::Test {
 		struct kddm_wire_request r = head;
 		struct kddm_buf entry = {};
 
-		r.n_ops = 1;
+		r.n_ops = head.n_ops ? head.n_ops : 1;
 		r.bytes = (uint32_t)ops.len;
 		kddm_entry_begin(&entry);
 		kddm_entry_add(&entry, &r, ops.data);
@@ -84,7 +87,7 @@ class Objects : public ::testing::Test {
 		ASSERT_EQ(0, kddm_apply_log_entry(k, ++index, entry.data, entry.len));
 		kddm_buf_free(&entry);
 	}
-	void node_op(uint8_t kind, uint32_t node)
+	void node_op(uint8_t kind, uint32_t node, uint8_t flags = 0, uint64_t incarnation = 7)
 	{
 		struct kddm_wire_op op = {};
 		struct kddm_wire_request r = {};
@@ -93,7 +96,8 @@ class Objects : public ::testing::Test {
 
 		info.number = node;
 		info.raft_id = 100 + node;
-		info.incarnation = 7;
+		info.incarnation = incarnation;
+		info.flags = flags;
 		snprintf(info.name, sizeof(info.name), "n%u", node);
 		op.kind = kind;
 		op.value_len = sizeof(info);
@@ -343,6 +347,236 @@ TEST_F(Objects, ShorterAndLongerValuesAreRead)
 	o.value_len = 24;
 	tables_copy_value_zero_padded(&o, out, sizeof(out));
 	EXPECT_EQ(2u, out[1]);
+}
+
+/* SRC has died with an application that has a port, a block of source ports, a data directory and a volume. */
+class Suspended : public Objects {
+      protected:
+	const struct vip_key vip = {4};
+	const ephemeral_port_block_key block = {600};
+	const data_dir_record_key data_key = {1, 1};
+	const char volume_key = 'v';
+	data_dir_record data = {};
+	volume_table_record volume = {};
+	kddm_buf batch = {};
+	uint16_t n_ops = 0;
+
+	void SetUp() override
+	{
+		Objects::SetUp();
+		set_app(APP_RUNNING);
+		set_port(PORT_OWNED);
+		strcpy(data.names[0], app);
+		strcpy(data.path, "/srv");
+		strcpy(volume.app, app);
+		volume.id = volume.bytes = 1;
+		volume.number = VOLUME_FIRST;
+		volume.phase = VOLUME_MIRRORED;
+		volume.owner.node = SRC;
+		put(OBJECT_VIPS, vip, vip_record{});
+		put(OBJECT_BLOCKS, block, ephemeral_port_block_lease{SRC}, SRC);
+		write_storage();
+		node_op(KDDM_OP_NODE_DEAD, SRC, NODE_SUSPENDS);
+		ASSERT_NE(nullptr, copy());
+		ASSERT_EQ(nullptr, app_object());
+		version = copy()->version;
+		copy_key.assign((const char *)copy()->key, copy()->key_len);
+		copy_value.assign((const char *)copy()->value, copy()->value_len);
+	}
+	const kddm_object *copy()
+	{
+		return suspended_find_app(&sets, app, nullptr);
+	}
+	void add(uint8_t kind, uint16_t type, const void *key, size_t key_len, const void *value, size_t len,
+		 uint32_t owner = 0, uint64_t expect = KDDM_ANY)
+	{
+		kddm_wire_op op = {};
+
+		op.kind = kind;
+		op.type = type;
+		op.key_len = (uint16_t)key_len;
+		op.value_len = (uint16_t)len;
+		op.owner = owner;
+		op.expect = expect;
+		kddm_op_encode(&batch, &op, key, value);
+		n_ops++;
+	}
+	/* Applies the added operations atomically, and returns whether they have succeeded. */
+	bool commit(uint32_t node = OTHER, uint64_t incarnation = 7)
+	{
+		kddm_wire_request r = {};
+
+		r.node = node;
+		r.incarnation = incarnation;
+		r.seq = seq[node]++;
+		r.flags = KDDM_REQUEST_ATOMIC;
+		r.n_ops = n_ops;
+		request(r, batch);
+		kddm_buf_free(&batch);
+		n_ops = 0;
+		return !kddm_fsm_find_request_outcome(kddm_get_state_machine(k), node, incarnation, r.seq)
+				->errors;
+	}
+	template <class K, class V> void put(uint16_t type, const K &key, const V &value, uint32_t owner = 0)
+	{
+		add(owner ? KDDM_OP_GRAB : KDDM_OP_PUT, type, &key, sizeof(key), &value, sizeof(value),
+		    owner);
+		ASSERT_TRUE(commit());
+	}
+	template <class K> void remove(uint16_t type, const K &key)
+	{
+		add(KDDM_OP_REMOVE, type, &key, sizeof(key), nullptr, 0);
+		ASSERT_TRUE(commit());
+	}
+	void write_storage()
+	{
+		add(KDDM_OP_PUT, OBJECT_DATA, &data_key, sizeof(data_key), &data,
+		    offsetof(data_dir_record, path) + strlen(data.path) + 1);
+		put(OBJECT_VOLUMES, volume_key, volume);
+	}
+	void add_replacement()
+	{
+		const app_record v = {OTHER, OTHER, APP_STARTING};
+
+		add(KDDM_OP_GRAB, OBJECT_APPS, app, strlen(app), &v, sizeof(v), OTHER);
+	}
+	/* SRC returns, and has not yet seen any change since its death. */
+	bool resumes()
+	{
+		node_op(KDDM_OP_NODE_UP, SRC, 0, 8);
+		add(KDDM_OP_GRAB, OBJECT_SUSPENDED, copy_key.data(), copy_key.size(), copy_value.data(),
+		    copy_value.size(), SRC, version);
+		return commit(SRC, 8);
+	}
+	uint32_t block_owner()
+	{
+		const kddm_object *o = kddm_find_object(sets.blocks, &block, sizeof(block));
+
+		return o ? o->owner : 0;
+	}
+	void expect_resumption()
+	{
+		ASSERT_TRUE(resumes());
+		expect_app(SRC, APP_RUNNING);
+		expect_port(SRC, PORT_OWNED);
+		EXPECT_EQ(SRC, block_owner());
+		EXPECT_EQ(nullptr, copy());
+	}
+	void expect_release()
+	{
+		EXPECT_FALSE(resumes());
+		EXPECT_EQ(nullptr, app_object());
+		EXPECT_EQ(1u, kddm_count_objects(sets.suspended)); /* the object that excludes older nodes */
+	}
+
+      private:
+	std::string copy_key, copy_value;
+	uint64_t version = 0;
+};
+
+TEST_F(Suspended, SurvivesOtherChangesOfItsStorage)
+{
+	volume.phase = VOLUME_ALONE;
+	data.used_ms[0]++;
+	write_storage();
+	expect_resumption();
+}
+
+TEST_F(Suspended, EndsWhenTheVolumeFailsOver)
+{
+	volume.owner.node = DST;
+	write_storage();
+	expect_release();
+}
+
+TEST_F(Suspended, EndsWhenTheVolumeIsClaimed)
+{
+	volume.app_since_ms++;
+	write_storage();
+	expect_release();
+}
+
+TEST_F(Suspended, EndsWhenTheVolumeIsBeingDeleted)
+{
+	volume.phase = VOLUME_DELETING;
+	write_storage();
+	expect_release();
+}
+
+TEST_F(Suspended, EndsWhenAnotherDataCopyIsCurrent)
+{
+	data.generation++;
+	write_storage();
+	expect_release();
+}
+
+TEST_F(Suspended, EndsWhenTheDataHasAnotherOwner)
+{
+	strcpy(data.names[0], "other");
+	write_storage();
+	expect_release();
+}
+
+TEST_F(Suspended, EndsWhenTheVolumeIsRemoved)
+{
+	remove(OBJECT_VOLUMES, volume_key);
+	expect_release();
+}
+
+TEST_F(Suspended, EndsWhenTheDataIsForgotten)
+{
+	remove(OBJECT_DATA, data_key);
+	expect_release();
+}
+
+TEST_F(Suspended, EndsWhenThePortIsTaken)
+{
+	put(OBJECT_PORTS, port_claim_key, port_claim_record{OTHER, 0, PORT_OWNED}, OTHER);
+	expect_release();
+}
+
+TEST_F(Suspended, EndsEvenIfTheReplacementHasEnded)
+{
+	add_replacement();
+	ASSERT_TRUE(commit());
+	add(KDDM_OP_REMOVE, OBJECT_APPS, app, strlen(app), nullptr, 0);
+	ASSERT_TRUE(commit());
+	expect_release();
+}
+
+TEST_F(Suspended, ResumesWithoutThePortOfADeletedVip)
+{
+	remove(OBJECT_VIPS, vip);
+	EXPECT_TRUE(resumes());
+	EXPECT_EQ(nullptr, port());
+}
+
+TEST_F(Suspended, ResumesWithoutATakenBlock)
+{
+	put(OBJECT_BLOCKS, block, ephemeral_port_block_lease{OTHER}, OTHER);
+	EXPECT_TRUE(resumes());
+	EXPECT_EQ(OTHER, block_owner());
+}
+
+TEST_F(Suspended, SurvivesAFailedAtomicBatch)
+{
+	add_replacement();
+	add(KDDM_OP_REMOVE, OBJECT_APPS, "x", 1, nullptr, 0, 0, 1);
+	ASSERT_FALSE(commit());
+	expect_resumption();
+}
+
+TEST_F(Suspended, SurvivesASnapshot)
+{
+	kddm_fsm *fsm = kddm_get_state_machine(k);
+	kddm_buf snapshot = {};
+
+	kddm_fsm_snapshot(fsm, &snapshot);
+	kddm_fsm_reset_and_notify(fsm);
+	EXPECT_EQ(nullptr, copy());
+	EXPECT_EQ(0, kddm_fsm_restore(fsm, snapshot.data, snapshot.len));
+	kddm_buf_free(&snapshot);
+	expect_resumption();
 }
 
 } // namespace

@@ -6,8 +6,10 @@
 #include "userland/lib/proto/live_options.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/run/app/health/health.h"
+#include "userland/run/app/lifecycle.h"
 #include "userland/run/app/limits.h"
 #include "userland/run/app/run.h"
+#include "userland/run/base/cgroup.h"
 #include "userland/run/migrate/migrate.h"
 
 static json_t *select_settings(json_t *settings, bool live)
@@ -78,7 +80,7 @@ static bool passes_trial(struct supervisor_request rq, json_t *check)
 
 static void apply(struct supervisor_request rq, json_t *options, json_t *settings, json_t *check)
 {
-	const int err = limits_change(settings);
+	const int err = limits_change(settings), stop_ms = lifecycle_stop_ms();
 	json_auto_t *updated = NULL;
 
 	if (err) {
@@ -88,6 +90,9 @@ static void apply(struct supervisor_request rq, json_t *options, json_t *setting
 	}
 	json_decref(run.opts.settings);
 	run.opts.settings = json_incref(settings);
+	if (lifecycle_stop_ms() != stop_ms && cgroup_set_stop_timeout(run.opts.name, lifecycle_stop_ms()) < 0)
+		run_say("warning: cannot give systemd the new stop timeout; a shutdown of this node uses the "
+			"old one");
 	run.opts.generation = field_int(options, "generation");
 	health_replace(check, compare_check(check) == MAY_NOT_PASS);
 	updated = json_pack("{sI sO so*}", "generation", run.opts.generation, "settings", settings, "health",

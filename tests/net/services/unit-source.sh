@@ -74,6 +74,13 @@ start()
 	assert_fails 1 on n1 netctl service restart demo 2>"$TMP/err"
 	assert has 'was not restarted: .*/nowhere' "$TMP/err"
 
+	step "a raised stop timeout reaches the scopes of the running service"
+	add slow --nodes n1 -- sleep 1d
+	on n1 netctl service set slow --stop-timeout 2h
+	assert_eq "$(on n1 systemctl show -P TimeoutStopUSec 'ssi-*slow*.scope' | sort | xargs)" '2h 1min 30s 2h 20min'
+	on n1 netctl service del slow
+	wait_for "the removal of the drop-ins" 10 prints_nothing on n1 find /run/systemd/transient -name '*slow*'
+
 	step "ExecStartPre= sets variables for all later commands"
 	write_unit demo RuntimeDirectory=demo EnvironmentFile=-/run/demo/env User=daemon ProtectSystem=full \
 		'ExecStartPre=/bin/sh -c "echo FIRST=a >/run/demo/env"' 'ExecStartPre=/bin/sh -c "echo TOKEN=${FIRST} b >/run/demo/env"' \

@@ -106,6 +106,11 @@ static int append_limits(sd_bus_message *m, const struct cgroup_terms *terms)
 	return r;
 }
 
+static uint64_t stop_timeout_us(int stop_ms, bool is_app)
+{
+	return stop_ms < 0 ? UINT64_MAX : stop_ms * 1000ULL + (is_app ? APP_STOP_US : SUPERVISOR_STOP_US);
+}
+
 /*
  * At shutdown, netssi-drain.service must stop before the scope, or no application would be left to migrate.
  * The application then exits with its supervisor, within the supervisor's stop timeout. `terms` is NULL for
@@ -113,8 +118,7 @@ static int append_limits(sd_bus_message *m, const struct cgroup_terms *terms)
  */
 static int append_properties(sd_bus_message *m, pid_t pid, const struct cgroup_terms *terms, int stop_ms)
 {
-	uint64_t stop_us = stop_ms < 0 ? UINT64_MAX
-				       : stop_ms * 1000ULL + (terms ? APP_STOP_US : SUPERVISOR_STOP_US);
+	const uint64_t stop_us = stop_timeout_us(stop_ms, terms);
 	const char *before = is_draining(sd_bus_message_get_bus(m)) ? "shutdown.target" : DRAIN_UNIT;
 	int r = sd_bus_message_open_container(m, 'a', "(sv)");
 
@@ -164,6 +168,49 @@ static void systemd_set_limit(const char *unit, enum limit limit, uint64_t value
 	if (manager_open(&bus) >= 0)
 		sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "SetUnitProperties", NULL, NULL,
 				   "sba(sv)", unit, 1, 1, limit_names[limit].property, "t", value);
+}
+
+/* The PID is included, because the previous supervisor's scope may still be removing large directories. */
+static struct app_scope supervisor_scope(const char *name)
+{
+	char unit[128];
+
+	snprintf(unit, sizeof(unit), "keeper-%s-%d", name, getpid());
+	return app_scope(unit);
+}
+
+/* systemd removes the drop-ins in this directory together with their unit. */
+static int write_stop_timeout(const char *unit, uint64_t us)
+{
+	_close_ int fd = -1;
+	char path[256];
+
+	snprintf(path, sizeof(path), "/run/systemd/transient/%s.d", unit);
+	mkdir(path, 0755);
+	strcat(path, "/50-netssi.conf");
+	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+	return fd < 0 || dprintf(fd,
+				 us == UINT64_MAX ? "[Scope]\nTimeoutStopSec=infinity\n"
+						  : "[Scope]\nTimeoutStopSec=%lluus\n",
+				 (unsigned long long)us) < 0
+		       ? -errno
+		       : 0;
+}
+
+/* SetUnitProperties refuses this property of a running scope. */
+int cgroup_set_stop_timeout(const char *name, int stop_ms)
+{
+	_cleanup_(sd_bus_flush_close_unrefp) sd_bus *bus = NULL;
+	int r;
+
+	if (sd_booted() <= 0)
+		return 0;
+	r = write_stop_timeout(app_scope(name).name, stop_timeout_us(stop_ms, true));
+	r = r ?: write_stop_timeout(supervisor_scope(name).name, stop_timeout_us(stop_ms, false));
+	r = r ?: manager_open(&bus);
+	return r < 0 ? r
+		     : sd_bus_call_method(bus, MANAGER, MANAGER_PATH, MANAGER_IFACE, "Reload", NULL, NULL,
+					  NULL);
 }
 
 /* ---- With or without systemd ---- */
@@ -260,15 +307,7 @@ bool cgroup_is_fenced(const char *path)
 
 int cgroup_leave(const char *name, int stop_ms)
 {
-	char unit[128];
-
-	if (sd_booted() > 0) {
-		/*
-		 * Include the PID, because the previous supervisor's scope may still be removing large
-		 * directories in the background.
-		 */
-		snprintf(unit, sizeof(unit), "keeper-%s-%d", name, getpid());
-		return systemd_scope(app_scope(unit).name, getpid(), NULL, stop_ms);
-	}
+	if (sd_booted() > 0)
+		return systemd_scope(supervisor_scope(name).name, getpid(), NULL, stop_ms);
 	return cgroup_mount() ? join(".", getpid()) : -ENOENT;
 }

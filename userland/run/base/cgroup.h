@@ -40,6 +40,8 @@ bool cgroup_is_fenced(const char *path);
  * in struct cgroup_terms.
  */
 int cgroup_leave(const char *name, int stop_ms);
+/* Changes `stop_ms` for the application and for this process. Returns a negative errno on failure. */
+int cgroup_set_stop_timeout(const char *name, int stop_ms);
 /*
  * Returns the cgroup2 mount point, such as "/sys/fs/cgroup", and mounts it if necessary. Returns NULL if
  * cgroup2 is unavailable.

@@ -65,6 +65,13 @@ static enum check_change compare_check(json_t *check)
 	return change;
 }
 
+/* An application that is still starting cannot pass a check yet. Its start timeout applies instead. */
+static bool needs_trial(json_t *check)
+{
+	return compare_check(check) == MAY_NOT_PASS && !lifecycle_is_starting() &&
+	       (!run.opts.health.what || run.opts.health.served);
+}
+
 /* Returns false after answering the request. */
 static bool passes_trial(struct supervisor_request rq, json_t *check)
 {
@@ -80,7 +87,8 @@ static bool passes_trial(struct supervisor_request rq, json_t *check)
 
 static void apply(struct supervisor_request rq, json_t *options, json_t *settings, json_t *check)
 {
-	const int err = limits_change(settings), stop_ms = lifecycle_stop_ms();
+	const int err = limits_change(settings), stop_ms = lifecycle_stop_ms(),
+		  start_ms = lifecycle_start_ms();
 	json_auto_t *updated = NULL;
 
 	if (err) {
@@ -93,8 +101,10 @@ static void apply(struct supervisor_request rq, json_t *options, json_t *setting
 	if (lifecycle_stop_ms() != stop_ms && cgroup_set_stop_timeout(run.opts.name, lifecycle_stop_ms()) < 0)
 		run_say("warning: cannot give systemd the new stop timeout; a shutdown of this node uses the "
 			"old one");
+	if (lifecycle_start_ms() != start_ms)
+		lifecycle_rearm_start_timer();
 	run.opts.generation = field_int(options, "generation");
-	health_replace(check, compare_check(check) == MAY_NOT_PASS);
+	health_replace(check, needs_trial(check));
 	updated = json_pack("{sI sO so*}", "generation", run.opts.generation, "settings", settings, "health",
 			    health_json());
 	supervisor_ok(rq, ENCODE(update_reply, .updated = updated));
@@ -117,6 +127,6 @@ void migrate_update(struct supervisor_request rq, const struct update_request *a
 		supervisor_ok(rq, NULL);
 	else if (!args->has_turn && (change != NOT_STRICTER || limits_would_tighten(settings)))
 		supervisor_ok(rq, ENCODE(update_reply, .needs_turn = true));
-	else if (change != MAY_NOT_PASS || passes_trial(rq, check))
+	else if (!needs_trial(check) || passes_trial(rq, check))
 		apply(rq, args->options, settings, check);
 }

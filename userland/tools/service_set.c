@@ -52,16 +52,25 @@ static json_t *stored_options(json_t *definition)
 	return words;
 }
 
-static int unset(json_t *words, json_t *env, const char *option, const char *name)
+/* netd ends the overrides of these options. `name` may be followed by "=VALUE". */
+static void note_given(json_t *args, const char *name)
+{
+	_free_ char *key = must(strndup(name, strcspn(name, "=")));
+
+	json_object_set(json_object_get(args, "given"), key, json_true());
+}
+
+static int unset(json_t *words, json_t *args, const char *option, const char *name)
 {
 	if (!name || strchr(name, '='))
 		return print_error(EXIT_USAGE, SEE_HELP,
 				   "--unset and --unset-env need a name without a value");
 	if (is_option(option, "unset-env"))
-		return json_object_del(env, name)
+		return json_object_del(json_object_get(args, "base_env"), name)
 			       ? print_error(EXIT_FAILED, SEE_SHOW, "the service has no variable %s", name)
 			       : EXIT_OK;
 	name += strspn(name, "-");
+	note_given(args, name);
 	return remove_option(words, name)
 		       ? EXIT_OK
 		       : print_error(EXIT_FAILED, SEE_SHOW, "the service has no option --%s", name);
@@ -76,13 +85,14 @@ static int merge_words(struct netctl *c, json_t *args, json_t *words, json_t *co
 		const char *word = c->rest[i], *value = strchr(word, '=');
 
 		if (is_option(word, "unset") || is_option(word, "unset-env")) {
-			r = unset(words, json_object_get(args, "base_env"), word,
-				  value ? value + 1 : c->rest[++i]);
+			r = unset(words, args, word, value ? value + 1 : c->rest[++i]);
 		} else if (!strcmp(word, "--dry-run")) {
 			json_object_set(args, "dry_run", json_true());
 		} else {
-			if (!strncmp(word, "--", 2))
+			if (!strncmp(word, "--", 2)) {
 				remove_option(words, word + 2);
+				note_given(args, word + 2);
+			}
 			json_array_append_new(given, json_string_nocheck(word));
 		}
 	}
@@ -104,6 +114,7 @@ int service_set_parse(struct netctl *c, json_t *args, json_t *row)
 	int r;
 
 	json_object_set_new(args, "base_env", json_copy(json_object_get(definition, "env")));
+	json_object_set_new(args, "given", json_object());
 	r = merge_words(c, args, words, json_object_get(definition, "command"));
 	list = must(calloc(json_array_size(words) + 1, sizeof(*list)));
 	for (size_t i = 0; i < json_array_size(words); i++)

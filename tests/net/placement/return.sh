@@ -31,6 +31,17 @@ on n2 netctl balance --even
 placed "n2 n1"
 full || exit 0
 
+step "a service that waits for its next start is listed, and keeps its origin"
+on n1 netctl service add first --nodes n1 -- sleep 100000
+on n1 netctl service add late --node n3 --nodes n2,n3 --after first -- sleep 100000
+on n1 netctl drain n3
+on n1 netctl service stop first
+for _ in 1 2; do
+	run 1 on n1 netctl resume n3 --return
+	assert_match "$out" 'late does not return: .*next start'
+done
+for name in late first; do on n1 netctl service del $name; done
+
 step "a rolling reboot ends with the same placement, also on the caller's node"
 on n1 netctl rules b --move auto
 idler n3 c

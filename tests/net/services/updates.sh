@@ -46,6 +46,35 @@ web_has health null
 assert_eq "$(change web --nice 1 --dry-run -j | jq '.[0].restart') $(starts web)" 'true 2'
 full || exit 0
 
+step "an instance that is starting gets a new check and a new start timeout"
+on n1 netctl service add slow --no-wait --health false -- sh -c 'echo >>/share/slow; exec sleep 1d'
+wait_for "the start" 20 test -s "$NETDIR/share/slow"
+update slow --health true
+on n1 netctl service add mute --no-wait --type notify -- sh -c 'echo >>/share/mute; exec sleep 1d'
+wait_for "the start" 20 test -s "$NETDIR/share/mute"
+refused 1 'not ready in time' change mute --start-timeout 500ms >"$TMP/out"
+has 'needs no restart' "$TMP/out"
+on n1 netctl service del mute
+
+step "an option replaces its own override, even if the definition stays, and no other"
+on n1 netctl service add two --share --instances 2 --weight 50 --after slow --min-healthy 0 -- sh -c 'echo >>/share/two; exec count-server 7001'
+app=$(get n1 apps 'map(.app | select(startswith("two")))[0]')
+on n1 netctl weight "$app" 3
+update two --weight 50
+wait_get n1 apps "map(select(.app == \"$app\"))[0].weight" 50
+for _ in 1 2; do
+	on n1 netctl rules slow --move never --checkpoint no
+	update slow --move manual
+	wait_get n1 'rules slow' '.[0] | .move + " " + .checkpoint' 'manual no'
+done
+
+step "a stricter option says that it waits for a service of --after"
+assert_fails 1 change slow --health false -- false
+refused 1 'earlier options: .*slow' on n1 timeout 20 netctl service set two --health tcp:7001
+change slow --health true -- sleep 1d
+wait_get n1 apps 'map(.health | select(. == "ok")) | length' 3 20
+for name in two slow; do on n1 netctl service del $name; done
+
 step "a rollback and a command file restart nothing either"
 live web on n2 netctl service rollback web
 web_has weight 7
@@ -111,3 +140,9 @@ update db --nodes n2,n3
 on n1 timeout 30 netctl service set db --nodes n3 | has 'needs a restart'
 change db --env A=4 --unset-env B | has 'needs a restart'
 assert_eq "$(on n1 netctl enter db -- sh -c 'echo $A$B$C' </dev/null) $(starts db)" '43 3'
+
+step "the forecast includes a suspended instance"
+cluster netd n3 kill
+wait_get n1 services '.[0].state == "running"' false 90
+change db --nice 1 --dry-run | has 'needs a restart'
+change db --stop-timeout 1s --dry-run | has 'needs no restart'

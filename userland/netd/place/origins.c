@@ -9,6 +9,8 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/sets/service_table.h"
+#include "userland/netd/sets/suspended_table.h"
 
 #define PREFIX	   "origin/"
 #define KEY_SIZE   32
@@ -24,25 +26,65 @@ static const char *key_of(char key[KEY_SIZE], const char *app)
 	return key;
 }
 
-static uint32_t read_origin(struct netd *n, const char *key)
+/* Returns true if the application is on the node, or may continue or start again there. */
+static bool is_left_on(struct netd *n, const char *app, uint32_t node)
+{
+	const struct kddm_object *obj;
+	struct app_record v;
+
+	if (tables_read_app_record(&n->sets, app, &v, NULL) || suspended_find_app(&n->sets, app, &v))
+		return v.node == node;
+	kddm_for_each(n->sets.services, obj)
+	{
+		if (!service_object_is_definition(obj) &&
+		    !strcmp(((const struct service_instance_record *)obj->value)->app, app))
+			return !obj->owner || obj->owner == node;
+	}
+	return false;
+}
+
+/* `app` receives the name, and may be NULL. */
+static uint32_t read_origin(struct netd *n, const char *key, char *app)
 {
 	char value[VALUE_SIZE];
 	uint32_t origin, target;
-	struct app_record v;
 	int name_at;
 
 	if (!member_get_setting(n->member, key, value, sizeof(value)) ||
 	    sscanf(value, "%u %u %n", &origin, &target, &name_at) != 2 ||
-	    !tables_read_app_record(&n->sets, value + name_at, &v, NULL))
+	    !is_left_on(n, value + name_at, target))
 		return 0;
-	return v.node == target && origin != target ? origin : 0;
+	if (app)
+		snprintf(app, APP_NAME_MAX, "%.*s", APP_NAME_MAX - 1, value + name_at);
+	return origin != target ? origin : 0;
 }
 
 uint32_t origin_of_app(struct netd *n, const char *app)
 {
 	char key[KEY_SIZE];
 
-	return read_origin(n, key_of(key, app));
+	return read_origin(n, key_of(key, app), NULL);
+}
+
+json_t *origins_list_apps(struct netd *n, uint32_t node)
+{
+	char key[KEY_SIZE], app[APP_NAME_MAX];
+	const struct kddm_object *obj;
+	json_t *names = json_array();
+
+	kddm_for_each(kddm_find_set_by_id(n->kddm, OBJECT_CONF), obj)
+	{
+		size_t at = 0;
+
+		snprintf(key, sizeof(key), "%.*s", (int)obj->key_len, (const char *)obj->key);
+		if (strncmp(key, PREFIX, strlen(PREFIX)) || read_origin(n, key, app) != node)
+			continue;
+		while (at < json_array_size(names) &&
+		       strcmp(json_string_value(json_array_get(names, at)), app) < 0)
+			at++;
+		json_array_insert_new(names, at, json_string(app));
+	}
+	return names;
 }
 
 void origin_record(struct netd *n, const char *app, uint32_t origin, uint32_t target, member_done_fn *done,
@@ -75,7 +117,7 @@ static int removal_fill(void *arg, struct kddm_batch *b)
 		snprintf(key, sizeof(key), "%.*s", (int)obj->key_len, (const char *)obj->key);
 		if (strncmp(key, PREFIX, strlen(PREFIX)))
 			continue;
-		origin = read_origin(r->netd, key);
+		origin = read_origin(r->netd, key, NULL);
 		if ((!origin || origin == r->node) && count++ < KDDM_BATCH_MAX)
 			kddm_remove(b, conf, obj->key, obj->key_len, obj->version);
 	}

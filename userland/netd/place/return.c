@@ -191,8 +191,14 @@ static void return_next(uv_timer_t *timer)
 		return_end(r);
 	} else if (!app) {
 		kddm_read_barrier(n->kddm, on_tables_current, r);
-	} else if (origin_of_app(n, app) != r->node || !tables_read_app_record(&n->sets, app, &v, NULL)) {
+	} else if (origin_of_app(n, app) != r->node) {
 		advance(r, 0);
+	} else if (!tables_read_app_record(&n->sets, app, &v, NULL)) {
+		json_auto_t *error =
+			answer_error("run `netctl resume NODE --return` when the application is running",
+				     "the application is suspended or waits for its next start");
+
+		on_moved(r, 0, error);
 	} else if (awaits_node(r)) {
 		postpone(r);
 	} else {
@@ -205,8 +211,6 @@ static void return_next(uv_timer_t *timer)
 static bool return_begin(struct netd *n, struct ctl_request *request, uint32_t node, uint32_t max_pause_ms)
 {
 	struct return_run *r = malloc(sizeof(*r));
-	const struct kddm_object *obj;
-	char app[APP_NAME_MAX];
 
 	if (!r)
 		return false;
@@ -215,15 +219,9 @@ static bool return_begin(struct netd *n, struct ctl_request *request, uint32_t n
 				 .node = node,
 				 .max_pause_ms = max_pause_ms,
 				 .since_ms = uv_now(n->loop),
-				 .queue = json_array(),
+				 .queue = origins_list_apps(n, node),
 				 .moved = json_array(),
 				 .stayed = json_array()};
-	kddm_for_each(n->sets.apps, obj)
-	{
-		tables_key_to_app_name(obj, app);
-		if (origin_of_app(n, app) == node)
-			json_array_append_new(r->queue, json_string(app));
-	}
 	uv_timer_init(n->loop, &r->timer);
 	uv_unref((uv_handle_t *)&r->timer);
 	r->timer.data = r;

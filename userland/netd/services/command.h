@@ -40,6 +40,8 @@ bool service_command_validate(struct service_command *c);
 int service_command_add_to_batch(struct service_command *c, struct kddm_batch *b, struct service_record *v);
 /* Returns true if a validated command would replace the process of an instance. */
 bool service_command_will_restart(struct service_command *c);
+/* Returns true if an option of `service set` replaces a value of `netctl rules` or `netctl weight`. */
+bool service_command_ends_override(const struct service_command *c);
 
 /* service_wait.c: takes over the command after its write, and answers it. */
 void service_command_reply_when_finished(struct service_command *c);

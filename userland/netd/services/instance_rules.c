@@ -29,7 +29,8 @@ static bool holds_up(const struct service_record *service, const struct service_
 		return !other->healthy;
 	if (v->state != INSTANCE_RUNNING)
 		return !is_stuck;
-	return !is_stuck && (other->serves != own->serves ? own->serves : other < own);
+	/* A wait for --after ends for all instances at once, so they keep their order. */
+	return (!is_stuck || v->ordered) && (other->serves != own->serves ? own->serves : other < own);
 }
 
 enum instance_turn instance_decide_rolling_restart_turn(const struct service_record *service,
@@ -180,7 +181,7 @@ static enum instance_action record_update(const struct instance_decision_inputs 
 {
 	adopt_serial(&step->next, f->service);
 	step->next.generation = f->applied;
-	change(f, step, INSTANCE_RUNNING);
+	change(f, step, f->instance->state);
 	return ACT_UPDATED;
 }
 
@@ -198,9 +199,9 @@ static enum instance_action decide_running(const struct instance_decision_inputs
 		return ACT_STOP;
 	if (!instance_should_be_running(f->service, v->index) || f->halted)
 		return f->needed ? ACT_NOTHING : change(f, step, INSTANCE_STOPPING);
-	if (v->state == INSTANCE_RUNNING && f->applied)
+	if (f->applied)
 		return record_update(f, step);
-	if (v->state == INSTANCE_RUNNING)
+	if (v->state == INSTANCE_RUNNING || f->is_updatable)
 		return instance_is_outdated(f->service, v) ? decide_outdated(f, step) : explain(f, step, "");
 	if (instance_is_outdated(f->service, v) || f->is_mistaken)
 		return change(f, step, INSTANCE_STOPPING);

@@ -10,6 +10,7 @@
 #include "userland/netd/member/member_level.h"
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/kept_table.h"
+#include "userland/netd/sets/suspended_table.h"
 
 #define VERDICT_FLAGS (SERVICE_FAILED | SERVICE_WORKED)
 
@@ -25,6 +26,46 @@ struct change {
 	bool restarts;
 	bool updates; /* the options change, which alone may need no restart */
 };
+
+/* ---- the overrides of `netctl rules` and `netctl weight` ---- */
+
+/* Only `service set` sends "given", which has the names of its options. */
+static void forget_overrides(const struct service_command *c, json_t *kept, bool rules_change)
+{
+	json_t *given = json_object_get(c->args, "given"), *unused;
+	const char *name;
+
+	if (!given && rules_change)
+		json_object_del(kept, "rules");
+	if (json_object_get(given, "weight"))
+		json_object_del(kept, "weight");
+	json_object_foreach(given, name, unused)
+	{
+		json_object_del(json_object_get(kept, "rules"), name);
+	}
+}
+
+bool service_command_ends_override(const struct service_command *c)
+{
+	const struct kddm_object *obj;
+	char name[APP_NAME_MAX];
+
+	kddm_for_each(c->netd->sets.kept, obj)
+	{
+		json_auto_t *before = NULL, *after = NULL;
+
+		service_state_key_to_service_name(obj, name);
+		if (strcmp(name, c->name) || memchr(obj->key, '/', obj->key_len))
+			continue;
+		tables_key_to_app_name(obj, name);
+		before = service_state_table_get(&c->netd->sets, name);
+		after = json_deep_copy(before);
+		forget_overrides(c, after, false);
+		if (!json_equal(before, after))
+			return true;
+	}
+	return false;
+}
 
 /* ---- the service's object ---- */
 
@@ -50,6 +91,7 @@ static void apply_definition(struct change *ch)
 		       (earlier_image && !json_equal(earlier_image, json_object_get(kept, "image")));
 	ch->updates = ch->old && !json_equal(json_object_get(ch->old, "options"),
 					     json_object_get(ch->definition, "options"));
+	ch->updates |= ch->old && service_command_ends_override(c);
 	ch->redefines = ch->old && (ch->restarts || !json_equal(ch->old, ch->definition));
 	if (field_true(c->args, "stopped"))
 		v->goal = SERVICE_STOP;
@@ -159,7 +201,7 @@ static bool apply_verb(struct change *ch)
 	if (ch->restarts && c->verb != VERB_ROLLBACK)
 		v->flags &= ~SERVICE_FEW_FILES;
 	ch->redefines |= field_true(c->args, "pull") && json_object_get(kept, "image");
-	if (!ch->restarts && !ch->redefines && !(retries && !all_running(ch)) &&
+	if (!ch->restarts && !ch->redefines && !ch->updates && !(retries && !all_running(ch)) &&
 	    !memcmp(&ch->was, v, sizeof(*v)))
 		return false;
 	if (ch->old)
@@ -211,8 +253,9 @@ static void forget_changed(const struct change *ch, json_t *kept)
 		json_object_del(kept, "home");
 	if (renames || option_changes(ch, "--weight"))
 		json_object_del(kept, "weight");
-	if (renames || memcmp(&ch->was.rules, &ch->is->rules, sizeof(ch->is->rules)))
+	if (renames)
 		json_object_del(kept, "rules");
+	forget_overrides(ch->command, kept, memcmp(&ch->was.rules, &ch->is->rules, sizeof(ch->is->rules)));
 }
 
 static void set_or_remove(json_t *object, const char *key, json_t *value)
@@ -297,7 +340,7 @@ static int put_kept(const struct change *ch)
 
 	if (ch->is->goal == SERVICE_DELETE || (is_ordered && (ch->redefines || !ch->old)))
 		err = service_state_batch_add_put(ch->batch, ch->sets, KEPT_ORDER, empty);
-	if (!ch->restarts && !ch->redefines && !ch->is_undoable)
+	if (!ch->restarts && !ch->redefines && !ch->updates && !ch->is_undoable)
 		return err;
 	if (ch->old) {
 		forget_changed(ch, kept);
@@ -379,18 +422,25 @@ int service_command_add_to_batch(struct service_command *c, struct kddm_batch *b
 
 /* ---- the forecast ---- */
 
-static bool instance_will_restart(struct netd *n, const struct service_instance_record *v,
+static bool instance_will_restart(const struct service_command *c, const struct service_instance_record *v,
 				  const struct service_record *was, const struct service_record *is)
 {
+	struct netd *n = c->netd;
+	json_auto_t *kept = service_state_table_get(&n->sets, v->app);
+	struct service_record wanted = *is;
 	struct app_record app;
 
-	if (!instance_is_outdated(is, v) || !tables_read_app_record(&n->sets, v->app, &app, NULL))
+	if (!instance_is_outdated(is, v))
 		return false;
+	if (!tables_read_app_record(&n->sets, v->app, &app, NULL) &&
+	    !suspended_find_app(&n->sets, v->app, &app))
+		return false;
+	forget_overrides(c, kept, memcmp(&was->rules, &is->rules, sizeof(is->rules)));
+	app_rules_parse(json_object_get(kept, "rules"), &wanted.rules);
 	return generation_of_process(v->generation) != generation_of_process(is->generation) ||
-	       v->state != INSTANCE_RUNNING || v->level < LEVEL_0_5 ||
+	       v->state == INSTANCE_STOPPING || (v->state != INSTANCE_STARTING && v->level < LEVEL_0_5) ||
 	       member_node_feature_level(n->member, app.node) < LEVEL_0_5 ||
-	       (memcmp(&was->rules, &is->rules, sizeof(is->rules)) &&
-		update_rules_displace(n, v->app, &app, is));
+	       update_rules_displace(n, v->app, &app, &wanted);
 }
 
 bool service_command_will_restart(struct service_command *c)
@@ -404,7 +454,7 @@ bool service_command_will_restart(struct service_command *c)
 	for (unsigned int i = 0; service && instance_should_be_running(&v, i); i++) {
 		const struct kddm_object *obj = service_find_instance(&c->netd->sets, c->name, i);
 
-		if (obj && instance_will_restart(c->netd, obj->value, service->value, &v))
+		if (obj && instance_will_restart(c, obj->value, service->value, &v))
 			return true;
 	}
 	return false;

@@ -165,7 +165,7 @@ static void add_running_facts(struct pass *p, const struct service_instance *i,
 		f->ready = v->state == INSTANCE_STARTING && kept == KEPT_STORED &&
 			   instance_launch_app_is_ready(n, v->app, app);
 	}
-	if (v->state == INSTANCE_RUNNING)
+	if (v->state == INSTANCE_RUNNING || v->state == INSTANCE_STARTING)
 		update_fill_decision_inputs(n, i, service, app, f);
 }
 
@@ -257,6 +257,8 @@ static void write_step(struct pass *p, const struct service_instance *i, const s
 
 	if (i->value.state == INSTANCE_STARTING && next.state == INSTANCE_RUNNING)
 		next.level = (uint8_t)member_node_feature_level(n->member, member_own_node_number(n->member));
+	if (next.state == INSTANCE_RUNNING && !strncmp(next.waits, NOT_UPDATED, strlen(NOT_UPDATED)))
+		next.ordered = service_deps_check_can_start(n, i->service, NULL) > ORDER_SOON;
 	if (step->action == ACT_UPDATED)
 		update_batch_add_app(n, b, i->value.app, service);
 	if (step->action == ACT_REPLACE)

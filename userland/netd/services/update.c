@@ -105,8 +105,16 @@ void update_fill_decision_inputs(struct netd *n, const struct service_instance *
 	if (update_rules_displace(n, v->app, app, &wanted))
 		return;
 	u = update_of(n, v->app, f->service);
-	u->has_turn = f->turn == TURN_NOW || f->turn == TURN_NEVER || f->service->instances == 1;
+	u->has_turn = f->turn == TURN_NOW || f->turn == TURN_NEVER || f->service->instances == 1 ||
+		      v->state == INSTANCE_STARTING;
 	f->is_updatable = true;
+	if (u->needs_turn && !u->has_turn && f->obstacle &&
+	    service_deps_check_can_start(n, i->service, NULL) > ORDER_SOON) {
+		snprintf(u->failure, sizeof(u->failure), NOT_UPDATED "%.*s",
+			 (int)(WHY_SIZE - sizeof(NOT_UPDATED)), f->obstacle);
+		f->obstacle = u->failure;
+		return;
+	}
 	f->obstacle = *u->failure && uv_now(n->loop) < u->due_ms ? u->failure : NULL;
 	if (f->obstacle)
 		services_schedule_reconcile(u->due_ms - uv_now(n->loop));

@@ -146,6 +146,12 @@ static void set_timeout(int ms)
 	loop_timer(&tick, MIN(ms, TICK_MS));
 }
 
+void lifecycle_rearm_start_timer(void)
+{
+	if (lifecycle_is_starting())
+		set_timeout(lifecycle_start_ms());
+}
+
 /* The target of a migration learns the stage only after it has resumed the application. */
 bool lifecycle_may_be_unready(void)
 {

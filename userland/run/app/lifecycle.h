@@ -29,6 +29,7 @@ bool lifecycle_stop_timed_out(void);
 
 void lifecycle_begin(pid_t chosen_pid);
 bool lifecycle_is_starting(void);
+void lifecycle_rearm_start_timer(void);
 /* Returns "starting" for the hello. */
 bool lifecycle_may_be_unready(void);
 /* Returns the main process's PID as the application sees it. */

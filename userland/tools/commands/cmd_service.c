@@ -320,9 +320,14 @@ static void print_difference(json_t *difference, json_t *args)
 static json_t *difference_from(json_t *old, json_t *args)
 {
 	json_auto_t *wanted = json_copy(json_object_get(args, "definition"));
+	json_t *lines;
 
 	json_object_set(wanted, "instances", json_object_get(args, "instances"));
-	return old ? service_difference(old, wanted) : json_array();
+	lines = old ? service_difference(old, wanted) : json_array();
+	if (field_true(args, "ends_override"))
+		json_array_append_new(lines,
+				      json_string("~ replaces a value of `netctl rules` or `netctl weight`"));
+	return lines;
 }
 
 /* The difference is printed first, because the restart may take long or fail. */

@@ -12,6 +12,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/run/app/options/settings.h"
 #include "userland/run/app/options/volume_option.h"
 #include "userland/run/image/description.h"
 #include "userland/run/image/place.h"
@@ -112,6 +113,18 @@ static void add_directories(json_t *list, const struct run_opts *o, const char *
 		json_array_append(list, json_array_get(entry, 0));
 }
 
+/* systemd creates the state directory of a unit. */
+static bool finds_data(const struct run_opts *o, const struct view *node)
+{
+	for (int i = 0; i < o->n_data && !*o->data_node && !field_true(o->settings, SETTING_UNIT); i++) {
+		if (may_exist(node, o->data[i], S_IFDIR))
+			continue;
+		log_err("--data %s: No such file or directory; create it", o->data[i]);
+		return false;
+	}
+	return true;
+}
+
 bool trial_finds_files(const struct run_opts *o)
 {
 	_close_ int root = open("/", O_PATH | O_CLOEXEC);
@@ -120,6 +133,8 @@ bool trial_finds_files(const struct run_opts *o)
 
 	add_directories(unknown, o, "directory");
 	add_directories(unknown, o, "runtime-directory");
+	if (!finds_data(o, &node))
+		return false;
 	if (*o->image_options.reference)
 		return finds_in_image(o, &node);
 	/* A command of --pre may create any file, and the data may be on another node. */

@@ -6,7 +6,7 @@
 #include "userland/run/app/options/opts.h"
 
 /*
- * Returns false after printing an error if the start is certain to miss its working directory, its program or the
+ * Returns false after printing an error if the start is certain to miss a directory, its program or the
  * source of a mount. Imports the image if necessary.
  */
 bool trial_finds_files(const struct run_opts *o);

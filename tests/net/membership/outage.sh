@@ -41,6 +41,8 @@ cut_off
 wait_get n1 'service show free' '.[0] | .state == "running" and .nodes != ["n3"]' true
 on n2 ssi-run --name twice true
 suspended 'caller db sim'
+assert_eq "$(get n1 jobs '.[0].state')" frozen
+on n1 netctl service show db | has 'db is suspended'
 echo 'INCR n' >&"${SESSION[1]}"
 assert_fails 124 on client timeout 1 redis-cli -h $VIP PING
 : >"$NETDIR/share/called"

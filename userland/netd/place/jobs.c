@@ -21,6 +21,7 @@
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/sets/suspended_table.h"
 
 #define FILES_RESERVED 512
 
@@ -225,7 +226,7 @@ static void add_row(struct listing *l, const struct queued_job *job, const char 
 }
 
 /* `obj` is an application or NULL. */
-static void add_started(struct listing *l, const struct kddm_object *obj)
+static void add_started(struct listing *l, const struct kddm_object *obj, bool is_suspended)
 {
 	struct queued_job job;
 	struct app_record v;
@@ -243,10 +244,20 @@ static void add_started(struct listing *l, const struct kddm_object *obj)
 	tables_key_to_app_name(obj, job.name);
 	snprintf(job.cmd, sizeof(job.cmd), "%s", v.cmd);
 	add_row(l, &job,
-		v.state == APP_STARTING ? "starting"
-		: v.state == APP_MOVING ? "moving"
-		: v.flags & APP_FROZEN	? "frozen"
-					: "running");
+		v.state == APP_STARTING		       ? "starting"
+		: v.state == APP_MOVING		       ? "moving"
+		: v.flags & APP_FROZEN || is_suspended ? "frozen"
+						       : "running");
+}
+
+static void add_suspended(struct listing *l, const struct kddm_object *copy)
+{
+	struct kddm_object app;
+
+	if (!copy || suspended_origin(copy) != OBJECT_APPS)
+		return;
+	app = suspended_original(copy);
+	add_started(l, &app, true);
 }
 
 static void add_queued(struct listing *l, const struct queued_job *job)
@@ -259,7 +270,8 @@ static void list_one(struct listing *l, const char *name)
 {
 	struct queued_job job;
 
-	add_started(l, kddm_find_object(l->netd->sets.apps, name, strlen(name)));
+	add_started(l, kddm_find_object(l->netd->sets.apps, name, strlen(name)), false);
+	add_suspended(l, suspended_find_app(&l->netd->sets, name, NULL));
 	if (job_entry_parse(queued_job_find_table_entry(l->netd, name), &job))
 		add_queued(l, &job);
 }
@@ -271,7 +283,8 @@ static void list_all(struct listing *l)
 	const struct kddm_object *obj;
 	size_t n = 0;
 
-	kddm_for_each(l->netd->sets.apps, obj) add_started(l, obj);
+	kddm_for_each(l->netd->sets.apps, obj) add_started(l, obj, false);
+	kddm_for_each(l->netd->sets.suspended, obj) add_suspended(l, obj);
 	for (obj = kddm_first_object(table); obj && jobs; obj = kddm_next_object(table, obj))
 		n += job_entry_parse(obj, &jobs[n]);
 	job_queue_sort(jobs, n);

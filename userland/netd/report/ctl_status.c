@@ -89,7 +89,8 @@ static void check_node(void *arg, const struct member_node_status *node)
 			"node %s takes no part in the data path", node->info->name);
 	else if (node->suspect > 0)
 		problem(problems, "warning",
-			"check its power, network and netd; it is declared dead when its lease expires",
+			"check its power, network and netd; it is declared dead when its lease expires, "
+			"unless failover is off",
 			"node %s is unreachable", node->info->name);
 	if (node->info->state != NODE_DEAD)
 		return;

@@ -20,6 +20,7 @@
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/sets/kept_table.h"
 #include "userland/netd/sets/stamp_age.h"
+#include "userland/netd/sets/suspended_table.h"
 
 #define START_MS     90000
 #define POLL_MS	     500
@@ -131,6 +132,10 @@ static void ctl_carry(void *arg, struct ctl_request *r, json_t *args)
 	else if (member_cluster_is_shut_down(netd->member))
 		ctl_fail(r, CTL_FAILED, "run `netctl shutdown --cancel` first",
 			 "%s: its data cannot move while the cluster is shut down", name);
+	else if (suspended_find_app(&netd->sets, name, NULL))
+		ctl_fail(r, CTL_FAILED, "wait for that node, or see `netctl data revert --help`",
+			 "%s: its data is on node %s, which is not up; the service is suspended there", name,
+			 member_node_name(netd->member, node));
 	else if (!member_node_is_alive(netd->member, node))
 		ctl_fail(r, CTL_FAILED, "start that node, or see `netctl data revert --help`",
 			 "%s: its data is on node %s, which is not up", name,

@@ -16,6 +16,7 @@
 #include "userland/netd/member/member_shutdown.h"
 #include "userland/netd/sets/feature_level.h"
 #include "userland/netd/sets/kept_table.h"
+#include "userland/netd/sets/suspended_table.h"
 
 __attribute__((format(printf, 1, 2))) static char *format(const char *fmt, ...)
 {
@@ -173,6 +174,8 @@ static json_t *instance_json(struct netd *n, const struct service_record *servic
 			      "last_exit", v->last.kind == END_NONE ? NULL : exit_json(n, &v->last));
 
 	ctl_json_set_time_field(o, "since", v->since_ms);
+	if (suspended_find_app(&n->sets, v->app, NULL))
+		json_object_set_new(o, "suspended", json_true());
 	if (v->state == INSTANCE_RUNNING && instance_is_outdated(service, v))
 		json_object_set_new(o, "outdated", json_true());
 	return o;

@@ -65,6 +65,11 @@ static void print_last_exit(json_t *instance)
 	json_t *last = json_object_get(instance, "last_exit");
 	char age[32] = "";
 
+	if (field_true(instance, "suspended")) {
+		printf("\n%s is suspended on a dead node, and may still continue; see `netctl status`\n",
+		       field_text(instance, "app"));
+		return;
+	}
 	if (!last)
 		return;
 	if (field_string(last, "time"))

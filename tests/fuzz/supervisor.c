@@ -50,6 +50,10 @@ void app_terminate(void)
 void claim_started(bool ports_full)
 {
 }
+bool health_has_passed_within(int64_t ms)
+{
+	return ms > 0;
+}
 void health_end_wanted(void)
 {
 }

@@ -230,8 +230,8 @@ static void on_original_change(struct kddm *k, const struct kddm_object *copy, c
 static void on_change(struct kddm *k, uint16_t type, const struct kddm_object *old,
 		      const struct kddm_object *obj)
 {
-	const struct kddm_object *either = obj ?: old,
-				 *copy = find(table(k), type, either->key, either->key_len);
+	const struct kddm_object *either = obj ?: old;
+	const struct kddm_object *copy = either ? find(table(k), type, either->key, either->key_len) : NULL;
 
 	if (copy)
 		on_original_change(k, copy, obj);

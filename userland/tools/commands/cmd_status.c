@@ -107,7 +107,9 @@ static int run_status(struct netctl *c)
 	o = json_array_get(result, 0);
 	r = status_code(o, check);
 	if (r != EXIT_NO_NETD)
-		json_object_set_new(o, "unit_differences", check || r ? json_array() : service_survey_all());
+		json_object_set_new(o, "unit_differences",
+				    check || r || !field_true(o, "quorum") ? json_array()
+									   : service_survey_all());
 	if (!netctl_json(c, result)) {
 		print_condition(o);
 		if (!check && r != EXIT_NO_NETD)

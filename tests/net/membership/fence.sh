@@ -40,6 +40,7 @@ done
 wait_get n1 nodes '[.[] | select(.state == "up")] | length' 3 20
 wait_get n2 "ports :6379" '.[0].node' n3
 wait_get n2 apps '[.[] | select(.node == "n2")] | length' 0
+wait_get n2 status '.[0].state' up # The other nodes see the new incarnation before n2 does.
 assert_eq "$(vip_sockets)" 0 "sockets of the address on n2"
 assert_eq "$(on client redis-cli -h $VIP config get maxclients | tail -n 1)" 777 "the server that answers"
 on client pkill -TERM -x count-client
@@ -48,7 +49,6 @@ tail -n 1 "$TMP/count"
 assert_match "$(tail -n 1 "$TMP/count")" ' wrong=0 '
 
 step "n2 can run applications again"
-wait_get n2 status '.[0].state' up # The other nodes see the new incarnation before n2 does.
 on n2 ssi-run --detach --name again nc -lk 0.0.0.0 7003
 wait_get n1 "ports :7003" '.[0].node' n2
 wait_for "the new server on n2 answers" 5 on client timeout 3 nc -z -w 2 $VIP 7003

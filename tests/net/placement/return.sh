@@ -47,7 +47,7 @@ on n1 netctl rules b --move auto
 idler n3 c
 assert_reboot_is_harmless
 on n1 netctl exec all --rolling --reboot -- true </dev/null >"$TMP/out" 2>&1 || :
-assert_match "$(cat "$TMP/out")" 'a has returned.*c has returned.*completes the operation'
+assert_match "$(cat "$TMP/out")" 'applications back to.*applications back to.*completes the operation'
 placed "n2 n1 n3"
 
 step "a continued operation returns the applications of its first attempt"

@@ -509,13 +509,11 @@ static void return_apps(struct node *n)
 	json_t *app;
 	size_t i;
 
-	if (json_array_size(json_object_get(n->drain, "moved")))
-		progress(n, "migrating the applications back");
+	if (json_array_size(json_object_get(n->drain, "moved")) && !rolling.netctl->json)
+		fprintf(stderr, "netctl: migrating the applications back to %s ...\n", name_of(n));
 	n->returned = request_return(n, "return", true);
 	if (rolling.netctl->json)
 		return;
-	json_array_foreach(json_object_get(n->returned, "moved"), i, app)
-		fprintf(stderr, "  %s has returned\n", field_text(app, "app"));
 	json_array_foreach(json_object_get(n->returned, "stayed"), i, app)
 		fprintf(stderr, "  note: %s does not return: %s; %s\n", field_text(app, "app"),
 			field_text(app, "reason"), field_text(app, "remedy"));

@@ -85,7 +85,7 @@ on n1 ssi-run --detach --name other count-server 7001
 on n1 pkill -TERM -f '^ssi-run --job --name interrupted'
 exits_with 125 $INTERRUPTED
 suspended 'away caller changed db web@n3'
-assert_fails 1 on n1 timeout 20 redis-cli -s /run/away.sock PING
+assert_fails 1 on n1 timeout 20 env --ignore-signal=PIPE redis-cli -s /run/away.sock PING
 rejoin
 ended 'sleep 3d|count-server 7001'
 wait_get n1 apps 'map(select(.cmd == "sleep 4d").app) | join(" ")' 'changed deleted'

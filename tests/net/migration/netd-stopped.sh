@@ -197,6 +197,7 @@ on n2 netctl signal keeps KILL
 wait_get n2 nodes '[.[] | select(.state == "up")] | length' 3 20
 wait_for "n1 has rejoined" 20 on n1 netctl set notice_ms 2000
 exposed n1
+on n1 netctl signal redis-server KILL # nobody has replaced this application, so it has continued
 wait_for "no supervisor is left on n1" 10 nobody n1
 wait_for "no supervisor is left on n3" 10 nobody n3
 

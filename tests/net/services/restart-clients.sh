@@ -8,7 +8,8 @@
 cluster_up
 cluster_vip
 long_lease
-VIP6=fd77::100
+VIP6=fd77::100 RATE=100
+[[ $CLUSTER != */vm/cluster ]] || RATE=10 # in emulation, a restart is so slow that 1,024 fds would not hold the waiting clients
 on n1 netctl vip add $VIP6/64
 
 # The server does not listen while /run/shut exists on its node.
@@ -27,7 +28,7 @@ replace() { cli SET old 1; "$@"; wait_for "a new server answers" 30 is_new; }
 refuses_nobody()
 {
 	local line results
-	coproc LOOP { on client python3 -c "$(<"$TEST_TOP/tests/net/support/connect_loop.py")" 6379 $VIP $VIP6; }
+	coproc LOOP { on client env RATE=$RATE python3 -c "$(<"$TEST_TOP/tests/net/support/connect_loop.py")" 6379 $VIP $VIP6; }
 	exec {results}<&"${LOOP[0]}"
 	read -r -t 60 line <&$results
 	"$@"

@@ -2,11 +2,12 @@
 # SPDX-License-Identifier: GPL-2.0
 """connect_loop.py PORT ADDRESS...
 
-Begins 100 connections a second to each address, without waiting for the earlier ones, until stdin has a line or ends.
+Begins RATE (default 100) connections a second to each address, without waiting for the earlier ones, until stdin has a line or ends.
 Prints "ready" after the first connection, and the counts and the longest wait as JSON at the end.
 """
 import asyncio
 import json
+import os
 import sys
 import time
 
@@ -21,7 +22,8 @@ async def connect(address):
         result["refused"] += 1
     except ConnectionResetError:
         result["reset"] += 1
-    except OSError:
+    except OSError as error:
+        result["last_error"] = repr(error)
         result["failed"] += 1
     else:
         writer.close()
@@ -38,7 +40,7 @@ async def main():
         while not end.done():
             for address in sys.argv[2:]:
                 group.create_task(connect(address))
-            due += 0.01
+            due += 1 / int(os.environ.get("RATE", 100))
             await asyncio.sleep(due - time.monotonic())
     print(json.dumps(result))
 

@@ -194,7 +194,8 @@ static int take_option(struct netctl *c, int argc, const char *const *argv, int 
 	const struct netctl_option *o;
 
 	for (o = c->command->options; o->name; o++)
-		if (!strncmp(word, "--", 2) && strlen(o->name) == len && !strncmp(word + 2, o->name, len))
+		if ((!strncmp(word, "--", 2) && strlen(o->name) == len && !strncmp(word + 2, o->name, len)) ||
+		    (!strcmp(word, "-f") && !strcmp(o->name, "follow")))
 			break;
 	if (!o->name)
 		return unknown_option(c->command, word);

@@ -193,7 +193,7 @@ static void request_answered(struct request *r, json_t *answer)
 	const char *remedy = field_string(answer, "remedy");
 
 	if (error) {
-		request_fail(r, status_of(field_int(answer, "code")), error, remedy ? remedy : "");
+		request_fail(r, status_of(field_int(answer, "code")), error, remedy ?: "");
 		return;
 	}
 	r->result->objects = take_ptr(r->parts);

@@ -267,7 +267,8 @@ static void daemonise(void)
 	char c;
 
 	if (pipe2(p, O_CLOEXEC) < 0 || (pid = fork()) < 0) {
-		log_err("cannot fork into the background: %s", strerror(errno));
+		log_err("cannot fork into the background: %s; check the limits of processes and memory",
+			strerror(errno));
 		exit(RUN_EXIT);
 	}
 	if (pid == 0) {

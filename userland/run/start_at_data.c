@@ -20,6 +20,7 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/run/app/start/data_gate.h"
 #include "userland/run/app/run.h"
 #include "userland/run/claim.h"
@@ -167,7 +168,7 @@ static int migrate_worker(json_t *order, int fd)
 			break;
 	}
 	if (err < 0 && !error)
-		error = error_new(KIND_NO_NETD, NULL, "the connection to netd was lost");
+		error = error_new(KIND_NO_NETD, REMEDY_NETD_STOPS, "the connection to netd was lost");
 	worker_reply(error ? error : json_object());
 	return 0;
 }
@@ -244,5 +245,5 @@ void start_at_data(void)
 			  json_pack("{ss ss}", "app", run.opts.name, "node", run.opts.data_node),
 			  open("/dev/null", O_RDWR | O_CLOEXEC));
 	if (err < 0)
-		failed(strerror(-err), "");
+		failed(strerror(-err), "start the application on the node that has its data");
 }

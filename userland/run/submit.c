@@ -194,7 +194,9 @@ static int build_request(void)
 static int launch(void)
 {
 	if (build_request() < 0) {
-		run_say("error: the options are too long to be sent to %s", submit.node);
+		run_say("error: the options are too long to be sent to %s; shorten them, or run ssi-run on "
+			"that node",
+			submit.node);
 		return -1;
 	}
 	app_signals_hold(); /* they are for the program, which may already be running */

@@ -6,15 +6,18 @@
 #include <string.h>
 
 #include "userland/lib/util/print.h"
+#include "userland/tools/commands/advice.h"
 #include "userland/tools/netctl.h"
 
 /* Detect -j before parsing, because it also sets the format of usage errors. */
 static bool wants_json(int argc, char **argv)
 {
+	const bool starts = argc > 1 && (!strcmp(argv[1], "service") || !strcmp(argv[1], "run"));
 	int i;
 
 	for (i = 1; i < argc && strcmp(argv[i], "--"); i++)
-		if (!strcmp(argv[i], "-j") || !strcmp(argv[i], "--json") || !strcmp(argv[i], "-p") ||
+		if (!strcmp(argv[i], "-j") || !strcmp(argv[i], "--json") ||
+		    (!strcmp(argv[i], "-p") && !(starts && advice_is_publish(argv[i], argv[i + 1]))) ||
 		    !strcmp(argv[i], "--pretty"))
 			return true;
 	return false;
@@ -22,7 +25,7 @@ static bool wants_json(int argc, char **argv)
 
 static int run(int argc, char **argv)
 {
-	struct netctl c = {0};
+	static struct netctl c;
 	int r;
 
 	if (argc > 1 && !strcmp(argv[1], "--complete"))
@@ -39,6 +42,7 @@ static int run(int argc, char **argv)
 			netctl_help();
 		return EXIT_OK;
 	}
+	advice_watch(&c);
 	return c.command->run(&c);
 }
 

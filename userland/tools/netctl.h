@@ -55,7 +55,7 @@ struct netctl_option {
 	const char *value; /* placeholder shown in help; NULL for a flag */
 	enum value_kind kind;
 	const char *choices; /* "a|b" */
-	const char *help;
+	const char *help;    /* NULL for an option that only netssi itself writes */
 };
 
 struct netctl_arg {
@@ -134,6 +134,8 @@ struct netctl {
 /* netctl_args.c: parse the command line into *c. Returns 0, or prints an error and returns EXIT_USAGE. */
 int netctl_parse(struct netctl *c, int argc, const char *const *argv);
 const struct netctl_command *netctl_find(const char *first, const char *second);
+/* Print the error with a suggestion, and return EXIT_USAGE. `second` may be NULL. */
+int netctl_unknown_command(const char *first, const char *second);
 /* Apply an option that all commands have. Returns false if `word` is not one. */
 bool netctl_common_option(struct netctl *c, const char *word);
 /* Return true if this is the first word of a two-word command. */

@@ -9,6 +9,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/print.h"
+#include "userland/tools/commands/advice.h"
 #include "userland/tools/netctl.h"
 
 #define COMMAND_POINTER(name) &cmd_##name,
@@ -97,34 +98,12 @@ static bool is_help(const char *word)
 	return !strcmp(word, "-h") || !strcmp(word, "--help");
 }
 
-/* Map command names from other cluster, service and container tools to their netssi equivalents. */
-static const char *equivalent_command(const char *first)
-{
-	static const struct {
-		const char *theirs, *ours;
-	} names[] = {
-		{"events", "watch"},	      {"kill", "signal"},
-		{"move", "migrate"},	      {"pause", "freeze"},
-		{"remove", "leave"},	      {"run", "ssi-run"},
-		{"standby", "drain"},	      {"start", "service start"},
-		{"stop", "service stop"},     {"unpause", "thaw"},
-		{"unstandby", "resume"},      {"image rm", "image del"},
-		{"rmi", "image del"},	      {"service rm", "service del"},
-		{"service list", "services"}, {"service status", "service show"},
-	};
-
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
-		if (!strcmp(names[i].theirs, first))
-			return names[i].ours;
-	return NULL;
-}
-
-static int unknown_command(const char *first, const char *second)
+int netctl_unknown_command(const char *first, const char *second)
 {
 	struct walk w = {0};
 	_free_ char *both = NULL, *remedy = NULL;
 	const char *near;
-	char words[64];
+	char words[128];
 
 	second_words(first, words, sizeof(words));
 	if (*words && !second) {
@@ -134,15 +113,18 @@ static int unknown_command(const char *first, const char *second)
 	}
 	if (asprintf(&both, "%s%s%s", first, second ? " " : "", second ?: "") < 0)
 		both = NULL;
-	near = equivalent_command(both ?: first) ?: equivalent_command(first) ?: netctl_nearest(both ?: first, next_command, &w);
-	if (!near && second) {
+	near = advice_equivalent(both ?: first) ?: advice_equivalent(first) ?: netctl_nearest(both ?: first, next_command, &w);
+	if (!near && second && !*words) {
 		w.i = 0;
 		near = netctl_nearest(first, next_command, &w);
 	}
 	if (near && asprintf(&remedy, "did you mean '%s'?", near) < 0)
 		remedy = NULL;
+	if (!near && *words && asprintf(&remedy, "usage: netctl %s %s ...", first, words) < 0)
+		remedy = NULL;
 	return print_error(EXIT_USAGE, remedy ?: "list the commands with `netctl help`",
-			   "there is no command '%s'", *words && both && strlen(both) < 40 ? both : first);
+			   "there is no command '%s'",
+			   (*words || netctl_find(first, NULL)) && both && strlen(both) < 40 ? both : first);
 }
 
 static int unknown_option(const struct netctl_command *cmd, const char *word)
@@ -152,6 +134,9 @@ static int unknown_option(const struct netctl_command *cmd, const char *word)
 	const char *near = plain && !strncmp(word, "--", 2) ? netctl_nearest(plain + 2, next_option, &w)
 							    : NULL;
 
+	if (cmd && (cmd == &cmd_service_add || cmd == &cmd_service_set))
+		return print_error(EXIT_USAGE, "put the name first, and the options after it",
+				   "%s: %s precedes the name", cmd->name, plain ?: word);
 	if (near ? asprintf(&remedy, "did you mean '--%s'?", near) < 0
 		 : asprintf(&remedy, "see `netctl %s%s--help`", cmd ? cmd->name : "", cmd ? " " : "") < 0)
 		remedy = NULL;
@@ -265,6 +250,17 @@ static int take_arguments(struct netctl *c, const char *const *words, int n, int
 	return r;
 }
 
+/* Recognises words such as "get pods" or "volumes ls", which cannot be valid although the first is a command. */
+static bool is_foreign(const struct netctl_command *cmd, const char *const *words, int n)
+{
+	char both[64];
+
+	if (!n || (cmd->args[0].value && (cmd != &cmd_get || n > 1)))
+		return false;
+	snprintf(both, sizeof(both), "%s %s", cmd->name, words[0]);
+	return advice_equivalent(both);
+}
+
 /* Identify the command. *used is set to the number of words consumed. */
 static int take_command(struct netctl *c, int argc, const char *const *argv, int *used)
 {
@@ -295,7 +291,8 @@ static int take_command(struct netctl *c, int argc, const char *const *argv, int
 		return EXIT_OK;
 	}
 	if (!c->command)
-		return unknown_command(argv[i], i + 1 < argc && argv[i + 1][0] != '-' ? argv[i + 1] : NULL);
+		return netctl_unknown_command(argv[i],
+					      i + 1 < argc && argv[i + 1][0] != '-' ? argv[i + 1] : NULL);
 	*used = i + 1 + (strchr(c->command->name, ' ') != NULL);
 	return EXIT_OK;
 }
@@ -312,11 +309,15 @@ int netctl_parse(struct netctl *c, int argc, const char *const *argv)
 			dashes = n;
 		else if (dashes >= 0 || argv[i][0] != '-' || !argv[i][1])
 			words[n++] = argv[i];
+		else if (c->command == &cmd_service_add && i + 1 < argc &&
+			 advice_is_publish(argv[i], argv[i + 1]) && strchr(argv[i + 1], ':'))
+			r = unknown_option(c->command, argv[i]);
 		else if (!netctl_common_option(c, argv[i]))
 			r = take_option(c, argc, argv, &i);
 	}
 	if (r == EXIT_OK && !c->help && c->command)
-		r = take_arguments(c, words, n, dashes);
+		r = is_foreign(c->command, words, n) ? netctl_unknown_command(c->command->name, words[0])
+						     : take_arguments(c, words, n, dashes);
 	if (!c->rest) /* otherwise c->rest points into it until the program exits */
 		free(words);
 	return r;

@@ -34,7 +34,8 @@ char *netctl_synopsis(const struct netctl_command *cmd)
 	for (a = cmd->args; a->value && !a->verbatim; a++)
 		put_arg(f, a);
 	for (o = cmd->options; o->name; o++)
-		fprintf(f, " [--%s%s%s]", o->name, o->value ? " " : "",
+		if (o->help)
+			fprintf(f, " [--%s%s%s]", o->name, o->value ? " " : "",
 			o->kind == VALUE_CHOICE ? o->choices : o->value ?: "");
 	if (a->verbatim) {
 		fputs(" --", f);
@@ -81,17 +82,68 @@ static bool is_in_group(const struct netctl_command *cmd, const char *first)
 	return !strncmp(cmd->name, first, strlen(first)) && cmd->name[strlen(first)] == ' ';
 }
 
+static void print_examples(const struct netctl_command *cmd)
+{
+	static const struct {
+		const struct netctl_command *command;
+		const char *words;
+	} examples[] = {
+		{&cmd_service_add, "web --image nginx --health http:80/"},
+		{&cmd_service_add, "db --volume db:/var/lib/redis -- redis-server --dir /var/lib/redis"},
+		{&cmd_service_add, "web --unit nginx.service"},
+		{&cmd_service_set, "web --memory-max 2G --dry-run"},
+		{&cmd_logs, "web --lines 20 --follow"},
+		{&cmd_enter, "web"},
+		{&cmd_signal, "web HUP"},
+		{&cmd_weight, "web@n2 50"},
+		{&cmd_migrate, "web n2 --dry-run"},
+		{&cmd_drain, "n2"},
+		{&cmd_checkpoint, "web /var/tmp/web --leave-running"},
+		{&cmd_restore, "/var/tmp/web"},
+		{&cmd_volume_create, "db --size 20G"},
+		{&cmd_exec, "all -- uptime"},
+		{&cmd_push, "all /etc/nginx/ /etc/nginx/"},
+		{&cmd_rules, "web --nodes n1,n2"},
+		{&cmd_vip_add, "192.0.2.100/24"},
+		{&cmd_set, "balance on"},
+		{&cmd_join, "192.0.2.1 --token-file token"},
+		{&cmd_explain, "192.0.2.7 192.0.2.100:80"},
+	};
+	int n = 0;
+
+	for (size_t i = 0; i < N_COLUMNS(examples); i++)
+		if (examples[i].command == cmd)
+			printf("%s  netctl %s %s\n", n++ ? "" : "\nExample:\n", cmd->name, examples[i].words);
+}
+
+static const char service_options[] =
+	"\nCommon options (`ssi-run --help` lists more):\n"
+	"  --image IMAGE          run an OCI image, such as redis:8\n"
+	"  --health CHECK         restart when tcp:PORT, http:PORT/PATH or a command fails\n"
+	"  --volume NAME:DIR      mount a replicated volume, which survives a node failure\n"
+	"  --data DIR             migrate a local directory with the service\n"
+	"  --user USER            run as USER\n"
+	"  --memory-max SIZE      limit the memory\n"
+	"  --nodes LIST           run only on these nodes\n"
+	"  --share                load-balance the ports across the instances\n";
+
 void netctl_help_command(const struct netctl_command *cmd)
 {
-	_free_ char *synopsis = netctl_synopsis(cmd);
+	const bool defines = cmd == &cmd_service_add || cmd == &cmd_service_set;
+	_free_ char *synopsis = defines ? NULL : netctl_synopsis(cmd);
 	const struct netctl_option *o;
 
-	printf("Usage: netctl %s\n%s\n", synopsis ?: cmd->name, cmd->summary);
+	printf("Usage: netctl %s%s\n%s\n", synopsis ?: cmd->name,
+	       defines ? " NAME [OPTION]... [-- CMD [ARG]...]" : "", cmd->summary);
+	print_examples(cmd);
+	if (defines)
+		fputs(service_options, stdout);
 	for (o = cmd->options; o->name; o++) {
 		char left[40];
 
 		snprintf(left, sizeof(left), "--%s%s%s", o->name, o->value ? " " : "", o->choices ?: o->value ?: "");
-		printf("%s  %-22s %s\n", o == cmd->options ? "\n" : "", left, o->help);
+		if (o->help)
+			printf("%s  %-22s %s\n", o == cmd->options ? "\n" : "", left, o->help);
 	}
 	if (netctl_is_group(cmd->name)) {
 		putchar('\n');
@@ -120,8 +172,9 @@ static json_t *command_json(const struct netctl_command *cmd)
 	const struct netctl_option *o;
 
 	for (o = cmd->options; o->name; o++)
-		json_array_append_new(options, json_pack("{s:s, s:s?, s:s}", "option", o->name, "value",
-							 o->value, "help", o->help));
+		if (o->help)
+			json_array_append_new(options, json_pack("{s:s, s:s?, s:s}", "option", o->name,
+								 "value", o->value, "help", o->help));
 	return json_pack("{s:s, s:s, s:s, s:o}", "command", cmd->name, "usage", synopsis ?: cmd->name,
 			 "summary", cmd->summary, "options", options);
 }
@@ -145,8 +198,7 @@ static int run_help(struct netctl *c)
 	json_t *list;
 
 	if (c->n_rest && !cmd && (c->n_rest > 1 || !netctl_is_group(c->rest[0])))
-		return print_error(EXIT_USAGE, "list the commands with `netctl help`",
-				   "there is no command '%s'", c->rest[0]);
+		return netctl_unknown_command(c->rest[0], c->n_rest > 1 ? c->rest[1] : NULL);
 	if (c->json) {
 		list = help_json(c, cmd);
 		netctl_json(c, list);
@@ -341,7 +393,8 @@ static void offer_options(const struct netctl_command *cmd, const char *word)
 
 	for (o = cmd->options; o->name; o++) {
 		snprintf(text, sizeof(text), "--%s", o->name);
-		offer(text, strlen(text), word);
+		if (o->help)
+			offer(text, strlen(text), word);
 	}
 	offer_choices(COMMON_OPTIONS, word);
 }

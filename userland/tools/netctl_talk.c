@@ -13,6 +13,7 @@
 #include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/tools/netctl.h"
 
 void netctl_reserve_stdio(void)
@@ -157,8 +158,9 @@ int netctl_status_of(json_t *answer)
 		return EXIT_OK;
 	if (code < EXIT_FAILED || code > EXIT_NO_NETD)
 		code = EXIT_FAILED;
-	return print_error_of(error_kind_of(answer), code, field_string(answer, "remedy"), "%s",
-			      field_string(answer, "error"));
+	return print_error_of(error_kind_of(answer), code,
+			      *field_text(answer, "remedy") ? field_text(answer, "remedy") : REMEDY_NETD_LOG,
+			      "%s", field_string(answer, "error"));
 }
 
 int netctl_request(struct netctl *c, const char *cmd, json_t *args, netctl_event_fn *event, json_t **result)

@@ -16,6 +16,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/lib/util/units.h"
+#include "userland/tools/commands/advice.h"
 #include "userland/tools/service_unit.h"
 #include "userland/tools/service_written.h"
 
@@ -140,7 +141,7 @@ static int take_option(struct netctl *c, json_t *args, int *i)
 	       (strncmp(word, "--", 2) || strlen(o->name) + 2 != len || strncmp(word + 2, o->name, len - 2)))
 		o++;
 	if (!o->name) {
-		if (!netctl_common_option(c, word))
+		if (advice_is_publish(word, c->rest[*i + 1]) || !netctl_common_option(c, word))
 			json_array_append_new(json_object_get(json_object_get(args, "definition"), "options"),
 					      json_string(word));
 		return EXIT_OK;
@@ -221,6 +222,15 @@ static int ask_ssi_run(const char *name, json_t *definition, json_t **descriptio
 	return status;
 }
 
+/* ssi-run prints "error; remedy". */
+static int refuse_definition(const char *name, const char *text)
+{
+	const char *end = strstr(text, "; ") ?: text + strlen(text);
+
+	return print_error(EXIT_USAGE, *end ? end + 2 : SEE_HELP, "service %s: %.*s", name, (int)(end - text),
+			   text);
+}
+
 static int describe(struct netctl *c, const char *name, json_t *definition, json_t **description)
 {
 	char text[MESSAGES_MAX] = "";
@@ -230,9 +240,8 @@ static int describe(struct netctl *c, const char *name, json_t *definition, json
 		return print_error(EXIT_FAILED, "check PATH, or reinstall netssi", "cannot run ssi-run: %s",
 				   strerror(-status));
 	if (!*description)
-		return print_error(EXIT_USAGE, NULL, "service %s: %s", name,
-				   *text ? service_failure(text)
-					 : "--help and --version are not options of a service");
+		return refuse_definition(name, *text ? service_failure(text)
+						     : "--help and --version are not options of a service");
 	if (!c->json && !c->take_args)
 		fputs(text, stderr);
 	return EXIT_OK;

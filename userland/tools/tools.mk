@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-netctl_commands := $(sort $(wildcard userland/tools/commands/cmd_*.c))
+netctl_commands := $(sort $(wildcard userland/tools/commands/*.c))
 netctl_rest := userland/tools/netctl_args.c userland/tools/netctl_help.c userland/tools/netctl_talk.c \
 	userland/tools/netctl_values.c userland/tools/apply_check.c userland/tools/conf_value.c userland/tools/core_module.c \
 	userland/tools/criu_program.c userland/tools/hanging.c userland/tools/log_disk.c userland/tools/volume_notes.c userland/tools/words.c \

@@ -106,7 +106,7 @@ TEST(Netctl, EveryCommandIsComplete)
 		EXPECT_NE(nullptr, (*p)->summary);
 		EXPECT_NE('.', (*p)->summary[strlen((*p)->summary) - 1]);
 		for (const struct netctl_option *o = (*p)->options; o->name; o++) {
-			EXPECT_NE(nullptr, o->help);
+			EXPECT_EQ(std::string(o->name) == "resolved", !o->help);
 			EXPECT_EQ(o->kind == VALUE_NONE, o->value == NULL) << (*p)->name << " --" << o->name;
 			EXPECT_EQ(o->kind == VALUE_CHOICE, o->choices != NULL);
 		}
@@ -201,6 +201,13 @@ TEST(NetctlParse, MistakesAreNamed)
 		{{"remove", "n2"}, "did you mean 'leave'?"},
 		{{"vip"}, "netctl vip add|del"},
 		{{"vip", "ad", "x"}, "no command 'vip ad'; did you mean 'vip add'?"},
+		{{"service", "logs", "db"}, "did you mean 'logs'?"},
+		{{"scale", "db=3"}, "--instances"},
+		{{"service", "update", "db"}, "did you mean 'service set'?"},
+		{{"undrain", "n1"}, "did you mean 'resume'?"},
+		{{"get", "pods"}, "no command 'get pods'; did you mean 'apps'?"},
+		{{"volume", "ls"}, "did you mean 'volumes'?"},
+		{{"service", "xyzzy"}, "usage: netctl service add|"},
 		{{"xyzzy"}, "`netctl help`"},
 		{{"ports", "--nod", "n1"}, "did you mean '--node'?"},
 		{{"ports", "--prety"}, "did you mean '--pretty'?"},
@@ -513,7 +520,7 @@ TEST_F(NetctlTalk, ErrorsKeepTheirCode)
 		  err);
 	answer("{\"error\":\"odd\",\"code\":77}\n");
 	EXPECT_EQ(EXIT_FAILED, run({"nodes"}, &out, &err));
-	EXPECT_EQ("netctl: odd\n", err);
+	EXPECT_EQ("netctl: odd; see `journalctl -u netd` on the nodes involved\n", err);
 }
 
 TEST_F(NetctlTalk, MissingNetdOrMalformedReply)

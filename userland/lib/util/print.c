@@ -18,6 +18,7 @@ static struct {
 	bool json, tty, colour;
 	const char *file;
 	int line;
+	const char *(*amend)(int kind, const char *remedy);
 } out = {.program = "netssi"};
 
 static bool is_set(const char *variable)
@@ -128,6 +129,11 @@ void print_where(const char *file, int line)
 	out.line = line;
 }
 
+void print_amend_next_error(const char *(*amend)(int kind, const char *remedy))
+{
+	out.amend = amend;
+}
+
 int print_error_of(int kind, int code, const char *remedy, const char *fmt, ...)
 {
 	_free_ char *text = NULL, *placed = NULL;
@@ -140,6 +146,10 @@ int print_error_of(int kind, int code, const char *remedy, const char *fmt, ...)
 	if (out.file && asprintf(&placed, "%s:%d: %s", out.file, out.line, text ?: "") >= 0) {
 		free(text);
 		text = take_ptr(placed);
+	}
+	if (out.amend && code == KIND_FAILED) {
+		remedy = out.amend(kind ?: KIND_FAILED, remedy ?: "");
+		out.amend = NULL;
 	}
 	fflush(stdout);
 	if (out.json) {

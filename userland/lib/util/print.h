@@ -37,6 +37,8 @@ void print_json(FILE *f, const json_t *value, bool pretty);
 __attribute__((format(printf, 4, 5))) int print_error_of(int kind, int code, const char *remedy,
 							 const char *fmt, ...);
 #define print_error(...) print_error_of(0, __VA_ARGS__)
+/* Lets `amend` replace the remedy of the next error that has the code 1. */
+void print_amend_next_error(const char *(*amend)(int kind, const char *remedy));
 
 /*
  * Flushes stdout and returns `status`. If any output was lost, prints an error, and returns `failure` in

@@ -9,6 +9,7 @@
 
 #include "apps.h"
 #include "supervisors.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -77,13 +78,15 @@ static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	if (!v.share) {
-		ctl_fail(r, CTL_FAILED, "start it with ssi-run --share",
+		ctl_fail(r, CTL_FAILED,
+			 v.flags & APP_SERVICE ? "add --share with `netctl service set`"
+					       : "start it with ssi-run --share",
 			 "%s is not a backend of a load-balanced port", app);
 		return;
 	}
 	w = calloc(1, sizeof(*w));
 	if (!w) {
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
 	w->netd = n;

@@ -22,6 +22,7 @@
 #include "outdated.h"
 #include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
@@ -189,7 +190,7 @@ static void ctl_apps(void *arg, struct ctl_request *r, json_t *args)
 	struct netd *n = arg;
 
 	if (!l) {
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
 	*l = (struct listing){r, json_array(), json_array(), 1};
@@ -212,7 +213,7 @@ static void relay_answer(void *arg, int status, json_t *ok, json_t *error)
 	struct peer_call *call = arg;
 
 	if (status < 0)
-		peer_call_send_reply(call, answer_error(NULL, "the supervisor disconnected"));
+		peer_call_send_reply(call, answer_error(REMEDY_APP_STATE, "the supervisor disconnected"));
 	else
 		peer_call_send_reply(call, json_incref(ok ? ok : error));
 }
@@ -237,7 +238,8 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 		return;
 	}
 	if (!k || !op || (strcmp(op, "signal") && strcmp(op, "logs") && strcmp(op, "probe"))) {
-		peer_call_send_reply(call, answer_error(NULL, "the application is not running on this node"));
+		peer_call_send_reply(call, answer_error(REMEDY_APP_STATE,
+							"the application is not running on this node"));
 		return;
 	}
 	supervisor_send_request(k, json_copy(request), -1, SUPERVISOR_MS, relay_answer, call);

@@ -7,6 +7,7 @@
 
 #include "userland/lib/proto/message.h"
 #include "userland/lib/util/error_kind.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -44,7 +45,7 @@ void ask_node(struct netd *n, struct ctl_request *r, uint32_t node, const char *
 		snprintf(a->node, sizeof(a->node), "%s", member_node_name(n->member, node));
 		peer_call(n->peers, node, op, request, ms, on_node_reply, a);
 	} else {
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 	}
 	json_decref(request);
 }

@@ -12,6 +12,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
@@ -309,7 +310,7 @@ static void change_begin(struct netd *n, struct ctl_request *r, const char *app,
 	if (!c) {
 		json_decref(rules);
 		if (r)
-			ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+			ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
 	*c = (struct change){.netd = n, .request = r, .rules = rules};

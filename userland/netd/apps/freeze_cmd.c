@@ -15,6 +15,7 @@
 #include "await_start.h"
 #include "supervisors.h"
 #include "underway.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -84,7 +85,8 @@ static void freeze_written(void *arg, int status, uint64_t index)
 		freeze_end(f, answer_error("`netctl apps` shows its current node",
 					   "the application is no longer running on this node"));
 	else
-		freeze_end(f, answer_error(NULL, "cannot record the new state in the cluster: %s",
+		freeze_end(f, answer_error("check the quorum with `netctl status`, and repeat the command",
+					   "cannot record the new state in the cluster: %s",
 					   rpc_reply_describe_failure(status, NULL)));
 }
 
@@ -121,7 +123,7 @@ static void freeze_done(void *arg, int status, json_t *ok, json_t *error)
 	struct freeze *f = arg;
 
 	if (status < 0)
-		freeze_end(f, answer_error(NULL, "the supervisor does not respond: %s",
+		freeze_end(f, answer_error(REMEDY_APP_STATE, "the supervisor does not respond: %s",
 					   rpc_reply_describe_failure(status, NULL)));
 	else if (error)
 		freeze_end(f, json_incref(error));
@@ -158,7 +160,7 @@ static void begin_freeze(void *arg, uint32_t from, json_t *request, struct peer_
 
 	if (json_unpack(request, "{ss sb}", "app", &app, "frozen", &frozen) < 0 ||
 	    strlen(app) >= APP_NAME_MAX) {
-		peer_call_send_reply(call, answer_error(NULL, "malformed request"));
+		peer_call_send_reply(call, answer_error(REMEDY_VERSIONS, "malformed request"));
 		return;
 	}
 	refused = freeze_refuse(n, app, &v);
@@ -167,7 +169,7 @@ static void begin_freeze(void *arg, uint32_t from, json_t *request, struct peer_
 		refused = freeze_answer(n, app, frozen, false);
 	f = refused ? NULL : calloc(1, sizeof(*f));
 	if (!f) {
-		peer_call_send_reply(call, refused ? refused : answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, refused ? refused : answer_error(REMEDY_MEMORY, "out of memory"));
 		return;
 	}
 	f->netd = n;

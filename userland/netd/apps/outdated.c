@@ -14,6 +14,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/datapath/datapath_ask.h"
@@ -165,7 +166,7 @@ static void peer_outdated(void *arg, uint32_t from, json_t *request, struct peer
 	}
 	l = calloc(1, sizeof(*l));
 	if (!l) {
-		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, answer_error(REMEDY_MEMORY, "out of memory"));
 		return;
 	}
 	l->work.data = l;

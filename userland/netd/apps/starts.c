@@ -19,6 +19,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/claims/claims.h"
@@ -156,7 +157,7 @@ static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 
 	if (status < 0 || error) {
 		apps_release_name_claim(s->netd, s->name);
-		start_fail(s, error_cause(error), NULL, rpc_reply_describe_failure(status, error));
+		start_fail(s, error_cause(error), REMEDY_NETD_LOG, rpc_reply_describe_failure(status, error));
 		return;
 	}
 	s->value.modes = app_localhost_modes_from_supervisor_hello(ok);
@@ -403,7 +404,7 @@ static void start_claimed(void *arg, const struct kddm_batch_result *result)
 		break;
 	default:
 		if (was == START_CLAIM_ABANDONED)
-			start_fail(s, CTL_FAILED, NULL, SUPERVISOR_GONE);
+			start_fail(s, CTL_FAILED, REMEDY_APP_STATE, SUPERVISOR_GONE);
 		else
 			start_refuse(s, status);
 	}
@@ -445,7 +446,7 @@ static void start_claim(struct start *s)
 					      sizeof(s->value), KDDM_ABSENT, s->value.node) < 0) {
 		if (b)
 			kddm_batch_free(b);
-		start_fail(s, CTL_FAILED, NULL, "out of memory");
+		start_fail(s, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
 	start_step(s, START_TRIES);
@@ -533,7 +534,7 @@ static void on_client_closed(void *arg)
 	struct netd *n = s->netd;
 
 	if (start_step(s, START_LEFT) == START_ENDED)
-		start_fail(s, CTL_FAILED, NULL, SUPERVISOR_GONE);
+		start_fail(s, CTL_FAILED, REMEDY_APP_STATE, SUPERVISOR_GONE);
 	publish_restarts(n);
 }
 
@@ -586,7 +587,7 @@ static void start_begin(struct netd *n, struct ctl_request *r, const char *socke
 	struct start *s = calloc(1, sizeof(*s));
 
 	if (!s) {
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
 	s->netd = n;

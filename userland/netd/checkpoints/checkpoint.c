@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "userland/lib/proto/manifest.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/ask.h"
 #include "userland/netd/apps/await_start.h"
 #include "userland/netd/apps/constraints.h"
@@ -142,11 +143,11 @@ static void begin_checkpoint(void *arg, uint32_t from, json_t *request, struct p
 	const struct checkpoint_request args = DECODE(checkpoint_request, request);
 	json_t *refused = args.dir && strlen(args.dir) < CHECKPOINT_DIR_MAX
 				  ? check_preconditions(n, args.app)
-				  : answer_error(NULL, "malformed request");
+				  : answer_error(REMEDY_VERSIONS, "malformed request");
 	struct checkpoint_operation *c = refused ? NULL : calloc(1, sizeof(*c));
 
 	if (!c) {
-		peer_call_send_reply(call, refused ? refused : answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, refused ? refused : answer_error(REMEDY_MEMORY, "out of memory"));
 		return;
 	}
 	c->netd = n;

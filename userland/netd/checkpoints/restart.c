@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/ask.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
@@ -81,7 +82,7 @@ static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_
 
 	if (!r || refused) {
 		free(r);
-		peer_call_send_reply(call, refused ?: answer_error(NULL, "malformed request"));
+		peer_call_send_reply(call, refused ?: answer_error(REMEDY_VERSIONS, "malformed request"));
 		return;
 	}
 	r->netd = n;

@@ -38,7 +38,8 @@ static bool spawn_supervisor(void *arg)
 
 	if (err == 0)
 		return step_runner_await_external_reply(&r->steps, HELLO_MS);
-	restore_roll_back_and_fail(r, answer_error(NULL, "cannot start a supervisor: %s", strerror(-err)));
+	restore_roll_back_and_fail(r, answer_error("check the installation with `netctl check` on that node",
+						   "cannot start a supervisor: %s", strerror(-err)));
 	return true;
 }
 

@@ -25,6 +25,7 @@
 #include <ssi/dip_steer.h>
 
 #include "userland/lib/util/clock.h"
+#include "userland/lib/util/remedy.h"
 
 #define EXPOSE_MS     30000 /* wait for a node to expose the VIP once its data path has loaded */
 #define APPLIED_MS    5000
@@ -106,7 +107,7 @@ static void on_poll(uv_timer_t *timer)
 		answer_added(r);
 		return;
 	}
-	ctl_fail(r->ctl, CTL_FAILED, NULL, "netd is stopping");
+	ctl_fail(r->ctl, CTL_FAILED, REMEDY_NETD_STOPS, "netd is stopping");
 	uv_close((uv_handle_t *)timer, request_closed);
 }
 

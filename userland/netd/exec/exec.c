@@ -8,6 +8,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/host/spawn.h"
@@ -129,7 +130,7 @@ static void ctl_exec(void *arg, struct ctl_request *r, json_t *args)
 	}
 	f = calloc(1, sizeof(*f) + count * sizeof(*f->nodes));
 	if (!f) {
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
 	log_notice("uid %u, pid %d: exec on %s%s: %s", (unsigned int)ctl_caller_uid(r),

@@ -13,6 +13,7 @@
 #include "userland/lib/proto/rolling.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
@@ -36,7 +37,7 @@ static struct pending *pending_new(struct netd *n, struct ctl_request *r, json_t
 	if (p)
 		*p = (struct pending){n, r, json_incref(json), node};
 	else
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 	return p;
 }
 

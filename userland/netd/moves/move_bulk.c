@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
@@ -33,13 +34,13 @@ static void peer_bulk(void *arg, uint32_t from, json_t *request, struct peer_cal
 	int r;
 
 	if (!*own_address) {
-		peer_call_send_reply(call, answer_error(NULL, "it has no bulk_address"));
+		peer_call_send_reply(call, answer_error(REMEDY_BY_CALLER, "it has no bulk_address"));
 		return;
 	}
 	r = peer_add_listen_address(n->peers,
 				    path_address(own_smc ? BULK_SMC : BULK_TCP, own_address, address));
-	peer_call_send_reply(call, r < 0 ? answer_error(NULL, "it cannot listen on %s: %s", own_address,
-							strerror(-r))
+	peer_call_send_reply(call, r < 0 ? answer_error(REMEDY_BY_CALLER, "it cannot listen on %s: %s",
+							own_address, strerror(-r))
 					 : ENCODE(bulk_reply, .address = own_address, .smc = own_smc));
 }
 

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/moves/source/move_source.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/datapath/datapath.h"
@@ -124,7 +125,7 @@ static void ctl_moves(void *arg, struct ctl_request *r, json_t *args)
 	json_t *request;
 
 	if (!l) {
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
 	*l = (struct listing){n, r};

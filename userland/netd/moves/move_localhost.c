@@ -340,10 +340,11 @@ void move_localhost_note_names_changing_server(const struct move_source *s, json
 
 		json_array_append_new(
 			notes,
-			answer_blocker(
-				KIND_NONE, json_string_value(names) ?: "",
-				"to keep using one node's servers, start it with `ssi-run --home NODE`",
-				"%s, once the application has closed its connections to that server", key));
+			answer_blocker(KIND_NONE, json_string_value(names) ?: "",
+				       "to keep using one node's servers, start it with `ssi-run --home "
+				       "NODE` (for a service, use `netctl service set`)",
+				       "%s, once the application has closed its connections to that server",
+				       key));
 	}
 	json_decref(changes);
 }

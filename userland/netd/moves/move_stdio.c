@@ -16,6 +16,7 @@
 #include "userland/lib/proto/message.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/suspension.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/member/member.h"
@@ -299,8 +300,8 @@ static void peer_stdio_again(void *arg, uint32_t from, json_t *request, struct p
 	const char *app = DECODE(app_request, request).app;
 
 	if (!supervisor_may_exist(n, app)) {
-		peer_call_send_reply(call,
-				     answer_error(NULL, "the application has no supervisor on this node"));
+		peer_call_send_reply(call, answer_error(REMEDY_APP_STATE,
+							"the application has no supervisor on this node"));
 		return;
 	}
 	peer_call_send_reply(call, json_object());

@@ -13,6 +13,7 @@
 #include "move_list.h"
 #include "userland/lib/proto/message.h"
 #include "userland/lib/util/error_kind.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/await_start.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/moves/program/program_sweep.h"
@@ -358,7 +359,7 @@ void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
 	}
 	w = calloc(1, sizeof(*w));
 	if (!w) {
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
 	w->netd = n;
@@ -433,7 +434,7 @@ static void move_run_after_datapath(void *arg, uint32_t from, json_t *request, s
 	struct netd *n = arg;
 
 	if (!r) {
-		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, answer_error(REMEDY_MEMORY, "out of memory"));
 		return;
 	}
 	*r = (struct move_run){n, DECODE(move_run_request, json_incref(request)), call};

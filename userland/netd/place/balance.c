@@ -14,6 +14,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/ask.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -521,7 +522,7 @@ static void peer_balance(void *arg, uint32_t from, json_t *request, struct peer_
 	if (!leads(arg))
 		peer_call_send_reply(call, answer_error_of(KIND_BUSY, "try again", "the leader has changed"));
 	else if (!round_begin(arg, dry_run ? ROUND_DRY_RUN : ROUND_COMMAND, call, request))
-		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, answer_error(REMEDY_MEMORY, "out of memory"));
 }
 
 static void ctl_balance(void *arg, struct ctl_request *r, json_t *args)

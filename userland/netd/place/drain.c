@@ -16,6 +16,7 @@
 #include "return.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/claims/claims.h"
@@ -376,7 +377,8 @@ static void drain_counted(void *arg, int status, json_t *answer)
 		drain_skip(
 			d,
 			"no other node can take the application, and no other backend can take its clients",
-			"start another backend with ssi-run --share, or give one a non-zero weight");
+			"start another backend with ssi-run --share or a service's --instances, or give one "
+			"a non-zero weight");
 	} else if (n < 0) {
 		drain_skip(d, "no other node can take the application, and its connection count is unknown",
 			   "see `netctl status` on that node");
@@ -457,7 +459,7 @@ static void drain_next(struct drain *d)
 	bool found;
 
 	if (!d->netd->datapath) {
-		ctl_fail(d->request, CTL_FAILED, NULL, "netd is shutting down");
+		ctl_fail(d->request, CTL_FAILED, REMEDY_NETD_STOPS, "netd is shutting down");
 		drain_free(d);
 		return;
 	}
@@ -550,7 +552,7 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 
 	if (!d) {
 		if (node)
-			ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+			ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
 	*d = (struct drain){.netd = n,
@@ -623,7 +625,7 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 	}
 	rs = calloc(1, sizeof(*rs));
 	if (!rs) {
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
 	*rs = (struct resume){n, r, node, field_true(args, "rolling")};

@@ -16,6 +16,7 @@
 #include "userland/lib/util/error_kind.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/apps_rules.h"
 #include "userland/netd/apps/constraints.h"
@@ -177,7 +178,7 @@ static void ctl_job_submit(void *arg, struct ctl_request *r, json_t *args)
 	bool again = field_true(args, "again");
 
 	if (!s) {
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
 	*s = (struct submission){.netd = arg, .request = r, .again = again};

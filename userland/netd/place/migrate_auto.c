@@ -8,6 +8,7 @@
 #include "userland/lib/proto/message.h"
 #include "place.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/move.h"
@@ -31,7 +32,7 @@ static void search_next(struct search *s);
 static void search_end(struct search *s, uint32_t node, const char *reason)
 {
 	if (!s->netd->moves) {
-		ctl_fail(s->request, CTL_FAILED, NULL, "netd is shutting down");
+		ctl_fail(s->request, CTL_FAILED, REMEDY_NETD_STOPS, "netd is shutting down");
 	} else if (node) {
 		json_object_set_new(s->args, "node", json_string(member_node_name(s->netd->member, node)));
 		moves_on_migrate_command(s->netd, s->request, s->args);
@@ -106,7 +107,7 @@ static void ctl_migrate(void *arg, struct ctl_request *r, json_t *args)
 	}
 	s = malloc(sizeof(*s));
 	if (!s) {
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
 	*s = first;

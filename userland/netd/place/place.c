@@ -14,6 +14,7 @@
 #include "return.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -160,7 +161,7 @@ static struct command *command_new(struct netd *n, struct ctl_request *r, json_t
 	if (c)
 		*c = (struct command){n, r, field_true(args, "apps")};
 	else
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 	return c;
 }
 
@@ -214,7 +215,7 @@ static void on_load_samples(void *arg, json_t *samples)
 			     c->apps ? load_survey_apps_to_json(&s) : nodes_with_advice(c->netd, &s));
 		load_survey_free(&s);
 	} else {
-		ctl_fail(c->request, CTL_FAILED, NULL, "netd is shutting down");
+		ctl_fail(c->request, CTL_FAILED, REMEDY_NETD_STOPS, "netd is shutting down");
 	}
 }
 

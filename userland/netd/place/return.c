@@ -15,6 +15,7 @@
 #include "userland/lib/proto/message.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/moves/move.h"
@@ -262,7 +263,7 @@ static void ctl_return(void *arg, struct ctl_request *r, json_t *args)
 	if (node && bad)
 		ctl_fail(r, CTL_USAGE, "see netctl(8)", "invalid limit for the freeze");
 	else if (node && !return_begin(arg, r, node, max_pause_ms))
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 }
 
 static void ctl_at_boot(void *arg, struct ctl_request *r, json_t *args)

@@ -9,6 +9,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/spawn.h"
@@ -46,7 +47,7 @@ static void open_stream(struct netd *n, struct ctl_request *r, uint32_t node)
 	json_t *hello;
 
 	if (!o) {
-		ctl_fail(r, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
 	o->request = r;

@@ -19,6 +19,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
@@ -181,7 +182,7 @@ static void peer_processes(void *arg, uint32_t from, json_t *request, struct pee
 	struct app_record v;
 
 	if (!l) {
-		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, answer_error(REMEDY_MEMORY, "out of memory"));
 		return;
 	}
 	l->work.data = l;

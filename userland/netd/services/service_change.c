@@ -432,13 +432,14 @@ static bool instance_will_restart(const struct service_command *c, const struct 
 
 	if (!instance_is_outdated(is, v))
 		return false;
+	if (generation_of_process(v->generation) != generation_of_process(is->generation))
+		return true; /* also between two attempts of a failing instance */
 	if (!tables_read_app_record(&n->sets, v->app, &app, NULL) &&
 	    !suspended_find_app(&n->sets, v->app, &app))
 		return false;
 	forget_overrides(c, kept, memcmp(&was->rules, &is->rules, sizeof(is->rules)));
 	app_rules_parse(json_object_get(kept, "rules"), &wanted.rules);
-	return generation_of_process(v->generation) != generation_of_process(is->generation) ||
-	       v->state == INSTANCE_STOPPING || (v->state != INSTANCE_STARTING && v->level < LEVEL_0_5) ||
+	return v->state == INSTANCE_STOPPING || (v->state != INSTANCE_STARTING && v->level < LEVEL_0_5) ||
 	       member_node_feature_level(n->member, app.node) < LEVEL_0_5 ||
 	       update_rules_displace(n, v->app, &app, &wanted);
 }

@@ -10,6 +10,7 @@
 #include "userland/lib/proto/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/ipaddr.h"
@@ -430,7 +431,7 @@ static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 	size_t count = 0;
 
 	if (!rows || (secrets && ctl_caller_uid(r))) {
-		ctl_fail(r, CTL_FAILED, rows ? "run netctl as root" : NULL, "%s",
+		ctl_fail(r, CTL_FAILED, rows ? "run netctl as root" : REMEDY_MEMORY, "%s",
 			 rows ? "only root may read the environment of a service" : "out of memory");
 		return;
 	}

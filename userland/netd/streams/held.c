@@ -16,6 +16,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/host/behind.h"
 #include "userland/netd/netd.h"
@@ -174,7 +175,8 @@ static void on_list_done(uv_work_t *work, int status)
 		rest_keep(l->list, l->file);
 	else if (l->file >= 0)
 		close(l->file);
-	peer_call_send_reply(l->call, status == 0 ? l->answer : answer_error(NULL, "netd is shutting down"));
+	peer_call_send_reply(l->call, status == 0 ? l->answer
+						  : answer_error(REMEDY_NETD_STOPS, "netd is shutting down"));
 	free(l);
 }
 

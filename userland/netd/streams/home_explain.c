@@ -12,6 +12,7 @@
 
 #include "bpf/loopback/loopback_call.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
@@ -109,7 +110,7 @@ static void on_open_reply(void *arg, int status, json_t *reply)
 	struct homes_route way;
 
 	if (!q->netd->member)
-		ctl_fail(q->request, CTL_FAILED, NULL, "netd is shutting down");
+		ctl_fail(q->request, CTL_FAILED, REMEDY_NETD_STOPS, "netd is shutting down");
 	else if (server && explain_route(q, &way) != &moves &&
 		 way.node != member_find_node_by_name(q->netd->member, field_text(server, "node")))
 		answer_with(q, &connected, field_text(server, "node"), field_text(server, "app"));
@@ -142,7 +143,7 @@ static void ask_node(const struct question *q)
 		*copy = *q;
 		ask(copy, member_find_node_by_name(q->netd->member, q->node), SERVED_REQUEST, on_node_reply);
 	} else {
-		ctl_fail(q->request, CTL_FAILED, NULL, "out of memory");
+		ctl_fail(q->request, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 	}
 }
 

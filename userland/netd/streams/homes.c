@@ -12,6 +12,7 @@
 
 #include "userland/lib/proto/message.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
@@ -213,7 +214,7 @@ static void ctl_port(void *arg, struct ctl_request *r, json_t *args)
 	struct homes_route way;
 
 	if (bad || !port) {
-		ctl_fail(r, CTL_USAGE, "", "missing or invalid port");
+		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid port");
 		return;
 	}
 	way = homes_route(n, home, proto, port);

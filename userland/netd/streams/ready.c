@@ -64,7 +64,9 @@ static void peer_ready(void *arg, uint32_t from, json_t *request, struct peer_ca
 	struct wait *w = n->member ? malloc(sizeof(*w)) : NULL;
 
 	if (!w) {
-		peer_call_send_reply(call, answer_error(NULL, "cannot start ssi-streams"));
+		peer_call_send_reply(call,
+				     answer_error("check the installation with `netctl check` on that node",
+						  "cannot start ssi-streams"));
 		return;
 	}
 	*w = (struct wait){.netd = n, .call = call, .until_ms = uv_now(n->loop) + READY_MS / 2, .fd = -1};

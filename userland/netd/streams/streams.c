@@ -15,6 +15,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
@@ -285,7 +286,7 @@ static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 	struct app_record v;
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
-		ctl_fail(r, CTL_USAGE, "", "missing or invalid application name");
+		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid application name");
 	else if (!apps_initial_reconcile_is_done(n))
 		answer(r, "later", NULL);
 	else if (tables_read_app_record(&n->sets, app, &v, NULL) &&
@@ -312,7 +313,7 @@ static void ctl_call(void *arg, struct ctl_request *r, json_t *args)
 	uint32_t number = member_find_node_by_name(n->member, home);
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX || !*home)
-		ctl_fail(r, CTL_USAGE, "", "missing or invalid application name or home node");
+		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid application name or home node");
 	else if (!apps_initial_reconcile_is_done(n) || number == member_own_node_number(n->member))
 		answer(r, "later", NULL);
 	else if (!number || !member_node_is_alive(n->member, number))
@@ -385,7 +386,7 @@ static void ctl_home(void *arg, struct ctl_request *r, json_t *args)
 	json_t *question;
 
 	if (bad || !*home) {
-		ctl_fail(r, CTL_USAGE, "", "missing or invalid home ID");
+		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid home ID");
 	} else if (!*node || !apps_initial_reconcile_is_done(n)) {
 		home_answer(r, false);
 	} else if (!number || !member_node_is_alive(n->member, number)) {
@@ -429,7 +430,7 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 	struct app_record v;
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
-		ctl_fail(r, CTL_USAGE, "", "missing or invalid application name");
+		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid application name");
 	else if (!apps_initial_reconcile_is_done(n))
 		answer(r, "later", NULL);
 	else if (!tables_read_app_record(&n->sets, app, &v, NULL))
@@ -454,7 +455,7 @@ static void ctl_node(void *arg, struct ctl_request *r, json_t *args)
 	uint32_t number = member_find_node_by_name(n->member, node);
 
 	if (bad || !*node)
-		ctl_fail(r, CTL_USAGE, "", "missing or invalid node name");
+		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid node name");
 	else if (!apps_initial_reconcile_is_done(n) || number == member_own_node_number(n->member))
 		answer(r, "later", NULL);
 	else if (!number || !member_node_is_alive(n->member, number))

@@ -3,6 +3,7 @@
  * Connects applications with their volumes. A start or a migration takes no step itself: it changes the tables, from
  * which the rules derive the steps, and then waits here.
  */
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/app_cgroup.h"
 #include "volumes_int.h"
 
@@ -88,7 +89,7 @@ static json_t *migration_refusal(const struct waiter *w, const char *name,
 	struct migration_record m;
 
 	if (!volume_read_app_migration(w->netd, v, &m) || m.step == MOVE_ABORTED)
-		return answer_error(NULL, "the migration has ended");
+		return answer_error(REMEDY_BY_CALLER, "the migration has ended");
 	target = volume_copy_on_node(v, m.dst);
 	if (w->need == VOLUME_TO_LEAVE && (!target || v->findings.undecided || v->findings.unsaved) &&
 	    volume_must_keep_mirror(v))
@@ -208,7 +209,7 @@ static bool is_over(struct waiter *w, json_t **error)
 
 	if (!name || !tables_read_app_record(&n->sets, w->app, &app, NULL) ||
 	    (w->need == VOLUME_TO_START && app.node != member_own_node_number(n->member)))
-		*error = answer_error(NULL, "the application has ended");
+		*error = answer_error(REMEDY_APP_STATE, "the application has ended");
 	else if (!v || v->phase == VOLUME_DELETING)
 		*error = answer_error("create it with `netctl volume create`", "there is no volume %s", name);
 	else

@@ -37,7 +37,9 @@ static void on_probed(void *arg, const struct spawn_result *result)
 	if (!p->netd->apps)
 		return;
 	if (result->failure)
-		peer_call_send_reply(p->call, answer_error(NULL, "%s", volume_helper_error_text(result)));
+		peer_call_send_reply(p->call,
+				     answer_error("see `netctl volumes`, and run `netctl check` on that node",
+						  "%s", volume_helper_error_text(result)));
 	else if (room < p->bytes)
 		peer_call_send_reply(p->call,
 				     answer_error("free space in " VOLUME_STATE_DIR

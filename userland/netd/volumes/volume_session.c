@@ -207,7 +207,8 @@ static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_ca
 		why = install(l, v, &keys, request);
 	explicit_bzero(&keys, sizeof(keys));
 	peer_call_send_reply(call,
-			     why ? answer_error(NULL, "%s", why)
+			     why ? answer_error("see `netctl volumes`, and run `netctl check` on that node",
+						"%s", why)
 				 : json_pack("{sb sb ss}", "sha256", true, "rewrites", l->session.rewrites,
 					     "bulk", *field_text(request, "bulk") ? bulk_address(n) : ""));
 }

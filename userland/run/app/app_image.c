@@ -40,7 +40,8 @@ int app_image_capture(void)
 		return -EINVAL;
 	err = start_record_capture_image(o, &start);
 	if (err < 0)
-		run_say("error: cannot record how %s is started: %s", o->name, strerror(-err));
+		run_say("error: cannot record how %s is started: %s; check the free memory", o->name,
+			strerror(-err));
 	json_decref(start.description);
 	json_decref(start.cmd);
 	json_decref(start.env);
@@ -156,7 +157,8 @@ int app_image_claim(void)
 	app_image_release(); /* a job that was queued here has started elsewhere, with another layer */
 	err = image_select(run.opts.image) ?: claim_layer();
 	if (err < 0) {
-		run_say("error: cannot create the writable layer of %s in " IMAGE_LAYERS ": %s",
+		run_say("error: cannot create the writable layer of %s in " IMAGE_LAYERS
+			": %s; check the free space there",
 			run.opts.name, strerror(-err));
 		app_image_release();
 		return err;
@@ -200,8 +202,8 @@ static void warn_if_read_only(const struct run_opts *o, const char *dir)
 
 	if (!o->uid || stat(dir, &st) < 0 || st.st_uid == o->uid || st.st_mode & (S_IWGRP | S_IWOTH))
 		return;
-	run_say("warning: the image's user cannot write to %s; run: chown -R %u:%u %s", dir, o->uid, o->gid,
-		dir);
+	run_say("warning: the %s user cannot write to %s; run: chown -R %u:%u %s",
+		o->image ? "image's" : "application's", dir, o->uid, o->gid, dir);
 }
 
 int app_image_mount(void)

@@ -301,7 +301,8 @@ int supervisor_listen(const struct supervisor_handlers *h)
 	}
 	fd = lock_fd < 0 ? lock_fd : open_socket();
 	if (fd < 0) {
-		log_err("cannot listen in " SUPERVISOR_DIR ": %s", strerror(-fd));
+		log_err("cannot listen in " SUPERVISOR_DIR ": %s; check its permissions and free space",
+			strerror(-fd));
 		release_name();
 		return fd;
 	}

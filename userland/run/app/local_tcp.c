@@ -40,7 +40,7 @@ static void send_module_cmd(uint8_t cmd)
 	if (err == -ENOENT)
 		return;
 	if (err < 0) {
-		log_err("cannot use the dynstream module: %s",
+		log_err("cannot use the dynstream module: %s; run `netctl check`",
 			is_missing ? "the loaded module is from another release" : strerror(-err));
 		return;
 	}

@@ -157,7 +157,8 @@ int app_ns_create(struct app_namespaces *s, const char *name, bool own_shm)
 	if (err == 0 && !cgroup_is_fenced(s->cgroup))
 		err = app_ns_set_up(s);
 	if (err < 0) {
-		log_err("cannot set up the application's namespaces and cgroup: %s", strerror(-err));
+		log_err("cannot set up the application's namespaces and cgroup: %s; run `netctl check`",
+			strerror(-err));
 		app_ns_destroy(s);
 	}
 	return err;

@@ -28,6 +28,7 @@
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/proto/streams.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/start/data_gate.h"
 #include "userland/run/app/start/start_record.h"
@@ -322,7 +323,7 @@ static const char *restore_remedy(enum error_kind kind)
 static void restore_died(const char *error, enum error_kind kind)
 {
 	bool asked = migration.phase == TARGET_RESUMES;
-	json_auto_t *cause = error_new(kind, NULL, error);
+	json_auto_t *cause = error_new(kind, REMEDY_BY_CALLER, error);
 
 	migrate_restore_undone();
 	supervisor_event(EVENT_OF(unrestored, .error = error, .cause = cause));

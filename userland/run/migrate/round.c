@@ -92,7 +92,7 @@ static void on_round_message(const struct worker_report *report)
 
 	worker_stop(&migration.holder);
 	if (migration.phase == SOURCE_ABORTED)
-		fail_round(KIND_FAILED, "", "the operation was aborted");
+		fail_round(KIND_FAILED, "`netctl moves` shows the cause", "the operation was aborted");
 	else if (report->error.kind == KIND_INTERRUPTED)
 		fail_round(KIND_INTERRUPTED, MIGRATE_TRY_AGAIN, error);
 	else if (error)
@@ -180,7 +180,7 @@ void migrate_rounds_end(struct supervisor_request rq)
 	}
 	if (migration.mover.busy || (migration.dir[0] && !migration.holder.busy)) {
 		worker_stop(&migration.mover);
-		fail_round(KIND_FAILED, "", "the operation was aborted");
+		fail_round(KIND_FAILED, "`netctl moves` shows the cause", "the operation was aborted");
 	}
 	supervisor_ok(rq, NULL);
 }

@@ -13,6 +13,7 @@
 #include "ckpt/processes.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/run/migrate/migrate_int.h"
 
 #define PROGRESS_MS 250 /* time-based, so that netd sees progress even on a slow network */
@@ -37,7 +38,7 @@ static void progress(void *what, uint64_t bytes, uint64_t of)
 
 int migrate_report(int err, uint64_t bytes, const char *error)
 {
-	worker_reply(err < 0 ? error_new(error_kind_of_errno(err), NULL, error)
+	worker_reply(err < 0 ? error_new(error_kind_of_errno(err), REMEDY_BY_CALLER, error)
 			     : ENCODE(bytes_reply, .bytes = bytes));
 	return err;
 }

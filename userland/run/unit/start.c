@@ -93,7 +93,7 @@ static int record_probe(struct run_opts *o, const struct unit_probe *probe, json
 	const int err = start_record_capture_unit(o, &probe->start);
 
 	if (err < 0)
-		log_err("cannot record how the unit is started: %s", strerror(-err));
+		log_err("cannot record how the unit is started: %s; check the free memory", strerror(-err));
 	if (probe->start.mounts)
 		json_object_set_new(o->settings, SETTING_SANDBOX, json_true());
 	for (size_t i = 0; probe->start.confinement && i < sizeof(options) / sizeof(*options); i++)

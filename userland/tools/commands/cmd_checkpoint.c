@@ -82,7 +82,7 @@ static int run_restore(struct netctl *c)
 
 	if (!node && access(c->arg[0], F_OK) < 0 && errno == ENOENT)
 		return print_error(EXIT_FAILED, "use --node NODE to name the node that wrote the checkpoint",
-				   "%s does not exist on this node", c->arg[0]);
+				   "the checkpoint directory %s does not exist on this node", c->arg[0]);
 	args = json_pack("{s:o}", "dir", dir_json(c->arg[0]));
 	if (node)
 		json_object_set_new(args, "node", json_string(node));
@@ -119,7 +119,7 @@ const struct netctl_command cmd_restore = {
 
 const struct netctl_command cmd_restart = {
 	.name = "restart",
-	.summary = "an alias of restore",
+	.summary = "an alias of restore; for a service, use `service restart`",
 	RESTORE_SYNTAX,
 	.run = run_restore,
 };

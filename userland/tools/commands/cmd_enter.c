@@ -16,6 +16,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/print.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/tools/netctl.h"
 
 #define EXIT_NO_SESSION 125 /* as for ssi-run, so that it differs from the command's usual failures */
@@ -112,7 +113,7 @@ static int start_session(int stream, json_t *request)
 		text[len++] = byte;
 	}
 	message = strstr(text, MESSAGE_PREFIX);
-	return print_error(EXIT_NO_SESSION, NULL, "%s",
+	return print_error(EXIT_NO_SESSION, message ? REMEDY_IN_TEXT : REMEDY_APP_STATE, "%s",
 			   message ? message + strlen(MESSAGE_PREFIX)
 			   : len   ? text
 				   : "the connection to the application's node was lost");
@@ -169,7 +170,9 @@ static int run_enter(struct netctl *c)
 	const bool terminal = isatty(0) && isatty(1);
 	json_t *request = build_request(c, terminal);
 	char node[64];
-	int r = request ? EXIT_OK : print_error(EXIT_USAGE, NULL, "the command is not valid UTF-8");
+	int r = request ? EXIT_OK
+			: print_error(EXIT_USAGE, "put the command into a script, and run the script",
+				      "the command is not valid UTF-8");
 
 	r = r ?: find_node(c, node, sizeof(node)) ?: open_stream(node, &p.stream) ?: start_session(p.stream, request);
 	json_decref(request);

@@ -9,6 +9,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/tools/exec/copy.h"
 #include "userland/tools/exec/rolling.h"
 
@@ -220,7 +221,7 @@ static int run_copy(struct netctl *c)
 		return r;
 	r = push ? push_prepare(push, c->arg[1], c->arg[2]) : 0;
 	if (r < 0)
-		return print_error(EXIT_FAILED, NULL, "%s: %s", c->arg[1], strerror(-r));
+		return print_error(EXIT_FAILED, REMEDY_PATH, "%s: %s", c->arg[1], strerror(-r));
 	session_run(&s); /* finds the nodes that refuse, because rsync would only report a protocol error */
 	run_copy_step(c, &s, push, COPY_CHECK);
 	run_copy_step(c, &s, push, COPY_TRANSFER);

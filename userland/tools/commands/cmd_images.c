@@ -62,7 +62,9 @@ static int remove_image(json_t *image, const char *given)
 		return print_error(EXIT_FAILED, "stop the application or migrate it first",
 				   "%s is in use by %s", given, user);
 	json_object_set_new(image, "changed", json_true());
-	return err < 0 ? print_error(EXIT_FAILED, NULL, "cannot remove %s: %s", given, strerror(-err))
+	return err < 0 ? print_error(EXIT_FAILED,
+				     "run netctl as root, and check that the file system is writable",
+				     "cannot remove %s: %s", given, strerror(-err))
 		       : EXIT_OK;
 }
 

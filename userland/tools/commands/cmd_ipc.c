@@ -12,6 +12,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/tools/ipc/ipc_object.h"
 #include "userland/tools/netctl.h"
 
@@ -96,8 +97,9 @@ static int save_error(const struct ipc_header *h, int err)
 	if (err == -EAGAIN)
 		return print_error(EXIT_FAILED, "stop its users first, for example with `netctl freeze`",
 				   "message queue %d changed while it was being saved", h->id);
-	return print_error(EXIT_FAILED, NULL, "cannot read %s %d: %s", kind_texts[h->kind], h->id,
-			   strerror(-err));
+	return print_error(EXIT_FAILED,
+			   "check with `ipcs` that the object still exists, and repeat the command as root",
+			   "cannot read %s %d: %s", kind_texts[h->kind], h->id, strerror(-err));
 }
 
 /* Writes a temporary file and renames it, so that a failure leaves an earlier file intact. */
@@ -187,13 +189,15 @@ static int run_ipc_load(struct netctl *c)
 		return r;
 	fd = open(c->arg[0], O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	if (fd < 0 || fstat(fd, &st) < 0)
-		return print_error(EXIT_FAILED, NULL, "cannot open %s: %s", c->arg[0], strerror(errno));
+		return print_error(EXIT_FAILED, REMEDY_PATH, "cannot open %s: %s", c->arg[0],
+				   strerror(errno));
 	if (!S_ISREG(st.st_mode) || !st.st_size)
 		return print_error(EXIT_FAILED, "name a file from `netctl ipc save`",
 				   "%s is empty or not a regular file", c->arg[0]);
 	data = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
 	if (data == MAP_FAILED)
-		return print_error(EXIT_FAILED, NULL, "cannot read %s: %s", c->arg[0], strerror(errno));
+		return print_error(EXIT_FAILED, REMEDY_PATH, "cannot read %s: %s", c->arg[0],
+				   strerror(errno));
 	r = load_from(c, data, (size_t)st.st_size);
 	munmap(data, (size_t)st.st_size);
 	return r;

@@ -358,6 +358,16 @@ static int add(struct netctl *c, json_t *args, json_t *old)
 	return r;
 }
 
+static int refuse_dry_run(json_t *args, bool exists)
+{
+	if (!field_contains(json_object_get(args, "definition"), "options", "--dry-run"))
+		return EXIT_OK;
+	return print_error(EXIT_USAGE,
+			   exists ? "preview a change with `netctl service set NAME OPTION... --dry-run`"
+				  : "put the command into a file, and run `netctl apply FILE --dry-run`",
+			   "service add: unknown option --dry-run");
+}
+
 static int run_add(struct netctl *c)
 {
 	json_t *args = json_object(), *rows = NULL, *old;
@@ -367,7 +377,7 @@ static int run_add(struct netctl *c)
 		netctl_help_command(c->command);
 	} else if (r == EXIT_OK && (r = read_stored(c, &rows)) == EXIT_OK) {
 		old = json_object_get(json_array_get(rows, 0), "definition");
-		r = service_request_complete(c, args, json_array_get(rows, 0));
+		r = refuse_dry_run(args, old) ?: service_request_complete(c, args, json_array_get(rows, 0));
 		if (r == EXIT_OK && old && !c->take) /* so that a refused definition prints no difference */
 			r = check_change(c, "service-add-check", args);
 		r = r ?: add(c, args, old);
@@ -379,7 +389,7 @@ static int run_add(struct netctl *c)
 
 const struct netctl_command cmd_service_add = {
 	.name = "service add",
-	.summary = "define or change a service; WORDs are options of ssi-run, then -- CMD",
+	.summary = "define a service, or replace its whole definition",
 	.args = {NAME_ARG, {.value = "WORD", .kind = VALUE_ANY, .optional = true, .many = true}},
 	.options = {{"unit", "UNIT", VALUE_TEXT, NULL, "take the definition from a systemd service"},
 		    {"no-sandbox", NULL, VALUE_NONE, NULL, "with --unit: leave out the unit's sandbox"},
@@ -395,8 +405,7 @@ const struct netctl_command cmd_service_add = {
 		     "how long an instance must be healthy before the next restarts (default: 10s)"},
 		    {"drain-timeout", "TIME", VALUE_TEXT, NULL,
 		     "with --share: how long a rollout or drain waits for a backend's clients"},
-		    {"resolved", "KEY=VALUE", VALUE_TEXT, NULL,
-		     "from `netctl export`: the home, data node, image or rule of a new service"},
+		    {"resolved", "KEY=VALUE", VALUE_TEXT, NULL, NULL},
 		    {"stopped", NULL, VALUE_NONE, NULL, "do not run the service until `service start`"},
 		    NO_WAIT_OPTION},
 	.run = run_add,
@@ -427,6 +436,11 @@ static int set(struct netctl *c, json_t *row)
 		return print_error(EXIT_FAILED, "define it with `netctl service add`", "%s: no such service",
 				   c->arg[0]);
 	r = service_set_parse(c, args, row) ?: service_request_complete(c, args, row) ?: check_change(c, "service-add-check", args);
+	if (r == EXIT_OK && !c->json && field_true(json_object_get(args, "given"), "node"))
+		fprintf(stderr,
+			"note: --node names the node of the first start; to migrate the service, run `netctl "
+			"migrate %s NODE`\n",
+			c->arg[0]);
 	/* The takeover of a unit may store several definitions in turn. */
 	if (fields_match(old, json_object_get(args, "definition"), "unit") && !field_true(args, "is_assumed"))
 		json_object_set(args, "base", old);
@@ -454,7 +468,7 @@ static int run_set(struct netctl *c)
 
 const struct netctl_command cmd_service_set = {
 	.name = "service set",
-	.summary = "change a part of a service; WORDs are as for `service add`",
+	.summary = "change a part of a service, with the options of `service add`",
 	.args = {NAME_ARG, {.value = "WORD", .kind = VALUE_ANY, .optional = true, .many = true}},
 	.options = {{"instances", "N", VALUE_NUMBER, NULL, "with --share: run on N nodes"},
 		    {"env", "NAME=VALUE", VALUE_ANY, NULL, "set a variable, and keep the others"},

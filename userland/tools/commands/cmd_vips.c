@@ -203,6 +203,21 @@ static int preview_vip_add(struct netctl *c, json_t *args, json_t *ports)
 	return status;
 }
 
+/* The ports are listed before they are exposed, but not for an address that netd refuses. */
+static int announce_ports(struct netctl *c, json_t *args, json_t *nodes)
+{
+	const char *node;
+	json_t *ports;
+	bool any = false;
+	int status;
+
+	json_object_foreach(nodes, node, ports) any |= json_is_null(ports) || json_object_size(ports);
+	status = any ? netctl_request_optional(c, "vip-add-check", json_incref(args)) : EXIT_OK;
+	if (status == EXIT_OK)
+		print_ports(stderr, nodes, "netctl: about to expose", " ...");
+	return status;
+}
+
 static int run_vip_add(struct netctl *c)
 {
 	json_auto_t *args = json_object(), *result = NULL, *ports = NULL;
@@ -224,8 +239,9 @@ static int run_vip_add(struct netctl *c)
 	ports = c->take_args ? NULL : ports_to_expose(c, args);
 	if (netctl_option(c, "dry-run"))
 		return preview_vip_add(c, args, ports);
-	if (!c->json)
-		print_ports(stderr, ports, "netctl: about to expose", " ...");
+	status = c->json ? EXIT_OK : announce_ports(c, args, ports);
+	if (status != EXIT_OK)
+		return status;
 	netctl_slow(c, "netctl: checking whether all nodes can expose %s ...", c->arg[0]);
 	status = netctl_request(c, "vip-add", json_incref(args), NULL, &result);
 	json_object_set(json_array_get(result, 0), "exposes", ports);

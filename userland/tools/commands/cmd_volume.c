@@ -145,8 +145,8 @@ static int report_problem(struct netctl *c, json_t *row, bool is_new)
 				   "volume %s %sis %s: %s", c->arg[0],
 				   c->command == &cmd_volume_grow ? "has grown, but " : "",
 				   field_text(row, "state"), field_text(row, "problem"));
-	r = print_error(EXIT_FAILED, NULL, "cannot create volume %s: %s", c->arg[0],
-			field_text(row, "problem"));
+	r = print_error(EXIT_FAILED, "run `netctl check` on its nodes, and check their free space",
+			"cannot create volume %s: %s", c->arg[0], field_text(row, "problem"));
 	row = NULL;
 	if (request(c, "volume-del", json_object(), &result) == EXIT_OK)
 		await_copies(c, &row);
@@ -345,7 +345,8 @@ static int confirm(struct netctl *c, const char *loss)
 	fprintf(stderr, "This gives up %s.\nType the name of the volume to confirm: ", loss);
 	if (fgets(answer, sizeof(answer), stdin) && !strcmp(strtok(answer, " \r\n") ?: "", c->arg[0]))
 		return EXIT_OK;
-	return print_error(EXIT_FAILED, NULL, "volume %s is unchanged", c->arg[0]);
+	return print_error(EXIT_FAILED, "to confirm, type its name or add --yes", "volume %s is unchanged",
+			   c->arg[0]);
 }
 
 static int run_del(struct netctl *c)

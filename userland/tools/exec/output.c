@@ -7,6 +7,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/print.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/tools/exec/session.h"
 
 #define LINE_BYTES (1 << 20) /* a longer line is printed in pieces */
@@ -152,7 +153,7 @@ void output_print_failures(const struct target *targets, size_t n)
 		_free_ char *names = target_succeeded(t) ? NULL : group_names(targets, n, i, SAME_RESULT);
 
 		if (names)
-			print_error(0, NULL, "%s: %s%s", names,
+			print_error(0, REMEDY_IN_TEXT, "%s: %s%s", names,
 				    t->state == TARGET_NOT_STARTED ? "not started: "
 				    : t->state == TARGET_UNKNOWN   ? "unknown: "
 								   : "",

@@ -372,7 +372,8 @@ static int check_drained(const struct node *n)
 	refresh();
 	if (is(n, "witness") || is(n, "drained"))
 		return EXIT_OK;
-	return print_error(EXIT_FAILED, NULL, "%s was resumed during the operation", name_of(n));
+	return print_error(EXIT_FAILED, "repeat the command when nobody else works on the node",
+			   "%s was resumed during the operation", name_of(n));
 }
 
 static void print_left_behind(const struct node *n)
@@ -385,9 +386,11 @@ static void print_left_behind(const struct node *n)
 			    field_text(app, "app"), name_of(n), field_text(app, "reason"));
 	if (rolling.netctl->json)
 		return;
-	json_array_foreach(json_object_get(n->drain, "idle"), i, app) fprintf(
-		stderr, "  the backend %s stays without clients%s\n", json_string_value(app),
-		rolling.options.reboot ? "; the reboot ends it, and only a unit starts it again" : "");
+	json_array_foreach(json_object_get(n->drain, "idle"), i, app)
+		fprintf(stderr, "  the backend %s stays without clients%s\n", json_string_value(app),
+			rolling.options.reboot ? "; the reboot ends it, and it starts again if it belongs to "
+						 "a service or an enabled unit"
+					       : "");
 }
 
 static int drain(struct node *n)
@@ -498,7 +501,8 @@ static int reboot_node(struct node *n)
 		return EXIT_OK;
 	if (!rolling.netctl->json)
 		output_take(&t, OUTPUT_LABELLED, 1, NULL, 0);
-	print_error(EXIT_FAILED, NULL, "cannot reboot %s: %s", name_of(n), t.reason);
+	print_error(EXIT_FAILED, "reboot the node yourself, then run `netctl resume`", "cannot reboot %s: %s",
+		    name_of(n), t.reason);
 	if (is(n, "self"))
 		request_return(n, "return-at-boot", false);
 	return store(n, STEP_RAN) ?: EXIT_FAILED;
@@ -683,7 +687,9 @@ static int begin(void)
 	json_t *state;
 
 	if (lock < 0)
-		return print_error(EXIT_FAILED, NULL, "cannot open " ROLLING_LOCK ": %m");
+		return print_error(EXIT_FAILED,
+				   "run netctl as root, and check that the file system is writable",
+				   "cannot open " ROLLING_LOCK ": %m");
 	if (fcntl(lock, F_OFD_SETLK, &(struct flock){.l_type = F_WRLCK}) < 0)
 		return refuse_second("this node");
 	r = netctl_request(rolling.netctl, "rolling-state", NULL, NULL, &result)

@@ -122,7 +122,8 @@ static int run_command(const struct ssh_args *a, const char *text)
 
 	/* Programs such as Ansible request a terminal that they do not need. */
 	if (a->terminal && isatty(STDOUT_FILENO))
-		print_error(0, NULL, "-t is ignored, so the command runs without a terminal");
+		print_error(0, "use ssh if the command needs one",
+			    "-t is ignored, so the command runs without a terminal");
 	session_run(&s);
 	if (t.state != TARGET_EXITED)
 		output_print_failures(&t, 1);

@@ -234,7 +234,8 @@ static void read_input(void)
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
 	if (n < 0)
-		print_error(0, NULL, "cannot read standard input: %s", strerror(errno));
+		print_error(0, "check its source, or redirect it from /dev/null",
+			    "cannot read standard input: %s", strerror(errno));
 	session->input = n > 0;
 	broadcast(FRAME_STDIN, chunk, n > 0 ? (size_t)n : 0);
 }
@@ -269,7 +270,8 @@ static void write_raw(struct target *t)
 		return;
 	if (n < 0) {
 		if (errno != EPIPE && !t->truncated)
-			print_error(0, NULL, "cannot write to standard output: %s", strerror(errno));
+			print_error(0, "the output is incomplete; check its destination",
+				    "cannot write to standard output: %s", strerror(errno));
 		t->truncated = true;
 		hang_up();
 		n = (ssize_t)all.iov_len;

@@ -14,6 +14,7 @@
 #include "data_int.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/error_kind.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/later.h"
 
@@ -484,7 +485,7 @@ static void on_surveyed(void *arg, json_t *seen)
 		plan_and_write(c);
 		return;
 	}
-	ctl_fail(c->request, CTL_FAILED, NULL, "netd is shutting down");
+	ctl_fail(c->request, CTL_FAILED, REMEDY_NETD_STOPS, "netd is shutting down");
 	command_free(c);
 }
 

@@ -85,7 +85,7 @@ static void remedy_written(const char *path, json_t *file, char *remedy, size_t 
 		snprintf(
 			remedy, size,
 			"the application writes to this file: start it with `ssi-run --data %s`, or put that "
-			"directory on shared storage",
+			"directory on shared storage; a service gets --data from `netctl service set`",
 			dir);
 }
 

@@ -11,6 +11,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/member/member_level.h"
 #include "userland/netd/moves/check/move_check.h"
@@ -420,7 +421,7 @@ static bool check_limit(void *arg)
 	if (!blocker)
 		return false;
 	json_array_append(s->refusals, blocker); /* for its remedy */
-	error = answer_error_of(KIND_MAX_PAUSE, NULL, "%s", field_string(blocker, "reason"));
+	error = answer_error_of(KIND_MAX_PAUSE, REMEDY_BY_CALLER, "%s", field_string(blocker, "reason"));
 	step_runner_deliver_reply(&s->steps, 0, NULL, error);
 	json_decref(error);
 	json_decref(blocker);
@@ -627,7 +628,7 @@ void move_source_begin_migration(struct netd *n, const char *app, const struct m
 		return;
 	}
 	if (!s) {
-		peer_call_send_reply(call, refused ? refused : answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, refused ? refused : answer_error(REMEDY_MEMORY, "out of memory"));
 		return;
 	}
 	s->how = order->how;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/moves/move_memory.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/apps/data/data.h"
@@ -305,7 +306,7 @@ static void source_finish_unrecorded(struct move_source *s)
 		return;
 	}
 	datapath_hold_release_packets(s->netd->datapath, s->app);
-	move_source_finish_and_reply(s, answer_error_of(s->kind, NULL, "%s", s->why));
+	move_source_finish_and_reply(s, answer_error_of(s->kind, REMEDY_BY_CALLER, "%s", s->why));
 }
 
 /* Retry the abort unless the outcome has been decided in the meantime. */
@@ -372,7 +373,7 @@ void move_source_roll_back(struct move_source *s)
 {
 	switch (s->state) {
 	case SOURCE_CHECKS:
-		move_source_finish_and_reply(s, answer_error_of(s->kind, NULL, "%s", s->why));
+		move_source_finish_and_reply(s, answer_error_of(s->kind, REMEDY_BY_CALLER, "%s", s->why));
 		break;
 	case SOURCE_MOVES:
 	case SOURCE_ABORTS:

@@ -3,6 +3,7 @@
  * The steps of a migration on the source, in order. After the last step, the migration record determines
  * the outcome; see move_outcome.c.
  */
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/moves/move_fastpath.h"
 #include "userland/netd/moves/move_memory.h"
 #include "move_source.h"
@@ -121,7 +122,7 @@ bool move_steps_open_stream_to_target(struct move_source *s, const char *name, j
 static void rounds_done(void *arg, const struct move_precopy_stats *sent, const char *error)
 {
 	struct move_source *s = arg;
-	json_t *why = error ? answer_error_of(sent->kind, NULL, "%s", error) : NULL;
+	json_t *why = error ? answer_error_of(sent->kind, REMEDY_BY_CALLER, "%s", error) : NULL;
 
 	s->sent = *sent;
 	step_runner_deliver_reply(&s->steps, 0, NULL, why);

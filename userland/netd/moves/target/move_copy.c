@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/dirs.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/moves/move_images.h"
 #include "move_target.h"
 #include "userland/lib/util/cleanup.h"
@@ -154,7 +155,7 @@ static void poll_returned(void *arg)
 
 static json_t *returned_answer(const struct move_target *t)
 {
-	json_t *answer = answer_error_of(t->kind, NULL, "%s", t->why);
+	json_t *answer = answer_error_of(t->kind, REMEDY_BY_CALLER, "%s", t->why);
 
 	json_object_update_new(answer, ENCODE(move_failure, .returned = true));
 	return answer;
@@ -195,7 +196,7 @@ static void copy_discarded(void *arg, int status, json_t *ok, json_t *error)
 		move_record_remove(t->netd, t->app);
 		apps_release_name_claim(t->netd, t->app);
 	}
-	move_target_finish_and_reply(t, answer_error_of(t->kind, NULL, "%s", t->why));
+	move_target_finish_and_reply(t, answer_error_of(t->kind, REMEDY_BY_CALLER, "%s", t->why));
 	move_target_unref(t);
 }
 
@@ -407,7 +408,7 @@ void move_target_on_supervisor_gone(struct netd *n, const char *app)
 static json_t *copy_outcome(struct netd *n, const char *app, uint64_t id)
 {
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
-	json_t *answer = answer_error(NULL, "this node has no such migration");
+	json_t *answer = answer_error(REMEDY_BY_CALLER, "this node has no such migration");
 	struct migration_record m;
 
 	if (apps_initial_reconcile_is_done(n) &&
@@ -434,8 +435,8 @@ void move_target_answer_restore_outcome(struct netd *n, const char *app, uint64_
 		peer_call_send_reply(call, returned_answer(t));
 	} else {
 		if (t->restore) /* the source's previous connection broke */
-			peer_call_send_reply(t->restore,
-					     answer_error(NULL, "superseded by a repeated request"));
+			peer_call_send_reply(t->restore, answer_error(REMEDY_BY_CALLER,
+								      "superseded by a repeated request"));
 		t->restore = call;
 	}
 }

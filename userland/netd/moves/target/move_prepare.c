@@ -9,6 +9,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/app_localhost.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/moves/check/move_check.h"
@@ -184,7 +185,7 @@ static void prepare(struct netd *n, uint32_t from, const struct prepare_request 
 	const struct memory_need need = capacity_need(request->footprint, true);
 	const char *app = request->move.app;
 	json_t *refused = json_is_object(request->desc) ? prepare_refuse(n, app)
-							: answer_error(NULL, "malformed request");
+							: answer_error(REMEDY_VERSIONS, "malformed request");
 	struct move_target *t;
 	int err;
 
@@ -200,7 +201,7 @@ static void prepare(struct netd *n, uint32_t from, const struct prepare_request 
 	}
 	t = move_target_new(n, app, request->move.id, from, TARGET_AWAITS);
 	if (!t) {
-		peer_call_send_reply(call, answer_error(NULL, "out of memory"));
+		peer_call_send_reply(call, answer_error(REMEDY_MEMORY, "out of memory"));
 		return;
 	}
 	if (node_localhost_mode(n) != STREAMS_STAY) /* the application may use another node's localhost */
@@ -279,7 +280,7 @@ static void later_step(void *arg)
 		return;
 	}
 	if (over)
-		peer_call_send_reply(l->call, answer_error(NULL, "the migration was aborted"));
+		peer_call_send_reply(l->call, answer_error(REMEDY_BY_CALLER, "the migration was aborted"));
 	else if (n->apps)
 		prepare(n, l->from, &l->request, l->call);
 	json_decref(l->request.json);

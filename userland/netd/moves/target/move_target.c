@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/moves/program/move_program.h"
 #include "userland/netd/moves/move_bulk.h"
@@ -211,8 +212,8 @@ static void peer_round(void *arg, uint32_t from, json_t *request, struct peer_ca
 	struct move_target *t = target_of(arg, from, request);
 
 	if (!t || t->round || t->restore)
-		peer_call_send_reply(call,
-				     answer_error(NULL, "the migration was aborted on the target node"));
+		peer_call_send_reply(call, answer_error(REMEDY_BY_CALLER,
+							"the migration was aborted on the target node"));
 	else if (DECODE(move_stream, request).round <= t->plan.rounds)
 		peer_call_send_reply(call, json_object());
 	else
@@ -228,8 +229,8 @@ static void peer_await(void *arg, uint32_t from, json_t *request, struct peer_ca
 	else if (t && !t->await && !t->restore)
 		t->await = call;
 	else
-		peer_call_send_reply(call,
-				     answer_error(NULL, "the migration was aborted on the target node"));
+		peer_call_send_reply(call, answer_error(REMEDY_BY_CALLER,
+							"the migration was aborted on the target node"));
 }
 
 void move_target_on_criu_awaiting_images(struct netd *n, const char *app)

@@ -76,7 +76,7 @@ $(call fuzzer,ipc_file,userland/tools/ipc/ipc_file.c,-lz)
 $(call fuzzer,getent_output,userland/bundle/nss.c,)
 $(call fuzzer,image_reference,userland/lib/image/reference.c,)
 $(call fuzzer,typed,userland/tools/words.c userland/run/base/env_file.c userland/tools/exec/ssh_args.c userland/lib/util/units.c \
-	userland/lib/util/trim.c userland/lib/util/log.c,-ljansson)
+	userland/lib/util/since.c userland/lib/util/trim.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
 $(call fuzzer,start_record,userland/lib/kernel/sandbox.c userland/run/app/options/settings.c userland/lib/util/units.c \
 	userland/run/app/start/start_record.c userland/lib/util/safe_path.c,-ljansson)

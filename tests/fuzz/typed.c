@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Text that users write: sizes, durations, files of --env-file and netctl -f, and the arguments of ssi-rsh. */
+/* Text that users write: sizes, durations, times, files of --env-file and netctl -f, and the arguments of ssi-rsh. */
 #include <assert.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -7,6 +7,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/lib/util/since.h"
 #include "userland/lib/util/units.h"
 #include "userland/run/base/env_file.h"
 #include "userland/tools/exec/ssh_args.h"
@@ -17,9 +18,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void try_units(const char *text)
 {
 	int64_t ms = units_ms(text, 0);
+	uint64_t since = 0;
+	const int err = parse_since(text, 1000000, &since);
 
 	assert(units_bytes(text) >= -1 && ms >= -1);
 	assert(ms < 0 || units_ms(text, 1000) == ms);
+	assert(ms < 0 || (!err && since == (ms < 1000000 ? 1000000 - (uint64_t)ms : 0)));
 }
 
 static void try_env_file(const char *data, size_t size)

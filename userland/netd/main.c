@@ -51,6 +51,7 @@
 #include "userland/netd/streams/streams.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/lib/loaders/open_sockets.h"
+#include "userland/netd/member/member_space.h"
 #include "userland/netd/sets/stamp_age.h"
 
 #define CONF_PATH   NETD_ETC_DIR "/netd.conf"
@@ -270,6 +271,7 @@ static const struct port_claims_callbacks claims_events = {
 	.local = warn_loopback_only,
 	.busy = checkpoint_busy,
 	.refused = apps_warn_or_kill_on_lb_port_refusal,
+	.say = apps_show_message_to_user,
 	.terminated = fence_app_is_being_terminated,
 	.suspended = suspension_is_undecided,
 };
@@ -457,6 +459,7 @@ static int start_member(struct netd *n)
 		return err;
 	n->kddm = member_get_replicated_tables(n->member);
 	n->peers = member_get_peer_connections(n->member);
+	member_space_start(n->member);
 	ctl_set_precondition_callbacks(n->ctl, &ctl_gate, n);
 	return tables_register_replicated(n->kddm, &n->sets);
 }

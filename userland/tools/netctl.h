@@ -183,6 +183,8 @@ int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args);
 /* The same with a result, which is NULL if netd does not know the request. */
 int netctl_request_if_known(struct netctl *c, const char *cmd, json_t *args, json_t **result);
 bool netctl_is_unknown_request(json_t *answer);
+/* Print why no application with this name runs, and return the exit status. */
+int netctl_no_such_app(struct netctl *c, const char *name);
 /* Call before printing a result that comes from the local tables. netctl_show() does that itself. */
 void netctl_warn_if_stale(struct netctl *c);
 /* Print this progress message if the next request takes more than two seconds. */

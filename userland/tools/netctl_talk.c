@@ -107,6 +107,9 @@ static void on_event(void *arg, json_t *event)
 			SIG_DFL); /* the operation has not started, so Ctrl-C leaves nothing running */
 		if (!e->c->json)
 			fprintf(stderr, "netctl: the cluster has no quorum, waiting for one ...\n");
+	} else if (field_string(event, "user_note")) {
+		if (!e->c->json)
+			fprintf(stderr, "note: %s\n", field_text(event, "user_note"));
 	} else if (e->event) {
 		e->event(e->c, event);
 	}
@@ -206,6 +209,14 @@ int netctl_request_optional(struct netctl *c, const char *cmd, json_t *args)
 	json_auto_t *result = NULL;
 
 	return netctl_request_if_known(c, cmd, args, &result);
+}
+
+int netctl_no_such_app(struct netctl *c, const char *name)
+{
+	return netctl_request_optional(c, "app-absent", json_pack("{ss}", "app", name))
+		       ?: print_error_of(KIND_NO_SUCH_APP, EXIT_FAILED,
+					 "`netctl apps` lists the applications", "there is no application %s",
+					 name);
 }
 
 void netctl_warn_if_stale(struct netctl *c)

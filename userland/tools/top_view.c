@@ -15,8 +15,8 @@ static void add(json_t *o, const char *field, double more)
 
 void top_sample_free(struct top_sample *l)
 {
-	json_t **all[] = {&l->status, &l->nodes, &l->apps, &l->ps,
-			  &l->ports,  &l->moves, &l->load, &l->app_load};
+	json_t **all[] = {&l->status, &l->nodes, &l->apps,     &l->ps,	    &l->ports,
+			  &l->moves,  &l->load,	 &l->app_load, &l->services};
 
 	for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++) {
 		json_decref(*all[i]);
@@ -127,6 +127,31 @@ static json_t *apps_of(const struct top_sample *now, json_t *nodes)
 		if (node)
 			json_object_set_new(node, "apps",
 					    json_integer((json_int_t)field_number(node, "apps") + 1));
+	}
+	return list;
+}
+
+static json_t *services_of(const struct top_sample *now)
+{
+	json_t *list = json_array(), *service;
+	size_t i;
+
+	json_array_foreach(now->services, i, service)
+	{
+		json_t *instances = json_object_get(service, "instances");
+
+		for (size_t k = 0; k < (json_array_size(instances) ?: 1); k++) {
+			json_t *o = json_array_get(instances, k) ?: service;
+			const char *name = field_text(service, "service"),
+				   *app = field_string(o, "app") ?: name;
+
+			if (!find(now->apps, "app", app))
+				json_array_append_new(list,
+						      json_pack("{ss ss ss* ss ss*}", "service", name, "app",
+								app, "node", field_string(o, "node"), "state",
+								field_text(o, "state"), "reason",
+								field_string(o, "reason")));
+		}
 	}
 	return list;
 }
@@ -244,7 +269,8 @@ json_t *top_view(const struct top_sample *before, const struct top_sample *now)
 	ports = ports_of(now, &traffic, nodes);
 	json_decref(cpu.before);
 	json_decref(traffic.before);
-	return json_pack("{ss ss so so so so}", "condition", field_text(status, "condition"), "problem",
+	return json_pack("{ss ss so so so so so}", "condition", field_text(status, "condition"), "problem",
 			 field_text(problem, "problem"), "nodes", nodes, "apps", sorted(apps), "ports",
-			 sorted(ports), "moves", now->moves ? json_incref(now->moves) : json_array());
+			 sorted(ports), "moves", now->moves ? json_incref(now->moves) : json_array(),
+			 "services", services_of(now));
 }

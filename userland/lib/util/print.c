@@ -119,7 +119,10 @@ enum print_style print_state_style(const char *word)
 
 void print_json(FILE *f, const json_t *value, bool pretty)
 {
-	json_dumpf(value, f, (pretty ? JSON_INDENT(2) : JSON_COMPACT) | JSON_REAL_PRECISION(8));
+	/* JSON need not escape U+0080 to U+009F, which control a terminal. */
+	const size_t escape = (f == stdout ? out.tty : isatty(fileno(f))) ? JSON_ENSURE_ASCII : 0;
+
+	json_dumpf(value, f, (pretty ? JSON_INDENT(2) : JSON_COMPACT) | escape | JSON_REAL_PRECISION(8));
 	fputc('\n', f);
 }
 
@@ -160,8 +163,10 @@ int print_error_of(int kind, int code, const char *remedy, const char *fmt, ...)
 		print_json(stderr, error_set_kind(error, kind), false);
 		json_decref(error);
 	} else {
-		fprintf(stderr, "%s: %s%s%s\n", out.program, text ?: "", remedy && *remedy ? "; " : "",
-			remedy ?: "");
+		_free_ char *advice = print_plain(must(strdup(remedy ?: "")), "\t\n");
+
+		fprintf(stderr, "%s: %s%s%s\n", out.program, text ? print_plain(text, "\t\n") : "",
+			*advice ? "; " : "", advice);
 	}
 	return code;
 }

@@ -145,6 +145,7 @@ struct merge {
 	struct ctl_request *request;
 	int64_t lines;
 	json_t *cursor, *missing;
+	json_t *stamps; /* NULL unless requested */
 };
 
 static void advance_cursor(json_t *cursor, const char *key, json_int_t stamp)
@@ -186,10 +187,11 @@ static void on_histories(void *arg, json_t *answers)
 	tail_trim(&t, m->lines);
 	omitted |= json_array_size(t.lines) < i;
 	json_array_foreach(t.lines, i, line) json_array_append(texts, json_array_get(line, 1));
+	json_array_foreach(t.lines, i, line) json_array_append(m->stamps, json_array_get(line, 0));
 	json_decref(t.lines);
-	ctl_reply_ok(m->request,
-		     json_pack("[{so ss so so so sb}]", "lines", texts, "state", "service", "cursor",
-			       m->cursor, "missing", m->missing, "full", full, "omitted", omitted));
+	ctl_reply_ok(m->request, json_pack("[{so ss so so so sb so*}]", "lines", texts, "state", "service",
+					   "cursor", m->cursor, "missing", m->missing, "full", full,
+					   "omitted", omitted, "stamps", m->stamps));
 }
 
 static void add_if_down(void *missing, const struct member_node_status *node)
@@ -199,13 +201,14 @@ static void add_if_down(void *missing, const struct member_node_status *node)
 }
 
 void service_log_reply_with_merged_lines(struct netd *n, struct ctl_request *r, const char *name,
-					 int64_t lines, json_t *after)
+					 int64_t lines, json_t *after, bool stamps)
 {
 	json_auto_t *request =
 		json_pack("{ss sI sO*}", "app", name, "lines", (json_int_t)lines, "after", after);
 	struct merge *m = must(malloc(sizeof(*m)));
 
-	*m = (struct merge){r, lines, json_is_object(after) ? json_copy(after) : json_object(), json_array()};
+	*m = (struct merge){r, lines, json_is_object(after) ? json_copy(after) : json_object(), json_array(),
+			    stamps ? json_array() : NULL};
 	member_for_each_node(n->member, add_if_down, m->missing);
 	datapath_ask(n->datapath, 0, "app-history", request, ANSWER_MS, on_histories, m);
 }

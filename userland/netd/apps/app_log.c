@@ -129,8 +129,7 @@ static void search_unref(struct search *s)
 		request_log(s, s->node, s->lines, on_log_lines_reply, s);
 		return;
 	}
-	ctl_fail(s->request, KIND_NO_SUCH_APP, "`netctl apps` lists the applications",
-		 "%s: no such application", s->app);
+	apps_reply_unknown_app_error(s->netd, s->request, s->app);
 	free(s);
 }
 

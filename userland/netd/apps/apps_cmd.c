@@ -30,6 +30,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
+#include "userland/netd/sets/service_table.h"
 
 #define HELLO_MS	 2000 /* the caller repeats its request */
 #define LOG_LINES	 1000
@@ -40,26 +41,57 @@
 
 /* ---- apps -------------------------------------------------------------------- */
 
-void apps_reply_unknown_app_error(struct netd *n, struct ctl_request *r, const char *name)
+static bool find_backend(struct netd *n, const char *name, char backend[APP_NAME_MAX])
 {
-	char remedy[APP_NAME_MAX + 64] = "`netctl apps` lists the applications", other[APP_NAME_MAX];
 	const size_t len = strlen(name);
 	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.apps, obj)
+	{
+		tables_key_to_app_name(obj, backend);
+		if (len && !strncmp(backend, name, len) && backend[len] == '@')
+			return true;
+	}
+	return false;
+}
+
+/* Fails the request and returns true if the cluster knows the name, although no such application runs. */
+static bool explain_absence(struct netd *n, struct ctl_request *r, const char *name)
+{
+	char remedy[APP_NAME_MAX + 64], backend[APP_NAME_MAX];
+	struct app_record v;
 
 	if (queued_job_find_table_entry(n, name)) {
 		ctl_fail(r, CTL_FAILED, "`netctl jobs` shows the queue", "%s: the job has not started yet",
 			 name);
-		return;
+	} else if (suspended_find_app(&n->sets, name, &v)) {
+		ctl_fail(r, KIND_NO_SUCH_APP, "see `netctl status`",
+			 "%s is suspended on the dead node %s, and may still continue", name,
+			 member_node_name(n->member, v.node));
+	} else if (find_backend(n, name, backend)) {
+		snprintf(remedy, sizeof(remedy), "name one of its backends, such as %s", backend);
+		ctl_fail(r, KIND_NO_SUCH_APP, remedy, "%s: no such application", name);
+	} else if (service_find(&n->sets, name)) {
+		snprintf(remedy, sizeof(remedy), "see `netctl service show %s`", name);
+		ctl_fail(r, KIND_NO_SUCH_APP, remedy, "service %s is not running", name);
+	} else {
+		return false;
 	}
-	kddm_for_each(n->sets.apps, obj)
-	{
-		tables_key_to_app_name(obj, other);
-		if (len && !strncmp(other, name, len) && other[len] == '@')
-			snprintf(remedy, sizeof(remedy), "name one of its backends, such as %s", other);
-	}
-	if (suspended_find_app(&n->sets, name, NULL))
-		strcpy(remedy, "it is suspended on a dead node; see `netctl status`");
-	ctl_fail(r, KIND_NO_SUCH_APP, remedy, "%s: no such application", name);
+	return true;
+}
+
+void apps_reply_unknown_app_error(struct netd *n, struct ctl_request *r, const char *name)
+{
+	if (!explain_absence(n, r, name))
+		ctl_fail(r, KIND_NO_SUCH_APP, "`netctl apps` lists the applications",
+			 "%s: no such application", name);
+}
+
+/* netctl sends this request if the reply to `apps` lacks a name. */
+static void ctl_app_absent(void *arg, struct ctl_request *r, json_t *args)
+{
+	if (!explain_absence(arg, r, field_text(args, "app")))
+		ctl_reply_ok(r, NULL);
 }
 
 /* Append without duplicates, because a port is claimed once per VIP. */
@@ -330,7 +362,8 @@ static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	if (service_log_name_is_service_or_instance(n, app))
-		service_log_reply_with_merged_lines(n, r, app, lines, json_object_get(args, "after"));
+		service_log_reply_with_merged_lines(n, r, app, lines, json_object_get(args, "after"),
+						    field_true(args, "stamps"));
 	else if (tables_read_app_record(&n->sets, app, NULL, NULL))
 		ctl_app_op(n, r, args, "logs");
 	else if (queued_job_find_table_entry(n, app))
@@ -342,6 +375,7 @@ static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
 int apps_commands_register(struct netd *n)
 {
 	ctl_register_command(n->ctl, "apps", CTL_MEMBER, ctl_apps, n);
+	ctl_register_command(n->ctl, "app-absent", CTL_MEMBER, ctl_app_absent, n);
 	ctl_register_command(n->ctl, "signal", CTL_ROOT | CTL_MEMBER, ctl_signal, n);
 	ctl_register_command(n->ctl, "logs", CTL_MEMBER, ctl_logs, n);
 	ctl_register_command(n->ctl, "app-hello", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_app_hello, n);

@@ -36,6 +36,8 @@ struct port_claims_callbacks {
 	bool (*busy)(struct netd *n, const char *app);
 	/* A limit prevents `app` from becoming a backend of `port`. */
 	void (*refused)(struct netd *n, const char *app, uint16_t port, const char *why);
+	/* Shows a message to the user of `app`. */
+	void (*say)(struct netd *n, const char *app, const char *text);
 	/* Returns true if `app` belongs to an ended incarnation and is about to be killed. */
 	bool (*terminated)(const char *app);
 	/* Returns true until the applications of an ended incarnation have got their claims back or are terminated. */

@@ -17,6 +17,7 @@
 
 #include "userland/lib/kernel/net/genl.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/claims/claims_owner.h"
 #include "userland/netd/host/beat.h"
 #include "userland/netd/member/member.h"
 
@@ -109,12 +110,6 @@ static int verdict(struct port_claims_subsystem *c, const struct claims_listenin
 	return rc;
 }
 
-static void log_refusal(const struct claims_listening_socket *s)
-{
-	log_notice("%s (PID %u, %.16s) requested %s port %u, which another node owns: address in use", s->app,
-		   s->pid, s->comm, s->proto == IPPROTO_TCP ? "TCP" : "UDP", s->port);
-}
-
 /* Returns true if the request was answered. */
 static bool decide(struct claims_asks *a, const struct ask *ask)
 {
@@ -125,7 +120,7 @@ static bool decide(struct claims_asks *a, const struct ask *ask)
 	if (rc == EINPROGRESS)
 		return false;
 	if (rc)
-		log_refusal(s);
+		claims_report_refusal(c, s->app, s->pid, s->comm, s->proto, s->port);
 	answer(a, ask->id, rc);
 	if (s && rc)
 		claims_socket_table_remove_expected(c, ask->cookie);

@@ -18,6 +18,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/port_ring.h"
+#include "userland/netd/sets/suspended_table.h"
 
 #define APPLIED_MS 5000
 #define PIN_MS	   2000 /* timeout if there is no quorum */
@@ -165,7 +166,9 @@ static void cmd_ports(void *arg, struct ctl_request *ctl, json_t *args)
 
 	if (!bad && app && !tables_read_app_record(&n->sets, app, NULL, NULL)) {
 		ctl_fail(ctl, CTL_FAILED, "`netctl apps` lists the applications",
-			 "there is no application %s", app);
+			 suspended_find_app(&n->sets, app, NULL) ? "%s is suspended on a dead node"
+								 : "there is no application %s",
+			 app);
 		json_decref(list);
 		return;
 	}

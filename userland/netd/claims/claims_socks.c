@@ -13,6 +13,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/claims/claims_owner.h"
 
 static struct claims_listening_socket **sock_at(struct port_claims_subsystem *c, uint64_t cookie)
 {
@@ -167,9 +168,7 @@ void claims_socket_table_on_event(struct port_claims_subsystem *c, const struct 
 	case DIP_EV_REFUSED:
 		if (!claims_find_app_of_cgroup(ev->cgroup, app))
 			strcpy(app, "?");
-		log_notice("%s (PID %u, %.16s) requested %s port %u, which node %s owns: address in use", app,
-			   ev->pid, ev->comm, ev->proto == IPPROTO_TCP ? "TCP" : "UDP", ev->port,
-			   datapath_node_name(c->netd->datapath, ev->owner));
+		claims_report_refusal(c, app, ev->pid, ev->comm, ev->proto, ev->port);
 		break;
 	}
 }

@@ -21,6 +21,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
+#include "userland/netd/member/member_space.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/place/policy.h"
 #include "userland/netd/sets/port_ring.h"
@@ -136,6 +137,21 @@ static void check_policy(struct netd *n, json_t *problems)
 			problem(problems, "warning",
 				"repair or remove it; `journalctl -u netd` on that node has its messages",
 				POLICY_PATH " on %s %s", info->name, text);
+	}
+}
+
+static void check_disks(struct netd *n, json_t *problems)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (info->state == NODE_UP && member_node_disk_is_full(n->member, info->number))
+			problem(problems, "warning",
+				"free space there, or the node cannot store the cluster's state",
+				NETD_STATE_DIR " on %s is full", info->name);
 	}
 }
 
@@ -309,6 +325,7 @@ json_t *ctl_status_object(struct netd *n)
 	if (s != MEMBER_FENCED && c.voters) { /* a fenced node's view of the cluster is stale */
 		member_for_each_node(n->member, check_node, problems);
 		check_safety(n, &c, problems);
+		check_disks(n, problems);
 		check_drained(n, problems);
 		suspension_append_problems(n, problems);
 		volumes_append_status_warnings(n, problems);

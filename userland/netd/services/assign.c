@@ -271,10 +271,21 @@ static bool name_backend(struct netd *n, const struct service_instance *i, uint3
 
 /* ---- the result ---- */
 
+/* The state machine records the loss of a node without a time, and must do so alike in all releases. */
+static struct service_instance_record with_time_of_loss(struct netd *n, struct service_instance_record v)
+{
+	const struct node_info *lost =
+		nodes_find_by_number(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), v.last.node);
+
+	if (v.last.kind == END_NODE && !v.last.time_ms && lost)
+		v.last.time_ms = lost->changed_ms;
+	return v;
+}
+
 static void write_waiting(struct netd *n, const struct service_instance *i,
 			  const struct service_record *service, const char *why, bool ordered)
 {
-	struct service_instance_record v = i->value;
+	struct service_instance_record v = with_time_of_loss(n, i->value);
 
 	instance_set_wait_reason(&v, service, why);
 	v.ordered = ordered;
@@ -286,7 +297,7 @@ static void write_waiting(struct netd *n, const struct service_instance *i,
 static void write_assigned(struct netd *n, const struct service_instance *i,
 			   const struct service_record *service, uint32_t node)
 {
-	struct service_instance_record v = i->value;
+	struct service_instance_record v = with_time_of_loss(n, i->value);
 
 	/* A node that has just returned first resumes the application, or releases it. */
 	if (node == suspended_node(&n->sets, OBJECT_APPS, v.app, strlen(v.app))) {

@@ -26,6 +26,7 @@ struct service_command {
 	struct service_record
 		wanted; /* with `definition`, the request; after the write, the value that was stored */
 	bool changed, has_previous;
+	char note[384];		    /* the last one that the client has got while it waits */
 	size_t kills;		    /* see service_stop_timeout_log_position() */
 	uint64_t begun_ms, live_ms; /* uv_now(); the latter is when this node last had a lease */
 };

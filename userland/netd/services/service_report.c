@@ -12,6 +12,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/remedy.h"
 #include "userland/netd/claims/claims.h"
+#include "userland/netd/claims/claims_owner.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/ipaddr.h"
 #include "userland/netd/member/member_shutdown.h"
@@ -56,10 +57,33 @@ char *service_describe_instance_exit(struct netd *n, const struct service_instan
 	}
 }
 
+/* If the program has complained about a port, looks for its number in that line, and then in the command. */
+static bool find_port_owner(struct netd *n, const struct service_instance_record *v,
+			    char owner[PORT_OWNER_SIZE])
+{
+	_free_ char *output = must(strdup(v->last.output)),
+		    *name = must(strndup(v->app, strcspn(v->app, "@")));
+	const struct kddm_object *service = NULL;
+	json_auto_t *definition = NULL;
+	_free_ char *command = NULL;
+
+	for (char *rest = output, *line; (line = strsep(&rest, "\n"));) {
+		if (!strcasestr(line, "already in use") && !strcasestr(line, "address in use"))
+			continue;
+		if (claims_find_mentioned_owner(n, v->app, v->last.node, line, owner))
+			return true;
+		service = service_find(&n->sets, name);
+	}
+	definition = service ? service_parse_definition(service) : NULL;
+	command = json_dumps(json_object_get(definition, "command"), 0);
+	return command && claims_find_mentioned_owner(n, v->app, v->last.node, command, owner);
+}
+
 char *service_describe_instance_failure(struct netd *n, const struct service_instance_record *v)
 {
 	const char *line = strrchr(v->last.output, '\n') ? strrchr(v->last.output, '\n') + 1 : v->last.output;
 	_free_ char *end = NULL;
+	char owner[PORT_OWNER_SIZE];
 
 	if (!strncmp(v->waits, NOT_UPDATED, strlen(NOT_UPDATED)))
 		return strdup(v->waits);
@@ -68,6 +92,8 @@ char *service_describe_instance_failure(struct netd *n, const struct service_ins
 							   : "is waiting: %s",
 			      v->waits);
 	end = service_describe_instance_exit(n, &v->last);
+	if (find_port_owner(n, v, owner))
+		return format("%s (Address already in use: %s)", end ?: "failed", owner);
 	if (!*line || v->last.kind == END_UNHEALTHY ||
 	    !strncmp(line, "ssi-run: warning: ", strlen("ssi-run: warning: ")))
 		return take_ptr(end);

@@ -5,6 +5,7 @@
 #include "service_report.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/apps/app_health.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 
@@ -26,6 +27,33 @@ static void add_unless_empty(json_t *row, const char *key, json_t *list)
 	if (json_array_size(list))
 		json_object_set(row, key, list);
 	json_decref(list);
+}
+
+static void send_note(struct service_command *c, const char *text)
+{
+	if (!strncmp(c->note, text, sizeof(c->note) - 1))
+		return;
+	snprintf(c->note, sizeof(c->note), "%s", text);
+	ctl_send_event_to_client(c->request, json_pack("{ss}", "user_note", text));
+}
+
+static void note_failing_check(struct service_command *c)
+{
+	for (unsigned int i = 0; i < c->wanted.instances; i++) {
+		const struct kddm_object *obj = service_find_instance(&c->netd->sets, c->name, i);
+		const struct service_instance_record *v = obj ? obj->value : NULL;
+		json_auto_t *why = NULL, *text = NULL;
+		struct app_record app;
+
+		if (v && tables_read_app_record(&c->netd->sets, v->app, &app, NULL))
+			why = app_health_failure_reason_to_json(&app);
+		if (!why)
+			continue;
+		text = json_sprintf("%s on %s is failing its health check: %s", v->app,
+				    member_node_name(c->netd->member, app.node), json_string_value(why));
+		send_note(c, json_string_value(text) ?: "");
+		return;
+	}
 }
 
 static void answer(void *arg)
@@ -154,10 +182,16 @@ static void settle(struct service_command *c)
 		outcome = OUTCOME_OPEN;
 	else
 		outcome = OUTCOME_DONE;
+	if (outcome == OUTCOME_DONE && c->verb == VERB_ADD && c->changed && !c->has_previous && !patience &&
+	    !kddm_count_objects(c->netd->sets.vips))
+		send_note(c, "the cluster has no VIP, so clients cannot follow a service to another node; "
+			     "add one with `netctl vip add ADDR/LEN`");
 	if (outcome == OUTCOME_FAILED && !patience)
 		fail_start(c, failed);
 	else if (outcome != OUTCOME_OPEN || (limit_ms && uv_now(c->netd->loop) - c->begun_ms >= limit_ms))
 		answer(c);
+	else if (c->wanted.goal == SERVICE_RUN)
+		note_failing_check(c);
 }
 
 void service_reply_to_finished_commands(struct netd *n)

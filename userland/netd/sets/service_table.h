@@ -63,7 +63,7 @@ enum instance_end {
 
 /* The last time that an instance ended without being asked to, or had to be killed. */
 struct service_instance_exit_info {
-	uint64_t time_ms; /* Unix time; 0 for END_NODE */
+	uint64_t time_ms; /* Unix time; for END_NODE, 0 until the leader has reacted */
 	uint16_t node;
 	uint8_t kind; /* enum instance_end */
 	uint8_t code;

@@ -37,7 +37,8 @@ void run_say(const char *fmt, ...)
 	vsnprintf(text, sizeof(text) - 1, fmt, ap);
 	va_end(ap);
 	history_note(*run.here ? "%s (on %s)" : "%s", text, run.here); /* the logs of all nodes are merged */
-	if (run.opts.detach && run.report < 0) {
+	/* The last exit of a service is explained from its log, so early warnings belong there too. */
+	if (run.opts.detach && (run.report < 0 || (run.opts.service && !strncmp(text, "warning: ", 9)))) {
 		logfile_write("ssi-run: ", 9);
 		logfile_write(text, strlen(text));
 		logfile_write("\n", 1);

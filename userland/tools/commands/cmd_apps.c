@@ -101,8 +101,7 @@ static int run_apps(struct netctl *c)
 	if (outdated && !app)
 		keep_outdated(result);
 	if (unknown)
-		r = print_error(EXIT_FAILED, "`netctl apps` lists the applications",
-				"there is no application %s", c->arg[0]);
+		r = netctl_no_such_app(c, c->arg[0]);
 	else if (c->arg[0] && !outdated && !c->json && !is_active(json_array_get(result, 0)))
 		r = print_error(EXIT_FAILED, "see `netctl status`", "%s is not running; it is waiting on %s",
 				c->arg[0], field_string(json_array_get(result, 0), "node"));

@@ -7,6 +7,7 @@
 #include "userland/lib/proto/pins.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
 #include "userland/tools/service_file.h"
 #include "userland/tools/service_text.h"
@@ -176,18 +177,26 @@ static void add_services(json_t *list, json_t *services)
 	}
 }
 
+/* On a terminal, control characters appear in the shell's notation $'\033', which `netctl apply` refuses. */
+static void print_word(const char *word)
+{
+	_free_ char *quoted = must(words_quote(word)), *plain = print_plain(must(strdup(quoted)), "\t\n");
+
+	putchar(' ');
+	for (size_t i = 0; quoted[i]; i++)
+		if (print_is_tty() && plain[i] != quoted[i])
+			printf("'$'\\%03o''", (unsigned char)quoted[i]);
+		else
+			putchar(quoted[i]);
+}
+
 static void print_words(json_t *words)
 {
 	json_t *word;
 	size_t i;
 
 	printf("netctl");
-	json_array_foreach(words, i, word)
-	{
-		_free_ char *quoted = words_quote(json_string_value(word));
-
-		printf(" %s", quoted ?: "");
-	}
+	json_array_foreach(words, i, word) print_word(json_string_value(word));
 	printf("\n");
 }
 

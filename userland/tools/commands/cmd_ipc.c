@@ -28,14 +28,14 @@ static json_t *find_by(json_t *list, const char *key, json_t *value)
 	return found;
 }
 
-static int join_namespace(const char *name, json_t *app, json_t *self)
+static int join_namespace(struct netctl *c, const char *name, json_t *app, json_t *self)
 {
 	const char *node = field_string(app, "node");
 	_close_ int fd = -1;
 	char path[64];
 
 	if (!app)
-		return print_error(EXIT_FAILED, "see `netctl apps`", "there is no application %s", name);
+		return netctl_no_such_app(c, name);
 	if (!json_equal(json_object_get(app, "node"), json_object_get(self, "node")))
 		return print_error(EXIT_FAILED, "run this command there", "%s runs on %s", name, node);
 	snprintf(path, sizeof(path), "/proc/%d/ns/ipc", (int)field_int(app, "pid"));
@@ -59,7 +59,7 @@ static int prepare(struct netctl *c)
 		return EXIT_OK;
 	r = netctl_request(c, "apps", NULL, NULL, &apps)     ?:
 	    netctl_request(c, "nodes", NULL, NULL, &nodes) ?:
-	    join_namespace(name, find_by(apps, "app", json_string(name)), find_by(nodes, "self", json_true()));
+	    join_namespace(c, name, find_by(apps, "app", json_string(name)), find_by(nodes, "self", json_true()));
 	json_decref(apps);
 	json_decref(nodes);
 	return r;

@@ -6,8 +6,10 @@
 #include <time.h>
 
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
+#include "userland/lib/util/since.h"
 #include "userland/tools/netctl.h"
 
 #define LINES_MAX	 100000
@@ -19,10 +21,41 @@ static const char *state_of(json_t *result)
 	return field_text(json_array_get(result, 0), "state");
 }
 
-static void print_lines(json_t *lines, size_t from)
+/* Replaces netd's stamps with RFC 3339 times: in UTC for JSON, and otherwise local, as --since reads them. */
+static void format_times(struct netctl *c, json_t *log)
 {
-	for (size_t i = from; i < json_array_size(lines); i++)
-		printf("%s\n", json_string_value(json_array_get(lines, i)) ?: "");
+	json_t *stamps = json_object_get(log, "stamps");
+
+	for (size_t i = 0; i < json_array_size(stamps); i++) {
+		const json_int_t us = json_integer_value(json_array_get(stamps, i));
+		const time_t seconds = us / 1000000;
+		const struct tm *tm = c->json ? gmtime(&seconds) : localtime(&seconds);
+		char date[32], zone[32] = "Z";
+
+		strftime(date, sizeof(date), "%FT%T", tm);
+		if (tm->tm_gmtoff)
+			snprintf(zone, sizeof(zone), "%+03ld:%02ld", tm->tm_gmtoff / 3600,
+				 labs(tm->tm_gmtoff) / 60 % 60);
+		json_array_set_new(stamps, i, json_sprintf("%s.%03lld%s", date, us / 1000 % 1000, zone));
+	}
+	json_object_set(log, "times", stamps);
+	json_object_del(log, "stamps");
+}
+
+static void print_lines(struct netctl *c, json_t *log, size_t from)
+{
+	json_t *lines = json_object_get(log, "lines"), *times = json_object_get(log, "times");
+
+	for (size_t i = from; i < json_array_size(lines); i++) {
+		const char *line = json_string_value(json_array_get(lines, i)) ?: "";
+		const char *time = json_string_value(json_array_get(times, i));
+		json_auto_t *o = c->json ? json_pack("{ss ss*}", "line", line, "time", time) : NULL;
+
+		if (o)
+			print_json(stdout, o, false);
+		else
+			printf("%s%s%s\n", time ?: "", time ? " " : "", line);
+	}
 	netctl_flush();
 }
 
@@ -104,21 +137,6 @@ static size_t first_new(json_t *before, json_t *lines)
 	return 0;
 }
 
-static void print_new(struct netctl *c, json_t *lines, size_t from)
-{
-	if (!c->json) {
-		print_lines(lines, from);
-		return;
-	}
-	for (; from < json_array_size(lines); from++) {
-		json_t *o = json_pack("{sO}", "line", json_array_get(lines, from));
-
-		print_json(stdout, o, false);
-		json_decref(o);
-	}
-	netctl_flush();
-}
-
 /* Fetch the log again. Returns NULL if there is no answer. */
 static json_t *fetch_log(json_t *args)
 {
@@ -131,14 +149,15 @@ static json_t *fetch_log(json_t *args)
 	return result;
 }
 
-static int follow(struct netctl *c, json_t *result, size_t shown)
+static int follow(struct netctl *c, json_t *args, json_t *result, size_t shown)
 {
 	const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
-	json_t *args = json_pack("{s:s}", "app", c->arg[0]), *next, *cursor;
+	json_t *next, *cursor;
 	json_t *lines = json_object_get(json_array_get(result, 0), "lines");
 	int silent = 0;
 
-	print_new(c, lines, json_array_size(lines) > shown ? json_array_size(lines) - shown : 0);
+	print_lines(c, json_array_get(result, 0),
+		    json_array_size(lines) > shown ? json_array_size(lines) - shown : 0);
 	while (strcmp(state_of(result), "ended") && silent < MAX_FAILED_POLLS) {
 		nanosleep(&pause, NULL);
 		cursor = json_object_get(json_array_get(result, 0), "cursor");
@@ -151,12 +170,13 @@ static int follow(struct netctl *c, json_t *result, size_t shown)
 			continue;
 		report_omission(c, next, "some");
 		lines = json_object_get(json_array_get(next, 0), "lines");
-		print_new(c, lines,
-			  cursor ? 0 : first_new(json_object_get(json_array_get(result, 0), "lines"), lines));
+		format_times(c, json_array_get(next, 0));
+		print_lines(c, json_array_get(next, 0),
+			    cursor ? 0
+				   : first_new(json_object_get(json_array_get(result, 0), "lines"), lines));
 		json_decref(result);
 		result = next;
 	}
-	json_decref(args);
 	report_exit(c, result);
 	json_decref(result);
 	return silent < MAX_FAILED_POLLS ? EXIT_OK
@@ -166,24 +186,58 @@ static int follow(struct netctl *c, json_t *result, size_t shown)
 
 /* ---- command ---- */
 
+static int add_time_options(struct netctl *c, json_t *args)
+{
+	const char *since = netctl_option(c, "since");
+	uint64_t ms;
+
+	if (netctl_option(c, "timestamps"))
+		json_object_set(args, "stamps", json_true());
+	if (!since)
+		return EXIT_OK;
+	if (parse_since(since, (uint64_t)realtime_ms(), &ms) < 0 || ms > INT64_MAX / 1000)
+		return print_error(EXIT_USAGE,
+				   "specify a time such as 2h, yesterday, 14:30 or '2026-05-01 14:30'",
+				   "logs: --since: bad value '%s'", since);
+	json_object_update_new(args, json_pack("{s{sI} si}", "after", "*", (json_int_t)ms * 1000 - 1, "lines",
+					       LINES_MAX));
+	return EXIT_OK;
+}
+
+static int check_times(struct netctl *c, json_t *log)
+{
+	const bool stamps = netctl_option(c, "timestamps");
+
+	if ((stamps || netctl_option(c, "since")) && !json_object_get(log, "cursor"))
+		return print_error(EXIT_FAILED, "omit --since and --timestamps, or use `netctl service add`",
+				   "%s is not a service, so its log has no times", c->arg[0]);
+	if (stamps && !json_object_get(log, "times"))
+		return print_error(EXIT_FAILED, "run `systemctl restart netd`",
+				   "the running netd is too old for --timestamps");
+	return EXIT_OK;
+}
+
 static int run_logs(struct netctl *c)
 {
 	const char *lines = netctl_option(c, "lines");
 	bool follows = netctl_option(c, "follow");
-	json_t *args = json_pack("{s:s}", "app", c->arg[0]), *result = NULL, *o;
+	json_auto_t *args = json_pack("{s:s}", "app", c->arg[0]);
+	json_t *result = NULL, *o;
 	size_t i;
-	int r;
+	int r = add_time_options(c, args);
 
 	if (lines && !follows)
 		json_object_set_new(args, "lines", json_integer(atoll(lines)));
-	r = netctl_request(c, "logs", args, NULL, &result);
+	r = r ?: netctl_request(c, "logs", json_incref(args), NULL, &result);
+	format_times(c, json_array_get(result, 0));
+	r = r ?: check_times(c, json_array_get(result, 0));
 	if (r == EXIT_OK && follows)
-		return follow(c, result, lines ? (size_t)atoll(lines) : SIZE_MAX);
+		return follow(c, args, result, lines ? (size_t)atoll(lines) : SIZE_MAX);
 	if (r == EXIT_OK && !netctl_json(c, result)) {
 		if (!lines || json_array_size(json_object_get(json_array_get(result, 0), "lines")) <
 				      (size_t)atoll(lines))
 			report_omission(c, result, "older");
-		json_array_foreach(result, i, o) print_lines(json_object_get(o, "lines"), 0);
+		json_array_foreach(result, i, o) print_lines(c, o, 0);
 		report_exit(c, result);
 	}
 	json_decref(result);
@@ -195,6 +249,9 @@ const struct netctl_command cmd_logs = {
 	.summary = "print the output of a service or detached application",
 	.args = {{.value = "APP", .kind = VALUE_APP}},
 	.options = {{"lines", "N", VALUE_NUMBER, NULL, "print only the last N lines"},
-		    {"follow", NULL, VALUE_NONE, NULL, "keep printing new output, also after a migration"}},
+		    {"follow", NULL, VALUE_NONE, NULL,
+		     "keep printing new output, also after a migration (or -f)"},
+		    {"since", "TIME", VALUE_TEXT, NULL, "print a service's lines since 2h, 14:30 or a date"},
+		    {"timestamps", NULL, VALUE_NONE, NULL, "print the time of each line of a service"}},
 	.run = run_logs,
 };

@@ -52,8 +52,7 @@ static int find_app(struct netctl *c, const char *name)
 
 	keep_app(apps, name);
 	if (r == EXIT_OK && !json_array_size(apps))
-		r = print_error(EXIT_FAILED, "`netctl apps` lists the applications",
-				"there is no application %s", name);
+		r = netctl_no_such_app(c, name);
 	json_decref(apps);
 	return r;
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
 #include "userland/tools/netctl.h"
@@ -27,8 +28,13 @@ static void print_condition(json_t *o)
 	size_t i;
 
 	printf("%s%s%s", print_on(style), condition, print_off(style));
-	json_array_foreach(problems, i, p) printf("%s%s; %s\n", i ? "  also: " : ": ",
-						  field_or_dash(p, "problem"), field_or_dash(p, "remedy"));
+	json_array_foreach(problems, i, p)
+	{
+		_free_ char *problem = print_plain(must(strdup(field_or_dash(p, "problem"))), "");
+		_free_ char *remedy = print_plain(must(strdup(field_or_dash(p, "remedy"))), "");
+
+		printf("%s%s; %s\n", i ? "  also: " : ": ", problem, remedy);
+	}
 	if (!json_array_size(problems))
 		printf(": %lld of %lld nodes up, leader %s\n", field_int(o, "nodes_up"),
 		       field_int(o, "nodes"), field_or_dash(o, "leader"));
@@ -80,6 +86,8 @@ static void print_details(json_t *o)
 	print_count(o, "ports", "port", "ports", ", ");
 	print_count(o, "apps", "application", "applications", ", ");
 	print_count(o, "moves", "migration", "migrations", "\n");
+	if (!field_int(o, "vips"))
+		printf("  note       clients need a VIP; add one with `netctl vip add ADDR/LEN`\n");
 	print_restart_gains(json_object_get(o, "restart_gains"));
 	service_print_differences("  note       ", json_object_get(o, "unit_differences"));
 	for (size_t i = 0; i < json_array_size(unprotected); i++)

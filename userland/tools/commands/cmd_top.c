@@ -27,6 +27,7 @@ static struct {
 	size_t row;
 	json_t *chosen; /* selected row; a borrowed reference into `view` */
 	json_t *view;
+	bool json;
 } top;
 
 /* ---- sampling the cluster ---- */
@@ -57,10 +58,26 @@ static struct top_sample take_sample(void)
 		.ps = query_netd("ps", NULL),
 		.ports = query_netd("stats", json_pack("{sb}", "ports", 1)),
 		.moves = query_netd("moves", NULL),
+		.services = query_netd("services", NULL),
 	};
 
 	l.at_ms = monotonic_ms();
 	return l;
+}
+
+/* On the screen, services with a problem precede the applications, and the others follow them. */
+static void set_view(const struct top_sample *before, const struct top_sample *now)
+{
+	json_t *apps, *row;
+	size_t i, problems = 0;
+
+	json_decref(top.view);
+	top.view = top_view(before, now);
+	if (top.json)
+		return;
+	apps = json_object_get(top.view, "apps");
+	json_array_foreach(json_object_get(top.view, "services"), i, row) json_array_insert(
+		apps, field_string(row, "reason") ? problems++ : json_array_size(apps), row);
 }
 
 /* ---- rendering ---- */
@@ -153,6 +170,7 @@ static void put_apps(FILE *f)
 		{"MEMORY", "memory", TABLE_RIGHT | TABLE_BYTES, NULL},
 		{"PROCESSES", "processes", TABLE_RIGHT, NULL},
 		{"WAIT%", "cpu_pressure", TABLE_RIGHT | TABLE_HIDE, NULL},
+		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
 	};
 
 	table_print(f, json_object_get(top.view, "apps"), columns, N_COLUMNS(columns));
@@ -192,7 +210,8 @@ static const struct {
 
 static char *frame(void)
 {
-	const char *condition = field_text(top.view, "condition"), *problem = field_text(top.view, "problem");
+	const char *condition = field_text(top.view, "condition");
+	_free_ char *problem = print_plain(must(strdup(field_text(top.view, "problem"))), "");
 	enum print_style style = print_state_style(condition);
 	char *text = NULL;
 	size_t size;
@@ -276,7 +295,11 @@ static void show_details(void)
 	const char *app = field_text(top.chosen, "app"), *node = field_text(top.chosen, "node");
 	const char *const of_app[] = {"ps", app, NULL}, *const log[] = {"logs", app, "--lines", "20", NULL};
 	const char *const of_node[] = {"ports", "--node", node, NULL};
-	_free_ char *first = top_job_output(*app ? of_app : of_node),
+	const char *service = field_string(top.chosen, "service");
+	const char *const of_service[] = {"service", "show", service, NULL};
+	_free_ char *first = top_job_output(service ? of_service
+					    : *app  ? of_app
+						    : of_node),
 		    *second = *app ? top_job_output(log) : NULL;
 	_free_ char *text = NULL;
 
@@ -338,8 +361,7 @@ static void refresh_view(struct top_sample *before)
 {
 	struct top_sample now = take_sample();
 
-	json_decref(top.view);
-	top.view = top_view(before, &now);
+	set_view(before, &now);
 	top_sample_free(before);
 	*before = now;
 }
@@ -373,9 +395,10 @@ static int run_top(struct netctl *c)
 	json_decref(result);
 	if (r != EXIT_OK)
 		return r;
+	top.json = c->json;
 	before = take_sample();
 	if (!c->json && top_screen_open()) {
-		top.view = top_view(&before, &before);
+		set_view(&before, &before);
 		run_screen(&before, interval_ms < 1000 ? 1000 : interval_ms);
 	} else {
 		_free_ char *text = NULL;

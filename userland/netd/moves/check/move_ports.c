@@ -14,6 +14,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/apps/app_cgroup.h"
+#include "userland/netd/claims/claims.h"
 #include "userland/netd/host/sockdiag.h"
 
 struct search {
@@ -87,7 +88,7 @@ static bool conflicts(json_t *needs, bool may_share, const struct sockdiag_sock 
 static void check_socket(void *arg, const struct sockdiag_sock *s)
 {
 	const char *protocol = s->proto == IPPROTO_TCP ? "tcp" : "udp";
-	char key[32], remedy[128];
+	char key[32], remedy[128], owner[APP_NAME_MAX] = "", reason[128];
 	struct search *search = arg;
 	json_t *port;
 
@@ -98,10 +99,15 @@ static void check_socket(void *arg, const struct sockdiag_sock *s)
 	if (!conflicts(json_object_get(port, "bound"), s->proto == IPPROTO_TCP, s) &&
 	    !conflicts(json_object_get(port, "reused"), true, s))
 		return;
-	snprintf(remedy, sizeof(remedy),
-		 "stop that program; `ss -%cap sport = :%u` on the target node names it", *protocol, s->port);
-	move_add_refusal(search->refusals, KIND_PORT_TAKEN, key + 1, remedy,
-			 "another program has this port on the target node");
+	if (claims_find_app_of_cgroup(s->cgroup, owner))
+		snprintf(remedy, sizeof(remedy), "choose another node, or stop or migrate %s", owner);
+	else
+		snprintf(remedy, sizeof(remedy),
+			 "stop that program; `ss -%cap sport = :%u` on the target node names it", *protocol,
+			 s->port);
+	snprintf(reason, sizeof(reason), "another program has this port on the target node%s%s",
+		 *owner ? ": " : "", owner);
+	move_add_refusal(search->refusals, KIND_PORT_TAKEN, key + 1, remedy, reason);
 	json_object_del(search->files, key);
 }
 

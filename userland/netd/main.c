@@ -41,6 +41,7 @@
 #include "userland/netd/moves/moves.h"
 #include "userland/netd/place/jobs.h"
 #include "userland/netd/place/place.h"
+#include "userland/netd/report/events/events.h"
 #include "userland/netd/report/explain.h"
 #include "userland/netd/report/metrics.h"
 #include "userland/netd/report/processes.h"
@@ -340,6 +341,7 @@ static void on_stopped(void *arg)
 		       main_state.again ? WORKERS_REEXEC_MS : WORKERS_MS, 0);
 	uv_unref((uv_handle_t *)&main_state.workers);
 	metrics_stop(n);
+	history_stop();
 	trace_stop(n);
 	services_stop(n);
 	moves_subsystem_stop(n);
@@ -523,6 +525,7 @@ static int start_parts(struct netd *n)
 		{"processes", processes_start},
 		{"trace", trace_start},
 		{"held connections", relay_query_handlers_register},
+		{"history", events_start},
 		{"metrics", metrics_start},
 	};
 

@@ -83,7 +83,7 @@ struct netctl_command {
 /* clang-format off */
 #define NETCTL_COMMANDS(C, H) \
 	H("Show the cluster's state") \
-	C(status) C(nodes) C(vips) C(ports) C(services) C(apps) C(top) C(watch) \
+	C(status) C(nodes) C(vips) C(ports) C(services) C(apps) C(top) C(history) C(watch) \
 	H("Manage services") \
 	C(service_add) C(service_set) C(service_start) C(service_stop) C(service_restart) C(service_reload) C(service_show) \
 	C(service_rollback) C(service_del) \
@@ -106,7 +106,7 @@ struct netctl_command {
 	H("Manage cluster membership") \
 	C(init) C(token) C(join) C(leave) C(key_rotate) C(recover) C(shutdown) \
 	H("Troubleshoot") \
-	C(check) C(explain) C(trace) C(stats) C(flows) C(streams) C(sets) C(version) C(help)
+	C(check) C(explain) C(trace) C(stats) C(flows) C(streams) C(sets) C(notify_test) C(version) C(help)
 /* clang-format on */
 
 #define NO_HEADING(title)

@@ -349,7 +349,9 @@ MESSAGE(move_run_request,
 	FIELD(u32, node, "node", 1, "The number of the target node.")
 	FIELD(bool, dry_run, "dry_run", 1, "Only reports the blockers and the estimate.")
 	FIELD(u32, max_pause_ms, "max_pause_ms", 1, "The limit for the estimated freeze, or 0.")
-	FIELD(u64, bandwidth, "bandwidth", 3, "The limit for pre-copy in bytes per second, or 0."))
+	FIELD(u64, bandwidth, "bandwidth", 3, "The limit for pre-copy in bytes per second, or 0.")
+	FIELD(text, actor, "actor", 5, "For the history: the user who has ordered the migration.")
+	FIELD(text, cause, "cause", 5, "For the history: the reason."))
 PEER_OP(move_run, "move-run", move_run_request, empty,
 	"To the source: migrates an application. The reply is the result that netctl prints.")
 MESSAGE(app_request, FIELD(name, app, "app", 1, "The application."))

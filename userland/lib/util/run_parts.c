@@ -22,6 +22,11 @@ static bool is_set_aside(const char *name)
 	return false;
 }
 
+bool run_parts_accepts_name(const char *name)
+{
+	return *name && !name[strspn(name, NAME_CHARS)];
+}
+
 /* Returns NULL if run-parts runs the file. */
 static const char *why_skipped(int dir, const char *name, const char **remedy)
 {
@@ -33,7 +38,7 @@ static const char *why_skipped(int dir, const char *name, const char **remedy)
 	if (S_ISDIR(st.st_mode)) /* it may hold the programs' data */
 		return NULL;
 	*remedy = "rename it, using only letters, digits, '_' and '-'";
-	if (name[strspn(name, NAME_CHARS)])
+	if (!run_parts_accepts_name(name))
 		return "its name has a dot or another special character";
 	*remedy = "run `chmod +x` on it, or append .disabled to its name";
 	return st.st_mode & 0111 ? NULL : "it is not executable";

@@ -4,6 +4,9 @@
 #define SSI_RUN_PARTS_H
 
 #include <limits.h>
+#include <stdbool.h>
+
+bool run_parts_accepts_name(const char *name);
 
 struct skipped_part {
 	char text[NAME_MAX + 128]; /* names the file and the cause */

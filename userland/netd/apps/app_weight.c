@@ -14,6 +14,8 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/kept_table.h"
+#include "userland/netd/ctl/ctl_note.h"
+#include "userland/netd/sets/kddm_note.h"
 
 #define WRITE_MS 2000 /* give up after this long without a quorum */
 
@@ -35,6 +37,7 @@ static int fill_weight_update(void *arg, struct kddm_batch *b)
 		return -ENOENT;
 	if (v.share == w->share)
 		return KDDM_NO_CHANGE;
+	kddm_batch_set_note(b, ctl_request_note(w->request));
 	v.share = w->share;
 	if (apps_must_persist_setting_changes(w->netd, &v))
 		service_state_batch_add_set_field(b, &w->netd->sets, w->app, "weight",

@@ -151,6 +151,7 @@ static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_ev
 		json_t *publish = json_copy(event);
 
 		log_exit(supervisor_get_app_name(k), event);
+		apps_note_exit(n, supervisor_get_app_name(k), event);
 		json_object_set_new(publish, "app", json_string(supervisor_get_app_name(k)));
 		ctl_publish_event_to_watchers(n->ctl, "app-exited", publish);
 		if (decide_name_action(n, supervisor_get_app_name(k), NAME_EXITED) == NAME_ENDS)

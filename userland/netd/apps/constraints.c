@@ -22,6 +22,8 @@
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/kept_table.h"
 #include "userland/netd/sets/service_table.h"
+#include "userland/netd/ctl/ctl_note.h"
+#include "userland/netd/sets/kddm_note.h"
 
 #define WAIT_MS 2000 /* for the other nodes, and for a quorum */
 
@@ -254,6 +256,7 @@ static int change_fill(void *arg, struct kddm_batch *b)
 	app_rules_parse(c->rules, &v.rules);
 	if (!memcmp(&was, &v.rules, sizeof(was)))
 		return KDDM_NO_CHANGE;
+	kddm_batch_set_note(b, ctl_request_note(c->request));
 	if (c->request && apps_must_persist_setting_changes(c->netd, &v))
 		keep_rules(c, b);
 	return kddm_put(b, c->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);

@@ -31,6 +31,8 @@
 #include "userland/netd/member/member_shutdown.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/answer.h"
+#include "userland/netd/ctl/ctl_note.h"
+#include "userland/netd/sets/kddm_note.h"
 
 #define PREPARE_MS 70000 /* systemd may take a minute to create the cgroup; see run/base/cgroup.c */
 
@@ -450,6 +452,7 @@ static void start_claim(struct start *s)
 		return;
 	}
 	start_step(s, START_TRIES);
+	kddm_batch_set_note(b, ctl_request_note(s->request));
 	kddm_batch_submit(b, start_claimed, s);
 }
 

@@ -12,6 +12,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/stamp_age.h"
+#include "userland/netd/sets/kddm_note.h"
 
 #define CHECK_MS  1000
 #define HELLO_MS  5000 /* after the start of netd, for the supervisors to connect */
@@ -46,12 +47,15 @@ static bool apply_verdicts(struct netd *n, verdict_fn *decide)
 		if (verdict == VERDICT_NONE || ++count > BATCH_MAX || verdict == VERDICT_WAIT ||
 		    suspension.is_writing)
 			continue;
-		b = b ?: kddm_batch_new(n->kddm, false);
+		b = b ?: kddm_batch_new(n->kddm, true);
 		(verdict == VERDICT_RESUME ? suspended_batch_add_resume
 					   : suspended_batch_add_release)(b, &n->sets, obj);
 	}
 	if (b) {
+		json_auto_t *note = json_pack("{sb}", "verdict", true);
+
 		suspension.is_writing = true;
+		kddm_batch_set_note(b, note);
 		kddm_batch_submit(b, on_written, NULL);
 	}
 	return !count;

@@ -19,6 +19,8 @@
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/port_ring.h"
 #include "userland/netd/sets/suspended_table.h"
+#include "userland/netd/ctl/ctl_note.h"
+#include "userland/netd/sets/kddm_note.h"
 
 #define APPLIED_MS 5000
 #define PIN_MS	   2000 /* timeout if there is no quorum */
@@ -385,6 +387,7 @@ static int pin_fill(void *arg, struct kddm_batch *b)
 	int err = KDDM_NO_CHANGE, rc;
 	struct pin *p = arg;
 
+	kddm_batch_set_note(b, ctl_request_note(p->ctl));
 	for (size_t i = 0; i < p->n; i++) {
 		rc = p->add ? pin_put(p, b, &p->key[i]) : pin_remove(p, b, &p->key[i]);
 		if (rc < 0)

@@ -25,6 +25,7 @@
 #include "userland/netd/sets/nodes.h"
 #include "userland/netd/sets/port_ring.h"
 #include "userland/netd/sets/stamp_age.h"
+#include "userland/netd/history/history.h"
 
 #define TICK_MS	   1000
 #define WRITE_MS   5000
@@ -555,7 +556,8 @@ static const struct kddm_observer_ops app_linker = {.update = app_updated};
 /* A node may have been drained or resumed, or have lost or regained a link. */
 static void conf_changed(void *arg, const struct kddm_object *obj)
 {
-	any_reset(arg);
+	if (!history_owns(obj))
+		any_reset(arg);
 }
 
 static void conf_updated(void *arg, const struct kddm_object *old, const struct kddm_object *obj)

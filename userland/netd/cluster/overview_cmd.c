@@ -16,6 +16,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/report/ctl_status.h"
 #include "userland/netd/sets/objects.h"
+#include "userland/netd/history/history.h"
 
 #define LEADER_MS 1000 /* after this timeout, `nodes` replies without the leader's data */
 
@@ -148,6 +149,26 @@ static void peer_nodes(void *arg, uint32_t from, json_t *request, struct peer_ca
 
 /* ---- sets, status, version ---- */
 
+/* The history is stored in the table `conf`, but has a row of its own. */
+static json_t *set_row(struct kddm_set *set, bool is_history)
+{
+	const struct kddm_set_descriptor *type = kddm_get_set_descriptor(set);
+	uint64_t count = 0, bytes = 0, version = 0;
+	const struct kddm_object *obj;
+
+	kddm_for_each(set, obj)
+	{
+		if (type->id == OBJECT_CONF && history_owns(obj) != is_history)
+			continue;
+		count++;
+		bytes += obj->key_len + obj->value_len;
+		version = obj->version > version ? obj->version : version;
+	}
+	return json_pack("{s:s, s:i, s:I, s:I, s:I}", "set", is_history ? "history" : type->name, "id",
+			 (int)type->id, "objects", (json_int_t)count, "bytes", (json_int_t)bytes, "version",
+			 (json_int_t)version);
+}
+
 static void cmd_sets(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct netd *n = arg;
@@ -155,21 +176,9 @@ static void cmd_sets(void *arg, struct ctl_request *r, json_t *args)
 	struct kddm_set *set;
 	uint16_t id = 0;
 
-	while ((set = kddm_next_set(n->kddm, &id))) {
-		const struct kddm_set_descriptor *type = kddm_get_set_descriptor(set);
-		const struct kddm_object *obj;
-		uint64_t bytes = 0, version = 0;
-
-		kddm_for_each(set, obj)
-		{
-			bytes += obj->key_len + obj->value_len;
-			version = obj->version > version ? obj->version : version;
-		}
-		json_array_append_new(list,
-				      json_pack("{s:s, s:i, s:I, s:I, s:I}", "set", type->name, "id",
-						(int)type->id, "objects", (json_int_t)kddm_count_objects(set),
-						"bytes", (json_int_t)bytes, "version", (json_int_t)version));
-	}
+	while ((set = kddm_next_set(n->kddm, &id)))
+		json_array_append_new(list, set_row(set, false));
+	json_array_append_new(list, set_row(kddm_find_set_by_id(n->kddm, OBJECT_CONF), true));
 	ctl_reply_ok(r, list);
 }
 

@@ -7,6 +7,7 @@
 #include "userland/netd/host/source_reserved.h"
 #include "userland/netd/member/member_level.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/ctl/ctl_note.h"
 
 #define APPLIED_MS 500 /* a node that hangs must not delay the command for long */
 
@@ -162,7 +163,7 @@ static void cmd_set(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	*c = (struct setting_change){n, r, s};
-	member_set_setting(n->member, s->key, value, setting_done, c);
+	member_set_with_note(n->member, s->key, value, ctl_request_note(r), setting_done, c);
 }
 
 static void cmd_settings(void *arg, struct ctl_request *r, json_t *args)

@@ -98,6 +98,34 @@ static bool check_gates(struct ctl_request *r)
 	return true;
 }
 
+void ctl_set_auditor(struct ctl_server *c, const struct ctl_auditor *auditor)
+{
+	c->auditor = auditor;
+}
+
+json_t *ctl_request_note(const struct ctl_request *r)
+{
+	return r ? r->note : NULL;
+}
+
+const char *ctl_request_actor(const struct ctl_request *r)
+{
+	return field_text(ctl_request_note(r), "actor");
+}
+
+static void audit(struct ctl_request *r)
+{
+	const char *object, *actor;
+
+	r->auditor = r->ctl->auditor;
+	r->note = r->auditor ? r->auditor->begin(r->cmd.name, r->args, r->peer.pid) : NULL;
+	object = field_text(r->note, "object");
+	actor = ctl_request_actor(r);
+	if (!(r->cmd.flags & CTL_OFTEN))
+		log_info("uid %u, pid %d: %s%s%.64s%s%s", (unsigned int)r->peer.uid, (int)r->peer.pid,
+			 r->cmd.name, *object ? " " : "", object, *actor ? ", by " : "", actor);
+}
+
 void ctl_run_request_handler(struct ctl_request *r)
 {
 	r->state = CTL_RUNNING;
@@ -105,8 +133,8 @@ void ctl_run_request_handler(struct ctl_request *r)
 	r->held = true;
 	if (!check_gates(r))
 		return;
-	if ((r->cmd.flags & (CTL_ROOT | CTL_OFTEN)) == CTL_ROOT)
-		log_info("uid %u, pid %d: %s", (unsigned int)r->peer.uid, (int)r->peer.pid, r->cmd.name);
+	if (r->cmd.flags & CTL_ROOT)
+		audit(r);
 	r->cmd.fn(r->cmd.arg, r, r->args);
 }
 

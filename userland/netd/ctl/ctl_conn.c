@@ -48,6 +48,7 @@ static void maybe_free(struct ctl_request *r)
 	jsonline_close(&r->in);
 	drop_output(r);
 	json_decref(r->args);
+	json_decref(r->note);
 	json_decref(r->kinds);
 	free(r);
 }
@@ -297,6 +298,8 @@ void ctl_reply_ok(struct ctl_request *r, json_t *result)
 		result = json_pack("[o]", result);
 	if (!result)
 		result = json_array();
+	if (r->note)
+		r->auditor->succeeded(r->note, result);
 	if (r->ctl) {
 		r->result = result;
 		r->sent = 0;

@@ -14,7 +14,7 @@
 #include <sys/socket.h>
 #include <uv.h>
 
-#include "ctl.h"
+#include "ctl_note.h"
 #include "userland/lib/util/jsonline.h"
 
 #define CTL_CLIENTS		 128 /* concurrent clients; others are told to retry */
@@ -67,6 +67,8 @@ struct ctl_request {
 	struct ucred peer;
 	struct ctl_command cmd;
 	json_t *args;
+	json_t *note; /* from `auditor`, which outlasts the connection */
+	const struct ctl_auditor *auditor;
 
 	STAILQ_HEAD(, ctl_output_line) out;
 	size_t queued;
@@ -104,6 +106,7 @@ struct ctl_server {
 	bool ready;
 	struct ctl_precondition_callbacks gate;
 	void *gate_arg;
+	const struct ctl_auditor *auditor;
 	struct ctl_command *commands;
 	size_t n_commands;
 	LIST_HEAD(, ctl_request) requests;

@@ -26,6 +26,8 @@
 
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/remedy.h"
+#include "userland/netd/ctl/ctl_note.h"
+#include "userland/netd/sets/kddm_note.h"
 
 #define EXPOSE_MS     30000 /* wait for a node to expose the VIP once its data path has loaded */
 #define APPLIED_MS    5000
@@ -353,6 +355,7 @@ static void add_submit(struct request *r)
 		free(r);
 		return;
 	}
+	kddm_batch_set_note(b, ctl_request_note(r->ctl));
 	kddm_batch_submit(b, committed, r);
 }
 
@@ -644,6 +647,7 @@ static int del_submit(struct request *r)
 		if (!err && k->vip == r->value.index)
 			err = kddm_remove(b, sets->ports, k, sizeof(*k), KDDM_ANY);
 	}
+	kddm_batch_set_note(b, ctl_request_note(r->ctl));
 	if (err)
 		kddm_batch_free(b);
 	else

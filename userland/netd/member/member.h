@@ -274,5 +274,9 @@ uint64_t member_failover_off_ms(struct member *m);
 const char *member_validate_setting(const char *key, const char *value);
 void member_set_setting(struct member *m, const char *key, const char *value, member_done_fn *done,
 			void *arg);
+/* Likewise for a command; see kddm_batch_set_note(). */
+struct json_t;
+void member_set_with_note(struct member *m, const char *key, const char *value, struct json_t *note,
+			  member_done_fn *done, void *arg);
 
 #endif

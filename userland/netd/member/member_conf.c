@@ -12,6 +12,7 @@
 #include "userland/lib/proto/notice.h"
 #include "userland/lib/proto/streams_mode.h"
 #include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/sets/kddm_note.h"
 
 #define CONF_KEY_SIZE	64 /* includes the NUL, which is not stored in the table */
 #define CONF_VALUE_SIZE 256
@@ -283,6 +284,7 @@ struct conf_change {
 	struct member *m;
 	member_done_fn *done;
 	void *arg;
+	json_t *note;
 	uint64_t failover_version; /* of OFF_SINCE before the change */
 	char key[CONF_KEY_SIZE], value[CONF_VALUE_SIZE];
 };
@@ -292,6 +294,7 @@ static int change_fill(void *arg, struct kddm_batch *b)
 	struct conf_change *c = arg;
 	char value[CONF_VALUE_SIZE];
 
+	kddm_batch_set_note(b, c->note);
 	if (!strcmp(c->key, "failover") && version_of(c->m, OFF_SINCE) == c->failover_version)
 		return put_failover(c->m, b, c->value);
 	if (member_get_setting(c->m, c->key, value, sizeof(value)) && !strcmp(value, c->value))
@@ -311,10 +314,17 @@ static void change_done(void *arg, int status, uint64_t index)
 					    status == -EAGAIN || status == -ETIMEDOUT ? 3 : 1,
 					    "see `netctl status`", "the setting was not changed: %s",
 					    strerror(-status));
+	json_decref(c->note);
 	free(c);
 }
 
 void member_set_setting(struct member *m, const char *key, const char *value, member_done_fn *done, void *arg)
+{
+	member_set_with_note(m, key, value, NULL, done, arg);
+}
+
+void member_set_with_note(struct member *m, const char *key, const char *value, json_t *note,
+			  member_done_fn *done, void *arg)
 {
 	static const struct kddm_write_retry_ops write = {
 		.fill = change_fill, .done = change_done, .limit_ms = SET_MS};
@@ -332,8 +342,11 @@ void member_set_setting(struct member *m, const char *key, const char *value, me
 		return;
 	}
 	c = must(calloc(1, sizeof(*c)));
-	*c = (struct conf_change){
-		.m = m, .done = done, .arg = arg, .failover_version = version_of(m, OFF_SINCE)};
+	*c = (struct conf_change){.m = m,
+				  .done = done,
+				  .arg = arg,
+				  .note = json_incref(note),
+				  .failover_version = version_of(m, OFF_SINCE)};
 	snprintf(c->key, sizeof(c->key), "%s", key);
 	snprintf(c->value, sizeof(c->value), "%s", value);
 	kddm_write_with_retry(m->kddm, &write, c);

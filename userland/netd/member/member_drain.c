@@ -52,7 +52,8 @@ bool member_node_refuses_apps(struct member *m, uint32_t node)
 	return member_node_is_drained(m, node) || member_cluster_is_shut_down(m);
 }
 
-bool member_drain_set_flag(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg)
+bool member_drain_set_flag(struct member *m, uint32_t node, bool until_boot, struct json_t *note,
+			   member_done_fn *done, void *arg)
 {
 	const struct node_info *info = nodes_find_by_number(nodes_of(m), node);
 	char key[32], life[24];
@@ -60,15 +61,16 @@ bool member_drain_set_flag(struct member *m, uint32_t node, bool until_boot, mem
 	if (!info || mark_is(m, node, ALWAYS) || (until_boot && member_node_is_drained(m, node)))
 		return false;
 	format_incarnation(life, info);
-	member_set_setting(m, mark_key(key, node), until_boot ? life : ALWAYS, done, arg);
+	member_set_with_note(m, mark_key(key, node), until_boot ? life : ALWAYS, note, done, arg);
 	return true;
 }
 
-void member_drain_clear_flag(struct member *m, uint32_t node, member_done_fn *done, void *arg)
+void member_drain_clear_flag(struct member *m, uint32_t node, struct json_t *note, member_done_fn *done,
+			     void *arg)
 {
 	char key[32];
 
-	member_set_setting(m, mark_key(key, node), NEVER, done, arg);
+	member_set_with_note(m, mark_key(key, node), NEVER, note, done, arg);
 }
 
 /* ---- drains that outlast a rolling operation ---- */
@@ -116,12 +118,12 @@ void member_drain_mark_admin_requested(struct member *m, uint32_t node, bool unt
 	member_set_setting(m, keep_key(key, node), value, done, arg);
 }
 
-void member_drain_clear_unless_admin_requested(struct member *m, uint32_t node, member_done_fn *done,
-					       void *arg)
+void member_drain_clear_unless_admin_requested(struct member *m, uint32_t node, struct json_t *note,
+					       member_done_fn *done, void *arg)
 {
 	char key[32], value[64];
 
-	member_set_setting(m, mark_key(key, node), kept_mark(m, node, value), done, arg);
+	member_set_with_note(m, mark_key(key, node), kept_mark(m, node, value), note, done, arg);
 }
 
 /* ---- nodes that leave ---- */
@@ -150,8 +152,8 @@ static void node_changed(void *arg, const struct kddm_object *old, const struct 
 	    !member_is_leader(m) || !member_get_setting(m, mark_key(key, is->number), value, sizeof(value)) ||
 	    !strcmp(value, NEVER))
 		return;
-	member_drain_clear_flag(m, is->number, is->state == NODE_LEFT ? cleared_at_leave : cleared_at_join,
-				m);
+	member_drain_clear_flag(m, is->number, NULL,
+				is->state == NODE_LEFT ? cleared_at_leave : cleared_at_join, m);
 }
 
 static const struct kddm_observer_ops node_linker = {

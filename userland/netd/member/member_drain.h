@@ -19,8 +19,10 @@ bool member_node_refuses_apps(struct member *m, uint32_t node);
  * Drain the node; with `until_boot`, only until it reboots. Returns false without calling `done` if the
  * node is already drained for at least that long.
  */
-bool member_drain_set_flag(struct member *m, uint32_t node, bool until_boot, member_done_fn *done, void *arg);
-void member_drain_clear_flag(struct member *m, uint32_t node, member_done_fn *done, void *arg);
+bool member_drain_set_flag(struct member *m, uint32_t node, bool until_boot, struct json_t *note,
+			   member_done_fn *done, void *arg);
+void member_drain_clear_flag(struct member *m, uint32_t node, struct json_t *note, member_done_fn *done,
+			     void *arg);
 
 /*
  * A rolling operation drains and resumes nodes with the same flag. member_drain_mark_admin_requested() records, after the
@@ -28,8 +30,8 @@ void member_drain_clear_flag(struct member *m, uint32_t node, member_done_fn *do
  */
 void member_drain_mark_admin_requested(struct member *m, uint32_t node, bool until_boot, member_done_fn *done,
 				       void *arg);
-void member_drain_clear_unless_admin_requested(struct member *m, uint32_t node, member_done_fn *done,
-					       void *arg);
+void member_drain_clear_unless_admin_requested(struct member *m, uint32_t node, struct json_t *note,
+					       member_done_fn *done, void *arg);
 
 /*
  * Call once, before the node is in a cluster. Registers a callback that clears the drain flag of a node

@@ -55,13 +55,15 @@ static void add_node(void *arg, const struct member_node_status *node)
 		format_tag(strchr(mark->text, '\0'), node->info, mark->kind);
 }
 
-void member_set_cluster_shutdown(struct member *m, bool on, member_done_fn *done, void *arg)
+void member_set_cluster_shutdown(struct member *m, bool on, struct json_t *note, member_done_fn *done,
+				 void *arg)
 {
 	struct new_mark mark = {.kind = member_all_have_feature_level(m, LEVEL_0_5) ? TAG_BOOT
 										    : TAG_INCARNATION};
 
 	member_for_each_node(m, add_node, &mark);
-	member_set_setting(m, MEMBER_SHUTDOWN_KEY, on ? *mark.text ? mark.text : "-" : OFF, done, arg);
+	member_set_with_note(m, MEMBER_SHUTDOWN_KEY, on ? *mark.text ? mark.text : "-" : OFF, note, done,
+			     arg);
 }
 
 bool member_should_clear_cluster_shutdown(struct member *m)

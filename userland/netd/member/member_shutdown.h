@@ -11,7 +11,8 @@
 #define MEMBER_SHUTDOWN_KEY "shutdown"
 
 bool member_cluster_is_shut_down(struct member *m);
-void member_set_cluster_shutdown(struct member *m, bool on, member_done_fn *done, void *arg);
+void member_set_cluster_shutdown(struct member *m, bool on, struct json_t *note, member_done_fn *done,
+				 void *arg);
 /* Returns true if the mark is set and should be cleared. */
 bool member_should_clear_cluster_shutdown(struct member *m);
 

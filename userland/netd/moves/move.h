@@ -82,6 +82,8 @@ int move_batch_return_app_to_source(struct kddm_batch *b, struct netd *n, const 
 int move_batch_set_app_state(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node,
 			     enum app_state state, uint32_t pid);
 void move_record_remove(struct netd *n, const char *app);
+/* Likewise, and adds the downtime to the history. */
+void move_record_complete(struct netd *n, const char *app, double downtime_ms);
 
 enum move_how {
 	MOVE_DRY_RUN,
@@ -93,6 +95,7 @@ enum move_how {
 struct move_attempt_params {
 	uint32_t dst;
 	enum move_how how;
+	struct move_order ordered;
 	uint32_t max_pause_ms; /* limit for the estimated freeze, 0 if none */
 	uint64_t bandwidth;    /* limit for pre-copy in bytes per second, 0 if none */
 	unsigned int retries;  /* earlier attempts that met a momentary obstacle; see move_retry.c */

@@ -13,6 +13,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/sets/kddm_note.h"
 
 json_t *move_build_app_advance_notice_request(struct netd *n, const char *what, uint32_t node,
 					      unsigned int *timeout_ms)
@@ -156,6 +157,7 @@ int move_batch_set_app_state(struct kddm_batch *b, struct netd *n, const char *a
 struct removal {
 	struct netd *netd;
 	uint64_t id;
+	json_t *note;
 	char app[APP_NAME_MAX];
 };
 
@@ -169,15 +171,22 @@ static int removal_fill(void *arg, struct kddm_batch *b)
 
 	if (!n->moves || !tables_read_migration_record(&n->sets, r->app, &m, &obj) || m.id != r->id)
 		return KDDM_NO_CHANGE;
+	kddm_batch_set_note(b, r->note);
 	return kddm_remove(b, n->sets.moves, r->app, strlen(r->app), obj->version);
 }
 
 static void removal_done(void *arg, int status, uint64_t index)
 {
+	json_decref(((struct removal *)arg)->note);
 	free(arg);
 }
 
 void move_record_remove(struct netd *n, const char *app)
+{
+	move_record_complete(n, app, 0);
+}
+
+void move_record_complete(struct netd *n, const char *app, double downtime_ms)
 {
 	static const struct kddm_write_retry_ops write = {.fill = removal_fill, .done = removal_done};
 	struct removal *r;
@@ -187,6 +196,7 @@ void move_record_remove(struct netd *n, const char *app)
 		return;
 	r->netd = n;
 	r->id = m.id;
+	r->note = json_pack("{sf}", "downtime_ms", downtime_ms);
 	snprintf(r->app, sizeof(r->app), "%s", app);
 	kddm_write_with_retry(n->kddm, &write, r);
 }

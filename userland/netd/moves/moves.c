@@ -25,6 +25,7 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/sets/port_ring.h"
 #include "userland/netd/volumes/volumes.h"
+#include "userland/netd/ctl/ctl_note.h"
 
 #define PROGRESS_MS	1000
 #define REMOVAL_MS	2000
@@ -369,7 +370,8 @@ void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
 	n->moves->watches = w;
 	request = ENCODE(move_run_request, .app = app, .node = member_find_node_by_name(n->member, node),
 			 .dry_run = dry_run, .max_pause_ms = (uint32_t)max_pause_ms,
-			 .bandwidth = (uint64_t)bandwidth);
+			 .bandwidth = (uint64_t)bandwidth, .actor = ctl_request_actor(r),
+			 .cause = "netctl migrate");
 	deferred_call_schedule(n->loop, PROGRESS_MS, ask_progress, w);
 	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, migrate_done, w);
 	json_decref(request);
@@ -412,13 +414,15 @@ static bool await_previous_removal(struct move_run *r)
 static void move_run(void *arg)
 {
 	struct move_run *r = arg;
-	const struct move_attempt_params order = {.dst = r->request.node,
-						  .how = r->request.dry_run ? MOVE_DRY_RUN : MOVE_RUNNING,
-						  .max_pause_ms = r->request.max_pause_ms,
-						  .bandwidth = r->request.bandwidth};
+	struct move_attempt_params order = {.dst = r->request.node,
+					    .how = r->request.dry_run ? MOVE_DRY_RUN : MOVE_RUNNING,
+					    .max_pause_ms = r->request.max_pause_ms,
+					    .bandwidth = r->request.bandwidth};
 
 	if (await_previous_removal(r))
 		return;
+	snprintf(order.ordered.actor, sizeof(order.ordered.actor), "%s", r->request.actor ?: "");
+	snprintf(order.ordered.cause, sizeof(order.ordered.cause), "%s", r->request.cause ?: "");
 	move_source_begin_migration(r->netd, r->request.app, &order, r->call);
 	json_decref(r->request.json);
 	free(r);

@@ -22,6 +22,7 @@
 #include "userland/netd/moves/move.h"
 #include "userland/netd/streams/held.h"
 #include "userland/netd/volumes/volumes.h"
+#include "userland/netd/ctl/ctl_note.h"
 
 #define BACKOFF_MAX_MS 3600000
 #define NEXT_MIN_MS    500 /* range of a policy's "next_ms" */
@@ -42,6 +43,7 @@ struct round {
 	struct netd *netd;
 	enum round_kind kind;
 	struct peer_call *call; /* of the command, else NULL */
+	char actor[64];
 	bool even;
 	uint32_t max_pause_ms;
 	json_t *streams;
@@ -218,8 +220,11 @@ static void on_migrated(void *arg, int status, json_t *answer)
 
 static void ask_source(struct round *r, bool dry_run, peer_answer_fn *done)
 {
+	json_auto_t *cause =
+		json_sprintf("%s (%s)", r->call ? "netctl balance" : "the balancer", r->move.reason);
 	json_t *request = ENCODE(move_run_request, .app = r->move.app->name, .node = r->move.to->number,
-				 .dry_run = dry_run, .max_pause_ms = r->max_pause_ms);
+				 .dry_run = dry_run, .max_pause_ms = r->max_pause_ms, .actor = r->actor,
+				 .cause = json_string_value(cause));
 
 	peer_call(r->netd->peers, r->move.app->node->number, "move-run", request, MOVE_ROUND_MS, done, r);
 	json_decref(request);
@@ -442,6 +447,7 @@ static bool round_begin(struct netd *n, enum round_kind kind, struct peer_call *
 			    .nodes = json_array(),
 			    .moves = json_array(),
 			    .stays = json_object()};
+	field_copy(options, "actor", r->actor, sizeof(r->actor));
 	balancer.observing |= !call;
 	if (kind == ROUND_ADVISE) /* listing the connections is too expensive for the default mode */
 		on_streams(r, NULL);
@@ -533,6 +539,7 @@ static void ctl_balance(void *arg, struct ctl_request *r, json_t *args)
 	if ((field_true(args, "even") || field_int(args, "max_pause_ms")) &&
 	    !member_require_feature_level(n->member, r, LEVEL_0_5, "balance --even or --max-pause"))
 		return;
+	json_object_set_new(args, "actor", json_string(ctl_request_actor(r)));
 	member_get_cluster_status(n->member, &cluster);
 	if (cluster.leader)
 		ask_node(n, r, cluster.leader, "balance", json_copy(args), MOVE_ROUND_MS);

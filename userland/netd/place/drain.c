@@ -28,6 +28,7 @@
 #include "userland/netd/moves/move.h"
 #include "userland/netd/sets/service_table.h"
 #include "userland/netd/volumes/volumes.h"
+#include "userland/netd/ctl/ctl_note.h"
 
 #define BUSY_RETRY_MS 100   /* retry interval during another migration or a checkpoint */
 #define CLIENTS_MS    500   /* retry interval while the clients of a backend finish */
@@ -284,7 +285,8 @@ static void drain_moved(void *arg, int status, json_t *answer)
 static void drain_move(struct drain *d)
 {
 	json_t *request = ENCODE(move_run_request, .app = d->app, .node = d->target,
-				 .max_pause_ms = (uint32_t)d->max_pause_ms);
+				 .max_pause_ms = (uint32_t)d->max_pause_ms,
+				 .actor = ctl_request_actor(d->request), .cause = "netctl drain");
 	json_t *node = json_string(member_node_name(d->netd->member, d->target));
 
 	if (!json_equal(json_object_get(d->told, d->app), node))
@@ -519,7 +521,8 @@ static void drain_mark(void *arg)
 {
 	struct drain *d = arg;
 
-	if (!member_drain_set_flag(d->netd->member, d->node, d->until_boot, drain_marked, d))
+	if (!member_drain_set_flag(d->netd->member, d->node, d->until_boot, ctl_request_note(d->request),
+				   drain_marked, d))
 		drain_marked(d, NULL);
 }
 
@@ -630,9 +633,10 @@ static void ctl_resume(void *arg, struct ctl_request *r, json_t *args)
 	}
 	*rs = (struct resume){n, r, node, field_true(args, "rolling")};
 	if (rs->rolling)
-		member_drain_clear_unless_admin_requested(n->member, node, resume_done, rs);
+		member_drain_clear_unless_admin_requested(n->member, node, ctl_request_note(r), resume_done,
+							  rs);
 	else
-		member_drain_clear_flag(n->member, node, resume_done, rs);
+		member_drain_clear_flag(n->member, node, ctl_request_note(r), resume_done, rs);
 }
 
 static void hand_over(struct netd *n, const char *name)

@@ -24,7 +24,9 @@
 #include "userland/netd/moves/move.h"
 #include "userland/netd/sets/service_table.h"
 #include "userland/netd/volumes/volumes.h"
+#include "userland/netd/history/history.h"
 
+#define CAUSE	     "the node has lost the link of a VIP"
 #define CHECK_MS     500
 #define HOLD_DOWN_MS 3000  /* a link that renegotiates is back by then */
 #define REPEAT_MS    30000 /* the longest wait between rounds */
@@ -125,6 +127,14 @@ static void on_standbys(void *arg, json_t *answers)
 	if (k && is_affected(n, evacuation.app, &v) && !member_failover_off_ms(n->member) &&
 	    (has_useful_standby(n, answers) || service_can_fail_over(n, &v))) {
 		log_warn("terminating application %s, so that a node with a link takes over", evacuation.app);
+		history_record(&(struct event){
+			.important = true,
+			.type = v.flags & APP_SERVICE ? "service" : "app",
+			.object = evacuation.app,
+			.event = "failover",
+			.node = member_own_node_name(n->member),
+			.cause = CAUSE,
+			.detail = "no migration was possible; memory and connections were lost"});
 		supervisor_send_request(
 			k,
 			json_pack("{ss ss}", "op", "refuse", "text",
@@ -178,7 +188,7 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 	log_notice("migrating application %s to %s, which has a link", evacuation.app,
 		   member_node_name(n->member, node));
 	evacuation.tried[evacuation.n_tried++] = node;
-	request = ENCODE(move_run_request, .app = evacuation.app, .node = node);
+	request = ENCODE(move_run_request, .app = evacuation.app, .node = node, .cause = CAUSE);
 	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, on_migrated, n);
 	json_decref(request);
 }

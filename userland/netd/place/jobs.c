@@ -23,6 +23,8 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/suspended_table.h"
+#include "userland/netd/ctl/ctl_note.h"
+#include "userland/netd/sets/kddm_note.h"
 
 #define FILES_RESERVED 512
 
@@ -80,6 +82,7 @@ static void submit(struct submission *s)
 		return;
 	}
 	job_entry_add_write_to_batch(s->netd, b, &s->job);
+	kddm_batch_set_note(b, ctl_request_note(s->again ? NULL : s->request));
 	kddm_batch_submit(b, on_submitted, s);
 }
 

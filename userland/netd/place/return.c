@@ -21,6 +21,7 @@
 #include "userland/netd/moves/move.h"
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/volumes/volumes.h"
+#include "userland/netd/ctl/ctl_note.h"
 
 #define RETRY_MS 1000
 #define RETRIES	 60	/* after transient failures, for all applications together */
@@ -204,7 +205,8 @@ static void return_next(uv_timer_t *timer)
 		postpone(r);
 	} else {
 		request = ENCODE(move_run_request, .app = app, .node = r->node,
-				 .max_pause_ms = r->max_pause_ms);
+				 .max_pause_ms = r->max_pause_ms, .actor = ctl_request_actor(r->request),
+				 .cause = "the return after a drain");
 		peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, on_moved, r);
 	}
 }

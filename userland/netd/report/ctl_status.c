@@ -27,6 +27,7 @@
 #include "userland/netd/sets/port_ring.h"
 #include "userland/netd/services/service_report.h"
 #include "userland/netd/volumes/volumes.h"
+#include "userland/netd/history/history.h"
 
 /*
  * `severity` is "error", "warning" or "notice". A notice describes a planned or intended condition that
@@ -312,6 +313,7 @@ json_t *ctl_status_object(struct netd *n)
 	add_counts(n, o);
 	check_member(n, &c, problems);
 	fence_append_status_problems(n, problems);
+	history_add_to_status(o, problems);
 	pauses = pause_watchdog_list_long_pauses(n);
 	check_pauses(pauses, problems);
 	json_object_set_new(o, "pauses", pauses);

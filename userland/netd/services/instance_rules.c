@@ -102,6 +102,7 @@ void instance_mark_assigned_to_node(struct service_instance_record *v, const str
 {
 	if (v->failed_on & instance_failed_node_mask_bit(node)) /* every node has been tried */
 		v->failed_on = 0;
+	v->last.is_replaced = v->last.kind == END_NODE;
 	begin(v, service, now_ms);
 }
 

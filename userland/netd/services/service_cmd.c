@@ -16,6 +16,8 @@
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/ctl/ctl_note.h"
+#include "userland/netd/sets/kddm_note.h"
 
 #define WRITE_MS  30000
 #define RELOAD_MS 120000
@@ -57,6 +59,7 @@ static void write_change(struct service_command *c)
 
 	c->wanted = v;
 	if (!r) {
+		kddm_batch_set_note(b, ctl_request_note(c->request));
 		kddm_batch_submit(b, on_written, c);
 		return;
 	}

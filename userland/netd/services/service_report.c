@@ -19,6 +19,7 @@
 #include "userland/netd/sets/feature_level.h"
 #include "userland/netd/sets/kept_table.h"
 #include "userland/netd/sets/suspended_table.h"
+#include "userland/netd/history/history.h"
 
 __attribute__((format(printf, 1, 2))) static char *format(const char *fmt, ...)
 {
@@ -476,6 +477,10 @@ static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 			rows[count++] = given ? row_with_definition(n, obj, secrets)
 					      : service_to_json(n, obj);
 	}
+	if (only && field_int(args, "events"))
+		json_object_set_new(rows[0], "events",
+				    history_list_of(field_text(args, "name"),
+						    (size_t)field_int(args, "events")));
 	qsort(rows, count, sizeof(*rows), by_name);
 	list = json_array();
 	for (size_t i = 0; i < count; i++)

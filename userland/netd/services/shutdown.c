@@ -20,6 +20,7 @@
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/volumes/volumes.h"
+#include "userland/netd/ctl/ctl_note.h"
 
 #define POLL_MS	     100
 #define ASK_MS	     5000
@@ -299,7 +300,7 @@ static void begin(void *arg, int status)
 	follow_applications(s);
 	json_object_set_new(s->result, "changed",
 			    json_boolean(on != member_cluster_is_shut_down(s->netd->member)));
-	member_set_cluster_shutdown(s->netd->member, on, on_marked, s);
+	member_set_cluster_shutdown(s->netd->member, on, ctl_request_note(s->request), on_marked, s);
 }
 
 static void ctl_shutdown(void *arg, struct ctl_request *r, json_t *args)
@@ -344,7 +345,7 @@ void cluster_shutdown_end_if_rebooted(struct netd *n)
 		return;
 	log_notice("the nodes have booted after a shutdown; starting the services");
 	is_writing = true;
-	member_set_cluster_shutdown(n->member, false, on_ended, &is_writing);
+	member_set_cluster_shutdown(n->member, false, NULL, on_ended, &is_writing);
 }
 
 int cluster_shutdown_command_register(struct netd *n)

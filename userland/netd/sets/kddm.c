@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "kddm_core.h"
+#include "kddm_note.h"
 #include "kddm_set.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -24,6 +25,8 @@ struct kddm_batch {
 	struct kddm_batch *next;
 	struct kddm_wire_request req;
 	struct kddm_buf ops;
+	size_t n_added; /* the last operations, which the annotator has added */
+	struct json_t *note;
 	kddm_done_fn *done;
 	void *arg;
 	uint64_t submitted_ms, sent_ms;
@@ -59,6 +62,7 @@ struct kddm {
 	struct kddm_fsm fsm;
 	const struct kddm_io_callbacks *env;
 	void *env_arg;
+	kddm_annotator *annotator;
 	bool started;
 	uint32_t node;
 	uint64_t incarnation, next_seq, flush;
@@ -272,7 +276,8 @@ void kddm_run_done_callbacks(struct kddm *k)
 
 	while (k->finished.first) {
 		struct kddm_batch *b = queue_take(&k->finished, &k->finished.first);
-		struct kddm_batch_result result = {b->status, b->index, b->req.n_ops, b->results};
+		struct kddm_batch_result result = {b->status, b->index, b->req.n_ops - b->n_added,
+						   b->results};
 
 		if (!b->results)
 			set_results(b, 0, NULL);
@@ -383,6 +388,30 @@ void kddm_set_local_node_identity(struct kddm *k, uint32_t node, uint64_t incarn
 
 /* ---- submission ---- */
 
+void kddm_batch_set_note(struct kddm_batch *b, struct json_t *note)
+{
+	b->note = note;
+}
+
+void kddm_set_annotator(struct kddm *k, kddm_annotator *fn)
+{
+	k->annotator = fn;
+}
+
+static void seal(struct kddm_batch *b)
+{
+	b->req.bytes = (uint32_t)b->ops.len;
+	if (b->k->annotator && b->ops.len && (b->note || b->req.flags & KDDM_REQUEST_ATOMIC)) {
+		_free_ struct kddm_wire_request *copy = must(malloc(sizeof(*copy) + b->ops.len));
+
+		*copy = b->req;
+		memcpy(copy + 1, b->ops.data, b->ops.len);
+		b->k->annotator(b, copy, b->note);
+		b->n_added = b->req.n_ops - copy->n_ops;
+		b->req.bytes = (uint32_t)b->ops.len;
+	}
+}
+
 void kddm_batch_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg)
 {
 	struct kddm *k = b->k;
@@ -397,7 +426,7 @@ void kddm_batch_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg)
 	b->req.node = k->node;
 	b->req.incarnation = k->incarnation;
 	b->req.seq = k->next_seq++;
-	b->req.bytes = (uint32_t)b->ops.len;
+	seal(b);
 	queue_add(&k->pending, b);
 }
 
@@ -410,7 +439,7 @@ void kddm_submit_membership_op(struct kddm *k, uint8_t kind, const struct node_i
 
 	kddm_op_encode(&b->ops, &op, NULL, info);
 	b->req.n_ops = 1;
-	b->req.bytes = (uint32_t)b->ops.len;
+	seal(b);
 	b->req.incarnation = (uintptr_t)k;
 	b->req.seq = k->next_seq++;
 	b->done = done;

@@ -142,6 +142,12 @@ struct app_record {
  */
 enum move_step { MOVE_PREPARED = 1, MOVE_IMAGE_COMPLETE, MOVE_FLIPPED, MOVE_ABORTED };
 
+/* For the history. */
+struct move_order {
+	char actor[64];
+	char cause[176];
+};
+
 struct migration_record {
 	uint64_t id; /* unique, chosen by the source node */
 	uint16_t src, dst;
@@ -151,6 +157,7 @@ struct migration_record {
 	uint64_t since_ms;
 	char reason[160];  /* why the migration was aborted */
 	uint64_t still_ms; /* Unix time when the freeze began; 0: none, or written by an older node */
+	struct move_order order;
 };
 
 /*

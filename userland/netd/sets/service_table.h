@@ -67,7 +67,8 @@ struct service_instance_exit_info {
 	uint16_t node;
 	uint8_t kind; /* enum instance_end */
 	uint8_t code;
-	uint8_t pad[4];
+	uint8_t is_replaced; /* END_NODE: the instance has been assigned since */
+	uint8_t pad[3];
 	char why[256];
 	char output[768]; /* its last lines */
 };

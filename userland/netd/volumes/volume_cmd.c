@@ -11,6 +11,8 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/sets/service_table.h"
 #include "volumes_int.h"
+#include "userland/netd/ctl/ctl_note.h"
+#include "userland/netd/sets/kddm_note.h"
 
 #define TRIES_MAX 20
 
@@ -358,15 +360,22 @@ static bool probe(struct command *c, const struct volume_table_record *v, const 
 }
 
 /* Two nodes must not give the same number to different volumes, so every creation also rewrites one common object. */
-static void write_new(struct command *c, const struct volume_table_record *v)
+static void write_record(struct command *c, const struct kddm_object *obj,
+			 const struct volume_table_record *v)
 {
 	static const char key[] = "volumes/created";
 	struct kddm_set *conf = kddm_find_set_by_id(c->netd->kddm, OBJECT_CONF);
 	const struct kddm_object *last = kddm_find_object(conf, key, strlen(key));
 	struct kddm_batch *b = must(kddm_batch_new(c->netd->kddm, true));
 
-	kddm_put(b, conf, key, strlen(key), c->name, strlen(c->name), last ? last->version : KDDM_ABSENT);
-	kddm_put(b, c->netd->sets.volumes, c->name, strlen(c->name), v, sizeof(*v), KDDM_ABSENT);
+	if (obj) {
+		volume_batch_add_put_or_remove(b, &c->netd->sets, obj, v);
+	} else {
+		kddm_put(b, conf, key, strlen(key), c->name, strlen(c->name),
+			 last ? last->version : KDDM_ABSENT);
+		kddm_put(b, c->netd->sets.volumes, c->name, strlen(c->name), v, sizeof(*v), KDDM_ABSENT);
+	}
+	kddm_batch_set_note(b, ctl_request_note(c->request));
 	kddm_batch_submit(b, on_written, c);
 }
 
@@ -391,10 +400,8 @@ static void proceed(struct command *c)
 		return;
 	else if (field_true(c->args, "dry_run"))
 		finish(c, NULL, true);
-	else if (obj)
-		volume_submit_record_change(c->netd, obj, &v, on_written, c);
 	else
-		write_new(c, &v);
+		write_record(c, obj, &v);
 }
 
 static void on_surveyed(void *arg, json_t *answers)

@@ -19,6 +19,7 @@
 #include "userland/tools/service_text.h"
 #include "userland/tools/service_written.h"
 #include "userland/tools/volume_notes.h"
+#include "userland/tools/commands/cmd_history.h"
 
 #define NAME_ARG       {.value = "NAME", .kind = VALUE_SERVICE}
 #define NO_WAIT_OPTION {"no-wait", NULL, VALUE_NONE, NULL, "return once the change is stored"}
@@ -110,11 +111,14 @@ static void print_service(json_t *row)
 	}
 	for (size_t i = 0; i < json_array_size(instances); i++)
 		print_last_exit(json_array_get(instances, i));
+	if (json_array_size(json_object_get(row, "events")))
+		printf("\n");
+	history_print(json_object_get(row, "events"));
 }
 
 static int run_show(struct netctl *c)
 {
-	json_t *args = json_pack("{ss sb sb}", "name", c->arg[0], "given", 1, "secrets",
+	json_t *args = json_pack("{ss si sb sb}", "name", c->arg[0], "events", 8, "given", 1, "secrets",
 				 !!netctl_option(c, "secrets"));
 	json_t *result = NULL;
 	int r = netctl_request(c, "services", args, NULL, &result);

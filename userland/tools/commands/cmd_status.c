@@ -61,6 +61,22 @@ static void print_restart_gains(json_t *gains)
 		       json_string_value(item), gain);
 }
 
+static void print_recent_events(json_t *o)
+{
+	json_t *events = json_object_get(o, "recent_events"), *e;
+	const long long more = field_int(o, "recent_event_count") - (long long)json_array_size(events);
+	char age[32];
+	size_t i;
+
+	json_array_foreach(events, i, e)
+	{
+		print_age(field_text(e, "time"), age, sizeof(age));
+		printf("  note       %s ago, %s\n", age, field_text(e, "text"));
+	}
+	if (more)
+		printf("  note       `netctl history --since 1d` shows %lld more of these events\n", more);
+}
+
 static void print_details(json_t *o)
 {
 	json_t *datapath = json_object_get(o, "datapath"), *unprotected = json_object_get(o, "unprotected");
@@ -88,6 +104,7 @@ static void print_details(json_t *o)
 	print_count(o, "moves", "migration", "migrations", "\n");
 	if (!field_int(o, "vips"))
 		printf("  note       clients need a VIP; add one with `netctl vip add ADDR/LEN`\n");
+	print_recent_events(o);
 	print_restart_gains(json_object_get(o, "restart_gains"));
 	service_print_differences("  note       ", json_object_get(o, "unit_differences"));
 	for (size_t i = 0; i < json_array_size(unprotected); i++)

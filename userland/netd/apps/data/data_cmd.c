@@ -17,6 +17,8 @@
 #include "userland/lib/util/remedy.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/later.h"
+#include "userland/netd/ctl/ctl_note.h"
+#include "userland/netd/sets/kddm_note.h"
 
 #define POLL_MS	  20
 #define SETTLE_MS 5000 /* how long the command waits for the nodes that are up */
@@ -461,6 +463,7 @@ static void plan_and_write(struct command *c)
 	json_array_clear(c->result);
 	err = err ?: c->plan(c, b);
 	if (!err) {
+		kddm_batch_set_note(b, ctl_request_note(c->request));
 		kddm_batch_submit(b, on_written, c);
 		return;
 	}

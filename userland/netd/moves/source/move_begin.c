@@ -264,6 +264,7 @@ static bool record(void *arg)
 		.src = (uint16_t)member_own_node_number(n->member),
 		.dst = (uint16_t)s->dst,
 		.step = MOVE_PREPARED,
+		.order = s->ordered,
 		.since_ms = datapath_unix_time_ms(),
 	};
 	int err = b ? 0 : -ENOMEM;
@@ -632,6 +633,7 @@ void move_source_begin_migration(struct netd *n, const char *app, const struct m
 		return;
 	}
 	s->how = order->how;
+	s->ordered = order->ordered;
 	s->max_pause_ms = order->max_pause_ms;
 	s->bandwidth = order->bandwidth;
 	s->bulk.pace = pace_limiter_new(order->bandwidth);

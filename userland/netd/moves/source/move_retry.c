@@ -105,6 +105,7 @@ bool move_source_schedule_retry_if_allowed(struct move_source *s)
 {
 	struct move_attempt_params order = {.dst = s->dst,
 					    .how = s->how,
+					    .ordered = s->ordered,
 					    .max_pause_ms = s->max_pause_ms,
 					    .bandwidth = s->bandwidth,
 					    .retries = s->retries,

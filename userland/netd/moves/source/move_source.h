@@ -43,6 +43,7 @@ struct move_source {
 	uint64_t since_ms;
 	uint32_t dst;
 	enum move_how how;
+	struct move_order ordered;
 	uint32_t max_pause_ms;	    /* limit for the estimated freeze, 0 if none */
 	uint64_t bandwidth;	    /* limit for pre-copy in bytes per second, 0 if none */
 	struct migration_plan plan; /* owns `external`, and borrows the next two members */

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+#ifndef SSI_HISTORY_INT_H
+#define SSI_HISTORY_INT_H
+
+#include "history.h"
+
+#define ACTOR_SIZE 64
+
+/* store.c */
+int event_store_start(struct netd *n);
+void event_store_put(struct kddm_batch *b, uint64_t id, const char *text, uint64_t expect);
+void event_store_trim(void);
+
+/* actor.c */
+void actor_of_process(pid_t pid, char actor[ACTOR_SIZE]);
+
+/* commands.c */
+void command_events_start(struct netd *n);
+void command_event_add(struct kddm_batch *b, json_t *note);
+
+/* query.c */
+void history_query_start(struct netd *n);
+
+/* notify.c */
+int notify_start(struct netd *n);
+void notify_stop(void);
+void notify_wake(void);
+void notify_tick(void);
+void notify_append_problems(json_t *problems);
+
+#endif

@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The starts, exits and losses of applications and jobs, and the migrations and suspensions of these and of services. */
+#include <signal.h>
+
+#include "events.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/sets/stamp_age.h"
+#include "userland/netd/sets/suspended_table.h"
+
+#define ATTENDED_MS 60000 /* the user who has started a program sees an earlier failure */
+#define LOSS_TEXT   "memory and connections were lost"
+
+struct app {
+	char name[APP_NAME_MAX];
+	struct app_record record;
+};
+
+static struct event event_of(struct netd *n, const struct kddm_object *obj, struct app *app)
+{
+	const struct app_record *v = &app->record;
+
+	tables_key_to_app_name(obj, app->name);
+	tables_copy_value_zero_padded(obj, &app->record, sizeof(*v));
+	return (struct event){.group = v->flags & APP_SERVICE ? EVENTS_RARE : EVENTS_FAILED_RUN,
+			      .type = v->flags & APP_SERVICE ? "service"
+				      : v->rules.job	     ? "job"
+							     : "app",
+			      .object = app->name,
+			      .node = member_node_name(n->member, v->node)};
+}
+
+/* ---- starts and exits ---- */
+
+/* Returns the event with which the last application of this name has ended, or NULL. */
+static const struct event *last_end(const char *name)
+{
+	for (const struct event *e = history_newest(); e; e = history_older(e))
+		if (e->group != EVENTS_COMMAND && !strcmp(e->object, name) && !strcmp(e->type, "app"))
+			return e;
+	return NULL;
+}
+
+static void add_start(const struct table_change *c, struct event e, const struct app *app)
+{
+	const struct event *end = app->record.flags & APP_STANDBY ? last_end(app->name) : NULL;
+	const bool takes_over = end && (!strcmp(end->event, "suspended") || !strcmp(end->event, "lost"));
+	const bool restarts = field_true(json_object_get(c->note, "args"), "again");
+
+	e.group = takes_over ? EVENTS_RARE : EVENTS_RUN;
+	e.important = takes_over;
+	e.event = takes_over ? "failover" : "started";
+	e.detail = takes_over ? SENTENCE("a standby replaces the application on %s; " LOSS_TEXT, end->node)
+			      : NULL;
+	e.actor = takes_over || restarts || app->record.rules.job ? NULL : field_string(c->note, "actor");
+	e.cause = takes_over			    ? end->cause
+		  : !c->note			    ? "netctl restore"
+		  : restarts			    ? "ssi-run --restart"
+		  : app->record.rules.job	    ? "the queue admitted the job"
+		  : app->record.flags & APP_STANDBY ? "ssi-run --standby"
+						    : "ssi-run";
+	history_add(c->batch, &e);
+}
+
+/* The note is the supervisor's event `exited`. */
+static void add_exit(const struct table_change *c, struct event e, const struct app_record *v)
+{
+	const int sig = (int)field_int(c->note, "signal"), status = (int)field_int(c->note, "status");
+	const bool has_failed = sig ? v->rules.job || (sig != SIGTERM && sig != SIGINT && sig != SIGHUP)
+				    : status;
+	const uint64_t age_ms = stamp_age_ms(v->since_ms);
+
+	e.group = has_failed ? EVENTS_FAILED_RUN : EVENTS_RUN;
+	e.important = has_failed && age_ms >= ATTENDED_MS;
+	e.event = has_failed ? "failed" : v->rules.job && c->note ? "finished" : "exited";
+	e.detail = SENTENCE("after %.1f s", (double)age_ms / 1000);
+	e.cause = field_true(c->note, "oom") ? "the kernel's OOM killer"
+		  : sig			     ? SENTENCE("signal %d (%s)", sig, strsignal(sig))
+		  : status && v->flags & APP_FAILING
+			  ? SENTENCE("exit status %d during a failing health check", status)
+		  : c->note ? SENTENCE("exit status %d", status)
+		  : v->state == APP_STARTING
+			  ? "the start was refused or abandoned"
+			  : "a checkpoint stopped the program, its supervisor was killed, or netd was down";
+	history_add(c->batch, &e);
+}
+
+void describe_app_change(const struct table_change *c)
+{
+	struct app app;
+	const struct event e = event_of(c->netd, c->obj ?: c->old, &app);
+
+	if (app.record.flags & APP_SERVICE) /* the record of the instance says more */
+		return;
+	if (!c->old)
+		add_start(c, e, &app);
+	else if (!c->obj)
+		add_exit(c, e, &app.record);
+}
+
+/* ---- migrations ---- */
+
+static void add_migration(const struct table_change *c, const char *name, const struct migration_record *m,
+			  const char *failure)
+{
+	const char *from = member_node_name(c->netd->member, m->src),
+		   *to = member_node_name(c->netd->member, m->dst);
+	const struct kddm_object *obj = kddm_find_object(c->netd->sets.apps, name, strlen(name));
+	const double downtime_ms = field_number(c->note, "downtime_ms");
+	struct app app;
+	struct event e = obj ? event_of(c->netd, obj, &app) : (struct event){.type = "app", .object = name};
+
+	e.event = failure ? "migration-failed" : "migrated";
+	e.id = event_id(e.event, name, m->id);
+	e.group = *m->order.actor ? EVENTS_COMMAND : EVENTS_ROUTINE;
+	e.node = failure ? from : to;
+	e.actor = SENTENCE("%.*s", (int)sizeof(m->order.actor), m->order.actor);
+	e.cause = *m->order.cause ? SENTENCE("%.*s", (int)sizeof(m->order.cause), m->order.cause)
+				  : "unknown, because a node of release 0.4 took part";
+	e.value = (uint64_t)(downtime_ms * 1000);
+	e.detail = failure   ? SENTENCE("from %s to %s: %s", from, to, failure)
+		   : e.value ? SENTENCE("from %s to %s, downtime %.0f ms", from, to, downtime_ms)
+			     : SENTENCE("from %s to %s", from, to);
+	if (e.value || !history_find(e.id))
+		history_add(c->batch, &e);
+}
+
+/* The switchover records the event. The removal of the record adds the downtime, which only the source node knows. */
+void describe_move_change(const struct table_change *c)
+{
+	char name[APP_NAME_MAX];
+	struct migration_record m;
+
+	tables_key_to_app_name(c->obj ?: c->old, name);
+	tables_copy_value_zero_padded(c->obj ?: c->old, &m, sizeof(m));
+	if (m.step >= MOVE_FLIPPED)
+		add_migration(c, name, &m, m.step == MOVE_ABORTED ? m.reason : NULL);
+}
+
+/* ---- the failure of a node ---- */
+
+static struct event loss_of(struct event e, const struct app *app, const char *cause)
+{
+	e.id = event_id("lost", app->name, app->record.since_ms);
+	e.group = EVENTS_RARE;
+	e.event = "lost";
+	e.important = true;
+	e.cause = cause;
+	e.detail = app->record.rules.job ? "the job has no result and is not started again" : LOSS_TEXT;
+	return e;
+}
+
+static void add_migration_ends(const struct table_change *c, uint32_t node, const char *cause)
+{
+	const struct kddm_object *obj;
+	char name[APP_NAME_MAX];
+	struct migration_record m;
+
+	kddm_for_each(c->netd->sets.moves, obj)
+	{
+		tables_key_to_app_name(obj, name);
+		tables_copy_value_zero_padded(obj, &m, sizeof(m));
+		if ((m.src == node || m.dst == node) && m.step < MOVE_FLIPPED)
+			add_migration(c, name, &m,
+				      m.src == node && m.step == MOVE_IMAGE_COMPLETE ? NULL : cause);
+	}
+}
+
+/* The failover of a service reports its loss. */
+void describe_app_losses(const struct table_change *c, uint32_t node, bool suspends, const char *cause)
+{
+	const struct kddm_object *obj;
+
+	add_migration_ends(c, node, cause);
+	kddm_for_each(c->netd->sets.apps, obj)
+	{
+		struct migration_record m = {0};
+		struct app app;
+		struct event e = event_of(c->netd, obj, &app);
+
+		tables_read_migration_record(&c->netd->sets, app.name, &m, NULL);
+		if (obj->owner != node || m.step == MOVE_IMAGE_COMPLETE || app.record.flags & APP_SERVICE)
+			continue;
+		e.event = "suspended";
+		e.cause = cause;
+		e.detail = "the program continues if the node returns without a reboot";
+		if (!suspends || m.step || app.record.state != APP_RUNNING)
+			e = loss_of(e, &app, cause);
+		history_add(c->batch, &e);
+	}
+}
+
+static const char *why_released(const struct table_change *c, uint32_t node)
+{
+	if (node == member_own_node_number(c->netd->member))
+		return "returned without the program, as after a reboot";
+	return field_true(c->note, "verdict") ? "did not return in time" : "the program was given up";
+}
+
+void describe_suspension_change(const struct table_change *c)
+{
+	const struct kddm_object original = suspended_original(c->old ?: c->obj);
+	struct app app;
+	struct event e = event_of(c->netd, &original, &app);
+	const char *cause =
+		SENTENCE("node %s was declared dead, and %s", e.node, why_released(c, original.owner));
+
+	e.event = "resumed";
+	e.cause = SENTENCE("node %s has returned", e.node);
+	e.detail = "nothing was lost";
+	if (!c->obj)
+		e = loss_of(e, &app, cause);
+	if (c->obj || !(app.record.flags & APP_SERVICE))
+		history_add(c->batch, &e);
+}
+
+/* The state machine also ends a suspension by itself, when another application takes over. */
+void on_suspension_removed(void *netd, const struct kddm_object *old)
+{
+	const struct kddm_object original = suspended_original(old);
+	struct app_record successor = {0};
+	struct netd *n = netd;
+	struct event e;
+	struct app app;
+
+	if (suspended_origin(old) != OBJECT_APPS || old->owner || !member_is_leader(n->member) ||
+	    member_get_own_status(n->member) != MEMBER_LIVE)
+		return;
+	e = event_of(n, &original, &app);
+	e = loss_of(
+		e, &app,
+		SENTENCE("node %s was declared dead, and another program took the name, a port or the data",
+			 e.node));
+	tables_read_app_record(&n->sets, app.name, &successor, NULL);
+	if (!(app.record.flags & APP_SERVICE) && !(successor.flags & APP_STANDBY))
+		history_record(&e);
+}

@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The commands that change a service, and the steps of its instances. */
+#include <ctype.h>
+
+#include "events.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
+#include "userland/netd/member/member.h"
+#include "userland/netd/member/member_shutdown.h"
+#include "userland/netd/services/instance_rules.h"
+#include "userland/netd/services/service_report.h"
+
+/* ---- commands ---- */
+
+/* Returns {SETTING: [VALUE]} for the fields and the options of a definition. */
+static json_t *settings_of(const struct kddm_object *service)
+{
+	json_t *all = service_parse_definition(service), *values = NULL, *item;
+	json_auto_t *options = json_incref(json_object_get(all, "options"));
+	size_t i;
+
+	json_array_foreach(options, i, item)
+	{
+		const char *word = json_string_value(item) ?: "";
+		const size_t len = strspn(word, "-abcdefghijklmnopqrstuvwxyz");
+
+		if (!strncmp(word, "--", 2) || (*word == '-' && !word[len] && len == 2)) {
+			if (!json_object_getn(all, word, len))
+				json_object_setn_new(all, word, len, json_array());
+			values = json_object_getn(all, word, len);
+			word += len + (word[len] == '=');
+		}
+		if (*word)
+			json_array_append_new(values, json_string(word));
+	}
+	json_object_set_new(
+		all, "--instances",
+		json_pack("[o]",
+			  json_sprintf("%u", ((const struct service_record *)service->value)->instances)));
+	json_object_del(all, "options");
+	return all;
+}
+
+/* Only a short number is shown, such as 2G. Any other value may be secret. */
+static const char *shown_value(json_t *values)
+{
+	const char *text = json_string_value(json_array_get(values, 0)) ?: "";
+
+	return !values ? "none" : isdigit((unsigned char)*text) && strlen(text) <= 8 ? text : NULL;
+}
+
+static void list_differences(const struct table_change *c, char text[SENTENCE_SIZE])
+{
+	json_auto_t *was = settings_of(c->old), *is = settings_of(c->obj), *all = json_copy(is);
+	const char *name;
+	json_t *unused;
+
+	json_object_update(all, was);
+	json_object_foreach(all, name, unused)
+	{
+		json_t *from = json_object_get(was, name), *to = json_object_get(is, name);
+
+		if (!json_equal(from, to))
+			snprintf(text + strlen(text), SENTENCE_SIZE - strlen(text), "%s %s%s",
+				 *text ? "," : "changed", name,
+				 *name == '-' && shown_value(from) && shown_value(to)
+					 ? SENTENCE(" from %s to %s", shown_value(from), shown_value(to))
+					 : "");
+	}
+}
+
+static void add_command(const struct table_change *c, const char *name)
+{
+	char detail[SENTENCE_SIZE] = "";
+
+	if (c->old)
+		list_differences(c, detail);
+	history_add(c->batch,
+		    &(struct event){.group = EVENTS_COMMAND,
+				    .value = ((const struct service_record *)c->obj->value)->serial,
+				    .type = "service",
+				    .object = name,
+				    .event = json_object_get(json_object_get(c->note, "args"), "given")
+						     ? "service set"
+						     : field_text(c->note, "event"),
+				    .node = member_own_node_name(c->netd->member),
+				    .actor = field_text(c->note, "actor"),
+				    .cause = "command",
+				    .detail = detail});
+}
+
+/* ---- instances ---- */
+
+struct step {
+	struct netd *netd;
+	const char *name;
+	struct service_record service;
+	struct service_instance_record was, is;
+	struct event event;
+	char cause[SENTENCE_SIZE], detail[SENTENCE_SIZE];
+};
+
+static void blame_command(struct step *s)
+{
+	const struct event *e = history_newest();
+
+	while (e &&
+	       (strncmp(e->event, "service ", strlen("service ")) || !e->value || strcmp(e->object, s->name)))
+		e = history_older(e);
+	e = e && e->value == s->service.serial ? e : NULL;
+	s->event.actor = e ? e->actor : NULL;
+	events_format(s->cause, "netctl %s", e ? e->event : "service");
+}
+
+static bool awaits_failover(const struct service_instance_record *v)
+{
+	return v->state == INSTANCE_UNPLACED && v->last.kind == END_NODE && !v->last.is_replaced;
+}
+
+static void blame_node(struct step *s)
+{
+	s->event.group = EVENTS_RARE;
+	s->event.important = true;
+	events_format(s->cause, "node %s has failed or left",
+		      member_node_name(s->netd->member, s->was.last.node));
+}
+
+static const char *describe_start(struct step *s)
+{
+	if (awaits_failover(&s->was)) {
+		blame_node(s);
+		events_format(s->detail, "started again on %s; memory and connections were lost, %s",
+			      s->event.node,
+			      s->service.flags & SERVICE_VOLUME ? "but the synced data on the volume was kept"
+			      : s->service.flags & SERVICE_DATA ? "but the --data directories were kept"
+								: "and no files were carried over");
+		return "failover";
+	}
+	if (s->was.serial != s->is.serial || s->was.state == INSTANCE_STOPPING)
+		blame_command(s);
+	else if (*s->was.waits)
+		events_format(s->cause, "the wait has ended (%s)", s->was.waits);
+	else if (s->is.failures)
+		events_format(s->cause, "restart after failure %u in a row", s->is.failures);
+	else
+		events_format(s->cause, "the previous node could not run the instance");
+	return "starting";
+}
+
+static const char *describe_stop(struct step *s)
+{
+	if (!instance_should_be_running(&s->service, s->is.index) ||
+	    instance_is_outdated(&s->service, &s->is))
+		blame_command(s);
+	else if (member_cluster_is_shut_down(s->netd->member))
+		events_format(s->cause, "netctl shutdown");
+	else
+		events_format(s->cause, "%s",
+			      s->was.state == INSTANCE_RUNNING ? "a service that it requires is stopping"
+							       : "the start was superseded");
+	return "stopping";
+}
+
+/* A crash loop notifies twice. The program's output is omitted, because it may be secret. */
+static const char *describe_failure(struct step *s)
+{
+	_free_ char *text = service_describe_instance_exit(s->netd, &s->is.last);
+
+	s->event.important = s->is.failures <= 1 || s->is.failures == FAILURES_PER_NODE;
+	events_format(s->cause, "the program %s", text ?: "failed");
+	return "failed";
+}
+
+static const char *describe_wait(struct step *s)
+{
+	if (awaits_failover(&s->was))
+		blame_node(s);
+	events_format(*s->cause ? s->detail : s->cause, "%s", s->is.waits);
+	return "waiting";
+}
+
+/* Returns the name of the event, or NULL. */
+static const char *describe_step(struct step *s)
+{
+	const bool has_new_state = s->was.state != s->is.state;
+	const uint64_t was = s->was.generation, is = s->is.generation;
+
+	if (s->is.last.kind != END_NODE && s->is.last.time_ms != s->was.last.time_ms)
+		return describe_failure(s);
+	if (s->is.state == INSTANCE_STARTING &&
+	    (has_new_state || generation_of_process(was) != generation_of_process(is)))
+		return describe_start(s);
+	if (s->is.state == INSTANCE_STOPPING && has_new_state)
+		return describe_stop(s);
+	if (s->is.state == INSTANCE_RUNNING && has_new_state) {
+		events_format(s->cause, "the program became ready");
+		return "running";
+	}
+	if (!has_new_state && was != is) {
+		blame_command(s);
+		events_format(s->detail, "without a restart");
+		return "updated";
+	}
+	return *s->is.waits && strcmp(s->is.waits, s->was.waits) ? describe_wait(s) : NULL;
+}
+
+static void add_step(const struct table_change *c, const char *name)
+{
+	const struct kddm_object *service = service_find(&c->netd->sets, name);
+	struct step s = {c->netd, name};
+
+	if (service)
+		tables_copy_value_zero_padded(service, &s.service, sizeof(s.service));
+	if (c->old)
+		tables_copy_value_zero_padded(c->old, &s.was, sizeof(s.was));
+	tables_copy_value_zero_padded(c->obj, &s.is, sizeof(s.is));
+	s.event = (struct event){.group = EVENTS_ROUTINE,
+				 .type = "service",
+				 .object = *s.is.app ? s.is.app : name,
+				 .node = c->obj->owner ? member_node_name(c->netd->member, c->obj->owner)
+						       : NULL,
+				 .cause = s.cause,
+				 .detail = s.detail};
+	s.event.event = describe_step(&s);
+	if (s.event.event)
+		history_add(c->batch, &s.event);
+}
+
+/* Only a command has a note. Its writes of instances merely renumber them. */
+void describe_service_change(const struct table_change *c)
+{
+	char name[APP_NAME_MAX];
+
+	if (!c->obj)
+		return;
+	service_name_from_key(c->obj, name);
+	if (c->note && service_object_is_definition(c->obj))
+		add_command(c, name);
+	else if (!c->note && !service_object_is_definition(c->obj))
+		add_step(c, name);
+}

@@ -88,6 +88,7 @@ static void print_examples(const struct netctl_command *cmd)
 		const struct netctl_command *command;
 		const char *words;
 	} examples[] = {
+		{&cmd_history, "db --since yesterday"},
 		{&cmd_service_add, "web --image nginx --health http:80/"},
 		{&cmd_service_add, "db --volume db:/var/lib/redis -- redis-server --dir /var/lib/redis"},
 		{&cmd_service_add, "web --unit nginx.service"},

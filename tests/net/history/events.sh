@@ -72,7 +72,7 @@ wait_get n3 history ".[:$(jq length <<<"$ALL")] | tojson" "$ALL" 30
 wait_get n2 status '.[0].healthy' true 30
 
 step "a failing program is reported, and gets the event again"
-program n2 flaky 'test -e /share/repaired && echo $NETSSI_EVENT >/share/flaky'
+program n2 flaky 'test -e /share/repaired && echo $NETSSI_EVENT >>/share/flaky'
 assert_fails 1 on n2 netctl notify test
 wait_get n3 status '.[0].problems | any(.problem | test("notify.d/flaky on n2"))' true
 touch "$NETDIR/share/repaired"

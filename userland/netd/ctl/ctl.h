@@ -71,6 +71,8 @@
  *   stream-home node home   from ssi-streams -> state (there, ended)
  *   stream-port home port udp? from ssi-streams -> state (there, later, ended) node?
  *   stream-place app        from ssi-streams -> state (later, elsewhere, ended) node?
+ *   history    name? since_ms? after? lines?  -> see history/event.c
+ *   notify-test, notify-state test      see history/notify.c
  *   watch      since? kinds?    events: seq time kind …
  *   exec, rolling-state, rolling-put    see exec/exec.h
  *   key-rotate overlap_s?   -> changed key generation old_until without[]

@@ -36,7 +36,7 @@ const char *advice_equivalent(const char *command)
 		{"@(info|health|quorum|cluster-info|cluster?( status))", "status"},
 		{"@(config|property|settings)", "set"},
 		{"constraint", "rules"},
-		{"events", "watch"},
+		{"events", "history"},
 		{"@(cp|scp)", "push"},
 		{"run", "ssi-run"},
 		{SERVICE "@(log|logs|journal|tail|attach)", "logs"},

@@ -173,7 +173,7 @@ static int run_notify_test(struct netctl *c)
 	if (r != EXIT_OK)
 		return r;
 	if (!json_array_size(programs))
-		return print_error(EXIT_FAILED, "install an executable there; netctl(8) names the examples",
+		return print_error(EXIT_FAILED, "install an executable there; see `notify test` in netctl(8)",
 				   "no node has a program in /etc/netssi/notify.d");
 	netctl_show(c, programs, shown, N_COLUMNS(shown), "");
 	if (count_undelivered(programs, true))

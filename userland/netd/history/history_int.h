@@ -5,6 +5,7 @@
 #include "history.h"
 
 #define ACTOR_SIZE 64
+#define DAY_MS	   86400000
 
 /* store.c */
 int event_store_start(struct netd *n);

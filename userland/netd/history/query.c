@@ -5,7 +5,6 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 
-#define DAY_MS	     86400000
 #define LOSSES_SHOWN 3
 
 struct query {

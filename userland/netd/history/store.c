@@ -11,6 +11,8 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/member/member_level.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/log.h"
 
 #define PREFIX	   "~event/"
 #define KEY_LEN	   (sizeof(PREFIX) - 1 + 16 + 2)
@@ -68,8 +70,11 @@ void event_store_put(struct kddm_batch *b, uint64_t id, const char *text, uint64
 	for (unsigned int part = howmany(strlen(text), PART_LEN); part--;) {
 		const char *from = text + (size_t)part * PART_LEN;
 
-		kddm_put(b, store.table, key_of(key, id, part), KEY_LEN, from, strnlen(from, PART_LEN),
-			 expect);
+		if (kddm_put(b, store.table, key_of(key, id, part), KEY_LEN, from, strnlen(from, PART_LEN),
+			     expect)) {
+			log_warn("the history lacks an event, because its log entry is full");
+			return;
+		}
 	}
 }
 
@@ -192,6 +197,14 @@ static void on_reset(void *arg)
 
 /* ---- limits ---- */
 
+/* Each pass removes the oldest events first. */
+enum pass { PASS_FREQUENT, PASS_DELIVERED, PASS_ANY };
+
+static bool may_be_undelivered(const struct event *e)
+{
+	return e->important && e->time_ms + DAY_MS > (uint64_t)realtime_ms();
+}
+
 static json_int_t add_to_count(json_t *counts, const struct entry *e, int more)
 {
 	const json_int_t count = field_int(counts, e->event.object) + more;
@@ -211,10 +224,11 @@ static void remove_excess(struct kddm_batch *b, enum event_class group, size_t e
 		if (e->event.group == group)
 			add_to_count(counts, e, 1);
 	}
-	for (int is_last_pass = 0; is_last_pass <= 1; is_last_pass++) {
+	for (enum pass pass = PASS_FREQUENT; pass <= PASS_ANY; pass++) {
 		for (e = TAILQ_FIRST(&store.all); e && excess; e = TAILQ_NEXT(e, link)) {
 			if (e->event.group != group || e->is_chosen ||
-			    (!is_last_pass && add_to_count(counts, e, -1) < FAIR_SHARE))
+			    (pass == PASS_FREQUENT && add_to_count(counts, e, -1) < FAIR_SHARE) ||
+			    (pass != PASS_ANY && group != EVENTS_RARE && may_be_undelivered(&e->event)))
 				continue;
 			for (unsigned int part = 0; find_part(e->event.id, part); part++)
 				kddm_remove(b, store.table, key_of(key, e->event.id, part), KEY_LEN,

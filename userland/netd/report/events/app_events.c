@@ -7,6 +7,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/stamp_age.h"
 #include "userland/netd/sets/suspended_table.h"
+#include "userland/netd/sets/service_table.h"
 
 #define ATTENDED_MS 60000 /* the user who has started a program sees an earlier failure */
 #define LOSS_TEXT   "memory and connections were lost"
@@ -44,7 +45,9 @@ static const struct event *last_end(const char *name)
 static void add_start(const struct table_change *c, struct event e, const struct app *app)
 {
 	const struct event *end = app->record.flags & APP_STANDBY ? last_end(app->name) : NULL;
-	const bool takes_over = end && (!strcmp(end->event, "suspended") || !strcmp(end->event, "lost"));
+	const uint64_t waited_ms = (uv_hrtime() - (uint64_t)field_int(c->note, "begun")) / 1000000;
+	const bool takes_over = end && end->time_ms + ATTENDED_MS + waited_ms > app->record.since_ms &&
+				(!strcmp(end->event, "suspended") || !strcmp(end->event, "lost"));
 	const bool restarts = field_true(json_object_get(c->note, "args"), "again");
 
 	e.group = takes_over ? EVENTS_RARE : EVENTS_RUN;
@@ -142,7 +145,7 @@ void describe_move_change(const struct table_change *c)
 static struct event loss_of(struct event e, const struct app *app, const char *cause)
 {
 	e.id = event_id("lost", app->name, app->record.since_ms);
-	e.group = EVENTS_RARE;
+	e.group = app->record.rules.job ? EVENTS_FAILED_RUN : EVENTS_RARE;
 	e.event = "lost";
 	e.important = true;
 	e.cause = cause;
@@ -166,12 +169,32 @@ static void add_migration_ends(const struct table_change *c, uint32_t node, cons
 	}
 }
 
-/* The failover of a service reports its loss. */
+/* The failover of a service reports the loss of an instance that was running. */
+static void add_lost_starts(const struct table_change *c, uint32_t node, const char *cause)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(c->netd->sets.services, obj)
+	{
+		const struct service_instance_record *v = obj->value;
+
+		if (obj->owner == node && v->state == INSTANCE_STARTING)
+			history_add(c->batch, &(struct event){.important = true,
+							      .type = "service",
+							      .object = v->app,
+							      .event = "lost",
+							      .node = member_node_name(c->netd->member, node),
+							      .cause = cause,
+							      .detail = "the instance was not ready yet"});
+	}
+}
+
 void describe_app_losses(const struct table_change *c, uint32_t node, bool suspends, const char *cause)
 {
 	const struct kddm_object *obj;
 
 	add_migration_ends(c, node, cause);
+	add_lost_starts(c, node, cause);
 	kddm_for_each(c->netd->sets.apps, obj)
 	{
 		struct migration_record m = {0};
@@ -223,7 +246,7 @@ void on_suspension_removed(void *netd, const struct kddm_object *old)
 	struct event e;
 	struct app app;
 
-	if (suspended_origin(old) != OBJECT_APPS || old->owner || !member_is_leader(n->member) ||
+	if (suspended_origin(old) != OBJECT_APPS || old->owner ||
 	    member_get_own_status(n->member) != MEMBER_LIVE)
 		return;
 	e = event_of(n, &original, &app);

@@ -34,8 +34,7 @@ static void add_return(const struct table_change *c, const struct node_info *was
 	const uint64_t down_ms = is->changed_ms > was->changed_ms ? is->changed_ms - was->changed_ms : 0;
 
 	if (was->state == NODE_UP)
-		add_death(c, was, false,
-			  "the node has restarted before the cluster could notice its failure");
+		add_death(c, was, false, "the node has restarted before the cluster noticed its absence");
 	add(c, was, is->incarnation,
 	    (struct event){.event = "up",
 			   .important = death && death->important,

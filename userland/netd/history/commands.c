@@ -86,16 +86,27 @@ static json_t *value_text(json_t *value)
 	return text ? jsonline_string(text, EVENT_TEXT_SIZE) : NULL;
 }
 
+static json_t *setting_change(const char *key, const char *value)
+{
+	const struct member_setting_definition *s;
+	unsigned int was;
+
+	for (size_t i = 0; (s = member_setting_definition_at(i)) && strcmp(s->key, key); i++)
+		;
+	if (!s)
+		return NULL;
+	was = member_get_setting_uint(member, key);
+	return s->words ? json_sprintf("from %s to %s", s->words[was], value)
+			: json_sprintf("from %u to %s", was, value);
+}
+
 static json_t *detail_of(const struct command *c, json_t *args)
 {
-	char text[EVENT_TEXT_SIZE] = "", was[32];
+	char text[EVENT_TEXT_SIZE] = "";
 	size_t len;
 
 	if (!strcmp(c->cmd, "set"))
-		return json_sprintf("from %s to %s",
-				    member_get_setting(member, field_text(args, "key"), was, sizeof(was))
-					    ?: "the default",
-				    field_text(args, "value"));
+		return setting_change(field_text(args, "key"), field_text(args, "value"));
 	for (const char *name = c->details; name && (len = strcspn(name, " ")); name += len + !!name[len]) {
 		json_t *value = json_object_getn(args, name, len);
 		json_auto_t *shown = json_is_true(value) ? NULL : value_text(value);

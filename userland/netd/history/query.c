@@ -14,12 +14,14 @@ struct query {
 	size_t count;
 };
 
-/* The name of a service also selects its instances NAME@NODE, and the name of a node selects the events on that node. */
+/* The name of a service also selects its instances NAME@NODE, and the name of a node selects the events on or because of that node. */
 static bool concerns(const struct event *e, const char *name)
 {
 	const size_t len = strlen(name);
+	char blame[NODE_NAME_MAX + 8];
 
-	return !len || !strcmp(e->node, name) ||
+	snprintf(blame, sizeof(blame), "node %s ", name);
+	return !len || !strncmp(e->cause, blame, strlen(blame)) || !strcmp(e->node, name) ||
 	       (!strncmp(e->object, name, len) && (!e->object[len] || e->object[len] == '@'));
 }
 

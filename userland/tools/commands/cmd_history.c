@@ -127,7 +127,10 @@ static int run_history(struct netctl *c)
 		return r;
 	history_print(events);
 	if (!json_array_size(events))
-		printf("no events\n");
+		printf("no events%s\n", since_ms > (uint64_t)realtime_ms()
+						? ", because that time is in the future"
+					: c->arg[0] ? " with this name"
+						    : "");
 	return EXIT_OK;
 }
 
@@ -174,7 +177,7 @@ static int run_notify_test(struct netctl *c)
 		return r;
 	if (!json_array_size(programs))
 		return print_error(EXIT_FAILED, "install an executable there; see `notify test` in netctl(8)",
-				   "no node has a program in /etc/netssi/notify.d");
+				   "no node has an executable program in /etc/netssi/notify.d");
 	netctl_show(c, programs, shown, N_COLUMNS(shown), "");
 	if (count_undelivered(programs, true))
 		return print_error(EXIT_FAILED, "`journalctl -u netd` on its node has its messages",

@@ -27,7 +27,8 @@ static int run_jobs(struct netctl *c)
 		return netctl_list(c, "jobs", NULL, columns, N_COLUMNS(columns),
 				   "no jobs; submit one with `ssi-run --job CMD`");
 	return netctl_list(c, "jobs", json_pack("{ss}", "job", c->arg[0]), columns, N_COLUMNS(columns),
-			   "no job of this name is waiting or running");
+			   "no job of this name is waiting or running; `netctl history` has the results of "
+			   "earlier jobs");
 }
 
 const struct netctl_command cmd_jobs = {

@@ -8,6 +8,7 @@
 #include "userland/netd/sets/stamp_age.h"
 #include "userland/netd/sets/suspended_table.h"
 #include "userland/netd/sets/service_table.h"
+#include "userland/netd/apps/underway.h"
 
 #define ATTENDED_MS 60000 /* the user who has started a program sees an earlier failure */
 #define LOSS_TEXT   "memory and connections were lost"
@@ -81,10 +82,11 @@ static void add_exit(const struct table_change *c, struct event e, const struct 
 		  : sig			     ? SENTENCE("signal %d (%s)", sig, strsignal(sig))
 		  : status && v->flags & APP_FAILING
 			  ? SENTENCE("exit status %d during a failing health check", status)
-		  : c->note ? SENTENCE("exit status %d", status)
-		  : v->state == APP_STARTING
-			  ? "the start was refused or abandoned"
-			  : "a checkpoint stopped the program, its supervisor was killed, or netd was down";
+		  : c->note		     ? SENTENCE("exit status %d", status)
+		  : v->state == APP_STARTING ? "the start was refused or abandoned"
+		  : app_operation_is_in_progress(c->netd, e.object, UNDERWAY_CHECKPOINT)
+			  ? "netctl checkpoint"
+			  : "the supervisor was killed, or the program ended while netd was down";
 	history_add(c->batch, &e);
 }
 

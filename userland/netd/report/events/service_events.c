@@ -141,7 +141,7 @@ static const char *describe_start(struct step *s)
 	else if (*s->was.waits)
 		events_format(s->cause, "the wait has ended (%s)", s->was.waits);
 	else if (s->is.failures)
-		events_format(s->cause, "restart after failure %u in a row", s->is.failures);
+		events_format(s->cause, "automatic restart, attempt %u", s->is.failures);
 	else
 		events_format(s->cause, "the previous node could not run the instance");
 	return "starting";
@@ -206,22 +206,23 @@ static const char *describe_step(struct step *s)
 
 static void add_step(const struct table_change *c, const char *name)
 {
-	const struct kddm_object *service = service_find(&c->netd->sets, name);
+	const struct kddm_object *service = service_find(&c->netd->sets, name), *obj = c->obj ?: c->old;
 	struct step s = {c->netd, name};
 
 	if (service)
 		tables_copy_value_zero_padded(service, &s.service, sizeof(s.service));
 	if (c->old)
 		tables_copy_value_zero_padded(c->old, &s.was, sizeof(s.was));
-	tables_copy_value_zero_padded(c->obj, &s.is, sizeof(s.is));
+	tables_copy_value_zero_padded(obj, &s.is, sizeof(s.is));
 	s.event = (struct event){.group = EVENTS_ROUTINE,
 				 .type = "service",
 				 .object = *s.is.app ? s.is.app : name,
-				 .node = c->obj->owner ? member_node_name(c->netd->member, c->obj->owner)
-						       : NULL,
+				 .node = obj->owner ? member_node_name(c->netd->member, obj->owner) : NULL,
 				 .cause = s.cause,
 				 .detail = s.detail};
-	s.event.event = describe_step(&s);
+	if (!c->obj)
+		blame_command(&s);
+	s.event.event = c->obj ? describe_step(&s) : "stopped";
 	if (s.event.event)
 		history_add(c->batch, &s.event);
 }
@@ -229,13 +230,12 @@ static void add_step(const struct table_change *c, const char *name)
 /* Only a command has a note. Its writes of instances merely renumber them. */
 void describe_service_change(const struct table_change *c)
 {
+	const struct kddm_object *obj = c->obj ?: c->old;
 	char name[APP_NAME_MAX];
 
-	if (!c->obj)
-		return;
-	service_name_from_key(c->obj, name);
-	if (c->note && service_object_is_definition(c->obj))
+	service_name_from_key(obj, name);
+	if (c->note && c->obj && service_object_is_definition(obj))
 		add_command(c, name);
-	else if (!c->note && !service_object_is_definition(c->obj))
+	else if (!c->note && !service_object_is_definition(obj))
 		add_step(c, name);
 }

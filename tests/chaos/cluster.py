@@ -4,7 +4,9 @@ import dataclasses
 import json
 import os
 import subprocess
+import time
 
+from history import Ledger
 from journal import Broken, until
 
 REMOTE = "/share/remote"
@@ -36,6 +38,7 @@ class Cluster:
         self.journal, self.patience = journal, patience
         self.script, self.share = os.environ["CLUSTER"], os.environ["NETDIR"] + "/share"
         self.nodes = [f"n{number + 1}" for number in range(size)]
+        self.ledger = Ledger()
 
     def call(self, *words, stdin="", **env):
         try:
@@ -69,7 +72,9 @@ class Cluster:
     def netctl(self, node, *words, **options):
         """Run an operator's command and record it."""
         self.journal.log(f"> {node}: {' '.join(words)}")
+        began = time.monotonic()
         result = self.on(node, "netctl", *words, "-j", **options)
+        self.ledger.command(node, words, began, result)
         self.journal.log(f"< {node}: {' '.join(words)} = {result.status} {result.out.strip()[:900]} {result.message}")
         if not result:
             self.journal.refusal(words[0], result.message)

@@ -52,6 +52,10 @@ def quorum_loss(world, rng, node):
 @contextlib.contextmanager
 def power_cut(world, rng, node):
     """Namespaces share the host's page cache, so the data disk must discard its unsynced writes itself."""
+    # Two cuts may share one return, and a node whose leave or join has failed may not be a member.
+    ledger = world.cluster.ledger
+    is_first = not any(entry.object == node and entry.kind in ("up", "left") for entry in ledger.entries)
+    ledger.expect("up", node, time.monotonic(), is_first, late=True)
     world.cluster.must("cut", node)
     world.cluster.disk(node, "crash")
     world.cluster.must("kill", node)

@@ -44,9 +44,9 @@ class Heartbeats:
 
 
 class Auditor:
-    def __init__(self, world):
+    def __init__(self, world, history):
         self.world, self.cluster, self.journal = world, world.cluster, world.journal
-        self.heartbeats = Heartbeats(world)
+        self.heartbeats, self.history = Heartbeats(world), history
 
     def audit(self, rng):
         self.journal.log("AUDIT")
@@ -62,6 +62,7 @@ class Auditor:
         self.world.clients.demand_success()
         if self.world.faults:
             self.check_migrations(rng)
+        self.history.check(self.world.dead)
         self.world.begin_round()
 
     def check_daemons(self):
@@ -97,6 +98,7 @@ class Auditor:
         # A node that has rejoined has no earlier incarnation to compare with.
         dead = {node for node in now if (before[node] != now[node] if node in before else node in self.world.faults)}
         self.world.incarnations = now
+        self.world.dead |= dead
         for node in dead - set(self.world.faults):
             self.journal.violation("node declared dead without a fault", node)
         return dead

@@ -31,11 +31,16 @@ def job(world, rng, via):
 def submit(world, node, name, lines, status):
     with world.lock:
         world.origins[node] += 1
+    began = time.monotonic()
     result = world.cluster.on(node, "ssi-run", "--job", "--user", world.user, "--name", name, REMOTE + "/job.sh",
                               name, str(lines), str(status))
     with world.lock:
         world.origins[node] -= 1
     events = history(world)[name]
+    for kind in "submitted", "started":
+        world.cluster.ledger.expect(kind, name, began, events)
+    world.cluster.ledger.expect("failed" if status else "finished", name, began,
+                                result.status == status and not world.faults, late=True)
     detail = (f"{name} from {node} recorded {events}; status {result.status}, expected {status}; "
               f"lines {result.out.split()}, expected {lines}; {result.message}")
     world.journal.log(detail)

@@ -15,6 +15,7 @@ import partitions
 import plants
 from actions import ACTIONS
 from cluster import Cluster
+from history import HistoryCheck
 from invariants import Auditor
 from journal import Broken, Journal
 from leaks import Leaks
@@ -158,9 +159,9 @@ class Run:
         self.fill_share()
         self.cluster.must_on(HOME, "netctl", "set", "lease_ms", str(int(options.lease * 1000)))
         self.journal.together((self.cluster.disk, node, "mount") for node in world.nodes)
-        leaks = Leaks(world)
+        leaks, history = Leaks(world), HistoryCheck(world)
         self.start_workload()
-        auditor = self.auditor = Auditor(world)
+        auditor = self.auditor = Auditor(world, history)
         auditor.audit(self.rng)
         while True:
             # The first round of the default seed has the users' default, which the other tests do not cover.

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 """Deliberate violations, which show that the checks work."""
+import time
+
 from cluster import REMOTE
 from journal import until
 from observer import VIP
@@ -8,14 +10,25 @@ from world import HOME
 
 EXPECTED = ["write lost (db-new)", "write repeated (db-kept)", "client error (db-kept",
             "client error (udp, datagrams lost)", "two instances ran at once (udp)", "one instance ran twice (standby)",
-            "job ran twice", "application lost (pool@n2)", "leak (file)", "leak (process)", "leak (cgroup)"]
+            "job ran twice", "application lost (pool@n2)", "leak (file)", "leak (process)", "leak (cgroup)",
+            "history lacks an event", "history has an extra event", "history out of order"]
 
 
 def seen(world, kind):
     return any(found.startswith(kind) for found in list(world.journal.violations))
 
 
+def falsify_ledger(world):
+    """Swap two commands, conceal one, and invent one."""
+    for setting in ("failover", "off"), ("suspend_ms", "50000"), ("failover", "on"):
+        world.cluster.must_on(HOME, "netctl", "set", *setting)
+    for name in "suspend_ms", "failover", "failover", "invented":
+        world.cluster.ledger.expect("set", name, time.monotonic(), True)
+    world.cluster.must_on(HOME, "netctl", "key", "rotate")
+
+
 def plant(world):
+    falsify_ledger(world)
     on = world.cluster.must_on
     redis = ("client", "redis-cli", "-h", VIP)
     on(*redis, "decrby", "db-new.0", "1000")

@@ -2,6 +2,7 @@
 """The applications that run throughout the test, and the clients that check each of them."""
 import dataclasses
 import os
+import time
 
 from cluster import REMOTE
 from journal import until
@@ -65,7 +66,9 @@ class Workload:
         def attempt():
             """A node that has just rejoined needs up to two seconds to end its earlier supervisors."""
             nonlocal result
+            began = time.monotonic()
             result = world.cluster.on(node, "ssi-run", "--detach", "--name", name, *self.arguments(world))
+            world.cluster.ledger.expect("started", self.name, began, result and not self.fails_over())
             return "already has a supervisor" not in result.err
         until(5, attempt)
         world.journal.log(f"start {self.name} on {node} = {result.status} {result.err}")
@@ -121,6 +124,7 @@ class Service(Workload):
         if self.added:
             return until(2 * world.patience, lambda: self.name in world.locate()) or None
         self.added = True
+        world.cluster.ledger.expect("service add", self.name, time.monotonic(), True, late=True)
         if self.directory:
             world.cluster.must_on(self.node, "sh", "-c",
                                   f"install -d -o {world.user} {self.directory} && sync -f {self.directory}")

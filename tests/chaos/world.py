@@ -29,6 +29,7 @@ class World:
         self.faults = collections.defaultdict(set)  # the faults of each node
         self.targets = collections.defaultdict(set)  # where each application's failed migrations may have taken it
         self.handled = set()  # the applications with a migration or a checkpoint
+        self.dead = set()  # the nodes that have got a new incarnation
         self.rotated = False
 
     def available(self):
@@ -59,7 +60,9 @@ class World:
         self.journal.count("migrations", "migrations." + app.replace("@", "-").split("-")[0])
 
     def set_verify(self, verifies):
+        began = time.monotonic()
         self.cluster.must_on(HOME, "netctl", "set", "verify", "on" if verifies else "off")
+        self.cluster.ledger.expect("set", "verify", began, self.verifies is not None)
         self.verifies = verifies
 
     def check_verify(self, result):

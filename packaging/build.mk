@@ -11,6 +11,8 @@ INSTALL_OTHER += 0644:packaging/netssi.sysusers.conf:$(prefix)/lib/sysusers.d/ne
 INSTALL_OTHER += 0644:packaging/firewalld/netssi.xml:/usr/lib/firewalld/services/netssi.xml
 # Alerts for Prometheus and a dashboard for Grafana.
 INSTALL_OTHER += $(foreach f,netssi.rules.yml netssi-dashboard.json,0644:packaging/monitoring/$f:$(prefix)/share/netssi/$f)
+# Examples for /etc/netssi/notify.d.
+INSTALL_OTHER += $(foreach f,notify-mail notify-webhook,0755:packaging/monitoring/$f:$(prefix)/share/netssi/$f)
 
 # `make deb`: packages the installed files, with the prefix /usr, into $(O)/deb.
 .PHONY: deb

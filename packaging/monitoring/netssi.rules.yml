@@ -25,6 +25,19 @@ groups:
         annotations:
           summary: "Failed nodes: {{ $value }}"
           description: "Restart each failed node, or remove it with `netctl leave NODE`."
+      # These two alerts last for 15 minutes after the event, even if no node can be scraped meanwhile.
+      - alert: NetssiFailover
+        expr: time() - max(max_over_time(netssi_last_event_timestamp_seconds{event="failover"}[15m])) < 900
+        labels: {severity: ticket}
+        annotations:
+          summary: "A failover occurred {{ $value | humanizeDuration }} ago"
+          description: "Run `netctl history` on any node for the cause and for what was lost."
+      - alert: NetssiAppLost
+        expr: time() - max(max_over_time(netssi_last_event_timestamp_seconds{event="lost"}[15m])) < 900
+        labels: {severity: ticket}
+        annotations:
+          summary: "An application or a job was lost {{ $value | humanizeDuration }} ago"
+          description: "Run `netctl history` on any node for its name and the cause."
       - alert: NetssiNetdGone
         expr: max by (instance, node) (max_over_time(netssi_info[1d])) unless on (instance) netssi_info
         for: 5m

@@ -108,9 +108,9 @@ done
 step "the purge of a removed package spares another installation, and the archive purges a removed one"
 on n2 sh -c "${install[n1]}"
 on n2 netctl init
-keys=$(on n2 sh -c 'cksum /etc/netssi/*')
+keys=$(on n2 sh -c 'cksum $(find /etc/netssi -type f | sort)')
 on n2 dpkg --purge netssi
-assert_eq "$(on n2 sh -c 'cksum /etc/netssi/*')" "$keys"
+assert_eq "$(on n2 sh -c 'cksum $(find /etc/netssi -type f | sort)')" "$keys"
 assert_eq "$(on n2 systemctl is-enabled netd)" enabled
 on n2 sh -ec 'netctl leave --force; /usr/lib/netssi/setup/uninstall; getent group netssi; /tmp/netssi-*/uninstall --purge'
 assert_fails 2 on n2 getent group netssi

@@ -18,6 +18,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/reach.h"
 #include "userland/netd/datapath/vips.h"
+#include "userland/netd/history/history.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/place/balance.h"
@@ -241,6 +242,23 @@ static void put_services(FILE *f, struct netd *n)
 	put_rows(f, families, sizeof(families) / sizeof(*families), rows, "service");
 }
 
+/* Unlike a counter, a time reveals an event to a Prometheus that has no sample from before the event. */
+static void put_last_events(FILE *f)
+{
+	static const char *const names[] = {"failover", "lost", "dead"};
+
+	family(f, "last_event_timestamp_seconds", "gauge",
+	       "Time of the newest such event in netctl history; 0 if there is none");
+	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+		const struct event *e = history_newest();
+
+		while (e && strcmp(e->event, names[i]))
+			e = history_older(e);
+		fprintf(f, "netssi_last_event_timestamp_seconds{event=\"%s\"} %.15g\n", names[i],
+			e ? e->time_ms / 1e3 : 0);
+	}
+}
+
 /* ---- load, as in `netctl load` ---- */
 
 /* Write one field for each member of `members`, or the member itself if `field` is NULL. */
@@ -425,6 +443,7 @@ char *metrics_text(struct netd *n, size_t *len)
 	put_apps(f, n);
 	put_services(f, n);
 	put_volumes(f, n);
+	put_last_events(f);
 	put_load(f, n);
 	if (n->datapath)
 		put_datapath(f, n);

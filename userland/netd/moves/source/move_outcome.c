@@ -166,10 +166,12 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 			    rpc_reply_describe_failure(status, error));
 	datapath_destroy_migrated_app_connections(s->netd->datapath, s->app);
 	datapath_hold_release_packets(s->netd->datapath, s->app);
+	/* A netd that has restarted since the freeze does not know the downtime. */
 	if (source_record_read(s, &m))
 		move_record_complete(s->netd, s->app,
-				     s->resumed && s->t_freeze ? (double)(s->t_resumed - s->t_freeze) / 1e6
-							       : 0);
+				     s->resumed && s->t_freeze > s->t_start
+					     ? (double)(s->t_resumed - s->t_freeze) / 1e6
+					     : 0);
 	source_connect_stdio(s);
 	if (s->resumed) {
 		log_notice("%s migrated to %s: freeze %.0f ms, total %.0f ms", s->app,

@@ -126,7 +126,8 @@ static void add_migration(const struct table_change *c, const char *name, const 
 	e.detail = failure   ? SENTENCE("from %s to %s: %s", from, to, failure)
 		   : e.value ? SENTENCE("from %s to %s, downtime %.0f ms", from, to, downtime_ms)
 			     : SENTENCE("from %s to %s", from, to);
-	if (e.value || !history_find(e.id))
+	/* The failure of a node removes the order from the record, so the first event is the better one. */
+	if ((e.value && *m->order.cause) || !history_find(e.id))
 		history_add(c->batch, &e);
 }
 

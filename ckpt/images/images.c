@@ -34,7 +34,6 @@
 #define BUFFER	      PACK_BLOCK
 #define PACKED	      0x80000000U /* flag in a block's length field: compressed */
 #define SMALL	      (32 << 10)
-#define ACK_BYTE      'k'
 
 struct transfer {
 	int fd;
@@ -351,7 +350,7 @@ int ckpt_send_images(int fd, const char *dir, const struct ckpt_image_send_gate 
 		err = write_all(&t, &end, sizeof(end)) ?: flush(&t);
 	if (!err)
 		err = read_all(&t, &answer, 1);
-	if (!err && answer != ACK_BYTE)
+	if (!err && answer != CKPT_IMAGES_ACK)
 		err = fail(&t, -EIO, "the other node rejected the images");
 	tdestroy(t.sent, free);
 	pack_free(&t.pack);
@@ -467,7 +466,7 @@ int ckpt_receive_images(int fd, const char *dir, ckpt_progress_fn *progress, voi
 	_free_ char *buf = malloc(BUFFER);
 	struct transfer t = {
 		.fd = fd, .buf = buf, .progress = progress, .arg = arg, .error = error, .patient = true};
-	char magic[sizeof(MAGIC) - 1], answer = ACK_BYTE;
+	char magic[sizeof(MAGIC) - 1], answer = CKPT_IMAGES_ACK;
 	_close_ int d = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	uint64_t of = 0;
 	int err, files = 0;

@@ -18,6 +18,10 @@
 #define CKPT_FIRST_PENDING "first"	   /* its temporary name until CRIU is ready to read it */
 #define CKPT_FASTPATH	   "fastpath.img"  /* TCP connections that were hidden from CRIU */
 #define CKPT_SHM_OMITTED   "shm-omitted"   /* the files in /dev/shm that the memory stream carries */
+/* A round of a shadow: the frames that would end each stream. Only a takeover passes them to the receivers. */
+#define CKPT_MEMORY_END ".memory-end"
+#define CKPT_DATA_END	".data-end"
+#define CKPT_IMAGES_ACK 'k' /* the reply of ckpt_receive_images() */
 
 /* Creates an empty directory and any missing parents. Returns 0 or -errno. */
 int ckpt_image_dir_create(const char *dir);

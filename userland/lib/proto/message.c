@@ -54,6 +54,7 @@ const struct supervisor_features current_features = {
 	.without_init = true,
 	.data_stream = true,
 	.fastpath = true,
+	.shadows = true,
 	.groups = true,
 	.memory_stream = true,
 	.permits = true,

@@ -43,6 +43,7 @@ MESSAGE(supervisor_features,
 	FIELD(bool, permits, "permits", 1, "It takes a resume token.")
 	FIELD(bool, program, "program", 1, "It takes program files at other paths, and two fds in a request.")
 	FIELD(bool, record, "record", 1, "Its images have the start record. It has weight and refuse.")
+	FIELD(bool, shadows, "shadows", 5, "It has the requests for shadows.")
 	FIELD(bool, streams, "streams", 1, "It reports the application's state changes to ssi-streams.")
 	FIELD(bool, throttle, "throttle", 3, "It has the request throttle.")
 	FIELD(bool, unix_peers, "unix_peers", 3, "It restores the peer credentials of UNIX sockets.")
@@ -62,6 +63,7 @@ MESSAGE(supervisor_hello,
 	FIELD(json, health, "health", 1, "The health check and its state; see supervisor.h.")
 	FIELD(bool, starting, "starting", 4, "The program is not ready, or --post runs. See the event stage.")
 	FIELD(bool, undecided, "undecided", 1, "It was killed in a freeze, and awaits thaw or discard.")
+	FIELD(json, shadow, "shadow", 5, "A shadow_status, if the supervisor sends, wants or keeps a shadow.")
 	PART(supervisor_features, can))
 
 /* ---- New options for a running instance of a service ---- */
@@ -83,7 +85,9 @@ MESSAGE(migration_plan,
 	FIELD(u32, rounds, "rounds", 1, "The pre-copy iterations that the directory already has.")
 	FIELD(bool, conns_apart, "conns", 1, "ssi_core migrates the TCP connections instead of CRIU.")
 	FIELD(bool, without_init, "alone", 1, "The images omit ssi-init, because the target starts its own.")
+	FIELD(bool, shadow, "shadow", 5, "A round of a shadow, or its restore. Connections to others come back closed.")
 	/* The remaining fields are set only on the source. */
+	FIELD(bool, overcommits, "overcommits", 5, "With shadow: as in shadow_offer.")
 	FIELD(text, to, "to", 1, "The target node.")
 	FIELD(bool, checkpoint, "save", 1, "A checkpoint: the freeze ends if the requester disconnects.")
 	FIELD(bool, closed, "close", 1, "The checkpoint omits the TCP connections.")
@@ -113,6 +117,7 @@ MESSAGE(check_request,
 	FIELD(bool, notes, "notes", 1, "Also lists the state that is not migrated.")
 	FIELD(maybe, streams, "streams", 1, "As in the plan. It is absent for a checkpoint, and only then.")
 	FIELD(text, target_sockets, "target_sockets", 1, "The target's datagram sockets, one in each line.")
+	FIELD(bool, shadow, "shadow", 5, "Finds the blockers of a shadow instead.")
 	FIELD(bool, workers, "workers", 4, "Looks for worker processes."))
 MESSAGE(footprint, /* the bytes that a restore needs; a migration keeps its images in a tmpfs */
 	FIELD(u64, resident, "resident", 5, "The restored application. A page that stays shared counts once.")
@@ -314,6 +319,51 @@ MESSAGE(load_reply,
 SUPERVISOR_OP(load, "load", load_request, load_reply,
 	"waiting: Copies a checkpoint to the image directory, for restore.")
 
+/* ---- Shadows; see docs/internals/shadows.md ---- */
+
+MESSAGE(shadow_status,
+	FIELD(u64, id, "shadow_id", 5, "The shadow that is sent or kept, or 0.")
+	FIELD(bool, keeps, "keeps", 5, "This supervisor keeps the shadow, and does not run the application.")
+	FIELD(bool, usable, "usable", 5, "That shadow has a complete round.")
+	FIELD(u64, frozen_boot_ms, "frozen_boot_ms", 5, "The freeze of that round, on this node's CLOCK_BOOTTIME.")
+	FIELD(prose, problem, "problem", 5, "Why the last round was skipped or, with keeps, why the shadow is lost.")
+	/* The remaining fields are set only on the primary node. */
+	FIELD(u64, wanted_ms, "wanted_ms", 5, "The value of --shadow, or 0.")
+	FIELD(u64, max_age_ms, "max_age_ms", 5, "The value of --shadow-max-age, or 0.")
+	FIELD(u64, interval_ms, "interval_ms", 5, "The actual interval, which long freezes extend.")
+	FIELD(bool, needs_stream, "needs_stream", 5, "netd must check the shadow's node again, and repeat shadow-send.")
+	FIELD(u64, rounds, "rounds", 5, "The confirmed rounds.")
+	FIELD(u64, skipped, "skipped", 5, "The skipped rounds.")
+	FIELD(u64, freeze_us, "freeze_us", 5, "The duration of the last freeze.")
+	FIELD(u64, bytes, "bytes", 5, "The size of the last round.")
+	FIELD(u64, memory, "memory", 5, "The application's memory at the last round."))
+SUPERVISOR_EVENT(shadow, "shadow", shadow_status, "The field shadow of the hello has changed.")
+MESSAGE(shadow_request,
+	FIELD(u64, id, "shadow_id", 5, "The ID in the table shadows.")
+	PART(migration_plan, plan)
+	FIELD(json, program, "program", 5, "As for recv.")
+	FIELD(u32, freeze_percent, "freeze_percent", 5, "The setting shadow_freeze_percent."))
+SUPERVISOR_OP(shadow_send, "shadow-send", shadow_request, empty,
+	"running, fd: Makes rounds until shadow-stop. The same ID continues on the new stream, and another one begins again.")
+SUPERVISOR_OP(shadow_stop, "shadow-stop", empty, empty, "any: Ends the rounds and the tracking.")
+SUPERVISOR_OP(shadow_recv, "shadow-recv", shadow_request, empty,
+	"waiting, fd: Keeps a shadow until discard or shadow-take. A repetition replaces the stream.")
+SUPERVISOR_OP(shadow_take, "shadow-take", empty, bytes_reply,
+	"waiting: Completes the last confirmed round like a final recv, so that restore can follow.")
+MESSAGE(shadow_order,
+	FIELD(name, app, "app", 5, "The application.")
+	FIELD(u64, id, "id", 5, "The ID in the table shadows.")
+	PART(footprint, footprint)
+	FIELD(json, desc, "desc", 5, "The hello of the primary's supervisor.")
+	FIELD(json, program, "program", 5, "As for recv.")
+	FIELD(bool, patient, "patient", 5, "See peer_stream_open()."))
+MESSAGE(shadow_offer, FIELD(bool, overcommits, "overcommits", 5, "The node's vm.overcommit_memory is not 2."))
+PEER_OP(shadow_prepare, "shadow-prepare", shadow_order, shadow_offer,
+	"To the shadow's node: provides a supervisor for the shadow, unless it has one with this ID.")
+PEER_OP(shadow_stream, "shadow-stream", shadow_order, empty, "A stream to the shadow's node, for shadow-recv.")
+MESSAGE(shadow_list, FIELD(json, shadows, "shadows", 5, "{APP: shadow_status, with age_ms}."))
+PEER_OP(shadow_list, "shadow-list", empty, shadow_list, "To any node: lists the shadows of its applications.")
+
 /* ---- Events from the supervisor ---- */
 
 MESSAGE(transfer_progress,
@@ -374,6 +424,7 @@ MESSAGE(prepare_request,
 	FIELD(json, program, "program", 1, "The program files to locate, or without dry_run as for recv.")
 	FIELD(json, cpu, "cpu", 1, "Dry run: as in check_reply.")
 	FIELD(json, files, "files", 1, "Dry run: as in check_reply.")
+	FIELD(bool, shadow, "shadow", 5, "Dry run: the check is for a shadow.")
 	FIELD(bool, from_home, "from_home", 1, "Dry run: the source is the application's home node."))
 MESSAGE(prepare_reply,
 	FIELD(bool, queues, "queues", 1, "The target can restore connections that wait for accept().")
@@ -520,9 +571,16 @@ MESSAGE(worker_command,
 	FIELD(u32, rounds, "rounds", 1, "Restore, after ready: the iterations, which may have followed the order.")
 	FIELD(text, sandbox, "sandbox", 4, "Restore, after ready: the rules from the images.")
 	FIELD(text, token, "permit", 1, "Restore, after held: as for resume.")
+	FIELD(u64, frozen_boot_ms, "frozen_boot_ms", 5, "Outbox, commit: as in shadow_status.")
 	FIELD(bool, follow, "follow", 3, "Data round: as in the request.")
 	FIELD(bool, may_pause, "may_pause", 4, "Data round: the sender may stop the processes to wait for AIO.")
 	FIELD(json, workers, "workers", 3, "Tracker: the PIDs of the supervisor's workers."))
+MESSAGE(link_report, /* from the two ends of a shadow's link */
+	FIELD(json, epoch, "epoch", 5, "Inbox: a recv_request. The line passes the streams for new receivers.")
+	FIELD(bool, confirmed, "confirmed", 5, "A round is complete on the shadow's node.")
+	FIELD(u64, frozen_boot_ms, "frozen_boot_ms", 5, "Inbox, with confirmed: as in shadow_status.")
+	FIELD(u64, bytes, "bytes", 5, "Outbox, with confirmed: the size of the round.")
+	FIELD(prose, broken, "broken", 5, "Outbox: why the stream has ended."))
 MESSAGE(worker_report, /* a line that sets none of these fields is the reply to the current request */
 	PART(error_reply, error)
 	FIELD(bool, never_ran, "still", 1, "With an error: no restored process has run.")

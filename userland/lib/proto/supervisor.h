@@ -177,6 +177,7 @@ enum supervisor_state {
 	X(SUPERVISOR_EVENT_UNRESTORED, "unrestored") \
 	X(SUPERVISOR_EVENT_STDIO_LOST, "stdio-lost") \
 	X(SUPERVISOR_EVENT_LOSS, "loss")             \
+	X(SUPERVISOR_EVENT_SHADOW, "shadow")         \
 	X(SUPERVISOR_EVENT_STAGE, "stage")           \
 	X(SUPERVISOR_EVENT_HEALTH, "health")
 

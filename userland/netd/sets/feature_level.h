@@ -10,7 +10,7 @@ enum feature_level {
 	LEVEL_0_2 = 1,
 	LEVEL_0_3, /* the tables `data`, `services` and `volumes` */
 	LEVEL_0_4, /* the table `kept`, --after and `netctl shutdown` */
-	LEVEL_0_5, /* the table `suspended` */
+	LEVEL_0_5, /* the tables `suspended` and `shadows` */
 };
 
 #endif

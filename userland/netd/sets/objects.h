@@ -33,6 +33,7 @@ enum object_type {
 	OBJECT_VOLUMES = 24,   /* volume_table.h */
 	OBJECT_KEPT = 25,      /* kept_table.h */
 	OBJECT_SUSPENDED = 26, /* suspended_table.h */
+	OBJECT_SHADOWS = 27,   /* shadow_table.h */
 };
 
 #define APP_NAME_MAX  64 /* including the NUL */
@@ -209,7 +210,7 @@ void tables_copy_value_zero_padded(const struct kddm_object *obj, void *dst, siz
 
 struct replicated_tables {
 	struct kddm_set *vips, *ports, *apps, *moves, *blocks, *flows, *data, *services, *volumes, *kept,
-		*suspended;
+		*suspended, *shadows;
 };
 
 /* Copy the key of an application or migration into a NUL-terminated string. */

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The replicated table `shadows`, keyed by the name of the application. No record has an owner, and a round writes no log
+ * entry. The primary node writes the record of a running application. The state machine maintains these invariants:
+ *
+ *   A record exists only for the run of the application that it names, on the node that it names. An exit, a stop and the
+ *   switchover of a migration remove it, so a crash is never undone.
+ *   The death of a node clears the places on that node. The death of the primary node makes the record an orphan.
+ */
+#ifndef SSI_SHADOW_TABLE_H
+#define SSI_SHADOW_TABLE_H
+
+#include "objects.h"
+
+enum shadow_state {
+	SHADOW_FOLLOWS = 1, /* the application runs on `app.node` */
+	SHADOW_ORPHANED, /* that node was declared dead; the node of `usable` takes over, or removes the record */
+	SHADOW_RESUMES, /* the node of `usable` has taken the name, and restores the application */
+};
+
+struct shadow_place {
+	uint64_t id;   /* unique and below 2^63, chosen by the primary node */
+	uint32_t node; /* 0: there is no such shadow */
+	uint32_t pad;
+};
+
+struct shadow_record {
+	struct shadow_place usable;  /* has a complete round; its own node may clear the place */
+	struct shadow_place filling; /* has none yet, and then replaces `usable` */
+	uint64_t bytes;		     /* the memory that a shadow needs, for placement */
+	uint64_t interval_ms, max_age_ms;
+	uint32_t state;	     /* enum shadow_state */
+	uint32_t generation; /* of the cluster; a record from before `netctl recover` may have missed an exit */
+	char problem[256];   /* why there is no shadow, or why it has had no round for three intervals */
+	struct app_record app; /* the death of the primary node refreshes this copy */
+};
+
+extern const struct kddm_set_descriptor shadows_type;
+
+/* Returns NULL if there is no record. The value is a struct shadow_record. */
+static inline const struct kddm_object *shadow_find(const struct replicated_tables *sets, const char *app)
+{
+	return kddm_find_object(sets->shadows, app, __builtin_strlen(app));
+}
+
+#endif

@@ -36,6 +36,7 @@ $(call fuzzer,workers,ckpt/workers/image.c ckpt/images/crc32c.c ckpt/criu/criu_i
 $(call fuzzer,peer_identity,ckpt/sockets/peer_identity.c,)
 $(call fuzzer,rules,userland/lib/proto/app_rules.c userland/netd/moves/check/move_probes.c \
 	userland/lib/kernel/net/node_address.c,-ljansson)
+$(call fuzzer,shadow_link,$(wildcard ckpt/shadow/*.c) ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-llz4)
 $(call fuzzer,images,ckpt/images/images.c ckpt/images/compress.c,-ljansson -llz4)
 $(call fuzzer,memory,ckpt/memory/receiver.c ckpt/memory/received_segment.c ckpt/memory/plan.c \
 	ckpt/images/compress.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,-llz4)

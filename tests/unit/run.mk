@@ -50,3 +50,5 @@ $(call gtest,pause_test,tests/unit/ckpt/pause_test.cc ckpt/memory/pause.c)
 $(call gtest,protect_test,tests/unit/ckpt/protect_test.cc ckpt/memory/protect.c,-Xlinker --wrap=ioctl)
 $(call gtest,ckpt_order_test,tests/unit/ckpt/ckpt_order_test.cc ckpt/dump.c ckpt/restore.c \
 	ckpt/workers/verdicts.c,-ljansson -Xlinker --wrap=fopen -Xlinker --wrap=unshare)
+$(call gtest,shadow_link_test,tests/unit/ckpt/shadow_link_test.cc $(wildcard ckpt/shadow/*.c) \
+	ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-llz4)

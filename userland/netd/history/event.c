@@ -9,19 +9,17 @@
 
 #include "userland/lib/util/jsonline.h"
 #include "userland/netd/ctl/ctl.h"
+#include "userland/lib/util/fnv.h"
 
 #define WORD_MAX     64
 #define SENTENCE_MAX 300
 
 uint64_t event_id(const char *what, const char *name, uint64_t number)
 {
-	uint64_t hash = 14695981039346656037ULL; /* FNV-1a */
 	char text[192];
 
 	snprintf(text, sizeof(text), "%s/%s/%" PRIu64, what, name, number);
-	for (const char *c = text; *c; c++)
-		hash = (hash ^ (unsigned char)*c) * 1099511628211ULL;
-	return hash;
+	return fnv1a(FNV1A_START, text);
 }
 
 bool event_position_before(struct event_position a, struct event_position b)

@@ -188,6 +188,15 @@ int worker_send(struct worker *w, json_t *line)
 	return err;
 }
 
+void worker_pass(struct worker *w, const char *what, int fd)
+{
+	json_auto_t *command = ENCODE(worker_command, what);
+
+	if (w->busy)
+		jsonline_send(&w->line, command, &fd, 1);
+	close(fd);
+}
+
 void worker_stop(struct worker *w)
 {
 	if (!w->busy)

@@ -35,6 +35,8 @@ int worker_fork(struct worker *w, worker_fn *fn, json_t *order, int fd);
 int worker_send(struct worker *w, json_t *line); /* steals `line` */
 /* Sends a worker_command. The first argument after `w` is its member `what`. */
 #define worker_tell(w, ...) worker_send(w, ENCODE(worker_command, __VA_ARGS__))
+/* Sends the command `what` with `fd`, and closes `fd`. A failure shows as the end of the worker. */
+void worker_pass(struct worker *w, const char *what, int fd);
 /* In a worker, the connection to the supervisor. A worker of worker_inside() must initialize it. */
 extern struct jsonline worker_line;
 /* Call in a worker. Sends `line` to the supervisor, and steals it. Returns 0 or -errno. */

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: GPL-2.0
+// Runs both ends of a shadow's link under random rounds, aborts, broken streams and new epochs, and takes over at a random time.
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+
+#include <array>
+#include <filesystem>
+#include <fstream>
+#include <random>
+
+extern "C" {
+#include "ckpt/images/images.h"
+#include "ckpt/shadow/link.h"
+}
+
+namespace {
+
+using Streams = std::array<std::string, CHANNEL_IMAGES>;
+
+int connect_to(int &other)
+{
+	int ends[2];
+
+	EXPECT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends), 0);
+	close(other);
+	other = ends[0];
+	return ends[1];
+}
+
+int receivers[CHANNELS] = {-1, -1, -1}, senders[CHANNEL_IMAGES] = {-1, -1};
+Streams written, received;
+std::vector<Streams> valid; // the last confirmed round, and those committed since
+bool awaits, has_confirmed;
+
+const link_inbox_hooks in_hooks = {[](const char *, int *streams) {
+					   received = {};
+					   for (int i = 0; i < CHANNELS; i++)
+						   streams[i] = connect_to(receivers[i]);
+				   },
+				   [](int64_t) {}, [] {}};
+const link_outbox_hooks out_hooks = {[](uint64_t) {
+					     valid.erase(valid.begin(), valid.end() - 1);
+					     awaits = false;
+					     has_confirmed = true;
+				     },
+				     [](const char *) {}};
+
+struct ShadowLink : testing::TestWithParam<int> {
+	std::mt19937 random{(unsigned)GetParam()};
+	std::string dir = testing::TempDir() + "link" + std::to_string(getpid());
+	int always = open("/dev/null", O_RDONLY), journal = memfd_create("journal", 0);
+	link_inbox *in = link_inbox_new(journal, &in_hooks);
+	link_outbox *out = nullptr;
+	char error[CKPT_ERROR_MAX] = "";
+
+	~ShadowLink() override
+	{
+		link_outbox_free(out);
+		link_inbox_free(in);
+		close(always);
+		close(journal);
+		std::filesystem::remove_all(dir);
+	}
+
+	// The small buffer makes streams break inside frames.
+	void reconnect()
+	{
+		int end = -1, size = 1;
+
+		link_inbox_connect(in, connect_to(end));
+		setsockopt(end, SOL_SOCKET, SO_SNDBUF, &size, sizeof(size));
+		link_outbox_connect(out, end);
+	}
+
+	void begin_epoch()
+	{
+		if (out)
+			link_outbox_free(out);
+		out = link_outbox_new("{}", connect_to(senders[0]), connect_to(senders[1]), &out_hooks);
+		written = {};
+		awaits = false;
+		reconnect();
+	}
+
+	void change(int channel)
+	{
+		const std::string bytes(random() % 8000, (char)random());
+
+		ASSERT_EQ(write(senders[channel], bytes.data(), bytes.size()), (ssize_t)bytes.size());
+		written[channel] += bytes;
+	}
+
+	void commit()
+	{
+		const std::string ending = std::to_string(random());
+
+		std::filesystem::create_directory(dir);
+		for (const char *name : {CKPT_MEMORY_END, CKPT_DATA_END})
+			std::ofstream(dir + "/" + name) << ending;
+		ASSERT_EQ(link_outbox_commit(out, dir.c_str(), 1, error), 0) << error;
+		valid.push_back({written[0] + ending, written[1] + ending});
+		awaits = true;
+	}
+
+	void receive()
+	{
+		char bytes[65536];
+
+		ASSERT_EQ(link_inbox_run(in, always, error), 0) << error;
+		for (int i = 0; i < CHANNEL_IMAGES; i++)
+			received[i].append(bytes,
+					   std::max<ssize_t>(read(receivers[i], bytes, sizeof(bytes)), 0));
+	}
+
+	void step()
+	{
+		const unsigned choice = random() % 200;
+
+		if (choice < 1)
+			begin_epoch();
+		else if (choice < 10)
+			reconnect();
+		else if (choice < 16 && !awaits)
+			commit();
+		else if (choice < 20 && !awaits)
+			link_outbox_absorb(out);
+		else if (choice < 25 && !awaits)
+			link_outbox_abort(out, error);
+		else if (choice < 80 && !awaits)
+			change(choice % 2);
+		ASSERT_EQ(link_outbox_run(out, always, error), 0) << error;
+		receive();
+	}
+};
+
+TEST_P(ShadowLink, TakesOverExactlyOneRecentRound)
+{
+	valid.clear();
+	has_confirmed = false;
+	begin_epoch();
+	ASSERT_LT(link_inbox_take(in, error), 0);
+	for (int i = 0; i < 5000 && !has_confirmed; i++)
+		step();
+	for (unsigned left = random() % 400; left; left--)
+		step();
+	ASSERT_EQ(link_inbox_take(in, error), 0) << error;
+	for (int i = 0; i < 200; i++)
+		receive();
+	EXPECT_TRUE(std::count(valid.begin(), valid.end(), received));
+}
+
+INSTANTIATE_TEST_SUITE_P(Seeds, ShadowLink, testing::Range(0, 50));
+
+} // namespace

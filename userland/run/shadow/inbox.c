@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/shadow/inbox.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+
+#include "ckpt/criu/oom_score.h"
+#include "ckpt/shadow/link.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/remedy.h"
+#include "userland/run/migrate/migrate_int.h"
+
+#define RECEIVER_BUFFER (1 << 20)
+
+enum inbox_state { INBOX_NONE, INBOX_KEEPS, INBOX_COMPLETES, INBOX_TAKEN, INBOX_LOST };
+
+static struct {
+	enum inbox_state state;
+	struct worker worker;
+	json_t *order, *epoch; /* the last shadow-recv, and the recv_request of the receivers */
+	int images;	       /* the stream for the final recv */
+	struct supervisor_request take;
+	uint64_t frozen_boot_ms; /* 0 without a complete round */
+	char problem[CKPT_ERROR_MAX];
+} inbox = {.images = -1};
+
+/* ---- In the worker ---- */
+
+static void tell_epoch(const char *text, int streams[CHANNELS])
+{
+	json_auto_t *epoch = json_loads(text, 0, NULL), *report = ENCODE(link_report, .epoch = epoch);
+	const struct migration_plan plan = DECODE(recv_request, epoch).plan;
+	const bool is_used[CHANNELS] = {plan.memory_stream, plan.data_stream, true};
+	int passed[CHANNELS], ends[2], n = 0;
+
+	for (int i = 0; i < CHANNELS; i++) {
+		if (!is_used[i])
+			continue;
+		if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
+			_exit(1);
+		setsockopt(ends[0], SOL_SOCKET, SO_SNDBUFFORCE, &(int){RECEIVER_BUFFER}, sizeof(int));
+		streams[i] = ends[0];
+		passed[n++] = ends[1];
+	}
+	jsonline_send(&worker_line, report, passed, n);
+	while (n)
+		close(passed[--n]);
+}
+
+static void tell_committed(int64_t frozen_boot_ms)
+{
+	worker_reply(ENCODE(link_report, .confirmed = true, .frozen_boot_ms = (uint64_t)frozen_boot_ms));
+}
+
+static void tell_complete(void)
+{
+	REPORT(.complete = true);
+}
+
+/* The directory above the data may not exist yet. */
+static int open_journal(void)
+{
+	_free_ char *path = run.opts.n_data ? strdup(*run.opts.data) : NULL;
+	int fd = -1;
+
+	while (path && fd < 0 && *path == '/' && path[1])
+		fd = open(dirname(path), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+	return fd;
+}
+
+static int work(json_t *unused, int stream)
+{
+	static const struct link_inbox_hooks hooks = {tell_epoch, tell_committed, tell_complete};
+	struct link_inbox *in = link_inbox_new(open_journal(), &hooks);
+	char error[CKPT_ERROR_MAX] = "";
+	json_t *line;
+	int err = 0;
+
+	prctl(PR_SET_NAME, "ssi-inbox");
+	oom_score_volunteer();
+	link_inbox_connect(in, stream);
+	while (!err && (worker_line.start < worker_line.len || !link_inbox_run(in, worker_line.fd, error)) &&
+	       jsonline_recv(&worker_line, &line) > 0) {
+		if (!strcmp(DECODE(worker_command, line).what, "connect"))
+			link_inbox_connect(in, jsonline_take_fd(&worker_line));
+		else
+			err = link_inbox_take(in, error);
+		json_decref(line);
+	}
+	return migrate_report(-EIO, 0, error);
+}
+
+/* ---- In the supervisor ---- */
+
+static struct shadow_status status(void)
+{
+	return (struct shadow_status){.id = DECODE(shadow_request, inbox.order).id,
+				      .keeps = true,
+				      .usable = inbox.frozen_boot_ms && inbox.state != INBOX_LOST,
+				      .frozen_boot_ms = inbox.frozen_boot_ms,
+				      .problem = inbox.state == INBOX_LOST ? inbox.problem : NULL};
+}
+
+json_t *inbox_status(void)
+{
+	const struct shadow_status now = status();
+
+	return inbox.state == INBOX_NONE ? NULL : message_encode(shadow_status_fields, &now);
+}
+
+static void publish(struct shadow_status now)
+{
+	supervisor_event(message_encode_call(&shadow_event_call, &now));
+}
+
+static void stop(enum inbox_state state, const char *why)
+{
+	if (inbox.state == INBOX_COMPLETES)
+		supervisor_error(inbox.take, REMEDY_BY_CALLER, "%s", why);
+	snprintf(inbox.problem, sizeof(inbox.problem), "%s", why);
+	worker_dismiss(&inbox.worker);
+	close(take_fd(inbox.images));
+	inbox.state = state;
+	publish(state == INBOX_NONE ? (struct shadow_status){0} : status());
+}
+
+void inbox_before(const char *op)
+{
+	if (inbox.state != INBOX_NONE && (!strcmp(op, "discard") || !strcmp(op, "restore")))
+		stop(INBOX_NONE, "the operation was aborted");
+}
+
+/* The primary node describes the application, and this node's netd knows the paths. The result borrows from *json. */
+static struct recv_request receivers_request(json_t **json)
+{
+	const struct shadow_request order = DECODE(shadow_request, inbox.order);
+	struct recv_request request = DECODE(recv_request, inbox.epoch);
+
+	request.plan.dir = order.plan.dir;
+	request.plan.criu = order.plan.criu;
+	request.program = order.program;
+	*json = message_encode(recv_request_fields, &request);
+	return DECODE(recv_request, *json);
+}
+
+/* A receiver that cannot start closes its stream, which the worker reports. */
+static void start_receivers(void)
+{
+	const struct supervisor_request nobody = {0};
+	struct jsonline *line = &inbox.worker.line;
+	json_auto_t *json = NULL;
+	const struct recv_request request = receivers_request(&json);
+
+	if (migrate_is_target(migration.phase) || migration.dirs != DIRS_NONE)
+		migrate_restore_undone();
+	if (request.plan.memory_stream)
+		migrate_memory_recv(nobody, &request, jsonline_take_fd(line));
+	if (request.plan.data_stream)
+		migrate_data_recv(nobody, &DECODE(empty, json), jsonline_take_fd(line));
+	close_fd(&inbox.images);
+	inbox.images = jsonline_take_fd(line);
+}
+
+static void receive_images(void)
+{
+	json_auto_t *json = NULL;
+	const struct recv_request request = receivers_request(&json);
+
+	if (inbox.state != INBOX_COMPLETES)
+		return;
+	inbox.state = INBOX_TAKEN;
+	migrate_recv(inbox.take, &request, take_fd(inbox.images));
+}
+
+static void on_message(const struct worker_report *report)
+{
+	const struct link_report link = DECODE(link_report, report->json);
+
+	if (report->error.text) {
+		stop(INBOX_LOST, report->error.text);
+	} else if (report->complete) {
+		migrate_data_then(receive_images);
+	} else if (link.confirmed) {
+		inbox.frozen_boot_ms = link.frozen_boot_ms;
+		publish(status());
+	} else {
+		json_decref(inbox.epoch);
+		inbox.epoch = json_incref(link.epoch);
+		start_receivers();
+	}
+}
+
+static void on_killed(void)
+{
+	stop(INBOX_LOST, "the process that receives the rounds was killed");
+}
+
+void migrate_shadow_recv(struct supervisor_request rq, const struct shadow_request *args, int fd)
+{
+	const bool is_free = inbox.state == INBOX_NONE && migration.phase == MIGRATE_NONE &&
+			     (run.state == RUN_WAITING || run.state == RUN_MOVED);
+	_close_ int stream = fd;
+	int err = 0;
+
+	inbox.worker.on_message = on_message;
+	inbox.worker.ended = on_killed;
+	if (fd >= 0 && inbox.state == INBOX_KEEPS && args->id == status().id)
+		worker_pass(&inbox.worker, "connect", take_fd(stream));
+	else
+		err = fd >= 0 && is_free ? worker_fork(&inbox.worker, work, NULL, take_fd(stream)) : -EBUSY;
+	if (err) {
+		supervisor_refuse(rq, KIND_BUSY, "try again", "cannot keep the shadow: %s", strerror(-err));
+		return;
+	}
+	json_decref(inbox.order);
+	inbox.order = json_incref(args->json);
+	inbox.frozen_boot_ms = is_free ? 0 : inbox.frozen_boot_ms;
+	inbox.state = INBOX_KEEPS;
+	publish(status());
+	supervisor_ok(rq, NULL);
+}
+
+void migrate_shadow_take(struct supervisor_request rq, const struct empty *args, int fd)
+{
+	close_fd(&fd);
+	if (inbox.state != INBOX_KEEPS) {
+		supervisor_error(rq, REMEDY_BY_CALLER, "%s", status().problem ?: "this node keeps no shadow");
+		return;
+	}
+	inbox.state = INBOX_COMPLETES;
+	inbox.take = rq;
+	worker_tell(&inbox.worker, "take");
+}

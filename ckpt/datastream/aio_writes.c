@@ -15,7 +15,7 @@ static uint64_t write_bytes(const struct file_write *w)
 	return w->to == FILE_WRITE_END ? 0 : w->to - w->from;
 }
 
-static void add_write(struct file_write_event_list *all, const struct file_write *w)
+void file_write_list_add(struct file_write_event_list *all, const struct file_write *w)
 {
 	all->write = grow(all->write, &all->size, all->n * sizeof(*w), sizeof(*w));
 	all->write[all->n++] = *w;
@@ -49,7 +49,7 @@ static void end_submission(struct pending_aio_writes *aio, uint32_t submitter)
 		}
 		note_submitter(aio, (pid_t)w->process);
 		if (aio->in_flight.n < HELD_MAX)
-			add_write(&aio->in_flight, w);
+			file_write_list_add(&aio->in_flight, w);
 		else
 			aio->incomplete = true;
 	}
@@ -61,7 +61,7 @@ void aio_writes_track_pending_write(struct data_stream_sender *s, const struct f
 	if (w->kind == FILE_WRITE_SUBMITTED)
 		end_submission(&s->aio, w->submitter);
 	else
-		add_write(&s->aio.submitting, w);
+		file_write_list_add(&s->aio.submitting, w);
 }
 
 /* A submitter that is exiting is no longer listed among the application's processes. */

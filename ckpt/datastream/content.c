@@ -2,11 +2,12 @@
 /*
  * Sends the changed ranges and the attributes of an inode. If the ranges are unknown, it sends checksums, and the
  * receiver asks for the blocks that differ. The application may write meanwhile, because each write leads to
- * another report or comparison.
+ * another report or comparison. A one-way sender instead compares all that it reads with its own checksums.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "ckpt/datastream/attributes.h"
 #include "ckpt/datastream/sender.h"
@@ -16,6 +17,7 @@ struct file {
 	struct data_sender_dir_state *dir;
 	int fd;
 	uint64_t size;
+	struct sent_sums *sums; /* NULL unless the sender is one-way */
 };
 
 typedef int chunk_fn(const struct file *f, uint64_t at, size_t len);
@@ -52,6 +54,29 @@ static int put_sums(const struct file *f, uint64_t at, size_t len)
 			       sums);
 }
 
+/* The content is read only once, so each stored checksum describes exactly what was sent. */
+static int put_differences(const struct file *f, uint64_t at, size_t len)
+{
+	struct data_stream_sender *s = f->dir->sender;
+	struct data_block_checksum sums[CHUNK_BLOCKS];
+	const int n = file_read_chunk_and_checksum_blocks(&s->summer, f->fd, at, len, sums);
+	int err = n < 0 ? n : 0;
+
+	s->summed += len;
+	for (size_t from = 0, i = 0; !err && i <= (size_t)n; i++) {
+		const size_t to = min(i * DATA_BLOCK, len);
+		const struct data_stream_record_header head = {RECORD_DATA, f->dir->number,
+							       (uint32_t)(to - from), at + from, 0};
+
+		if (i < (size_t)n && sent_sums_update(f->sums, at + to, sums[i]))
+			continue;
+		if (from < to)
+			err = data_stream_write_record(s, head, (char *)s->summer.chunk + from);
+		from = to + DATA_BLOCK;
+	}
+	return err;
+}
+
 static int put_chunks(const struct file *f, uint64_t at, uint64_t end, chunk_fn *put)
 {
 	struct data_stream_sender *s = f->dir->sender;
@@ -72,12 +97,18 @@ static int put_range(const struct file *f, uint64_t at, uint64_t end, chunk_fn *
 	for (uint64_t from, to = 0; !err && at < end; at = to) {
 		from = at;
 		err = file_find_next_data_range(f->fd, &from, &to, end, f->size);
+		if (f->sums && from < to) { /* a checksum covers a whole block */
+			from -= from % DATA_BLOCK;
+			to = min(roundup(to, DATA_BLOCK), f->size);
+		}
+		if (f->sums)
+			sent_sums_forget(f->sums, at, from);
 		if (!err && from > at)
 			err = data_stream_write_record(f->dir->sender,
 						       (struct data_stream_record_header){
 							       RECORD_HOLE, f->dir->number, 0, at, from - at},
 						       NULL);
-		err = err ?: put_chunks(f, from, to, put);
+		err = err ?: put_chunks(f, from, to, f->sums ? put_differences : put);
 	}
 	return err;
 }
@@ -96,6 +127,7 @@ static int put_changes(const struct file *f, struct file_tree_inode *n, struct d
 
 	s->in_progress = n->expected;
 	p = file_tree_take_pending_changes(&f->dir->tree, n);
+	sent_sums_forget(&n->sums, size, n->size);
 	n->size = size;
 	n->modified &= !p.all && kept;
 	mapped_files_write_back_dirty_pages(f->dir, n, f->fd, p.all || s->in_progress > WRITE_BACK_BYTES);
@@ -103,6 +135,7 @@ static int put_changes(const struct file *f, struct file_tree_inode *n, struct d
 	for (size_t i = 0; !err && i < p.len / sizeof(struct byte_range); i++) {
 		const struct byte_range *r = (struct byte_range *)p.list + i;
 
+		mapped_files_note_still_dirty(s, n, r);
 		err = put_range(f, r->from, min(r->to, kept), put_data);
 	}
 	free(p.list);
@@ -133,7 +166,8 @@ static int put_node(struct data_sender_dir_state *d, struct file_tree_inode *n)
 	_close_ int found = data_sender_open_source_inode(d, n, path, &st);
 	_close_ int fd = found >= 0 && n->type == S_IFREG ? file_reopen_o_path_fd(found, O_RDONLY)
 							  : take_fd(found);
-	const struct file f = {d, fd, fd < 0 ? 0 : (uint64_t)st.st_size};
+	const struct file f = {d, fd, fd < 0 ? 0 : (uint64_t)st.st_size,
+			       d->sender->source.one_way ? &n->sums : NULL};
 	struct data_stream_record_header open = {
 		.type = RECORD_OPEN, .dir = d->number, .a = n->by_handle.key};
 	int err;

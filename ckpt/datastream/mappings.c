@@ -20,6 +20,8 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/dirs.h"
 
+#define PRUNE_SLACK 1024
+
 /* A file_key() that has had a shared mapping at some time during the migration. */
 struct mapping {
 	struct hash_multimap_link link;
@@ -120,6 +122,35 @@ void mapped_files_find_unreported_mappings(struct data_stream_sender *s, bool of
 			find_mappings_of(s, e.number, false);
 }
 
+static bool is_in_a_tree(const struct data_stream_sender *s, uint64_t inode)
+{
+	for_each_dir(d, s)
+		if (hash_multimap_find_next(&d->tree.by_inode, inode, NULL))
+			return true;
+	return false;
+}
+
+/* A file can enter a tree later, so the search adds those again that are still mapped. */
+void mapped_files_prune(struct data_stream_sender *s)
+{
+	if (!s->source.one_way || s->mappings.n < 2 * s->mappings_kept + PRUNE_SLACK)
+		return;
+	for (size_t i = 0; i < s->mappings.size; i++)
+		for (struct hash_multimap_link *l = s->mappings.slots[i], *next; l; l = next) {
+			struct mapping *m = link_owner(l, struct mapping, link);
+
+			next = l->next;
+			if (m->access == MAPPING_UNTRACKED || is_in_a_tree(s, l->key))
+				continue;
+			if (s->tracer)
+				file_writes_ignore_dirty_pages(s->tracer, l->key);
+			hash_multimap_remove(&s->mappings, l);
+			free(m);
+		}
+	mapped_files_find_unreported_mappings(s, true);
+	s->mappings_kept = s->mappings.n;
+}
+
 void mapped_files_free_index(struct data_stream_sender *s)
 {
 	for (size_t i = 0; i < s->mappings.size; i++)
@@ -128,6 +159,7 @@ void mapped_files_free_index(struct data_stream_sender *s)
 			free(link_owner(l, struct mapping, link));
 		}
 	free(s->mappings.slots);
+	free(s->still_dirty.write);
 }
 
 /* ---- comparing or tracking their files ---- */
@@ -186,6 +218,21 @@ void mapped_files_start_dirty_tracking(struct data_sender_dir_state *d, struct f
 		return;
 	n->reports_dirty_pages = has_page_cache(fd) && file_writes_report_dirty_pages(s->tracer, m->key);
 	n->pending.all |= n->reports_dirty_pages; /* for the writes so far */
+}
+
+void mapped_files_note_still_dirty(struct data_stream_sender *s, const struct file_tree_inode *n,
+				   const struct byte_range *r)
+{
+	if (s->source.one_way && s->pass >= DATA_PASS_FROZEN && n->reports_dirty_pages)
+		file_write_list_add(&s->still_dirty,
+				    &(struct file_write){n->by_inode.key, r->from, r->to, FILE_WRITE_RANGE});
+}
+
+void mapped_files_queue_still_dirty(struct data_stream_sender *s)
+{
+	for (size_t i = 0; i < s->still_dirty.n; i++)
+		file_changes_record_write(s, &s->still_dirty.write[i]);
+	s->still_dirty.n = 0;
 }
 
 /* An error stays pending for the application's own descriptors. */

@@ -222,14 +222,16 @@ static int create(struct data_sender_dir_state *d, int fd, const struct file_ide
 	const struct file_tree_dentry *name = file_tree_add_dentry(&d->tree, dir, text, n);
 	const uint64_t size = (uint64_t)st->st_size, allocated = (uint64_t)st->st_blocks * S_BLKSIZE;
 	struct data_sender_dir_state *other = NULL;
-	const struct file_tree_inode *existing =
+	struct file_tree_inode *existing =
 		n->type != S_IFDIR && st->st_nlink > 1 ? find_elsewhere(d, id, &other) : NULL;
 	char target[PATH_MAX] = "";
 
 	file_changes_watch_inode(d, fd, n->type);
 	file_tree_enqueue_inode(&d->tree, n, QUEUE_CONTENT);
-	if (existing)
+	if (existing) {
+		n->sums.unreliable = existing->sums.unreliable = true;
 		return link_across(other, existing, d, name);
+	}
 	if (n->type == S_IFLNK && readlinkat(fd, "", target, sizeof(target) - 1) < 0)
 		return data_sender_record_path_error(d, RECORD_COPY, -errno);
 	if (n->type == S_IFDIR) {
@@ -361,7 +363,7 @@ static int examine_queue(struct data_sender_dir_state *d)
 	return waits && advanced;
 }
 
-/* Deleting a large file takes time, so near the freeze that is left to the removal of the staging directory. */
+/* Deleting a large file takes time, so near the freeze a migration leaves that to the removal of the staging directory. */
 static int empty_spare(struct data_sender_dir_state *d)
 {
 	struct file_tree_inode *dir = d->tree.spare;
@@ -373,7 +375,7 @@ static int empty_spare(struct data_sender_dir_state *d)
 		dir = LIST_EMPTY(&name->node->children) ? name->dir : name->node;
 		if (dir == name->node)
 			continue;
-		if (dir == d->tree.spare && d->sender->pass != DATA_PASS_ROUND)
+		if (dir == d->tree.spare && d->sender->pass != DATA_PASS_ROUND && !d->sender->source.one_way)
 			file_tree_remove_dentry(&d->tree, name);
 		else
 			err = remove_name(d, name);

@@ -160,6 +160,8 @@ static uint64_t suspected_bytes(const struct data_sender_dir_state *d)
 
 static int commit(struct data_stream_sender *s, bool durably)
 {
+	if (s->source.one_way && !durably)
+		return data_stream_flush(s);
 	return data_stream_send_and_await_ack(
 		s, (struct data_stream_record_header){.type = RECORD_COMMIT, .a = durably}, NULL);
 }
@@ -221,6 +223,7 @@ static int run_pass(struct data_stream_sender *s)
 
 	if (s->pass == DATA_PASS_ROUND) {
 		postpone_if_watched(s);
+		mapped_files_prune(s);
 		mapped_files_find_unreported_mappings(s, has_untracked(s));
 	}
 	data_sender_collect_file_changes(s);
@@ -233,7 +236,7 @@ static int run_pass(struct data_stream_sender *s)
 		return err ?: finish_queues(s);
 	if (err || s->pass != DATA_PASS_ROUND)
 		return err;
-	err = commit(s, true);
+	err = commit(s, !s->source.one_way);
 	data_sender_collect_file_changes(s);
 	for_each_dir(d, s) /* the tracking of mapped files may have ended during this pass */
 		mapped += mapped_files_count_untracked_bytes(d);
@@ -260,6 +263,44 @@ int data_sender_finish_transfer(struct data_stream_sender *s, bool verify, char 
 			      ?: data_stream_send_and_await_ack(
 					 s, (struct data_stream_record_header){.type = RECORD_END}, NULL),
 		      error);
+}
+
+/* ---- the rounds of a one-way sender ---- */
+
+/* An abort can thaw the application while the digests are computed, so only the next round sends them. */
+static int hold_digests(struct data_stream_sender *s)
+{
+	int err = 0;
+
+	s->holds = true;
+	for_each_dir(d, s)
+		err = err ?: data_sender_send_verification_digests(d);
+	data_stream_flush(s);
+	s->holds = false;
+	return err ? -EBUSY : 0;
+}
+
+static void leave_freeze(struct data_stream_sender *s)
+{
+	s->pass = DATA_PASS_ROUND;
+	*s->error = '\0';
+	mapped_files_queue_still_dirty(s);
+}
+
+int data_sender_finish_round(struct data_stream_sender *s, bool verify, char error[CKPT_ERROR_MAX])
+{
+	int err = data_sender_run_sync_pass(s, DATA_PASS_LAST, error);
+
+	err = err ?: result(s, commit(s, true) ?: verify ? hold_digests(s) : 0, error);
+	leave_freeze(s);
+	return err;
+}
+
+void data_sender_abort_round(struct data_stream_sender *s)
+{
+	s->held_len = 0;
+	s->aio.incomplete |= s->aio.submitter != NULL; /* the freeze has taken all AIO writes for complete */
+	leave_freeze(s);
 }
 
 /* ---- lifetime ---- */
@@ -316,6 +357,7 @@ struct data_stream_sender *data_sender_new(const struct data_sender_config *sour
 
 	s->source = *source;
 	s->stream = stream;
+	s->links_across = source->one_way;
 	s->reported_ms = monotonic_ms();
 	while (source->dirs[s->n])
 		s->n++;
@@ -337,6 +379,7 @@ void data_sender_free(struct data_stream_sender *s)
 		close_fd(&d->fd);
 	}
 	close(s->stream);
+	free(s->held);
 	free(s->dirs);
 	free(s);
 }

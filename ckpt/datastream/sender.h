@@ -69,6 +69,8 @@ struct data_stream_sender {
 	/* changes.c */
 	struct write_tracer *tracer;
 	struct hash_multimap mappings;
+	size_t mappings_kept;			  /* their number after mapped_files_prune() */
+	struct file_write_event_list still_dirty; /* see mapped_files_note_still_dirty() */
 	struct pending_aio_writes aio;
 	/* wire.c */
 	int stream;
@@ -77,6 +79,9 @@ struct data_stream_sender {
 	bool unconfirmed;     /* records were written since the last RECORD_COMMIT */
 	bool links_across;    /* the receiver has RECORD_LINKS_ACROSS */
 	bool needed;	      /* a RECORD_NEED has arrived */
+	bool holds;	      /* the records go into `held`, which is sent before the next other record */
+	char *held;
+	size_t held_len, held_size;
 	size_t in_len, out_len;
 	char in[1 << 16], out[WIRE_BUFFER];
 };
@@ -152,12 +157,19 @@ uint64_t mapped_files_count_untracked_bytes(struct data_sender_dir_state *d);
 void mapped_files_start_dirty_tracking(struct data_sender_dir_state *d, struct file_tree_inode *n, int fd);
 void mapped_files_write_back_dirty_pages(struct data_sender_dir_state *d, struct file_tree_inode *n, int fd,
 					 bool may_be_much);
+/* The freeze writes no page back, so the next round must read the same ranges again. The second function queues them. */
+void mapped_files_note_still_dirty(struct data_stream_sender *s, const struct file_tree_inode *n,
+				   const struct byte_range *r);
+void mapped_files_queue_still_dirty(struct data_stream_sender *s);
+/* Keeps the index from growing with each file that was ever mapped on the node. */
+void mapped_files_prune(struct data_stream_sender *s);
 /* Call after reports were lost. */
 void mapped_files_reset_dirty_tracking(struct data_stream_sender *s);
 void mapped_files_free_index(struct data_stream_sender *s);
 
 /* ---- aio_writes.c ---- */
 
+void file_write_list_add(struct file_write_event_list *all, const struct file_write *w);
 void aio_writes_track_pending_write(struct data_stream_sender *s, const struct file_write *w);
 /* Applies the held writes if they have completed. */
 void aio_writes_record_completed_as_changes(struct data_stream_sender *s, enum aio_patience patience);
@@ -171,7 +183,9 @@ char *data_stream_reserve_payload_buffer(struct data_stream_sender *s);
 void data_stream_finish_reserved_record(struct data_stream_sender *s, struct data_stream_record_header head);
 int data_stream_write_record(struct data_stream_sender *s, struct data_stream_record_header head,
 			     const void *payload);
-/* Sends a record that the receiver confirms, and waits for that. */
+/* Writes the buffer, and waits for the confirmations that are due. */
+int data_stream_flush(struct data_stream_sender *s);
+/* Sends a record that the receiver confirms. Only a one-way sender does not wait for that. */
 int data_stream_send_and_await_ack(struct data_stream_sender *s, struct data_stream_record_header head,
 				   const void *payload);
 

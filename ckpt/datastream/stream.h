@@ -2,7 +2,7 @@
 /*
  * Streams data directories into their staging copies on the target of a migration. The sender keeps an index of
  * the target's copy (tree.h) and tracks the changes to the original (changes.c). Each pass sends the records
- * (format.h) that make the two equal again. Neither side stores file contents or checksums.
+ * (format.h) that make the two equal again. Neither side stores file contents.
  *
  * The functions block, and those that return int return 0 or -errno with a message in `error`. After an error,
  * a sender can only be freed.
@@ -47,6 +47,7 @@ struct data_sender_config {
 	void (*progress)(
 		const struct data_transfer_stats *stats); /* called a few times a second during a long pass */
 	bool (*settle_aio)(const pid_t *pids, enum aio_patience patience); /* needed only with `cgroup` */
+	bool one_way; /* for a shadow: the sender gets no replies, and keeps the checksums of the copy */
 };
 
 enum data_pass {
@@ -70,6 +71,15 @@ void data_sender_wait_for_aio_writes(struct data_stream_sender *s, enum aio_pati
 int data_sender_run_sync_pass(struct data_stream_sender *s, enum data_pass pass, char error[CKPT_ERROR_MAX]);
 /* Ends the transfer after the last pass. With `verify`, both nodes first read and compare all of their copy. */
 int data_sender_finish_transfer(struct data_stream_sender *s, bool verify, char error[CKPT_ERROR_MAX]);
+/*
+ * A one-way sender calls this instead of DATA_PASS_LAST and the above, and can then make further rounds. That also holds
+ * after -EBUSY, which means that the files have kept changing.
+ */
+int data_sender_finish_round(struct data_stream_sender *s, bool verify, char error[CKPT_ERROR_MAX]);
+/* Call if the round was not finished, or if the application was thawed before that. */
+void data_sender_abort_round(struct data_stream_sender *s);
+/* Writes the record that ends a one-way stream. Returns 0 or -errno. */
+int data_stream_write_end(int fd);
 struct data_transfer_stats data_sender_get_transfer_stats(const struct data_stream_sender *s);
 
 /* ---- target ---- */

@@ -46,7 +46,7 @@ void hash_multimap_add(struct hash_multimap *x, struct hash_multimap_link *l, ui
 	index_insert(x, l);
 }
 
-static void index_remove(struct hash_multimap *x, struct hash_multimap_link *l)
+void hash_multimap_remove(struct hash_multimap *x, struct hash_multimap_link *l)
 {
 	struct hash_multimap_link **at = slot_of(x, l->key);
 
@@ -105,10 +105,11 @@ static void node_free(struct file_tree_index *t, struct file_tree_inode *n)
 {
 	for (enum queue q = 0; q < QUEUES; q++)
 		dequeue(t, n, q);
-	index_remove(&t->by_handle, &n->by_handle);
-	index_remove(&t->by_inode, &n->by_inode);
+	hash_multimap_remove(&t->by_handle, &n->by_handle);
+	hash_multimap_remove(&t->by_inode, &n->by_inode);
 	t->expected -= n->expected;
 	free(n->pending.list);
+	sent_sums_free(&n->sums);
 	free(n);
 }
 
@@ -147,7 +148,7 @@ struct file_tree_dentry *file_tree_add_dentry(struct file_tree_index *t, struct 
 
 void file_tree_remove_dentry(struct file_tree_index *t, struct file_tree_dentry *name)
 {
-	index_remove(&t->names, &name->link);
+	hash_multimap_remove(&t->names, &name->link);
 	LIST_REMOVE(name, of_dir);
 	LIST_REMOVE(name, of_node);
 	if (LIST_EMPTY(&name->node->names))

@@ -14,6 +14,8 @@
 #include <sys/queue.h>
 #include <sys/stat.h>
 
+#include "ckpt/datastream/sent_sums.h"
+
 /* ---- a hash table whose keys may repeat ---- */
 
 struct hash_multimap_link {
@@ -27,6 +29,7 @@ struct hash_multimap {
 };
 
 void hash_multimap_add(struct hash_multimap *x, struct hash_multimap_link *l, uint64_t key);
+void hash_multimap_remove(struct hash_multimap *x, struct hash_multimap_link *l);
 /* Returns the first link with `key` after `after`, which is NULL at first. */
 struct hash_multimap_link *hash_multimap_find_next(const struct hash_multimap *x, uint64_t key,
 						   const struct hash_multimap_link *after);
@@ -74,6 +77,7 @@ struct file_tree_inode {
 	uint64_t stored;   /* `size` without the holes, which a comparison skips */
 	uint64_t expected; /* the bytes that the pending changes will probably take */
 	struct inode_pending_changes pending;
+	struct sent_sums sums;
 };
 
 struct file_tree_dentry {

@@ -7,6 +7,8 @@
 #include <sys/socket.h>
 
 #include "ckpt/datastream/sender.h"
+#include "userland/lib/util/grow.h"
+#include "userland/lib/util/write_all.h"
 
 static int broken(struct data_stream_sender *s, const char *how)
 {
@@ -69,26 +71,41 @@ static int read_replies(struct data_stream_sender *s)
 	return err;
 }
 
-/* Writes the buffer, and waits for the confirmations that are due. */
-static int flush(struct data_stream_sender *s)
+static int transmit(struct data_stream_sender *s, const char *bytes, size_t len)
 {
 	size_t done = 0;
 	int err = 0;
 
-	while (!err && (done < s->out_len || s->awaited)) {
-		struct pollfd p = {s->stream, (short)(POLLIN | (done < s->out_len ? POLLOUT : 0)), 0};
+	while (!err && (done < len || s->awaited)) {
+		struct pollfd p = {s->stream, (short)(POLLIN | (done < len ? POLLOUT : 0)), 0};
 		ssize_t n = 0;
 
 		poll(&p, 1, DATA_COLLECT_MS);
 		if (p.revents & ~POLLOUT)
 			err = read_replies(s);
 		if (!err && p.revents & POLLOUT)
-			n = send(s->stream, s->out + done, s->out_len - done, MSG_DONTWAIT | MSG_NOSIGNAL);
+			n = send(s->stream, bytes + done, len - done, MSG_DONTWAIT | MSG_NOSIGNAL);
 		if (n < 0 && errno != EAGAIN)
 			err = read_replies(s) ?: broken(s, "was interrupted");
 		done += n > 0 ? (size_t)n : 0;
 		s->sent += n > 0 ? (size_t)n : 0;
 		data_sender_poll_changes_and_report_progress(s);
+	}
+	return err;
+}
+
+int data_stream_flush(struct data_stream_sender *s)
+{
+	int err = 0;
+
+	if (s->holds) {
+		s->held = grow(s->held, &s->held_size, s->held_len, s->out_len + 1);
+		memcpy(s->held + s->held_len, s->out, s->out_len);
+		s->held_len += s->out_len;
+	} else {
+		err = (s->held_len ? transmit(s, s->held, s->held_len) : 0)
+			      ?: transmit(s, s->out, s->out_len);
+		s->held_len = 0;
 	}
 	s->out_len = 0;
 	return err;
@@ -97,7 +114,7 @@ static int flush(struct data_stream_sender *s)
 /* Checksums are small, but the receiver should compute its own at the same time as the sender. */
 char *data_stream_reserve_payload_buffer(struct data_stream_sender *s)
 {
-	if (s->out_len >= RECORD_CHUNK / 16 && flush(s) < 0)
+	if (s->out_len >= RECORD_CHUNK / 16 && data_stream_flush(s) < 0)
 		return NULL;
 	return s->out + s->out_len + sizeof(struct data_stream_record_header);
 }
@@ -127,7 +144,14 @@ int data_stream_send_and_await_ack(struct data_stream_sender *s, struct data_str
 {
 	const int err = data_stream_write_record(s, head, payload);
 
-	s->awaited++;
+	s->awaited += !s->source.one_way;
 	s->unconfirmed = false;
-	return err ?: flush(s);
+	return err ?: data_stream_flush(s);
+}
+
+int data_stream_write_end(int fd)
+{
+	const struct data_stream_record_header end = {.type = RECORD_END};
+
+	return write_all(fd, &end, sizeof(end));
 }

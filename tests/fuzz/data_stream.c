@@ -44,6 +44,10 @@ __u32 file_writes_truncation(const struct write_tracer *w, __u64 size)
 	return 0;
 }
 
+void file_writes_ignore_dirty_pages(struct write_tracer *w, __u64 inode)
+{
+}
+
 bool file_writes_report_dirty_pages(struct write_tracer *w, __u64 inode)
 {
 	return false;

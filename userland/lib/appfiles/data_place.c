@@ -8,6 +8,7 @@
  *   DIR.netssi/exchanged  symlink with the identity of the incoming content, made before the swap
  *   DIR.netssi/restored   exists if the incoming content is from a checkpoint
  *   DIR.netssi-N          content that is being removed
+ *   DIR.netssi-TAG        staging directory of a shadow
  *   DIR.moved             content of DIR when the application left
  *   DIR.before            this node's own earlier content; only its owner removes it
  *   DIR.before-N          the same, if DIR.before already existed
@@ -86,13 +87,14 @@ static int open_above(struct place *p, const char *dir, bool make)
 }
 
 /* Returns 0 or -errno. On -ENOENT, DIR.netssi does not exist but the other fields are usable. */
-static int place_open(struct place *p, const char *dir, bool make)
+static int place_open_tagged(struct place *p, const char *dir, const char *tag, bool make)
 {
 	struct stat st;
 
 	*p = (struct place){.top = -1, .own = -1};
 	p->above = open_above(p, dir, make);
-	if (snprintf(p->holder, sizeof(p->holder), "%s" STAGING_SUFFIX, p->name) >= NAME_MAX - 2)
+	if (snprintf(p->holder, sizeof(p->holder), "%s" STAGING_SUFFIX "%s%s", p->name, *tag ? "-" : "",
+		     tag) >= NAME_MAX - 2)
 		return -ENAMETOOLONG;
 	snprintf(p->moved, sizeof(p->moved), "%.*s" DATA_MOVED, NAME_MAX - 8, p->name);
 	snprintf(p->before, sizeof(p->before), "%.*s" DATA_BEFORE, NAME_MAX - 8, p->name);
@@ -104,6 +106,11 @@ static int place_open(struct place *p, const char *dir, bool make)
 	if (p->own < 0)
 		return -errno;
 	return fstat(p->own, &st) < 0 || st.st_uid != geteuid() || (st.st_mode & 077) ? -EPERM : 0;
+}
+
+static int place_open(struct place *p, const char *dir, bool make)
+{
+	return place_open_tagged(p, dir, "", make);
 }
 
 /* A step that renames DIR is enclosed by these two. They do nothing unless DIR is a mount point. */
@@ -339,16 +346,21 @@ int data_copy_open(const char *dir)
 	return fd < 0 ? -errno : fd;
 }
 
+/* Opens the place, and makes the name DIR.netssi available. */
+static void place_vacate(struct place *p, const char *dir)
+{
+	if (place_open(p, dir, false) == 0)
+		drop_staging(p);
+	else if (p->above >= 0) /* someone else's entry may have the name */
+		set_aside(p, p->holder);
+}
+
 static int make_staging(const char *dir)
 {
 	_close_ int lock = lock_path(dir);
 	_place_ p;
-	int err = place_open(&p, dir, false);
 
-	if (err == 0)
-		drop_staging(&p);
-	else if (p.above >= 0) /* someone else's entry may have the name */
-		set_aside(&p, p.holder);
+	place_vacate(&p, dir);
 	place_close(&p);
 	return place_open(&p, dir, true) ?: mkdirat(p.own, COPY, 0700) < 0 ? -errno : 0;
 }
@@ -382,6 +394,46 @@ int data_copy_open_old(const char *dir)
 		return p.above;
 	fd = openat(p.above, p.moved, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	return fd < 0 ? -errno : fd;
+}
+
+int data_copy_make_tagged(const char *dir, const char *tag, int *copy, int *spare)
+{
+	_close_ int lock = lock_path(dir);
+	_place_ p;
+	const int err = place_open_tagged(&p, dir, tag, true);
+
+	if (err < 0 || mkdirat(p.own, COPY, 0700) < 0 || mkdirat(p.own, SPARE, 0700) < 0)
+		return err ?: -errno;
+	*copy = openat(p.own, COPY, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	*spare = openat(p.own, SPARE, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	return *copy < 0 || *spare < 0 ? -errno : 0;
+}
+
+int data_copy_untag(const char *dir, const char *tag)
+{
+	_close_ int lock = lock_path(dir);
+	_place_ from;
+	_place_ to;
+	const int err = place_open_tagged(&from, dir, tag, false);
+
+	place_vacate(&to, dir);
+	return err
+		       ?: renameat2(from.above, from.holder, to.above, to.holder, RENAME_NOREPLACE) < 0
+			  ? -errno
+			  : 0;
+}
+
+int data_copy_remove_tagged(const char *dir, const char *tag)
+{
+	char base[PATH_MAX], path[PATH_MAX];
+
+	if (snprintf(path, PATH_MAX, "%s" STAGING_SUFFIX "-%s", data_mount_base(dir, base), tag) >=
+		    PATH_MAX ||
+	    !type_at(AT_FDCWD, path))
+		return -ENOENT;
+	remove_tree(path);
+	data_place_tidy(dir);
+	return type_at(AT_FDCWD, path) ? -ENOTEMPTY : 0;
 }
 
 static int mark_restored(const struct place *p)

@@ -47,6 +47,10 @@ int data_copy_open(const char *dir);
 int data_copy_make_spare(const char *dir);
 /* Opens DIR.moved, which must only be read. Returns an fd or -errno. */
 int data_copy_open_old(const char *dir);
+/* Creates the copy and the spare directory in DIR.netssi-TAG instead, and opens both. See shadow_copy.h. */
+int data_copy_make_tagged(const char *dir, const char *tag, int *copy, int *spare);
+int data_copy_untag(const char *dir, const char *tag); /* renames that directory to DIR.netssi */
+int data_copy_remove_tagged(const char *dir, const char *tag);
 
 /* Call before the swap if the copies are from a checkpoint. The commit then keeps DIR.moved as DIR.before. */
 int data_place_mark_restored(char *const *dirs);

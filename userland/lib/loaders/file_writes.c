@@ -142,6 +142,11 @@ bool file_writes_report_dirty_pages(struct write_tracer *w, __u64 inode)
 	       bpf_map_update_elem(w->programs->maps.mapped.map_fd, &inode, &(__u8){1}, BPF_ANY) == 0;
 }
 
+void file_writes_ignore_dirty_pages(struct write_tracer *w, __u64 inode)
+{
+	bpf_map_delete_elem(w->programs->maps.mapped.map_fd, &inode);
+}
+
 bool file_writes_sees_io_destroy(const struct write_tracer *w)
 {
 	struct file_writes_state state;

@@ -27,5 +27,6 @@ __u32 file_writes_truncation(const struct write_tracer *w, __u64 size);
 bool file_writes_sees_io_destroy(const struct write_tracer *w);
 /* From now on, reports each page of the file that becomes dirty. `inode` is its file_key(). */
 bool file_writes_report_dirty_pages(struct write_tracer *w, __u64 inode);
+void file_writes_ignore_dirty_pages(struct write_tracer *w, __u64 inode);
 
 #endif

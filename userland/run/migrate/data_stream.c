@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Runs the two ends of the stream of the data directories (ckpt/datastream/stream.h). Each is a worker that lives
- * for one migration, beside the workers of the other requests.
+ * for one migration or one epoch of a shadow, beside the workers of the other requests.
  *
- * The sender is told "round", "frozen" and "last".
+ * The sender is told "round", "frozen" and "last". The sender of a shadow then begins again, as it does after "abort".
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
 #include <string.h>
@@ -13,16 +14,31 @@
 
 #include "ckpt/criu/oom_score.h"
 #include "ckpt/datastream/stream.h"
+#include "ckpt/images/images.h"
 #include "ckpt/processes.h"
 #include "userland/lib/appfiles/data_place.h"
+#include "userland/lib/appfiles/shadow_copy.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/run/base/cgroup.h"
 #include "userland/run/migrate/migrate_int.h"
 
-enum transfer { TRANSFER_NONE, TRANSFER_RUNS, TRANSFER_COMPLETE, TRANSFER_FAILED, TRANSFER_KILLED };
+#define IDLE_COLLECT_MS 50 /* between the rounds of a shadow; an overflow only causes a comparison */
+
+/* TRANSFER_SKIPPED: a round of a shadow has failed, but its sender can make the next one. */
+enum transfer {
+	TRANSFER_NONE,
+	TRANSFER_RUNS,
+	TRANSFER_COMPLETE,
+	TRANSFER_SKIPPED,
+	TRANSFER_FAILED,
+	TRANSFER_KILLED
+};
 
 static struct {
 	enum transfer state;
+	enum { FOR_MIGRATION, SENDS_SHADOW, KEEPS_SHADOW } role;
+	unsigned int awaited,
+		obsolete; /* the sender's outstanding answers, and those of them for aborted rounds */
 	struct worker worker;
 	char error[CKPT_ERROR_MAX];
 	unsigned int conn;		 /* of the netd that has started the sender */
@@ -47,6 +63,8 @@ static void tell_event(const struct data_transfer_stats *stats, struct transfer_
 {
 	json_auto_t *encoded = NULL;
 
+	if (data.role == SENDS_SHADOW)
+		return;
 	event.what = "data";
 	event.bytes = stats->sent;
 	event.of = stats->sent + stats->left;
@@ -109,27 +127,41 @@ static int send_last(struct sending *s)
 	return err;
 }
 
+static int finish_shadow_round(struct sending *s)
+{
+	const int err = data_sender_finish_round(s->sender, s->verify, s->error);
+
+	if (err && err != -EBUSY)
+		return err;
+	return REPORT(.complete = true, .error.text = err ? s->error : NULL);
+}
+
 static int obey(struct sending *s, struct worker_command command)
 {
 	s->follows |= command.follow;
 	if (!strcmp(command.what, "round"))
 		return send_round(s, command.may_pause);
 	if (!strcmp(command.what, "last"))
-		return send_last(s);
+		return data.role == SENDS_SHADOW ? finish_shadow_round(s) : send_last(s);
 	s->follows = false;
+	if (!strcmp(command.what, "abort")) {
+		data_sender_abort_round(s->sender);
+		return 0;
+	}
 	s->before_freeze = data_sender_get_transfer_stats(s->sender);
 	return data_sender_run_sync_pass(s->sender, DATA_PASS_FROZEN, s->error);
 }
 
 static int send_step(struct sending *s)
 {
+	const int wait_ms = data.role == SENDS_SHADOW && !s->follows ? IDLE_COLLECT_MS : DATA_COLLECT_MS;
 	json_t *command;
 	int err = jsonline_next(&worker_line, &command);
 
 	if (err > 0) {
 		err = obey(s, DECODE(worker_command, command));
 		json_decref(command);
-	} else if (poll(&(struct pollfd){.fd = worker_line.fd, .events = POLLIN}, 1, DATA_COLLECT_MS) > 0) {
+	} else if (poll(&(struct pollfd){.fd = worker_line.fd, .events = POLLIN}, 1, wait_ms) > 0) {
 		err = jsonline_fill(&worker_line) > 0 ? 0 : -EPIPE;
 	} else if (s->follows) {
 		err = data_sender_run_sync_pass(s->sender, DATA_PASS_FOLLOW, s->error);
@@ -142,8 +174,9 @@ static int send_step(struct sending *s)
 static int send_worker(json_t *order, int fd)
 {
 	char cgroup[PATH_MAX];
-	const struct data_sender_config source = {run.opts.data, cgroup, application_pids, tell_progress,
-						  wait_for_aio_requests};
+	const struct data_sender_config source = {run.opts.data,	 cgroup,
+						  application_pids,	 tell_progress,
+						  wait_for_aio_requests, data.role == SENDS_SHADOW};
 	struct sending s = {.verify = DECODE(migration_plan, order).verify};
 	int err = 0;
 
@@ -158,15 +191,43 @@ static int send_worker(json_t *order, int fd)
 	return await_kill();
 }
 
-static int open_target(struct data_receiver_target_dir *t, const char *dir, char error[CKPT_ERROR_MAX])
-{
-	const int copy = data_copy_make(dir), spare = copy < 0 ? copy : data_copy_make_spare(dir);
+static struct shadow_copy *shadow_copies; /* one for each directory, or NULL in a migration */
 
-	*t = (struct data_receiver_target_dir){dir, copy, spare, data_copy_open_old(dir)};
-	if (spare < 0)
+static int make_copy(struct data_receiver_target_dir *t)
+{
+	t->copy = data_copy_make(t->name);
+	t->spare = t->copy < 0 ? t->copy : data_copy_make_spare(t->name);
+	t->old = data_copy_open_old(t->name);
+	return t->spare < 0 ? t->spare : 0;
+}
+
+static int open_target(struct data_receiver_target_dir *t, int i, char error[CKPT_ERROR_MAX])
+{
+	const char *dir = run.opts.data[i];
+	int err;
+
+	*t = (struct data_receiver_target_dir){.name = dir, .old = -1};
+	err = shadow_copies ? shadow_copy_make(&shadow_copies[i], dir, &t->copy, &t->spare) : make_copy(t);
+	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot create the target node's copy of %.800s: %s", dir,
-			 strerror(-spare));
-	return spare < 0 ? spare : 0;
+			 strerror(-err));
+	return err;
+}
+
+static void on_received(void)
+{
+	char error[CKPT_ERROR_MAX];
+
+	for (int i = 0; shadow_copies && i < run.opts.n_data; i++) {
+		const int err = shadow_copy_stage(&shadow_copies[i], run.opts.data[i]);
+
+		if (!err)
+			continue;
+		snprintf(error, sizeof(error), "cannot use the shadow's copy of %.800s: %s", run.opts.data[i],
+			 strerror(-err));
+		_exit(migrate_report(-EIO, 0, error));
+	}
+	tell_complete();
 }
 
 static int receive_worker(json_t *order, int fd)
@@ -178,13 +239,16 @@ static int receive_worker(json_t *order, int fd)
 
 	prctl(PR_SET_NAME, "ssi-data");
 	oom_score_volunteer();
+	shadow_copies_sweep(); /* frees disk space for the new copy */
+	if (data.role == KEEPS_SHADOW)
+		shadow_copies = must(calloc((size_t)run.opts.n_data, sizeof(*shadow_copies)));
 	for (int i = 0; !err && i < run.opts.n_data; i++)
-		err = open_target(&targets[i], run.opts.data[i], error);
+		err = open_target(&targets[i], i, error);
 	if (err)
 		data_stream_refuse_with_error(fd, error);
 	else
-		err = data_stream_receive_directories(targets, (unsigned int)run.opts.n_data, fd,
-						      tell_complete, error);
+		err = data_stream_receive_directories(targets, (unsigned int)run.opts.n_data, fd, on_received,
+						      error);
 	return err ? migrate_report(-EIO, 0, error) : await_kill();
 }
 
@@ -219,10 +283,39 @@ static void end_transfer(enum transfer state, const char *error)
 		then();
 }
 
+static int write_end_file(void)
+{
+	_close_ int dir = open(migration.dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	_close_ int fd = dir < 0 ? -1
+				 : openat(dir, CKPT_DATA_END, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+
+	return fd < 0 ? -errno : data_stream_write_end(fd);
+}
+
+static void on_shadow_answer(const struct worker_report *report)
+{
+	data.awaited--;
+	if (data.obsolete)
+		data.obsolete--;
+	else if (!report->complete)
+		answer_round(report->json);
+	else if (report->error.text || write_end_file() < 0)
+		end_transfer(TRANSFER_SKIPPED, report->error.text ?: "cannot write to the image directory");
+	else
+		end_transfer(TRANSFER_COMPLETE, "");
+}
+
+static bool can_send_rounds(void)
+{
+	return data.role == SENDS_SHADOW && data.state >= TRANSFER_RUNS && data.state <= TRANSFER_SKIPPED;
+}
+
 static void on_message(const struct worker_report *report)
 {
 	if (report->event)
 		supervisor_event(json_incref(report->event));
+	else if (data.role == SENDS_SHADOW && (report->complete || !report->error.text))
+		on_shadow_answer(report);
 	else if (report->error.text)
 		end_transfer(TRANSFER_FAILED, report->error.text);
 	else if (report->complete)
@@ -233,7 +326,7 @@ static void on_message(const struct worker_report *report)
 
 static void on_exit_of_worker(void)
 {
-	if (data.state == TRANSFER_RUNS)
+	if (data.state == TRANSFER_RUNS || can_send_rounds())
 		end_transfer(TRANSFER_KILLED, "the process that copies the data directories was killed");
 }
 
@@ -246,6 +339,9 @@ static void start_worker(struct supervisor_request rq, json_t *args, int fd, wor
 	data.worker.on_message = on_message;
 	data.worker.ended = on_exit_of_worker;
 	data.conn = rq.conn;
+	data.awaited = data.obsolete = 0;
+	if (DECODE(migration_plan, args).shadow)
+		data.role = fn == send_worker ? SENDS_SHADOW : KEEPS_SHADOW;
 	err = worker_fork(&data.worker, fn, json_incref(args), fd);
 	data.state = err < 0 ? TRANSFER_NONE : TRANSFER_RUNS;
 	if (err < 0)
@@ -284,8 +380,8 @@ void migrate_data_round(struct supervisor_request rq, const struct data_round_re
 	if (data.state != TRANSFER_RUNS)
 		answer_round(NULL);
 	else
-		worker_tell(&data.worker, "round", .follow = args->follow,
-			    .may_pause = may_pause_application(args));
+		data.awaited += !worker_tell(&data.worker, "round", .follow = args->follow,
+					     .may_pause = may_pause_application(args));
 }
 
 void migrate_data_recv(struct supervisor_request rq, const struct empty *args, int fd)
@@ -328,7 +424,25 @@ void migrate_data_frozen(void)
 void migrate_data_last(void)
 {
 	if (data.state == TRANSFER_RUNS)
-		worker_tell(&data.worker, "last");
+		data.awaited += !worker_tell(&data.worker, "last");
+}
+
+void migrate_data_next_round(void)
+{
+	data.then = NULL;
+	if (!can_send_rounds())
+		return;
+	sched_setscheduler(data.worker.pid, SCHED_OTHER, &(struct sched_param){0});
+	if (data.state != TRANSFER_COMPLETE)
+		worker_tell(&data.worker, "abort");
+	data.obsolete = data.awaited;
+	data.round = (struct supervisor_request){0};
+	end_transfer(TRANSFER_RUNS, "");
+}
+
+bool migrate_data_is_shadow(void)
+{
+	return data.role == KEEPS_SHADOW && data.state != TRANSFER_COMPLETE;
 }
 
 void migrate_data_then(void (*then)(void))
@@ -347,11 +461,12 @@ void migrate_data_stop(void)
 	else
 		worker_dismiss(&data.worker);
 	data.then = NULL;
+	data.role = FOR_MIGRATION;
 	end_transfer(TRANSFER_NONE, "");
 }
 
 void migrate_data_requester_gone(unsigned int conn)
 {
-	if (data.conn == conn && run.state == RUN_RUNNING)
+	if (data.role == FOR_MIGRATION && data.conn == conn && run.state == RUN_RUNNING)
 		migrate_data_stop();
 }

@@ -14,6 +14,7 @@
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/sockets/state.h"
 #include "userland/lib/appfiles/data_place.h"
+#include "userland/lib/appfiles/shadow_copy.h"
 #include "userland/lib/util/child.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/appfiles/made_files.h"
@@ -49,6 +50,7 @@ void migrate_data_remove(void)
 		return;
 	close_inherited_fds();
 	data_dirs_sync_to_disk(run.opts.data); /* make the directory swap durable first */
+	shadow_copies_sweep();
 	data_place_remove(run.opts.data);
 	_exit(0);
 }

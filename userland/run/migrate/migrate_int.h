@@ -235,6 +235,10 @@ void migrate_data_frozen(void);
 void migrate_data_last(void);
 /* Calls `then` as soon as the transfer is complete or has failed, unless it is stopped first. */
 void migrate_data_then(void (*then)(void));
+/* Call after the commit of a shadow's round, or before the thaw of an aborted one. Pending answers are dropped. */
+void migrate_data_next_round(void);
+/* Returns true if the received copies are still those of a shadow; see shadow_copy.h. */
+bool migrate_data_is_shadow(void);
 void migrate_data_stop(void);
 void migrate_data_requester_gone(unsigned int conn);
 

@@ -87,6 +87,8 @@ void migrate_data_over(bool stays)
 	/* netd commits or rolls back the directories that are in doubt, but not an image's writable layer. */
 	char *const *dirs = run.opts.data + (migration.dirs == DIRS_IN_DOUBT ? opts_n_volumes(&run.opts) : 0);
 
+	if (migrate_data_is_shadow()) /* DIR.netssi may belong to another application */
+		dirs = NULL;
 	migrate_data_stop();
 	if (migration.dirs < DIRS_IN_PLACE)
 		data_place_forget(dirs);

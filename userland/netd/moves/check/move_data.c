@@ -18,6 +18,7 @@
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/data_users.h"
+#include "userland/lib/appfiles/shadow_copy.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/proto/supervisor.h"
 #include "userland/netd/apps/data/data.h"
@@ -281,7 +282,8 @@ uint64_t move_check_data_dirs(const struct move_data_dir_requirements *d, json_t
 			continue;
 		}
 		find_parent(dir, &p);
-		if (check_writable(refusals, &p))
+		/* The new copy takes the space of a shadow's copy. */
+		if (check_writable(refusals, &p) && !shadow_copy_exists(dir))
 			check_space(d, i, &p, refusals);
 		if (is_in_memory(&p))
 			in_memory += (uint64_t)json_integer_value(needs_of(d, dir, "bytes"));

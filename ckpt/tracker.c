@@ -9,6 +9,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 
+#include "ckpt/memory/mappers.h"
 #include "ckpt/memory/segment.h"
 #include "ckpt/memory/sender.h"
 #include "ckpt/memory/sharing.h"
@@ -29,6 +30,7 @@ struct reply {
 };
 
 static struct memory_tracker_hooks hooks;
+static bool is_shadow;
 static int interrupter = -1; /* ends the current round when it becomes readable */
 
 static uint64_t status_bytes(pid_t pid, const char *key)
@@ -62,10 +64,34 @@ static bool interrupted(int wait_ms)
 	return poll(&(struct pollfd){.fd = interrupter, .events = POLLIN}, 1, wait_ms) > 0;
 }
 
+void memory_tracker_serve_shadow(bool target_overcommits)
+{
+	is_shadow = true;
+	memory_sender_set_one_way(MEMORY_RESHAPES | (target_overcommits ? MEMORY_OVERCOMMITS : 0));
+}
+
+void memory_tracker_idle(int until_readable)
+{
+	while (tracked_mm_any_exist() && poll(&(struct pollfd){.fd = until_readable, .events = POLLIN}, 1, MEMORY_IDLE_MS) <= 0)
+		shared_memory_release_exited();
+}
+
+bool memory_tracker_recover(void)
+{
+	return memory_sender_recover();
+}
+
+static bool must_skip(enum tracker_stage stage)
+{
+	_free_ pid_t *pids = is_shadow && stage != STAGE_FOLLOWS ? pids_without_workers() : NULL;
+
+	return pids && private_memory_refuse_snapshot(pids, stage);
+}
+
 void memory_tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader,
 			  const struct memory_tracker_hooks *caller)
 {
-	static struct memory_sender_hooks for_sender = {.interrupted = interrupted};
+	static struct memory_sender_hooks for_sender = {.interrupted = interrupted, .waits = shared_memory_release_exited};
 	struct rlimit files;
 
 	hooks = *caller;
@@ -97,7 +123,7 @@ static uint64_t running_round(enum tracker_stage stage)
 
 	workers_precopy_private_pages(pids, stage == STAGE_ATTACHES, interrupted);
 	free(take_ptr(pids));
-	if (interrupted(0))
+	if (interrupted(0) || must_skip(stage))
 		return 0;
 	marked = collect(stage);
 	memory_sender_begin_round(marked + shared_memory_bytes_to_compare());
@@ -133,6 +159,8 @@ int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *round, c
 	for (int i = 0; i < ATTEMPTS_MAX; i++) {
 		const uint64_t missed = running_round(STAGE_ATTACHES);
 
+		if (memory_sender_get_error(NULL))
+			return result(error);
 		round->left = collect(STAGE_FOLLOWS);
 		if (missed + bytes_in_excess_of(round->left, 2 * memory_sender_bytes_read_in_round()) <=
 		    MISSED_MAX_BYTES)
@@ -159,7 +187,7 @@ void memory_tracker_catch_up(int until_readable)
 	interrupter = -1;
 }
 
-/* The rounds take at most half of a CPU. */
+/* The rounds take at most half of a CPU. A shadow gets only one, because its outbox has to store them. */
 static void follow(int worker)
 {
 	int64_t ms;
@@ -170,7 +198,7 @@ static void follow(int worker)
 		ms = -clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
 		running_round(STAGE_FOLLOWS);
 		ms = (ms + clock_read_ns(CLOCK_THREAD_CPUTIME_ID)) / 1000000;
-	} while (!memory_sender_get_error(NULL) && !interrupted(ms < PAUSE_MIN_MS ? PAUSE_MIN_MS : (int)ms));
+	} while (!is_shadow && !memory_sender_get_error(NULL) && !interrupted(ms < PAUSE_MIN_MS ? PAUSE_MIN_MS : (int)ms));
 	interrupter = -1;
 }
 
@@ -234,8 +262,10 @@ static void after_dump(const char *images, bool verify)
 	workers_recheck_eligibility_after_dump(images, others);
 	private_memory_collect_dirty_pages(NULL, STAGE_DUMPED);
 	private_memory_send_dirty_pages(STAGE_DUMPED, false);
+	if (is_shadow)
+		memory_sender_open_end_file(images);
 	shared_memory_link_files_on_target();
-	if (verify) {
+	if (verify && !memory_sender_get_error(NULL)) {
 		private_memory_verify_pages_on_target();
 		shared_memory_verify_pages_on_target();
 	}
@@ -290,14 +320,28 @@ static void answer(int worker, struct reply *reply)
 	send(worker, reply, sizeof(*reply), MSG_NOSIGNAL);
 }
 
+static void end_dump(bool has_plan)
+{
+	const bool has_failed = has_plan && memory_sender_get_error(NULL);
+
+	free(take_ptr(frozen_pids));
+	workers_end_dump();
+	private_memory_end_dump(has_failed);
+	if (has_failed)
+		write_tracking_set_writes_missed();
+}
+
 int memory_tracker_run_rounds_and_serve_dump(int worker, const char *images, bool verify,
 					     char error[CKPT_ERROR_MAX])
 {
+	const struct memory_tracker_hooks running = hooks;
 	struct reply reply = {0};
+	bool has_plan;
 
 	follow(worker);
 	reply.totals.before = memory_sender_take_sent_byte_count();
-	if (serve_offers(worker, images))
+	has_plan = serve_offers(worker, images) && !must_skip(STAGE_FROZEN);
+	if (has_plan)
 		write_plan(images);
 	answer(worker, &reply);
 	if (!memory_sender_get_error(NULL))
@@ -307,6 +351,9 @@ int memory_tracker_run_rounds_and_serve_dump(int worker, const char *images, boo
 		after_dump(images, verify);
 	reply.totals.frozen = memory_sender_take_sent_byte_count();
 	answer(worker, &reply);
+	hooks = running;
+	if (is_shadow)
+		end_dump(has_plan);
 	return result(error);
 }
 

@@ -32,6 +32,12 @@ struct memory_tracker_round_stats {
 	uint64_t untracked; /* the memory that is left to CRIU, and a share for compared memory */
 };
 
+/* Call first for a shadow. The stream is then one-way, and the tracker serves any number of dumps. */
+void memory_tracker_serve_shadow(bool target_overcommits);
+/* Shadow: waits between the rounds, and meanwhile frees the memory of the processes that exit. */
+void memory_tracker_idle(int until_readable);
+/* Call after a failure. Returns true if the tracker can continue, which needs a shadow. */
+bool memory_tracker_recover(void);
 /* `flags_reader` is the result of task_flags_reader() in the supervisor, whose fds a worker does not have. */
 void memory_tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader,
 			  const struct memory_tracker_hooks *hooks);

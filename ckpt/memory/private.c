@@ -11,14 +11,20 @@
 #include "ckpt/memory/sharing.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 
 #define PROCESS_MIN_BYTES (2ULL << 20)
 /* Programs and CRIU leave this part of the address space unused. */
 #define CARRIERS_START (48ULL << 40)
 #define CARRIERS_END   (80ULL << 40)
+#define LARGE_CHILD_KB (32 << 10)
+/* A child that writes a snapshot is expected to exit within a minute plus the time for its memory. */
+#define SNAPSHOT_S 60
+#define SNAPSHOT_KB_PER_S (32 << 10)
 
 static struct private_memory_tracked_process *processes;
 static void *processes_by_pid;
+static uint64_t next_room = CARRIERS_START;
 
 #define each_tracked(p) for (struct private_memory_tracked_process *p = processes; p; p = p->next)
 
@@ -168,7 +174,7 @@ uint64_t private_memory_collect_dirty_pages(const pid_t *pids, enum tracker_stag
 	for (; stage == STAGE_ATTACHES && *pids; pids++)
 		attach(*pids, true);
 	each_tracked(p) {
-		if (stage < STAGE_FROZEN)
+		if (stage < STAGE_FROZEN && !p->is_left_to_criu)
 			private_ranges_rescan_and_register_mappings(p, stage);
 		each_range(r, &p->ranges) {
 			if (stage != STAGE_DUMPED)
@@ -217,17 +223,16 @@ uint64_t private_memory_tracked_bytes(void)
 /* Returns an address that is free in the process, or 0. A child inherits its parent's region at first. */
 static uint64_t find_room(pid_t pid, uint64_t size)
 {
-	static uint64_t next = CARRIERS_START;
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
 	struct procfs_map map;
-	uint64_t at = next;
+	uint64_t at = next_room;
 
 	while (procfs_next_map(&maps, &map) && map.start < at + size)
 		if (map.end > at)
 			at = memory_round_up_to_huge_page(map.end) + MEMORY_HUGE;
 	if (at > CARRIERS_END || size > CARRIERS_END - at)
 		return 0;
-	next = at + size;
+	next_room = at + size;
 	return at;
 }
 
@@ -237,9 +242,46 @@ void private_memory_untrack_if_large_child_forked(const pid_t *pids)
 		struct private_memory_tracked_process *parent =
 			find_process(*pids) ? NULL : find_process(procfs_stat(*pids).parent);
 
-		if (parent && !parent->is_left_to_criu &&
-		    procfs_status(*pids, "RssAnon", 0, 0) > procfs_status(parent->pid, "RssAnon", 0, 0) / 4)
+		if (parent && !parent->has_large_child &&
+		    procfs_status(*pids, "RssAnon", 0, 0) > procfs_status(parent->pid, "RssAnon", 0, 0) / 4) {
+			parent->has_large_child = true;
 			private_ranges_untrack_for_criu_to_dump(parent, true);
+		}
+	}
+}
+
+static bool is_snapshot_child(pid_t pid, enum tracker_stage stage)
+{
+	const struct procfs_stat stat = procfs_stat(pid);
+	const int64_t kb = procfs_status(pid, "RssAnon", 0, 0);
+	const int64_t age_s = boottime_ms() / 1000 - (int64_t)stat.start_ticks / sysconf(_SC_CLK_TCK);
+
+	return kb >= LARGE_CHILD_KB && age_s < SNAPSHOT_S + kb / SNAPSHOT_KB_PER_S &&
+	       procfs_status(stat.parent, "RssAnon", 0, 0) >= LARGE_CHILD_KB &&
+	       (stage == STAGE_FROZEN || !private_memory_trackable_bytes(pid, true));
+}
+
+bool private_memory_refuse_snapshot(const pid_t *pids, enum tracker_stage stage)
+{
+	while (*pids && (find_process(*pids) || !is_snapshot_child(*pids, stage)))
+		pids++;
+	if (*pids)
+		memory_sender_set_error(-EAGAIN, "process %d is a large forked child, whose memory would be copied in the freeze", *pids);
+	return *pids;
+}
+
+void private_memory_end_dump(bool has_failed)
+{
+	next_room = CARRIERS_START;
+	each_tracked(p) {
+		p->is_left_to_criu = p->has_large_child;
+		p->has_large_child = false;
+		if (!has_failed)
+			continue;
+		each_range(r, &p->ranges) {
+			r->new_from = r->start;
+			protect_pages(p, r);
+		}
 	}
 }
 

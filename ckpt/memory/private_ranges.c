@@ -327,6 +327,7 @@ static void place_run(const struct private_memory_tracked_process *p, const stru
 	if (!whole.area)
 		return;
 	sparse_budget -= run->sparse_bytes;
+	whole.area->sparse_bytes += run->sparse_bytes;
 	for (struct private_memory_range *r = run->first; r <= run->last; r++)
 		join_area(r, &whole);
 }
@@ -383,9 +384,12 @@ static struct private_memory_range_list register_ranges(const struct private_mem
 
 static void drop_lost(struct private_memory_tracked_process *p)
 {
-	each_range(r, &p->lost)
-		if (--r->area->lost == 0)
-			memory_area_destroy(r->area);
+	each_range(r, &p->lost) {
+		if (--r->area->lost)
+			continue;
+		sparse_budget += r->area->sparse_bytes;
+		memory_area_destroy(r->area);
+	}
 	p->lost.n = 0;
 }
 

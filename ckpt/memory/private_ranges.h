@@ -43,7 +43,7 @@ struct private_memory_tracked_process {
 	struct private_memory_range_list
 		lost;	 /* the last update has not found them, but they may have been moving */
 	uint64_t mapped; /* the size of all private mappings */
-	bool is_listed, is_left_to_criu;
+	bool is_listed, is_left_to_criu, has_large_child;
 };
 
 /* Reads the mappings again, and registers the new ones. */

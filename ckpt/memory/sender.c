@@ -3,6 +3,7 @@
 #include "ckpt/memory/sender.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdarg.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 
 #include "ckpt/error.h"
 #include "ckpt/images/compress.h"
+#include "ckpt/images/images.h"
 #include "userland/lib/util/cleanup.h"
 
 #define IO_TIMEOUT_MS  60000
@@ -23,6 +25,9 @@
 
 static struct {
 	int stream, err;
+	bool is_one_way;
+	bool is_broken; /* the hashes or the marks may be wrong, so no further dump is possible */
+	FILE *end_file;
 	char error[CKPT_ERROR_MAX];
 	const struct memory_sender_hooks *hooks;
 	struct page_hash_key key;
@@ -44,6 +49,7 @@ void memory_sender_set_error(int err, const char *format, ...)
 {
 	va_list args;
 
+	out.is_broken |= !out.is_one_way || (err != -EAGAIN && err != -ECANCELED && err != -ENOSPC && err != -ENOENT);
 	if (out.err)
 		return;
 	out.err = err;
@@ -59,6 +65,13 @@ int memory_sender_get_error(const char **text)
 	return out.err;
 }
 
+bool memory_sender_recover(void)
+{
+	if (!out.is_broken)
+		out.err = 0;
+	return !out.err;
+}
+
 /* ---- the stream ---- */
 
 /* Returns the events, or 0 after a failure. */
@@ -66,9 +79,11 @@ static short await(short events)
 {
 	struct pollfd p = {.fd = out.stream, .events = events};
 
-	if (TEMP_FAILURE_RETRY(poll(&p, 1, IO_TIMEOUT_MS)) <= 0)
+	while (out.is_one_way && poll(&p, 1, MEMORY_IDLE_MS) <= 0)
+		out.hooks->waits();
+	if (!p.revents && TEMP_FAILURE_RETRY(poll(&p, 1, IO_TIMEOUT_MS)) <= 0)
 		memory_sender_set_error(-ETIMEDOUT, "the target node stopped accepting the memory");
-	return out.err ? 0 : p.revents;
+	return out.is_broken ? 0 : p.revents;
 }
 
 static void lost_target(void)
@@ -150,6 +165,35 @@ void memory_sender_begin_stream(int stream, const struct memory_sender_hooks *ho
 	put(&out.key, sizeof(out.key));
 }
 
+void memory_sender_set_one_way(unsigned int abilities)
+{
+	out.is_one_way = true;
+	out.abilities = abilities;
+}
+
+static void cannot_write_end(void)
+{
+	memory_sender_set_error(-ENOSPC, "cannot write to the image directory: %s", strerror(errno));
+}
+
+void memory_sender_open_end_file(const char *images)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/" CKPT_MEMORY_END, images);
+	out.end_file = fopen(path, "wxe");
+	if (!out.end_file)
+		cannot_write_end();
+}
+
+static void put_at_end(const void *data, size_t len)
+{
+	if (!out.is_one_way)
+		put(data, len);
+	else if (out.end_file && fwrite(data, len, 1, out.end_file) != 1)
+		cannot_write_end();
+}
+
 bool memory_sender_target_has_feature(enum memory_ability ability)
 {
 	return out.abilities & ability;
@@ -163,9 +207,13 @@ void memory_sender_begin_round(uint64_t expected)
 
 void memory_sender_send_control_frame(enum memory_frame_type type)
 {
-	put_frame(type, NULL, 0, 0, 0);
+	const struct memory_stream_frame_header frame = {type};
+
+	put_at_end(&frame, sizeof(frame));
 	flush();
-	if (type != MEMORY_URGENT)
+	if (out.end_file && fclose(take_ptr(out.end_file)) != 0)
+		cannot_write_end();
+	if (type != MEMORY_URGENT && !out.is_one_way)
 		read_reply();
 }
 
@@ -363,8 +411,10 @@ void memory_area_destroy(struct memory_sender_area *a)
 void memory_area_send_shm_file_attrs(const struct memory_sender_area *a,
 				     const struct memory_stream_shm_file_attrs *link)
 {
-	put_frame(MEMORY_LINK, a, 0, 0, sizeof(*link));
-	put(link, sizeof(*link));
+	const struct memory_stream_frame_header frame = {MEMORY_LINK, a->id, .len = sizeof(*link)};
+
+	put_at_end(&frame, sizeof(frame));
+	put_at_end(link, sizeof(*link));
 }
 
 void memory_area_mark_dirty(struct memory_sender_area *a, uint32_t first, uint32_t end)

@@ -20,18 +20,28 @@ struct memory_sender_area {
 	bool keeps_zeros;	   /* pages of zeros are sent too, so that they take space on the target */
 	uint64_t base, floor;	   /* private: the address of page 0, and the lowest one that may be used */
 	unsigned int ranges, lost; /* private: the references of private_ranges.c */
+	uint64_t sparse_bytes; /* private: its part of the budget in private_ranges.c */
 	int file;		   /* borrowed: the segment, or /proc/PID/mem */
 	/* Bitmaps: the pages to read again, the pages that the target has, and its huge pages. */
 	uint64_t *dirty, *sent, *huge;
 	page_hash_t *hash;
 };
 
+#define MEMORY_IDLE_MS 500
+
 struct memory_sender_hooks {
 	void (*progress)(uint64_t bytes, uint64_t of); /* is called often */
 	bool (*interrupted)(int wait_ms);	       /* returns true if the current round must end */
+	void (*waits)(void); /* is called every MEMORY_IDLE_MS while a one-way stream is full */
 };
 
 void memory_sender_begin_stream(int stream, const struct memory_sender_hooks *hooks);
+/* For a shadow: the stream has no replies and no timeout, and control frames only flush it. */
+void memory_sender_set_one_way(unsigned int abilities);
+/* One-way: MEMORY_LINK and MEMORY_END go to this file, which MEMORY_END closes. */
+void memory_sender_open_end_file(const char *images);
+/* One-way: forgets a failure that has spoiled only the current dump. Returns false after any other failure. */
+bool memory_sender_recover(void);
 /* The target's abilities are known after its first reply. */
 bool memory_sender_target_has_feature(enum memory_ability ability);
 /* Begins a round, in which `expected` bytes are read. */

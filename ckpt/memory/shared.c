@@ -316,6 +316,11 @@ static void scan_retired(const struct write_tracked_mm *m)
 	}
 }
 
+void shared_memory_release_exited(void)
+{
+	tracked_mm_scan_and_drop_exited(scan_retired);
+}
+
 /* An unregistered process raises no event when it forks. */
 static bool is_still(const struct memory_tracker_hooks *hooks, const pid_t *pids)
 {

@@ -54,6 +54,10 @@ void private_memory_init_mapping_flags_reader(
 	unsigned int flags_reader_id); /* after the first reply of the target */
 /* Leaves a process to CRIU if it has forked a large child since, which could otherwise not share its pages. */
 void private_memory_untrack_if_large_child_forked(const pid_t *pids);
+/* Fails the dump and returns true if a large forked child will probably exit soon. */
+bool private_memory_refuse_snapshot(const pid_t *pids, enum tracker_stage stage);
+/* Prepares for another dump. A failed one may have resumed the processes early, so all pages are compared again. */
+void private_memory_end_dump(bool has_failed);
 /* Forgets the processes that have exited or called exec, and those that `pids` lacks, unless it is NULL. */
 void private_memory_forget_stale_processes(const pid_t *pids);
 bool private_memory_is_tracked(pid_t pid);
@@ -64,6 +68,8 @@ uint64_t private_memory_trackable_bytes(pid_t pid, bool may_share);
 
 uint64_t shared_memory_collect_dirty_pages(const struct memory_tracker_hooks *hooks,
 					   enum tracker_stage stage);
+/* Notes the writes of the processes that have exited, and frees their memory. Sends nothing. */
+void shared_memory_release_exited(void);
 void shared_memory_send_dirty_pages(bool keep);
 void shared_memory_add_to_plan(struct memory_placement_plan *plan);
 void shared_memory_verify_pages_on_target(void);

@@ -162,12 +162,14 @@ void workers_resend_sample(void)
 
 static struct worker_eligibility_verdicts verdicts;
 static size_t answered;			     /* the verdicts on earlier families */
-static struct worker_parent_state *offering; /* it stays allocated for its workers */
+static struct worker_parent_state *offering;
+static VECTOR(struct worker_parent_state *) parents; /* they stay allocated for their workers */
 
 /* CRIU has not changed the parent's memory yet. */
 static void begin_family(pid_t inner)
 {
 	offering = must(malloc(sizeof(*offering)));
+	vector_push(parents, offering);
 	worker_parent_state_read(offering, ioctl(pid_namespace, HOST_PID_REQUEST, inner), WORKER_IS_STOPPED,
 				 &terms);
 	if (!offering->obstacle &&
@@ -226,6 +228,20 @@ void workers_tell_criu_pids_to_skip(int criu, const char *images)
 void workers_stop_accepting_candidates(void)
 {
 	offers_have_ended = true;
+}
+
+void workers_end_dump(void)
+{
+	vector_each(c, frozen)
+		(*c)->state = CANDIDATE_PRECOPIED;
+	vector_each(p, parents) {
+		worker_parent_state_free(*p);
+		free(*p);
+	}
+	frozen.n = parents.n = verdicts.all.n = answered = 0;
+	offering = NULL;
+	offers_have_ended = false;
+	worker_file_table_clear();
 }
 
 /* ---- the image ---- */

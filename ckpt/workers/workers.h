@@ -58,6 +58,8 @@ void workers_stop_accepting_candidates(void);
 void workers_add_page_store_to_memory_plan(struct memory_placement_plan *plan);
 void workers_write_image(const char *images);
 void workers_recheck_eligibility_after_dump(const char *images, const pid_t *others);
+/* Returns to pre-copy, whether or not the dump has succeeded. */
+void workers_end_dump(void);
 
 /* ---- target.c; both return 0, or -errno with a message in `error` ---- */
 

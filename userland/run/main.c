@@ -49,6 +49,7 @@
 #include "userland/run/remote.h"
 #include "userland/run/requests.h"
 #include "userland/run/service.h"
+#include "userland/run/shadow/rounds.h"
 #include "userland/run/unit/unit.h"
 #include "userland/run/app/app_image.h"
 
@@ -118,6 +119,7 @@ static void take_signal(int sig)
 	if (sig == SIGCHLD) {
 		app_ns_reap(&run.ns);
 		worker_reap_late();
+		rounds_wake_workers();
 		return;
 	}
 	if (run.state == RUN_WAITING || (run.state == RUN_STARTING && !app_signals_held())) {
@@ -248,6 +250,7 @@ static const struct relay_events relay_events = {
 
 static void prepare(void *arg)
 {
+	rounds_advance();
 	relay_prepare();
 	limits_update();
 	update_stdio_timers();

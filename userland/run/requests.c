@@ -25,6 +25,8 @@
 #include "userland/run/migrate/cgroup_freezer.h"
 #include "userland/run/migrate/migrate.h"
 #include "userland/run/remote.h"
+#include "userland/run/shadow/inbox.h"
+#include "userland/run/shadow/rounds.h"
 #include "userland/run/stdio/relay.h"
 #include "userland/run/enter.h"
 #include "ckpt/root/app_volume.h"
@@ -44,7 +46,7 @@ static bool may_omit_init(void)
 
 static json_t *run_hello(const char *name)
 {
-	json_auto_t *hello = NULL, *health = health_json();
+	json_auto_t *hello = NULL, *health = health_json(), *shadow = rounds_status();
 	struct supervisor_features can = current_features;
 
 	if (run.ns.init > 0 && !run.main_pid && run.state == RUN_RUNNING)
@@ -54,7 +56,7 @@ static json_t *run_hello(const char *name)
 		       .main_pid = run.main_pid, .cgroup = run.ns.cgroup, .cgroup_id = run.ns.cgroup_id,
 		       .origin = run.origin, .home = run.home, .submission = run.submission,
 		       .since_ms = run.since_ms, .health = health, .starting = lifecycle_may_be_unready(),
-		       .undecided = run.state == RUN_KILLED, .can = can);
+		       .undecided = run.state == RUN_KILLED, .shadow = shadow, .can = can);
 	if (json_object_update_new(hello, opts_to_json(&run.opts)) < 0)
 		return NULL;
 	return json_pack("{sO}", "hello", hello);
@@ -249,6 +251,11 @@ static const struct {
 #include "userland/lib/proto/message_list.h"
 };
 
+static bool is_for_shadow(const char *op, json_t *line)
+{
+	return !strncmp(op, "shadow-", strlen("shadow-")) || (!strcmp(op, "check") && DECODE(check_request, line).shadow);
+}
+
 static void dispatch(struct supervisor_request rq, json_t *line, int fd)
 {
 	const char *op = field_string(line, "op");
@@ -256,15 +263,19 @@ static void dispatch(struct supervisor_request rq, json_t *line, int fd)
 
 	if (malformed)
 		supervisor_error(rq, field_text(malformed, "remedy"), "%s", field_text(malformed, "error"));
-	if (malformed || (op && lifecycle_refuses(rq, op))) {
+	if (malformed || (op && (lifecycle_refuses(rq, op) || rounds_intercept(rq, op)))) {
 		close_fd(&fd);
 		return;
 	}
 	for (size_t i = 0; op && i < sizeof(ops) / sizeof(ops[0]); i++) {
 		if (strcmp(op, ops[i].op) == 0) {
-			health_request(op);
-			enter_before(op, line);
+			if (!is_for_shadow(op, line)) {
+				health_request(op);
+				enter_before(op, line);
+			}
+			inbox_before(op);
 			ops[i].fn(rq, line, fd);
+			rounds_report();
 			return;
 		}
 	}
@@ -284,4 +295,5 @@ const struct supervisor_handlers request_handlers = {
 	.hello = run_hello,
 	.request = dispatch,
 	.closed = on_closed,
+	.own_reply = rounds_take_reply,
 };

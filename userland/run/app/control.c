@@ -64,6 +64,13 @@ bool supervisor_has_client(void)
 	return false;
 }
 
+void supervisor_hold_requests(bool on)
+{
+	listener.events = on ? 0 : POLLIN;
+	for (int i = 0; i < MAX_CONNS; i++)
+		conns[i].w.events = listener.events;
+}
+
 static void conn_send(struct conn *c, json_t *obj)
 {
 	int err = jsonline_send(&c->line, obj, NULL, 0);
@@ -106,6 +113,8 @@ void supervisor_ok(struct supervisor_request rq, json_t *fields)
 	json_object_set_new(fields, "state", json_string(run_state_name(run.state)));
 	json_object_set_new(fields, "data_node", json_string(run.opts.data_node));
 	line = json_pack("{sI so}", "id", rq.id, "ok", fields);
+	if (rq.conn == SUPERVISOR_SELF)
+		handlers->own_reply(line);
 	if (c) {
 		conn_send(c, line);
 		if (c->serial == rq.conn && c->leave)
@@ -127,6 +136,8 @@ void supervisor_refuse(struct supervisor_request rq, enum error_kind kind, const
 	va_end(ap);
 	line = error_new(kind, remedy, text);
 	json_object_set_new(line, "id", json_integer(rq.id));
+	if (rq.conn == SUPERVISOR_SELF)
+		handlers->own_reply(line);
 	if (c)
 		conn_send(c, line);
 	json_decref(line);

@@ -15,6 +15,8 @@ struct supervisor_request {
 	json_int_t id;
 };
 
+#define SUPERVISOR_SELF (~0U) /* the `conn` of a request that the supervisor makes to itself */
+
 /* Request handler. It owns `fd` (-1 if none was passed) and must reply exactly once, now or later. */
 typedef void supervisor_op_fn(struct supervisor_request rq, json_t *args, int fd);
 
@@ -22,6 +24,7 @@ struct supervisor_handlers {
 	json_t *(*hello)(const char *socket_name); /* returns the first line for a new connection */
 	supervisor_op_fn *request;
 	void (*closed)(unsigned int conn);
+	void (*own_reply)(json_t *line); /* borrows the reply to a request of SUPERVISOR_SELF */
 };
 
 /*
@@ -34,6 +37,8 @@ int supervisor_take_name(void);
 /* Replaces the directories that other applications must not use on this node; see data_dirs.h. */
 void supervisor_note_data(char *const *dirs);
 void supervisor_close(void);
+/* While `on` is set, new requests and connections wait in the kernel. */
+void supervisor_hold_requests(bool on);
 /* Returns true if any client is connected. */
 bool supervisor_has_client(void);
 

@@ -467,6 +467,13 @@ void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd)
 
 /* ---- Migration ---- */
 
+const char *lifecycle_transition(void)
+{
+	if (stage != STAGE_UP)
+		return lifecycle_is_starting() ? "the application is not ready yet" : "the application is stopping";
+	return reload_step || hooks_running() ? "the application is reloading" : NULL;
+}
+
 bool lifecycle_refuses(struct supervisor_request rq, const char *op)
 {
 	const bool freezes = !strcmp(op, "round") || !strcmp(op, "ready") || !strcmp(op, "still") ||

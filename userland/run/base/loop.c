@@ -11,7 +11,7 @@
 #include "userland/run/base/loop.h"
 
 #define MAX_WATCHES 64
-#define MAX_TIMERS  32
+#define MAX_TIMERS  48
 
 static struct watch *watches[MAX_WATCHES];
 static struct timer *timers[MAX_TIMERS];

@@ -20,6 +20,7 @@
 #include "ckpt/refusals.h"
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/loaders/aio_requests.h"
 #include "userland/lib/loaders/lo_block.h"
 #include "userland/lib/loaders/task_state.h"
@@ -109,7 +110,7 @@ static void start_dump(const struct migration_plan *plan, enum migrate_phase pha
 	json_t *list;
 	int err;
 
-	if (plan->workers)
+	if (plan->workers && !plan->shadow)
 		migrate_memory_catch_up();
 	list = migrate_refusals(may_leave_init, split_conns, plan->checkpoint);
 	json_decref(split_conns);
@@ -282,7 +283,7 @@ static void freeze(void)
 	relay_freeze(true);
 	limits_suspend_throttle(true);
 	local_tcp_end();
-	if (!migration.plan.queues && drain_backlog() > 0 && !migration.plan.closed) {
+	if (!migration.plan.queues && !migration.plan.shadow && drain_backlog() > 0 && !migration.plan.closed) {
 		worker_stop(&migration.holder);
 		migrate_thawed();
 		migrate_refuse(KIND_INTERRUPTED, "try again when the application is less busy",
@@ -292,10 +293,11 @@ static void freeze(void)
 	if (migration.plan.streams)
 		streams_leaves(run.opts.name, migration.plan.to ?: "");
 	migrate_rt_priority(true);
-	migrate_memory_hurry();
+	migrate_memory_hurry(true);
 	if (migration.plan.awaits)
 		ckpt_set_frozen_app_rt_priority_boost(pids, true);
 	migrate_parent_begin_dump(pids);
+	migration.frozen_ns = clock_read_ns(CLOCK_BOOTTIME);
 	if (worker_tell(&migration.holder, "go") == 0) {
 		freeze_seized();
 		if (migration.stream >= 0)
@@ -337,7 +339,7 @@ static void on_dump_message(const struct worker_report *report)
 		migrate_locks_released(report->unlocked);
 	} else if (report->error.text) {
 		dump_failed(report->error.text, report->error.kind);
-	} else if (report->done && run.state == RUN_DUMPED) {
+	} else if (report->done && (run.state == RUN_DUMPED || migration.phase == SOURCE_UNDOES)) {
 		worker_stop(&migration.holder);
 		migrate_thawed();
 		migrate_answer_ok(NULL);

@@ -183,7 +183,8 @@ void migrate_held(const struct worker_report *held)
 
 	migration.frozen_at_ms = (int64_t)held->frozen_at_ms;
 	migrate_stop_all(pids, SIGSTOP);
-	run.state = RUN_DUMPED;
+	if (!migration.plan.shadow)
+		run.state = RUN_DUMPED;
 	if (migration.phase != SOURCE_ABORTED) {
 		migrate_set_phase(SOURCE_FROZEN);
 		worker_tell(&migration.mover, "go");
@@ -200,7 +201,8 @@ void migrate_held(const struct worker_report *held)
 		reply.bytes = ckpt_image_dir_count_bytes_to_send(migration.dir);
 		reply.notes = ckpt_load_notes_of_checks_in_freeze(migration.dir);
 		migrate_answer_ok(migrate_memory_count(held, pids, reply));
-		ckpt_dump_suppress_fin_and_rst(&o, pids); /* the `send` request waits for this */
+		if (!migration.plan.shadow)
+			ckpt_dump_suppress_fin_and_rst(&o, pids); /* the `send` request waits for this */
 		return;
 	}
 	migrate_stop_all(pids, SIGCONT);

@@ -13,6 +13,7 @@
 #include "ckpt/tracker.h"
 #include "ckpt/processes.h"
 #include "ckpt/workers/workers.h"
+#include "userland/lib/kernel/write_tracking.h"
 #include "userland/lib/loaders/task_state.h"
 #include "userland/lib/proto/workers.h"
 #include "userland/lib/util/cleanup.h"
@@ -54,7 +55,18 @@ static int run_round(char error[CKPT_ERROR_MAX])
 		worker_reply(ENCODE(memory_round_reply, .bytes = round.bytes, .left = round.left,
 				    .untracked = round.untracked,
 				    .ms = (uint64_t)(monotonic_ms() - began_ms)));
+	else if (memory_tracker_recover())
+		return REPORT(.error = {error, .kind = KIND_INTERRUPTED}, .done = true);
 	return err;
+}
+
+/* The dump worker reports a failure that the tracker survives. */
+static int serve_dump(const struct migration_plan *plan, char error[CKPT_ERROR_MAX])
+{
+	_close_ int worker = jsonline_take_fd(&worker_line);
+	const int err = memory_tracker_run_rounds_and_serve_dump(worker, plan->dir, plan->verify, error);
+
+	return memory_tracker_recover() ? 0 : err;
 }
 
 /* After its work the tracker waits to be killed, because ending the protection would lengthen the freeze. */
@@ -68,6 +80,8 @@ static int track(json_t *json, int stream)
 	int err = 0;
 
 	prctl(PR_SET_NAME, "ssi-tracker");
+	if (plan->shadow)
+		memory_tracker_serve_shadow(plan->overcommits);
 	memory_tracker_start(stream, ipc_init(), order.flags_reader,
 			     &(struct memory_tracker_hooks){.pids = list_pids, .progress = progress});
 	if (plan->workers)
@@ -82,11 +96,12 @@ static int track(json_t *json, int stream)
 		if (!strcmp(command.what, "round"))
 			err = run_round(error);
 		else if (!strcmp(command.what, "finish"))
-			err = memory_tracker_run_rounds_and_serve_dump(jsonline_take_fd(to), plan->dir,
-								       plan->verify, error);
+			err = serve_dump(plan, error);
 		else if (to->start == to->len) /* a command that has been read could not interrupt it */
 			memory_tracker_catch_up(to->fd);
 		json_decref(line);
+		if (!err && plan->shadow && to->start == to->len)
+			memory_tracker_idle(to->fd);
 	}
 	return err ? migrate_report(err, 0, error) : 0;
 }
@@ -115,6 +130,8 @@ static void end_tracker(const char *why)
 {
 	if (tracker.worker.busy || !*tracker.error)
 		snprintf(tracker.error, sizeof(tracker.error), "%s", why);
+	if (tracker.rq.conn == SUPERVISOR_SELF) /* the next tracker may start at once, and needs the mappings */
+		worker_stop(&tracker.worker);
 	worker_dismiss(&tracker.worker);
 	if (tracker.asked)
 		supervisor_refuse(tracker.rq, tracker.kind, MIGRATE_UNHARMED, "%s", tracker.error);
@@ -134,7 +151,11 @@ static void on_tracker_exit(void)
 static void on_tracker_message(const struct worker_report *report)
 {
 	if (report->event) {
-		supervisor_event(json_incref(report->event));
+		if (tracker.rq.conn != SUPERVISOR_SELF)
+			supervisor_event(json_incref(report->event));
+	} else if (report->done) { /* only this round has failed */
+		tracker.asked = false;
+		supervisor_refuse(tracker.rq, KIND_INTERRUPTED, MIGRATE_UNHARMED, "%s", report->error.text);
 	} else if (report->error.text) {
 		tracker.kind = error_cause(report->json);
 		end_tracker(report->error.text);
@@ -186,6 +207,12 @@ void migrate_memory_offer(const pid_t *pids, bool with_workers, struct check_rep
 		reply->memory_stream = stream_offer(pids, survey.frozen);
 	else
 		reply->frozen_memory = survey.frozen;
+}
+
+void migrate_memory_limit_plan(struct migration_plan *plan)
+{
+	plan->memory_stream = plan->memory_stream && write_tracking_works() && task_flags_reader();
+	plan->workers = plan->workers && plan->memory_stream && !run.ns.nested && workers_format();
 }
 
 void migrate_memory_measure(const pid_t *pids, struct check_reply *reply)
@@ -262,11 +289,11 @@ void migrate_memory_follow(int worker)
 	json_decref(command);
 }
 
-void migrate_memory_hurry(void)
+void migrate_memory_hurry(bool on)
 {
 	if (tracker.worker.busy)
-		sched_setscheduler(tracker.worker.pid, SCHED_RR,
-				   &(struct sched_param){.sched_priority = CKPT_RT_PRIORITY});
+		sched_setscheduler(tracker.worker.pid, on ? SCHED_RR : SCHED_OTHER,
+				   &(struct sched_param){.sched_priority = on ? CKPT_RT_PRIORITY : 0});
 }
 
 json_t *migrate_memory_count(const struct worker_report *held, const pid_t *pids, struct dump_reply reply)

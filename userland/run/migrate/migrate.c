@@ -28,7 +28,7 @@ struct migration migration = {.perf_fd = -1, .stream = -1};
 
 static bool is_busy(void)
 {
-	return migration.busy;
+	return migration.busy || migrate_dumps_for_shadow();
 }
 
 static bool has_images(void)
@@ -158,7 +158,7 @@ void migrate_rt_priority(bool on)
 
 bool migrate_begin(struct supervisor_request rq, bool state_fits, const char *wanted)
 {
-	if (migration.busy) {
+	if (is_busy()) {
 		supervisor_refuse(rq, KIND_BUSY, "wait until it has finished",
 				  "another migration step is in progress");
 		return false;

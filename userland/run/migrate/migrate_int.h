@@ -75,6 +75,7 @@ struct migration {
 	unsigned int rounds;		   /* number of pre-copy iterations in `dir` */
 	json_t *app;			   /* MIGRATE_APP_FILE of the received images */
 	int perf_fd;			   /* held open during a dump or restore */
+	int64_t frozen_ns, thawed_ns; /* source: the last freeze on CLOCK_BOOTTIME */
 	int64_t frozen_at_ms;		   /* CLOCK_REALTIME on the source node */
 	/* Source only. */
 	int stream;		  /* stream passed with `dump`, or -1 */
@@ -103,6 +104,12 @@ static inline void migrate_set_phase(enum migrate_phase phase)
 static inline bool migrate_images_complete(void)
 {
 	return migration.dir[0] && migrate_is_written(migration.phase);
+}
+
+/* The dump of a shadow's round leaves run.state at RUN_RUNNING, and sends no signal to the processes. */
+static inline bool migrate_dumps_for_shadow(void)
+{
+	return migration.plan.shadow && migrate_is_source(migration.phase);
 }
 
 static inline bool migrate_memory_arrives(void)
@@ -297,8 +304,10 @@ enum error_kind migrate_memory_error_kind(void);
 void migrate_memory_follow(int worker);
 /* Lets the tracker send the changes while the supervisor checks the application for the last time. */
 void migrate_memory_catch_up(void);
-/* Gives the tracker real-time priority. */
-void migrate_memory_hurry(void);
+/* Gives the tracker real-time priority, or takes it away. */
+void migrate_memory_hurry(bool on);
+/* Clears `memory_stream` and `workers` if this node or the application does not support them. */
+void migrate_memory_limit_plan(struct migration_plan *plan);
 /* Encodes the reply to `dump`, whose values it steals, with the tracker's bytes from the worker's "held". */
 json_t *migrate_memory_count(const struct worker_report *held, const pid_t *pids, struct dump_reply reply);
 /* Ends the tracking, if there is any. A dump in progress then rolls back. */
@@ -335,6 +344,8 @@ void migrate_note_stopped(const pid_t *pids);
  * running if CRIU is killed.
  */
 void migrate_stop_all(const pid_t *pids, int sig);
+/* Ends the dump for a shadow in any phase, and replies after the thaw. Valid images leave the phase SOURCE_KEPT. */
+void migrate_thaw_round(struct supervisor_request rq);
 /* Resumes the application and ends the current operation. */
 void migrate_thawed(void);
 /* Like migrate_thawed(), after CRIU was killed without cleaning up. */

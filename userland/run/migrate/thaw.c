@@ -13,6 +13,7 @@
 #include "ckpt/processes.h"
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/proto/streams.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/migrate/cgroup_freezer.h"
@@ -43,6 +44,8 @@ void migrate_note_stopped(const pid_t *pids)
  */
 void migrate_stop_all(const pid_t *pids, int sig)
 {
+	if (migration.plan.shadow)
+		return;
 	for (const pid_t *p = pids; p && *p; p++) {
 		const pid_t *s = stopped;
 
@@ -93,12 +96,32 @@ void migrate_requester_gone(unsigned int conn)
 	}
 }
 
+static void release_processes(void)
+{
+	_free_ pid_t *pids = migrate_pids();
+	const struct ckpt_supervisor_context o = migrate_outside();
+	const bool held = ckpt_first_process_is_traced(pids);
+
+	if (!held && migration.plan.shadow) /* the files may be newer than the memory */
+		migration.keep_images = false;
+	if (migration.keep_images && migration.rounds)
+		ckpt_mark(pids);
+	ckpt_dump_resume_conns_after_abort(&o, pids);
+	if (held && migration.locks == LOCKS_HELD)
+		migrate_stop_all(pids, SIGCONT); /* cancels the pending SIGSTOP while CRIU still holds them */
+	migrate_set_phase(SOURCE_UNDOES);
+	migrate_set_watchdog(MIGRATE_UNDO_MS, true);
+	/* If CRIU was killed, the worker has nothing to undo and would wait forever, so stop it below. */
+	if (worker_tell(&migration.holder, "undo") == 0 && held)
+		return;
+	worker_stop(&migration.holder);
+	ckpt_tcp_repair_disable_on_all_conns(pids);
+	migrate_thawed();
+	migrate_answer_ok(NULL);
+}
+
 void migrate_thaw(struct supervisor_request rq, const struct thaw_request *args, int fd)
 {
-	_free_ pid_t *pids = NULL;
-	struct ckpt_supervisor_context o;
-	bool held;
-
 	if (run.state == RUN_KILLED) {
 		supervisor_ok(rq, NULL);
 		app_killed_here();
@@ -123,23 +146,20 @@ void migrate_thaw(struct supervisor_request rq, const struct thaw_request *args,
 	if (!migrate_begin(rq, run.state == RUN_DUMPED, "a frozen application"))
 		return;
 	migration.keep_images = (migration.keep_images || migrate_images_complete()) && args->keep;
-	pids = migrate_pids();
-	o = migrate_outside();
-	held = ckpt_first_process_is_traced(pids);
-	if (migration.keep_images && migration.rounds)
-		ckpt_mark(pids);
-	ckpt_dump_resume_conns_after_abort(&o, pids);
-	if (held && migration.locks == LOCKS_HELD)
-		migrate_stop_all(pids, SIGCONT); /* cancels the pending SIGSTOP while CRIU still holds them */
-	migrate_set_phase(SOURCE_UNDOES);
-	migrate_set_watchdog(MIGRATE_UNDO_MS, true);
-	/* If CRIU was killed, the worker has nothing to undo and would wait forever, so stop it below. */
-	if (worker_tell(&migration.holder, "undo") == 0 && held)
-		return;
-	worker_stop(&migration.holder);
-	ckpt_tcp_repair_disable_on_all_conns(pids);
-	migrate_thawed();
-	migrate_answer_ok(NULL);
+	release_processes();
+}
+
+void migrate_thaw_round(struct supervisor_request rq)
+{
+	migration.gave_up = rq;
+	if (dump_in_progress()) {
+		abort_dump(rq);
+	} else if (migration.phase == SOURCE_WRITTEN) {
+		migration.keep_images = true;
+		release_processes();
+	} else if (migration.phase == MIGRATE_NONE) {
+		migrate_answer_gave_up();
+	}
 }
 
 /* ---- Resuming ---- */
@@ -158,6 +178,7 @@ void migrate_thawed(void)
 {
 	_free_ pid_t *pids = migrate_pids();
 
+	migration.thawed_ns = clock_read_ns(CLOCK_BOOTTIME);
 	migrate_set_watchdog(0, false);
 	freeze_still_end();
 	if (!migrate_locks_take_back())
@@ -171,9 +192,13 @@ void migrate_thawed(void)
 	migrate_stop_all(pids, SIGCONT);
 	migrate_rt_priority(false);
 	worker_stop(&migration.mover);
-	migrate_memory_stop();
 	migrate_stream_close();
-	migrate_data_stop();
+	if (migration.plan.shadow) {
+		migrate_memory_hurry(false);
+	} else {
+		migrate_memory_stop();
+		migrate_data_stop();
+	}
 	migrate_throttle_end();
 	if (migration.phase == SOURCE_UNDOES && migration.keep_images) {
 		migrate_set_phase(SOURCE_KEPT);

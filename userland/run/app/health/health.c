@@ -28,6 +28,7 @@
 #define SUSPEND_MS   3000  /* pause after a migration request, because another may follow */
 #define EARLY_MS     100   /* first interval between early probes; it doubles up to EARLY_MAX_MS */
 #define EARLY_MAX_MS 1000
+#define BUSY_MS 20 /* a check that is due in a round of a shadow runs right after it */
 #define GONE_TRIES   1000 /* 1 ms each */
 #define WHY_MAX	     256
 
@@ -53,6 +54,7 @@ static struct {
 	char tail[4096];     /* tail of the probe's output */
 	size_t len;
 	bool end_wanted;
+	int64_t end_wanted_ms; /* loop time of the last such signal */
 	bool fenced; /* the probe was frozen together with the application, so a failure says nothing */
 } health = {.output = {.fd = -1}};
 
@@ -350,7 +352,10 @@ static void start_probe(struct timer *t)
 
 	if (pid <= 0) {
 		forget_probe();
-		schedule_probe();
+		if (health.running_since && run.migration->is_busy())
+			loop_timer(t, BUSY_MS);
+		else
+			schedule_probe();
 		return;
 	}
 	health.probe = pid;
@@ -484,6 +489,17 @@ bool health_has_passed_within(int64_t ms)
 void health_end_wanted(void)
 {
 	health.end_wanted = true;
+	health.end_wanted_ms = loop_now_ms();
+}
+
+const char *health_doubt(void)
+{
+	/* A program that outlives its stop timeout has probably handled the signal. */
+	if (health.end_wanted && loop_now_ms() - health.end_wanted_ms < MAX(lifecycle_stop_ms(), FIRST_MS))
+		return "the application has received a signal to terminate";
+	if (!run.opts.health.what || health.verdict == VERDICT_OK)
+		return NULL;
+	return health.verdict == VERDICT_NONE ? "the health check has not passed yet" : "the health check is failing";
 }
 
 int health_app_exited(int status)

@@ -34,6 +34,8 @@ void health_replace(json_t *check, bool has_passed);
 bool health_has_ended(void);
 /* Notes that the application is being terminated on purpose and must not be restarted. */
 void health_end_wanted(void);
+/* Returns the reason why the present state of the program may not be worth resuming, or NULL. */
+const char *health_doubt(void);
 /* Called when a child of PID 1 exits. Returns true if the child was a health probe. */
 bool health_child_ended(pid_t pid, int status);
 /*

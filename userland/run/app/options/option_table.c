@@ -375,6 +375,8 @@ const struct run_option run_options[RUN_OPTIONS_MAX] = {
 	{"stop-signal", SIGNAL},
 	{"start-timeout", DURATION},
 	{"stop-timeout", DURATION},
+	{"shadow", parse_duration, "a duration from 100ms to 24h, such as 10s", 0, 100, 86400000},
+	{"shadow-max-age", DURATION},
 	{"replaces", parse_unit, "the full name of a service unit, such as nginx.service", 0, 0,
 	 NAME_MAX - 2},
 	{0},

@@ -127,6 +127,17 @@ static const char *settings_conflict(json_t *settings, bool image)
 	return NULL;
 }
 
+static const char *shadow_conflict(json_t *settings)
+{
+	const json_int_t interval = field_int(settings, "shadow"), max_age = field_int(settings, "shadow-max-age");
+
+	if (!interval)
+		return max_age ? "--shadow-max-age requires --shadow; set or omit both" : NULL;
+	if (json_object_get(settings, "volume") || json_object_get(settings, "exclusive"))
+		return "--shadow cannot be combined with --volume or --exclusive, because their files would be newer than the shadow's memory; use --data";
+	return max_age > 0 && max_age <= interval ? "--shadow-max-age must be longer than --shadow" : NULL;
+}
+
 /* Separates the places in the image from the --data directories. */
 static int split_volumes(struct run_opts *o)
 {
@@ -253,7 +264,7 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 	o->cmd = argv + optind;
 	if (check_command(o, image_name) < 0 || share_options_invalid(o))
 		return OPTS_ERROR;
-	conflict = volume_option_apply(o) ?: placement_conflict(o) ?: settings_conflict(o->settings, *o->image_options.reference);
+	conflict = shadow_conflict(o->settings) ?: volume_option_apply(o) ?: placement_conflict(o) ?: settings_conflict(o->settings, *o->image_options.reference);
 	if (conflict) {
 		log_err("%s", conflict);
 		return OPTS_ERROR;

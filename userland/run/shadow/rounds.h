@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Makes the rounds of a shadow on the primary node, from `shadow-send` to `shadow-stop`. */
+#ifndef SSI_RUN_ROUNDS_H
+#define SSI_RUN_ROUNDS_H
+
+#include "userland/run/app/control.h"
+
+/* Returns the shadow_status for the hello, or NULL. */
+json_t *rounds_status(void);
+/* Sends the event `shadow` if that status has changed. */
+void rounds_report(void);
+/* Call before each request. Leaves the tracking to a migration or checkpoint. Returns true if it has replied. */
+bool rounds_intercept(struct supervisor_request rq, const char *op);
+void rounds_take_reply(json_t *line);
+/* Call before each poll. */
+void rounds_advance(void);
+/* Call on SIGCHLD. The application may have to wait for a stopped worker, even between the rounds. */
+void rounds_wake_workers(void);
+
+#endif

@@ -48,6 +48,8 @@
 #include "userland/netd/report/stats.h"
 #include "userland/netd/report/trace.h"
 #include "userland/netd/services/services.h"
+#include "userland/netd/shadows/host.h"
+#include "userland/netd/shadows/primary.h"
 #include "userland/netd/streams/held.h"
 #include "userland/netd/streams/streams.h"
 #include "userland/netd/volumes/volumes.h"
@@ -281,8 +283,9 @@ static const struct port_claims_callbacks claims_events = {
 
 static void on_supervisor_hello(struct netd *n, struct supervisor *k)
 {
-	if (!restart_hello(n, k))
+	if (!restart_hello(n, k) && !shadow_host_on_hello(k))
 		moves_on_supervisor_hello(n, k);
+	shadow_primary_wake();
 	services_on_supervisor_changed();
 	jobs_on_supervisor_changed(n, supervisor_get_app_name(k));
 }
@@ -294,12 +297,18 @@ static void on_supervisor_event(struct netd *n, struct supervisor *k, enum super
 		services_on_app_exited(k, event);
 	if (what == SUPERVISOR_EVENT_STAGE)
 		services_on_supervisor_changed();
+	if (what == SUPERVISOR_EVENT_SHADOW) {
+		shadow_primary_wake();
+		shadow_host_wake();
+	}
 	moves_on_supervisor_event(n, k, what, event);
 }
 
 static void on_supervisor_gone(struct netd *n, struct supervisor *k)
 {
 	moves_on_supervisor_gone(n, k);
+	shadow_host_on_gone(k);
+	shadow_primary_wake();
 	services_on_supervisor_changed();
 	jobs_on_supervisor_changed(n, supervisor_get_app_name(k));
 }
@@ -344,6 +353,8 @@ static void on_stopped(void *arg)
 	history_stop();
 	trace_stop(n);
 	services_stop(n);
+	shadow_primary_stop();
+	shadow_host_stop();
 	moves_subsystem_stop(n);
 	volumes_stop();
 	fence_subsystem_stop();
@@ -510,6 +521,8 @@ static int start_parts(struct netd *n)
 		{"moves", moves_subsystem_start},
 		{"placement", placement_subsystem_init},
 		{"jobs", jobs_subsystem_init},
+		{"shadows", shadow_primary_start},
+		{"kept shadows", shadow_host_start},
 		{"services", services_start},
 		{"checkpoints", checkpoint_start},
 		{"freeze", freeze_thaw_commands_register},

@@ -39,6 +39,7 @@ static int open_local_stream(void)
 	_cleanup_(jsonline_close) struct jsonline to;
 	int ends[2];
 
+	supervisor_meets_shadow(true); /* this supervisor needs the name, and can keep the next shadow */
 	snprintf(sa.sun_path, sizeof(sa.sun_path), SUPERVISOR_DIR "/%s", run.opts.name);
 	jsonline_init(&to, socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
 	if (connect(to.fd, (struct sockaddr *)&sa, sizeof(sa)) < 0)

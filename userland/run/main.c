@@ -52,6 +52,7 @@
 #include "userland/run/shadow/rounds.h"
 #include "userland/run/unit/unit.h"
 #include "userland/run/app/app_image.h"
+#include "userland/run/shadow/inbox.h"
 
 #define DESC_MAX	 (256 << 10)
 #define STREAM_RETRY_MS	 1000
@@ -184,9 +185,11 @@ static void catch_signals(void)
 /* Waits for images indefinitely while netd is connected, because netd reports an aborted migration. */
 static void on_image_timeout(struct timer *t)
 {
+	json_auto_t *shadow = inbox_status();
+
 	if (run.state != RUN_WAITING)
 		return;
-	if (supervisor_has_client()) {
+	if (shadow || supervisor_has_client()) {
 		loop_timer(t, IMAGE_TIMEOUT_MS);
 		return;
 	}
@@ -391,7 +394,9 @@ static int supervise(void)
 		return run_loop();
 	code = supervisor_listen(&request_handlers);
 	if (code < 0) /* a plain start keeps the status of earlier releases */
-		return code == -EADDRINUSE && (submit_is_used() || o->service) ? RUN_TAKEN : RUN_EXIT;
+		return code == -EEXIST || (code == -EADDRINUSE && (submit_is_used() || o->service))
+			       ? RUN_TAKEN
+			       : RUN_EXIT;
 	leave_session();
 	code = begin_start();
 	if (!code)

@@ -110,6 +110,23 @@ static void apply(struct supervisor_request rq, json_t *options, json_t *setting
 	supervisor_ok(rq, ENCODE(update_reply, .updated = updated));
 }
 
+/* The supervisor of a shadow adopts the options from the hello of the primary's supervisor. */
+static void follow_primary(struct supervisor_request rq, json_t *hello)
+{
+	json_auto_t *updated = NULL;
+
+	limits_change(json_object_get(hello, "settings"));
+	json_decref(run.opts.settings);
+	run.opts.settings = json_incref(json_object_get(hello, "settings"));
+	cgroup_set_stop_timeout(run.opts.name, lifecycle_stop_ms());
+	free(run.opts.health.what);
+	health_from_json(&run.opts.health, json_object_get(hello, "health"));
+	run.opts.generation = field_int(hello, "generation");
+	updated = json_pack("{sI sO* so*}", "generation", run.opts.generation, "settings", run.opts.settings,
+			    "health", health_json());
+	supervisor_ok(rq, ENCODE(update_reply, .updated = updated));
+}
+
 static bool is_busy(void)
 {
 	return (run.state != RUN_RUNNING && run.state != RUN_FROZEN_BY_USER) || run.migration->is_busy() ||
@@ -123,7 +140,9 @@ void migrate_update(struct supervisor_request rq, const struct update_request *a
 	const enum check_change change = compare_check(check);
 
 	json_object_update_new(settings, select_settings(json_object_get(args->options, "settings"), true));
-	if (is_busy())
+	if (run.state == RUN_WAITING && json_object_get(args->options, "name"))
+		follow_primary(rq, args->options);
+	else if (is_busy())
 		supervisor_ok(rq, NULL);
 	else if (!args->has_turn && (change != NOT_STRICTER || limits_would_tighten(settings)))
 		supervisor_ok(rq, ENCODE(update_reply, .needs_turn = true));

@@ -12,6 +12,7 @@
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/kddm_note.h"
 #include "userland/lib/util/json_fields.h"
+#include "userland/netd/sets/shadow_table.h"
 
 /* One run of an application. A later run under the same name has a different epoch. */
 struct app_run {
@@ -100,6 +101,9 @@ void apps_release_name_claim(struct netd *n, const char *name)
 	struct app_run *l;
 
 	if (!tables_read_app_record(&n->sets, name, &v, &obj) || v.node != member_own_node_number(n->member))
+		return;
+	if (shadow_is_taking_over(&n->sets,
+				  name)) /* the takeover releases the name, and records the reason */
 		return;
 	l = run_new(n, name, obj);
 	if (l)

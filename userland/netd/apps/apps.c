@@ -31,6 +31,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/host/store/layer_sweep.h"
 #include "userland/netd/sets/stamp_age.h"
+#include "userland/netd/sets/shadow_table.h"
 
 #define STARTUP_MS 60000 /* a port that is refused this soon after the start fails the start */
 
@@ -273,7 +274,7 @@ void apps_notify_supervisor_app_lost(struct netd *n, const char *name, uint32_t 
 	struct app_record v;
 
 	/* A job waits. The caller of another application may start it elsewhere, so it is told at once. */
-	if (suspended_find_app(&n->sets, name, &v) && v.rules.job)
+	if ((suspended_find_app(&n->sets, name, &v) && v.rules.job) || shadow_is_taking_over(&n->sets, name))
 		return;
 	switch (app_classify_remote_exit(supervisor_get_lifecycle_state(k), node,
 					 node && member_node_is_alive(n->member, node))) {
@@ -301,7 +302,8 @@ static void app_removed(void *arg, const struct kddm_object *old)
 	tables_key_to_app_name(old, name);
 	tables_copy_value_zero_padded(old, &v, sizeof(v));
 	if (v.origin == member_own_node_number(n->member) && !member_node_is_alive(n->member, old->owner)) {
-		if (v.rules.job && old->owner != v.origin && suspended_find_app(&n->sets, name, NULL))
+		if (v.rules.job && old->owner != v.origin && suspended_find_app(&n->sets, name, NULL) &&
+		    !shadow_is_taking_over(&n->sets, name))
 			apps_show_message_to_user(
 				n, name,
 				"the job's node is unreachable; waiting for its return, or for an interrupt");

@@ -33,6 +33,7 @@
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/sets/kddm_note.h"
+#include "userland/netd/sets/shadow_table.h"
 
 #define PREPARE_MS 70000 /* systemd may take a minute to create the cgroup; see run/base/cgroup.c */
 
@@ -422,6 +423,8 @@ static void start_claim(struct start *s)
 		start_forbid(s, verdict);
 		return;
 	}
+	if (s->state == START_WAITS && shadow_is_taking_over(&n->sets, s->name))
+		return; /* the shadow has the memory, and so precedes a standby */
 	if ((verdict != RULES_ALLOW ||
 	     (is_standby(s) &&
 	      vip_mask_with_link_lost_on_node(n->datapath, member_own_node_number(n->member)))) &&

@@ -133,6 +133,7 @@ static void parse_status(struct supervisor *k)
 		.data = json_array_size(json_object_get(h, "data")) > 0,
 		.source_node = field_contains(h, "flags", "source-node"),
 		.undecided = hello.undecided,
+		.shadow = DECODE(shadow_status, hello.shadow),
 		.can = hello.can,
 	};
 }
@@ -354,6 +355,8 @@ static int supervisor_line(struct supervisor *k, json_t *line)
 		for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)
 			if (json_object_get(o, kept[i]))
 				json_object_set(k->hello, kept[i], json_object_get(o, kept[i]));
+		if (field_equals(o, "kind", event_names[SUPERVISOR_EVENT_SHADOW]))
+			json_object_set(k->hello, "shadow", o);
 		parse_status(k);
 		k->all->events->event(
 			k->all->arg, k,

@@ -84,6 +84,7 @@ struct supervisor_status {
 	bool data;	  /* the application has --data directories, which migrate with it */
 	bool source_node; /* outgoing connections use the node's address */
 	bool undecided;
+	struct shadow_status shadow;
 	struct supervisor_features can; /* a supervisor may be older than netd */
 };
 /* Returns an empty status if `k` is NULL. */

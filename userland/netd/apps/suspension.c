@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "suspension.h"
 
+#include <string.h>
+
 #include "app_cgroup.h"
 #include "apps_int.h"
 #include "fence.h"
@@ -13,6 +15,7 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/stamp_age.h"
 #include "userland/netd/sets/kddm_note.h"
+#include "userland/netd/sets/shadow_table.h"
 
 #define CHECK_MS  1000
 #define HELLO_MS  5000 /* after the start of netd, for the supervisors to connect */
@@ -163,6 +166,8 @@ bool suspension_release(struct netd *n, const char *name, kddm_done_fn *done, vo
 		return false;
 	b = kddm_batch_new(n->kddm, true);
 	suspended_batch_add_release(b, &n->sets, obj);
+	if (shadow_find(&n->sets, name))
+		kddm_remove(b, n->sets.shadows, name, strlen(name), KDDM_ANY);
 	kddm_batch_submit(b, done, arg);
 	return true;
 }
@@ -188,7 +193,8 @@ static void on_removed(void *arg, const struct kddm_object *old)
 		return;
 	k = supervisors_find_by_app_name(n->apps->supervisors, v->app);
 	snprintf(text, sizeof(text), LOST_WITH_NODE, member_node_name(n->member, v->node));
-	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && is_job(old))
+	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && is_job(old) &&
+	    !shadow_is_taking_over(&n->sets, v->app))
 		supervisor_send_request(k, REQUEST(lost, .text = text), -1, SUPERVISOR_MS,
 					supervisor_ignore_reply, NULL);
 }

@@ -20,6 +20,7 @@
 #include "userland/netd/apps/suspension.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/sets/shadow_table.h"
 
 #define RETRY_MS	 1000
 #define STARTUP_RETRY_MS 100 /* retry interval while netd is still starting */
@@ -119,7 +120,7 @@ static void connect_stdio(struct introduction *i)
 	else if (k && !i->node && *i->place)
 		i->node = member_find_node_by_name(n->member, i->place);
 	if (supervisor_get_lifecycle_state(k) != SUPERVISOR_MOVED ||
-	    i->node == member_own_node_number(n->member)) {
+	    i->node == member_own_node_number(n->member) || shadow_is_taking_over(&n->sets, i->app)) {
 		introduction_end(i);
 		return;
 	}
@@ -145,6 +146,10 @@ static void introduce(struct netd *n, const char *app, uint32_t node, const char
 {
 	struct introduction *i = is_connecting(n, app) ? NULL : calloc(1, sizeof(*i));
 
+	for (struct introduction *old = n->moves->introductions; old && node; old = old->next)
+		if (!strcmp(old->app, app) && !member_node_is_alive(n->member, old->node))
+			old->node =
+				node; /* the application has resumed from its shadow, and may exit before the retry */
 	if (!i)
 		return; /* a second stream would only replace the pending one */
 	i->netd = n;
@@ -290,7 +295,8 @@ static bool supervisor_may_exist(struct netd *n, const char *app)
 
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_STARTING)
 		return DECODE(supervisor_hello, supervisor_get_status_json(k)).submission;
-	return k ? supervisor_get_lifecycle_state(k) != SUPERVISOR_EXITED
+	return k ? supervisor_get_lifecycle_state(k) != SUPERVISOR_EXITED &&
+			       supervisor_get_lifecycle_state(k) != SUPERVISOR_WAITING
 		 : supervisors_connect_by_app_name(apps_get_supervisor_connections(n->apps), app) == 0;
 }
 

@@ -67,6 +67,8 @@ static void settle(struct netd *n, struct supervisor *k)
 
 	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTART))
 		return; /* leave it to that operation */
+	if (supervisor_get_status(k)->shadow.keeps)
+		return; /* see shadows/host.c */
 	/* A migration between two other nodes must not preserve an old copy on this one. */
 	if (tables_read_migration_record(&n->sets, app, &m, NULL) &&
 	    (m.src == member_own_node_number(n->member) || m.dst == member_own_node_number(n->member) ||
@@ -170,6 +172,7 @@ void moves_on_supervisor_event(struct netd *n, struct supervisor *k, enum superv
 	case SUPERVISOR_EVENT_LOSS:
 		app_state_losses_add_from_message(app, event);
 		break;
+	case SUPERVISOR_EVENT_SHADOW:
 	case SUPERVISOR_EVENT_STAGE:
 	case SUPERVISOR_EVENT_HEALTH:
 	case SUPERVISOR_EVENT_UNPAUSED:

@@ -25,6 +25,7 @@
 #include "userland/netd/member/member_shutdown.h"
 #include "userland/netd/sets/kept_table.h"
 #include "userland/netd/sets/stamp_age.h"
+#include "userland/netd/sets/shadow_table.h"
 
 #define RETRY_MS      1000 /* between searches for a node, and between requests to stop */
 #define WRITES_MAX    32
@@ -350,7 +351,8 @@ static void examine_instance(struct pass *p, const struct kddm_object *obj)
 	f.launch = instance_launch_get_state(v->app);
 	if (f.owner == p->self)
 		add_local_facts(p, &i, service, &app, &f);
-	if (find_write(i.service, v->index) || !find_write("", 0))
+	if (find_write(i.service, v->index) || !find_write("", 0) ||
+	    shadow_is_taking_over(&p->netd->sets, v->app))
 		return;
 	instance_decide_next_action(&f, &step);
 	carry_out(p, &i, service, &step);
@@ -576,7 +578,7 @@ int services_start(struct netd *n)
 		.insert = on_changed, .update = on_updated, .remove = on_changed, .reset = on_reset};
 	static const struct kddm_observer_ops settings = {
 		.insert = on_setting, .update = on_setting_updated, .reset = on_reset};
-	struct kddm_set *const watched[] = {n->sets.apps, n->sets.volumes, n->sets.kept,
+	struct kddm_set *const watched[] = {n->sets.apps, n->sets.volumes, n->sets.kept, n->sets.shadows,
 					    kddm_find_set_by_id(n->kddm, NODES_TYPE_ID)};
 	int err;
 

@@ -82,7 +82,7 @@ struct kddm_set_descriptor {
 	 */
 	bool (*valid)(const void *key, size_t key_len, const void *value, size_t value_len);
 	/*
-	 * One set may have these two rules, which are restricted like on_death. The first precedes on_death if the
+	 * These rules are restricted like on_death. Only one set may have the first, which precedes on_death if the
 	 * operation has NODE_SUSPENDS. The second follows each put or removal in any set; `old` or `obj` may be NULL.
 	 * A removed object stays readable until the rule returns.
 	 */

@@ -335,7 +335,7 @@ static int apply_object_op(struct kddm_fsm *f, const struct kddm_wire_op *op)
 {
 	struct kddm_set *set = op->type < KDDM_TYPES_MAX ? f->set[op->type] : NULL;
 	const void *key = kddm_op_key(op);
-	const struct kddm_object *obj;
+	const struct kddm_object *obj, *changed;
 	int r;
 
 	if (!set || set == f->nodes)
@@ -348,8 +348,10 @@ static int apply_object_op(struct kddm_fsm *f, const struct kddm_wire_op *op)
 	if (r < 0)
 		return r;
 	r = change_object(f, set, op, obj);
-	if (!r && f->suspending)
-		f->suspending->on_any_change(f->kddm, op->type, obj, kddm_find_object(set, key, op->key_len));
+	changed = kddm_find_object(set, key, op->key_len);
+	for (size_t i = 0; !r && i < KDDM_TYPES_MAX; i++)
+		if (f->set[i] && f->set[i]->type->on_any_change)
+			f->set[i]->type->on_any_change(f->kddm, op->type, obj, changed);
 	return r;
 }
 

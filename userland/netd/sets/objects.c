@@ -11,6 +11,7 @@
 #include "nodes.h"
 #include "kept_table.h"
 #include "service_table.h"
+#include "shadow_table.h"
 #include "suspended_table.h"
 
 #include <errno.h>
@@ -316,5 +317,7 @@ int tables_register_replicated(struct kddm *k, struct replicated_tables *out)
 		err = kddm_set_register(k, &kept_type, &out->kept);
 	if (!err)
 		err = kddm_set_register(k, &suspended_type, &out->suspended);
+	if (!err)
+		err = kddm_set_register(k, &shadows_type, &out->shadows);
 	return err;
 }

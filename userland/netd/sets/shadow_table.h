@@ -6,6 +6,8 @@
  *   A record exists only for the run of the application that it names, on the node that it names. An exit, a stop and the
  *   switchover of a migration remove it, so a crash is never undone.
  *   The death of a node clears the places on that node. The death of the primary node makes the record an orphan.
+ *   An orphan follows again if its suspended application resumes. It enters SHADOW_RESUMES if the node of `usable` takes
+ *   the name for the same run, and is removed if anybody else takes the name.
  */
 #ifndef SSI_SHADOW_TABLE_H
 #define SSI_SHADOW_TABLE_H
@@ -32,7 +34,7 @@ struct shadow_record {
 	uint32_t state;	     /* enum shadow_state */
 	uint32_t generation; /* of the cluster; a record from before `netctl recover` may have missed an exit */
 	char problem[256];   /* why there is no shadow, or why it has had no round for three intervals */
-	struct app_record app; /* the death of the primary node refreshes this copy */
+	struct app_record app; /* the state machine keeps this copy current in SHADOW_FOLLOWS */
 };
 
 extern const struct kddm_set_descriptor shadows_type;
@@ -41,6 +43,22 @@ extern const struct kddm_set_descriptor shadows_type;
 static inline const struct kddm_object *shadow_find(const struct replicated_tables *sets, const char *app)
 {
 	return kddm_find_object(sets->shadows, app, __builtin_strlen(app));
+}
+
+static inline const struct shadow_record *shadow_record_of(const struct replicated_tables *sets,
+							   const char *app)
+{
+	const struct kddm_object *obj = shadow_find(sets, app);
+
+	return obj ? (const struct shadow_record *)obj->value : NULL;
+}
+
+/* Returns true from the death of the primary node until the takeover has succeeded or failed. */
+static inline bool shadow_is_taking_over(const struct replicated_tables *sets, const char *app)
+{
+	const struct shadow_record *v = shadow_record_of(sets, app);
+
+	return v && v->state != SHADOW_FOLLOWS;
 }
 
 #endif

@@ -27,6 +27,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/run/app/run.h"
 
+#define HELLO_MS   5000
 #define MAX_CONNS  8
 #define LOCK_TRIES 50 /* 100 ms each; the previous supervisor may be about to exit */
 
@@ -293,6 +294,36 @@ static int open_socket(void)
 	return err;
 }
 
+bool supervisor_meets_shadow(bool discards)
+{
+	json_auto_t *request = json_pack("{ss si}", "op", "discard", "id", 1), *line = NULL;
+	struct sockaddr_un sa = {.sun_family = AF_UNIX};
+	_cleanup_(jsonline_close) struct jsonline to;
+	json_t *hello;
+
+	socket_path(sa.sun_path, sizeof(sa.sun_path), "", run.opts.name);
+	jsonline_init(&to, socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+	if (connect(to.fd, (struct sockaddr *)&sa, sizeof(sa)) < 0 ||
+	    poll(&(struct pollfd){to.fd, POLLIN}, 1, HELLO_MS) <= 0 || jsonline_recv(&to, &line) <= 0)
+		return false;
+	hello = json_object_get(line, "hello");
+	if (!field_equals(hello, "state", "waiting") ||
+	    !field_true(json_object_get(hello, "shadow"), "keeps"))
+		return false;
+	if (discards && jsonline_send(&to, request, NULL, 0) == 0)
+		poll(&(struct pollfd){to.fd, POLLRDHUP}, 1, HELLO_MS);
+	return true;
+}
+
+/* netd discards a shadow as soon as its application has ended. A start that is bound to fail leaves the shadow alone. */
+static int lock_after_shadow(void)
+{
+	const bool is_shadow = !run.opts.standby && supervisor_meets_shadow(false);
+	const int fd = lock_name(socket_name, is_shadow ? LOCK_TRIES : 1);
+
+	return is_shadow && fd == -EADDRINUSE ? -EEXIST : fd;
+}
+
 int supervisor_listen(const struct supervisor_handlers *h)
 {
 	int fd;
@@ -303,6 +334,14 @@ int supervisor_listen(const struct supervisor_handlers *h)
 	mkdir(RUN_DIR, 0755);
 	mkdir(SUPERVISOR_DIR, 0700);
 	lock_fd = lock_name(socket_name, run.opts.supervisor || run.opts.remote ? LOCK_TRIES : 0);
+	if (lock_fd == -EADDRINUSE)
+		lock_fd = lock_after_shadow();
+	if (lock_fd == -EEXIST) {
+		log_err("%s: an application with this name is already running on another node; choose "
+			"another name with --name",
+			run.opts.name);
+		return lock_fd;
+	}
 	if (lock_fd == -EADDRINUSE) {
 		log_err("%s: an application with this name already has a supervisor on this node; choose "
 			"another name with --name%s",

@@ -37,6 +37,8 @@ int supervisor_take_name(void);
 /* Replaces the directories that other applications must not use on this node; see data_dirs.h. */
 void supervisor_note_data(char *const *dirs);
 void supervisor_close(void);
+/* Returns true if another supervisor on this node only keeps a shadow under the application's name. */
+bool supervisor_meets_shadow(bool discards);
 /* While `on` is set, new requests and connections wait in the kernel. */
 void supervisor_hold_requests(bool on);
 /* Returns true if any client is connected. */

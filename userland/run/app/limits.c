@@ -149,15 +149,18 @@ int limits_update(void)
 	static struct {
 		pid_t init; /* identifies the namespaces, which get a new cgroup */
 		bool raised;
+		json_int_t generation; /* a shadow gets new limits while they are raised */
 	} written;
 	bool raise = run.migration->has_images(), is_new = written.init != run.ns.init;
 	uint64_t limits[LIMITS];
 	char dir[PATH_MAX];
 
-	if (!*run.ns.cgroup || (!is_new && written.raised == raise))
+	if (!*run.ns.cgroup ||
+	    (!is_new && written.raised == raise && (!raise || written.generation == run.opts.generation)))
 		return 0;
 	written.init = run.ns.init;
 	written.raised = raise;
+	written.generation = run.opts.generation;
 	limits_get(limits);
 	snprintf(dir, sizeof(dir), "%s/%s", cgroup_mount(), run.ns.cgroup);
 	for (enum limit i = 0; i < LIMITS; i++) {

@@ -114,6 +114,7 @@ void migrate_discard(struct supervisor_request rq, const struct discard_request 
 	bool was_here = run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER;
 	bool repeated = run.state == RUN_MOVED && migration.phase == MIGRATE_NONE; /* by a restarted netd */
 	const char *why = args->why;
+	bool ends_shadow = run.state == RUN_MOVED && migration.plan.shadow && !why;
 
 	migrate_answer_error("", "the operation was aborted");
 	ckpt_close_held_unaccepted_conns(true);
@@ -151,7 +152,7 @@ void migrate_discard(struct supervisor_request rq, const struct discard_request 
 	 * A drained node takes no application, so netd is stopping all supervisors: the node leaves the
 	 * cluster.
 	 */
-	if (run.drained) {
+	if (run.drained && !ends_shadow) {
 		supervisor_ok(rq, NULL);
 		run_say("error: this node has left the cluster or was cut off; %s writes to `netctl logs` "
 			"from now on",

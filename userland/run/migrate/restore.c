@@ -369,7 +369,7 @@ static void hand_over(void)
 
 	migrate_takeover_resuming();
 	fault_trace("hand-over");
-	err = relay_import(json_object_get(migration.app, "stdio"));
+	err = relay_import(json_object_get(migration.app, "stdio"), migration.plan.shadow);
 	if (err < 0)
 		run_loss("buffered standard input or output was lost", err,
 			 "check the application's input and output for a gap");

@@ -117,6 +117,21 @@ static void publish(struct shadow_status now)
 	supervisor_event(message_encode_call(&shadow_event_call, &now));
 }
 
+/* netd does not sweep a stored program file that is open. */
+static void hold_program_files(json_t *program)
+{
+	static json_t *held;
+	json_auto_t *earlier = held;
+	const char *name;
+	json_t *item;
+	size_t i;
+
+	held = json_array();
+	json_object_foreach(program, name, item) json_array_append_new(
+		held, json_integer(open(json_string_value(item) ?: "", O_RDONLY | O_CLOEXEC)));
+	json_array_foreach(earlier, i, item) close((int)json_integer_value(item));
+}
+
 static void stop(enum inbox_state state, const char *why)
 {
 	if (inbox.state == INBOX_COMPLETES)
@@ -124,6 +139,7 @@ static void stop(enum inbox_state state, const char *why)
 	snprintf(inbox.problem, sizeof(inbox.problem), "%s", why);
 	worker_dismiss(&inbox.worker);
 	close(take_fd(inbox.images));
+	hold_program_files(NULL);
 	inbox.state = state;
 	publish(state == INBOX_NONE ? (struct shadow_status){0} : status());
 }
@@ -216,6 +232,7 @@ void migrate_shadow_recv(struct supervisor_request rq, const struct shadow_reque
 		supervisor_refuse(rq, KIND_BUSY, "try again", "cannot keep the shadow: %s", strerror(-err));
 		return;
 	}
+	hold_program_files(args->program);
 	json_decref(inbox.order);
 	inbox.order = json_incref(args->json);
 	inbox.frozen_boot_ms = is_free ? 0 : inbox.frozen_boot_ms;

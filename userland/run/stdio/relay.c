@@ -448,6 +448,8 @@ const char *relay_output_lost(void)
 		return NULL;
 	if (io.write_error)
 		return strerror(io.write_error);
+	if (io.input_gap)
+		return "a failover has lost a part of the input; read the input from a file instead";
 	return io.gap ? "part of it could not be relayed; see `netctl logs`" : NULL;
 }
 

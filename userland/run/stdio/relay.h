@@ -85,7 +85,7 @@ json_t *relay_export(const char *dir);
 int relay_load(const char *dir, json_t *state);
 void relay_unload(void);
 /* Restores the loaded data and refills the stdin pipe, which cannot be undone. Call after relay_pipes(). */
-int relay_import(json_t *state);
+int relay_import(json_t *state, bool from_shadow);
 /* Closes the pipes after the application has been migrated together with their contents. */
 void relay_leave(void);
 

@@ -54,9 +54,11 @@ struct io {
 	int opath[3];	      /* O_PATH fds that pin the pipes without being a reader or writer */
 	enum relay_user user;
 	bool app_away, frozen;
-	bool adopts;	 /* see relay_attach() */
-	bool logged;	 /* output went to the log while the user was disconnected */
-	bool gap;	 /* the user has missed output, which went to the log or was lost in a migration */
+	bool adopts; /* see relay_attach() */
+	bool logged; /* output went to the log while the user was disconnected */
+	bool gap;    /* the user has missed output, which went to the log or was lost in a migration */
+	bool rewound; /* the application has resumed from a shadow, and the user has not stated its offsets since */
+	bool input_gap;	 /* the application had read input after that shadow's round */
 	int write_error; /* errno of a failed write to the user's stdout or stderr, or 0 */
 	struct signals signals;
 	struct notes notes; /* queued for a remote user */
@@ -90,6 +92,8 @@ void relay_signals_arrived(uint64_t count);
  * range.
  */
 int relay_ack_offset(struct chan *c, uint64_t have);
+/* User side: the application has `have` bytes of input, which after a takeover may be less than it once had. */
+void relay_rewind_input(uint64_t have);
 
 /* relay_notes.c */
 const char *relay_notes_first(void); /* oldest message, or NULL */

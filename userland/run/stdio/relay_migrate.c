@@ -119,6 +119,7 @@ json_t *relay_export(const char *dir)
 		json_object_set_new(state, names[i], chan);
 	}
 	json_object_set_new(state, "logged", json_boolean(io.logged));
+	json_object_set_new(state, "rewound", json_boolean(io.rewound));
 	json_object_set_new(state, "gap", json_boolean(io.gap));
 	json_object_set_new(state, "signals", json_integer((json_int_t)io.signals.arrived));
 	json_object_set_new(state, "notes", relay_notes_export());
@@ -200,6 +201,8 @@ static int import_stdin(const char *data, size_t len, uint64_t at, size_t pipe, 
 	_free_ char *kept = NULL; /* current buffer contents, which follow the imported data */
 	size_t done, left, room, keeps;
 
+	if (home && io.rewound)
+		relay_rewind_input(at);
 	if (home && relay_ack_offset(c, at) < 0)
 		return -EPROTO;
 	keeps = home ? c->len : 0;
@@ -227,6 +230,8 @@ static int import_output(int i, const char *data, size_t len, uint64_t at, size_
 	uint64_t have = c->base + c->len;
 	size_t part;
 
+	if (home && io.rewound && have > at + len)
+		return 0;
 	if (home && (at > have || have - at > len))
 		return -EPROTO;
 	if (home) {
@@ -277,11 +282,12 @@ static void deliver_pending_signals(json_t *arrived)
 		io.events->signalled(left.sig[i]);
 }
 
-int relay_import(json_t *state)
+int relay_import(json_t *state, bool from_shadow)
 {
 	bool home = io.user == RELAY_REAL; /* migrating back to the user's node */
 	int err = 0;
 
+	io.rewound = from_shadow || field_true(state, "rewound");
 	for (int i = 0; i < 3; i++) {
 		int r = import_chan(i, json_object_get(state, names[i]), home);
 
@@ -299,7 +305,7 @@ int relay_import(json_t *state)
 		return err;
 	}
 	relay_stream_close(false);
-	io.app_away = false;
+	io.app_away = io.rewound = false;
 	deliver_pending_signals(json_object_get(state, "signals"));
 	return err;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/log.h"
 
 #define FRAME_MAX   (CHAN_SIZE)
 #define FRAME_HEAD  5
@@ -266,6 +267,18 @@ int relay_ack_offset(struct chan *c, uint64_t have)
 	return 0;
 }
 
+void relay_rewind_input(uint64_t have)
+{
+	struct chan *c = &io.chans[0];
+
+	if (c->closed || have >= c->base)
+		return;
+	log_warn("%llu bytes of standard input were read after the shadow's last round, and are lost",
+		 (unsigned long long)(c->base - have));
+	c->base = have;
+	io.input_gap = true;
+}
+
 static int frame_hello(const char *data, size_t len)
 {
 	uint64_t have[3];
@@ -284,7 +297,11 @@ static int frame_hello(const char *data, size_t len)
 			io.gap = true;
 		}
 	}
-	io.logged = false;
+	for (int i = 1; i < 3 && io.rewound; i++) /* the repeated output follows what the user has */
+		io.chans[i].base = be64toh(have[i]);
+	if (io.app_away)
+		relay_rewind_input(be64toh(have[0]));
+	io.logged = io.rewound = false;
 	for (int i = 0; i < 3; i++)
 		if (to_stream(i) && relay_ack_offset(&io.chans[i], be64toh(have[i])) < 0)
 			return -EPROTO;

@@ -149,6 +149,18 @@ void capacity_check(struct memory_need need, json_t *desc, json_t *refusals, jso
 	move_add_note(notes, "", REMEDY, reason);
 }
 
+json_t *capacity_refuse(struct memory_need need)
+{
+	json_auto_t *refusals = json_array();
+	json_t *blocker;
+
+	capacity_check(need, NULL, refusals, NULL);
+	blocker = json_array_get(refusals, 0);
+	return blocker ? error_new(KIND_TARGET_MEMORY, field_text(blocker, "remedy"),
+				   field_text(blocker, "reason"))
+		       : NULL;
+}
+
 void capacity_check_against(struct memory_need need, uint64_t available, json_t *refusals)
 {
 	refuse_in(&(struct supply){.free = {available}}, POOL_NODE, need, refusals);

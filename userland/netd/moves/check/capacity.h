@@ -42,6 +42,8 @@ struct arrival {
 void capacity_check(struct memory_need need, json_t *desc, json_t *refusals, json_t *notes);
 /* The same for another node, of which only the available memory is known. */
 void capacity_check_against(struct memory_need need, uint64_t available, json_t *refusals);
+/* Returns an error if the need does not fit on this node, or NULL. */
+json_t *capacity_refuse(struct memory_need need);
 /* Reserves a need that has just passed the check, and starts to watch. */
 void capacity_begin_arrival(uv_loop_t *loop, struct arrival *a);
 /* Does nothing if the arrival has not begun or has already ended. */

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
@@ -26,6 +27,8 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/streams/streams.h"
+#include "userland/netd/apps/app_cgroup.h"
+#include "userland/netd/sets/shadow_table.h"
 
 #define LATER_STEP_MS 20
 /* an earlier copy may have gigabytes of images to delete; the source waits MOVE_PEER_MS */
@@ -61,19 +64,32 @@ static json_t *refuse_not_ready(const struct datapath *dp)
 	return answer;
 }
 
-static json_t *prepare_refuse(struct netd *n, const char *app)
+/* A supervisor that waits without a migration has yet to get the first stream of its shadow. */
+static bool has_shadow(struct netd *n, const char *app)
 {
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
+
+	return supervisor_get_status(k)->shadow.keeps ||
+	       (supervisor_get_lifecycle_state(k) == SUPERVISOR_WAITING && !move_target_find(n, app));
+}
+
+static json_t *prepare_refuse(struct netd *n, const struct prepare_request *request)
+{
+	const char *app = request->move.app;
+	const bool meets_shadow = request->dry_run && has_shadow(n, app);
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 	struct app_record v;
 
-	if (member_node_is_drained(n->member, member_own_node_number(n->member)))
+	if (member_node_is_drained(n->member, member_own_node_number(n->member)) &&
+	    !(meets_shadow && request->shadow))
 		return answer_error("choose another node, or run `netctl resume` for the target node first",
 				    "the node is drained");
 	if (move_target_find(n, app))
 		return answer_error_of(KIND_BUSY, "try again in a moment",
 				       "an earlier migration is still being cleaned up");
-	if (k && (supervisor_get_lifecycle_state(k) != SUPERVISOR_MOVED ||
-		  !apps_lookup_if_started_here(n, app, &v)))
+	if (k && !meets_shadow &&
+	    (supervisor_get_lifecycle_state(k) != SUPERVISOR_MOVED ||
+	     !apps_lookup_if_started_here(n, app, &v)))
 		return answer_error("`netctl apps` shows its current node",
 				    "a supervisor with this name already exists on the node, in state %s",
 				    supervisor_state_name(supervisor_get_lifecycle_state(k)));
@@ -139,6 +155,8 @@ static void prepare_check(struct netd *n, uint32_t from, const struct prepare_re
 	move_omit_ssi_init_from_needed_files(request->files);
 	loopback_omit_relayed_from_requirements(n, request);
 	*check = (struct prepare_check){n, call, *can, capacity_need(request->footprint, can->memory_stream)};
+	if (has_shadow(n, request->move.app)) /* that memory is reused or freed */
+		check->memory.app -= MIN(check->memory.app, app_cgroup_anonymous_bytes(request->move.app));
 	check->images = check->memory.staged;
 	move_check_requirements_on_target(n, &needs, prepare_checked, check);
 }
@@ -166,31 +184,19 @@ static void on_memory_short(void *arg, json_t *blocker)
 	move_copy_fail_as(t, KIND_TARGET_MEMORY, "%s", field_text(blocker, "reason"));
 }
 
-/* Another migration may have been admitted since the check. */
-static json_t *refuse_memory(struct memory_need need)
-{
-	json_auto_t *refusals = json_array();
-	json_t *blocker;
-
-	capacity_check(need, NULL, refusals, NULL);
-	blocker = json_array_get(refusals, 0);
-	return blocker ? error_new(KIND_TARGET_MEMORY, field_text(blocker, "remedy"),
-				   field_text(blocker, "reason"))
-		       : NULL;
-}
-
 static void prepare(struct netd *n, uint32_t from, const struct prepare_request *request,
 		    struct peer_call *call)
 {
 	const struct memory_need need = capacity_need(request->footprint, true);
 	const char *app = request->move.app;
-	json_t *refused = json_is_object(request->desc) ? prepare_refuse(n, app)
+	json_t *refused = json_is_object(request->desc) ? prepare_refuse(n, request)
 							: answer_error(REMEDY_VERSIONS, "malformed request");
 	struct move_target *t;
 	int err;
 
 	if (!refused && !request->dry_run)
-		refused = refuse_memory(need);
+		refused =
+			capacity_refuse(need); /* another migration may have been admitted since the check */
 	if (refused) {
 		peer_call_send_reply(call, refused);
 		return;
@@ -236,6 +242,7 @@ struct prepare_later {
 	struct peer_call *call;
 	int ready, exited; /* polls spent waiting for this node and for the supervisor */
 	bool recorded;	   /* the migration record has been seen */
+	bool evicts;	   /* a shadow of the application has been told to make room */
 };
 
 /*
@@ -249,6 +256,13 @@ static bool must_wait(struct prepare_later *l)
 		supervisors_find_by_app_name(apps_get_supervisor_connections(l->netd->apps), app);
 	struct datapath *dp = l->netd->datapath;
 
+	if (!l->request.dry_run && has_shadow(l->netd, app) && !shadow_is_taking_over(&l->netd->sets, app)) {
+		if (!l->evicts)
+			supervisor_send_request(k, REQUEST(discard), -1, SUPERVISOR_MS,
+						supervisor_ignore_reply, NULL);
+		l->evicts = true;
+		return l->ready++ < READY_STEPS;
+	}
 	if (move_target_find(l->netd, app) || ephemeral_ports_is_first_lease_pending(dp) ||
 	    (datapath_is_bringing_up_vips(dp) && !datapath_is_ready(dp, app)))
 		return l->ready++ < READY_STEPS;

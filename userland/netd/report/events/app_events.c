@@ -9,6 +9,7 @@
 #include "userland/netd/sets/suspended_table.h"
 #include "userland/netd/sets/service_table.h"
 #include "userland/netd/apps/underway.h"
+#include "userland/netd/sets/shadow_table.h"
 
 #define ATTENDED_MS 60000 /* the user who has started a program sees an earlier failure */
 #define LOSS_TEXT   "memory and connections were lost"
@@ -95,7 +96,8 @@ void describe_app_change(const struct table_change *c)
 	struct app app;
 	const struct event e = event_of(c->netd, c->obj ?: c->old, &app);
 
-	if (app.record.flags & APP_SERVICE) /* the record of the instance says more */
+	/* The record of the instance or of the shadow says more. */
+	if (app.record.flags & APP_SERVICE || field_true(c->note, "takeover"))
 		return;
 	if (!c->old)
 		add_start(c, e, &app);
@@ -192,6 +194,72 @@ static void add_lost_starts(const struct table_change *c, uint32_t node, const c
 	}
 }
 
+static struct event event_of_shadow(struct netd *n, const struct kddm_object *obj, struct app *app)
+{
+	const struct shadow_record *v = obj->value;
+	struct event e =
+		event_of(n, &(struct kddm_object){obj->key, obj->key_len, &v->app, sizeof(v->app)}, app);
+
+	e.group = EVENTS_ROUTINE;
+	e.node = v->usable.node ? member_node_name(n->member, v->usable.node) : NULL;
+	return e;
+}
+
+static void add_shadow_loss(const struct table_change *c, const struct kddm_object *obj, const char *cause)
+{
+	struct app app;
+	struct event e = event_of_shadow(c->netd, obj, &app);
+
+	e.event = "shadow-lost";
+	e.cause = cause;
+	e.detail = "a failover loses the memory until a new shadow is complete";
+	history_add(c->batch, &e);
+}
+
+/* If a service starts again, the event of that start has the reason. */
+static void add_takeover(const struct table_change *c)
+{
+	const char *failure = field_string(c->note, "failure");
+	struct app app;
+	struct event e = event_of_shadow(c->netd, c->old, &app);
+
+	if (failure && app.record.flags & APP_SERVICE)
+		return;
+	e.group = EVENTS_RARE;
+	e.important = true;
+	e.event = "failover";
+	e.value = (uint64_t)field_int(c->note, "lost_ms") * 1000;
+	e.cause = SENTENCE("node %s has failed or left", member_node_name(c->netd->member, app.record.node));
+	e.detail = failure ? SENTENCE("the shadow was not used: %s", failure)
+			   : SENTENCE("resumed from the shadow on %s; connections and %s were lost", e.node,
+				      e.value ? SENTENCE("up to %.1f s of work", (double)e.value / 1e6)
+					      : "the work since the last round");
+	history_add(c->batch, &e);
+	e = loss_of(e, &app, e.cause);
+	if (failure && !suspended_find_app(&c->netd->sets, app.name, NULL) && !history_find(e.id))
+		history_add(c->batch, &e);
+}
+
+void describe_shadow_change(const struct table_change *c)
+{
+	const struct shadow_record *was = c->old ? c->old->value : NULL, *is = c->obj ? c->obj->value : NULL;
+	struct event e;
+	struct app app;
+
+	if (!is && field_true(c->note, "takeover"))
+		add_takeover(c);
+	if (!is || is->usable.id == (was ? was->usable.id : 0))
+		return;
+	e = event_of_shadow(c->netd, c->obj, &app);
+	e.event = "shadowed";
+	e.cause = "the first round is complete";
+	if (is->usable.node)
+		history_add(c->batch, &e);
+	else if (was)
+		add_shadow_loss(c, c->old,
+				*is->problem ? is->problem : "the primary node has given the shadow up");
+}
+
 void describe_app_losses(const struct table_change *c, uint32_t node, bool suspends, const char *cause)
 {
 	const struct kddm_object *obj;
@@ -203,7 +271,12 @@ void describe_app_losses(const struct table_change *c, uint32_t node, bool suspe
 		struct migration_record m = {0};
 		struct app app;
 		struct event e = event_of(c->netd, obj, &app);
+		const struct shadow_record *shadow = shadow_record_of(&c->netd->sets, app.name);
 
+		if (shadow && shadow->state == SHADOW_FOLLOWS && shadow->usable.node == node)
+			add_shadow_loss(c, shadow_find(&c->netd->sets, app.name), cause);
+		if (shadow && shadow->usable.node) /* the takeover reports the outcome */
+			continue;
 		tables_read_migration_record(&c->netd->sets, app.name, &m, NULL);
 		if (obj->owner != node || m.step == MOVE_IMAGE_COMPLETE || app.record.flags & APP_SERVICE)
 			continue;
@@ -231,6 +304,8 @@ void describe_suspension_change(const struct table_change *c)
 	const char *cause =
 		SENTENCE("node %s was declared dead, and %s", e.node, why_released(c, original.owner));
 
+	if (!c->obj && field_true(c->note, "verdict") && shadow_is_taking_over(&c->netd->sets, app.name))
+		return;
 	e.event = "resumed";
 	e.cause = SENTENCE("node %s has returned", e.node);
 	e.detail = "nothing was lost";
@@ -258,6 +333,7 @@ void on_suspension_removed(void *netd, const struct kddm_object *old)
 		SENTENCE("node %s was declared dead, and another program took the name, a port or the data",
 			 e.node));
 	tables_read_app_record(&n->sets, app.name, &successor, NULL);
-	if (!(app.record.flags & APP_SERVICE) && !(successor.flags & APP_STANDBY))
+	if (!(app.record.flags & APP_SERVICE) && !(successor.flags & APP_STANDBY) &&
+	    !shadow_is_taking_over(&n->sets, app.name))
 		history_record(&e);
 }

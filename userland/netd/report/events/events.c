@@ -20,6 +20,7 @@ static void describe(const struct table_change *c)
 		[OBJECT_NODES] = describe_node_change,	   [OBJECT_APPS] = describe_app_change,
 		[OBJECT_MOVES] = describe_move_change,	   [OBJECT_SERVICES] = describe_service_change,
 		[OBJECT_VOLUMES] = describe_volume_change, [OBJECT_SUSPENDED] = describe_suspension_change,
+		[OBJECT_SHADOWS] = describe_shadow_change,
 	};
 
 	if (c->table < sizeof(describers) / sizeof(*describers) && describers[c->table])

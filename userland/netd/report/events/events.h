@@ -15,6 +15,7 @@ int events_start(struct netd *n);
 void describe_node_change(const struct table_change *c);
 void describe_app_change(const struct table_change *c);
 void describe_suspension_change(const struct table_change *c);
+void describe_shadow_change(const struct table_change *c);
 void describe_move_change(const struct table_change *c);
 void describe_service_change(const struct table_change *c);
 void describe_volume_change(const struct table_change *c);

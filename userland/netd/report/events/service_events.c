@@ -121,8 +121,9 @@ static void blame_node(struct step *s)
 {
 	s->event.group = EVENTS_RARE;
 	s->event.important = true;
-	events_format(s->cause, "node %s has failed or left",
-		      member_node_name(s->netd->member, s->was.last.node));
+	events_format(s->cause, "node %s has failed or left%s%s",
+		      member_node_name(s->netd->member, s->was.last.node),
+		      *s->was.last.why ? ", and the shadow was not used: " : "", s->was.last.why);
 }
 
 static const char *describe_start(struct step *s)

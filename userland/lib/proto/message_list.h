@@ -548,6 +548,7 @@ MESSAGE(origin_notice,
 PEER_OP(origin_handover, "handover", origin_notice, empty, "To the origin node: a checkpoint has stopped it.")
 PEER_OP(restart_run, "restart-run", dir_request, empty,
 	"To the target: restores a checkpoint. The reply is the result that netctl prints.")
+PEER_OP(restore_service, "restore-service", dir_request, empty, "Like restart-run, for netctl restore --service.")
 
 /* ---- Between the supervisor and its workers, which always have the same release ---- */
 

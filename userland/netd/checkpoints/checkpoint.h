@@ -9,6 +9,8 @@
 
 #include <stdbool.h>
 
+struct json_t;
+struct kddm_batch;
 struct supervisor;
 struct netd;
 
@@ -24,6 +26,14 @@ bool checkpoint_busy(struct netd *n, const char *app);
 bool checkpoint_kept_obsolete(struct netd *n, const char *app);
 
 /* restart.c */
+/* The subsystem `services` sets these. `desc` is the checkpoint's description of the application. */
+extern struct restore_service_hooks {
+	/* Returns an error, or makes `desc` that of an instance. */
+	struct json_t *(*prepare)(struct netd *n, struct json_t *desc);
+	/* Adds the writes that give the restored application to its service. Returns 0 or -errno. */
+	int (*adopt)(struct netd *n, struct json_t *desc, struct kddm_batch *b);
+} restore_service_hooks;
+
 int restart_start(struct netd *n);
 /*
  * Handle the hello of a supervisor that waits for images. Returns false if the supervisor does not belong

@@ -72,7 +72,7 @@ static json_t *build_description(struct supervisor *k)
 	{
 		const char *name = json_string_value(flag) ?: "";
 
-		/* A restored application belongs to no service, so its supervisor must restart it. */
+		/* Only `netctl restore --service` makes the application an instance again. */
 		if (strcmp(name, "standby") && strcmp(name, "detached") && strcmp(name, "service"))
 			json_array_append(flags, flag);
 	}

@@ -14,12 +14,14 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
+#include "userland/netd/member/member_level.h"
+
+struct restore_service_hooks restore_service_hooks;
 
 /* ---- command handler, on any node ---- */
 
-static void ctl_restart(void *arg, struct ctl_request *r, json_t *args)
+static void forward(struct netd *n, struct ctl_request *r, json_t *args, const char *call)
 {
-	struct netd *n = arg;
 	bool bad = false;
 	const char *dir = ctl_arg_string(args, "dir", NULL, &bad);
 	const char *name = ctl_arg_string(args, "node", NULL, &bad);
@@ -35,7 +37,20 @@ static void ctl_restart(void *arg, struct ctl_request *r, json_t *args)
 			 "%s: not a live node that can run applications", name ?: "this node");
 		return;
 	}
-	ask_node(n, r, node, "restart-run", ENCODE(dir_request, .dir = dir), MOVE_ROUND_MS);
+	ask_node(n, r, node, call, ENCODE(dir_request, .dir = dir), MOVE_ROUND_MS);
+}
+
+static void ctl_restart(void *arg, struct ctl_request *r, json_t *args)
+{
+	forward(arg, r, args, "restart-run");
+}
+
+static void ctl_restore_service(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+
+	if (member_require_feature_level(n->member, r, LEVEL_0_5, "restore --service"))
+		forward(n, r, args, "restore-service");
 }
 
 /* ---- request handler, on the restoring node ---- */
@@ -63,6 +78,7 @@ static const struct operation_step *const steps[] = {
 	&restart_supervisor, /* spawn a supervisor */
 	&restart_load,	     /* the supervisor reads and verifies the images */
 	&restart_restore,    /* CRIU recreates the processes */
+	&restart_adopt,	     /* with --service: make the application the service's instance */
 	&restart_data,	     /* make the checkpoint's data directories the current copy */
 	&restart_resume,     /* resume the processes */
 	&restart_release,    /* deliver packets of kept connections again */
@@ -72,9 +88,8 @@ static const struct operation_step *const steps[] = {
 static const struct operation_step_sequence restart_sequence = {steps, restore_on_steps_completed,
 								restore_on_step_failed};
 
-static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+static void begin_restore(struct netd *n, json_t *request, struct peer_call *call, bool as_service)
 {
-	struct netd *n = arg;
 	const char *dir = DECODE(dir_request, request).dir;
 	struct restore_operation *r =
 		dir && *dir == '/' && strlen(dir) < RESTART_DIR_MAX ? calloc(1, sizeof(*r)) : NULL;
@@ -87,6 +102,7 @@ static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_
 	}
 	r->netd = n;
 	r->call = call;
+	r->as_service = as_service;
 	snprintf(r->dir.path, sizeof(r->dir.path), "%s", dir);
 	for (size_t len = strlen(r->dir.path); len > 1 && r->dir.path[len - 1] == '/'; len--)
 		r->dir.path[len - 1] = '\0';
@@ -95,8 +111,21 @@ static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_
 	step_runner_start_sequence(&r->steps, &restart_sequence);
 }
 
+static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	begin_restore(arg, request, call, false);
+}
+
+static void peer_restore_service(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	begin_restore(arg, request, call, true);
+}
+
 int restart_start(struct netd *n)
 {
 	ctl_register_command(n->ctl, "restart", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_restart, n);
-	return peer_register_call_handler(n->peers, "restart-run", peer_restart, n);
+	ctl_register_command(n->ctl, "service-restore", CTL_ROOT | CTL_MEMBER | CTL_QUORUM,
+			     ctl_restore_service, n);
+	return peer_register_call_handler(n->peers, "restart-run", peer_restart, n)
+		       ?: peer_register_call_handler(n->peers, "restore-service", peer_restore_service, n);
 }

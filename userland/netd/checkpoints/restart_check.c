@@ -18,6 +18,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/moves/check/move_locks.h"
+#include "userland/netd/sets/service_table.h"
 #include "userland/netd/sets/stamp_age.h"
 
 #define ADDRESS_POLL_MS 100
@@ -68,8 +69,13 @@ static json_t *refuse_rules(struct restore_operation *r, const char *app, uint64
 static json_t *refuse_name(struct restore_operation *r, const char *app)
 {
 	struct netd *n = r->netd;
+	json_t *refused = r->as_service
+				  ? restore_service_hooks.prepare(n, json_object_get(r->dir.manifest, "desc"))
+				  : NULL;
 	struct app_record v;
 
+	if (refused)
+		return refused;
 	if (restore_find_by_app_name(app))
 		return answer_error("wait for that restore to finish", "%s is already being restored", app);
 	if (tables_read_app_record(&n->sets, app, &v, NULL))
@@ -151,6 +157,9 @@ static bool checked(void *arg, json_t *refusals)
 
 	data_dirs_append_migration_blockers(r->netd, r->app, json_object_get(r->dir.manifest, "desc"),
 					    member_own_node_name(r->netd->member), refusals);
+	if (!r->as_service && service_find(&r->netd->sets, r->app))
+		move_add_note(r->notes, NULL, "restore it with --service to keep it in the service",
+			      "the service of this name cannot start while the restored application runs");
 	if (!json_array_size(refusals)) {
 		capacity_begin_arrival(r->netd->loop, &r->arrival);
 		return true;

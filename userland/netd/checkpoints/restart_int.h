@@ -36,6 +36,7 @@ struct restore_operation {
 	int connections; /* number of connections kept by the checkpoint */
 	int renewed;	 /* kept connections reserved for this restore: all or 0 */
 	uint32_t pid;
+	bool as_service;
 	bool data_busy; /* the records of the data directories do not yet allow the restore */
 	json_t *error;	/* overrides the failed step's default error */
 	struct arrival arrival;
@@ -48,8 +49,8 @@ struct restore_operation {
 extern const struct operation_step restart_catch_up, restart_read, restart_check, restart_program,
 	restart_address, restart_renew, restart_own, restart_claim;
 /* restart_run.c */
-extern const struct operation_step restart_supervisor, restart_load, restart_restore, restart_data,
-	restart_resume, restart_release;
+extern const struct operation_step restart_supervisor, restart_load, restart_restore, restart_adopt,
+	restart_data, restart_resume, restart_release;
 
 /* restart_run.c: the `abort` of the arrival. */
 void restore_on_memory_short(void *arg, json_t *blocker);

@@ -179,6 +179,32 @@ static bool restored(void *arg, json_t *answer)
 const struct operation_step restart_restore = {
 	.begin = restore, .done = restored, .what = "cannot restore the application"};
 
+static bool adopt(void *arg)
+{
+	struct restore_operation *r = arg;
+	struct kddm_batch *b;
+
+	if (!r->as_service)
+		return false;
+	b = kddm_batch_new(r->netd->kddm, true);
+	return step_runner_submit_table_batch(
+		&r->steps, b,
+		restore_service_hooks.adopt(r->netd, json_object_get(r->dir.manifest, "desc"), b));
+}
+
+static enum step_failure on_adopt_failed(void *arg, int status, json_t *error)
+{
+	struct restore_operation *r = arg;
+
+	if (status == -ESTALE)
+		r->error = answer_error("stop the service, and repeat the restore",
+					"service %s was changed by another command meanwhile", r->app);
+	return STEP_FAILS;
+}
+
+const struct operation_step restart_adopt = {
+	.begin = adopt, .failed = on_adopt_failed, .what = "cannot start the service"};
+
 static void on_data_arrived(void *arg, int status)
 {
 	struct restore_operation *r = arg;

@@ -58,6 +58,7 @@ static const struct command {
 	{"weight", "weight", "app", "app", "weight", ON_WRITE},
 	{"rules-set", "rules", "app", "app", "rules", ON_WRITE},
 	{"checkpoint", "checkpoint", "app", "app", "dir leave_running"},
+	{"service-restore", "restore", "service", "app", "dir node"},
 	{"restart", "restore", "app", "app", "dir node"},
 	{"data-revert", "data revert", "app", "app", "dir node", ON_WRITE},
 	{"data-prune", "data prune", "app", "app", "dir node", ON_WRITE},

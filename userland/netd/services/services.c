@@ -588,6 +588,7 @@ int services_start(struct netd *n)
 	services.beat = (struct beat){.every_ms = RETRY_MS / 2, .due = on_beat, .arg = n};
 	beat_start(&services.beat);
 	service_list_command_register(n);
+	service_restore_register();
 	service_state_table_init(n);
 	err = expected_ports_start(n) ?: service_commands_register(n) ?: rolling_restart_register_dry_run_handler(n) ?: data_move_placeholder_commands_register(n) ?: cluster_shutdown_command_register(n) ?: service_unit_and_log_reconciler_start(n);
 	for (size_t i = 0; !err && i < sizeof(watched) / sizeof(*watched); i++)

@@ -161,6 +161,10 @@ bool app_may_be_data_move_placeholder(const struct app_record *app);
 /* Returns true if the local application is a carrier that has arrived, or that no migration has used for some time. */
 bool data_move_placeholder_is_done_or_idle(struct netd *n, const char *name, const struct app_record *app);
 
+/* ---- restore.c ---- */
+
+void service_restore_register(void);
+
 /* ---- shutdown.c ---- */
 
 int cluster_shutdown_command_register(struct netd *n);

@@ -88,7 +88,8 @@ static int run_restore(struct netctl *c)
 		json_object_set_new(args, "node", json_string(node));
 	netctl_slow(c, "netctl: restoring from %s ...", c->arg[0]);
 	netctl_notice_on_interrupt(c, "netctl: the restore continues; check its result with `netctl apps`");
-	r = netctl_request(c, "restart", args, NULL, &result);
+	r = netctl_request(c, netctl_option(c, "service") ? "service-restore" : "restart", args, NULL,
+			   &result);
 	if (r != EXIT_OK)
 		return r;
 	o = json_array_get(result, 0);
@@ -105,10 +106,11 @@ static int run_restore(struct netctl *c)
 	return EXIT_OK;
 }
 
-#define RESTORE_SYNTAX                                  \
-	.args = {{.value = "DIR", .kind = VALUE_FILE}}, \
-	.options = {{"node", "NODE", VALUE_NODE, NULL,  \
-		     "restore on NODE, which must have the directory (default: this node)"}}
+#define RESTORE_SYNTAX                                                                       \
+	.args = {{.value = "DIR", .kind = VALUE_FILE}},                                      \
+	.options = {{"node", "NODE", VALUE_NODE, NULL,                                       \
+		     "restore on NODE, which must have the directory (default: this node)"}, \
+		    {"service", NULL, VALUE_NONE, NULL, "restore it as the stopped service of its name"}}
 
 const struct netctl_command cmd_restore = {
 	.name = "restore",

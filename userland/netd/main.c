@@ -50,6 +50,7 @@
 #include "userland/netd/services/services.h"
 #include "userland/netd/shadows/host.h"
 #include "userland/netd/shadows/primary.h"
+#include "userland/netd/shadows/report.h"
 #include "userland/netd/streams/held.h"
 #include "userland/netd/streams/streams.h"
 #include "userland/netd/volumes/volumes.h"
@@ -523,6 +524,7 @@ static int start_parts(struct netd *n)
 		{"jobs", jobs_subsystem_init},
 		{"shadows", shadow_primary_start},
 		{"kept shadows", shadow_host_start},
+		{"shadow reports", shadow_report_start},
 		{"services", services_start},
 		{"checkpoints", checkpoint_start},
 		{"freeze", freeze_thaw_commands_register},

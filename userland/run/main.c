@@ -21,6 +21,7 @@
 #include "ckpt/fastpath/probe.h"
 #include "ckpt/proc/fds.h"
 #include "userland/lib/proto/fastpath_probe.h"
+#include "userland/lib/proto/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json_fields.h"
@@ -419,6 +420,8 @@ static int run_command(void)
 			run.opts.name);
 		return RUN_EXIT;
 	}
+	if (field_int(run.opts.settings, "shadow") && !run.opts.again && !run.opts.service)
+		fprintf(stderr, "ssi-run: " SHADOW_NOTE "\n", run.opts.name);
 	if (!run.opts.again && !run.opts.detach)
 		limits_inherit();
 	if (take_start_record() < 0 || (*run.opts.node && !run.opts.job && submit_choose() < 0))

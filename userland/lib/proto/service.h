@@ -52,6 +52,11 @@
 #define SERVICE_DESCRIBE_OPTION "--describe"
 #define SERVICE_DESCRIBE_FD	3 /* has the definition, because stdin may be one of the files */
 
+/* netctl and ssi-run print this when --shadow is turned on. */
+#define SHADOW_NOTE                                                                                      \
+	"note: after a node failure, %s resumes from the last round of its shadow: the work since that " \
+	"round is repeated, and later writes in --data directories are lost even if they were synced"
+
 /* Returns the last value of an option such as "--image", which may be abbreviated, or NULL. */
 static inline const char *service_option(json_t *definition, const char *option)
 {

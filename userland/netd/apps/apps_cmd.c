@@ -24,6 +24,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/app_localhost.h"
+#include "userland/netd/apps/app_shadow.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
@@ -174,6 +175,7 @@ json_t *app_record_to_json(struct netd *n, const struct kddm_object *obj)
 
 /* The reply to `apps`, while the nodes are asked what only they know. */
 struct listing {
+	struct netd *netd;
 	struct ctl_request *request;
 	json_t *apps, *waiting;
 	unsigned int pending;
@@ -184,7 +186,7 @@ static void listing_put(struct listing *l)
 	if (--l->pending)
 		return;
 	json_array_extend(l->apps, l->waiting);
-	ctl_reply_ok(l->request, l->apps);
+	app_shadow_reply(l->netd, l->request, l->apps);
 	json_decref(l->waiting);
 	free(l);
 }
@@ -225,7 +227,7 @@ static void ctl_apps(void *arg, struct ctl_request *r, json_t *args)
 		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
-	*l = (struct listing){r, json_array(), json_array(), 1};
+	*l = (struct listing){n, r, json_array(), json_array(), 1};
 	kddm_for_each(n->sets.apps, obj) json_array_append_new(l->apps, app_record_to_json(n, obj));
 	if (json_array_size(l->apps)) {
 		l->pending++;

@@ -28,6 +28,7 @@
 #include "userland/netd/datapath/links.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/member/member_shutdown.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/answer.h"
@@ -651,6 +652,9 @@ static void ctl_app_start(void *arg, struct ctl_request *r, json_t *args)
 	}
 	if (refuse_start(n, r, name, standby || again, field_true(args, "carrier")) ||
 	    refuse_nodes(n, r, args, &value.rules))
+		return;
+	if (!again && !service && field_true(args, "shadow") &&
+	    !member_require_feature_level(n->member, r, LEVEL_0_5, "--shadow"))
 		return;
 	/* A restart must not fail because one of the VIPs has been removed since. */
 	if (!again && !service && !field_true(args, "waited") &&

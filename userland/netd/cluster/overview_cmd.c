@@ -8,6 +8,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/version.h"
+#include "userland/netd/apps/app_shadow.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
@@ -184,7 +185,7 @@ static void cmd_sets(void *arg, struct ctl_request *r, json_t *args)
 
 static void cmd_status(void *arg, struct ctl_request *r, json_t *args)
 {
-	ctl_reply_ok(r, ctl_status_object(arg));
+	app_shadow_reply(arg, r, json_pack("[o]", ctl_status_object(arg)));
 }
 
 static void cmd_version(void *arg, struct ctl_request *r, json_t *args)

@@ -17,11 +17,13 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/jsonline.h"
 #include "userland/lib/util/remedy.h"
+#include "userland/netd/apps/app_shadow.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/apps_rules.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/sets/suspended_table.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/sets/kddm_note.h"
@@ -185,6 +187,9 @@ static void ctl_job_submit(void *arg, struct ctl_request *r, json_t *args)
 		return;
 	}
 	*s = (struct submission){.netd = arg, .request = r, .again = again};
+	if (!again && field_true(args, "shadow") &&
+	    !member_require_feature_level(s->netd->member, r, LEVEL_0_5, "--shadow"))
+		return;
 	if (!read_submission(arg, r, args, again, &s->job) || (!again && !has_room(arg, r)))
 		return;
 	arriving += !again;
@@ -306,7 +311,7 @@ static void ctl_jobs(void *arg, struct ctl_request *r, json_t *args)
 	else
 		list_all(&l);
 	json_decref(l.user);
-	ctl_reply_ok(r, l.rows);
+	app_shadow_reply(arg, r, l.rows);
 }
 
 int jobs_subsystem_init(struct netd *n)

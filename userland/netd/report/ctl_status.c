@@ -26,6 +26,7 @@
 #include "userland/netd/place/policy.h"
 #include "userland/netd/sets/port_ring.h"
 #include "userland/netd/services/service_report.h"
+#include "userland/netd/shadows/report.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/netd/history/history.h"
 
@@ -332,6 +333,7 @@ json_t *ctl_status_object(struct netd *n)
 		suspension_append_problems(n, problems);
 		volumes_append_status_warnings(n, problems);
 		service_append_status_warnings(n, problems);
+		shadow_add_to_status(n, o, problems);
 		check_apps(n, problems);
 		placement_rules_append_violation_warnings(n, problems);
 		check_policy(n, problems);

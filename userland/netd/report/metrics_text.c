@@ -24,6 +24,7 @@
 #include "userland/netd/place/balance.h"
 #include "userland/netd/place/load.h"
 #include "userland/netd/services/service_report.h"
+#include "userland/netd/shadows/report.h"
 #include "userland/netd/volumes/volumes.h"
 
 static void family(FILE *f, const char *name, const char *type, const char *help)
@@ -311,6 +312,50 @@ static void put_load(FILE *f, struct netd *n)
 	json_decref(advice);
 }
 
+/* ---- shadows ---- */
+
+static void put_shadows(FILE *f, struct netd *n)
+{
+	static const struct row_family families[] = {
+		{"shadow_age_seconds", "gauge", "age_ms", "Time since the last complete round"},
+		{"shadow_interval_seconds", "gauge", "interval_ms", "Actual interval between the rounds"},
+		{"shadow_freeze_seconds", "gauge", "freeze_ms", "Freeze of the last round"},
+		{"shadow_rounds_total", "counter", "rounds", "Complete rounds"},
+		{"shadow_skipped_total", "counter", "skipped", "Skipped rounds"},
+	};
+	json_auto_t *shadows = shadow_list_own(n);
+	const char *app;
+	json_t *shadow;
+
+	family(f, "shadow_usable", "gauge", "1 if an application on this node has a usable shadow");
+	json_object_foreach(shadows, app, shadow)
+		fprintf(f, "netssi_shadow_usable{app=\"%s\",node=\"%s\"} %d\n", app,
+			field_text(shadow, "node"), field_equals(shadow, "state", "usable"));
+	for (size_t i = 0; i < sizeof(families) / sizeof(*families); i++) {
+		const struct row_family *m = &families[i];
+
+		family(f, m->name, m->type, m->help);
+		json_object_foreach(shadows, app, shadow)
+		{
+			if (json_object_get(shadow, m->field))
+				fprintf(f, "netssi_%s{app=\"%s\"} %.15g\n", m->name, app,
+					field_number(shadow, m->field) /
+						(strstr(m->field, "_ms") ? 1000 : 1));
+		}
+	}
+}
+
+static void put_takeovers(FILE *f)
+{
+	json_auto_t *lost = json_object();
+
+	for (const struct event *e = history_newest(); e; e = history_older(e))
+		if (e->value && !strcmp(e->event, "failover") && !json_object_get(lost, e->object))
+			json_object_set_new(lost, e->object, json_real((double)e->value / 1e6));
+	put_each(f, "shadow_lost_seconds", "Age of the shadow at the last takeover in netctl history", "app",
+		 lost, NULL);
+}
+
 /* ---- data path ---- */
 
 static void put_packets(FILE *f, json_t *rows)
@@ -444,6 +489,8 @@ char *metrics_text(struct netd *n, size_t *len)
 	put_services(f, n);
 	put_volumes(f, n);
 	put_last_events(f);
+	put_shadows(f, n);
+	put_takeovers(f);
 	put_load(f, n);
 	if (n->datapath)
 		put_datapath(f, n);

@@ -236,6 +236,8 @@ static bool check_definition(struct service_command *c)
 	}
 	/* A node of release 0.4 can keep a member of release 0.3 in the cluster, which knows no table `kept`. */
 	return member_require_feature_level(n->member, c->request, LEVEL_0_4, "services") &&
+	       (!service_option(c->definition, "--shadow") ||
+		member_require_feature_level(n->member, c->request, LEVEL_0_5, "--shadow")) &&
 	       check_listen(c) && check_drain_timeout(c) &&
 	       (!(flags & SERVICE_AFTER) || check_order(c, json_object_get(c->definition, "after"))) &&
 	       check_nodes(c, !service) && (!(flags & SERVICE_VOLUME) || check_volume(c)) &&

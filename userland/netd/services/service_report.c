@@ -11,6 +11,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/remedy.h"
+#include "userland/netd/apps/app_shadow.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/claims/claims_owner.h"
 #include "userland/netd/ctl/ctl.h"
@@ -485,7 +486,7 @@ static void ctl_services(void *arg, struct ctl_request *r, json_t *args)
 	list = json_array();
 	for (size_t i = 0; i < count; i++)
 		json_array_append_new(list, rows[i]);
-	ctl_reply_ok(r, list);
+	app_shadow_reply(n, r, list);
 }
 
 void service_list_command_register(struct netd *n)

@@ -9,6 +9,7 @@
 
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
+#include "userland/tools/commands/shadow_text.h"
 #include "userland/tools/netctl.h"
 
 /* Remove all applications from the list except the one with this name. */
@@ -75,6 +76,7 @@ static int run_apps(struct netctl *c)
 		{"STATE", "state", TABLE_STATE, NULL},
 		{"HEALTH", "health", TABLE_STATE | TABLE_HIDE, NULL},
 		{"SINCE", "since", TABLE_AGE, NULL},
+		SHADOW_COLUMN,
 		{"PORTS", "ports", 0, NULL},
 		{"WEIGHT", "weight", TABLE_RIGHT | TABLE_HIDE, NULL},
 		{"PID", "pid", TABLE_RIGHT, NULL},

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /* netctl jobs: list the running jobs and the queue. */
+#include "userland/tools/commands/shadow_text.h"
 #include "userland/tools/netctl.h"
 
 static char *memory_text(json_t *job)
@@ -12,15 +13,11 @@ static char *memory_text(json_t *job)
 static int run_jobs(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"JOB", "job", TABLE_BOLD, NULL},
-		{"STATE", "state", TABLE_STATE, NULL},
-		{"NODE", "node", 0, NULL},
-		{"CPUS", "cpus", TABLE_RIGHT, NULL},
-		{"MEMORY", "memory", TABLE_RIGHT, memory_text},
-		{"SINCE", "since", TABLE_AGE, NULL},
-		{"USER", "user", 0, NULL},
-		{"SUBMITTED ON", "origin", 0, NULL},
-		{"COMMAND", "cmd", TABLE_CUT, NULL},
+		{"JOB", "job", TABLE_BOLD, NULL},    {"STATE", "state", TABLE_STATE, NULL},
+		{"NODE", "node", 0, NULL},	     SHADOW_COLUMN,
+		{"CPUS", "cpus", TABLE_RIGHT, NULL}, {"MEMORY", "memory", TABLE_RIGHT, memory_text},
+		{"SINCE", "since", TABLE_AGE, NULL}, {"USER", "user", 0, NULL},
+		{"SUBMITTED ON", "origin", 0, NULL}, {"COMMAND", "cmd", TABLE_CUT, NULL},
 	};
 
 	if (!c->arg[0])

@@ -10,6 +10,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
+#include "userland/tools/commands/shadow_text.h"
 #include "userland/tools/netctl.h"
 #include "userland/tools/service_file.h"
 #include "userland/tools/service_request.h"
@@ -38,11 +39,9 @@ static char *running_text(json_t *row)
 static int run_services(struct netctl *c)
 {
 	static const struct table_column columns[] = {
-		{"SERVICE", "service", TABLE_BOLD, NULL},
-		{"STATE", "state", TABLE_STATE, NULL},
-		{"RUNNING", "running", TABLE_RIGHT, running_text},
-		{"NODES", "nodes", 0, NULL},
-		{"RESTARTS", "restarts", TABLE_RIGHT, NULL},
+		{"SERVICE", "service", TABLE_BOLD, NULL},	    {"STATE", "state", TABLE_STATE, NULL},
+		{"RUNNING", "running", TABLE_RIGHT, running_text},  {"NODES", "nodes", 0, NULL},
+		{"RESTARTS", "restarts", TABLE_RIGHT, NULL},	    SHADOW_COLUMN,
 		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
 	};
 	json_t *rows = NULL;
@@ -88,6 +87,7 @@ static void print_service(json_t *row)
 		{"STATE", "state", TABLE_STATE, NULL},
 		{"SINCE", "since", TABLE_AGE, NULL},
 		{"RESTARTS", "restarts", TABLE_RIGHT, NULL},
+		SHADOW_COLUMN,
 		{"OUTDATED", "outdated", TABLE_HIDE, NULL},
 		{"REASON", "reason", TABLE_HIDE | TABLE_CUT, NULL},
 	};
@@ -109,8 +109,10 @@ static void print_service(json_t *row)
 		printf("\n");
 		table_print(stdout, instances, columns, N_COLUMNS(columns));
 	}
-	for (size_t i = 0; i < json_array_size(instances); i++)
+	for (size_t i = 0; i < json_array_size(instances); i++) {
+		shadow_print_details(json_array_get(instances, i));
 		print_last_exit(json_array_get(instances, i));
+	}
 	if (json_array_size(json_object_get(row, "events")))
 		printf("\n");
 	history_print(json_object_get(row, "events"));
@@ -339,6 +341,13 @@ static json_t *difference_from(json_t *old, json_t *args)
 	return lines;
 }
 
+static void note_new_shadow(struct netctl *c, json_t *args, json_t *old)
+{
+	if (!c->json && !c->take_args && !service_option(old, "--shadow") &&
+	    service_option(json_object_get(args, "definition"), "--shadow"))
+		fprintf(stderr, SHADOW_NOTE "\n", c->arg[0]);
+}
+
 /* The difference is printed first, because the restart may take long or fail. */
 static int add(struct netctl *c, json_t *args, json_t *old)
 {
@@ -350,6 +359,7 @@ static int add(struct netctl *c, json_t *args, json_t *old)
 		fflush(stdout);
 		announce_new_mirror(args);
 	}
+	note_new_shadow(c, args, old);
 	if (service_takeover_try(c, args, old))
 		json_object_set(args, "has_changed", json_true());
 	if (c->take) /* for `netctl -f` */
@@ -426,6 +436,7 @@ static int show_dry_run(struct netctl *c, json_t *args, json_t *old)
 	if (!netctl_json(c, result)) {
 		printf("%s: %s\n", json_array_size(difference) ? "would change" : "unchanged", c->arg[0]);
 		print_difference(difference, args);
+		note_new_shadow(c, args, old);
 	}
 	return EXIT_OK;
 }

@@ -6,6 +6,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
+#include "userland/tools/commands/shadow_text.h"
 #include "userland/tools/netctl.h"
 #include "userland/tools/service_survey.h"
 #include "userland/tools/volume_notes.h"
@@ -77,6 +78,15 @@ static void print_recent_events(json_t *o)
 		printf("  note       `netctl history --since 1d` shows %lld more of these events\n", more);
 }
 
+static void print_shadows(json_t *rows)
+{
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		_free_ char *text = shadow_text(json_array_get(rows, i));
+
+		printf("  shadow     %s: %s\n", field_text(json_array_get(rows, i), "app"), text ?: "-");
+	}
+}
+
 static void print_details(json_t *o)
 {
 	json_t *datapath = json_object_get(o, "datapath"), *unprotected = json_object_get(o, "unprotected");
@@ -102,6 +112,7 @@ static void print_details(json_t *o)
 	print_count(o, "ports", "port", "ports", ", ");
 	print_count(o, "apps", "application", "applications", ", ");
 	print_count(o, "moves", "migration", "migrations", "\n");
+	print_shadows(json_object_get(o, "shadows"));
 	if (!field_int(o, "vips"))
 		printf("  note       clients need a VIP; add one with `netctl vip add ADDR/LEN`\n");
 	print_recent_events(o);

@@ -84,6 +84,13 @@ groups:
         annotations:
           summary: "Service {{ $labels.service }} keeps failing"
           description: "Run `netctl service show {{ $labels.service }}` for its last exit."
+      - alert: NetssiShadowStale
+        expr: max by (app) (netssi_shadow_usable) == 0 or max by (app) (netssi_shadow_age_seconds > 3 * netssi_shadow_interval_seconds)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The shadow of {{ $labels.app }} is missing or old"
+          description: "Run `netctl status` for the cause."
       - alert: NetssiAddressUnreachable
         expr: netssi_vip_reachable == 0
         for: 1m

@@ -2,7 +2,7 @@
 # fish completion for ssi-run. It completes ssi-run's options, then delegates to the wrapped command's
 # completion.
 
-complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --volume --data --source --ipc --listen --home --hostname --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity --node --nodes --apart --move --checkpoint --cpus --memory --image --mount --env --env-file --entrypoint --workdir --pull --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --runtime-directory --kill-mode --post-stop --exclusive --replaces --pre --post --reload --stop --reload-signal --stop-signal --start-timeout --stop-timeout)'
+complete -c ssi-run -x -a '(__fish_complete_subcommand -- --name --user --volume --data --source --ipc --listen --home --hostname --local-tcp --calls --health --health-interval --health-timeout --health-failures --weight --affinity --node --nodes --apart --move --checkpoint --cpus --memory --image --mount --env --env-file --entrypoint --workdir --pull --memory-max --memory-high --swap-max --cpu-max --cpu-weight --tasks-max --ulimit --groups --capabilities --umask --nice --oom-score-adj --type --pid-file --directory --runtime-directory --kill-mode --post-stop --exclusive --replaces --pre --post --reload --stop --reload-signal --stop-signal --start-timeout --stop-timeout --shadow --shadow-max-age)'
 complete -c ssi-run -l name -x -d 'application name in the cluster'
 complete -c ssi-run -l user -x -a '(__fish_complete_users)' -d 'run the command as this user'
 complete -c ssi-run -l standby -d 'wait until no application of this name runs'
@@ -63,6 +63,8 @@ complete -c ssi-run -l reload-signal -x -d 'signal that reloads the program'
 complete -c ssi-run -l stop-signal -x -d 'signal that stops the program'
 complete -c ssi-run -l start-timeout -x -d 'time limit of the start'
 complete -c ssi-run -l stop-timeout -x -d 'time limit of the stop'
+complete -c ssi-run -l shadow -x -d 'interval of the copy for a failover'
+complete -c ssi-run -l shadow-max-age -x -d 'do not use an older shadow'
 complete -c ssi-run -l no-new-privileges -d 'ignore set-user-ID bits'
 complete -c ssi-run -l detach -d 'run in the background'
 complete -c ssi-run -l health -x -a 'tcp: http:' -d 'health check'

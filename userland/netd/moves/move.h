@@ -89,6 +89,7 @@ enum move_how {
 	MOVE_DRY_RUN,
 	MOVE_RUNNING, /* the application runs until the dump freezes it */
 	MOVE_STILL,   /* the application is frozen before its ports are put on hold; see move_retry.c */
+	MOVE_SHADOW,  /* not a migration, and neither listed nor found; see move_shadow.h */
 };
 
 /* One attempt at a migration. */

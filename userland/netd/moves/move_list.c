@@ -55,7 +55,7 @@ static void peer_checks(void *arg, uint32_t from, json_t *request, struct peer_c
 	const struct checks_reply reply = {.checks = json_array(), .progress = json_object()};
 
 	for (struct move_source *s = n->moves ? n->moves->sources : NULL; s; s = s->next)
-		if (s->state == SOURCE_CHECKS)
+		if (s->state == SOURCE_CHECKS && s->how != MOVE_SHADOW)
 			json_array_append_new(reply.checks, check_entry(s));
 		else if (s->state == SOURCE_MOVES && s->bulk.pace)
 			json_object_set_new(reply.progress, s->app, move_progress_to_json(s));

@@ -11,10 +11,14 @@
 
 enum { MEMORY_AUTO, MEMORY_CRIU }; /* the values of the setting `memory` */
 
+bool move_memory_permits_stream(const struct move_source *s)
+{
+	return !s->avoids_library && member_get_setting_uint(s->netd->member, "memory") == MEMORY_AUTO;
+}
+
 bool move_memory_wants_stream(const struct move_source *s)
 {
-	return s->checked.memory_stream && !s->avoids_library &&
-	       member_get_setting_uint(s->netd->member, "memory") == MEMORY_AUTO;
+	return s->checked.memory_stream && move_memory_permits_stream(s);
 }
 
 void move_memory_stream_decide_use(struct move_source *s, const struct prepare_reply *target)

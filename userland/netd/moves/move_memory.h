@@ -14,6 +14,8 @@ struct prepare_reply;
 
 /* Returns true if the stream is used unless the target lacks it. */
 bool move_memory_wants_stream(const struct move_source *s);
+/* Likewise, whatever the size of the application. */
+bool move_memory_permits_stream(const struct move_source *s);
 /* Sets s->plan.memory_stream from the target's answer to the dry run of "move-prepare". */
 void move_memory_stream_decide_use(struct move_source *s, const struct prepare_reply *target);
 /* Returns true if the failure in s->why calls for another attempt without the stream and the fast path. */

@@ -48,6 +48,13 @@ void move_worker_procs_decide_criu_bypass(struct move_source *s, const struct pr
 	s->plan.same_kernel = field_equals(there, "kernel", workers_kernel_build().text);
 }
 
+void move_worker_procs_permit(struct move_source *s, const struct prepare_reply *target)
+{
+	s->plan.workers = !s->workers.why && s->plan.memory_stream && workers_format() &&
+			  field_int(target->workers, "format") == workers_format();
+	s->plan.same_kernel = field_equals(target->workers, "kernel", workers_kernel_build().text);
+}
+
 bool move_worker_procs_disable_for_retry(struct move_source *s)
 {
 	if (!s->plan.workers || s->kind != KIND_WORKER_RESTORE)

@@ -21,6 +21,8 @@ json_t *move_worker_procs_target_support_json(int format);
 bool move_worker_procs_detection_is_needed(struct move_source *s);
 /* Call after move_memory_stream_decide_use(). */
 void move_worker_procs_decide_criu_bypass(struct move_source *s, const struct prepare_reply *target);
+/* For a shadow: considers only the settings and the two nodes. */
+void move_worker_procs_permit(struct move_source *s, const struct prepare_reply *target);
 /* Call for a rollback. Returns true if the next attempt, which then has no workers, may succeed. */
 bool move_worker_procs_disable_for_retry(struct move_source *s);
 /* Returns the share of the processes that the check expects to be workers. */

@@ -27,6 +27,7 @@
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/moves/move.h"
 #include "userland/netd/sets/service_table.h"
+#include "userland/netd/sets/shadow_table.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/netd/ctl/ctl_note.h"
 
@@ -34,6 +35,7 @@
 #define CLIENTS_MS    500   /* retry interval while the clients of a backend finish */
 #define SAMPLE_MS     10000 /* how long a sample is used; migrations since then are accounted for */
 #define SHARE_MS      3000  /* how long a drained backend may still receive new clients */
+#define SHADOWS_MS    30000 /* how long the shutdown of a node may wait for shadows */
 
 /* ---- one drain ---- */
 
@@ -55,6 +57,7 @@ struct drain {
 	json_t *idle;		 /* {APP: APP}: backends that stay, with no clients left */
 	json_t *timed_out;	 /* {APP: APP}: backends that stay, with clients after --drain-timeout */
 	json_t *awaited;	 /* {APP: true}: backends for whose clients the drain has waited */
+	json_t *shadows;	 /* {APP: the last notice about its shadow} */
 	int64_t timeout_s;	 /* --drain-timeout, or -1 */
 	bool is_shutdown;	 /* systemd limits the time, so the timeouts of the services do not apply */
 	uint64_t share_until_ms; /* uv_now() deadline for SHARE_MS, 0 until first needed */
@@ -87,6 +90,7 @@ static void drain_free(struct drain *d)
 	json_decref(d->idle);
 	json_decref(d->timed_out);
 	json_decref(d->awaited);
+	json_decref(d->shadows);
 	json_decref(d->busy);
 	json_decref(d->told);
 	uv_close((uv_handle_t *)&d->retry, drain_freed);
@@ -314,7 +318,49 @@ static bool drain_fronts(struct drain *d)
 	return is == HANDOVER_UNDER_WAY;
 }
 
-/* True while the drain must wait for an incoming migration that began earlier, or for a director handover. */
+/* Returns "" if the primary node can be expected to replace the shadow. */
+static const char *why_shadow_stays(struct drain *d, const struct shadow_record *v)
+{
+	const struct node_info *primary =
+		nodes_find_by_number(kddm_find_set_by_id(d->netd->kddm, NODES_TYPE_ID), v->app.node);
+
+	if (d->is_shutdown && uv_now(d->netd->loop) - d->since_ms > SHADOWS_MS)
+		return "the shutdown cannot wait any longer";
+	if (v->state != SHADOW_FOLLOWS) /* the drain migrates the application after its takeover */
+		return "";
+	return primary && primary->flags & NODE_AWAY ? "netd is stopped on the application's node"
+						     : v->problem;
+}
+
+/* Returns true while a shadow on the node is being replaced. One that stays does not fail the drain. */
+static bool drain_shadows(struct drain *d)
+{
+	const struct kddm_object *obj;
+	char app[APP_NAME_MAX];
+	bool waits = false;
+
+	kddm_for_each(d->netd->sets.shadows, obj)
+	{
+		const struct shadow_record *v = obj->value;
+		const char *why = why_shadow_stays(d, v);
+		json_t *notice;
+
+		if (v->usable.node != d->node)
+			continue;
+		tables_key_to_app_name(obj, app);
+		waits |= !*why;
+		notice = *why ? json_sprintf("the shadow of %s stays, and is lost if the node stops: %s", app,
+					     why)
+			      : json_sprintf("waiting until %s has a shadow on another node", app);
+		if (!json_equal(notice, json_object_get(d->shadows, app)))
+			ctl_send_event_to_client(d->request, json_pack("{ss ss sO*}", "what", "shadow", "app",
+								       app, "notice", notice));
+		json_object_set_new(d->shadows, app, notice);
+	}
+	return waits;
+}
+
+/* True while the drain must wait for an earlier incoming migration, a director handover or a shadow. */
 static bool drain_awaits(struct drain *d)
 {
 	const struct kddm_object *obj;
@@ -326,7 +372,7 @@ static bool drain_awaits(struct drain *d)
 		if (m.dst == d->node && m.step != MOVE_ABORTED)
 			return true;
 	}
-	return drain_fronts(d);
+	return drain_fronts(d) || drain_shadows(d);
 }
 
 /* Leave the application on the node, and continue with the others. */
@@ -575,6 +621,7 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 			    .awaited = json_object(),
 			    .timeout_s = ctl_arg_int(args, "drain_timeout_s", -1, 0, INT32_MAX, &bad),
 			    .is_shutdown = until_boot && !field_true(args, "rolling"),
+			    .shadows = json_object(),
 			    .busy = json_object(),
 			    .told = json_object()};
 	drains++;

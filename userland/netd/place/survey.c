@@ -17,6 +17,7 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/sets/shadow_table.h"
 #include "userland/netd/sets/stamp_age.h"
 
 #define ASK_MS	  (CHILD_MS + 1000)
@@ -160,6 +161,20 @@ static void add_usage(struct placement_snapshot *p, struct placement_node *node,
 	}
 }
 
+/* A node's sample includes the memory of its complete shadows. */
+static void add_shadow(struct placement_snapshot *p, const struct shadow_record *v)
+{
+	struct placement_node *usable = placement_find_node_by_number(p, v->usable.node);
+	struct placement_node *filling = placement_find_node_by_number(p, v->filling.node);
+
+	if (usable && v->state != SHADOW_RESUMES)
+		usable->reserved_memory += v->bytes;
+	if (filling && !*v->problem) {
+		filling->reserved_memory += v->bytes;
+		filling->memory += (double)v->bytes;
+	}
+}
+
 static bool serves(void *arg, const struct placement_app *app, const struct placement_node *node)
 {
 	struct lb_backend_conflict rival;
@@ -190,6 +205,7 @@ void load_survey_build_snapshot(struct netd *n, struct load_survey *s, json_t *s
 			add_node(n, s, obj->value);
 	}
 	kddm_for_each(n->sets.apps, obj) add_app(n, p, obj);
+	kddm_for_each(n->sets.shadows, obj) add_shadow(p, obj->value);
 	if (start)
 		p->apps[p->n_apps++] = *start;
 	placement_sort_and_group_apps(p);

@@ -53,6 +53,12 @@ static inline const struct shadow_record *shadow_record_of(const struct replicat
 	return obj ? (const struct shadow_record *)obj->value : NULL;
 }
 
+/* Returns the place that gets the rounds. */
+static inline struct shadow_place shadow_newest_place(const struct shadow_record *v)
+{
+	return v->filling.node ? v->filling : v->usable;
+}
+
 /* Returns true from the death of the primary node until the takeover has succeeded or failed. */
 static inline bool shadow_is_taking_over(const struct replicated_tables *sets, const char *app)
 {

@@ -23,7 +23,7 @@ static void print_progress(struct netctl *c, json_t *event)
 		fprintf(stderr, "  %s to %s ...\n", field_or_dash(event, "app"), field_or_dash(event, "to"));
 	else if (strstr(what, "clients")) /* `left` counts applications, but would be read as clients */
 		fprintf(stderr, "  %s %s\n", field_or_dash(event, "app"), what);
-	else
+	else if (strcmp(what, "shadow"))
 		fprintf(stderr, "  %s %s, %lld left\n", field_or_dash(event, "app"),
 			strcmp(what, "moved") ? what : "migrated", left);
 	if (field_string(event, "notice"))

@@ -270,6 +270,24 @@ static bool volumes_are_mirrored(const struct node *n)
 	return true;
 }
 
+/* A shadow that cannot be filled is a warning of `netctl status` instead. */
+static bool shadows_are_filled(const struct node *n)
+{
+	json_auto_t *apps = query("apps");
+	json_t *app;
+	size_t i;
+
+	json_array_foreach(apps, i, app)
+	{
+		json_t *shadow = json_object_get(app, "shadow");
+
+		if (json_is_object(shadow) && !field_equals(shadow, "state", "usable") &&
+		    !*field_text(shadow, "problem"))
+			return problem("the shadow of %s is not complete", field_text(app, "app"));
+	}
+	return apps || problem("netd does not report the state of the shadows");
+}
+
 static bool may_reboot(const struct node *n)
 {
 	return quorum_without(n, false) && volumes_are_mirrored(n);
@@ -430,7 +448,8 @@ static int prepare(struct node *n)
 	if (r)
 		return r;
 	r = drain(n);
-	return (fresh ? store(n, STEP_DRAINED) : EXIT_OK) ?: r;
+	r = (fresh ? store(n, STEP_DRAINED) : EXIT_OK) ?: r;
+	return r ?: await(shadows_are_filled, n, rolling.options.wait_s);
 }
 
 static int run_command(struct node *n)
@@ -535,7 +554,7 @@ static int bring_back(struct node *n)
 	r = r ?: await(node_is_in_service, n, rolling.options.wait_s);
 	if (!r && !rolling.options.no_return && !is(n, "drained"))
 		return_apps(n);
-	r = r ?: store(n, STEP_DONE);
+	r = r ?: await(shadows_are_filled, n, rolling.options.wait_s) ?: store(n, STEP_DONE);
 	if (!r)
 		progress(n, is(n, "drained") && !n->keep_drained
 				    ? "done (it was drained meanwhile, and stays drained)"

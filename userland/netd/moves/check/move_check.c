@@ -316,8 +316,10 @@ static enum error_kind lasting_kind(json_t *refusals)
 
 json_t *move_check_refusals_to_error(json_t *refusals, enum move_checked_for purpose)
 {
-	static const char *const verbs[] = {
-		[FOR_MIGRATION] = "migrated", [FOR_CHECKPOINT] = "checkpointed", [FOR_RESTORE] = "restored"};
+	static const char *const verbs[] = {[FOR_MIGRATION] = "migrated",
+					    [FOR_CHECKPOINT] = "checkpointed",
+					    [FOR_RESTORE] = "restored",
+					    [FOR_SHADOW] = "shadowed"};
 	json_t *r = json_array_get(refusals, 0);
 	const char *reason = field_string(r, "reason") ?: "?";
 	const char *path = field_text(r, "path");

@@ -65,7 +65,7 @@ void move_check_closed_file_name_conflict(json_t *notes, const char *app, const 
 void move_check_file_content_matches(json_t *refusals, json_t *notes, const char *path, json_t *file);
 
 /* Combine an array of refusals into one error: {"error","code","remedy"}. */
-enum move_checked_for { FOR_MIGRATION, FOR_CHECKPOINT, FOR_RESTORE };
+enum move_checked_for { FOR_MIGRATION, FOR_CHECKPOINT, FOR_RESTORE, FOR_SHADOW };
 json_t *move_check_refusals_to_error(json_t *refusals, enum move_checked_for purpose);
 /* Adds the notes from the target or from the dump to those of `check`, without duplicates. */
 void move_check_merge_notes(json_t *notes, json_t *later);

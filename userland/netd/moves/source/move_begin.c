@@ -28,7 +28,7 @@
 
 /* ---- check for blockers on the source ---- */
 
-static bool check_source(void *arg)
+bool move_source_check_here(void *arg)
 {
 	struct move_source *s = arg;
 	_free_ char *sockets = move_localhost_target_sockets(s);
@@ -36,7 +36,9 @@ static bool check_source(void *arg)
 	return step_runner_call_supervisor(
 		&s->steps,
 		REQUEST(check, .notes = true, .workers = move_worker_procs_detection_is_needed(s),
-			.streams = move_localhost_can_relay_conns(s) ? MAYBE_TRUE : MAYBE_FALSE,
+			.shadow = s->plan.shadow,
+			.streams = !s->plan.shadow && move_localhost_can_relay_conns(s) ? MAYBE_TRUE
+											: MAYBE_FALSE,
 			.target_sockets = sockets),
 		MOVE_CHECK_MS);
 }
@@ -45,7 +47,7 @@ static bool check_source(void *arg)
 	json_array_append_new((s)->refusals, answer_blocker(kind, "", __VA_ARGS__))
 
 /* An application that is waiting for its --data directories may migrate only to the node that has them. */
-static void check_data(struct move_source *s)
+void move_source_check_data(struct move_source *s)
 {
 	const char *node = supervisor_get_status(move_source_find_supervisor(s))->data_node;
 
@@ -99,9 +101,8 @@ static void check_ports(struct move_source *s)
 				  "stop the program that uses the port, or close the connection", "%s", why);
 }
 
-static bool on_source_checked(void *arg, json_t *answer)
+void move_source_take_check(struct move_source *s, json_t *answer)
 {
-	struct move_source *s = arg;
 	json_t *r;
 	size_t i;
 
@@ -111,13 +112,18 @@ static bool on_source_checked(void *arg, json_t *answer)
 	s->refusals = json_incref(s->checked.refusals) ?: json_array();
 	/* An older supervisor sends no kinds. */
 	json_array_foreach(s->refusals, i, r) error_set_kind(r, error_kind_of(r));
-	check_data(s);
+}
+
+static bool on_source_checked(void *s, json_t *answer)
+{
+	move_source_take_check(s, answer);
+	move_source_check_data(s);
 	check_ports(s);
 	return true;
 }
 
 const struct operation_step source_check_here = {
-	.begin = check_source,
+	.begin = move_source_check_here,
 	.done = on_source_checked,
 	.what = "cannot inspect the application",
 };
@@ -128,11 +134,12 @@ const struct operation_step source_check_here = {
  * Send the supervisor's hello and the application's requirements. This is a dry run, so the target creates
  * nothing yet.
  */
-static bool check_target(void *arg)
+bool move_source_check_there(void *arg)
 {
 	struct move_source *s = arg;
 	json_auto_t *program = move_program_file_list_to_json(s->program);
 	json_t *request = ENCODE(prepare_request, .move = {s->app, s->id}, .dry_run = true,
+				 .shadow = s->plan.shadow,
 				 .footprint = move_footprint(s, move_memory_wants_stream(s)),
 				 .desc = supervisor_get_status_json(move_source_find_supervisor(s)),
 				 .cpu = s->checked.cpu, .files = s->checked.files, .program = program,
@@ -212,21 +219,26 @@ static void add_target_refusals(struct move_source *s, json_t *refusals)
 	}
 }
 
+void move_source_take_target_check(struct move_source *s, const struct prepare_reply *reply)
+{
+	add_target_refusals(s, reply->refusals);
+	move_check_merge_notes(s->checked.notes, reply->notes);
+	move_program_store_target_file_locations(s->program, reply->program);
+	s->target_memory.tmpfs_data = reply->tmpfs_data;
+}
+
 static bool on_target_checked(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 	const struct prepare_reply reply = DECODE(prepare_reply, answer);
 	json_auto_t *sampled = NULL;
 
-	add_target_refusals(s, reply.refusals);
-	move_check_merge_notes(s->checked.notes, reply.notes);
+	move_source_take_target_check(s, &reply);
 	move_localhost_note_names_changing_server(s, s->checked.notes);
 	move_affinity_note_mismatches(s->checked.notes, s->checked.placement, reply.online);
 	s->plan.streams = reply.streams && s->checked.parted; /* even if the list is still empty */
 	move_data_dir_stream_decide_use(s, &reply);
-	move_program_store_target_file_locations(s->program, reply.program);
 	move_memory_stream_decide_use(s, &reply);
-	s->target_memory.tmpfs_data = reply.tmpfs_data;
 	sampled = move_footprint_check_sample(s);
 	add_target_refusals(s, sampled);
 	move_worker_procs_decide_criu_bypass(s, &reply);
@@ -247,7 +259,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 }
 
 const struct operation_step source_check_there = {
-	.begin = check_target,
+	.begin = move_source_check_there,
 	.done = on_target_checked,
 	.failed = on_target_check_failed,
 };

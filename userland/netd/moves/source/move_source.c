@@ -19,7 +19,7 @@
 struct move_source *move_source_find(struct netd *n, const char *app)
 {
 	for (struct move_source *s = n->moves->sources; s; s = s->next)
-		if (strcmp(s->app, app) == 0 && s->state != SOURCE_ENDED)
+		if (strcmp(s->app, app) == 0 && s->state != SOURCE_ENDED && s->how != MOVE_SHADOW)
 			return s;
 	return NULL;
 }

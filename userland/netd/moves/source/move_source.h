@@ -21,6 +21,7 @@
 #include "move_footprint.h"
 #include "move_progress.h"
 #include "move_rounds.h"
+#include "move_shadow.h"
 #include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/apps/steps.h"
 #include "userland/netd/apps/underway.h"
@@ -80,6 +81,7 @@ struct move_source {
 	json_t *pipes;	  /* pipes to processes outside the application, for the target */
 	json_t *dumped;	  /* statistics from the local supervisor */
 	json_t *resumed;  /* statistics from the target */
+	struct move_shadow shadow;
 	struct freeze_watch *pause;
 	struct peer_call *call; /* the migrate request; NULL once answered */
 	/* a pending cancel request, answered with the application's final location */
@@ -133,6 +135,12 @@ void move_source_submit_table_changes(struct move_source *s, struct kddm_batch *
 /* move_begin.c */
 extern const struct operation_step source_check_here, source_check_there, source_record, source_prepare,
 	source_rounds, source_limit, source_notice, source_ready, source_stream, source_await;
+/* The parts of the two checks that a shadow shares. Blockers are added to s->refusals. */
+bool move_source_check_here(void *arg);
+void move_source_take_check(struct move_source *s, json_t *answer);
+void move_source_check_data(struct move_source *s);
+bool move_source_check_there(void *arg);
+void move_source_take_target_check(struct move_source *s, const struct prepare_reply *reply);
 /* move_program_steps.c */
 extern const struct operation_step source_program, source_files_way, source_files;
 /* move_freeze.c */

@@ -13,8 +13,10 @@
 #include "ckpt/datadir/data_links.h"
 #include "ckpt/events/events.h"
 #include "ckpt/fastpath/fastpath.h"
+#include "ckpt/files/written.h"
 #include "ckpt/job.h"
 #include "ckpt/files/paths.h"
+#include "ckpt/sockets/inner.h"
 #include "ckpt/tracker.h"
 #include "ckpt/processes.h"
 #include "ckpt/proc/namespaces.h"
@@ -67,6 +69,20 @@ static int recheck_frozen(struct ckpt_job *j, const pid_t *pids, const pid_t *ot
 		       ?: (j->streams ? called_accept(others, j->error) : 0);
 }
 
+/* Loopback packets are dropped only if data could still pass between the two ends of an inner connection. */
+static int examine_for_shadow(struct ckpt_job *j, const pid_t *pids, const pid_t *workers,
+			      const pid_t *others)
+{
+	struct inode_set inner = {0};
+	int err = fastpath_export_outer(pids, workers, j->dir, &inner, j->error);
+
+	if (err > 0)
+		err = lo_block_set(j->lo_block, LO_BLOCK_BOTH);
+	err = err ?: inner_sockets_save(others, &inner, j->dir, j->error);
+	free(inner.at);
+	return err ?: written_files_save(j, others);
+}
+
 /* The connections are hidden first, so that the later steps skip these fds. */
 static int examine_frozen(struct ckpt_job *j)
 {
@@ -74,10 +90,12 @@ static int examine_frozen(struct ckpt_job *j)
 	_free_ pid_t *pids = list_dumped_pids(j),
 		     *workers = worker_verdicts_list_worker_pids(&verdicts, PIDS_OF_APPLICATION);
 	_free_ pid_t *others = worker_verdicts_list_criu_pids(&verdicts, PIDS_OF_APPLICATION, pids);
-	const int err = j->fastpath ? fastpath_export_sockets(pids, workers, j->dir,
-							      j->tcp == CKPT_TCP_IMAGES, j->error)
-				    : 0;
+	int err = 0;
 
+	if (j->shadow)
+		err = examine_for_shadow(j, pids, workers, others);
+	else if (j->fastpath)
+		err = fastpath_export_sockets(pids, workers, j->dir, j->tcp == CKPT_TCP_IMAGES, j->error);
 	return err ?: recheck_frozen(j, pids, others);
 }
 
@@ -176,7 +194,7 @@ int ckpt_dump_app(struct ckpt_job *j)
 	err = err ?: criu_run_until_notification(&criu, CRIU_ALL_STOPPED) ?: aio_await_idle(0, j->error);
 	err = err ?: tell_tracker(j, TRACKER_FROZEN);
 	/* The supervisor lists the accept queues next, so they must no longer change. */
-	err = err ?: lo_block_set(j->lo_block, LO_BLOCK_BOTH) ?: j->reached(j, CKPT_FROZEN);
+	err = err ?: (j->shadow ? 0 : lo_block_set(j->lo_block, LO_BLOCK_BOTH)) ?: j->reached(j, CKPT_FROZEN);
 	err = err ?: (ipc_left_out ? check_ipc_still_empty(j) : 0);
 	err = err ?: examine_frozen(j) ?: await_tracker(j);
 	/* CRIU dumps the processes, and then we add the data directories. */

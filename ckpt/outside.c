@@ -17,6 +17,7 @@
 #include "ckpt/proc/fds.h"
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
+#include "ckpt/sockets/inner.h"
 #include "ckpt/sockets/passed.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/sockets/state.h"
@@ -97,8 +98,8 @@ int ckpt_dump_prepare(const struct ckpt_supervisor_context *o, const pid_t *pids
 	open_sockets_prepare();
 	ckpt_tasks_load_bpf_programs();
 	forget_peers();
-	fast = o->fastpath && o->tcp != CKPT_TCP_CLOSED &&
-			       (o->workers || fastpath_meets_connection_threshold(pids, &n))
+	fast = o->shadow || (o->fastpath && o->tcp != CKPT_TCP_CLOSED &&
+			     (o->workers || fastpath_meets_connection_threshold(pids, &n)))
 		       ? FAST_CHOSEN
 		       : FAST_UNUSED;
 	fast_sockets = 0;
@@ -126,6 +127,8 @@ void ckpt_dump_inspect_frozen_processes(const struct ckpt_supervisor_context *o,
 {
 	struct ckpt_fd_list *all;
 
+	if (o->shadow)
+		return;
 	/* Which sockets remain for CRIU is not known yet in these cases. */
 	if (fast != FAST_UNUSED) {
 		forget_peers();
@@ -146,7 +149,7 @@ int ckpt_dump_recheck_blockers(const struct ckpt_supervisor_context *o, const pi
 	char text[CKPT_ERROR_MAX / 2];
 	const char *remedy;
 
-	if (!late_peers)
+	if (!late_peers && !o->shadow)
 		inspect_peers(o, pids);
 	if (json_array_size(late_peers) == 0)
 		return ckpt_check_no_new_mounts(pids, error);
@@ -171,8 +174,9 @@ static int save_sockets(const struct ckpt_supervisor_context *o, const struct ck
 {
 	bool written = ckpt_socket_options_save(all, o->dir) == 0 &&
 		       socket_nonlocal_addresses_save(all, o->dir) == 0 &&
-		       ckpt_save_datagrams_and_unaccepted_conns(
-			       all, o->dir, o->accepts, loopback_conns_store_unaccepted_if_relayed) == 0;
+		       (o->shadow ||
+			ckpt_save_datagrams_and_unaccepted_conns(
+				all, o->dir, o->accepts, loopback_conns_store_unaccepted_if_relayed) == 0);
 	int err = loopback_conns_send_unaccepted_to_relay(o->streams, o->dir, error);
 
 	if (err || written)
@@ -186,7 +190,9 @@ static int save_extra_state(const struct ckpt_supervisor_context *o, const struc
 {
 	int err = o->tcp == CKPT_TCP_MODULE ? ckpt_conns_check_no_fds_in_flight(all, error) : 0;
 
-	err = err ?: socket_state_save(all, o->dir, o->streams, error);
+	err = err ?: socket_state_save(all, o->dir, o->streams, o->shadow, error);
+	if (o->shadow)
+		return err ?: save_sockets(o, all, error);
 	err = err ?: loopback_conns_get_source_queueing_result(error) ?: keep_pipes(o, all, stdio, error);
 	if (!err) {
 		dump_losses.listeners = unix_listeners_hand_over_to_relay(all, o->streams, o->home, o->dir);
@@ -215,11 +221,12 @@ int ckpt_dump_verify_and_save_non_criu_state(const struct ckpt_supervisor_contex
 	if (n < 0)
 		return n == -EOPNOTSUPP ? -EAGAIN : n; /* the module accepted all sockets in the check */
 	all = ckpt_list_fds_except_exported_conns(o, of_criu);
-	n = count_fast_sockets(o, of_criu, error)
+	err = o->shadow ? inner_sockets_mark_others(all, o->dir, error) : 0;
+	n = err ?: count_fast_sockets(o, of_criu, error)
 		    ?: (o->tcp == CKPT_TCP_MODULE ? n : ckpt_count_and_check_tcp_connections(all, error));
 	err = n < 0 ? n
-		    : ckpt_verify_images_match_processes(CKPT_AFTER_DUMP, of_criu, all, o->dir, o->tcp,
-							 error);
+		    : ckpt_verify_images_match_processes(CKPT_AFTER_DUMP, of_criu, all, o->dir,
+							 o->shadow ? CKPT_TCP_CLOSED : o->tcp, error);
 	err = err ?: scm_rights_check_locks(all, of_criu, error);
 	err = err ?: ckpt_tasks_save_snapshot(pids, of_criu, o->dir, error) ?: save_extra_state(o, all, pipes, error);
 	ckpt_count_fds_per_stdio_pipe(all, pipes, users);

@@ -26,11 +26,12 @@
  *   data      data directories to migrate
  *   root      root process of the images
  *   ipc_host  the application uses the host's IPC namespace
+ *   shadow    finds the blockers of a shadow instead
  *   parted    receives the refusals that do not apply if both nodes run ssi-streams; may be NULL
  *   notes     receives, in the same format, the state that is not migrated; may be NULL
  */
 json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root,
-			   bool ipc_host, json_t *split_conns, json_t *notes);
+			   bool ipc_host, bool shadow, json_t *split_conns, json_t *notes);
 /* Formats the first refusal as one line. Returns its remedy, which is valid as long as the array. */
 const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
 /*
@@ -65,7 +66,7 @@ const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
  *   *TEXT          something that the target tries out: {"kind"}; see netd/moves/check/move_probes.h
  *   ?PATH          a path that only has to exist: {"reason", "remedy"}, and "inode" if it must be the same
  */
-json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data);
+json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data, bool shadow);
 
 /*
  * Checks that are repeated during the freeze.

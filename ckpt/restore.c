@@ -19,6 +19,7 @@
 #include "ckpt/events/events.h"
 #include "ckpt/external/home_names.h"
 #include "ckpt/fastpath/fastpath.h"
+#include "ckpt/files/written.h"
 #include "ckpt/images/images.h"
 #include "ckpt/job.h"
 #include "ckpt/memory/receiver.h"
@@ -365,6 +366,7 @@ int ckpt_restore_app(struct ckpt_job *j)
 	err = err ?: patch_images(j) ?: home_sockets_create_proxies(j);
 	err = err ?: ckpt_create_target_runtime_files(j->dir, j->error);
 	err = err ?: place_directories(j, &r.syncs) ?: rootfs_mount_volume_and_assemble_root(j->error) ?: sandbox_bind_mounts(j->error);
+	err = err ?: (j->shadow ? written_files_verify(j) : 0);
 	err = err ?: fix_names(j) ?: ckpt_check_file_locks_available(j->dir, j->error);
 	err = err ?: peercred_plan_build_from_images(j->dir, r.criu.pid, j->error);
 	err = err ?: fastpath_restore_begin_connecting(j->dir, j->tcp, j->error);

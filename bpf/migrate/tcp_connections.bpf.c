@@ -150,7 +150,7 @@ static __always_inline bool has_attachments(const struct file *file, const struc
 	return sk->__sk_common.skc_bound_dev_if || IS_SET(sk, sk_filter) || IS_SET(sk, sk_user_data) ||
 	       (inet->inet_opt && BPF_CORE_READ(inet, inet_opt, opt.optlen)) || (np && IS_SET(np, opt)) ||
 	       IS_SET(tp, inet_conn.icsk_ulp_ops) || IS_SET(tp, md5sig_info) || IS_SET(tp, ao_info) ||
-	       IS_SET(tp, saved_syn) || has_owner(file) || IS_SET(inode, i_flctx);
+	       IS_SET(tp, saved_syn) || IS_SET(inode, i_flctx);
 }
 
 /* Returns true if the connection has state that struct tcp_export_state cannot express. */
@@ -161,6 +161,15 @@ static __always_inline bool has_unusual_state(const struct tcp_sock *tp)
 	return sk->__sk_common.skc_state != BPF_TCP_ESTABLISHED || BITS(sk, sk_shutdown) || sk->sk_err ||
 	       sk->sk_err_soft || sk->sk_error_queue.qlen || tp->urg_data || tp->snd_up != tp->snd_una ||
 	       tp->snd_nxt != tp->write_seq || BITS(tp, repair) || OPTIONAL(tp, tcp_usec_ts);
+}
+
+static __always_inline enum tcp_export_kind kind_of(const struct file *file, const struct tcp_sock *tp)
+{
+	if (!tp->inet_conn.icsk_inet.sk.__sk_common.skc_dport || (file->f_flags & ~O_NONBLOCK) != O_RDWR ||
+	    has_owner(file))
+		return TCP_EXPORT_OTHER_TCP;
+	return has_unusual_state(tp) || has_attachments(file, tp) ? TCP_EXPORT_UNUSUAL
+								  : TCP_EXPORT_CONNECTION;
 }
 
 static __always_inline void read_addresses(struct tcp_export_state *s, const struct sock_common *c)
@@ -263,11 +272,11 @@ int tcp_export_fds(struct bpf_iter__task_file *ctx)
 	if (!task || !file)
 		return 0;
 	tp = tcp_of(file);
-	if (tp && (file->f_flags & ~O_NONBLOCK) == O_RDWR && !has_unusual_state(tp) &&
-	    !has_attachments(file, tp)) {
+	if (tp) {
 		const struct inet_sock *inet = &tp->inet_conn.icsk_inet;
 
-		out.kind = TCP_EXPORT_CONNECTION;
+		out.kind = kind_of(file, tp);
+		out.has_unsent = tp->snd_nxt != tp->write_seq;
 		out.cloexec = is_cloexec(task, out.fd);
 		out.inode = file->f_inode->i_ino;
 		out.references = count_references(file);
@@ -277,9 +286,6 @@ int tcp_export_fds(struct bpf_iter__task_file *ctx)
 		read_addresses(&out.state, &inet->sk.__sk_common);
 		read_tcp(&out.state, tp);
 		read_socket(&out.state, file, &inet->sk);
-	} else if (tp) {
-		out.kind = TCP_EXPORT_OTHER_TCP;
-		out.state.remote_port = tp->inet_conn.icsk_inet.sk.__sk_common.skc_dport;
 	} else if (has_unix_messages(file)) {
 		out.kind = TCP_EXPORT_MESSAGES;
 	} else if (file->f_inode->i_sb->s_magic == ANON_INODE_FS_MAGIC) {

@@ -11,6 +11,7 @@ enum tcp_export_flag {
 	TCP_EXPORT_TIMESTAMPS = 4,
 	TCP_EXPORT_NONBLOCK = 8,
 	TCP_EXPORT_REUSEADDR = 16,
+	TCP_EXPORT_RESET = 32, /* set in a round of a shadow: the connection is restored as reset */
 };
 
 /* An established connection. This structure is also part of the checkpoint format. */
@@ -35,15 +36,16 @@ enum tcp_export_kind {
 	TCP_EXPORT_OTHER,
 	TCP_EXPORT_ANONYMOUS,  /* an anonymous inode, which may be an epoll set */
 	TCP_EXPORT_CONNECTION, /* `state` and the socket options describe the socket completely */
-	TCP_EXPORT_OTHER_TCP,  /* only `state.remote_port` is set */
+	TCP_EXPORT_UNUSUAL,    /* a connection with further state, which only a reset makes irrelevant */
+	TCP_EXPORT_OTHER_TCP,  /* no connection, or one with unusual file flags or an owner */
 	TCP_EXPORT_MESSAGES,   /* a UNIX socket with unread messages, which may contain fds */
 };
 
 struct tcp_export {
 	__s32 fd;
-	__u8 kind; /* enum tcp_export_kind; the remaining fields are set only for a connection */
+	__u8 kind; /* enum tcp_export_kind; the remaining fields are set only for TCP */
 	__u8 cloexec;
-	__u16 pad;
+	__u16 has_unsent;
 	__u64 inode;
 	__u64 options;	  /* a hash that is equal for sockets with equal options */
 	__u32 references; /* to the open file, from fds, queued messages and running system calls */

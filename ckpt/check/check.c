@@ -26,6 +26,7 @@
 #include "ckpt/check/check.h"
 #include "ckpt/check/check_events.h"
 #include "ckpt/datadir/data.h"
+#include "ckpt/files/written.h"
 #include "ckpt/memory/protect.h"
 #include "ckpt/sockets/multicast.h"
 #include "ckpt/external/pipes.h"
@@ -242,7 +243,7 @@ static void check_pipe(struct migration_check *c, const struct ckpt_process_fd *
 		check_writerless_fifo(c, f);
 		return;
 	}
-	if (!check_is_inode_in_unread_scm_rights(c, f->st.st_ino))
+	if (!c->shadow && !check_is_inode_in_unread_scm_rights(c, f->st.st_ino))
 		refuse_pipe(c, f);
 }
 
@@ -342,7 +343,7 @@ static void check_unix(struct migration_check *c, const struct ckpt_process_fd *
 	peer = unix_pairs_peer(&c->pairs, f->st.st_ino);
 	if (peer && type == SOCK_DGRAM && is_own_socket(c, peer))
 		check_own_peer(c, f, fd, peer);
-	if (!peer || is_own_socket(c, peer) || check_is_inode_in_unread_scm_rights(c, peer))
+	if (!peer || c->shadow || is_own_socket(c, peer) || check_is_inode_in_unread_scm_rights(c, peer))
 		return;
 	if (c->split_conns && can_relay(f, fd))
 		c->refusals = c->split_conns;
@@ -619,7 +620,7 @@ static void check_maps(struct migration_check *c, pid_t pid)
 }
 
 json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *const *data, pid_t root,
-			   bool ipc_host, json_t *split_conns, json_t *notes)
+			   bool ipc_host, bool shadow, json_t *split_conns, json_t *notes)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
 	json_auto_t *no_databases = json_object();
@@ -631,6 +632,7 @@ json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *con
 				    .pipes = pipes,
 				    .data = data,
 				    .ipc_host = ipc_host,
+				    .shadow = shadow,
 				    .split_conns = split_conns};
 
 	multicast_groups_read_host_memberships();
@@ -648,6 +650,8 @@ json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *con
 	check_refuse_pending_aio_poll_requests(&c);
 	check_all_deleted_files_link_remap_safe(&c);
 	check_files_can_be_reopened(&c);
+	if (shadow)
+		written_files_check(&c);
 	if (notes)
 		json_decref(runtime_files_list_migratable_closed_files(&c));
 	if (pids && *pids) {

@@ -288,7 +288,7 @@ void check_node_local_connections_migratable(struct migration_check *c)
 	socket_table_sort(&c->peers);
 	if (c->n_unix)
 		qsort(c->unix_sockets, c->n_unix, sizeof(*c->unix_sockets), compare_inodes);
-	for (size_t i = 0; i < c->peers.n; i++) {
+	for (size_t i = 0; !c->shadow && i < c->peers.n; i++) {
 		const struct inet_socket_table_entry *s = &c->peers.sock[i], *has;
 
 		if (s->state == TCP_LISTEN || is_closed(s))

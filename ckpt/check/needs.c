@@ -793,7 +793,7 @@ static void trim_to_size(json_t *files)
 	}
 }
 
-json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data)
+json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data, bool shadow)
 {
 	json_t *files;
 	uid_t last = 0;
@@ -804,7 +804,7 @@ json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data)
 	add_closed_files(files, pids, data);
 	drop_watched_duplicates(files);
 	target_require_kernel_features(files, pids);
-	target_require_network_settings(files, pids);
+	target_require_network_settings(files, pids, shadow);
 	target_require_loopback_udp_services(files, pids);
 	for (const pid_t *p = pids; p && *p && !image_root.file; p++) /* an image has its own users */
 		last = add_user(files, *p, last);

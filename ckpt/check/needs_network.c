@@ -21,6 +21,7 @@
 
 struct network_needs {
 	json_t *list;
+	bool shadow; /* TCP connections are restored without their addresses */
 	pid_t pid;
 	ino_t *connected; /* the inodes of the connected IP sockets */
 	size_t n_connected, size;
@@ -122,6 +123,8 @@ static void add_socket(void *arg, const struct open_socket *s)
 	if (s->family != AF_INET && s->family != AF_INET6)
 		return;
 	add_kind(n, s);
+	if (n->shadow && socket_is_tcp(s) && s->state != TCP_LISTEN)
+		return;
 	add_address(n, s);
 	if (s->peer) {
 		n->connected = grow(n->connected, &n->size, n->n_connected * sizeof(ino_t), sizeof(ino_t));
@@ -169,9 +172,9 @@ static int add_connection(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-void target_require_network_settings(json_t *list, const pid_t *pids)
+void target_require_network_settings(json_t *list, const pid_t *pids, bool shadow)
 {
-	struct network_needs n = {.list = list};
+	struct network_needs n = {.list = list, .shadow = shadow};
 
 	for (; pids && *pids; pids++)
 		open_sockets_each(n.pid = *pids, add_socket, &n);

@@ -235,11 +235,30 @@ static void wake_waiters(int fd, const struct fastpath_sockopt_set *p, bool unre
 			setsockopt(fd, o->level, o->name, o->value, o->len);
 }
 
+/*
+ * Disconnecting from any peer leaves ECONNRESET pending. Without that error, the program would take a partial
+ * transfer for a complete one, and its first write would raise SIGPIPE.
+ */
+static int cause_reset(int fd, const struct tcp_export_state *s)
+{
+	const __be32 localhost[4] = {0, 0, htonl(0xffff), htonl(INADDR_LOOPBACK)};
+	const union address peer = make_address(s, localhost, htons(IPPORT_DISCARD)), none = {.six = {0}};
+
+	if (s->flags & TCP_EXPORT_IPV6)
+		setsockopt_uint(fd, SOL_IPV6, IPV6_V6ONLY, 0);
+	if (tcp_repair_begin(fd) || connect(fd, &peer.any, sizeof(peer)) < 0 || tcp_repair_end(fd, false))
+		return -errno;
+	return connect(fd, &none.any, sizeof(none)) < 0 ? -errno : 0;
+}
+
 int fastpath_builder_restore_connection(struct fastpath_socket_builder *b, int fd,
 					const struct fastpath_image_tcp_connection *c)
 {
-	int err = restore_file(b, fd, c, true) ?: restore_connection(b, fd, c);
+	int err;
 
+	if (c->state.flags & TCP_EXPORT_RESET)
+		return cause_reset(fd, &c->state) ?: fastpath_builder_restore_sockopts_only(b, fd, c);
+	err = restore_file(b, fd, c, true) ?: restore_connection(b, fd, c);
 	if (!err)
 		wake_waiters(fd, &b->image->profile[c->profile], c->state.unread);
 	return err;

@@ -15,6 +15,7 @@
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/fastpath/lender.h"
 #include "ckpt/proc/peers.h"
+#include "ckpt/sockets/inner.h"
 #include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/clock.h"
@@ -127,7 +128,8 @@ static void select_connections(struct fastpath_export_state *x, bool connected)
 			s->unread = s->unacked = 0;
 		/* A further reference may be an SCM_RIGHTS message, in which CRIU would find the socket. */
 		if (f->first == f && room)
-			f->hidden = f->holders == f->is.references && is_simple(s);
+			f->hidden = f->holders == f->is.references &&
+				    (s->flags & TCP_EXPORT_RESET || is_simple(s));
 		room -= f->hidden;
 		/* During a restore, CRIU places its own fds above the highest one that it knows. */
 		if (f->first && !f->is_of_worker && (i + 1 == x->fds || f[1].pid != f->pid))
@@ -340,11 +342,30 @@ static int write_image(struct fastpath_export_state *x, int64_t exported_ms, con
 	return err;
 }
 
+static void export_free(struct fastpath_export_state *x)
+{
+	free(x->fd);
+	free(x->profiles.data);
+	free(x->entries.data);
+	free(x->epolls.data);
+	free(x->bytes.data);
+}
+
+static int finish_export(int err, const pid_t *pids, const char *dir, char error[CKPT_ERROR_MAX])
+{
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, "cannot write the TCP connections to the image directory: %s",
+			 strerror(-err));
+	else
+		fastpath_skip_exported_fds_in_scans(pids, dir);
+	return err;
+}
+
 int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char *dir, bool connected,
 			    char error[CKPT_ERROR_MAX])
 {
 	int64_t exported_ms = realtime_ms();
-	struct fastpath_export_state x = {0};
+	_cleanup_(export_free) struct fastpath_export_state x = {0};
 	int err = 0;
 
 	/* If the processes cannot be examined, CRIU migrates all connections. */
@@ -355,15 +376,66 @@ int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char 
 		if (fastpath_export_epoll_entries(&x) == 0)
 			err = write_image(&x, exported_ms, dir);
 	}
-	if (err)
-		snprintf(error, CKPT_ERROR_MAX, "cannot write the TCP connections to the image directory: %s",
-			 strerror(-err));
-	else
-		fastpath_skip_exported_fds_in_scans(pids, dir);
-	free(x.fd);
-	free(x.profiles.data);
-	free(x.entries.data);
-	free(x.epolls.data);
-	free(x.bytes.data);
-	return err;
+	return finish_export(err, pids, dir, error);
+}
+
+/* ---- a round of a shadow ---- */
+
+static struct inet_socket_table_entry ends_of(const struct tcp_export_state *s)
+{
+	struct inet_socket_table_entry e = {
+		.protocol = IPPROTO_TCP, .lport = s->local_port, .rport = s->remote_port};
+
+	memcpy(&e.laddr, s->local, sizeof(e.laddr));
+	memcpy(&e.raddr, s->remote, sizeof(e.raddr));
+	return e;
+}
+
+/* Only loopback connections can be inner ones, because no other source port follows a takeover. */
+static bool divide_connections(struct fastpath_export_state *x, struct inode_set *inner)
+{
+	struct inet_socket_table own = {0};
+	bool has_unsent = false;
+
+	for (size_t i = 0; i < x->fds; i++) {
+		const struct inet_socket_table_entry e = ends_of(&x->fd[i].is.state);
+
+		if (!e.rport || !inet_address_is_loopback(&e.laddr))
+			continue;
+		own.sock = grow(own.sock, &own.size, own.n * sizeof(e), sizeof(e));
+		own.sock[own.n++] = e;
+	}
+	socket_table_sort(&own);
+	for (size_t i = 0; i < x->fds; i++) {
+		struct tcp_export *is = &x->fd[i].is;
+		const struct inet_socket_table_entry e = ends_of(&is->state);
+
+		if (inet_address_is_loopback(&e.laddr) && socket_table_find_other_end(&own, &e)) {
+			inode_set_add(inner, is->inode);
+			has_unsent |= is->has_unsent;
+			is->kind = TCP_EXPORT_OTHER_TCP;
+		} else if (is->kind == TCP_EXPORT_CONNECTION || is->kind == TCP_EXPORT_UNUSUAL) {
+			is->kind = TCP_EXPORT_CONNECTION;
+			is->state.flags |= TCP_EXPORT_RESET;
+		}
+	}
+	free(own.sock);
+	return has_unsent;
+}
+
+int fastpath_export_outer(const pid_t *pids, const pid_t *workers, const char *dir, struct inode_set *inner,
+			  char error[CKPT_ERROR_MAX])
+{
+	static const struct fastpath_sockopt_set no_options;
+	_cleanup_(export_free) struct fastpath_export_state x = {0};
+	int err = list_processes(&x, pids);
+	const bool has_unsent = divide_connections(&x, inner);
+
+	if (!err && x.fds && !(err = join_shared(&x))) {
+		mark_workers(&x, workers);
+		select_connections(&x, false);
+		fastpath_export_buffer_append(&x.profiles, &no_options, sizeof(no_options));
+		err = fastpath_export_epoll_entries(&x) ?: write_image(&x, 0, dir);
+	}
+	return finish_export(err, pids, dir, error) ?: has_unsent;
 }

@@ -49,6 +49,13 @@ bool fastpath_can_hide_fds_from_criu(pid_t pid, const int *fds, size_t n);
  */
 int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char *dir, bool connected,
 			    char error[CKPT_ERROR_MAX]);
+/*
+ * The export for a round of a shadow touches no socket. It hides the outer connections, which are restored as
+ * reset, and adds the inner ones to `inner`; see sockets/inner.h. Returns 1 if an inner one has unsent data.
+ */
+struct inode_set;
+int fastpath_export_outer(const pid_t *pids, const pid_t *workers, const char *dir, struct inode_set *inner,
+			  char error[CKPT_ERROR_MAX]);
 
 /* Makes this process skip the exported fds when it lists fds, until fds_iteration_filter_clear(). */
 void fastpath_skip_exported_fds_in_scans(const pid_t *pids, const char *dir);

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "ckpt/fastpath/image.h"
+#include "ckpt/preload/outer.h"
 #include "userland/lib/util/cleanup.h"
 
 #define EXPORTED __attribute__((visibility("default")))
@@ -84,7 +85,8 @@ static ssize_t send_filtered(int fd, struct msghdr m, int flags)
 
 EXPORTED ssize_t sendmsg(int fd, const struct msghdr *m, int flags)
 {
-	if (!criu_get_image_dir || !is_tcp_dump(m))
+	outer_diag_is_tcp = criu_get_image_dir && is_tcp_dump(m);
+	if (!outer_diag_is_tcp)
 		return syscall(SYS_sendmsg, fd, m, flags);
 	load_ports(criu_get_image_dir());
 	return n_ports ? send_filtered(fd, *m, flags) : syscall(SYS_sendmsg, fd, m, flags);

@@ -26,6 +26,7 @@
 
 #include "ckpt/events/preload.h"
 #include "ckpt/events/tracee.h"
+#include "ckpt/preload/outer.h"
 #include "ckpt/preload/peers.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state.h"
@@ -92,6 +93,10 @@ EXPORTED int getsockopt(int fd, int level, int name, void *value, socklen_t *len
 {
 	int r = (int)syscall(SYS_getsockopt, fd, level, name, value, len);
 
+	if (r == 0 && level == SOL_SOCKET && name == SO_PEERNAME && outer_hides_former_peer(fd)) {
+		errno = ENOTCONN;
+		return -1;
+	}
 	if (r == 0 && level == SOL_SOCKET && name == SO_PROTOCOL)
 		present_ping_as_udp(fd, value);
 	if (r < 0 && level == IPPROTO_UDP && name == UDP_CORK && is_ping_socket(fd)) {
@@ -146,11 +151,14 @@ static void hide_backlog(struct nlmsghdr *h)
 
 static void edit_diag(struct nlmsghdr *h, ssize_t left)
 {
-	for (; NLMSG_OK(h, left); h = NLMSG_NEXT(h, left))
-		if (h->nlmsg_type == SOCK_DIAG_BY_FAMILY &&
-		    h->nlmsg_len >= NLMSG_SPACE(sizeof(struct unix_diag_msg)) &&
-		    ((struct unix_diag_msg *)NLMSG_DATA(h))->udiag_family == AF_UNIX)
+	for (; NLMSG_OK(h, left); h = NLMSG_NEXT(h, left)) {
+		if (h->nlmsg_type != SOCK_DIAG_BY_FAMILY ||
+		    h->nlmsg_len < NLMSG_SPACE(sizeof(struct unix_diag_msg)))
+			continue;
+		outer_edit_diag(h);
+		if (((struct unix_diag_msg *)NLMSG_DATA(h))->udiag_family == AF_UNIX)
 			hide_backlog(h);
+	}
 }
 
 static bool is_diag(int fd, const struct msghdr *m)

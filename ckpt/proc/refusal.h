@@ -40,6 +40,7 @@ struct migration_check {
 	int sent; /* number of fds in unread SCM_RIGHTS messages; valid if sent_known */
 	bool sent_known;
 	bool ipc_host;
+	bool shadow;	      /* the check is for a shadow, which saves no connection to another program */
 	json_t *no_databases; /* for check_is_writable_sqlite_db(); may be NULL */
 	/*
 	 * Refusals that do not apply if ssi-streams can proxy the other end. If NULL, they go to

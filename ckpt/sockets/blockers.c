@@ -212,12 +212,15 @@ static void add_socket(void *arg, const struct open_socket *s)
 {
 	struct listing *l = arg;
 
+	/* Only the freeze shows which connections a round saves. */
+	if (l->all.shadow && s->type != SOCK_DGRAM && s->state != TCP_LISTEN)
+		return;
 	app_socket_set_add(&l->all, &(struct ckpt_process_fd){.pid = l->pid, .fd = s->fd, .socket = *s});
 }
 
 void migration_check_socket_state(struct migration_check *c)
 {
-	struct listing l = {.all.relayed = c->split_conns};
+	struct listing l = {.all.relayed = c->split_conns, .all.shadow = c->shadow};
 
 	if (!open_sockets_prepare()) {
 		migration_check_add_refusal(c, KIND_NO_PRIVILEGE, 0, -1, "",

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "ckpt/proc/fds.h"
+#include "ckpt/sockets/inner.h"
 #include "ckpt/sockets/multicast.h"
 #include "ckpt/sockets/open.h"
 #include "ckpt/sockets/sockets.h"
@@ -302,7 +303,7 @@ static void save_defaults(struct saving *s)
 /* Skips fds that are already known to be of another kind. */
 static bool may_be_of_kind(const struct ckpt_process_fd *f, unsigned int of)
 {
-	return S_ISSOCK(f->st.st_mode) &&
+	return S_ISSOCK(f->st.st_mode) && !(f->socket.flags & SOCKET_IS_OUTER) &&
 	       (!f->socket.family || kind_from_protocol(f->socket.family, f->socket.protocol) & of);
 }
 

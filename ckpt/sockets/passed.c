@@ -61,7 +61,7 @@ static bool peek_next_message(int sock, void (*fn)(void *arg, int fd), void *arg
 	return n > 0;
 }
 
-static void for_each_passed_fd(int sock, void (*fn)(void *arg, int fd), void *arg)
+void scm_rights_for_each(int sock, void (*fn)(void *arg, int fd), void *arg)
 {
 	const int offset = sockopt_get(sock, SOL_SOCKET, SO_PEEK_OFF);
 
@@ -116,7 +116,7 @@ static void find_lock(void *arg, int fd)
 			return;
 	s->visited = grow(s->visited, &s->size, s->n * sizeof(ino_t), sizeof(ino_t));
 	s->visited[s->n++] = own.st.st_ino;
-	for_each_passed_fd(fd, find_lock, s);
+	scm_rights_for_each(fd, find_lock, s);
 }
 
 /* Peeking would clear a pending error. */
@@ -158,7 +158,7 @@ static void activate_queue(void *advance_ms, const struct ckpt_process_fd *f)
 	_close_ int sock = holds_fds(f) ? fds_dup_from_process(f) : -1;
 
 	if (sock >= 0)
-		for_each_passed_fd(sock, activate, advance_ms);
+		scm_rights_for_each(sock, activate, advance_ms);
 }
 
 void scm_rights_activate_queued_tcp_conns(const struct ckpt_fd_list *all, uint32_t advance_ms)

@@ -13,6 +13,8 @@
 
 struct ckpt_fd_list;
 
+/* Calls fn with a temporary duplicate of each fd in the messages of a frozen process's socket. */
+void scm_rights_for_each(int sock, void (*fn)(void *arg, int fd), void *arg);
 /* Returns true if any message holds an fd. */
 bool scm_rights_has_queued_fds(const struct ckpt_fd_list *all);
 /* Returns true if the caller's `fd` has a lock or lease, and none of the processes has the same open file. */

@@ -14,6 +14,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "ckpt/sockets/inner.h"
 #include "ckpt/sockets/socket_checks.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/proc/pending_sockets.h"
@@ -132,7 +133,8 @@ static bool is_connection(int state)
 static void add_connection(void *arg, const struct ckpt_process_fd *f)
 {
 	const struct open_socket *s = &f->socket;
-	bool idle = is_known_tcp(s) && is_connection(s->state) && !(s->flags & OPEN_SOCKET_UNREAD);
+	bool idle = is_known_tcp(s) && (s->flags & SOCKET_IS_OUTER ||
+					(is_connection(s->state) && !(s->flags & OPEN_SOCKET_UNREAD)));
 	_close_ int fd = idle ? -1 : get_tcp(f);
 	struct connections *c = arg;
 	struct tcp_info info;

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "ckpt/sockets/inner.h"
 #include "ckpt/sockets/state_int.h"
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/util/cleanup.h"
@@ -72,6 +73,10 @@ static int save_socket(struct app_socket_set *s, const struct ckpt_process_fd *f
 {
 	const struct open_socket *is = &f->socket;
 
+	if (socket_is_tcp(is) && is->flags & SOCKET_IS_OUTER) {
+		socket_record_begin(s, RECORD_TCP_ERROR, f, NULL);
+		return 0;
+	}
 	if (socket_is_tcp(is) && is->state == TCP_CLOSE)
 		return tcp_closed_socket_save(s, f);
 	if (socket_is_udp(is) && (is->error || is->flags & OPEN_SOCKET_ERROR_QUEUE)) {
@@ -113,10 +118,10 @@ static int save_sockets(struct app_socket_set *s, char error[CKPT_ERROR_MAX])
 	return -EBUSY;
 }
 
-int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool relayed,
+int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool relayed, bool shadow,
 		      char error[CKPT_ERROR_MAX])
 {
-	_cleanup_(app_socket_set_free) struct app_socket_set s = {.relayed = relayed};
+	_cleanup_(app_socket_set_free) struct app_socket_set s = {.relayed = relayed, .shadow = shadow};
 	int err;
 
 	unix_backlog_close_held_listeners(false);

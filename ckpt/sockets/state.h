@@ -25,7 +25,7 @@ int socket_state_create_empty_file_for_dump(const char *dir);
  * Call this after CRIU's dump. `relayed` is true if ssi-streams takes over the listening sockets. Returns
  * -EBUSY if a socket has state that cannot be migrated.
  */
-int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool relayed,
+int socket_state_save(const struct ckpt_fd_list *all, const char *dir, bool relayed, bool shadow,
 		      char error[CKPT_ERROR_MAX]);
 /*
  * ssi-streams keeps a datagram socket on the home node, and relays its unread datagrams. That would lose the

@@ -57,6 +57,7 @@ struct app_socket_set {
 	uint8_t *records;
 	size_t len, room;
 	bool relayed;	  /* ssi-streams relays the sockets that outside programs use */
+	bool shadow;	  /* the connections of outside programs are not saved */
 	pid_t pid, inner; /* cached translation */
 };
 

@@ -46,7 +46,7 @@ static void take_connection(void *arg, const struct waiting_connection *c, const
 	const struct unix_peer_credentials id = {.uid = c->uid, .gid = c->gid, .n_groups = c->groups};
 	size_t record;
 
-	if (c->client && !client) {
+	if (!client && (c->client || (q->all->shadow && c->unreadable))) {
 		q->outside = true;
 		return;
 	}

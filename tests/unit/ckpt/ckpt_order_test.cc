@@ -295,6 +295,22 @@ int fastpath_load_bpf_iterator(void)
 {
 	return 0;
 }
+int fastpath_export_outer(const pid_t *, const pid_t *, const char *, void *, char *)
+{
+	return 0;
+}
+int inner_sockets_save(const pid_t *, void *, const char *, char *)
+{
+	return 0;
+}
+int written_files_save(ckpt_job *, const pid_t *)
+{
+	return 0;
+}
+int written_files_verify(ckpt_job *)
+{
+	return 0;
+}
 int fastpath_export_sockets(const pid_t *, const char *, bool, char[CKPT_ERROR_MAX])
 {
 	return 0;

@@ -34,18 +34,18 @@
 #define SCAN_INTERVAL_US 20000
 
 /* Scans for blockers once. With `without_init`, ssi-init is excluded if the program is its only child. */
-static json_t *scan_blockers(const pid_t *pids, bool without_init, json_t *split_conns, json_t *notes,
-			     bool checkpoint)
+static json_t *scan_blockers(const pid_t *pids, const struct migration_plan *plan, json_t *split_conns,
+			     json_t *notes)
 {
 	uint64_t pipes[3];
 	pid_t root;
 
 	pipes_relay_idle = run.opts.follows;
-	migrate_pipes(pipes, checkpoint);
+	migrate_pipes(pipes, plan->checkpoint || plan->shadow);
 	app_find_pids();
-	root = without_init && lifecycle_can_omit_init(pids) ? run.main_pid : run.pid;
+	root = plan->without_init && lifecycle_can_omit_init(pids) ? run.main_pid : run.pid;
 	return ckpt_find_blockers(pids, pipes, data_dirs_resolve_symlinks(run.opts.data), root,
-				  run.opts.ipc_host, split_conns, notes);
+				  run.opts.ipc_host, plan->shadow, split_conns, notes);
 }
 
 static bool refused_in(json_t *refusals, json_t *r)
@@ -76,7 +76,7 @@ static void set_checkpoint_remedies(json_t *refusals)
 }
 
 /* Removes the refusals of the first scan that a later scan does not repeat. */
-static void keep_lasting(json_t *refusals, bool without_init, json_t *split_conns, bool checkpoint)
+static void keep_lasting(json_t *refusals, const struct migration_plan *plan, json_t *split_conns)
 {
 	for (int i = 1; i < SCAN_COUNT && json_array_size(refusals); i++) {
 		_free_ pid_t *pids = NULL;
@@ -84,22 +84,23 @@ static void keep_lasting(json_t *refusals, bool without_init, json_t *split_conn
 
 		usleep(SCAN_INTERVAL_US);
 		pids = app_ns_list_pids(&run.ns);
-		again = scan_blockers(pids, without_init, split_conns, NULL, checkpoint);
+		again = scan_blockers(pids, plan, split_conns, NULL);
 		for (size_t k = json_array_size(refusals); k--;)
 			if (!refused_in(again, json_array_get(refusals, k)))
 				json_array_remove(refusals, k);
 		json_decref(again);
 	}
-	if (checkpoint)
+	if (plan->checkpoint)
 		set_checkpoint_remedies(refusals);
 }
 
-json_t *migrate_refusals(bool without_init, json_t *split_conns, bool checkpoint)
+json_t *migrate_refusals(const struct migration_plan *plan)
 {
+	json_auto_t *split_conns = plan->streams ? json_array() : NULL;
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
-	json_t *refusals = scan_blockers(pids, without_init, split_conns, NULL, checkpoint);
+	json_t *refusals = scan_blockers(pids, plan, split_conns, NULL);
 
-	keep_lasting(refusals, without_init, split_conns, checkpoint);
+	keep_lasting(refusals, plan, split_conns);
 	return refusals;
 }
 
@@ -130,16 +131,24 @@ static void omit_proxied(json_t *files, json_t *split_conns)
 	}
 }
 
+static struct migration_plan plan_of(const struct check_request *args)
+{
+	return (struct migration_plan){.without_init = true,
+				       .shadow = args->shadow,
+				       .checkpoint = args->streams == MAYBE_ABSENT && !args->shadow};
+}
+
 /* Sets the fields that come from the open files and the mappings, which are read only once for all of them. */
 static void inspect_files(const pid_t *pids, const struct check_request *args, struct check_reply *reply)
 {
 	_fds_snapshot_ *snapshot = fds_snapshot_begin(pids);
-	const bool checkpoint = args->streams == MAYBE_ABSENT;
+	const struct migration_plan plan = plan_of(args);
 
-	reply->refusals = scan_blockers(pids, true, reply->parted, reply->notes, checkpoint);
-	reply->files = ckpt_list_target_requirements(pids, data_dirs_resolve_symlinks(run.opts.data));
+	reply->refusals = scan_blockers(pids, &plan, reply->parted, reply->notes);
+	reply->files =
+		ckpt_list_target_requirements(pids, data_dirs_resolve_symlinks(run.opts.data), plan.shadow);
 	reply->memory = ckpt_memory(pids);
-	if (checkpoint) {
+	if (plan.checkpoint) {
 		migrate_memory_measure(pids, reply);
 	} else {
 		_free_ pid_t *migrated = migrate_pids_without_init(pids);
@@ -166,11 +175,12 @@ pid_t *migrate_pids_without_init(const pid_t *all)
 
 static json_t *inspect(const struct check_request *args)
 {
-	const bool checkpoint = args->streams == MAYBE_ABSENT;
+	const struct migration_plan plan = plan_of(args);
 	char why[CKPT_ERROR_MAX] = "";
-	struct check_reply reply = {.parted = args->streams == MAYBE_TRUE ? json_array() : NULL,
+	struct check_reply reply = {.parted = args->streams == MAYBE_TRUE && !args->shadow ? json_array()
+											   : NULL,
 				    .notes = args->notes ? json_array() : NULL,
-				    .conns = migrate_conns(why),
+				    .conns = args->shadow ? 0 : migrate_conns(why),
 				    .conns_why = why};
 	struct fastpath_socket_counts sockets;
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
@@ -178,7 +188,7 @@ static json_t *inspect(const struct check_request *args)
 
 	node_names_set(args->target_sockets);
 	inspect_files(pids, args, &reply);
-	keep_lasting(reply.refusals, true, reply.parted, checkpoint);
+	keep_lasting(reply.refusals, &plan, reply.parted);
 	omit_proxied(reply.files, reply.parted);
 	reply.placement = ckpt_tasks_read_cpu_numa_peercred_needs(pids);
 	reply.cpu = migrate_cpu();
@@ -186,7 +196,7 @@ static json_t *inspect(const struct check_request *args)
 	reply.notices = (uint32_t)notice_count();
 	reply.fastpath = fastpath_meets_connection_threshold(pids, &sockets) || reply.workers_pay;
 	reply.fast_sockets = json_pack("[ii]", sockets.ipv4, sockets.ipv6);
-	if (!checkpoint) {
+	if (!plan.checkpoint) {
 		lock_handover_omit_locks_from_target_check(migrate_exclusive_dirs(), reply.files);
 		reply.free_pids = app_ns_find_free_pids(&run.ns);
 		reply.executed = rootfs_list_executed_files(pids);

@@ -219,6 +219,7 @@ static struct ckpt_job begin_job(struct job_order *order, const char *blob, int 
 		.init = run.ns.first,
 		.root = plan->without_init ? MAIN_PID : run.ns.first,
 		.tcp = order->tcp,
+		.shadow = plan->shadow,
 		.own_ipc = !run.opts.ipc_host,
 		.fresh_ipc = order->fresh_ipc,
 		.fastpath = order->hides_conns,

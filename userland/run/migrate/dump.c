@@ -106,14 +106,12 @@ static void start_dump(const struct migration_plan *plan, enum migrate_phase pha
 {
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	const bool may_leave_init = plan->without_init;
-	json_t *split_conns = plan->streams ? json_array() : NULL;
 	json_t *list;
 	int err;
 
 	if (plan->workers && !plan->shadow)
 		migrate_memory_catch_up();
-	list = migrate_refusals(may_leave_init, split_conns, plan->checkpoint);
-	json_decref(split_conns);
+	list = migrate_refusals(plan);
 	if (!plan->memory_stream) /* it may be left over from an earlier migration */
 		migrate_memory_stop();
 	if (json_array_size(list) > 0) {
@@ -247,7 +245,7 @@ static void criu_is_ready(void)
 	limits_suspend_throttle(false);
 	migrate_rt_priority(true);
 	loop_timer(&timer, READY_MS);
-	pipes = migrate_pipes_json(migration.plan.checkpoint);
+	pipes = migrate_pipes_json(migration.plan.checkpoint || migration.plan.shadow);
 	migrate_answer_ok(ENCODE(ready_reply, .pipes = pipes, .without_init = migration.plan.without_init));
 }
 
@@ -283,7 +281,8 @@ static void freeze(void)
 	relay_freeze(true);
 	limits_suspend_throttle(true);
 	local_tcp_end();
-	if (!migration.plan.queues && !migration.plan.shadow && drain_backlog() > 0 && !migration.plan.closed) {
+	if (!migration.plan.queues && !migration.plan.shadow && drain_backlog() > 0 &&
+	    !migration.plan.closed) {
 		worker_stop(&migration.holder);
 		migrate_thawed();
 		migrate_refuse(KIND_INTERRUPTED, "try again when the application is less busy",

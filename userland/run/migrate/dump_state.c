@@ -157,7 +157,7 @@ static int write_rest(const pid_t *pids, const char **remedy, char error[CKPT_ER
 	uint64_t pipes[3];
 	int users[3], n;
 
-	migrate_pipes(pipes, migration.plan.checkpoint);
+	migrate_pipes(pipes, migration.plan.checkpoint || migration.plan.shadow);
 	n = ckpt_dump_verify_and_save_non_criu_state(&o, pids, pipes, users, error);
 	if (n >= 0 && write_app(pipes, users) < 0) {
 		ckpt_dump_resume_conns_after_abort(&o, pids);

@@ -139,6 +139,7 @@ struct ckpt_supervisor_context migrate_outside(void)
 						.streams = migration.plan.streams ? run.opts.name : NULL,
 						.home = run.home,
 						.tcp = migrate_tcp(),
+						.shadow = migration.plan.shadow,
 						.accepts = !migration.plan.closed,
 						.relays_pending = migration.plan.pending,
 						.fastpath = migration.plan.fastpath,

@@ -75,7 +75,7 @@ struct migration {
 	unsigned int rounds;		   /* number of pre-copy iterations in `dir` */
 	json_t *app;			   /* MIGRATE_APP_FILE of the received images */
 	int perf_fd;			   /* held open during a dump or restore */
-	int64_t frozen_ns, thawed_ns; /* source: the last freeze on CLOCK_BOOTTIME */
+	int64_t frozen_ns, thawed_ns;	   /* source: the last freeze on CLOCK_BOOTTIME */
 	int64_t frozen_at_ms;		   /* CLOCK_REALTIME on the source node */
 	/* Source only. */
 	int stream;		  /* stream passed with `dump`, or -1 */
@@ -172,6 +172,8 @@ static inline char *const *migrate_data(void)
  */
 static inline enum ckpt_tcp migrate_tcp(void)
 {
+	if (migration.plan.shadow) /* CRIU sees only the inner connections; see ckpt/sockets/inner.h */
+		return CKPT_TCP_IMAGES;
 	if (migration.plan.conns_apart)
 		return CKPT_TCP_MODULE;
 	return migration.plan.closed || (migration.from_checkpoint && !migration.reconnect) ? CKPT_TCP_CLOSED
@@ -190,10 +192,9 @@ void migrate_rt_priority(bool on);
 /* ---- check.c, cpu.c ---- */
 
 /*
- * Returns the blockers of a migration or, with `checkpoint`, of a checkpoint; see ckpt_find_blockers().
- * `without_init` means that the target node starts its own ssi-init.
+ * Returns the blockers of the migration, checkpoint or round that `plan` describes; see ckpt_find_blockers().
  */
-json_t *migrate_refusals(bool without_init, json_t *split_conns, bool checkpoint);
+json_t *migrate_refusals(const struct migration_plan *plan);
 /*
  * migrate_cpu() returns the CPU features that the application may use. migrate_cpu_import() records the
  * features received with a migration (borrowed; NULL if unknown). `programs` comes from the source's

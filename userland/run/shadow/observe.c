@@ -47,7 +47,7 @@ const char *observe_obstacle(void)
 
 const char *observe_blocker(const struct migration_plan *plan)
 {
-	json_auto_t *blockers = migrate_refusals(plan->without_init, NULL, false);
+	json_auto_t *blockers = migrate_refusals(plan);
 	static char text[CKPT_ERROR_MAX];
 
 	if (!json_array_size(blockers))
@@ -73,7 +73,10 @@ json_t *observe_epoch(struct migration_plan *plan)
 	plan->without_init = plan->without_init && lifecycle_can_omit_init(pids);
 	plan->data_stream = migrate_data() && run.opts.n_data;
 	return ENCODE(recv_request, .plan = *plan,
-		      .hints = {.pipes = pipes, .executed = executed, .free_pids = app_ns_find_free_pids(&run.ns), .forks_workers = plan->workers});
+		      .hints = {.pipes = pipes,
+				.executed = executed,
+				.free_pids = app_ns_find_free_pids(&run.ns),
+				.forks_workers = plan->workers});
 }
 
 bool observe_hints_fit(const struct restore_hints *hints)
@@ -103,7 +106,8 @@ json_t *observe_program_files(void)
 
 		while (procfs_next_map(&maps, &map))
 			if (map.inode && map.perms[2] == 'x' && map.perms[3] == 'p')
-				json_object_set_new_nocheck(files, map.path, json_integer((json_int_t)map.inode));
+				json_object_set_new_nocheck(files, map.path,
+							    json_integer((json_int_t)map.inode));
 	}
 	return files;
 }

@@ -7,6 +7,7 @@
  * with the same ID whenever the leader or the link to it changes, and on a timer with backoff.
  */
 #include <errno.h>
+#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -129,6 +130,7 @@ void kddm_batch_free(struct kddm_batch *b)
 	if (!b)
 		return;
 	kddm_buf_free(&b->ops);
+	json_decref(b->note);
 	free(b->results);
 	free(b);
 }
@@ -390,6 +392,8 @@ void kddm_set_local_node_identity(struct kddm *k, uint32_t node, uint64_t incarn
 
 void kddm_batch_set_note(struct kddm_batch *b, struct json_t *note)
 {
+	json_incref(note);
+	json_decref(b->note);
 	b->note = note;
 }
 

@@ -7,7 +7,7 @@
 
 struct json_t;
 
-/* Supplies what the tables do not say, such as ctl_request_note(). `note` is borrowed until the submission, and may be NULL. */
+/* Supplies what the tables do not say, such as ctl_request_note(). The batch takes a reference to `note`, which may be NULL. */
 void kddm_batch_set_note(struct kddm_batch *b, struct json_t *note);
 
 /* Is called for each batch that is atomic or has a note. `req` is a copy, so the function may add operations. */

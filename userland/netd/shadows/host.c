@@ -345,14 +345,12 @@ static void on_check(void *arg)
 static json_t *refuse_new(struct netd *n, const struct shadow_order *order, struct memory_need need)
 {
 	const struct shadow_record *v = shadow_record_of(&n->sets, order->app);
-	const char *why;
+	const char *why = NULL;
 
 	if (v && is_here(&v->usable, order->id))
 		why = "the shadow's supervisor does not respond";
 	else if (migrates_here(order->app) || app_operation_is_in_progress(n, order->app, UNDERWAY_RESTART))
 		why = "the application is arriving on the node";
-	else
-		why = data_dirs_admit_shadow(n, order->app, order->desc);
 	need.app += 2 * RESERVE;
 	return why ? answer_error_of(KIND_BUSY, REMEDY_BY_CALLER, "%s", why) : capacity_refuse(need);
 }

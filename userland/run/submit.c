@@ -110,7 +110,10 @@ static int finish_call(json_t *answer)
 /* Gets a stream to `node`, or none if that is this node. Returns the reply like call(). */
 static json_t *open_stream(const char *node)
 {
-	json_t *answer = call("start-on", json_pack("{ss}", "node", node), &submit.stream.fd);
+	json_t *answer =
+		call("start-on",
+		     json_pack("{ss sb}", "node", node, "shadow", field_int(run.opts.settings, "shadow") > 0),
+		     &submit.stream.fd);
 
 	snprintf(submit.origin, sizeof(submit.origin), "%s", field_text(first_result(answer), "origin"));
 	snprintf(submit.node, sizeof(submit.node), "%s", field_text(first_result(answer), "node"));

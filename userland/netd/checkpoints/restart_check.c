@@ -158,7 +158,7 @@ static bool checked(void *arg, json_t *refusals)
 	data_dirs_append_migration_blockers(r->netd, r->app, json_object_get(r->dir.manifest, "desc"),
 					    member_own_node_name(r->netd->member), refusals);
 	if (!r->as_service && service_find(&r->netd->sets, r->app))
-		move_add_note(r->notes, NULL, "restore it with --service to keep it in the service",
+		move_add_note(r->notes, "", "restore it with --service to keep it in the service",
 			      "the service of this name cannot start while the restored application runs");
 	if (!json_array_size(refusals)) {
 		capacity_begin_arrival(r->netd->loop, &r->arrival);

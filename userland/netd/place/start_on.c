@@ -8,12 +8,14 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/spawn.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/member/member_level.h"
 #include "userland/netd/netd.h"
 
 /* ---- the user's node ---- */
@@ -65,7 +67,8 @@ static void ctl_start_on(void *arg, struct ctl_request *r, json_t *args)
 	const char *name = ctl_arg_string(args, "node", "", &bad);
 	uint32_t node = placement_find_eligible_node_or_reply_error(n, r, name);
 
-	if (!node)
+	if (!node || (field_true(args, "shadow") &&
+		      !member_require_feature_level(n->member, r, LEVEL_0_5, "--shadow")))
 		return;
 	if (node == member_own_node_number(n->member))
 		answer(r, name, name);

@@ -7,12 +7,13 @@ $(call prog_static,count-udp,tests/net/support/count_udp.c,)
 $(call prog_static,rawsend,tests/net/support/rawsend.c,)
 $(call prog_static,held,tests/net/support/held.c,)
 $(call prog,changing-memory,tests/net/support/changing_memory.c,)
+$(call prog_static,ledger,tests/net/support/ledger.c,)
 $(call prog,aio-load,tests/net/support/aio_load.c,)
 $(call prog,split-memory,tests/net/support/split_memory.c,)
 $(call prog_static,socket-calls,tests/net/support/socket_calls.c,)
 $(call prog,filter_hold,tests/net/support/filter_hold.c,$(O)/lib/kddm.a $(O)/lib/ssi.a $(KDDM_LIBS))
 $(call prog,supervisor-call,tests/net/support/supervisor_call.c,$(O)/lib/ssi.a -ljansson)
-CLUSTER_PROGRAMS += $(addprefix $(O)/bin/,nsrun count-client count-server count-udp rawsend held changing-memory aio-load split-memory supervisor-call)
+CLUSTER_PROGRAMS += $(addprefix $(O)/bin/,nsrun count-client count-server count-udp rawsend held ledger changing-memory aio-load split-memory supervisor-call)
 include $(sort $(wildcard tests/net/support/*.mk)) tests/linear/linear.mk
 
 # netd with the protocol versions of the next release and of the one after it.

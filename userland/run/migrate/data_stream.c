@@ -44,6 +44,7 @@ static struct {
 	unsigned int conn;		 /* of the netd that has started the sender */
 	struct supervisor_request round; /* awaits the sender's answer */
 	void (*then)(void);		 /* awaits the end of the transfer */
+	bool stays_frozen;		 /* the round has waited for that end, so no thaw has preceded it */
 } data;
 
 /* ---- code that runs in the workers ---- */
@@ -340,6 +341,7 @@ static void start_worker(struct supervisor_request rq, json_t *args, int fd, wor
 	data.worker.ended = on_exit_of_worker;
 	data.conn = rq.conn;
 	data.awaited = data.obsolete = 0;
+	data.stays_frozen = false;
 	if (DECODE(migration_plan, args).shadow)
 		data.role = fn == send_worker ? SENDS_SHADOW : KEEPS_SHADOW;
 	err = worker_fork(&data.worker, fn, json_incref(args), fd);
@@ -433,8 +435,9 @@ void migrate_data_next_round(void)
 	if (!can_send_rounds())
 		return;
 	sched_setscheduler(data.worker.pid, SCHED_OTHER, &(struct sched_param){0});
-	if (data.state != TRANSFER_COMPLETE)
+	if (data.state != TRANSFER_COMPLETE || !data.stays_frozen)
 		worker_tell(&data.worker, "abort");
+	data.stays_frozen = false;
 	data.obsolete = data.awaited;
 	data.round = (struct supervisor_request){0};
 	end_transfer(TRANSFER_RUNS, "");
@@ -447,6 +450,7 @@ bool migrate_data_is_shadow(void)
 
 void migrate_data_then(void (*then)(void))
 {
+	data.stays_frozen = true;
 	if (data.state == TRANSFER_RUNS)
 		data.then = then;
 	else

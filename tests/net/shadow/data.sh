@@ -1,0 +1,142 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# parts
+# The data directories of an application with a shadow: each kind of change, the copies that a takeover leaves, a full
+# disk, a failed restore, and the writable layer of an image.
+# shellcheck disable=SC2016
+. "${TEST_TOP:?}/tests/net/support/ledger.sh"
+. "$TEST_TOP/tests/net/support/data_stream.sh"
+parts changes mapping copies full-disk failed-restore image
+if [ ${#PARTS[@]} -gt 1 ]; then # each part needs a cluster of its own
+	for part in "${PARTS[@]}"; do PART=$part "$0"; done
+	exit
+fi
+LEASE_MS=4000 ledger_cluster
+on n1 netctl drain n3
+
+digest() { on "$1" sh -c "cd $2 && find . -type f -exec md5sum {} + | sort | md5sum"; }
+round_is_small() { on n1 supervisor-call "$1" hello | jq -e '(.ok // .).shadow.bytes | . > 0 and . < 4000000'; }
+
+# The sender tracks everything on ext4, no mappings on tmpfs, and nothing on ramfs.
+part_changes()
+{
+	local copy sender
+	cp "$TEST_TOP"/tests/net/support/{data_changes,aio}.py "$NETDIR/share"
+	for app in ext4:ranges,mappings,truncations,database tmpfs:ranges,mappings,many-writes,many-names ramfs:truncations,database; do
+		step "$app"
+		kinds=${app#*:} app=${app%:*}
+		D=/mnt/$app/app/data
+		provide "/mnt/$app"
+		on n1 sh -c "mkdir -p $D; rm -f /run/change"
+		on n1 netctl service add "$app" --shadow 1s --data "$D" -- python3 /share/data_changes.py "$D" "$kinds"
+		wait_for "the program" 20 printed ready
+		shadow_current n1 "$app"
+		copy=$(on n2 sh -c "echo $D.netssi-shadow-*/copy") sender=$(worker n1)
+		change
+		shadow_current n1 "$app"
+		shadow_current n1 "$app"
+		assert_eq "$(digest n2 "$copy") $(worker n1)" "$(digest n1 "$D") $sender"
+		assert_empty on n2 ls "$copy/../spare"
+		wait_for "rounds without the unchanged files" 5 round_is_small "$app"
+		on n1 netctl service del "$app"
+		wait_for "the removal of the copy" 10 no_shadow_copy n2
+	done
+}
+
+part_mapping()
+{
+	step "a mapped page that is dirty in the freeze is sent again; the directory is a mount point"
+	D=/mnt/ext4
+	provide $D
+	ledger_start
+	copy=$(on n2 ls $D/.netssi)
+	for _ in 1 2 3; do shadow_current n1 ledger; done
+	assert_eq "$(on n2 ls $D/.netssi)" "$copy"
+	cluster kill n1
+	wait_for "the takeover" 10 ledger_runs n2
+}
+
+part_copies()
+{
+	step "the old node keeps its copy, and holds the next shadow"
+	ledger_start
+	cluster kill n1
+	wait_for "the takeover" 10 ledger_runs n2
+	ledger_boot n1
+	wait_copies 'n1 old 1, n2 current 2'
+	shadow_usable n2 ledger
+	newer=$(digest n1 $D.moved)
+
+	step "a power cut of the shadow's node leaves no copy behind"
+	copy=$(on n1 sh -c "ls -d $D.netssi-shadow-*")
+	cluster kill n1
+	ledger_boot n1
+	wait_for "the removal of the copy" 10 on n1 test ! -e "$copy"
+	wait_for "a new copy" 10 on n1 sh -c "test -e $D.netssi-shadow-*"
+	shadow_current n2 ledger
+
+	step "a migration to the shadow's node keeps the copy that was given up"
+	on n2 netctl migrate ledger n1
+	wait_for "the migration" 10 ledger_runs n1
+	wait_copies 'n1 current 3, n1 replaced null, n2 old 2'
+	assert_eq "$(digest n1 $D.before)" "$newer"
+	wait_for "the removal of the copy" 10 no_shadow_copy n1
+
+	step "the operator returns to the newer copy after a takeover"
+	shadow_usable n1 ledger
+	cluster kill n1
+	wait_for "the takeover" 10 ledger_runs n2
+	on n2 netctl service del ledger
+	ledger_boot n1
+	wait_for "the old copy" 10 on n1 test -L $D
+	newer=$(digest n1 $D.moved)
+	revert ledger n1
+	assert_eq "$(digest n1 $D)" "$newer"
+}
+
+part_full-disk()
+{
+	step "a full disk is reported, and does not harm the application"
+	on n2 mount -t tmpfs -o size=8M small /srv
+	ledger_start
+	on n1 sh -c "head -c 12M /dev/urandom >$D/large"
+	wait_get n1 'apps ledger' '.[0].shadow | tojson | test("space|MB free")' true
+	get n1 'apps ledger' '.[0].shadow'
+	ledger_runs n1
+
+	step "the shadow recovers when the data fits again"
+	on n1 rm $D/large
+	shadow_current n1 ledger
+	cluster kill n1
+	wait_for "the takeover" 10 ledger_runs n2
+}
+
+part_failed-restore()
+{
+	step "the old node's copy stays current"
+	ledger_start
+	cluster kill n1
+	rm "$TRACE"
+	wait_get n2 'history ledger' 'tojson | test("trace")' true
+	wait_for "the rollback" 10 prints_nothing on n2 ls /srv
+	wait_get n2 data 'map("\(.node) \(.state) \(.generation)") | join(", ")' 'n1 unreachable 1'
+	ledger_boot n1
+	wait_for "a new start with the old files" 10 grep -qs '^wrong: .* at step 0' "$TRACE"
+}
+
+part_image()
+{
+	. "$TEST_TOP/tests/net/support/images/lib.sh"
+	images_begin busybox
+	on n1 netctl service add box --shadow 500ms --image "$IMAGES:busybox" -- sleep 1000
+	shadow_usable n1 box
+	inside box sh -c 'echo kept >/file; rm /bin/ls'
+	shadow_current n1 box
+	cluster kill n1
+	wait_get n2 'apps box' '.[0] | "\(.node) \(.state)"' 'n2 running'
+	assert_eq "$(on n2 netctl enter box sh -c 'test ! -e /bin/ls && cat /file' </dev/null)" kept
+	on n2 netctl service del box
+	wait_for "nothing is left" 10 nothing_left n2
+}
+
+"part_${PARTS[0]}"

@@ -34,7 +34,7 @@ await_tracer()
 # A round begins only after the previous one was confirmed, so the shadow has the state of $safe_ms or a later one.
 cut_power()
 {
-	local status before_ms=0 dump_ms
+	local group status before_ms=0 dump_ms
 	status=$HOLDER/proc/$(<"$HOLDER/mnt/$primary/init")/root/proc/$(on "$primary" pgrep -x ledger)/status
 	await_tracer 0
 	await_tracer '[1-9]'
@@ -43,10 +43,12 @@ cut_power()
 	dump_ms=$((before_ms - safe_ms))
 	await_tracer '[1-9]'
 	pause_ms $((RANDOM * (cut % 2 ? dump_ms + 10 : INTERVAL_MS) / 32768)) # the commit follows the dump
-	echo 1 >"$GROUP/$primary/cgroup.freeze"
+	for group in "$GROUP/$primary"/*/; do # `cluster kill` takes longer than a round
+		[[ $group = */init.scope/ ]] || echo 1 >"$group/cgroup.freeze"
+	done
 	cut_ms=$((${EPOCHREALTIME//[!0-9]/} / 1000))
+	check_one_instance
 	cluster kill "$primary"
-	echo 0 >"$GROUP/$primary/cgroup.freeze"
 }
 
 # Saves the steps since the last takeover in $TMP/steps. The first line may have been formatted on the former node.
@@ -55,7 +57,7 @@ check_one_instance()
 	tail -c +$((offset + 1)) "$TRACE" >"$TMP/steps"
 	offset=$((offset + $(stat -c %s "$TMP/steps")))
 	# shellcheck disable=SC2016
-	assert_empty awk -v node="$primary" 'NR > 1 && ($1 != node || $2 != step + 1); { step = $2 }' "$TMP/steps"
+	assert_empty awk -v node="$primary" 'NR > 1 && ($1 != node || $2 != step + 1) && wrong++ < 5; { step = $2 }' "$TMP/steps"
 }
 
 # The step after the first repeated one is certain to have followed the freeze.
@@ -75,7 +77,6 @@ for ((cut = 1; cut <= CUTS; cut++)); do
 	second=$(shadow_node "$primary" ledger)
 	step "cut $cut after $SECONDS s: from $primary to $second"
 	cut_power
-	check_one_instance
 	# In a third of the cuts, the node returns before it is declared dead.
 	((cut % 3)) || ledger_boot "$primary"
 	wait_for "the takeover" 10 ledger_runs "$second"

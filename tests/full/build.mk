@@ -3,7 +3,7 @@
 FULL_TESTS += $(addprefix tests/full/,cloud-kernel.sh results.sh simulation.sh systems.sh)
 
 # The tests that `make soak` runs with more repetitions.
-SOAK_NET_TESTS := $(patsubst %,tests/net/%.sh,chaos/calm chaos/storm chaos/partitions images/servers state/stress-ng \
+SOAK_NET_TESTS := $(patsubst %,tests/net/%.sh,shadow/soak chaos/calm chaos/storm chaos/partitions images/servers state/stress-ng \
 	servers/common servers/java servers/locks servers/ssh migration/memory migration/memory-faults \
 	migration/fault-matrix-memory migration/inherited-mappings streams/many services/random shadow/power-cuts)
 SOAK_VM_TESTS := $(patsubst %,tests/vm/%.sh,same/local-tcp-soak postgres dip/dip chaos/random-calm chaos/random-storm \

@@ -160,6 +160,11 @@ int outbox_commit(int64_t frozen_boot_ms)
 	return worker_tell(&outbox.worker, "commit", .frozen_boot_ms = (uint64_t)frozen_boot_ms);
 }
 
+bool outbox_has_images(void)
+{
+	return access(outbox.committed_dir, F_OK) == 0;
+}
+
 void outbox_abort(void)
 {
 	worker_tell(&outbox.worker, "abort");

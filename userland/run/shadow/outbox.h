@@ -27,6 +27,8 @@ void outbox_absorb(void);
  * silent until `confirmed`. Returns 0 or -errno.
  */
 int outbox_commit(int64_t frozen_boot_ms);
+/* Returns true until the worker has read and removed the committed images. */
+bool outbox_has_images(void);
 /* What the senders have written so far becomes a part of the next round. */
 void outbox_abort(void);
 

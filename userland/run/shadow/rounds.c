@@ -159,8 +159,21 @@ void rounds_take_reply(json_t *line)
 
 /* ---- Epochs ---- */
 
+/* The images are charged to the application, so its limits stay raised until they are gone. */
+static void restore_limits(void)
+{
+	if (attempt.step != STEP_AWAITS_CONFIRMATION || !*migration.dir)
+		return;
+	if (outbox_has_images())
+		loop_timer(&delay, GAP_MS);
+	else
+		migrate_drop_images();
+}
+
 static void become_idle(int wait_ms)
 {
+	if (attempt.step == STEP_AWAITS_CONFIRMATION)
+		migrate_drop_images();
 	attempt = (struct attempt){.began_ms = attempt.began_ms};
 	supervisor_hold_requests(false);
 	loop_timer(&delay, wait_ms);
@@ -359,7 +372,7 @@ static void commit_or_abort(void)
 	else if ((err = outbox_commit(migration.frozen_ns / 1000000)))
 		fail_epoch(strerror(-err));
 	migrate_data_next_round();
-	migrate_drop_images();
+	migrate_set_phase(MIGRATE_NONE);
 	supervisor_hold_requests(false);
 	attempt.step = STEP_AWAITS_CONFIRMATION;
 }
@@ -411,6 +424,7 @@ void rounds_advance(void)
 	}
 	while (take_step())
 		;
+	restore_limits();
 	/* A freeze or `netctl service set` may have changed the interval. */
 	loop_timer(&due, -1);
 	if (!is_dumping())

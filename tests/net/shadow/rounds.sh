@@ -1,0 +1,154 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# parts
+# The rounds of a shadow continue after faults and other operations, disturb no client, and leave a state that can be resumed.
+. "${TEST_TOP:?}/tests/net/support/shadow.sh"
+parts faults operations workers untracked
+tmpdir
+cluster_up
+cluster_vip
+on n1 netctl set lease_ms 5000
+on n1 netctl set shadow_freeze_percent 100
+
+skips() { wait_get n1 'apps app' ".[0].shadow.problem // \"\" | test(\"$1\")" true; }
+absent() { ! on n1 pgrep -x "$1"; }
+
+begin_redis()
+{
+	on n1 mkdir "/srv/$part"
+	on n1 netctl service add app --shadow 300ms --data "/srv/$part" "$@" -- \
+		redis-server --protected-mode no --save '' --dir "/srv/$part" --enable-debug-command yes
+	wait_for "an answer" 20 answers
+	shadow_usable n1 app
+	count_begin
+}
+
+take_over()
+{
+	shadow_current n1 app
+	FIRST=$(app_node n1 app) SECOND=$(shadow_node n1 app)
+	cluster kill "$FIRST"
+	wait_get "$SECOND" 'apps app' '.[0] | "\(.state) \(.node)"' "running $SECOND" 20
+}
+
+end_redis()
+{
+	local digest
+	step "the takeover has the last state"
+	count_end
+	digest=$(cli DEBUG DIGEST)
+	take_over
+	wait_for "an answer" 20 answers
+	assert_eq "$(cli DEBUG DIGEST)" "$digest"
+}
+
+# in_freeze SIGNAL NAME: signals the process NAME while CRIU holds Redis.
+in_freeze()
+{
+	# shellcheck disable=SC2016
+	on n1 timeout 60 chrt 10 bash -c 'redis=$(pgrep -ox redis-server)
+		until [[ $(</proc/$redis/status) =~ TracerPid:.([1-9][0-9]*) ]] && pkill "-$0" -x "$1"; do sleep 0.005; done' "$@"
+}
+
+test_faults()
+{
+	local name
+	begin_redis
+	cli DEBUG POPULATE 20000 key 500
+	for name in ssi-tracker ssi-outbox ssi-data; do
+		step "$name is killed at any time, and killed and stopped in the freeze"
+		on n1 pkill -KILL -x $name
+		shadow_current n1 app
+		in_freeze KILL $name
+		shadow_current n1 app
+		in_freeze STOP $name
+		shadow_current n1 app
+	done
+	step "CRIU is stopped in the freeze"
+	in_freeze STOP criu
+	shadow_current n1 app
+	end_redis
+}
+
+test_operations()
+{
+	local tracker
+	begin_redis --health 'test ! -e /run/ill' --health-interval 300ms --health-failures 1000
+	tracker=$(on n1 pgrep -x ssi-tracker)
+
+	step "memory that appears later is tracked, and a snapshot only skips rounds"
+	cli DEBUG POPULATE 50000 key 1000
+	shadow_current n1 app
+	wait_get n1 'apps app' '.[0].shadow.bytes < 4000000' true
+	cli CONFIG SET rdb-key-save-delay 10000
+	cli BGSAVE
+	skips "forked child"
+	on n1 pkill -USR1 -nx redis-server
+	shadow_current n1 app
+
+	step "a session, a freeze and a failing check skip rounds"
+	on n1 netctl enter app -- sh -c 'until [ -e /run/leave ]; do sleep 0.1; done' </dev/null &
+	skips "netctl enter"
+	on n1 touch /run/leave
+	wait $!
+	on n1 netctl freeze app
+	skips frozen
+	on n1 netctl thaw app
+	on n1 touch /run/ill
+	skips "health check is failing"
+	on n1 rm /run/ill
+	shadow_current n1 app
+	assert_eq "$(on n1 pgrep -x ssi-tracker)" "$tracker" "the tracker"
+
+	step "the rounds continue after a checkpoint"
+	on n1 netctl checkpoint app /srv/saved --leave-running
+	shadow_current n1 app
+
+	step "the shadow is turned off and on without a restart, and the freezes extend its interval"
+	on n1 netctl service set app --unset shadow
+	wait_for "the end of the tracking" 10 absent 'ssi-(tracker|outbox|data)'
+	on n1 netctl set shadow_freeze_percent 5
+	on n1 netctl service set app --shadow 100ms
+	wait_get n1 'apps app' '.[0].shadow.interval_ms > 100' true
+	on n1 netctl set shadow_freeze_percent 100
+
+	step "a migration takes over the tracking"
+	on n1 netctl migrate app "$(shadow_node n1 app)"
+	end_redis
+}
+
+page() { on client curl -sS --fail --max-time 20 "http://$VIP:8081/"; }
+has_new_worker() { [ "$(page)" -gt 11 ]; }
+test_workers()
+{
+	# shellcheck disable=SC2016
+	echo 'daemon off; user root; worker_processes 8; pid /run/web.pid; events {}
+		http { access_log off; server { listen 8081; return 200 $pid; } }' >"$NETDIR/share/nginx.conf"
+	on n1 netctl service add app --shadow 300ms -- nginx -e /dev/null -c /share/nginx.conf
+	wait_for "a page" 20 page
+	shadow_current n1 app
+	step "a reload replaces the workers, whose PIDs a takeover keeps"
+	on n1 netctl signal app HUP
+	wait_for "a new worker" 10 has_new_worker
+	take_over
+	wait_for "a page" 20 page
+	assert has_new_worker
+	assert_eq "$(on "$SECOND" pgrep -cx nginx)" 9
+}
+
+test_untracked()
+{
+	on n1 netctl set memory criu
+	begin_redis
+	shadow_current n1 app
+	assert absent ssi-tracker
+	end_redis
+}
+
+for part in "${PARTS[@]}"; do
+	"test_$part"
+	[ "$part" != "${PARTS[-1]}" ] || break
+	cluster start "$FIRST"
+	wait_get "$FIRST" status '.[0].state' up 20
+	on n1 netctl service remove app
+done

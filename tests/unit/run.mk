@@ -4,7 +4,7 @@ $(call gtest,run_opts_test,tests/unit/ckpt/run_opts_test.cc $(wildcard userland/
 $(call gtest,run_phase_test,tests/unit/ckpt/run_phase_test.cc userland/run/migrate/phase.c,)
 $(call gtest,run_relay_test,tests/unit/ckpt/run_relay_test.cc userland/run/stdio/relay.c \
 	userland/run/stdio/relay_stream.c userland/run/stdio/relay_notes.c userland/run/stdio/relay_migrate.c \
-	userland/run/base/loop.c userland/run/base/logfile.c userland/run/base/history.c,-ljansson -lsystemd)
+	userland/run/base/loop.c userland/run/base/logfile.c userland/run/base/history.c userland/lib/util/log.c,-ljansson -lsystemd)
 $(call gtest,run_images_test,tests/unit/ckpt/run_images_test.cc ckpt/images/images.c \
 	ckpt/images/compress.c ckpt/images/rounds.c ckpt/images/crc32c.c ckpt/criu/criu_rpc.c,-ljansson -llz4)
 $(call gtest,ckpt_store_test,tests/unit/ckpt/ckpt_store_test.cc ckpt/images/store.c \

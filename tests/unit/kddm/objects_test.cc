@@ -12,6 +12,7 @@ extern "C" {
 #include "userland/netd/sets/data_table.h"
 #include "userland/netd/sets/kddm_core.h"
 #include "userland/netd/sets/objects.h"
+#include "userland/netd/sets/shadow_table.h"
 #include "userland/netd/sets/suspended_table.h"
 #include "userland/netd/sets/volume_table.h"
 }
@@ -376,6 +377,10 @@ class Suspended : public Objects {
 		put(OBJECT_VIPS, vip, vip_record{});
 		put(OBJECT_BLOCKS, block, ephemeral_port_block_lease{SRC}, SRC);
 		write_storage();
+		suspend();
+	}
+	void suspend()
+	{
 		node_op(KDDM_OP_NODE_DEAD, SRC, NODE_SUSPENDS);
 		ASSERT_NE(nullptr, copy());
 		ASSERT_EQ(nullptr, app_object());
@@ -577,6 +582,121 @@ TEST_F(Suspended, SurvivesASnapshot)
 	EXPECT_EQ(0, kddm_fsm_restore(fsm, snapshot.data, snapshot.len));
 	kddm_buf_free(&snapshot);
 	expect_resumption();
+}
+
+/* The application runs on SRC, and has its shadow on OTHER. */
+class Shadowed : public Suspended {
+      protected:
+	void SetUp() override
+	{
+		Objects::SetUp();
+		set_app(APP_RUNNING);
+		create();
+		ASSERT_EQ(SHADOW_FOLLOWS, state());
+	}
+	void create()
+	{
+		shadow_record v = {{1, OTHER}, {2, DST}};
+
+		v.state = SHADOW_FOLLOWS;
+		v.app.node = SRC;
+		add(KDDM_OP_PUT, OBJECT_SHADOWS, app, strlen(app), &v, sizeof(v));
+		ASSERT_TRUE(commit(SRC));
+	}
+	const shadow_record *record()
+	{
+		return shadow_record_of(&sets, app);
+	}
+	int state()
+	{
+		return record() ? (int)record()->state : 0;
+	}
+	bool takes_name(uint16_t node, uint64_t since_ms = 0, uint64_t expect = KDDM_ABSENT)
+	{
+		app_record v = {node, SRC, APP_STARTING};
+
+		v.since_ms = since_ms;
+		add(KDDM_OP_GRAB, OBJECT_APPS, app, strlen(app), &v, sizeof(v), node, expect);
+		return commit(node);
+	}
+};
+
+TEST_F(Shadowed, NeverOutlivesItsRun)
+{
+	add(KDDM_OP_REMOVE, OBJECT_APPS, app, strlen(app), nullptr, 0);
+	ASSERT_TRUE(commit());
+	EXPECT_EQ(0, state());
+	create();
+	EXPECT_EQ(0, state());
+	ASSERT_TRUE(takes_name(SRC, 1));
+	create();
+	EXPECT_EQ(0, state());
+}
+
+TEST_F(Shadowed, EndsWithASwitchoverToItsOwnNode)
+{
+	ASSERT_TRUE(takes_name(OTHER, 0, KDDM_ANY));
+	EXPECT_EQ(0, state());
+}
+
+TEST_F(Shadowed, HasNoPlaceOnADeadNode)
+{
+	die(OTHER);
+	EXPECT_EQ(0u, record()->usable.node);
+	create();
+	EXPECT_EQ(0u, record()->usable.node);
+	EXPECT_EQ(DST, record()->filling.node);
+}
+
+TEST_F(Shadowed, FollowsAResumedOriginal)
+{
+	suspend();
+	EXPECT_EQ(SHADOW_ORPHANED, state());
+	ASSERT_TRUE(resumes());
+	EXPECT_FALSE(takes_name(OTHER));
+	ASSERT_EQ(SHADOW_FOLLOWS, state());
+	EXPECT_EQ(OTHER, record()->usable.node);
+}
+
+TEST_F(Shadowed, TakeoverExcludesTheOriginal)
+{
+	suspend();
+	ASSERT_TRUE(takes_name(OTHER));
+	EXPECT_FALSE(resumes());
+	die(DST);
+	EXPECT_EQ(SHADOW_RESUMES, state());
+}
+
+TEST_F(Shadowed, EndsWithAnotherStart)
+{
+	suspend();
+	ASSERT_TRUE(takes_name(OTHER, 1));
+	EXPECT_EQ(0, state());
+}
+
+TEST_F(Shadowed, SurvivesTheSourceOfAnIncompleteMigration)
+{
+	moving(MOVE_PREPARED);
+	die(SRC);
+	ASSERT_EQ(SHADOW_ORPHANED, state());
+	EXPECT_EQ(APP_MOVING, record()->app.state);
+	EXPECT_EQ(0u, record()->filling.node);
+}
+
+TEST_F(Shadowed, YieldsToTheTargetOfACompleteMigration)
+{
+	moving(MOVE_IMAGE_COMPLETE);
+	die(SRC);
+	EXPECT_EQ(0, state());
+}
+
+TEST_F(Shadowed, IsLeftToTheLeaderIfBothNodesDie)
+{
+	die(SRC);
+	ASSERT_TRUE(takes_name(OTHER));
+	die(OTHER);
+	ASSERT_EQ(SHADOW_ORPHANED, state());
+	EXPECT_EQ(0u, record()->usable.node);
 }
 
 } // namespace

@@ -52,13 +52,15 @@ struct primary {
 	uint64_t run; /* since_ms of the application */
 	bool is_writing, awaits_reply, has_noted;
 	uint64_t written_ms;
+	json_int_t generation; /* of the options, when the pending request began */
 	struct connection {
 		struct shadow_place place;
 		struct backoff retry;
 		uint64_t rounds;
 		uint32_t freeze_percent;
-		uint64_t failing_ms;  /* since when the shadow's node has not accepted a stream */
-		uint64_t troubled_ms; /* since when there is a reason for missing rounds */
+		json_int_t generation; /* of the options that the shadow has */
+		uint64_t failing_ms;   /* since when the shadow's node has not accepted a stream */
+		uint64_t troubled_ms;  /* since when there is a reason for missing rounds */
 		bool is_refused;
 		char failure[PROBLEM_SIZE];
 	} to;
@@ -244,6 +246,7 @@ static void on_connected(void *arg, enum connect_outcome outcome, const char *wh
 		return;
 	}
 	p->to.freeze_percent = member_get_setting_uint(primaries.netd->member, "shadow_freeze_percent");
+	p->to.generation = p->generation;
 	if (p->to.place.id == record_of(p)->filling.id)
 		*p->search.failure = '\0';
 	if (!p->has_noted)
@@ -253,9 +256,10 @@ static void on_connected(void *arg, enum connect_outcome outcome, const char *wh
 
 static bool needs_stream(const struct primary *p, const struct shadow_status *status)
 {
-	return p->to.place.node && (status->id != p->to.place.id || status->needs_stream ||
-				    p->to.freeze_percent != member_get_setting_uint(primaries.netd->member,
-										    "shadow_freeze_percent"));
+	return p->to.place.node &&
+	       (status->id != p->to.place.id || status->needs_stream || p->to.generation != p->generation ||
+		p->to.freeze_percent !=
+			member_get_setting_uint(primaries.netd->member, "shadow_freeze_percent"));
 }
 
 static const char *why_no_round(const struct primary *p, const struct shadow_record *v,
@@ -345,6 +349,7 @@ static void take_step(struct primary *p, const struct shadow_record *v, struct s
 	if (p->awaits_reply || app_operation_is_in_progress(n, p->app, UNDERWAY_MOVE | UNDERWAY_CHECKPOINT))
 		return;
 	p->awaits_reply = true;
+	p->generation = field_int(supervisor_get_status_json(k), "generation");
 	if (status->id && !names(v, status->id))
 		supervisor_send_request(k, REQUEST(shadow_stop), -1, SUPERVISOR_MS, on_stopped, p);
 	else if (needs_node(p, v) && now_ms() >= p->search.retry.due_ms)

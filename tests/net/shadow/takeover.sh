@@ -42,7 +42,7 @@ for stage in range(4):
 print("result", sum(map(sum, path)))
 sys.exit(7)
 END
-lorenz() { on "$1" ssi-run --job --node n3 --name "$2" "${@:3}" python3 /share/lorenz.py /share/go </dev/null >"$TMP/$2" 2>&1; }
+lorenz() { on "$1" ssi-run --node n3 --name "$2" "${@:3}" python3 /share/lorenz.py /share/go </dev/null >"$TMP/$2" 2>&1; }
 logged() { on n1 netctl logs "$1" | has "$2"; }
 
 part_jobs()
@@ -50,15 +50,15 @@ part_jobs()
 	local result twice home reader name
 
 	result=$(on n1 python3 /share/lorenz.py | tail -n 1) || assert_match "$result" '^result [0-9]'
-	step "jobs resume: attached, on the origin node, detached, and without their caller"
-	lorenz n1 twice --nodes n2,n3 --shadow 1h &
+	step "programs resume: attached, on the origin node, detached, and without their caller"
+	lorenz n1 twice --job --nodes n2,n3 --shadow 1h &
 	twice=$!
 	lorenz n1 home --nodes n1,n3 --shadow 1h &
 	home=$!
-	lorenz n3 detached --nodes n1,n3 --shadow 2s --detach
+	lorenz n3 detached --job --nodes n1,n3 --shadow 2s --detach
 	lorenz n3 orphan --nodes n1,n3 --shadow 2s &
 	mkfifo "$TMP/input"
-	on n1 ssi-run --job --node n3 --nodes n2,n3 --name reader --shadow 1h cat <"$TMP/input" >"$TMP/reader" 2>&1 &
+	on n1 ssi-run --node n3 --nodes n2,n3 --name reader --shadow 1h cat <"$TMP/input" >"$TMP/reader" 2>&1 &
 	reader=$!
 	exec 8>"$TMP/input"
 	for name in twice home detached orphan reader; do shadow_usable n1 $name; done
@@ -71,7 +71,7 @@ part_jobs()
 	for name in detached orphan; do wait_for "the log of $name" 10 logged $name 'stage 2'; done
 	assert_eq "$(get n1 jobs 'map(.state) | unique | join(" ")')" running
 
-	step "a job that has lost input fails"
+	step "a program that has lost input fails"
 	exec 8>&-
 	exits_with 125 $reader
 	assert grep '8 bytes of standard input' "$TMP/reader"
@@ -182,7 +182,7 @@ has_one_server() { [ "$(for node in n2 n3; do on $node pgrep -x redis-server || 
 
 part_gaps()
 {
-	local node gap
+	local node gap job
 
 	step "around the end of the lease, either the original or the shadow continues"
 	cache
@@ -198,6 +198,24 @@ part_gaps()
 	done
 	failover_says cache 'resumed from the shadow'
 	on n1 netctl service del cache
+
+	step "a job without a usable shadow stays suspended, and continues"
+	on n1 ssi-run --job --name alone --nodes n3 --shadow 1s sleep 1d </dev/null &
+	job=$!
+	wait_get n1 'apps alone' '.[0].shadow | tojson | test("no other node")' true
+	cluster cut n3
+	failover_says alone 'not used: no other node'
+	cluster heal n3
+	runs_on alone n3
+	on n1 pkill -TERM -f '^ssi-run --job --name alone'
+	exits_with 143 $job
+
+	step "a caller that keeps the shadow passes on signals and the exit status"
+	on n1 ssi-run --job --name near --node n3 --nodes n1,n3 --shadow 1s sleep 1d </dev/null &
+	job=$!
+	shadow_usable n1 near
+	on n1 pkill -TERM -o -f '^ssi-run --job --name near'
+	exits_with 143 $job
 }
 
 for part in "${PARTS[@]}"; do "part_$part"; done

@@ -49,6 +49,7 @@ struct link_inbox_hooks {
 	void (*start)(const char *epoch, int streams[CHANNELS]);
 	void (*committed)(int64_t frozen_boot_ms);
 	void (*memory_complete)(void); /* follows link_inbox_take() */
+	bool (*has_memory)(void);      /* returns true if a few more MB may be staged */
 };
 
 /* The changes of the data directories are staged in the empty file `journal`, or in memory if that is -1. */

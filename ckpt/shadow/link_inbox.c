@@ -214,6 +214,11 @@ static void on_bytes(struct link_inbox *in, struct link_frame *f)
 			       : in->copy == COPY_FILLS	   ? &c->due
 							   : &c->staged;
 
+	if (in->copy != COPY_FILLS && !in->unacked_bytes && !in->hooks->has_memory()) {
+		refuse(in, "stage the round", ENOMEM);
+		free(f);
+		return;
+	}
 	if (q == &in->channel[CHANNEL_DATA].staged && in->journal >= 0) {
 		_free_ struct link_frame *whole = f;
 

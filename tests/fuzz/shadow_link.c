@@ -32,6 +32,11 @@ static void committed(int64_t frozen_boot_ms)
 {
 }
 
+static bool has_memory(void)
+{
+	return true;
+}
+
 static void broken(const char *why)
 {
 	fuzz_check(why);
@@ -39,7 +44,7 @@ static void broken(const char *why)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static const struct link_inbox_hooks in_hooks = {start, committed};
+	static const struct link_inbox_hooks in_hooks = {start, committed, NULL, has_memory};
 	static const struct link_outbox_hooks out_hooks = {NULL, broken};
 	_close_ int always = open("/dev/null", O_RDONLY), journal = memfd_create("journal", 0), to_in = -1,
 		    to_out = -1;

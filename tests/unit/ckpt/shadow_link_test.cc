@@ -33,14 +33,14 @@ int connect_to(int &other)
 int receivers[CHANNELS] = {-1, -1, -1}, senders[CHANNEL_IMAGES] = {-1, -1};
 Streams written, received;
 std::vector<Streams> valid; // the last confirmed round, and those committed since
-bool awaits, has_confirmed;
+bool awaits, has_confirmed, is_full;
 
 const link_inbox_hooks in_hooks = {[](const char *, int *streams) {
 					   received = {};
 					   for (int i = 0; i < CHANNELS; i++)
 						   streams[i] = connect_to(receivers[i]);
 				   },
-				   [](int64_t) {}, [] {}};
+				   [](int64_t) {}, [] {}, [] { return !is_full; }};
 const link_outbox_hooks out_hooks = {[](uint64_t) {
 					     valid.erase(valid.begin(), valid.end() - 1);
 					     awaits = false;
@@ -119,6 +119,7 @@ struct ShadowLink : testing::TestWithParam<int> {
 	{
 		const unsigned choice = random() % 200;
 
+		is_full = random() % 8 == 0;
 		if (choice < 1)
 			begin_epoch();
 		else if (choice < 10)

@@ -49,6 +49,8 @@ static void settle(struct kddm *k, const struct kddm_object *obj, uint32_t dead)
 		v.filling = (struct shadow_place){0};
 	clear_if_down(k, &v.usable);
 	clear_if_down(k, &v.filling);
+	if (dead && v.state == SHADOW_ORPHANED)
+		suspended_exclude_old_nodes(k);
 	if (!v.state)
 		kddm_remove_during_node_death(k, OBJECT_SHADOWS, obj->key, obj->key_len);
 	else if (memcmp(&v, obj->value, sizeof(v)))

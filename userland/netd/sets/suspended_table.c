@@ -120,6 +120,12 @@ static bool keep_apps(struct kddm *k, const struct suspended_record *common)
 	return any;
 }
 
+void suspended_exclude_old_nodes(struct kddm *k)
+{
+	keep(k, OBJECT_SUSPENDED, &(struct kddm_object){.key = "", .value = ""},
+	     &(struct suspended_record){0});
+}
+
 static void on_suspension(struct kddm *k, uint32_t node, uint32_t generation, uint64_t now_ms)
 {
 	const struct suspended_record head = {node, generation, now_ms};
@@ -135,9 +141,7 @@ static void on_suspension(struct kddm *k, uint32_t node, uint32_t generation, ui
 		if (obj->owner == node)
 			keep(k, OBJECT_BLOCKS, obj, &head);
 	}
-	/* An older node would replay the log with another result. It is refused while this object exists. */
-	keep(k, OBJECT_SUSPENDED, &(struct kddm_object){.key = "", .value = ""},
-	     &(struct suspended_record){0});
+	suspended_exclude_old_nodes(k);
 }
 
 /* ---- the end of a suspension ---- */

@@ -29,6 +29,9 @@ static inline enum object_type suspended_origin(const struct kddm_object *obj)
 	return (enum object_type) * (const uint8_t *)obj->key;
 }
 
+/* For a rule after which an older node would replay the log with another result. Stores an object that stays. */
+void suspended_exclude_old_nodes(struct kddm *k);
+
 /* Returns the object as it was in its table. Its key is not aligned. */
 struct kddm_object suspended_original(const struct kddm_object *obj);
 /* Returns true, with its key, if this is the copy of a port's claim. */

@@ -181,6 +181,9 @@ static void on_step_failed(void *arg, const char *what, int status, json_t *erro
 	const struct restore_operation *r = arg;
 	char why[512];
 
+	if (what == restart_resume.what && supervisor_get_status(supervisor_of(r->netd, r->app))->data)
+		what = "the data has returned to the last round (see `netctl data revert`), but the program "
+		       "could not resume";
 	snprintf(why, sizeof(why), "%s: %s", what,
 		 *r->overdue	? r->overdue
 		 : r->data_busy ? DATA_NOT_READY
@@ -375,7 +378,7 @@ void takeover_begin(struct netd *n, const char *app)
 	snprintf(r->app, sizeof(r->app), "%s", app);
 	app_operation_register(&r->underway, UNDERWAY_RESTART, r->app);
 	datapath_hold_defer_release(n->datapath, app);
-	if (!t->has_name)
+	if (!t->has_name || supervisor_get_status(k)->shadow.keeps)
 		step_runner_start_sequence(&r->steps, &sequence);
 	else if (supervisor_runs_app(k))
 		conclude(t);

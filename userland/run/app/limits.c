@@ -144,6 +144,13 @@ void limits_unthrottle(void)
 
 /* ---- writing the limits ---- */
 
+static bool has_round_images;
+
+void limits_cover_round(bool covers)
+{
+	has_round_images = covers;
+}
+
 int limits_update(void)
 {
 	static struct {
@@ -151,7 +158,7 @@ int limits_update(void)
 		bool raised;
 		json_int_t generation; /* a shadow gets new limits while they are raised */
 	} written;
-	bool raise = run.migration->has_images(), is_new = written.init != run.ns.init;
+	bool raise = run.migration->has_images() || has_round_images, is_new = written.init != run.ns.init;
 	uint64_t limits[LIMITS];
 	char dir[PATH_MAX];
 

@@ -34,5 +34,7 @@ bool limits_are_throttled(void);
 void limits_suspend_throttle(bool suspend);
 /* Returns to the application's own limit. */
 void limits_unthrottle(void);
+/* Keeps the limits raised while the images of a shadow's round are still charged to the cgroup. */
+void limits_cover_round(bool covers);
 
 #endif

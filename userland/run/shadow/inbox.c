@@ -13,7 +13,10 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/remedy.h"
 #include "userland/run/migrate/migrate_int.h"
+#include "userland/lib/kernel/free_memory.h"
+#include "userland/run/base/cgroup.h"
 
+#define SPARE_MEMORY	(192 << 20) /* more than the amount at which netd discards a shadow */
 #define RECEIVER_BUFFER (1 << 20)
 
 enum inbox_state { INBOX_NONE, INBOX_KEEPS, INBOX_COMPLETES, INBOX_TAKEN, INBOX_LOST };
@@ -61,6 +64,12 @@ static void tell_complete(void)
 	REPORT(.complete = true);
 }
 
+static bool has_memory(void)
+{
+	return free_memory_of_node("/proc").ram > SPARE_MEMORY &&
+	       free_memory_of_cgroup(cgroup_mount(), 0) > SPARE_MEMORY;
+}
+
 /* The directory above the data may not exist yet. */
 static int open_journal(void)
 {
@@ -74,7 +83,7 @@ static int open_journal(void)
 
 static int work(json_t *unused, int stream)
 {
-	static const struct link_inbox_hooks hooks = {tell_epoch, tell_committed, tell_complete};
+	static const struct link_inbox_hooks hooks = {tell_epoch, tell_committed, tell_complete, has_memory};
 	struct link_inbox *in = link_inbox_new(open_journal(), &hooks);
 	char error[CKPT_ERROR_MAX] = "";
 	json_t *line;

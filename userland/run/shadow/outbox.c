@@ -11,6 +11,7 @@
 #include "ckpt/shadow/link.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/run/migrate/migrate_int.h"
+#include "userland/run/app/limits.h"
 
 /* In most rounds, the last changes fit into the socket, and the freeze does not depend on the worker's scheduling. */
 #define SENDER_BUFFER (8 << 20)
@@ -46,6 +47,7 @@ static int obey(struct link_outbox *o, struct worker_command command, char error
 	} else {
 		err = link_outbox_commit(o, outbox.committed_dir, (int64_t)command.frozen_boot_ms, error);
 		ckpt_image_dir_remove(outbox.committed_dir);
+		REPORT(.done = true);
 	}
 	return err;
 }
@@ -82,6 +84,7 @@ void outbox_stop(void)
 	worker_dismiss(&outbox.worker);
 	if (*outbox.committed_dir)
 		ckpt_image_dir_remove(outbox.committed_dir);
+	limits_cover_round(false);
 }
 
 static void end(const char *why)
@@ -96,6 +99,8 @@ static void on_message(const struct worker_report *report)
 
 	if (report->error.text)
 		end(report->error.text);
+	else if (report->done)
+		limits_cover_round(false);
 	else if (link.confirmed)
 		outbox.hooks->confirmed(link.bytes);
 	else
@@ -157,6 +162,7 @@ int outbox_commit(int64_t frozen_boot_ms)
 	ckpt_image_dir_remove(outbox.committed_dir); /* a killed supervisor may have left it */
 	if (rename(outbox.dir, outbox.committed_dir) < 0)
 		return -errno;
+	limits_cover_round(true);
 	return worker_tell(&outbox.worker, "commit", .frozen_boot_ms = (uint64_t)frozen_boot_ms);
 }
 

@@ -19,6 +19,8 @@
 
 #define PASSES_MAX     2	 /* the tracker adds a third while CRIU starts */
 #define SMALL_BYTES    (1 << 20) /* such a rest is not worth another pass */
+#define BYTES_PER_MS   150000	 /* a slower pass was limited by the network */
+#define IDLE_TICKS     1	 /* of CPU time, which waiting workers may use in TICK_MS */
 #define FREEZE_PERCENT 2
 #define GAP_MS	       30 /* between two rounds, for requests and health checks */
 #define TICK_MS	       250
@@ -55,7 +57,8 @@ static struct recv_request epoch; /* holds a reference; `json` is NULL between e
 static struct attempt {
 	enum step step;
 	unsigned int awaited, passes;
-	int64_t began_ms;
+	int64_t began_ms, pass_ms;
+	bool absorbs;
 	uint64_t sent, left; /* in the last pass */
 	char error[CKPT_ERROR_MAX];
 	bool ends_epoch;
@@ -251,6 +254,7 @@ static void skip_round(void)
 	strcpy(shadow.problem, attempt.error);
 	if (attempt.ends_epoch)
 		end_epoch();
+	outbox_abort();
 	become_idle((int)MAX(shadow.least_ms, MIN(interval_ms(), RETRY_MS)));
 	rounds_report();
 }
@@ -259,6 +263,7 @@ static void copy_changes(void)
 {
 	attempt.step = STEP_COPIES;
 	attempt.passes++;
+	attempt.pass_ms = loop_now_ms();
 	attempt.sent = attempt.left = 0;
 	if (epoch.plan.memory_stream)
 		migrate_memory_round(ask(AWAITS_MEMORY), NULL, -1);
@@ -367,9 +372,9 @@ static void commit_or_abort(void)
 	fail(migration.phase == SOURCE_KEPT ? observe_obstacle() : migrate_why_criu_ended());
 	if (!*attempt.error && !observe_hints_fit(&epoch.hints))
 		fail_epoch("the application uses PIDs or pipes for which the shadow was not prepared");
-	if (*attempt.error)
-		outbox_abort();
-	else if ((err = outbox_commit(migration.frozen_ns / 1000000)))
+	/* The application may have run during the last pass over its files. */
+	attempt.ends_epoch |= migration.phase != SOURCE_KEPT && !*migrate_data_error();
+	if (!*attempt.error && (err = outbox_commit(migration.frozen_ns / 1000000)))
 		fail_epoch(strerror(-err));
 	migrate_data_next_round();
 	migrate_set_phase(MIGRATE_NONE);
@@ -380,6 +385,20 @@ static void commit_or_abort(void)
 static bool is_worth_another_pass(void)
 {
 	return attempt.passes < PASSES_MAX && attempt.left > SMALL_BYTES && attempt.left < attempt.sent / 2;
+}
+
+/* What has changed while a pass waited for the network or for a health check must not be left to the freeze. */
+static bool has_stalled(void)
+{
+	return !attempt.absorbs &&
+	       loop_now_ms() - attempt.pass_ms > TICK_MS + (int64_t)(attempt.sent / BYTES_PER_MS);
+}
+
+static void copy_changes_locally(void)
+{
+	attempt.absorbs = true;
+	outbox_absorb();
+	copy_changes();
 }
 
 /* Returns false if the round has to wait. */
@@ -395,6 +414,9 @@ static bool take_step(void)
 		begin_round();
 	else if (attempt.step == STEP_COPIES && is_worth_another_pass())
 		copy_changes();
+	else if ((attempt.step == STEP_COPIES || attempt.step == STEP_AWAITS_WORKERS) && has_stalled() &&
+		 !observe_has_worker())
+		copy_changes_locally();
 	else if (attempt.step == STEP_COPIES || attempt.step == STEP_AWAITS_WORKERS)
 		begin_dump();
 	else if (attempt.step == STEP_DUMPS)
@@ -458,7 +480,7 @@ static void on_tick(struct timer *t)
 	if (cgroup_is_fenced(run.ns.cgroup))
 		return;
 	work = observe_work();
-	attempt.stuck_ms = work == attempt.work ? attempt.stuck_ms + TICK_MS : 0;
+	attempt.stuck_ms = work - attempt.work <= IDLE_TICKS ? attempt.stuck_ms + TICK_MS : 0;
 	attempt.work = work;
 	if (attempt.stuck_ms)
 		app_ns_kill_workers(&run.ns, SIGCONT);

@@ -186,19 +186,24 @@ volume_failover()
 # Sets $failed to the node that is now off, and $survivor to the one that remains besides n3.
 failover()
 {
-	local acknowledged
+	local acknowledged count resumed
 	failed=$(owner_of 6379) survivor=n1
 	[ "$failed" != n1 ] || survivor=n2
 	step "Cut the power of the node that runs Redis${guests:+ and SQLite}"
+	count=$(redis get count)
+	show n3 netctl service set redis --shadow 1s
+	wait_for "the shadow" is n3 "apps redis" '.[0].shadow.state' usable
 	count_start -w
 	action "power off $failed"
 	"$CLUSTER" kill "$failed"
 	[ -z "$guests" ] || acknowledged=$(commits)
-	wait_for "Redis to fail over" is n3 "service show redis" '.[0] | "\(.state) \(.restarts)"' 'running 2'
+	wait_for "Redis to fail over" is n3 "service show redis" ".[0] | .state == \"running\" and .nodes != [\"$failed\"]" true
 	count_stop
 	reconnected
 	[ "$(field resets)" = 1 ] || fail "the client saw more than one reset: $summary"
-	good "The cluster detected the failure and started a new Redis on $(owner_of 6379)."
+	resumed=$(awk -F, '/^[0-9]/ && (!least || $1 < least) { least = $1 } END { print least }' "$tmp/count")
+	[ "$resumed" -gt "$count" ] || fail "Redis has lost its memory: the counter fell from $count to $resumed"
+	good "Redis resumed from its shadow on $(owner_of 6379). The counter in its memory, $count before this step, is now $(field last)."
 	[ -z "$guests" ] || volume_failover "$acknowledged"
 }
 
@@ -208,11 +213,11 @@ checkpoint_restore()
 {
 	local node count
 	node=$(owner_of 6379) count=$(redis get count)
-	step "Checkpoint Redis, delete the service, and restore the process"
+	step "Checkpoint Redis, stop the service, and restore it"
 	show "$node" netctl checkpoint redis /var/tmp/redis --leave-running
-	show "$node" netctl service del redis
-	refused || fail "a connection to the deleted service was not refused"
-	show "$node" netctl restore /var/tmp/redis
+	show "$node" netctl service stop redis
+	refused || fail "a connection to the stopped service was not refused"
+	show "$node" netctl restore /var/tmp/redis --service
 	[ "$(redis get count)" = "$count" ] || fail "the restored server has lost its counter"
 	good "Redis is back, and the counter in its memory is still $count."
 }

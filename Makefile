@@ -101,7 +101,7 @@ help:
 	@echo 'sudo make check-debug test the modules on a kernel with KASAN, lockdep and kmemleak (built on first use)'
 	@echo 'sudo make soak       run the long repetitions, such as 3,000 random migrations and 500 random faults (hours; SEED=N)'
 	@echo 'make check-fuzz      fuzz the input from peers, programs and disk (FUZZ_SECONDS=N per fuzzer)'
-	@echo 'sudo make bench      run the benchmarks, or one with SUITE=guests|repair|steer|kddm|dip|migrate|stream|relayed|groups|idle|setup|plan|balance|exec|image|short_circuit|tmpfiles|queue|services|volume|size|curve|workers'
+	@echo 'sudo make bench      run the benchmarks, or one with SUITE=guests|repair|steer|kddm|dip|migrate|stream|relayed|groups|idle|setup|plan|balance|exec|image|short_circuit|tmpfiles|queue|services|volume|size|curve|workers|shadow'
 	@echo 'make lint            run the formatting, static and layering checks; make format FILES="..." reformats files'
 	@echo 'sudo make deps       install the build and runtime dependencies (Debian 13)'
 	@echo 'sudo make install    install under DESTDIR and prefix ($(prefix)); uninstall removes the files, and with PURGE=1 the stored state'

@@ -82,6 +82,21 @@ tests:
 END
 on client promtool test rules /share/failover.yml
 
+step "a missing and an old shadow raise an alert, and a recent one does not"
+cat >"$NETDIR/share/shadows.yml" <<'END'
+rule_files: [netssi.rules.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'netssi_shadow_usable{app="missing"}', values: 1x6 0x9}
+      - {series: 'netssi_shadow_age_seconds{app="old"}', values: 30x6 31x9}
+      - {series: 'netssi_shadow_interval_seconds{app="old"}', values: 10x16}
+    promql_expr_test:
+      - {eval_time: 6m, expr: count(ALERTS), exp_samples: []}
+      - {eval_time: 13m, expr: 'count(ALERTS{alertstate="firing"})', exp_samples: [{labels: '{}', value: 2}]}
+END
+on client promtool test rules /share/shadows.yml
+
 step "every dashboard query returns data"
 has_data() { [ "$(api query '.data.result != []' --data-urlencode "query=$1")" = true ]; }
 grep -v 'netssi_volume_\|netssi_last_event_' "$TMP/queries" >"$TMP/asked"

@@ -65,6 +65,7 @@ part_copies()
 	ledger_boot n1
 	wait_copies 'n1 old 1, n2 current 2'
 	shadow_usable n2 ledger
+	assert_eq "$(shadow_node n2 ledger)" n1
 	newer=$(digest n1 $D.moved)
 
 	step "a power cut of the shadow's node leaves no copy behind"

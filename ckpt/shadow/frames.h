@@ -18,7 +18,7 @@ enum link_frame_type {
 	LINK_COMMIT,  /* value: a time on the inbox's clock that is not later than the freeze */
 	/* From the inbox. */
 	LINK_ACK,    /* value: the frames of the epoch so far, without the hellos; payload: struct link_ack */
-	LINK_REFUSAL /* payload: why the inbox takes no more of this stream, with a NUL */
+	LINK_REFUSAL /* value: an errno; payload: why the inbox takes no more of this stream, with a NUL */
 };
 
 struct link_ack {

@@ -162,7 +162,8 @@ static void refuse(struct link_inbox *in, const char *what, int err)
 
 	snprintf(text, sizeof(text), "the shadow's node cannot %s: %s", what, strerror(err));
 	link_queue_push(&in->replies,
-			link_frame_new((struct link_header){LINK_REFUSAL, 0, (uint32_t)strlen(text) + 1},
+			link_frame_new((struct link_header){LINK_REFUSAL, 0, (uint32_t)strlen(text) + 1,
+							    (uint64_t)err},
 				       text));
 	in->state = STREAM_REFUSED;
 }
@@ -345,6 +346,8 @@ int link_inbox_take(struct link_inbox *in, char error[CKPT_ERROR_MAX])
 		return fail(error, "the shadow has no complete round", CKPT_ERROR_MAX);
 	link_inbox_connect(in, -1);
 	drop_staged(in);
+	if (in->copy == COPY_RESTS) /* the application may need the space */
+		empty_journal(in);
 	for_each_channel(in, c) link_queue_move(&c->due, &c->ending);
 	in->copy = COPY_ENDS;
 	if (in->channel[CHANNEL_MEMORY].fd < 0)

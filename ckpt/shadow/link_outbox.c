@@ -30,6 +30,8 @@ struct link_outbox {
 	uint64_t acked;		       /* the frames before the queue */
 	uint64_t committed, confirmed; /* rounds */
 	uint64_t round_bytes, last_round_bytes, largest_round_bytes;
+	uint64_t data_bytes,
+		first_data_bytes; /* of CHANNEL_DATA: since the last confirmation, and before the first */
 	int64_t frozen_boot_ms;
 	int64_t clock_offset_ms; /* to the inbox's clock; the delay of an acknowledgement makes it too small */
 	bool absorbs;
@@ -72,6 +74,7 @@ static void enqueue(struct link_outbox *o, struct link_frame *f)
 {
 	link_queue_push(&o->queue, f);
 	o->round_bytes += f->head.len;
+	o->data_bytes += f->head.channel == CHANNEL_DATA ? f->head.len : 0;
 	if (o->state == STREAM_SENDS && !o->unsent)
 		o->unsent = f;
 }
@@ -180,10 +183,19 @@ static bool on_ack(struct link_outbox *o, const struct link_frame *f)
 	}
 	if (o->confirmed < o->committed && ack.rounds == o->committed) {
 		o->confirmed = o->committed;
+		o->first_data_bytes = o->first_data_bytes ?: o->data_bytes;
+		o->data_bytes = 0;
 		o->hooks->confirmed(o->last_round_bytes);
 		malloc_trim(0);
 	}
 	return true;
+}
+
+/* A round that does not fit on the disk never shrinks, even if its files are deleted. A new epoch omits those. */
+static bool may_fit_in_new_epoch(const struct link_outbox *o, const struct link_frame *f)
+{
+	return f->head.type == LINK_REFUSAL && f->head.value == ENOSPC && link_frame_text(f) &&
+	       o->data_bytes > o->first_data_bytes;
 }
 
 static int read_replies(struct link_outbox *o, char error[CKPT_ERROR_MAX])
@@ -194,6 +206,10 @@ static int read_replies(struct link_outbox *o, char error[CKPT_ERROR_MAX])
 
 		if (!r)
 			return 0;
+		if (f && may_fit_in_new_epoch(o, f)) {
+			snprintf(error, CKPT_ERROR_MAX, "%s", link_frame_text(f));
+			return -ENOSPC;
+		}
 		if (!f || f->head.type != LINK_ACK || f->head.len < sizeof(struct link_ack)) {
 			disconnect(o, f ? link_frame_text(f) : NULL);
 			return 0;

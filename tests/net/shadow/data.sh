@@ -100,14 +100,18 @@ part_full-disk()
 	step "a full disk is reported, and does not harm the application"
 	on n2 mount -t tmpfs -o size=8M small /srv
 	ledger_start
-	on n1 sh -c "head -c 12M /dev/urandom >$D/large"
-	wait_get n1 'apps ledger' '.[0].shadow | tojson | test("space|MB free")' true
-	get n1 'apps ledger' '.[0].shadow'
+	on n1 sh -c "head -c 12M /dev/urandom >$D.large; mv $D.large $D/large"
+	wait_get n1 'apps ledger' '.[0].shadow | tojson | test("No space")' true
 	ledger_runs n1
 
 	step "the shadow recovers when the data fits again"
 	on n1 rm $D/large
 	shadow_current n1 ledger
+
+	step "the last round stays valid while the disk is full"
+	wait_get n1 'apps ledger' '.[0].shadow.problem' null
+	on n1 sh -c "head -c 12M /dev/urandom >$D.large; mv $D.large $D/large"
+	wait_get n1 'apps ledger' '.[0].shadow | tojson | test("No space")' true
 	cluster kill n1
 	wait_for "the takeover" 10 ledger_runs n2
 }

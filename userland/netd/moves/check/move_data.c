@@ -283,7 +283,7 @@ uint64_t move_check_data_dirs(const struct move_data_dir_requirements *d, json_t
 		}
 		find_parent(dir, &p);
 		/* The new copy takes the space of a shadow's copy. */
-		if (check_writable(refusals, &p) && !shadow_copy_exists(dir))
+		if (!shadow_copy_exists(dir) && check_writable(refusals, &p))
 			check_space(d, i, &p, refusals);
 		if (is_in_memory(&p))
 			in_memory += (uint64_t)json_integer_value(needs_of(d, dir, "bytes"));

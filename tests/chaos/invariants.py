@@ -18,6 +18,7 @@ class Heartbeats:
         self.files = {name: open(self.directory + name) for name in os.listdir(self.directory)}
         self.numbers = {}  # the last number of each instance
         self.current = {}  # the newest instance of each application
+        self.nodes = {}  # the node of each instance's last heartbeat
 
     def check(self):
         for app, file in self.files.items():
@@ -29,7 +30,26 @@ class Heartbeats:
             for kind, lines in found.items():
                 self.world.journal.violation(f"{kind} ({app})", f"{len(lines)} heartbeats, the first is '{lines[0]}'")
 
+    def branch(self, identity, number, node):
+        """A takeover repeats numbers on another node, and counts as a new instance if the previous node had a fault."""
+        known = [instance for instance in self.numbers if instance.startswith(identity)] or [identity]
+        newest, last = known[-1], self.numbers.get(known[-1], number - 1)
+        if number == last + 1:
+            return newest
+        for instance in known[-2:-1]:
+            if (self.numbers[instance] + 1, self.nodes[instance]) == (number, node):
+                return instance
+        if number > last or node == self.nodes[newest] or self.nodes[newest] not in self.world.faults:
+            return newest
+        self.world.journal.count("takeovers")
+        return newest + "+"
+
     def judge(self, app, instance, number, node):
+        if number == "mixed":
+            return "a takeover mixed two rounds"
+        if app == "shadowed":
+            instance = self.branch(instance, int(number), node)
+        self.nodes[instance] = node
         last, self.numbers[instance] = self.numbers.get(instance), int(number)
         if last is None:
             self.current[app] = instance
@@ -149,7 +169,8 @@ class Auditor:
         for node in self.world.nodes:
             paths = self.cluster.on(node, "sh", "-c", "grep -l 'populated 1' /sys/fs/cgroup/ssi.slice/*/cgroup.events")
             found |= {(app.replace(":", "@"), node) for app in re.findall(r"/ssi-(.*)\.scope/", paths.out)}
-        return recorded ^ found
+        shadows = {(app["app"], app["shadow"]["node"]) for app in self.world.get("apps") if "shadow" in app}
+        return recorded ^ (found - shadows)
 
     def check_processes(self):
         if not until(self.world.patience, lambda: not self.misplaced()):

@@ -8,7 +8,7 @@ from journal import until
 from world import HOME
 
 # Objects that stay by design: logs, netssi's own fixed files, and what the applications have created.
-PERMANENT = re.compile(r"process ssi-streams$|file /srv/(db|store)(\.moved|\.before(-\d+)?)?$|"
+PERMANENT = re.compile(r"process ssi-streams$|file /srv/(db|store|shadowed)(\.moved|\.before(-\d+)?)?$|"
                        r"file /run/netssi/(log/|[a-z.-]*$)|file /run/(back|front|proxy|mount)(/|$)")
 # Objects that expire a minute after their connection has closed.
 EXPIRING = re.compile(r"flow |stream tcp |entry ")

@@ -63,7 +63,9 @@ class Observer:
     def judge(self, event, group, waited, kind, detail):
         strict = time.monotonic() - waited >= self.strict_since
         detail = f"{detail}; the request began {waited:.2f} s ago".lstrip("; ")
-        if event == "wrong" and not (kind == "write lost" and group.startswith(self.volatile)):
+        if kind == "rolled back" and group.startswith("shadowed") and not strict:
+            self.journal.count("rollbacks")
+        elif event == "wrong" and not (kind == "write lost" and group.startswith(self.volatile)):
             self.journal.violation(f"{kind} ({group})", detail)
         elif event == "error" and strict:
             self.journal.violation(f"client error ({group}, {kind})", detail)

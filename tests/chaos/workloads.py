@@ -143,6 +143,19 @@ class Service(Workload):
         return not self.directory
 
 
+class Shadowed(Service):
+    """Must have a usable shadow at every audit. A takeover returns it to its last round."""
+
+    def maintain(self, world):
+        def shadow():
+            return (world.get("apps", self.name) or [{}])[0].get("shadow", {})
+        if not until(world.patience, lambda: shadow().get("state") == "usable"):
+            world.journal.violation(f"no shadow ({self.name})", shadow())
+
+    def fails_over(self):
+        return True
+
+
 class Mirrored(Service):
     """Has a volume of the same name."""
 
@@ -228,6 +241,8 @@ WORKLOADS = [
     # Its client notices a lost write, and thus a start on an old copy.
     Service("store", "n3", 2, ["--listen", VIP, "--data", STORE, "--", *REDIS, "--port", "6381", "--dir", STORE, *DURABLE],
             [Clients("store-kept", "counter", 6381, 0.15, True)], STORE),
+    Shadowed("shadowed", "n2", 2, ["--shadow", "1s", "--listen", VIP, "--data", servers.SHADOWED_DATA, "--", *server("shadowed")],
+             kept_and_new("shadowed", "echo", servers.SHADOWED_PORT), servers.SHADOWED_DATA),
     Container("container", "n3", 1,
               ["--image", "oci:/share/layout:redis", "--", *REDIS, "--port", "6380", "--dir", "/run"],
               kept_and_new("container", "counter", 6380)),

@@ -12,7 +12,8 @@ import sys
 import time
 
 BACK_PORT, UDP_PORT, STANDBY_PORT, POOL_PORT, ECHO_PORT, FRONT_PORT = 7001, 7002, 7003, 7004, 7005, 8081
-LARGE_PORT, PACKAGED_PORT = 7006, 7007
+LARGE_PORT, PACKAGED_PORT, SHADOWED_PORT = 7006, 7007, 7008
+SHADOWED_DATA = "/srv/shadowed"
 BACK_SOCKET, FRONT_SOCKET = "/run/back/back.sock", "/run/front/front.sock"
 SLOWDOWN = 10 if os.path.exists("/usr/local/lib/netssi-guest") else 1  # wakeups are expensive in an emulated guest
 HEARTBEAT_SECONDS = 0.1 * SLOWDOWN
@@ -132,7 +133,7 @@ class Front:
         return 200, body
 
 
-def change_memory():
+def change_memory(on_wrong=lambda: None):
     """Keep changing enough private and shared memory for the memory stream, and exit if a page is wrong."""
     import mmap
     regions = [mmap.mmap(-1, 12 << 20, flags) for flags in (mmap.MAP_PRIVATE, mmap.MAP_SHARED)]
@@ -143,11 +144,28 @@ def change_memory():
         region, at = pages[index]
         if int.from_bytes(region[at:at + 8]) != versions.get(index, 0):
             print("page", index, "is wrong", flush=True)
+            on_wrong()
             os._exit(1)
         versions[index] = step + 1
         region[at:at + 8] = versions[index].to_bytes(8)
         if step > len(pages) and step % 10 == 0:
             time.sleep(0.05 * SLOWDOWN)
+
+
+def report_mixture():
+    """An exit alone would look like an ordinary failover."""
+    with open("/share/beats/shadowed", "ab") as file:
+        file.write(b"%s mixed %s\n" % (identity, socket.gethostname().encode()))
+
+
+def change_file():
+    """Keep a counter both in memory and in a file."""
+    fd = os.open(SHADOWED_DATA + "/counter", os.O_RDWR | os.O_CREAT)
+    for step in range(1 << 62):
+        os.pwrite(fd, step.to_bytes(8), 0)
+        time.sleep(0.05 * SLOWDOWN)
+        if os.pread(fd, 8, 0) != step.to_bytes(8):
+            report_mixture()
 
 
 def submit_requests():
@@ -190,6 +208,10 @@ def main(role, name):
         spawn(change_memory)
         spawn(submit_requests)
         listen(("", LARGE_PORT), b"\n", stamp)
+    elif role == "shadowed":
+        spawn(change_memory, report_mixture)
+        spawn(change_file)
+        listen(("", SHADOWED_PORT), b"\n", stamp)
     else:
         ports = {"standby": STANDBY_PORT, "pool": POOL_PORT, "echo": ECHO_PORT, "packaged": PACKAGED_PORT}
         listen(("", ports[role]), b"\n", stamp)

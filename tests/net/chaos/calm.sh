@@ -11,6 +11,6 @@ if [ "${SOAK-}" = 1 ]; then
 elif full; then
 	chaos 4 calm migrations=300 --expiry
 else
-	# The container, the large application, one of the services and the localhost TCP clients run only in the longer variants.
-	chaos 4 calm rounds=1 --skip 'container*,large*,echo*,*-tcp-*'
+	# The container, the large application, two of the services and the localhost TCP clients run only in the longer variants.
+	chaos 4 calm rounds=1 --skip 'container*,large*,echo*,shadowed*,*-tcp-*'
 fi

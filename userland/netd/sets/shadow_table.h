@@ -37,6 +37,8 @@ struct shadow_record {
 	struct app_record app; /* the state machine keeps this copy current in SHADOW_FOLLOWS */
 };
 
+#define SHADOW_STAYS "the shadow cannot be replaced: " /* begins a problem that need not affect the rounds */
+
 extern const struct kddm_set_descriptor shadows_type;
 
 /* Returns NULL if there is no record. The value is a struct shadow_record. */

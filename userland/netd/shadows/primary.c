@@ -83,7 +83,7 @@ static struct {
 
 static uint64_t now_ms(void)
 {
-	return (uint64_t)clock_read_ns(CLOCK_BOOTTIME) / 1000000;
+	return (uint64_t)boottime_ms();
 }
 
 static bool has_lasted(uint64_t since_ms, uint64_t ms)
@@ -177,6 +177,7 @@ static bool needs_node(const struct primary *p, const struct shadow_record *v)
 static void on_samples(void *arg, json_t *samples)
 {
 	struct primary *p = arg;
+	char why[2 * PROBLEM_SIZE];
 	struct shadow_record v;
 
 	p->awaits_reply = false;
@@ -191,7 +192,9 @@ static void on_samples(void *arg, json_t *samples)
 		write_record(p, &v);
 		return;
 	}
-	set_text(p->search.failure, *p->search.refusal ? p->search.refusal : NO_NODE);
+	snprintf(why, sizeof(why), "%s%s", v.usable.node ? SHADOW_STAYS : "",
+		 *p->search.refusal ? p->search.refusal : NO_NODE);
+	set_text(p->search.failure, why);
 	*p->search.refusal = '\0';
 	json_object_clear(p->search.refused);
 	back_off(&p->search.retry, SEARCH_MAX_MS);
@@ -300,6 +303,8 @@ static const char *find_problem(const struct primary *p, const struct shadow_rec
 
 	if (*p->search.failure)
 		return p->search.failure;
+	if (needs_node(p, v)) /* a drain takes any problem as the end of the search */
+		return "";
 	/* A takeover may also fail if the rounds continue although the checks no longer pass. */
 	if (status->id != p->to.place.id || !status->usable || p->to.is_refused)
 		return has_lasted(p->to.troubled_ms, REPORT_MS) ? why : "";

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "report.h"
 
+#include <string.h>
 #include <sys/param.h>
 
 #include "userland/lib/util/clock.h"
@@ -67,6 +68,10 @@ static json_t *warning(struct netd *n, const char *app)
 {
 	json_auto_t *shadow = app_shadow_to_json(n, app);
 
+	if (strstr(field_text(shadow, "problem"), SHADOW_STAYS))
+		return json_pack("{ss so ss}", "severity", "warning", "problem",
+				 json_sprintf("%s: %s", app, field_text(shadow, "problem")), "remedy",
+				 "keep the shadow's node running until then");
 	return json_pack("{ss so ss}", "severity", "warning", "problem",
 			 json_sprintf("%s has no %s shadow: %s", app,
 				      field_equals(shadow, "state", "usable") ? "recent" : "usable",

@@ -270,7 +270,7 @@ static bool volumes_are_mirrored(const struct node *n)
 	return true;
 }
 
-/* A shadow that cannot be filled is a warning of `netctl status` instead. */
+/* The drain may have left no node for a shadow, which must not stop the operation. */
 static bool shadows_are_filled(const struct node *n)
 {
 	json_auto_t *apps = query("apps");
@@ -280,9 +280,11 @@ static bool shadows_are_filled(const struct node *n)
 	json_array_foreach(apps, i, app)
 	{
 		json_t *shadow = json_object_get(app, "shadow");
+		const bool is_excused = field_equals(shadow, "state", "none") ||
+					rolling.options.ignore_warnings;
 
-		if (json_is_object(shadow) && !field_equals(shadow, "state", "usable") &&
-		    !*field_text(shadow, "problem"))
+		if (shadow && !field_equals(shadow, "state", "usable") &&
+		    !(is_excused && field_string(shadow, "problem")))
 			return problem("the shadow of %s is not complete", field_text(app, "app"));
 	}
 	return apps || problem("netd does not report the state of the shadows");

@@ -636,7 +636,8 @@ TEST_F(Shadowed, NeverOutlivesItsRun)
 TEST_F(Shadowed, EndsWithASwitchoverToItsOwnNode)
 {
 	ASSERT_TRUE(takes_name(OTHER, 0, KDDM_ANY));
-	EXPECT_EQ(0, state());
+	ASSERT_EQ(SHADOW_FOLLOWS, state());
+	EXPECT_EQ(0u, shadow_newest_place(record()).node);
 }
 
 TEST_F(Shadowed, HasNoPlaceOnADeadNode)
@@ -687,7 +688,8 @@ TEST_F(Shadowed, YieldsToTheTargetOfACompleteMigration)
 {
 	moving(MOVE_IMAGE_COMPLETE);
 	die(SRC);
-	EXPECT_EQ(0, state());
+	ASSERT_EQ(SHADOW_FOLLOWS, state());
+	EXPECT_EQ(0u, shadow_newest_place(record()).node);
 }
 
 TEST_F(Shadowed, IsLeftToTheLeaderIfBothNodesDie)

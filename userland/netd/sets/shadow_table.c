@@ -26,9 +26,9 @@ static enum shadow_state next_state(const struct shadow_record *v, const struct 
 		return v->state == SHADOW_ORPHANED || (dead && holder == dead) ? SHADOW_ORPHANED : 0;
 	if (app->since_ms != v->app.since_ms)
 		return 0;
-	if (app->node == v->app.node)
+	if (app->node == v->app.node || v->state == SHADOW_FOLLOWS)
 		return SHADOW_FOLLOWS;
-	return v->state != SHADOW_FOLLOWS && app->node == v->usable.node ? SHADOW_RESUMES : 0;
+	return app->node == v->usable.node ? SHADOW_RESUMES : 0;
 }
 
 /* Brings a record into line with the tables `apps` and `nodes`. `dead` is the node that has just died, or 0. */
@@ -43,6 +43,10 @@ static void settle(struct kddm *k, const struct kddm_object *obj, uint32_t dead)
 	if (name)
 		tables_copy_value_zero_padded(name, &app, sizeof(app));
 	v.state = next_state(&v, &app, dead);
+	if (v.state == SHADOW_FOLLOWS && app.node != v.app.node) {
+		v.usable = v.filling = (struct shadow_place){0};
+		memset(v.problem, 0, sizeof(v.problem));
+	}
 	if (v.state == SHADOW_FOLLOWS)
 		memcpy(&v.app, &app, sizeof(app));
 	else

@@ -64,7 +64,9 @@ test_faults()
 		in_freeze STOP $name
 		shadow_current n1 app
 	done
-	step "CRIU is stopped in the freeze"
+	step "CRIU is killed and stopped in the freeze"
+	in_freeze KILL criu
+	shadow_current n1 app
 	in_freeze STOP criu
 	shadow_current n1 app
 	end_redis

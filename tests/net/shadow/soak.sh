@@ -39,13 +39,15 @@ usage()
 # The count would begin again with a new shadow, for example after a failed verification.
 rounds_until()
 {
-	local now=0 before changed=$SECONDS
+	local status now=0 before changed=$SECONDS
 	while ((now < $2)); do
-		sleep 2
-		before=$now now=$(get n1 "apps $1" '.[0].shadow.rounds // 0')
+		sleep "$(by_size 2 2 20)"
+		status=$(get n1 "apps $1" '.[0].shadow | tojson')
+		echo "$SECONDS s: $status"
+		before=$now now=$(jq '.rounds // 0' <<<"$status")
 		((now == before)) || changed=$SECONDS
 		((now >= before && SECONDS - changed < 60)) ||
-			fail "the rounds ended after $before: $(get n1 "apps $1" '.[0].shadow') $(on n1 netctl history "$1")"
+			fail "the rounds ended after $before: $(on n1 netctl history "$1")"
 		load_lives
 	done
 }
@@ -61,7 +63,6 @@ soak()
 		early[$node]=$(usage "$node")
 	done
 	rounds_until "$1" "$ROUNDS"
-	get n1 "apps $1" '.[0].shadow | tojson'
 	for node in $FIRST $SECOND; do
 		read -r kb fds <<<"$(usage "$node")"
 		echo "kB and fds on $node: ${early[$node]} early, $kb $fds at the end"

@@ -72,7 +72,8 @@ void memory_tracker_serve_shadow(bool target_overcommits)
 
 void memory_tracker_idle(int until_readable)
 {
-	while (tracked_mm_any_exist() && poll(&(struct pollfd){.fd = until_readable, .events = POLLIN}, 1, MEMORY_IDLE_MS) <= 0)
+	while (tracked_mm_any_exist() &&
+	       poll(&(struct pollfd){.fd = until_readable, .events = POLLIN}, 1, MEMORY_IDLE_MS) <= 0)
 		shared_memory_release_exited();
 }
 
@@ -91,7 +92,8 @@ static bool must_skip(enum tracker_stage stage)
 void memory_tracker_start(int stream, pid_t ipc_init, unsigned int flags_reader,
 			  const struct memory_tracker_hooks *caller)
 {
-	static struct memory_sender_hooks for_sender = {.interrupted = interrupted, .waits = shared_memory_release_exited};
+	static struct memory_sender_hooks for_sender = {.interrupted = interrupted,
+							.waits = shared_memory_release_exited};
 	struct rlimit files;
 
 	hooks = *caller;
@@ -198,7 +200,8 @@ static void follow(int worker)
 		ms = -clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
 		running_round(STAGE_FOLLOWS);
 		ms = (ms + clock_read_ns(CLOCK_THREAD_CPUTIME_ID)) / 1000000;
-	} while (!is_shadow && !memory_sender_get_error(NULL) && !interrupted(ms < PAUSE_MIN_MS ? PAUSE_MIN_MS : (int)ms));
+	} while (!is_shadow && !memory_sender_get_error(NULL) &&
+		 !interrupted(ms < PAUSE_MIN_MS ? PAUSE_MIN_MS : (int)ms));
 	interrupter = -1;
 }
 

@@ -19,7 +19,7 @@
 #define CARRIERS_END   (80ULL << 40)
 #define LARGE_CHILD_KB (32 << 10)
 /* A child that writes a snapshot is expected to exit within a minute plus the time for its memory. */
-#define SNAPSHOT_S 60
+#define SNAPSHOT_S	  60
 #define SNAPSHOT_KB_PER_S (32 << 10)
 
 static struct private_memory_tracked_process *processes;
@@ -266,7 +266,10 @@ bool private_memory_refuse_snapshot(const pid_t *pids, enum tracker_stage stage)
 	while (*pids && (find_process(*pids) || !is_snapshot_child(*pids, stage)))
 		pids++;
 	if (*pids)
-		memory_sender_set_error(-EAGAIN, "process %d is a large forked child, whose memory would be copied in the freeze", *pids);
+		memory_sender_set_error(
+			-EAGAIN,
+			"process %d is a large forked child, whose memory would be copied in the freeze",
+			*pids);
 	return *pids;
 }
 

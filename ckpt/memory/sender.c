@@ -49,7 +49,8 @@ void memory_sender_set_error(int err, const char *format, ...)
 {
 	va_list args;
 
-	out.is_broken |= !out.is_one_way || (err != -EAGAIN && err != -ECANCELED && err != -ENOSPC && err != -ENOENT);
+	out.is_broken |= !out.is_one_way ||
+			 (err != -EAGAIN && err != -ECANCELED && err != -ENOSPC && err != -ENOENT);
 	if (out.err)
 		return;
 	out.err = err;

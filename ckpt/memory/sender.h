@@ -20,7 +20,7 @@ struct memory_sender_area {
 	bool keeps_zeros;	   /* pages of zeros are sent too, so that they take space on the target */
 	uint64_t base, floor;	   /* private: the address of page 0, and the lowest one that may be used */
 	unsigned int ranges, lost; /* private: the references of private_ranges.c */
-	uint64_t sparse_bytes; /* private: its part of the budget in private_ranges.c */
+	uint64_t sparse_bytes;	   /* private: its part of the budget in private_ranges.c */
 	int file;		   /* borrowed: the segment, or /proc/PID/mem */
 	/* Bitmaps: the pages to read again, the pages that the target has, and its huge pages. */
 	uint64_t *dirty, *sent, *huge;

@@ -161,7 +161,7 @@ void workers_resend_sample(void)
 /* ---- the verdicts ---- */
 
 static struct worker_eligibility_verdicts verdicts;
-static size_t answered;			     /* the verdicts on earlier families */
+static size_t answered; /* the verdicts on earlier families */
 static struct worker_parent_state *offering;
 static VECTOR(struct worker_parent_state *) parents; /* they stay allocated for their workers */
 

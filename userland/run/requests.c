@@ -253,7 +253,8 @@ static const struct {
 
 static bool is_for_shadow(const char *op, json_t *line)
 {
-	return !strncmp(op, "shadow-", strlen("shadow-")) || (!strcmp(op, "check") && DECODE(check_request, line).shadow);
+	return !strncmp(op, "shadow-", strlen("shadow-")) ||
+	       (!strcmp(op, "check") && DECODE(check_request, line).shadow);
 }
 
 static void dispatch(struct supervisor_request rq, json_t *line, int fd)

@@ -10,7 +10,8 @@ bool option_is_live(const char *name)
 		"nodes",	  "apart",	     "move",	       "checkpoint",	  "weight",
 		"health",	  "health-interval", "health-timeout", "health-failures", "health-from-image",
 		"no-healthcheck", "start-timeout",   "stop-timeout",   "memory-max",	  "memory-high",
-		"swap-max",	  "cpu-max",	     "cpu-weight",     "tasks-max", "shadow", "shadow-max-age"};
+		"swap-max",	  "cpu-max",	     "cpu-weight",     "tasks-max",	  "shadow",
+		"shadow-max-age"};
 
 	for (size_t i = 0; i < sizeof(live) / sizeof(*live); i++)
 		if (!strcmp(name, live[i]))

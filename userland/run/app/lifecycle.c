@@ -470,7 +470,8 @@ void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd)
 const char *lifecycle_transition(void)
 {
 	if (stage != STAGE_UP)
-		return lifecycle_is_starting() ? "the application is not ready yet" : "the application is stopping";
+		return lifecycle_is_starting() ? "the application is not ready yet"
+					       : "the application is stopping";
 	return reload_step || hooks_running() ? "the application is reloading" : NULL;
 }
 

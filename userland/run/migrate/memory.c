@@ -130,7 +130,8 @@ static void end_tracker(const char *why)
 {
 	if (tracker.worker.busy || !*tracker.error)
 		snprintf(tracker.error, sizeof(tracker.error), "%s", why);
-	if (tracker.rq.conn == SUPERVISOR_SELF) /* the next tracker may start at once, and needs the mappings */
+	if (tracker.rq.conn ==
+	    SUPERVISOR_SELF) /* the next tracker may start at once, and needs the mappings */
 		worker_stop(&tracker.worker);
 	worker_dismiss(&tracker.worker);
 	if (tracker.asked)

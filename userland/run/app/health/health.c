@@ -28,7 +28,7 @@
 #define SUSPEND_MS   3000  /* pause after a migration request, because another may follow */
 #define EARLY_MS     100   /* first interval between early probes; it doubles up to EARLY_MAX_MS */
 #define EARLY_MAX_MS 1000
-#define BUSY_MS 20 /* a check that is due in a round of a shadow runs right after it */
+#define BUSY_MS	     20	  /* a check that is due in a round of a shadow runs right after it */
 #define GONE_TRIES   1000 /* 1 ms each */
 #define WHY_MAX	     256
 
@@ -499,7 +499,8 @@ const char *health_doubt(void)
 		return "the application has received a signal to terminate";
 	if (!run.opts.health.what || health.verdict == VERDICT_OK)
 		return NULL;
-	return health.verdict == VERDICT_NONE ? "the health check has not passed yet" : "the health check is failing";
+	return health.verdict == VERDICT_NONE ? "the health check has not passed yet"
+					      : "the health check is failing";
 }
 
 int health_app_exited(int status)

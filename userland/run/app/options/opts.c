@@ -129,12 +129,14 @@ static const char *settings_conflict(json_t *settings, bool image)
 
 static const char *shadow_conflict(json_t *settings)
 {
-	const json_int_t interval = field_int(settings, "shadow"), max_age = field_int(settings, "shadow-max-age");
+	const json_int_t interval = field_int(settings, "shadow"),
+			 max_age = field_int(settings, "shadow-max-age");
 
 	if (!interval)
 		return max_age ? "--shadow-max-age requires --shadow; set or omit both" : NULL;
 	if (json_object_get(settings, "volume") || json_object_get(settings, "exclusive"))
-		return "--shadow cannot be combined with --volume or --exclusive, because their files would be newer than the shadow's memory; use --data";
+		return "--shadow cannot be combined with --volume or --exclusive, because their files would "
+		       "be newer than the shadow's memory; use --data";
 	return max_age > 0 && max_age <= interval ? "--shadow-max-age must be longer than --shadow" : NULL;
 }
 

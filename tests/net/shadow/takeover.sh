@@ -21,7 +21,7 @@ events() { get n1 "history $1" 'map(.event | select(test("^(started|lost|suspend
 failover_says() { wait_get n1 "history $1" "map(select(.event == \"failover\"))[-1] | .cause + .detail | test(\"$2\")" true; }
 cache()
 {
-	on n1 netctl service add cache --nodes n2,n3 --node n3 --shadow 500ms --health tcp:6379 "$@" -- \
+	on n1 netctl service add cache --nodes n2,n3 --node n3 --shadow 500ms --health tcp:6379 -- \
 		redis-server --protected-mode no --save ''
 }
 mark() { wait_for "an answer" 10 answers && cli SET key "$1" && shadow_current n1 cache; }

@@ -136,8 +136,12 @@ static void hold_program_files(json_t *program)
 	size_t i;
 
 	held = json_array();
-	json_object_foreach(program, name, item) json_array_append_new(
-		held, json_integer(open(json_string_value(item) ?: "", O_RDONLY | O_CLOEXEC)));
+	json_object_foreach(program, name, item)
+	{
+		if (json_is_string(item))
+			json_array_append_new(
+				held, json_integer(open(json_string_value(item), O_RDONLY | O_CLOEXEC)));
+	}
 	json_array_foreach(earlier, i, item) close((int)json_integer_value(item));
 }
 

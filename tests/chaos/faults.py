@@ -5,6 +5,7 @@ import time
 
 SHORT_SHARE = 0.6  # of the faults; the others last longer than the lease
 DURING_MIGRATION_SHARE = 0.85
+TAKEOVER_SHARE = 0.3
 CLOCK_STEP_SECONDS = (5, 3600, 30 * 86400)
 
 
@@ -108,6 +109,10 @@ def inject(world, rng, fault, name, lease):
     app = rng.choice(databases) if fault is disk_full and databases else world.some_app(rng, running)
     target = world.other_node(rng, app)
     node = rng.choice([running.get(app, target), target])
+    # A migration leaves the application without a shadow, so takeovers would otherwise be rare.
+    protected = [row["node"] for row in world.get("apps") if row.get("shadow", {}).get("state") == "usable"]
+    if protected and fault in (power_cut, partition, pause) and rng.random() < TAKEOVER_SHARE:
+        node = protected[0]
     is_short = fault in WITHOUT_LEASE_EXPIRY or rng.random() < SHORT_SHARE
     seconds = rng.uniform(0.05, 0.3) * lease if is_short else rng.uniform(1.1, 1.6) * lease
     with world.reserve(node) as reserved:

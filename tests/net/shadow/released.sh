@@ -3,6 +3,7 @@
 # Shadows are refused until the last node of the previous release is upgraded.
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
 start_with_release released
+tmpdir
 cluster_up 2
 cluster_vip 2
 long_lease

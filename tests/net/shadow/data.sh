@@ -46,11 +46,11 @@ part_changes()
 part_mapping()
 {
 	step "a mapped page that is dirty in the freeze is sent again; the directory is a mount point"
-	D=/mnt/ext4
+	D=/mnt/ext4 INTERVAL_MS=1500 # the program rewrites each page between two rounds
 	provide $D
 	ledger_start
 	copy=$(on n2 ls $D/.netssi)
-	for _ in 1 2 3; do shadow_current n1 ledger; done
+	shadow_current n1 ledger
 	assert_eq "$(on n2 ls $D/.netssi)" "$copy"
 	cluster kill n1
 	wait_for "the takeover" 10 ledger_runs n2
@@ -64,7 +64,7 @@ part_copies()
 	wait_for "the takeover" 10 ledger_runs n2
 	ledger_boot n1
 	wait_copies 'n1 old 1, n2 current 2'
-	shadow_usable n2 ledger
+	shadow_current n2 ledger
 	assert_eq "$(shadow_node n2 ledger)" n1
 	newer=$(digest n1 $D.moved)
 

@@ -108,6 +108,8 @@ int main(int argc, char **argv)
 		      0);
 	memory = calloc(MEMORY_PAGES, PAGE);
 	require(memory && mapped != MAP_FAILED);
+	madvise(mapped, mapped_size, MADV_RANDOM); /* a large folio would become dirty as a whole */
+	memset(mapped, 0, mapped_size);
 	for (int i = 0; i < MEMORY_PAGES; i++)
 		memset(memory[i].rest, 1, sizeof(memory->rest));
 	for (;; usleep(STEP_US)) {

@@ -45,10 +45,11 @@ part_changes()
 
 part_mapping()
 {
-	step "a mapped page that is dirty in the freeze is sent again; the directory is a mount point"
+	step "a takeover on ext4, where the directory is a mount point"
 	D=/mnt/ext4 INTERVAL_MS=1500 # the program rewrites each page between two rounds
 	provide $D
 	ledger_start
+	shadow_current n1 ledger
 	copy=$(on n2 ls $D/.netssi)
 	shadow_current n1 ledger
 	assert_eq "$(on n2 ls $D/.netssi)" "$copy"

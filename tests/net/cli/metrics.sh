@@ -53,14 +53,14 @@ awk '
 
 step "the alerts and the dashboard only query metrics that exist"
 # Extract NAME or NAME{LABEL="VALUE"} from each query. netssi_app_serves may have no samples, because no
-# application here has a health check. Volumes need guests, whose test checks those samples.
+# application here has a health check. The tests of volumes and shadows check their samples.
 { sed -n 's/^ *expr: //p' "$TEST_TOP"/packaging/monitoring/netssi.rules.yml
 	jq -r '.panels[].targets[].expr' "$TEST_TOP"/packaging/monitoring/netssi-dashboard.json; } |
 	grep -oE 'netssi_[a-z_]+(\{[^}]*)?' | sort -u >"$TMP/asked"
 [ "$(wc -l <"$TMP/asked")" -gt 15 ] || fail "too few metrics are queried: $(cat "$TMP/asked")"
 while IFS='{' read -r name label; do
 	grep -q "^# TYPE $name " "$TMP/metrics" || fail "there is no $name"
-	[[ $name = netssi_app_serves || $name = netssi_volume_* ]] || grep "^${name}[ {]" "$TMP/metrics" | has -F "$label" || fail "no $name has $label"
+	[[ $name = netssi_app_serves || $name = netssi_volume_* || $name = netssi_shadow_* ]] || grep "^${name}[ {]" "$TMP/metrics" | has -F "$label" || fail "no $name has $label"
 done <"$TMP/asked"
 
 step "a drained node is reported as a notice, and the cluster stays healthy"

@@ -107,8 +107,6 @@ static void check_tcp(struct migration_check *c, const struct ckpt_process_fd *f
 	if (has_ao(fd))
 		migration_check_add_fd_refusal(c, KIND_SOCKET_KEYS, f, "TCP-AO keys cannot be migrated",
 					       "run the program without TCP-AO");
-	if (c->shadow)
-		return;
 	if (poll(&urgent, 1, 0) > 0 && urgent.revents & POLLPRI)
 		migration_check_add_fd_refusal(c, KIND_UNREAD, f, "unread TCP urgent data cannot be migrated",
 					       "try again after the program has read the data");

@@ -23,6 +23,31 @@ static int report(int err, char error[CKPT_ERROR_MAX])
 	return err;
 }
 
+/* ---- running processes ---- */
+
+struct listing {
+	open_sockets_fn *fn;
+	void *arg;
+};
+
+static void skip_connection(void *listing, const struct open_socket *s)
+{
+	const struct listing *l = listing;
+
+	if (s->state == TCP_LISTEN || !(socket_is_tcp(s) || (s->family == AF_UNIX && s->type != SOCK_DGRAM)))
+		l->fn(l->arg, s);
+}
+
+static int list_other_fds(pid_t pid, open_sockets_fn *fn, void *arg)
+{
+	return open_sockets_and_files(pid, skip_connection, &(struct listing){fn, arg});
+}
+
+void inner_spare_connections(bool on)
+{
+	fds_lister = on ? list_other_fds : open_sockets_and_files;
+}
+
 /* ---- the worker ---- */
 
 struct search {

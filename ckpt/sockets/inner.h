@@ -39,6 +39,11 @@ static inline bool inode_set_has(const struct inode_set *s, ino_t inode)
 	return s->n && bsearch(&inode, s->at, s->n, sizeof(inode), compare_inodes);
 }
 
+/*
+ * While this is on, scans of running processes omit all connections, which a round examines only in the freeze.
+ * open_socket_is_plain() explains how a scan can harm the program.
+ */
+void inner_spare_connections(bool on);
 /* Adds the inner UNIX sockets of the frozen processes to `inner`, and writes the file. Returns 0 or -errno. */
 int inner_sockets_save(const pid_t *pids, struct inode_set *inner, const char *dir,
 		       char error[CKPT_ERROR_MAX]);

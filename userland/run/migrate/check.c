@@ -17,6 +17,7 @@
 #include "ckpt/proc/fds.h"
 #include "ckpt/refusals.h"
 #include "ckpt/root/cache.h"
+#include "ckpt/sockets/inner.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/task/tasks.h"
 #include "userland/lib/proto/local_services.h"
@@ -98,9 +99,12 @@ json_t *migrate_refusals(const struct migration_plan *plan)
 {
 	json_auto_t *split_conns = plan->streams ? json_array() : NULL;
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
-	json_t *refusals = scan_blockers(pids, plan, split_conns, NULL);
+	json_t *refusals;
 
+	inner_spare_connections(plan->shadow);
+	refusals = scan_blockers(pids, plan, split_conns, NULL);
 	keep_lasting(refusals, plan, split_conns);
+	inner_spare_connections(false);
 	return refusals;
 }
 
@@ -187,8 +191,10 @@ static json_t *inspect(const struct check_request *args)
 	json_t *json;
 
 	node_names_set(args->target_sockets);
+	inner_spare_connections(plan.shadow);
 	inspect_files(pids, args, &reply);
 	keep_lasting(reply.refusals, &plan, reply.parted);
+	inner_spare_connections(false);
 	omit_proxied(reply.files, reply.parted);
 	reply.placement = ckpt_tasks_read_cpu_numa_peercred_needs(pids);
 	reply.cpu = migrate_cpu();

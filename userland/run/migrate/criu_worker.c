@@ -17,6 +17,7 @@
 #include "ckpt/files/handover.h"
 #include "ckpt/job.h"
 #include "ckpt/root/sandbox_mounts.h"
+#include "ckpt/sockets/inner.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/loaders/open_sockets.h"
 #include "userland/lib/util/dirs.h"
@@ -241,6 +242,7 @@ int migrate_dump_inside(const char *blob, const int *fds, int n)
 	j.lo_block = n > 1 ? fds[1] : -1;
 	j.memory = n > 2 ? fds[2] : -1;
 	j.reached = dump_reached;
+	inner_spare_connections(j.shadow);
 	setsid();
 	worker_protect();
 	report_result(&j, lock_handover_flush_data_to_file_server(migrate_exclusive_dirs(), j.error)

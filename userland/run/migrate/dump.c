@@ -18,6 +18,7 @@
 #include "ckpt/proc/fds.h"
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
+#include "ckpt/sockets/inner.h"
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -185,7 +186,9 @@ static int launch_criu(const pid_t *pids, bool may_leave_init)
 		return err;
 	limits_suspend_throttle(true);
 	migrate_perf_open();
+	inner_spare_connections(migration.plan.shadow);
 	err = prepare_files(pids, &plain_fds) ?: lo_block_begin(cgroup_mount(), run.ns.cgroup, false);
+	inner_spare_connections(false);
 	if (err < 0)
 		return err;
 	migration.holder.on_message = on_dump_message;

@@ -11,6 +11,7 @@
 #include "ckpt/files/paths.h"
 #include "ckpt/outside.h"
 #include "ckpt/processes.h"
+#include "ckpt/sockets/inner.h"
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -212,6 +213,8 @@ void migrate_thawed(void)
 	run.state = RUN_RUNNING;
 	app_signals_release();
 	notice_stayed();
+	inner_spare_connections(migration.plan.shadow);
 	ckpt_remove_criu_link_remap_files(pids, data_dirs_resolve_symlinks(run.opts.data));
+	inner_spare_connections(false);
 	migrate_answer_gave_up();
 }

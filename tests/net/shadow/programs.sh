@@ -42,35 +42,36 @@ redis_survives()
 }
 
 serves_locally() { [ "$(on "$1" timeout 5 sh -c 'redis-cli GET unsaved; redis-cli -s /run/cache.sock GET unsaved')" = $'kept\nkept' ]; }
+has_rounds() { get n1 'apps cache' ".[0].shadow | .problem // .rounds >= $1" | tee -a "$TMP/problems" | has -x true; }
 has_clients() { [ "$(cli CLIENT LIST | wc -l)" = "$1" ]; }
 
 part_clients()
 {
 	local clients=() pid skipped
 	begin
-	add cache -- "${REDIS[@]}"
+	on n1 netctl service add cache --shadow 1s -- "${REDIS[@]}" # a round that takes two intervals counts as skipped
 	wait_for "an answer" 20 answers
 	shadow_current n2 cache
-	echo "freeze without clients: $(shadow_of cache freeze_us) us"
+	echo "freeze without clients: $(shadow_of cache freeze_ms) ms"
 	count_begin -c 1000 -i 500
 	shadow_current n2 cache
-	echo "freeze with 1,000 clients: $(shadow_of cache freeze_us) us"
+	echo "freeze with 1,000 clients: $(shadow_of cache freeze_ms) ms"
 
 	step "connections that open, close and are reset cause no error and no skipped round"
 	skipped=$(shadow_of cache skipped)
 	peers client churn $VIP:6379 & clients+=($!)
 	peers n1 churn 127.0.0.1:6379 & clients+=($!)
 	peers n1 churn /run/cache.sock & clients+=($!)
-	wait_get n2 'apps cache' ".[0].shadow.rounds > $(shadow_of cache rounds) + 40" true 60
+	wait_for "30 rounds" 60 has_rounds $(($(shadow_of cache rounds) + 30))
 	touch "$SHARE/end"
 	for pid in "${clients[@]}"; do
 		wait "$pid"
 	done
 	count_end
-	assert_eq "$(shadow_of cache skipped)" "$skipped" "skipped rounds"
+	assert_eq "$(shadow_of cache skipped)" "$skipped" "skipped rounds ($(sort -u "$TMP/problems"))"
 
 	step "the server drops its old clients after a takeover, and serves new ones"
-	count_begin -c 1000 -i 600000
+	count_begin -c 1000 -i 500
 	redis_survives
 	wait_for "Redis closes the connections" 10 has_clients 1
 	serves_locally "$SECOND"
@@ -109,9 +110,11 @@ part_files()
 	local program='import sys, time; f = open(*sys.argv[1:]); print("started", flush=True); time.sleep(9999)'
 	begin
 	echo old | tee "$SHARE"/{appended,overwritten,unchanged}
+	on n1 sh -c 'netctl drain n2 && netctl drain n3'
 	add appended -- python3 -c "$program" /share/appended a+
 	add overwritten -- python3 -c "$program" /share/overwritten r+
 	add unchanged -- python3 -c "$program" /share/unchanged r+
+	on n1 netctl resume n2
 	for app in appended overwritten unchanged; do
 		shadow_current n2 $app
 		assert_eq "$(app_node n2 $app)" n1
@@ -122,8 +125,8 @@ part_files()
 	cluster kill n1
 	SECOND=n2
 	at_exit 'on n2 netctl history'
-	failover_says appended 'resumed'
-	failover_says unchanged 'resumed'
+	failover_says appended 'resumed from the shadow'
+	failover_says unchanged 'resumed from the shadow'
 	wait_get n2 'history overwritten' 'any(.detail | test("has changed since the last round"))' true 20
 	wait_get n2 services 'all(.state == "running")' true 20
 }
@@ -152,7 +155,7 @@ part_away()
 	wait_for "the clients on the home node" 5 serves_locally n1
 
 	step "and after a takeover on the home node"
-	on n1 netctl undrain n1
+	on n1 netctl resume n1
 	wait_get n1 'apps cache' '.[0].shadow.node' n1 20
 	cluster start n2
 	wait_get n2 status '.[0].state' up 20

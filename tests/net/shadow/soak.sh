@@ -9,7 +9,7 @@ parts redis postgres java
 : "${ROUNDS:=$(by_size 150 150 10000)}"
 case ${PARTS[*]} in
 redis) ;;
-postgres) layer mosquitto postgresql ;;
+postgres) layer postgresql ;;
 java) layer default-jre-headless ;;
 *) layer postgresql default-jre-headless ;;
 esac

@@ -127,7 +127,7 @@ part_files()
 	at_exit 'on n2 netctl history'
 	failover_says appended 'resumed from the shadow'
 	failover_says unchanged 'resumed from the shadow'
-	wait_get n2 'history overwritten' 'any(.detail | test("has changed since the last round"))' true 20
+	wait_get n2 'history overwritten' 'any(tostring | test("overwritten: this file has changed"))' true 20
 	wait_get n2 services 'all(.state == "running")' true 20
 }
 

@@ -21,6 +21,8 @@
 #define SMALL_BYTES    (1 << 20) /* such a rest is not worth another pass */
 #define BYTES_PER_MS   150000	 /* a slower pass was limited by the network */
 #define IDLE_TICKS     1	 /* of CPU time, which waiting workers may use in TICK_MS */
+#define FUTILE_BYTES   (16 << 20)
+#define DIRECT_ROUNDS  7 /* a pass also finds new mappings, and whether the program has calmed down */
 #define FREEZE_PERCENT 2
 #define GAP_MS	       30 /* between two rounds, for requests and health checks */
 #define TICK_MS	       250
@@ -48,8 +50,9 @@ static struct shadow {
 	char problem[CKPT_ERROR_MAX];
 	int stream; /* for the next epoch, or -1 */
 	bool is_connected, is_due, needs_init;
-	json_t *files;	  /* the program files when netd checked the shadow's node */
-	int64_t least_ms; /* the shortest interval that the freezes allow */
+	json_t *files;		    /* the program files when netd checked the shadow's node */
+	unsigned int direct_rounds; /* the next rounds that leave all changes of the memory to the freeze */
+	int64_t least_ms;	    /* the shortest interval that the freezes allow */
 } shadow = {.stream = -1};
 
 static struct recv_request epoch; /* holds a reference; `json` is NULL between epochs */
@@ -58,6 +61,7 @@ static struct attempt {
 	enum step step;
 	unsigned int awaited, passes;
 	int64_t began_ms, pass_ms;
+	uint64_t first_bytes, memory_left; /* of the memory, in the first pass and after the last */
 	bool absorbs;
 	uint64_t sent, left; /* in the last pass */
 	char error[CKPT_ERROR_MAX];
@@ -153,6 +157,10 @@ void rounds_take_reply(json_t *line)
 	attempt.awaited &= ~what;
 	attempt.sent += pass.bytes; /* memory_round_reply has the same two fields */
 	attempt.left += pass.left;
+	if (what == AWAITS_MEMORY) {
+		attempt.first_bytes = attempt.first_bytes ?: pass.bytes;
+		attempt.memory_left = pass.left;
+	}
 	if (!what || !error.text)
 		return;
 	fail(error.text);
@@ -230,6 +238,7 @@ static void end_epoch(void)
 	outbox_stop();
 	json_decref(epoch.json);
 	epoch = (struct recv_request){0};
+	shadow.direct_rounds = 0;
 	shadow.is_connected = false;
 	shadow.status.needs_stream = shadow.is_due = true;
 	become_idle(GAP_MS);
@@ -265,7 +274,7 @@ static void copy_changes(void)
 	attempt.passes++;
 	attempt.pass_ms = loop_now_ms();
 	attempt.sent = attempt.left = 0;
-	if (epoch.plan.memory_stream)
+	if (epoch.plan.memory_stream && !shadow.direct_rounds)
 		migrate_memory_round(ask(AWAITS_MEMORY), NULL, -1);
 	if (epoch.plan.data_stream)
 		migrate_data_round(ask(AWAITS_DATA), &(struct data_round_request){0}, -1);
@@ -308,6 +317,15 @@ static void begin_round(void)
 		copy_changes();
 }
 
+/* If the memory changes as fast as it is copied, a pass costs CPU time and page faults, and does not shorten the freeze. */
+static void note_convergence(void)
+{
+	if (shadow.direct_rounds)
+		shadow.direct_rounds--;
+	else if (attempt.memory_left > FUTILE_BYTES && attempt.memory_left > attempt.first_bytes / 10 * 9)
+		shadow.direct_rounds = DIRECT_ROUNDS;
+}
+
 static void begin_dump(void)
 {
 	struct migration_plan plan = epoch.plan;
@@ -321,6 +339,7 @@ static void begin_dump(void)
 		loop_timer(&delay, GAP_MS);
 		return;
 	}
+	note_convergence();
 	attempt.step = STEP_DUMPS;
 	supervisor_hold_requests(true);
 	loop_timer(&tick, TICK_MS);

@@ -354,9 +354,10 @@ static json_t *enqueue(bool again)
 	const char *node = strcmp(run.opts.node, OPTS_NODE_AUTO) ? run.opts.node : "";
 	json_t *answer =
 		call("job-submit",
-		     json_pack("{ss so si ss sO sb sb}", "name", run.opts.name, "cmd", claim_command(), "uid",
-			       (int)run.opts.uid, "node", node, "rules", run.opts.rules, "again", again,
-			       "shadow", field_int(run.opts.settings, "shadow") > 0),
+		     json_pack("{ss so si ss sO sb sb sb}", "name", run.opts.name, "cmd", claim_command(),
+			       "uid", (int)run.opts.uid, "node", *node ? node : run.opts.data_node, "rules",
+			       run.opts.rules, "data", run.opts.n_data > 0, "again", again, "shadow",
+			       field_int(run.opts.settings, "shadow") > 0),
 		     NULL);
 
 	submit.state = SUBMIT_QUEUED;

@@ -6,7 +6,8 @@
 # A takeover keeps a job or a service what it was, or says why the shadow was not used.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"
-parts jobs unused keeping gaps
+. "$TEST_TOP/tests/net/support/data.sh"
+parts jobs data unused keeping gaps
 tmpdir
 cluster_up
 cluster_vip
@@ -44,6 +45,34 @@ sys.exit(7)
 END
 lorenz() { on "$1" ssi-run --node n3 --name "$2" "${@:3}" python3 /share/lorenz.py /share/go </dev/null >"$TMP/$2" 2>&1; }
 logged() { on n1 netctl logs "$1" | has "$2"; }
+
+part_data()
+{
+	local second
+	step "a job starts at its data, and takes the data along"
+	mount_disk n3
+	on n3 mkdir /srv/run7
+	on n3 ssi-run --detach --job --name sim --shadow 500ms --data /srv/run7 -- \
+		python3 -c 'import os, time
+with open("/srv/run7/out", "w", 1) as out:
+    print("before", file=out)
+    while not os.path.exists("/share/finish"):
+        time.sleep(0.1)
+    print("after", file=out)'
+	runs_on sim n3
+	shadow_current n1 sim
+	second=$(shadow_node n1 sim)
+	cluster kill n3
+	runs_on sim "$second"
+	touch "$SHARE/finish"
+	wait_get n1 'history sim' 'any(.event == "finished")' true
+
+	step "the next job finds that data from the former node"
+	power_on n3
+	rejoined n3
+	wait_for "the link to the current copy" 10 on n3 test -L /srv/run7
+	assert_eq "$(on n3 ssi-run --job --data /srv/run7 -- paste -s /srv/run7/out </dev/null)" $'before\tafter'
+}
 
 part_jobs()
 {

@@ -129,6 +129,8 @@ static bool read_submission(struct netd *n, struct ctl_request *r, json_t *args,
 	struct queued_job old;
 	bool queued = job_entry_parse(queued_job_find_table_entry(n, name), &old);
 
+	if (!*pin && field_true(args, "data")) /* the job starts where its directories are */
+		pin = member_own_node_name(n->member);
 	job->owner = member_own_node_number(n->member);
 	job->uid = (uint32_t)ctl_arg_int(args, "uid", 0, INT32_MIN, UINT32_MAX, &bad);
 	job->since_ms = queued && again ? old.since_ms : (uint64_t)realtime_ms();

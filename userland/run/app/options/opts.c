@@ -90,9 +90,8 @@ static const char *placement_conflict(const struct run_opts *o)
 	if (!o->job && (json_object_get(o->rules, "cpus") || json_object_get(o->rules, "memory")))
 		return "--cpus and --memory require --job; to limit an application, use --cpu-max and "
 		       "--memory-max";
-	if (o->job && (o->standby || o->share || o->health.what || o->image_options.health || o->n_data))
-		return "--job cannot be combined with --standby, --share, --health or --data, which are for "
-		       "services";
+	if (o->job && (o->standby || o->share || o->health.what || o->image_options.health))
+		return "--job cannot be combined with --standby, --share or --health, which are for services";
 	if (!o->again && (is_empty_rule(o, "nodes") || is_empty_rule(o, "apart")))
 		return "--nodes and --apart need a value that is not empty; omit the option to set no rule";
 	if (o->queued && o->detach)
@@ -205,6 +204,18 @@ static void describe_options(struct option out[RUN_OPTIONS_MAX])
 	*out = (struct option){0};
 }
 
+/* The options of release 0.5 must not make --l, --sh and --sha ambiguous, which stored definitions may have. */
+static const struct option *options_for(const char *word, struct option options[RUN_OPTIONS_MAX])
+{
+	const bool is_short = word && strcspn(word, "=") <= strlen("--sha");
+
+	describe_options(options);
+	for (struct option *o = options; is_short && o->name; o++)
+		if (!strcmp(o->name, "listen") || !strncmp(o->name, "shadow", strlen("shadow")))
+			o->name = "";
+	return options;
+}
+
 static enum opts_result refuse_word(int c, const char *word)
 {
 	if (c == ':')
@@ -225,11 +236,12 @@ static enum opts_result read_options(struct run_opts *o, int argc, char **argv)
 	o->rules = json_object();
 	o->settings = json_object();
 	o->given = json_object();
-	describe_options(options);
 	o->options = argv + 1;
 	optind = 1;
 	opterr = 0;
-	while (result == OPTS_RUN && (c = getopt_long(argc, argv, "+:", options, &at)) != -1) {
+	while (result == OPTS_RUN &&
+	       (c = getopt_long(argc, argv, "+:", options_for(word < argc ? argv[word] : NULL, options),
+				&at)) != -1) {
 		if (c == '?' || c == ':')
 			return refuse_word(c, argv[word]);
 		if (run_options[at].target != TO_SETTINGS)

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 #
 # Helpers for benchmark suites. Results go to a table on stdout and to $O/bench/SUITE.json.
+# tests/bench/record puts them into the manual, where the name and the baseline identify a result.
 #
 #   bench_begin SUITE       print the table header; $O must be set
 #   row NAME VALUE UNIT BASELINE-NAME BASELINE RATIO TARGET MET

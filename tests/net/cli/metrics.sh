@@ -51,6 +51,10 @@ awk '
 	END { if (!n) print "no counter" }' "$TMP/metrics" >"$TMP/wrong"
 [ ! -s "$TMP/wrong" ] || fail "$(cat "$TMP/wrong")"
 
+step "the manual lists exactly these metrics"
+assert_eq "$(sed -n 's/^| `\(.*\)` | \(.*\) |$/\1 \2/p' "$TEST_TOP/docs/reference/metrics.md" | sort)" \
+	"$(sed -n 's/^# HELP netssi_//p' "$TMP/metrics" | sort)"
+
 step "the alerts and the dashboard only query metrics that exist"
 # Extract NAME or NAME{LABEL="VALUE"} from each query. netssi_app_serves may have no samples, because no
 # application here has a health check. The tests of volumes and shadows check their samples.

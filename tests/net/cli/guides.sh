@@ -1,10 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 600
-# Runs the commands of the guides for services, load balancing and data directories. tests/vm/guides.sh has those that need
-# a volume, or a server with its own user.
+# Runs the commands of the guides for services, shadows, load balancing and data directories.
+# tests/vm/guides.sh has those that need a volume, or a server with its own user.
 . "${TEST_TOP:?}/tests/net/support/units.sh"
 . "$TEST_TOP/tests/net/support/guides.sh"
+add_file /usr/local/bin/report 755 <<<$'#!/bin/sh\nhostname >>/share/reports; exit 3'
+add_file /usr/local/bin/simulate 755 <<<'#!/bin/sh'
 add_file /usr/local/bin/api 755 <<<$'#!/bin/sh\necho "token $TOKEN"; exec sleep 1d'
 add_file /root/api.env 600 <<<TOKEN=secret
 systemd_cluster 3
@@ -31,6 +33,10 @@ run_guide run-a-service 'Find out why a service is not running'
 delete api
 delete db
 
+on n1 mkdir /srv/run7
+run_guide shadows 'Keep memory through a failover' 's|\./simulate|simulate|'
+delete cache
+
 run_guide load-balance 'Load-balance a port'
 service_is web 'running n1,n2,n3'
 run_guide load-balance 'Manage backends'
@@ -43,8 +49,14 @@ run_guide migrate-a-database 'Example: Redis'
 cli set key old
 on n1 netctl migrate db n3
 cli set key new
+run_guide run-a-service 'Run a periodic task' 's/add report/& --node n3/; s/1h/0.2/'
+has_repeated_on() { [ "$(on n1 grep -c "$1" /share/reports)" -ge 2 ]; }
+wait_for "two runs of the task" 10 has_repeated_on n3
+on n1 netctl logs report | has 'failed: 3'
 cluster kill n3
 wait_get n1 nodes '.[] | select(.node == "n3").state' dead 60
+wait_for "the failover of the task" 10 has_repeated_on 'n[12]'
+delete report
 run_guide migrate-a-database 'Return to an old copy'
 service_is db 'running n2'
 wait_for "an answer" 10 answers

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Finds the processes that the state of others names. CRIU restores that state before the workers exist, so these
- * processes cannot be workers. See draft.h, and the table in docs/internals/workers.md.
+ * processes cannot be workers. See draft.h, and the table in README.md.
  */
 #include <unistd.h>
 

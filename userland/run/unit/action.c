@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * What systemd runs for the proxy of a blocked unit (base/unit_block.h), and how the proxy follows the state of its
- * services. docs/internals/units.md explains which starts and stops concern the service.
+ * services. README.md explains which starts and stops concern the service.
  */
 #include "userland/lib/util/child.h"
 #include "userland/run/unit/unit.h"

@@ -103,6 +103,7 @@ help:
 	@echo 'make check-fuzz      fuzz the input from peers, programs and disk (FUZZ_SECONDS=N per fuzzer)'
 	@echo 'sudo make bench      run the benchmarks, or one with SUITE=guests|repair|steer|kddm|dip|migrate|stream|relayed|groups|idle|setup|plan|balance|exec|image|short_circuit|tmpfiles|queue|services|volume|size|curve|workers|shadow'
 	@echo 'make lint            run the formatting, static and layering checks; make format FILES="..." reformats files'
+	@echo 'make docs            update the generated parts of the manual; make lint fails if they are stale'
 	@echo 'sudo make deps       install the build and runtime dependencies (Debian 13)'
 	@echo 'sudo make install    install under DESTDIR and prefix ($(prefix)); uninstall removes the files, and with PURGE=1 the stored state'
 	@echo 'sudo make deb        build Debian packages in $(O)/deb'

@@ -9,3 +9,24 @@ $(O)/docs/REASONS.md: include/ssi/dip_reasons.h docs/reasons.awk
 	$(call say,GEN,$@)
 	@mkdir -p $(@D)
 	$(Q)awk -f docs/reasons.awk $< >$@
+
+# scripts/docs/man reads what the programs print from their own tables.
+DOC_TABLES := $(addprefix $(O)/docs/,netctl.json ssi-run.txt settings.tsv)
+$(O)/docs/netctl.json: $(O)/bin/netctl
+	$(Q)mkdir -p $(@D) && $< help -j >$@
+$(O)/docs/ssi-run.txt: $(O)/bin/ssi-run
+	$(Q)mkdir -p $(@D) && $< --help >$@
+# The linker drops all of member_conf.c but the table. The object is a prerequisite because it tracks the headers.
+$(O)/docs/settings.tsv: scripts/docs/settings.c userland/netd/member/member_conf.c $(O)/lib/ssi.a \
+		$(O)/obj/userland/netd/member/member_conf.o
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(INCLUDES) -D_GNU_SOURCE $(WARN) -ffunction-sections -fdata-sections -Wl,--gc-sections \
+		-o $(basename $@) $(filter-out %.o,$^)
+	$(Q)$(basename $@) >$@
+
+.PHONY: docs docs-lint
+LINT += docs-lint
+docs: $(DOC_TABLES)
+	$(Q)scripts/gen-docs
+docs-lint: $(DOC_TABLES)
+	$(Q)scripts/gen-docs --check

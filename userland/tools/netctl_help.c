@@ -10,6 +10,7 @@
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/print.h"
+#include "userland/tools/commands/field_table.h"
 #include "userland/tools/netctl.h"
 
 /* ---- help ---- */
@@ -176,8 +177,8 @@ static json_t *command_json(const struct netctl_command *cmd)
 		if (o->help)
 			json_array_append_new(options, json_pack("{s:s, s:s?, s:s}", "option", o->name,
 								 "value", o->value, "help", o->help));
-	return json_pack("{s:s, s:s, s:s, s:o}", "command", cmd->name, "usage", synopsis ?: cmd->name,
-			 "summary", cmd->summary, "options", options);
+	return json_pack("{s:s, s:s, s:s, s:o, s:o}", "command", cmd->name, "usage", synopsis ?: cmd->name,
+			 "summary", cmd->summary, "options", options, "fields", field_help_json(cmd));
 }
 
 /* Return JSON help for one command, for all commands with the given first word, or for all commands. */
@@ -206,6 +207,7 @@ static int run_help(struct netctl *c)
 		json_decref(list);
 	} else if (cmd) {
 		netctl_help_command(cmd);
+		field_help_print(cmd);
 	} else if (c->n_rest) {
 		netctl_help_group(c->rest[0]);
 	} else {
@@ -216,7 +218,7 @@ static int run_help(struct netctl *c)
 
 const struct netctl_command cmd_help = {
 	.name = "help",
-	.summary = "list the commands, or show help for one",
+	.summary = "list the commands, or show the options and JSON fields of one",
 	.args = {{.value = "COMMAND", .kind = VALUE_TEXT, .optional = true, .many = true}},
 	.run = run_help,
 };

@@ -2,52 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0
 # Provides `same`, which checks the keys printed by `netctl -j` against netctl(8). Call tmpdir first.
 
-# Print the keys in a command's "Fields:" paragraph in the man page, one per line and qualified by their
-# parent ("checks.what"). A key whose parenthetical says "only" is optional and gets a '?' suffix. `watch`
-# has a separate list for each event kind.
+# documented COMMAND [KIND]: print the keys that `netctl help` and the manual pages list for a command and its dry run, or
+# for one kind of event. Keys are qualified by their parent ("checks.what"), and optional ones end with '?'.
 documented()
 {
-	awk -v want="$1" -v kind="${2-}" '
-	/^\.It Cm / { n = split($0, w, " "); name = w[3]; on = name == want }
-	on && /^Fields:/ { take = 1 }
-	/^\.(It|El|Ss|Sh|Pp)/ { take = 0 }
-	take && /^\.Cm/ { text = text " =" $2 $3; next }
-	take && /^\.Fl/ { next }
-	take { sub(/^Fields:/, ""); text = text " " $0 }
-	END {
-		if (kind != "") {
-			start = match(text, "with " kind "( \\([^)]*\\))?: ")
-			if (!start) exit
-			text = substr(text, RSTART + RLENGTH)
-			sub(/; with.*/, "", text)
-		}
-		sub(/\. .*/, "", text)
-		while (match(text, /\([^()]*\)/)) {
-			inner = substr(text, RSTART + 1, RLENGTH - 2)
-			before = substr(text, 1, RSTART - 1)
-			rest = substr(text, RSTART + RLENGTH)
-			sub(/ +$/, "", before)
-			parent = before
-			sub(/.*[ ,]/, "", parent)
-			if (inner ~ /^of .*,/) {
-				sub(/^of /, "", inner)
-				only = inner ~ /only/
-				sub(/:.*/, "", inner)
-				m = split(inner, part, /, */)
-				for (i = 1; i <= m; i++)
-					print parent "." part[i] (only && i == m ? "?" : "")
-				text = before rest
-			} else {
-				text = before (inner ~ /only|^or / ? "?" : "") rest
-			}
-		}
-		m = split(text, part, /[,.;] *| and /)
-		for (i = 1; i <= m; i++) {
-			gsub(/^ +| +$/, "", part[i])
-			if (part[i] ~ /^(=|those of =)/) continue
-			if (part[i] ~ /^[a-z_0-9]+\??$/) print part[i]
-		}
-	}' "$TEST_TOP"/docs/man/netctl*.8 | sort -u
+	on client netctl help "$1" -j </dev/null | jq -r --arg kind "${2-}" '.[].fields[] | select(.field != "*") |
+		select(.variant | if $kind == "" then . == null or . == "with --dry-run" else . == "of kind \($kind)" end) |
+		.field + (if .optional then "?" else "" end)' | sort -u
 }
 
 # Print the keys of all JSON objects on stdin and of the objects nested in them.

@@ -31,41 +31,10 @@ static std::string top()
 
 /* ---- the manual page ---- */
 
-/* Converts an mdoc line such as ".It Cm vip add Ar ADDR/LEN Oo Fl -mac Ar MAC Oc" to its rendered text. */
-static std::string plain(const std::string &line)
-{
-	std::istringstream in(line);
-	std::string out, word;
-	bool glue = true;
-
-	while (in >> word) {
-		if (word == ".It" || word == "Cm" || word == "Ar")
-			continue;
-		if (word == "Oc") {
-			out += "]";
-			continue;
-		}
-		if (word == "Fl") {
-			in >> word;
-			word = "-" + word;
-		}
-		if (word == "Oo") {
-			out += " [";
-			glue = true;
-			continue;
-		}
-		out += (glue ? "" : " ") + word;
-		glue = false;
-	}
-	return out;
-}
-
-/*
- * Returns the command synopses in a manual page. Each maps to false until the caller finds it in the
- * command table.
- */
+/* Returns the commands that have a generated entry in a manual page. `make lint` checks the entries. */
 static std::map<std::string, bool> commands_of(const std::string &page)
 {
+	const std::string marker = ".\\\" generated: man ";
 	std::ifstream man(top() + "/docs/man/" + page);
 	std::map<std::string, bool> pages;
 	std::string line;
@@ -75,8 +44,8 @@ static std::map<std::string, bool> commands_of(const std::string &page)
 	while (std::getline(man, line)) {
 		if (line.rfind(".Sh ", 0) == 0)
 			commands = line == ".Sh COMMANDS";
-		else if (commands && line.rfind(".It Cm ", 0) == 0)
-			pages[plain(line)] = false;
+		else if (commands && line.rfind(marker, 0) == 0)
+			pages[line.substr(marker.size())] = false;
 	}
 	return pages;
 }
@@ -88,12 +57,8 @@ TEST(Netctl, ManualPageMatchesCommandTable)
 	pages.merge(commands_of("netctl-service.8"));
 	pages.merge(commands_of("netctl-volume.8"));
 	for (const struct netctl_command *const *p = netctl_commands; *p; p++) {
-		char *synopsis = netctl_synopsis(*p);
-
-		EXPECT_EQ(1u, pages.count(synopsis)) << "not in the manual page: " << synopsis;
-		if (pages.count(synopsis))
-			pages[synopsis] = true;
-		free(synopsis);
+		EXPECT_EQ(1u, pages.count((*p)->name)) << "not in the manual page: " << (*p)->name;
+		pages[(*p)->name] = true;
 	}
 	for (auto &p : pages)
 		EXPECT_TRUE(p.second) << "in the manual page only: " << p.first;
@@ -371,7 +336,7 @@ static std::string complete(std::initializer_list<const char *> words)
 TEST(NetctlComplete, CommandsOptionsValues)
 {
 	setenv("NETSSI_SOCKET", "/nonexistent/socket", 1);
-	EXPECT_EQ("nodes ", complete({"no"}));
+	EXPECT_EQ("nodes notify ", complete({"no"}));
 	EXPECT_EQ("vips volumes volume vip version ", complete({"v"}));
 	EXPECT_EQ("add del ", complete({"vip", ""}));
 	EXPECT_EQ("del ", complete({"port", "d"}));

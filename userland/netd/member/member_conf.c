@@ -76,7 +76,9 @@ static const struct member_setting_definition settings[] = {
 	{"verify", 0, 1, 0, false, "on: a migration compares the copy with the original during the freeze",
 	 switch_words},
 	{"shadow_freeze_percent", 1, 100, 2, false,
-	 "share of the time for which the rounds of a shadow may freeze an application", NULL},
+	 "share of the time for which the rounds of a shadow may freeze an application; the interval grows "
+	 "accordingly",
+	 NULL},
 	{"volume_repair_ms", 0, 2000000000, 1800000, false,
 	 "time after which an unusable mirror of a volume is replaced on another node; 0: never", NULL},
 	{"volume_verify_ms", 0, 2000000000, 604800000, false,

@@ -571,6 +571,7 @@ static int run_check(struct netctl *c)
 const struct netctl_command cmd_check = {
 	.name = "check",
 	.summary = "check this machine for netssi's requirements and suggest remedies",
-	.options = {{"no-bpf", .help = "do not load the BPF programs, which takes most of the time"}},
+	.options = {{"no-bpf", .help = "do not load the BPF programs, which needs root and takes seconds; "
+				       "require Linux 6.1 instead"}},
 	.run = run_check,
 };

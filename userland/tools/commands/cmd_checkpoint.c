@@ -67,10 +67,12 @@ const struct netctl_command cmd_checkpoint = {
 	.name = "checkpoint",
 	.summary = "save a running application to a directory on its node and stop it",
 	.args = {{.value = "APP", .kind = VALUE_APP}, {.value = "DIR", .kind = VALUE_FILE}},
-	.options = {{"leave-running", NULL, VALUE_NONE, NULL, "keep the application running"},
-		    {"keep", "N", VALUE_NUMBER, NULL, "afterwards, delete all but the latest N versions"},
-		    {"keep-connections", "TIME", VALUE_PERIOD, NULL,
-		     "keep client connections for a restore within TIME (at most 10m)"}},
+	.options =
+		{{"leave-running", NULL, VALUE_NONE, NULL,
+		  "freeze the application only for the final changes, and resume it; required for a service"},
+		 {"keep", "N", VALUE_NUMBER, NULL, "afterwards, delete all but the latest N versions"},
+		 {"keep-connections", "TIME", VALUE_PERIOD, NULL,
+		  "keep client connections for a restore within TIME (at most 10m)"}},
 	.run = run_checkpoint,
 };
 

@@ -83,7 +83,7 @@ const struct netctl_command cmd_token = {
 	.name = "token",
 	.summary = "create a temporary token that lets machines join the cluster",
 	.options = {{"ttl", "TIME", VALUE_PERIOD, NULL,
-		     "lifetime of the token, such as 90s, 15m or 7d (default: 1h)"}},
+		     "lifetime of the secret token (default: 1h, at most 30d)"}},
 	.run = run_token,
 };
 
@@ -193,7 +193,8 @@ const struct netctl_command cmd_leave = {
 	.summary = "remove this node, or a failed one, from the cluster",
 	.args = {{.value = "NODE", .kind = VALUE_NODE, .optional = true}},
 	.options = {{"force", NULL, VALUE_NONE, NULL,
-		     "also stop the node's applications, remove the last node, or remove a node that is "
+		     "give up the node's applications, connections and data, remove the last node, or remove "
+		     "a node that is "
 		     "up but does not respond"}},
 	.run = run_leave,
 };

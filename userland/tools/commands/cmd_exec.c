@@ -144,14 +144,15 @@ static int run_exec(struct netctl *c)
 
 /* clang-format off */
 #define NODES_ARG      {.value = "NODES", .kind = VALUE_NODES}
-#define TIMEOUT_OPTION {"timeout", "TIME", VALUE_PERIOD, NULL, "terminate the command on a node after this time"}
+#define TIMEOUT_OPTION {"timeout", "TIME", VALUE_PERIOD, NULL, "send SIGTERM to the process group after TIME, and SIGKILL 5 s later"}
 /* clang-format on */
 
 const struct netctl_command cmd_exec = {
 	.name = "exec",
 	.summary = "run a command on nodes, at once or as rolling maintenance",
 	.args = {NODES_ARG, {.value = "COMMAND", .kind = VALUE_TEXT, .many = true, .verbatim = true}},
-	.options = {{"group", NULL, VALUE_NONE, NULL, "print identical output of several nodes only once"},
+	.options = {{"group", NULL, VALUE_NONE, NULL,
+		     "print the output at the end, once for all nodes on which it is identical"},
 		    {"no-input", NULL, VALUE_NONE, NULL, "do not pass standard input to the command"},
 		    TIMEOUT_OPTION,
 		    {"rolling", NULL, VALUE_NONE, NULL,

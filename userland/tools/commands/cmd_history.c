@@ -139,9 +139,10 @@ const struct netctl_command cmd_history = {
 	.summary = "list what has happened, who did it and why",
 	.args = {{.value = "NAME", .kind = VALUE_TEXT, .optional = true}},
 	.options = {{"since", "TIME", VALUE_TEXT, NULL,
-		     "only events from this time on: 2h, yesterday, 03:15"},
-		    {"lines", "N", VALUE_NUMBER, NULL, "only the last N events"},
-		    {"follow", NULL, VALUE_NONE, NULL, "also print new events as they occur (-f)"}},
+		     "list the events since a duration or local time: 2h, yesterday, 03:15, 2026-05-31"},
+		    {"lines", "N", VALUE_NUMBER, NULL, "list only the last N events"},
+		    {"follow", NULL, VALUE_NONE, NULL,
+		     "print the last ten events and then new ones, one per line also with -j (or -f)"}},
 	.run = run_history,
 };
 

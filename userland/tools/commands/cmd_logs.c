@@ -248,10 +248,13 @@ const struct netctl_command cmd_logs = {
 	.name = "logs",
 	.summary = "print the output of a service or detached application",
 	.args = {{.value = "APP", .kind = VALUE_APP}},
-	.options = {{"lines", "N", VALUE_NUMBER, NULL, "print only the last N lines"},
+	.options = {{"lines", "N", VALUE_NUMBER, NULL,
+		     "print the last N lines (default: 1000, at most 100000)"},
 		    {"follow", NULL, VALUE_NONE, NULL,
 		     "keep printing new output, also after a migration (or -f)"},
-		    {"since", "TIME", VALUE_TEXT, NULL, "print a service's lines since 2h, 14:30 or a date"},
+		    {"since", "TIME", VALUE_TEXT, NULL,
+		     "print a service's lines since 2h, today, yesterday, [YYYY-MM-DD] [HH:MM[:SS]], RFC "
+		     "3339 or @SECONDS"},
 		    {"timestamps", NULL, VALUE_NONE, NULL, "print the time of each line of a service"}},
 	.run = run_logs,
 };

@@ -389,11 +389,12 @@ const struct netctl_command cmd_migrate = {
 	.args = {{.value = "APP|[VIP]:PORT[/udp]|pid:[NODE/]PID", .kind = VALUE_WHAT},
 		 {.value = "NODE", .kind = VALUE_NODE}},
 	.options = {{"dry-run", NULL, VALUE_NONE, NULL,
-		     "only check whether the migration is possible, and estimate the freeze"},
+		     "only estimate the freeze and list the blockers; exit with 1 if there are any"},
 		    {"max-pause", "TIME", VALUE_FREEZE_TIME, NULL,
 		     "refuse if the estimated freeze is longer, for example 200ms"},
 		    {"bandwidth", "RATE", VALUE_RATE, NULL,
-		     "limit pre-copy to this many bytes per second, for example 50M"}},
+		     "limit what is sent before the freeze to RATE bytes per second, such as 50M (at least "
+		     "100kB)"}},
 	.run = run_migrate,
 };
 

@@ -264,7 +264,8 @@ const struct netctl_command cmd_vip_add = {
 		    {"mac", "MAC", VALUE_MAC, NULL,
 		     "MAC address of the VIP (default: derived from the IP address)"},
 		    {"force", NULL, VALUE_NONE, NULL,
-		     "skip the check whether another machine already uses the address"},
+		     "skip the half second of ARP or neighbour probes, for an address that another machine "
+		     "will release"},
 		    {"dry-run", NULL, VALUE_NONE, NULL,
 		     "only check the nodes, and list the ports that the VIP would expose"}},
 	.run = run_vip_add,

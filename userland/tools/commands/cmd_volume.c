@@ -426,10 +426,16 @@ const struct netctl_command cmd_volume_create = {
 	.name = "volume create",
 	.summary = "create a file system that is mirrored between two nodes",
 	.args = {NAME_ARG},
-	.options = {{"size", "SIZE", VALUE_TEXT, NULL, "the size, such as 20G (required)"},
-		    {"copies", "1|2", VALUE_CHOICE, "1|2", "the number of copies (default: 2)"},
-		    {"from", "DIR", VALUE_FILE, NULL, "copy this directory of the first node"},
-		    {"nodes", "LIST", VALUE_TEXT, NULL, "NODE or NODE:DEVICE for each copy"}},
+	.options = {{"size", "SIZE", VALUE_TEXT, NULL,
+		     "the size, from 16M to 256T, rounded up to whole MiB (required)"},
+		    {"copies", "1|2", VALUE_CHOICE, "1|2",
+		     "the permanent number of copies (default: 2); one copy can migrate, but not fail over"},
+		    {"from", "DIR", VALUE_FILE, NULL,
+		     "copy this directory of the first node as `cp -a` does; no process may work or write "
+		     "there"},
+		    {"nodes", "LIST", VALUE_TEXT, NULL,
+		     "NODE or NODE:DEVICE for each copy (default: this node and that with the most free "
+		     "space)"}},
 	.run = run_create,
 };
 

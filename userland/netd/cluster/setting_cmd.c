@@ -5,11 +5,10 @@
 #include "cluster_cmd.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/host/source_reserved.h"
+#include "userland/netd/member/member_applied.h"
 #include "userland/netd/member/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/ctl_note.h"
-
-#define APPLIED_MS 500 /* a node that hangs must not delay the command for long */
 
 static const struct member_setting_definition *setting_named(const char *key)
 {
@@ -50,35 +49,16 @@ static void setting_applied(void *arg, int status)
 	free(c);
 }
 
-struct node_numbers {
-	uint32_t number[NODES_MAX];
-	size_t n;
-};
-
-static void add_node_if_up(void *arg, const struct member_node_status *node)
-{
-	struct node_numbers *up = arg;
-
-	if (node->info->state == NODE_UP && up->n < NODES_MAX)
-		up->number[up->n++] = node->info->number;
-}
-
-/* The operator's next command may read the setting on any node, for example on the source of a migration. */
 static void setting_done(void *arg, const struct member_error *error)
 {
 	struct setting_change *c = arg;
-	struct member_cluster_status cluster;
-	struct node_numbers up = {0};
 
 	if (error) {
 		ctl_fail(c->r, error->code, error->remedy, "%s", error->text);
 		free(c);
 		return;
 	}
-	member_for_each_node(c->n->member, add_node_if_up, &up);
-	member_get_cluster_status(c->n->member, &cluster);
-	kddm_wait_applied_on_nodes(c->n->kddm, cluster.applied_index, up.number, up.n, APPLIED_MS,
-				   setting_applied, c);
+	member_await_all_applied(c->n->member, setting_applied, c);
 }
 
 /* Check that a source port block fits into this node's ephemeral port range. Otherwise fail the request. */

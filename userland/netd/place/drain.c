@@ -24,6 +24,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/host/ipaddr.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/member/member_applied.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/moves/move.h"
 #include "userland/netd/sets/service_table.h"
@@ -546,6 +547,12 @@ static void drain_closed(void *arg)
 	d->closed = true;
 }
 
+/* A node admits new applications until it has applied its mark. */
+static void drain_applied(void *drain, int status)
+{
+	drain_next(drain);
+}
+
 static void drain_marked(void *arg, const struct member_error *error)
 {
 	struct drain *d = arg;
@@ -556,7 +563,7 @@ static void drain_marked(void *arg, const struct member_error *error)
 		return;
 	}
 	if (!error) {
-		drain_next(d);
+		member_await_all_applied(d->netd->member, drain_applied, d);
 		return;
 	}
 	ctl_fail(d->request, error->code, error->remedy, "%s", error->text);
@@ -649,15 +656,24 @@ static void resume_json(struct netd *n, struct ctl_request *r, uint32_t node, bo
 		     json_pack("[{s:s s:b}]", "node", member_node_name(n->member, node), "changed", changed));
 }
 
+static void resume_applied(void *arg, int status)
+{
+	struct resume *rs = arg;
+
+	resume_json(rs->netd, rs->request, rs->node,
+		    !rs->rolling || !member_node_is_drained(rs->netd->member, rs->node));
+	free(rs);
+}
+
 static void resume_done(void *arg, const struct member_error *error)
 {
 	struct resume *rs = arg;
 
-	if (error)
-		ctl_fail(rs->request, error->code, error->remedy, "%s", error->text);
-	else
-		resume_json(rs->netd, rs->request, rs->node,
-			    !rs->rolling || !member_node_is_drained(rs->netd->member, rs->node));
+	if (!error) {
+		member_await_all_applied(rs->netd->member, resume_applied, rs);
+		return;
+	}
+	ctl_fail(rs->request, error->code, error->remedy, "%s", error->text);
 	free(rs);
 }
 

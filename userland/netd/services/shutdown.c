@@ -16,6 +16,7 @@
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/host/later.h"
 #include "userland/netd/host/spawn.h"
+#include "userland/netd/member/member_applied.h"
 #include "userland/netd/member/member_shutdown.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -274,6 +275,11 @@ static void poll_applications(void *arg)
 	}
 }
 
+static void on_cancel_applied(void *shutdown, int status)
+{
+	finish(shutdown, NULL);
+}
+
 static void on_marked(void *arg, const struct member_error *error)
 {
 	struct shutdown *s = arg;
@@ -281,7 +287,7 @@ static void on_marked(void *arg, const struct member_error *error)
 	if (error)
 		shutdown_fail(s, error->code, error->remedy, error->text);
 	else if (field_true(s->result, "cancelled"))
-		finish(s, NULL);
+		member_await_all_applied(s->netd->member, on_cancel_applied, s);
 	else
 		poll_applications(s);
 }

@@ -16,13 +16,16 @@
 
 #include "ckpt/memory/stream.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 
 #define STACK_BYTES (128 << 10)
+#define BUSY_NS	    20000000	/* of CPU time; a thread that sleeps has used far less */
 #define NO_ADDRESS  (1LL << 62) /* the write fails when it continues */
 
 struct keeper {
 	int memory;
 	char *buffer;
+	clockid_t cpu_clock;
 	sem_t is_abandoned;
 };
 
@@ -88,16 +91,13 @@ static bool await_fault(const struct keeper *k)
 	return false;
 }
 
-struct keeper *address_space_hold_reference(pid_t pid)
+/* Takes ownership of `memory`. */
+static struct keeper *start_keeper(int memory)
 {
-	struct keeper *k = open_notifications() ? must(malloc(sizeof(*k))) : NULL;
+	struct keeper *k = must(malloc(sizeof(*k)));
 	pthread_t thread;
-	char path[32];
 
-	if (!k)
-		return NULL;
-	snprintf(path, sizeof(path), "/proc/%d/mem", pid);
-	k->memory = open(path, O_WRONLY | O_CLOEXEC);
+	k->memory = memory;
 	k->buffer = mmap(NULL, MEMORY_PAGE, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	sem_init(&k->is_abandoned, 0, 0);
 	if (!start_thread(k, &thread)) {
@@ -110,7 +110,28 @@ struct keeper *address_space_hold_reference(pid_t pid)
 	}
 	/* Freeing the memory must not delay the application. */
 	pthread_setschedparam(thread, SCHED_OTHER, &(struct sched_param){0});
+	pthread_getcpuclockid(thread, &k->cpu_clock);
 	return k;
+}
+
+struct keeper *address_space_hold_reference(pid_t pid)
+{
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/%d/mem", pid);
+	return open_notifications() ? start_keeper(open(path, O_WRONLY | O_CLOEXEC)) : NULL;
+}
+
+struct keeper *address_space_renew_if_busy(struct keeper *k)
+{
+	struct keeper *fresh;
+
+	if (!k || clock_read_ns(k->cpu_clock) < BUSY_NS)
+		return k;
+	fresh = start_keeper(fcntl(k->memory, F_DUPFD_CLOEXEC, 0));
+	if (fresh)
+		address_space_release_reference(k);
+	return fresh ?: k;
 }
 
 void address_space_release_reference(struct keeper *k)

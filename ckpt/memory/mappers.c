@@ -295,6 +295,14 @@ static void reset_fork_count(void)
 	recent_forks = 0;
 }
 
+static void renew_busy_keepers(void)
+{
+	HOLD_LOCK();
+
+	for (struct write_tracked_mm *m = mappers; m; m = m->next)
+		m->keeper = address_space_renew_if_busy(m->keeper);
+}
+
 void tracked_mm_scan_and_drop_exited(void (*scan)(const struct write_tracked_mm *m))
 {
 	for (struct write_tracked_mm *m = first_mapper(), *next; m; m = next) {
@@ -313,6 +321,7 @@ void tracked_mm_scan_and_drop_exited(void (*scan)(const struct write_tracked_mm 
 		remove_mapper(m);
 	}
 	reset_fork_count();
+	renew_busy_keepers();
 }
 
 void tracked_mm_resolve_all_pending_forks(void)

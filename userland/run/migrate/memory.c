@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <sched.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/prctl.h>
 
@@ -13,6 +14,7 @@
 #include "ckpt/tracker.h"
 #include "ckpt/processes.h"
 #include "ckpt/workers/workers.h"
+#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/write_tracking.h"
 #include "userland/lib/loaders/task_state.h"
 #include "userland/lib/proto/workers.h"
@@ -288,6 +290,12 @@ void migrate_memory_follow(int worker)
 	if (tracker.worker.busy)
 		jsonline_send(&tracker.worker.line, command, &worker, 1);
 	json_decref(command);
+}
+
+void migrate_memory_wake(void)
+{
+	if (tracker.worker.busy && procfs_stat(tracker.worker.pid).state == 'T')
+		kill(tracker.worker.pid, SIGCONT);
 }
 
 void migrate_memory_hurry(bool on)

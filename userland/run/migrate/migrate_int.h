@@ -305,6 +305,8 @@ enum error_kind migrate_memory_error_kind(void);
 void migrate_memory_follow(int worker);
 /* Lets the tracker send the changes while the supervisor checks the application for the last time. */
 void migrate_memory_catch_up(void);
+/* Continues a stopped tracker. No SIGCHLD reports that stop while the tracker has keepers (ckpt/memory/keeper.h). */
+void migrate_memory_wake(void);
 /* Gives the tracker real-time priority, or takes it away. */
 void migrate_memory_hurry(bool on);
 /* Clears `memory_stream` and `workers` if this node or the application does not support them. */

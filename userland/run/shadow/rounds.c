@@ -479,6 +479,7 @@ static void on_due(struct timer *t)
 {
 	const bool is_missed = shadow.is_due && shadow.status.usable;
 
+	migrate_memory_wake();
 	attempt.began_ms = loop_now_ms();
 	shadow.is_due = true;
 	shadow.status.skipped += is_missed;
@@ -494,6 +495,7 @@ static void on_tick(struct timer *t)
 	if (!is_dumping())
 		return;
 	loop_timer(t, TICK_MS);
+	migrate_memory_wake();
 	if ((attempt.dump_ms += TICK_MS) == HOLD_MS)
 		supervisor_hold_requests(false);
 	if (cgroup_is_fenced(run.ns.cgroup))

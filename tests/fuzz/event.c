@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (!event_decode(text, &e))
 		return 0;
 	json = event_to_json(&e);
-	fuzz_check(json);
+	fuzz_check(json != NULL);
 	event_encode(&e, first);
 	free(text);
 	text = strdup(first);

@@ -39,7 +39,7 @@ static bool has_memory(void)
 
 static void broken(const char *why)
 {
-	fuzz_check(why);
+	fuzz_check(why != NULL);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -136,6 +136,24 @@ void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd)
 	stub_request(rq, args, fd);
 }
 
+json_t *rounds_status(void)
+{
+	return NULL;
+}
+bool rounds_intercept(struct supervisor_request rq, const char *op)
+{
+	return false;
+}
+void rounds_report(void)
+{
+}
+void rounds_take_reply(json_t *line)
+{
+}
+void inbox_before(const char *op)
+{
+}
+
 void enter_before(const char *op, json_t *args)
 {
 }

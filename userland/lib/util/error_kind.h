@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The kinds of errors and migration blockers. Programs decide by the kind, never by the text. A released name
- * keeps its meaning. After a change, run `scripts/error-kinds` to update the manual.
+ * keeps its meaning. After a change, run `make docs` to update the manual.
  */
 #ifndef SSI_ERROR_KIND_H
 #define SSI_ERROR_KIND_H

@@ -1,7 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 300
-# runs in: check-full
 # parts
 # A takeover keeps a job or a service what it was, or says why the shadow was not used.
 # shellcheck disable=SC2016
@@ -156,15 +155,16 @@ part_unused()
 	assert_eq "$(events cache), $(events old), $(events doomed)" 'failover, failover, started failover lost'
 	boot n3
 
-	step "the service also starts again if netd restarts in the takeover"
+	step "a takeover continues after a restart of netd"
 	on n1 netctl service del old
 	mark interrupted
 	on n3 pkill -STOP -x ssi-inbox
 	cluster kill n2
 	wait_get n1 'apps cache' '.[0].node' n3
 	restart_netd n3
-	failover_says cache 'netd restarted'
-	has_mark ''
+	on n3 pkill -CONT -x ssi-inbox
+	failover_says cache resumed
+	has_mark interrupted
 	boot n2
 	on n1 netctl service del cache
 }

@@ -257,8 +257,16 @@ void migrate_shadow_recv(struct supervisor_request rq, const struct shadow_reque
 void migrate_shadow_take(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	close_fd(&fd);
+	if (inbox.state == INBOX_COMPLETES) { /* repeated by a restarted netd */
+		inbox.take = rq;
+		return;
+	}
+	if (inbox.state == INBOX_TAKEN && !migration.busy) {
+		supervisor_ok(rq, NULL);
+		return;
+	}
 	if (inbox.state != INBOX_KEEPS) {
-		supervisor_error(rq, REMEDY_BY_CALLER, "%s", status().problem ?: "this node keeps no shadow");
+		supervisor_error(rq, REMEDY_BY_CALLER, "%s", status().problem ?: "the shadow is gone, or netd has restarted");
 		return;
 	}
 	inbox.state = INBOX_COMPLETES;

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check-full
 # Verifies that a changed setting or drain mark is in effect on every node when its command returns.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up

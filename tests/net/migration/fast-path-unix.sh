@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check-full
 # Verifies the fast path for a server that binds a UNIX socket to a path before it creates its epoll set, as
 # nginx does. CRIU changes its working directory for such a socket, while the set does not exist yet.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check-full
 # Verifies that a supervisor that cannot start is reported as the cause of the failure, and leaves no lock file or socket.
 # shellcheck disable=SC2016 # expanded on the nodes
 . "${TEST_TOP:?}/tests/net/lib.sh"

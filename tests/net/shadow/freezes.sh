@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check-full
 # An application with shared memory, its tracker and its node can be stopped at any point of a round.
 # shellcheck disable=SC2016 # expanded on the nodes
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check-full
 # Verifies that state which is lost after the check appears in the result of the command, whether the source's
 # supervisor, the target's supervisor or the target's netd notices the loss.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -154,7 +154,10 @@ static void stop(enum inbox_state state, const char *why)
 	close(take_fd(inbox.images));
 	hold_program_files(NULL);
 	inbox.state = state;
-	publish(state == INBOX_NONE ? (struct shadow_status){0} : status());
+	if (state == INBOX_NONE)
+		publish((struct shadow_status){0});
+	else
+		publish(status());
 }
 
 void inbox_before(const char *op)

@@ -29,4 +29,5 @@ for node in "${nodes[@]}"; do
 done
 wait
 cat "$TMP"/n[123]
-assert_eq "$(cat "$TMP"/n[123] | cut -d' ' -f1,2 | sort | paste -sd,)" "7000 EADDRINUSE,7000 ok,lost 0,lost 0"
+assert_eq "$(grep -hv '^ssi-run: warning: address in use' "$TMP"/n[123] | cut -d' ' -f1,2 | sort | paste -sd,)" \
+	"7000 EADDRINUSE,7000 ok,lost 0,lost 0"

@@ -86,7 +86,7 @@ static int adopt(struct netd *n, json_t *desc, struct kddm_batch *b)
 	_free_ struct service_record *v = NULL;
 	char key[INSTANCE_KEY_SIZE];
 	struct app_record app;
-	static json_t *note;
+	json_auto_t *note = json_pack("{ss}", "event", "service restore");
 
 	if (!was || was->serial + 1 != serial || !tables_read_app_record(&n->sets, name, &app, &obj) ||
 	    app.node != member_own_node_number(n->member))
@@ -98,7 +98,6 @@ static int adopt(struct netd *n, json_t *desc, struct kddm_batch *b)
 	app.flags |= APP_SERVICE;
 	snprintf(instance.app, sizeof(instance.app), "%s", name);
 	service_format_instance_key(name, 0, key);
-	note = note ?: json_pack("{ss}", "event", "service restore");
 	kddm_batch_set_note(b, note);
 	return kddm_put(b, n->sets.services, name, strlen(name), v, service->value_len, service->version)
 		?: kddm_put_and_take_ownership(b, n->sets.services, key, strlen(key), &instance, sizeof(instance), KDDM_ABSENT, app.node)

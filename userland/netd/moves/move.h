@@ -82,8 +82,9 @@ int move_batch_return_app_to_source(struct kddm_batch *b, struct netd *n, const 
 int move_batch_set_app_state(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node,
 			     enum app_state state, uint32_t pid);
 void move_record_remove(struct netd *n, const char *app);
-/* Likewise, and adds the downtime to the history. */
-void move_record_complete(struct netd *n, const char *app, double downtime_ms);
+/* Likewise, and gives the history the downtime and the order, which a node failure removes from the record. */
+void move_record_complete(struct netd *n, const char *app, const struct move_order *order,
+			  double downtime_ms);
 
 enum move_how {
 	MOVE_DRY_RUN,

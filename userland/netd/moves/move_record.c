@@ -183,10 +183,10 @@ static void removal_done(void *arg, int status, uint64_t index)
 
 void move_record_remove(struct netd *n, const char *app)
 {
-	move_record_complete(n, app, 0);
+	move_record_complete(n, app, &(struct move_order){0}, 0);
 }
 
-void move_record_complete(struct netd *n, const char *app, double downtime_ms)
+void move_record_complete(struct netd *n, const char *app, const struct move_order *order, double downtime_ms)
 {
 	static const struct kddm_write_retry_ops write = {.fill = removal_fill, .done = removal_done};
 	struct removal *r;
@@ -197,6 +197,8 @@ void move_record_complete(struct netd *n, const char *app, double downtime_ms)
 	r->netd = n;
 	r->id = m.id;
 	r->note = json_pack("{sf}", "downtime_ms", downtime_ms);
+	json_object_set_new(r->note, "order",
+			    json_pack("{ss,ss}", "actor", order->actor, "cause", order->cause));
 	snprintf(r->app, sizeof(r->app), "%s", app);
 	kddm_write_with_retry(n->kddm, &write, r);
 }

@@ -168,7 +168,7 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 	datapath_hold_release_packets(s->netd->datapath, s->app);
 	/* A netd that has restarted since the freeze does not know the downtime. */
 	if (source_record_read(s, &m))
-		move_record_complete(s->netd, s->app,
+		move_record_complete(s->netd, s->app, &s->ordered,
 				     s->resumed && s->t_freeze > s->t_start
 					     ? (double)(s->t_resumed - s->t_freeze) / 1e6
 					     : 0);
@@ -241,7 +241,7 @@ static void source_thawed(void *arg, int status, json_t *ok, json_t *error)
 		apps_release_name_claim(s->netd, s->app);
 	move_images_reinject_socket_queues_from_fd(s->netd->datapath, s->app, s->queued, QUEUED_CONNECTION);
 	datapath_hold_release_packets(s->netd->datapath, s->app);
-	move_record_remove(s->netd, s->app);
+	move_record_complete(s->netd, s->app, &s->ordered, 0);
 	if (!over && status == 0 && !error && !s->cancel)
 		move_source_schedule_retry_if_allowed(s);
 	move_source_finish_and_reply(

@@ -123,7 +123,7 @@ static void add_migration(const struct table_change *c, const char *name, const 
 	e.node = failure ? from : to;
 	e.actor = SENTENCE("%.*s", (int)sizeof(m->order.actor), m->order.actor);
 	e.cause = *m->order.cause ? SENTENCE("%.*s", (int)sizeof(m->order.cause), m->order.cause)
-				  : "unknown, because a node of release 0.4 took part";
+				  : "unknown, because a node has failed or runs release 0.4";
 	e.value = (uint64_t)(downtime_ms * 1000);
 	e.detail = failure   ? SENTENCE("from %s to %s: %s", from, to, failure)
 		   : e.value ? SENTENCE("from %s to %s, downtime %.0f ms", from, to, downtime_ms)
@@ -141,6 +141,13 @@ void describe_move_change(const struct table_change *c)
 
 	tables_key_to_app_name(c->obj ?: c->old, name);
 	tables_copy_value_zero_padded(c->obj ?: c->old, &m, sizeof(m));
+	/* The leader may have declared the target node dead before it had applied this record. */
+	if (!*m.order.cause) {
+		json_t *order = json_object_get(c->note, "order");
+
+		snprintf(m.order.actor, sizeof(m.order.actor), "%s", field_text(order, "actor"));
+		snprintf(m.order.cause, sizeof(m.order.cause), "%s", field_text(order, "cause"));
+	}
 	if (m.step >= MOVE_FLIPPED)
 		add_migration(c, name, &m, m.step == MOVE_ABORTED ? m.reason : NULL);
 }

@@ -6,7 +6,8 @@ import time
 
 from journal import until
 
-ORDERS = {"netctl migrate": "migrate", "netctl drain": "drain", "netctl balance": "balance", "the return": "resume"}
+ORDERS = {"netctl migrate": "migrate", "netctl drain": "drain", "netctl balance": "balance", "the return": "resume",
+          "ssi-run starts": "start"}
 # netd writes these events after its reply, so they may be late, and a killed netd may lose them.
 AFTER_REPLY = {"cancel", "checkpoint", "key rotate"}
 # The test predicts every event of these kinds, and every migration.

@@ -69,6 +69,8 @@ class Workload:
             began = time.monotonic()
             result = world.cluster.on(node, "ssi-run", "--detach", "--name", name, *self.arguments(world))
             world.cluster.ledger.expect("started", self.name, began, result and not self.fails_over())
+            if f"starting {name} there" in result.err:
+                world.cluster.ledger.expect("migrated by start", self.name, began, result)
             return "already has a supervisor" not in result.err
         until(5, attempt)
         world.journal.log(f"start {self.name} on {node} = {result.status} {result.err}")

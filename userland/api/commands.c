@@ -43,8 +43,9 @@ int netssi_migrate(struct netssi *h, const char *app, const char *node, unsigned
 
 	return request_make(h, (struct request_call){
 				       .cmd = "migrate",
-				       .args = good ? json_pack("{ss ss sb}", "app", app, "node", node,
-								"dry_run", (flags & NETSSI_DRY_RUN) != 0)
+				       .args = good ? json_pack("{ss ss ss sb}", "app", app, "node", node,
+								"cause", "netssi_migrate()", "dry_run",
+								(flags & NETSSI_DRY_RUN) != 0)
 						    : NULL,
 				       .progress = progress,
 				       .done = done,

@@ -126,6 +126,7 @@ static json_t *try_migrate(json_t *order, bool dry_run, int *err)
 	json_t *args = json_copy(order), *out = NULL, *r;
 
 	json_object_set_new(args, "dry_run", json_boolean(dry_run));
+	json_object_set_new(args, "cause", json_string("ssi-run starts the program where its data is"));
 	*err = netdclient_call("migrate", args, NULL, NULL, &out);
 	json_decref(args);
 	if (*err < 0 || json_object_get(out, "error"))

@@ -323,6 +323,7 @@ void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
 	bool bad = false;
 	bool found = moves_resolve_app_name(n, args, app, &bad);
 	const char *node = ctl_arg_string(args, "node", NULL, &bad);
+	const char *cause = ctl_arg_string(args, "cause", "netctl migrate", &bad);
 	bool dry_run = ctl_arg_bool(args, "dry_run", &bad);
 	int64_t max_pause_ms = ctl_arg_int(args, "max_pause_ms", 0, 1, INT32_MAX, &bad);
 	int64_t bandwidth = ctl_arg_int(args, "bandwidth", 0, MOVE_BANDWIDTH_MIN, INT64_MAX, &bad);
@@ -370,8 +371,7 @@ void moves_on_migrate_command(void *arg, struct ctl_request *r, json_t *args)
 	n->moves->watches = w;
 	request = ENCODE(move_run_request, .app = app, .node = member_find_node_by_name(n->member, node),
 			 .dry_run = dry_run, .max_pause_ms = (uint32_t)max_pause_ms,
-			 .bandwidth = (uint64_t)bandwidth, .actor = ctl_request_actor(r),
-			 .cause = "netctl migrate");
+			 .bandwidth = (uint64_t)bandwidth, .actor = ctl_request_actor(r), .cause = cause);
 	deferred_call_schedule(n->loop, PROGRESS_MS, ask_progress, w);
 	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, migrate_done, w);
 	json_decref(request);

@@ -269,7 +269,8 @@ void migrate_shadow_take(struct supervisor_request rq, const struct empty *args,
 		return;
 	}
 	if (inbox.state != INBOX_KEEPS) {
-		supervisor_error(rq, REMEDY_BY_CALLER, "%s", status().problem ?: "the shadow is gone, or netd has restarted");
+		supervisor_error(rq, REMEDY_BY_CALLER, "%s",
+				 status().problem ?: "the shadow is gone, or netd has restarted");
 		return;
 	}
 	inbox.state = INBOX_COMPLETES;

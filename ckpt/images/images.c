@@ -28,6 +28,7 @@
 #include "userland/lib/util/dirs.h"
 
 #define MAGIC	      "SSICKPT2"
+#define ACK	      'k'
 #define NAME_MAX_LEN  200
 #define FILES_MAX     100000
 #define IO_TIMEOUT_MS 60000
@@ -37,7 +38,8 @@
 
 struct transfer {
 	int fd;
-	char *buf; /* BUFFER bytes */
+	ckpt_sink_fn *sink; /* replaces `fd` */
+	char *buf;	    /* BUFFER bytes */
 	struct pack pack;
 	char few[SMALL]; /* coalesces small transfers, each of which wakes five threads */
 	size_t at, n;	 /* offset and length of the pending data in `few` */
@@ -105,6 +107,10 @@ static int write_all(struct transfer *t, const void *data, size_t len)
 {
 	int err = len > SMALL - t->n ? flush(t) : 0;
 
+	if (t->sink) {
+		t->sink(t->arg, data, len);
+		return 0;
+	}
 	if (err || len > SMALL)
 		return err ?: write_now(t, data, len);
 	memcpy(t->few + t->n, data, len);
@@ -178,7 +184,7 @@ static bool plain_name(const char *name)
 
 static int send_block(struct transfer *t, size_t len)
 {
-	size_t packed = pack_block(&t->pack, t->buf, len);
+	size_t packed = t->sink ? 0 : pack_block(&t->pack, t->buf, len);
 	uint32_t head = htobe32(packed ? (uint32_t)packed | PACKED : (uint32_t)len);
 	int err = write_all(t, &head, sizeof(head));
 
@@ -320,41 +326,51 @@ static int ask_to_continue(struct transfer *t, const struct ckpt_image_send_gate
 		       : fail(t, -ECANCELED, "the image transfer was cancelled");
 }
 
+static int send_directory(struct transfer *t, const char *dir, const struct ckpt_image_send_gate *gate,
+			  int watch)
+{
+	const uint32_t end = 0;
+	uint64_t of;
+	int err;
+
+	t->of = ckpt_image_dir_count_bytes_to_send(dir);
+	of = htobe64(t->of);
+	err = write_all(t, MAGIC, strlen(MAGIC)) ?: write_all(t, &of, sizeof(of));
+	if (!err && gate)
+		err = send_during_dump(t, dir, watch, gate->fd) ?: ask_to_continue(t, gate, CKPT_IMAGES);
+	if (!err)
+		err = send_files(t, dir, true) ?: ask_to_continue(t, gate, CKPT_OTHERS);
+	if (!err)
+		err = send_files(t, dir, false) ?: ask_to_continue(t, gate, CKPT_END);
+	return err ?: write_all(t, &end, sizeof(end)) ?: flush(t);
+}
+
 int ckpt_send_images(int fd, const char *dir, const struct ckpt_image_send_gate *gate,
 		     ckpt_progress_fn *progress, void *arg, char error[CKPT_ERROR_MAX])
 {
 	/* Closing this takes milliseconds, so it stays open until the transfer is complete. */
 	_close_ int watch = gate ? inotify_init1(IN_NONBLOCK | IN_CLOEXEC) : -1;
 	_free_ char *buf = malloc(BUFFER);
-	struct transfer t = {.fd = fd,
-			     .buf = buf,
-			     .of = ckpt_image_dir_count_bytes_to_send(dir),
-			     .progress = progress,
-			     .arg = arg,
-			     .error = error};
-	uint64_t of = htobe64(t.of);
-	uint32_t end = 0;
+	struct transfer t = {.fd = fd, .buf = buf, .progress = progress, .arg = arg, .error = error};
 	char answer = 0;
 	int err;
 
 	if (!buf || pack_new(&t.pack) < 0)
 		return fail(&t, -ENOMEM, "out of memory");
-	err = write_all(&t, MAGIC, strlen(MAGIC)) ?: write_all(&t, &of, sizeof(of));
-	if (!err && gate)
-		err = send_during_dump(&t, dir, watch, gate->fd) ?: ask_to_continue(&t, gate, CKPT_IMAGES);
-	if (!err)
-		err = send_files(&t, dir, true) ?: ask_to_continue(&t, gate, CKPT_OTHERS);
-	if (!err)
-		err = send_files(&t, dir, false) ?: ask_to_continue(&t, gate, CKPT_END);
-	if (!err)
-		err = write_all(&t, &end, sizeof(end)) ?: flush(&t);
-	if (!err)
-		err = read_all(&t, &answer, 1);
-	if (!err && answer != CKPT_IMAGES_ACK)
+	err = send_directory(&t, dir, gate, watch) ?: read_all(&t, &answer, 1);
+	if (!err && answer != ACK)
 		err = fail(&t, -EIO, "the other node rejected the images");
 	tdestroy(t.sent, free);
 	pack_free(&t.pack);
 	return err;
+}
+
+int ckpt_encode_images(const char *dir, ckpt_sink_fn *sink, void *arg, char error[CKPT_ERROR_MAX])
+{
+	_free_ char *buf = malloc(BUFFER);
+	struct transfer t = {.fd = -1, .sink = sink, .buf = buf, .arg = arg, .error = error};
+
+	return buf ? send_directory(&t, dir, NULL, -1) : fail(&t, -ENOMEM, "out of memory");
 }
 
 /* ---- receiving ------------------------------------------------------------------------------ */
@@ -466,7 +482,7 @@ int ckpt_receive_images(int fd, const char *dir, ckpt_progress_fn *progress, voi
 	_free_ char *buf = malloc(BUFFER);
 	struct transfer t = {
 		.fd = fd, .buf = buf, .progress = progress, .arg = arg, .error = error, .patient = true};
-	char magic[sizeof(MAGIC) - 1], answer = CKPT_IMAGES_ACK;
+	char magic[sizeof(MAGIC) - 1], answer = ACK;
 	_close_ int d = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	uint64_t of = 0;
 	int err, files = 0;

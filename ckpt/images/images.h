@@ -21,7 +21,6 @@
 /* A round of a shadow: the frames that would end each stream. Only a takeover passes them to the receivers. */
 #define CKPT_MEMORY_END ".memory-end"
 #define CKPT_DATA_END	".data-end"
-#define CKPT_IMAGES_ACK 'k' /* the reply of ckpt_receive_images() */
 
 /* Creates an empty directory and any missing parents. Returns 0 or -errno. */
 int ckpt_image_dir_create(const char *dir);
@@ -59,6 +58,9 @@ int ckpt_send_images(int fd, const char *dir, const struct ckpt_image_send_gate 
 		     ckpt_progress_fn *progress, void *arg, char error[CKPT_ERROR_MAX]);
 int ckpt_receive_images(int fd, const char *dir, ckpt_progress_fn *progress, void *arg, uint64_t *bytes,
 			char error[CKPT_ERROR_MAX]);
+/* Passes the same stream to `sink`, without compression. Each piece of a file begins at a multiple of the page size. */
+typedef void ckpt_sink_fn(void *arg, const char *data, size_t len);
+int ckpt_encode_images(const char *dir, ckpt_sink_fn *sink, void *arg, char error[CKPT_ERROR_MAX]);
 
 /* ---- pre-copy iterations ---- */
 

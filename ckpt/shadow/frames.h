@@ -17,8 +17,10 @@ enum link_frame_type {
 	LINK_ENDING,  /* bytes that it gets only in a takeover; each round replaces them */
 	LINK_COMMIT,  /* value: a time on the inbox's clock that is not later than the freeze */
 	/* From the inbox. */
-	LINK_ACK,    /* value: the frames of the epoch so far, without the hellos; payload: struct link_ack */
-	LINK_REFUSAL /* value: an errno; payload: why the inbox takes no more of this stream, with a NUL */
+	LINK_ACK, /* value: the frames of the epoch so far, without the hellos; payload: struct link_ack */
+	LINK_REFUSAL, /* value: an errno; payload: why the inbox takes no more of this stream, with a NUL */
+	/* From the outbox; see delta.h. */
+	LINK_REPEAT, /* value: a position in the images of the previous round; payload: a uint32_t length */
 };
 
 struct link_ack {

@@ -10,7 +10,7 @@
 
 #include "ckpt/datastream/format.h"
 #include "ckpt/memory/stream.h"
-#include "ckpt/shadow/frames.h"
+#include "ckpt/shadow/delta.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 
@@ -38,6 +38,7 @@ struct channel {
 struct link_inbox {
 	const struct link_inbox_hooks *hooks;
 	struct channel channel[CHANNELS];
+	struct delta_stream staged_images, images; /* the ending of CHANNEL_IMAGES */
 	enum copy_state copy;
 	struct link_stream stream;
 	enum stream_state state;
@@ -78,6 +79,7 @@ static void drop_staged(struct link_inbox *in)
 		link_queue_clear(&c->staged);
 		link_queue_clear(&c->staged_ending);
 	}
+	delta_stream_clear(&in->staged_images);
 }
 
 static void set_receivers(struct link_inbox *in, const int streams[CHANNELS])
@@ -91,6 +93,7 @@ static void set_receivers(struct link_inbox *in, const int streams[CHANNELS])
 		c->sent = c->got = 0;
 		c->fd = streams[c - in->channel];
 	}
+	delta_stream_clear(&in->images);
 	in->has_data_reply = false;
 }
 
@@ -203,9 +206,29 @@ static void on_commit(struct link_inbox *in, int64_t frozen_boot_ms)
 		link_queue_clear(&c->ending);
 		link_queue_move(&c->ending, &c->staged_ending);
 	}
+	delta_stream_clear(&in->images);
+	in->images = in->staged_images;
+	in->staged_images = (struct delta_stream){0};
 	in->frames++;
 	in->copy = COPY_APPLIES;
 	in->hooks->committed(frozen_boot_ms);
+}
+
+static void count_frame(struct link_inbox *in, uint32_t bytes)
+{
+	in->frames++;
+	if ((in->unacked_bytes += bytes) >= ACK_BYTES)
+		acknowledge(in);
+}
+
+static void on_images(struct link_inbox *in, const struct link_frame *f)
+{
+	const int bytes = delta_decode(&in->staged_images, &in->images, f);
+
+	if (bytes < 0)
+		refuse(in, "read the images", -bytes);
+	else
+		count_frame(in, (uint32_t)bytes);
 }
 
 static void on_bytes(struct link_inbox *in, struct link_frame *f)
@@ -215,11 +238,6 @@ static void on_bytes(struct link_inbox *in, struct link_frame *f)
 			       : in->copy == COPY_FILLS	   ? &c->due
 							   : &c->staged;
 
-	if (in->copy != COPY_FILLS && !in->unacked_bytes && !in->hooks->has_memory()) {
-		refuse(in, "stage the round", ENOMEM);
-		free(f);
-		return;
-	}
 	if (q == &in->channel[CHANNEL_DATA].staged && in->journal >= 0) {
 		_free_ struct link_frame *whole = f;
 
@@ -229,9 +247,7 @@ static void on_bytes(struct link_inbox *in, struct link_frame *f)
 		}
 	}
 	link_queue_push(q, f);
-	in->frames++;
-	if ((in->unacked_bytes += f->head.len) >= ACK_BYTES)
-		acknowledge(in);
+	count_frame(in, f->head.len);
 }
 
 static void read_frame(struct link_inbox *in)
@@ -244,9 +260,15 @@ static void read_frame(struct link_inbox *in)
 		return;
 	if (in->state == STREAM_NEW && f->head.type == LINK_HELLO && link_frame_text(f))
 		on_hello(in, take_ptr(f));
-	else if (in->state == STREAM_FLOWS && f->head.type == LINK_COMMIT)
+	else if (in->state == STREAM_NEW)
+		refuse(in, "read the stream's beginning", EPROTO);
+	else if (f->head.type == LINK_COMMIT)
 		on_commit(in, (int64_t)f->head.value);
-	else if (in->state == STREAM_FLOWS && (f->head.type == LINK_CHANGES || f->head.type == LINK_ENDING))
+	else if (in->copy != COPY_FILLS && !in->unacked_bytes && !in->hooks->has_memory())
+		refuse(in, "stage the round", ENOMEM);
+	else if (f->head.channel == CHANNEL_IMAGES)
+		on_images(in, f);
+	else if (f->head.type == LINK_CHANGES || f->head.type == LINK_ENDING)
 		on_bytes(in, take_ptr(f));
 	else
 		refuse(in, "read the stream", EPROTO);
@@ -349,6 +371,7 @@ int link_inbox_take(struct link_inbox *in, char error[CKPT_ERROR_MAX])
 	if (in->copy == COPY_RESTS) /* the application may need the space */
 		empty_journal(in);
 	for_each_channel(in, c) link_queue_move(&c->due, &c->ending);
+	delta_stream_move(&in->channel[CHANNEL_IMAGES].due, &in->images);
 	in->copy = COPY_ENDS;
 	if (in->channel[CHANNEL_MEMORY].fd < 0)
 		in->hooks->memory_complete();

@@ -6,11 +6,9 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/socket.h>
-#include <sys/wait.h>
 
 #include "ckpt/images/images.h"
-#include "ckpt/shadow/frames.h"
+#include "ckpt/shadow/delta.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 
@@ -27,6 +25,7 @@ struct link_outbox {
 	enum stream_state state;
 	struct link_frame *hello, *unsent;
 	struct link_queue queue;
+	struct delta_encoder *images;
 	uint64_t acked;		       /* the frames before the queue */
 	uint64_t committed, confirmed; /* rounds */
 	uint64_t round_bytes, last_round_bytes, largest_round_bytes;
@@ -44,8 +43,11 @@ struct link_outbox *link_outbox_new(const char *epoch, int memory, int data,
 					  .value = (uint64_t)monotonic_ns()};
 	struct link_outbox *o = must(malloc(sizeof(*o)));
 
-	*o = (struct link_outbox){
-		hooks, {memory, data}, .stream.fd = -1, .hello = link_frame_new(hello, epoch)};
+	*o = (struct link_outbox){hooks,
+				  {memory, data},
+				  .stream.fd = -1,
+				  .hello = link_frame_new(hello, epoch),
+				  .images = delta_encoder_new()};
 	for (int i = 0; i < SENDERS; i++)
 		fcntl(o->senders[i], F_SETFL, O_NONBLOCK);
 	return o;
@@ -57,6 +59,7 @@ void link_outbox_free(struct link_outbox *o)
 		close_fd(&o->senders[i]);
 	link_stream_set(&o->stream, -1);
 	link_queue_clear(&o->queue);
+	delta_encoder_free(o->images);
 	free(o->hello);
 	free(o);
 }
@@ -99,21 +102,14 @@ static void collect_all(struct link_outbox *o, int fd, enum link_frame_type type
 		;
 }
 
-/* ckpt_send_images() blocks, and awaits an acknowledgement. */
-static bool collect_images(struct link_outbox *o, const char *dir, char error[CKPT_ERROR_MAX])
+static int collect_images(struct link_outbox *o, const char *dir, char error[CKPT_ERROR_MAX])
 {
-	int ends[2], status = -1;
-	pid_t child;
+	struct link_queue frames = {0};
+	const int err = delta_encode(o->images, dir, &frames, error);
 
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
-		return false;
-	child = write(ends[0], &(char){CKPT_IMAGES_ACK}, 1) == 1 ? fork() : -1;
-	close(ends[child != 0]);
-	if (!child)
-		_exit(ckpt_send_images(ends[1], dir, NULL, NULL, NULL, error) < 0);
-	collect_all(o, ends[0], LINK_ENDING, CHANNEL_IMAGES);
-	close(ends[0]);
-	return child > 0 && waitpid(child, &status, 0) == child && !status;
+	while (frames.first)
+		enqueue(o, link_queue_pop(&frames));
+	return err;
 }
 
 void link_outbox_absorb(struct link_outbox *o)
@@ -133,10 +129,8 @@ int link_outbox_commit(struct link_outbox *o, const char *dir, int64_t frozen_bo
 		collect_all(o, o->senders[i], LINK_CHANGES, i);
 		collect_all(o, ending, LINK_ENDING, i);
 	}
-	if (!collect_images(o, dir, error)) {
-		snprintf(error, CKPT_ERROR_MAX, "cannot read the images in %s", dir);
+	if (collect_images(o, dir, error))
 		return -EIO;
-	}
 	enqueue(o, link_frame_new((struct link_header){LINK_COMMIT}, NULL));
 	o->committed++;
 	o->frozen_boot_ms = frozen_boot_ms;

@@ -18,7 +18,7 @@ extern "C" {
 
 namespace {
 
-using Streams = std::array<std::string, CHANNEL_IMAGES>;
+using Streams = std::array<std::string, CHANNELS>;
 
 int connect_to(int &other)
 {
@@ -33,6 +33,7 @@ int connect_to(int &other)
 int receivers[CHANNELS] = {-1, -1, -1}, senders[CHANNEL_IMAGES] = {-1, -1};
 Streams written, received;
 std::vector<Streams> valid; // the last confirmed round, and those committed since
+uint64_t round_bytes;
 bool awaits, has_confirmed, is_full;
 
 const link_inbox_hooks in_hooks = {[](const char *, int *streams) {
@@ -41,7 +42,8 @@ const link_inbox_hooks in_hooks = {[](const char *, int *streams) {
 						   streams[i] = connect_to(receivers[i]);
 				   },
 				   [](int64_t) {}, [] {}, [] { return !is_full; }};
-const link_outbox_hooks out_hooks = {[](uint64_t) {
+const link_outbox_hooks out_hooks = {[](uint64_t bytes) {
+					     round_bytes = bytes;
 					     valid.erase(valid.begin(), valid.end() - 1);
 					     awaits = false;
 					     has_confirmed = true;
@@ -54,6 +56,7 @@ struct ShadowLink : testing::TestWithParam<int> {
 	int always = open("/dev/null", O_RDONLY), journal = memfd_create("journal", 0);
 	link_inbox *in = link_inbox_new(journal, &in_hooks);
 	link_outbox *out = nullptr;
+	std::vector<std::string> pages;
 	char error[CKPT_ERROR_MAX] = "";
 
 	~ShadowLink() override
@@ -93,15 +96,41 @@ struct ShadowLink : testing::TestWithParam<int> {
 		written[channel] += bytes;
 	}
 
+	// Pages shift, change and disappear, and several have the same content.
+	void change_pages()
+	{
+		pages.insert(pages.begin() + random() % (pages.size() + 1), 2,
+			     std::string(4096, (char)(random() % 8)));
+		pages[random() % pages.size()][random() % 4096]++;
+		pages.erase(pages.begin() + random() % pages.size());
+	}
+
+	// Returns the stream that the receiver of the images must get.
+	std::string write_images()
+	{
+		const auto append = [](void *to, const char *data, size_t len) {
+			((std::string *)to)->append(data, len);
+		};
+		std::ofstream file(dir + "/pages-1.img");
+		std::string stream;
+
+		change_pages();
+		for (const std::string &page : pages)
+			file << page;
+		file.close();
+		EXPECT_EQ(ckpt_encode_images(dir.c_str(), append, &stream, error), 0);
+		return stream;
+	}
+
 	void commit()
 	{
 		const std::string ending = std::to_string(random());
 
 		std::filesystem::create_directory(dir);
-		for (const char *name : {CKPT_MEMORY_END, CKPT_DATA_END})
+		for (const char *name : {CKPT_MEMORY_END, CKPT_DATA_END, "core-1.img"})
 			std::ofstream(dir + "/" + name) << ending;
+		valid.push_back({written[0] + ending, written[1] + ending, write_images()});
 		ASSERT_EQ(link_outbox_commit(out, dir.c_str(), 1, error), 0) << error;
-		valid.push_back({written[0] + ending, written[1] + ending});
 		awaits = true;
 	}
 
@@ -110,9 +139,17 @@ struct ShadowLink : testing::TestWithParam<int> {
 		char bytes[65536];
 
 		ASSERT_EQ(link_inbox_run(in, always, error), 0) << error;
-		for (int i = 0; i < CHANNEL_IMAGES; i++)
+		for (int i = 0; i < CHANNELS; i++)
 			received[i].append(bytes,
 					   std::max<ssize_t>(read(receivers[i], bytes, sizeof(bytes)), 0));
+	}
+
+	void take_over()
+	{
+		ASSERT_EQ(link_inbox_take(in, error), 0) << error;
+		for (int i = 0; i < 200; i++)
+			receive();
+		EXPECT_TRUE(std::count(valid.begin(), valid.end(), received));
 	}
 
 	void step()
@@ -147,10 +184,25 @@ TEST_P(ShadowLink, TakesOverExactlyOneRecentRound)
 		step();
 	for (unsigned left = random() % 400; left; left--)
 		step();
-	ASSERT_EQ(link_inbox_take(in, error), 0) << error;
-	for (int i = 0; i < 200; i++)
-		receive();
-	EXPECT_TRUE(std::count(valid.begin(), valid.end(), received));
+	take_over();
+}
+
+TEST_P(ShadowLink, SendsOnlyTheChangedPagesOfTheImages)
+{
+	is_full = false;
+	for (int i = 0; i < 150; i++)
+		pages.emplace_back(4096, (char)random());
+	begin_epoch();
+	for (int round = 0; round < 4; round++) {
+		commit();
+		for (int i = 0; i < 5000 && awaits; i++) {
+			ASSERT_EQ(link_outbox_run(out, always, error), 0) << error;
+			receive();
+		}
+		ASSERT_FALSE(awaits);
+		EXPECT_EQ(round_bytes < 4 * 4096, round > 0);
+	}
+	take_over();
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, ShadowLink, testing::Range(0, 50));

@@ -13,6 +13,21 @@ on n1 netctl set shadow_freeze_percent 100
 skips() { wait_get n1 'apps app' ".[0].shadow.problem // \"\" | test(\"$1\")" true; }
 absent() { ! on n1 pgrep -x "$1"; }
 
+# Prints the size and the name of each file that CRIU and the tracker write in two rounds.
+dumped()
+{
+	on "$(app_node n1 app)" timeout 60 chrt 10 python3 -c 'import contextlib, os, time
+sizes, rounds = {}, set()
+while len(rounds) < 3 or "pages-1.img" not in sizes:
+    time.sleep(0.001)
+    with contextlib.suppress(FileNotFoundError):
+        for file in os.scandir("/run/netssi/images/app"):
+            sizes[file.name] = max(sizes.get(file.name, 0), file.stat().st_size)
+        rounds.add(os.stat("/run/netssi/images/app").st_ino)
+for name, size in sizes.items():
+    print(size, name)'
+}
+
 begin_redis()
 {
 	on n1 mkdir "/srv/$part"
@@ -81,7 +96,8 @@ test_operations()
 	step "memory that appears later is tracked, and a snapshot only skips rounds"
 	cli DEBUG POPULATE 50000 key 1000
 	shadow_current n1 app
-	wait_get n1 'apps app' '.[0].shadow.bytes < 4000000' true
+	assert [ "$(dumped | cut -d' ' -f1 | sort -n | tail -n 1)" -lt 4000000 ]
+	wait_get n1 'apps app' '.[0].shadow.bytes < 1000000' true
 	cli CONFIG SET rdb-key-save-delay 10000
 	cli BGSAVE
 	skips "forked child"
@@ -126,9 +142,14 @@ test_workers()
 	# shellcheck disable=SC2016
 	echo 'daemon off; user root; worker_processes 8; pid /run/web.pid; events {}
 		http { access_log off; server { listen 8081; return 200 $pid; } }' >"$NETDIR/share/nginx.conf"
-	on n1 netctl service add app --shadow 300ms -- nginx -e /dev/null -c /share/nginx.conf
+	on n1 netctl service add app --shadow 300ms -- \
+		sh -c 'until [ -e /share/go ]; do sleep 0.5; done; exec nginx -e /dev/null -c /share/nginx.conf'
+	step "workers that appear after the first round bypass CRIU"
+	shadow_usable n1 app
+	touch "$NETDIR/share/go"
 	wait_for "a page" 20 page
 	shadow_current n1 app
+	dumped | has ' workers.img$'
 	step "a reload replaces the workers, whose PIDs a takeover keeps"
 	on n1 netctl signal app HUP
 	wait_for "a new worker" 10 has_new_worker

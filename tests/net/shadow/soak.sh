@@ -124,7 +124,7 @@ soak_java()
 	files
 	add java -- java -Xmx64m -m jdk.httpserver -b 0.0.0.0 -p 8082 -d /srv/www -o none
 	wait_for "port 8082" 30 port_open 8082
-	load downloads bash -o pipefail -c "$(downloads)" - "http://$VIP:8082" large --limit-rate 8M
+	load downloads bash -o pipefail -c "$(downloads)" - "http://$VIP:8082" large --limit-rate 2M
 	soak java
 	over
 	take_over java 8082

@@ -22,6 +22,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/lifecycle.h"
+#include "userland/lib/loaders/worker_state.h"
 
 static pid_t ipc_init(void)
 {
@@ -239,6 +240,8 @@ void migrate_memory_track(struct supervisor_request rq, const struct plan_reques
 	tracker.kind = KIND_BUSY; /* unless the tracker reports why it ends */
 	tracker.worker.on_message = on_tracker_message;
 	tracker.worker.ended = on_tracker_exit;
+	if (args->plan.workers) /* the tracker cannot load them, and the workers of a shadow may not exist yet */
+		worker_readers_load();
 	err = stream < 0 || !args->plan.dir ? -EINVAL
 					    : worker_fork(&tracker.worker, track,
 							  ENCODE(job_order, .plan = args->plan,

@@ -31,6 +31,9 @@ scripts/install install "$1" ''
 /usr/local/bin/netctl version | has netctl
 /usr/local/bin/ssictl version | has netctl
 
+step "the links of the installed manual work"
+find /usr/local/share/doc/netssi -name '*.md' -exec scripts/check-links {} + | lacks .
+
 step "uninstall removes every file"
 scripts/install uninstall "$1" ''
 assert_eq "$(files)" "$before" "what is left"

@@ -151,10 +151,11 @@ assert_eq "$(complete vip del 10.)" "$VIP "
 # Call the completion function as readline does, with words also split at ':'.
 tab()
 {
-	on n1 bash -c '. /usr/local/share/bash-completion/completions/netctl
+	on n1 bash -c '. /usr/local/share/bash-completion/completions/${1%% *}
 		COMP_LINE=$1 COMP_POINT=${#1} COMPREPLY=()
 		read -ra COMP_WORDS <<<"${1//:/ : }"
-		_netctl netctl "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"
+		COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
+		_${COMP_WORDS/-/_} $COMP_WORDS "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"
 		echo "${COMPREPLY[*]}"' bash "$1"
 }
 assert_eq "$(tab 'netctl mi')" migrate
@@ -164,6 +165,9 @@ assert_eq "$(tab 'netctl ports --node ')" "n1 n2 n3"
 assert_eq "$(tab 'netctl ports --no')" --node
 assert_eq "$(tab 'netctl vip del 10.7')" $VIP
 assert_eq "$(tab 'netctl watch st')" status
+assert_eq "$(tab 'ssi-run --name x --detach --shadow-')" --shadow-max-age
+assert_eq "$(tab 'ssi-run --type n')" "notify notify-reload"
+assert_eq "$(tab 'ssi-run --job --nodes n1,n3')" n1,n3
 
 step "port add is idempotent"
 for twice in 1 2; do on n1 netctl port add :99/udp node n3 >"$TMP/out.$twice"; done

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* The output of `ssi-run --help`. `make docs` checks it against the option table and copies it to ssi-run(1). */
+/* The output of `ssi-run --help`. `make docs` checks it against the option table and derives ssi-run(1) and the completions. */
 #include "userland/run/app/options/opts_int.h"
 
 const char opts_usage[] = "Usage: ssi-run [OPTION]... [--] CMD [ARG]...\n"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Adds the events to the batches that cause them, and writes the other events by themselves. */
+/* Adds the events to the batches that cause them, and writes the other events in separate batches. */
 #include <sys/param.h>
 #include <sys/queue.h>
 #include <time.h>

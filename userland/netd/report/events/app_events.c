@@ -322,7 +322,7 @@ void describe_suspension_change(const struct table_change *c)
 		history_add(c->batch, &e);
 }
 
-/* The state machine also ends a suspension by itself, when another application takes over. */
+/* The state machine also ends a suspension without a request, when another application takes over. */
 void on_suspension_removed(void *netd, const struct kddm_object *old)
 {
 	const struct kddm_object original = suspended_original(old);

@@ -11,7 +11,7 @@ CLUSTER_PROGRAMS += $(addprefix $(O)/bin/,vm-agent vmexec vmswitch tsc-khz)
 VM_TESTS += tests/vm/steps.sh
 FULL_VM_TESTS += tests/vm/steps.sh
 FULL_VM_TESTS += $(addprefix tests/vm/,guests.sh secure.sh failure.sh precopy.sh events.sh increments.sh service.sh moved.sh moved-refusals.sh fast-path.sh fast-path-module.sh fault-matrix-module.sh late-failures-module.sh postgres.sh nfs.sh cpu.sh kernels.sh newest.sh localhost.sh others.sh bare.sh)
-FULL_VM_TESTS += $(addprefix tests/vm/,attributes.sh late-handshake.sh shared.sh localhost-auto.sh socket-state.sh wireguard.sh images.sh watchdog.sh out-of-memory.sh live-limits.sh memory-capacity.sh memory.sh small-server.sh services.sh data-stream.sh workers.sh sandbox.sh guides.sh)
+FULL_VM_TESTS += $(addprefix tests/vm/,attributes.sh late-handshake.sh shared.sh localhost-auto.sh socket-state.sh wireguard.sh images.sh watchdog.sh out-of-memory.sh live-limits.sh memory-capacity.sh memory.sh small-server.sh services.sh data-stream.sh workers.sh sandbox.sh guides.sh shadows.sh)
 
 # Test programs for the kernel modules. The test scripts run them in a guest.
 define guest_test

@@ -5,7 +5,7 @@
 # Rounds leave sockets and files alone, and programs of each kind work after a takeover.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"
-parts clients peers files away user image unit
+parts clients peers files away image unit
 REDIS=(redis-server --protected-mode no --save '' --unixsocket /run/cache.sock)
 
 prepare()
@@ -162,15 +162,6 @@ part_away()
 	redis_survives
 	assert_eq "$SECOND" n1
 	wait_for "the clients on the home node" 5 serves_locally n1
-}
-
-part_user()
-{
-	begin
-	can_dump_users || skip "CAP_SYS_RESOURCE"
-	add cache --user nobody -- "${REDIS[@]}" --unixsocket /tmp/cache.sock
-	redis_survives
-	assert_eq "$(on "$SECOND" ps -o user= -C redis-server)" nobody
 }
 
 part_image()

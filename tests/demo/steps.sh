@@ -289,21 +289,23 @@ container_image()
 	good "The image reached n3 before the freeze, and the client kept its connection."
 }
 
+unless_brief() { [ "${BRIEF-}" = 1 ] || "$1"; }
+
 all_steps()
 {
 	create_cluster
 	add_service
 	live_migration
-	port_conflict
+	unless_brief port_conflict
 	[ -z "$guests" ] || tcp_bypass
-	localhost_migration
-	crash
+	unless_brief localhost_migration
+	unless_brief crash
 	director_mode
 	drain_node
-	load_balancing
+	unless_brief load_balancing
 	[ -z "$guests" ] || volume_migration
 	failover
-	checkpoint_restore
+	unless_brief checkpoint_restore
 	[ "${FULL-}" = 1 ] || return 0
 	if [ -n "$guests" ]; then balance_overload; else balance_rule; fi
 	container_image

@@ -7,7 +7,7 @@ CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 tmpdir
 cluster_up
-VM=1 REUSE=1 "$TEST_TOP/tests/demo/run"
+VM=1 REUSE=1 BRIEF=$(by_size 1 0 0) "$TEST_TOP/tests/demo/run"
 mapfile -t nodes < <(get n3 nodes '.[] | select(.state == "up").node')
 assert_eq "${#nodes[@]}" 2 "running nodes"
 

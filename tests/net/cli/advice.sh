@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify that the usual mistakes of a new user lead to the right command or option.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 1

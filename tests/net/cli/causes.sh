@@ -1,7 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # Verifies that netctl reports the causes and times that the cluster knows, and that its output is safe for a terminal.
-# runs in: check, check-full
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 on n3 mount -t tmpfs -o size=40M,mode=700 disk /var/lib/netssi

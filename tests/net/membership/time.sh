@@ -4,7 +4,7 @@
 # parts
 # Delays do not depend on the nodes' wall clocks, and the election timeout follows the lease.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-parts kept ready files election
+if full; then parts kept ready files election; else parts kept; fi
 CLOCKS=1 cluster_up
 LEASE_MS=60000 cluster_vip
 

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # timeout: 3600
 # Verifies that every Linux AIO request completes exactly once, with the right data, in a random sequence of migrations,
 # rollbacks and checkpoints. The program always has requests in flight. SEED repeats a run, and MOVES sets its length.

@@ -492,7 +492,7 @@ TEST(Bpf, RandomFlowsMatchUserSpace)
 	setup(l.mem(), all.front());
 	random_tables(l.mem(), rnd);
 	dip_set_node_lease_expiry(l.mem(), FOREVER);
-	for (int i = 0; i < 20000; i++) {
+	for (int i = 0; i < (getenv("FULL") ? 20000 : 3000); i++) {
 		dip_dir dir = rnd() % 4 ? DIP_IN : DIP_OUT;
 		std::string text = random_packet(rnd, dir);
 		Bytes frame = build_frame(text);

@@ -83,7 +83,8 @@ static void postpone_if_watched(struct data_stream_sender *s)
 	_free_ pid_t *pids = s->source.pids();
 
 	for_each_dir(d, s)
-		d->postponed |= data_watch_find(pids, d->name) != DATA_UNWATCHED;
+		d->postponed = (d->postponed && !s->source.one_way) ||
+			       data_watch_find(pids, d->name) != DATA_UNWATCHED;
 }
 
 static bool has_untracked(const struct data_stream_sender *s)

@@ -80,6 +80,22 @@ void private_memory_track_fork_parent(pid_t pid)
 	attach(pid, false);
 }
 
+static void detach(struct private_memory_tracked_process **link)
+{
+	struct private_memory_tracked_process *p = *link;
+
+	*link = p->next;
+	tdelete(p, &processes_by_pid, tracker_compare_pids);
+	private_ranges_untrack_for_criu_to_dump(p, true);
+	free(p->ranges.list);
+	free(p->lost.list);
+	for (int i = 0; i < PROTECT_FDS_MAX; i++)
+		close(p->uffd[i]);
+	close(p->pagemap);
+	close(p->memory);
+	free(p);
+}
+
 void private_memory_forget_stale_processes(const pid_t *pids)
 {
 	each_tracked(p)
@@ -87,22 +103,21 @@ void private_memory_forget_stale_processes(const pid_t *pids)
 	for (struct private_memory_tracked_process *p; pids && *pids; pids++)
 		if ((p = find_process(*pids)))
 			p->is_listed = true;
-	for (struct private_memory_tracked_process **link = &processes, *p; (p = *link);) {
-		if (p->is_listed && pagemap_is_address_space_alive(p->pagemap)) {
+	for (struct private_memory_tracked_process **link = &processes, *p; (p = *link);)
+		if (p->is_listed && pagemap_is_address_space_alive(p->pagemap))
 			link = &p->next;
-			continue;
-		}
-		*link = p->next;
-		tdelete(p, &processes_by_pid, tracker_compare_pids);
-		private_ranges_untrack_for_criu_to_dump(p, true);
-		free(p->ranges.list);
-		free(p->lost.list);
-		for (int i = 0; i < PROTECT_FDS_MAX; i++)
-			close(p->uffd[i]);
-		close(p->pagemap);
-		close(p->memory);
-		free(p);
-	}
+		else
+			detach(link);
+}
+
+void private_memory_forget_process(pid_t pid)
+{
+	struct private_memory_tracked_process **link = &processes;
+
+	while (*link && (*link)->pid != pid)
+		link = &(*link)->next;
+	if (*link)
+		detach(link);
 }
 
 /* ---- pages ---- */

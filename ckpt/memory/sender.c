@@ -172,6 +172,11 @@ void memory_sender_set_one_way(unsigned int abilities)
 	out.abilities = abilities;
 }
 
+bool memory_sender_is_one_way(void)
+{
+	return out.is_one_way;
+}
+
 static void cannot_write_end(void)
 {
 	memory_sender_set_error(-ENOSPC, "cannot write to the image directory: %s", strerror(errno));

@@ -38,6 +38,7 @@ struct memory_sender_hooks {
 void memory_sender_begin_stream(int stream, const struct memory_sender_hooks *hooks);
 /* For a shadow: the stream has no replies and no timeout, and control frames only flush it. */
 void memory_sender_set_one_way(unsigned int abilities);
+bool memory_sender_is_one_way(void);
 /* One-way: MEMORY_LINK and MEMORY_END go to this file, which MEMORY_END closes. */
 void memory_sender_open_end_file(const char *images);
 /* One-way: forgets a failure that has spoiled only the current dump. Returns false after any other failure. */

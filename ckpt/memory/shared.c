@@ -24,9 +24,10 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
-#define DENSE_VIEWS_MAX 32 /* the page tables of each take 0.2 % of the segment */
-#define AVAILABLE_SHARE 4  /* all of them may take a quarter of the available memory */
-#define LISTINGS_MAX	8
+#define DENSE_VIEWS_MAX	   32 /* the page tables of each take 0.2 % of the segment */
+#define AVAILABLE_SHARE	   4  /* all of them may take a quarter of the available memory */
+#define DENSE_SHADOW_BYTES (256 << 20)
+#define LISTINGS_MAX	   8
 
 struct segment {
 	struct segment *next;
@@ -220,7 +221,9 @@ enum shared_tracking shared_memory_choose_tracking_mode(unsigned int n_views, ui
 	const uint64_t kb = value_read("MemAvailable:", 0, "/proc/meminfo");
 	const bool fits = n_views * (size / MEMORY_HUGE_PAGES) <= (kb << 10) / AVAILABLE_SHARE;
 
-	if (has_huge_pages || (fits && n_views <= DENSE_VIEWS_MAX))
+	/* A shadow lasts long enough for any number of further processes, and each inherits the page tables. */
+	if (has_huge_pages || (fits && n_views <= DENSE_VIEWS_MAX &&
+			       (size <= DENSE_SHADOW_BYTES || !memory_sender_is_one_way())))
 		return TRACKING_DENSE;
 	return !node_has_huge_shmem() ? TRACKING_SPARSE : fits ? TRACKING_DENSE : TRACKING_NONE;
 }

@@ -60,6 +60,7 @@ bool private_memory_refuse_snapshot(const pid_t *pids, enum tracker_stage stage)
 void private_memory_end_dump(bool has_failed);
 /* Forgets the processes that have exited or called exec, and those that `pids` lacks, unless it is NULL. */
 void private_memory_forget_stale_processes(const pid_t *pids);
+void private_memory_forget_process(pid_t pid);
 bool private_memory_is_tracked(pid_t pid);
 /* Tracks a process although it shares memory with its children, because those will be forked from it again. */
 void private_memory_track_fork_parent(pid_t pid);

@@ -11,6 +11,9 @@
 #include "ckpt/workers/image.h"
 #include "ckpt/workers/workers.h"
 
+#define WORKER_LARGE_BYTES \
+	(32ULL << 20) /* comparing more in the freeze would take longer than CRIU's dump of a process */
+
 struct worker_parent_state {
 	pid_t pid;
 	enum worker_activity activity;

@@ -11,9 +11,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
-#define LARGE_BYTES \
-	(32ULL << 20) /* comparing more in the freeze would take longer than CRIU's dump of a process */
-#define HELPER_FDS 4  /* the target needs them in the parent and in each worker */
+#define HELPER_FDS 4 /* the target needs them in the parent and in each worker */
 
 /* ---- the parent ---- */
 
@@ -236,13 +234,14 @@ static enum worker_obstacle weigh_memory(const struct worker_description_draft *
 
 	if (private_memory_is_tracked(w->pid))
 		return WORKER_TRACKED;
-	if (p->activity != WORKER_IS_RUNNING || memory_anonymous_bytes(w->pid) <= LARGE_BYTES)
+	if (p->activity != WORKER_IS_RUNNING || memory_anonymous_bytes(w->pid) <= WORKER_LARGE_BYTES)
 		return WORKER_QUALIFIES;
 	sharing = memory_sharing_with(w->pid, p->pid);
-	if (sharing.with_others > LARGE_BYTES)
+	if (sharing.with_others > WORKER_LARGE_BYTES)
 		return WORKER_SIBLINGS;
-	return sharing.own > LARGE_BYTES && private_memory_trackable_bytes(w->pid, true) ? WORKER_LARGE
-											 : WORKER_QUALIFIES;
+	return sharing.own > WORKER_LARGE_BYTES && private_memory_trackable_bytes(w->pid, true)
+		       ? WORKER_LARGE
+		       : WORKER_QUALIFIES;
 }
 
 enum worker_obstacle worker_describe_if_eligible(struct worker_description_draft *w,

@@ -9,6 +9,7 @@
 
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/fastpath/image.h"
+#include "ckpt/memory/sharing.h"
 #include "ckpt/memory/tracker_int.h"
 #include "ckpt/workers/draft.h"
 #include "userland/lib/util/cleanup.h"
@@ -18,9 +19,10 @@
 struct candidate {
 	struct worker_description_draft draft; /* it begins with the key, its PID */
 	enum { CANDIDATE_REJECTED, CANDIDATE_PRECOPIED, CANDIDATE_UNREADABLE, CANDIDATE_FROZEN } state;
-	enum worker_obstacle obstacle;		  /* the last one that pre-copy has found */
-	unsigned int round;			  /* the last one that has seen the process */
-	const struct worker_parent_state *parent; /* in the freeze */
+	enum worker_obstacle obstacle;		     /* the last one that pre-copy has found */
+	unsigned int round;			     /* the last one that has seen the process */
+	unsigned int tracked_dumps, reconsidered_at; /* count the dumps that have found WORKER_TRACKED */
+	const struct worker_parent_state *parent;    /* in the freeze */
 };
 
 static struct worker_migration_options terms;
@@ -106,6 +108,19 @@ static bool precopy_pages(struct candidate *c, const struct worker_parent_state 
 	return false;
 }
 
+/*
+ * In a shadow, the obstacle for which a child is tracked may have ended long ago. Each new examination sends the child's
+ * memory again, so the intervals double.
+ */
+static void reconsider_tracked(struct candidate *c)
+{
+	if (c->tracked_dumps <= 2 * c->reconsidered_at + 1 ||
+	    memory_anonymous_bytes(c->draft.pid) > WORKER_LARGE_BYTES)
+		return;
+	c->reconsidered_at = c->tracked_dumps;
+	private_memory_forget_process(c->draft.pid);
+}
+
 /* A child that fails for a moment keeps its pages in the store. */
 static void precopy_family(void *arg, struct worker_parent_state *p, const pid_t *children)
 {
@@ -117,6 +132,8 @@ static void precopy_family(void *arg, struct worker_parent_state *p, const pid_t
 	for (; *children && !precopy->interrupted(0) && !memory_sender_get_error(NULL); children++) {
 		struct candidate *c = get_candidate(*children);
 
+		if (precopy->may_attach)
+			reconsider_tracked(c);
 		has_workers |= precopy_pages(c, p);
 		if (private_memory_is_tracked(*children))
 			worker_pages_free_store_slots(&c->draft);
@@ -182,6 +199,7 @@ static enum worker_obstacle examine_stopped(pid_t pid, const struct worker_candi
 	struct candidate *c = get_candidate(pid);
 	const enum worker_obstacle obstacle = worker_describe_if_eligible(&c->draft, offering);
 
+	c->tracked_dumps += obstacle == WORKER_TRACKED;
 	/* The tracker follows a child because of an earlier obstacle, which is the reason to report. */
 	if (obstacle == WORKER_TRACKED && c->obstacle > WORKER_EXITED)
 		return c->obstacle;

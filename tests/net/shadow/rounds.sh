@@ -3,7 +3,7 @@
 # parts
 # The rounds of a shadow continue after faults and other operations, disturb no client, and leave a state that can be resumed.
 . "${TEST_TOP:?}/tests/net/support/shadow.sh"
-parts faults operations workers untracked
+parts faults operations workers growth untracked
 tmpdir
 cluster_up
 cluster_vip
@@ -157,6 +157,37 @@ test_workers()
 	wait_for "a page" 20 page
 	assert has_new_worker
 	assert_eq "$(on "$SECOND" pgrep -cx nginx)" 9
+}
+
+has_processes() { [ "$(on "$1" pgrep -cf '^python3 -c import mmap')" = "$2" ]; }
+criu_dumps() { [ "$(dumped | grep -c ' core-')" = "$1" ]; }
+
+test_growth()
+{
+	on n1 netctl service add app --shadow 300ms -- python3 -c 'import mmap, os, time
+shared = mmap.mmap(-1, 1 << 30)
+shared.write(b"x" * (8 << 20))
+for child in range(5):
+    while child == 2 and not os.path.exists("/share/grow"):
+        time.sleep(0.1)
+    own = os.fork() or bytearray(os.urandom(12 << 20))
+    while isinstance(own, bytearray):
+        shared[child << 20] = own[0] = (own[0] + 1) % 256
+        time.sleep(0.1)
+os.wait()'
+	FIRST=$(app_node n1 app)
+	wait_for "two children" 20 has_processes "$FIRST" 3
+	shadow_current n1 app
+	touch "$NETDIR/share/grow"
+	wait_for "five children" 20 has_processes "$FIRST" 6
+	shadow_current n1 app
+	step "a later child gets no page tables for shared memory that it does not use"
+	assert [ "$(on "$FIRST" awk '/^VmPTE/ { print $2 }' "/proc/$(on "$FIRST" pgrep -nx python3)/status")" -lt 1000 ]
+	step "the first children become workers too"
+	wait_for "a dump of the parent alone" 20 criu_dumps 1
+	take_over
+	assert has_processes "$SECOND" 6
+	wait_get "$SECOND" 'history app' 'map(select(.event == "failover"))[-1].detail // "" | test("resumed")' true
 }
 
 test_untracked()

@@ -555,7 +555,8 @@ static bool fits_epoch(const struct shadow_request *now, const struct shadow_req
 {
 	return (now->program == before->program || json_equal(now->program, before->program)) &&
 	       now->plan.memory_stream == before->plan.memory_stream &&
-	       now->plan.workers == before->plan.workers && now->plan.verify == before->plan.verify;
+	       now->plan.workers == before->plan.workers && now->plan.verify == before->plan.verify &&
+	       now->plan.overcommits == before->plan.overcommits;
 }
 
 void migrate_shadow_send(struct supervisor_request rq, const struct shadow_request *args, int fd)

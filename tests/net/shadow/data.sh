@@ -65,6 +65,8 @@ part_copies()
 	wait_for "the takeover" 10 ledger_runs n2
 	ledger_boot n1
 	wait_copies 'n1 old 1, n2 current 2'
+	on n2 netctl data | has 'old .* writes that the current copy lacks'
+	on n2 netctl data prune ledger --dry-run | has 'writes that the current copy lacks'
 	shadow_current n2 ledger
 	assert_eq "$(shadow_node n2 ledger)" n1
 	newer=$(digest n1 $D.moved)
@@ -81,6 +83,7 @@ part_copies()
 	on n2 netctl migrate ledger n1
 	wait_for "the migration" 10 ledger_runs n1
 	wait_copies 'n1 current 3, n1 replaced null, n2 old 2'
+	assert_eq "$(get n1 data 'any(.note)')" false
 	assert_eq "$(digest n1 $D.before)" "$newer"
 	wait_for "the removal of the copy" 10 no_shadow_copy n1
 

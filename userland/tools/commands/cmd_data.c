@@ -13,6 +13,7 @@ static const struct table_column columns[] = {
 	{"SIZE", "bytes", TABLE_BYTES | TABLE_RIGHT},
 	{"AGE", "since", TABLE_AGE | TABLE_RIGHT},
 	{"PATH", "path"},
+	{"NOTE", "note", TABLE_HIDE},
 };
 
 static int run_data(struct netctl *c)
@@ -66,6 +67,8 @@ static void print_pruned(json_t *row, bool dry_run)
 	printf("%s %s on %s", dry_run ? "would delete" : "deleting", field_text(row, "path"),
 	       field_text(row, "node"));
 	printf(json_is_integer(json_object_get(row, "bytes")) ? " (%s)\n" : "\n", size);
+	if (field_string(row, "note"))
+		printf("note: this copy %s\n", field_text(row, "note"));
 }
 
 static int run_prune(struct netctl *c)

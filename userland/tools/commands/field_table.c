@@ -180,7 +180,8 @@ const struct field_list field_lists[] = {
 	{&cmd_data, NULL, FIELDS(
 		{"app dir node path state generation bytes since",
 		 "when the copy became current, or was superseded"},
-		{"earlier_apps", "up to three other names under which the directory was used"})},
+		{"earlier_apps", "up to three other names under which the directory was used"},
+		{"note", "set for an old copy that a takeover, restore or revert has given up"})},
 	{&cmd_data_revert, NULL, FIELDS(
 		{"*", "those of data"},
 		{"from from_generation", "these two name the copy that is given up"})},

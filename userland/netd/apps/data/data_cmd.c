@@ -2,7 +2,7 @@
 /*
  * The commands about data directories, in the notation of ctl/ctl.h:
  *
- *   data         sizes?              -> app dir node path state generation bytes since earlier_apps
+ *   data         sizes?              -> app dir node path state generation bytes since earlier_apps note
  *   data-revert  app node? dry_run?  -> as data; from from_generation
  *   data-prune   app node? dry_run?  -> as data
  *   data-accept  app dir?            -> as data
@@ -54,11 +54,11 @@ static json_t *row(const struct data_dir_record *v, const char *node, const char
 
 	for (int i = 1; i < DATA_NAMES && *v->names[i]; i++)
 		json_array_append_new(earlier, json_string(v->names[i]));
-	return json_pack("{ss ss ss ss+ ss so sO? so so}", "app", v->names[0], "dir", v->path, "node", node,
-			 "path", path ?: v->path, path ? "" : suffix, "state", state, "generation",
+	return json_pack("{ss ss ss ss+ ss so sO? so so sn}", "app", v->names[0], "dir", v->path, "node",
+			 node, "path", path ?: v->path, path ? "" : suffix, "state", state, "generation",
 			 generation ? json_integer((json_int_t)generation) : json_null(), "bytes",
 			 json_object_get(look, "bytes"), "since", ctl_time_to_json(since_ms), "earlier_apps",
-			 earlier);
+			 earlier, "note");
 }
 
 /* Returns true if the old copy is still at the path DIR. */
@@ -74,9 +74,12 @@ static json_t *old_row(const struct command *c, const struct data_dir_record *v,
 {
 	json_t *look = data_dirs_survey_get_result(c->seen, e->node, v->path);
 	const bool unmoved = is_unmoved(e, look);
+	json_t *o = row(v, e->node, unmoved ? "" : DATA_MOVED, "old", e->old_generation, e->old_ms,
+			unmoved ? look : json_object_get(look, "moved"));
 
-	return row(v, e->node, unmoved ? "" : DATA_MOVED, "old", e->old_generation, e->old_ms,
-		   unmoved ? look : json_object_get(look, "moved"));
+	if (e->given_up)
+		json_object_set_new(o, "note", json_string("may have writes that the current copy lacks"));
+	return o;
 }
 
 /* The user may have deleted the copy, which only a node that is up can tell. */

@@ -32,7 +32,8 @@ scripts/install install "$1" ''
 /usr/local/bin/ssictl version | has netctl
 
 step "the links of the installed manual work"
-find /usr/local/share/doc/netssi -name '*.md' -exec scripts/check-links {} + | lacks .
+find /usr/local/share/doc/netssi -name '*.md' -exec scripts/check-links {} + | tee /tmp/broken
+assert [ ! -s /tmp/broken ]
 
 step "uninstall removes every file"
 scripts/install uninstall "$1" ''

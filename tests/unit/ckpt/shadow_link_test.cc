@@ -13,6 +13,7 @@
 
 extern "C" {
 #include "ckpt/images/images.h"
+#include "ckpt/shadow/delta.h"
 #include "ckpt/shadow/link.h"
 }
 
@@ -173,6 +174,35 @@ struct ShadowLink : testing::TestWithParam<int> {
 		receive();
 	}
 };
+
+int decode(delta_stream &s, const delta_stream &previous, link_header head, const void *payload)
+{
+	link_queue frames = {};
+	link_frame *frame = link_frame_new(head, payload);
+	const int result = delta_decode(&s, &previous, frame);
+
+	link_queue_push(&frames, frame);
+	link_queue_clear(&frames);
+	return result;
+}
+
+TEST(ShadowDelta, RepeatsOnlyBytesOfThePreviousRound)
+{
+	delta_stream previous = {}, s = {};
+	const auto repeat = [&](uint64_t at, uint32_t len, uint32_t size = 4) {
+		return decode(s, previous, {LINK_REPEAT, CHANNEL_IMAGES, size, at}, &len);
+	};
+
+	EXPECT_EQ(repeat(0, 1), -EPROTO);
+	ASSERT_EQ(decode(previous, s, {LINK_ENDING, CHANNEL_IMAGES, 5}, "hello"), 5);
+	EXPECT_EQ(repeat(3, 3), -EPROTO);
+	EXPECT_EQ(repeat(UINT64_MAX, 2), -EPROTO);
+	EXPECT_EQ(repeat(0, 1, 2), -EPROTO);
+	ASSERT_EQ(repeat(3, 2), 2);
+	EXPECT_EQ(std::string(s.block[0]->payload, s.bytes), "lo");
+	delta_stream_clear(&previous);
+	delta_stream_clear(&s);
+}
 
 TEST_P(ShadowLink, TakesOverExactlyOneRecentRound)
 {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/tools/service_unit.h"
 
+#include "userland/lib/proto/service.h"
 #include "userland/lib/proto/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
@@ -147,8 +148,11 @@ static int make_state_directories(json_t *options)
 static void print_data_note(json_t *definition, const char *unit)
 {
 	_free_ char *dirs = table_text(json_object_get(definition, "data"), 0);
+	const bool has_data = json_array_size(json_object_get(definition, "data"));
 
-	if (json_array_size(json_object_get(definition, "data")))
+	if (has_data && service_option(definition, "--shadow"))
+		print_note(unit, "its data in %s migrates with the service, and is part of its shadow", dirs);
+	else if (has_data)
 		print_note(unit,
 			   "its data in %s migrates with the service, but does not fail over; for failover, "
 			   "put it on a volume with "

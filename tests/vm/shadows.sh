@@ -15,7 +15,9 @@ privileges() { on "$1" sh -c 'for user in redis nobody; do grep -E "^(Uid|Gid|Gr
 
 step "start both servers on n1"
 for node in n1 n2 n3; do
-	on $node sh -c 'printf "%s\n" "bind 0.0.0.0" "protected-mode no" >>/etc/redis/redis.conf'
+	# Overlayfs cannot rename a directory of a lower layer.
+	on $node sh -c 'cd /var/lib && cp -a redis redis.new && rm -r redis && mv redis.new redis &&
+		printf "%s\n" "bind 0.0.0.0" "protected-mode no" >>/etc/redis/redis.conf'
 done
 on n1 install -d -o nobody -m 700 /srv/plain
 on n1 netctl service add unit --unit redis-server --node n1 --nodes n1,n2
@@ -27,7 +29,7 @@ cli SET unsaved unit
 plain SET unsaved plain
 before=$(privileges n1)
 for app in unit plain; do
-	on n1 netctl service set $app --shadow 1m
+	on n1 netctl service set $app --shadow 1m 2>&1 | lacks 'does not fail over'
 	wait_get n3 "apps $app" '.[0].shadow.state' usable 120
 done
 

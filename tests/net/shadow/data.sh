@@ -2,11 +2,11 @@
 # SPDX-License-Identifier: GPL-2.0
 # parts
 # The data directories of an application with a shadow: each kind of change, the copies that a takeover leaves, a full
-# disk, a failed restore, and the writable layer of an image.
+# disk, a directory that cannot be replaced, a failed restore, and the writable layer of an image.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/ledger.sh"
 . "$TEST_TOP/tests/net/support/data_stream.sh"
-parts changes mapping copies full-disk failed-restore image
+parts changes mapping copies full-disk obstacles failed-restore image
 if [ ${#PARTS[@]} -gt 1 ]; then # each part needs a cluster of its own
 	for part in "${PARTS[@]}"; do PART=$part "$0"; done
 	exit
@@ -118,6 +118,30 @@ part_full-disk()
 	wait_get n1 'apps ledger' '.[0].shadow | tojson | test("No space")' true
 	cluster kill n1
 	wait_for "the takeover" 10 ledger_runs n2
+}
+
+reports() { wait_get n1 'apps ledger' ".[0].shadow | .state != \"usable\" and (tojson | test(\"$1\"))" true 20; }
+
+part_obstacles()
+{
+	step "a directory in the lower layer of an overlay is reported before a takeover needs it"
+	D=/var/lib/redis
+	on n2 touch $D/own
+	on n1 netctl service add ledger --shadow 500ms --data $D -- /share/ledger $D /share/trace
+	reports 'lower layer'
+
+	step "an immutable directory is reported too"
+	on n1 netctl service set ledger --unset shadow
+	on n2 sh -c "cp -a $D $D.new && rm -r $D && mv $D.new $D && chattr +i $D"
+	on n1 netctl service set ledger --shadow 500ms
+	reports lsattr
+
+	step "the takeover succeeds after the remedy, and keeps the node's own files"
+	on n2 chattr -i $D
+	shadow_usable n1 ledger
+	cluster kill n1
+	wait_for "the takeover" 10 ledger_runs n2
+	wait_for "the own file" 10 on n2 test -e $D.before/own
 }
 
 part_failed-restore()

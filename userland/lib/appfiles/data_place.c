@@ -396,14 +396,47 @@ int data_copy_open_old(const char *dir)
 	return fd < 0 ? -errno : fd;
 }
 
+/*
+ * Returns the error with which a swap would fail. No directory can replace one that has an entry, but the kernel
+ * reports the other obstacles first.
+ */
+static int probe_swap(const struct place *p)
+{
+	int err;
+
+	if (renameat2(p->own, COPY, p->own, SPARE, RENAME_EXCHANGE) < 0 ||
+	    mkdirat(p->own, SPARE "/" COPY, 0700) < 0)
+		return -errno;
+	err = renameat(p->above, p->name, p->own, SPARE) < 0 ? -errno : 0;
+	unlinkat(p->own, SPARE "/" COPY, AT_REMOVEDIR);
+	return err == -ENOTEMPTY || err == -EEXIST || err == -EISDIR || err == -ENOENT ? 0 : err;
+}
+
+const char *data_place_remedy(int err)
+{
+	switch (err) {
+	case -EXDEV:
+		return "; it is in the lower layer of an overlay: replace it with a copy of itself";
+	case -EPERM:
+		return "; check it and its parent with `lsattr -d`";
+	case -EINVAL:
+		return "; its file system cannot exchange directories: use a local one";
+	default:
+		return "";
+	}
+}
+
 int data_copy_make_tagged(const char *dir, const char *tag, int *copy, int *spare)
 {
 	_close_ int lock = lock_path(dir);
 	_place_ p;
-	const int err = place_open_tagged(&p, dir, tag, true);
+	int err = place_open_tagged(&p, dir, tag, true);
 
 	if (err < 0 || mkdirat(p.own, COPY, 0700) < 0 || mkdirat(p.own, SPARE, 0700) < 0)
 		return err ?: -errno;
+	err = probe_swap(&p);
+	if (err < 0)
+		return err;
 	*copy = openat(p.own, COPY, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	*spare = openat(p.own, SPARE, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	return *copy < 0 || *spare < 0 ? -errno : 0;
@@ -514,9 +547,7 @@ int data_place_swap(char *const *dirs, char *error, size_t size)
 		err = swap_one(dirs[i]);
 	if (!err)
 		return 0;
-	snprintf(error, size, "cannot replace %s: %s%s", dirs[i - 1], strerror(-err),
-		 err == -EXDEV ? "; it is in the lower layer of an overlay: replace it with a copy of itself"
-			       : "");
+	snprintf(error, size, "cannot replace %s: %s%s", dirs[i - 1], strerror(-err), data_place_remedy(err));
 	for_each_staged(dirs, swap_back, false);
 	return err;
 }

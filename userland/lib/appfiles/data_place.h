@@ -47,7 +47,10 @@ int data_copy_open(const char *dir);
 int data_copy_make_spare(const char *dir);
 /* Opens DIR.moved, which must only be read. Returns an fd or -errno. */
 int data_copy_open_old(const char *dir);
-/* Creates the copy and the spare directory in DIR.netssi-TAG instead, and opens both. See shadow_copy.h. */
+/*
+ * Creates the copy and the spare directory in DIR.netssi-TAG instead, and opens both; see shadow_copy.h. Fails if the
+ * copy could not replace DIR, because a takeover cannot be rolled back like a migration.
+ */
 int data_copy_make_tagged(const char *dir, const char *tag, int *copy, int *spare);
 int data_copy_untag(const char *dir, const char *tag); /* renames that directory to DIR.netssi */
 int data_copy_remove_tagged(const char *dir, const char *tag);
@@ -55,6 +58,7 @@ int data_copy_remove_tagged(const char *dir, const char *tag);
 /* Call before the swap if the copies are from a checkpoint. The commit then keeps DIR.moved as DIR.before. */
 int data_place_mark_restored(char *const *dirs);
 int data_place_swap(char *const *dirs, char *error, size_t size);
+const char *data_place_remedy(int err); /* a suffix for the message about a failed copy or swap */
 void data_place_settle(char *const *dirs);
 /* Returns true if a migration was interrupted between swap and settle. */
 bool data_place_unsettled(const char *dir);

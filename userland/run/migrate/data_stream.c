@@ -210,8 +210,8 @@ static int open_target(struct data_receiver_target_dir *t, int i, char error[CKP
 	*t = (struct data_receiver_target_dir){.name = dir, .old = -1};
 	err = shadow_copies ? shadow_copy_make(&shadow_copies[i], dir, &t->copy, &t->spare) : make_copy(t);
 	if (err)
-		snprintf(error, CKPT_ERROR_MAX, "cannot create the target node's copy of %.800s: %s", dir,
-			 strerror(-err));
+		snprintf(error, CKPT_ERROR_MAX, "cannot create the target node's copy of %.800s: %s%s", dir,
+			 strerror(-err), data_place_remedy(err));
 	return err;
 }
 

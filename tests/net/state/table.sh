@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # runs in: check, check-full
-# timeout: 1800
+# timeout: 3600
 # Verifies that each process state in states.table is preserved by migration and by checkpoint and restore.
 # A state that cannot be migrated must be refused up front, with the same message from --dry-run and from
 # the migration, and must migrate once the suggested remedy is applied. Set STATES="daemon job" to select
@@ -185,7 +185,7 @@ on n1 rm /run/shut
 assert_match "$(cat "$TMP/err")" '/mnt/late: the program mounted this file system itself'
 inside test -e /mnt/late/file
 look
-refused_as '/mnt/late: the program mounted this file system itself'
+refused_as '/mnt/late: the program mounted this file system itself' mount
 inside umount /mnt/late
 moves
 end

@@ -5,11 +5,13 @@
 # same time gets its name and runs.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-cluster_form
+LEASE_MS=10000 cluster_form # the leader must accept the claim before it misses the other nodes
 tmpdir
 
 leader=$(get n1 status '.[0].leader')
 others=$(printf '%s\n' n1 n2 n3 | grep -vx "$leader")
+loaded() { cluster log "$leader" | has 'data path loaded'; }
+wait_for "the data path, which would delay the claim" 20 loaded
 
 step "netd is stopped on the other nodes, and a program and a standby start on $leader"
 for n in $others; do

@@ -123,7 +123,7 @@ on n3 netctl checkpoint redis-server $D --keep-connections 5m >/dev/null
 wait_for "the process exits" 5 no_app
 on n1 ssi-run --detach --name other nc -lk 6379
 wait_get n3 'ports :6379' '.[0].app' other
-restarts() { cluster log n3 | grep -c ': restart$' || :; }
+restarts() { cluster log n3 | grep -c ': restart, by ' || :; }
 before=$(restarts)
 on n3 netctl restart $D >"$TMP/out" 2>&1 &
 asked=$!

@@ -31,7 +31,7 @@ on n1 ssi-run --detach --name busy sleep 1000
 on n1 netctl migrate busy n3
 on n3 sh -c 'echo 1 >/sys/fs/cgroup/ssi.slice/cgroup.freeze'
 on n3 netctl migrate busy n1 &
-wait_for "the request" 10 grep -q ': migrate$' "$NETDIR/log/n3/netd.log"
+wait_for "the request" 10 grep -q ': migrate .*, by ' "$NETDIR/log/n3/netd.log"
 cluster netd n3 kill
 wait $! || :
 wait_for "n3 is declared dead" 30 n3_is dead

@@ -21,7 +21,7 @@ on n2 rm /run/shut
 runs() { on n2 supervisor-call sleep hello | has '"state": *"running"'; }
 wait_for "the application runs on n2" 60 runs
 
-requests() { cluster log n3 | grep -c ': migrate$' || :; }
+requests() { cluster log n3 | grep -c ': migrate sleep, by ' || :; }
 requested() { [ "$(requests)" = 1 ]; }
 began=$(now_ms)
 {

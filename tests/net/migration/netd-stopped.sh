@@ -118,7 +118,7 @@ begin image-complete
 on n1 pkill -STOP -x ssi-run
 open_gates
 wait_get n2 apps '.[0] | "\(.node) \(.state)"' "n3 running" 20
-asked() { grep -c ': cancel$' "$NETDIR/log/n2/netd.log"; }
+asked() { grep -c ': cancel.*, by ' "$NETDIR/log/n2/netd.log"; }
 before=$(asked)
 on n2 netctl cancel redis-server >"$TMP/cancel" 2>&1 &
 cancel=$!

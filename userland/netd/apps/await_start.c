@@ -17,16 +17,24 @@ struct wait {
 	void *arg;
 };
 
+static bool is_about_to_run(struct netd *n, const char *app)
+{
+	struct migration_record m;
+	struct app_record v;
+
+	if (tables_read_migration_record(&n->sets, app, &m, NULL))
+		return m.step == MOVE_FLIPPED || m.step == MOVE_ABORTED;
+	return tables_read_app_record(&n->sets, app, &v, NULL) && v.state == APP_STARTING;
+}
+
 static void poll_record(void *arg)
 {
 	struct wait *w = arg;
 	struct netd *n = w->netd;
-	struct app_record v;
 
 	if (!n->apps) /* netd is shutting down */
 		return;
-	if (tables_read_app_record(&n->sets, w->app, &v, NULL) && v.state == APP_STARTING &&
-	    uv_now(n->loop) < w->until_ms) {
+	if (is_about_to_run(n, w->app) && uv_now(n->loop) < w->until_ms) {
 		deferred_call_schedule(n->loop, STEP_MS, poll_record, w);
 		return;
 	}

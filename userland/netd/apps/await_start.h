@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * `ssi-run --detach` and a restore return when the program runs, and the table `apps` says so one log entry later. A
- * command that needs a running application waits briefly for that entry, so that a script can issue it at once.
+ * `ssi-run --detach` and a restore return when the program runs, and the table `apps` says so one log entry later.
+ * A migration returns before the removal of its record has reached every node. A command that needs a running
+ * application waits briefly for these entries, so that a script can issue it at once.
  */
 #ifndef SSI_AWAIT_START_H
 #define SSI_AWAIT_START_H
@@ -10,7 +11,7 @@
 
 struct netd;
 
-/* Calls `then` at once unless `app` is starting, and otherwise after at most two seconds. `app` must outlast the wait. */
+/* Calls `then` at once unless such an entry is due, and otherwise after at most two seconds. `app` must outlast the wait. */
 void app_await_start(struct netd *n, const char *app, void (*then)(void *arg), void *arg);
 /* The same for a peer's request that names the application in "app". The handler's argument is `n`. */
 void app_await_start_then_handle_peer_request(struct netd *n, uint32_t from, json_t *request,

@@ -27,9 +27,7 @@
 #include "userland/netd/volumes/volumes.h"
 #include "userland/netd/ctl/ctl_note.h"
 
-#define PROGRESS_MS	1000
-#define REMOVAL_MS	2000
-#define REMOVAL_STEP_MS 10
+#define PROGRESS_MS 1000
 
 /* ---- changes to the `moves` table ---- */
 
@@ -381,35 +379,7 @@ struct move_run {
 	struct netd *netd;
 	struct move_run_request request;
 	struct peer_call *call;
-	unsigned int waited_ms;
 };
-
-static void move_run(void *arg);
-
-static void move_run_later(void *arg)
-{
-	struct move_run *r = arg;
-
-	if (r->netd->moves) /* otherwise netd is shutting down */
-		move_run(r);
-}
-
-/*
- * A migration is reported as finished before the removal of its record has reached every node. Wait briefly
- * for that, instead of refusing the next migration. Returns true if move_run() will be called again.
- */
-static bool await_previous_removal(struct move_run *r)
-{
-	struct migration_record m;
-
-	if (r->waited_ms >= REMOVAL_MS ||
-	    !tables_read_migration_record(&r->netd->sets, r->request.app, &m, NULL) ||
-	    (m.step != MOVE_FLIPPED && m.step != MOVE_ABORTED))
-		return false;
-	r->waited_ms += REMOVAL_STEP_MS;
-	deferred_call_schedule(r->netd->loop, REMOVAL_STEP_MS, move_run_later, r);
-	return true;
-}
 
 static void move_run(void *arg)
 {
@@ -419,8 +389,6 @@ static void move_run(void *arg)
 					    .max_pause_ms = r->request.max_pause_ms,
 					    .bandwidth = r->request.bandwidth};
 
-	if (await_previous_removal(r))
-		return;
 	snprintf(order.ordered.actor, sizeof(order.ordered.actor), "%s", r->request.actor ?: "");
 	snprintf(order.ordered.cause, sizeof(order.ordered.cause), "%s", r->request.cause ?: "");
 	move_source_begin_migration(r->netd, r->request.app, &order, r->call);

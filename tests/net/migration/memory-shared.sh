@@ -24,7 +24,7 @@ done
 
 step "a checkpoint has it too"
 eval "exec ${CONTROL[1]}>&-"
-wait "$CONTROL_PID" || :
+wait "${CONTROL_PID-}" 2>/dev/null || :
 on n1 netctl checkpoint segments /share/saved >/dev/null
 wait_get n1 apps length 0 20
 on n1 netctl restore /share/saved >/dev/null

@@ -92,7 +92,7 @@ refused 6379
 in_session CONFIG SET port 6379
 refused 6380
 kill "$SESSION_PID"
-wait "$SESSION_PID" || :
+wait "${SESSION_PID-}" 2>/dev/null || :
 
 step "the only backend of a port refuses no client"
 on n1 netctl service del db

@@ -139,14 +139,14 @@ assert_eq "$(ask hold /run/only.dgram /run/both.dgram 5001/udp 5002/udp)" "n1 n2
 
 step "with --home, an application uses only that node's localhost"
 on n1 netctl signal app KILL
-wait "$CONTROL_PID" || :
+wait "${CONTROL_PID-}" 2>/dev/null || :
 probe strict 7301 --home n1
 migrate strict n2
 assert_empty noted 'new connections'
 assert_eq "$(ask new "${BOTH[@]}")" "n1 n1"
 assert_eq "$(shown strict)" "follow n1 auto"
 on n1 netctl signal strict KILL
-wait "$CONTROL_PID" || :
+wait "${CONTROL_PID-}" 2>/dev/null || :
 
 step "the cluster setting selects the mode"
 assert_fails 2 on n1 netctl set streams sometimes 2>"$TMP/err"

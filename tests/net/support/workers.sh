@@ -24,7 +24,7 @@ workers_connect()
 workers_end()
 {
 	eval "exec ${CLIENT[1]}>&-"
-	wait "$CLIENT_PID" || :
+	wait "${CLIENT_PID-}" 2>/dev/null || :
 	on n1 netctl signal workers KILL >/dev/null
 	wait_get n1 apps length 0 20
 	wait_get n1 'ports :7000' length 0 20

@@ -274,6 +274,7 @@ no_owner() { same_value "$1" "ports :6379" 'length' 0; }
 answers() { [ "$(on client timeout 2 redis-cli -h $VIP PING 2>/dev/null)" = PONG ]; }
 
 refused() { { on "${2:-client}" nc -v -n -z -w 20 $VIP "$1" 2>&1 || :; } | has 'Connection refused'; }
+times_out() { { on client nc -v -n -z -w 1 $VIP "$1" 2>&1 || :; } | has 'timed out'; }
 refused_at_once()
 {
 	local try ms

@@ -41,7 +41,7 @@ fails()
 	[ $dead -ge $best ] || best=$dead
 	[ $dead -ge 1500 ] || fail "declared dead after $dead ms, before its lease could have ended"
 	wait_get n3 "ports :6379" length 0 2
-	assert_match "$(on client nc -v -n -z -w 1 $VIP 6379 2>&1 || :)" 'timed out' "the port of the suspended server"
+	assert times_out 6379 # the server is suspended
 	run_at n3 200
 	wait_for "n3 answers" 10 answers
 	$2

@@ -98,11 +98,11 @@ assert_match "$(cat "$TMP/out")" 'netd on n3 was stopped'
 wait_get n1 nodes '.[] | select(.node == "n3").state' dead 30
 no_claim() { same_value n1 "ports :6381" length 0; }
 wait_for "the node's claim is removed" 5 no_claim
-assert refused 6381
+assert times_out 6381 # the server is suspended
 
-step "the node rejoins as a new incarnation, and its old applications are terminated"
+step "the node rejoins, and its application continues"
+pid=$(on n3 pgrep -x redis-server)
 cluster netd n3 start
 all_up
-assert_eq "$(get n1 apps '[.[] | select(.node == "n3")] | length')" 0
-gone() { ! on n3 pgrep -x redis-server >/dev/null; }
-wait_for "the server of the old incarnation exits" 10 gone
+wait_get n1 apps '.[] | select(.node == "n3").state' running
+assert_eq "$(cli -p 6381 PING) $(on n3 pgrep -x redis-server)" "PONG $pid"

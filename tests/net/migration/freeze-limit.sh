@@ -72,6 +72,7 @@ before=$(cpus)
 move
 undone 'still running on the source node: frozen for [0-9]+ s without progress, waiting until CRIU has dumped the application'
 assert_eq "$(cpus)" "$before" "CPU affinity after CRIU was killed"
+assert_match "$(cluster log n1)" 'criu \([0-9]+\) waits in the kernel function (wait_for_partner|fifo_open|[a-z_]*pipe)'
 
 step "CRIU is stopped while it traces the server"
 move

@@ -20,7 +20,10 @@
 
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/supervisors.h"
 #include "userland/netd/datapath/datapath.h"
+#include "userland/netd/host/wait_report.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/sets/stamp_age.h"
@@ -119,6 +122,13 @@ static uint64_t limit_ms(const struct freeze_watch *p)
 	return pause_watchdog_timeout_ms(p->netd) + p->extra_ms;
 }
 
+static void log_waits(const struct freeze_watch *p)
+{
+	struct supervisors *all = apps_get_supervisor_connections(p->netd->apps);
+
+	wait_report_log(p->app, supervisor_get_pid(supervisors_find_by_app_name(all, p->app)));
+}
+
 static void tick(uv_timer_t *t)
 {
 	struct freeze_watch *p = t->data;
@@ -141,6 +151,7 @@ static void tick(uv_timer_t *t)
 		 (double)p->waited_ms / 1000, p->until);
 	p->over = NULL;
 	log_warn("%s: %s", p->app, why);
+	log_waits(p);
 	over(p->arg, why);
 }
 

@@ -247,13 +247,20 @@ void supervisor_send_request(struct supervisor *k, json_t *request, int fd, unsi
 	uv_timer_start(&r->timer, request_timeout, timeout_ms, 0);
 }
 
-void supervisor_send_signal(struct supervisor *k, int sig)
+pid_t supervisor_get_pid(const struct supervisor *k)
 {
 	struct ucred peer;
 	socklen_t len = sizeof(peer);
 
-	if (getsockopt(k->line.fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 && peer.pid > 1)
-		kill(peer.pid, sig);
+	return k && getsockopt(k->line.fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) == 0 ? peer.pid : 0;
+}
+
+void supervisor_send_signal(struct supervisor *k, int sig)
+{
+	const pid_t pid = supervisor_get_pid(k);
+
+	if (pid > 1)
+		kill(pid, sig);
 }
 
 void supervisor_ignore_reply(void *arg, int status, json_t *ok, json_t *error)

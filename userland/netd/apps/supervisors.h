@@ -61,6 +61,7 @@ int supervisors_spawn_for_restore(struct netd *n, const char *app, json_t *desc,
 				  supervisor_start_failed_fn *failed);
 
 const char *supervisor_get_app_name(const struct supervisor *k);
+pid_t supervisor_get_pid(const struct supervisor *k); /* 0 if it is unknown, or `k` is NULL */
 
 /* Latest result of the health check (`ssi-run --health`). */
 enum supervisor_health {

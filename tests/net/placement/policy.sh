@@ -53,7 +53,7 @@ on n2 mv /etc/netssi/probe.d/fans /etc/netssi/probe.d/fans.disabled
 wait_get n1 load '.[1].probe_error' null
 
 step "the policy gets the samples and chooses for migrate and balance"
-policy "cat >/share/question; $(answer a n3)"
+policy "jq -c 'select(.occasion != \"balance\")' >>/share/question; $(answer a n3)" # the leader also asks periodically
 on n2 netctl migrate a auto --dry-run | has 'a can be migrated to n3'
 jq -e '.occasion == "migrate" and .app == "a" and .nodes[1].probes.heat == 41.5 and .apps[0].candidates == ["n2", "n3"]' "$NETDIR/share/question"
 on n2 netctl balance --dry-run | tee "$TMP/plan" | has 'a would migrate from n1 to n3: I say so (estimated freeze'

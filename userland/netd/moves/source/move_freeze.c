@@ -197,6 +197,7 @@ static bool pin_remaining_flows(void *arg)
 
 	sockdiag_note_closing(datapath_get_sock_diag(s->netd->datapath), false);
 	n = others < 0 ? others : n + others;
+	pause_watchdog_set_wait_condition(s->pause, 0, "the cluster has recorded the closed connections");
 	if (n)
 		return step_runner_submit_table_batch(&s->steps, b, n < 0 ? n : 0);
 	kddm_batch_free(b);

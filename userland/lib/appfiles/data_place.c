@@ -407,7 +407,9 @@ static int probe_swap(const struct place *p)
 	if (renameat2(p->own, COPY, p->own, SPARE, RENAME_EXCHANGE) < 0 ||
 	    mkdirat(p->own, SPARE "/" COPY, 0700) < 0)
 		return -errno;
-	err = renameat(p->above, p->name, p->own, SPARE) < 0 ? -errno : 0;
+	if (renameat(p->above, p->name, p->own, SPARE) == 0) /* root has just removed the entry */
+		return renameat(p->own, SPARE, p->above, p->name) < 0 ? -errno : -EAGAIN;
+	err = -errno;
 	unlinkat(p->own, SPARE "/" COPY, AT_REMOVEDIR);
 	return err == -ENOTEMPTY || err == -EEXIST || err == -EISDIR || err == -ENOENT ? 0 : err;
 }
@@ -418,7 +420,7 @@ const char *data_place_remedy(int err)
 	case -EXDEV:
 		return "; it is in the lower layer of an overlay: replace it with a copy of itself";
 	case -EPERM:
-		return "; check it and its parent with `lsattr -d`";
+		return "; check the owner, mode and `lsattr -d` of it and its parent";
 	case -EINVAL:
 		return "; its file system cannot exchange directories: use a local one";
 	default:

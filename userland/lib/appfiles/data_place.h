@@ -48,8 +48,8 @@ int data_copy_make_spare(const char *dir);
 /* Opens DIR.moved, which must only be read. Returns an fd or -errno. */
 int data_copy_open_old(const char *dir);
 /*
- * Creates the copy and the spare directory in DIR.netssi-TAG instead, and opens both; see shadow_copy.h. Fails if the
- * copy could not replace DIR, because a takeover cannot be rolled back like a migration.
+ * Creates the copy and the spare directory in DIR.netssi-TAG instead, and opens both; see shadow_copy.h. Fails if DIR
+ * cannot be renamed, because a takeover cannot be rolled back like a migration. A mount point's entries are not examined.
  */
 int data_copy_make_tagged(const char *dir, const char *tag, int *copy, int *spare);
 int data_copy_untag(const char *dir, const char *tag); /* renames that directory to DIR.netssi */

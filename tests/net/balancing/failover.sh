@@ -62,4 +62,6 @@ assert_empty clients end
 clients release
 
 step "after a power failure of the leader, new clients are served within 300 ms"
+hears_n2() { cluster log "$1" | has 'heartbeats from n2 have resumed'; }
+for node in n1 n3; do wait_for "n2 has loaded its data path again" 20 hears_n2 $node; done
 served_soon_after_cut "$(get n1 status '.[0].leader')"

@@ -22,7 +22,7 @@ struct page_hash_key {
 /* A page of zeros has the hash 0. */
 static inline page_hash_t page_hash(const struct page_hash_key *key, const void *page)
 {
-	const uint64_t *word = page;
+	const uint64_t *word = (const uint64_t *)page;
 	page_hash_t sum = 0;
 
 	for (size_t i = 0; i < PAGE_WORDS; i += 2)

@@ -80,6 +80,8 @@ static short await(short events)
 {
 	struct pollfd p = {.fd = out.stream, .events = events};
 
+	if (out.is_broken) /* nothing more is sent, so no reply would come */
+		return 0;
 	while (out.is_one_way && poll(&p, 1, MEMORY_IDLE_MS) <= 0)
 		out.hooks->waits();
 	if (!p.revents && TEMP_FAILURE_RETRY(poll(&p, 1, IO_TIMEOUT_MS)) <= 0)

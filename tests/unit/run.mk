@@ -46,6 +46,7 @@ $(call gtest,pending_sockets_test,tests/unit/ckpt/pending_sockets_test.cc ckpt/p
 	ckpt/proc/diag.c ckpt/proc/peers.c,-lmnl)
 $(call gtest,tracee_test,tests/unit/ckpt/tracee_test.cc ckpt/preload/tracee.c)
 $(call gtest,watchdog_test,tests/unit/ckpt/watchdog_test.cc userland/run/fence/watchdog.c,-Xlinker --wrap=ioctl)
+$(call gtest,memory_sender_test,tests/unit/ckpt/memory_sender_test.cc ckpt/memory/sender.c ckpt/images/compress.c,-llz4 -Xlinker --wrap=poll)
 $(call gtest,pause_test,tests/unit/ckpt/pause_test.cc ckpt/memory/pause.c)
 $(call gtest,protect_test,tests/unit/ckpt/protect_test.cc ckpt/memory/protect.c,-Xlinker --wrap=ioctl)
 $(call gtest,ckpt_order_test,tests/unit/ckpt/ckpt_order_test.cc ckpt/dump.c ckpt/restore.c \

@@ -40,6 +40,13 @@ refuses 125 'exited before it was ready' --detach --name none --type forking --p
 has -w memory /proc/"$(cat "$NETDIR/holder")"/root/sys/fs/cgroup/cgroup.controllers ||
 	refuses 125 'cannot enforce --memory-max' --memory-max 1G true
 
+step "as in systemd, a reload command that outlasts the program decides the result"
+for mode in mixed control-group; do
+	on n1 ssi-run --detach --name $mode --kill-mode $mode --reload 'kill $MAINPID; tail --pid $MAINPID -f /dev/null; sleep 0.2' sleep 1000
+	on n1 supervisor-call $mode reload
+	wait_for "the exit" 5 gone $mode
+done
+
 step "a forking daemon is reloaded and stopped after a migration"
 # ssi-init migrates with a daemon, and differs between nodes during an upgrade.
 on n2 sh -c 'cd /usr/local/libexec/netssi && { cat ssi-init; echo; } >new && chmod +x new && mv new ssi-init'

@@ -83,7 +83,8 @@ static void on_poll(struct timer *t)
 	} else if (left_ms) {
 		left_ms = left_ms < 0 ? left_ms : left_ms > POLL_MS ? left_ms - POLL_MS : 0;
 	} else if (hooks_running()) {
-		hooks_cancel("a command of --stop or --post-stop did not finish within --stop-timeout");
+		hooks_cancel(
+			"a command of --reload, --stop or --post-stop did not finish within --stop-timeout");
 	} else if (step == AFTERMATH_WAITS) {
 		lifecycle_report_timeout();
 		step = AFTERMATH_KILLS;
@@ -94,8 +95,10 @@ void aftermath_begin(int status)
 {
 	const bool waits = field_equals(run.opts.settings, "kill-mode", "control-group") &&
 			   !lifecycle_stop_timed_out();
+	const bool has_commands = json_object_get(run.opts.settings, "post-stop") ||
+				  lifecycle_awaits_reload();
 
-	if (run.state != RUN_RUNNING || (!waits && !json_object_get(run.opts.settings, "post-stop"))) {
+	if (run.state != RUN_RUNNING || (!waits && !has_commands)) {
 		app_ended(status);
 		return;
 	}

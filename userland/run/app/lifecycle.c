@@ -67,6 +67,16 @@ static bool is_notify_reload(void)
 	return field_equals(run.opts.settings, "type", "notify-reload");
 }
 
+static bool reload_needs_signal(void)
+{
+	return has("reload-signal") || !has("reload") || is_notify_reload();
+}
+
+bool lifecycle_awaits_reload(void)
+{
+	return run.state == RUN_RUNNING && !strcmp(hooks_running() ?: "", "reload") && !reload_needs_signal();
+}
+
 bool lifecycle_is_notify(void)
 {
 	return field_equals(run.opts.settings, "type", "notify") || is_notify_reload();
@@ -391,11 +401,11 @@ int lifecycle_ended(int status)
 		       (lifecycle_is_notify() || lifecycle_is_forking());
 
 	stage = STAGE_STOPPING;
-	left_ms_at_exit = left_ms;
+	left_ms_at_exit = lifecycle_awaits_reload() ? lifecycle_stop_ms() : left_ms;
 	set_timeout(-1);
 	if (reload_step)
 		finish_reload("the application has exited");
-	if (hooks_running() && strcmp(hooks_running(), "stop"))
+	if (hooks_running() && strcmp(hooks_running(), "stop") && !lifecycle_awaits_reload())
 		hooks_cancel("the application has exited");
 	if (unready)
 		run_say("error: %s exited before it was ready; check its output and --type", run.opts.name);
@@ -435,7 +445,7 @@ static void finish_reload(const char *failure)
 
 static void on_reload_done(const char *failure)
 {
-	if (!failure && (has("reload-signal") || !has("reload") || is_notify_reload()))
+	if (!failure && reload_needs_signal())
 		app_signal_program(number_or("reload-signal", SIGHUP), false);
 	if (!failure && is_notify_reload())
 		reload_step = RELOAD_SIGNALLED;

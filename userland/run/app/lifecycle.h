@@ -56,6 +56,8 @@ int lifecycle_ended(int status);
 
 /* The `reload` request. */
 void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd);
+/* As in systemd, the command of --reload may outlast the program, whose exit it may have caused. */
+bool lifecycle_awaits_reload(void);
 /* Returns a sentence if the application is starting, reloading or stopping, and otherwise NULL. */
 const char *lifecycle_transition(void);
 /* Refuses a request that would freeze the application together with a running command, and returns true. */

@@ -6,10 +6,10 @@ $(call gtest,steer_test,tests/unit/steer/steer_test.cc tests/unit/steer/steer_ve
 $(call gtest,steer_tables_test,tests/unit/steer/steer_tables_test.cc tests/unit/steer/steer_vectors.cc,$(O)/asan/dip.a $(O)/asan/ssi.a)
 $(call gtest,group_test,tests/unit/steer/group_test.cc tests/unit/steer/steer_vectors.cc userland/netd/sets/port_ring.c,$(O)/asan/dip.a $(O)/asan/ssi.a)
 
-# Define a gtest that needs root. `make all` builds it and check-net runs it.
+# Define a gtest that needs root. `make all` builds it and check-net runs it, or only check-full if the third argument is FULL_.
 define steer_root_test
 ALL += $(O)/tests/$1
-NET_TESTS += $(O)/tests/$1
+$3NET_TESTS += $(O)/tests/$1
 DEPFILES += $(patsubst %.o,%.d,$(call objs,asan,$2))
 $(O)/tests/$1: $(call objs,asan,$2) $(O)/asan/dip.a $(O)/asan/ssi.a
 	$$(call say,LD,$$@)
@@ -17,8 +17,8 @@ $(O)/tests/$1: $(call objs,asan,$2) $(O)/asan/dip.a $(O)/asan/ssi.a
 	$$(Q)$$(CXX) $$(LDFLAGS) $$(SANITIZE) -o $$@ $$^ -lgtest -lgtest_main -lpthread -lbpf -lelf -lz
 endef
 $(eval $(call steer_root_test,steer_bpf_test,tests/unit/steer/steer_bpf_test.cc tests/unit/steer/steer_vectors.cc))
-$(eval $(call steer_root_test,steer_hooks_test,tests/unit/steer/steer_hooks_test.cc))
-$(eval $(call steer_root_test,steer_path_test,tests/unit/steer/steer_path_test.cc tests/unit/steer/steer_vectors.cc))
+$(eval $(call steer_root_test,steer_hooks_test,tests/unit/steer/steer_hooks_test.cc,FULL_))
+$(eval $(call steer_root_test,steer_path_test,tests/unit/steer/steer_path_test.cc tests/unit/steer/steer_vectors.cc,FULL_))
 $(eval $(call steer_root_test,reuseport_test,tests/unit/steer/reuseport_test.cc))
 $(eval $(call steer_root_test,open_sockets_test,tests/unit/ckpt/open_sockets_test.cc))
 $(eval $(call steer_root_test,task_readers_test,tests/unit/ckpt/task_readers_test.cc ckpt/task/state.c))

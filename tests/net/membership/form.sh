@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check
 # Verify that nodes form a cluster, that membership survives netd restarts and reboots, and that changes
 # require a quorum.
 . "${TEST_TOP:?}/tests/net/lib.sh"

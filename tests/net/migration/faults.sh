@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # Inject faults during a migration. Verify that the server then runs on exactly one node, keeps its
 # connections and leaves nothing behind. CRIU on the target waits for a gate file, so that each fault occurs
 # when the image is complete but the copy is not yet running.

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # timeout: 3600
 # Forked children keep their own mappings: protection, advice, locks, seals, policies, guard pages, file offsets and contents.
 # The changes are random. SEED selects the first family, and MIGRATIONS the length of the test.

@@ -84,6 +84,7 @@ struct hlist_head {
 };
 struct upid {
 	int nr;
+	void *ns;
 };
 struct pid {
 	unsigned int level;

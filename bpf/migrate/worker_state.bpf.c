@@ -183,11 +183,15 @@ static __noinline enum worker_obstacle find_obstacle(struct task_struct *task, s
 
 /* ---- the process ---- */
 
-static __always_inline int id_at(struct pid *pid, unsigned int level)
+/* Returns the number of `pid` in the PID namespace of `viewer`, or 0 if that namespace does not contain it. */
+static __always_inline int id_for(struct pid *pid, struct task_struct *viewer)
 {
-	if (!pid || BPF_CORE_READ(pid, level) < level)
+	const unsigned int level = level_of(viewer);
+	struct upid *seen = upid_at(pid, level), *own = upid_at(BPF_CORE_READ(viewer, thread_pid), level);
+
+	if (!pid || BPF_CORE_READ(pid, level) < level || DIFFER(seen, own, ns))
 		return 0;
-	return (int)word_at((void *)ADDRESS(pid, numbers) + level * bpf_core_type_size(struct upid));
+	return BPF_CORE_READ(seen, nr);
 }
 
 static __always_inline void read_users(struct worker_identity *out, struct cred *cred)
@@ -233,12 +237,11 @@ static __noinline void read_identity(struct worker_identity *out, struct task_st
 {
 	struct sighand_struct *sighand = BPF_CORE_READ(task, sighand);
 	struct mm_struct *mm = BPF_CORE_READ(task, mm);
-	const unsigned int level = level_of(task);
 
-	out->pid = number_at(task, level);
-	out->parent = id_at(BPF_CORE_READ(task, real_parent, group_leader, thread_pid), level);
-	out->group = id_at(BPF_CORE_READ(task, signal, pids[PIDTYPE_PGID]), level);
-	out->session = id_at(BPF_CORE_READ(task, signal, pids[PIDTYPE_SID]), level);
+	out->pid = number_at(task, level_of(task));
+	out->parent = id_for(BPF_CORE_READ(task, real_parent, group_leader, thread_pid), task);
+	out->group = id_for(BPF_CORE_READ(task, signal, pids[PIDTYPE_PGID]), task);
+	out->session = id_for(BPF_CORE_READ(task, signal, pids[PIDTYPE_SID]), task);
 	out->dumpable =
 		(HAS(task, exec_state) ? BPF_CORE_READ(task, exec_state, dumpable) : mm_flags(mm) & 3) == 1;
 	out->policy = BPF_CORE_READ(task, policy) |
@@ -498,7 +501,7 @@ struct passed_walk {
 	struct sk_buff *at;
 	struct file **files;
 	__s64 named;
-	__u64 level;
+	struct task_struct *task;
 };
 
 static __always_inline void note_named(struct passed_walk *walk, int pid)
@@ -511,8 +514,8 @@ static long examine_passed_file(__u32 i, struct passed_walk *walk)
 {
 	struct file *file = (void *)word_at(walk->files + i);
 
-	note_named(walk, id_at(owner_of(file), walk->level));
-	note_named(walk, queue_with_files(file) ? WORKER_ANY_PID : id_at(subject_of(file), walk->level));
+	note_named(walk, id_for(owner_of(file), walk->task));
+	note_named(walk, queue_with_files(file) ? WORKER_ANY_PID : id_for(subject_of(file), walk->task));
 	return 0;
 }
 
@@ -532,10 +535,10 @@ static long examine_next_message(__u32 count, struct passed_walk *walk)
 	return 0;
 }
 
-__noinline int named_by_passed_files(__u64 file, unsigned int level)
+__noinline int named_by_passed_files(__u64 file, __u64 task)
 {
 	struct sk_buff_head *queue = queue_with_files((void *)file);
-	struct passed_walk walk = {queue, (void *)queue, NULL, 0, level};
+	struct passed_walk walk = {queue, (void *)queue, NULL, 0, (void *)task};
 
 	if (queue)
 		bpf_loop(LIST_MAX, examine_next_message, &walk, 0);
@@ -572,8 +575,8 @@ static __noinline void read_users_of_file(struct worker_fd *out, struct task_str
 	out->has_file_lock = lock & RANGE_FILE_LOCK || (locks && word_at(ADDRESS(locks, flc_lease)) !=
 									 (__u64)ADDRESS(locks, flc_lease));
 	out->has_owner = owner || (BPF_CORE_READ(file, f_owner) && BPF_CORE_READ(file, f_owner, signum));
-	out->owner = id_at(owner, level_of(task));
-	out->subject = id_at(subject_of(file), level_of(task));
+	out->owner = id_for(owner, task);
+	out->subject = id_for(subject_of(file), task);
 	out->watchers = count_watchers((__u64)BPF_CORE_READ(file, f_ep));
 }
 
@@ -593,7 +596,7 @@ static __always_inline void write_fd(struct seq_file *seq, struct task_struct *t
 	out.kind = read_contents(&out, task, file);
 	read_name(&out.name, ADDRESS(file, f_path));
 	read_users_of_file(&out, task, file);
-	out.value |= (__u32)named_by_passed_files((__u64)file, level_of(task));
+	out.value |= (__u32)named_by_passed_files((__u64)file, (__u64)task);
 	bpf_seq_write(seq, &out, sizeof(out));
 }
 

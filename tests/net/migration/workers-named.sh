@@ -33,6 +33,13 @@ try later 8 datagram stream sender_pidfd pending_signal
 try earlier 4 group pidfd owner peer timer directory lock
 try passed 4 passed_file passed_lock
 
+step "a process of another application does not name the child that has the same PID"
+on n1 ssi-run --detach --name server python3 /share/named.py listener
+wait_for "the server" 20 says server ready
+on n1 ssi-run --detach --name client python3 /share/named.py foreign_peer
+wait_for "the client" 20 says client ready
+assert_eq "$(on n1 netctl migrate client n2 -j | jq -c '.[0].workers | .why // .forked')" 5
+
 step "a checkpoint keeps the locks of a shared open file"
 rm "$NETDIR/share/moved"
 on n2 rm -f /run/named.lock /run/named-passed.lock

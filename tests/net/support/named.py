@@ -10,6 +10,7 @@ import signal
 import socket
 import struct
 import sys
+import threading
 import time
 
 SO_PASSPIDFD = 76
@@ -148,6 +149,22 @@ def peer():
     pid = child(lambda: socket.send_fds(ends[1], [b"x"], [pair(socket.SOCK_STREAM)[0].detach()]))
     fd = socket.recv_fds(ends[0], 1, 1)[1][0]
     return pid, lambda: peer_of(fd)
+
+
+def listener():
+    """SO_PEERCRED of a client names the process that has called listen()."""
+    server = socket.socket(socket.AF_UNIX)
+    server.bind("/run/named.sock")
+    pid = child(server.listen)
+    threading.Thread(target=lambda: server.accept()[0].detach()).start()
+    return pid, lambda: pid
+
+
+def foreign_peer():
+    pid, client = child(), socket.socket(socket.AF_UNIX)
+    client.connect("/run/named.sock")
+    client.detach()
+    return pid, lambda: pid
 
 
 def timer():

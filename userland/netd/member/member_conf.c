@@ -316,7 +316,8 @@ static void change_done(void *arg, int status, uint64_t index)
 	else
 		member_call_done_with_error(c->done, c->arg,
 					    status == -EAGAIN || status == -ETIMEDOUT ? 3 : 1,
-					    "see `netctl status`", "the setting was not changed: %s",
+					    "see `netctl status`", "the setting %s: %s",
+					    status == -ETIMEDOUT ? "may have changed" : "was not changed",
 					    strerror(-status));
 	json_decref(c->note);
 	free(c);

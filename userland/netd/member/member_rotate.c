@@ -251,7 +251,8 @@ static void on_rotated(void *arg, const struct kddm_batch_result *result)
 					    "the key was rotated by another node at the same time");
 	else
 		member_call_done_with_error(rot->done, rot->arg, r == -EAGAIN || r == -ETIMEDOUT ? 3 : 1,
-					    "see `netctl status`", "the key was not rotated: %s",
+					    "see `netctl status`", "the key %s: %s",
+					    r == -ETIMEDOUT ? "may have been rotated" : "was not rotated",
 					    strerror(-r));
 	free(rot);
 }

@@ -396,11 +396,18 @@ static void move_run(void *arg)
 	free(r);
 }
 
+static void move_run_after_start(void *arg)
+{
+	struct move_run *r = arg;
+
+	app_await_start(r->netd, r->request.app, move_run, r);
+}
+
 /*
  * Wait until the data path has loaded. Before that, netd cannot steer the ports to another node, and this
  * node would refuse their clients.
  */
-static void move_run_after_datapath(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+static void peer_move_run(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct move_run *r = calloc(1, sizeof(*r));
 	struct netd *n = arg;
@@ -410,13 +417,8 @@ static void move_run_after_datapath(void *arg, uint32_t from, json_t *request, s
 		return;
 	}
 	*r = (struct move_run){n, DECODE(move_run_request, json_incref(request)), call};
-	if (!datapath_defer_call_if_loading(n->datapath, move_run, r))
-		move_run(r);
-}
-
-static void peer_move_run(void *arg, uint32_t from, json_t *request, struct peer_call *call)
-{
-	app_await_start_then_handle_peer_request(arg, from, request, call, move_run_after_datapath);
+	if (!datapath_defer_call_if_loading(n->datapath, move_run_after_start, r))
+		move_run_after_start(r);
 }
 
 /* ---- startup and shutdown ---- */

@@ -46,6 +46,9 @@ for mode in mixed control-group; do
 	on n1 supervisor-call $mode reload
 	wait_for "the exit" 5 gone $mode
 done
+on n1 ssi-run --detach --name hung --stop-timeout 1s --reload 'kill $MAINPID; sleep 1000' sleep 1000
+assert_fails 1 on n1 timeout 20 supervisor-call hung reload
+wait_for "the exit" 5 gone hung
 
 step "a forking daemon is reloaded and stopped after a migration"
 # ssi-init migrates with a daemon, and differs between nodes during an upgrade.

@@ -74,3 +74,14 @@ step "an application that the operator has migrated stays"
 app=$(get n1 'drain n2' '.[0].moved[].app')
 on n1 netctl migrate "$app" auto
 assert_eq "$(get n1 'resume n2 --return' '.[0].moved | length')" 0
+
+step "a return is repeated if the node is too slow for the first attempt"
+on n1 netctl set lease_ms 60000
+idler n3 slow
+on n1 netctl drain n3
+wait_get n1 moves length 0
+# netd on n3 stalls when it starts the supervisor that receives the application.
+on n3 strace -p "$(on n3 pidof netd)" -e trace=/clone -e inject=/clone:delay_enter=10s:when=1 >"$TMP/trace" 2>&1 &
+wait_for "strace attaches" 30 grep -qs attached "$TMP/trace"
+assert_eq "$(get n1 'resume n3 --return' '.[0] | [any(.moved[]; .app == "slow"), .stayed] | tojson')" '[true,[]]'
+assert_match "$(cluster log n1; cluster log n2)" 'migration of .*: n3: the (request timed out|node cannot be reached)'

@@ -25,7 +25,7 @@
 
 #define RETRY_MS 1000
 #define RETRIES	 60	/* after transient failures, for all applications together */
-#define READY_MS 900000 /* limit for the node's data path and its copies of volumes */
+#define READY_MS 900000 /* limit for the node's data path, its copies of volumes, and retries */
 
 struct return_run {
 	struct netd *netd;
@@ -134,6 +134,11 @@ static void advance(struct return_run *r, unsigned int delay_ms)
 	uv_timer_start(&r->timer, return_next, delay_ms, 0);
 }
 
+static bool is_overdue(const struct return_run *r)
+{
+	return uv_now(r->netd->loop) - r->since_ms > READY_MS;
+}
+
 static void postpone(struct return_run *r)
 {
 	json_array_append(r->queue, json_array_get(r->queue, 0));
@@ -157,7 +162,7 @@ static void on_moved(void *arg, int status, json_t *answer)
 					 field_string(answer, "remedy") ?: "see `netctl migrate --dry-run`"),
 			       error_cause(answer));
 	if ((status || field_true(answer, "busy") || field_true(failure, "transient")) &&
-	    r->retries++ < RETRIES) {
+	    r->retries++ < RETRIES && !is_overdue(r)) {
 		postpone(r);
 		return;
 	}
@@ -174,7 +179,7 @@ static bool awaits_node(struct return_run *r)
 	const struct volume_table_record *v =
 		volume_record_of_object(volume_find_by_app(&n->sets, current_app(r)));
 
-	if (uv_now(n->loop) - r->since_ms > READY_MS || !member_node_is_alive(n->member, r->node) ||
+	if (is_overdue(r) || !member_node_is_alive(n->member, r->node) ||
 	    member_node_refuses_apps(n->member, r->node))
 		return false;
 	return !node_serves(n, r->node) ||

@@ -3,6 +3,8 @@
  * The steps of a migration on the source, in order. After the last step, the migration record determines
  * the outcome; see move_outcome.c.
  */
+#include <errno.h>
+
 #include "userland/lib/util/remedy.h"
 #include "userland/netd/moves/move_fastpath.h"
 #include "userland/netd/moves/move_memory.h"
@@ -76,9 +78,11 @@ static bool migration_is_over(void *arg)
 static void on_step_failed(void *arg, const char *what, int status, json_t *error)
 {
 	struct move_source *s = arg;
+	/* A node that has just booted can be slow. A caller may retry as long as that costs no downtime. */
+	const bool is_slow = (status == -ETIMEDOUT || status == -EHOSTDOWN) && s->t_freeze == s->t_start;
 
-	move_source_fail_as(s, error_cause(error), "%s: %s", what ?: move_source_target_name(s),
-			    rpc_reply_describe_failure(status, error));
+	move_source_fail_as(s, is_slow ? KIND_BUSY : error_cause(error), "%s: %s",
+			    what ?: move_source_target_name(s), rpc_reply_describe_failure(status, error));
 }
 
 static void release(void *arg)

@@ -64,4 +64,6 @@ clients release
 step "after a power failure of the leader, new clients are served within 300 ms"
 hears_n2() { cluster log "$1" | has 'heartbeats from n2 have resumed'; }
 for node in n1 n3; do wait_for "n2 has loaded its data path again" 20 hears_n2 $node; done
+# A SYN that meets one of the half-open connections from above is repeated, and would count as unanswered.
+on client sh -c 'echo 10000 32000 >/proc/sys/net/ipv4/ip_local_port_range'
 served_soon_after_cut "$(get n1 status '.[0].leader')"

@@ -39,13 +39,15 @@ add_service()
 
 live_migration()
 {
+	local target=n3
+	[ "${BRIEF-}" != 1 ] || target=n1 # no drain follows, and the failover needs n3 as a survivor
 	step "Live-migrate Redis while a client increments a counter"
 	count_start
-	show n1 netctl migrate redis n3
+	show n1 netctl migrate redis $target
 	count_stop
 	stayed_connected
-	wait_for "n3 to own port 6379" owned_by 6379 n3
-	good "Redis runs on n3 with its memory and its connection."
+	wait_for "$target to own port 6379" owned_by 6379 $target
+	good "Redis runs on $target with its memory and its connection."
 }
 
 port_conflict()
@@ -62,12 +64,13 @@ port_conflict()
 # The module dynstream provides the bypass.
 tcp_bypass()
 {
-	local explain="explain $VIP $VIP:6379" check='.[0].checks[] | select(.what == "local-tcp")'
+	local node explain="explain $VIP $VIP:6379" check='.[0].checks[] | select(.what == "local-tcp")'
+	node=$(owner_of 6379)
 	step "Bypass the TCP stack between two services on one node"
-	show n3 netctl service add near --node n3 -- count-client -k near "$VIP"
-	wait_for "the connection to use the bypass" is n3 "$explain" "$check.writes.short >= 100" true
-	value n3 "$explain" "$check.text" | indent
-	show n3 netctl service del near
+	show "$node" netctl service add near --node "$node" -- count-client -k near "$VIP"
+	wait_for "the connection to use the bypass" is "$node" "$explain" "$check.writes.short >= 100" true
+	value "$node" "$explain" "$check.text" | indent
+	show "$node" netctl service del near
 	good "The unmodified client and server used the bypass."
 }
 
@@ -301,7 +304,7 @@ all_steps()
 	unless_brief localhost_migration
 	unless_brief crash
 	director_mode
-	drain_node
+	unless_brief drain_node
 	unless_brief load_balancing
 	[ -z "$guests" ] || volume_migration
 	failover

@@ -14,7 +14,7 @@ at_exit "rm -f '$share/conn_test'"
 
 step "transfer connections between processes"
 on client modprobe ssi_core
-on client env CONN_ROUNDS="$(by_size 20 200 200)" /share/conn_test --gtest_filter="${CONN_FILTER:--*TheLargest*}"
+on client env CONN_ROUNDS="$(by_size 5 200 200)" /share/conn_test --gtest_filter="${CONN_FILTER:--*TheLargest*}"
 
 full || exit 0
 step "transfer the largest allowed queue, on a guest with more memory"

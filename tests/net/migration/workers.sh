@@ -20,11 +20,11 @@ declare -A REASONS=([threads]='several threads' [lock]='file lock' [deleted]='de
 states()
 {
 	local i kind
-	step "children with every kind of state take their paths three times"
+	step "children with every kind of state take their paths"
 	workers_begin -- exec exec plain
 	client open "${QUALIFYING[@]}" "${!REASONS[@]}" watcher
 	assert_match "$(on n1 netctl migrate workers n2 --dry-run)" "processes: $((${#QUALIFYING[@]} + 3)) forked from their parents, $((${#REASONS[@]} + 2)) by CRIU"
-	for i in 1 2 3; do
+	for ((i = $(by_size 1 3 3); i; i--)); do
 		migrate
 		assert_eq "$(result '.workers | "\(.forked) \(.criu)"')" "$((${#QUALIFYING[@]} + 3)) $((${#REASONS[@]} + 2))"
 		for kind in "${!REASONS[@]}"; do
@@ -32,6 +32,7 @@ states()
 		done
 		client check
 	done
+	full || { workers_end; return; }
 
 	step "the setting leaves all of them to CRIU, and they qualify again afterwards"
 	on n1 netctl set workers criu

@@ -28,7 +28,7 @@ if on client test -e /proc/self/fail-nth; then
 fi
 
 step "two ssi-streams processes: migrations, broken connections, kernel relay turned off and on"
-on client /share/carried-talk played "${MOVES:-3}"
+on client /share/carried-talk played "${MOVES:-$(by_size 2 3 3)}"
 
 step "concurrent operations; the module cannot be unloaded and /proc lists its user"
 on client /share/carrier-try at-once "$seed" 1000000 &

@@ -68,3 +68,13 @@ broken old 1
 rm "$NETDIR/share/broken"
 on n1 netctl service rollback old
 assert_eq "$(secret old)" old
+
+step "a definition has not failed because another service or the cluster was stopped"
+for pair in 'service stop db:service start db' 'shutdown:shutdown --cancel'; do
+	for value in earlier later; do on n1 netctl service add api --after db --env SECRET=$value -- sleep 1d; done
+	on n1 sh -c "netctl ${pair%:*}"
+	for status in 1 2; do on n1 netctl service add api --no-wait --after db -- sh -c "exit $status"; done
+	on n1 netctl service rollback api --no-wait
+	assert_eq "$(secret api)" later
+	on n1 sh -c "netctl ${pair#*:}"
+done

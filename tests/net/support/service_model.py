@@ -324,6 +324,7 @@ class Run:
         done = netctl(caller, "exec", ",".join(others), "--rolling", "--reboot", "--", "true")
         assert done.returncode == 0, done.stderr
         self.audit()
+        self.spread_image()  # a test node loses its images at a reboot
 
     def kill_netd(self):
         node = self.rng.choice(NODES)

@@ -78,3 +78,11 @@ for pair in 'service stop db:service start db' 'shutdown:shutdown --cancel'; do
 	assert_eq "$(secret api)" later
 	on n1 sh -c "netctl ${pair#*:}"
 done
+
+step "such a stop does not excuse a definition that has never run"
+on n1 netctl service start api
+refused 'not restarted' on n1 netctl service add api --after db -- /nowhere
+on n1 netctl service stop db
+on n1 netctl service add api --no-wait --after db -- false
+on n1 netctl service rollback api --no-wait
+assert_eq "$(secret api)" later

@@ -138,27 +138,18 @@ static bool previous_still_runs(const struct change *ch)
 	return false;
 }
 
-static bool is_halted(const struct change *ch)
-{
-	return ch->was.goal == SERVICE_RUN &&
-	       service_deps_check_can_start(ch->command->netd, ch->command->name, NULL) == ORDER_HALT;
-}
-
 /* Returns true if the stored definition was started, has never run for long, and has no instance that runs without failures. */
 static bool has_not_worked(const struct change *ch)
 {
 	_free_ struct service_instance_status *all =
 		service_list_instance_statuses(ch->command->netd, ch->command->name, ch->was.instances);
-	/* A stop together with another service or with the cluster is no failure. */
-	const bool is_excused = is_halted(ch) && !(ch->was.flags & SERVICE_FAILED);
 
 	if (ch->was.flags & SERVICE_WORKED)
 		return false;
 	if (ch->was.goal != SERVICE_RUN)
 		return ch->was.flags & SERVICE_FAILED;
 	for (const struct service_instance_status *s = all; s < all + ch->was.instances; s++)
-		if (s->value && !s->value->failures &&
-		    (is_excused || (s->healthy && !instance_is_outdated(&ch->was, s->value))))
+		if (s->healthy && !s->value->failures && !instance_is_outdated(&ch->was, s->value))
 			return false;
 	return true;
 }
@@ -181,7 +172,7 @@ static void judge_definition(struct change *ch)
 	if (!ch->redefines || !(ch->restarts || ch->updates))
 		ch->is->flags = (ch->is->flags & ~SERVICE_FAILED) | failed;
 	else if (ch->command->verb != VERB_ROLLBACK)
-		ch->is->flags = (ch->is->flags & ~VERDICT_FLAGS) | (is_halted(ch) ? SERVICE_FAILED : 0);
+		ch->is->flags &= ~VERDICT_FLAGS;
 }
 
 /* A rollback leaves the instances alone that still run the previous definition. */

@@ -246,6 +246,28 @@ static void try_assign(struct pass *p, const struct service_instance *i, const s
 		p->interrupted |= !instance_choose_and_assign_node(p->netd, i);
 }
 
+static void put_worked(struct netd *n, struct kddm_batch *b, const struct kddm_object *service)
+{
+	const struct service_record *v = service->value;
+	_free_ struct service_record *copy =
+		must(service_copy_with_flags(service, v->flags | SERVICE_WORKED));
+
+	kddm_put(b, n->sets.services, service->key, service->key_len, copy, service->value_len,
+		 service->version);
+}
+
+/* No command judges the definition of a service that stops together with another one, or with the cluster. */
+static bool halts_while_working(struct netd *n, const struct service_instance *i,
+				const struct service_record *service)
+{
+	struct app_record app;
+
+	return service->goal == SERVICE_RUN && i->value.state == INSTANCE_RUNNING && !i->value.failures &&
+	       !instance_is_outdated(service, &i->value) &&
+	       tables_read_app_record(&n->sets, i->value.app, &app, NULL) && !(app.flags & APP_FAILING) &&
+	       service_deps_check_can_start(n, i->service, NULL) == ORDER_HALT;
+}
+
 /* If a service that is not running gets a --data directory, that directory is on the node where it has stopped. */
 static void write_step(struct pass *p, const struct service_instance *i, const struct kddm_object *service,
 		       const struct instance_next_action *step)
@@ -264,6 +286,9 @@ static void write_step(struct pass *p, const struct service_instance *i, const s
 		update_batch_add_app(n, b, i->value.app, service);
 	if (step->action == ACT_REPLACE)
 		rolling_restart_add_preconditions(n, b, i, service);
+	else if (next.state == INSTANCE_STOPPING && v && !(v->flags & SERVICE_WORKED) &&
+		 halts_while_working(n, i, v))
+		put_worked(n, b, service);
 	if (!removes && step->next.state == INSTANCE_STOPPING && is_shared && v->goal == SERVICE_RUN &&
 	    service_deps_check_can_start(n, i->service, NULL) != ORDER_HALT)
 		rolling_restart_batch_add_backend_drain(n, b, i, v);
@@ -366,10 +391,11 @@ static void note_working_definition(struct netd *n, const struct kddm_object *ob
 	const struct service_record *service = obj->value;
 	_free_ struct service_instance_status *all =
 		service_list_instance_statuses(n, name, service->instances);
-	_free_ struct service_record *copy = NULL;
+	bool has_worked = false;
 	struct kddm_batch *b;
 
-	for (const struct service_instance_status *s = all; !copy && s < all + service->instances; s++) {
+	for (const struct service_instance_status *s = all; !has_worked && s < all + service->instances;
+	     s++) {
 		const uint64_t age = s->healthy ? stamp_age_ms(s->value->since_ms) : 0;
 
 		if (!s->healthy || instance_is_outdated(service, s->value))
@@ -377,13 +403,13 @@ static void note_working_definition(struct netd *n, const struct kddm_object *ob
 		if (age < STABLE_MS)
 			services_schedule_reconcile(STABLE_MS - age);
 		else
-			copy = service_copy_with_flags(obj, service->flags | SERVICE_WORKED);
+			has_worked = true;
 	}
-	if (!copy || services.is_noting)
+	if (!has_worked || services.is_noting)
 		return;
 	services.is_noting = true;
 	b = kddm_batch_new(n->kddm, true);
-	kddm_put(b, n->sets.services, obj->key, obj->key_len, copy, obj->value_len, obj->version);
+	put_worked(n, b, obj);
 	kddm_batch_submit(b, on_noted, NULL);
 }
 

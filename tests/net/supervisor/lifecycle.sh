@@ -42,8 +42,10 @@ has -w memory /proc/"$(cat "$NETDIR/holder")"/root/sys/fs/cgroup/cgroup.controll
 
 step "as in systemd, a reload command that outlasts the program decides the result"
 for mode in mixed control-group; do
-	on n1 ssi-run --detach --name $mode --kill-mode $mode --reload 'kill $MAINPID; tail --pid $MAINPID -f /dev/null; sleep 0.2' sleep 1000
+	on n1 ssi-run --detach --name $mode --kill-mode $mode --reload 'kill $MAINPID; tail --pid $MAINPID -f /dev/null; sleep 0.2' \
+		--reload "touch /run/$mode" sleep 1000
 	on n1 supervisor-call $mode reload
+	on n1 test -e /run/$mode
 	wait_for "the exit" 5 gone $mode
 done
 on n1 ssi-run --detach --name hung --stop-timeout 1s --reload 'kill $MAINPID; sleep 1000' sleep 1000

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/run/app/aftermath.h"
 #include "userland/run/app/command.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start/start_record.h"
@@ -61,6 +62,7 @@ static void finish(const char *failure)
 static void start_next(void)
 {
 	json_t *command = json_array_get(json_object_get(run.opts.settings, hooks.option), hooks.next++);
+	const bool has_program = strcmp(hooks.option, "post-stop") && !aftermath_is_running();
 	_free_ char *blob = NULL;
 	_close_ int record = -1;
 
@@ -74,9 +76,8 @@ static void start_next(void)
 	hooks.worker = -ENOMEM;
 	if (record >= 0 && hooks.output >= 0 &&
 	    asprintf(&blob, "%s\n%s", hooks.variables, json_string_value(command) ?: "") >= 0)
-		hooks.worker = app_ns_run_function(
-			&run.ns, hook_main, blob, (int[]){hooks.output, record}, 2,
-			APP_NS_APART | (strcmp(hooks.option, "post-stop") ? APP_NS_BESIDE : 0));
+		hooks.worker = app_ns_run_function(&run.ns, hook_main, blob, (int[]){hooks.output, record}, 2,
+						   APP_NS_APART | (has_program ? APP_NS_BESIDE : 0));
 	if (hooks.worker < 0)
 		finish(strerror(-hooks.worker));
 }

@@ -61,6 +61,7 @@ said 'skipped +net/c .*failed +net/b .*3 passed, 1 failed, 1 skipped'
 step "a commit of the results does not change the sources"
 commit results
 rm "$TMP"/{b,c}
+set_seconds b 100 # the longest test runs first
 full_run RESUME=1
 assert_eq "$(ran) $(result b)" "b c passed $first $first"
 status SINCE=HEAD

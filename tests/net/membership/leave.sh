@@ -7,6 +7,17 @@ cluster_up
 cluster_vip
 tmpdir
 
+step "a node that is reinstalled without a reboot is not taken for its former self"
+long_lease
+on n3 netctl leave
+cluster netd n3 stop
+on n3 rm /run/netssi/generation
+cluster netd n3 start
+on n1 netctl token | on n3 netctl join 10.77.0.1 --token-file -
+wait_get n3 status '.[0].state' up
+assert_empty get n1 history '.[] | select(.event == "dead")'
+wait_get n1 status '.[0].voters' 3
+
 redis n1
 wait_for "the owner" 10 owner_is n1 n1
 on n3 ssi-run --standby --detach --name redis-server redis-server --protected-mode no >/dev/null

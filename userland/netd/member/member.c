@@ -26,8 +26,8 @@ static void nodes_update(void *arg, const struct kddm_object *old, const struct 
 	if (was->state == is->state && was->incarnation == is->incarnation)
 		return;
 	/* Until this node has caught up, these are old entries being replayed. */
-	log_line(member_has_caught_up(m) ? LOG_NOTICE : LOG_DEBUG, "node %s is %s%s", is->name,
-		 node_state_to_string(is->state),
+	log_line(member_has_caught_up(m) ? LOG_NOTICE : LOG_DEBUG, "node %s %s %s%s", is->name,
+		 is->state == NODE_LEFT ? "has" : "is", node_state_to_string(is->state),
 		 is->state == NODE_UP && was->state == NODE_UP ? " (again)" : "");
 	if (is->state == NODE_DEAD && is->number != m->self)
 		member_disconnect_peer_deferred(m, is->number);

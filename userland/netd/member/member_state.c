@@ -262,12 +262,13 @@ static uint64_t boot_hash(void)
 /*
  * The incarnation is a hash of the boot ID (48 bits) and a counter (16 bits). The counter is stored in
  * RUN_DIR, so a reboot resets it. The file is created early and overwritten in place, because the next netd
- * would resume an ended incarnation if a full file system prevented the write.
+ * would resume an ended incarnation if a full file system prevented the write. The counter begins with
+ * the Raft ID, so that a node that is reinstalled without a reboot does not repeat an incarnation.
  */
 uint64_t member_load_or_bump_incarnation(struct member *m, bool next)
 {
 	uint64_t boot = boot_hash() << 16;
-	unsigned int generation = 1;
+	unsigned int generation = m->id.raft_id & 0xffff;
 	char path[256], text[32];
 	_close_ int fd = -1;
 

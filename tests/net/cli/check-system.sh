@@ -43,6 +43,13 @@ assert_match "$(on n1 ssi-run --test-hooks /etc/netssi/criu || :)" 'the hook in 
 newer_criu 'unset SSI_EVENTS_SAVE'
 assert_match "$(on n1 ssi-run --test-hooks /etc/netssi/criu || :)" 'the hook in ptrace\(\) has no effect'
 
+step "a CRIU that fails its own check is tried, and a missing capability is named"
+printf '#!/bin/sh\n[ "$2" != check ] && exec %s "$@"\n' "$real" | on n1 tee /etc/netssi/criu
+assert_match "$(says criu 'netctl check --no-bpf')" '^warn: fails its own check'
+on n1 sed -i 's/!= check/= --version/' /etc/netssi/criu
+assert_match "$(says criu 'netctl check --no-bpf')" '^fail: does not work'
+assert_match "$(says caps 'setpriv --bounding-set -sys_resource netctl check --no-bpf')" '^warn: .*CAP_SYS_RESOURCE'
+
 step "a remedy names the host's package manager"
 on n1 sh -c 'echo "criu = /missing" >/etc/netssi/netd.conf'
 assert_match "$(says criu 'netctl check --no-bpf')" 'apt install criu'

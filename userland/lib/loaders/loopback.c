@@ -111,7 +111,7 @@ static int load(unsigned int index)
 		bpf_log_report(bpf_log_get());
 	reported = err;
 	if (!err && unix_access_guard(bpf_map__fd(loaded->maps.guests)) < 0)
-		log_info("this kernel has no BPF LSM: only file ownership and mode protect the UNIX sockets "
+		log_info("cannot use the BPF LSM: only file ownership and mode protect the UNIX sockets "
 			 "of applications from other home nodes");
 	if (!err)
 		loopback_accept_load();

@@ -10,12 +10,14 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/param.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include <limits.h>
+#include <linux/capability.h>
 #include <linux/inet_diag.h>
 #include <linux/magic.h>
 #include <linux/sock_diag.h>
@@ -141,6 +143,14 @@ static void check_lockdown(json_t *list)
 	    "kernel memory");
 }
 
+static void check_capabilities(json_t *list)
+{
+	if (prctl(PR_CAPBSET_READ, CAP_SYS_RESOURCE) == 0)
+		add(list, "caps", "warn",
+		    "root lacks CAP_SYS_RESOURCE, so only its own programs can migrate or have shadows",
+		    "give that capability to this machine or container");
+}
+
 static void check_bpf_lsm(json_t *list)
 {
 	char active[256], remedy[320];
@@ -219,6 +229,17 @@ static void check_untested_criu(json_t *list, struct criu_program *criu)
 	    works ? "migrate a test copy of each application, or install CRIU " CRIU_NEWEST_TESTED : remedy);
 }
 
+/* `criu check` also requires features that netssi does not use, such as a writable /proc/sys. */
+static void check_doubtful_criu(json_t *list, char *criu, const char *remedy)
+{
+	char *const test[] = {"ssi-run", FASTPATH_PROBE_OPTION, criu, NULL};
+
+	if (quiet_run(test) == 0)
+		add(list, "criu", "warn", "fails its own check, but restores a small process", remedy);
+	else
+		add(list, "criu", "fail", "does not work on this kernel", remedy);
+}
+
 static void check_criu(json_t *list)
 {
 	struct criu_program criu;
@@ -246,7 +267,7 @@ static void check_criu(json_t *list)
 	else if (geteuid() != 0)
 		add(list, "criu", "ok", "installed (run as root to test it)", "");
 	else if (quiet_run(check) != 0)
-		add(list, "criu", "fail", "does not work on this kernel", remedy);
+		check_doubtful_criu(list, criu.path, remedy);
 	else {
 		if (criu.untested)
 			check_untested_criu(list, &criu);
@@ -542,6 +563,7 @@ static int run_check(struct netctl *c)
 	check_kernel(list, geteuid() == 0 && !netctl_option(c, "no-bpf"));
 	check_mounts(list);
 	check_lockdown(list);
+	check_capabilities(list);
 	if (!netctl_option(c, "no-bpf"))
 		check_bpf(list);
 	check_bpf_lsm(list);

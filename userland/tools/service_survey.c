@@ -200,6 +200,14 @@ static void report(json_t *list, json_t *row, json_t *problem, const char *remed
 					      problem, "remedy", remedy));
 }
 
+/* A node that does not answer is not known to differ. */
+static void drop_unreachable(json_t *answers)
+{
+	for (size_t i = json_array_size(answers); i--;)
+		if (json_is_true(described(json_array_get(answers, i), "transient")))
+			json_array_remove(answers, i);
+}
+
 static void survey(json_t *row, json_t *list, bool compares_dirs)
 {
 	json_t *definition = json_object_get(row, "definition"), *request;
@@ -219,6 +227,7 @@ static void survey(json_t *row, json_t *list, bool compares_dirs)
 	request = service_survey_request(local, definition);
 	json_object_set(request, "surveys", json_true());
 	answers = ask("unit-describe", request);
+	drop_unreachable(answers);
 	text = service_survey_differences(local, answers, nodes);
 	if (*text)
 		report(list, row, json_sprintf("not all nodes match %s: %s", field_text(local, "node"), text),

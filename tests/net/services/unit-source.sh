@@ -59,6 +59,15 @@ place()
 	assert_empty undeclared
 	remove_service demo
 	on n1 netctl data forget demo
+
+	step "a node that does not answer is not reported as different"
+	write_unit demo ExecStart=/usr/local/bin/demo
+	add demo --unit demo --node n1
+	on n1 netctl set lease_ms 60000
+	cluster cut n2
+	assert_empty differences
+	cluster heal n2
+	remove_service demo
 }
 
 start()

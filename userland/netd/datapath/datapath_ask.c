@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include "userland/lib/util/error_kind.h"
 
 struct ask {
 	ask_done_fn *done;
@@ -48,9 +49,11 @@ static void on_reply(void *arg, int status, json_t *answer)
 	if (!status && json_is_object(answer))
 		json_object_set(ask->answers, one->name, answer);
 	else
-		json_object_set_new(ask->answers, one->name,
-				    json_pack("{ss,ss}", "error", status_text(status), "remedy",
-					      "see `netctl nodes` and the netd log on that node"));
+		json_object_set_new(
+			ask->answers, one->name,
+			error_set_kind(json_pack("{ss,ss}", "error", status_text(status), "remedy",
+						 "see `netctl nodes` and the netd log on that node"),
+				       KIND_BUSY));
 	free(one);
 	ask_put(ask);
 }

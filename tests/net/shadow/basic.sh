@@ -32,6 +32,7 @@ wait_for "an answer" 20 answers
 assert_eq "$(cli GET unsaved) $(cli DEBUG DIGEST)" "kept $DIGEST"
 assert_eq "$(on "$SECOND" md5sum /srv/cache/dump.rdb)" "$FILE"
 wait_get n2 'history cache' 'map(select(.event == "failover").detail | test("shadow")) | tojson' '[true]'
+on n2 netctl logs cache | has "resumed from its shadow on $SECOND"
 
 step "the third node gets the next shadow"
 shadow_usable n2 cache

@@ -530,7 +530,6 @@ void lifecycle_import(const char *dir, bool from_checkpoint)
 	saved = field_int(state, "stage");
 	set_main_pid((pid_t)field_int(state, "daemon"));
 	json_decref(state);
-	history_note(from_checkpoint ? "restored on %s" : "migrated to %s", run.here);
 	enter_stage(saved < 0 || saved > (from_checkpoint ? STAGE_POST_DUE : STAGE_STOPPING)
 			    ? STAGE_UP
 			    : (enum stage)saved);

@@ -40,6 +40,7 @@
 #include "userland/run/base/logfile.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/stdio/relay.h"
+#include "userland/run/base/history.h"
 
 /* The preparation grows with the application, but the start of CRIU does not, so it has a short limit. */
 #define CRIU_START_MS 2000
@@ -234,6 +235,10 @@ static void on_resumed(void)
 	if (!migration.from_checkpoint)
 		restore_scheduling();
 	migrate_rt_priority(false); /* not earlier, or the application's boosted threads would preempt us */
+	history_note(migration.plan.shadow	 ? "resumed from its shadow on %s"
+		     : migration.from_checkpoint ? "restored on %s"
+						 : "migrated to %s",
+		     run.here);
 	app_arrived(migration.dir, json_object_get(migration.app, "health"), migration.from_checkpoint);
 	app_signals_release();
 	notice_arrived(migration.from_checkpoint);

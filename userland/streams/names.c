@@ -241,11 +241,11 @@ bool names_need_carrier(const char *app, const char *home)
 	const struct app *is = app_find(app);
 
 	/*
-	 * Do not reconnect while the application is frozen, because a new carrier would restart the paused
-	 * endpoints.
+	 * Do not reconnect while the application is frozen. A new carrier would restart the paused endpoints,
+	 * and would report the connections that the application has opened on the target node as closed.
 	 */
 	return strcmp(away_app_home_of(app), home) == 0 &&
-	       !(is && (is->undecided || carrier_to_home(is, home)));
+	       !(is && (is->undecided || is->leaves || carrier_to_home(is, home)));
 }
 
 static void ask_home(const char *app, const char *home)

@@ -216,12 +216,11 @@ static bool is_draining(int64_t now_ms)
 	return h;
 }
 
+/* Only an outcome clears the mark, and a supervisor may have exited while it waited for the reply. */
 static void mark_leaving(const char *name)
 {
-	struct app *app = app_find(name);
-
-	if (app)
-		app->leaves = true;
+	if (supervisor_is_known(name))
+		app_get(name)->leaves = true;
 }
 
 int64_t requests_turn(int64_t now_ms)

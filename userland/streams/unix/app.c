@@ -21,12 +21,12 @@ struct app *app_find(const char *name)
 	return NULL;
 }
 
-/* Free the entries that have neither endpoints nor carriers. */
+/* Free the entries that have neither endpoints nor carriers, and await no outcome. */
 static void free_unused_apps(void)
 {
 	for (struct app *a = LIST_FIRST(&apps), *next; a; a = next) {
 		next = LIST_NEXT(a, entry);
-		if (LIST_EMPTY(&a->endpoints) && LIST_EMPTY(&a->carriers)) {
+		if (LIST_EMPTY(&a->endpoints) && LIST_EMPTY(&a->carriers) && !a->leaves) {
 			LIST_REMOVE(a, entry);
 			free(a);
 		}

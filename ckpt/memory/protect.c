@@ -94,12 +94,14 @@ int write_protect_register_mapping(int uffd, pid_t pid, uint64_t start, uint64_t
 {
 	_close_ int maps = proc_maps_open(pid);
 	const struct procmap_query now = mapping_from(maps, start);
-	const uint64_t next = limit > end ? mapping_from(maps, now.vma_end).vma_start : 0;
+	const uint64_t next = mapping_from(maps, now.vma_end).vma_start;
 	const uint64_t free_pages = next > now.vma_end ? (next - now.vma_end) / MEMORY_PAGE : 0;
 	struct uffdio_register request = {{start, now.vma_end - start + (free_pages + 1) / 2 * MEMORY_PAGE},
 					  UFFDIO_REGISTER_MODE_WP};
 
 	if (now.vma_start != start || now.vma_end < end || now.vma_end > limit)
+		return -EAGAIN;
+	if (next && next < now.vma_end) /* the mapping has grown between the two queries */
 		return -EAGAIN;
 	if (ioctl(uffd, UFFDIO_REGISTER, &request) < 0)
 		return -errno;

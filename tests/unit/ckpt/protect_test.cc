@@ -9,14 +9,18 @@ extern "C" {
 #include "ckpt/memory/protect.h"
 #include "userland/lib/kernel/write_tracking.h"
 
-static std::function<void()> before_register;
+static std::function<void()> before_register, after_query;
 
 int __real_ioctl(int fd, unsigned long request, void *arg);
 int __wrap_ioctl(int fd, unsigned long request, void *arg)
 {
 	if (request == UFFDIO_REGISTER && before_register)
 		std::exchange(before_register, nullptr)();
-	return __real_ioctl(fd, request, arg);
+	const int result = __real_ioctl(fd, request, arg);
+
+	if (after_query)
+		std::exchange(after_query, nullptr)();
+	return result;
 }
 }
 
@@ -57,10 +61,10 @@ class Protect : public testing::Test {
 	{
 		return mremap(at(page), pages * PAGE, new_pages * PAGE, 0) == at(page);
 	}
-	int register_mapping()
+	int register_mapping(size_t limit = 99)
 	{
 		return write_protect_register_mapping(uffd, getpid(), (uintptr_t)at(1), (uintptr_t)at(11),
-						      (uintptr_t)at(99));
+						      (uintptr_t)at(limit));
 	}
 };
 
@@ -83,4 +87,18 @@ TEST_F(Protect, ANewMappingAcrossTheEndOfTheRequestStaysWhole)
 	before_register = [&] { map(20, 70); };
 	EXPECT_EQ(register_mapping(), 0);
 	EXPECT_TRUE(grow(20, 70, 71));
+}
+
+TEST_F(Protect, AMappingThatGrowsBetweenTheQueriesStaysWhole)
+{
+	after_query = [&] { ASSERT_TRUE(grow(1, 10, 20)); };
+	EXPECT_EQ(register_mapping(), -EAGAIN);
+	EXPECT_TRUE(grow(1, 20, 21));
+}
+
+TEST_F(Protect, AMappingThatGrowsOverAFormerNeighbourStaysWhole)
+{
+	before_register = [&] { ASSERT_TRUE(grow(1, 10, 20)); };
+	EXPECT_EQ(register_mapping(11), 0);
+	EXPECT_TRUE(grow(1, 20, 21));
 }

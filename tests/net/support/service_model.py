@@ -321,10 +321,12 @@ class Run:
         web.change(Definition(next(self.numbers), slow=True), len(NODES))
         assert netctl("n1", *web.words(web.now)).returncode == 0
         caller, *others = self.rng.sample(NODES, len(NODES))
-        done = netctl(caller, "exec", ",".join(others), "--rolling", "--reboot", "--", "true")
+        # A test node loses its images at a reboot, and a rollback may need an earlier one.
+        store, kept, copy = "/var/lib/netssi-files", "/var/lib/netssi/kept-files", ["cp", "-aT", "--update=none"]
+        done = netctl(caller, "exec", ",".join(others), "--rolling", "--reboot", "--", *copy, store, kept)
         assert done.returncode == 0, done.stderr
+        assert netctl(caller, "exec", ",".join(others), "--", *copy, kept, store).returncode == 0
         self.audit()
-        self.spread_image()  # a test node loses its images at a reboot
 
     def kill_netd(self):
         node = self.rng.choice(NODES)

@@ -39,15 +39,13 @@ add_service()
 
 live_migration()
 {
-	local target=n3
-	[ "${BRIEF-}" != 1 ] || target=n1 # no drain follows, and the failover needs n3 as a survivor
 	step "Live-migrate Redis while a client increments a counter"
 	count_start
-	show n1 netctl migrate redis $target
+	show n1 netctl migrate redis n3
 	count_stop
 	stayed_connected
-	wait_for "$target to own port 6379" owned_by 6379 $target
-	good "Redis runs on $target with its memory and its connection."
+	wait_for "n3 to own port 6379" owned_by 6379 n3
+	good "Redis runs on n3 with its memory and its connection."
 }
 
 port_conflict()
@@ -64,13 +62,12 @@ port_conflict()
 # The module dynstream provides the bypass.
 tcp_bypass()
 {
-	local node explain="explain $VIP $VIP:6379" check='.[0].checks[] | select(.what == "local-tcp")'
-	node=$(owner_of 6379)
+	local explain="explain $VIP $VIP:6379" check='.[0].checks[] | select(.what == "local-tcp")'
 	step "Bypass the TCP stack between two services on one node"
-	show "$node" netctl service add near --node "$node" -- count-client -k near "$VIP"
-	wait_for "the connection to use the bypass" is "$node" "$explain" "$check.writes.short >= 100" true
-	value "$node" "$explain" "$check.text" | indent
-	show "$node" netctl service del near
+	show n3 netctl service add near --node n3 -- count-client -k near "$VIP"
+	wait_for "the connection to use the bypass" is n3 "$explain" "$check.writes.short >= 100" true
+	value n3 "$explain" "$check.text" | indent
+	show n3 netctl service del near
 	good "The unmodified client and server used the bypass."
 }
 
@@ -304,7 +301,7 @@ all_steps()
 	unless_brief localhost_migration
 	unless_brief crash
 	director_mode
-	unless_brief drain_node
+	drain_node
 	unless_brief load_balancing
 	[ -z "$guests" ] || volume_migration
 	failover

@@ -42,7 +42,7 @@ has -w memory /proc/"$(cat "$NETDIR/holder")"/root/sys/fs/cgroup/cgroup.controll
 
 step "as in systemd, a reload command that outlasts the program decides the result"
 for mode in mixed control-group; do
-	on n1 ssi-run --detach --name $mode --kill-mode $mode --reload 'kill $MAINPID; tail --pid $MAINPID -f /dev/null; sleep 0.2' \
+	on n1 ssi-run --detach --name $mode --kill-mode $mode --reload 'kill $MAINPID; tail --pid $MAINPID -f /dev/null' \
 		--reload "touch /run/$mode" sleep 1000
 	on n1 supervisor-call $mode reload
 	on n1 test -e /run/$mode
@@ -51,6 +51,25 @@ done
 on n1 ssi-run --detach --name hung --stop-timeout 1s --reload 'kill $MAINPID; sleep 1000' sleep 1000
 assert_fails 1 on n1 timeout 20 supervisor-call hung reload
 wait_for "the exit" 5 gone hung
+
+step "the next command also runs if the supervisor has not yet noticed the exit"
+on n1 mkfifo /run/race.fifo
+on n1 ssi-run --detach --name race --reload 'cat /run/race.fifo' --reload 'touch /run/race' sleep 1001
+on n1 supervisor-call race reload &
+reload=$!
+on n1 timeout 20 sh -ec 'exec 3>/run/race.fifo; init=$(pgrep -ox ssi-run-init); supervisor=$(ps -o ppid= $init)
+	children=$(pgrep -cP $init)
+	await_exits() { until [ "$(pgrep -cP $init)" = $((children - $1)) ]; do sleep 0.02; done; }
+	kill -STOP $supervisor; exec 3>&-; await_exits 1
+	pkill -fx "sleep 1001"; await_exits 2; kill -CONT $supervisor'
+wait $reload
+on n1 test -e /run/race
+
+step "the stop commands finish after the exit"
+on n1 ssi-run --detach --name stops --stop 'kill $MAINPID; tail -s 0.2 --pid $MAINPID -f /dev/null' --stop 'sleep 0.3; touch /run/stops' sleep 1000
+on n1 netctl signal stops TERM
+wait_for "the exit" 5 gone stops
+on n1 test -e /run/stops
 
 step "a forking daemon is reloaded and stopped after a migration"
 # ssi-init migrates with a daemon, and differs between nodes during an upgrade.

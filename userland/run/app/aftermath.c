@@ -95,8 +95,9 @@ void aftermath_begin(int status)
 {
 	const bool waits = field_equals(run.opts.settings, "kill-mode", "control-group") &&
 			   !lifecycle_stop_timed_out();
+	/* SIGKILL is how a user ends an application whose stop command hangs. */
 	const bool has_commands = json_object_get(run.opts.settings, "post-stop") ||
-				  lifecycle_awaits_reload();
+				  lifecycle_awaits_reload() || (hooks_running() && status != SIGKILL);
 
 	if (run.state != RUN_RUNNING || (!waits && !has_commands)) {
 		app_ended(status);

@@ -59,10 +59,19 @@ static void finish(const char *failure)
 	hooks.done(failure);
 }
 
+static pid_t start_worker(const char *blob, int record)
+{
+	const int fds[] = {hooks.output, record};
+	pid_t pid = -ENOENT; /* the program has exited, which the supervisor may not have noticed yet */
+
+	if (strcmp(hooks.option, "post-stop") && !aftermath_is_running())
+		pid = app_ns_run_function(&run.ns, hook_main, blob, fds, 2, APP_NS_APART | APP_NS_BESIDE);
+	return pid == -ENOENT ? app_ns_run_function(&run.ns, hook_main, blob, fds, 2, APP_NS_APART) : pid;
+}
+
 static void start_next(void)
 {
 	json_t *command = json_array_get(json_object_get(run.opts.settings, hooks.option), hooks.next++);
-	const bool has_program = strcmp(hooks.option, "post-stop") && !aftermath_is_running();
 	_free_ char *blob = NULL;
 	_close_ int record = -1;
 
@@ -76,8 +85,7 @@ static void start_next(void)
 	hooks.worker = -ENOMEM;
 	if (record >= 0 && hooks.output >= 0 &&
 	    asprintf(&blob, "%s\n%s", hooks.variables, json_string_value(command) ?: "") >= 0)
-		hooks.worker = app_ns_run_function(&run.ns, hook_main, blob, (int[]){hooks.output, record}, 2,
-						   APP_NS_APART | (has_program ? APP_NS_BESIDE : 0));
+		hooks.worker = start_worker(blob, record);
 	if (hooks.worker < 0)
 		finish(strerror(-hooks.worker));
 }

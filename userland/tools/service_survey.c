@@ -200,12 +200,28 @@ static void report(json_t *list, json_t *row, json_t *problem, const char *remed
 					      problem, "remedy", remedy));
 }
 
-/* A node that does not answer is not known to differ. */
-static void drop_unreachable(json_t *answers)
+/* Removes the nodes without an answer, which are not known to differ. Any node can start a unit that is not blocked. */
+static void report_nodes(json_t *list, json_t *row, json_t *answers, const char *nodes)
 {
-	for (size_t i = json_array_size(answers); i--;)
-		if (json_is_true(described(json_array_get(answers, i), "transient")))
-			json_array_remove(answers, i);
+	for (size_t i = json_array_size(answers); i--;) {
+		const char *node = field_text(json_array_get(answers, i), "node");
+		json_t *description = json_object_get(json_array_get(answers, i), "description");
+
+		if (field_true(description, "unblocked"))
+			report(list, row,
+			       json_sprintf("%s has not blocked the unit, so systemd can start a second "
+					    "server there",
+					    node),
+			       "remove the cause, which `journalctl -u netd` on that node shows");
+		if (!field_true(description, "transient"))
+			continue;
+		if (service_allows_node(node, nodes))
+			report(list, row,
+			       json_sprintf("%s was not compared: %s", node,
+					    field_text(description, "error")),
+			       field_text(description, "remedy"));
+		json_array_remove(answers, i);
+	}
 }
 
 static void survey(json_t *row, json_t *list, bool compares_dirs)
@@ -227,7 +243,7 @@ static void survey(json_t *row, json_t *list, bool compares_dirs)
 	request = service_survey_request(local, definition);
 	json_object_set(request, "surveys", json_true());
 	answers = ask("unit-describe", request);
-	drop_unreachable(answers);
+	report_nodes(list, row, answers, nodes);
 	text = service_survey_differences(local, answers, nodes);
 	if (*text)
 		report(list, row, json_sprintf("not all nodes match %s: %s", field_text(local, "node"), text),

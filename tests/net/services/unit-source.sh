@@ -65,9 +65,18 @@ place()
 	add demo --unit demo --node n1
 	on n1 netctl set lease_ms 60000
 	cluster cut n2
-	assert_empty differences
+	assert_match "$(differences)" '^n2 was not compared: the node [a-z ]*$'
 	cluster heal n2
 	remove_service demo
+
+	step "the status names a node that cannot block the unit"
+	write_unit other ExecStart=/usr/local/bin/demo
+	on n2 sh -c 'cd /etc/systemd/system; mkdir other.service.d; mount -t tmpfs -o ro none other.service.d'
+	add other --unit other --nodes n1
+	assert_match "$(differences)" '^n2 has not blocked the unit'
+	on n2 umount /etc/systemd/system/other.service.d
+	wait_get n1 status '.[0].unit_differences | length' 0 60
+	remove_service other
 }
 
 start()

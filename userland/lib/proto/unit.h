@@ -20,7 +20,7 @@
  *   confirms    the service has just started with assumed directories, so a doubt is a note and not an error
  *   requires    the translation may have that field; netd sets this
  *   surveys     the service exists, and has the field "definition"; no probe runs, and "current" replaces "unit"
- *   all         only "facts", "contents", "active" and "dependents" are wanted, for the "paths" and "writable" of another
+ *   all         only "contents" and the fields after it are wanted, for the "paths" and "writable" of another
  *               node's description; "covered" lists the directories that follow the service
  *
  * The description is {"error","remedy"}, or has these fields:
@@ -34,6 +34,7 @@
  *   contents    {DIRECTORY: checksum}
  *   facts       see run/unit/facts.h
  *   active      the unit's own program is running on this node
+ *   unblocked   systemd has not loaded the drop-in that blocks the unit
  *   dependents  the running services that require the unit
  */
 #ifndef SSI_UNIT_H

@@ -222,6 +222,7 @@ static json_t *describe(const char *unit, json_t *request)
 				  strncmp(field_text(u.state, "SubState"), "auto-restart",
 					  strlen("auto-restart")),
 			  "dependents", unit_active_dependents(u.bus, field_text(u.state, "Id"))));
+	json_object_set_new(description, "unblocked", json_boolean(!u.is_blocked));
 	add_directories(description, &u, request);
 	return description;
 }

@@ -84,6 +84,7 @@ on n1 netctl freeze echo1
 cannot n1 netctl drain n2
 assert_match "$(cat "$TMP/out")" '^echo1 stays: the application is frozen; run .netctl thaw.'
 ! grep 'echo1 to ' "$TMP/err" || fail "a migration was attempted"
+on n1 netctl status | has 'node n2 is drained: it accepts no applications, but still has 1\b'
 on n1 netctl thaw echo1
 on n1 netctl resume n2
 

@@ -102,6 +102,20 @@ static void check_node(void *arg, const struct member_node_status *node)
 	problem(problems, "warning", remedy, "node %s is dead", node->info->name);
 }
 
+static unsigned int count_apps_on(struct netd *n, uint32_t node)
+{
+	const struct kddm_object *obj;
+	unsigned int count = 0;
+	struct app_record v;
+
+	kddm_for_each(n->sets.apps, obj)
+	{
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		count += v.node == node;
+	}
+	return count;
+}
+
 static void check_drained(struct netd *n, json_t *problems)
 {
 	const struct kddm_object *obj;
@@ -110,13 +124,17 @@ static void check_drained(struct netd *n, json_t *problems)
 	kddm_for_each(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), obj)
 	{
 		const struct node_info *info = obj->value;
+		char remaining[32] = "";
 
 		if (info->state == NODE_LEFT || !member_node_is_drained(n->member, info->number))
 			continue;
 		snprintf(remedy, sizeof(remedy), "run `netctl resume %s` when its maintenance is finished",
 			 info->name);
-		problem(problems, "notice", remedy, "node %s is drained: it accepts no applications",
-			info->name);
+		if (count_apps_on(n, info->number))
+			snprintf(remaining, sizeof(remaining), ", but still has %u",
+				 count_apps_on(n, info->number));
+		problem(problems, "notice", remedy, "node %s is drained: it accepts no applications%s",
+			info->name, remaining);
 		if (!apps_list_restarts_awaiting_node_resume(n, info->number, apps))
 			continue;
 		snprintf(remedy, sizeof(remedy), "run `netctl resume %s`, or use ssi-run on another node",

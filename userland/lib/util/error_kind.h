@@ -18,7 +18,7 @@
 #define ERROR_KINDS(X) \
 	X(FAILED, "failed", 1, 0, "The command failed for a reason that has no kind of its own.") \
 	X(USAGE, "usage", 2, 0, "The command line or the request is invalid.") \
-	X(NO_QUORUM, "no-quorum", 3, 1, "The cluster has no quorum, and nothing was changed.") \
+	X(NO_QUORUM, "no-quorum", 3, 1, "The cluster has no quorum, or lost it during the command.") \
 	X(NO_NETD, "no-netd", 4, 0, "netd is not running, or this machine is not a cluster member.") \
 	X(NAME_TAKEN, "name-taken", 5, 0, "Another application has this name.") \
 	X(NEEDS_INIT, "needs-init", 6, 1, "The dump must include ssi-init and the IPC namespace.") \

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+
 #include "userland/lib/util/error_kind.h"
 
 struct ask {

@@ -25,9 +25,8 @@ enum service_goal { SERVICE_RUN = 1, SERVICE_STOP, SERVICE_DELETE };
 #define SERVICE_VOLUME	  0x04
 #define SERVICE_AFTER	  0x08
 #define SERVICE_FEW_FILES 0x10 /* set by release 0.4, whose starts then have systemd's limit of open files */
-#define SERVICE_WORKED \
-	0x20 /* an instance of this definition was healthy after a minute, or when it was halted */
-#define SERVICE_FAILED 0x40 /* the definition had not worked when the service was last stopped or changed */
+#define SERVICE_WORKED	  0x20 /* an instance of this definition was healthy after a minute, or at its halt */
+#define SERVICE_FAILED	  0x40 /* the definition had not worked when the service was last stopped or changed */
 
 /* The definition (lib/proto/service.h) follows as JSON text with a NUL. */
 struct service_record {

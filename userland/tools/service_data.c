@@ -2,6 +2,7 @@
 #include "userland/tools/service_data.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "userland/lib/proto/netdclient.h"
@@ -79,7 +80,8 @@ static int drain_one(struct netctl *c, json_t *service, json_t *drained)
 
 	if (!c->json)
 		fprintf(stderr, "  the data of %s ...\n", name);
-	r = migrate(c, json_pack("{ss ss}", "app", name, "node", "auto"), NULL, &answer);
+	r = migrate(c, json_pack("{ss ss ss}", "app", name, "node", "auto", "cause", "netctl drain"), NULL,
+		    &answer);
 	if (r < 0)
 		return netctl_no_answer(r);
 	if (field_int(answer, "code") >= EXIT_NO_QUORUM)
@@ -110,6 +112,14 @@ static bool has_stayed(json_t *drained, const char *name)
 	return false;
 }
 
+/* Just after a shadow's takeover, the record of the data still names the failed node. */
+static bool has_data_on(json_t *service, const char *node)
+{
+	const char *runs_on = json_string_value(json_array_get(json_object_get(service, "nodes"), 0));
+
+	return field_equals(service, "data_node", node) && (!runs_on || !strcmp(runs_on, node));
+}
+
 int service_data_drain(struct netctl *c, const char *node, json_t *drained)
 {
 	json_auto_t *services = NULL;
@@ -120,7 +130,7 @@ int service_data_drain(struct netctl *c, const char *node, json_t *drained)
 
 	json_array_foreach(services, i, row)
 	{
-		if (r == EXIT_OK && field_equals(row, "data_node", node) &&
+		if (r == EXIT_OK && has_data_on(row, node) &&
 		    !has_stayed(drained, field_text(row, "service")))
 			r = drain_one(c, row, drained);
 	}

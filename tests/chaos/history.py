@@ -31,6 +31,7 @@ class Expected:
     ended: float
     certain: bool  # a failed command may or may not have taken effect
     repeats: bool
+    needs_fault: bool
 
     def matches(self, event):
         return self.kind == kind_of(event) and self.object in (None, event["object"]) and self.node in (None, event["node"])
@@ -42,9 +43,9 @@ class Ledger:
     def __init__(self):
         self.entries = []
 
-    def expect(self, kind, name, began, certain, node=None, late=False, repeats=False):
+    def expect(self, kind, name, began, certain, node=None, late=False, repeats=False, needs_fault=False):
         ended = math.inf if late else time.monotonic()
-        self.entries.append(Expected(kind, name, node, began, ended, bool(certain), repeats))
+        self.entries.append(Expected(kind, name, node, began, ended, bool(certain), repeats, needs_fault))
 
     def command(self, via, words, began, result):
         verb, row = words[0], (result.objects or [{}])[0]
@@ -64,8 +65,8 @@ class Ledger:
         if verb in ("drain", "resume", "balance"):
             for move in row.get("moved") or row.get("moves") or []:
                 self.expect("migrated by " + verb, move["app"], began, "frozen_ms" in move, move.get("to") or move.get("node"))
-            if not result:
-                self.expect("migrated by " + verb, None, began, False, repeats=True)
+            # The result lists only the migrations that their source has confirmed, and a fault can prevent that.
+            self.expect("migrated by " + verb, None, began, False, repeats=True, needs_fault=bool(result))
 
 
 class HistoryCheck:
@@ -112,7 +113,8 @@ class HistoryCheck:
             else:
                 found[entry] = min(index for index in matches if index > after)
                 del unused[found[entry]]
-        possible = [entry for entry in self.ledger.entries if not self.is_required(entry)]
+        possible = [entry for entry in self.ledger.entries
+                    if not self.is_required(entry) and (self.world.faults or not entry.needs_fault)]
         for event in unused.values():
             entry = next((entry for entry in possible if entry.matches(event)), None)
             if entry and not entry.repeats:

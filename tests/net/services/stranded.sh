@@ -64,6 +64,9 @@ for rule in --nodes=n3 --move=never; do
 	on n3 netctl service del pinned
 done
 assert_eq "$(get n3 'history b' 'map(select(.event == "migrated"))[-1].cause')" 'netctl drain' "the cause of the data's migration"
+on n3 netctl history b >"$TMP/history"
+has 'from n3 to n., only the data' "$TMP/history"
+lacks 'ssi-run' <"$TMP/history"
 on n1 netctl migrate b n3
 
 step "a node with such data cannot leave before a drain has moved the data"

@@ -156,8 +156,6 @@ void service_fail_waiting_commands(void);
 /* ---- carrier.c ---- */
 
 int data_move_placeholder_commands_register(struct netd *n);
-/* Only its own node knows for certain whether an application is a carrier. */
-bool app_may_be_data_move_placeholder(const struct app_record *app);
 /* Returns true if the local application is a carrier that has arrived, or that no migration has used for some time. */
 bool data_move_placeholder_is_done_or_idle(struct netd *n, const char *name, const struct app_record *app);
 

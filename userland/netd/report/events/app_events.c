@@ -5,6 +5,7 @@
 #include "events.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/member/member.h"
+#include "userland/netd/services/services.h"
 #include "userland/netd/sets/stamp_age.h"
 #include "userland/netd/sets/suspended_table.h"
 #include "userland/netd/sets/service_table.h"
@@ -17,6 +18,7 @@
 struct app {
 	char name[APP_NAME_MAX];
 	struct app_record record;
+	bool is_carrier; /* stands in for a stopped service whose data migrates */
 };
 
 static struct event event_of(struct netd *n, const struct kddm_object *obj, struct app *app)
@@ -25,10 +27,12 @@ static struct event event_of(struct netd *n, const struct kddm_object *obj, stru
 
 	tables_key_to_app_name(obj, app->name);
 	tables_copy_value_zero_padded(obj, &app->record, sizeof(*v));
+	app->is_carrier = !(v->flags & APP_SERVICE) && app_may_be_data_move_placeholder(v) &&
+			  service_find(&n->sets, app->name);
 	return (struct event){.group = v->flags & APP_SERVICE ? EVENTS_RARE : EVENTS_FAILED_RUN,
-			      .type = v->flags & APP_SERVICE ? "service"
-				      : v->rules.job	     ? "job"
-							     : "app",
+			      .type = v->flags & APP_SERVICE || app->is_carrier ? "service"
+				      : v->rules.job				? "job"
+										: "app",
 			      .object = app->name,
 			      .node = member_node_name(n->member, v->node)};
 }
@@ -97,7 +101,7 @@ void describe_app_change(const struct table_change *c)
 	const struct event e = event_of(c->netd, c->obj ?: c->old, &app);
 
 	/* The record of the instance or of the shadow says more. */
-	if (app.record.flags & APP_SERVICE || field_true(c->note, "takeover"))
+	if (app.record.flags & APP_SERVICE || app.is_carrier || field_true(c->note, "takeover"))
 		return;
 	if (!c->old)
 		add_start(c, e, &app);
@@ -114,7 +118,7 @@ static void add_migration(const struct table_change *c, const char *name, const 
 		   *to = member_node_name(c->netd->member, m->dst);
 	const struct kddm_object *obj = kddm_find_object(c->netd->sets.apps, name, strlen(name));
 	const double downtime_ms = field_number(c->note, "downtime_ms");
-	struct app app;
+	struct app app = {0};
 	struct event e = obj ? event_of(c->netd, obj, &app) : (struct event){.type = "app", .object = name};
 
 	e.event = failure ? "migration-failed" : "migrated";
@@ -124,10 +128,10 @@ static void add_migration(const struct table_change *c, const char *name, const 
 	e.actor = SENTENCE("%.*s", (int)sizeof(m->order.actor), m->order.actor);
 	e.cause = *m->order.cause ? SENTENCE("%.*s", (int)sizeof(m->order.cause), m->order.cause)
 				  : "unknown, because a node has failed or runs release 0.4";
-	e.value = (uint64_t)(downtime_ms * 1000);
+	e.value = app.is_carrier ? 0 : (uint64_t)(downtime_ms * 1000);
 	e.detail = failure   ? SENTENCE("from %s to %s: %s", from, to, failure)
 		   : e.value ? SENTENCE("from %s to %s, downtime %.0f ms", from, to, downtime_ms)
-			     : SENTENCE("from %s to %s", from, to);
+			     : SENTENCE("from %s to %s%s", from, to, app.is_carrier ? ", only the data" : "");
 	/* The failure of a node removes the order from the record, so the first event is the better one. */
 	if ((e.value && *m->order.cause) || !history_find(e.id))
 		history_add(c->batch, &e);
@@ -285,7 +289,8 @@ void describe_app_losses(const struct table_change *c, uint32_t node, bool suspe
 		if (shadow && shadow->usable.node) /* the takeover reports the outcome */
 			continue;
 		tables_read_migration_record(&c->netd->sets, app.name, &m, NULL);
-		if (obj->owner != node || m.step == MOVE_IMAGE_COMPLETE || app.record.flags & APP_SERVICE)
+		if (obj->owner != node || m.step == MOVE_IMAGE_COMPLETE || app.record.flags & APP_SERVICE ||
+		    app.is_carrier)
 			continue;
 		e.event = "suspended";
 		e.cause = cause;
@@ -318,7 +323,7 @@ void describe_suspension_change(const struct table_change *c)
 	e.detail = "nothing was lost";
 	if (!c->obj)
 		e = loss_of(e, &app, cause);
-	if (c->obj || !(app.record.flags & APP_SERVICE))
+	if (!app.is_carrier && (c->obj || !(app.record.flags & APP_SERVICE)))
 		history_add(c->batch, &e);
 }
 

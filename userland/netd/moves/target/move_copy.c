@@ -219,7 +219,9 @@ void move_copy_fail_as(struct move_target *t, enum error_kind kind, const char *
 	vsnprintf(t->why, sizeof(t->why), fmt, ap);
 	va_end(ap);
 	withdraw_token(t);
-	log_err("migration of %s from %s: %s", t->app, member_node_name(t->netd->member, t->src), t->why);
+	if (!t->fails_quietly)
+		log_err("migration of %s from %s: %s", t->app, member_node_name(t->netd->member, t->src),
+			t->why);
 	move_target_discard_restored_app(t);
 }
 

@@ -510,6 +510,8 @@ void move_target_reconcile_with_record(struct netd *n, const char *app, const st
 	} else if (state == SUPERVISOR_RESTORED && m->step == MOVE_FLIPPED) {
 		move_target_resume_restored_app_if_ready(t);
 	} else {
+		/* A shadow may have made room, which is no failure. The source logs any other case. */
+		t->fails_quietly = !k && m->step == MOVE_PREPARED;
 		move_copy_fail(t, "%s",
 			       k ? "netd restarted during the migration"
 				 : "the application's supervisor on the target node has exited");

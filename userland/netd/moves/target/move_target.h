@@ -29,6 +29,7 @@ struct move_target {
 	json_t *received; /* statistics from the supervisor */
 	/* program files with a different path here (move_program.h); NULL with an older supervisor */
 	json_t *program;
+	bool fails_quietly;
 	char why[256];
 	enum error_kind kind;	    /* of `why` */
 	struct arrival arrival;	    /* ends when the copy is restored or abandoned */

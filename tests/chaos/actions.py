@@ -96,6 +96,8 @@ def restart_netd(world, rng, via):
             with world.without(node):
                 world.journal.log(f"> {node}: restart netd")
                 world.cluster.must("netd", node, "stop")
+                if world.faults:  # a cluster without a leader cannot extend the lease
+                    world.faults[node].add("netd-stopped")
                 world.cluster.start_netd(node)
                 world.journal.log(f"< {node}: restart netd")
             world.journal.count("netd-restarts")

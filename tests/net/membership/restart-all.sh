@@ -106,3 +106,22 @@ cluster netd n3 start
 all_up
 wait_get n1 apps '.[] | select(.node == "n3").state' running
 assert_eq "$(cli -p 6381 PING) $(on n3 pgrep -x redis-server)" "PONG $pid"
+
+step "a stopping node accepts links while it waits for its extended lease, because a new leader would need them"
+on n1 netctl set lease_ms 60000
+leader=$(get n1 status '.[0].leader')
+read -r stops starts <<<"${NODES/$leader/}"
+wait_get "$stops" status '.[0].lease_left_ms > 30000' true
+cluster netd "$starts" kill
+on "$leader" pkill -STOP -x netd
+log=$NETDIR/log/$stops/netd.log
+lines=$(wc -l <"$log")
+# Prints the log up to the end of the wait.
+logged() { sed "1,${lines}d; /the lease is valid/q" "$log"; }
+is_stopping() { logged | has stopping; }
+cluster netd "$stops" stop &
+wait_for "the stop" 5 is_stopping
+cluster netd "$starts" start
+wait $!
+logged | lacks 'is shutting down'
+on "$leader" pkill -CONT -x netd

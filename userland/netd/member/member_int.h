@@ -204,7 +204,8 @@ void member_own_node_report_if_lagging(struct member *m);    /* report if this n
 /* member_stop.c */
 void member_shutdown_state_init(struct member *m);
 bool member_is_stopping(const struct member *m); /* netd is shutting down */
-void member_on_peer_shutdown(struct member *m);	 /* a node has announced its own shutdown */
+bool member_awaits_extended_lease(const struct member *m);
+void member_on_peer_shutdown(struct member *m); /* a node has announced its own shutdown */
 void member_shutdown_tick(struct member *m);
 
 /* member_lead.c */

@@ -160,6 +160,14 @@ static void hello_join(struct member *m, struct secure_conn *c, json_t *hello)
 		member_handle_join_hello(m, c, hello);
 }
 
+/* The extended lease may have to come from a new leader, whose election may need this node's vote. */
+static bool stop_excludes(const struct member *m, const char *purpose)
+{
+	const bool is_link = !strcmp(purpose, "raft") || !strcmp(purpose, "peer");
+
+	return member_is_stopping(m) && !(is_link && member_awaits_extended_lease(m));
+}
+
 void member_handle_hello(void *arg, struct secure_conn *c, const char *identity, json_t *hello)
 {
 	const char *purpose = field_string(hello, "purpose");
@@ -174,7 +182,7 @@ void member_handle_hello(void *arg, struct secure_conn *c, const char *identity,
 					    : "the hello message has no purpose field");
 		return;
 	}
-	if (member_is_stopping(m) || !member_consensus_is_running(m)) {
+	if (stop_excludes(m, purpose) || !member_consensus_is_running(m)) {
 		secure_conn_refuse_hello(c, KIND_BUSY, "try again later",
 					 "the contacted node is shutting down");
 		return;

@@ -28,6 +28,11 @@ bool member_is_stopping(const struct member *m)
 	return m->ending->step != STOP_NOT;
 }
 
+bool member_awaits_extended_lease(const struct member *m)
+{
+	return m->ending->step == STOP_HOLDS;
+}
+
 void member_on_peer_shutdown(struct member *m)
 {
 	m->ending->away_ms = member_now_ms();

@@ -66,10 +66,12 @@ wait $reload
 on n1 test -e /run/race
 
 step "the stop commands finish after the exit"
-on n1 ssi-run --detach --name stops --stop 'kill $MAINPID; tail -s 0.2 --pid $MAINPID -f /dev/null' --stop 'sleep 0.3; touch /run/stops' sleep 1000
+on n1 ssi-run --detach --name stops --stop 'kill $MAINPID; tail -s 0.2 --pid $MAINPID -f /dev/null' \
+	--stop 'setsid -w sleep 0.3' --stop 'touch /run/stops; sleep 1000' --stop-timeout infinity sleep 1000
 on n1 netctl signal stops TERM
+wait_for "the last command" 5 on n1 test -e /run/stops
+on n1 netctl signal stops KILL
 wait_for "the exit" 5 gone stops
-on n1 test -e /run/stops
 
 step "a forking daemon is reloaded and stopped after a migration"
 # ssi-init migrates with a daemon, and differs between nodes during an upgrade.

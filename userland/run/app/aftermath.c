@@ -74,7 +74,7 @@ static void on_poll(struct timer *t)
 	if (run.ns.init <= 0)
 		return;
 	loop_timer(t, POLL_MS);
-	if (step == AFTERMATH_KILLS)
+	if (step == AFTERMATH_KILLS && !hooks_running()) /* a command may have its own session, as with su */
 		aftermath_signal(SIGKILL);
 	if (cgroup_is_fenced(run.ns.cgroup))
 		return;

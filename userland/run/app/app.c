@@ -390,8 +390,11 @@ int app_signal_program(int sig, bool group)
 	pid_t pid = run.ns.nested ? run.ns.first : lifecycle_main_pid();
 	int instead = run.ns.nested ? pid_one_replacement(run.main_pid, sig) : 0;
 
-	if (aftermath_is_running())
+	if (aftermath_is_running()) {
+		if (sig == SIGKILL && !strcmp(hooks_running() ?: "", "stop"))
+			hooks_cancel("the command of --stop was killed");
 		return aftermath_signal(sig);
+	}
 	if (sig == SIGKILL && lifecycle_is_forking()) { /* the daemon may not be known yet */
 		app_ns_kill_process(&run.ns, pid, sig);
 		pid = ROOT_PID;

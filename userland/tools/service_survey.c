@@ -212,7 +212,7 @@ static void report_nodes(json_t *list, json_t *row, json_t *answers, const char 
 			       json_sprintf("%s has not blocked the unit, so systemd can start a second "
 					    "server there",
 					    node),
-			       "remove the cause, which `journalctl -u netd` on that node shows");
+			       "if this persists, `journalctl -u netd` on that node shows the cause");
 		if (!field_true(description, "transient"))
 			continue;
 		if (service_allows_node(node, nodes))

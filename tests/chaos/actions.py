@@ -96,11 +96,12 @@ def restart_netd(world, rng, via):
             with world.without(node):
                 world.journal.log(f"> {node}: restart netd")
                 world.cluster.must("netd", node, "stop")
-                if world.faults:  # a cluster without a leader cannot extend the lease
+                # A cluster without a leader cannot extend the lease.
+                if world.faults and not any(row["node"] == node and row["away"] for row in world.get("nodes")):
                     world.faults[node].add("netd-stopped")
                 world.cluster.start_netd(node)
                 world.journal.log(f"< {node}: restart netd")
-            world.journal.count("netd-restarts")
+                world.journal.count("netd-restarts")
 
 
 def rotate_key(world, rng, via):

@@ -31,7 +31,7 @@ def job(world, rng, via):
 def submit(world, node, name, lines, status):
     with world.lock:
         world.origins[node] += 1
-    began = time.monotonic()
+    began, restarts = time.monotonic(), world.journal.counts["netd-restarts"]
     result = world.cluster.on(node, "ssi-run", "--job", "--user", world.user, "--name", name, REMOTE + "/job.sh",
                               name, str(lines), str(status))
     with world.lock:
@@ -39,8 +39,10 @@ def submit(world, node, name, lines, status):
     events = history(world)[name]
     for kind in "submitted", "started":
         world.cluster.ledger.expect(kind, name, began, events)
+    # The history lacks the status of a job that ends while its node's netd is down.
+    netd_was_up = not world.unavailable and restarts == world.journal.counts["netd-restarts"]
     world.cluster.ledger.expect("failed" if status else "finished", name, began,
-                                result.status == status and not world.faults, late=True)
+                                result.status == status and netd_was_up and not world.faults, late=True)
     detail = (f"{name} from {node} recorded {events}; status {result.status}, expected {status}; "
               f"lines {result.out.split()}, expected {lines}; {result.message}")
     world.journal.log(detail)

@@ -36,3 +36,15 @@ on n2 pkill -KILL -x redis-server
 cluster netd n2 start
 wait_for "the claim is gone" 5 no_owner n1
 wait_get n1 apps length 0
+
+step "the history has the status of a program that exits before a restarted netd has caught up"
+on n1 netctl set lease_ms 60000
+wait_get n2 status '.[0].lease_left_ms > 30000' true
+on n2 ssi-run --detach --name early sh -c 'sleep 1001; exit 7'
+cluster netd n2 stop
+cluster cut n2
+cluster netd n2 start
+on n2 pkill -fx 'sleep 1001'
+wait_for "netd notices the exit" 10 grep -q 'early exited with status 7' "$NETDIR/log/n2/netd.log"
+cluster heal n2
+wait_get n1 'history early' '.[-1].cause' 'exit status 7' 30

@@ -25,8 +25,10 @@ struct app_run {
 
 /* {NAME: the supervisor's event `exited`, with the epoch of the run}, until the name is released */
 static json_t *exits;
+/* {NAME: event} from the time before the table was current, when the epoch was unknown */
+static json_t *early_exits;
 
-void apps_note_exit(struct netd *n, const char *name, json_t *event)
+static void note_exit(struct netd *n, const char *name, json_t *event)
 {
 	const struct kddm_object *obj;
 
@@ -36,6 +38,24 @@ void apps_note_exit(struct netd *n, const char *name, json_t *event)
 	exits = exits ?: json_object();
 	json_object_set_new(exits, name,
 			    json_pack("{sO sI}", "event", event, "epoch", (json_int_t)obj->epoch));
+}
+
+void apps_note_exit(struct netd *n, const char *name, json_t *event)
+{
+	note_exit(n, name, event);
+	if (apps_initial_reconcile_is_done(n))
+		return;
+	early_exits = early_exits ?: json_object();
+	json_object_set(early_exits, name, event);
+}
+
+void apps_note_early_exits(struct netd *n)
+{
+	const char *name;
+	json_t *event;
+
+	json_object_foreach(early_exits, name, event) note_exit(n, name, event);
+	json_object_clear(early_exits);
 }
 
 static json_t *exit_of(const struct app_run *l)

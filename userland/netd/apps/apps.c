@@ -350,6 +350,7 @@ void apps_reconcile_with_supervisors(struct netd *n)
 	const struct kddm_object *obj;
 	struct app_record v;
 
+	apps_note_early_exits(n);
 	kddm_for_each(n->sets.apps, obj)
 	{
 		char name[APP_NAME_MAX];

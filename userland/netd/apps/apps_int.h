@@ -59,5 +59,7 @@ json_t *app_record_to_json(struct netd *n, const struct kddm_object *obj);
 
 /* Keeps the supervisor's event `exited` for the history. */
 void apps_note_exit(struct netd *n, const char *name, json_t *event);
+/* Assigns the exits that were noted before the table was current to their runs. */
+void apps_note_early_exits(struct netd *n);
 
 #endif

@@ -14,9 +14,9 @@ PERMANENT = re.compile(r"process ssi-streams$|file /srv/(db|store|shadowed)(\.mo
 EXPIRING = re.compile(r"flow |stream tcp |entry ")
 EXPIRY_SECONDS = 75
 # The daemons' use of resources varies, but a leak for each migration or fault exceeds these margins in a long run.
-# netd's heap has the Raft log since the last snapshot. Each of its 16 worker threads has a malloc arena, which stays at
-# its peak of up to 3 MB because netd locks its memory.
-MARGINS = {"descriptor netd": 12, "descriptor ssi-streams": 40, "megabyte netd heap": 10, "megabyte netd other": 48,
+# netd's heap has the history, and the Raft log since the last snapshot. Each of its 16 worker threads has a malloc
+# arena, which stays at its peak of up to 3 MB because netd locks its memory.
+MARGINS = {"descriptor netd": 12, "descriptor ssi-streams": 40, "megabyte netd heap": 13, "megabyte netd other": 48,
            "megabyte ssi-streams heap": 6, "megabyte ssi-streams other": 8}
 
 

@@ -163,9 +163,9 @@ static void hello_join(struct member *m, struct secure_conn *c, json_t *hello)
 /* The extended lease may have to come from a new leader, whose election may need this node's vote. */
 static bool stop_excludes(const struct member *m, const char *purpose)
 {
-	const bool is_link = !strcmp(purpose, "raft") || !strcmp(purpose, "peer");
+	const bool starts_work = !strcmp(purpose, "join") || !strcmp(purpose, "stream");
 
-	return member_is_stopping(m) && !(is_link && member_awaits_extended_lease(m));
+	return member_is_stopping(m) && (starts_work || !member_awaits_extended_lease(m));
 }
 
 void member_handle_hello(void *arg, struct secure_conn *c, const char *identity, json_t *hello)

@@ -20,6 +20,7 @@
 #include "userland/streams/requests.h"
 #include "userland/streams/loopback/tcp_call.h"
 #include "userland/streams/loopback/tunnel.h"
+#include "userland/streams/loopback/upkeep.h"
 #include "userland/streams/protocol/datagram.h"
 
 #define ROUND	    64	       /* packets per call, for fairness */
@@ -154,6 +155,17 @@ static void route(const struct packet_frame *f, bool by_lo)
 	}
 }
 
+/* The other connection is half open if its client's node has rebooted within the lease. The probe then ends it. */
+static void refuse_taken_ports(const struct packet *p, const char *node)
+{
+	struct end *caller, *called;
+	const struct split_conn *other = split_find(&p->pair, &caller, &called);
+
+	refuse(p, node);
+	if (other && !other->pending)
+		upkeep_probe(other);
+}
+
 /*
  * If another connection uses the ports, reset the SYN so that the client picks another port instead of
  * retrying for minutes. In case of doubt, drop the SYN, because its retransmission will be decided.
@@ -165,7 +177,7 @@ static void receive_syn(const struct packet_frame *f, const struct packet *p)
 	else if (tcp_call_in(&p->pair, f->origin))
 		route(f, false);
 	else if (!tcp_call_is_ambiguous(&p->pair))
-		refuse(p, f->origin);
+		refuse_taken_ports(p, f->origin);
 }
 
 /* The sender is on the frame's origin node or, if that field is empty, on the node that sent the frame. */

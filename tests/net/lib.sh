@@ -258,6 +258,9 @@ redis()
 	on "$node" ssi-run --detach "$@" redis-server --port 6379 --protected-mode no --save ''
 }
 
+# flush_neighbours NODE [SELECTOR...]: ip gives up if traffic keeps recreating an entry, but has deleted each one by then.
+flush_neighbours() { local out; out=$(on "$1" ip neigh flush all "${@:2}") || assert_match "$out" 'Flush not complete'; }
+
 cli() { on client timeout 20 redis-cli -h $VIP "$@"; }
 
 session() { coproc SESSION { on client redis-cli -h $VIP -p "${1:-6379}"; }; }

@@ -22,7 +22,7 @@ take_address()
 {
 	on "$1" ip addr del $ADDR/24 dev eth0 2>/dev/null || :
 	on "$2" ip addr add $ADDR/24 dev eth0
-	on client ip neigh flush dev eth0
+	flush_neighbours client
 }
 
 # bring APP FROM TO: dump APP and transfer its images to TO, where a supervisor must be running.

@@ -26,7 +26,7 @@ on client ping -c 3 -i 0.2 -W 1 $VIP | lacks DUP || fail "no node or several nod
 
 step "ARP requests from nodes do not overwrite the client's neighbour entry for the VIP"
 for n in n1 n2 n3; do
-	on $n ip neigh flush all
+	flush_neighbours $n
 	on $n ping -q -c 1 -W 10 10.77.0.250
 done
 assert_eq "$(on client ip neigh show $VIP | grep -oi 'lladdr [0-9a-f:]*')" "lladdr $mac"
@@ -58,5 +58,5 @@ for n in n1 n2 n3; do
 	wait_get $n vips length 0
 	wait_for "no trace of $VIP on $n" 5 on $n sh -c "! ip route show table all | grep -q $VIP && ! ip rule | grep -q $VIP"
 done
-on client ip neigh flush all
+flush_neighbours client
 assert_fails 1 on client ping -q -c 1 -W 1 $VIP

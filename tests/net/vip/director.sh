@@ -43,7 +43,7 @@ for to in n2 $(! full || echo n3 n1); do
 	on n1 netctl migrate redis-server $to
 	[ "$(front)" = $to ] || wait_get n1 "explain 10.77.0.250 $VIP:6379" \
 		".[0] | .node + \" \" + (.nodes[] | select(.node == \"$(front)\") | .verdict + \" \" + .for)" "$to FORWARD $to"
-	on $to ip neigh flush all nud reachable nud stale nud delay
+	flush_neighbours $to nud reachable nud stale nud delay
 	for from in client n1 n2 n3; do
 		for address in $VIP $VIP6; do
 			assert_eq "$(on $from timeout 20 redis-cli -h "$address" PING)" PONG "$from calls $address on $to"

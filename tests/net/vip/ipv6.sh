@@ -41,10 +41,10 @@ done
 
 step "neighbour discovery advertises the VIP's MAC but uses the node's MAC as Ethernet source"
 cluster capture start
-on client ip neigh flush all
+flush_neighbours client
 on client ping -q -c 3 -i 0.2 -W 1 $VIP6
 assert_eq "$(on client ip neigh show $VIP6 | grep -oi 'lladdr [0-9a-f:]*')" "lladdr $mac"
-on n2 ip neigh flush all
+flush_neighbours n2
 on n2 ping -q -c 1 -W 1 -I $VIP6 fd77::250 || : # The reply may be steered to another node.
 cluster capture stop
 tcpdump -e -n -v -r "$NETDIR/capture.pcap" icmp6 >"$TMP/nd" 2>/dev/null
@@ -186,6 +186,6 @@ for n in n1 n2 n3; do
 	wait_for "no trace of $VIP6 on $n" 5 eval "! trace $n"
 	on $n ip -6 rule | has '^0:.*lookup local'
 done
-on client ip neigh flush all
+flush_neighbours client
 assert_fails 1 on client ping -q -c 1 -W 1 $VIP6
 assert_eq "$(answer client $VIP 8001)" both

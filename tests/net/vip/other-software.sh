@@ -28,7 +28,7 @@ pong() { [ "$(on "$1" timeout 2 redis-cli -h "${2:-$VIP}" PING 2>/dev/null)" = P
 pings() { on "$1" ping -q -c 1 -W 1 "$2" >/dev/null; }
 rules() { on "$1" ip "${2:--4}" rule | tr '\t' ' '; }
 ours_second() { rules "$1" | sed -n 2p | has "to $VIP iif eth0 lookup local"; }
-forget() { on client ip neigh flush all; }
+forget() { flush_neighbours client; }
 
 step "a VIP is added beside a source rule, tcx programs, arp_ignore and kube-proxy's masquerade rule"
 on n1 sh -ec 'ip route add default via 10.77.0.250 table 5; ip rule add pref 100 from 10.77.0.1 lookup 5

@@ -302,10 +302,17 @@ static int take_all(struct stream *s)
 	return r;
 }
 
+/* Was the stream reset, or has it timed out? A write can consume the error, but a retired stream has no writes. */
+static bool is_broken(const struct stream *s, uint32_t events)
+{
+	return s->joined && events & (s == s->link->stream ? EPOLLHUP : EPOLLERR);
+}
+
 static void ready(void *of, uint32_t events)
 {
 	struct stream *s = of;
 	struct link *l = s->link;
+	const bool broken = is_broken(s, events);
 	ssize_t n;
 
 	if (s == l->stream && events & EPOLLOUT)
@@ -326,6 +333,8 @@ static void ready(void *of, uint32_t events)
 	if (s == l->stream)
 		reconnect(l);
 	free_retired(s);
+	if (broken) /* netd reports no failure if the node has rebooted within its lease */
+		upkeep_probe_node(l->node);
 }
 
 /* ---- timers ---- */

@@ -125,9 +125,25 @@ int64_t upkeep_turn(int64_t now_ms)
 
 /* ---- node failure ---- */
 
+static bool is_on_node(const struct end *e, const char *node)
+{
+	return e->place == END_ELSEWHERE && strcmp(e->node, node) == 0;
+}
+
+static void probe_if_on_node(struct split_conn *c, void *node)
+{
+	if ((is_on_node(&c->from, node) || is_on_node(&c->to, node)) && !c->pending && !is_stale(c))
+		upkeep_probe(c);
+}
+
+void upkeep_probe_node(const char *node)
+{
+	split_each(probe_if_on_node, (void *)node);
+}
+
 static bool mark_gone_if_on_node(struct end *e, const char *node)
 {
-	if (e->place != END_ELSEWHERE || strcmp(e->node, node))
+	if (!is_on_node(e, node))
 		return false;
 	e->place = END_GONE;
 	*e->node = '\0';

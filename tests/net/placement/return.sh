@@ -85,3 +85,20 @@ on n3 strace -p "$(on n3 pidof netd)" -e trace=/clone -e inject=/clone:delay_ent
 wait_for "strace attaches" 30 grep -qs attached "$TMP/trace"
 assert_eq "$(get n1 'resume n3 --return' '.[0] | [any(.moved[]; .app == "slow"), .stayed] | tojson')" '[true,[]]'
 assert_match "$(cluster log n1; cluster log n2)" 'migration of .*: n3: the (request timed out|node cannot be reached)'
+
+step "an application returns although the drained node has not reported its migration"
+on n1 netctl drain n2
+on n1 netctl resume n2
+idler n2 unreported --nodes n1,n2
+gate_criu n1 "$IN_MIGRATION"
+wait_get n3 nodes 'all(.state == "up" and (.away | not))' true
+on n1 touch /run/shut
+on n3 netctl drain n2 &
+drain=$!
+wait_get n3 moves '.[] | select(.app == "unreported").step' image-complete 20
+cluster netd n2 kill
+on n1 rm /run/shut
+runs_on unreported n1
+restart_netd n2
+wait $drain
+assert_eq "$(get n3 'resume n2 --return' 'any(.[0].moved[]; .app == "unreported")')" true

@@ -265,6 +265,22 @@ static uint32_t drain_origin(struct drain *d)
 		       : d->node;
 }
 
+/* A migration can complete although its source has failed to report that. The application must still return. */
+static void drain_await_outcome(uv_timer_t *t)
+{
+	struct drain *d = t->data;
+	struct netd *n = d->netd;
+	bool is_live = n->datapath && member_get_own_status(n->member) == MEMBER_LIVE;
+	struct app_record v;
+
+	if (is_live && tables_read_app_record(&n->sets, d->app, &v, NULL) && v.node == d->target)
+		origin_record(n, d->app, d->origin, d->target, drain_recorded, d);
+	else if (is_live && !d->closed && member_node_is_drained(n->member, d->node) && drain_undecided(d))
+		uv_timer_start(t, drain_await_outcome, BUSY_RETRY_MS, 0);
+	else
+		drain_next(d);
+}
+
 static void drain_moved(void *arg, int status, json_t *answer)
 {
 	struct drain *d = arg;
@@ -284,7 +300,7 @@ static void drain_moved(void *arg, int status, json_t *answer)
 		   !drain_undecided(d)) {
 		drain_refused(d, error ? error : rpc_reply_describe_failure(status, NULL), answer);
 	}
-	drain_next(d);
+	drain_await_outcome(&d->retry);
 }
 
 static void drain_move(struct drain *d)

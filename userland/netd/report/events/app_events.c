@@ -345,7 +345,7 @@ void on_suspension_removed(void *netd, const struct kddm_object *old)
 		SENTENCE("node %s was declared dead, and another program took the name, a port or the data",
 			 e.node));
 	tables_read_app_record(&n->sets, app.name, &successor, NULL);
-	if (!(app.record.flags & APP_SERVICE) && !(successor.flags & APP_STANDBY) &&
+	if (!(app.record.flags & APP_SERVICE) && !app.is_carrier && !(successor.flags & APP_STANDBY) &&
 	    !shadow_is_taking_over(&n->sets, app.name))
 		history_record(&e);
 }

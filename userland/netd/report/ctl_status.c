@@ -125,14 +125,15 @@ static void check_drained(struct netd *n, json_t *problems)
 	{
 		const struct node_info *info = obj->value;
 		char remaining[32] = "";
+		unsigned int count;
 
 		if (info->state == NODE_LEFT || !member_node_is_drained(n->member, info->number))
 			continue;
 		snprintf(remedy, sizeof(remedy), "run `netctl resume %s` when its maintenance is finished",
 			 info->name);
-		if (count_apps_on(n, info->number))
-			snprintf(remaining, sizeof(remaining), ", but still has %u",
-				 count_apps_on(n, info->number));
+		count = count_apps_on(n, info->number);
+		if (count)
+			snprintf(remaining, sizeof(remaining), ", but still has %u", count);
 		problem(problems, "notice", remedy, "node %s is drained: it accepts no applications%s",
 			info->name, remaining);
 		if (!apps_list_restarts_awaiting_node_resume(n, info->number, apps))

@@ -47,6 +47,7 @@ struct drain {
 	char app[APP_NAME_MAX]; /* the application being migrated */
 	json_t *busy;		/* {APP: true if postponed until the others are done} */
 	json_t *told;		/* {APP: NODE}: targets already announced to the client */
+	json_t *unconfirmed;	/* {APP: [origin, target]}: migrations without a report of success */
 	bool changed;		/* the node was not drained before */
 	bool until_boot;
 	bool keep;		 /* an administrator has asked for the drain, which is not yet recorded */
@@ -94,6 +95,7 @@ static void drain_free(struct drain *d)
 	json_decref(d->shadows);
 	json_decref(d->busy);
 	json_decref(d->told);
+	json_decref(d->unconfirmed);
 	uv_close((uv_handle_t *)&d->retry, drain_freed);
 }
 
@@ -265,20 +267,25 @@ static uint32_t drain_origin(struct drain *d)
 		       : d->node;
 }
 
-/* A migration can complete although its source has failed to report that. The application must still return. */
-static void drain_await_outcome(uv_timer_t *t)
+/* A migration can complete after its source has failed. Returns true if the origin of such a one is being recorded. */
+static bool drain_record_unconfirmed(struct drain *d)
 {
-	struct drain *d = t->data;
-	struct netd *n = d->netd;
-	bool is_live = n->datapath && member_get_own_status(n->member) == MEMBER_LIVE;
 	struct app_record v;
+	int origin, target;
+	const char *app;
+	json_t *nodes;
 
-	if (is_live && tables_read_app_record(&n->sets, d->app, &v, NULL) && v.node == d->target)
-		origin_record(n, d->app, d->origin, d->target, drain_recorded, d);
-	else if (is_live && !d->closed && member_node_is_drained(n->member, d->node) && drain_undecided(d))
-		uv_timer_start(t, drain_await_outcome, BUSY_RETRY_MS, 0);
-	else
-		drain_next(d);
+	json_object_foreach(d->unconfirmed, app, nodes)
+	{
+		if (json_unpack(nodes, "[ii]", &origin, &target) < 0 ||
+		    !tables_read_app_record(&d->netd->sets, app, &v, NULL) || (int)v.node != target)
+			continue;
+		snprintf(d->app, sizeof(d->app), "%s", app);
+		json_object_del(d->unconfirmed, d->app);
+		origin_record(d->netd, d->app, (uint32_t)origin, v.node, drain_recorded, d);
+		return true;
+	}
+	return false;
 }
 
 static void drain_moved(void *arg, int status, json_t *answer)
@@ -300,7 +307,8 @@ static void drain_moved(void *arg, int status, json_t *answer)
 		   !drain_undecided(d)) {
 		drain_refused(d, error ? error : rpc_reply_describe_failure(status, NULL), answer);
 	}
-	drain_await_outcome(&d->retry);
+	json_object_set_new(d->unconfirmed, d->app, json_pack("[ii]", d->origin, d->target));
+	drain_next(d);
 }
 
 static void drain_move(struct drain *d)
@@ -534,6 +542,8 @@ static void drain_next(struct drain *d)
 		drain_free(d);
 		return;
 	}
+	if (drain_record_unconfirmed(d))
+		return;
 	found = drain_find(d, &v);
 	if (d->closed || !member_node_is_drained(d->netd->member, d->node) ||
 	    (!found && !drain_take_postponed(d) && !drain_awaits(d))) {
@@ -646,7 +656,8 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 			    .is_shutdown = until_boot && !field_true(args, "rolling"),
 			    .shadows = json_object(),
 			    .busy = json_object(),
-			    .told = json_object()};
+			    .told = json_object(),
+			    .unconfirmed = json_object()};
 	drains++;
 	uv_timer_init(n->loop, &d->retry);
 	uv_unref((uv_handle_t *)&d->retry); /* a drain must not delay netd's shutdown */

@@ -303,16 +303,16 @@ static int take_all(struct stream *s)
 }
 
 /* Was the stream reset, or has it timed out? A write can consume the error, but a retired stream has no writes. */
-static bool is_broken(const struct stream *s, uint32_t events)
+static bool is_broken(const struct stream *s, uint32_t events, ssize_t err)
 {
-	return s->joined && events & (s == s->link->stream ? EPOLLHUP : EPOLLERR);
+	return s->joined && (err == -ECONNRESET || events & (s == s->link->stream ? EPOLLHUP : EPOLLERR));
 }
 
 static void ready(void *of, uint32_t events)
 {
 	struct stream *s = of;
 	struct link *l = s->link;
-	const bool broken = is_broken(s, events);
+	bool broken;
 	ssize_t n;
 
 	if (s == l->stream && events & EPOLLOUT)
@@ -330,6 +330,7 @@ static void ready(void *of, uint32_t events)
 	}
 	if (n > 0 || n == -EAGAIN)
 		return;
+	broken = is_broken(s, events, n);
 	if (s == l->stream)
 		reconnect(l);
 	free_retired(s);

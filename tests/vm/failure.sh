@@ -91,6 +91,7 @@ for i in 1 2 3 4 5 6 7 8 9 10; do assert_eq "$(who)" 200 "the server that respon
 up_is n1 3
 wait_get n2 "ports :6379" '.[0].node' n3 30
 wait_get n2 apps '[.[] | select(.node == "n2")] | length' 0
+wait_get n2 status '.[0].state' up 30 # The other nodes see the new incarnation before n2 does.
 assert_empty on n2 ss -Htan "src $VIP"
 assert_eq "$(who)" 200
 on client pkill -TERM -x count-client

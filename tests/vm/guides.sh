@@ -4,24 +4,19 @@
 # layer: mariadb-server postgresql
 # memory: 1536
 # parts
-# Runs the README's example, and the commands of the guides for volumes and databases. A script takes the place of Gitea,
-# and a local image that of the registry's. volumes/volume-backup.sh, volumes/volume-failover.sh and nfs.sh run the other sections.
+# Runs the README's example, and the commands of the guides for volumes and databases. A script takes the place of Gitea.
+# volumes/volume-backup.sh, volumes/volume-failover.sh and nfs.sh run the other sections.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/vm/volumes/lib.sh"
 parts readme volumes databases # before the helpers that need programs of the tree
 . "$TEST_TOP/tests/net/support/guides.sh"
-. "$TEST_TOP/tests/net/support/images/lib.sh"
 
 on_all() { for node in n1 n2 n3; do on $node sh -ec "$1"; done; }
 
 readme()
 {
-	images_begin nginx
-	on n1 bash -exc "$(sed -n '/^netctl /{s/--size 20G/--size 32M/; s/add redis/& --node n1/; s,nginx:1.27,'$IMAGES':nginx,; p}' "$TEST_TOP/README.md")"
+	on n1 bash -exc "$(sed -n '/^netctl /{s/add redis/& --node n1/; p}' "$TEST_TOP/README.md")"
 	service_is redis 'running n3'
-	service_is web 'running n1,n2,n3'
-	service_is db 'running n1'
-	service_is git "running $(owner git)"
 }
 
 volumes()

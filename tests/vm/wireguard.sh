@@ -41,7 +41,7 @@ EOT
 on n1 sh -c '[ -e /dev/fd ] || ln -s /proc/self/fd /dev/fd' # wg-quick needs it, and the guests have no udev
 on n1 wg-quick up wg0
 on n1 ip rule
-on client ip neigh flush all
+flush_neighbours client
 for address in 10.77.0.1 $VIP; do
 	wait_for "$address answers" 20 pings client $address
 done

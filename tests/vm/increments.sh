@@ -110,6 +110,7 @@ for v in 1 2; do
 done
 on n1 netctl signal places KILL
 wait_for "the application exits" 20 gone
+on n1 rm -r /var/tmp/places/1 # two versions leave too little memory for the restore
 on n1 netctl restart /var/tmp/places
 on n1 netctl signal places USR1
 wait_for "moved-memory has verified its memory" 20 says '[rw][a-z]*, '

@@ -258,6 +258,13 @@ redis()
 	on "$node" ssi-run --detach "$@" redis-server --port 6379 --protected-mode no --save ''
 }
 
+# Nodes in namespaces share the host's memory. Makes a node read its free memory from /run/meminfo and /run/zoneinfo.
+# shellcheck disable=SC2016
+own_meminfo()
+{
+	on "$1" sh -ec 'cd /run; cat /proc/meminfo >meminfo; : >zoneinfo; for f in meminfo zoneinfo; do mount --bind $f /proc/$f; done'
+}
+
 # flush_neighbours NODE [SELECTOR...]: ip gives up if traffic keeps recreating an entry, but has deleted each one by then.
 flush_neighbours() { local out; out=$(on "$1" ip neigh flush all "${@:2}") || assert_match "$out" 'Flush not complete'; }
 

@@ -45,6 +45,14 @@ TEST_F(FreeMemory, NodeIncludesTheCacheOfZfs)
 	EXPECT_EQ(free_memory_of_node(dir.c_str()).ram, 4072u);
 }
 
+TEST_F(FreeMemory, ListsOfAllCpusCount)
+{
+	EXPECT_EQ(free_memory_of_cpus(dir.c_str()), 0u);
+	put("zoneinfo",
+	    "  pagesets\n    cpu: 0\n      count: 3\n      high:  90\n    cpu: 1\n      count:    4\n");
+	EXPECT_EQ(free_memory_of_cpus(dir.c_str()), 7u * getpagesize());
+}
+
 TEST_F(FreeMemory, CgroupHasItsLowerLimitAndItsCaches)
 {
 	EXPECT_EQ(in_cgroup(50), FREE_MEMORY_UNLIMITED);

@@ -22,7 +22,7 @@ for score in sys.argv[2:]:
 print("ready", flush=True)
 time.sleep(1e6)
 END
-for node in n1 n2 n3; do on $node sh -c 'cat /proc/meminfo >/run/meminfo && mount --bind /run/meminfo /proc/meminfo'; done
+for node in n1 n2 n3; do own_meminfo $node; done
 
 # available NODE RAM_MB [SWAP_MB]
 available() { printf '%s %9d kB\n' MemTotal: $((8 << 20)) MemAvailable: $(($2 << 10)) SwapFree: $((${3:-0} << 10)) | on "$1" sh -c 'cat 1<>/run/meminfo'; }
@@ -47,6 +47,9 @@ admission()
 	available n2 70
 	assert_match "$(failure migrate family n2 --dry-run)" 'n2: the application needs (9|10|11)[0-9] MB of memory.*the node has only 70 MB available'
 	assert_match "$(failure migrate family n2)" 'free memory on that node'
+	on n2 sh -c "echo '  count: $(((60 << 20) / $(getconf PAGESIZE)))' >/run/zoneinfo"
+	on n1 netctl migrate family n2 --dry-run | lacks swap
+	on n2 truncate -s 0 /run/zoneinfo
 	available n2 20 200
 	assert_match "$(on n1 netctl migrate family n2 --dry-run)" 'note: the target node will swap'
 	available n2 130

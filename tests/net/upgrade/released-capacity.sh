@@ -7,7 +7,7 @@ cluster_up 2
 cluster_vip 2
 long_lease
 tmpdir
-for node in n1 n2; do on $node sh -c 'cat /proc/meminfo >/run/meminfo && mount --bind /run/meminfo /proc/meminfo'; done
+for node in n1 n2; do own_meminfo $node; done
 available() { printf '%s %9d kB\n' MemTotal: $((8 << 20)) MemAvailable: $(($2 << 10)) SwapFree: 0 | on "$1" sh -c 'cat 1<>/run/meminfo'; }
 is_ready() { on n1 netctl logs app | has ready; }
 failure() { if on n1 netctl "$@" 2>&1; then fail "netctl $* has succeeded"; fi; }

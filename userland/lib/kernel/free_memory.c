@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "userland/lib/kernel/values.h"
 
@@ -34,6 +35,20 @@ struct free_memory free_memory_of_node(const char *proc)
 	return (struct free_memory){kb < 0 ? FREE_MEMORY_UNLIMITED : ((uint64_t)kb << 10) + zfs_cache(proc),
 				    (uint64_t)value_read("SwapFree:", 0, "%s/meminfo", proc) << 10,
 				    (uint64_t)value_read("Shmem:", 0, "%s/meminfo", proc) << 10};
+}
+
+uint64_t free_memory_of_cpus(const char *proc)
+{
+	_fclose_ FILE *zones = NULL;
+	uint64_t pages = 0, count;
+	char line[PATH_MAX];
+
+	snprintf(line, sizeof(line), "%s/zoneinfo", proc);
+	zones = fopen(line, "re");
+	while (zones && fgets(line, sizeof(line), zones))
+		if (sscanf(line, " count: %" SCNu64, &count) == 1)
+			pages += count;
+	return pages * (uint64_t)getpagesize();
 }
 
 /* The word "max" reads like a missing file. */

@@ -15,6 +15,11 @@ struct free_memory {
 
 /* `proc` is the mount point of procfs. `ram` is unlimited if that has no figures. */
 struct free_memory free_memory_of_node(const char *proc);
+/*
+ * Returns the size of the per-CPU lists of free pages, which `ram` lacks. For minutes after a large program has
+ * exited, they can hold hundreds of megabytes. The cost grows with the number of CPUs.
+ */
+uint64_t free_memory_of_cpus(const char *proc);
 /* Returns what the limits of one cgroup leave, with at most `swap` bytes of swap space. `dir` is its absolute path. */
 uint64_t free_memory_of_cgroup(const char *dir, uint64_t swap);
 

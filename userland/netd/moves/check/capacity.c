@@ -56,8 +56,10 @@ static struct supply read_supply(void)
 
 	snprintf(slice, sizeof(slice), "%.4000s/" APP_SLICE, root);
 	s.free[POOL_NODE] = free_memory_of_cgroup(root, s.node.swap);
-	if (s.node.ram != FREE_MEMORY_UNLIMITED)
+	if (s.node.ram != FREE_MEMORY_UNLIMITED) {
+		s.node.ram += free_memory_of_cpus("/proc");
 		s.free[POOL_NODE] = MIN(s.free[POOL_NODE], s.node.ram + s.node.swap);
+	}
 	s.free[POOL_SLICE] = free_memory_of_cgroup(slice, s.node.swap);
 	return s;
 }

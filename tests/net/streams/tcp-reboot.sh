@@ -22,5 +22,6 @@ cluster cut n3
 cluster kill n3
 cluster start n3
 wait_get n1 apps length 1 20
-wait_for "the end of the connections, before the periodic probes" 10 has_clients 0
+# The periodic probes would need at least 29 s.
+SLACK=1 wait_for "the end of the connections" 20 has_clients 0
 on n1 sh -c "echo PING | socat -t 5 - $SERVER" | has PONG

@@ -92,6 +92,7 @@ on n1 netctl resume n2
 idler n2 unreported --nodes n1,n2
 gate_criu n1 "$IN_MIGRATION"
 wait_get n3 nodes 'all(.state == "up" and (.away | not))' true
+wait_get n1 vips 'all(.state == "up")' true 20
 on n1 touch /run/shut
 on n3 netctl drain n2 &
 drain=$!

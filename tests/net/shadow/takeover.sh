@@ -190,11 +190,11 @@ part_keeping()
 	shadow_usable n1 cache
 
 	step "a node that runs short of memory discards its shadow"
-	printf '%s %d kB\n' MemTotal: $((8 << 20)) MemAvailable: $((48 << 10)) SwapFree: 0 |
-		on n3 sh -c 'cat >/run/meminfo && mount --bind /run/meminfo /proc/meminfo'
+	own_meminfo n3
+	printf '%s %d kB\n' MemTotal: $((8 << 20)) MemAvailable: $((48 << 10)) SwapFree: 0 | on n3 sh -c 'cat >/run/meminfo'
 	wait_get n1 'history cache' 'any(.event == "shadow-lost" and (.cause | test("short of memory")))' true
 	wait_for "the end of the shadow" 10 on n3 test ! -e /run/netssi/apps/cache
-	on n3 umount -l /proc/meminfo
+	on n3 umount -l /proc/meminfo /proc/zoneinfo
 	shadow_usable n1 cache
 
 	step "the resumed service has its latest options, and a backend gets clients again"

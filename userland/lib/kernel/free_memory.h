@@ -16,7 +16,7 @@ struct free_memory {
 /* `proc` is the mount point of procfs. `ram` is unlimited if that has no figures. */
 struct free_memory free_memory_of_node(const char *proc);
 /*
- * Returns the size of the per-CPU lists of free pages, which `ram` lacks. For minutes after a large program has
+ * Returns the size of the per-CPU lists of free pages, which `ram` lacks. For a minute after a large program has
  * exited, they can hold hundreds of megabytes. The cost grows with the number of CPUs.
  */
 uint64_t free_memory_of_cpus(const char *proc);

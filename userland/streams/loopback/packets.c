@@ -155,15 +155,15 @@ static void route(const struct packet_frame *f, bool by_lo)
 	}
 }
 
-/* The other connection is half open if its client's node has rebooted within the lease. The probe then ends it. */
+/* A client on another node may be gone after a reboot. The SYN is then dropped until the probe has ended its connection. */
 static void refuse_taken_ports(const struct packet *p, const char *node)
 {
 	struct end *caller, *called;
-	const struct split_conn *other = split_find(&p->pair, &caller, &called);
+	struct split_conn *other = split_find(&p->pair, &caller, &called);
 
-	refuse(p, node);
-	if (other && !other->pending)
-		upkeep_probe(other);
+	if (!other || other->pending || caller->place != END_ELSEWHERE || called->place != END_HERE ||
+	    upkeep_confirm(other))
+		refuse(p, node);
 }
 
 /*

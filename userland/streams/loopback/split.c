@@ -74,6 +74,7 @@ struct split_conn *split_anew(const struct loopback_pair *p, struct end **sender
 	c->closed = false;
 	c->pending = NULL;
 	c->silent = 0;
+	c->confirm_until_ms = 0;
 	c->since = time(NULL);
 	*sender = &c->from;
 	*receiver = &c->to;

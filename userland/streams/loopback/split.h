@@ -35,7 +35,8 @@ struct split_conn {
 	uint64_t cgroup;
 	bool closed;
 	uint32_t near; /* SOUGHT: away_app_number() of the node whose server the client is already using, or 0 */
-	uint32_t came; /* tunnel packet count at the last redirect_heard() */
+	uint32_t came;		  /* tunnel packet count at the last redirect_heard() */
+	int64_t confirm_until_ms; /* for upkeep_confirm() */
 	/* set while the server's end is being recreated; pending.c owns it and must see every packet */
 	struct pending *pending;
 };

@@ -19,6 +19,7 @@
 #define SHARE_MS	900 /* a full scan is SPLIT_SHARES steps; closed connections expire within a minute */
 #define FULL_MS		50  /* step interval while the table is nearly full */
 #define PROBES_PER_SCAN 8192 /* probes per scan; with more connections, each is probed less often */
+#define CONFIRM_MS	5000 /* validity of the reply to a probe; exceeds the first intervals between SYNs */
 #define SILENT_MAX	10   /* idle scans after which a forwarding-only entry expires */
 #define KEPT_MAX \
 	2880U /* the same with a reserved port: a day, as the connection may live on between other nodes */
@@ -54,6 +55,18 @@ void upkeep_probe(const struct split_conn *c)
 
 	probe_other_end(&c->from, &c->to, &c->pair, far);
 	probe_other_end(&c->to, &c->from, &p, far);
+}
+
+bool upkeep_confirm(struct split_conn *c)
+{
+	if (redirect_heard(c))
+		c->silent = 0;
+	if (!c->silent && loop_now() < c->confirm_until_ms)
+		return true;
+	c->silent = c->silent ?: 1;
+	c->confirm_until_ms = loop_now() + CONFIRM_MS;
+	upkeep_probe(c);
+	return false;
 }
 
 /* A socket in TIME_WAIT counts as closed. */

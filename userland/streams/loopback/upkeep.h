@@ -17,6 +17,8 @@ int64_t upkeep_turn(int64_t now_ms);
  * local end is reset if the remote one is gone.
  */
 void upkeep_probe(const struct split_conn *c);
+/* Return true if the remote end has sent a packet since a recent call. Otherwise, probe that end. */
+bool upkeep_confirm(struct split_conn *c);
 /* Probe the connections to a node that may have rebooted. */
 void upkeep_probe_node(const char *node);
 /* Reset the connections to a node that has failed or left the cluster. */

@@ -125,6 +125,8 @@ exposed n3
 on n2 ssi-run --detach --name goes sleep 1000
 on n2 timeout 100 netctl drain 2>"$TMP/progress" || fail "$(cat "$TMP/progress")"
 grep -q 'goes to n3' "$TMP/progress" || fail "n3 was not tried: $(cat "$TMP/progress")"
+assert_match "$(cat "$TMP/progress")" 'goes needs another target: .*CRIU'
+assert has 'drain: cannot migrate application goes to n3' "$NETDIR/log/n2/netd.log"
 assert_eq "$(on_node n2) $(on_node n3)" "0 0" "applications on n2 and n3"
 on n1 netctl signal goes KILL
 on n3 sh -c 'echo "criu = /opt/criu-testing/criu" >/etc/netssi/netd.conf'

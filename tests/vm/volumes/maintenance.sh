@@ -66,7 +66,7 @@ nothing_is_lost()
 # QEMU exits when its guest reboots.
 went_down()
 {
-	lacks -E 'stopped at|netctl: exec|nothing was changed|after [0-9]+ s|not return' "$TMP/rolling" || fail "the rolling operation has failed"
+	lacks -E 'stopped at|netctl: exec|nothing was changed|after [0-9]+ s|not return|another target' "$TMP/rolling" || fail "the rolling operation has failed"
 	cluster status | has "^$1 off"
 }
 
@@ -85,7 +85,7 @@ step "the nodes are patched and rebooted"
 at_exit 'cat "$TMP/rolling"'
 on n1 netctl exec all --rolling --reboot --drain-timeout 2s -- sh -c 'hostname >>/share/patched' </dev/null >"$TMP/rolling" 2>&1 &
 for node in n2 n3 n1; do
-	wait_for "$node reboots" 60 patiently went_down $node
+	wait_for "$node reboots" 100 patiently went_down $node
 	step "$node boots"
 	power_on $node
 	on $node modprobe aesni_intel

@@ -191,8 +191,9 @@ static void drain_send_event(struct drain *d, const char *what)
 	if (!d->closed)
 		ctl_send_event_to_client(
 			d->request,
-			json_pack("{s:s s:s s:s s:i s:o*}", "what", what, "app", d->app, "to",
+			json_pack("{s:s s:s s:s s:i s:s* s:o*}", "what", what, "app", d->app, "to",
 				  member_node_name(d->netd->member, d->target), "left", drain_left(d),
+				  "last_refusal", field_string(json_object_get(d->refusal, d->app), "reason"),
 				  "notice",
 				  strcmp(what, "moving")
 					  ? NULL
@@ -202,8 +203,10 @@ static void drain_send_event(struct drain *d, const char *what)
 /* Record a refusal. If no other target remains, report this one as the reason. */
 static void drain_refused(struct drain *d, const char *reason, json_t *answer)
 {
-	json_object_set_new(d->tried, drain_tried_key(d, member_node_name(d->netd->member, d->target)),
-			    json_true());
+	const char *target = member_node_name(d->netd->member, d->target);
+
+	log_warn("drain: cannot migrate application %s to %s: %s", d->app, target, reason);
+	json_object_set_new(d->tried, drain_tried_key(d, target), json_true());
 	json_object_set_new(d->refusal, d->app,
 			    error_set_kind(json_pack("{ss ss*}", "reason", reason, "remedy",
 						     field_string(answer, "remedy")),

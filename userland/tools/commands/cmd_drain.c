@@ -19,6 +19,10 @@ static void print_progress(struct netctl *c, json_t *event)
 
 	if (c->json)
 		return;
+	/* The result has the reason only if the application stays. */
+	if (!strcmp(what, "moving") && field_string(event, "last_refusal"))
+		fprintf(stderr, "  %s needs another target: %s\n", field_or_dash(event, "app"),
+			field_text(event, "last_refusal"));
 	if (!strcmp(what, "moving"))
 		fprintf(stderr, "  %s to %s ...\n", field_or_dash(event, "app"), field_or_dash(event, "to"));
 	else if (strstr(what, "clients")) /* `left` counts applications, but would be read as clients */

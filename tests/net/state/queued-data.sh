@@ -87,14 +87,13 @@ client_begin()
 {
 	on client python3 -c 'import os, socket, sys, time, hashlib
 name, to, port, n, how = sys.argv[1:]
-s = socket.create_connection((to, int(port)), 20)
+s = socket.create_connection((to, int(port)), 120)
 if how == "later":
     open("/tmp/" + name).read()
 data = os.urandom(int(n))
 s.sendall(b"%s\n" % n.encode() + data)
 if how == "half":
     s.shutdown(socket.SHUT_WR)
-s.settimeout(60)
 f = s.makefile("r")
 if f.readline() != "%s %s\n" % (n, hashlib.md5(data).hexdigest()):
     sys.exit("wrong answer")

@@ -9,14 +9,18 @@ cluster_vip 4
 
 # `echo tcp|udp PORT` returns what it receives from one client.
 cat >"$NETDIR/share/echo" <<'END'
-import socket, sys
+import os, socket, sys, time
 at = ("127.0.0.1", int(sys.argv[2]))
 if sys.argv[1] == "tcp":
     c, _ = socket.create_server(at).accept()
     while d := c.recv(99): c.sendall(d)
 else:
     s = socket.socket(type=socket.SOCK_DGRAM); s.bind(at)
-    while True: s.sendto(*s.recvfrom(99))
+    while True:
+        request = s.recvfrom(99)
+        if os.path.exists("/share/hold"): os.rename("/share/hold", "/share/held")
+        while os.path.exists("/share/held"): time.sleep(0.02)
+        s.sendto(*request)
 END
 # `ask tcp|udp PORT` sends one request, without retrying, whenever /share/ask-PORT appears.
 cat >"$NETDIR/share/ask" <<'END'
@@ -52,6 +56,30 @@ move other n1
 move other n2
 move udp-client n2
 replies 5300
+
+step "a UDP server owes a reply, and has been on a node that reserves the client's port for another home"
+start_pair udp 5303 owed
+move owed-client n3
+sleep 3.5 # n3 remembers the arrival for LATE_MS
+move other n3
+move other n2
+move owed-server n2
+move owed-server n3
+touch "$NETDIR/share/"{hold,ask-5303}
+wait_for "the request" 5 test -e "$NETDIR/share/held"
+move owed-server n1
+rm "$NETDIR/share/held"
+wait_for "the owed reply" 5 test ! -e "$NETDIR/share/ask-5303"
+
+step "a UDP server has been on a node where another program has the client's port"
+port=$(on n3 ss -Hun dport 5303 | awk '{ sub(/.*:/, "", $3); print $3 }')
+on n4 timeout 600 python3 /share/echo udp "$port" &
+wait_for "the other program" 5 listens n4 "$port"
+move owed-server n4
+move owed-server n3
+move owed-server n1
+replies 5303
+move owed-client n1
 
 step "a UDP client's node last saw the server on a node that has left the cluster"
 start_pair udp 5302 late

@@ -68,7 +68,10 @@ static void list_if_recent(struct place *p, void *arg)
 
 static void list_local(const struct loopback_end *at, void *arg)
 {
-	list_peer(arg, at, requests_node);
+	const struct place *p = place_find(requests_node, at);
+
+	if (!p || !p->reserved) /* a reservation stands for a socket on another node */
+		list_peer(arg, at, requests_node);
 }
 
 /* The sockets on the home node need no entry, because netd names that node for every unknown port. */

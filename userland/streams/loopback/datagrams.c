@@ -209,6 +209,15 @@ void datagrams_release(struct place *p)
 	}
 }
 
+/* A migrating server may have reported another node's socket with this port. The reply must not go there. */
+static void note_local_sender(const char *home, const struct loopback_end *at)
+{
+	struct place *p = place_find(home, at);
+
+	if (p && p->is.place == END_ELSEWHERE && !*p->is.app && !p->reserved)
+		place_forget(p);
+}
+
 bool datagrams_sent(const char *data, size_t len)
 {
 	struct packet_frame f = {.data = data, .len = len};
@@ -217,6 +226,8 @@ bool datagrams_sent(const char *data, size_t len)
 	if (datagram_read(data, len, &d) < 0)
 		return false;
 	snprintf(f.home, sizeof(f.home), "%s", away_app_home(d.word.home));
+	if (!d.word.refused && !d.refusal)
+		note_local_sender(f.home, &d.pair.from);
 	if (d.word.refused)
 		refuse(&f, NULL);
 	else

@@ -11,6 +11,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
@@ -20,6 +22,7 @@
 #define RESERVED      "/proc/sys/net/ipv4/ip_local_reserved_ports"
 #define RANGE	      "/proc/sys/net/ipv4/ip_local_port_range"
 #define STATE_FILE    NETD_RUN_DIR "/reserved_ports"
+#define STATE_ROOM    16384
 #define LONGEST	      (65536 / 2 * 6) /* longest possible text: every other port */
 #define WRITE_AT_ONCE 4000	      /* the kernel accepts less than a page per write */
 
@@ -182,20 +185,19 @@ static bool read_state_file(struct port_map *theirs, struct port_map *ours)
 	return f && !read_line(f, theirs) && !read_line(f, ours);
 }
 
+/* Overwrites space that the first call has allocated, because /run may be full. Text after the two lines is ignored. */
 static int write_state_file(const struct port_map *theirs, const struct port_map *ours)
 {
 	_free_ char *a = port_map_text(theirs), *b = port_map_text(ours);
-	FILE *f;
+	const struct iovec lines[] = {{a, a ? strlen(a) : 0}, {"\n", 1}, {b, b ? strlen(b) : 0}, {"\n", 1}};
+	const ssize_t len = (ssize_t)(lines[0].iov_len + lines[2].iov_len + 2);
+	_close_ int fd = open(STATE_FILE, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
 
+	if (fd < 0)
+		return -errno;
 	if (!a || !b)
 		return -ENOMEM;
-	f = fopen(STATE_FILE ".new", "we");
-	if (!f)
-		return -errno;
-	fprintf(f, "%s\n%s\n", a, b);
-	if (fclose(f) || rename(STATE_FILE ".new", STATE_FILE))
-		return -EIO;
-	return 0;
+	return -posix_fallocate(fd, 0, MAX(len, STATE_ROOM)) ?: writev(fd, lines, 4) == len ? 0 : -EIO;
 }
 
 /* Splits the current list into the operator's ports and netd's. */

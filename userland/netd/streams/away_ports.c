@@ -84,6 +84,7 @@ static int replace_file(const struct away_ports *ports)
 static void update_file(void *netd, uint64_t index)
 {
 	static struct away_ports ports;
+	static bool failed;
 	bool any;
 	int err = 0;
 
@@ -98,12 +99,13 @@ static void update_file(void *netd, uint64_t index)
 		err = replace_file(&ports);
 	else
 		unlink(AWAY_PORTS_FILE);
-	if (err < 0)
+	if (err < 0 && !failed)
 		log_warn("local clients of migrated applications are refused while netd restarts: cannot "
 			 "write " AWAY_PORTS_FILE ": %s",
 			 strerror(-err));
 	written = ports;
-	known = true;
+	failed = changed = err < 0; /* the next log entry repeats the attempt */
+	known = !failed;
 }
 
 void remote_ports_file_remove(void)

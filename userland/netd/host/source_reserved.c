@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -197,7 +196,8 @@ static int write_state_file(const struct port_map *theirs, const struct port_map
 		return -errno;
 	if (!a || !b)
 		return -ENOMEM;
-	return -posix_fallocate(fd, 0, MAX(len, STATE_ROOM)) ?: writev(fd, lines, 4) == len ? 0 : -EIO;
+	posix_fallocate(fd, 0, STATE_ROOM); /* only the space for this text is required */
+	return -posix_fallocate(fd, 0, len) ?: writev(fd, lines, 4) == len ? 0 : -EIO;
 }
 
 /* Splits the current list into the operator's ports and netd's. */

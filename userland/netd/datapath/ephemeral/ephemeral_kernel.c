@@ -128,8 +128,9 @@ void ephemeral_ports_apply_to_kernel(struct datapath *dp)
 	s->stale = false;
 	s->counted = false;
 	err = source_reserved_set(&s->foreign, &s->closed);
-	trouble(s, err, RESERVED);
-	if (!err) {
+	if (err) {
+		trouble(s, err, RESERVED);
+	} else {
 		s->routed = true;
 		err = set_routes(s);
 		trouble(s, err, err == -E2BIG ? "the routing table is too large to copy" : "routes");

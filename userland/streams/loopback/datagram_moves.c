@@ -86,9 +86,9 @@ void datagrams_list_peers(const char *app, json_t *list)
 		has_sockets |= json_object_get(entry, "own") && !json_object_get(entry, "other");
 	if (!has_sockets)
 		return;
+	places_each(list_if_recent, &l); /* the target keeps the first entry for a port */
 	if (strcmp(l.home, requests_node))
 		local_udp_sockets(list_local, &l);
-	places_each(list_if_recent, &l);
 }
 
 /* ---- the application's sockets ---- */

@@ -26,10 +26,10 @@ step "the first reservation fails"
 cluster netd n2 stop
 on n2 sh -c "rm /run/netssi/reserved_ports; mkdir /run/netssi/reserved_ports; sysctl -qw $RESERVED="
 cluster netd n2 start
-wait_for "the error" 10 has "$RESERVED: " "$NETDIR/log/n2/netd.log"
-wait_get n2 status ".[0].healthy" true 20
+wait_get n2 status '.[0].problems | map(.problem | test("instead of a VIP")) == [true]' true 10
 on n2 rmdir /run/netssi/reserved_ports
 wait_for "the reservation" 5 reserves .
+wait_get n2 status '.[0].healthy' true
 wait_for "a reply" 5 replies
 
 step "the list of a migrated application's localhost ports is written after a failure"

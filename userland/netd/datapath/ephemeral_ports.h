@@ -37,7 +37,7 @@ void ephemeral_ports_set_cgroup_source_ip(struct datapath *dp, uint64_t cgroup, 
 /* Writes the per-cgroup settings into newly loaded BPF maps. */
 void ephemeral_ports_write_cgroups_to_bpf(struct datapath *dp);
 
-/* Returns a `status` problem (a new reference) if the ephemeral ports are nearly exhausted, else NULL. */
+/* Returns a `status` problem (a new reference) if the ephemeral ports are unusable or nearly exhausted, else NULL. */
 json_t *ephemeral_ports_describe_problem(struct datapath *dp);
 /*
  * Returns the ports that `node` has leased and not released to servers on other nodes, as a malloc'ed

@@ -110,6 +110,7 @@ void ephemeral_upgrade_old_block_flags(struct ephemeral_ports *s);
 void ephemeral_expire_peer_reservations(struct ephemeral_ports *s);
 /* Restores the reserved ports if another program has changed them. */
 void ephemeral_repair_reserved_ports_sysctl(struct ephemeral_ports *s);
+bool ephemeral_needs_retry(const struct ephemeral_ports *s);
 
 /* ephemeral_ports.c */
 void ephemeral_ports_unref(struct ephemeral_ports *s);

@@ -89,6 +89,12 @@ static void trouble(struct ephemeral_ports *s, int err, const char *what)
 	s->trouble = err < 0 ? err : 0;
 }
 
+/* A routing table that is too large is a lasting property of the node, and is costly to read. */
+bool ephemeral_needs_retry(const struct ephemeral_ports *s)
+{
+	return s->trouble && s->trouble != -E2BIG;
+}
+
 /* Without leased ports, no socket may use a VIP as its source, and no ports need to be reserved. */
 void ephemeral_ports_remove_kernel_config(struct datapath *dp)
 {

@@ -100,7 +100,7 @@ static void on_check(void *arg)
 		return;
 	}
 	ephemeral_start_wait_peers_applied_leases(s);
-	if (s->stale || (thorough && s->trouble && s->trouble != -E2BIG)) /* a huge table is costly to read */
+	if (s->stale || (thorough && ephemeral_needs_retry(s)))
 		ephemeral_ports_apply_to_kernel(dp);
 	else if (s->routed && thorough)
 		ephemeral_repair_reserved_ports_sysctl(s);

@@ -3,6 +3,7 @@
 #include "ephemeral_int.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #define FULL 95 /* percentage in use at which `status` warns */
 
@@ -52,6 +53,11 @@ json_t *ephemeral_ports_describe_problem(struct datapath *dp)
 	struct ephemeral_ports *s = dp->ephemeral_ports;
 	char text[200];
 
+	if (s && !s->routed && ephemeral_needs_retry(s) && vips_any_exposed(dp))
+		return json_pack(
+			"{ss,ss+,ss}", "severity", "warning", "problem",
+			"outgoing connections and UDP replies use this node's address instead of a VIP: ",
+			strerror(-s->trouble), "remedy", "see `journalctl -u netd`; netd keeps trying");
 	if (!s || !s->routed || !s->exhausted || 100 * s->used < FULL * s->have)
 		return NULL;
 	snprintf(text, sizeof(text),

@@ -15,12 +15,14 @@
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/streams/streams.h"
 
-#define POLL_MS 1
+/* The interval grows, because netd has a real-time priority and would slow down the start on a single CPU. */
+#define POLLS_PER_STEP 16
 
 struct wait {
 	struct netd *netd;
 	struct peer_call *call;
 	uint64_t until_ms;
+	unsigned int polls;
 	int fd; /* the connection with the pending request, or negative */
 	struct streams_reply reply;
 };
@@ -47,7 +49,7 @@ static void poll_streams(void *arg)
 	bool ready = w->netd->member && has_answered(w);
 
 	if (!ready && uv_now(w->netd->loop) < w->until_ms) {
-		deferred_call_schedule(w->netd->loop, POLL_MS, poll_streams, w);
+		deferred_call_schedule(w->netd->loop, 1 + w->polls++ / POLLS_PER_STEP, poll_streams, w);
 		return;
 	}
 	peer_call_send_reply(w->call,

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # A UDP server on the wildcard address replies from the VIP only while its node's ports are reserved. Verify that a full
-# /run does not end that, and that netd repeats a failed reservation.
+# /run does not end that, and that netd reports and repairs other failures.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 cluster_vip
@@ -30,6 +30,16 @@ wait_get n2 status '.[0].problems | map(.problem | test("instead of a VIP")) == 
 on n2 rmdir /run/netssi/reserved_ports
 wait_for "the reservation" 5 reserves .
 wait_get n2 status '.[0].healthy' true
+wait_for "a reply" 5 replies
+
+step "status names a routing table that is too large to copy, until it shrinks"
+routes() { printf "route $1 blackhole 10.99.%s/32\n" {1..3}.{1..200} | on n2 ip -batch -; }
+routes add
+wait_get n2 status '.[0].datapath | has("note")' true 10
+on n2 netctl status --check
+on n2 netctl status | has 'note .*routing table is too large'
+routes del
+wait_get n2 status '.[0].datapath | has("note")' false 10
 wait_for "a reply" 5 replies
 
 step "the list of a migrated application's localhost ports is written after a failure"

@@ -396,10 +396,11 @@ json_t *datapath_status_json(struct datapath *dp)
 		else if (v->used && !problem && !datapath_state_busy(dp->state))
 			problem = v->state;
 	}
-	o = json_pack("{ss,ss,ss,ss,si,si,ss*}", "datapath", vips_hooks_name(hooks), "xdp", xdp, "hold",
+	o = json_pack("{ss,ss,ss,ss,si,si,ss*,ss*}", "datapath", vips_hooks_name(hooks), "xdp", xdp, "hold",
 		      dp->hold ? hold_name(dp->hold) : "none", "listen",
 		      dp->state == DATAPATH_ATTACHED && dp->lsm ? "synchronous" : "asynchronous", "vips",
-		      used, "exposed", exposed, "problem", problem);
+		      used, "exposed", exposed, "problem", problem, "note",
+		      ephemeral_ports_describe_limit(dp));
 	json_array_append_new(problems, ephemeral_ports_describe_problem(dp));
 	json_array_append_new(problems, vips_hooks_problem(dp));
 	json_array_append_new(problems, vips_host_describe_problem(dp));

@@ -115,6 +115,8 @@ static void print_details(json_t *o)
 	print_shadows(json_object_get(o, "shadows"));
 	if (!field_int(o, "vips"))
 		printf("  note       clients need a VIP; add one with `netctl vip add ADDR/LEN`\n");
+	if (field_string(datapath, "note"))
+		printf("  note       %s\n", field_text(datapath, "note"));
 	print_recent_events(o);
 	print_restart_gains(json_object_get(o, "restart_gains"));
 	service_print_differences("  note       ", json_object_get(o, "unit_differences"));

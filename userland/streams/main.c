@@ -67,6 +67,14 @@ static void raise_limit(void)
 	setrlimit(RLIMIT_NOFILE, &most);
 }
 
+static int lock = -1;
+
+/* See streams_is_loading(). */
+static void set_loading(bool on)
+{
+	fcntl(lock, F_OFD_SETLK, &(struct flock){.l_type = on ? F_WRLCK : F_UNLCK});
+}
+
 /*
  * Take the per-node lock, which is held until exit, and create the control socket. Return -EEXIST if
  * another instance is running.
@@ -74,14 +82,15 @@ static void raise_limit(void)
 static int open_control_socket(void)
 {
 	const struct sockaddr_un at = {.sun_family = AF_UNIX, .sun_path = STREAMS_SOCKET};
-	int lock = open(STREAMS_LOCK, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 
+	lock = open(STREAMS_LOCK, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (lock < 0)
 		return -errno;
 	if (flock(lock, LOCK_EX | LOCK_NB) < 0) {
 		close(lock);
 		return -EEXIST;
 	}
+	set_loading(true);
 	listener.fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	unlink(STREAMS_SOCKET);
 	umask(0177);
@@ -249,6 +258,7 @@ int main(int argc, char **argv)
 	tunnels_remove();	  /* left over from a killed instance */
 	if (loopback_has_ended()) /* a killed instance's program on lo needs a new device */
 		packets_begin();
+	set_loading(false);
 	err = loop();
 	if (err < 0)
 		log_err("event loop failed, closing the relayed connections of migrated applications: %s",

@@ -6,6 +6,7 @@
 #include "userland/lib/proto/streams.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -102,6 +103,14 @@ static int request_keep_open(enum streams_op op, const char *app, const char *no
 int streams_guest(const char *app, const char *home, bool home_only, int cgroup)
 {
 	return request_keep_open(STREAMS_GUEST, app, home, !home_only, cgroup);
+}
+
+bool streams_is_loading(void)
+{
+	struct flock probe = {.l_type = F_RDLCK};
+	_close_ int lock = open(STREAMS_LOCK, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+
+	return lock >= 0 && fcntl(lock, F_OFD_GETLK, &probe) == 0 && probe.l_type != F_UNLCK;
 }
 
 int streams_filtered(const char *app)

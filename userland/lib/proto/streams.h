@@ -17,7 +17,10 @@
 #include "userland/lib/proto/streams_mode.h"
 
 #define STREAMS_SOCKET "/run/netssi/streams.sock"
-/* Lock file held by ssi-streams. It contains the instance ID in hex. */
+/*
+ * ssi-streams holds this file with flock(), and also with an OFD lock until it serves requests. The file contains the
+ * instance ID in hex.
+ */
 #define STREAMS_LOCK STREAMS_SOCKET ".lock"
 /* The uint32_t inodes of the sockets that ssi-streams keeps for applications whose home is another node. */
 #define STREAMS_KEPT STREAMS_SOCKET ".kept"
@@ -189,6 +192,8 @@ int streams_here_begin(const char *node, enum streams_mode mode, bool away);
  * ssi-streams exits. Returns -errno on failure (-EALREADY if this is the home node).
  */
 int streams_guest(const char *app, const char *home, bool home_only, int cgroup);
+/* True while ssi-streams loads its BPF programs. On a busy node, that can take longer than a request may wait. */
+bool streams_is_loading(void);
 /* Sends STREAMS_FILTERED, which stays in effect while the returned fd is open. Returns -errno on failure. */
 int streams_filtered(const char *app);
 /* Sends STREAMS_LISTENS. Returns like streams_ask(). */

@@ -164,7 +164,9 @@ void move_localhost_server_replies_free(struct move_localhost_server_replies *l)
 
 /* ---- starting ssi-streams ---- */
 
-#define READY_TRIES 4
+/* Each try lasts READY_MS / 2. */
+#define READY_TRIES   4
+#define LOADING_TRIES 20
 
 static bool await_streams(struct move_source *s, uint32_t node)
 {
@@ -191,7 +193,7 @@ static bool await_here(void *arg)
 
 /*
  * In the mode auto, an application without local connections can migrate without ssi-streams. Others wait
- * longer, because ssi-streams may still be loading its BPF programs on a busy node.
+ * longer, because a node of release 0.4 does not say that ssi-streams is still loading its BPF programs.
  */
 static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 {
@@ -199,6 +201,8 @@ static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 
 	if (status < 0)
 		return STEP_FAILS;
+	if (field_true(error, "loading") && s->steps.tries < LOADING_TRIES)
+		return STEP_AGAIN;
 	if (node_localhost_mode(s->netd) != STREAMS_AUTO)
 		return STEP_CONTINUES;
 	if (json_array_size(s->checked.parted))

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 
 #include "userland/lib/proto/message.h"
+#include "userland/lib/proto/streams.h"
 #include "userland/lib/proto/streams_features.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/ctl/answer.h"
@@ -23,6 +24,7 @@ struct wait {
 	struct peer_call *call;
 	uint64_t until_ms;
 	unsigned int polls;
+	bool saw_loading;
 	int fd; /* the connection with the pending request, or negative */
 	struct streams_reply reply;
 };
@@ -43,19 +45,28 @@ static bool has_answered(struct wait *w)
 	return false;
 }
 
+/* The source keeps asking while the answer has "loading". */
+static json_t *refuse(const struct wait *w)
+{
+	json_t *answer = answer_error("see `journalctl -u netd`", "ssi-streams does not answer");
+
+	json_object_set_new(answer, "loading", json_boolean(w->saw_loading));
+	return answer;
+}
+
 static void poll_streams(void *arg)
 {
 	struct wait *w = arg;
 	bool ready = w->netd->member && has_answered(w);
 
 	if (!ready && uv_now(w->netd->loop) < w->until_ms) {
+		w->saw_loading = w->saw_loading || streams_is_loading();
 		deferred_call_schedule(w->netd->loop, 1 + w->polls++ / POLLS_PER_STEP, poll_streams, w);
 		return;
 	}
-	peer_call_send_reply(w->call,
-			     ready ? ENCODE(streams_ready,
-					    .pending = w->reply.features & STREAMS_RECREATES_PENDING)
-				   : answer_error("see `journalctl -u netd`", "ssi-streams does not answer"));
+	peer_call_send_reply(w->call, ready ? ENCODE(streams_ready,
+						     .pending = w->reply.features & STREAMS_RECREATES_PENDING)
+					    : refuse(w));
 	close_fd(&w->fd);
 	free(w);
 }

@@ -225,6 +225,18 @@ static void report_register_error(int err)
 		 "migrate the application to its home node if it needs the services there");
 }
 
+/* A job or a restored checkpoint cannot wait for as long as a migration does. */
+static void first_register_failed(int err)
+{
+	if (!streams_is_loading()) {
+		report_register_error(err);
+		return;
+	}
+	run_loss("localhost refers to the application's current node until ssi-streams has started", err,
+		 "restart the application if it has connected to the wrong server");
+	loop_timer(&again, RETRY_MS);
+}
+
 /* Waiting ensures that even the application's first connection reaches the home node. */
 void home_begin(bool wait)
 {
@@ -239,7 +251,7 @@ void home_begin(bool wait)
 	for (int i = 0; i < FIRST_TRIES && streams_not_running(err = register_with_streams()); i++)
 		usleep(RETRY_MS * 1000);
 	if (err < 0)
-		report_register_error(err);
+		first_register_failed(err);
 	else if (line.fd >= 0)
 		await_names();
 }
@@ -253,7 +265,7 @@ void home_register(void)
 		return;
 	err = register_with_streams();
 	if (err < 0 && !streams_not_running(err))
-		report_register_error(err);
+		first_register_failed(err);
 }
 
 void home_unregister(void)
@@ -293,11 +305,11 @@ static void on_streams_event(struct watch *w, short revents)
 
 static void retry_register(struct timer *t)
 {
-	int err = register_with_streams();
+	int err = streams_is_loading() ? -EINPROGRESS : register_with_streams();
 
 	if (err == 0)
 		request_update(UPDATE_FULL); /* the previous instance's sockets are gone */
-	else if (streams_not_running(err) && ++tries < TRIES)
+	else if (err == -EINPROGRESS || (streams_not_running(err) && ++tries < TRIES))
 		loop_timer(t, RETRY_MS);
 	else
 		report_register_error(err);

@@ -54,6 +54,11 @@ assert_eq "$(summary)" "1 passed, 1 failed, 0 skipped"
 assert grep -q '^FAIL net/split-b-c ' "$TMP/output"
 assert_eq "$("$TEST_TOP/tests/run" --list --only net/split-a net "$TMP"/{split,other}.sh)" net/split-a
 
+step "a lane that dies without a result fails the run"
+script kills '' 'kill -KILL $PPID'
+assert_fails 1 run net "$TMP/kills.sh"
+assert_eq "$(summary)" "0 passed, 1 failed, 0 skipped"
+
 step "a waived assertion counts as a skip, unless the test fails later"
 script waives '' 'waive "it was slow"'
 script fails '' 'waive "it was slow"; false'

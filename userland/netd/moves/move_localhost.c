@@ -166,7 +166,7 @@ void move_localhost_server_replies_free(struct move_localhost_server_replies *l)
 
 /* Each try lasts READY_MS / 2. */
 #define READY_TRIES   4
-#define LOADING_TRIES 20
+#define LOADING_TRIES 19
 
 static bool await_streams(struct move_source *s, uint32_t node)
 {

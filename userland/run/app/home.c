@@ -28,6 +28,7 @@
 
 #define RETRY_MS    50
 #define TRIES	    200	 /* covers the time that netd may need to restart ssi-streams */
+#define LOAD_TRIES  6000 /* five minutes, while ssi-streams loads its BPF programs */
 #define NAMES_MS    2000 /* timeout for the list of listeners on the home node */
 #define BIND_MS	    500	 /* time for a local server to bind a path that it has unlinked */
 #define EARLY	    'e'
@@ -41,6 +42,7 @@ static struct watch line = {.fd = -1,
 			    .fn = on_streams_event}; /* connection to ssi-streams; open while registered */
 static struct timer again = {.fn = retry_register};
 static int tries;
+static bool streams_must_run; /* false after a restore, because the node may be in the mode stay */
 
 static void mounts_changed(struct watch *w, short revents);
 static void mounts_settled(struct timer *t);
@@ -195,9 +197,10 @@ static void watch_mounts(void)
 
 /* ---- Registration with ssi-streams ---- */
 
-/* Returns 0 or -errno. */
+/* Returns 0 or -errno, which is -EINPROGRESS if ssi-streams is still starting. */
 static int register_with_streams(void)
 {
+	const bool was_loading = streams_is_loading();
 	char path[PATH_MAX];
 	_close_ int cgroup = -1;
 	int fd;
@@ -205,6 +208,8 @@ static int register_with_streams(void)
 	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), run.ns.cgroup);
 	cgroup = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	fd = cgroup < 0 ? -errno : streams_guest(run.opts.name, run.home, run.opts.follows, cgroup);
+	if (fd == -EAGAIN && (was_loading || streams_is_loading()))
+		return -EINPROGRESS;
 	if (fd < 0)
 		return fd == -EALREADY ? 0 : fd; /* -EALREADY: it uses only this node's localhost */
 	line.fd = fd;
@@ -225,16 +230,23 @@ static void report_register_error(int err)
 		 "migrate the application to its home node if it needs the services there");
 }
 
-/* A job or a restored checkpoint cannot wait for as long as a migration does. */
+static void register_later(bool must_run)
+{
+	tries = 0;
+	streams_must_run = must_run;
+	loop_timer(&again, RETRY_MS);
+}
+
+/* A starting program or a restored checkpoint cannot wait for as long as a migration does. */
 static void first_register_failed(int err)
 {
-	if (!streams_is_loading()) {
+	if (err != -EINPROGRESS && !streams_not_running(err)) {
 		report_register_error(err);
 		return;
 	}
-	run_loss("localhost refers to the application's current node until ssi-streams has started", err,
+	run_loss("localhost refers to the application's current node until ssi-streams has started", 0,
 		 "restart the application if it has connected to the wrong server");
-	loop_timer(&again, RETRY_MS);
+	register_later(true);
 }
 
 /* Waiting ensures that even the application's first connection reaches the home node. */
@@ -245,7 +257,7 @@ void home_begin(bool wait)
 	if (!*run.home || strcmp(run.home, run.here) == 0)
 		return;
 	if (!wait) {
-		loop_timer(&again, RETRY_MS);
+		register_later(true);
 		return;
 	}
 	for (int i = 0; i < FIRST_TRIES && streams_not_running(err = register_with_streams()); i++)
@@ -264,7 +276,11 @@ void home_register(void)
 	if (!*run.home) /* checkpoint from an older release: this becomes the home node */
 		return;
 	err = register_with_streams();
-	if (err < 0 && !streams_not_running(err))
+	if (err == 0 || strcmp(run.home, run.here) == 0)
+		return;
+	if (streams_not_running(err))
+		register_later(false);
+	else
 		first_register_failed(err);
 }
 
@@ -286,8 +302,7 @@ void home_unregister(void)
 static void hung_up(void)
 {
 	home_unregister();
-	tries = 0;
-	loop_timer(&again, RETRY_MS);
+	register_later(true);
 }
 
 /* ssi-streams sends the list of the home node's listeners whenever it changes. */
@@ -305,12 +320,15 @@ static void on_streams_event(struct watch *w, short revents)
 
 static void retry_register(struct timer *t)
 {
-	int err = streams_is_loading() ? -EINPROGRESS : register_with_streams();
+	int err;
 
+	if (!*run.ns.cgroup) /* the application has exited */
+		return;
+	err = streams_is_loading() ? -EINPROGRESS : register_with_streams();
 	if (err == 0)
 		request_update(UPDATE_FULL); /* the previous instance's sockets are gone */
-	else if (err == -EINPROGRESS || (streams_not_running(err) && ++tries < TRIES))
+	else if (err == -EINPROGRESS ? ++tries < LOAD_TRIES : streams_not_running(err) && ++tries < TRIES)
 		loop_timer(t, RETRY_MS);
-	else
+	else if (streams_must_run || !streams_not_running(err))
 		report_register_error(err);
 }

@@ -1,6 +1,5 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# runs in: check, check-full
 # Verifies that the packages build and that live migration works with the files of the netssi package. A full
 # run installs the package offline by apt on a minimal Debian 13, and builds the modules from the packaged source.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -24,8 +24,7 @@ $(call prog,netd-far,$(netd_but_version) tests/net/support/version_far.c,$(NETD_
 # A script runs only in `make check-full` unless its header has one of these lines:
 #   # runs in: check
 #   # runs in: check, check-full	(check-full runs the script again in its full size)
-# The list is reversed by topic, because the longest test (upgrade/packages) should start first.
-net_scripts := $(filter-out tests/net/support/%,$(shell ls -r tests/net/*/*.sh))
+net_scripts := $(filter-out tests/net/support/%,$(wildcard tests/net/*/*.sh))
 # These tests need another installation than the bundle, or files that it omits.
 ifneq ($(SYSTEM),)
 net_scripts := $(filter-out $(addprefix tests/net/,upgrade/% compat/% netboot/% jobs/drmaa% cli/libnetssi.sh),$(net_scripts))

@@ -17,16 +17,18 @@
 
 #define TIMEOUT_MS 1000
 
-/* node is as in struct port_answer. */
-static void finish_query(struct ask *a, const char *node)
+/* The query is freed first, because the released packets may need the same query again. */
+static void finish_query(struct ask *a, bool found)
 {
-	const struct port_answer answer = {a->is.node, a->is.port, node, a->is.near};
+	const struct ask done = *a;
+	const struct port_answer answer = {done.is.node, done.is.port, found ? done.node : NULL,
+					   done.is.near};
 
-	if (a->is.datagrams)
+	ask_free(a);
+	if (done.is.datagrams)
 		datagrams_found(&answer);
 	else
 		tcp_call_found(&answer);
-	ask_free(a);
 }
 
 static void on_netd_reply(void *of, uint32_t events)
@@ -37,7 +39,7 @@ static void on_netd_reply(void *of, uint32_t events)
 
 	is = ask_ready(a, loop_now(), &fd);
 	if (is != ASK_WAITS)
-		finish_query(a, is == ASK_GOT ? a->node : NULL);
+		finish_query(a, is == ASK_GOT);
 }
 
 void port_ask(const char *home, const char *near, uint16_t port, bool datagrams)
@@ -73,7 +75,7 @@ int64_t port_ask_turn(int64_t now_ms)
 		if (a->silent_ms + TIMEOUT_MS <= now_ms && may_be_remote(&a->is))
 			a->silent_ms = now_ms;
 		if (a->silent_ms + TIMEOUT_MS <= now_ms)
-			finish_query(a, NULL);
+			finish_query(a, false);
 		else if (a->silent_ms + TIMEOUT_MS < until)
 			until = a->silent_ms + TIMEOUT_MS;
 	}

@@ -28,7 +28,8 @@ move()
 gone() { [ "$(get n1 apps 'map(select(.app == "events")) | length')" = 0 ]; }
 
 # shellcheck disable=SC2086
-on n1 ssi-run --detach --name events env BALLAST_MB="${BALLAST_MB:-0}" python3 -W ignore /share/events.py ${CASES-} >/dev/null
+on n1 ssi-run --detach --name events env BALLAST_MB="${BALLAST_MB:-0}" TIMER_STEP_MS="${TIMER_STEP_MS-}" \
+	python3 -W ignore /share/events.py ${CASES-} >/dev/null
 (wait_for "the program" 120 ready) || fail "$(on n1 netctl logs events)"
 
 step "one migration"

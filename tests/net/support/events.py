@@ -174,6 +174,7 @@ def one_shot_timers_expire_during_the_dump():
     expire while CRIU copies the child's memory. Slot 0 is alarm().
     """
     slots, signo = 200, signal.SIGRTMIN + 5
+    step = int(os.environ.get("TIMER_STEP_MS") or 2) / 1000
     fired = mmap.mmap(-1, slots)
 
     def chains():
@@ -182,7 +183,7 @@ def one_shot_timers_expire_during_the_dump():
         signals, info = struct.pack("Q120x", 1 << signal.SIGALRM - 1 | 1 << signo - 1), ctypes.create_string_buffer(128)
 
         def arm(slot):
-            delay = 0.002 * slot or 0.05
+            delay = step * slot or 0.05
             if slot:
                 call("timer_settime", timers[slot], 0, timespec(0) + timespec(delay), None)
             else:
@@ -349,9 +350,9 @@ def epoll_busy_polling():
     assert not is_supported or fcntl.ioctl(poll, 0x80088A02, bytes(8)) == params
 
 
-def continues(use):
-    """The numbers that use() takes and releases do not start again. The count passes a cycle of System V indexes."""
-    last = [use() for _ in range(70)][-1]
+def continues(use, count=70):
+    """The numbers that use() takes and releases do not start again. The default passes a cycle of System V indexes."""
+    last = [use() for _ in range(count)][-1]
     yield
     now = use()
     assert now > last, "%d follows %d" % (now, last)
@@ -388,7 +389,7 @@ def timer_ids_continue():
         call("timer_delete", timer)
         return timer.value or 0
 
-    return continues(use)
+    return continues(use, 50)  # four rounds must stay below 256 timers, the limit before Linux 6.15
 
 
 @case

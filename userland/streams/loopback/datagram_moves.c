@@ -33,10 +33,12 @@ static void learn_peer(json_t *entry, const struct loopback_end *at)
 {
 	const char *home = field_string(entry, "home");
 	const char *node = field_string(entry, "node");
-	struct place *p = home && node && strcmp(node, requests_node) && !place_find(home, at)
-				  ? place_get(home, at)
-				  : NULL;
+	struct place *p;
 
+	if (!home || !node || strcmp(node, requests_node) == 0)
+		return;
+	place_forget_if_closed(home, at);
+	p = place_find(home, at) ? NULL : place_get(home, at);
 	if (!p)
 		return;
 	set(p->is.node, sizeof(p->is.node), node);

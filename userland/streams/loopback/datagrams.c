@@ -244,8 +244,12 @@ static bool learn_sender(const struct packet_frame *f, const struct loopback_end
 {
 	/* sent from this node and forwarded back to it */
 	bool back = strcmp(f->origin, requests_node) == 0;
-	struct place *from = loopback_is_localhost(at) && !back ? place_get(f->home, at) : NULL;
+	struct place *from;
 
+	if (back || !loopback_is_localhost(at))
+		return true;
+	place_forget_if_closed(f->home, at);
+	from = place_get(f->home, at);
 	if (!from || end_moves(from->is.place) || from->is.place == END_HERE)
 		return true;
 	from->used_ms = loop_now();

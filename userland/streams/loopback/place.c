@@ -88,6 +88,17 @@ void place_forget(struct place *p)
 	count--;
 }
 
+void place_forget_if_closed(const char *home, const struct loopback_end *at)
+{
+	struct place *p = place_find(home, at);
+	int probe = p && p->is.place == END_HERE ? reserve_datagrams(at) : 0;
+
+	if (!probe)
+		return;
+	reserve_end(&probe);
+	place_forget(p);
+}
+
 /*
  * An entry without an application may describe a closed socket, or one that belongs to another home. Its
  * reservation must not keep an arriving socket from being restored.

@@ -36,6 +36,8 @@ bool place_reserves(const struct place *p);
 bool place_settle(struct place *p);
 /* Free the entry and drop its queued datagrams. */
 void place_forget(struct place *p);
+/* Forget the arrival of a socket that has been closed since, because another node's socket may have its port now. */
+void place_forget_if_closed(const char *home, const struct loopback_end *at);
 /* fn may free the entry that it is given. */
 void places_each(void (*fn)(struct place *p, void *arg), void *arg);
 size_t places_count(void);

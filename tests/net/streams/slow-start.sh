@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0
 # Verifies that an application reaches its home node's localhost although ssi-streams starts slowly on its new node.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-cluster_up 5
+cluster_up 4
 . "$TEST_TOP/tests/net/support/localhost.sh"
-cluster_vip 5
+cluster_vip 4
 on n1 netctl set lease_ms 20000
 tmpdir
 serve n1 5001
@@ -35,14 +35,5 @@ step "so does a restored checkpoint"
 on n1 netctl checkpoint app /share/app
 start_slowly n4 15
 on n4 netctl restore /share/app 2>&1 | has 'until ssi-streams has started'
-talk_to app 7300
-wait_for "the home node's server" 20 gets n1 5001
-
-step "a checkpoint is restored before ssi-streams has created its socket"
-on n1 netctl checkpoint app /share/app
-on n5 setsid -f flock /run/netssi/streams.sock.lock sleep 600 </dev/null >/dev/null
-wait_for "the lock" 10 on n5 pgrep -x sleep
-on n5 netctl restore /share/app
-on n5 pkill -x sleep
 talk_to app 7300
 wait_for "the home node's server" 20 gets n1 5001

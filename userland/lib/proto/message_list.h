@@ -245,6 +245,8 @@ SUPERVISOR_OP(data_recv, "data-recv", empty, empty,
 MESSAGE(restore_request,
 	PART(migration_plan, plan)
 	FIELD(bool, reconnect, "connect", 1, "Also restores the connections of a checkpoint.")
+	FIELD(text, node, "node", 5, "The name of this node.")
+	FIELD(bool, streams_expected, "streams_expected", 5, "netd starts ssi-streams unless this node is the home.")
 	FIELD(bool, data_recorded, "data_recorded", 3, "After the reply, only netd may roll back the data."))
 MESSAGE(restore_reply,
 	FIELD(int, pid, "pid", 1, "As in the hello.")

@@ -159,9 +159,8 @@ static bool restore(void *arg)
 {
 	struct restore_operation *r = arg;
 	char dir[MOVE_DIR_MAX];
-	json_t *request = REQUEST(restore, .plan = move_plan_new(r->netd, r->app, dir),
-				  .reconnect = r->renewed,
-				  .data_recorded = data_dirs_have_incoming_local_copy(r->netd, r->app));
+	json_t *request =
+		move_build_restore_request(r->netd, r->app, move_plan_new(r->netd, r->app, dir), r->renewed);
 
 	pause_watchdog_set_wait_condition(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
 					  "CRIU has restored the application");

@@ -46,6 +46,9 @@ struct move_manager {
 #define MOVE_DIR_MAX (sizeof(MOVE_IMAGE_DIR) + APP_NAME_MAX)
 /* Returns a plan without options. It borrows `dir`, which is set to the application's image directory. */
 struct migration_plan move_plan_new(struct netd *n, const char *app, char dir[MOVE_DIR_MAX]);
+/* Build the request `restore`. With `reconnect`, the connections of a checkpoint are restored too. */
+json_t *move_build_restore_request(struct netd *n, const char *app, struct migration_plan plan,
+				   bool reconnect);
 /*
  * Build the request that notifies the application's processes in advance ("moving" to `node`, or "saving"
  * on it). Stores the timeout for the reply in *timeout_ms.

@@ -10,6 +10,8 @@
 
 #include "move.h"
 #include "userland/lib/proto/notice.h"
+#include "userland/netd/apps/app_localhost.h"
+#include "userland/netd/apps/data/data.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -30,6 +32,14 @@ struct migration_plan move_plan_new(struct netd *n, const char *app, char dir[MO
 
 	snprintf(dir, MOVE_DIR_MAX, MOVE_IMAGE_DIR "/%s", app);
 	return (struct migration_plan){.dir = dir, .criu = n->conf.criu};
+}
+
+json_t *move_build_restore_request(struct netd *n, const char *app, struct migration_plan plan,
+				   bool reconnect)
+{
+	return REQUEST(restore, .plan = plan, .reconnect = reconnect, .node = member_own_node_name(n->member),
+		       .streams_expected = node_localhost_mode(n) != STREAMS_STAY,
+		       .data_recorded = data_dirs_have_incoming_local_copy(n, app));
 }
 
 int move_batch_set_record_step(struct kddm_batch *b, struct netd *n, const char *app, enum move_step step,

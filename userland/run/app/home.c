@@ -28,7 +28,7 @@
 
 #define RETRY_MS    50
 #define TRIES	    200	 /* covers the time that netd may need to restart ssi-streams */
-#define LOAD_TRIES  6000 /* five minutes, while ssi-streams loads its BPF programs */
+#define SLOW_MS	    1000 /* the interval after TRIES attempts */
 #define NAMES_MS    2000 /* timeout for the list of listeners on the home node */
 #define BIND_MS	    500	 /* time for a local server to bind a path that it has unlinked */
 #define EARLY	    'e'
@@ -42,7 +42,7 @@ static struct watch line = {.fd = -1,
 			    .fn = on_streams_event}; /* connection to ssi-streams; open while registered */
 static struct timer again = {.fn = retry_register};
 static int tries;
-static bool streams_must_run; /* false after a restore, because the node may be in the mode stay */
+static bool delay_reported;
 
 static void mounts_changed(struct watch *w, short revents);
 static void mounts_settled(struct timer *t);
@@ -230,10 +230,19 @@ static void report_register_error(int err)
 		 "migrate the application to its home node if it needs the services there");
 }
 
-static void register_later(bool must_run)
+static void report_delay(void)
+{
+	if (!delay_reported)
+		run_loss(
+			"the home node's localhost is unreachable until ssi-streams has started",
+			0, "restart the application if it has connected to a server of its current node instead");
+	delay_reported = true;
+}
+
+static void register_later(void)
 {
 	tries = 0;
-	streams_must_run = must_run;
+	delay_reported = false;
 	loop_timer(&again, RETRY_MS);
 }
 
@@ -244,9 +253,8 @@ static void first_register_failed(int err)
 		report_register_error(err);
 		return;
 	}
-	run_loss("localhost refers to the application's current node until ssi-streams has started", 0,
-		 "restart the application if it has connected to the wrong server");
-	register_later(true);
+	register_later();
+	report_delay();
 }
 
 /* Waiting ensures that even the application's first connection reaches the home node. */
@@ -257,7 +265,7 @@ void home_begin(bool wait)
 	if (!*run.home || strcmp(run.home, run.here) == 0)
 		return;
 	if (!wait) {
-		register_later(true);
+		register_later();
 		return;
 	}
 	for (int i = 0; i < FIRST_TRIES && streams_not_running(err = register_with_streams()); i++)
@@ -268,7 +276,7 @@ void home_begin(bool wait)
 		await_names();
 }
 
-void home_register(void)
+void home_register(bool streams_expected)
 {
 	int err;
 
@@ -278,9 +286,7 @@ void home_register(void)
 	err = register_with_streams();
 	if (err == 0 || strcmp(run.home, run.here) == 0)
 		return;
-	if (streams_not_running(err))
-		register_later(false);
-	else
+	if (streams_expected || !streams_not_running(err))
 		first_register_failed(err);
 }
 
@@ -302,7 +308,7 @@ void home_unregister(void)
 static void hung_up(void)
 {
 	home_unregister();
-	register_later(true);
+	register_later();
 }
 
 /* ssi-streams sends the list of the home node's listeners whenever it changes. */
@@ -325,10 +331,15 @@ static void retry_register(struct timer *t)
 	if (!*run.ns.cgroup) /* the application has exited */
 		return;
 	err = streams_is_loading() ? -EINPROGRESS : register_with_streams();
-	if (err == 0)
+	if (err == 0) {
 		request_update(UPDATE_FULL); /* the previous instance's sockets are gone */
-	else if (err == -EINPROGRESS ? ++tries < LOAD_TRIES : streams_not_running(err) && ++tries < TRIES)
-		loop_timer(t, RETRY_MS);
-	else if (streams_must_run || !streams_not_running(err))
+	} else if (err != -EINPROGRESS && !streams_not_running(err)) {
 		report_register_error(err);
+	} else if (tries < TRIES) {
+		tries++;
+		loop_timer(t, RETRY_MS);
+	} else {
+		report_delay();
+		loop_timer(t, SLOW_MS);
+	}
 }

@@ -15,9 +15,10 @@
 void home_begin(bool wait);
 /*
  * Call before the application resumes on this node. Registers it with ssi-streams, which then forwards its
- * localhost connections to the home node. The registration is renewed if ssi-streams restarts.
+ * localhost connections to the home node. The registration is renewed if ssi-streams restarts. Without
+ * `streams_expected`, the absence of ssi-streams is normal and is not reported.
  */
-void home_register(void);
+void home_register(bool streams_expected);
 /* Unregisters the application when it no longer runs on this node. */
 void home_unregister(void);
 

@@ -84,11 +84,11 @@ struct migration {
 	bool keep_images;	  /* set by `thaw`: keep the images for `seal` */
 	enum migrate_locks locks; /* set by `send` */
 	/* Target only. */
-	struct restore_hints hints;    /* holds a reference to its `json` */
-	bool from_checkpoint;	       /* the images come from a checkpoint */
-	bool reconnect, data_recorded; /* as in `restore` */
-	json_t *program;	       /* for struct ckpt_job; passed with `recv` or `load` */
-	enum run_state before;	       /* previous state: RUN_WAITING, or RUN_MOVED if migrating back */
+	struct restore_hints hints;			 /* holds a reference to its `json` */
+	bool from_checkpoint;				 /* the images come from a checkpoint */
+	bool reconnect, data_recorded, streams_expected; /* as in `restore` */
+	json_t *program;       /* for struct ckpt_job; passed with `recv` or `load` */
+	enum run_state before; /* previous state: RUN_WAITING, or RUN_MOVED if migrating back */
 	enum migrate_dirs dirs;
 	enum migrate_memory memory;
 	char resume_token[PATH_MAX]; /* resume token: file to unlink before resuming, or "" */

@@ -203,7 +203,7 @@ static void restore_held(void)
 			migration.dirs = DIRS_IN_DOUBT;
 		migrate_answer_ok(restored_reply(NULL));
 		/* Do the remaining work while the cluster commits the switchover. */
-		home_register();
+		home_register(migration.streams_expected);
 		ckpt_restore_sockopts_and_tcp_clocks(&o, pids, all);
 		notice_import(json_object_get(migration.app, "notices"));
 		/* before the processes can exec other programs */
@@ -513,6 +513,9 @@ void migrate_restore(struct supervisor_request rq, const struct restore_request 
 	}
 	migration.reconnect = args->reconnect;
 	migration.data_recorded = args->data_recorded;
+	migration.streams_expected = args->streams_expected;
+	if (args->node)
+		snprintf(run.here, sizeof(run.here), "%s", args->node);
 	if (migration.phase == TARGET_STARTED)
 		begin_restore();
 	else if (migration.holder.busy)

@@ -323,8 +323,7 @@ static void target_received(void *arg, int status, json_t *ok, json_t *error)
 
 static void target_ask_restore(struct move_target *t)
 {
-	json_t *request = REQUEST(restore, .plan = t->plan,
-				  .data_recorded = data_dirs_have_incoming_local_copy(t->netd, t->app));
+	json_t *request = move_build_restore_request(t->netd, t->app, t->plan, false);
 
 	move_target_create_resume_token(t);
 	datapath_destroy_time_wait_sockets(t->netd->datapath, t->app);

@@ -16,7 +16,7 @@ reach_slowly()
 {
 	on n1 netctl migrate app "$1"
 	on "$1" strace -p "$(on "$1" pgrep -o -x ssi-streams)" -e trace=bpf \
-		-e inject=bpf:delay_enter=200ms:when=1..10 >"$TMP/$1" 2>&1 &
+		-e inject=bpf:delay_enter=200ms >"$TMP/$1" 2>&1 &
 	wait_for "strace attaches" 30 grep -q attached "$TMP/$1"
 	assert_eq "$(ask new "$2")" n1
 	assert grep -q DELAYED "$TMP/$1"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that a localhost UDP client gets its reply although an earlier socket with the same port has just migrated to
-# the server's node. That node remembers an arrival for three seconds, which is time for several migrations.
+# Verifies that localhost UDP datagrams reach a socket although a node remembers an earlier socket with the same port.
+# A node remembers an arrival for three seconds, which is time for several migrations.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
 streams_follow
@@ -12,6 +12,10 @@ cat >"$NETDIR/share/peer" <<'END'
 import os, socket, sys, time
 def bound(port):
     s = socket.socket(type=socket.SOCK_DGRAM); s.bind(("127.0.0.1", port)); return s
+def bound_when_free(port):
+    while True:
+        try: return bound(port)
+        except OSError: time.sleep(0.01)
 while True:
     while not os.path.islink(sys.argv[1]): time.sleep(0.01)
     exec(os.readlink(sys.argv[1]))
@@ -22,7 +26,7 @@ tell()
 	ln -s "$2" "$NETDIR/share/$1.next"
 	wait_for "$1: $2" 2 test ! -L "$NETDIR/share/$1.next"
 }
-for app in server asker; do
+for app in server asker spare; do
 	on n1 ssi-run --detach --name $app python3 -S /share/peer /share/$app.next
 done
 tell server 's = bound(5300)'
@@ -52,3 +56,21 @@ on n1 netctl migrate server n2
 request_from 40002
 on n1 netctl migrate server n1
 reply
+
+step "the server's target remembers an idle client of a third node"
+on n1 netctl migrate spare n3
+tell spare "s = bound(40003); s.sendto(b'?', ('127.0.0.1', 5300)); s.close()"
+tell server 's.recv(9)'
+on n1 netctl migrate server n2
+sleep "$(awk '$2 == "RECENT_MS" { print $3 / 1000 }' "$TEST_TOP/userland/streams/loopback/datagram_moves.c")"
+tell asker "s = bound(40003); s.sendto(b'?', ('127.0.0.1', 5300))"
+on n1 netctl migrate server n1
+reply
+
+step "a server is replaced on the home node directly after its arrival on the client's node"
+on n1 netctl migrate spare n1
+on n1 netctl migrate server n2
+on n1 netctl signal server KILL
+tell spare 's = bound_when_free(5300)'
+tell asker "s = bound(40004); s.sendto(b'?', ('127.0.0.1', 5300))"
+tell spare 's.recv(9)'

@@ -28,7 +28,14 @@ static void set(char *to, size_t size, const char *name)
 
 /* ---- the peers of a migrating application ---- */
 
-/* This node's own knowledge takes precedence. */
+/* Another socket may have the port by now. */
+static bool is_outdated(const struct place *p)
+{
+	return p->is.place == END_GONE ||
+	       (p->is.place == END_ELSEWHERE && !*p->is.app && p->used_ms + RECENT_MS <= loop_now());
+}
+
+/* This node's own knowledge takes precedence unless it is outdated. */
 static void learn_peer(json_t *entry, const struct loopback_end *at)
 {
 	const char *home = field_string(entry, "home");
@@ -38,9 +45,12 @@ static void learn_peer(json_t *entry, const struct loopback_end *at)
 	if (!home || !node || strcmp(node, requests_node) == 0)
 		return;
 	place_forget_if_closed(home, at);
-	p = place_find(home, at) ? NULL : place_get(home, at);
+	p = place_find(home, at);
+	p = !p || is_outdated(p) ? place_get(home, at) : NULL;
 	if (!p)
 		return;
+	p->is = (struct end){.place = END_ELSEWHERE};
+	p->used_ms = loop_now();
 	set(p->is.node, sizeof(p->is.node), node);
 	place_settle(p);
 }
@@ -70,10 +80,15 @@ static void list_if_recent(struct place *p, void *arg)
 
 static void list_local(const struct loopback_end *at, void *arg)
 {
-	const struct place *p = place_find(requests_node, at);
+	const struct peer_list *l = arg;
+	struct place *p = place_find(requests_node, at);
 
-	if (!p || !p->reserved) /* a reservation stands for a socket on another node */
-		list_peer(arg, at, requests_node);
+	if (p && p->reserved) /* a reservation stands for a socket on another node */
+		return;
+	list_peer(l, at, requests_node);
+	p = place_find(l->home, at);
+	if (p && is_outdated(p)) /* the reply must not be forwarded from here */
+		place_forget(p);
 }
 
 /* The sockets on the home node need no entry, because netd names that node for every unknown port. */

@@ -23,7 +23,7 @@
 #define FRESH_MS  100	 /* a location of this age is used even without a stream to its node */
 #define NOBODY_MS 200	 /* how long the answer "no listener" is cached */
 
-static int64_t arrivals_end_ms; /* when the last entry with END_HERE expires, or 0 */
+static int64_t arrivals_end_ms; /* when the first entry with END_HERE expires, or 0 */
 
 static void route(const struct packet_frame *f, bool by_lo);
 
@@ -190,7 +190,7 @@ static void note_arrival(struct place *p)
 {
 	p->is = (struct end){.place = END_HERE};
 	p->used_ms = loop_now();
-	arrivals_end_ms = p->used_ms + LATE_MS;
+	arrivals_end_ms = arrivals_end_ms ?: p->used_ms + LATE_MS;
 	place_settle(p);
 }
 
@@ -218,6 +218,24 @@ static void note_local_sender(const char *home, const struct loopback_end *at)
 		place_forget(p);
 }
 
+/*
+ * No local socket has accepted the datagram. A server that had just arrived may have been replaced on another node.
+ * The node of a remote sender looks up the server when it receives the refusal.
+ */
+static void on_undelivered(const struct packet_frame *f, const struct loopback_pair *pair)
+{
+	struct place *to = place_find(f->home, &pair->to);
+	const struct place *from = place_find(f->home, &pair->from);
+	bool local = from ? from->is.place == END_HERE : loopback_is_localhost(&pair->from);
+
+	if (local && to && to->is.place == END_HERE && !reserve_is_ephemeral(ntohs(to->at.port))) {
+		place_forget(to);
+		route(f, true);
+	} else {
+		refuse(f, NULL);
+	}
+}
+
 bool datagrams_sent(const char *data, size_t len)
 {
 	struct packet_frame f = {.data = data, .len = len};
@@ -229,7 +247,7 @@ bool datagrams_sent(const char *data, size_t len)
 	if (!d.word.refused && !d.refusal)
 		note_local_sender(f.home, &d.pair.from);
 	if (d.word.refused)
-		refuse(&f, NULL);
+		on_undelivered(&f, &d.pair);
 	else
 		route(&f, true);
 	return true;
@@ -300,10 +318,14 @@ static int64_t idle_ms(void)
 
 static void expire_if_idle(struct place *p, void *before_ms)
 {
+	const int64_t end_ms = p->used_ms + LATE_MS;
+
 	if (p->is.place == END_HERE
-		    ? p->used_ms + LATE_MS <= loop_now()
+		    ? end_ms <= loop_now()
 		    : !has_left(p) && !end_moves(p->is.place) && p->used_ms < *(int64_t *)before_ms)
 		place_forget(p);
+	else if (p->is.place == END_HERE && (!arrivals_end_ms || end_ms < arrivals_end_ms))
+		arrivals_end_ms = end_ms;
 }
 
 int64_t datagrams_turn(int64_t now_ms)
@@ -314,10 +336,10 @@ int64_t datagrams_turn(int64_t now_ms)
 	if (!places_count())
 		return INT64_MAX;
 	if (now_ms >= next_ms || (arrivals_end_ms && now_ms >= arrivals_end_ms)) {
+		arrivals_end_ms = 0;
 		places_each(expire_if_idle, &before_ms);
 		last_ms = now_ms;
 		next_ms = now_ms + idle_ms() / 4;
-		arrivals_end_ms = now_ms >= arrivals_end_ms ? 0 : arrivals_end_ms;
 	}
 	return arrivals_end_ms && arrivals_end_ms < next_ms ? arrivals_end_ms : next_ms;
 }

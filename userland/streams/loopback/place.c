@@ -88,17 +88,6 @@ void place_forget(struct place *p)
 	count--;
 }
 
-void place_forget_if_closed(const char *home, const struct loopback_end *at)
-{
-	struct place *p = place_find(home, at);
-	int probe = p && p->is.place == END_HERE ? reserve_datagrams(at) : 0;
-
-	if (!probe)
-		return;
-	reserve_end(&probe);
-	place_forget(p);
-}
-
 /*
  * An entry without an application may describe a closed socket, or one that belongs to another home. Its
  * reservation must not keep an arriving socket from being restored.
@@ -110,6 +99,17 @@ static bool yields_port(const struct place *p)
 	while (other && (other->at.port != p->at.port || other->is.place != END_COMES))
 		other = other->next;
 	return other;
+}
+
+void place_forget_if_closed(const char *home, const struct loopback_end *at)
+{
+	struct place *p = place_find(home, at);
+	int probe = p && p->is.place == END_HERE && !yields_port(p) ? reserve_datagrams(at) : 0;
+
+	if (!probe)
+		return;
+	reserve_end(&probe);
+	place_forget(p);
 }
 
 /* In the mode auto, another server may take over the port on the home node, so only clients reserve theirs. */
@@ -133,7 +133,6 @@ bool place_settle(struct place *p)
 {
 	bool left = place_reserves(p);
 
-	p->settled_ms = loop_now();
 	if (left && !p->reserved && !(p->reserved = reserve_datagrams(&p->at))) {
 		place_forget(p);
 		return false;
@@ -143,5 +142,6 @@ bool place_settle(struct place *p)
 	if (p->is.place == END_COMES)
 		release_yielded(&p->at);
 	update_redirect(&p->at);
+	p->settled_ms = loop_now(); /* last, so that a slow system call does not outdate the location */
 	return true;
 }

@@ -52,6 +52,7 @@ int data_copy_open_old(const char *dir);
  * cannot be renamed, because a takeover cannot be rolled back like a migration. A mount point's entries are not examined.
  */
 int data_copy_make_tagged(const char *dir, const char *tag, int *copy, int *spare);
+/* These two are durable on success, so that the caller can forget the tag. */
 int data_copy_untag(const char *dir, const char *tag); /* renames that directory to DIR.netssi */
 int data_copy_remove_tagged(const char *dir, const char *tag);
 

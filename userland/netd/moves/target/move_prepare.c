@@ -73,6 +73,18 @@ static bool has_shadow(struct netd *n, const char *app)
 	       (supervisor_get_lifecycle_state(k) == SUPERVISOR_WAITING && !move_target_find(n, app));
 }
 
+/*
+ * Only a change of the record ends a copy on the target. The source commits the record first, but this node may lag
+ * behind, and a stalled source may send its request after the record is gone.
+ */
+static bool is_recorded(struct netd *n, const struct prepare_request *request)
+{
+	struct migration_record m;
+
+	return tables_read_migration_record(&n->sets, request->move.app, &m, NULL) &&
+	       m.id == request->move.id && m.step == MOVE_PREPARED;
+}
+
 static json_t *prepare_refuse(struct netd *n, const struct prepare_request *request)
 {
 	const char *app = request->move.app;
@@ -84,6 +96,9 @@ static json_t *prepare_refuse(struct netd *n, const struct prepare_request *requ
 	    !(meets_shadow && request->shadow))
 		return answer_error("choose another node, or run `netctl resume` for the target node first",
 				    "the node is drained");
+	if (!request->dry_run && !is_recorded(n, request))
+		return answer_error_of(KIND_BUSY, "try again in a moment",
+				       "the node has no record of the migration");
 	if (move_target_find(n, app))
 		return answer_error_of(KIND_BUSY, "try again in a moment",
 				       "an earlier migration is still being cleaned up");
@@ -246,7 +261,7 @@ struct prepare_later {
 };
 
 /*
- * True if the request must wait for an earlier migration's copy, for the VIP, or for a supervisor that is
+ * True if the request must wait for its record, an earlier migration's copy, the VIP, or a supervisor that is
  * about to exit (its application has exited, or its name is taken). Counts the polls.
  */
 static bool must_wait(struct prepare_later *l)
@@ -256,6 +271,8 @@ static bool must_wait(struct prepare_later *l)
 		supervisors_find_by_app_name(apps_get_supervisor_connections(l->netd->apps), app);
 	struct datapath *dp = l->netd->datapath;
 
+	if (!l->request.dry_run && !is_recorded(l->netd, &l->request))
+		return l->ready++ < READY_STEPS;
 	if (!l->request.dry_run && has_shadow(l->netd, app) && !shadow_is_taking_over(&l->netd->sets, app)) {
 		if (!l->evicts)
 			supervisor_send_request(k, REQUEST(discard), -1, SUPERVISOR_MS,
@@ -274,10 +291,7 @@ static bool must_wait(struct prepare_later *l)
 /* True if the requesting migration was abandoned. A copy created now would never be told to terminate. */
 static bool request_is_obsolete(struct prepare_later *l)
 {
-	const char *app = l->request.move.app;
-	struct migration_record m;
-	bool there = tables_read_migration_record(&l->netd->sets, app, &m, NULL) &&
-		     m.id == l->request.move.id && m.step == MOVE_PREPARED;
+	const bool there = is_recorded(l->netd, &l->request);
 
 	l->recorded |= there;
 	return (l->recorded && !there) || !member_node_is_alive(l->netd->member, l->from);
@@ -313,6 +327,7 @@ static void peer_prepare(void *arg, uint32_t from, json_t *request, struct peer_
 		return;
 	}
 	*l = now;
+	l->recorded = is_recorded(n, &args);
 	json_incref(request);
 	deferred_call_schedule(n->loop, LATER_STEP_MS, later_step, l);
 }

@@ -22,3 +22,30 @@ step "n2 closes these connections and opens a new one"
 on n2 ss -K dst 10.77.0.3 >/dev/null
 has_ended() { on n2 netctl streams >/dev/null 2>&1 || :; [ -e "$TMP/ended" ]; }
 wait_for "the command ends" 5 has_ended
+
+step "both nodes connect at the same time"
+rm "$TMP/ended"
+on n3 nft delete table ip lose
+on n1 netctl migrate app n2
+links() { on n2 ss -Htn state established dst 10.77.0.3; }
+has_links() { [ "$(links | wc -l)" -ge "$1" ]; }
+on n2 ss -K dst 10.77.0.3 >/dev/null
+on n3 pkill -STOP -x netd
+on n2 netctl streams &
+wait_for "n2 connects" 5 has_links 1
+on n2 pkill -STOP -x netd
+on n3 pkill -CONT -x netd
+on n3 netctl streams &
+wait_for "n3 connects" 5 has_links 2
+on n2 pkill -CONT -x netd
+wait
+assert has_links 2
+
+step "only the connection with the answer is closed"
+on n2 nft 'table ip lose { chain out { type filter hook output priority 0; ip daddr 10.77.0.3 ip length > 500 counter drop; }; }'
+{ on n3 netctl migrate app n1 || :; touch "$TMP/ended"; } &
+is_dropped() { on n2 nft list table ip lose | has 'packets [1-9]'; }
+wait_for "n2 answers" 10 is_dropped
+links | awk '$2 > 400 { print $3, $4 }' | while read -r from to; do on n2 ss -K src "$from" dst "$to"; done
+on n2 nft delete table ip lose
+wait_for "the command ends" 5 test -e "$TMP/ended"

@@ -4,7 +4,7 @@
  *
  * A peer can have several links if both sides connected at the same time. All links are read, and only the
  * newest is written. Messages sent while a link is being established are queued, and are dropped if the
- * connection attempt fails.
+ * connection attempt fails. If the written link fails, all links are closed, so that both nodes fail their calls.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -50,7 +50,8 @@ struct peer {
 	uint64_t session, their_session; /* see PEER_SESSION; 0 if unknown */
 	int64_t latency_us;
 	struct peer *dirty_next;
-	bool dirty; /* on the list of peers to flush */
+	bool dirty;  /* on the list of peers to flush */
+	bool broken; /* the written link has closed and may have lost frames, but older links remain */
 };
 
 struct handler {
@@ -202,6 +203,7 @@ static void link_forget(struct link *l)
 	uint32_t node = l->node;
 
 	l->closing = true;
+	peer->broken |= l == peer->links;
 	while (*at != l)
 		at = &(*at)->next;
 	*at = l->next;
@@ -209,6 +211,7 @@ static void link_forget(struct link *l)
 		link_free(l);
 	if (peer->links)
 		return;
+	peer->broken = false;
 	peer->out.len = 0;
 	peer->latency_us = -1;
 	p->params.link(p->params.arg, node, false);
@@ -789,6 +792,8 @@ static void tick_links(struct peers *p, struct peer *peer, uint64_t now, bool pi
 					     "sent an incomplete frame and timed out; connection closed");
 		link_close(slow);
 	} else if (now - heard > PEER_SILENCE_MS)
+		peer->broken = true;
+	while (peer->broken)
 		link_close(peer->links);
 	if (ping && peer->links)
 		peers_send(p, peer->node, PEER_PING, monotonic_ns(), NULL, 0);

@@ -452,24 +452,33 @@ int data_copy_untag(const char *dir, const char *tag)
 	const int err = place_open_tagged(&from, dir, tag, false);
 
 	place_vacate(&to, dir);
-	if (err || renameat2(from.above, from.holder, to.above, to.holder, RENAME_NOREPLACE) < 0)
-		return err ?: -errno;
-	return sync_parent(&from, dir);
+	return err
+		       ?: renameat2(from.above, from.holder, to.above, to.holder, RENAME_NOREPLACE) < 0
+			  ? -errno
+			  : 0;
 }
 
 int data_copy_remove_tagged(const char *dir, const char *tag)
 {
 	char base[PATH_MAX], path[PATH_MAX];
-	_place_ p;
 
-	place_open(&p, dir, false);
 	if (snprintf(path, PATH_MAX, "%s" STAGING_SUFFIX "-%s", data_mount_base(dir, base), tag) >=
 		    PATH_MAX ||
 	    !type_at(AT_FDCWD, path))
 		return -ENOENT;
 	remove_tree(path);
 	data_place_tidy(dir);
-	return type_at(AT_FDCWD, path) ? -ENOTEMPTY : sync_parent(&p, dir);
+	return type_at(AT_FDCWD, path) ? -ENOTEMPTY : 0;
+}
+
+int data_place_sync(const char *dir)
+{
+	_place_ p;
+
+	place_open(&p, dir, false);
+	if (p.above >= 0)
+		return sync_parent(&p, dir);
+	return p.top >= 0 && syncfs(p.top) < 0 ? -errno : 0;
 }
 
 static int mark_restored(const struct place *p)

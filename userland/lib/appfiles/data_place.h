@@ -52,9 +52,9 @@ int data_copy_open_old(const char *dir);
  * cannot be renamed, because a takeover cannot be rolled back like a migration. A mount point's entries are not examined.
  */
 int data_copy_make_tagged(const char *dir, const char *tag, int *copy, int *spare);
-/* These two are durable on success, so that the caller can forget the tag. */
 int data_copy_untag(const char *dir, const char *tag); /* renames that directory to DIR.netssi */
 int data_copy_remove_tagged(const char *dir, const char *tag);
+int data_place_sync(const char *dir); /* makes such a rename or removal durable */
 
 /* Call before the swap if the copies are from a checkpoint. The commit then keeps DIR.moved as DIR.before. */
 int data_place_mark_restored(char *const *dirs);

@@ -13,6 +13,16 @@
 #define MOUNTED_NS \
 	(3600 * 1000000000LL) /* until this uptime, a missing copy may be on a disk that is not mounted */
 
+/* The mode of a note whose copy was renamed. A sweep deletes the note, so that a takeover need not wait for the disk. */
+#define STAGED 0400
+
+static bool is_staged(int note)
+{
+	struct stat st;
+
+	return fstat(note, &st) == 0 && (st.st_mode & ALLPERMS) == STAGED;
+}
+
 static int open_notes(void)
 {
 	mkdir(SHADOW_COPIES, 0700);
@@ -40,7 +50,7 @@ int shadow_copy_stage(const struct shadow_copy *c, const char *dir)
 	const int err = data_copy_untag(dir, c->tag);
 
 	if (!err)
-		unlinkat(notes, c->tag, 0);
+		fchmodat(notes, c->tag, STAGED, 0);
 	return err;
 }
 
@@ -50,7 +60,8 @@ bool shadow_copy_exists(const char *dir)
 		_close_ int note = openat(e.dir, e.name, O_RDONLY | O_CLOEXEC);
 		char noted[PATH_MAX] = "";
 
-		if (note >= 0 && read(note, noted, sizeof(noted) - 1) > 0 && !strcmp(noted, dir))
+		if (note >= 0 && !is_staged(note) && read(note, noted, sizeof(noted) - 1) > 0 &&
+		    !strcmp(noted, dir))
 			return true;
 	}
 	return false;
@@ -67,7 +78,10 @@ static void sweep_one(int notes, const char *tag)
 	    *dir != '/')
 		return;
 	err = data_copy_remove_tagged(dir, tag);
-	if (!err || (err == -ENOENT && (image_is_layer(dir) || clock_read_ns(CLOCK_BOOTTIME) > MOUNTED_NS)))
+	if (err == -ENOENT &&
+	    (is_staged(note) || image_is_layer(dir) || clock_read_ns(CLOCK_BOOTTIME) > MOUNTED_NS))
+		err = 0;
+	if (!err && data_place_sync(dir) == 0) /* a power cut must not bring back a copy without its note */
 		unlinkat(notes, tag, 0);
 }
 

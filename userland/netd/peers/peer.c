@@ -226,6 +226,12 @@ static void link_close(struct link *l)
 	link_forget(l);
 }
 
+static void close_links_if_broken(struct peer *peer)
+{
+	while (peer->broken && peer->links)
+		link_close(peer->links);
+}
+
 static void dispatch_frame(struct link *l, const struct peer_frame_header *f, const void *data);
 
 /* Process the complete frames at the start of `data`. Returns the number of bytes consumed. */
@@ -293,12 +299,14 @@ static void on_closed(void *arg)
 static int link_new(struct peers *p, uint32_t node, struct secure_conn *conn)
 {
 	struct peer *peer = &p->peer[node];
-	bool first = !peer->links;
 	struct link *l = must(calloc(1, sizeof(*l))), *last;
 	const struct secure_stream_callbacks stream = {.data = on_data, .closed = on_closed, .arg = l};
 	size_t n = 0;
+	bool first;
 	int r;
 
+	close_links_if_broken(peer);
+	first = !peer->links;
 	l->peers = p;
 	l->node = node;
 	l->conn = conn;
@@ -793,8 +801,7 @@ static void tick_links(struct peers *p, struct peer *peer, uint64_t now, bool pi
 		link_close(slow);
 	} else if (now - heard > PEER_SILENCE_MS)
 		peer->broken = true;
-	while (peer->broken)
-		link_close(peer->links);
+	close_links_if_broken(peer);
 	if (ping && peer->links)
 		peers_send(p, peer->node, PEER_PING, monotonic_ns(), NULL, 0);
 }

@@ -69,8 +69,10 @@ class Journal:
 
 
 def until(seconds, condition, interval=0.2):
-    """Wait for a condition, and return its last value."""
+    """Wait for a condition, and return its last value. The last attempt begins after the deadline, because one may be slow."""
     deadline = time.monotonic() + seconds
-    while not (value := condition()) and time.monotonic() < deadline:
+    while time.monotonic() < deadline:
+        if value := condition():
+            return value
         time.sleep(interval)
-    return value
+    return condition()

@@ -80,12 +80,14 @@ churn()
 		workers_begin WORKERS_SHARED_MB=128 -- $(yes plain | head -n "$children")
 		client churn 20
 		compared=()
-		for i in 1 2 3; do
+		# A child that exits before the tracker has attached to it forces a comparison, more often on a busy host.
+		for ((i = 0; i < 10; i++)); do
+			[[ ! ${compared[*]} =~ true.*true ]] || break
 			migrate
 			compared+=("$(result "(.compared_bytes - .workers.forked * (2 * pow(2; 20))) < 64 * pow(2; 20)")")
 		done
 		client settle
-		assert_match "${compared[*]}" 'true.*true' # a child can still end before the tracker has found it
+		assert_match "${compared[*]}" 'true.*true'
 		workers_end
 	done
 }

@@ -186,6 +186,27 @@ static bool log_is_there(const char *dir)
 	return metadata_is_whole(dir, "metadata1") || metadata_is_whole(dir, "metadata2");
 }
 
+/*
+ * Returns the counter of incarnations, or `initial` if none is stored, plus one with `next`. The counter is stored in
+ * RUN_DIR, so a reboot resets it. The file is created early and overwritten in place, because the next netd
+ * would resume an ended incarnation if a full file system prevented the write.
+ */
+static uint16_t update_generation(struct member *m, uint16_t initial, bool next)
+{
+	uint16_t generation = initial;
+	char path[256], text[32];
+	_close_ int fd = -1;
+
+	path_of(m->run_dir, "generation", path);
+	if (file_read(path, text, sizeof(text)) > 0)
+		generation = (uint16_t)strtoul(text, NULL, 10);
+	generation += next;
+	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	if (fd < 0 || dprintf(fd, "%05d\n", generation) < 0)
+		log_err("cannot write %s: %s", path, strerror(errno));
+	return generation;
+}
+
 int member_raft_prepare_log_dir(struct member *m, bool fresh)
 {
 	char dir[256], path[300], text[64];
@@ -211,6 +232,8 @@ int member_raft_prepare_log_dir(struct member *m, bool fresh)
 			return -errno;
 		m->id.raft_id = member_make_raft_id(m->id.raft_id, m->id.no_vote);
 	} while (!m->id.raft_id);
+	/* A node that is reinstalled without a reboot must not repeat an incarnation. */
+	update_generation(m, (uint16_t)m->id.raft_id, false);
 	snprintf(text, sizeof(text), "%016llx", (unsigned long long)m->id.raft_id);
 	return keys_file_write(path, text);
 }
@@ -260,25 +283,10 @@ static uint64_t boot_hash(void)
 }
 
 /*
- * The incarnation is a hash of the boot ID (48 bits) and a counter (16 bits). The counter is stored in
- * RUN_DIR, so a reboot resets it. The file is created early and overwritten in place, because the next netd
- * would resume an ended incarnation if a full file system prevented the write. The counter begins with
- * the Raft ID, so that a node that is reinstalled without a reboot does not repeat an incarnation.
+ * The incarnation is a hash of the boot ID (48 bits) and the counter (16 bits). Release 0.2 does not store the counter
+ * while it is 1, and an upgrade must continue the incarnation.
  */
 uint64_t member_load_or_bump_incarnation(struct member *m, bool next)
 {
-	uint64_t boot = boot_hash() << 16;
-	unsigned int generation = m->id.raft_id & 0xffff;
-	char path[256], text[32];
-	_close_ int fd = -1;
-
-	path_of(m->run_dir, "generation", path);
-	if (file_read(path, text, sizeof(text)) > 0)
-		generation = (unsigned int)strtoul(text, NULL, 10) & 0xffff;
-	if (next)
-		generation = (generation + 1) & 0xffff;
-	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-	if (fd < 0 || dprintf(fd, "%05u\n", generation) < 0)
-		log_err("cannot write %s: %s", path, strerror(errno));
-	return boot | generation;
+	return boot_hash() << 16 | update_generation(m, 1, next);
 }

@@ -57,15 +57,23 @@ request_from 40002
 on n1 netctl migrate server n1
 reply
 
-step "the server's target remembers an idle client of a third node"
+step "the server's target remembers two idle clients of a third node, one of which has closed its socket"
 on n1 netctl migrate spare n3
 tell spare "s = bound(40003); s.sendto(b'?', ('127.0.0.1', 5300)); s.close()"
 tell server 's.recv(9)'
+tell spare "s = bound(40005); s.sendto(b'?', ('127.0.0.1', 5300))"
+tell server 'subscriber = s.recvfrom(9)'
+on n2 setsid -f python3 -S /share/peer /share/unrelated.next </dev/null >/dev/null
 on n1 netctl migrate server n2
+tell unrelated 's = bound(40005)'
 sleep "$(awk '$2 == "RECENT_MS" { print $3 / 1000 }' "$TEST_TOP/userland/streams/loopback/datagram_moves.c")"
 tell asker "s = bound(40003); s.sendto(b'?', ('127.0.0.1', 5300))"
 on n1 netctl migrate server n1
 reply
+
+step "an unrelated socket on the source has not displaced the other client"
+tell server 's.sendto(*subscriber)'
+tell spare 's.recv(9); s.close()'
 
 step "a server is replaced on the home node directly after its arrival on the client's node"
 on n1 netctl migrate spare n1

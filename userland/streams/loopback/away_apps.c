@@ -106,6 +106,15 @@ const char *away_app_home_of(const char *app)
 	return g ? away_app_home(g->home) : requests_node;
 }
 
+bool away_app_cgroup_has_home(uint64_t cgroup, const char *home)
+{
+	const struct guest *g = LIST_FIRST(&guests);
+
+	while (g && g->cgroup != cgroup)
+		g = LIST_NEXT(g, entry);
+	return g && strcmp(away_app_home(g->home), home) == 0;
+}
+
 bool away_app_is_auto(const char *app)
 {
 	const struct guest *g = find(app);

@@ -26,6 +26,8 @@ const char *away_app_home(uint32_t number);
 uint32_t away_app_number(const char *home);
 /* Return the home of an application that runs on this node. */
 const char *away_app_home_of(const char *app);
+/* Is this the cgroup ID of an application with that remote home? */
+bool away_app_cgroup_has_home(uint64_t cgroup, const char *home);
 
 /*
  * Send the application's supervisor a file that lists the listening sockets on its home node; see names.h.

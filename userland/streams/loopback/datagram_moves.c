@@ -28,11 +28,14 @@ static void set(char *to, size_t size, const char *name)
 
 /* ---- the peers of a migrating application ---- */
 
-/* Another socket may have the port by now. */
-static bool is_outdated(const struct place *p)
+/*
+ * Should a socket with the same port replace the entry? An idle client may still expect datagrams, so its entry yields
+ * only to a socket that is known to have the same home.
+ */
+static bool is_outdated(const struct place *p, bool same_home)
 {
-	return p->is.place == END_GONE ||
-	       (p->is.place == END_ELSEWHERE && !*p->is.app && p->used_ms + RECENT_MS <= loop_now());
+	return p->is.place == END_GONE || (same_home && p->is.place == END_ELSEWHERE && !*p->is.app &&
+					   p->used_ms + RECENT_MS <= loop_now());
 }
 
 /* This node's own knowledge takes precedence unless it is outdated. */
@@ -46,7 +49,9 @@ static void learn_peer(json_t *entry, const struct loopback_end *at)
 		return;
 	place_forget_if_closed(home, at);
 	p = place_find(home, at);
-	p = !p || is_outdated(p) ? place_get(home, at) : NULL;
+	if (p && !is_outdated(p, field_true(entry, "same_home")))
+		return;
+	p = p ?: place_get(home, at);
 	if (!p)
 		return;
 	p->is = (struct end){.place = END_ELSEWHERE};
@@ -62,11 +67,13 @@ struct peer_list {
 };
 
 /* netd knows the sockets with fixed ports. */
-static void list_peer(const struct peer_list *l, const struct loopback_end *at, const char *node)
+static void list_peer(const struct peer_list *l, const struct loopback_end *at, const char *node,
+		      bool same_home)
 {
 	if (reserve_is_ephemeral(ntohs(at->port)) && json_array_size(l->list) < l->limit)
-		json_array_append_new(l->list, json_pack("{so ss ss}", "peer", split_list_address(at), "home",
-							 l->home, "node", node));
+		json_array_append_new(l->list,
+				      json_pack("{so ss ss sb}", "peer", split_list_address(at), "home",
+						l->home, "node", node, "same_home", same_home));
 }
 
 static void list_if_recent(struct place *p, void *arg)
@@ -75,19 +82,20 @@ static void list_if_recent(struct place *p, void *arg)
 
 	if (p->is.place == END_ELSEWHERE && *p->is.node && p->used_ms + RECENT_MS > loop_now() &&
 	    strcmp(p->home, l->home) == 0)
-		list_peer(l, &p->at, p->is.node);
+		list_peer(l, &p->at, p->is.node, true);
 }
 
-static void list_local(const struct loopback_end *at, void *arg)
+static void list_local(const struct loopback_end *at, uint64_t cgroup, void *arg)
 {
 	const struct peer_list *l = arg;
+	const bool same_home = away_app_cgroup_has_home(cgroup, l->home);
 	struct place *p = place_find(requests_node, at);
 
 	if (p && p->reserved) /* a reservation stands for a socket on another node */
 		return;
-	list_peer(l, at, requests_node);
+	list_peer(l, at, requests_node, same_home);
 	p = place_find(l->home, at);
-	if (p && is_outdated(p)) /* the reply must not be forwarded from here */
+	if (p && is_outdated(p, same_home)) /* the reply must not be forwarded from here */
 		place_forget(p);
 }
 

@@ -111,15 +111,24 @@ void local_socket_destroy(const struct loopback_pair *p)
 		nl_talk(nl, nlh, NULL, NULL);
 }
 
+static uint64_t cgroup_of(const struct nlmsghdr *nlh)
+{
+	const struct nlattr *a;
+
+	mnl_attr_for_each(a, nlh, sizeof(struct inet_diag_msg))
+	{
+		if (mnl_attr_get_type(a) == INET_DIAG_CGROUP_ID)
+			return mnl_attr_get_u64(a);
+	}
+	return 0;
+}
+
 static int found_cgroup(const struct nlmsghdr *nlh, void *cgroup)
 {
 	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(nlh);
-	const struct nlattr *a;
 
-	if (!state_of(m) || !m->idiag_inode || m->idiag_state == TCP_CLOSE_WAIT)
-		return MNL_CB_OK;
-	mnl_attr_for_each(a, nlh, sizeof(*m)) if (mnl_attr_get_type(a) == INET_DIAG_CGROUP_ID) *
-		(uint64_t *)cgroup = mnl_attr_get_u64(a);
+	if (state_of(m) && m->idiag_inode && m->idiag_state != TCP_CLOSE_WAIT)
+		*(uint64_t *)cgroup = cgroup_of(nlh);
 	return MNL_CB_OK;
 }
 
@@ -136,7 +145,7 @@ uint64_t local_socket_cgroup(const struct loopback_pair *p)
 /* ---- UDP sockets ---- */
 
 struct udp_visitor {
-	void (*fn)(const struct loopback_end *at, void *arg);
+	local_udp_fn *fn;
 	void *arg;
 };
 
@@ -152,13 +161,13 @@ static int found_udp(const struct nlmsghdr *nlh, void *arg)
 	if (!any)
 		memcpy(at.addr + (six ? 0 : 12), addr, six ? 16 : 4);
 	if (loopback_is_localhost(&at))
-		v->fn(&at, v->arg);
+		v->fn(&at, cgroup_of(nlh), v->arg);
 	if (any && six)
-		v->fn(&(struct loopback_end){.addr = {[15] = 1}, .port = at.port}, v->arg);
+		v->fn(&(struct loopback_end){.addr = {[15] = 1}, .port = at.port}, cgroup_of(nlh), v->arg);
 	return MNL_CB_OK;
 }
 
-void local_udp_sockets(void (*fn)(const struct loopback_end *at, void *arg), void *arg)
+void local_udp_sockets(local_udp_fn *fn, void *arg)
 {
 	struct udp_visitor v = {fn, arg};
 

@@ -12,7 +12,8 @@
  * localhost the socket belongs to. Its "node" is the source node of the migration.
  *
  * An entry with "peer" instead of "own" is another program's UDP socket, which the application may still have
- * to answer. It has the same "home", and its "node" is the socket's location.
+ * to answer. It has the same "home", and its "node" is the socket's location. "same_home" is true if the socket
+ * is known to use that home's localhost.
  */
 #ifndef SSI_STREAMS_SPLIT_LIST_H
 #define SSI_STREAMS_SPLIT_LIST_H

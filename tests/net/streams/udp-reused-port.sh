@@ -3,9 +3,9 @@
 # Verifies that localhost UDP datagrams reach a socket although a node remembers an earlier socket with the same port.
 # A node remembers an arrival for three seconds, which is time for several migrations.
 . "${TEST_TOP:?}/tests/net/lib.sh"
-cluster_up
+cluster_up 5
 streams_follow
-cluster_vip
+cluster_vip 5
 
 # The program executes the text of the link /share/NAME.next and removes the link.
 cat >"$NETDIR/share/peer" <<'END'
@@ -57,23 +57,29 @@ request_from 40002
 on n1 netctl migrate server n1
 reply
 
-step "the server's target remembers two idle clients of a third node, one of which has closed its socket"
+step "the server's target remembers idle clients of a third node, one of which has closed its socket"
 on n1 netctl migrate spare n3
 tell spare "s = bound(40003); s.sendto(b'?', ('127.0.0.1', 5300)); s.close()"
 tell server 's.recv(9)'
-tell spare "s = bound(40005); s.sendto(b'?', ('127.0.0.1', 5300))"
-tell server 'subscriber = s.recvfrom(9)'
-on n2 setsid -f python3 -S /share/peer /share/unrelated.next </dev/null >/dev/null
+for i in 2 4; do
+	tell spare "s$i = bound(4001$i); s$i.sendto(b'?', ('127.0.0.1', 5300))"
+	tell server "subscriber$i = s.recvfrom(9)"
+	on n$i setsid -f python3 -S /share/peer /share/unrelated$i.next </dev/null >/dev/null
+	tell unrelated$i "s = bound(4001$i)"
+done
 on n1 netctl migrate server n2
-tell unrelated 's = bound(40005)'
 sleep "$(awk '$2 == "RECENT_MS" { print $3 / 1000 }' "$TEST_TOP/userland/streams/loopback/datagram_moves.c")"
 tell asker "s = bound(40003); s.sendto(b'?', ('127.0.0.1', 5300))"
-on n1 netctl migrate server n1
+for node in n4 n5 n1; do # n4 and n5 know none of the idle clients
+	on n1 netctl migrate server $node
+done
 reply
 
-step "an unrelated socket on the source has not displaced the other client"
-tell server 's.sendto(*subscriber)'
-tell spare 's.recv(9); s.close()'
+step "unrelated sockets on the server's earlier nodes have not displaced the other clients"
+for i in 2 4; do
+	tell server "s.sendto(*subscriber$i)"
+	tell spare "s$i.recv(9); s$i.close()"
+done
 
 step "a server is replaced on the home node directly after its arrival on the client's node"
 on n1 netctl migrate spare n1

@@ -43,18 +43,20 @@ static void learn_peer(json_t *entry, const struct loopback_end *at)
 {
 	const char *home = field_string(entry, "home");
 	const char *node = field_string(entry, "node");
+	const bool same_home = field_true(entry, "same_home");
 	struct place *p;
 
 	if (!home || !node || strcmp(node, requests_node) == 0)
 		return;
 	place_forget_if_closed(home, at);
 	p = place_find(home, at);
-	if (p && !is_outdated(p, field_true(entry, "same_home")))
+	if (p && !is_outdated(p, same_home))
 		return;
 	p = p ?: place_get(home, at);
 	if (!p)
 		return;
 	p->is = (struct end){.place = END_ELSEWHERE};
+	p->unconfirmed = !same_home;
 	p->used_ms = loop_now();
 	set(p->is.node, sizeof(p->is.node), node);
 	place_settle(p);
@@ -82,7 +84,7 @@ static void list_if_recent(struct place *p, void *arg)
 
 	if (p->is.place == END_ELSEWHERE && *p->is.node && p->used_ms + RECENT_MS > loop_now() &&
 	    strcmp(p->home, l->home) == 0)
-		list_peer(l, &p->at, p->is.node, true);
+		list_peer(l, &p->at, p->is.node, !p->unconfirmed);
 }
 
 static void list_local(const struct loopback_end *at, uint64_t cgroup, void *arg)
@@ -140,6 +142,7 @@ void datagrams_part(const char *app, enum streams_op op, json_t *entry)
 	if (!p)
 		return;
 	set(p->is.app, sizeof(p->is.app), app);
+	p->unconfirmed = false;
 	p->is.place = op == STREAMS_PART ? END_FROZEN : END_COMES;
 	if (op == STREAMS_MEET)
 		set(p->is.node, sizeof(p->is.node), field_string(entry, "node"));

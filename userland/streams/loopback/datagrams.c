@@ -271,6 +271,7 @@ static bool learn_sender(const struct packet_frame *f, const struct loopback_end
 	if (!from || end_moves(from->is.place) || from->is.place == END_HERE)
 		return true;
 	from->used_ms = loop_now();
+	from->unconfirmed = false;
 	from->is.place = END_ELSEWHERE;
 	snprintf(from->is.node, sizeof(from->is.node), "%s", f->origin);
 	return place_settle(from);

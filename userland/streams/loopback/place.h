@@ -14,6 +14,7 @@ struct place {
 	char home[STREAMS_NODE_MAX];
 	struct loopback_end at;
 	struct end is;
+	bool unconfirmed;   /* a migration reported the socket, which may belong to another home */
 	int reserved;	    /* fd that reserves its port on this node (reserve.h), or 0 */
 	int64_t used_ms;    /* time of last use, by loop_now() */
 	int64_t settled_ms; /* when the location was last learned or confirmed */

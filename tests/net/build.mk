@@ -12,6 +12,7 @@ $(call prog,aio-load,tests/net/support/aio_load.c,)
 $(call prog,split-memory,tests/net/support/split_memory.c,)
 $(call prog_static,socket-calls,tests/net/support/socket_calls.c,)
 $(call prog,filter_hold,tests/net/support/filter_hold.c,$(O)/lib/kddm.a $(O)/lib/ssi.a $(KDDM_LIBS))
+$(call prog,shadow-sweep,tests/net/support/shadow_sweep.c,$(O)/lib/ssi.a -ljansson)
 $(call prog,supervisor-call,tests/net/support/supervisor_call.c,$(O)/lib/ssi.a -ljansson)
 CLUSTER_PROGRAMS += $(addprefix $(O)/bin/,nsrun count-client count-server count-udp rawsend held ledger changing-memory aio-load split-memory supervisor-call)
 include $(sort $(wildcard tests/net/support/*.mk)) tests/linear/linear.mk

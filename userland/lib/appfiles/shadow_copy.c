@@ -78,8 +78,7 @@ static void sweep_one(int notes, const char *tag)
 	    *dir != '/')
 		return;
 	err = data_copy_remove_tagged(dir, tag);
-	if (err == -ENOENT &&
-	    (is_staged(note) || image_is_layer(dir) || clock_read_ns(CLOCK_BOOTTIME) > MOUNTED_NS))
+	if (err == -ENOENT && (image_is_layer(dir) || clock_read_ns(CLOCK_BOOTTIME) > MOUNTED_NS))
 		err = 0;
 	if (!err && data_place_sync(dir) == 0) /* a power cut must not bring back a copy without its note */
 		unlinkat(notes, tag, 0);

@@ -179,6 +179,7 @@ int memory_tracker_run_precopy_round(struct memory_tracker_round_stats *round, c
 			   shared_memory_bytes_left_to_criu(*pids, shared);
 	round->untracked +=
 		(shared_memory_bytes_to_compare() + workers_private_page_bytes()) / COMPARE_SPEEDUP;
+	round->comparison_due = shared_memory_bytes_to_compare_once() > workers_private_page_bytes();
 	return result(error);
 }
 

@@ -27,9 +27,10 @@
 /* ---- in the tracker; the functions return 0, or -errno with a message in `error` ---- */
 
 struct memory_tracker_round_stats {
-	uint64_t bytes;	    /* sent in this round */
-	uint64_t left;	    /* changed during this round */
-	uint64_t untracked; /* the memory that is left to CRIU, and a share for compared memory */
+	uint64_t bytes;	     /* sent in this round */
+	uint64_t left;	     /* changed during this round */
+	uint64_t untracked;  /* the memory that is left to CRIU, and a share for compared memory */
+	bool comparison_due; /* a comparison that is needed only once exceeds that of the workers */
 };
 
 /* Call first for a shadow. The stream is then one-way, and the tracker serves any number of dumps. */

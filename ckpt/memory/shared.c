@@ -48,7 +48,7 @@ struct view {
 };
 
 static struct segment *segments;
-static uint64_t compared;
+static uint64_t compared, doubted;
 static struct {
 	struct view *list;
 	size_t n, size;
@@ -384,7 +384,7 @@ uint64_t shared_memory_collect_dirty_pages(const struct memory_tracker_hooks *ho
 	uint64_t bytes = 0;
 	bool unseen;
 
-	compared = 0;
+	compared = doubted = 0;
 	if (!segments && stage != STAGE_ATTACHES)
 		return 0;
 	if (stage < STAGE_FROZEN)
@@ -401,6 +401,7 @@ uint64_t shared_memory_collect_dirty_pages(const struct memory_tracker_hooks *ho
 		write_tracking_set_writes_missed(); /* also for the next round, because the kernel counts a page before it unmaps it */
 	unseen |= write_tracking_has_missed_writes();
 	each_segment(s) {
+		uint64_t dirty;
 		bool whole;
 
 		if (s->guarded && stage == STAGE_FROZEN)
@@ -411,7 +412,9 @@ uint64_t shared_memory_collect_dirty_pages(const struct memory_tracker_hooks *ho
 		whole = unseen || !s->tracking || s->attached;
 		if (!s->guarded && whole)
 			mark_all(s);
-		*(whole ? &compared : &bytes) += memory_area_dirty_bytes(s->area, 0, s->area->pages);
+		dirty = memory_area_dirty_bytes(s->area, 0, s->area->pages);
+		*(whole ? &compared : &bytes) += dirty;
+		doubted += whole && s->tracking ? dirty : 0;
 	}
 	return bytes;
 }
@@ -419,6 +422,11 @@ uint64_t shared_memory_collect_dirty_pages(const struct memory_tracker_hooks *ho
 uint64_t shared_memory_bytes_to_compare(void)
 {
 	return compared;
+}
+
+uint64_t shared_memory_bytes_to_compare_once(void)
+{
+	return doubted;
 }
 
 void shared_memory_send_dirty_pages(bool keep)

@@ -79,6 +79,8 @@ void shared_memory_omit_from_dev_shm_archive(int images);
 void shared_memory_link_files_on_target(void);
 /* Returns the bytes that the last collection has marked only for a comparison, and has not counted. */
 uint64_t shared_memory_bytes_to_compare(void);
+/* Returns the part of these bytes in tracked segments, which later collections usually need not compare. */
+uint64_t shared_memory_bytes_to_compare_once(void);
 /* Estimates the shared memory that is left to CRIU. `resident` is the largest RssShmem of a process. */
 uint64_t shared_memory_bytes_left_to_criu(pid_t pid, uint64_t resident);
 

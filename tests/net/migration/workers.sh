@@ -6,7 +6,7 @@
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/workers.sh"
-if full; then parts states sharing churn restless; else parts states; fi
+if full; then parts states sharing segment churn restless; else parts states; fi
 cluster_up 2
 cluster_vip 2
 long_lease
@@ -71,6 +71,18 @@ sharing()
 	workers_end
 }
 
+segment()
+{
+	step "pre-copy has a round for the comparison that follows the first copy of a large segment"
+	# shellcheck disable=SC2046
+	workers_begin WORKERS_SHARED_MB=512 -- $(yes plain | head -n 40)
+	migrate
+	assert [ "$(result .compared_bytes)" -lt $((128 << 20)) ]
+	assert [ "$(result .rounds)" -ge 3 ] # the freeze is one of them
+	client check
+	workers_end
+}
+
 churn()
 {
 	local i children compared
@@ -80,14 +92,12 @@ churn()
 		workers_begin WORKERS_SHARED_MB=128 -- $(yes plain | head -n "$children")
 		client churn 20
 		compared=()
-		# A child that exits before the tracker has attached to it forces a comparison, more often on a busy host.
-		for ((i = 0; i < 10; i++)); do
-			[[ ! ${compared[*]} =~ true.*true ]] || break
+		for i in 1 2 3; do
 			migrate
 			compared+=("$(result "(.compared_bytes - .workers.forked * (2 * pow(2; 20))) < 64 * pow(2; 20)")")
 		done
 		client settle
-		assert_match "${compared[*]}" 'true.*true'
+		assert_match "${compared[*]}" 'true.*true' # a child can still end before the tracker has found it
 		workers_end
 	done
 }

@@ -177,6 +177,7 @@ MESSAGE(memory_round_reply,
 	FIELD(u64, bytes, "bytes", 3, "The bytes that were sent.")
 	FIELD(u64, left, "left", 3, "The bytes that have changed meanwhile.")
 	FIELD(u64, untracked, "untracked", 3, "The memory that is left to CRIU.")
+	FIELD(bool, comparison_due, "comparison_due", 5, "Another round would save the freeze a long comparison.")
 	FIELD(u64, ms, "ms", 3, "The duration."))
 SUPERVISOR_OP(memory_round, "memory-round", empty, memory_round_reply,
 	"running: Sends the changed pages, and may overlap with round. After ready, the tracker needs no requests.")

@@ -31,6 +31,7 @@ struct move_rounds {
 	uint64_t memory_sent, data_sent; /* the shares of the two streams in the last iteration */
 	uint64_t memory_left;		 /* what the freeze would send of the memory after it */
 	uint64_t memory_fixed;		 /* the part of that which does not depend on the changes */
+	bool comparison_due;		 /* as in the last memory_round_reply */
 	uint64_t began, ms;		 /* of the last iteration: uv_hrtime(), and its duration */
 	uint64_t previous_ms;		 /* the time in which the application made the changes that it sent */
 	uint64_t rate;			 /* in bytes a second, or 0 if unknown */
@@ -175,6 +176,7 @@ static void memory_sent(void *arg, int status, json_t *ok, json_t *error)
 
 	r->memory_sent = reply.bytes;
 	r->memory_fixed = reply.untracked;
+	r->comparison_due = reply.comparison_due;
 	r->memory_left = reply.left + reply.untracked;
 	r->source->progress.left[PART_MEMORY] = reply.left;
 	rounds_sent(r, status, ok, error);
@@ -232,7 +234,7 @@ static void rounds_stream(void *arg, int status, int fd)
  */
 static bool is_at_floor(const struct move_rounds *r, uint64_t changes)
 {
-	return r->source->plan.workers && !r->source->max_pause_ms &&
+	return r->source->plan.workers && !r->source->max_pause_ms && !r->comparison_due &&
 	       move_precopy_is_at_floor(r->memory_left - r->memory_fixed + changes, r->memory_fixed, r->rate);
 }
 

@@ -52,18 +52,37 @@ on n1 ssi-run --detach --name hung --stop-timeout 1s --reload 'kill $MAINPID; sl
 assert_fails 1 on n1 timeout 20 supervisor-call hung reload
 wait_for "the exit" 5 gone hung
 
+# exit_unnoticed COMMAND: while the supervisor is stopped, the reader of race.fifo exits, and COMMAND ends another process.
+exit_unnoticed()
+{
+	on n1 timeout 20 sh -ec 'exec 3>/run/race.fifo; init=$(pgrep -ox ssi-run-init); supervisor=$(ps -o ppid= $init)
+		children=$(pgrep -cP $init)
+		await_exits() { until [ "$(pgrep -cP $init)" = $((children - $1)) ]; do sleep 0.02; done; }
+		kill -STOP $supervisor; exec 3>&-; await_exits 1
+		eval "$1"; await_exits 2; kill -CONT $supervisor' - "$1"
+}
+
 step "the next command also runs if the supervisor has not yet noticed the exit"
 on n1 mkfifo /run/race.fifo
 on n1 ssi-run --detach --name race --reload 'cat /run/race.fifo' --reload 'touch /run/race' sleep 1001
 on n1 supervisor-call race reload &
 reload=$!
-on n1 timeout 20 sh -ec 'exec 3>/run/race.fifo; init=$(pgrep -ox ssi-run-init); supervisor=$(ps -o ppid= $init)
-	children=$(pgrep -cP $init)
-	await_exits() { until [ "$(pgrep -cP $init)" = $((children - $1)) ]; do sleep 0.02; done; }
-	kill -STOP $supervisor; exec 3>&-; await_exits 1
-	pkill -fx "sleep 1001"; await_exits 2; kill -CONT $supervisor'
+exit_unnoticed 'pkill -fx "sleep 1001"'
 wait $reload
 on n1 test -e /run/race
+
+step "a command does not get the exit status of an earlier process whose exit is still unread"
+on n1 mkfifo /run/session.fifo
+wait_for "the exit" 5 on n1 sh -c '! pgrep -x ssi-run-init'
+on n1 ssi-run --detach --name reuse --reload 'cat /run/race.fifo' --reload 'exit 7' sleep 1002
+on n1 netctl enter reuse cat /run/session.fifo </dev/null &
+wait_for "the session" 10 on n1 pgrep -fx 'cat /run/session.fifo'
+on n1 supervisor-call reuse reload >"$TMP/reuse" 2>&1 &
+reload=$!
+exit_unnoticed ': >/run/session.fifo'
+wait $reload || :
+assert has 'exited with status 7' "$TMP/reuse"
+on n1 netctl signal reuse KILL
 
 step "the stop commands finish after the exit"
 on n1 ssi-run --detach --name stops --stop 'kill $MAINPID; tail -s 0.2 --pid $MAINPID -f /dev/null' \

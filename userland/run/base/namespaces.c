@@ -53,6 +53,7 @@ static pid_t run_in(struct app_namespaces *s, app_ns_fn *above, app_ns_fn *fn, c
 	r.op = REQUEST_RUN;
 	r.pid = s->first;
 	r.free_pids = s->free_pids;
+	memcpy(r.workers, s->workers, sizeof(r.workers));
 	r.flags = flags;
 	r.fn = fn;
 	r.above = above;

@@ -52,6 +52,25 @@ static bool is_free(pid_t pid)
 	return kill(pid, 0) < 0 && errno == ESRCH && kill(-pid, 0) < 0 && errno == ESRCH;
 }
 
+static bool is_known_worker(const struct init_request *r, pid_t pid)
+{
+	for (int i = 0; i < APP_NS_WORKERS; i++)
+		if (r->workers[i] == pid)
+			return true;
+	return false;
+}
+
+/* With a reused PID, the supervisor would take an unread exit of the earlier worker for that of the new one. */
+static pid_t choose_worker_pid(const struct init_request *r)
+{
+	const pid_t first = first_worker_pid(r->free_pids);
+	pid_t pid = first;
+
+	while (pid < first + WORKER_PIDS && (is_known_worker(r, pid) || !is_free(pid)))
+		pid++;
+	return pid;
+}
+
 /* Searches backwards from the last PID, because the application reaches those last. Settles for the longest range. */
 static pid_t find_free_pids(void)
 {
@@ -114,8 +133,8 @@ static pid_t fork_for(const struct init_request *r)
 	pid_t pid;
 
 	if (r->flags & APP_NS_APART)
-		return (r->flags & APP_NS_BESIDE ? fork_beside : ckpt_fork_with_pid_or_next_free)(
-			first_worker_pid(r->free_pids));
+		return (r->flags & APP_NS_BESIDE ? fork_beside
+						 : ckpt_fork_with_pid_or_next_free)(choose_worker_pid(r));
 	pid = self->nested ? (pid_t)syscall(SYS_clone3, &nested, sizeof(nested)) : fork();
 	return pid < 0 ? -errno : pid;
 }

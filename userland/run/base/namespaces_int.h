@@ -12,6 +12,7 @@ struct init_request {
 	enum { REQUEST_SET_UP, REQUEST_RUN, REQUEST_KILL, REQUEST_FREE_PIDS } op;
 	pid_t pid; /* the process to signal, or the current value of ns.first */
 	pid_t free_pids;
+	pid_t workers[APP_NS_WORKERS]; /* those whose exit the supervisor has not yet read */
 	int sig;
 	int flags;
 	app_ns_fn *fn, *above; /* if `above` is NULL, `fn` runs as a child of PID 1 */

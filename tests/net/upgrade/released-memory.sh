@@ -35,5 +35,6 @@ talk_to waiting 7000
 travels
 
 step "this release and the previous one send to each other"
-program_begin mixed "$TEST_O/bin/split-memory" pieces realloc moving
+# The tracker of release 0.4 can split a growing mapping. realloc() survives the failure of mremap(), but `moving` does not.
+program_begin mixed "$TEST_O/bin/split-memory" pieces realloc
 travels

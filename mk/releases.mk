@@ -7,9 +7,9 @@ RELEASES := $(if $(call selected,upgrade definitions image-definitions from-rele
 	$(if $(call selected,upgrade from-release-0.2 released-containers released-data released-restart routing-rules),release-0.2) \
 	$(if $(call selected,upgrade released-restart routing-rules),release-0.1) \
 	$(if $(call selected,upgrade from-first-release),first-release)
-ALL_RELEASES := released release-0.3 release-0.2 release-0.1 first-release
+ALL_RELEASES := released release-0.4 release-0.3 release-0.2 release-0.1 first-release
 # The tests in tests/net/compat need only the source of these releases.
-RELEASE_SOURCES := $(if $(filter check check-full check-net,$(GOALS)),released release-0.3)
+RELEASE_SOURCES := $(if $(filter check check-full check-net,$(GOALS)),release-0.4 release-0.3)
 
 ifeq ($(INSIDE),)
 # Extract the source of an earlier release from the git history. This runs outside the tree because the

@@ -11,6 +11,7 @@ enum feature_level {
 	LEVEL_0_3, /* the tables `data`, `services` and `volumes` */
 	LEVEL_0_4, /* the table `kept`, --after and `netctl shutdown` */
 	LEVEL_0_5, /* the tables `suspended` and `shadows` */
+	LEVEL_0_6,
 };
 
 #endif

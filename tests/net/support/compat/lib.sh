@@ -4,7 +4,7 @@
 . "${TEST_TOP:?}/tests/lib.sh"
 
 # The file in mk/ that names the commit of each version. mk/releases.mk extracts these sources.
-declare -A RELEASE_OF=([0.3]=release-0.3 [0.4]=released)
+declare -A RELEASE_OF=([0.3]=release-0.3 [0.4]=release-0.4)
 COMPAT=$TEST_TOP/tests/net/support/compat
 
 # scripts_of RELEASE FOLDER...: check-status has git but no extracted source, and the tree has no git.

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /* netctl vips, vip add and vip del: list, add and remove the cluster's virtual IPs (VIPs). */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
@@ -143,6 +144,20 @@ static void print_added(json_t *o)
 		printf("the director is %s\n", field_text(o, "front"));
 }
 
+/* These notes go to the standard error, because scripts read the standard output. */
+static void print_drawbacks(json_t *o)
+{
+	if (json_is_false(json_object_get(o, "changed")) || strcmp(field_text(o, "way"), "shared"))
+		return;
+	fflush(stdout);
+	fprintf(stderr,
+		"netctl: every host on the segment can read the traffic to %s; `--mode front` avoids that\n",
+		field_text(o, "addr"));
+	if (strtoul(field_text(o, "mac"), NULL, 16) & 1)
+		fprintf(stderr, "netctl: %s is a multicast MAC, which routers reject (RFC 1812, 3.3.2)\n",
+			field_text(o, "mac"));
+}
+
 /* netd keeps a VIP that it could not expose, and keeps trying. */
 static int report_problem(json_t *o)
 {
@@ -245,11 +260,14 @@ static int run_vip_add(struct netctl *c)
 	netctl_slow(c, "netctl: checking whether all nodes can expose %s ...", c->arg[0]);
 	status = netctl_request(c, "vip-add", json_incref(args), NULL, &result);
 	json_object_set(json_array_get(result, 0), "exposes", ports);
-	if (status == EXIT_OK && !netctl_json(c, result))
+	if (status != EXIT_OK)
+		return status;
+	if (!netctl_json(c, result)) {
 		print_added(json_array_get(result, 0));
-	if (status == EXIT_OK)
-		status = report_problem(json_array_get(result, 0));
-	return status;
+		if (!*field_text(json_array_get(result, 0), "problem"))
+			print_drawbacks(json_array_get(result, 0));
+	}
+	return report_problem(json_array_get(result, 0));
 }
 
 const struct netctl_command cmd_vip_add = {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Fuzz the data path with Ethernet frames. This covers the parser, the steering decision, the XDP program
- * (which must reach the same verdict), and the separate parsers in the hold queue and the address probe.
+ * (which must reach the same verdict), and the separate parsers in the hold queue and the probes.
  * Each frame ends at a guard page. The first input byte selects the lease state and the local node number.
  */
 #include <linux/bpf.h>
@@ -44,6 +44,7 @@ static __u64 bpf_jiffies64(void)
 
 #include "bpf/datapath/dip_xdp.h"
 #include "userland/netd/host/hold/hold_tap.c"
+#include "userland/netd/host/gateway_probe.c"
 #include "userland/netd/host/vips_frame.h"
 
 void hold_device_quiet(void)
@@ -182,7 +183,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	check_xdp_agrees(frame, size, &f, r);
 	if (size >= ETH_HLEN)
 		check_queue_agrees(frame, size, &f, r);
-	for (int i = 0; i < 2; i++)
+	for (int i = 0; i < 2; i++) {
+		uint8_t number;
+
 		vips_frame_owner(frame, size, &addr[i]);
+		gateway_probe_parse(&(struct gateway_prober){.vip = addr[i]}, frame, size, &number);
+	}
 	return 0;
 }

@@ -148,8 +148,9 @@ static int conf_check(const struct netd_conf *c, const char *path)
 		log_err("%s: watchdog \"%s\" is not a device such as /dev/watchdog", path, c->watchdog);
 		return -EINVAL;
 	}
-	if (strcmp(c->xdp, "auto") && strcmp(c->xdp, "turns") && strcmp(c->xdp, "off")) {
-		log_err("%s: xdp \"%s\" is not auto, turns or off", path, c->xdp);
+	if (strcmp(c->xdp, "auto") && strcmp(c->xdp, "on") && strcmp(c->xdp, "turns") &&
+	    strcmp(c->xdp, "off")) {
+		log_err("%s: xdp \"%s\" is not auto, on, turns or off", path, c->xdp);
 		return -EINVAL;
 	}
 	return 0;

@@ -27,7 +27,7 @@ struct netd_conf {
 	char metrics[64]; /* listen address of the metrics endpoint, "" = off */
 	/* "auto" (as configured for the VIP), "ebpf" or "netfilter" */
 	char datapath[16];
-	char xdp[8];	   /* attach mode: "auto", "off", or "turns" (always one node at a time) */
+	char xdp[8];	   /* "auto", "on", "turns" (on, and always one node at a time) or "off" */
 	char exec[8];	   /* "yes" or "no": whether `netctl exec` may run commands on this node */
 	char list_vips[8]; /* "yes" or "no": whether each IPv4 VIP is also an address of its interface */
 	char watchdog[64]; /* watchdog device, "" = none */

@@ -100,7 +100,7 @@ step "xdp = off disables XDP on one node"
 on n1 sed -i 's/^xdp.*/xdp = off/' /etc/netssi/netd.conf
 cluster netd n1 stop
 cluster netd n1 start
-on n2 sed -i 's/^xdp.*/xdp = auto/' /etc/netssi/netd.conf
+on n2 sed -i 's/^xdp.*/xdp = on/' /etc/netssi/netd.conf
 cluster netd n2 stop
 cluster netd n2 start
 kill $cards

@@ -15,7 +15,7 @@ at_exit "tail -n 2 '$TMP'/*; rm -f '$share'/count-{client,udp}"
 cluster_up
 on client ln -sf /share/count-client /usr/local/bin/
 
-choose() { on "$1" sh -c "echo 'datapath = $2' >/etc/netssi/netd.conf; systemctl restart netd"; }
+choose() { on "$1" sh -c "printf 'datapath = $2\nxdp = on\n' >/etc/netssi/netd.conf; systemctl restart netd"; }
 has_path() { wait_get "$1" vips ".[0].nodes[] | select(.node == \"$1\") | \"\(.datapath) \(.state)\"" "$2 up" 30; }
 # The loopback_* programs belong to a migrated application's supervisor, not to the data path.
 programs() { on "$1" bpftool -j net show | jq '[.[0].xdp[], (.[0].tc[] | select(.name | startswith("loopback_") | not))] | length'; }

@@ -19,6 +19,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/undo.h"
 #include "userland/netd/member/member.h"
+#include "vips_xdp.h"
 
 #define BACKOFF_MS 1000
 
@@ -194,7 +195,9 @@ int vips_check_can_expose(struct datapath *dp, struct vip *v, struct vip_failure
 		return refuse(why, "choose a different --mac", "the MAC already belongs to interface %s",
 			      found.name);
 	if (found.shares && !(mac[0] & 1) && !has_front(v))
-		return refuse(why, "use a multicast MAC, such as --mac 03:00:5e:00:00:01",
+		return refuse(why,
+			      "use --mode front; a multicast --mac also works, but routers reject it (RFC "
+			      "1812, 3.3.2)",
 			      "interface %s is a macvlan or ipvlan, which receives unicast frames only for "
 			      "its own MAC",
 			      found.name);
@@ -349,6 +352,7 @@ static void withdraw(struct datapath *dp, struct vip *v)
 			detach_unused(dp);
 	}
 	v->xdp = "none";
+	v->xdp_choice = XDP_NO_VIP;
 	v->xdp_waits = false;
 	if (!strcmp(v->state, "up"))
 		log_notice("%s withdrawn from %s", vip_text(v), v->link.name);
@@ -475,7 +479,23 @@ static void expose_network(struct datapath *dp, struct vip *v, bool fresh, int r
 		vips_announce_mac(v);
 }
 
-/* The routing rules depend on all VIPs, so they are set once, between the two steps. */
+static bool forwards_on(const struct datapath *dp, int ifindex)
+{
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		if (dp->vips[i].exposed && dp->vips[i].link.index == ifindex && dp->vips[i].flags)
+			return true;
+	return false;
+}
+
+/* LRO is disabled only while a VIP of the interface has a director. */
+static void restore_lro(const struct datapath *dp)
+{
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		if (dp->vips[i].exposed && !forwards_on(dp, dp->vips[i].link.index))
+			undo_restore_lro(&dp->vips[i].link);
+}
+
+/* The offloads, XDP and the routing rules depend on all VIPs, so they are set once, between the two steps. */
 static void expose_all(struct datapath *dp)
 {
 	enum exposure step[DATAPATH_VIPS] = {};
@@ -491,6 +511,8 @@ static void expose_all(struct datapath *dp)
 			if (dp->vips[i].used && !!dp->vips[i].value.datapath == netfilter &&
 			    !in_backoff(dp, &dp->vips[i]))
 				step[i] = expose_hooks(dp, &dp->vips[i]);
+	restore_lro(dp);
+	vips_xdp_apply(dp);
 	err = vips_host_install_routing_rules(dp);
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		bool fresh = step[i] == EXPOSE_FIRST;

@@ -10,6 +10,7 @@
 #include "userland/netd/host/rtnl.h"
 #include "userland/netd/sets/objects.h"
 #include "vips_hooks.h"
+#include "xdp_rules.h"
 
 struct datapath;
 
@@ -21,12 +22,13 @@ struct vip {
 	int slot;     /* index in this node's BPF tables, while exposed */
 	struct vip_key key;
 	struct vip_record value;
-	struct rtnl_link link;	 /* interface that it is exposed on */
-	struct ipaddr own;	 /* the interface's own address in the VIP's subnet */
-	bool far;		 /* this node is behind a router, and `own` is outside the VIP's subnet */
-	uint32_t flags;		 /* DIP_VIP_* as written to the BPF tables */
-	enum vip_hooks hooks;	 /* data path of the interface, while exposed */
-	const char *xdp;	 /* "native" or "none" */
+	struct rtnl_link link; /* interface that it is exposed on */
+	struct ipaddr own;     /* the interface's own address in the VIP's subnet */
+	bool far;	       /* this node is behind a router, and `own` is outside the VIP's subnet */
+	uint32_t flags;	       /* DIP_VIP_* as written to the BPF tables */
+	enum vip_hooks hooks;  /* data path of the interface, while exposed */
+	const char *xdp;       /* "native" or "none" */
+	enum xdp_choice xdp_choice;
 	bool link_lost;		 /* the interface is down, has no carrier or has vanished */
 	bool xdp_waits;		 /* XDP is attached in this node's next turn */
 	uint64_t rests_until_ms; /* uv_now() until which retries back off after a failure */

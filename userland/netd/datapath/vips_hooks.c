@@ -222,7 +222,6 @@ static int attach_bpf(struct datapath *dp, struct vip *v)
 	}
 	dip_module_detach_device(v->link.index);
 	v->hooks = HOOKS_EBPF;
-	vips_xdp_attach(dp, v);
 	return 0;
 }
 
@@ -289,8 +288,6 @@ int vips_hooks_attach(struct datapath *dp, struct vip *v)
 
 	if (err)
 		return err;
-	if (v->hooks == HOOKS_NETFILTER)
-		vips_xdp_detach(dp, v);
 	if (was != HOOKS_NONE && was != v->hooks)
 		log_notice("the data path on %s is now %s", v->link.name, vips_hooks_name(v->hooks));
 	err = vips_hooks_attach_queue(dp);
@@ -312,14 +309,6 @@ void vips_hooks_detach_unused(struct datapath *dp)
 		if (!used)
 			dip_module_detach_device(ifindex[n]);
 	}
-}
-
-bool vips_hooks_are_bpf(const struct datapath *dp, const char *ifname)
-{
-	for (int i = 0; i < DATAPATH_VIPS; i++)
-		if (dp->vips[i].hooks == HOOKS_EBPF && !strcmp(dp->vips[i].link.name, ifname))
-			return true;
-	return false;
 }
 
 json_t *vips_hooks_problem(const struct datapath *dp)

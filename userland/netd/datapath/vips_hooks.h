@@ -37,8 +37,6 @@ int vips_hooks_attach_queue(struct datapath *dp);
 int vips_hooks_attach_tunnel(struct datapath *dp, int ifindex, const char *pin);
 /* Detaches the module from interfaces without a VIP. */
 void vips_hooks_detach_unused(struct datapath *dp);
-/* Returns true if the interface has a VIP and uses BPF programs. */
-bool vips_hooks_are_bpf(const struct datapath *dp, const char *ifname);
 /* Returns a `status` problem if an interface could not switch to its configured data path, else NULL. */
 json_t *vips_hooks_problem(const struct datapath *dp);
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Attaches native XDP to VIP interfaces. Without driver support, tc alone steers the packets. Generic XDP
- * is not used: it copies nearly every packet, and the copy loses its MAC header length (Linux 6.12 to
- * 6.18), so later tc programs see shifted data.
+ * Attaches native XDP to the VIP interfaces that xdp_rules.h selects, and detaches it from the others, where
+ * tc alone steers the packets. Generic XDP is not used: it copies nearly every packet, and the copy loses
+ * its MAC header length (Linux 6.12 to 6.18), so later tc programs see shifted data.
  *
  * Many drivers reset the NIC when XDP is attached or detached, and a copper link takes seconds to return.
  * That is longer than a lease, and adding a VIP would hit all nodes at once. This cannot be detected in
@@ -13,22 +13,19 @@
  * leader hands over leadership before its turn; otherwise nothing could be committed until the others
  * detected its absence.
  */
-#include "datapath_int.h"
+#include "vips_xdp.h"
 
-#include <bpf/libbpf.h>
 #include <errno.h>
-#include <linux/ethtool.h>
 #include <linux/if_link.h>
-#include <linux/sockios.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#include <sys/socket.h>
 
-#include "userland/lib/util/cleanup.h"
+#include "datapath_int.h"
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/datapath/director/flood.h"
+#include "userland/netd/host/nic.h"
 #include "userland/netd/member/member.h"
 
 #define TURN	  "xdp_turn"
@@ -56,44 +53,31 @@ static struct pin pin_of(const char *ifname)
 	return p;
 }
 
-static const char *mode_of(int ifindex)
-{
-	LIBBPF_OPTS(bpf_xdp_query_opts, q);
-
-	if (bpf_xdp_query(ifindex, 0, &q))
-		return "none";
-	switch (q.attach_mode) {
-	case XDP_ATTACHED_DRV:
-	case XDP_ATTACHED_HW:
-		return "native";
-	case XDP_ATTACHED_SKB:
-		return "generic";
-	}
-	return "none";
-}
-
-/* Returns true if the driver keeps the link up when XDP changes, or harmlessly rejects native XDP. */
-static bool keeps_link(const char *ifname)
-{
-	static const char *const drivers[] = {
-		"veth",	  "virtio_net", "tun",	  "mlx5_core", "bnxt_en",
-		"bridge", "macvlan",	"ipvlan", "dummy",     "802.1Q VLAN Support"};
-	_close_ int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	struct ethtool_drvinfo info = {.cmd = ETHTOOL_GDRVINFO};
-	struct ifreq rq = {.ifr_data = (void *)&info};
-
-	snprintf(rq.ifr_name, sizeof(rq.ifr_name), "%s", ifname);
-	if (fd < 0 || ioctl(fd, SIOCETHTOOL, &rq))
-		return errno == ENODEV; /* a removed interface cannot be disturbed */
-	for (size_t i = 0; i < sizeof(drivers) / sizeof(drivers[0]); i++)
-		if (!strncmp(info.driver, drivers[i], sizeof(info.driver)))
-			return true;
-	return false;
-}
-
 static bool takes_turns(const struct datapath *dp, const char *ifname)
 {
-	return !strcmp(dp->netd->conf.xdp, "turns") || !keeps_link(ifname);
+	char driver[NIC_DRIVER_SIZE];
+	int err = nic_get_driver(ifname, driver);
+
+	if (!strcmp(dp->netd->conf.xdp, "turns"))
+		return true;
+	/* A removed interface cannot be disturbed. */
+	return err ? err != -ENODEV : !xdp_driver_keeps_link(driver);
+}
+
+static enum xdp_choice choose(const struct datapath *dp, const struct vip *v)
+{
+	char driver[NIC_DRIVER_SIZE] = "";
+	struct xdp_facts facts = {.setting = dp->netd->conf.xdp,
+				  .driver = driver,
+				  .netfilter = v->hooks == HOOKS_NETFILTER,
+				  .mtu = v->link.mtu};
+
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		facts.flooded |= dp->vips[i].exposed && dp->vips[i].link.index == v->link.index &&
+				 flood_is_in_use(dp, &dp->vips[i]);
+	if (facts.flooded && !nic_merges_packets(v->link.name, &facts.merges))
+		nic_get_driver(v->link.name, driver);
+	return xdp_choose(&facts);
 }
 
 static void attach(struct datapath *dp, struct vip *v)
@@ -103,31 +87,55 @@ static void attach(struct datapath *dp, struct vip *v)
 	v->xdp_waits = false;
 	if (dip_bpf_attach_prog(dp->bpf, DIP_PROG_XDP, v->link.index, XDP_FLAGS_DRV_MODE, pin.name)) {
 		log_notice("no native XDP on %s, using tc only: %s", v->link.name, dip_bpf_last_error());
-		v->xdp = "none";
-		return;
+		v->xdp_choice = XDP_REFUSED;
 	}
-	v->xdp = mode_of(v->link.index);
 }
 
-void vips_xdp_attach(struct datapath *dp, struct vip *v)
+static enum dip_link link_of(const struct datapath *dp, const struct vip *v)
 {
-	struct pin pin = pin_of(v->link.name);
-	enum dip_link is = dip_bpf_get_pinned_link_prog_state(dp->bpf, DIP_PROG_XDP, v->link.index, pin.name);
+	return dip_bpf_get_pinned_link_prog_state(dp->bpf, DIP_PROG_XDP, v->link.index,
+						  pin_of(v->link.name).name);
+}
 
-	if (!strcmp(dp->netd->conf.xdp, "off")) {
-		if (is != DIP_LINK_NONE)
-			dip_bpf_detach_link(dp->bpf, pin.name);
-		v->xdp = "none";
+/* Until this node's turn, a program that is no longer wanted drops the same packets as tc or the module. */
+static void apply(struct datapath *dp, struct vip *v)
+{
+	enum xdp_choice choice = choose(dp, v);
+	enum dip_link is = link_of(dp, v);
+	/* A program that uses another version's tables cannot wait for a turn. */
+	bool urgent = is == DIP_LINK_OTHER && dip_bpf_has_replaced_incompatible_tables(dp->bpf);
+
+	if (xdp_is_wanted(choice) && v->xdp_choice == XDP_REFUSED)
 		return;
+	v->xdp_choice = choice;
+	v->xdp_waits = false;
+	if (!xdp_is_wanted(choice)) {
+		if (is != DIP_LINK_NONE && (urgent || vips_xdp_may_detach_now(dp, v->link.name)))
+			dip_bpf_detach_link(dp->bpf, pin_of(v->link.name).name);
+	} else if (is != DIP_LINK_OURS) {
+		v->xdp_waits = true;
+		if (urgent || !takes_turns(dp, v->link.name))
+			attach(dp, v);
 	}
-	/* A program that uses another version's tables must be replaced at once. */
-	v->xdp_waits = is != DIP_LINK_OURS &&
-		       !(is == DIP_LINK_OTHER && dip_bpf_has_replaced_incompatible_tables(dp->bpf)) &&
-		       takes_turns(dp, v->link.name);
-	if (v->xdp_waits)
-		v->xdp = mode_of(v->link.index);
-	else
-		attach(dp, v);
+}
+
+void vips_xdp_apply(struct datapath *dp)
+{
+	for (int i = 0; i < DATAPATH_VIPS && dp->bpf; i++) {
+		struct vip *v = &dp->vips[i];
+
+		if (!v->exposed)
+			continue;
+		apply(dp, v);
+		v->xdp = link_of(dp, v) == DIP_LINK_NONE ? "none" : "native";
+	}
+}
+
+const char *vips_xdp_reason(const struct vip *v)
+{
+	if (xdp_is_wanted(v->xdp_choice) == !strcmp(v->xdp, "none"))
+		return "XDP changes in this node's next turn";
+	return xdp_choice_text(v->xdp_choice);
 }
 
 /* ---- programs that are no longer needed ---- */
@@ -143,28 +151,24 @@ bool vips_xdp_may_detach_now(struct datapath *dp, const char *ifname)
 	return false;
 }
 
-void vips_xdp_detach(struct datapath *dp, struct vip *v)
+static bool is_wanted_on(const struct datapath *dp, const char *ifname)
 {
-	struct pin pin = pin_of(v->link.name);
-	enum dip_link is = dip_bpf_get_pinned_link_prog_state(dp->bpf, DIP_PROG_XDP, v->link.index, pin.name);
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct vip *v = &dp->vips[i];
 
-	v->xdp_waits = false;
-	v->xdp = "none";
-	if (is == DIP_LINK_NONE)
-		return;
-	if (vips_xdp_may_detach_now(dp, v->link.name) ||
-	    (is == DIP_LINK_OTHER && dip_bpf_has_replaced_incompatible_tables(dp->bpf)))
-		dip_bpf_detach_link(dp->bpf, pin.name);
-	else /* until this node's turn, XDP drops the same packets as the module */
-		v->xdp = mode_of(v->link.index);
+		if (v->exposed && !strcmp(v->link.name, ifname) &&
+		    (xdp_is_wanted(v->xdp_choice) || v->xdp_choice == XDP_REFUSED))
+			return true;
+	}
+	return false;
 }
 
-/* Finds an interface whose XDP program waits to be detached, because it has no VIP or now uses the module. */
+/* Finds an interface whose XDP program waits to be detached. */
 static bool next_to_detach(struct datapath *dp, char ifname[IFNAMSIZ])
 {
 	dir_each(e, opendir(NETD_BPF_DIR "/links")) {
 		dip_bpf_link_name_from_pin_file(e.name);
-		if (strncmp(e.name, "xdp-", 4) || vips_hooks_are_bpf(dp, e.name + 4) ||
+		if (strncmp(e.name, "xdp-", 4) || is_wanted_on(dp, e.name + 4) ||
 		    vips_xdp_may_detach_now(dp, e.name + 4))
 			continue;
 		snprintf(ifname, IFNAMSIZ, "%s", e.name + 4);
@@ -217,6 +221,7 @@ static void do_work(struct datapath *dp)
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (dp->vips[i].exposed && dp->vips[i].link.index == first->link.index)
 			attach(dp, &dp->vips[i]);
+	vips_xdp_apply(dp);
 	log_notice("XDP %s on %s, set in this node's turn; %s leads the cluster", first->xdp,
 		   first->link.name, member_node_name(dp->netd->member, cluster.leader));
 }
@@ -310,8 +315,13 @@ bool vips_xdp_is_attach_pending(const struct datapath *dp, const struct vip *v)
 	if (!v->exposed)
 		return false;
 	return dp->xdp_turn.step == TURN_LINK ||
-	       ((v->xdp_waits || (v->hooks == HOOKS_NETFILTER && strcmp(v->xdp, "none"))) &&
+	       ((v->xdp_waits || (!is_wanted_on(dp, v->link.name) && strcmp(v->xdp, "none"))) &&
 		uv_now(dp->netd->loop) >= dp->xdp_turn.later_ms);
+}
+
+bool vips_xdp_is_turn_taken(const struct datapath *dp)
+{
+	return holder_of(dp, kddm_find_object(conf_of(dp), TURN, strlen(TURN)));
 }
 
 /* Returns true if all links are up and the lease has been renewed since the change. */

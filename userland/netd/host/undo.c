@@ -8,14 +8,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/ethtool.h>
-#include <linux/sockios.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "nic.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/dirs.h"
 #include "userland/lib/util/log.h"
@@ -89,28 +88,25 @@ int undo_promisc(struct rtnl *r, const struct rtnl_link *link)
 	return err || link->promisc ? err : rtnl_set_promiscuous(r, true, link->index);
 }
 
-static int ethtool_flags(const char *ifname, struct ethtool_value *flags)
-{
-	_close_ int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	struct ifreq rq = {.ifr_data = (void *)flags};
-
-	snprintf(rq.ifr_name, sizeof(rq.ifr_name), "%s", ifname);
-	return fd < 0 || ioctl(fd, SIOCETHTOOL, &rq) ? -errno : 0;
-}
-
 static int set_lro(const struct rtnl_link *link, bool on)
 {
 	struct ethtool_value is = {.cmd = ETHTOOL_GFLAGS};
 
-	if (ethtool_flags(link->name, &is) || !!(is.data & ETH_FLAG_LRO) == on)
+	if (nic_ethtool(link->name, &is) || !!(is.data & ETH_FLAG_LRO) == on)
 		return 0;
 	is = (struct ethtool_value){.cmd = ETHTOOL_SFLAGS, .data = is.data ^ ETH_FLAG_LRO};
-	return (on ? 0 : record_change(LRO, link->index)) ?: ethtool_flags(link->name, &is);
+	return (on ? 0 : record_change(LRO, link->index)) ?: nic_ethtool(link->name, &is);
 }
 
 int undo_no_lro(const struct rtnl_link *link)
 {
 	return set_lro(link, false);
+}
+
+void undo_restore_lro(const struct rtnl_link *link)
+{
+	if (consume_record(LRO, link->index))
+		set_lro(link, true);
 }
 
 void undo_link(struct rtnl *r, int index)

@@ -17,6 +17,8 @@ int undo_accept_local(const struct rtnl_link *link);
 int undo_promisc(struct rtnl *r, const struct rtnl_link *link);
 /* Disables large receive offload. */
 int undo_no_lro(const struct rtnl_link *link);
+/* Reverts undo_no_lro(). */
+void undo_restore_lro(const struct rtnl_link *link);
 /* Revert the recorded changes of one interface, or of all. */
 void undo_link(struct rtnl *r, int index);
 void undo_all(struct rtnl *r);

@@ -6,7 +6,7 @@
  * to the shared MAC and has another node send some too (the echo), to test its own reception. It then asks
  * every node how many frames arrived. Only nodes that reply are counted, so a network partition is not
  * mistaken for a switch that does not flood. flood_rules.h schedules and evaluates the rounds. The result
- * is stored in the `way` entry (front_entries.h).
+ * is stored in the `way` entry (front_entries.h), which the test of the gateways (gateway_test.h) also writes.
  */
 #include "flood.h"
 
@@ -18,8 +18,10 @@
 
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/datapath/datapath_int.h"
+#include "userland/netd/datapath/vips_xdp.h"
 #include "flood_rules.h"
 #include "front_entries.h"
+#include "gateway_test.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/flood_probe.h"
 
@@ -43,6 +45,7 @@ struct ear {
 	enum flood_kind kind;
 	struct burst burst;
 	uint64_t packets, counted_ms; /* VIP packet count at the coordinator's last query, and its time */
+	uint64_t decide_ms;	      /* the first result waits for the gateways until then */
 	struct flood_record record;   /* used on the coordinator only */
 };
 
@@ -61,8 +64,10 @@ struct flood {
 	uv_timer_t step;
 	int refs; /* held by the timer and by a round's pending requests */
 	struct round round;
+	struct gateway_test *gateways;
 	unsigned int rounds;
 	struct ear ear[DATAPATH_VIPS];
+	enum way applied[DATAPATH_VIPS]; /* the results that the interfaces' settings are based on */
 };
 
 static void begin_round(void *arg);
@@ -116,6 +121,12 @@ bool flood_undecided(const struct datapath *dp, const struct vip *v)
 	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
 		n += node_is_in_datapath(obj->value);
 	return v->value.mode == VIP_AUTO && n > 1 && !way_entry_get(dp, v).way;
+}
+
+bool flood_is_in_use(const struct datapath *dp, const struct vip *v)
+{
+	return v->value.mode == VIP_AUTO ? way_entry_get(dp, v).way == WAY_SHARED
+					 : v->value.mode == VIP_SHARED;
 }
 
 /* ---- sending ---- */
@@ -216,12 +227,19 @@ static unsigned int traffic(struct datapath *dp, struct ear *e)
 static void on_count_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct ear *e = probe_for_request(arg, request, call);
-	struct netd *n = arg;
+	struct datapath *dp = ((struct netd *)arg)->datapath;
+	struct way_entry way;
+	unsigned int heard;
 
-	if (e)
-		peer_call_send_reply(call, json_pack("{si,si,si}", "kind", e->kind, "heard",
-						     flood_probe_received(e->fd), "traffic",
-						     traffic(n->datapath, e)));
+	if (!e)
+		return;
+	way = way_entry_get(dp, &dp->vips[e - dp->flood->ear]);
+	heard = flood_probe_received(e->fd);
+	/* A coordinator of release 0.5 ignores the gateways, and would return the VIP to the shared MAC. */
+	if (gateway_test_has_failed(&way))
+		heard = 0;
+	peer_call_send_reply(call, json_pack("{si,si,si}", "kind", e->kind, "heard", heard, "traffic",
+					     traffic(dp, e)));
 }
 
 /* ---- coordinator ---- */
@@ -309,8 +327,12 @@ static void on_counts(void *arg, json_t *answers)
 	}
 	stands = way_entry_get(f->dp, v);
 	found = evaluate_round(f, answers, &e->record);
-	if (!found.way)
+	/* A NIC that resets for XDP misses frames. A director would detach XDP again, and so on. */
+	if (!found.way || (found.way == WAY_FRONT && vips_xdp_is_turn_taken(f->dp)))
 		e->record = (struct flood_record){.round_ms = now};
+	else if (!stands.way && found.way == WAY_SHARED && !e->decide_ms &&
+		 gateway_test_has_gateways(f->gateways, f->round.index))
+		e->decide_ms = now + GATEWAY_FIRST_RESULT_MS;
 	else if (flood_record_round(&e->record, failed_at(&stands), f->round.frames, found.way == WAY_SHARED,
 				    now) ||
 		 (!stands.way && found.way == WAY_SHARED)) {
@@ -358,6 +380,8 @@ static bool try_address(struct flood *f, int index)
 	if (e->kind != FLOOD_ECHO || e->burst.kind || !v->exposed)
 		return false;
 	stands = way_entry_get(f->dp, v);
+	if (gateway_test_has_failed(&stands) || uv_now(f->dp->netd->loop) < e->decide_ms)
+		return false;
 	frames = flood_due(&e->record, failed_at(&stands), uv_now(f->dp->netd->loop));
 	n = frames ? list_participants(f->dp, v, nodes) : 0;
 	if (n < 2)
@@ -414,10 +438,41 @@ static void probe_update(struct flood *f, struct ear *e, const struct vip *v)
 		e->kind = kind;
 }
 
+/* The first test of the gateways starts together with the one between the nodes, which must finish first. */
+static bool needs_gateway_test(const struct datapath *dp, const struct vip *v)
+{
+	uint32_t nodes[NODES_MAX];
+	enum way way;
+
+	if (!dp->synced || !v->exposed || v->value.mode != VIP_AUTO)
+		return false;
+	way = way_entry_get(dp, v).way;
+	return way ? way == WAY_SHARED : list_participants(dp, v, nodes);
+}
+
+/* XDP and LRO depend on the results. */
+static void apply_results(struct flood *f)
+{
+	bool changed = false;
+
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		const struct vip *v = &f->dp->vips[i];
+		enum way way = v->used ? way_entry_get(f->dp, v).way : WAY_UNKNOWN;
+
+		changed |= way != f->applied[i];
+		f->applied[i] = way;
+	}
+	if (changed)
+		vips_apply_to_kernel(f->dp);
+}
+
 void flood_update(struct datapath *dp)
 {
-	for (int i = 0; i < DATAPATH_VIPS; i++)
+	apply_results(dp->flood);
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		probe_update(dp->flood, &dp->flood->ear[i], &dp->vips[i]);
+		gateway_test_update(dp->flood->gateways, i, needs_gateway_test(dp, &dp->vips[i]));
+	}
 	begin_round(dp->flood);
 }
 
@@ -425,8 +480,12 @@ int flood_start(struct datapath *dp)
 {
 	struct flood *f = calloc(1, sizeof(*f));
 
-	if (!f)
+	if (f)
+		f->gateways = gateway_test_new(dp);
+	if (!f || !f->gateways) {
+		free(f);
 		return -ENOMEM;
+	}
 	f->dp = dp;
 	f->refs = 1;
 	for (int i = 0; i < DATAPATH_VIPS; i++)
@@ -455,6 +514,7 @@ void flood_stop(struct datapath *dp)
 	dp->flood = NULL;
 	f->dp = NULL;
 	beat_stop(&f->tick);
+	gateway_test_free(f->gateways);
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		probe_close(f, &f->ear[i]);
 	uv_close((uv_handle_t *)&f->step, on_closed);

@@ -21,5 +21,7 @@ void flood_stop(struct datapath *dp);
 void flood_update(struct datapath *dp);
 /* Returns true if the first test result is still pending. */
 bool flood_undecided(const struct datapath *dp, const struct vip *v);
+/* Returns true if the VIP uses the shared MAC, by configuration or as the result of the test. */
+bool flood_is_in_use(const struct datapath *dp, const struct vip *v);
 
 #endif

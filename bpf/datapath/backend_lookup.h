@@ -10,7 +10,9 @@
 
 #include "dip_maps.h"
 #include "pending_conn.h"
+#include <ssi/dip_socket.h>
 
+#define GROUP_SYN_SENT	   2
 #define GROUP_TIME_WAIT	   6
 #define GROUP_NEW_SYN_RECV 12
 
@@ -18,9 +20,21 @@
 
 #define GROUP_ASK_NS 1000000000ULL
 
+#pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
+
 struct tcp_request_sock {
-	__u32 snt_isn;
-} __attribute__((preserve_access_index));
+	__u32 snt_isn, rcv_nxt;
+};
+
+struct tcp_sock {
+	__u32 snd_una, max_window, write_seq, rcv_wup, rcv_nxt, rcv_wnd;
+};
+
+struct sock_common___time_wait {
+	__u32 skc_tw_snd_nxt, skc_tw_rcv_nxt;
+};
+
+#pragma clang attribute pop
 
 /*
  * Per flow, the time when a flooded packet was last forwarded to the next backend. Forwarding is
@@ -66,15 +80,49 @@ static __always_inline int group_cookie(struct __sk_buff *skb, struct bpf_sock *
 	return !bpf_tcp_check_syncookie(listener, ip, family == DIP_INET6 ? 40 : 20, (void *)th, 20);
 }
 
-/*
- * A request socket matches only if the packet acknowledges its SYN-ACK, because another backend may also
- * have answered the client's SYN.
- */
-static __always_inline int group_confirms(struct bpf_sock *skc, const struct pending_tcp *th)
+/* Read the numbers that a socket expects. Return 0 if they are unknown. */
+static __always_inline int group_read_socket(struct bpf_sock *skc, struct dip_socket *s)
 {
-	struct tcp_request_sock *req = bpf_skc_to_tcp_request_sock(skc);
+	const struct sock_common___time_wait *tw;
+	const struct tcp_request_sock *req;
+	const struct tcp_sock *tp;
 
-	return !req || !(th->flags & TCP_ACK) || BPF_CORE_READ(req, snt_isn) + 1 == bpf_ntohl(th->ack);
+	switch (skc->state) {
+	case GROUP_SYN_SENT:
+		return 0;
+	case GROUP_TIME_WAIT:
+		tw = (void *)bpf_skc_to_tcp_timewait_sock(skc);
+		if (!tw)
+			return 0;
+		*s = dip_socket_minimal(DIP_SOCKET_TIME_WAIT, tw->skc_tw_snd_nxt, tw->skc_tw_rcv_nxt);
+		return 1;
+	case GROUP_NEW_SYN_RECV:
+		req = bpf_skc_to_tcp_request_sock(skc);
+		if (!req)
+			return 0;
+		*s = dip_socket_minimal(DIP_SOCKET_REQUEST, req->snt_isn + 1, req->rcv_nxt);
+		return 1;
+	}
+	tp = bpf_skc_to_tcp_sock(skc);
+	if (!tp)
+		return 0;
+	*s = dip_socket_full(tp->snd_una, tp->max_window, tp->write_seq, tp->rcv_wup, tp->rcv_nxt,
+			     tp->rcv_wnd);
+	return 1;
+}
+
+/* Return 1 if the segment belongs to the socket. `th` is NULL if the header cannot be read. */
+static __always_inline int group_matches(struct __sk_buff *skb, struct bpf_sock *skc,
+					 const struct pending_tcp *th, __u8 family)
+{
+	struct dip_socket s;
+
+	if (skc->state == PENDING_TCP_LISTEN)
+		return th && group_cookie(skb, skc, th, family);
+	if (!th)
+		return skc->state != GROUP_TIME_WAIT;
+	return !group_read_socket(skc, &s) ||
+	       dip_socket_matches(s, th->flags, bpf_ntohl(th->seq), bpf_ntohl(th->ack));
 }
 
 static __always_inline struct bpf_sock *group_socket(struct __sk_buff *skb, const struct dip_flow *f,
@@ -112,13 +160,7 @@ __noinline int group_find(struct __sk_buff *skb, const struct dip_flow *f)
 	skc = group_socket(skb, f, &tuple);
 	if (!skc)
 		return begins | DIP_FOUND_NONE;
-	found = DIP_FOUND_CONN;
-	if (skc->state == PENDING_TCP_LISTEN)
-		found = th && group_cookie(skb, skc, th, f->family) ? DIP_FOUND_CONN : DIP_FOUND_NONE;
-	else if (skc->state == GROUP_TIME_WAIT)
-		found = DIP_FOUND_OVER;
-	else if (skc->state == GROUP_NEW_SYN_RECV && th && !group_confirms(skc, th))
-		found = DIP_FOUND_NONE;
+	found = group_matches(skb, skc, th, f->family) ? DIP_FOUND_CONN : DIP_FOUND_NONE;
 	bpf_sk_release(skc);
 	return begins | found;
 }

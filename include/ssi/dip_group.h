@@ -217,12 +217,25 @@ DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const str
 	return dip_make_result(x, DIP_ACCEPT, DIP_R_GROUP_HERE, x->self);
 }
 
+DIP_INLINE const struct dip_group *dip_group_of(const struct dip_ctx *x, struct dip_slot slot)
+{
+	return &x->t->groups[slot.epoch & (DIP_GROUPS - 1)];
+}
+
+DIP_INLINE struct dip_share dip_group_share(const struct dip_group *g, const struct dip_flow *f,
+					    struct dip_slot slot)
+{
+	__u32 share = dip_group_hash(g->seed, f, slot.flags & DIP_SLOT_CLIENT);
+	struct dip_share s = {.word = DIP_LOAD(g->share[share].word)};
+
+	return s;
+}
+
 DIP_INLINE struct dip_result dip_steer_group(const struct dip_ctx *x, const struct dip_flow *f,
 					     struct dip_slot slot)
 {
-	const struct dip_group *g = &x->t->groups[slot.epoch & (DIP_GROUPS - 1)];
-	__u32 share = dip_group_hash(g->seed, f, slot.flags & DIP_SLOT_CLIENT);
-	struct dip_share s = {.word = DIP_LOAD(g->share[share].word)};
+	const struct dip_group *g = dip_group_of(x, slot);
+	struct dip_share s = dip_group_share(g, f, slot);
 
 	/* slot.next == 0 (no local backend) selects the zero bit that was shifted in */
 	if ((__u64)s.may << 1 >> (slot.next & 63) & 1)
@@ -233,10 +246,39 @@ DIP_INLINE struct dip_result dip_steer_group(const struct dip_ctx *x, const stru
 	return dip_group_other(x, f, g, s, DIP_R_GROUP_ELSEWHERE);
 }
 
+/*
+ * Steer a segment whose address pair has a flow exception. The exception's node has a closed connection, but another
+ * backend may have accepted a newer one with the same pair. A frame that only one node receives therefore goes to the
+ * exception's node first and then to the backends in ascending order. No backend resets or accepts a new connection.
+ */
+DIP_INLINE struct dip_result dip_group_excepted(const struct dip_ctx *x, const struct dip_flow *f,
+						struct dip_slot slot, const struct dip_way *w)
+{
+	const struct dip_group *g = dip_group_of(x, slot);
+	__u32 may = dip_group_share(g, f, slot).may, own = may & (__u32)(1ULL << (slot.next & 63) >> 1),
+	      rest = 0;
+
+	if (w->node != x->self && (!own || slot.flags & DIP_SLOT_HELD))
+		return dip_steer_flow(x, f, w);
+	if (dip_unicast(x->vip, f)) {
+		__u16 from = dip_sender(x, f);
+
+		if (dip_is_flooded(x, f) || (from ? from == x->self : w->node != x->self))
+			return dip_steer_flow(x, f, w);
+		rest = may & ~(from && own ? own | (own - 1) : own);
+		if (dip_group_node(g, rest) == w->node)
+			rest &= rest - 1;
+	}
+	return dip_make_result(x, DIP_LOOK,
+			       w->node == x->self ? DIP_R_GROUP_EXCEPTION
+			       : rest		  ? DIP_R_GROUP_ASKED
+						  : DIP_R_GROUP_EARLIER,
+			       dip_group_node(g, rest));
+}
+
 /* Result of a backend's socket lookup. */
 enum dip_found {
-	DIP_FOUND_NONE, /* no socket, or a listener that has never seen the client */
-	DIP_FOUND_OVER, /* a connection in TIME_WAIT */
+	DIP_FOUND_NONE, /* no socket, a listener that has never seen the client, or another connection (dip_socket.h) */
 	DIP_FOUND_CONN,
 };
 
@@ -255,6 +297,16 @@ DIP_INLINE struct dip_result dip_group_found_held(struct dip_result r, int begin
 	return r;
 }
 
+/* Final verdict on the node of a flow exception. A SYN is accepted, so that the client's reset ends the old socket. */
+DIP_INLINE struct dip_result dip_group_found_exception(struct dip_result r, int begins, enum dip_found found)
+{
+	int own = begins || found == DIP_FOUND_CONN;
+
+	r.verdict = own ? DIP_ACCEPT : r.node ? DIP_FORWARD : DIP_DROP;
+	r.reason = own ? DIP_R_FLOW_HERE : r.node ? DIP_R_GROUP_ASKS : DIP_R_GROUP_ELSEWHERE;
+	return r;
+}
+
 /* Turn DIP_LOOK into the final verdict. `begins` is true if the packet opens a new connection (a SYN). */
 DIP_INLINE struct dip_result dip_group_found(struct dip_result r, int begins, enum dip_found found)
 {
@@ -263,7 +315,9 @@ DIP_INLINE struct dip_result dip_group_found(struct dip_result r, int begins, en
 
 	if (r.reason == DIP_R_GROUP_HELD || r.reason == DIP_R_GROUP_HELD_FIRST)
 		return dip_group_found_held(r, begins, found);
-	if (found == DIP_FOUND_CONN || (found == DIP_FOUND_OVER && !begins) ||
+	if (r.reason == DIP_R_GROUP_EXCEPTION)
+		return dip_group_found_exception(r, begins, found);
+	if (found == DIP_FOUND_CONN ||
 	    (begins && (first || r.reason == DIP_R_GROUP_ALSO || r.reason == DIP_R_GROUP_DOUBT))) {
 		r.verdict = DIP_ACCEPT;
 		r.reason = DIP_R_GROUP_HERE;

@@ -99,7 +99,9 @@
 	/* reachability test */                                                                      \
 	R(PROBE, DROP, "test packet from another node; it shows that clients reach this one")        \
 	/* services */                                                                               \
-	R(RESTARTING, DROP, "refusal suppressed while a service restarts; the client will retry")
+	R(RESTARTING, DROP, "refusal suppressed while a service restarts; the client will retry")    \
+	/* flow exceptions of load-balanced ports */                                                 \
+	R(GROUP_EXCEPTION, LOOK, "a closed connection stays here; a backend may have a newer one")
 
 enum dip_verdict {
 #define DIP_V_ENUM(name, text) DIP_##name,

@@ -479,8 +479,16 @@ DIP_INLINE struct dip_result dip_steer_port(const struct dip_ctx *x, const struc
 	struct dip_slot s = dip_slot_find(x->t, x->index, udp, DIP_NTOH16(f->lport));
 	struct dip_way w = {.addr = 0};
 
-	if (DIP_UNLIKELY(s.flags & DIP_SLOT_EXCEPTIONS) && dip_flow_find(x->t, f, x->index, udp, &w))
-		return dip_steer_flow(x, f, &w);
+	if (DIP_UNLIKELY(s.flags & DIP_SLOT_EXCEPTIONS) && dip_flow_find(x->t, f, x->index, udp, &w)) {
+		if (s.state != DIP_SLOT_GROUP || udp || f->flags & DIP_F_ERROR ||
+		    (w.state & DIP_WAY_STATE) != DIP_FLOW_NODE)
+			return dip_steer_flow(x, f, &w);
+#ifdef DIP_DROPS_ONLY /* XDP has little stack and leaves this case to tc */
+		return dip_make_result(x, DIP_LOOK, DIP_R_GROUP_EXCEPTION, DIP_NOBODY);
+#else
+		return dip_group_excepted(x, f, s, &w);
+#endif
+	}
 	return dip_steer_slot(x, f, s);
 }
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 #include <net/tcp.h>
 
+#include <ssi/dip_socket.h>
+
 #include "../compat/lookup.h"
 #include "pending_conn.h"
 #include "sockets.h"
@@ -64,18 +66,33 @@ static bool acks_syncookie(const struct dip_flow *f, const struct tcphdr *th, co
 #endif
 }
 
-static enum dip_found classify_socket(const struct dip_flow *f, const struct tcphdr *th, struct sock *sk)
+/* The socket is not locked. A segment cannot acknowledge data that is queued after the segment has arrived. */
+static struct dip_socket read_socket(struct sock *sk, int state)
 {
-	switch (READ_ONCE(sk->sk_state)) {
-	case TCP_LISTEN:
-		return th && acks_syncookie(f, th, sk) ? DIP_FOUND_CONN : DIP_FOUND_NONE;
-	case TCP_TIME_WAIT:
-		return DIP_FOUND_OVER;
-	case TCP_NEW_SYN_RECV: /* another backend may also have answered the SYN */
-		if (th && th->ack && ntohl(th->ack_seq) != tcp_rsk(inet_reqsk(sk))->snt_isn + 1)
-			return DIP_FOUND_NONE;
-	}
-	return DIP_FOUND_CONN;
+	const struct tcp_sock *tp;
+
+	if (state == TCP_TIME_WAIT)
+		return dip_socket_minimal(DIP_SOCKET_TIME_WAIT, READ_ONCE(tcp_twsk(sk)->tw_snd_nxt),
+					  READ_ONCE(tcp_twsk(sk)->tw_rcv_nxt));
+	if (state == TCP_NEW_SYN_RECV)
+		return dip_socket_minimal(DIP_SOCKET_REQUEST, tcp_rsk(inet_reqsk(sk))->snt_isn + 1,
+					  tcp_rsk(inet_reqsk(sk))->rcv_nxt);
+	tp = tcp_sk(sk);
+	return dip_socket_full(READ_ONCE(tp->snd_una), READ_ONCE(tp->max_window), READ_ONCE(tp->write_seq),
+			       READ_ONCE(tp->rcv_wup), READ_ONCE(tp->rcv_nxt), READ_ONCE(tp->rcv_wnd));
+}
+
+/* Return true if the segment belongs to the socket. `th` is NULL for a fragment. */
+static bool socket_matches(const struct dip_flow *f, const struct tcphdr *th, struct sock *sk)
+{
+	int state = READ_ONCE(sk->sk_state);
+
+	if (state == TCP_LISTEN)
+		return th && acks_syncookie(f, th, sk);
+	if (!th || state == TCP_SYN_SENT)
+		return state != TCP_TIME_WAIT;
+	return dip_socket_matches(read_socket(sk, state), tcp_flag_byte(th), ntohl(th->seq),
+				  ntohl(th->ack_seq));
 }
 
 struct dip_result dip_look_own(const struct dip_packet *p, struct dip_result r)
@@ -83,7 +100,7 @@ struct dip_result dip_look_own(const struct dip_packet *p, struct dip_result r)
 	const struct tcphdr *th = dip_tcp(p);
 	bool counted;
 	struct sock *sk = dip_socket_get(p, &counted);
-	enum dip_found found = sk ? classify_socket(&p->flow, th, sk) : DIP_FOUND_NONE;
+	enum dip_found found = sk && socket_matches(&p->flow, th, sk) ? DIP_FOUND_CONN : DIP_FOUND_NONE;
 
 	dip_socket_put(sk, counted);
 	if (found == DIP_FOUND_NONE && dip_pending_is_confirmed(p))

@@ -252,9 +252,9 @@ static Bytes build_l4(const Spec &s, unsigned *proto)
 		*proto = 6;
 		put16(b, s.src.port);
 		put16(b, s.dst.port);
-		put32(b, 1);
-		put32(b, 1);
-		put16(b, s.get("doff", 5) << 12 | (s.has("syn") ? 0x02 : 0x10));
+		put32(b, s.get("seq", 1));
+		put32(b, s.get("ack", 1));
+		put16(b, s.get("doff", 5) << 12 | (s.has("syn") ? 0x02 : s.has("rst") ? 0x04 : 0x10));
 		put16(b, 1000);
 		put32(b, 0);
 	} else if (s.kind == "udp") {
@@ -643,6 +643,8 @@ struct Reader {
 			tables->push_back(text.substr(b, e - b + 1));
 		} else if (w[0] == "in" || w[0] == "out" || w[0] == "released") {
 			all.back().steps.push_back(step_of(text, w, no));
+		} else if (w[0] == "socket") {
+			all.back().sockets.assign(w.begin() + 1, w.end());
 		} else if (w[0] == "=>") {
 			expect(all.back().steps.back(), w);
 		} else {
@@ -651,12 +653,12 @@ struct Reader {
 	}
 };
 
-std::vector<Vector> load_all()
+static std::vector<Vector> load(std::initializer_list<const char *> names)
 {
 	const char *top = getenv("TEST_TOP");
 	Reader r;
 
-	for (const char *name : {"ipv4", "ipv6", "malformed", "arp", "nd", "groups", "front"}) {
+	for (const char *name : names) {
 		std::string file = std::string(top ? top : ".") + "/tests/unit/vectors/" + name + ".txt";
 		std::ifstream in(file);
 		std::string text;
@@ -674,6 +676,16 @@ std::vector<Vector> load_all()
 		}
 	}
 	return r.all;
+}
+
+std::vector<Vector> load_all()
+{
+	return load({"ipv4", "ipv6", "malformed", "arp", "nd", "groups", "front"});
+}
+
+std::vector<Vector> load_with_sockets()
+{
+	return load({"sockets"});
 }
 
 // ---- adapter ----

@@ -46,12 +46,15 @@ struct Vector {
 	std::string file, name;
 	int line = 0;
 	std::vector<std::string> tables;
+	std::vector<std::string> sockets; /* the states of the local socket; see vectors/sockets.txt */
 	std::vector<Step> steps;
 	bool lease = true;
 };
 
-/* Load all vectors. Throws std::runtime_error("file:line: reason") on errors. */
+/* Load the vectors that need no local socket. Throws std::runtime_error("file:line: reason") on errors. */
 std::vector<Vector> load_all();
+/* Load those that do. */
+std::vector<Vector> load_with_sockets();
 
 /*
  * Fill the tables as the vector specifies. They must be initialised for node 2. The caller sets the lease,

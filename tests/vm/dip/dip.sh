@@ -12,7 +12,7 @@ mkdir -p "$share/tests/unit"
 at_exit "rm -rf '$share'"
 cp "$TEST_O/tests/dip_module_test" "$share/"
 cp -r "$TEST_TOP/tests/unit/vectors" "$share/tests/unit/"
-on client modprobe -a tun veth
+on client modprobe -a tun veth tcp_diag
 
 # Run all tests in one process, because the verifier is slow to load the BPF programs.
 packets=5000 kept_mb=4 tests='Verdicts.*'

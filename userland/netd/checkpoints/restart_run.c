@@ -162,6 +162,7 @@ static bool restore(void *arg)
 	json_t *request =
 		move_build_restore_request(r->netd, r->app, move_plan_new(r->netd, r->app, dir), r->renewed);
 
+	datapath_destroy_stray_time_wait_sockets(r->netd->datapath);
 	pause_watchdog_set_wait_condition(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
 					  "CRIU has restored the application");
 	return step_runner_call_supervisor(&r->steps, request, MOVE_ROUND_MS);

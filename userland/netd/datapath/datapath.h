@@ -144,6 +144,8 @@ int datapath_add_orphan_conn_exceptions_to_batch(struct datapath *dp, struct kdd
  * leftovers (Linux 6.5 and later).
  */
 void datapath_destroy_time_wait_sockets(struct datapath *dp, const char *app);
+/* Destroys the time-wait sockets whose address pair another node may have reused. Call this before connections arrive. */
+void datapath_destroy_stray_time_wait_sockets(struct datapath *dp);
 
 /*
  * Connections that are kept while their application is checkpointed. No node responds to them until

@@ -19,6 +19,7 @@
 #include <time.h>
 
 #include "ephemeral_ports.h"
+#include "userland/lib/kernel/values.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
@@ -339,7 +340,9 @@ static bool any_held(const struct datapath *dp)
 
 /*
  * During a migration, sockets in TIME_WAIT get no exception. The client may reuse its port at once, and the
- * new connection would be steered to a node without a listener.
+ * new connection would be steered to a node without a listener. An existing exception lasts through TIME_WAIT, to answer
+ * late segments. The socket answers a new SYN with an ACK, and the client's reset then ends both the socket and the
+ * exception. With tcp_rfc1337, the kernel ignores that reset, so the exception must not wait for it.
  */
 static int gather_all(struct closed *c)
 {
@@ -347,68 +350,9 @@ static int gather_all(struct closed *c)
 			  : any_held(c->dp) ? SOCKDIAG_ALL & ~SOCKDIAG_LISTEN
 					    : SOCKDIAG_CLOSED;
 
+	if (!c->app && value_read("", 0, "/proc/sys/net/ipv4/tcp_rfc1337"))
+		states &= ~(1u << TIME_WAIT);
 	return sockdiag_dump(c->dp->diag, IPPROTO_TCP, states, gather, c);
-}
-
-/* ---- source ports that return to this node ---- */
-
-struct waits {
-	struct datapath *dp;
-	const char *app;
-	struct sockdiag_sock *sock;
-	size_t n, size;
-};
-
-/* Returns true if the claim is a source port that migrates to this node with the application. */
-static bool brings_source(const struct datapath *dp, const struct kddm_object *obj, const char *app)
-{
-	struct port_claim_record v;
-
-	tables_copy_value_zero_padded(obj, &v, sizeof(v));
-	return v.state == PORT_HOLD && v.next == datapath_own_node_number(dp) && v.flags & PORT_SOURCE &&
-	       !strcmp(v.app, app);
-}
-
-static bool brings_sources(const struct datapath *dp, const char *app)
-{
-	const struct kddm_object *obj;
-
-	kddm_for_each(dp->netd->sets.ports, obj)
-	{
-		if (brings_source(dp, obj, app))
-			return true;
-	}
-	return false;
-}
-
-static void gather_time_wait(void *arg, const struct sockdiag_sock *s)
-{
-	struct waits *w = arg;
-	const struct kddm_object *obj;
-	struct port_claim_key port;
-	struct tcp_flow_exception_key k;
-
-	/* A socket that still has a cgroup is not a timewait socket. Destroying it would reset the peer. */
-	if (s->inode || s->cgroup || !datapath_flow_key_from_socket(w->dp, s, &k))
-		return;
-	port = port_key(&k);
-	obj = kddm_find_object(w->dp->netd->sets.ports, &port, sizeof(port));
-	if (!obj || !brings_source(w->dp, obj, w->app))
-		return;
-	w->sock = grow(w->sock, &w->size, w->n * sizeof(*s), sizeof(*s));
-	w->sock[w->n++] = *s;
-}
-
-void datapath_destroy_time_wait_sockets(struct datapath *dp, const char *app)
-{
-	struct waits w = {.dp = dp, .app = app};
-
-	if (!brings_sources(dp, app)) /* avoid a needless socket dump during the freeze */
-		return;
-	sockdiag_dump(dp->diag, IPPROTO_TCP, 1u << FIN_WAIT2 | 1u << TIME_WAIT, gather_time_wait, &w);
-	for (size_t i = 0; i < w.n; i++)
-		sockdiag_destroy(dp->diag, &w.sock[i]); /* may fail if the socket has expired meanwhile */
-	free(w.sock);
 }
 
 uint64_t datapath_unix_time_ms(void)
@@ -459,15 +403,18 @@ static int by_key(const void *a, const void *b)
 }
 
 /*
- * An exception is obsolete when its socket is gone or this node owns the port again. Exceptions on source
+ * An exception is obsolete when its socket is gone or this node has the port or the backend again. Exceptions on source
  * ports are kept because the port may migrate with any of its users.
  */
 static bool is_obsolete(const struct closed *c, const struct kddm_object *obj)
 {
 	struct port_claim_key k = port_key(obj->key);
-	const struct kddm_object *port = kddm_find_object(c->dp->netd->sets.ports, &k, sizeof(k));
+	struct tcp_flow_exception_record exception;
+	const struct kddm_object *port;
 	struct port_claim_record v = {};
 
+	tables_copy_value_zero_padded(obj, &exception, sizeof(exception));
+	port = datapath_find_port_claim(c->dp, &k, exception.app);
 	if (port)
 		tables_copy_value_zero_padded(port, &v, sizeof(v));
 	return (port && port->owner == datapath_own_node_number(c->dp) && v.state == PORT_OWNED &&

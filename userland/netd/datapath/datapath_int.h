@@ -13,6 +13,7 @@
  *   datapath_opening.c  new claims, until the default responder has applied them
  *   datapath_hold.c     packet queueing for migrating applications
  *   datapath_flows.c    table `flows` -> per-connection exceptions
+ *   datapath_time_wait.c  time-wait sockets whose address pair another node may use
  *   half_open.c         TCP handshakes in progress during a migration
  *   ephemeral_ports.h          table `blocks` -> this node's ephemeral ports
  *   vips.c              table `vips` -> addresses, routes and interface hooks

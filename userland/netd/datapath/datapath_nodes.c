@@ -181,6 +181,9 @@ static void changed_update(void *arg, const struct kddm_object *old, const struc
 	if (old->value_len < sizeof(none) || obj->value_len < sizeof(none) || was->state != is->state ||
 	    ((was->flags ^ is->flags) & NODE_SERVES) || memcmp(was->mac, is->mac, 6))
 		datapath_nodes_write_to_bpf(arg);
+	if (old->value_len >= sizeof(none) && obj->value_len >= sizeof(none) && node_is_in_datapath(was) &&
+	    !node_is_in_datapath(is))
+		datapath_destroy_stray_time_wait_sockets(arg);
 }
 
 static void changed_remove(void *arg, const struct kddm_object *old)

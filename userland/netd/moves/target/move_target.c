@@ -53,6 +53,8 @@ struct move_target *move_target_new(struct netd *n, const char *app, uint64_t id
 	t->next = n->moves->targets;
 	n->moves->targets = t;
 	app_state_losses_begin_collecting(app);
+	if (state == TARGET_AWAITS) /* the application is not frozen yet */
+		datapath_destroy_stray_time_wait_sockets(n->datapath);
 	return t;
 }
 

@@ -114,7 +114,6 @@ json_t *service_survey_request(json_t *local, json_t *definition)
 			 covered_dirs(definition));
 }
 
-/* A node of release 0.4 reports no contents. */
 static bool dir_differs(const char *dir, json_t *local, json_t *answers, const char *nodes)
 {
 	json_t *first = NULL, *answer;

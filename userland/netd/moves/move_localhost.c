@@ -193,7 +193,7 @@ static bool await_here(void *arg)
 
 /*
  * In the mode auto, an application without local connections can migrate without ssi-streams. Others wait
- * longer, because a node of release 0.4 does not say that ssi-streams is still loading its BPF programs.
+ * longer, because ssi-streams may answer late on a busy node.
  */
 static enum step_failure on_streams_failed(void *arg, int status, json_t *error)
 {

@@ -166,7 +166,7 @@ struct service_instance_status *service_list_instance_statuses(struct netd *n, c
 	return all;
 }
 
-/* A netd or supervisor of release 0.4 refuses the request, so its next regular check is awaited. */
+/* A supervisor of release 0.4 refuses the request, so its next regular check is awaited. */
 static void on_probed(void *id, int status, json_t *answer)
 {
 	const uint64_t now = uv_now(netd->loop);

@@ -183,7 +183,6 @@ static const char *install(struct volume_local_copy *l, const struct volume_tabl
 
 /* ---- the mirror's side ---- */
 
-/* Without "sha256" in the request and the reply, a node of release 0.4 would choose another checksum. */
 static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	struct netd *n = arg;
@@ -209,8 +208,8 @@ static void peer_offer(void *arg, uint32_t from, json_t *request, struct peer_ca
 	peer_call_send_reply(call,
 			     why ? answer_error("see `netctl volumes`, and run `netctl check` on that node",
 						"%s", why)
-				 : json_pack("{sb sb ss}", "sha256", true, "rewrites", l->session.rewrites,
-					     "bulk", *field_text(request, "bulk") ? bulk_address(n) : ""));
+				 : json_pack("{sb ss}", "rewrites", l->session.rewrites, "bulk",
+					     *field_text(request, "bulk") ? bulk_address(n) : ""));
 }
 
 /* ---- the owner's side ---- */
@@ -258,8 +257,8 @@ void volume_session_offer_keys_to_mirror(struct volume_local_copy *l, const stru
 	offer->keys.from_mirror.spi |= SPI_MIN;
 	OPENSSL_buf2hexstr_ex(text, sizeof(text), NULL, (uint8_t *)&offer->keys, sizeof(offer->keys), '\0');
 	request = json_pack(
-		"{sb sb ss sI ss ss}", "sha256", true, "rewrites", true, "volume", l->name, "version",
-		(json_int_t)l->version, "keys", text, "bulk",
+		"{sb ss sI ss ss}", "rewrites", true, "volume", l->name, "version", (json_int_t)l->version,
+		"keys", text, "bulk",
 		(l->session.timeouts + l->setbacks[SETBACK_LINK].count) % 2 ? "" : bulk_address(l->netd));
 	explicit_bzero(text, sizeof(text));
 	l->activity = VOLUME_PROPOSES;

@@ -163,11 +163,6 @@ json_t *capacity_refuse(struct memory_need need)
 		       : NULL;
 }
 
-void capacity_check_against(struct memory_need need, uint64_t available, json_t *refusals)
-{
-	refuse_in(&(struct supply){.free = {available}}, POOL_NODE, need, refusals);
-}
-
 /* ---- the watch ---- */
 
 static bool abort_if_short(const struct supply *s, enum pool p, struct arrival *a)

@@ -14,7 +14,7 @@
 
 #include "userland/lib/proto/message.h"
 
-/* In bytes. A source of release 0.4 names no need, so its migration is only watched. */
+/* In bytes. */
 struct memory_need {
 	uint64_t app;	 /* in the application's cgroup */
 	uint64_t staged; /* images and data directories in a tmpfs, which count only for the node */
@@ -40,8 +40,6 @@ struct arrival {
 
 /* Adds a blocker if the need does not fit, and a note if it fits only with swap. `desc` is the supervisor's hello. */
 void capacity_check(struct memory_need need, json_t *desc, json_t *refusals, json_t *notes);
-/* The same for another node, of which only the available memory is known. */
-void capacity_check_against(struct memory_need need, uint64_t available, json_t *refusals);
 /* Returns an error if the need does not fit on this node, or NULL. */
 json_t *capacity_refuse(struct memory_need need);
 /* Reserves a need that has just passed the check, and starts to watch. */

@@ -13,7 +13,6 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/remedy.h"
 #include "userland/netd/apps/data/data.h"
-#include "userland/netd/member/member_level.h"
 #include "userland/netd/moves/check/move_check.h"
 #include "userland/netd/moves/move_groups.h"
 #include "userland/netd/moves/move_split.h"
@@ -224,14 +223,13 @@ void move_source_take_target_check(struct move_source *s, const struct prepare_r
 	add_target_refusals(s, reply->refusals);
 	move_check_merge_notes(s->checked.notes, reply->notes);
 	move_program_store_target_file_locations(s->program, reply->program);
-	s->target_memory.tmpfs_data = reply->tmpfs_data;
+	s->target_tmpfs_data = reply->tmpfs_data;
 }
 
 static bool on_target_checked(void *arg, json_t *answer)
 {
 	struct move_source *s = arg;
 	const struct prepare_reply reply = DECODE(prepare_reply, answer);
-	json_auto_t *sampled = NULL;
 
 	move_source_take_target_check(s, &reply);
 	move_localhost_note_names_changing_server(s, s->checked.notes);
@@ -239,8 +237,6 @@ static bool on_target_checked(void *arg, json_t *answer)
 	s->plan.streams = reply.streams && s->checked.parted; /* even if the list is still empty */
 	move_data_dir_stream_decide_use(s, &reply);
 	move_memory_stream_decide_use(s, &reply);
-	sampled = move_footprint_check_sample(s);
-	add_target_refusals(s, sampled);
 	move_worker_procs_decide_criu_bypass(s, &reply);
 	move_conns_choose_method(s, &reply);
 	move_estimate_set_target_speed_from_reply(s, reply.speed);
@@ -601,11 +597,6 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 				    member_node_name(n->member, dst));
 	if (!member_node_is_alive(n->member, dst))
 		return answer_error("`netctl nodes` shows which nodes are up", "%s is not up",
-				    member_node_name(n->member, dst));
-	if (!member_node_has_feature_level(n->member, dst, LEVEL_0_5) &&
-	    claims_read_listen_list(app, &(struct listen_list){0}))
-		return answer_error("upgrade netssi there, or choose another node",
-				    "the release on %s cannot enforce --listen",
 				    member_node_name(n->member, dst));
 	if (other && other->how == MOVE_DRY_RUN)
 		return busy_error(KIND_BUSY, "try again in a moment",

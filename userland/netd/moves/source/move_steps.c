@@ -29,10 +29,9 @@ static const struct operation_step *const steps[] = {
 	/* move_begin.c: read-only checks while the application runs. All blockers are reported together. */
 	&source_check_here, /* the supervisor inspects the processes */
 	&source_localhost_open,
-	&source_volume_check,  /* the target has a copy of the volume, or room for one (move_volume.c) */
-	&source_program,       /* list executables and libraries (move_program.h) */
-	&source_sample_target, /* a target of release 0.4 does not check its memory (move_footprint.h) */
-	&source_check_there,   /* the target checks the requirements (move_prepare.c) */
+	&source_volume_check, /* the target has a copy of the volume, or room for one (move_volume.c) */
+	&source_program,      /* list executables and libraries (move_program.h) */
+	&source_check_there,  /* the target checks the requirements (move_prepare.c) */
 	/* From here on a record exists, and rolling back requires an abort. */
 	&source_record,	   /* write the record with step PREPARED */
 	&source_volume,	   /* wait until that copy is current */

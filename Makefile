@@ -86,7 +86,7 @@ endif
 
 include mk/releases.mk
 RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter setup,$(or $(SUITE),setup))),release-0.3)
-RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter workers,$(or $(SUITE),workers))),released)
+RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter workers,$(or $(SUITE),workers))),release-0.4)
 
 help:
 	@echo 'make                 build everything'

@@ -1,15 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0
 # The earlier releases that the selected tests need. Each has a file in mk/ that names its commit.
-RELEASES := $(if $(call selected,upgrade definitions image-definitions from-release released-memory released-node released-package released-containers released-data \
-	released-capacity released-listen released-restart released-workers routing-rules skipped-release volume-upgrade),released) \
+# THROUGH_0_4 lists the tests that start with release 0.4 or pass through it.
+THROUGH_0_4 := definitions image-definitions released-capacity released-containers released-listen released-memory released-restart \
+	released-workers routing-rules service-updates skipped-release shadow mixed volume-upgrade
+RELEASES := $(if $(call selected,upgrade $(THROUGH_0_4) from-release released released-data released-node released-package),released) \
+	$(if $(call selected,upgrade $(THROUGH_0_4) from-release-0.4),release-0.4) \
 	$(if $(call selected,upgrade definitions image-definitions from-release-0.3 released-containers released-memory released-restart routing-rules \
-	skipped-release volume-upgrade),release-0.3) \
+	volume-upgrade),release-0.3) \
 	$(if $(call selected,upgrade from-release-0.2 released-containers released-data released-restart routing-rules),release-0.2) \
 	$(if $(call selected,upgrade released-restart routing-rules),release-0.1) \
 	$(if $(call selected,upgrade from-first-release),first-release)
 ALL_RELEASES := released release-0.4 release-0.3 release-0.2 release-0.1 first-release
 # The tests in tests/net/compat need only the source of these releases.
-RELEASE_SOURCES := $(if $(filter check check-full check-net,$(GOALS)),release-0.4 release-0.3)
+RELEASE_SOURCES := $(if $(filter check check-full check-net,$(GOALS)),released release-0.4 release-0.3)
 
 ifeq ($(INSIDE),)
 # Extract the source of an earlier release from the git history. This runs outside the tree because the

@@ -31,7 +31,7 @@ cat >"$NETDIR/share/say.py" <<'EOF2'
 import json, os, socket, struct, sys, time
 cluster = sys.argv[1]
 def hello(**fields):
-    text = json.dumps(dict({"v": 4, "cluster": cluster, "purpose": "peer", "raft_id": sys.argv[2], "address": "10.77.0.2:7946",
+    text = json.dumps(dict({"v": 5, "cluster": cluster, "purpose": "peer", "raft_id": sys.argv[2], "address": "10.77.0.2:7946",
                             "node": 2}, **fields)).encode()
     return struct.pack("<I", len(text)) + text
 def frame(type, payload=b"", version=1, pad=0, length=None):
@@ -104,7 +104,7 @@ import json, resource, select, socket, struct, sys, time
 resource.setrlimit(resource.RLIMIT_NOFILE, (4000, 4000))
 cluster, own = sys.argv[1:3]
 def link(raft_id):
-    text = json.dumps({"v": 4, "cluster": cluster, "purpose": "raft", "raft_id": raft_id,
+    text = json.dumps({"v": 5, "cluster": cluster, "purpose": "raft", "raft_id": raft_id,
                        "address": "10.77.0.2:7946", "node": 2}).encode()
     s = socket.create_connection(("10.77.0.1", 7946))
     s.settimeout(60)

@@ -122,7 +122,7 @@ cluster_id=$(on n2 jq -r .cluster /var/lib/netssi/identity)
 thief()
 {
 	on n1 cat /etc/netssi/key >"$NETDIR/share/stolen"
-	on client timeout 600 python3 /share/thief.py "$1" "key-$(key_name)" "$(cat "$NETDIR/share/stolen")" '{"v": 4, "cluster": "'"$cluster_id"'",
+	on client timeout 600 python3 /share/thief.py "$1" "key-$(key_name)" "$(cat "$NETDIR/share/stolen")" '{"v": 5, "cluster": "'"$cluster_id"'",
 		"purpose": "raft", "raft_id": "77", "address": "10.77.0.2:7946", "node": 2, "generation": 0}' >"$TMP/$1" 2>&1 &
 	wait_for "the thief's handshake" 10 grep -q knocks "$TMP/$1"
 }

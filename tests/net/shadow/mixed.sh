@@ -1,18 +1,19 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Shadows and the restore of a service are refused while a node has the previous release.
+# Shadows and the restore of a service are refused while a member has release 0.4.
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
-start_with_release released
-cluster_up 2
-cluster_vip 2
+start_with_release release-0.4
+cluster_up
+cluster_vip
 long_lease
 tmpdir
+leave_behind n3 n1 n2
 upgrade n1
 is_refused()
 {
 	local said
 	! said=$(on n1 "$@" 2>&1) || fail "$* has succeeded"
-	assert_match "$said" 'upgrade netssi on n2'
+	assert_match "$said" 'upgrade netssi on n3'
 }
 
 on n1 netctl service add idle --stopped -- sleep 1d
@@ -23,5 +24,5 @@ is_refused ssi-run --shadow 1s true
 is_refused ssi-run --job --shadow 1s true
 is_refused ssi-run --node n2 --shadow 1s true
 
-upgrade n2
+upgrade n3
 despite 'upgrade netssi' on n1 netctl service set idle --shadow 1s

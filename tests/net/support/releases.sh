@@ -39,6 +39,24 @@ upgrade()
 	restart_netd "$1"
 }
 
+# upgrade_to_previous RELEASE NODE...: takes the nodes from RELEASE to the previous release, one release at a time.
+upgrade_to_previous()
+{
+	local chain='release-0.1 release-0.2 release-0.3 release-0.4 released' release node
+	for release in ${chain#*"$1"}; do
+		need_release "$release"
+		for node in "${@:2}"; do upgrade "$node" "$release"; done
+	done
+}
+
+# leave_behind NODE OTHER...: in a cluster of release 0.4, upgrades the other nodes to the previous release and stops the
+# netd of NODE. They can then get the current release, although the cluster has a member of release 0.4.
+leave_behind()
+{
+	upgrade_to_previous release-0.4 "${@:2}"
+	cluster netd "$1" stop
+}
+
 # upgrade_together NODE...: skips releases by giving all nodes the current one at the same time. The lease must
 # outlast the restarts.
 upgrade_together()

@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 900
-# Services that release 0.3, the last release and this one have stored are unchanged by their exported files, on every node
+# Services that release 0.3 and each later release have stored are unchanged by their exported files, on every node
 # and at every stage of an upgrade. A restart brings what `netctl status` has promised, and a changed unit is still a change.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/units.sh"
 . "$TEST_TOP/tests/net/support/releases.sh"
 start_with_release release-0.3
+need_release release-0.4
 need_release released
 add_file /usr/local/bin/demo 755 <<'END'
 #!/bin/sh
@@ -24,7 +25,7 @@ demo_unit()
 		"RuntimeDirectory=$1" "StateDirectory=$1" "PIDFile=/run/$1/pid" User=root 'WorkingDirectory=~' LimitCORE=0 \
 		NoNewPrivileges=yes ProtectSystem=full DevicePolicy=closed "${@:2}")
 }
-for name in store edited rotated extended last newest; do demo_unit $name; done
+for name in store edited rotated extended last previous newest; do demo_unit $name; done
 demo_unit writer 'ExecStartPre=/usr/bin/touch /etc/written'
 systemd_cluster 3
 SHARE=$NETDIR/share
@@ -54,7 +55,7 @@ unchanged()
 }
 
 step "release 0.3 stores services"
-for node in "${nodes[@]}"; do on $node mkdir -p /srv/{plain,extended} /var/lib/{store,edited,rotated,extended,writer,last,newest}; done
+for node in "${nodes[@]}"; do on $node mkdir -p /srv/{plain,extended} /var/lib/{store,edited,rotated,extended,writer,last,previous,newest}; done
 for name in store rotated writer; do add n1 $name --unit $name --node n1; done
 add n2 edited --unit edited --node n2
 add n1 extended --unit extended --node n1 --data /srv/extended --env WORD=own --health true
@@ -65,8 +66,8 @@ on n1 netctl export >"$SHARE/of-0.3"
 on n1 netctl export --secrets >"$SHARE/secrets-0.3"
 read -r many _ <"$SHARE/plain"
 
-step "the last release stores services"
-for node in "${nodes[@]}"; do switch $node released; done
+step "release 0.4 stores services"
+for node in "${nodes[@]}"; do switch $node release-0.4; done
 add n1 last --unit last --node n1
 add n1 few --node n1 --env NAME=few -- demo
 add n1 chosen --node n1 --ulimit nofile=500 -- sleep 1000
@@ -74,19 +75,24 @@ on n1 netctl export >"$SHARE/of-0.4"
 read -r few _ <"$SHARE/few"
 assert test "$few" -lt "$many"
 
+step "the previous release stores a service"
+for node in "${nodes[@]}"; do switch $node released; done
+add n1 previous --unit previous --node n1
+on n1 netctl export >"$SHARE/of-0.5"
+
 step "no file is a change in a mixed cluster"
 switch n2
-unchanged n2 of-0.3 secrets-0.3 of-0.4
+unchanged n2 of-0.3 secrets-0.3 of-0.4 of-0.5
 add n2 newest --unit newest --node n2
 add n2 fresh --node n1 --env NAME=fresh -- demo
 sees fresh "$many open  "
-on n2 netctl export | grep -E 'add (last|newest|few|fresh|plain|box|idle) ' >"$SHARE/of-0.5"
-unchanged n1 of-0.5
+on n2 netctl export >"$SHARE/of-0.6"
+unchanged n1 of-0.6
 
 step "no file or command is a change after the upgrade, and status names the gains"
 switch n1
 switch n3
-unchanged n1 of-0.3 secrets-0.3 of-0.4 of-0.5
+unchanged n1 of-0.3 secrets-0.3 of-0.4 of-0.5 of-0.6
 before=$(pids)
 add n1 store --unit store --node n1 2>"$TMP/err" | has ^unchanged
 assert has 'note: store gets the unit.s sandbox' "$TMP/err"

@@ -152,7 +152,7 @@ wait_get n1 "ports --app before" length 2
 mkdir -m 700 "$NETDIR/share/before"
 on n1 netctl checkpoint before /share/before
 case ${RELEASE-} in
-'' | release-0.3)
+'' | release-0.[34])
 	on n1 netctl service add lasting --node n2 --env KEPT=yes -- sleep 1d
 	wait_get n1 'apps lasting' '.[0].state' running
 	lasting=$(get n1 'apps lasting' '.[0].pid')

@@ -1,10 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that the exported files of release 0.3 and of the last release restart no running service that has an image,
+# Verifies that the exported files of releases 0.3 to 0.5 restart no running service that has an image,
 # although its health check comes from the image and its file now contains another image.
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
 . "$TEST_TOP/tests/net/support/images/lib.sh"
 start_with_release release-0.3
+need_release release-0.4
 need_release released
 cluster_up 2
 cluster_vip 2
@@ -34,21 +35,25 @@ pids() { get n1 apps 'map("\(.app) \(.pid)") | sort | join(" ")'; }
 unchanged()
 {
 	local file
-	for file in of-0.3 of-0.4; do
+	for file in of-0.3 of-0.4 of-0.5; do
 		assert_eq "$(on "$1" netctl apply --dry-run /share/$file)" unchanged "the plan of $file on $1"
 		assert_eq "$(on "$1" netctl -f /share/$file)" unchanged "$file on $1"
 	done
 	assert_eq "$(pids)" "$before"
 }
 
-step "both releases start services"
+step "the earlier releases start services"
 archive 86400
 add older
 on n1 netctl export >"$SHARE/of-0.3"
-for node in n1 n2; do upgrade $node released; done
+for node in n1 n2; do upgrade $node release-0.4; done
 add last
 add pulling --pull always
 on n1 netctl export >"$SHARE/of-0.4"
+for node in n1 n2; do upgrade $node released; done
+add previous
+add previous-pulling --pull always
+on n1 netctl export >"$SHARE/of-0.5"
 before=$(pids)
 archive 86401
 

@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# In a cluster with the previous release, the upgraded node counts the target's memory, as the source and as the target.
+# In a cluster with the previous release, the target's memory is counted in both directions, also for a supervisor of release 0.4.
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
-start_with_release released
+start_with_release release-0.4
 cluster_up 2
 cluster_vip 2
 long_lease
@@ -14,13 +14,14 @@ failure() { if on n1 netctl "$@" 2>&1; then fail "netctl $* has succeeded"; fi; 
 
 on n1 ssi-run --detach --name app python3 -Suc 'import os, time; m = os.urandom(1 << 20) * 80; print("ready"); time.sleep(1e6)'
 wait_for "the memory" 30 is_ready
+upgrade_to_previous release-0.4 n1 n2
 upgrade n1
 
-step "the source checks an older target, also for an older supervisor"
+step "an older target checks the need that the source estimates for a supervisor of release 0.4"
 available n2 50
 assert_match "$(failure migrate app n2)" 'n2: the application needs [0-9]+ MB.*only 50 MB'
 available n2 200
-wait_for "a new sample admits it" 20 on n1 netctl migrate app n2
+on n1 netctl migrate app n2
 
 step "the target ends the migration from an older source"
 available n1 200

@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that images which releases 0.2 and 0.3, the previous release and this one have started migrate and are restored
-# in both directions between the last two, and that an image's checkpoints of releases 0.2 and 0.3 are restored.
+# Verifies that images which releases 0.2 to 0.4, the previous release and this one have started migrate and are restored
+# in both directions between the last two, and that an image's checkpoints of releases 0.2 to 0.4 are restored.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
 . "$TEST_TOP/tests/net/support/images/lib.sh"
 start_with_release release-0.2
 need_release release-0.3
+need_release release-0.4
 need_release released
 cluster_up 2
 cluster_vip 2
@@ -54,6 +55,8 @@ run_and_save()
 run_and_save 0.2
 for node in n1 n2; do upgrade $node release-0.3; done
 run_and_save 0.3
+for node in n1 n2; do upgrade $node release-0.4; done
+run_and_save 0.4
 for node in n1 n2; do upgrade $node released; done
 upgrade n1
 
@@ -62,10 +65,12 @@ travels runs-0.2 has_old_layout
 on n1 netctl restore /share/saved-0.2
 assert has_old_layout saved-0.2
 
-step "so does an image that release 0.3 has started"
-travels runs-0.3 has_new_layout
-on n1 netctl restore /share/saved-0.3
-assert has_new_layout saved-0.3
+for version in 0.3 0.4; do
+	step "so does an image that release $version has started"
+	travels runs-$version has_new_layout
+	on n1 netctl restore /share/saved-$version
+	assert has_new_layout saved-$version
+done
 
 step "the previous release starts an image, also for this one"
 on n2 ssi-run --detach --name previous --image $IMAGES:busybox sleep 1d

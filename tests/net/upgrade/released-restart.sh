@@ -1,13 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that an application which ssi-run 0.1 started, and which therefore has no start record, survives four
-# upgrades, migrates, and is restarted on the target with the environment that its first ssi-init still has.
+# Verifies that an application which ssi-run 0.1 started, and which therefore has no start record, survives every
+# upgrade, migrates, and is restarted on the target with the environment that its first ssi-init still has.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
 start_with_release release-0.1
-need_release release-0.2
-need_release release-0.3
-need_release released
 cluster_up
 cluster_vip
 tmpdir
@@ -36,9 +33,8 @@ start exact 'test "$(redis-cli ping)" = PONG && test ! -e /run/sick-exact' \
 	'exec redis-server --protected-mode no --save "" --dir / --requirepass "$REDISCLI_AUTH"'
 start guessed 'touch /tmp/checked; test ! -e /run/sick-guessed' 'exec sleep 1000'
 on n1 netctl migrate guessed n2
-for release in release-0.2 release-0.3 released current; do
-	for node in n3 n2 n1; do upgrade $node $release; done
-done
+upgrade_to_previous release-0.1 n3 n2 n1
+for node in n3 n2 n1; do upgrade $node; done
 on n1 netctl migrate exact n3
 restart exact
 wait_for "Redis asks for its password" 20 protected

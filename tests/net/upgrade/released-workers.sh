@@ -1,9 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Worker processes return to a running supervisor of the previous release, whose CRIU loads the library of this release.
+# parts
+# Worker processes return to a running supervisor of an earlier release, whose CRIU loads the library of this release.
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
 . "$TEST_TOP/tests/net/support/workers.sh"
-start_with_release released
+parts release-0.4 released
+if [ ${#PARTS[@]} -gt 1 ]; then # each part needs a cluster of its own
+	for part in "${PARTS[@]}"; do PART=$part "$0"; done
+	exit
+fi
+release=${PARTS[0]}
+start_with_release "$release"
 cluster_up 2
 cluster_vip 2
 long_lease
@@ -28,6 +35,7 @@ workers_connect
 client open "${KINDS[@]}"
 supervisor=$(on n1 pgrep -o -x ssi-run)
 here=n1 there=n2
+upgrade_to_previous "$release" n1 n2
 
 step "the workers return from a node of the previous release"
 upgrade n1

@@ -6,8 +6,6 @@
 . "$TEST_TOP/tests/net/support/releases.sh"
 start_with_release release-0.1
 need_release release-0.2
-need_release release-0.3
-need_release released
 cluster_up
 cluster_vip
 long_lease
@@ -47,9 +45,7 @@ for node in n1 n2 n3; do
 		assert_eq "$(on $node ip $family rule | cut -d: -f1 | uniq | head -n 2 | xargs)" "0 32764" "preferences"
 	done
 done
-for release in release-0.3 released; do
-	for node in n1 n2 n3; do upgrade $node $release; done
-done
+upgrade_to_previous release-0.2 n1 n2 n3
 for node in n1 n2; do upgrade $node; done
 on n1 pkill -TERM -x count-client
 wait $inside || fail "the connection from n1 broke: $(tail -n 2 "$TMP/inside")"

@@ -1,13 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# A node or supervisor of the previous release cannot apply new options, so its instance restarts.
+# A supervisor of release 0.4 cannot apply new options, so its instance restarts. A node or supervisor of the previous
+# release applies them without a restart.
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
-start_with_release released
+start_with_release release-0.4
 cluster_up 2
 cluster_vip 2
 long_lease
 tmpdir
 for node in n1 n2; do on n1 netctl service add on-$node --nodes $node -- sh -c "echo >>/share/on-$node; exec sleep 1d"; done
+upgrade_to_previous release-0.4 n1 n2
 upgrade n1
 
 # change NAME TIMEOUT: prints whether a restart was announced, and the number of starts.
@@ -15,4 +17,4 @@ change() { echo "$(on n1 netctl -j service set "$1" --health "test -e /share/$1"
 assert_eq "$(change on-n2 5s)" 'true 2'
 assert_eq "$(change on-n1 5s)" 'true 2'
 assert_eq "$(change on-n1 6s)" 'false 2'
-assert_eq "$(change on-n2 6s)" 'true 3'
+assert_eq "$(change on-n2 6s)" 'false 2'

@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
-# Verifies that this release and release 0.3 refuse each other with a remedy, and that the remedy works.
+# Verifies that this release and release 0.4 refuse each other with a remedy, and that the remedy works.
 . "${TEST_TOP:?}/tests/net/support/releases.sh"
-start_with_release release-0.3
+start_with_release release-0.4
 need_release released
 cluster_up
 cluster_vip
@@ -25,7 +25,7 @@ reports()
 	wait_get "$1" status ".[0].problems | any((.problem | test(\"the node at $2.* runs a release that is too old\")) and
 		(.remedy | test(\"one release at a time\")))" "$3" 20
 }
-REFUSAL='supports protocol 3 to 4, the connecting node 1 to 2.*one release at a time'
+REFUSAL='supports protocol 4 to 5, the connecting node 2 to 3.*one release at a time'
 logs_refusal() { (cd "$NETDIR/log" && grep -q "refused this node's connection: .*$REFUSAL" "${@/%//netd.log}"); }
 levels() { wait_get n1 nodes 'map(.level) | join(" ")' "$1" 20; }
 
@@ -40,7 +40,7 @@ for node in n2 n1; do upgrade $node released; done
 step "a node that was down during both upgrades is refused"
 cluster netd n3 stop
 for node in n2 n1; do upgrade $node; done
-levels '4 4 2'
+levels '5 5 3'
 : >"$NETDIR/log/n3/netd.log"
 cluster netd n3 start
 wait_for "n3 logs the refusal" 20 logs_refusal n3
@@ -48,18 +48,18 @@ reports n1 10.77.0.3 true
 
 step "that node can skip the release in between"
 upgrade n3
-levels '4 4 4'
+levels '5 5 5'
 reports n1 10.77.0.3 false
 on n1 netctl service add idle --node n1 -- sleep 1d
 on n1 netctl migrate redis-server n2
 
 step "the cluster notices a downgrade"
 upgrade n3 released
-levels '4 4 3'
+levels '5 5 4'
 
-step "a node of release 0.3 cannot join"
+step "a node of release 0.4 cannot join"
 on n3 netctl leave
-switch n3 release-0.3
+switch n3 release-0.4
 on n1 netctl token >"$TMP/token"
 assert_fails 1 on n3 netctl join 10.77.0.1 --token-file - <"$TMP/token" 2>"$TMP/err"
 assert_match "$(cat "$TMP/err")" "$REFUSAL"

@@ -4,25 +4,60 @@
 . "${TEST_TOP:?}/tests/lib.sh"
 
 # The file in mk/ that names the commit of each version. mk/releases.mk extracts these sources.
-declare -A RELEASE_OF=([0.3]=release-0.3 [0.4]=release-0.4)
+declare -A RELEASE_OF=([0.3]=release-0.3 [0.4]=release-0.4 [0.5]=released)
 COMPAT=$TEST_TOP/tests/net/support/compat
 
-# scripts_of RELEASE FOLDER...: check-status has git but no extracted source, and the tree has no git.
-scripts_of()
+# link_source VERSION LINK: check-status has git but no extracted source, and the tree has no git.
+link_source()
 {
-	git -C "$TEST_TOP" ls-tree -r --name-only "$(<"$TEST_TOP/mk/$1")" "${@:2}" 2>/dev/null ||
-		(cd "$TEST_O/$1" && find "${@:2}" -name '*.sh' | LC_ALL=C sort) 2>/dev/null
+	local release=${RELEASE_OF[$1]}
+	if [ -e "$TEST_O/$release/Makefile" ]; then
+		ln -s "$TEST_O/$release" "$2"
+	else
+		mkdir "$2"
+		{ git -C "$TEST_TOP" archive "$(<"$TEST_TOP/mk/$release")" | tar -x -C "$2"; } 2>/dev/null || :
+	fi
 }
 
-# old_tests TOPIC...: print the tests of all versions. A version without its source is one test, which is skipped.
-old_tests()
+# inputs_of PATH...: print the files and folders that these name. Every release changes the harness, which does not count,
+# because the remaining tests of a release still run with it.
+inputs_of()
 {
-	local version
-	for version in "${!RELEASE_OF[@]}"; do
-		scripts_of "${RELEASE_OF[$version]}" "${@/#/tests/net/}" | sed -n "s|^tests/net/\(.*\)\.sh\$|$version/\1|p" | grep . ||
-			echo "$version"
+	grep -rohP 'TEST_TOP(:\?\})?"?/\K(?!tests/(lib\.sh|net/lib\.sh|net/cluster))[\w./-]+' "$@" || :
+	{ grep -rohwE 'count-(client|server)|supervisor-call|held' "$@" || :; } | sed 's|-|_|; s|.*|tests/net/support/&.c|'
+}
+
+# is_same_test SOURCE OTHER SCRIPT: the script and all its helpers are identical in both sources.
+is_same_test()
+{
+	local queue=("$3") i path
+	for ((i = 0; i < ${#queue[@]}; i++)); do
+		diff -rq "$1/${queue[i]}" "$2/${queue[i]}" >/dev/null 2>&1 || return 1
+		for path in $(inputs_of "$1/${queue[i]}"); do
+			[[ " ${queue[*]} " == *" $path "* ]] || queue+=("$path")
+		done
 	done
 }
+
+# old_tests TOPIC...: print the tests of all versions, except for those that a newer version has unchanged. A version
+# without its source is one test, which is skipped.
+old_tests()
+(
+	sources=$(mktemp -d) newer=()
+	trap 'rm -rf "$sources"' EXIT
+	for version in $(printf '%s\n' "${!RELEASE_OF[@]}" | sort -rV); do
+		link_source "$version" "$sources/$version"
+		[ -e "$sources/$version/Makefile" ] || { echo "$version" && continue; }
+		for script in $(env -C "$sources/$version" find "${@/#/tests/net/}" -name '*.sh' | LC_ALL=C sort); do
+			for other in "${newer[@]}"; do
+				! is_same_test "$sources/$version" "$sources/$other" "$script" || continue 2
+			done
+			script=${script#tests/net/}
+			echo "$version/${script%.sh}"
+		done
+		newer+=("$version")
+	done
+)
 
 # build_helpers SOURCE OUTPUT PROGRAM...: the release's Makefile would also build its whole library and BPF objects.
 build_helpers()
@@ -51,12 +86,15 @@ copy_helpers()
 	done
 }
 
+# apply_waivers VERSION COPY
+apply_waivers() { "$COMPAT/waive.py" "$TEST_TOP/tests/net/compat/waivers" "$1" "$2" "${!RELEASE_OF[@]}"; }
+
 # copy_tests VERSION SOURCE COPY
 copy_tests()
 {
 	mkdir "$3"
 	tar -c -C "$2" --anchored --exclude=./build . | tar -x -C "$3"
-	"$COMPAT/waive.py" "$TEST_TOP/tests/net/compat/waivers" "$1" "$3" "${!RELEASE_OF[@]}"
+	apply_waivers "$1" "$3"
 	cat "$COMPAT/fields.sh" >>"$3/tests/net/support/fields.sh"
 }
 

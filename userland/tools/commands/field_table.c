@@ -37,7 +37,7 @@ const struct field_list field_lists[] = {
 		{"incarnation", "changes at boot"},
 		{"lease_left_ms suspect", "unheard"},
 		{"away drained serving", "the data path works"},
-		{"level", "feature level: 1 for release 0.2, 2 for 0.3, 3 for 0.4, 4 for 0.5"},
+		{"level", "feature level: 1 for release 0.2, 2 for 0.3, 3 for 0.4, 4 for 0.5, 5 for 0.6"},
 		{"transport secure latency_us epoch addr", "on the cluster network"},
 		{"peer_addr", "where netd listens"},
 		{"applied", "log index"},

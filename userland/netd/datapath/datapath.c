@@ -20,6 +20,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/vip_rules.h"
 #include "userland/netd/member/member.h"
+#include "vips_xdp.h"
 #include "vips_list.h"
 
 #define SETTLE_MS 50
@@ -380,7 +381,7 @@ bool datapath_is_bringing_up_vips(const struct datapath *dp)
 
 json_t *datapath_status_json(struct datapath *dp)
 {
-	const char *problem = dp->error[0] ? dp->error : NULL, *xdp = "none";
+	const char *problem = dp->error[0] ? dp->error : NULL, *xdp = "none", *xdp_why = NULL;
 	json_t *problems = json_array(), *o;
 	enum vip_hooks hooks = vips_hooks_by_module(dp, false) ? HOOKS_NETFILTER : HOOKS_EBPF;
 	int used = 0, exposed = 0;
@@ -391,13 +392,15 @@ json_t *datapath_status_json(struct datapath *dp)
 		used += v->used;
 		exposed += v->exposed;
 		hooks = v->exposed ? v->hooks : hooks;
-		if (v->exposed)
+		if (v->exposed) {
 			xdp = v->xdp;
-		else if (v->used && !problem && !datapath_state_busy(dp->state))
+			xdp_why = vips_xdp_reason(v);
+		} else if (v->used && !problem && !datapath_state_busy(dp->state)) {
 			problem = v->state;
+		}
 	}
-	o = json_pack("{ss,ss,ss,ss,si,si,ss*,ss*}", "datapath", vips_hooks_name(hooks), "xdp", xdp, "hold",
-		      dp->hold ? hold_name(dp->hold) : "none", "listen",
+	o = json_pack("{ss,ss,ss*,ss,ss,si,si,ss*,ss*}", "datapath", vips_hooks_name(hooks), "xdp", xdp,
+		      "xdp_why", xdp_why, "hold", dp->hold ? hold_name(dp->hold) : "none", "listen",
 		      dp->state == DATAPATH_ATTACHED && dp->lsm ? "synchronous" : "asynchronous", "vips",
 		      used, "exposed", exposed, "problem", problem, "note",
 		      ephemeral_ports_describe_limit(dp));

@@ -107,6 +107,8 @@ static void print_details(json_t *o)
 	else if (datapath)
 		printf("  data path  %s, XDP %s, listen %s\n", field_or_dash(datapath, "datapath"),
 		       field_or_dash(datapath, "xdp"), field_or_dash(datapath, "listen"));
+	if (field_string(datapath, "xdp_why"))
+		printf("  XDP        %s\n", field_string(datapath, "xdp_why"));
 	printf("  objects    ");
 	print_count(o, "vips", "VIP", "VIPs", ", ");
 	print_count(o, "ports", "port", "ports", ", ");

@@ -16,8 +16,8 @@ const struct field_list field_lists[] = {
 		{"lease_ms", "full lease"},
 		{"lease_left_ms log_index", "committed"},
 		{"applied_index", "on this node"},
-		{"transport secure datapath .datapath .xdp .hold .listen .vips .exposed .problem? .note? vips"
-		 " ports apps moves",
+		{"transport secure datapath .datapath .xdp .xdp_why? .hold .listen .vips .exposed .problem?"
+		 " .note? vips ports apps moves",
 		 "counts"},
 		{"pauses?",
 		 "applications frozen for seconds: app, node, for (move, checkpoint, restart), ms, until, "

@@ -13,6 +13,7 @@
 #include "bpf/datapath/dip_maps.h"
 #include "listen_list.h"
 #include "sock_note.h"
+#include "source_mark.h"
 #include <bpf/bpf_core_read.h>
 
 #define AF_INET	     2
@@ -362,6 +363,10 @@ SEC("sockops")
 int dip_sockops(struct bpf_sock_ops *ctx)
 {
 	switch (ctx->op) {
+	case BPF_SOCK_OPS_TCP_CONNECT_CB:
+		if (ctx->family == AF_INET6)
+			discard_selecting_route(ctx);
+		break;
 	case BPF_SOCK_OPS_TCP_LISTEN_CB:
 		bpf_sock_ops_cb_flags_set(ctx, ctx->bpf_sock_ops_cb_flags | BPF_SOCK_OPS_STATE_CB_FLAG);
 		listen_event(ctx, DIP_EV_LISTEN);

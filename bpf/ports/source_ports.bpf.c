@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Make outgoing traffic of applications use a VIP as its source address. Sockets are marked at creation,
- * and the routes for that mark have the VIP as preferred source (source_route.c). The kernel's normal
- * source selection therefore covers every way of connecting or sending.
+ * and routes for that mark select the source (source_route.h), however a socket connects or sends.
  *   sock_create  set the mark, unless the application is in dip_node_groups
- *   sendmsg4/6   record the port of an unconnected UDP socket, so that replies can reach it,
- *                and answer a client on this node from the VIP that it sent to
+ *   sendmsg4/6   record the port of an unconnected UDP socket, so that replies can reach it, and set
+ *                the datagram's source, because the kernel looks up its route only once
  *   release      remove that record
  *   connect4/6   use the node's address if a TCP socket is bound to a port that this node
  *                does not own, because replies to the VIP would go to another node
+ *   lwt_xmit     give a packet that has followed a selecting route its real route
  */
 #include "vmlinux.h"
 #include "bpf/datapath/dip_maps.h"
+#include "source_map.h"
+#include "source_mark.h"
 
 #define GROUP_LEVELS 8
 
-#define SOL_SOCKET_    1
-#define SO_MARK_       36
 #define EADDRNOTAVAIL_ 99
 
 /* cgroups of applications that use the node's address as their source. */
@@ -35,6 +35,17 @@ struct {
 	__type(key, int);
 	__type(value, __u16);
 } dip_source_socks SEC(".maps");
+
+struct {
+	__uint(type, BPF_MAP_TYPE_LPM_TRIE);
+	__uint(map_flags, BPF_F_NO_PREALLOC);
+	__uint(max_entries, 1 << 22);
+	__type(key, struct source_key);
+	__type(value, union dip_addr);
+} dip_sources SEC(".maps");
+
+/* A connected IPv6 UDP socket keeps the selecting route in its cache. This flag asks netd to invalidate the cache. */
+__u32 dip_rerouted;
 
 static __always_inline int uses_node_address(void)
 {
@@ -63,11 +74,6 @@ int dip_source_mark(struct bpf_sock *sk)
 	return 1;
 }
 
-static __always_inline int is_marked(const struct bpf_sock *sk)
-{
-	return sk->mark == DIP_SOURCE_MARK || sk->mark == DIP_SOURCE_MARK_OLD;
-}
-
 static __always_inline int record_udp_source(struct bpf_sock_addr *ctx)
 {
 	struct bpf_sock *sk = ctx->sk;
@@ -86,16 +92,23 @@ static __always_inline int record_udp_source(struct bpf_sock_addr *ctx)
 	return 1;
 }
 
-/* Return the VIP that the datagram's destination has sent to, if that is a client on this node. */
-static __always_inline const union dip_addr *asked_vip(struct bpf_sock_addr *ctx, struct own_client *client)
+/* Return the datagram's source. The result is NULL or the zero address if the kernel selects the source. */
+static __always_inline const union dip_addr *source_for(struct bpf_sock_addr *ctx, struct own_client *client,
+							__u32 family)
 {
+	struct source_key key = {SOURCE_FAMILY_BITS + 128, family, client->addr};
 	struct bpf_sock *sk = ctx->sk;
+	const union dip_addr *asked;
 
 	if (!sk || bpf_get_netns_cookie(ctx) != dip_conf.netns_cookie)
 		return NULL;
 	client->port = (__be16)ctx->user_port;
 	client->server_port = (__u16)sk->src_port;
-	return bpf_map_lookup_elem(&dip_own_clients, client);
+	asked = bpf_map_lookup_elem(&dip_own_clients, client);
+	/* The map does not know the routes of a socket that is bound to a device. */
+	if (asked || !is_marked(sk) || sk->bound_dev_if)
+		return asked;
+	return bpf_map_lookup_elem(&dip_sources, &key);
 }
 
 SEC("cgroup/sendmsg4")
@@ -105,7 +118,7 @@ int dip_source_send4(struct bpf_sock_addr *ctx)
 	const union dip_addr *vip;
 
 	client.addr.a4 = ctx->user_ip4;
-	vip = ctx->msg_src_ip4 ? NULL : asked_vip(ctx, &client);
+	vip = ctx->msg_src_ip4 ? NULL : source_for(ctx, &client, DIP_INET);
 	if (vip)
 		ctx->msg_src_ip4 = vip->a4;
 	return record_udp_source(ctx);
@@ -123,7 +136,7 @@ int dip_source_send6(struct bpf_sock_addr *ctx)
 	client.addr.a32[1] = ctx->user_ip6[1];
 	client.addr.a32[2] = ctx->user_ip6[2];
 	client.addr.a32[3] = ctx->user_ip6[3];
-	vip = asked_vip(ctx, &client);
+	vip = source_for(ctx, &client, DIP_INET6);
 	if (vip) {
 		ctx->msg_src_ip6[0] = vip->a32[0];
 		ctx->msg_src_ip6[1] = vip->a32[1];
@@ -131,6 +144,16 @@ int dip_source_send6(struct bpf_sock_addr *ctx)
 		ctx->msg_src_ip6[3] = vip->a32[3];
 	}
 	return record_udp_source(ctx);
+}
+
+SEC("lwt_xmit")
+int dip_source_reroute(struct __sk_buff *skb)
+{
+	struct bpf_sock *sk = skb->sk;
+
+	if (sk && sk->state == BPF_TCP_ESTABLISHED)
+		dip_rerouted = 1;
+	return BPF_LWT_REROUTE;
 }
 
 /* ---- TCP sockets bound to an explicit port ---- */
@@ -182,14 +205,14 @@ __noinline int answered(const union dip_addr *addr, __u32 family, __u32 port)
 static __always_inline int check_connect(struct bpf_sock_addr *ctx, const union dip_addr *from, __u8 family)
 {
 	struct bpf_sock *sk = ctx->sk;
-	int none = 0, back;
+	int back;
 
 	if (!sk || ctx->protocol != DIP_PROTO_TCP || !is_marked(sk) || !sk->src_port)
 		return 1;
 	back = answered(from, family, sk->src_port);
 	if (back > 0)
 		return 1;
-	if (!back && !bpf_setsockopt(ctx, SOL_SOCKET_, SO_MARK_, &none, sizeof(none)))
+	if (!back && !set_mark(ctx, 0))
 		return 1;
 	bpf_set_retval(-EADDRNOTAVAIL_);
 	return 0;

@@ -32,16 +32,6 @@ wait_for "the reservation" 5 reserves .
 wait_get n2 status '.[0].healthy' true
 wait_for "a reply" 5 replies
 
-step "status names a routing table that is too large to copy, until it shrinks"
-routes() { printf "route $1 blackhole 10.99.%s/32\n" {1..3}.{1..200} | on n2 ip -batch -; }
-routes add
-wait_get n2 status '.[0].datapath | has("note")' true 10
-on n2 netctl status --check
-on n2 netctl status | has 'note .*routing table is too large'
-routes del
-wait_get n2 status '.[0].datapath | has("note")' false 10
-wait_for "a reply" 5 replies
-
 step "the list of a migrated application's localhost ports is written after a failure"
 on n2 mkdir /run/netssi/streams.sock.away.new
 on n2 netctl migrate echo n3

@@ -46,7 +46,7 @@ wait_for "the local route is back" 2 local_there
 on n1 ip route flush table 7947
 on n1 ip route flush table 7948
 on n1 ip rule del table 7947
-sources_there() { on n1 ip rule | has 'fwmark 0x68 .*lookup 7947' && on n1 ip route show table 7947 | has "^$VIP .* src $VIP" && on n1 ip route show table 7948 | has "^10.77.0.0/24 .* src $VIP"; }
+sources_there() { on n1 ip rule | has 'fwmark 0x68 .*lookup 7947' && on n1 ip route show table 7947 | has "^$VIP .* src $VIP" && on n1 ip route show table 7948 | has " src $VIP"; }
 wait_for "the routes for source ports are back" 5 sources_there
 wait_for "n1 reaches the address" 2 on n1 ping -q -c 1 -W 1 $VIP
 

@@ -292,6 +292,49 @@ int rtnl_find_interface_on_subnet_of_addr(struct rtnl *r, int index, const struc
 	return err;
 }
 
+struct subnet_search {
+	struct ipaddr net;
+	uint8_t prefix;
+	int except, *found;
+	size_t n, max;
+};
+
+static int subnet_cb(const struct nlmsghdr *nlh, void *arg)
+{
+	const struct ifaddrmsg *ifa = mnl_nlmsg_get_payload(nlh);
+	struct subnet_search *s = arg;
+	int index = (int)ifa->ifa_index;
+	struct addr_seen seen;
+	struct ipaddr net;
+
+	addr_attrs(nlh, &seen);
+	net = ipaddr_network(&seen.own, s->prefix);
+	/* The dump lists the addresses of an interface together. */
+	if (ifa->ifa_prefixlen == s->prefix && ipaddr_equal(&net, &s->net) && index != s->except &&
+	    s->n < s->max && (!s->n || s->found[s->n - 1] != index))
+		s->found[s->n++] = index;
+	return MNL_CB_OK;
+}
+
+size_t rtnl_list_other_interfaces_on_subnet(struct rtnl *r, int index, const struct ipaddr *addr, int *out,
+					    size_t max)
+{
+	struct addr_search own = {.addr = *addr, .index = index};
+	struct subnet_search s = {.except = index, .found = out, .max = max};
+	char buf[MNL_NLMSG_HDRLEN + 64];
+	struct nlmsghdr *nlh = rtnl_new_request(buf, RTM_GETADDR, 0);
+	struct ifaddrmsg *ifa = mnl_nlmsg_put_extra_header(nlh, sizeof(*ifa));
+
+	addr_search(r, &own);
+	if (!own.found_index)
+		return 0;
+	s.prefix = own.found_prefix;
+	s.net = ipaddr_network(addr, s.prefix);
+	ifa->ifa_family = ipaddr_af(addr);
+	nl_dump(r->nl, nlh, NULL, subnet_cb, &s);
+	return s.n;
+}
+
 int rtnl_find_foreign_address_ifindex(struct rtnl *r, const struct ipaddr *addr)
 {
 	struct addr_search s = {.addr = *addr};
@@ -322,10 +365,11 @@ int rtnl_dump(struct rtnl *r, struct nlmsghdr *nlh, void (*again)(void *arg), mn
 /* ---- monitoring ---- */
 int rtnl_watch_open(struct rtnl **out)
 {
-	static const unsigned int groups =
-		RTMGRP_LINK | RTMGRP_NEIGH | RTMGRP_IPV4_IFADDR | RTMGRP_IPV4_ROUTE | RTMGRP_IPV4_RULE |
-		RTMGRP_IPV6_IFADDR | RTMGRP_IPV6_ROUTE | 1u << (RTNLGRP_IPV6_RULE - 1) |
-		1u << (RTNLGRP_IPV4_NETCONF - 1) | 1u << (RTNLGRP_IPV6_NETCONF - 1);
+	static const unsigned int groups = RTMGRP_LINK | RTMGRP_NEIGH | RTMGRP_IPV4_IFADDR |
+					   RTMGRP_IPV4_ROUTE | RTMGRP_IPV4_RULE | RTMGRP_IPV6_IFADDR |
+					   RTMGRP_IPV6_ROUTE | 1u << (RTNLGRP_IPV6_RULE - 1) |
+					   1u << (RTNLGRP_IPV4_NETCONF - 1) |
+					   1u << (RTNLGRP_IPV6_NETCONF - 1) | 1u << (RTNLGRP_NEXTHOP - 1);
 
 	return open_groups(out, groups, SOCK_NONBLOCK);
 }
@@ -357,11 +401,12 @@ static bool interesting(const struct nlmsghdr *nlh)
 	case RTM_NEWRULE:
 	case RTM_DELRULE:
 	case RTM_NEWNETCONF:
+	case RTM_NEWNEXTHOP:
+	case RTM_DELNEXTHOP:
+	case RTM_DELROUTE:
 		return true;
 	case RTM_NEWROUTE:
-		return rtm->rtm_table == RT_TABLE_MAIN;
-	case RTM_DELROUTE:
-		return rtm->rtm_protocol == RTNL_PROTO || rtm->rtm_table == RT_TABLE_MAIN;
+		return rtm->rtm_protocol != RTNL_PROTO;
 	case RTM_DELNEIGH:
 		return (ndm->ndm_family == PF_BRIDGE && ndm->ndm_flags & NTF_SELF) || neigh_is_ours(nlh);
 	}

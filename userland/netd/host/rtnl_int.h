@@ -22,6 +22,9 @@ struct nlmsghdr *rtnl_new_request(char *buf, uint16_t type, uint16_t flags);
 int rtnl_send_add_or_del_request(struct rtnl *r, struct nlmsghdr *nlh, bool add);
 /* Parses an RTM_NEWLINK message into a zeroed struct rtnl_link. It is a callback for nl_talk(). */
 int rtnl_link_parse(const struct nlmsghdr *nlh, void *link);
+/* Lists up to `max` interfaces that have the same subnet around `addr` as interface `index`. Returns their number. */
+size_t rtnl_list_other_interfaces_on_subnet(struct rtnl *r, int index, const struct ipaddr *addr, int *out,
+					    size_t max);
 
 static inline void rtnl_put_addr_attr(struct nlmsghdr *nlh, uint16_t type, const struct ipaddr *addr)
 {

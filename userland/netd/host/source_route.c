@@ -1,201 +1,65 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Maintains two routing tables, each selected by a rule. SOURCE_TABLE_VIP has routes to the VIPs
- * themselves, and its rule is in vip_rules.h. SOURCE_TABLE_MAIN is the copy of
- * `main`, and its rule directly precedes `main` so that the operator's rules take priority. Routes are
- * copied unchanged except for table, protocol and source. Nothing is set up for a family without VIPs.
+ * Compares the two tables and the late rules with the plan, and writes the differences. An IPv4 rule can match
+ * a missing source address. An IPv6 rule cannot, so the IPv6 routes are restricted to the source ::/128 instead.
  */
 #include "source_route.h"
 
 #include <errno.h>
 #include <linux/fib_rules.h>
-#include <linux/icmpv6.h>
+#include <linux/lwtunnel.h>
 #include <stdlib.h>
-#include <string.h>
-
-#include <ssi/dip.h>
 
 #include "rtnl_int.h"
 #include "userland/lib/util/grow.h"
-#include "userland/lib/util/log.h"
 
-#define METRIC6	   1024 /* the kernel's default metric for IPv6 routes */
-#define ROUTE_MAX  4096 /* maximum size of one route message */
-#define ROUTES_MAX 512	/* a host with more routes is a router and connects from its own address */
+#define METRIC6	  1024 /* the kernel's default metric for IPv6 routes */
+#define RULES_MAX 16
 
-/* A list of routes, stored as consecutive netlink messages. */
+enum kind {
+	DIRECT,	   /* the real route to a VIP */
+	SELECTING, /* gives the source address */
+	THROW,	   /* leaves the source address to the following rules */
+	OUTDATED,  /* a copy of another route, which an earlier release made */
+};
+
+struct route {
+	struct source_prefix prefix;
+	uint32_t table, metric;
+	uint8_t src_len, tos;
+	enum kind kind;
+	struct source_vip from;
+};
+
 struct routes {
-	char *data;
-	size_t len, size, n;
+	struct route *at;
+	size_t n, size;
 };
 
-struct reading {
-	const struct source_vip *vips;
-	size_t n_vips;
-	struct routes main, ours;
-	struct {
-		size_t len, n;
-	} main_was, ours_was; /* list sizes at the start of the current dump */
-};
-
-static void routes_add(struct routes *l, const struct nlmsghdr *nlh)
+static void append(struct routes *l, struct route route)
 {
-	size_t len = MNL_ALIGN(nlh->nlmsg_len);
-
-	if (++l->n > ROUTES_MAX)
-		return;
-	l->data = grow(l->data, &l->size, l->len, len);
-	memset(l->data + l->len, 0, len);
-	memcpy(l->data + l->len, nlh, nlh->nlmsg_len);
-	l->len += len;
+	l->at = grow(l->at, &l->size, l->n * sizeof(route), sizeof(route));
+	l->at[l->n++] = route;
 }
 
-#define for_each_route(l, nlh)                                                   \
-	for (nlh = (void *)(l)->data; nlh && (char *)nlh < (l)->data + (l)->len; \
-	     nlh = (void *)((char *)nlh + MNL_ALIGN(nlh->nlmsg_len)))
-
-/* ---- copying ---- */
-struct attrs {
-	const struct nlattr *of[RTA_MAX + 1];
-};
-
-static struct attrs attrs_of(const struct nlmsghdr *nlh)
+/* Compares the keys under which the kernel stores the routes. */
+static int compare_routes(const void *a, const void *b)
 {
-	struct attrs t = {};
-	const struct nlattr *a;
+	const struct route *x = a, *y = b;
 
-	mnl_attr_for_each(a, nlh, sizeof(struct rtmsg)) if (mnl_attr_get_type(a) <= RTA_MAX)
-		t.of[mnl_attr_get_type(a)] = a;
-	return t;
+	return source_prefix_compare(x, y) ?: (int)x->table - (int)y->table ?: x->src_len - y->src_len ?:
+	       x->tos - y->tos ?: (x->metric > y->metric) - (x->metric < y->metric);
 }
 
-static uint32_t table_of(const struct nlmsghdr *nlh, const struct attrs *t)
+static struct route *find_route(const struct routes *l, const struct route *like)
 {
-	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
-
-	return t->of[RTA_TABLE] ? mnl_attr_get_u32(t->of[RTA_TABLE]) : rtm->rtm_table;
+	return l->n ? bsearch(like, l->at, l->n, sizeof(*like), compare_routes) : NULL;
 }
 
-static bool any_vip(const struct reading *rd, int af)
+static void sort_routes(struct routes *l)
 {
-	for (size_t i = 0; i < rd->n_vips; i++)
-		if (ipaddr_af(&rd->vips[i].addr) == af)
-			return true;
-	return false;
-}
-
-/* Routes to fe80::/10 must keep the link-local source address. */
-static bool is_link_local(int af, const struct attrs *t)
-{
-	struct ipaddr dst = {};
-
-	return af == AF_INET6 && t->of[RTA_DST] && rtnl_parse_addr_attr(t->of[RTA_DST], af, &dst) &&
-	       dst.addr[0] == 0xfe && (dst.addr[1] & 0xc0) == 0x80;
-}
-
-/* Returns the VIP on the route's output interface, or NULL. */
-static const struct ipaddr *source_of(const struct reading *rd, int af, const struct attrs *t)
-{
-	int index = t->of[RTA_OIF] ? (int)mnl_attr_get_u32(t->of[RTA_OIF]) : 0;
-
-	if (is_link_local(af, t))
-		return NULL;
-	for (size_t i = 0; i < rd->n_vips && index; i++)
-		if (rd->vips[i].index == index && ipaddr_af(&rd->vips[i].addr) == af)
-			return &rd->vips[i].addr;
-	return NULL;
-}
-
-static bool is_copied(int attr, const struct attrs *t, const struct ipaddr *source)
-{
-	switch (attr) {
-	case RTA_TABLE:
-	case RTA_CACHEINFO:
-		return false;
-	case RTA_PREFSRC:
-		return !source;
-	case RTA_OIF:
-	case RTA_GATEWAY:
-	case RTA_VIA:
-	case RTA_MULTIPATH:
-	case RTA_ENCAP:
-	case RTA_ENCAP_TYPE:
-		return !t->of[RTA_NH_ID]; /* with a nexthop ID, these attributes are informational only */
-	}
-	return true;
-}
-
-static struct nlmsghdr *route_begin(char *buf, const struct rtmsg *like, uint32_t table)
-{
-	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
-	struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
-
-	nlh->nlmsg_type = RTM_NEWROUTE;
-	*rtm = *like;
-	rtm->rtm_table = RT_TABLE_UNSPEC;
-	rtm->rtm_protocol = RTNL_PROTO;
-	rtm->rtm_flags &= RTNH_F_ONLINK;
-	mnl_attr_put_u32(nlh, RTA_TABLE, table);
-	return nlh;
-}
-
-static void copy_route(struct reading *rd, const struct nlmsghdr *from, const struct attrs *t)
-{
-	char buf[ROUTE_MAX] __attribute__((aligned(8)));
-	const struct rtmsg *rtm = mnl_nlmsg_get_payload(from);
-	struct nlmsghdr *nlh = route_begin(buf, rtm, SOURCE_TABLE_MAIN);
-	const struct ipaddr *source = source_of(rd, rtm->rtm_family, t);
-	const struct nlattr *a;
-
-	if (from->nlmsg_len > sizeof(buf) - 64)
-		return;
-	mnl_attr_for_each(a, from, sizeof(struct rtmsg)) if (is_copied(mnl_attr_get_type(a), t, source))
-		mnl_attr_put(nlh, mnl_attr_get_type(a), mnl_attr_get_payload_len(a), mnl_attr_get_payload(a));
-	if (source)
-		rtnl_put_addr_attr(nlh, RTA_PREFSRC, source);
-	routes_add(&rd->main, nlh);
-}
-
-static void vip_routes(struct reading *rd)
-{
-	char buf[ROUTE_MAX] __attribute__((aligned(8)));
-
-	for (size_t i = 0; i < rd->n_vips; i++) {
-		const struct ipaddr *addr = &rd->vips[i].addr;
-		const struct rtmsg like = {
-			.rtm_family = (unsigned char)ipaddr_af(addr),
-			.rtm_dst_len = (unsigned char)ipaddr_bits(addr),
-			.rtm_type = RTN_UNICAST,
-			/* IPv6 routes have no scope, and the kernel reports them as universe. */
-			.rtm_scope = addr->family == DIP_INET6 ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK,
-		};
-		struct nlmsghdr *nlh = route_begin(buf, &like, SOURCE_TABLE_VIP);
-
-		rtnl_put_addr_attr(nlh, RTA_DST, addr);
-		mnl_attr_put_u32(nlh, RTA_OIF, (uint32_t)rd->vips[i].index);
-		rtnl_put_addr_attr(nlh, RTA_PREFSRC, addr);
-		if (addr->family == DIP_INET6) {
-			mnl_attr_put_u32(nlh, RTA_PRIORITY, METRIC6);
-			mnl_attr_put_u8(nlh, RTA_PREF, ICMPV6_ROUTER_PREF_MEDIUM);
-		}
-		routes_add(&rd->main, nlh);
-	}
-}
-
-static int read_cb(const struct nlmsghdr *nlh, void *arg)
-{
-	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
-	struct attrs t = attrs_of(nlh);
-	struct reading *rd = arg;
-	uint32_t table = table_of(nlh, &t);
-
-	if (rtm->rtm_flags & RTM_F_CLONED)
-		return MNL_CB_OK;
-	if (table == RT_TABLE_MAIN && any_vip(rd, rtm->rtm_family))
-		copy_route(rd, nlh, &t);
-	else if ((table == SOURCE_TABLE_VIP || table == SOURCE_TABLE_MAIN) && rtm->rtm_protocol == RTNL_PROTO)
-		routes_add(&rd->ours, nlh);
-	return MNL_CB_OK;
+	if (l->n)
+		qsort(l->at, l->n, sizeof(*l->at), compare_routes);
 }
 
 /* Returns true for the errors of a kernel without IPv6, which has nothing to list or remove. */
@@ -204,188 +68,290 @@ static bool no_ipv6(int af, int err)
 	return af == AF_INET6 && (err == -EAFNOSUPPORT || err == -EOPNOTSUPP);
 }
 
-/* Discards the partial results of a dump that is restarted. */
-static void discard_partial_dump(void *arg)
-{
-	struct reading *rd = arg;
-
-	rd->main.len = rd->main_was.len;
-	rd->main.n = rd->main_was.n;
-	rd->ours.len = rd->ours_was.len;
-	rd->ours.n = rd->ours_was.n;
-}
-
-static int read_family(struct rtnl *r, struct reading *rd, int af)
+static int dump(struct rtnl *r, uint16_t type, int af, mnl_cb_t cb, void *arg)
 {
 	char buf[MNL_NLMSG_HDRLEN + 64];
-	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
+	struct nlmsghdr *nlh = rtnl_new_request(buf, type, 0);
 	struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
 	int err;
 
-	nlh->nlmsg_type = RTM_GETROUTE;
 	rtm->rtm_family = (unsigned char)af;
-	rd->main_was.len = rd->main.len;
-	rd->main_was.n = rd->main.n;
-	rd->ours_was.len = rd->ours.len;
-	rd->ours_was.n = rd->ours.n;
-	err = rtnl_dump(r, nlh, discard_partial_dump, read_cb, rd);
-	return no_ipv6(af, err) ? 0 : err;
+	err = rtnl_dump(r, nlh, NULL, cb, arg);
+	/* An interrupted dump is harmless: a route that it omits is written again, or deleted by the next update. */
+	return no_ipv6(af, err) || err == -EINTR ? 0 : err;
 }
 
-static int read_routes(struct rtnl *r, struct reading *rd)
+/* ---- the wanted routes ---- */
+
+static struct route route_for(struct source_prefix prefix, uint32_t table, enum kind kind)
 {
-	return read_family(r, rd, AF_INET) ?: read_family(r, rd, AF_INET6);
+	bool six = prefix.net.family == DIP_INET6;
+
+	return (struct route){.prefix = prefix,
+			      .table = table,
+			      .metric = six ? METRIC6 : 0,
+			      .src_len = six && kind != DIRECT ? 128 : 0,
+			      .kind = kind,
+			      .from = prefix.vip ? *prefix.vip : (struct source_vip){}};
 }
 
-/* ---- comparing ---- */
-static bool same_attr(const struct nlattr *a, const struct nlattr *b)
+static void list_wanted(const struct source_routes *want, struct routes *l)
 {
-	if (!a || !b)
-		return a == b;
-	return mnl_attr_get_payload_len(a) == mnl_attr_get_payload_len(b) &&
-	       !memcmp(mnl_attr_get_payload(a), mnl_attr_get_payload(b), mnl_attr_get_payload_len(a));
+	const struct source_plan *plan = &want->plan;
+	uint32_t table = plan->policy && !plan->opaque ? SOURCE_TABLE_EARLY : SOURCE_TABLE_LATE;
+
+	for (size_t i = 0; i < want->n_vips; i++) {
+		const struct source_vip *vip = &want->vips[i];
+		struct source_prefix own = {vip->addr, (uint8_t)ipaddr_bits(&vip->addr), vip};
+
+		append(l, route_for(own, SOURCE_TABLE_EARLY, DIRECT));
+	}
+	for (size_t i = 0; i < plan->n; i++) {
+		const struct source_prefix *p = &plan->at[i];
+
+		if (!p->vip || p->len < ipaddr_bits(&p->net) || !ipaddr_equal(&p->net, &p->vip->addr))
+			append(l, route_for(*p, table, p->vip ? SELECTING : THROW));
+	}
+	sort_routes(l);
 }
 
-/*
- * Returns true if both routes have the same table and key. With `exact`, their other attributes must match
- * too.
- */
-static bool same_route(const struct nlmsghdr *a, const struct nlmsghdr *b, bool exact)
-{
-	const struct rtmsg *ra = mnl_nlmsg_get_payload(a), *rb = mnl_nlmsg_get_payload(b);
-	struct attrs ta, tb;
+/* ---- the installed routes ---- */
 
-	if (ra->rtm_family != rb->rtm_family || ra->rtm_dst_len != rb->rtm_dst_len ||
-	    ra->rtm_tos != rb->rtm_tos)
-		return false;
-	ta = attrs_of(a);
-	tb = attrs_of(b);
-	if (table_of(a, &ta) != table_of(b, &tb) || !same_attr(ta.of[RTA_DST], tb.of[RTA_DST]) ||
-	    !same_attr(ta.of[RTA_PRIORITY], tb.of[RTA_PRIORITY]))
-		return false;
-	if (!exact)
-		return true;
-	for (int i = 0; i <= RTA_MAX; i++)
-		if (i != RTA_CACHEINFO && !(ta.of[RTA_NH_ID] && !is_copied(i, &ta, NULL)) &&
-		    !same_attr(ta.of[i], tb.of[i]))
-			return false;
-	return ra->rtm_type == rb->rtm_type && ra->rtm_scope == rb->rtm_scope;
+static int on_route(const struct nlmsghdr *nlh, void *arg)
+{
+	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
+	struct route route = {.prefix.net.family = rtm->rtm_family == AF_INET ? DIP_INET : DIP_INET6,
+			      .prefix.len = rtm->rtm_dst_len,
+			      .src_len = rtm->rtm_src_len,
+			      .tos = rtm->rtm_tos,
+			      .kind = rtm->rtm_type == RTN_THROW ? THROW : OUTDATED};
+	const struct nlattr *a;
+
+	if (rtm->rtm_protocol != RTNL_PROTO || rtm->rtm_flags & RTM_F_CLONED)
+		return MNL_CB_OK;
+	mnl_attr_for_each(a, nlh, sizeof(*rtm))
+	{
+		uint16_t type = mnl_attr_get_type(a);
+
+		if (type == RTA_DST)
+			rtnl_parse_addr_attr(a, rtm->rtm_family, &route.prefix.net);
+		else if (type == RTA_PREFSRC)
+			rtnl_parse_addr_attr(a, rtm->rtm_family, &route.from.addr);
+		else if (type == RTA_OIF && route.kind != THROW)
+			route.from.index = (int)mnl_attr_get_u32(a);
+		else if (type == RTA_TABLE)
+			route.table = mnl_attr_get_u32(a);
+		else if (type == RTA_PRIORITY)
+			route.metric = mnl_attr_get_u32(a);
+		else if (type == RTA_ENCAP_TYPE && mnl_attr_get_u16(a) == LWTUNNEL_ENCAP_BPF)
+			route.kind = SELECTING;
+	}
+	if (route.kind == OUTDATED && route.table == SOURCE_TABLE_EARLY)
+		route.kind = DIRECT;
+	if (route.table == SOURCE_TABLE_EARLY || route.table == SOURCE_TABLE_LATE)
+		append(arg, route);
+	return MNL_CB_OK;
 }
 
-static bool contains_route(const struct routes *l, const struct nlmsghdr *route, bool exact)
+static void put_reroute_program(struct nlmsghdr *nlh, int fd)
 {
-	struct nlmsghdr *nlh;
+	struct nlattr *encap, *xmit;
 
-	for_each_route(l, nlh) if (same_route(nlh, route, exact)) return true;
+	mnl_attr_put_u16(nlh, RTA_ENCAP_TYPE, LWTUNNEL_ENCAP_BPF);
+	encap = mnl_attr_nest_start(nlh, RTA_ENCAP);
+	xmit = mnl_attr_nest_start(nlh, LWT_BPF_XMIT);
+	mnl_attr_put_u32(nlh, LWT_BPF_PROG_FD, (uint32_t)fd);
+	mnl_attr_put_strz(nlh, LWT_BPF_PROG_NAME, "netssi");
+	mnl_attr_nest_end(nlh, xmit);
+	mnl_attr_nest_end(nlh, encap);
+}
+
+/* Returns a request with the route's key. */
+static struct nlmsghdr *route_request(char *buf, uint16_t type, uint16_t flags, const struct route *route)
+{
+	struct nlmsghdr *nlh = rtnl_new_request(buf, type, flags);
+	struct rtmsg *rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
+
+	*rtm = (struct rtmsg){.rtm_family = (unsigned char)ipaddr_af(&route->prefix.net),
+			      .rtm_dst_len = route->prefix.len,
+			      .rtm_src_len = route->src_len,
+			      .rtm_tos = route->tos,
+			      .rtm_protocol = RTNL_PROTO,
+			      .rtm_scope = RT_SCOPE_NOWHERE};
+	mnl_attr_put_u32(nlh, RTA_TABLE, route->table);
+	mnl_attr_put_u32(nlh, RTA_PRIORITY, route->metric);
+	rtnl_put_addr_attr(nlh, RTA_DST, &route->prefix.net);
+	if (route->src_len)
+		rtnl_put_addr_attr(nlh, RTA_SRC, &(struct ipaddr){.family = route->prefix.net.family});
+	return nlh;
+}
+
+static int write_route(struct rtnl *r, const struct route *route, int reroute_fd)
+{
+	char buf[MNL_NLMSG_HDRLEN + 256];
+	struct nlmsghdr *nlh = route_request(buf, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_REPLACE, route);
+	struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
+
+	rtm->rtm_type = route->kind == THROW ? RTN_THROW : RTN_UNICAST;
+	rtm->rtm_scope = route->kind == THROW ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK;
+	if (route->kind != THROW) {
+		mnl_attr_put_u32(nlh, RTA_OIF, (uint32_t)route->from.index);
+		rtnl_put_addr_attr(nlh, RTA_PREFSRC, &route->from.addr);
+	}
+	if (route->kind == SELECTING)
+		put_reroute_program(nlh, reroute_fd);
+	return rtnl_send_and_receive(r, nlh, NULL, NULL);
+}
+
+static int delete_route(struct rtnl *r, const struct route *route)
+{
+	char buf[MNL_NLMSG_HDRLEN + 256];
+	int err = rtnl_send_and_receive(r, route_request(buf, RTM_DELROUTE, 0, route), NULL, NULL);
+
+	return err == -ESRCH ? 0 : err;
+}
+
+static bool is_installed(const struct routes *installed, const struct route *want)
+{
+	const struct route *is = find_route(installed, want);
+
+	return is && is->kind == want->kind && is->from.index == want->from.index &&
+	       ipaddr_equal(&is->from.addr, &want->from.addr);
+}
+
+/* Longer prefixes are written first and deleted last, so that an exception never lags behind its enclosing route. */
+static int sync_routes(struct rtnl *r, const struct source_routes *want, bool renew)
+{
+	struct routes wanted = {}, installed = {};
+	int n = 0, err = dump(r, RTM_GETROUTE, AF_INET, on_route, &installed)
+				 ?: dump(r, RTM_GETROUTE, AF_INET6, on_route, &installed);
+
+	sort_routes(&installed);
+	list_wanted(want, &wanted);
+	for (size_t i = wanted.n; i-- && !err;)
+		if (renew || !is_installed(&installed, &wanted.at[i]))
+			err = write_route(r, &wanted.at[i], want->reroute_fd);
+	for (size_t i = 0; i < installed.n && !err; i++) {
+		if (find_route(&wanted, &installed.at[i]))
+			continue;
+		err = delete_route(r, &installed.at[i]);
+		n++;
+	}
+	free(wanted.at);
+	free(installed.at);
+	return err ?: n;
+}
+
+/* ---- the late rules ---- */
+
+struct rule {
+	uint32_t mark;
+	uint8_t src_len;
+};
+
+struct rules {
+	int af;
+	struct rule at[RULES_MAX];
+	size_t n;
+};
+
+static int on_rule(const struct nlmsghdr *nlh, void *arg)
+{
+	const struct fib_rule_hdr *frh = mnl_nlmsg_get_payload(nlh);
+	struct rule rule = {.src_len = frh->src_len};
+	bool late = false, ours = false;
+	struct rules *l = arg;
+	const struct nlattr *a;
+
+	mnl_attr_for_each(a, nlh, sizeof(*frh))
+	{
+		if (mnl_attr_get_type(a) == FRA_FWMARK)
+			rule.mark = mnl_attr_get_u32(a);
+		late |= mnl_attr_get_type(a) == FRA_TABLE && mnl_attr_get_u32(a) == SOURCE_TABLE_LATE;
+		ours |= mnl_attr_get_type(a) == FRA_PROTOCOL && mnl_attr_get_u8(a) == RTNL_PROTO;
+	}
+	if (frh->family == l->af && late && ours && l->n < RULES_MAX)
+		l->at[l->n++] = rule;
+	return MNL_CB_OK;
+}
+
+static int change_rule(struct rtnl *r, bool add, int af, struct rule rule)
+{
+	char buf[MNL_NLMSG_HDRLEN + 256];
+	struct nlmsghdr *nlh = rtnl_new_request(buf, add ? RTM_NEWRULE : RTM_DELRULE, add ? NLM_F_CREATE : 0);
+	struct fib_rule_hdr *frh = mnl_nlmsg_put_extra_header(nlh, sizeof(*frh));
+
+	*frh = (struct fib_rule_hdr){.family = (uint8_t)af, .src_len = rule.src_len, .action = FR_ACT_TO_TBL};
+	mnl_attr_put_u32(nlh, FRA_TABLE, SOURCE_TABLE_LATE);
+	mnl_attr_put_u32(nlh, FRA_PRIORITY, SOURCE_PREF_LATE);
+	mnl_attr_put_u32(nlh, FRA_FWMARK, rule.mark);
+	mnl_attr_put_strz(nlh, FRA_IIFNAME, "lo");
+	mnl_attr_put_u8(nlh, FRA_PROTOCOL, RTNL_PROTO);
+	if (rule.src_len)
+		mnl_attr_put_u32(nlh, FRA_SRC, INADDR_ANY);
+	return rtnl_send_add_or_del_request(r, nlh, add);
+}
+
+static bool has_rule(const struct rules *l, struct rule rule)
+{
+	for (size_t i = 0; i < l->n; i++)
+		if (l->at[i].mark == rule.mark && l->at[i].src_len == rule.src_len)
+			return true;
 	return false;
 }
 
-static int send_route(struct rtnl *r, struct nlmsghdr *nlh, bool add)
+/*
+ * A request without a source deletes the first rule with any source, so all rules of a family are replaced
+ * together, and the old ones are deleted in their order. Returns the number of deleted rules or -errno.
+ */
+static int sync_rules(struct rtnl *r, const struct source_routes *want, int af)
 {
-	int err;
+	const uint8_t src_len = af == AF_INET ? 32 : 0;
+	struct rules is = {.af = af},
+		     wanted = {.at = {{DIP_SOURCE_MARK, src_len}, {DIP_SOURCE_MARK_OLD, src_len}}};
+	int err = dump(r, RTM_GETRULE, af, on_rule, &is);
 
-	nlh->nlmsg_type = add ? RTM_NEWROUTE : RTM_DELROUTE;
-	nlh->nlmsg_flags = add ? NLM_F_CREATE | NLM_F_REPLACE : 0;
-	err = rtnl_send_and_receive(r, nlh, NULL, NULL);
-	return !add && err == -ESRCH ? 0 : err;
+	for (size_t i = 0; i < want->n_vips; i++)
+		if (ipaddr_af(&want->vips[i].addr) == af)
+			wanted.n = 2;
+	if (err ||
+	    (is.n == wanted.n && (!is.n || (has_rule(&is, wanted.at[0]) && has_rule(&is, wanted.at[1])))))
+		return err;
+	for (size_t i = 0; i < wanted.n && !err; i++)
+		err = change_rule(r, true, af, wanted.at[i]);
+	for (size_t i = 0; i < is.n && !err; i++)
+		err = change_rule(r, false, af, is.at[i]);
+	return err ?: (int)is.n;
 }
 
-/* Adds new routes before deleting old ones, so that a route always exists. */
-static int sync_routes(struct rtnl *r, struct reading *rd)
+/* The rules come first, because those of an earlier release would let the selecting routes match every packet. */
+static int sync_all(struct rtnl *r, const struct source_routes *want, bool renew)
 {
-	struct nlmsghdr *nlh;
-	int err, first = 0, n = 0;
+	int four = sync_rules(r, want, AF_INET), six = four < 0 ? four : sync_rules(r, want, AF_INET6);
+	int routes = six < 0 ? six : sync_routes(r, want, renew);
 
-	for_each_route(&rd->main, nlh)
-	{
-		if (contains_route(&rd->ours, nlh, true))
-			continue;
-		err = send_route(r, nlh, true);
-		if (err && !first)
-			first = err;
-		n += !err;
-	}
-	for_each_route(&rd->ours, nlh)
-	{
-		if (contains_route(&rd->main, nlh, false))
-			continue;
-		err = send_route(r, nlh, false);
-		if (err && !first)
-			first = err;
-		n += !err;
-	}
-	return first ?: n;
+	return routes < 0 ? routes : four + six + routes;
 }
 
-/* ---- rules ---- */
-/* Returns 1 if the rule was added or deleted, 0 if nothing had to change, or -errno. */
-static int rule(struct rtnl *r, bool add, int af, uint32_t mark)
+int source_route_set(struct rtnl *r, const struct source_routes *want, bool renew)
 {
-	char buf[MNL_NLMSG_HDRLEN + 256];
-	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
-	struct fib_rule_hdr *frh = mnl_nlmsg_put_extra_header(nlh, sizeof(*frh));
-	int err;
+	int n = sync_all(r, want, renew);
 
-	nlh->nlmsg_type = add ? RTM_NEWRULE : RTM_DELRULE;
-	nlh->nlmsg_flags = add ? NLM_F_CREATE | NLM_F_EXCL : 0;
-	frh->family = (unsigned char)af;
-	frh->action = FR_ACT_TO_TBL;
-	mnl_attr_put_u32(nlh, FRA_TABLE, SOURCE_TABLE_MAIN);
-	mnl_attr_put_u32(nlh, FRA_PRIORITY, SOURCE_PREF_MAIN);
-	mnl_attr_put_u32(nlh, FRA_FWMARK, mark);
-	mnl_attr_put_u32(nlh, FRA_FWMASK, ~0u);
-	mnl_attr_put_strz(nlh, FRA_IIFNAME, "lo");
-	mnl_attr_put_u8(nlh, FRA_PROTOCOL, RTNL_PROTO);
-	err = rtnl_send_and_receive(r, nlh, NULL, NULL);
-	if (err == -EEXIST || err == -ENOENT || (!add && no_ipv6(af, err)))
-		return 0;
-	return err ?: 1;
+	return n < 0 ? n : 0;
 }
 
-/* Adds the rules for families that have a VIP, and deletes those of the other families. */
-static int rules(struct rtnl *r, const struct reading *rd)
+void source_route_invalidate(struct rtnl *r, const struct source_routes *want)
 {
-	static const int families[] = {AF_INET, AF_INET6};
-	int n = 0;
+	struct routes wanted = {};
 
-	for (int i = 0; i < 2; i++) {
-		int af = families[i], add = any_vip(rd, af);
-		int a = rule(r, add, af, DIP_SOURCE_MARK);
-		int b = rule(r, add, af, DIP_SOURCE_MARK_OLD);
-
-		if (a < 0 || b < 0)
-			return a < 0 ? a : b;
-		n += a + b;
-	}
-	return n;
-}
-
-int source_route_set(struct rtnl *r, const struct source_vip *vips, size_t n)
-{
-	struct reading rd = {.vips = vips, .n_vips = n};
-	int err;
-
-	vip_routes(&rd);
-	err = read_routes(r, &rd);
-	if (!err && rd.main.n > ROUTES_MAX)
-		err = -E2BIG;
-	if (!err)
-		err = sync_routes(r, &rd);
-	if (err >= 0)
-		err = rules(r, &rd);
-	free(rd.main.data);
-	free(rd.ours.data);
-	return err < 0 ? err : 0;
+	list_wanted(want, &wanted);
+	for (size_t i = 0; i < wanted.n; i++)
+		if (wanted.at[i].kind == SELECTING && wanted.at[i].src_len)
+			write_route(r, &wanted.at[i], want->reroute_fd);
+	free(wanted.at);
 }
 
 int source_route_clear(struct rtnl *r)
 {
-	struct reading rd = {};
-	int n = rules(r, &rd), err = read_routes(r, &rd);
-
-	if (!err)
-		err = sync_routes(r, &rd);
-	free(rd.main.data);
-	free(rd.ours.data);
-	return n < 0 ? n : err < 0 ? err : n + err;
+	return sync_all(r, &(struct source_routes){}, false);
 }

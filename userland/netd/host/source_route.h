@@ -1,34 +1,38 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Policy routing for sockets marked with DIP_SOURCE_MARK. Rules direct them to a copy of table `main` (IPv4
- * and IPv6) in which routes through a VIP's interface have the VIP as their preferred source. Event loop
- * thread only.
+ * Makes a VIP the source address of sockets with DIP_SOURCE_MARK, without changing their routes.
+ *
+ * The kernel looks up the route of a new connection twice: first without a source address in order to select
+ * one, and then with that address. The selecting routes of this file match only the first lookup, so the second
+ * finds the route that every process takes. A packet that still follows a selecting route is routed again by
+ * the route's BPF program (bpf/ports/source_ports.bpf.c).
+ *
+ * The rule for SOURCE_TABLE_LATE directly precedes `main`, so that the operator's rules take priority. The
+ * rule for SOURCE_TABLE_EARLY precedes the operator's (vip_rules.h). That table has the routes to the VIPs
+ * themselves, and it has the selecting routes if the operator's tables lead to a VIP's network.
+ *
+ * Event loop thread only.
  */
 #ifndef SSI_SOURCE_ROUTE_H
 #define SSI_SOURCE_ROUTE_H
 
-#include <stdbool.h>
-#include <stddef.h>
+#include "source_plan.h"
 
-#include "ipaddr.h"
+#define SOURCE_TABLE_EARLY 7947
+#define SOURCE_TABLE_LATE  7948
+#define SOURCE_PREF_LATE   32765
 
-#define SOURCE_TABLE_VIP  7947
-#define SOURCE_TABLE_MAIN 7948
-#define SOURCE_PREF_MAIN  32765
-
-struct rtnl;
-
-/* A VIP and its ifindex. */
-struct source_vip {
-	struct ipaddr addr;
-	int index;
+struct source_routes {
+	const struct source_vip *vips; /* an IPv6 VIP must already be on its interface */
+	size_t n_vips;
+	struct source_plan plan;
+	int reroute_fd; /* the BPF program of the selecting routes */
 };
 
-/*
- * Updates the rules and routes from `vips` and table `main`. Call whenever either changes. An IPv6 VIP must
- * already be on its interface. Returns 0 or -errno.
- */
-int source_route_set(struct rtnl *r, const struct source_vip *vips, size_t n);
+/* Updates the rules and routes. With `renew`, routes that look correct are written too. Returns 0 or -errno. */
+int source_route_set(struct rtnl *r, const struct source_routes *want, bool renew);
+/* Rewrites the selecting routes of IPv6, so that the sockets that have cached one look up their real route. */
+void source_route_invalidate(struct rtnl *r, const struct source_routes *want);
 /* Removes the rules and routes. Returns their number or -errno. */
 int source_route_clear(struct rtnl *r);
 

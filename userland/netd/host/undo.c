@@ -23,6 +23,7 @@
 #define UNDO_DIR NETD_RUN_DIR "/undo"
 
 #define ACCEPT_LOCAL "accept_local"
+#define ARP_ANNOUNCE "arp_announce" /* the record appends the former value */
 #define PROMISC	     "promisc"
 #define LRO	     "lro"
 
@@ -57,28 +58,72 @@ static bool consume_record(const char *setting, int index)
 	return !unlink(m.path);
 }
 
-static int accept_local_open(const char *ifname)
+static int sysctl_open(const char *ifname, const char *name)
 {
 	char path[128];
 
-	snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/accept_local", ifname);
+	snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/%s", ifname, name);
 	return open(path, O_RDWR | O_CLOEXEC);
 }
 
-int undo_accept_local(const struct rtnl_link *link)
+/* Changes a sysctl of one digit if it is `from`. */
+static int change_sysctl(const struct rtnl_link *link, const char *name, const char *record, char from,
+			 char to)
 {
-	_close_ int fd = accept_local_open(link->name);
-	char was = '0';
+	_close_ int fd = sysctl_open(link->name, name);
+	char was;
 	int err;
 
 	if (fd < 0 || pread(fd, &was, 1, 0) != 1)
 		return -errno;
-	if (was != '0')
+	if (was != from)
 		return 0;
-	err = record_change(ACCEPT_LOCAL, link->index);
-	if (!err && pwrite(fd, "1", 1, 0) != 1)
+	err = record_change(record, link->index);
+	if (!err && pwrite(fd, &to, 1, 0) != 1)
 		err = -errno;
 	return err;
+}
+
+static void restore_sysctl(const struct rtnl_link *link, const char *name, char value)
+{
+	_close_ int fd = sysctl_open(link->name, name);
+
+	if (fd >= 0 && pwrite(fd, &value, 1, 0) != 1)
+		log_warn("cannot restore %s on %s: %m", name, link->name);
+}
+
+int undo_accept_local(const struct rtnl_link *link)
+{
+	return change_sysctl(link, ACCEPT_LOCAL, ACCEPT_LOCAL, '0', '1');
+}
+
+static bool is_listed(int index, const int *indexes, size_t n)
+{
+	while (n--)
+		if (indexes[n] == index)
+			return true;
+	return false;
+}
+
+void undo_arp_announce(struct rtnl *r, const int *indexes, size_t n)
+{
+	struct rtnl_link link;
+	char was;
+	int index;
+
+	dir_each(e, opendir(UNDO_DIR)) {
+		if (sscanf(e.name, ARP_ANNOUNCE "%c.%d", &was, &index) != 2 || is_listed(index, indexes, n))
+			continue;
+		if (!rtnl_link_get(r, index, NULL, &link))
+			restore_sysctl(&link, ARP_ANNOUNCE, was);
+		consume_record(was == '0' ? ARP_ANNOUNCE "0" : ARP_ANNOUNCE "1", index);
+	}
+	while (n--) {
+		if (rtnl_link_get(r, indexes[n], NULL, &link))
+			continue;
+		change_sysctl(&link, ARP_ANNOUNCE, ARP_ANNOUNCE "0", '0', '2');
+		change_sysctl(&link, ARP_ANNOUNCE, ARP_ANNOUNCE "1", '1', '2');
+	}
 }
 
 int undo_promisc(struct rtnl *r, const struct rtnl_link *link)
@@ -121,16 +166,13 @@ void undo_link(struct rtnl *r, int index)
 		set_lro(&link, true);
 	if (promisc)
 		rtnl_set_promiscuous(r, false, index);
-	if (accept_local) {
-		_close_ int fd = accept_local_open(link.name);
-
-		if (fd >= 0 && pwrite(fd, "0", 1, 0) != 1)
-			log_warn("cannot restore accept_local on %s: %m", link.name);
-	}
+	if (accept_local)
+		restore_sysctl(&link, ACCEPT_LOCAL, '0');
 }
 
 void undo_all(struct rtnl *r)
 {
+	undo_arp_announce(r, NULL, 0);
 	dir_each(e, opendir(UNDO_DIR)) {
 		const char *dot = strchr(e.name, '.');
 

@@ -13,6 +13,11 @@
  * source address. Returns 0 or -errno.
  */
 int undo_accept_local(const struct rtnl_link *link);
+/*
+ * Keeps a VIP out of the ARP requests of these interfaces, and reverts that for all others. A request with the VIP as its
+ * sender would make the neighbours send the VIP's packets to that interface, which does not steer them.
+ */
+void undo_arp_announce(struct rtnl *r, const int *indexes, size_t n);
 /* Enables promiscuous mode. */
 int undo_promisc(struct rtnl *r, const struct rtnl_link *link);
 /* Disables large receive offload. */

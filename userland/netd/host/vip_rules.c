@@ -19,7 +19,7 @@
 #include "source_route.h"
 #include "userland/lib/util/grow.h"
 
-#define PREF_LAST (SOURCE_PREF_MAIN - 1)
+#define PREF_LAST (SOURCE_PREF_LATE - 1)
 /* Earlier releases had a rule for each VIP at these preferences, and moved the rule for `local`. */
 #define OLD_PREF_VIP   50
 #define OLD_PREF_GUARD 99
@@ -31,7 +31,8 @@ struct rule {
 	char iif[IFNAMSIZ];
 	struct ipaddr dst;
 	uint8_t dst_len, action, proto;
-	uint32_t flags; /* FIB_RULE_INVERT */
+	uint16_t flags;	  /* FIB_RULE_INVERT */
+	uint16_t src_len; /* 32 matches an IPv4 packet that has no source address yet */
 };
 
 struct rules {
@@ -74,11 +75,14 @@ static void layout_clear(void *arg)
 static bool parse_rule(const struct nlmsghdr *nlh, struct rule *out)
 {
 	const struct fib_rule_hdr *frh = mnl_nlmsg_get_payload(nlh);
-	bool plain = !frh->src_len && !frh->tos;
+	bool plain = !frh->tos;
+	struct ipaddr src;
 	const struct nlattr *a;
 
-	*out = (struct rule){
-		.dst_len = frh->dst_len, .action = frh->action, .flags = frh->flags & FIB_RULE_INVERT};
+	*out = (struct rule){.src_len = frh->src_len,
+			     .dst_len = frh->dst_len,
+			     .action = frh->action,
+			     .flags = frh->flags & FIB_RULE_INVERT};
 	mnl_attr_for_each(a, nlh, sizeof(*frh))
 	{
 		switch (mnl_attr_get_type(a)) {
@@ -100,6 +104,9 @@ static bool parse_rule(const struct nlmsghdr *nlh, struct rule *out)
 		case FRA_DST:
 			rtnl_parse_addr_attr(a, frh->family, &out->dst);
 			break;
+		case FRA_SRC:
+			plain &= rtnl_parse_addr_attr(a, frh->family, &src) && ipaddr_any(&src);
+			break;
 		case FRA_OIFNAME:
 		case FRA_UID_RANGE:
 		case FRA_IP_PROTO:
@@ -112,7 +119,8 @@ static bool parse_rule(const struct nlmsghdr *nlh, struct rule *out)
 
 static bool is_first(const struct layout *l, const struct rule *rule)
 {
-	if (rule->table != RT_TABLE_LOCAL || rule->mark || rule->iif[0] || (rule->dst_len && !rule->flags))
+	if (rule->table != RT_TABLE_LOCAL || rule->mark || rule->iif[0] || rule->src_len ||
+	    (rule->dst_len && !rule->flags))
 		return false;
 	return !rule->pref || (l->old && rule->pref == OLD_PREF_LOCAL && rule->proto == RTPROT_KERNEL);
 }
@@ -136,7 +144,7 @@ static int on_rule(const struct nlmsghdr *nlh, void *arg)
 	} else if (plain && is_ours(&rule)) {
 		l->old |= rule.dst_len && !strcmp(rule.iif, "lo") &&
 			  (rule.pref == OLD_PREF_VIP || rule.pref == OLD_PREF_GUARD);
-		if (rule.table != SOURCE_TABLE_MAIN)
+		if (rule.table != SOURCE_TABLE_LATE)
 			append(&l->ours, rule);
 	} else if (rule.pref) {
 		l->foreign = MIN(l->foreign, rule.pref);
@@ -215,8 +223,9 @@ static void plan_vips(struct rules *ours, uint32_t pref, const struct vip_rule *
 		append(ours, rule);
 	}
 	for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++) {
-		rule = rule_to(pref, NULL, 0, SOURCE_TABLE_VIP);
+		rule = rule_to(pref, NULL, 0, SOURCE_TABLE_EARLY);
 		rule.mark = marks[i];
+		rule.src_len = bits == 32 ? 32 : 0;
 		strcpy(rule.iif, "lo");
 		append(ours, rule);
 	}
@@ -277,11 +286,16 @@ static int change_rule(struct rtnl *r, bool add, int af, const struct rule *rule
 	struct nlmsghdr *nlh = rtnl_new_request(buf, add ? RTM_NEWRULE : RTM_DELRULE, add ? NLM_F_CREATE : 0);
 	struct fib_rule_hdr *frh = mnl_nlmsg_put_extra_header(nlh, sizeof(*frh));
 
-	*frh = (struct fib_rule_hdr){
-		.family = af, .dst_len = rule->dst_len, .action = rule->action, .flags = rule->flags};
+	*frh = (struct fib_rule_hdr){.family = af,
+				     .src_len = rule->src_len,
+				     .dst_len = rule->dst_len,
+				     .action = rule->action,
+				     .flags = rule->flags};
 	mnl_attr_put_u32(nlh, FRA_PRIORITY, rule->pref);
 	mnl_attr_put_u32(nlh, FRA_TABLE, rule->table);
 	mnl_attr_put_u8(nlh, FRA_PROTOCOL, rule->proto);
+	if (rule->src_len)
+		mnl_attr_put_u32(nlh, FRA_SRC, INADDR_ANY);
 	if (rule->dst_len)
 		rtnl_put_addr_attr(nlh, FRA_DST, &rule->dst);
 	if (rule->iif[0])

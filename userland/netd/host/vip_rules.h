@@ -6,7 +6,7 @@
  *
  *   0:  not to COVER lookup local      replaces the kernel's first rule
  *   P:  to VIP iif DEV lookup local    for each VIP
- *   P:  fwmark MARK iif lo lookup 7947 applications use the VIP as their source (source_route.h)
+ *   P:  fwmark MARK iif lo lookup 7947 selects the source of applications (source_route.h)
  *   P:  to VIP lookup 7946             for each VIP
  *   P:  to VIP unreachable             for each VIP, in case the previous rule or its route is deleted
  *   P:  to COVER lookup local          unless COVER is the only VIP

@@ -100,7 +100,7 @@ static void on_leases_applied(void *arg, int status)
 			s->state[i] = OURS;
 	}
 	if (!s->stopped && !status)
-		ephemeral_ports_apply_to_kernel(s->dp);
+		ephemeral_configure_kernel(s);
 	ephemeral_ports_unref(s);
 }
 

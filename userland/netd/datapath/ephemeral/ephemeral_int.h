@@ -7,6 +7,7 @@
 #include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/host/beat.h"
 #include "userland/netd/host/source_reserved.h"
+#include "userland/netd/host/source_route.h"
 
 enum state { NONE, LEASED, OURS, LEAVING };
 
@@ -36,7 +37,10 @@ struct ephemeral_ports {
 	uint64_t *groups;	      /* cgroups that connect from the node's own address */
 	size_t n_groups, groups_size; /* elements used, bytes allocated */
 	uv_timer_t soon;	      /* triggers an immediate check */
-	struct beat look;
+	struct source_vip vips[DATAPATH_VIPS];
+	struct source_routes routes;
+	bool routes_current; /* `routes` is installed, and neither the VIPs nor the node's routes have changed since */
+	struct beat look, rerouted;
 	unsigned int looks;
 	int refs;
 };
@@ -110,7 +114,15 @@ void ephemeral_upgrade_old_block_flags(struct ephemeral_ports *s);
 void ephemeral_expire_peer_reservations(struct ephemeral_ports *s);
 /* Restores the reserved ports if another program has changed them. */
 void ephemeral_repair_reserved_ports_sysctl(struct ephemeral_ports *s);
-bool ephemeral_needs_retry(const struct ephemeral_ports *s);
+/* Installs or removes the reservations and the routes, as the leases permit. */
+void ephemeral_configure_kernel(struct ephemeral_ports *s);
+
+/* ephemeral_routes.c */
+/* Both return -errno after a failure. */
+int ephemeral_set_routes(struct ephemeral_ports *s);
+int ephemeral_clear_routes(struct datapath *dp);
+/* Frees the plan, and leaves the kernel configuration in place. */
+void ephemeral_forget_routes(struct ephemeral_ports *s);
 
 /* ephemeral_ports.c */
 void ephemeral_ports_unref(struct ephemeral_ports *s);

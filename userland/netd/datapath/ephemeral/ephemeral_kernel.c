@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "userland/lib/util/log.h"
-#include "userland/netd/host/source_route.h"
 #include "userland/netd/sets/suspended_table.h"
 
 #define RESERVED "net.ipv4.ip_local_reserved_ports"
@@ -67,20 +66,6 @@ static void foreign_ports(const struct ephemeral_ports *s, struct port_map *m)
 	}
 }
 
-static int set_routes(struct ephemeral_ports *s)
-{
-	struct source_vip vips[DATAPATH_VIPS];
-	size_t n = 0;
-
-	for (int i = 0; i < DATAPATH_VIPS; i++) {
-		const struct vip *v = &s->dp->vips[i];
-
-		if (v->exposed)
-			vips[n++] = (struct source_vip){vip_ip_address(v), v->link.index};
-	}
-	return source_route_set(s->dp->rtnl, vips, n);
-}
-
 static void trouble(struct ephemeral_ports *s, int err, const char *what)
 {
 	if (err < 0 && err != s->trouble)
@@ -89,17 +74,11 @@ static void trouble(struct ephemeral_ports *s, int err, const char *what)
 	s->trouble = err < 0 ? err : 0;
 }
 
-/* A routing table that is too large is a lasting property of the node, and is costly to read. */
-bool ephemeral_needs_retry(const struct ephemeral_ports *s)
-{
-	return s->trouble && s->trouble != -E2BIG;
-}
-
 /* Without leased ports, no socket may use a VIP as its source, and no ports need to be reserved. */
 void ephemeral_ports_remove_kernel_config(struct datapath *dp)
 {
 	struct ephemeral_ports *s = dp->ephemeral_ports;
-	int err = source_route_clear(dp->rtnl);
+	int err = ephemeral_clear_routes(dp);
 
 	if (s)
 		s->routed = false;
@@ -117,13 +96,12 @@ bool ephemeral_ports_is_first_lease_pending(const struct datapath *dp)
 	       (!s->exhausted || ephemeral_count_owned_blocks(s));
 }
 
-void ephemeral_ports_apply_to_kernel(struct datapath *dp)
+void ephemeral_configure_kernel(struct ephemeral_ports *s)
 {
-	struct ephemeral_ports *s = dp->ephemeral_ports;
+	struct datapath *dp = s->dp;
 	int err;
 
-	if (!s || !dp->synced || !s->low ||
-	    (!ephemeral_count_usable_blocks(s) && ephemeral_count_owned_blocks(s)))
+	if (!dp->synced || !s->low || (!ephemeral_count_usable_blocks(s) && ephemeral_count_owned_blocks(s)))
 		return; /* change nothing until the other nodes have applied the leases */
 	if (!ephemeral_count_usable_blocks(s) || !vips_any_exposed(dp)) {
 		if (s->routed)
@@ -138,13 +116,21 @@ void ephemeral_ports_apply_to_kernel(struct datapath *dp)
 		trouble(s, err, RESERVED);
 	} else {
 		s->routed = true;
-		err = set_routes(s);
-		trouble(s, err, err == -E2BIG ? "the routing table is too large to copy" : "routes");
+		err = ephemeral_set_routes(s);
+		trouble(s, err, "routes");
 	}
 	if (err && s->routed) {
-		source_route_clear(dp->rtnl);
+		ephemeral_clear_routes(dp);
 		s->routed = !s->trouble;
 	}
+}
+
+void ephemeral_ports_apply_to_kernel(struct datapath *dp)
+{
+	if (!dp->ephemeral_ports)
+		return;
+	dp->ephemeral_ports->routes_current = false;
+	ephemeral_configure_kernel(dp->ephemeral_ports);
 }
 
 int ephemeral_ports_reserve_for_peer(struct datapath *dp, uint16_t first, uint16_t last)

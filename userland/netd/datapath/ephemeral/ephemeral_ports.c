@@ -8,7 +8,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "userland/netd/host/source_route.h"
 #include "userland/netd/sets/suspended_table.h"
 
 #define CHECK_MS	 200
@@ -100,8 +99,8 @@ static void on_check(void *arg)
 		return;
 	}
 	ephemeral_start_wait_peers_applied_leases(s);
-	if (s->stale || (thorough && ephemeral_needs_retry(s)))
-		ephemeral_ports_apply_to_kernel(dp);
+	if (s->stale || (thorough && s->trouble))
+		ephemeral_configure_kernel(s);
 	else if (s->routed && thorough)
 		ephemeral_repair_reserved_ports_sysctl(s);
 	want = ephemeral_desired_block_count(s);
@@ -234,5 +233,6 @@ void ephemeral_ports_stop(struct datapath *dp)
 		return;
 	s->stopped = true;
 	beat_stop(&s->look);
+	ephemeral_forget_routes(s);
 	uv_close((uv_handle_t *)&s->soon, on_closed);
 }

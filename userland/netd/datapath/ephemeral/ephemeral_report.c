@@ -2,7 +2,6 @@
 /* Answers queries about the leased ports. */
 #include "ephemeral_int.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -49,15 +48,15 @@ char *ephemeral_ports_format_leased_ranges(struct datapath *dp, uint32_t node, u
 	return any && (!port || port_map_has(&m, port)) ? port_map_text(&m) : NULL;
 }
 
-#define UNROUTED "outgoing connections and UDP replies use this node's address instead of a VIP: "
-
 const char *ephemeral_ports_describe_limit(const struct datapath *dp)
 {
 	const struct ephemeral_ports *s = dp->ephemeral_ports;
 
-	if (!s || s->trouble != -E2BIG || !vips_any_exposed(dp))
+	if (!s || !s->routes.plan.opaque)
 		return NULL;
-	return UNROUTED "the main routing table is too large to copy; move routes to another table";
+	return "a routing rule selects by user, protocol, port, DSCP or mark, so the datagrams of "
+	       "unconnected UDP "
+	       "sockets pass the routing and POSTROUTING twice";
 }
 
 json_t *ephemeral_ports_describe_problem(struct datapath *dp)
@@ -65,10 +64,11 @@ json_t *ephemeral_ports_describe_problem(struct datapath *dp)
 	struct ephemeral_ports *s = dp->ephemeral_ports;
 	char text[200];
 
-	if (s && !s->routed && ephemeral_needs_retry(s) && vips_any_exposed(dp))
-		return json_pack("{ss,ss+,ss}", "severity", "warning", "problem", UNROUTED,
-				 strerror(-s->trouble), "remedy",
-				 "see `journalctl -u netd`; netd keeps trying");
+	if (s && !s->routed && s->trouble && vips_any_exposed(dp))
+		return json_pack(
+			"{ss,ss+,ss}", "severity", "warning", "problem",
+			"outgoing connections and UDP replies use this node's address instead of a VIP: ",
+			strerror(-s->trouble), "remedy", "see `journalctl -u netd`; netd keeps trying");
 	if (!s || !s->routed || !s->exhausted || 100 * s->used < FULL * s->have)
 		return NULL;
 	snprintf(text, sizeof(text),

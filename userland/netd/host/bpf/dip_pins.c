@@ -148,8 +148,8 @@ int dip_bpf_reuse_pinned_maps(struct dip_bpf *d)
 		if (!map_is_pinned(map))
 			continue;
 		err = map_pin_path(d, map, path);
-		/* Release 0.4 has the same ABI without this map, so libbpf reuses or creates it. */
-		if (map == d->skel->maps.dip_listen)
+		/* Earlier releases have the same ABI without these maps, so libbpf reuses or creates them. */
+		if (map == d->skel->maps.dip_listen || map == d->skel->maps.dip_sources)
 			err = err ?: bpf_map__set_pin_path(map, path);
 		else
 			err = err ?: map_reuse(map, path);

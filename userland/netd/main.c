@@ -44,6 +44,7 @@
 #include "userland/netd/report/events/events.h"
 #include "userland/netd/report/explain.h"
 #include "userland/netd/report/metrics.h"
+#include "userland/netd/report/port_rows.h"
 #include "userland/netd/report/processes.h"
 #include "userland/netd/report/stats.h"
 #include "userland/netd/report/trace.h"
@@ -535,6 +536,7 @@ static int start_parts(struct netd *n)
 		{"key commands", cluster_key_commands_register},
 		{"exec", exec_start},
 		{"rolling operations", rolling_state_start},
+		{"ports", port_rows_start},
 		{"explain", explain_start},
 		{"stats", stats_start},
 		{"processes", processes_start},

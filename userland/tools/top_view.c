@@ -15,8 +15,8 @@ static void add(json_t *o, const char *field, double more)
 
 void top_sample_free(struct top_sample *l)
 {
-	json_t **all[] = {&l->status, &l->nodes, &l->apps,     &l->ps,	    &l->ports,
-			  &l->moves,  &l->load,	 &l->app_load, &l->services};
+	json_t **all[] = {&l->status, &l->nodes, &l->apps,     &l->ps,	     &l->ports,
+			  &l->moves,  &l->load,	 &l->app_load, &l->services, &l->port_states};
 
 	for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++) {
 		json_decref(*all[i]);
@@ -193,34 +193,60 @@ static bool is_left_over(const struct top_sample *now, json_t *row)
 	       !field_number(row, "packets_in_s") && !field_number(row, "packets_out_s");
 }
 
-static json_t *ports_of(const struct top_sample *now, const struct pace *p, json_t *nodes)
+/* `o` has the port's counters, if it has any. */
+static json_t *port_row(json_t *o, const struct pace *p, json_t *nodes)
 {
 	static const char *const fields[][2] = {{"packets_in", "packets_in_s"},
 						{"packets_out", "packets_out_s"},
 						{"bytes_in", "bytes_in_s"},
 						{"bytes_out", "bytes_out_s"}};
-	json_t *list = json_array(), *o;
+	json_t *row = json_pack("{ss sO* ss ss ss}", "vip", field_text(o, "vip"), "port",
+				json_object_get(o, "port"), "proto", field_text(o, "proto"), "app",
+				field_text(o, "app"), "node", field_text(o, "node"));
+	json_t *node = find(nodes, "node", field_text(o, "node"));
+	char key[256];
+
+	port_key(o, key);
+	for (size_t k = 0; k < sizeof(fields) / sizeof(*fields); k++) {
+		double rate = pace(p, key, o, fields[k][0]);
+
+		json_object_set_new(row, fields[k][1], json_real(rate));
+		if (node && k >= 2)
+			add(node, fields[k][1], rate);
+	}
+	return row;
+}
+
+/* No node counts the packets of a port that is reserved, or whose node is dead or does not respond. */
+static json_t *ports_of(const struct top_sample *now, const struct pace *p, json_t *nodes)
+{
+	json_auto_t *counted = json_object();
+	json_t *list = json_array(), *o, *row;
 	char key[256];
 	size_t i;
 
 	json_array_foreach(now->ports, i, o)
 	{
-		json_t *row = json_pack("{ss sO* ss ss ss}", "vip", field_text(o, "vip"), "port",
-					json_object_get(o, "port"), "proto", field_text(o, "proto"), "app",
-					field_text(o, "app"), "node", field_text(o, "node"));
-		json_t *node = find(nodes, "node", field_text(o, "node"));
-
+		row = port_row(o, p, nodes);
 		port_key(o, key);
-		for (size_t k = 0; k < sizeof(fields) / sizeof(*fields); k++) {
-			double rate = pace(p, key, o, fields[k][0]);
-
-			json_object_set_new(row, fields[k][1], json_real(rate));
-			if (node && k >= 2)
-				add(node, fields[k][1], rate);
-		}
-		if (!is_left_over(now, row))
+		if (!is_left_over(now, row)) {
 			json_array_append(list, row);
+			json_object_set(counted, key, row);
+		}
 		json_decref(row);
+	}
+	json_array_foreach(now->port_states, i, o)
+	{
+		if (!*field_text(o, "vip"))
+			continue;
+		port_key(o, key);
+		row = json_object_get(counted, key);
+		if (!row) {
+			row = port_row(o, p, nodes);
+			json_array_append_new(list, row);
+		}
+		json_object_update_new(row, json_pack("{sO* sO*}", "state", json_object_get(o, "state"),
+						      "note", json_object_get(o, "note")));
 	}
 	return list;
 }

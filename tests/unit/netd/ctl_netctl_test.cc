@@ -449,7 +449,7 @@ TEST_F(NetctlTalk, TableAndJsonShowTheSame)
 
 	answer("{\"event\":{}}\n{\"result\":[" + std::string(port) + "]}\n");
 	EXPECT_EQ(EXIT_OK, run({"ports", ":6379", "--node", "n2"}, &out, &err));
-	EXPECT_EQ("{\"args\":{\"node\":\"n2\",\"port\":6379},\"cmd\":\"ports\"}", request);
+	EXPECT_EQ("{\"args\":{\"node\":\"n2\",\"port\":6379,\"reserved\":true},\"cmd\":\"ports\"}", request);
 	EXPECT_NE(std::string::npos, out.find("10.77.0.100:6379  n2    redis  redis-server (12)  owned"))
 		<< out;
 	EXPECT_EQ(std::string::npos, out.find('\033')) << "no colour without a terminal";

@@ -220,6 +220,24 @@ TEST(TopView, ComputesRatesPerSecond)
 	top_sample_free(&now);
 }
 
+TEST(TopView, ListsPortsWithoutCounters)
+{
+	struct top_sample before = {1000}, now = {2000};
+
+	now.ports = parse(R"([{"node":"n1","vip":"v","port":80,"proto":"tcp","app":"a"}])");
+	now.port_states = parse(R"([{"node":"n1","vip":"v","port":80,"proto":"tcp","app":"a","state":"owned"},
+				    {"node":"n3","vip":"v","port":81,"proto":"tcp","app":"b","state":"suspended"},
+				    {"node":"n1","vip":null,"port":0,"proto":"any","state":"leased"}])");
+	json_t *view = top_view(&before, &now), *ports = json_object_get(view, "ports");
+
+	ASSERT_EQ(json_array_size(ports), 2u);
+	EXPECT_STREQ(json_string_value(json_object_get(json_array_get(ports, 0), "state")), "owned");
+	EXPECT_STREQ(json_string_value(json_object_get(json_array_get(ports, 1), "state")), "suspended");
+	json_decref(view);
+	top_sample_free(&before);
+	top_sample_free(&now);
+}
+
 TEST(TopView, OmitsIdlePortsOfMigratedApplications)
 {
 	struct top_sample before = {1000}, now = {2000};

@@ -112,7 +112,7 @@ enum print_style print_state_style(const char *word)
 	if (one_of(word, "dead fail error down fenced aborted no lost unreachable drop unavailable"))
 		return PRINT_RED;
 	if (one_of(word, "hold degraded joining starting moving prepared image-complete warn local left idle "
-			 "away unheard failing syncing"))
+			 "away unheard failing syncing suspended restarting"))
 		return PRINT_YELLOW;
 	return PRINT_PLAIN;
 }

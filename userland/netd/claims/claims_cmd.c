@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Control commands: ports, port-add and port-del. */
+/* The JSON form of a claim, and the commands port-add and port-del. */
 #include "claims_int.h"
 
 #include <netinet/in.h>
@@ -18,7 +18,6 @@
 #include "userland/netd/member/member.h"
 #include "userland/netd/sets/kddm_write.h"
 #include "userland/netd/sets/port_ring.h"
-#include "userland/netd/sets/suspended_table.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/sets/kddm_note.h"
 
@@ -99,101 +98,6 @@ json_t *claims_port_claim_to_json(struct netd *n, const struct kddm_object *obj)
 	if (v.state == PORT_HOLD)
 		json_object_set_new(o, "next", json_string(member_node_name(n->member, v.next)));
 	return o;
-}
-
-static int by_port(const void *a, const void *b)
-{
-	const struct port_claim_key *ka = (*(const struct kddm_object *const *)a)->key;
-	const struct port_claim_key *kb = (*(const struct kddm_object *const *)b)->key;
-
-	if (ka->vip != kb->vip)
-		return ka->vip < kb->vip ? -1 : 1;
-	if (ka->port != kb->port)
-		return ka->port < kb->port ? -1 : 1;
-	if (ka->proto != kb->proto)
-		return ka->proto < kb->proto ? -1 : 1;
-	return ka->node - kb->node;
-}
-
-static bool matches_filter(const struct kddm_object *obj, int64_t port, uint32_t node, const char *app)
-{
-	const struct port_claim_key *k = obj->key;
-	struct port_claim_record v;
-
-	if (port_object_is_ring(obj)) /* its backends are listed instead */
-		return false;
-	tables_copy_value_zero_padded(obj, &v, sizeof(v));
-	return (!port || k->port == port) && (!node || v.node == node) && (!app || !strcmp(v.app, app));
-}
-
-/* Context for listing leased ephemeral ports, one row per node. */
-struct lessees {
-	struct netd *n;
-	json_t *list;
-	uint16_t port; /* only the node that leased this port; 0 for all */
-	uint32_t node; /* only this node; 0 for all */
-};
-
-static void add_lessee(void *arg, const struct member_node_status *node)
-{
-	const struct lessees *l = arg;
-	uint32_t number = node->info->number;
-	char *ranges;
-	json_t *o;
-
-	if (l->node && l->node != number)
-		return;
-	ranges = ephemeral_ports_format_leased_ranges(l->n->datapath, number, l->port);
-	if (!ranges)
-		return;
-	o = json_pack("{ss,sn,ss,si,ss,ss,si,ss,ss,si,si,sn,ss}", "proto", "any", "vip", "addr", "", "port",
-		      0, "node", node->info->name, "app", "", "pid", 0, "comm", "", "state", "leased",
-		      "share", 0, "epoch", 0, "since", "ranges", ranges);
-	json_array_append_new(l->list, o);
-	free(ranges);
-}
-
-static void cmd_ports(void *arg, struct ctl_request *ctl, json_t *args)
-{
-	struct port_claims_subsystem *c = arg;
-	struct netd *n = c->netd;
-	bool bad = false;
-	int64_t port = ctl_arg_int(args, "port", 0, 1, 65535, &bad);
-	const char *node = ctl_arg_string(args, "node", NULL, &bad);
-	const char *app = ctl_arg_string(args, "app", NULL, &bad);
-	uint32_t number = node ? member_find_node_by_name(n->member, node) : 0;
-	const struct kddm_object *obj, **all;
-	json_t *list = json_array();
-	size_t count = 0;
-
-	if (!bad && app && !tables_read_app_record(&n->sets, app, NULL, NULL)) {
-		ctl_fail(ctl, CTL_FAILED, "`netctl apps` lists the applications",
-			 suspended_find_app(&n->sets, app, NULL) ? "%s is suspended on a dead node"
-								 : "there is no application %s",
-			 app);
-		json_decref(list);
-		return;
-	}
-	if (bad || (node && !number)) {
-		ctl_fail(ctl, bad ? CTL_USAGE : CTL_FAILED,
-			 bad ? "usage: netctl ports [:PORT] [--node NODE] [--app APP]"
-			     : "`netctl nodes` lists the nodes",
-			 bad ? "invalid argument" : "there is no node %s", node);
-		json_decref(list);
-		return;
-	}
-	all = calloc(kddm_count_objects(n->sets.ports) + 1, sizeof(*all));
-	kddm_for_each(n->sets.ports, obj) if (all && matches_filter(obj, port, number, app))
-		all[count++] = obj;
-	if (all)
-		qsort(all, count, sizeof(*all), by_port);
-	for (size_t i = 0; i < count; i++)
-		json_array_append_new(list, claims_port_claim_to_json(n, all[i]));
-	free(all);
-	if (!app)
-		member_for_each_node(n->member, add_lessee,
-				     &(struct lessees){n, list, (uint16_t)port, number});
-	ctl_reply_ok(ctl, list);
 }
 
 /* ---- pinned claims ---- */
@@ -625,7 +529,6 @@ void claims_register_port_commands(struct port_claims_subsystem *c)
 {
 	struct ctl_server *ctl = c->netd->ctl;
 
-	ctl_register_command(ctl, "ports", CTL_MEMBER, cmd_ports, c);
 	ctl_register_command(ctl, "port-add", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_port_add, c);
 	ctl_register_command(ctl, "port-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_port_del, c);
 	ctl_register_command(ctl, "port-add-check", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, cmd_port_add_check, c);

@@ -13,7 +13,7 @@
  *   claims_share.c      checks that all nodes support load-balanced ports
  *   claims_reuseport.c  UDP sockets that use SO_REUSEPORT
  *   claims_listen.c     --listen, and the ports that a new VIP would expose
- *   claims_cmd.c        the commands ports, port-add and port-del
+ *   claims_cmd.c        the commands port-add and port-del
  */
 #ifndef SSI_CLAIMS_INT_H
 #define SSI_CLAIMS_INT_H

@@ -75,8 +75,7 @@ static struct opening *begin(struct datapath *dp, const struct vip *v, const str
 	return o;
 }
 
-/* Returns the node that refuses connections to the port while it is unclaimed, or 0 if that is this node. */
-static uint32_t remote_responder(struct datapath *dp, const struct port_claim_key *k)
+uint32_t datapath_port_remote_responder(struct datapath *dp, const struct port_claim_key *k)
 {
 	uint32_t lessee = dp->lessee[k->port / BLOCK_PORTS];
 	uint32_t home = lessee
@@ -91,7 +90,7 @@ void datapath_port_delay_open_on_claim_submit(struct datapath *dp, const struct 
 {
 	const struct vip *v = datapath_port_get_exposed_vip(dp, k);
 
-	if (v && remote_responder(dp, k) && !find(dp, k))
+	if (v && datapath_port_remote_responder(dp, k) && !find(dp, k))
 		begin(dp, v, k, app);
 }
 
@@ -131,7 +130,8 @@ bool datapath_port_delay_open_on_claim_commit(struct datapath *dp, const struct 
 {
 	const struct port_claim_key *k = port->key;
 	const struct vip *v = datapath_port_get_exposed_vip(dp, k);
-	uint32_t home = v && port->owner == datapath_own_node_number(dp) ? remote_responder(dp, k) : 0;
+	uint32_t home =
+		v && port->owner == datapath_own_node_number(dp) ? datapath_port_remote_responder(dp, k) : 0;
 	struct opening *o = find(dp, k);
 	struct port_claim_record pv;
 	unsigned int lease_ms;

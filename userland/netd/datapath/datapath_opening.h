@@ -17,5 +17,7 @@ void datapath_port_delay_open_on_claim_submit(struct datapath *dp, const struct 
 void datapath_port_end_open_delay_unless_waiting(struct datapath *dp, const struct port_claim_key *k);
 /* Returns true if the claim is not committed yet or the default responder may not have applied it. */
 bool datapath_port_open_is_pending(const struct datapath *dp, const struct port_claim_key *k);
+/* Returns the node that refuses connections to the port while it is unclaimed, or 0 if that is this node. */
+uint32_t datapath_port_remote_responder(struct datapath *dp, const struct port_claim_key *k);
 
 #endif

@@ -2,7 +2,7 @@
 /*
  * `netctl explain` shows how a packet would be steered and why. Each live node runs the same dip_steer() as
  * its BPF programs, on its live tables. The node that accepts the packet also checks the listener, the
- * return route and the firewall.
+ * return route and the firewall. The port's state is a row of `netctl ports`.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -16,23 +16,22 @@
 
 #include "explain.h"
 #include "explain_host.h"
+#include "explain_outcome.h"
 #include "flow_arg.h"
+#include "port_rows.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
-#include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/datapath_ask.h"
-#include "userland/netd/datapath/datapath_groups.h"
+#include "userland/netd/datapath/datapath_opening.h"
 #include "userland/netd/datapath/ephemeral_ports.h"
 #include "userland/netd/datapath/vips.h"
 #include "userland/netd/host/bpf/dip_bpf.h"
 #include "userland/netd/host/bpf/dip_names.h"
-#include "userland/netd/host/sockdiag.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
-#include "userland/netd/sets/port_ring.h"
 
 #define EXPLAIN_MS 5000
 
@@ -48,11 +47,16 @@ static uint64_t now_jiffies(struct datapath *dp)
 	return jiffies;
 }
 
-static struct dip_result steer(struct datapath *dp, const struct flow_arg *q)
+static struct dip_tables tables_of(struct datapath *dp)
 {
-	struct dip_table_pointers *mem = dip_bpf_get_tables(datapath_get_bpf(dp));
-	struct dip_tables t = {mem->conf, mem->ports, mem->flows, mem->flow_mask, mem->groups};
-	struct dip_flow f = {
+	const struct dip_table_pointers *mem = dip_bpf_get_tables(datapath_get_bpf(dp));
+
+	return (struct dip_tables){mem->conf, mem->ports, mem->flows, mem->flow_mask, mem->groups};
+}
+
+static struct dip_flow flow_of(const struct flow_arg *q)
+{
+	return (struct dip_flow){
 		.raddr = ipaddr_dip(&q->client),
 		.laddr = ipaddr_dip(&q->vip),
 		.rport = htons(q->client_port),
@@ -61,6 +65,12 @@ static struct dip_result steer(struct datapath *dp, const struct flow_arg *q)
 		.proto = q->proto,
 		.flags = DIP_F_ADDR,
 	};
+}
+
+static struct dip_result steer(struct datapath *dp, const struct flow_arg *q)
+{
+	const struct dip_tables t = tables_of(dp);
+	struct dip_flow f = flow_of(q);
 	const struct dip_vip *vip = dip_vip_find(&t, f.family, &f.laddr);
 	uint64_t now = now_jiffies(dp);
 	struct dip_result r = dip_steer(&t, &f, now);
@@ -75,18 +85,42 @@ static struct dip_result steer(struct datapath *dp, const struct flow_arg *q)
 static struct dip_result resolve_backend_verdict(struct datapath *dp, const struct flow_arg *q,
 						 struct dip_result r)
 {
-	struct sockdiag_sock s = {.proto = IPPROTO_TCP,
-				  .family = q->vip.family == DIP_INET6 ? AF_INET6 : AF_INET,
-				  .addr = q->vip,
-				  .raddr = q->client,
-				  .port = q->port,
-				  .rport = q->client_port};
-	uint64_t bytes;
-	bool has = q->client_port && !sockdiag_received(datapath_get_sock_diag(dp), &s, &bytes);
+	const bool has = explain_has_connection(datapath_get_sock_diag(dp), q);
 
-	if ((r.reason == DIP_R_GROUP_FIRST || r.reason == DIP_R_GROUP_DOUBT) && !has)
+	if (!has && (r.reason == DIP_R_GROUP_FIRST || r.reason == DIP_R_GROUP_DOUBT ||
+		     r.reason == DIP_R_GROUP_EXCEPTION))
 		return r; /* this verdict holds unless another node has the connection */
 	return dip_group_found(r, true, has ? DIP_FOUND_CONN : DIP_FOUND_NONE);
+}
+
+/* The texts of the reasons describe the usual case. */
+static const char *verdict_text(struct netd *n, const struct vip *v, const struct flow_arg *q,
+				struct dip_result r)
+{
+	const struct port_claim_key k = {.vip = v->value.index, .proto = q->proto, .port = q->port};
+
+	if (r.reason == DIP_R_HOLD && datapath_port_open_is_pending(n->datapath, &k))
+		return "the port was just claimed, and opens when its default responder has applied the "
+		       "claim";
+	if (r.reason == DIP_R_HOLD)
+		return "this node queues the packets of the port until its application runs";
+	if (r.reason == DIP_R_HOLD_OTHER)
+		return "another node queues the packets of the port until its application runs";
+	if (v->flags == DIP_VIP_FRONT && r.verdict == DIP_DROP && r.node)
+		return "the packet is for another node, and the director does not forward it here";
+	return dip_reason_text(r.reason);
+}
+
+static void add_host_checks(struct netd *n, const struct vip *v, const struct flow_arg *q,
+			    struct dip_result r, bool look_up, json_t *o)
+{
+	const struct dip_tables t = tables_of(n->datapath);
+	const struct dip_flow f = flow_of(q);
+
+	json_object_set_new(o, "checks",
+			    explain_host(n, v, &q->client, q->proto, q->port, r.reason == DIP_R_HOME));
+	if (look_up) /* a node of release 0.5 does not ask, and would print the additional fields */
+		explain_outcome_look_up(n, q, &t, &f, o);
 }
 
 static void on_explain(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -110,14 +144,10 @@ static void on_explain(void *arg, uint32_t from, json_t *request, struct peer_ca
 		      dip_reason_name(r.reason), "text", dip_reason_text(r.reason), "for",
 		      r.node ? datapath_node_name(dp, r.node) : "");
 	v = vips_find_by_address(dp, &q.vip);
-	if (v && v->exposed && v->flags == DIP_VIP_FRONT && r.verdict == DIP_DROP && r.node)
-		json_object_set_new(
-			o, "text",
-			json_string(
-				"the packet is for another node, and the director does not forward it here"));
+	if (v && v->exposed)
+		json_object_set_new(o, "text", json_string(verdict_text(arg, v, &q, r)));
 	if (v && v->exposed && (r.verdict == DIP_ACCEPT || r.verdict == DIP_HOLD || r.verdict == DIP_LOOK))
-		json_object_set_new(o, "checks",
-				    explain_host(arg, v, &q.client, q.proto, q.port, r.reason == DIP_R_HOME));
+		add_host_checks(arg, v, &q, r, field_true(request, "look_up"), o);
 	peer_call_send_reply(call, o);
 }
 
@@ -149,35 +179,31 @@ static const char *select_decisive_reply(json_t *answers, const char *own, json_
 			}
 		}
 	}
-	*out = json_object_get(answers, own);
+	/* A witness has no reply of its own. */
+	*out = json_object_get(answers, own) ?: json_object_iter_value(json_object_iter(answers));
 	return "";
 }
 
-/*
- * Find the claim for the port on this VIP, or else the claim of a server that listens only on loopback and
- * is unreachable.
- */
-static const struct kddm_object *claim_of(struct netd *n, const struct flow_arg *q, const char *node)
+/* Returns how well a row of `ports` explains the result `o`, or 0 if the row is about something else. */
+static int rank_row(json_t *row, json_t *o)
 {
-	const struct vip *v = vips_find_by_address(n->datapath, &q->vip);
-	struct port_claim_key k = {
-		.vip = v ? v->value.index : PORT_VIP_LOCAL, .proto = q->proto, .port = q->port};
-	const struct kddm_object *obj = v ? kddm_find_object(n->sets.ports, &k, sizeof(k)) : NULL;
+	const char *state = field_text(row, "state"),
+		   *node = field_text(o, *field_text(o, "node") ? "node" : "for");
+	const bool is_on_node = !strcmp(field_text(row, "node"), node) ||
+				!strcmp(field_text(row, "next"), node);
 
-	if (obj && port_object_is_ring(obj)) /* use the claim of the backend that gets the client */
-		return *node ? datapath_lb_find_backend_on_node(n->datapath, &k,
-								member_find_node_by_name(n->member, node), 0)
-			     : NULL;
-	if (obj)
-		return obj;
-	kddm_for_each(n->sets.ports, obj)
-	{
-		const struct port_claim_key *has = obj->key;
-
-		if (has->vip == PORT_VIP_LOCAL && has->proto == q->proto && has->port == q->port)
-			return obj;
-	}
-	return NULL;
+	if (json_object_get(row, "ranges"))
+		return strcmp(state, "suspended") ? 0 : 3;
+	if (strcmp(field_text(row, "proto"), field_text(o, "proto")))
+		return 0;
+	if (!strcmp(state, "local"))
+		return 1;
+	if (strcmp(field_text(row, "vip"), field_text(o, "vip")))
+		return 0;
+	if (!strcmp(state, "closing") || !strcmp(state, "kept"))
+		return 2;
+	/* Of several backends, only the one that gets the client matters. */
+	return !json_object_get(row, "weight") || (*node && is_on_node) ? 4 : 0;
 }
 
 /* The port has no listener, but a node may have leased it as an ephemeral port. */
@@ -192,23 +218,84 @@ static void add_lessee(struct datapath *dp, const struct flow_arg *q, json_t *o)
 	json_object_set_new(o, "state", json_string("leased"));
 }
 
-static void add_claim(struct netd *n, const struct flow_arg *q, json_t *o)
+/* An application claims a port only on the VIPs that its socket and its --listen option cover. */
+static void note_other_vip(json_t *rows, json_t *o)
 {
-	static const char *const fields[] = {"app", "pid", "comm", "addr", "state"};
-	const struct kddm_object *obj = claim_of(n, q, field_string(o, "node"));
-	json_t *claim;
+	json_t *row;
+	size_t i;
 
-	if (!obj) {
-		add_lessee(n->datapath, q, o);
+	json_array_foreach(rows, i, row)
+	{
+		if (strcmp(field_text(row, "state"), "owned") ||
+		    strcmp(field_text(row, "proto"), field_text(o, "proto")))
+			continue;
+		json_object_set_new(
+			o, "note",
+			json_sprintf("%s on %s serves the port on %s, but its listening address or --listen "
+				     "excludes this VIP",
+				     field_text(row, "app"), field_text(row, "node"),
+				     field_text(row, "vip")));
 		return;
 	}
-	claim = claims_port_claim_to_json(n, obj);
-	json_object_set(o, "owner", json_object_get(claim, "node"));
-	for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
-		json_object_set(o, fields[i], json_object_get(claim, fields[i]));
-	if (port_object_is_backend_claim(obj))
-		json_object_set(o, "share", json_object_get(claim, "share"));
-	json_decref(claim);
+}
+
+static void note_flow_exception(struct netd *n, const struct flow_arg *q, json_t *o)
+{
+	const struct vip *v = vips_find_by_address(n->datapath, &q->vip);
+	struct tcp_flow_exception_key k = {.vip = v ? v->value.index : 0,
+					   .family = q->vip.family,
+					   .lport = q->port,
+					   .rport = q->client_port};
+	struct tcp_flow_exception_record flow;
+	const struct kddm_object *obj;
+
+	memcpy(k.raddr, q->client.addr, ipaddr_len(&q->client));
+	obj = v && q->proto == IPPROTO_TCP ? kddm_find_object(n->sets.flows, &k, sizeof(k)) : NULL;
+	if (!obj)
+		return;
+	tables_copy_value_zero_padded(obj, &flow, sizeof(flow));
+	json_object_set_new(o, "note", port_rows_describe_connection(n, &flow));
+}
+
+static void add_port_state(struct netd *n, const struct flow_arg *q, json_t *o)
+{
+	static const char *const fields[] = {"app", "pid", "comm", "addr", "state", "note"};
+	json_auto_t *rows = port_rows_list(n, q->port, true);
+	json_t *row, *best = NULL;
+	size_t i;
+
+	json_array_foreach(rows, i, row) if (rank_row(row, o) > (best ? rank_row(best, o) : 0)) best = row;
+	if (best) {
+		json_object_set(o, "owner", json_object_get(best, "node"));
+		for (i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+			json_object_set(o, fields[i], json_object_get(best, fields[i]));
+		if (json_object_get(best, "weight"))
+			json_object_set(o, "share", json_object_get(best, "share"));
+	} else if (!strcmp(field_text(o, "outcome"), "refused") ||
+		   ephemeral_ports_find_lease_holder(n->datapath, q->port)) {
+		add_lessee(n->datapath, q, o);
+		note_other_vip(rows, o);
+	}
+	note_flow_exception(n, q, o);
+}
+
+/* A node that drops the packet of another one only assumes that the other node has received it. */
+static void correct_assumptions(json_t *answers)
+{
+	const char *node;
+	json_t *answer;
+
+	json_object_foreach(answers, node, answer)
+	{
+		const char *other = field_text(answer, "for");
+		json_t *theirs = json_object_get(answers, other);
+
+		if (*other && !strcmp(field_text(answer, "verdict"), "DROP") &&
+		    (!theirs || json_object_get(theirs, "error")))
+			json_object_set_new(answer, "text",
+					    json_sprintf("the packet is for %s, which %s", other,
+							 theirs ? "does not respond" : "is not up"));
+	}
 }
 
 static json_t *per_node_verdicts(json_t *answers)
@@ -227,23 +314,54 @@ static json_t *per_node_verdicts(json_t *answers)
 	return list;
 }
 
+/* The wait for a failed node can outlast its lease. The other replies then describe the time before its failover. */
+static bool a_node_has_died(struct netd *n, json_t *answers)
+{
+	const char *node;
+	json_t *answer;
+
+	json_object_foreach(answers, node, answer)
+	{
+		if (json_object_get(answer, "error") &&
+		    !member_node_is_alive(n->member, member_find_node_by_name(n->member, node)))
+			return true;
+	}
+	return false;
+}
+
+static void ask_nodes(struct explain_request *r);
+
 static void on_nodes_replied(void *arg, json_t *answers)
 {
 	struct explain_request *r = arg;
 	const char *own = member_own_node_name(r->netd->member), *node;
 	json_t *answer = NULL, *o;
 
+	if (a_node_has_died(r->netd, answers)) {
+		ask_nodes(r);
+		return;
+	}
+	correct_assumptions(answers);
 	node = select_decisive_reply(answers, own, &answer);
 	o = flow_arg_json(&r->q);
+	json_object_update_new(o, explain_outcome(r->netd, &r->q, answers, node));
 	json_object_set_new(o, "node", json_string(node));
 	json_object_update_missing(o, answer);
-	json_object_del(o, "for");
 	if (!json_object_get(o, "checks"))
 		json_object_set_new(o, "checks", json_array());
-	add_claim(r->netd, &r->q, o);
+	add_port_state(r->netd, &r->q, o);
+	json_object_del(o, "for");
 	json_object_set_new(o, "nodes", per_node_verdicts(answers));
 	ctl_reply_ok(r->ctl, json_pack("[o]", o));
 	free(r);
+}
+
+static void ask_nodes(struct explain_request *r)
+{
+	json_auto_t *ask = flow_arg_json(&r->q);
+
+	json_object_set_new(ask, "look_up", json_true());
+	datapath_ask(r->netd->datapath, 0, "explain", ask, EXPLAIN_MS, on_nodes_replied, r);
 }
 
 static void cmd_explain(void *arg, struct ctl_request *ctl, json_t *args)
@@ -251,7 +369,6 @@ static void cmd_explain(void *arg, struct ctl_request *ctl, json_t *args)
 	struct explain_request *r;
 	struct netd *n = arg;
 	struct flow_arg q;
-	json_t *ask;
 
 	if (!flow_arg_take(n->datapath, ctl, args, "usage: netctl explain CLIENT[:PORT] VIP:PORT [tcp|udp]",
 			   &q))
@@ -262,9 +379,7 @@ static void cmd_explain(void *arg, struct ctl_request *ctl, json_t *args)
 		return;
 	}
 	*r = (struct explain_request){.netd = n, .ctl = ctl, .q = q};
-	ask = flow_arg_json(&q);
-	datapath_ask(n->datapath, 0, "explain", ask, EXPLAIN_MS, on_nodes_replied, r);
-	json_decref(ask);
+	ask_nodes(r);
 }
 
 int explain_start(struct netd *n)

@@ -235,6 +235,9 @@ json_t *explain_host(struct netd *n, const struct vip *v, const struct ipaddr *c
 	struct datapath *dp = n->datapath;
 	json_t *list = json_array();
 
+	if (v->link_lost)
+		add(list, "link", false, "the interface of the VIP has no link",
+		    "check its cable and switch port");
 	if (!home && is_leased(n, v, proto, port)) {
 		check_source_port(dp, v, client, proto, port, list);
 	} else if (!home) {

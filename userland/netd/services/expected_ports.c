@@ -30,7 +30,8 @@ enum listener {
 struct expected_port {
 	struct expected_port *next;
 	struct port_claim_key key; /* of the claim that was last seen */
-	char service[APP_NAME_MAX];
+	char service[APP_NAME_MAX], app[APP_NAME_MAX];
+	bool is_marked;
 	enum listener listener;
 	uint64_t closed_ms; /* uv_now() since which there has been no listener, or 0 */
 };
@@ -79,6 +80,7 @@ static void note_claim(const struct kddm_object *claim)
 	    (listener == LISTENER_CLOSED && !p)) {
 		p = *link = p ?: must(calloc(1, sizeof(*p)));
 		*p = (struct expected_port){.next = p->next, .key = *k, .listener = listener};
+		memcpy(p->app, v.app, sizeof(p->app));
 		memcpy(p->service, v.app, strcspn(v.app, "@"));
 	} else if (p && p->listener == LISTENER_NONE) {
 		p->listener = listener;
@@ -110,10 +112,9 @@ static bool update_mark(struct expected_port *p)
 
 	if (p->listener <= LISTENER_CLOSED && !p->closed_ms)
 		p->closed_ms = now;
-	datapath_expect_listener(netd->datapath, &p->key,
-				 is_kept && closed_for < RESTART_MS &&
-					 (closed_for < EXIT_MS ||
-					  restarted_within(p->service, obj->value, closed_for)));
+	p->is_marked = is_kept && closed_for < RESTART_MS &&
+		       (closed_for < EXIT_MS || restarted_within(p->service, obj->value, closed_for));
+	datapath_expect_listener(netd->datapath, &p->key, p->is_marked);
 	return is_kept && (closed_for < RESTART_MS || p->listener == LISTENER_CLOSED);
 }
 
@@ -156,6 +157,14 @@ void expected_ports_poll(void)
 		for (const struct expected_port *p = ports[i]; p; p = p->next)
 			if (needs_update(p))
 				expected_ports_update();
+}
+
+void expected_ports_for_each(expected_port_fn *fn, void *arg)
+{
+	for (int i = 0; i < CHAINS; i++)
+		for (const struct expected_port *p = ports[i]; p; p = p->next)
+			if (p->is_marked)
+				fn(arg, &p->key, p->service, p->app);
 }
 
 static void on_claim(void *arg, const struct kddm_object *obj)

@@ -46,6 +46,9 @@ static void print_owner(json_t *o)
 		       field_text(o, "owner"));
 		return;
 	}
+	if (!strcmp(state, "suspended") || !strcmp(state, "restarting") || !strcmp(state, "closing") ||
+	    !strcmp(state, "kept"))
+		return; /* the port has no owner, and the note names the application */
 	printf("  %s %s", strcmp(state, "local") ? "owner" : "not exposed:", field_text(o, "owner"));
 	if (*field_text(o, "app"))
 		printf(", application %s", field_text(o, "app"));
@@ -75,7 +78,11 @@ static void print_explanation(json_t *o)
 
 	printf("%s%s%s%s", print_on(PRINT_BOLD), node, print_off(PRINT_BOLD), *node ? " " : "");
 	print_verdict(o);
+	if (*field_text(o, "outcome"))
+		printf("  %s: %s\n", field_text(o, "outcome"), field_text(o, "effect"));
 	print_owner(o);
+	if (*field_text(o, "note"))
+		printf("  %s\n", field_text(o, "note"));
 	json_array_foreach(nodes, i, view)
 	{
 		if (!strcmp(field_text(view, "node"), node))

@@ -63,13 +63,15 @@ static json_t *take_leased(json_t *result)
 }
 
 /* Filter by address and protocol, because netd filters only by port number. */
-static void keep_wanted(json_t *result, const char *vip, const char *proto)
+static void keep_wanted(json_t *result, const char *vip, const char *proto, bool with_ranges)
 {
 	size_t i = json_array_size(result);
 
 	while (i-- > 0) {
 		json_t *o = json_array_get(result, i);
 
+		if (with_ranges && json_object_get(o, "ranges")) /* these apply to all VIPs and protocols */
+			continue;
 		if ((vip && strcmp(field_text(o, "vip"), vip)) ||
 		    (proto && strcmp(field_text(o, "proto"), proto)))
 			json_array_remove(result, i);
@@ -89,6 +91,23 @@ static const struct table_column columns[] = {
 	{"EPOCH", "epoch", TABLE_RIGHT, NULL},
 };
 
+/* The ports of one application have the same note, which is printed once. */
+static void print_notes(json_t *rows)
+{
+	json_auto_t *seen = json_object();
+	json_t *o;
+	size_t i;
+
+	json_array_foreach(rows, i, o)
+	{
+		const char *note = field_text(o, "note");
+
+		if (*note && !json_object_get(seen, note))
+			printf("%s\n", note);
+		json_object_set(seen, note, json_true());
+	}
+}
+
 static void show(struct netctl *c, json_t *result, const char *none)
 {
 	json_t *leased = c->json ? NULL : take_leased(result), *o;
@@ -98,12 +117,27 @@ static void show(struct netctl *c, json_t *result, const char *none)
 		netctl_show(c, result, columns, N_COLUMNS(columns), none);
 	json_array_foreach(leased, i, o)
 		printf("ephemeral ports of %s: %s\n", field_string(o, "node"), field_string(o, "ranges"));
+	if (!c->json) {
+		print_notes(result);
+		print_notes(leased);
+	}
 	json_decref(leased);
 }
 
+/* Scripts take the exit status of --app as a test whether the application exists, even if it has reserved ports. */
+static int check_app_exists(struct netctl *c, const char *app)
+{
+	json_auto_t *result = NULL;
+
+	fflush(stdout);
+	return netctl_request(c, "ports", json_pack("{ss}", "app", app), NULL, &result);
+}
+
+/* Scripts wait for an empty list or take the first row for the owner, so -j lists reserved ports only on request. */
 static int run_ports(struct netctl *c)
 {
 	const char *node = netctl_option(c, "node"), *app = netctl_option(c, "app");
+	const bool requested = netctl_option(c, "reserved"), reserved = requested || !c->json;
 	json_t *args = json_object(), *result = NULL;
 	char vip[64], proto[8] = "";
 	int r;
@@ -121,13 +155,15 @@ static int run_ports(struct netctl *c)
 		json_object_set_new(args, "node", json_string(node));
 	if (app)
 		json_object_set_new(args, "app", json_string(app));
+	if (reserved)
+		json_object_set_new(args, "reserved", json_true());
 	r = netctl_request(c, "ports", args, NULL, &result);
 	if (r != EXIT_OK)
 		return r;
-	keep_wanted(result, *vip ? vip : NULL, *proto ? proto : NULL);
+	keep_wanted(result, *vip ? vip : NULL, *proto ? proto : NULL, reserved);
 	show(c, result, c->arg[0] || node || app ? "no such port" : "no ports");
 	json_decref(result);
-	return EXIT_OK;
+	return app && reserved && !requested ? check_app_exists(c, app) : EXIT_OK;
 }
 
 const struct netctl_command cmd_ports = {
@@ -135,7 +171,8 @@ const struct netctl_command cmd_ports = {
 	.summary = "show which node serves each port of the VIPs",
 	.args = {{.value = "[VIP]:PORT[/udp]", .kind = VALUE_PORT, .optional = true}},
 	.options = {{"node", "NODE", VALUE_NODE, NULL, "show only this node's ports"},
-		    {"app", "APP", VALUE_APP, NULL, "show only this application's ports"}},
+		    {"app", "APP", VALUE_APP, NULL, "show only this application's ports"},
+		    {"reserved", NULL, VALUE_NONE, NULL, "include the ports without an owner also with -j"}},
 	.run = run_ports,
 };
 

@@ -57,6 +57,7 @@ static struct top_sample take_sample(void)
 		.apps = query_netd("apps", NULL),
 		.ps = query_netd("ps", NULL),
 		.ports = query_netd("stats", json_pack("{sb}", "ports", 1)),
+		.port_states = query_netd("ports", json_pack("{sb}", "reserved", 1)),
 		.moves = query_netd("moves", NULL),
 		.services = query_netd("services", NULL),
 	};
@@ -183,6 +184,7 @@ static void put_ports(FILE *f)
 		{"PORT", NULL, TABLE_BOLD, address},
 		{"NODE", "node", 0, NULL},
 		{"APP", "app", 0, NULL},
+		{"STATE", "state", TABLE_STATE, NULL},
 		{"PACKETS IN", NULL, TABLE_RIGHT, packets_in},
 		{"OUT", NULL, TABLE_RIGHT, packets_out},
 		{"BYTES IN", NULL, TABLE_RIGHT, bytes_in},

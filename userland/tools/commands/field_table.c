@@ -54,7 +54,8 @@ const struct field_list field_lists[] = {
 		{"pid comm state share", "percentage of the clients"},
 		{"weight?", "only for backends"},
 		{"epoch since next?", "target node; only during a migration"},
-		{"ranges?", "only for ephemeral ports, formatted like ip_local_reserved_ports"})},
+		{"ranges?", "only for ephemeral ports, formatted like ip_local_reserved_ports"},
+		{"note?", "why clients are not served as usual"})},
 	{&cmd_apps, NULL, FIELDS(
 		{"app node origin", "where ssi-run was called"},
 		{"state", "starting, running, frozen, moving, waiting"},
@@ -111,11 +112,11 @@ const struct field_list field_lists[] = {
 		{"since via", "the relaying node if both ends have left it, otherwise empty"})},
 	{&cmd_streams, "for a node that did not respond", FIELDS({"node error"})},
 	{&cmd_explain, NULL, FIELDS(
-		{"client client_port vip port proto node verdict reason text owner app pid comm addr",
-		 "listening address"},
-		{"state",
-		 "port state; the fields from owner to state need a claimed port or a loopback listener, and"
-		 " an ephemeral port has just these two"},
+		{"client client_port vip port proto outcome", "delivered, refused, dropped, held, unknown"},
+		{"effect", "the outcome as a sentence"},
+		{"node verdict reason text owner app pid comm addr", "listening address"},
+		{"state note?",
+		 "as in ports; a free port lacks the fields from owner to state, and a leased one has just these two"},
 		{"share?", "only for backends"},
 		{"nodes .node .verdict .reason .text .for", "the last is the receiving node"},
 		{"checks .what .ok .text .remedy"})},

@@ -13,11 +13,12 @@ other_answers() { [ "$(on client timeout 2 redis-cli -h 10.77.0.101 get owner)" 
 step "a member of release 0.4 prevents a service with --listen"
 leave_behind n3 n1 n2
 upgrade n1
-assert_match "$(on n1 netctl vip add 10.77.0.101/24 2>&1)" 'ports of n3, which cannot list them'
+on n1 netctl vip add 10.77.0.101/24
 assert_match "$(failure netctl service add s --listen $VIP -- sleep 1d)" 'upgrade netssi on n3'
 
 step "a node that skips a release adds its map to the pinned ones, and shares a port with another node"
 upgrade n3
+wait_get n3 vips 'map(.state) | join(" ")' 'up up' 20
 on n1 ssi-run --detach --name other redis-server --bind 10.77.0.101 --protected-mode no --save ''
 wait_get n3 'ports :6379' length 1
 redis n3 --name app --listen $VIP

@@ -2,7 +2,7 @@
 netctl_commands := $(sort $(wildcard userland/tools/commands/*.c))
 netctl_rest := userland/tools/netctl_args.c userland/tools/netctl_help.c userland/tools/netctl_talk.c \
 	userland/tools/netctl_values.c userland/tools/apply_check.c userland/tools/conf_value.c userland/tools/core_module.c \
-	userland/tools/criu_program.c userland/tools/hanging.c userland/tools/log_disk.c userland/tools/volume_notes.c userland/tools/words.c \
+	userland/tools/criu_program.c userland/tools/hanging.c userland/tools/log_disk.c userland/tools/nat_rules.c userland/tools/volume_notes.c userland/tools/words.c \
 	userland/tools/top_view.c userland/tools/top_screen.c userland/tools/top_job.c $(sort $(wildcard userland/tools/service_*.c)) \
 	$(sort $(wildcard userland/tools/ipc/*.c)) $(filter-out %/rsh.c,$(sort $(wildcard userland/tools/exec/*.c)))
 NETCTL_LIBS := -lmnl -ljansson -lz -lssl -lcrypto

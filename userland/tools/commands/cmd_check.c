@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,6 +45,7 @@
 #include "userland/lib/util/installed.h"
 #include "userland/tools/criu_program.h"
 #include "userland/tools/log_disk.h"
+#include "userland/tools/nat_rules.h"
 #include "userland/tools/netctl.h"
 
 static void add(json_t *list, const char *what, const char *ok, const char *text, const char *remedy)
@@ -447,6 +449,63 @@ static void check_firewalld(json_t *list)
 	    "`systemctl restart firewalld`");
 }
 
+#define VIPS_WAIT_MS 10000
+
+/* Returns the result of the command `vips`, which is empty if netd does not answer. */
+static json_t *list_vips(void)
+{
+	json_auto_t *request = netdclient_request("vips", NULL), *answer = NULL;
+	json_t *vips = json_array();
+	struct jsonline j;
+
+	if (netdclient_open(&j))
+		return vips;
+	if (jsonline_send(&j, request, NULL, 0) == 0 &&
+	    poll(&(struct pollfd){j.fd, POLLIN}, 1, VIPS_WAIT_MS) > 0 && jsonline_recv(&j, &answer) > 0)
+		json_array_extend(vips, json_object_get(answer, "result"));
+	jsonline_close(&j);
+	return vips;
+}
+
+struct nat_search {
+	json_t *list;
+	const char *vip;
+};
+
+static void add_nat_rule(void *arg, const struct nat_rule *rule)
+{
+	const struct nat_search *s = arg;
+	char text[1024], remedy[512];
+
+	snprintf(text, sizeof(text),
+		 "the %s rule with handle %llu in chain %s of table %s %s can match the VIP %s: its clients "
+		 "reach only the node that answers for the original port, and do not follow a migration",
+		 rule->action, (unsigned long long)rule->handle, rule->chain, rule->family, rule->table,
+		 s->vip);
+	snprintf(remedy, sizeof(remedy),
+		 "let the application listen on the original port, and exclude the VIP from the rule; "
+		 "`nft -a list table %s %s` shows it",
+		 rule->family, rule->table);
+	add(s->list, "nat", "warn", text, remedy);
+}
+
+/* NAT needs conntrack. Without it, the query would only load nf_tables. */
+static void check_nat(json_t *list)
+{
+	json_auto_t *vips =
+		geteuid() || access("/proc/sys/net/netfilter/nf_conntrack_count", F_OK) ? NULL : list_vips();
+	json_t *vip;
+	size_t i;
+
+	json_array_foreach(vips, i, vip)
+	{
+		struct nat_search s = {list, field_text(vip, "addr")};
+		const char *dev = field_text(vip, "dev"); /* it can be a list for several nodes */
+
+		nat_rules_for_vip(s.vip, if_nametoindex(dev) ? dev : "", add_nat_rule, &s);
+	}
+}
+
 /* The data path attaches first, but other software can do the same later. */
 static void check_tc(json_t *list)
 {
@@ -578,6 +637,7 @@ static int run_check(struct netctl *c)
 	check_dynstream(list);
 	check_log(list);
 	check_firewalld(list);
+	check_nat(list);
 	check_tc(list);
 	check_programs(list, "hooks", "/etc/netssi/takeover.d");
 	check_programs(list, "probes", "/etc/netssi/probe.d");

@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Follows a packet through the NAT chains of the prerouting hook. Only its destination address, its family and its interface are
+ * known, and a condition on anything else may or may not hold. Verdict maps are not followed.
+ */
+#include "nat_rules.h"
+
+#include <arpa/inet.h>
+#include <endian.h>
+#include <errno.h>
+#include <net/if.h>
+#include <netinet/ip.h>
+#include <netinet/ip6.h>
+#include <stdbool.h>
+#include <string.h>
+
+#include "userland/lib/kernel/net/nft.h"
+#include "userland/lib/util/vector.h"
+
+#include <linux/netfilter/nf_tables_compat.h>
+
+#define JUMPS_MAX 16 /* the kernel's limit */
+
+struct message {
+	struct nlmsghdr *nlh;
+	bool visited; /* a rule that several chains reach is examined once */
+};
+typedef VECTOR(struct message) messages_t;
+
+struct walk {
+	uint8_t family; /* NFPROTO_* */
+	uint8_t header[sizeof(struct ip6_hdr)];
+	size_t daddr, daddr_end; /* the known part of `header` */
+	char dev[IFNAMSIZ];
+	messages_t rules;
+	nat_rule_fn *fn;
+	void *arg;
+};
+
+/* ---- netlink ---- */
+
+static const struct nlattr *nested(const struct nlattr *nest, int type)
+{
+	const struct nlattr *a;
+
+	if (nest)
+		mnl_attr_for_each_nested(a, nest) if (mnl_attr_get_type(a) == type) return a;
+	return NULL;
+}
+
+static const struct nlattr *attribute(const struct nlmsghdr *nlh, int type)
+{
+	const struct nlattr *a;
+
+	mnl_attr_for_each(a, nlh, sizeof(struct nfgenmsg)) if (mnl_attr_get_type(a) == type) return a;
+	return NULL;
+}
+
+static const char *text(const struct nlattr *a)
+{
+	return a ? mnl_attr_get_str(a) : "";
+}
+
+static uint32_t number(const struct nlattr *a)
+{
+	return a ? ntohl(mnl_attr_get_u32(a)) : UINT32_MAX;
+}
+
+static uint8_t family_of(const struct nlmsghdr *nlh)
+{
+	return ((const struct nfgenmsg *)mnl_nlmsg_get_payload(nlh))->nfgen_family;
+}
+
+static int keep(const struct nlmsghdr *nlh, void *arg)
+{
+	struct nlmsghdr *copy = malloc(nlh->nlmsg_len);
+
+	if (!copy)
+		return MNL_CB_ERROR;
+	vector_push(*(messages_t *)arg, (struct message){memcpy(copy, nlh, nlh->nlmsg_len)});
+	return MNL_CB_OK;
+}
+
+static void discard(void *arg)
+{
+	messages_t *messages = arg;
+
+	vector_each(m, *messages)
+		free(m->nlh);
+	vector_free(*messages);
+}
+
+static int dump(struct nl *nl, uint16_t type, messages_t *messages)
+{
+	char buf[MNL_NLMSG_HDRLEN + sizeof(struct nfgenmsg)] __attribute__((aligned(8)));
+	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
+
+	mnl_nlmsg_put_extra_header(nlh, sizeof(struct nfgenmsg));
+	nlh->nlmsg_type = NFNL_SUBSYS_NFTABLES << 8 | type;
+	return nl_dump(nl, nlh, discard, keep, messages);
+}
+
+/* ---- one rule ---- */
+
+struct outcome {
+	enum { MATCHES, MAY_MATCH, DIFFERS } match;
+	uint8_t value[16]; /* the last value that the rule has loaded */
+	size_t known;	   /* its length, or 0 if it is unknown */
+	const char *action, *target_chain;
+	int verdict;
+};
+
+static void load(struct outcome *o, const void *value, size_t len)
+{
+	o->known = len;
+	memcpy(o->value, value, len);
+}
+
+static void load_header(const struct walk *w, struct outcome *o, const struct nlattr *data)
+{
+	const size_t at = number(nested(data, NFTA_PAYLOAD_OFFSET)),
+		     len = number(nested(data, NFTA_PAYLOAD_LEN));
+
+	o->known = 0;
+	if (number(nested(data, NFTA_PAYLOAD_BASE)) == NFT_PAYLOAD_NETWORK_HEADER && at >= w->daddr &&
+	    at + len <= w->daddr_end)
+		load(o, w->header + at, len);
+}
+
+static void load_meta(const struct walk *w, struct outcome *o, const struct nlattr *data)
+{
+	const uint32_t key = number(nested(data, NFTA_META_KEY));
+
+	o->known = 0;
+	if (key == NFT_META_NFPROTO)
+		load(o, &w->family, sizeof(w->family));
+	else if (key == NFT_META_IIFNAME && *w->dev)
+		load(o, w->dev, sizeof(w->dev));
+	else if (key == NFT_META_IIF && *w->dev)
+		load(o, &(uint32_t){if_nametoindex(w->dev)}, sizeof(uint32_t));
+}
+
+static void apply_mask(struct outcome *o, const struct nlattr *data)
+{
+	const struct nlattr *mask = nested(nested(data, NFTA_BITWISE_MASK), NFTA_DATA_VALUE);
+
+	if (!mask || mnl_attr_get_payload_len(mask) < o->known)
+		o->known = 0;
+	for (size_t i = 0; i < o->known; i++)
+		o->value[i] &= ((const uint8_t *)mnl_attr_get_payload(mask))[i];
+}
+
+static void compare(struct outcome *o, const struct nlattr *data)
+{
+	const struct nlattr *value = nested(nested(data, NFTA_CMP_DATA), NFTA_DATA_VALUE);
+	const uint32_t op = number(nested(data, NFTA_CMP_OP));
+
+	if (!value || mnl_attr_get_payload_len(value) > o->known || op > NFT_CMP_NEQ)
+		o->match = MAY_MATCH;
+	else if (!memcmp(o->value, mnl_attr_get_payload(value), mnl_attr_get_payload_len(value)) !=
+		 (op == NFT_CMP_EQ))
+		o->match = DIFFERS;
+}
+
+static void read_verdict(struct outcome *o, const struct nlattr *data)
+{
+	const struct nlattr *verdict = nested(nested(data, NFTA_IMMEDIATE_DATA), NFTA_DATA_VERDICT);
+
+	if (!verdict)
+		return;
+	o->verdict = (int)number(nested(verdict, NFTA_VERDICT_CODE));
+	o->target_chain = text(nested(verdict, NFTA_VERDICT_CHAIN));
+}
+
+static void evaluate(const struct walk *w, struct outcome *o, const struct nlattr *expression)
+{
+	const struct nlattr *data = nested(expression, NFTA_EXPR_DATA);
+	const char *name = text(nested(expression, NFTA_EXPR_NAME));
+
+	if (!strcmp(name, "target"))
+		name = text(nested(data, NFTA_TARGET_NAME));
+	if (!strcmp(name, "payload"))
+		load_header(w, o, data);
+	else if (!strcmp(name, "meta"))
+		load_meta(w, o, data);
+	else if (!strcmp(name, "bitwise"))
+		apply_mask(o, data);
+	else if (!strcmp(name, "cmp"))
+		compare(o, data);
+	else if (!strcmp(name, "immediate"))
+		read_verdict(o, data);
+	else if (!strcmp(name, "redir") || !strcmp(name, "REDIRECT"))
+		o->action = "REDIRECT";
+	else if (!strcmp(name, "DNAT") ||
+		 (!strcmp(name, "nat") && number(nested(data, NFTA_NAT_TYPE)) == NFT_NAT_DNAT))
+		o->action = "DNAT";
+	else if (strcmp(name, "counter") && strcmp(name, "log"))
+		*o = (struct outcome){.match = MAY_MATCH, .verdict = NFT_CONTINUE, .action = o->action};
+}
+
+static struct outcome evaluate_rule(const struct walk *w, const struct nlmsghdr *rule)
+{
+	const struct nlattr *expressions = attribute(rule, NFTA_RULE_EXPRESSIONS), *e;
+	struct outcome o = {.match = MATCHES, .verdict = NFT_CONTINUE};
+
+	if (expressions)
+		mnl_attr_for_each_nested(e, expressions) if (o.match != DIFFERS) evaluate(w, &o, e);
+	return o;
+}
+
+/* ---- chains ---- */
+
+static void walk_chain(struct walk *w, uint8_t family, const char *table, const char *chain, int jumps)
+{
+	const char *family_name = family == NFPROTO_INET ? "inet" : family == NFPROTO_IPV4 ? "ip" : "ip6";
+
+	vector_each(rule, w->rules) {
+		const struct nlattr *handle = attribute(rule->nlh, NFTA_RULE_HANDLE);
+		struct outcome o;
+
+		if (family_of(rule->nlh) != family ||
+		    strcmp(text(attribute(rule->nlh, NFTA_RULE_TABLE)), table) ||
+		    strcmp(text(attribute(rule->nlh, NFTA_RULE_CHAIN)), chain) || !handle)
+			continue;
+		if (rule->visited)
+			return;
+		rule->visited = true;
+		o = evaluate_rule(w, rule->nlh);
+		if (o.match == DIFFERS)
+			continue;
+		if (o.action)
+			w->fn(w->arg, &(struct nat_rule){family_name, table, chain, o.action,
+							 be64toh(mnl_attr_get_u64(handle))});
+		if ((o.verdict == NFT_JUMP || o.verdict == NFT_GOTO) && jumps < JUMPS_MAX)
+			walk_chain(w, family, table, o.target_chain, jumps + 1);
+		if (o.match == MATCHES && o.verdict != NFT_CONTINUE && o.verdict != NFT_JUMP)
+			return;
+	}
+}
+
+static void walk_base_chain(struct walk *w, const struct nlmsghdr *chain)
+{
+	if ((family_of(chain) == w->family || family_of(chain) == NFPROTO_INET) &&
+	    !strcmp(text(attribute(chain, NFTA_CHAIN_TYPE)), "nat") &&
+	    number(nested(attribute(chain, NFTA_CHAIN_HOOK), NFTA_HOOK_HOOKNUM)) == NF_INET_PRE_ROUTING)
+		walk_chain(w, family_of(chain), text(attribute(chain, NFTA_CHAIN_TABLE)),
+			   text(attribute(chain, NFTA_CHAIN_NAME)), 0);
+}
+
+int nat_rules_for_vip(const char *vip, const char *dev, nat_rule_fn *fn, void *arg)
+{
+	const bool six = strchr(vip, ':');
+	struct walk w = {.family = six ? NFPROTO_IPV6 : NFPROTO_IPV4,
+			 .daddr = six ? offsetof(struct ip6_hdr, ip6_dst) : offsetof(struct iphdr, daddr),
+			 .daddr_end = six ? sizeof(struct ip6_hdr) : sizeof(struct iphdr),
+			 .fn = fn,
+			 .arg = arg};
+	messages_t chains = {0};
+	struct nl *nl = NULL;
+	int err;
+
+	if (inet_pton(six ? AF_INET6 : AF_INET, vip, w.header + w.daddr) != 1)
+		return -EINVAL;
+	strncpy(w.dev, dev, sizeof(w.dev) - 1);
+	err = nl_open(NETLINK_NETFILTER, 0, 0, &nl) ?: dump(nl, NFT_MSG_GETCHAIN, &chains) ?: dump(nl, NFT_MSG_GETRULE, &w.rules);
+	vector_each(chain, chains)
+		if (!err)
+			walk_base_chain(&w, chain->nlh);
+	discard(&chains);
+	discard(&w.rules);
+	nl_close(nl);
+	return err;
+}

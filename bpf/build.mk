@@ -37,6 +37,9 @@ $(call bpf_obj,bpf/ports/choose_sock.bpf.c)
 # Iterator over TCP handshakes in progress.
 $(call bpf_obj,bpf/migrate/handshakes.bpf.c)
 
+# Lists and restores the ECN mode of TCP connections.
+$(call bpf_obj,bpf/migrate/tcp_ecn.bpf.c)
+
 # Probe that detects memory moved by mremap().
 $(call bpf_obj,bpf/migrate/remapped.bpf.c)
 

@@ -69,6 +69,7 @@ $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/prot
 $(call fuzzer,drbd_state,userland/lib/kernel/drbd_state.c,)
 $(call fuzzer,block_names,userland/volume/block_names.c,)
 $(call fuzzer,event,userland/netd/history/event.c userland/netd/ctl/ctl_args.c $(patsubst %,userland/lib/util/%.c,jsonline log),-ljansson)
+$(call fuzzer,connstate,userland/netd/moves/connstate/connstate_record.c,)
 $(call fuzzer,queued_text,userland/lib/proto/queued_text.c,)
 $(call fuzzer,tasks,$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file) \
 	userland/lib/kernel/procfs.c userland/lib/kernel/nested_pids.c,)

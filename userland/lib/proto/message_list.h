@@ -523,6 +523,11 @@ PEER_OP(move_memory, "move-memory", move_stream, empty, "A stream to the target,
 PEER_OP(move_data, "move-data", move_stream, empty, "A stream to the target, for data-recv.")
 PEER_OP(move_round, "move-round", move_stream, empty, "To the target: waits for the iteration.")
 PEER_OP(move_await, "move-await", move_id, empty, "To the target: waits for the event restorer.")
+MESSAGE(connstate_request,
+	PART(move_id, move)
+	FIELD(text, records, "records", 6, "The result of connstate_encode(), in base64."))
+PEER_OP(move_connstate, "move-connstate", connstate_request, empty,
+	"To the target: imports the tracking entries and ECN modes of connections.")
 
 MESSAGE(move_outcome,
 	FIELD(u64, held, "held_packets", 1, "The packets that were held in the freeze.")

@@ -103,6 +103,16 @@ static json_t *build_manifest_info(struct checkpoint_operation *c, uint64_t time
 	return o;
 }
 
+static bool save_connstate(struct checkpoint_operation *c)
+{
+	const int err = connstate_export_accepted(c->netd, c->app, &c->connstate)
+		?: connstate_export_opened(c->netd, c->app, &c->connstate) ?: connstate_write_file(&c->connstate, c->images);
+
+	if (err)
+		checkpoint_on_step_failed(c, "cannot save the connection tracking entries", err, NULL);
+	return !err;
+}
+
 static bool dumped(void *arg, json_t *answer)
 {
 	const struct dump_reply reply = DECODE(dump_reply, answer);
@@ -115,6 +125,8 @@ static bool dumped(void *arg, json_t *answer)
 			-ENOTSUP, NULL);
 		return false;
 	}
+	if (c->then == THEN_KEEPS && !save_connstate(c))
+		return false;
 	c->bytes += (json_int_t)reply.bytes;
 	move_check_merge_notes(c->checked.notes, reply.notes);
 	c->about = build_manifest_info(c, reply.frozen_at_ms);
@@ -263,6 +275,7 @@ static bool discarded(void *arg, json_t *answer)
 	char text[sizeof(c->images) + 64];
 
 	c->frozen_ms = frozen_ms(c);
+	connstate_forget(c->netd, &c->connstate);
 	snprintf(text, sizeof(text), "terminated after being checkpointed to %s", c->images);
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED)
 		supervisor_send_request(k, REQUEST(handover, .text = text), -1, SUPERVISOR_MS,

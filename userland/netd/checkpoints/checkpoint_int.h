@@ -13,6 +13,7 @@
 #include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/apps/steps.h"
 #include "userland/netd/apps/underway.h"
+#include "userland/netd/moves/connstate/connstate.h"
 #include "userland/netd/moves/move.h"
 
 #define CHECKPOINT_DIR_MAX 3800
@@ -29,10 +30,11 @@ struct checkpoint_operation {
 	/* current location of the images, complete or not */
 	char images[CHECKPOINT_DIR_MAX + APP_NAME_MAX + 2];
 	unsigned int number;
-	unsigned int versions; /* versions to keep in dir, 0 = all */
-	unsigned int keep_s;   /* seconds for which the connections are kept */
-	uint64_t since_ms;     /* timestamp that identifies this checkpoint's kept connections */
-	int connections;       /* number of kept connections */
+	unsigned int versions;		    /* versions to keep in dir, 0 = all */
+	unsigned int keep_s;		    /* seconds for which the connections are kept */
+	uint64_t since_ms;		    /* timestamp that identifies this checkpoint's kept connections */
+	int connections;		    /* number of kept connections */
+	struct connstate_records connstate; /* of the kept connections */
 	struct migration_plan plan;
 	struct check_reply checked; /* holds a reference to its `json` */
 	struct share_reply shared;

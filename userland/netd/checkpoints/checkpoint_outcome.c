@@ -34,6 +34,7 @@ static void finish_checkpoint(struct checkpoint_operation *c, json_t *answer)
 	pause_watchdog_stop(&c->pause);
 	claims_schedule_app_port_recheck(c->netd->claims, c->app);
 	peer_call_send_reply(c->call, app_state_losses_finish_and_add_to_reply(c->app, answer));
+	vector_free(c->connstate);
 	json_decref(c->checked.json);
 	json_decref(c->about);
 	json_decref(c->contents);

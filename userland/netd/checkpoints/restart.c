@@ -77,6 +77,7 @@ static const struct operation_step *const steps[] = {
 	/* restart_run.c */
 	&restart_supervisor, /* spawn a supervisor */
 	&restart_load,	     /* the supervisor reads and verifies the images */
+	&restart_connstate,  /* create the tracking entries of kept connections */
 	&restart_restore,    /* CRIU recreates the processes */
 	&restart_adopt,	     /* with --service: make the application the service's instance */
 	&restart_data,	     /* make the checkpoint's data directories the current copy */

@@ -13,6 +13,7 @@
 #include "userland/netd/apps/freeze_watch.h"
 #include "userland/netd/apps/steps.h"
 #include "userland/netd/apps/underway.h"
+#include "userland/netd/moves/connstate/connstate.h"
 #include "userland/netd/moves/check/capacity.h"
 #include "userland/netd/moves/move.h"
 
@@ -33,8 +34,9 @@ struct restore_operation {
 	char app[APP_NAME_MAX]; /* "" until the manifest has been read */
 	enum restart_state state;
 	uint64_t kept_since_ms, kept_until_ms;
-	int connections; /* number of connections kept by the checkpoint */
-	int renewed;	 /* kept connections reserved for this restore: all or 0 */
+	int connections;		    /* number of connections kept by the checkpoint */
+	int renewed;			    /* kept connections reserved for this restore: all or 0 */
+	struct connstate_records connstate; /* of those connections, until the application runs */
 	uint32_t pid;
 	bool as_service;
 	bool data_busy; /* the records of the data directories do not yet allow the restore */
@@ -49,8 +51,8 @@ struct restore_operation {
 extern const struct operation_step restart_catch_up, restart_read, restart_check, restart_program,
 	restart_address, restart_renew, restart_own, restart_claim;
 /* restart_run.c */
-extern const struct operation_step restart_supervisor, restart_load, restart_restore, restart_adopt,
-	restart_data, restart_resume, restart_release;
+extern const struct operation_step restart_supervisor, restart_load, restart_connstate, restart_restore,
+	restart_adopt, restart_data, restart_resume, restart_release;
 
 /* restart_run.c: the `abort` of the arrival. */
 void restore_on_memory_short(void *arg, json_t *blocker);

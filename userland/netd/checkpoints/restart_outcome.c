@@ -52,6 +52,7 @@ static void finish_restore(struct restore_operation *r, json_t *answer)
 	*p = r->next;
 	app_operation_unregister(&r->underway);
 	capacity_end_arrival(&r->arrival);
+	connstate_forget(r->netd, &r->connstate);
 	pause_watchdog_stop(&r->pause);
 	claims_schedule_app_port_recheck(r->netd->claims, r->app);
 	peer_call_send_reply(

@@ -155,6 +155,23 @@ const struct operation_step restart_load = {
 
 /* ---- restore the processes ---- */
 
+static bool import_connstate(void *arg)
+{
+	struct restore_operation *r = arg;
+	char dir[MOVE_DIR_MAX];
+
+	if (!r->renewed)
+		return false;
+	step_runner_deliver_reply(&r->steps,
+				  connstate_read_file(&r->connstate, move_plan_new(r->netd, r->app, dir).dir)
+					  ?: connstate_import(r->netd, &r->connstate, 0),
+				  NULL, NULL);
+	return true;
+}
+
+const struct operation_step restart_connstate = {.begin = import_connstate,
+						 .what = "cannot restore the connection tracking entries"};
+
 static bool restore(void *arg)
 {
 	struct restore_operation *r = arg;
@@ -173,6 +190,7 @@ static bool restored(void *arg, json_t *answer)
 	struct restore_operation *r = arg;
 
 	capacity_end_arrival(&r->arrival);
+	connstate_complete(r->netd, r->app, &r->connstate);
 	return has_memory(r);
 }
 
@@ -242,6 +260,7 @@ static bool resumed(void *arg, json_t *answer)
 	struct restore_operation *r = arg;
 
 	r->pid = (uint32_t)DECODE(restore_reply, answer).pid;
+	vector_free(r->connstate);
 	apps_mark_running(r->netd, r->app, r->pid);
 	return true;
 }

@@ -233,7 +233,6 @@ static bool group_holds(struct datapath *dp, const struct group *g)
 		return g->own.state && dp->hold && hold_is_held(dp->hold, key);
 	if (here && datapath_hold_is_start_postponed(dp, g->own.app))
 		return false;
-	dp->comers |= !here;
 	if (dp->hold && hold_begin(dp->hold, key, g->own.app))
 		log_err("cannot queue packets for port %u: they are dropped and must be retransmitted",
 			g->key->port);

@@ -18,7 +18,6 @@
 #include "datapath_expected.h"
 #include "datapath_opening.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/host/conntrack.h"
 #include "userland/netd/sets/port_ring.h"
 #include "userland/netd/sets/suspended_table.h"
 
@@ -74,45 +73,6 @@ static void apply_own(struct datapath *dp, const struct vip *v, const struct por
 	hold_release(dp->hold, datapath_hold_key_for_port(v, k), on_queue_drained, dp);
 }
 
-/* ---- connections that migrate to this node ---- */
-struct comer {
-	struct datapath *dp;
-	const struct vip *v;
-};
-
-static bool is_migrating_here(void *arg, uint8_t proto, uint16_t port)
-{
-	const struct comer *c = arg;
-	struct port_claim_key k = {.vip = c->v->value.index, .proto = proto, .port = port};
-	const struct kddm_object *obj = kddm_find_object(c->dp->netd->sets.ports, &k, sizeof(k));
-	struct port_claim_record pv;
-
-	if (obj && port_object_is_ring(obj))
-		obj = datapath_lb_find_backend_on_node(c->dp, &k, datapath_own_node_number(c->dp), 0);
-	if (!obj)
-		return false;
-	tables_copy_value_zero_padded(obj, &pv, sizeof(pv));
-	return pv.state == PORT_HOLD && pv.next == datapath_own_node_number(c->dp);
-}
-
-/* Deletes stale conntrack entries for all ports that one log entry moves to this node. */
-static void flush_conntrack(void *arg, uint64_t index)
-{
-	struct datapath *dp = arg;
-
-	for (int i = 0; i < DATAPATH_VIPS && dp->comers; i++) {
-		struct comer c = {dp, &dp->vips[i]};
-		struct ipaddr addr = ipaddr_of(c.v->key.family, c.v->key.addr);
-		int n = c.v->exposed ? conntrack_forget(&addr, is_migrating_here, &c) : 0;
-
-		if (n < 0)
-			log_warn("cannot delete conntrack entries; a firewall may treat migrated connections "
-				 "as invalid: %s",
-				 strerror(-n));
-	}
-	dp->comers = false;
-}
-
 static void apply_hold(struct datapath *dp, const struct vip *v, const struct port_claim_key *k,
 		       const struct port_claim_record *pv, uint16_t epoch)
 {
@@ -130,7 +90,6 @@ static void apply_hold(struct datapath *dp, const struct vip *v, const struct po
 						 (uint16_t)self);
 		return;
 	}
-	dp->comers |= pv->next == self && pv->node != self;
 	if (dp->hold && (pv->node == self || pv->next == self)) {
 		if (hold_begin(dp->hold, datapath_hold_key_for_port(v, k), pv->app))
 			log_err("cannot queue packets for port %u: they are dropped and must be "
@@ -346,7 +305,6 @@ static const struct kddm_observer_ops linker = {
 	.update = changed_update,
 	.remove = changed_remove,
 	.reset = changed_reset,
-	.entry_done = flush_conntrack,
 };
 
 /* ---- blocks of ephemeral ports ---- */

@@ -26,6 +26,8 @@ struct half {
 	unsigned int ticks;
 };
 
+static struct half *handshakes; /* those that have migrated to this node */
+
 /* ---- source node ---- */
 struct listing {
 	struct datapath *dp;
@@ -46,6 +48,16 @@ static void set_addr(struct queued *q, uint8_t out[16], const union dip_addr *a,
 	}
 }
 
+static bool migrates(const struct listing *l, const struct queued *q)
+{
+	const struct ipaddr own = ipaddr_of(q->family, q->laddr);
+	const struct vip *v = vips_find_by_address(l->dp, &own);
+	const struct port_claim_key port = {
+		.vip = v ? v->value.index : 0, .proto = IPPROTO_TCP, .port = ntohs(q->lport)};
+
+	return v && datapath_port_migrates_with_app(l->dp, &port, l->app);
+}
+
 static void list_one(void *arg, const struct half_open *h)
 {
 	struct listing *l = arg;
@@ -56,18 +68,10 @@ static void list_one(void *arg, const struct half_open *h)
 			   .agreed = h->agreed,
 			   .clock = h->clock,
 			   .echo = h->echo};
-	struct port_claim_key port = {.proto = IPPROTO_TCP, .port = h->lport};
-	struct ipaddr own;
-	const struct vip *v;
 
 	set_addr(&q, q.raddr, &h->raddr, h->family);
 	set_addr(&q, q.laddr, &h->laddr, h->family);
-	own = ipaddr_of(q.family, q.laddr);
-	v = vips_find_by_address(l->dp, &own);
-	if (!v || l->len >= HANDSHAKES_MAX * sizeof(q))
-		return;
-	port.vip = v->value.index;
-	if (!datapath_port_migrates_with_app(l->dp, &port, l->app))
+	if (l->len >= HANDSHAKES_MAX * sizeof(q) || !migrates(l, &q))
 		return;
 	l->file = grow(l->file, &l->size, l->len, sizeof(q));
 	memcpy(l->file + l->len, &q, sizeof(q));
@@ -81,13 +85,14 @@ uint8_t *datapath_list_half_open_conns(struct datapath *dp, const char *app, siz
 
 	if (err)
 		log_debug("%s: cannot list TCP handshakes in progress: %s", app, strerror(-err));
+	for (const struct half *h = handshakes; h; h = h->next)
+		if (migrates(&l, &h->q)) /* its entry is about to be exported */
+			reinject_reverse_tracking(&h->q, false);
 	*size = l.len;
 	return l.file;
 }
 
 /* ---- target node ---- */
-static struct half *handshakes;
-
 static struct dip_pending_key key_of(const struct queued *q)
 {
 	struct dip_pending_key k = {.rport = q->rport, .lport = q->lport, .family = q->family};
@@ -126,6 +131,7 @@ static void on_tick(uv_timer_t *t)
 
 			dip_bpf_del_pending_conn(dp->bpf, &k);
 		}
+		reinject_reverse_tracking(&h->q, false);
 		*at = h->next;
 		free(h);
 	}
@@ -142,6 +148,7 @@ static void expect(struct datapath *dp, const struct queued *q)
 		free(h);
 		return;
 	}
+	reinject_reverse_tracking(q, true);
 	*h = (struct half){.next = handshakes, .q = *q};
 	handshakes = h;
 	if (!uv_is_active((uv_handle_t *)&dp->half_open))

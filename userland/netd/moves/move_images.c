@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -142,6 +143,24 @@ void move_images_save_half_open_conns(struct datapath *dp, const char *app)
 	if (fd < 0 || write(fd, records, size) != (ssize_t)size)
 		loss_report(app, "the affected clients must connect again",
 			    "cannot save the TCP handshakes in progress: %s", strerror(errno));
+}
+
+void move_images_for_each_queued(const char *app, void (*fn)(void *arg, const struct queued *q), void *arg)
+{
+	_close_ int fd = open_queued(app, NULL, O_RDONLY);
+	const uint8_t *data;
+	struct queued q;
+	struct stat st;
+	void *file;
+
+	if (fd < 0 || fstat(fd, &st) < 0)
+		return;
+	file = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
+	if (file == MAP_FAILED)
+		return;
+	for (size_t at = 0; queued_next(file, (size_t)st.st_size, &at, &q, &data);)
+		fn(arg, &q);
+	munmap(file, (size_t)st.st_size);
 }
 
 void move_images_reinject_socket_queues(struct datapath *dp, const char *app, const char *images, int kind)

@@ -6,6 +6,7 @@
 #include <uv.h>
 
 struct datapath;
+struct queued;
 
 /* Mount a dedicated tmpfs for the images at startup, because /run is limited to a tenth of RAM. */
 void move_images_mount_tmpfs(void);
@@ -25,6 +26,8 @@ void move_images_save_half_open_conns(struct datapath *dp, const char *app);
  * on the source needs only the pending connections, which the dump had to remove from their listeners.
  */
 void move_images_reinject_socket_queues(struct datapath *dp, const char *app, const char *images, int kind);
+/* Calls `fn` for each record in the queue file of a migration or restore. */
+void move_images_for_each_queued(const char *app, void (*fn)(void *arg, const struct queued *q), void *arg);
 /*
  * When a rollback begins, the supervisor may not have saved the queues yet, or may already have deleted the images. The
  * source therefore opens the file before the dump, and reads it after the thaw. The fd is -1 on failure.

@@ -13,6 +13,7 @@
 #include <bpf/libbpf.h>
 
 #include "dip_bpf_int.h"
+#include "userland/lib/loaders/tcp_ecn.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/loaders/reuseport.h"
 #include "userland/lib/loaders/bpf_log.h"
@@ -148,6 +149,7 @@ static int load_programs(struct dip_bpf *d, const struct dip_bpf_opts *opts, uin
 		return dip_bpf_set_last_error(err, "cannot load the BPF programs");
 	d->pending_conns = dip_bpf_probe_reqsk_support();
 	dip_bpf_load_half_open_iterator(d);
+	d->tcp_ecn = tcp_ecn_load();
 	err = dip_bpf_mmap_tables(d, bpf_map__fd(d->skel->maps.bss_conf),
 				  bpf_map__fd(d->skel->maps.bss_ports), bpf_map__fd(d->skel->maps.bss_flows),
 				  again ? NULL : d->skel->bss_ports, false);
@@ -283,6 +285,7 @@ void dip_bpf_close(struct dip_bpf *d)
 	dip_bpf_munmap_map_value(d->wants, sizeof(struct dip_wants));
 	dip_bpf_munmap_map_value(d->mem.groups, sizeof(struct dip_groups));
 	close_fd(&d->half_open_fd);
+	tcp_ecn_close(d->tcp_ecn);
 	reuseport_close(d->reuseport);
 	if (d->skel)
 		dip__destroy(d->skel);
@@ -294,4 +297,9 @@ void dip_bpf_close(struct dip_bpf *d)
 const struct reuseport *dip_bpf_get_reuseport_selector(const struct dip_bpf *d)
 {
 	return d->reuseport;
+}
+
+struct tcp_ecn_programs *dip_bpf_get_tcp_ecn(const struct dip_bpf *d)
+{
+	return d ? d->tcp_ecn : NULL;
 }

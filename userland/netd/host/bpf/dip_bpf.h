@@ -107,6 +107,8 @@ typedef void dip_half_open_fn(void *arg, const struct half_open *h);
  * 0 or -errno.
  */
 int dip_bpf_for_each_half_open_conn(const struct dip_bpf *d, dip_half_open_fn *fn, void *arg);
+/* Returns the programs of lib/loaders/tcp_ecn.h, or NULL. `d` may be NULL. */
+struct tcp_ecn_programs *dip_bpf_get_tcp_ecn(const struct dip_bpf *d);
 bool dip_bpf_has_pending_conn(const struct dip_bpf *d, const struct dip_pending_key *k);
 
 /*

@@ -20,9 +20,10 @@ struct dip_bpf {
 	size_t flows_size;
 	char dir[PATH_MAX / 2];
 	bool clsact;
-	bool pending_conns;	     /* the kernel can recreate pending connections */
-	int half_open_fd;	     /* BPF iterator link that lists handshakes; -1 if unsupported */
-	struct reuseport *reuseport; /* NULL if unsupported or if the maps are not pinned */
+	bool pending_conns;		  /* the kernel can recreate pending connections */
+	int half_open_fd;		  /* BPF iterator link that lists handshakes; -1 if unsupported */
+	struct tcp_ecn_programs *tcp_ecn; /* NULL if unsupported */
+	struct reuseport *reuseport;	  /* NULL if unsupported or if the maps are not pinned */
 	/* another version's tables were pinned; its programs may still be running */
 	bool foreign;
 };

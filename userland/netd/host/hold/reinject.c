@@ -15,6 +15,7 @@
 
 #include "userland/lib/util/checksum.h"
 #include "userland/netd/host/bpf/dip_bpf.h"
+#include "userland/netd/host/conntrack.h"
 #include "userland/netd/host/sockdiag.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
@@ -227,6 +228,18 @@ static int inject_data(const struct giver *g, const struct queued *q, const uint
 	return at < 0 ? (int)at : at < all ? -ENOBUFS : 0;
 }
 
+void reinject_reverse_tracking(const struct queued *q, bool reversed)
+{
+	struct conntrack_tuple t = {.sport = q->rport, .dport = q->lport};
+
+	memcpy(t.src, q->raddr, sizeof(t.src));
+	memcpy(t.dst, q->laddr, sizeof(t.dst));
+	if (reversed)
+		t = conntrack_tuple_invert(&t);
+	if (conntrack_has_entries())
+		conntrack_set_original(q->family, &t);
+}
+
 static int inject_connection(const struct giver *g, const struct queued *q, const uint8_t *data)
 {
 	struct dip_pending_key key = key_of(q);
@@ -234,8 +247,10 @@ static int inject_connection(const struct giver *g, const struct queued *q, cons
 	uint64_t bytes;
 	int err = q->agreed.mss ? dip_bpf_add_pending_conn(g->bpf, &key, &q->agreed) : -EINVAL;
 
+	reinject_reverse_tracking(q, true);
 	for (int i = 0; i < TRIES && !err && bytes_received(g, q) < 0; i++)
 		err = send_segment(g, q, 0, NULL, 0, false);
+	reinject_reverse_tracking(q, false);
 	if (!err)
 		err = inject_data(g, q, data);
 	dip_bpf_del_pending_conn(g->bpf, &key);

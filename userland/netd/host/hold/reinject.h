@@ -8,6 +8,7 @@
 #ifndef SSI_GIVE_BACK_H
 #define SSI_GIVE_BACK_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -26,5 +27,11 @@ struct reinject_loss_counts {
 /* Injects the records of a file in order. A connection that cannot be restored is reset. */
 struct reinject_loss_counts reinject_saved_packets(struct dip_bpf *bpf, struct sockdiag *diag,
 						   int hold_ifindex, const uint8_t *file, size_t size);
+/*
+ * If any NAT chain exists, the kernel takes the request socket of bpf/datapath/pending_conn.h from an ACK, because the
+ * socket has no peer port yet, and the listener resets the connection. It examines only the original direction. The
+ * tracking entry of a pending connection is therefore reversed until the connection exists.
+ */
+void reinject_reverse_tracking(const struct queued *q, bool reversed);
 
 #endif

@@ -85,6 +85,11 @@ static void check_ports(struct move_source *s)
 		add_local_refusal(s, KIND_BPF, CLAIMS_REUSEPORT_PROG_REMEDY, "%s", why);
 		return;
 	}
+	if (connstate_find_nat_blocker(n, s->app, why, sizeof(why))) {
+		add_local_refusal(s, KIND_OUTSIDE_CONN,
+				  "exclude the VIP from the NAT rule, and close the connection", "%s", why);
+		return;
+	}
 	b = kddm_batch_new(n->kddm, true);
 	err = b ? move_batch_put_ports_on_hold(b, n, s->app, s->dst) : -ENOMEM;
 	if (!err)

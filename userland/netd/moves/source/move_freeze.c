@@ -146,8 +146,12 @@ static bool dump(void *arg)
 	s->queued = move_images_open_socket_queue_file(s->app);
 	pause_watchdog_set_wait_condition(s->pause, move_source_estimate_reread_bytes(s),
 					  "CRIU has dumped the application");
-	return step_runner_call_supervisor_with_fd(&s->steps, REQUEST(dump, .plan = s->plan), stream,
-						   MOVE_ROUND_MS);
+	s->pending++; /* a request that fails at once can end the migration */
+	step_runner_call_supervisor_with_fd(&s->steps, REQUEST(dump, .plan = s->plan), stream, MOVE_ROUND_MS);
+	if (!move_source_must_stop_steps(s))
+		move_connstate_send_accepted(s);
+	move_source_unref(s);
+	return true;
 }
 
 /* The application is frozen, so pin_remaining_flows(), which runs next, can reuse this connection scan. */

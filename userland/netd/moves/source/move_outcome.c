@@ -165,6 +165,7 @@ static void source_discarded(void *arg, int status, json_t *ok, json_t *error)
 			    "cannot remove the frozen copy on the source node: %s",
 			    rpc_reply_describe_failure(status, error));
 	datapath_destroy_migrated_app_connections(s->netd->datapath, s->app);
+	move_connstate_finish_on_source(s);
 	datapath_hold_release_packets(s->netd->datapath, s->app);
 	/* A netd that has restarted since the freeze does not know the downtime. */
 	if (source_record_read(s, &m))

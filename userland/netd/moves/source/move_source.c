@@ -64,6 +64,7 @@ void move_source_unref(struct move_source *s)
 	close_fd(&s->stream);
 	pace_limiter_unref(s->bulk.pace);
 	close_fd(&s->queued);
+	move_connstate_free(&s->connstate);
 	json_decref(s->checked.json);
 	json_decref(s->plan.external);
 	move_localhost_server_replies_free(&s->localhost);

@@ -9,6 +9,7 @@
 
 #include "userland/netd/moves/move.h"
 #include "userland/lib/util/error_kind.h"
+#include "userland/netd/moves/connstate/move_connstate.h"
 #include "userland/netd/moves/move_bulk.h"
 #include "userland/netd/moves/move_conns.h"
 #include "userland/netd/moves/move_workers.h"
@@ -74,6 +75,7 @@ struct move_source {
 	struct move_data_dir_stream_stats data;
 	struct move_progress progress;
 	struct move_tcp_conns_method conns;
+	struct move_connstate connstate;
 	struct check_reply checked; /* holds a reference to its `json` */
 	struct move_localhost_server_replies localhost;
 	struct move_program_files *program;

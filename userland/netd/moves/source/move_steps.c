@@ -59,6 +59,7 @@ static const struct operation_step *const steps[] = {
 	&source_held,	      /* the target starts queuing their packets, then this node does */
 	&source_dump,	      /* freeze and dump */
 	&source_pin_flows, /* pin recently closed connections to this node */
+	&source_connstate, /* the target has the tracking entries (move_connstate.h) */
 	&source_send,	   /* the target restores (move_target.c): IMAGE_COMPLETE, FLIPPED */
 	NULL,
 };

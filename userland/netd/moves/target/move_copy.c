@@ -248,6 +248,7 @@ static void on_copy_running(struct move_target *t)
 	log_notice("%s was migrated from %s and is running on this node", t->app,
 		   member_node_name(n->member, t->src));
 	datapath_hold_get_stats(n->datapath, t->app, &stats);
+	vector_free(t->connstate);
 	copy_publish_pid(t);
 	move_stdio_redirect_to_log_if_origin_down(n, t->app);
 	if (!member_node_is_alive(n->member, t->src))

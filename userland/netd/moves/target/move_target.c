@@ -109,6 +109,7 @@ void move_target_finish_and_reply(struct move_target *t, json_t *answer)
 {
 	pause_watchdog_stop(&t->pause);
 	move_target_remove_resume_token(t);
+	connstate_forget(t->netd, &t->connstate);
 	app_state_losses_finish_and_add_to_reply(t->app,
 						 NULL); /* the losses of a discarded copy do not matter */
 	move_target_answer_pending_calls(t, answer);
@@ -230,6 +231,17 @@ static void peer_await(void *arg, uint32_t from, json_t *request, struct peer_ca
 		peer_call_send_reply(call, json_object());
 	else if (t && !t->await && !t->restore)
 		t->await = call;
+	else
+		peer_call_send_reply(call, answer_error(REMEDY_BY_CALLER,
+							"the migration was aborted on the target node"));
+}
+
+static void peer_connstate(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct move_target *t = target_of(arg, from, request);
+
+	if (t && move_target_state_expects_app_to_run(t->state))
+		peer_call_send_reply(call, move_connstate_receive(arg, &t->connstate, request));
 	else
 		peer_call_send_reply(call, answer_error(REMEDY_BY_CALLER,
 							"the migration was aborted on the target node"));
@@ -368,6 +380,7 @@ static void target_restored(void *arg, int status, json_t *ok, json_t *error)
 	t->pid = (uint32_t)DECODE(restore_reply, ok).pid;
 	/* The cgroup is new even if the supervisor is not. */
 	apps_set_use_node_source_address(t->netd, move_target_find_supervisor(t), true);
+	connstate_complete(t->netd, t->app, &t->connstate);
 	move_target_set_state(t, TARGET_SUSPENDED);
 	target_may_flip(t);
 	move_target_resume_restored_app_if_ready(
@@ -527,6 +540,7 @@ int move_target_register_handlers(struct netd *n)
 
 	err = err ?: peer_register_call_handler(p, move_round_call.name, peer_round, n);
 	err = err ?: peer_register_call_handler(p, move_await_call.name, peer_await, n);
+	err = err ?: peer_register_call_handler(p, move_connstate_call.name, peer_connstate, n);
 	err = err ?: peer_register_call_handler(p, move_restore_call.name, peer_restore, n);
 	err = err ?: peer_register_stream_handler(p, move_data_call.name, peer_data, n);
 	err = err ?: peer_register_stream_handler(p, move_image_call.name, peer_image, n);

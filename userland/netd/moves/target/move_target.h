@@ -7,6 +7,7 @@
 #define SSI_MOVE_TARGET_H
 
 #include "userland/netd/moves/check/capacity.h"
+#include "userland/netd/moves/connstate/move_connstate.h"
 #include "userland/netd/moves/move.h"
 #include "userland/lib/util/error_kind.h"
 #include "userland/netd/moves/move_decide.h"
@@ -29,6 +30,7 @@ struct move_target {
 	json_t *received; /* statistics from the supervisor */
 	/* program files with a different path here (move_program.h); NULL with an older supervisor */
 	json_t *program;
+	struct connstate_records connstate; /* of a copy that has not run yet */
 	bool fails_quietly;
 	char why[256];
 	enum error_kind kind;	    /* of `why` */

@@ -1,0 +1,148 @@
+# SPDX-License-Identifier: GPL-2.0
+"""An application with connections in many states, and its peer.
+
+tracked.py app PEER...  serves, and opens TCP connections and UDP flows to each PEER address
+tracked.py peer VIP...  runs the commands from stdin, which are the methods of Peer
+"""
+
+import socket
+import subprocess
+import sys
+import threading
+
+ECHO, WAITING, HALF_CLOSED, HANDSHAKE, OUTGOING = 7000, 7001, 7002, 7003, 7010
+BULK = 8 << 20
+socket.setdefaulttimeout(10)
+
+
+def listen(port):
+    s = socket.create_server(("::", port), family=socket.AF_INET6, dualstack_ipv6=True)
+    s.settimeout(None)
+    return s
+
+
+def serve(listener, handle):
+    def talk(s):
+        s.settimeout(None)
+        with s:
+            for line in s.makefile("rb"):
+                s.sendall(handle(line.strip()) + b"\n")
+
+    while True:
+        threading.Thread(target=talk, args=(listener.accept()[0],), daemon=True).start()
+
+
+def in_background(*args):
+    threading.Thread(target=serve, args=args, daemon=True).start()
+
+
+def say(s, word):
+    s.sendall(word + b"\n")
+    return s.makefile("rb").readline().strip()
+
+
+def family(address):
+    return socket.AF_INET6 if ":" in address else socket.AF_INET
+
+
+def app(peers):
+    listeners = {port: listen(port) for port in (WAITING, HALF_CLOSED, HANDSHAKE)}
+    inner = socket.create_server(("127.0.0.1", 0))
+    own = socket.create_connection(inner.getsockname())
+    in_background(inner, lambda word: word)
+    outgoing = [own] + [socket.create_connection((p, OUTGOING)) for p in peers]
+    udp = {p: socket.socket(family(p), socket.SOCK_DGRAM) for p in peers}
+    taken = []
+
+    def handle(word):
+        if word == b"outgoing":
+            return b" ".join({say(s, word) for s in outgoing})
+        if word == b"bulk":
+            return b"x" * BULK
+        if word == b"ask":
+            for address, s in udp.items():
+                s.sendto(b"?", (address, OUTGOING))
+        elif word == b"hear":
+            for s in udp.values():
+                s.recv(10)
+        elif word.startswith(b"accept "):
+            taken.append(listeners[int(word.split()[1])].accept()[0])
+        elif word == b"answer":
+            while taken:
+                with taken.pop() as s:
+                    s.sendall(s.makefile("rb").read())
+        return word
+
+    serve(listen(ECHO), handle)
+
+
+class Peer:
+    def __init__(self, vips):
+        self.vips, self.udp = vips, None
+
+    def connect(self, port=ECHO, count=1):
+        self.echo = [socket.create_connection((vip, int(port))) for vip in self.vips * int(count)]
+
+    def serve(self):
+        in_background(listen(OUTGOING), lambda word: word)
+        self.udp = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
+        self.udp.bind(("::", OUTGOING))
+
+    def order(self, word):
+        assert say(self.echo[0], word.encode()) == word.encode(), word
+
+    def ping(self):
+        for s in self.echo:
+            assert say(s, b"ping") == b"ping"
+
+    def prepare(self):
+        """Leaves a half-closed connection, an unaccepted one, a handshake and a UDP request for each VIP."""
+        rule = f"tcp dport {HANDSHAKE} tcp flags & syn == 0 drop"
+        table = f"table inet late {{ chain out {{ type filter hook output priority 0; {rule}; }}; }}"
+        subprocess.run(["nft", table], check=True)
+        self.open = []
+        for vip in self.vips:
+            for port in (HALF_CLOSED, WAITING, HANDSHAKE):
+                s = socket.create_connection((vip, port))
+                self.open.append((port, s))
+                if port != HANDSHAKE:
+                    self.finish(s)
+            self.order("accept %d" % HALF_CLOSED)
+        self.ask()
+
+    def ask(self):
+        self.order("ask")
+        self.askers = [self.udp.recvfrom(10)[1] for _ in self.vips]
+
+    def finish(self, s):
+        s.sendall(b"request")
+        s.shutdown(socket.SHUT_WR)
+
+    def verify(self):
+        subprocess.run(["nft", "delete table inet late"], check=True)
+        self.ping()
+        self.order("outgoing")
+        for asker in self.askers:
+            self.udp.sendto(b"!", asker)
+        self.order("hear")
+        for port, s in self.open:
+            if port == HANDSHAKE:
+                self.finish(s)
+            if port != HALF_CLOSED:
+                self.order("accept %d" % port)
+        self.order("answer")
+        for port, s in self.open:
+            with s:
+                assert s.makefile("rb").read() == b"request", port
+        for s in self.echo:
+            assert len(say(s, b"bulk")) == BULK
+
+
+def peer(vips):
+    p = Peer(vips)
+    for line in sys.stdin:
+        getattr(p, line.split()[0])(*line.split()[1:])
+        print("done", flush=True)
+
+
+{"app": app, "peer": peer}[sys.argv[1]](sys.argv[2:])

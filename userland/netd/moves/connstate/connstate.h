@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The state of an application's connections that CRIU does not migrate: their connection tracking entries and
+ * their ECN mode. Migrations (move_connstate.h) and checkpoints call these functions in order:
+ *
+ *   source  connstate_export_accepted()  once the ports are on hold, so that no client can connect any more
+ *           connstate_export_opened()    once the application is frozen
+ *   target  connstate_import()           before the restore, which passes packets through the firewall
+ *           connstate_complete()         after the restore, before any packet is released
+ *   either  connstate_forget()           on the node where the application does not continue
+ *
+ * Functions that return int return 0 or -errno. Event loop thread only.
+ */
+#ifndef SSI_CONNSTATE_H
+#define SSI_CONNSTATE_H
+
+#include "connstate_record.h"
+
+struct netd;
+
+/* Returns true, with the reason, if NAT keeps a TCP connection of the application from migrating. */
+bool connstate_find_nat_blocker(struct netd *n, const char *app, char *why, size_t size);
+/* The export functions append to `records`. */
+int connstate_export_accepted(struct netd *n, const char *app, struct connstate_records *records);
+int connstate_export_opened(struct netd *n, const char *app, struct connstate_records *records);
+/* Creates the entries of the records from index `first` on, unless this node tracks no connections. */
+int connstate_import(struct netd *n, const struct connstate_records *records, size_t first);
+/*
+ * Restores ECN, creates the entries that the source could not supply, and deletes those of the connections that have not
+ * arrived. Reports failures as losses.
+ */
+void connstate_complete(struct netd *n, const char *app, const struct connstate_records *records);
+/* Deletes the entries that nothing else on this node needs, and empties `records`. */
+void connstate_forget(struct netd *n, struct connstate_records *records);
+
+/* A checkpoint has the records in a file of its image directory. */
+int connstate_write_file(const struct connstate_records *records, const char *dir);
+int connstate_read_file(struct connstate_records *records, const char *dir);
+
+#endif

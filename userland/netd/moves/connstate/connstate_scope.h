@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Decides which connections belong to an application, and which of them have their other end on this node. */
+#ifndef SSI_CONNSTATE_SCOPE_H
+#define SSI_CONNSTATE_SCOPE_H
+
+#include "connstate_record.h"
+
+struct netd;
+struct sockdiag_sock;
+
+struct connstate_port {
+	struct ipaddr vip;
+	uint8_t proto;
+	__be16 port;
+};
+
+struct connstate_claim {
+	struct connstate_port key;
+	enum conntrack_direction sends; /* on the TCP connections of this port */
+};
+
+struct connstate_ports {
+	VECTOR(struct connstate_claim) sorted;
+	VECTOR(struct ipaddr) vips;
+	bool opens; /* the application has source ports or UDP ports, so it may have opened flows itself */
+};
+
+/* Returns the ports that the application has claimed on the VIPs. */
+struct connstate_ports connstate_ports_of(struct netd *n, const char *app);
+void connstate_ports_free(struct connstate_ports *ports);
+/* Returns the claim for the source of the tuple, or NULL. */
+const struct connstate_claim *connstate_ports_find(const struct connstate_ports *ports, uint8_t family,
+						   uint8_t proto, const struct conntrack_tuple *t);
+
+/* The addresses of this node's interfaces, and the VIPs. */
+struct connstate_addresses {
+	VECTOR(struct ipaddr) own;
+	struct netd *netd;
+};
+
+struct connstate_addresses connstate_addresses_of(struct netd *n);
+void connstate_addresses_free(struct connstate_addresses *a);
+/*
+ * Returns true if the peer has an address of this node or a VIP. One entry then serves both ends while they are on the
+ * same node.
+ */
+bool connstate_peer_may_be_local(const struct connstate_addresses *a, const struct connstate_record *r);
+
+/* The local address is the source. */
+struct conntrack_tuple connstate_tuple_of(const struct sockdiag_sock *s);
+/*
+ * Returns a record for the socket with these addresses, with the entry that the kernel would have for it in this state
+ * (TCP_ESTABLISHED ...).
+ */
+struct connstate_record connstate_assume(uint8_t family, uint8_t proto, const struct conntrack_tuple *socket,
+					 int state, enum conntrack_direction sends);
+
+#endif

@@ -133,7 +133,7 @@ void vips_xdp_apply(struct datapath *dp)
 
 const char *vips_xdp_reason(const struct vip *v)
 {
-	if (xdp_is_wanted(v->xdp_choice) == !strcmp(v->xdp, "none"))
+	if (v->xdp_choice != XDP_REFUSED && xdp_is_wanted(v->xdp_choice) == !strcmp(v->xdp, "none"))
 		return "XDP changes in this node's next turn";
 	return xdp_choice_text(v->xdp_choice);
 }

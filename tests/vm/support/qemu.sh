@@ -105,6 +105,8 @@ processor()
 describe_machine()
 {
 	local role=$1 memory=$NODE_MEMORY cpus=$NODE_CPUS kernel=$KERNEL initrd=$INITRAMFS layer file i
+	local net=dgram,local.type=unix,local.path=net.sock,remote.type=unix,remote.path=switch.sock
+	[ "${OFFLOADS-}" != 1 ] || net=tap,vnet_hdr=on,script=$here/support/tap-up,downscript=no
 	[ "$role" = node ] || memory=$CLIENT_MEMORY cpus=${CLIENT_CPUS:-1}
 	layer=$(cat layer)
 	for file in ${BASE:+"$BASE"/usr/lib/modules/*/vmlinuz} ${layer:+"$layer"/usr/lib/modules/*/vmlinuz}; do
@@ -113,14 +115,14 @@ describe_machine()
 		initrd=$(initramfs "$(basename "${file%/vmlinuz}")" "${file%/lib/modules/*}")
 	done
 	read -ra machine < <(processor)
-	variant=$role-$(digest <<<"${machine[*]} $memory $cpus $layer $STAGE")
+	variant=$role-$(digest <<<"${machine[*]} $memory $cpus $layer $STAGE $net")
 	images=("$kernel" "$initrd" "$ROOT_IMAGE")
 	machine+=(-nodefaults -no-user-config -display none -no-reboot -m "$memory" -smp "$cpus" "${BOARD[@]}" -rtc base=utc
 		-kernel "$kernel" -initrd "$initrd" -serial file:console.new -qmp "unix:qmp.sock,server=on,wait=off"
 		-device virtio-rng-pci -device "virtio-serial-pci,max_ports=$((CHANNELS + 1))"
 		-fsdev "local,id=share,path=share,security_model=none,multidevs=remap"
 		-device "virtio-9p-pci,fsdev=share,mount_tag=share"
-		-netdev "dgram,id=net0,local.type=unix,local.path=net.sock,remote.type=unix,remote.path=switch.sock"
+		-netdev "$net,id=net0"
 		-device "virtio-net-pci,netdev=net0,romfile=")
 	for ((i = 0; i < CHANNELS; i++)); do
 		machine+=(-chardev "socket,id=c$i,path=netssi.$i.sock,server=on,wait=off"

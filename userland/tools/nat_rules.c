@@ -32,6 +32,7 @@ struct walk {
 	uint8_t header[sizeof(struct ip6_hdr)];
 	size_t daddr, daddr_end; /* the known part of `header` */
 	char dev[IFNAMSIZ];
+	uint32_t ifindex;
 	messages_t rules;
 	nat_rule_fn *fn;
 	void *arg;
@@ -137,7 +138,7 @@ static void load_meta(const struct walk *w, struct outcome *o, const struct nlat
 	else if (key == NFT_META_IIFNAME && *w->dev)
 		load(o, w->dev, sizeof(w->dev));
 	else if (key == NFT_META_IIF && *w->dev)
-		load(o, &(uint32_t){if_nametoindex(w->dev)}, sizeof(uint32_t));
+		load(o, &w->ifindex, sizeof(w->ifindex));
 }
 
 static void apply_mask(struct outcome *o, const struct nlattr *data)
@@ -253,6 +254,7 @@ int nat_rules_for_vip(const char *vip, const char *dev, nat_rule_fn *fn, void *a
 	struct walk w = {.family = six ? NFPROTO_IPV6 : NFPROTO_IPV4,
 			 .daddr = six ? offsetof(struct ip6_hdr, ip6_dst) : offsetof(struct iphdr, daddr),
 			 .daddr_end = six ? sizeof(struct ip6_hdr) : sizeof(struct iphdr),
+			 .ifindex = if_nametoindex(dev),
 			 .fn = fn,
 			 .arg = arg};
 	messages_t chains = {0};

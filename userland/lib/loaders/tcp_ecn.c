@@ -37,7 +37,9 @@ static struct tcp_ecn *load(bool restores)
 	name_algorithm(skel);
 	bpf_map__set_autocreate(skel->maps.ecn_algorithm, restores);
 	bpf_object__for_each_program(prog, skel->obj)
+	{
 		bpf_program__set_autoload(prog, restores || prog == skel->progs.ecn_list);
+	}
 	if (!tcp_ecn__load(skel))
 		skel->links.ecn_list = bpf_program__attach_iter(skel->progs.ecn_list, NULL);
 	if (skel->links.ecn_list && restores)

@@ -163,7 +163,10 @@ static int read_entry(const struct nlmsghdr *nlh, void *entry)
 {
 	const struct nlattr *a;
 
-	mnl_attr_for_each(a, nlh, sizeof(struct nfgenmsg)) read_attribute(entry, a);
+	mnl_attr_for_each(a, nlh, sizeof(struct nfgenmsg))
+	{
+		read_attribute(entry, a);
+	}
 	return MNL_CB_OK;
 }
 

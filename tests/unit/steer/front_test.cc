@@ -109,6 +109,57 @@ TEST(FrontPlan, ConvergesAfterRandomChanges)
 	}
 }
 
+TEST(FrontPlan, OnlyABetterRoleReplacesTheDirector)
+{
+	Seats s(1, 3);
+
+	s.settle();
+	uint16_t first = s[0].holder, backup = s[0].deputy, third = 6 - first - backup;
+
+	s[0].role[first] = s[0].role[backup] = s[0].role[third] = SERVE_BACKEND;
+	EXPECT_EQ(s.settle(), 0);
+	EXPECT_EQ(s[0].deputy, 0);
+	s[0].role[third] = SERVE_UNPROVEN;
+	s.set(third, FIT_DRAINED);
+	EXPECT_EQ(s.settle(), 1);
+	EXPECT_EQ(s[0].holder, third);
+	s.set(third, FIT_GOOD);
+	s[0].role[first] = SERVE_ALL;
+	EXPECT_EQ(s.settle(), 0) << "a repair must not cause a takeover";
+	EXPECT_EQ(s[0].deputy, first);
+}
+
+/* Nodes 1 and 2 run release 0.5, and take a VIP whenever their plan, which has no roles, names them. */
+TEST(FrontPlan, ConvergesWithNodesThatIgnoreTheRoles)
+{
+	std::mt19937 rnd(11);
+
+	for (int i = 0; i < 300; i++) {
+		Seats s(1 + rnd() % 8, 5);
+		bool moved = true;
+
+		for (auto &seat : s) {
+			seat.holder = rnd() % 6;
+			for (uint16_t node = 3; node <= 5; node++)
+				seat.role[node] = rnd() % SERVE_ROLES;
+		}
+		for (int steps = 0; moved; steps++) {
+			ASSERT_LT(steps, 100) << "case " << i;
+			front_plan(s.data(), s.size());
+			moved = false;
+			for (auto &seat : s) {
+				ASSERT_TRUE(seat.nominee > 2 || seat.next == seat.nominee);
+				if (!moved && seat.next != seat.holder) {
+					seat.holder = seat.next;
+					moved = true;
+				}
+			}
+		}
+		for (auto &seat : s)
+			EXPECT_LT(seat.role[seat.holder], SERVE_BACKEND);
+	}
+}
+
 /* Models a node that probes for flooding, and a switch that floods at most `limit` frames per second. */
 struct Segment {
 	flood_record r{};

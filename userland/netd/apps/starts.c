@@ -25,7 +25,7 @@
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/datapath/links.h"
+#include "userland/netd/datapath/serve.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/member/member_level.h"
@@ -427,8 +427,7 @@ static void start_claim(struct start *s)
 	if (s->state == START_WAITS && shadow_is_taking_over(&n->sets, s->name))
 		return; /* the shadow has the memory, and so precedes a standby */
 	if ((verdict != RULES_ALLOW ||
-	     (is_standby(s) &&
-	      vip_mask_with_link_lost_on_node(n->datapath, member_own_node_number(n->member)))) &&
+	     (is_standby(s) && vip_mask_given_up_by_node(n->datapath, member_own_node_number(n->member)))) &&
 	    standby_yields(s)) {
 		start_step(s, START_POSTPONED);
 		return;

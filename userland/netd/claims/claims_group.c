@@ -18,7 +18,7 @@
 #include <ssi/dip_steer.h>
 
 #include "userland/netd/datapath/datapath_groups.h"
-#include "userland/netd/datapath/links.h"
+#include "userland/netd/datapath/serve.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -67,7 +67,7 @@ static uint16_t weight_of(struct netd *n, const struct port_claim_key *k, const 
 	struct app_record a;
 
 	if (v->flags & PORT_QUIET || !v->share || member_node_is_drained(n->member, v->node) ||
-	    vip_mask_with_link_lost_on_node(n->datapath, v->node) & 1u << k->vip ||
+	    vip_mask_given_up_by_node(n->datapath, v->node) & 1u << k->vip ||
 	    (tables_read_app_record(&n->sets, v->app, &a, NULL) && a.flags & (APP_FROZEN | APP_FAILING)))
 		return 0;
 	return (uint16_t)(v->share - 1);
@@ -553,7 +553,7 @@ static void app_updated(void *arg, const struct kddm_object *old, const struct k
 
 static const struct kddm_observer_ops app_linker = {.update = app_updated};
 
-/* A node may have been drained or resumed, or have lost or regained a link. */
+/* A node may have been drained or resumed, or its ability to serve a VIP may have changed. */
 static void conf_changed(void *arg, const struct kddm_object *obj)
 {
 	if (!history_owns(obj))

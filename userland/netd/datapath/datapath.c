@@ -16,6 +16,7 @@
 #include "group_heartbeat.h"
 #include "ephemeral_ports.h"
 #include "reach.h"
+#include "serve.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/vip_rules.h"
@@ -408,7 +409,7 @@ json_t *datapath_status_json(struct datapath *dp)
 	json_array_append_new(problems, vips_hooks_problem(dp));
 	json_array_append_new(problems, vips_host_describe_problem(dp));
 	director_append_status_problems(dp, problems);
-	reachability_append_status_problems(dp, problems);
+	serve_append_status_problems(dp, problems);
 	json_object_set_new(o, "problems", problems);
 	return o;
 }

@@ -9,6 +9,7 @@
 #include "datapath_int.h"
 #include "userland/netd/datapath/director/front.h"
 #include "group_heartbeat.h"
+#include "serve.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/bpf/dip_groups.h"
 #include "userland/netd/sets/kddm_write.h"
@@ -257,6 +258,28 @@ static uint16_t group_moves_to(struct datapath *dp, const struct group *g)
 	return 0;
 }
 
+/*
+ * In director mode, a packet visits the backends that may have its connection one after the other. It must
+ * bypass those on a node that cannot serve the VIP, although their heartbeats continue.
+ */
+static bool is_bypassed(const struct datapath *dp, const struct vip *v, uint32_t node)
+{
+	return node && node != datapath_own_node_number(dp) && v->flags & DIP_VIP_FRONT &&
+	       vip_mask_given_up_by_node(dp, node) & 1u << v->value.index;
+}
+
+/* If no backend would remain, one that only misses heartbeats is the better guess. */
+static uint32_t list_silent(const struct datapath *dp, const struct group *g, bool pulses)
+{
+	uint32_t bypassed = 0, silent = 0;
+
+	for (int i = 0; i < RING_MEMBERS; i++) {
+		bypassed |= is_bypassed(dp, g->vip, g->view.node[i]) ? 1u << i : 0;
+		silent |= pulses && group_heartbeat_silent(dp, g->view.node[i]) ? 1u << i : 0;
+	}
+	return bypassed && !(g->view.claimed & ~(bypassed | silent)) ? bypassed : bypassed | silent;
+}
+
 static void group_write(struct datapath *dp, struct group *g, bool held)
 {
 	struct dip_table_pointers *mem = dip_bpf_get_tables(dp->bpf);
@@ -265,8 +288,7 @@ static void group_write(struct datapath *dp, struct group *g, bool held)
 	struct dip_group table;
 	int place;
 
-	for (int i = 0; i < RING_MEMBERS && pulses; i++)
-		g->view.silent |= group_heartbeat_silent(dp, g->view.node[i]) ? 1u << i : 0;
+	g->view.silent = list_silent(dp, g, pulses);
 	untold = group_update_backup(dp, g);
 	place = port_ring_build_datapath_table(&g->ring, &g->view, &table);
 	dp->groups.untold = (dp->groups.untold & ~bit) | (untold ? bit : 0);

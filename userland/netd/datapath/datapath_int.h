@@ -22,6 +22,7 @@
  *   vips_xdp.c          enables native XDP, one node at a time
  *   front.h             VIPs in director mode
  *   reach.h             tests that clients reach the VIPs
+ *   serve.h             whether a node can serve a VIP
  *   vips_cmd.c          the commands vip-add and vip-del
  *   vips_list.h         the command vips
  *   vips_check.c        checks that this node can expose a VIP

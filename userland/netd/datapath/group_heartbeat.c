@@ -307,6 +307,10 @@ static bool find_unreachable(struct group_heartbeat *p)
 		if (partner->state == PARTNER_SILENT)
 			p->silent_ns = now;
 	}
+	/* A backend is also bypassed while its node cannot serve the VIP. */
+	for (uint64_t left = p->dp->groups.pulsed; left; left &= left - 1)
+		if (dip_bpf_get_tables(p->dp->bpf)->groups[__builtin_ctzll(left)].silent)
+			p->silent_ns = now;
 	return news;
 }
 

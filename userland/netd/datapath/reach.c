@@ -1,39 +1,30 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Only a test that the other node reports as done counts, so a slow or stopped node never causes an
- * alarm. The count starts again whenever the VIP's mode, director or interface changes.
- *
- * After a missed probe, this node watches its interface, and the other node sends two more frames: a probe
- * to this node's own address, and a resolution request. Which of the three arrive shows the cause. If only
- * the request does, the network filters the probe's IP protocol, which says nothing about clients.
+ * The tests run in passes, one at a time, because the data path counts the probes of all senders together.
+ * A pass has a test with the director, with each node whose last test failed, and with further nodes in
+ * turn until one test succeeds. A healthy node thus runs two tests, and a node that is cut off tries all.
  */
 #include "reach.h"
 
 #include <errno.h>
 #include <stdlib.h>
-#include <unistd.h>
-
-#include <ssi/dip_reasons.h>
 
 #include "datapath_int.h"
-#include "userland/lib/kernel/net/tcx.h"
-#include "userland/lib/util/json_fields.h"
+#include "reach_outside.h"
+#include "reach_test.h"
+#include "serve.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/datapath/director/front_hooks.h"
-#include "userland/netd/host/mac.h"
-#include "userland/netd/host/vips_frame.h"
 
-#define TICK_MS	    500
-#define EVERY_MS    5000
-#define AGAIN_MS    1000 /* after a failed test */
-#define ASK_MS	    3000
-#define FILTERED_MS 300000 /* how long missed probes are ignored on a network that filters them */
-#define FAILURES    5	   /* consecutive failed tests that make a fault */
-#define RESOLVERS   3	   /* all nodes answer for the shared MAC, so only the first few test that */
+#define TICK_MS	  500
+#define EVERY_MS  5000
+#define AGAIN_MS  1000 /* while tests fail here or on another node */
+#define DOUBT_MS  10000
+#define ASK_MS	  3000
+#define FAILURES  5 /* consecutive failures that make a fault */
+#define WITNESSES 3 /* testers that suffice to show a fault of this node itself */
 
-/* What a series of tests depends on. It has no padding, so that memcmp() can compare it. */
+/* A test is void if this changes meanwhile. It has no padding, so that memcmp() can compare it. */
 struct setup {
-	uint64_t since_ms;
 	uint32_t flags, director;
 	int ifindex;
 	enum vip_hooks hooks;
@@ -41,20 +32,32 @@ struct setup {
 	uint16_t mode;
 };
 
+struct pass {
+	uint64_t began_ms;
+	struct node_set asked;
+	bool has_passed;	  /* one of the tests has succeeded */
+	bool has_turned;	  /* a node has been asked because it was its turn */
+	unsigned int own_faults;  /* tests whose packets arrived, and which failed nevertheless */
+	struct fault_entry fault; /* the most telling failure */
+};
+
+enum step { STEP_IDLE, STEP_TESTING, STEP_VOID };
+
 /* The tests of one VIP. */
 struct series {
 	struct reach *reach;
+	uint64_t since_ms;  /* identifies the VIP */
 	struct setup setup; /* all zero while the VIP cannot be tested */
-	uint64_t due_ms, filtered_until_ms;
-	unsigned int turn, failures;
-	int tap; /* socket that watches the interface, or -1 */
-	struct vip_reachability_fault fault;
-	struct {
-		uint32_t node; /* 0 if no test is running */
-		struct link_entry link;
-		bool resolves, void_result;
-		uint64_t probes;
-	} test;
+	enum step step;
+	struct pass pass;
+	struct reach_test test;
+	struct reach_outside outside;
+	struct reach_results results;
+	uint64_t doubted_until_ms;
+	unsigned int turn;
+	unsigned int failed_passes;
+	uint8_t missed[NODES_MAX + 1]; /* consecutive tests in which nothing arrived from that node */
+	unsigned int most_missed;
 };
 
 struct reach {
@@ -69,15 +72,143 @@ static const struct vip *vip_of(const struct series *s)
 	return &s->reach->dp->vips[s - s->reach->series];
 }
 
-/* A dip module of an earlier release counts a probe as any other unknown protocol. */
-static uint64_t count_probes(const struct datapath *dp, const struct vip *v)
+static uint64_t now_of(const struct series *s)
 {
-	struct dip_stats stats;
-	const __u64 *in = stats.reason[DIP_IN];
+	return uv_now(s->reach->dp->netd->loop);
+}
 
-	dip_bpf_read_vip_stats(dp->bpf, v->slot, &stats);
-	return in[DIP_R_PROBE] + in[DIP_R_PROTO_HOME] + in[DIP_R_PROTO_NOT_HOME] + in[DIP_R_FORWARD_AGAIN] +
-	       in[DIP_R_LEASE_EXPIRED];
+/* ---- accumulating the results ---- */
+
+/* The text names the tester, so it is kept while the cause stays the same. */
+static void set_fault(struct series *s, struct fault_entry found)
+{
+	struct ipaddr addr = vip_ip_address(vip_of(s));
+
+	if (found.fault == s->results.fault.fault)
+		return;
+	if (found.fault)
+		log_err("clients cannot reach %s on this node: %s", ipaddr_text(&addr), found.text);
+	else if (vip_of(s)->used)
+		log_notice("the test of %s no longer fails", ipaddr_text(&addr));
+	s->results.fault = found;
+	s->results.tests.fault = found.fault;
+	director_schedule_selection(s->reach->dp);
+}
+
+static bool is_between_nodes(enum serve_fault fault)
+{
+	return fault == FAULT_SEGMENT || fault == FAULT_TUNNEL || fault == FAULT_PEER;
+}
+
+/* Silence from a node that cannot serve is no fault of this one, unless all other hosts are silent too. */
+static bool is_testers_fault(const struct series *s, enum serve_fault fault)
+{
+	return fault == FAULT_PEER ||
+	       (is_between_nodes(fault) && s->results.tests.outside != OUTSIDE_SILENT &&
+		serve_state_of(s->reach->dp, vip_of(s), s->test.node).role == SERVE_NOTHING);
+}
+
+static void record_test(struct series *s, struct fault_entry result)
+{
+	uint8_t *missed = &s->missed[s->test.node];
+	struct pass *p = &s->pass;
+
+	*missed = is_between_nodes(result.fault) ? *missed + (*missed < FAILURES) : 0;
+	p->has_passed |= !result.fault;
+	if (result.fault && !is_between_nodes(result.fault)) {
+		p->own_faults++;
+		p->fault = result;
+	} else if (result.fault && !p->own_faults && !is_testers_fault(s, result.fault)) {
+		p->fault = result;
+	}
+	if (*missed)
+		reach_test_watch(&s->test, vip_of(s), true);
+}
+
+/* Forgets the nodes that have lost their link or left. A node whose netd is stopped keeps its count. */
+static void update_misses(struct series *s)
+{
+	struct link_entry link;
+
+	s->most_missed = 0;
+	for (uint32_t node = 1; node <= NODES_MAX; node++) {
+		if (s->missed[node] && !link_entry_get(s->reach->dp, vip_of(s), node, &link))
+			s->missed[node] = 0;
+		node_set_put(&s->results.tests.misses, node, s->missed[node] == FAILURES);
+		if (s->missed[node] > s->most_missed)
+			s->most_missed = s->missed[node];
+	}
+}
+
+/* One failure is no reason for doubt, because a network that filters the probes causes it regularly. */
+static bool has_doubt(const struct series *s)
+{
+	return s->most_missed > 1 || (s->failed_passes > 1 && s->results.fault.fault != FAULT_CONFLICT);
+}
+
+static bool must_watch(const struct series *s, enum serve_fault fault)
+{
+	return s->most_missed || (fault && fault < FAULT_ROUTING);
+}
+
+static void end_pass(struct series *s)
+{
+	struct fault_entry found = s->pass.has_passed ? (struct fault_entry){} : s->pass.fault;
+	struct serve_evidence was = s->results.tests, *is = &s->results.tests;
+
+	s->step = STEP_IDLE;
+	s->results.passes++;
+	s->failed_passes = found.fault ? s->failed_passes + 1 : 0;
+	if (!found.fault || s->failed_passes >= FAILURES)
+		set_fault(s, found);
+	update_misses(s);
+	reach_test_watch(&s->test, vip_of(s), must_watch(s, found.fault));
+	if (has_doubt(s) || now_of(s) < s->doubted_until_ms) {
+		is->outside = reach_outside_ask(&s->outside, s->reach->dp, vip_of(s)) ?: is->outside;
+	} else {
+		reach_outside_end(&s->outside);
+		is->outside = OUTSIDE_UNKNOWN;
+	}
+	if (memcmp(&was, is, sizeof(was)))
+		director_schedule_selection(s->reach->dp);
+}
+
+/* ---- following the VIP ---- */
+
+static void interrupt(struct series *s)
+{
+	if (s->step == STEP_TESTING)
+		s->step = STEP_VOID;
+	s->pass = (struct pass){.began_ms = now_of(s) + AGAIN_MS - EVERY_MS};
+	s->test.filtered_until_ms = 0;
+	reach_test_watch(&s->test, NULL, false);
+}
+
+static void forget_results(struct series *s)
+{
+	set_fault(s, (struct fault_entry){});
+	reach_outside_end(&s->outside);
+	memset(s->missed, 0, sizeof(s->missed));
+	s->results.tests = (struct serve_evidence){};
+	s->failed_passes = s->most_missed = 0;
+}
+
+/* A restart of netd repairs no network, so the published results hold until a test contradicts them. */
+static void resume_results(struct series *s)
+{
+	const struct datapath *dp = s->reach->dp;
+	uint32_t self = datapath_own_node_number(dp);
+	struct fault_entry fault = fault_entry_get(dp, vip_of(s), self);
+	struct serve_entry e = serve_entry_get(dp, vip_of(s), self);
+
+	if (fault.fault == FAULT_LINK)
+		return;
+	s->results.fault = fault;
+	s->results.tests = (struct serve_evidence){fault.fault, e.outside, e.misses};
+	s->failed_passes = fault.fault ? FAILURES : 0;
+	for (uint32_t node = 1; node <= NODES_MAX; node++)
+		s->missed[node] = node_set_has(&e.misses, node) ? FAILURES : 0;
+	update_misses(s);
 }
 
 static struct setup setup_of(const struct datapath *dp, const struct vip *v)
@@ -87,161 +218,37 @@ static struct setup setup_of(const struct datapath *dp, const struct vip *v)
 	if (!dp->synced || !dp->bpf || !v->exposed || !v->link.carrier || dp->lease_ns <= uv_hrtime() ||
 	    dp->xdp_turn.step == TURN_LINK || director_selection_is_pending(dp, v))
 		return s;
-	s = (struct setup){v->value.since_ms,		v->flags,
-			   front_entry_get(dp, v).node, v->link.index,
-			   .mode = v->value.mode,	.hooks = v->hooks};
+	s = (struct setup){v->flags, front_entry_get(dp, v).node, v->link.index, v->hooks,
+			   .mode = v->value.mode};
 	memcpy(s.mac, v->link.mac, sizeof(s.mac));
 	return s;
 }
 
-/* ---- evaluating a test ---- */
-
-__attribute__((format(printf, 2, 3))) static struct vip_reachability_fault fault(enum reach_cause cause,
-										 const char *fmt, ...)
+/* The results outlast a change of the director, which they may have caused. */
+static void follow_vip(struct series *s)
 {
-	struct vip_reachability_fault f = {.cause = cause};
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(f.text, sizeof(f.text), fmt, ap);
-	va_end(ap);
-	return f;
-}
-
-static bool is_tunnelled(const struct series *s)
-{
-	return vip_of(s)->far || s->test.link.far || vip_of(s)->value.mode == VIP_TUNNEL;
-}
-
-static const uint8_t *mac_for_clients(const struct vip *v)
-{
-	return v->flags & DIP_VIP_FRONT ? v->link.mac : v->value.mac;
-}
-
-static struct vip_reachability_fault explain_missed_probe(struct series *s, const char *from)
-{
+	const struct datapath *dp = s->reach->dp;
 	const struct vip *v = vip_of(s);
-	struct ipaddr addr = vip_ip_address(v);
-	bool watched = s->tap >= 0;
-	unsigned int seen = watched ? vips_frame_tap_read(s->tap, &addr, s->test.link.mac) : 0;
-	char name[TCX_NAME_SIZE], mac[MAC_TEXT];
+	struct setup is = setup_of(dp, v);
 
-	if (seen & TAP_PROBE && tcx_ahead(v->link.index, false, name))
-		return fault(REACH_TC_ORDER,
-			     "the BPF program %s takes the packets on %s before the data path", name,
-			     v->link.name);
-	if (seen & TAP_PROBE)
-		return fault(REACH_NOT_STEERED, "packets arrive on %s, but the data path does not see them",
-			     v->link.name);
-	if (is_tunnelled(s))
-		return fault(REACH_TUNNEL, "packets from %s do not arrive through the tunnel", from);
-	if (seen & TAP_CONTROL)
-		return fault(REACH_SWITCH, "the network does not deliver packets for it with the MAC %s",
-			     mac_text(mac_for_clients(v), mac));
-	if (seen & TAP_RESOLVE || (watched && director_takeover_hooks_exist())) {
-		s->filtered_until_ms = uv_now(s->reach->dp->netd->loop) + FILTERED_MS;
-		return (struct vip_reachability_fault){};
+	if (dp->synced && s->since_ms != v->value.since_ms) {
+		s->since_ms = v->value.since_ms;
+		interrupt(s);
+		forget_results(s);
+		if (v->used)
+			resume_results(s);
 	}
-	return fault(REACH_SEGMENT, "no frame from %s arrives on %s", from, v->link.name);
-}
-
-/* With a director, a reply from elsewhere alone is that of a proxy, as in virtual networks. */
-static struct vip_reachability_fault check_resolution(const struct vip *v, bool resolved, const char *other,
-						      const char *from)
-{
-	int ignore;
-
-	if (other && (resolved || !(v->flags & DIP_VIP_FRONT)))
-		return fault(REACH_CONFLICT, "%.17s %sanswers ARP for it", other, resolved ? "also " : "");
-	if (resolved || other)
-		return (struct vip_reachability_fault){};
-	ignore = vips_host_read_arp_ignore_sysctl(v);
-	if (ignore > 2)
-		return fault(REACH_RESOLUTION, "ARP requests get no answer, because arp_ignore is %d",
-			     ignore);
-	return fault(REACH_RESOLUTION, "%s from %s get no answer",
-		     v->key.family == DIP_INET ? "ARP requests" : "neighbour solicitations", from);
-}
-
-static struct vip_reachability_fault evaluate(struct series *s, const struct ipaddr *client, json_t *answer)
-{
-	struct datapath *dp = s->reach->dp;
-	const char *from = datapath_node_name(dp, s->test.node);
-	const struct vip *v = vip_of(s);
-	struct ipaddr addr = vip_ip_address(v);
-
-	if (count_probes(dp, v) == s->test.probes && uv_now(dp->netd->loop) >= s->filtered_until_ms)
-		return explain_missed_probe(s, from);
-	if (!is_tunnelled(s) && !rtnl_route_is_local(dp->rtnl, client, &addr, v->link.index))
-		return fault(REACH_ROUTING, "the kernel's routing does not accept its packets on %s",
-			     v->link.name);
-	if (!s->test.resolves)
-		return (struct vip_reachability_fault){};
-	return check_resolution(v, field_true(answer, "resolved"), field_string(answer, "other"), from);
-}
-
-static void watch_interface(struct series *s, bool on)
-{
-	if (on && s->tap < 0)
-		s->tap = vips_frame_tap(s->setup.ifindex);
-	if (on || s->tap < 0)
-		return;
-	close(s->tap);
-	s->tap = -1;
-}
-
-/* The text names the node that tested, so it is kept while the cause stays the same. */
-static void record(struct series *s, struct vip_reachability_fault found)
-{
-	struct ipaddr addr = vip_ip_address(vip_of(s));
-
-	s->failures = found.cause ? s->failures + 1 : 0;
-	watch_interface(s, found.cause && found.cause < REACH_ROUTING);
-	if (found.cause == s->fault.cause || (found.cause && s->failures < FAILURES))
-		return;
-	if (found.cause)
-		log_err("clients cannot reach %s on this node: %s", ipaddr_text(&addr), found.text);
-	else if (vip_of(s)->used)
-		log_notice("the test of %s no longer fails", ipaddr_text(&addr));
-	s->fault = found;
-	director_schedule_selection(s->reach->dp);
-}
-
-static void check_setup(struct series *s)
-{
-	struct setup is = setup_of(s->reach->dp, vip_of(s));
-
-	if (!memcmp(&is, &s->setup, sizeof(is)))
-		return;
-	record(s, (struct vip_reachability_fault){});
+	if (v->used && dp->synced && (v->link_lost || (!v->exposed && !datapath_state_busy(dp->state))))
+		forget_results(s);
+	if (v->flags & DIP_VIP_FRONT && s->setup.ifindex && !(s->setup.flags & DIP_VIP_FRONT) &&
+	    s->results.fault.fault == FAULT_SWITCH) /* the shared MAC is no longer in use */
+		forget_results(s);
+	if (memcmp(&is, &s->setup, sizeof(is)))
+		interrupt(s);
 	s->setup = is;
-	s->test.void_result = true;
-	s->filtered_until_ms = 0;
-	s->due_ms = uv_now(s->reach->dp->netd->loop) + AGAIN_MS;
 }
 
-static void on_answer(void *arg, int status, json_t *answer)
-{
-	const char *from = field_string(answer, "from");
-	struct series *s = arg;
-	struct reach *r = s->reach;
-	struct ipaddr client;
-
-	r->refs--;
-	if (!r->dp) {
-		if (!r->refs)
-			free(r);
-		return;
-	}
-	check_setup(s);
-	if (!s->test.void_result && from && ipaddr_parse(from, &client))
-		record(s, evaluate(s, &client, answer));
-	if (!s->test.void_result)
-		s->due_ms = uv_now(r->dp->netd->loop) + (s->failures ? AGAIN_MS : EVERY_MS);
-	s->test.node = 0;
-}
-
-/* ---- starting a test ---- */
+/* ---- passes ---- */
 
 /* Lists the other nodes that can act as a client. *before is the number of those that precede this node. */
 static size_t list_clients(const struct datapath *dp, const struct vip *v, uint32_t nodes[NODES_MAX],
@@ -265,47 +272,72 @@ static size_t list_clients(const struct datapath *dp, const struct vip *v, uint3
 	return n;
 }
 
-/* Takeover hooks mean that the network does not find the director by address resolution. */
-static bool must_resolve(const struct series *s, size_t before)
+/* Returns 0 at the end of the pass. */
+static uint32_t next_tester(struct series *s, const uint32_t *nodes, size_t n, size_t before)
 {
-	if (is_tunnelled(s))
-		return false;
-	if (!(s->setup.flags & DIP_VIP_FRONT))
-		return before < RESOLVERS;
-	return s->setup.director == datapath_own_node_number(s->reach->dp) &&
-	       !director_takeover_hooks_exist();
+	struct pass *p = &s->pass;
+
+	for (size_t i = 0; i < n; i++)
+		if ((s->missed[nodes[i]] || nodes[i] == s->setup.director) &&
+		    !node_set_has(&p->asked, nodes[i]))
+			return nodes[i];
+	if ((p->has_turned && p->has_passed && !s->missed[s->test.node]) || p->own_faults >= WITNESSES)
+		return 0;
+	for (size_t i = 0; i < n; i++) {
+		uint32_t node = nodes[(before + s->turn + i) % n];
+
+		if (node_set_has(&p->asked, node))
+			continue;
+		s->turn += i + 1;
+		p->has_turned = true;
+		return node;
+	}
+	return 0;
 }
 
-/* The other nodes take turns, so that a fault of one of them does not fail consecutive tests. */
-static void begin_test(struct series *s)
+static void on_answer(void *arg, int status, json_t *answer);
+
+static void continue_pass(struct series *s)
 {
 	struct datapath *dp = s->reach->dp;
-	const struct vip *v = vip_of(s);
-	struct ipaddr addr = vip_ip_address(v);
 	uint32_t nodes[NODES_MAX];
-	size_t before, n = list_clients(dp, v, nodes, &before);
-	char mac[MAC_TEXT];
+	size_t before, n = list_clients(dp, vip_of(s), nodes, &before);
+	uint32_t node = next_tester(s, nodes, n, before);
 	json_t *request;
 
-	if (!n) {
-		record(s, (struct vip_reachability_fault){});
-		s->due_ms = uv_now(dp->netd->loop) + EVERY_MS;
+	if (!node) {
+		end_pass(s);
 		return;
 	}
-	s->test.node = nodes[(before + s->turn++) % n];
-	link_entry_get(dp, v, s->test.node, &s->test.link);
-	s->test.resolves = must_resolve(s, before);
-	s->test.void_result = false;
-	s->test.probes = count_probes(dp, v);
-	if (s->tap >= 0) /* discard earlier frames */
-		vips_frame_tap_read(s->tap, &addr, s->test.link.mac);
-	request = json_pack("{si,sI,ss,sb,ss*}", "index", v->value.index, "since",
-			    (json_int_t)v->value.since_ms, "mac", mac_text(mac_for_clients(v), mac),
-			    "resolve", s->test.resolves || s->tap >= 0, "control",
-			    s->tap >= 0 ? ipaddr_text(&v->own) : NULL);
+	node_set_put(&s->pass.asked, node, true);
+	request = reach_test_begin(&s->test, dp, vip_of(s), node, before);
+	json_object_set_new(request, "doubt", json_boolean(has_doubt(s)));
+	s->step = STEP_TESTING;
 	s->reach->refs++;
-	peer_call(dp->netd->peers, s->test.node, REACH_REQUEST, request, ASK_MS, on_answer, s);
+	peer_call(dp->netd->peers, node, REACH_REQUEST, request, ASK_MS, on_answer, s);
 	json_decref(request);
+}
+
+static void on_answer(void *arg, int status, json_t *answer)
+{
+	struct series *s = arg;
+	struct reach *r = s->reach;
+	struct fault_entry result;
+
+	r->refs--;
+	if (!r->dp) {
+		if (!r->refs)
+			free(r);
+		return;
+	}
+	follow_vip(s);
+	if (s->step == STEP_VOID) {
+		s->step = STEP_IDLE;
+		return;
+	}
+	if (reach_test_end(&s->test, r->dp, vip_of(s), answer, &result))
+		record_test(s, result);
+	continue_pass(s);
 }
 
 static void on_tick(void *arg)
@@ -313,17 +345,33 @@ static void on_tick(void *arg)
 	struct reach *r = arg;
 
 	for (struct series *s = r->series; s < r->series + DATAPATH_VIPS; s++) {
-		check_setup(s);
-		if (s->setup.ifindex && !s->test.node && uv_now(r->dp->netd->loop) >= s->due_ms)
-			begin_test(s);
+		bool hurries = s->most_missed || s->failed_passes || now_of(s) < s->doubted_until_ms;
+
+		follow_vip(s);
+		if (!s->setup.ifindex || s->step != STEP_IDLE ||
+		    now_of(s) - s->pass.began_ms + TICK_MS / 2 < (hurries ? AGAIN_MS : EVERY_MS))
+			continue;
+		s->pass = (struct pass){.began_ms = now_of(s)};
+		reach_test_watch(&s->test, vip_of(s),
+				 s->test.tap >= 0 || must_watch(s, s->results.fault.fault));
+		continue_pass(s);
 	}
 }
 
-struct vip_reachability_fault reachability_get_local_vip_fault(const struct datapath *dp, const struct vip *v)
+struct reach_results reach_results_of(const struct datapath *dp, const struct vip *v)
 {
-	if (v->link_lost)
-		return (struct vip_reachability_fault){REACH_LINK, "the interface has no link"};
-	return dp->reach ? dp->reach->series[v->value.index].fault : (struct vip_reachability_fault){};
+	struct series *s = dp->reach ? &dp->reach->series[v->value.index] : NULL;
+
+	if (!s)
+		return (struct reach_results){};
+	follow_vip(s);
+	return s->results;
+}
+
+void reach_note_doubt(struct datapath *dp, const struct vip *v)
+{
+	if (dp->reach)
+		dp->reach->series[v->value.index].doubted_until_ms = uv_now(dp->netd->loop) + DOUBT_MS;
 }
 
 int reachability_tests_start(struct datapath *dp)
@@ -334,7 +382,7 @@ int reachability_tests_start(struct datapath *dp)
 		return -ENOMEM;
 	*r = (struct reach){.dp = dp, .refs = 1, .tick = {.every_ms = TICK_MS, .due = on_tick, .arg = r}};
 	for (int i = 0; i < DATAPATH_VIPS; i++)
-		r->series[i] = (struct series){.reach = r, .tap = -1};
+		r->series[i] = (struct series){.reach = r, .test.tap = -1, .outside.fd = -1};
 	beat_start(&r->tick);
 	dp->reach = r;
 	return reachability_peer_test_handler_start(dp);
@@ -348,8 +396,10 @@ void reachability_tests_stop(struct datapath *dp)
 	if (!r)
 		return;
 	beat_stop(&r->tick);
-	for (int i = 0; i < DATAPATH_VIPS; i++)
-		watch_interface(&r->series[i], false);
+	for (int i = 0; i < DATAPATH_VIPS; i++) {
+		reach_test_watch(&r->series[i].test, NULL, false);
+		reach_outside_end(&r->series[i].outside);
+	}
 	dp->reach = NULL;
 	r->dp = NULL;
 	if (!--r->refs)

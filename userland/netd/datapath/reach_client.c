@@ -6,9 +6,11 @@
  *   mac           the MAC that clients should learn; a director's is that of the asking node
  *   resolve       send an ARP request or a neighbour solicitation
  *   control       the asking node's own address, if it is to get a probe too
+ *   doubt         the asking node's tests keep failing
  *
  * The reply follows when the frames have had time to arrive. It has this node's address ("from"), whether
- * the resolution gave `mac` ("resolved"), and any other MAC that it gave ("other").
+ * the resolution gave `mac` ("resolved"), and any other MAC that it gave ("other"). A refusal has
+ * "unsent" if this node is ready but cannot send the frames, which fails the test.
  *
  * The frames have the data path's mark, so that this node does not steer them.
  */
@@ -22,6 +24,7 @@
 #include "datapath_int.h"
 #include "reach.h"
 #include "userland/lib/kernel/net/tcx.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/netd/host/mac.h"
 #include "userland/netd/host/vips_frame.h"
 
@@ -48,10 +51,10 @@ struct reach_client {
 	} sockets[DATAPATH_VIPS];
 };
 
-static void refuse(struct peer_call *call)
+static void refuse(struct peer_call *call, bool unsent)
 {
-	peer_call_send_reply(call, json_pack("{ss,si}", "error", "this node cannot test the VIP now", "code",
-					     CTL_FAILED));
+	peer_call_send_reply(call, json_pack("{ss,si,sb}", "error", "this node cannot test the VIP now",
+					     "code", CTL_FAILED, "unsent", unsent));
 }
 
 /* The data path drops the other nodes' neighbour advertisements before a socket sees them, but counts them. */
@@ -188,14 +191,16 @@ static void on_request(void *arg, uint32_t from, json_t *request, struct peer_ca
 	    !(v = vips_find_by_index(dp, t->index)) || !v->exposed || !v->link.carrier ||
 	    v->value.since_ms != (uint64_t)since) {
 		free(t);
-		refuse(call);
+		refuse(call, false);
 		return;
 	}
+	if (field_true(request, "doubt"))
+		reach_note_doubt(dp, v);
 	read_replies(c, t->index);
 	t->adverts = v->key.family == DIP_INET6 ? adverts(dp) : 0;
 	if (send_frames(c, v, from, t->mac, resolve, &control)) {
 		free(t);
-		refuse(call);
+		refuse(call, true);
 		return;
 	}
 	t->call = call;
@@ -227,7 +232,7 @@ void reachability_peer_test_handler_stop(struct datapath *dp)
 	beat_stop(&c->tick);
 	for (struct test *t; (t = c->tests); free(t)) {
 		c->tests = t->next;
-		refuse(t->call);
+		refuse(t->call, false);
 	}
 	for (int i = 0; i < DATAPATH_VIPS; i++)
 		if (c->sockets[i].ifindex)

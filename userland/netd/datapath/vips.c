@@ -15,6 +15,7 @@
 #include "userland/lib/util/dirs.h"
 #include "userland/netd/datapath/director/front.h"
 #include "ephemeral_ports.h"
+#include "serve.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/undo.h"
@@ -558,12 +559,12 @@ static void purge_tables(struct datapath *dp)
 }
 
 /*
- * Reports whether all VIPs are exposed. While the programs load, the previous netd's state remains in
+ * Reports whether this node serves all VIPs. While the programs load, the previous netd's state remains in
  * effect.
  */
 static void report_serving(struct datapath *dp)
 {
-	bool serving = true;
+	bool serving = !vip_mask_given_up_by_node(dp, datapath_own_node_number(dp));
 
 	if (datapath_state_busy(dp->state))
 		return;

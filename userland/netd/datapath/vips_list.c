@@ -4,12 +4,13 @@
 #include <string.h>
 
 #include "ephemeral_ports.h"
-#include "reach.h"
+#include "serve.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/director/front.h"
 #include "userland/netd/host/mac.h"
+#include "userland/netd/member/member.h"
 
 static const char *const mode_names[] = {"auto", "shared", "front", "tunnel"};
 
@@ -62,9 +63,12 @@ json_t *vip_to_json(struct datapath *dp, const struct vip_key *key, const struct
 		one = node_state(name, answer, v->index);
 		if (strcmp(field_string(one, "state"), "up"))
 			state = "degraded";
+		if (here)
+			serve_add_fields_to_node_json(dp, here,
+						      member_find_node_by_name(dp->netd->member, name), one);
 		json_array_append_new(nodes, one);
 	}
-	if (here && (director_fault_makes_vip_unreachable(dp, here) || reachability_vip_has_fault(dp, here)))
+	if (here && (director_fault_makes_vip_unreachable(dp, here) || serve_vip_has_problem(dp, here)))
 		state = "degraded";
 	if (!dev[0] && v->index < DATAPATH_VIPS)
 		dev = dp->vips[v->index].link.name;

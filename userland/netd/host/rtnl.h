@@ -65,6 +65,9 @@ int rtnl_add_or_del_device_route(struct rtnl *r, bool add, const struct ipaddr *
 				 const struct ipaddr *own);
 int rtnl_add_or_del_neighbour(struct rtnl *r, bool add, int index, const struct ipaddr *addr,
 			      const uint8_t mac[6]);
+/* Calls `fn` for each neighbour on the interface whose MAC the kernel has learned. */
+typedef void rtnl_neighbour_fn(void *arg, const struct ipaddr *addr, const uint8_t mac[6]);
+int rtnl_list_learned_neighbours(struct rtnl *r, int index, uint8_t family, rtnl_neighbour_fn *fn, void *arg);
 /* Adds `mac` to the interface's address filter, or removes it. */
 int rtnl_add_or_del_mac_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6]);
 

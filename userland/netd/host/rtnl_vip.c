@@ -192,6 +192,41 @@ int rtnl_add_or_del_neighbour(struct rtnl *r, bool add, int index, const struct 
 	return rtnl_send_add_or_del_request(r, nlh, add);
 }
 
+struct neighbour_listing {
+	int index;
+	rtnl_neighbour_fn *fn;
+	void *arg;
+};
+
+static int learned_cb(const struct nlmsghdr *nlh, void *arg)
+{
+	const struct ndmsg *ndm = mnl_nlmsg_get_payload(nlh);
+	const struct neighbour_listing *l = arg;
+	const uint8_t *mac = NULL;
+	struct ipaddr dst = {};
+	const struct nlattr *a;
+
+	if (ndm->ndm_ifindex != l->index ||
+	    !(ndm->ndm_state & (NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE)))
+		return MNL_CB_OK;
+	mnl_attr_for_each(a, nlh, sizeof(*ndm))
+	{
+		if (mnl_attr_get_type(a) == NDA_DST)
+			rtnl_parse_addr_attr(a, ndm->ndm_family, &dst);
+		else if (mnl_attr_get_type(a) == NDA_LLADDR && mnl_attr_get_payload_len(a) == 6)
+			mac = mnl_attr_get_payload(a);
+	}
+	if (mac && dst.family)
+		l->fn(l->arg, &dst, mac);
+	return MNL_CB_OK;
+}
+
+int rtnl_list_learned_neighbours(struct rtnl *r, int index, uint8_t family, rtnl_neighbour_fn *fn, void *arg)
+{
+	return dump(r, RTM_GETNEIGH, family == DIP_INET6 ? AF_INET6 : AF_INET, learned_cb,
+		    &(struct neighbour_listing){index, fn, arg});
+}
+
 int rtnl_add_or_del_mac_filter(struct rtnl *r, bool add, int index, const uint8_t mac[6])
 {
 	char buf[MNL_NLMSG_HDRLEN + 128];

@@ -187,6 +187,15 @@ struct vips_frame vips_frame_resolve(const struct ipaddr *own, const struct ipad
 	return nd_frame(&nd, &group, from, true);
 }
 
+bool vips_frame_is_reply(const uint8_t *data, size_t len, const struct ipaddr *addr)
+{
+	if (!vips_frame_owner(data, len, addr) || data[0] & 1) /* an announcement is sent to all */
+		return false;
+	if (addr->family == DIP_INET6)
+		return ((const struct nd_frame *)data)->type == ND_NEIGHBOR_ADVERT;
+	return ((const struct arp_frame *)data)->arp.ar_op == htons(ARPOP_REPLY);
+}
+
 struct vips_frame vips_frame_reach(const struct ipaddr *own, const struct ipaddr *addr, const uint8_t from[6],
 				   const uint8_t to[6])
 {

@@ -40,6 +40,8 @@ int vips_frame_socket(uint8_t family, int ifindex);
 /* Builds the ARP request or neighbour solicitation with which the host `own` resolves `addr`. */
 struct vips_frame vips_frame_resolve(const struct ipaddr *own, const struct ipaddr *addr,
 				     const uint8_t from[6]);
+/* Returns true if the frame is the reply of `addr` to such a request. */
+bool vips_frame_is_reply(const uint8_t *data, size_t len, const struct ipaddr *addr);
 /* Builds a packet of the IP protocol DIP_PROTO_PROBE. */
 struct vips_frame vips_frame_reach(const struct ipaddr *own, const struct ipaddr *addr, const uint8_t from[6],
 				   const uint8_t to[6]);

@@ -2,8 +2,8 @@
 /*
  * A round handles the affected applications one at a time. Each is migrated if its rules allow automatic
  * migrations. Otherwise, or if no node takes it, it is terminated, provided that it is a service that can start
- * on a node with a link, or that a standby waits on one. Nothing flaps: a round starts only after other nodes have been better off for a while, they
- * are the only targets, and no application returns when the link does.
+ * on a node that serves its VIPs, or that a standby waits on one. Nothing flaps: a round starts only after other
+ * nodes have been better off for a while, they are the only targets, and no application returns after a repair.
  */
 #include "evacuate.h"
 
@@ -17,7 +17,7 @@
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/apps/supervisors.h"
 #include "userland/netd/datapath/datapath_ask.h"
-#include "userland/netd/datapath/links.h"
+#include "userland/netd/datapath/serve.h"
 #include "userland/netd/host/beat.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
@@ -26,7 +26,6 @@
 #include "userland/netd/volumes/volumes.h"
 #include "userland/netd/history/history.h"
 
-#define CAUSE	     "the node has lost the link of a VIP"
 #define CHECK_MS     500
 #define HOLD_DOWN_MS 3000  /* a link that renegotiates is back by then */
 #define REPEAT_MS    30000 /* the longest wait between rounds */
@@ -45,14 +44,22 @@ static struct {
 
 static void next_app(struct netd *n);
 
-static uint32_t cut_off(struct netd *n)
+/* Returns why this node cannot serve one of the VIPs. The applications stay on a node that is recovering. */
+static enum serve_fault cut_off(struct netd *n, uint32_t vips)
 {
-	return n->datapath && member_get_own_status(n->member) == MEMBER_LIVE
-		       ? vip_mask_with_link_lost_on_node(n->datapath, member_own_node_number(n->member))
-		       : 0;
+	enum serve_fault fault =
+		serve_reason_for_giving_up(n->datapath, member_own_node_number(n->member), vips);
+
+	return member_get_own_status(n->member) == MEMBER_LIVE && fault != FAULT_RECOVERING ? fault
+											    : FAULT_NONE;
 }
 
-/* Every step checks this again, because the link may have returned meanwhile. */
+static enum serve_fault fault_of_app(struct netd *n, const char *app)
+{
+	return cut_off(n, vip_mask_used_by_app(n->datapath, app));
+}
+
+/* Every step checks this again, because the fault may have ended meanwhile. */
 static bool is_affected(struct netd *n, const char *app, struct app_record *v)
 {
 	struct migration_record m;
@@ -61,13 +68,13 @@ static bool is_affected(struct netd *n, const char *app, struct app_record *v)
 	       v->node == member_own_node_number(n->member) && v->state == APP_RUNNING &&
 	       !(v->flags & APP_FROZEN) &&
 	       (!tables_read_migration_record(&n->sets, app, &m, NULL) || m.step == MOVE_ABORTED) &&
-	       cut_off(n) & vip_mask_used_by_app(n->datapath, app);
+	       fault_of_app(n, app);
 }
 
 static bool can_serve(struct netd *n, uint32_t node)
 {
 	return !(vip_mask_used_by_app(n->datapath, evacuation.app) &
-		 ~vip_mask_with_link_up_on_node(n->datapath, node));
+		 ~vip_mask_served_by_node(n->datapath, node));
 }
 
 /* ---- failover ---- */
@@ -126,20 +133,20 @@ static void on_standbys(void *arg, json_t *answers)
 
 	if (k && is_affected(n, evacuation.app, &v) && !member_failover_off_ms(n->member) &&
 	    (has_useful_standby(n, answers) || service_can_fail_over(n, &v))) {
-		log_warn("terminating application %s, so that a node with a link takes over", evacuation.app);
+		log_warn("terminating application %s, so that another node takes over", evacuation.app);
 		history_record(&(struct event){
 			.important = true,
 			.type = v.flags & APP_SERVICE ? "service" : "app",
 			.object = evacuation.app,
 			.event = "failover",
 			.node = member_own_node_name(n->member),
-			.cause = CAUSE,
+			.cause = serve_fault_text(fault_of_app(n, evacuation.app)),
 			.detail = "no migration was possible; memory and connections were lost"});
-		supervisor_send_request(
-			k,
-			json_pack("{ss ss}", "op", "refuse", "text",
-				  "the VIP's interface has no link on this node; another node takes over"),
-			-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+		supervisor_send_request(k,
+					json_pack("{ss ss+}", "op", "refuse", "text",
+						  serve_fault_text(fault_of_app(n, evacuation.app)),
+						  " on this node; another node takes over"),
+					-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 	}
 	next_app(n);
 }
@@ -185,10 +192,11 @@ static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const
 		fail_over(n);
 		return;
 	}
-	log_notice("migrating application %s to %s, which has a link", evacuation.app,
+	log_notice("migrating application %s to %s, which can serve its VIPs", evacuation.app,
 		   member_node_name(n->member, node));
 	evacuation.tried[evacuation.n_tried++] = node;
-	request = ENCODE(move_run_request, .app = evacuation.app, .node = node, .cause = CAUSE);
+	request = ENCODE(move_run_request, .app = evacuation.app, .node = node,
+			 .cause = serve_fault_text(fault_of_app(n, evacuation.app)));
 	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, on_migrated, n);
 	json_decref(request);
 }
@@ -251,7 +259,7 @@ static void on_check(void *arg)
 
 	if (evacuation.handled)
 		return;
-	if (!cut_off(n)) {
+	if (!cut_off(n, UINT32_MAX)) {
 		evacuation.due_ms = 0;
 	} else if (!evacuation.due_ms) {
 		evacuation.wait_ms = HOLD_DOWN_MS;
@@ -261,7 +269,7 @@ static void on_check(void *arg)
 	}
 }
 
-void evacuate_on_link_loss_init(struct netd *n)
+void evacuate_init(struct netd *n)
 {
 	evacuation.check = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = n};
 	beat_start(&evacuation.check);

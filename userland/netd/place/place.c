@@ -232,6 +232,6 @@ int placement_subsystem_init(struct netd *n)
 	ctl_register_command(n->ctl, "place", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN, ctl_place, n);
 	ctl_register_command(n->ctl, "load", CTL_MEMBER, ctl_load, n);
 	migrate_register_auto_target_command(n);
-	evacuate_on_link_loss_init(n);
+	evacuate_init(n);
 	return node_load_register_peer_handler(n) ?: drain_start(n) ?: return_start(n) ?: balance_start(n);
 }

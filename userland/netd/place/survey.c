@@ -13,7 +13,7 @@
 #include "userland/netd/apps/constraints.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath_ask.h"
-#include "userland/netd/datapath/links.h"
+#include "userland/netd/datapath/serve.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/netd.h"
@@ -94,7 +94,7 @@ static void add_node(struct netd *n, struct load_survey *s, const struct node_in
 	snprintf(node->name, sizeof(node->name), "%s", info->name);
 	node->number = info->number;
 	node->closed = (info->flags & NODE_AWAY) || member_node_refuses_apps(n->member, info->number) ||
-		       vip_mask_with_link_lost_on_node(n->datapath, info->number);
+		       vip_mask_given_up_by_node(n->datapath, info->number);
 	node->cpus = (unsigned int)field_number(sample, "cpus");
 	node->memory_total = (uint64_t)field_number(sample, "memory_total");
 	node->cpu = field_number(sample, "cpu");

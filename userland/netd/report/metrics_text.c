@@ -16,7 +16,7 @@
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/version.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/datapath/reach.h"
+#include "userland/netd/datapath/serve.h"
 #include "userland/netd/datapath/vips.h"
 #include "userland/netd/history/history.h"
 #include "userland/netd/member/member.h"
@@ -390,17 +390,17 @@ static void put_reach(FILE *f, struct netd *n)
 	       "0 if other nodes' tests show that clients cannot reach the VIP on this node");
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = vips_find_by_index(n->datapath, i);
-		enum reach_cause cause;
+		enum serve_fault cause;
 		struct ipaddr addr;
 
 		if (!v || !v->exposed)
 			continue;
 		addr = vip_ip_address(v);
-		cause = reachability_get_local_vip_fault(n->datapath, v).cause;
+		cause = serve_fault_for_clients(n->datapath, v, member_own_node_number(n->member));
 		fputs("netssi_vip_reachable{", f);
 		label(f, "vip", ipaddr_text(&addr), true);
 		label(f, "node", member_own_node_name(n->member), false);
-		label(f, "cause", reachability_fault_cause_name(cause), false);
+		label(f, "cause", serve_fault_name(cause), false);
 		fprintf(f, "} %d\n", !cause);
 	}
 }

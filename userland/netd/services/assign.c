@@ -8,7 +8,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/constraints.h"
-#include "userland/netd/datapath/links.h"
+#include "userland/netd/datapath/serve.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/place/place.h"
@@ -74,7 +74,7 @@ static bool suits_volume(struct netd *n, const struct service_record *service,
 			 const struct volume_table_record *v, uint32_t node)
 {
 	return volumes_is_available_on_node(n, v, node) && !node_refusal(n, service, node) &&
-	       !vip_mask_with_link_lost_on_node(n->datapath, node);
+	       !vip_mask_given_up_by_node(n->datapath, node);
 }
 
 /* The mirror's node takes the volume over if the service starts there. */
@@ -137,8 +137,7 @@ static bool breaks_apart(struct netd *n, const char *app, const struct service_r
 static bool is_candidate(struct netd *n, const char *app, const struct service_record *service, uint32_t node)
 {
 	return !node_refusal(n, service, node) && !member_node_is_witness(n->member, node) &&
-	       !vip_mask_with_link_lost_on_node(n->datapath, node) &&
-	       !placement_node_has_sibling(n, app, node, 0);
+	       !vip_mask_given_up_by_node(n->datapath, node) && !placement_node_has_sibling(n, app, node, 0);
 }
 
 /* Decides for a service without data. A node that breaks --apart is the last resort. */
@@ -183,7 +182,7 @@ uint32_t instance_choose_restart_node(struct netd *n, const struct service_insta
 			return other;
 	snprintf(why, WHY_SIZE, "node %s %s, and no other node can start the instance",
 		 member_node_name(n->member, node),
-		 node_refusal(n, &v, node) ?: "has lost a link or is excluded by --apart");
+		 node_refusal(n, &v, node) ?: "cannot serve a VIP or is excluded by --apart");
 	return 0;
 }
 

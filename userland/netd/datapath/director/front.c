@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "userland/netd/datapath/datapath_int.h"
-#include "userland/netd/datapath/reach.h"
+#include "userland/netd/datapath/serve.h"
 #include "flood.h"
 #include "front_backup.h"
 #include "front_entries.h"
@@ -24,6 +24,7 @@
 #include "userland/netd/host/undo.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
+#include "userland/netd/member/member_level.h"
 
 #define RETRY_MS      200 /* delay after a failed write */
 #define ANNOUNCEMENTS 3	  /* announcements per change, since a frame may be lost */
@@ -37,6 +38,7 @@ struct acted {
 	uint32_t flags; /* DIP_VIP_* */
 	uint32_t front;
 	struct director_node_pair pair; /* as last passed to the load-balanced ports */
+	struct node_set given_up;	/* likewise */
 	size_t nodes;			/* number of nodes that expose the VIP */
 	uint8_t mac[6];			/* of this node's interface */
 	int tells;			/* announcements still to be sent */
@@ -49,6 +51,7 @@ struct front {
 	bool writes;
 	struct front_backup *deputy;
 	struct front_hooks *hooks;
+	struct serve *serve;
 	struct acted acted[DATAPATH_VIPS];
 	struct front_seat seats[DATAPATH_VIPS];
 };
@@ -142,6 +145,7 @@ static void plan(const struct datapath *dp, struct front_seat seats[DATAPATH_VIP
 			const struct node_info *info = obj->value;
 
 			seats[i].fit[info->number % FRONT_NODES] = fit_of(dp, v, info);
+			seats[i].role[info->number % FRONT_NODES] = serve_state_of(dp, v, info->number).role;
 		}
 	}
 	front_plan(seats, DATAPATH_VIPS);
@@ -160,14 +164,11 @@ static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip
 	return link_entry_put(dp, b, v, v->exposed && v->link.carrier ? &link : NULL);
 }
 
-static int fill_fault(struct datapath *dp, struct kddm_batch *b, const struct vip *v)
+/* A node of release 0.5 does not know that it replaces the nominee, which therefore assigns the VIP to it. */
+static bool must_assign(const struct front *f, const struct front_seat *seat)
 {
-	struct vip_reachability_fault fault = reachability_get_local_vip_fault(dp, v);
-	struct fault_entry e;
-
-	snprintf(e.cause, sizeof(e.cause), "%s", reachability_fault_cause_name(fault.cause));
-	snprintf(e.text, sizeof(e.text), "%s", fault.text);
-	return fault_entry_put(dp, b, v, fault.cause ? &e : NULL);
+	return seat->nominee == datapath_own_node_number(f->dp) && seat->next != seat->holder &&
+	       !member_node_has_feature_level(f->dp->netd->member, seat->next, LEVEL_0_6);
 }
 
 static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v)
@@ -178,13 +179,16 @@ static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v
 
 	if (e.node == self && seat->fit[self] == FIT_NONE)
 		return front_entry_put(f->dp, b, v, NULL);
-	if (e.node == self) {
+	if (e.node == self && !must_assign(f, seat)) {
 		e.step = director_takeover_hooks_run_or_poll(f->hooks, v, &e);
 		return front_entry_put(f->dp, b, v, &e);
 	}
-	if (seat->next != self && !(seat->deputy == self && director_backup_should_take_over(f->deputy, v)))
-		return 0;
 	e = (struct front_entry){.node = self, .former = e.node ?: f->acted[v->value.index].front};
+	if (must_assign(f, seat))
+		e.node = seat->next;
+	else if (seat->next != self &&
+		 !(seat->deputy == self && director_backup_should_take_over(f->deputy, v)))
+		return 0;
 	return front_entry_put(f->dp, b, v, &e);
 }
 
@@ -213,7 +217,7 @@ static void write_entries(struct front *f)
 		if (!dp->vips[i].used)
 			continue;
 		any |= fill_link(dp, b, &dp->vips[i]) > 0;
-		any |= fill_fault(dp, b, &dp->vips[i]) > 0;
+		any |= serve_publish(f->serve, b, &dp->vips[i]);
 		any |= fill_front(f, b, &dp->vips[i]) > 0;
 	}
 	if (!any) {
@@ -252,6 +256,17 @@ static size_t count_fit(const struct front_seat *seat)
 	return n;
 }
 
+static struct node_set list_given_up(const struct datapath *dp, const struct vip *v,
+				     const struct front_seat *seat)
+{
+	struct node_set set = {};
+
+	for (uint32_t node = 1; node < FRONT_NODES; node++)
+		if (seat->role[node] == SERVE_NOTHING)
+			node_set_put(&set, node, vip_mask_given_up_by_node(dp, node) & 1u << v->value.index);
+	return set;
+}
+
 static void report_director(struct datapath *dp, const struct vip *v, uint32_t node)
 {
 	log_notice("%s is the director of %s", datapath_node_name(dp, node), text_of(v));
@@ -265,6 +280,7 @@ static void apply_director(struct front *f, struct vip *v)
 	const struct front_seat *seat = &f->seats[v->value.index];
 	struct acted *was = &f->acted[v->value.index];
 	uint32_t flags = director_get_vip_bpf_flags(f->dp, v);
+	struct node_set given_up = list_given_up(f->dp, v, seat);
 	size_t nodes = count_fit(seat);
 
 	if (flags != v->flags)
@@ -283,7 +299,9 @@ static void apply_director(struct front *f, struct vip *v)
 		was->tells = ANNOUNCEMENTS;
 		uv_timer_start(&f->tell, on_announce, 0, 0);
 	}
-	if (seat->holder != was->pair.front || seat->deputy != was->pair.deputy) {
+	if (seat->holder != was->pair.front || seat->deputy != was->pair.deputy ||
+	    memcmp(&given_up, &was->given_up, sizeof(given_up))) {
+		was->given_up = given_up;
 		was->pair = (struct director_node_pair){seat->holder, seat->deputy};
 		datapath_lb_groups_write_to_bpf(f->dp);
 	}
@@ -292,6 +310,31 @@ static void apply_director(struct front *f, struct vip *v)
 	memcpy(was->mac, v->link.mac, 6);
 	if (seat->holder || !flags)
 		was->front = seat->holder;
+}
+
+static enum serve_takeover takeover_of(const struct front *f, const struct vip *v)
+{
+	struct front_entry e = front_entry_get(f->dp, v);
+
+	if (e.node != datapath_own_node_number(f->dp))
+		return TAKEOVER_OPEN;
+	if (e.step == FRONT_HAS)
+		return TAKEOVER_DONE;
+	return director_takeover_hooks_keep_failing(f->hooks, v->value.index) ? TAKEOVER_FAILS
+									      : TAKEOVER_OPEN;
+}
+
+/*
+ * Returns the director that this node backs up, or 0. A backup that has long missed a live director would
+ * only take the VIP back and forth.
+ */
+static uint32_t backed_up_director(const struct front *f, const struct vip *v)
+{
+	const struct front_seat *seat = &f->seats[v->value.index];
+	uint32_t self = datapath_own_node_number(f->dp);
+	struct serve_entry own = serve_entry_get(f->dp, v, self);
+
+	return seat->deputy == self && !node_set_has(&own.misses, seat->holder) ? seat->holder : 0;
 }
 
 static void on_update(uv_timer_t *t)
@@ -312,8 +355,9 @@ static void on_update(uv_timer_t *t)
 		struct vip *v = &dp->vips[i];
 		bool exposed = dp->synced && dp->bpf && v->exposed;
 
-		director_backup_set_monitored_director(
-			f->deputy, i, exposed && f->seats[i].deputy == self ? f->seats[i].holder : 0);
+		if (dp->synced && v->used)
+			serve_update(f->serve, v, takeover_of(f, v));
+		director_backup_set_monitored_director(f->deputy, i, exposed ? backed_up_director(f, v) : 0);
 		if (exposed)
 			apply_director(f, v);
 		else
@@ -481,7 +525,8 @@ int director_selection_start(struct datapath *dp)
 	dp->front = f;
 	f->deputy = director_backup_new(dp);
 	f->hooks = director_takeover_hooks_new(dp);
-	if (!f->deputy || !f->hooks || flood_start(dp)) {
+	f->serve = serve_new(dp);
+	if (!f->deputy || !f->hooks || !f->serve || flood_start(dp)) {
 		director_selection_stop(dp);
 		return -ENOMEM;
 	}
@@ -506,6 +551,7 @@ void director_selection_stop(struct datapath *dp)
 	flood_stop(dp);
 	director_backup_free(f->deputy);
 	director_takeover_hooks_free(f->hooks);
+	serve_free(f->serve);
 	uv_close((uv_handle_t *)&f->look, on_closed);
 	uv_close((uv_handle_t *)&f->tell, on_closed);
 }

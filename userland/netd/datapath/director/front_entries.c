@@ -5,12 +5,15 @@
 #include <string.h>
 
 #include "userland/netd/datapath/datapath_int.h"
+#include "userland/netd/datapath/serve.h"
 #include "userland/netd/host/mac.h"
+#include "userland/netd/member/member_level.h"
 
 #define CONF_TYPE 2
 #define PREFIX	  "vip/"
 #define DRAINS	  "drain/"
 #define TEXT_SIZE 256
+#define SET_BITS  6 /* nodes per character of a set, counted from '0', so that any set fits a value */
 
 static const char *const ways[] = {"", "shared", "front"};
 static const char *const steps[] = {"taking", "has", "failed"};
@@ -105,31 +108,72 @@ int link_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *
 		   datapath_own_node_number(dp));
 }
 
-static struct key fault_key(const struct vip *v, uint32_t node)
+static struct key node_key(const struct vip *v, uint32_t node, const char *kind)
 {
 	char name[20];
 
-	snprintf(name, sizeof(name), "%u/fault", node);
+	snprintf(name, sizeof(name), "%u/%s", node, kind);
 	return key_of(v, name);
 }
 
-bool fault_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node, struct fault_entry *out)
+struct fault_entry fault_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node)
 {
-	char text[TEXT_SIZE];
+	char text[TEXT_SIZE], cause[24];
+	struct fault_entry e = {};
 
-	return get(dp, fault_key(v, node), text) &&
-	       sscanf(text, "%23s %199[ -~]", out->cause, out->text) == 2;
+	if (get(dp, node_key(v, node, "fault"), text) && sscanf(text, "%23s %199[ -~]", cause, e.text) == 2)
+		e.fault = serve_fault_by_name(cause);
+	return e;
 }
 
 int fault_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
 		    const struct fault_entry *e)
 {
+	uint32_t self = datapath_own_node_number(dp);
 	char text[TEXT_SIZE];
 
 	if (e)
-		snprintf(text, sizeof(text), "%s %s", e->cause, e->text);
-	return put(dp, b, fault_key(v, datapath_own_node_number(dp)), e ? text : NULL,
-		   datapath_own_node_number(dp));
+		snprintf(text, sizeof(text), "%s %s", serve_fault_name(e->fault), e->text);
+	return put(dp, b, node_key(v, self, "fault"), e ? text : NULL, self);
+}
+
+/* An entry that remains after a downgrade is void. */
+struct serve_entry serve_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node)
+{
+	char text[TEXT_SIZE], cause[24];
+	unsigned int role, outside;
+	struct serve_entry e = {};
+	int at = 0;
+
+	if (!get(dp, node_key(v, node, "serve"), text) ||
+	    !member_node_has_feature_level(dp->netd->member, node, LEVEL_0_6) ||
+	    sscanf(text, "%u %23s %u %n", &role, cause, &outside, &at) != 3 || role >= SERVE_ROLES ||
+	    outside >= OUTSIDE_KINDS)
+		return e;
+	e = (struct serve_entry){{role, serve_fault_by_name(cause)}, outside};
+	for (uint32_t n = 0; n < SERVE_NODES && text[at + n / SET_BITS] >= '0'; n++)
+		node_set_put(&e.misses, n, (text[at + n / SET_BITS] - '0') >> n % SET_BITS & 1);
+	return e;
+}
+
+int serve_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
+		    const struct serve_entry *e)
+{
+	char text[TEXT_SIZE], set[SERVE_NODES / SET_BITS + 1];
+	uint32_t self = datapath_own_node_number(dp);
+	int len = 1;
+
+	memset(set, '0', sizeof(set));
+	for (uint32_t n = 0; e && n < SERVE_NODES; n++) {
+		if (!node_set_has(&e->misses, n))
+			continue;
+		set[n / SET_BITS] += 1 << n % SET_BITS;
+		len = n / SET_BITS + 1;
+	}
+	if (e)
+		snprintf(text, sizeof(text), "%d %s %d %.*s", e->state.role,
+			 e->state.fault ? serve_fault_name(e->state.fault) : "-", e->outside, len, set);
+	return put(dp, b, node_key(v, self, "serve"), e ? text : NULL, self);
 }
 
 struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v)
@@ -172,7 +216,7 @@ int front_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 
 	if (e)
 		snprintf(text, sizeof(text), "%u %s", e->former, steps[e->step]);
-	return put(dp, b, key_of(v, "front"), e ? text : NULL, datapath_own_node_number(dp));
+	return put(dp, b, key_of(v, "front"), e ? text : NULL, e ? e->node : 0);
 }
 
 int front_entries_sweep(struct datapath *dp, struct kddm_batch *b)

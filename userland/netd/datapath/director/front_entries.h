@@ -4,7 +4,8 @@
  * release replicates. ID identifies one instance of the VIP.
  *
  *   vip/ID/NODE    "MAC near|far"              that node's interface; owned by the node
- *   vip/ID/NODE/fault  "CAUSE TEXT"         why clients cannot reach that node (reach.h); owned by it
+ *   vip/ID/NODE/fault  "CAUSE TEXT"            why clients cannot reach that node (reach.h); owned by it
+ *   vip/ID/NODE/serve  "ROLE CAUSE OUTSIDE MISSES"  its state (serve.h), unless all is well; owned by it
  *   vip/ID/way     "shared|front RATE WHY"     the result of mode `auto` (flood.c)
  *   vip/ID/front   "FORMER taking|has|failed"  owned by the director; FORMER is its predecessor or 0
  *
@@ -16,6 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "userland/netd/datapath/serve_rules.h"
 #include "userland/netd/sets/kddm.h"
 
 struct datapath;
@@ -27,7 +29,14 @@ struct link_entry {
 };
 
 struct fault_entry {
-	char cause[24], text[200];
+	enum serve_fault fault;
+	char text[200];
+};
+
+struct serve_entry {
+	struct serve_state state;
+	enum serve_outside outside;
+	struct node_set misses;
 };
 
 enum way { WAY_UNKNOWN, WAY_SHARED, WAY_FRONT };
@@ -55,19 +64,22 @@ bool front_entry_matters(const struct kddm_object *obj);
  * mode.
  */
 bool link_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node, struct link_entry *out);
-/* Returns false if the node has published no fault. */
-bool fault_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node, struct fault_entry *out);
+/* These return all zeros if the entry does not exist. */
+struct fault_entry fault_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node);
+struct serve_entry serve_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node);
 struct way_entry way_entry_get(const struct datapath *dp, const struct vip *v);
 struct front_entry front_entry_get(const struct datapath *dp, const struct vip *v);
 
 /*
  * Each function adds a compare-and-set of the entry to a batch, or its removal if `e` is NULL. Returns 1 if
- * added, 0 if the entry is already up to date, or -errno. Link, fault and director entries are owned by this node.
+ * added, 0 if the entry is already up to date, or -errno.
  */
 int link_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
 		   const struct link_entry *e);
 int fault_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
 		    const struct fault_entry *e);
+int serve_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
+		    const struct serve_entry *e);
 int way_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v, const struct way_entry *e);
 int front_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
 		    const struct front_entry *e);

@@ -20,6 +20,8 @@
 #define HOOKS_DIR NETD_ETC_DIR "/takeover.d"
 #define LIMIT_S	  "60"
 #define RETRY_MS  5000
+#define ATTEMPTS  3   /* before another node tries */
+#define TIMED_OUT 124 /* the exit status of timeout(1) */
 
 enum run_state { RUN_NONE, RUN_UNDER_WAY, RUN_GOOD, RUN_FAILED };
 
@@ -27,6 +29,8 @@ enum run_state { RUN_NONE, RUN_UNDER_WAY, RUN_GOOD, RUN_FAILED };
 struct run {
 	struct front_hooks *hooks;
 	enum run_state state;
+	unsigned int failures;
+	uint64_t began_ms;
 	struct child *process; /* in RUN_UNDER_WAY */
 	struct beat again;     /* retry timer in RUN_FAILED */
 };
@@ -40,6 +44,7 @@ static void run_ended(struct run *r, bool good)
 {
 	r->process = NULL;
 	r->state = good ? RUN_GOOD : RUN_FAILED;
+	r->failures = good ? 0 : r->failures + 1;
 	if (!good) {
 		beat_start(&r->again);
 		/* wait a full interval before the retry */
@@ -50,10 +55,15 @@ static void run_ended(struct run *r, bool good)
 
 static void exited(void *arg, const struct spawn_result *result)
 {
+	struct run *r = arg;
+
 	if (result->failure)
 		log_err("a hook in " HOOKS_DIR " %s; retrying the hooks in %d s",
-			result->status == 124 ? "took more than " LIMIT_S " s" : "failed", RETRY_MS / 1000);
-	run_ended(arg, !result->failure);
+			result->status == TIMED_OUT ? "took more than " LIMIT_S " s" : "failed",
+			RETRY_MS / 1000);
+	if (result->failure && uv_now(r->hooks->dp->netd->loop) - r->began_ms >= ATTEMPTS * RETRY_MS)
+		r->failures = ATTEMPTS;
+	run_ended(r, !result->failure);
 }
 
 static void on_retry(void *arg)
@@ -90,6 +100,7 @@ static int start_hooks(struct run *r, const struct vip *v, uint32_t former)
 	snprintf(from, sizeof(from), "NETSSI_FORMER=%s", former ? datapath_node_name(dp, former) : "");
 	warn_of_skipped();
 	r->state = RUN_UNDER_WAY;
+	r->began_ms = uv_now(dp->netd->loop);
 	return spawn_child_process(dp->netd->loop,
 				   &(struct spawn_options){args, env, .done = exited, .arg = r}, &r->process);
 }
@@ -108,7 +119,7 @@ enum front_step director_takeover_hooks_run_or_poll(struct front_hooks *h, const
 	if (!v->exposed)
 		return e->step;
 	if (r->state == RUN_NONE && (e->step == FRONT_HAS || !director_takeover_hooks_exist()))
-		r->state = RUN_GOOD;
+		*r = (struct run){.hooks = h, .state = RUN_GOOD, .again = r->again};
 	if (r->state == RUN_NONE && (err = start_hooks(r, v, e->former))) {
 		log_err("cannot run the hooks in " HOOKS_DIR ": %s", uv_strerror(err));
 		run_ended(r, false);
@@ -118,6 +129,11 @@ enum front_step director_takeover_hooks_run_or_poll(struct front_hooks *h, const
 	return r->state == RUN_GOOD ? FRONT_HAS : FRONT_FAILED;
 }
 
+bool director_takeover_hooks_keep_failing(const struct front_hooks *h, int index)
+{
+	return h->run[index].failures >= ATTEMPTS;
+}
+
 void director_takeover_hooks_terminate(struct front_hooks *h, int index)
 {
 	struct run *r = &h->run[index];
@@ -125,6 +141,7 @@ void director_takeover_hooks_terminate(struct front_hooks *h, int index)
 	spawn_terminate_and_forget_child(&r->process);
 	beat_stop(&r->again);
 	r->state = RUN_NONE;
+	r->failures = 0;
 }
 
 struct front_hooks *director_takeover_hooks_new(struct datapath *dp)

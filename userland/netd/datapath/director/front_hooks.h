@@ -20,6 +20,8 @@ void director_takeover_hooks_free(struct front_hooks *h);
  */
 enum front_step director_takeover_hooks_run_or_poll(struct front_hooks *h, const struct vip *v,
 						    const struct front_entry *e);
+/* Returns true if the hooks have failed so often, or for so long, that another node should try. */
+bool director_takeover_hooks_keep_failing(const struct front_hooks *h, int index);
 /*
  * Call when this node is not the director of the VIP with this index. Terminates running hooks, which might
  * otherwise pull the VIP back.

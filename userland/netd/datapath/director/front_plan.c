@@ -38,6 +38,53 @@ static uint16_t successor(const struct front_seat *s, const uint8_t *load)
 	return s->fit[s->holder] == FIT_DRAINED ? s->holder : least_loaded(s, load, FIT_DRAINED, 0);
 }
 
+/* Lower is better. A drained node that reaches the clients is preferred to one that does not. */
+static unsigned int handicap(const struct front_seat *s, uint16_t node)
+{
+	unsigned int role = s->role[node];
+
+	return (role >= SERVE_BACKEND ? role : 0) << 2 | (s->fit[node] == FIT_DRAINED) << 1 |
+	       (role == SERVE_UNPROVEN && node != s->holder);
+}
+
+/* Returns the best node other than `but`. Among equals, the director and then `nominee` are preferred. */
+static uint16_t replace(const struct front_seat *s, const uint8_t *load, uint16_t nominee, uint16_t but)
+{
+	uint64_t best_rank = UINT64_MAX;
+	uint16_t best = nominee;
+
+	if (!nominee || s->role[nominee] == SERVE_ALL)
+		return nominee;
+	for (uint16_t node = 1; node < FRONT_NODES; node++) {
+		uint64_t rank;
+
+		if (s->fit[node] == FIT_NONE || (s->fit[node] == FIT_AWAY && node != s->holder) ||
+		    node == but)
+			continue;
+		rank = (uint64_t)(handicap(s, node) << 2 | (node != s->holder) << 1 | (node != nominee))
+			       << 56 |
+		       (uint64_t)load[node] << 48 | dip_hash64(s->seed + node) >> 16;
+		if (rank < best_rank) {
+			best = node;
+			best_rank = rank;
+		}
+	}
+	return best;
+}
+
+static void apply_roles(struct front_seat *seats, size_t n, uint8_t *load)
+{
+	for (struct front_seat *s = seats; s < seats + n; s++) {
+		s->nominee = s->next;
+		load[s->next]--;
+		s->next = replace(s, load, s->nominee, 0);
+		load[s->next]++;
+		s->deputy = replace(s, load, s->deputy, s->holder);
+		if (s->role[s->deputy] >= SERVE_BACKEND)
+			s->deputy = 0;
+	}
+}
+
 void front_plan(struct front_seat *seats, size_t n)
 {
 	struct front_seat *s, *end = seats + n;
@@ -65,4 +112,5 @@ void front_plan(struct front_seat *seats, size_t n)
 	for (s = seats; s < end; s++)
 		s->deputy = least_loaded(s, load, FIT_GOOD, s->holder)
 				    ?: least_loaded(s, load, FIT_DRAINED, s->holder);
+	apply_roles(seats, n, load);
 }

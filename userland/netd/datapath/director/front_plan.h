@@ -3,6 +3,9 @@
  * Assigns a director to each VIP. This is a pure function of the replicated state, so all nodes compute the
  * same result. Because a takeover may be a slow cloud API call, a director keeps its VIP unless another
  * node has at least two VIPs fewer.
+ *
+ * Nodes of release 0.5 do not know the roles. The plan therefore first chooses as they do, and then replaces
+ * only the nodes whose role is restricted, which are never of that release.
  */
 #ifndef SSI_FRONT_PLAN_H
 #define SSI_FRONT_PLAN_H
@@ -10,7 +13,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define FRONT_NODES 1024 /* exclusive upper bound of node numbers */
+#include "userland/netd/datapath/serve_rules.h"
+
+#define FRONT_NODES SERVE_NODES
 
 /* How suitable a node is as the director of a VIP. */
 enum front_fit {
@@ -21,11 +26,13 @@ enum front_fit {
 };
 
 struct front_seat {
-	uint64_t seed;		  /* per-VIP value that breaks ties */
-	uint8_t fit[FRONT_NODES]; /* enum front_fit, indexed by node */
-	uint16_t holder;	  /* current director, or 0 */
-	uint16_t next;		  /* output: planned director, or 0 if no node qualifies */
-	uint16_t deputy;	  /* output: backup director, or 0 */
+	uint64_t seed;		   /* per-VIP value that breaks ties */
+	uint8_t fit[FRONT_NODES];  /* enum front_fit, indexed by node */
+	uint8_t role[FRONT_NODES]; /* enum serve_role */
+	uint16_t holder;	   /* current director, or 0 */
+	uint16_t next;		   /* output: planned director, or 0 if no node qualifies */
+	uint16_t nominee;	   /* output: the same without regard to the roles */
+	uint16_t deputy;	   /* output: backup director, or 0 */
 };
 
 void front_plan(struct front_seat *seats, size_t n);

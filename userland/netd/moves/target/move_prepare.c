@@ -23,7 +23,7 @@
 #include "userland/netd/moves/check/move_placement.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/ephemeral_ports.h"
-#include "userland/netd/datapath/links.h"
+#include "userland/netd/datapath/serve.h"
 #include "userland/netd/member/member.h"
 #include "userland/netd/member/member_drain.h"
 #include "userland/netd/streams/streams.h"
@@ -90,6 +90,8 @@ static json_t *prepare_refuse(struct netd *n, const struct prepare_request *requ
 	const char *app = request->move.app;
 	const bool meets_shadow = request->dry_run && has_shadow(n, app);
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
+	const enum serve_fault fault = serve_reason_for_giving_up(
+		n->datapath, member_own_node_number(n->member), vip_mask_used_by_app(n->datapath, app));
 	struct app_record v;
 
 	if (member_node_is_drained(n->member, member_own_node_number(n->member)) &&
@@ -111,10 +113,9 @@ static json_t *prepare_refuse(struct netd *n, const struct prepare_request *requ
 	if (datapath_last_error(n->datapath))
 		return answer_error("see `netctl status` on the target node", "%s",
 				    datapath_last_error(n->datapath));
-	if (vip_mask_with_link_lost_on_node(n->datapath, member_own_node_number(n->member)) &
-	    vip_mask_used_by_app(n->datapath, app))
-		return answer_error("choose another node, or repair the link; see `netctl status`",
-				    "the VIP's interface has no link on the node");
+	if (fault)
+		return answer_error("choose another node, or repair the fault; see `netctl status`",
+				    "%s on the node", serve_fault_text(fault));
 	if (!datapath_is_ready(n->datapath, app))
 		return refuse_not_ready(n->datapath);
 	return NULL;

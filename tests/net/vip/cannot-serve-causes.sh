@@ -1,0 +1,191 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# parts
+# Verifies for further faults that clients are served again, that only the faulty node loses work, and that the
+# result is stable.
+. "${TEST_TOP:?}/tests/net/support/serving.sh"
+. "$TEST_TOP/tests/net/support/releases.sh"
+parts hooks hanging-hook partition two-nodes mute tunnel resolution mixed
+
+# Sets $director, and $second and $third to the other nodes.
+name_nodes()
+{
+	director=$(front)
+	read -r second third < <(printf 'n%s\n' 1 2 3 | grep -vx "$director" | xargs)
+	ASK=$second
+}
+
+filter()
+{
+	cluster segment nft "destroy table bridge test; add table bridge test
+		add chain bridge test out { type filter hook forward priority 0; }; ${1:+add rule bridge test out $1}"
+}
+
+# The hook runs /share/NODE if that exists, and otherwise records that the provider delivers the VIP to the node.
+form_with_hooks()
+{
+	local node
+	cluster_up
+	# shellcheck disable=SC2016
+	printf '#!/bin/sh -e\n[ ! -e /share/$NETSSI_NODE ] || . /share/$NETSSI_NODE\necho $NETSSI_NODE >/share/holder\n' >"$NETDIR/share/hook"
+	for node in n1 n2 n3; do on $node install -D /share/hook /etc/netssi/takeover.d/provider; done
+	cluster_form
+	long_lease
+	on n1 netctl vip add $VIP/24 --mode tunnel
+	name_nodes
+}
+delivered_to() { [ "$(cat "$NETDIR/share/holder") $(front)" = "$1 $1" ]; }
+
+part_hooks()
+{
+	form_with_hooks
+	step "the hook fails on all nodes, and each tries once"
+	for node in n1 n2 n3; do echo false >"$NETDIR/share/$node"; done
+	assert_fails 1 on n1 netctl drain "$director"
+	on n1 netctl resume "$director"
+	for node in n1 n2 n3; do
+		wait_for "$node has failed" 60 eval "cluster log $node | has 'cannot be the director.*takeover hook'"
+	done
+	assert reports "node n. cannot be the director of $VIP: a takeover hook"
+
+	step "the hook works again on a node that is not the director, which finds that out"
+	name_nodes
+	rm "$NETDIR/share/$third"
+	wait_for "$third takes over" 120 delivered_to "$third"
+	stays 10 delivered_to "$third"
+}
+
+part_hanging_hook()
+{
+	form_with_hooks
+	for node in "$second" "$third"; do
+		echo '! mkdir /share/first || sleep 1d' >"$NETDIR/share/$node"
+	done
+	on n1 netctl drain "$director" &
+	wait_for "the hook hangs" 20 test -d "$NETDIR/share/first"
+	[ "$(front)" = "$second" ] && good=$third || good=$second
+	wait_for "$good takes over" 80 delivered_to "$good"
+	stays 5 delivered_to "$good"
+}
+
+part_partition()
+{
+	cluster_up 4
+	cluster_form 4
+	long_lease
+	on n1 netctl vip add $VIP/24 --mode front
+	ASK=$(get n1 status '.[0].leader')
+	on "$ASK" netctl drain
+	on "$ASK" netctl resume
+	director=$(front)
+	victim=$(get n1 nodes "map(.node) - [\"$ASK\", \"$director\"] | .[0]")
+	server "$victim" 7001 --name victim
+	server "$director" 7002 --name director
+	cluster cut "$director" "$victim"
+	becomes "$director" "true false peer" 60
+	becomes "$victim" "true false peer"
+	wait_for "the server answers" 20 answered_by 7001 "$victim"
+	stays 15 eval "answered_by 7001 $victim && answered_by 7002 $director"
+	assert_eq "$(node_of victim) $(node_of director)" "$victim $director"
+	assert reports "node $victim gets no test packets for $VIP from node $director"
+	cluster heal "$director" "$victim"
+	wait_get "$ASK" status '.[0].healthy' true 20
+}
+
+part_two_nodes()
+{
+	cluster_up 2
+	client_network n1 n2
+	VIP=$VIP6
+	cluster_form 2
+	long_lease
+	on n1 netctl vip add $VIP/64 --mode front
+	name_nodes
+	server "$director" 7001 --name first
+	server "$second" 7002 --name second
+	wait_for "the servers answer" 10 eval "answered_by 7001 $director && answered_by 7002 $second"
+	port "$director" off
+	wait_for "the server of the former director answers" 40 answered_by 7001 "$director"
+	stays 10 eval "answered_by 7001 $director && answered_by 7002 $second"
+	assert_eq "$(serves "$director"), $(serves "$second")" "false false segment, true true"
+}
+
+# The node receives everything, so only the other nodes' tests fail.
+part_mute()
+{
+	cluster_up
+	client_network n1 n2 n3
+	cluster_form
+	long_lease
+	on n1 netctl vip add $VIP/24 --mode shared
+	server n1 7001 --name healthy
+	on n1 netctl service add mute --node n3 --move manual -- socat tcp-listen:7002,fork,reuseaddr 'exec:echo service'
+	wait_for "the service answers" 20 answered_by 7002 service
+	filter 'iifname fn3 drop'
+	becomes n3 "false false peer"
+	wait_for "the service fails over" 30 answered_by 7002 service
+	assert_eq "$(node_of healthy), $(serves n1), $(serves n2)" "n1, true true, true true"
+}
+
+part_tunnel()
+{
+	cluster_up
+	cluster_form
+	long_lease
+	on n1 netctl vip add $VIP/24 --mode tunnel
+	name_nodes
+	server "$third" 7001 --name web
+
+	step "a firewall blocks the tunnel of all nodes, and nothing moves"
+	filter 'udp dport 7948 drop'
+	wait_for "the report" 30 reports "on node $third: .*through the tunnel"
+	stays 18 eval "[ \$(node_of web) = $third ]"
+
+	step "only one node remains blocked, and its server leaves"
+	filter "oifname v${third#n} udp dport 7948 drop"
+	wait_for "the server answers" 40 answered_by 7001 "$third"
+	assert_eq "$(serves "$third") $(front)" "false false tunnel $director"
+}
+
+part_resolution()
+{
+	cluster_up
+	cluster_form
+	long_lease
+	on n1 netctl vip add $VIP/24 --mode front
+	name_nodes
+	server "$director" 7001 --name web
+	on "$director" nft 'add table arp test; add chain arp test in { type filter hook input priority 0; }
+		add rule arp test in arp daddr ip '"$VIP"' drop'
+	becomes "$director" "true false resolution"
+	flush_neighbours client
+	wait_for "the server answers" 20 answered_by 7001 "$director"
+	stays 5 eval "[ \$(node_of web) = $director ]"
+}
+
+part_mixed()
+{
+	start_with_release released
+	cluster_up
+	tmpdir
+	client_network n1 n2 n3
+	cluster_form
+	long_lease
+	on n1 netctl vip add $VIP/24 --mode front
+	name_nodes
+	upgrade "$director"
+	assert_eq "$(front)" "$director"
+	server "$second" 7001 --name web
+	port "$director" off
+	wait_for "a node of the earlier release takes over" 40 answered_by 7001 "$second"
+	stays 15 answered_by 7001 "$second"
+	assert_eq "$(ASK=$director front) $(ASK=$third front)" "$(front) $(front)"
+}
+
+for part in "${PARTS[@]}"; do
+	(
+		[ ${#PARTS[@]} = 1 ] || TEST_NAME+=-$part
+		trap _ended EXIT
+		"part_${part//-/_}"
+	)
+done

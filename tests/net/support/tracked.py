@@ -3,14 +3,17 @@
 
 tracked.py app PEER...  serves, and opens TCP connections and UDP flows to each PEER address
 tracked.py peer VIP...  runs the commands from stdin, which are the methods of Peer
+tracked.py stale SRC SPORT DST DPORT  creates a connection tracking entry
 """
 
 import socket
+import struct
 import subprocess
 import sys
 import threading
 
 ECHO, WAITING, HALF_CLOSED, HANDSHAKE, OUTGOING = 7000, 7001, 7002, 7003, 7010
+NETLINK_NETFILTER, CT_NEW, REQUEST_CREATE, NESTED = 12, 0x100, 0x401, 0x8000
 BULK = 8 << 20
 socket.setdefaulttimeout(10)
 
@@ -145,4 +148,19 @@ def peer(vips):
         print("done", flush=True)
 
 
-{"app": app, "peer": peer}[sys.argv[1]](sys.argv[2:])
+def stale(args):
+    def attribute(kind, value):
+        return struct.pack("HH", 4 + len(value), kind) + value + bytes(-len(value) % 4)
+
+    def ends(kind, src, sport, dst, dport):
+        addresses = attribute(1, socket.inet_aton(src)) + attribute(2, socket.inet_aton(dst))
+        ports = attribute(2, int(sport).to_bytes(2)) + attribute(3, int(dport).to_bytes(2))
+        protocol = attribute(1, bytes([socket.IPPROTO_TCP])) + ports
+        return attribute(NESTED | kind, attribute(NESTED | 1, addresses) + attribute(NESTED | 2, protocol))
+
+    body = bytes([socket.AF_INET, 0, 0, 0]) + ends(1, *args) + ends(2, *args[2:], *args[:2]) + attribute(7, (600).to_bytes(4))
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER) as s:
+        s.send(struct.pack("IHHII", 16 + len(body), CT_NEW, REQUEST_CREATE, 0, 0) + body)
+
+
+{"app": app, "peer": peer, "stale": stale}[sys.argv[1]](sys.argv[2:])

@@ -74,6 +74,6 @@ start_app()
 # migrate_losslessly NODE
 migrate_losslessly()
 {
-	on n1 netctl migrate -j app "$1" >"$TMP/result"
+	on n1 netctl migrate -j "${APP:-app}" "$1" >"$TMP/result"
 	lacks -E 'ECN|tracking' <"$TMP/result"
 }

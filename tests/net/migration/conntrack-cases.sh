@@ -1,0 +1,153 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# parts
+# Verify connection tracking behind a strict firewall in the other ways in which a connection changes its node.
+. "${TEST_TOP:?}/tests/net/support/tracked.sh"
+. "$TEST_TOP/tests/net/support/releases.sh"
+parts untracked released rollback checkpoint nat backend
+# Each part needs a cluster of its own.
+if [ ${#PARTS[@]} != 1 ]; then
+	for part in "${PARTS[@]}"; do PART=$part bash "$0"; done
+	exit
+fi
+part=${PARTS[0]}
+[ "$part" != released ] || start_with_release released
+cluster_up
+on n1 test -e /proc/net/nf_conntrack || skip "nf_conntrack"
+[[ $part = @(untracked|released) ]] || strict n1
+strict n2
+tracked_cluster
+start_peer client
+peer client serve
+
+mark_on_n1() { on n1 nft "table inet site { chain in { type filter hook input priority -10; ct state new $*; }; }"; }
+established() { entries "$1" "ESTABLISHED.* dport=$2" | wc -l; }
+has_established() { [ "$(established "$1" "$2")" = "$3" ]; }
+
+untracked()
+{
+	step "the target creates the entries that a source without connection tracking lacks"
+	start_app n1 10.77.0.250 fd77::250
+	peer client connect
+	peer client prepare
+	migrate_losslessly n2
+	peer client ask # nothing tells the target whom an unconnected socket has asked before
+	peer client verify
+}
+
+released()
+{
+	step "the target creates the entries that the previous release does not send"
+	upgrade n2
+	start_app n1 10.77.0.250 fd77::250
+	peer client connect
+	migrate_losslessly n2
+	peer client ping
+	peer client order outgoing
+	step "a migration to the previous release reports the entries"
+	on n2 netctl migrate app n1 2>&1 | has 'does not import the tracking entries of 4 connections'
+	peer client ping
+}
+
+rollback()
+{
+	step "a rollback keeps the entries on the source, and removes those on the target"
+	on n1 nft 'table inet nat { chain pre { type nat hook prerouting priority -100; }; }'
+	start_app n1 10.77.0.250 fd77::250
+	peer client connect
+	peer client prepare
+	on n2 sh -c 'mkdir /run/netssi/faults; touch /run/netssi/faults/comparison'
+	assert_fails 1 on n1 netctl migrate app n2
+	peer client verify
+	wait_for "the target's entries to go" 10 has_established n2 70 0
+	migrate_losslessly n2
+	peer client ping
+}
+
+checkpoint()
+{
+	step "kept connections have their mark, label and zone after a restore on another node"
+	mark_on_n1 'ct mark set 42 ct label set 5'
+	on n2 nft 'table inet site { chain in { type filter hook input priority -10; tcp dport 7000 ct label & 5 != 5 drop; }; }'
+	for n in n1 n2; do
+		on $n nft 'table inet zones {
+			chain in { type filter hook prerouting priority -300; tcp dport 7000 ct zone set 7; }
+			chain out { type filter hook output priority -300; tcp sport 7000 ct zone set 7; }
+		}'
+	done
+	start_app n1
+	peer client connect
+	on n1 netctl checkpoint app /share/kept --keep-connections 5m
+	assert_eq "$(established n1 7000)" 0
+	on n2 netctl restore /share/kept
+	peer client ping
+	peer client order outgoing
+	assert_eq "$(established n2 '7000 .*mark=42 zone=7')" 2
+}
+
+nat()
+{
+	nat_warnings() { on n1 netctl check -j --no-bpf | jq -r '.[] | select(.what == "nat") | .text' || :; }
+	nat_rules() { on n1 nft "table inet nat; delete table inet nat; table inet nat { $* }"; }
+	local pre='chain pre { type nat hook prerouting priority -100;'
+
+	step "netctl check names the rules that can match a VIP, and no others"
+	nat_rules "$pre tcp dport 80 redirect to :7000; };"
+	assert_match "$(nat_warnings)" "REDIRECT rule with handle 2 in chain pre of table inet nat can match the VIP $VIP"
+	nat_rules "chain web { tcp dport 80 dnat ip6 to [fd77::1]:81; }; $pre ip6 daddr fd77::/64 jump web; };"
+	assert_match "$(nat_warnings)" "^the DNAT rule .* in chain web .* VIP $VIP6: [^:]*$"
+	nat_rules "$pre ip daddr 10.77.0.1 redirect; iifname docker0 redirect; meta nfproto ipv6 accept;" \
+		"ip daddr $VIP accept; redirect; };"
+	assert_empty nat_warnings
+
+	step "a translation between two ports of the application migrates"
+	start_app n1
+	nat_rules "$pre tcp dport 7003 dnat ip to $VIP:7000; tcp dport 7003 dnat ip6 to [$VIP6]:7000; };"
+	on n2 nft "table inet nat { $pre }; }"
+	peer client connect 7003
+	migrate_losslessly n2
+	peer client ping
+	migrate_losslessly n1
+	peer client ping
+
+	step "a translation from a port that stays blocks the migration"
+	on n1 netctl port add $VIP:80 node n1
+	nat_rules "$pre tcp dport 80 dnat ip to $VIP:7000; };"
+	on n1 netctl port add "[$VIP6]:80" node n1
+	on n1 nft "add rule inet nat pre tcp dport 80 dnat ip6 to [$VIP6]:7000"
+	peer client connect 80
+	for option in --dry-run ''; do
+		assert_match "$(on n1 netctl migrate $option app n2 2>&1 || :)" 'NAT ties the connection .* to port 80 of'
+	done
+	peer client ping
+}
+
+backend()
+{
+	step "the entries of a load-balanced backend migrate, also through a node that tracks nothing"
+	APP=app@n1
+	mark_on_n1 'ct mark set 42'
+	on n1 ssi-run --detach --share --name app python3 /share/tracked.py app
+	wait_for "the backend" 10 on client nc -z -w 1 $VIP6 7000
+	wait_for "the backend" 10 on client nc -z -w 1 "$VIP" 7000
+	peer client connect
+	migrate_losslessly n2
+	assert_eq "$(established n2 '7000 .*mark=42')" 2
+	for node in n3 n2 n1; do
+		peer client ping
+		migrate_losslessly $node
+	done
+	peer client ping
+
+	step "a migrated entry replaces a stale one on the target"
+	on n1 nft 'table inet site { chain in { tcp dport 7000 ct mark set 44; }; }'
+	peer client ping
+	port=$(entries n1 '^ipv4.*ESTABLISHED.* dport=7000 ' | sed -E 's/.* sport=([0-9]+) dport=7000 .*/\1/')
+	on n2 python3 /share/tracked.py stale 10.77.0.250 "$port" "$VIP" 7000
+	assert_eq "$(entries n2 "sport=$port dport=7000 .*mark=0" | wc -l)" 1
+	migrate_losslessly n2
+	peer client ping
+	assert_eq "$(established n2 '7000 .*mark=44')" 2
+}
+
+$part

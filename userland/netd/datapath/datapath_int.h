@@ -101,7 +101,6 @@ struct datapath {
 		struct director_node_pair fronts[DIP_GROUPS];
 		struct group_heartbeat *pulse;
 	} groups;
-	bool comers;	/* ports are about to migrate to this node */
 	bool postponed; /* a kernel query about a VIP failed and must be retried */
 	struct ephemeral_ports *ephemeral_ports;
 	struct front *front;

@@ -24,6 +24,7 @@
 #include <sys/param.h>
 
 #include "datapath_int.h"
+#include "serve.h"
 #include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/bpf/dip_groups.h"
@@ -59,11 +60,13 @@ struct partner {
 struct group_heartbeat {
 	struct datapath *dp; /* NULL after group_heartbeat_stop() */
 	uv_timer_t timer;
-	int refs;	      /* held by the timer and by pending operations */
-	bool tells;	      /* a ring write is in flight */
-	uint64_t silent_ns;   /* last time that a partner was unreachable; 0 if never */
-	uint64_t promised_ns; /* expiry of the latest promise that this node made */
-	uint64_t rings;	      /* cached newest_ring() */
+	int refs;	       /* held by the timer and by pending operations */
+	bool tells;	       /* a ring write is in flight */
+	uint64_t silent_ns;    /* last time that a partner was unreachable; 0 if never */
+	uint64_t promised_ns;  /* expiry of the latest promise that this node made */
+	uint64_t rings;	       /* cached newest_ring() */
+	uint64_t bypassing;    /* cached list_bypassing() */
+	uint64_t bypassing_ns; /* last time that none of those groups had left the list */
 	size_t n;
 	uint16_t node[NODES_MAX]; /* the n partners, including former ones */
 	struct partner of[NODES_MAX + 1];
@@ -102,9 +105,30 @@ static uint64_t newest_ring(const struct datapath *dp)
 	return newest;
 }
 
-static void write_reset_deadline(const struct group_heartbeat *p)
+/*
+ * Returns the groups that must not send resets, because packets bypass a backend whose node cannot serve the
+ * VIP. A group stays in the list while such packets may be in flight.
+ */
+static uint64_t list_bypassing(struct group_heartbeat *p)
 {
-	uint64_t until_ns = UINT64_MAX, jiffies = 0;
+	uint32_t given_up = vip_mask_given_up_by_node(p->dp, datapath_own_node_number(p->dp));
+	uint64_t groups = 0, now = uv_hrtime();
+
+	for (; given_up; given_up &= given_up - 1)
+		if (p->dp->vips[__builtin_ctz(given_up)].exposed)
+			groups = p->dp->groups.pulsed;
+	for (uint64_t left = p->dp->groups.pulsed; left; left &= left - 1)
+		if (dip_bpf_get_tables(p->dp->bpf)->groups[__builtin_ctzll(left)].silent)
+			groups |= left & -left;
+	if (p->bypassing & ~groups && now - p->bypassing_ns < UNREACHABLE_MS * MS)
+		return p->bypassing |= groups;
+	p->bypassing_ns = now;
+	return p->bypassing = groups;
+}
+
+static void write_reset_deadline(struct group_heartbeat *p)
+{
+	uint64_t until_ns = UINT64_MAX, jiffies = 0, bypassing = p->n ? list_bypassing(p) : 0;
 
 	for (size_t i = 0; i < p->n; i++) {
 		const struct partner *partner = &p->of[p->node[i]];
@@ -115,7 +139,8 @@ static void write_reset_deadline(const struct group_heartbeat *p)
 		jiffies = 1; /* a deadline in the past */
 	for (uint64_t left = p->dp->groups.pulsed; left; left &= left - 1)
 		dip_lb_group_set_heartbeat_deadline(dip_bpf_get_tables(p->dp->bpf),
-						    (unsigned int)__builtin_ctzll(left), jiffies);
+						    (unsigned int)__builtin_ctzll(left),
+						    bypassing & left & -left ? 1 : jiffies);
 }
 
 struct call {
@@ -307,10 +332,6 @@ static bool find_unreachable(struct group_heartbeat *p)
 		if (partner->state == PARTNER_SILENT)
 			p->silent_ns = now;
 	}
-	/* A backend is also bypassed while its node cannot serve the VIP. */
-	for (uint64_t left = p->dp->groups.pulsed; left; left &= left - 1)
-		if (dip_bpf_get_tables(p->dp->bpf)->groups[__builtin_ctzll(left)].silent)
-			p->silent_ns = now;
 	return news;
 }
 

@@ -47,8 +47,7 @@ const struct field_list field_lists[] = {
 		{"why front", "the director, if any"},
 		{"datapath mac state", "up, degraded"},
 		{"index", "in the kernel tables"},
-		{"since nodes .node .dev .datapath .mac .xdp .state"},
-		{".can_serve .can_direct .cause", "of a fault, or empty"})},
+		{"since nodes .node .dev .datapath .mac .xdp .state .can_serve .can_direct .cause"})},
 	{&cmd_ports, NULL, FIELDS(
 		{"proto vip addr", "bound address"},
 		{"port node app", "empty if pinned"},

@@ -160,12 +160,25 @@ site_client()
 	wait_for "$1 starts" 10 test -s "$NETDIR/share/$1.state"
 }
 
+# Print what the nodes and the NAT know about a source port.
+_site_snapshot()
+{
+	local place
+	for place in far isp $(seq -f n%g "$_site_nodes"); do
+		echo "-- port $1 on $place"
+		at "$place" sh -c "ss -Htanoi '( sport = :$1 or dport = :$1 )'; grep 'port=$1 ' /proc/net/nf_conntrack" || :
+	done
+}
+
 # _site_client_is NAME running|done [ANSWERS]: succeed if the client has that state and more than that many answers.
 _site_client_is()
 {
 	local state answers rest
 	read -r state answers rest <"$NETDIR/share/$1.state"
-	[ "$state" != failed ] || fail "the client $1 has had $answers answers, and then: $rest"
+	if [ "$state" = failed ]; then
+		[[ ! $rest =~ ^port\ ([0-9]+) ]] || _site_snapshot "${BASH_REMATCH[1]}"
+		fail "the client $1 has had $answers answers, and then: $rest"
+	fi
 	[ "$state" = "$2" ] && [ "$answers" -gt "${3:-0}" ]
 }
 

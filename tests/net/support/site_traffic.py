@@ -85,8 +85,9 @@ class Client:
         except OSError as e:
             state = s.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1)[0]
             self.error = self.error or (
-                f"{time.strftime('%T')} {s.getsockname()[:2]} to {to}, in TCP state {state}, "
+                f"port {s.getsockname()[1]} to {to} at {time.strftime('%T')}, in TCP state {state}, "
                 f"after {time.monotonic() - began:.3f} s: {e!r}")
+            await asyncio.sleep(DEADLINE)
         took = time.monotonic() - began
         self.answers += not self.error
         self.slowest, self.slow = max(self.slowest, took), self.slow + (took > 0.9)
@@ -168,6 +169,9 @@ async def ask(path, rate, ports, targets):
     while client.pending and not client.error:
         await asyncio.sleep(0.02)
     client.report("done", time.monotonic() - began)
+    # The test examines the socket of a failed request.
+    if client.error:
+        await asyncio.sleep(DEADLINE)
 
 
 if sys.argv[1] == "serve":

@@ -153,6 +153,8 @@ int dip_source_reroute(struct __sk_buff *skb)
 
 	if (sk && sk->state == BPF_TCP_ESTABLISHED)
 		dip_rerouted = 1;
+	/* Without the mark, no state of the rules can lead the packet here again. */
+	skb->mark = 0;
 	return BPF_LWT_REROUTE;
 }
 

@@ -192,6 +192,13 @@ for i in 1 2; do
 	flush_neighbours n1 dev eth2
 done
 on client ip -n r252 neigh show $VIP | lacks "$(on n1 cat /sys/class/net/eth2/address)" || fail "the router sends the VIP's packets to eth2"
-on n1 netctl vip del $VIP
+
+step "with a strict reverse path filter, that NIC keeps its own address"
+on n1 sysctl -qw net.ipv4.conf.eth0.rp_filter=1
+has_own_address()
+{
+	[ "$(on n1 ssi-run --name probe python3 /share/route_probe.py ask 10.79.8.9 </dev/null | cut -d' ' -f4- | sort -u)" = "252 10.77.0.11" ]
+}
 has_default() { [ "$(on n1 sysctl -n net.ipv4.conf.eth2.arp_announce)" = 0 ]; }
 wait_for "the former arp_announce" 5 has_default
+wait_for "replies to the NIC's address" 5 has_own_address

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "userland/netd/datapath/director/front.h"
@@ -24,8 +25,9 @@
 #include "vips_xdp.h"
 #include "vips_list.h"
 
-#define SETTLE_MS 50
-#define RETRY_MS  2000
+#define SETTLE_MS     50
+#define SETTLE_MAX_MS 2000
+#define RETRY_MS      2000
 
 void datapath_set_error(struct datapath *dp, const char *fmt, ...)
 {
@@ -122,9 +124,11 @@ static void apply_all(struct datapath *dp)
 static void on_settle(uv_timer_t *t)
 {
 	struct datapath *dp = t->data;
+	uint64_t began = uv_hrtime();
 
 	if (dp->synced)
 		vips_apply_to_kernel(dp);
+	dp->settle_ms = (uv_hrtime() - began) / 1000000;
 }
 
 void datapath_schedule_vip_check(struct datapath *dp)
@@ -165,8 +169,10 @@ static void on_watch(uv_poll_t *poll, int status, int events)
 	if (seen & RTNL_VANISHED && dp->synced && !vips_any_in_backoff(dp) &&
 	    !uv_is_active((uv_handle_t *)&dp->settle))
 		log_notice("VIP routes, rules or neighbour entries were deleted; restoring them");
+	/* A check reads all routes, so a large table that keeps changing must not occupy the event loop. */
 	if (seen && !uv_is_active((uv_handle_t *)&dp->settle))
-		datapath_schedule_vip_check(dp);
+		uv_timer_start(&dp->settle, on_settle, MIN(SETTLE_MAX_MS, MAX(SETTLE_MS, 4 * dp->settle_ms)),
+			       0);
 }
 
 int datapath_sync_bpf_with_cluster(struct datapath *dp)

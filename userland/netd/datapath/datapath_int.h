@@ -115,8 +115,9 @@ struct datapath {
 	uint8_t told_mac[NODES_MAX + 1][6]; /* MACs received from the peers */
 	bool push_pending;
 	uv_poll_t watch_poll;
-	uv_timer_t settle; /* delays the check after a netlink notification */
-	struct beat retry; /* retries failed operations */
+	uv_timer_t settle;  /* delays the check after a netlink notification */
+	uint64_t settle_ms; /* the duration of the last such check */
+	struct beat retry;  /* retries failed operations */
 	uv_timer_t flows_look, kept_look;
 	uv_timer_t half_open;
 	struct beat xdp_tick;

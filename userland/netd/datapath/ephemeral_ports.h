@@ -39,7 +39,7 @@ void ephemeral_ports_write_cgroups_to_bpf(struct datapath *dp);
 
 /* Returns a `status` problem (a new reference) if the ephemeral ports are unusable or nearly exhausted, else NULL. */
 json_t *ephemeral_ports_describe_problem(struct datapath *dp);
-/* Returns a note if the node's routing rules make UDP slower, else NULL. That is no problem in `status`. */
+/* Returns a note if the node's routing rules limit the selection of a VIP as the source, else NULL. That is no problem in `status`. */
 const char *ephemeral_ports_describe_limit(const struct datapath *dp);
 /*
  * Returns the ports that `node` has leased and not released to servers on other nodes, as a malloc'ed

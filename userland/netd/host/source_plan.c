@@ -7,11 +7,14 @@
 #include "source_plan.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/fib_rules.h>
 #include <linux/nexthop.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "rtnl_int.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 
 #define GROUP_MAX 256 /* members of a next-hop group that are examined */
@@ -287,6 +290,25 @@ static void add_nic(struct survey *s, int index, size_t vip)
 	s->nics[s->n_nics++].vip = (int)vip;
 }
 
+static char read_rp_filter(const char *name)
+{
+	char path[64], digit;
+	_close_ int fd = -1;
+
+	snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/rp_filter", name);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	return fd >= 0 && read(fd, &digit, 1) == 1 ? digit : '0';
+}
+
+/* A strict filter drops the replies to packets that have left through another interface. */
+static bool filters_strictly(int index)
+{
+	char name[IF_NAMESIZE], all = read_rp_filter("all");
+	char own = if_indextoname((unsigned int)index, name) ? read_rp_filter(name) : '0';
+
+	return (all > own ? all : own) == '1';
+}
+
 /* An interface gets its first VIP, and one without a VIP gets the first VIP of its subnet. */
 static void add_vips(struct survey *s, size_t n)
 {
@@ -303,6 +325,8 @@ static void add_vips(struct survey *s, size_t n)
 		size_t found = rtnl_list_other_interfaces_on_subnet(
 			s->rtnl, s->vips[vip].index, &s->vips[vip].addr, others, SOURCE_NICS_MAX);
 
+		if (found && s->af == AF_INET && filters_strictly(s->vips[vip].index))
+			continue;
 		while (found--) {
 			if (source_of_interface(s, others[found]) != NO_VIP)
 				continue;

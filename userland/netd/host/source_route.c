@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Compares the two tables and the late rules with the plan, and writes the differences. An IPv4 rule can match
- * a missing source address. An IPv6 rule cannot, so the IPv6 routes are restricted to the source ::/128 instead.
+ * a missing source address. An IPv6 rule cannot, so two rules send the packets that have one to `main` ahead of
+ * the late table, and the routes of the early table are restricted to the source ::/128.
  */
 #include "source_route.h"
 
@@ -12,6 +13,7 @@
 
 #include "rtnl_int.h"
 #include "userland/lib/util/grow.h"
+#include "userland/lib/util/version.h"
 
 #define METRIC6	  1024 /* the kernel's default metric for IPv6 routes */
 #define RULES_MAX 16
@@ -90,7 +92,7 @@ static struct route route_for(struct source_prefix prefix, uint32_t table, enum 
 	return (struct route){.prefix = prefix,
 			      .table = table,
 			      .metric = six ? METRIC6 : 0,
-			      .src_len = six && kind != DIRECT ? 128 : 0,
+			      .src_len = six && kind != DIRECT && table == SOURCE_TABLE_EARLY ? 128 : 0,
 			      .kind = kind,
 			      .from = prefix.vip ? *prefix.vip : (struct source_vip){}};
 }
@@ -98,7 +100,7 @@ static struct route route_for(struct source_prefix prefix, uint32_t table, enum 
 static void list_wanted(const struct source_routes *want, struct routes *l)
 {
 	const struct source_plan *plan = &want->plan;
-	uint32_t table = plan->policy && !plan->opaque ? SOURCE_TABLE_EARLY : SOURCE_TABLE_LATE;
+	bool early = plan->policy && !plan->opaque;
 
 	for (size_t i = 0; i < want->n_vips; i++) {
 		const struct source_vip *vip = &want->vips[i];
@@ -108,6 +110,9 @@ static void list_wanted(const struct source_routes *want, struct routes *l)
 	}
 	for (size_t i = 0; i < plan->n; i++) {
 		const struct source_prefix *p = &plan->at[i];
+		uint32_t table = early && (p->net.family == DIP_INET || !want->lacks_subtrees)
+					 ? SOURCE_TABLE_EARLY
+					 : SOURCE_TABLE_LATE;
 
 		if (!p->vip || p->len < ipaddr_bits(&p->net) || !ipaddr_equal(&p->net, &p->vip->addr))
 			append(l, route_for(*p, table, p->vip ? SELECTING : THROW));
@@ -161,7 +166,8 @@ static void put_reroute_program(struct nlmsghdr *nlh, int fd)
 	encap = mnl_attr_nest_start(nlh, RTA_ENCAP);
 	xmit = mnl_attr_nest_start(nlh, LWT_BPF_XMIT);
 	mnl_attr_put_u32(nlh, LWT_BPF_PROG_FD, (uint32_t)fd);
-	mnl_attr_put_strz(nlh, LWT_BPF_PROG_NAME, "netssi");
+	/* IPv4 compares only the names, and would keep the program of an earlier release. */
+	mnl_attr_put_strz(nlh, LWT_BPF_PROG_NAME, "netssi-" SSI_VERSION);
 	mnl_attr_nest_end(nlh, xmit);
 	mnl_attr_nest_end(nlh, encap);
 }
@@ -244,9 +250,11 @@ static int sync_routes(struct rtnl *r, const struct source_routes *want, bool re
 
 /* ---- the late rules ---- */
 
+/* It has no padding, so that memcmp() can compare it. */
 struct rule {
-	uint32_t mark;
-	uint8_t src_len;
+	uint32_t table, mark;
+	uint16_t src_len;
+	uint16_t src_byte; /* the first byte of the source prefix, whose other bytes are zero */
 };
 
 struct rules {
@@ -254,6 +262,15 @@ struct rules {
 	struct rule at[RULES_MAX];
 	size_t n;
 };
+
+static const struct rules rules4 = {
+	AF_INET, {{SOURCE_TABLE_LATE, DIP_SOURCE_MARK, 32}, {SOURCE_TABLE_LATE, DIP_SOURCE_MARK_OLD, 32}}, 2};
+static const struct rules rules6 = {AF_INET6,
+				    {{RT_TABLE_MAIN, 0, 1, 0x00},
+				     {RT_TABLE_MAIN, 0, 1, 0x80},
+				     {SOURCE_TABLE_LATE, DIP_SOURCE_MARK},
+				     {SOURCE_TABLE_LATE, DIP_SOURCE_MARK_OLD}},
+				    4};
 
 static int on_rule(const struct nlmsghdr *nlh, void *arg)
 {
@@ -265,10 +282,16 @@ static int on_rule(const struct nlmsghdr *nlh, void *arg)
 
 	mnl_attr_for_each(a, nlh, sizeof(*frh))
 	{
-		if (mnl_attr_get_type(a) == FRA_FWMARK)
+		uint16_t type = mnl_attr_get_type(a);
+
+		if (type == FRA_FWMARK)
 			rule.mark = mnl_attr_get_u32(a);
-		late |= mnl_attr_get_type(a) == FRA_TABLE && mnl_attr_get_u32(a) == SOURCE_TABLE_LATE;
-		ours |= mnl_attr_get_type(a) == FRA_PROTOCOL && mnl_attr_get_u8(a) == RTNL_PROTO;
+		else if (type == FRA_TABLE)
+			rule.table = mnl_attr_get_u32(a);
+		else if (type == FRA_SRC)
+			rule.src_byte = mnl_attr_get_u8(a);
+		late |= type == FRA_PRIORITY && mnl_attr_get_u32(a) == SOURCE_PREF_LATE;
+		ours |= type == FRA_PROTOCOL && mnl_attr_get_u8(a) == RTNL_PROTO;
 	}
 	if (frh->family == l->af && late && ours && l->n < RULES_MAX)
 		l->at[l->n++] = rule;
@@ -280,63 +303,60 @@ static int change_rule(struct rtnl *r, bool add, int af, struct rule rule)
 	char buf[MNL_NLMSG_HDRLEN + 256];
 	struct nlmsghdr *nlh = rtnl_new_request(buf, add ? RTM_NEWRULE : RTM_DELRULE, add ? NLM_F_CREATE : 0);
 	struct fib_rule_hdr *frh = mnl_nlmsg_put_extra_header(nlh, sizeof(*frh));
+	struct ipaddr src = {af == AF_INET ? DIP_INET : DIP_INET6, {(uint8_t)rule.src_byte}};
 
-	*frh = (struct fib_rule_hdr){.family = (uint8_t)af, .src_len = rule.src_len, .action = FR_ACT_TO_TBL};
-	mnl_attr_put_u32(nlh, FRA_TABLE, SOURCE_TABLE_LATE);
+	*frh = (struct fib_rule_hdr){
+		.family = (uint8_t)af, .src_len = (uint8_t)rule.src_len, .action = FR_ACT_TO_TBL};
+	mnl_attr_put_u32(nlh, FRA_TABLE, rule.table);
 	mnl_attr_put_u32(nlh, FRA_PRIORITY, SOURCE_PREF_LATE);
-	mnl_attr_put_u32(nlh, FRA_FWMARK, rule.mark);
 	mnl_attr_put_strz(nlh, FRA_IIFNAME, "lo");
 	mnl_attr_put_u8(nlh, FRA_PROTOCOL, RTNL_PROTO);
+	if (rule.mark)
+		mnl_attr_put_u32(nlh, FRA_FWMARK, rule.mark);
 	if (rule.src_len)
-		mnl_attr_put_u32(nlh, FRA_SRC, INADDR_ANY);
+		rtnl_put_addr_attr(nlh, FRA_SRC, &src);
 	return rtnl_send_add_or_del_request(r, nlh, add);
-}
-
-static bool has_rule(const struct rules *l, struct rule rule)
-{
-	for (size_t i = 0; i < l->n; i++)
-		if (l->at[i].mark == rule.mark && l->at[i].src_len == rule.src_len)
-			return true;
-	return false;
 }
 
 /*
  * A request without a source deletes the first rule with any source, so all rules of a family are replaced
  * together, and the old ones are deleted in their order. Returns the number of deleted rules or -errno.
  */
-static int sync_rules(struct rtnl *r, const struct source_routes *want, int af)
+static int sync_rules(struct rtnl *r, const struct source_routes *want, const struct rules *all)
 {
-	const uint8_t src_len = af == AF_INET ? 32 : 0;
-	struct rules is = {.af = af},
-		     wanted = {.at = {{DIP_SOURCE_MARK, src_len}, {DIP_SOURCE_MARK_OLD, src_len}}};
-	int err = dump(r, RTM_GETRULE, af, on_rule, &is);
+	struct rules is = {.af = all->af};
+	int err = dump(r, RTM_GETRULE, all->af, on_rule, &is);
+	size_t n = 0;
 
 	for (size_t i = 0; i < want->n_vips; i++)
-		if (ipaddr_af(&want->vips[i].addr) == af)
-			wanted.n = 2;
-	if (err ||
-	    (is.n == wanted.n && (!is.n || (has_rule(&is, wanted.at[0]) && has_rule(&is, wanted.at[1])))))
+		if (ipaddr_af(&want->vips[i].addr) == all->af)
+			n = all->n;
+	if (err || (is.n == n && !memcmp(is.at, all->at, n * sizeof(*is.at))))
 		return err;
-	for (size_t i = 0; i < wanted.n && !err; i++)
-		err = change_rule(r, true, af, wanted.at[i]);
+	for (size_t i = 0; i < n && !err; i++)
+		err = change_rule(r, true, all->af, all->at[i]);
 	for (size_t i = 0; i < is.n && !err; i++)
-		err = change_rule(r, false, af, is.at[i]);
+		err = change_rule(r, false, all->af, is.at[i]);
 	return err ?: (int)is.n;
 }
 
 /* The rules come first, because those of an earlier release would let the selecting routes match every packet. */
 static int sync_all(struct rtnl *r, const struct source_routes *want, bool renew)
 {
-	int four = sync_rules(r, want, AF_INET), six = four < 0 ? four : sync_rules(r, want, AF_INET6);
+	int four = sync_rules(r, want, &rules4), six = four < 0 ? four : sync_rules(r, want, &rules6);
 	int routes = six < 0 ? six : sync_routes(r, want, renew);
 
 	return routes < 0 ? routes : four + six + routes;
 }
 
-int source_route_set(struct rtnl *r, const struct source_routes *want, bool renew)
+int source_route_set(struct rtnl *r, struct source_routes *want, bool renew)
 {
 	int n = sync_all(r, want, renew);
 
+	if (n == -EINVAL && want->plan.policy) {
+		want->lacks_subtrees = true;
+		n = sync_all(r, want, renew);
+	}
 	return n < 0 ? n : 0;
 }
 
@@ -346,7 +366,7 @@ void source_route_invalidate(struct rtnl *r, const struct source_routes *want)
 
 	list_wanted(want, &wanted);
 	for (size_t i = 0; i < wanted.n; i++)
-		if (wanted.at[i].kind == SELECTING && wanted.at[i].src_len)
+		if (wanted.at[i].kind == SELECTING && wanted.at[i].prefix.net.family == DIP_INET6)
 			write_route(r, &wanted.at[i], want->reroute_fd);
 	free(wanted.at);
 }

@@ -27,10 +27,11 @@ struct source_routes {
 	size_t n_vips;
 	struct source_plan plan;
 	int reroute_fd; /* the BPF program of the selecting routes */
+	bool lacks_subtrees; /* without CONFIG_IPV6_SUBTREES, IPv6 uses only the late table; set by source_route_set() */
 };
 
 /* Updates the rules and routes. With `renew`, routes that look correct are written too. Returns 0 or -errno. */
-int source_route_set(struct rtnl *r, const struct source_routes *want, bool renew);
+int source_route_set(struct rtnl *r, struct source_routes *want, bool renew);
 /* Rewrites the selecting routes of IPv6, so that the sockets that have cached one look up their real route. */
 void source_route_invalidate(struct rtnl *r, const struct source_routes *want);
 /* Removes the rules and routes. Returns their number or -errno. */

@@ -144,7 +144,7 @@ static int on_rule(const struct nlmsghdr *nlh, void *arg)
 	} else if (plain && is_ours(&rule)) {
 		l->old |= rule.dst_len && !strcmp(rule.iif, "lo") &&
 			  (rule.pref == OLD_PREF_VIP || rule.pref == OLD_PREF_GUARD);
-		if (rule.table != SOURCE_TABLE_LATE)
+		if (rule.table != SOURCE_TABLE_LATE && rule.pref != SOURCE_PREF_LATE)
 			append(&l->ours, rule);
 	} else if (rule.pref) {
 		l->foreign = MIN(l->foreign, rule.pref);

@@ -130,7 +130,9 @@ void ephemeral_ports_apply_to_kernel(struct datapath *dp)
 	if (!dp->ephemeral_ports)
 		return;
 	dp->ephemeral_ports->routes_current = false;
-	ephemeral_configure_kernel(dp->ephemeral_ports);
+	/* A failure changes the rules, and so leads here again. The periodic check retries instead. */
+	if (!dp->ephemeral_ports->trouble || !vips_any_exposed(dp))
+		ephemeral_configure_kernel(dp->ephemeral_ports);
 }
 
 int ephemeral_ports_reserve_for_peer(struct datapath *dp, uint16_t first, uint16_t last)

@@ -48,15 +48,18 @@ char *ephemeral_ports_format_leased_ranges(struct datapath *dp, uint32_t node, u
 	return any && (!port || port_map_has(&m, port)) ? port_map_text(&m) : NULL;
 }
 
+#define OPAQUE "a routing rule selects by user, protocol, port, DSCP or mark, so "
+
 const char *ephemeral_ports_describe_limit(const struct datapath *dp)
 {
 	const struct ephemeral_ports *s = dp->ephemeral_ports;
 
 	if (!s || !s->routes.plan.opaque)
 		return NULL;
-	return "a routing rule selects by user, protocol, port, DSCP or mark, so the datagrams of "
-	       "unconnected UDP "
-	       "sockets pass the routing and POSTROUTING twice";
+	if (s->routes.plan.policy)
+		return OPAQUE
+			"applications use this node's address on the routes of tables other than `main`";
+	return OPAQUE "the datagrams of unconnected UDP sockets pass the routing and POSTROUTING twice";
 }
 
 json_t *ephemeral_ports_describe_problem(struct datapath *dp)

@@ -11,7 +11,8 @@
 #include "userland/netd/host/bpf/dip_bpf.h"
 #include "userland/netd/netd.h"
 
-#define MIN_SECONDS 30 /* an entry must outlast the freeze */
+#define MIN_SECONDS	30    /* an entry must outlast the freeze */
+#define UDP_CLIENTS_MAX 16384 /* bounds the freeze; the next datagram of a further client creates its entry */
 
 struct export
 {
@@ -19,6 +20,7 @@ struct export
 	struct connstate_addresses addresses;
 	struct connstate_records *records;
 	enum conntrack_direction sends;
+	size_t udp_clients;
 	bool is_tracking;
 };
 
@@ -55,8 +57,10 @@ static void add_entry(void *arg, const struct conntrack_entry *e)
 	struct export *x = arg;
 	struct connstate_record r = {.entry = *e, .kind = CONNSTATE_TRACKED, .sends = x->sends};
 
-	if (e->tcp_state != TCP_CONNTRACK_TIME_WAIT && e->tcp_state != TCP_CONNTRACK_CLOSE &&
-	    connstate_ports_find(&x->ports, e->family, e->proto, connstate_socket_tuple(&r)))
+	if (e->tcp_state == TCP_CONNTRACK_TIME_WAIT || e->tcp_state == TCP_CONNTRACK_CLOSE ||
+	    !connstate_ports_find(&x->ports, e->family, e->proto, connstate_socket_tuple(&r)))
+		return;
+	if (e->proto != IPPROTO_UDP || x->sends != CONNTRACK_REPLY || x->udp_clients++ < UDP_CLIENTS_MAX)
 		add_record(x, &r);
 }
 

@@ -93,6 +93,14 @@ DIP_INLINE __u32 dip_group_udp_backends(const struct dip_group *g, struct dip_sh
 	return 1U << (s.first & 31) | (DIP_LOAD(g->silent) >> (s.first & 31) & 1) << (s.also & 31);
 }
 
+/* Return the node to which the previous backend `me` passes flooded SYNs, or DIP_NOBODY. See port_ring.h. */
+DIP_INLINE __u16 dip_group_successor(const struct dip_group *g, struct dip_share s, __u32 me)
+{
+	if (me != s.also || me == s.first || DIP_LOAD(g->silent) >> (s.first & 31) & 1)
+		return DIP_NOBODY;
+	return dip_group_at(g, s.first);
+}
+
 /*
  * Request a socket lookup; on a miss the packet is forwarded to the backends in `rest`. The last backend
  * resets the connection, unless dip_group_doubts() says that an unlisted backend may have it.
@@ -129,9 +137,15 @@ DIP_INLINE struct dip_result dip_group_look(const struct dip_ctx *x, const struc
 		if (from || me != s.first)
 			reason = dip_group_udp_backends(g, s) & own ? DIP_R_GROUP_ASKED_FIRST
 								    : DIP_R_GROUP_ASKED;
+		/* Without a director, that backend sends a SYN only to its successor. */
+		if (from && from == dip_group_at(g, s.first) && !(x->vip->flags & DIP_VIP_FRONT))
+			reason = DIP_R_GROUP_ASKED_FIRST;
 	} else if (me != s.first) {
+		/* A queued SYN arrived before this backend had a successor. */
 		return dip_make_result(x, DIP_LOOK, me == s.also ? DIP_R_GROUP_ALSO : DIP_R_GROUP_EARLIER,
-				       DIP_NOBODY);
+				       f->flags & DIP_F_QUEUED ? DIP_NOBODY : dip_group_successor(g, s, me));
+	} else if (s.defers && !(f->flags & DIP_F_QUEUED)) {
+		return dip_make_result(x, DIP_LOOK, DIP_R_GROUP_EARLIER, DIP_NOBODY);
 	} else if (dip_group_doubts(x, g)) {
 		rest = 0; /* every backend received it; forwarding only serves to decide on a reset */
 	}
@@ -167,6 +181,21 @@ DIP_INLINE struct dip_result dip_group_fronted(const struct dip_ctx *x, const st
 				    dip_group_node(g, rest));
 	r.also = DIP_LOAD(g->moves_to);
 	return r;
+}
+
+/*
+ * Steer a packet for a migrating backend without a director. The backend does not queue a SYN that another backend
+ * answers, because the bucket may be its own by the time of the release.
+ */
+DIP_INLINE struct dip_result dip_group_held(const struct dip_ctx *x, const struct dip_flow *f,
+					    const struct dip_group *g, struct dip_share s, __u32 me)
+{
+	__u16 successor = dip_group_successor(g, s, me);
+	int accepts = me == s.first ? !s.defers : me == s.also && !successor;
+
+	if (accepts || f->proto != DIP_PROTO_TCP || f->flags & DIP_F_ERROR || dip_unicast(x->vip, f))
+		return dip_make_result(x, DIP_HOLD, DIP_R_GROUP_HOLD, dip_group_at(g, me));
+	return dip_make_result(x, DIP_LOOK, DIP_R_GROUP_HELD, successor);
 }
 
 DIP_INLINE int dip_fronted(const struct dip_ctx *x, const struct dip_flow *f)
@@ -210,7 +239,7 @@ DIP_INLINE struct dip_result dip_group_member(const struct dip_ctx *x, const str
 	if (DIP_UNLIKELY(slot.flags & DIP_SLOT_HELD || f->flags & DIP_F_ERROR) && dip_fronted(x, f))
 		return dip_group_fronted(x, f, g, s, slot);
 	if (DIP_UNLIKELY(slot.flags & DIP_SLOT_HELD) && !(f->flags & DIP_F_QUEUED))
-		return dip_make_result(x, DIP_HOLD, DIP_R_GROUP_HOLD, dip_group_at(g, me));
+		return dip_group_held(x, f, g, s, me);
 	if (DIP_UNLIKELY(s.may & (s.may - 1) || dip_group_doubts(x, g)) && f->proto == DIP_PROTO_TCP)
 		return dip_group_look(x, f, g, s, me);
 #endif
@@ -291,8 +320,8 @@ DIP_INLINE struct dip_result dip_group_found_held(struct dip_result r, int begin
 	 */
 	int own = !begins || found == DIP_FOUND_CONN || r.reason == DIP_R_GROUP_HELD_FIRST;
 
-	r.verdict = own ? DIP_HOLD : DIP_FORWARD;
-	r.reason = own ? DIP_R_GROUP_HOLD : DIP_R_GROUP_ASKS;
+	r.verdict = own ? DIP_HOLD : r.node ? DIP_FORWARD : DIP_DROP;
+	r.reason = own ? DIP_R_GROUP_HOLD : r.node ? DIP_R_GROUP_ASKS : DIP_R_GROUP_ELSEWHERE;
 	r.also = own ? r.also : DIP_NOBODY;
 	return r;
 }
@@ -312,16 +341,17 @@ DIP_INLINE struct dip_result dip_group_found(struct dip_result r, int begins, en
 {
 	int first = r.reason == DIP_R_GROUP_FIRST || r.reason == DIP_R_GROUP_ASKED_FIRST;
 	int asked = first || r.reason == DIP_R_GROUP_ASKED;
+	int passes = begins && r.reason == DIP_R_GROUP_ALSO && r.node;
 
 	if (r.reason == DIP_R_GROUP_HELD || r.reason == DIP_R_GROUP_HELD_FIRST)
 		return dip_group_found_held(r, begins, found);
 	if (r.reason == DIP_R_GROUP_EXCEPTION)
 		return dip_group_found_exception(r, begins, found);
 	if (found == DIP_FOUND_CONN ||
-	    (begins && (first || r.reason == DIP_R_GROUP_ALSO || r.reason == DIP_R_GROUP_DOUBT))) {
+	    (begins && !passes && (first || r.reason == DIP_R_GROUP_ALSO || r.reason == DIP_R_GROUP_DOUBT))) {
 		r.verdict = DIP_ACCEPT;
 		r.reason = DIP_R_GROUP_HERE;
-	} else if (asked && r.node) {
+	} else if (passes || (asked && r.node)) {
 		r.verdict = DIP_FORWARD;
 		r.reason = DIP_R_GROUP_ASKS;
 	} else {

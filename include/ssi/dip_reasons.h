@@ -84,7 +84,7 @@
 	R(GROUP_HERE, ACCEPT, "load-balanced port; this node serves the client")                     \
 	R(GROUP_ELSEWHERE, DROP, "load-balanced port; another node serves the client")               \
 	R(GROUP_FIRST, LOOK, "this node accepts new clients; another may have this connection")      \
-	R(GROUP_ALSO, LOOK, "this node accepts new clients until all nodes know its successor")      \
+	R(GROUP_ALSO, LOOK, "this node is the backup, or passes new clients to its successor")       \
 	R(GROUP_EARLIER, LOOK, "another node accepts new clients; this one has older connections")   \
 	R(GROUP_ASKED, LOOK, "forwarded by another node to look for the connection here")            \
 	R(GROUP_ASKED_FIRST, LOOK, "forwarded for a lookup to this node, which accepts new clients") \

@@ -98,7 +98,7 @@ static struct dip_flow flow_of(const struct sock *sk, enum dip_dir dir)
 
 /*
  * Return true if this node serves that side of the connection, and store its port's slot. DIP_LOOK counts
- * as local, because the lookup would find the socket.
+ * as local, because the lookup would find the socket, unless the backend is migrating.
  */
 static bool is_served_locally(const struct dip_tables *t, const struct sock *sk, enum dip_dir dir, u32 *slot)
 {
@@ -110,7 +110,7 @@ static bool is_served_locally(const struct dip_tables *t, const struct sock *sk,
 		return dir == DIP_OUT;
 	}
 	*slot = DIP_SLOT_INDEX(r.vip, false, ntohs(f.lport));
-	return r.verdict == DIP_ACCEPT || r.verdict == DIP_LOOK;
+	return r.verdict == DIP_ACCEPT || (r.verdict == DIP_LOOK && r.reason != DIP_R_GROUP_HELD);
 }
 
 enum ssi_dynstream_way vip_way(const struct sock *sk, const struct dip_view *view, struct vip_ports *ports)

@@ -185,8 +185,9 @@ struct dip_share {
 		struct {
 			__u32 may;  /* bit i: backend i may have connections in this bucket */
 			__u8 first; /* backend that accepts new clients */
-			__u8 also;  /* also accepts them until all nodes know `first`; else equals `first` */
-			__u16 pad;
+			__u8 also; /* the backup, or the previous backend until all nodes know `first`; else `first` */
+			__u8 defers; /* `also` may still accept flooded SYNs, so `first` must not */
+			__u8 pad;
 		};
 	};
 };

@@ -119,6 +119,7 @@ struct Cluster {
 	uint16_t front = 0;   /* the director; 0 if all nodes receive every packet */
 	uint16_t dead = 0;    /* a failed node that is still in the ring */
 	unsigned unheard = 0; /* new clients that must retransmit their SYN */
+	unsigned twice = 0;   /* new clients that get SYN-ACKs from two backends */
 
 	explicit Cluster(unsigned seed) : rnd(seed)
 	{
@@ -179,13 +180,20 @@ struct Cluster {
 
 		if (front)
 			sent_to(front, client(i), true, 0, takers);
+		for (size_t m = 0; m < members.size() && !front; m++) {
+			uint16_t at = members[m].node;
+			dip_flow f = client(i);
+			dip_result r = node[at - 1]->decide(f, true, DIP_FOUND_NONE);
+
+			f.smac = mac_word(Mac(at).b);
+			if (r.verdict == DIP_ACCEPT)
+				takers.insert(at);
+			else if (r.verdict == DIP_FORWARD && lives(r.node))
+				sent_to(r.node, f, true, 0, takers);
+		}
 		for (auto &m : members)
 			if (m.ends) /* Without a listener, the node does not reply. */
 				takers.erase(m.node);
-			else if (!front &&
-				 node[m.node - 1]->decide(client(i), true, DIP_FOUND_NONE).verdict ==
-					 DIP_ACCEPT)
-				takers.insert(m.node);
 		return takers;
 	}
 	void connects(uint32_t i)
@@ -196,6 +204,7 @@ struct Cluster {
 			if (rnd() % ++n == 0)
 				taken = taker; /* the backend whose reply arrives first */
 		unheard += !taken;
+		twice += n > 1;
 		server.push_back(taken);
 	}
 	/*
@@ -457,6 +466,25 @@ void grow_behind(Cluster &c, uint16_t front)
 			if (n == 1)
 				node->learn(c.ring);
 		c.settle();
+	}
+}
+
+TEST(Group, OneBackendAnswersEachSynWhileWeightsChange)
+{
+	for (unsigned seed = 1; seed <= 4 && !HasFatalFailure(); seed++) {
+		Cluster c(seed);
+
+		c.members = {{1, 1, 100, false}, {2, 2, 100, false}, {3, 3, 100, false}, {4, 4, 100, false}};
+		port_ring_rebalance(&c.ring, c.members.data(), 4);
+		for (auto &n : c.node)
+			n->learn(c.ring);
+		for (int i = 0; i < 10; i++) {
+			c.members[c.rnd() % 4].weight = c.rnd() % 3 * 100;
+			port_ring_rebalance(&c.ring, c.members.data(), 4);
+			c.settle();
+		}
+		EXPECT_EQ(c.twice, 0u) << seed;
+		EXPECT_EQ(c.unheard, 0u) << seed;
 	}
 }
 

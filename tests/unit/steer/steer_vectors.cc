@@ -499,7 +499,8 @@ static void set_group(dip_table_pointers *m, const Words &w)
 	     doubts = silent || w.back() == "doubts";
 	int place = -1;
 
-	for (size_t i = 6; i < w.size() - (held || doubts); i++) {
+	s.defers = w.back() == "defers";
+	for (size_t i = 6; i < w.size() - (held || doubts || s.defers); i++) {
 		uint16_t node = number(w[i]);
 		unsigned at = i - 6;
 

@@ -89,6 +89,7 @@ enum port_state { PORT_OWNED = 1, PORT_HOLD = 2 };
 #define PORT_RING   0x08 /* load-balanced port; the value is a struct port_ring */
 #define PORT_QUIET  0x10 /* backend that has stopped listening and gets no new clients */
 #define PORT_CLIENT 0x20 /* backend wants all connections of a client on one node */
+#define PORT_DEFERS 0x40 /* with PORT_RING: the step `first` of port_ring.h */
 
 struct port_claim_record {
 	uint16_t node; /* equals the object's owner, except as noted at PORT_PINNED */

@@ -278,8 +278,14 @@ bool port_ring_advance_rebalance(struct port_ring *r)
 {
 	struct port_ring was = *r;
 
+	if (r->port.flags & PORT_DEFERS) {
+		r->port.flags &= ~PORT_DEFERS;
+		return true;
+	}
 	memcpy(r->also, r->first, sizeof(r->also));
 	memcpy(r->first, r->next, sizeof(r->first));
+	if (memcmp(r->also, r->first, sizeof(r->also)))
+		r->port.flags |= PORT_DEFERS;
 	mark_old_backups(r, &was);
 	return !port_ring_rebalance_is_done(&was);
 }
@@ -363,6 +369,8 @@ int port_ring_build_datapath_table(const struct port_ring *ring, const struct po
 			activate_backup(&r, view, i);
 		s->first = one[r.first[i] % RING_MEMBERS];
 		s->also = one[r.also[i] % RING_MEMBERS];
+		s->defers = r.port.flags & PORT_DEFERS && s->first != s->also &&
+			    !(view->silent & (1u << r.first[i] | 1u << r.also[i]));
 		for (uint32_t may = r.may[i]; may; may &= may - 1)
 			s->may |= 1u << one[__builtin_ctz(may)];
 	}

@@ -9,8 +9,12 @@
  * each taken once all nodes have applied the previous one:
  *
  *   next     the old backend learns that it must do socket lookups from now on, see `may`
- *   first    the new backend accepts new clients; so does the old one until all nodes know
- *   settled  only the new backend accepts new clients
+ *   first    the old backend passes flooded SYNs to the new one, which does not yet accept them itself
+ *   direct   the new backend also accepts flooded SYNs
+ *   settled  the old backend stops passing them
+ *
+ * One backend thus answers each SYN at every step. A second SYN-ACK would make a NAT or firewall near the client
+ * expect the sequence numbers of the wrong backend.
  *
  * A backend is assumed to have connections in its former buckets until it reports otherwise. It is
  * identified by the node where it started, as in its claim's key, even after a migration.
@@ -39,7 +43,7 @@ struct port_ring {
 	uint16_t weight[RING_MEMBERS]; /* weights used to assign the buckets */
 	uint32_t may[RING_SHARES];     /* bit i: backend i may have connections */
 	uint8_t first[RING_SHARES];    /* backend for new clients; RING_NOBODY only if there is no backend */
-	uint8_t also[RING_SHARES];     /* previous backend, still accepting; else equals `first` */
+	uint8_t also[RING_SHARES];     /* previous backend, during the steps; else equals `first` */
 	uint8_t next[RING_SHARES];     /* future backend; else equals `first` */
 };
 

@@ -6,6 +6,6 @@ FULL_TESTS += $(addprefix tests/full/,cloud-kernel.sh results.sh simulation.sh s
 SOAK_NET_TESTS := $(patsubst %,tests/net/%.sh,shadow/soak chaos/calm chaos/storm chaos/partitions images/servers state/stress-ng \
 	servers/common servers/java servers/locks servers/ssh migration/memory migration/memory-faults \
 	migration/fault-matrix-memory migration/inherited-mappings streams/many services/random shadow/power-cuts \
-	checkpoint/repeated)
+	checkpoint/repeated vip/site)
 SOAK_VM_TESTS := $(patsubst %,tests/vm/%.sh,same/local-tcp-soak postgres dip/dip chaos/random-calm chaos/random-storm \
 	volumes/volume-servers volumes/volume-faults volumes/volume-blocks systems/arm64 fault-matrix-module late-failures-module newest rolling)

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1500
+# runs in: check, check-full
 # parts
 # On the site, clients open 500 connections a second from few source ports. Rollouts, drains, migrations and changes of a
 # weight leave no request unanswered, in any mode of the VIP.

@@ -175,7 +175,8 @@ struct Segment {
 				continue;
 			frames += n;
 			r.traffic = failed_at ? traffic : std::min(traffic, limit);
-			if (!flood_record_round(&r, failed_at, n, flood_passed(n, std::min(n, limit)), now))
+			r.heard = std::min(n, limit);
+			if (!flood_record_round(&r, failed_at, n, flood_passed(n, r.heard), now))
 				continue;
 			failed_at = failed_at ? 0 : n;
 			changes++;
@@ -221,4 +222,41 @@ TEST(Flood, StormControlIsDetectedAndRememberedWhenIdle)
 	s.limit = UINT32_MAX;
 	s.pass(40);
 	EXPECT_EQ(s.changes, 2u);
+}
+
+TEST(Flood, StormControlIsDetectedAfterAnyEarlierRate)
+{
+	for (unsigned earlier = 0; earlier < 300; earlier += 5) {
+		Segment s{.limit = 300, .traffic = earlier};
+
+		s.pass(10);
+		s.traffic = 1000;
+		s.pass(8);
+		EXPECT_EQ(s.changes, 1u) << earlier;
+	}
+}
+
+TEST(Flood, ABusyVipReturnsSoonAfterFloodingResumes)
+{
+	for (unsigned seconds = 1; seconds < 70; seconds++) {
+		Segment s{.traffic = 1000};
+
+		s.pass(seconds);
+		s.limit = 0;
+		s.pass(5 + seconds);
+		s.limit = UINT32_MAX;
+		s.pass(10);
+		EXPECT_EQ(s.changes, 2u) << seconds;
+	}
+}
+
+TEST(Flood, SmallRoundsDoNotMultiplyTheLargeOnes)
+{
+	Segment s{.limit = 0, .traffic = 5000};
+
+	s.pass(10);
+	s.limit = 1000;
+	s.pass(3600);
+	EXPECT_EQ(s.changes, 1u);
+	EXPECT_LT(s.frames, 3600u * 5000 / 15);
 }

@@ -14,7 +14,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
+
+#include <ssi/dip_reasons.h>
 
 #include "userland/lib/util/json_fields.h"
 #include "userland/netd/datapath/datapath_int.h"
@@ -25,15 +28,17 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/host/flood_probe.h"
 
-#define TICK_MS 500
-#define STEP_MS 10
-#define STEPS	100 /* steps per large round */
-#define ASK_MS	3000
+#define TICK_MS	 500
+#define STEP_MS	 10
+#define LARGE_MS 1000 /* the duration of a large round */
+#define RATE_MS	 1000 /* in a shorter time, a single packet would count as a high rate */
+#define ASK_MS	 3000
 
 /* The frames that this node sends in one round. */
 struct burst {
 	enum flood_kind kind; /* 0 if no burst is in progress */
-	unsigned int frames, tried, sent, step;
+	unsigned int frames, tried, sent;
+	uint64_t began_ms;
 	struct peer_call *call; /* the coordinator's echo request */
 };
 
@@ -44,7 +49,8 @@ struct ear {
 	uint64_t since_ms; /* vip_record.since_ms, which identifies this instance of the VIP */
 	enum flood_kind kind;
 	struct burst burst;
-	uint64_t packets, counted_ms; /* VIP packet count at the coordinator's last query, and its time */
+	uint64_t packets, counted_ms; /* VIP packet count at the last measurement, and its time */
+	unsigned int rate;	      /* packets per second until then */
 	uint64_t decide_ms;	      /* the first result waits for the gateways until then */
 	struct flood_record record;   /* used on the coordinator only */
 };
@@ -146,7 +152,10 @@ static void burst_end(struct flood *f, struct ear *e)
 	}
 }
 
-/* A burst ends one step after its last frame, which has arrived by then. */
+/*
+ * A burst ends one step after its last frame, which has arrived by then. The frames follow the clock, because
+ * a busy node would otherwise test a lower rate than it reports.
+ */
 static void on_step(uv_timer_t *t)
 {
 	struct flood *f = t->data;
@@ -155,7 +164,8 @@ static void on_step(uv_timer_t *t)
 	for (int i = 0; i < DATAPATH_VIPS; i++) {
 		const struct vip *v = &f->dp->vips[i];
 		struct burst *b = &f->ear[i].burst;
-		unsigned int due = b->frames > FLOOD_FEW ? b->frames * ++b->step / STEPS : b->frames;
+		unsigned int elapsed_ms = MIN(uv_now(t->loop) - b->began_ms + STEP_MS, LARGE_MS);
+		unsigned int due = b->frames > FLOOD_FEW ? b->frames * elapsed_ms / LARGE_MS : b->frames;
 
 		if (b->tried == b->frames) {
 			burst_end(f, &f->ear[i]);
@@ -172,6 +182,7 @@ static void on_step(uv_timer_t *t)
 static void burst_begin(struct flood *f, struct ear *e, struct burst b)
 {
 	e->burst = b;
+	e->burst.began_ms = uv_now(f->step.loop);
 	if (!uv_is_active((uv_handle_t *)&f->step))
 		uv_timer_start(&f->step, on_step, 0, STEP_MS);
 }
@@ -207,21 +218,24 @@ static void on_echo(void *arg, uint32_t from, json_t *request, struct peer_call 
 			    (struct burst){.kind = FLOOD_ECHO, .frames = (unsigned int)frames, .call = call});
 }
 
-/* Returns the VIP's incoming packets per second since the last call. */
+/* Returns the clients' recent packets per second. */
 static unsigned int traffic(struct datapath *dp, struct ear *e)
 {
 	uint64_t now = uv_now(dp->netd->loop), packets = 0, rate = 0;
 	struct dip_stats stats;
 
+	if (now - e->counted_ms < RATE_MS)
+		return e->rate;
 	if (!dp->bpf || dip_bpf_read_vip_stats(dp->bpf, dp->vips[e - dp->flood->ear].slot, &stats))
 		return 0;
 	for (int reason = 0; reason < DIP_REASONS_MAX; reason++)
-		packets += stats.reason[DIP_IN][reason];
-	if (e->counted_ms && now > e->counted_ms && packets > e->packets)
+		packets += reason == DIP_R_PROBE ? 0 : stats.reason[DIP_IN][reason];
+	if (e->counted_ms && packets > e->packets)
 		rate = (packets - e->packets) * 1000 / (now - e->counted_ms);
 	e->packets = packets;
 	e->counted_ms = now;
-	return rate > FLOOD_MOST ? FLOOD_MOST : (unsigned int)rate;
+	e->rate = MIN(rate, FLOOD_MOST);
+	return e->rate;
 }
 
 static void on_count_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -286,6 +300,7 @@ static struct way_entry evaluate_round(struct flood *f, json_t *answers, struct 
 	json_t *answer;
 
 	record->traffic = 0;
+	record->heard = f->round.frames;
 	json_object_foreach(answers, node, answer)
 	{
 		bool own = !strcmp(node, self);
@@ -297,6 +312,7 @@ static struct way_entry evaluate_round(struct flood *f, json_t *answers, struct 
 			continue;
 		if (rate > (int)record->traffic)
 			record->traffic = rate;
+		record->heard = MIN(record->heard, (unsigned int)heard);
 		if (!own && !way.way)
 			way.way = WAY_SHARED;
 		if (flood_passed(sent, heard) || way.way == WAY_FRONT)

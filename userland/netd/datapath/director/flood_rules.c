@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "flood_rules.h"
 
+#include <sys/param.h>
+
 #define SMALL_MS  3000
 #define LARGE_MS  30000
 #define TO_FRONT  2 /* consecutive rounds; a single one may fail while a netd starts */
@@ -20,10 +22,14 @@ unsigned int flood_due(const struct flood_record *r, unsigned int failed_at, uin
 	unsigned int frames = frames_for(r->traffic, failed_at);
 	bool large_due = now_ms - r->large_ms >= LARGE_MS;
 
-	if (r->against && !failed_at) /* repeat at once, because clients are losing packets */
-		return r->frames;
+	/* Repeat at once, because clients are losing packets. If nothing arrived, the rate was not the cause. */
+	if (r->against && !failed_at)
+		return r->heard ? r->frames : FLOOD_FEW;
 	if (r->round_ms && now_ms - r->round_ms < SMALL_MS)
 		return 0;
+	/* Small rounds show when flooding resumes, and a large one follows the first that passes. */
+	if (failed_at == FLOOD_FEW && !r->against && (r->frames <= FLOOD_FEW || large_due))
+		return FLOOD_FEW;
 	if (failed_at)
 		return frames == FLOOD_FEW || r->against || large_due ? frames : 0;
 	return large_due || frames > r->proven + r->proven / 4 ? frames : FLOOD_FEW;
@@ -41,7 +47,8 @@ bool flood_record_round(struct flood_record *r, unsigned int failed_at, unsigned
 	r->round_ms = now_ms;
 	if (frames > FLOOD_FEW) {
 		r->large_ms = now_ms;
-		r->proven = passed ? frames : 0;
+		/* A round can pass although it exceeds the switch's limit, which the clients' rate never does. */
+		r->proven = passed ? MIN(frames, r->heard) : 0;
 	}
 	r->against = passed == (failed_at != 0) ? r->against + 1 : 0;
 	if (r->against < (failed_at ? TO_SHARED : TO_FRONT))

@@ -23,8 +23,9 @@
  */
 struct flood_record {
 	unsigned int traffic;	     /* recent client packets per second */
+	unsigned int heard;	     /* the fewest frames that a node received in the last round */
 	unsigned int frames;	     /* frames in the last round */
-	unsigned int proven;	     /* frames in the last large round that passed */
+	unsigned int proven;	     /* `heard` of the last large round, if that passed */
 	unsigned int against;	     /* consecutive rounds that contradicted the current mode */
 	uint64_t round_ms, large_ms; /* end times of the last round and the last large round */
 };
@@ -36,7 +37,7 @@ struct flood_record {
 unsigned int flood_due(const struct flood_record *r, unsigned int failed_at, uint64_t now_ms);
 /* Returns true if receiving `heard` of `sent` frames counts as a pass. */
 bool flood_passed(unsigned int sent, unsigned int heard);
-/* Records a finished round. Returns true if the VIP must change mode. */
+/* Records a finished round, for which `traffic` and `heard` are set. Returns true if the VIP must change mode. */
 bool flood_record_round(struct flood_record *r, unsigned int failed_at, unsigned int frames, bool passed,
 			uint64_t now_ms);
 

@@ -278,13 +278,6 @@ int vips_check_can_expose(struct datapath *dp, struct vip *v, struct vip_failure
 
 /* vips_xdp.c */
 void vips_xdp_start_rolling_attach_timer(struct datapath *dp);
-/*
- * Attaches the XDP program that drops other nodes' packets in the driver, at once or in this node's turn.
- * Sets v->xdp.
- */
-void vips_xdp_attach(struct datapath *dp, struct vip *v);
-/* Detaches the XDP program from an interface that the dip module handles. */
-void vips_xdp_detach(struct datapath *dp, struct vip *v);
 /* Returns true if XDP has yet to be attached, or the link has yet to come back up afterwards. */
 bool vips_xdp_is_attach_pending(const struct datapath *dp, const struct vip *v);
 /*

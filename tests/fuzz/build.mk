@@ -20,7 +20,7 @@ fuzzer = $(eval $(call fuzzer_rules,$1,$2,$3))
 FSM_SRCS := userland/netd/sets/kddm.c userland/netd/sets/kddm_fsm.c userland/netd/sets/kddm_op.c \
 	userland/netd/sets/kddm_set.c userland/netd/sets/kddm_snapshot.c userland/netd/sets/nodes.c \
 	userland/lib/util/log.c
-$(call fuzzer,entry,$(FSM_SRCS),-ljansson)
+$(call fuzzer,entry,$(FSM_SRCS) userland/netd/datapath/serve_text.c,-ljansson)
 $(call fuzzer,snapshot,$(FSM_SRCS),-ljansson)
 $(call fuzzer,jsonline,userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,message,userland/netd/sets/kddm_message.c userland/netd/sets/kddm_op.c,-lraft)

@@ -2,11 +2,13 @@
 /*
  * Fuzz the replicated state machine with log entries, which come from disk or from peers. Rejected entries
  * must not change the state, two replicas must agree, and a snapshot must restore to the same state.
+ * The input is also parsed as the value in which a node publishes whether it can serve a VIP.
  */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/netd/datapath/serve_text.h"
 #include "userland/netd/sets/kddm_fsm.h"
 
 static const struct kddm_set_descriptor types[] = {
@@ -78,11 +80,26 @@ static void replay(struct kddm_fsm *f, const uint8_t *data, size_t size)
 	}
 }
 
+static void check_serve_entry(const uint8_t *data, size_t size)
+{
+	char *input = strndup((const char *)data, size), text[SERVE_ENTRY_TEXT];
+	struct serve_entry e = serve_entry_parse(input), again;
+
+	check(e.state.role < SERVE_ROLES && e.state.fault < FAULT_KINDS && e.outside < OUTSIDE_KINDS);
+	serve_entry_format(&e, text);
+	again = serve_entry_parse(text);
+	check(again.state.role == e.state.role && again.state.fault == e.state.fault &&
+	      again.outside == e.outside && again.passed == e.passed &&
+	      !memcmp(&again.misses, &e.misses, sizeof(e.misses)));
+	free(input);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct kddm_fsm a, b;
 	struct kddm_buf snapshot = {0};
 
+	check_serve_entry(data, size);
 	replica_init(&a);
 	replica_init(&b);
 	node_up(&a);

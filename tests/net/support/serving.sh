@@ -48,7 +48,7 @@ node_of() { get $ASK "apps $1" '.[0].node'; }
 serves() { get $ASK vips ".[0].nodes[] | select(.node == \"$1\") | \"\(.can_serve) \(.can_direct) \(.cause)\"" | xargs; }
 is_in_state() { [ "$(serves "$1")" = "$2" ]; }
 becomes() { wait_for "$1 has the state '$2'" "${3:-40}" is_in_state "$1" "$2"; }
-takeovers() { cluster log $ASK | grep -c ' is the director of .*[0-9]$'; }
+takeovers() { cluster log $ASK | grep -c ' is the director of .*[0-9]$' || :; }
 reports() { { on $ASK netctl status -j || :; } | jq -r '.[0].problems[].problem' | has -E "$1"; }
 
 stays()

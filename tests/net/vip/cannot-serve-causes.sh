@@ -5,7 +5,7 @@
 # result is stable.
 . "${TEST_TOP:?}/tests/net/support/serving.sh"
 . "$TEST_TOP/tests/net/support/releases.sh"
-parts hooks hanging-hook partition two-nodes mute tunnel resolution mixed
+parts hooks hanging-hook partition two-nodes mute tunnel resolution mixed two-switches untested
 
 # Sets $director, and $second and $third to the other nodes.
 name_nodes()
@@ -161,6 +161,50 @@ part_resolution()
 	flush_neighbours client
 	wait_for "the server answers" 20 answered_by 7001 "$director"
 	stays 5 eval "[ \$(node_of web) = $director ]"
+}
+
+# The link between two switches fails, and only n3 keeps the gateway.
+part_two_switches()
+{
+	cluster_up
+	client_network n1 n2 n3
+	for node in n1 n2 n3; do on $node ip route add 192.0.2.0/24 via 10.78.0.250; done
+	cluster_form
+	long_lease
+	on n1 netctl vip add $VIP/24 --mode front
+	server n1 7001 --name far
+	server n3 7002 --name near
+	wait_for "the servers answer" 10 eval "answered_by 7001 n1 && answered_by 7002 n3"
+	cluster segment sh -ec 'ip link add apart up type bridge; ip link set fn1 master apart; ip link set fn2 master apart'
+	wait_for "the servers answer again" 30 eval "answered_by 7001 n1 && answered_by 7002 n3"
+	stays 8 eval "answered_by 7001 n1 && answered_by 7002 n3"
+	assert_eq "$(serves n1), $(serves n2), $(front)" "false false peer, false false peer, n3"
+}
+
+# All nodes have the same fault, which n3 has to find again after its link returns.
+part_untested()
+{
+	cluster_up
+	client_network n1 n2 n3
+	cluster_form
+	long_lease
+	on n1 netctl vip add $VIP/24 --mode shared
+	server n1 7001 --name web
+	for node in n1 n2 n3; do cluster segment bridge link set dev f$node flood off; done
+	for node in n1 n2 n3; do becomes $node "true true switch"; done
+	on n3 ip link set eth1 down
+	becomes n3 "false false link"
+	on n3 ip link set eth1 up
+	becomes n3 "true true switch"
+
+	step "n3 stops netd before it has a result"
+	on n3 ip link set eth1 down
+	becomes n3 "false false link"
+	on n3 ip link set eth1 up
+	becomes n3 "true true"
+	cluster netd n3 stop
+	stays 10 is_in_state n1 "true true switch"
+	assert_eq "$(node_of web) $(cluster log n1 | grep -c 'this node cannot serve')" "n1 0"
 }
 
 part_mixed()

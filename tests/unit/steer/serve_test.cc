@@ -16,7 +16,7 @@ struct Nodes : std::vector<serve_node> {
 	explicit Nodes(uint32_t n, uint32_t director = 1) : director(director)
 	{
 		for (uint32_t number = 1; number <= n; number++)
-			push_back({.number = number});
+			push_back({.number = number, .tests = {.passed = true}});
 	}
 	serve_evidence &tests(uint32_t node)
 	{
@@ -136,6 +136,73 @@ TEST(ServeJudge, OtherHostsDecideBetweenTwoNodes)
 	EXPECT_EQ(n.roles(), "AN");
 }
 
+TEST(ServeJudge, TheSideWithTheGatewayPrecedesALargerOne)
+{
+	for (serve_outside others : {OUTSIDE_SILENT, OUTSIDE_ANSWERS}) {
+		Nodes n(3);
+
+		n.isolate(3);
+		n.tests(1).outside = n.tests(2).outside = others;
+		n.tests(3).outside = OUTSIDE_GATEWAY;
+		EXPECT_EQ(n.roles(), "NNA");
+		n.tests(2).outside = OUTSIDE_GATEWAY;
+		EXPECT_EQ(n.roles(), "AAN");
+	}
+}
+
+TEST(ServeJudge, TheSideWithOtherHostsPrecedesALargerOne)
+{
+	Nodes n(5);
+
+	for (uint32_t node : {1, 2, 3}) {
+		n.cut(node, 4);
+		n.cut(node, 5);
+		n.tests(node).outside = OUTSIDE_SILENT;
+	}
+	n.tests(4).outside = OUTSIDE_ANSWERS;
+	EXPECT_EQ(n.roles(), "NNNAA");
+}
+
+TEST(ServeJudge, AHostOnTheSamePortDoesNotHelpAnIsolatedNode)
+{
+	for (int others = 0; others < OUTSIDE_KINDS; others++) {
+		Nodes n(3);
+
+		n.isolate(3);
+		n.tests(1).outside = n.tests(2).outside = serve_outside(others);
+		n.tests(3).outside = OUTSIDE_ANSWERS;
+		EXPECT_EQ(n.roles(), "AAN") << others;
+	}
+}
+
+TEST(ServeJudge, ANodeIsBetterOnlyAfterAPassedTest)
+{
+	for (serve_fault fault : {FAULT_SWITCH, FAULT_ROUTING, FAULT_TC_ORDER}) {
+		Nodes n(3);
+
+		n.tests(1) = n.tests(2) = {.fault = fault};
+		n.tests(3) = {};
+		EXPECT_EQ(n.roles(), "AAA");
+		n.tests(3).passed = true;
+		EXPECT_EQ(n.roles(), "NNA");
+		n[2].is_away = true;
+		EXPECT_EQ(n.roles(), "AAA");
+		n[0].role = SERVE_NOTHING;
+		EXPECT_EQ(n.roles(), "NAA") << "a restart of netd must not bring work back";
+	}
+}
+
+TEST(ServeJudge, UntestedNodesAreNoLargerGroup)
+{
+	Nodes n(4);
+
+	n.tests(1) = n.tests(2) = {.fault = FAULT_SEGMENT};
+	n.tests(3) = n.tests(4) = {};
+	EXPECT_EQ(n.roles(), "AAAA");
+	n.tests(3).passed = n.tests(4).passed = true;
+	EXPECT_EQ(n.roles(), "NNAA");
+}
+
 TEST(ServeJudge, OfTwoNodesTheOneWithABlockedTunnelPortDirects)
 {
 	Nodes n(2);
@@ -166,6 +233,7 @@ TEST(ServeJudge, SomeNodeAlwaysServes)
 			n.drop(1 + rnd() % size, 1 + rnd() % size);
 		for (auto &node : n) {
 			node.tests.outside = serve_outside(rnd() % OUTSIDE_KINDS);
+			node.tests.passed = rnd() % 4;
 			if (rnd() % 5 == 0)
 				node.tests.fault = serve_fault(rnd() % FAULT_LINK);
 		}

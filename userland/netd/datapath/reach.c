@@ -37,6 +37,7 @@ struct pass {
 	struct node_set asked;
 	bool has_passed;	  /* one of the tests has succeeded */
 	bool has_turned;	  /* a node has been asked because it was its turn */
+	bool has_delivered;	  /* the same, apart from address resolution */
 	unsigned int own_faults;  /* tests whose packets arrived, and which failed nevertheless */
 	struct fault_entry fault; /* the most telling failure */
 };
@@ -115,6 +116,8 @@ static void record_test(struct series *s, struct fault_entry result)
 
 	*missed = is_between_nodes(result.fault) ? *missed + (*missed < FAILURES) : 0;
 	p->has_passed |= !result.fault;
+	p->has_delivered |= !result.fault || result.fault == FAULT_RESOLUTION ||
+			    result.fault == FAULT_CONFLICT;
 	if (result.fault && !is_between_nodes(result.fault)) {
 		p->own_faults++;
 		p->fault = result;
@@ -161,6 +164,7 @@ static void end_pass(struct series *s)
 	s->failed_passes = found.fault ? s->failed_passes + 1 : 0;
 	if (!found.fault || s->failed_passes >= FAILURES)
 		set_fault(s, found);
+	is->passed = s->pass.has_delivered || (is->passed && s->failed_passes <= 1);
 	update_misses(s);
 	reach_test_watch(&s->test, vip_of(s), must_watch(s, found.fault));
 	if (has_doubt(s) || now_of(s) < s->doubted_until_ms) {
@@ -193,7 +197,7 @@ static void forget_results(struct series *s)
 	s->failed_passes = s->most_missed = 0;
 }
 
-/* A restart of netd repairs no network, so the published results hold until a test contradicts them. */
+/* A restart of netd repairs no network, so the published failures hold until a test contradicts them. */
 static void resume_results(struct series *s)
 {
 	const struct datapath *dp = s->reach->dp;

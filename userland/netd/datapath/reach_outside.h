@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * If two nodes miss each other, only a third host can show whose switch port has failed. While tests fail,
- * each node therefore resolves some hosts of its neighbour table, such as the gateway and recent clients.
+ * each node therefore resolves its gateways and some hosts of its neighbour table, such as recent clients.
  */
 #ifndef SSI_REACH_OUTSIDE_H
 #define SSI_REACH_OUTSIDE_H
@@ -15,10 +15,10 @@ struct vip;
 #define OUTSIDE_HOSTS 8
 
 struct reach_outside {
-	int fd; /* -1 while no host is being asked */
-	size_t n;
+	int fd;		    /* -1 while no host is being asked */
+	size_t n, gateways; /* the gateways come first */
 	struct ipaddr hosts[OUTSIDE_HOSTS];
-	unsigned int unanswered; /* consecutive rounds */
+	unsigned int unanswered, without_gateway; /* consecutive rounds */
 };
 
 /* Evaluates the replies to the previous call, and sends the next requests. */

@@ -8,6 +8,7 @@
 #include "reach.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/director/front_entries.h"
+#include "userland/netd/member/member_level.h"
 
 #define TICK_MS 500
 
@@ -127,9 +128,19 @@ static enum serve_fault fault_to_judge(const struct datapath *dp, const struct v
 	return is_remedied ? FAULT_NONE : fault;
 }
 
-static bool is_empty(const struct node_set *set)
+/* A node of release 0.5 does not publish that its tests pass. */
+static struct serve_node published_node(const struct datapath *dp, const struct vip *v,
+					const struct node_info *info)
 {
-	return !memcmp(set, &(struct node_set){}, sizeof(*set));
+	struct serve_entry e = serve_entry_get(dp, v, info->number);
+	bool passed = e.passed || !member_node_has_feature_level(dp->netd->member, info->number, LEVEL_0_6);
+
+	return (struct serve_node){
+		.number = info->number,
+		.role = e.state.role,
+		.tests = {fault_entry_get(dp, v, info->number).fault, e.outside, e.misses, passed},
+		.is_away = info->flags & NODE_AWAY,
+	};
 }
 
 /* Sets *is_missed if another node misses this one. */
@@ -146,17 +157,12 @@ static struct serve_state judge(struct serve *s, const struct vip *v, const stru
 	kddm_for_each(nodes_of(dp), obj)
 	{
 		const struct node_info *info = obj->value;
-		struct serve_entry e;
 
 		if (info->number == self->number || view.n == NODES_MAX ||
 		    !link_entry_get(dp, v, info->number, &link))
 			continue;
-		e = serve_entry_get(dp, v, info->number);
-		nodes[view.n++] = (struct serve_node){info->number,
-						      e.state.role,
-						      {fault_entry_get(dp, v, info->number).fault, e.outside,
-						       e.misses}};
-		*is_missed |= node_set_has(&e.misses, self->number);
+		nodes[view.n] = published_node(dp, v, info);
+		*is_missed |= node_set_has(&nodes[view.n++].tests.misses, self->number);
 	}
 	for (size_t i = 0; i < view.n; i++)
 		nodes[i].tests.fault = fault_to_judge(dp, v, nodes[i].tests.fault);
@@ -200,8 +206,9 @@ void serve_update(struct serve *s, const struct vip *v, enum serve_takeover take
 	in.passes = results.passes;
 	in.found = v->link_lost ? (struct serve_state){SERVE_NOTHING, FAULT_LINK}
 				: judge(s, v, &self, &is_missed);
-	own->entry = (struct serve_entry){serve_settle(&own->memory, &in), .misses = self.tests.misses};
-	if (is_missed || !is_empty(&self.tests.misses))
+	own->entry = (struct serve_entry){serve_settle(&own->memory, &in), .misses = self.tests.misses,
+					  .passed = self.tests.passed};
+	if (is_missed || !node_set_is_empty(&self.tests.misses))
 		own->entry.outside = self.tests.outside;
 	log_change(v, self.role, own->entry.state);
 }
@@ -211,12 +218,11 @@ bool serve_publish(const struct serve *s, struct kddm_batch *b, const struct vip
 	struct datapath *dp = s->dp;
 	const struct serve_entry *e = &s->own[v->value.index].entry;
 	struct fault_entry fault = reach_results_of(dp, v).fault;
-	bool is_plain = e->state.role == SERVE_ALL && !e->outside && is_empty(&e->misses);
 
 	if (v->link_lost)
 		fault = (struct fault_entry){FAULT_LINK, "the interface has no link"};
 	return (fault_entry_put(dp, b, v, fault.fault ? &fault : NULL) > 0) |
-	       (serve_entry_put(dp, b, v, is_plain ? NULL : e) > 0);
+	       (serve_entry_put(dp, b, v, e) > 0);
 }
 
 /* Every other state ends, or is confirmed, after some time. */

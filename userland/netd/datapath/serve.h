@@ -6,6 +6,7 @@
  *
  *   serve_rules.h   the decision
  *   serve.c         this node's state, and the queries
+ *   serve_text.h    the text forms of the causes and of the replicated entry
  *   serve_report.c  the causes in `status` and `vips`
  *
  * A set of VIPs is a bit mask of their indexes. `dp` is NULL during shutdown, and all sets are then empty.
@@ -16,7 +17,7 @@
 
 #include <jansson.h>
 
-#include "serve_rules.h"
+#include "serve_text.h"
 
 struct datapath;
 struct kddm_batch;
@@ -33,12 +34,6 @@ enum serve_fault serve_reason_for_giving_up(const struct datapath *dp, uint32_t 
 /* Returns the VIPs on which the application has ports. */
 uint32_t vip_mask_used_by_app(const struct datapath *dp, const char *app);
 
-/* Returns the cause's name, which is part of the replicated entries, of `vips` and of the metrics. */
-const char *serve_fault_name(enum serve_fault fault);
-/* Returns FAULT_NONE for an unknown name. */
-enum serve_fault serve_fault_by_name(const char *name);
-/* Returns the reason as a clause, such as "the VIP's interface has no link". */
-const char *serve_fault_text(enum serve_fault fault);
 /* Returns the fault that keeps clients from reaching the VIP on the node, if there is one. */
 enum serve_fault serve_fault_for_clients(const struct datapath *dp, const struct vip *v, uint32_t node);
 bool serve_vip_has_problem(const struct datapath *dp, const struct vip *v);

@@ -1,66 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "serve.h"
 
-#include <string.h>
-
 #include "datapath_int.h"
 #include "userland/netd/datapath/director/front_entries.h"
-
-#define PEER_REMEDY "check the switches and firewalls between these nodes"
-
-static const struct {
-	const char *name, *text, *remedy;
-} faults[FAULT_KINDS] = {
-	[FAULT_NONE] = {"", "the cause is unknown", "see `journalctl -u netd` on that node"},
-	[FAULT_TC_ORDER] = {"tc_order", "another BPF program takes the VIP's packets",
-			    "run `systemctl restart netd` on that node to attach the data path first"},
-	[FAULT_NOT_STEERED] =
-		{"not_steered", "the data path does not see the VIP's packets",
-		 "look for other programs with `bpftool net` and `tc filter show` on that node, "
-		 "or restart its netd"},
-	[FAULT_SWITCH] = {"switch", "the network does not deliver the VIP's packets",
-			  "check the switch's flooding and filters; a network that does not flood needs "
-			  "`--mode front`"},
-	[FAULT_SEGMENT] = {"segment", "no frame arrives on the VIP's interface",
-			   "check the cable, the VLAN and the XDP programs of that node's interface"},
-	[FAULT_TUNNEL] = {"tunnel", "the VIP's packets do not arrive through the tunnel",
-			  "open UDP port 7948 between the nodes"},
-	[FAULT_ROUTING] =
-		{"routing", "the kernel's routing rejects the VIP's packets",
-		 "check `ip rule` and rp_filter on that node; other rules need a preference above 1"},
-	[FAULT_RESOLUTION] =
-		{"resolution", "address resolution for the VIP gets no answer",
-		 "check arp_ignore (at most 2), arp_filter, and the filters of the nodes and the "
-		 "switch"},
-	[FAULT_CONFLICT] = {"conflict", "another host uses the VIP",
-			    "remove the address from the host with that MAC"},
-	[FAULT_LINK] = {"link", "the VIP's interface has no link",
-			"check the cable, the switch port and `ip link` on that node"},
-	[FAULT_PEER] = {"peer", "the tests with other nodes fail", PEER_REMEDY},
-	[FAULT_DIRECTOR] = {"director", "the director's packets do not arrive", PEER_REMEDY},
-	[FAULT_HOOKS] = {"hooks", "a takeover hook has failed",
-			 "see the hook's output with `journalctl -u netd` on that node"},
-	[FAULT_RECOVERING] = {"recovering", "the tests have passed only briefly since a fault",
-			      "wait; the delay is 10 s, and up to 4 minutes after repeated faults"},
-};
-
-const char *serve_fault_name(enum serve_fault fault)
-{
-	return faults[fault].name;
-}
-
-const char *serve_fault_text(enum serve_fault fault)
-{
-	return faults[fault].text;
-}
-
-enum serve_fault serve_fault_by_name(const char *name)
-{
-	for (int i = 0; i < FAULT_KINDS; i++)
-		if (!strcmp(faults[i].name, name))
-			return i;
-	return FAULT_NONE;
-}
 
 enum serve_fault serve_fault_for_clients(const struct datapath *dp, const struct vip *v, uint32_t node)
 {
@@ -85,7 +27,8 @@ static uint32_t find_missed(const struct datapath *dp, const struct vip *v, uint
 
 static json_t *problem(const char *severity, enum serve_fault fault, json_t *text)
 {
-	return json_pack("{ss,so,ss}", "severity", severity, "problem", text, "remedy", faults[fault].remedy);
+	return json_pack("{ss,so,ss}", "severity", severity, "problem", text, "remedy",
+			 serve_fault_remedy(fault));
 }
 
 /* Returns the node's gravest problem, or NULL. The director's failing hooks are reported from the first failure. */
@@ -102,11 +45,11 @@ static json_t *problem_of(const struct datapath *dp, const struct vip *v, const 
 	if (fault)
 		return problem("error", fault,
 			       json_sprintf("clients cannot reach %s on node %s: %s", vip, info->name,
-					    entry.fault ? entry.text : faults[fault].text));
+					    entry.fault ? entry.text : serve_fault_text(fault)));
 	if (state.role == SERVE_NOTHING && state.fault)
 		return problem("warning", state.fault,
 			       json_sprintf("node %s does not serve %s yet: %s", info->name, vip,
-					    faults[state.fault].text));
+					    serve_fault_text(state.fault)));
 	if (missed)
 		return problem(missed == director ? "error" : "warning", FAULT_PEER,
 			       json_sprintf("node %s gets no test packets for %s from %s %s", info->name, vip,
@@ -115,7 +58,7 @@ static json_t *problem_of(const struct datapath *dp, const struct vip *v, const 
 	if (state.role == SERVE_BACKEND && info->number != director)
 		return problem("warning", state.fault,
 			       json_sprintf("node %s cannot be the director of %s: %s", info->name, vip,
-					    faults[state.fault].text));
+					    serve_fault_text(state.fault)));
 	return NULL;
 }
 

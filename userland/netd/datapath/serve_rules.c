@@ -3,6 +3,7 @@
  * A failed test between two nodes does not show which of them is at fault. The nodes that exchange packets,
  * directly or through others, therefore form groups, and a node gives its work away only to a better group.
  * A broken tester is a group of its own, and a fault that all nodes share leaves only equal groups.
+ * A node without test results may share the fault, and is therefore no reason to give work away.
  */
 #include "serve_rules.h"
 
@@ -36,7 +37,52 @@ static bool misses(const struct serve_node *node, const struct serve_node *sende
 
 static bool are_connected(const struct serve_node *a, const struct serve_node *b)
 {
-	return !has_own_fault(a) && !has_own_fault(b) && !misses(a, b) && !misses(b, a);
+	return !misses(a, b) && !misses(b, a);
+}
+
+/* The view of the node that judges itself. */
+struct judgement {
+	const struct serve_node *nodes, *self;
+	size_t n;
+	uint32_t director;
+	enum serve_outside best_outside; /* a group with a worse result is cut off from the clients */
+};
+
+/* Work that was given away does not return merely because the other nodes' results are missing. */
+static bool needs_results(const struct judgement *v, const struct serve_node *node)
+{
+	return node != v->self && v->self->role != SERVE_NOTHING;
+}
+
+static bool has_results(const struct serve_node *node)
+{
+	return !node->is_away &&
+	       (node->tests.passed || node->tests.fault || !node_set_is_empty(&node->tests.misses));
+}
+
+static bool is_in_a_group(const struct judgement *v, const struct serve_node *node)
+{
+	return !has_own_fault(node) && (has_results(node) || !needs_results(v, node));
+}
+
+static bool has_partner(const struct judgement *v, const struct serve_node *node)
+{
+	for (const struct serve_node *n = v->nodes; n < v->nodes + v->n; n++)
+		if (n != node && is_in_a_group(v, n) && are_connected(node, n))
+			return true;
+	return false;
+}
+
+/* An isolated node needs a gateway, because another host may be a guest behind the same dead switch port. */
+static enum serve_outside find_best_outside(const struct judgement *v)
+{
+	enum serve_outside best = OUTSIDE_UNKNOWN;
+
+	for (const struct serve_node *n = v->nodes; n < v->nodes + v->n; n++)
+		if (n->tests.outside > best && is_in_a_group(v, n) &&
+		    (n->tests.outside == OUTSIDE_GATEWAY || has_partner(v, n)))
+			best = n->tests.outside;
+	return best;
 }
 
 struct group {
@@ -46,7 +92,7 @@ struct group {
 	bool serves;		    /* a member has not given its work away */
 };
 
-static struct group group_of(const struct serve_view *v, const struct serve_node *first)
+static struct group group_of(const struct judgement *v, const struct serve_node *first)
 {
 	const struct serve_node *queue[SERVE_NODES] = {first};
 	struct group g = {.size = 1};
@@ -56,7 +102,8 @@ static struct group group_of(const struct serve_view *v, const struct serve_node
 		g.outside = MAX(g.outside, queue[i]->tests.outside);
 		g.serves |= queue[i]->role != SERVE_NOTHING;
 		for (const struct serve_node *n = v->nodes; n < v->nodes + v->n; n++) {
-			if (node_set_has(&g.members, n->number) || !are_connected(queue[i], n))
+			if (node_set_has(&g.members, n->number) || !is_in_a_group(v, n) ||
+			    !are_connected(queue[i], n))
 				continue;
 			node_set_put(&g.members, n->number, true);
 			queue[g.size++] = n;
@@ -65,13 +112,20 @@ static struct group group_of(const struct serve_view *v, const struct serve_node
 	return g;
 }
 
-/* Without a difference, the group that has given its work away does not take it back. */
-static bool is_better(const struct group *a, const struct group *b)
+static bool misses_clients(const struct judgement *v, const struct group *g)
 {
+	return g->outside && g->outside < v->best_outside;
+}
+
+/* Without a difference, the group that has given its work away does not take it back. */
+static bool is_better(const struct judgement *v, const struct group *a, const struct group *b)
+{
+	if (misses_clients(v, a) != misses_clients(v, b))
+		return misses_clients(v, b);
 	if (a->size != b->size)
 		return a->size > b->size;
 	if (a->outside && b->outside && a->outside != b->outside)
-		return a->outside == OUTSIDE_ANSWERS;
+		return a->outside > b->outside;
 	return a->serves && !b->serves;
 }
 
@@ -82,29 +136,30 @@ static void add_all(struct node_set *to, const struct node_set *from)
 }
 
 /* If no better group exists, *equals gets the members of all groups that are as good as `own`. */
-static bool better_group_exists(const struct serve_view *v, const struct group *own, struct node_set *equals)
+static bool better_group_exists(const struct judgement *v, const struct group *own, struct node_set *equals)
 {
 	struct node_set seen = *equals = own->members;
 
 	for (const struct serve_node *n = v->nodes; n < v->nodes + v->n; n++) {
 		struct group g;
 
-		if (node_set_has(&seen, n->number) || has_own_fault(n))
+		if (node_set_has(&seen, n->number) || !is_in_a_group(v, n))
 			continue;
 		g = group_of(v, n);
-		if (is_better(&g, own))
+		if (is_better(v, &g, own))
 			return true;
 		add_all(&seen, &g.members);
-		if (!is_better(own, &g))
+		if (!is_better(v, own, &g))
 			add_all(equals, &g.members);
 	}
 	return false;
 }
 
-static bool healthy_node_exists(const struct serve_view *v)
+static bool healthy_node_exists(const struct judgement *v)
 {
 	for (const struct serve_node *n = v->nodes; n < v->nodes + v->n; n++)
-		if (n->role != SERVE_NOTHING && !has_own_fault(n) && !misses_all(n))
+		if (n->role != SERVE_NOTHING && is_in_a_group(v, n) && !misses_all(n) &&
+		    (n->tests.passed || !needs_results(v, n)))
 			return true;
 	return false;
 }
@@ -118,18 +173,18 @@ static bool keeps_serving(const struct node_set *equals, const struct serve_node
  * Returns the number of nodes that would get no packets if `node` were the director. A node that receives
  * nothing at all on its interface is no evidence against the sender.
  */
-static size_t count_unreached(const struct serve_view *v, const struct node_set *equals,
+static size_t count_unreached(const struct judgement *v, const struct node_set *equals,
 			      const struct serve_node *node)
 {
 	size_t count = 0;
 
 	for (const struct serve_node *n = v->nodes; n < v->nodes + v->n; n++)
 		count += keeps_serving(equals, n) && misses(n, node) &&
-			 (n->tests.fault != FAULT_SEGMENT || n->tests.outside == OUTSIDE_ANSWERS);
+			 (n->tests.fault != FAULT_SEGMENT || n->tests.outside >= OUTSIDE_ANSWERS);
 	return count;
 }
 
-static bool better_director_exists(const struct serve_view *v, const struct node_set *equals,
+static bool better_director_exists(const struct judgement *v, const struct node_set *equals,
 				   const struct serve_node *self)
 {
 	size_t own = count_unreached(v, equals, self);
@@ -141,7 +196,7 @@ static bool better_director_exists(const struct serve_view *v, const struct node
 }
 
 /* Returns true if the director reaches other nodes, but not this one. */
-static bool is_cut_off_from_director(const struct serve_view *v, const struct serve_node *self)
+static bool is_cut_off_from_director(const struct judgement *v, const struct serve_node *self)
 {
 	for (const struct serve_node *n = v->nodes; n < v->nodes + v->n; n++)
 		if (n->number == v->director)
@@ -151,18 +206,20 @@ static bool is_cut_off_from_director(const struct serve_view *v, const struct se
 
 struct serve_state serve_judge(const struct serve_view *view, const struct serve_node *self)
 {
+	struct judgement judgement = {view->nodes, self, view->n, view->director}, *v = &judgement;
 	enum serve_fault fault = self->tests.fault;
 	struct node_set equals;
 	struct group own;
 
 	if (has_own_fault(self))
-		return (struct serve_state){healthy_node_exists(view) ? SERVE_NOTHING : SERVE_ALL, fault};
-	own = group_of(view, self);
-	if (better_group_exists(view, &own, &equals))
+		return (struct serve_state){healthy_node_exists(v) ? SERVE_NOTHING : SERVE_ALL, fault};
+	v->best_outside = find_best_outside(v);
+	own = group_of(v, self);
+	if (better_group_exists(v, &own, &equals))
 		return (struct serve_state){SERVE_NOTHING, misses_all(self) ? fault : FAULT_PEER};
-	if (node_set_has(&equals, view->director) && is_cut_off_from_director(view, self))
+	if (node_set_has(&equals, view->director) && is_cut_off_from_director(v, self))
 		return (struct serve_state){SERVE_NOTHING, FAULT_DIRECTOR};
-	if (better_director_exists(view, &equals, self))
+	if (better_director_exists(v, &equals, self))
 		return (struct serve_state){SERVE_BACKEND, FAULT_PEER};
 	/* A tester that misses this node's packets misses its ARP replies too. */
 	if (fault == FAULT_RESOLUTION && view->director == self->number && own.size > 1)

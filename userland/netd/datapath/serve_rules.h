@@ -46,8 +46,14 @@ struct serve_state {
 	enum serve_fault fault;
 };
 
-/* Whether hosts outside the cluster answer the node on the VIP's interface; see reach_outside.h. */
-enum serve_outside { OUTSIDE_UNKNOWN, OUTSIDE_SILENT, OUTSIDE_ANSWERS, OUTSIDE_KINDS };
+/* Which hosts outside the cluster answer the node on the VIP's interface; see reach_outside.h. */
+enum serve_outside {
+	OUTSIDE_UNKNOWN,
+	OUTSIDE_SILENT,
+	OUTSIDE_ANSWERS, /* a host answers, but no gateway does */
+	OUTSIDE_GATEWAY,
+	OUTSIDE_KINDS,
+};
 
 struct node_set {
 	uint8_t bits[SERVE_NODES / 8];
@@ -64,17 +70,27 @@ static inline void node_set_put(struct node_set *s, uint32_t node, bool in)
 		s->bits[node / 8] = (uint8_t)((s->bits[node / 8] & ~(1u << node % 8)) | in << node % 8);
 }
 
+static inline bool node_set_is_empty(const struct node_set *s)
+{
+	for (size_t i = 0; i < sizeof(s->bits); i++)
+		if (s->bits[i])
+			return false;
+	return true;
+}
+
 /* The results of one node's reachability tests. */
 struct serve_evidence {
 	enum serve_fault fault; /* the reason why the tests with all other nodes fail */
 	enum serve_outside outside;
 	struct node_set misses; /* the nodes whose test packets or answers do not arrive */
+	bool passed;		/* a recent test has delivered a packet to the VIP */
 };
 
 struct serve_node {
 	uint32_t number;
 	enum serve_role role; /* as published so far */
 	struct serve_evidence tests;
+	bool is_away; /* netd is stopped, so the results may be out of date */
 };
 
 /* All nodes that have the VIP's link. */

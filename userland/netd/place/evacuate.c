@@ -114,7 +114,7 @@ static bool service_can_fail_over(struct netd *n, const struct app_record *v)
 	{
 		const struct node_info *node = obj->value;
 
-		if (node_is_in_datapath(node) && can_serve(n, node->number) &&
+		if (node_is_in_datapath(node) && !(node->flags & NODE_AWAY) && can_serve(n, node->number) &&
 		    (!volume || volumes_is_available_on_node(n, volume, node->number)) &&
 		    !member_node_is_drained(n->member, node->number) &&
 		    app_rules_check(&v->rules, RULES_START, node->name, false) == RULES_ALLOW)

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "userland/netd/datapath/datapath_int.h"
-#include "userland/netd/datapath/serve.h"
 #include "userland/netd/host/mac.h"
 #include "userland/netd/member/member_level.h"
 
@@ -13,7 +12,6 @@
 #define PREFIX	  "vip/"
 #define DRAINS	  "drain/"
 #define TEXT_SIZE 256
-#define SET_BITS  6 /* nodes per character of a set, counted from '0', so that any set fits a value */
 
 static const char *const ways[] = {"", "shared", "front"};
 static const char *const steps[] = {"taking", "has", "failed"};
@@ -140,39 +138,22 @@ int fault_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip 
 /* An entry that remains after a downgrade is void. */
 struct serve_entry serve_entry_get(const struct datapath *dp, const struct vip *v, uint32_t node)
 {
-	char text[TEXT_SIZE], cause[24];
-	unsigned int role, outside;
-	struct serve_entry e = {};
-	int at = 0;
+	char text[TEXT_SIZE];
 
 	if (!get(dp, node_key(v, node, "serve"), text) ||
-	    !member_node_has_feature_level(dp->netd->member, node, LEVEL_0_6) ||
-	    sscanf(text, "%u %23s %u %n", &role, cause, &outside, &at) != 3 || role >= SERVE_ROLES ||
-	    outside >= OUTSIDE_KINDS)
-		return e;
-	e = (struct serve_entry){{role, serve_fault_by_name(cause)}, outside};
-	for (uint32_t n = 0; n < SERVE_NODES && text[at + n / SET_BITS] >= '0'; n++)
-		node_set_put(&e.misses, n, (text[at + n / SET_BITS] - '0') >> n % SET_BITS & 1);
-	return e;
+	    !member_node_has_feature_level(dp->netd->member, node, LEVEL_0_6))
+		return (struct serve_entry){};
+	return serve_entry_parse(text);
 }
 
 int serve_entry_put(struct datapath *dp, struct kddm_batch *b, const struct vip *v,
 		    const struct serve_entry *e)
 {
-	char text[TEXT_SIZE], set[SERVE_NODES / SET_BITS + 1];
 	uint32_t self = datapath_own_node_number(dp);
-	int len = 1;
+	char text[SERVE_ENTRY_TEXT];
 
-	memset(set, '0', sizeof(set));
-	for (uint32_t n = 0; e && n < SERVE_NODES; n++) {
-		if (!node_set_has(&e->misses, n))
-			continue;
-		set[n / SET_BITS] += 1 << n % SET_BITS;
-		len = n / SET_BITS + 1;
-	}
 	if (e)
-		snprintf(text, sizeof(text), "%d %s %d %.*s", e->state.role,
-			 e->state.fault ? serve_fault_name(e->state.fault) : "-", e->outside, len, set);
+		serve_entry_format(e, text);
 	return put(dp, b, node_key(v, self, "serve"), e ? text : NULL, self);
 }
 

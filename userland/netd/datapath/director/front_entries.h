@@ -5,7 +5,7 @@
  *
  *   vip/ID/NODE    "MAC near|far"              that node's interface; owned by the node
  *   vip/ID/NODE/fault  "CAUSE TEXT"            why clients cannot reach that node (reach.h); owned by it
- *   vip/ID/NODE/serve  "ROLE CAUSE OUTSIDE MISSES"  its state (serve.h), unless all is well; owned by it
+ *   vip/ID/NODE/serve  "ROLE CAUSE OUTSIDE PASSED MISSES"  its state (serve.h); owned by it
  *   vip/ID/way     "shared|front RATE WHY"     the result of mode `auto` (flood.c)
  *   vip/ID/front   "FORMER taking|has|failed"  owned by the director; FORMER is its predecessor or 0
  *
@@ -17,7 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "userland/netd/datapath/serve_rules.h"
+#include "userland/netd/datapath/serve_text.h"
 #include "userland/netd/sets/kddm.h"
 
 struct datapath;
@@ -33,17 +33,12 @@ struct fault_entry {
 	char text[200];
 };
 
-struct serve_entry {
-	struct serve_state state;
-	enum serve_outside outside;
-	struct node_set misses;
-};
-
 enum way { WAY_UNKNOWN, WAY_SHARED, WAY_FRONT };
 
 struct way_entry {
 	enum way way;
-	unsigned int rate; /* frames per second at which flooding failed */
+	unsigned int
+		rate; /* frames per second at which flooding failed; 0 with WAY_FRONT if a gateway failed */
 	char why[200];
 };
 

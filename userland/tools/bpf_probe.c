@@ -38,6 +38,7 @@
 #include "remapped.lskel.h"
 #include "task_state.lskel.h"
 #include "tcp_connections.lskel.h"
+#include "tcp_ecn.skel.h"
 #include "unix_access.skel.h"
 #include "worker_state.lskel.h"
 
@@ -123,6 +124,7 @@ int main(void)
 	PROBE_LIGHT(file_writes, "warn",
 		    "changed files of a data directory are read completely during the freeze");
 	PROBE(handshakes, "warn", "TCP handshakes that are in progress are not migrated");
+	PROBE(tcp_ecn, "warn", "TCP connections that migrate to this node lose ECN without ssi_core");
 	PROBE(accept_queue, "warn", "UNIX connections that wait for accept() block a migration");
 	PROBE(empty_messages, "warn", "UNIX datagram connections to other programs cannot be migrated");
 	PROBE_LIGHT(exited, "warn", "temporary files that an application has closed are not migrated");

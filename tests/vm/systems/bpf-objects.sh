@@ -21,11 +21,11 @@ CLIENT_MEMORY=800 cluster up --nodes 0 --owner $$ # the backports kernel runs ou
 on client modprobe ssi_core
 loads_all_but ''
 
-# claim_hooks calls ssi_core, which the other kernels lack here. loopback_pending calls a function of Linux 6.8, and
-# worker_state reads a field of Linux 6.9.
+# claim_hooks calls ssi_core, which the other kernels lack here. loopback_pending calls a function of Linux 6.8,
+# tcp_ecn calls one of Linux 6.4, and worker_state reads a field of Linux 6.9.
 fetch_oldest_kernel
 boot "$OLDEST"
-loads_all_but 'claim_hooks|loopback_pending|worker_state'
+loads_all_but 'claim_hooks|loopback_pending|tcp_ecn|worker_state'
 fetch_kernel
 boot "$BACKPORT"
 loads_all_but claim_hooks

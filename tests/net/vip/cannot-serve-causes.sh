@@ -139,6 +139,7 @@ part_tunnel()
 	step "a firewall blocks the tunnel of all nodes, and nothing moves"
 	filter 'udp dport 7948 drop'
 	wait_for "the report" 30 reports "on node $third: .*through the tunnel"
+	assert_eq "$(get n1 "explain 10.77.0.250 $VIP:7001" '.[0].outcome')" unknown
 	stays 18 eval "[ \$(node_of web) = $third ]"
 
 	step "only one node remains blocked, and its server leaves"

@@ -14,6 +14,7 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/datapath_opening.h"
 #include "userland/netd/datapath/director/front.h"
+#include "userland/netd/datapath/serve.h"
 #include "userland/netd/datapath/vips.h"
 #include "userland/netd/host/bpf/dip_bpf.h"
 #include "userland/netd/host/bpf/dip_names.h"
@@ -272,6 +273,26 @@ static json_t *conclude_at_director(struct netd *n, const struct flow_arg *q, js
 		       : conclude_lost(n, replies, "the packet goes to the director", name);
 }
 
+/* Returns NULL unless the reachability tests fail on the packet's path. Such a fault need not affect every client. */
+static json_t *conclude_unreachable(struct netd *n, const struct flow_arg *q, json_t *reply, const char *node)
+{
+	const struct vip *v = vips_find_by_address(n->datapath, &q->vip);
+	uint32_t path[2] = {member_find_node_by_name(n->member, node)};
+
+	if (!v || !v->exposed || check_fails(reply, "link") || check_fails(reply, "rp_filter"))
+		return NULL;
+	if (v->flags & DIP_VIP_FRONT && !ipaddr_equal(&q->client, &q->vip))
+		path[1] = director_get_primary_and_backup(n->datapath, v).front;
+	for (size_t i = 0; i < 2 && path[i]; i++)
+		if (serve_fault_for_clients(n->datapath, v, path[i]))
+			return conclude(
+				"unknown",
+				json_sprintf("the reachability tests of %s fail, so the client probably "
+					     "times out; `netctl status` names the cause",
+					     member_node_name(n->member, path[i])));
+	return NULL;
+}
+
 json_t *explain_outcome(struct netd *n, const struct flow_arg *q, json_t *replies, const char *node)
 {
 	json_t *reply = json_object_get(replies, node), *result;
@@ -285,7 +306,7 @@ json_t *explain_outcome(struct netd *n, const struct flow_arg *q, json_t *replie
 							 "refuse clients until it has applied the new claim",
 							 responder));
 	else
-		result = conclude_at_director(n, q, replies) ?: conclude_accepted(n, q, reply, node);
+		result = conclude_at_director(n, q, replies) ?: conclude_unreachable(n, q, reply, node) ?: conclude_accepted(n, q, reply, node);
 	json_object_foreach(replies, node, reply)
 	{
 		json_object_del(reply, "socket");

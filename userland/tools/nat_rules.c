@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Follows a packet through the NAT chains of the prerouting hook. Only its destination address, its family and its interface are
- * known, and a condition on anything else may or may not hold. Verdict maps are not followed.
+ * Follows a packet to the VIP through the NAT chains of the prerouting hook, and one from the VIP through those of the postrouting
+ * hook. Only the VIP, its family and its interface are known, and a condition on anything else may or may not hold. Verdict maps
+ * are not followed.
+ *
+ * Container software selects the packets to masquerade by marks and sets. An outgoing packet is therefore followed only through
+ * rules whose unknown conditions are on the protocol, the ports or the destination.
  */
 #include "nat_rules.h"
 
@@ -30,7 +34,8 @@ typedef VECTOR(struct message) messages_t;
 struct walk {
 	uint8_t family; /* NFPROTO_* */
 	uint8_t header[sizeof(struct ip6_hdr)];
-	size_t daddr, daddr_end; /* the known part of `header` */
+	size_t vip, vip_end; /* the known part of `header` */
+	bool is_outgoing;
 	char dev[IFNAMSIZ];
 	uint32_t ifindex;
 	messages_t rules;
@@ -107,6 +112,8 @@ struct outcome {
 	enum { MATCHES, MAY_MATCH, DIFFERS } match;
 	uint8_t value[16]; /* the last value that the rule has loaded */
 	size_t known;	   /* its length, or 0 if it is unknown */
+	bool is_any_value; /* it is unknown because it differs among the VIP's packets */
+	bool is_opaque;	   /* a condition may exclude all of the VIP's packets */
 	const char *action, *target_chain;
 	int verdict;
 };
@@ -121,10 +128,11 @@ static void load_header(const struct walk *w, struct outcome *o, const struct nl
 {
 	const size_t at = number(nested(data, NFTA_PAYLOAD_OFFSET)),
 		     len = number(nested(data, NFTA_PAYLOAD_LEN));
+	const bool is_network = number(nested(data, NFTA_PAYLOAD_BASE)) == NFT_PAYLOAD_NETWORK_HEADER;
 
 	o->known = 0;
-	if (number(nested(data, NFTA_PAYLOAD_BASE)) == NFT_PAYLOAD_NETWORK_HEADER && at >= w->daddr &&
-	    at + len <= w->daddr_end)
+	o->is_any_value = !is_network || at >= w->vip_end || at + len <= w->vip;
+	if (is_network && at >= w->vip && at + len <= w->vip_end)
 		load(o, w->header + at, len);
 }
 
@@ -133,11 +141,12 @@ static void load_meta(const struct walk *w, struct outcome *o, const struct nlat
 	const uint32_t key = number(nested(data, NFTA_META_KEY));
 
 	o->known = 0;
+	o->is_any_value = key == NFT_META_L4PROTO;
 	if (key == NFT_META_NFPROTO)
 		load(o, &w->family, sizeof(w->family));
-	else if (key == NFT_META_IIFNAME && *w->dev)
+	else if (key == (w->is_outgoing ? NFT_META_OIFNAME : NFT_META_IIFNAME) && *w->dev)
 		load(o, w->dev, sizeof(w->dev));
-	else if (key == NFT_META_IIF && *w->dev)
+	else if (key == (w->is_outgoing ? NFT_META_OIF : NFT_META_IIF) && *w->dev)
 		load(o, &w->ifindex, sizeof(w->ifindex));
 }
 
@@ -151,13 +160,19 @@ static void apply_mask(struct outcome *o, const struct nlattr *data)
 		o->value[i] &= ((const uint8_t *)mnl_attr_get_payload(mask))[i];
 }
 
+static void add_unknown_condition(struct outcome *o, bool is_opaque)
+{
+	o->match = MAY_MATCH;
+	o->is_opaque |= is_opaque;
+}
+
 static void compare(struct outcome *o, const struct nlattr *data)
 {
 	const struct nlattr *value = nested(nested(data, NFTA_CMP_DATA), NFTA_DATA_VALUE);
 	const uint32_t op = number(nested(data, NFTA_CMP_OP));
 
 	if (!value || mnl_attr_get_payload_len(value) > o->known || op > NFT_CMP_NEQ)
-		o->match = MAY_MATCH;
+		add_unknown_condition(o, !o->is_any_value);
 	else if (!memcmp(o->value, mnl_attr_get_payload(value), mnl_attr_get_payload_len(value)) !=
 		 (op == NFT_CMP_EQ))
 		o->match = DIFFERS;
@@ -180,6 +195,8 @@ static void evaluate(const struct walk *w, struct outcome *o, const struct nlatt
 
 	if (!strcmp(name, "target"))
 		name = text(nested(data, NFTA_TARGET_NAME));
+	else if (!strcmp(name, "match"))
+		name = text(nested(data, NFTA_MATCH_NAME));
 	if (!strcmp(name, "payload"))
 		load_header(w, o, data);
 	else if (!strcmp(name, "meta"))
@@ -192,11 +209,19 @@ static void evaluate(const struct walk *w, struct outcome *o, const struct nlatt
 		read_verdict(o, data);
 	else if (!strcmp(name, "redir") || !strcmp(name, "REDIRECT"))
 		o->action = "REDIRECT";
-	else if (!strcmp(name, "DNAT") ||
-		 (!strcmp(name, "nat") && number(nested(data, NFTA_NAT_TYPE)) == NFT_NAT_DNAT))
-		o->action = "DNAT";
-	else if (strcmp(name, "counter") && strcmp(name, "log"))
-		*o = (struct outcome){.match = MAY_MATCH, .verdict = NFT_CONTINUE, .action = o->action};
+	else if (!strcmp(name, "masq") || !strcmp(name, "MASQUERADE"))
+		o->action = "MASQUERADE";
+	else if (!strcmp(name, "DNAT") || !strcmp(name, "SNAT"))
+		o->action = name;
+	else if (!strcmp(name, "nat"))
+		o->action = number(nested(data, NFTA_NAT_TYPE)) == NFT_NAT_DNAT ? "DNAT" : "SNAT";
+	else if (!strcmp(name, "lookup") || !strcmp(name, "range"))
+		add_unknown_condition(o, !o->is_any_value);
+	else if (!strcmp(name, "tcp") || !strcmp(name, "udp") || !strcmp(name, "multiport"))
+		add_unknown_condition(o, false);
+	else if (strcmp(name, "counter") && strcmp(name, "log") && strcmp(name, "comment"))
+		*o = (struct outcome){
+			.match = MAY_MATCH, .is_opaque = true, .verdict = NFT_CONTINUE, .action = o->action};
 }
 
 static struct outcome evaluate_rule(const struct walk *w, const struct nlmsghdr *rule)
@@ -229,9 +254,14 @@ static void walk_chain(struct walk *w, uint8_t family, const char *table, const 
 		o = evaluate_rule(w, rule->nlh);
 		if (o.match == DIFFERS)
 			continue;
+		if (w->is_outgoing && o.is_opaque) {
+			if (o.verdict == NFT_RETURN || o.verdict == NF_ACCEPT)
+				return;
+			continue;
+		}
 		if (o.action)
 			w->fn(w->arg, &(struct nat_rule){family_name, table, chain, o.action,
-							 be64toh(mnl_attr_get_u64(handle))});
+							 be64toh(mnl_attr_get_u64(handle)), w->is_outgoing});
 		if ((o.verdict == NFT_JUMP || o.verdict == NFT_GOTO) && jumps < JUMPS_MAX)
 			walk_chain(w, family, table, o.target_chain, jumps + 1);
 		if (o.match == MATCHES && o.verdict != NFT_CONTINUE && o.verdict != NFT_JUMP)
@@ -243,31 +273,48 @@ static void walk_base_chain(struct walk *w, const struct nlmsghdr *chain)
 {
 	if ((family_of(chain) == w->family || family_of(chain) == NFPROTO_INET) &&
 	    !strcmp(text(attribute(chain, NFTA_CHAIN_TYPE)), "nat") &&
-	    number(nested(attribute(chain, NFTA_CHAIN_HOOK), NFTA_HOOK_HOOKNUM)) == NF_INET_PRE_ROUTING)
+	    number(nested(attribute(chain, NFTA_CHAIN_HOOK), NFTA_HOOK_HOOKNUM)) ==
+		    (w->is_outgoing ? NF_INET_POST_ROUTING : NF_INET_PRE_ROUTING))
 		walk_chain(w, family_of(chain), text(attribute(chain, NFTA_CHAIN_TABLE)),
 			   text(attribute(chain, NFTA_CHAIN_NAME)), 0);
+}
+
+static void walk_hook(struct walk *w, const messages_t *chains, const uint8_t *vip, bool is_outgoing)
+{
+	const bool six = w->family == NFPROTO_IPV6;
+	const size_t len = six ? sizeof(struct in6_addr) : sizeof(struct in_addr);
+	const size_t saddr = six ? offsetof(struct ip6_hdr, ip6_src) : offsetof(struct iphdr, saddr);
+
+	w->is_outgoing = is_outgoing;
+	w->vip = is_outgoing ? saddr : saddr + len;
+	w->vip_end = w->vip + len;
+	memcpy(w->header + w->vip, vip, len);
+	vector_each(rule, w->rules)
+		rule->visited = false;
+	vector_each(chain, *chains)
+		walk_base_chain(w, chain->nlh);
 }
 
 int nat_rules_for_vip(const char *vip, const char *dev, nat_rule_fn *fn, void *arg)
 {
 	const bool six = strchr(vip, ':');
 	struct walk w = {.family = six ? NFPROTO_IPV6 : NFPROTO_IPV4,
-			 .daddr = six ? offsetof(struct ip6_hdr, ip6_dst) : offsetof(struct iphdr, daddr),
-			 .daddr_end = six ? sizeof(struct ip6_hdr) : sizeof(struct iphdr),
 			 .ifindex = if_nametoindex(dev),
 			 .fn = fn,
 			 .arg = arg};
+	uint8_t addr[sizeof(struct in6_addr)];
 	messages_t chains = {0};
 	struct nl *nl = NULL;
 	int err;
 
-	if (inet_pton(six ? AF_INET6 : AF_INET, vip, w.header + w.daddr) != 1)
+	if (inet_pton(six ? AF_INET6 : AF_INET, vip, addr) != 1)
 		return -EINVAL;
 	strncpy(w.dev, dev, sizeof(w.dev) - 1);
 	err = nl_open(NETLINK_NETFILTER, 0, 0, &nl) ?: dump(nl, NFT_MSG_GETCHAIN, &chains) ?: dump(nl, NFT_MSG_GETRULE, &w.rules);
-	vector_each(chain, chains)
-		if (!err)
-			walk_base_chain(&w, chain->nlh);
+	if (!err) {
+		walk_hook(&w, &chains, addr, false);
+		walk_hook(&w, &chains, addr, true);
+	}
 	discard(&chains);
 	discard(&w.rules);
 	nl_close(nl);

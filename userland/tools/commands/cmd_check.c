@@ -478,13 +478,16 @@ static void add_nat_rule(void *arg, const struct nat_rule *rule)
 	char text[1024], remedy[512];
 
 	snprintf(text, sizeof(text),
-		 "the %s rule with handle %llu in chain %s of table %s %s can match the VIP %s: its clients "
-		 "reach only the node that answers for the original port, and do not follow a migration",
+		 "the %s rule with handle %llu in chain %s of table %s %s can match the VIP %s: %s",
 		 rule->action, (unsigned long long)rule->handle, rule->chain, rule->family, rule->table,
-		 s->vip);
+		 s->vip,
+		 rule->is_outgoing ? "outgoing TCP connections then block a migration, and UDP flows change "
+				     "their address in one"
+				   : "its clients reach only the node that answers for the original port, "
+				     "and do not follow a migration");
 	snprintf(remedy, sizeof(remedy),
-		 "let the application listen on the original port, and exclude the VIP from the rule; "
-		 "`nft -a list table %s %s` shows it",
+		 "%sexclude the VIP from the rule; `nft -a list table %s %s` shows it",
+		 rule->is_outgoing ? "" : "let the application listen on the original port, and ",
 		 rule->family, rule->table);
 	add(s->list, "nat", "warn", text, remedy);
 }

@@ -4,7 +4,7 @@
 # Verify connection tracking behind a strict firewall in the other ways in which a connection changes its node.
 . "${TEST_TOP:?}/tests/net/support/tracked.sh"
 . "$TEST_TOP/tests/net/support/releases.sh"
-parts untracked released rollback checkpoint nat backend
+parts untracked released rollback checkpoint nat udp backend
 # Each part needs a cluster of its own.
 if [ ${#PARTS[@]} != 1 ]; then
 	for part in "${PARTS[@]}"; do PART=$part bash "$0"; done
@@ -22,6 +22,9 @@ peer client serve
 
 mark_on_n1() { on n1 nft "table inet site { chain in { type filter hook input priority -10; ct state new $*; }; }"; }
 established() { entries "$1" "ESTABLISHED.* dport=$2" | wc -l; }
+nat_rules() { on n1 nft "table inet nat; delete table inet nat; table inet nat { $* }"; }
+pre='chain pre { type nat hook prerouting priority -100;'
+post='chain post { type nat hook postrouting priority 100;'
 has_established() { [ "$(established "$1" "$2")" = "$3" ]; }
 
 untracked()
@@ -88,8 +91,6 @@ checkpoint()
 nat()
 {
 	nat_warnings() { on n1 netctl check -j --no-bpf | jq -r '.[] | select(.what == "nat") | .text' || :; }
-	nat_rules() { on n1 nft "table inet nat; delete table inet nat; table inet nat { $* }"; }
-	local pre='chain pre { type nat hook prerouting priority -100;'
 
 	step "netctl check names the rules that can match a VIP, and no others"
 	nat_rules "$pre tcp dport 80 redirect to :7000; };"
@@ -99,6 +100,33 @@ nat()
 	nat_rules "$pre ip daddr 10.77.0.1 redirect; iifname docker0 redirect; meta nfproto ipv6 accept;" \
 		"ip daddr $VIP accept; redirect; };"
 	assert_empty nat_warnings
+
+	step "netctl check names the rules that translate a VIP as the source, but not those for containers"
+	nat_rules "$post oifname eth0 masquerade; };"
+	assert_match "$(nat_warnings)" "MASQUERADE rule with handle 2 in chain post .* VIP $VIP:.*MASQUERADE .* VIP $VIP6:"
+	nat_rules "$post ip saddr 10.77.0.0/24 ip daddr != 10.0.0.0/8 udp dport 53 snat ip to 10.77.0.1; };"
+	assert_match "$(nat_warnings)" "^the SNAT rule .* VIP $VIP: [^:]*$"
+	nat_rules "chain kube { meta mark & 0x4000 == 0 return; masquerade; }; $post jump kube;" \
+		'ip saddr 172.17.0.0/16 oifname != docker0 masquerade; ip saddr 172.17.0.2 ip daddr 172.17.0.2 masquerade;' \
+		'meta mark & 0x2000 == 0x2000 masquerade; ip saddr { 10.88.0.0/16, 10.90.0.0/16 } masquerade;' \
+		'ip saddr 10.1.0.1-10.1.0.9 masquerade; iifname virbr0 masquerade; oifname wg0 masquerade;' \
+		"ip saddr $VIP accept; ip6 saddr $VIP6 accept; masquerade; };"
+	assert_empty nat_warnings
+	on n1 iptables-nft-restore <<-EOF
+	*nat
+	:KUBE-POSTROUTING -
+	-A POSTROUTING -m comment --comment kubernetes -j KUBE-POSTROUTING
+	-A POSTROUTING -s 192.168.122.0/24 ! -d 192.168.122.0/24 -p tcp -j MASQUERADE --to-ports 1024-65535
+	-A POSTROUTING -o docker0 -m addrtype --src-type LOCAL -j MASQUERADE
+	-A POSTROUTING -o eth0 -m comment --comment site -j MASQUERADE
+	-A KUBE-POSTROUTING -m mark ! --mark 0x4000/0x4000 -j RETURN
+	-A KUBE-POSTROUTING -j MASQUERADE --random-fully
+	COMMIT
+	EOF
+	assert_match "$(nat_warnings)" "^the MASQUERADE rule [^:]* in chain POSTROUTING of table ip nat [^:]*: [^:]*$"
+	on n1 iptables-nft -t nat -D POSTROUTING 4
+	assert_empty nat_warnings
+	on n1 nft "delete table ip nat; delete table inet nat"
 
 	step "a translation between two ports of the application migrates"
 	start_app n1
@@ -120,6 +148,43 @@ nat()
 		assert_match "$(on n1 netctl migrate $option app n2 2>&1 || :)" 'NAT ties the connection .* to port 80 of'
 	done
 	peer client ping
+}
+
+udp()
+{
+	translated() { entries "$1" 'udp .* dport=7010 .* dst=(10.77.0.1|fd77:[0:]*1) ' | wc -l; }
+
+	for n in n1 n2; do on $n nft 'add rule inet filter input udp dport { 53, 7000 } accept'; done
+	on n2 nft "table inet nat { $post }; }"
+	nat_rules "$post oifname eth0 udp dport 7010 masquerade; };"
+	wait_get n1 ports '[.[] | select(.state == "leased")] | length >= 3' true
+	start_app n1
+	peer client connect
+
+	step "masqueraded flows continue from the VIP, and the migration reports them"
+	peer client open_flows 10.77.0.250 fd77::250
+	peer client exchange
+	assert_eq "$(translated n1)" 4
+	on n1 netctl migrate app n2 >"$TMP/result" 2>&1
+	assert_eq "$(translated n2) $(translated n1)" '0 0'
+	peer client exchange
+	has '4 flows lost their NAT' <"$TMP/result"
+	on n1 netctl migrate app n1 2>&1 | lacks NAT
+	peer client exchange
+
+	step "a migration reports the clients of a translated port that stays, but not those of its own port"
+	on n1 netctl port add $VIP:53/udp node n1
+	nat_rules "$pre udp dport 53 dnat ip to $VIP:7000; udp dport 7004 dnat ip to $VIP:7000; };"
+	peer client order datagrams
+	wait_get n1 'ports :7000/udp' 'length > 0' true
+	wait_get n1 'ports :7004/udp' 'length > 0' true
+	peer client query 53
+	peer client query 7004
+	on n1 netctl migrate app n2 2>&1 | has "NAT ties 1 incoming flows .* port 53/udp of $VIP"
+	assert_eq "$(entries n2 'udp .* dport=7004 .* sport=7000 ' | wc -l)" 1
+	assert_empty entries n2 'udp .* dport=53 '
+	on n1 netctl migrate app n1 2>&1 | lacks 'incoming flows'
+	peer client query 53
 }
 
 backend()

@@ -12,7 +12,7 @@ import subprocess
 import sys
 import threading
 
-ECHO, WAITING, HALF_CLOSED, HANDSHAKE, OUTGOING = 7000, 7001, 7002, 7003, 7010
+ECHO, WAITING, HALF_CLOSED, HANDSHAKE, SPARE, OUTGOING = 7000, 7001, 7002, 7003, 7004, 7010
 NETLINK_NETFILTER, CT_NEW, REQUEST_CREATE, NESTED = 12, 0x100, 0x401, 0x8000
 BULK = 8 << 20
 socket.setdefaulttimeout(10)
@@ -39,6 +39,11 @@ def in_background(*args):
     threading.Thread(target=serve, args=args, daemon=True).start()
 
 
+def echo_datagrams(s):
+    while True:
+        s.sendto(*s.recvfrom(10))
+
+
 def say(s, word):
     s.sendall(word + b"\n")
     return s.makefile("rb").readline().strip()
@@ -55,7 +60,7 @@ def app(peers):
     in_background(inner, lambda word: word)
     outgoing = [own] + [socket.create_connection((p, OUTGOING)) for p in peers]
     udp = {p: socket.socket(family(p), socket.SOCK_DGRAM) for p in peers}
-    taken = []
+    taken, flows = [], []
 
     def handle(word):
         if word == b"outgoing":
@@ -68,6 +73,23 @@ def app(peers):
         elif word == b"hear":
             for s in udp.values():
                 s.recv(10)
+        elif word.startswith(b"flows "):
+            hosts = word.decode().split()[1:]
+            flows[:] = [(socket.socket(family(h), socket.SOCK_DGRAM), (h, OUTGOING)) for h in hosts * 2]
+            for s, address in flows[: len(hosts)]:
+                s.connect(address)
+        elif word == b"send":
+            for s, address in flows:
+                s.sendto(b"?", address)
+        elif word == b"receive":
+            for s, _ in flows:
+                s.recv(10)
+        elif word == b"datagrams":
+            for port in (ECHO, SPARE):
+                s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+                s.bind(("", port))
+                s.settimeout(None)
+                threading.Thread(target=echo_datagrams, args=(s,), daemon=True).start()
         elif word.startswith(b"accept "):
             taken.append(listeners[int(word.split()[1])].accept()[0])
         elif word == b"answer":
@@ -116,6 +138,22 @@ class Peer:
     def ask(self):
         self.order("ask")
         self.askers = [self.udp.recvfrom(10)[1] for _ in self.vips]
+
+    def open_flows(self, *hosts):
+        """The application opens a connected and an unconnected UDP socket for each host."""
+        self.order(" ".join(("flows", *hosts)))
+
+    def exchange(self):
+        self.order("send")
+        for _ in self.vips * 2:
+            self.udp.sendto(*self.udp.recvfrom(10))
+        self.order("receive")
+
+    def query(self, port):
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
+            s.connect((self.vips[0], int(port)))
+            s.send(b"?")
+            s.recv(10)
 
     def finish(self, s):
         s.sendall(b"request")

@@ -146,7 +146,8 @@ static void forget_unmatched(struct netd *n, const struct comparison *c)
 	connstate_forget(n, &unmatched);
 }
 
-static int complete_entries(struct netd *n, const char *app, const struct connstate_records *records)
+static int complete_entries(struct netd *n, const char *app, const struct connstate_records *records,
+			    const struct connstate_addresses *addresses)
 {
 	struct sockdiag *diag = datapath_get_sock_diag(n->datapath);
 	_free_ struct slot *slots = calloc(2 * records->n + 1, sizeof(*slots));
@@ -156,7 +157,7 @@ static int complete_entries(struct netd *n, const char *app, const struct connst
 	if (!slots)
 		return -ENOMEM;
 	vector_each(r, *records)
-		if (connstate_has_entry(r))
+		if (connstate_has_entry(r) && !connstate_has_foreign_nat(addresses, r))
 			find_slot(&c, r->entry.proto, connstate_socket_tuple(r))->record = r;
 	c.ports = connstate_ports_of(n, app);
 	move_images_for_each_queued(app, expect_queued, &c);
@@ -170,10 +171,29 @@ static int complete_entries(struct netd *n, const char *app, const struct connst
 	return err;
 }
 
+static void report_foreign_nat(const char *app, const struct connstate_records *records,
+			       const struct connstate_addresses *addresses)
+{
+	size_t lost = 0;
+
+	vector_each(r, *records)
+		lost += connstate_has_foreign_nat(addresses, r);
+	if (lost)
+		loss_report(
+			app, "exclude the VIP from the NAT rule there",
+			"%zu flows lost their NAT, which works only on the previous node, so their peers see "
+			"another address and answers to the old one are lost",
+			lost);
+}
+
 void connstate_complete(struct netd *n, const char *app, const struct connstate_records *records)
 {
-	const int err = conntrack_is_active() ? complete_entries(n, app, records) : 0;
+	struct connstate_addresses addresses = records->n ? connstate_addresses_of(n)
+							  : (struct connstate_addresses){0};
+	const int err = conntrack_is_active() ? complete_entries(n, app, records, &addresses) : 0;
 
+	report_foreign_nat(app, records, &addresses);
+	connstate_addresses_free(&addresses);
 	if (err)
 		loss_report(app, "if the firewall drops their packets, the peers must connect again",
 			    "cannot add connections to the connection tracking table: %s", strerror(-err));

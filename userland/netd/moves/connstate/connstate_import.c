@@ -57,9 +57,8 @@ static int create(requests_t *requests)
  * An entry that is in the way is usually stale, from an earlier connection or an earlier stay of the application. It can
  * also serve a client on this node, which must keep its NAT, so that kind is only updated.
  */
-static int resolve_conflicts(struct netd *n, const requests_t *created)
+static int resolve_conflicts(const struct connstate_addresses *addresses, const requests_t *created)
 {
-	struct connstate_addresses addresses = connstate_addresses_of(n);
 	requests_t shared = {0}, stale = {0};
 	int err;
 
@@ -69,7 +68,7 @@ static int resolve_conflicts(struct netd *n, const requests_t *created)
 		if (request->error != -EEXIST)
 			continue;
 		if (r->kind == CONNSTATE_ASSUMED ||
-		    (connstate_peer_may_be_local(&addresses, r) && !(r->entry.status & IPS_NAT_MASK)))
+		    (connstate_peer_may_be_local(addresses, r) && !(r->entry.status & IPS_NAT_MASK)))
 			vector_push(shared, *request);
 		else
 			vector_push(stale, *request);
@@ -78,22 +77,27 @@ static int resolve_conflicts(struct netd *n, const requests_t *created)
 		?: apply(CONNTRACK_DELETE_REPLY, &stale) ?: create(&stale) ?: first_error(&stale, 0);
 	vector_free(shared);
 	vector_free(stale);
-	connstate_addresses_free(&addresses);
 	return err;
 }
 
 int connstate_import(struct netd *n, const struct connstate_records *records, size_t first)
 {
+	struct connstate_addresses addresses;
 	requests_t requests = {0};
 	int err = 0;
 
+	if (first == records->n)
+		return 0;
+	addresses = connstate_addresses_of(n);
 	for (size_t i = first; i < records->n; i++)
-		if (connstate_has_entry(&records->at[i]))
+		if (connstate_has_entry(&records->at[i]) &&
+		    !connstate_has_foreign_nat(&addresses, &records->at[i]))
 			vector_push(requests, (struct conntrack_request){&records->at[i].entry});
 	if (requests.n && conntrack_is_active())
 		err = create(&requests);
 	if (!err && first_error(&requests, 0))
-		err = resolve_conflicts(n, &requests);
+		err = resolve_conflicts(&addresses, &requests);
+	connstate_addresses_free(&addresses);
 	vector_free(requests);
 	return err;
 }

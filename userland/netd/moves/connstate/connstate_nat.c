@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Finds a connection that NAT ties to this node. Steering precedes NAT, so a connection follows the application only if
- * the address and port that its peer sends to are the application's.
+ * Finds a TCP connection that NAT ties to this node. Steering precedes NAT, so a connection follows the application only if
+ * the address and port that its peer sends to are the application's. UDP flows block no migration, because an entry does not
+ * show whether its flow has ended.
  */
 #include "connstate.h"
 
@@ -24,31 +25,12 @@ struct search {
 	const struct connstate_record *found;
 };
 
-/* Returns the addresses of the application's packets as its peer receives them. */
-static struct conntrack_tuple wire_tuple(const struct connstate_record *r)
-{
-	return conntrack_tuple_invert(&r->entry.tuple[!r->sends]);
-}
-
-static bool is_tied(const struct search *s, const struct connstate_record *r)
-{
-	const struct conntrack_tuple *socket = connstate_socket_tuple(r), wire = wire_tuple(r);
-	const struct ipaddr peer = ipaddr_of(r->entry.family, wire.dst);
-
-	if (r->sends == CONNTRACK_REPLY && connstate_peer_may_be_local(&s->addresses, r))
-		return false; /* the translation is the client's */
-	if (ipaddr_loopback(&peer))
-		return true;
-	return (wire.sport != socket->sport || memcmp(wire.src, socket->src, sizeof(wire.src))) &&
-	       !connstate_ports_find(&s->ports, r->entry.family, IPPROTO_TCP, &wire);
-}
-
 static void add_if_tied(void *arg, const struct conntrack_entry *e)
 {
 	struct search *s = arg;
 	const struct connstate_record r = {.entry = *e, .sends = s->sends};
 
-	if (e->tcp_state == TCP_CONNTRACK_ESTABLISHED && is_tied(s, &r))
+	if (e->tcp_state == TCP_CONNTRACK_ESTABLISHED && connstate_is_tied(&s->ports, &s->addresses, &r))
 		vector_push(s->tied, r);
 }
 
@@ -80,7 +62,7 @@ static void match_socket(void *arg, const struct sockdiag_sock *socket)
 
 static void describe(const struct connstate_record *r, char *why, size_t size)
 {
-	const struct conntrack_tuple *socket = connstate_socket_tuple(r), wire = wire_tuple(r);
+	const struct conntrack_tuple *socket = connstate_socket_tuple(r), wire = connstate_wire_tuple(r);
 	const bool redirected = wire.sport == socket->sport &&
 				!memcmp(wire.src, socket->src, sizeof(wire.src));
 	const struct ipaddr peer = ipaddr_of(r->entry.family, socket->dst);

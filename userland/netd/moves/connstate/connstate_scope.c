@@ -99,14 +99,56 @@ void connstate_addresses_free(struct connstate_addresses *a)
 	vector_free(a->own);
 }
 
+static bool is_local(const struct connstate_addresses *a, const struct ipaddr *addr)
+{
+	vector_each(own, a->own)
+		if (ipaddr_equal(own, addr))
+			return true;
+	return ipaddr_loopback(addr) || vips_find_by_address(a->netd->datapath, addr);
+}
+
 bool connstate_peer_may_be_local(const struct connstate_addresses *a, const struct connstate_record *r)
 {
 	const struct ipaddr peer = ipaddr_of(r->entry.family, connstate_socket_tuple(r)->dst);
 
-	vector_each(own, a->own)
-		if (ipaddr_equal(own, &peer))
-			return true;
-	return ipaddr_loopback(&peer) || vips_find_by_address(a->netd->datapath, &peer);
+	return is_local(a, &peer);
+}
+
+/* ---- NAT ---- */
+
+static bool translates_own_end(const struct connstate_record *r)
+{
+	const struct conntrack_tuple *socket = connstate_socket_tuple(r), wire = connstate_wire_tuple(r);
+
+	return wire.sport != socket->sport || memcmp(wire.src, socket->src, sizeof(wire.src));
+}
+
+bool connstate_is_tied(const struct connstate_ports *ports, const struct connstate_addresses *a,
+		       const struct connstate_record *r)
+{
+	const struct conntrack_tuple wire = connstate_wire_tuple(r);
+	const struct ipaddr peer = ipaddr_of(r->entry.family, wire.dst);
+
+	if (r->sends == CONNTRACK_REPLY && connstate_peer_may_be_local(a, r))
+		return false; /* the translation is the client's */
+	return ipaddr_loopback(&peer) ||
+	       (translates_own_end(r) &&
+		!connstate_ports_find(ports, r->entry.family, r->entry.proto, &wire));
+}
+
+bool connstate_has_foreign_nat(const struct connstate_addresses *a, const struct connstate_record *r)
+{
+	const struct conntrack_tuple wire = connstate_wire_tuple(r);
+	const struct ipaddr self = ipaddr_of(r->entry.family, wire.src);
+	const struct ipaddr peer = ipaddr_of(r->entry.family, wire.dst);
+
+	if (!(r->entry.status & IPS_NAT_MASK))
+		return false;
+	if (!is_local(a, &self) || ipaddr_loopback(&peer))
+		return true;
+	/* The answers to another port of a VIP are steered to the owner of that port. */
+	return r->entry.proto == IPPROTO_UDP && r->sends == CONNTRACK_ORIGINAL && translates_own_end(r) &&
+	       vips_find_by_address(a->netd->datapath, &self);
 }
 
 /* ---- entries for sockets that have none ---- */

@@ -46,6 +46,21 @@ void connstate_addresses_free(struct connstate_addresses *a);
  */
 bool connstate_peer_may_be_local(const struct connstate_addresses *a, const struct connstate_record *r);
 
+/* Returns the addresses of the application's packets as its peer receives them. */
+static inline struct conntrack_tuple connstate_wire_tuple(const struct connstate_record *r)
+{
+	return conntrack_tuple_invert(&r->entry.tuple[!r->sends]);
+}
+
+/* Source: returns true if NAT makes the peer send to an address or port that does not follow the application. */
+bool connstate_is_tied(const struct connstate_ports *ports, const struct connstate_addresses *a,
+		       const struct connstate_record *r);
+/*
+ * Target: returns true if the entry's translation works only on the node that made it. Such an entry must not be created,
+ * because each packet would renew it, and no answer would arrive.
+ */
+bool connstate_has_foreign_nat(const struct connstate_addresses *a, const struct connstate_record *r);
+
 /* The local address is the source. */
 struct conntrack_tuple connstate_tuple_of(const struct sockdiag_sock *s);
 /*

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <openssl/evp.h>
 
+#include "connstate_scope.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/member/member_level.h"
@@ -50,19 +51,41 @@ static void send_request(struct move_source *s, const struct connstate_record *r
 	peer_call(s->netd->peers, s->dst, move_connstate_call.name, request, MOVE_PEER_MS, on_answer, s);
 }
 
+static bool is_tied_client(const struct connstate_ports *ports, const struct connstate_addresses *addresses,
+			   const struct connstate_record *r)
+{
+	return r->sends == CONNTRACK_REPLY && r->entry.status & IPS_NAT_MASK &&
+	       connstate_is_tied(ports, addresses, r);
+}
+
+/* The packets of a tied client keep arriving here, so its entry is of no use to the target. */
+static void send_untied(struct move_source *s, const struct connstate_record *records, size_t n)
+{
+	struct connstate_ports ports = connstate_ports_of(s->netd, s->app);
+	struct connstate_addresses addresses = connstate_addresses_of(s->netd);
+	struct connstate_records untied = {0};
+
+	for (size_t i = 0; i < n; i++)
+		if (!is_tied_client(&ports, &addresses, &records[i]))
+			vector_push(untied, records[i]);
+	for (size_t at = 0; at < untied.n && !s->connstate.status; at += RECORDS_PER_REQUEST)
+		send_request(s, untied.at + at,
+			     untied.n - at < RECORDS_PER_REQUEST ? untied.n - at : RECORDS_PER_REQUEST);
+	vector_free(untied);
+	connstate_addresses_free(&addresses);
+	connstate_ports_free(&ports);
+}
+
 /* `err` is the result of the export. */
 static void send_new_records(struct move_source *s, int err)
 {
 	struct move_connstate *c = &s->connstate;
 
 	c->status = c->status ?: err;
-	while (!c->status && c->sent < c->records.n && target_imports(s)) {
-		const size_t left = c->records.n - c->sent;
-		const size_t n = left < RECORDS_PER_REQUEST ? left : RECORDS_PER_REQUEST;
-
-		send_request(s, c->records.at + c->sent, n);
-		c->sent += n;
-	}
+	if (c->status || c->sent == c->records.n || !target_imports(s))
+		return;
+	send_untied(s, c->records.at + c->sent, c->records.n - c->sent);
+	c->sent = c->records.n;
 }
 
 void move_connstate_send_accepted(struct move_source *s)
@@ -107,8 +130,40 @@ static void report_unsent_records(const struct move_source *s)
 			    s->to);
 }
 
+static void report_tied_clients(const struct move_source *s)
+{
+	struct connstate_ports ports = connstate_ports_of(s->netd, s->app);
+	struct connstate_addresses addresses = connstate_addresses_of(s->netd);
+	const struct connstate_record *example = NULL;
+	size_t tied = 0;
+
+	vector_each(r, s->connstate.records) {
+		if (!is_tied_client(&ports, &addresses, r))
+			continue;
+		example = r;
+		tied++;
+	}
+	if (example) {
+		const struct conntrack_tuple wire = connstate_wire_tuple(example);
+		const struct ipaddr addr = ipaddr_of(example->entry.family, wire.src);
+
+		loss_report(
+			s->app,
+			"migrate the application back, or let it listen on that port instead of using NAT",
+			"NAT ties %zu incoming flows to the source node, so clients of port %u/%s of %s no "
+			"longer "
+			"reach the application",
+			tied, ntohs(wire.sport), example->entry.proto == IPPROTO_UDP ? "udp" : "tcp",
+			ipaddr_text(&addr));
+	}
+	connstate_addresses_free(&addresses);
+	connstate_ports_free(&ports);
+}
+
 void move_connstate_finish_on_source(struct move_source *s)
 {
+	if (s->connstate.records.n)
+		report_tied_clients(s);
 	if (!s->connstate.sent)
 		report_unsent_records(s);
 	connstate_forget(s->netd, &s->connstate.records);

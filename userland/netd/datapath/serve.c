@@ -20,6 +20,7 @@ struct own {
 	struct serve_memory memory;
 	struct serve_entry entry; /* to be published */
 	bool gave_up;		  /* as last published */
+	bool had_link;
 };
 
 struct serve {
@@ -201,6 +202,10 @@ void serve_update(struct serve *s, const struct vip *v, enum serve_takeover take
 		own->gave_up = !own->gave_up;
 		datapath_schedule_vip_check(dp); /* the node is a default responder only while it serves */
 	}
+	/* A link that is slow to come up for a new VIP has not failed, so the node may become the first director. */
+	own->had_link |= v->exposed && v->link.carrier;
+	if (!own->had_link && v->link_lost && own->entry.state.role == SERVE_ALL)
+		return;
 	self.role = own->entry.state.role;
 	self.tests = results.tests;
 	in.passes = results.passes;

@@ -26,8 +26,8 @@ struct source_routes {
 	const struct source_vip *vips; /* an IPv6 VIP must already be on its interface */
 	size_t n_vips;
 	struct source_plan plan;
-	int reroute_fd; /* the BPF program of the selecting routes */
-	bool lacks_subtrees; /* without CONFIG_IPV6_SUBTREES, IPv6 uses only the late table; set by source_route_set() */
+	int reroute_fd;	     /* the BPF program of the selecting routes */
+	bool lacks_subtrees; /* the kernel has no IPv6 routes with a source; set by source_route_set() */
 };
 
 /* Updates the rules and routes. With `renew`, routes that look correct are written too. Returns 0 or -errno. */

@@ -90,8 +90,10 @@ assert_eq "$(wc -l <"$cloud/takeovers")" 2
 
 step "a failing hook is reported by drain and status and is retried, while the old director keeps forwarding"
 touch "$cloud/broken"
-assert_fails 1 on n1 netctl drain "$second" >"$TMP/out"
-has "$VIP stays: a takeover hook fails" <"$TMP/out"
+assert_fails 1 on n1 netctl drain "$second" >"$TMP/out" 2>&1
+has "the takeover of $VIP is incomplete: a takeover hook fails" <"$TMP/out"
+has "but clients of a VIP may still depend on it" <"$TMP/out"
+assert_fails 1 grep -E 'stays|could not be migrated' "$TMP/out"
 third=$(front)
 assert_eq "$(get n1 vips '.[0].state')" degraded
 { on n1 netctl status || :; } | has "a takeover hook for $VIP fails on $third"

@@ -328,9 +328,18 @@ static void drain_move(struct drain *d)
 	json_decref(request);
 }
 
+static void set_vip_stayed(struct drain *d, const struct ipaddr *addr, const char *takeover,
+			   const char *reason, const char *remedy)
+{
+	const char *name = ipaddr_text(addr);
+
+	set_stayed(d, name, reason, remedy);
+	json_object_set_new(json_object_get(d->stayed, name), "takeover", json_string(takeover));
+}
+
 /*
- * Returns true while the node is still handing over its director role for a VIP. A VIP that cannot be
- * handed over is reported as staying.
+ * Returns true while the node is still handing over its director role for a VIP. A VIP whose takeover
+ * fails or is impossible is listed with the applications that stay.
  */
 static bool drain_fronts(struct drain *d)
 {
@@ -338,11 +347,11 @@ static bool drain_fronts(struct drain *d)
 	enum datapath_handover is = datapath_get_director_handover_state(d->netd->datapath, d->node, &addr);
 
 	if (is == HANDOVER_FAILED)
-		set_stayed(d, ipaddr_text(&addr), "a takeover hook fails on the next director",
-			   "see `netctl status`");
+		set_vip_stayed(d, &addr, "failed", "a takeover hook fails on the new director",
+			       "see `netctl status`");
 	else if (is == HANDOVER_NOBODY)
-		set_stayed(d, ipaddr_text(&addr), "no other node can be the director for this VIP",
-			   "resume or start a node on the VIP's network");
+		set_vip_stayed(d, &addr, "impossible", "no other node can be the director for this VIP",
+			       "resume or start a node on the VIP's network");
 	return is == HANDOVER_UNDER_WAY;
 }
 

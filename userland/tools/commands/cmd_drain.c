@@ -48,6 +48,30 @@ static void print_losses(json_t *migration)
 	}
 }
 
+/* An entry with "takeover" is a VIP. */
+static int print_stayed(json_t *stayed, const char *node)
+{
+	const char *remedy = "apply the remedies above, then drain the node again";
+	size_t i, apps = 0;
+	json_t *a;
+
+	json_array_foreach(stayed, i, a)
+	{
+		bool has_failed = field_equals(a, "takeover", "failed");
+
+		printf(has_failed ? "the takeover of %s is incomplete: %s; %s\n" : "%s stays: %s; %s\n",
+		       field_or_dash(a, "app"), field_or_dash(a, "reason"), field_or_dash(a, "remedy"));
+		apps += !field_string(a, "takeover");
+	}
+	if (apps)
+		return print_error(EXIT_FAILED, remedy,
+				   "%s accepts no new applications, but %zu could not be migrated", node,
+				   apps);
+	return print_error(EXIT_FAILED, remedy,
+			   "%s accepts no new applications, but clients of a VIP may still depend on it",
+			   node);
+}
+
 static int print_drained(json_t *o)
 {
 	json_t *stayed = json_object_get(o, "stayed"), *moved = json_object_get(o, "moved"), *a;
@@ -65,12 +89,8 @@ static int print_drained(json_t *o)
 		printf("%s stays and still has clients after the drain timeout\n", json_string_value(a));
 	json_array_foreach(json_object_get(o, "fronts"), i, a)
 		printf("%s is now the director of %s\n", field_or_dash(a, "front"), field_or_dash(a, "addr"));
-	json_array_foreach(stayed, i, a) printf("%s stays: %s; %s\n", field_or_dash(a, "app"),
-						field_or_dash(a, "reason"), field_or_dash(a, "remedy"));
 	if (json_array_size(stayed))
-		return print_error(EXIT_FAILED, "apply the remedies above, then drain the node again",
-				   "%s accepts no new applications, but %zu could not be migrated", node,
-				   json_array_size(stayed));
+		return print_stayed(stayed, node);
 	if (json_is_false(json_object_get(o, "changed")))
 		printf("unchanged\n");
 	else

@@ -253,8 +253,8 @@ const struct field_list field_lists[] = {
 	{&cmd_restart, NULL, FIELDS({"*", "those of restore"})},
 	{&cmd_drain, NULL, FIELDS(
 		{"node changed moved", "as for migrate"},
-		{"stayed .app .reason .remedy .kind .transient data_stayed",
-		 "the notes about data, in the same format"},
+		{"stayed .app .reason .remedy .kind .transient .takeover?", "only for a VIP: failed, impossible"},
+		{"data_stayed", "the notes about data, in the same format"},
 		{"idle", "application names"},
 		{"timed_out", "backends that still have clients"},
 		{"fronts", "addr and new front for each reassigned VIP"},

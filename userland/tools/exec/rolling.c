@@ -402,8 +402,14 @@ static void print_left_behind(const struct node *n)
 	size_t i;
 
 	json_array_foreach(json_object_get(n->drain, "stayed"), i, app)
-		print_error(EXIT_FAILED, field_text(app, "remedy"), "%s stays on %s: %s",
+	{
+		bool has_failed = field_equals(app, "takeover", "failed");
+
+		print_error(EXIT_FAILED, field_text(app, "remedy"),
+			    has_failed ? "the takeover of %s from %s is incomplete: %s"
+				       : "%s stays on %s: %s",
 			    field_text(app, "app"), name_of(n), field_text(app, "reason"));
+	}
 	if (rolling.netctl->json)
 		return;
 	json_array_foreach(json_object_get(n->drain, "idle"), i, app)

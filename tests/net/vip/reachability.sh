@@ -15,10 +15,11 @@ on n1 netctl vip add $VIP6/64 --mode shared
 problems() { { on n1 netctl status -j || :; } | jq -r '.[0].problems[].problem'; }
 reports() { problems | has "clients cannot reach $1"; }
 reported() { wait_for "status reports: $1" 60 reports "$1"; }
-quiet() { ! reports ''; }
+conflict() { problems | has "clients may not reach $1"; }
+quiet() { ! reports '' && ! conflict ''; }
 recovers() { wait_for "status reports nothing" 60 quiet; }
 metric() { on n2 curl -s 127.0.0.1:9478/metrics | has -F "netssi_vip_reachable{vip=\"$VIP\",node=\"n2\",cause=\"$1\"} $2"; }
-alarms() { cat "$NETDIR"/log/n?/netd.log | grep -c 'clients cannot reach' || :; }
+alarms() { cat "$NETDIR"/log/n?/netd.log | grep -cE 'clients (cannot|may not) reach' || :; }
 switch() { cluster segment nft "destroy table bridge test; add table bridge test
 	add chain bridge test out { type filter hook forward priority 0; }; ${1:+add rule bridge test out $1}
 	${2:+add rule bridge test out $2}"; }
@@ -95,7 +96,7 @@ on n1 netctl vip del $VIP6
 step "another host has the address of a VIP with a director"
 on n1 netctl vip add $VIP/24 --mode front
 on client ip addr add $VIP/24 dev eth0
-reported "$VIP on node $(front): 52:54:00:77:00:fa also answers"
+wait_for "status reports the conflict" 60 conflict "$VIP on node $(front): 52:54:00:77:00:fa also answers"
 on client ip addr del $VIP/24 dev eth0
 recovers
 

@@ -88,7 +88,8 @@ static void set_fault(struct series *s, struct fault_entry found)
 	if (found.fault == s->results.fault.fault)
 		return;
 	if (found.fault)
-		log_err("clients cannot reach %s on this node: %s", ipaddr_text(&addr), found.text);
+		log_err("clients %s reach %s on this node: %s", serve_fault_certainty(found.fault),
+			ipaddr_text(&addr), found.text);
 	else if (vip_of(s)->used)
 		log_notice("the test of %s no longer fails", ipaddr_text(&addr));
 	s->results.fault = found;

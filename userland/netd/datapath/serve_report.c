@@ -44,7 +44,8 @@ static json_t *problem_of(const struct datapath *dp, const struct vip *v, const 
 
 	if (fault)
 		return problem("error", fault,
-			       json_sprintf("clients cannot reach %s on node %s: %s", vip, info->name,
+			       json_sprintf("clients %s reach %s on node %s: %s",
+					    serve_fault_certainty(fault), vip, info->name,
 					    entry.fault ? entry.text : serve_fault_text(fault)));
 	if (state.role == SERVE_NOTHING && state.fault)
 		return problem("warning", state.fault,

@@ -67,6 +67,12 @@ const char *serve_fault_remedy(enum serve_fault fault)
 	return faults[fault].remedy;
 }
 
+/* In an address conflict, a client may have learnt either MAC. */
+const char *serve_fault_certainty(enum serve_fault fault)
+{
+	return fault == FAULT_CONFLICT ? "may not" : "cannot";
+}
+
 struct serve_entry serve_entry_parse(const char *text)
 {
 	unsigned int role, outside, passed;

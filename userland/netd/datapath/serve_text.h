@@ -21,6 +21,8 @@ enum serve_fault serve_fault_by_name(const char *name);
 /* Returns the reason as a clause, such as "the VIP's interface has no link". */
 const char *serve_fault_text(enum serve_fault fault);
 const char *serve_fault_remedy(enum serve_fault fault);
+/* Returns "cannot" or "may not", which completes "clients ... reach the VIP". */
+const char *serve_fault_certainty(enum serve_fault fault);
 
 /* Returns all zeros for an invalid text. */
 struct serve_entry serve_entry_parse(const char *text);

@@ -5,7 +5,7 @@
 # result is stable.
 . "${TEST_TOP:?}/tests/net/support/serving.sh"
 . "$TEST_TOP/tests/net/support/releases.sh"
-parts hooks hanging-hook partition two-nodes mute tunnel resolution mixed two-switches untested
+parts hooks hanging-hook partition cut-backup cut-balance cut-idle two-nodes mute tunnel resolution mixed two-switches untested
 
 # Sets $director, and $second and $third to the other nodes.
 name_nodes()
@@ -90,6 +90,52 @@ part_partition()
 	assert reports "node $victim gets no test packets for $VIP from node $director"
 	cluster heal "$director" "$victim"
 	wait_get "$ASK" status '.[0].healthy' true 20
+}
+
+# Forms a cluster with two or five VIPs, for which the plan makes n2 the first VIP's director and n3 its backup.
+form_with_vips()
+{
+	local i
+	cluster_up
+	cluster_form
+	long_lease
+	for ((i = 0; i < $1; i++)); do on n1 netctl vip add "${VIP%.*}.$((${VIP##*.} + i))/24" --mode front; done
+	director=n2 backup=n3 other=n1 ASK=n1
+	assert_eq "$(front) $(get n1 status '.[0].leader')" "$director n1" "the director and the leader"
+}
+
+# Fails if the first VIP gets this director before the tests have moved the role to $other.
+never_directed_by()
+{
+	local before
+	before=$(cluster log "$other" | grep -c "$1 is the director of $VIP\$" || :)
+	cluster cut "$director" "$backup"
+	wait_for "$other takes over" 60 eval "[ \$(front) = $other ]"
+	assert_eq "$(cluster log "$other" | grep -c "$1 is the director of $VIP\$" || :)" "$before" "takeovers by $1"
+}
+
+# The backup has the only server and takes over. The former director must not take the role back.
+backup_keeps_the_role()
+{
+	form_with_vips "$1"
+	server "$backup" 7001 --name web
+	wait_for "the server answers" 10 answered_by 7001 "$backup"
+	never_directed_by "$director"
+	assert eval "cluster log $other | has '$backup is the director of $VIP\$'"
+	wait_for "the server answers" 5 answered_by 7001 "$backup"
+}
+part_cut_backup() { backup_keeps_the_role 2; }
+# The backup then has three VIPs more than the former director.
+part_cut_balance() { backup_keeps_the_role 5; }
+
+# The director has the only server, so a takeover by the backup would lock the clients out.
+part_cut_idle()
+{
+	form_with_vips 2
+	server "$director" 7001 --name web
+	wait_for "the server answers" 10 answered_by 7001 "$director"
+	never_directed_by "$backup"
+	wait_for "the server answers" 5 answered_by 7001 "$director"
 }
 
 part_two_nodes()

@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "datapath_int.h"
 #include "reach_outside.h"
@@ -110,12 +111,14 @@ static bool is_testers_fault(const struct series *s, enum serve_fault fault)
 		serve_state_of(s->reach->dp, vip_of(s), s->test.node).role == SERVE_NOTHING);
 }
 
-static void record_test(struct series *s, struct fault_entry result)
+/* A test that times out has lasted as long as several failed tests, and counts as that many. */
+static void record_test(struct series *s, struct fault_entry result, bool has_timed_out)
 {
+	unsigned int weight = has_timed_out ? ASK_MS / AGAIN_MS : 1;
 	uint8_t *missed = &s->missed[s->test.node];
 	struct pass *p = &s->pass;
 
-	*missed = is_between_nodes(result.fault) ? *missed + (*missed < FAILURES) : 0;
+	*missed = is_between_nodes(result.fault) ? MIN(*missed + weight, FAILURES) : 0;
 	p->has_passed |= !result.fault;
 	p->has_delivered |= !result.fault || result.fault == FAULT_RESOLUTION ||
 			    result.fault == FAULT_CONFLICT;
@@ -159,6 +162,7 @@ static void end_pass(struct series *s)
 {
 	struct fault_entry found = s->pass.has_passed ? (struct fault_entry){} : s->pass.fault;
 	struct serve_evidence was = s->results.tests, *is = &s->results.tests;
+	bool had_doubt = has_doubt(s);
 
 	s->step = STEP_IDLE;
 	s->results.passes++;
@@ -174,7 +178,7 @@ static void end_pass(struct series *s)
 		reach_outside_end(&s->outside);
 		is->outside = OUTSIDE_UNKNOWN;
 	}
-	if (memcmp(&was, is, sizeof(was)))
+	if (memcmp(&was, is, sizeof(was)) || had_doubt != has_doubt(s))
 		director_schedule_selection(s->reach->dp);
 }
 
@@ -341,7 +345,7 @@ static void on_answer(void *arg, int status, json_t *answer)
 		return;
 	}
 	if (reach_test_end(&s->test, r->dp, vip_of(s), answer, &result))
-		record_test(s, result);
+		record_test(s, result, status == -ETIMEDOUT);
 	continue_pass(s);
 }
 
@@ -370,6 +374,7 @@ struct reach_results reach_results_of(const struct datapath *dp, const struct vi
 	if (!s)
 		return (struct reach_results){};
 	follow_vip(s);
+	s->results.has_doubt = has_doubt(s);
 	return s->results;
 }
 

@@ -22,6 +22,7 @@ struct reach_results {
 	struct serve_evidence tests;
 	struct fault_entry fault; /* describes tests.fault */
 	unsigned int passes;	  /* counts the completed passes */
+	bool has_doubt;		  /* tests keep failing, though perhaps not yet often enough for a fault */
 };
 
 /* Return 0 or -errno. */

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "userland/netd/datapath/datapath_int.h"
+#include "userland/netd/datapath/reach.h"
 #include "userland/netd/datapath/serve.h"
 #include "flood.h"
 #include "front_backup.h"
@@ -171,6 +172,26 @@ static bool must_assign(const struct front *f, const struct front_seat *seat)
 	       !member_node_has_feature_level(f->dp->netd->member, seat->next, LEVEL_0_6);
 }
 
+/* Returns true if the plan takes the VIP from a working director, only to spread the VIPs evenly. */
+static bool is_rebalanced(const struct front_seat *seat)
+{
+	return seat->next != seat->holder && seat->fit[seat->holder] >= FIT_AWAY &&
+	       seat->role[seat->holder] < SERVE_BACKEND;
+}
+
+/* The plan learns of a fault only when the tests have confirmed it, and rebalancing can wait that long. */
+static bool should_take_over(const struct front *f, const struct vip *v)
+{
+	const struct front_seat *seat = &f->seats[v->value.index];
+
+	if (director_backup_should_take_over(f->deputy, v))
+		return true;
+	if (seat->next != datapath_own_node_number(f->dp))
+		return false;
+	return !is_rebalanced(seat) ||
+	       (director_backup_reaches_directors(f->deputy, v) && !reach_results_of(f->dp, v).has_doubt);
+}
+
 static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v)
 {
 	const struct front_seat *seat = &f->seats[v->value.index];
@@ -186,8 +207,7 @@ static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v
 	e = (struct front_entry){.node = self, .former = e.node ?: f->acted[v->value.index].front};
 	if (must_assign(f, seat))
 		e.node = seat->next;
-	else if (seat->next != self &&
-		 !(seat->deputy == self && director_backup_should_take_over(f->deputy, v)))
+	else if (!should_take_over(f, v))
 		return 0;
 	return front_entry_put(f->dp, b, v, &e);
 }
@@ -325,16 +345,17 @@ static enum serve_takeover takeover_of(const struct front *f, const struct vip *
 }
 
 /*
- * Returns the director that this node backs up, or 0. A backup that has long missed a live director would
- * only take the VIP back and forth.
+ * Returns the director that this node backs up or is about to relieve, or 0. A backup that has long missed a
+ * live director would only take the VIP back and forth.
  */
 static uint32_t backed_up_director(const struct front *f, const struct vip *v)
 {
 	const struct front_seat *seat = &f->seats[v->value.index];
 	uint32_t self = datapath_own_node_number(f->dp);
 	struct serve_entry own = serve_entry_get(f->dp, v, self);
+	bool is_next = seat->deputy == self || (seat->next == self && is_rebalanced(seat));
 
-	return seat->deputy == self && !node_set_has(&own.misses, seat->holder) ? seat->holder : 0;
+	return is_next && !node_set_has(&own.misses, seat->holder) ? seat->holder : 0;
 }
 
 static void on_update(uv_timer_t *t)

@@ -7,7 +7,11 @@
 #include "front.h"
 #include "front_entries.h"
 #include "userland/netd/datapath/group_heartbeat.h"
+#include "userland/netd/datapath/reach.h"
+#include "userland/lib/util/json_fields.h"
 #include "userland/lib/util/log.h"
+
+#define POLL_REQUEST "front-there" /* with "node", the receiver polls that node and reports "replies" */
 
 #define POLL_MS	   100
 #define MISSED_MAX 4	 /* unanswered polls in a row; counted, not timed, as this node may stall */
@@ -15,8 +19,10 @@
 #define YIELD_MS   10000 /* keeps two partitioned nodes from taking the VIP back and forth */
 
 struct watch {
-	uint32_t front; /* director being watched, or 0 */
-	unsigned int missed;
+	uint32_t front;	     /* director being watched, or 0 */
+	unsigned int missed; /* polls since the director's last reply */
+	unsigned int silent; /* the same, but a reply to a third node counts too */
+	bool has_replied;
 	uint64_t since_ms;
 	bool speaks; /* this node announces the VIP until the cluster has agreed on a new director */
 };
@@ -31,7 +37,8 @@ struct front_backup {
 
 struct call {
 	struct front_backup *deputy;
-	uint32_t node;
+	uint32_t node; /* the director */
+	int index;     /* of the VIP for which a third node polls */
 };
 
 static void put(struct front_backup *d)
@@ -40,33 +47,114 @@ static void put(struct front_backup *d)
 		free(d);
 }
 
+static bool is_reached(const struct watch *w)
+{
+	return w->has_replied && w->missed <= MISSED_MAX;
+}
+
+static void note_reply(struct front_backup *d, struct watch *w)
+{
+	if (d->dp && !is_reached(w))
+		director_schedule_selection(d->dp);
+	w->missed = w->silent = 0;
+	w->has_replied = true;
+}
+
 static void on_reply(void *arg, int status, json_t *answer)
 {
 	struct call *c = arg;
 
 	for (int i = 0; i < DATAPATH_VIPS && !status; i++)
 		if (c->deputy->watch[i].front == c->node)
-			c->deputy->watch[i].missed = 0;
+			note_reply(c->deputy, &c->deputy->watch[i]);
 	put(c->deputy);
 	free(c);
 }
 
-static void call(struct front_backup *d, uint32_t node)
+/* A node of release 0.5 does not poll for others, and its reply lacks the field. */
+static void on_third_node_reply(void *arg, int status, json_t *answer)
 {
-	struct call *c = malloc(sizeof(*c));
-	json_t *request = json_object();
+	struct call *c = arg;
+	struct watch *w = &c->deputy->watch[c->index];
 
-	if (c) {
-		*c = (struct call){d, node};
-		d->refs++;
-		peer_call(d->dp->netd->peers, node, "front-there", request, WAIT_MS, on_reply, c);
-	}
-	json_decref(request);
+	if (w->front == c->node && field_true(answer, "replies"))
+		w->silent = 0;
+	put(c->deputy);
+	free(c);
+}
+
+/* `to` is the director of the VIP with this index, or a third node. */
+static void call(struct front_backup *d, int index, uint32_t to)
+{
+	uint32_t node = d->watch[index].front;
+	json_auto_t *request = to == node ? json_object() : json_pack("{si}", "node", node);
+	struct call *c = malloc(sizeof(*c));
+
+	if (!c)
+		return;
+	*c = (struct call){d, node, index};
+	d->refs++;
+	peer_call(d->dp->netd->peers, to, POLL_REQUEST, request, WAIT_MS,
+		  to == node ? on_reply : on_third_node_reply, c);
+}
+
+static void pass_on_reply(void *call, int status, json_t *answer)
+{
+	peer_call_send_reply(call, json_pack("{sb}", "replies", !status));
 }
 
 static void on_call(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
-	peer_call_send_reply(call, json_object());
+	struct netd *netd = arg;
+	json_int_t node = field_int(request, "node");
+	json_auto_t *empty = json_object();
+
+	if (node > 0 && node <= NODES_MAX)
+		peer_call(netd->peers, (uint32_t)node, POLL_REQUEST, empty, WAIT_MS, pass_on_reply, call);
+	else
+		peer_call_send_reply(call, json_incref(empty));
+}
+
+static bool has_ports(const struct datapath *dp, int index, uint32_t node)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(dp->netd->sets.ports, obj)
+	{
+		if (obj->owner == node && ((const struct port_claim_key *)obj->key)->vip == index)
+			return true;
+	}
+	return false;
+}
+
+/* If the two nodes are cut off from each other, only the ports of the one that is the director work. */
+static bool is_better_than_live_director(const struct front_backup *d, int index)
+{
+	struct datapath *dp = d->dp;
+
+	return !reach_results_of(dp, &dp->vips[index]).has_doubt &&
+	       has_ports(dp, index, datapath_own_node_number(dp)) &&
+	       !has_ports(dp, index, d->watch[index].front);
+}
+
+/* The nodes take turns, because one may have failed together with the director. */
+static void ask_third_node(struct front_backup *d, int index)
+{
+	const struct kddm_object *obj;
+	uint32_t nodes[NODES_MAX];
+	size_t n = 0;
+
+	kddm_for_each(kddm_find_set_by_id(d->dp->netd->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (info->number != datapath_own_node_number(d->dp) &&
+		    info->number != d->watch[index].front && node_is_in_datapath(info) &&
+		    !(info->flags & NODE_AWAY))
+			nodes[n++] = info->number;
+	}
+	if (n)
+		call(d, index, nodes[d->watch[index].missed % n]);
 }
 
 static bool already_polled(const struct front_backup *d, int index)
@@ -86,6 +174,16 @@ static bool is_away(const struct front_backup *d, uint32_t node)
 	return info && info->flags & NODE_AWAY;
 }
 
+static void count_poll(struct front_backup *d, int index)
+{
+	struct watch *w = &d->watch[index];
+
+	if (++w->silent > MISSED_MAX)
+		director_schedule_selection(d->dp);
+	if (++w->missed > 1 && !is_better_than_live_director(d, index))
+		ask_third_node(d, index);
+}
+
 static void on_beat(void *arg)
 {
 	struct front_backup *d = arg;
@@ -98,19 +196,21 @@ static void on_beat(void *arg)
 		if (w->speaks)
 			director_schedule_selection(d->dp);
 		if (is_away(d, w->front))
-			w->missed = 0;
-		else if (++w->missed > MISSED_MAX)
-			director_schedule_selection(d->dp);
+			note_reply(d, w);
+		else
+			count_poll(d, i);
 		if (!already_polled(d, i))
-			call(d, w->front);
+			call(d, i, w->front);
 	}
 }
 
-/* Returns true if this node only just lost the VIP to the current director. */
-static bool recently_replaced(const struct front_backup *d, int index)
+/* Returns true if this node lost the VIP to the current director only just, or has not reached it since. */
+static bool must_yield(const struct front_backup *d, int index)
 {
+	const struct watch *w = &d->watch[index];
+
 	return front_entry_get(d->dp, &d->dp->vips[index]).former == datapath_own_node_number(d->dp) &&
-	       uv_now(d->dp->netd->loop) - d->watch[index].since_ms < YIELD_MS;
+	       (!w->has_replied || uv_now(d->dp->netd->loop) - w->since_ms < YIELD_MS);
 }
 
 void director_backup_set_monitored_director(struct front_backup *d, int index, uint32_t front)
@@ -119,7 +219,7 @@ void director_backup_set_monitored_director(struct front_backup *d, int index, u
 
 	if (d->watch[index].front != front)
 		d->watch[index] = (struct watch){.front = front, .since_ms = uv_now(d->dp->netd->loop)};
-	if (front && group_heartbeat_silent(d->dp, front) && !recently_replaced(d, index))
+	if (front && group_heartbeat_silent(d->dp, front) && !must_yield(d, index))
 		d->watch[index].speaks = true;
 	if (d->dp->behind) /* a lagging node would miss the takeover and steer by stale tables */
 		d->watch[index].speaks = false;
@@ -132,11 +232,19 @@ void director_backup_set_monitored_director(struct front_backup *d, int index, u
 	d->beats = any;
 }
 
+bool director_backup_reaches_directors(const struct front_backup *d, const struct vip *v)
+{
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		if (d->watch[i].front && !is_reached(&d->watch[i]))
+			return false;
+	return d->watch[v->value.index].front;
+}
+
 bool director_backup_should_take_over(const struct front_backup *d, const struct vip *v)
 {
 	const struct watch *w = &d->watch[v->value.index];
 
-	return w->speaks || (w->missed > MISSED_MAX && !recently_replaced(d, v->value.index));
+	return w->speaks || (w->silent > MISSED_MAX && !must_yield(d, v->value.index));
 }
 
 bool director_backup_should_announce_vip_early(const struct front_backup *d, const struct vip *v)
@@ -148,7 +256,7 @@ struct front_backup *director_backup_new(struct datapath *dp)
 {
 	struct front_backup *d = calloc(1, sizeof(*d));
 
-	if (!d || peer_register_call_handler(dp->netd->peers, "front-there", on_call, NULL)) {
+	if (!d || peer_register_call_handler(dp->netd->peers, POLL_REQUEST, on_call, dp->netd)) {
 		free(d);
 		return NULL;
 	}

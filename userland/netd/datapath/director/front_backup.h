@@ -2,7 +2,8 @@
 /*
  * The backup director. All clients of a VIP stall while its director is down, so the backup does not wait
  * for the lease to expire. It polls the director and takes over when the replies stop. A false alarm loses
- * no packets. Event loop thread only.
+ * no packets, unless the two nodes are cut off from each other. A third node therefore repeats unanswered
+ * polls. Event loop thread only.
  */
 #ifndef SSI_FRONT_BACKUP_H
 #define SSI_FRONT_BACKUP_H
@@ -19,9 +20,11 @@ struct front_backup *director_backup_new(struct datapath *dp);
 void director_backup_free(struct front_backup *d);
 /*
  * Makes this node the backup of director `front` (0 for none) for the VIP with this index.
- * director_schedule_selection() is called when the director stops replying.
+ * director_schedule_selection() is called when the director starts or stops replying.
  */
 void director_backup_set_monitored_director(struct front_backup *d, int index, uint32_t front);
+/* Returns true if this node polls the VIP's director, and all directors that it polls reply. */
+bool director_backup_reaches_directors(const struct front_backup *d, const struct vip *v);
 /* Returns true if this node should ask the cluster for the director role. */
 bool director_backup_should_take_over(const struct front_backup *d, const struct vip *v);
 /*

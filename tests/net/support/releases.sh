@@ -65,5 +65,8 @@ upgrade_together()
 	for node; do install_release "$node"; done
 	for node; do cluster netd "$node" kill; done
 	for node; do cluster netd "$node" start; done
-	for node; do wait_get "$node" status '.[0].state' up 20; done
+	for node; do
+		wait_get "$node" status '.[0].state' up 20
+		wait_get "$node" vips 'all(.state == "up")' true 20
+	done
 }

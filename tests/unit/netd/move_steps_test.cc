@@ -50,7 +50,6 @@ STEP(localhost_home, nullptr, nullptr);
 STEP(check_here, nullptr, "it could not be examined");
 STEP(localhost_open, nullptr, nullptr);
 STEP(program, nullptr, "it could not be read");
-STEP(sample_target, nullptr, nullptr);
 STEP(check_there, nullptr, nullptr);
 STEP(record, record_done, "no record");
 STEP(volume_check, nullptr, nullptr);
@@ -77,6 +76,7 @@ STEP(hold, nullptr, "not held");
 STEP(held, nullptr, "not held");
 STEP(dump, nullptr, "not dumped");
 STEP(pin_flows, nullptr, "no flows");
+STEP(connstate, nullptr, "no entries");
 STEP(send, nullptr, "not sent");
 
 bool move_tcp_fastpath_negotiate(struct step_runner *, bool *, uint32_t)
@@ -194,7 +194,6 @@ TEST_F(MoveSteps, RunInOrder)
 						   "localhost_open",
 						   "volume_check",
 						   "program",
-						   "sample_target",
 						   "check_there",
 						   "record",
 						   "volume",
@@ -220,6 +219,7 @@ TEST_F(MoveSteps, RunInOrder)
 						   "held",
 						   "dump",
 						   "pin_flows",
+						   "connstate",
 						   "send"}));
 	EXPECT_EQ(s.state, SOURCE_MOVES) << "from then on the record decides";
 }

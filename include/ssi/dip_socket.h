@@ -30,10 +30,13 @@ struct dip_socket {
 	__u32 seq_first, seq_last; /* of a reset */
 };
 
-/* A request or time-wait socket has no data in flight. */
+/*
+ * A request or time-wait socket has no data in flight. A peer that has just migrated receives the FIN a second time,
+ * and acknowledges only the data until then.
+ */
 DIP_INLINE struct dip_socket dip_socket_minimal(enum dip_socket_kind kind, __u32 snd_nxt, __u32 rcv_nxt)
 {
-	struct dip_socket s = {kind, snd_nxt, snd_nxt, rcv_nxt, rcv_nxt};
+	struct dip_socket s = {kind, snd_nxt - (kind == DIP_SOCKET_TIME_WAIT), snd_nxt, rcv_nxt, rcv_nxt};
 
 	return s;
 }

@@ -465,6 +465,22 @@ static __always_inline int is_unwanted_refusal(struct __sk_buff *skb, const stru
 	return tcp && dip_is_refusal(tcp);
 }
 
+#define IPPROTO_RAW_ 255
+
+/*
+ * To restore a half-closed connection, CRIU sends the peer's FIN through a raw socket. If both ends are on a VIP, that
+ * packet comes from a port that this node need not own.
+ */
+static __always_inline int is_replayed_fin(struct __sk_buff *skb, const struct dip_flow *f)
+{
+	struct dip_tables t = dip_tables();
+	struct bpf_sock *sk = skb->sk;
+
+	sk = sk ? bpf_sk_fullsock(sk) : NULL;
+	return sk && sk->protocol == IPPROTO_RAW_ && f->proto == DIP_PROTO_TCP &&
+	       dip_vip_find(&t, f->family, &f->raddr);
+}
+
 /* Return 1 if a locally generated packet may be transmitted. */
 __noinline int leaves(struct __sk_buff *skb, const struct dip_flow *f)
 {
@@ -472,6 +488,8 @@ __noinline int leaves(struct __sk_buff *skb, const struct dip_flow *f)
 	__u16 mss;
 
 	if (!f || r.verdict == DIP_PASS)
+		return 1;
+	if (r.verdict != DIP_ACCEPT && r.reason != DIP_R_LEASE_EXPIRED && is_replayed_fin(skb, f))
 		return 1;
 	if (r.verdict == DIP_ACCEPT && is_unwanted_refusal(skb, f, r.vip)) {
 		r.verdict = DIP_DROP;

@@ -5,6 +5,7 @@
  * must always reach the same decision.
  */
 #include <linux/netdevice.h>
+#include <net/sock.h>
 
 #include <ssi/dip_expected.h>
 
@@ -230,6 +231,18 @@ static bool is_unwanted_refusal(const struct dip_packet *p, u32 vip)
 	return tcp && dip_is_refusal(tcp) && dip_expects_listener(&p->maps->tables, &p->flow, vip);
 }
 
+/*
+ * To restore a half-closed connection, CRIU sends the peer's FIN through a raw socket. If both ends are on a VIP, that
+ * packet comes from a port that this node need not own.
+ */
+static bool is_replayed_fin(struct dip_packet *p)
+{
+	const struct sock *sk = p->skb->sk;
+
+	return sk && sk_fullsock(sk) && sk->sk_protocol == IPPROTO_RAW && p->flow.proto == IPPROTO_TCP &&
+	       vip_of(p, &p->flow.raddr);
+}
+
 /* Return true if a packet from the local stack may be sent. */
 static bool egress_allowed(struct dip_packet *p)
 {
@@ -237,6 +250,8 @@ static bool egress_allowed(struct dip_packet *p)
 	u16 mss;
 
 	if (r.verdict == DIP_PASS)
+		return true;
+	if (r.verdict != DIP_ACCEPT && r.reason != DIP_R_LEASE_EXPIRED && is_replayed_fin(p))
 		return true;
 	if (r.verdict == DIP_ACCEPT && is_unwanted_refusal(p, r.vip)) {
 		r.verdict = DIP_DROP;

@@ -31,7 +31,7 @@
 #   INSTALL_LINKS                       symbolic links, as TARGET:DESTINATION
 #   CLUSTER_PROGRAMS                    programs that the test clusters need besides the installation
 #   NET_TESTS VM_TESTS DEBUG_TESTS      scripts for `check-net`, `check-vm` and `check-debug`
-#   BENCH_SUITES                        suite names; `make bench SUITE=x` runs tests/bench/x
+#   BENCH_SUITES                        suite names; `make bench SUITE=x` runs tests/bench/*/x
 #   LINT                                additional targets of `make lint`
 
 # With ARCH=arm64 on the command line, the programs are cross-compiled; see mk/cross.mk.
@@ -219,6 +219,8 @@ say = @printf '  %-7s %s\n' '$1' '$(2:$(O)/%=%)'
 ifeq ($(V),1)
 say = @:
 endif
+# $(call under,FOLDERS,PATTERN) lists the matching files in these folders and all their subfolders.
+under = $(sort $(foreach d,$1,$(wildcard $d/$2) $(call under,$(patsubst %/.,%,$(wildcard $d/*/.)),$2)))
 objs = $(patsubst %,$(O)/$1/%.o,$(basename $2))
 
 define prog_rules
@@ -388,8 +390,8 @@ bench: all stage releases
 	$(need_root)
 	@mkdir -p $(O)/bench
 	$(Q)set -e; for s in $(or $(SUITE),$(BENCH_SUITES)); do \
-		[ -x tests/bench/$$s ] || { echo "unknown benchmark suite '$$s'; available suites: $(BENCH_SUITES)" >&2; exit 2; }; \
-		tests/bench/$$s; done
+		[ -x tests/bench/*/$$s ] || { echo "unknown benchmark suite '$$s'; available suites: $(BENCH_SUITES)" >&2; exit 2; }; \
+		tests/bench/*/$$s; done
 lint: $$(LINT)
 	@scripts/lint
 format:

@@ -18,7 +18,7 @@ $(O)/bpf/dip.skel.h: $(O)/bpf/dip.bpf.o
 	$(call say,SKEL,$@)
 	$(Q)$(BPFTOOL) gen skeleton $< name dip >$@.new && mv $@.new $@
 
-# The programs that each migration loads have light skeletons; see userland/lib/loaders/light_skeleton.h.
+# The programs that each migration loads have light skeletons; see userland/lib/bpf/light_skeleton.h.
 SKELS += $(patsubst %,$(O)/bpf/%.lskel.h,aio_requests deadlines exited file_writes open_sockets remapped task_state tcp_connections worker_state)
 $(O)/bpf/%.lskel.h: $(O)/bpf/%.bpf.o bpf/build.mk
 	$(call say,SKEL,$@)

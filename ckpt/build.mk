@@ -1,18 +1,19 @@
 # SPDX-License-Identifier: GPL-2.0
-$(call lib,ckpt,$(filter-out ckpt/preload/%,$(sort $(wildcard ckpt/*.c ckpt/*/*.c))))
+$(call lib,ckpt,$(filter-out ckpt/preload/%,$(call under,ckpt,*.c)))
 
 # This library is preloaded into CRIU. It needs only libc, because CRIU may also load it as a plugin where symbolic
 # links, such as those of shared libraries, are not followed.
 ADOPT := $(O)/bin/ssi-adopt.so
-ADOPT_OBJS := $(patsubst %.c,$(O)/pic/%.o,$(sort $(wildcard ckpt/preload/*.c)) \
+ADOPT_OBJS := $(patsubst %.c,$(O)/pic/%.o,$(call under,ckpt/preload,*.c) \
 	$(patsubst %,ckpt/task/%.c,aio attributes compare guards locks ranges remote restore state state_file undo) \
-	ckpt/sockets/peer_identity.c ckpt/sockets/peer_plan.c \
+	ckpt/sockets/unix/peer_identity.c ckpt/sockets/unix/peer_plan.c \
 	ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c userland/lib/kernel/procfs.c \
-	userland/lib/proto/local_services.c userland/lib/proto/streams.c)
+	userland/lib/proto/relay/local_services.c userland/lib/proto/relay/streams.c)
 ADOPT_OBJS += $(O)/pic/ckpt/fastpath/image.o $(O)/pic/userland/lib/kernel/nested_pids.o
 ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,events/blocked_calls events/blocked_calls_find events/tracee events/vectors \
-	datadir/preallocated images/compress memory/layout memory/mm_image memory/plan memory/received_segment memory/receiver)
-ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,images/crc32c $(addprefix workers/,compare filling fork image opening script state thread))
+	datadir/preallocated images/compress memory/format/mm_image $(addprefix memory/target/,layout plan received_segment receiver))
+ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,images/crc32c $(addprefix workers/,image state thread) \
+	$(addprefix workers/target/,compare filling fork opening script))
 ALL += $(ADOPT)
 DEPFILES += $(ADOPT_OBJS:.o=.d)
 $(ADOPT): $(ADOPT_OBJS)

@@ -15,7 +15,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "userland/lib/util/error_kind.h"
+#include "userland/lib/util/json/error_kind.h"
 
 #define CKPT_ERROR_MAX 1024
 
@@ -47,7 +47,7 @@ struct ckpt_stdio_pipe_replacement {
 struct ckpt_job {
 	const char *criu;    /* CRIU executable; searched in PATH if it has no '/' */
 	const char *preload; /* path of ssi-adopt.so (see ckpt/preload), or NULL */
-	const char *streams; /* the application's name in ssi-streams (lib/proto/streams.h), or NULL */
+	const char *streams; /* the application's name in ssi-streams (lib/proto/relay/streams.h), or NULL */
 	bool home_only;	     /* restore: the application uses only its home node's localhost */
 	const char *dir;     /* directory for the images and CRIU's log */
 	const char *parent;  /* dump: previous images, relative to dir, for an incremental dump; or NULL */
@@ -67,7 +67,7 @@ struct ckpt_job {
 	int memory;
 	unsigned int flags_reader; /* dump: for memory_tracker_pass_flags_reader_to_criu() */
 	unsigned int aio_counter;  /* dump, pre-copy: for aio_set_bpf_counter_program() */
-	int lo_block;		   /* dump: fd that controls the loopback block (lib/loaders/lo_block.h) */
+	int lo_block;		   /* dump: fd that controls the loopback block (lib/bpf/network/lo_block.h) */
 	bool plain_fds;		   /* dump: ckpt_events_need_fds() was false */
 	json_t *external;	   /* dump: array of CRIU's keys for external files, or NULL */
 	json_t *watched;	   /* set by a dump: paths for CRIU's search; see root/watches.h */

@@ -32,7 +32,7 @@ struct ckpt_supervisor_context {
 	const char *streams; /* dump: the application's name in ssi-streams; NULL disables relaying */
 	const char *home;    /* dump: the application's home node, or "" if unknown */
 	enum ckpt_tcp tcp;
-	bool shadow;	      /* dump: a round of a shadow; see sockets/inner.h */
+	bool shadow;	      /* dump: a round of a shadow; see sockets/inet/inner.h */
 	bool accepts;	      /* dump: also migrate connections waiting for accept() */
 	bool relays_pending;  /* dump: ssi-streams can do that for localhost clients */
 	bool fastpath;	      /* dump: the images may use the fast path (fastpath.h) */

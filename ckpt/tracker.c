@@ -9,11 +9,11 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 
-#include "ckpt/memory/mappers.h"
-#include "ckpt/memory/segment.h"
-#include "ckpt/memory/sender.h"
-#include "ckpt/memory/sharing.h"
-#include "ckpt/memory/tracker_int.h"
+#include "ckpt/memory/source/mappers.h"
+#include "ckpt/memory/source/segment.h"
+#include "ckpt/memory/source/sender.h"
+#include "ckpt/memory/source/sharing.h"
+#include "ckpt/memory/source/tracker_int.h"
 #include "ckpt/workers/workers.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"

@@ -22,7 +22,7 @@
 #include <sys/types.h>
 
 #include "ckpt/error.h"
-#include "ckpt/memory/tracker_hooks.h"
+#include "ckpt/memory/source/tracker_hooks.h"
 
 /* ---- in the tracker; the functions return 0, or -errno with a message in `error` ---- */
 

@@ -21,8 +21,8 @@ $(O)/docs/netctl.json: $(O)/bin/netctl
 $(O)/docs/ssi-run.txt: $(O)/bin/ssi-run
 	$(Q)mkdir -p $(@D) && $< --help >$@
 # The linker drops all of member_conf.c but the table. The object is a prerequisite because it tracks the headers.
-$(O)/docs/settings.tsv: scripts/docs/settings.c userland/netd/member/member_conf.c $(O)/lib/ssi.a \
-		$(O)/obj/userland/netd/member/member_conf.o
+$(O)/docs/settings.tsv: scripts/docs/settings.c userland/netd/membership/state/member_conf.c $(O)/lib/ssi.a \
+		$(O)/obj/userland/netd/membership/state/member_conf.o
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(INCLUDES) -D_GNU_SOURCE $(WARN) -ffunction-sections -fdata-sections -Wl,--gc-sections \
 		-o $(basename $@) $(filter-out %.o,$^)

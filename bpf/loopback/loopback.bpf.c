@@ -60,7 +60,7 @@ struct pairs {
 /*
  * Overflow map for entries that do not fit in `split_conns`. A large hash map is slow to create and needs memory
  * in proportion to its maximum size, so ssi-streams creates this one on demand
- * (userland/lib/loaders/loopback.c).
+ * (userland/lib/bpf/network/loopback.c).
  */
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY_OF_MAPS);

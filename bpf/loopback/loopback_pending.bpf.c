@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Puts a loopback connection into the accept queue of a migrated listener; see
- * userland/streams/loopback/pending.h. This is a separate BPF object because it does not load before Linux
+ * userland/streams/loopback/tcp/pending.h. This is a separate BPF object because it does not load before Linux
  * 6.8.
  */
 #include <linux/bpf.h>

@@ -4,7 +4,7 @@
  * that could connect before the migration may connect here: applications with the same home node, and clients
  * relayed by ssi-streams. Root and the owner of the socket file are also allowed, for administration. This
  * needs an LSM program because file permissions cannot distinguish nodes. See
- * userland/lib/loaders/unix_access.h.
+ * userland/lib/bpf/network/unix_access.h.
  */
 #include "vmlinux.h"
 

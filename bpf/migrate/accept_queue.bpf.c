@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Iterator that copies the connections in a UNIX socket's accept queue, with their data. accept() would
- * reveal the same, but cannot be undone if the migration is aborted. See userland/lib/loaders/accept_queue.h.
+ * reveal the same, but cannot be undone if the migration is aborted. See userland/lib/bpf/inspect/accept_queue.h.
  */
 #include "vmlinux.h"
 

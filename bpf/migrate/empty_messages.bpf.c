@@ -2,7 +2,7 @@
 /*
  * Iterator that finds the unread zero-length messages in a UNIX socket's receive queue. MSG_PEEK returns
  * such a message only once, and CRIU peeks before ssi-streams does. See
- * userland/lib/loaders/empty_messages.h.
+ * userland/lib/bpf/inspect/empty_messages.h.
  */
 #include "vmlinux.h"
 

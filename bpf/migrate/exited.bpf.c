@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Remembers the PID namespaces of processes that have exited; see userland/lib/loaders/exited.h. */
+/* Remembers the PID namespaces of processes that have exited; see userland/lib/bpf/inspect/exited.h. */
 #include <linux/bpf.h>
 #include <bpf/bpf_core_read.h>
 #include <bpf/bpf_helpers.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Interface between file_writes.bpf.c and userland/lib/loaders/file_writes.c. */
+/* Interface between file_writes.bpf.c and userland/lib/bpf/inspect/file_writes.c. */
 #ifndef SSI_BPF_FILE_WRITES_H
 #define SSI_BPF_FILE_WRITES_H
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Blocks an application's loopback TCP traffic; see userland/lib/loaders/lo_block.h. While `on` is non-zero,
+ * Blocks an application's loopback TCP traffic; see userland/lib/bpf/network/lo_block.h. While `on` is non-zero,
  * no loopback TCP packet reaches the application's sockets. With LO_BLOCK_BOTH, only SYN-ACKs leave them.
  * Filtering on ingress also catches packets that were already in flight. Packets with CRIU's mark pass,
  * because CRIU injects them to restore half-closed connections.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The directions in which an application's loopback TCP traffic is blocked during a migration. See
- * userland/lib/loaders/lo_block.h.
+ * userland/lib/bpf/network/lo_block.h.
  */
 #ifndef SSI_LO_BLOCK_MODE_H
 #define SSI_LO_BLOCK_MODE_H

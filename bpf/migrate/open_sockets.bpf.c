@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Iterator that describes the open sockets of a process, hundreds per read(). See
- * userland/lib/loaders/open_sockets.h.
+ * userland/lib/bpf/inspect/open_sockets.h.
  *
  * It reads the fd table itself, because a task-file iterator takes a reference to each file. If the running
  * process closed a socket meanwhile, that reference would keep the socket in its epoll sets.

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Definitions shared by choose_sock.bpf.c and its loader (userland/lib/loaders/reuseport.h). */
+/* Definitions shared by choose_sock.bpf.c and its loader (userland/lib/bpf/network/reuseport.h). */
 #ifndef SSI_BPF_REUSEPORT_H
 #define SSI_BPF_REUSEPORT_H
 

@@ -37,7 +37,7 @@
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 
 #define FORK_TRIES	 200
 #define LOG_LEVEL	 2 /* errors and warnings */
@@ -235,7 +235,7 @@ static void set_environment(const struct ckpt_job *j, bool restore)
 		setenv(MEMORY_STREAM_ENV, "1", 1);
 }
 
-/* The sandbox may forbid CRIU, its libraries or its start script. CRIU returns once it is loaded; see preload/sandbox.c. */
+/* The sandbox may forbid CRIU, its libraries or its start script. CRIU returns once it is loaded; see preload/files/sandbox.c. */
 static void leave_sandbox(const struct ckpt_job *j)
 {
 	if (j->preload && sandbox_has_attribute(MOUNT_ATTR_NOEXEC) && sandbox_lift(app_sandbox.text) == 0)

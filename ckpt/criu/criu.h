@@ -43,7 +43,7 @@
 /* If this variable is set, CRIU must join the mount namespace of PID 1 before it looks at the processes. */
 #define CRIU_RETURNS_ENV "SSI_CRIU_RETURNS"
 
-/* If this variable is set in a restore, CRIU has the memory stream (memory/stream.h) as this fd. A dump
+/* If this variable is set in a restore, CRIU has the memory stream (memory/format/stream.h) as this fd. A dump
  * with workers has the socket to the tracker there. */
 #define MEMORY_STREAM_ENV "SSI_MEMORY_STREAM"
 #define MEMORY_STREAM_FD  8

@@ -7,7 +7,7 @@
 #include "ckpt/criu/criu_image.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/values.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 
 enum core_field { CORE_TASK = 3 };
 enum task_field { TASK_OOM_SCORE_ADJ = 14 };

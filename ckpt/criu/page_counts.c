@@ -9,7 +9,7 @@
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/criu/fixups.h"
 #include "ckpt/images/images.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 
 enum pagemap_field { PAGES_OLD = 2, PAGES_NEW = 5 };
 

@@ -18,7 +18,7 @@
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/criu/fixups.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 
 #ifdef __x86_64__
 

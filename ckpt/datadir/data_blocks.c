@@ -20,8 +20,8 @@
 #include "ckpt/datadir/data_int.h"
 #include "ckpt/datadir/data_sum.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/fd_path.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/fd_path.h"
+#include "userland/lib/util/system/safe_path.h"
 
 #define BLOCK	   DATA_BLOCK
 #define CHUNK_SIZE (32 * BLOCK) /* read size, and maximum length of a piece */

@@ -17,7 +17,7 @@
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/safe_path.h"
 
 #define LIST  "%s/data.links"
 #define DEPTH 16 /* directories that nftw() keeps open */

@@ -28,8 +28,8 @@
 #include "userland/lib/appfiles/data_users.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/image/root.h"
 
 #define DEPTH	      16	   /* directories that nftw() keeps open */

@@ -18,7 +18,7 @@
 
 #include "ckpt/datadir/data_int.h"
 #include "userland/lib/appfiles/data_mount.h"
-#include "userland/lib/util/child.h"
+#include "userland/lib/util/system/child.h"
 #include "userland/lib/util/cleanup.h"
 
 #define SANDBOX "/run" /* exists on every node; the tmpfs mounted on it is private to tar */

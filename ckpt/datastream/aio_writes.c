@@ -4,7 +4,7 @@
  * has returned and its process has then had no request in flight.
  */
 #include "ckpt/datastream/sender.h"
-#include "userland/lib/loaders/file_writes.h"
+#include "userland/lib/bpf/inspect/file_writes.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Learns what has changed in the data directories. fanotify reports the names and inodes that any process changes,
- * and the tracer (lib/loaders/file_writes.h) adds the ranges of the application's writes. Everything that these
+ * and the tracer (lib/bpf/inspect/file_writes.h) adds the ranges of the application's writes. Everything that these
  * two cannot describe is compared:
  *
  *   a write by another process, or one without a known range   that file, once
@@ -19,7 +19,7 @@
 
 #include "ckpt/datastream/sender.h"
 #include "userland/lib/image/layers.h"
-#include "userland/lib/loaders/file_writes.h"
+#include "userland/lib/bpf/inspect/file_writes.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/fnv.h"
 

@@ -8,7 +8,7 @@
 
 #include "ckpt/datadir/data_sum.h"
 #include "ckpt/datastream/format.h"
-#include "userland/lib/util/fd_path.h"
+#include "userland/lib/util/system/fd_path.h"
 
 #define CHUNK_BLOCKS (RECORD_CHUNK / DATA_BLOCK)
 

@@ -12,13 +12,13 @@
 #include <string.h>
 
 #include "ckpt/datastream/sender.h"
-#include "ckpt/memory/protect.h"
+#include "ckpt/memory/source/protect.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
-#include "userland/lib/loaders/file_writes.h"
+#include "userland/lib/bpf/inspect/file_writes.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 
 #define PRUNE_SLACK 1024
 

@@ -13,7 +13,7 @@
 #include "ckpt/datastream/file.h"
 #include "ckpt/datastream/stream.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/write_all.h"
+#include "userland/lib/util/system/write_all.h"
 
 struct data_receiver {
 	const struct data_receiver_target_dir *targets;

@@ -10,7 +10,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/safe_path.h"
 
 #define REPORT_MS   250
 #define LAST_SWEEPS 6 /* a frozen directory needs two: one to compare, and one to send the differences */

@@ -15,7 +15,7 @@
 #include <sys/types.h>
 
 #include "ckpt/error.h"
-#include "ckpt/memory/settle.h"
+#include "ckpt/memory/source/settle.h"
 
 /* ---- source ---- */
 

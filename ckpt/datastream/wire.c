@@ -8,7 +8,7 @@
 
 #include "ckpt/datastream/sender.h"
 #include "userland/lib/util/grow.h"
-#include "userland/lib/util/write_all.h"
+#include "userland/lib/util/system/write_all.h"
 
 static int broken(struct data_stream_sender *s, const char *how)
 {

@@ -27,7 +27,7 @@
 #include "ckpt/proc/fds.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define NS_PER_S	  1000000000LL
 #define TFD_IOC_SET_TICKS _IOW('T', 0, uint64_t) /* <linux/timerfd.h> conflicts with <sys/timerfd.h> */

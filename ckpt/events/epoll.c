@@ -2,7 +2,7 @@
 /*
  * Keeps epoll from repeating events that the program has already received. CRIU adds every entry again, which
  * arms a one-shot entry for errors and hang-ups, and makes an edge-triggered entry report its file's current
- * state. ckpt/preload/event_fds.c consumes these events as CRIU adds the entries. They must come first in the
+ * state. ckpt/preload/files/event_fds.c consumes these events as CRIU adds the entries. They must come first in the
  * image, so that it consumes no other event.
  *
  * A lost edge would hang the program, while an extra one is harmless. An edge therefore counts as received
@@ -21,7 +21,7 @@
 #include "ckpt/events/preload.h"
 #include "ckpt/proc/fds.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define EDGES_MAX 256 /* each entry adds four system calls to the freeze */
 

@@ -15,7 +15,7 @@
 #include "ckpt/events/parts.h"
 #include "ckpt/events/preload.h"
 #include "ckpt/proc/namespaces.h"
-#include "userland/lib/loaders/deadlines.h"
+#include "userland/lib/bpf/inspect/deadlines.h"
 #include "userland/lib/util/cleanup.h"
 
 #define EVENTS_FILE "events" /* the images of older releases may lack it */

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "ckpt/events/parts.h"
-#include "userland/lib/loaders/open_sockets.h"
+#include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/util/cleanup.h"
 
 #define SCRATCH	    ".overflow"

@@ -4,7 +4,7 @@
  * messages, so they are sent again at once, in the same order.
  *
  * CRIU dumps an open queue as an external file, under a key. The target replaces the key with a description,
- * from which ckpt/preload/mqueue.c creates the queue. An unlinked queue has a temporary name meanwhile.
+ * from which ckpt/preload/files/mqueue.c creates the queue. An unlinked queue has a temporary name meanwhile.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -23,7 +23,7 @@
 #include "ckpt/events/preload.h"
 #include "ckpt/proc/mqueue_fd.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define UNLINKED_NAME ".netssi-unlinked-"
 #define KEY_MAX	      64

@@ -11,7 +11,7 @@
 #include "ckpt/proc/namespaces.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/kernel/values.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define LAST_PID "/proc/sys/kernel/ns_last_pid"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Migrates ping sockets, which CRIU has saved as UDP sockets (ckpt/preload/sockets.c). They get their protocol back
+ * Migrates ping sockets, which CRIU has saved as UDP sockets (ckpt/preload/sockets/sockets.c). They get their protocol back
  * in the images, and their address and echo identifier after the restore, because CRIU 4.2 does not bind them.
  */
 #include <errno.h>

@@ -17,7 +17,7 @@
 #define VECTORS_FILE "vectors"
 /* An array of struct expired_timer_signal: the timers that expired after CRIU had saved the pending signals. */
 #define TIMER_SIGNALS_FILE "timer-signals"
-/* The processes that a signal has stopped; see ckpt/preload/stop_reports.c. */
+/* The processes that a signal has stopped; see ckpt/preload/tasks/stop_reports.c. */
 #define STOPPED_FILE "stopped"
 /* In the same format, the processes whose continuation their parent has not yet waited for. */
 #define CONTINUED_FILE "continued"

@@ -5,7 +5,7 @@
  * exited.
  *
  * CRIU dumps such a file as an external one, under a key. The target replaces the key with the directory /proc,
- * and ckpt/preload/proc_files.c replaces that directory with the file once the threads exist.
+ * and ckpt/preload/files/proc_files.c replaces that directory with the file once the threads exist.
  */
 #include "ckpt/events/proc_files.h"
 
@@ -21,7 +21,7 @@
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define PROC	      "/proc/"
 #define FILE_POSITION 3 /* of enum file_field */

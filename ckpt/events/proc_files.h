@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* The files in /proc that ckpt/events/proc_files.c leaves for ckpt/preload/proc_files.c to open. */
+/* The files in /proc that ckpt/events/proc_files.c leaves for ckpt/preload/files/proc_files.c to open. */
 #ifndef SSI_CKPT_EVENTS_PROC_FILES_H
 #define SSI_CKPT_EVENTS_PROC_FILES_H
 

@@ -22,7 +22,7 @@
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define PTMX	      makedev(5, 2)
 #define SLAVE_MAJOR   136

@@ -12,7 +12,7 @@
 #include <sys/shm.h>
 
 #include "ckpt/events/parts.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 /* An identifier has an index in its low bits. The bits above count the cycles of at least CYCLE indexes. */
 #define INDEX_BITS 15

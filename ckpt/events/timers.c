@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Patches the interval timers and POSIX timers in the images. A one-shot timer that expired during the dump
- * expires again (see ckpt/preload/timer_signals.c). A disarmed CPU timer that still has an interval stays
+ * expires again (see ckpt/preload/tasks/timer_signals.c). A disarmed CPU timer that still has an interval stays
  * disarmed; CRIU would start it, and its signal would kill the program.
  */
 #include <errno.h>

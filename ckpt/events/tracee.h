@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* For code that is the tracer of the application's threads: the library in CRIU, and memory/inject.c. */
+/* For code that is the tracer of the application's threads: the library in CRIU, and memory/source/inject.c. */
 #ifndef SSI_CKPT_EVENTS_TRACEE_H
 #define SSI_CKPT_EVENTS_TRACEE_H
 

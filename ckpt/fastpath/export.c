@@ -15,7 +15,7 @@
 #include "ckpt/fastpath/fastpath.h"
 #include "ckpt/fastpath/lender.h"
 #include "ckpt/proc/peers.h"
-#include "ckpt/sockets/inner.h"
+#include "ckpt/sockets/inet/inner.h"
 #include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/clock.h"
@@ -103,7 +103,7 @@ static bool is_local(const struct tcp_export_state *s)
 	       IN6_ARE_ADDR_EQUAL(&local, &remote);
 }
 
-/* The peer of such a connection needs a window update after the restore; see sockets/windows.c. */
+/* The peer of such a connection needs a window update after the restore; see sockets/inet/windows.c. */
 static bool is_window_closed(const struct tcp_export_state *s)
 {
 	return s->unread && (int32_t)(s->rcv_wup + s->rcv_wnd - s->copied_seq - s->unread) < 2 * s->mss;

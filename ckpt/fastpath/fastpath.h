@@ -6,13 +6,13 @@
  *   source  supervisor  fastpath_meets_connection_threshold()             before the freeze
  *           worker      fastpath_load_bpf_iterator()             before the freeze
  *                       fastpath_export_sockets()           writes FASTPATH_IMAGE when the processes are frozen
- *           CRIU        preload/hide.c              omits the exported fds and their epoll entries
- *                       preload/hide_diag.c         omits their sockets from sock_diag
+ *           CRIU        preload/sockets/hide.c              omits the exported fds and their epoll entries
+ *                       preload/sockets/hide_diag.c         omits their sockets from sock_diag
  *           supervisor  fastpath_verify_no_fds_lost_since_export(), fastpath_sockets_enter_tcp_repair(); on an abort, fastpath_sockets_leave_tcp_repair()
  *   target  worker      fastpath_restore_precreate_sockets()  creates unconnected sockets before the freeze
  *                       fastpath_restore_connect_during_dump()    connects them in repair mode during the dump
  *                       fastpath_restore_begin_connecting()    connects the rest while CRIU restores
- *           processes   preload/install.c           takes the sockets, and adds their epoll entries
+ *           processes   preload/sockets/install.c           takes the sockets, and adds their epoll entries
  *           worker      fastpath_restore_await_sockets_installed()
  *           supervisor  fastpath_verify_no_fds_lost_since_export()
  *           worker      fastpath_activate_restored_sockets()         when the processes are about to resume
@@ -51,7 +51,7 @@ int fastpath_export_sockets(const pid_t *pids, const pid_t *workers, const char 
 			    char error[CKPT_ERROR_MAX]);
 /*
  * The export for a round of a shadow touches no socket. It hides the outer connections, which are restored as
- * reset, and adds the inner ones to `inner`; see sockets/inner.h. Returns 1 if an inner one has unsent data.
+ * reset, and adds the inner ones to `inner`; see sockets/inet/inner.h. Returns 1 if an inner one has unsent data.
  */
 struct inode_set;
 int fastpath_export_outer(const pid_t *pids, const pid_t *workers, const char *dir, struct inode_set *inner,

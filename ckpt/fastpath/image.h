@@ -20,7 +20,7 @@
  * installed its sockets and epoll entries.
  */
 #define FASTPATH_HANDOVER "fastpath.handover"
-/* An optional array of uint16_t for preload/hide_diag.c: the remote ports of the TCP sockets that CRIU dumps. */
+/* An optional array of uint16_t for preload/sockets/hide_diag.c: the remote ports of the TCP sockets that CRIU dumps. */
 #define FASTPATH_PORTS	   ".fastpath.ports"
 #define FASTPATH_PORTS_MAX 64
 

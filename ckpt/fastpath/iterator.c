@@ -9,7 +9,7 @@
 #include "ckpt/fastpath/export.h"
 #include "ckpt/fastpath/fastpath.h"
 #include "tcp_connections.lskel.h"
-#include "userland/lib/loaders/light_skeleton.h"
+#include "userland/lib/bpf/light_skeleton.h"
 #include "userland/lib/util/cleanup.h"
 
 #define BATCH_SIZE 256

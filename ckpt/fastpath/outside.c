@@ -10,7 +10,7 @@
 #include "ckpt/proc/fds.h"
 #include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/kernel/open_fds.h"
-#include "userland/lib/loaders/open_sockets.h"
+#include "userland/lib/bpf/inspect/open_sockets.h"
 
 /* With fewer connections, the fixed costs of the fast path are close to what it saves. */
 #define CONNECTIONS_MIN 32

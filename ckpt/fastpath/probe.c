@@ -32,7 +32,7 @@
 #include "ckpt/fastpath/lender.h"
 #include "ckpt/processes.h"
 #include "ckpt/sockets/tcp_repair.h"
-#include "userland/lib/proto/fastpath_probe.h"
+#include "userland/lib/proto/supervisor/fastpath_probe.h"
 
 #define IMAGES	       "/run/netssi" /* replaced by a private tmpfs */
 #define CLIENT_ADDRESS "192.0.2.1"   /* the fast path does not take loopback addresses */

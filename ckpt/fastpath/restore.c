@@ -2,7 +2,7 @@
 /*
  * The restore worker's steps of the fast path. The worker creates unconnected sockets before the freeze.
  * Their image arrives first, so its threads connect them while the source's CRIU still dumps. They finish
- * while CRIU restores the processes, which take these sockets (preload/install.c).
+ * while CRIU restores the processes, which take these sockets (preload/sockets/install.c).
  */
 #include <fcntl.h>
 #include <limits.h>

@@ -14,8 +14,8 @@
 #include "ckpt/proc/fds.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/fdpass.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/system/fdpass.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #ifndef AT_HANDLE_FID
 #define AT_HANDLE_FID AT_REMOVEDIR

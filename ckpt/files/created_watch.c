@@ -2,7 +2,7 @@
 /*
  * Tracks the names that the application creates in the temporary directories, with fanotify. This runs in
  * PID 1 of the application's namespace, which sees the application's mounts. ssi-tmpwatch delivers only the
- * events of that namespace; see lib/proto/tmpwatch.h.
+ * events of that namespace; see lib/proto/supervisor/tmpwatch.h.
  *
  * A tmpfs is watched as a whole. Any other file system may be the root file system, whose events would be
  * too many, so only the temporary directory itself and the directories that the application creates there
@@ -24,13 +24,13 @@
 #include "ckpt/files/created.h"
 #include "ckpt/files/created_int.h"
 #include "ckpt/files/runfiles.h"
-#include "userland/lib/proto/tmpwatch.h"
+#include "userland/lib/proto/supervisor/tmpwatch.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/fd_path.h"
-#include "userland/lib/util/fdpass.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/fd_path.h"
+#include "userland/lib/util/system/fdpass.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/safe_path.h"
 
 #define EVENTS	   (FAN_CREATE | FAN_MOVED_TO | FAN_ONDIR)
 #define PATHS_MAX  16384 /* bounds the memory of PID 1 and the size of an answer */

@@ -18,8 +18,8 @@
 #include "ckpt/files/file_checks.h"
 #include "ckpt/proc/files.h"
 #include "ckpt/files/paths.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/image/root.h"
 
 #define LINK_REMAP "link_remap."

@@ -22,7 +22,7 @@
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/image/root.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/proto/volume.h"
 
 #define OWN_MOUNT "the program mounted this file system itself, and it cannot be migrated"

@@ -14,7 +14,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
-#include "userland/lib/util/owner.h"
+#include "userland/lib/util/system/owner.h"
 
 /*
  * Wildcard owner for logs opened by root. Log rotation changes their owner, and root may open any file

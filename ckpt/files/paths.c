@@ -27,10 +27,10 @@
 #include "ckpt/criu/terminals.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/fd_path.h"
+#include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/grow.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/image/root.h"
 
 #define LINKS_MAX   40 /* same limit as the kernel */
@@ -580,7 +580,7 @@ static void compare(struct opened *o, const struct name *n, const char *link)
 	path[len > 0 ? len : 0] = '\0';
 	if (strncmp(path, "socket:", 7) == 0 || strncmp(path, "pipe:", 5) == 0) /* see pipes.h */
 		return;
-	/* CRIU appends a slash to the /proc directory of a process; see preload/proc_dir.c. */
+	/* CRIU appends a slash to the /proc directory of a process; see preload/files/proc_dir.c. */
 	snprintf(name, sizeof(name), "%s", n->text);
 	if (strlen(name) > 1 && name[strlen(name) - 1] == '/')
 		name[strlen(name) - 1] = '\0';
@@ -632,7 +632,7 @@ static void mapped_at(struct opened *o, uint64_t address, char link[96])
 
 static void verify_mapping(struct opened *o, struct protobuf_reader m)
 {
-	/* ckpt/memory/layout.c uses the upper half of the ID. */
+	/* ckpt/memory/target/layout.c uses the upper half of the ID. */
 	const uint32_t id = (uint32_t)protobuf_get_field(m, MAPPING_FILE).value;
 	const struct name *n =
 		protobuf_get_field(m, MAPPING_STATUS).value & STATUS_FILE ? untrusted_name(o, id) : NULL;

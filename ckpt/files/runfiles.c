@@ -24,11 +24,11 @@
 #include "ckpt/proc/fds.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/copy_range.h"
-#include "userland/lib/util/fd_path.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/system/copy_range.h"
+#include "userland/lib/util/system/fd_path.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/appfiles/made_mark.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/image/root.h"
 
 #define SECOND	 1000000000LL /* ns */

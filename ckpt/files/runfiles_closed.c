@@ -9,10 +9,10 @@
 
 #include "ckpt/files/runfiles.h"
 #include "userland/lib/kernel/procfs.h"
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/safe_path.h"
 
 #define FILES_MAX 4096 /* each adds about 0.1 ms to the freeze */
 #define USE_DATA  "have the application write to a directory of its own, and pass that to ssi-run --data"

@@ -11,9 +11,9 @@
 #include "ckpt/files/runfiles.h"
 #include "ckpt/proc/fds.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/grow.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 /* Returns 0 if the process has exited. */
 static ino_t pid_namespace(pid_t pid)

@@ -23,14 +23,14 @@
 #include "ckpt/files/owners.h"
 #include "ckpt/files/paths.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/copy_range.h"
+#include "userland/lib/util/system/copy_range.h"
 #include "userland/lib/appfiles/made_files.h"
 #include "userland/lib/appfiles/made_mark.h"
 #include "userland/lib/appfiles/pid_mark.h"
-#include "userland/lib/util/fd_path.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/safe_path.h"
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/util/system/fd_path.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/safe_path.h"
+#include "userland/lib/proto/relay/streams.h"
 
 #define OTHER_NAMES 100
 #define SECOND	    1000000000

@@ -21,7 +21,7 @@
 #include "ckpt/files/paths.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/safe_path.h"
 #include "userland/lib/kernel/net/unix_name.h"
 #include "userland/lib/image/root.h"
 

@@ -18,7 +18,7 @@
 #include "ckpt/proc/files.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/fd_path.h"
+#include "userland/lib/util/system/fd_path.h"
 
 struct handle {
 	struct file_handle head;

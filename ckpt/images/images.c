@@ -25,7 +25,7 @@
 #include "ckpt/images/compress.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/compare.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 
 #define MAGIC	      "SSICKPT2"
 #define ACK	      'k'

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "ckpt/images/images.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 
 void precopy_round_build_dir_path(char *out, size_t size, const char *dir, unsigned int round)
 {

@@ -19,12 +19,12 @@
 #include "ckpt/images/images.h"
 #include "ckpt/images/store.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/fd_path.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
-#include "userland/lib/proto/manifest.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/system/fd_path.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/proto/formats/manifest.h"
+#include "userland/lib/util/system/safe_path.h"
 
 #define BUFFER	   (256 << 10)
 #define NUMBER_MAX 99999999

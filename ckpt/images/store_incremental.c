@@ -15,7 +15,7 @@
 #include "ckpt/images/checkpoints.h"
 #include "ckpt/images/images.h"
 #include "ckpt/images/store.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define ROUNDS_MAX 48 /* each version adds two iterations */
 

@@ -29,14 +29,14 @@
 
 #include "ckpt/criu/terminals.h"
 #include "ckpt/events/preload.h"
-#include "ckpt/preload/aio_wait.h"
-#include "ckpt/preload/hide.h"
-#include "ckpt/preload/huge_pages.h"
-#include "ckpt/preload/links.h"
-#include "ckpt/preload/memory.h"
-#include "ckpt/preload/mqueue.h"
-#include "ckpt/preload/sockets.h"
-#include "ckpt/preload/workers.h"
+#include "ckpt/preload/files/aio_wait.h"
+#include "ckpt/preload/sockets/hide.h"
+#include "ckpt/preload/memory/huge_pages.h"
+#include "ckpt/preload/files/links.h"
+#include "ckpt/preload/memory/memory.h"
+#include "ckpt/preload/files/mqueue.h"
+#include "ckpt/preload/sockets/sockets.h"
+#include "ckpt/preload/tasks/workers.h"
 
 #define EXPORTED __attribute__((visibility("default")))
 #define TTY	 makedev(5, 0)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The record of the one thread that ckpt/preload/same_cpu.c has bound to CRIU's CPU. It is kept in the image
+ * The record of the one thread that ckpt/preload/tasks/same_cpu.c has bound to CRIU's CPU. It is kept in the image
  * directory, so that the supervisor can release the thread if CRIU is killed.
  */
 #ifndef SSI_CKPT_BOUND_THREAD_H

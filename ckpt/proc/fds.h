@@ -9,7 +9,7 @@
 #include <sys/types.h>
 
 #include "userland/lib/kernel/procfs.h"
-#include "userland/lib/loaders/open_sockets.h"
+#include "userland/lib/bpf/inspect/open_sockets.h"
 
 struct ckpt_process_fd {
 	pid_t pid;

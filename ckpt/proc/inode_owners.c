@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include "ckpt/proc/fds.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/grow.h"
 
 static void add_holder(void *arg, const struct ckpt_process_fd *f)

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define MAX_ENTRIES 64
 

@@ -12,7 +12,7 @@
 #include "ckpt/proc/inode_owners.h"
 #include "ckpt/proc/peers.h"
 #include "ckpt/proc/unix_pairs.h"
-#include "userland/lib/util/error_kind.h"
+#include "userland/lib/util/json/error_kind.h"
 
 struct migration_check_pipe_ends {
 	dev_t dev;

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #include "ckpt/processes.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 
 #define PAGE	   4096
 #define WARM_STACK (128 << 10)

@@ -17,7 +17,7 @@
 #include "ckpt/processes.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/grow.h"
 
 #define THREADS_FILE  "threads"

@@ -15,7 +15,7 @@
 #include "userland/lib/image/root.h"
 #include "userland/lib/proto/volume.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/safe_path.h"
 
 /* The whole file system stays mounted here, because an unmount would add an RCU grace period to the freeze. */
 #define CONTENT VOLUME_MOUNT "/" VOLUME_CONTENT

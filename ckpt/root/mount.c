@@ -17,9 +17,9 @@
 #include "ckpt/root/provided.h"
 #include "ckpt/root/volume.h"
 #include "userland/lib/image/root.h"
-#include "userland/lib/proto/notice.h"
+#include "userland/lib/proto/supervisor/notice.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/safe_path.h"
 #include "ckpt/root/app_volume.h"
 #include "userland/lib/kernel/loop_device.h"
 

@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/system/safe_path.h"
 
 #define DEPTH_MAX    128
 #define DEFAULT_MODE 0755

@@ -6,7 +6,7 @@
 #include <sys/param.h>
 
 #include "ckpt/images/images.h"
-#include "ckpt/memory/page_hash.h"
+#include "ckpt/memory/format/page_hash.h"
 #include "userland/lib/util/cleanup.h"
 
 /* ---- encoding ---- */

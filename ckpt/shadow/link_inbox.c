@@ -9,7 +9,7 @@
 #include <sys/statvfs.h>
 
 #include "ckpt/datastream/format.h"
-#include "ckpt/memory/stream.h"
+#include "ckpt/memory/format/stream.h"
 #include "ckpt/shadow/delta.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"

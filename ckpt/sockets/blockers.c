@@ -12,9 +12,9 @@
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/state_int.h"
 #include "userland/lib/kernel/net/unix_path.h"
-#include "userland/lib/loaders/open_sockets.h"
+#include "userland/lib/bpf/inspect/open_sockets.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/fd_path.h"
+#include "userland/lib/util/system/fd_path.h"
 
 #define READ_FIRST "try again after the program has read the data"
 

@@ -14,7 +14,7 @@
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
-#include "userland/lib/loaders/open_sockets.h"
+#include "userland/lib/bpf/inspect/open_sockets.h"
 
 struct listing {
 	struct ckpt_fd_list *all;

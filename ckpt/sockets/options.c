@@ -16,15 +16,15 @@
 #include <unistd.h>
 
 #include "ckpt/proc/fds.h"
-#include "ckpt/sockets/inner.h"
-#include "ckpt/sockets/multicast.h"
+#include "ckpt/sockets/inet/inner.h"
+#include "ckpt/sockets/inet/multicast.h"
 #include "ckpt/sockets/open.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/sockets/sockopt.h"
 #include "ckpt/sockets/tcp_repair.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
-#include "userland/lib/loaders/reuseport.h"
+#include "userland/lib/bpf/network/reuseport.h"
 
 #define VALUE_MAX 16
 #define NETSSI	  0xffff /* pseudo-level for socket state that netssi keeps itself */

@@ -14,7 +14,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "ckpt/sockets/inner.h"
+#include "ckpt/sockets/inet/inner.h"
 #include "ckpt/sockets/socket_checks.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/proc/pending_sockets.h"

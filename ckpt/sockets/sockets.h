@@ -81,7 +81,7 @@ int ckpt_socket_options_restore(const struct ckpt_fd_list *all, const pid_t *pid
 
 /*
  * Saves any unread datagrams and, if `connections` is set, unaccepted connections to the image directory
- * (lib/proto/queued.h). The frozen sockets keep their datagrams. This process holds the connections until
+ * (lib/proto/formats/queued.h). The frozen sockets keep their datagrams. This process holds the connections until
  * ckpt_close_held_unaccepted_conns(). Pass `silent` if they have been or will be recreated from the file; otherwise their
  * peers get a reset. A loopback connection is offered to `relay` first, and is not saved if that returns true.
  */
@@ -96,7 +96,7 @@ void ckpt_close_held_unaccepted_conns(bool silent);
  * the processes resume.
  *
  * ckpt_unaccepted_self_conns_disconnect() disconnects the clients while loopback traffic is still blocked
- * (lib/loaders/lo_block.h). Once it is unblocked, ckpt_unaccepted_self_conns_reconnect() reconnects them and frees `inner`.
+ * (lib/bpf/network/lo_block.h). Once it is unblocked, ckpt_unaccepted_self_conns_reconnect() reconnects them and frees `inner`.
  * It returns -errno if any connection is lost.
  */
 #define CKPT_INNER_FILE "inner"

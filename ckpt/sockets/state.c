@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "ckpt/sockets/inner.h"
+#include "ckpt/sockets/inet/inner.h"
 #include "ckpt/sockets/state_int.h"
 #include "userland/lib/kernel/net/unix_path.h"
 #include "userland/lib/util/cleanup.h"

@@ -14,7 +14,7 @@
 
 #include "ckpt/sockets/sockets.h"
 
-/* While this file exists, CRIU is not shown the state that it would reject (ckpt/preload/sockets.c). */
+/* While this file exists, CRIU is not shown the state that it would reject (ckpt/preload/sockets/sockets.c). */
 #define SOCKET_STATE_FILE "socket-state"
 
 /* ---- source ---- */

@@ -10,7 +10,7 @@
 #include <sys/un.h>
 
 #include "ckpt/sockets/open.h"
-#include "userland/lib/util/error_kind.h"
+#include "userland/lib/util/json/error_kind.h"
 
 /* ---- records.c: SOCKET_STATE_FILE is a sequence of records, each followed by `len` bytes ---- */
 

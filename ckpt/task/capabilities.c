@@ -10,7 +10,7 @@
 #include "ckpt/criu/criu_image.h"
 #include "ckpt/task/state.h"
 #include "ckpt/task/tasks.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 
 enum core_field { CORE_THREAD = 5, THREAD_CREDS = 10 };
 enum creds_field { CREDS_PERMITTED = 10, CREDS_EFFECTIVE = 11, CREDS_PROFILE = 15 };

@@ -13,7 +13,7 @@
 
 #include "ckpt/task/state.h"
 #include "ckpt/task/tasks.h"
-#include "userland/lib/loaders/task_state.h"
+#include "userland/lib/bpf/inspect/task_state.h"
 
 #define NO_LANDLOCK 0	 /* positions count from 1 */
 #define NOT_FOUND   (-1) /* the next call tries again */

@@ -12,8 +12,8 @@
 
 #include "ckpt/task/state.h"
 #include "ckpt/task/tasks.h"
-#include "userland/lib/loaders/task_state.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/bpf/inspect/task_state.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define UNREADABLE "cannot read the attributes of the threads with BPF"
 #define NEEDS_BPF  "use Linux 6.1 or later with BTF, and without lockdown=confidentiality"

@@ -50,7 +50,7 @@ int task_snapshot_open_bpf_program(unsigned int id);
 int task_snapshot_open_bpf_iterator(int program, pid_t pid);
 
 /*
- * Adds the output of a BPF program (lib/loaders/task_state.h) for one process, or for all processes in the
+ * Adds the output of a BPF program (lib/bpf/inspect/task_state.h) for one process, or for all processes in the
  * caller's PID namespace if `pid` is 0. Returns 0 or -errno.
  */
 int task_snapshot_read_from_kernel(struct task_snapshot *all, int program, pid_t pid);

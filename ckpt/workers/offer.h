@@ -7,7 +7,7 @@
 #define SSI_CKPT_WORKERS_OFFER_H
 
 #include "ckpt/workers/thread.h"
-#include "userland/lib/proto/workers.h"
+#include "userland/lib/proto/supervisor/workers.h"
 
 #define WORKERS_ENV "SSI_WORKERS" /* set in a dump that may have workers */
 

@@ -9,7 +9,7 @@
 
 #include "bpf/migrate/worker_state.h"
 #include "ckpt/task/state.h"
-#include "userland/lib/loaders/worker_state.h"
+#include "userland/lib/bpf/inspect/worker_state.h"
 #include "userland/lib/util/vector.h"
 
 /* The kernel's flags of a mapping. */

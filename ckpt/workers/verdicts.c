@@ -8,7 +8,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/compare.h"
-#include "userland/lib/util/write_all.h"
+#include "userland/lib/util/system/write_all.h"
 
 #define VERDICTS_FILE "workers.verdicts"
 

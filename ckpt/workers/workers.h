@@ -5,7 +5,7 @@
  *
  *   source  supervisor  workers_predict_eligibility()         predicts the verdicts for the check
  *           tracker     workers_precopy_private_pages()        copies the workers' own pages in each round
- *           CRIU        preload/workers.c        stops the children of each process, and offers them (offer.h)
+ *           CRIU        preload/tasks/workers.c        stops the children of each process, and offers them (offer.h)
  *           tracker     workers_examine_candidate_child()  describes a child, or names its obstacle
  *                       workers_tell_criu_pids_to_skip()  records the verdicts, and tells CRIU whom to omit
  *                       workers_write_image()    when all processes are stopped
@@ -22,7 +22,7 @@
 #include <jansson.h>
 
 #include "ckpt/error.h"
-#include "ckpt/memory/plan.h"
+#include "ckpt/memory/target/plan.h"
 #include "ckpt/workers/offer.h"
 #include "ckpt/workers/verdicts.h"
 

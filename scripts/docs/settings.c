@@ -2,7 +2,7 @@
 /* Prints the name, values, default and description of each cluster setting, separated by tabs. */
 #include <stdio.h>
 
-#include "userland/netd/member/member.h"
+#include "userland/netd/membership/member.h"
 
 int main(void)
 {

@@ -4,8 +4,8 @@ FULL_TESTS += $(addprefix tests/full/,cloud-kernel.sh results.sh simulation.sh s
 
 # The tests that `make soak` runs with more repetitions.
 SOAK_NET_TESTS := $(patsubst %,tests/net/%.sh,shadow/soak chaos/calm chaos/storm chaos/partitions images/servers state/stress-ng \
-	servers/common servers/java servers/locks servers/ssh migration/memory migration/memory-faults \
-	migration/fault-matrix-memory migration/inherited-mappings streams/many services/random shadow/power-cuts \
+	servers/common servers/java servers/locks servers/ssh memory/memory memory/memory-faults \
+	migration-faults/fault-matrix-memory memory/inherited-mappings streams/many services/random shadow/power-cuts \
 	checkpoint/repeated vip/site)
-SOAK_VM_TESTS := $(patsubst %,tests/vm/%.sh,same/local-tcp-soak postgres dip/dip chaos/random-calm chaos/random-storm \
-	volumes/volume-servers volumes/volume-faults volumes/volume-blocks systems/arm64 fault-matrix-module late-failures-module newest rolling)
+SOAK_VM_TESTS := $(patsubst %,tests/vm/%.sh,same/local-tcp-soak migration/postgres dip/dip chaos/random-calm chaos/random-storm \
+	volumes/volume-servers volumes/volume-faults volumes/volume-blocks systems/arm64 module/fault-matrix-module module/late-failures-module systems/newest operation/rolling)

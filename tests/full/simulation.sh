@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 1800
 # parts
-# Run the cluster simulation (tests/unit/kddm/kddm_world.h) with SCHEDULES random schedules (default 1000, or
+# Run the cluster simulation (tests/unit/cluster/simulation/kddm_world.h) with SCHEDULES random schedules (default 1000, or
 # 5000 in soak), starting at seed SEED (default 1000). A part is a range of seeds.
 . "${TEST_TOP:?}/tests/lib.sh"
 first=${SEED:-1000}

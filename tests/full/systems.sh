@@ -6,8 +6,8 @@
 # `make check-net SYSTEM=bookworm` runs those of `make check` that apply there.
 . "${TEST_TOP:?}/tests/lib.sh"
 parts bookworm sid
-tests=(balancing/basic checkpoint/basic exec/basic images/basic migration/basic migration/fast-path services/units
-	state/data-directory state/table streams/tcp streams/unix vip/basic)
+tests=(balancing/basic checkpoint/basic exec/basic images/basic migration/basic connections/fast-path services/units
+	data/data-directory state/table relay-inet/tcp relay-unix/unix vip/basic)
 tests=("${tests[@]/#/tests/net/}")
 cd "$TEST_TOP" || exit
 for suite in "${PARTS[@]}"; do

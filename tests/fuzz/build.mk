@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-# libFuzzer targets for input from peers, local programs and disk. Each target consists of tests/fuzz/NAME.c
+# libFuzzer targets for input from peers, local programs and disk. Each target consists of tests/fuzz/*/NAME.c
 # and the code under test, with seed inputs in tests/fuzz/corpus/NAME. Each runs for FUZZ_SECONDS (default
 # 1).
 FUZZ_CFLAGS := -O1 -g -std=gnu11 -fno-strict-aliasing -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=undefined
@@ -9,38 +9,38 @@ $(O)/fuzz-obj/%.o: %.c $(O)/flags
 	$(Q)$(CLANG) $(CPPFLAGS) $(FUZZ_CFLAGS) -c -o $@ $<
 define fuzzer_rules
 FUZZERS += $(O)/fuzz/$1
-DEPFILES += $(patsubst %.o,%.d,$(call objs,fuzz-obj,tests/fuzz/$1.c $2))
-$(O)/fuzz/$1: $(call objs,fuzz-obj,tests/fuzz/$1.c $2)
+DEPFILES += $(patsubst %.o,%.d,$(call objs,fuzz-obj,$(wildcard tests/fuzz/*/$1.c) $2))
+$(O)/fuzz/$1: $(call objs,fuzz-obj,$(wildcard tests/fuzz/*/$1.c) $2)
 	$$(call say,LD,$$@)
 	@mkdir -p $$(@D)
 	$$(Q)$$(CLANG) $$(FUZZ_CFLAGS) -o $$@ $$^ $3
 endef
 # $(call fuzzer,NAME,SOURCES,LIBS)
 fuzzer = $(eval $(call fuzzer_rules,$1,$2,$3))
-FSM_SRCS := userland/netd/sets/kddm.c userland/netd/sets/kddm_fsm.c userland/netd/sets/kddm_op.c \
-	userland/netd/sets/kddm_set.c userland/netd/sets/kddm_snapshot.c userland/netd/sets/nodes.c \
+FSM_SRCS := userland/netd/tables/engine/kddm.c userland/netd/tables/engine/kddm_fsm.c userland/netd/tables/engine/kddm_op.c \
+	userland/netd/tables/engine/kddm_set.c userland/netd/tables/engine/kddm_snapshot.c userland/netd/tables/engine/nodes.c \
 	userland/lib/util/log.c
-$(call fuzzer,entry,$(FSM_SRCS) userland/netd/datapath/serve_text.c,-ljansson)
+$(call fuzzer,entry,$(FSM_SRCS) userland/netd/datapath/serve/serve_text.c,-ljansson)
 $(call fuzzer,snapshot,$(FSM_SRCS),-ljansson)
-$(call fuzzer,jsonline,userland/lib/util/jsonline.c userland/lib/util/log.c,-ljansson)
-$(call fuzzer,message,userland/netd/sets/kddm_message.c userland/netd/sets/kddm_op.c,-lraft)
-MESSAGE_SRCS := userland/lib/proto/message.c $(patsubst %,userland/lib/util/%.c,error_kind jsonline log)
+$(call fuzzer,jsonline,userland/lib/util/json/jsonline.c userland/lib/util/log.c,-ljansson)
+$(call fuzzer,message,userland/netd/tables/raft/kddm_message.c userland/netd/tables/engine/kddm_op.c,-lraft)
+MESSAGE_SRCS := userland/lib/proto/supervisor/message.c $(patsubst %,userland/lib/util/%.c,json/error_kind json/jsonline log)
 $(call fuzzer,message_codec,$(MESSAGE_SRCS),-ljansson)
-$(call fuzzer,peer,userland/netd/sets/kddm_op.c userland/netd/peers/secure_log.c $(MESSAGE_SRCS),-ljansson)
-$(call fuzzer,ctl,$(ctl_srcs) $(patsubst %,userland/lib/util/%.c,error_kind jsonline log),-ljansson -luv)
-$(call fuzzer,supervisors,userland/netd/host/spawn.c userland/netd/host/later.c $(MESSAGE_SRCS),-ljansson -luv)
+$(call fuzzer,peer,userland/netd/tables/engine/kddm_op.c userland/netd/peers/tls/secure_log.c $(MESSAGE_SRCS),-ljansson)
+$(call fuzzer,ctl,$(ctl_srcs) $(patsubst %,userland/lib/util/%.c,json/error_kind json/jsonline log),-ljansson -luv)
+$(call fuzzer,supervisors,userland/netd/system/loop/spawn.c userland/netd/system/loop/later.c $(MESSAGE_SRCS),-ljansson -luv)
 $(call fuzzer,supervisor,$(addprefix userland/run/app/options/,health_spec.c option_table.c opts_json.c settings.c) \
-	userland/lib/util/units.c userland/run/base/loop.c userland/lib/appfiles/data_dirs.c $(MESSAGE_SRCS),-ljansson)
+	userland/lib/util/text/units.c userland/run/system/loop.c userland/lib/appfiles/data_dirs.c $(MESSAGE_SRCS),-ljansson)
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)
 $(call fuzzer,workers,ckpt/workers/image.c ckpt/images/crc32c.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c)
-$(call fuzzer,peer_identity,ckpt/sockets/peer_identity.c,)
-$(call fuzzer,rules,userland/lib/proto/app_rules.c userland/netd/moves/check/move_probes.c \
+$(call fuzzer,peer_identity,ckpt/sockets/unix/peer_identity.c,)
+$(call fuzzer,rules,userland/lib/proto/options/app_rules.c userland/netd/migration/check/move_probes.c \
 	userland/lib/kernel/net/node_address.c,-ljansson)
 $(call fuzzer,shadow_link,$(wildcard ckpt/shadow/*.c) ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-llz4)
 $(call fuzzer,images,ckpt/images/images.c ckpt/images/compress.c,-ljansson -llz4)
-$(call fuzzer,memory,ckpt/memory/receiver.c ckpt/memory/received_segment.c ckpt/memory/plan.c \
+$(call fuzzer,memory,ckpt/memory/target/receiver.c ckpt/memory/target/received_segment.c ckpt/memory/target/plan.c \
 	ckpt/images/compress.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c,-llz4)
-$(call fuzzer,layout,$(patsubst %,ckpt/memory/%.c,layout mm_image plan) ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
+$(call fuzzer,layout,$(patsubst %,ckpt/memory/%.c,target/layout format/mm_image target/plan) ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
 	ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
 $(call fuzzer,preallocated,ckpt/datadir/preallocated.c,)
 $(call fuzzer,locks,ckpt/files/locks.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c \
@@ -50,42 +50,42 @@ $(call fuzzer,page_counts,ckpt/criu/page_counts.c ckpt/criu/criu_image.c ckpt/cr
 $(call fuzzer,capabilities,$(patsubst %,ckpt/task/%.c,attributes capabilities remote state state_file) ckpt/criu/criu_files.c \
 	userland/lib/kernel/procfs.c userland/lib/kernel/nested_pids.c \
 	ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
-$(call fuzzer,proctree,ckpt/check/proctree.c ckpt/check/proctree_images.c ckpt/proc/fds.c userland/lib/kernel/running_fds.c \
+$(call fuzzer,proctree,ckpt/check/verify/proctree.c ckpt/check/verify/proctree_images.c ckpt/proc/fds.c userland/lib/kernel/running_fds.c \
 	ckpt/events/ping_sockets.c ckpt/criu/criu_fds.c \
 	userland/lib/kernel/procfs.c ckpt/criu/criu_files.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c \
 	ckpt/images/images.c ckpt/images/compress.c ckpt/images/crc32c.c,-ljansson -llz4)
-$(call fuzzer,program,userland/netd/moves/program/program_stream.c userland/netd/host/store/digest.c \
-	userland/netd/host/store/file_store.c userland/netd/host/store/program_files.c \
-	userland/lib/kernel/procfs.c userland/lib/util/safe_path.c userland/lib/appfiles/data_dirs.c,-lcrypto)
-$(call fuzzer,frame,userland/netd/host/bpf/dip_tables.c userland/netd/host/bpf/dip_nets.c \
-	userland/netd/host/ipaddr.c userland/lib/util/log.c userland/netd/host/vips_frame.c \
-	userland/netd/host/hold/hold_ports.c,-luv)
+$(call fuzzer,program,userland/netd/migration/program/program_stream.c userland/netd/system/store/digest.c \
+	userland/netd/system/store/file_store.c userland/netd/system/store/program_files.c \
+	userland/lib/kernel/procfs.c userland/lib/util/system/safe_path.c userland/lib/appfiles/data_dirs.c,-lcrypto)
+$(call fuzzer,frame,userland/netd/system/bpf/dip_tables.c userland/netd/system/bpf/dip_nets.c \
+	userland/netd/system/net/ipaddr.c userland/lib/util/log.c userland/netd/system/vip/vips_frame.c \
+	userland/netd/system/hold/hold_ports.c,-luv)
 $(call fuzzer,streams,userland/streams/protocol/caller.c userland/streams/protocol/flow.c \
 	userland/streams/protocol/frame.c userland/streams/protocol/messages.c \
-	userland/streams/protocol/saved_state.c userland/lib/proto/streams.c,)
-$(call fuzzer,own_sockets,ckpt/external/own_sockets_format.c userland/lib/proto/streams.c,-ljansson)
+	userland/streams/protocol/saved_state.c userland/lib/proto/relay/streams.c,)
+$(call fuzzer,own_sockets,ckpt/external/own_sockets_format.c userland/lib/proto/relay/streams.c,-ljansson)
 $(call fuzzer,packets,userland/streams/protocol/datagram.c userland/streams/protocol/packet.c \
 	userland/streams/protocol/packet_frame.c,)
 $(call fuzzer,drbd_state,userland/lib/kernel/drbd_state.c,)
 $(call fuzzer,block_names,userland/volume/block_names.c,)
-$(call fuzzer,event,userland/netd/history/event.c userland/netd/ctl/ctl_args.c $(patsubst %,userland/lib/util/%.c,jsonline log),-ljansson)
-$(call fuzzer,connstate,userland/netd/moves/connstate/connstate_record.c,)
-$(call fuzzer,queued_text,userland/lib/proto/queued_text.c,)
+$(call fuzzer,event,userland/netd/history/event.c userland/netd/ctl/ctl_args.c $(patsubst %,userland/lib/util/%.c,json/jsonline log),-ljansson)
+$(call fuzzer,connstate,userland/netd/migration/connstate/connstate_record.c,)
+$(call fuzzer,queued_text,userland/lib/proto/formats/queued_text.c,)
 $(call fuzzer,tasks,$(patsubst %,ckpt/task/%.c,attributes compare remote state state_file) \
 	userland/lib/kernel/procfs.c userland/lib/kernel/nested_pids.c,)
-$(call fuzzer,exec_frames,userland/tools/exec/channel.c userland/lib/util/tls.c userland/lib/proto/handoff.c \
+$(call fuzzer,exec_frames,userland/tools/exec/channel.c userland/lib/util/system/tls.c userland/lib/proto/relay/handoff.c \
 	userland/lib/util/log.c,-lssl -lcrypto)
 $(call fuzzer,ipc_file,userland/tools/ipc/ipc_file.c,-lz)
 $(call fuzzer,getent_output,userland/bundle/nss.c,)
 $(call fuzzer,image_reference,userland/lib/image/reference.c,)
-$(call fuzzer,typed,userland/tools/words.c userland/run/base/env_file.c userland/tools/exec/ssh_args.c userland/lib/util/units.c \
-	userland/lib/util/since.c userland/lib/util/trim.c userland/lib/util/log.c,-ljansson)
+$(call fuzzer,typed,userland/tools/cli/words.c userland/run/system/env_file.c userland/tools/exec/ssh_args.c userland/lib/util/text/units.c \
+	userland/lib/util/text/since.c userland/lib/util/text/trim.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
-$(call fuzzer,start_record,userland/lib/kernel/sandbox.c userland/run/app/options/settings.c userland/lib/util/units.c \
-	userland/run/app/start/start_record.c userland/lib/util/safe_path.c,-ljansson)
-$(call fuzzer,unit_text,userland/lib/util/unit_file.c userland/lib/kernel/sandbox.c userland/run/unit/syntax.c \
-	userland/run/app/options/option_table.c userland/run/app/options/settings.c userland/lib/util/units.c,-ljansson)
-$(call fuzzer,data_links,ckpt/datadir/data_links.c userland/lib/util/safe_path.c,)
-$(call fuzzer,data_stream,$(wildcard ckpt/datastream/*.c) ckpt/memory/protect.c ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c \
+$(call fuzzer,start_record,userland/lib/kernel/sandbox.c userland/run/app/options/settings.c userland/lib/util/text/units.c \
+	userland/run/app/start/start_record.c userland/lib/util/system/safe_path.c,-ljansson)
+$(call fuzzer,unit_text,userland/lib/util/text/unit_file.c userland/lib/kernel/sandbox.c userland/run/unit/syntax.c \
+	userland/run/app/options/option_table.c userland/run/app/options/settings.c userland/lib/util/text/units.c,-ljansson)
+$(call fuzzer,data_links,ckpt/datadir/data_links.c userland/lib/util/system/safe_path.c,)
+$(call fuzzer,data_stream,$(wildcard ckpt/datastream/*.c) ckpt/memory/source/protect.c ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c \
 	userland/lib/appfiles/data_dirs.c userland/lib/appfiles/data_users.c userland/lib/kernel/running_fds.c userland/lib/image/root.c \
-	userland/lib/kernel/procfs.c userland/lib/util/safe_path.c,-ljansson)
+	userland/lib/kernel/procfs.c userland/lib/util/system/safe_path.c,-ljansson)

@@ -7,7 +7,7 @@
 # picks a new one for each run). A failing input is saved in build/fuzz and its name is printed.
 . "${TEST_TOP:?}/tests/lib.sh"
 # shellcheck disable=SC2046
-parts $(basename -s .c "$TEST_TOP"/tests/fuzz/*.c)
+parts $(basename -s .c "$TEST_TOP"/tests/fuzz/*/*.c)
 seconds=${FUZZ_SECONDS:-$(by_size 1 10 60)}
 # libFuzzer exceeds its time limit by a second, so the short run also ends after a number of inputs.
 runs=-1

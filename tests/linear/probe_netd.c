@@ -13,8 +13,8 @@
 
 #include "probe.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/sets/kddm_core.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/tables/engine/kddm_core.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 
 #define WAIT_MS	  5000

@@ -1,26 +1,26 @@
 # SPDX-License-Identifier: GPL-2.0
 # The tests on a cluster of namespaces: tests/net/TOPIC/NAME.sh. The programs that they use are in support/.
-$(call prog_static,nsrun,tests/net/support/nsrun.c,)
-$(call prog_static,count-client,tests/net/support/count_client.c,)
-$(call prog_static,count-server,tests/net/support/count_server.c,)
-$(call prog_static,count-udp,tests/net/support/count_udp.c,)
-$(call prog_static,rawsend,tests/net/support/rawsend.c,)
-$(call prog_static,held,tests/net/support/held.c,)
-$(call prog,changing-memory,tests/net/support/changing_memory.c,)
-$(call prog_static,ledger,tests/net/support/ledger.c,)
-$(call prog,aio-load,tests/net/support/aio_load.c,)
-$(call prog,split-memory,tests/net/support/split_memory.c,)
-$(call prog_static,socket-calls,tests/net/support/socket_calls.c,)
-$(call prog,filter_hold,tests/net/support/filter_hold.c,$(O)/lib/kddm.a $(O)/lib/ssi.a $(KDDM_LIBS))
-$(call prog,shadow-sweep,tests/net/support/shadow_sweep.c,$(O)/lib/ssi.a -ljansson)
-$(call prog,supervisor-call,tests/net/support/supervisor_call.c,$(O)/lib/ssi.a -ljansson)
+$(call prog_static,nsrun,tests/net/support/harness/nsrun.c,)
+$(call prog_static,count-client,tests/net/support/clients/count_client.c,)
+$(call prog_static,count-server,tests/net/support/clients/count_server.c,)
+$(call prog_static,count-udp,tests/net/support/clients/count_udp.c,)
+$(call prog_static,rawsend,tests/net/support/clients/rawsend.c,)
+$(call prog_static,held,tests/net/support/clients/held.c,)
+$(call prog,changing-memory,tests/net/support/memory/changing_memory.c,)
+$(call prog_static,ledger,tests/net/support/memory/ledger.c,)
+$(call prog,aio-load,tests/net/support/state/aio_load.c,)
+$(call prog,split-memory,tests/net/support/memory/split_memory.c,)
+$(call prog_static,socket-calls,tests/net/support/state/socket_calls.c,)
+$(call prog,filter_hold,tests/net/support/harness/filter_hold.c,$(O)/lib/kddm.a $(O)/lib/ssi.a $(KDDM_LIBS))
+$(call prog,shadow-sweep,tests/net/support/memory/shadow_sweep.c,$(O)/lib/ssi.a -ljansson)
+$(call prog,supervisor-call,tests/net/support/harness/supervisor_call.c,$(O)/lib/ssi.a -ljansson)
 CLUSTER_PROGRAMS += $(addprefix $(O)/bin/,nsrun count-client count-server count-udp rawsend held ledger changing-memory aio-load split-memory supervisor-call)
-include $(sort $(wildcard tests/net/support/*.mk)) tests/linear/linear.mk
+include $(sort $(wildcard tests/net/support/*/*.mk)) tests/linear/linear.mk
 
 # netd with the protocol versions of the next release and of the one after it.
 netd_but_version := $(filter-out %/member_version.c,$(NETD_SRCS))
-$(call prog,netd-next,$(netd_but_version) tests/net/support/version_next.c,$(NETD_LIBS))
-$(call prog,netd-far,$(netd_but_version) tests/net/support/version_far.c,$(NETD_LIBS))
+$(call prog,netd-next,$(netd_but_version) tests/net/support/harness/version_next.c,$(NETD_LIBS))
+$(call prog,netd-far,$(netd_but_version) tests/net/support/harness/version_far.c,$(NETD_LIBS))
 
 # A script runs only in `make check-full` unless its header has one of these lines:
 #   # runs in: check

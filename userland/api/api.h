@@ -5,7 +5,7 @@
  *   request.c   struct netssi: submits requests to netd, one connection each, and completes them
  *   commands.c  the individual requests
  *   result.c    result accessors
- *   watch.c     struct netssi_watch: notices from the application's supervisor (lib/proto/notice.h)
+ *   watch.c     struct netssi_watch: notices from the application's supervisor (lib/proto/supervisor/notice.h)
  *
  * Only the symbols listed in netssi.map are exported.
  */

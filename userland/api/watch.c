@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Client side of the migration and checkpoint notification protocol (lib/proto/notice.h). */
+/* Client side of the migration and checkpoint notification protocol (lib/proto/supervisor/notice.h). */
 #include <errno.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -14,7 +14,7 @@
 
 #include "userland/api/api.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/proto/notice.h"
+#include "userland/lib/proto/supervisor/notice.h"
 
 struct netssi_watch {
 	uint64_t token;

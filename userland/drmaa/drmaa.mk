@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # libdrmaa. Other schedulers have a library and a header with the same names, so ours get their own directory.
-DRMAA_OBJS := $(call objs,pic,$(sort $(wildcard userland/drmaa/*.c)) userland/lib/util/jsonline.c \
-	userland/lib/util/safe_path.c userland/lib/proto/netdclient.c)
+DRMAA_OBJS := $(call objs,pic,$(sort $(wildcard userland/drmaa/*.c)) userland/lib/util/json/jsonline.c \
+	userland/lib/util/system/safe_path.c userland/lib/proto/netdclient.c)
 DRMAA := $(O)/lib/libdrmaa.so.1
 DRMAA_DIR := $(prefix)/lib/netssi-drmaa
 ALL += $(DRMAA)

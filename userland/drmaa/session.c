@@ -19,7 +19,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/compare.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define POLL_US	      50000
 #define POLL_JOB_US   100 /* added for each job that a wait for any job polls */

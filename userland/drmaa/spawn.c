@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/safe_path.h"
 
 /* The child's fds. ssi-run --queued replaces stderr with FD_ERROR once the job is in the queue. */
 enum { FD_INPUT, FD_OUTPUT, FD_REPORT, FD_ERROR, FD_DIRECTORY, FDS };

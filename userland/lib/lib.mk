@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0
-$(call lib,ssi,$(sort $(wildcard userland/lib/*/*.c userland/lib/*/*/*.c)))
+$(call lib,ssi,$(call under,userland/lib,*.c))

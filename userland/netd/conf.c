@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Parser for netd.conf. A table maps each key to its field in struct netd_conf. lib/util/trim.h defines the
+ * Parser for netd.conf. A table maps each key to its field in struct netd_conf. lib/util/text/trim.h defines the
  * line syntax.
  */
 #include "conf.h"
@@ -13,11 +13,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "userland/lib/proto/streams_mode.h"
+#include "userland/lib/proto/relay/streams_mode.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/util/trim.h"
-#include "userland/lib/util/installed.h"
+#include "userland/lib/util/text/trim.h"
+#include "userland/lib/util/system/installed.h"
 
 #define DEFAULT_PORT 7946
 

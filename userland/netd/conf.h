@@ -20,7 +20,7 @@ struct netd_conf {
 	char criu[256];	       /* CRIU binary, default: "criu" from PATH */
 	/* "auto": migrate TCP connections with ssi_core if possible; "criu": always with CRIU */
 	char connections[8];
-	/* overrides the cluster setting (lib/proto/streams_mode.h); "" if it does not */
+	/* overrides the cluster setting (lib/proto/relay/streams_mode.h); "" if it does not */
 	char streams[8];
 	/* "auto": node-local TCP between applications uses the dynstream module; "plain": it does not */
 	char local_tcp[8];

@@ -13,7 +13,7 @@
 
 #include "conf.h"
 #include "paths.h"
-#include "userland/netd/sets/objects.h"
+#include "userland/netd/tables/records/objects.h"
 
 struct ctl_server;	      /* ctl.h: the control socket */
 struct kddm;		      /* kddm.h: replicated tables */

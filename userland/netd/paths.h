@@ -5,7 +5,7 @@
 
 #define NETD_RUN_DIR   "/run/netssi"	 /* cleared at boot */
 #define NETD_STATE_DIR "/var/lib/netssi" /* Raft log and this node's identity */
-/* program files received from other nodes (host/store/file_store.h); searchable by all users */
+/* program files received from other nodes (system/store/file_store.h); searchable by all users */
 #define NETD_FILES_DIR "/var/lib/netssi-files"
 #define NETD_ETC_DIR   "/etc/netssi"
 #define NETD_BPF_DIR   "/sys/fs/bpf/netssi" /* same as DIP_PIN_DIR */

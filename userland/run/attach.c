@@ -9,7 +9,7 @@
 
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/run/app/run.h"
 #include "userland/run/requests.h"
 

@@ -11,13 +11,13 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
-#include "userland/lib/proto/service.h"
-#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/proto/options/service.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/netdclient.h"
-#include "userland/run/app/lifecycle.h"
+#include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/run.h"
 #include "userland/run/claim.h"
 #include "userland/run/remote.h"

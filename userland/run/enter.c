@@ -13,15 +13,15 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 
-#include "userland/lib/proto/message.h"
-#include "userland/lib/proto/enter.h"
+#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/supervisor/enter.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/error_kind.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/app/app_image.h"
-#include "userland/run/app/command.h"
+#include "userland/run/app/setup/app_image.h"
+#include "userland/run/app/lifecycle/command.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start/start_record.h"
 

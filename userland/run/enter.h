@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Sessions of `netctl enter`; see lib/proto/enter.h. A session is a worker, like a health check. */
+/* Sessions of `netctl enter`; see lib/proto/supervisor/enter.h. A session is a worker, like a health check. */
 #ifndef SSI_RUN_ENTER_H
 #define SSI_RUN_ENTER_H
 

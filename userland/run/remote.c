@@ -11,10 +11,10 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/app/lifecycle.h"
+#include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/requests.h"

@@ -11,16 +11,16 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/error_kind.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/run/app/health/health.h"
-#include "userland/run/app/home.h"
-#include "userland/run/app/lifecycle.h"
+#include "userland/run/app/localhost/home.h"
+#include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/app/start/node_setup.h"
 #include "userland/run/app/run.h"
-#include "userland/run/base/logfile.h"
+#include "userland/run/system/logfile.h"
 #include "userland/run/claim.h"
 #include "userland/run/migrate/cgroup_freezer.h"
 #include "userland/run/migrate/migrate.h"
@@ -233,7 +233,7 @@ static void op_logs(struct supervisor_request rq, json_t *args, int fd)
 	{                                                                           \
 		migrate_##id(rq, &DECODE(type, args), fd);                          \
 	}
-#include "userland/lib/proto/message_list.h"
+#include "userland/lib/proto/supervisor/message_list.h"
 
 static const struct {
 	const char *op;
@@ -248,7 +248,7 @@ static const struct {
 	{"logs", op_logs},	 {"enter", enter_request},
 	{"pause", freeze_app},	 {"unpause", freeze_thaw},
 #define SUPERVISOR_OP(id, name, ...) {name, decode_##id},
-#include "userland/lib/proto/message_list.h"
+#include "userland/lib/proto/supervisor/message_list.h"
 };
 
 static bool is_for_shadow(const char *op, json_t *line)

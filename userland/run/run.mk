@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0
-run_srcs := $(filter-out userland/run/init/% userland/run/tmpwatch.c userland/run/fence/%,$(sort $(wildcard userland/run/*.c userland/run/*/*.c userland/run/app/*/*.c)))
+run_srcs := $(filter-out userland/run/init/% userland/run/tmpwatch.c userland/run/fence/%,$(call under,userland/run,*.c))
 $(call prog,ssi-run,$(run_srcs),$(O)/lib/ckpt.a $(O)/lib/ssi.a -ljansson -llz4 -lssl -lcrypto -lsystemd -lmnl -lbpf -lelf -lz)
 INSTALL_BIN += $(O)/bin/ssi-run
 
@@ -11,7 +11,7 @@ $(O)/obj/userland/run/init/%.o: HARDEN :=
 $(O)/bin/ssi-init: LDFLAGS := -g -s
 INSTALL_LIBEXEC += $(O)/bin/ssi-init
 
-$(call prog,ssi-fence,$(sort $(wildcard userland/run/fence/*.c)) $(addprefix userland/run/base/,cgroup.c cgroup_limits.c systemd.c),\
+$(call prog,ssi-fence,$(sort $(wildcard userland/run/fence/*.c)) $(addprefix userland/run/system/,cgroup.c cgroup_limits.c systemd.c),\
 	$(O)/lib/ssi.a -ljansson -lsystemd)
 INSTALL_SBIN += $(O)/bin/ssi-fence
 

@@ -7,15 +7,15 @@
 #include <string.h>
 #include <sys/prctl.h>
 
-#include "userland/lib/proto/service.h"
-#include "userland/lib/proto/unit.h"
+#include "userland/lib/proto/options/service.h"
+#include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/app/limits.h"
+#include "userland/run/app/setup/limits.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
-#include "userland/run/base/env_file.h"
+#include "userland/run/system/env_file.h"
 #include "userland/run/app/options/volume_option.h"
 #include "userland/run/service_defaults.h"
 #include "userland/run/trial.h"

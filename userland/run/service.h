@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Turns the definition of a service into the options of a start; see lib/proto/service.h. */
+/* Turns the definition of a service into the options of a start; see lib/proto/options/service.h. */
 #ifndef SSI_RUN_SERVICE_H
 #define SSI_RUN_SERVICE_H
 

@@ -15,7 +15,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/options/settings.h"
-#include "userland/run/base/systemd.h"
+#include "userland/run/system/systemd.h"
 
 #define DEFAULT_PATH	  "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define IOPRIO_OF_PROCESS 1

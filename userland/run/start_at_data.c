@@ -18,14 +18,14 @@
 
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/proto/netdclient.h"
-#include "userland/lib/proto/supervisor.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/remedy.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/remedy.h"
 #include "userland/run/app/start/data_gate.h"
 #include "userland/run/app/run.h"
 #include "userland/run/claim.h"
-#include "userland/run/base/worker.h"
-#include "userland/run/app/app_image.h"
+#include "userland/run/system/worker.h"
+#include "userland/run/app/setup/app_image.h"
 
 #define POLL_US	     50000
 #define SLOW_POLL_S  1	/* poll interval in seconds during a long wait */

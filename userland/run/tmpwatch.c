@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * ssi-tmpwatch passes each event of the node's fanotify group to the application that caused it; see
- * lib/proto/tmpwatch.h. The first supervisor on a node starts it, with the listening socket as stdin. It
+ * lib/proto/supervisor/tmpwatch.h. The first supervisor on a node starts it, with the listening socket as stdin. It
  * exits after the last application, and does not depend on netd, which may be restarted at any time.
  */
 #include <errno.h>
@@ -14,9 +14,9 @@
 #include <sys/fanotify.h>
 #include <sys/resource.h>
 
-#include "userland/lib/loaders/exited.h"
-#include "userland/lib/proto/tmpwatch.h"
-#include "userland/lib/util/fdpass.h"
+#include "userland/lib/bpf/inspect/exited.h"
+#include "userland/lib/proto/supervisor/tmpwatch.h"
+#include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/grow.h"
 
 #define LISTENER      0

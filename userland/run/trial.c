@@ -10,7 +10,7 @@
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/image/root.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/options/volume_option.h"

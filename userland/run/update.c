@@ -3,13 +3,13 @@
 
 #include <string.h>
 
-#include "userland/lib/proto/live_options.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/proto/options/live_options.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/run/app/health/health.h"
-#include "userland/run/app/lifecycle.h"
-#include "userland/run/app/limits.h"
+#include "userland/run/app/lifecycle/lifecycle.h"
+#include "userland/run/app/setup/limits.h"
 #include "userland/run/app/run.h"
-#include "userland/run/base/cgroup.h"
+#include "userland/run/system/cgroup.h"
 #include "userland/run/migrate/migrate.h"
 
 static json_t *select_settings(json_t *settings, bool live)

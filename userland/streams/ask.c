@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "userland/lib/proto/netdclient.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define FIRST_MS 5 /* initial retry interval; doubles up to LAST_MS */
 #define LAST_MS	 500

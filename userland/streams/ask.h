@@ -9,8 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "userland/lib/util/jsonline.h"
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/proto/relay/streams.h"
 #include "userland/streams/loop.h"
 
 enum ask_kind {

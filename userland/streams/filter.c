@@ -19,10 +19,10 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/print.h"
-#include "userland/lib/proto/streams.h"
-#include "userland/lib/util/table.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/print.h"
+#include "userland/lib/proto/relay/streams.h"
+#include "userland/lib/util/text/table.h"
 
 #define FILTERS_MAX 128 /* the kernel relays at most this many connections at a time */
 #define MIRROR_MB   1024

@@ -10,7 +10,7 @@
 
 #include <openssl/sha.h>
 
-#include "userland/lib/util/tls.h"
+#include "userland/lib/util/system/tls.h"
 
 struct ktls_direction {
 	uint8_t secret[SHA256_DIGEST_LENGTH];

@@ -15,9 +15,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/streams/unix/endpoint.h"
-#include "userland/streams/loopback/redirect.h"
+#include "userland/streams/loopback/link/redirect.h"
 #include "userland/streams/requests.h"
 
 struct listing {

@@ -15,13 +15,13 @@
 #include "ckpt/external/home_names.h"
 #include "userland/lib/kernel/net/unix_sockets.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/streams/unix/announce.h"
 #include "userland/streams/unix/carrier.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/search.h"
 #include "userland/streams/unix/proxy_listener.h"
-#include "userland/streams/loopback/away_apps.h"
+#include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/requests.h"
 
 #define POLL_MS	    100	 /* polling interval; the kernel has no event for new listeners */

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Handles requests from the local supervisors, CRIU and netd (lib/proto/streams.h), one at a time. */
+/* Handles requests from the local supervisors, CRIU and netd (lib/proto/relay/streams.h), one at a time. */
 #ifndef SSI_STREAMS_REQUESTS_H
 #define SSI_STREAMS_REQUESTS_H
 
 #include <stdint.h>
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 
 #define ENDPOINTS_MAX 100000 /* maximum number of proxy endpoints */
 

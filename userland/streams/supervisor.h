@@ -7,7 +7,7 @@
 #ifndef SSI_STREAMS_SUPERVISOR_H
 #define SSI_STREAMS_SUPERVISOR_H
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 #include "userland/streams/loop.h"
 
 struct supervisor {

@@ -12,8 +12,8 @@
 #include <sys/queue.h>
 #include <sys/types.h>
 
-#include "userland/lib/proto/handoff.h"
-#include "userland/lib/util/tls.h"
+#include "userland/lib/proto/relay/handoff.h"
+#include "userland/lib/util/system/tls.h"
 #include "userland/streams/ktls.h"
 #include "userland/streams/loop.h"
 

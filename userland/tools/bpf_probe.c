@@ -17,8 +17,8 @@
 #include "bpf/ports/listen_list.h"
 #include "userland/lib/kernel/lsm.h"
 #include "userland/lib/kernel/soft_dirty.h"
-#include "userland/lib/loaders/bpf_log.h"
-#include "userland/lib/loaders/light_skeleton.h"
+#include "userland/lib/bpf/bpf_log.h"
+#include "userland/lib/bpf/light_skeleton.h"
 
 #include "accept_queue.skel.h"
 #include "aio_requests.lskel.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/util/print.h"
+#include "userland/lib/util/text/print.h"
 #include "userland/tools/commands/advice.h"
 #include "userland/tools/netctl.h"
 

@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "userland/lib/util/table.h"
+#include "userland/lib/util/text/table.h"
 
 /* Exit statuses. netd uses the same codes in its error replies. */
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_NO_QUORUM = 3, EXIT_NO_NETD = 4 };

@@ -1,14 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0
-netctl_commands := $(sort $(wildcard userland/tools/commands/*.c))
-netctl_rest := userland/tools/netctl_args.c userland/tools/netctl_help.c userland/tools/netctl_talk.c \
-	userland/tools/netctl_values.c userland/tools/apply_check.c userland/tools/conf_value.c userland/tools/core_module.c \
-	userland/tools/criu_program.c userland/tools/hanging.c userland/tools/log_disk.c userland/tools/nat_rules.c userland/tools/volume_notes.c userland/tools/words.c \
-	userland/tools/top_view.c userland/tools/top_screen.c userland/tools/top_job.c $(sort $(wildcard userland/tools/service_*.c)) \
-	$(sort $(wildcard userland/tools/ipc/*.c)) $(filter-out %/rsh.c,$(sort $(wildcard userland/tools/exec/*.c)))
+netctl_srcs := $(filter-out %/netctl.c %/rsh.c %/bpf_probe.c,$(call under,userland/tools,*.c))
 NETCTL_LIBS := -lmnl -ljansson -lz -lssl -lcrypto
 
 # Build the commands as a library, so that the unit tests can link the command table.
-$(call lib,netctl,$(netctl_commands) $(netctl_rest))
+$(call lib,netctl,$(netctl_srcs))
 $(call prog,netctl,userland/tools/netctl.c,$(O)/lib/netctl.a $(O)/lib/ssi.a $(NETCTL_LIBS))
 $(call prog,ssi-rsh,userland/tools/exec/rsh.c,$(O)/lib/netctl.a $(O)/lib/ssi.a $(NETCTL_LIBS))
 $(call prog,ssi-bpf-probe,userland/tools/bpf_probe.c,$(O)/lib/ssi.a -lbpf -lelf -lz)

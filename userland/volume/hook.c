@@ -9,7 +9,7 @@
 
 #include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/kernel/cgroup_root.h"
-#include "userland/lib/proto/app_scope.h"
+#include "userland/lib/proto/formats/app_scope.h"
 #include "userland/lib/util/clock.h"
 #include "volume.h"
 

@@ -13,8 +13,8 @@
 #include "userland/lib/image/root.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/fd_path.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/system/fd_path.h"
 #include "volume.h"
 
 /* Paths are those that the application sees. */

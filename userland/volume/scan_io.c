@@ -9,7 +9,7 @@
 #include <sys/syscall.h>
 
 #include "scan.h"
-#include "userland/lib/util/write_all.h"
+#include "userland/lib/util/system/write_all.h"
 
 #define NICENESS     10
 #define DIGEST_ZEROS 2 /* the digests of all other contents are odd */

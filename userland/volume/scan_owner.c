@@ -6,7 +6,7 @@
 #include "scan.h"
 #include "userland/lib/kernel/disk_progress.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/write_all.h"
+#include "userland/lib/util/system/write_all.h"
 
 #define POLL_US	     10000
 #define LEASE_MIN_MS 2000

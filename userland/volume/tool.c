@@ -3,7 +3,7 @@
 #include <sys/mman.h>
 #include <sys/wait.h>
 
-#include "userland/lib/util/child.h"
+#include "userland/lib/util/system/child.h"
 #include "volume.h"
 
 static char last_line[256]; /* of the last program's output */

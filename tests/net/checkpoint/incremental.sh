@@ -3,7 +3,7 @@
 # Verifies incremental checkpoints into one directory. Each version stores the changes since the previous
 # one and can be restored even if other versions are deleted. A failed checkpoint leaves the application
 # running, the existing versions intact and no partial version. This test covers --data directories.
-# Incremental memory dumps need kernel support and are covered by tests/vm/increments.sh.
+# Incremental memory dumps need kernel support and are covered by tests/vm/migration/increments.sh.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 3
 cluster_vip 3

@@ -9,7 +9,7 @@ cluster_up 2
 cluster_form 2
 long_lease
 tmpdir
-cp "$TEST_TOP/tests/net/support/ipc_objects.py" "$NETDIR/share/"
+cp "$TEST_TOP/tests/net/support/state/ipc_objects.py" "$NETDIR/share/"
 
 # objects NODE: print the objects' status, without times and PIDs, and their contents.
 objects() { on "$1" python3 /share/ipc_objects.py show; }

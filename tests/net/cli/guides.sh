@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 600
 # Runs the commands of the guides for services, shadows, load balancing and data directories.
-# tests/vm/guides.sh has those that need a volume, or a server with its own user.
+# tests/vm/operation/guides.sh has those that need a volume, or a server with its own user.
 . "${TEST_TOP:?}/tests/net/support/units.sh"
 . "$TEST_TOP/tests/net/support/guides.sh"
 add_file /usr/local/bin/report 755 <<<$'#!/bin/sh\nhostname >>/share/reports; exit 3'

@@ -26,7 +26,7 @@ asked() { echo where | on client timeout 5 nc -u -w 1 $VIP 7777; }
 answers_from() { [ "$(asked)" = "$1" ]; }
 
 step "programs build against the installed header, library and .pc file"
-build n1 "$TEST_TOP/tests/net/support/api_client.c" api-client
+build n1 "$TEST_TOP/tests/net/support/clients/api_client.c" api-client
 build n1 "$TEST_TOP/docs/examples/visitor.c" visitor
 on n1 cat /usr/local/bin/visitor | on n2 sh -c 'cat >/usr/local/bin/visitor; chmod 755 /usr/local/bin/visitor'
 on n1 sh -c 'objdump -p /usr/local/lib/libnetssi.so' | has 'SONAME *libnetssi.so.1'

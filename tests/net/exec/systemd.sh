@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
 # On nodes with systemd, a remote command has its own scope. It therefore survives a restart of netd, as during an
-# upgrade of netssi with `netctl exec --rolling`. tests/vm/rolling.sh adds real reboots.
+# upgrade of netssi with `netctl exec --rolling`. tests/vm/operation/rolling.sh adds real reboots.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/systemd.sh"
 tmpdir

@@ -12,7 +12,7 @@ images_begin
 root_begin "$SHARE/root"
 ln -s usr/lib usr/lib64 "$SHARE/root"
 root_pack "$SHARE/root" "$SHARE/layout:empty"
-cp "$TEST_TOP/tests/net/support/states.py" "$SHARE"
+cp "$TEST_TOP/tests/net/support/state/states.py" "$SHARE"
 mkdir "$SHARE/states"
 
 said() { [ "$(cut -d' ' -f1 "$SHARE/states/$state.said" 2>/dev/null)" = "$1" ]; }

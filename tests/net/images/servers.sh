@@ -4,7 +4,7 @@
 # Migrate servers from a registry MIGRATIONS times each (default 6, or 100 in soak) under checking clients. The
 # registry runs on n1's loopback interface and requires a password. SERVERS selects among redis, nginx, busybox
 # and postgres.
-# The servers remain root on a host that cannot migrate other users' processes; see tests/vm/images.sh.
+# The servers remain root on a host that cannot migrate other users' processes; see tests/vm/migration/images.sh.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/images/lib.sh"

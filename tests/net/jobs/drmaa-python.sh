@@ -12,7 +12,7 @@ cluster_up
 cluster_form
 on n1 netctl set lease_ms 10000
 jobs_begin
-cp -r "${module%/*}" "$TEST_TOP/tests/net/support/drmaa_client.py" "$SHARE"
+cp -r "${module%/*}" "$TEST_TOP/tests/net/support/clients/drmaa_client.py" "$SHARE"
 client() { on n1 env -C /share PYTHONPATH=/share DRMAA_LIBRARY_PATH=/usr/local/lib/netssi-drmaa/lib/libdrmaa.so.1 "$@" </dev/null; }
 
 step "drmaa-python"

@@ -10,7 +10,7 @@ PEER=(python3 -S /var/lib/listen_peer.py)
 cluster_up
 cluster_vip
 for node in n1 n2 n3 client; do
-	on $node sh -c 'cat >/var/lib/listen_peer.py' <"$TEST_TOP/tests/net/support/listen_peer.py"
+	on $node sh -c 'cat >/var/lib/listen_peer.py' <"$TEST_TOP/tests/net/support/clients/listen_peer.py"
 done
 on n1 netctl vip add $SECOND/24 --force
 on n1 netctl vip add $SIX/64 --force

@@ -43,9 +43,9 @@ for cmd in sys.argv[1:]:
 print("\n".join(allowed))
 EOF2
 # Extract the commands from netd's source so that new ones are covered automatically.
-changes=$(sed -n 's/.*ctl_register_command([^,]*, "\([a-z-]*\)", [A-Z_| ]*CTL_ROOT.*/\1/p' "$TEST_TOP"/userland/netd/{,*/,*/*/}*.c | sort)
+changes=$(sed -n 's/.*ctl_register_command([^,]*, "\([a-z-]*\)", [A-Z_| ]*CTL_ROOT.*/\1/p' "$TEST_TOP"/userland/netd/{,*/,*/*/,*/*/*/}*.c | sort)
 questions=$(sed -n 's/.*ctl_register_command([^,]*, "\([a-z-]*\)", \(0\|CTL_MEMBER\|CTL_MEMBER | CTL_QUORUM\), .*/\1/p' \
-	"$TEST_TOP"/userland/netd/{,*/,*/*/}*.c | sort)
+	"$TEST_TOP"/userland/netd/{,*/,*/*/,*/*/*/}*.c | sort)
 # shellcheck disable=SC2086
 echo "changes:" $changes
 # shellcheck disable=SC2086

@@ -14,7 +14,7 @@ cluster_vip 2
 on n1 netctl set lease_ms 60000 # an emulated node may stall for longer than the default lease
 tmpdir
 share=$NETDIR/share
-cp "$TEST_TOP/tests/net/support/web_clients.py" "$share/"
+cp "$TEST_TOP/tests/net/support/clients/web_clients.py" "$share/"
 seq 1000 >"$share/page"
 www=www-data database=postgres unprivileged=()
 if [ -z "${OWN_USERS-}" ]; then

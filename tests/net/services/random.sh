@@ -8,4 +8,4 @@ cluster_up
 cluster_vip
 on n1 netctl set lease_ms 4000
 images_begin busybox
-CLUSTER=$CLUSTER SHARE=$SHARE python3 -u "$TEST_TOP/tests/net/support/service_model.py" "${SEED:-1}" "${COMMANDS:-$(by_size 30 300 2000)}"
+CLUSTER=$CLUSTER SHARE=$SHARE python3 -u "$TEST_TOP/tests/net/support/services/service_model.py" "${SEED:-1}" "${COMMANDS:-$(by_size 30 300 2000)}"

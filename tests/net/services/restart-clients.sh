@@ -28,7 +28,7 @@ replace() { cli SET old 1; "$@"; wait_for "a new server answers" 30 is_new; }
 refuses_nobody()
 {
 	local line results
-	coproc LOOP { on client env RATE=$RATE python3 -c "$(<"$TEST_TOP/tests/net/support/connect_loop.py")" 6379 $VIP $VIP6; }
+	coproc LOOP { on client env RATE=$RATE python3 -c "$(<"$TEST_TOP/tests/net/support/clients/connect_loop.py")" 6379 $VIP $VIP6; }
 	exec {results}<&"${LOOP[0]}"
 	read -r -t 60 line <&$results
 	"$@"

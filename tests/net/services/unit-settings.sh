@@ -97,4 +97,4 @@ while IFS=: read -r name row <&3; do
 	fi
 	[ "$name" != strict ] || check_strict
 	remove_service demo
-done 3<"$TEST_TOP/tests/net/support/unit-settings.table"
+done 3<"$TEST_TOP/tests/net/support/services/unit-settings.table"

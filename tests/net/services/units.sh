@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0
 # timeout: 600
 # Verify `netctl service add --unit`, the journal and a plain reboot on nodes that run systemd. The programs run as root,
-# because the host may not allow others to migrate; tests/vm/services.sh has Debian's packages.
+# because the host may not allow others to migrate; tests/vm/operation/services.sh has Debian's packages.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/units.sh"
 add_file /usr/local/bin/demo 755 <<'END'

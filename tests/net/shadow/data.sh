@@ -21,7 +21,7 @@ round_is_small() { on n1 supervisor-call "$1" hello | jq -e '(.ok // .).shadow.b
 part_changes()
 {
 	local copy sender
-	cp "$TEST_TOP"/tests/net/support/{data_changes,aio}.py "$NETDIR/share"
+	cp "$TEST_TOP"/tests/net/support/{services/data_changes,state/aio}.py "$NETDIR/share"
 	for app in ext4:ranges,mappings,truncations,database tmpfs:ranges,mappings,many-writes,many-names ramfs:truncations,database; do
 		step "$app"
 		kinds=${app#*:} app=${app%:*}

@@ -12,7 +12,7 @@ prepare()
 {
 	SHARE=${NETDIR:-$VMDIR}/share
 	rm -f "$SHARE/end"
-	cp "$TEST_TOP/tests/net/support/shadow_peers.py" "$SHARE"
+	cp "$TEST_TOP/tests/net/support/memory/shadow_peers.py" "$SHARE"
 	on n1 netctl set shadow_freeze_percent 50
 }
 

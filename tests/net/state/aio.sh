@@ -86,7 +86,7 @@ run_load 8 $((MOVES / 10 + 5))
 step "a request that a hanging disk does not finish keeps the application where it is"
 on n1 sh -ec 'mkdir /mnt/upper; truncate -s 40M /mnt/ext4/upper; mkfs.ext4 -q -O ^has_journal /mnt/ext4/upper
 	mount -o loop,noatime,noinit_itable /mnt/ext4/upper /mnt/upper'
-cp "$TEST_TOP"/tests/net/support/{aio,late_requests}.py "$NETDIR/share/"
+cp "$TEST_TOP"/tests/net/support/state/{aio,late_requests}.py "$NETDIR/share/"
 app=waits
 on n1 ssi-run --detach --name $app python3 -uc 'import os, signal, sys; sys.path.append("/share"); import aio
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])

@@ -7,7 +7,7 @@ cluster_up 2
 cluster_vip 2
 long_lease
 tmpdir
-cp "$TEST_TOP/tests/net/support/attributes.py" "$NETDIR/share/"
+cp "$TEST_TOP/tests/net/support/state/attributes.py" "$NETDIR/share/"
 DIR=$NETDIR/share
 
 said() { [ "$(cut -d' ' -f1 "$DIR/$case.said" 2>/dev/null)" = "$1" ]; }

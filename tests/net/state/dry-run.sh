@@ -9,7 +9,7 @@ cluster_up 2
 cluster_vip 2
 long_lease
 tmpdir
-cp "$TEST_TOP"/tests/net/support/{obstacles,aio}.py "$NETDIR/share/"
+cp "$TEST_TOP"/tests/net/support/state/{obstacles,aio}.py "$NETDIR/share/"
 
 # ---- The nodes' part of a case: before_CASE precedes the start, after_CASE follows it, and remedy_CASE ends it.
 
@@ -241,7 +241,7 @@ while read -r -u 3 line; do
 	try 3<&- &
 	wait $! || failed+=" $name"
 	on n1 netctl signal "$name" KILL >/dev/null 2>&1 || :
-done 3<"$TEST_TOP/tests/net/support/obstacles.table"
+done 3<"$TEST_TOP/tests/net/support/state/obstacles.table"
 [ -z "$failed" ] || fail "these cases failed:$failed"
 # A retry would hide a disagreement that occurs only at times.
 ! grep -h 'cannot dump the application' "$NETDIR"/log/n*/netd.log || fail "a dump failed after a successful check"

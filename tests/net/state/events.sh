@@ -9,7 +9,7 @@ long_lease
 on n1 netctl set pause_ms 600000 >/dev/null # an emulated guest needs minutes to write a checkpoint to /share
 [ -z "${BALLAST_MB-}" ] || on n1 netctl set memory criu >/dev/null
 tmpdir
-on n1 sh -c 'cat >/share/events.py' <"$TEST_TOP/tests/net/support/events.py"
+on n1 sh -c 'cat >/share/events.py' <"$TEST_TOP/tests/net/support/state/events.py"
 
 round=1
 ready() { on n1 netctl logs events | has "^ready $round\$"; }

@@ -7,7 +7,7 @@
 cluster_up
 cluster_vip
 tmpdir
-cp "$TEST_TOP/tests/net/support/shapes.py" "$NETDIR/share/"
+cp "$TEST_TOP/tests/net/support/memory/shapes.py" "$NETDIR/share/"
 # netssi must ignore the administrator's CRIU configuration.
 for n in n1 n2 n3; do
 	on $n sh -c 'mkdir -p /etc/criu; echo "work-dir /var/log/criu" >/etc/criu/default.conf'

@@ -119,5 +119,5 @@ while read -r -u 3 line; do
 	done
 	on n1 netctl signal "$name" KILL >/dev/null 2>&1 || :
 	wait_for "stress-ng exits" 10 gone
-done 3<"$TEST_TOP/tests/net/support/stress-ng.table"
+done 3<"$TEST_TOP/tests/net/support/state/stress-ng.table"
 [ -z "$failed" ] || fail "these stressors failed:$failed"

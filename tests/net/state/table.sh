@@ -12,7 +12,7 @@ cluster_up
 cluster_vip
 long_lease
 tmpdir
-cp "$TEST_TOP/tests/net/support/states.py" "$NETDIR/share/"
+cp "$TEST_TOP/tests/net/support/state/states.py" "$NETDIR/share/"
 DIR=$NETDIR/share/states
 mkdir "$DIR"
 
@@ -146,7 +146,7 @@ while IFS='!' read -r words reason again <&3; do
 	rc=$?
 	set -e
 	[ $rc = 0 ] || failed+=("${words[*]}")
-done 3<"$TEST_TOP/tests/net/support/states.table"
+done 3<"$TEST_TOP/tests/net/support/state/states.table"
 [ ${#failed[@]} = 0 ] || fail "${#failed[@]} states: $(printf '%s; ' "${failed[@]}")"
 
 [ -z "${STATES-}${FORKED-}" ] || exit 0

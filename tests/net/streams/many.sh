@@ -10,7 +10,7 @@ many() # KIND N
 {
 	step "$1: $2 connections"
 	mkdir "$TMP/$1"
-	python3 "$TEST_TOP/tests/net/support/$1_many.py" "$TEST_O/bin/ssi-streams" "$TMP/$1" "$2" | tee "$TMP/measured"
+	python3 "$TEST_TOP/tests/net/support/relay/$1_many.py" "$TEST_O/bin/ssi-streams" "$TMP/$1" "$2" | tee "$TMP/measured"
 	[ "$(value bytes_each)" -lt 2048 ] || fail "an idle connection has $(value bytes_each) bytes"
 	[ "$(value round_trips)" -gt 0 ] || fail "the active connection is not relayed"
 }

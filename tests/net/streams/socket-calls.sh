@@ -7,7 +7,7 @@ cluster_up
 streams_follow
 cluster_vip
 tmpdir
-cp "$TEST_TOP/tests/net/support/pairs.py" "$NETDIR/share/"
+cp "$TEST_TOP/tests/net/support/relay/pairs.py" "$NETDIR/share/"
 declare -A why
 kinds() { local k; for k; do case $k in all) echo stream packet datagram tcp ;; unix) echo stream packet datagram ;; *) echo "$k" ;; esac; done; }
 
@@ -26,7 +26,7 @@ pair() # GROUP NAME KIND ADDRESS
 }
 
 step "connect the socket pairs and migrate the application"
-mapfile -t lines < <(sed 's/#.*//' "$TEST_TOP/tests/net/support/pairs.table")
+mapfile -t lines < <(sed 's/#.*//' "$TEST_TOP/tests/net/support/relay/pairs.table")
 n=0
 for line in "${lines[@]}"; do
 	[[ $line = case\ * ]] || continue

@@ -61,7 +61,7 @@ step "a UDP server owes a reply, and has been on a node that reserves the client
 start_pair udp 5303 owed
 move owed-client n3
 # n3 remembers the arrival for a fixed time, and no command shows that entry.
-sleep "$(awk '$2 == "LATE_MS" { print $3 / 1000 + 0.5 }' "$TEST_TOP/userland/streams/loopback/datagrams.c")"
+sleep "$(awk '$2 == "LATE_MS" { print $3 / 1000 + 0.5 }' "$TEST_TOP/userland/streams/loopback/udp/datagrams.c")"
 move other n3
 move other n2
 move owed-server n2

@@ -170,7 +170,7 @@ calls_compare()
 	calls_start cluster-a on n1 ssi-run --calls all --name a "$program"
 	calls_start cluster-b on n2 ssi-run --calls all --name b "$program"
 	printf '%-40s %-14s %-14s %s\n' call "one machine" cluster "why it differs"
-	mapfile -t lines <"$TEST_TOP/tests/net/support/calls.table"
+	mapfile -t lines <"$TEST_TOP/tests/net/support/state/calls.table"
 	for line in "${lines[@]}"; do
 		read -r -a words <<<"$line"
 		case ${words[0]-} in

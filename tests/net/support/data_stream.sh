@@ -9,8 +9,8 @@ data_stream_begin()
 {
 	local node
 	for node in n1 n2; do
-		on $node sh -c 'cat >/var/tmp/changes.py' <"$TEST_TOP/tests/net/support/data_changes.py"
-		on $node sh -c 'cat >/var/tmp/aio.py' <"$TEST_TOP/tests/net/support/aio.py"
+		on $node sh -c 'cat >/var/tmp/changes.py' <"$TEST_TOP/tests/net/support/services/data_changes.py"
+		on $node sh -c 'cat >/var/tmp/aio.py' <"$TEST_TOP/tests/net/support/state/aio.py"
 		# shellcheck disable=SC2016
 		gate_criu $node '[ "$2" = swrk ] && (for round in /run/netssi/images/*/[0-9]*/; do
 			[ ! -d "$round" ] || [ -e "$round/inventory.img" ] || exit 1; done)'

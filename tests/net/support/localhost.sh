@@ -12,7 +12,7 @@
 #
 # The application understands `ask new NAME...` (connect, print the answers and close), `ask hold NAME...`
 # (the same, but keep the connections or use those already kept) and `ask drop NAME...` (close them).
-cp "$TEST_TOP/tests/net/support/localhost.py" "$NETDIR/share/"
+cp "$TEST_TOP/tests/net/support/relay/localhost.py" "$NETDIR/share/"
 
 reach() { on "$1" python3 /share/localhost.py reach "${@:2}"; }
 reaches() { [ "$(reach "$1" "${@:3}")" = "$2" ]; }

@@ -25,7 +25,7 @@ ports_up()
 	cluster_form
 	on n1 netctl vip add $VIP/24 "$@"
 	on n1 netctl vip add $VIP6/64 "$@"
-	cp "$TEST_TOP"/tests/net/support/port_{probe,server}.py "$NETDIR/share"
+	cp "$TEST_TOP"/tests/net/support/clients/port_{probe,server}.py "$NETDIR/share"
 	for node in n1 n2 n3; do
 		on $node sysctl -qw net.ipv4.icmp_ratemask=0 net.ipv6.icmp.ratelimit=0
 		node_of_mac[$(on $node ip -j link show eth0 | jq -r '.[0].address')]=$node

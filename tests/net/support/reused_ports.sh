@@ -15,7 +15,7 @@ reuse_cluster()
 	cluster_up
 	cluster_form
 	tmpdir
-	cp "$TEST_TOP/tests/net/support/reused_ports.py" "$NETDIR/share"
+	cp "$TEST_TOP/tests/net/support/clients/reused_ports.py" "$NETDIR/share"
 	on n1 netctl vip add $VIP/24 --mode "$1"
 	on n1 netctl vip add $VIP6/64 --mode "$1"
 	for node in n1 n2 n3; do wait_get $node vips 'map(.state) | join(" ")' "up up" 20; done

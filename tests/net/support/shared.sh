@@ -11,7 +11,7 @@
 #   power_cut NODE                   cut the power and print the Unix time just before
 #   served_soon_after_cut NODE       cut the power and check that new TCP and UDP clients are served
 #                                    within 300 ms
-cp "$TEST_TOP"/tests/net/support/shared_{server,client}.py "$NETDIR/share"
+cp "$TEST_TOP"/tests/net/support/clients/shared_{server,client}.py "$NETDIR/share"
 coproc CLIENTS { on client env CALLERS="${CALLERS:-10}" SLOW="${SLOW:-1}" python3 /share/shared_client.py; }
 exec {to_clients}>&"${CLIENTS[1]}" {from_clients}<&"${CLIENTS[0]}" # copies that also work in pipelines
 

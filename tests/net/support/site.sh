@@ -38,7 +38,7 @@ site_up()
 	cluster_up "$@"
 	_site_nodes=${1:-${NODES:-3}}
 	on n1 test -e /proc/sys/net/netfilter/nf_conntrack_count || skip nf_conntrack
-	cp "$TEST_TOP/tests/net/support/site_traffic.py" "$NETDIR/share"
+	cp "$TEST_TOP/tests/net/support/clients/site_traffic.py" "$NETDIR/share"
 	# shellcheck disable=SC2016
 	cluster segment bash -ec 'for r in r1 r2; do
 		ip link add v$r type veth peer name lan$r netns "$(cat /mnt/client/init)"

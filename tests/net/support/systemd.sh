@@ -8,7 +8,7 @@ systemd_up()
 {
 	local i
 	export NETD=0 INIT=/usr/local/libexec/systemd-init LAYER=$TEST_O/net/$TEST_NAME.layer
-	install -D "$TEST_TOP/tests/net/support/systemd-init" "$LAYER$INIT"
+	install -D "$TEST_TOP/tests/net/support/harness/systemd-init" "$LAYER$INIT"
 	cluster_up "$1"
 	for ((i = 1; i <= $1; i++)); do
 		booted "n$i"

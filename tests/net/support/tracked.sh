@@ -40,7 +40,7 @@ tracked_cluster()
 	cluster_vip
 	long_lease
 	tmpdir
-	cp "$TEST_TOP/tests/net/support/tracked.py" "$NETDIR/share"
+	cp "$TEST_TOP/tests/net/support/clients/tracked.py" "$NETDIR/share"
 	on n1 netctl vip add $VIP6/64
 }
 

@@ -10,8 +10,8 @@ rm -rf "$own_layer"
 
 # add_file PATH [MODE]: put standard input on every node.
 add_file() { install -D -m "${2:-644}" /dev/stdin "$own_layer$1"; }
-add_file $INIT 755 <"$TEST_TOP/tests/net/support/systemd-init"
-add_file /usr/local/bin/describe-process 755 <"$TEST_TOP/tests/net/support/describe_process.py"
+add_file $INIT 755 <"$TEST_TOP/tests/net/support/harness/systemd-init"
+add_file /usr/local/bin/describe-process 755 <"$TEST_TOP/tests/net/support/state/describe_process.py"
 
 systemd_cluster()
 {

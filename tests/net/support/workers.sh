@@ -13,7 +13,7 @@ workers_begin()
 	here=n1 there=n2
 }
 
-workers_install() { cp "$TEST_TOP"/tests/net/support/workers{,_client}.py "$NETDIR/share/"; }
+workers_install() { cp "$TEST_TOP"/tests/net/support/memory/workers{,_client}.py "$NETDIR/share/"; }
 
 workers_connect()
 {

@@ -15,7 +15,7 @@ ln -s ../../sbin/netd "$STAGE/usr/local/sbin/netd"
 
 # This library stands for every kind of module. It ends a bundled program that loads it.
 module=/usr/lib/$(gcc -dumpmachine)/libnss_demo.so.2
-gcc -D_GNU_SOURCE -shared -fPIC -o "$STAGE$module" "$TEST_TOP/tests/net/support/host_module.c"
+gcc -D_GNU_SOURCE -shared -fPIC -o "$STAGE$module" "$TEST_TOP/tests/net/support/harness/host_module.c"
 for copy in "$STAGE"/{usr/lib/criu/plugin.so,opt/libs/{libcrypto.so.3,libjansson.so.4,libz.so.1}} "$libs/gconv/UTF-16.so"; do
 	cp "$STAGE$module" "$copy"
 done

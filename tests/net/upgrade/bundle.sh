@@ -14,7 +14,7 @@ fi
 tmpdir
 layer rpm
 export NETD=0 INIT=/usr/local/libexec/systemd-init STAGE=$TEST_O/net/$TEST_NAME.stage
-install -D "$TEST_TOP/tests/net/support/systemd-init" "$STAGE$INIT"
+install -D "$TEST_TOP/tests/net/support/harness/systemd-init" "$STAGE$INIT"
 
 # The rpm database of a Debian system is empty, so the dependencies cannot be checked.
 declare -A install=(

@@ -7,7 +7,7 @@
 start_with_release released
 cluster_up
 tmpdir
-cp "$TEST_TOP/tests/net/support/route_probe.py" "$NETDIR/share"
+cp "$TEST_TOP/tests/net/support/clients/route_probe.py" "$NETDIR/share"
 on n2 sh -ec 'ip route add default via 10.77.0.250; ip route add default via fd77::250'
 cluster_vip
 long_lease

@@ -9,7 +9,7 @@
 # shellcheck disable=SC2086
 parts ${SUITES:-vip/repair vip/cannot-expose ports/ephemeral ports/migrated-ephemeral vip/mtu vip/firewall ports/redis balancing/basic balancing/manual-backends
 	balancing/migrate-backend ports/socket-calls ports/loopback-listener ports/pin-host-server ports/closed-listener ports/listen-race ports/start-under-clients ports/pin-ranges membership/netd-restart membership/node-failure membership/cleanup migration/basic
-	migration/faults migration/udp migration/outgoing migration/ipv6 migration/drain checkpoint/basic state/closed-connections state/queued-data}
+	migration-faults/faults connections/udp connections/outgoing connections/ipv6 migration/drain checkpoint/basic connections/closed-connections connections/queued-data}
 for test in "${PARTS[@]}"; do
 	step "$test"
 	FULL='' FLOOD=0 TEST_VARIANT=director "$TEST_TOP/tests/net/$test.sh"

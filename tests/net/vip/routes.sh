@@ -7,7 +7,7 @@
 . "${TEST_TOP:?}/tests/net/support/networks.sh"
 cluster_up 1
 tmpdir
-cp "$TEST_TOP/tests/net/support/route_probe.py" "$NETDIR/share"
+cp "$TEST_TOP/tests/net/support/clients/route_probe.py" "$NETDIR/share"
 
 # router NODE NUMBER NETWORK: configure the namespace rNUMBER, whose interface is `lan`.
 router()

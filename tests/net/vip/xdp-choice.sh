@@ -5,7 +5,7 @@
 # `xdp = on` forces it, and that LRO is off only while a director needs that.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up
-cc -shared -fPIC -o "$NETDIR/share/fake_driver.so" "$TEST_TOP/tests/net/support/fake_driver.c"
+cc -shared -fPIC -o "$NETDIR/share/fake_driver.so" "$TEST_TOP/tests/net/support/harness/fake_driver.c"
 on n2 sh -c 'mkdir /run/nic; echo mlx5_core >/run/nic/driver; echo /share/fake_driver.so >/etc/ld.so.preload'
 on n3 sh -c 'echo "xdp = on" >>/etc/netssi/netd.conf'
 for node in n2 n3; do

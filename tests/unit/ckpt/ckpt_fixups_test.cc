@@ -14,7 +14,7 @@
 
 extern "C" {
 #include "ckpt/criu/fixups.h"
-#include "ckpt/memory/layout.h"
+#include "ckpt/memory/target/layout.h"
 #include "ckpt/task/tasks.h"
 }
 

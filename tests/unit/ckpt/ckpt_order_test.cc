@@ -24,9 +24,9 @@ extern "C" {
 #include "ckpt/files/paths.h"
 #include "ckpt/processes.h"
 #include "ckpt/proc/namespaces.h"
-#include "ckpt/sockets/windows.h"
+#include "ckpt/sockets/inet/windows.h"
 #include "ckpt/workers/workers.h"
-#include "userland/lib/loaders/lo_block.h"
+#include "userland/lib/bpf/network/lo_block.h"
 }
 
 static std::vector<std::string> done;

@@ -12,7 +12,7 @@
 
 extern "C" {
 #include "ckpt/external/pipes.h"
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 }
 
 #define KIND_FILES  0x56303138

@@ -13,7 +13,7 @@
 extern "C" {
 #include "ckpt/images/checkpoints.h"
 #include "ckpt/images/images.h"
-#include "userland/lib/proto/manifest.h"
+#include "userland/lib/proto/formats/manifest.h"
 }
 
 class Kept : public ::testing::Test {

@@ -18,7 +18,7 @@ extern "C" {
 #include "ckpt/datadir/data_int.h"
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/data_place.h"
-#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
 }
 
 static std::string content(const std::string &path)

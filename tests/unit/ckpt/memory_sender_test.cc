@@ -5,7 +5,7 @@
 #include <utility>
 
 extern "C" {
-#include "ckpt/memory/sender.h"
+#include "ckpt/memory/source/sender.h"
 
 static int waits;
 

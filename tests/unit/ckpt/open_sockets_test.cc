@@ -19,7 +19,7 @@
 #include <string>
 
 extern "C" {
-#include "userland/lib/loaders/open_sockets.h"
+#include "userland/lib/bpf/inspect/open_sockets.h"
 }
 
 namespace {

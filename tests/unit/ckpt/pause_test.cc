@@ -7,7 +7,7 @@
 #include <thread>
 
 extern "C" {
-#include "ckpt/memory/pause.h"
+#include "ckpt/memory/source/pause.h"
 
 void ckpt_events_before_round(void)
 {

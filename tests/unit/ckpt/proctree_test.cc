@@ -14,7 +14,7 @@
 #include "tests/unit/ckpt/criu_images.h"
 
 extern "C" {
-#include "ckpt/check/proctree.h"
+#include "ckpt/check/verify/proctree.h"
 #include "ckpt/error.h"
 }
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 extern "C" {
-#include "ckpt/memory/protect.h"
+#include "ckpt/memory/source/protect.h"
 #include "userland/lib/kernel/write_tracking.h"
 
 static std::function<void()> before_register, after_query;

@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 extern "C" {
-#include "userland/lib/proto/supervisor.h"
-#include "userland/run/base/loop.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
+#include "userland/run/system/loop.h"
 #include "userland/run/stdio/relay.h"
 }
 

@@ -18,8 +18,8 @@
 
 extern "C" {
 #include "ckpt/task/state.h"
-#include "userland/lib/loaders/kept_programs.h"
-#include "userland/lib/loaders/task_state.h"
+#include "userland/lib/bpf/kept_programs.h"
+#include "userland/lib/bpf/inspect/task_state.h"
 }
 
 namespace {

@@ -6,7 +6,7 @@
 
 extern "C" {
 #include "ckpt/events/preload.h"
-#include "ckpt/preload/tracee.h"
+#include "ckpt/preload/tasks/tracee.h"
 
 void blocked_syscall_save_for_thread(pid_t)
 {

@@ -4,7 +4,7 @@
 #include <sys/mman.h>
 
 extern "C" {
-#include "ckpt/workers/frames.h"
+#include "ckpt/workers/source/frames.h"
 }
 
 static const uint64_t PRESENT = 1ULL << 63, SWAPPED = 1ULL << 62, EXCLUSIVE = 1ULL << 56;

@@ -17,8 +17,8 @@
 #include <vector>
 
 extern "C" {
-#include "userland/lib/util/jsonline.h"
-#include "userland/lib/util/print.h"
+#include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/util/text/print.h"
 #include "userland/tools/netctl.h"
 }
 

@@ -18,7 +18,7 @@
 #include <vector>
 
 extern "C" {
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/netd/ctl/ctl.h"
 }
 

@@ -16,7 +16,7 @@
 #include <vector>
 
 extern "C" {
-#include "userland/netd/host/store/digest.h"
+#include "userland/netd/system/store/digest.h"
 }
 
 #define OF_ABC	   "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"

@@ -25,8 +25,8 @@
 #include <vector>
 
 extern "C" {
-#include "userland/netd/host/store/file_store.h"
-#include "userland/netd/host/store/file_users.h"
+#include "userland/netd/system/store/file_store.h"
+#include "userland/netd/system/store/file_users.h"
 }
 
 #define LIBRARY "/usr/lib/x86_64-linux-gnu/libc.so.6"

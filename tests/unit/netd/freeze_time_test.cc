@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 extern "C" {
-#include "userland/netd/moves/estimate/freeze_time.h"
+#include "userland/netd/migration/estimate/freeze_time.h"
 }
 
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 extern "C" {
-#include "userland/netd/moves/source/move_converge.h"
+#include "userland/netd/migration/source/move_converge.h"
 }
 
 namespace {

@@ -12,7 +12,7 @@
 #include <tuple>
 
 extern "C" {
-#include "userland/netd/moves/move_decide.h"
+#include "userland/netd/migration/move_decide.h"
 }
 
 namespace {

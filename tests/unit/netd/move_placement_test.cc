@@ -4,7 +4,7 @@
 #include <string>
 
 extern "C" {
-#include "userland/netd/moves/check/move_placement.h"
+#include "userland/netd/migration/check/move_placement.h"
 }
 
 static std::string notes(const char *used, const char *online)

@@ -11,8 +11,8 @@
 #include <vector>
 
 extern "C" {
-#include "userland/netd/moves/move_memory.h"
-#include "userland/netd/moves/source/move_source.h"
+#include "userland/netd/migration/source/methods/move_memory.h"
+#include "userland/netd/migration/source/move_source.h"
 }
 
 namespace {

@@ -11,10 +11,10 @@
 #include <vector>
 
 extern "C" {
-#include "userland/lib/util/print.h"
+#include "userland/lib/util/text/print.h"
 #include "userland/run/app/options/health_spec.h"
-#include "userland/tools/top_view.h"
-#include "userland/tools/words.h"
+#include "userland/tools/top/top_view.h"
+#include "userland/tools/cli/words.h"
 }
 
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 extern "C" {
-#include "userland/netd/place/plan.h"
+#include "userland/netd/placement/planner/plan.h"
 }
 
 namespace {

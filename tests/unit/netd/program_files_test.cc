@@ -21,7 +21,7 @@
 #include <vector>
 
 extern "C" {
-#include "userland/netd/host/store/program_files.h"
+#include "userland/netd/system/store/program_files.h"
 }
 
 using std::string;

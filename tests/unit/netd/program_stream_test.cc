@@ -17,8 +17,8 @@
 #include <vector>
 
 extern "C" {
-#include "userland/netd/moves/program/program_stream.h"
-#include "userland/netd/host/store/file_store.h"
+#include "userland/netd/migration/program/program_stream.h"
+#include "userland/netd/system/store/file_store.h"
 }
 
 #define LIBRARY "/usr/lib/libx.so"

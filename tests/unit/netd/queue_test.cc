@@ -7,7 +7,7 @@
 #include <vector>
 
 extern "C" {
-#include "userland/netd/place/backlog.h"
+#include "userland/netd/placement/jobs/backlog.h"
 }
 
 class Queue : public testing::Test {

@@ -12,8 +12,8 @@
 #include <vector>
 
 extern "C" {
-#include "userland/netd/apps/supervisors.h"
-#include "userland/netd/apps/steps.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/netd/apps/operations/steps.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 }

@@ -17,8 +17,8 @@
 #include "tests/unit/steer/steer_vectors.h"
 
 extern "C" {
-#include "userland/netd/host/bpf/dip_groups.h"
-#include "userland/netd/sets/port_ring.h"
+#include "userland/netd/system/bpf/dip_groups.h"
+#include "userland/netd/tables/records/port_ring.h"
 }
 
 namespace {

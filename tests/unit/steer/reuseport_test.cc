@@ -17,7 +17,7 @@
 #include <string>
 
 extern "C" {
-#include "userland/lib/loaders/reuseport.h"
+#include "userland/lib/bpf/network/reuseport.h"
 }
 
 #ifndef SO_REUSEPORT

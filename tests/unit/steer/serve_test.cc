@@ -7,7 +7,7 @@
 #include <vector>
 
 extern "C" {
-#include "userland/netd/datapath/serve_rules.h"
+#include "userland/netd/datapath/serve/serve_rules.h"
 }
 
 struct Nodes : std::vector<serve_node> {

@@ -24,7 +24,7 @@
 #include <string>
 #include <vector>
 
-#include "userland/netd/host/bpf/dip_bpf.h"
+#include "userland/netd/system/bpf/dip_bpf.h"
 
 #ifndef SO_NETNS_COOKIE
 #define SO_NETNS_COOKIE 71

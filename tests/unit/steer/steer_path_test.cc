@@ -29,7 +29,7 @@
 #include <vector>
 
 #include "tests/unit/steer/steer_vectors.h"
-#include "userland/netd/host/bpf/dip_bpf.h"
+#include "userland/netd/system/bpf/dip_bpf.h"
 
 using namespace steer;
 

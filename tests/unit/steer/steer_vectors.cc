@@ -13,7 +13,7 @@
 
 #include <ssi/dip_parse.h>
 
-#include "userland/netd/host/bpf/dip_groups.h"
+#include "userland/netd/system/bpf/dip_groups.h"
 
 namespace steer {
 

@@ -13,8 +13,8 @@
 
 #include <ssi/dip_steer.h>
 
-#include "userland/netd/host/bpf/dip_nets.h"
-#include "userland/netd/host/bpf/dip_tables.h"
+#include "userland/netd/system/bpf/dip_nets.h"
+#include "userland/netd/system/bpf/dip_tables.h"
 
 namespace steer {
 

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 extern "C" {
-#include "userland/netd/datapath/xdp_rules.h"
+#include "userland/netd/datapath/vips/xdp_rules.h"
 }
 
 static xdp_facts flooded(const char *setting, const char *driver)

@@ -14,13 +14,13 @@
 
 extern "C" {
 #include "bpf/loopback/loopback_call.h"
-#include "userland/streams/loopback/redirect.h"
+#include "userland/streams/loopback/link/redirect.h"
 #include "userland/streams/protocol/datagram.h"
-#include "userland/streams/loopback/end_rules.h"
+#include "userland/streams/loopback/state/end_rules.h"
 #include "userland/streams/protocol/packet_frame.h"
-#include "userland/streams/loopback/split.h"
-#include "userland/streams/loopback/split_list.h"
-#include "userland/streams/loopback/tunnel.h"
+#include "userland/streams/loopback/tcp/split.h"
+#include "userland/streams/loopback/state/split_list.h"
+#include "userland/streams/loopback/link/tunnel.h"
 }
 
 static std::set<std::string> taken; /* flows diverted from lo */

@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 extern "C" {
-#include "userland/lib/loaders/empty_messages.h"
+#include "userland/lib/bpf/inspect/empty_messages.h"
 #include "userland/streams/protocol/messages.h"
-#include "userland/streams/unix/unix_io.h"
+#include "userland/streams/unix/io/unix_io.h"
 
 /* Stub: the real function queries the kernel, which requires root. */
 int empty_messages(int, uint32_t *, size_t, uint32_t *)

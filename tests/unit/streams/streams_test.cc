@@ -11,7 +11,7 @@
 
 extern "C" {
 #include "userland/streams/protocol/frame.h"
-#include "userland/streams/unix/endpoint_rules.h"
+#include "userland/streams/unix/io/endpoint_rules.h"
 #include "userland/streams/protocol/map.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/protocol/saved_state.h"

@@ -4,5 +4,5 @@ $(call prog_static,carrier-try,$(sort $(wildcard tests/vm/carrier/*.c)),-lpthrea
 VM_TESTS += tests/vm/carrier/carrier.sh
 DEBUG_TESTS += tests/vm/carrier/carrier.sh
 $(call prog_static,carried-talk,tests/vm/support/carried_talk.c \
-	tests/vm/support/carried_played.c,$(O)/obj/userland/lib/proto/handoff.o -lpthread)
+	tests/vm/support/carried_played.c,$(O)/obj/userland/lib/proto/relay/handoff.o -lpthread)
 FULL_VM_TESTS += tests/vm/carrier/carried.sh tests/vm/carrier/streams-suites.sh

@@ -7,7 +7,7 @@
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 NETDIR=$VMDIR
-parts streams/socket-calls streams/pipes
+parts streams/socket-calls relay-unix/pipes
 
 for test in "${PARTS[@]}"; do
 	step "$test"

@@ -9,7 +9,7 @@ $(O)/tests/$1: $(call objs,asan,$2 tests/unit/steer/steer_vectors.cc) $(O)/asan/
 	@mkdir -p $$(@D)
 	$$(Q)$$(CXX) $$(LDFLAGS) $$(SANITIZE) -o $$@ $$^ -lgtest -lgtest_main -lpthread -lbpf -lelf -lz -lmnl
 endef
-dip_verdicts := $(addprefix tests/vm/dip/,rig.cc verdicts_test.cc sockets_test.cc) userland/netd/host/sockdiag.c
+dip_verdicts := $(addprefix tests/vm/dip/,rig.cc verdicts_test.cc sockets_test.cc) userland/netd/system/net/sockdiag.c
 $(eval $(call dip_test,dip_verdicts_test,$(dip_verdicts)))
 $(eval $(call dip_test,dip_module_test,$(dip_verdicts) tests/vm/dip/module_test.cc))
 $(eval $(call dip_test,dip_target_test,$(addprefix tests/vm/dip/,rig.cc target_test.cc)))

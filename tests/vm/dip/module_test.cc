@@ -22,7 +22,7 @@
 
 #include "tests/vm/dip/rig.h"
 #include "userland/lib/kernel/net/nl.h"
-#include "userland/netd/host/bpf/dip_bpf_int.h"
+#include "userland/netd/system/bpf/dip_bpf_int.h"
 extern "C" {
 #include "userland/lib/kernel/net/genl.h"
 }

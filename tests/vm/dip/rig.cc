@@ -16,7 +16,7 @@
 #include <cstring>
 #include <stdexcept>
 
-#include "userland/netd/host/bpf/dip_bpf_int.h"
+#include "userland/netd/system/bpf/dip_bpf_int.h"
 
 namespace dip_rig {
 

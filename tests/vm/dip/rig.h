@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "tests/unit/steer/steer_vectors.h"
-#include "userland/netd/host/bpf/dip_module.h"
+#include "userland/netd/system/bpf/dip_module.h"
 
 namespace dip_rig {
 

@@ -19,7 +19,7 @@
 #include "tests/vm/dip/rig.h"
 
 extern "C" {
-#include "userland/netd/host/sockdiag.h"
+#include "userland/netd/system/net/sockdiag.h"
 }
 
 using namespace dip_rig;

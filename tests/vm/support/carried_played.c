@@ -25,9 +25,9 @@
 #include <unistd.h>
 
 #include "carried_talk.h"
-#include "userland/lib/util/fdpass.h"
-#include "userland/lib/proto/handoff.h"
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/util/system/fdpass.h"
+#include "userland/lib/proto/relay/handoff.h"
+#include "userland/lib/proto/relay/streams.h"
 
 #define PATIENCE_S 600 /* on a debug kernel, ssi-streams takes minutes to load its BPF programs */
 #define BEYOND	   (3 * SSI_CARRIER_WINDOW) /* more than can be in flight */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Measures the cost of exporting and importing a connection with ssi_core, compared with the TCP_REPAIR
- * calls that CRIU makes. tests/bench/migrate parses the output.
+ * calls that CRIU makes. tests/bench/migration/migrate parses the output.
  */
 #include <ctime>
 

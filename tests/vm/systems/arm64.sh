@@ -25,7 +25,7 @@ basic() { COUNT_INTERVAL_MS=2000 net_test migration/basic; }
 table()
 {
 	local all
-	all=$(sed -n '/^\(\* \)\?shared-.*!/d; s/^[*-] //; s/^\([a-z][^ ]*\).*/\1/p' "$TEST_TOP/tests/net/support/states.table" | xargs)
+	all=$(sed -n '/^\(\* \)\?shared-.*!/d; s/^[*-] //; s/^\([a-z][^ ]*\).*/\1/p' "$TEST_TOP/tests/net/support/state/states.table" | xargs)
 	STATES=${STATES-$(by_size 'many mounts' 'many more rest mounts' "$all")} net_test state/table
 }
 

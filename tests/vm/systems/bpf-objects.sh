@@ -5,7 +5,7 @@
 # Loads every BPF object on Linux 6.12, on Linux 6.1 and on the backports kernel.
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
-. "$TEST_TOP/tests/vm/backport.sh"
+. "$TEST_TOP/tests/vm/systems/backport.sh"
 objects=$({ echo dip; sed -n 's|.*bpf_obj,.*/\(.*\)\.bpf\.c)|\1|p' "$TEST_TOP/bpf/build.mk"; } | sort)
 
 # loads_all_but REGEX

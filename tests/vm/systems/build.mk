@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: GPL-2.0
-FULL_VM_TESTS += $(sort $(wildcard tests/vm/systems/*.sh))
+FULL_VM_TESTS += $(filter-out %/backport.sh,$(sort $(wildcard tests/vm/systems/*.sh)))

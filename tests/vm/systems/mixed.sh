@@ -6,7 +6,7 @@
 CLUSTER=$TEST_TOP/tests/vm/cluster
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/packages.sh"
-. "$TEST_TOP/tests/vm/backport.sh"
+. "$TEST_TOP/tests/vm/systems/backport.sh"
 packages netssi
 make_packages bundle
 fetch_oldest_kernel

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/proto/supervisor.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
+#include "userland/lib/util/system/dirs.h"
 
 bool data_dirs_overlap(const char *a, const char *b)
 {

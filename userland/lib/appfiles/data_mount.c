@@ -5,7 +5,7 @@
 #include <linux/limits.h>
 #include <sys/xattr.h>
 
-#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/util/cleanup.h"
 
 #define COPY_ID	   "trusted.netssi.copy"

@@ -11,7 +11,7 @@
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 #include "userland/lib/kernel/running_fds.h"
 
 #define LINK_SIZE 96 /* for a path below /proc/PID */

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/fd_path.h"
+#include "userland/lib/util/system/fd_path.h"
 
 bool file_lock_parse(const char *line, struct file_lock *l)
 {

@@ -14,10 +14,10 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/copy_range.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/copy_range.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/util/system/safe_path.h"
 
 #define SECOND	 1000000000
 #define TRIES	 200

@@ -17,7 +17,7 @@
 #include <sys/xattr.h>
 #include <time.h>
 
-#include "userland/lib/util/fd_path.h"
+#include "userland/lib/util/system/fd_path.h"
 
 #define MADE_MARK     "trusted.netssi.made"
 #define MADE_MARK_MAX 80

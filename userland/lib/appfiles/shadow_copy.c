@@ -5,10 +5,10 @@
 #include <sys/stat.h>
 
 #include "userland/lib/appfiles/data_place.h"
-#include "userland/lib/proto/layer_path.h"
+#include "userland/lib/proto/formats/layer_path.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/write_all.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/system/write_all.h"
 
 #define MOUNTED_NS \
 	(3600 * 1000000000LL) /* until this uptime, a missing copy may be on a disk that is not mounted */

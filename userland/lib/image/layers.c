@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/remove_tree.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/system/remove_tree.h"
 
 #define OWNER	    "owner"
 #define GARBAGE	    "old-"

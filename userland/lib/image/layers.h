@@ -10,7 +10,7 @@
 #include <limits.h>
 #include <stdbool.h>
 
-#include "userland/lib/proto/layer_path.h"
+#include "userland/lib/proto/formats/layer_path.h"
 
 #define IMAGE_UPPER "upper" /* the layer itself, which migrates like a --data directory */
 

@@ -11,9 +11,9 @@
 
 #include "userland/lib/image/layers.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/fd_path.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/fd_path.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/safe_path.h"
 
 #define NAMES	   IMAGE_STORE "/images"
 #define LOCKS	   "/run/netssi/imports" /* has one byte for each reference */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * The images on this node. Each is one EROFS file, IMAGE_STORE/SHA256/IMAGE_FILE, in netd's file store
- * (netd/host/store/file_store.h), so migrations and checkpoints transfer it like an executable.
+ * (netd/system/store/file_store.h), so migrations and checkpoints transfer it like an executable.
  *
  * An import also names the image: IMAGE_STORE/images has a description and a hard link for each reference.
  * The link keeps netd from removing the image when it is unused. A description is

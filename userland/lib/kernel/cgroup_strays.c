@@ -6,7 +6,7 @@
 
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/values.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 
 #define ROUNDS_MAX 8 /* a stray can fork while it is moved */
 

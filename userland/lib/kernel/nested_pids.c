@@ -6,7 +6,7 @@
 #include <sys/pidfd.h>
 
 #include "userland/lib/kernel/procfs.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/grow.h"
 
 int inherit_fd_lookup_id(const char *key) __attribute__((weak)); /* CRIU exports this to plugins */

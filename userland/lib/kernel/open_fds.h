@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "userland/lib/kernel/procfs.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 
 /* `shared` is true if the other process has the same open file under the same number. */
 typedef void open_fds_fn(void *arg, int fd, bool shared);

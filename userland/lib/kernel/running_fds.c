@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/lib/kernel/running_fds.h"
 
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/grow.h"
 
 int (*fds_lister)(pid_t pid, open_sockets_fn *fn, void *arg);

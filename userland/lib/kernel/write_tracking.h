@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Checks whether the kernel has what the memory tracker needs (ckpt/memory/protect.h). That is so from Linux 6.11. */
+/* Checks whether the kernel has what the memory tracker needs (ckpt/memory/source/protect.h). That is so from Linux 6.11. */
 #ifndef SSI_WRITE_TRACKING_H
 #define SSI_WRITE_TRACKING_H
 

@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/jsonline.h"
 
 #define NETDCLIENT_SOCKET "/run/netssi/netd.sock"
 

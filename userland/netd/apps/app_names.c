@@ -7,12 +7,12 @@
 #include <string.h>
 
 #include "userland/netd/claims/claims.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
-#include "userland/netd/sets/kddm_write.h"
-#include "userland/netd/sets/kddm_note.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/sets/shadow_table.h"
+#include "userland/netd/tables/kddm_write.h"
+#include "userland/netd/tables/engine/kddm_note.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/tables/records/shadow_table.h"
 
 /* One run of an application. A later run under the same name has a different epoch. */
 struct app_run {

@@ -10,8 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "userland/lib/proto/supervisor.h"
-#include "userland/netd/sets/objects.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
+#include "userland/netd/tables/records/objects.h"
 
 /* ---- application start: a local supervisor requests a name ---- */
 

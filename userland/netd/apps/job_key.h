@@ -2,7 +2,7 @@
 /*
  * A job that has not started yet is the entry "job/NAME" of the replicated table `conf`, because older nodes
  * reject new tables. Its owner is the node of its ssi-run, so it disappears when that node fails.
- * place/queue.h describes the value.
+ * placement/jobs/queue.h describes the value.
  */
 #ifndef SSI_JOB_KEY_H
 #define SSI_JOB_KEY_H

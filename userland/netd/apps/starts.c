@@ -14,29 +14,29 @@
 #include <string.h>
 #include <time.h>
 
-#include "constraints.h"
-#include "supervisors.h"
+#include "userland/netd/apps/options/constraints.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/remedy.h"
-#include "userland/netd/apps/app_localhost.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/remedy.h"
+#include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/datapath/serve.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/member/member_drain.h"
-#include "userland/netd/member/member_level.h"
-#include "userland/netd/member/member_shutdown.h"
+#include "userland/netd/datapath/serve/serve.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_drain.h"
+#include "userland/netd/membership/state/member_level.h"
+#include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl_note.h"
-#include "userland/netd/sets/kddm_note.h"
-#include "userland/netd/sets/shadow_table.h"
+#include "userland/netd/tables/engine/kddm_note.h"
+#include "userland/netd/tables/records/shadow_table.h"
 
-#define PREPARE_MS 70000 /* systemd may take a minute to create the cgroup; see run/base/cgroup.c */
+#define PREPARE_MS 70000 /* systemd may take a minute to create the cgroup; see run/system/cgroup.c */
 
 /*
  * A supervisor that may start its program does so however late it is, so only its reply or its exit can release the

@@ -9,15 +9,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/proto/manifest.h"
-#include "userland/lib/util/remedy.h"
-#include "userland/netd/apps/ask.h"
-#include "userland/netd/apps/await_start.h"
-#include "userland/netd/apps/constraints.h"
+#include "userland/lib/proto/formats/manifest.h"
+#include "userland/lib/util/json/remedy.h"
+#include "userland/netd/apps/supervisor/ask.h"
+#include "userland/netd/apps/supervisor/await_start.h"
+#include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/moves/move_fastpath.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/migration/move_fastpath.h"
 
 #define VERSIONS_MAX 1000
 

@@ -5,8 +5,8 @@
 #include "checkpoint_int.h"
 
 #include "userland/netd/ctl/losses.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/moves/check/move_check.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/migration/check/move_check.h"
 
 /* ---- validate the directory ---- */
 

@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/netd/apps/app_cgroup.h"
-#include "userland/netd/moves/check/move_contents.h"
+#include "userland/netd/apps/supervisor/app_cgroup.h"
+#include "userland/netd/migration/check/move_contents.h"
 
 /* ---- before the freeze: list the files ---- */
 

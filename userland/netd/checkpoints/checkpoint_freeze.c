@@ -11,8 +11,8 @@
 #include "userland/lib/kernel/values.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/moves/check/move_check.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/migration/check/move_check.h"
 
 /* timeout allowance for --data directories: large files are read in full without reporting progress */
 #define DATA_MAX (150ULL << 30)

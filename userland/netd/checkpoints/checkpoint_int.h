@@ -10,11 +10,11 @@
 #include "checkpoint.h"
 #include "checkpoint_decide.h"
 #include "checkpoint_program.h"
-#include "userland/netd/apps/freeze_watch.h"
-#include "userland/netd/apps/steps.h"
-#include "userland/netd/apps/underway.h"
-#include "userland/netd/moves/connstate/connstate.h"
-#include "userland/netd/moves/move.h"
+#include "userland/netd/apps/operations/freeze_watch.h"
+#include "userland/netd/apps/operations/steps.h"
+#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/migration/connstate/connstate.h"
+#include "userland/netd/migration/move.h"
 
 #define CHECKPOINT_DIR_MAX 3800
 

@@ -7,12 +7,12 @@
 
 #include <errno.h>
 
-#include "userland/lib/proto/queued.h"
+#include "userland/lib/proto/formats/queued.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/moves/move_images.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/migration/move_images.h"
 
 /* ---- before the freeze -------------------------------------------------------------------------- */
 

@@ -11,10 +11,10 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/copy_range.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
-#include "userland/netd/host/store/file_store.h"
+#include "userland/lib/util/system/copy_range.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
+#include "userland/netd/system/store/file_store.h"
 #include "userland/netd/paths.h"
 
 /* the manifest must fit into one request; files beyond this limit must exist unchanged at restore */

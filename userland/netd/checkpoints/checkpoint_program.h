@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * A checkpoint contains copies of the application's executables and libraries (host/store/program_files.h),
+ * A checkpoint contains copies of the application's executables and libraries (system/store/program_files.h),
  * because it may be restored after an upgrade or on another node. They are stored as DIR/N/program/DIGEST,
  * hard-linked to the previous version where possible. The manifest lists them under "program" as {"name"
  * (as in the CRIU images),"path","digest","size","mode","closed"}. Unlinked files are stored in the CRIU
@@ -12,7 +12,7 @@
 #include <jansson.h>
 #include <stdint.h>
 
-#include "userland/netd/host/store/program_files.h"
+#include "userland/netd/system/store/program_files.h"
 
 #define CHECKPOINT_PROGRAM "program"
 

@@ -9,12 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/util/remedy.h"
-#include "userland/netd/apps/ask.h"
+#include "userland/lib/util/json/remedy.h"
+#include "userland/netd/apps/supervisor/ask.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/member/member_drain.h"
-#include "userland/netd/member/member_level.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_drain.h"
+#include "userland/netd/membership/state/member_level.h"
 
 struct restore_service_hooks restore_service_hooks;
 

@@ -8,18 +8,18 @@
 #include <string.h>
 #include <time.h>
 
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/apps/constraints.h"
-#include "userland/netd/apps/app_localhost.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/apps/options/constraints.h"
+#include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/datapath/ephemeral_ports.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/moves/check/move_check.h"
-#include "userland/netd/moves/check/move_locks.h"
-#include "userland/netd/sets/service_table.h"
-#include "userland/netd/sets/stamp_age.h"
+#include "userland/netd/datapath/ports/ephemeral_ports.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/migration/check/move_check.h"
+#include "userland/netd/migration/check/move_locks.h"
+#include "userland/netd/tables/records/service_table.h"
+#include "userland/netd/tables/stamp_age.h"
 
 #define ADDRESS_POLL_MS 100
 #define ADDRESS_POLLS	100

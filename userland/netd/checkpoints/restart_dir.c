@@ -11,11 +11,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/sets/objects.h"
-#include "userland/lib/proto/manifest.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/tables/records/objects.h"
+#include "userland/lib/proto/formats/manifest.h"
+#include "userland/lib/util/system/safe_path.h"
 
 __attribute__((format(printf, 3, 4))) static bool reject(struct restart_dir *d, const char *remedy,
 							 const char *fmt, ...)

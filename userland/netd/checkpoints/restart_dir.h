@@ -12,7 +12,7 @@ struct restart_dir {
 	char path[RESTART_DIR_MAX];	 /* as given by the user: one version, or a directory of versions */
 	char from[RESTART_DIR_MAX + 16]; /* version to restore: `path` or its latest version */
 	unsigned int version;
-	json_t *manifest;	      /* see lib/proto/manifest.h; owned by the caller */
+	json_t *manifest;	      /* see lib/proto/formats/manifest.h; owned by the caller */
 	json_int_t bytes;	      /* total size of the images */
 	json_int_t largest_pages;     /* size of the largest image of memory pages */
 	char error[512], remedy[160]; /* "" on success */

@@ -10,12 +10,12 @@
 #include "checkpoint.h"
 #include "checkpoint_decide.h"
 #include "restart_dir.h"
-#include "userland/netd/apps/freeze_watch.h"
-#include "userland/netd/apps/steps.h"
-#include "userland/netd/apps/underway.h"
-#include "userland/netd/moves/connstate/connstate.h"
-#include "userland/netd/moves/check/capacity.h"
-#include "userland/netd/moves/move.h"
+#include "userland/netd/apps/operations/freeze_watch.h"
+#include "userland/netd/apps/operations/steps.h"
+#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/migration/connstate/connstate.h"
+#include "userland/netd/migration/check/capacity.h"
+#include "userland/netd/migration/move.h"
 
 struct restore_operation {
 	struct step_runner steps;

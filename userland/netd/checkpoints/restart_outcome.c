@@ -9,15 +9,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/proto/message.h"
+#include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/error_kind.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/membership/member.h"
 
 static struct restore_operation *restarts;
 

@@ -9,14 +9,14 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/proto/queued.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/apps/app_cgroup.h"
+#include "userland/lib/proto/formats/queued.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/moves/move_images.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/migration/move_images.h"
 
 #define HELLO_MS 15000
 

@@ -19,9 +19,9 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/datapath/ephemeral_ports.h"
-#include "userland/netd/sets/port_ring.h"
-#include "userland/netd/sets/stamp_age.h"
+#include "userland/netd/datapath/ports/ephemeral_ports.h"
+#include "userland/netd/tables/records/port_ring.h"
+#include "userland/netd/tables/stamp_age.h"
 
 #define RETRY_MS	 500
 #define OUTGOING_POLL_MS 1000

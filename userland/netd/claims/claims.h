@@ -13,8 +13,8 @@
 #include <stdint.h>
 
 #include "bpf/ports/listen_list.h"
-#include "userland/netd/host/ipaddr.h"
-#include "userland/netd/sets/objects.h"
+#include "userland/netd/system/net/ipaddr.h"
+#include "userland/netd/tables/records/objects.h"
 
 struct port_claims_subsystem;
 struct ctl_request;

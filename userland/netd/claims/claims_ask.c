@@ -18,8 +18,8 @@
 #include "userland/lib/kernel/net/genl.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/claims/claims_owner.h"
-#include "userland/netd/host/beat.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/system/loop/beat.h"
+#include "userland/netd/membership/member.h"
 
 #define TICK_MS	  1000
 #define EXPECT_MS 2000 /* time allowed between the reply and the listen event */

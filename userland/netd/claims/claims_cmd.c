@@ -11,15 +11,15 @@
 
 #include "userland/lib/proto/pins.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/error_kind.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/datapath/ephemeral_ports.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/sets/kddm_write.h"
-#include "userland/netd/sets/port_ring.h"
+#include "userland/netd/datapath/ports/ephemeral_ports.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/tables/kddm_write.h"
+#include "userland/netd/tables/records/port_ring.h"
 #include "userland/netd/ctl/ctl_note.h"
-#include "userland/netd/sets/kddm_note.h"
+#include "userland/netd/tables/engine/kddm_note.h"
 
 #define APPLIED_MS 5000
 #define PIN_MS	   2000 /* timeout if there is no quorum */

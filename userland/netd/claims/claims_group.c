@@ -3,7 +3,7 @@
  * Maintains the hash rings of load-balanced ports.
  *
  * Each backend claims the port as usual (claims.c), under a key that contains the node where it was first
- * started. The ring (sets/port_ring.h), which distributes clients over the backends, is derived from these
+ * started. The ring (tables/records/port_ring.h), which distributes clients over the backends, is derived from these
  * claims and written by the live node with the lowest number. If that node fails, the next one works out
  * what remains to be written.
  */
@@ -17,14 +17,14 @@
 
 #include <ssi/dip_steer.h>
 
-#include "userland/netd/datapath/datapath_groups.h"
-#include "userland/netd/datapath/serve.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/member/member_drain.h"
-#include "userland/netd/sets/kddm_write.h"
-#include "userland/netd/sets/nodes.h"
-#include "userland/netd/sets/port_ring.h"
-#include "userland/netd/sets/stamp_age.h"
+#include "userland/netd/datapath/ports/datapath_groups.h"
+#include "userland/netd/datapath/serve/serve.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_drain.h"
+#include "userland/netd/tables/kddm_write.h"
+#include "userland/netd/tables/engine/nodes.h"
+#include "userland/netd/tables/records/port_ring.h"
+#include "userland/netd/tables/stamp_age.h"
 #include "userland/netd/history/history.h"
 
 #define TICK_MS	   1000

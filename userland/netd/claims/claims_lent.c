@@ -20,9 +20,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/datapath/ephemeral_ports.h"
+#include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/netd/peers/peer.h"
 
 #define ASK_MS	       2000

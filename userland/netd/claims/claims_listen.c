@@ -5,13 +5,13 @@
 #include <fcntl.h>
 
 #include "userland/lib/kernel/cgroup_root.h"
-#include "userland/lib/loaders/listen_filter.h"
-#include "userland/lib/proto/app_scope.h"
-#include "userland/lib/proto/listen.h"
-#include "userland/lib/proto/message.h"
+#include "userland/lib/bpf/network/listen_filter.h"
+#include "userland/lib/proto/formats/app_scope.h"
+#include "userland/lib/proto/options/listen.h"
+#include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define ASK_MS 2000
 

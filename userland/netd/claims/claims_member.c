@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/netd/datapath/datapath_groups.h"
-#include "userland/netd/sets/port_ring.h"
+#include "userland/netd/datapath/ports/datapath_groups.h"
+#include "userland/netd/tables/records/port_ring.h"
 
 uint16_t claims_lb_get_app_backend_id(const struct port_claims_subsystem *c, const char *app)
 {

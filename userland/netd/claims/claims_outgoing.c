@@ -19,8 +19,8 @@
 
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/datapath/datapath_groups.h"
-#include "userland/netd/datapath/ephemeral_ports.h"
+#include "userland/netd/datapath/ports/datapath_groups.h"
+#include "userland/netd/datapath/ports/ephemeral_ports.h"
 
 #define POLL_MS	   1000
 #define CLOSED_MAX 4096 /* maximum closing connections that are tracked */

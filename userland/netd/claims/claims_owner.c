@@ -8,7 +8,7 @@
 
 #include "claims_int.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/membership/member.h"
 
 /* A `proto` of 0 matches both protocols. */
 static bool describe_owner(struct netd *n, const char *app, uint32_t node, uint8_t proto, uint16_t port,

@@ -13,10 +13,10 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "userland/lib/proto/app_scope.h"
+#include "userland/lib/proto/formats/app_scope.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/cgroup_root.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 
 #define LIST_MS	     2 /* sock_diag lists a listener shortly after its event */
 #define DEPTH_MAX    8

@@ -3,7 +3,7 @@
  * Manages application sockets that share a UDP port with SO_REUSEPORT.
  *
  * A BPF program selects the socket so that a client reaches the same one after a migration
- * (lib/loaders/reuseport.h). netd tells the program about sockets that join a group; the program itself
+ * (lib/bpf/network/reuseport.h). netd tells the program about sockets that join a group; the program itself
  * notices when one is closed or connected. Groups that have their own BPF program are left alone.
  */
 #include "claims_int.h"
@@ -18,12 +18,12 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "userland/lib/proto/app_scope.h"
+#include "userland/lib/proto/formats/app_scope.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 #include "userland/lib/util/grow.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/loaders/reuseport.h"
+#include "userland/lib/bpf/network/reuseport.h"
 #include "userland/lib/kernel/cgroup_root.h"
 
 struct listed {

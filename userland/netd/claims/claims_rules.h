@@ -12,8 +12,8 @@
 
 #include "bpf/ports/reuseport.h"
 #include "bpf/ports/listen_list.h"
-#include "userland/netd/host/ipaddr.h"
-#include "userland/netd/sets/objects.h"
+#include "userland/netd/system/net/ipaddr.h"
+#include "userland/netd/tables/records/objects.h"
 
 /* An application socket that is listening (TCP) or bound (UDP). */
 struct claims_listening_socket {

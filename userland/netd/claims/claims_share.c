@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/datapath/datapath_groups.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/datapath/ports/datapath_groups.h"
 
 #define ASK_MS 2000
 

@@ -8,7 +8,7 @@
 #include "cluster_cmd.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/ctl.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/membership/member.h"
 
 #define OVERLAP_S     86400
 #define OVERLAP_MIN_S 10

@@ -4,9 +4,9 @@
 
 #include "cluster_cmd.h"
 #include "userland/netd/ctl/ctl.h"
-#include "userland/netd/host/source_reserved.h"
-#include "userland/netd/member/member_applied.h"
-#include "userland/netd/member/member_level.h"
+#include "userland/netd/system/vip/source_reserved.h"
+#include "userland/netd/membership/member_applied.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/ctl/ctl_note.h"
 

@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "userland/lib/util/error_kind.h"
+#include "userland/lib/util/json/error_kind.h"
 
 /* Build an error reply with the code CTL_FAILED. `remedy` may be NULL. */
 __attribute__((format(printf, 3, 4))) json_t *answer_error_of(enum error_kind kind, const char *remedy,

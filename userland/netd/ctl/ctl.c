@@ -13,8 +13,8 @@
 
 #include "ctl_internal.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/error_kind.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define GROUP "netssi"

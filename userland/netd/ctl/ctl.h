@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The control socket /run/netssi/netd.sock: JSON lines (lib/util/jsonline.h).
+ * The control socket /run/netssi/netd.sock: JSON lines (lib/util/json/jsonline.h).
  *
  *   -> {"cmd":"ports","args":{"node":"n2"}}
  *   <- {"event":{…}}                      zero or more: progress, live events, {"waiting":"quorum"}

@@ -12,8 +12,8 @@
 
 #include "ctl_internal.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/error_kind.h"
-#include "userland/lib/util/fdpass.h"
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/system/fdpass.h"
 #include "userland/lib/util/log.h"
 
 static void on_poll(uv_poll_t *poll, int status, int events);

@@ -15,7 +15,7 @@
 #include <uv.h>
 
 #include "ctl_note.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/jsonline.h"
 
 #define CTL_CLIENTS		 128 /* concurrent clients; others are told to retry */
 #define CTL_CLIENTS_UNPRIVILEGED 96  /* non-root clients among them */

@@ -4,8 +4,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "userland/lib/proto/loss_note.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/proto/supervisor/loss_note.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define LOSSES_MAX 64 /* for each operation; the log has all of them */

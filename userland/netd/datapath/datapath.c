@@ -14,16 +14,16 @@
 #include <unistd.h>
 
 #include "userland/netd/datapath/director/front.h"
-#include "group_heartbeat.h"
-#include "ephemeral_ports.h"
-#include "reach.h"
-#include "serve.h"
+#include "userland/netd/datapath/ports/group_heartbeat.h"
+#include "userland/netd/datapath/ports/ephemeral_ports.h"
+#include "userland/netd/datapath/reach/reach.h"
+#include "userland/netd/datapath/serve/serve.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/host/vip_rules.h"
-#include "userland/netd/member/member.h"
-#include "vips_xdp.h"
-#include "vips_list.h"
+#include "userland/netd/system/vip/vip_rules.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/datapath/vips/vips_xdp.h"
+#include "userland/netd/datapath/vips/vips_list.h"
 
 #define SETTLE_MS     50
 #define SETTLE_MAX_MS 2000

@@ -18,7 +18,7 @@
 
 struct netd;
 struct datapath;
-struct dip_bpf;	   /* host/bpf/dip_bpf.h */
+struct dip_bpf;	   /* system/bpf/dip_bpf.h */
 struct hold_stats; /* hold.h */
 struct kddm_batch;
 struct rtnl;
@@ -118,14 +118,14 @@ void datapath_hold_start_now(struct datapath *dp, const char *app);
 void datapath_hold_defer_release(struct datapath *dp, const char *app);
 void datapath_hold_release_packets(struct datapath *dp, const char *app);
 /*
- * Returns the TCP handshakes in progress on the application's ports, as lib/proto/queued.h records. The
+ * Returns the TCP handshakes in progress on the application's ports, as lib/proto/formats/queued.h records. The
  * caller frees them.
  */
 uint8_t *datapath_list_half_open_conns(struct datapath *dp, const char *app, size_t *size);
 /* Returns true if this kernel can recreate pending connections, which wait in the accept queue. */
 bool datapath_can_restore_accept_queue(const struct datapath *dp);
 /*
- * Sets saved socket data (a lib/proto/queued.h file) to inject on release, ahead of the queued packets. Takes
+ * Sets saved socket data (a lib/proto/formats/queued.h file) to inject on release, ahead of the queued packets. Takes
  * ownership of `queued`.
  */
 void datapath_hold_set_saved_packets(struct datapath *dp, const char *app, uint8_t *queued, size_t size);

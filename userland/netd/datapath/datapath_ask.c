@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/util/error_kind.h"
+#include "userland/lib/util/json/error_kind.h"
 
 struct ask {
 	ask_done_fn *done;

@@ -14,7 +14,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/kernel/cgroup_root.h"
-#include "userland/netd/host/tunnel.h"
+#include "userland/netd/system/vip/tunnel.h"
 
 void datapath_open_hold_queue(struct datapath *dp)
 {

@@ -38,24 +38,24 @@
 
 #include "datapath.h"
 #include "datapath_ask.h"
-#include "datapath_flows.h"
-#include "datapath_groups.h"
+#include "userland/netd/datapath/ports/datapath_flows.h"
+#include "userland/netd/datapath/ports/datapath_groups.h"
 #include "datapath_state.h"
 #include "userland/netd/datapath/director/front.h"
-#include "vips.h"
-#include "vips_host.h"
+#include "userland/netd/datapath/vips/vips.h"
+#include "userland/netd/datapath/vips/vips_host.h"
 #include "userland/netd/ctl/ctl.h"
-#include "userland/netd/host/beat.h"
-#include "userland/netd/host/bpf/claim_lsm.h"
-#include "userland/netd/host/bpf/dip_bpf.h"
-#include "userland/netd/host/hold/hold.h"
-#include "userland/netd/host/ipaddr.h"
-#include "userland/netd/host/rtnl.h"
-#include "userland/netd/host/sockdiag.h"
+#include "userland/netd/system/loop/beat.h"
+#include "userland/netd/system/bpf/claim_lsm.h"
+#include "userland/netd/system/bpf/dip_bpf.h"
+#include "userland/netd/system/hold/hold.h"
+#include "userland/netd/system/net/ipaddr.h"
+#include "userland/netd/system/net/rtnl.h"
+#include "userland/netd/system/net/sockdiag.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
-#include "userland/netd/sets/nodes.h"
-#include "userland/netd/sets/objects.h"
+#include "userland/netd/tables/engine/nodes.h"
+#include "userland/netd/tables/records/objects.h"
 
 #define DATAPATH_ERROR 256
 
@@ -249,7 +249,7 @@ bool datapath_port_migrates_with_app(const struct datapath *dp, const struct por
 				     const char *app);
 
 /* half_open.c */
-/* Tells the kernel to expect the connections in a lib/proto/queued.h file, until they arrive or time out. */
+/* Tells the kernel to expect the connections in a lib/proto/formats/queued.h file, until they arrive or time out. */
 void datapath_expect_half_open_conns(struct datapath *dp, const uint8_t *file, size_t size);
 void datapath_free_expected_half_open_conns(void);
 

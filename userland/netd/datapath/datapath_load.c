@@ -17,11 +17,11 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
-#include "ephemeral_ports.h"
+#include "userland/netd/datapath/ports/ephemeral_ports.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/loaders/bpf_log.h"
-#include "userland/netd/host/bpf/dip_module.h"
+#include "userland/lib/bpf/bpf_log.h"
+#include "userland/netd/system/bpf/dip_module.h"
 
 /* A callback for the end of loading. The result is in dp->bpf or dp->error. */
 struct load_waiter {

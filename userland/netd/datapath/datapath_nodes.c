@@ -11,10 +11,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/director/front_tunnel.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/host/mac.h"
+#include "userland/netd/system/net/mac.h"
 
 #define PUSH_MS 2000
 

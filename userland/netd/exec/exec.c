@@ -8,11 +8,11 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/util/remedy.h"
+#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/ctl.h"
-#include "userland/netd/host/later.h"
-#include "userland/netd/host/spawn.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/system/loop/later.h"
+#include "userland/netd/system/loop/spawn.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 
 #define RETRIES	 5

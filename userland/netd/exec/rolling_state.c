@@ -12,12 +12,12 @@
 #include "exec.h"
 #include "userland/lib/proto/rolling.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/remedy.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/ctl.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
-#include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/tables/kddm_write.h"
 
 #define CONF_TYPE_ID 2
 #define RECORD_KEY   "rolling"

@@ -5,11 +5,11 @@
  */
 #include "history_int.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
-#include "userland/lib/util/table.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/util/text/table.h"
 #include "userland/netd/ctl/ctl_note.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/membership/member.h"
 
 enum moment {
 	ON_SUCCESS, /* unless a batch has had the note */

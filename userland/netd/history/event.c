@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/lib/util/fnv.h"
 

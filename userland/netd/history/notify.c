@@ -12,13 +12,13 @@
 
 #include "history_int.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/jsonline.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/util/run_parts.h"
+#include "userland/lib/util/system/run_parts.h"
 #include "userland/netd/ctl/ctl_note.h"
-#include "userland/netd/host/spawn.h"
-#include "userland/netd/member/member_level.h"
+#include "userland/netd/system/loop/spawn.h"
+#include "userland/netd/membership/state/member_level.h"
 
 #define DIRECTORY    NETD_ETC_DIR "/notify.d"
 #define PREFIX	     "~notify/"

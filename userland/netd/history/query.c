@@ -2,7 +2,7 @@
 /* Selects events for `netctl history`, `service show` and `status`. */
 #include "history_int.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 
 #define LOSSES_SHOWN 3

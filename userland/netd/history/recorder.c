@@ -7,9 +7,9 @@
 #include "history_int.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/host/beat.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/sets/kddm_note.h"
+#include "userland/netd/system/loop/beat.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/tables/engine/kddm_note.h"
 
 #define TICK_MS	    500
 #define WAITING_MAX 1000

@@ -9,8 +9,8 @@
 
 #include "history_int.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/member/member_level.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 

@@ -14,16 +14,16 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "userland/lib/proto/message.h"
+#include "userland/lib/proto/supervisor/message.h"
 #include "peer_int.h"
-#include "secure_log.h"
+#include "userland/netd/peers/tls/secure_log.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/grow.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/sets/kddm_op.h"
-#include "userland/netd/sets/nodes.h"
+#include "userland/netd/tables/engine/kddm_op.h"
+#include "userland/netd/tables/engine/nodes.h"
 
 #define BACKOFF_MS 150
 #define LINKS_MAX  4

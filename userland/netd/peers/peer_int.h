@@ -13,7 +13,7 @@
 #include <uv.h>
 
 #include "peer.h"
-#include "secure.h"
+#include "userland/netd/peers/tls/secure.h"
 
 #define PEER_FRAME_MAX	(2u << 20)
 #define PEER_QUEUE_MAX	(64u << 20)

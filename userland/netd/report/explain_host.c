@@ -14,10 +14,10 @@
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/datapath/ephemeral_ports.h"
-#include "userland/netd/datapath/vips.h"
-#include "userland/netd/host/rtnl.h"
-#include "userland/netd/host/sockdiag.h"
+#include "userland/netd/datapath/ports/ephemeral_ports.h"
+#include "userland/netd/datapath/vips/vips.h"
+#include "userland/netd/system/net/rtnl.h"
+#include "userland/netd/system/net/sockdiag.h"
 #include "userland/netd/netd.h"
 
 static void add(json_t *list, const char *what, bool ok, const char *text, const char *remedy)

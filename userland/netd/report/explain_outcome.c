@@ -8,18 +8,18 @@
 #include <ssi/dip_expected.h>
 
 #include "flow_arg.h"
-#include "userland/lib/proto/listen.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/proto/options/listen.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/datapath/datapath_opening.h"
+#include "userland/netd/datapath/ports/datapath_opening.h"
 #include "userland/netd/datapath/director/front.h"
-#include "userland/netd/datapath/serve.h"
-#include "userland/netd/datapath/vips.h"
-#include "userland/netd/host/bpf/dip_bpf.h"
-#include "userland/netd/host/bpf/dip_names.h"
-#include "userland/netd/host/sockdiag.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/datapath/serve/serve.h"
+#include "userland/netd/datapath/vips/vips.h"
+#include "userland/netd/system/bpf/dip_bpf.h"
+#include "userland/netd/system/bpf/dip_names.h"
+#include "userland/netd/system/net/sockdiag.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 
 /* ---- the socket lookup of the accepting node ---- */

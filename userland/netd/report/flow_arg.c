@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "userland/netd/ctl/ctl.h"
-#include "userland/netd/datapath/vips.h"
+#include "userland/netd/datapath/vips/vips.h"
 
 const char *flow_arg_parse(json_t *args, struct flow_arg *out)
 {

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "userland/netd/host/ipaddr.h"
+#include "userland/netd/system/net/ipaddr.h"
 
 struct ctl_request;
 struct datapath;

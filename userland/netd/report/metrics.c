@@ -15,7 +15,7 @@
 
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 
 #define CONNECTIONS_MAX 64

@@ -16,19 +16,19 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
-#include "userland/netd/datapath/ephemeral_ports.h"
-#include "userland/netd/host/source_reserved.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/datapath/ports/ephemeral_ports.h"
+#include "userland/netd/system/vip/source_reserved.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/services/expected_ports.h"
-#include "userland/netd/sets/port_ring.h"
-#include "userland/netd/sets/service_table.h"
-#include "userland/netd/sets/shadow_table.h"
-#include "userland/netd/sets/stamp_age.h"
-#include "userland/netd/sets/suspended_table.h"
+#include "userland/netd/tables/records/port_ring.h"
+#include "userland/netd/tables/records/service_table.h"
+#include "userland/netd/tables/records/shadow_table.h"
+#include "userland/netd/tables/stamp_age.h"
+#include "userland/netd/tables/records/suspended_table.h"
 
 struct listing {
 	struct netd *n;

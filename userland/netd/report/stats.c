@@ -11,18 +11,18 @@
 
 #include <ssi/dip_reasons.h>
 
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/datapath_ask.h"
-#include "userland/netd/datapath/vips.h"
-#include "userland/netd/host/bpf/dip_bpf.h"
-#include "userland/netd/host/bpf/dip_names.h"
-#include "userland/netd/host/ipaddr.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/datapath/vips/vips.h"
+#include "userland/netd/system/bpf/dip_bpf.h"
+#include "userland/netd/system/bpf/dip_names.h"
+#include "userland/netd/system/net/ipaddr.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
-#include "userland/netd/sets/port_ring.h"
+#include "userland/netd/tables/records/port_ring.h"
 
 #define STATS_MS 5000
 

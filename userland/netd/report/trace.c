@@ -18,12 +18,12 @@
 
 #include "userland/lib/kernel/net/nl.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
-#include "userland/netd/host/bpf/dip_bpf.h"
-#include "userland/netd/host/bpf/dip_module.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/system/bpf/dip_bpf.h"
+#include "userland/netd/system/bpf/dip_module.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 

@@ -15,11 +15,11 @@
 #include <time.h>
 
 #include "flow_arg.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
-#include "userland/netd/host/bpf/dip_names.h"
-#include "userland/netd/host/ipaddr.h"
+#include "userland/netd/system/bpf/dip_names.h"
+#include "userland/netd/system/net/ipaddr.h"
 #include "userland/netd/netd.h"
 
 #define ASK_EVERY_MS   200

@@ -7,15 +7,15 @@
 #include "services_int.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/apps/constraints.h"
-#include "userland/netd/datapath/serve.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/member/member_drain.h"
-#include "userland/netd/place/place.h"
-#include "userland/netd/sets/data_table.h"
-#include "userland/netd/sets/suspended_table.h"
+#include "userland/netd/apps/options/constraints.h"
+#include "userland/netd/datapath/serve/serve.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_drain.h"
+#include "userland/netd/placement/place.h"
+#include "userland/netd/tables/records/data_table.h"
+#include "userland/netd/tables/records/suspended_table.h"
 #include "userland/netd/volumes/volumes.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define RESUME_MS    100
 #define UNKNOWN_NODE (NODES_MAX + 1)

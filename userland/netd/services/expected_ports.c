@@ -11,9 +11,9 @@
 #include "services_int.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/claims/claims.h"
-#include "userland/netd/datapath/datapath_expected.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/sets/stamp_age.h"
+#include "userland/netd/datapath/ports/datapath_expected.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/tables/stamp_age.h"
 
 #define RESTART_MS 30000 /* how long a port without a listener stays marked */
 #define EXIT_MS	   3000	 /* a server that runs for this long after closing a port has given the port up */

@@ -8,7 +8,7 @@
 #ifndef SSI_INSTANCE_RULES_H
 #define SSI_INSTANCE_RULES_H
 
-#include "userland/netd/sets/service_table.h"
+#include "userland/netd/tables/records/service_table.h"
 
 #define FAILURES_PER_NODE 3	/* consecutive failures after which another node is tried */
 #define STABLE_MS	  60000 /* a failure after this time counts as the first */

@@ -7,12 +7,12 @@
 
 #include "services_int.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps.h"
-#include "userland/netd/apps/supervisors.h"
-#include "userland/netd/host/later.h"
-#include "userland/netd/member/member_level.h"
-#include "userland/netd/sets/kept_table.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/netd/system/loop/later.h"
+#include "userland/netd/membership/state/member_level.h"
+#include "userland/netd/tables/records/kept_table.h"
 
 #define RETRY_MS 100
 #define USE_MS	 120000 /* less than the time after which the file store removes an unused image */

@@ -5,16 +5,16 @@
 
 #include "services.h"
 #include "services_int.h"
-#include "userland/lib/proto/service.h"
+#include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
-#include "userland/netd/apps/app_log.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
+#include "userland/netd/apps/commands/app_log.h"
 #include "userland/netd/apps/apps.h"
-#include "userland/netd/apps/supervisors.h"
-#include "userland/netd/host/spawn.h"
-#include "userland/netd/sets/stamp_age.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/netd/system/loop/spawn.h"
+#include "userland/netd/tables/stamp_age.h"
 
 #define SIDE_BY_SIDE 32	   /* starts that have not claimed their names yet; each is a client of netd */
 #define LISTEN_MS    10000 /* a backend that opens no port counts as ready after this time */

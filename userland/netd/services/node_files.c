@@ -3,24 +3,24 @@
 
 #include <glob.h>
 
-#include "userland/lib/proto/history_file.h"
-#include "userland/lib/proto/unit.h"
+#include "userland/lib/proto/formats/history_file.h"
+#include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps.h"
-#include "userland/netd/apps/ask.h"
+#include "userland/netd/apps/supervisor/ask.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
-#include "userland/netd/host/later.h"
-#include "userland/netd/host/spawn.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/member/member_level.h"
+#include "userland/netd/system/loop/later.h"
+#include "userland/netd/system/loop/spawn.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/paths.h"
 #include "userland/netd/peers/peer.h"
-#include "userland/netd/sets/kddm_write.h"
-#include "userland/netd/sets/service_table.h"
+#include "userland/netd/tables/kddm_write.h"
+#include "userland/netd/tables/records/service_table.h"
 
 #define UNSETTLED_MS 1000
 #define RETRY_MS     30000

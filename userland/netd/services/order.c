@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The order in which services start and stop: --after, the order of their units, and the shutdown of the cluster. */
 #include "services_int.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/member/member_level.h"
-#include "userland/netd/member/member_shutdown.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/membership/state/member_level.h"
+#include "userland/netd/membership/state/member_shutdown.h"
 
 /* {SERVICE: [SERVICE]}, from --after and from the units. NULL until it is needed. */
 static json_t *cached_graph;

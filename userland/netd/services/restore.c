@@ -6,13 +6,13 @@
 #include "services_int.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/apps/constraints.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/checkpoints/checkpoint.h"
 #include "userland/netd/ctl/answer.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/sets/kddm_note.h"
-#include "userland/netd/sets/kept_table.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/tables/engine/kddm_note.h"
+#include "userland/netd/tables/records/kept_table.h"
 
 /* Returns the option for which the checkpoint cannot be an instance of the service, or NULL. */
 static const char *differing_option(struct netd *n, const struct kddm_object *service, json_t *desc)

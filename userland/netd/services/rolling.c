@@ -3,15 +3,15 @@
 #include <sys/param.h>
 
 #include "services_int.h"
-#include "userland/lib/proto/service.h"
+#include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
-#include "userland/netd/apps/ask.h"
-#include "userland/netd/host/spawn.h"
-#include "userland/netd/member/member_drain.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
+#include "userland/netd/apps/supervisor/ask.h"
+#include "userland/netd/system/loop/spawn.h"
+#include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/peers/peer.h"
-#include "userland/netd/sets/stamp_age.h"
+#include "userland/netd/tables/stamp_age.h"
 
 #define MIN_HEALTHY_MS 10000
 #define PROBE_MS       100   /* between requests for the result of a health check */

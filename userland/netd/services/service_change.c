@@ -3,14 +3,14 @@
 #include <errno.h>
 
 #include "command.h"
-#include "userland/lib/proto/live_options.h"
-#include "userland/lib/proto/service.h"
+#include "userland/lib/proto/options/live_options.h"
+#include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/member/member_level.h"
-#include "userland/netd/sets/kddm_write.h"
-#include "userland/netd/sets/kept_table.h"
-#include "userland/netd/sets/suspended_table.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/membership/state/member_level.h"
+#include "userland/netd/tables/kddm_write.h"
+#include "userland/netd/tables/records/kept_table.h"
+#include "userland/netd/tables/records/suspended_table.h"
 
 #define VERDICT_FLAGS (SERVICE_FAILED | SERVICE_WORKED)
 

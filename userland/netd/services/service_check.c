@@ -2,15 +2,15 @@
 /* Checks a command against the current tables, before anything is written. */
 #include "command.h"
 #include "service_report.h"
-#include "userland/lib/proto/service.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/proto/options/service.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps_rules.h"
-#include "userland/netd/apps/constraints.h"
+#include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
-#include "userland/netd/member/member_level.h"
-#include "userland/netd/sets/kept_table.h"
+#include "userland/netd/membership/state/member_level.h"
+#include "userland/netd/tables/records/kept_table.h"
 #include "userland/netd/volumes/volumes.h"
 
 /* Returns NULL for a service that is being deleted. */

@@ -8,16 +8,16 @@
 #include "command.h"
 #include "service_report.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps.h"
-#include "userland/netd/apps/ask.h"
-#include "userland/netd/apps/supervisors.h"
+#include "userland/netd/apps/supervisor/ask.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/peers/peer.h"
-#include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/ctl/ctl_note.h"
-#include "userland/netd/sets/kddm_note.h"
+#include "userland/netd/tables/engine/kddm_note.h"
 
 #define WRITE_MS  30000
 #define RELOAD_MS 120000

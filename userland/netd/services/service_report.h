@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "userland/netd/sets/service_table.h"
+#include "userland/netd/tables/records/service_table.h"
 
 struct ctl_request;
 struct netd;

@@ -4,10 +4,10 @@
 #include "node_files.h"
 #include "service_report.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/apps/app_health.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/apps/options/app_health.h"
 #include "userland/netd/ctl/ctl.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/membership/member.h"
 
 static struct service_command *waiting;
 

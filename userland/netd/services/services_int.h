@@ -111,7 +111,7 @@ void update_batch_add_app(struct netd *n, struct kddm_batch *b, const char *name
 /* Call after each examination. Forgets the instances that it has not asked about. */
 void update_prune_stale_state(void);
 
-/* ---- kept.c: see sets/kept_table.h ---- */
+/* ---- kept.c: see tables/records/kept_table.h ---- */
 
 bool service_state_table_is_usable(struct netd *n);
 /* Returns the service's object with the rules of `netctl rules`. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * `netctl shutdown` sets the mark of member/member_shutdown.h, upon which each node stops its applications. The command
+ * `netctl shutdown` sets the mark of membership/state/member_shutdown.h, upon which each node stops its applications. The command
  * waits for that and for the volumes, and then powers the nodes off. It continues if its client disconnects.
  */
 #include <signal.h>
@@ -9,17 +9,17 @@
 #include "service_report.h"
 #include "services_int.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
-#include "userland/netd/host/later.h"
-#include "userland/netd/host/spawn.h"
-#include "userland/netd/member/member_applied.h"
-#include "userland/netd/member/member_shutdown.h"
+#include "userland/netd/system/loop/later.h"
+#include "userland/netd/system/loop/spawn.h"
+#include "userland/netd/membership/member_applied.h"
+#include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/peers/peer.h"
-#include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/netd/ctl/ctl_note.h"
 

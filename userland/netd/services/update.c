@@ -5,16 +5,16 @@
  * restart of netd at any point only repeats a step.
  */
 #include "services_int.h"
-#include "userland/lib/proto/message.h"
-#include "userland/lib/proto/service.h"
+#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/netd/apps/apps.h"
-#include "userland/netd/apps/constraints.h"
-#include "userland/netd/apps/supervisors.h"
-#include "userland/netd/host/spawn.h"
-#include "userland/netd/sets/kept_table.h"
+#include "userland/netd/apps/options/constraints.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/netd/system/loop/spawn.h"
+#include "userland/netd/tables/records/kept_table.h"
 
 #define POLL_MS	 100
 #define RETRY_MS 5000

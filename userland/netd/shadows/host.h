@@ -3,7 +3,7 @@
 #ifndef SSI_SHADOW_HOST_H
 #define SSI_SHADOW_HOST_H
 
-#include "userland/netd/apps/supervisors.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
 
 int shadow_host_start(struct netd *n);
 void shadow_host_stop(void);

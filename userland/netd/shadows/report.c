@@ -5,14 +5,14 @@
 #include <sys/param.h>
 
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/apps/app_shadow.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/apps/commands/app_shadow.h"
 #include "userland/netd/apps/apps.h"
-#include "userland/netd/apps/supervisors.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
-#include "userland/netd/sets/shadow_table.h"
+#include "userland/netd/tables/records/shadow_table.h"
 
 /* Returns the local supervisor's entry of a shadow_list, or NULL. */
 static json_t *local_entry(struct netd *n, const char *app)

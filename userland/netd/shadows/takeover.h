@@ -7,7 +7,7 @@
 #define SSI_SHADOW_TAKEOVER_H
 
 #include "userland/netd/netd.h"
-#include "userland/netd/sets/shadow_table.h"
+#include "userland/netd/tables/records/shadow_table.h"
 
 /* For the node of the usable shadow. Also concludes a takeover that an earlier netd has begun. */
 void takeover_begin(struct netd *n, const char *app);

@@ -9,8 +9,8 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/proto/streams.h"
-#include "userland/netd/member/member.h"
+#include "userland/lib/proto/relay/streams.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/streams/streams.h"
 

@@ -9,12 +9,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "userland/lib/proto/away_ports.h"
+#include "userland/lib/proto/relay/away_ports.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/apps/app_localhost.h"
+#include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/apps/apps.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 
 #define NEW_FILE AWAY_PORTS_FILE ".new"

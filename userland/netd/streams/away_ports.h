@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Keeps the file of lib/proto/away_ports.h up to date. */
+/* Keeps the file of lib/proto/relay/away_ports.h up to date. */
 #ifndef SSI_NETD_AWAY_PORTS_H
 #define SSI_NETD_AWAY_PORTS_H
 

@@ -14,11 +14,11 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/proto/streams.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/remedy.h"
+#include "userland/lib/proto/relay/streams.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/answer.h"
-#include "userland/netd/host/behind.h"
+#include "userland/netd/system/loop/behind.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 

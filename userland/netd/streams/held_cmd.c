@@ -10,11 +10,11 @@
 
 #include "held.h"
 #include "served.h"
-#include "userland/lib/proto/message.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath_ask.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 

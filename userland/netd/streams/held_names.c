@@ -8,13 +8,13 @@
 
 #include "held.h"
 #include "userland/lib/kernel/net/sock_diag.h"
-#include "userland/lib/proto/app_scope.h"
+#include "userland/lib/proto/formats/app_scope.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/kernel/net/nl.h"
 #include "userland/lib/kernel/cgroup_root.h"
-#include "userland/netd/host/sockdiag.h"
+#include "userland/netd/system/net/sockdiag.h"
 #include "userland/netd/netd.h"
 
 #define ADDRESS (INET6_ADDRSTRLEN + 9)

@@ -9,8 +9,8 @@
 #include <sys/sysmacros.h>
 
 #include "held.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/kernel/running_fds.h"
 
 static bool is_pipe(json_t *entry)

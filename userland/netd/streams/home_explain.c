@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Implements the `explain-local` command: where a connection to localhost is routed, and why. */
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/proto/message.h"
-#include "userland/netd/apps/app_localhost.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/proto/supervisor/message.h"
+#include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/streams/home_explain.h"
 
 #include <netinet/in.h>
@@ -12,10 +12,10 @@
 
 #include "bpf/loopback/loopback_call.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/remedy.h"
+#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/streams/held.h"

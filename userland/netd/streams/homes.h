@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "userland/netd/sets/objects.h"
+#include "userland/netd/tables/records/objects.h"
 
 struct netd;
 

@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "userland/lib/proto/message.h"
-#include "userland/lib/proto/streams.h"
-#include "userland/lib/proto/streams_features.h"
+#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/relay/streams.h"
+#include "userland/lib/proto/relay/streams_features.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/netd/ctl/answer.h"
-#include "userland/netd/host/later.h"
+#include "userland/netd/system/loop/later.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/streams/streams.h"

@@ -5,12 +5,12 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 #include "userland/netd/apps/apps.h"
-#include "userland/netd/host/beat.h"
-#include "userland/netd/member/member.h"
+#include "userland/netd/system/loop/beat.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
-#include "userland/netd/sets/nodes.h"
+#include "userland/netd/tables/engine/nodes.h"
 
 #define CHECK_MS  1000
 #define SPREAD_MS 5000 /* grace period after a key expires, until all nodes have the new one */

@@ -3,8 +3,8 @@
  * Connects applications with their volumes. A start or a migration takes no step itself: it changes the tables, from
  * which the rules derive the steps, and then waits here.
  */
-#include "userland/lib/util/remedy.h"
-#include "userland/netd/apps/app_cgroup.h"
+#include "userland/lib/util/json/remedy.h"
+#include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "volumes_int.h"
 
 #define MEASURE_MS 10000

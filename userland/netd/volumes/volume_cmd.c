@@ -5,14 +5,14 @@
  */
 #include <sys/param.h>
 
-#include "userland/lib/proto/message.h"
+#include "userland/lib/proto/supervisor/message.h"
 #include "userland/netd/apps/apps_rules.h"
 #include "userland/netd/datapath/datapath_ask.h"
-#include "userland/netd/member/member_drain.h"
-#include "userland/netd/sets/service_table.h"
+#include "userland/netd/membership/state/member_drain.h"
+#include "userland/netd/tables/records/service_table.h"
 #include "volumes_int.h"
 #include "userland/netd/ctl/ctl_note.h"
-#include "userland/netd/sets/kddm_note.h"
+#include "userland/netd/tables/engine/kddm_note.h"
 
 #define TRIES_MAX 20
 

@@ -5,8 +5,8 @@
  */
 #include <sys/param.h>
 
-#include "userland/netd/apps/app_cgroup.h"
-#include "userland/netd/host/spawn.h"
+#include "userland/netd/apps/supervisor/app_cgroup.h"
+#include "userland/netd/system/loop/spawn.h"
 #include "volumes_int.h"
 
 #define PAUSE_MS     30000

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Chooses the nodes for new copies. */
-#include "userland/lib/proto/message.h"
-#include "userland/netd/apps/constraints.h"
+#include "userland/lib/proto/supervisor/message.h"
+#include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/datapath/datapath_ask.h"
-#include "userland/netd/host/spawn.h"
-#include "userland/netd/member/member_drain.h"
-#include "userland/netd/sets/kept_table.h"
-#include "userland/netd/sets/service_table.h"
+#include "userland/netd/system/loop/spawn.h"
+#include "userland/netd/membership/state/member_drain.h"
+#include "userland/netd/tables/records/kept_table.h"
+#include "userland/netd/tables/records/service_table.h"
 #include "volumes_int.h"
 
 #define CONSIDER_MS 2000

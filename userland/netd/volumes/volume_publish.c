@@ -3,7 +3,7 @@
 #include <sys/param.h>
 
 #include "userland/lib/kernel/values.h"
-#include "userland/netd/sets/stamp_age.h"
+#include "userland/netd/tables/stamp_age.h"
 #include "volumes_int.h"
 
 #define PROGRESS_MS	  2000

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Describes the volumes from the table alone, so that every node gives the same answer. */
-#include "userland/netd/apps/constraints.h"
+#include "userland/netd/apps/options/constraints.h"
 #include "volumes_int.h"
 
 #define LOW_SPACE_PERCENT 90

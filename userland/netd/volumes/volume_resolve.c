@@ -2,9 +2,9 @@
 /* `netctl volume resolve`. The owner's node carries it out, because only that node can write to both copies. */
 #include <sys/param.h>
 
-#include "userland/lib/proto/message.h"
-#include "userland/netd/apps/ask.h"
-#include "userland/netd/host/spawn.h"
+#include "userland/lib/proto/supervisor/message.h"
+#include "userland/netd/apps/supervisor/ask.h"
+#include "userland/netd/system/loop/spawn.h"
 #include "volumes_int.h"
 
 #define RESOLVE_MS 600000

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* `netctl volume revert`. Only the node of the remaining copy knows whether that copy is complete, so that node decides. */
-#include "userland/netd/apps/ask.h"
+#include "userland/netd/apps/supervisor/ask.h"
 #include "volumes_int.h"
 
 #define REVERT_OP "volume-revert"

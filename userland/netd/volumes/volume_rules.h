@@ -21,7 +21,7 @@
 #define SSI_VOLUME_RULES_H
 
 #include "userland/lib/kernel/drbd_state.h"
-#include "userland/netd/sets/volume_table.h"
+#include "userland/netd/tables/records/volume_table.h"
 
 enum volume_migration {
 	VOLUME_STAYS,

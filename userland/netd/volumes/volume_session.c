@@ -11,7 +11,7 @@
 
 #include "userland/lib/kernel/net/ipsec.h"
 #include "userland/lib/kernel/net/plaintext_filter.h"
-#include "userland/netd/peers/transport.h"
+#include "userland/netd/peers/transport/transport.h"
 #include "volumes_int.h"
 
 #define OFFER_OP "volume-offer"

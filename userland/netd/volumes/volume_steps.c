@@ -7,7 +7,7 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
-#include "userland/netd/host/spawn.h"
+#include "userland/netd/system/loop/spawn.h"
 #include "volumes_int.h"
 
 #define MOMENT_MS     20

@@ -7,7 +7,7 @@
 #include <fcntl.h>
 #include <sys/param.h>
 
-#include "userland/netd/host/spawn.h"
+#include "userland/netd/system/loop/spawn.h"
 #include "volumes_int.h"
 
 #define RESTART_MS 1000

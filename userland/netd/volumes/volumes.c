@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 
 #include "userland/lib/kernel/net/genl.h"
-#include "userland/netd/host/beat.h"
+#include "userland/netd/system/loop/beat.h"
 #include "volumes_int.h"
 
 #define CHECK_MS     1000

@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "userland/netd/sets/volume_table.h"
+#include "userland/netd/tables/records/volume_table.h"
 
 struct ctl_request;
 struct netd;

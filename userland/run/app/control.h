@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Supervisor side of the protocol in lib/proto/supervisor.h: the socket, requests and replies. */
+/* Supervisor side of the protocol in lib/proto/supervisor/supervisor.h: the socket, requests and replies. */
 #ifndef SSI_RUN_SUPERVISOR_H
 #define SSI_RUN_SUPERVISOR_H
 
 #include <jansson.h>
 #include <stdbool.h>
 
-#include "userland/lib/proto/supervisor.h"
-#include "userland/lib/util/error_kind.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
+#include "userland/lib/util/json/error_kind.h"
 
 /* Identifies a request to reply to. It can be stored, and is safe to use after the connection has closed. */
 struct supervisor_request {

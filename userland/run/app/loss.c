@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/proto/message.h"
-#include "userland/lib/proto/loss_note.h"
+#include "userland/lib/proto/supervisor/message.h"
+#include "userland/lib/proto/supervisor/loss_note.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/control.h"
 #include "userland/run/app/run.h"

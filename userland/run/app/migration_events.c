@@ -25,10 +25,10 @@
 
 #include "ckpt/proc/fds.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/fd_path.h"
+#include "userland/lib/util/system/fd_path.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/proto/notice.h"
-#include "userland/run/base/inbox.h"
+#include "userland/lib/proto/supervisor/notice.h"
+#include "userland/run/system/inbox.h"
 #include "userland/run/app/run.h"
 
 #define LISTENERS_MAX		32
@@ -96,7 +96,7 @@ static int write_slot(int fd, uint64_t head, enum notice_what what, const char *
 }
 
 /*
- * Posts a notice. The eventfd must be duplicated before the page; see lib/proto/notice.h. Returns -errno if
+ * Posts a notice. The eventfd must be duplicated before the page; see lib/proto/supervisor/notice.h. Returns -errno if
  * the subscriber is gone.
  */
 static int post_notice(const struct listener *l, enum notice_what what, const char *node)

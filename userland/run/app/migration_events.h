@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Supervisor side of lib/proto/notice.h: tracks the subscribed processes and notifies them of migrations and
+ * Supervisor side of lib/proto/supervisor/notice.h: tracks the subscribed processes and notifies them of migrations and
  * checkpoints.
  */
 #ifndef SSI_RUN_NOTICE_H
@@ -8,7 +8,7 @@
 
 #include <stdbool.h>
 
-#include "userland/lib/proto/message.h"
+#include "userland/lib/proto/supervisor/message.h"
 #include "userland/run/app/control.h"
 
 /* Creates the socket and exports its path in the environment for the application. Returns 0 or -errno. */

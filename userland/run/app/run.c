@@ -11,9 +11,9 @@
 #include "userland/lib/util/log.h"
 #include "userland/run/app/control.h"
 #include "userland/run/app/migration_events.h"
-#include "userland/run/base/history.h"
-#include "userland/run/base/logfile.h"
-#include "userland/run/app/app_image.h"
+#include "userland/run/system/history.h"
+#include "userland/run/system/logfile.h"
+#include "userland/run/app/setup/app_image.h"
 
 struct run run = {.state = RUN_STARTING, .report = -1};
 int run_ignored[4];

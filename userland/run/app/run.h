@@ -11,11 +11,11 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/app/options/opts.h"
-#include "userland/run/base/namespaces.h"
-#include "userland/run/base/paths.h"
+#include "userland/run/system/namespaces.h"
+#include "userland/run/system/paths.h"
 
 /* The states reported to netd, plus the internal RUN_KILLED. */
 enum run_state {

@@ -17,7 +17,7 @@
 #include "userland/lib/kernel/cgroup_strays.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/base/cgroup.h"
+#include "userland/run/system/cgroup.h"
 
 static enum { FREEZER_UNKNOWN, FREEZER_THAWED, FREEZER_FROZEN } state;
 static char slice[PATH_MAX], control[PATH_MAX + 16];

@@ -15,12 +15,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "userland/lib/proto/fence_record.h"
+#include "userland/lib/proto/formats/fence_record.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/base/cgroup.h"
+#include "userland/run/system/cgroup.h"
 #include "userland/run/fence/freezer.h"
 #include "userland/run/fence/watchdog.h"
 

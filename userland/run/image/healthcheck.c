@@ -5,7 +5,7 @@
 #include <sys/param.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define NS_PER_MS	 1000000
 #define DEFAULT_MS	 30000 /* Docker's defaults */

@@ -21,10 +21,10 @@
 #include "userland/lib/image/layers.h"
 #include "userland/lib/image/store.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/util/installed.h"
+#include "userland/lib/util/system/installed.h"
 #include "userland/run/image/login.h"
 
 #define SHA256_TEXT  65

@@ -7,7 +7,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/base/env_file.h"
+#include "userland/run/system/env_file.h"
 
 static int refuse(const char *name, const char *value, const char *why)
 {

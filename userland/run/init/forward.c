@@ -10,7 +10,7 @@
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 
-#include "userland/lib/util/child.h"
+#include "userland/lib/util/system/child.h"
 #include "userland/run/app/init_protocol.h"
 
 static void run_command(char **argv, unsigned int sig)

@@ -31,7 +31,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/image/launch.h"
 #include "userland/lib/image/root.h"
 #include "userland/run/app/init_protocol.h"

@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "userland/lib/kernel/sandbox.h"
-#include "userland/lib/proto/notice.h"
-#include "userland/lib/util/child.h"
+#include "userland/lib/proto/supervisor/notice.h"
+#include "userland/lib/util/system/child.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/init/confine.h"
 #include "userland/run/init/daemon.h"

@@ -20,7 +20,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/migrate/migrate_int.h"
-#include "userland/run/base/cgroup.h"
+#include "userland/run/system/cgroup.h"
 #include "userland/run/app/run.h"
 
 #define STEP_US	   5000

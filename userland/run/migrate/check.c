@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "ckpt/check/check_data.h"
-#include "ckpt/check/size.h"
+#include "ckpt/check/blockers/check_data.h"
+#include "ckpt/check/size/size.h"
 #include "ckpt/datadir/data.h"
 #include "ckpt/external/pipes.h"
 #include "ckpt/fastpath/fastpath.h"
@@ -17,15 +17,15 @@
 #include "ckpt/proc/fds.h"
 #include "ckpt/refusals.h"
 #include "ckpt/root/cache.h"
-#include "ckpt/sockets/inner.h"
+#include "ckpt/sockets/inet/inner.h"
 #include "ckpt/sockets/sockets.h"
 #include "ckpt/task/tasks.h"
-#include "userland/lib/proto/local_services.h"
+#include "userland/lib/proto/relay/local_services.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/migration_events.h"
-#include "userland/run/app/lifecycle.h"
+#include "userland/run/app/lifecycle/lifecycle.h"
 
 /*
  * A running program forks and exits processes during the check. Report a blocker only if it appears in this

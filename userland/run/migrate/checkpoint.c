@@ -13,7 +13,7 @@
 #include "ckpt/memory/memory.h"
 #include "ckpt/proc/files.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/app/options/volume_option.h"
 

@@ -14,7 +14,7 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/base/cgroup.h"
+#include "userland/run/system/cgroup.h"
 #include "userland/run/migrate/migrate_int.h"
 
 #define POLL_MS 250

@@ -19,7 +19,7 @@
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/appfiles/shadow_copy.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/run/base/cgroup.h"
+#include "userland/run/system/cgroup.h"
 #include "userland/run/migrate/migrate_int.h"
 
 #define IDLE_COLLECT_MS 50 /* between the rounds of a shadow; an overflow only causes a comparison */

@@ -20,10 +20,10 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/run/app/start/data_gate.h"
 #include "userland/run/migrate/migrate_int.h"
-#include "userland/run/base/logfile.h"
+#include "userland/run/system/logfile.h"
 #include "userland/run/app/migration_events.h"
 #include "userland/run/app/health/health.h"
-#include "userland/run/app/lifecycle.h"
+#include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/stdio/relay.h"
 

@@ -10,19 +10,19 @@
 #include <sys/prctl.h>
 
 #include "ckpt/datadir/data.h"
-#include "ckpt/memory/survey.h"
+#include "ckpt/memory/source/survey.h"
 #include "ckpt/tracker.h"
 #include "ckpt/processes.h"
 #include "ckpt/workers/workers.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/write_tracking.h"
-#include "userland/lib/loaders/task_state.h"
-#include "userland/lib/proto/workers.h"
+#include "userland/lib/bpf/inspect/task_state.h"
+#include "userland/lib/proto/supervisor/workers.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/run/migrate/migrate_int.h"
-#include "userland/run/app/lifecycle.h"
-#include "userland/lib/loaders/worker_state.h"
+#include "userland/run/app/lifecycle/lifecycle.h"
+#include "userland/lib/bpf/inspect/worker_state.h"
 
 static pid_t ipc_init(void)
 {

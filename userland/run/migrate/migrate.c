@@ -19,8 +19,8 @@
 #include "ckpt/processes.h"
 #include "ckpt/sockets/sockets.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/loaders/lo_block.h"
-#include "userland/run/app/limits.h"
+#include "userland/lib/bpf/network/lo_block.h"
+#include "userland/run/app/setup/limits.h"
 #include "userland/run/app/loss.h"
 #include "userland/run/stdio/relay.h"
 

@@ -32,12 +32,12 @@
 
 #include "ckpt/job.h"
 #include "ckpt/outside.h"
-#include "userland/lib/proto/streams.h"
-#include "userland/lib/util/error_kind.h"
+#include "userland/lib/proto/relay/streams.h"
+#include "userland/lib/util/json/error_kind.h"
 #include "userland/run/migrate/migrate.h"
 #include "userland/run/migrate/phase.h"
 #include "userland/run/app/run.h"
-#include "userland/run/base/worker.h"
+#include "userland/run/system/worker.h"
 
 #define MIGRATE_APP_FILE "app.json" /* supervisor state, stored next to CRIU's images */
 #define MIGRATE_LOG_FILE "output"   /* tail of a detached application's log */
@@ -172,7 +172,7 @@ static inline char *const *migrate_data(void)
  */
 static inline enum ckpt_tcp migrate_tcp(void)
 {
-	if (migration.plan.shadow) /* CRIU sees only the inner connections; see ckpt/sockets/inner.h */
+	if (migration.plan.shadow) /* CRIU sees only the inner connections; see ckpt/sockets/inet/inner.h */
 		return CKPT_TCP_IMAGES;
 	if (migration.plan.conns_apart)
 		return CKPT_TCP_MODULE;
@@ -305,7 +305,7 @@ enum error_kind migrate_memory_error_kind(void);
 void migrate_memory_follow(int worker);
 /* Lets the tracker send the changes while the supervisor checks the application for the last time. */
 void migrate_memory_catch_up(void);
-/* Continues a stopped tracker. No SIGCHLD reports that stop while the tracker has keepers (ckpt/memory/keeper.h). */
+/* Continues a stopped tracker. No SIGCHLD reports that stop while the tracker has keepers (ckpt/memory/source/keeper.h). */
 void migrate_memory_wake(void);
 /* Gives the tracker real-time priority, or takes it away. */
 void migrate_memory_hurry(bool on);

@@ -14,7 +14,7 @@
 #include "ckpt/memory/memory.h"
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/loaders/remapped.h"
+#include "userland/lib/bpf/inspect/remapped.h"
 #include "userland/run/migrate/migrate_int.h"
 
 static uint64_t marked; /* time just before the soft-dirty bits were last cleared */

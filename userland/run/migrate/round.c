@@ -11,10 +11,10 @@
 
 #include "ckpt/images/images.h"
 #include "ckpt/memory/memory.h"
-#include "userland/lib/loaders/aio_requests.h"
+#include "userland/lib/bpf/inspect/aio_requests.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/app/limits.h"
+#include "userland/run/app/setup/limits.h"
 #include "userland/run/migrate/migrate_int.h"
 
 #define HELD_MS 30000  /* how long CRIU may hold the application without progress */

@@ -11,7 +11,7 @@
 #include "userland/lib/kernel/values.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/run/app/limits.h"
+#include "userland/run/app/setup/limits.h"
 #include "userland/run/migrate/migrate_int.h"
 
 #define SAMPLE_MS 200

@@ -11,9 +11,9 @@
 #include "ckpt/criu/oom_score.h"
 #include "ckpt/images/images.h"
 #include "ckpt/processes.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/util/remedy.h"
+#include "userland/lib/util/json/remedy.h"
 #include "userland/run/migrate/migrate_int.h"
 
 #define PROGRESS_MS 250 /* time-based, so that netd sees progress even on a slow network */

@@ -11,10 +11,10 @@
 #include "ckpt/criu/oom_score.h"
 #include "ckpt/shadow/link.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/remedy.h"
+#include "userland/lib/util/json/remedy.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/lib/kernel/free_memory.h"
-#include "userland/run/base/cgroup.h"
+#include "userland/run/system/cgroup.h"
 
 #define SPARE_MEMORY	(192 << 20) /* more than the amount at which netd discards a shadow */
 #define RECEIVER_BUFFER (1 << 20)

@@ -3,16 +3,16 @@
 
 #include <sys/param.h>
 
-#include "ckpt/memory/sharing.h"
+#include "ckpt/memory/source/sharing.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/processes.h"
 #include "ckpt/refusals.h"
 #include "ckpt/root/cache.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 #include "userland/run/app/health/health.h"
-#include "userland/run/app/lifecycle.h"
+#include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/migrate/migrate_int.h"
 
 #define RESTORER_PIDS 64 /* covers the waiting CRIU and its helpers */

@@ -11,7 +11,7 @@
 #include "ckpt/shadow/link.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/run/migrate/migrate_int.h"
-#include "userland/run/app/limits.h"
+#include "userland/run/app/setup/limits.h"
 
 /* In most rounds, the last changes fit into the socket, and the freeze does not depend on the worker's scheduling. */
 #define SENDER_BUFFER (8 << 20)

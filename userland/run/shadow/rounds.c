@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/shadow/inbox.h"
 #include "userland/run/shadow/observe.h"

@@ -18,9 +18,9 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/fd_path.h"
-#include "userland/run/base/history.h"
-#include "userland/run/base/logfile.h"
+#include "userland/lib/util/system/fd_path.h"
+#include "userland/run/system/history.h"
+#include "userland/run/system/logfile.h"
 
 #define TTY_RETRY_MS 500
 

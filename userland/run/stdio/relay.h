@@ -10,7 +10,7 @@
  * sent on a stream stays buffered until the other end has passed it on, so a broken stream can be replaced
  * without losing or duplicating data.
  *
- * The frame format is described in lib/proto/supervisor.h.
+ * The frame format is described in lib/proto/supervisor/supervisor.h.
  */
 #ifndef SSI_RUN_RELAY_H
 #define SSI_RUN_RELAY_H

@@ -9,7 +9,7 @@
 
 #include <stdint.h>
 
-#include "userland/run/base/loop.h"
+#include "userland/run/system/loop.h"
 #include "userland/run/stdio/relay.h"
 
 #define CHAN_SIZE (64 << 10)

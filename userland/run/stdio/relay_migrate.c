@@ -15,9 +15,9 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/fd_path.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/run/base/history.h"
+#include "userland/lib/util/system/fd_path.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/run/system/history.h"
 
 void relay_leave(void)
 {

@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/util/log.h"
 
 #define FRAME_MAX   (CHAN_SIZE)

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * What systemd runs for the proxy of a blocked unit (base/unit_block.h), and how the proxy follows the state of its
+ * What systemd runs for the proxy of a blocked unit (system/unit_block.h), and how the proxy follows the state of its
  * services. README.md explains which starts and stops concern the service.
  */
-#include "userland/lib/util/child.h"
+#include "userland/lib/util/system/child.h"
 #include "userland/run/unit/unit.h"
 
 #include <errno.h>
@@ -11,14 +11,14 @@
 #include <systemd/sd-daemon.h>
 
 #include "userland/lib/proto/netdclient.h"
-#include "userland/lib/proto/unit.h"
+#include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/installed.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/system/installed.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/init_protocol.h"
-#include "userland/run/base/systemd.h"
-#include "userland/run/base/unit_block.h"
+#include "userland/run/system/systemd.h"
+#include "userland/run/system/unit_block.h"
 #include "userland/run/unit/properties.h"
 #include "userland/run/unit/upgrade.h"
 

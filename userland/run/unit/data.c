@@ -7,9 +7,9 @@
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/packaged.h"
-#include "userland/run/base/cgroup.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/packaged.h"
+#include "userland/run/system/cgroup.h"
 #include "userland/run/unit/observe.h"
 #include "userland/run/unit/translate.h"
 

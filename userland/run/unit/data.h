@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
  * Decides which directories have a unit's data. StateDirectory= counts as it is. Everything else is taken from the
- * running server. The list of packages (lib/util/packaged.h) only tells that a server has data, and where to expect it.
+ * running server. The list of packages (lib/util/text/packaged.h) only tells that a server has data, and where to expect it.
  */
 #ifndef SSI_RUN_UNIT_DATA_H
 #define SSI_RUN_UNIT_DATA_H
@@ -17,7 +17,7 @@ struct unit_data {
 
 /* Returns as unit_observe_processes(), for the unit or its service. With `has_data`, waits until a data directory is in use. */
 json_t *unit_observe_server(const struct unit_source *u, const char *service, bool has_data);
-/* `request` is that of lib/proto/unit.h. If a database is not running, its directory is assumed. */
+/* `request` is that of lib/proto/options/unit.h. If a database is not running, its directory is assumed. */
 void unit_data_find(struct unit_data *d, struct unit_source *u, json_t *request, const char *pgdata);
 void unit_data_free(struct unit_data *d);
 

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: GPL-2.0
-/* `ssi-run --describe-unit`; see lib/proto/unit.h. */
+/* `ssi-run --describe-unit`; see lib/proto/options/unit.h. */
 #include "userland/run/unit/unit.h"
 
 #include <errno.h>
 #include <systemd/sd-daemon.h>
 
-#include "userland/lib/proto/unit.h"
+#include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/print.h"
-#include "userland/lib/util/table.h"
-#include "userland/run/base/unit_block.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/print.h"
+#include "userland/lib/util/text/table.h"
+#include "userland/run/system/unit_block.h"
 #include "userland/run/unit/data.h"
 #include "userland/run/unit/facts.h"
 #include "userland/run/unit/observe.h"

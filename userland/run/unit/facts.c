@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/packaged.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/packaged.h"
 #include "userland/run/unit/observe.h"
 
 #define FACTS_MAX 1000 /* the reply must fit in one message */

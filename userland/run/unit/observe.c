@@ -10,8 +10,8 @@
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/run/base/cgroup.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/run/system/cgroup.h"
 
 #define DELIMITERS " \t\r\n\"'=,;:()"
 

@@ -6,8 +6,8 @@
 
 #include "userland/lib/appfiles/pid_mark.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define LOGROTATE_DIR "/etc/logrotate.d/"
 #define REMEDY	      "name the PID file with PIDFile= in the unit, or use `netctl signal %s SIGNAL`"
@@ -49,7 +49,7 @@ static void note_pid_files(json_t *notes, json_int_t server, const char *service
 	}
 }
 
-/* The PID of the other units is valid on the node; see app/public_pid.h. */
+/* The PID of the other units is valid on the node; see app/lifecycle/public_pid.h. */
 void unit_note_pid_users(json_t *notes, const struct unit_source *u, const char *service)
 {
 	const char *type = field_text(u->settings, "Type");

@@ -10,11 +10,11 @@
 
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/installed.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/system/installed.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/run/app/init_protocol.h"
-#include "userland/run/base/systemd.h"
+#include "userland/run/system/systemd.h"
 #include "userland/run/unit/probe_mounts.h"
 #include "userland/run/unit/replayed.h"
 

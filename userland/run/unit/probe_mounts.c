@@ -10,7 +10,7 @@
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/vector.h"
-#include "userland/run/base/paths.h"
+#include "userland/run/system/paths.h"
 
 #define SYSTEMD_PID 1
 

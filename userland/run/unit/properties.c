@@ -8,11 +8,11 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "userland/lib/proto/unit.h"
+#include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/unit_file.h"
-#include "userland/run/base/systemd.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/unit_file.h"
+#include "userland/run/system/systemd.h"
 
 #define COPY_DIR "/run/systemd/system/"
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Reads the unit and runs the probe for one start of a service. */
-#include "userland/run/base/unit_block.h"
+#include "userland/run/system/unit_block.h"
 #include "userland/run/unit/unit.h"
 
 #include <errno.h>
 
-#include "userland/lib/proto/unit.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/proto/options/unit.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/app/options/settings.h"

@@ -8,13 +8,13 @@
 #include <signal.h>
 #include <sys/resource.h>
 
-#include "userland/lib/proto/service.h"
-#include "userland/lib/proto/unit.h"
+#include "userland/lib/proto/options/service.h"
+#include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/app/options/settings.h"
-#include "userland/run/base/cgroup_limits.h"
+#include "userland/run/system/cgroup_limits.h"
 #include "userland/run/unit/replayed.h"
 #include "userland/run/unit/syntax.h"
 

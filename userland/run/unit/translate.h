@@ -7,7 +7,7 @@
 
 struct translation_terms {
 	json_t *data; /* {PATH: true} */
-	bool probes; /* each start runs a probe; this selects the form of the translation (lib/proto/service.h) */
+	bool probes; /* each start runs a probe; this selects the form of the translation (lib/proto/options/service.h) */
 	bool sandbox;
 	bool lists_required; /* all nodes know the field "requires" */
 	bool has_no_data;    /* a state directory is created on each node instead of being migrated */
@@ -19,7 +19,7 @@ json_t *unit_refusal(const struct unit_source *u);
 const char *unit_working_directory(json_t *properties);
 /* Returns the words of ExecStart= for the probe. */
 json_t *unit_command_words(json_t *properties);
-/* Returns the fields "unit", "notes" and "state" of lib/proto/unit.h. It changes u->settings. */
+/* Returns the fields "unit", "notes" and "state" of lib/proto/options/unit.h. It changes u->settings. */
 json_t *unit_translate(struct unit_source *u, const struct translation_terms *terms);
 /* Returns the present translation of a stored service's unit, with the stored data directories. */
 json_t *unit_translate_again(struct unit_source *u, json_t *definition);

@@ -5,7 +5,7 @@
 
 #include "userland/run/app/options/opts.h"
 
-/* The modes of lib/proto/unit.h. They return an exit status. */
+/* The modes of lib/proto/options/unit.h. They return an exit status. */
 int unit_describe_main(const char *name);
 int unit_block_main(char *const *units);
 int unit_action_main(const char *action, const char *unit);

@@ -14,7 +14,7 @@
 #include "userland/lib/appfiles/not_data.h"
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/run/unit/facts.h"
 #include "userland/run/unit/observe.h"
 #include "userland/run/unit/translate.h"

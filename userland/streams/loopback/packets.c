@@ -9,18 +9,18 @@
 #include <unistd.h>
 
 #include "bpf/loopback/loopback_tag.h"
-#include "userland/streams/loopback/redirect.h"
-#include "userland/streams/loopback/datagrams.h"
-#include "userland/streams/loopback/away_apps.h"
-#include "userland/streams/loopback/link.h"
-#include "userland/streams/loopback/listener_moves.h"
-#include "userland/streams/loopback/open_server.h"
-#include "userland/streams/loopback/pending.h"
+#include "userland/streams/loopback/link/redirect.h"
+#include "userland/streams/loopback/udp/datagrams.h"
+#include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/loopback/link/link.h"
+#include "userland/streams/loopback/tcp/listener_moves.h"
+#include "userland/streams/loopback/tcp/open_server.h"
+#include "userland/streams/loopback/tcp/pending.h"
 #include "userland/streams/loop.h"
 #include "userland/streams/requests.h"
-#include "userland/streams/loopback/tcp_call.h"
-#include "userland/streams/loopback/tunnel.h"
-#include "userland/streams/loopback/upkeep.h"
+#include "userland/streams/loopback/tcp/tcp_call.h"
+#include "userland/streams/loopback/link/tunnel.h"
+#include "userland/streams/loopback/tcp/upkeep.h"
 #include "userland/streams/protocol/datagram.h"
 
 #define ROUND	    64	       /* packets per call, for fairness */
@@ -220,7 +220,7 @@ static void take_from_tunnel(const char *node, const struct packet_frame *f)
 }
 
 /*
- * Extract and clear the ifindex of the tunnel that delivered the packet (lib/loaders/loopback.h). It is 0 for
+ * Extract and clear the ifindex of the tunnel that delivered the packet (lib/bpf/network/loopback.h). It is 0 for
  * a locally sent packet.
  */
 static uint32_t take_interface(char *data)

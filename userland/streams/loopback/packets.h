@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-#include "userland/streams/loopback/split.h"
+#include "userland/streams/loopback/tcp/split.h"
 
 /*
  * Flush the links, and disable the tc program on lo while no traffic spans nodes. Return the time of the

@@ -9,16 +9,16 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/streams/loopback/datagram_moves.h"
-#include "userland/streams/loopback/listener_moves.h"
-#include "userland/streams/loopback/local_socket.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/streams/loopback/udp/datagram_moves.h"
+#include "userland/streams/loopback/tcp/listener_moves.h"
+#include "userland/streams/loopback/state/local_socket.h"
 #include "userland/streams/loopback/packets.h"
-#include "userland/streams/loopback/pending.h"
-#include "userland/streams/loopback/split_list.h"
+#include "userland/streams/loopback/tcp/pending.h"
+#include "userland/streams/loopback/state/split_list.h"
 #include "userland/streams/requests.h"
-#include "userland/streams/loopback/reserve.h"
-#include "userland/streams/loopback/upkeep.h"
+#include "userland/streams/loopback/state/reserve.h"
+#include "userland/streams/loopback/tcp/upkeep.h"
 
 static void set_node(struct end *e, const char *node)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Handles the supervisor's requests (lib/proto/streams.h) when an application with loopback connections
+ * Handles the supervisor's requests (lib/proto/relay/streams.h) when an application with loopback connections
  * migrates to or from this node.
  */
 #ifndef SSI_STREAMS_SPLITTING_H
@@ -8,7 +8,7 @@
 
 #include <stdint.h>
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 
 /*
  * Register the connections listed in file. op is STREAMS_PART on the source node and STREAMS_MEET on the

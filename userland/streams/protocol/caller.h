@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 
 #define CALLER_GROUPS 256 /* older nodes reject more; see read_groups() in listener.c */
 #define CALLER_MAX    (4 * (8 + CALLER_GROUPS) + 2 * STREAMS_NAME_MAX)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Parses loopback UDP packets in the format of lib/loaders/loopback.h, and builds ICMP port unreachable
+ * Parses loopback UDP packets in the format of lib/bpf/network/loopback.h, and builds ICMP port unreachable
  * replies. This code does no I/O.
  */
 #ifndef SSI_STREAMS_DATAGRAM_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Parses and builds loopback packets in the format of lib/loaders/loopback.h: virtio header, Ethernet, IP,
+ * Parses and builds loopback packets in the format of lib/bpf/network/loopback.h: virtio header, Ethernet, IP,
  * TCP. This code does no I/O.
  */
 #ifndef SSI_STREAMS_PACKET_H
@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "userland/lib/loaders/loopback.h"
+#include "userland/lib/bpf/network/loopback.h"
 
 #define PACKET_MAX \
 	(10 + 14 + 40 + 65535) /* virtio, Ethernet and IPv6 headers plus the largest IPv6 payload */

@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 #include "userland/streams/protocol/packet.h"
 
 #define PACKET_FRAME_MAX (4 + 3 + 2 * STREAMS_NODE_MAX + PACKET_MAX)

@@ -7,7 +7,7 @@
 #ifndef SSI_STREAMS_SAVED_STATE_H
 #define SSI_STREAMS_SAVED_STATE_H
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 #include "userland/streams/protocol/flow.h"
 
 #define SAVED_STATE_PART_MAX (16U << 20) /* maximum size of each saved buffer */

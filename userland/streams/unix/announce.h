@@ -7,7 +7,7 @@
 #ifndef SSI_STREAMS_ANNOUNCE_H
 #define SSI_STREAMS_ANNOUNCE_H
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 
 struct carrier;
 struct frame;

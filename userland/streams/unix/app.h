@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <sys/queue.h>
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 
 struct endpoint;
 struct carrier;

@@ -15,14 +15,14 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "userland/lib/proto/app_scope.h"
+#include "userland/lib/proto/formats/app_scope.h"
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/kernel/net/unix_peer.h"
-#include "userland/streams/unix/as_user.h"
+#include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/carrier.h"
-#include "userland/streams/unix/identity.h"
+#include "userland/streams/unix/io/identity.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/requests.h"
 

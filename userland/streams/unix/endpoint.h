@@ -12,7 +12,7 @@
 
 #include "userland/streams/unix/app.h"
 #include "userland/streams/protocol/flow.h"
-#include "userland/streams/unix/endpoint_rules.h"
+#include "userland/streams/unix/io/endpoint_rules.h"
 #include "userland/streams/loop.h"
 #include "userland/streams/protocol/map.h"
 #include "userland/streams/unix/offload.h"

@@ -18,13 +18,13 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/streams/unix/as_user.h"
+#include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/pipe/endpoint_pipe.h"
 #include "userland/streams/unix/dgram/dgram_unconnected.h"
 #include "userland/streams/protocol/messages.h"
 #include "userland/streams/unix/dgram/unix_datagrams.h"
-#include "userland/streams/unix/unix_io.h"
+#include "userland/streams/unix/io/unix_io.h"
 
 #define CHUNK	   (64 << 10)
 #define NOT_CALLED (~0U)	 /* placeholder inode: the endpoint has no single peer socket */

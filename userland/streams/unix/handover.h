@@ -6,7 +6,7 @@
 #ifndef SSI_STREAMS_HANDOVER_H
 #define SSI_STREAMS_HANDOVER_H
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 
 /*
  * fds are the socket and a file for its saved state. If rq->inode is 0, fds has only the file, for a

@@ -17,7 +17,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/grow.h"
 #include "userland/streams/unix/announce.h"
-#include "userland/streams/unix/as_user.h"
+#include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/mount_points.h"
 #include "userland/streams/unix/proxy_listener.h"

@@ -13,7 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 
 struct unix_listener_spec;
 

@@ -11,9 +11,9 @@
 #include "ckpt/external/home_list.h"
 #include "ckpt/files/runfiles.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/safe_path.h"
-#include "userland/streams/loopback/away_apps.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/system/safe_path.h"
+#include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/unix/proxy_listener.h"
 

@@ -6,7 +6,7 @@
 #ifndef SSI_STREAMS_MOUNT_POINTS_H
 #define SSI_STREAMS_MOUNT_POINTS_H
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 
 /* A socket or proxy socket with this name is gone. Remove its mount point and directories, if unused. */
 void mount_points_vacate(const struct streams_name *name);

@@ -21,7 +21,7 @@
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/unix/mount_points.h"
 #include "userland/streams/unix/server.h"
-#include "userland/streams/loopback/away_apps.h"
+#include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/requests.h"
 
 #define CALLED (1ULL << 63) /* set in connection numbers not allocated by the home node */

@@ -10,7 +10,7 @@
 
 #include <jansson.h>
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 
 /*
  * Handle STREAMS_STANDS_IN. The caller keeps ownership of sock; -1 only asks whether a proxy socket is

@@ -13,9 +13,9 @@
 #include <unistd.h>
 
 #include "ckpt/external/home_names.h"
-#include "userland/lib/proto/local_services.h"
+#include "userland/lib/proto/relay/local_services.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/streams/loopback/away_apps.h"
+#include "userland/streams/loopback/link/away_apps.h"
 #include "userland/streams/requests.h"
 #include "userland/streams/unix/announce.h"
 #include "userland/streams/unix/endpoint.h"

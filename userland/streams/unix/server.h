@@ -9,7 +9,7 @@
 
 #include <sys/socket.h>
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 
 struct endpoint;
 

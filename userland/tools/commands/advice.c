@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "userland/lib/proto/netdclient.h"
-#include "userland/lib/util/error_kind.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/print.h"
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/print.h"
 
 static bool matches(const char *pattern, const char *text)
 {

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/tools/commands/field_table.h"
 
 static void append_row(json_t *fields, const struct field_row *row, const char *variant)

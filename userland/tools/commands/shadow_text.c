@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/tools/commands/shadow_text.h"
 
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/print.h"
-#include "userland/lib/util/table.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/print.h"
+#include "userland/lib/util/text/table.h"
 
 static json_t *node_and_age(json_t *row)
 {

@@ -17,8 +17,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "userland/lib/proto/handoff.h"
-#include "userland/lib/util/tls.h"
+#include "userland/lib/proto/relay/handoff.h"
+#include "userland/lib/util/system/tls.h"
 
 #define CHANNEL_CHUNK	 (64 << 10)
 #define CHANNEL_WINDOW	 (1 << 20)

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/print.h"
-#include "userland/lib/util/remedy.h"
+#include "userland/lib/util/text/print.h"
+#include "userland/lib/util/json/remedy.h"
 #include "userland/tools/exec/session.h"
 
 #define LINE_BYTES (1 << 20) /* a longer line is printed in pieces */

@@ -14,8 +14,8 @@
 #include "userland/lib/proto/rolling.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/print.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/print.h"
 
 #define POLL_US	     250000
 #define EXPLAIN_MS   10000 /* a longer wait is explained at this interval, if its cause has changed */

@@ -12,9 +12,9 @@
 
 #include "userland/lib/kernel/cgroup_root.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/util/print.h"
+#include "userland/lib/util/text/print.h"
 #include "userland/lib/util/version.h"
 #include "userland/tools/exec/agent.h"
 #include "userland/tools/exec/session.h"

@@ -17,8 +17,8 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/print.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/print.h"
 #include "userland/tools/exec/agent.h"
 
 #define SILENCE_S 15 /* after this time without a frame, a node counts as cut off */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Matches network interfaces across nodes; see interface.h. */
 #include "userland/lib/kernel/net/interface.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 
 #define SAVED_FILE STREAMS_SOCKET ".lo" /* saved values, one character per sysctl */
 #define N	   2

@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/dirs.h"
-#include "userland/lib/util/fd_path.h"
+#include "userland/lib/util/system/dirs.h"
+#include "userland/lib/util/system/fd_path.h"
 
 #define SIOCUNIXFILE 0x89E0 /* <linux/un.h> conflicts with libc's struct sockaddr_un */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Keeps the table `data` (sets/data_table.h) and the --data directories of this node consistent. The table
+ * Keeps the table `data` (tables/records/data_table.h) and the --data directories of this node consistent. The table
  * stays empty while the cluster has a member that was last seen with release 0.2 or older, because the links
  * that this member has stored cannot be read yet. The functions then do nothing, and the supervisors follow links.
  *

@@ -15,8 +15,8 @@
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/image/layers.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/host/later.h"
-#include "userland/netd/sets/service_table.h"
+#include "userland/netd/system/loop/later.h"
+#include "userland/netd/tables/records/service_table.h"
 
 #define POLL_MS	      5
 #define LINK_SLACK_MS 60000 /* between the two ends of one migration, including the offset of their clocks */

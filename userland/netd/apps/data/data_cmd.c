@@ -13,12 +13,12 @@
 
 #include "data_int.h"
 #include "userland/lib/appfiles/data_place.h"
-#include "userland/lib/util/error_kind.h"
-#include "userland/lib/util/remedy.h"
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/ctl.h"
-#include "userland/netd/host/later.h"
+#include "userland/netd/system/loop/later.h"
 #include "userland/netd/ctl/ctl_note.h"
-#include "userland/netd/sets/kddm_note.h"
+#include "userland/netd/tables/engine/kddm_note.h"
 
 #define POLL_MS	  20
 #define SETTLE_MS 5000 /* how long the command waits for the nodes that are up */

@@ -11,14 +11,14 @@
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps.h"
-#include "userland/netd/apps/supervisors.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/ctl/answer.h"
-#include "userland/netd/member/member_level.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
-#include "userland/netd/sets/data_record.h"
-#include "userland/netd/sets/kddm_write.h"
+#include "userland/netd/tables/records/data_record.h"
+#include "userland/netd/tables/kddm_write.h"
 
 static inline bool data_dirs_table_is_enabled(struct netd *n)
 {

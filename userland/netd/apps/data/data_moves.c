@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "data_int.h"
-#include "userland/lib/util/error_kind.h"
+#include "userland/lib/util/json/error_kind.h"
 
 static const char *self(struct netd *n)
 {

@@ -11,9 +11,9 @@
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/appfiles/shadow_copy.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/apps/underway.h"
-#include "userland/netd/host/spawn.h"
-#include "userland/netd/sets/shadow_table.h"
+#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/system/loop/spawn.h"
+#include "userland/netd/tables/records/shadow_table.h"
 
 #define BLOCKED_MS 50
 #define RETRY_MS   1000

@@ -6,7 +6,7 @@
 #include "data_int.h"
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/appfiles/data_place.h"
-#include "userland/lib/util/dirs.h"
+#include "userland/lib/util/system/dirs.h"
 #include "userland/netd/datapath/datapath_ask.h"
 #include "userland/netd/peers/peer.h"
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Does a node's task (sets/data_record.h) on its disk. */
+/* Does a node's task (tables/records/data_record.h) on its disk. */
 #ifndef SSI_DATA_TASK_H
 #define SSI_DATA_TASK_H
 
-#include "userland/netd/sets/data_record.h"
+#include "userland/netd/tables/records/data_record.h"
 
 /*
  * Blocks, and returns 0 or -errno. `current` is the node with the current copy. Sets *identity to that of the

@@ -19,14 +19,14 @@
 
 #include <ssi/dip_reasons.h>
 
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/datapath/datapath_int.h"
-#include "userland/netd/datapath/vips_xdp.h"
+#include "userland/netd/datapath/vips/vips_xdp.h"
 #include "flood_rules.h"
 #include "front_entries.h"
 #include "gateway_test.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/host/flood_probe.h"
+#include "userland/netd/system/vip/flood_probe.h"
 
 #define TICK_MS	 500
 #define STEP_MS	 10

@@ -13,8 +13,8 @@
 #include <string.h>
 
 #include "userland/netd/datapath/datapath_int.h"
-#include "userland/netd/datapath/reach.h"
-#include "userland/netd/datapath/serve.h"
+#include "userland/netd/datapath/reach/reach.h"
+#include "userland/netd/datapath/serve/serve.h"
 #include "flood.h"
 #include "front_backup.h"
 #include "front_entries.h"
@@ -22,10 +22,10 @@
 #include "front_plan.h"
 #include "front_tunnel.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/host/undo.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/member/member_drain.h"
-#include "userland/netd/member/member_level.h"
+#include "userland/netd/system/net/undo.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_drain.h"
+#include "userland/netd/membership/state/member_level.h"
 
 #define RETRY_MS      200 /* delay after a failed write */
 #define ANNOUNCEMENTS 3	  /* announcements per change, since a frame may be lost */

@@ -6,9 +6,9 @@
 #include "userland/netd/datapath/datapath_int.h"
 #include "front.h"
 #include "front_entries.h"
-#include "userland/netd/datapath/group_heartbeat.h"
-#include "userland/netd/datapath/reach.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/netd/datapath/ports/group_heartbeat.h"
+#include "userland/netd/datapath/reach/reach.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 
 #define POLL_REQUEST "front-there" /* with "node", the receiver polls that node and reports "replies" */

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "userland/netd/datapath/datapath_int.h"
-#include "userland/netd/host/mac.h"
-#include "userland/netd/member/member_level.h"
+#include "userland/netd/system/net/mac.h"
+#include "userland/netd/membership/state/member_level.h"
 
 #define CONF_TYPE 2
 #define PREFIX	  "vip/"

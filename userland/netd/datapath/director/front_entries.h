@@ -17,8 +17,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "userland/netd/datapath/serve_text.h"
-#include "userland/netd/sets/kddm.h"
+#include "userland/netd/datapath/serve/serve_text.h"
+#include "userland/netd/tables/engine/kddm.h"
 
 struct datapath;
 struct vip;

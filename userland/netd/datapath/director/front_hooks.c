@@ -12,9 +12,9 @@
 #include "userland/netd/datapath/datapath_int.h"
 #include "front.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/util/run_parts.h"
-#include "userland/netd/host/mac.h"
-#include "userland/netd/host/spawn.h"
+#include "userland/lib/util/system/run_parts.h"
+#include "userland/netd/system/net/mac.h"
+#include "userland/netd/system/loop/spawn.h"
 #include "userland/netd/paths.h"
 
 #define HOOKS_DIR NETD_ETC_DIR "/takeover.d"

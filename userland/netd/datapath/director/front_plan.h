@@ -13,7 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "userland/netd/datapath/serve_rules.h"
+#include "userland/netd/datapath/serve/serve_rules.h"
 
 #define FRONT_NODES SERVE_NODES
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "userland/netd/datapath/datapath_int.h"
-#include "userland/netd/host/tunnel.h"
+#include "userland/netd/system/vip/tunnel.h"
 
 #define PIN	   "tunnel"
 #define TCP_HEADER 20

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * Frames forwarded to or from a node behind a router go through a VXLAN device (host/tunnel.h), between the
+ * Frames forwarded to or from a node behind a router go through a VXLAN device (system/vip/tunnel.h), between the
  * nodes' own IPv4 addresses. Replies to clients bypass the tunnel. Event loop thread only.
  */
 #ifndef SSI_FRONT_TUNNEL_H

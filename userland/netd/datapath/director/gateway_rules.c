@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "gateway_rules.h"
 
-#include "userland/netd/host/gateway_probe.h"
+#include "userland/netd/system/vip/gateway_probe.h"
 
 /* Controls reach the node's firewall, which may log them, so they are sent only after a loss. */
 unsigned int gateway_probes_due(const struct gateway_record *r)

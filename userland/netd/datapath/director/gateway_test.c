@@ -17,8 +17,8 @@
 #include "gateway_rules.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/datapath/datapath_int.h"
-#include "userland/netd/host/gateway_probe.h"
-#include "userland/netd/host/gateways.h"
+#include "userland/netd/system/vip/gateway_probe.h"
+#include "userland/netd/system/net/gateways.h"
 
 #define ROUND_MS     200
 #define PAUSE_MS     3000 /* between the rounds while no gateway is in doubt */

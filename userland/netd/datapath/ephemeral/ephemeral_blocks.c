@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "userland/lib/util/clock.h"
-#include "userland/netd/sets/suspended_table.h"
+#include "userland/netd/tables/records/suspended_table.h"
 
 #define APPLIED_MS 5000
 

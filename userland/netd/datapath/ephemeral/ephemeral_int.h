@@ -4,10 +4,10 @@
 #define SSI_EPHEMERAL_INT_H
 
 #include "userland/netd/datapath/datapath_int.h"
-#include "userland/netd/datapath/ephemeral_ports.h"
-#include "userland/netd/host/beat.h"
-#include "userland/netd/host/source_reserved.h"
-#include "userland/netd/host/source_route.h"
+#include "userland/netd/datapath/ports/ephemeral_ports.h"
+#include "userland/netd/system/loop/beat.h"
+#include "userland/netd/system/vip/source_reserved.h"
+#include "userland/netd/system/vip/source_route.h"
 
 enum state { NONE, LEASED, OURS, LEAVING };
 

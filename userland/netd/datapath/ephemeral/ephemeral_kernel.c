@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "userland/lib/util/log.h"
-#include "userland/netd/sets/suspended_table.h"
+#include "userland/netd/tables/records/suspended_table.h"
 
 #define RESERVED "net.ipv4.ip_local_reserved_ports"
 

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "userland/netd/sets/suspended_table.h"
+#include "userland/netd/tables/records/suspended_table.h"
 
 #define CHECK_MS	 200
 #define FULL_CHECK_EVERY 10 /* every Nth check rereads the sysctls, which others may change */

@@ -2,7 +2,7 @@
 /* Computes how many blocks this node should hold. */
 #include "ephemeral_int.h"
 
-#include "userland/netd/member/member.h"
+#include "userland/netd/membership/member.h"
 
 #define BLOCK "source_block"
 

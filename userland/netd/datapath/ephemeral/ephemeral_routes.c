@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Makes the exposed VIPs the source addresses of the applications; see host/source_route.h. */
+/* Makes the exposed VIPs the source addresses of the applications; see system/vip/source_route.h. */
 #include "ephemeral_int.h"
 
 #include <stdlib.h>
 
-#include "userland/netd/host/bpf/dip_sources.h"
-#include "userland/netd/host/undo.h"
+#include "userland/netd/system/bpf/dip_sources.h"
+#include "userland/netd/system/net/undo.h"
 
 #define REROUTED_MS 200
 

@@ -3,14 +3,14 @@
 #include <signal.h>
 
 #include "events.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/member/member.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/membership/member.h"
 #include "userland/netd/services/services.h"
-#include "userland/netd/sets/stamp_age.h"
-#include "userland/netd/sets/suspended_table.h"
-#include "userland/netd/sets/service_table.h"
-#include "userland/netd/apps/underway.h"
-#include "userland/netd/sets/shadow_table.h"
+#include "userland/netd/tables/stamp_age.h"
+#include "userland/netd/tables/records/suspended_table.h"
+#include "userland/netd/tables/records/service_table.h"
+#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/tables/records/shadow_table.h"
 
 #define ATTENDED_MS 60000 /* the user who has started a program sees an earlier failure */
 #define LOSS_TEXT   "memory and connections were lost"

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /* The leader may submit a membership operation repeatedly, so the ID of each event depends only on the incarnation. */
 #include "events.h"
-#include "userland/netd/member/member_drain.h"
-#include "userland/netd/sets/kddm_op.h"
+#include "userland/netd/membership/state/member_drain.h"
+#include "userland/netd/tables/engine/kddm_op.h"
 
 static void add(const struct table_change *c, const struct node_info *node, uint64_t incarnation,
 		struct event e)

@@ -4,9 +4,9 @@
 
 #include "events.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/member/member_shutdown.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/services/instance_rules.h"
 #include "userland/netd/services/service_report.h"
 

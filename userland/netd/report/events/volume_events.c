@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "events.h"
-#include "userland/netd/member/member.h"
-#include "userland/netd/sets/volume_table.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/tables/records/volume_table.h"
 
 static void add(const struct table_change *c, uint32_t node, struct event e)
 {

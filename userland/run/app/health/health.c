@@ -13,16 +13,16 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/run/app/start/restart.h"
 #include "userland/run/app/health/health_probe.h"
 #include "userland/run/app/control.h"
-#include "userland/run/app/lifecycle.h"
-#include "userland/run/app/limits.h"
+#include "userland/run/app/lifecycle/lifecycle.h"
+#include "userland/run/app/setup/limits.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/app/run.h"
-#include "userland/run/base/cgroup.h"
+#include "userland/run/system/cgroup.h"
 
 #define FIRST_MS     60000 /* the least time for the first successful check */
 #define SUSPEND_MS   3000  /* pause after a migration request, because another may follow */

@@ -18,9 +18,9 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/proto/netdclient.h"
 #include "userland/lib/util/clock.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/run/app/health/health_http.h"
-#include "userland/run/app/command.h"
+#include "userland/run/app/lifecycle/command.h"
 
 #define LISTENS 0x0a /* TCP_LISTEN as shown in /proc/net/tcp */
 

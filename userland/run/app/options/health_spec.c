@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 /* Returns the length of the "SCHEME:" with which `what` begins, or 0. No usual command begins like this. */
 static size_t scheme_len(const char *what)

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "userland/lib/proto/app_rules.h"
+#include "userland/lib/proto/options/app_rules.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/version.h"
 #include "userland/run/app/options/option_table.h"

@@ -10,12 +10,12 @@
 #include <string.h>
 #include <sys/resource.h>
 
-#include "userland/lib/proto/listen.h"
+#include "userland/lib/proto/options/listen.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/units.h"
+#include "userland/lib/util/text/units.h"
 #include "userland/run/app/options/opts_int.h"
 #include "userland/run/app/options/settings.h"
-#include "userland/run/base/cgroup_limits.h"
+#include "userland/run/system/cgroup_limits.h"
 
 #define UNLIMITED   "infinity"
 #define COMMAND_MAX 4096

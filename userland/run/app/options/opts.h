@@ -47,7 +47,7 @@ struct run_opts {
 	bool queued; /* --queued, for libdrmaa: once the job is queued, write a NUL to stderr and use fd 3 instead */
 	json_t *settings;    /* see settings.h; may be NULL */
 	json_t *unit_limits; /* in the same format, the limits of the unit that runs ssi-run; may be NULL */
-	json_t *rules;	     /* see lib/proto/app_rules.h; NULL if an older supervisor did not pass them on */
+	json_t *rules;	     /* see lib/proto/options/app_rules.h; NULL if an older supervisor did not pass them on */
 	json_t *given;	     /* {OPTION: [VALUE]} for the options that are not settings */
 	char **options;	     /* the words of the command line before CMD */
 	int n_options;
@@ -57,7 +57,7 @@ struct run_opts {
 	struct image_options image_options; /* env, env_files and workdir also apply without an image */
 	json_t *image; /* see image/description.h; NULL without an image, and until the start record is read */
 	bool again;    /* restarted by its supervisor: see restart.h */
-	bool service;  /* an instance of a service: netd restarts it; see lib/proto/service.h */
+	bool service;  /* an instance of a service: netd restarts it; see lib/proto/options/service.h */
 	json_int_t generation; /* of the service, or 0 */
 	bool remote;	       /* started for an ssi-run on another node: see remote.h */
 	bool recorded;	       /* --keeper: the previous supervisor sends a start record with the images */

@@ -10,10 +10,10 @@
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/data_mount.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/fd_path.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/system/fd_path.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/log.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/safe_path.h"
 #include "userland/run/app/options/opts.h"
 
 #define LINKS 16 /* maximum length of a symlink chain */

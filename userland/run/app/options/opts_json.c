@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/jsonline.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/jsonline.h"
 #include "userland/run/app/options/option_table.h"
 #include "userland/run/app/options/opts_int.h"
 

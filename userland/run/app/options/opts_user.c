@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/options/opts_int.h"
 

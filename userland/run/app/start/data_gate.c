@@ -9,7 +9,7 @@
 
 #include "userland/lib/appfiles/data_dirs.h"
 #include "userland/lib/appfiles/data_place.h"
-#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/run/app/control.h"
 #include "userland/run/app/run.h"
 

@@ -5,12 +5,12 @@
 
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
-#include "userland/lib/util/remove_tree.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/system/remove_tree.h"
+#include "userland/lib/util/system/safe_path.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/run.h"
-#include "userland/run/base/unit_block.h"
+#include "userland/run/system/unit_block.h"
 
 /* Sets *path and *mode to entry `i` of a directory option. Returns false after the last one. */
 static bool get_directory(const char *option, size_t i, const char **path, int *mode)

@@ -14,7 +14,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/run/app/options/option_table.h"
 #include "userland/run/app/start/start_record.h"
-#include "userland/run/base/logfile.h"
+#include "userland/run/system/logfile.h"
 #include "userland/run/app/run.h"
 
 #define RESTART_DELAY_S 2 /* restart delay, so that a standby on another node gets priority */

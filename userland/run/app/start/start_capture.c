@@ -15,9 +15,9 @@
 #include <unistd.h>
 
 #include "userland/lib/kernel/procfs.h"
-#include "userland/lib/proto/supervisor.h"
+#include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/json_fields.h"
+#include "userland/lib/util/json/json_fields.h"
 
 #define DEFAULT_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 

@@ -22,9 +22,9 @@
 
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/kernel/values.h"
-#include "userland/lib/proto/notice.h"
+#include "userland/lib/proto/supervisor/notice.h"
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/safe_path.h"
+#include "userland/lib/util/system/safe_path.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/app/options/settings.h"
 

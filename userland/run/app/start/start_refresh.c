@@ -8,7 +8,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/run/app/init_protocol.h"
-#include "userland/run/app/lifecycle.h"
+#include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start/start_record.h"
 

@@ -8,12 +8,12 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
-#include "userland/lib/proto/tmpwatch.h"
-#include "userland/lib/util/child.h"
-#include "userland/lib/util/installed.h"
+#include "userland/lib/proto/supervisor/tmpwatch.h"
+#include "userland/lib/util/system/child.h"
+#include "userland/lib/util/system/installed.h"
 #include "userland/run/app/run.h"
-#include "userland/run/base/cgroup.h"
-#include "userland/run/base/worker.h"
+#include "userland/run/system/cgroup.h"
+#include "userland/run/system/worker.h"
 
 #define START_S 10 /* the program loads a BPF probe, which takes long on an emulated CPU */
 

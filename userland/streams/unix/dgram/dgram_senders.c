@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "userland/lib/kernel/net/sock_diag.h"
-#include "userland/lib/proto/local_services.h"
+#include "userland/lib/proto/relay/local_services.h"
 
 struct search {
 	bool (*fn)(void *arg, const struct dgram_sender *s);

@@ -15,15 +15,15 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/streams/unix/as_user.h"
+#include "userland/streams/unix/io/as_user.h"
 #include "userland/streams/unix/call.h"
 #include "userland/streams/protocol/caller.h"
 #include "userland/streams/unix/dgram/dgram_senders.h"
 #include "userland/streams/unix/endpoint.h"
-#include "userland/streams/unix/identity.h"
+#include "userland/streams/unix/io/identity.h"
 #include "userland/streams/unix/listener.h"
 #include "userland/streams/protocol/messages.h"
-#include "userland/streams/unix/unix_io.h"
+#include "userland/streams/unix/io/unix_io.h"
 #include "userland/streams/requests.h"
 
 #define ROUND 64 /* datagrams per call, for fairness */

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "userland/lib/proto/streams.h"
+#include "userland/lib/proto/relay/streams.h"
 
 /* Has the peer of this socket been closed? */
 bool unix_datagrams_over(int fd);

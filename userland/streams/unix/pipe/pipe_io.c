@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/lib/util/fd_path.h"
-#include "userland/lib/util/write_all.h"
+#include "userland/lib/util/system/fd_path.h"
+#include "userland/lib/util/system/write_all.h"
 #include "userland/streams/protocol/messages.h"
 
 #define PAGES 8192 /* extra space, since a write may start and end in mid-page */

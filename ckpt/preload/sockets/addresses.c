@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Preloaded into CRIU during a restore. CRIU binds and connects a socket before it sets the options that allow
+ * its addresses, so a call that fails is repeated with such an option.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/netlink.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "ckpt/sockets/sockopt.h"
+#include "ckpt/sockets/inet/unassigned.h"
+#include "userland/lib/util/cleanup.h"
+
+#define EXPORTED __attribute__((visibility("default")))
+
+int criu_get_image_dir(void) __attribute__((weak));
+
+static bool is_unassigned(const struct sockaddr *name)
+{
+	int dir = criu_get_image_dir ? criu_get_image_dir() : -1;
+	_close_ int list = openat(dir, UNASSIGNED_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	struct in6_addr address = {.s6_addr32[2] = htonl(0xffff)}, listed;
+
+	if (name->sa_family == AF_INET)
+		address.s6_addr32[3] = ((const struct sockaddr_in *)name)->sin_addr.s_addr;
+	else if (name->sa_family == AF_INET6)
+		address = ((const struct sockaddr_in6 *)name)->sin6_addr;
+	while (list >= 0 && read(list, &listed, sizeof(listed)) == sizeof(listed))
+		if (IN6_ARE_ADDR_EQUAL(&listed, &address))
+			return true;
+	return false;
+}
+
+static int call_with_option(long call, int fd, const struct sockaddr *name, socklen_t len, int level,
+			    int option)
+{
+	int result, saved;
+
+	sockopt_set(fd, level, option, 1);
+	result = (int)syscall(call, fd, name, len);
+	saved = errno;
+	sockopt_set(fd, level, option, 0);
+	errno = saved;
+	return result;
+}
+
+EXPORTED int bind(int fd, __CONST_SOCKADDR_ARG at, socklen_t len)
+{
+	int result = (int)syscall(SYS_bind, fd, at.__sockaddr__, len);
+
+	if (result == 0 || errno != EADDRNOTAVAIL)
+		return result;
+	if (is_unassigned(at.__sockaddr__))
+		return call_with_option(SYS_bind, fd, at.__sockaddr__, len, SOL_IP, IP_TRANSPARENT);
+	errno = EADDRNOTAVAIL;
+	return -1;
+}
+
+static bool has_unassigned_address(int fd)
+{
+	struct sockaddr_storage at = {0};
+	socklen_t len = sizeof(at);
+
+	return getsockname(fd, (struct sockaddr *)&at, &len) == 0 && is_unassigned((struct sockaddr *)&at);
+}
+
+/* CRIU turns "no group" into group 32, to which the program would then send all its requests. */
+static int connect_netlink(int fd, struct sockaddr_nl to)
+{
+	to.nl_groups &= ~(1U << 31);
+	return (int)syscall(SYS_connect, fd, &to, sizeof(to));
+}
+
+EXPORTED int connect(int fd, __CONST_SOCKADDR_ARG to, socklen_t len)
+{
+	const struct sockaddr *name = to.__sockaddr__;
+	int result, saved;
+
+	if (len == sizeof(struct sockaddr_nl) && name->sa_family == AF_NETLINK)
+		return connect_netlink(fd, *(const struct sockaddr_nl *)name);
+	result = (int)syscall(SYS_connect, fd, name, len);
+	saved = errno;
+	if (result < 0 && saved == EACCES && name->sa_family != AF_UNIX)
+		return call_with_option(SYS_connect, fd, name, len, SOL_SOCKET, SO_BROADCAST);
+	if (result < 0 && saved == ENETUNREACH && has_unassigned_address(fd))
+		return call_with_option(SYS_connect, fd, name, len, SOL_IP, IP_TRANSPARENT);
+	errno = saved;
+	return result;
+}

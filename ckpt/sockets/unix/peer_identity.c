@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "ckpt/sockets/unix/peer_identity.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/fsuid.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#define NOBODY	  65534
+#define UNCHANGED (-1L)
+
+const struct unix_peer_credentials peer_nobody = {.uid = NOBODY, .gid = NOBODY};
+
+struct unix_peer_credentials *peercred_read_from_socket(int sock)
+{
+	socklen_t len = sizeof(struct ucred), groups = 0;
+	struct ucred peer = {.uid = (uid_t)-1};
+	struct unix_peer_credentials *id;
+	struct stat st = {0};
+
+	getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &peer, &len);
+	getsockopt(sock, SOL_SOCKET, SO_PEERGROUPS, NULL, &groups); /* stores the size that is needed */
+	fstat(sock, &st);
+	id = malloc(sizeof(*id) + groups);
+	if (!id)
+		return NULL;
+	*id = peer.uid == (uid_t)-1
+		      ? peer_nobody
+		      : (struct unix_peer_credentials){.pid = peer.pid, .uid = peer.uid, .gid = peer.gid};
+	id->inode = (uint32_t)st.st_ino;
+	if (groups && getsockopt(sock, SOL_SOCKET, SO_PEERGROUPS, id->groups, &groups) == 0)
+		id->n_groups = groups / sizeof(*id->groups);
+	return id;
+}
+
+/* An ID of -1 would leave root's ID in effect. */
+const struct unix_peer_credentials *peercred_parse(const void *data, size_t size)
+{
+	const struct unix_peer_credentials *id = data;
+
+	if (size < sizeof(*id) || id->n_groups > NGROUPS_MAX || size < peercred_record_size(id))
+		return NULL;
+	return id->pid < 0 || id->uid == (uid_t)-1 || id->gid == (gid_t)-1 ? NULL : id;
+}
+
+/* Unlike libc's wrappers, the plain system calls affect only the calling thread. */
+static int set_ids(uid_t uid, gid_t gid, const gid_t *groups, size_t n)
+{
+	if (syscall(SYS_setresuid, UNCHANGED, 0L, UNCHANGED) < 0 || syscall(SYS_setgroups, n, groups) < 0 ||
+	    syscall(SYS_setresgid, UNCHANGED, (long)gid, UNCHANGED) < 0 ||
+	    syscall(SYS_setresuid, UNCHANGED, (long)uid, UNCHANGED) < 0)
+		return -errno;
+	setfsuid(0);
+	return 0;
+}
+
+int peercred_run_with_credentials(const struct unix_peer_credentials *id, int (*fn)(void *arg), void *arg)
+{
+	int n = getgroups(0, NULL), result;
+	gid_t gid = getegid(), groups[n + 1];
+
+	n = getgroups(n, groups);
+	if (n < 0)
+		return -errno;
+	result = set_ids(id->uid, id->gid, id->groups, id->n_groups) ?: fn(arg);
+	return set_ids(0, gid, groups, (size_t)n) ?: result;
+}

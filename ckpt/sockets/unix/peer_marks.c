@@ -1,0 +1,351 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The restore worker's part of peer_plan.h: derives the jobs from the images, and marks their sockets. */
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/sched.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+
+#include "ckpt/criu/criu.h"
+#include "ckpt/criu/criu_files.h"
+#include "ckpt/criu/criu_image.h"
+#include "ckpt/sockets/unix/peer_plan.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/grow.h"
+
+enum { UNIX_BACKLOG = 7, UNIX_SHUTDOWN = 12 }; /* more of enum unix_field */
+#define SHUTDOWN_BOTH 3
+
+struct sock {
+	uint32_t inode;
+	struct protobuf_reader entry;
+	uint32_t identity; /* as in struct peer_actor */
+	int mark;	   /* 0 if the socket has no job */
+};
+
+struct planning {
+	int dir;
+	unsigned char *files, *identities;
+	struct sock *sock; /* sorted by inode */
+	size_t n, size;
+	struct peercred_restore_job *job;
+	size_t jobs, jobs_size;
+};
+
+static void planning_free(struct planning *p)
+{
+	close_fd(&p->dir);
+	free(p->files);
+	free(p->identities);
+	free(p->sock);
+	free(p->job);
+}
+
+static struct peercred_restore_plan plan_of(const struct planning *p)
+{
+	return (struct peercred_restore_plan){p->job, p->jobs, p->identities};
+}
+
+/* ---- reading the images ---- */
+
+static uint64_t field(const struct sock *s, unsigned int number)
+{
+	return protobuf_get_field(s->entry, number).value;
+}
+
+/* CRIU describes another program's socket as a listening datagram socket. */
+static bool is_listener(const struct sock *s)
+{
+	return field(s, UNIX_STATE) == TCP_LISTEN && field(s, UNIX_TYPE) != SOCK_DGRAM;
+}
+
+static int by_inode(const void *a, const void *b)
+{
+	const struct sock *x = a, *y = b;
+
+	return (x->inode > y->inode) - (x->inode < y->inode);
+}
+
+static struct sock *find(const struct planning *p, uint64_t inode)
+{
+	const struct sock key = {.inode = (uint32_t)inode};
+
+	return p->n ? bsearch(&key, p->sock, p->n, sizeof(key), by_inode) : NULL;
+}
+
+/* Omits the sockets of other programs and the connections that ssi-streams provides. */
+static int read_sockets(struct planning *p)
+{
+	struct protobuf_reader all, entry;
+	size_t size = 0;
+	int err = criu_image_read_whole_file(p->dir, CRIU_FILES_NAME, &p->files, &size);
+
+	all = (struct protobuf_reader){p->files, p->files + size};
+	err = err ?: criu_image_check_and_skip_magic(&all, CRIU_IMAGE_FILES);
+	while (!err && criu_image_next_entry(&all, &entry) > 0) {
+		struct sock s = {.entry = protobuf_get_field(entry, ENTRY_UNIX).bytes,
+				 .identity = PEER_IDENTITY_NOBODY};
+
+		if (!s.entry.at || (field(&s, UNIX_USE) && !is_listener(&s)))
+			continue;
+		s.inode = (uint32_t)field(&s, UNIX_INODE);
+		p->sock = grow(p->sock, &p->size, p->n * sizeof(s), sizeof(s));
+		p->sock[p->n++] = s;
+	}
+	if (p->n)
+		qsort(p->sock, p->n, sizeof(*p->sock), by_inode);
+	return err;
+}
+
+static int assign_identities(struct planning *p, size_t size)
+{
+	const struct unix_peer_credentials *id;
+
+	for (size_t at = 0; at < size; at += peercred_record_size(id)) {
+		struct sock *s;
+
+		id = peercred_parse(p->identities + at, size - at);
+		if (!id)
+			return -EPROTO;
+		s = find(p, id->inode);
+		if (s)
+			s->identity = (uint32_t)at;
+	}
+	return 0;
+}
+
+/* ---- the jobs ---- */
+
+/* Only a live process has this image. A zombie, a thread or one of CRIU's helpers cannot act. */
+static struct peer_actor actor_of(const struct planning *p, const struct sock *s)
+{
+	const struct peercred_restore_plan plan = plan_of(p);
+	struct peer_actor actor = {.identity = s->identity};
+	char image[32];
+
+	actor.pid = peercred_plan_get_credentials(&plan, &actor)->pid;
+	snprintf(image, sizeof(image), "ids-%d.img", actor.pid);
+	actor.restored = faccessat(p->dir, image, F_OK, 0) == 0;
+	return actor;
+}
+
+/* `second` may be NULL. */
+static int add_job(struct planning *p, enum peer_job_kind kind, struct sock *first, struct sock *second)
+{
+	struct peercred_restore_job job = {.kind = kind,
+					   .inode = first->inode,
+					   .argument = (int)field(first, kind == PEER_LISTENER ? UNIX_BACKLOG
+											       : UNIX_TYPE),
+					   .worker = getpid(),
+					   .actor[0] = actor_of(p, first)};
+
+	if (kind == PEER_CONNECTION)
+		job.actor[1] = actor_of(p, second);
+	if (kind != PEER_LISTENER && socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, job.mailbox) < 0)
+		return -errno;
+	first->mark = PEER_MARK((int)p->jobs, 0);
+	if (second)
+		second->mark = PEER_MARK((int)p->jobs, 1);
+	p->job = grow(p->job, &p->jobs_size, p->jobs * sizeof(job), sizeof(job));
+	p->job[p->jobs++] = job;
+	return 0;
+}
+
+static bool same_identity(const struct planning *p, const struct peer_actor *a, const struct peer_actor *b)
+{
+	const struct peercred_restore_plan plan = plan_of(p);
+	const struct unix_peer_credentials *x = peercred_plan_get_credentials(&plan, a),
+					   *y = peercred_plan_get_credentials(&plan, b);
+
+	return x->pid == y->pid && x->uid == y->uid && x->gid == y->gid && x->n_groups == y->n_groups &&
+	       memcmp(x->groups, y->groups, x->n_groups * sizeof(*x->groups)) == 0;
+}
+
+static bool has_name(const struct sock *s)
+{
+	struct protobuf_reader name = protobuf_get_field(s->entry, UNIX_NAME).bytes;
+
+	return name.at != name.end;
+}
+
+/*
+ * The second end is the accepted one, which inherits the listener's address. Temporary processes act before
+ * the restored ones exist, so they must not wait for one to listen.
+ */
+static int add_connection(struct planning *p, struct sock *a, struct sock *b)
+{
+	const struct peer_actor x = actor_of(p, a), y = actor_of(p, b);
+	bool swap = x.restored == y.restored ? has_name(a) : x.restored;
+
+	if (field(a, UNIX_TYPE) == SOCK_DGRAM || same_identity(p, &x, &y))
+		return add_job(p, PEER_PAIR, a, b);
+	return add_job(p, PEER_CONNECTION, swap ? b : a, swap ? a : b);
+}
+
+static int add_socket(struct planning *p, struct sock *s)
+{
+	struct sock *peer = find(p, field(s, UNIX_PEER));
+
+	if (s->mark)
+		return 0;
+	if (is_listener(s))
+		return add_job(p, PEER_LISTENER, s, NULL);
+	if (field(s, UNIX_PEER))
+		return peer && peer != s && field(peer, UNIX_PEER) == s->inode ? add_connection(p, s, peer)
+									       : 0;
+	if (field(s, UNIX_TYPE) != SOCK_DGRAM)
+		return field(s, UNIX_STATE) == TCP_ESTABLISHED ? add_job(p, PEER_PAIR, s, NULL) : 0;
+	/* Only a connected socket has an identity. */
+	if (s->identity != PEER_IDENTITY_NOBODY && !has_name(s) && !field(s, UNIX_SHUTDOWN))
+		return add_job(p, PEER_CLOSED_PAIR, s, NULL);
+	return 0;
+}
+
+static int add_jobs(struct planning *p)
+{
+	struct rlimit files;
+	int err = 0;
+
+	if (getrlimit(RLIMIT_NOFILE, &files) == 0) /* each mailbox takes two fds */
+		setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
+	for (size_t i = 0; !err && i < p->n; i++)
+		err = add_socket(p, &p->sock[i]);
+	return err;
+}
+
+static int put_jobs(FILE *f, const void *planning)
+{
+	const struct planning *p = planning;
+
+	return fwrite(p->job, sizeof(*p->job), p->jobs, f) == p->jobs ? 0 : -EIO;
+}
+
+/*
+ * CRIU takes a marked socket for a stream. It binds a stream only if it is not established, and connects one
+ * to a closed peer only if it is shut down. The preloaded library skips that shutdown().
+ */
+static void put_mark(void *planning, struct protobuf_reader all, struct protobuf_reader entry,
+		     struct protobuf_writer *more)
+{
+	const struct planning *p = planning;
+	const struct sock *s = find(p, protobuf_get_field(entry, UNIX_INODE).value);
+	const struct peercred_restore_job *job = s && s->mark ? &p->job[PEER_MARK_JOB(s->mark)] : NULL;
+
+	if (!job)
+		return;
+	protobuf_put_varint_field(more, job->kind == PEER_LISTENER ? UNIX_BACKLOG : UNIX_TYPE,
+				  (uint64_t)s->mark);
+	if (job->kind == PEER_PAIR && job->argument == SOCK_DGRAM)
+		protobuf_put_varint_field(more, UNIX_STATE, TCP_CLOSE);
+	if (job->kind == PEER_CLOSED_PAIR) {
+		protobuf_put_varint_field(more, UNIX_STATE, TCP_ESTABLISHED);
+		protobuf_put_varint_field(more, UNIX_SHUTDOWN, SHUTDOWN_BOTH);
+	}
+}
+
+/* ---- temporary processes ---- */
+
+/* If the PID is 0 or in use, the child gets one from the worker's range, which the application never uses. */
+static pid_t fork_as(pid_t pid)
+{
+	struct clone_args any = {.exit_signal = SIGCHLD}, exact = any;
+	long child;
+
+	exact.set_tid = (uintptr_t)&pid;
+	exact.set_tid_size = 1;
+	child = syscall(SYS_clone3, &exact, sizeof(exact));
+	return (pid_t)(child < 0 ? syscall(SYS_clone3, &any, sizeof(any)) : child);
+}
+
+static int act_as(const struct peercred_restore_plan *plan, int actor, pid_t pid)
+{
+	pid_t child = fork_as(pid);
+	int status = 0;
+
+	if (child == 0)
+		_exit(-peercred_plan_run_jobs_for_pid(plan, actor, pid, false));
+	if (child < 0 || TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) < 0)
+		return -errno;
+	return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
+}
+
+static bool needs_temporary(const struct peercred_restore_job *job, int actor)
+{
+	return peercred_job_needs_syscall_from_end(job, actor) && !job->actor[actor].restored;
+}
+
+/* One process handles all jobs of a PID, when the first of them is reached. */
+static int act_for_absent(const struct peercred_restore_plan *plan, int actor)
+{
+	int err = 0;
+
+	for (const struct peercred_restore_job *job = plan->job; !err && job < plan->job + plan->n; job++) {
+		const struct peercred_restore_job *first = plan->job;
+		pid_t pid = job->actor[actor].pid;
+
+		if (!needs_temporary(job, actor))
+			continue;
+		while (!needs_temporary(first, actor) || first->actor[actor].pid != pid)
+			first++;
+		if (first == job)
+			err = act_as(plan, actor, pid);
+	}
+	return err;
+}
+
+/* ---- all steps ---- */
+
+static bool all_are_root(const struct planning *p)
+{
+	const struct peercred_restore_plan plan = plan_of(p);
+
+	for (const struct sock *s = p->sock; s < p->sock + p->n; s++) {
+		const struct peer_actor actor = {.identity = s->identity};
+
+		if (s->identity != PEER_IDENTITY_NOBODY &&
+		    (peercred_plan_get_credentials(&plan, &actor)->uid ||
+		     peercred_plan_get_credentials(&plan, &actor)->gid))
+			return false;
+	}
+	return true;
+}
+
+static int prepare(struct planning *p, const char *images, pid_t criu)
+{
+	struct peercred_restore_plan plan;
+	size_t size = 0;
+	int err = criu_image_read_whole_file(p->dir, PEERS_FILE, &p->identities, &size);
+
+	/* The application has no such sockets, or an earlier release wrote the images. */
+	if (err == -ENOENT || (!err && !size))
+		return 0;
+	err = err ?: read_sockets(p) ?: assign_identities(p, size) ?: add_jobs(p);
+	/* Without the hooks, CRIU rejects the marks. Its own sockets would show every peer as root. */
+	if (err || !p->jobs || (all_are_root(p) && criu_is_preload_library_missing(criu)))
+		return err;
+	plan = plan_of(p);
+	err = act_for_absent(&plan, 0) ?: act_for_absent(&plan, 1);
+	err = err ?: criu_image_replace_file(p->dir, PEER_PLAN_FILE, put_jobs, p);
+	return err
+		       ?: criu_files_img_append_fields(
+				  images, &(struct criu_files_img_extra_fields){ENTRY_UNIX, put_mark, p});
+}
+
+/* The mailboxes stay open until the worker exits. */
+int peercred_plan_build_from_images(const char *images, pid_t criu, char error[CKPT_ERROR_MAX])
+{
+	_cleanup_(planning_free) struct planning p = {
+		.dir = open(images, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+	int err = p.dir < 0 ? -errno : prepare(&p, images, criu);
+
+	if (err)
+		snprintf(error, CKPT_ERROR_MAX, "cannot restore the peer credentials of the UNIX sockets: %s",
+			 strerror(-err));
+	return err;
+}

@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Carries out the jobs of a plan. See peer_plan.h. */
+#include "ckpt/sockets/unix/peer_plan.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/pidfd.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/un.h>
+
+#include "userland/lib/kernel/nested_pids.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/system/fdpass.h"
+
+/* The first actor's listener goes one way through the mailbox, and the finished connection the other. */
+enum { SENDS_LISTENER = 0, GETS_LISTENER = 1, SENDS_ENDS = 1, GETS_ENDS = 0 };
+
+/* ---- the files ---- */
+
+static int map_file(int images, const char *name, const void **data, size_t *size)
+{
+	_close_ int fd = openat(images, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	struct stat st;
+
+	if (fd < 0 || fstat(fd, &st) < 0)
+		return -errno;
+	*size = (size_t)st.st_size;
+	*data = mmap(NULL, *size, PROT_READ, MAP_PRIVATE, fd, 0);
+	return *data == MAP_FAILED ? -errno : 0;
+}
+
+int peercred_plan_mmap(struct peercred_restore_plan *plan, int images)
+{
+	const void *jobs = NULL, *identities = NULL;
+	size_t size = 0, unused;
+	int err = map_file(images, PEER_PLAN_FILE, &jobs, &size);
+
+	*plan = (struct peercred_restore_plan){0};
+	if (err)
+		return err == -ENOENT ? 0 : err;
+	err = map_file(images, PEERS_FILE, &identities, &unused);
+	if (!err)
+		*plan = (struct peercred_restore_plan){jobs, size / sizeof(*plan->job), identities};
+	return err;
+}
+
+const struct unix_peer_credentials *peercred_plan_get_credentials(const struct peercred_restore_plan *plan,
+								  const struct peer_actor *actor)
+{
+	return actor->identity == PEER_IDENTITY_NOBODY ? &peer_nobody
+						       : (const void *)(plan->identities + actor->identity);
+}
+
+/* ---- the mailbox ---- */
+
+static int open_mailbox(const struct peercred_restore_job *job, int end)
+{
+	_close_ int worker = nested_open_worker(job->worker);
+
+	return worker < 0 ? -1 : pidfd_getfd(worker, job->mailbox[end], 0);
+}
+
+static int send_sockets(const struct peercred_restore_job *job, int end, const int *fds, int n)
+{
+	_close_ int mailbox = open_mailbox(job, end);
+	struct msghdr m = {0};
+	FDPASS_BUFFER(control, 2);
+
+	fdpass_put(&m, control.buf, fds, n);
+	return mailbox < 0 || syscall(SYS_sendmsg, mailbox, &m, 0) < 0 ? -errno : 0;
+}
+
+static int receive_sockets(const struct peercred_restore_job *job, int end, int flags, int *fds, size_t n)
+{
+	_close_ int mailbox = open_mailbox(job, end);
+	FDPASS_BUFFER(control, 2);
+	struct msghdr m = {.msg_control = control.buf, .msg_controllen = sizeof(control.buf)};
+
+	if (mailbox < 0 || TEMP_FAILURE_RETRY(syscall(SYS_recvmsg, mailbox, &m, flags)) < 0)
+		return -errno;
+	if (!CMSG_FIRSTHDR(&m) || control.align.cmsg_len != CMSG_LEN(n * sizeof(*fds)))
+		return -EMFILE;
+	memcpy(fds, CMSG_DATA(&control.align), n * sizeof(*fds));
+	return 0;
+}
+
+int peercred_job_take_socket_pair(const struct peercred_restore_job *job, int ends[2])
+{
+	return receive_sockets(job, GETS_ENDS, MSG_DONTWAIT, ends, 2);
+}
+
+/* ---- the calls that record an identity ---- */
+
+struct making {
+	int type;
+	int listener, ends[2];
+};
+
+static void making_free(struct making *m)
+{
+	close_fd(&m->listener);
+	close_fd(&m->ends[0]);
+	close_fd(&m->ends[1]);
+}
+
+static int make_pair(void *making)
+{
+	struct making *m = making;
+
+	return syscall(SYS_socketpair, AF_UNIX, m->type, 0, m->ends) < 0 ? -errno : 0;
+}
+
+/* A listener needs an address, so the kernel chooses an abstract one. */
+static int make_listener(void *making)
+{
+	static const struct sockaddr any = {.sa_family = AF_UNIX};
+	struct making *m = making;
+
+	m->listener = socket(AF_UNIX, m->type | SOCK_NONBLOCK, 0);
+	if (m->listener < 0 || bind(m->listener, &any, sizeof(any.sa_family)) < 0)
+		return -errno;
+	return syscall(SYS_listen, m->listener, SOMAXCONN) < 0 ? -errno : 0;
+}
+
+static int make_client(void *making)
+{
+	struct making *m = making;
+	struct sockaddr_un to;
+	socklen_t len = sizeof(to);
+
+	m->ends[0] = socket(AF_UNIX, m->type | SOCK_NONBLOCK, 0);
+	if (m->ends[0] < 0 || getsockname(m->listener, (struct sockaddr *)&to, &len) < 0)
+		return -errno;
+	return connect(m->ends[0], (struct sockaddr *)&to, len) < 0 ? -errno : 0;
+}
+
+/* Any program on the node can connect to the address, so a byte identifies the client's connection. */
+static int accept_client(struct making *m)
+{
+	for (char byte = 0;;) {
+		_close_ int fd = accept(m->listener, NULL, NULL);
+
+		if (fd < 0)
+			return -errno;
+		if (send(fd, &byte, 1, MSG_DONTWAIT | MSG_NOSIGNAL) == 1 && read(m->ends[0], &byte, 1) == 1) {
+			m->ends[1] = take_fd(fd);
+			return 0;
+		}
+	}
+}
+
+static int act(const struct peercred_restore_job *job, int actor, const struct unix_peer_credentials *id)
+{
+	_cleanup_(making_free) struct making m = {job->argument, -1, {-1, -1}};
+	int err;
+
+	if (job->kind != PEER_CONNECTION)
+		return peercred_run_with_credentials(id, make_pair, &m)
+			       ?: send_sockets(job, SENDS_ENDS, m.ends, 2);
+	if (actor == 0)
+		return peercred_run_with_credentials(id, make_listener, &m)
+			       ?: send_sockets(job, SENDS_LISTENER, &m.listener, 1);
+	err = receive_sockets(job, GETS_LISTENER, 0, &m.listener, 1);
+	err = err ?: peercred_run_with_credentials(id, make_client, &m) ?: accept_client(&m);
+	return err ?: send_sockets(job, SENDS_ENDS, m.ends, 2);
+}
+
+bool peercred_job_needs_syscall_from_end(const struct peercred_restore_job *job, int actor)
+{
+	return actor == 0 ? job->kind != PEER_LISTENER : job->kind == PEER_CONNECTION;
+}
+
+int peercred_plan_run_jobs_for_pid(const struct peercred_restore_plan *plan, int actor, pid_t pid,
+				   bool restored)
+{
+	int err = 0;
+
+	for (size_t i = 0; !err && i < plan->n; i++) {
+		const struct peer_actor *a = &plan->job[i].actor[actor];
+
+		if (peercred_job_needs_syscall_from_end(&plan->job[i], actor) && a->pid == pid &&
+		    a->restored == restored)
+			err = act(&plan->job[i], actor, peercred_plan_get_credentials(plan, a));
+	}
+	return err;
+}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Fuzz the frames in which another node tunnels loopback packets. Encoding an accepted frame again must
+ * reproduce the input.
+ */
+#include "tests/fuzz/fuzz.h"
+#include "userland/streams/protocol/datagram.h"
+#include "userland/streams/protocol/packet_frame.h"
+
+static void check_datagram(const struct packet_frame *f)
+{
+	char answer[DATAGRAM_REFUSAL];
+	struct datagram d, is;
+
+	if (datagram_read(f->data, f->len, &d) < 0 || d.refusal)
+		return;
+	fuzz_check(datagram_read(answer, datagram_refuse(f->data, f->len, answer), &is) == 0 && is.refusal);
+}
+
+static void check_packet(const struct packet_frame *f)
+{
+	char again[PACKET_SHORT];
+	struct packet p, is;
+
+	if (packet_read(f->data, f->len, &p) < 0)
+		return;
+	fuzz_check(packet_read(again, packet_write(&p, again), &is) == 0);
+	fuzz_check(memcmp(&is.pair, &p.pair, sizeof(p.pair)) == 0);
+	fuzz_check(is.seq == p.seq && is.ack == p.ack && is.flags == p.flags);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	static char again[PACKET_FRAME_MAX];
+	const char *at = (const char *)data;
+	struct packet_frame f;
+	int n;
+
+	while ((n = packet_frame_read(at, size, &f)) > 0) {
+		fuzz_check((size_t)n <= size && f.len <= PACKET_MAX && f.data + f.len == at + n);
+		fuzz_check(packet_frame_write(again, &f) == (size_t)n && memcmp(again, at, (size_t)n) == 0);
+		check_packet(&f);
+		check_datagram(&f);
+		at += n;
+		size -= (size_t)n;
+	}
+	return 0;
+}

@@ -1,6 +1,0 @@
-// SPDX-License-Identifier: GPL-2.0
-/* Protocol versions of the next release, for compatibility tests. */
-#include "userland/netd/member/member_version.h"
-
-const unsigned int member_protocol = MEMBER_PROTOCOL + 1;
-const unsigned int member_protocol_min = MEMBER_PROTOCOL + 0;

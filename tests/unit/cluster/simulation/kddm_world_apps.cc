@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Named applications in the cluster simulation (kddm_world.h). The tables and their rules are the real code. This
+ * file simulates the processes and apps/failure/suspension.c. The field `since_ms` of a record identifies an instance.
+ */
+#include "kddm_world.h"
+
+extern "C" {
+#include "userland/netd/tables/records/suspended_table.h"
+}
+
+constexpr unsigned NAMES = 12;
+
+static uint64_t instance_of(const kddm_object *o)
+{
+	return static_cast<const app_record *>(o->value)->since_ms;
+}
+
+static void on_claim(void *arg, const kddm_object *o)
+{
+	App &app = static_cast<World *>(arg)->apps[{static_cast<const char *>(o->key), o->key_len}];
+
+	if (o->version < app.claimed_at)
+		return;
+	app.claimed_at = o->version;
+	app.claimed = instance_of(o);
+}
+
+void Process::register_apps()
+{
+	static const kddm_observer_ops observer = {.insert = on_claim};
+
+	tables_register_replicated(m->kddm, &tables);
+	kddm_add_observer(tables.apps, &observer, node->w);
+}
+
+static void claim_name(Process *p, const std::string &name)
+{
+	kddm_batch *b = kddm_batch_new(p->m->kddm, true);
+	app_record v = {};
+
+	v.node = static_cast<uint16_t>(p->m->self);
+	v.state = APP_RUNNING;
+	v.since_ms = p->node->w->next_id++;
+	kddm_put_and_take_ownership(b, p->tables.apps, name.data(), name.size(), &v, sizeof(v), KDDM_ABSENT,
+				    v.node);
+	kddm_batch_submit(b, nullptr, nullptr);
+}
+
+/* Start the instance that has got a name, or sometimes end it. */
+static void use_name(Process *p, const kddm_object *o)
+{
+	const std::string name(static_cast<const char *>(o->key), o->key_len);
+	World *w = p->node->w;
+
+	if (w->started.insert(instance_of(o)).second) {
+		p->node->instances[name] = w->apps[name].newest = instance_of(o);
+	} else if (!p->node->instances.count(name) || w->dice(8) == 0) {
+		kddm_batch *b = kddm_batch_new(p->m->kddm, true);
+
+		p->node->instances.erase(name);
+		kddm_remove(b, p->tables.apps, o->key, o->key_len, o->version);
+		kddm_batch_submit(b, nullptr, nullptr);
+	}
+}
+
+void World::act_on_apps(Node &n)
+{
+	if (!n.p || n.stopped || status(n) != MEMBER_LIVE || n.clock() >= n.lease_ns)
+		return;
+	inside(n.p.get(), [&] {
+		const std::string name = "app" + std::to_string(dice(NAMES));
+		const kddm_object *o;
+
+		kddm_for_each(n.p->tables.apps, o)
+		{
+			if (o->owner == n.p->m->self)
+				use_name(n.p.get(), o);
+		}
+		if (!tables_read_app_record(&n.p->tables, name.c_str(), nullptr, nullptr))
+			claim_name(n.p.get(), name);
+	});
+}
+
+/* Thaw the instances that have their names again, and kill the others. */
+static void end_suspension(Process *p)
+{
+	Node *n = p->node;
+
+	for (const auto &[name, id] : std::map(n->instances)) {
+		app_record v;
+		const bool taken = tables_read_app_record(&p->tables, name.c_str(), &v, nullptr);
+
+		if (taken && v.node == p->m->self) {
+			n->w->did["resumed"]++;
+			continue;
+		}
+		if (n->w->apps[name].claimed == id)
+			n->w->violation("n%u kills %s although nobody has replaced it", n->n, name.c_str());
+		n->w->did[taken ? "replaced" : "replaced and ended"]++;
+		n->instances.erase(name);
+	}
+	n->suspended = false;
+}
+
+static void on_settled(void *arg, const kddm_batch_result *)
+{
+	static_cast<Process *>(arg)->settling = false;
+}
+
+bool Process::settle_apps()
+{
+	const kddm_object *o;
+	kddm_batch *b = nullptr;
+
+	kddm_for_each(tables.suspended, o)
+	{
+		const auto *v = static_cast<const suspended_record *>(o->value);
+
+		if (suspended_origin(o) != OBJECT_APPS || v->node != m->self)
+			continue;
+		if (settling)
+			return false;
+		b = b ? b : kddm_batch_new(m->kddm, false);
+		if (node->suspended && node->instances.count(v->app))
+			suspended_batch_add_resume(b, &tables, o);
+		else
+			suspended_batch_add_release(b, &tables, o);
+	}
+	if (b) {
+		settling = true;
+		kddm_batch_submit(b, on_settled, this);
+		return false;
+	}
+	if (node->suspended)
+		end_suspension(this);
+	return true;
+}
+
+/* Only the newest instance may run, even if it has already ended. This also excludes two instances at once. */
+void World::check_apps()
+{
+	for (Node &n : nodes) {
+		if (n.suspended || n.clock() >= n.lease_ns)
+			continue;
+		for (const auto &[name, id] : n.instances)
+			if (id != apps[name].newest)
+				violation("%s runs on n%u after another instance has started", name.c_str(),
+					  n.n);
+	}
+}

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The modes of ssi-run for packaged systemd units:
+ *
+ *   ssi-run --describe-unit UNIT        Reads a request on stdin, and prints a description, which can contain secrets.
+ *   ssi-run --block-units UNIT...       Stops and blocks these units, and unblocks all others (run/system/unit_block.h).
+ *                                       UNIT=VOLUME also guards the unit. Each proxy then gets its service's state.
+ *   ssi-run --unit-action ACTION UNIT   systemd runs this to start, reload or stop a blocked unit (run/unit/action.c).
+ *                                       netd uses the action "resume" after a failed takeover.
+ *
+ * The request has these optional fields:
+ *
+ *   probes      false for the form of translation without "probe" (service.h); netd makes true the default
+ *   service     the name of the service
+ *   no_sandbox  true with --no-sandbox
+ *   given       the directories of --data, or none with --no-data
+ *   kept        the directories that an earlier command has found for this service
+ *   volume      an array with the place of --volume
+ *   shares      true with --share, whose instances each have their own files
+ *   confirms    the service has just started with assumed directories, so a doubt is a note and not an error
+ *   requires    the translation may have that field; netd sets this
+ *   surveys     the service exists, and has the field "definition"; no probe runs, and "current" replaces "unit"
+ *   all         only "contents" and the fields after it are wanted, for the "paths" and "writable" of another
+ *               node's description; "covered" lists the directories that follow the service
+ *
+ * The description is {"error","remedy"}, or has these fields:
+ *
+ *   unit        as in service.h
+ *   notes       sentences for the user
+ *   state       only with StateDirectory=: the {"uid","gid","mode"} with which a missing one must be created
+ *   is_assumed  the server is not running, so its data directories are not confirmed
+ *   paths       the configuration that the running server has led to
+ *   writable    the directories in which the server may store files (run/unit/writable.h)
+ *   contents    {DIRECTORY: checksum}
+ *   facts       see run/unit/facts.h
+ *   active      the unit's own program is running on this node
+ *   unblocked   systemd has not loaded the drop-in that blocks the unit
+ *   dependents  the running services that require the unit
+ */
+#ifndef SSI_UNIT_H
+#define SSI_UNIT_H
+
+#define UNIT_DESCRIBE_OPTION "--describe-unit"
+#define UNIT_BLOCK_OPTION    "--block-units"
+#define UNIT_ACTION_OPTION   "--unit-action"
+#define UNIT_EXIT_BUSY	     75 /* of --block-units: a proxy is in use, so the command must be repeated */
+
+/* Options of a service that only concern its unit. */
+#define UNIT_NO_SANDBOX "--no-sandbox"
+#define UNIT_NO_DATA	"--no-data"
+
+/* The drop-in UNIT_DIR/UNIT.d/UNIT_BLOCK_FILE blocks a unit. */
+#define UNIT_DIR	 "/etc/systemd/system/"
+#define UNIT_BLOCK_FILE	 "zz-netssi-service.conf"
+#define UNIT_BLOCK_FILES UNIT_DIR "*.service.d/" UNIT_BLOCK_FILE
+
+/* This drop-in outlasts a service with a volume, and keeps the unit from starting on the node's outdated files. */
+#define UNIT_GUARD_FILE "zz-netssi-volume.conf"
+/* A format whose arguments are the unit and the volume. */
+#define UNIT_GUARD_STEPS(indent)                                                           \
+	indent "ssi-run --volume %2$s:/mnt/volume -- cp -aT /mnt/volume NEW_DIR\n" indent  \
+	       "(replace the unit's data directory with NEW_DIR)\n" indent "rm '" UNIT_DIR \
+	       "%1$s.d/" UNIT_GUARD_FILE "'; systemctl daemon-reload\n"
+
+#endif

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * UNIX socket paths of per-node services. The corresponding ports are listed in bpf/loopback/loopback_call.h.
+ */
+#include "userland/lib/proto/relay/local_services.h"
+
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* An entry that ends in '/' matches everything below that directory. */
+static const char *const names[] = {
+	"/dev/",		       /* syslog; /dev/shm is private to each application */
+	"/run/systemd/",	       /* journal, resolver and systemd itself */
+	"/run/dbus/",	 "/run/user/", /* user sessions: D-Bus, systemd, display server */
+	"/run/udev/",	 "/run/nscd/",	 "/run/nslcd/", "/var/lib/sss/", "/run/avahi-daemon/",
+	"/run/chrony/",	 "/run/netssi/",
+};
+
+bool node_names_has(const char *path)
+{
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+		size_t len = strlen(names[i]);
+
+		if (names[i][len - 1] == '/' ? !strncmp(path, names[i], len) : !strcmp(path, names[i]))
+			return true;
+	}
+	return false;
+}
+
+static char *on_target;
+
+void node_names_set(const char *list)
+{
+	free(on_target);
+	on_target = list && *list ? strdup(list) : NULL;
+}
+
+const char *node_names_get(void)
+{
+	return on_target;
+}
+
+bool node_names_at(const struct sockaddr_un *at, size_t len)
+{
+	const size_t begins = offsetof(struct sockaddr_un, sun_path);
+	char path[sizeof(at->sun_path) + 1] = "", line[sizeof(path) + 2];
+	const char *name;
+
+	if (len <= begins || len > sizeof(*at))
+		return false;
+	memcpy(path, at->sun_path, len - begins);
+	*path = *path ?: '@';
+	name = strncmp(path, "/var/run/", 9) ? path : path + 4;
+	snprintf(line, sizeof(line), "\n%s\n", name);
+	return node_names_has(name) || (on_target && strstr(on_target, line));
+}

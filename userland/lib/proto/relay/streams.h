@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * Requests to ssi-streams, the per-node process that keeps an application's connections to local programs
+ * working after a migration. It holds a proxy endpoint for each connection whose other end has left the
+ * node. See userland/streams/README.md.
+ *
+ * Each request uses its own connection: the client sends a struct streams_request with any fds and reads
+ * the reply.
+ */
+#ifndef SSI_STREAMS_H
+#define SSI_STREAMS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "userland/lib/proto/relay/streams_mode.h"
+
+#define STREAMS_SOCKET "/run/netssi/streams.sock"
+/*
+ * ssi-streams holds this file with flock(), and also with an OFD lock until it serves requests. The file contains the
+ * instance ID in hex.
+ */
+#define STREAMS_LOCK STREAMS_SOCKET ".lock"
+/* The uint32_t inodes of the sockets that ssi-streams keeps for applications whose home is another node. */
+#define STREAMS_KEPT STREAMS_SOCKET ".kept"
+/* Variable in CRIU's environment that names the application whose connections may be split across nodes. */
+#define STREAMS_ENV "SSI_STREAMS"
+
+/* Saved state of a socket in the image directory; %u is the socket's inode in the images. */
+#define STREAMS_FILE "stream-%u"
+/* Saved state of the connections that the application had closed, numbered from 0. The last file is empty. */
+#define STREAMS_CLOSED "stream-closed-%u"
+/* Saved state of a pipe; %u is its ID at dump time. */
+#define STREAMS_PIPE "pipe-%u"
+/* For the restore: one symlink per open pipe end, which points to "ID FLAGS" (flags in octal). */
+#define STREAMS_PIPE_END "pipe-end-%u"
+
+/* The file of STREAMS_SERVERS_SAVE in the image directory; optional. */
+#define STREAMS_SERVERS "unix-servers"
+
+#define STREAMS_APP_MAX	  64
+#define STREAMS_NODE_MAX  64
+#define STREAMS_NAME_MAX  108 /* listening socket name, as in struct sockaddr_un */
+#define STREAMS_HOME_TEXT 17  /* ID of an ssi-streams instance: 16 hex digits and a NUL */
+#define STREAMS_VERSION	  1
+/* Mode of an empty placeholder directory or socket, over which one from the home node is mounted. */
+#define STREAMS_MADE 01755
+
+enum streams_op {
+	/* dump: hands over a socket; fds: the socket and a file for its saved state */
+	STREAMS_TAKE = 1,
+	STREAMS_GIVE,	 /* restore: fd: the saved state file; the reply carries a socket */
+	STREAMS_LEAVES,	 /* before the freeze: wait briefly for the application to read in-flight data */
+	STREAMS_STAYS,	 /* source: the application resumes on this node */
+	STREAMS_WENT,	 /* source: the application now runs on another node, or has exited */
+	STREAMS_RUNS,	 /* target: the application is about to run */
+	STREAMS_UNDONE,	 /* target: the restore was aborted */
+	STREAMS_CARRIER, /* fd: a stream to the application's proxy endpoints on `node` */
+	/* node-wide: sets this node's name, its mode (`app`) and whether any of its applications are away */
+	STREAMS_HERE,
+	/*
+	 * STREAMS_PART and STREAMS_MEET handle loopback TCP connections. The fd is a file with a JSON array
+	 * of at most 4096 entries {"own": "127.0.0.1:40000", "other": "[::1]:5432", "node": node of the
+	 * other end}. After the reply, no packets of these connections are delivered until the outcome of
+	 * the migration is reported. Errors include -E2BIG and -EINVAL; on any error nothing has changed.
+	 */
+	STREAMS_PART, /* source, frozen but not yet dumped; fills in each "node" in the file */
+	/*
+	 * Target, before the restore; -EADDRINUSE: a local connection has the same addresses. `inode` is 1 if
+	 * the supervisor sets LOOPBACK_MARK_RESENT on the unaccepted connections that it recreates.
+	 */
+	STREAMS_MEET,
+	STREAMS_PACKETS, /* fd: a packet stream to ssi-streams on `node` */
+	/*
+	 * The application runs here but uses the loopback of its home `node`; fd: its cgroup. `inode` is 1
+	 * if the node's mode applies, and 0 if the application uses only its home's localhost.
+	 */
+	STREAMS_GUEST,
+	/*
+	 * Node-wide: writes everything that ssi-streams holds to the passed file, as a JSON array with one
+	 * entry per line. See userland/streams/listing.h.
+	 */
+	STREAMS_LIST,
+	/*
+	 * Source, while frozen: hands over the application's listening or datagram socket `name`, passed as
+	 * an fd. `node` is the home node. Only the home node holds datagram sockets; other nodes fail with
+	 * -EALREADY. Release 0.2 does so for listening sockets too, or fails with -EADDRINUSE if the path must
+	 * stay as a proxy socket's mount point.
+	 */
+	STREAMS_LISTENS,
+	/* target: is the listener `name` held here? If so, STREAMS_GIVE can request it by `inode` */
+	STREAMS_HOLDS,
+	STREAMS_ENDED, /* the application has exited, on any node */
+	/*
+	 * Like STREAMS_TAKE, for a pipe that the application reads and other processes write (READ), or the
+	 * reverse (WRITTEN). The fds include both ends of the pipe.
+	 */
+	STREAMS_TAKE_READ,
+	STREAMS_TAKE_WRITTEN,
+	/* fd: a file that receives the uint32_t IDs of the application's pipes proxied here */
+	STREAMS_PIPES,
+	/*
+	 * Node-wide: `inode` identifies the current set of excluded nodes and revoked keys. When the value
+	 * changes, all links to other nodes are re-established.
+	 */
+	STREAMS_KEPT_OUT,
+	/*
+	 * Target, before the restore: passes a listening proxy socket for the socket `name` on the home
+	 * node `node`. Without an fd, the request only checks whether this is possible, and keeps the mount
+	 * points of `name` from being removed. Fails with -EALREADY if this is the home node.
+	 */
+	STREAMS_STANDS_IN,
+	/* home node: fd is a stream from `node` for the application's connections to local programs */
+	STREAMS_CALLS,
+	/* node-wide: this node has left the cluster; ssi-streams closes everything and exits */
+	STREAMS_LEFT,
+	/*
+	 * Target, before the restore: passes a file of datagrams that the application had not read on the
+	 * source node, each as a be32 length and the data. They are queued on the held socket `name` when
+	 * the application resumes.
+	 */
+	STREAMS_UNREAD,
+	/* filters inspect its connections, so use kernel forwarding for idle ones too; may return -ESRCH */
+	STREAMS_FILTERED,
+	/*
+	 * STREAMS_SERVERS_SAVE (source, after the dump) writes the UNIX sockets to which the application is
+	 * connected to the passed file, and STREAMS_SERVERS_LOAD (target, before the restore) reads them. The
+	 * format is {"NODE/CONNECTION": [path, uid, gid, type, node for new connections]}. Both fail unless the mode is auto.
+	 */
+	STREAMS_SERVERS_SAVE,
+	STREAMS_SERVERS_LOAD,
+	/*
+	 * Does the application need a proxy socket for `name`? Fails with -EEXIST if it uses this node's own
+	 * server, and with -ENOSYS unless the mode auto applies. An empty name queries only the mode.
+	 */
+	STREAMS_NEEDS_PROXY,
+	/*
+	 * Target, before the restore: passes a new listening socket `name`, which STREAMS_GIVE can request by
+	 * `inode`. `node` is the home node. Without an fd, the request only checks whether this is possible.
+	 */
+	STREAMS_ARRIVES,
+	/*
+	 * Away from the home node: passes a file that lists the application's sockets
+	 * (ckpt/external/own_sockets.h). Without an fd, the request only checks whether this is possible.
+	 * Fails with -EAGAIN during a migration.
+	 */
+	STREAMS_SERVES,
+};
+
+/* The byte in which ssi-streams asks a supervisor for STREAMS_SERVES, on the connection of STREAMS_GUEST. */
+#define STREAMS_ASK_SERVES 's'
+
+/* Name of a listening socket: a path without symlinks, or an abstract name, which starts with a NUL byte. */
+struct streams_name {
+	uint32_t type; /* SOCK_* or 0 for any; each type has its own abstract namespace */
+	uint32_t len;
+	char text[STREAMS_NAME_MAX];
+};
+
+struct streams_request {
+	uint32_t version, op;
+	uint32_t inode; /* TAKE, GIVE, HOLDS: inode in the images. HERE: 1 if applications are away */
+	char app[STREAMS_APP_MAX];
+	/*
+	 * WENT: the application's new node, or "" if none. LEAVES: the target node, or "" if unknown. Also
+	 * used by HERE, LISTENS, PACKETS and GUEST.
+	 */
+	char node[STREAMS_NODE_MAX];
+	struct streams_name name; /* LISTENS, HOLDS, STANDS_IN, UNREAD; older clients omit this field */
+};
+
+/*
+ * Sends a request with `n` fds and waits for the reply. If `got` is not NULL, it receives the fd in the
+ * reply. Returns 0 or -errno. -ENOENT and -ECONNREFUSED can mean that ssi-streams is not running, so
+ * nothing is held on this node.
+ */
+int streams_ask(enum streams_op op, const char *app, uint32_t inode, const int *fds, int n, int *got);
+/* Sends STREAMS_WENT. `node` is NULL if the application no longer runs anywhere. */
+void streams_went(const char *app, const char *node);
+/* Sends STREAMS_LEAVES. */
+void streams_leaves(const char *app, const char *node);
+/*
+ * Sends STREAMS_HERE. `away` is true if applications first started on this node now run elsewhere. Returns
+ * like streams_ask().
+ */
+int streams_here(const char *node, enum streams_mode mode, bool away);
+/* The same without blocking. Returns an fd that becomes readable with the reply, or -errno. */
+int streams_here_begin(const char *node, enum streams_mode mode, bool away);
+/*
+ * Sends STREAMS_GUEST, which stays in effect while the returned fd is open. The fd reports a hangup when
+ * ssi-streams exits. Returns -errno on failure (-EALREADY if this is the home node).
+ */
+int streams_guest(const char *app, const char *home, bool home_only, int cgroup);
+/* True while ssi-streams loads its BPF programs. On a busy node, that can take longer than a request may wait. */
+bool streams_is_loading(void);
+/* Sends STREAMS_FILTERED, which stays in effect while the returned fd is open. Returns -errno on failure. */
+int streams_filtered(const char *app);
+/* Sends STREAMS_LISTENS. Returns like streams_ask(). */
+int streams_listens(const char *app, const char *home, const struct streams_name *name, int sock);
+/*
+ * Sends STREAMS_STANDS_IN. If `sock` is -1, only checks whether the request would be accepted. Returns like
+ * streams_ask().
+ */
+int streams_stands_in(const char *app, const char *home, const struct streams_name *name, int sock);
+/* Sends STREAMS_ARRIVES. `sock` may be -1. Returns like streams_ask(). */
+int streams_arrives(const char *app, const char *home, uint32_t inode, const struct streams_name *name,
+		    int sock);
+/* Sends STREAMS_NEEDS_PROXY. Returns like streams_ask(). */
+int streams_needs_proxy(const char *app, const struct streams_name *name);
+/* Sends STREAMS_HOLDS. If `inode` is 0, the request is only a query. */
+bool streams_holds(const char *app, uint32_t inode, const struct streams_name *name);
+/* Sends STREAMS_UNREAD. Returns like streams_ask(). */
+int streams_unread(const char *app, const struct streams_name *name, int file);
+/* Fills in `name`. For a path, `len` excludes the NUL. Returns false if the name is empty or too long. */
+bool streams_name(struct streams_name *name, const char *text, size_t len);
+/*
+ * Non-blocking variant of streams_ask() that does not wait for a reply. `node` may be "". Returns 0 if the
+ * request was sent.
+ */
+int streams_tell(enum streams_op op, const char *app, const char *node, int fd);
+/* Sends STREAMS_PACKETS without blocking. */
+int streams_tell_node(const char *node, int fd);
+/* Send STREAMS_KEPT_OUT and STREAMS_HERE without blocking. */
+int streams_tell_kept_out(uint32_t mark);
+int streams_tell_here(const char *node, enum streams_mode mode, bool away);
+
+#endif

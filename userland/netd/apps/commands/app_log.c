@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Returns the last lines of an application's log. A migrated application leaves a log file on every node it
+ * ran on, so netd asks all nodes for the modification time and then fetches the lines from the newest file.
+ */
+#include "app_log.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/output_line.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/netd.h"
+#include "userland/netd/peers/peer.h"
+
+#define TAIL_BYTES (256 << 10)
+#define LINE_SHOWN 4096
+#define ANSWER_MS  5000
+
+/*
+ * Returns the end of the file and stores its length in *len and the mtime in *time_ms. Returns NULL if
+ * the file cannot be read.
+ */
+static char *read_tail(const char *path, size_t *len, int64_t *time_ms)
+{
+	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+	_free_ char *text = malloc(TAIL_BYTES);
+	struct stat st;
+	ssize_t n;
+
+	if (fd < 0 || !text || fstat(fd, &st) < 0)
+		return NULL;
+	n = pread(fd, text, TAIL_BYTES, st.st_size > TAIL_BYTES ? st.st_size - TAIL_BYTES : 0);
+	if (n < 0)
+		return NULL;
+	*len = (size_t)n;
+	*time_ms = st.st_mtim.tv_sec * 1000LL + st.st_mtim.tv_nsec / 1000000;
+	return take_ptr(text);
+}
+
+/* Returns {"lines":[…],"time_ms":T} with the last `lines` lines of the log, or NULL if there is no log. */
+static json_t *tail(const char *app, size_t lines)
+{
+	_free_ char *text = NULL;
+	char path[sizeof(NETD_RUN_DIR) + APP_NAME_MAX + 16];
+	int64_t time_ms;
+	json_t *list;
+	size_t len;
+
+	if (!*app || *app == '.' || strchr(app, '/') || strlen(app) >= APP_NAME_MAX)
+		return NULL;
+	snprintf(path, sizeof(path), NETD_RUN_DIR "/log/%s.log", app);
+	text = read_tail(path, &len, &time_ms);
+	if (!text)
+		return NULL;
+	list = json_array();
+	for (char *line = text, *end; line < text + len; line = end + 1) {
+		end = memchr(line, '\n', (size_t)(text + len - line)) ?: text + len;
+		json_array_append_new(list, output_line_to_json(line, (size_t)(end - line) < LINE_SHOWN
+									      ? (size_t)(end - line)
+									      : LINE_SHOWN));
+		if (json_array_size(list) > lines)
+			json_array_remove(list, 0);
+	}
+	return json_pack("{so sI}", "lines", list, "time_ms", (json_int_t)time_ms);
+}
+
+json_t *app_log_tail(const char *app, size_t lines)
+{
+	json_t *answer = tail(app, lines), *list = json_incref(json_object_get(answer, "lines"));
+
+	json_decref(answer);
+	return list;
+}
+
+/* ---- search across all nodes ---- */
+
+struct search {
+	struct netd *netd;
+	struct ctl_request *request;
+	char app[APP_NAME_MAX];
+	int64_t lines;
+	json_int_t latest_ms;
+	uint32_t node; /* node with the newest log so far, 0 if none */
+	unsigned int pending;
+};
+
+struct question {
+	struct search *search;
+	uint32_t node;
+};
+
+static void request_log(struct search *s, uint32_t node, int64_t lines, peer_answer_fn *done, void *arg)
+{
+	json_t *request = json_pack("{ss sI}", "app", s->app, "lines", (json_int_t)lines);
+
+	peer_call(s->netd->peers, node, "app-log", request, ANSWER_MS, done, arg);
+	json_decref(request);
+}
+
+static void on_log_lines_reply(void *arg, int status, json_t *answer)
+{
+	struct search *s = arg;
+	json_t *lines = json_object_get(answer, "lines");
+	const char *node = member_node_name(s->netd->member, s->node);
+
+	if (status < 0 || !lines)
+		ctl_fail(s->request, KIND_BUSY, "try again", "the log of %s is on %s, which does not respond",
+			 s->app, node);
+	else
+		ctl_reply_ok(s->request,
+			     json_pack("[{sO ss ss}]", "lines", lines, "state", "ended", "node", node));
+	free(s);
+}
+
+static void search_unref(struct search *s)
+{
+	if (--s->pending)
+		return;
+	if (s->node) {
+		request_log(s, s->node, s->lines, on_log_lines_reply, s);
+		return;
+	}
+	apps_reply_unknown_app_error(s->netd, s->request, s->app);
+	free(s);
+}
+
+static void on_log_time_reply(void *arg, int status, json_t *answer)
+{
+	struct question *q = arg;
+	struct search *s = q->search;
+	json_t *time_ms = json_object_get(answer, "time_ms");
+
+	if (status == 0 && json_is_integer(time_ms) && json_integer_value(time_ms) > s->latest_ms) {
+		s->latest_ms = json_integer_value(time_ms);
+		s->node = q->node;
+	}
+	free(q);
+	search_unref(s);
+}
+
+static void search_node(void *arg, const struct member_node_status *node)
+{
+	struct search *s = arg;
+	uint32_t number = node->info->number;
+	struct question *q = member_node_is_alive(s->netd->member, number) ? malloc(sizeof(*q)) : NULL;
+
+	if (!q)
+		return;
+	*q = (struct question){s, number};
+	s->pending++;
+	request_log(s, number, 0, on_log_time_reply, q);
+}
+
+void app_log_reply_for_exited_app(struct netd *n, struct ctl_request *r, const char *app, int64_t lines)
+{
+	struct search *s = strlen(app) < APP_NAME_MAX ? calloc(1, sizeof(*s)) : NULL;
+
+	if (!s) {
+		apps_reply_unknown_app_error(n, r, app);
+		return;
+	}
+	s->netd = n;
+	s->request = r;
+	s->lines = lines;
+	s->pending = 1; /* reference held by this function */
+	strcpy(s->app, app);
+	member_for_each_node(n->member, search_node, s);
+	search_unref(s);
+}
+
+static void peer_app_log(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	const char *app = field_string(request, "app");
+	json_int_t lines = field_int(request, "lines");
+	json_t *answer = app && lines >= 0 ? tail(app, (size_t)lines) : NULL;
+
+	peer_call_send_reply(call, answer ?: json_object());
+}
+
+int app_log_register_peer_handler(struct netd *n)
+{
+	return peer_register_call_handler(n->peers, "app-log", peer_app_log, n);
+}

@@ -1,0 +1,386 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The `apps`, `signal` and `logs` commands. The last two are forwarded to the node that runs the
+ * application.
+ */
+#include "userland/netd/apps/apps_int.h"
+
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/netd/apps/options/app_health.h"
+#include "app_history.h"
+#include "app_log.h"
+#include "userland/netd/apps/options/app_weight.h"
+#include "userland/netd/apps/supervisor/ask.h"
+#include "userland/netd/apps/job_key.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/netd/apps/failure/suspension.h"
+#include "userland/lib/util/cleanup.h"
+#include "outdated.h"
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/json/remedy.h"
+#include "userland/netd/apps/options/app_localhost.h"
+#include "userland/netd/apps/commands/app_shadow.h"
+#include "userland/netd/ctl/answer.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/datapath/datapath_ask.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/netd.h"
+#include "userland/netd/peers/peer.h"
+#include "userland/netd/tables/records/service_table.h"
+
+#define HELLO_MS	 2000 /* the caller repeats its request */
+#define LOG_LINES	 1000
+#define OUTDATED_MS	 10000 /* a node may have to checksum gigabytes */
+#define OUTDATED_SOON_MS 500
+#define WAITING_MS	 1000
+#define LOG_LINES_MAX	 100000
+
+/* ---- apps -------------------------------------------------------------------- */
+
+static bool find_backend(struct netd *n, const char *name, char backend[APP_NAME_MAX])
+{
+	const size_t len = strlen(name);
+	const struct kddm_object *obj;
+
+	kddm_for_each(n->sets.apps, obj)
+	{
+		tables_key_to_app_name(obj, backend);
+		if (len && !strncmp(backend, name, len) && backend[len] == '@')
+			return true;
+	}
+	return false;
+}
+
+/* Fails the request and returns true if the cluster knows the name, although no such application runs. */
+static bool explain_absence(struct netd *n, struct ctl_request *r, const char *name)
+{
+	char remedy[APP_NAME_MAX + 64], backend[APP_NAME_MAX];
+	struct app_record v;
+
+	if (queued_job_find_table_entry(n, name)) {
+		ctl_fail(r, CTL_FAILED, "`netctl jobs` shows the queue", "%s: the job has not started yet",
+			 name);
+	} else if (suspended_find_app(&n->sets, name, &v)) {
+		ctl_fail(r, KIND_NO_SUCH_APP, "see `netctl status`",
+			 "%s is suspended on the dead node %s, and may still continue", name,
+			 member_node_name(n->member, v.node));
+	} else if (find_backend(n, name, backend)) {
+		snprintf(remedy, sizeof(remedy), "name one of its backends, such as %s", backend);
+		ctl_fail(r, KIND_NO_SUCH_APP, remedy, "%s: no such application", name);
+	} else if (service_find(&n->sets, name)) {
+		snprintf(remedy, sizeof(remedy), "see `netctl service show %s`", name);
+		ctl_fail(r, KIND_NO_SUCH_APP, remedy, "service %s is not running", name);
+	} else {
+		return false;
+	}
+	return true;
+}
+
+void apps_reply_unknown_app_error(struct netd *n, struct ctl_request *r, const char *name)
+{
+	if (!explain_absence(n, r, name))
+		ctl_fail(r, KIND_NO_SUCH_APP, "`netctl apps` lists the applications",
+			 "%s: no such application", name);
+}
+
+/* netctl sends this request if the reply to `apps` lacks a name. */
+static void ctl_app_absent(void *arg, struct ctl_request *r, json_t *args)
+{
+	if (!explain_absence(arg, r, field_text(args, "app")))
+		ctl_reply_ok(r, NULL);
+}
+
+/* Append without duplicates, because a port is claimed once per VIP. */
+static void append_unique(json_t *list, const char *text)
+{
+	json_t *o;
+	size_t i;
+
+	json_array_foreach(list, i, o)
+	{
+		if (!strcmp(json_string_value(o), text))
+			return;
+	}
+	json_array_append_new(list, json_string(text));
+}
+
+json_t *app_basic_fields_to_json(struct netd *n, const char *name, const struct app_record *v,
+				 const char *state)
+{
+	const struct passwd *pw = getpwuid(v->uid);
+	json_t *flags = json_array();
+	char user[16];
+
+	snprintf(user, sizeof(user), "%u", v->uid);
+	if (v->flags & APP_DETACHED)
+		json_array_append_new(flags, json_string("detached"));
+	if (v->flags & APP_STANDBY)
+		json_array_append_new(flags, json_string("standby"));
+	if (v->share)
+		json_array_append_new(flags, json_string("shares"));
+	if (v->flags & APP_UNCERTAIN)
+		json_array_append_new(flags, json_string("uncertain-restart"));
+	return json_pack("{ss ss ss ss ss ss so}", "app", name, "node", member_node_name(n->member, v->node),
+			 "origin", member_node_name(n->member, v->caller ?: v->origin), "state", state,
+			 "user", pw ? pw->pw_name : user, "cmd", v->cmd, "flags", flags);
+}
+
+static json_t *ports_json(struct netd *n, const char *name)
+{
+	const struct kddm_object *p;
+	json_t *ports = json_array();
+
+	kddm_for_each(n->sets.ports, p)
+	{
+		const struct port_claim_key *pk = p->key;
+		struct port_claim_record pv;
+		char text[32];
+
+		tables_copy_value_zero_padded(p, &pv, sizeof(pv));
+		if (strcmp(pv.app, name))
+			continue;
+		snprintf(text, sizeof(text), "%u/%s", pk->port, pk->proto == 17 ? "udp" : "tcp");
+		append_unique(ports, text);
+	}
+	return ports;
+}
+
+json_t *app_record_to_json(struct netd *n, const struct kddm_object *obj)
+{
+	static const char *const states[] = {"?", "starting", "running", "moving"};
+	char name[APP_NAME_MAX];
+	struct app_record v;
+	json_t *o;
+
+	tables_copy_value_zero_padded(obj, &v, sizeof(v));
+	tables_key_to_app_name(obj, name);
+	o = app_basic_fields_to_json(
+		n, name, &v, v.state == APP_RUNNING && v.flags & APP_FROZEN ? "frozen" : states[v.state & 3]);
+	json_object_update_new(o, json_pack("{si so sI}", "pid", (int)v.pid, "ports", ports_json(n, name),
+					    "epoch", (json_int_t)obj->epoch));
+	app_localhost_add_json_fields(n, &v, o);
+	if (app_health_state(&v))
+		json_object_set_new(o, "health", json_string(app_health_state(&v)));
+	json_object_set_new(o, "health_reason", app_health_failure_reason_to_json(&v));
+	if (v.share)
+		json_object_set_new(o, "weight", json_integer(v.share - 1));
+	ctl_json_set_time_field(o, "since", v.since_ms);
+	return o;
+}
+
+/* The reply to `apps`, while the nodes are asked what only they know. */
+struct listing {
+	struct netd *netd;
+	struct ctl_request *request;
+	json_t *apps, *waiting;
+	unsigned int pending;
+};
+
+static void listing_put(struct listing *l)
+{
+	if (--l->pending)
+		return;
+	json_array_extend(l->apps, l->waiting);
+	app_shadow_reply(l->netd, l->request, l->apps);
+	json_decref(l->waiting);
+	free(l);
+}
+
+static void on_outdated(void *listing, json_t *apps)
+{
+	listing_put(listing);
+}
+
+static void on_waiting(void *arg, json_t *answers)
+{
+	struct listing *l = arg;
+	const char *node;
+	json_t *answer;
+
+	json_object_foreach(answers, node, answer)
+		json_array_extend(l->waiting, json_object_get(answer, "waiting"));
+	listing_put(l);
+}
+
+static void peer_waiting(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	peer_call_send_reply(call, json_pack("{so}", "waiting", pending_starts_waiting_to_json(arg)));
+}
+
+/*
+ * With "outdated", wait for all nodes to report their outdated applications. Without it, wait only briefly,
+ * so that an unresponsive node does not delay the list. With "standbys", append the waiting instances.
+ */
+static void ctl_apps(void *arg, struct ctl_request *r, json_t *args)
+{
+	bool bad = false, outdated = ctl_arg_bool(args, "outdated", &bad);
+	struct listing *l = malloc(sizeof(*l));
+	const struct kddm_object *obj;
+	struct netd *n = arg;
+
+	if (!l) {
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
+		return;
+	}
+	*l = (struct listing){n, r, json_array(), json_array(), 1};
+	kddm_for_each(n->sets.apps, obj) json_array_append_new(l->apps, app_record_to_json(n, obj));
+	if (json_array_size(l->apps)) {
+		l->pending++;
+		outdated_ask(n, l->apps, outdated ? OUTDATED_MS : OUTDATED_SOON_MS, on_outdated, l);
+	}
+	if (ctl_arg_bool(args, "standbys", &bad)) {
+		l->pending++;
+		datapath_ask(n->datapath, 0, "apps-waiting", args, WAITING_MS, on_waiting, l);
+	}
+	listing_put(l);
+}
+
+/* ---- signal and logs: forwarded to the application's node ---- */
+
+static void relay_answer(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct peer_call *call = arg;
+
+	if (status < 0)
+		peer_call_send_reply(call, answer_error(REMEDY_APP_STATE, "the supervisor disconnected"));
+	else
+		peer_call_send_reply(call, json_incref(ok ? ok : error));
+}
+
+static json_t *hello_with_node(struct netd *n, struct supervisor *k)
+{
+	json_t *hello = json_copy(supervisor_get_status_json(k));
+
+	json_object_set_new(hello, "node", json_string(member_own_node_name(n->member)));
+	return hello;
+}
+
+static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct netd *n = arg;
+	const char *name = field_string(request, "app");
+	struct supervisor *k = name ? supervisors_find_by_app_name(n->apps->supervisors, name) : NULL;
+	const char *op = field_string(request, "op");
+
+	if (k && op && !strcmp(op, "hello")) {
+		peer_call_send_reply(call, hello_with_node(n, k));
+		return;
+	}
+	if (!k || !op || (strcmp(op, "signal") && strcmp(op, "logs") && strcmp(op, "probe"))) {
+		peer_call_send_reply(call, answer_error(REMEDY_APP_STATE,
+							"the application is not running on this node"));
+		return;
+	}
+	supervisor_send_request(k, json_copy(request), -1, SUPERVISOR_MS, relay_answer, call);
+}
+
+static void ctl_app_op(struct netd *n, struct ctl_request *r, json_t *args, const char *op)
+{
+	const char *name = field_string(args, "app");
+	const struct kddm_object *queued = name ? queued_job_find_table_entry(n, name) : NULL;
+	struct app_record v = {.node = queued ? (uint16_t)queued->owner : 0};
+	json_t *request;
+
+	if (!name || (!tables_read_app_record(&n->sets, name, &v, NULL) && !queued)) {
+		apps_reply_unknown_app_error(n, r, name ?: "");
+		return;
+	}
+	request = json_copy(args);
+	json_object_set_new(request, "op", json_string(op));
+	ask_node(n, r, v.node, "app-op", request, ASK_MS);
+}
+
+struct release {
+	struct ctl_request *request;
+	json_t *app;
+};
+
+static void on_released(void *arg, const struct kddm_batch_result *result)
+{
+	_free_ struct release *r = arg;
+
+	if (kddm_result_error(result))
+		ctl_reply_table_write_error(r->request, kddm_result_error(result), json_string_value(r->app));
+	else
+		ctl_reply_ok(r->request, json_pack("[{sO si}]", "app", r->app, "signal", SIGKILL));
+	json_decref(r->app);
+}
+
+static void kill_suspended(struct netd *n, struct ctl_request *r, const char *name)
+{
+	struct release *release = must(malloc(sizeof(*release)));
+
+	*release = (struct release){r, json_string(name)};
+	suspension_release(n, name, on_released, release);
+}
+
+static void ctl_signal(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+
+	if (!json_is_integer(json_object_get(args, "sig")))
+		ctl_fail(r, CTL_USAGE, "`kill -l` lists the signals", "no signal was specified");
+	else if (field_int(args, "sig") == SIGKILL &&
+		 suspended_find_app(&n->sets, field_text(args, "app"), NULL))
+		kill_suspended(n, r, field_text(args, "app"));
+	else
+		ctl_app_op(n, r, args, "signal");
+}
+
+/*
+ * Describes an application whose foreground supervisor was on this node, for a new one (run/attach.h). With "node",
+ * describes the supervisor on that node, whose program may have exited (run/remote.h).
+ */
+static void ctl_app_hello(void *arg, struct ctl_request *r, json_t *args)
+{
+	const uint32_t node =
+		member_find_node_by_name(((struct netd *)arg)->member, field_text(args, "node"));
+	struct app_record v;
+
+	if (node)
+		ask_node(arg, r, node, "app-op",
+			 json_pack("{ss ss}", "op", "hello", "app", field_text(args, "app")), HELLO_MS);
+	else if (apps_lookup_if_started_here(arg, field_text(args, "app"), &v) && !(v.flags & APP_DETACHED) &&
+		 !v.rules.job && v.state != APP_STARTING)
+		ctl_app_op(arg, r, args, "hello");
+	else
+		ctl_reply_ok(r, NULL);
+}
+
+static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
+{
+	struct netd *n = arg;
+	bool bad = false;
+	const char *app = ctl_arg_string(args, "app", "", &bad);
+	int64_t lines = ctl_arg_int(args, "lines", LOG_LINES, 0, LOG_LINES_MAX, &bad);
+
+	if (bad) {
+		ctl_fail(r, CTL_USAGE, "usage: netctl logs APP [--lines 0..100000]", "logs: bad arguments");
+		return;
+	}
+	if (service_log_name_is_service_or_instance(n, app))
+		service_log_reply_with_merged_lines(n, r, app, lines, json_object_get(args, "after"),
+						    field_true(args, "stamps"));
+	else if (tables_read_app_record(&n->sets, app, NULL, NULL))
+		ctl_app_op(n, r, args, "logs");
+	else if (queued_job_find_table_entry(n, app))
+		apps_reply_unknown_app_error(n, r, app);
+	else
+		app_log_reply_for_exited_app(n, r, app, lines);
+}
+
+int apps_commands_register(struct netd *n)
+{
+	ctl_register_command(n->ctl, "apps", CTL_MEMBER, ctl_apps, n);
+	ctl_register_command(n->ctl, "app-absent", CTL_MEMBER, ctl_app_absent, n);
+	ctl_register_command(n->ctl, "signal", CTL_ROOT | CTL_MEMBER, ctl_signal, n);
+	ctl_register_command(n->ctl, "logs", CTL_MEMBER, ctl_logs, n);
+	ctl_register_command(n->ctl, "app-hello", CTL_ROOT | CTL_MEMBER | CTL_OFTEN, ctl_app_hello, n);
+	app_weight_start(n);
+	return peer_register_call_handler(n->peers, "app-op", peer_app_op, n) ?: peer_register_call_handler(n->peers, "apps-waiting", peer_waiting, n) ?: app_log_register_peer_handler(n) ?: service_log_register_peer_handler(n) ?: outdated_start(n);
+}

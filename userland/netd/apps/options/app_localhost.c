@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The localhost settings of an application; see app_localhost.h. */
+#include "app_localhost.h"
+
+#include "userland/netd/apps/apps.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/netd.h"
+
+/* The bits of app_record.modes. All are 0 if an older node wrote the record last. */
+#define MODES_LOCAL_TCP 0x03 /* an index into local_tcp_names */
+#define MODES_HOME_ONLY 0x04
+
+enum { TCP_UNKNOWN, TCP_PLAIN, TCP_AUTO, TCP_SPIN };
+static const char *const local_tcp_names[] = {NULL, "plain", "auto", "spin"};
+
+enum streams_mode node_localhost_mode(const struct netd *n)
+{
+	int own = streams_mode_named(n->conf.streams);
+
+	if (own >= 0)
+		return (enum streams_mode)own;
+	return n->member ? (enum streams_mode)member_get_setting_uint(n->member, "streams") : STREAMS_AUTO;
+}
+
+enum streams_mode app_localhost_mode(const struct netd *n, const struct app_record *v)
+{
+	enum streams_mode mode = node_localhost_mode(n);
+
+	return mode == STREAMS_AUTO && v->modes & MODES_HOME_ONLY ? STREAMS_FOLLOW : mode;
+}
+
+uint8_t app_localhost_modes_from_supervisor_hello(json_t *hello)
+{
+	int tcp = field_contains(hello, "flags", "local-tcp") ? TCP_AUTO : TCP_PLAIN;
+
+	if (field_contains(hello, "flags", "local-tcp-spin"))
+		tcp = TCP_SPIN;
+	return (uint8_t)(tcp | (field_contains(hello, "flags", "follows") ? MODES_HOME_ONLY : 0));
+}
+
+void app_localhost_add_json_fields(const struct netd *n, const struct app_record *v, json_t *to)
+{
+	const char *node = member_node_name(n->member, v->node), *home = app_home_node(n, v);
+	enum streams_mode mode = app_localhost_mode(n, v);
+	bool both = mode == STREAMS_AUTO && strcmp(node, home);
+
+	json_object_update_new(
+		to, json_pack("{ss* ss s[s s*] ss*}", "home", mode == STREAMS_STAY ? NULL : home, "streams",
+			      streams_mode_names[mode], "localhost", mode == STREAMS_FOLLOW ? home : node,
+			      both ? home : NULL, "local_tcp", local_tcp_names[v->modes & MODES_LOCAL_TCP]));
+}

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: GPL-2.0
+/* The `weight` command: updates a backend's weight in the `apps` table. */
+#include "app_weight.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/lib/util/json/remedy.h"
+#include "userland/netd/ctl/ctl.h"
+#include "userland/netd/netd.h"
+#include "userland/netd/tables/kddm_write.h"
+#include "userland/netd/tables/records/kept_table.h"
+#include "userland/netd/ctl/ctl_note.h"
+#include "userland/netd/tables/engine/kddm_note.h"
+
+#define WRITE_MS 2000 /* give up after this long without a quorum */
+
+struct weigh {
+	struct netd *netd;
+	struct ctl_request *request;
+	char app[APP_NAME_MAX];
+	uint16_t share;
+};
+
+/* Only the application record is written here. claims_group.c then updates its port claims. */
+static int fill_weight_update(void *arg, struct kddm_batch *b)
+{
+	const struct kddm_object *obj;
+	struct weigh *w = arg;
+	struct app_record v;
+
+	if (!tables_read_app_record(&w->netd->sets, w->app, &v, &obj) || !v.share)
+		return -ENOENT;
+	if (v.share == w->share)
+		return KDDM_NO_CHANGE;
+	kddm_batch_set_note(b, ctl_request_note(w->request));
+	v.share = w->share;
+	if (apps_must_persist_setting_changes(w->netd, &v))
+		service_state_batch_add_set_field(b, &w->netd->sets, w->app, "weight",
+						  json_integer(w->share - 1));
+	return kddm_put(b, w->netd->sets.apps, obj->key, obj->key_len, &v, sizeof(v), obj->version);
+}
+
+static void on_weight_written(void *arg, int status, uint64_t index)
+{
+	struct weigh *w = arg;
+
+	if (status == -ENOENT)
+		ctl_fail(w->request, CTL_FAILED, "`netctl apps` lists the applications", "%s has exited",
+			 w->app);
+	else if (status)
+		ctl_reply_table_write_error(w->request, status, w->app);
+	else
+		ctl_reply_ok(w->request, json_pack("[{ss si sb}]", "app", w->app, "weight", w->share - 1,
+						   "changed", index != 0));
+	free(w);
+}
+
+static void ctl_weight(void *arg, struct ctl_request *r, json_t *args)
+{
+	static const struct kddm_write_retry_ops write = {
+		.fill = fill_weight_update, .done = on_weight_written, .limit_ms = WRITE_MS};
+	bool bad = false;
+	const char *app = ctl_arg_string(args, "app", "", &bad);
+	int64_t weight = ctl_arg_int(args, "weight", -1, 0, PORT_WEIGHT_MAX, &bad);
+	struct netd *n = arg;
+	struct app_record v;
+	struct weigh *w;
+
+	if (bad || weight < 0 || !*app || strlen(app) >= APP_NAME_MAX) {
+		ctl_fail(r, CTL_USAGE, "usage: netctl weight APP N",
+			 "an application name and a weight from 0 to %d are required", PORT_WEIGHT_MAX);
+		return;
+	}
+	if (!tables_read_app_record(&n->sets, app, &v, NULL)) {
+		apps_reply_unknown_app_error(n, r, app);
+		return;
+	}
+	if (!v.share) {
+		ctl_fail(r, CTL_FAILED,
+			 v.flags & APP_SERVICE ? "add --share with `netctl service set`"
+					       : "start it with ssi-run --share",
+			 "%s is not a backend of a load-balanced port", app);
+		return;
+	}
+	w = calloc(1, sizeof(*w));
+	if (!w) {
+		ctl_fail(r, CTL_FAILED, REMEDY_MEMORY, "out of memory");
+		return;
+	}
+	w->netd = n;
+	w->request = r;
+	w->share = (uint16_t)(weight + 1);
+	memcpy(w->app, app, strlen(app));
+	kddm_write_with_retry(n->kddm, &write, w);
+}
+
+void app_weight_settle(struct netd *n, const char *name)
+{
+	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name);
+	const struct supervisor_status *status = supervisor_get_status(k);
+	struct app_record v;
+
+	if (status->can.record && tables_read_app_record(&n->sets, name, &v, NULL) && v.share &&
+	    v.share - 1 != status->weight)
+		supervisor_send_request(k, json_pack("{ss si}", "op", "weight", "weight", v.share - 1), -1,
+					SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+}
+
+void app_weight_start(struct netd *n)
+{
+	ctl_register_command(n->ctl, "weight", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_weight, n);
+}

@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "serve.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/netd/datapath/datapath_int.h"
+#include "userland/netd/datapath/reach/reach.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/datapath/director/front_entries.h"
+#include "userland/netd/membership/state/member_level.h"
+
+#define TICK_MS 500
+
+static_assert(SERVE_NODES == NODES_MAX + 1, "a node_set needs a bit for every node");
+
+/* This node's state for one VIP. */
+struct own {
+	uint64_t since_ms; /* identifies the VIP */
+	struct serve_memory memory;
+	struct serve_entry entry; /* to be published */
+	bool gave_up;		  /* as last published */
+	bool had_link;
+};
+
+struct serve {
+	struct datapath *dp;
+	struct beat tick;
+	struct own own[DATAPATH_VIPS];
+	struct serve_node nodes[NODES_MAX]; /* space for a view */
+};
+
+static struct kddm_set *nodes_of(const struct datapath *dp)
+{
+	return kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID);
+}
+
+/* ---- queries ---- */
+
+/* A node of release 0.5 publishes only its link and the cause of its failed tests. */
+struct serve_state serve_state_of(const struct datapath *dp, const struct vip *v, uint32_t node)
+{
+	enum serve_fault fault = fault_entry_get(dp, v, node).fault;
+	struct serve_state state = serve_entry_get(dp, v, node).state;
+	struct link_entry link;
+
+	if (!link_entry_get(dp, v, node, &link))
+		return (struct serve_state){SERVE_NOTHING, fault == FAULT_LINK ? fault : FAULT_NONE};
+	if (state.role <= SERVE_UNPROVEN && fault)
+		return (struct serve_state){SERVE_UNPROVEN, fault};
+	return state;
+}
+
+uint32_t vip_mask_served_by_node(const struct datapath *dp, uint32_t node)
+{
+	uint32_t vips = 0;
+
+	for (int i = 0; dp && i < DATAPATH_VIPS; i++)
+		if (dp->vips[i].used && serve_state_of(dp, &dp->vips[i], node).role != SERVE_NOTHING)
+			vips |= 1u << i;
+	return vips;
+}
+
+static bool has_given_up(const struct datapath *dp, const struct vip *v, uint32_t node)
+{
+	struct serve_state state = serve_state_of(dp, v, node);
+	const struct kddm_object *obj;
+
+	if (state.role != SERVE_NOTHING || !state.fault)
+		return false;
+	kddm_for_each(nodes_of(dp), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (serve_state_of(dp, v, info->number).role != SERVE_NOTHING)
+			return true;
+	}
+	return false;
+}
+
+uint32_t vip_mask_given_up_by_node(const struct datapath *dp, uint32_t node)
+{
+	uint32_t vips = 0;
+
+	for (int i = 0; dp && i < DATAPATH_VIPS; i++)
+		if (dp->vips[i].used && has_given_up(dp, &dp->vips[i], node))
+			vips |= 1u << i;
+	return vips;
+}
+
+enum serve_fault serve_reason_for_giving_up(const struct datapath *dp, uint32_t node, uint32_t vips)
+{
+	enum serve_fault fault = FAULT_NONE;
+
+	vips &= vip_mask_given_up_by_node(dp, node);
+	for (int i = 0; i < DATAPATH_VIPS && (!fault || fault == FAULT_RECOVERING); i++)
+		if (vips & 1u << i)
+			fault = serve_state_of(dp, &dp->vips[i], node).fault;
+	return fault;
+}
+
+uint32_t vip_mask_used_by_app(const struct datapath *dp, const char *app)
+{
+	const struct kddm_object *obj;
+	struct port_claim_record port;
+	uint32_t vips = 0;
+
+	if (!dp)
+		return 0;
+	kddm_for_each(dp->netd->sets.ports, obj)
+	{
+		const struct port_claim_key *key = obj->key;
+
+		tables_copy_value_zero_padded(obj, &port, sizeof(port));
+		if (key->vip < DATAPATH_VIPS && !strcmp(port.app, app))
+			vips |= 1u << key->vip;
+	}
+	return vips;
+}
+
+/* ---- this node's state ---- */
+
+/* In mode `auto`, a director is the remedy for a switch that does not flood. */
+static enum serve_fault fault_to_judge(const struct datapath *dp, const struct vip *v, enum serve_fault fault)
+{
+	bool is_remedied = fault == FAULT_SWITCH && v->value.mode == VIP_AUTO &&
+			   !director_is_used_by_vip(dp, v);
+
+	return is_remedied ? FAULT_NONE : fault;
+}
+
+/* A node of release 0.5 does not publish that its tests pass. */
+static struct serve_node published_node(const struct datapath *dp, const struct vip *v,
+					const struct node_info *info)
+{
+	struct serve_entry e = serve_entry_get(dp, v, info->number);
+	bool passed = e.passed || !member_node_has_feature_level(dp->netd->member, info->number, LEVEL_0_6);
+
+	return (struct serve_node){
+		.number = info->number,
+		.role = e.state.role,
+		.tests = {fault_entry_get(dp, v, info->number).fault, e.outside, e.misses, passed},
+		.is_away = info->flags & NODE_AWAY,
+	};
+}
+
+/* Sets *is_missed if another node misses this one. */
+static struct serve_state judge(struct serve *s, const struct vip *v, const struct serve_node *self,
+				bool *is_missed)
+{
+	struct datapath *dp = s->dp;
+	struct serve_node *nodes = s->nodes;
+	struct serve_view view = {nodes, 1, director_is_used_by_vip(dp, v) ? front_entry_get(dp, v).node : 0};
+	const struct kddm_object *obj;
+	struct link_entry link;
+
+	nodes[0] = *self;
+	kddm_for_each(nodes_of(dp), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (info->number == self->number || view.n == NODES_MAX ||
+		    !link_entry_get(dp, v, info->number, &link))
+			continue;
+		nodes[view.n] = published_node(dp, v, info);
+		*is_missed |= node_set_has(&nodes[view.n++].tests.misses, self->number);
+	}
+	for (size_t i = 0; i < view.n; i++)
+		nodes[i].tests.fault = fault_to_judge(dp, v, nodes[i].tests.fault);
+	return serve_judge(&view, &nodes[0]);
+}
+
+static void log_change(const struct vip *v, enum serve_role was, struct serve_state is)
+{
+	struct ipaddr addr = vip_ip_address(v);
+
+	if (is.role == was || (is.role < SERVE_BACKEND && was < SERVE_BACKEND))
+		return;
+	if (is.role == SERVE_NOTHING)
+		log_warn("this node cannot serve %s: %s", ipaddr_text(&addr), serve_fault_text(is.fault));
+	else if (is.role == SERVE_BACKEND)
+		log_warn("this node cannot be the director of %s: %s", ipaddr_text(&addr),
+			 serve_fault_text(is.fault));
+	else
+		log_notice("this node may serve %s and be its director again", ipaddr_text(&addr));
+}
+
+void serve_update(struct serve *s, const struct vip *v, enum serve_takeover takeover)
+{
+	struct datapath *dp = s->dp;
+	struct own *own = &s->own[v->value.index];
+	struct serve_input in = {.takeover = takeover, .now_ms = uv_now(dp->netd->loop)};
+	struct serve_node self = {.number = datapath_own_node_number(dp)};
+	struct reach_results results = reach_results_of(dp, v);
+	bool is_missed = false;
+
+	if (own->since_ms != v->value.since_ms) {
+		*own = (struct own){v->value.since_ms, .entry = serve_entry_get(dp, v, self.number)};
+		own->memory = serve_resume(own->entry.state, in.now_ms);
+	}
+	if (own->gave_up != has_given_up(dp, v, self.number)) {
+		own->gave_up = !own->gave_up;
+		datapath_schedule_vip_check(dp); /* the node is a default responder only while it serves */
+	}
+	/* A link that is slow to come up for a new VIP has not failed, so the node may become the first director. */
+	own->had_link |= v->exposed && v->link.carrier;
+	if (!own->had_link && v->link_lost && own->entry.state.role == SERVE_ALL)
+		return;
+	self.role = own->entry.state.role;
+	self.tests = results.tests;
+	in.passes = results.passes;
+	in.found = v->link_lost ? (struct serve_state){SERVE_NOTHING, FAULT_LINK}
+				: judge(s, v, &self, &is_missed);
+	own->entry = (struct serve_entry){serve_settle(&own->memory, &in), .misses = self.tests.misses,
+					  .passed = self.tests.passed};
+	if (is_missed || !node_set_is_empty(&self.tests.misses))
+		own->entry.outside = self.tests.outside;
+	log_change(v, self.role, own->entry.state);
+}
+
+bool serve_publish(const struct serve *s, struct kddm_batch *b, const struct vip *v)
+{
+	struct datapath *dp = s->dp;
+	const struct serve_entry *e = &s->own[v->value.index].entry;
+	struct fault_entry fault = reach_results_of(dp, v).fault;
+
+	if (v->link_lost)
+		fault = (struct fault_entry){FAULT_LINK, "the interface has no link"};
+	return (fault_entry_put(dp, b, v, fault.fault ? &fault : NULL) > 0) |
+	       (serve_entry_put(dp, b, v, e) > 0);
+}
+
+/* Every other state ends, or is confirmed, after some time. */
+static void on_tick(void *arg)
+{
+	struct serve *s = arg;
+
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		if (s->dp->vips[i].used && s->own[i].entry.state.role != SERVE_ALL)
+			director_schedule_selection(s->dp);
+}
+
+struct serve *serve_new(struct datapath *dp)
+{
+	struct serve *s = calloc(1, sizeof(*s));
+
+	if (!s)
+		return NULL;
+	s->dp = dp;
+	s->tick = (struct beat){.every_ms = TICK_MS, .due = on_tick, .arg = s};
+	beat_start(&s->tick);
+	return s;
+}
+
+void serve_free(struct serve *s)
+{
+	if (s)
+		beat_stop(&s->tick);
+	free(s);
+}

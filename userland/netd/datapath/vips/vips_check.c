@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Handles the peer request that asks each node whether it can expose a VIP before that is added or changed.
+ */
+#include "userland/netd/datapath/datapath_int.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/netd/system/net/mac.h"
+
+/* State for the asynchronous steps: probing for a duplicate address and loading the programs. */
+struct check {
+	struct datapath *dp;
+	struct peer_call *call;
+	struct vip vip;
+};
+
+static void check_fail(struct peer_call *call, const char *remedy, const char *text)
+{
+	peer_call_send_reply(call,
+			     json_pack("{ss,si,ss}", "error", text, "code", CTL_FAILED, "remedy", remedy));
+}
+
+static void check_loaded(void *arg)
+{
+	struct check *c = arg;
+	struct datapath *dp = c->dp;
+
+	if (dp->bpf)
+		peer_call_send_reply(c->call, json_pack("{sb}", "far", c->vip.far));
+	else
+		check_fail(c->call, "see `netctl status` and the netd log on that node", dp->error);
+	free(c);
+}
+
+static void check_load(struct check *c)
+{
+	if (datapath_load_bpf(c->dp) != -EINPROGRESS ||
+	    datapath_add_load_done_callback(c->dp, check_loaded, c))
+		check_loaded(c);
+}
+
+static const char *node_of_mac(struct datapath *dp, const uint8_t mac[6])
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (!memcmp(datapath_nodes_get_vip_segment_mac(dp, info), mac, 6))
+			return info->name;
+	}
+	return NULL;
+}
+
+static void check_probed(void *arg, const uint8_t *holder)
+{
+	const char *node = holder ? node_of_mac(((struct check *)arg)->dp, holder) : NULL;
+	struct check *c = arg;
+	char text[160], mac[18];
+
+	if (!holder) {
+		check_load(c);
+		return;
+	}
+	mac_text(holder, mac);
+	snprintf(text, sizeof(text), "%s%.64s already uses this address: %s replies on %s",
+		 node ? "node " : "", node ? node : "a host outside the cluster", mac, c->vip.link.name);
+	check_fail(c->call, "choose a free address, or remove it from that host; --force adds it anyway",
+		   text);
+	free(c);
+}
+
+/* Parses the VIP parameters of a request. */
+static bool check_parse(json_t *request, struct vip *v, bool *force)
+{
+	const char *text, *devs, *mac;
+	int prefix, mode = VIP_AUTO, forced = 0;
+	struct ipaddr addr;
+
+	if (json_unpack(request, "{ss,si,ss,ss,s?b,s?i}", "addr", &text, "prefix", &prefix, "dev", &devs,
+			"mac", &mac, "force", &forced, "mode", &mode) ||
+	    !ipaddr_parse(text, &addr) || !mac_parse(mac, v->value.mac))
+		return false;
+	v->key.family = addr.family;
+	memcpy(v->key.addr, addr.addr, sizeof(v->key.addr));
+	v->value.prefix = (uint8_t)prefix;
+	v->value.mode = (uint8_t)mode;
+	snprintf(v->value.devs, sizeof(v->value.devs), "%s", devs);
+	*force = forced;
+	return true;
+}
+
+void vips_on_peer_can_expose_request(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct check *c = calloc(1, sizeof(*c));
+	struct datapath *dp = arg;
+	struct vip_failure_reason why = {};
+	bool force;
+
+	if (!c) {
+		check_fail(call, "free some memory", "out of memory");
+		return;
+	}
+	c->dp = dp;
+	c->call = call;
+	if (!check_parse(request, &c->vip, &force))
+		check_fail(call, "run the same version of netd on all nodes", "invalid request");
+	else if (vips_check_can_expose(dp, &c->vip, &why))
+		check_fail(call, why.remedy, why.text);
+	else if (!force && !c->vip.far && !vips_probe_duplicate_address(dp, &c->vip, check_probed, c))
+		return;
+	else {
+		check_load(c);
+		return;
+	}
+	free(c);
+}

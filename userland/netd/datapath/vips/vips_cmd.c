@@ -1,0 +1,714 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * The commands vip-add and vip-del. vip-add first asks every live node whether it can expose the VIP,
+ * and writes the entry only if all can, so a VIP is never half configured. A struct request lives until its
+ * reply is sent.
+ */
+#include "vips_list.h"
+
+#include <netinet/in.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <time.h>
+
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/datapath/director/front.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/system/net/mac.h"
+#include "userland/netd/membership/member.h"
+
+#include <ssi/dip_steer.h>
+
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/json/remedy.h"
+#include "userland/netd/ctl/ctl_note.h"
+#include "userland/netd/tables/engine/kddm_note.h"
+
+#define EXPOSE_MS     30000 /* wait for a node to expose the VIP once its data path has loaded */
+#define APPLIED_MS    5000
+#define TURNS_MS      300000 /* nodes attach XDP one at a time; see vips_xdp.c */
+#define TURN_MS	      500
+#define FLOOD_TEST_MS 3000  /* wait for the flooding test of mode `auto` */
+#define HOOKS_MS      70000 /* wait for the director's takeover hooks */
+#define SETTLE_MS     1500  /* wait for a node to recover from a failure to expose the VIP */
+#define POLL_MS	      10
+
+struct request {
+	struct datapath *dp;
+	struct ctl_request *ctl;
+	struct vip_key key;
+	struct vip_record value;
+	bool add;
+	bool check; /* vip-add-check: reply where vip-add would write the entry */
+	bool force; /* skip duplicate address detection */
+	bool changed;
+	uint64_t version;  /* version of the entry whose mode or data path changes; 0 for a new VIP */
+	bool turns;	   /* nodes are attaching XDP in turn, so an unreachable node will return */
+	uint64_t began_ms; /* uv_now() when vip-add began to wait for the nodes to expose the VIP */
+	uint64_t load_ms;  /* the part of that wait in which a node was loading its data path */
+	uv_timer_t again;
+};
+
+static struct ipaddr key_addr(const struct vip_key *key)
+{
+	return ipaddr_of(key->family, key->addr);
+}
+
+/*
+ * Derives a locally administered unicast MAC from the address and the cluster ID. It is stable, so
+ * neighbour caches stay valid.
+ */
+static void default_mac(struct datapath *dp, const struct ipaddr *addr, uint8_t mac[6])
+{
+	union dip_addr a = ipaddr_dip(addr);
+	struct member_cluster_status cluster;
+	uint64_t h = addr->family == DIP_INET ? a.a4 : a.a64[0] ^ dip_hash64(a.a64[1]);
+
+	member_get_cluster_status(dp->netd->member, &cluster);
+	for (const char *c = cluster.id; *c; c++)
+		h = dip_hash64(h ^ (uint8_t)*c);
+	h = dip_hash64(h);
+	memcpy(mac, &h, 6);
+	mac[0] = (mac[0] & 0xfc) | 0x02;
+}
+
+static struct request *request_new(struct datapath *dp, struct ctl_request *ctl)
+{
+	struct request *r = calloc(1, sizeof(*r));
+
+	if (!r) {
+		ctl_fail(ctl, CTL_FAILED, "free some memory", "out of memory");
+		return NULL;
+	}
+	r->dp = dp;
+	r->ctl = ctl;
+	return r;
+}
+
+/* ---- completing a request ---- */
+static void answer_added(struct request *r);
+
+static void request_closed(uv_handle_t *timer)
+{
+	struct request *r = timer->data;
+
+	datapath_unref(r->dp);
+	free(r);
+}
+
+static void on_poll(uv_timer_t *timer)
+{
+	struct request *r = timer->data;
+
+	if (!datapath_state_stopped(r->dp->state)) {
+		answer_added(r);
+		return;
+	}
+	ctl_fail(r->ctl, CTL_FAILED, REMEDY_NETD_STOPS, "netd is stopping");
+	uv_close((uv_handle_t *)timer, request_closed);
+}
+
+/* Returns true if a node is still waiting for its XDP turn, in which its link may go down briefly. */
+static bool any_turn_pending(struct request *r, json_t *answers)
+{
+	json_t *answer, *item;
+	const char *node;
+	bool away = false;
+	size_t i;
+
+	json_object_foreach(answers, node, answer)
+	{
+		away |= json_object_get(answer, "error") != NULL;
+		json_array_foreach(json_object_get(answer, "vips"), i, item)
+		{
+			if (!field_true(item, "waits"))
+				continue;
+			r->turns = true;
+			return true;
+		}
+	}
+	return r->turns && away;
+}
+
+static uint64_t waited_ms(const struct request *r)
+{
+	return uv_now(r->dp->netd->loop) - r->began_ms - r->load_ms;
+}
+
+/* The time for which a node loads its data path does not count against the other time limits. */
+static void discount_loading(struct request *r, json_t *answers)
+{
+	const char *node;
+	json_t *answer;
+
+	json_object_foreach(answers, node, answer)
+	{
+		if (field_true(answer, "loading"))
+			r->load_ms = MIN(r->load_ms + waited_ms(r), DATAPATH_LOAD_MS);
+	}
+}
+
+enum exposure { EXPOSED, EXPOSURE_FAILED, EXPOSURE_PENDING };
+
+/*
+ * Summarizes the nodes' states in `o`. A node that does not respond is waited for only if the request
+ * changed something, so that a configuration can be applied again while a node is down.
+ */
+static enum exposure exposure_of(const struct request *r, json_t *answers, json_t *o)
+{
+	enum exposure all = EXPOSED;
+	json_t *node;
+	size_t i;
+
+	json_array_foreach(json_object_get(o, "nodes"), i, node)
+	{
+		const char *state = field_string(node, "state");
+		const char *name = field_string(node, "node");
+		bool unanswered = json_object_get(json_object_get(answers, name), "error");
+
+		if (unanswered && !r->changed)
+			continue;
+		if (unanswered || !strcmp(state, VIP_NOT_YET) || !strcmp(state, VIP_STARTING))
+			return EXPOSURE_PENDING;
+		if (strcmp(state, "up"))
+			all = EXPOSURE_FAILED;
+	}
+	return all;
+}
+
+/* Returns why clients cannot rely on the VIP, or NULL if they can. */
+static const char *problem_of(const struct request *r, enum exposure exposure)
+{
+	const struct vip *v = vips_find_by_index(r->dp, r->value.index);
+
+	if (exposure != EXPOSED)
+		return "it is not exposed on all nodes";
+	if (r->changed && v && director_fault_makes_vip_unreachable(r->dp, v))
+		return "it has no director, or a takeover hook failed";
+	return NULL;
+}
+
+static void done_answered(void *arg, json_t *answers)
+{
+	static const uint64_t patience_ms[] = {[EXPOSURE_FAILED] = SETTLE_MS, [EXPOSURE_PENDING] = EXPOSE_MS};
+	struct request *r = arg;
+	json_t *o = vip_to_json(r->dp, &r->key, &r->value, answers);
+	enum exposure exposure = exposure_of(r, answers, o);
+	bool turns = any_turn_pending(r, answers);
+
+	discount_loading(r, answers);
+	if (waited_ms(r) < (turns ? TURNS_MS : patience_ms[exposure])) {
+		uv_timer_start(&r->again, on_poll, turns ? TURN_MS : 10 * POLL_MS, 0);
+		json_decref(o);
+		return;
+	}
+	json_object_set_new(o, "changed", json_boolean(r->changed));
+	if (problem_of(r, exposure))
+		json_object_set_new(o, "problem", json_string(problem_of(r, exposure)));
+	ctl_reply_ok(r->ctl, json_pack("[o]", o));
+	uv_close((uv_handle_t *)&r->again, request_closed);
+}
+
+/* Returns true if the reply should wait until the VIP's mode and director are known. */
+static bool mode_pending(const struct request *r)
+{
+	const struct vip *v = vips_find_by_index(r->dp, r->value.index);
+
+	if (!v || !director_selection_is_pending(r->dp, v))
+		return false;
+	/* A VIP that this node cannot expose may never get a director, so wait only briefly. */
+	if (!director_is_used_by_vip(r->dp, v) ||
+	    (!v->exposed && director_fault_makes_vip_unreachable(r->dp, v)))
+		return waited_ms(r) < FLOOD_TEST_MS;
+	return waited_ms(r) < HOOKS_MS;
+}
+
+static void answer_added(struct request *r)
+{
+	json_t *req;
+
+	if (!r->began_ms) {
+		r->began_ms = uv_now(r->dp->netd->loop);
+		uv_timer_init(r->dp->netd->loop, &r->again);
+		r->again.data = r;
+		r->dp->handles++;
+	}
+	if (mode_pending(r)) {
+		uv_timer_start(&r->again, on_poll, POLL_MS, 0);
+		return;
+	}
+	req = json_object();
+	datapath_ask(r->dp, 0, "vip-state", req, VIP_STATE_MS, done_answered, r);
+	json_decref(req);
+}
+
+static void applied(void *arg, int status)
+{
+	struct request *r = arg;
+
+	if (r->add) {
+		answer_added(r);
+		return;
+	}
+	ctl_reply_ok(r->ctl, json_pack("[{ss,sb}]", "addr", vip_address_text(&r->key), "changed", 1));
+	free(r);
+}
+
+/* Two nodes may have chosen the same index concurrently. The later entry is removed. */
+static bool lost_index(const struct request *r)
+{
+	const struct kddm_object *mine = kddm_find_object(r->dp->netd->sets.vips, &r->key, sizeof(r->key)),
+				 *obj;
+	struct vip_record v;
+
+	kddm_for_each(r->dp->netd->sets.vips, obj)
+	{
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (mine && obj != mine && v.index == r->value.index && obj->version < mine->version)
+			return true;
+	}
+	return false;
+}
+
+static void roll_back(struct request *r)
+{
+	struct kddm_batch *b = kddm_batch_new(r->dp->netd->kddm, true);
+
+	if (b && !kddm_remove(b, r->dp->netd->sets.vips, &r->key, sizeof(r->key), KDDM_ANY))
+		kddm_batch_submit(b, NULL, NULL);
+	else if (b)
+		kddm_batch_free(b);
+	ctl_fail(r->ctl, KIND_BUSY, "try again", "another VIP was added at the same time");
+	free(r);
+}
+
+static void committed(void *arg, const struct kddm_batch_result *res)
+{
+	struct request *r = arg;
+
+	if (res->status) {
+		ctl_reply_table_write_error(r->ctl, res->status,
+					    r->add ? "the VIP was not added" : "the VIP was not removed");
+		free(r);
+		return;
+	}
+	for (size_t i = 0; i < res->n_ops; i++) {
+		if (!res->op[i])
+			continue;
+		ctl_fail(r->ctl, CTL_FAILED, "check `netctl vips` and try again",
+			 "%s was changed concurrently by another command", vip_address_text(&r->key));
+		free(r);
+		return;
+	}
+	if (r->add && lost_index(r)) {
+		roll_back(r);
+		return;
+	}
+	r->changed = true;
+	kddm_wait_applied_on_nodes(r->dp->netd->kddm, res->index, NULL, 0, APPLIED_MS, applied, r);
+}
+
+/* ---- adding ---- */
+static int free_index(struct datapath *dp)
+{
+	const struct kddm_object *obj;
+	uint32_t used = 0;
+	struct vip_record v;
+
+	kddm_for_each(dp->netd->sets.vips, obj)
+	{
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		used |= 1u << v.index;
+	}
+	for (int i = 0; i < DATAPATH_VIPS; i++)
+		if (!(used & 1u << i))
+			return i;
+	return -ENOSPC;
+}
+
+static void add_submit(struct request *r)
+{
+	struct kddm_batch *b = kddm_batch_new(r->dp->netd->kddm, true);
+	int index = r->version ? r->value.index : free_index(r->dp), err;
+
+	if (index < 0) {
+		ctl_fail(r->ctl, CTL_FAILED, "remove one with `netctl vip del`",
+			 "the cluster already has the maximum of %d VIPs", DATAPATH_VIPS);
+		kddm_batch_free(b);
+		free(r);
+		return;
+	}
+	r->value.index = index;
+	if (!r->version)
+		r->value.since_ms = realtime_ms();
+	err = b ? kddm_put(b, r->dp->netd->sets.vips, &r->key, sizeof(r->key), &r->value, sizeof(r->value),
+			   r->version ?: KDDM_ABSENT)
+		: -ENOMEM;
+	if (err) {
+		ctl_reply_table_write_error(r->ctl, err, "the VIP was not added");
+		kddm_batch_free(b);
+		free(r);
+		return;
+	}
+	kddm_batch_set_note(b, ctl_request_note(r->ctl));
+	kddm_batch_submit(b, committed, r);
+}
+
+/* Returns true if the nodes can run the VIP in director mode. Otherwise it has sent an error reply. */
+static bool director_supported(struct request *r, json_t *answers)
+{
+	const char *node;
+	bool near = r->value.mode == VIP_TUNNEL;
+	json_t *answer;
+
+	json_object_foreach(answers, node, answer) near |= json_is_false(json_object_get(answer, "far"));
+	if (!near)
+		ctl_fail(r->ctl, CTL_FAILED,
+			 "choose an address in a node's subnet; an address that is routed to the nodes needs "
+			 "--mode tunnel",
+			 "no node has an interface in the subnet of %s", vip_address_text(&r->key));
+	return near;
+}
+
+static void check_passed(struct request *r)
+{
+	ctl_reply_ok(r->ctl, NULL);
+	free(r);
+}
+
+static void add_checked(void *arg, json_t *answers)
+{
+	struct request *r = arg;
+	const char *node;
+	json_t *answer, *error;
+
+	json_object_foreach(answers, node, answer)
+	{
+		error = json_object_get(answer, "error");
+		if (!error)
+			continue;
+		ctl_fail(r->ctl, CTL_FAILED, field_string(answer, "remedy"), "node %s: %s", node,
+			 json_string_value(error));
+		free(r);
+		return;
+	}
+	if (r->value.mode >= VIP_FRONT && !director_supported(r, answers))
+		free(r);
+	else if (r->check)
+		check_passed(r);
+	else
+		add_submit(r);
+}
+
+/*
+ * Compares the request with an existing VIP. Returns 0 if there is none or only the mode or data path
+ * differs (r->version is then set), 1 if it is identical, and 2 if other parameters differ. Parameters
+ * missing from `args` keep their values.
+ */
+static int compare_existing(struct request *r, json_t *args, bool mac_given)
+{
+	const struct kddm_object *obj = kddm_find_object(r->dp->netd->sets.vips, &r->key, sizeof(r->key));
+	struct vip_record was, is;
+
+	if (!obj)
+		return 0;
+	if (r->check && field_true(args, "deleted")) {
+		r->force = true; /* the cluster still answers for the address */
+		return 0;
+	}
+	tables_copy_value_zero_padded(obj, &was, sizeof(was));
+	if (was.prefix != r->value.prefix || strcmp(was.devs, r->value.devs) ||
+	    (mac_given && memcmp(was.mac, r->value.mac, 6)))
+		return 2;
+	is = was;
+	if (json_object_get(args, "mode"))
+		is.mode = r->value.mode;
+	if (json_object_get(args, "datapath"))
+		is.datapath = r->value.datapath;
+	r->value = is;
+	if (is.mode == was.mode && is.datapath == was.datapath)
+		return 1;
+	r->version = obj->version;
+	r->force = true; /* the cluster itself has the address, so do not probe */
+	return 0;
+}
+
+static bool dev_wellformed(const char *devs)
+{
+	return strlen(devs) < sizeof(((struct vip_record *)0)->devs) && !strpbrk(devs, " /\t\n\"");
+}
+
+/* Checks that all nodes named in `devs` exist. */
+static bool dev_nodes_known(struct datapath *dp, const char *devs, char unknown[NODES_NAME_SIZE])
+{
+	struct kddm_set *nodes = kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID);
+
+	for (const char *at = devs; *at;) {
+		size_t len = strcspn(at, ","), name = strcspn(at, ":,");
+
+		if (name < len) {
+			snprintf(unknown, NODES_NAME_SIZE, "%.*s", (int)name, at);
+			if (!nodes_find_by_name(nodes, unknown))
+				return false;
+		}
+		at += len + (at[len] == ',');
+	}
+	return true;
+}
+
+/* Returns the node that has this address. Failed nodes count, because they return with their address. */
+static const char *node_of_addr(struct datapath *dp, const struct ipaddr *addr)
+{
+	const struct kddm_object *obj;
+
+	kddm_for_each(kddm_find_set_by_id(dp->netd->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *info = obj->value;
+		const void *own = addr->family == DIP_INET ? (const void *)&info->ipv4 : info->ipv6;
+
+		if (info->state != NODE_LEFT && !memcmp(own, addr->addr, ipaddr_len(addr)))
+			return info->name;
+	}
+	return NULL;
+}
+
+static bool parse_addr(struct ctl_request *ctl, json_t *args, struct vip_key *key)
+{
+	bool bad = false;
+	const char *text = ctl_arg_string(args, "addr", NULL, &bad);
+	struct ipaddr addr;
+
+	if (bad || !text || !ipaddr_parse(text, &addr)) {
+		ctl_fail(ctl, CTL_USAGE, "use ADDR/LEN, for example 10.0.0.100/24 or fd00::100/64",
+			 "%s is not an IP address", text ? text : "that");
+		return false;
+	}
+	*key = (struct vip_key){.family = addr.family};
+	memcpy(key->addr, addr.addr, sizeof(key->addr));
+	return true;
+}
+
+/* Validates everything that needs no query to other nodes. Returns false after sending an error reply. */
+static bool parse_add(struct request *r, json_t *args, bool *mac_given)
+{
+	bool bad = false;
+	const char *dev = ctl_arg_string(args, "dev", "", &bad);
+	const char *mode = ctl_arg_string(args, "mode", "auto", &bad);
+	const char *mac = ctl_arg_string(args, "mac", "", &bad);
+	const char *datapath = ctl_arg_string(args, "datapath", "ebpf", &bad);
+	char unknown[NODES_NAME_SIZE];
+	struct ipaddr addr;
+	int64_t prefix;
+
+	r->force = ctl_arg_bool(args, "force", &bad);
+	if (!parse_addr(r->ctl, args, &r->key))
+		return false;
+	addr = key_addr(&r->key);
+	prefix = ctl_arg_int(args, "prefix", ipaddr_bits(&addr), 1, ipaddr_bits(&addr), &bad);
+	if (bad)
+		ctl_fail(r->ctl, CTL_USAGE, "use ADDR/LEN with LEN from 1 to 32, or up to 128 for IPv6",
+			 "an argument is out of range");
+	else if (!ipaddr_is_host(&addr, prefix))
+		ctl_fail(r->ctl, CTL_FAILED, "choose a free host address in the subnet",
+			 "%s is not a host address", vip_address_text(&r->key));
+	else if (node_of_addr(r->dp, &addr))
+		ctl_fail(r->ctl, CTL_FAILED, "choose a free address in the subnet",
+			 "%s is the address of node %s", vip_address_text(&r->key),
+			 node_of_addr(r->dp, &addr));
+	else if (!dev_wellformed(dev))
+		ctl_fail(r->ctl, CTL_USAGE, "use dev [NODE:]IF", "invalid interface name: %s", dev);
+	else if (!dev_nodes_known(r->dp, dev, unknown))
+		ctl_fail(r->ctl, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node %s",
+			 unknown);
+	else if (vip_parse_mode(mode) < 0)
+		ctl_fail(r->ctl, CTL_USAGE, "use --mode auto, shared, front or tunnel", "unknown mode %s",
+			 mode);
+	else if (strcmp(datapath, "ebpf") && strcmp(datapath, "netfilter"))
+		ctl_fail(r->ctl, CTL_USAGE, "use --datapath ebpf or netfilter", "unknown datapath %s",
+			 datapath);
+	else if (mac[0] && (!mac_parse(mac, r->value.mac) || !memcmp(r->value.mac, "\0\0\0\0\0\0", 6) ||
+			    !memcmp(r->value.mac, "\xff\xff\xff\xff\xff\xff", 6)))
+		ctl_fail(r->ctl, CTL_USAGE, "use the format 02:00:5e:00:00:01",
+			 "%s is not a usable MAC address", mac);
+	else
+		goto good;
+	return false;
+good:
+	r->value.prefix = prefix;
+	r->value.mode = (uint8_t)vip_parse_mode(mode);
+	r->value.datapath = !strcmp(datapath, "netfilter");
+	strcpy(r->value.devs, dev);
+	*mac_given = mac[0];
+	if (!mac[0])
+		default_mac(r->dp, &addr, r->value.mac);
+	return true;
+}
+
+static void ask_nodes(struct request *r)
+{
+	char mac[18];
+	json_t *req;
+
+	mac_text(r->value.mac, mac);
+	req = json_pack("{ss,si,ss,ss,sb,si}", "addr", vip_address_text(&r->key), "prefix", r->value.prefix,
+			"dev", r->value.devs, "mac", mac, "force", r->force, "mode", r->value.mode);
+	datapath_ask(r->dp, 0, "vip-check", req, DATAPATH_LOAD_MS, add_checked, r);
+	json_decref(req);
+}
+
+/* A node that does not respond is acceptable for a new VIP with the default data path. */
+static void datapath_checked(void *arg, json_t *answers)
+{
+	struct request *r = arg;
+	const char *node;
+	json_t *answer;
+
+	json_object_foreach(answers, node, answer)
+	{
+		const char *error = field_string(answer, "error");
+		bool refused = field_true(answer, "refused");
+
+		if (!error || (!refused && !r->version && !r->value.datapath))
+			continue;
+		ctl_fail(r->ctl, CTL_FAILED,
+			 refused ? field_string(answer, "remedy")
+				 : "all nodes must respond; `datapath` in netd.conf "
+				   "selects the "
+				   "data path of a single node",
+			 "node %s: %s", node, error);
+		free(r);
+		return;
+	}
+	ask_nodes(r);
+}
+
+static void add_begin(struct datapath *dp, struct ctl_request *ctl, json_t *args, bool check)
+{
+	struct request *r = request_new(dp, ctl);
+	bool mac_given = false;
+	json_t *req;
+
+	if (!r)
+		return;
+	r->add = true;
+	r->check = check;
+	if (!parse_add(r, args, &mac_given)) {
+		free(r);
+		return;
+	}
+	switch (compare_existing(r, args, mac_given)) {
+	case 1:
+		if (check)
+			check_passed(r);
+		else
+			answer_added(r);
+		return;
+	case 2:
+		ctl_fail(ctl, CTL_FAILED,
+			 "remove it first with `netctl vip del`, or repeat the parameters that `netctl vips` "
+			 "shows",
+			 "%s is already exposed with different parameters", vip_address_text(&r->key));
+		free(r);
+		return;
+	}
+	req = json_pack("{sb}", "netfilter", r->value.datapath);
+	datapath_ask(r->dp, 0, "vip-datapath", req, DATAPATH_LOAD_MS, datapath_checked, r);
+	json_decref(req);
+}
+
+static void cmd_add(void *arg, struct ctl_request *ctl, json_t *args)
+{
+	add_begin(arg, ctl, args, false);
+}
+
+static void cmd_add_check(void *arg, struct ctl_request *ctl, json_t *args)
+{
+	add_begin(arg, ctl, args, true);
+}
+
+/* ---- removing ---- */
+/* Submits a batch that removes the VIP and all claims on it. Returns 0 or -errno. */
+static int del_submit(struct request *r)
+{
+	struct replicated_tables *sets = &r->dp->netd->sets;
+	struct kddm_batch *b = kddm_batch_new(r->dp->netd->kddm, false);
+	int err = b ? kddm_remove(b, sets->vips, &r->key, sizeof(r->key), KDDM_ANY) : -ENOMEM;
+	const struct kddm_object *obj;
+
+	kddm_for_each(sets->ports, obj)
+	{
+		const struct port_claim_key *k = obj->key;
+
+		if (!err && k->vip == r->value.index)
+			err = kddm_remove(b, sets->ports, k, sizeof(*k), KDDM_ANY);
+	}
+	kddm_batch_set_note(b, ctl_request_note(r->ctl));
+	if (err)
+		kddm_batch_free(b);
+	else
+		kddm_batch_submit(b, committed, r);
+	return err;
+}
+
+static bool has_migration(const struct request *r)
+{
+	const struct kddm_object *obj;
+	struct port_claim_record v;
+
+	kddm_for_each(r->dp->netd->sets.ports, obj)
+	{
+		tables_copy_value_zero_padded(obj, &v, sizeof(v));
+		if (((const struct port_claim_key *)obj->key)->vip == r->value.index && v.state == PORT_HOLD)
+			return true;
+	}
+	return false;
+}
+
+static void cmd_del(void *arg, struct ctl_request *ctl, json_t *args)
+{
+	struct request *r = request_new(arg, ctl);
+	const struct kddm_object *obj;
+	int err;
+
+	if (!r)
+		return;
+	if (!parse_addr(ctl, args, &r->key)) {
+		free(r);
+		return;
+	}
+	obj = kddm_find_object(r->dp->netd->sets.vips, &r->key, sizeof(r->key));
+	if (!obj) {
+		ctl_reply_ok(ctl, json_pack("[{ss,sb}]", "addr", vip_address_text(&r->key), "changed", 0));
+		free(r);
+		return;
+	}
+	tables_copy_value_zero_padded(obj, &r->value, sizeof(r->value));
+	if (has_migration(r)) {
+		ctl_fail(ctl, CTL_FAILED, "wait until `netctl moves` shows no migration, then try again",
+			 "an application on %s is being migrated", vip_address_text(&r->key));
+		free(r);
+		return;
+	}
+	err = del_submit(r);
+	if (err) {
+		ctl_reply_table_write_error(ctl, err, "the VIP was not removed");
+		free(r);
+	}
+}
+
+void vips_register_add_del_commands(struct datapath *dp)
+{
+	struct netd *n = dp->netd;
+
+	ctl_register_command(n->ctl, "vip-add", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_add, dp);
+	ctl_register_command(n->ctl, "vip-add-check", CTL_ROOT | CTL_MEMBER | CTL_QUORUM | CTL_OFTEN,
+			     cmd_add_check, dp);
+	ctl_register_command(n->ctl, "vip-del", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, cmd_del, dp);
+	if (peer_register_call_handler(n->peers, "vip-check", vips_on_peer_can_expose_request, dp))
+		log_err("cannot register the peer handlers for VIPs");
+}

@@ -1,0 +1,476 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Rotation of the cluster key. The `cluster_key` entry in the `conf` table names the current key and
+ * contains it, encrypted with the previous key: "GENERATION NAME OLD-NAME OLD-UNTIL-MS WRAPPED". Each node
+ * switches to the new key when it applies the entry. Incoming connections may use the old key until
+ * OLD-UNTIL-MS, so nodes need not switch at the same time.
+ *
+ * A node that was offline misses the entry, because the others now use a key it does not know (over TIPC it
+ * receives nothing at all). It fetches the new key over TCP from a known member, authenticating with the
+ * old key. After OLD-UNTIL-MS (immediately if 0) or a second rotation, the old key is rejected and an
+ * administrator must intervene.
+ */
+#include <errno.h>
+#include <openssl/crypto.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "userland/netd/membership/member_int.h"
+#include "userland/lib/util/json/error_kind.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/log.h"
+
+#define ENTRY		"cluster_key"
+#define NO_LEASE_MS	1500 /* after this long without a lease, check whether the key is outdated */
+#define ASK_MS		1000
+#define UNKNOWN_MS	3000 /* also check for this long after a peer used an unknown key */
+#define SAME_KEY_MS	10000
+#define LOG_INTERVAL_MS 30000
+#define SPREAD_MS	5000 /* time for all live nodes to get the new key */
+#define SPREAD_ASK_MS	200
+#define NEW_LINKS_MS	3000
+#define ERROR_REFUSED                                                                              \
+	"the other nodes reject this node's key: the cluster key was rotated while this node was " \
+	"offline, and the old key has expired"
+#define REMEDY_REFUSED                                                                     \
+	"copy /etc/netssi/key from a member (mode 0600) and restart netd, or rejoin with " \
+	"`netctl leave --force` and `netctl join`"
+
+struct entry {
+	unsigned int generation;
+	char name[KEYS_NAME_SIZE], old_name[KEYS_NAME_SIZE];
+	unsigned long long old_until_ms;
+	char wrapped[KEYS_WRAP_SIZE];
+};
+
+#define ENDED_KEYS_MAX 4
+
+struct member_rotating {
+	struct member_rotation *rotation; /* rotation requested on this node */
+	unsigned int has[NODES_MAX + 1];  /* key generation that each node last reported */
+	uint64_t unknown_ms;		  /* when a peer last used an unknown key; 0: never */
+	uint64_t alone_ms;		  /* when this node last held a lease, or started */
+	struct secure_conn *asking;	  /* pending request for the current key */
+	struct retry ask, tell;
+	/* when a member last confirmed that the key is current */
+	uint64_t same_ms;
+	size_t next;					 /* index of the next member to ask */
+	bool refused;					 /* the other nodes reject this node's key */
+	uint8_t ended[ENDED_KEYS_MAX][SECURE_KEY_BYTES]; /* expired keys with connections to close */
+	size_t n_ended;
+	uint64_t ended_ms; /* when the last of those keys expired */
+};
+
+/* ---- the cluster_key entry ---- */
+
+static bool entry_parse(const struct kddm_object *obj, struct entry *e)
+{
+	char text[256];
+
+	if (!obj || obj->value_len >= sizeof(text))
+		return false;
+	memcpy(text, obj->value, obj->value_len);
+	text[obj->value_len] = 0;
+	return sscanf(text, "%u %16s %16s %llu %120s", &e->generation, e->name, e->old_name, &e->old_until_ms,
+		      e->wrapped) == 5;
+}
+
+static const struct kddm_object *entry_find(struct member *m)
+{
+	return kddm_find_object(m->conf, ENTRY, strlen(ENTRY));
+}
+
+static void end_connections(struct member *m)
+{
+	struct member_rotating *s = m->rotating;
+
+	while (s->n_ended)
+		secure_close_conns_using_key(m->secure, s->ended[--s->n_ended]);
+	OPENSSL_cleanse(s->ended, sizeof(s->ended));
+}
+
+/*
+ * Retire an expired key. First open new peer links alongside the old ones, so that no call is lost. The
+ * remaining connections with that key are closed later.
+ */
+static void retire_key(struct member *m, const uint8_t key[SECURE_KEY_BYTES])
+{
+	struct member_rotating *s = m->rotating;
+
+	log_notice("the previous cluster key has expired");
+	if (s->n_ended == ENDED_KEYS_MAX)
+		end_connections(m);
+	memcpy(s->ended[s->n_ended++], key, SECURE_KEY_BYTES);
+	s->ended_ms = member_now_ms();
+	peers_reauthenticate_links(m->peers);
+}
+
+/* Switch to a new key. On success (0), the key is on disk and in use. */
+static int switch_key(struct member *m, const uint8_t key[SECURE_KEY_BYTES], unsigned int generation,
+		      uint64_t old_until_ms)
+{
+	struct keyring before = m->keys;
+	int r = keyring_rotate(&m->keys, key, generation, old_until_ms);
+
+	if (r < 0) {
+		OPENSSL_cleanse(&before, sizeof(before));
+		log_err("cannot write the new cluster key to %s: %s; retrying", m->keys.path, strerror(-r));
+		return r;
+	}
+	bearer_rekey(m->bearer, m->keys.key);
+	m->rotating->refused = false;
+	m->rotating->unknown_ms = 0;
+	log_notice("the cluster key is now number %u, %s", generation, m->keys.name);
+	if (before.old_until_ms) /* not expired yet, but only one old key is kept */
+		retire_key(m, before.old);
+	if (!old_until_ms)
+		retire_key(m, before.key);
+	OPENSSL_cleanse(&before, sizeof(before));
+	return 0;
+}
+
+static void apply_key_entry(struct member *m)
+{
+	uint8_t key[SECURE_KEY_BYTES];
+	struct entry e;
+
+	if (!member_has_caught_up(m) || !m->keys.has_key || !entry_parse(entry_find(m), &e))
+		return;
+	if (!strcmp(e.name, m->keys.name)) { /* already in use, possibly installed manually */
+		if (m->keys.generation != e.generation)
+			keyring_store(&m->keys, m->keys.key, e.generation);
+		return;
+	}
+	if (m->keys.generation >= e.generation || keys_unwrap(m->keys.key, e.wrapped, key) < 0)
+		return;
+	switch_key(m, key, e.generation, e.old_until_ms);
+	OPENSSL_cleanse(key, sizeof(key));
+}
+
+/* ---- rotation, on the node that received the command ---- */
+
+struct member_rotation {
+	struct member *m;
+	member_done_fn *done;
+	void *arg;
+	unsigned int generation; /* 0: not committed yet */
+	struct retry spread;	 /* polls until all live nodes have the new key */
+};
+
+static void rotation_end(struct member *m)
+{
+	struct member_rotation *rot = m->rotating->rotation;
+
+	m->rotating->rotation = NULL;
+	rot->done(rot->arg, NULL);
+	free(rot);
+}
+
+struct asked {
+	struct member *m;
+	uint32_t node;
+};
+
+static void on_generation(void *arg, int status, json_t *answer)
+{
+	struct asked *a = arg;
+
+	if (!status)
+		a->m->rotating->has[a->node] = (unsigned int)field_int(answer, "generation");
+	free(a);
+}
+
+static void handle_generation(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+{
+	struct member *m = arg;
+
+	apply_key_entry(m);
+	peer_call_send_reply(call, json_pack("{si}", "generation", (int)m->keys.generation));
+}
+
+static bool lacks_key(const struct member *m, const struct node_info *info)
+{
+	return info->state != NODE_LEFT && info->number != m->self &&
+	       m->rotating->has[info->number] < m->keys.generation;
+}
+
+static void ask_generation(struct member *m, uint32_t node)
+{
+	struct asked *a = must(calloc(1, sizeof(*a)));
+	json_t *request = json_object();
+
+	*a = (struct asked){m, node};
+	peer_call(m->peers, node, "member.key", request, ASK_MS, on_generation, a);
+	json_decref(request);
+}
+
+/* Wait until every live node has the new key, which normally takes only a moment. */
+static void rotation_tick(struct member *m)
+{
+	struct member_rotation *rot = m->rotating->rotation;
+	uint64_t now = member_now_ms();
+	enum retry_step step;
+	bool missing = false;
+	const struct kddm_object *obj;
+
+	if (!rot->generation)
+		return;
+	step = retry_step(&rot->spread, SPREAD_ASK_MS, now);
+	kddm_for_each(m->nodes, obj)
+	{
+		const struct node_info *info = obj->value;
+
+		if (info->state != NODE_UP || !lacks_key(m, info))
+			continue;
+		missing = true;
+		if (step == RETRY_TRY)
+			ask_generation(m, info->number);
+	}
+	if (!missing || step == RETRY_GIVE_UP)
+		rotation_end(m);
+}
+
+static void on_rotated(void *arg, const struct kddm_batch_result *result)
+{
+	struct member_rotation *rot = arg;
+	struct member *m = rot->m;
+	int r = kddm_result_error(result);
+
+	if (!r) {
+		apply_key_entry(m);
+		rot->generation = m->keys.generation;
+		rot->spread.until_ms = member_now_ms() + SPREAD_MS;
+		rotation_tick(m);
+		return;
+	}
+	m->rotating->rotation = NULL;
+	if (r == -ESTALE || r == -EEXIST)
+		member_call_done_with_error(rot->done, rot->arg, 1, "check `netctl status`, then try again",
+					    "the key was rotated by another node at the same time");
+	else
+		member_call_done_with_error(rot->done, rot->arg, r == -EAGAIN || r == -ETIMEDOUT ? 3 : 1,
+					    "see `netctl status`", "the key %s: %s",
+					    r == -ETIMEDOUT ? "may have been rotated" : "was not rotated",
+					    strerror(-r));
+	free(rot);
+}
+
+static int make_entry(struct member *m, unsigned int overlap_s, char *text, size_t size)
+{
+	unsigned long long until = overlap_s ? member_unix_time_ms() + overlap_s * 1000ull : 0;
+	char wrapped[KEYS_WRAP_SIZE], name[KEYS_NAME_SIZE];
+	uint8_t key[SECURE_KEY_BYTES];
+	int r = keys_random(key);
+
+	if (!r)
+		r = keys_wrap(m->keys.key, key, wrapped);
+	keys_name(key, name);
+	OPENSSL_cleanse(key, sizeof(key));
+	if (!r && (size_t)snprintf(text, size, "%u %s %s %llu %s", m->keys.generation + 1, name, m->keys.name,
+				   until, wrapped) >= size)
+		r = -ENOSPC;
+	return r;
+}
+
+void member_rotate_cluster_key(struct member *m, unsigned int overlap_s, member_done_fn *done, void *arg)
+{
+	const struct kddm_object *obj = entry_find(m);
+	struct member_rotation *rot;
+	struct kddm_batch *b;
+	struct entry e;
+	char text[256];
+
+	if (m->insecure || !m->keys.has_key) {
+		member_call_done_with_error(done, arg, 1,
+					    "start netd without --insecure and create a new cluster",
+					    "an unencrypted cluster has no key");
+		return;
+	}
+	apply_key_entry(m);
+	if (!member_has_caught_up(m) || m->rotating->rotation ||
+	    (entry_parse(obj, &e) && strcmp(e.name, m->keys.name))) {
+		member_call_done_with_error(
+			done, arg, KIND_BUSY, "try again in a moment",
+			"this node is still catching up or applying the previous rotation");
+		return;
+	}
+	if (!m->keys.generation) /* the key was installed manually and never rotated */
+		keyring_store(&m->keys, m->keys.key, 1);
+	if (make_entry(m, overlap_s, text, sizeof(text)) < 0) {
+		member_call_done_with_error(done, arg, 1, "see netd's log", "cannot generate a new key");
+		return;
+	}
+	rot = must(calloc(1, sizeof(*rot)));
+	*rot = (struct member_rotation){.m = m, .done = done, .arg = arg};
+	m->rotating->rotation = rot;
+	b = kddm_batch_new(m->kddm, false);
+	kddm_put(b, m->conf, ENTRY, strlen(ENTRY), text, strlen(text), obj ? obj->version : KDDM_ABSENT);
+	kddm_batch_submit(b, on_rotated, rot);
+}
+
+void member_get_cluster_key_info(struct member *m, struct member_cluster_key_info *out)
+{
+	const struct kddm_object *obj;
+
+	memset(out, 0, sizeof(*out));
+	if (m->insecure || !m->keys.has_key)
+		return;
+	strcpy(out->name, m->keys.name);
+	out->generation = m->keys.generation;
+	out->old_until_ms = m->keys.old_until_ms;
+	out->failure = m->rotating->refused ? ERROR_REFUSED : NULL;
+	out->remedy = m->rotating->refused ? REMEDY_REFUSED : NULL;
+	kddm_for_each(m->nodes, obj) if (lacks_key(m, obj->value))
+		out->without[out->n_without++] = ((const struct node_info *)obj->value)->number;
+}
+
+/* ---- expiry of the old key ---- */
+
+static void expire_old_key(struct member *m)
+{
+	struct member_rotating *s = m->rotating;
+	uint64_t now = member_now_ms();
+	uint8_t old[SECURE_KEY_BYTES];
+
+	if (s->n_ended && now - s->ended_ms > NEW_LINKS_MS)
+		end_connections(m);
+	memcpy(old, m->keys.old, sizeof(old));
+	if (keyring_expire(&m->keys, member_unix_time_ms()))
+		retire_key(m, old);
+	OPENSSL_cleanse(old, sizeof(old));
+}
+
+/* ---- nodes that missed a rotation ---- */
+
+/* Handle a member's reply that contains the current key, and switch to that key if it differs. */
+static void handle_key_reply(struct member *m, json_t *reply)
+{
+	const char *text = field_string(reply, "key");
+	uint8_t key[SECURE_KEY_BYTES];
+
+	if (!text || strlen(text) != 2 * sizeof(key) || member_decode_hex(text, key, sizeof(key)) < 0)
+		return;
+	m->rotating->refused = false;
+	if (memcmp(key, m->keys.key, sizeof(key)))
+		switch_key(m, key, (unsigned int)field_int(reply, "generation"),
+			   (uint64_t)field_int(reply, "old_until_ms"));
+	else
+		m->rotating->same_ms = member_now_ms();
+	OPENSSL_cleanse(key, sizeof(key));
+}
+
+static void on_key(void *arg, int status, json_t *reply, int fd)
+{
+	struct member *m = arg;
+	struct member_rotating *s = m->rotating;
+
+	s->asking = NULL;
+	if (fd >= 0)
+		close(fd);
+	if (!status)
+		handle_key_reply(m, reply);
+	if (status == -EREMOTEIO && field_int(reply, "code") == 4)
+		member_leave_on_own_removal_confirmed(m);
+	if (status != -EACCES)
+		return;
+	if (!s->refused)
+		retry_now(&s->tell);
+	if (retry_step(&s->tell, LOG_INTERVAL_MS, member_now_ms()) == RETRY_TRY)
+		log_err(ERROR_REFUSED "; " REMEDY_REFUSED);
+	s->refused = true;
+}
+
+static void ask_for_key(struct member *m)
+{
+	struct member_rotating *s = m->rotating;
+	struct secure_connect_params c = {
+		.address = member_known_addresses_get_nth(m, s->next), .done = on_key, .arg = m};
+
+	s->next++;
+	c.hello = member_make_hello(m, "key");
+	s->asking = secure_connect(m->secure, &c);
+	json_decref(c.hello);
+}
+
+static void check_key_outdated(struct member *m)
+{
+	struct member_rotating *s = m->rotating;
+	uint64_t now = member_now_ms();
+	bool old;
+
+	if (member_holds_lease(m)) { /* a connected node learns of rotations from the log */
+		s->alone_ms = now;
+		s->refused = false;
+		return;
+	}
+	if (!member_known_addresses_get_nth(m, 0) || s->asking ||
+	    (s->same_ms && now - s->same_ms < SAME_KEY_MS))
+		return;
+	old = now - s->alone_ms > NO_LEASE_MS || (s->unknown_ms && now - s->unknown_ms < UNKNOWN_MS);
+	if (old && retry_step(&s->ask, ASK_MS, now) == RETRY_TRY)
+		ask_for_key(m);
+}
+
+void member_key_rotation_on_unknown_key(struct member *m)
+{
+	m->rotating->unknown_ms = member_now_ms();
+}
+
+/* Send the current key to a node that has authenticated with the current or the previous key. */
+void member_handle_key_fetch_hello(struct member *m, struct secure_conn *c)
+{
+	char key[2 * SECURE_KEY_BYTES + 1];
+
+	if (m->insecure) {
+		secure_conn_refuse_hello(c, 1, "no action is needed",
+					 "this cluster is unencrypted and has no key");
+		return;
+	}
+	member_encode_hex(m->keys.key, sizeof(m->keys.key), key);
+	secure_conn_reply_and_close(c,
+				    json_pack("{ss si sI}", "key", key, "generation", (int)m->keys.generation,
+					      "old_until_ms", (json_int_t)m->keys.old_until_ms));
+	OPENSSL_cleanse(key, sizeof(key));
+}
+
+/* ---- lifecycle ---- */
+
+void member_key_rotation_init(struct member *m)
+{
+	m->rotating = must(calloc(1, sizeof(*m->rotating)));
+	peer_register_call_handler(m->peers, "member.key", handle_generation, m);
+}
+
+void member_key_rotation_reset_state(struct member *m)
+{
+	memset(m->rotating, 0, sizeof(*m->rotating));
+	m->rotating->alone_ms = member_now_ms();
+}
+
+void member_key_rotation_tick(struct member *m)
+{
+	if (!member_consensus_is_running(m))
+		return;
+	if (member_has_caught_up(m))
+		bearer_tolerance(m->bearer, member_get_setting_uint(m, "tolerance_ms"));
+	if (m->insecure)
+		return;
+	apply_key_entry(m);
+	if (m->rotating->rotation)
+		rotation_tick(m);
+	expire_old_key(m);
+	check_key_outdated(m);
+}
+
+void member_key_rotation_stop(struct member *m)
+{
+	struct member_rotating *s = m->rotating;
+
+	if (s->asking)
+		secure_connect_cancel(s->asking);
+	s->asking = NULL;
+	if (s->rotation && s->rotation->generation)
+		rotation_end(m);
+}

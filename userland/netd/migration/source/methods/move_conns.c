@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Chooses between ssi_core and CRIU for migrating TCP connections. */
+#include "move_conns.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "userland/netd/migration/source/move_source.h"
+#include "userland/lib/kernel/net/conns.h"
+#include "userland/netd/netd.h"
+
+static bool switched_off(const struct netd *n)
+{
+	return strcmp(n->conf.connections, "criu") == 0;
+}
+
+int move_conns_importable_format_version(const struct netd *n)
+{
+	return switched_off(n) ? 0 : conns_format();
+}
+
+void move_conns_choose_method(struct move_source *s, const struct prepare_reply *target)
+{
+	struct move_tcp_conns_method *c = &s->conns;
+	const struct netd *n = s->netd;
+	const int writes = s->checked.conns, reads = target->conns;
+	const char *why = s->checked.conns_why ?: "the supervisor is from an older release", *node = s->to;
+
+	/* The module needs the restored processes before the workers exist. */
+	s->plan.conns_apart = writes && writes == reads && !switched_off(n) && !c->avoided &&
+			      !s->plan.workers;
+	if (s->plan.conns_apart)
+		c->why[0] = '\0';
+	else if (switched_off(n))
+		snprintf(c->why, sizeof(c->why), "netd.conf selects CRIU");
+	else if (!writes)
+		snprintf(c->why, sizeof(c->why), "%s", why);
+	else if (s->plan.workers)
+		snprintf(c->why, sizeof(c->why),
+			 "the fast path migrates the connections of worker processes");
+	else if (c->avoided)
+		snprintf(c->why, sizeof(c->why), "an attempt with ssi_core was rolled back");
+	else if (!reads)
+		snprintf(c->why, sizeof(c->why),
+			 "%s does not have the ssi_core module, or is configured not to use it", node);
+	else
+		snprintf(c->why, sizeof(c->why), "the ssi_core module on %s is from a different release",
+			 node);
+}
+
+void move_conns_add_method_to_result(const struct move_source *s, json_t *o)
+{
+	json_object_set_new(o, "connections_by", json_string(s->plan.conns_apart ? "ssi_core" : "criu"));
+	json_object_set_new(o, "connections_why", json_string(s->conns.why));
+}

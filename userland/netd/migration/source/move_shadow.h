@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Connects a local application to its shadow, with the checks and the program files of a migration. */
+#ifndef SSI_MOVE_SHADOW_H
+#define SSI_MOVE_SHADOW_H
+
+#include <jansson.h>
+
+#include "userland/netd/tables/records/shadow_table.h"
+
+struct netd;
+
+enum connect_outcome {
+	CONNECT_DONE,
+	CONNECT_OBSOLETE, /* the record has lost the place, or a migration or checkpoint has begun */
+	CONNECT_BLOCKED,  /* by the application, so another node would not help */
+	CONNECT_DELAYED,  /* the shadow's node is busy or does not respond */
+	CONNECT_REFUSED,
+};
+
+/* `why` and the notes of the checks are borrowed. */
+typedef void move_shadow_fn(void *arg, enum connect_outcome outcome, const char *why, json_t *notes);
+
+struct move_shadow {
+	move_shadow_fn *done;
+	void *arg;
+	enum connect_outcome outcome;
+};
+
+/* Calls `done` once, possibly before it returns, unless netd stops. */
+void move_shadow_connect(struct netd *n, const char *app, struct shadow_place place, move_shadow_fn *done,
+			 void *arg);
+
+#endif

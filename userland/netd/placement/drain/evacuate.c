@@ -1,0 +1,276 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * A round handles the affected applications one at a time. Each is migrated if its rules allow automatic
+ * migrations. Otherwise, or if no node takes it, it is terminated, provided that it is a service that can start
+ * on a node that serves its VIPs, or that a standby waits on one. Nothing flaps: a round starts only after other
+ * nodes have been better off for a while, they are the only targets, and no application returns after a repair.
+ */
+#include "evacuate.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+#include "userland/netd/placement/place.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/log.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/options/constraints.h"
+#include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/netd/datapath/datapath_ask.h"
+#include "userland/netd/datapath/serve/serve.h"
+#include "userland/netd/system/loop/beat.h"
+#include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_drain.h"
+#include "userland/netd/migration/move.h"
+#include "userland/netd/tables/records/service_table.h"
+#include "userland/netd/volumes/volumes.h"
+#include "userland/netd/history/history.h"
+
+#define CHECK_MS     500
+#define HOLD_DOWN_MS 3000  /* a link that renegotiates is back by then */
+#define REPEAT_MS    30000 /* the longest wait between rounds */
+#define TARGETS	     4	   /* further refusals are unlikely to depend on the target */
+#define ASK_MS	     2000
+
+static struct {
+	struct beat check;
+	uint64_t due_ms; /* uv_now() of the next round; 0 while no VIP is cut off */
+	unsigned int wait_ms;
+	json_t *handled; /* {APP: true} during a round, otherwise NULL */
+	char app[APP_NAME_MAX];
+	uint32_t tried[TARGETS];
+	size_t n_tried;
+} evacuation;
+
+static void next_app(struct netd *n);
+
+/* Returns why this node cannot serve one of the VIPs. The applications stay on a node that is recovering. */
+static enum serve_fault cut_off(struct netd *n, uint32_t vips)
+{
+	enum serve_fault fault =
+		serve_reason_for_giving_up(n->datapath, member_own_node_number(n->member), vips);
+
+	return member_get_own_status(n->member) == MEMBER_LIVE && fault != FAULT_RECOVERING ? fault
+											    : FAULT_NONE;
+}
+
+static enum serve_fault fault_of_app(struct netd *n, const char *app)
+{
+	return cut_off(n, vip_mask_used_by_app(n->datapath, app));
+}
+
+/* Every step checks this again, because the fault may have ended meanwhile. */
+static bool is_affected(struct netd *n, const char *app, struct app_record *v)
+{
+	struct migration_record m;
+
+	return tables_read_app_record(&n->sets, app, v, NULL) &&
+	       v->node == member_own_node_number(n->member) && v->state == APP_RUNNING &&
+	       !(v->flags & APP_FROZEN) &&
+	       (!tables_read_migration_record(&n->sets, app, &m, NULL) || m.step == MOVE_ABORTED) &&
+	       fault_of_app(n, app);
+}
+
+static bool can_serve(struct netd *n, uint32_t node)
+{
+	return !(vip_mask_used_by_app(n->datapath, evacuation.app) &
+		 ~vip_mask_served_by_node(n->datapath, node));
+}
+
+/* ---- failover ---- */
+
+static bool has_useful_standby(struct netd *n, json_t *answers)
+{
+	json_t *answer, *row;
+	const char *name;
+	size_t i;
+
+	json_object_foreach(answers, name, answer)
+	{
+		uint32_t node = member_find_node_by_name(n->member, name);
+
+		json_array_foreach(json_object_get(answer, "waiting"), i, row)
+		{
+			if (!strcmp(field_text(row, "app"), evacuation.app) && can_serve(n, node) &&
+			    !member_node_is_drained(n->member, node))
+				return true;
+		}
+	}
+	return false;
+}
+
+/* The cluster starts a service on another node, unless its data is here. */
+static bool service_can_fail_over(struct netd *n, const struct app_record *v)
+{
+	const struct kddm_object *service = service_find(&n->sets, evacuation.app);
+	const struct volume_table_record *volume =
+		volume_record_of_object(volume_find_by_app(&n->sets, evacuation.app));
+	const struct kddm_object *obj;
+
+	if (!(v->flags & APP_SERVICE) || !service ||
+	    ((const struct service_record *)service->value)->flags & SERVICE_DATA)
+		return false;
+	kddm_for_each(kddm_find_set_by_id(n->kddm, NODES_TYPE_ID), obj)
+	{
+		const struct node_info *node = obj->value;
+
+		if (node_is_in_datapath(node) && !(node->flags & NODE_AWAY) && can_serve(n, node->number) &&
+		    (!volume || volumes_is_available_on_node(n, volume, node->number)) &&
+		    !member_node_is_drained(n->member, node->number) &&
+		    app_rules_check(&v->rules, RULES_START, node->name, false) == RULES_ALLOW)
+			return true;
+	}
+	return false;
+}
+
+static void on_standbys(void *arg, json_t *answers)
+{
+	struct netd *n = arg;
+	struct supervisor *k = n->apps ? supervisors_find_by_app_name(
+						 apps_get_supervisor_connections(n->apps), evacuation.app)
+				       : NULL;
+	struct app_record v;
+
+	if (k && is_affected(n, evacuation.app, &v) && !member_failover_off_ms(n->member) &&
+	    (has_useful_standby(n, answers) || service_can_fail_over(n, &v))) {
+		log_warn("terminating application %s, so that another node takes over", evacuation.app);
+		history_record(&(struct event){
+			.important = true,
+			.type = v.flags & APP_SERVICE ? "service" : "app",
+			.object = evacuation.app,
+			.event = "failover",
+			.node = member_own_node_name(n->member),
+			.cause = serve_fault_text(fault_of_app(n, evacuation.app)),
+			.detail = "no migration was possible; memory and connections were lost"});
+		supervisor_send_request(k,
+					json_pack("{ss ss+}", "op", "refuse", "text",
+						  serve_fault_text(fault_of_app(n, evacuation.app)),
+						  " on this node; another node takes over"),
+					-1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
+	}
+	next_app(n);
+}
+
+static void fail_over(struct netd *n)
+{
+	json_t *request = json_object();
+
+	datapath_ask(n->datapath, 0, "apps-waiting", request, ASK_MS, on_standbys, n);
+	json_decref(request);
+}
+
+/* ---- migration ---- */
+
+static void try_target(struct netd *n);
+
+static void on_migrated(void *arg, int status, json_t *answer)
+{
+	const char *error = field_string(answer, "error");
+	struct netd *n = arg;
+
+	if (field_true(answer, "busy") || (!status && !error)) {
+		next_app(n);
+		return;
+	}
+	log_warn("cannot migrate application %s to %s: %s", evacuation.app,
+		 member_node_name(n->member, evacuation.tried[evacuation.n_tried - 1]),
+		 error ?: rpc_reply_describe_failure(status, NULL));
+	try_target(n);
+}
+
+static void on_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
+{
+	struct netd *n = arg;
+	struct app_record v;
+	json_t *request;
+
+	if (!is_affected(n, evacuation.app, &v)) {
+		next_app(n);
+		return;
+	}
+	if (!node) {
+		fail_over(n);
+		return;
+	}
+	log_notice("migrating application %s to %s, which can serve its VIPs", evacuation.app,
+		   member_node_name(n->member, node));
+	evacuation.tried[evacuation.n_tried++] = node;
+	request = ENCODE(move_run_request, .app = evacuation.app, .node = node,
+			 .cause = serve_fault_text(fault_of_app(n, evacuation.app)));
+	peer_call(n->peers, v.node, "move-run", request, MOVE_ROUND_MS, on_migrated, n);
+	json_decref(request);
+}
+
+static void close_useless(void *arg, struct placement_snapshot *p)
+{
+	for (size_t i = 0; i < p->n_nodes; i++) {
+		p->nodes[i].closed |= !can_serve(arg, p->nodes[i].number);
+		for (size_t t = 0; t < evacuation.n_tried; t++)
+			p->nodes[i].closed |= p->nodes[i].number == evacuation.tried[t];
+	}
+}
+
+static void try_target(struct netd *n)
+{
+	const struct placement_query query = {.app = evacuation.app,
+					      .occasion = RULES_DRAIN,
+					      .adjust = close_useless,
+					      .done = on_chosen,
+					      .arg = n};
+	struct app_record v;
+
+	if (!is_affected(n, evacuation.app, &v))
+		next_app(n);
+	else if (evacuation.n_tried < TARGETS &&
+		 app_rules_check(&v.rules, RULES_BALANCE, NULL, false) == RULES_ALLOW)
+		placement_choose_node_by_policy_or_planner(n, &query);
+	else
+		fail_over(n);
+}
+
+/* ---- rounds ---- */
+
+static void next_app(struct netd *n)
+{
+	const struct kddm_object *obj;
+	struct app_record v;
+
+	kddm_for_each(n->sets.apps, obj)
+	{
+		tables_key_to_app_name(obj, evacuation.app);
+		if (json_object_get(evacuation.handled, evacuation.app) ||
+		    !is_affected(n, evacuation.app, &v))
+			continue;
+		json_object_set_new(evacuation.handled, evacuation.app, json_true());
+		evacuation.n_tried = 0;
+		try_target(n);
+		return;
+	}
+	evacuation.wait_ms = json_object_size(evacuation.handled) ? MIN(2 * evacuation.wait_ms, REPEAT_MS)
+								  : HOLD_DOWN_MS;
+	evacuation.due_ms = uv_now(n->loop) + evacuation.wait_ms;
+	json_decref(evacuation.handled);
+	evacuation.handled = NULL;
+}
+
+static void on_check(void *arg)
+{
+	struct netd *n = arg;
+
+	if (evacuation.handled)
+		return;
+	if (!cut_off(n, UINT32_MAX)) {
+		evacuation.due_ms = 0;
+	} else if (!evacuation.due_ms) {
+		evacuation.wait_ms = HOLD_DOWN_MS;
+		evacuation.due_ms = uv_now(n->loop) + evacuation.wait_ms;
+	} else if (uv_now(n->loop) >= evacuation.due_ms && (evacuation.handled = json_object())) {
+		next_app(n);
+	}
+}
+
+void evacuate_init(struct netd *n)
+{
+	evacuation.check = (struct beat){.every_ms = CHECK_MS, .due = on_check, .arg = n};
+	beat_start(&evacuation.check);
+}

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The routing rules of the VIPs. A VIP is in table `local`, but only packets that arrive on its interface
+ * have been steered. All others, from local programs, containers or a second interface, must be routed to
+ * that interface. Each address family with a VIP has these rules:
+ *
+ *   0:  not to COVER lookup local      replaces the kernel's first rule
+ *   P:  to VIP iif DEV lookup local    for each VIP
+ *   P:  fwmark MARK iif lo lookup 7947 selects the source of applications (source_route.h)
+ *   P:  to VIP lookup 7946             for each VIP
+ *   P:  to VIP unreachable             for each VIP, in case the previous rule or its route is deleted
+ *   P:  to COVER lookup local          unless COVER is the only VIP
+ *
+ * COVER is the longest prefix that contains all VIPs. The first rule must be a single one: the kernel puts
+ * a rule that is added without a preference directly before the second rule. P is the highest preference
+ * that precedes all rules of other software, so their order and their defaults do not change.
+ *
+ * While another program's rule follows the first one at preference 0, the first rule is not replaced. COVER
+ * then stays as it is, even without VIPs.
+ *
+ * If other software has moved the rule for `local`, as Cilium does, it stays where it is.
+ *
+ * The functions return 0 or -errno. Event loop thread only.
+ */
+#ifndef SSI_VIP_RULES_H
+#define SSI_VIP_RULES_H
+
+#include <stddef.h>
+
+#include "userland/netd/system/net/rtnl.h"
+
+struct vip_rule {
+	struct ipaddr addr;
+	char dev[IFNAMSIZ];
+};
+
+/*
+ * Installs the rules for at most DIP_VIPS_MAX VIPs and removes all others of netd, including those of
+ * earlier releases. Packets are routed correctly at every step. Returns -EADDRINUSE if another program's
+ * rule at preference 0 would get ahead of table `local`.
+ */
+int vip_rules_set(struct rtnl *r, const struct vip_rule *vips, size_t n);
+/* Moves the installed rules ahead of those that other software has added since. */
+int vip_rules_keep_first(struct rtnl *r);
+
+#endif

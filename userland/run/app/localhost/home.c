@@ -1,0 +1,345 @@
+// SPDX-License-Identifier: GPL-2.0
+/*
+ * Registers the application's home node with ssi-streams; see home.h. Without ssi-streams, localhost is the
+ * local node, as for any other program.
+ */
+#include "userland/run/app/localhost/home.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ckpt/external/home_names.h"
+#include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/system/fdpass.h"
+#include "userland/lib/util/log.h"
+#include "userland/lib/proto/relay/streams.h"
+#include "userland/run/app/loss.h"
+#include "userland/run/system/cgroup.h"
+#include "userland/run/system/loop.h"
+#include "userland/run/app/run.h"
+#include "userland/run/app/localhost/served_sockets.h"
+#include "ckpt/datadir/data.h"
+
+#define RETRY_MS    50
+#define TRIES	    200	 /* covers the time that netd may need to restart ssi-streams */
+#define SLOW_MS	    1000 /* the interval after TRIES attempts */
+#define NAMES_MS    2000 /* timeout for the list of listeners on the home node */
+#define BIND_MS	    500	 /* time for a local server to bind a path that it has unlinked */
+#define EARLY	    'e'
+#define FIRST_TRIES 60 /* for the first start of ssi-streams; lower, because netd is waiting for our reply */
+
+static void on_streams_event(struct watch *w, short revents);
+static void retry_register(struct timer *t);
+
+static struct watch line = {.fd = -1,
+			    .events = POLLIN,
+			    .fn = on_streams_event}; /* connection to ssi-streams; open while registered */
+static struct timer again = {.fn = retry_register};
+static int tries;
+static bool delay_reported;
+
+static void mounts_changed(struct watch *w, short revents);
+static void mounts_settled(struct timer *t);
+
+static struct timer settled = {.fn = mounts_settled};
+
+/* the application's mountinfo */
+static struct watch mounts = {.fd = -1, .events = POLLPRI, .fn = mounts_changed};
+
+/* ---- Making the home node's UNIX sockets visible to the application ---- */
+
+/*
+ * A app_ns_fn. fds[0] is stderr, and fds[1] stays open until the function is done. fds[2], if present, is a
+ * new list of the home node's listeners. `blob` has EARLY or a space, and then the rules of the sandbox.
+ */
+static int update_names(const char *blob, const int *fds, int n)
+{
+	int err;
+
+	setsid();
+	dup2(fds[0], 2);
+	sandbox_select(blob + 1);
+	err = n > 2 ? home_sockets_update_proxies(run.opts.name, fds[2],
+						  data_dirs_resolve_symlinks(run.opts.data))
+		    : home_sockets_recreate_missing_proxies(run.opts.name, *blob == EARLY);
+	if (err < 0)
+		log_err("%s: cannot make the UNIX sockets of home node %s reachable: %s", run.opts.name,
+			run.home, strerror(-err));
+	return err < 0;
+}
+
+static void drop(struct watch *w)
+{
+	if (w->fd < 0)
+		return;
+	loop_unwatch(w);
+	close(w->fd);
+	w->fd = -1;
+}
+
+static void worker_ended(struct watch *w, short revents);
+static void retry_update(struct timer *t);
+
+/* Updates come in bursts. Only one worker runs at a time, because a migration needs the other worker slots. */
+static struct watch worker = {.fd = -1, .events = POLLIN, .fn = worker_ended};
+static struct timer deferred = {.fn = retry_update};
+static enum update { UPDATE_NONE, UPDATE_EARLY, UPDATE_FULL } due;
+static int new_list = -1;
+
+static void request_update(enum update kind)
+{
+	_free_ char *blob = NULL;
+	int done[2];
+
+	due = kind > due ? kind : due;
+	if (!due || worker.fd >= 0)
+		return;
+	/* app_ns_run_function() waits for a process of normal priority, which must not delay the end of the freeze. */
+	if (run.state == RUN_DUMPED || run.state == RUN_RESTORED || cgroup_is_fenced(run.ns.cgroup) ||
+	    asprintf(&blob, "%c%s", due == UPDATE_EARLY ? EARLY : ' ', app_sandbox.text ?: "") < 0 ||
+	    pipe2(done, O_CLOEXEC) < 0) {
+		loop_timer(&deferred, RETRY_MS);
+		return;
+	}
+	app_ns_run_function(&run.ns, update_names, blob, (const int[]){2, done[1], new_list},
+			    new_list < 0 ? 2 : 3, APP_NS_APART);
+	close(done[1]);
+	close_fd(&new_list);
+	new_list = -1;
+	due = UPDATE_NONE;
+	worker.fd = done[0];
+	loop_watch(&worker);
+}
+
+static void worker_ended(struct watch *w, short revents)
+{
+	drop(w);
+	request_update(UPDATE_NONE);
+}
+
+static void retry_update(struct timer *t)
+{
+	request_update(UPDATE_NONE);
+}
+
+/* Takes ownership of `list`. */
+static void apply_list(int list)
+{
+	close_fd(&new_list);
+	new_list = list;
+	request_update(UPDATE_FULL);
+}
+
+/*
+ * Receives the listener list from ssi-streams. Returns its fd or -errno: -EPIPE if ssi-streams has exited,
+ * -ENODATA if it asks for the current list to be applied again, and -EAGAIN if there is no list.
+ */
+static int recv_names(void)
+{
+	char word;
+	int file;
+	ssize_t n = fdpass_recv(line.fd, &word, sizeof(word), &file, 1, MSG_DONTWAIT);
+
+	if (n == -EAGAIN)
+		return -EAGAIN;
+	if (n > 0 && word == STREAMS_ASK_SERVES) {
+		served_sockets_report();
+		return -EAGAIN;
+	}
+	return file >= 0 ? file : n > 0 ? -ENODATA : -EPIPE;
+}
+
+/* Sets up the sockets before the application starts, because it may connect to one immediately. */
+static void await_names(void)
+{
+	struct pollfd p = {.fd = line.fd, .events = POLLIN};
+	int64_t until_ms = loop_now_ms() + NAMES_MS, left_ms;
+	_close_ int list = -EAGAIN;
+
+	while (list == -EAGAIN && (left_ms = until_ms - loop_now_ms()) > 0 && poll(&p, 1, (int)left_ms) > 0)
+		list = recv_names();
+	if (list < 0 || app_prepare() < 0)
+		return;
+	apply_list(take_fd(list));
+	p.fd = worker.fd;
+	poll(&p, 1, NAMES_MS);
+}
+
+/*
+ * A local program may have removed a directory that is a mount point for the home node's sockets, which
+ * also removes the mount.
+ */
+static void mounts_changed(struct watch *w, short revents)
+{
+	request_update(UPDATE_EARLY);
+	loop_timer(&settled, BIND_MS);
+}
+
+static void mounts_settled(struct timer *t)
+{
+	request_update(UPDATE_FULL);
+}
+
+static void watch_mounts(void)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/mountinfo", run.ns.init);
+	mounts.fd = open(path, O_RDONLY | O_CLOEXEC);
+	loop_watch(&mounts);
+}
+
+/* ---- Registration with ssi-streams ---- */
+
+/* Returns 0 or -errno, which is -EINPROGRESS if ssi-streams is still starting. */
+static int register_with_streams(void)
+{
+	const bool was_loading = streams_is_loading();
+	char path[PATH_MAX];
+	_close_ int cgroup = -1;
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), run.ns.cgroup);
+	cgroup = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	fd = cgroup < 0 ? -errno : streams_guest(run.opts.name, run.home, run.opts.follows, cgroup);
+	if (fd == -EAGAIN && (was_loading || streams_is_loading()))
+		return -EINPROGRESS;
+	if (fd < 0)
+		return fd == -EALREADY ? 0 : fd; /* -EALREADY: it uses only this node's localhost */
+	line.fd = fd;
+	loop_watch(&line);
+	watch_mounts();
+	served_sockets_report();
+	return 0;
+}
+
+static bool streams_not_running(int err)
+{
+	return err == -ENOENT || err == -ECONNREFUSED || err == -ECONNRESET;
+}
+
+static void report_register_error(int err)
+{
+	run_loss("localhost refers to the application's current node instead of its home node", err,
+		 "migrate the application to its home node if it needs the services there");
+}
+
+static void report_delay(void)
+{
+	if (!delay_reported)
+		run_loss(
+			"the home node's localhost is unreachable until ssi-streams has started",
+			0, "restart the application if it has connected to a server of its current node instead");
+	delay_reported = true;
+}
+
+static void register_later(void)
+{
+	tries = 0;
+	delay_reported = false;
+	loop_timer(&again, RETRY_MS);
+}
+
+/* A starting program or a restored checkpoint cannot wait for as long as a migration does. */
+static void first_register_failed(int err)
+{
+	if (err != -EINPROGRESS && !streams_not_running(err)) {
+		report_register_error(err);
+		return;
+	}
+	register_later();
+	report_delay();
+}
+
+/* Waiting ensures that even the application's first connection reaches the home node. */
+void home_begin(bool wait)
+{
+	int err = 0;
+
+	if (!*run.home || strcmp(run.home, run.here) == 0)
+		return;
+	if (!wait) {
+		register_later();
+		return;
+	}
+	for (int i = 0; i < FIRST_TRIES && streams_not_running(err = register_with_streams()); i++)
+		usleep(RETRY_MS * 1000);
+	if (err < 0)
+		first_register_failed(err);
+	else if (line.fd >= 0)
+		await_names();
+}
+
+void home_register(bool streams_expected)
+{
+	int err;
+
+	home_unregister();
+	if (!*run.home) /* checkpoint from an older release: this becomes the home node */
+		return;
+	err = register_with_streams();
+	if (err == 0 || strcmp(run.home, run.here) == 0)
+		return;
+	if (streams_expected || !streams_not_running(err))
+		first_register_failed(err);
+}
+
+void home_unregister(void)
+{
+	loop_timer(&again, -1);
+	loop_timer(&settled, -1);
+	served_sockets_stop();
+	drop(&line);
+	drop(&mounts);
+	drop(&worker);
+	close_fd(&new_list);
+	new_list = -1;
+	due = UPDATE_NONE;
+}
+
+/* ---- Updates from ssi-streams, and its restart ---- */
+
+static void hung_up(void)
+{
+	home_unregister();
+	register_later();
+}
+
+/* ssi-streams sends the list of the home node's listeners whenever it changes. */
+static void on_streams_event(struct watch *w, short revents)
+{
+	int list = recv_names();
+
+	if (list >= 0)
+		apply_list(list);
+	else if (list == -ENODATA)
+		request_update(UPDATE_FULL);
+	else if (list == -EPIPE)
+		hung_up();
+}
+
+static void retry_register(struct timer *t)
+{
+	int err;
+
+	if (!*run.ns.cgroup) /* the application has exited */
+		return;
+	err = streams_is_loading() ? -EINPROGRESS : register_with_streams();
+	if (err == 0) {
+		request_update(UPDATE_FULL); /* the previous instance's sockets are gone */
+	} else if (err != -EINPROGRESS && !streams_not_running(err)) {
+		report_register_error(err);
+	} else if (tries < TRIES) {
+		tries++;
+		loop_timer(t, RETRY_MS);
+	} else {
+		report_delay();
+		loop_timer(t, SLOW_MS);
+	}
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/run/app/localhost/served_sockets.h"
+
+#include <errno.h>
+#include <sys/mman.h>
+
+#include "ckpt/external/own_sockets.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/run/app/run.h"
+#include "userland/run/system/loop.h"
+#include "ckpt/datadir/data.h"
+
+#define DELAY_MS     50	  /* keeps the search out of the freeze of a migration */
+#define SETTLE_MS    1000 /* a server may change the owner and mode of its socket after listen() */
+#define TIME_DIVISOR 50	  /* the search reads every fd, and may take only this fraction of the time */
+#define PAUSE_MAX_MS 5000
+
+static void on_timer(struct timer *t);
+
+static struct timer timer = {.fn = on_timer};
+static int64_t earliest_ms, settled_ms;
+
+static void schedule(int64_t delay_ms)
+{
+	int64_t pause_ms = earliest_ms - loop_now_ms();
+
+	loop_timer(&timer, (int)(pause_ms > delay_ms ? pause_ms : delay_ms));
+}
+
+static void send_list(void)
+{
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
+	_close_ int file = memfd_create("sockets", MFD_CLOEXEC);
+	json_t *list =
+		app_unix_sockets_list_served(pids, run.ns.init, data_dirs_resolve_symlinks(run.opts.data));
+
+	if (list && json_dumpfd(list, file, JSON_COMPACT) == 0 && lseek(file, 0, SEEK_SET) == 0)
+		streams_ask(STREAMS_SERVES, run.opts.name, 0, &file, 1, NULL);
+	json_decref(list);
+}
+
+static void on_timer(struct timer *t)
+{
+	int64_t began_ms = loop_now_ms(), pause_ms;
+	int err = run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER
+			  ? streams_ask(STREAMS_SERVES, run.opts.name, 0, NULL, 0, NULL)
+			  : -EAGAIN;
+
+	if (err == -EAGAIN)
+		schedule(DELAY_MS);
+	if (err)
+		return;
+	send_list();
+	pause_ms = TIME_DIVISOR * (loop_now_ms() - began_ms);
+	earliest_ms = began_ms + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
+	if (began_ms < settled_ms)
+		schedule(settled_ms - began_ms);
+}
+
+void served_sockets_report(void)
+{
+	int64_t now_ms = loop_now_ms();
+
+	settled_ms = now_ms + SETTLE_MS;
+	if (!timer.at_ms || timer.at_ms > now_ms + DELAY_MS)
+		schedule(DELAY_MS);
+}
+
+void served_sockets_stop(void)
+{
+	loop_timer(&timer, -1);
+}

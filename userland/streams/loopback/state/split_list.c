@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Reads and writes the JSON list of an application's loopback connections. */
+#include "userland/streams/loopback/state/split_list.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/json_fields.h"
+
+#define TEXT_MAX (80 << 20) /* the data of unaccepted connections takes most of this */
+
+json_t *split_list_read(int file, int *err)
+{
+	_free_ char *text = NULL;
+	json_t *list = NULL;
+	struct stat st;
+	ssize_t n;
+
+	*err = file < 0 || fstat(file, &st) < 0 ? -EINVAL : st.st_size > TEXT_MAX ? -E2BIG : 0;
+	if (*err)
+		return NULL;
+	text = malloc((size_t)st.st_size + 1);
+	n = text ? pread(file, text, (size_t)st.st_size, 0) : -1;
+	if (n >= 0)
+		list = json_loadb(text, (size_t)n, JSON_REJECT_DUPLICATES, NULL);
+	*err = n < 0					? -EIO
+	       : !json_is_array(list)			? -EINVAL
+	       : json_array_size(list) > SPLIT_LIST_MAX ? -E2BIG
+							: 0;
+	if (!*err)
+		return list;
+	json_decref(list);
+	return NULL;
+}
+
+int split_list_write(int file, json_t *list)
+{
+	_free_ char *text = json_dumps(list, JSON_COMPACT);
+	size_t len = text ? strlen(text) : 0;
+
+	if (!text)
+		return -ENOMEM;
+	return ftruncate(file, 0) < 0 || pwrite(file, text, len, 0) != (ssize_t)len ? -EIO : 0;
+}
+
+/* Parse ADDRESS:PORT or [ADDRESS]:PORT. */
+static int read_end(const char *text, struct loopback_end *out)
+{
+	char addr[INET6_ADDRSTRLEN], mapped[sizeof(addr) + 8];
+	unsigned int port;
+	int n = 0;
+
+	*out = (struct loopback_end){0};
+	if (!text || (sscanf(text, "[%45[0-9a-fA-F:.]]:%5u%n", addr, &port, &n) != 2 &&
+		      sscanf(text, "%45[0-9.]:%5u%n", addr, &port, &n) != 2))
+		return -EINVAL;
+	snprintf(mapped, sizeof(mapped), "%s%s", strchr(addr, ':') ? "" : "::ffff:", addr);
+	out->port = htons((uint16_t)port);
+	return text[n] || !port || port > UINT16_MAX || inet_pton(AF_INET6, mapped, out->addr) != 1 ? -EINVAL
+												    : 0;
+}
+
+int split_list_end(json_t *entry, struct loopback_end *out)
+{
+	return read_end(field_string(entry, "own"), out);
+}
+
+int split_list_peer(json_t *entry, struct loopback_end *out)
+{
+	return read_end(field_string(entry, "peer"), out);
+}
+
+int split_list_pair(json_t *entry, struct loopback_pair *out)
+{
+	return split_list_end(entry, &out->from) ?: read_end(field_string(entry, "other"), &out->to);
+}
+
+json_t *split_list_address(const struct loopback_end *e)
+{
+	char addr[INET6_ADDRSTRLEN];
+
+	return json_sprintf("[%s]:%u", inet_ntop(AF_INET6, e->addr, addr, sizeof(addr)), ntohs(e->port));
+}
+
+json_t *split_list_entry(const struct loopback_pair *p)
+{
+	return json_pack("{so so}", "own", split_list_address(&p->from), "other", split_list_address(&p->to));
+}

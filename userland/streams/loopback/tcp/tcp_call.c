@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Creates the split-connection state for new loopback TCP connections. */
+#include "userland/streams/loopback/tcp/tcp_call.h"
+
+#include <arpa/inet.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "bpf/loopback/loopback_call.h"
+#include "userland/lib/bpf/network/loopback.h"
+#include "userland/streams/loopback/link/away_apps.h"
+#include "userland/streams/loopback/tcp/listener_moves.h"
+#include "userland/streams/loopback/state/local_socket.h"
+#include "userland/streams/loopback/tcp/open_server.h"
+#include "userland/streams/loopback/packets.h"
+
+/* ---- locating the server ---- */
+
+static bool is_sought(const struct end *e, const struct loopback_end *at, const struct port_answer *a)
+{
+	return e->place == END_SOUGHT && ntohs(at->port) == a->port && strcmp(e->node, a->home) == 0;
+}
+
+static void apply_port_answer(struct split_conn *c, void *arg)
+{
+	const struct port_answer *a = arg;
+
+	if (!is_sought(&c->to, &c->pair.to, a) || strcmp(c->near ? away_app_home(c->near) : "", a->near))
+		return;
+	if (a->node && strcmp(a->node, away_app_home(0)) == 0 && listener_moves_affect(&c->pair)) {
+		listener_moves_defer(&c->pair, NULL);
+		split_forget(c);
+		return;
+	}
+	if (!a->node) {
+		packets_refuse(c);
+		return;
+	}
+	/*
+	 * If the answer is this node, the server may be on another address or may just have started. Let
+	 * the kernel accept or refuse the SYN.
+	 */
+	c->to.place = strcmp(a->node, away_app_home(0)) ? END_ELSEWHERE : END_HERE;
+	snprintf(c->to.node, sizeof(c->to.node), "%s", a->node);
+	packets_changed(c);
+}
+
+void tcp_call_found(const struct port_answer *a)
+{
+	split_each(apply_port_answer, (void *)a);
+}
+
+/* ---- new connections ---- */
+
+/*
+ * A client that is migrating repeats its SYN on the node where it resumes. A retransmission is obsolete if
+ * the client has received the SYN-ACK meanwhile.
+ */
+bool tcp_call_out(const struct loopback_pair *p)
+{
+	uint32_t home = loopback_caller(p);
+	struct end *caller, *called;
+	struct split_conn *c = split_find(p, &caller, &called);
+	const char *near;
+
+	if (c &&
+	    (end_moves(caller->place) || (caller->place == END_HERE && local_socket(p) == TCP_ESTABLISHED))) {
+		split_settle(c); /* the tc program has reset its entry */
+		return false;
+	}
+	c = split_anew(p, &caller, &called);
+	if (!c)
+		return true;
+	near = loopback_uses_node(home) ? open_server_node(p) : NULL;
+	if (!near && home & LOOPBACK_HOME_LOCAL) {
+		split_forget(c);
+		return true;
+	}
+	c->near = near ? away_app_number(near) : 0;
+	caller->place = END_HERE;
+	called->place = END_SOUGHT;
+	snprintf(called->node, sizeof(called->node), "%s", away_app_home(home & LOOPBACK_HOME_NUMBER));
+	port_ask(called->node, c->near ? near : "", ntohs(p->to.port), false);
+	return true;
+}
+
+static bool is_open(const struct loopback_pair *p)
+{
+	int state = local_socket(p);
+
+	return state > 0 && state != TCP_TIME_WAIT && state != TCP_SYN_RECV;
+}
+
+bool tcp_call_is_ambiguous(const struct loopback_pair *p)
+{
+	struct end *caller, *called;
+
+	return (split_find(p, &caller, &called) && end_moves(caller->place)) ||
+	       local_socket(p) == TCP_SYN_SENT;
+}
+
+/*
+ * Is another client, on this node or a third one, connected to this server from the same port? An unfinished
+ * handshake does not count, because its client may have migrated. Neither does an entry that only forwards,
+ * or the socket that reserves its port, because both outlast the connection.
+ */
+static bool is_taken(const struct loopback_pair *p, const char *node)
+{
+	const struct loopback_pair back = {.from = p->to, .to = p->from};
+	struct end *caller, *called;
+	const struct split_conn *c = split_find(p, &caller, &called);
+
+	if (!c || !(caller->place == END_ELSEWHERE || (caller->place == END_GONE && c->reserved)))
+		return is_open(p);
+	return strcmp(caller->node, node) && (end_moves(called->place) || is_open(&back));
+}
+
+struct split_conn *tcp_call_in(const struct loopback_pair *p, const char *node)
+{
+	const struct loopback_pair back = {.from = p->to, .to = p->from};
+	struct end *caller, *called;
+	struct split_conn *c = is_taken(p, node) ? NULL : split_anew(p, &caller, &called);
+	int state;
+
+	if (!c)
+		return NULL;
+	caller->place = END_ELSEWHERE;
+	snprintf(caller->node, sizeof(caller->node), "%s", node);
+	called->place = END_HERE;
+	/*
+	 * Reset the counters of an older connection with these ports. The redirection must not lapse while a
+	 * socket can send, as after a retransmitted SYN, because this node would answer with RST.
+	 */
+	if (loopback_takes(&back) && ((state = local_socket(&back)) == 0 || state == TCP_TIME_WAIT))
+		loopback_take(&back, false);
+	if (packets_begin() == 0 && split_settle(c) == 0)
+		return c;
+	return NULL;
+}

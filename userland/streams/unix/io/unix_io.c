@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Wrappers for recvmsg() and sendmsg() on UNIX sockets. */
+#include "userland/streams/unix/io/unix_io.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#define SENT_FDS 16
+
+#ifndef SCM_PIDFD
+#define SCM_PIDFD 4
+#endif
+
+union control {
+	struct cmsghdr align;
+	char buf[CMSG_SPACE(sizeof(int) * SENT_FDS) + CMSG_SPACE(sizeof(struct timeval)) +
+		 CMSG_SPACE(sizeof(struct ucred))];
+};
+
+static void close_all(const struct cmsghdr *c)
+{
+	int fd;
+
+	for (size_t at = 0; CMSG_LEN(at + sizeof(fd)) <= c->cmsg_len; at += sizeof(fd)) {
+		memcpy(&fd, CMSG_DATA(c) + at, sizeof(fd));
+		close(fd);
+	}
+}
+
+/*
+ * Return true if descriptors were passed. Close them, and also the pidfd that the kernel adds if the
+ * application has set SO_PASSPIDFD.
+ */
+static bool had_fds(struct msghdr *m, bool *stamped)
+{
+	bool had = m->msg_flags & MSG_CTRUNC;
+
+	for (struct cmsghdr *c = CMSG_FIRSTHDR(m); c; c = CMSG_NXTHDR(m, c)) {
+		if (c->cmsg_level != SOL_SOCKET)
+			continue;
+		if (c->cmsg_type == SCM_RIGHTS || c->cmsg_type == SCM_PIDFD)
+			close_all(c);
+		had |= c->cmsg_type == SCM_RIGHTS;
+		*stamped |= c->cmsg_type == SCM_TIMESTAMP || c->cmsg_type == SCM_TIMESTAMPNS;
+	}
+	return had;
+}
+
+ssize_t receive(int fd, void *to, size_t len, int flags, bool *stamped)
+{
+	union control control;
+	struct iovec iov = {to, len};
+	struct msghdr m = {.msg_iov = &iov,
+			   .msg_iovlen = 1,
+			   .msg_control = control.buf,
+			   .msg_controllen = sizeof(control.buf)};
+	ssize_t n = recvmsg(fd, &m, flags | MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+	bool none = false;
+
+	if (n < 0)
+		return -errno;
+	if (had_fds(&m, stamped ?: &none))
+		return -EXDEV;
+	return m.msg_flags & MSG_TRUNC ? -EMSGSIZE : n;
+}
+
+static void read_sender(struct msghdr *m, struct ucred *who)
+{
+	for (struct cmsghdr *c = CMSG_FIRSTHDR(m); c; c = CMSG_NXTHDR(m, c))
+		if (c->cmsg_level == SOL_SOCKET && c->cmsg_type == SCM_CREDENTIALS)
+			memcpy(who, CMSG_DATA(c), sizeof(*who));
+}
+
+ssize_t receive_from(int fd, void *to, size_t len, struct sockaddr_un *from, socklen_t *from_len,
+		     struct ucred *who)
+{
+	union control control;
+	struct iovec iov = {to, len};
+	struct msghdr m = {.msg_name = from,
+			   .msg_namelen = *from_len,
+			   .msg_iov = &iov,
+			   .msg_iovlen = 1,
+			   .msg_control = control.buf,
+			   .msg_controllen = sizeof(control.buf)};
+	ssize_t n = recvmsg(fd, &m, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+	bool stamped = false;
+
+	if (n < 0)
+		return -errno;
+	*from_len = m.msg_namelen;
+	read_sender(&m, who);
+	if (had_fds(&m, &stamped))
+		return -EXDEV;
+	return m.msg_flags & MSG_TRUNC ? -EMSGSIZE : n;
+}
+
+ssize_t deliver(int fd, const void *data, size_t len)
+{
+	return deliver_to(fd, data, len, NULL, 0);
+}
+
+ssize_t deliver_to(int fd, const void *data, size_t len, const struct sockaddr_un *to, socklen_t to_len)
+{
+	union {
+		struct cmsghdr head;
+		char buf[CMSG_SPACE(sizeof(struct ucred))];
+	} control = {.head = {.cmsg_len = CMSG_LEN(sizeof(struct ucred)),
+			      .cmsg_level = SOL_SOCKET,
+			      .cmsg_type = SCM_CREDENTIALS}};
+	struct iovec iov = {(void *)data, len};
+	struct msghdr m = {.msg_name = (void *)to,
+			   .msg_namelen = to_len,
+			   .msg_iov = &iov,
+			   .msg_iovlen = 1,
+			   .msg_control = control.buf,
+			   .msg_controllen = sizeof(control.buf)};
+	struct ucred from = {.pid = getpid()};
+	struct stat st;
+	ssize_t n;
+
+	if (fstat(fd, &st) < 0)
+		return -errno;
+	from.uid = st.st_uid;
+	from.gid = st.st_gid;
+	memcpy(CMSG_DATA(&control.head), &from, sizeof(from));
+	n = sendmsg(fd, &m, MSG_DONTWAIT | MSG_NOSIGNAL);
+	return n < 0 ? -errno : n;
+}

@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: GPL-2.0
+/* Shell-like splitting and quoting of the lines that `netctl apply` reads and `netctl export` prints. */
+#include "userland/tools/cli/words.h"
+
+#include <ctype.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define BLANKS " \t\n"
+#define PLAIN  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:/,@%+="
+
+/* ---- line endings ---- */
+
+/* Follows the quotes, escapes and comments of a text. */
+struct scan {
+	enum { IN_BLANKS, IN_WORD, IN_SINGLE, IN_DOUBLE, IN_COMMENT } place;
+	bool escaped;
+};
+
+/* Returns true if `c` ends a command. */
+static bool scan_next(struct scan *s, char c)
+{
+	if (s->escaped) {
+		s->escaped = false;
+		s->place = s->place == IN_BLANKS && c != '\n' ? IN_WORD : s->place;
+		return false;
+	}
+	if (s->place == IN_SINGLE || s->place == IN_DOUBLE) {
+		s->escaped = s->place == IN_DOUBLE && c == '\\';
+		s->place = c == (s->place == IN_SINGLE ? '\'' : '"') ? IN_WORD : s->place;
+		return false;
+	}
+	if (c == '\n')
+		s->place = IN_BLANKS;
+	else if (s->place == IN_COMMENT || (c == '#' && s->place == IN_BLANKS))
+		s->place = IN_COMMENT;
+	else if (c == '\\')
+		s->escaped = true;
+	else
+		s->place = c == '\''	       ? IN_SINGLE
+			   : c == '"'	       ? IN_DOUBLE
+			   : strchr(BLANKS, c) ? IN_BLANKS
+					       : IN_WORD;
+	return c == '\n';
+}
+
+static bool is_quoted(const struct scan *s)
+{
+	return s->place == IN_SINGLE || s->place == IN_DOUBLE;
+}
+
+/* A script that inserts a value from a CRLF file into a line leaves a CR between two words. */
+static void blank_stray_returns(char *text)
+{
+	struct scan s = {0};
+
+	if (!strchr(text, '\n'))
+		return;
+	for (; *text; scan_next(&s, *text++))
+		if (*text == '\r' && !is_quoted(&s) && !s.escaped && (text[1] == ' ' || text[1] == '\t'))
+			*text = ' ';
+}
+
+/* Returns the first line ending outside quotes. */
+static const char *file_ending(const char *text)
+{
+	struct scan s = {0};
+
+	while (*text && (is_quoted(&s) || !strchr("\r\n", *text)))
+		scan_next(&s, *text++);
+	return *text != '\r' ? "\n" : text[1] == '\n' ? "\r\n" : "\r";
+}
+
+/* Between quotes, only the file's own ending is converted, because an exported value may contain any other. */
+void words_unify_endings(char *text)
+{
+	const char *ending;
+	struct scan s = {0};
+	char *to = text;
+
+	blank_stray_returns(text);
+	ending = file_ending(text);
+	for (const char *from = text; *from; to++) {
+		const char *match = is_quoted(&s) ? ending : strncmp(from, "\r\n", 2) ? "\r" : "\r\n";
+		const bool ends = !strncmp(from, match, strlen(match));
+
+		*to = ends ? '\n' : *from;
+		from += ends ? strlen(match) : 1;
+		scan_next(&s, *to);
+	}
+	*to = '\0';
+}
+
+/* ---- words ---- */
+
+/* Returns true if a shell would replace what begins at `at`, between double quotes. */
+static bool is_expansion(const char *at)
+{
+	return *at == '`' ||
+	       (*at == '$' && at[1] && (isalnum((unsigned char)at[1]) || strchr("_{([@*#?-$!", at[1])));
+}
+
+/* Returns true if `at` is a backslash that continues its line, even if no line follows. */
+static bool is_continuation(const char *at)
+{
+	return *at == '\\' && (at[1] == '\n' || !at[1]);
+}
+
+/* Returns the warning about the word that begins at `at`, or NULL. */
+static const char *start_warning(const char *at)
+{
+	if (*at == '~')
+		return "~ is not expanded; write the whole path, or quote the word";
+	if (*at == '\\' && at[1] && !at[1 + strspn(at + 1, " \t")])
+		return "the blank after the last backslash is an argument; delete it to continue the line";
+	return NULL;
+}
+
+/*
+ * Copy one word from *from to `to`, removing its quotes. Returns false for an unterminated quote or a shell
+ * metacharacter. Sets *why as words_split() does.
+ */
+static bool take_word(char **from, char *to, const char **why)
+{
+	char quote = '\0', c;
+
+	*why = *why ?: start_warning(*from);
+	for (; (c = **from) && (quote || !strchr(BLANKS, c)); ++*from) {
+		if (c == quote) {
+			quote = '\0';
+		} else if (!quote && (c == '"' || c == '\'')) {
+			quote = c;
+		} else if (quote != '\'' && is_continuation(*from)) {
+			*from += (*from)[1] == '\n';
+		} else if (c == '\\' && (!quote || (quote == '"' && strchr("$`\"\\", (*from)[1])))) {
+			*to++ = *++*from;
+		} else if (!quote && strchr("$`;&|<>()", c)) {
+			*why = "shell syntax is not supported; quote special characters";
+			return false;
+		} else {
+			if (quote == '"' && is_expansion(*from))
+				*why = "$ and ` are passed on as they are, although a shell would expand "
+				       "them "
+				       "between double quotes; use single quotes or a backslash";
+			*to++ = c;
+		}
+	}
+	if (quote)
+		*why = "a closing quote is missing";
+	*from += c != '\0';
+	*to = '\0';
+	return !quote;
+}
+
+int words_split(char *line, const char *words[WORDS_MAX], const char **why)
+{
+	int n = 0;
+
+	*why = NULL;
+	for (;;) {
+		line += strspn(line, BLANKS);
+		if (is_continuation(line)) {
+			line++;
+			continue;
+		}
+		if (!*line || *line == '#')
+			return n;
+		if (n == WORDS_MAX) {
+			*why = "too many words";
+			return -1;
+		}
+		words[n++] = line;
+		if (!take_word(&line, line, why))
+			return -1;
+	}
+}
+
+char *words_next_line(char **rest)
+{
+	char *line = *rest, *at = line;
+	struct scan s = {0};
+
+	while (at && *at && !scan_next(&s, *at))
+		at++;
+	*rest = at && *at ? at + 1 : NULL;
+	if (at)
+		*at = '\0';
+	return line;
+}
+
+char *words_quote(const char *word)
+{
+	char *text = NULL;
+	size_t size;
+	FILE *f;
+
+	if (*word && !word[strspn(word, PLAIN)])
+		return strdup(word);
+	f = open_memstream(&text, &size);
+	if (!f)
+		return NULL;
+	fputc('\'', f);
+	for (; *word; word++)
+		if (*word == '\'')
+			fputs("'\\''", f);
+		else
+			fputc(*word, f);
+	fputc('\'', f);
+	fclose(f);
+	return text;
+}

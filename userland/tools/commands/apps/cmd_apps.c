@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * netctl apps, signal, freeze and thaw: list and control the applications that ssi-run started on any node.
+ */
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/print.h"
+#include "userland/tools/commands/shadow_text.h"
+#include "userland/tools/netctl.h"
+
+/* Remove all applications from the list except the one with this name. */
+static void keep_app(json_t *apps, const char *name)
+{
+	size_t i = json_array_size(apps);
+
+	while (i-- > 0) {
+		json_t *app = json_object_get(json_array_get(apps, i), "app");
+
+		if (strcmp(json_string_value(app) ?: "", name) != 0)
+			json_array_remove(apps, i);
+	}
+}
+
+/*
+ * Format the number of files that an upgrade has replaced. The application lacks their fixes until it is
+ * restarted.
+ */
+static char *outdated_text(json_t *app)
+{
+	size_t n = json_array_size(json_object_get(app, "outdated"));
+	char *text = NULL;
+
+	return n && asprintf(&text, "%zu file%s", n, n == 1 ? "" : "s") > 0 ? text : NULL;
+}
+
+static void keep_outdated(json_t *apps)
+{
+	for (size_t i = json_array_size(apps); i-- > 0;)
+		if (!json_array_size(json_object_get(json_array_get(apps, i), "outdated")))
+			json_array_remove(apps, i);
+}
+
+/* Return the first application whose node did not report its outdated files, or NULL. */
+static json_t *first_unreported(json_t *apps)
+{
+	json_t *app;
+	size_t i;
+
+	json_array_foreach(apps, i, app) if (!json_object_get(app, "outdated")) return app;
+	return NULL;
+}
+
+/* Scripts expect one JSON object per name, so -j lists the standbys only on request. */
+static json_t *apps_args(struct netctl *c)
+{
+	if (netctl_option(c, "outdated"))
+		return json_pack("{sb}", "outdated", 1);
+	return !c->json || netctl_option(c, "standbys") ? json_pack("{sb}", "standbys", 1) : NULL;
+}
+
+/* The active instance precedes those that wait. */
+static bool is_active(json_t *app)
+{
+	return strcmp(field_text(app, "state"), "waiting");
+}
+
+static int run_apps(struct netctl *c)
+{
+	static const struct table_column columns[] = {
+		{"APP", "app", TABLE_BOLD, NULL},
+		{"NODE", "node", 0, NULL},
+		{"STATE", "state", TABLE_STATE, NULL},
+		{"HEALTH", "health", TABLE_STATE | TABLE_HIDE, NULL},
+		{"SINCE", "since", TABLE_AGE, NULL},
+		SHADOW_COLUMN,
+		{"PORTS", "ports", 0, NULL},
+		{"WEIGHT", "weight", TABLE_RIGHT | TABLE_HIDE, NULL},
+		{"PID", "pid", TABLE_RIGHT, NULL},
+		{"OUTDATED", "outdated", TABLE_HIDE, outdated_text},
+		{"USER", "user", 0, NULL},
+		{"STARTED ON", "origin", 0, NULL},
+		{"LOCALHOST", "localhost", TABLE_HIDE, NULL},
+		{"LOCAL TCP", "local_tcp", TABLE_HIDE, NULL},
+		{"FLAGS", "flags", TABLE_HIDE, NULL},
+		{"HEALTH FAILURE", "health_reason", TABLE_HIDE, NULL},
+		{"COMMAND", "cmd", TABLE_CUT, NULL},
+	};
+	bool outdated = netctl_option(c, "outdated");
+	json_t *result = NULL, *app;
+	bool unknown;
+	int r = netctl_request(c, "apps", apps_args(c), NULL, &result);
+
+	if (r != EXIT_OK)
+		return r;
+	if (c->arg[0])
+		keep_app(result, c->arg[0]);
+	unknown = c->arg[0] && !json_array_size(result);
+	app = outdated ? first_unreported(result) : NULL;
+	if (outdated && !app)
+		keep_outdated(result);
+	if (unknown)
+		r = netctl_no_such_app(c, c->arg[0]);
+	else if (c->arg[0] && !outdated && !c->json && !is_active(json_array_get(result, 0)))
+		r = print_error(EXIT_FAILED, "see `netctl status`", "%s is not running; it is waiting on %s",
+				c->arg[0], field_string(json_array_get(result, 0), "node"));
+	else if (app)
+		r = print_error(EXIT_FAILED, "check with `netctl nodes` that the node is up",
+				"node %s did not report which files %s uses", field_string(app, "node"),
+				field_string(app, "app"));
+	else
+		netctl_show(c, result, columns, N_COLUMNS(columns),
+			    outdated ? "no application uses outdated files"
+				     : "no applications; start one with `ssi-run CMD`");
+	json_decref(result);
+	return r;
+}
+
+const struct netctl_command cmd_apps = {
+	.name = "apps",
+	.summary = "list the applications started by ssi-run",
+	.args = {{.value = "APP", .kind = VALUE_APP, .optional = true}},
+	.options = {{"outdated", NULL, VALUE_NONE, NULL,
+		     "list only applications that use files replaced by an upgrade"},
+		    {"standbys", NULL, VALUE_NONE, NULL, "include the waiting standbys also with -j"}},
+	.run = run_apps,
+};
+
+static int run_signal(struct netctl *c)
+{
+	json_t *args = json_pack("{s:s, s:i}", "app", c->arg[0], "sig", netctl_signal_number(c->arg[1]));
+	json_t *result = NULL;
+	int r = netctl_request(c, "signal", args, NULL, &result);
+
+	if (r == EXIT_OK && !netctl_json(c, result)) {
+		if (json_object_get(json_array_get(result, 0), "cancelled"))
+			printf("cancelled the job %s, which had not started\n", c->arg[0]);
+		else
+			printf("sent SIG%s to %s\n",
+			       sigabbrev_np(netctl_signal_number(c->arg[1])) ?: c->arg[1], c->arg[0]);
+	}
+	json_decref(result);
+	return r;
+}
+
+const struct netctl_command cmd_signal = {
+	.name = "signal",
+	.summary = "send a signal to an application on any node",
+	.args = {{.value = "APP", .kind = VALUE_APP}, {.value = "SIG", .kind = VALUE_SIGNAL}},
+	.run = run_signal,
+};
+
+static int run_freeze(struct netctl *c)
+{
+	return netctl_change(c, "freeze", json_pack("{s:s}", "app", c->arg[0]), "frozen on", "node");
+}
+
+const struct netctl_command cmd_freeze = {
+	.name = "freeze",
+	.summary = "freeze all processes of an application and keep its connections open",
+	.args = {{.value = "APP", .kind = VALUE_APP}},
+	.run = run_freeze,
+};
+
+static int run_thaw(struct netctl *c)
+{
+	return netctl_change(c, "thaw", json_pack("{s:s}", "app", c->arg[0]), "thawed on", "node");
+}
+
+const struct netctl_command cmd_thaw = {
+	.name = "thaw",
+	.summary = "resume a frozen application",
+	.args = {{.value = "APP", .kind = VALUE_APP}},
+	.run = run_thaw,
+};

@@ -1,0 +1,366 @@
+// SPDX-License-Identifier: GPL-2.0
+/* No message shows the value of a variable, because it may be a secret. */
+#include "userland/tools/service/service_request.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+
+#include "userland/lib/proto/options/service.h"
+#include "userland/lib/proto/options/unit.h"
+#include "userland/lib/util/system/child.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/print.h"
+#include "userland/lib/util/text/units.h"
+#include "userland/tools/commands/advice.h"
+#include "userland/tools/service/service_unit.h"
+#include "userland/tools/service/service_written.h"
+
+#define DURATION_MAX_MS 86400000
+#define MESSAGES_MAX	4096
+#define NAME_LEN_MAX	63
+#define DIGEST_LEN_MAX	135 /* sha512 */
+#define SEE_HELP	"see `netctl service add --help`"
+
+/* ---- the command line ---- */
+
+/* `text` is NAME=VALUE, or NAME for the caller's value. */
+static int set_variable(json_t *env, const char *text)
+{
+	size_t len = strcspn(text, "=");
+	_free_ char *name = must(strndup(text, len));
+	const char *value = text[len] ? text + len + 1 : getenv(name);
+
+	if (!len || strpbrk(name, " \t"))
+		return print_error(EXIT_USAGE, "use NAME=VALUE or NAME", "--env: the name is not valid");
+	if (!value)
+		return print_error(EXIT_USAGE, "export it, or use NAME=VALUE",
+				   "--env %s: the variable is not set", name);
+	json_object_set_new(env, name, json_string(value));
+	return EXIT_OK;
+}
+
+/* The list is sorted, so that the order of the options makes no difference. */
+static void add_after(json_t *definition, const char *names)
+{
+	_free_ char *copy = must(strdup(names));
+	json_t *after = json_incref(json_object_get(definition, "after")) ?: json_array();
+
+	json_object_set_new(definition, "after", after);
+	for (char *rest = copy, *name; (name = strsep(&rest, ","));) {
+		size_t at = 0;
+
+		while (at < json_array_size(after) &&
+		       strcmp(json_string_value(json_array_get(after, at)), name) < 0)
+			at++;
+		if (!field_contains(definition, "after", name))
+			json_array_insert_new(after, at, json_string(name));
+	}
+}
+
+static int set_duration(json_t *definition, const char *key, const char *option, const char *text)
+{
+	const int64_t ms = units_ms(text, 1000);
+
+	if (ms < 0 || ms > DURATION_MAX_MS)
+		return print_error(EXIT_USAGE, "use a duration from 0 to 24h, such as 30s", "--%s: bad value",
+				   option);
+	json_object_set_new(definition, key, json_integer(ms));
+	return EXIT_OK;
+}
+
+/* netd checks the value. */
+static bool is_rule(const char *text)
+{
+	const size_t len = strcspn(text, "=") + 1;
+
+	return !strncmp(text, "move=", len) || !strncmp(text, "checkpoint=", len) ||
+	       !strncmp(text, "nodes=", len) || !strncmp(text, "apart=", len);
+}
+
+static int set_resolved(json_t *resolved, const char *text)
+{
+	static const char characters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:";
+	const size_t len = strcspn(text, "=");
+	const char *value = text + len + (text[len] == '=');
+	const bool is_name = !strncmp(text, "home=", len + 1) || !strncmp(text, "node=", len + 1);
+
+	if (!is_rule(text) &&
+	    ((!is_name && strncmp(text, "digest=", len + 1)) || !*value || value[strspn(value, characters)] ||
+	     strlen(value) > (is_name ? NAME_LEN_MAX : DIGEST_LEN_MAX) || is_name == !!strchr(value, ':')))
+		return print_error(EXIT_USAGE,
+				   "use home=NODE, node=NODE, digest=sha256:HEX or a rule such as move=never",
+				   "--resolved: bad value");
+	json_object_setn_new(resolved, text, len, json_string(value));
+	return EXIT_OK;
+}
+
+static int take_own(json_t *args, const char *option, const char *value)
+{
+	json_t *definition = json_object_get(args, "definition"), *env = json_object_get(definition, "env");
+
+	if (!strcmp(option, "env"))
+		return set_variable(env, value);
+	if (!strcmp(option, "min-healthy"))
+		return set_duration(definition, "min_healthy_ms", option, value);
+	if (!strcmp(option, "drain-timeout"))
+		return set_duration(definition, "drain_timeout_ms", option, value);
+	if (!strcmp(option, "resolved"))
+		return set_resolved(json_object_get(args, option), value);
+	if (!strcmp(option, "after"))
+		add_after(definition, value);
+	else if (!strcmp(option, "keep-env"))
+		json_object_set_new(env, value, json_null());
+	else if (!strcmp(option, "env-file"))
+		json_array_append_new(json_object_get(definition, "env_files"), json_string(value));
+	else if (!strcmp(option, "instances"))
+		json_object_set_new(args, option, json_integer(strtoll(value, NULL, 10)));
+	else if (!strcmp(option, "node") && strcmp(value, "auto"))
+		json_object_set_new(definition, option, json_string(value));
+	else if (!strcmp(option, "unit"))
+		json_object_set_new(args, option, json_string(value));
+	else if (!strcmp(option, "no-sandbox") || !strcmp(option, "no-data"))
+		json_array_append_new(json_object_get(definition, "options"), json_sprintf("--%s", option));
+	else if (!value)
+		json_object_set_new(args, strcmp(option, "stopped") ? "no_wait" : option, json_true());
+	return EXIT_OK;
+}
+
+/* Parses the option at c->rest[*i], and advances *i past its value. */
+static int take_option(struct netctl *c, json_t *args, int *i)
+{
+	const char *word = c->rest[*i], *value = strchr(word, '='), *wrong = NULL;
+	const struct netctl_option *o = c->command->options;
+	size_t len = strcspn(word, "=");
+
+	while (o->name &&
+	       (strncmp(word, "--", 2) || strlen(o->name) + 2 != len || strncmp(word + 2, o->name, len - 2)))
+		o++;
+	if (!o->name) {
+		if (advice_is_publish(word, c->rest[*i + 1]) || !netctl_common_option(c, word))
+			json_array_append_new(json_object_get(json_object_get(args, "definition"), "options"),
+					      json_string(word));
+		return EXIT_OK;
+	}
+	if (o->kind == VALUE_NONE)
+		return value ? print_error(EXIT_USAGE, SEE_HELP, "--%s takes no value", o->name)
+			     : take_own(args, o->name, NULL);
+	value = value ? value + 1 : c->rest[++*i];
+	if (!value || !strcmp(value, "--"))
+		return print_error(EXIT_USAGE, SEE_HELP, "a value is missing after --%s", o->name);
+	wrong = netctl_validate_value(o->kind, o->choices, value);
+	return wrong ? print_error(EXIT_USAGE, wrong, "--%s: bad value", o->name)
+		     : take_own(args, o->name, value);
+}
+
+static bool is_utf8(const char *text)
+{
+	json_t *string = json_string(text);
+
+	json_decref(string);
+	return string != NULL;
+}
+
+int service_request_parse(struct netctl *c, json_t *args)
+{
+	json_t *definition = json_pack("{s[] s[] s{} s[]}", "options", "command", "env", "env_files");
+	int i, r = EXIT_OK;
+
+	json_object_set_new(args, "definition", definition);
+	json_object_set_new(args, "instances", json_integer(1));
+	json_object_set_new(args, "resolved", json_object());
+	json_object_set_new(args, "name", json_string(c->arg[0]));
+	for (i = 0; i < NETCTL_OPTIONS; i++)
+		if (c->option[i])
+			return print_error(EXIT_USAGE, "put the options after the name",
+					   "service add: --%s precedes the name",
+					   c->command->options[i].name);
+	for (i = -1; i < c->n_rest; i++)
+		if (!is_utf8(i < 0 ? c->arg[0] : c->rest[i]))
+			return print_error(EXIT_USAGE, "use UTF-8",
+					   "service add: an argument is not valid UTF-8");
+	for (i = 0; r == EXIT_OK && i < c->n_rest && strcmp(c->rest[i], "--"); i++)
+		r = take_option(c, args, &i);
+	while (++i < c->n_rest)
+		json_array_append_new(json_object_get(definition, "command"), json_string(c->rest[i]));
+	if (r == EXIT_OK && !json_object_get(args, "unit") &&
+	    (field_contains(definition, "options", UNIT_NO_SANDBOX) ||
+	     field_contains(definition, "options", UNIT_NO_DATA)))
+		return print_error(EXIT_USAGE, "omit the option",
+				   UNIT_NO_SANDBOX " and " UNIT_NO_DATA " require --unit");
+	return r;
+}
+
+/* ---- ssi-run's check ---- */
+
+/* Returns the wait status, or -errno. */
+static int run_describe(const char *name, int definition, int out, int messages)
+{
+	const int fds[] = {CHILD_INHERITS, out, messages, [SERVICE_DESCRIBE_FD] = definition};
+
+	_Static_assert(SERVICE_DESCRIBE_FD == 3, "every lower fd needs an entry");
+	return child_run((const char *const[]){"ssi-run", SERVICE_DESCRIBE_OPTION, name, NULL}, fds, 4);
+}
+
+/* Sets *description to a new reference, or to NULL if the definition is wrong. Returns as run_describe(). */
+static int ask_ssi_run(const char *name, json_t *definition, json_t **description, char text[MESSAGES_MAX])
+{
+	_close_ int in = memfd_create("definition", MFD_CLOEXEC), out = memfd_create("out", MFD_CLOEXEC);
+	_close_ int messages = memfd_create("messages", MFD_CLOEXEC);
+	int status = json_dumpfd(definition, in, 0) || lseek(in, 0, SEEK_SET)
+			     ? -errno
+			     : run_describe(name, in, out, messages);
+
+	if (status >= 0 && pread(messages, text, MESSAGES_MAX - 1, 0) < 0)
+		status = -errno;
+	lseek(out, 0, SEEK_SET);
+	*description = status ? NULL : json_loadfd(out, 0, NULL);
+	return status;
+}
+
+/* ssi-run prints "error; remedy". */
+static int refuse_definition(const char *name, const char *text)
+{
+	const char *end = strstr(text, "; ") ?: text + strlen(text);
+
+	return print_error(EXIT_USAGE, *end ? end + 2 : SEE_HELP, "service %s: %.*s", name, (int)(end - text),
+			   text);
+}
+
+static int describe(struct netctl *c, const char *name, json_t *definition, json_t **description)
+{
+	char text[MESSAGES_MAX] = "";
+	const int status = ask_ssi_run(name, definition, description, text);
+
+	if (status < 0)
+		return print_error(EXIT_FAILED, "check PATH, or reinstall netssi", "cannot run ssi-run: %s",
+				   strerror(-status));
+	if (!*description)
+		return refuse_definition(name, *text ? service_failure(text)
+						     : "--help and --version are not options of a service");
+	if (!c->json && !c->take_args)
+		fputs(text, stderr);
+	return EXIT_OK;
+}
+
+/*
+ * Options that mean the same as the stored ones are replaced by those, so that the definition is unchanged. So are
+ * the resolved directories, because a path may be a link on this node and not on another one.
+ */
+static void keep_spelling(const char *name, json_t *definition, json_t *description, json_t *old)
+{
+	json_auto_t *stored = NULL;
+	char text[MESSAGES_MAX];
+
+	if (!old || !fields_match(old, definition, "unit"))
+		return;
+	if (!fields_match(old, definition, "options")) {
+		ask_ssi_run(name, old, &stored, text);
+		if (!fields_match(stored, description, "meaning"))
+			return;
+	}
+	json_object_set(definition, "options", json_object_get(old, "options"));
+	json_object_set(description, "data", json_object_get(old, "data"));
+}
+
+static bool is_unchanged(json_t *definition, json_t *old)
+{
+	json_auto_t *stored = json_copy(old);
+
+	json_object_del(stored, "instances");
+	return json_equal(stored, definition);
+}
+
+/* ---- the environment ---- */
+
+/* As with ssi-run, --env takes precedence over --env-file. Both replace the variables of `base`, which may be NULL. */
+static int complete_environment(json_t *definition, json_t *base, json_t *from_files, json_t *old)
+{
+	json_t *env = json_object_get(definition, "env"), *all = json_copy(base) ?: json_object(), *value;
+	const char *name;
+	int r = EXIT_OK;
+
+	for (size_t i = 0; i < json_array_size(from_files); i++)
+		set_variable(all, json_string_value(json_array_get(from_files, i)));
+	json_object_foreach(env, name, value)
+	{
+		const char *text = json_string_value(value)
+					   ?: field_string(json_object_get(old, "env"), name);
+
+		if (!text && (text = getenv(name)))
+			fprintf(stderr, "netctl: --keep-env %s: no value is stored, so yours is used\n",
+				name);
+		if (r == EXIT_OK && (!text || json_object_set_new(all, name, json_string(text)) < 0))
+			r = print_error(EXIT_USAGE,
+					"export the variable, or use a file from `netctl export --secrets`",
+					"--keep-env %s: the service has no such variable yet", name);
+	}
+	json_object_set_new(definition, "env", all);
+	return r;
+}
+
+/* ---- the whole request ---- */
+
+/* Sets *is_kept if the instances can keep running. A second call does not read the files of --env-file again. */
+static int derive(struct netctl *c, json_t *args, json_t *old, bool *is_kept)
+{
+	json_t *definition = json_object_get(args, "definition");
+	const char *name = field_text(args, "name");
+	json_auto_t *description = NULL;
+	int r = describe(c, name, definition, &description);
+
+	r = r
+		    ?: complete_environment(definition, json_object_get(args, "base_env"),
+					    json_object_get(description, "env"), old);
+	if (r != EXIT_OK)
+		return r;
+	json_object_del(definition, "env_files");
+	keep_spelling(name, definition, description, old);
+	json_object_set(definition, "data", json_object_get(description, "data"));
+	json_object_set(definition, "volume", json_object_get(description, "volume"));
+	json_object_set(args, "rules", json_object_get(description, "rules"));
+	json_object_set(args, "share", json_object_get(description, "share"));
+	*is_kept = service_keep_derived(definition, old);
+	return EXIT_OK;
+}
+
+/* Compares the request with a service whose unit is stored in an earlier form. */
+static int try_stored_form(struct netctl *c, json_t *args, json_t *row, bool *is_kept)
+{
+	json_t *old = json_object_get(row, "definition");
+	int r = service_unit_read(c, args, row, false);
+
+	if (r == EXIT_OK && service_keep_translation(json_object_get(args, "definition"), old))
+		r = derive(c, args, old, is_kept);
+	if (*is_kept && !c->take && !c->json)
+		fprintf(stderr,
+			"note: %s gets the unit's sandbox, resource limits and current environment from "
+			"`netctl service restart`\n",
+			field_text(args, "name"));
+	return r;
+}
+
+/* A change that restarts the service anyway takes the current form of the translation. */
+int service_request_complete(struct netctl *c, json_t *args, json_t *row)
+{
+	json_t *definition = json_object_get(args, "definition"), *old = json_object_get(row, "definition");
+	const char *unit = field_string(args, "unit");
+	const bool is_older = unit && service_has_unit(old, unit) && service_has_older_form(old);
+	bool is_kept = false;
+	int r = is_older && !field_true(args, "renews") ? try_stored_form(c, args, row, &is_kept) : EXIT_OK;
+
+	if (r != EXIT_OK || is_kept)
+		return r;
+	r = unit ? service_unit_read(c, args, row, true) : EXIT_OK;
+	if (r == EXIT_OK && unit && !is_older)
+		service_keep_translation(definition, old);
+	r = r ?: derive(c, args, old, &is_kept);
+	if (r == EXIT_OK && unit && !field_true(args, "is_revision") &&
+	    !(c->take && is_unchanged(definition, old)))
+		r = service_unit_take(c, args, !old);
+	return r == SERVICE_UNIT_ELSEWHERE ? service_request_complete(c, args, row) : r;
+}

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/* Builds the request of `netctl service add` from its command line. */
+#ifndef SSI_SERVICE_REQUEST_H
+#define SSI_SERVICE_REQUEST_H
+
+#include "userland/tools/netctl.h"
+
+/*
+ * Parses the words after the name, which mix the options of the command with those of ssi-run. Adds the
+ * fields name, instances, stopped, no_wait, resolved and definition (lib/proto/options/service.h) to `args`, and sets c->json
+ * and c->help. Variables of --keep-env get the value null. Returns 0, or an exit status after an error.
+ */
+int service_request_parse(struct netctl *c, json_t *args);
+/*
+ * Completes the request: translates the unit, lets ssi-run check the options, and reads the environment.
+ * `row` is the stored service, or NULL. Returns like service_request_parse().
+ */
+int service_request_complete(struct netctl *c, json_t *args, json_t *row);
+
+#endif

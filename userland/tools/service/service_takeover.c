@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/tools/service/service_takeover.h"
+
+#include <unistd.h>
+
+#include "userland/lib/proto/netdclient.h"
+#include "userland/lib/proto/options/unit.h"
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/print.h"
+#include "userland/tools/service/service_request.h"
+#include "userland/tools/service/service_text.h"
+#include "userland/tools/service/service_unit.h"
+#include "userland/tools/service/service_written.h"
+
+#define POLL_US	  100000
+#define PROBATION 15 /* polls during which a server that does not report its readiness must keep running */
+
+static json_t *unit_of(json_t *request)
+{
+	return json_object_get(json_object_get(request, "definition"), "unit");
+}
+
+/* Returns the first row of the result, or NULL after an error, which is not printed. Steals `args`. */
+static json_t *call_silently(const char *cmd, json_t *args)
+{
+	json_auto_t *answer = NULL, *owned = args;
+
+	netdclient_call(cmd, args, NULL, NULL, &answer);
+	return json_incref(json_array_get(json_object_get(answer, "result"), 0));
+}
+
+/* Returns the service, or NULL if another command has changed it. */
+static json_t *read_own_service(json_t *request)
+{
+	json_auto_t *row =
+		call_silently("services", json_pack("{ss sb sb}", "name", field_text(request, "name"),
+						    "given", 1, "secrets", 1));
+	json_t *definition = json_object_get(row, "definition");
+
+	json_object_del(definition, "instances");
+	return field_int(row, "wanted") && json_equal(definition, json_object_get(request, "definition"))
+		       ? json_incref(row)
+		       : NULL;
+}
+
+/* Returns the last exit of a service that fails just after its start, or NULL. */
+static json_t *await_early_exit(json_t *request)
+{
+	json_int_t restarts = -1;
+
+	for (int i = 0; i < PROBATION && !field_contains(unit_of(request), "options", "--type"); i++) {
+		json_auto_t *row = read_own_service(request);
+
+		if (!row)
+			break;
+		restarts = restarts >= 0 ? restarts : field_int(row, "restarts");
+		if (field_int(row, "restarts") > restarts || field_equals(row, "state", "failing"))
+			return json_incref(json_object_get(
+				       json_array_get(json_object_get(row, "instances"), 0), "last_exit"))
+				       ?: json_object();
+		usleep(POLL_US);
+	}
+	return NULL;
+}
+
+/* ---- a unit that runs nowhere ---- */
+
+bool service_takeover_awaits_start(const struct netctl *c, json_t *request)
+{
+	return !c->take && !field_true(request, "no_wait") && !field_true(request, "stopped");
+}
+
+static bool starts_service(json_t *request, bool watches)
+{
+	json_auto_t *row = call_silently("service-add", json_incref(request));
+	json_auto_t *early_exit = row && watches ? await_early_exit(request) : NULL;
+
+	service_warn_of_kills(row);
+	return row && !early_exit;
+}
+
+/* The rollback keeps the operator's last definition as the one to return to. */
+static void withdraw_attempt(json_t *request, json_t *old)
+{
+	if (old)
+		json_decref(call_silently("service-rollback",
+					  json_pack("{ss sb}", "name", field_text(request, "name"), "no_wait",
+						    true)));
+}
+
+static bool starts_without_sandbox(struct netctl *c, json_t *request, json_t *old)
+{
+	json_auto_t *row = read_own_service(request), *plain = json_deep_copy(request);
+
+	json_array_append_new(json_object_get(json_object_get(plain, "definition"), "options"),
+			      json_string(UNIT_NO_SANDBOX));
+	json_object_set(plain, "is_revision", json_true());
+	if (!row || service_request_complete(c, plain, row) != EXIT_OK)
+		return false;
+	withdraw_attempt(request, old);
+	if (!starts_service(plain, true)) {
+		withdraw_attempt(plain, old);
+		return false;
+	}
+	fprintf(stderr,
+		"warning: %s: the server does not start in the unit's sandbox, so the service "
+		"has " UNIT_NO_SANDBOX "; `journalctl -t %s` shows the failure\n",
+		field_text(unit_of(request), "name"), field_text(request, "name"));
+	json_object_set(request, "definition", json_object_get(plain, "definition"));
+	return true;
+}
+
+static void confirm_data(struct netctl *c, json_t *request)
+{
+	json_auto_t *row = read_own_service(request), *revised = json_deep_copy(request);
+	json_t *definition = json_object_get(revised, "definition");
+	_free_ char *dirs = NULL;
+
+	json_object_update_new(revised, json_pack("{sb sb}", "is_revision", true, "confirms", true));
+	if (!row || service_request_complete(c, revised, row) != EXIT_OK || field_true(revised, "is_assumed"))
+		return;
+	service_unit_print_notes(definition);
+	/* The translation also changes if a volume covers the assumed directory. */
+	if (fields_match(definition, json_object_get(request, "definition"), "data"))
+		return;
+	dirs = table_text(json_object_get(definition, "data"), 0);
+	fprintf(stderr,
+		"note: %s: the running server has its data in %s, so the service restarts with that as "
+		"--data\n",
+		field_text(unit_of(request), "name"), dirs);
+	json_object_set(request, "definition", definition);
+}
+
+bool service_takeover_try(struct netctl *c, json_t *request, json_t *old)
+{
+	const bool gains_sandbox = json_array_size(json_object_get(unit_of(request), "sandbox")) &&
+				   !json_array_size(json_object_get(json_object_get(old, "unit"), "sandbox"));
+	const bool is_assumed = field_true(request, "is_assumed");
+
+	if (!service_takeover_awaits_start(c, request) || json_object_get(request, "takeover") ||
+	    (!gains_sandbox && !is_assumed))
+		return false;
+	netctl_slow(c, "netctl: waiting for service %s ...", field_text(request, "name"));
+	if ((starts_service(request, gains_sandbox) ||
+	     (gains_sandbox && starts_without_sandbox(c, request, old))) &&
+	    is_assumed)
+		confirm_data(c, request);
+	return true;
+}
+
+/* ---- a unit that was running ---- */
+
+static int watch_service(json_t *request)
+{
+	json_auto_t *last = await_early_exit(request);
+	const char *output = field_text(last, "output");
+
+	return !last ? EXIT_OK
+		     : print_error(EXIT_FAILED, "see `journalctl -t NAME` on that node", "service %s %s%s%s",
+				   field_text(request, "name"), field_string(last, "text") ?: "has failed",
+				   *output ? ": " : "",
+				   strrchr(output, '\n') ? strrchr(output, '\n') + 1 : output);
+}
+
+static void undo_takeover(struct netctl *c, json_t *request)
+{
+	json_t *takeover = json_object_get(request, "takeover"), *node;
+	const char *unit = field_text(unit_of(request), "name");
+	json_auto_t *removed = NULL;
+	size_t i;
+
+	netctl_slow(c, "netctl: undoing the takeover of %s ...", unit);
+	netctl_request(c, field_true(takeover, "is_new") ? "service-del" : "service-rollback",
+		       json_pack("{ss}", "name", field_text(request, "name")), NULL, &removed);
+	json_array_foreach(json_object_get(takeover, "nodes"), i, node)
+	{
+		json_auto_t *answer = NULL;
+
+		if (netctl_request(c, "unit-resume", json_pack("{ss sO}", "unit", unit, "node", node), NULL,
+				   &answer) == EXIT_OK)
+			fprintf(stderr, "note: the change was undone, and %s runs on %s again\n", unit,
+				json_string_value(node));
+	}
+	if (json_array_size(json_object_get(unit_of(request), "sandbox")))
+		fprintf(stderr, "note: if the unit's sandbox is the cause, use " UNIT_NO_SANDBOX "\n");
+}
+
+int service_takeover_finish(struct netctl *c, json_t *request, int result)
+{
+	json_auto_t *row = NULL;
+
+	if (!json_object_get(request, "takeover") || field_true(request, "no_wait"))
+		return result;
+	result = result ?: watch_service(request);
+	if (result == EXIT_FAILED && (row = read_own_service(request)))
+		undo_takeover(c, request);
+	return result;
+}
+
+/* ---- a unit that is stored in an earlier form ---- */
+
+/* Returns the arguments of service-restart with the current translation, or NULL after printing an error. */
+static json_t *renewal(struct netctl *c, json_t *row, bool no_wait)
+{
+	json_auto_t *stored = json_copy(json_object_get(row, "definition"));
+	json_auto_t *request = json_pack("{ss ss sO sb sb}", "name", field_text(row, "service"), "unit",
+					 field_text(unit_of(row), "name"), "instances",
+					 json_object_get(stored, "instances"), "renews", true, "no_wait",
+					 no_wait);
+
+	json_object_del(stored, "instances");
+	json_object_set(request, "replaces", stored);
+	json_object_set_new(request, "definition", json_deep_copy(stored));
+	return service_request_complete(c, request, row) == EXIT_OK ? json_incref(request) : NULL;
+}
+
+json_t *service_takeover_renew(struct netctl *c, json_t *row, bool no_wait)
+{
+	const char *name = field_text(row, "service");
+	json_auto_t *request = renewal(c, row, no_wait), *result = NULL, *early_exit = NULL, *own = NULL;
+
+	if (!request) {
+		fprintf(stderr, "warning: %s is restarted without the unit's sandbox\n", name);
+		return NULL;
+	}
+	netctl_slow(c, "netctl: waiting for service %s ...", name);
+	result = call_silently("service-restart", json_incref(request));
+	early_exit = result && !no_wait ? await_early_exit(request) : NULL;
+	if (result && !early_exit)
+		return json_incref(result);
+	own = read_own_service(request);
+	if (own) {
+		withdraw_attempt(request, json_object_get(request, "replaces"));
+		fprintf(stderr,
+			"warning: %s does not start with the unit's sandbox, and is restarted as it was; see "
+			"`journalctl -t %s`, and correct the unit or add the service with " UNIT_NO_SANDBOX
+			"\n",
+			name, name);
+	}
+	return NULL;
+}
+
+/* ---- a service that has been deleted ---- */
+
+void service_takeover_give_back(const struct netctl *c, json_t *row)
+{
+	const char *unit = field_string(unit_of(row), "name"),
+		   *other = unit ? service_unit_other_user(c, unit, field_text(row, "service")) : NULL;
+
+	if (other)
+		fprintf(stderr, "note: %s stays blocked, because service %s also runs it\n", unit, other);
+	if (!unit || other)
+		return;
+	json_decref(call_silently("unit-await-free", json_pack("{ss}", "unit", unit)));
+	if (field_string(row, "data_node"))
+		fprintf(stderr,
+			"note: the data of %s is on %s; start the unit there, and disable it on the other "
+			"nodes\n",
+			unit, field_text(row, "data_node"));
+}

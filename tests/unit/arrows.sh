@@ -33,6 +33,10 @@ build()
 }
 
 arrows || fail "the sources themselves: $(cat "$TMP/said")"
+plant tables/engine tables/records
+arrows && fail "an include from one inner layer to a higher one is not found"
+has "$netd/tables/engine/planted.h:1: includes $netd/tables/records/planted_below.h" <"$TMP/said" || fail "$(cat "$TMP/said")"
+rm $netd/tables/*/planted*
 read -ra rooms < <(sed -n "s/^NETD_LAYERS='\(.*\)'/\1/p" scripts/check-arrows)
 [ ${#rooms[@]} -gt 10 ] || fail "rooms: ${rooms[*]}"
 for ((i = 1; i < ${#rooms[@]}; i += $(by_size 6 1 1))); do

@@ -100,7 +100,7 @@ static json_t *request(void)
 			 run.opts.again, "checked", run.opts.health.what != NULL, "origin", run.origin,
 			 "rules", run.opts.rules, "former_home", run.opts.former_home, "waited", told_waiting,
 			 "service", run.opts.service, "carrier",
-			 field_true(run.opts.settings, SERVICE_CARRIER), "listen",
+			 field_true(run.opts.settings, SERVICE_COURIER), "listen",
 			 field_string(run.opts.settings, "listen"), "shadow",
 			 field_int(run.opts.settings, "shadow") > 0);
 }

@@ -130,9 +130,9 @@ static enum opts_result prepare_start(struct run_opts *o, json_t *definition, co
 	snprintf(o->name, sizeof(o->name), "%s", app);
 	apply_kept(o, kept);
 	o->generation = field_int(definition, "generation");
-	o->service = !field_true(definition, SERVICE_CARRIER);
+	o->service = !field_true(definition, SERVICE_COURIER);
 	if (!o->service)
-		json_object_set_new(o->settings, SERVICE_CARRIER, json_true());
+		json_object_set_new(o->settings, SERVICE_COURIER, json_true());
 	if (json_object_get(definition, "unit"))
 		json_object_set_new(o->settings, SETTING_UNIT, json_true());
 	started = definition;

@@ -15,8 +15,8 @@
 
 #define PROCESS_MIN_BYTES (2ULL << 20)
 /* Programs and CRIU leave this part of the address space unused. */
-#define CARRIERS_START (48ULL << 40)
-#define CARRIERS_END   (80ULL << 40)
+#define STAGINGS_START (48ULL << 40)
+#define STAGINGS_END   (80ULL << 40)
 #define LARGE_CHILD_KB (32 << 10)
 /* A child that writes a snapshot is expected to exit within a minute plus the time for its memory. */
 #define SNAPSHOT_S	  60
@@ -24,7 +24,7 @@
 
 static struct private_memory_tracked_process *processes;
 static void *processes_by_pid;
-static uint64_t next_room = CARRIERS_START;
+static uint64_t next_room = STAGINGS_START;
 
 #define each_tracked(p) for (struct private_memory_tracked_process *p = processes; p; p = p->next)
 
@@ -245,7 +245,7 @@ static uint64_t find_room(pid_t pid, uint64_t size)
 	while (procfs_next_map(&maps, &map) && map.start < at + size)
 		if (map.end > at)
 			at = memory_round_up_to_huge_page(map.end) + MEMORY_HUGE;
-	if (at > CARRIERS_END || size > CARRIERS_END - at)
+	if (at > STAGINGS_END || size > STAGINGS_END - at)
 		return 0;
 	next_room = at + size;
 	return at;
@@ -290,7 +290,7 @@ bool private_memory_refuse_snapshot(const pid_t *pids, enum tracker_stage stage)
 
 void private_memory_end_dump(bool has_failed)
 {
-	next_room = CARRIERS_START;
+	next_room = STAGINGS_START;
 	each_tracked(p) {
 		p->is_left_to_criu = p->has_large_child;
 		p->has_large_child = false;
@@ -326,7 +326,7 @@ static uint64_t add_ranges(struct memory_placement_plan *plan, const struct priv
 void private_memory_add_to_plan(struct memory_placement_plan *plan, pid_t pid)
 {
 	const size_t owner = plan->n - 1;
-	uint64_t used, carrier_size, region_size, room;
+	uint64_t used, staging_size, region_size, room;
 	struct private_memory_tracked_process *p = find_process(pid);
 
 	if (!p || p->is_left_to_criu)
@@ -334,16 +334,16 @@ void private_memory_add_to_plan(struct memory_placement_plan *plan, pid_t pid)
 	private_ranges_rescan_and_register_mappings(p, STAGE_FROZEN);
 	private_ranges_untrack_for_criu_to_dump(p, false);
 	used = add_ranges(plan, &p->ranges);
-	carrier_size = used + MEMORY_HUGE;
-	region_size = memory_round_up_to_huge_page(p->mapped + carrier_size) + MEMORY_HUGE;
-	room = used ? find_room(pid, MEMORY_HUGE + carrier_size + region_size) : 0;
+	staging_size = used + MEMORY_HUGE;
+	region_size = memory_round_up_to_huge_page(p->mapped + staging_size) + MEMORY_HUGE;
+	room = used ? find_room(pid, MEMORY_HUGE + staging_size + region_size) : 0;
 	if (!room) {
 		plan->n = owner + 1;
 		private_ranges_untrack_for_criu_to_dump(p, true);
 		return;
 	}
-	plan->entry[owner].process.carrier = room + MEMORY_HUGE;
-	plan->entry[owner].process.carrier_size = carrier_size;
+	plan->entry[owner].process.staging = room + MEMORY_HUGE;
+	plan->entry[owner].process.staging_size = staging_size;
 	plan->entry[owner].process.region_size = region_size;
 }
 

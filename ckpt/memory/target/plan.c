@@ -120,9 +120,9 @@ static bool range_fits(const struct memory_placement_plan_entry *r,
 	const uint64_t len = r->range.end - r->range.start;
 
 	return process && area->base && !area->segment && r->range.start < r->range.end &&
-	       process->process.carrier_size > MEMORY_HUGE && r->range.offset >= area->first * MEMORY_PAGE &&
+	       process->process.staging_size > MEMORY_HUGE && r->range.offset >= area->first * MEMORY_PAGE &&
 	       lies_within(r->range.offset, len, area->pages * MEMORY_PAGE) &&
-	       lies_within(r->range.slot, len, process->process.carrier_size - MEMORY_HUGE);
+	       lies_within(r->range.slot, len, process->process.staging_size - MEMORY_HUGE);
 }
 
 bool memory_plan_fits_received_areas(const struct memory_placement_plan *plan,
@@ -191,7 +191,7 @@ struct memory_plan_descendants *memory_plan_build_descendant_lists(const struct 
 	struct memory_plan_descendants *heirs = must(calloc(plan->n + 1, sizeof(*heirs)));
 
 	plan_each(p, plan) {
-		if (p->kind != PLAN_PROCESS || !p->process.carrier)
+		if (p->kind != PLAN_PROCESS || !p->process.staging)
 			continue;
 		add_heir(&heirs[plan->n], p);
 		add_to_ancestors(plan, heirs, p);

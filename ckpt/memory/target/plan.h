@@ -5,7 +5,7 @@
  * (preload/memory/memory_hide.c), and the one in the target's CRIU puts them in place (preload/memory/memory_place.c).
  *
  * CRIU's restorer unmaps everything except the region in which CRIU has collected some mappings beforehand.
- * The images of a process therefore get an additional mapping, the carrier, for which CRIU sets aside a part
+ * The images of a process therefore get an additional mapping, the staging area, for which CRIU sets aside a part
  * of that region. The private pages wait there until the restorer has finished.
  */
 #ifndef SSI_CKPT_MEMORY_PLAN_H
@@ -35,13 +35,13 @@ struct memory_placement_plan_entry {
 		struct {
 			/* After memory_plan_resolve_pids_to_indexes(), these are indexes of entries, or -1. */
 			int32_t parent, session;
-			/* The region follows the carrier. These three are 0 if the process has no ranges. */
-			uint64_t carrier, carrier_size, region_size;
+			/* The region follows the staging area. These three are 0 if the process has no ranges. */
+			uint64_t staging, staging_size, region_size;
 		} process;
 		struct {
 			uint64_t start, end;
 			uint64_t offset; /* in the area */
-			uint64_t slot;	 /* offset from the first huge page boundary in the carrier's part */
+			uint64_t slot;	 /* offset from the first huge page boundary in the staging area */
 		} range;
 		struct {
 			uint64_t device, inode; /* as stat() reports them */
@@ -83,7 +83,7 @@ void memory_plan_resolve_pids_to_indexes(struct memory_placement_plan *plan);
 int memory_plan_save(const struct memory_placement_plan *plan, int images);
 int memory_plan_load(struct memory_placement_plan *plan, int images);
 
-/* Returns true if the plan refers only to memory in `areas`, and each range fits into its carrier. */
+/* Returns true if the plan refers only to memory in `areas`, and each range fits into its staging area. */
 struct received_memory_area;
 bool memory_plan_fits_received_areas(const struct memory_placement_plan *plan,
 				     const struct received_memory_area *areas);

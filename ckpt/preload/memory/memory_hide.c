@@ -77,10 +77,10 @@ static void put_empty(FILE *to, uint64_t start, uint64_t size, const char *flags
 }
 
 /* CRIU collects a stack in its region if another mapping ends where the stack begins. */
-static void put_carrier(FILE *to, const struct memory_placement_plan_entry *p)
+static void put_staging(FILE *to, const struct memory_placement_plan_entry *p)
 {
-	put_empty(to, p->process.carrier - MEMORY_PAGE, MEMORY_PAGE, "nr");
-	put_empty(to, p->process.carrier, p->process.carrier_size, "gd nr");
+	put_empty(to, p->process.staging - MEMORY_PAGE, MEMORY_PAGE, "nr");
+	put_empty(to, p->process.staging, p->process.staging_size, "gd nr");
 }
 
 /* The mapping is locked when its pages are in place. CRIU would fill it with zeros. */
@@ -112,7 +112,7 @@ static bool put_smaps(FILE *to, pid_t pid, const struct memory_placement_plan_en
 	_procfs_ struct procfs maps = procfs_open(pid, "maps");
 	_fclose_ FILE *all_flags = open_flags(pid);
 	const struct memory_placement_plan_entry *range = process + 1;
-	bool owes_carrier = process->process.carrier;
+	bool owes_staging = process->process.staging;
 
 	while (all_flags && procfs_next_line(&maps)) {
 		_free_ char *line = must(strdup(maps.line));
@@ -124,15 +124,15 @@ static bool put_smaps(FILE *to, pid_t pid, const struct memory_placement_plan_en
 		if (strcmp(map.path, "[vsyscall]") != 0 &&
 		    (fread(&vm, sizeof(vm), 1, all_flags) != 1 || vm.start != map.start))
 			return false;
-		if (owes_carrier && map.start > process->process.carrier) {
-			put_carrier(to, process);
-			owes_carrier = false;
+		if (owes_staging && map.start > process->process.staging) {
+			put_staging(to, process);
+			owes_staging = false;
 		}
 		fprintf(to, "%s\n", maps.line);
 		put_flags(to, hide_mapping(&range, &map, vm.flags));
 	}
-	if (owes_carrier)
-		put_carrier(to, process);
+	if (owes_staging)
+		put_staging(to, process);
 	return all_flags && maps.file;
 }
 
@@ -159,7 +159,7 @@ static bool hide_pages(pid_t pid, int *fd)
 	hidden.n = 0;
 	if (plan.n || memory_plan_load(&plan, criu_get_image_dir()) == 0) {
 		process = memory_plan_find_process(&plan, nested_pid_inner(hidden.pid));
-		if (!process || (!process->process.carrier && !has_segments()))
+		if (!process || (!process->process.staging && !has_segments()))
 			return false;
 		*fd = make_smaps(hidden.pid, process);
 	}

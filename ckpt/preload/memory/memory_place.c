@@ -3,7 +3,7 @@
  * Preloaded into CRIU during a restore, to receive the memory stream and to give its pages to the restored
  * processes without copying them. See ckpt/memory/target/plan.h.
  *
- * A private area is inherited along the forks that lead to its process. That process moves it into the carrier's
+ * A private area is inherited along the forks that lead to its process. That process moves it into the staging area's
  * part of CRIU's region. When the restorer has finished, remote calls move each range over the empty mapping that
  * CRIU has created, and protect its parts (ckpt/memory/target/layout.h). memory_segments.c handles the shared areas.
  */
@@ -195,7 +195,7 @@ EXPORTED long syscall(long number, ...)
 
 /* ---- surviving the restorer ---- */
 
-static bool fill_carrier(uint64_t part)
+static bool fill_staging(uint64_t part)
 {
 	plan_each_range(r, &plan, self) {
 		const uint64_t len = r->range.end - r->range.start;
@@ -213,20 +213,20 @@ static bool fill_carrier(uint64_t part)
 }
 
 /*
- * The region gets an address that the restored process does not use. For the carrier, CRIU is told its final
- * address, so the restorer does not move it, and the carrier's part of the region stays as it is.
+ * The region gets an address that the restored process does not use. For the staging area, CRIU is told its final
+ * address, so the restorer does not move it, and the staging area's part of the region stays as it is.
  */
 EXPORTED void *mmap64(void *at, size_t size, int protection, int flags, int fd, off64_t offset)
 {
-	if (self && self->process.carrier && !placed[self - plan.entry]) {
-		const uint64_t carrier = self->process.carrier, carrier_size = self->process.carrier_size;
+	if (self && self->process.staging && !placed[self - plan.entry]) {
+		const uint64_t staging = self->process.staging, staging_size = self->process.staging_size;
 
-		if (!at && protection == PROT_NONE && size > carrier_size &&
+		if (!at && protection == PROT_NONE && size > staging_size &&
 		    size <= self->process.region_size)
-			return mmap((void *)(carrier + carrier_size), size, protection,
+			return mmap((void *)(staging + staging_size), size, protection,
 				    flags | MAP_FIXED_NOREPLACE, fd, offset);
-		if (flags & MAP_GROWSDOWN && size == carrier_size)
-			return fill_carrier((uintptr_t)at) ? (void *)carrier : MAP_FAILED;
+		if (flags & MAP_GROWSDOWN && size == staging_size)
+			return fill_staging((uintptr_t)at) ? (void *)staging : MAP_FAILED;
 	}
 	return mmap(at, size, protection, flags, fd, offset);
 }
@@ -272,7 +272,7 @@ static int save_rseq(pid_t pid, struct rseq_copies *all)
 
 static long move_ranges(struct tracee_syscall_context *r, const struct memory_placement_plan_entry *p)
 {
-	const uint64_t part = placed[p - plan.entry], size = p->process.carrier_size;
+	const uint64_t part = placed[p - plan.entry], size = p->process.staging_size;
 	long result = part ? remote_call(r, SYS_madvise, part, size, MADV_DOFORK) : -ENOENT;
 
 	plan_each_range(e, &plan, p) {
@@ -285,7 +285,7 @@ static long move_ranges(struct tracee_syscall_context *r, const struct memory_pl
 	}
 	if (result < 0)
 		return result;
-	return remote_call(r, SYS_munmap, p->process.carrier - MEMORY_PAGE,
+	return remote_call(r, SYS_munmap, p->process.staging - MEMORY_PAGE,
 			   MEMORY_PAGE + size + p->process.region_size);
 }
 
@@ -344,7 +344,7 @@ int memory_remap_received_pages(int images, char error[CKPT_ERROR_MAX])
 		return -ENOENT;
 	}
 	plan_each(e, &plan) {
-		const int err = e->kind == PLAN_PROCESS && e->process.carrier ? place_process(e) : 0;
+		const int err = e->kind == PLAN_PROCESS && e->process.staging ? place_process(e) : 0;
 
 		if (err) {
 			snprintf(error, CKPT_ERROR_MAX, "cannot put the memory of process %d in place: %s",

@@ -60,7 +60,7 @@ static void check_plan(const struct memory_placement_plan *plan, const struct re
 	plan_each(p, plan) {
 		if (p->kind != PLAN_PROCESS)
 			continue;
-		fuzz_check(!p->process.carrier || heirs[p - plan->entry].n);
+		fuzz_check(!p->process.staging || heirs[p - plan->entry].n);
 		plan_each_range(r, plan, p) {
 			const volatile char *first = areas[r->area].base + r->range.offset;
 

@@ -176,7 +176,7 @@ struct Segment {
 			frames += n;
 			r.traffic = failed_at ? traffic : std::min(traffic, limit);
 			r.heard = std::min(n, limit);
-			if (!flood_record_round(&r, failed_at, n, flood_passed(n, r.heard), now))
+			if (!flood_record_trial(&r, failed_at, n, flood_passed(n, r.heard), now))
 				continue;
 			failed_at = failed_at ? 0 : n;
 			changes++;
@@ -202,7 +202,7 @@ TEST(Flood, SingleFailedProbeIsIgnored)
 	flood_record r{};
 
 	for (int i = 0; i < 10; i++)
-		EXPECT_FALSE(flood_record_round(&r, 0, FLOOD_FEW, i % 2, 1000 + i));
+		EXPECT_FALSE(flood_record_trial(&r, 0, FLOOD_FEW, i % 2, 1000 + i));
 }
 
 TEST(Flood, StormControlIsDetectedAndRememberedWhenIdle)

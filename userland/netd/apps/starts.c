@@ -546,12 +546,12 @@ static void on_client_closed(void *arg)
 
 /* ---- app-start ---------------------------------------------------------------------------- */
 
-static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name, bool standby, bool carrier)
+static bool refuse_start(struct netd *n, struct ctl_request *r, const char *name, bool standby, bool courier)
 {
 	const struct app_start_preconditions f = {
 		.standby = standby,
 		.witness = member_node_is_witness(n->member, member_own_node_number(n->member)),
-		.drained = !carrier && member_node_refuses_apps(n->member, member_own_node_number(n->member)),
+		.drained = !courier && member_node_refuses_apps(n->member, member_own_node_number(n->member)),
 		.pending = start_find(n, name),
 	};
 

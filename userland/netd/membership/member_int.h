@@ -165,8 +165,8 @@ void member_event_loop_init_handles(struct member *m);
 void member_on_leader_heartbeat(struct member *m); /* the leader's heartbeat has arrived */
 /* Returns false once the leader, or its majority, is silent. With a long lease, the election comes much later. */
 bool member_hears_leader(const struct member *m);
-/* Leader: returns true while the next round should wait. `more`: further renewals are expected. */
-bool member_should_delay_lease_round(struct member *m, bool more);
+/* Leader: returns true while the next poll should wait. `more`: further renewals are expected. */
+bool member_should_delay_lease_poll(struct member *m, bool more);
 /*
  * Close the connections to `node`. Deferred until later in this loop iteration, because closing completes
  * pending calls.
@@ -218,10 +218,10 @@ bool member_leader_may_grant_lease(const struct member *m); /* leader: an entry 
 bool member_leader_is_caught_up(const struct member *m);    /* leader: earlier terms' entries are applied */
 bool member_leader_is_any_renewal_late(struct member *m);   /* leader: a node is late with its renewal */
 void member_leader_tick(struct member *m);
-void member_track_leader_and_run_lease_round(struct member *m); /* each loop iteration */
+void member_track_leader_and_run_lease_poll(struct member *m); /* each loop iteration */
 void member_leader_on_lease_renew_request(struct member *m, uint32_t from,
 					  const struct lease_renew_request *r);
-void member_leader_on_lease_round_ack(struct member *m, uint32_t from, uint64_t round, uint64_t term);
+void member_leader_on_lease_poll_ack(struct member *m, uint32_t from, uint64_t poll, uint64_t term);
 void member_leader_add_log_persist_waiter(
 	struct member *m, uint32_t node); /* `node` waits for entries that the leader is writing to disk */
 void member_leader_notify_log_persist_waiters(struct member *m); /* each loop iteration */
@@ -242,7 +242,7 @@ bool member_leader_is_node_renewal_late(struct member *m, const struct node_info
 /* member_succession.c */
 void member_prev_term_lease_init(struct member *m);
 void member_prev_term_lease_reset(struct member *m);
-void member_record_lease_round_confirmed(struct member *m); /* call when this node confirms a lease round */
+void member_record_lease_poll_confirmed(struct member *m); /* call when this node confirms a lease poll */
 void member_prev_term_lease_query_voters(struct member *m, const uint32_t *voters,
 					 size_t n); /* call after election */
 /*

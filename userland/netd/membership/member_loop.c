@@ -3,7 +3,7 @@
  * Event loop hooks of the membership subsystem: per-iteration and periodic work.
  *
  * Waking up is most of the cost of an idle netd, so one timer drives Raft, the leases and beat.h. While the
- * cluster is idle, the leader ticks less often, the followers tick when its heartbeat arrives, and one round
+ * cluster is idle, the leader ticks less often, the followers tick when its heartbeat arrives, and one poll
  * confirms the renewals of all nodes. The normal tick resumes long before an election timeout or a lease
  * can expire, so failures are detected as early as in a busy cluster.
  */
@@ -67,7 +67,7 @@ static void on_check(uv_check_t *h)
 
 	drop_links(m);
 	if (m->raft) {
-		member_track_leader_and_run_lease_round(m);
+		member_track_leader_and_run_lease_poll(m);
 		member_own_node_go_live_if_caught_up(m);
 	}
 	kddm_run_done_callbacks(m->kddm);
@@ -204,10 +204,10 @@ static void on_gather_expired(uv_timer_t *t)
 
 	m->loop->gather = GATHER_EXPIRED;
 	if (m->raft)
-		member_track_leader_and_run_lease_round(m);
+		member_track_leader_and_run_lease_poll(m);
 }
 
-bool member_should_delay_lease_round(struct member *m, bool more)
+bool member_should_delay_lease_poll(struct member *m, bool more)
 {
 	struct member_loop *l = m->loop;
 

@@ -393,9 +393,9 @@ static void renew_lease(struct member *m, uint64_t early_ms)
 }
 
 /*
- * Renew early when another node renews, because the leader needs only one confirmation round for renewals
+ * Renew early when another node renews, because the leader needs only one confirmation poll for renewals
  * that arrive together. Skip this while a renewal is pending: a newer one would replace it and wait for the
- * next round, possibly forever.
+ * next poll, possibly forever.
  */
 void member_lease_mark_due_unless_just_renewed(struct member *m)
 {

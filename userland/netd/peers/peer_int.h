@@ -33,8 +33,8 @@ enum peer_type {
 	PEER_TELL_APPLIED,
 	PEER_LEASE_RENEW, /* payload: struct lease_renew_request (lease.h) */
 	PEER_LEASE_GRANT, /* payload: struct lease_grant */
-	PEER_ROUND,	  /* id: round; payload: uint64_t term */
-	PEER_ROUND_ACK,	  /* id: round; payload: uint64_t term of the answering node */
+	PEER_POLL,	  /* id: round; payload: uint64_t term */
+	PEER_POLL_ACK,	  /* id: round; payload: uint64_t term of the answering node */
 	PEER_STORED,	  /* from the leader; id: last index on its disk; payload: uint64_t term */
 	PEER_TYPE_END,
 };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * A new leader inherits only the applications' records, which have the times of their last migrations. It
- * observes for PLAN_SUSTAINED rounds before it acts, so it cannot repeat its predecessor's decision.
+ * observes for PLAN_SUSTAINED cycles before it acts, so it cannot repeat its predecessor's decision.
  */
 #include "balance.h"
 
@@ -27,21 +27,21 @@
 #define BACKOFF_MAX_MS 3600000
 #define NEXT_MIN_MS    500 /* range of a policy's "next_ms" */
 #define NEXT_MAX_MS    3600000
-#define TARGETS_MAX    3 /* dry runs per application and round */
+#define TARGETS_MAX    3 /* dry runs per application and cycle */
 #define ADVICE_KEY     "balance/advice"
 
 enum mode { MODE_OFF, MODE_ADVISE, MODE_ON }; /* the values of the setting `balance` */
 
-enum round_kind {
-	ROUND_ADVISE,  /* publishes the first migration; a dry run could delay the operator's own */
-	ROUND_AUTO,    /* performs the first migration */
-	ROUND_COMMAND, /* `netctl balance` performs all */
-	ROUND_DRY_RUN,
+enum cycle_kind {
+	CYCLE_ADVISE,  /* publishes the first migration; a dry run could delay the operator's own */
+	CYCLE_AUTO,    /* performs the first migration */
+	CYCLE_COMMAND, /* `netctl balance` performs all */
+	CYCLE_DRY_RUN,
 };
 
-struct round {
+struct cycle {
 	struct netd *netd;
-	enum round_kind kind;
+	enum cycle_kind kind;
 	struct peer_call *call; /* of the command, else NULL */
 	char actor[64];
 	bool even;
@@ -59,12 +59,12 @@ static struct {
 	uv_timer_t timer;
 	unsigned int period_ms; /* 0 while the timer is stopped */
 	bool observing, migrating;
-	unsigned int rounds; /* consecutive rounds as the leader */
+	unsigned int cycles; /* consecutive cycles as the leader */
 	struct load_survey before;
 	json_t *backoff; /* {APP: {"ms","until_ms"}} */
 } balancer;
 
-static void round_next(struct round *r);
+static void cycle_next(struct cycle *r);
 static void on_tick(uv_timer_t *t);
 
 static bool leads(struct netd *n)
@@ -100,7 +100,7 @@ json_t *balance_advice(struct netd *n)
 	return json_pack("{ss ss ss}", "app", app, "from", from, "to", to);
 }
 
-/* ---- the end of a round ---- */
+/* ---- the end of a cycle ---- */
 
 static json_t *loads_of(const struct placement_node *node, const char *cpu, const char *memory)
 {
@@ -110,7 +110,7 @@ static json_t *loads_of(const struct placement_node *node, const char *cpu, cons
 			 (int)(placement_node_memory_percent(node, 0) + 0.5));
 }
 
-static json_t *round_result(struct round *r)
+static json_t *cycle_result(struct cycle *r)
 {
 	const struct placement_snapshot *p = &r->survey.plan;
 	json_t *stays = json_array();
@@ -131,16 +131,16 @@ static json_t *round_result(struct round *r)
 							       app->node->name, "reason",
 							       json_string_value(known) ?: why));
 	}
-	return json_pack("{sb sb sO so sO}", "dry_run", r->kind == ROUND_DRY_RUN, "failed", r->failed,
+	return json_pack("{sb sb sO so sO}", "dry_run", r->kind == CYCLE_DRY_RUN, "failed", r->failed,
 			 "moves", r->moves, "stays", stays, "nodes", r->nodes);
 }
 
-/* `error` is NULL, or says why the round was cut short. */
-static void round_end(struct round *r, const char *error)
+/* `error` is NULL, or says why the cycle was cut short. */
+static void cycle_end(struct cycle *r, const char *error)
 {
 	if (r->call) {
 		peer_call_send_reply(r->call, error ? answer_error("see `netctl status`", "%s", error)
-						    : round_result(r));
+						    : cycle_result(r));
 		load_survey_free(&r->survey);
 	} else {
 		load_survey_free(&balancer.before);
@@ -159,7 +159,7 @@ static void round_end(struct round *r, const char *error)
 /* ---- one migration ---- */
 
 /* Doubles the time for which the balancer leaves the application alone. */
-static void back_off(struct round *r, json_t *reason)
+static void back_off(struct cycle *r, json_t *reason)
 {
 	const char *app = r->move.app->name;
 	json_int_t ms = field_int(json_object_get(balancer.backoff, app), "ms");
@@ -172,20 +172,20 @@ static void back_off(struct round *r, json_t *reason)
 }
 
 /* The application stays, unless `other_targets` is set and another node takes it. Steals `reason`. */
-static void move_refused(struct round *r, json_t *reason, bool other_targets)
+static void move_refused(struct cycle *r, json_t *reason, bool other_targets)
 {
 	struct placement_app *app = r->move.app;
 
-	if (r->kind == ROUND_AUTO && !app->refused)
+	if (r->kind == CYCLE_AUTO && !app->refused)
 		back_off(r, reason);
 	json_object_set_new(r->stays, app->name, reason);
 	placement_mark_move_target_refused(&r->move);
 	if (!other_targets || __builtin_popcountll(app->refused) >= TARGETS_MAX)
 		app->held = "it cannot be migrated";
-	round_next(r);
+	cycle_next(r);
 }
 
-static void move_accepted(struct round *r, json_t *freeze)
+static void move_accepted(struct cycle *r, json_t *freeze)
 {
 	struct placement_move *m = &r->move;
 
@@ -196,14 +196,14 @@ static void move_accepted(struct round *r, json_t *freeze)
 	m->app->node->hot = r->call ? m->app->node->hot : 0; /* observe the effect before the next one */
 	placement_account_for_move(m);
 	if (r->call)
-		round_next(r);
+		cycle_next(r);
 	else
-		round_end(r, NULL);
+		cycle_end(r, NULL);
 }
 
 static void on_migrated(void *arg, int status, json_t *answer)
 {
-	struct round *r = arg;
+	struct cycle *r = arg;
 
 	balancer.migrating = false;
 	if (!status && !json_object_get(answer, "error")) {
@@ -218,7 +218,7 @@ static void on_migrated(void *arg, int status, json_t *answer)
 		     false);
 }
 
-static void ask_source(struct round *r, bool dry_run, peer_answer_fn *done)
+static void ask_source(struct cycle *r, bool dry_run, peer_answer_fn *done)
 {
 	json_auto_t *cause =
 		json_sprintf("%s (%s)", r->call ? "netctl balance" : "the balancer", r->move.reason);
@@ -231,7 +231,7 @@ static void ask_source(struct round *r, bool dry_run, peer_answer_fn *done)
 }
 
 /* The snapshot is older than the dry run, so check again what the operator may have changed. */
-static bool may_migrate(struct round *r)
+static bool may_migrate(struct cycle *r)
 {
 	struct netd *n = r->netd;
 	struct app_record v;
@@ -246,7 +246,7 @@ static bool may_migrate(struct round *r)
 static void on_dry_run(void *arg, int status, json_t *answer)
 {
 	json_t *blocker = json_array_get(json_object_get(answer, "refusals"), 0);
-	struct round *r = arg;
+	struct cycle *r = arg;
 	struct placement_move *m = &r->move;
 
 	json_decref(r->estimate);
@@ -261,10 +261,10 @@ static void on_dry_run(void *arg, int status, json_t *answer)
 					  blocker ? field_text(blocker, "reason")
 						  : rpc_reply_describe_failure(status, answer)),
 			     blocker);
-	} else if (r->kind == ROUND_DRY_RUN) {
+	} else if (r->kind == CYCLE_DRY_RUN) {
 		move_accepted(r, NULL);
 	} else if (!may_migrate(r)) {
-		round_end(r, "balancing was interrupted by another migration or a change in the cluster");
+		cycle_end(r, "balancing was interrupted by another migration or a change in the cluster");
 	} else {
 		log_notice("the balancer migrates %s from %s to %s: %s", m->app->name, m->app->node->name,
 			   m->to->name, m->reason);
@@ -273,10 +273,10 @@ static void on_dry_run(void *arg, int status, json_t *answer)
 	}
 }
 
-/* ---- the steps of a round ---- */
+/* ---- the steps of a cycle ---- */
 
 /* A move of the policy may have become invalid because an earlier one was refused. */
-static bool next_move(struct round *r)
+static bool next_move(struct cycle *r)
 {
 	struct placement_snapshot *p = &r->survey.plan;
 
@@ -292,16 +292,16 @@ static bool next_move(struct round *r)
 	return !r->wishes && placement_next_balancing_move(p, &r->move);
 }
 
-static void round_next(struct round *r)
+static void cycle_next(struct cycle *r)
 {
 	bool found = leads(r->netd) && (r->call || !r->failed) && next_move(r);
 
-	if (r->kind == ROUND_ADVISE && leads(r->netd))
+	if (r->kind == CYCLE_ADVISE && leads(r->netd))
 		advise(r->netd, found ? &r->move : NULL);
-	if (found && r->kind != ROUND_ADVISE)
+	if (found && r->kind != CYCLE_ADVISE)
 		ask_source(r, true, on_dry_run);
 	else
-		round_end(r, leads(r->netd) ? NULL : "the leader has changed");
+		cycle_end(r, leads(r->netd) ? NULL : "the leader has changed");
 }
 
 static bool is_draining(json_t *samples)
@@ -317,22 +317,22 @@ static void on_policy(void *arg, json_t *answer, const char *failure)
 {
 	json_int_t next_ms = field_int(answer, "next_ms");
 	char error[POLICY_PROBLEM_SIZE + sizeof(POLICY_PATH)];
-	struct round *r = arg;
+	struct cycle *r = arg;
 
 	r->wishes = json_copy(json_object_get(answer, "moves"));
 	if (!r->call && balancer.period_ms && next_ms >= NEXT_MIN_MS && next_ms <= NEXT_MAX_MS)
 		uv_timer_start(&balancer.timer, on_tick, (uint64_t)next_ms, balancer.period_ms);
-	if (failure && r->kind == ROUND_ADVISE && leads(r->netd))
+	if (failure && r->kind == CYCLE_ADVISE && leads(r->netd))
 		advise(r->netd, NULL);
 	snprintf(error, sizeof(error), POLICY_PATH " %s", failure ?: "");
 	if (failure)
-		round_end(r, error);
+		cycle_end(r, error);
 	else if (is_draining(r->survey.samples))
-		round_end(r, "a drain is in progress");
-	else if (!r->call && ++balancer.rounds < PLAN_SUSTAINED)
-		round_end(r, NULL);
+		cycle_end(r, "a drain is in progress");
+	else if (!r->call && ++balancer.cycles < PLAN_SUSTAINED)
+		cycle_end(r, NULL);
 	else
-		round_next(r);
+		cycle_next(r);
 }
 
 /* Records one end of a split connection. */
@@ -353,8 +353,8 @@ static void add_split(struct placement_snapshot *p, const char *name, const char
 	}
 }
 
-/* Adds what the earlier rounds have shown. The command acts on the present load and retries everything. */
-static void add_history(struct round *r)
+/* Adds what the earlier cycles have shown. The command acts on the present load and retries everything. */
+static void add_history(struct cycle *r)
 {
 	struct placement_snapshot *p = &r->survey.plan;
 	const char *name;
@@ -377,7 +377,7 @@ static void add_history(struct round *r)
 }
 
 /* `--even` usually follows a drain, so it ignores balance_rest_ms. It never gives up the mirror of a volume. */
-static void begin_even(struct round *r)
+static void begin_even(struct cycle *r)
 {
 	struct placement_snapshot *p = &r->survey.plan;
 
@@ -397,13 +397,13 @@ static void begin_even(struct round *r)
 
 static void on_samples(void *arg, json_t *samples)
 {
-	struct round *r = arg;
+	struct cycle *r = arg;
 	struct placement_snapshot *p = &r->survey.plan;
 	json_t *s;
 	size_t i;
 
 	if (!samples) {
-		round_end(r, "netd is shutting down");
+		cycle_end(r, "netd is shutting down");
 		return;
 	}
 	load_survey_build_snapshot(r->netd, &r->survey, samples, NULL);
@@ -426,20 +426,20 @@ static void on_samples(void *arg, json_t *samples)
 
 static void on_streams(void *arg, json_t *list)
 {
-	struct round *r = arg;
+	struct cycle *r = arg;
 
 	r->streams = list;
 	load_survey_request_samples(r->netd, 0, r->call ? SURVEY_RECENT_MS : 2 * balancer.period_ms,
 				    on_samples, r);
 }
 
-static bool round_begin(struct netd *n, enum round_kind kind, struct peer_call *call, json_t *options)
+static bool cycle_begin(struct netd *n, enum cycle_kind kind, struct peer_call *call, json_t *options)
 {
-	struct round *r = malloc(sizeof(*r));
+	struct cycle *r = malloc(sizeof(*r));
 
 	if (!r)
 		return false;
-	*r = (struct round){.netd = n,
+	*r = (struct cycle){.netd = n,
 			    .kind = kind,
 			    .call = call,
 			    .even = field_true(options, "even"),
@@ -449,7 +449,7 @@ static bool round_begin(struct netd *n, enum round_kind kind, struct peer_call *
 			    .stays = json_object()};
 	field_copy(options, "actor", r->actor, sizeof(r->actor));
 	balancer.observing |= !call;
-	if (kind == ROUND_ADVISE) /* listing the connections is too expensive for the default mode */
+	if (kind == CYCLE_ADVISE) /* listing the connections is too expensive for the default mode */
 		on_streams(r, NULL);
 	else
 		relay_list_connections(n, 0, on_streams, r);
@@ -474,7 +474,7 @@ static bool has_work(struct netd *n)
 
 static void forget(void)
 {
-	balancer.rounds = 0;
+	balancer.cycles = 0;
 	load_survey_free(&balancer.before);
 }
 
@@ -486,7 +486,7 @@ static void on_tick(uv_timer_t *t)
 	if (balancer.observing || !n->datapath)
 		return;
 	if (mode != MODE_OFF && leads(n) && has_work(n)) {
-		round_begin(n, mode == MODE_ON ? ROUND_AUTO : ROUND_ADVISE, NULL, NULL);
+		cycle_begin(n, mode == MODE_ON ? CYCLE_AUTO : CYCLE_ADVISE, NULL, NULL);
 		return;
 	}
 	forget();
@@ -527,7 +527,7 @@ static void peer_balance(void *arg, uint32_t from, json_t *request, struct peer_
 
 	if (!leads(arg))
 		peer_call_send_reply(call, answer_error_of(KIND_BUSY, "try again", "the leader has changed"));
-	else if (!round_begin(arg, dry_run ? ROUND_DRY_RUN : ROUND_COMMAND, call, request))
+	else if (!cycle_begin(arg, dry_run ? CYCLE_DRY_RUN : CYCLE_COMMAND, call, request))
 		peer_call_send_reply(call, answer_error(REMEDY_MEMORY, "out of memory"));
 }
 

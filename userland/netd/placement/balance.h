@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The balancer and the `balance` command. Both run on the leader. In a round, the leader samples the nodes,
+ * The balancer and the `balance` command. Both run on the leader. In a cycle, the leader samples the nodes,
  * gets migrations from the policy or the planner, checks each with a dry run, and performs it.
  */
 #ifndef SSI_PLACE_BALANCE_H

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Only a migration moves a --data directory. For a service that is not running, netctl therefore migrates a carrier: an
+ * Only a migration moves a --data directory. For a service that is not running, netctl therefore migrates a courier: an
  * idle application that has the service's name, directories, image file and rules.
  */
 #include <unistd.h>
@@ -24,8 +24,8 @@
 
 #define START_MS     90000
 #define POLL_MS	     500
-#define CARRIER_TIME "36500d"
-#define HOLD_IMAGE   "exec sleep " CARRIER_TIME " 3<$0"
+#define COURIER_TIME "36500d"
+#define HOLD_IMAGE   "exec sleep " COURIER_TIME " 3<$0"
 #define IDLE_MS	     60000
 
 static struct netd *netd;
@@ -39,27 +39,27 @@ static bool has_directories(const struct kddm_object *service)
 }
 
 /* The target may be unable to import the service's image. A migration copies each open file of the file store. */
-static json_t *carrier_command(struct netd *n, const char *name)
+static json_t *courier_command(struct netd *n, const char *name)
 {
 	json_auto_t *kept = service_state_table_get(&n->sets, name);
 	const char *image = field_text(json_object_get(kept, "image"), "file");
 
 	return access(image, F_OK) == 0 ? json_pack("[ssss]", "sh", "-c", HOLD_IMAGE, image)
-					: json_pack("[ss]", "sleep", CARRIER_TIME);
+					: json_pack("[ss]", "sleep", COURIER_TIME);
 }
 
-static char *carrier_definition(struct netd *n, const struct kddm_object *service, const char *name)
+static char *courier_definition(struct netd *n, const struct kddm_object *service, const char *name)
 {
 	const struct service_record v = service_state_get_record_with_saved_rules(n, service, name);
 	json_auto_t *definition = service_parse_definition(service);
-	json_auto_t *carrier = json_pack("{s[] so sb s{so}}", "options", "command", carrier_command(n, name),
-					 SERVICE_CARRIER, true, "kept", "rules", app_rules_json(&v.rules));
+	json_auto_t *courier = json_pack("{s[] so sb s{so}}", "options", "command", courier_command(n, name),
+					 SERVICE_COURIER, true, "kept", "rules", app_rules_json(&v.rules));
 	json_t *dir;
 	size_t i;
 
 	json_array_foreach(json_object_get(definition, "data"), i, dir) json_array_append_new(
-		json_object_get(carrier, "options"), json_sprintf("--data=%s", json_string_value(dir) ?: ""));
-	return json_dumps(carrier, JSON_COMPACT);
+		json_object_get(courier, "options"), json_sprintf("--data=%s", json_string_value(dir) ?: ""));
+	return json_dumps(courier, JSON_COMPACT);
 }
 
 static void on_started(void *call, const struct spawn_result *result)
@@ -75,7 +75,7 @@ static void peer_carry(void *arg, uint32_t from, json_t *request, struct peer_ca
 {
 	const char *name = field_text(request, "name");
 	const struct kddm_object *service = service_find(&netd->sets, name);
-	_free_ char *definition = has_directories(service) ? carrier_definition(netd, service, name) : NULL;
+	_free_ char *definition = has_directories(service) ? courier_definition(netd, service, name) : NULL;
 	const struct spawn_options run = {.argv = (char *[]){"ssi-run", SERVICE_START_OPTION, (char *)name,
 							     NULL},
 					  .input = definition,
@@ -89,9 +89,9 @@ static void peer_carry(void *arg, uint32_t from, json_t *request, struct peer_ca
 							   "cannot start moving the data of %s", name));
 }
 
-static bool is_carrier(struct supervisor *k)
+static bool is_courier(struct supervisor *k)
 {
-	return field_true(json_object_get(supervisor_get_status_json(k), "settings"), SERVICE_CARRIER);
+	return field_true(json_object_get(supervisor_get_status_json(k), "settings"), SERVICE_COURIER);
 }
 
 static void peer_end(void *arg, uint32_t from, json_t *request, struct peer_call *call)
@@ -99,13 +99,13 @@ static void peer_end(void *arg, uint32_t from, json_t *request, struct peer_call
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(netd->apps),
 							    field_text(request, "name"));
 
-	if (is_carrier(k))
+	if (is_courier(k))
 		supervisor_send_request(k, json_pack("{ss}", "op", "stop"), -1, SUPERVISOR_MS,
 					supervisor_ignore_reply, NULL);
 	peer_call_send_reply(call, json_object());
 }
 
-/* The result is empty once the carrier is gone. */
+/* The result is empty once the courier is gone. */
 static void ctl_end(void *arg, struct ctl_request *r, json_t *args)
 {
 	struct app_record app;
@@ -146,14 +146,14 @@ static void ctl_carry(void *arg, struct ctl_request *r, json_t *args)
 
 bool app_may_be_data_move_placeholder(const struct app_record *app)
 {
-	return !strcmp(app->cmd, "sleep " CARRIER_TIME) || strstr(app->cmd, HOLD_IMAGE);
+	return !strcmp(app->cmd, "sleep " COURIER_TIME) || strstr(app->cmd, HOLD_IMAGE);
 }
 
 bool data_move_placeholder_is_done_or_idle(struct netd *n, const char *name, const struct app_record *app)
 {
 	const uint64_t used_ms = app->moved_ms ?: app->since_ms;
 
-	if (!is_carrier(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name)))
+	if (!is_courier(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), name)))
 		return false;
 	services_schedule_reconcile(POLL_MS);
 	return !tables_read_migration_record(&n->sets, name, NULL, NULL) &&

@@ -18,7 +18,7 @@ void services_stop(struct netd *n);
 /* Report that a local application has exited, and that a supervisor has come, gone or become ready. */
 void services_on_app_exited(struct supervisor *k, json_t *event);
 void services_on_supervisor_changed(void);
-/* Only its own node knows for certain whether an application is a carrier. */
+/* Only its own node knows for certain whether an application is a courier. */
 bool app_may_be_data_move_placeholder(const struct app_record *app);
 /* Fails the request and returns true if `node` has the data of a service. */
 bool services_refuse_leave_if_node_has_data(struct netd *n, struct ctl_request *r, uint32_t node);

@@ -153,10 +153,10 @@ int service_commands_register(struct netd *n);
 void service_reply_to_finished_commands(struct netd *n);
 void service_fail_waiting_commands(void);
 
-/* ---- carrier.c ---- */
+/* ---- courier.c ---- */
 
 int data_move_placeholder_commands_register(struct netd *n);
-/* Returns true if the local application is a carrier that has arrived, or that no migration has used for some time. */
+/* Returns true if the local application is a courier that has arrived, or that no migration has used for some time. */
 bool data_move_placeholder_is_done_or_idle(struct netd *n, const char *name, const struct app_record *app);
 
 /* ---- restore.c ---- */

@@ -13,8 +13,8 @@
 #define POLL_US	  20000
 #define END_TRIES 500
 
-/* A command that follows may need the name. If this fails, netd ends the carrier later. */
-static void end_carrier(const char *name)
+/* A command that follows may need the name. If this fails, netd ends the courier later. */
+static void end_courier(const char *name)
 {
 	json_auto_t *args = json_pack("{ss}", "name", name);
 
@@ -28,14 +28,14 @@ static void end_carrier(const char *name)
 	}
 }
 
-static int migrate_carrier(struct netctl *c, json_t *args, netctl_event_fn *event, json_t **answer)
+static int migrate_courier(struct netctl *c, json_t *args, netctl_event_fn *event, json_t **answer)
 {
 	int r;
 
 	json_object_del(args, "max_pause_ms"); /* no client waits during this freeze */
 	json_decref(take_ptr(*answer));
 	r = netctl_call(c, "migrate", json_incref(args), event, answer);
-	end_carrier(field_text(args, "app"));
+	end_courier(field_text(args, "app"));
 	json_object_set_new(json_array_get(json_object_get(*answer, "result"), 0), "data_only", json_true());
 	return r;
 }
@@ -43,18 +43,18 @@ static int migrate_carrier(struct netctl *c, json_t *args, netctl_event_fn *even
 /* Prints no error. Returns 0 with netd's last answer, or -errno. */
 static int migrate(struct netctl *c, json_t *args, netctl_event_fn *event, json_t **answer)
 {
-	json_auto_t *request = args, *carrier = NULL;
+	json_auto_t *request = args, *courier = NULL;
 	const char *name = field_string(args, "app");
 	int r = netctl_call(c, "migrate", json_incref(request), event, answer);
 
 	if (r < 0 || !name || error_kind_of(*answer) != KIND_NO_SUCH_APP)
 		return r;
-	r = netctl_call(c, "service-carry", json_pack("{ss}", "name", name), NULL, &carrier);
-	if (json_array_size(json_object_get(carrier, "result")))
-		return migrate_carrier(c, request, event, answer);
-	if (field_string(carrier, "error") && !netctl_is_unknown_request(carrier)) {
+	r = netctl_call(c, "service-carry", json_pack("{ss}", "name", name), NULL, &courier);
+	if (json_array_size(json_object_get(courier, "result")))
+		return migrate_courier(c, request, event, answer);
+	if (field_string(courier, "error") && !netctl_is_unknown_request(courier)) {
 		json_decref(*answer);
-		*answer = take_ptr(carrier);
+		*answer = take_ptr(courier);
 	}
 	return r;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Moves the --data directories of a service that is not running; see netd/services/carrier.c. */
+/* Moves the --data directories of a service that is not running; see netd/services/courier.c. */
 #ifndef SSI_SERVICE_DATA_H
 #define SSI_SERVICE_DATA_H
 

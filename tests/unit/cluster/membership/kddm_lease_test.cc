@@ -40,9 +40,9 @@ struct Supervisor {
 	{
 		lease_grantor_on_elected(k.get(), 5, now);
 	}
-	bool round(uint64_t now)
+	bool poll(uint64_t now)
 	{
-		return lease_grantor_start_quorum_round(k.get(), voters, 3, LEASE, now);
+		return lease_grantor_start_quorum_poll(k.get(), voters, 3, LEASE, now);
 	}
 };
 
@@ -58,18 +58,18 @@ TEST(Lease, GrantNeedsAMajorityOfOurTermInALaterRound)
 	r = lease_holder_build_renew_request(&h, 10 * MS);
 	ASSERT_TRUE(lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 12 * MS));
 	EXPECT_FALSE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
-	ASSERT_TRUE(supervisor.round(13 * MS));
-	EXPECT_FALSE(lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5));
+	ASSERT_TRUE(supervisor.poll(13 * MS));
+	EXPECT_FALSE(lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->poll, 5));
 	EXPECT_FALSE(
-		lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 6)); /* wrong term */
-	EXPECT_FALSE(lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round - 1, 5));
-	EXPECT_FALSE(lease_grantor_on_voter_ack(supervisor.k.get(), 9, supervisor.k->round,
+		lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->poll, 6)); /* wrong term */
+	EXPECT_FALSE(lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->poll - 1, 5));
+	EXPECT_FALSE(lease_grantor_on_voter_ack(supervisor.k.get(), 9, supervisor.k->poll,
 						5)); /* node 9 is not a voter */
-	/* A renewal that arrives during a confirmation round waits for the next round. */
+	/* A renewal that arrives during a confirmation poll waits for the next poll. */
 	r = lease_holder_build_renew_request(&h, 14 * MS);
 	node_info other = up(3);
 	lease_grantor_on_renew_request(supervisor.k.get(), &other, &r, 15 * MS);
-	ASSERT_TRUE(lease_grantor_on_voter_ack(supervisor.k.get(), 3, supervisor.k->round, 5));
+	ASSERT_TRUE(lease_grantor_on_voter_ack(supervisor.k.get(), 3, supervisor.k->poll, 5));
 	ASSERT_TRUE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_FALSE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &other, LEASE, &g));
 	EXPECT_EQ(g.sent_ns, 10 * MS);
@@ -86,9 +86,9 @@ TEST(Lease, ExtendedLeaseEndsWhenHolderReplacesIt)
 	n.lease_ms = 10000;
 	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 6 * MS);
 	EXPECT_EQ(lease_grantor_node_is_restarting(supervisor.k.get(), &n), 1);
-	supervisor.round(7 * MS);
-	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	supervisor.poll(7 * MS);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->poll, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->poll, 5);
 	ASSERT_TRUE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
 	ASSERT_EQ(g.lease_ms, 10000u);
 	/*
@@ -125,9 +125,9 @@ TEST(Lease, ReorderedRenewalsAreIgnored)
 
 	n.lease_ms = 10000;
 	ASSERT_TRUE(lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 51 * MS));
-	supervisor.round(52 * MS);
-	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	supervisor.poll(52 * MS);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->poll, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->poll, 5);
 	ASSERT_TRUE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
 	ASSERT_EQ(g.lease_ms, 10000u);
 	r = {7, 10 * MS, 0, 0, 0, LEASE_SETTLED};
@@ -147,12 +147,12 @@ TEST(Lease, NoGrantAfterFailureIsDecided)
 	lease_grant g;
 
 	ASSERT_TRUE(lease_grantor_on_renew_request(supervisor.k.get(), &n, &r,
-						   2 * MS)); /* awaits a confirmation round */
+						   2 * MS)); /* awaits a confirmation poll */
 	ASSERT_TRUE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, (LEASE + 100) * MS));
 	lease_grantor_stop_granting_to_node(supervisor.k.get(), &n);
-	supervisor.round((LEASE + 101) * MS);
-	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	supervisor.poll((LEASE + 101) * MS);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->poll, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->poll, 5);
 	EXPECT_FALSE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
 	r = {7, (LEASE + 102) * MS, 0, 0, 0, 0};
 	EXPECT_FALSE(lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, (LEASE + 103) * MS));
@@ -294,11 +294,11 @@ TEST(Lease, RenewalOfDeadNodeStartsNoFurtherRounds)
 
 	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 1 * MS);
 	n.state = NODE_DEAD;
-	ASSERT_TRUE(supervisor.round(2 * MS));
-	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	ASSERT_TRUE(lease_grantor_on_voter_ack(supervisor.k.get(), 3, supervisor.k->round, 5));
+	ASSERT_TRUE(supervisor.poll(2 * MS));
+	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->poll, 5);
+	ASSERT_TRUE(lease_grantor_on_voter_ack(supervisor.k.get(), 3, supervisor.k->poll, 5));
 	EXPECT_FALSE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
-	EXPECT_FALSE(supervisor.round(3 * MS));
+	EXPECT_FALSE(supervisor.poll(3 * MS));
 }
 
 TEST(Lease, PausedLeaderDeclaresNoNodeOverdue)
@@ -325,17 +325,17 @@ TEST(Lease, LongLeaseIsCommittedBeforeItIsGiven)
 
 	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 6 * MS);
 	EXPECT_EQ(lease_grantor_node_entry_lease_ms(supervisor.k.get(), &n, LEASE, 6 * MS), 10000u);
-	supervisor.round(7 * MS);
-	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	supervisor.poll(7 * MS);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->poll, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->poll, 5);
 	ASSERT_TRUE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_EQ(g.lease_ms, LEASE); /* the extension is not committed yet */
 	n.lease_ms = 10000;
 	r.sent_ns = 8 * MS;
 	lease_grantor_on_renew_request(supervisor.k.get(), &n, &r, 9 * MS);
-	supervisor.round(200 * MS);
-	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->round, 5);
-	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->round, 5);
+	supervisor.poll(200 * MS);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 1, supervisor.k->poll, 5);
+	lease_grantor_on_voter_ack(supervisor.k.get(), 2, supervisor.k->poll, 5);
 	ASSERT_TRUE(lease_grantor_take_confirmed_grant(supervisor.k.get(), &n, LEASE, &g));
 	EXPECT_EQ(g.lease_ms, 10000u);
 	EXPECT_FALSE(lease_grantor_is_lease_expired(supervisor.k.get(), &n, LEASE, 10000 * MS));
@@ -419,10 +419,10 @@ int violations(unsigned seed, bool from_receipt)
 			else
 				lease_holder_handle_grant(&h, &m.grant);
 		}
-		/* Only the current leader can complete a confirmation round. */
+		/* Only the current leader can complete a confirmation poll. */
 		lease_grantor *k = supervisor[leader].get();
-		if (lease_grantor_start_quorum_round(k, voters, 1, LEASE, t) &&
-		    lease_grantor_on_voter_ack(k, 1, k->round, term)) {
+		if (lease_grantor_start_quorum_poll(k, voters, 1, LEASE, t) &&
+		    lease_grantor_on_voter_ack(k, 1, k->poll, term)) {
 			Message m = {t + rng() % 300 * MS, 1, leader, {}, {}};
 
 			if (lease_grantor_take_confirmed_grant(k, &n, LEASE, &m.grant) && rng() % 4)

@@ -29,7 +29,7 @@
  *   kept     the fields of netd/tables/records/kept_table.h
  *   generation  that of the service; the hello repeats it
  *   update   true if --try is only to print the live options (run/update.h) as its last line
- *   carrier  true for the application of netd/services/carrier.c, which then has that key in its settings
+ *   courier  true for the application of netd/services/courier.c, which then has that key in its settings
  *
  * ssi-run reads a definition in three modes:
  *
@@ -48,7 +48,7 @@
 
 #define SERVICE_START_OPTION	"--service"
 #define SERVICE_TRY_OPTION	"--try"
-#define SERVICE_CARRIER		"carrier"
+#define SERVICE_COURIER		"carrier"
 #define SERVICE_DESCRIBE_OPTION "--describe"
 #define SERVICE_DESCRIBE_FD	3 /* has the definition, because stdin may be one of the files */
 

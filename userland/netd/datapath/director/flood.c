@@ -2,10 +2,10 @@
 /*
  * Tests whether frames to a VIP's shared MAC reach all nodes.
  *
- * The lowest-numbered node that exposes the VIP coordinates the test. In each round it sends probe frames
+ * The lowest-numbered node that exposes the VIP coordinates the test. In each trial it sends probe frames
  * to the shared MAC and has another node send some too (the echo), to test its own reception. It then asks
  * every node how many frames arrived. Only nodes that reply are counted, so a network partition is not
- * mistaken for a switch that does not flood. flood_rules.h schedules and evaluates the rounds. The result
+ * mistaken for a switch that does not flood. flood_rules.h schedules and evaluates the trials. The result
  * is stored in the `way` entry (front_entries.h), which the test of the gateways (gateway_test.h) also writes.
  */
 #include "flood.h"
@@ -30,11 +30,11 @@
 
 #define TICK_MS	 500
 #define STEP_MS	 10
-#define LARGE_MS 1000 /* the duration of a large round */
+#define LARGE_MS 1000 /* the duration of a large trial */
 #define RATE_MS	 1000 /* in a shorter time, a single packet would count as a high rate */
 #define ASK_MS	 3000
 
-/* The frames that this node sends in one round. */
+/* The frames that this node sends in one trial. */
 struct burst {
 	enum flood_kind kind; /* 0 if no burst is in progress */
 	unsigned int frames, tried, sent;
@@ -55,28 +55,28 @@ struct ear {
 	struct flood_record record;   /* used on the coordinator only */
 };
 
-/* A test round on the coordinator. Only one runs at a time. */
-struct round {
-	enum { ROUND_NONE, ROUND_SENDS, ROUND_ASKS, ROUND_WRITES } state;
+/* A test trial on the coordinator. Only one runs at a time. */
+struct trial {
+	enum { TRIAL_NONE, TRIAL_SENDS, TRIAL_ASKS, TRIAL_WRITES } state;
 	int index;
 	uint64_t since_ms; /* as in struct ear */
 	unsigned int frames, sent, echoed;
-	int waits; /* ROUND_SENDS: bursts still running (own and echo) */
+	int waits; /* TRIAL_SENDS: bursts still running (own and echo) */
 };
 
 struct flood {
 	struct datapath *dp; /* NULL after flood_stop() */
 	struct beat tick;
 	uv_timer_t step;
-	int refs; /* held by the timer and by a round's pending requests */
-	struct round round;
+	int refs; /* held by the timer and by a trial's pending requests */
+	struct trial trial;
 	struct gateway_test *gateways;
-	unsigned int rounds;
+	unsigned int trials;
 	struct ear ear[DATAPATH_VIPS];
 	enum way applied[DATAPATH_VIPS]; /* the results that the interfaces' settings are based on */
 };
 
-static void begin_round(void *arg);
+static void begin_trial(void *arg);
 
 /* Drops a reference. Returns false if flood_stop() has been called. */
 static bool put(struct flood *f)
@@ -147,7 +147,7 @@ static void burst_end(struct flood *f, struct ear *e)
 	if (b.kind == FLOOD_ECHO) {
 		peer_call_send_reply(b.call, json_pack("{si}", "sent", b.sent));
 	} else if (b.kind == FLOOD_COORDINATOR) {
-		f->round.sent = b.sent;
+		f->trial.sent = b.sent;
 		query_counts(f);
 	}
 }
@@ -263,16 +263,16 @@ static unsigned int failed_at(const struct way_entry *way)
 	return way->way == WAY_FRONT ? way->rate ?: FLOOD_FEW : 0;
 }
 
-static void round_end(struct flood *f)
+static void trial_end(struct flood *f)
 {
-	f->round.state = ROUND_NONE;
-	begin_round(f);
+	f->trial.state = TRIAL_NONE;
+	begin_trial(f);
 }
 
 static void on_mode_written(void *arg, const struct kddm_batch_result *res)
 {
 	if (put(arg))
-		round_end(arg);
+		trial_end(arg);
 }
 
 static void write_mode(struct flood *f, const struct vip *v, const struct way_entry *way)
@@ -282,29 +282,29 @@ static void write_mode(struct flood *f, const struct vip *v, const struct way_en
 
 	if (!b || way_entry_put(f->dp, b, v, way) <= 0) {
 		kddm_batch_free(b);
-		round_end(f);
+		trial_end(f);
 		return;
 	}
 	log_notice("%s %s: %s", ipaddr_text(&addr),
 		   way->way == WAY_FRONT ? "switches to director mode" : "uses the shared MAC", way->why);
-	f->round.state = ROUND_WRITES;
+	f->trial.state = TRIAL_WRITES;
 	f->refs++;
 	kddm_batch_submit(b, on_mode_written, f);
 }
 
-/* Returns the mode that the round's results suggest, or WAY_UNKNOWN if no other node took part. */
-static struct way_entry evaluate_round(struct flood *f, json_t *answers, struct flood_record *record)
+/* Returns the mode that the trial's results suggest, or WAY_UNKNOWN if no other node took part. */
+static struct way_entry evaluate_trial(struct flood *f, json_t *answers, struct flood_record *record)
 {
 	const char *self = datapath_node_name(f->dp, datapath_own_node_number(f->dp)), *node;
 	struct way_entry way = {.why = "all nodes receive frames sent to the shared MAC"};
 	json_t *answer;
 
 	record->traffic = 0;
-	record->heard = f->round.frames;
+	record->heard = f->trial.frames;
 	json_object_foreach(answers, node, answer)
 	{
 		bool own = !strcmp(node, self);
-		unsigned int sent = own ? f->round.echoed : f->round.sent;
+		unsigned int sent = own ? f->trial.echoed : f->trial.sent;
 		int kind, heard, rate;
 
 		if (json_unpack(answer, "{si,si,si}", "kind", &kind, "heard", &heard, "traffic", &rate) ||
@@ -317,9 +317,9 @@ static struct way_entry evaluate_round(struct flood *f, json_t *answers, struct 
 			way.way = WAY_SHARED;
 		if (flood_passed(sent, heard) || way.way == WAY_FRONT)
 			continue;
-		way = (struct way_entry){.way = WAY_FRONT, .rate = f->round.frames};
+		way = (struct way_entry){.way = WAY_FRONT, .rate = f->trial.frames};
 		snprintf(way.why, sizeof(way.why), "%.64s received %d of %u frames%s sent to the shared MAC",
-			 node, heard, sent, f->round.frames > FLOOD_FEW ? " a second" : "");
+			 node, heard, sent, f->trial.frames > FLOOD_FEW ? " a second" : "");
 	}
 	return way;
 }
@@ -334,28 +334,28 @@ static void on_counts(void *arg, json_t *answers)
 
 	if (!put(f))
 		return;
-	v = &f->dp->vips[f->round.index];
-	e = &f->ear[f->round.index];
+	v = &f->dp->vips[f->trial.index];
+	e = &f->ear[f->trial.index];
 	now = uv_now(f->dp->netd->loop);
-	if (e->fd < 0 || e->since_ms != f->round.since_ms) {
-		round_end(f);
+	if (e->fd < 0 || e->since_ms != f->trial.since_ms) {
+		trial_end(f);
 		return;
 	}
 	stands = way_entry_get(f->dp, v);
-	found = evaluate_round(f, answers, &e->record);
+	found = evaluate_trial(f, answers, &e->record);
 	/* A NIC that resets for XDP misses frames. A director would detach XDP again, and so on. */
 	if (!found.way || (found.way == WAY_FRONT && vips_xdp_is_turn_taken(f->dp)))
-		e->record = (struct flood_record){.round_ms = now};
+		e->record = (struct flood_record){.trial_ms = now};
 	else if (!stands.way && found.way == WAY_SHARED && !e->decide_ms &&
-		 gateway_test_has_gateways(f->gateways, f->round.index))
+		 gateway_test_has_gateways(f->gateways, f->trial.index))
 		e->decide_ms = now + GATEWAY_FIRST_RESULT_MS;
-	else if (flood_record_round(&e->record, failed_at(&stands), f->round.frames, found.way == WAY_SHARED,
+	else if (flood_record_trial(&e->record, failed_at(&stands), f->trial.frames, found.way == WAY_SHARED,
 				    now) ||
 		 (!stands.way && found.way == WAY_SHARED)) {
 		write_mode(f, v, &found);
 		return;
 	}
-	round_end(f);
+	trial_end(f);
 }
 
 /* Queries all nodes once both bursts have finished. */
@@ -363,11 +363,11 @@ static void query_counts(struct flood *f)
 {
 	json_t *request;
 
-	if (--f->round.waits || !f->dp)
+	if (--f->trial.waits || !f->dp)
 		return;
-	f->round.state = ROUND_ASKS;
+	f->trial.state = TRIAL_ASKS;
 	f->refs++;
-	request = json_pack("{si}", "index", f->round.index);
+	request = json_pack("{si}", "index", f->trial.index);
 	datapath_ask(f->dp, 0, "flood-heard", request, ASK_MS, on_counts, f);
 	json_decref(request);
 }
@@ -378,11 +378,11 @@ static void on_echo_done(void *arg, int status, json_t *answer)
 
 	if (!put(f))
 		return;
-	f->round.echoed = (unsigned int)field_int(answer, "sent");
+	f->trial.echoed = (unsigned int)field_int(answer, "sent");
 	query_counts(f);
 }
 
-/* Starts a round for this VIP. Returns false if none is due. */
+/* Starts a trial for this VIP. Returns false if none is due. */
 static bool try_address(struct flood *f, int index)
 {
 	const struct vip *v = &f->dp->vips[index];
@@ -402,24 +402,24 @@ static bool try_address(struct flood *f, int index)
 	n = frames ? list_participants(f->dp, v, nodes) : 0;
 	if (n < 2)
 		return false;
-	f->round = (struct round){
-		.state = ROUND_SENDS, .index = index, .since_ms = e->since_ms, .frames = frames, .waits = 2};
+	f->trial = (struct trial){
+		.state = TRIAL_SENDS, .index = index, .since_ms = e->since_ms, .frames = frames, .waits = 2};
 	burst_begin(f, e, (struct burst){.kind = FLOOD_COORDINATOR, .frames = frames});
 	f->refs++;
 	request = json_pack("{si,si}", "index", index, "frames", frames);
-	peer_call(f->dp->netd->peers, nodes[1 + f->rounds++ % (n - 1)], "flood-echo", request, ASK_MS,
+	peer_call(f->dp->netd->peers, nodes[1 + f->trials++ % (n - 1)], "flood-echo", request, ASK_MS,
 		  on_echo_done, f);
 	json_decref(request);
 	return true;
 }
 
 /* Goes through the VIPs round-robin, starting after the one tested last. */
-static void begin_round(void *arg)
+static void begin_trial(void *arg)
 {
 	struct flood *f = arg;
 
-	for (int i = 1; i <= DATAPATH_VIPS && f->round.state == ROUND_NONE && f->dp->synced; i++)
-		if (try_address(f, (f->round.index + i) % DATAPATH_VIPS))
+	for (int i = 1; i <= DATAPATH_VIPS && f->trial.state == TRIAL_NONE && f->dp->synced; i++)
+		if (try_address(f, (f->trial.index + i) % DATAPATH_VIPS))
 			return;
 }
 
@@ -489,7 +489,7 @@ void flood_update(struct datapath *dp)
 		probe_update(dp->flood, &dp->flood->ear[i], &dp->vips[i]);
 		gateway_test_update(dp->flood->gateways, i, needs_gateway_test(dp, &dp->vips[i]));
 	}
-	begin_round(dp->flood);
+	begin_trial(dp->flood);
 }
 
 int flood_start(struct datapath *dp)
@@ -508,7 +508,7 @@ int flood_start(struct datapath *dp)
 		f->ear[i].fd = -1;
 	uv_timer_init(dp->netd->loop, &f->step);
 	f->step.data = f;
-	f->tick = (struct beat){.every_ms = TICK_MS, .due = begin_round, .arg = f};
+	f->tick = (struct beat){.every_ms = TICK_MS, .due = begin_trial, .arg = f};
 	beat_start(&f->tick);
 	dp->flood = f;
 	return peer_register_call_handler(dp->netd->peers, "flood-echo", on_echo, dp->netd)

@@ -5,7 +5,7 @@
 
 #define SMALL_MS  3000
 #define LARGE_MS  30000
-#define TO_FRONT  2 /* consecutive rounds; a single one may fail while a netd starts */
+#define TO_FRONT  2 /* consecutive trials; a single one may fail while a netd starts */
 #define TO_SHARED 3
 
 static unsigned int frames_for(unsigned int traffic, unsigned int failed_at)
@@ -25,9 +25,9 @@ unsigned int flood_due(const struct flood_record *r, unsigned int failed_at, uin
 	/* Repeat at once, because clients are losing packets. If nothing arrived, the rate was not the cause. */
 	if (r->against && !failed_at)
 		return r->heard ? r->frames : FLOOD_FEW;
-	if (r->round_ms && now_ms - r->round_ms < SMALL_MS)
+	if (r->trial_ms && now_ms - r->trial_ms < SMALL_MS)
 		return 0;
-	/* Small rounds show when flooding resumes, and a large one follows the first that passes. */
+	/* Small trials show when flooding resumes, and a large one follows the first that passes. */
 	if (failed_at == FLOOD_FEW && !r->against && (r->frames <= FLOOD_FEW || large_due))
 		return FLOOD_FEW;
 	if (failed_at)
@@ -40,14 +40,14 @@ bool flood_passed(unsigned int sent, unsigned int heard)
 	return (uint64_t)heard * 5 >= (uint64_t)sent * 4;
 }
 
-bool flood_record_round(struct flood_record *r, unsigned int failed_at, unsigned int frames, bool passed,
+bool flood_record_trial(struct flood_record *r, unsigned int failed_at, unsigned int frames, bool passed,
 			uint64_t now_ms)
 {
 	r->frames = frames;
-	r->round_ms = now_ms;
+	r->trial_ms = now_ms;
 	if (frames > FLOOD_FEW) {
 		r->large_ms = now_ms;
-		/* A round can pass although it exceeds the switch's limit, which the clients' rate never does. */
+		/* A trial can pass although it exceeds the switch's limit, which the clients' rate never does. */
 		r->proven = passed ? MIN(frames, r->heard) : 0;
 	}
 	r->against = passed == (failed_at != 0) ? r->against + 1 : 0;

@@ -162,7 +162,7 @@ static int fill_link(struct datapath *dp, struct kddm_batch *b, const struct vip
 	if (!v->exposed && datapath_state_busy(dp->state))
 		return 0;
 	memcpy(link.mac, v->link.mac, sizeof(link.mac));
-	return link_entry_put(dp, b, v, v->exposed && v->link.carrier ? &link : NULL);
+	return link_entry_put(dp, b, v, v->exposed && v->link.running ? &link : NULL);
 }
 
 /* A node of release 0.5 does not know that it replaces the nominee, which therefore assigns the VIP to it. */

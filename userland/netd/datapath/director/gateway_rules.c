@@ -12,7 +12,7 @@ unsigned int gateway_probes_due(const struct gateway_record *r)
 	       (r->arrived & PROBE_ECHO ? 0 : PROBE_ECHO_CONTROL);
 }
 
-bool gateway_record_round(struct gateway_record *r, unsigned int arrived)
+bool gateway_record_trial(struct gateway_record *r, unsigned int arrived)
 {
 	bool lacked_controls = r->arrived & (PROBE_ROUTED | PROBE_ECHO);
 

@@ -12,13 +12,13 @@
 
 /* Initially all zero. Sets of probes consist of the values of enum gateway_probe_kind. */
 struct gateway_record {
-	unsigned int arrived;  /* the probes that came back in the last round */
-	unsigned int failures; /* failed rounds since the last pass */
+	unsigned int arrived;  /* the probes that came back in the last trial */
+	unsigned int failures; /* failed trials since the last pass */
 };
 
-/* Returns the probes of the next round. */
+/* Returns the probes of the next trial. */
 unsigned int gateway_probes_due(const struct gateway_record *r);
-/* Records a round. Returns true if the gateway is in doubt, so that the next round must follow at once. */
-bool gateway_record_round(struct gateway_record *r, unsigned int arrived);
+/* Records a trial. Returns true if the gateway is in doubt, so that the next trial must follow at once. */
+bool gateway_record_trial(struct gateway_record *r, unsigned int arrived);
 
 #endif

@@ -20,11 +20,11 @@
 #include "userland/netd/system/vip/gateway_probe.h"
 #include "userland/netd/system/net/gateways.h"
 
-#define ROUND_MS     200
-#define PAUSE_MS     3000 /* between the rounds while no gateway is in doubt */
+#define TRIAL_MS     200
+#define PAUSE_MS     3000 /* between the trials while no gateway is in doubt */
 #define PER_NODE_MS  1000 /* a longer pause limits the probes of a large cluster */
 #define PER_ROUTE_MS 10	  /* a large routing table is read less often */
-/* Failed rounds until a VIP without a result gets a director. */
+/* Failed trials until a VIP without a result gets a director. */
 #define FAILURES_FIRST 4
 /* The same later. This outlasts the test between the nodes, whose result is not final. */
 #define FAILURES_LATER 25
@@ -35,9 +35,9 @@ struct series {
 	int fd; /* SERIES_LISTENS: the packet socket */
 	int ifindex;
 	uint64_t since_ms;	   /* vip_record.since_ms, which identifies this instance of the VIP */
-	uint64_t next_ms, list_ms; /* times of the next round and of the next reading of the routes */
-	unsigned int rounds;	   /* since the pause */
-	bool unresolved;	   /* the MAC of a gateway was unknown in this round */
+	uint64_t next_ms, list_ms; /* times of the next trial and of the next reading of the routes */
+	unsigned int trials;	   /* since the pause */
+	bool unresolved;	   /* the MAC of a gateway was unknown in this trial */
 	struct gateway_prober prober;
 	struct gateways gateways;
 	struct gateway_record records[GATEWAYS_MAX];
@@ -77,7 +77,7 @@ static void request_director(struct datapath *dp, const struct vip *v, const str
 	write_way(dp, v, &way);
 }
 
-/* ---- one round ---- */
+/* ---- one trial ---- */
 
 static void list_gateways(struct datapath *dp, struct series *s, const struct vip *v)
 {
@@ -112,9 +112,9 @@ static bool is_cluster_mac(const struct datapath *dp, const struct vip *v, const
 	return !memcmp(v->value.mac, mac, 6);
 }
 
-static void send_round(struct datapath *dp, struct series *s, const struct vip *v)
+static void send_trial(struct datapath *dp, struct series *s, const struct vip *v)
 {
-	s->rounds++;
+	s->trials++;
 	s->unresolved = false;
 	for (size_t i = 0; i < s->gateways.n; i++) {
 		const struct ipaddr *gateway = &s->gateways.addr[i];
@@ -142,12 +142,12 @@ static void send_round(struct datapath *dp, struct series *s, const struct vip *
 	}
 }
 
-/* Returns true if another round must follow at once. */
-static bool evaluate_round(struct datapath *dp, struct series *s, const struct vip *v)
+/* Returns true if another trial must follow at once. */
+static bool evaluate_trial(struct datapath *dp, struct series *s, const struct vip *v)
 {
 	unsigned int limit = way_entry_get(dp, v).way ? FAILURES_LATER : FAILURES_FIRST;
 	unsigned int arrived[UINT8_MAX + 1] = {};
-	bool again = s->unresolved && s->rounds == 1;
+	bool again = s->unresolved && s->trials == 1;
 	uint8_t data[VIPS_FRAME_MAX];
 	ssize_t n;
 
@@ -158,7 +158,7 @@ static bool evaluate_round(struct datapath *dp, struct series *s, const struct v
 		arrived[number] |= kind;
 	}
 	for (size_t i = 0; i < s->gateways.n; i++) {
-		if (!gateway_record_round(&s->records[i], arrived[i]))
+		if (!gateway_record_trial(&s->records[i], arrived[i]))
 			continue;
 		if (s->records[i].failures >= limit) {
 			request_director(dp, v, &s->gateways.addr[i]);
@@ -169,7 +169,7 @@ static bool evaluate_round(struct datapath *dp, struct series *s, const struct v
 	return again;
 }
 
-/* ---- a series of rounds ---- */
+/* ---- a series of trials ---- */
 
 static void on_socket_closed(uv_fs_t *request)
 {
@@ -177,7 +177,7 @@ static void on_socket_closed(uv_fs_t *request)
 	free(request);
 }
 
-/* The socket exists only during the rounds. A worker closes it, because that waits for an RCU grace period. */
+/* The socket exists only during the trials. A worker closes it, because that waits for an RCU grace period. */
 static void pause_series(struct datapath *dp, struct series *s)
 {
 	const struct kddm_object *obj;
@@ -195,7 +195,7 @@ static void pause_series(struct datapath *dp, struct series *s)
 	if (pause < PAUSE_MS)
 		pause = PAUSE_MS;
 	s->state = SERIES_PAUSES;
-	/* The clock counts from each node's boot, which spreads the nodes' rounds over the pause. */
+	/* The clock counts from each node's boot, which spreads the nodes' trials over the pause. */
 	s->next_ms = (uv_now(dp->netd->loop) / pause + 1) * pause;
 }
 
@@ -205,7 +205,7 @@ static bool can_test(const struct datapath *dp, const struct vip *v)
 	return dp->bpf && v->exposed && dp->lease_ns > uv_hrtime();
 }
 
-static void begin_rounds(struct datapath *dp, struct series *s, const struct vip *v)
+static void begin_trials(struct datapath *dp, struct series *s, const struct vip *v)
 {
 	list_gateways(dp, s, v);
 	s->prober = (struct gateway_prober){.vip = vip_ip_address(v), .own = v->own, .nonce = arc4random()};
@@ -216,9 +216,9 @@ static void begin_rounds(struct datapath *dp, struct series *s, const struct vip
 		return;
 	}
 	s->state = SERIES_LISTENS;
-	s->rounds = 0;
-	s->next_ms = uv_now(dp->netd->loop) + ROUND_MS / 2;
-	send_round(dp, s, v);
+	s->trials = 0;
+	s->next_ms = uv_now(dp->netd->loop) + TRIAL_MS / 2;
+	send_trial(dp, s, v);
 }
 
 static void advance(struct datapath *dp, struct series *s, const struct vip *v)
@@ -227,9 +227,9 @@ static void advance(struct datapath *dp, struct series *s, const struct vip *v)
 		return;
 	if (s->state == SERIES_PAUSES) {
 		if (can_test(dp, v))
-			begin_rounds(dp, s, v);
-	} else if (can_test(dp, v) && evaluate_round(dp, s, v)) {
-		send_round(dp, s, v);
+			begin_trials(dp, s, v);
+	} else if (can_test(dp, v) && evaluate_trial(dp, s, v)) {
+		send_trial(dp, s, v);
 	} else {
 		pause_series(dp, s);
 	}
@@ -277,7 +277,7 @@ struct gateway_test *gateway_test_new(struct datapath *dp)
 	if (!t)
 		return NULL;
 	t->dp = dp;
-	t->tick = (struct beat){.every_ms = ROUND_MS, .due = on_tick, .arg = t};
+	t->tick = (struct beat){.every_ms = TRIAL_MS, .due = on_tick, .arg = t};
 	beat_start(&t->tick);
 	return t;
 }

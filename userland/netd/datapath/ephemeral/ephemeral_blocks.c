@@ -80,8 +80,8 @@ void ephemeral_lease_more_blocks(struct ephemeral_ports *s, unsigned int more)
 	if (!b)
 		return;
 	skip_reserved(s, taken);
-	for (unsigned int round = 0; round < stride; round++)
-		for (unsigned int i = round; i < places && n < more; i += stride)
+	for (unsigned int offset = 0; offset < stride; offset++)
+		for (unsigned int i = offset; i < places && n < more; i += stride)
 			n += lease_run(s, b, (begin + (start + i) % places) * len, len, more - n, taken);
 	s->exhausted = !n;
 	submit(s, b, n);

@@ -188,7 +188,7 @@ static void on_request(void *arg, uint32_t from, json_t *request, struct peer_ca
 	    json_unpack(request, "{si,sI,ss,sb,s?s}", "index", &t->index, "since", &since, "mac", &mac,
 			"resolve", &resolve, "control", &control_text) ||
 	    !mac_parse(mac, t->mac) || (*control_text && !ipaddr_parse(control_text, &control)) ||
-	    !(v = vips_find_by_index(dp, t->index)) || !v->exposed || !v->link.carrier ||
+	    !(v = vips_find_by_index(dp, t->index)) || !v->exposed || !v->link.running ||
 	    v->value.since_ms != (uint64_t)since) {
 		free(t);
 		refuse(call, false);

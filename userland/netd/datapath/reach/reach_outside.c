@@ -11,7 +11,7 @@
 #include "userland/netd/system/net/gateways.h"
 #include "userland/netd/system/vip/vips_frame.h"
 
-#define ROUNDS 3 /* without a reply, before the hosts count as silent */
+#define TRIALS 3 /* without a reply, before the hosts count as silent */
 
 struct search {
 	struct reach_outside *outside;
@@ -100,8 +100,8 @@ enum serve_outside reach_outside_ask(struct reach_outside *o, struct datapath *d
 		vips_frame_send(o->fd, &frame, v->link.index, dip_bpf_get_tables(dp->bpf)->conf->mark);
 	}
 	if (found == OUTSIDE_SILENT)
-		return o->unanswered > ROUNDS ? found : OUTSIDE_UNKNOWN;
-	return found == OUTSIDE_ANSWERS && o->gateways && o->without_gateway <= ROUNDS ? OUTSIDE_UNKNOWN
+		return o->unanswered > TRIALS ? found : OUTSIDE_UNKNOWN;
+	return found == OUTSIDE_ANSWERS && o->gateways && o->without_gateway <= TRIALS ? OUTSIDE_UNKNOWN
 										       : found;
 }
 

@@ -18,7 +18,7 @@ struct reach_outside {
 	int fd;		    /* -1 while no host is being asked */
 	size_t n, gateways; /* the gateways come first */
 	struct ipaddr hosts[OUTSIDE_HOSTS];
-	unsigned int unanswered, without_gateway; /* consecutive rounds */
+	unsigned int unanswered, without_gateway; /* consecutive trials */
 };
 
 /* Evaluates the replies to the previous call, and sends the next requests. */

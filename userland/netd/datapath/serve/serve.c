@@ -203,7 +203,7 @@ void serve_update(struct serve *s, const struct vip *v, enum serve_takeover take
 		datapath_schedule_vip_check(dp); /* the node is a default responder only while it serves */
 	}
 	/* A link that is slow to come up for a new VIP has not failed, so the node may become the first director. */
-	own->had_link |= v->exposed && v->link.carrier;
+	own->had_link |= v->exposed && v->link.running;
 	if (!own->had_link && v->link_lost && own->entry.state.role == SERVE_ALL)
 		return;
 	self.role = own->entry.state.role;

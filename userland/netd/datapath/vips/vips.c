@@ -431,7 +431,7 @@ static enum exposure expose_hooks(struct datapath *dp, struct vip *v)
 	if (v->exposed && (v->link.index != link.index || strcmp(v->link.name, link.name)))
 		withdraw(dp, v);
 	fresh = !v->exposed;
-	set_link_lost(dp, v, !link.carrier);
+	set_link_lost(dp, v, !link.running);
 	v->link = link;
 	v->own = own;
 	v->far = far;

@@ -333,7 +333,7 @@ static bool link_recovered(struct datapath *dp, uint64_t since_ms)
 		struct rtnl_link link;
 
 		if (dp->vips[i].exposed &&
-		    (rtnl_link_get(dp->rtnl, dp->vips[i].link.index, NULL, &link) || !link.carrier))
+		    (rtnl_link_get(dp->rtnl, dp->vips[i].link.index, NULL, &link) || !link.running))
 			return false;
 	}
 	return lease_ms >= since_ms + DOWN_MS + LEASE_MS;

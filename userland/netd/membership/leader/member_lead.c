@@ -167,11 +167,11 @@ static void give_grant(struct member *m, const struct node_info *info)
 		peers_send(m->peers, info->number, PEER_LEASE_GRANT, 0, &g, sizeof(g));
 }
 
-void member_leader_on_lease_round_ack(struct member *m, uint32_t from, uint64_t round, uint64_t term)
+void member_leader_on_lease_poll_ack(struct member *m, uint32_t from, uint64_t poll, uint64_t term)
 {
 	const struct kddm_object *obj;
 
-	if (!member_is_leader(m) || !lease_grantor_on_voter_ack(&m->lead->grantor, from, round, term))
+	if (!member_is_leader(m) || !lease_grantor_on_voter_ack(&m->lead->grantor, from, poll, term))
 		return;
 	kddm_for_each(m->nodes, obj) give_grant(m, obj->value);
 }
@@ -185,32 +185,32 @@ bool member_leader_may_grant_lease(const struct member *m)
 	return kddm_raft_applied(m->raft) > m->lead->elected_index;
 }
 
-static void run_round(struct member *m)
+static void run_poll(struct member *m)
 {
 	uint32_t voters[LEASE_VOTERS_MAX];
 	size_t n = list_voters(m, voters);
-	uint64_t term = m->lead->grantor.term, round;
+	uint64_t term = m->lead->grantor.term, poll;
 
 	if (!member_leader_may_grant_lease(m) ||
-	    !lease_grantor_start_quorum_round(&m->lead->grantor, voters, n, member_lease_duration_ms(m),
-					      grantor_now_ns()))
+	    !lease_grantor_start_quorum_poll(&m->lead->grantor, voters, n, member_lease_duration_ms(m),
+					     grantor_now_ns()))
 		return;
-	round = m->lead->grantor.round;
+	poll = m->lead->grantor.poll;
 	for (size_t i = 0; i < n; i++)
 		if (voters[i] != m->self && voters[i] != UINT32_MAX)
-			peers_send(m->peers, voters[i], PEER_ROUND, round, &term, sizeof(term));
-	member_record_lease_round_confirmed(m);
-	member_leader_on_lease_round_ack(m, m->self, round, kddm_raft_term(m->raft));
+			peers_send(m->peers, voters[i], PEER_POLL, poll, &term, sizeof(term));
+	member_record_lease_poll_confirmed(m);
+	member_leader_on_lease_poll_ack(m, m->self, poll, kddm_raft_term(m->raft));
 }
 
-/* Returns true if a round could start now, but would not cover all nodes. */
+/* Returns true if a poll could start now, but would not cover all nodes. */
 static bool expects_renewals(struct member *m)
 {
 	const struct lease_grantor *k = &m->lead->grantor;
 	const struct kddm_object *obj;
 	size_t up = 0;
 
-	if (!k->waiting || k->round_begun_ns)
+	if (!k->waiting || k->poll_begun_ns)
 		return false;
 	kddm_for_each(m->nodes, obj) up += ((const struct node_info *)obj->value)->state == NODE_UP;
 	return k->waiting < up;
@@ -451,14 +451,14 @@ void member_leader_notify_log_persist_waiters(struct member *m)
 
 /* ---- loop hooks ---- */
 
-void member_track_leader_and_run_lease_round(struct member *m)
+void member_track_leader_and_run_lease_poll(struct member *m)
 {
 	note_leadership(m);
 	note_leader(m);
 	if (!member_is_leader(m))
 		return;
-	if (!member_should_delay_lease_round(m, expects_renewals(m)))
-		run_round(m);
+	if (!member_should_delay_lease_poll(m, expects_renewals(m)))
+		run_poll(m);
 	kddm_raft_notify_commits(m->raft);
 }
 

@@ -3,12 +3,12 @@
  * Determines when the previous leader's lease has certainly expired. Counting from the election is safe,
  * but then a dead leader's ports stay unavailable for an election plus a full lease time.
  *
- * Every grant follows a round that a majority confirmed, and is counted from before that round (lease.h).
- * Any current majority contains a voter that confirmed that round, and that voter never confirms an earlier
- * term again. The new leader therefore asks the voters when they last confirmed a round, and counts from
+ * Every grant follows a poll that a majority confirmed, and is counted from before that poll (lease.h).
+ * Any current majority contains a voter that confirmed that poll, and that voter never confirms an earlier
+ * term again. The new leader therefore asks the voters when they last confirmed a poll, and counts from
  * the latest time that a majority reports.
  *
- * Majorities of configurations that differ by two changes need not overlap. However, any round in such a
+ * Majorities of configurations that differ by two changes need not overlap. However, any poll in such a
  * configuration began before this node last heard from an earlier leader, so that time is included too.
  */
 #include <sys/param.h>
@@ -20,7 +20,7 @@
 #define MS     1000000ull
 
 /*
- * When this node last confirmed a round. Confirmations before netd started are unknown, so the start time
+ * When this node last confirmed a poll. Confirmations before netd started are unknown, so the start time
  * is assumed.
  */
 struct confirmed {
@@ -43,7 +43,7 @@ static uint64_t confirmed_before(const struct confirmed *c, uint64_t term)
 	return c->term < term ? c->latest_ns : c->earlier_ns;
 }
 
-void member_record_lease_round_confirmed(struct member *m)
+void member_record_lease_poll_confirmed(struct member *m)
 {
 	struct confirmed *c = &m->succession->confirmed;
 	uint64_t term = kddm_raft_term(m->raft);

@@ -214,12 +214,12 @@ static const char *peer_address(void *arg, uint32_t node)
 	return info && info->state != NODE_LEFT ? info->address : NULL;
 }
 
-static void answer_round(struct member *m, uint32_t from, uint64_t round)
+static void answer_poll(struct member *m, uint32_t from, uint64_t poll)
 {
 	uint64_t term = kddm_raft_term(m->raft);
 
-	member_record_lease_round_confirmed(m);
-	peers_send(m->peers, from, PEER_ROUND_ACK, round, &term, sizeof(term));
+	member_record_lease_poll_confirmed(m);
+	peers_send(m->peers, from, PEER_POLL_ACK, poll, &term, sizeof(term));
 }
 
 static void handle_leader_stored(struct member *m, uint32_t from, uint64_t term, uint64_t index)
@@ -255,11 +255,11 @@ static void on_message(void *arg, uint32_t from, uint8_t type, uint64_t id, cons
 		member_lease_mark_due_unless_just_renewed(m);
 	} else if (type == PEER_LEASE_GRANT && len == sizeof(struct lease_grant)) {
 		member_on_lease_granted(m, data);
-	} else if (type == PEER_ROUND && word) {
-		answer_round(m, from, id);
+	} else if (type == PEER_POLL && word) {
+		answer_poll(m, from, id);
 		member_lease_mark_due_unless_just_renewed(m);
-	} else if (type == PEER_ROUND_ACK && word) {
-		member_leader_on_lease_round_ack(m, from, id, *word);
+	} else if (type == PEER_POLL_ACK && word) {
+		member_leader_on_lease_poll_ack(m, from, id, *word);
 	}
 }
 

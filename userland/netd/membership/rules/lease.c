@@ -57,10 +57,10 @@ bool lease_holder_has_valid_lease(const struct lease_holder *h, uint64_t now_ns)
 
 void lease_grantor_on_elected(struct lease_grantor *k, uint64_t term, uint64_t now_ns)
 {
-	uint64_t round = k->round;
+	uint64_t poll = k->poll;
 
 	memset(k, 0, sizeof(*k));
-	k->round = round;
+	k->poll = poll;
 	k->leading = true;
 	k->term = term;
 	k->tick_ns = now_ns;
@@ -69,7 +69,7 @@ void lease_grantor_on_elected(struct lease_grantor *k, uint64_t term, uint64_t n
 void lease_grantor_on_resigned(struct lease_grantor *k)
 {
 	k->leading = false;
-	k->round_begun_ns = 0;
+	k->poll_begun_ns = 0;
 }
 
 /* The leader cannot receive renewals while it is stalled, so do not count that time against any node. */
@@ -131,26 +131,26 @@ bool lease_grantor_on_renew_request(struct lease_grantor *k, const struct node_i
 	return true;
 }
 
-bool lease_grantor_start_quorum_round(struct lease_grantor *k, const uint32_t *voters, size_t n,
-				      uint32_t lease_ms, uint64_t now_ns)
+bool lease_grantor_start_quorum_poll(struct lease_grantor *k, const uint32_t *voters, size_t n,
+				     uint32_t lease_ms, uint64_t now_ns)
 {
 	if (!k->leading || !n || n > LEASE_VOTERS_MAX || !k->waiting)
 		return false;
-	if (k->round_begun_ns && now_ns - k->round_begun_ns < lease_ms * MS / RENEWALS_PER_LEASE)
+	if (k->poll_begun_ns && now_ns - k->poll_begun_ns < lease_ms * MS / RENEWALS_PER_LEASE)
 		return false;
-	k->round++;
-	k->round_begun_ns = now_ns;
+	k->poll++;
+	k->poll_begun_ns = now_ns;
 	k->n_voters = n;
 	memcpy(k->voter, voters, n * sizeof(voters[0]));
 	memset(k->acked, 0, sizeof(k->acked));
 	return true;
 }
 
-bool lease_grantor_on_voter_ack(struct lease_grantor *k, uint32_t voter, uint64_t round, uint64_t term)
+bool lease_grantor_on_voter_ack(struct lease_grantor *k, uint32_t voter, uint64_t poll, uint64_t term)
 {
 	size_t acks = 0;
 
-	if (!k->leading || !k->round_begun_ns || round != k->round || term != k->term)
+	if (!k->leading || !k->poll_begun_ns || poll != k->poll || term != k->term)
 		return false;
 	for (size_t i = 0; i < k->n_voters; i++) {
 		if (k->voter[i] == voter)
@@ -159,8 +159,8 @@ bool lease_grantor_on_voter_ack(struct lease_grantor *k, uint32_t voter, uint64_
 	}
 	if (acks * 2 <= k->n_voters)
 		return false;
-	k->quorum_ns = k->round_begun_ns;
-	k->round_begun_ns = 0;
+	k->quorum_ns = k->poll_begun_ns;
+	k->poll_begun_ns = 0;
 	return true;
 }
 

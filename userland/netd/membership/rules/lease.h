@@ -8,7 +8,7 @@
  * renewal.
  *
  * Grantor (the leader): a renewal is granted only after a majority of the voters has confirmed the leader's
- * term in a round that began after the renewal arrived. This proves that there was no other leader when it
+ * term in a poll that began after the renewal arrived. This proves that there was no other leader when it
  * arrived. A node is overdue when the time since its last renewal arrived (or since the election, or since
  * the node came up) exceeds the longest lease it can hold. A renewal arrives after it was sent, so the
  * lease expires on the holder first. For the previous leader's lease, see lease_grantor_backdate_lease_start(). Time
@@ -96,8 +96,8 @@ struct lease_grantor {
 	bool leading;
 	uint64_t term;
 	uint64_t tick_ns;
-	uint64_t round, round_begun_ns; /* round_begun_ns is 0 if no round is in progress */
-	uint64_t quorum_ns;		/* start time of the last completed round */
+	uint64_t poll, poll_begun_ns; /* poll_begun_ns is 0 if no poll is in progress */
+	uint64_t quorum_ns;	      /* start time of the last completed poll */
 	uint32_t voter[LEASE_VOTERS_MAX];
 	bool acked[LEASE_VOTERS_MAX];
 	size_t n_voters;
@@ -118,14 +118,14 @@ bool lease_grantor_on_renew_request(struct lease_grantor *k, const struct node_i
 				    const struct lease_renew_request *r, uint64_t now_ns);
 
 /*
- * Start a confirmation round if a renewal is pending and no round is in progress, or the current round has
- * timed out. On true, the caller sends `k->round` to the other voters and passes its own vote to
+ * Start a confirmation poll if a renewal is pending and no poll is in progress, or the current poll has
+ * timed out. On true, the caller sends `k->poll` to the other voters and passes its own vote to
  * lease_grantor_on_voter_ack().
  */
-bool lease_grantor_start_quorum_round(struct lease_grantor *k, const uint32_t *voters, size_t n,
-				      uint32_t lease_ms, uint64_t now_ns);
-/* Returns true when a majority has confirmed the round. The caller then collects the grants. */
-bool lease_grantor_on_voter_ack(struct lease_grantor *k, uint32_t voter, uint64_t round, uint64_t term);
+bool lease_grantor_start_quorum_poll(struct lease_grantor *k, const uint32_t *voters, size_t n,
+				     uint32_t lease_ms, uint64_t now_ns);
+/* Returns true when a majority has confirmed the poll. The caller then collects the grants. */
+bool lease_grantor_on_voter_ack(struct lease_grantor *k, uint32_t voter, uint64_t poll, uint64_t term);
 /*
  * Call after lease_grantor_on_voter_ack() returned true. If the node has a confirmed renewal, consumes it, fills
  * `out` and returns true.

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * A round handles the affected applications one at a time. Each is migrated if its rules allow automatic
+ * A cycle handles the affected applications one at a time. Each is migrated if its rules allow automatic
  * migrations. Otherwise, or if no node takes it, it is terminated, provided that it is a service that can start
- * on a node that serves its VIPs, or that a standby waits on one. Nothing flaps: a round starts only after other
+ * on a node that serves its VIPs, or that a standby waits on one. Nothing flaps: a cycle starts only after other
  * nodes have been better off for a while, they are the only targets, and no application returns after a repair.
  */
 #include "evacuate.h"
@@ -28,15 +28,15 @@
 
 #define CHECK_MS     500
 #define HOLD_DOWN_MS 3000  /* a link that renegotiates is back by then */
-#define REPEAT_MS    30000 /* the longest wait between rounds */
+#define REPEAT_MS    30000 /* the longest wait between cycles */
 #define TARGETS	     4	   /* further refusals are unlikely to depend on the target */
 #define ASK_MS	     2000
 
 static struct {
 	struct beat check;
-	uint64_t due_ms; /* uv_now() of the next round; 0 while no VIP is cut off */
+	uint64_t due_ms; /* uv_now() of the next cycle; 0 while no VIP is cut off */
 	unsigned int wait_ms;
-	json_t *handled; /* {APP: true} during a round, otherwise NULL */
+	json_t *handled; /* {APP: true} during a cycle, otherwise NULL */
 	char app[APP_NAME_MAX];
 	uint32_t tried[TARGETS];
 	size_t n_tried;
@@ -228,7 +228,7 @@ static void try_target(struct netd *n)
 		fail_over(n);
 }
 
-/* ---- rounds ---- */
+/* ---- cycles ---- */
 
 static void next_app(struct netd *n)
 {

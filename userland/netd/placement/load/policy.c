@@ -25,7 +25,7 @@ struct run {
 
 static void on_published(void *arg, const struct member_error *error)
 {
-	/* The next round repeats a write that failed. */
+	/* The next cycle repeats a write that failed. */
 }
 
 bool placement_set_cluster_conf_key(struct netd *n, const char *key, const char *value)

@@ -144,7 +144,7 @@ void placement_account_for_move(const struct placement_move *move)
 	app->held = "it was just migrated";
 }
 
-/* In a cluster of more than 64 nodes, a refusal also excludes a few others for this round. */
+/* In a cluster of more than 64 nodes, a refusal also excludes a few others for this cycle. */
 static uint64_t bit_of(const struct placement_node *node)
 {
 	return 1ULL << node->number % 64;

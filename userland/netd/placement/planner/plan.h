@@ -12,7 +12,7 @@
 
 #include "userland/lib/proto/options/app_rules.h"
 
-#define PLAN_SUSTAINED 3  /* consecutive overloaded rounds after which the planner acts */
+#define PLAN_SUSTAINED 3  /* consecutive overloaded cycles after which the planner acts */
 #define PLAN_MARGIN    10 /* percentage points by which a target must stay below the limits */
 
 enum plan_sample {
@@ -29,7 +29,7 @@ struct placement_node {
 	unsigned int cpus, apps, reserved_cpus;
 	uint64_t memory_total, reserved_memory;
 	double cpu, memory; /* demand, including that of the applications */
-	unsigned int hot;   /* consecutive rounds above a limit */
+	unsigned int hot;   /* consecutive cycles above a limit */
 	bool settled;	    /* placement_next_balancing_move() found no further migration that relieves it */
 };
 
@@ -74,8 +74,8 @@ double placement_node_memory_percent(const struct placement_node *node, double e
 bool placement_node_is_overloaded(const struct placement_snapshot *p, const struct placement_node *node);
 
 /*
- * Counts the overloaded rounds, and smooths CPU demand so that it rises at once and falls slowly. `before`
- * is the previous round, and is empty for the first.
+ * Counts the overloaded cycles, and smooths CPU demand so that it rises at once and falls slowly. `before`
+ * is the previous cycle, and is empty for the first.
  */
 void placement_smooth_load_and_count_overload(struct placement_snapshot *p,
 					      const struct placement_snapshot *before);

@@ -18,7 +18,7 @@
 struct app {
 	char name[APP_NAME_MAX];
 	struct app_record record;
-	bool is_carrier; /* stands in for a stopped service whose data migrates */
+	bool is_courier; /* stands in for a stopped service whose data migrates */
 };
 
 static struct event event_of(struct netd *n, const struct kddm_object *obj, struct app *app)
@@ -27,10 +27,10 @@ static struct event event_of(struct netd *n, const struct kddm_object *obj, stru
 
 	tables_key_to_app_name(obj, app->name);
 	tables_copy_value_zero_padded(obj, &app->record, sizeof(*v));
-	app->is_carrier = !(v->flags & APP_SERVICE) && app_may_be_data_move_placeholder(v) &&
+	app->is_courier = !(v->flags & APP_SERVICE) && app_may_be_data_move_placeholder(v) &&
 			  service_find(&n->sets, app->name);
 	return (struct event){.group = v->flags & APP_SERVICE ? EVENTS_RARE : EVENTS_FAILED_RUN,
-			      .type = v->flags & APP_SERVICE || app->is_carrier ? "service"
+			      .type = v->flags & APP_SERVICE || app->is_courier ? "service"
 				      : v->rules.job				? "job"
 										: "app",
 			      .object = app->name,
@@ -101,7 +101,7 @@ void describe_app_change(const struct table_change *c)
 	const struct event e = event_of(c->netd, c->obj ?: c->old, &app);
 
 	/* The record of the instance or of the shadow says more. */
-	if (app.record.flags & APP_SERVICE || app.is_carrier || field_true(c->note, "takeover"))
+	if (app.record.flags & APP_SERVICE || app.is_courier || field_true(c->note, "takeover"))
 		return;
 	if (!c->old)
 		add_start(c, e, &app);
@@ -128,10 +128,10 @@ static void add_migration(const struct table_change *c, const char *name, const 
 	e.actor = SENTENCE("%.*s", (int)sizeof(m->order.actor), m->order.actor);
 	e.cause = *m->order.cause ? SENTENCE("%.*s", (int)sizeof(m->order.cause), m->order.cause)
 				  : "unknown, because a node has failed or runs release 0.4";
-	e.value = app.is_carrier ? 0 : (uint64_t)(downtime_ms * 1000);
+	e.value = app.is_courier ? 0 : (uint64_t)(downtime_ms * 1000);
 	e.detail = failure   ? SENTENCE("from %s to %s: %s", from, to, failure)
 		   : e.value ? SENTENCE("from %s to %s, downtime %.0f ms", from, to, downtime_ms)
-			     : SENTENCE("from %s to %s%s", from, to, app.is_carrier ? ", only the data" : "");
+			     : SENTENCE("from %s to %s%s", from, to, app.is_courier ? ", only the data" : "");
 	/* The failure of a node removes the order from the record, so the first event is the better one. */
 	if ((e.value && *m->order.cause) || !history_find(e.id))
 		history_add(c->batch, &e);
@@ -290,7 +290,7 @@ void describe_app_losses(const struct table_change *c, uint32_t node, bool suspe
 			continue;
 		tables_read_migration_record(&c->netd->sets, app.name, &m, NULL);
 		if (obj->owner != node || m.step == MOVE_IMAGE_COMPLETE || app.record.flags & APP_SERVICE ||
-		    app.is_carrier)
+		    app.is_courier)
 			continue;
 		e.event = "suspended";
 		e.cause = cause;
@@ -323,7 +323,7 @@ void describe_suspension_change(const struct table_change *c)
 	e.detail = "nothing was lost";
 	if (!c->obj)
 		e = loss_of(e, &app, cause);
-	if (!app.is_carrier && (c->obj || !(app.record.flags & APP_SERVICE)))
+	if (!app.is_courier && (c->obj || !(app.record.flags & APP_SERVICE)))
 		history_add(c->batch, &e);
 }
 
@@ -345,7 +345,7 @@ void on_suspension_removed(void *netd, const struct kddm_object *old)
 		SENTENCE("node %s was declared dead, and another program took the name, a port or the data",
 			 e.node));
 	tables_read_app_record(&n->sets, app.name, &successor, NULL);
-	if (!(app.record.flags & APP_SERVICE) && !app.is_carrier && !(successor.flags & APP_STANDBY) &&
+	if (!(app.record.flags & APP_SERVICE) && !app.is_courier && !(successor.flags & APP_STANDBY) &&
 	    !shadow_is_taking_over(&n->sets, app.name))
 		history_record(&e);
 }

@@ -89,7 +89,7 @@ int rtnl_link_parse(const struct nlmsghdr *nlh, void *link)
 	l->index = ifi->ifi_index;
 	l->ethernet = ifi->ifi_type == ARPHRD_ETHER;
 	l->up = ifi->ifi_flags & IFF_UP;
-	l->carrier = ifi->ifi_flags & IFF_RUNNING;
+	l->running = ifi->ifi_flags & IFF_RUNNING;
 	l->loopback = ifi->ifi_flags & IFF_LOOPBACK;
 	l->promisc = ifi->ifi_flags & IFF_PROMISC;
 	mnl_attr_for_each(a, nlh, sizeof(*ifi))

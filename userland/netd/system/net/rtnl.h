@@ -24,7 +24,7 @@ struct rtnl_link {
 	char name[IFNAMSIZ];
 	uint8_t mac[6];
 	bool ethernet, up, loopback, bridge, promisc;
-	bool carrier; /* the link is up and has a carrier */
+	bool running; /* the link is up and has a carrier */
 	char kind[16];
 	bool shares; /* macvlan or ipvlan: receives only its own and multicast frames */
 	int parent;  /* lower device of a macvlan or ipvlan; 0 if none is in this namespace */

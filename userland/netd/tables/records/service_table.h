@@ -82,7 +82,7 @@ struct service_instance_record {
 	uint32_t restarts;   /* unrequested ones, since the service was last stopped */
 	uint16_t index;
 	uint8_t state;	 /* enum instance_state */
-	uint8_t ordered; /* `waits` is about --after, a shutdown or a carrier */
+	uint8_t ordered; /* `waits` is about --after, a shutdown or a courier */
 	uint8_t level;	 /* feature level of the node that last started the instance; 0 before LEVEL_0_5 */
 	uint8_t pad[3];
 	char app[APP_NAME_MAX]; /* "" until an instance of a shared service is first assigned */

@@ -45,6 +45,9 @@ void secure_conn_close_after_flush(struct secure_conn *c)
 {
 	stream = (struct secure_stream_callbacks){0};
 }
+void secure_conn_set_rate_limiter(struct secure_conn *c, struct pace *pace)
+{
+}
 void secure_connect_cancel(struct secure_conn *c)
 {
 }

@@ -285,7 +285,7 @@ static const struct port_claims_callbacks claims_events = {
 
 static void on_supervisor_hello(struct netd *n, struct supervisor *k)
 {
-	if (!restart_hello(n, k) && !shadow_host_on_hello(k))
+	if (!restore_hello(n, k) && !shadow_host_on_hello(k))
 		moves_on_supervisor_hello(n, k);
 	shadow_primary_wake();
 	services_on_supervisor_changed();
@@ -529,7 +529,7 @@ static int start_parts(struct netd *n)
 		{"services", services_start},
 		{"checkpoints", checkpoint_start},
 		{"freeze", freeze_thaw_commands_register},
-		{"restarts", restart_start},
+		{"restores", restore_start},
 		{"membership commands", membership_commands_register},
 		{"setting commands", cluster_setting_commands_register},
 		{"overview commands", cluster_status_commands_register},

@@ -248,7 +248,7 @@ TEST(AppsName, RestoreWaitsForSupervisor)
 {
 	app_name_claim_state f = {};
 
-	f.restarts = true;
+	f.restores = true;
 	EXPECT_EQ(NAME_STAYS, app_name_decide_keep_start_or_release(NAME_NO_HELLO, &f));
 	EXPECT_EQ(NAME_STAYS, app_name_decide_keep_start_or_release(NAME_GRANTED, &f));
 	EXPECT_EQ(NAME_ENDS, app_name_decide_keep_start_or_release(NAME_SUPERVISOR_GONE, &f))

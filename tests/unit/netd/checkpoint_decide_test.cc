@@ -68,27 +68,27 @@ TEST(CheckpointDecide, EndStateIsFinal)
 {
 	for (int to = CHECKPOINT_INSPECTS; to <= CHECKPOINT_ENDED; to++)
 		EXPECT_FALSE(checkpoint_transition_is_valid(CHECKPOINT_ENDED, (enum checkpoint_state)to));
-	for (int to = RESTART_READS; to <= RESTART_ENDED; to++)
-		EXPECT_FALSE(restore_transition_is_valid(RESTART_ENDED, (enum restart_state)to));
+	for (int to = RESTORE_READS; to <= RESTORE_ENDED; to++)
+		EXPECT_FALSE(restore_transition_is_valid(RESTORE_ENDED, (enum restore_state)to));
 }
 
 TEST(RestartDecide, AdvancesOrEnds)
 {
-	for (int from = RESTART_READS; from < RESTART_ENDED; from++)
-		for (int to = RESTART_READS; to <= RESTART_ENDED; to++)
-			EXPECT_EQ(restore_transition_is_valid((enum restart_state)from,
-							      (enum restart_state)to),
-				  to == from + 1 || to == RESTART_ENDED)
+	for (int from = RESTORE_READS; from < RESTORE_ENDED; from++)
+		for (int to = RESTORE_READS; to <= RESTORE_ENDED; to++)
+			EXPECT_EQ(restore_transition_is_valid((enum restore_state)from,
+							      (enum restore_state)to),
+				  to == from + 1 || to == RESTORE_ENDED)
 				<< from << " to " << to;
 }
 
 TEST(RestartDecide, StatesThatOwnTheName)
 {
-	EXPECT_FALSE(restore_state_owns_app_name(RESTART_READS) ||
-		     restore_state_owns_app_name(RESTART_CHECKS));
-	EXPECT_TRUE(restore_state_owns_app_name(RESTART_STARTS) &&
-		    restore_state_owns_app_name(RESTART_LOADS));
-	EXPECT_FALSE(restore_state_owns_app_name(RESTART_ENDED));
+	EXPECT_FALSE(restore_state_owns_app_name(RESTORE_READS) ||
+		     restore_state_owns_app_name(RESTORE_CHECKS));
+	EXPECT_TRUE(restore_state_owns_app_name(RESTORE_STARTS) &&
+		    restore_state_owns_app_name(RESTORE_LOADS));
+	EXPECT_FALSE(restore_state_owns_app_name(RESTORE_ENDED));
 }
 
 } // namespace

@@ -89,7 +89,7 @@ static void cmd_fd(void *arg, struct ctl_request *r, json_t *args)
 
 static void cmd_detach(void *arg, struct ctl_request *r, json_t *args)
 {
-	int fd = ctl_take_over_client_socket(r);
+	int fd = ctl_detach_client_socket(r);
 
 	ASSERT_LE(0, fd);
 	EXPECT_EQ(3, write(fd, "raw", 3));

@@ -247,10 +247,10 @@ struct Timeline {
 	serve_state state{};
 	int outages = 0;
 
-	serve_role pass(unsigned seconds, serve_state found = {}, serve_takeover takeover = TAKEOVER_OPEN)
+	serve_role pass(unsigned seconds, serve_state found = {}, serve_hooks hooks = HOOKS_OPEN)
 	{
 		in.found = found;
-		in.takeover = takeover;
+		in.hooks = hooks;
 		for (unsigned i = 0; i < seconds; i++, in.now_ms += 1000, in.passes++) {
 			serve_role was = state.role;
 
@@ -304,13 +304,13 @@ TEST(ServeSettle, FailedHooksAreRetriedLessAndLessOften)
 	Timeline t;
 
 	for (unsigned wait : {30, 60, 120, 240, 240}) {
-		EXPECT_EQ(t.pass(1, {}, TAKEOVER_FAILS), SERVE_BACKEND);
+		EXPECT_EQ(t.pass(1, {}, HOOKS_FAIL), SERVE_BACKEND);
 		EXPECT_EQ(t.pass(wait - 1), SERVE_BACKEND);
 		EXPECT_EQ(t.state.fault, FAULT_HOOKS);
 		EXPECT_EQ(t.pass(1), SERVE_UNPROVEN);
 	}
-	EXPECT_EQ(t.pass(100, {}, TAKEOVER_FAILS), SERVE_BACKEND);
-	EXPECT_EQ(t.pass(1, {}, TAKEOVER_DONE), SERVE_ALL);
+	EXPECT_EQ(t.pass(100, {}, HOOKS_FAIL), SERVE_BACKEND);
+	EXPECT_EQ(t.pass(1, {}, HOOKS_DONE), SERVE_ALL);
 }
 
 TEST(ServeSettle, ARestartChangesNothing)
@@ -322,7 +322,7 @@ TEST(ServeSettle, ARestartChangesNothing)
 	EXPECT_EQ(t.pass(1, cut_off), SERVE_NOTHING);
 	EXPECT_EQ(t.pass(9), SERVE_NOTHING);
 	EXPECT_EQ(t.outages, 1);
-	hooks.pass(1, {}, TAKEOVER_FAILS);
+	hooks.pass(1, {}, HOOKS_FAIL);
 	hooks.memory = serve_resume(hooks.state, hooks.in.now_ms);
 	EXPECT_EQ(hooks.pass(20), SERVE_BACKEND);
 }

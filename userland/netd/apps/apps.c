@@ -97,7 +97,7 @@ static enum name_does decide_name_action(struct netd *n, const char *name, enum 
 {
 	struct app_name_claim_state f = {
 		.moves = kddm_find_object(n->sets.moves, name, strlen(name)),
-		.restarts = app_operation_is_in_progress(n, name, UNDERWAY_RESTART),
+		.restores = app_operation_is_in_progress(n, name, UNDERWAY_RESTORE),
 	};
 
 	pending_starts_fill_app_name_claim_state(n, name, &f);

@@ -97,11 +97,11 @@ enum name_does app_name_decide_keep_start_or_release(enum name_event event,
 {
 	switch (event) {
 	case NAME_GRANTED:
-		if (f->restarts)
+		if (f->restores)
 			return NAME_STAYS;
 		return !f->wanted ? NAME_ENDS : f->waits ? NAME_STARTS : NAME_STAYS;
 	case NAME_NO_HELLO:
-		if (f->restarts)
+		if (f->restores)
 			return NAME_STAYS;
 		/* fall through */
 	case NAME_SUPERVISOR_GONE:

@@ -97,7 +97,7 @@ enum name_event {
 
 struct app_name_claim_state {
 	bool moves;    /* a migration record exists */
-	bool restarts; /* a restore from a checkpoint is waiting for its supervisor */
+	bool restores; /* a restore from a checkpoint is waiting for its supervisor */
 	bool wanted;   /* a local start requests the name */
 	bool waits;    /* that start is waiting for the name */
 	bool has;      /* that start owns the name */

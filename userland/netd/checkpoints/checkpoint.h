@@ -25,7 +25,7 @@ bool checkpoint_busy(struct netd *n, const char *app);
 /* True if the application is running on this node, which makes connections kept for its restore obsolete. */
 bool checkpoint_kept_obsolete(struct netd *n, const char *app);
 
-/* restart.c */
+/* restore.c */
 /* The subsystem `services` sets these. `desc` is the checkpoint's description of the application. */
 extern struct restore_service_hooks {
 	/* Returns an error, or makes `desc` that of an instance. */
@@ -34,11 +34,11 @@ extern struct restore_service_hooks {
 	int (*adopt)(struct netd *n, struct json_t *desc, struct kddm_batch *b);
 } restore_service_hooks;
 
-int restart_start(struct netd *n);
+int restore_start(struct netd *n);
 /*
  * Handle the hello of a supervisor that waits for images. Returns false if the supervisor does not belong
  * to a restore.
  */
-bool restart_hello(struct netd *n, struct supervisor *k);
+bool restore_hello(struct netd *n, struct supervisor *k);
 
 #endif

@@ -45,12 +45,12 @@ enum checkpoint_state checkpoint_state_after_failure(enum checkpoint_state s, en
 
 /* ---- restore ---- */
 
-bool restore_transition_is_valid(enum restart_state from, enum restart_state to)
+bool restore_transition_is_valid(enum restore_state from, enum restore_state to)
 {
-	return to == from + 1 || (to == RESTART_ENDED && from != RESTART_ENDED);
+	return to == from + 1 || (to == RESTORE_ENDED && from != RESTORE_ENDED);
 }
 
-bool restore_state_owns_app_name(enum restart_state s)
+bool restore_state_owns_app_name(enum restore_state s)
 {
-	return s == RESTART_STARTS || s == RESTART_LOADS;
+	return s == RESTORE_STARTS || s == RESTORE_LOADS;
 }

@@ -39,16 +39,16 @@ enum checkpoint_state checkpoint_state_after_failure(enum checkpoint_state s, en
 
 /* ---- restore ---- */
 
-enum restart_state {
-	RESTART_READS,	/* reading the directory; the application is not known yet */
-	RESTART_CHECKS, /* checking requirements and taking over kept connections */
-	RESTART_STARTS, /* name claimed; waiting for the supervisor's hello */
-	RESTART_LOADS,	/* the supervisor loads, restores and resumes the application */
-	RESTART_ENDED,
+enum restore_state {
+	RESTORE_READS,	/* reading the directory; the application is not known yet */
+	RESTORE_CHECKS, /* checking requirements and taking over kept connections */
+	RESTORE_STARTS, /* name claimed; waiting for the supervisor's hello */
+	RESTORE_LOADS,	/* the supervisor loads, restores and resumes the application */
+	RESTORE_ENDED,
 };
 
-bool restore_transition_is_valid(enum restart_state from, enum restart_state to);
+bool restore_transition_is_valid(enum restore_state from, enum restore_state to);
 /* True if the restore owns the application name and must release it on failure. */
-bool restore_state_owns_app_name(enum restart_state s);
+bool restore_state_owns_app_name(enum restore_state s);
 
 #endif

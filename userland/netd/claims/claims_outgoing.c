@@ -238,7 +238,7 @@ static int add_other_exceptions(struct calls *s, struct kddm_batch *b, char *why
  * earlier. That requires flow exceptions for the other application's connections, which its node adds in
  * claims_add_source_port_flow_exceptions().
  */
-static int check_takeover(const struct calls *s, const struct kddm_object *obj, char *why, size_t size)
+static int check_port_transfer(const struct calls *s, const struct kddm_object *obj, char *why, size_t size)
 {
 	const struct datapath *dp = s->c->netd->datapath;
 	const struct port_claim_key *k = obj->key;
@@ -279,7 +279,7 @@ int claims_add_source_port_holds_to_batch(struct port_claims_subsystem *c, struc
 		const struct port_claim_key *k = &s.key[i];
 		const struct kddm_object *obj = kddm_find_object(c->netd->sets.ports, k, sizeof(*k));
 
-		err = obj ? check_takeover(&s, obj, why, size) : 0;
+		err = obj ? check_port_transfer(&s, obj, why, size) : 0;
 		if (!err)
 			err = kddm_put_and_take_ownership(b, c->netd->sets.ports, k, sizeof(*k), &v,
 							  sizeof(v), obj ? obj->version : KDDM_ABSENT, self);

@@ -101,7 +101,7 @@ enum ctl_code { CTL_FAILED = 1, CTL_USAGE = 2, CTL_NO_QUORUM = 3, CTL_NO_NETD = 
 
 /*
  * Command handler. `args` is a borrowed object. The handler must complete the request, now or later, with
- * exactly one of ctl_reply_ok(), ctl_fail(), ctl_reply_table_write_error() and ctl_take_over_client_socket().
+ * exactly one of ctl_reply_ok(), ctl_fail(), ctl_reply_table_write_error() and ctl_detach_client_socket().
  */
 typedef void ctl_fn(void *arg, struct ctl_request *r, json_t *args);
 
@@ -158,7 +158,7 @@ void ctl_attach_fd_to_reply(struct ctl_request *r, int fd);
  * Take over the connection as a raw stream. The caller owns the returned fd, and the request is freed.
  * While earlier lines are still queued, this returns -1 and the request stays valid.
  */
-int ctl_take_over_client_socket(struct ctl_request *r);
+int ctl_detach_client_socket(struct ctl_request *r);
 
 /*
  * Return the value of an argument, or the default if it is missing. A value of the wrong type or outside

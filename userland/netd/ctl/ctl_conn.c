@@ -526,7 +526,7 @@ void ctl_attach_fd_to_reply(struct ctl_request *r, int fd)
 		r->fds[r->n_fds++] = own;
 }
 
-int ctl_take_over_client_socket(struct ctl_request *r)
+int ctl_detach_client_socket(struct ctl_request *r)
 {
 	int fd;
 

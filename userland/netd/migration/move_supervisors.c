@@ -65,7 +65,7 @@ static void settle(struct netd *n, struct supervisor *k)
 	struct migration_record m;
 	bool ours;
 
-	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTART))
+	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTORE))
 		return; /* leave it to that operation */
 	if (supervisor_get_status(k)->shadow.keeps)
 		return; /* see shadows/host.c */

@@ -317,7 +317,7 @@ static void ctl_describe(void *arg, struct ctl_request *r, json_t *args)
 		     on_descriptions, r);
 }
 
-/* ---- unit-resume starts a unit again after a failed takeover; unit-await-free only waits until that is possible ---- */
+/* ---- unit-resume starts a unit again after a failed conversion; unit-await-free only waits until that is possible ---- */
 
 struct resumption {
 	struct peer_call *call;

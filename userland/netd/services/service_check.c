@@ -95,7 +95,7 @@ static bool check_data_node(struct service_command *c, json_t *old)
 	const uint32_t node = recorded ?: inherited ?: c->wanted.first_node ?: member_own_node_number(n->member);
 	const char *name = member_node_name(n->member, node);
 	const struct app_rules rules = effective_rules(c);
-	json_t *takeover = json_object_get(c->args, "takeover"), *dir;
+	json_t *conversion = json_object_get(c->args, "takeover"), *dir;
 	size_t i;
 
 	c->wanted.first_node = (uint16_t)node;
@@ -107,7 +107,7 @@ static bool check_data_node(struct service_command *c, json_t *old)
 			 member_node_name(n->member, inherited), name);
 		return false;
 	}
-	if (!old && recorded && takeover && !field_contains(takeover, "nodes", name)) {
+	if (!old && recorded && conversion && !field_contains(conversion, "nodes", name)) {
 		ctl_fail(c->request, CTL_FAILED,
 			 "run `netctl data forget` to keep the directory in use, or stop the unit to use the "
 			 "recorded one",

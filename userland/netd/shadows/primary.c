@@ -372,7 +372,7 @@ static bool may_create_record(const struct primary *p, const struct app_record *
 	return app->state == APP_RUNNING && !shadow_find(&n->sets, p->app) &&
 	       !field_true(supervisor_get_status_json(k), "starting") &&
 	       !*supervisor_get_status(k)->data_node &&
-	       !app_operation_is_in_progress(n, p->app, UNDERWAY_RESTART) &&
+	       !app_operation_is_in_progress(n, p->app, UNDERWAY_RESTORE) &&
 	       member_all_have_feature_level(n->member, LEVEL_0_5);
 }
 

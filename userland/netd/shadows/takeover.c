@@ -14,7 +14,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/apps/data/data.h"
-#include "userland/netd/checkpoints/restart_int.h"
+#include "userland/netd/checkpoints/restore_int.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
@@ -181,7 +181,7 @@ static void on_step_failed(void *arg, const char *what, int status, json_t *erro
 	const struct restore_operation *r = arg;
 	char why[512];
 
-	if (what == restart_resume.what && supervisor_get_status(supervisor_of(r->netd, r->app))->data)
+	if (what == restore_resume.what && supervisor_get_status(supervisor_of(r->netd, r->app))->data)
 		what = "the data has returned to the last round (see `netctl data revert`), but the program "
 		       "could not resume";
 	snprintf(why, sizeof(why), "%s: %s", what,
@@ -316,7 +316,7 @@ static bool claim(void *arg)
 	b = kddm_batch_new(r->netd->kddm, true);
 	err = take_all(b, r->netd, r->app);
 	r->data_busy = err == -EAGAIN;
-	r->underway.what = UNDERWAY_RESTART | (r->data_busy ? UNDERWAY_AWAITS_DATA : 0);
+	r->underway.what = UNDERWAY_RESTORE | (r->data_busy ? UNDERWAY_AWAITS_DATA : 0);
 	return step_runner_submit_table_batch(&r->steps, b, err);
 }
 
@@ -333,7 +333,7 @@ static bool complete_round(void *arg)
 	struct restore_operation *r = &t->restore;
 
 	t->has_name = true;
-	r->pause = pause_watchdog_start(r->netd, r->app, FREEZE_FOR_RESTART, NULL, on_overdue, r);
+	r->pause = pause_watchdog_start(r->netd, r->app, FREEZE_FOR_RESTORE, NULL, on_overdue, r);
 	pause_watchdog_set_wait_condition(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
 					  "the shadow has applied its last round");
 	return step_runner_call_supervisor(&r->steps, REQUEST(shadow_take), MOVE_ROUND_MS);
@@ -349,16 +349,16 @@ static bool set_source_address(void *arg)
 }
 
 static const struct operation_step *const steps[] = {
-	&restart_address,
+	&restore_address,
 	&(const struct operation_step){.begin = claim,
 				       .failed = on_claim_failed,
 				       .what = "cannot take the application's name",
 				       .again_ms = DATA_AGAIN_MS},
 	&(const struct operation_step){.begin = complete_round, .what = "cannot apply the last round"},
-	&restart_restore,
+	&restore_processes,
 	&(const struct operation_step){.begin = set_source_address},
-	&restart_data,
-	&restart_resume,
+	&restore_data,
+	&restore_resume,
 	NULL,
 };
 
@@ -376,7 +376,7 @@ void takeover_begin(struct netd *n, const char *app)
 	r->dir.bytes = (json_int_t)v->bytes;
 	r->steps = (struct step_runner){.netd = n, .app = r->app, .arg = t};
 	snprintf(r->app, sizeof(r->app), "%s", app);
-	app_operation_register(&r->underway, UNDERWAY_RESTART, r->app);
+	app_operation_register(&r->underway, UNDERWAY_RESTORE, r->app);
 	datapath_hold_defer_release(n->datapath, app);
 	if (!t->has_name || supervisor_get_status(k)->shadow.keeps)
 		step_runner_start_sequence(&r->steps, &sequence);

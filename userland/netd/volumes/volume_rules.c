@@ -227,7 +227,7 @@ static enum volume_step mirror_verifies(const struct volume_table_record *v,
 	return f->compared ? VOLUME_ADVANCE : VOLUME_COMPARE;
 }
 
-static bool must_take_over(const struct volume_table_record *v, const struct volume_decision_inputs *f)
+static bool must_become_owner(const struct volume_table_record *v, const struct volume_decision_inputs *f)
 {
 	const bool released = f->isolated || f->drbd.primary || (is_linked(f) && !f->drbd.peer_primary);
 
@@ -239,7 +239,7 @@ static enum volume_step mirror_step(const struct volume_table_record *v,
 				    const struct volume_decision_inputs *f)
 {
 	if (v->phase == VOLUME_MIRRORED && may_stand_alone(f, &v->owner)) {
-		if (must_take_over(v, f))
+		if (must_become_owner(v, f))
 			return once_isolated(f, !f->drbd.primary ? VOLUME_PROMOTE
 						: !f->tried	 ? VOLUME_TRY_MOUNT
 								 : VOLUME_GO_ALONE);

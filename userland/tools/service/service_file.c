@@ -2,7 +2,7 @@
 #include "userland/tools/service/service_file.h"
 
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/tools/service/service_takeover.h"
+#include "userland/tools/service/service_conversion.h"
 
 #define HEAD_START_MS 10000 /* how long a new service delays the next line */
 
@@ -57,8 +57,8 @@ int service_file_await(struct netctl *c, json_t *rows)
 		}
 	}
 	for (size_t i = 0; r <= EXIT_FAILED && i < json_array_size(rows); i++)
-		r = service_takeover_finish(c, json_object_get(json_array_get(rows, i), "request"),
-					    await_one(c, json_array_get(rows, i), false, &settled))
+		r = service_conversion_finish(c, json_object_get(json_array_get(rows, i), "request"),
+					      await_one(c, json_array_get(rows, i), false, &settled))
 			    ?: r;
 	return r;
 }

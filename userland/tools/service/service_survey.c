@@ -146,7 +146,7 @@ json_t *service_survey_undeclared(json_t *local, json_t *answers, const char *no
 	return dirs;
 }
 
-/* Either option replaces the directories that the takeover has found, so the advice repeats those. */
+/* Either option replaces the directories that the conversion has found, so the advice repeats those. */
 void service_print_undeclared(FILE *out, json_t *dirs, json_t *definition)
 {
 	json_t *data = json_object_get(definition, "data");

@@ -8,10 +8,11 @@
 #include "userland/lib/util/text/print.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/tools/service/service_survey.h"
-#include "userland/tools/service/service_takeover.h"
+#include "userland/tools/service/service_conversion.h"
 #include "userland/tools/service/service_text.h"
 
-static json_t *local; /* {"node","description"} from the last service_unit_read(); see lib/proto/options/unit.h */
+static json_t
+	*local; /* {"node","description"} from the last service_unit_read(); see lib/proto/options/unit.h */
 
 /* Sends the request also while `netctl -f` only checks its commands. */
 static int query(const struct netctl *c, const char *cmd, json_t *args, json_t **result)
@@ -296,7 +297,7 @@ int service_unit_take(struct netctl *c, json_t *args, bool is_new)
 	print_notes(c, definition, answers, nodes);
 	print_rival_notes(c, args, unit);
 	if (field_true(args, "is_assumed") && json_array_size(json_object_get(definition, "data")) &&
-	    !service_takeover_awaits_start(c, args))
+	    !service_conversion_awaits_start(c, args))
 		print_note(unit, "it is not running, so its data directory is not confirmed; if the data is "
 				 "elsewhere, use --data");
 	return is_new && !json_object_get(definition, "node")

@@ -21,7 +21,7 @@ const kddm_set_descriptor plain = {.id = 40, .name = "plain"};
 void inherit(kddm *k, const kddm_object *obj, uint32_t node)
 {
 	if (obj->owner == node)
-		kddm_put_during_node_death(k, 41, obj->key, obj->key_len, obj->value, obj->value_len, 1);
+		kddm_rule_put(k, 41, obj->key, obj->key_len, obj->value, obj->value_len, 1);
 }
 const kddm_set_descriptor inherited = {
 	.id = 41, .name = "inherited", .on_death = inherit, .on_death_any = true};

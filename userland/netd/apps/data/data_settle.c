@@ -211,7 +211,7 @@ static bool is_undecided(struct netd *n, const struct data_dir_record *v)
 {
 	const char *app = v->names[0];
 	/* A restore that waits has announced nothing, so the pending copy is that of an earlier attempt. */
-	const bool restores = app_operation_is_in_progress(n, app, UNDERWAY_RESTART) &&
+	const bool restores = app_operation_is_in_progress(n, app, UNDERWAY_RESTORE) &&
 			      !app_operation_is_in_progress(n, app, UNDERWAY_AWAITS_DATA);
 
 	return tables_read_migration_record(&n->sets, app, NULL, NULL) ||
@@ -234,7 +234,7 @@ static void adopt_running(struct netd *n, const char *app)
 	    state == SUPERVISOR_MOVED || state == SUPERVISOR_EXITED)
 		return;
 	if (v.node != member_own_node_number(n->member) ||
-	    app_operation_is_in_progress(n, app, UNDERWAY_MOVE | UNDERWAY_RESTART) ||
+	    app_operation_is_in_progress(n, app, UNDERWAY_MOVE | UNDERWAY_RESTORE) ||
 	    !data_dirs_check_or_start_recording(n, app, supervisor_get_status_json(k)))
 		adoption_due = true;
 }

@@ -22,7 +22,7 @@ struct freeze_watch;
 enum freeze_for {
 	FREEZE_FOR_MOVE,
 	FREEZE_FOR_CHECKPOINT,
-	FREEZE_FOR_RESTART,
+	FREEZE_FOR_RESTORE,
 	FREEZE_NONE, /* the application is running; the timeout covers background work */
 };
 

@@ -13,9 +13,9 @@ struct netd;
 enum underway_what {
 	UNDERWAY_MOVE = 1,
 	UNDERWAY_CHECKPOINT = 2,
-	UNDERWAY_RESTART = 4, /* the restore owns the supervisor and the name until the application runs */
+	UNDERWAY_RESTORE = 4, /* the restore owns the supervisor and the name until the application runs */
 	UNDERWAY_AWAITS_DATA =
-		8, /* with UNDERWAY_RESTART: the restore cannot announce its data directories yet */
+		8, /* with UNDERWAY_RESTORE: the restore cannot announce its data directories yet */
 };
 
 /* Embedded in the operation's context. */

@@ -180,11 +180,11 @@ static bool is_rebalanced(const struct front_seat *seat)
 }
 
 /* The plan learns of a fault only when the tests have confirmed it, and rebalancing can wait that long. */
-static bool should_take_over(const struct front *f, const struct vip *v)
+static bool should_direct(const struct front *f, const struct vip *v)
 {
 	const struct front_seat *seat = &f->seats[v->value.index];
 
-	if (director_backup_should_take_over(f->deputy, v))
+	if (director_backup_should_direct(f->deputy, v))
 		return true;
 	if (seat->next != datapath_own_node_number(f->dp))
 		return false;
@@ -201,13 +201,13 @@ static int fill_front(struct front *f, struct kddm_batch *b, const struct vip *v
 	if (e.node == self && seat->fit[self] == FIT_NONE)
 		return front_entry_put(f->dp, b, v, NULL);
 	if (e.node == self && !must_assign(f, seat)) {
-		e.step = director_takeover_hooks_run_or_poll(f->hooks, v, &e);
+		e.step = director_hooks_run_or_poll(f->hooks, v, &e);
 		return front_entry_put(f->dp, b, v, &e);
 	}
 	e = (struct front_entry){.node = self, .former = e.node ?: f->acted[v->value.index].front};
 	if (must_assign(f, seat))
 		e.node = seat->next;
-	else if (!should_take_over(f, v))
+	else if (!should_direct(f, v))
 		return 0;
 	return front_entry_put(f->dp, b, v, &e);
 }
@@ -332,16 +332,15 @@ static void apply_director(struct front *f, struct vip *v)
 		was->front = seat->holder;
 }
 
-static enum serve_takeover takeover_of(const struct front *f, const struct vip *v)
+static enum serve_hooks hooks_result(const struct front *f, const struct vip *v)
 {
 	struct front_entry e = front_entry_get(f->dp, v);
 
 	if (e.node != datapath_own_node_number(f->dp))
-		return TAKEOVER_OPEN;
+		return HOOKS_OPEN;
 	if (e.step == FRONT_HAS)
-		return TAKEOVER_DONE;
-	return director_takeover_hooks_keep_failing(f->hooks, v->value.index) ? TAKEOVER_FAILS
-									      : TAKEOVER_OPEN;
+		return HOOKS_DONE;
+	return director_hooks_keep_failing(f->hooks, v->value.index) ? HOOKS_FAIL : HOOKS_OPEN;
 }
 
 /*
@@ -377,14 +376,14 @@ static void on_update(uv_timer_t *t)
 		bool exposed = dp->synced && dp->bpf && v->exposed;
 
 		if (dp->synced && v->used)
-			serve_update(f->serve, v, takeover_of(f, v));
+			serve_update(f->serve, v, hooks_result(f, v));
 		director_backup_set_monitored_director(f->deputy, i, exposed ? backed_up_director(f, v) : 0);
 		if (exposed)
 			apply_director(f, v);
 		else
 			f->acted[i] = (struct acted){};
 		if (!exposed || f->seats[i].holder != self)
-			director_takeover_hooks_terminate(f->hooks, i);
+			director_hooks_terminate(f->hooks, i);
 		if (awaits_links(dp, v) && !uv_is_active((uv_handle_t *)t))
 			uv_timer_start(t, on_update, RETRY_MS, 0);
 	}
@@ -545,7 +544,7 @@ int director_selection_start(struct datapath *dp)
 	f->look.data = f->tell.data = f;
 	dp->front = f;
 	f->deputy = director_backup_new(dp);
-	f->hooks = director_takeover_hooks_new(dp);
+	f->hooks = director_hooks_new(dp);
 	f->serve = serve_new(dp);
 	if (!f->deputy || !f->hooks || !f->serve || flood_start(dp)) {
 		director_selection_stop(dp);
@@ -571,7 +570,7 @@ void director_selection_stop(struct datapath *dp)
 	f->dp = NULL;
 	flood_stop(dp);
 	director_backup_free(f->deputy);
-	director_takeover_hooks_free(f->hooks);
+	director_hooks_free(f->hooks);
 	serve_free(f->serve);
 	uv_close((uv_handle_t *)&f->look, on_closed);
 	uv_close((uv_handle_t *)&f->tell, on_closed);

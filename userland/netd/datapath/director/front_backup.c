@@ -240,7 +240,7 @@ bool director_backup_reaches_directors(const struct front_backup *d, const struc
 	return d->watch[v->value.index].front;
 }
 
-bool director_backup_should_take_over(const struct front_backup *d, const struct vip *v)
+bool director_backup_should_direct(const struct front_backup *d, const struct vip *v)
 {
 	const struct watch *w = &d->watch[v->value.index];
 

@@ -26,7 +26,7 @@ void director_backup_set_monitored_director(struct front_backup *d, int index, u
 /* Returns true if this node polls the VIP's director, and all directors that it polls reply. */
 bool director_backup_reaches_directors(const struct front_backup *d, const struct vip *v);
 /* Returns true if this node should ask the cluster for the director role. */
-bool director_backup_should_take_over(const struct front_backup *d, const struct vip *v);
+bool director_backup_should_direct(const struct front_backup *d, const struct vip *v);
 /*
  * Returns true if this node should announce the VIP even before the cluster has agreed, which may take a
  * leader election. That is the case when the heartbeat of a load-balanced port has lost the director. The

@@ -105,20 +105,20 @@ static int start_hooks(struct run *r, const struct vip *v, uint32_t former)
 				   &(struct spawn_options){args, env, .done = exited, .arg = r}, &r->process);
 }
 
-bool director_takeover_hooks_exist(void)
+bool director_hooks_exist(void)
 {
 	return !access(HOOKS_DIR, F_OK);
 }
 
-enum front_step director_takeover_hooks_run_or_poll(struct front_hooks *h, const struct vip *v,
-						    const struct front_entry *e)
+enum front_step director_hooks_run_or_poll(struct front_hooks *h, const struct vip *v,
+					   const struct front_entry *e)
 {
 	struct run *r = &h->run[v->value.index];
 	int err;
 
 	if (!v->exposed)
 		return e->step;
-	if (r->state == RUN_NONE && (e->step == FRONT_HAS || !director_takeover_hooks_exist()))
+	if (r->state == RUN_NONE && (e->step == FRONT_HAS || !director_hooks_exist()))
 		*r = (struct run){.hooks = h, .state = RUN_GOOD, .again = r->again};
 	if (r->state == RUN_NONE && (err = start_hooks(r, v, e->former))) {
 		log_err("cannot run the hooks in " HOOKS_DIR ": %s", uv_strerror(err));
@@ -129,12 +129,12 @@ enum front_step director_takeover_hooks_run_or_poll(struct front_hooks *h, const
 	return r->state == RUN_GOOD ? FRONT_HAS : FRONT_FAILED;
 }
 
-bool director_takeover_hooks_keep_failing(const struct front_hooks *h, int index)
+bool director_hooks_keep_failing(const struct front_hooks *h, int index)
 {
 	return h->run[index].failures >= ATTEMPTS;
 }
 
-void director_takeover_hooks_terminate(struct front_hooks *h, int index)
+void director_hooks_terminate(struct front_hooks *h, int index)
 {
 	struct run *r = &h->run[index];
 
@@ -144,7 +144,7 @@ void director_takeover_hooks_terminate(struct front_hooks *h, int index)
 	r->failures = 0;
 }
 
-struct front_hooks *director_takeover_hooks_new(struct datapath *dp)
+struct front_hooks *director_hooks_new(struct datapath *dp)
 {
 	struct front_hooks *h = calloc(1, sizeof(*h));
 
@@ -157,9 +157,9 @@ struct front_hooks *director_takeover_hooks_new(struct datapath *dp)
 	return h;
 }
 
-void director_takeover_hooks_free(struct front_hooks *h)
+void director_hooks_free(struct front_hooks *h)
 {
 	for (int i = 0; h && i < DATAPATH_VIPS; i++)
-		director_takeover_hooks_terminate(h, i);
+		director_hooks_terminate(h, i);
 	free(h);
 }

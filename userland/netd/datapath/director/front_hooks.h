@@ -10,22 +10,22 @@
 
 struct front_hooks;
 
-bool director_takeover_hooks_exist(void);
+bool director_hooks_exist(void);
 /* Returns NULL if memory runs out. */
-struct front_hooks *director_takeover_hooks_new(struct datapath *dp);
-void director_takeover_hooks_free(struct front_hooks *h);
+struct front_hooks *director_hooks_new(struct datapath *dp);
+void director_hooks_free(struct front_hooks *h);
 /*
  * Call while this node is the director according to `e`. Runs the hooks unless they have already succeeded,
  * and returns their progress. director_schedule_selection() is called when that may have changed.
  */
-enum front_step director_takeover_hooks_run_or_poll(struct front_hooks *h, const struct vip *v,
-						    const struct front_entry *e);
+enum front_step director_hooks_run_or_poll(struct front_hooks *h, const struct vip *v,
+					   const struct front_entry *e);
 /* Returns true if the hooks have failed so often, or for so long, that another node should try. */
-bool director_takeover_hooks_keep_failing(const struct front_hooks *h, int index);
+bool director_hooks_keep_failing(const struct front_hooks *h, int index);
 /*
  * Call when this node is not the director of the VIP with this index. Terminates running hooks, which might
  * otherwise pull the VIP back.
  */
-void director_takeover_hooks_terminate(struct front_hooks *h, int index);
+void director_hooks_terminate(struct front_hooks *h, int index);
 
 #endif

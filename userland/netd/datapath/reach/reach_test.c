@@ -56,7 +56,7 @@ static const uint8_t *mac_for_clients(const struct vip *v)
 /* A network with takeover hooks may filter all three frames, unless a probe has ever arrived. */
 static bool is_filtered(const struct reach_test *t, unsigned int seen)
 {
-	return seen == TAP_RESOLVE || (!seen && t->tap >= 0 && !t->probes && director_takeover_hooks_exist());
+	return seen == TAP_RESOLVE || (!seen && t->tap >= 0 && !t->probes && director_hooks_exist());
 }
 
 static struct fault_entry explain_missed_probe(const struct reach_test *t, const struct vip *v,
@@ -143,8 +143,7 @@ static bool must_resolve(const struct reach_test *t, struct datapath *dp, const 
 		return false;
 	if (!(v->flags & DIP_VIP_FRONT))
 		return rank < RESOLVERS;
-	return front_entry_get(dp, v).node == datapath_own_node_number(dp) &&
-	       !director_takeover_hooks_exist();
+	return front_entry_get(dp, v).node == datapath_own_node_number(dp) && !director_hooks_exist();
 }
 
 json_t *reach_test_begin(struct reach_test *t, struct datapath *dp, const struct vip *v, uint32_t node,

@@ -185,11 +185,11 @@ static void log_change(const struct vip *v, enum serve_role was, struct serve_st
 		log_notice("this node may serve %s and be its director again", ipaddr_text(&addr));
 }
 
-void serve_update(struct serve *s, const struct vip *v, enum serve_takeover takeover)
+void serve_update(struct serve *s, const struct vip *v, enum serve_hooks hooks)
 {
 	struct datapath *dp = s->dp;
 	struct own *own = &s->own[v->value.index];
-	struct serve_input in = {.takeover = takeover, .now_ms = uv_now(dp->netd->loop)};
+	struct serve_input in = {.hooks = hooks, .now_ms = uv_now(dp->netd->loop)};
 	struct serve_node self = {.number = datapath_own_node_number(dp)};
 	struct reach_results results = reach_results_of(dp, v);
 	bool is_missed = false;

@@ -48,7 +48,7 @@ void serve_add_fields_to_node_json(const struct datapath *dp, const struct vip *
 struct serve *serve_new(struct datapath *dp);
 void serve_free(struct serve *s);
 /* Updates this node's state. director_schedule_selection() is called whenever that is due. */
-void serve_update(struct serve *s, const struct vip *v, enum serve_takeover takeover);
+void serve_update(struct serve *s, const struct vip *v, enum serve_hooks hooks);
 /* Adds this node's state and test results to a batch. Returns true if they differ from the published ones. */
 bool serve_publish(const struct serve *s, struct kddm_batch *b, const struct vip *v);
 

@@ -271,10 +271,10 @@ static void follow_tests(struct serve_memory *m, const struct serve_input *in)
 }
 
 /* Only a director runs hooks and answers ARP, so such a fault is remembered, and expires to allow a retry. */
-static void follow_takeover(struct serve_memory *m, const struct serve_input *in)
+static void follow_hooks(struct serve_memory *m, const struct serve_input *in)
 {
 	bool is_unresolved = m->tested.role == SERVE_BACKEND && m->tested.fault == FAULT_RESOLUTION;
-	bool fails = in->takeover == TAKEOVER_FAILS || is_unresolved;
+	bool fails = in->hooks == HOOKS_FAIL || is_unresolved;
 
 	if (fails && !m->fails)
 		back_off(&m->bar, SERVE_BAR_MS, in->now_ms);
@@ -283,7 +283,7 @@ static void follow_takeover(struct serve_memory *m, const struct serve_input *in
 		m->barred_by = is_unresolved ? FAULT_RESOLUTION : FAULT_HOOKS;
 		m->bar.last_ms = in->now_ms;
 		distrust(m, in->now_ms + DISTRUST_MS);
-	} else if (in->takeover == TAKEOVER_DONE) {
+	} else if (in->hooks == HOOKS_DONE) {
 		m->barred_by = FAULT_NONE;
 		m->unproven_until_ms = 0;
 	} else if (in->now_ms - m->bar.last_ms >= m->bar.wait_ms) {
@@ -301,7 +301,7 @@ struct serve_state serve_settle(struct serve_memory *m, const struct serve_input
 	} else {
 		follow_tests(m, in);
 	}
-	follow_takeover(m, in);
+	follow_hooks(m, in);
 	if (m->barred_by && m->tested.role != SERVE_NOTHING)
 		return (struct serve_state){SERVE_BACKEND, m->barred_by};
 	if (m->tested.role == SERVE_ALL && (m->found != SERVE_ALL || in->now_ms < m->unproven_until_ms))

@@ -109,12 +109,12 @@ struct serve_state serve_judge(const struct serve_view *view, const struct serve
 #define SERVE_BAR_MS	  30000	 /* before a failed director may try again; doubles likewise */
 #define SERVE_WAIT_MAX_MS 240000 /* the limit of both */
 
-enum serve_takeover { TAKEOVER_OPEN, TAKEOVER_DONE, TAKEOVER_FAILS };
+enum serve_hooks { HOOKS_OPEN, HOOKS_DONE, HOOKS_FAIL };
 
 struct serve_input {
-	struct serve_state found;     /* from serve_judge(), or FAULT_LINK */
-	enum serve_takeover takeover; /* the result of this node's hooks; open unless it is the director */
-	unsigned int passes;	      /* counts the node's completed test passes */
+	struct serve_state found; /* from serve_judge(), or FAULT_LINK */
+	enum serve_hooks hooks;	  /* the result of this node's hooks; open unless it is the director */
+	unsigned int passes;	  /* counts the node's completed test passes */
 	uint64_t now_ms;
 };
 

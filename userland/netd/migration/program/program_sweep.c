@@ -41,7 +41,7 @@ static void sweep_due(uv_timer_t *t)
 
 	layer_sweep(t->loop);
 	if (s->runs || !s->netd->moves || s->netd->moves->targets || s->netd->moves->takes ||
-	    app_operation_any_in_progress(UNDERWAY_RESTART))
+	    app_operation_any_in_progress(UNDERWAY_RESTORE))
 		return;
 	s->runs = uv_queue_work(s->netd->loop, &s->work, sweep_work, swept) == 0;
 }

@@ -328,13 +328,13 @@ static void drain_move(struct drain *d)
 	json_decref(request);
 }
 
-static void set_vip_stayed(struct drain *d, const struct ipaddr *addr, const char *takeover,
+static void set_vip_stayed(struct drain *d, const struct ipaddr *addr, const char *handover,
 			   const char *reason, const char *remedy)
 {
 	const char *name = ipaddr_text(addr);
 
 	set_stayed(d, name, reason, remedy);
-	json_object_set_new(json_object_get(d->stayed, name), "takeover", json_string(takeover));
+	json_object_set_new(json_object_get(d->stayed, name), "takeover", json_string(handover));
 }
 
 /*

@@ -268,7 +268,7 @@ static int leftover_cb(const struct nlmsghdr *nlh, void *arg)
 }
 
 /* Adopts the ports queued under a previous netd, which may have exited in the middle of a release. */
-static int ports_take_over(struct core *c)
+static int ports_adopt(struct core *c)
 {
 	struct nlmsghdr *nlh = genl_message(c->genl, SSI_CORE_CMD_GET, NLM_F_DUMP);
 
@@ -319,7 +319,7 @@ int hold_core_open(struct hold **out, uv_loop_t *loop)
 	if (!err)
 		err = rtnl_open(&c->rtnl);
 	if (!err)
-		err = device_open(c) ?: ports_take_over(c);
+		err = device_open(c) ?: ports_adopt(c);
 	if (err) {
 		free_parts(c);
 		return err;

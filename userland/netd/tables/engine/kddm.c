@@ -820,10 +820,10 @@ void kddm_tick(struct kddm *k)
 	tick_waiters(k, now);
 }
 
-/* ---- inside on_death ---- */
+/* ---- inside the rules of a set ---- */
 
-int kddm_put_during_node_death(struct kddm *k, uint16_t type, const void *key, size_t key_len,
-			       const void *value, size_t value_len, uint32_t owner)
+int kddm_rule_put(struct kddm *k, uint16_t type, const void *key, size_t key_len, const void *value,
+		  size_t value_len, uint32_t owner)
 {
 	struct kddm_set *set = type < KDDM_TYPES_MAX ? k->fsm.set[type] : NULL;
 
@@ -833,7 +833,7 @@ int kddm_put_during_node_death(struct kddm *k, uint16_t type, const void *key, s
 	return 0;
 }
 
-int kddm_remove_during_node_death(struct kddm *k, uint16_t type, const void *key, size_t key_len)
+int kddm_rule_remove(struct kddm *k, uint16_t type, const void *key, size_t key_len)
 {
 	struct kddm_set *set = type < KDDM_TYPES_MAX ? k->fsm.set[type] : NULL;
 

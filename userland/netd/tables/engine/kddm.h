@@ -68,11 +68,12 @@ struct kddm_set_descriptor {
 	const char *name;
 	size_t key_len;	   /* fixed key length, or 0 for variable */
 	size_t value_room; /* a shorter value is followed by zeros up to this size, so that records can grow */
-	enum feature_level level; /* what a node needs to store the set, or 0; see membership/state/member_level.h */
+	enum feature_level
+		level; /* what a node needs to store the set, or 0; see membership/state/member_level.h */
 	/*
 	 * Called on every node when the entry that declares `node` dead is applied: for each object that
 	 * the node owns or, with `on_death_any`, for every object. Must be deterministic and may write only
-	 * with kddm_put_during_node_death() and kddm_remove_during_node_death(). If NULL, the dead node's objects are removed.
+	 * with kddm_rule_put() and kddm_rule_remove(). If NULL, the dead node's objects are removed.
 	 */
 	void (*on_death)(struct kddm *k, const struct kddm_object *obj, uint32_t node);
 	bool on_death_any;
@@ -178,9 +179,9 @@ int kddm_remove(struct kddm_batch *b, struct kddm_set *set, const void *key, siz
 void kddm_batch_submit(struct kddm_batch *b, kddm_done_fn *done, void *arg);
 
 /* For use inside the rules of a set only. Sets are visited in ID order, and later visits see these changes. */
-int kddm_put_during_node_death(struct kddm *k, uint16_t type, const void *key, size_t key_len,
-			       const void *value, size_t value_len, uint32_t owner);
-int kddm_remove_during_node_death(struct kddm *k, uint16_t type, const void *key, size_t key_len);
+int kddm_rule_put(struct kddm *k, uint16_t type, const void *key, size_t key_len, const void *value,
+		  size_t value_len, uint32_t owner);
+int kddm_rule_remove(struct kddm *k, uint16_t type, const void *key, size_t key_len);
 
 /*
  * A committed entry is not yet applied everywhere. Call `done` when all `nodes` have applied entry `index`

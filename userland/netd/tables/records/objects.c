@@ -111,7 +111,7 @@ static bool find_migration(struct kddm *k, const char *app, size_t len, struct m
  * If the source node dies after the target node has the complete image, the target node takes over the
  * application.
  */
-static bool target_takes_over(const struct migration_record *m, uint32_t dead)
+static bool target_succeeds(const struct migration_record *m, uint32_t dead)
 {
 	return m->src == dead && m->step == MOVE_IMAGE_COMPLETE;
 }
@@ -124,7 +124,7 @@ static bool keep_pin(struct kddm *k, const struct kddm_object *obj, const struct
 	if (!(v->flags & PORT_PINNED) || !node || node->state == NODE_LEFT)
 		return false;
 	if (obj->owner)
-		kddm_put_during_node_death(k, OBJECT_PORTS, obj->key, obj->key_len, v, sizeof(*v), 0);
+		kddm_rule_put(k, OBJECT_PORTS, obj->key, obj->key_len, v, sizeof(*v), 0);
 	return true;
 }
 
@@ -137,21 +137,21 @@ static void port_on_death(struct kddm *k, const struct kddm_object *obj, uint32_
 	if (v.state == PORT_HOLD && v.next == dead && v.node != dead) {
 		v.state = PORT_OWNED;
 		v.next = 0;
-		kddm_put_during_node_death(k, OBJECT_PORTS, obj->key, obj->key_len, &v, sizeof(v), v.node);
+		kddm_rule_put(k, OBJECT_PORTS, obj->key, obj->key_len, &v, sizeof(v), v.node);
 		return;
 	}
 	if (v.flags & PORT_PINNED ? v.node != dead || keep_pin(k, obj, &v) : obj->owner != dead)
 		return;
 	if (v.state == PORT_HOLD && find_migration(k, v.app, strnlen(v.app, sizeof(v.app)), &m) &&
-	    target_takes_over(&m, dead)) {
+	    target_succeeds(&m, dead)) {
 		v.node = m.dst;
 		v.next = 0;
 		v.state = PORT_OWNED;
 		v.pid = 0;
-		kddm_put_during_node_death(k, OBJECT_PORTS, obj->key, obj->key_len, &v, sizeof(v), m.dst);
+		kddm_rule_put(k, OBJECT_PORTS, obj->key, obj->key_len, &v, sizeof(v), m.dst);
 		return;
 	}
-	kddm_remove_during_node_death(k, OBJECT_PORTS, obj->key, obj->key_len);
+	kddm_rule_remove(k, OBJECT_PORTS, obj->key, obj->key_len);
 }
 
 /*
@@ -170,20 +170,19 @@ static void app_on_death(struct kddm *k, const struct kddm_object *obj, uint32_t
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	if (moving && m.dst == dead && m.step < MOVE_FLIPPED) {
 		v.state = APP_RUNNING;
-		kddm_put_during_node_death(k, OBJECT_APPS, obj->key, obj->key_len, &v, APP_COMPAT_LEN,
-					   v.node);
+		kddm_rule_put(k, OBJECT_APPS, obj->key, obj->key_len, &v, APP_COMPAT_LEN, v.node);
 		return;
 	}
 	if (obj->owner != dead)
 		return;
-	if (moving && target_takes_over(&m, dead)) {
+	if (moving && target_succeeds(&m, dead)) {
 		v.node = m.dst;
 		v.pid = 0;
 		v.state = APP_RUNNING;
-		kddm_put_during_node_death(k, OBJECT_APPS, obj->key, obj->key_len, &v, APP_COMPAT_LEN, m.dst);
+		kddm_rule_put(k, OBJECT_APPS, obj->key, obj->key_len, &v, APP_COMPAT_LEN, m.dst);
 		return;
 	}
-	kddm_remove_during_node_death(k, OBJECT_APPS, obj->key, obj->key_len);
+	kddm_rule_remove(k, OBJECT_APPS, obj->key, obj->key_len);
 }
 
 static void move_on_death(struct kddm *k, const struct kddm_object *obj, uint32_t dead)
@@ -193,16 +192,15 @@ static void move_on_death(struct kddm *k, const struct kddm_object *obj, uint32_
 	tables_copy_value_zero_padded(obj, &m, sizeof(m));
 	if (m.dst == dead) {
 		if (m.step == MOVE_FLIPPED) /* the application died with the target node */
-			kddm_remove_during_node_death(k, OBJECT_MOVES, obj->key, obj->key_len);
+			kddm_rule_remove(k, OBJECT_MOVES, obj->key, obj->key_len);
 		if (m.step >= MOVE_FLIPPED)
 			return;
 		m.step = MOVE_ABORTED;
 		strcpy(m.reason, "the target node died");
-		kddm_put_during_node_death(k, OBJECT_MOVES, obj->key, obj->key_len, &m, MOVE_COMPAT_LEN,
-					   m.src);
+		kddm_rule_put(k, OBJECT_MOVES, obj->key, obj->key_len, &m, MOVE_COMPAT_LEN, m.src);
 	} else if (m.src == dead) {
-		if (!target_takes_over(&m, dead) && m.step != MOVE_FLIPPED) {
-			kddm_remove_during_node_death(k, OBJECT_MOVES, obj->key, obj->key_len);
+		if (!target_succeeds(&m, dead) && m.step != MOVE_FLIPPED) {
+			kddm_rule_remove(k, OBJECT_MOVES, obj->key, obj->key_len);
 			return;
 		}
 		/*
@@ -211,8 +209,7 @@ static void move_on_death(struct kddm *k, const struct kddm_object *obj, uint32_
 		 */
 		m.step = MOVE_FLIPPED;
 		strcpy(m.reason, "the source node died");
-		kddm_put_during_node_death(k, OBJECT_MOVES, obj->key, obj->key_len, &m, MOVE_COMPAT_LEN,
-					   m.dst);
+		kddm_rule_put(k, OBJECT_MOVES, obj->key, obj->key_len, &m, MOVE_COMPAT_LEN, m.dst);
 	}
 }
 

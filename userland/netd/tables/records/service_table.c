@@ -98,8 +98,7 @@ static void instance_on_death(struct kddm *k, const struct kddm_object *obj, uin
 	app = *v.app ? kddm_find_object(kddm_find_set_by_id(k, OBJECT_APPS), v.app, strlen(v.app)) : NULL;
 	if (!app)
 		service_instance_unassign_on_node_loss(&v, dead);
-	kddm_put_during_node_death(k, OBJECT_SERVICES, obj->key, obj->key_len, &v, sizeof(v),
-				   app ? app->owner : 0);
+	kddm_rule_put(k, OBJECT_SERVICES, obj->key, obj->key_len, &v, sizeof(v), app ? app->owner : 0);
 }
 
 const struct kddm_set_descriptor services_type = {

@@ -56,9 +56,9 @@ static void settle(struct kddm *k, const struct kddm_object *obj, uint32_t dead)
 	if (dead && v.state == SHADOW_ORPHANED)
 		suspended_exclude_old_nodes(k);
 	if (!v.state)
-		kddm_remove_during_node_death(k, OBJECT_SHADOWS, obj->key, obj->key_len);
+		kddm_rule_remove(k, OBJECT_SHADOWS, obj->key, obj->key_len);
 	else if (memcmp(&v, obj->value, sizeof(v)))
-		kddm_put_during_node_death(k, OBJECT_SHADOWS, obj->key, obj->key_len, &v, sizeof(v), 0);
+		kddm_rule_put(k, OBJECT_SHADOWS, obj->key, obj->key_len, &v, sizeof(v), 0);
 }
 
 /* The rule of the table `suspended` has already put a resumed application back. */

@@ -66,8 +66,7 @@ static void keep(struct kddm *k, enum object_type type, const struct kddm_object
 	memcpy(key + 1, obj->key, obj->key_len);
 	memcpy(value, head, sizeof(*head));
 	memcpy(value + sizeof(*head), obj->value, obj->value_len);
-	kddm_put_during_node_death(k, OBJECT_SUSPENDED, key, 1 + obj->key_len, value,
-				   sizeof(*head) + obj->value_len, 0);
+	kddm_rule_put(k, OBJECT_SUSPENDED, key, 1 + obj->key_len, value, sizeof(*head) + obj->value_len, 0);
 }
 
 /* Returns NULL for an object that is not kept. The other backends take the clients of a load-balanced port. */
@@ -148,7 +147,7 @@ static void on_suspension(struct kddm *k, uint32_t node, uint32_t generation, ui
 
 static void drop(struct kddm *k, const struct kddm_object *obj)
 {
-	kddm_remove_during_node_death(k, OBJECT_SUSPENDED, obj->key, obj->key_len);
+	kddm_rule_remove(k, OBJECT_SUSPENDED, obj->key, obj->key_len);
 }
 
 static void resume(struct kddm *k, const struct suspended_record *app)
@@ -160,8 +159,7 @@ static void resume(struct kddm *k, const struct suspended_record *app)
 		if (o.owner != app->node || (*header(obj)->app && strcmp(header(obj)->app, app->app)))
 			continue;
 		drop(k, obj);
-		kddm_put_during_node_death(k, suspended_origin(obj), o.key, o.key_len, o.value, o.value_len,
-					   o.owner);
+		kddm_rule_put(k, suspended_origin(obj), o.key, o.key_len, o.value, o.value_len, o.owner);
 	}
 }
 

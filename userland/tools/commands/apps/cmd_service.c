@@ -16,7 +16,7 @@
 #include "userland/tools/service/service_request.h"
 #include "userland/tools/service/service_set.h"
 #include "userland/tools/service/service_survey.h"
-#include "userland/tools/service/service_takeover.h"
+#include "userland/tools/service/service_conversion.h"
 #include "userland/tools/service/service_text.h"
 #include "userland/tools/service/service_written.h"
 #include "userland/tools/service/volume_notes.h"
@@ -166,7 +166,7 @@ static int change(struct netctl *c, const char *cmd, json_t *args, json_t *diffe
 	netctl_notice_on_interrupt(c, "netctl: the change remains in effect; see `netctl services`");
 	r = netctl_request(c, cmd, json_incref(args), NULL, &result);
 	if (!c->take_args && !json_object_get(args, "patience_ms"))
-		r = service_takeover_finish(c, args, r);
+		r = service_conversion_finish(c, args, r);
 	if (r == EXIT_OK && field_true(args, "has_changed"))
 		json_object_set(json_array_get(result, 0), "changed", json_true());
 	json_object_set(json_array_get(result, 0), "restart", json_object_get(args, "restart"));
@@ -229,7 +229,7 @@ static void note_kept_image(struct netctl *c, json_t *definition)
 /* Returns false if the service has yet to be restarted. */
 static bool renew(struct netctl *c, json_t *stored)
 {
-	json_auto_t *row = service_takeover_renew(c, stored, netctl_option(c, "no-wait"));
+	json_auto_t *row = service_conversion_renew(c, stored, netctl_option(c, "no-wait"));
 	json_auto_t *result = json_pack("[O*]", row);
 
 	service_warn_of_kills(row);
@@ -280,7 +280,7 @@ static int run_del(struct netctl *c)
 
 	r = r ?: run_change(c);
 	if (r == EXIT_OK && !c->take && !netctl_option(c, "no-wait"))
-		service_takeover_give_back(c, json_array_get(rows, 0));
+		service_conversion_give_back(c, json_array_get(rows, 0));
 	if (r == EXIT_OK)
 		note_guarded_unit(json_object_get(json_array_get(rows, 0), "definition"));
 	return r;
@@ -360,7 +360,7 @@ static int add(struct netctl *c, json_t *args, json_t *old)
 		announce_new_mirror(args);
 	}
 	note_new_shadow(c, args, old);
-	if (service_takeover_try(c, args, old))
+	if (service_conversion_try(c, args, old))
 		json_object_set(args, "has_changed", json_true());
 	if (c->take) /* for `netctl -f` */
 		json_object_update_new(args, service_file_request(old, difference));
@@ -459,7 +459,7 @@ static int set(struct netctl *c, json_t *row)
 			"note: --node names the node of the first start; to migrate the service, run `netctl "
 			"migrate %s NODE`\n",
 			c->arg[0]);
-	/* The takeover of a unit may store several definitions in turn. */
+	/* The conversion of a unit may store several definitions in turn. */
 	if (fields_match(old, json_object_get(args, "definition"), "unit") && !field_true(args, "is_assumed"))
 		json_object_set(args, "base", old);
 	return r ?: (field_true(args, "dry_run") ? show_dry_run : add)(c, args, old);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Restore steps from spawning the supervisor until the application runs. */
 #include "checkpoint_program.h"
-#include "restart_int.h"
+#include "restore_int.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -26,7 +26,7 @@ static void on_supervisor_start_failed(struct netd *n, const char *app)
 {
 	struct restore_operation *r = restore_find_by_app_name(app);
 
-	if (r && r->state == RESTART_STARTS)
+	if (r && r->state == RESTORE_STARTS)
 		step_runner_deliver_reply(&r->steps, -ECHILD, NULL, NULL);
 }
 
@@ -43,18 +43,18 @@ static bool spawn_supervisor(void *arg)
 	return true;
 }
 
-bool restart_hello(struct netd *n, struct supervisor *k)
+bool restore_hello(struct netd *n, struct supervisor *k)
 {
 	struct restore_operation *r = restore_find_by_app_name(supervisor_get_app_name(k));
 
-	if (r && r->state == RESTART_STARTS && supervisor_get_lifecycle_state(k) == SUPERVISOR_WAITING)
+	if (r && r->state == RESTORE_STARTS && supervisor_get_lifecycle_state(k) == SUPERVISOR_WAITING)
 		step_runner_deliver_reply(&r->steps, 0, NULL, NULL);
 	return r != NULL;
 }
 
 static bool on_supervisor_hello(void *arg, json_t *answer)
 {
-	restore_set_state(arg, RESTART_LOADS);
+	restore_set_state(arg, RESTORE_LOADS);
 	return true;
 }
 
@@ -68,7 +68,7 @@ static enum step_failure on_no_hello(void *arg, int status, json_t *error)
 	return STEP_FAILS;
 }
 
-const struct operation_step restart_supervisor = {
+const struct operation_step restore_supervisor = {
 	.begin = spawn_supervisor, .done = on_supervisor_hello, .failed = on_no_hello};
 
 /* ---- load the images ---- */
@@ -113,7 +113,7 @@ void restore_on_memory_short(void *arg, json_t *blocker)
 	struct restore_operation *r = arg;
 
 	r->shortage = json_incref(blocker);
-	if (r->netd->apps && r->state == RESTART_LOADS)
+	if (r->netd->apps && r->state == RESTORE_LOADS)
 		discard(r);
 }
 
@@ -136,7 +136,7 @@ static bool load(void *arg)
 	json_t *request = REQUEST(load, .plan = move_plan_new(r->netd, r->app, dir), .from = r->dir.from,
 				  .program = program);
 
-	r->pause = pause_watchdog_start(r->netd, r->app, FREEZE_FOR_RESTART, dir, on_pause_timeout, r);
+	r->pause = pause_watchdog_start(r->netd, r->app, FREEZE_FOR_RESTORE, dir, on_pause_timeout, r);
 	pause_watchdog_set_wait_condition(r->pause, (uint64_t)r->dir.bytes * FREEZE_DISK_FACTOR,
 					  "%s has been read", r->dir.from);
 	return step_runner_call_supervisor(&r->steps, request, MOVE_ROUND_MS);
@@ -150,7 +150,7 @@ static bool loaded(void *arg, json_t *answer)
 	return has_memory(r);
 }
 
-const struct operation_step restart_load = {
+const struct operation_step restore_load = {
 	.begin = load, .done = loaded, .what = "cannot load the checkpoint, nothing was started"};
 
 /* ---- restore the processes ---- */
@@ -169,7 +169,7 @@ static bool import_connstate(void *arg)
 	return true;
 }
 
-const struct operation_step restart_connstate = {.begin = import_connstate,
+const struct operation_step restore_connstate = {.begin = import_connstate,
 						 .what = "cannot restore the connection tracking entries"};
 
 static bool restore(void *arg)
@@ -194,7 +194,7 @@ static bool restored(void *arg, json_t *answer)
 	return has_memory(r);
 }
 
-const struct operation_step restart_restore = {
+const struct operation_step restore_processes = {
 	.begin = restore, .done = restored, .what = "cannot restore the application"};
 
 static bool adopt(void *arg)
@@ -220,7 +220,7 @@ static enum step_failure on_adopt_failed(void *arg, int status, json_t *error)
 	return STEP_FAILS;
 }
 
-const struct operation_step restart_adopt = {
+const struct operation_step restore_adopt = {
 	.begin = adopt, .failed = on_adopt_failed, .what = "cannot start the service"};
 
 static void on_data_arrived(void *arg, int status)
@@ -238,7 +238,7 @@ static bool switch_data(void *arg)
 	return true;
 }
 
-const struct operation_step restart_data = {.begin = switch_data,
+const struct operation_step restore_data = {.begin = switch_data,
 					    .what = "cannot record the data directories"};
 
 static bool resume(void *arg)
@@ -265,7 +265,7 @@ static bool resumed(void *arg, json_t *answer)
 	return true;
 }
 
-const struct operation_step restart_resume = {
+const struct operation_step restore_resume = {
 	.begin = resume,
 	.done = resumed,
 	.what = "the application was restored but could not be resumed",
@@ -309,4 +309,4 @@ static enum step_failure on_release_failed(void *arg, int status, json_t *error)
 	return STEP_CONTINUES;
 }
 
-const struct operation_step restart_release = {.begin = release, .failed = on_release_failed};
+const struct operation_step restore_release = {.begin = release, .failed = on_release_failed};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Restore steps up to claiming the application name. Nothing has been started if one of them fails. */
 #include "checkpoint_program.h"
-#include "restart_int.h"
+#include "restore_int.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -36,14 +36,14 @@ static bool catch_up(void *arg)
 	       step_runner_submit_table_batch(&r->steps, kddm_batch_new(r->netd->kddm, false), 0);
 }
 
-/* restart_claim reports a missing quorum. */
-const struct operation_step restart_catch_up = {.begin = catch_up, .failed = step_ignore_failure};
+/* restore_claim reports a missing quorum. */
+const struct operation_step restore_catch_up = {.begin = catch_up, .failed = step_ignore_failure};
 
 /* ---- checkpoint directory ---- */
 
 static int read_dir(void *dir)
 {
-	restart_dir_read(dir);
+	restore_dir_read(dir);
 	return 0;
 }
 
@@ -96,13 +96,13 @@ static bool examined(void *arg, json_t *answer)
 		return false;
 	}
 	snprintf(r->app, sizeof(r->app), "%s", app);
-	restore_set_state(r, RESTART_CHECKS);
-	app_operation_register(&r->underway, UNDERWAY_RESTART, r->app);
+	restore_set_state(r, RESTORE_CHECKS);
+	app_operation_register(&r->underway, UNDERWAY_RESTORE, r->app);
 	move_locks_mark_holder_exited(json_object_get(r->dir.manifest, "files"));
 	return true;
 }
 
-const struct operation_step restart_read = {.begin = examine, .done = examined};
+const struct operation_step restore_read = {.begin = examine, .done = examined};
 
 /* ---- requirements of the processes ---- */
 
@@ -119,7 +119,7 @@ static void on_check_done(void *arg, json_t *refusals, json_t *notes, json_t *pr
  * The large images stay in the checkpoint's directory. An older checkpoint does not say which pages are shared, so only
  * its largest process is certain to be needed.
  */
-static struct memory_need need_of(const struct restart_dir *d)
+static struct memory_need need_of(const struct restore_dir *d)
 {
 	json_t *measured = json_object_get(d->manifest, "footprint");
 
@@ -168,7 +168,7 @@ static bool checked(void *arg, json_t *refusals)
 	return false;
 }
 
-const struct operation_step restart_check = {.begin = check, .done = checked};
+const struct operation_step restore_check = {.begin = check, .done = checked};
 
 /* ---- executables and libraries ---- */
 
@@ -206,7 +206,7 @@ static bool on_program_loaded(void *arg, json_t *answer)
 	return false;
 }
 
-const struct operation_step restart_program = {.begin = program, .done = on_program_loaded};
+const struct operation_step restore_program = {.begin = program, .done = on_program_loaded};
 
 /* ---- VIP ---- */
 
@@ -225,7 +225,7 @@ static bool await_address(void *arg)
 	       r->steps.tries < r->load_polls + ADDRESS_POLLS && step_runner_retry_step_later(&r->steps);
 }
 
-const struct operation_step restart_address = {
+const struct operation_step restore_address = {
 	.begin = await_address,
 	.what = "cannot wait for the VIP to be configured",
 	.again_ms = ADDRESS_POLL_MS,
@@ -279,7 +279,7 @@ static enum step_failure on_renew_failed(void *arg, int status, json_t *error)
 	return STEP_CONTINUES;
 }
 
-const struct operation_step restart_renew = {
+const struct operation_step restore_renew = {
 	.begin = renew,
 	.failed = on_renew_failed,
 	.what = "cannot take over the kept connections",
@@ -304,7 +304,7 @@ static enum step_failure on_ports_wait_failed(void *arg, int status, json_t *err
 	return STEP_FAILS;
 }
 
-const struct operation_step restart_own = {.begin = wait_for_ports, .failed = on_ports_wait_failed};
+const struct operation_step restore_own = {.begin = wait_for_ports, .failed = on_ports_wait_failed};
 
 /* ---- application name ---- */
 
@@ -356,7 +356,7 @@ static bool claim(void *arg)
 		      ?: data_dirs_add_restore_copy_to_batch(b, n, r->app,
 							     json_object_get(r->dir.manifest, "desc"));
 	r->data_busy = err == -EAGAIN;
-	r->underway.what = UNDERWAY_RESTART | (r->data_busy ? UNDERWAY_AWAITS_DATA : 0);
+	r->underway.what = UNDERWAY_RESTORE | (r->data_busy ? UNDERWAY_AWAITS_DATA : 0);
 	return step_runner_submit_table_batch(&r->steps, b, err);
 }
 
@@ -365,7 +365,7 @@ static bool claimed(void *arg, json_t *answer)
 	struct restore_operation *r = arg;
 	json_t *refused = refuse_rules(r, r->app, r->steps.entry);
 
-	restore_set_state(r, RESTART_STARTS);
+	restore_set_state(r, RESTORE_STARTS);
 	if (refused)
 		restore_roll_back_and_fail(r, refused);
 	return !refused;
@@ -385,5 +385,5 @@ static enum step_failure on_claim_failed(void *arg, int status, json_t *error)
 	return STEP_FAILS;
 }
 
-const struct operation_step restart_claim = {
+const struct operation_step restore_claim = {
 	.begin = claim, .done = claimed, .failed = on_claim_failed, .again_ms = DATA_AGAIN_MS};

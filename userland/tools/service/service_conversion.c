@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-#include "userland/tools/service/service_takeover.h"
+#include "userland/tools/service/service_conversion.h"
 
 #include <unistd.h>
 
@@ -66,7 +66,7 @@ static json_t *await_early_exit(json_t *request)
 
 /* ---- a unit that runs nowhere ---- */
 
-bool service_takeover_awaits_start(const struct netctl *c, json_t *request)
+bool service_conversion_awaits_start(const struct netctl *c, json_t *request)
 {
 	return !c->take && !field_true(request, "no_wait") && !field_true(request, "stopped");
 }
@@ -132,13 +132,13 @@ static void confirm_data(struct netctl *c, json_t *request)
 	json_object_set(request, "definition", definition);
 }
 
-bool service_takeover_try(struct netctl *c, json_t *request, json_t *old)
+bool service_conversion_try(struct netctl *c, json_t *request, json_t *old)
 {
 	const bool gains_sandbox = json_array_size(json_object_get(unit_of(request), "sandbox")) &&
 				   !json_array_size(json_object_get(json_object_get(old, "unit"), "sandbox"));
 	const bool is_assumed = field_true(request, "is_assumed");
 
-	if (!service_takeover_awaits_start(c, request) || json_object_get(request, "takeover") ||
+	if (!service_conversion_awaits_start(c, request) || json_object_get(request, "takeover") ||
 	    (!gains_sandbox && !is_assumed))
 		return false;
 	netctl_slow(c, "netctl: waiting for service %s ...", field_text(request, "name"));
@@ -163,17 +163,17 @@ static int watch_service(json_t *request)
 				   strrchr(output, '\n') ? strrchr(output, '\n') + 1 : output);
 }
 
-static void undo_takeover(struct netctl *c, json_t *request)
+static void undo_conversion(struct netctl *c, json_t *request)
 {
-	json_t *takeover = json_object_get(request, "takeover"), *node;
+	json_t *conversion = json_object_get(request, "takeover"), *node;
 	const char *unit = field_text(unit_of(request), "name");
 	json_auto_t *removed = NULL;
 	size_t i;
 
 	netctl_slow(c, "netctl: undoing the takeover of %s ...", unit);
-	netctl_request(c, field_true(takeover, "is_new") ? "service-del" : "service-rollback",
+	netctl_request(c, field_true(conversion, "is_new") ? "service-del" : "service-rollback",
 		       json_pack("{ss}", "name", field_text(request, "name")), NULL, &removed);
-	json_array_foreach(json_object_get(takeover, "nodes"), i, node)
+	json_array_foreach(json_object_get(conversion, "nodes"), i, node)
 	{
 		json_auto_t *answer = NULL;
 
@@ -186,7 +186,7 @@ static void undo_takeover(struct netctl *c, json_t *request)
 		fprintf(stderr, "note: if the unit's sandbox is the cause, use " UNIT_NO_SANDBOX "\n");
 }
 
-int service_takeover_finish(struct netctl *c, json_t *request, int result)
+int service_conversion_finish(struct netctl *c, json_t *request, int result)
 {
 	json_auto_t *row = NULL;
 
@@ -194,7 +194,7 @@ int service_takeover_finish(struct netctl *c, json_t *request, int result)
 		return result;
 	result = result ?: watch_service(request);
 	if (result == EXIT_FAILED && (row = read_own_service(request)))
-		undo_takeover(c, request);
+		undo_conversion(c, request);
 	return result;
 }
 
@@ -215,7 +215,7 @@ static json_t *renewal(struct netctl *c, json_t *row, bool no_wait)
 	return service_request_complete(c, request, row) == EXIT_OK ? json_incref(request) : NULL;
 }
 
-json_t *service_takeover_renew(struct netctl *c, json_t *row, bool no_wait)
+json_t *service_conversion_renew(struct netctl *c, json_t *row, bool no_wait)
 {
 	const char *name = field_text(row, "service");
 	json_auto_t *request = renewal(c, row, no_wait), *result = NULL, *early_exit = NULL, *own = NULL;
@@ -243,7 +243,7 @@ json_t *service_takeover_renew(struct netctl *c, json_t *row, bool no_wait)
 
 /* ---- a service that has been deleted ---- */
 
-void service_takeover_give_back(const struct netctl *c, json_t *row)
+void service_conversion_give_back(const struct netctl *c, json_t *row)
 {
 	const char *unit = field_string(unit_of(row), "name"),
 		   *other = unit ? service_unit_other_user(c, unit, field_text(row, "service")) : NULL;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Validates the ownership, manifest and images of a checkpoint directory. */
-#include "restart_dir.h"
+#include "restore_dir.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -17,7 +17,7 @@
 #include "userland/lib/proto/formats/manifest.h"
 #include "userland/lib/util/system/safe_path.h"
 
-__attribute__((format(printf, 3, 4))) static bool reject(struct restart_dir *d, const char *remedy,
+__attribute__((format(printf, 3, 4))) static bool reject(struct restore_dir *d, const char *remedy,
 							 const char *fmt, ...)
 {
 	va_list ap;
@@ -33,7 +33,7 @@ __attribute__((format(printf, 3, 4))) static bool reject(struct restart_dir *d, 
  * Anyone who can write to the directory can run code as root on this node, so only root may have write
  * access.
  */
-static bool examine_owner(struct restart_dir *d, const char *dir)
+static bool examine_owner(struct restore_dir *d, const char *dir)
 {
 	char at[PATH_MAX];
 	struct stat st;
@@ -55,9 +55,9 @@ static bool examine_owner(struct restart_dir *d, const char *dir)
 }
 
 /* The path names either one version or a directory of versions. In the second case, select the latest. */
-static bool examine_versions(struct restart_dir *d)
+static bool examine_versions(struct restore_dir *d)
 {
-	char manifest[RESTART_DIR_MAX + 32];
+	char manifest[RESTORE_DIR_MAX + 32];
 
 	snprintf(manifest, sizeof(manifest), "%s/" CKPT_MANIFEST, d->path);
 	snprintf(d->from, sizeof(d->from), "%s", d->path);
@@ -76,10 +76,10 @@ static bool examine_versions(struct restart_dir *d)
 }
 
 /* `below` is "", or "/N" for the subdirectory of pre-dump N. */
-static bool examine_images(struct restart_dir *d, const char *below, json_t *round)
+static bool examine_images(struct restore_dir *d, const char *below, json_t *round)
 {
 	json_t *image, *version = json_object_get(round, "version");
-	char path[RESTART_DIR_MAX + 300], of[32] = "";
+	char path[RESTORE_DIR_MAX + 300], of[32] = "";
 	const char *name;
 	struct stat st;
 
@@ -103,7 +103,7 @@ static bool examine_images(struct restart_dir *d, const char *below, json_t *rou
 	return true;
 }
 
-static bool examine_rounds(struct restart_dir *d)
+static bool examine_rounds(struct restore_dir *d)
 {
 	json_t *round;
 	char below[16];
@@ -118,10 +118,10 @@ static bool examine_rounds(struct restart_dir *d)
 	return examine_images(d, "", d->manifest);
 }
 
-static bool examine_manifest(struct restart_dir *d)
+static bool examine_manifest(struct restore_dir *d)
 {
 	static const char *const remedy = "restore another version";
-	char path[RESTART_DIR_MAX + 32];
+	char path[RESTORE_DIR_MAX + 32];
 	json_int_t format;
 	json_t *desc;
 	const char *app;
@@ -144,7 +144,7 @@ static bool examine_manifest(struct restart_dir *d)
 	return examine_rounds(d);
 }
 
-void restart_dir_read(struct restart_dir *d)
+void restore_dir_read(struct restore_dir *d)
 {
 	if (examine_owner(d, d->path) && examine_versions(d))
 		examine_manifest(d);

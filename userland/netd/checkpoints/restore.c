@@ -3,7 +3,7 @@
  * The `restart` command, which restores a checkpoint: forwards the request to the chosen node and defines
  * the order of the steps there.
  */
-#include "restart_int.h"
+#include "restore_int.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,7 +27,7 @@ static void forward(struct netd *n, struct ctl_request *r, json_t *args, const c
 	const char *name = ctl_arg_string(args, "node", NULL, &bad);
 	uint32_t node = name ? member_find_node_by_name(n->member, name) : member_own_node_number(n->member);
 
-	if (bad || !dir || *dir != '/' || strlen(dir) >= RESTART_DIR_MAX) {
+	if (bad || !dir || *dir != '/' || strlen(dir) >= RESTORE_DIR_MAX) {
 		ctl_fail(r, CTL_USAGE, "usage: netctl restart /DIR",
 			 "the absolute path of a checkpoint directory is required");
 		return;
@@ -40,7 +40,7 @@ static void forward(struct netd *n, struct ctl_request *r, json_t *args, const c
 	ask_node(n, r, node, call, ENCODE(dir_request, .dir = dir), MOVE_ROUND_MS);
 }
 
-static void ctl_restart(void *arg, struct ctl_request *r, json_t *args)
+static void ctl_restore(void *arg, struct ctl_request *r, json_t *args)
 {
 	forward(arg, r, args, "restart-run");
 }
@@ -65,35 +65,35 @@ json_t *restore_check_node_is_ready(struct netd *n)
 }
 
 static const struct operation_step *const steps[] = {
-	/* restart_check.c: nothing is started yet. */
-	&restart_catch_up, /* apply what the cluster has committed so far */
-	&restart_read,	   /* validate the directory in a worker thread */
-	&restart_check,	   /* check that this node has what the processes need */
-	&restart_program,  /* copy missing executables and libraries to the file store */
-	&restart_address,  /* wait until the VIP is configured */
-	&restart_renew,	   /* take over kept connections and their ports */
-	&restart_own,	   /* wait until this node has applied that */
-	&restart_claim,	   /* claim the application name */
-	/* restart_run.c */
-	&restart_supervisor, /* spawn a supervisor */
-	&restart_load,	     /* the supervisor reads and verifies the images */
-	&restart_connstate,  /* create the tracking entries of kept connections */
-	&restart_restore,    /* CRIU recreates the processes */
-	&restart_adopt,	     /* with --service: make the application the service's instance */
-	&restart_data,	     /* make the checkpoint's data directories the current copy */
-	&restart_resume,     /* resume the processes */
-	&restart_release,    /* deliver packets of kept connections again */
+	/* restore_check.c: nothing is started yet. */
+	&restore_catch_up, /* apply what the cluster has committed so far */
+	&restore_read,	   /* validate the directory in a worker thread */
+	&restore_check,	   /* check that this node has what the processes need */
+	&restore_program,  /* copy missing executables and libraries to the file store */
+	&restore_address,  /* wait until the VIP is configured */
+	&restore_renew,	   /* take over kept connections and their ports */
+	&restore_own,	   /* wait until this node has applied that */
+	&restore_claim,	   /* claim the application name */
+	/* restore_run.c */
+	&restore_supervisor, /* spawn a supervisor */
+	&restore_load,	     /* the supervisor reads and verifies the images */
+	&restore_connstate,  /* create the tracking entries of kept connections */
+	&restore_processes,  /* CRIU recreates the processes */
+	&restore_adopt,	     /* with --service: make the application the service's instance */
+	&restore_data,	     /* make the checkpoint's data directories the current copy */
+	&restore_resume,     /* resume the processes */
+	&restore_release,    /* deliver packets of kept connections again */
 	NULL,
 };
 
-static const struct operation_step_sequence restart_sequence = {steps, restore_on_steps_completed,
+static const struct operation_step_sequence restore_sequence = {steps, restore_on_steps_completed,
 								restore_on_step_failed};
 
 static void begin_restore(struct netd *n, json_t *request, struct peer_call *call, bool as_service)
 {
 	const char *dir = DECODE(dir_request, request).dir;
 	struct restore_operation *r =
-		dir && *dir == '/' && strlen(dir) < RESTART_DIR_MAX ? calloc(1, sizeof(*r)) : NULL;
+		dir && *dir == '/' && strlen(dir) < RESTORE_DIR_MAX ? calloc(1, sizeof(*r)) : NULL;
 	json_t *refused = restore_check_node_is_ready(n);
 
 	if (!r || refused) {
@@ -109,10 +109,10 @@ static void begin_restore(struct netd *n, json_t *request, struct peer_call *cal
 		r->dir.path[len - 1] = '\0';
 	restore_add_to_active_list(r);
 	r->steps = (struct step_runner){.netd = n, .app = r->app, .arg = r};
-	step_runner_start_sequence(&r->steps, &restart_sequence);
+	step_runner_start_sequence(&r->steps, &restore_sequence);
 }
 
-static void peer_restart(void *arg, uint32_t from, json_t *request, struct peer_call *call)
+static void peer_restore(void *arg, uint32_t from, json_t *request, struct peer_call *call)
 {
 	begin_restore(arg, request, call, false);
 }
@@ -122,11 +122,11 @@ static void peer_restore_service(void *arg, uint32_t from, json_t *request, stru
 	begin_restore(arg, request, call, true);
 }
 
-int restart_start(struct netd *n)
+int restore_start(struct netd *n)
 {
-	ctl_register_command(n->ctl, "restart", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_restart, n);
+	ctl_register_command(n->ctl, "restart", CTL_ROOT | CTL_MEMBER | CTL_QUORUM, ctl_restore, n);
 	ctl_register_command(n->ctl, "service-restore", CTL_ROOT | CTL_MEMBER | CTL_QUORUM,
 			     ctl_restore_service, n);
-	return peer_register_call_handler(n->peers, "restart-run", peer_restart, n)
+	return peer_register_call_handler(n->peers, "restart-run", peer_restore, n)
 		       ?: peer_register_call_handler(n->peers, "restore-service", peer_restore_service, n);
 }

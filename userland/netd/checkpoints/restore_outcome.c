@@ -3,7 +3,7 @@
  * List of the restores in progress, and their completion. Either the application runs, or the restore is
  * rolled back. Only the switchover of the data directories remains once it is recorded.
  */
-#include "restart_int.h"
+#include "restore_int.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -19,11 +19,11 @@
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
 
-static struct restore_operation *restarts;
+static struct restore_operation *restores;
 
 struct restore_operation *restore_find_by_app_name(const char *app)
 {
-	struct restore_operation *r = restarts;
+	struct restore_operation *r = restores;
 
 	while (r && strcmp(r->app, app))
 		r = r->next;
@@ -32,11 +32,11 @@ struct restore_operation *restore_find_by_app_name(const char *app)
 
 void restore_add_to_active_list(struct restore_operation *r)
 {
-	r->next = restarts;
-	restarts = r;
+	r->next = restores;
+	restores = r;
 }
 
-void restore_set_state(struct restore_operation *r, enum restart_state state)
+void restore_set_state(struct restore_operation *r, enum restore_state state)
 {
 	assert(restore_transition_is_valid(r->state, state));
 	r->state = state;
@@ -44,9 +44,9 @@ void restore_set_state(struct restore_operation *r, enum restart_state state)
 
 static void finish_restore(struct restore_operation *r, json_t *answer)
 {
-	struct restore_operation **p = &restarts;
+	struct restore_operation **p = &restores;
 
-	restore_set_state(r, RESTART_ENDED);
+	restore_set_state(r, RESTORE_ENDED);
 	while (*p != r)
 		p = &(*p)->next;
 	*p = r->next;
@@ -118,7 +118,7 @@ void restore_roll_back_and_fail(struct restore_operation *r, json_t *error)
 		return_kept_connections(r);
 	if (restore_state_owns_app_name(r->state))
 		release_name(r);
-	if (r->state != RESTART_READS)
+	if (r->state != RESTORE_READS)
 		datapath_hold_release_packets(r->netd->datapath, r->app);
 	finish_restore(r, error);
 }
@@ -135,7 +135,7 @@ void restore_on_step_failed(void *arg, const char *what, int status, json_t *err
 									  "nothing was started: %s",
 									  field_text(r->shortage, "reason")),
 							     KIND_TARGET_MEMORY));
-	else if (what == restart_resume.what &&
+	else if (what == restore_resume.what &&
 		 data_dirs_are_local(r->netd, r->app, json_object_get(r->dir.manifest, "desc")))
 		restore_roll_back_and_fail(
 			r,

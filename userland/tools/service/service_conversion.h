@@ -1,29 +1,29 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /* The steps of `service add --unit` that depend on how the service starts. `request` has the arguments of service-add. */
-#ifndef SSI_SERVICE_TAKEOVER_H
-#define SSI_SERVICE_TAKEOVER_H
+#ifndef SSI_SERVICE_CONVERSION_H
+#define SSI_SERVICE_CONVERSION_H
 
 #include "userland/tools/netctl.h"
 
-/* Returns false if the command does not see the first start, so that service_takeover_try() does nothing. */
-bool service_takeover_awaits_start(const struct netctl *c, json_t *request);
+/* Returns false if the command does not see the first start, so that service_conversion_try() does nothing. */
+bool service_conversion_awaits_start(const struct netctl *c, json_t *request);
 /*
  * If the unit runs nowhere, nothing is known about it yet. This then stores the definition and revises it: it leaves out a
  * sandbox in which the server does not start, and takes the data directories from the running server. The caller sends
  * the request afterwards in any case. `old` is the previous definition, or NULL. Returns true if the service has changed.
  */
-bool service_takeover_try(struct netctl *c, json_t *request, json_t *old);
+bool service_conversion_try(struct netctl *c, json_t *request, json_t *old);
 /*
  * `result` is the exit status of the request. If it has stopped a running unit and the service has failed, this undoes the
  * change and starts the unit again. Returns the exit status.
  */
-int service_takeover_finish(struct netctl *c, json_t *request, int result);
+int service_conversion_finish(struct netctl *c, json_t *request, int result);
 /*
  * Restarts the service in `row`, which is from `services`, with the current form of its translation, and returns the result.
  * Returns NULL if that fails. The service then has its old definition, and the caller must restart it.
  */
-json_t *service_takeover_renew(struct netctl *c, json_t *row, bool no_wait);
+json_t *service_conversion_renew(struct netctl *c, json_t *row, bool no_wait);
 /* Waits until the nodes have unblocked the unit of a deleted service, and says where its data is. `row` is from `services`. */
-void service_takeover_give_back(const struct netctl *c, json_t *row);
+void service_conversion_give_back(const struct netctl *c, json_t *row);
 
 #endif

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * State of a restore in progress. Private to restart.c (request and step order), restart_check.c and
- * restart_run.c (steps), and restart_outcome.c (list of restores and completion). Used on the event loop
+ * State of a restore in progress. Private to restore.c (request and step order), restore_check.c and
+ * restore_run.c (steps), and restore_outcome.c (list of restores and completion). Used on the event loop
  * thread.
  */
-#ifndef SSI_RESTART_INT_H
-#define SSI_RESTART_INT_H
+#ifndef SSI_RESTORE_INT_H
+#define SSI_RESTORE_INT_H
 
 #include "checkpoint.h"
 #include "checkpoint_decide.h"
-#include "restart_dir.h"
+#include "restore_dir.h"
 #include "userland/netd/apps/operations/freeze_watch.h"
 #include "userland/netd/apps/operations/steps.h"
 #include "userland/netd/apps/operations/underway.h"
@@ -24,7 +24,7 @@ struct restore_operation {
 	struct netd *netd;
 	unsigned int load_polls; /* waits for the VIP while the data path was loading */
 	struct peer_call *call;
-	struct restart_dir dir;
+	struct restore_dir dir;
 	/*
 	 * local paths of the executables and libraries (move_program_locate_files_on_target()); NULL if the manifest lists
 	 * none
@@ -32,7 +32,7 @@ struct restore_operation {
 	json_t *notes; /* differences on this node that do not block the restore */
 	json_t *program;
 	char app[APP_NAME_MAX]; /* "" until the manifest has been read */
-	enum restart_state state;
+	enum restore_state state;
 	uint64_t kept_since_ms, kept_until_ms;
 	int connections;		    /* number of connections kept by the checkpoint */
 	int renewed;			    /* kept connections reserved for this restore: all or 0 */
@@ -47,25 +47,25 @@ struct restore_operation {
 	char overdue[256]; /* timeout message, "" if there was no timeout */
 };
 
-/* restart_check.c */
-extern const struct operation_step restart_catch_up, restart_read, restart_check, restart_program,
-	restart_address, restart_renew, restart_own, restart_claim;
-/* restart_run.c */
-extern const struct operation_step restart_supervisor, restart_load, restart_connstate, restart_restore,
-	restart_adopt, restart_data, restart_resume, restart_release;
+/* restore_check.c */
+extern const struct operation_step restore_catch_up, restore_read, restore_check, restore_program,
+	restore_address, restore_renew, restore_own, restore_claim;
+/* restore_run.c */
+extern const struct operation_step restore_supervisor, restore_load, restore_connstate, restore_processes,
+	restore_adopt, restore_data, restore_resume, restore_release;
 
-/* restart_run.c: the `abort` of the arrival. */
+/* restore_run.c: the `abort` of the arrival. */
 void restore_on_memory_short(void *arg, json_t *blocker);
 
-/* restart.c: returns an error if this node cannot restore an application now, otherwise NULL. */
+/* restore.c: returns an error if this node cannot restore an application now, otherwise NULL. */
 json_t *restore_check_node_is_ready(struct netd *n);
 
-/* restart_outcome.c */
+/* restore_outcome.c */
 
 void restore_add_to_active_list(struct restore_operation *r);
 /* Find a restore by application name. A restore has a name only after it has read its manifest. */
 struct restore_operation *restore_find_by_app_name(const char *app);
-void restore_set_state(struct restore_operation *r, enum restart_state state);
+void restore_set_state(struct restore_operation *r, enum restore_state state);
 /* Roll back the restore completely and report `error` (stolen). */
 void restore_roll_back_and_fail(struct restore_operation *r, json_t *error);
 /* The `fail` and `end` callbacks of struct operation_step_sequence. */

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /* Validation of a checkpoint directory before anything is restored from it. */
-#ifndef SSI_RESTART_DIR_H
-#define SSI_RESTART_DIR_H
+#ifndef SSI_RESTORE_DIR_H
+#define SSI_RESTORE_DIR_H
 
 #include <jansson.h>
 #include <stdbool.h>
 
-#define RESTART_DIR_MAX 3900
+#define RESTORE_DIR_MAX 3900
 
-struct restart_dir {
-	char path[RESTART_DIR_MAX];	 /* as given by the user: one version, or a directory of versions */
-	char from[RESTART_DIR_MAX + 16]; /* version to restore: `path` or its latest version */
+struct restore_dir {
+	char path[RESTORE_DIR_MAX];	 /* as given by the user: one version, or a directory of versions */
+	char from[RESTORE_DIR_MAX + 16]; /* version to restore: `path` or its latest version */
 	unsigned int version;
 	json_t *manifest;	      /* see lib/proto/formats/manifest.h; owned by the caller */
 	json_int_t bytes;	      /* total size of the images */
@@ -19,6 +19,6 @@ struct restart_dir {
 };
 
 /* Does blocking disk I/O, so it must not run on the event loop thread. */
-void restart_dir_read(struct restart_dir *d);
+void restore_dir_read(struct restore_dir *d);
 
 #endif

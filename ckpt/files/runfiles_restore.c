@@ -330,7 +330,7 @@ static bool write_over(const struct making *m, const char *name, int fd, const s
  * Returns true if the existing file can be kept or has been overwritten. Other programs may be reading a file
  * that the application left here, as `tail -f` does.
  */
-static bool take_over(const struct making *m, const char *name, int above, const char *last,
+static bool reuse_existing(const struct making *m, const char *name, int above, const char *last,
 		      const struct how *h)
 {
 	struct stat st;
@@ -421,14 +421,14 @@ static int create_beside(struct making *m, const char *name, int above, const st
 		return -ENAMETOOLONG;
 	last = strrchr(other, '/') + 1;
 	err = create(m, other, above, last, h);
-	return err == -EEXIST && take_over(m, other, above, last, h) ? 0 : err;
+	return err == -EEXIST && reuse_existing(m, other, above, last, h) ? 0 : err;
 }
 
 static int make_file(struct making *m, const char *name, int above, const char *last, const struct how *h)
 {
 	int err = create(m, name, above, last, h);
 
-	if (err == -EEXIST && (is_log(h) || take_over(m, name, above, last, h)))
+	if (err == -EEXIST && (is_log(h) || reuse_existing(m, name, above, last, h)))
 		err = 0;
 	if (!err && h->inode)
 		json_array_append_new(m->files, json_string(name));

@@ -365,7 +365,7 @@ void notice_import(json_t *state)
 
 void notice_arrived(bool kept)
 {
-	post_to_all(kept ? NOTICE_RESTARTED : NOTICE_MOVED, run.here);
+	post_to_all(kept ? NOTICE_RESTORED : NOTICE_MOVED, run.here);
 }
 
 void notice_forget(void)

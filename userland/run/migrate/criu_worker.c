@@ -146,7 +146,7 @@ static int restore_reached(struct ckpt_job *j, enum ckpt_point at)
 		report_never_ran(j);
 		block_forever();
 	case CKPT_RESUMES:
-		if (REPORT(.resuming = true) < 0 || await_any_reply(j)) /* see takeover.c */
+		if (REPORT(.resuming = true) < 0 || await_any_reply(j)) /* see orphan.c */
 			block_forever();
 		made_files_forget(j->dir);
 		return 0;

@@ -18,7 +18,7 @@
  *   locks.c         source: handing over the locks of --exclusive
  *   thaw.c          source: resuming after an abort or a checkpoint
  *   restore.c       target: restore, resume
- *   takeover.c      target: the outcome if the worker is killed after `resume`
+ *   orphan.c        target: the outcome if the worker is killed after `resume`
  *   criu_timeout.c  watchdog for a hung CRIU
  *   cpu.c           CPU features that the application may use
  *   checkpoint.c    checkpoints: place, share, seal, load
@@ -380,16 +380,16 @@ void migrate_restore_undone(void);
  */
 void migrate_data_over(bool stays);
 
-/* ---- takeover.c: target ---- */
+/* ---- orphan.c: target ---- */
 
 /* These follow the worker's "held", whose `socket` is connected to CRIU, its "resuming", and its end. */
-void migrate_takeover_begin(int socket);
-void migrate_takeover_resuming(void);
-void migrate_takeover_end(void);
+void migrate_orphan_watch(int socket);
+void migrate_orphan_resuming(void);
+void migrate_orphan_unwatch(void);
 bool migrate_is_handed_over(void); /* true from "resuming" until the processes run */
 /* Call if the worker is killed in TARGET_RESUMES. */
 enum migrate_copy { COPY_NEVER_RAN, COPY_RUNS, COPY_MAY_HAVE_RUN };
-enum migrate_copy migrate_take_over(void);
+enum migrate_copy migrate_orphan_settle(void);
 /* Call right before killing the restored processes. If they never ran, they then send no FIN or RST. */
 void migrate_silence_copy(void);
 

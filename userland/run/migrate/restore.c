@@ -147,7 +147,7 @@ void migrate_restore_undone(void)
 	relay_freeze(false);
 	migrate_silence_copy();
 	app_ns_destroy(&run.ns);
-	migrate_takeover_end();
+	migrate_orphan_unwatch();
 	worker_stop(&migration.holder);
 	streams_ask(STREAMS_UNDONE, run.opts.name, 0, NULL, 0, NULL);
 	migrate_data_over(false);
@@ -223,7 +223,7 @@ static void restore_scheduling(void)
 static void on_resumed(void)
 {
 	worker_stop(&migration.holder);
-	migrate_takeover_end();
+	migrate_orphan_unwatch();
 	run.state = RUN_RUNNING;
 	migrate_set_phase(MIGRATE_NONE);
 	run.place[0] = '\0';
@@ -372,7 +372,7 @@ static void hand_over(void)
 	const struct ckpt_supervisor_context o = migrate_outside();
 	int err;
 
-	migrate_takeover_resuming();
+	migrate_orphan_resuming();
 	fault_trace("hand-over");
 	err = relay_import(json_object_get(migration.app, "stdio"), migration.plan.shadow);
 	if (err < 0)
@@ -397,7 +397,7 @@ static void on_restore_message(const struct worker_report *report)
 	} else if (report->unpacked) {
 		restore_unpacked();
 	} else if (report->held) {
-		migrate_takeover_begin(jsonline_take_fd(&migration.holder.line));
+		migrate_orphan_watch(jsonline_take_fd(&migration.holder.line));
 		restore_held();
 	} else if (report->resuming) {
 		hand_over();
@@ -418,7 +418,7 @@ static void on_restore_message(const struct worker_report *report)
 
 static void on_exit_during_resume(void)
 {
-	switch (migrate_take_over()) {
+	switch (migrate_orphan_settle()) {
 	case COPY_NEVER_RAN:
 		restore_died("the restore worker was killed", KIND_BUSY);
 		break;

@@ -47,7 +47,7 @@ struct json_t *app_rules_json(const struct app_rules *rules);
 bool app_rules_strict(const struct app_rules *rules);
 
 enum rules_occasion {
-	RULES_START, /* also a standby's takeover and a restore */
+	RULES_START, /* also a standby's start and a restore */
 	RULES_MIGRATE,
 	RULES_DRAIN,
 	RULES_BALANCE,

@@ -6,7 +6,7 @@
  *   ssi-run --block-units UNIT...       Stops and blocks these units, and unblocks all others (run/system/unit_block.h).
  *                                       UNIT=VOLUME also guards the unit. Each proxy then gets its service's state.
  *   ssi-run --unit-action ACTION UNIT   systemd runs this to start, reload or stop a blocked unit (run/unit/action.c).
- *                                       netd uses the action "resume" after a failed takeover.
+ *                                       netd uses the action "resume" after a failed conversion.
  *
  * The request has these optional fields:
  *

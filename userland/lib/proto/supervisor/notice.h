@@ -33,7 +33,7 @@ enum notice_what {
 	NOTICE_MOVING,	  /* about to be migrated to `node` */
 	NOTICE_SAVING,	  /* about to be checkpointed */
 	NOTICE_MOVED,	  /* migrated, now running on `node` */
-	NOTICE_RESTARTED, /* restored from a checkpoint, running on `node` */
+	NOTICE_RESTORED,  /* restored from a checkpoint, running on `node` */
 	NOTICE_STAYED,	  /* the announced operation is over; the node is unchanged */
 };
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Target side: keeps a migration atomic if the restore worker is killed after the switchover.
+ * Target side: keeps a migration atomic if the restore worker is killed after the switchover, which orphans CRIU.
  *
  * CRIU resumes the processes if its last notification fails, even if their sockets are still in repair mode.
  * The supervisor therefore holds a duplicate of the worker's connection to CRIU, so that CRIU keeps waiting
@@ -20,13 +20,13 @@
 static int criu_socket = -1;
 static bool resuming;
 
-void migrate_takeover_begin(int socket)
+void migrate_orphan_watch(int socket)
 {
-	migrate_takeover_end();
+	migrate_orphan_unwatch();
 	criu_socket = socket;
 }
 
-void migrate_takeover_resuming(void)
+void migrate_orphan_resuming(void)
 {
 	resuming = true;
 }
@@ -36,7 +36,7 @@ bool migrate_is_handed_over(void)
 	return resuming;
 }
 
-void migrate_takeover_end(void)
+void migrate_orphan_unwatch(void)
 {
 	close_fd(&criu_socket);
 	criu_socket = -1;
@@ -62,7 +62,7 @@ static bool criu_has_exited(void)
 	return criu_socket < 0 || poll(&p, 1, 0) != 0;
 }
 
-enum migrate_copy migrate_take_over(void)
+enum migrate_copy migrate_orphan_settle(void)
 {
 	if (!resuming)
 		return criu_has_exited() ? COPY_MAY_HAVE_RUN : COPY_NEVER_RAN;

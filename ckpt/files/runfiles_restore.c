@@ -331,7 +331,7 @@ static bool write_over(const struct making *m, const char *name, int fd, const s
  * that the application left here, as `tail -f` does.
  */
 static bool reuse_existing(const struct making *m, const char *name, int above, const char *last,
-		      const struct how *h)
+			   const struct how *h)
 {
 	struct stat st;
 	bool only_read = has_no_writer(above, last);

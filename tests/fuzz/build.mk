@@ -30,6 +30,7 @@ $(call fuzzer,peer,userland/netd/tables/engine/kddm_op.c userland/netd/peers/tls
 $(call fuzzer,ctl,$(ctl_srcs) $(patsubst %,userland/lib/util/%.c,json/error_kind json/jsonline log),-ljansson -luv)
 $(call fuzzer,supervisors,userland/netd/system/loop/spawn.c userland/netd/system/loop/later.c $(MESSAGE_SRCS),-ljansson -luv)
 $(call fuzzer,supervisor,$(addprefix userland/run/app/options/,health_spec.c option_table.c opts_json.c settings.c) \
+	$(addprefix userland/run/,requests.c request_rules.c app/state.c) \
 	userland/lib/util/text/units.c userland/run/system/loop.c userland/lib/appfiles/data_dirs.c $(MESSAGE_SRCS),-ljansson)
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)
 $(call fuzzer,workers,ckpt/workers/image.c ckpt/images/crc32c.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c)

@@ -93,7 +93,7 @@ bool attach_begin(const struct relay_events *events)
 	field_copy(hello, "home", run.home, sizeof(run.home));
 	field_copy(hello, "node", run.place, sizeof(run.place));
 	run.since_ms = field_int(hello, "since");
-	run.state = RUN_MOVED;
+	run_set_state(RUN_MOVED);
 	relay_init(RELAY_REAL, events);
 	relay_begin();
 	connect_through(take_fd(stream));

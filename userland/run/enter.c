@@ -22,8 +22,10 @@
 #include "userland/lib/util/log.h"
 #include "userland/run/app/setup/app_image.h"
 #include "userland/run/app/lifecycle/command.h"
+#include "userland/run/app/ops.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start/start_record.h"
+#include "userland/run/request_rules.h"
 
 #define SESSIONS   4	/* APP_NS_WORKERS leaves room for these */
 #define GONE_TRIES 1000 /* of 1 ms each */
@@ -197,20 +199,18 @@ static bool program_exists(void)
 	return run.main_pid;
 }
 
-void enter_request(struct supervisor_request rq, json_t *args, int fd)
+void op_enter(struct supervisor_request rq, const struct session_request *args, int fd)
 {
 	_close_ int stream = fd;
 
-	if (run.state != RUN_RUNNING || run.opts.data_node[0] || run.migration->is_busy() || stream < 0 ||
-	    !program_exists())
-		supervisor_refuse(rq, KIND_BUSY, "try again",
-				  "the application is not running on this node at the moment");
+	if (run.opts.data_node[0] || run.migration->is_busy() || stream < 0 || !program_exists())
+		supervisor_refuse(rq, KIND_BUSY, "try again", REQUEST_NOT_ENTERABLE);
 	else if (!start_record_exists())
 		supervisor_error(rq, "restart it", "an older release has started the application");
 	else if (count_sessions() >= SESSIONS)
 		supervisor_error(rq, "end one of them", "the application has %d sessions already", SESSIONS);
 	else
-		start_session(rq, args, stream);
+		start_session(rq, args->json, stream);
 }
 
 /* A session whose user does not read its last output is killed. */
@@ -222,13 +222,8 @@ static void end_session(pid_t pid)
 		usleep(1000);
 }
 
-void enter_before(const char *op, json_t *args)
+void enter_end_sessions(void)
 {
-	/* A migration's check may be a dry run. A checkpoint's check would refuse the session's connections. */
-	bool checkpoint = !strcmp(op, "check") && DECODE(check_request, args).streams == MAYBE_ABSENT;
-
-	if (!checkpoint && strcmp(op, "ready") && strcmp(op, "dump") && strcmp(op, "still"))
-		return;
 	for (int i = 0; i < APP_NS_WORKERS; i++)
 		if (run.ns.session[i])
 			end_session(run.ns.workers[i]);

@@ -7,8 +7,6 @@
 
 /* In `ssi-run --remote`: passes the stream to the application's supervisor. Prints any error. */
 void enter_forward(json_t *request, int stream);
-void enter_request(struct supervisor_request rq, json_t *args, int fd);
-/* Ends all sessions if the request `op` precedes a dump, because they cannot migrate. */
-void enter_before(const char *op, json_t *args);
+void enter_end_sessions(void);
 
 #endif

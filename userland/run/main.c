@@ -203,7 +203,7 @@ static void relay_lost(bool spoke)
 	if (!spoke)
 		run.place[0] = '\0'; /* the other end no longer exists */
 	/* A migration is in progress. The node that runs the application afterwards gets a new stream. */
-	if (run.state == RUN_DUMPED || run.state == RUN_RESTORED)
+	if (run_is_in_transit())
 		return;
 	supervisor_event(EVENT_OF(stdio_lost, .node = run.place));
 }
@@ -232,8 +232,7 @@ static struct timer image = {.fn = on_image_timeout}, again = {.fn = on_stream_r
 static void update_stdio_timers(void)
 {
 	bool ended = run.state == RUN_EXITED;
-	bool lost = relay_user_lost() &&
-		    (ended || run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER);
+	bool lost = relay_user_lost() && (ended || run_is_live());
 
 	if (!lost && !(run.state == RUN_MOVED && relay_app_lost()))
 		loop_timer(&again, -1);
@@ -471,7 +470,7 @@ static int run_supervisor(void)
 	if (run.opts.service)
 		history_open(run.opts.name);
 	run.user_away = !run.opts.detach;
-	run.state = RUN_WAITING;
+	run_set_state(RUN_WAITING);
 	run_to_null(0, 1);
 	daemonise();
 	catch_signals();

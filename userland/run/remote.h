@@ -43,8 +43,6 @@ void submit_requeue(void);
 void submit_netd_gone(void);
 /* The `signal` request for a job that has not started. */
 void submit_signal(struct supervisor_request rq, int sig);
-/* The `admit` request. */
-void submit_admit(struct supervisor_request rq, json_t *args, int fd);
 
 /* ---- remote.c: the application's node ---- */
 

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0
-/*
- * The hello, the table of requests, and the handlers of the requests that start and control an application.
- */
+/* The hello, the handlers of the requests that start and control an application, and the dispatch of all requests. */
 #include "userland/run/requests.h"
 
 #include <errno.h>
@@ -25,6 +23,7 @@
 #include "userland/run/migrate/cgroup_freezer.h"
 #include "userland/run/migrate/migrate.h"
 #include "userland/run/remote.h"
+#include "userland/run/request_rules.h"
 #include "userland/run/shadow/inbox.h"
 #include "userland/run/shadow/rounds.h"
 #include "userland/run/stdio/relay.h"
@@ -64,7 +63,7 @@ static json_t *run_hello(const char *name)
 
 /* ---- Requests other than migration and checkpoint ---- */
 
-static void op_prepare(struct supervisor_request rq, json_t *args, int fd)
+void op_prepare(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	if (node_setup() < 0) /* not earlier, because the name might have been taken */
 		supervisor_error(rq, "see the supervisor's messages", "cannot prepare this node");
@@ -72,21 +71,18 @@ static void op_prepare(struct supervisor_request rq, json_t *args, int fd)
 		supervisor_error(rq, "see the supervisor's messages",
 				 "cannot create the application's namespaces");
 	else
-		supervisor_ok(rq, json_pack("{ss sI sb}", "cgroup", run.ns.cgroup, "cgroup_id",
-					    (json_int_t)run.ns.cgroup_id, "takes_data_node", true));
+		supervisor_ok(rq, ENCODE(namespaces_reply, .cgroup = run.ns.cgroup,
+					 .cgroup_id = run.ns.cgroup_id, .takes_data_node = true));
 }
 
-static void op_go(struct supervisor_request rq, json_t *args, int fd)
+void op_go(struct supervisor_request rq, const struct go_request *args, int fd)
 {
-	const char *node = field_string(args, "node");
+	const char *node = args->node;
+	json_auto_t *flags = NULL;
 	int err;
 
 	if (run.state == RUN_RUNNING) {
 		supervisor_ok(rq, json_pack("{si}", "pid", run.pid));
-		return;
-	}
-	if (run.state != RUN_STARTING) {
-		supervisor_error(rq, NULL, "the application is not waiting to start");
 		return;
 	}
 	if (run.opts.standby)
@@ -95,15 +91,15 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 		if (!run.user_away)
 			snprintf(run.origin, sizeof(run.origin), "%s", node);
 		snprintf(run.here, sizeof(run.here), "%s", node);
-		snprintf(run.home, sizeof(run.home), "%s", field_string(args, "home") ?: node);
+		snprintf(run.home, sizeof(run.home), "%s", args->home ?: node);
 	}
-	run.opts.data_located = field_string(args, "data_node");
+	run.opts.data_located = args->data_node;
 	if (run.opts.data_located)
-		snprintf(run.opts.data_node, sizeof(run.opts.data_node), "%s", field_text(args, "data_node"));
-	run.opts.follows = field_true(args, "streams");
-	if (run.opts.follows || json_object_get(args, "home_up"))
-		home_begin(run.opts.follows || field_true(args, "home_up"));
-	if (run.opts.local_tcp == LOCAL_TCP_DEFAULT && field_true(args, "local_tcp"))
+		snprintf(run.opts.data_node, sizeof(run.opts.data_node), "%s", args->data_node);
+	run.opts.follows = args->streams;
+	if (run.opts.follows || args->home_up != MAYBE_ABSENT)
+		home_begin(run.opts.follows || args->home_up == MAYBE_TRUE);
+	if (run.opts.local_tcp == LOCAL_TCP_DEFAULT && args->local_tcp)
 		run.opts.local_tcp = LOCAL_TCP_AUTO;
 	err = run.opts.standby ? supervisor_take_name() : 0;
 	/* Other instances may have run on this node and replaced the log file. */
@@ -118,32 +114,29 @@ static void op_go(struct supervisor_request rq, json_t *args, int fd)
 		run_end(RUN_EXIT);
 		return;
 	}
-	supervisor_ok(rq, json_pack("{si si ss sI ss ss so}", "pid", run.pid, "main", run.main_pid, "cgroup",
-				    run.ns.cgroup, "cgroup_id", (json_int_t)run.ns.cgroup_id, "origin",
-				    run.origin, "home", run.home, "flags", opts_to_flags(&run.opts)));
-	claim_started(field_true(args, "ports_full"));
+	flags = opts_to_flags(&run.opts);
+	supervisor_ok(rq, ENCODE(go_reply, .pid = run.pid, .main_pid = run.main_pid, .cgroup = run.ns.cgroup,
+				 .cgroup_id = run.ns.cgroup_id, .origin = run.origin, .home = run.home,
+				 .flags = flags));
+	claim_started(args->ports_full);
 }
 
-static void op_say(struct supervisor_request rq, json_t *args, int fd)
+void op_say(struct supervisor_request rq, const struct text_request *args, int fd)
 {
-	const char *text = field_string(args, "text");
-
-	if (text)
-		run_say("%s", text);
+	if (args->text)
+		run_say("%s", args->text);
 	supervisor_ok(rq, NULL);
 }
 
-static void op_weight(struct supervisor_request rq, json_t *args, int fd)
+void op_weight(struct supervisor_request rq, const struct weight_value *args, int fd)
 {
-	json_int_t weight = field_int(args, "weight");
-
-	if (weight >= 0 && weight <= OPTS_WEIGHT_MAX)
-		run.opts.weight = (int)weight;
-	supervisor_ok(rq, json_pack("{si}", "weight", run.opts.weight));
+	if (args->weight >= 0 && args->weight <= OPTS_WEIGHT_MAX)
+		run.opts.weight = args->weight;
+	supervisor_ok(rq, ENCODE(weight_value, .weight = run.opts.weight));
 }
 
 /* Deleting the node's own directory detaches the mount. The program must not then store its data on the node. */
-static void op_volume(struct supervisor_request rq, json_t *args, int fd)
+void op_volume(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	const int used = app_volume.name && run.state == RUN_RUNNING ? app_volume_used_percent(run.ns.init)
 								     : -ESRCH;
@@ -153,40 +146,37 @@ static void op_volume(struct supervisor_request rq, json_t *args, int fd)
 			run.opts.name, app_volume.place);
 		app_terminate();
 	}
-	supervisor_ok(rq, json_pack("{si}", "used_percent", used < 0 ? 0 : used));
+	supervisor_ok(rq, ENCODE(usage_reply, .used_percent = used < 0 ? 0 : used));
 }
 
-static void op_probe(struct supervisor_request rq, json_t *args, int fd)
+void op_probe_health(struct supervisor_request rq, const struct passed_request *args, int fd)
 {
-	supervisor_ok(rq,
-		      json_pack("{sb}", "passed", health_has_passed_within(field_int(args, "within_ms"))));
+	supervisor_ok(rq, ENCODE(passed_reply, .passed = health_has_passed_within((int64_t)args->within_ms)));
 }
 
-static void op_rules(struct supervisor_request rq, json_t *args, int fd)
+void op_rules(struct supervisor_request rq, const struct rules_value *args, int fd)
 {
-	json_t *rules = json_object_get(args, "rules");
-
-	if (json_is_object(rules)) {
+	if (json_is_object(args->rules)) {
 		json_decref(run.opts.rules);
-		run.opts.rules = json_incref(rules);
+		run.opts.rules = json_incref(args->rules);
 	}
-	supervisor_ok(rq, json_pack("{sO*}", "rules", run.opts.rules));
+	supervisor_ok(rq, ENCODE(rules_value, .rules = run.opts.rules));
 }
 
-static void op_refuse(struct supervisor_request rq, json_t *args, int fd)
+void op_refuse_app(struct supervisor_request rq, const struct text_request *args, int fd)
 {
 	if (run.state == RUN_RUNNING && !run.refused) {
-		run_say("error: %s", field_string(args, "text") ?: "netd refused a port");
+		run_say("error: %s", args->text ?: "netd refused a port");
 		run.refused = true;
 		app_terminate();
 	}
 	supervisor_ok(rq, NULL);
 }
 
-static void op_stop(struct supervisor_request rq, json_t *args, int fd)
+void op_stop(struct supervisor_request rq, const struct empty *args, int fd)
 {
-	if ((run.state != RUN_RUNNING && run.state != RUN_FROZEN_BY_USER) || app_signals_held()) {
-		supervisor_refuse(rq, KIND_BUSY, "try again", "the application is not running at the moment");
+	if (app_signals_held()) {
+		supervisor_refuse(rq, KIND_BUSY, "try again", REQUEST_NOT_LIVE);
 		return;
 	}
 	freeze_over();
@@ -195,29 +185,29 @@ static void op_stop(struct supervisor_request rq, json_t *args, int fd)
 	supervisor_ok(rq, NULL);
 }
 
-static void op_signal(struct supervisor_request rq, json_t *args, int fd)
+void op_signal(struct supervisor_request rq, const struct signal_request *args, int fd)
 {
-	json_int_t sig = field_int(args, "sig");
+	const int64_t sig = (int64_t)args->sig;
 
 	if (sig < 1 || sig > 64)
 		supervisor_error(rq, "`kill -l` lists the signals", "invalid signal number %lld",
 				 (long long)sig);
 	else if (run.opts.job && run.state == RUN_STARTING && !(run.opts.detach && app_signals_held()))
 		submit_signal(rq, (int)sig);
-	else if ((run.state != RUN_RUNNING && run.state != RUN_FROZEN_BY_USER) || app_signals_held())
-		supervisor_refuse(rq, KIND_BUSY, "try again", "the application is not running at the moment");
+	else if (!run_is_live() || app_signals_held())
+		supervisor_refuse(rq, KIND_BUSY, "try again", REQUEST_NOT_LIVE);
 	else {
 		app_signal((int)sig);
 		if (sig == SIGKILL)
 			freeze_over();
-		supervisor_ok(rq, json_pack("{ss sI}", "app", run.opts.name, "signal", sig));
+		supervisor_ok(rq, ENCODE(signal_reply, .app = run.opts.name, .sig = (int)sig));
 	}
 }
 
-static void op_logs(struct supervisor_request rq, json_t *args, int fd)
+void op_logs(struct supervisor_request rq, const struct logs_request *args, int fd)
 {
-	json_t *lines = json_object_get(args, "lines");
-	json_int_t max = json_is_integer(lines) ? json_integer_value(lines) : LOGS_LINES;
+	const int64_t max = json_object_get(args->json, "lines") ? (int64_t)args->lines : LOGS_LINES;
+	json_auto_t *lines = *logfile_path() ? logfile_lines(max > 0 ? (size_t)max : 0) : NULL;
 
 	if (!*logfile_path())
 		supervisor_error(
@@ -225,65 +215,91 @@ static void op_logs(struct supervisor_request rq, json_t *args, int fd)
 			"the application has no log file, because its output goes to the terminal or service "
 			"that started it");
 	else
-		supervisor_ok(rq, json_pack("{so}", "lines", logfile_lines(max > 0 ? (size_t)max : 0)));
+		supervisor_ok(rq, ENCODE(logs_reply, .lines = lines));
 }
+
+/* ---- Dispatch ---- */
 
 #define SUPERVISOR_OP(id, name, type, ...)                                          \
 	static void decode_##id(struct supervisor_request rq, json_t *args, int fd) \
 	{                                                                           \
-		migrate_##id(rq, &DECODE(type, args), fd);                          \
+		op_##id(rq, &DECODE(type, args), fd);                               \
 	}
 #include "userland/lib/proto/supervisor/message_list.h"
 
-static const struct {
-	const char *op;
-	supervisor_op_fn *fn;
-} ops[] = {
-	{"prepare", op_prepare}, {"go", op_go},
-	{"say", op_say},	 {"volume", op_volume},
-	{"weight", op_weight},	 {"probe", op_probe},
-	{"rules", op_rules},	 {"admit", submit_admit},
-	{"refuse", op_refuse},	 {"stop", op_stop},
-	{"signal", op_signal},	 {"reload", lifecycle_reload},
-	{"logs", op_logs},	 {"enter", enter_request},
-	{"pause", freeze_app},	 {"unpause", freeze_thaw},
-#define SUPERVISOR_OP(id, name, ...) {name, decode_##id},
-#include "userland/lib/proto/supervisor/message_list.h"
-};
-
-static bool is_for_shadow(const char *op, json_t *line)
+static supervisor_op_fn *find_handler(const char *op)
 {
-	return !strncmp(op, "shadow-", strlen("shadow-")) ||
-	       (!strcmp(op, "check") && DECODE(check_request, line).shadow);
+#define SUPERVISOR_OP(id, name, ...) \
+	if (!strcmp(op, name))       \
+		return decode_##id;
+#include "userland/lib/proto/supervisor/message_list.h"
+	return NULL;
+}
+
+static void refuse_in_state(struct supervisor_request rq, const struct request_needs *needs)
+{
+	const char *state = needs->names_state ? run_state_name(run.state) : "";
+
+	if (needs->is_step && migrate_refuses_step(rq))
+		return;
+	if (needs->is_transient)
+		supervisor_refuse(rq, KIND_BUSY, "try again", "%s%s", needs->text, state);
+	else
+		supervisor_error(rq, NULL, "%s%s", needs->text, state);
+}
+
+/* Returns false after answering a request that must not reach its handler. Such a request has no effects. */
+static bool admit(struct supervisor_request rq, const struct request_rules *rules)
+{
+	const char *obstacle =
+		rules->effects & OP_NEEDS_PROGRAM ? lifecycle_obstacle(rules->effects & OP_FREEZES) : NULL;
+
+	if (obstacle)
+		supervisor_refuse(rq, KIND_INTERRUPTED, "try again when it has finished", "%s", obstacle);
+	else if (rules->effects & OP_ABORTS && rounds_have_tracking())
+		supervisor_ok(rq, NULL);
+	else if (rules->effects & OP_AVOIDS_ROUND && rounds_are_dumping())
+		supervisor_refuse(rq, KIND_BUSY, "try again",
+				  "a round of the application's shadow is in progress");
+	else if (!(rules->needs.states & RUN_SET(run.state)))
+		refuse_in_state(rq, &rules->needs);
+	else
+		return true;
+	return false;
+}
+
+static void apply_effects(unsigned int effects)
+{
+	if (effects & OP_TAKES_TRACKING)
+		rounds_yield();
+	if (effects & OP_PAUSES_CHECKS)
+		health_pause();
+	if (effects & OP_INSPECTS)
+		health_pause_briefly();
+	if (effects & OP_ENDS_SESSIONS)
+		enter_end_sessions();
+	if (effects & OP_ENDS_SHADOW)
+		inbox_end();
 }
 
 static void dispatch(struct supervisor_request rq, json_t *line, int fd)
 {
-	const char *op = field_string(line, "op");
+	const char *op = field_text(line, "op");
 	json_auto_t *malformed = message_error(message_find_call(MESSAGE_TO_SUPERVISOR, op)->request, line);
+	const struct request_rules rules = request_rules_of(line);
+	supervisor_op_fn *handler = find_handler(op);
+	_close_ int passed = fd;
 
-	if (malformed)
+	if (malformed) {
 		supervisor_error(rq, field_text(malformed, "remedy"), "%s", field_text(malformed, "error"));
-	if (malformed || (op && (lifecycle_refuses(rq, op) || rounds_intercept(rq, op)))) {
-		close_fd(&fd);
-		return;
+	} else if (!handler) {
+		supervisor_error(rq, "use the same version of netd and ssi-run", "unknown operation '%s'",
+				 op);
+	} else if (admit(rq, &rules)) {
+		apply_effects(rules.effects);
+		handler(rq, line, take_fd(passed));
+		rounds_report();
 	}
-	for (size_t i = 0; op && i < sizeof(ops) / sizeof(ops[0]); i++) {
-		if (strcmp(op, ops[i].op) == 0) {
-			if (!is_for_shadow(op, line)) {
-				health_request(op);
-				enter_before(op, line);
-			}
-			inbox_before(op);
-			ops[i].fn(rq, line, fd);
-			rounds_report();
-			return;
-		}
-	}
-	if (fd >= 0)
-		close(fd);
-	supervisor_error(rq, "use the same version of netd and ssi-run", "unknown operation '%s'",
-			 op ? op : "");
 }
 
 static void on_closed(unsigned int conn)

@@ -16,6 +16,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/text/print.h"
+#include "userland/run/app/ops.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/system/logfile.h"
@@ -241,7 +242,7 @@ static void foreground_started(json_t *hello)
 	stop_watching();
 	memcpy(run.origin, submit.origin, sizeof(run.origin));
 	memcpy(run.place, submit.node, sizeof(run.place));
-	run.state = RUN_MOVED;
+	run_set_state(RUN_MOVED);
 	relay_begin();
 	relay_stream_app(take_fd(submit.stream.fd));
 	supervisor_event(json_pack("{ss ss}", "kind", "started", "state", run_state_name(run.state)));
@@ -410,14 +411,14 @@ static void start_job(const char *node)
 	json_decref(answer);
 }
 
-void submit_admit(struct supervisor_request rq, json_t *args, int fd)
+void op_admit(struct supervisor_request rq, const struct admit_request *args, int fd)
 {
-	json_int_t ticket = field_int(args, "ticket");
+	const json_int_t ticket = (json_int_t)args->ticket;
 
 	supervisor_ok(rq, NULL);
 	if (submit.state == SUBMIT_QUEUED && ticket > submit.ticket) {
 		submit.ticket = ticket;
-		start_job(field_text(args, "node"));
+		start_job(args->node ?: "");
 	}
 }
 

@@ -8,9 +8,9 @@
 #include "userland/run/app/health/health.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/setup/limits.h"
+#include "userland/run/app/ops.h"
 #include "userland/run/app/run.h"
 #include "userland/run/system/cgroup.h"
-#include "userland/run/migrate/migrate.h"
 
 static json_t *select_settings(json_t *settings, bool live)
 {
@@ -129,11 +129,11 @@ static void follow_primary(struct supervisor_request rq, json_t *hello)
 
 static bool is_busy(void)
 {
-	return (run.state != RUN_RUNNING && run.state != RUN_FROZEN_BY_USER) || run.migration->is_busy() ||
-	       run.migration->has_images() || limits_are_throttled() || health_has_ended();
+	return !run_is_live() || run.migration->is_busy() || run.migration->has_images() ||
+	       limits_are_throttled() || health_has_ended();
 }
 
-void migrate_update(struct supervisor_request rq, const struct update_request *args, int fd)
+void op_update(struct supervisor_request rq, const struct update_request *args, int fd)
 {
 	json_auto_t *settings = select_settings(run.opts.settings, false),
 		    *check = wanted_check(args->options);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* New options for a running instance of a service. The handler of the request is migrate_update(). */
+/* New options for a running instance of a service. The handler of the request is op_update(). */
 #ifndef SSI_RUN_UPDATE_H
 #define SSI_RUN_UPDATE_H
 

@@ -1,12 +1,26 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Fuzz the supervisor's handling of requests from netd, with every request type in every state. The source
- * files are #included to reach their static symbols. The operations on the application are stubs.
+ * Fuzz the supervisor's handling of requests from netd, with every request type in every state. control.c
+ * is #included to reach its static symbols. The operations on the application are stubs.
  */
 #include "userland/run/app/control.c"
-#include "userland/run/requests.c"
 
 #include "tests/fuzz/fuzz.h"
+#include "ckpt/root/app_volume.h"
+#include "userland/run/app/health/health.h"
+#include "userland/run/app/lifecycle/lifecycle.h"
+#include "userland/run/app/localhost/home.h"
+#include "userland/run/app/start/node_setup.h"
+#include "userland/run/claim.h"
+#include "userland/run/enter.h"
+#include "userland/run/migrate/cgroup_freezer.h"
+#include "userland/run/migrate/migrate.h"
+#include "userland/run/remote.h"
+#include "userland/run/requests.h"
+#include "userland/run/shadow/inbox.h"
+#include "userland/run/shadow/rounds.h"
+#include "userland/run/stdio/relay.h"
+#include "userland/run/system/logfile.h"
 
 struct run run;
 static unsigned int asked; /* request counter; selects success or failure in the stubs */
@@ -17,10 +31,6 @@ void run_say(const char *fmt, ...)
 void run_end(int code)
 {
 	run.state = RUN_EXITED;
-}
-const char *run_state_name(enum run_state s)
-{
-	return s == RUN_RUNNING ? "running" : "another";
 }
 void app_find_pids(void)
 {
@@ -57,9 +67,11 @@ bool health_has_passed_within(int64_t ms)
 void health_end_wanted(void)
 {
 }
-void health_request(const char *op)
+void health_pause(void)
 {
-	(void)strlen(op);
+}
+void health_pause_briefly(void)
+{
 }
 int app_prepare(void)
 {
@@ -108,11 +120,6 @@ static void stub_request(struct supervisor_request rq, json_t *args, int fd)
 				 json_string_value(json_object_get(args, "criu")) ?: "");
 }
 
-void submit_admit(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-
 void submit_signal(struct supervisor_request rq, int sig)
 {
 	fuzz_check(sig >= 1 && sig <= 64);
@@ -127,22 +134,25 @@ bool lifecycle_may_be_unready(void)
 {
 	return false;
 }
-bool lifecycle_refuses(struct supervisor_request rq, const char *op)
+const char *lifecycle_obstacle(bool freezes)
 {
-	return false;
-}
-void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
+	return freezes && asked % 5 == 0 ? "the application is reloading" : NULL;
 }
 
 json_t *rounds_status(void)
 {
 	return NULL;
 }
-bool rounds_intercept(struct supervisor_request rq, const char *op)
+bool rounds_are_dumping(void)
 {
-	return false;
+	return asked % 11 == 0;
+}
+bool rounds_have_tracking(void)
+{
+	return asked % 3 == 0;
+}
+void rounds_yield(void)
+{
 }
 void rounds_report(void)
 {
@@ -150,35 +160,25 @@ void rounds_report(void)
 void rounds_take_reply(json_t *line)
 {
 }
-void inbox_before(const char *op)
+void inbox_end(void)
 {
+}
+void enter_end_sessions(void)
+{
+}
+bool migrate_refuses_step(struct supervisor_request rq)
+{
+	return false;
 }
 
-void enter_before(const char *op, json_t *args)
-{
-}
-void enter_request(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-}
-
-#define SUPERVISOR_OP(id, name, type, ...)                                               \
-	void migrate_##id(struct supervisor_request rq, const struct type *args, int fd) \
-	{                                                                                \
-		stub_request(rq, args->json, fd);                                        \
+/* The handlers in requests.c replace these weak stubs. */
+#define SUPERVISOR_OP(id, name, type, ...)                                                                \
+	__attribute__((weak)) void op_##id(struct supervisor_request rq, const struct type *args, int fd) \
+	{                                                                                                 \
+		stub_request(rq, args->json, fd);                                                         \
 	}
 #include "userland/lib/proto/supervisor/message_list.h"
 
-void freeze_app(struct supervisor_request rq, json_t *args, int fd)
-{
-	run.state = RUN_FROZEN_BY_USER;
-	stub_request(rq, args, fd);
-}
-void freeze_thaw(struct supervisor_request rq, json_t *args, int fd)
-{
-	stub_request(rq, args, fd);
-	freeze_over();
-}
 void freeze_over(void)
 {
 	run.state = RUN_RUNNING;
@@ -206,7 +206,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (fuzz_open(&s, data, size, 1) < 0)
 		return 0;
-	run = (struct run){.state = size % 3 == 2 ? RUN_MOVED : size % 3 ? RUN_RUNNING : RUN_STARTING};
+	run = (struct run){.state = RUN_STARTING + size % (RUN_STATES - RUN_STARTING)};
 	asked = (unsigned int)(size / 3);
 	connected(s.fd);
 	while (conns[0].serial && fuzz_next(&s)) {

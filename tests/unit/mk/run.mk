@@ -2,6 +2,7 @@
 $(call gtest,run_opts_test,tests/unit/ckpt/run_opts_test.cc $(wildcard userland/run/app/options/*.c) \
 	userland/run/system/env_file.c userland/run/image/options.c userland/run/image/podman_options.c,-ljansson)
 $(call gtest,run_phase_test,tests/unit/ckpt/run_phase_test.cc userland/run/migrate/phase.c,)
+$(call gtest,run_rules_test,tests/unit/ckpt/run_rules_test.cc userland/run/request_rules.c userland/run/app/state.c,$(O)/asan/ssi.a -ljansson)
 $(call gtest,run_relay_test,tests/unit/ckpt/run_relay_test.cc userland/run/stdio/relay.c \
 	userland/run/stdio/relay_stream.c userland/run/stdio/relay_notes.c userland/run/stdio/relay_migrate.c \
 	userland/run/system/loop.c userland/run/system/logfile.c userland/run/system/history.c userland/lib/util/log.c,-ljansson -lsystemd)

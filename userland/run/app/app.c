@@ -353,7 +353,7 @@ int app_start(void)
 	run.ns.first = err;
 	node_mark_packaged_data();
 	app_find_pids();
-	run.state = RUN_RUNNING;
+	run_set_state(RUN_RUNNING);
 	lifecycle_begin(chosen_pid);
 	health_begin();
 	return 0;
@@ -540,8 +540,7 @@ static bool killed_frozen(void)
 void app_ended(int status)
 {
 	json_t *event = json_pack("{ss ss}", "kind", "exited", "state", "exited");
-	const bool was_frozen = run.state == RUN_DUMPED ||
-				run.state == RUN_RESTORED; /* its files may be migrating */
+	const bool was_frozen = run_is_in_transit(); /* its files may be migrating */
 
 	/*
 	 * If the shutdown of this node killed a migrated application, report a failure to the service
@@ -556,7 +555,7 @@ void app_ended(int status)
 		exit_like_app();
 		return;
 	}
-	run.state = killed_frozen() ? RUN_KILLED : RUN_EXITED;
+	run_set_state(killed_frozen() ? RUN_KILLED : RUN_EXITED);
 	notice_forget();
 	app_ns_destroy(&run.ns);
 	if (run.state == RUN_EXITED && !was_frozen)
@@ -569,15 +568,14 @@ void app_ended(int status)
 
 void app_killed_here(void)
 {
-	run.state = RUN_EXITED;
+	run_set_state(RUN_EXITED);
 	relay_freeze(false);
 	relay_finish(run.exit_status, exit_like_app);
 }
 
 void app_lost(struct app_namespaces *s)
 {
-	if (run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER || run.state == RUN_DUMPED ||
-	    run.state == RUN_RESTORED) {
+	if (run_has_processes()) {
 		run_say("%s was killed together with its namespaces", run.opts.name);
 		app_ended(SIGKILL);
 	}
@@ -632,6 +630,6 @@ void app_child_ended(struct app_namespaces *s, pid_t pid, int status)
 		status = replaced_signal;
 	if (run.state == RUN_RESTORED)
 		run.migration->ended_early(status);
-	else if (run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER || run.state == RUN_DUMPED)
+	else if (run_is_resident())
 		aftermath_begin(adjust_exit_status(run.refused ? RUN_EXIT << 8 : health_app_exited(status)));
 }

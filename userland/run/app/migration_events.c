@@ -291,8 +291,7 @@ void notice_tell(struct supervisor_request rq, const struct notice_request *args
 	const unsigned int max = args->limit_ms;
 	enum notice_what notice = strcmp(what, "saving") ? NOTICE_MOVING : NOTICE_SAVING;
 
-	if (run.state != RUN_RUNNING || asked.conn || max > INT32_MAX ||
-	    (notice == NOTICE_MOVING && strcmp(what, "moving"))) {
+	if (asked.conn || max > INT32_MAX || (notice == NOTICE_MOVING && strcmp(what, "moving"))) {
 		supervisor_error(rq, NULL, "cannot send this notice now; the application's state is %s",
 				 run_state_name(run.state));
 		return;

@@ -18,16 +18,6 @@
 struct run run = {.state = RUN_STARTING, .report = -1};
 int run_ignored[4];
 
-/* RUN_KILLED is shown as "exited"; netd tells them apart by the hello's "undecided". */
-const char *run_state_name(enum run_state s)
-{
-#define X(state, name) [state] = name,
-	static const char *const names[] = {SUPERVISOR_STATES(X)};
-#undef X
-
-	return names[s == RUN_KILLED ? RUN_EXITED : s];
-}
-
 void run_say(const char *fmt, ...)
 {
 	char text[2048];

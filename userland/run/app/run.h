@@ -14,21 +14,9 @@
 #include "userland/lib/proto/supervisor/supervisor.h"
 #include "userland/run/app/init_protocol.h"
 #include "userland/run/app/options/opts.h"
+#include "userland/run/app/state.h"
 #include "userland/run/system/namespaces.h"
 #include "userland/run/system/paths.h"
-
-/* The states reported to netd, plus the internal RUN_KILLED. */
-enum run_state {
-	RUN_STARTING = SUPERVISOR_STARTING,
-	RUN_RUNNING = SUPERVISOR_RUNNING,
-	RUN_FROZEN_BY_USER = SUPERVISOR_FROZEN_BY_USER,
-	RUN_DUMPED = SUPERVISOR_DUMPED,
-	RUN_WAITING = SUPERVISOR_WAITING,
-	RUN_RESTORED = SUPERVISOR_RESTORED,
-	RUN_MOVED = SUPERVISOR_MOVED,
-	RUN_EXITED = SUPERVISOR_EXITED,
-	RUN_KILLED, /* killed while frozen for a migration; netd knows whether it runs elsewhere */
-};
 
 #define ROOT_PID APP_NS_FIRST /* PIDs of ssi-init and CMD, unless run.ns.nested */
 #define MAIN_PID 3
@@ -52,7 +40,7 @@ struct migration_hooks {
 struct run {
 	const struct migration_hooks *migration;
 	struct run_opts opts;
-	enum run_state state;
+	enum run_state state; /* changed only by run_set_state() */
 	struct app_namespaces ns;
 	pid_t pid, main_pid; /* host PIDs of ssi-init and CMD; equal if CMD is nested or a forking daemon */
 	char origin[64];     /* node on which ssi-run started the application */
@@ -75,8 +63,38 @@ extern int run_ignored[4];
 #define RUN_EXIT  125
 #define RUN_TAKEN 124 /* exit status if the name is taken */
 
+static inline void run_set_state(enum run_state state)
+{
+	run_state_go(&run.state, state);
+}
+
+/* state.h describes these sets of states. */
+static inline bool run_is_live(void)
+{
+	return RUN_SET(run.state) & RUN_SET_LIVE;
+}
+
+static inline bool run_is_resident(void)
+{
+	return RUN_SET(run.state) & RUN_SET_RESIDENT;
+}
+
+static inline bool run_is_in_transit(void)
+{
+	return RUN_SET(run.state) & RUN_SET_IN_TRANSIT;
+}
+
+static inline bool run_is_receptive(void)
+{
+	return RUN_SET(run.state) & RUN_SET_RECEPTIVE;
+}
+
+static inline bool run_has_processes(void)
+{
+	return RUN_SET(run.state) & (RUN_SET_RESIDENT | RUN_SET_IN_TRANSIT);
+}
+
 /* run.c */
-const char *run_state_name(enum run_state s);
 /* Redirects the fds `from` to `to` to /dev/null. */
 void run_to_null(int from, int to);
 /* Prints a message for the user, or writes it to the log of a detached application. */

@@ -138,7 +138,7 @@ static const char *frozen_cgroup(void)
 	return cgroup;
 }
 
-void freeze_app(struct supervisor_request rq, json_t *args, int fd)
+void op_pause(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	int err;
 
@@ -146,7 +146,7 @@ void freeze_app(struct supervisor_request rq, json_t *args, int fd)
 		supervisor_ok(rq, NULL);
 		return;
 	}
-	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
+	if (!migrate_begin(rq))
 		return;
 	err = freeze_all(frozen_cgroup());
 	if (err < 0) {
@@ -158,7 +158,7 @@ void freeze_app(struct supervisor_request rq, json_t *args, int fd)
 				      : strerror(-err));
 		return;
 	}
-	run.state = RUN_FROZEN_BY_USER;
+	run_set_state(RUN_FROZEN_BY_USER);
 	migrate_answer_ok(NULL);
 }
 
@@ -167,7 +167,7 @@ static bool unpause(void)
 	if (run.state != RUN_FROZEN_BY_USER)
 		return false;
 	thaw_cgroup(frozen_cgroup());
-	run.state = RUN_RUNNING;
+	run_set_state(RUN_RUNNING);
 	return true;
 }
 
@@ -178,25 +178,21 @@ void freeze_over(void)
 			json_pack("{ss ss}", "kind", "unpaused", "state", run_state_name(run.state)));
 }
 
-void freeze_thaw(struct supervisor_request rq, json_t *args, int fd)
+void op_unpause(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	unpause();
-	if (run.state == RUN_RUNNING)
-		supervisor_ok(rq, NULL);
-	else
-		supervisor_refuse(rq, KIND_BUSY, "try again", "the application is in state %s",
-				  run_state_name(run.state));
+	supervisor_ok(rq, NULL);
 }
 
 /* ---- Brief freeze before a dump ---- */
 
 static bool still;
 
-void migrate_still(struct supervisor_request rq, const struct empty *args, int fd)
+void op_still(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	int err;
 
-	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
+	if (!migrate_begin(rq))
 		return;
 	err = freeze_all(frozen_cgroup());
 	still = err == 0;

@@ -3,10 +3,6 @@
 #ifndef SSI_RUN_CGROUP_FREEZER_H
 #define SSI_RUN_CGROUP_FREEZER_H
 
-#include "userland/run/app/control.h"
-
-/* Handlers of `pause`, which freezes all processes or none, and of `unpause`. */
-supervisor_op_fn freeze_app, freeze_thaw;
 /* Resumes a paused application so that it can exit, and notifies netd. */
 void freeze_over(void);
 

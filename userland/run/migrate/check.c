@@ -212,11 +212,7 @@ static json_t *inspect(const struct check_request *args)
 	return json;
 }
 
-void migrate_check(struct supervisor_request rq, const struct check_request *args, int fd)
+void op_check(struct supervisor_request rq, const struct check_request *args, int fd)
 {
-	if (run.state != RUN_RUNNING)
-		supervisor_error(rq, NULL, "the application is not running on this node; its state is %s",
-				 run_state_name(run.state));
-	else
-		supervisor_ok(rq, inspect(args));
+	supervisor_ok(rq, inspect(args));
 }

@@ -35,16 +35,13 @@ static bool is_in_data(const char *path)
 	return files_path_is_in_data_dirs(data_dirs_resolve_symlinks(run.opts.data), real);
 }
 
-void migrate_place(struct supervisor_request rq, const struct dir_request *args, int fd)
+void op_place(struct supervisor_request rq, const struct dir_request *args, int fd)
 {
 	char error[CKPT_ERROR_MAX] = "";
 	const char *dir = args->dir ?: "";
 	unsigned int number = 0;
 
-	if (run.state != RUN_RUNNING)
-		supervisor_error(rq, NULL, "the application is not running on this node; its state is %s",
-				 run_state_name(run.state));
-	else if (volume_option_name(&run.opts))
+	if (volume_option_name(&run.opts))
 		supervisor_error(rq, "back up the data with the program's own tools",
 				 "an application with a volume cannot be checkpointed, because its old "
 				 "memory would not match the volume");
@@ -114,11 +111,11 @@ static bool on_shared(json_t *answer)
 	return false;
 }
 
-void migrate_share(struct supervisor_request rq, const struct plan_request *args, int fd)
+void op_share(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
 	int err;
 
-	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
+	if (!migrate_begin(rq))
 		return;
 	migrate_unready();
 	err = migrate_take_dir(&args->plan);
@@ -164,11 +161,9 @@ static bool on_sealed(json_t *answer)
 	return false;
 }
 
-void migrate_seal(struct supervisor_request rq, const struct seal_request *args, int fd)
+void op_seal(struct supervisor_request rq, const struct seal_request *args, int fd)
 {
-	if (!migrate_begin(rq,
-			   (run.state == RUN_DUMPED || run.state == RUN_RUNNING) && migrate_images_complete(),
-			   "a completed dump"))
+	if (!migrate_begin_if(rq, migrate_images_complete(), "a completed dump"))
 		return;
 	if (!args->to || *args->to != '/' || !json_is_object(args->about)) {
 		migrate_answer_error(NULL, "malformed request");
@@ -207,12 +202,11 @@ static bool on_loaded(json_t *answer)
 	return false;
 }
 
-void migrate_load(struct supervisor_request rq, const struct load_request *args, int fd)
+void op_load(struct supervisor_request rq, const struct load_request *args, int fd)
 {
 	int err;
 
-	if (!migrate_begin(rq, run.state == RUN_WAITING && run.ns.init >= 0,
-			   "a supervisor that is waiting for images"))
+	if (!migrate_begin_if(rq, run.ns.init >= 0, "a supervisor that is waiting for images"))
 		return;
 	if (is_in_data(args->from ?: "")) {
 		migrate_answer_error("move the checkpoint out of that directory",

@@ -352,9 +352,9 @@ static void start_worker(struct supervisor_request rq, json_t *args, int fd, wor
 		supervisor_ok(rq, NULL);
 }
 
-static bool fits(struct supervisor_request rq, bool state_fits, int fd)
+static bool fits(struct supervisor_request rq, bool is_prepared, int fd)
 {
-	if (state_fits && fd >= 0 && migrate_data() && run.opts.n_data)
+	if (is_prepared && fd >= 0 && migrate_data() && run.opts.n_data)
 		return true;
 	close_fd(&fd);
 	supervisor_error(rq, NULL, "the data directories cannot be streamed in the state %s",
@@ -362,9 +362,9 @@ static bool fits(struct supervisor_request rq, bool state_fits, int fd)
 	return false;
 }
 
-void migrate_data_send(struct supervisor_request rq, const struct plan_request *args, int fd)
+void op_data_send(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
-	if (fits(rq, run.state == RUN_RUNNING, fd))
+	if (fits(rq, true, fd))
 		start_worker(rq, args->json, fd, send_worker);
 }
 
@@ -374,7 +374,7 @@ static bool may_pause_application(const struct data_round_request *args)
 	return args->follow || !migrate_tracks() || !migrate_memory_error();
 }
 
-void migrate_data_round(struct supervisor_request rq, const struct data_round_request *args, int fd)
+void op_data_round(struct supervisor_request rq, const struct data_round_request *args, int fd)
 {
 	close_fd(&fd);
 	answer_round(NULL);
@@ -386,12 +386,9 @@ void migrate_data_round(struct supervisor_request rq, const struct data_round_re
 					     .may_pause = may_pause_application(args));
 }
 
-void migrate_data_recv(struct supervisor_request rq, const struct empty *args, int fd)
+void op_data_recv(struct supervisor_request rq, const struct empty *args, int fd)
 {
-	const bool waits = (run.state == RUN_WAITING || run.state == RUN_MOVED) &&
-			   migration.dirs <= DIRS_STAGED;
-
-	if (!fits(rq, waits && app_prepare() == 0, fd))
+	if (!fits(rq, migration.dirs <= DIRS_STAGED && app_prepare() == 0, fd))
 		return;
 	migration.before = run.state;
 	migration.dirs = DIRS_STAGED;

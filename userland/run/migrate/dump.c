@@ -50,24 +50,24 @@ static void freeze(void);
 
 /* ---- Request handlers ---- */
 
-void migrate_notice(struct supervisor_request rq, const struct notice_request *args, int fd)
+void op_notice(struct supervisor_request rq, const struct notice_request *args, int fd)
 {
 	notice_tell(rq, args);
 }
 
-void migrate_ready(struct supervisor_request rq, const struct plan_request *args, int fd)
+void op_ready(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
-	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
+	if (!migrate_begin(rq))
 		return;
 	migrate_unready();
 	start_dump(&args->plan, SOURCE_STARTS);
 }
 
-void migrate_dump(struct supervisor_request rq, const struct plan_request *args, int fd)
+void op_dump(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
 	_close_ int stream = fd;
 
-	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
+	if (!migrate_begin(rq))
 		return;
 	migration.stream = take_fd(stream);
 	if (migration.phase == SOURCE_READY)

@@ -184,7 +184,7 @@ void migrate_held(const struct worker_report *held)
 	migration.frozen_at_ms = (int64_t)held->frozen_at_ms;
 	migrate_stop_all(pids, SIGSTOP);
 	if (!migration.plan.shadow)
-		run.state = RUN_DUMPED;
+		run_set_state(RUN_DUMPED);
 	if (migration.phase != SOURCE_ABORTED) {
 		migrate_set_phase(SOURCE_FROZEN);
 		worker_tell(&migration.mover, "go");

@@ -107,11 +107,11 @@ static void destroy_local_copy(const char *went, bool repeated)
 	run.pid = run.main_pid = 0;
 }
 
-void migrate_discard(struct supervisor_request rq, const struct discard_request *args, int fd)
+void op_discard(struct supervisor_request rq, const struct discard_request *args, int fd)
 {
 	bool stays = !run.opts.supervisor && !run.opts.detach;
 	bool away = run.state == RUN_DUMPED || run.state == RUN_KILLED;
-	bool was_here = run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER;
+	bool was_here = run_is_live();
 	bool repeated = run.state == RUN_MOVED && migration.phase == MIGRATE_NONE; /* by a restarted netd */
 	const char *why = args->why;
 	bool ends_shadow = run.state == RUN_MOVED && migration.plan.shadow && !why;
@@ -138,7 +138,7 @@ void migrate_discard(struct supervisor_request rq, const struct discard_request 
 	app_image_release();
 	relay_freeze(false);
 	if (!stays || (!away && run.state != RUN_MOVED)) {
-		run.state = RUN_EXITED;
+		run_set_state(RUN_EXITED);
 		supervisor_ok(rq, NULL);
 		if (why && was_here)
 			run_say("%s was terminated by netd: %s", run.opts.name, why);
@@ -160,20 +160,18 @@ void migrate_discard(struct supervisor_request rq, const struct discard_request 
 		run_end(RUN_EXIT);
 		return;
 	}
-	run.state = RUN_MOVED;
+	run_set_state(RUN_MOVED);
 	run.opts.data_node[0] = '\0';
 	supervisor_ok(rq, NULL);
 	app_signals_release();
 }
 
-void migrate_moved(struct supervisor_request rq, const struct moved_request *args, int fd)
+void op_moved(struct supervisor_request rq, const struct moved_request *args, int fd)
 {
 	const char *node = args->node;
 
-	if (run.state != RUN_MOVED || fd < 0) {
-		close_fd(&fd);
-		supervisor_error(rq, NULL,
-				 "this supervisor's application has not been migrated to another node");
+	if (fd < 0) {
+		supervisor_error(rq, NULL, "the request has no stream fd");
 		return;
 	}
 	if (node) { /* otherwise the application has exited on the other node */
@@ -184,7 +182,7 @@ void migrate_moved(struct supervisor_request rq, const struct moved_request *arg
 	supervisor_ok(rq, NULL);
 }
 
-void migrate_stdio(struct supervisor_request rq, const struct empty *args, int fd)
+void op_stdio(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	if (!run.user_away || (fd < 0 && !relay_user_lost())) {
 		close_fd(&fd);
@@ -198,25 +196,15 @@ void migrate_stdio(struct supervisor_request rq, const struct empty *args, int f
 	supervisor_ok(rq, NULL);
 }
 
-void migrate_lost(struct supervisor_request rq, const struct lost_request *args, int fd)
+void op_lost(struct supervisor_request rq, const struct lost_request *args, int fd)
 {
-	if (run.state != RUN_MOVED) {
-		supervisor_error(rq, NULL, "the application runs on this node");
-		return;
-	}
 	supervisor_ok(rq, NULL);
 	run_say("%s was lost: %s", run.opts.name, args->text ?: "its node failed");
 	relay_stream_gone(RUN_EXIT << 8);
 }
 
-void migrate_handover(struct supervisor_request rq, const struct handover_request *args, int fd)
+void op_handover(struct supervisor_request rq, const struct handover_request *args, int fd)
 {
-	if (run.state != RUN_MOVED) {
-		supervisor_error(rq, NULL,
-				 "the application has not been migrated to another node; its state is %s",
-				 run_state_name(run.state));
-		return;
-	}
 	supervisor_ok(rq, NULL);
 	/*
 	 * A checkpoint has stopped the application. A service manager must not restart it, and the submitter of
@@ -237,7 +225,7 @@ void migrate_handover(struct supervisor_request rq, const struct handover_reques
 	run.drained = true;
 }
 
-void migrate_undrain(struct supervisor_request rq, const struct empty *args, int fd)
+void op_undrain(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	run.drained = false;
 	supervisor_ok(rq, NULL);

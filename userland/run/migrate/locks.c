@@ -60,7 +60,7 @@ bool migrate_locks_take_back(void)
 		return true;
 	run_say("%s is killed, because %s", run.opts.name, error);
 	run_loss(error, 0, LOST_REMEDY);
-	run.state = RUN_RUNNING; /* a frozen application would be expected to run on the target */
+	run_set_state(RUN_RUNNING); /* a frozen application would be expected to run on the target */
 	app_ended(SIGKILL);
 	supervisor_ok(thaw, NULL);
 	return false;

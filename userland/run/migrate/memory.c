@@ -226,12 +226,12 @@ void migrate_memory_measure(const pid_t *pids, struct check_reply *reply)
 	reply->footprint = ENCODE_NEW(footprint, measured);
 }
 
-void migrate_memory_track(struct supervisor_request rq, const struct plan_request *args, int fd)
+void op_memory_track(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
 	_close_ int stream = fd;
 	int err;
 
-	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application"))
+	if (!migrate_begin(rq))
 		return;
 	migrate_memory_stop();
 	tracker.rq = rq;
@@ -253,7 +253,7 @@ void migrate_memory_track(struct supervisor_request rq, const struct plan_reques
 		migrate_answer_ok(NULL);
 }
 
-void migrate_memory_round(struct supervisor_request rq, const struct empty *args, int fd)
+void op_memory_round(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	close_fd(&fd);
 	if (tracker.asked) {

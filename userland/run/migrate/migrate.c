@@ -157,21 +157,31 @@ void migrate_rt_priority(bool on)
 	sched_setscheduler(0, on ? SCHED_RR : SCHED_OTHER, &param);
 }
 
-bool migrate_begin(struct supervisor_request rq, bool state_fits, const char *wanted)
+bool migrate_refuses_step(struct supervisor_request rq)
 {
-	if (is_busy()) {
-		supervisor_refuse(rq, KIND_BUSY, "wait until it has finished",
-				  "another migration step is in progress");
+	if (!is_busy())
 		return false;
-	}
-	if (!state_fits) {
-		supervisor_error(rq, NULL, "this step requires %s, but the current state is %s", wanted,
-				 run_state_name(run.state));
+	supervisor_refuse(rq, KIND_BUSY, "wait until it has finished",
+			  "another migration step is in progress");
+	return true;
+}
+
+bool migrate_begin(struct supervisor_request rq)
+{
+	if (migrate_refuses_step(rq))
 		return false;
-	}
 	migration.rq = rq;
 	migration.busy = true;
 	return true;
+}
+
+bool migrate_begin_if(struct supervisor_request rq, bool fits, const char *wanted)
+{
+	if (fits || is_busy())
+		return migrate_begin(rq);
+	supervisor_error(rq, NULL, "this step requires %s, but the current state is %s", wanted,
+			 run_state_name(run.state));
+	return false;
 }
 
 void migrate_pipes(uint64_t pipes[3], bool checkpoint)

@@ -1,18 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/*
- * Handlers for the migration and checkpoint requests of lib/proto/supervisor/message_list.h, and the hooks that the rest
- * of ssi-run calls.
- */
+/* The functions of the migration code that the rest of ssi-run calls. */
 #ifndef SSI_RUN_MIGRATE_H
 #define SSI_RUN_MIGRATE_H
 
-#include "userland/lib/proto/supervisor/message.h"
-#include "userland/run/app/control.h"
+#include "userland/run/app/ops.h"
 #include "userland/run/app/run.h"
 
-#define SUPERVISOR_OP(id, name, type, ...) \
-	void migrate_##id(struct supervisor_request rq, const struct type *args, int fd);
-#include "userland/lib/proto/supervisor/message_list.h"
+/* Refuses `rq` and returns true if another step of a migration or checkpoint is in progress. */
+bool migrate_refuses_step(struct supervisor_request rq);
 
 /*
  * Called when a connection from netd closes. Resumes the application if it was frozen only on behalf of

@@ -119,11 +119,10 @@ static inline bool migrate_memory_arrives(void)
 
 /* ---- migrate.c ---- */
 
-/*
- * Makes `rq` the current request if it may start. Otherwise sends an error reply, in which `wanted`
- * describes the required state, and returns false.
- */
-bool migrate_begin(struct supervisor_request rq, bool state_fits, const char *wanted);
+/* Makes `rq` the current request. If there is another one, refuses `rq` and returns false. */
+bool migrate_begin(struct supervisor_request rq);
+/* The same with a further condition, which `wanted` describes. */
+bool migrate_begin_if(struct supervisor_request rq, bool fits, const char *wanted);
 /* Reply to the current request, unless it has been answered already. The reference to `fields` is stolen. */
 void migrate_answer_ok(json_t *fields);
 void migrate_refuse(enum error_kind kind, const char *remedy, const char *text);

@@ -138,7 +138,7 @@ void migrate_restore_undone(void)
 {
 	migrate_rt_priority(false);
 	loop_timer(&criu_late, -1);
-	run.state = migration.before;
+	run_set_state(migration.before);
 	if (migrate_is_target(migration.phase))
 		relay_leave();
 	notice_forget();
@@ -197,7 +197,7 @@ static void restore_held(void)
 		reject_restore(failure_outcome(), error);
 	} else {
 		app_set_pids(with_init);
-		run.state = RUN_RESTORED;
+		run_set_state(RUN_RESTORED);
 		migrate_set_phase(TARGET_RESTORED);
 		if (migration.dirs == DIRS_IN_PLACE && migration.data_recorded)
 			migration.dirs = DIRS_IN_DOUBT;
@@ -224,7 +224,7 @@ static void on_resumed(void)
 {
 	worker_stop(&migration.holder);
 	migrate_orphan_unwatch();
-	run.state = RUN_RUNNING;
+	run_set_state(RUN_RUNNING);
 	migrate_set_phase(MIGRATE_NONE);
 	run.place[0] = '\0';
 	data_gate_open();
@@ -499,12 +499,12 @@ int migrate_prestart(const char *criu, json_t *pipes, enum migrate_phase phase, 
 	return err;
 }
 
-void migrate_restore(struct supervisor_request rq, const struct restore_request *args, int fd)
+void op_restore(struct supervisor_request rq, const struct restore_request *args, int fd)
 {
 	const char *dir = args->plan.dir;
 	int err = 0;
 
-	if (!migrate_begin(rq, run.state == RUN_WAITING || run.state == RUN_MOVED, "received images"))
+	if (!migrate_begin(rq))
 		return;
 	if (!dir || !*dir || strcmp(dir, migration.dir) != 0) {
 		migrate_answer_error("use the directory that was given to recv",
@@ -532,7 +532,7 @@ void migrate_restore(struct supervisor_request rq, const struct restore_request 
 	}
 }
 
-void migrate_resume(struct supervisor_request rq, const struct resume_request *args, int fd)
+void op_resume(struct supervisor_request rq, const struct resume_request *args, int fd)
 {
 	struct ckpt_supervisor_context o = migrate_outside();
 	int err;
@@ -545,7 +545,7 @@ void migrate_resume(struct supervisor_request rq, const struct resume_request *a
 		migration.rq = rq;
 		return;
 	}
-	if (!migrate_begin(rq, run.state == RUN_RESTORED, "a restored application"))
+	if (!migrate_begin(rq))
 		return;
 	migrate_set_phase(TARGET_RESUMES);
 	if (migration.dirs >= DIRS_IN_PLACE)

@@ -148,11 +148,11 @@ static int start_round(const struct round_request *args)
 	return worker_inside(&migration.holder, &run.ns, NULL, migrate_round_inside, order, NULL, 0);
 }
 
-void migrate_round(struct supervisor_request rq, const struct round_request *args, int fd)
+void op_round(struct supervisor_request rq, const struct round_request *args, int fd)
 {
 	int err;
 
-	if (!migrate_begin(rq, run.state == RUN_RUNNING, "a running application")) {
+	if (!migrate_begin(rq)) {
 		close_fd(&fd);
 		return;
 	}

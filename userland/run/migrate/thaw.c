@@ -85,7 +85,7 @@ void migrate_requester_gone(unsigned int conn)
 	if (migration.busy && dump_in_progress()) {
 		abort_dump(migration.rq);
 	} else if (run.state == RUN_DUMPED && migration.plan.checkpoint && migration.phase != SOURCE_UNDOES) {
-		migrate_thaw(migration.rq, &(struct thaw_request){0}, -1);
+		op_thaw(migration.rq, &(struct thaw_request){0}, -1);
 	} else if (run.state == RUN_MOVED &&
 		   (migration.phase == TARGET_STARTS || migration.phase == TARGET_STARTED)) {
 		/*
@@ -121,7 +121,7 @@ static void release_processes(void)
 	migrate_answer_ok(NULL);
 }
 
-void migrate_thaw(struct supervisor_request rq, const struct thaw_request *args, int fd)
+void op_thaw(struct supervisor_request rq, const struct thaw_request *args, int fd)
 {
 	if (run.state == RUN_KILLED) {
 		supervisor_ok(rq, NULL);
@@ -133,7 +133,7 @@ void migrate_thaw(struct supervisor_request rq, const struct thaw_request *args,
 		return;
 	}
 	/* a failed dump has already resumed the application */
-	if (run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER) {
+	if (run_is_live()) {
 		migrate_unready();
 		migrate_memory_stop();
 		notice_stayed();
@@ -144,7 +144,7 @@ void migrate_thaw(struct supervisor_request rq, const struct thaw_request *args,
 	migrate_data_stop();
 	migrate_answer_error(
 		"", "the operation was aborted"); /* fails the request that waited for the transfer */
-	if (!migrate_begin(rq, run.state == RUN_DUMPED, "a frozen application"))
+	if (!migrate_begin_if(rq, run.state == RUN_DUMPED, "a frozen application"))
 		return;
 	migration.keep_images = (migration.keep_images || migrate_images_complete()) && args->keep;
 	release_processes();
@@ -210,7 +210,7 @@ void migrate_thawed(void)
 	}
 	migrate_perf_close();
 	relay_freeze(false);
-	run.state = RUN_RUNNING;
+	run_set_state(RUN_RUNNING);
 	app_signals_release();
 	notice_stayed();
 	inner_spare_connections(migration.plan.shadow);

@@ -53,10 +53,10 @@ static void on_sampled(struct timer *t)
 	apply();
 }
 
-void migrate_throttle(struct supervisor_request rq, const struct throttle_request *args, int fd)
+void op_throttle(struct supervisor_request rq, const struct throttle_request *args, int fd)
 {
 	close_fd(&fd);
-	if (run.state != RUN_RUNNING || args->percent < 1 || args->percent > 99 || throttle.timer.at_ms) {
+	if (args->percent < 1 || args->percent > 99 || throttle.timer.at_ms) {
 		supervisor_error(rq, NULL, "the application cannot be throttled now");
 		return;
 	}

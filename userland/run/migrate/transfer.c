@@ -182,9 +182,9 @@ static void end_early_send(void)
 		migrate_locks_release(complete_images);
 }
 
-void migrate_send(struct supervisor_request rq, const struct plan_request *args, int fd)
+void op_send(struct supervisor_request rq, const struct plan_request *args, int fd)
 {
-	if (!migrate_begin(rq, run.state == RUN_DUMPED && migrate_images_complete(), "a completed dump")) {
+	if (!migrate_begin_if(rq, migrate_images_complete(), "a completed dump")) {
 		close_fd(&fd);
 		return;
 	}
@@ -292,8 +292,7 @@ static void start_criu_ahead(void)
 /* Closes `fd` if the request is refused. */
 static bool begin_recv(struct supervisor_request rq, const struct recv_request *args, int fd)
 {
-	if (!migrate_begin(rq, (run.state == RUN_WAITING || run.state == RUN_MOVED) && run.ns.init >= 0,
-			   "a supervisor that is waiting for images")) {
+	if (!migrate_begin_if(rq, run.ns.init >= 0, "a supervisor that is waiting for images")) {
 		close_fd(&fd);
 		return false;
 	}
@@ -315,7 +314,7 @@ static void take_hints(const struct recv_request *args)
 	migration.program = json_incref(args->program);
 }
 
-void migrate_memory_recv(struct supervisor_request rq, const struct recv_request *args, int fd)
+void op_memory_recv(struct supervisor_request rq, const struct recv_request *args, int fd)
 {
 	int err;
 
@@ -332,7 +331,7 @@ void migrate_memory_recv(struct supervisor_request rq, const struct recv_request
 		migrate_answer_ok(NULL);
 }
 
-void migrate_recv(struct supervisor_request rq, const struct recv_request *args, int fd)
+void op_recv(struct supervisor_request rq, const struct recv_request *args, int fd)
 {
 	bool more = args->more;
 	char path[PATH_MAX];

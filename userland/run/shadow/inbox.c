@@ -160,9 +160,9 @@ static void stop(enum inbox_state state, const char *why)
 		publish(status());
 }
 
-void inbox_before(const char *op)
+void inbox_end(void)
 {
-	if (inbox.state != INBOX_NONE && (!strcmp(op, "discard") || !strcmp(op, "restore")))
+	if (inbox.state != INBOX_NONE)
 		stop(INBOX_NONE, "the operation was aborted");
 }
 
@@ -190,9 +190,9 @@ static void start_receivers(void)
 	if (migrate_is_target(migration.phase) || migration.dirs != DIRS_NONE)
 		migrate_restore_undone();
 	if (request.plan.memory_stream)
-		migrate_memory_recv(nobody, &request, jsonline_take_fd(line));
+		op_memory_recv(nobody, &request, jsonline_take_fd(line));
 	if (request.plan.data_stream)
-		migrate_data_recv(nobody, &DECODE(empty, json), jsonline_take_fd(line));
+		op_data_recv(nobody, &DECODE(empty, json), jsonline_take_fd(line));
 	close_fd(&inbox.images);
 	inbox.images = jsonline_take_fd(line);
 }
@@ -205,7 +205,7 @@ static void receive_images(void)
 	if (inbox.state != INBOX_COMPLETES)
 		return;
 	inbox.state = INBOX_TAKEN;
-	migrate_recv(inbox.take, &request, take_fd(inbox.images));
+	op_recv(inbox.take, &request, take_fd(inbox.images));
 }
 
 static void on_message(const struct worker_report *report)
@@ -231,10 +231,10 @@ static void on_killed(void)
 	stop(INBOX_LOST, "the process that receives the rounds was killed");
 }
 
-void migrate_shadow_recv(struct supervisor_request rq, const struct shadow_request *args, int fd)
+void op_shadow_recv(struct supervisor_request rq, const struct shadow_request *args, int fd)
 {
 	const bool is_free = inbox.state == INBOX_NONE && migration.phase == MIGRATE_NONE &&
-			     (run.state == RUN_WAITING || run.state == RUN_MOVED);
+			     run_is_receptive();
 	_close_ int stream = fd;
 	int err = 0;
 
@@ -257,7 +257,7 @@ void migrate_shadow_recv(struct supervisor_request rq, const struct shadow_reque
 	supervisor_ok(rq, NULL);
 }
 
-void migrate_shadow_take(struct supervisor_request rq, const struct empty *args, int fd)
+void op_shadow_take(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	close_fd(&fd);
 	if (inbox.state == INBOX_COMPLETES) { /* repeated by a restarted netd */

@@ -7,7 +7,7 @@
 
 /* Returns a shadow_status, or NULL if this supervisor keeps no shadow. */
 json_t *inbox_status(void);
-/* Call before each request. */
-void inbox_before(const char *op);
+/* Stops keeping the shadow, if there is one. */
+void inbox_end(void);
 
 #endif

@@ -125,7 +125,7 @@ static void set_problem(const char *why)
 
 /* ---- Requests to this supervisor ---- */
 
-static bool is_dumping(void)
+bool rounds_are_dumping(void)
 {
 	return attempt.step >= STEP_DUMPS && attempt.step <= STEP_THAWS;
 }
@@ -224,9 +224,9 @@ static void begin_epoch(void)
 	}
 	outbox_connect(take_fd(shadow.stream));
 	if (plan.memory_stream)
-		migrate_memory_track(ask(AWAITS_MEMORY), &DECODE(plan_request, epoch.json), take_fd(memory));
+		op_memory_track(ask(AWAITS_MEMORY), &DECODE(plan_request, epoch.json), take_fd(memory));
 	if (plan.data_stream)
-		migrate_data_send(ask(AWAITS_DATA), &DECODE(plan_request, epoch.json), take_fd(data));
+		op_data_send(ask(AWAITS_DATA), &DECODE(plan_request, epoch.json), take_fd(data));
 }
 
 static void end_epoch(void)
@@ -275,9 +275,9 @@ static void copy_changes(void)
 	attempt.pass_ms = loop_now_ms();
 	attempt.sent = attempt.left = 0;
 	if (epoch.plan.memory_stream && !shadow.direct_rounds)
-		migrate_memory_round(ask(AWAITS_MEMORY), NULL, -1);
+		op_memory_round(ask(AWAITS_MEMORY), NULL, -1);
 	if (epoch.plan.data_stream)
-		migrate_data_round(ask(AWAITS_DATA), &(struct data_round_request){0}, -1);
+		op_data_round(ask(AWAITS_DATA), &(struct data_round_request){0}, -1);
 }
 
 static const char *find_obstacle(void)
@@ -347,7 +347,7 @@ static void begin_dump(void)
 	plan.external = shadow.order.plan.external;
 	request = ENCODE(plan_request, .plan = plan);
 	migration.frozen_ns = 0;
-	migrate_dump(ask(AWAITS_DUMP), &DECODE(plan_request, request), -1);
+	op_dump(ask(AWAITS_DUMP), &DECODE(plan_request, request), -1);
 }
 
 static void on_data_complete(void)
@@ -425,8 +425,10 @@ static bool take_step(void)
 {
 	if (epoch.plan.memory_stream && migrate_memory_error())
 		fail_epoch(migrate_memory_error());
-	if (!is_dumping() && (attempt.ends_epoch || (*attempt.error && !attempt.awaited)))
+	if (!rounds_are_dumping() && (attempt.ends_epoch || (*attempt.error && !attempt.awaited)))
 		skip_round();
+	if (attempt.step == STEP_AWAITS_WORKERS && !observe_has_worker())
+		loop_timer(&delay, -1); /* the next health check may follow within GAP_MS */
 	if (attempt.awaited || delay.at_ms)
 		return false;
 	if (attempt.step == STEP_IDLE && shadow.is_due && shadow.is_connected)
@@ -449,16 +451,11 @@ static bool take_step(void)
 	return true;
 }
 
-static bool runs_here(void)
-{
-	return run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER || run.state == RUN_DUMPED;
-}
-
 void rounds_advance(void)
 {
 	if (!shadow.order.id)
 		return;
-	if (!runs_here() || !wanted_ms()) {
+	if (!run_is_resident() || !wanted_ms()) {
 		stop_rounds();
 		rounds_report();
 		return;
@@ -468,7 +465,7 @@ void rounds_advance(void)
 	restore_limits();
 	/* A freeze or `netctl service set` may have changed the interval. */
 	loop_timer(&due, -1);
-	if (!is_dumping())
+	if (!rounds_are_dumping())
 		due.at_ms = attempt.began_ms + interval_ms();
 }
 
@@ -492,7 +489,7 @@ static void on_tick(struct timer *t)
 {
 	uint64_t work;
 
-	if (!is_dumping())
+	if (!rounds_are_dumping())
 		return;
 	loop_timer(t, TICK_MS);
 	migrate_memory_wake();
@@ -521,34 +518,15 @@ void rounds_wake_workers(void)
 
 /* ---- Requests from netd ---- */
 
-static bool takes_tracking(const char *op)
+bool rounds_have_tracking(void)
 {
-	static const char *const ops[] = {"notice",    "share", "round", "memory-track",
-					  "data-send", "ready", "still", "dump"};
-
-	for (size_t i = 0; i < sizeof(ops) / sizeof(*ops); i++)
-		if (!strcmp(op, ops[i]))
-			return true;
-	return false;
+	return epoch.json;
 }
 
-bool rounds_intercept(struct supervisor_request rq, const char *op)
+void rounds_yield(void)
 {
-	if (epoch.json && !strcmp(op, "thaw")) { /* the aborted migration has not begun anything here */
-		supervisor_ok(rq, NULL);
-		return true;
-	}
-	if (is_dumping() && (takes_tracking(op) || !strcmp(op, "check") || !strcmp(op, "shadow-send") ||
-			     !strcmp(op, "shadow-stop"))) {
-		supervisor_refuse(rq, KIND_BUSY, "try again",
-				  "a round of the application's shadow is in progress");
-		return true;
-	}
-	if (takes_tracking(op)) {
-		yields_until_ms = loop_now_ms() + YIELD_MS;
-		end_epoch();
-	}
-	return false;
+	yields_until_ms = loop_now_ms() + YIELD_MS;
+	end_epoch();
 }
 
 static bool fits_epoch(const struct shadow_request *now, const struct shadow_request *before)
@@ -559,12 +537,11 @@ static bool fits_epoch(const struct shadow_request *now, const struct shadow_req
 	       now->plan.overcommits == before->plan.overcommits;
 }
 
-void migrate_shadow_send(struct supervisor_request rq, const struct shadow_request *args, int fd)
+void op_shadow_send(struct supervisor_request rq, const struct shadow_request *args, int fd)
 {
 	_close_ int stream = fd;
 
-	if (!runs_here() || !wanted_ms() || stream < 0 || !args->id || !args->plan.dir ||
-	    !args->plan.shadow) {
+	if (!wanted_ms() || stream < 0 || !args->id || !args->plan.dir || !args->plan.shadow) {
 		supervisor_error(
 			rq, NULL,
 			"this step requires a running application with --shadow, a plan and a stream");
@@ -590,7 +567,7 @@ void migrate_shadow_send(struct supervisor_request rq, const struct shadow_reque
 	supervisor_ok(rq, NULL);
 }
 
-void migrate_shadow_stop(struct supervisor_request rq, const struct empty *args, int fd)
+void op_shadow_stop(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	close_fd(&fd);
 	stop_rounds();

@@ -9,8 +9,10 @@
 json_t *rounds_status(void);
 /* Sends the event `shadow` if that status has changed. */
 void rounds_report(void);
-/* Call before each request. Leaves the tracking to a migration or checkpoint. Returns true if it has replied. */
-bool rounds_intercept(struct supervisor_request rq, const char *op);
+bool rounds_are_dumping(void);
+bool rounds_have_tracking(void);
+/* Leaves the tracking to a migration or checkpoint. Call only between two dumps. */
+void rounds_yield(void);
 void rounds_take_reply(json_t *line);
 /* Call before each poll. */
 void rounds_advance(void);

@@ -60,6 +60,7 @@ const struct supervisor_features current_features = {
 	.permits = true,
 	.program = true,
 	.record = true,
+	.spares_checks = true,
 	.streams = true,
 	.throttle = true,
 	.unix_peers = true,

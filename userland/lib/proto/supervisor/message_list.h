@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0 */
 /*
- * The messages of migrations and checkpoints. This file is included once for each use, with these macros:
+ * The requests to the supervisor, and the messages of migrations and checkpoints. This file is included once for each use,
+ * with these macros:
  *
  *   MESSAGE(structure, fields)
  *   FIELD(type, member, wire name, first release, description)    message.h lists the types; 3 is release 0.3
  *   PART(structure, member)                                       the fields of another message, not nested
- *   SUPERVISOR_OP(identifier, wire name, request, reply, description)
+ *   SUPERVISOR_OP(identifier, wire name, request, reply, permitted states, effects, description)
  *   PEER_OP(identifier, wire name, request, reply, description)
  *   SUPERVISOR_EVENT(identifier, wire name, message, description)
  *
- * The description of a request to the supervisor begins with the state that it requires, and with "fd" if a
- * stream is passed. Its handler is migrate_<IDENTIFIER>() in run/migrate.
+ * run/request_rules.h defines the permitted states and the effects. The handler of a request is op_<IDENTIFIER>().
  */
 /* clang-format off */
 #ifndef MESSAGE
@@ -20,7 +20,7 @@
 #define CALL(...)
 #endif
 #ifndef SUPERVISOR_OP
-#define SUPERVISOR_OP(...) CALL(TO_SUPERVISOR, __VA_ARGS__)
+#define SUPERVISOR_OP(id, name, request, reply, needs, effects, about) CALL(TO_SUPERVISOR, id, name, request, reply, about)
 #endif
 #define PEER_OP(...) CALL(TO_PEER, __VA_ARGS__)
 #define SUPERVISOR_EVENT(id, name, type, about) CALL(FROM_SUPERVISOR, id##_event, name, type, empty, about)
@@ -44,6 +44,7 @@ MESSAGE(supervisor_features,
 	FIELD(bool, program, "program", 1, "It takes program files at other paths, and two fds in a request.")
 	FIELD(bool, record, "record", 1, "Its images have the start record. It has weight and refuse.")
 	FIELD(bool, shadows, "shadows", 5, "It has the requests for shadows.")
+	FIELD(bool, spares_checks, "spares_checks", 6, "The request volume does not interrupt its health check.")
 	FIELD(bool, streams, "streams", 1, "It reports the application's state changes to ssi-streams.")
 	FIELD(bool, throttle, "throttle", 3, "It has the request throttle.")
 	FIELD(bool, unix_peers, "unix_peers", 3, "It restores the peer credentials of UNIX sockets.")
@@ -66,6 +67,100 @@ MESSAGE(supervisor_hello,
 	FIELD(json, shadow, "shadow", 5, "A shadow_status, if the supervisor sends, wants or keeps a shadow.")
 	PART(supervisor_features, can))
 
+/* ---- Requests that start and control the application ---- */
+
+MESSAGE(namespaces_reply,
+	FIELD(text, cgroup, "cgroup", 1, "As in the hello.")
+	FIELD(u64, cgroup_id, "cgroup_id", 1, "As in the hello.")
+	FIELD(bool, takes_data_node, "takes_data_node", 3, "The request go may have data_node."))
+SUPERVISOR_OP(prepare, "prepare", empty, namespaces_reply,
+	NEEDS_ANY, 0,
+	"Creates the namespaces and the cgroup before the start, also for a standby.")
+MESSAGE(go_request,
+	FIELD(text, node, "node", 1, "The name of this node.")
+	FIELD(text, home, "home", 1, "The home node, if that is another node.")
+	FIELD(text, data_node, "data_node", 3, "Replaces that of the hello.")
+	FIELD(maybe, home_up, "home_up", 1, "Whether ssi-streams can reach the home node.")
+	FIELD(bool, streams, "streams", 1, "Connections to local programs follow the application.")
+	FIELD(bool, local_tcp, "local_tcp", 1, "The default of --local-tcp.")
+	FIELD(bool, ports_full, "ports_full", 1, "No further port can be load-balanced."))
+MESSAGE(go_reply,
+	FIELD(int, pid, "pid", 1, "As in the hello.")
+	FIELD(int, main_pid, "main", 1, "As in the hello.")
+	FIELD(text, cgroup, "cgroup", 1, "As in the hello.")
+	FIELD(u64, cgroup_id, "cgroup_id", 1, "As in the hello.")
+	FIELD(text, home, "home", 1, "As in the hello.")
+	FIELD(text, origin, "origin", 1, "As in the hello.")
+	FIELD(json, flags, "flags", 1, "As in the hello."))
+SUPERVISOR_OP(go, "go", go_request, go_reply,
+	NEEDS_STARTING, 0,
+	"Starts the application, whose name this node now owns. The reply to a repetition has only pid.")
+MESSAGE(admit_request,
+	FIELD(text, node, "node", 3, "The node that runs the job.")
+	FIELD(u64, ticket, "ticket", 3, "Must be above that of the last admit or job-submit."))
+SUPERVISOR_OP(admit, "admit", admit_request, empty,
+	NEEDS_ANY, 0,
+	"Starts a job if it is queued.")
+
+MESSAGE(text_request, FIELD(prose, text, "text", 1, "One line for the user."))
+SUPERVISOR_OP(say, "say", text_request, empty,
+	NEEDS_ANY, 0,
+	"Shows the text on stderr of a foreground supervisor, and otherwise in the log.")
+SUPERVISOR_OP(refuse_app, "refuse", text_request, empty,
+	NEEDS_ANY, 0,
+	"Shows the text as an error and terminates a running application. The supervisor exits with 125.")
+SUPERVISOR_OP(stop, "stop", empty, empty,
+	NEEDS_LIVE, OP_PAUSES_CHECKS,
+	"Terminates the application, and kills it if it does not exit in time. Repetitions have no effect.")
+MESSAGE(signal_request, FIELD(u64, sig, "sig", 1, "The signal number."))
+MESSAGE(signal_reply,
+	FIELD(text, app, "app", 1, "The application.")
+	FIELD(int, sig, "signal", 1, "The signal number.")
+	FIELD(maybe, cancelled, "cancelled", 3, "The signal has ended a job before its start."))
+SUPERVISOR_OP(signal, "signal", signal_request, signal_reply,
+	NEEDS_ANY, 0,
+	"Sends a signal to a running or paused application, or to a job that has not started.")
+SUPERVISOR_OP(reload, "reload", empty, empty,
+	NEEDS_ANY, 0,
+	"Runs the commands of --reload and sends the reload signal. Replies when they have finished.")
+SUPERVISOR_OP(pause, "pause", empty, empty,
+	NEEDS_PAUSABLE, OP_NEEDS_PROGRAM | OP_PAUSES_CHECKS,
+	"Freezes all processes or none, and keeps their connections open.")
+SUPERVISOR_OP(unpause, "unpause", empty, empty,
+	NEEDS_UNPAUSABLE, 0,
+	"Resumes a paused application.")
+MESSAGE(session_request,
+	FIELD(json, cmd, "cmd", 4, "The command; the default is a shell.")
+	FIELD(text, term, "term", 4, "The value of TERM, if the session has a terminal.")
+	FIELD(int, rows, "rows", 4, "The height of the terminal.")
+	FIELD(int, columns, "columns", 4, "The width of the terminal."))
+SUPERVISOR_OP(enter, "enter", session_request, empty,
+	NEEDS_ENTERABLE, 0,
+	"With an fd: Starts a session; see enter.h.")
+
+MESSAGE(weight_value, FIELD(int, weight, "weight", 1, "As in the hello."))
+SUPERVISOR_OP(weight, "weight", weight_value, weight_value,
+	NEEDS_ANY, 0,
+	"Sets the weight with which the backend is restarted.")
+MESSAGE(rules_value, FIELD(json, rules, "rules", 4, "See lib/proto/options/app_rules.h."))
+SUPERVISOR_OP(rules, "rules", rules_value, rules_value,
+	NEEDS_ANY, 0,
+	"Replaces the placement rules, which the hello also has.")
+MESSAGE(usage_reply, FIELD(int, used_percent, "used_percent", 4, "It is 0 if the usage is unknown."))
+SUPERVISOR_OP(volume, "volume", empty, usage_reply,
+	NEEDS_ANY, 0,
+	"Measures the volume, and terminates the application if the volume is no longer mounted.")
+MESSAGE(passed_request, FIELD(u64, within_ms, "within_ms", 4, "The greatest age of the check's start."))
+MESSAGE(passed_reply, FIELD(bool, passed, "passed", 4, "Such a health check has passed."))
+SUPERVISOR_OP(probe_health, "probe", passed_request, passed_reply,
+	NEEDS_ANY, 0,
+	"Starts a health check unless a recent one has passed.")
+MESSAGE(logs_request, FIELD(u64, lines, "lines", 1, "The greatest number of lines; 1000 if it is absent."))
+MESSAGE(logs_reply, FIELD(json, lines, "lines", 1, "An array of strings."))
+SUPERVISOR_OP(logs, "logs", logs_request, logs_reply,
+	NEEDS_ANY, 0,
+	"Returns the last output of a detached application.")
+
 /* ---- New options for a running instance of a service ---- */
 
 MESSAGE(update_request,
@@ -75,7 +170,8 @@ MESSAGE(update_reply,
 	FIELD(bool, needs_turn, "needs_turn", 5, "Nothing has changed, because has_turn is required.")
 	FIELD(json, updated, "updated", 5, "The new generation, settings and health of the hello, or none to ask again."))
 SUPERVISOR_OP(update, "update", update_request, update_reply,
-	"running: Applies all options or none. A new health check must pass first. See run/update.c.")
+	NEEDS_ANY, 0,
+	"Applies all options or none. A new health check must pass first. See run/update.c.")
 
 /* ---- The plan: netd decides it, and the supervisor and its workers receive it as a whole ---- */
 
@@ -148,7 +244,8 @@ MESSAGE(check_reply,
 	FIELD(json, workers, "workers", 4, "The processes that are expected to be workers, and the format.")
 	FIELD(bool, workers_pay, "workers_pay", 4, "The tracker should take the workers."))
 SUPERVISOR_OP(check, "check", check_request, check_reply,
-	"running: Finds the blockers, and the requirements on the target.")
+	NEEDS_RUNNING_HERE, OP_NEEDS_PROGRAM | OP_AVOIDS_ROUND | OP_INSPECTS,
+	"Finds the blockers, and the requirements on the target.")
 
 MESSAGE(notice_request,
 	FIELD(text, what, "what", 1, "Either moving or saving.")
@@ -159,7 +256,8 @@ MESSAGE(notice_reply,
 	FIELD(u32, ready, "ready", 1, "The processes that have answered.")
 	FIELD(u64, ms, "ms", 1, "The time that they took."))
 SUPERVISOR_OP(notice, "notice", notice_request, notice_reply,
-	"running: Notifies the subscribed processes. A thaw or a failed dump withdraws the notice.")
+	NEEDS_NOTICE, OP_TAKES_TRACKING | OP_PAUSES_CHECKS,
+	"Notifies the subscribed processes. A thaw or a failed dump withdraws the notice.")
 
 MESSAGE(round_request,
 	PART(migration_plan, plan)
@@ -167,11 +265,13 @@ MESSAGE(round_request,
 	FIELD(bool, keep, "keep", 1, "For a checkpoint: there is no fd, and the images stay.")
 	FIELD(u32, limit_ms, "limit_ms", 1, "How long CRIU may hold the application without progress."))
 SUPERVISOR_OP(round, "round", round_request, bytes_reply,
-	"running, fd: Sends the changes since the last iteration. Pre-copy ends with dump, with thaw, or "
+	NEEDS_SOURCE, OP_FREEZES | OP_TAKES_TRACKING | OP_PAUSES_CHECKS,
+	"With an fd: Sends the changes since the last iteration. Pre-copy ends with dump, with thaw, or "
 	"after 11 minutes without a request.")
 
 SUPERVISOR_OP(memory_track, "memory-track", plan_request, empty,
-	"running, fd: Starts the tracker, which writes the memory stream. It ends with the migration, or when "
+	NEEDS_SOURCE, OP_NEEDS_PROGRAM | OP_TAKES_TRACKING | OP_PAUSES_CHECKS,
+	"With an fd: Starts the tracker, which writes the memory stream. It ends with the migration, or when "
 	"the requester disconnects before the freeze.")
 MESSAGE(memory_round_reply,
 	FIELD(u64, bytes, "bytes", 3, "The bytes that were sent.")
@@ -180,10 +280,12 @@ MESSAGE(memory_round_reply,
 	FIELD(bool, comparison_due, "comparison_due", 5, "Another round would save the freeze a long comparison.")
 	FIELD(u64, ms, "ms", 3, "The duration."))
 SUPERVISOR_OP(memory_round, "memory-round", empty, memory_round_reply,
-	"running: Sends the changed pages, and may overlap with round. After ready, the tracker needs no requests.")
+	NEEDS_ANY, OP_PAUSES_CHECKS,
+	"Sends the changed pages, and may overlap with round. After ready, the tracker needs no requests.")
 
 SUPERVISOR_OP(data_send, "data-send", plan_request, empty,
-	"running, fd: Starts to track the data directories. The request send waits for the end of this stream.")
+	NEEDS_DATA_SOURCE, OP_TAKES_TRACKING | OP_PAUSES_CHECKS,
+	"With an fd: Starts to track the data directories. The request send waits for the end of this stream.")
 MESSAGE(data_round_request, FIELD(bool, follow, "follow", 3, "Keeps sending the changes until the freeze."))
 MESSAGE(data_round_reply,
 	FIELD(u64, bytes, "bytes", 3, "The bytes that were sent since the last reply.")
@@ -191,11 +293,13 @@ MESSAGE(data_round_reply,
 	FIELD(u64, compared, "compared", 3, "The bytes that the freeze would compare.")
 	FIELD(u64, walked, "walked", 3, "The entries that the freeze would examine."))
 SUPERVISOR_OP(data_round, "data-round", data_round_request, data_round_reply,
-	"running: Sends the changes of the data directories, and may overlap with other requests.")
+	NEEDS_ANY, OP_PAUSES_CHECKS,
+	"Sends the changes of the data directories, and may overlap with other requests.")
 
 MESSAGE(throttle_request, FIELD(u32, percent, "percent", 3, "A share of the CPU time that was used before."))
 SUPERVISOR_OP(throttle, "throttle", throttle_request, empty,
-	"running: Slows the application until the migration ends or this connection closes.")
+	NEEDS_THROTTLE, OP_PAUSES_CHECKS,
+	"Slows the application until the migration ends or this connection closes.")
 
 MESSAGE(ready_reply,
 	FIELD(json, pipes, "pipes", 1, "The inodes of the three stdio pipes.")
@@ -204,9 +308,11 @@ MESSAGE(memory_offer,
 	PART(ready_reply, ready)
 	FIELD(u64, untracked, "untracked", 3, "The memory that would be left to CRIU."))
 SUPERVISOR_OP(ready, "ready", plan_request, ready_reply,
-	"running: Starts CRIU, so that a dump can freeze at once. This lasts until dump or thaw, or for 30 s.")
+	NEEDS_SOURCE, OP_FREEZES | OP_TAKES_TRACKING | OP_ENDS_SESSIONS | OP_PAUSES_CHECKS,
+	"Starts CRIU, so that a dump can freeze at once. This lasts until dump or thaw, or for 30 s.")
 SUPERVISOR_OP(still, "still", empty, empty,
-	"running: After ready, freezes the cgroup until the dump has begun, or until thaw.")
+	NEEDS_SOURCE, OP_FREEZES | OP_TAKES_TRACKING | OP_ENDS_SESSIONS | OP_PAUSES_CHECKS,
+	"After ready, freezes the cgroup until the dump has begun, or until thaw.")
 
 MESSAGE(dump_reply,
 	FIELD(u64, frozen_at_ms, "frozen_at_ms", 1, "The start of the freeze in Unix milliseconds.")
@@ -220,14 +326,17 @@ MESSAGE(dump_memory, /* is added to dump_reply only with the memory stream */
 	FIELD(u64, followed, "followed_bytes", 3, "The part between the last memory-round and the freeze.")
 	FIELD(u64, compared, "compared_bytes", 3, "The bytes that the tracker has read in the freeze."))
 SUPERVISOR_OP(dump, "dump", plan_request, dump_reply,
-	"running, optional fd: Writes the images, and leaves the application frozen. All but the end of the "
+	NEEDS_SOURCE, OP_FREEZES | OP_TAKES_TRACKING | OP_ENDS_SESSIONS | OP_PAUSES_CHECKS,
+	"With an optional fd: Writes the images, and leaves the application frozen. All but the end of the "
 	"transfer is sent as soon as it is available.")
 SUPERVISOR_OP(send, "send", plan_request, bytes_reply,
-	"frozen, optional fd: Sends the images, or completes the stream of dump. Replies when all have arrived.")
+	NEEDS_DUMPED, OP_PAUSES_CHECKS,
+	"With an optional fd: Sends the images, or completes the stream of dump. Replies when all have arrived.")
 
 MESSAGE(thaw_request, FIELD(bool, keep, "keep", 1, "Keeps the images for seal."))
 SUPERVISOR_OP(thaw, "thaw", thaw_request, empty,
-	"any: Resumes the application after a checkpoint, or after an abort has been committed.")
+	NEEDS_ANY, OP_ABORTS | OP_PAUSES_CHECKS,
+	"Resumes the application after a checkpoint, or after an abort has been committed.")
 
 /* ---- Requests to the supervisor of the target. It is waiting, or moved if the application returns. ---- */
 
@@ -236,12 +345,16 @@ MESSAGE(recv_request,
 	PART(restore_hints, hints)
 	FIELD(bool, more, "more", 1, "The transfer is a pre-copy iteration, not the final images.")
 	FIELD(json, program, "program", 1, "The program files that have another path here, as {name: path}."))
-SUPERVISOR_OP(recv, "recv", recv_request, bytes_reply, "waiting, fd: Receives images.")
+SUPERVISOR_OP(recv, "recv", recv_request, bytes_reply,
+	NEEDS_TARGET, 0,
+	"With an fd: Receives images.")
 SUPERVISOR_OP(memory_recv, "memory-recv", recv_request, empty,
-	"waiting, fd: Starts CRIU, which reads the memory stream and reports failures through it. The final recv "
+	NEEDS_TARGET, 0,
+	"With an fd: Starts CRIU, which reads the memory stream and reports failures through it. The final recv "
 	"must repeat the plan.")
 SUPERVISOR_OP(data_recv, "data-recv", empty, empty,
-	"waiting, fd: Starts to receive the data directories into their staging copies.")
+	NEEDS_DATA_TARGET, 0,
+	"With an fd: Starts to receive the data directories into their staging copies.")
 
 MESSAGE(restore_request,
 	PART(migration_plan, plan)
@@ -256,13 +369,15 @@ MESSAGE(restore_reply,
 	FIELD(u64, cgroup_id, "cgroup_id", 1, "As in the hello.")
 	FIELD(text, home, "home", 1, "As in the hello; only in the reply to resume."))
 SUPERVISOR_OP(restore, "restore", restore_request, restore_reply,
-	"waiting: Restores the processes, and leaves them stopped.")
+	NEEDS_RECEIVED, OP_ENDS_SHADOW,
+	"Restores the processes, and leaves them stopped.")
 
 MESSAGE(resume_request,
 	FIELD(text, node, "node", 1, "The name of this node, which is reported to the processes.")
 	FIELD(text, token, "permit", 1, "A file to unlink first. If it is gone, the processes never run."))
 SUPERVISOR_OP(resume, "resume", resume_request, restore_reply,
-	"restored: Resumes the application, and replies once it runs.")
+	NEEDS_RESTORED, 0,
+	"Resumes the application, and replies once it runs.")
 
 /* ---- Requests after a migration ---- */
 
@@ -270,36 +385,46 @@ MESSAGE(discard_request,
 	FIELD(text, node, "node", 1, "The node that runs it now. The data directories become symlinks to it.")
 	FIELD(prose, why, "why", 1, "Is shown to the user of an application that was running."))
 SUPERVISOR_OP(discard, "discard", discard_request, empty,
-	"any: Kills the local copy without letting it send a packet, and removes the images. A foreground "
+	NEEDS_ANY, OP_ENDS_SHADOW | OP_PAUSES_CHECKS,
+	"Kills the local copy without letting it send a packet, and removes the images. A foreground "
 	"supervisor stays, in the state moved. Any other exits after the reply.")
 SUPERVISOR_OP(stdio, "stdio", empty, empty,
-	"any, optional fd: Relays fds 0 to 2 over this stream from now on, or else writes the output to the log.")
+	NEEDS_ANY, 0,
+	"With an optional fd: Relays fds 0 to 2 over this stream from now on, or else writes the output to the log.")
 MESSAGE(moved_request, FIELD(text, node, "node", 1, "The application's node; absent if it has exited."))
 SUPERVISOR_OP(moved, "moved", moved_request, empty,
-	"moved, fd: The foreground supervisor relays its own stdio over the stream.")
+	NEEDS_MOVED, 0,
+	"With an fd: The foreground supervisor relays its own stdio over the stream.")
 MESSAGE(handover_request,
 	FIELD(text, node, "node", 1, "The application's node. This one is drained, so SIGTERM is not forwarded.")
 	FIELD(bool, left, "left", 5, "Likewise, because this node has left the cluster.")
 	FIELD(prose, text, "text", 1, "A checkpoint has stopped it. The supervisor exits with 0, for a job 125."))
 SUPERVISOR_OP(handover, "handover", handover_request, empty,
-	"moved: Releases the foreground supervisor. After a drain, an older one exits and a newer one relays.")
-SUPERVISOR_OP(undrain, "undrain", empty, empty, "moved: The supervisor forwards SIGTERM again.")
+	NEEDS_MOVED, 0,
+	"Releases the foreground supervisor. After a drain, an older one exits and a newer one relays.")
+SUPERVISOR_OP(undrain, "undrain", empty, empty,
+	NEEDS_ANY, 0,
+	"The supervisor forwards SIGTERM again.")
 MESSAGE(lost_request, FIELD(prose, text, "text", 1, "The reason, which is shown to the user."))
-SUPERVISOR_OP(lost, "lost", lost_request, empty, "moved: The application was lost. Exits with 125.")
+SUPERVISOR_OP(lost, "lost", lost_request, empty,
+	NEEDS_MOVED, 0,
+	"The application was lost. Exits with 125.")
 
 /* ---- Requests for checkpoints ---- */
 
 MESSAGE(dir_request, FIELD(text, dir, "dir", 1, "The absolute path of the checkpoint directory."))
 MESSAGE(place_reply, FIELD(u32, number, "number", 1, "The next version."))
 SUPERVISOR_OP(place, "place", dir_request, place_reply,
-	"running: Checks that the directory can hold a checkpoint.")
+	NEEDS_RUNNING_HERE, 0,
+	"Checks that the directory can hold a checkpoint.")
 
 MESSAGE(share_reply,
 	FIELD(u32, rounds, "rounds", 1, "The pre-copy iterations that are reused.")
 	FIELD(u32, since, "since", 1, "The version that they come from, or 0.")
 	FIELD(bool, links, "links", 1, "The directory supports iterations."))
 SUPERVISOR_OP(share, "share", plan_request, share_reply,
-	"running: Creates the image directory with the images that it has in common with the previous version.")
+	NEEDS_SOURCE, OP_TAKES_TRACKING | OP_PAUSES_CHECKS,
+	"Creates the image directory with the images that it has in common with the previous version.")
 
 MESSAGE(seal_request,
 	FIELD(text, to, "to", 1, "The path of the version. If it is taken, the next free one is used.")
@@ -310,7 +435,8 @@ MESSAGE(seal_reply,
 	FIELD(u32, number, "number", 1, "Its number.")
 	FIELD(u32, crc, "crc", 1, "The CRC of its manifest."))
 SUPERVISOR_OP(seal, "seal", seal_request, seal_reply,
-	"frozen or running: Turns the complete images into a checkpoint.")
+	NEEDS_DUMPED_OR_THAWED, OP_PAUSES_CHECKS,
+	"Turns the complete images into a checkpoint.")
 
 MESSAGE(load_request,
 	PART(migration_plan, plan)
@@ -320,7 +446,8 @@ MESSAGE(load_reply,
 	FIELD(u64, bytes, "bytes", 1, "The size of the images.")
 	FIELD(u32, rounds, "rounds", 1, "Their pre-copy iterations."))
 SUPERVISOR_OP(load, "load", load_request, load_reply,
-	"waiting: Copies a checkpoint to the image directory, for restore.")
+	NEEDS_WAITING, 0,
+	"Copies a checkpoint to the image directory, for restore.")
 
 /* ---- Shadows; see docs/internals/shadows.md ---- */
 
@@ -347,12 +474,17 @@ MESSAGE(shadow_request,
 	FIELD(json, program, "program", 5, "As for recv.")
 	FIELD(u32, freeze_percent, "freeze_percent", 5, "The setting shadow_freeze_percent."))
 SUPERVISOR_OP(shadow_send, "shadow-send", shadow_request, empty,
-	"running, fd: Makes rounds until shadow-stop. The same ID continues on the new stream, and another one begins again.")
-SUPERVISOR_OP(shadow_stop, "shadow-stop", empty, empty, "any: Ends the rounds and the tracking.")
+	NEEDS_RESIDENT, OP_AVOIDS_ROUND,
+	"With an fd: Makes rounds until shadow-stop. The same ID continues on the new stream, and another one begins again.")
+SUPERVISOR_OP(shadow_stop, "shadow-stop", empty, empty,
+	NEEDS_ANY, OP_AVOIDS_ROUND,
+	"Ends the rounds and the tracking.")
 SUPERVISOR_OP(shadow_recv, "shadow-recv", shadow_request, empty,
-	"waiting, fd: Keeps a shadow until discard or shadow-take. A repetition replaces the stream.")
+	NEEDS_ANY, 0,
+	"With an fd: Keeps a shadow until discard or shadow-take. A repetition replaces the stream.")
 SUPERVISOR_OP(shadow_take, "shadow-take", empty, bytes_reply,
-	"waiting: Completes the last confirmed round like a final recv, so that restore can follow.")
+	NEEDS_ANY, 0,
+	"Completes the last confirmed round like a final recv, so that restore can follow.")
 MESSAGE(shadow_order,
 	FIELD(name, app, "app", 5, "The application.")
 	FIELD(u64, id, "id", 5, "The ID in the table shadows.")

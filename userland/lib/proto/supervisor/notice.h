@@ -29,12 +29,12 @@
 #define NOTICE_LIMIT_MS_MAX 30000 /* upper limit, because a prepared migration times out */
 
 enum notice_what {
-	NOTICE_HERE = 1,  /* the program is registered and runs on `node` */
-	NOTICE_MOVING,	  /* about to be migrated to `node` */
-	NOTICE_SAVING,	  /* about to be checkpointed */
-	NOTICE_MOVED,	  /* migrated, now running on `node` */
-	NOTICE_RESTORED,  /* restored from a checkpoint, running on `node` */
-	NOTICE_STAYED,	  /* the announced operation is over; the node is unchanged */
+	NOTICE_HERE = 1, /* the program is registered and runs on `node` */
+	NOTICE_MOVING,	 /* about to be migrated to `node` */
+	NOTICE_SAVING,	 /* about to be checkpointed */
+	NOTICE_MOVED,	 /* migrated, now running on `node` */
+	NOTICE_RESTORED, /* restored from a checkpoint, running on `node` */
+	NOTICE_STAYED,	 /* the announced operation is over; the node is unchanged */
 };
 
 struct notice_slot {

@@ -41,8 +41,7 @@
  *   reply    {"id":N,"ok":{"state","data_node",…}} or an error_reply with "id"
  *   event    {"event":{"kind":…,…}}
  *
- * Every "ok" contains the state after the request. The table `ops` in run/requests.c maps each OP to its
- * handler.
+ * Every "ok" contains the state after the request.
  *
  * A request that is sent with an fd has "fd": true. If it also has "rest": true, the fd is a file that
  * contains the whole request, which is too long for a line. With "both": true, a second fd follows, which
@@ -51,65 +50,10 @@
  * Only one of round, ready, dump, send, recv, restore, resume and thaw can be in progress at a time. A
  * request that fails leaves the state unchanged, except for `resume`.
  *
- * message_list.h declares the requests and events of migrations and checkpoints. The others follow here.
- * Each heading below lists the request's main fields, with "?" for optional ones and "+ fd" for a passed
- * fd, and in parentheses the state that it requires.
+ * message_list.h declares all requests, and the events of migrations and checkpoints.
  *
- * Requests: start and control
- * ---------------------------
- *
- * prepare  (starting, also as a standby)
- *     Creates the namespaces and the cgroup. Reply: {"cgroup","cgroup_id","takes_data_node"}.
- *
- * go  node, ports_full?, data_node?  (starting)
- *     Starts the application, whose name this node now owns. `node` is the name of this node.
- *     `ports_full` means that no further port can be load-balanced.
- *     `data_node` replaces that of the hello, if the reply to `prepare` had "takes_data_node".
- *     New state: running. Reply: {"pid","main","origin","home"}.
- *
- * say  text
- *     Shows one line to the user: on stderr of a foreground supervisor, otherwise in the log.
- *
- * volume
- *     Checks that the volume is still mounted. Reply: {"used_percent"}, which is 0 if unknown.
- *
- * weight  weight
- *     Sets the weight with which the backend is restarted. Reply: {"weight"}.
- *
- * probe  within_ms
- *     Reply: {"passed"}, which is true if a health check that began within that time has passed. Otherwise a check starts.
- *
- * rules  rules
- *     Replaces the rules (lib/proto/options/app_rules.h), which the hello also has. Reply: {"rules"}.
- *
- * admit  node, ticket  (starting)
- *     Starts a queued job on `node`, unless `ticket` is not above that of the last `admit` or
- *     job-submit.
- *
- * refuse  text  (running)
- *     Shows the error `text` and terminates the application. The supervisor exits with 125.
- *
- * stop  (running or paused)
- *     Terminates the application, and kills it if it does not exit in time. Repeats have no effect.
- *
- * signal  sig
- *     Sends a signal to the application. If that ends a job before it has started, the reply has
- *     "cancelled".
- *
- * reload  (running)
- *     Runs the commands of --reload and sends the reload signal. Replies when they have finished.
- *
- * pause  (running)
- *     Freezes the application and keeps its connections open. New state: paused.
- *
- * unpause
- *     Resumes a paused application.
- *
- * logs  lines
- *     Returns the last output of a detached application. Reply: {"lines":[…]}.
- *
- * Events
- * ------
+ * Other events
+ * ------------
  *
  *   exited      {"status"} or {"signal","oom"?}: the application has exited.
  *   started     The application was started on another node (run/remote.h). New state: moved.

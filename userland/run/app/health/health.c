@@ -26,6 +26,7 @@
 
 #define FIRST_MS     60000 /* the least time for the first successful check */
 #define SUSPEND_MS   3000  /* pause after a migration request, because another may follow */
+#define PUT_OFF_MS   5000  /* after this time without a result, dry runs no longer pause the checks */
 #define EARLY_MS     100   /* first interval between early probes; it doubles up to EARLY_MAX_MS */
 #define EARLY_MAX_MS 1000
 #define BUSY_MS	     20	  /* a check that is due in a round of a shadow runs right after it */
@@ -44,7 +45,8 @@ static struct {
 	int failures;	       /* consecutive failures */
 	int64_t running_since; /* loop time; 0 if not running on this node */
 	int64_t aside_until;
-	int64_t due_ms; /* loop time of the next regular probe */
+	int64_t put_off_ms; /* loop time at which a dry run first delayed the pending result, or 0 */
+	int64_t due_ms;	    /* loop time of the next regular probe */
 	int64_t begun_ms,
 		passed_ms;   /* loop times at which the last probe and the last successful one began */
 	int early_ms;	     /* current interval between early probes */
@@ -244,6 +246,7 @@ static bool check_is_trusted(void)
 
 static void record_result(bool serves, const char *why)
 {
+	health.put_off_ms = 0;
 	if (trial.state == CHECK_PENDING) {
 		trial.state = serves ? CHECK_PASSED : CHECK_FAILED;
 		snprintf(trial.why, sizeof(trial.why), "%s", why);
@@ -368,7 +371,7 @@ void health_begin(void)
 {
 	if (!run.opts.health.what)
 		return;
-	health.aside_until = health.due_ms = 0;
+	health.aside_until = health.put_off_ms = health.due_ms = 0;
 	health.early_ms = EARLY_MS;
 	schedule_probe();
 }
@@ -459,20 +462,23 @@ void health_import(json_t *state, bool from_checkpoint)
 
 /* ---- External events ---- */
 
-void health_request(const char *op)
+void health_pause(void)
 {
-	static const char *const harmless[] = {"prepare", "go",	    "say",    "signal", "logs",
-					       "stdio",	  "weight", "refuse", "enter",	"reload",
-					       "probe",	  "update", "rules"};
-
-	for (size_t i = 0; i < sizeof(harmless) / sizeof(*harmless); i++)
-		if (!strcmp(op, harmless[i]))
-			return;
 	health.aside_until = loop_now_ms() + SUSPEND_MS;
 	if (!health.probe)
 		return;
 	stop_probe();
 	loop_timer(&next, SUSPEND_MS);
+}
+
+void health_pause_briefly(void)
+{
+	const int64_t now = loop_now_ms();
+
+	if (!health.put_off_ms && (health.probe || next.at_ms <= now + SUSPEND_MS))
+		health.put_off_ms = now;
+	if (!health.put_off_ms || now - health.put_off_ms < PUT_OFF_MS)
+		health_pause();
 }
 
 bool health_has_passed_within(int64_t ms)

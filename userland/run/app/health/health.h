@@ -15,11 +15,10 @@
  * Starts the periodic checks. They are skipped while the application is frozen or not running on this node.
  */
 void health_begin(void);
-/*
- * Called for each request from netd. Suspends the checks if `op` may be part of a migration or checkpoint,
- * which a probe's connection would disturb.
- */
-void health_request(const char *op);
+/* Suspends the checks for a step of a migration or checkpoint, which a probe's connection would disturb. */
+void health_pause(void);
+/* The same for a step that may be repeated indefinitely. Once a result is overdue, the call has no effect. */
+void health_pause_briefly(void);
 /* Returns true if a check that began in the last `ms` has passed. Otherwise runs the next check now, unless checks fail. */
 bool health_has_passed_within(int64_t ms);
 enum check_trial { CHECK_UNTRIED, CHECK_PENDING, CHECK_PASSED, CHECK_FAILED };

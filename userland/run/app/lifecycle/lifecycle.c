@@ -17,6 +17,7 @@
 #include "userland/run/app/lifecycle/hooks.h"
 #include "userland/run/app/options/settings.h"
 #include "userland/run/app/lifecycle/public_pid.h"
+#include "userland/run/app/ops.h"
 #include "userland/run/app/run.h"
 #include "userland/run/app/start/start_refresh.h"
 #include "userland/run/system/cgroup.h"
@@ -453,7 +454,7 @@ static void on_reload_done(const char *failure)
 		finish_reload(failure);
 }
 
-void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd)
+void op_reload(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	if (run.state == RUN_FROZEN_BY_USER) {
 		supervisor_error(rq, "run `netctl thaw` first", "%s is frozen", run.opts.name);
@@ -485,23 +486,17 @@ const char *lifecycle_transition(void)
 	return reload_step || hooks_running() ? "the application is reloading" : NULL;
 }
 
-bool lifecycle_refuses(struct supervisor_request rq, const char *op)
+const char *lifecycle_obstacle(bool freezes)
 {
-	const bool freezes = !strcmp(op, "round") || !strcmp(op, "ready") || !strcmp(op, "still") ||
-			     !strcmp(op, "dump");
-	char text[96];
+	static char text[96];
 
-	if (aftermath_is_running() &&
-	    (freezes || !strcmp(op, "check") || !strcmp(op, "memory-track") || !strcmp(op, "pause")))
-		strcpy(text, "the application is exiting");
-	else if (freezes && hooks_running())
+	if (aftermath_is_running())
+		return "the application is exiting";
+	if (freezes && hooks_running()) {
 		snprintf(text, sizeof(text), "the command of --%s is running", hooks_running());
-	else if (freezes && reload_step)
-		strcpy(text, "the application is reloading");
-	else
-		return false;
-	supervisor_refuse(rq, KIND_INTERRUPTED, "try again when it has finished", "%s", text);
-	return true;
+		return text;
+	}
+	return freezes && reload_step ? "the application is reloading" : NULL;
 }
 
 int lifecycle_export(const char *dir)

@@ -54,14 +54,12 @@ void lifecycle_expect_exit(void);
 /* Call when the application has exited. Returns the wait status to report. */
 int lifecycle_ended(int status);
 
-/* The `reload` request. */
-void lifecycle_reload(struct supervisor_request rq, json_t *args, int fd);
 /* As in systemd, the command of --reload may outlast the program, whose exit it may have caused. */
 bool lifecycle_awaits_reload(void);
 /* Returns a sentence if the application is starting, reloading or stopping, and otherwise NULL. */
 const char *lifecycle_transition(void);
-/* Refuses a request that would freeze the application together with a running command, and returns true. */
-bool lifecycle_refuses(struct supervisor_request rq, const char *op);
+/* Returns the reason why a request cannot use the program now, or NULL. A freeze must not include a running command. */
+const char *lifecycle_obstacle(bool freezes);
 
 /* Transfer the stage through the image directory. lifecycle_export() returns 0 or -errno. */
 int lifecycle_export(const char *dir);

@@ -101,7 +101,7 @@ static void request_update(enum update kind)
 	if (!due || worker.fd >= 0)
 		return;
 	/* app_ns_run_function() waits for a process of normal priority, which must not delay the end of the freeze. */
-	if (run.state == RUN_DUMPED || run.state == RUN_RESTORED || cgroup_is_fenced(run.ns.cgroup) ||
+	if (run_is_in_transit() || cgroup_is_fenced(run.ns.cgroup) ||
 	    asprintf(&blob, "%c%s", due == UPDATE_EARLY ? EARLY : ' ', app_sandbox.text ?: "") < 0 ||
 	    pipe2(done, O_CLOEXEC) < 0) {
 		loop_timer(&deferred, RETRY_MS);

@@ -42,9 +42,7 @@ static void send_list(void)
 static void on_timer(struct timer *t)
 {
 	int64_t began_ms = loop_now_ms(), pause_ms;
-	int err = run.state == RUN_RUNNING || run.state == RUN_FROZEN_BY_USER
-			  ? streams_ask(STREAMS_SERVES, run.opts.name, 0, NULL, 0, NULL)
-			  : -EAGAIN;
+	int err = run_is_live() ? streams_ask(STREAMS_SERVES, run.opts.name, 0, NULL, 0, NULL) : -EAGAIN;
 
 	if (err == -EAGAIN)
 		schedule(DELAY_MS);

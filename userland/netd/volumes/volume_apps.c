@@ -334,15 +334,29 @@ static void on_measured(void *arg, int status, json_t *ok, json_t *error)
 	l->report.used_percent = (uint8_t)field_int(ok, "used_percent");
 }
 
+/*
+ * In a supervisor of release 0.5, the request kills the running health check and suspends the checks for 3 s, which may
+ * skip an interval. A whole check must therefore fit between two requests.
+ */
+static uint64_t measurement_period_ms(const struct supervisor *k)
+{
+	json_t *check = json_object_get(supervisor_get_status_json(k), "health");
+
+	if (supervisor_can(k)->spares_checks)
+		return MEASURE_MS;
+	return MEASURE_MS + (uint64_t)(field_int(check, "interval_ms") + field_int(check, "timeout_ms"));
+}
+
 /* The file system is mounted only in the application's namespace. */
 void volume_request_fs_usage_measurement(struct volume_local_copy *l, const struct volume_table_record *v)
 {
 	struct netd *n = l->netd;
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), v->app);
 
-	if (uv_now(n->loop) - l->measured_ms < MEASURE_MS ||
-	    supervisor_get_lifecycle_state(k) != SUPERVISOR_RUNNING || !volume_node_of_using_app(&n->sets, v))
+	if (supervisor_get_lifecycle_state(k) != SUPERVISOR_RUNNING ||
+	    uv_now(n->loop) - l->measured_ms < measurement_period_ms(k) ||
+	    !volume_node_of_using_app(&n->sets, v))
 		return;
 	l->measured_ms = uv_now(n->loop);
-	supervisor_send_request(k, json_pack("{ss}", "op", "volume"), -1, MEASURE_MS, on_measured, l);
+	supervisor_send_request(k, REQUEST(volume), -1, MEASURE_MS, on_measured, l);
 }

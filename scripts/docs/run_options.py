@@ -6,8 +6,6 @@ import sys
 from pathlib import Path
 from typing import NamedTuple
 
-INTERNAL = {"keeper", "queued", "again", "again-with"}
-
 
 class RunOption(NamedTuple):
     group: str
@@ -17,7 +15,6 @@ class RunOption(NamedTuple):
 
 
 def run_options() -> list[RunOption]:
-    """Fails unless the help has exactly the options that ssi-run parses."""
     usage = Path(os.environ.get("O", "build"), "docs/ssi-run.txt")
     if not usage.exists():
         sys.exit(f"{usage} is missing; run `make docs`")
@@ -26,7 +23,4 @@ def run_options() -> list[RunOption]:
         for line in body.splitlines():
             row = re.fullmatch(r"  --(\S+)(?: (\S+))?  +(.*)", line) or sys.exit(f"no description: {line}")
             options.append(RunOption(group, row[1], row[2] or "", " ".join(row[3].split())))
-    table = Path("userland/run/app/options/option_table.c").read_text("utf-8")
-    if different := (set(re.findall(r'^\t\{"([a-z-]+)"', table, re.M)) - INTERNAL) ^ {o.name for o in options}:
-        sys.exit(f"ssi-run --help and option_table.c differ in: {' '.join(sorted(different))}")
     return options

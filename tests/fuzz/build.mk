@@ -29,9 +29,11 @@ $(call fuzzer,message_codec,$(MESSAGE_SRCS),-ljansson)
 $(call fuzzer,peer,userland/netd/tables/engine/kddm_op.c userland/netd/peers/tls/secure_log.c $(MESSAGE_SRCS),-ljansson)
 $(call fuzzer,ctl,$(ctl_srcs) $(patsubst %,userland/lib/util/%.c,json/error_kind json/jsonline log),-ljansson -luv)
 $(call fuzzer,supervisors,userland/netd/system/loop/spawn.c userland/netd/system/loop/later.c $(MESSAGE_SRCS),-ljansson -luv)
-$(call fuzzer,supervisor,$(addprefix userland/run/app/options/,health_spec.c option_table.c opts_json.c settings.c) \
+OPTION_SRCS := $(patsubst %,userland/lib/proto/options/option_%.c,table values words) userland/lib/util/text/units.c
+$(call fuzzer,option_words,$(OPTION_SRCS),-ljansson)
+$(call fuzzer,supervisor,$(addprefix userland/run/app/options/,health_spec.c option_fields.c opts_json.c) \
 	$(addprefix userland/run/,requests.c request_rules.c app/state.c) \
-	userland/lib/util/text/units.c userland/run/system/loop.c userland/lib/appfiles/data_dirs.c $(MESSAGE_SRCS),-ljansson)
+	$(OPTION_SRCS) userland/run/system/loop.c userland/lib/appfiles/data_dirs.c $(MESSAGE_SRCS),-ljansson)
 $(call fuzzer,fastpath,ckpt/fastpath/image.c)
 $(call fuzzer,workers,ckpt/workers/image.c ckpt/images/crc32c.c ckpt/criu/criu_image.c ckpt/criu/criu_rpc.c)
 $(call fuzzer,peer_identity,ckpt/sockets/unix/peer_identity.c,)
@@ -82,10 +84,10 @@ $(call fuzzer,image_reference,userland/lib/image/reference.c,)
 $(call fuzzer,typed,userland/tools/cli/words.c userland/run/system/env_file.c userland/tools/exec/ssh_args.c userland/lib/util/text/units.c \
 	userland/lib/util/text/since.c userland/lib/util/text/trim.c userland/lib/util/log.c,-ljansson)
 $(call fuzzer,procfs,userland/lib/kernel/procfs.c,)
-$(call fuzzer,start_record,userland/lib/kernel/sandbox.c userland/run/app/options/settings.c userland/lib/util/text/units.c \
+$(call fuzzer,start_record,userland/lib/kernel/sandbox.c $(OPTION_SRCS) \
 	userland/run/app/start/start_record.c userland/lib/util/system/safe_path.c,-ljansson)
 $(call fuzzer,unit_text,userland/lib/util/text/unit_file.c userland/lib/kernel/sandbox.c userland/run/unit/syntax.c \
-	userland/run/app/options/option_table.c userland/run/app/options/settings.c userland/lib/util/text/units.c,-ljansson)
+	$(OPTION_SRCS),-ljansson)
 $(call fuzzer,data_links,ckpt/datadir/data_links.c userland/lib/util/system/safe_path.c,)
 $(call fuzzer,data_stream,$(wildcard ckpt/datastream/*.c) ckpt/memory/source/protect.c ckpt/datadir/data_space.c ckpt/datadir/data_blocks.c \
 	userland/lib/appfiles/data_dirs.c userland/lib/appfiles/data_users.c userland/lib/kernel/running_fds.c userland/lib/image/root.c \

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/prctl.h>
 
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
-#include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
@@ -22,8 +22,7 @@
 #include "userland/run/unit/unit.h"
 #include "userland/run/update.h"
 
-#define NO_HEALTH_CHECK "--no-healthcheck"
-#define LAST_OPTION	"last" /* the value of a final --node, which shows that all options were parsed */
+#define LAST_OPTION "last" /* the value of a final --node, which shows that all options were parsed */
 
 static json_t *words; /* kept, because the options point to its strings */
 static char **word_list;
@@ -41,16 +40,13 @@ static void add_word(const char *word)
 
 static void add_options(json_t *layer)
 {
-	json_t *word;
-	size_t i;
+	json_t *stored = json_object_get(layer, "options");
 
-	json_array_foreach(json_object_get(layer, "options"), i, word)
-	{
-		const char *text = json_string_value(word) ?: "";
-
-		if (strcmp(text, NO_HEALTH_CHECK) && strcmp(text, UNIT_NO_SANDBOX) &&
-		    strcmp(text, UNIT_NO_DATA))
-			json_array_append(words, word);
+	each_option_use(use, layer) {
+		if (use.option && use.option->scope == FOR_SERVICE)
+			continue;
+		for (int i = 0; i < use.n_words; i++)
+			json_array_append(words, json_array_get(stored, use.at + (size_t)i));
 	}
 }
 
@@ -76,7 +72,7 @@ static enum opts_result parse_definition(struct run_opts *o, json_t *definition,
 	json_t *unit = json_object_get(definition, "unit"), *command = json_object_get(definition, "command");
 	size_t n;
 
-	if (service_option(definition, "--image") && !field_contains(definition, "options", NO_HEALTH_CHECK))
+	if (options_imply_image_check(definition))
 		add_word("--health-from-image");
 	add_options(unit);
 	add_options(definition);
@@ -191,31 +187,6 @@ static json_t *resolved_path(const char *dir)
 	return json_sprintf("%s/%s", above ?: copy, slash + 1);
 }
 
-/* The order of these options has no effect. Each value becomes a key. */
-static void ignore_order(json_t *given, const char *option)
-{
-	json_t *set = json_object(), *value;
-	size_t i;
-
-	json_array_foreach(json_object_get(given, option), i, value)
-		json_object_set(set, json_string_value(value) ?: "", json_true());
-	json_object_set_new(given, option, set);
-}
-
-static json_t *meaning_of(struct run_opts *o, json_t *definition)
-{
-	static const char *const parsed[] = {"health-interval", "health-timeout", "health-failures",
-					     "weight"};
-
-	for (size_t i = 0; i < sizeof(parsed) / sizeof(*parsed); i++)
-		json_object_del(o->given, parsed[i]);
-	ignore_order(o->given, "data");
-	ignore_order(o->given, "mount");
-	return json_pack("[O O o i b b]", o->given, o->settings, health_to_json(&o->health), o->weight,
-			 field_contains(definition, "options", UNIT_NO_SANDBOX),
-			 field_contains(definition, "options", UNIT_NO_DATA));
-}
-
 static enum opts_result describe(struct run_opts *o, json_t *definition, const char *name)
 {
 	json_t *result = json_pack("{s[] s[]}", "data", "env"), *path;
@@ -240,7 +211,6 @@ static enum opts_result describe(struct run_opts *o, json_t *definition, const c
 		json_array_append_new(json_object_get(result, "data"), resolved_path(o->data[d]));
 	json_object_set_new(result, "volume", json_string(volume_option_name(o)));
 	json_object_set(result, "rules", o->rules);
-	json_object_set_new(result, "meaning", meaning_of(o, definition));
 	json_object_set_new(result, "share", json_boolean(o->share));
 	if (json_dumpf(result, stdout, JSON_COMPACT) == 0)
 		return OPTS_DONE;

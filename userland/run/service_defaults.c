@@ -12,9 +12,9 @@
 #include <systemd/sd-daemon.h>
 
 #include "userland/lib/kernel/values.h"
+#include "userland/lib/proto/options/option_limits.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/app/options/settings.h"
 #include "userland/run/system/systemd.h"
 
 #define DEFAULT_PATH	  "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "userland/lib/proto/options/live_options.h"
+#include "userland/lib/proto/options/option_table.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/run/app/health/health.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
@@ -19,7 +19,9 @@ static json_t *select_settings(json_t *settings, bool live)
 
 	json_object_foreach(settings, name, value)
 	{
-		if (option_is_live(name) == live)
+		const struct run_option *option = option_find(name);
+
+		if ((option && option->live) == live)
 			json_object_set(selected, name, value);
 	}
 	return selected;

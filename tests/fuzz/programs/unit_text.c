@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "userland/lib/kernel/sandbox.h"
+#include "userland/lib/proto/options/option_table.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/text/unit_file.h"
-#include "userland/run/app/options/option_table.h"
 #include "userland/run/unit/syntax.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

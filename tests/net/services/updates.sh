@@ -39,6 +39,14 @@ web_has health '"ok"'
 live web on n2 netctl service rollback web
 has -x '  + --health tcp:7000' "$TMP/out"
 
+step "an abbreviated option is the same option"
+update web --wei 9
+web_has weight 9
+change web --weight=9 | has '^unchanged'
+update web --unset we
+update web --weight 7
+change web --pre --json --dry-run | has -x '  + --pre --json'
+
 step "options can be removed, and a dry run says whether a restart follows"
 update web --unset health --unset=weight --unset move
 web_has weight 100

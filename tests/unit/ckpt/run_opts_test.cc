@@ -10,7 +10,7 @@
 
 extern "C" {
 #include "userland/lib/util/log.h"
-#include "userland/run/app/options/option_table.h"
+#include "userland/run/app/options/option_store.h"
 }
 
 static std::vector<std::string> kept;
@@ -31,7 +31,6 @@ static enum opts_result parse(struct run_opts *o, std::vector<std::string> args)
 
 	json_decref(rules);
 	rules = o->rules;
-	json_decref(o->given);
 	json_decref(settings);
 	settings = o->settings;
 	return result;

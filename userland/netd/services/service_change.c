@@ -3,7 +3,7 @@
 #include <errno.h>
 
 #include "command.h"
-#include "userland/lib/proto/options/live_options.h"
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -240,7 +240,7 @@ static int put_service(const struct change *ch)
 
 static bool option_changes(const struct change *ch, const char *option)
 {
-	return strcmp(service_option(ch->old, option) ?: "", service_option(ch->definition, option) ?: "");
+	return strcmp(option_value(ch->old, option) ?: "", option_value(ch->definition, option) ?: "");
 }
 
 /* An item is resolved again only if the option that it comes from has changed. */
@@ -248,10 +248,10 @@ static void forget_changed(const struct change *ch, json_t *kept)
 {
 	const bool renames = (ch->was.flags ^ ch->is->flags) & SERVICE_SHARED;
 
-	if (renames || option_changes(ch, "--home") ||
+	if (renames || option_changes(ch, "home") ||
 	    strcmp(field_text(ch->old, "node"), field_text(ch->definition, "node")))
 		json_object_del(kept, "home");
-	if (renames || option_changes(ch, "--weight"))
+	if (renames || option_changes(ch, "weight"))
 		json_object_del(kept, "weight");
 	if (renames)
 		json_object_del(kept, "rules");
@@ -270,17 +270,16 @@ static void change_image(const struct change *ch, json_t *kept)
 {
 	json_auto_t *image = json_incref(json_object_get(kept, "image"));
 	const bool was_pulling = field_true(kept, "pull");
-	const bool pulls =
-		field_true(ch->command->args, "pull") ||
-		(ch->restarts && !strcmp(service_option(ch->definition, "--pull") ?: "", "always"));
+	const bool pulls = field_true(ch->command->args, "pull") ||
+			   (ch->restarts && !strcmp(option_value(ch->definition, "pull") ?: "", "always"));
 
 	if (ch->command->verb == VERB_ROLLBACK) {
 		set_or_remove(kept, "image",
 			      json_object_get(kept, "previous_image")
-				      ?: option_changes(ch, "--image") ? NULL
-								       : image);
+				      ?: option_changes(ch, "image") ? NULL
+								     : image);
 		json_object_del(kept, "pull");
-	} else if (pulls || option_changes(ch, "--image")) {
+	} else if (pulls || option_changes(ch, "image")) {
 		json_object_del(kept, "image");
 		set_or_remove(kept, "pull", pulls ? json_true() : NULL);
 	}

@@ -2,6 +2,7 @@
 /* Checks a command against the current tables, before anything is written. */
 #include "command.h"
 #include "service_report.h"
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/apps_rules.h"
@@ -199,7 +200,7 @@ static bool check_nodes(struct service_command *c, bool is_new)
 /* A command file may add the VIPs in earlier lines, which sets "vips". */
 static bool check_listen(struct service_command *c)
 {
-	const char *option = service_option(c->definition, "--listen");
+	const char *option = option_value(c->definition, "listen");
 
 	return !option ||
 	       (member_require_feature_level(c->netd->member, c->request, LEVEL_0_5, "--listen") &&
@@ -236,7 +237,7 @@ static bool check_definition(struct service_command *c)
 	}
 	/* A node of release 0.4 can keep a member of release 0.3 in the cluster, which knows no table `kept`. */
 	return member_require_feature_level(n->member, c->request, LEVEL_0_4, "services") &&
-	       (!service_option(c->definition, "--shadow") ||
+	       (!option_value(c->definition, "shadow") ||
 		member_require_feature_level(n->member, c->request, LEVEL_0_5, "--shadow")) &&
 	       check_listen(c) && check_drain_timeout(c) &&
 	       (!(flags & SERVICE_AFTER) || check_order(c, json_object_get(c->definition, "after"))) &&

@@ -7,6 +7,7 @@
 
 #include "services_int.h"
 #include "instance_rules.h"
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -269,7 +270,7 @@ static void warn_about_deleted_vip(struct netd *n, const struct kddm_object *ser
 	struct ipaddr addr;
 
 	if (!instance_should_be_running(service->value, 0) ||
-	    !claims_listen_lacks_vip(n, service_option(definition, "--listen"), NULL, &addr))
+	    !claims_listen_lacks_vip(n, option_value(definition, "listen"), NULL, &addr))
 		return;
 	service_name_from_key(service, name);
 	json_array_append_new(problems,
@@ -317,14 +318,10 @@ void service_append_status_warnings(struct netd *n, json_t *problems)
 
 static bool sets_file_limit(json_t *definition)
 {
-	json_t *word;
-	size_t i;
-
-	json_array_foreach(json_object_get(definition, "options"), i, word)
-	{
-		if (strstr(json_string_value(word) ?: "", "nofile="))
+	each_option_use(use, definition)
+		if (!strcmp(use.name, "ulimit") && use.value &&
+		    !strncasecmp(use.value, "nofile=", strlen("nofile=")))
 			return true;
-	}
 	return false;
 }
 

@@ -5,6 +5,7 @@
  * restart of netd at any point only repeats a step.
  */
 #include "services_int.h"
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/supervisor/message.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
@@ -192,7 +193,7 @@ void update_batch_add_app(struct netd *n, struct kddm_batch *b, const char *name
 	json_auto_t *definition = service_parse_definition(service),
 		    *kept = service_state_table_get(&n->sets, name);
 	const struct service_record wanted = service_state_get_record_with_saved_rules(n, service, name);
-	const char *weight = service_option(definition, "--weight");
+	const char *weight = option_value(definition, "weight");
 	const struct kddm_object *obj;
 	struct app_record app;
 

@@ -6,8 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define LIMIT_NONE	    UINT64_MAX
-#define LIMIT_TASKS_HIGHEST 4194304
+#define LIMIT_NONE UINT64_MAX
 
 enum limit {
 	LIMIT_MEMORY_MAX, /* in bytes, like the next two */

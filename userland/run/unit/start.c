@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Reads the unit and runs the probe for one start of a service. */
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/run/system/unit_block.h"
 #include "userland/run/unit/unit.h"
 
@@ -70,26 +71,22 @@ static json_t *writable_paths(const struct run_opts *o)
 }
 
 /* The unit's commands precede those of the operator, who has not written them for the sandbox. */
-static void confine_commands(json_t *settings, json_t *unit_options, const char *option)
+static void confine_commands(json_t *settings, json_t *unit, const char *option)
 {
-	json_t *commands = json_object_get(settings, option + strlen("--")), *word;
-	size_t i, n = 0;
+	json_t *commands = json_object_get(settings, option);
+	json_auto_t *of_unit = options_by_name(unit);
 
-	json_array_foreach(unit_options, i, word)
-	{
-		const char *command = json_string_value(json_array_get(commands, n));
+	for (size_t i = 0; i < json_array_size(json_object_get(of_unit, option)); i++) {
+		const char *command = json_string_value(json_array_get(commands, i));
 
-		if (!command || strcmp(json_string_value(word) ?: "", option))
-			continue;
-		if (*command != INIT_AS_ROOT)
-			json_array_set_new(commands, n, json_sprintf("%c%s", INIT_CONFINED, command));
-		n++;
+		if (command && *command != INIT_AS_ROOT)
+			json_array_set_new(commands, i, json_sprintf("%c%s", INIT_CONFINED, command));
 	}
 }
 
 static int record_probe(struct run_opts *o, const struct unit_probe *probe, json_t *unit)
 {
-	static const char *const options[] = {"--pre", "--post", "--reload", "--stop", "--post-stop"};
+	static const char *const options[] = {"pre", "post", "reload", "stop", "post-stop"};
 	const int err = start_record_capture_unit(o, &probe->start);
 
 	if (err < 0)
@@ -97,7 +94,7 @@ static int record_probe(struct run_opts *o, const struct unit_probe *probe, json
 	if (probe->start.mounts)
 		json_object_set_new(o->settings, SETTING_SANDBOX, json_true());
 	for (size_t i = 0; probe->start.confinement && i < sizeof(options) / sizeof(*options); i++)
-		confine_commands(o->settings, json_object_get(unit, "options"), options[i]);
+		confine_commands(o->settings, unit, options[i]);
 	return err;
 }
 
@@ -112,7 +109,7 @@ static int run_probe(struct unit_probe *probe, struct unit_source *u, const stru
 							     ? NULL
 							     : json_object_get(unit, "command"),
 					  .writable = writable,
-					  .sandbox = !field_contains(definition, "options", UNIT_NO_SANDBOX),
+					  .sandbox = !option_value(definition, "no-sandbox"),
 					  .is_trial = is_trial,
 					  .shares_ipc = o->ipc_host};
 	int err;

@@ -8,12 +8,13 @@
 #include <signal.h>
 #include <sys/resource.h>
 
+#include "userland/lib/proto/options/option_limits.h"
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/run/app/init_protocol.h"
-#include "userland/run/app/options/settings.h"
 #include "userland/run/system/cgroup_limits.h"
 #include "userland/run/unit/replayed.h"
 #include "userland/run/unit/syntax.h"
@@ -502,20 +503,19 @@ json_t *unit_translate(struct unit_source *u, const struct translation_terms *te
 
 json_t *unit_translate_again(struct unit_source *u, json_t *definition)
 {
-	json_t *stored = json_object_get(definition, "unit"), *options = json_object_get(stored, "options");
+	json_t *stored = json_object_get(definition, "unit");
 	json_auto_t *data = json_object(), *description = NULL;
 	const struct translation_terms terms = {
 		.data = data,
 		.probes = true,
-		.sandbox = !field_contains(definition, "options", UNIT_NO_SANDBOX),
+		.sandbox = !option_value(definition, "no-sandbox"),
 		.lists_required = json_object_get(stored, "requires"),
-		.has_no_data = field_contains(definition, "options", UNIT_NO_DATA) &&
-			       !service_option(definition, "--data"),
+		.has_no_data = option_value(definition, "no-data") && !option_value(definition, "data"),
 	};
 
-	for (size_t i = 0; text_at(options, i); i++)
-		if (!strcmp(text_at(options, i), "--data"))
-			json_object_set(data, text_at(options, ++i), json_true());
+	each_option_use(use, stored)
+		if (!strcmp(use.name, "data"))
+			json_object_set(data, use.value, json_true());
 	description = unit_translate(u, &terms);
 	return json_incref(json_object_get(description, "unit"));
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0 */
-/* Help, shell completion and "did you mean" suggestions for netctl, all generated from the command table. */
+/* Help, shell completion and "did you mean" suggestions for netctl, all generated from the tables of commands and options. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +12,7 @@
 #include "userland/lib/util/text/print.h"
 #include "userland/tools/commands/field_table.h"
 #include "userland/tools/netctl.h"
+#include "userland/tools/service/service_request.h"
 
 /* ---- help ---- */
 
@@ -129,9 +130,14 @@ static const char service_options[] =
 	"  --nodes LIST           run only on these nodes\n"
 	"  --share                load-balance the ports across the instances\n";
 
+static bool defines_service(const struct netctl_command *cmd)
+{
+	return cmd == &cmd_service_add || cmd == &cmd_service_set;
+}
+
 void netctl_help_command(const struct netctl_command *cmd)
 {
-	const bool defines = cmd == &cmd_service_add || cmd == &cmd_service_set;
+	const bool defines = defines_service(cmd);
 	_free_ char *synopsis = defines ? NULL : netctl_synopsis(cmd);
 	const struct netctl_option *o;
 
@@ -389,17 +395,76 @@ static void offer_commands(const char *first, const char *word)
 	}
 }
 
-static void offer_options(const struct netctl_command *cmd, const char *word)
+static void offer_option(const char *prefix, const char *name, const char *word)
 {
-	const struct netctl_option *o;
 	char text[40];
 
-	for (o = cmd->options; o->name; o++) {
+	snprintf(text, sizeof(text), "%s%s", prefix, name);
+	offer(text, strlen(text), word);
+}
+
+/* Offer the options of a definition that `cmd` does not list itself. */
+static void offer_service_options(const struct netctl_command *cmd, const char *prefix, const char *word)
+{
+	char text[40];
+
+	for (const struct netctl_option *o = cmd_service_add.options; o->name; o++) {
 		snprintf(text, sizeof(text), "--%s", o->name);
-		if (o->help)
-			offer(text, strlen(text), word);
+		if (o->help && (!*prefix || service_own_option(cmd, text) == o) && cmd != &cmd_service_add)
+			offer_option(prefix, o->name, word);
 	}
+	each_run_option(option) {
+		snprintf(text, sizeof(text), "--%s", option->name);
+		if (option->scope != FOR_SSI_RUN && !service_own_option(cmd, text))
+			offer_option(prefix, option->name, word);
+	}
+}
+
+static void offer_options(const struct netctl_command *cmd, const char *word)
+{
+	for (const struct netctl_option *o = cmd->options; o->name; o++)
+		if (o->help)
+			offer_option("--", o->name, word);
+	if (defines_service(cmd))
+		offer_service_options(cmd, "--", word);
 	offer_choices(COMMON_OPTIONS, word);
+}
+
+/* The placeholder lists alternatives, such as VIP[,VIP...]|localhost. Those in lower case are literal. */
+static void offer_service_value(const struct run_option *option, const char *word)
+{
+	const char *choice = option->value;
+
+	if (!strncmp(choice, "VIP", strlen("VIP")))
+		offer_value(VALUE_VIP, NULL, word);
+	else if (!strcmp(choice, "SIG"))
+		offer_value(VALUE_SIGNAL, NULL, word);
+	else if (!strcmp(option->name, "nodes") || !strcmp(option->name, "home"))
+		offer_value(VALUE_NODE, NULL, word);
+	else if (!strcmp(option->name, "volume"))
+		offer_value(VALUE_VOLUME, NULL, word);
+	while (*choice) {
+		offer(choice, strspn(choice, "abcdefghijklmnopqrstuvwxyz:-"), word);
+		choice += strcspn(choice, "|");
+		choice += *choice == '|';
+	}
+}
+
+/* Returns false unless `before` is an option of `service add` or `service set` whose value is `word`. */
+static bool offer_definition_value(const struct netctl_command *cmd, const char *before, const char *word)
+{
+	const struct netctl_option *own = service_own_option(cmd, before);
+	const struct option_use use = option_read(before, NULL);
+
+	if (use.value || (own ? own->kind == VALUE_NONE : use.kind != WORD_LACKS_VALUE))
+		return false;
+	if (!own)
+		offer_service_value(use.option, word);
+	else if (!strcmp(own->name, "unset"))
+		offer_service_options(cmd, "", word);
+	else
+		offer_value(own->kind, own->choices, word);
+	return true;
 }
 
 static const struct netctl_option *option_named(const struct netctl_command *cmd, const char *word)
@@ -472,6 +537,8 @@ int netctl_complete(int argc, const char *const *argv)
 	for (int i = skip; i < argc - 1; i++)
 		if (!strcmp(argv[i], "--"))
 			return EXIT_OK;
+	if (defines_service(cmd) && offer_definition_value(cmd, argv[argc - 2], word))
+		return EXIT_OK;
 	o = argc - skip >= 2 ? option_named(cmd, argv[argc - 2]) : NULL;
 	if (o && o->kind != VALUE_NONE)
 		offer_value(o->kind, o->choices, word);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -49,7 +50,7 @@ static json_t *await_early_exit(json_t *request)
 {
 	json_int_t restarts = -1;
 
-	for (int i = 0; i < PROBATION && !field_contains(unit_of(request), "options", "--type"); i++) {
+	for (int i = 0; i < PROBATION && !option_value(unit_of(request), "type"); i++) {
 		json_auto_t *row = read_own_service(request);
 
 		if (!row)

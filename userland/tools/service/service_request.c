@@ -9,6 +9,7 @@
 #include <sys/mman.h>
 #include <sys/wait.h>
 
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/system/child.h"
@@ -130,31 +131,50 @@ static int take_own(json_t *args, const char *option, const char *value)
 	return EXIT_OK;
 }
 
-/* Parses the option at c->rest[*i], and advances *i past its value. */
-static int take_option(struct netctl *c, json_t *args, int *i)
+const struct netctl_option *service_own_option(const struct netctl_command *cmd, const char *word)
 {
-	const char *word = c->rest[*i], *value = strchr(word, '='), *wrong = NULL;
-	const struct netctl_option *o = c->command->options;
-	size_t len = strcspn(word, "=");
+	const size_t len = strcspn(word, "=");
 
-	while (o->name &&
-	       (strncmp(word, "--", 2) || strlen(o->name) + 2 != len || strncmp(word + 2, o->name, len - 2)))
-		o++;
-	if (!o->name) {
-		if (advice_is_publish(word, c->rest[*i + 1]) || !netctl_common_option(c, word))
-			json_array_append_new(json_object_get(json_object_get(args, "definition"), "options"),
-					      json_string(word));
+	for (const struct netctl_option *o = cmd->options; o->name && !strncmp(word, "--", 2); o++)
+		if (strlen(o->name) + 2 == len && !strncmp(word + 2, o->name, len - 2))
+			return o;
+	return cmd == &cmd_service_set ? service_own_option(&cmd_service_add, word) : NULL;
+}
+
+struct option_use service_read_option(const struct netctl *c, int i)
+{
+	const char *word = c->rest[i];
+	const char *next = i + 1 < c->n_rest && strcmp(c->rest[i + 1], "--") ? c->rest[i + 1] : NULL;
+	const struct netctl_option *own = service_own_option(c->command, word);
+	struct option_use use = option_read(word, next);
+
+	if (own && own->kind != VALUE_NONE && !use.value && next) {
+		use.value = next;
+		use.n_words = 2;
+	}
+	return use;
+}
+
+static int take_option(struct netctl *c, json_t *args, int i, const struct option_use *use)
+{
+	const struct netctl_option *o = service_own_option(c->command, c->rest[i]);
+	json_t *stored = json_object_get(json_object_get(args, "definition"), "options");
+	const char *wrong;
+
+	if (!o) {
+		if (advice_is_publish(c->rest[i], c->rest[i + 1]) || !netctl_common_option(c, c->rest[i]))
+			for (int k = 0; k < use->n_words; k++)
+				json_array_append_new(stored, json_string(c->rest[i + k]));
 		return EXIT_OK;
 	}
 	if (o->kind == VALUE_NONE)
-		return value ? print_error(EXIT_USAGE, SEE_HELP, "--%s takes no value", o->name)
-			     : take_own(args, o->name, NULL);
-	value = value ? value + 1 : c->rest[++*i];
-	if (!value || !strcmp(value, "--"))
+		return use->value ? print_error(EXIT_USAGE, SEE_HELP, "--%s takes no value", o->name)
+				  : take_own(args, o->name, NULL);
+	if (!use->value || !strcmp(use->value, "--"))
 		return print_error(EXIT_USAGE, SEE_HELP, "a value is missing after --%s", o->name);
-	wrong = netctl_validate_value(o->kind, o->choices, value);
+	wrong = netctl_validate_value(o->kind, o->choices, use->value);
 	return wrong ? print_error(EXIT_USAGE, wrong, "--%s: bad value", o->name)
-		     : take_own(args, o->name, value);
+		     : take_own(args, o->name, use->value);
 }
 
 static bool is_utf8(const char *text)
@@ -183,13 +203,16 @@ int service_request_parse(struct netctl *c, json_t *args)
 		if (!is_utf8(i < 0 ? c->arg[0] : c->rest[i]))
 			return print_error(EXIT_USAGE, "use UTF-8",
 					   "service add: an argument is not valid UTF-8");
-	for (i = 0; r == EXIT_OK && i < c->n_rest && strcmp(c->rest[i], "--"); i++)
-		r = take_option(c, args, &i);
+	for (i = 0; r == EXIT_OK && i < c->n_rest && strcmp(c->rest[i], "--");) {
+		const struct option_use use = service_read_option(c, i);
+
+		r = take_option(c, args, i, &use);
+		i += use.n_words;
+	}
 	while (++i < c->n_rest)
 		json_array_append_new(json_object_get(definition, "command"), json_string(c->rest[i]));
 	if (r == EXIT_OK && !json_object_get(args, "unit") &&
-	    (field_contains(definition, "options", UNIT_NO_SANDBOX) ||
-	     field_contains(definition, "options", UNIT_NO_DATA)))
+	    (option_value(definition, "no-sandbox") || option_value(definition, "no-data")))
 		return print_error(EXIT_USAGE, "omit the option",
 				   UNIT_NO_SANDBOX " and " UNIT_NO_DATA " require --unit");
 	return r;
@@ -251,18 +274,10 @@ static int describe(struct netctl *c, const char *name, json_t *definition, json
  * Options that mean the same as the stored ones are replaced by those, so that the definition is unchanged. So are
  * the resolved directories, because a path may be a link on this node and not on another one.
  */
-static void keep_spelling(const char *name, json_t *definition, json_t *description, json_t *old)
+static void keep_spelling(json_t *definition, json_t *description, json_t *old)
 {
-	json_auto_t *stored = NULL;
-	char text[MESSAGES_MAX];
-
-	if (!old || !fields_match(old, definition, "unit"))
+	if (!old || !fields_match(old, definition, "unit") || !options_mean_the_same(old, definition))
 		return;
-	if (!fields_match(old, definition, "options")) {
-		ask_ssi_run(name, old, &stored, text);
-		if (!fields_match(stored, description, "meaning"))
-			return;
-	}
 	json_object_set(definition, "options", json_object_get(old, "options"));
 	json_object_set(description, "data", json_object_get(old, "data"));
 }
@@ -319,7 +334,7 @@ static int derive(struct netctl *c, json_t *args, json_t *old, bool *is_kept)
 	if (r != EXIT_OK)
 		return r;
 	json_object_del(definition, "env_files");
-	keep_spelling(name, definition, description, old);
+	keep_spelling(definition, description, old);
 	json_object_set(definition, "data", json_object_get(description, "data"));
 	json_object_set(definition, "volume", json_object_get(description, "volume"));
 	json_object_set(args, "rules", json_object_get(description, "rules"));

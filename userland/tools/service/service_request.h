@@ -3,6 +3,7 @@
 #ifndef SSI_SERVICE_REQUEST_H
 #define SSI_SERVICE_REQUEST_H
 
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/tools/netctl.h"
 
 /*
@@ -16,5 +17,13 @@ int service_request_parse(struct netctl *c, json_t *args);
  * `row` is the stored service, or NULL. Returns like service_request_parse().
  */
 int service_request_complete(struct netctl *c, json_t *args, json_t *row);
+
+/*
+ * Returns the option that netctl itself interprets, or NULL. Its name cannot be abbreviated. `service set` also has the
+ * options of `service add`.
+ */
+const struct netctl_option *service_own_option(const struct netctl_command *cmd, const char *word);
+/* Like option_read() for c->rest[i], but also knows netctl's own options. "--" is never a value. */
+struct option_use service_read_option(const struct netctl *c, int i);
 
 #endif

@@ -12,32 +12,6 @@
 #define SEE_HELP "see `netctl service set --help`"
 #define SEE_SHOW "see `netctl service show`"
 
-/* `name` may be followed by "=VALUE". */
-static bool is_option(const char *word, const char *name)
-{
-	const size_t len = strcspn(name, "=");
-
-	return !strncmp(word, "--", 2) && strcspn(word + 2, "=") == len && !strncmp(word + 2, name, len);
-}
-
-/* Removes each use of the option with its value. Returns false if there is none. */
-static bool remove_option(json_t *words, const char *name)
-{
-	const size_t before = json_array_size(words);
-	bool removes = false;
-
-	for (size_t i = 0; i < json_array_size(words);) {
-		const char *word = json_string_value(json_array_get(words, i));
-
-		removes = strncmp(word, "--", 2) ? removes : is_option(word, name);
-		if (removes)
-			json_array_remove(words, i);
-		else
-			i++;
-	}
-	return json_array_size(words) < before;
-}
-
 /* Returns the words of the definition without the environment and the command. */
 static json_t *stored_options(json_t *definition)
 {
@@ -52,49 +26,61 @@ static json_t *stored_options(json_t *definition)
 	return words;
 }
 
-/* netd ends the overrides of these options. `name` may be followed by "=VALUE". */
+/* netd ends the overrides of these options. */
 static void note_given(json_t *args, const char *name)
 {
-	_free_ char *key = must(strndup(name, strcspn(name, "=")));
-
-	json_object_set(json_object_get(args, "given"), key, json_true());
+	json_object_set(json_object_get(args, "given"), name, json_true());
 }
 
-static int unset(json_t *words, json_t *args, const char *option, const char *name)
+static int unset(json_t *stored, json_t *args, const struct option_use *use)
 {
+	const char *name = use->value;
+	struct option_use named;
+	char word[2 * sizeof(named.name)];
+
 	if (!name || strchr(name, '='))
 		return print_error(EXIT_USAGE, SEE_HELP,
 				   "--unset and --unset-env need a name without a value");
-	if (is_option(option, "unset-env"))
+	if (!strcmp(use->name, "unset-env"))
 		return json_object_del(json_object_get(args, "base_env"), name)
 			       ? print_error(EXIT_FAILED, SEE_SHOW, "the service has no variable %s", name)
 			       : EXIT_OK;
 	name += strspn(name, "-");
-	note_given(args, name);
-	return remove_option(words, name)
+	snprintf(word, sizeof(word), "--%s", name);
+	named = option_read(word, NULL);
+	note_given(args, named.name);
+	return option_remove(stored, named.name)
 		       ? EXIT_OK
 		       : print_error(EXIT_FAILED, SEE_SHOW, "the service has no option --%s", name);
 }
 
+/* A given option replaces each stored use, however either is spelled. Variables are added to the stored ones. */
+static void replace(json_t *stored, json_t *args, const char *name)
+{
+	if (strcmp(name, "env") && strcmp(name, "env-file"))
+		option_remove(stored, name);
+	note_given(args, name);
+}
+
 static int merge_words(struct netctl *c, json_t *args, json_t *words, json_t *command)
 {
-	json_auto_t *given = json_array();
-	int i, r = EXIT_OK;
+	json_auto_t *given = json_array(), *stored = json_pack("{sO}", "options", words);
+	int i = 0, r = EXIT_OK;
 
-	for (i = 0; r == EXIT_OK && i < c->n_rest && strcmp(c->rest[i], "--"); i++) {
-		const char *word = c->rest[i], *value = strchr(word, '=');
+	while (r == EXIT_OK && i < c->n_rest && strcmp(c->rest[i], "--")) {
+		const struct option_use use = service_read_option(c, i);
 
-		if (is_option(word, "unset") || is_option(word, "unset-env")) {
-			r = unset(words, args, word, value ? value + 1 : c->rest[++i]);
-		} else if (!strcmp(word, "--dry-run")) {
+		if (!strcmp(use.name, "unset") || !strcmp(use.name, "unset-env")) {
+			r = unset(stored, args, &use);
+		} else if (!strcmp(c->rest[i], "--dry-run")) {
 			json_object_set(args, "dry_run", json_true());
 		} else {
-			if (!strncmp(word, "--", 2)) {
-				remove_option(words, word + 2);
-				note_given(args, word + 2);
-			}
-			json_array_append_new(given, json_string_nocheck(word));
+			if (*use.name)
+				replace(stored, args, use.name);
+			for (int k = 0; k < use.n_words; k++)
+				json_array_append_new(given, json_string_nocheck(c->rest[i + k]));
 		}
+		i += use.n_words;
 	}
 	json_array_extend(words, given);
 	json_array_append_new(words, json_string("--"));

@@ -2,6 +2,7 @@
 #include "userland/tools/service/service_survey.h"
 
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
@@ -96,7 +97,7 @@ char *service_survey_differences(json_t *local, json_t *answers, const char *nod
 
 static json_t *covered_dirs(json_t *definition)
 {
-	json_t *dirs = json_pack("[s*]", strchr(service_option(definition, "--volume") ?: "", '/'));
+	json_t *dirs = json_pack("[s*]", strchr(option_value(definition, "volume") ?: "", '/'));
 
 	json_array_extend(dirs, json_object_get(definition, "data"));
 	return dirs;
@@ -104,8 +105,7 @@ static json_t *covered_dirs(json_t *definition)
 
 json_t *service_survey_request(json_t *local, json_t *definition)
 {
-	const bool is_declared = field_contains(definition, "options", UNIT_NO_DATA) ||
-				 field_contains(definition, "options", "--share");
+	const bool is_declared = option_value(definition, "no-data") || option_value(definition, "share");
 
 	return json_pack("{ss sb sO* sO* so}", "unit",
 			 field_text(json_object_get(definition, "unit"), "name"), "all", true, "paths",
@@ -226,7 +226,7 @@ static void report_nodes(json_t *list, json_t *row, json_t *answers, const char 
 static void survey(json_t *row, json_t *list, bool compares_dirs)
 {
 	json_t *definition = json_object_get(row, "definition"), *request;
-	const char *nodes = service_option(definition, "--nodes") ?: "";
+	const char *nodes = option_value(definition, "nodes") ?: "";
 	json_auto_t *local = ask_service_node(row), *answers = NULL;
 	json_t *current = described(local, "current"), *description = json_object_get(local, "description");
 	_free_ char *text = NULL;

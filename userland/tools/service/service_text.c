@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/tools/service/service_text.h"
 
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
@@ -81,13 +82,14 @@ static void add_word(json_t *lines, const char *indent, const char *word, bool f
 						quoted));
 }
 
-static void add_option_lines(json_t *lines, const char *indent, json_t *options)
+static void add_option_lines(json_t *lines, const char *indent, json_t *layer)
 {
-	for (size_t i = 0; i < json_array_size(options); i++) {
-		const char *word = json_string_value(json_array_get(options, i)) ?: "";
+	json_t *words = json_object_get(layer, "options");
 
-		add_word(lines, indent, word, !i || !strncmp(word, "--", 2));
-	}
+	each_option_use(use, layer)
+		for (size_t i = use.at; i < use.at + (size_t)use.n_words; i++)
+			add_word(lines, indent, json_string_value(json_array_get(words, i)) ?: "",
+				 i == use.at);
 }
 
 static void add_layer(json_t *lines, const char *indent, json_t *layer, bool values)
@@ -95,7 +97,7 @@ static void add_layer(json_t *lines, const char *indent, json_t *layer, bool val
 	json_t *command = json_object_get(layer, "command"), *value;
 	const char *name;
 
-	add_option_lines(lines, indent, json_object_get(layer, "options"));
+	add_option_lines(lines, indent, layer);
 	json_object_foreach(json_object_get(layer, "env"), name, value)
 	{
 		json_t *shown = values && json_is_string(value)
@@ -147,9 +149,9 @@ static void add_unit_lists(json_t *lines, json_t *unit)
 
 static json_t *lines_of(json_t *definition, bool values)
 {
-	json_t *lines = json_array(), *own = json_array();
+	json_t *lines = json_array(), *own = json_pack("{s[]}", "options");
 
-	add_own_options(own, definition);
+	add_own_options(json_object_get(own, "options"), definition);
 	add_option_lines(lines, "", own);
 	json_decref(own);
 	add_layer(lines, "", definition, values);

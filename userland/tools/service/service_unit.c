@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "userland/tools/service/service_unit.h"
 
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
@@ -23,36 +24,23 @@ static int query(const struct netctl *c, const char *cmd, json_t *args, json_t *
 	return netctl_request(&reader, cmd, args, NULL, result);
 }
 
-static bool is_option(json_t *word, const char *option)
+/* Returns the paths in the values of --data or --volume, or NULL if there are none. */
+static json_t *option_paths(json_t *layer, const char *option)
 {
-	const char *text = json_string_value(word) ?: "";
+	json_t *paths = NULL;
 
-	return strcspn(text, "=") == strlen(option) && !strncmp(text, option, strlen(option));
-}
-
-/* Returns the values of an option, or NULL if there is none. For --volume, they are the places. */
-static json_t *option_values(json_t *options, const char *option)
-{
-	json_t *values = NULL;
-
-	for (size_t i = 0; i < json_array_size(options); i++) {
-		const char *word = json_string_value(json_array_get(options, i)), *value;
-
-		if (!is_option(json_array_get(options, i), option))
+	each_option_use(use, layer) {
+		if (strcmp(use.name, option))
 			continue;
-		value = strchr(word, '=') ? strchr(word, '=') + 1
-					  : json_string_value(json_array_get(options, ++i));
-		values = values ?: json_array();
-		json_array_append_new(values, json_string(strchr(value ?: "", '/') ?: ""));
+		paths = paths ?: json_array();
+		json_array_append_new(paths, json_string(strchr(use.value ?: "", '/') ?: ""));
 	}
-	return values;
+	return paths;
 }
 
 static json_t *given_directories(json_t *definition)
 {
-	return option_values(json_object_get(definition, "options"), "--data")
-		       ?: field_contains(definition, "options", UNIT_NO_DATA) ? json_array()
-									      : NULL;
+	return option_paths(definition, "data") ?: option_value(definition, "no-data") ? json_array() : NULL;
 }
 
 bool service_has_unit(json_t *definition, const char *unit)
@@ -75,14 +63,11 @@ static json_t *describe_request(json_t *args, json_t *row)
 
 	return json_pack("{ss ss ss* sb sb sb so* so* so*}", "unit", field_text(args, "unit"), "service",
 			 field_text(args, "name"), "node", node, "no_sandbox",
-			 field_contains(definition, "options", UNIT_NO_SANDBOX), "shares",
-			 field_contains(definition, "options", "--share"), "confirms",
-			 field_true(args, "confirms"), "given", given_directories(definition), "kept",
-			 keeps ? option_values(json_object_get(json_object_get(old, "unit"), "options"),
-					       "--data")
-					 ?: json_array()
-			       : NULL,
-			 "volume", option_values(json_object_get(definition, "options"), "--volume"));
+			 option_value(definition, "no-sandbox") != NULL, "shares",
+			 option_value(definition, "share") != NULL, "confirms", field_true(args, "confirms"),
+			 "given", given_directories(definition), "kept",
+			 keeps ? option_paths(json_object_get(old, "unit"), "data") ?: json_array() : NULL,
+			 "volume", option_paths(definition, "volume"));
 }
 
 int service_unit_read(struct netctl *c, json_t *args, json_t *row, bool probes)
@@ -125,13 +110,13 @@ static int compare_nodes(json_t *answers, const char *unit, const char *nodes)
 }
 
 /* systemd creates a state directory only when it first starts the unit. */
-static int make_state_directories(json_t *options)
+static int make_state_directories(json_t *translation)
 {
 	json_t *state = json_object_get(json_object_get(local, "description"), "state");
 
-	for (size_t i = 0; state && i < json_array_size(options); i++) {
-		const char *dir = json_string_value(json_array_get(options, i + 1));
-		int err = is_option(json_array_get(options, i), "--data")
+	each_option_use(use, translation) {
+		const char *dir = use.value;
+		int err = state && dir && !strcmp(use.name, "data")
 				  ? safe_path_make_owned(dir, (mode_t)field_int(state, "mode"),
 							 (uid_t)field_int(state, "uid"),
 							 (gid_t)field_int(state, "gid"))
@@ -151,7 +136,7 @@ static void print_data_note(json_t *definition, const char *unit)
 	_free_ char *dirs = table_text(json_object_get(definition, "data"), 0);
 	const bool has_data = json_array_size(json_object_get(definition, "data"));
 
-	if (has_data && service_option(definition, "--shadow"))
+	if (has_data && option_value(definition, "shadow"))
 		print_note(unit, "its data in %s migrates with the service, and is part of its shadow", dirs);
 	else if (has_data)
 		print_note(unit,
@@ -159,7 +144,7 @@ static void print_data_note(json_t *definition, const char *unit)
 			   "put it on a volume with "
 			   "`netctl volume create NAME --size SIZE --from DIR` and --volume NAME:DIR",
 			   dirs);
-	else if (!field_string(definition, "volume") && !field_contains(definition, "options", UNIT_NO_DATA))
+	else if (!field_string(definition, "volume") && !option_value(definition, "no-data"))
 		print_note(unit, "it has no state directory; if the program stores data, add --data DIR");
 }
 
@@ -300,7 +285,5 @@ int service_unit_take(struct netctl *c, json_t *args, bool is_new)
 	    !service_conversion_awaits_start(c, args))
 		print_note(unit, "it is not running, so its data directory is not confirmed; if the data is "
 				 "elsewhere, use --data");
-	return is_new && !json_object_get(definition, "node")
-		       ? make_state_directories(json_object_get(translation, "options"))
-		       : EXIT_OK;
+	return is_new && !json_object_get(definition, "node") ? make_state_directories(translation) : EXIT_OK;
 }

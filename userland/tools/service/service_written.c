@@ -3,7 +3,7 @@
 
 #include <fnmatch.h>
 
-#include "userland/lib/proto/options/live_options.h"
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/tools/service/service_text.h"
@@ -26,16 +26,11 @@ bool service_has_older_form(json_t *definition)
 /* Release 0.3 ignored WorkingDirectory=~. */
 static json_t *comparable_options(json_t *fresh, json_t *stored)
 {
-	json_t *options = json_copy(json_object_get(fresh, "options"));
+	json_auto_t *copy = json_deep_copy(fresh);
 
-	for (size_t i = 0; i < json_array_size(options); i++) {
-		if (!strcmp(json_string_value(json_array_get(options, i)) ?: "", "--workdir") &&
-		    !field_contains(stored, "options", "--workdir")) {
-			json_array_remove(options, i);
-			json_array_remove(options, i);
-		}
-	}
-	return options;
+	if (!option_value(stored, "workdir"))
+		option_remove(copy, "workdir");
+	return json_incref(json_object_get(copy, "options"));
 }
 
 /*

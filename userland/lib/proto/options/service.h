@@ -2,7 +2,7 @@
 /*
  * The definition of a service, a JSON object that netctl builds, netd stores and ssi-run executes:
  *
- *   options  array: options of ssi-run, which only ssi-run interprets
+ *   options  array: the words of the options as the operator wrote them; see option_words.h
  *   command  array: the program and its arguments; may be empty for an image or a unit
  *   env      {NAME: VALUE}: the environment. The values are secret.
  *   unit     only with --unit: {"name","options","command","env"}, the translation of a systemd unit. The
@@ -36,9 +36,8 @@
  *   ssi-run --service APP    Starts the instance APP like `ssi-run --detach`, with the definition on stdin and
  *                            all messages on stdout. The supervisor leaves restarts to netd.
  *   ssi-run --try APP        Does what precedes that start: looks up the user and the program, or gets the image.
- *   ssi-run --describe NAME  Only checks the definition, and prints {"rules","share","data","env","meaning"}. "env"
+ *   ssi-run --describe NAME  Only checks the definition, and prints {"rules","share","data","env"}. "env"
  *                            has the variables of the files that the additional field "env_files" lists.
- *                            "meaning" is equal for options that differ only in their order or spelling.
  */
 #ifndef SSI_SERVICE_H
 #define SSI_SERVICE_H
@@ -56,22 +55,6 @@
 #define SHADOW_NOTE                                                                                      \
 	"note: after a node failure, %s resumes from the last round of its shadow: the work since that " \
 	"round is repeated, and later writes in --data directories are lost even if they were synced"
-
-/* Returns the last value of an option such as "--image", which may be abbreviated, or NULL. */
-static inline const char *service_option(json_t *definition, const char *option)
-{
-	json_t *words = json_object_get(definition, "options");
-	const char *value = NULL;
-
-	for (size_t i = 0; i < json_array_size(words); i++) {
-		const char *word = json_string_value(json_array_get(words, i)) ?: "";
-		const size_t len = strcspn(word, "=");
-
-		if (len > strlen("--x") && !strncmp(word, option, len))
-			value = word[len] ? word + len + 1 : json_string_value(json_array_get(words, ++i));
-	}
-	return value;
-}
 
 /* Removes the fields that only order the starts, so that a change of them restarts nothing. */
 static inline void service_remove_ordering(json_t *definition)

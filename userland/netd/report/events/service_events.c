@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "events.h"
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/membership/member.h"
@@ -15,24 +16,11 @@
 /* Returns {SETTING: [VALUE]} for the fields and the options of a definition. */
 static json_t *settings_of(const struct kddm_object *service)
 {
-	json_t *all = service_parse_definition(service), *values = NULL, *item;
-	json_auto_t *options = json_incref(json_object_get(all, "options"));
-	size_t i;
+	json_t *all = service_parse_definition(service), *values;
+	json_auto_t *options = options_by_name(all);
+	const char *name;
 
-	json_array_foreach(options, i, item)
-	{
-		const char *word = json_string_value(item) ?: "";
-		const size_t len = strspn(word, "-abcdefghijklmnopqrstuvwxyz");
-
-		if (!strncmp(word, "--", 2) || (*word == '-' && !word[len] && len == 2)) {
-			if (!json_object_getn(all, word, len))
-				json_object_setn_new(all, word, len, json_array());
-			values = json_object_getn(all, word, len);
-			word += len + (word[len] == '=');
-		}
-		if (*word)
-			json_array_append_new(values, json_string(word));
-	}
+	json_object_foreach(options, name, values) json_object_set(all, SENTENCE("--%s", name), values);
 	json_object_set_new(
 		all, "--instances",
 		json_pack("[o]",

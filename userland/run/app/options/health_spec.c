@@ -53,9 +53,9 @@ enum health_kind health_kind(const char *what, int *port, const char **path, con
 
 void health_defaults(struct health_spec *h)
 {
-	h->interval_ms = h->interval_ms ?: 10000;
-	h->timeout_ms = h->timeout_ms ?: 5000;
-	h->failures = h->failures ?: 3;
+	h->interval_ms = h->interval_ms ?: HEALTH_INTERVAL_DEFAULT;
+	h->timeout_ms = h->timeout_ms ?: HEALTH_TIMEOUT_DEFAULT;
+	h->failures = h->failures ?: HEALTH_FAILURES_DEFAULT;
 }
 
 json_t *health_to_json(const struct health_spec *h)

@@ -9,10 +9,9 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#define HEALTH_WHAT_MAX	    4096
-#define HEALTH_FAILURES_MAX 1000
-#define HEALTH_MS_MIN	    100
-#define HEALTH_MS_MAX	    (24 * 3600 * 1000)
+#include "userland/lib/proto/options/option_limits.h"
+
+#define HEALTH_WHAT_MAX 4096
 
 enum health_kind { HEALTH_NONE, HEALTH_COMMAND, HEALTH_TCP, HEALTH_HTTP, HEALTH_HTTPS };
 

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: GPL-2.0
-/* Stores the options in struct run_opts, and turns them back into words for a restart; see option_table.h. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,7 +7,8 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/version.h"
-#include "userland/run/app/options/option_table.h"
+#include "userland/run/app/options/option_fields.h"
+#include "userland/run/app/options/option_store.h"
 #include "userland/run/app/options/opts_int.h"
 
 static void store_setting(json_t *settings, const struct run_option *option, json_t *value)
@@ -107,8 +107,10 @@ static enum opts_result store_value(struct run_opts *o, const struct run_option 
 	case TO_AGAIN_WITH:
 		return store_restart_settings(o, text);
 	case TO_HELP:
+		opts_print_help();
+		return OPTS_DONE;
 	case TO_VERSION:
-		fputs(option->target == TO_HELP ? opts_usage : "ssi-run " SSI_VERSION "\n", stdout);
+		puts("ssi-run " SSI_VERSION);
 		return OPTS_DONE;
 	}
 	return OPTS_RUN;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Parses the options of ssi-run. The only side effects are messages on stderr. */
 #include <errno.h>
-#include <getopt.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,14 +8,13 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
-#include "userland/run/app/options/option_table.h"
+#include "userland/run/app/options/option_store.h"
 #include "userland/run/app/options/opts_int.h"
 #include "userland/run/app/options/volume_option.h"
 #include "userland/run/image/podman_options.h"
-
-#define WEIGHT_DEFAULT 100
 
 /* Many jobs run the same command, so the default name gets a random suffix. */
 static int name_job(struct run_opts *o, const char *base)
@@ -182,74 +180,40 @@ static int check_command(struct run_opts *o, char image_name[OPTS_NAME_MAX + 1])
 	return 0;
 }
 
-static void note_given(struct run_opts *o, const char *option)
+static enum opts_result take_option(struct run_opts *o, const char *word, const struct option_use *use)
 {
-	if (!json_object_get(o->given, option))
-		json_object_set_new(o->given, option, json_array());
-	json_array_append_new(json_object_get(o->given, option), json_string(optarg ?: ""));
-}
-
-/* getopt_long() accepts an abbreviation that fits several options if they have the same `val`. */
-static void describe_options(struct option out[RUN_OPTIONS_MAX])
-{
-	each_run_option(option) {
-		const int has_arg = option->target == TO_AGAIN ? optional_argument
-				    : option->parse	       ? required_argument
-							       : no_argument;
-
-		*out++ =
-			(struct option){option->name, has_arg, NULL,
-					option->field ? UCHAR_MAX + (int)option->field : (int)option->target};
-	}
-	*out = (struct option){0};
-}
-
-/* The options of release 0.5 must not make --l, --sh and --sha ambiguous, which stored definitions may have. */
-static const struct option *options_for(const char *word, struct option options[RUN_OPTIONS_MAX])
-{
-	const bool is_short = word && strcspn(word, "=") <= strlen("--sha");
-
-	describe_options(options);
-	for (struct option *o = options; is_short && o->name; o++)
-		if (!strcmp(o->name, "listen") || !strncmp(o->name, "shadow", strlen("shadow")))
-			o->name = "";
-	return options;
-}
-
-static enum opts_result refuse_word(int c, const char *word)
-{
-	if (c == ':')
+	if (use->kind == WORD_LACKS_VALUE)
 		log_err("%s needs a value; see ssi-run --help", word);
-	else
+	else if (use->kind == WORD_UNKNOWN || use->option->scope == FOR_SERVICE)
 		log_err("unknown option %s; %s", word, podman_option_remedy(word) ?: "see ssi-run --help");
+	else
+		return option_parse_and_store(o, use->option, (char *)use->value);
 	return OPTS_ERROR;
 }
 
 static enum opts_result read_options(struct run_opts *o, int argc, char **argv)
 {
-	struct option options[RUN_OPTIONS_MAX];
 	enum opts_result result = OPTS_RUN;
-	int c, at, word = 1; /* optind does not advance within a word such as -it */
+	int at = 1;
 
 	o->given_name = NULL;
 	o->weight = -1;
 	o->rules = json_object();
 	o->settings = json_object();
-	o->given = json_object();
 	o->options = argv + 1;
-	optind = 1;
-	opterr = 0;
-	while (result == OPTS_RUN &&
-	       (c = getopt_long(argc, argv, "+:", options_for(word < argc ? argv[word] : NULL, options),
-				&at)) != -1) {
-		if (c == '?' || c == ':')
-			return refuse_word(c, argv[word]);
-		if (run_options[at].target != TO_SETTINGS)
-			note_given(o, run_options[at].name);
-		result = option_parse_and_store(o, &run_options[at], optarg);
-		word = optind;
-		o->n_options = optind - 1;
+	while (result == OPTS_RUN && at < argc) {
+		const struct option_use use = option_read(argv[at], argv[at + 1]);
+
+		if (use.kind == WORD_ARGUMENT || use.kind == WORD_DASHES) {
+			at += use.kind == WORD_DASHES;
+			break;
+		}
+		result = take_option(o, argv[at], &use);
+		at += use.n_words;
+		o->n_options = at - 1;
 	}
+	if (!o->supervisor)
+		o->cmd = argv + at;
 	if (o->job && !json_object_get(o->rules, "cpus"))
 		json_object_set_new(o->rules, "cpus", json_integer(1));
 	return result;
@@ -275,7 +239,6 @@ enum opts_result opts_parse(struct run_opts *o, int argc, char **argv)
 		return result;
 	if (!o->image_options.health) /* otherwise the image has the defaults */
 		health_defaults(&o->health);
-	o->cmd = argv + optind;
 	if (check_command(o, image_name) < 0 || share_options_invalid(o))
 		return OPTS_ERROR;
 	conflict = shadow_conflict(o->settings) ?: volume_option_apply(o) ?: placement_conflict(o) ?: settings_conflict(o->settings, *o->image_options.reference);

@@ -8,15 +8,11 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+#include "userland/lib/proto/options/option_limits.h"
 #include "userland/run/app/options/health_spec.h"
 #include "userland/run/image/options.h"
 
-#define OPTS_NAME_MAX	63
-#define OPTS_WEIGHT_MAX 1000
-#define OPTS_NODE_AUTO	"auto"
-
-/* TCP stack bypass mode (dynstream module). The default comes from netd's configuration. */
-enum local_tcp { LOCAL_TCP_DEFAULT, LOCAL_TCP_PLAIN, LOCAL_TCP_AUTO, LOCAL_TCP_SPIN };
+#define OPTS_NODE_AUTO "auto"
 
 struct run_opts {
 	char name[OPTS_NAME_MAX + 1];
@@ -47,9 +43,8 @@ struct run_opts {
 	bool queued; /* --queued, for libdrmaa: once the job is queued, write a NUL to stderr and use fd 3 instead */
 	json_t *settings;    /* see settings.h; may be NULL */
 	json_t *unit_limits; /* in the same format, the limits of the unit that runs ssi-run; may be NULL */
-	json_t *rules;	     /* see lib/proto/options/app_rules.h; NULL if an older supervisor did not pass them on */
-	json_t *given;	     /* {OPTION: [VALUE]} for the options that are not settings */
-	char **options;	     /* the words of the command line before CMD */
+	json_t *rules; /* see lib/proto/options/app_rules.h; NULL if an older supervisor did not pass them on */
+	char **options; /* the words of the command line before CMD */
 	int n_options;
 	char **cmd; /* NULL-terminated */
 	char cwd[PATH_MAX];
@@ -85,8 +80,6 @@ static inline int opts_n_volumes(const struct run_opts *o)
 {
 	return o->n_data - (o->image != NULL);
 }
-/* Returns true if `name` is a valid application name. Otherwise *why describes the rules. */
-bool opts_name_ok(const char *name, const char **why);
 /*
  * Searches for `cmd` like execvp(3). Returns 0 if it is executable, 126 if it is not, or 127 if it is not
  * found.

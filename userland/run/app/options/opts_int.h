@@ -5,10 +5,7 @@
 
 #include "userland/run/app/options/opts.h"
 
-extern const char opts_usage[];
-
-/* Validates the name of a running application: NAME, or NAME@NODE with --share. */
-bool opts_full_name_ok(const char *name);
+void opts_print_help(void);
 /* Sets the IDs, groups, home directory and shell. Returns 0, or -1 after printing an error. */
 int opts_resolve_user(struct run_opts *o);
 /* Replaces the settings and the unit's limits with the fields of `from`. */

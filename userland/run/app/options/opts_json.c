@@ -7,7 +7,7 @@
 
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
-#include "userland/run/app/options/option_table.h"
+#include "userland/run/app/options/option_fields.h"
 #include "userland/run/app/options/opts_int.h"
 
 #define HELLO_LIST_MAX (100 << 10)
@@ -35,9 +35,12 @@ json_t *opts_to_flags(const struct run_opts *o)
 {
 	json_t *flags = json_array();
 
-	each_run_option(option)
-		if (option->hello_key && option->target == TO_SWITCH)
-			add_flag(flags, option->hello_key, option_field(bool, o, option));
+	for (const struct option_field *f = option_fields; f->name; f++) {
+		const struct run_option *option = option_find(f->name);
+
+		if (f->hello_key && option->target == TO_SWITCH)
+			add_flag(flags, f->hello_key, option_field(bool, o, option));
+	}
 	add_flag(flags, "follows", o->follows);
 	add_flag(flags, "service", o->service);
 	add_flag(flags, "local-tcp", o->local_tcp == LOCAL_TCP_AUTO);
@@ -54,29 +57,31 @@ json_t *opts_to_json(const struct run_opts *o)
 		o->image, "settings", json_object_size(o->settings) ? o->settings : NULL, "unit_limits",
 		o->unit_limits, "generation", o->generation ? json_integer(o->generation) : NULL);
 
-	each_run_option(option) {
-		if (option->hello_key && option->target == TO_NUMBER)
-			json_object_set_new(hello, option->hello_key,
-					    json_integer(option_field(int, o, option)));
-		else if (option->hello_key && option->target == TO_NAME && option_field(char, o, option))
-			json_object_set_new(hello, option->hello_key,
-					    json_string(&option_field(char, o, option)));
+	for (const struct option_field *f = option_fields; f->name; f++) {
+		const struct run_option *option = option_find(f->name);
+
+		if (f->hello_key && option->target == TO_NUMBER)
+			json_object_set_new(hello, f->hello_key, json_integer(option_field(int, o, option)));
+		else if (f->hello_key && option->target == TO_NAME && option_field(char, o, option))
+			json_object_set_new(hello, f->hello_key, json_string(&option_field(char, o, option)));
 	}
 	return hello;
 }
 
 static void read_hello_keys(struct run_opts *o, json_t *hello)
 {
-	each_run_option(option) {
-		if (!option->hello_key)
+	for (const struct option_field *f = option_fields; f->name; f++) {
+		const struct run_option *option = option_find(f->name);
+
+		if (!f->hello_key)
 			continue;
 		if (option->target == TO_SWITCH)
-			option_field(bool, o, option) = field_contains(hello, "flags", option->hello_key);
+			option_field(bool, o, option) = field_contains(hello, "flags", f->hello_key);
 		else if (option->target == TO_NUMBER)
-			option_field(int, o, option) = (int)field_int(hello, option->hello_key);
+			option_field(int, o, option) = (int)field_int(hello, f->hello_key);
 		else
 			snprintf(&option_field(char, o, option), OPTS_NAME_MAX + 1, "%s",
-				 field_text(hello, option->hello_key));
+				 field_text(hello, f->hello_key));
 	}
 	o->follows = field_contains(hello, "flags", "follows");
 	o->service = field_contains(hello, "flags", "service");

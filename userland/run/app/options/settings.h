@@ -15,9 +15,4 @@
 #define SETTING_SANDBOX \
 	"sandbox" /* the start record has mounts, without which the application must not resume */
 
-/* The names of the resource limits in --ulimit, indexed by their numbers. */
-extern const char *const ulimit_names[];
-/* The names of the capabilities, indexed by their numbers and terminated by NULL. */
-extern const char *const capability_names[];
-
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "userland/lib/proto/options/option_limits.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/app/run.h"

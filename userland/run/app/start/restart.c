@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "userland/lib/util/cleanup.h"
-#include "userland/run/app/options/option_table.h"
+#include "userland/run/app/options/option_store.h"
 #include "userland/run/app/start/start_record.h"
 #include "userland/run/system/logfile.h"
 #include "userland/run/app/run.h"

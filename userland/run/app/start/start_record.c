@@ -22,11 +22,11 @@
 
 #include "userland/lib/kernel/sandbox.h"
 #include "userland/lib/kernel/values.h"
+#include "userland/lib/proto/options/option_limits.h"
 #include "userland/lib/proto/supervisor/notice.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/system/safe_path.h"
 #include "userland/run/app/init_protocol.h"
-#include "userland/run/app/options/settings.h"
 
 #define RECORD_FILE "start"
 #define GROUPS_MAX  1024

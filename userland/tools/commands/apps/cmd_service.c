@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "userland/lib/proto/netdclient.h"
+#include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/proto/options/unit.h"
 #include "userland/lib/util/cleanup.h"
@@ -219,8 +220,8 @@ static int read_stored(const struct netctl *c, json_t **rows)
 /* A script may rebuild an image and expect the restart to deploy it. */
 static void note_kept_image(struct netctl *c, json_t *definition)
 {
-	if (!c->json && !netctl_option(c, "pull") && service_option(definition, "--image") &&
-	    strcmp(service_option(definition, "--pull") ?: "", "always"))
+	if (!c->json && !netctl_option(c, "pull") && option_value(definition, "image") &&
+	    strcmp(option_value(definition, "pull") ?: "", "always"))
 		fprintf(stderr,
 			"note: %s keeps its image; to take the one that its tag names now, add --pull\n",
 			c->arg[0]);
@@ -343,8 +344,8 @@ static json_t *difference_from(json_t *old, json_t *args)
 
 static void note_new_shadow(struct netctl *c, json_t *args, json_t *old)
 {
-	if (!c->json && !c->take_args && !service_option(old, "--shadow") &&
-	    service_option(json_object_get(args, "definition"), "--shadow"))
+	if (!c->json && !c->take_args && !option_value(old, "shadow") &&
+	    option_value(json_object_get(args, "definition"), "shadow"))
 		fprintf(stderr, SHADOW_NOTE "\n", c->arg[0]);
 }
 
@@ -374,7 +375,9 @@ static int add(struct netctl *c, json_t *args, json_t *old)
 
 static int refuse_dry_run(json_t *args, bool exists)
 {
-	if (!field_contains(json_object_get(args, "definition"), "options", "--dry-run"))
+	json_auto_t *options = options_by_name(json_object_get(args, "definition"));
+
+	if (!json_object_get(options, "dry-run"))
 		return EXIT_OK;
 	return print_error(EXIT_USAGE,
 			   exists ? "preview a change with `netctl service set NAME OPTION... --dry-run`"
@@ -470,7 +473,7 @@ static int run_set(struct netctl *c)
 	json_auto_t *rows = NULL;
 	bool is_wrong = !c->n_rest;
 
-	for (int i = 0; i < c->n_rest && strcmp(c->rest[i], "--"); i++)
+	for (int i = 0; i < c->n_rest && strcmp(c->rest[i], "--"); i += service_read_option(c, i).n_words)
 		netctl_common_option(c, c->rest[i]);
 	if (c->help) {
 		netctl_help_command(c->command);

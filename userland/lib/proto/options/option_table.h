@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: GPL-2.0 */
+/*
+ * The table of the options of ssi-run and of a service. The parser (option_words.h), `ssi-run --help` and netctl's
+ * completion read it, and `make docs` derives ssi-run(1) and the completions of ssi-run from the help.
+ *
+ * A new option belongs in the settings (run/app/options/settings.h), which is the default target. The others have
+ * their own places because earlier releases and checkpoints know them there.
+ */
+#ifndef SSI_OPTION_TABLE_H
+#define SSI_OPTION_TABLE_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+/* The place where ssi-run stores the value. */
+enum option_target {
+	TO_SETTINGS,
+	TO_RULES,
+	TO_IMAGE, /* run/image/options.h parses the value */
+	/* These are stored in a field of struct run_opts. */
+	TO_SWITCH, /* bool */
+	TO_NUMBER, /* int */
+	TO_NAME,   /* array of char */
+	TO_TEXT,   /* pointer to the word of the command line */
+	/* Each of these is one option. */
+	TO_DATA,
+	TO_HEALTH,
+	TO_AGAIN,
+	TO_AGAIN_WITH,
+	TO_HELP,
+	TO_VERSION,
+};
+
+enum option_flags {
+	OPTION_REPEATS = 1,
+	OPTION_ONCE = 2,
+	OPTION_NOT_IN_IMAGE = 4,
+	OPTION_MAY_BE_UNLIMITED = 8,
+	OPTION_RESTARTS = 16, /* a restart passes the option on; the settings are passed as a whole */
+};
+
+enum option_scope { FOR_BOTH, FOR_SSI_RUN, FOR_SERVICE };
+
+struct run_option {
+	const char *name;
+	const char *
+		value; /* the placeholder in the help, whose words in lower case are completed; NULL for none */
+	bool live;     /* a change applies to the running instances of a service */
+	const char *help; /* NULL if `ssi-run --help` omits the option */
+	/* Returns NULL for an invalid value. An option without a value has no parser. */
+	json_t *(*parse)(const struct run_option *option, const char *text);
+	const char *valid; /* describes the valid values */
+	int flags;
+	long long min, max;
+	enum option_target target;
+	enum option_scope scope;
+	int preset; /* if not 0, this value means the same as omitting the option */
+	/*
+	 * The shortest abbreviation that release 0.5 accepted, which stored definitions may have. Later options have
+	 * none, so they cannot make a released abbreviation ambiguous.
+	 */
+	const char *shortest;
+	const char *heading; /* begins a group in the help */
+};
+
+extern const struct run_option run_options[]; /* in the order of the help; ends with an empty row */
+#define each_run_option(option) for (const struct run_option *option = run_options; option->name; option++)
+
+/* `name` is a full name without dashes. Returns NULL if there is no such option. */
+const struct run_option *option_find(const char *name);
+/* Returns a new reference to the value, or NULL if `text` is invalid. */
+json_t *option_parse_value(const struct run_option *option, const char *text);
+/* Returns the text that option_parse_value() turns into `number`, or NULL if there is none. */
+json_t *option_format_number(const struct run_option *option, int number);
+
+#endif

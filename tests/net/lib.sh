@@ -21,6 +21,15 @@
 #   get NODE CMD JQ-FILTER  extract a value from `netctl CMD -j`
 #   wait_get NODE CMD JQ-FILTER VALUE [SECONDS]
 #                           wait until that value equals VALUE
+#   assert_command STATUS REGEX NODE CMD...
+#                           fail unless CMD exits with STATUS and prints REGEX; the output stays in $TMP/said
+#   status_matches NODE REGEX
+#                           succeed if `netctl status` prints REGEX, whatever its exit status
+#   log_has NODE APP REGEX [OPTION...]
+#                           succeed if `netctl logs APP OPTION...` prints a line with the extended REGEX
+#   app_is_gone APP         succeed if n1 does not list APP; apps_are_gone [NODE] succeeds if NODE lists none
+#   process_is_gone NODE PGREP-ARG...
+#                           succeed if no process on NODE matches
 #   redis NODE [OPTION...]  start Redis on $VIP under ssi-run, with these ssi-run options
 #   cli ARG...              run redis-cli on the client against $VIP
 #   session [PORT]          open a persistent redis-cli connection for `in_session ARG...`
@@ -145,6 +154,20 @@ same_value()
 }
 
 wait_get() { wait_for "netctl $2 on $1: $3 = $4" "${5:-10}" same_value "$1" "$2" "$3" "$4"; }
+
+assert_command()
+{
+	local status=0
+	on "${@:3}" >"$TMP/said" 2>&1 || status=$?
+	assert_eq $status "$1" "the status of ${*:4}: $(cat "$TMP/said")"
+	assert_match "$(cat "$TMP/said")" "$2"
+}
+
+status_matches() { local text; text=$(on "$1" netctl status 2>&1) || :; [[ $text =~ $2 ]]; }
+log_has() { on "$1" netctl logs "$2" "${@:4}" 2>&1 | has -E "$3"; }
+app_is_gone() { same_value n1 apps "map(select(.app == \"$1\")) | length" 0; }
+apps_are_gone() { same_value "${1:-n1}" apps length 0; }
+process_is_gone() { local status=0; on "$1" pgrep "${@:2}" >/dev/null || status=$?; [ $status = 1 ]; }
 
 # talk_to APP PORT: connect to APP. `ask WORD...` then sends a line and prints the response up to a line
 # with a single dot.

@@ -45,8 +45,8 @@ step "a command is killed when its caller on the host dies"
 running() { on n1 pgrep -f ^forgotten >/dev/null; }
 wait_for "the command runs" 5 running
 kill -KILL $!
-gone() { ! on n1 pgrep -f ^forgotten >/dev/null; }
-wait_for "the command is gone" 5 gone
+command_has_ended() { ! on n1 pgrep -f ^forgotten >/dev/null; }
+wait_for "the command is gone" 5 command_has_ended
 
 step "a command is not affected by the hangup of the previous caller"
 for ((i = 0; i < 300; i++)); do

@@ -11,7 +11,6 @@ tmpdir
 
 D=/var/tmp/kept
 runs() { get n1 apps '[.[] | select(.app == "redis-server") | "\(.node) \(.state)"] | join(" ")'; }
-gone() { prints_nothing runs; }
 # bad WORDS NODE CMD...: expect exit status 1 and one error line that matches WORDS and has a remedy.
 bad()
 {
@@ -49,7 +48,7 @@ at_exit "kill $client 2>/dev/null || :"
 clients() { [ "$(cli client list | wc -l)" = "$1" ]; }
 wait_for "the client connects" 5 clients 2
 on n1 netctl checkpoint redis-server $D | has "$D/1 on n1: .* was stopped"
-wait_for "the application exits" 5 gone
+wait_for "the application exits" 5 prints_nothing runs
 wait_get n2 "ports :6379" length 0
 assert refused 6379
 nothing_left
@@ -84,7 +83,7 @@ done
 bad ': /var/tmp/led[^ ]* is writable by users other than root' n1 netctl checkpoint redis-server /var/tmp/led/new
 assert_empty on n1 ls -A /var/tmp/ours
 on n1 netctl signal redis-server TERM
-wait_for "the application exits" 5 gone
+wait_for "the application exits" 5 prints_nothing runs
 
 step "a damaged checkpoint is rejected"
 image=$(on n1 sh -c "ls $D/1/pages-*.img | head -n 1")
@@ -152,7 +151,7 @@ assert_eq "$(runs)" "n1 running"
 
 step "an earlier version is restored on another node"
 on n1 netctl signal redis-server TERM
-wait_for "the application exits" 5 gone
+wait_for "the application exits" 5 prints_nothing runs
 on n1 tar -C /var/tmp -c kept | on n2 tar -C /var/tmp -xp
 on n1 netctl restart $D/2 --node n2 | has "restored redis-server on n2 from $D/2, version 2"
 wait_for "an answer" 5 answers
@@ -173,7 +172,7 @@ assert_eq "$(on n1 sh -c 'ls -A /var/tmp/full; ls -A /var/tmp/open; ls /var/tmp/
 assert_eq "$(runs)" "n1 running"
 assert_eq "$(cli get kept)" four
 on n1 netctl signal redis-server TERM
-wait_for "the application exits" 5 gone
+wait_for "the application exits" 5 prints_nothing runs
 
 step "incomplete and foreign checkpoints are rejected"
 on n1 sed -i.own 's/"cpu": *\[/&"platform: arm64 with 64 KiB pages", /' $D/3/manifest.json

@@ -33,6 +33,6 @@ done
 
 step "the wait is limited"
 begin_restore
-says 1 'still starting' n1 netctl freeze sleep
+assert_command 1 'still starting' n1 netctl freeze sleep
 on n1 rm /run/shut
 wait $!

@@ -12,12 +12,11 @@ tmpdir
 D=/var/tmp/kept
 DATA=/var/tmp/d
 runs() { [ "$(get n1 apps '[.[] | select(.app == "job") | .state] | join(" ")')" = running ]; }
-gone() { [ "$(get n1 apps length)" = 0 ]; }
 versions() { on n1 sh -c "ls -A $D | sort -n" | xargs; }
 save() { on n1 netctl checkpoint job "${1:-$D}" --leave-running "${@:2}" -j >"$TMP/json" && jq -c '.[0]' "$TMP/json"; }
 saved() { jq -e ".[0] | $1" "$TMP/json" >/dev/null || fail "$1: $(cat "$TMP/json")"; }
 state() { on n1 sh -c "cd $DATA && find . -type f | LC_ALL=C sort | xargs sha256sum"; }
-finish() { on n1 netctl signal job KILL; wait_for "the process exits" 5 gone; }
+finish() { on n1 netctl signal job KILL; wait_for "the process exits" 5 apps_are_gone; }
 # refused_with WORDS CMD...: expect CMD on n1 to exit with status 1 and an error that includes a remedy.
 refused_with()
 {
@@ -79,7 +78,7 @@ on n1 sh -c "f=\$(ls $D/7/1/data-0.blocks) && cp -a \$f /var/tmp/whole && printf
 refused_with 'damaged: data-0.blocks of version 6' netctl restart $D
 on n1 mv $D/7/1/data-0.blocks /var/tmp/damaged
 refused_with 'incomplete: data-0.blocks of version 6' netctl restart $D
-wait_for "no application remains" 5 gone
+wait_for "no application remains" 5 apps_are_gone
 on n1 sh -c "cat /var/tmp/whole >/var/tmp/damaged && mv /var/tmp/damaged $D/7/1/data-0.blocks"
 on n1 netctl restart $D | has 'version 7'
 
@@ -129,7 +128,7 @@ half
 on n1 sh -c 'kill -9 $(pgrep -x ssi-run)'
 open_gate
 ! wait $half || fail "the command succeeded unexpectedly"
-wait_for "the process exits" 10 gone
+wait_for "the process exits" 10 apps_are_gone
 on n1 sh -c "rm -rf $DATA"
 on n1 netctl restart $D | has 'version 9'
 state | diff "$TMP/now" - || fail "the restored directory differs"
@@ -161,7 +160,7 @@ step "a restore of data directories finishes once the quorum returns"
 finish
 on n1 ssi-run --detach --name plain sleep 1000
 on n1 netctl checkpoint plain /var/tmp/plain
-wait_for "the process exits" 5 gone
+wait_for "the process exits" 5 apps_are_gone
 restore_without_quorum $D
 restore_quorum
 wait $half || fail "$(cat "$TMP/half")"

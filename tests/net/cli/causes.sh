@@ -7,7 +7,7 @@ on n3 mount -t tmpfs -o size=40M,mode=700 disk /var/lib/netssi
 cluster_form
 tmpdir
 output() { on n1 netctl "$@" 2>&1 || :; }
-says() { output "${@:2}" | has -E "$1"; }
+netctl_prints() { output "${@:2}" | has -E "$1"; }
 on_terminal() { on n1 env NO_COLOR=1 script -qc "netctl $*" /dev/null </dev/null | tr -d '\r'; }
 
 step "a cluster without a VIP gives a hint"
@@ -18,9 +18,9 @@ on n1 netctl vip add "$VIP/24"
 output status | lacks 'netctl vip add'
 
 step "logs have times"
-wait_for "the first line" 5 says '^20[-0-9]+T[:.0-9]+Z old$' logs talk --timestamps
+wait_for "the first line" 5 netctl_prints '^20[-0-9]+T[:.0-9]+Z old$' logs talk --timestamps
 on n1 netctl service reload talk
-wait_for "the second line" 5 says '^new' logs talk --since '1h ago'
+wait_for "the second line" 5 netctl_prints '^new' logs talk --since '1h ago'
 time=$(on n1 env TZ=NST+3:30 netctl logs talk --timestamps | sed -n 's/ new$//p')
 assert_match "$time" '.-03:30$'
 assert_eq "$(output logs talk --since "$time" | grep -v ^ssi-run)" new
@@ -42,13 +42,13 @@ done
 
 step "services that do not run are visible"
 on n1 netctl service stop on-n1
-assert says 'on-n1 .* stopped' top --interval 1ms
-wait_for "the failing service" 5 says 'on-n2 .* failing' top --interval 1ms
+assert netctl_prints 'on-n1 .* stopped' top --interval 1ms
+wait_for "the failing service" 5 netctl_prints 'on-n2 .* failing' top --interval 1ms
 on n1 netctl service del on-n2
 for command in apps ps freeze; do assert_match "$(output $command on-n1)" 'service on-n1 is not running'; done
 
 step "another node reports a full disk"
-wait_for "the warning" 5 says '^degraded: /var/lib/netssi on n3 is full' status
+wait_for "the warning" 5 netctl_prints '^degraded: /var/lib/netssi on n3 is full' status
 on n3 rm /var/lib/netssi/fill
 
 step "a waiting command says why the health check fails"
@@ -56,12 +56,12 @@ output service add slow --health 'test -e /share/ready || { echo warming up; fal
 wait_for "the reason" 10 grep 'slow on n. is failing its health check: warming up' "$TMP/add"
 touch "$NETDIR/share/ready"
 wait $!
-wait_for "the end of the warnings" 5 says ^healthy status
+wait_for "the end of the warnings" 5 netctl_prints ^healthy status
 full || exit 0
 
 step "a long log has times too"
 on n1 netctl service add many -- sh -c 'yes "" | head -n 50000; echo last; exec sleep 1d'
-wait_for "the last line" 10 says 'Z last' logs many --since today --timestamps
+wait_for "the last line" 10 netctl_prints 'Z last' logs many --since today --timestamps
 { on n1 timeout 2 netctl logs many -f -j --timestamps --lines 3 || :; } | has '"line":"last","time":"20'
 
 step "the owner of a port is named for a silent program and in a dry run"
@@ -73,7 +73,7 @@ assert_match "$(output logs plain --since 1h)" 'has no times'
 for node in n1 n2; do
 	on $node ssi-run --detach --name "local-$node" socat tcp-listen:7001,bind=127.0.0.1,fork exec:cat
 done
-wait_for "the refusal" 5 says 'on the target node: local-n2' migrate local-n1 n2 --dry-run
+wait_for "the refusal" 5 netctl_prints 'on the target node: local-n2' migrate local-n1 n2 --dry-run
 
 step "the loss of a node has a time, and its applications are suspended"
 before=$(date +%s)

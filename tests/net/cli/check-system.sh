@@ -5,7 +5,7 @@
 NETD=0 cluster_up 1
 tmpdir
 # says WHAT COMMAND: prints the lines of one check.
-says() { on n1 sh -c "$2 -j || :" | jq -r ".[] | select(.what == \"$1\") | \"\(.ok): \(.text); \(.remedy)\""; }
+verdict_of() { on n1 sh -c "$2 -j || :" | jq -r ".[] | select(.what == \"$1\") | \"\(.ok): \(.text); \(.remedy)\""; }
 # Without these capabilities, the verifier applies stricter rules.
 restricted='setpriv --bounding-set -perfmon,-sys_admin'
 
@@ -15,7 +15,7 @@ assert has '^ok  *kernel  *2\.6' "$TMP/out"
 assert_empty on n1 find /sys/fs/bpf -name 'dip*'
 
 step "check names the loss, and netd logs the verifier's output"
-assert_match "$(says bpf "$restricted netctl check")" '^fail: dip does not load, so this node cannot serve a VIP'
+assert_match "$(verdict_of bpf "$restricted netctl check")" '^fail: dip does not load, so this node cannot serve a VIP'
 on n1 $restricted netd >"$TMP/netd" 2>&1 &
 wait_for "netd" 10 on n1 test -S /run/netssi/netd.sock
 on n1 netctl init
@@ -36,28 +36,28 @@ END
 }
 real=$(on n1 sh -c 'sed -n "s/^criu = //p" /etc/netssi/netd.conf 2>/dev/null | grep . || command -v criu')
 newer_criu :
-assert_match "$(says criu 'netctl check --no-bpf')" '^warn: 4.10 is newer than the tested .* hooks work on a small process'
+assert_match "$(verdict_of criu 'netctl check --no-bpf')" '^warn: 4.10 is newer than the tested .* hooks work on a small process'
 newer_criu 'unset CRIU_LIBS_DIR'
-assert_match "$(says criu 'netctl check --no-bpf')" '^fail: 4.10 is newer .* hooks do not work.*ssi-run --test-hooks'
+assert_match "$(verdict_of criu 'netctl check --no-bpf')" '^fail: 4.10 is newer .* hooks do not work.*ssi-run --test-hooks'
 assert_match "$(on n1 ssi-run --test-hooks /etc/netssi/criu || :)" 'the hook in the plugin has no effect'
 newer_criu 'unset SSI_EVENTS_SAVE'
 assert_match "$(on n1 ssi-run --test-hooks /etc/netssi/criu || :)" 'the hook in ptrace\(\) has no effect'
 
 step "a CRIU that fails its own check is tried, and a missing capability is named"
 printf '#!/bin/sh\n[ "$2" != check ] && exec %s "$@"\n' "$real" | on n1 tee /etc/netssi/criu
-assert_match "$(says criu 'netctl check --no-bpf')" '^warn: fails its own check'
+assert_match "$(verdict_of criu 'netctl check --no-bpf')" '^warn: fails its own check'
 on n1 sed -i 's/!= check/= --version/' /etc/netssi/criu
-assert_match "$(says criu 'netctl check --no-bpf')" '^fail: does not work'
-assert_match "$(says caps 'setpriv --bounding-set -sys_resource netctl check --no-bpf')" '^warn: .*CAP_SYS_RESOURCE'
+assert_match "$(verdict_of criu 'netctl check --no-bpf')" '^fail: does not work'
+assert_match "$(verdict_of caps 'setpriv --bounding-set -sys_resource netctl check --no-bpf')" '^warn: .*CAP_SYS_RESOURCE'
 
 step "a remedy names the host's package manager"
 on n1 sh -c 'echo "criu = /missing" >/etc/netssi/netd.conf'
-assert_match "$(says criu 'netctl check --no-bpf')" 'apt install criu'
+assert_match "$(verdict_of criu 'netctl check --no-bpf')" 'apt install criu'
 on n1 mv /usr/bin/apt /usr/bin/dnf
-assert_match "$(says criu 'netctl check --no-bpf')" 'dnf install criu'
+assert_match "$(verdict_of criu 'netctl check --no-bpf')" 'dnf install criu'
 
 step "SELinux, with a file in place of the kernel's"
 on n1 sh -c 'printf "%s\n" "mount -t tmpfs tmpfs /sys/fs; mkdir /sys/fs/selinux" "echo \$1 >/sys/fs/selinux/enforce" \
 	"netctl check --no-bpf \$2" >/tmp/selinux'
-assert_match "$(says selinux 'unshare -m sh -e /tmp/selinux 1')" '^warn: enforcing, which is untested.*ausearch'
-assert_match "$(says selinux 'unshare -m sh -e /tmp/selinux 0')" '^ok: permissive'
+assert_match "$(verdict_of selinux 'unshare -m sh -e /tmp/selinux 1')" '^warn: enforcing, which is untested.*ausearch'
+assert_match "$(verdict_of selinux 'unshare -m sh -e /tmp/selinux 0')" '^ok: permissive'

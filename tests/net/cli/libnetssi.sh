@@ -20,7 +20,7 @@ build()
 api() { on n1 api-client "$@"; }
 # says NUMBER TEXT [NODE]: wait until line NUMBER of the server's log is TEXT.
 line_is() { [ "$(get "${3:-n1}" 'logs visitor' '.[0].lines | join("\n")' 2>/dev/null | grep -v '^ssi-run:' | sed -n "$1p")" = "$2" ]; }
-says() { wait_for "line $1 of the server: $2" 10 line_is "$@"; }
+wait_line() { wait_for "line $1 of the server: $2" 10 line_is "$@"; }
 # Ask the server, from the client, which node it runs on.
 asked() { echo where | on client timeout 5 nc -u -w 1 $VIP 7777; }
 answers_from() { [ "$(asked)" = "$1" ]; }
@@ -44,7 +44,7 @@ wait_get n1 'ports :4711' length 0
 
 step "a server is told which node it runs on"
 on n1 ssi-run --detach visitor 7777
-says 1 "here, on n1"
+wait_line 1 "here, on n1"
 wait_get n1 'ports :7777' '.[0].node' n1
 assert_eq "$(asked)" n1
 api status visitor | has '^ok 1 .*"node":"n1".*"state":"running"'
@@ -54,29 +54,29 @@ step "the server is notified before and after a migration, which waits for its a
 api migrate visitor n2 | tee "$TMP/out"
 has '^step ' <"$TMP/out"
 has '^ok 1 .*"node":"n2".*"notice_ms":' <"$TMP/out"
-says 2 "about to move to n2" n2
-says 3 "moved to n2" n2
+wait_line 2 "about to move to n2" n2
+wait_line 3 "moved to n2" n2
 wait_for "its answer from n2" 5 answers_from n2
 
 step "migrate from an event loop, concurrently with other requests"
 api -l migrate visitor n1 >"$TMP/out"
 assert_eq "$(grep -c '^EINVAL' "$TMP/out")" 1
 has '^ok 1 .*"node":"n1"' <"$TMP/out"
-says 5 "moved to n1"
+wait_line 5 "moved to n1"
 
 step "after a failed migration, the server is notified that it stays"
 on n2 touch /run/fail
 { api migrate visitor n2 || :; } | tee "$TMP/out"
 has '^ECANCELED .*still running on the source node' <"$TMP/out"
-says 6 "about to move to n2"
-says 7 "stayed on n1"
+wait_line 6 "about to move to n2"
+wait_line 7 "stayed on n1"
 on n2 rm /run/fail
 wait_for "its answer from n1" 5 answers_from n1
 
 step "checkpoint, then restore on another node"
 api checkpoint visitor /var/tmp/kept leave | has '^ok 1 .*"running":true'
-says 8 "about to be saved on n1"
-says 9 "stayed on n1"
+wait_line 8 "about to be saved on n1"
+wait_line 9 "stayed on n1"
 api checkpoint visitor /var/tmp/kept | has '^ok 1 .*"version":2'
 wait_get n2 apps length 0
 on n1 tar -C /var/tmp -c kept | on n2 tar -C /var/tmp -xp

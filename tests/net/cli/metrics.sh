@@ -80,8 +80,8 @@ assert_eq "$(code healthz) $(code readyz)" "200 200"
 full || exit 0
 step "a disconnected node reports that it is unhealthy and not ready"
 cluster cut n2
-gone() { on n2 curl -sf --max-time 10 http://10.77.0.2:9478/metrics >"$TMP/metrics" && [ "$(metric quorum)" = 0 ]; }
-wait_for "no quorum" 20 gone
+reports_no_quorum() { on n2 curl -sf --max-time 10 http://10.77.0.2:9478/metrics >"$TMP/metrics" && [ "$(metric quorum)" = 0 ]; }
+wait_for "no quorum" 20 reports_no_quorum
 assert_eq "$(metric healthy)" 0
 assert_eq "$(code healthz) $(code readyz)" "200 503"
 cluster heal n2

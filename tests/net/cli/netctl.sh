@@ -89,8 +89,7 @@ wait_for "the signal handler's output" 5 written three
 assert_empty on n3 netctl logs talker --lines 0
 assert_eq "$(on n3 netctl logs talker --lines 1)" three
 on n1 netctl signal talker KILL
-gone() { same_value n1 apps length 0; }
-wait_for "the application exits" 5 gone
+wait_for "the application exits" 5 apps_are_gone
 assert_eq "$(on n2 netctl logs talker --lines 2 2>"$TMP/err" | xargs)" \
 	"three ssi-run: talker was killed by signal 9 (Killed)"
 assert_eq "$(cat "$TMP/err")" "netctl: talker has exited on n1"
@@ -202,8 +201,8 @@ assert_eq "$(jq -r .code "$TMP/err")" 3 "code in the error"
 [ ! -s "$TMP/out" ] || fail "an error printed a result"
 on "$other" netctl set nodes_min 2 >"$TMP/out" 2>"$TMP/err" &
 waits=$!
-says() { has '^netctl: .*no quorum, waiting.* \.\.\.$' <"$TMP/err"; }
-wait_for "netctl reports that it waits for a quorum" 1 says
+reports_waiting() { has '^netctl: .*no quorum, waiting.* \.\.\.$' <"$TMP/err"; }
+wait_for "netctl reports that it waits for a quorum" 1 reports_waiting
 kill -0 $waits || fail "the progress message appeared only after netctl exited"
 assert_fails 3 wait $waits
 cluster heal "$leader"

@@ -26,22 +26,22 @@ stop db
 assert_eq "$(content n1 db)" "n3 third"
 wait_copies "n1 old 1, n2 old 2, n3 current 3, n3 replaced null"
 assert_eq "$(get n2 data 'all(.app == "db" and .bytes >= 0 and .since)')" true
-says 0 "db +n1 +old +1 .*$D.moved" n2 netctl data
+assert_command 0 "db +n1 +old +1 .*$D.moved" n2 netctl data
 assert_eq "$(on n1 netctl --complete data re) $(on n1 netctl --complete data prune d | sort -u)" "revert db"
-says 0 'Usage: netctl data.*Usage: netctl data prune' n1 netctl data --help
+assert_command 0 'Usage: netctl data.*Usage: netctl data prune' n1 netctl data --help
 
 step "another name gets the directory only if the path is unambiguous and its owner is stopped"
 assert_eq "$(content n1 backup)" "n3 third"
-says 125 'the path belongs to application backup' n3 ssi-run --name other --data $D true
+assert_command 125 'the path belongs to application backup' n3 ssi-run --name other --data $D true
 start n3 db
-says 125 'application db uses this directory' n1 ssi-run --name backup --data $D true
+assert_command 125 'application db uses this directory' n1 ssi-run --name backup --data $D true
 on n1 netctl data forget backup
-says 1 'db is running' n1 netctl data forget db
-says 1 'db is running' n1 netctl data revert db
+assert_command 1 'db is running' n1 netctl data forget db
+assert_command 1 'db is running' n1 netctl data revert db
 
 step "a revert says what it gives up, and the copy that it supersedes becomes an old one"
 stop db
-says 0 'would return to the copy on n2 \(generation 2 of 3\).*all changes since 2.* on n3' n1 netctl data revert db --dry-run
+assert_command 0 'would return to the copy on n2 \(generation 2 of 3\).*all changes since 2.* on n3' n1 netctl data revert db --dry-run
 on n1 netctl data revert db n1
 wait_copies "n1 current 4, n2 old 2, n3 old 3, n3 replaced null"
 assert_eq "$(content n1 db)" "n1 first"
@@ -54,11 +54,11 @@ D=/srv/same start n2 wiki
 D=/srv/same start n1 shop
 on n1 netctl migrate wiki n3
 stop wiki
-says 1 'n3: application wiki keeps its data' n1 netctl migrate shop n3
+assert_command 1 'n3: application wiki keeps its data' n1 netctl migrate shop n3
 is_blocked() { [[ $(on n1 netctl migrate shop n2 --dry-run 2>&1) == *$1* ]]; }
 wait_for "n2 has moved its copy aside" 10 is_blocked 'n2: application wiki has an old copy'
-says 1 'netctl data prune wiki n2' n1 netctl migrate shop n2
-says 0 'deleting /srv/same.moved on n2' n1 netctl data prune wiki n2
+assert_command 1 'netctl data prune wiki n2' n1 netctl migrate shop n2
+assert_command 0 'deleting /srv/same.moved on n2' n1 netctl data prune wiki n2
 on n1 netctl migrate shop n2
 assert_eq "$(D=/srv/same content n2 wiki)" "n3 wiki"
 stop shop
@@ -94,9 +94,9 @@ wait_copies "n1 old 4, n2 current 5, n2 replaced null, n3 old 3, n3 replaced nul
 
 step "a restore also replaces a directory that is missing"
 on n2 rm -r $D
-says 125 'No such file' n2 ssi-run --name db --data $D true
-says 125 'does not exist on the target node.*netctl data revert' n1 ssi-run --name db --data $D true
-says 1 'current copy is unreachable, missing' n1 netctl data prune db
+assert_command 125 'No such file' n2 ssi-run --name db --data $D true
+assert_command 125 'does not exist on the target node.*netctl data revert' n1 ssi-run --name db --data $D true
+assert_command 1 'current copy is unreachable, missing' n1 netctl data prune db
 wait_get n1 apps length 0
 on n2 netctl restore /share/saved
 stop db
@@ -118,12 +118,12 @@ assert_eq "$(xargs <"$TMP/out")" "n1 first"
 
 step "after prune and forget, a start uses its own node's directory"
 wait_get n1 apps length 0
-says 1 'n2 has not yet moved' n1 netctl data forget db $D
+assert_command 1 'n2 has not yet moved' n1 netctl data forget db $D
 on n1 netctl leave n2 --force
 on n1 netctl data prune db
 wait_for "the copy is deleted" 10 on n3 sh -c "[ \"\$(echo $D*)\" = $D.before ]"
 on n1 netctl data forget db $D
 on n3 mv $D.before $D
 assert_eq "$(content n3 db)" "n3 own"
-says 1 'knows no data directory' n1 netctl data revert nobody
-says 125 'No such file or directory; create it' n1 ssi-run --data /srv/none true
+assert_command 1 'knows no data directory' n1 netctl data revert nobody
+assert_command 125 'No such file or directory; create it' n1 ssi-run --data /srv/none true

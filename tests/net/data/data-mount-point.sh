@@ -46,7 +46,7 @@ assert_eq "$(content n1 db)" "n2 second"
 
 step "a disk that is not mounted is noticed"
 on n2 umount $D
-says 125 'not the one that the cluster has recorded' n2 ssi-run --name db --data $D true
+assert_command 125 'not the one that the cluster has recorded' n2 ssi-run --name db --data $D true
 ended db n2
 on n2 mount -o loop /var/tmp/disk $D
 
@@ -63,13 +63,13 @@ start n1 db
 on n1 netctl migrate db n2
 wait_for "the node's own data" 10 on n2 grep own $D/.netssi/data.before/file
 on n2 chown 7 $D/.netssi
-says 1 "not root's private directory" n1 netctl migrate db n3
+assert_command 1 "not root's private directory" n1 netctl migrate db n3
 on n2 chown root $D/.netssi
 mkdir -m 700 "$NETDIR/share/saved"
 on n2 netctl checkpoint db /share/saved --leave-running
 on n1 netctl migrate db n3
 has_state n3
-says 1 'n9: no such node' n1 netctl data prune db n9
+assert_command 1 'n9: no such node' n1 netctl data prune db n9
 despite 'foreign or migrating' on n1 netctl data prune db n2
 wait_get n1 data 'map(select(.node == "n2").state) | unique | join(" ")' replaced
 stop db
@@ -80,7 +80,7 @@ stop db
 
 step "a file system without extended attributes is refused"
 on n1 sh -c 'mkdir /srv/ram; mount -t ramfs none /srv/ram'
-says 125 'mount point.*lacks extended attributes' n1 ssi-run --data /srv/ram true
+assert_command 125 'mount point.*lacks extended attributes' n1 ssi-run --data /srv/ram true
 on n2 mkdir /srv/ram
 D=/srv/ram start n2 ram
-says 1 '/srv/ram: n1: .*mount point' n2 netctl migrate ram n1 --dry-run
+assert_command 1 '/srv/ram: n1: .*mount point' n2 netctl migrate ram n1 --dry-run

@@ -15,13 +15,13 @@ step "two services cannot have the same directory, and other names get it only w
 D=/srv/service
 create n1 a
 on n1 netctl service add a --data $D -- sleep 1000
-says 1 'belongs to service a' n1 netctl service add b --data $D -- sleep 1000
+assert_command 1 'belongs to service a' n1 netctl service add b --data $D -- sleep 1000
 on n1 netctl service add a --no-wait --data $D -- false
 wait_get n1 services '.[0].restarts >= 2' true 20
-says 125 'service a|application a uses' n1 ssi-run --name backup --data $D true
+assert_command 125 'service a|application a uses' n1 ssi-run --name backup --data $D true
 on n1 netctl service stop a
 assert_eq "$(content n1 backup)" "n1 a"
-says 1 'belongs to service a' n1 netctl service add b --data $D -- sleep 1000
+assert_command 1 'belongs to service a' n1 netctl service add b --data $D -- sleep 1000
 on n1 netctl service del a
 on n1 netctl service add b --data $D -- sleep 1000
 on n1 netctl service del b
@@ -45,7 +45,7 @@ create n1 shop
 create n2 wiki
 assert_eq "$(content n1 shop), $(content n2 wiki)" "n1 shop, n2 wiki"
 assert_eq "$(content n1 dump), $(content n1 shop)" "n1 shop, n1 shop"
-says 125 'belongs to application wiki.*netctl data forget dump' n2 ssi-run --name dump --data $D true
+assert_command 125 'belongs to application wiki.*netctl data forget dump' n2 ssi-run --name dump --data $D true
 ended dump n2
 on n1 netctl data forget dump
 assert_eq "$(content n2 dump)" "n2 wiki"
@@ -66,7 +66,7 @@ D=/srv/linked
 create n2 later
 on n2 mkdir $D.before
 on n1 sh -c "mkdir $D.moved; ln -s n2:$D $D; touch -h -d '1 hour ago' $D"
-says 125 "another directory may have replaced.*$D.before" n1 ssi-run --name early --data $D true
+assert_command 125 "another directory may have replaced.*$D.before" n1 ssi-run --name early --data $D true
 assert_eq "$(content n2 late)" "n2 later"
 wait_copies "n2 current 1, n2 replaced null"
 D=/srv/fresh

@@ -18,7 +18,7 @@ on n1 mkdir -p /srv/disk/db
 start n1 db /srv/disk/db
 on n1 ln -s /srv/disk/db /srv/alias
 for dir in /srv/disk/db/saved /srv/alias/saved; do
-	says 1 'is in a data directory' n1 netctl checkpoint db $dir
+	assert_command 1 'is in a data directory' n1 netctl checkpoint db $dir
 done
 stop db
 
@@ -28,7 +28,7 @@ on n2 sh -c 'mkdir -p /srv/db/sub; touch /srv/db/sub/file'
 start n1 db /srv/db
 for use in 'exec 3>>/srv/db/sub/file' 'exec 3</srv/db/sub/file; flock 3' 'cd /srv/db/sub'; do
 	pid=$(on n2 sh -c "$use"'; sleep 1000 >/dev/null 2>&1 & echo $!')
-	says 1 "/srv/db: n2: .*process $pid " n1 netctl migrate db n2 --dry-run
+	assert_command 1 "/srv/db: n2: .*process $pid " n1 netctl migrate db n2 --dry-run
 	on n2 kill "$pid"
 done
 on n2 sh -c 'exec 3</srv/db/sub/file; sleep 1000 >/dev/null 2>&1 &'
@@ -40,9 +40,9 @@ on n1 sh -c 'mkdir -p /srv/small/a /srv/small/b; cd /srv/small; head -c 3M /dev/
 	truncate -s 1G a/sparse; seq 20 | (cd b; xargs touch)'
 on n1 ssi-run --detach --name small --data /srv/small/a --data /srv/small/b sleep 1000
 on n2 sh -c 'mkdir /srv/small; mount -t tmpfs -o size=4m,nr_inodes=20 none /srv/small'
-says 1 'needs 6.0 MB, but this file system has 4.0 MB free' n1 netctl migrate small n2 --dry-run
+assert_command 1 'needs 6.0 MB, but this file system has 4.0 MB free' n1 netctl migrate small n2 --dry-run
 on n2 mount -o remount,size=8m /srv/small
-says 1 'needs 27 inodes' n1 netctl migrate small n2 --dry-run
+assert_command 1 'needs 27 inodes' n1 netctl migrate small n2 --dry-run
 on n2 mount -o remount,nr_inodes=100 /srv/small
 on n1 netctl migrate small n2 --dry-run
 stop small
@@ -68,12 +68,12 @@ print([(st.st_size, st.st_blocks, int(st.st_mtime)) for st in map(os.stat, ("res
 }
 was=$(attributes n1)
 start n1 rich /srv/rich
-says 1 '/srv/space: n2: the symbolic link /srv/rich/space leads to' n1 netctl migrate rich n2 --dry-run
+assert_command 1 '/srv/space: n2: the symbolic link /srv/rich/space leads to' n1 netctl migrate rich n2 --dry-run
 on n2 mkdir /srv/space
 on n3 sh -c 'mount -t ramfs none /srv; mkdir /srv/space'
-says 0 'ACLs are lost.*extended attributes are lost' n1 netctl migrate rich n3 --dry-run
+assert_command 0 'ACLs are lost.*extended attributes are lost' n1 netctl migrate rich n3 --dry-run
 on n3 umount /srv
-says 0 'note: /srv/rich/space: this symbolic link leads out' n1 netctl migrate rich n2
+assert_command 0 'note: /srv/rich/space: this symbolic link leads out' n1 netctl migrate rich n2
 assert_match "$(cat "$TMP/said")" "note: /srv/rich/flagged: the file attributes 'A'"
 assert_match "$(cat "$TMP/said")" "note: /srv/rich/sparse: the preallocated ranges"
 assert_fails 1 grep system "$TMP/said"
@@ -83,7 +83,7 @@ full || exit 0
 step "... also by a checkpoint, which cannot be restored from inside the directory"
 on n2 netctl checkpoint rich /srv/saved
 on n2 cp -a /srv/saved /srv/rich/saved
-says 1 'checkpoint is in a data directory' n2 netctl restore /srv/rich/saved
+assert_command 1 'checkpoint is in a data directory' n2 netctl restore /srv/rich/saved
 # Some of these restores begin before netd has removed the copy that the previous one has announced.
 on n2 sh -ec 'for i in $(seq 30); do
 	netctl restore /srv/rich/saved 2>&1 | grep -E "checkpoint is in a data directory|try again in a moment"
@@ -149,7 +149,7 @@ time.sleep(1000)"
 }
 observe observer 0 0x31 # FAN_ACCESS, FAN_CLOSE_NOWRITE and FAN_OPEN
 for node in n3 n1; do
-	says 0 'copied during the freeze' n1 netctl migrate observer $node
+	assert_command 0 'copied during the freeze' n1 netctl migrate observer $node
 done
 assert_eq "$(on n1 cat /var/lib/observer/file)" text
 stop observer
@@ -160,5 +160,5 @@ on n3 cp /usr/bin/true /usr/local/bin/server
 on n1 ssi-run --detach --name server /usr/local/bin/server 1000
 on n1 sh -c 'cp /usr/bin/true /usr/local/bin/new; mv /usr/local/bin/new /usr/local/bin/server'
 for dry in --dry-run ''; do
-	says 0 'note: /usr/local/bin/server: .*/proc/self/exe' n1 netctl migrate server n3 $dry
+	assert_command 0 'note: /usr/local/bin/server: .*/proc/self/exe' n1 netctl migrate server n3 $dry
 done

@@ -144,7 +144,7 @@ file = open(sys.argv[1], "r+b"); file.truncate(40 << 20); memory = mmap.mmap(fil
 	wait_for "the program" 60 printed ready
 	before=$(estimate $app)
 	on n1 dd if=/dev/urandom of=$D/file bs=1M count=40 conv=notrunc status=none
-	says 0 "note: $D: .*cannot be tracked on this file system, so the freeze .*compares 40 MB" n1 netctl migrate $app n2 --dry-run
+	assert_command 0 "note: $D: .*cannot be tracked on this file system, so the freeze .*compares 40 MB" n1 netctl migrate $app n2 --dry-run
 	assert [ "$(estimate $app)" -gt "$before" ]
 	stop $app
 	on n1 rm -r $D
@@ -156,7 +156,7 @@ on n1 sh -c "mkdir $D; cd $D; seq 3000 | xargs touch"
 start n1 many
 before=$(estimate many)
 on n2 sh -c "mkdir $D; mount -t tmpfs none $D"
-says 0 "note: $D: .*the freeze renames its 3000 entries" n1 netctl migrate many n2 --dry-run
+assert_command 0 "note: $D: .*the freeze renames its 3000 entries" n1 netctl migrate many n2 --dry-run
 assert [ "$(estimate many)" -gt "$before" ]
 stop many
 
@@ -164,7 +164,7 @@ step "hard links between two data directories stay one file, in a migration and 
 on n1 sh -c 'cd /srv; mkdir -p spool mail/new; echo first >spool/message; ln spool/message mail/new/message'
 on n1 ssi-run --detach --name mail --data /srv/spool --data /srv/mail sleep 1000
 on n2 sh -c 'mkdir /srv/mail; mount -t tmpfs none /srv/mail'
-says 1 '/srv/mail: n2: .*hard links to files in /srv/spool' n1 netctl migrate mail n2 --dry-run
+assert_command 1 '/srv/mail: n2: .*hard links to files in /srv/spool' n1 netctl migrate mail n2 --dry-run
 on n2 sh -c 'umount /srv/mail; rmdir /srv/mail'
 on n1 netctl migrate mail n2
 on n2 test /srv/spool/message -ef /srv/mail/new/message

@@ -7,7 +7,6 @@
 cluster_up
 cluster_form
 exec_begin
-gone() { ! on "$1" pgrep -x "$2" >/dev/null; }
 
 step "the command inherits nothing from netd"
 run 0 on n1 env SECRET=1 ssi-rsh n2 'echo $PWD ${SECRET-} $(cat /proc/self/oom_score_adj) $(chrt -p $$ | grep -o "SCHED_.*")
@@ -23,7 +22,7 @@ start n1 sh -c 'exec env --default-signal=INT netctl exec n2,n3 -- sh -c "$0" </
 started n2
 started n3
 on n1 pkill -INT -x netctl
-wait_for "the command ends on n2" 10 gone n2 ssi-rsh
+wait_for "the command ends on n2" 10 process_is_gone n2 -x ssi-rsh
 on n1 pkill -INT -x netctl
 finish 130
 assert_match "$err" 'n2: killed by signal 2.*n3: unknown: interrupted'
@@ -33,7 +32,7 @@ reset_hold
 
 step "a closed output ends the commands, as in a local pipeline"
 on n1 sh -c 'netctl exec all -- yes 2>/dev/null | head -n 1; ssi-rsh n2 yes | head -n 1'
-assert gone n2 yes
+assert process_is_gone n2 -x yes
 run 255 on n1 sh -c 'ssi-rsh n2 echo lost >/dev/full'
 
 step "a reader that pauses loses nothing, and does not block the other direction"

@@ -8,7 +8,6 @@ long_lease
 tmpdir
 cp "$TEST_TOP/tests/net/support/state/passed_locks.py" "$NETDIR/share/"
 
-says() { on n1 netctl logs "$app" | has "$1"; }
 
 # start KIND PLACE
 start()
@@ -16,7 +15,7 @@ start()
 	step "$1, in a $2 message"
 	app=$1-$2
 	on n1 ssi-run --detach --calls all --name "$app" python3 /share/passed_locks.py "$@"
-	wait_for "the message" 20 says ready
+	wait_for "the message" 20 log_has n1 "$app" ready
 }
 
 refused()
@@ -28,7 +27,7 @@ refused()
 receives()
 {
 	on n1 netctl signal "$app" USR1
-	wait_for "the file has $1 locks" 20 says "locks: $1"
+	wait_for "the file has $1 locks" 20 log_has n1 "$app" "locks: $1"
 }
 
 start flock first

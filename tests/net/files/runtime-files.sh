@@ -23,7 +23,7 @@ while True:
     c.sendall(sys.argv[1].encode())
     c.close()
 X
-says() { [ "$(on "$1" socat -u "unix:$2" - 2>&1)" = "$3" ]; }
+socket_answers() { [ "$(on "$1" socat -u "unix:$2" - 2>&1)" = "$3" ]; }
 background() { on "$1" sh -c 'setsid "$@" >/dev/null 2>&1 </dev/null &' - "${@:2}"; }
 refused()
 {
@@ -53,16 +53,16 @@ sockets()
 	step "a server on the target node keeps its UNIX socket"
 	background n2 python3 /share/server host /run/db.sock
 	on n1 ssi-run --detach --name db python3 /share/server application /run/db.sock
-	wait_for "the host's server" 10 says n2 /run/db.sock host
-	wait_for "the application" 10 says n1 /run/db.sock application
+	wait_for "the host's server" 10 socket_answers n2 /run/db.sock host
+	wait_for "the application" 10 socket_answers n1 /run/db.sock application
 	refused db '/run/db.sock.*n2: another program.s socket has this name'
-	says n2 /run/db.sock host || fail "another program answers on the host's socket"
+	socket_answers n2 /run/db.sock host || fail "another program answers on the host's socket"
 
 	step "... but the stale socket of a server that has exited is replaced"
 	on n2 pkill -f 'server host'
 	for to in n2 n1 n2 n1; do
 		on n1 netctl migrate db $to | has "migrated to $to"
-		wait_for "the application answers on $to" 5 says $to /run/db.sock application
+		wait_for "the application answers on $to" 5 socket_answers $to /run/db.sock application
 	done
 
 	over n1 db
@@ -98,7 +98,7 @@ X
 
 	step "a server that starts on the target node after the check does not lose its socket"
 	on n1 ssi-run --detach --name db python3 /share/server application /run/db.sock
-	wait_for "the application" 10 says n1 /run/db.sock application
+	wait_for "the application" 10 socket_answers n1 /run/db.sock application
 	on n2 sh -c 'cat >/etc/netssi/criu; chmod 755 /etc/netssi/criu' <<'X'
 #!/bin/sh
 [ "$2" != swrk ] || { : >/run/starts; until [ -e /run/listens ]; do :; done; }
@@ -109,8 +109,8 @@ X
 	background n2 sh -c 'until socat -u unix:/run/db.sock - | grep host; do :; done; : >/run/listens'
 	assert_fails 1 on n1 netctl migrate db n2 2>"$TMP/err"
 	assert_match "$(cat "$TMP/err")" '/run/db.sock: another program uses this socket path'
-	says n2 /run/db.sock host || fail "another program answers on the host's socket"
-	wait_for "the application" 5 says n1 /run/db.sock application
+	socket_answers n2 /run/db.sock host || fail "another program answers on the host's socket"
+	wait_for "the application" 5 socket_answers n1 /run/db.sock application
 	criu_is n2 /opt/criu-testing/criu
 	on n2 pkill -f 'server host'
 	over n1 db

@@ -36,8 +36,7 @@ assert_match "$(cat "$TEST_O/net/err")" 'ssi-redis-server.scope is still in use'
 on n2 pkill -KILL -x ssi-run
 
 step "after the application exits, cleanup removes everything"
-gone() { ! on n2 pgrep -x redis-server >/dev/null; }
-wait_for "the server is gone" 5 gone
+wait_for "the server is gone" 5 process_is_gone n2 -x redis-server
 on n2 netd --cleanup
 on n2 netd --cleanup | has 'no netssi state is left'
 assert_eq "$(kernel n2)" "$before" "kernel state"

@@ -13,7 +13,6 @@ wait_for "redis at n2" 20 owner_is n1 n2
 wait_for "redis answers" 20 answers
 cli SET key before >/dev/null
 life_of() { get n1 nodes ".[] | select(.node == \"$1\") | \"\\(.state) \\(.incarnation) \\(.epoch)\""; }
-says() { local text; text=$(on "$1" netctl status 2>&1) || :; [[ $text =~ $2 ]]; }
 undisturbed()
 {
 	assert_eq "$(life_of n2)" "$life" "n2's incarnation"
@@ -26,19 +25,19 @@ step "a clone without the original's address waits and reports why"
 on n2 tar cf - -C / var/lib/netssi etc/netssi/key | on n4 tar xf - -C /
 cluster netd n4 stop
 cluster netd n4 start
-wait_for "n4 says what is missing" 20 says n4 'does not have the address 10.77.0.2:7946, with which it joined as node n2'
+wait_for "n4 says what is missing" 20 status_matches n4 'does not have the address 10.77.0.2:7946, with which it joined as node n2'
 undisturbed
 
 step "a clone with the original's address is told that it is a duplicate"
 on n4 sh -c 'echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore'
 on n4 ip addr add 10.77.0.2/32 dev lo
-wait_for "n4 reports that it is a clone" 40 says n4 'another machine runs as n2: it answers at 10.77.0.2:7946, and this machine connected from 10.77.0.4'
-said() { says n1 'two machines run as node n2: one answers at 10.77.0.2:7946, another connected from 10.77.0.4' ||
-	says n3 'two machines run as node n2: one answers at 10.77.0.2:7946, another connected from 10.77.0.4'; }
+wait_for "n4 reports that it is a clone" 40 status_matches n4 'another machine runs as n2: it answers at 10.77.0.2:7946, and this machine connected from 10.77.0.4'
+said() { status_matches n1 'two machines run as node n2: one answers at 10.77.0.2:7946, another connected from 10.77.0.4' ||
+	status_matches n3 'two machines run as node n2: one answers at 10.77.0.2:7946, another connected from 10.77.0.4'; }
 wait_for "the other nodes report the clone" 20 said
-says n4 'netctl leave' || fail "no remedy"
+status_matches n4 'netctl leave' || fail "no remedy"
 [ "$(get n4 status .[0].state)" != up ] || fail "the clone is up"
-! says n4 'no quorum' || fail "the status also reports a secondary problem"
+! status_matches n4 'no quorum' || fail "the status also reports a secondary problem"
 on n1 netctl set answer_ms 4000
 undisturbed
 
@@ -51,7 +50,7 @@ cluster netd n4 start
 [ "$leader" = n2 ] || wait_for "another node is leader" 30 same_value n2 status ".[0].leader != \"$leader\" and .[0].term > $term" true
 cluster netd "$leader" start
 wait_get n2 nodes '[.[] | select(.state == "up")] | length' 3 30
-wait_for "n4 reports again that it is a clone" 40 says n4 'another machine runs as n2'
+wait_for "n4 reports again that it is a clone" 40 status_matches n4 'another machine runs as n2'
 wait_for "redis answers" 20 answers
 assert_eq "$(cli GET key)" before
 

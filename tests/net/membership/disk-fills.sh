@@ -19,13 +19,12 @@ wait_get n1 nodes '[.[] | select(.role == "voter")] | length' "$many" 30
 
 fill() { on "$1" sh -c 'dd if=/dev/zero of=/var/lib/netssi/fill bs=4k 2>/dev/null || :'; }
 raft_id() { on "$1" cat /var/lib/netssi/raft/id; }
-says() { local text; text=$(on "$1" netctl status 2>&1) || :; [[ $text =~ $2 ]]; }
 # work NODE: submit Raft entries through NODE to use up the preallocated log segments.
 work() { on client timeout 6 /share/kddm-bench batch "/share/$1.probe" 100000 1000 4 >/dev/null 2>&1 || :; }
-noticed() { says "$2" '(writes to|no disk space for) the replicated log' || { work "$1"; false; }; }
+noticed() { status_matches "$2" '(writes to|no disk space for) the replicated log' || { work "$1"; false; }; }
 leader() { get "$1" status '.[0].leader'; }
 a_leader_but() { local l; l=$(leader "$1" 2>/dev/null); [ "$l" != - ] && [ "$l" != "$2" ]; }
-all_well() { for n in $NODES; do says "$n" '^healthy' || return 1; done; }
+all_well() { for n in $NODES; do status_matches "$n" '^healthy' || return 1; done; }
 ids=$(for n in $NODES; do raft_id "$n"; done)
 
 redis n1
@@ -56,11 +55,11 @@ step "a voter's disk fills up: the node reports it, and port claims still succee
 fill n2
 full_text='failed: writes to the replicated log have been stalled for 2 s: the disk is full; free space in /var/lib/netssi'
 wait_for "n2 says that something is wrong" 10 noticed n1 n2
-assert says n2 "$full_text"
+assert status_matches n2 "$full_text"
 assert_match "$(get n2 status '.[0].problems[0].remedy')" 'free space'
 assert_match "$(cluster log n2)" 'writes to the replicated log have been stalled for 2 s: the disk is full; free space'
 wait_get n1 nodes '.[] | select(.node == "n2") | "\(.state) \(.serving)"' 'up false' 10
-wait_for "n1 reports the problem" 15 says n1 'node n2 takes no part in the data path'
+wait_for "n1 reports the problem" 15 status_matches n1 'node n2 takes no part in the data path'
 on n1 netctl port add :7001 node n1
 wait_get n3 "ports :7001" '.[0].node' n1
 opens 8000
@@ -95,7 +94,7 @@ full=("${full[@]:0:$((many / 2 + 1))}")
 echo "$was leads, full: ${full[*]}"
 for n in "${full[@]}"; do fill "$n"; done
 wait_for "$was to notice" 20 noticed "$was" "$was"
-assert says "$was" 'the cluster state cannot be changed: most voters have no disk space .*other voters'
+assert status_matches "$was" 'the cluster state cannot be changed: most voters have no disk space .*other voters'
 ports=$(get "$was" ports '[.[] | "\(.port) \(.node) \(.epoch)"] | sort | join(",")')
 rc=0
 on "$was" netctl port add :7003 node n1 >"$TMP/out" 2>"$TMP/err" || rc=$?

@@ -10,13 +10,12 @@ done
 cluster_vip
 
 fill() { on "$1" sh -c 'dd if=/dev/zero of=/var/lib/netssi/fill bs=64k 2>/dev/null || :'; }
-says() { local text; text=$(on "$1" netctl status 2>&1) || :; [[ $text =~ $2 ]]; }
 
 step "the disk is full when netd starts"
 cluster netd n2 kill
 fill n2
 cluster netd n2 start
-wait_for "n2 says that its disk is full" 10 says n2 'failed: the replicated log cannot be written: .*not enough space'
+wait_for "n2 says that its disk is full" 10 status_matches n2 'failed: the replicated log cannot be written: .*not enough space'
 assert_fails 3 on n2 netctl status --check
 assert_match "$(get n2 status '.[0].problems[0].remedy')" 'free space'
 assert_match "$(cluster log n2)" 'the replicated log cannot be written: .*not enough space'
@@ -31,13 +30,13 @@ step "... and the node recovers automatically when space is freed"
 on n2 rm /var/lib/netssi/fill
 wait_get n2 status '.[0].state' up 15
 wait_get n2 "ports :6379" '.[0].node' n1
-assert says n2 healthy
+assert status_matches n2 healthy
 
 step "the disk is read-only when netd starts"
 cluster netd n3 kill
 on n3 mount -o remount,ro /var/lib/netssi
 cluster netd n3 start
-wait_for "n3 says that its disk is read-only" 10 says n3 'failed: the replicated log cannot be written'
+wait_for "n3 says that its disk is read-only" 10 status_matches n3 'failed: the replicated log cannot be written'
 assert_fails 3 on n3 netctl status --check
 assert_eq "$(cli GET fruit)" apple
 on n3 mount -o remount,rw /var/lib/netssi
@@ -54,7 +53,7 @@ step "writes fail while netd runs: netd re-executes itself and waits for the dis
 id=$(on n2 cat /var/lib/netssi/raft/id) pid=$(on n2 pgrep -o -x netd)
 on n2 prlimit --fsize=0: --pid "$pid"
 on n1 netctl port add :7001 node n1
-wait_for "n2 says that its disk fails" 10 says n2 'failed: the replicated log cannot be written'
+wait_for "n2 says that its disk fails" 10 status_matches n2 'failed: the replicated log cannot be written'
 assert_match "$(get n2 status '.[0].problems[0].remedy')" '/var/lib/netssi'
 assert_eq "$(cli GET fruit)" apple
 wait_get n3 "ports :7001" '.[0].node' n1

@@ -15,7 +15,7 @@ on n1 ssi-run --detach --name store --data /srv/store sleep 1d
 
 step "a migration to a node with a full /run"
 on n2 sh -c 'mount -o remount,size=$(($(df --output=used -k /run | tail -n 1) + 64))k /run; ! cat /dev/zero >/run/fill'
-says 1 'still running on the source node.*cannot start a supervisor' n1 netctl migrate store n2
+assert_command 1 'still running on the source node.*cannot start a supervisor' n1 netctl migrate store n2
 leaves_nothing n2 store
 on n2 sh -c 'rm /run/fill; mount -o remount,size=50% /run'
 wait_get n1 moves length 0
@@ -59,7 +59,7 @@ on n1 netctl checkpoint idle /var/tmp/saved
 wait_for "the supervisor's exit" 20 on n1 test ! -e /run/netssi/lock/idle
 wait_get n1 apps 'map(.app) | join(" ")' store
 on n1 mkdir /run/netssi/apps/idle
-says 1 'cannot start a supervisor' n1 netctl restore /var/tmp/saved
+assert_command 1 'cannot start a supervisor' n1 netctl restore /var/tmp/saved
 leaves_nothing n1 idle
 on n1 rmdir /run/netssi/apps/idle
 on n1 netctl restore /var/tmp/saved

@@ -14,7 +14,7 @@ tmpdir
 
 step "--bandwidth needs a unit and has a minimum"
 for bad in 50Mb/s 1000000 10K fast; do
-	says 2 'bytes per second' n1 netctl migrate db n2 --bandwidth $bad
+	assert_command 2 'bytes per second' n1 netctl migrate db n2 --bandwidth $bad
 done
 
 step "a slow migration shows its progress, and can be cancelled"
@@ -81,7 +81,7 @@ if on n1 grep -qw cpu /sys/fs/cgroup/cgroup.controllers; then
 else
 	step "without the cpu controller, the result says that the application was not throttled"
 	start_writer unthrottled
-	says 0 'note: pre-copy did not converge.*lacks the cpu controller' n1 netctl migrate busy n2 --bandwidth 4M
+	assert_command 0 'note: pre-copy did not converge.*lacks the cpu controller' n1 netctl migrate busy n2 --bandwidth 4M
 fi
 stop busy
 

@@ -66,16 +66,16 @@ on n1 mkfifo /run/again
 # shellcheck disable=SC2016
 on n1 ssi-run --detach --name again bash -c 'exec 3</run/again; while :; do if read -r line <&3; then echo "$line"; elif [ -e /share/end ]; then echo end; rm /share/end; else sleep 0.01; fi; done'
 heard() { on n1 netctl logs "$1" | has "^$2$"; }
-says() # NAME WORD
+send_word() # NAME WORD
 {
 	on n1 timeout 10 sh -c "echo $2 >/run/$1"
 	wait_for "$2 is received" 10 heard "$1" "$2"
 }
-says again first
+send_word again first
 for to in n2 n3 n1 n2; do
 	on n1 netctl migrate again $to
 	for i in 1 2 3; do
-		says again "at-$to-$i"
+		send_word again "at-$to-$i"
 	done
 	rm -f "$NETDIR/share/end"
 	touch "$NETDIR/share/end"
@@ -91,7 +91,7 @@ wait_for "the server creates the pipe" 10 made
 on n1 netctl migrate own n2 --dry-run | has 'connection with any program that opens the pipe, which stays on this node, is preserved'
 for to in n2 n3 n1; do
 	on n1 netctl migrate own $to
-	says own "at-$to"
+	send_word own "at-$to"
 done
 on n1 netctl signal own KILL
 

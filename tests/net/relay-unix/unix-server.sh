@@ -133,8 +133,7 @@ full || exit 0
 step "when the server exits on another node, its socket path on the home node is released"
 on n1 netctl signal server KILL
 wait_get n1 apps length 0
-gone() { ! on n1 test -e /run/x.sock; }
-wait_for "the path is gone" 5 gone
+wait_for "the path is gone" 5 on n1 test ! -e /run/x.sock
 begin server /run/x.sock
 check_progress
 over

@@ -66,16 +66,16 @@ on n3 netctl migrate walker n2
 wait_get n1 apps '.[0].node' n2
 
 step "killing the supervisor at any point of a migration releases the application's name"
-gone() { same_value n3 apps length 0 && same_value n3 moves length 0; }
+nothing_runs_or_migrates() { same_value n3 apps length 0 && same_value n3 moves length 0; }
 on n2 netctl signal walker KILL
-wait_for "no application" 10 gone
+wait_for "no application" 10 nothing_runs_or_migrates
 for ms in 1 2 3 5 8 13 20 30 50 80 130; do
 	on n1 ssi-run --detach --name walker sleep 1000
 	on n3 netctl migrate walker n2 >"$TMP/move" 2>&1 &
 	on n1 sh -c "sleep $(printf '0.%03d' $ms); pkill -KILL -x ssi-run" || :
 	wait
 	on n2 pkill -KILL -x ssi-run || : # in case the migration had already completed
-	wait_for "no application after $ms ms: $(tail -n 1 "$TMP/move")" 10 gone
+	wait_for "no application after $ms ms: $(tail -n 1 "$TMP/move")" 10 nothing_runs_or_migrates
 done
 for node in n1 n2; do
 	wait_for "nothing left on $node" 10 on $node sh -c '[ -z "$(ls -A /run/netssi/apps /run/netssi/images | grep -v :)" ]'

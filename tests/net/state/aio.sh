@@ -42,7 +42,7 @@ migrate()
 roll_back()
 {
 	on "$there" touch /run/fail
-	says 1 "planted failure" n1 netctl migrate "$app" "$there"
+	assert_command 1 "planted failure" n1 netctl migrate "$app" "$there"
 	on "$there" rm /run/fail
 	wait_get n1 moves length 0 20
 	wait_get n1 apps '.[0] | "\(.node) \(.state)"' "$here running"
@@ -99,7 +99,7 @@ on n1 sh -c 'sync -f /mnt/upper; fsfreeze -f /mnt/ext4'
 at_exit 'on n1 fsfreeze -u /mnt/ext4 2>/dev/null'
 on n1 netctl signal $app USR1
 wait_for "the request" 20 printed submitted
-says 1 "1 of the application's Linux AIO requests did not complete" n1 netctl migrate $app n2
+assert_command 1 "1 of the application's Linux AIO requests did not complete" n1 netctl migrate $app n2
 on n1 fsfreeze -u /mnt/ext4
 wait_for "the completion" 20 printed "completed 4096"
 on n1 netctl migrate $app n2
@@ -142,12 +142,12 @@ done
 
 step "--dry-run refuses a target that has no room for the context"
 on n1 sh -c 'echo 1 >/run/limit; mount --bind /run/limit /proc/sys/fs/aio-max-nr'
-says 1 'fs.aio-max-nr: n1: this limit is 1 ' n1 netctl migrate $app n1 --dry-run
+assert_command 1 'fs.aio-max-nr: n1: this limit is 1 ' n1 netctl migrate $app n1 --dry-run
 on n1 umount /proc/sys/fs/aio-max-nr
 
 step "... or whose CPUs would need a larger ring"
 on n1 sh -c 'echo 0-255 >/run/cpus; mount --bind /run/cpus /sys/devices/system/cpu/possible'
-says 1 "the target node's CPUs need at least 1024" n1 netctl migrate $app n1 --dry-run
+assert_command 1 "the target node's CPUs need at least 1024" n1 netctl migrate $app n1 --dry-run
 on n1 umount /sys/devices/system/cpu/possible
 stop $app
 
@@ -156,4 +156,4 @@ app=polls
 on n1 ssi-run --detach --name $app python3 -uc 'import os, select, signal, sys; sys.path.append("/share"); import aio
 aio.submit(aio.setup(), aio.POLL, os.pipe()[0], select.POLLIN); print("ready"); signal.pause()'
 wait_for "the program" 20 printed ready
-says 1 IOCB_CMD_POLL n1 netctl migrate $app n2 --dry-run
+assert_command 1 IOCB_CMD_POLL n1 netctl migrate $app n2 --dry-run

@@ -19,8 +19,7 @@ verify()
 	assert_eq "$(cat "$DIR/$case.said")" "$1 ok" "$case"
 }
 
-gone() { [ "$(get n1 apps 'map(select(.app == "'"$case"'")) | length')" = 0 ]; }
-ready_or_gone() { said ready || gone; }
+ready_or_gone() { said ready || app_is_gone "$case"; }
 start()
 {
 	case=$1
@@ -44,7 +43,7 @@ done
 
 step "the same state in a checkpoint"
 on n1 netctl checkpoint migrated /share/saved >/dev/null
-wait_for "the program exits" 20 gone
+wait_for "the program exits" 20 app_is_gone "$case"
 on n1 netctl restart /share/saved >/dev/null
 verify restored
 

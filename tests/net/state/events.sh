@@ -25,7 +25,6 @@ move()
 	on n1 netctl migrate events "$1" >"$TMP/out" 2>&1 || fail "to $1: $(cat "$TMP/out")"
 	[ -z "${BALLAST_MB-}" ] || assert_match "$(cat "$TMP/out")" '(round|iteration) 1'
 }
-gone() { [ "$(get n1 apps 'map(select(.app == "events")) | length')" = 0 ]; }
 
 # shellcheck disable=SC2086
 on n1 ssi-run --detach --name events env BALLAST_MB="${BALLAST_MB:-0}" TIMER_STEP_MS="${TIMER_STEP_MS-}" \
@@ -51,6 +50,6 @@ verify
 full || exit 0
 step "a checkpoint and a restore"
 on n2 netctl checkpoint events /share/saved >/dev/null
-wait_for "the end of the application" 20 gone
+wait_for "the end of the application" 20 app_is_gone events
 on n2 netctl restart /share/saved >/dev/null
 verify

@@ -17,7 +17,6 @@ open('/share/$1.ready', 'w').close()
 signal.pause()" >/dev/null
 	wait_for "$1 is ready" 20 test -e "$NETDIR/share/$1.ready"
 }
-gone() { [ "$(get n1 apps 'map(select(.app == "'"$1"'")) | length')" = 0 ]; }
 lost() { jq -r '.[0].notes[] | select(.lost) | .reason'; }
 
 step "the target cannot open the log file"
@@ -30,7 +29,7 @@ assert_match "$(on n1 netctl migrate idle n2 --json | lost)" "$NO_LOG"
 
 step "a restore reports the same loss"
 on n2 netctl checkpoint idle /share/saved
-wait_for "the application exits" 20 gone idle
+wait_for "the application exits" 20 app_is_gone idle
 assert_match "$(on n2 netctl restore /share/saved)" "note: .*$NO_LOG"
 on n1 netctl migrate idle n1
 

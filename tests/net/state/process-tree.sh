@@ -41,9 +41,8 @@ rests() { family n1 | has '^3 main'; }
 killed()
 {
 	on n1 netctl signal "$1" KILL
-	wait_for "the process exits" 5 gone
+	wait_for "the process exits" 5 apps_are_gone
 }
-gone() { [ "$(get n1 apps length)" = 0 ]; }
 
 # same NODE APP: fail unless the process tree is unchanged.
 same()
@@ -78,7 +77,7 @@ same n1 many
 step "checkpoint and restore twice"
 for node in n1 n2; do
 	on $node netctl checkpoint many /share/kept
-	wait_for "the process exits" 5 gone
+	wait_for "the process exits" 5 apps_are_gone
 	on n2 netctl restart /share/kept
 	same n2 many
 done

@@ -14,7 +14,6 @@ long_lease
 tmpdir
 TRIES=30
 
-gone() { same_value n1 apps "map(select(.app == \"$name\")) | length" 0; }
 
 # Print the number of context switches of the stressor's processes, without stress-ng's main process.
 switches()
@@ -60,7 +59,7 @@ finish()
 {
 	! has -E ' (fail|error): ' "$log" || fail "it reported errors"
 	on n1 netctl signal "$name" INT >/dev/null
-	wait_for "stress-ng exits" 10 gone
+	wait_for "stress-ng exits" 10 app_is_gone "$name"
 	has "passed: $instances" "$log" || fail "it did not pass"
 }
 
@@ -118,6 +117,6 @@ while read -r -u 3 line; do
 		on $node ps -eo pid,stat,wchan:24,comm | grep stress-ng || :
 	done
 	on n1 netctl signal "$name" KILL >/dev/null 2>&1 || :
-	wait_for "stress-ng exits" 10 gone
+	wait_for "stress-ng exits" 10 app_is_gone "$name"
 done 3<"$TEST_TOP/tests/net/support/state/stress-ng.table"
 [ -z "$failed" ] || fail "these stressors failed:$failed"

@@ -37,11 +37,10 @@ start()
 	at="where it was started"
 }
 
-gone() { [ "$(get n1 apps 'map(select(.app == "'"$case"'")) | length')" = 0 ]; }
 end()
 {
 	on n1 netctl signal "$case" KILL >/dev/null
-	wait_for "the end of $case" 20 gone
+	wait_for "the end of $case" 20 app_is_gone "$case"
 }
 
 nothing_lost() { assert_empty jq -r '.[0].notes[] | select(.lost) | .reason' "$TMP/out"; }
@@ -81,7 +80,7 @@ restarts()
 	for i in 1 2; do
 		at="after checkpoint $i"
 		on n1 netctl checkpoint "$case" "/share/saved-$case" >/dev/null 2>"$TMP/err" || fail "$case, $at: $(cat "$TMP/err")"
-		wait_for "the end of $case" 20 gone
+		wait_for "the end of $case" 20 app_is_gone "$case"
 		on n1 netctl restart "/share/saved-$case" --json >"$TMP/out" 2>"$TMP/err" || fail "$case, $at: $(cat "$TMP/out" "$TMP/err")"
 		nothing_lost
 	done
@@ -154,7 +153,7 @@ step "a restore fails while another program holds the application's file lock"
 case=lock-flock
 start
 on n1 netctl checkpoint $case /share/locked >/dev/null
-wait_for "the process exits" 20 gone
+wait_for "the process exits" 20 app_is_gone "$case"
 on n1 flock /run/state-lock sh -c 'touch /run/taken; exec sleep 1000' &
 wait_for "another program takes the lock" 10 on n1 test -e /run/taken
 assert_fails 1 on n1 timeout 60 netctl restart /share/locked >/dev/null 2>"$TMP/err"

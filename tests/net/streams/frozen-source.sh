@@ -24,8 +24,7 @@ while True:
     if os.path.exists("/share/over"): break
     time.sleep(0.02)
 print("done")'
-says() { on n1 netctl logs client | has -E "$1"; }
-wait_for "the client" 20 says ready
+wait_for "the client" 20 log_has n1 client ready
 on n1 netctl migrate client n2
 
 step "the source's supervisor needs 2 s for each signal, and thus discards its copy late"
@@ -38,5 +37,5 @@ assert has DELAYED "$TMP/trace"
 
 step "the connection has survived"
 touch "$NETDIR/share/over"
-wait_for "the result" 20 says 'done|Error'
-assert says 'done'
+wait_for "the result" 20 log_has n1 client 'done|Error'
+assert log_has n1 client 'done'

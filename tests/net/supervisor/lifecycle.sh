@@ -12,7 +12,6 @@ long_lease
 tmpdir
 
 logged() { on n1 netctl logs "$1" | has -x -- "$2"; }
-gone() { same_value n1 apps "map(select(.app == \"$1\")) | length" 0; }
 refuses()
 {
 	local status=$1 pattern=$2 said rc=0
@@ -46,11 +45,11 @@ for mode in mixed control-group; do
 		--reload "touch /run/$mode" sleep 1000
 	on n1 supervisor-call $mode reload
 	on n1 test -e /run/$mode
-	wait_for "the exit" 5 gone $mode
+	wait_for "the exit" 5 app_is_gone $mode
 done
 on n1 ssi-run --detach --name hung --stop-timeout 1s --reload 'kill $MAINPID; sleep 1000' sleep 1000
 assert_fails 1 on n1 timeout 20 supervisor-call hung reload
-wait_for "the exit" 5 gone hung
+wait_for "the exit" 5 app_is_gone hung
 
 # exit_unnoticed COMMAND: while the supervisor is stopped, the reader of race.fifo exits, and COMMAND ends another process.
 exit_unnoticed()
@@ -90,7 +89,7 @@ on n1 ssi-run --detach --name stops --stop 'kill $MAINPID; tail -s 0.2 --pid $MA
 on n1 netctl signal stops TERM
 wait_for "the last command" 5 on n1 test -e /run/stops
 on n1 netctl signal stops KILL
-wait_for "the exit" 5 gone stops
+wait_for "the exit" 5 app_is_gone stops
 
 step "a forking daemon is reloaded and stopped after a migration"
 # ssi-init migrates with a daemon, and differs between nodes during an upgrade.
@@ -111,7 +110,7 @@ wait_for "the reload" 5 logged daemon "signal in $pid"
 on n2 touch /run/wrong
 assert_match "$(on n2 supervisor-call daemon reload 2>&1 || :)" 'reload exited with status 1: wrong file'
 on n1 netctl signal daemon TERM
-wait_for "the daemon is killed" 5 gone daemon
+wait_for "the daemon is killed" 5 app_is_gone daemon
 assert logged daemon "ssi-run: --stop: stops $pid"
 assert logged daemon 'ssi-run: daemon was killed by signal 9 (Killed)'
 

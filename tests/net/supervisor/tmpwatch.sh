@@ -42,5 +42,5 @@ step "the watcher exits after the last application, even while other programs cr
 for app in b c d; do
 	on n1 netctl signal $app KILL
 done
-gone() { on n1 mktemp >/dev/null; [ "$(watchers)" = 0 ]; }
-wait_for "the exit of the watcher" 15 gone
+watcher_has_exited() { on n1 mktemp >/dev/null; [ "$(watchers)" = 0 ]; }
+wait_for "the exit of the watcher" 15 watcher_has_exited

@@ -19,14 +19,8 @@ content()
 	ended "$2" "$1"
 	wait_get n1 moves length 0
 }
-# says STATUS REGEX NODE CMD...: CMD must exit with STATUS and print REGEX.
-says()
-{
-	local status=0
-	on "${@:3}" >"$TMP/said" 2>&1 || status=$?
-	assert_eq $status "$1" "the status of ${*:4}: $(cat "$TMP/said")"
-	assert_match "$(cat "$TMP/said")" "$2"
-}
+# Scripts outside this repository use the former name.
+says() { assert_command "$@"; }
 # The former node moves its copy aside after a migration has ended, and the copy is usable only then.
 revert() { despite 'has no usable old copy' on n1 netctl data revert "$@"; }
 # wait_copies TEXT: wait until `netctl data` lists these nodes, states and generations for $D.

@@ -54,7 +54,7 @@ step "a node's own directory is not taken for one that has migrated elsewhere"
 D=/srv/packaged
 for change in rmdir mkdir; do
 	on n3 $change $D
-	says 125 'no record of the owner.*migrated to n2' n3 ssi-run --name packaged --data $D true
+	assert_command 125 'no record of the owner.*migrated to n2' n3 ssi-run --name packaged --data $D true
 	ended packaged n3
 done
 assert_eq "$(content n1 packaged) $(content n3 packaged)" "n2 n2 n2 n2"

@@ -14,8 +14,7 @@ tmpdir
 D=/var/tmp/kept
 save() { on n1 netctl checkpoint redis-server $D --leave-running -j >"$TMP/json" && jq -c '.[0]' "$TMP/json"; }
 saved() { jq -e ".[0] | $1" "$TMP/json" >/dev/null || fail "$1: $(cat "$TMP/json")"; }
-gone() { [ "$(get n1 apps length)" = 0 ]; }
-finish() { on n1 netctl signal redis-server KILL; wait_for "the application exits" 20 gone; }
+finish() { on n1 netctl signal redis-server KILL; wait_for "the application exits" 20 apps_are_gone; }
 LITTLE=12000000
 KEYS=8000 # 8 kB each
 # Changes a few keys. The others keep the values from `debug populate`.
@@ -73,7 +72,7 @@ step "a final incremental checkpoint terminates the application"
 change 6
 on n1 netctl checkpoint redis-server $D | tee "$TMP/out"
 has "$D/6 on n1: .* changed since version 5, .* was stopped" <"$TMP/out"
-wait_for "the application exits" 20 gone
+wait_for "the application exits" 20 apps_are_gone
 
 step "a corrupted checkpoint is not restored"
 on n1 sh -c "f=\$(ls $D/6/1/pages-*.img | head -n 1); cp \$f /var/tmp/whole; printf X | dd of=\$f bs=1 seek=5000 conv=notrunc 2>/dev/null"
@@ -102,17 +101,17 @@ step "the checkpoint is full after mremap() has relocated memory"
 on n1 rm -r $D # the guest's root file system is in RAM
 on n1 cp -p /share/moved-memory /var/tmp/
 on n1 ssi-run --detach --name places /var/tmp/moved-memory
-says() { on n1 cat /run/netssi/log/places.log | has "^$1"; }
-wait_for "moved-memory is ready" 20 says ready
+places_logged() { on n1 cat /run/netssi/log/places.log | has "^$1"; }
+wait_for "moved-memory is ready" 20 places_logged ready
 for v in 1 2; do
 	on n1 netctl checkpoint places /var/tmp/places --leave-running -j >"$TMP/json"
 	saved ".version == $v and .bytes > 64000000 and (has(\"since\") | not)"
 done
 on n1 netctl signal places KILL
-wait_for "the application exits" 20 gone
+wait_for "the application exits" 20 apps_are_gone
 on n1 rm -r /var/tmp/places/1 # two versions leave too little memory for the restore
 on n1 netctl restart /var/tmp/places
 on n1 netctl signal places USR1
-wait_for "moved-memory has verified its memory" 20 says '[rw][a-z]*, '
-says 'right, [1-9]' || fail "$(on n1 cat /run/netssi/log/places.log)"
+wait_for "moved-memory has verified its memory" 20 places_logged '[rw][a-z]*, '
+places_logged 'right, [1-9]' || fail "$(on n1 cat /run/netssi/log/places.log)"
 on n1 rm -r /var/tmp/places

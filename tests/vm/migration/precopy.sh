@@ -99,14 +99,14 @@ assert_eq "$(on n1 cat /sys/kernel/mm/transparent_hugepage/enabled)" "$huge"
 step "memory is relocated with mremap() between pre-copy iterations"
 for n in n1 n2; do on $n cp -p /share/moved-memory /var/tmp/; done
 on n1 ssi-run --detach --name places /var/tmp/moved-memory
-says() { on "$1" cat /run/netssi/log/places.log | has "^$2"; }
-wait_for "moved-memory is ready" 20 says n1 ready
+places_logged() { on "$1" cat /run/netssi/log/places.log | has "^$2"; }
+wait_for "moved-memory is ready" 20 places_logged n1 ready
 on n3 netctl migrate places n2 -j >"$TMP/json"
 cat "$TMP/json"
 jq -e '.[0] | .rounds >= 1 and .bytes < 400000000 and .rounds_end != "untracked"' "$TMP/json" >/dev/null
 on n2 netctl signal places USR1
-wait_for "moved-memory has verified its memory" 20 says n2 '[rw][a-z]*, '
-says n2 'right, [1-9]' || fail "$(on n2 cat /run/netssi/log/places.log)"
+wait_for "moved-memory has verified its memory" 20 places_logged n2 '[rw][a-z]*, '
+places_logged n2 'right, [1-9]' || fail "$(on n2 cat /run/netssi/log/places.log)"
 on n2 netctl signal places KILL
 wait_get n3 apps length 1 20
 

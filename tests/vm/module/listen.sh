@@ -112,8 +112,8 @@ wait
 step "a signal interrupts the wait"
 begin signal 60000
 on n1 pkill -INT -x listen-try
-gone() { ! pid_of n1 >/dev/null; }
-wait_for "the program exits" 10 gone
+program_has_exited() { ! pid_of n1 >/dev/null; }
+wait_for "the program exits" 10 program_has_exited
 awake
 wait
 

@@ -51,8 +51,8 @@ wait_get n3 "ports :7001" length 1 20
 coproc TALK { on client python3 -u /share/talk $VIP; }
 read -r -t 60 port <&"${TALK[0]}" || fail "no connection"
 said=0
-says() { echo "$1" >&"${TALK[1]}"; read -r -t 60 answer <&"${TALK[0]}" || fail "no answer to '$1'"; }
-wait_for_progress() { says "line $((said += 1))"; assert_eq "$answer" "line $said"; }
+exchange_line() { echo "$1" >&"${TALK[1]}"; read -r -t 60 answer <&"${TALK[0]}" || fail "no answer to '$1'"; }
+wait_for_progress() { exchange_line "line $((said += 1))"; assert_eq "$answer" "line $said"; }
 is_on()
 {
 	wait_get n2 "ports :7001" '.[0] | "\(.node) \(.state)"' "$1 owned" 20
@@ -70,7 +70,7 @@ move() { on n2 netctl migrate echo "$1" >"$TMP/out" 2>&1; }
 wait_for_progress
 
 step "unread urgent data blocks migration"
-says urgent
+exchange_line urgent
 urgent_is_seen() { { on n2 netctl migrate echo n3 --dry-run 2>&1 || :; } | has 'unread TCP urgent data'; }
 wait_for "the urgent byte" 20 urgent_is_seen
 wait_for_progress
@@ -89,7 +89,7 @@ on n1 touch /run/shut
 on n2 netctl migrate echo n3 >"$TMP/out" 2>&1 &
 move=$!
 wait_for "the CRIU wrapper is waiting" 30 on n1 test -e /run/gated
-says urgent
+exchange_line urgent
 on n1 rm /run/shut
 wait $move && fail "the migration succeeded unexpectedly"
 has 'urgent data' <"$TMP/out" || fail "$(cat "$TMP/out")"

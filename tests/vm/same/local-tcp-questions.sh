@@ -21,15 +21,14 @@ for address in $VIP $VIP6; do
 done
 
 step "run the checks on migrated connections"
-says() { on n2 netctl logs "$1" | has "^$2"; }
 for way in plain auto; do
 	rm -f "$share/go"
 	on n1 ssi-run --detach --name $way --local-tcp $way /share/same later 127.0.0.1 /share/go
-	wait_for "$way is connected" 60 says $way connected
+	wait_for "$way is connected" 60 log_has n2 $way ^connected
 	on n1 netctl migrate $way n2
 	before=$(calls n2)
 	touch "$share/go"
-	wait_for "the answers of $way" 200 says $way "done"
+	wait_for "the answers of $way" 200 log_has n2 $way ^done
 	on n2 netctl logs $way | grep ^answer >"$TMP/$way"
 	echo "$way: $(wc -l <"$TMP/$way") answers, $(($(calls n2) - before)) calls used the bypass"
 done

@@ -17,11 +17,15 @@ cluster_vip 2
 long_lease
 tmpdir
 
+# The tracker of release 0.4 can split a growing mapping. realloc() survives the failure of mremap(), but `moving` does not.
+source_is_0_4() { [ "$release $here" = "release-0.4 n1" ]; }
+
 travels()
 {
 	local layout
 	layout=$(ask layout)
 	for _ in 1 2 3 4; do
+		assert_eq "$(ask "$(source_is_0_4 && echo hold || echo grow)")" ok "the program's memory"
 		migrate
 		assert_eq "$(result ".memory_stream_bytes > $((16 << 20))")" true "the memory was streamed"
 		assert_eq "$(ask layout)" "$layout" "the layout"
@@ -45,9 +49,7 @@ to_waiting_supervisor()
 }
 
 case $release in
-release-0.3) to_waiting_supervisor pieces realloc moving ;;
-# The tracker of release 0.4 can split a growing mapping. realloc() survives the failure of mremap(), but `moving` does not.
-release-0.4) to_waiting_supervisor pieces realloc ;;
+release-0.[34]) to_waiting_supervisor pieces realloc moving ;;
 released)
 	step "this release and the previous one send to each other"
 	upgrade n2

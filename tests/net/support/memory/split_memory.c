@@ -8,6 +8,7 @@
  *   resize  makes the pieces of each mapping equal, extends it with mremap() and splits it again; prints "ok", or the
  *           mapping for which that fails
  *   move    moves the buffer of the shape `mremap`
+ *   hold    leaves the buffer of the shape `moving` alone until the command `grow`
  *
  * The shapes are `pieces`, `code` and `stacks=N`, and `realloc`, `mremap`, `moving` and `brk`, which keep growing.
  * `locked` locks the shapes before it.
@@ -61,6 +62,7 @@ static struct buffer {
 	const char *name;
 	char *at;
 	size_t size;
+	bool is_held;
 } buffers[] = {{"realloc"}, {"mremap"}, {"moving"}, {"brk"}, {"code"}};
 
 #define each_mapping(m) for (struct mapping *m = mappings; m < mappings + n_mappings; m++)
@@ -272,6 +274,8 @@ static void serve(int client)
 		exit(0);
 	each_buffer(b) if (strncmp(line, "move", 4) == 0 && strcmp(b->name, "mremap") == 0)
 		grow_buffer(b, 0, true);
+	if (strncmp(line, "hold", 4) == 0 || strncmp(line, "grow", 4) == 0)
+		each_buffer(b) b->is_held = line[0] == 'h' && strcmp(b->name, "moving") == 0;
 	if (strncmp(line, "layout", 6) == 0)
 		print_layout(client);
 	else
@@ -294,7 +298,7 @@ int main(int argc, char **argv)
 	for (unsigned int step = 1;; step++) {
 		if (poll(&client, 1, 1) > 0)
 			serve(client.fd);
-		each_buffer(b) if (b->size && strcmp(b->name, "code") != 0)
+		each_buffer(b) if (b->size && !b->is_held && strcmp(b->name, "code") != 0)
 			grow_buffer(b, PAGE, strcmp(b->name, "moving") == 0 && step % MOVE_STEPS == 0);
 	}
 }

@@ -3,7 +3,7 @@
 FULL_TESTS += $(addprefix tests/full/,cloud-kernel.sh results.sh simulation.sh systems.sh)
 
 # The tests that `make soak` runs with more repetitions.
-SOAK_NET_TESTS := $(patsubst %,tests/net/%.sh,shadow/soak chaos/calm chaos/storm chaos/partitions images/servers state/stress-ng \
+SOAK_NET_TESTS := $(patsubst %,tests/net/%.sh,shadow/soak state/aio memory/workers chaos/calm chaos/storm chaos/partitions images/servers state/stress-ng \
 	servers/common servers/java servers/locks servers/ssh memory/memory memory/memory-faults \
 	migration-faults/fault-matrix-memory memory/inherited-mappings streams/many services/random shadow/power-cuts \
 	checkpoint/repeated vip/site)

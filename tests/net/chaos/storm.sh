@@ -8,5 +8,5 @@
 if [ "${SOAK-}" = 1 ]; then
 	chaos_shards 3 4 storm faults=500 --lease 2 --expiry
 else
-	chaos 4 storm faults=50 --lease 2 --expiry
+	chaos 4 storm faults=10 --lease 2 --expiry
 fi

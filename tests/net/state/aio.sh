@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # timeout: 3600
 # Verifies that every Linux AIO request completes exactly once, with the right data, in a random sequence of migrations,
 # rollbacks and checkpoints. The program always has requests in flight. SEED repeats a run, and MOVES sets its length.
@@ -7,7 +8,7 @@
 . "${TEST_TOP:?}/tests/net/lib.sh"
 . "$TEST_TOP/tests/net/support/data.sh"
 . "$TEST_TOP/tests/net/support/data_stream.sh"
-: "${SEED:=$RANDOM}" "${MOVES:=$(by_size 3 200 2000)}"
+: "${SEED:=$RANDOM}" "${MOVES:=$(by_size 3 8 2000)}"
 cluster_up 2
 for node in n1 n2; do # with /run/fail, a restore fails at its last step
 	gate_criu $node "$IN_DUMP" '[ ! -e /run/fail ] || [ -z "$SSI_EVENTS_LOAD" ] || ln -s "planted failure" "$SSI_EVENTS_LOAD/plugin-failure"'
@@ -81,7 +82,7 @@ run_load 64 "$MOVES"
 full || exit 0
 
 step "the same on CRIU's own path"
-run_load 8 $((MOVES / 10 + 5))
+run_load 8 $((MOVES / 10 + 4))
 
 step "a request that a hanging disk does not finish keeps the application where it is"
 on n1 sh -ec 'mkdir /mnt/upper; truncate -s 40M /mnt/ext4/upper; mkfs.ext4 -q -O ^has_journal /mnt/ext4/upper

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check
 # Test a load-balanced port that is assigned to several nodes with `netctl port add --share`, for servers
 # that run outside ssi-run. The test covers TCP, UDP, IPv4 and IPv6.
 . "${TEST_TOP:?}/tests/net/lib.sh"

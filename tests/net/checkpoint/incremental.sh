@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verifies incremental checkpoints into one directory. Each version stores the changes since the previous
 # one and can be restored even if other versions are deleted. A failed checkpoint leaves the application
 # running, the existing versions intact and no partial version. This test covers --data directories.
@@ -55,6 +56,7 @@ for v in 2 1 3; do
 done
 order 'echo four >four'
 
+full || exit 0
 step "the first checkpoint after a restore, or after a checkpoint to another directory, is a full one"
 save
 saved '.version == 4 and (has("since") | not) and .bytes > 20000000'

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check
 # The shipped notification programs pass netd's events to sendmail and to an HTTP server, and report failed deliveries.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 1

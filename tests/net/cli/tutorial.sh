@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check
 # Run the commands of docs/tutorial.md and compare their output with the page. The prompt names the
 # machine, and "..." matches any text.
 . "${TEST_TOP:?}/tests/net/lib.sh"

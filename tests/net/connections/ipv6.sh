@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Migrate servers while IPv4 and IPv6 clients are connected. One server has a listener for each family, and
 # the other has a dual-stack listener.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verifies the socket state that CRIU loses or rejects: pending errors, UNIX accept queues, the senders of
 # UNIX messages, renamed and chrooted socket files, and rarely used options. The rest of such state is
 # refused or reported by --dry-run.

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verifies that a start on any node uses the current copy of its data directory, and the `netctl data` commands.
 # shellcheck disable=SC2016 # expanded on the nodes
 . "${TEST_TOP:?}/tests/net/lib.sh"

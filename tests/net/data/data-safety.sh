@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verifies that a data directory is never silently mixed or incomplete: other users of the directory on the
 # target, links, attributes, preallocation and the target's free space.
 # shellcheck disable=SC2016 # expanded on the nodes

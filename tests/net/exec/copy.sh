@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Compare netctl push and get with a local rsync, for each kind of source and of existing destination.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -9,9 +10,17 @@ cluster_form 2
 exec_begin
 cp "$TEST_TOP/tests/net/support/exec/copies" "$SHARE/"
 
-step "the results equal those of rsync, and the source is unchanged"
-on n1 /share/copies push </dev/null
-on n1 /share/copies get </dev/null
+step "a file travels to another node and back"
+on n1 sh -c 'seq 1000 >/opt/numbers; mkdir /opt/fetched'
+run 0 on n1 netctl push n2 /opt/numbers /opt/pushed
+run 0 on n1 netctl get n2 /opt/pushed /opt/fetched
+assert_eq "$(on n1 find /opt/fetched -type f -exec cat {} +)" "$(seq 1000)" "the fetched file"
+
+if full; then
+	step "the results equal those of rsync, and the source is unchanged"
+	on n1 /share/copies push </dev/null
+	on n1 /share/copies get </dev/null
+fi
 
 step "a link deep in the tree stops the copy on its node, whoever owns it"
 name="-it's \"a\" \$dir"
@@ -30,6 +39,7 @@ on n2 sh -c 'mkdir /tmp/got; ln -s /srv /tmp/got/n1'
 run 1 on n2 netctl get n1 '/opt/tr*' /tmp/got
 assert on n2 test -L "/srv/tree/a/$name"
 
+full || exit 0
 step "a push onto the source leaves the source alone, also through shared storage"
 state() { on n1 sh -c 'stat -c "%i %h %y" $0 && getcap $0' "$1"; }
 for dir in /usr/local/bin /share; do

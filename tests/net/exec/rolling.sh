@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # timeout: 600
 # Rolling maintenance: reboots under load, interruptions, failures, the quorum and mutual exclusion.
 # shellcheck disable=SC2016
@@ -28,6 +29,7 @@ healthy
 count_end
 assert_eq "$(order)" "n1 n3 n2"
 
+full || exit 0
 step "an application that cannot migrate stops the operation before the command"
 on n1 netctl signal redis-server KILL
 on n2 ssi-run --detach --name fixed --move never sleep 1000

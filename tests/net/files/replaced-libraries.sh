@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verifies that an application migrates after a package upgrade has replaced its executable or libraries,
 # and between nodes with different versions. The mapped files are migrated with it.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check
 # Verify that --hostname, here without an image, lasts through a migration, a restart and a checkpoint.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check
 # Test libdrmaa with Grid Engine's example programs, compiled against Grid Engine's header.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/lib.sh"

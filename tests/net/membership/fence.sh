@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verify that a partitioned node fences itself, and that after it rejoins, no process or socket of its
 # previous incarnation uses the VIP.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verify that nodes form a cluster, that membership survives netd restarts and reboots, and that changes
 # require a quorum.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -33,6 +34,7 @@ wait_get n2 nodes '[.[] | select(.state == "up")] | length' 3
 assert_eq "$(get n1 nodes '.[] | select(.node == "n2").incarnation')" "$incarnation" "incarnation of n2"
 assert_eq "$(get n1 nodes '.[] | select(.node == "n2").state')" up
 
+full || exit 0
 step "a rebooted node rejoins with a new incarnation"
 on n1 netctl set lease_ms 2000
 cluster kill n3

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verify that when a node loses power, its claims are removed within one second of detection, clients are
 # refused, and a standby takes over.
 . "${TEST_TOP:?}/tests/net/lib.sh"

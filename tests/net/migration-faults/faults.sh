@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Inject faults during a migration. Verify that the server then runs on exactly one node, keeps its
 # connections and leaves nothing behind. CRIU on the target waits for a gate file, so that each fault occurs
 # when the image is complete but the copy is not yet running.
@@ -115,6 +116,7 @@ cluster start n3
 wait_get n2 nodes '[.[] | select(.state == "up")] | length' 3 20
 exposed n3
 
+full || { count_end; exit 0; }
 step "netd is killed on the source during the restore"
 long_lease # netd must be back before the lease expires
 wait_get n1 nodes 'all(.lease_left_ms > 5000)' true

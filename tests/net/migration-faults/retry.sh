@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verifies that netd retries a dry run, a migration and a drain whose obstacle is only momentary.
 . "${TEST_TOP:?}/tests/net/lib.sh"
 cluster_up 2

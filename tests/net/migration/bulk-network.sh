@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verifies that migrations use the network of bulk_address, and fall back to the cluster network.
 # tests/vm/bulk/rdma.sh covers SMC-R.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -60,6 +61,7 @@ migrates n2 "tcp bulk" 'RDMA was not used'
 migrates n1 "tcp bulk" '^$'
 configure n1 'bulk_address = 10.78.0.1'
 
+full || exit 0
 step "the second network drops all packets"
 on n2 tc qdisc add dev eth1 root pfifo limit 0
 migrates n2 "tcp cluster" '10.78.0.2:7000 failed'

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verify that draining a node spreads its applications over the other nodes, and that the node accepts no
 # applications until it is resumed.
 . "${TEST_TOP:?}/tests/net/lib.sh"

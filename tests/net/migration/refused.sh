@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verify that a migration that cannot succeed is refused before the program is disturbed, and that the error
 # gives the reason, the affected resource and a remedy.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verify that when two nodes listen on the same port simultaneously, exactly one gets the port and the
 # other's socket is closed.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Run an unmodified Redis server under ssi-run. Verify that it claims its port, that clients reach it
 # through the VIP, that other nodes get EADDRINUSE, and that the claim is released when the server exits.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # timeout: 900
 # Verifies that no client of a UNIX socket sees an error, and no request arrives twice, while the server and
 # its clients migrate. The clients are an ordinary program on the home node and two applications, and open a

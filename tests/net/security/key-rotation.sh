@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verifies cluster key rotation. Service is not interrupted, a node that was down receives the new key when
 # it returns, and a node that missed two rotations is told how to recover.
 . "${TEST_TOP:?}/tests/net/lib.sh"
@@ -39,6 +40,7 @@ for n in n1 n2 n3; do
 	done
 done
 
+full || exit 0
 step "after the overlap, the old key is rejected and its connections are re-established"
 over() { [ "$(grep -l 'previous cluster key has expired' "$NETDIR"/log/n[123]/netd.log | wc -l)" = 3 ]; }
 wait_for "the end of the old key" 30 over

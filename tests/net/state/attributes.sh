@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verifies that locks on mapped files, SEM_UNDO adjustments and the attributes of threads, processes and mappings
 # survive a migration and a checkpoint, and that task state which cannot be migrated is reported or refused.
 . "${TEST_TOP:?}/tests/net/lib.sh"

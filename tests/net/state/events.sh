@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verifies that blocked calls, timers, events, unread data and IPC objects survive migrations, a dump after which
 # the application continues, and a checkpoint. The cases are in events.py; set CASES to select some.
 . "${TEST_TOP:?}/tests/net/lib.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verifies that the user learns what really happened to a program: the order of its output, the signal that
 # killed it, and that a checkpoint has left a job unfinished.
 # shellcheck disable=SC2016

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Emulate a cloud network, which delivers packets by IP address and reassigns addresses through an API.
 # Verify the shipped AWS takeover hook against mocks of the aws command and of curl, which stands in for the
 # instance metadata.
@@ -82,6 +83,7 @@ second=$(front)
 assert_eq "$(tail -n 1 "$cloud/takeovers")" "$first>$second"
 on n1 netctl resume "$first"
 
+full || exit 0
 step "a restarted netd does not run the hook again"
 cluster netd "$second" stop
 cluster netd "$second" start

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Test director mode on a switch that does not flood unknown unicast frames. One node, the director,
 # receives the VIP's packets and forwards them. Servers migrate, and the director is drained and fails.
 . "${TEST_TOP:?}/tests/net/support/networks.sh"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0
+# runs in: check, check-full
 # Verify that nodes and VIPs work beside the routing rules, tc programs, packet marks, sysctls and containers
 # of other software.
 . "${TEST_TOP:?}/tests/net/support/host.sh"

@@ -287,14 +287,15 @@ $(O)/obj/%.o: %.c $(O)/flags | $$(SKELS)
 	$(call say,CC,$<)
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(CPPFLAGS) $(HARDEN) $(ANYWHERE) $(CFLAGS) -c -o $@ $<
+# The sanitizers' reports need only line numbers. tests/unit/build.mk sets TEST_OPTIMIZE.
 $(O)/asan/%.o: %.c $(O)/flags | $$(SKELS)
 	$(call say,CC-ASAN,$<)
 	@mkdir -p $(@D)
-	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) -O1 $(SANITIZE) -c -o $@ $<
+	$(Q)$(CC) $(CPPFLAGS) $(CFLAGS) -O1 -g1 $(SANITIZE) -c -o $@ $<
 $(O)/asan/%.o: %.cc $(O)/flags | $$(SKELS)
 	$(call say,CXX,$<)
 	@mkdir -p $(@D)
-	$(Q)$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(SANITIZE) -c -o $@ $<
+	$(Q)$(CXX) $(CPPFLAGS) $(CXXFLAGS) -g1 $(TEST_OPTIMIZE) $(SANITIZE) -c -o $@ $<
 
 # Record the flags in a file, so that everything is rebuilt exactly when they change.
 flags_now := $(strip $(CPPFLAGS) $(HARDEN) $(CFLAGS) $(CXXFLAGS) $(SANITIZE) $(BPF_CFLAGS) $(KDIR))

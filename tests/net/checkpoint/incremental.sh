@@ -101,6 +101,8 @@ half --leave-running
 refused_with 'another checkpoint' netctl checkpoint job /var/tmp/elsewhere --leave-running
 refused_with 'a checkpoint of it|being checkpointed' netctl migrate job n2
 refused_with 'a checkpoint of it|being checkpointed' netctl freeze job
+assert_fails 1 on n1 netctl freeze job -j >"$TMP/out" 2>&1
+assert_match "$(cat "$TMP/out")" '"kind": ?"in-progress"'
 open_gate
 wait $half || fail "$(cat "$TMP/half")"
 assert_eq "$(versions)" "6 7 8"

@@ -7,12 +7,12 @@
 #include <string.h>
 
 #include "userland/netd/claims/claims.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/engine/kddm_note.h"
 #include "userland/lib/util/json/json_fields.h"
-#include "userland/netd/tables/records/shadow_table.h"
 
 /* One run of an application. A later run under the same name has a different epoch. */
 struct app_run {
@@ -122,9 +122,8 @@ void apps_release_name_claim(struct netd *n, const char *name)
 
 	if (!tables_read_app_record(&n->sets, name, &v, &obj) || v.node != member_own_node_number(n->member))
 		return;
-	if (shadow_is_taking_over(&n->sets,
-				  name)) /* the takeover releases the name, and records the reason */
-		return;
+	if (app_successor(n, name) == SUCCESSOR_SHADOW)
+		return; /* the takeover releases the name, and records the reason */
 	l = run_new(n, name, obj);
 	if (l)
 		kddm_write_with_retry(n->kddm, &release, l);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "userland/netd/apps/supervisor/app_cgroup.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/options/app_health.h"
 #include "userland/netd/apps/supervisor/app_strays.h"
 #include "userland/netd/apps/options/app_weight.h"
@@ -18,7 +19,7 @@
 #include "userland/netd/apps/commands/freeze_cmd.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/apps/failure/suspension.h"
-#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/apps/operations/app_operation.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
@@ -31,7 +32,6 @@
 #include "userland/netd/netd.h"
 #include "userland/netd/system/store/layer_sweep.h"
 #include "userland/netd/tables/stamp_age.h"
-#include "userland/netd/tables/records/shadow_table.h"
 
 #define STARTUP_MS 60000 /* a port that is refused this soon after the start fails the start */
 
@@ -97,7 +97,7 @@ static enum name_does decide_name_action(struct netd *n, const char *name, enum 
 {
 	struct app_name_claim_state f = {
 		.moves = kddm_find_object(n->sets.moves, name, strlen(name)),
-		.restores = app_operation_is_in_progress(n, name, UNDERWAY_RESTORE),
+		.restores = app_is_being_restored(name),
 	};
 
 	pending_starts_fill_app_name_claim_state(n, name, &f);
@@ -270,11 +270,12 @@ bool apps_lookup_if_started_here(struct netd *n, const char *name, struct app_re
 void apps_notify_supervisor_app_lost(struct netd *n, const char *name, uint32_t node)
 {
 	struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, name);
+	const struct app_status status = app_status(n, name);
 	char text[128] = "it exited on another node";
-	struct app_record v;
 
 	/* A job waits. The caller of another application may start it elsewhere, so it is told at once. */
-	if ((suspended_find_app(&n->sets, name, &v) && v.rules.job) || shadow_is_taking_over(&n->sets, name))
+	if ((status.state == APP_IS_SUSPENDED && status.record.rules.job) ||
+	    app_successor(n, name) == SUCCESSOR_SHADOW)
 		return;
 	switch (app_classify_remote_exit(supervisor_get_lifecycle_state(k), node,
 					 node && member_node_is_alive(n->member, node))) {
@@ -302,8 +303,8 @@ static void app_removed(void *arg, const struct kddm_object *old)
 	tables_key_to_app_name(old, name);
 	tables_copy_value_zero_padded(old, &v, sizeof(v));
 	if (v.origin == member_own_node_number(n->member) && !member_node_is_alive(n->member, old->owner)) {
-		if (v.rules.job && old->owner != v.origin && suspended_find_app(&n->sets, name, NULL) &&
-		    !shadow_is_taking_over(&n->sets, name))
+		if (v.rules.job && old->owner != v.origin && app_status(n, name).state == APP_IS_SUSPENDED &&
+		    app_successor(n, name) != SUCCESSOR_SHADOW)
 			apps_show_message_to_user(
 				n, name,
 				"the job's node is unreachable; waiting for its return, or for an interrupt");

@@ -15,6 +15,7 @@
 #include <time.h>
 
 #include "userland/netd/apps/options/constraints.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
@@ -34,7 +35,6 @@
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl_note.h"
 #include "userland/netd/tables/engine/kddm_note.h"
-#include "userland/netd/tables/records/shadow_table.h"
 
 #define PREPARE_MS 70000 /* systemd may take a minute to create the cgroup; see run/system/cgroup.c */
 
@@ -424,8 +424,8 @@ static void start_claim(struct start *s)
 		start_forbid(s, verdict);
 		return;
 	}
-	if (s->state == START_WAITS && shadow_is_taking_over(&n->sets, s->name))
-		return; /* the shadow has the memory, and so precedes a standby */
+	if (s->state == START_WAITS && app_successor(n, s->name) == SUCCESSOR_SHADOW)
+		return;
 	if ((verdict != RULES_ALLOW ||
 	     (is_standby(s) && vip_mask_given_up_by_node(n->datapath, member_own_node_number(n->member)))) &&
 	    standby_yields(s)) {

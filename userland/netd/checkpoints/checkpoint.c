@@ -15,6 +15,7 @@
 #include "userland/netd/apps/supervisor/await_start.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/claims/claims.h"
+#include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/migration/move_fastpath.h"
@@ -70,29 +71,23 @@ static void ctl_checkpoint(void *arg, struct ctl_request *r, json_t *args)
 
 /* ---- request handler, on the application's node ---- */
 
-/* Returns an error if the application cannot be checkpointed now, otherwise NULL. */
-static json_t *check_preconditions(struct netd *n, const char *app)
+/* Returns an error if the application cannot be checkpointed now, otherwise NULL. The caller ends `*op` in both cases. */
+static json_t *admit(struct netd *n, const char *app, struct app_operation **op)
 {
 	struct app_record v;
+	json_t *conflict;
 	char why[256];
 
 	if (!tables_read_app_record(&n->sets, app, &v, NULL) || v.node != member_own_node_number(n->member))
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
-	if (app_operation_is_in_progress(n, app, UNDERWAY_MOVE))
-		return answer_error("`netctl moves` shows the progress", "the application is being migrated");
-	if (v.share)
+	if (v.share && !app_operation_is_running(n, app, APP_OP_MIGRATION))
 		return answer_error(
 			"use the application's own mechanism to save its state",
 			"the application is a load-balanced backend and shares its ports with other nodes");
-	if (v.state != APP_RUNNING)
-		return answer_error_of(KIND_BUSY, "try again when it is running",
-				       "the application is still starting");
-	if (v.flags & APP_FROZEN)
-		return answer_error("run `netctl thaw` first", "the application is frozen");
-	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT))
-		return answer_error_of(KIND_IN_PROGRESS, "wait for that checkpoint to finish",
-				       "another checkpoint of the application is in progress");
+	conflict = app_operation_begin(n, app, APP_OP_CHECKPOINT, op);
+	if (conflict)
+		return conflict;
 	if (claims_app_has_reuseport_bpf_prog(n->claims, app, why, sizeof(why)))
 		return answer_error(CLAIMS_REUSEPORT_PROG_REMEDY, "%s", why);
 	return placement_verdict_to_error_reply(app,
@@ -141,17 +136,20 @@ static void begin_checkpoint(void *arg, uint32_t from, json_t *request, struct p
 {
 	struct netd *n = arg;
 	const struct checkpoint_request args = DECODE(checkpoint_request, request);
+	struct app_operation *op = NULL;
 	json_t *refused = args.dir && strlen(args.dir) < CHECKPOINT_DIR_MAX
-				  ? check_preconditions(n, args.app)
+				  ? admit(n, args.app, &op)
 				  : answer_error(REMEDY_VERSIONS, "malformed request");
 	struct checkpoint_operation *c = refused ? NULL : calloc(1, sizeof(*c));
 
 	if (!c) {
+		app_operation_end(&op);
 		peer_call_send_reply(call, refused ? refused : answer_error(REMEDY_MEMORY, "out of memory"));
 		return;
 	}
 	c->netd = n;
 	c->call = call;
+	c->operation = op;
 	c->then = args.leave ? THEN_RUNS : args.keep_s ? THEN_KEEPS : THEN_ENDS;
 	c->keep_s = args.keep_s;
 	c->versions = args.versions;
@@ -161,7 +159,7 @@ static void begin_checkpoint(void *arg, uint32_t from, json_t *request, struct p
 	c->plan = (struct migration_plan){
 		.dir = c->images, .criu = n->conf.criu, .checkpoint = true, .closed = c->then != THEN_KEEPS};
 	c->plan.queues = !c->plan.closed && datapath_can_restore_accept_queue(n->datapath);
-	app_operation_register(&c->underway, UNDERWAY_CHECKPOINT, c->app);
+	app_state_losses_begin_collecting(c->app);
 	c->steps = (struct step_runner){.netd = n, .app = c->app, .arg = c};
 	step_runner_start_sequence(&c->steps, &checkpoint_sequence);
 }

@@ -12,7 +12,7 @@
 #include "checkpoint_program.h"
 #include "userland/netd/apps/operations/freeze_watch.h"
 #include "userland/netd/apps/operations/steps.h"
-#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/apps/operations/app_operation.h"
 #include "userland/netd/migration/connstate/connstate.h"
 #include "userland/netd/migration/move.h"
 
@@ -20,7 +20,7 @@
 
 struct checkpoint_operation {
 	struct step_runner steps;
-	struct app_operation_in_progress underway;
+	struct app_operation *operation;
 	struct netd *netd;
 	struct peer_call *call;
 	char app[APP_NAME_MAX];

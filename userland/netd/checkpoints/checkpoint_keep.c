@@ -152,7 +152,7 @@ const struct operation_step checkpoint_release_ports = {.begin = release_ports, 
 
 bool checkpoint_busy(struct netd *n, const char *app)
 {
-	return app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTORE);
+	return app_operation_is_running(n, app, APP_OP_CHECKPOINT) || app_is_being_restored(app);
 }
 
 bool checkpoint_kept_obsolete(struct netd *n, const char *app)

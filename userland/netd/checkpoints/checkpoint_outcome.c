@@ -30,7 +30,7 @@ static void finish_checkpoint(struct checkpoint_operation *c, json_t *answer)
 	/* Queued packets of kept connections are dropped silently, like all later ones. */
 	if (c->then == THEN_KEEPS)
 		datapath_hold_release_packets(c->netd->datapath, c->app);
-	app_operation_unregister(&c->underway);
+	app_operation_end(&c->operation);
 	pause_watchdog_stop(&c->pause);
 	claims_schedule_app_port_recheck(c->netd->claims, c->app);
 	peer_call_send_reply(c->call, app_state_losses_finish_and_add_to_reply(c->app, answer));

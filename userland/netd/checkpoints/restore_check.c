@@ -65,8 +65,8 @@ static json_t *refuse_rules(struct restore_operation *r, const char *app, uint64
 						 member_own_node_number(r->netd->member), entry));
 }
 
-/* Returns an error if the name is in use or the rules exclude this node, otherwise NULL. */
-static json_t *refuse_name(struct restore_operation *r, const char *app)
+/* Begins the operation. Returns an error if the name is in use or the rules exclude this node, otherwise NULL. */
+static json_t *admit(struct restore_operation *r, const char *app)
 {
 	struct netd *n = r->netd;
 	json_t *refused = r->as_service
@@ -74,10 +74,9 @@ static json_t *refuse_name(struct restore_operation *r, const char *app)
 				  : NULL;
 	struct app_record v;
 
+	refused = refused ?: app_operation_begin(n, app, APP_OP_RESTORE, &r->operation);
 	if (refused)
 		return refused;
-	if (restore_find_by_app_name(app))
-		return answer_error("wait for that restore to finish", "%s is already being restored", app);
 	if (tables_read_app_record(&n->sets, app, &v, NULL))
 		return answer_error("stop the running instance first", "%s is already running on %s", app,
 				    member_node_name(n->member, v.node));
@@ -88,16 +87,16 @@ static bool examined(void *arg, json_t *answer)
 {
 	struct restore_operation *r = arg;
 	const char *app = field_string(r->dir.manifest, "app");
-	json_t *refused = *r->dir.error ? answer_error(r->dir.remedy, "%s", r->dir.error)
-					: refuse_name(r, app);
+	json_t *refused = *r->dir.error ? answer_error(r->dir.remedy, "%s", r->dir.error) : admit(r, app);
 
 	if (refused) {
+		app_operation_end(&r->operation);
 		restore_roll_back_and_fail(r, refused);
 		return false;
 	}
 	snprintf(r->app, sizeof(r->app), "%s", app);
 	restore_set_state(r, RESTORE_CHECKS);
-	app_operation_register(&r->underway, UNDERWAY_RESTORE, r->app);
+	app_state_losses_begin_collecting(r->app);
 	move_locks_mark_holder_exited(json_object_get(r->dir.manifest, "files"));
 	return true;
 }
@@ -356,7 +355,7 @@ static bool claim(void *arg)
 		      ?: data_dirs_add_restore_copy_to_batch(b, n, r->app,
 							     json_object_get(r->dir.manifest, "desc"));
 	r->data_busy = err == -EAGAIN;
-	r->underway.what = UNDERWAY_RESTORE | (r->data_busy ? UNDERWAY_AWAITS_DATA : 0);
+	app_operation_set_awaits_data(r->operation, r->data_busy);
 	return step_runner_submit_table_batch(&r->steps, b, err);
 }
 

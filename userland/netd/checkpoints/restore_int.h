@@ -12,7 +12,7 @@
 #include "restore_dir.h"
 #include "userland/netd/apps/operations/freeze_watch.h"
 #include "userland/netd/apps/operations/steps.h"
-#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/apps/operations/app_operation.h"
 #include "userland/netd/migration/connstate/connstate.h"
 #include "userland/netd/migration/check/capacity.h"
 #include "userland/netd/migration/move.h"
@@ -20,7 +20,7 @@
 struct restore_operation {
 	struct step_runner steps;
 	struct restore_operation *next;
-	struct app_operation_in_progress underway; /* registered once the name is known */
+	struct app_operation *operation; /* begins once the name is known */
 	struct netd *netd;
 	unsigned int load_polls; /* waits for the VIP while the data path was loading */
 	struct peer_call *call;

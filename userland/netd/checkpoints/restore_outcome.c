@@ -50,13 +50,13 @@ static void finish_restore(struct restore_operation *r, json_t *answer)
 	while (*p != r)
 		p = &(*p)->next;
 	*p = r->next;
-	app_operation_unregister(&r->underway);
+	app_operation_end(&r->operation);
 	capacity_end_arrival(&r->arrival);
 	connstate_forget(r->netd, &r->connstate);
 	pause_watchdog_stop(&r->pause);
 	claims_schedule_app_port_recheck(r->netd->claims, r->app);
-	peer_call_send_reply(
-		r->call, r->underway.app ? app_state_losses_finish_and_add_to_reply(r->app, answer) : answer);
+	peer_call_send_reply(r->call,
+			     *r->app ? app_state_losses_finish_and_add_to_reply(r->app, answer) : answer);
 	json_decref(r->dir.manifest);
 	json_decref(r->shortage);
 	json_decref(r->notes);

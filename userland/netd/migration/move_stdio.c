@@ -17,10 +17,10 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/json/remedy.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/failure/suspension.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/membership/member.h"
-#include "userland/netd/tables/records/shadow_table.h"
 
 #define RETRY_MS	 1000
 #define STARTUP_RETRY_MS 100 /* retry interval while netd is still starting */
@@ -120,7 +120,7 @@ static void connect_stdio(struct introduction *i)
 	else if (k && !i->node && *i->place)
 		i->node = member_find_node_by_name(n->member, i->place);
 	if (supervisor_get_lifecycle_state(k) != SUPERVISOR_MOVED ||
-	    i->node == member_own_node_number(n->member) || shadow_is_taking_over(&n->sets, i->app)) {
+	    i->node == member_own_node_number(n->member) || app_successor(n, i->app) == SUCCESSOR_SHADOW) {
 		introduction_end(i);
 		return;
 	}

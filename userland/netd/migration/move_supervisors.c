@@ -15,7 +15,7 @@
 #include "userland/netd/migration/source/move_progress.h"
 #include "userland/netd/apps/commands/freeze_cmd.h"
 #include "userland/netd/apps/operations/freeze_watch.h"
-#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/apps/operations/app_operation.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
@@ -65,7 +65,7 @@ static void settle(struct netd *n, struct supervisor *k)
 	struct migration_record m;
 	bool ours;
 
-	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT | UNDERWAY_RESTORE))
+	if (app_operation_is_running(n, app, APP_OP_CHECKPOINT) || app_is_being_restored(app))
 		return; /* leave it to that operation */
 	if (supervisor_get_status(k)->shadow.keeps)
 		return; /* see shadows/host.c */

@@ -17,6 +17,7 @@
 
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
@@ -86,8 +87,8 @@ static json_t *describe_hold(struct netd *n, const struct port_claim_record *v)
 		return json_sprintf("%s is migrating from %s to %s: its packets are queued", v->app, node,
 				    member_node_name(n->member, v->next));
 	return json_sprintf("%s is being %s on %s: its packets are queued", v->app,
-			    shadow_is_taking_over(&n->sets, v->app) ? "restored from its shadow"
-								    : "checkpointed or restored",
+			    app_successor(n, v->app) == SUCCESSOR_SHADOW ? "restored from its shadow"
+									 : "checkpointed or restored",
 			    node);
 }
 
@@ -360,11 +361,10 @@ static void cmd_ports(void *arg, struct ctl_request *ctl, json_t *args)
 	if (bad)
 		ctl_fail(ctl, CTL_USAGE, "usage: netctl ports [:PORT] [--node NODE] [--app APP]",
 			 "invalid argument");
-	else if (app && !tables_read_app_record(&n->sets, app, NULL, NULL) &&
-		 !(reserved && json_array_size(rows)))
+	else if (app && !app_status(n, app).holds_name && !(reserved && json_array_size(rows)))
 		ctl_fail(ctl, CTL_FAILED, "`netctl apps` lists the applications",
-			 suspended_find_app(&n->sets, app, NULL) ? "%s is suspended on a dead node"
-								 : "there is no application %s",
+			 app_status(n, app).state == APP_IS_SUSPENDED ? "%s is suspended on a dead node"
+								      : "there is no application %s",
 			 app);
 	else if (node && !number)
 		ctl_fail(ctl, CTL_FAILED, "`netctl nodes` lists the nodes", "there is no node %s", node);

@@ -10,6 +10,7 @@
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/ask.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
@@ -20,7 +21,6 @@
 #include "userland/netd/peers/peer.h"
 #include "userland/netd/tables/records/kept_table.h"
 #include "userland/netd/tables/stamp_age.h"
-#include "userland/netd/tables/records/suspended_table.h"
 
 #define START_MS     90000
 #define POLL_MS	     500
@@ -132,7 +132,7 @@ static void ctl_carry(void *arg, struct ctl_request *r, json_t *args)
 	else if (member_cluster_is_shut_down(netd->member))
 		ctl_fail(r, CTL_FAILED, "run `netctl shutdown --cancel` first",
 			 "%s: its data cannot move while the cluster is shut down", name);
-	else if (suspended_find_app(&netd->sets, name, NULL))
+	else if (app_status(netd, name).state == APP_IS_SUSPENDED)
 		ctl_fail(r, CTL_FAILED, "wait for that node, or see `netctl data revert --help`",
 			 "%s: its data is on node %s, which is not up; the service is suspended there", name,
 			 member_node_name(netd->member, node));

@@ -7,10 +7,10 @@
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/records/kept_table.h"
-#include "userland/netd/tables/records/suspended_table.h"
 
 #define VERDICT_FLAGS (SERVICE_FAILED | SERVICE_WORKED)
 
@@ -426,21 +426,20 @@ static bool instance_will_restart(const struct service_command *c, const struct 
 {
 	struct netd *n = c->netd;
 	json_auto_t *kept = service_state_table_get(&n->sets, v->app);
+	const struct app_status app = app_status(n, v->app);
 	struct service_record wanted = *is;
-	struct app_record app;
 
 	if (!instance_is_outdated(is, v))
 		return false;
 	if (generation_of_process(v->generation) != generation_of_process(is->generation))
 		return true; /* also between two attempts of a failing instance */
-	if (!tables_read_app_record(&n->sets, v->app, &app, NULL) &&
-	    !suspended_find_app(&n->sets, v->app, &app))
+	if (!app_status_has_record(&app))
 		return false;
 	forget_overrides(c, kept, memcmp(&was->rules, &is->rules, sizeof(is->rules)));
 	app_rules_parse(json_object_get(kept, "rules"), &wanted.rules);
 	return v->state == INSTANCE_STOPPING || (v->state != INSTANCE_STARTING && v->level < LEVEL_0_5) ||
 	       member_node_feature_level(n->member, app.node) < LEVEL_0_5 ||
-	       update_rules_displace(n, v->app, &app, &wanted);
+	       update_rules_displace(n, v->app, &app.record, &wanted);
 }
 
 bool service_command_will_restart(struct service_command *c)

@@ -12,6 +12,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/remedy.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/commands/app_shadow.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/claims/claims_owner.h"
@@ -20,7 +21,6 @@
 #include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/tables/engine/feature_level.h"
 #include "userland/netd/tables/records/kept_table.h"
-#include "userland/netd/tables/records/suspended_table.h"
 #include "userland/netd/history/history.h"
 
 __attribute__((format(printf, 1, 2))) static char *format(const char *fmt, ...)
@@ -195,16 +195,15 @@ static json_t *instance_json(struct netd *n, const struct service_record *servic
 	/* After a rollback, the record still says for a moment why the instance was not restarted. */
 	const bool is_current = v->state == INSTANCE_RUNNING && !instance_is_outdated(service, v);
 	_free_ char *reason = has_failed(v) && !is_current ? service_describe_instance_failure(n, v) : NULL;
-	struct app_record app;
-	bool runs = tables_read_app_record(&n->sets, v->app, &app, NULL) && app.flags & APP_SERVICE;
-	uint32_t node = runs ? app.node : obj->owner;
+	const struct app_status app = app_status(n, v->app);
+	const uint32_t node = app.holds_name && app.record.flags & APP_SERVICE ? app.node : obj->owner;
 	json_t *o = json_pack("{ss? ss? ss sI ss* so*}", "app", *v->app ? v->app : NULL, "node",
 			      node ? member_node_name(n->member, node) : NULL, "state",
 			      instance_state_name(v), "restarts", (json_int_t)v->restarts, "reason", reason,
 			      "last_exit", v->last.kind == END_NONE ? NULL : exit_json(n, &v->last));
 
 	ctl_json_set_time_field(o, "since", v->since_ms);
-	if (suspended_find_app(&n->sets, v->app, NULL))
+	if (app.state == APP_IS_SUSPENDED)
 		json_object_set_new(o, "suspended", json_true());
 	if (v->state == INSTANCE_RUNNING && instance_is_outdated(service, v))
 		json_object_set_new(o, "outdated", json_true());

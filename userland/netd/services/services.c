@@ -17,6 +17,7 @@
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/claims/claims.h"
@@ -25,7 +26,6 @@
 #include "userland/netd/membership/state/member_shutdown.h"
 #include "userland/netd/tables/records/kept_table.h"
 #include "userland/netd/tables/stamp_age.h"
-#include "userland/netd/tables/records/shadow_table.h"
 
 #define RETRY_MS      1000 /* between searches for a node, and between requests to stop */
 #define WRITES_MAX    32
@@ -377,7 +377,7 @@ static void examine_instance(struct pass *p, const struct kddm_object *obj)
 	if (f.owner == p->self)
 		add_local_facts(p, &i, service, &app, &f);
 	if (find_write(i.service, v->index) || !find_write("", 0) ||
-	    shadow_is_taking_over(&p->netd->sets, v->app))
+	    app_successor(p->netd, v->app) == SUCCESSOR_SHADOW)
 		return;
 	instance_decide_next_action(&f, &step);
 	carry_out(p, &i, service, &step);

@@ -14,7 +14,7 @@
 #include "userland/lib/kernel/values.h"
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/apps/data/data.h"
-#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/apps/operations/app_operation.h"
 #include "userland/netd/system/loop/beat.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/membership/member.h"
@@ -250,7 +250,7 @@ static void adopt_or_discard(struct netd *n, const char *app)
 	struct supervisor *k = supervisor_of(app);
 	const struct shadow_status *status = &supervisor_get_status(k)->shadow;
 
-	if (!status->keeps || find(app) || app_operation_is_in_progress(n, app, UNDERWAY_RESTORE))
+	if (!status->keeps || find(app) || app_is_being_restored(app))
 		return;
 	if (is_named(app, status->id))
 		add(app, status->id, KEEP_RECEIVES)->supervisor = k;
@@ -276,7 +276,7 @@ static void examine_record(const struct kddm_object *obj)
 	s = find(app);
 	if (v->state == SHADOW_ORPHANED && member_is_leader(host.netd->member))
 		takeover_watch(host.netd, app);
-	if (!is_ours || app_operation_is_in_progress(host.netd, app, UNDERWAY_RESTORE) || awaits_hello(app))
+	if (!is_ours || !app_operation_is_admitted(host.netd, app, APP_OP_TAKEOVER) || awaits_hello(app))
 		return;
 	if (v->state != SHADOW_FOLLOWS) {
 		if (s)
@@ -349,7 +349,7 @@ static json_t *refuse_new(struct netd *n, const struct shadow_order *order, stru
 
 	if (v && is_here(&v->usable, order->id))
 		why = "the shadow's supervisor does not respond";
-	else if (migrates_here(order->app) || app_operation_is_in_progress(n, order->app, UNDERWAY_RESTORE))
+	else if (migrates_here(order->app) || app_is_being_restored(order->app))
 		why = "the application is arriving on the node";
 	need.app += 2 * RESERVE;
 	return why ? answer_error_of(KIND_BUSY, REMEDY_BY_CALLER, "%s", why) : capacity_refuse(need);

@@ -16,7 +16,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
-#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/apps/operations/app_operation.h"
 #include "userland/netd/history/history.h"
 #include "userland/netd/system/loop/beat.h"
 #include "userland/netd/system/loop/later.h"
@@ -351,7 +351,7 @@ static void take_step(struct primary *p, const struct shadow_record *v, struct s
 	const struct shadow_status *status = &supervisor_get_status(k)->shadow;
 	struct netd *n = primaries.netd;
 
-	if (p->awaits_reply || app_operation_is_in_progress(n, p->app, UNDERWAY_MOVE | UNDERWAY_CHECKPOINT))
+	if (p->awaits_reply || !app_operation_is_admitted(n, p->app, APP_OP_SHADOW_SETUP))
 		return;
 	p->awaits_reply = true;
 	p->generation = field_int(supervisor_get_status_json(k), "generation");
@@ -371,8 +371,7 @@ static bool may_create_record(const struct primary *p, const struct app_record *
 
 	return app->state == APP_RUNNING && !shadow_find(&n->sets, p->app) &&
 	       !field_true(supervisor_get_status_json(k), "starting") &&
-	       !*supervisor_get_status(k)->data_node &&
-	       !app_operation_is_in_progress(n, p->app, UNDERWAY_RESTORE) &&
+	       !*supervisor_get_status(k)->data_node && !app_is_being_restored(p->app) &&
 	       member_all_have_feature_level(n->member, LEVEL_0_5);
 }
 

@@ -118,7 +118,7 @@ static void on_concluded(void *arg, int status, uint64_t index)
 	struct restore_operation *r = &t->restore;
 	struct netd *n = r->netd;
 
-	app_operation_unregister(&r->underway);
+	app_operation_end(&r->operation);
 	app_state_losses_finish_and_add_to_reply(r->app, NULL);
 	if (!n->apps)
 		return;
@@ -316,7 +316,7 @@ static bool claim(void *arg)
 	b = kddm_batch_new(r->netd->kddm, true);
 	err = take_all(b, r->netd, r->app);
 	r->data_busy = err == -EAGAIN;
-	r->underway.what = UNDERWAY_RESTORE | (r->data_busy ? UNDERWAY_AWAITS_DATA : 0);
+	app_operation_set_awaits_data(r->operation, r->data_busy);
 	return step_runner_submit_table_batch(&r->steps, b, err);
 }
 
@@ -369,14 +369,19 @@ void takeover_begin(struct netd *n, const char *app)
 	struct takeover *t = must(calloc(1, sizeof(*t)));
 	struct restore_operation *r = &t->restore;
 	struct supervisor *k = supervisor_of(n, app);
+	json_auto_t *conflict = app_operation_begin(n, app, APP_OP_TAKEOVER, &r->operation);
 
+	if (conflict) {
+		free(t);
+		return;
+	}
 	t->id = v->usable.id;
 	t->has_name = v->state == SHADOW_RESUMES;
 	r->netd = n;
 	r->dir.bytes = (json_int_t)v->bytes;
 	r->steps = (struct step_runner){.netd = n, .app = r->app, .arg = t};
 	snprintf(r->app, sizeof(r->app), "%s", app);
-	app_operation_register(&r->underway, UNDERWAY_RESTORE, r->app);
+	app_state_losses_begin_collecting(r->app);
 	datapath_hold_defer_release(n->datapath, app);
 	if (!t->has_name || supervisor_get_status(k)->shadow.keeps)
 		step_runner_start_sequence(&r->steps, &sequence);

@@ -16,6 +16,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/json/remedy.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/ctl/ctl.h"
@@ -140,14 +141,14 @@ static uint32_t ended_on(const char *app)
 static void report_replayed(uv_timer_t *t)
 {
 	struct netd *n = t->data;
-	struct app_record v;
 
 	if (!apps_initial_reconcile_is_done(n))
 		return;
 	uv_timer_stop(t);
 	for (int i = 0; i < ENDED; i++) {
-		if (ended[i].replayed && !tables_read_app_record(&n->sets, ended[i].app, &v, NULL) &&
-		    !suspended_find_app(&n->sets, ended[i].app, NULL))
+		const struct app_status status = app_status(n, ended[i].app);
+
+		if (ended[i].replayed && !app_status_has_record(&status))
 			streams_tell(STREAMS_ENDED, ended[i].app, "", -1);
 		ended[i].replayed = false;
 	}
@@ -175,7 +176,7 @@ static void app_removed(void *arg, const struct kddm_object *old)
 	ended[i].replayed = !apps_initial_reconcile_is_done(arg);
 	if (ended[i].replayed)
 		uv_timer_start(&replay_timer, report_replayed, REPLAY_POLL_MS, REPLAY_POLL_MS);
-	else if (!suspended_find_app(&((struct netd *)arg)->sets, app, NULL))
+	else if (app_status(arg, app).state != APP_IS_SUSPENDED)
 		streams_tell(STREAMS_ENDED, app, "", -1);
 }
 
@@ -283,18 +284,18 @@ static void ctl_carrier(void *arg, struct ctl_request *r, json_t *args)
 	const char *app = ctl_arg_string(args, "app", "", &bad);
 	uint32_t heard = member_find_node_by_name(n->member, ctl_arg_string(args, "last", "", &bad)),
 		 last = ended_on(app) ?: heard;
-	struct app_record v;
+	const struct app_status status = app_status(n, app);
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
 		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid application name");
 	else if (!apps_initial_reconcile_is_done(n))
 		answer(r, "later", NULL);
-	else if (tables_read_app_record(&n->sets, app, &v, NULL) &&
-		 (v.state != APP_RUNNING || v.node == member_own_node_number(n->member)))
+	else if (status.holds_name &&
+		 (!app_status_is_steady(&status) || status.node == member_own_node_number(n->member)))
 		answer(r, "later", NULL);
-	else if (tables_read_app_record(&n->sets, app, &v, NULL))
-		open_carrier(n, r, app, v.node);
-	else if (suspended_find_app(&n->sets, app, NULL))
+	else if (status.holds_name)
+		open_carrier(n, r, app, status.node);
+	else if (status.state == APP_IS_SUSPENDED)
 		ctl_reply_ok(r, json_pack("[{ss sb}]", "state", "ended", "suspended", true));
 	else if (last && last != member_own_node_number(n->member) && member_node_is_alive(n->member, last))
 		open_carrier(n, r, app, last);
@@ -328,10 +329,10 @@ static void ctl_call(void *arg, struct ctl_request *r, json_t *args)
 /* A peer with stale state may still look for the application on this node. */
 static bool is_elsewhere(struct netd *n, const char *app)
 {
-	struct app_record v;
+	const struct app_status status = app_status(n, app);
 
-	return tables_read_app_record(&n->sets, app, &v, NULL) &&
-	       (v.node != member_own_node_number(n->member) || v.state != APP_RUNNING);
+	return status.holds_name &&
+	       (status.node != member_own_node_number(n->member) || !app_status_is_steady(&status));
 }
 
 /*
@@ -427,18 +428,18 @@ static void ctl_place(void *arg, struct ctl_request *r, json_t *args)
 	bool bad = false;
 	const char *app = ctl_arg_string(args, "app", "", &bad);
 	uint32_t last = ended_on(app);
-	struct app_record v;
+	const struct app_status status = app_status(n, app);
 
 	if (bad || !*app || strlen(app) >= APP_NAME_MAX)
 		ctl_fail(r, CTL_USAGE, REMEDY_VERSIONS, "missing or invalid application name");
 	else if (!apps_initial_reconcile_is_done(n))
 		answer(r, "later", NULL);
-	else if (!tables_read_app_record(&n->sets, app, &v, NULL))
+	else if (!status.holds_name)
 		answer(r, last == member_own_node_number(n->member) ? "ended" : "elsewhere", NULL);
-	else if (v.state != APP_RUNNING || v.node == member_own_node_number(n->member))
+	else if (!app_status_is_steady(&status) || status.node == member_own_node_number(n->member))
 		answer(r, "later", NULL);
 	else
-		answer(r, "elsewhere", member_node_name(n->member, v.node));
+		answer(r, "elsewhere", member_node_name(n->member, status.node));
 }
 
 /* ---- loopback packet links between nodes ---- */

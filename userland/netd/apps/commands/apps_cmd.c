@@ -10,12 +10,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/options/app_health.h"
 #include "app_history.h"
 #include "app_log.h"
 #include "userland/netd/apps/options/app_weight.h"
 #include "userland/netd/apps/supervisor/ask.h"
-#include "userland/netd/apps/job_key.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/apps/failure/suspension.h"
 #include "userland/lib/util/cleanup.h"
@@ -59,16 +59,16 @@ static bool find_backend(struct netd *n, const char *name, char backend[APP_NAME
 /* Fails the request and returns true if the cluster knows the name, although no such application runs. */
 static bool explain_absence(struct netd *n, struct ctl_request *r, const char *name)
 {
+	const struct app_status status = app_status(n, name);
 	char remedy[APP_NAME_MAX + 64], backend[APP_NAME_MAX];
-	struct app_record v;
 
-	if (queued_job_find_table_entry(n, name)) {
+	if (status.queued) {
 		ctl_fail(r, CTL_FAILED, "`netctl jobs` shows the queue", "%s: the job has not started yet",
 			 name);
-	} else if (suspended_find_app(&n->sets, name, &v)) {
+	} else if (status.state == APP_IS_SUSPENDED) {
 		ctl_fail(r, KIND_NO_SUCH_APP, "see `netctl status`",
 			 "%s is suspended on the dead node %s, and may still continue", name,
-			 member_node_name(n->member, v.node));
+			 member_node_name(n->member, status.node));
 	} else if (find_backend(n, name, backend)) {
 		snprintf(remedy, sizeof(remedy), "name one of its backends, such as %s", backend);
 		ctl_fail(r, KIND_NO_SUCH_APP, remedy, "%s: no such application", name);
@@ -152,15 +152,18 @@ static json_t *ports_json(struct netd *n, const char *name)
 
 json_t *app_record_to_json(struct netd *n, const struct kddm_object *obj)
 {
-	static const char *const states[] = {"?", "starting", "running", "moving"};
+	enum app_life_state state;
 	char name[APP_NAME_MAX];
 	struct app_record v;
 	json_t *o;
 
 	tables_copy_value_zero_padded(obj, &v, sizeof(v));
 	tables_key_to_app_name(obj, name);
-	o = app_basic_fields_to_json(
-		n, name, &v, v.state == APP_RUNNING && v.flags & APP_FROZEN ? "frozen" : states[v.state & 3]);
+	/* A watcher also gets a record that the same log entry has replaced, so the table is not read again. */
+	state = app_status_derive(
+			&(struct app_entries){.app = &v, .shadow = shadow_record_of(&n->sets, name)})
+			.state;
+	o = app_basic_fields_to_json(n, name, &v, app_state_word(state, APP_WORDS_APPS));
 	json_object_update_new(o, json_pack("{si so sI}", "pid", (int)v.pid, "ports", ports_json(n, name),
 					    "epoch", (json_int_t)obj->epoch));
 	app_localhost_add_json_fields(n, &v, o);
@@ -282,17 +285,16 @@ static void peer_app_op(void *arg, uint32_t from, json_t *request, struct peer_c
 static void ctl_app_op(struct netd *n, struct ctl_request *r, json_t *args, const char *op)
 {
 	const char *name = field_string(args, "app");
-	const struct kddm_object *queued = name ? queued_job_find_table_entry(n, name) : NULL;
-	struct app_record v = {.node = queued ? (uint16_t)queued->owner : 0};
+	const struct app_status status = app_status(n, name ?: "");
 	json_t *request;
 
-	if (!name || (!tables_read_app_record(&n->sets, name, &v, NULL) && !queued)) {
+	if (!status.holds_name && !status.queued) {
 		apps_reply_unknown_app_error(n, r, name ?: "");
 		return;
 	}
 	request = json_copy(args);
 	json_object_set_new(request, "op", json_string(op));
-	ask_node(n, r, v.node, "app-op", request, ASK_MS);
+	ask_node(n, r, status.holds_name ? status.node : status.queued->owner, "app-op", request, ASK_MS);
 }
 
 struct release {
@@ -326,7 +328,7 @@ static void ctl_signal(void *arg, struct ctl_request *r, json_t *args)
 	if (!json_is_integer(json_object_get(args, "sig")))
 		ctl_fail(r, CTL_USAGE, "`kill -l` lists the signals", "no signal was specified");
 	else if (field_int(args, "sig") == SIGKILL &&
-		 suspended_find_app(&n->sets, field_text(args, "app"), NULL))
+		 app_status(n, field_text(args, "app")).state == APP_IS_SUSPENDED)
 		kill_suspended(n, r, field_text(args, "app"));
 	else
 		ctl_app_op(n, r, args, "signal");
@@ -366,9 +368,9 @@ static void ctl_logs(void *arg, struct ctl_request *r, json_t *args)
 	if (service_log_name_is_service_or_instance(n, app))
 		service_log_reply_with_merged_lines(n, r, app, lines, json_object_get(args, "after"),
 						    field_true(args, "stamps"));
-	else if (tables_read_app_record(&n->sets, app, NULL, NULL))
+	else if (app_status(n, app).holds_name)
 		ctl_app_op(n, r, args, "logs");
-	else if (queued_job_find_table_entry(n, app))
+	else if (app_status(n, app).queued)
 		apps_reply_unknown_app_error(n, r, app);
 	else
 		app_log_reply_for_exited_app(n, r, app, lines);

@@ -14,7 +14,7 @@
 #include "userland/netd/apps/supervisor/ask.h"
 #include "userland/netd/apps/supervisor/await_start.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
-#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/apps/operations/app_operation.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/ctl/answer.h"
 #include "userland/netd/ctl/ctl.h"
@@ -137,15 +137,7 @@ static json_t *freeze_refuse(struct netd *n, const char *app, struct app_record 
 	    !supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app))
 		return answer_error("`netctl apps` shows its current node",
 				    "the application is no longer running on this node");
-	if (app_operation_is_in_progress(n, app, UNDERWAY_MOVE))
-		return answer_error("`netctl moves` shows the progress", "the application is being migrated");
-	if (v->state != APP_RUNNING)
-		return answer_error_of(KIND_BUSY, "try again when it is running",
-				       "the application is still starting");
-	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT))
-		return answer_error_of(KIND_IN_PROGRESS, "wait for the checkpoint to finish",
-				       "the application is being checkpointed");
-	return NULL;
+	return app_operation_refusal(n, app, APP_OP_FREEZE);
 }
 
 static void begin_freeze(void *arg, uint32_t from, json_t *request, struct peer_call *call)

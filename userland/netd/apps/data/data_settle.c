@@ -11,7 +11,7 @@
 #include "userland/lib/appfiles/data_place.h"
 #include "userland/lib/appfiles/shadow_copy.h"
 #include "userland/lib/util/log.h"
-#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/apps/operations/app_operation.h"
 #include "userland/netd/system/loop/spawn.h"
 #include "userland/netd/tables/records/shadow_table.h"
 
@@ -211,8 +211,7 @@ static bool is_undecided(struct netd *n, const struct data_dir_record *v)
 {
 	const char *app = v->names[0];
 	/* A restore that waits has announced nothing, so the pending copy is that of an earlier attempt. */
-	const bool restores = app_operation_is_in_progress(n, app, UNDERWAY_RESTORE) &&
-			      !app_operation_is_in_progress(n, app, UNDERWAY_AWAITS_DATA);
+	const bool restores = app_is_being_restored(app) && !app_restore_awaits_data(app);
 
 	return tables_read_migration_record(&n->sets, app, NULL, NULL) ||
 	       (data_record_entry_for_node(v, member_own_node_name(n->member))->incoming ==
@@ -234,7 +233,7 @@ static void adopt_running(struct netd *n, const char *app)
 	    state == SUPERVISOR_MOVED || state == SUPERVISOR_EXITED)
 		return;
 	if (v.node != member_own_node_number(n->member) ||
-	    app_operation_is_in_progress(n, app, UNDERWAY_MOVE | UNDERWAY_RESTORE) ||
+	    app_operation_is_running(n, app, APP_OP_MIGRATION) || app_is_being_restored(app) ||
 	    !data_dirs_check_or_start_recording(n, app, supervisor_get_status_json(k)))
 		adoption_due = true;
 }

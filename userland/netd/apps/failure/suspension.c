@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "userland/netd/apps/supervisor/app_cgroup.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/apps_int.h"
 #include "fence.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
@@ -194,7 +195,7 @@ static void on_removed(void *arg, const struct kddm_object *old)
 	k = supervisors_find_by_app_name(n->apps->supervisors, v->app);
 	snprintf(text, sizeof(text), LOST_WITH_NODE, member_node_name(n->member, v->node));
 	if (supervisor_get_lifecycle_state(k) == SUPERVISOR_MOVED && is_job(old) &&
-	    !shadow_is_taking_over(&n->sets, v->app))
+	    app_successor(n, v->app) != SUCCESSOR_SHADOW)
 		supervisor_send_request(k, REQUEST(lost, .text = text), -1, SUPERVISOR_MS,
 					supervisor_ignore_reply, NULL);
 }

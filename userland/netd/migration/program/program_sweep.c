@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "userland/netd/migration/move.h"
-#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/apps/operations/app_operation.h"
 #include "userland/netd/system/store/file_store.h"
 #include "userland/netd/system/store/layer_sweep.h"
 
@@ -41,7 +41,7 @@ static void sweep_due(uv_timer_t *t)
 
 	layer_sweep(t->loop);
 	if (s->runs || !s->netd->moves || s->netd->moves->targets || s->netd->moves->takes ||
-	    app_operation_any_in_progress(UNDERWAY_RESTORE))
+	    app_any_is_being_restored())
 		return;
 	s->runs = uv_queue_work(s->netd->loop, &s->work, sweep_work, swept) == 0;
 }

@@ -12,6 +12,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/remedy.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/data/data.h"
 #include "userland/netd/migration/check/move_check.h"
 #include "userland/netd/migration/check/move_groups.h"
@@ -576,20 +577,11 @@ const struct operation_step source_await = {.begin = await, .failed = on_await_f
 
 /* ---- entry points ---- */
 
-/* Tells a drain that the refusal is temporary and does not depend on the target. */
-static json_t *busy_error(enum error_kind kind, const char *remedy, const char *reason)
+/* Returns an error if this migration cannot be attempted at all, otherwise NULL. The caller ends `*op` in both cases. */
+static json_t *admit(struct netd *n, const char *app, const struct move_attempt_params *order,
+		     struct app_operation **op)
 {
-	json_t *error = answer_error_of(kind, remedy, "%s", reason);
-
-	json_object_set_new(error, "busy", json_true());
-	return error;
-}
-
-/* Returns an error if this migration cannot be attempted at all, otherwise NULL. */
-static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
-{
-	uint32_t self = member_own_node_number(n->member);
-	const struct move_source *other = move_source_find(n, app);
+	const uint32_t self = member_own_node_number(n->member), dst = order->dst;
 	struct lb_backend_conflict rival;
 	struct app_record v;
 
@@ -603,35 +595,27 @@ static json_t *refuse_start(struct netd *n, const char *app, uint32_t dst)
 	if (!member_node_is_alive(n->member, dst))
 		return answer_error("`netctl nodes` shows which nodes are up", "%s is not up",
 				    member_node_name(n->member, dst));
-	if (other && other->how == MOVE_DRY_RUN)
-		return busy_error(KIND_BUSY, "try again in a moment",
-				  "a dry run is examining the application");
-	if (other || kddm_find_object(n->sets.moves, app, strlen(app)))
-		return busy_error(KIND_IN_PROGRESS, "`netctl moves` shows the progress",
-				  "the application is already being migrated");
-	if (claims_lb_node_has_other_backend(n->claims, app, dst, &rival))
+	/* While the backend migrates or is examined, that conflict is the more useful answer. */
+	if (!move_source_find(n, app) && !app_status(n, app).migration_step &&
+	    claims_lb_node_has_other_backend(n->claims, app, dst, &rival))
 		return answer_error(
 			"choose a node that does not serve the port, or stop one of the two backends",
 			"%s already serves port %u on %s", rival.name, rival.port,
 			member_node_name(n->member, dst));
-	if (v.state != APP_RUNNING)
-		return answer_error_of(KIND_BUSY, "try again when it is running",
-				       "the application is still starting");
-	if (v.flags & APP_FROZEN)
-		return answer_error("run `netctl thaw` first", "the application is frozen");
-	if (app_operation_is_in_progress(n, app, UNDERWAY_CHECKPOINT))
-		return busy_error(KIND_IN_PROGRESS, "wait for the checkpoint to finish",
-				  "the application is being checkpointed");
-	return placement_rules_check_migration(n, app, dst, 0);
+	return app_operation_begin(n, app, order->how == MOVE_DRY_RUN ? APP_OP_DRY_RUN : APP_OP_MIGRATION, op)
+		       ?: placement_rules_check_migration(n, app, dst, 0);
 }
 
 void move_source_begin_migration(struct netd *n, const char *app, const struct move_attempt_params *order,
 				 struct peer_call *call)
 {
-	json_t *refused = refuse_start(n, app, order->dst);
+	struct app_operation *op = NULL;
+	json_t *refused = admit(n, app, order, &op);
 	uint64_t id = (uv_hrtime() << 10 | member_own_node_number(n->member)) & INT64_MAX;
 	struct move_source *s = refused ? NULL : move_source_new(n, app, id, order->dst);
 
+	if (!s)
+		app_operation_end(&op);
 	if (error_is_transient(refused) && move_retry_schedule(n, app, *order, call)) {
 		json_decref(refused);
 		return;
@@ -650,8 +634,9 @@ void move_source_begin_migration(struct netd *n, const char *app, const struct m
 	s->avoids_library = order->avoids_library;
 	s->conns.avoided = order->avoids_module;
 	s->call = call;
+	s->operation = op;
 	if (s->how != MOVE_DRY_RUN)
-		app_operation_register(&s->underway, UNDERWAY_MOVE, s->app);
+		app_state_losses_begin_collecting(s->app);
 	move_steps_run(s);
 	move_source_unref(s);
 }

@@ -501,6 +501,7 @@ void move_source_reconcile_with_record(struct netd *n, const char *app, const st
 	if (!s)
 		return;
 	move_source_set_state(s, SOURCE_MOVES);
+	s->operation = app_operation_adopt(app, APP_OP_MIGRATION);
 	s->how = MOVE_RUNNING;
 	s->to_undo = true;
 	s->copy = COPY_NO_REPLY;

@@ -130,7 +130,7 @@ static bool is_obsolete(void *arg)
 	const struct shadow_record *v = shadow_record_of(&s->netd->sets, s->app);
 
 	return !v || v->state != SHADOW_FOLLOWS || shadow_newest_place(v).id != s->id ||
-	       app_operation_is_in_progress(s->netd, s->app, UNDERWAY_MOVE | UNDERWAY_CHECKPOINT);
+	       !app_operation_is_admitted(s->netd, s->app, APP_OP_SHADOW_SETUP);
 }
 
 static void on_failed(void *arg, const char *what, int status, json_t *error)

@@ -100,7 +100,7 @@ void move_source_finish_and_reply(struct move_source *s, json_t *answer)
 		json_decref(answer);
 	s->call = NULL;
 	move_cancel_answer_pending_request(s);
-	app_operation_unregister(&s->underway);
+	app_operation_end(&s->operation);
 	move_source_set_state(s, SOURCE_ENDED);
 }
 

@@ -25,7 +25,7 @@
 #include "move_shadow.h"
 #include "userland/netd/apps/operations/freeze_watch.h"
 #include "userland/netd/apps/operations/steps.h"
-#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/apps/operations/app_operation.h"
 
 /* Why a retry may succeed where this attempt failed; see move_retry.c. */
 enum move_retry {
@@ -54,7 +54,7 @@ struct move_source {
 	enum source_state state;
 	enum move_copy copy;
 	unsigned int pending; /* references: the step engine and pending callbacks */
-	struct app_operation_in_progress underway;
+	struct app_operation *operation;
 	bool to_undo;	/* an abort requires the supervisor to roll back */
 	bool data_busy; /* the records of the data directories do not yet allow the migration */
 	enum move_retry again;

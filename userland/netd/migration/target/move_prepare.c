@@ -11,6 +11,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/remedy.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/migration/check/move_check.h"
@@ -28,7 +29,6 @@
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/streams/streams.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
-#include "userland/netd/tables/records/shadow_table.h"
 
 #define LATER_STEP_MS 20
 /* an earlier copy may have gigabytes of images to delete; the source waits MOVE_PEER_MS */
@@ -274,7 +274,8 @@ static bool must_wait(struct prepare_later *l)
 
 	if (!l->request.dry_run && !is_recorded(l->netd, &l->request))
 		return l->ready++ < READY_STEPS;
-	if (!l->request.dry_run && has_shadow(l->netd, app) && !shadow_is_taking_over(&l->netd->sets, app)) {
+	if (!l->request.dry_run && has_shadow(l->netd, app) &&
+	    app_successor(l->netd, app) != SUCCESSOR_SHADOW) {
 		if (!l->evicts)
 			supervisor_send_request(k, REQUEST(discard), -1, SUPERVISOR_MS,
 						supervisor_ignore_reply, NULL);

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "origins.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/placement/place.h"
 #include "return.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -540,6 +541,7 @@ static void drain_choose(struct drain *d)
 
 static void drain_next(struct drain *d)
 {
+	struct app_status status;
 	struct app_record v = {0};
 	bool found;
 
@@ -567,11 +569,12 @@ static void drain_next(struct drain *d)
 			       json_object_size(d->awaited) ? CLIENTS_MS : BUSY_RETRY_MS, 0);
 		return;
 	}
-	if (kddm_find_object(d->netd->sets.moves, d->app, strlen(d->app)) || v.state == APP_STARTING) {
+	status = app_status(d->netd, d->app);
+	if (status.migration_step || status.state == APP_IS_STARTING || status.state == APP_IS_TAKING_OVER) {
 		drain_postpone(d);
 		return;
 	}
-	if (v.flags & APP_FROZEN) {
+	if (status.state == APP_IS_FROZEN) {
 		drain_skip(d, "the application is frozen", "run `netctl thaw` first");
 		return;
 	}

@@ -13,6 +13,7 @@
 #include "userland/netd/placement/place.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
@@ -62,13 +63,11 @@ static enum serve_fault fault_of_app(struct netd *n, const char *app)
 /* Every step checks this again, because the fault may have ended meanwhile. */
 static bool is_affected(struct netd *n, const char *app, struct app_record *v)
 {
-	struct migration_record m;
+	const struct app_status status = app_status(n, app);
 
-	return tables_read_app_record(&n->sets, app, v, NULL) &&
-	       v->node == member_own_node_number(n->member) && v->state == APP_RUNNING &&
-	       !(v->flags & APP_FROZEN) &&
-	       (!tables_read_migration_record(&n->sets, app, &m, NULL) || m.step == MOVE_ABORTED) &&
-	       fault_of_app(n, app);
+	*v = status.record;
+	return status.state == APP_IS_RUNNING && status.node == member_own_node_number(n->member) &&
+	       (!status.migration_step || status.migration_step == MOVE_ABORTED) && fault_of_app(n, app);
 }
 
 static bool can_serve(struct netd *n, uint32_t node)

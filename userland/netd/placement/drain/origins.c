@@ -7,10 +7,10 @@
 #include <string.h>
 
 #include "userland/lib/util/cleanup.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/records/service_table.h"
-#include "userland/netd/tables/records/suspended_table.h"
 
 #define PREFIX	   "origin/"
 #define KEY_SIZE   32
@@ -29,11 +29,11 @@ static const char *key_of(char key[KEY_SIZE], const char *app)
 /* Returns true if the application is on the node, or may continue or start again there. */
 static bool is_left_on(struct netd *n, const char *app, uint32_t node)
 {
+	const struct app_status status = app_status(n, app);
 	const struct kddm_object *obj;
-	struct app_record v;
 
-	if (tables_read_app_record(&n->sets, app, &v, NULL) || suspended_find_app(&n->sets, app, &v))
-		return v.node == node;
+	if (app_status_has_record(&status))
+		return status.node == node;
 	kddm_for_each(n->sets.services, obj)
 	{
 		if (!service_object_is_definition(obj) &&

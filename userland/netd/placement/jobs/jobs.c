@@ -17,6 +17,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
 #include "userland/lib/util/json/remedy.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/commands/app_shadow.h"
 #include "userland/netd/apps/apps.h"
 #include "userland/netd/apps/apps_rules.h"
@@ -223,10 +224,11 @@ static json_t *user_name(struct listing *l, uint32_t uid)
 	return l->user;
 }
 
-static void add_row(struct listing *l, const struct queued_job *job, const char *state)
+static void add_row(struct listing *l, const struct queued_job *job, enum app_life_state state)
 {
 	struct member *m = l->netd->member;
-	json_t *o = json_pack("{ss ss ss? si sI sO ss so}", "job", job->name, "state", state, "node",
+	json_t *o = json_pack("{ss ss ss? si sI sO ss so}", "job", job->name, "state",
+			      app_state_word(state, APP_WORDS_JOBS), "node",
 			      job->node ? member_node_name(m, job->node) : NULL, "cpus", (int)job->rules.cpus,
 			      "memory", (json_int_t)job->rules.memory, "user", user_name(l, job->uid),
 			      "origin", member_node_name(m, job->owner), "cmd",
@@ -237,7 +239,7 @@ static void add_row(struct listing *l, const struct queued_job *job, const char 
 }
 
 /* `obj` is an application or NULL. */
-static void add_started(struct listing *l, const struct kddm_object *obj, bool is_suspended)
+static void add_started(struct listing *l, const struct kddm_object *obj)
 {
 	struct queued_job job;
 	struct app_record v;
@@ -254,11 +256,7 @@ static void add_started(struct listing *l, const struct kddm_object *obj, bool i
 				  .owner = v.caller ?: v.origin};
 	tables_key_to_app_name(obj, job.name);
 	snprintf(job.cmd, sizeof(job.cmd), "%s", v.cmd);
-	add_row(l, &job,
-		v.state == APP_STARTING		       ? "starting"
-		: v.state == APP_MOVING		       ? "moving"
-		: v.flags & APP_FROZEN || is_suspended ? "frozen"
-						       : "running");
+	add_row(l, &job, app_status(l->netd, job.name).state);
 }
 
 static void add_suspended(struct listing *l, const struct kddm_object *copy)
@@ -268,20 +266,20 @@ static void add_suspended(struct listing *l, const struct kddm_object *copy)
 	if (!copy || suspended_origin(copy) != OBJECT_APPS)
 		return;
 	app = suspended_original(copy);
-	add_started(l, &app, true);
+	add_started(l, &app);
 }
 
 static void add_queued(struct listing *l, const struct queued_job *job)
 {
 	if (!job_entry_has_started(l->netd, job))
-		add_row(l, job, job->node ? "starting" : "waiting");
+		add_row(l, job, job->node ? APP_IS_STARTING : APP_IS_QUEUED);
 }
 
 static void list_one(struct listing *l, const char *name)
 {
 	struct queued_job job;
 
-	add_started(l, kddm_find_object(l->netd->sets.apps, name, strlen(name)), false);
+	add_started(l, kddm_find_object(l->netd->sets.apps, name, strlen(name)));
 	add_suspended(l, suspended_find_app(&l->netd->sets, name, NULL));
 	if (job_entry_parse(queued_job_find_table_entry(l->netd, name), &job))
 		add_queued(l, &job);
@@ -294,7 +292,7 @@ static void list_all(struct listing *l)
 	const struct kddm_object *obj;
 	size_t n = 0;
 
-	kddm_for_each(l->netd->sets.apps, obj) add_started(l, obj, false);
+	kddm_for_each(l->netd->sets.apps, obj) add_started(l, obj);
 	kddm_for_each(l->netd->sets.suspended, obj) add_suspended(l, obj);
 	for (obj = kddm_first_object(table); obj && jobs; obj = kddm_next_object(table, obj))
 		n += job_entry_parse(obj, &jobs[n]);

@@ -10,6 +10,7 @@
 #include "userland/lib/kernel/cpu.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath_ask.h"
@@ -103,15 +104,12 @@ static void add_node(struct netd *n, struct load_survey *s, const struct node_in
 	node->platform = node->cpus ? field_string(sample, "platform") ?: CPU_PLATFORM_AMD64 : NULL;
 }
 
-static const char *why_held(struct netd *n, const char *name, const struct app_record *v)
+/* A migration holds the application until its record is removed. */
+static const char *why_held(struct netd *n, const char *name)
 {
-	if (tables_read_migration_record(&n->sets, name, NULL, NULL))
-		return "it is being migrated";
-	if (v->state != APP_RUNNING)
-		return "it is still starting";
-	if (v->flags & APP_FROZEN)
-		return "it is frozen";
-	return NULL;
+	const struct app_status status = app_status(n, name);
+
+	return app_state_word(status.migration_step ? APP_IS_MIGRATING : status.state, APP_WORDS_BALANCE);
 }
 
 static void add_app(struct netd *n, struct placement_snapshot *p, const struct kddm_object *obj)
@@ -129,7 +127,7 @@ static void add_app(struct netd *n, struct placement_snapshot *p, const struct k
 		return;
 	app->rules = v.rules;
 	app->shared = v.share;
-	app->held = why_held(n, app->name, &v);
+	app->held = why_held(n, app->name);
 	app->rests = !app->held && v.moved_ms &&
 		     stamp_age_ms(v.moved_ms) < member_get_setting_uint(n->member, "balance_rest_ms");
 	if (app->rests)

@@ -4,12 +4,13 @@
 
 #include "events.h"
 #include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/apps/app_status.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/services/services.h"
 #include "userland/netd/tables/stamp_age.h"
 #include "userland/netd/tables/records/suspended_table.h"
 #include "userland/netd/tables/records/service_table.h"
-#include "userland/netd/apps/operations/underway.h"
+#include "userland/netd/apps/operations/app_operation.h"
 #include "userland/netd/tables/records/shadow_table.h"
 
 #define ATTENDED_MS 60000 /* the user who has started a program sees an earlier failure */
@@ -89,7 +90,7 @@ static void add_exit(const struct table_change *c, struct event e, const struct 
 			  ? SENTENCE("exit status %d during a failing health check", status)
 		  : c->note		     ? SENTENCE("exit status %d", status)
 		  : v->state == APP_STARTING ? "the start was refused or abandoned"
-		  : app_operation_is_in_progress(c->netd, e.object, UNDERWAY_CHECKPOINT)
+		  : app_operation_is_running(c->netd, e.object, APP_OP_CHECKPOINT)
 			  ? "netctl checkpoint"
 			  : "the supervisor was killed, or the program ended while netd was down";
 	history_add(c->batch, &e);
@@ -247,7 +248,7 @@ static void add_takeover(const struct table_change *c)
 					      : "the work since the last round");
 	history_add(c->batch, &e);
 	e = loss_of(e, &app, e.cause);
-	if (failure && !suspended_find_app(&c->netd->sets, app.name, NULL) && !history_find(e.id))
+	if (failure && app_status(c->netd, app.name).state != APP_IS_SUSPENDED && !history_find(e.id))
 		history_add(c->batch, &e);
 }
 
@@ -316,7 +317,7 @@ void describe_suspension_change(const struct table_change *c)
 	const char *cause =
 		SENTENCE("node %s was declared dead, and %s", e.node, why_released(c, original.owner));
 
-	if (!c->obj && field_true(c->note, "verdict") && shadow_is_taking_over(&c->netd->sets, app.name))
+	if (!c->obj && field_true(c->note, "verdict") && app_successor(c->netd, app.name) == SUCCESSOR_SHADOW)
 		return;
 	e.event = "resumed";
 	e.cause = SENTENCE("node %s has returned", e.node);
@@ -346,6 +347,6 @@ void on_suspension_removed(void *netd, const struct kddm_object *old)
 			 e.node));
 	tables_read_app_record(&n->sets, app.name, &successor, NULL);
 	if (!(app.record.flags & APP_SERVICE) && !app.is_courier && !(successor.flags & APP_STANDBY) &&
-	    !shadow_is_taking_over(&n->sets, app.name))
+	    app_successor(n, app.name) != SUCCESSOR_SHADOW)
 		history_record(&e);
 }

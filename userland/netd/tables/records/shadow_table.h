@@ -61,12 +61,4 @@ static inline struct shadow_place shadow_newest_place(const struct shadow_record
 	return v->filling.node ? v->filling : v->usable;
 }
 
-/* Returns true from the death of the primary node until the takeover has succeeded or failed. */
-static inline bool shadow_is_taking_over(const struct replicated_tables *sets, const char *app)
-{
-	const struct shadow_record *v = shadow_record_of(sets, app);
-
-	return v && v->state != SHADOW_FOLLOWS;
-}
-
 #endif

@@ -142,7 +142,7 @@ part_unused()
 	on n1 ssi-run --job --name doomed --node n3 --nodes n1,n3 --shadow 1h sleep 2d </dev/null 2>"$TMP/doomed" &
 	job=$!
 	shadow_usable n1 doomed
-	shadow_usable n1 old
+	wait_get n1 'apps old' '.[0].shadow | .state == "unusable" and (.problem | test("shadow-max-age"))' true 20
 	mark failed
 	on n1 install -D /dev/null /run/netssi/faults/comparison
 	on n2 install -D /dev/null /run/netssi/faults/comparison

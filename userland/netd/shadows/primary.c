@@ -15,6 +15,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/failure/shadow_verdict.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/apps/operations/app_operation.h"
 #include "userland/netd/history/history.h"
@@ -39,6 +40,10 @@
 #define PROBLEM_SIZE   sizeof(((struct shadow_record *)0)->problem)
 #define NO_NODE \
 	"no other node can keep the shadow; start or resume a node that the application's rules permit"
+#define TOO_SHORT "the interval plus the lease exceeds --shadow-max-age; raise that limit"
+#define TOO_SLOW                                                                                         \
+	"long freezes have extended the interval, which with the lease exceeds --shadow-max-age; raise " \
+	"that limit or shadow_freeze_percent"
 
 struct backoff {
 	uint64_t due_ms;
@@ -296,6 +301,18 @@ static void follow_place(struct primary *p, const struct shadow_record *v, const
 
 /* ---- the record ---- */
 
+/* The interval is judged too, so that the warning lasts while the shadow is too old for a part of each interval. */
+static const char *find_age_problem(const struct shadow_record *v, const struct shadow_status *status,
+				    const char *why_no_round)
+{
+	const int64_t age_ms = MAX((int64_t)(now_ms() - status->frozen_boot_ms), 0);
+	const struct shadow_verdict now = shadow_judge(primaries.netd, v, age_ms);
+
+	if (shadow_judge(primaries.netd, v, (int64_t)status->interval_ms).fitness == SHADOW_TOO_OLD)
+		return status->interval_ms > status->wanted_ms ? TOO_SLOW : TOO_SHORT;
+	return now.fitness != SHADOW_TOO_OLD ? "" : *why_no_round ? why_no_round : now.why;
+}
+
 static const char *find_problem(const struct primary *p, const struct shadow_record *v,
 				const struct shadow_status *status)
 {
@@ -309,7 +326,7 @@ static const char *find_problem(const struct primary *p, const struct shadow_rec
 	if (status->id != p->to.place.id || !status->usable || p->to.is_refused)
 		return has_lasted(p->to.troubled_ms, REPORT_MS) ? why : "";
 	if (!has_lasted(status->frozen_boot_ms, MAX(LATE_INTERVALS * status->interval_ms, REPORT_MS)))
-		return "";
+		return find_age_problem(v, status, why);
 	return *why ? why : "the current round is not complete yet";
 }
 

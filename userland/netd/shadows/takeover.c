@@ -14,6 +14,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/apps/data/data.h"
+#include "userland/netd/apps/failure/shadow_verdict.h"
 #include "userland/netd/checkpoints/restore_int.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/losses.h"
@@ -223,16 +224,14 @@ static const char *find_obstacle(struct takeover *t, const struct shadow_record 
 	struct netd *n = t->restore.netd;
 	const struct shadow_status *kept = &supervisor_get_status(supervisor_of(n, t->restore.app))->shadow;
 	const struct kddm_object *instance = instance_of(n, t->restore.app);
-	struct member_cluster_status cluster;
+	struct shadow_verdict verdict;
 
-	member_get_cluster_status(n->member, &cluster);
 	if (!kept->keeps || kept->id != t->id || !kept->usable)
 		return kept->problem && *kept->problem ? kept->problem : "the shadow's supervisor has ended";
 	t->age_ms = (uint64_t)clock_read_ns(CLOCK_BOOTTIME) / 1000000 - kept->frozen_boot_ms;
-	if (v->max_age_ms && t->age_ms > v->max_age_ms)
-		return "the last round is older than --shadow-max-age";
-	if (v->generation != cluster.generation)
-		return "the shadow is from before `netctl recover`";
+	verdict = shadow_judge(n, v, (int64_t)t->age_ms);
+	if (verdict.fitness != SHADOW_USABLE && verdict.fitness != SHADOW_BLOCKED)
+		return verdict.why;
 	if (member_cluster_is_shut_down(n->member))
 		return "the cluster is shut down";
 	if (v->app.flags & APP_SERVICE && !(instance && is_wanted(n, instance)))

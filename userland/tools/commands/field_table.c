@@ -71,7 +71,7 @@ const struct field_list field_lists[] = {
 		{"outdated?", "file names; only if the node responded promptly"},
 		{"shadow?", "only with --shadow"})},
 	{&cmd_apps, "in a shadow", FIELDS(
-		{"node state", "filling, usable, none"},
+		{"node state", "filling, usable, unusable, none"},
 		{"interval_ms problem? age_ms?", "this and the rest only if the nodes respond within 0.5 s"},
 		{"rounds? skipped? freeze_ms? bytes?", "both of the last round"})},
 	{&cmd_apps, "for a waiting application", FIELDS(

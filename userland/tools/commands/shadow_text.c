@@ -13,7 +13,9 @@ static json_t *node_and_age(json_t *row)
 	if (!node)
 		return shadow ? json_string("none") : NULL;
 	return json_object_get(shadow, "age_ms")
-		       ? json_sprintf("%s (%llds old)", node, field_int(shadow, "age_ms") / 1000)
+		       ? json_sprintf("%s (%s%llds old)", node,
+				      field_equals(shadow, "state", "unusable") ? "unusable, " : "",
+				      field_int(shadow, "age_ms") / 1000)
 		       : json_sprintf("%s (%s)", node, field_text(shadow, "state"));
 }
 

@@ -281,6 +281,7 @@ static bool shadows_are_filled(const struct node *n)
 	{
 		json_t *shadow = json_object_get(app, "shadow");
 		const bool is_excused = field_equals(shadow, "state", "none") ||
+					field_equals(shadow, "state", "unusable") ||
 					rolling.options.ignore_warnings;
 
 		if (shadow && !field_equals(shadow, "state", "usable") &&

@@ -5,6 +5,7 @@
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/json/jsonline.h"
+#include "userland/netd/apps/failure/shadow_verdict.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
@@ -13,20 +14,35 @@
 
 #define LIST_MS 500 /* the longest delay that an unresponsive node adds to a command */
 
+static void set_verdict(struct netd *n, const struct shadow_record *v, json_t *shadow)
+{
+	json_t *age = json_object_get(shadow, "age_ms");
+	const struct shadow_verdict is =
+		shadow_judge(n, v, age ? json_integer_value(age) : SHADOW_AGE_UNKNOWN);
+	const char *state = is.fitness == SHADOW_USABLE	      ? "usable"
+			    : is.fitness != SHADOW_INCOMPLETE ? "unusable"
+			    : v->filling.node		      ? "filling"
+							      : "none";
+	const char *problem = *v->problem ? v->problem : v->usable.node ? is.why : NULL;
+
+	json_object_set_new(shadow, "state", json_string(state));
+	if (problem)
+		json_object_set_new(shadow, "problem", jsonline_string(problem, sizeof(v->problem)));
+}
+
 json_t *app_shadow_to_json(struct netd *n, const char *app)
 {
 	const struct shadow_record *v = shadow_record_of(&n->sets, app);
+	json_t *shadow;
 	uint32_t node;
 
 	if (!v)
 		return NULL;
 	node = v->usable.node ?: v->filling.node;
-	return json_pack("{ss? ss sI so*}", "node", node ? member_node_name(n->member, node) : NULL, "state",
-			 v->usable.node ? "usable"
-			 : node		? "filling"
-					: "none",
-			 "interval_ms", (json_int_t)v->interval_ms, "problem",
-			 *v->problem ? jsonline_string(v->problem, sizeof(v->problem)) : NULL);
+	shadow = json_pack("{ss? sn sI}", "node", node ? member_node_name(n->member, node) : NULL, "state",
+			   "interval_ms", (json_int_t)v->interval_ms);
+	set_verdict(n, v, shadow);
+	return shadow;
 }
 
 void app_shadow_merge(struct netd *n, const char *app, json_t *shadow, json_t *entry)
@@ -35,8 +51,12 @@ void app_shadow_merge(struct netd *n, const char *app, json_t *shadow, json_t *e
 	const struct shadow_record *v = shadow_record_of(&n->sets, app);
 
 	/* While a replacement is filled, the primary node reports that one. */
-	if (v && v->usable.node && s.usable && s.id == v->usable.id)
+	if (v && v->usable.node && s.usable && s.id == v->usable.id) {
+		if (field_equals(shadow, "state", "unusable")) /* that verdict was made without this age */
+			json_object_del(shadow, "problem");
 		json_object_set(shadow, "age_ms", json_object_get(entry, "age_ms"));
+		set_verdict(n, v, shadow);
+	}
 	if (!s.wanted_ms)
 		return;
 	json_object_update_new(shadow, json_pack("{sI sI sI sf sI}", "interval_ms", (json_int_t)s.interval_ms,

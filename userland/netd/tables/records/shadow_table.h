@@ -38,6 +38,7 @@ struct shadow_record {
 };
 
 #define SHADOW_STAYS "the shadow cannot be replaced: " /* begins a problem that need not affect the rounds */
+#define SHADOW_FAILS "the last round cannot resume: "  /* begins a problem that makes the shadow unusable */
 
 extern const struct kddm_set_descriptor shadows_type;
 

@@ -64,7 +64,7 @@ GOALS := $(or $(MAKECMDGOALS),all)
 # $(call selected,NAMES) is not empty if this run has one of these tests, which only check-full runs by default.
 selected = $(if $(TESTS),$(filter $1,$(TESTS) $(notdir $(TESTS))),$(filter check-full,$(GOALS)))
 
-.PHONY: all $(HOST_GOALS) $(CHECKS) check-status demo bench lint format manifest stage releases
+.PHONY: all $(HOST_GOALS) $(CHECKS) check-status check-forecast demo bench lint format manifest stage releases
 
 # ---- Detect the environment: inside the tree, native Debian 13, or outside ----
 INSIDE := $(wildcard /.netssi-tree)
@@ -72,8 +72,8 @@ ifeq ($(INSIDE),)
 ifeq ($(CROSS)$(filter-out all install uninstall,$(GOALS)),)
 INSIDE := $(shell scripts/native ready 2>/dev/null && echo native)
 endif
-# check-status only reads the lists of tests, so it needs neither the tree nor root.
-ifeq ($(GOALS),check-status)
+# check-status and check-forecast only read the lists of tests, so they need neither the tree nor root.
+ifeq ($(filter-out check-status check-forecast,$(GOALS)),)
 INSIDE := lists
 else ifneq ($(filter check-status,$(GOALS)),)
 $(error run make check-status without other targets)
@@ -84,6 +84,8 @@ $(if $(and $(COMMIT),$(filter command,$(origin COMMIT))),$(error COMMIT works on
 override COMMIT :=
 endif
 
+$(if $(filter-out namespaces guests,$(IN))$(word 2,$(IN)),$(error IN=$(IN) is not a part of check-full; use IN=namespaces or IN=guests))
+
 include mk/releases.mk
 RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter setup,$(or $(SUITE),setup))),release-0.3)
 RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter workers,$(or $(SUITE),workers))),release-0.4)
@@ -91,10 +93,12 @@ RELEASES += $(if $(and $(filter bench,$(GOALS)),$(filter workers,$(or $(SUITE),w
 help:
 	@echo 'make                 build everything'
 	@echo 'sudo make demo       live-migrate a service behind a virtual IP, in namespaces (VM=1: in VMs; FULL=1: more steps; KEEP=1 keeps the cluster)'
-	@echo 'sudo make check      run lint and the standard tests of every suite (about 15 minutes)'
-	@echo 'sudo make check-full run all tests at full size (hours) and record the results; BUDGET=MINUTES runs the most overdue tests,'
+	@echo 'sudo make check      run lint and the standard tests of every suite (at most 20 minutes once built)'
+	@echo 'sudo make check-full run the tests at full size and record the results, in two parts of at most 150 minutes;'
+	@echo '                     IN=namespaces|guests runs one part, BUDGET=MINUTES runs only the most overdue tests,'
 	@echo '                     RESUME=1 omits those that have passed, and COMMIT=X tests a commit in a separate checkout'
 	@echo 'make check-status    list the tests that have no recorded pass, or none since SINCE=COMMIT'
+	@echo 'make check-forecast  print the expected time of both parts of check-full, and fail above the limit'
 	@echo 'make check-unit      run the unit tests (seconds)'
 	@echo 'sudo make check-net  run the cluster tests in network namespaces on the host kernel'
 	@echo 'sudo make check-vm   run the cluster tests in VMs on the stock Debian 13 kernel'
@@ -134,7 +138,7 @@ ifeq ($(INSIDE),)
 
 export BUDGET COMMIT SINCE
 # Any other setting may change what a test does, so its run does not count as one at full size.
-NEUTRAL := BUDGET COMMIT RESUME SINCE TESTS O TREE V W JOBS LANES KEEP
+NEUTRAL := BUDGET COMMIT IN RESUME SINCE TESTS O TREE V W JOBS LANES KEEP
 settings := $(foreach v,$(filter-out $(NEUTRAL),$(.VARIABLES)),$(if $(filter command,$(origin $v)),$v))
 other_size = $(strip $(foreach v,$(sort $(settings) SYSTEM NODES SEED SLACK SLOW KDIR FUZZ_SECONDS SCHEDULES),$(if $($v),$v=$($v))))
 RECORD = O='$(O)' OTHER_SIZE='$(other_size)' tests/record
@@ -362,7 +366,7 @@ check-debug: all debug-stage
 	@echo "check-debug: VMs running $$(cat $(DEBUG)/release) with KASAN, UBSAN, lockdep, kmemleak, fault injection; any kernel report fails the test"
 	@LANES=1 SLOW=6 SLACK=30 NODES=2 KERNEL_DIR=$(DEBUG) STAGE=$(DEBUG)/stage NODE_MEMORY=1600 CLIENT_MEMORY=1200 CLIENT_CPUS=2 BOOT_SECONDS=900 \
 		$(RUN) vm $(call pick,$(DEBUG_TESTS))
-check: all stage $$(UNIT_TESTS) $$(LINT) $$(FUZZERS)
+check: all stage $$(UNIT_TESTS) $$(LINT) $$(FUZZERS) check-forecast
 	$(need_root)
 	@$(RUN) vm $(VM_TESTS) lint scripts/lint unit $(UNIT_TESTS) net $(NET_TESTS) fuzz tests/fuzz/run.sh
 # Run the tests of `check` at full size, and the long tests. With TESTS="a b", run only those tests.
@@ -374,14 +378,19 @@ for_test = $(if $(filter $1,$(FULL_RUN)),$2)
 # A run that may omit the upgrade tests builds an earlier release only when a test needs it. TESTED comes from tests/record.
 resume = $(filter-out 0,$(RESUME))
 partial = $(BUDGET)$(resume)
+ROTATE := --rotate tests/rotation.txt
 check-full: all stage $$(call pick,$$(UNIT_TESTS)) $$(call for_test,tests/full/simulation.sh,$(O)/tests/kddm_world_test) \
 		$$(call for_test,tests/fuzz/run.sh,$$(FUZZERS)) $$(call for_test,scripts/lint,$$(LINT)) $(if $(partial),,releases)
 	$(need_root)
 	$(if $(partial),$(if $(TESTED),,$(error BUDGET and RESUME need git; run make outside the tree)))
 	@FULL=1 $(RUN) $(if $(TESTED),--record $(if $(TESTS),,--all)) $(if $(resume),--resume) $(if $(BUDGET),--budget $(BUDGET)) \
-		$(if $(partial),--prepare tests/full/releases) $(FULL_RUN)
+		$(IN:%=--in %) $(if $(TESTS)$(BUDGET),,$(ROTATE)) $(if $(partial),--prepare tests/full/releases) $(FULL_RUN)
+# The forecast needs the list of all tests. It is not part of LINT, because check-full must be able to renew the records.
+FORECAST = $(if $(TESTS)$(SYSTEM),:,FULL=1 SOAK= tests/run --forecast $(ROTATE) $(FULL_RUN))
+check-forecast:
+	@$(FORECAST)
 check-status:
-	@FULL=1 SINCE='$(SINCE)' tests/record status $(ONLY) $(FULL_RUN)
+	@FULL=1 SINCE='$(SINCE)' tests/record status $(ONLY) $(FULL_RUN); rc=$$?; $(FORECAST) && exit $$rc
 # Run the tests that have long repetitions at their largest size.
 soak: all stage $(O)/tests/kddm_world_test $$(FUZZERS)
 	$(need_root)
@@ -393,7 +402,7 @@ bench: all stage releases
 	$(Q)set -e; for s in $(or $(SUITE),$(BENCH_SUITES)); do \
 		[ -x tests/bench/*/$$s ] || { echo "unknown benchmark suite '$$s'; available suites: $(BENCH_SUITES)" >&2; exit 2; }; \
 		tests/bench/*/$$s; done
-lint: $$(LINT)
+lint: $$(LINT) check-forecast
 	@scripts/lint
 format:
 	$(if $(FILES),,@echo 'make format: no files given; run: make format FILES="a.c b.h"' >&2; exit 2)

@@ -13,7 +13,7 @@ RELEASES := $(if $(call selected,upgrade $(THROUGH_0_4) from-release released re
 	$(if $(call selected,upgrade from-first-release),first-release)
 ALL_RELEASES := released release-0.4 release-0.3 release-0.2 release-0.1 first-release
 # The tests in tests/net/compat need only the source of these releases.
-RELEASE_SOURCES := $(if $(filter check check-full check-net,$(GOALS)),released release-0.4 release-0.3)
+RELEASE_SOURCES := $(if $(filter check check-full check-net lint,$(GOALS)),released release-0.4 release-0.3)
 
 ifeq ($(INSIDE),)
 # Extract the source of an earlier release from the git history. This runs outside the tree because the

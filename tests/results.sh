@@ -84,7 +84,8 @@ forget_others()
 
 # Read lines that begin with a test's name, and print them after four more columns: STATE AGE SECONDS LAST-PASS.
 # STATE is failed, skipped, missing, current for a pass of TESTED or CURRENT, or old for another pass. AGE grows
-# with the age of the pass, and is highest without one. A test that has never run gets its suite's typical time.
+# with the age of the pass, and is highest without one. A test that has never run gets the time of today's version
+# if it is an earlier release's test, and otherwise its suite's typical time.
 annotate()
 {
 	awk -v history="${TESTED-} $HISTORY" -v current=" ${TESTED-} $CURRENT " '
@@ -93,8 +94,44 @@ annotate()
 			typical["vm"] = 240; typical["full"] = typical["lint"] = 300; typical["net"] = 40; typical["unit"] = typical["fuzz"] = 12
 		}
 		FILENAME != "-" { outcome[$1] = $2; took[$1] = $3; pass[$1] = $6; next }
-		!($1 in outcome) { split($1, path, "/"); print "missing", unknown + 2, typical[path[1]], "-", $0; next }
+		!($1 in outcome) {
+			split($1, path, "/")
+			twin = $1
+			if (sub(/compat\/old-[0-9.]+-/, "", twin)) sub(/-/, "/", twin)
+			print "missing", unknown + 2, twin in took ? took[twin] : typical[path[1]], "-", $0
+			next
+		}
 		outcome[$1] != "passed" { print outcome[$1], unknown + 2, took[$1], pass[$1], $0; next }
 		{ print index(current, " " pass[$1] " ") ? "current" : "old", pass[$1] in age ? age[pass[$1]] : unknown + 1, took[$1], pass[$1], $0 }
 		' <(read_results) -
+}
+
+rotation_patterns() { [ -z "$1" ] || sed '/^#/d' "$1" | tr ' ' '\n' | sed '/^$/d'; }
+
+# mark_rotating FILE: print the lines of annotate after the word rotating or mandatory. Without FILE, no test rotates.
+mark_rotating()
+{
+	local pattern state age took pass name rest kind
+	pattern="@($(rotation_patterns "$1" | paste -sd '|'))"
+	while read -r state age took pass name rest; do
+		# shellcheck disable=SC2053
+		[[ $name = $pattern ]] && kind=rotating || kind=mandatory
+		echo "$kind $state $age $took $pass $name $rest"
+	done
+}
+
+# check_rotation FILE: read lines that begin with the names of all tests, and fail if a pattern matches none.
+check_rotation()
+{
+	local names name pattern rc=0
+	mapfile -t names < <(cut -d' ' -f1)
+	while read -r pattern; do
+		for name in "${names[@]}"; do
+			# shellcheck disable=SC2053
+			[[ $name != $pattern ]] || continue 2
+		done
+		echo "$1: no test matches $pattern; correct or delete the pattern"
+		rc=1
+	done < <(rotation_patterns "$1")
+	return $rc
 }

@@ -28,8 +28,9 @@ set_seconds() { sed -i -E "s|^(net/$1 [a-z]+) [0-9]+|\1 $2|" tests/results.txt; 
 
 mkdir "$TMP/repo"
 cd "$TMP/repo" || exit
-tar -C "$TEST_TOP" -c Makefile .gitignore .gitattributes mk scripts/give-back tests/{run,record,results.sh,full/releases} | tar -x
+tar -C "$TEST_TOP" -c Makefile .gitignore .gitattributes mk scripts/give-back tests/{run,record,results.sh,forecast.awk,full/releases} | tar -x
 : >mk/releases.mk
+: >tests/rotation.txt
 rm /.netssi-tree # the Makefile then runs as on a host
 program scripts/tree '[ $1 = run ] || exit 0; shift; while [ $1 = --bind ]; do shift 2; done; exec "$@" INSIDE=1'
 for name in scripts/{install,lint} tests/fuzz/run.sh; do program $name :; done
@@ -166,8 +167,19 @@ assert_fails 2 status SINCE=HEAD
 full_run COMMIT=HEAD BUDGET=1
 status SINCE=HEAD
 
+step "a rotating test that awaits its turn is listed, but only its failure fails the status"
+echo net/b >tests/rotation.txt
+commit rotation
+full_run TESTS='a lint fuzz/run'
+status SINCE=HEAD
+said '^rotating +net/b .*1 awaiting their turn.namespaces: 3 mandatory tests need 1 of 150 min'
+echo 'exit 1' >"$TMP/b"
+assert_fails 2 full_run IN=namespaces
+assert_fails 2 status
+said '^failed +net/b '
+
 step "invalid settings are refused"
-for setting in BUDGET={0,1h,-5} {COMMIT,SINCE}={"$first",--all}; do
+for setting in IN=vm BUDGET={0,1h,-5} {COMMIT,SINCE}={"$first",--all}; do
 	assert_fails 2 full_run "$setting"
 	said "$setting is not a"
 	assert_eq "$(ran)" ""

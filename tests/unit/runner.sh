@@ -72,3 +72,35 @@ for name in 1 2 3 4; do
 done
 assert_fails 1 run vm "$TMP"/group-{1,2,3,4}.sh
 assert_eq "$(xargs <"$TMP/reused")" "group-1 group-1 group-3 group-3"
+
+step "rotating tests follow the mandatory ones, the most overdue first, if they fit"
+export RESULTS=$TMP/results HISTORY='new old'
+echo 'net/turn-*' >"$TMP/rotation"
+# recorded NAME SECONDS COMMIT [DIRECTIVE]
+recorded()
+{
+	script "${1#*/}" "${4-}" 'echo $TEST_NAME >>"$DIR/ran"'
+	echo "$1 passed $2 2027-01-01T00:00:00Z $3 $3" >>"$RESULTS"
+}
+recorded net/always 8000 new
+recorded net/turn-recent 20 new
+recorded net/turn-overdue 10 old
+recorded net/turn-long 8800 old
+recorded vm/guests 9500 new 'nodes: 0'
+rotation=(--rotate "$TMP/rotation" vm "$TMP/guests.sh" net "$TMP"/{turn-*,always}.sh)
+LANES=1 run "${rotation[@]}"
+assert_eq "$(xargs <"$TMP/ran")" "always turn-overdue turn-recent guests"
+rm "$TMP/ran"
+run --in guests "${rotation[@]}"
+assert_eq "$(<"$TMP/ran")" guests
+
+step "the forecast uses three lanes, and fails above the limit and for a pattern without a test"
+assert_fails 1 run --forecast "${rotation[@]}"
+assert grep -q '^guests: the mandatory tests exceed the limit' "$TMP/output"
+for name in second third fourth; do recorded net/$name 4400 new; done
+recorded net/lonely 100 new alone
+LANES=1 run --forecast --in namespaces "${rotation[@]}" "$TMP"/{second,third,fourth,lonely}.sh
+assert_match "$(summary)" '^namespaces: 5 mandatory tests need 149 of 150 min'
+echo net/renamed >>"$TMP/rotation"
+assert_fails 1 run --forecast --in namespaces "${rotation[@]}"
+assert grep -q 'no test matches net/renamed' "$TMP/output"

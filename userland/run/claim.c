@@ -19,19 +19,21 @@
 #include "userland/lib/proto/netdclient.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/run.h"
+#include "userland/run/app/setup/app_image.h"
 #include "userland/run/claim.h"
 #include "userland/run/remote.h"
 
 #define NETD_SOCKET	RUN_DIR "/netd.sock"
 #define NO_QUORUM	3 /* an error code of netd */
 #define RETRY_MS	1000
+#define EXTEND_MS	10000
 #define START_GRACE_MS	200  /* a program that fails to start has exited by then */
 #define LISTEN_GRACE_MS 3000 /* a server has usually opened its ports by then */
 
 static struct jsonline line = {.fd = -1};
 static struct watch watch;
 static struct timer retry;
-static bool told_waiting, started;
+static bool told_waiting, awaits_data, started;
 
 int claim_share_name(void)
 {
@@ -128,6 +130,30 @@ static void refused(json_t *answer)
 	run_end(code == KIND_NAME_TAKEN ? RUN_TAKEN : RUN_EXIT);
 }
 
+static void extend_start(struct timer *t)
+{
+	if (started)
+		return;
+	notify_pass(START_LONGER, strlen(START_LONGER));
+	loop_timer(t, EXTEND_MS);
+}
+
+static void report_suspension(const char *node)
+{
+	static struct timer extension = {.fn = extend_start};
+
+	if (awaits_data)
+		return;
+	awaits_data = true;
+	run_say("node %s is not up; %s is waiting for it, and does not start if its suspended run continues "
+		"there",
+		node, run.opts.name);
+	run_say("if %s is lost for good, `netctl data revert %s` returns to an old copy", node,
+		run.opts.name);
+	run_report();
+	extend_start(&extension);
+}
+
 static void handle_reply(json_t *answer)
 {
 	json_t *event = json_object_get(answer, "event"), *result = json_object_get(answer, "result");
@@ -136,6 +162,14 @@ static void handle_reply(json_t *answer)
 	if (json_object_get(event, "drained")) {
 		run_say("this node is drained; %s will be restarted after `netctl resume`", run.opts.name);
 		return;
+	}
+	if (field_string(event, "suspended")) {
+		report_suspension(field_text(event, "suspended"));
+		return;
+	}
+	if (event && !started && run.ns.init > 0) { /* a suspended application has taken the name back */
+		app_ns_destroy(&run.ns);
+		app_image_release();
 	}
 	if (event) {
 		json_unpack(event, "{s{s:s}}", "waiting", "node", &node);
@@ -171,7 +205,7 @@ static void netd_event(struct watch *w, short revents)
 	claim_close();
 	if (started)
 		return;
-	if (run.opts.standby || run.opts.again) {
+	if (run.opts.standby || run.opts.again || awaits_data) {
 		loop_timer(&retry, RETRY_MS);
 		return;
 	}

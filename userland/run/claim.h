@@ -6,6 +6,8 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+#define START_LONGER "EXTEND_TIMEOUT_USEC=60000000" /* for systemd, while a start waits for its data */
+
 /* claim.c */
 /* For --share, appends @NODE to the name. Returns 0, or an exit code after printing an error. */
 int claim_share_name(void);

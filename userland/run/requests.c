@@ -16,6 +16,7 @@
 #include "userland/run/app/localhost/home.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
 #include "userland/run/app/migration_events.h"
+#include "userland/run/app/start/command_check.h"
 #include "userland/run/app/start/node_setup.h"
 #include "userland/run/app/run.h"
 #include "userland/run/system/logfile.h"
@@ -63,11 +64,21 @@ static json_t *run_hello(const char *name)
 
 /* ---- Requests other than migration and checkpoint ---- */
 
-void op_prepare(struct supervisor_request rq, const struct empty *args, int fd)
+void op_prepare(struct supervisor_request rq, const struct namespaces_request *args, int fd)
 {
-	if (node_setup() < 0) /* not earlier, because the name might have been taken */
+	int status;
+
+	if (node_setup() < 0) { /* not earlier, because the name might have been taken */
 		supervisor_error(rq, "see the supervisor's messages", "cannot prepare this node");
-	else if (app_prepare() < 0)
+		return;
+	}
+	status = args->checks_command ? command_check() : 0;
+	if (status) {
+		supervisor_error(rq, "see the supervisor's messages", "cannot run the command");
+		run_end(status);
+		return;
+	}
+	if (app_prepare() < 0)
 		supervisor_error(rq, "see the supervisor's messages",
 				 "cannot create the application's namespaces");
 	else

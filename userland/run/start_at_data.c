@@ -31,7 +31,6 @@
 #define SLOW_POLL_S  1	/* poll interval in seconds during a long wait */
 #define REPORT_EVERY 10 /* report waiting once per this many polls */
 #define TRIES	     30 /* one per second; the cluster may be about to detect a node failure or recovery */
-#define START_LONGER "EXTEND_TIMEOUT_USEC=60000000"
 
 static struct worker worker;
 

@@ -137,7 +137,7 @@ part_unused()
 	on n1 netctl service start cache
 	has_mark ''
 
-	step "after a failed restore or with an old round, a service starts again and a job is lost"
+	step "after a failed restore or with an old round, a service starts again and a job stays suspended"
 	on n1 netctl service add old --nodes n2,n3 --node n3 --shadow 500ms --shadow-max-age 1500ms -- sleep 1d
 	on n1 ssi-run --job --name doomed --node n3 --nodes n1,n3 --shadow 1h sleep 2d </dev/null 2>"$TMP/doomed" &
 	job=$!
@@ -150,8 +150,9 @@ part_unused()
 	failover_says cache 'shadow was not used.*comparison'
 	failover_says old 'shadow-max-age'
 	has_mark ''
+	wait_for "the message" 10 grep 'shadow was not used.*comparison' "$TMP/doomed"
+	on n1 netctl signal doomed KILL
 	exits_with 125 $job
-	assert grep 'shadow was not used.*comparison' "$TMP/doomed"
 	assert_eq "$(events cache), $(events old), $(events doomed)" 'failover, failover, started failover lost'
 	boot n3
 

@@ -75,7 +75,7 @@ TEST(AppsStart, ValidTransitions)
 	EXPECT_EQ(ways(START_WAITS), "apw--.");
 	EXPECT_EQ(ways(START_CLAIMS_AGAIN), "-pw--v");
 	EXPECT_EQ(ways(START_CLAIM_ABANDONED), "-b..--");
-	EXPECT_EQ(ways(START_PREPARES), "----gb");
+	EXPECT_EQ(ways(START_PREPARES), "--w-gb");
 	EXPECT_EQ(ways(START_LAUNCHES), "-----g") << "the program may run by now";
 	EXPECT_EQ(ways(START_RELEASES), "----b-");
 	EXPECT_EQ(ways(START_ENDED), "------");

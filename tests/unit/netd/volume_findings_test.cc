@@ -32,6 +32,18 @@ struct VolumeFindings : testing::Test {
 	}
 };
 
+TEST_F(VolumeFindings, MirrorLeavesTheVolumeToASuspendedProgram)
+{
+	volume_decision_inputs mirror = {.self = 2, .drbd = {DRBD_UP_TO_DATE}};
+
+	mirror.isolated = true;
+	EXPECT_EQ(volume_decide_next_step(&v, &mirror), VOLUME_PROMOTE);
+	mirror.awaits_owner = true;
+	EXPECT_EQ(volume_decide_next_step(&v, &mirror), VOLUME_WAIT);
+	mirror.user = 2;
+	EXPECT_EQ(volume_decide_next_step(&v, &mirror), VOLUME_PROMOTE);
+}
+
 TEST_F(VolumeFindings, UnsavedDifferencesPreventEveryHandshake)
 {
 	volume_record_begin_verification(&v, VERIFY_SCHEDULED);

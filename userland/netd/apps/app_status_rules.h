@@ -11,7 +11,8 @@
 /* Each member is NULL if its table has no entry for the name. */
 struct app_entries {
 	const struct app_record *app;
-	const struct app_record *suspended; /* the copy from a dead node, which never exists beside `app` */
+	const struct app_record
+		*suspended; /* the copy from a dead node, beside `app` only while that is starting */
 	const struct migration_record *migration;
 	const struct shadow_record *shadow;
 	const struct kddm_object *queued; /* see job_key.h */
@@ -22,9 +23,9 @@ enum app_life_state {
 	APP_IS_QUEUED,	 /* the job has not claimed its name yet */
 	APP_IS_STARTING, /* a start or a restore has claimed the name */
 	APP_IS_RUNNING,
-	APP_IS_FROZEN,	  /* by `netctl freeze` */
-	APP_IS_MIGRATING, /* from the preparation until the switchover or the rollback */
-	APP_IS_SUSPENDED, /* its node is dead, but it may continue there until a successor claims the name */
+	APP_IS_FROZEN,	    /* by `netctl freeze` */
+	APP_IS_MIGRATING,   /* from the preparation until the switchover or the rollback */
+	APP_IS_SUSPENDED,   /* its node is dead, but it may continue there until a successor executes */
 	APP_IS_TAKING_OVER, /* only its shadow is left, and has not resumed yet */
 	APP_LIFE_STATES,
 };

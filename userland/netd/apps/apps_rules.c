@@ -53,7 +53,10 @@ int app_start_next_state(enum start_state state, enum start_event event)
 		if (state == START_CLAIM_ABANDONED)
 			return START_ENDED;
 		/* On a drained node a standby is postponed without making a claim. */
-		return claims || state == START_AWAITS_HELLO || state == START_WAITS ? START_WAITS : -1;
+		if (state == START_AWAITS_HELLO || state == START_WAITS)
+			return START_WAITS;
+		/* A suspended application can take the name back until the launch. */
+		return claims || state == START_PREPARES ? START_WAITS : -1;
 	case START_REFUSED:
 		return state == START_CLAIMS || state == START_CLAIM_ABANDONED ? START_ENDED : -1;
 	case START_PREPARED:

@@ -3,6 +3,7 @@
  * Application starts on this node. netd claims the name in the `apps` table and then lets the supervisor
  * start the program. A standby waits while the name is taken. A restart after a failed health check
  * waits while this node is drained or has no quorum, and is dropped if another node takes the name.
+ * A start waits in the same way while a suspended application has its name and its data.
  */
 #include "apps_int.h"
 
@@ -23,6 +24,7 @@
 #include "userland/lib/util/json/remedy.h"
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/apps/data/data.h"
+#include "userland/netd/apps/failure/suspension.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/ctl/ctl.h"
 #include "userland/netd/datapath/datapath.h"
@@ -61,7 +63,10 @@ struct start {
 	bool again;		       /* any restart */
 	bool restart;		       /* a restart that is not a standby */
 	bool takes_data_node;	       /* the supervisor lets netd say where its --data directories are */
-	uint64_t yield_until_ms;       /* uv_now(); 0 unless the standby has seen the name free */
+	bool is_located;	       /* the table `data` has given `data_node`; see data_claim_fn */
+	char data_node[NODE_NAME_MAX];
+	bool awaited_data;	 /* it has waited for the node of a suspended application */
+	uint64_t yield_until_ms; /* uv_now(); 0 unless the standby has seen the name free */
 	struct app_record value;
 };
 
@@ -74,7 +79,13 @@ static bool is_standby(const struct start *s)
 
 static bool may_wait(const struct start *s)
 {
-	return is_standby(s) || s->restart;
+	return is_standby(s) || s->restart || s->awaited_data;
+}
+
+/* Returns true for a start that may wait, but ends if another node has the name. */
+static bool needs_free_name(const struct start *s)
+{
+	return may_wait(s) && !is_standby(s);
 }
 
 static enum start_state start_step(struct start *s, enum start_event event)
@@ -153,6 +164,52 @@ static void start_fail(struct start *s, int code, const char *remedy, const char
 	start_free(s);
 }
 
+static const char *name_owner(struct start *s)
+{
+	struct app_record v;
+
+	return tables_read_app_record(&s->netd->sets, s->name, &v, NULL)
+		       ? member_node_name(s->netd->member, v.node)
+		       : "another node";
+}
+
+/* If the client is gone, sending ends the start and frees `s`. */
+static void tell_waiting(struct start *s)
+{
+	ctl_send_event_to_client(s->request, json_pack("{s{ss}}", "waiting", "node", name_owner(s)));
+}
+
+static void start_refuse(struct start *s, int status)
+{
+	char text[160];
+
+	if (status != -EEXIST) {
+		ctl_reply_table_write_error(s->request, status, s->name);
+		start_free(s);
+		return;
+	}
+	snprintf(text, sizeof(text), "an application with this name is already running on %s", name_owner(s));
+	start_fail(s, KIND_NAME_TAKEN, "choose another name with --name, or wait for the name with --standby",
+		   text);
+}
+
+/* Ends a start that has got the name, which a suspended application may have taken back since. */
+static void start_abort(struct start *s, int code, const char *remedy, const char *text)
+{
+	struct app_record v;
+
+	if (s->state != START_PREPARES || !tables_read_app_record(&s->netd->sets, s->name, &v, NULL) ||
+	    v.node == member_own_node_number(s->netd->member)) {
+		apps_release_name_claim(s->netd, s->name);
+		start_fail(s, code, remedy, text);
+	} else if (is_standby(s)) {
+		start_step(s, START_POSTPONED);
+		tell_waiting(s);
+	} else {
+		start_refuse(s, -EEXIST);
+	}
+}
+
 /* ---- name granted: the supervisor starts the program ---- */
 
 static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
@@ -160,8 +217,8 @@ static void on_start_reply(void *arg, int status, json_t *ok, json_t *error)
 	struct start *s = arg;
 
 	if (status < 0 || error) {
-		apps_release_name_claim(s->netd, s->name);
-		start_fail(s, error_cause(error), REMEDY_NETD_LOG, rpc_reply_describe_failure(status, error));
+		start_abort(s, error_cause(error), REMEDY_NETD_LOG,
+			    rpc_reply_describe_failure(status, error));
 		return;
 	}
 	s->value.modes = app_localhost_modes_from_supervisor_hello(ok);
@@ -199,21 +256,14 @@ static struct supervisor *start_supervisor(const struct start *s)
 	return supervisors_find_by_app_name(s->netd->apps->supervisors, s->socket);
 }
 
-static void start_launch(void *arg, const char *data_node, json_t *error)
+static void start_launch(void *arg, int status)
 {
 	struct start *s = arg;
+	const char *data_node = s->is_located ? s->data_node : NULL;
 
-	if (error) {
-		apps_release_name_claim(s->netd, s->name);
-		start_fail(s, error_cause(error), field_string(error, "remedy"), field_text(error, "error"));
-		return;
-	}
-	if (data_node && !s->takes_data_node &&
-	    strcmp(data_node, supervisor_get_status(start_supervisor(s))->data_node) != 0) {
-		apps_release_name_claim(s->netd, s->name);
-		start_fail(
-			s, CTL_FAILED, "start it with the current ssi-run",
-			"an ssi-run of an earlier release would use the wrong copy of the data directories");
+	if (status < 0) {
+		start_abort(s, CTL_FAILED, REMEDY_APP_STATE,
+			    status == -ESRCH ? SUSPENSION_RESUMED : rpc_reply_describe_failure(status, NULL));
 		return;
 	}
 	start_step(s, START_PREPARED);
@@ -227,15 +277,34 @@ static void start_launch(void *arg, const char *data_node, json_t *error)
 			      LAUNCH_MS, on_start_reply);
 }
 
+static void start_has_data(void *arg, const char *data_node, json_t *error)
+{
+	struct start *s = arg;
+
+	s->is_located = data_node;
+	snprintf(s->data_node, sizeof(s->data_node), "%s", data_node ?: "");
+	if (error)
+		start_abort(s, error_cause(error), field_string(error, "remedy"), field_text(error, "error"));
+	else if (s->state == START_RELEASES)
+		on_start_reply(s, -ENOTCONN, NULL, NULL);
+	else if (data_node && !s->takes_data_node &&
+		 strcmp(data_node, supervisor_get_status(start_supervisor(s))->data_node) != 0)
+		start_abort(
+			s, CTL_FAILED, "start it with the current ssi-run",
+			"an ssi-run of an earlier release would use the wrong copy of the data directories");
+	else
+		suspension_end_for_successor(s->netd, s->name, start_launch, s);
+}
+
 static void start_has_volume(void *arg, json_t *error)
 {
 	struct start *s = arg;
 
 	if (error)
-		start_launch(s, NULL, error);
+		start_has_data(s, NULL, error);
 	else
 		data_dirs_claim_for_app(s->netd, s->name, supervisor_get_status_json(start_supervisor(s)),
-					start_launch, s);
+					start_has_data, s);
 }
 
 static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
@@ -252,9 +321,24 @@ static void start_prepared(void *arg, int status, json_t *ok, json_t *error)
 		start_has_volume(s, NULL);
 }
 
+/* Returns the node with the --data directories, or 0 if there are none or that is unknown. */
+static uint32_t start_data_node(const struct start *s)
+{
+	const struct supervisor *k = start_supervisor(s);
+	const char *name =
+		data_dirs_find_node_with_current_copy(s->netd, s->name, supervisor_get_status_json(k))
+			?: supervisor_get_status(k)->data_node;
+
+	return *name ? member_find_node_by_name(s->netd->member, name) : 0;
+}
+
 static void start_prepare(struct start *s)
 {
-	start_call_supervisor(s, json_pack("{ss}", "op", "prepare"), PREPARE_MS, start_prepared);
+	const uint32_t self = member_own_node_number(s->netd->member);
+	const bool checks = suspended_find_app(&s->netd->sets, s->name, NULL) &&
+			    (start_data_node(s) ?: self) == self;
+
+	start_call_supervisor(s, REQUEST(prepare, .checks_command = checks), PREPARE_MS, start_prepared);
 }
 
 /* ---- placement rules ---- */
@@ -263,10 +347,6 @@ static void start_prepare(struct start *s)
 static enum rules_verdict rules_verdict(struct start *s, uint64_t entry)
 {
 	struct netd *n = s->netd;
-	const struct supervisor *k = start_supervisor(s);
-	const char *data_node =
-		data_dirs_find_node_with_current_copy(n, s->name, supervisor_get_status_json(k))
-			?: supervisor_get_status(k)->data_node;
 	struct app_rules rules = s->value.rules;
 
 	if (s->again)
@@ -274,9 +354,7 @@ static enum rules_verdict rules_verdict(struct start *s, uint64_t entry)
 	if (s->value.flags & APP_SERVICE && placement_may_break_apart(n, s->name))
 		*rules.apart = '\0'; /* services/assign.c has looked for a better node */
 	return placement_rules_check_node(n, s->name, &rules, RULES_START,
-					  (*data_node ? member_find_node_by_name(n->member, data_node) : 0)
-						  ?: member_own_node_number(n->member),
-					  entry);
+					  start_data_node(s) ?: member_own_node_number(n->member), entry);
 }
 
 static void start_forbid(struct start *s, enum rules_verdict verdict)
@@ -310,15 +388,6 @@ static bool standby_yields(struct start *s)
 
 /* ---- claiming the name ---- */
 
-static const char *name_owner(struct start *s)
-{
-	struct app_record v;
-
-	return tables_read_app_record(&s->netd->sets, s->name, &v, NULL)
-		       ? member_node_name(s->netd->member, v.node)
-		       : "another node";
-}
-
 /*
  * A standby inherits the home node, and thus the localhost, of the name's current owner, and keeps it when
  * that owner fails.
@@ -331,20 +400,6 @@ static void inherit_home(struct start *s)
 		snprintf(s->value.home, sizeof(s->value.home), "%s", app_home_node(s->netd, &v));
 }
 
-static void start_refuse(struct start *s, int status)
-{
-	char text[160];
-
-	if (status != -EEXIST) {
-		ctl_reply_table_write_error(s->request, status, s->name);
-		start_free(s);
-		return;
-	}
-	snprintf(text, sizeof(text), "an application with this name is already running on %s", name_owner(s));
-	start_fail(s, KIND_NAME_TAKEN, "choose another name with --name, or wait for the name with --standby",
-		   text);
-}
-
 static struct app_start_name_claim_result claim_facts(struct start *s, int status)
 {
 	struct app_start_name_claim_result c = {.status = status, .standby = may_wait(s)};
@@ -354,7 +409,8 @@ static struct app_start_name_claim_result claim_facts(struct start *s, int statu
 		return c;
 	c.ours = tables_read_app_record(&s->netd->sets, s->name, &v, NULL) &&
 		 v.node == member_own_node_number(s->netd->member) && v.state == APP_STARTING;
-	c.supervised = !s->restart && supervisors_find_by_app_name(s->netd->apps->supervisors, s->name);
+	c.supervised = !needs_free_name(s) &&
+		       supervisors_find_by_app_name(s->netd->apps->supervisors, s->name);
 	return c;
 }
 
@@ -370,7 +426,7 @@ static void restart_meets_name(struct start *s)
 		return;
 	if (v.node != member_own_node_number(s->netd->member))
 		start_refuse(s, -EEXIST);
-	else if (v.state == APP_RUNNING)
+	else if (s->restart && v.state == APP_RUNNING)
 		apps_release_name_claim(s->netd, s->name);
 }
 
@@ -393,18 +449,13 @@ static void start_claimed(void *arg, const struct kddm_batch_result *result)
 		start_prepare(s);
 		break;
 	case START_WAITS:
-		if (s->restart) {
+		if (needs_free_name(s)) {
 			restart_meets_name(s);
 			break;
 		}
 		inherit_home(s);
-		/*
-		 * Send this event only once, and as the last action: if the client is gone, sending ends
-		 * the start and frees `s`.
-		 */
 		if (was == START_CLAIMS && status == -EEXIST)
-			ctl_send_event_to_client(s->request,
-						 json_pack("{s{ss}}", "waiting", "node", name_owner(s)));
+			tell_waiting(s);
 		break;
 	default:
 		if (was == START_CLAIM_ABANDONED)
@@ -412,6 +463,22 @@ static void start_claimed(void *arg, const struct kddm_batch_result *result)
 		else
 			start_refuse(s, status);
 	}
+}
+
+/* Such a start could only wait with the name, and the node's return would then find the name taken. May free `s`. */
+static bool start_awaits_data(struct start *s)
+{
+	const uint32_t node = suspended_node(&s->netd->sets, OBJECT_APPS, s->name, strlen(s->name));
+	const bool is_new = !s->awaited_data;
+
+	if (!node || node != start_data_node(s))
+		return false;
+	s->awaited_data = true;
+	start_step(s, START_POSTPONED);
+	if (is_new)
+		ctl_send_event_to_client(s->request, json_pack("{ss}", "suspended",
+							       member_node_name(s->netd->member, node)));
+	return true;
 }
 
 static void start_claim(struct start *s)
@@ -426,6 +493,8 @@ static void start_claim(struct start *s)
 	}
 	if (s->state == START_WAITS && app_successor(n, s->name) == SUCCESSOR_SHADOW)
 		return;
+	if (start_awaits_data(s))
+		return;
 	if ((verdict != RULES_ALLOW ||
 	     (is_standby(s) && vip_mask_given_up_by_node(n->datapath, member_own_node_number(n->member)))) &&
 	    standby_yields(s)) {
@@ -437,7 +506,7 @@ static void start_claim(struct start *s)
 
 		start_step(s, START_POSTPONED); /* until `netctl resume` */
 		publish_restarts(n);
-		if (tell) /* this may free `s`, as in start_claimed() */
+		if (tell) /* this may free `s`, as in tell_waiting() */
 			ctl_send_event_to_client(s->request, json_pack("{sb}", "drained", 1));
 		return;
 	}
@@ -447,10 +516,10 @@ static void start_claim(struct start *s)
 	s->value.since_ms = realtime_ms();
 	if (!*s->value.home)
 		snprintf(s->value.home, sizeof(s->value.home), "%s", member_own_node_name(n->member));
-	if (!b || kddm_put_and_take_ownership(b, n->sets.apps, s->name, strlen(s->name), &s->value,
-					      sizeof(s->value), KDDM_ABSENT, s->value.node) < 0) {
-		if (b)
-			kddm_batch_free(b);
+	suspension_announce_successor(n, b, s->name, s->value.since_ms);
+	if (kddm_put_and_take_ownership(b, n->sets.apps, s->name, strlen(s->name), &s->value,
+					sizeof(s->value), KDDM_ABSENT, s->value.node) < 0) {
+		kddm_batch_free(b);
 		start_fail(s, CTL_FAILED, REMEDY_MEMORY, "out of memory");
 		return;
 	}
@@ -512,7 +581,7 @@ void pending_starts_retry_standbys(struct netd *n)
 			continue;
 		if (!kddm_find_object(n->sets.apps, s->name, strlen(s->name)))
 			start_claim(s);
-		else if (s->restart)
+		else if (needs_free_name(s))
 			restart_meets_name(s);
 		else
 			s->yield_until_ms = 0;

@@ -80,6 +80,7 @@ static const struct operation_step *const steps[] = {
 	&restore_connstate,  /* create the tracking entries of kept connections */
 	&restore_processes,  /* CRIU recreates the processes */
 	&restore_adopt,	     /* with --service: make the application the service's instance */
+	&restore_succeed,    /* end the suspension of an application with this name */
 	&restore_data,	     /* make the checkpoint's data directories the current copy */
 	&restore_resume,     /* resume the processes */
 	&restore_release,    /* deliver packets of kept connections again */

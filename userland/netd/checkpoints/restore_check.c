@@ -12,6 +12,7 @@
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/apps/data/data.h"
+#include "userland/netd/apps/failure/suspension.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/datapath/ports/ephemeral_ports.h"
@@ -350,6 +351,7 @@ static bool claim(void *arg)
 	}
 	describe(r, &v);
 	b = kddm_batch_new(n->kddm, true);
+	suspension_announce_successor(n, b, r->app, v.since_ms);
 	err = kddm_put_and_take_ownership(b, n->sets.apps, r->app, strlen(r->app), &v, sizeof(v), KDDM_ABSENT,
 					  v.node)
 		      ?: data_dirs_add_restore_copy_to_batch(b, n, r->app,

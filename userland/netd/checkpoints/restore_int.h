@@ -52,7 +52,7 @@ extern const struct operation_step restore_catch_up, restore_read, restore_check
 	restore_address, restore_renew, restore_own, restore_claim;
 /* restore_run.c */
 extern const struct operation_step restore_supervisor, restore_load, restore_connstate, restore_processes,
-	restore_adopt, restore_data, restore_resume, restore_release;
+	restore_adopt, restore_succeed, restore_data, restore_resume, restore_release;
 
 /* restore_run.c: the `abort` of the arrival. */
 void restore_on_memory_short(void *arg, json_t *blocker);

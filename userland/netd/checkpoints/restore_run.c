@@ -13,6 +13,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/apps/data/data.h"
+#include "userland/netd/apps/failure/suspension.h"
 #include "userland/netd/ctl/losses.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/membership/member.h"
@@ -223,18 +224,37 @@ static enum step_failure on_adopt_failed(void *arg, int status, json_t *error)
 const struct operation_step restore_adopt = {
 	.begin = adopt, .failed = on_adopt_failed, .what = "cannot start the service"};
 
-static void on_data_arrived(void *arg, int status)
+static void on_recorded(void *arg, int status)
 {
 	struct restore_operation *r = arg;
 
 	step_runner_deliver_reply(&r->steps, status, NULL, NULL);
 }
 
+static void on_suspension_ended(void *arg, int status)
+{
+	struct restore_operation *r = arg;
+	json_auto_t *error = status == -ESRCH ? answer_error("see `netctl apps`", SUSPENSION_RESUMED) : NULL;
+
+	step_runner_deliver_reply(&r->steps, error ? 0 : status, NULL, error);
+}
+
+static bool end_suspension(void *arg)
+{
+	struct restore_operation *r = arg;
+
+	suspension_end_for_successor(r->netd, r->app, on_suspension_ended, r);
+	return true;
+}
+
+const struct operation_step restore_succeed = {.begin = end_suspension,
+					       .what = "the restored processes were discarded"};
+
 static bool switch_data(void *arg)
 {
 	struct restore_operation *r = arg;
 
-	data_dirs_commit_switchover(r->netd, r->app, true, on_data_arrived, r);
+	data_dirs_commit_switchover(r->netd, r->app, true, on_recorded, r);
 	return true;
 }
 

@@ -7,13 +7,13 @@
 #include "services_int.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
+#include "userland/netd/apps/failure/suspension.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/datapath/serve/serve.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/membership/state/member_drain.h"
 #include "userland/netd/placement/place.h"
 #include "userland/netd/tables/records/data_table.h"
-#include "userland/netd/tables/records/suspended_table.h"
 #include "userland/netd/volumes/volumes.h"
 #include "userland/lib/util/json/json_fields.h"
 
@@ -297,6 +297,7 @@ static void write_assigned(struct netd *n, const struct service_instance *i,
 			   const struct service_record *service, uint32_t node)
 {
 	struct service_instance_record v = with_time_of_loss(n, i->value);
+	struct kddm_batch *b;
 
 	/* A node that has just returned first resumes the application, or releases it. */
 	if (node == suspended_node(&n->sets, OBJECT_APPS, v.app, strlen(v.app))) {
@@ -311,7 +312,9 @@ static void write_assigned(struct netd *n, const struct service_instance *i,
 	}
 	log_info("service %s is assigned to %s", v.app, member_node_name(n->member, node));
 	instance_mark_assigned_to_node(&v, service, node, (uint64_t)realtime_ms());
-	instance_submit_record_change(n, i, &v, node, NULL);
+	b = kddm_batch_new(n->kddm, true);
+	suspension_announce_successor(n, b, v.app, 0);
+	instance_submit_record_change(n, i, &v, node, b);
 }
 
 /* ---- the planner's choice ---- */

@@ -14,6 +14,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/apps/data/data.h"
+#include "userland/netd/apps/failure/suspension.h"
 #include "userland/netd/apps/failure/shadow_verdict.h"
 #include "userland/netd/checkpoints/restore_int.h"
 #include "userland/netd/claims/claims.h"
@@ -24,7 +25,6 @@
 #include "userland/netd/tables/engine/kddm_note.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/records/service_table.h"
-#include "userland/netd/tables/records/suspended_table.h"
 
 #define ORPHAN_MS 30000 /* longer than a restart of netd on the shadow's node */
 
@@ -274,7 +274,7 @@ static void take_instance(struct kddm_batch *b, struct netd *n, const struct kdd
 				    member_own_node_number(n->member));
 }
 
-/* The unchanged record is the condition. The state machine ends the suspension, and sets SHADOW_RESUMES. */
+/* The unchanged record is the condition. The state machine sets SHADOW_RESUMES. */
 static int take_all(struct kddm_batch *b, struct netd *n, const char *name)
 {
 	const struct kddm_object *obj = shadow_find(&n->sets, name), *instance = instance_of(n, name);
@@ -289,6 +289,7 @@ static int take_all(struct kddm_batch *b, struct netd *n, const char *name)
 	app.moved_ms = (uint64_t)realtime_ms();
 	kddm_batch_set_note(b, note);
 	kddm_put(b, n->sets.shadows, obj->key, obj->key_len, obj->value, obj->value_len, obj->version);
+	suspension_announce_successor(n, b, name, app.since_ms);
 	kddm_put_and_take_ownership(b, n->sets.apps, obj->key, obj->key_len, &app, sizeof(app), KDDM_ABSENT,
 				    app.node);
 	if (instance)
@@ -356,6 +357,7 @@ static const struct operation_step *const steps[] = {
 	&(const struct operation_step){.begin = complete_round, .what = "cannot apply the last round"},
 	&restore_processes,
 	&(const struct operation_step){.begin = set_source_address},
+	&restore_succeed,
 	&restore_data,
 	&restore_resume,
 	NULL,

@@ -16,6 +16,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/lib/proto/relay/streams.h"
 #include "userland/lib/util/json/remedy.h"
+#include "userland/netd/tables/records/suspended_table.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/options/app_localhost.h"
 #include "userland/netd/apps/apps.h"
@@ -121,17 +122,27 @@ static void wake_for_others(struct netd *n)
 static struct {
 	char app[APP_NAME_MAX];
 	uint32_t node;
-	bool replayed; /* seen before netd had caught up, and not reported to ssi-streams yet */
+	bool replayed;	       /* seen before netd had caught up, and not reported to ssi-streams yet */
+	uint64_t successor_ms; /* `since_ms` of the run that has claimed the name during a suspension */
 } ended[ENDED];
 
 static uv_timer_t replay_timer;
 
+/* Returns ENDED if the application is not listed. */
+static unsigned int ended_index(const char *app)
+{
+	unsigned int i = 0;
+
+	while (i < ENDED && strcmp(ended[i].app, app))
+		i++;
+	return i;
+}
+
 static uint32_t ended_on(const char *app)
 {
-	for (int i = 0; i < ENDED; i++)
-		if (strcmp(ended[i].app, app) == 0)
-			return ended[i].node;
-	return 0;
+	const unsigned int i = ended_index(app);
+
+	return i < ENDED ? ended[i].node : 0;
 }
 
 /*
@@ -162,11 +173,10 @@ static void app_removed(void *arg, const struct kddm_object *old)
 {
 	static unsigned int oldest;
 	char app[APP_NAME_MAX];
-	unsigned int i = 0;
+	unsigned int i;
 
 	tables_key_to_app_name(old, app);
-	while (i < ENDED && strcmp(ended[i].app, app))
-		i++;
+	i = ended_index(app);
 	if (i == ENDED) {
 		i = oldest;
 		oldest = (oldest + 1) % ENDED;
@@ -180,16 +190,39 @@ static void app_removed(void *arg, const struct kddm_object *old)
 		streams_tell(STREAMS_ENDED, app, "", -1);
 }
 
+/* A restore creates its sockets before it ends the suspension, so those of the original must be closed first. */
+static void app_inserted(void *arg, const struct kddm_object *obj)
+{
+	const struct kddm_object *copy;
+	char app[APP_NAME_MAX];
+
+	tables_key_to_app_name(obj, app);
+	copy = suspended_find_app(&((struct netd *)arg)->sets, app, NULL);
+	if (copy) {
+		const struct kddm_object original = suspended_original(copy);
+
+		app_removed(arg, &original);
+		ended[ended_index(app)].successor_ms = ((const struct app_record *)obj->value)->since_ms;
+	}
+}
+
 /* The copy has an owner if the application was resumed. */
 static void suspension_ended(void *arg, const struct kddm_object *old)
 {
 	const struct kddm_object app = suspended_original(old);
+	const char *name = ((const struct suspended_record *)old->value)->app;
+	struct app_status status;
+	unsigned int i;
 
-	if (suspended_origin(old) == OBJECT_APPS && !old->owner)
+	if (suspended_origin(old) != OBJECT_APPS || old->owner)
+		return;
+	status = app_status(arg, name);
+	i = ended_index(name);
+	if (!status.holds_name || i == ENDED || ended[i].successor_ms != status.record.since_ms)
 		app_removed(arg, &app);
 }
 
-static const struct kddm_observer_ops app_linker = {.remove = app_removed};
+static const struct kddm_observer_ops app_linker = {.insert = app_inserted, .remove = app_removed};
 static const struct kddm_observer_ops suspended_linker = {.remove = suspension_ended};
 
 /* ---- requests on the node of the application's local peer ---- */

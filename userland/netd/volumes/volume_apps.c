@@ -4,6 +4,7 @@
  * which the rules derive the steps, and then waits here.
  */
 #include "userland/lib/util/json/remedy.h"
+#include "userland/netd/apps/failure/suspension.h"
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "volumes_int.h"
 
@@ -108,10 +109,15 @@ static json_t *migration_refusal(const struct waiter *w, const char *name,
 
 /* ---- waiting ---- */
 
-static void on_claimed(void *arg, const struct kddm_batch_result *result)
+static void on_written(void *arg, int status)
 {
 	((struct waiter *)arg)->claims = false;
 	volumes_schedule_reconcile(0);
+}
+
+static void on_claimed(void *arg, const struct kddm_batch_result *result)
+{
+	on_written(arg, 0);
 }
 
 /* The previous application may have left errors in the file system since the watcher's last check. */
@@ -128,7 +134,6 @@ static void claim(struct waiter *w, const struct kddm_object *obj, const struct 
 	if (v.yields) /* the application takes precedence over `netctl volume move` */
 		v.next = (struct volume_copy){0};
 	v.yields = false;
-	w->claims = true;
 	volume_submit_record_change(w->netd, obj, &v, on_claimed, w);
 }
 
@@ -219,7 +224,11 @@ static bool is_over(struct waiter *w, json_t **error)
 		return true;
 	if (volume_node_of_using_app(&n->sets, v))
 		return is_ready(w, v);
-	claim(w, obj, &app);
+	w->claims = true;
+	if (suspended_find_app(&n->sets, w->app, NULL)) /* it must not resume after its volume was claimed */
+		suspension_end_for_successor(n, w->app, on_written, w);
+	else
+		claim(w, obj, &app);
 	return false;
 }
 

@@ -231,7 +231,7 @@ static bool must_become_owner(const struct volume_table_record *v, const struct 
 {
 	const bool released = f->isolated || f->drbd.primary || (is_linked(f) && !f->drbd.peer_primary);
 
-	return !f->other_up || v->owner.report.failed || v->owner.reattached ||
+	return (!f->other_up && !f->awaits_owner) || v->owner.report.failed || v->owner.reattached ||
 	       (mirror_should_own(v, f) && released);
 }
 

@@ -51,13 +51,14 @@ struct volume_decision_inputs {
 	bool isolated;	/* disconnected, and flushed since then */
 	bool doubtful;	/* the cluster was recovered from a log that may lack changes to the record */
 	bool mounted;
-	bool tried;	 /* the file system has been mounted since the copy became writable */
-	bool has_errors; /* ext4 has recorded an error */
-	bool compared;	 /* the chunk at the verification's position has been compared in this session */
-	bool other_up;	 /* the node of the other copy has not been declared dead */
-	bool overdue;	 /* the connection has been down for too long */
-	bool has_broken; /* DRBD reconnects without a pause, also over a network on which it stalls */
-	bool refused;	 /* DRBD has repeatedly given up its handshake */
+	bool tried;	   /* the file system has been mounted since the copy became writable */
+	bool has_errors;   /* ext4 has recorded an error */
+	bool compared;	   /* the chunk at the verification's position has been compared in this session */
+	bool awaits_owner; /* a program that nothing replaces by itself is suspended on the owner's node */
+	bool other_up;	   /* the node of the other copy has not been declared dead */
+	bool overdue;	   /* the connection has been down for too long */
+	bool has_broken;   /* DRBD reconnects without a pause, also over a network on which it stalls */
+	bool refused;	   /* DRBD has repeatedly given up its handshake */
 };
 
 /* `v` is NULL if the node's device belongs to no volume of the cluster. */

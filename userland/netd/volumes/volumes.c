@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "userland/lib/kernel/net/genl.h"
+#include "userland/netd/tables/records/suspended_table.h"
 #include "userland/netd/system/loop/beat.h"
 #include "volumes_int.h"
 
@@ -88,6 +89,15 @@ static void add_local_facts(struct volume_local_copy *l, struct volume_decision_
 	f->refused = l->session.refusals >= REFUSALS_MAX;
 }
 
+/* The mirror's takeover would end the suspension. A service fails over, so its volume does not wait for the start. */
+static bool awaits_owner(struct netd *n, const struct volume_table_record *v)
+{
+	struct app_record app;
+
+	return suspended_find_app(&n->sets, v->app, &app) && app.since_ms == v->app_since_ms &&
+	       app.node == v->owner.node && !(app.flags & APP_SERVICE);
+}
+
 static struct volume_decision_inputs
 facts_of(struct volume_local_copy *l, const struct volume_table_record *v, const struct drbd_state *drbd)
 {
@@ -104,6 +114,7 @@ facts_of(struct volume_local_copy *l, const struct volume_table_record *v, const
 		f.health = volume_local_copy_health(l, volume_copy_on_node(v, f.self));
 		f.doubtful = volume_record_predates_recovery(n, v);
 		f.user = volume_node_of_using_app(&n->sets, v);
+		f.awaits_owner = awaits_owner(n, v);
 		f.other_up = member_node_is_alive(n->member, volume_peer_copy_node(v, f.self));
 		f.compared = !memcmp(&l->compared, &v->verification, sizeof(l->compared));
 		add_migration(l, v, &f);

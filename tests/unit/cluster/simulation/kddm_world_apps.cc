@@ -16,14 +16,31 @@ static uint64_t instance_of(const kddm_object *o)
 	return static_cast<const app_record *>(o->value)->since_ms;
 }
 
+static std::string name_of(const kddm_object &o)
+{
+	return {static_cast<const char *>(o.key), o.key_len};
+}
+
+static bool is_starting(const kddm_object *o)
+{
+	return static_cast<const app_record *>(o->value)->state == APP_STARTING;
+}
+
+static void note_claim(World *w, const kddm_object *o, uint64_t index)
+{
+	App &app = w->apps[name_of(*o)];
+
+	if (index < app.claimed_at)
+		return;
+	app.claimed_at = index;
+	app.claimed = instance_of(o);
+}
+
+/* A start that has announced itself replaces nothing yet. */
 static void on_claim(void *arg, const kddm_object *o)
 {
-	App &app = static_cast<World *>(arg)->apps[{static_cast<const char *>(o->key), o->key_len}];
-
-	if (o->version < app.claimed_at)
-		return;
-	app.claimed_at = o->version;
-	app.claimed = instance_of(o);
+	if (!is_starting(o))
+		note_claim(static_cast<World *>(arg), o, o->version);
 }
 
 void Process::register_apps()
@@ -40,27 +57,56 @@ static void claim_name(Process *p, const std::string &name)
 	app_record v = {};
 
 	v.node = static_cast<uint16_t>(p->m->self);
-	v.state = APP_RUNNING;
 	v.since_ms = p->node->w->next_id++;
+	/* Most successors announce themselves. The others act as in a cluster with an older node. */
+	v.state = v.since_ms % 4 && suspended_find_app(&p->tables, name.c_str(), nullptr) ? APP_STARTING
+											  : APP_RUNNING;
+	if (v.state == APP_STARTING)
+		suspended_batch_add_successor(b, &p->tables, name.c_str(), v.since_ms);
 	kddm_put_and_take_ownership(b, p->tables.apps, name.data(), name.size(), &v, sizeof(v), KDDM_ABSENT,
 				    v.node);
 	kddm_batch_submit(b, nullptr, nullptr);
 }
 
+static void submit_removal(Process *p, kddm_set *set, const kddm_object *o)
+{
+	kddm_batch *b = kddm_batch_new(p->m->kddm, true);
+
+	kddm_remove(b, set, o->key, o->key_len, o->version);
+	kddm_batch_submit(b, nullptr, nullptr);
+}
+
+/* A successor fails, is slow, or ends the suspension. Only the last of these permits the death of the original. */
+static void prepare_successor(Process *p, const kddm_object *o, const kddm_object *copy)
+{
+	World *w = p->node->w;
+
+	if (instance_of(o) % 3 == 0) {
+		w->did["failed before it ran"]++;
+		submit_removal(p, p->tables.apps, o);
+	} else if (instance_of(o) % 3 == 1) {
+		const kddm_object original = suspended_original(copy);
+
+		w->doomed.insert(instance_of(&original));
+		submit_removal(p, p->tables.suspended, copy);
+	}
+}
+
 /* Start the instance that has got a name, or sometimes end it. */
 static void use_name(Process *p, const kddm_object *o)
 {
-	const std::string name(static_cast<const char *>(o->key), o->key_len);
+	const std::string name = name_of(*o);
+	const kddm_object *copy = suspended_find_app(&p->tables, name.c_str(), nullptr);
 	World *w = p->node->w;
 
-	if (w->started.insert(instance_of(o)).second) {
+	if (copy) {
+		prepare_successor(p, o, copy);
+	} else if (w->started.insert(instance_of(o)).second) {
 		p->node->instances[name] = w->apps[name].newest = instance_of(o);
+		note_claim(w, o, o->version);
 	} else if (!p->node->instances.count(name) || w->dice(8) == 0) {
-		kddm_batch *b = kddm_batch_new(p->m->kddm, true);
-
 		p->node->instances.erase(name);
-		kddm_remove(b, p->tables.apps, o->key, o->key_len, o->version);
-		kddm_batch_submit(b, nullptr, nullptr);
+		submit_removal(p, p->tables.apps, o);
 	}
 }
 
@@ -95,7 +141,7 @@ static void end_suspension(Process *p)
 			n->w->did["resumed"]++;
 			continue;
 		}
-		if (n->w->apps[name].claimed == id)
+		if (n->w->apps[name].claimed == id && !n->w->doomed.count(id))
 			n->w->violation("n%u kills %s although nobody has replaced it", n->n, name.c_str());
 		n->w->did[taken ? "replaced" : "replaced and ended"]++;
 		n->instances.erase(name);
@@ -122,6 +168,8 @@ bool Process::settle_apps()
 		if (settling)
 			return false;
 		b = b ? b : kddm_batch_new(m->kddm, false);
+		if (tables_read_app_record(&tables, v->app, nullptr, nullptr))
+			node->w->did["returned during a start"]++;
 		if (node->suspended && node->instances.count(v->app))
 			suspended_batch_add_resume(b, &tables, o);
 		else

@@ -128,7 +128,8 @@ TEST_F(World_, OnlyUnreplacedApplicationsResume)
 		}
 	}
 	EXPECT_TRUE(w.violations.empty()) << w.violations[0];
-	for (const char *d : {"resumed", "replaced", "replaced and ended"})
+	for (const char *d :
+	     {"resumed", "replaced", "replaced and ended", "failed before it ran", "returned during a start"})
 		EXPECT_GT(w.did[d], 0u) << d;
 }
 

@@ -73,7 +73,9 @@ MESSAGE(namespaces_reply,
 	FIELD(text, cgroup, "cgroup", 1, "As in the hello.")
 	FIELD(u64, cgroup_id, "cgroup_id", 1, "As in the hello.")
 	FIELD(bool, takes_data_node, "takes_data_node", 3, "The request go may have data_node."))
-SUPERVISOR_OP(prepare, "prepare", empty, namespaces_reply,
+MESSAGE(namespaces_request,
+	FIELD(bool, checks_command, "checks_command", 6, "Fail now if the command cannot be executed."))
+SUPERVISOR_OP(prepare, "prepare", namespaces_request, namespaces_reply,
 	NEEDS_ANY, 0,
 	"Creates the namespaces and the cgroup before the start, also for a standby.")
 MESSAGE(go_request,

@@ -81,7 +81,7 @@ bool data_dirs_are_local(struct netd *n, const char *app, json_t *desc);
  *   1. It begins APP_OP_TAKEOVER, and calls app_operation_set_awaits_data() while step 2 returns -EAGAIN.
  *   2. The entry that takes the name includes data_dirs_add_restore_copy_to_batch().
  *   3. The request `restore` gets `data_recorded` from data_dirs_have_incoming_local_copy().
- *   4. data_dirs_commit_switchover() with `restored` precedes the request `resume`.
+ *   4. data_dirs_commit_switchover() with `restored` follows the end of the suspension, and precedes the request `resume`.
  *
  * After a failure before step 4, this node rolls its copy back, and the old node's copy stays current.
  */

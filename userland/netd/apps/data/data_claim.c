@@ -17,6 +17,7 @@
 #include "userland/lib/util/log.h"
 #include "userland/netd/system/loop/later.h"
 #include "userland/netd/tables/records/service_table.h"
+#include "userland/netd/tables/records/suspended_table.h"
 
 #define POLL_MS	      5
 #define LINK_SLACK_MS 60000 /* between the two ends of one migration, including the offset of their clocks */
@@ -397,6 +398,9 @@ static int resolve(struct claim *c, const char *dir, const struct kddm_object **
 	if (!data_record_find_current_copy(v) || data_dir_is_used_by_other_app(c->netd, v, c->app))
 		return refuse(c, dir, "stop that application, or give each application its own directory", "",
 			      "application %s uses this directory", v->names[0]);
+	if (!v->idle && strcmp(v->names[0], c->app) && suspended_find_app(&c->netd->sets, v->names[0], NULL))
+		return refuse(c, dir, "wait for its node, or give it up with `netctl signal %s KILL`",
+			      v->names[0], "the suspended application %s uses this directory", v->names[0]);
 	return check_service(c, v);
 }
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "suspension.h"
 
+#include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "userland/netd/apps/supervisor/app_cgroup.h"
@@ -8,12 +10,15 @@
 #include "userland/netd/apps/apps_int.h"
 #include "fence.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/datapath/datapath.h"
 #include "userland/netd/system/loop/beat.h"
 #include "userland/netd/membership/member.h"
+#include "userland/netd/membership/state/member_level.h"
 #include "userland/netd/netd.h"
+#include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/stamp_age.h"
 #include "userland/netd/tables/engine/kddm_note.h"
 #include "userland/netd/tables/records/shadow_table.h"
@@ -131,6 +136,59 @@ bool suspension_settle(struct netd *n)
 		fence_end_suspension(n);
 	}
 	return true;
+}
+
+/* ---- successors ---- */
+
+void suspension_announce_successor(struct netd *n, struct kddm_batch *b, const char *name, uint64_t since_ms)
+{
+	if (member_all_have_feature_level(n->member, LEVEL_0_6))
+		suspended_batch_add_successor(b, &n->sets, name, since_ms);
+}
+
+struct succession {
+	struct netd *netd;
+	char name[APP_NAME_MAX];
+	void (*done)(void *arg, int status);
+	void *arg;
+};
+
+/* The removal and the original's resumption are conditional on the same object, so only one of them succeeds. */
+static int fill_succession(void *arg, struct kddm_batch *b)
+{
+	const struct succession *s = arg;
+	struct netd *n = s->netd;
+	json_auto_t *note = json_pack("{sb}", "successor", true);
+	const struct kddm_object *copy;
+	struct app_record v;
+
+	if (!n->apps || !tables_read_app_record(&n->sets, s->name, &v, NULL) ||
+	    v.node != member_own_node_number(n->member))
+		return -ESRCH;
+	copy = suspended_find_app(&n->sets, s->name, NULL);
+	if (!copy)
+		return KDDM_NO_CHANGE;
+	kddm_batch_set_note(b, note);
+	return suspended_batch_add_release(b, &n->sets, copy);
+}
+
+static void on_succession(void *arg, int status, uint64_t index)
+{
+	_free_ struct succession *s = arg;
+
+	if (s->netd->apps)
+		s->done(s->arg, status);
+}
+
+void suspension_end_for_successor(struct netd *n, const char *name, void (*done)(void *arg, int status),
+				  void *arg)
+{
+	static const struct kddm_write_retry_ops write = {.fill = fill_succession, .done = on_succession};
+	struct succession *s = must(malloc(sizeof(*s)));
+
+	*s = (struct succession){.netd = n, .done = done, .arg = arg};
+	snprintf(s->name, sizeof(s->name), "%s", name);
+	kddm_write_with_retry(n->kddm, &write, s);
 }
 
 /* ---- the other nodes ---- */

@@ -317,6 +317,8 @@ void describe_suspension_change(const struct table_change *c)
 	const char *cause =
 		SENTENCE("node %s was declared dead, and %s", e.node, why_released(c, original.owner));
 
+	if (field_true(c->note, "successor")) /* see on_suspension_removed() */
+		return;
 	if (!c->obj && field_true(c->note, "verdict") && app_successor(c->netd, app.name) == SUCCESSOR_SHADOW)
 		return;
 	e.event = "resumed";
@@ -341,10 +343,10 @@ void on_suspension_removed(void *netd, const struct kddm_object *old)
 	    member_get_own_status(n->member) != MEMBER_LIVE)
 		return;
 	e = event_of(n, &original, &app);
-	e = loss_of(
-		e, &app,
-		SENTENCE("node %s was declared dead, and another program took the name, a port or the data",
-			 e.node));
+	e = loss_of(e, &app,
+		    SENTENCE("node %s was declared dead, and the program's name, port, data or volume was "
+			     "taken over",
+			     e.node));
 	tables_read_app_record(&n->sets, app.name, &successor, NULL);
 	if (!(app.record.flags & APP_SERVICE) && !app.is_courier && !(successor.flags & APP_STANDBY) &&
 	    app_successor(n, app.name) != SUCCESSOR_SHADOW)

@@ -316,5 +316,7 @@ int tables_register_replicated(struct kddm *k, struct replicated_tables *out)
 		err = kddm_set_register(k, &suspended_type, &out->suspended);
 	if (!err)
 		err = kddm_set_register(k, &shadows_type, &out->shadows);
+	if (!err)
+		err = kddm_set_register(k, &successors_type, &out->successors);
 	return err;
 }

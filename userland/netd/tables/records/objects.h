@@ -28,12 +28,13 @@ enum object_type {
 	OBJECT_MOVES = 19,
 	OBJECT_BLOCKS = 20,
 	OBJECT_FLOWS = 21,
-	OBJECT_DATA = 22,      /* data_table.h */
-	OBJECT_SERVICES = 23,  /* service_table.h */
-	OBJECT_VOLUMES = 24,   /* volume_table.h */
-	OBJECT_KEPT = 25,      /* kept_table.h */
-	OBJECT_SUSPENDED = 26, /* suspended_table.h */
-	OBJECT_SHADOWS = 27,   /* shadow_table.h */
+	OBJECT_DATA = 22,	/* data_table.h */
+	OBJECT_SERVICES = 23,	/* service_table.h */
+	OBJECT_VOLUMES = 24,	/* volume_table.h */
+	OBJECT_KEPT = 25,	/* kept_table.h */
+	OBJECT_SUSPENDED = 26,	/* suspended_table.h */
+	OBJECT_SHADOWS = 27,	/* shadow_table.h */
+	OBJECT_SUCCESSORS = 28, /* suspended_table.h */
 };
 
 #define APP_NAME_MAX  64 /* including the NUL */
@@ -211,7 +212,7 @@ void tables_copy_value_zero_padded(const struct kddm_object *obj, void *dst, siz
 
 struct replicated_tables {
 	struct kddm_set *vips, *ports, *apps, *moves, *blocks, *flows, *data, *services, *volumes, *kept,
-		*suspended, *shadows;
+		*suspended, *successors, *shadows;
 };
 
 /* Copy the key of an application or migration into a NUL-terminated string. */

@@ -7,7 +7,7 @@
  *   undone. The switchover of a migration clears both places, and the record then shows that a shadow is missing.
  *   The death of a node clears the places on that node. The death of the primary node makes the record an orphan.
  *   An orphan follows again if its suspended application resumes. It enters SHADOW_RESUMES if the node of `usable` takes
- *   the name for the same run, and is removed if anybody else takes the name.
+ *   the name for the same run, and is removed if anybody else takes the name. The application can resume in that state too.
  */
 #ifndef SSI_SHADOW_TABLE_H
 #define SSI_SHADOW_TABLE_H

@@ -143,6 +143,56 @@ static void on_suspension(struct kddm *k, uint32_t node, uint32_t generation, ui
 	suspended_exclude_old_nodes(k);
 }
 
+/* ---- successors that have not executed yet ---- */
+
+#define NO_NAME "/"
+
+static const struct successor_record *find_successor(struct kddm *k, const char *name)
+{
+	const struct kddm_object *obj =
+		kddm_find_object(kddm_find_set_by_id(k, OBJECT_SUCCESSORS), name, strlen(name));
+
+	return obj ? obj->value : NULL;
+}
+
+static void drop_successor(struct kddm *k, const char *name)
+{
+	if (find_successor(k, name))
+		kddm_rule_remove(k, OBJECT_SUCCESSORS, name, strlen(name));
+}
+
+/* One object stays in the table, because an older node would replay the log with another result. */
+static void on_successor(struct kddm *k, const struct kddm_object *obj)
+{
+	char name[APP_NAME_MAX];
+
+	tables_key_to_app_name(obj, name);
+	if (!find_app(table(k), name))
+		drop_successor(k, name);
+	if (!find_successor(k, NO_NAME))
+		kddm_rule_put(k, OBJECT_SUCCESSORS, NO_NAME, strlen(NO_NAME), &(struct successor_record){0},
+			      sizeof(struct successor_record), 0);
+}
+
+/* `changed` has just been written or, without `exists`, removed. Returns true if the suspension outlasts that. */
+static bool is_tentative(struct kddm *k, const struct kddm_object *copy, const struct kddm_object *changed,
+			 bool exists)
+{
+	const enum object_type type = suspended_origin(copy);
+	const struct successor_record *successor = find_successor(k, header(copy)->app);
+	const struct app_record *app = changed->value;
+
+	/* The leader may also rewrite an instance that waits. */
+	if (type == OBJECT_SERVICES)
+		return exists && (successor || !changed->owner) &&
+		       !strcmp(app_of(type, changed), header(copy)->app);
+	if (!successor)
+		return false;
+	if (type == OBJECT_APPS)
+		return app->state == APP_STARTING && app->since_ms == successor->since_ms;
+	return type == OBJECT_PORTS && !strcmp(app_of(type, changed) ?: "", header(copy)->app);
+}
+
 /* ---- the end of a suspension ---- */
 
 static void drop(struct kddm *k, const struct kddm_object *obj)
@@ -152,6 +202,7 @@ static void drop(struct kddm *k, const struct kddm_object *obj)
 
 static void resume(struct kddm *k, const struct suspended_record *app)
 {
+	drop_successor(k, app->app);
 	for_each_removable(table(k), obj)
 	{
 		const struct kddm_object o = suspended_original(obj);
@@ -168,6 +219,7 @@ static void release(struct kddm *k, const struct suspended_record *app)
 {
 	bool has_others = false;
 
+	drop_successor(k, app->app);
 	for_each_removable(table(k), obj)
 	{
 		if (header(obj)->node != app->node)
@@ -213,14 +265,12 @@ static void on_volume_change(struct kddm *k, const struct volume_table_record *w
 		release(k, header(app));
 }
 
-/* The leader may rewrite an instance that waits. The loss of a source port ends only its connections. */
-static void on_original_change(struct kddm *k, const struct kddm_object *copy, const struct kddm_object *obj)
+/* The loss of a source port ends only its connections. */
+static void on_original_change(struct kddm *k, const struct kddm_object *copy)
 {
 	const enum object_type type = suspended_origin(copy);
 	struct port_claim_record port;
 
-	if (type == OBJECT_SERVICES && obj && !obj->owner && !strcmp(app_of(type, obj), header(copy)->app))
-		return;
 	read_original(copy, &port, sizeof(port));
 	if (type == OBJECT_APPS || type == OBJECT_SERVICES ||
 	    (type == OBJECT_PORTS && !(port.flags & PORT_SOURCE)))
@@ -235,8 +285,12 @@ static void on_change(struct kddm *k, uint16_t type, const struct kddm_object *o
 	const struct kddm_object *either = obj ?: old;
 	const struct kddm_object *copy = either ? find(table(k), type, either->key, either->key_len) : NULL;
 
+	if (copy && is_tentative(k, copy, either, obj))
+		return;
 	if (copy)
-		on_original_change(k, copy, obj);
+		on_original_change(k, copy);
+	else if (type == OBJECT_SUCCESSORS && obj)
+		on_successor(k, obj);
 	else if (!old)
 		return;
 	else if (type == OBJECT_SUSPENDED && !obj)
@@ -265,6 +319,19 @@ const struct kddm_set_descriptor suspended_type = {
 	.valid = object_valid,
 	.on_suspension = on_suspension,
 	.on_any_change = on_change,
+};
+
+static bool successor_valid(const void *key, size_t key_len, const void *value, size_t value_len)
+{
+	return key_len < APP_NAME_MAX && !memchr(key, 0, key_len) &&
+	       value_len >= sizeof(struct successor_record);
+}
+
+const struct kddm_set_descriptor successors_type = {
+	.id = OBJECT_SUCCESSORS,
+	.name = "successors",
+	.level = LEVEL_0_6,
+	.valid = successor_valid,
 };
 
 /* ---- for netd ---- */
@@ -306,4 +373,17 @@ int suspended_batch_add_release(struct kddm_batch *b, const struct replicated_ta
 				const struct kddm_object *app)
 {
 	return kddm_remove(b, sets->suspended, app->key, app->key_len, app->version);
+}
+
+/* An assignment must not replace the record of a start. */
+int suspended_batch_add_successor(struct kddm_batch *b, const struct replicated_tables *sets,
+				  const char *name, uint64_t since_ms)
+{
+	const struct successor_record v = {since_ms};
+
+	if (!find_app(sets->suspended, name) ||
+	    (!since_ms && kddm_find_object(sets->successors, name, strlen(name))))
+		return 0;
+	return kddm_put(b, sets->successors, name, strlen(name), &v, sizeof(v),
+			since_ms ? KDDM_ANY : KDDM_ABSENT);
 }

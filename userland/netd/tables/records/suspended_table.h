@@ -8,6 +8,11 @@
  *
  * A node that returns takes the ownership of that copy with a compare-and-set, which puts all objects back. The copies
  * never keep anybody from taking an object.
+ *
+ * The table `successors` makes one exception, because a start can still fail after it has taken the name. While that table
+ * has the application's name, the run that it announces may hold the name in APP_STARTING, and the instance and the ports
+ * may change their node. A node that returns takes all of these back. A successor may therefore execute only after its node
+ * has seen that it owns the name and that the copy is gone.
  */
 #ifndef SSI_SUSPENDED_TABLE_H
 #define SSI_SUSPENDED_TABLE_H
@@ -22,7 +27,12 @@ struct suspended_record {
 	char app[APP_NAME_MAX]; /* "" for a block of source ports, which all applications of the node use */
 };
 
-extern const struct kddm_set_descriptor suspended_type;
+/* The key is the name of a suspended application. The record ends with the suspension. */
+struct successor_record {
+	uint64_t since_ms; /* of the successor's app_record; 0 while only the instance is assigned */
+};
+
+extern const struct kddm_set_descriptor suspended_type, successors_type;
 
 static inline enum object_type suspended_origin(const struct kddm_object *obj)
 {
@@ -48,5 +58,8 @@ int suspended_batch_add_resume(struct kddm_batch *b, const struct replicated_tab
 			       const struct kddm_object *app);
 int suspended_batch_add_release(struct kddm_batch *b, const struct replicated_tables *sets,
 				const struct kddm_object *app);
+/* Must precede the successor's writes in the batch, and needs LEVEL_0_6 on all nodes. */
+int suspended_batch_add_successor(struct kddm_batch *b, const struct replicated_tables *sets,
+				  const char *name, uint64_t since_ms);
 
 #endif

@@ -110,6 +110,8 @@ int notify_open(bool relay)
 	bool has_manager = !relay && env && *env && !run.opts.detach;
 	int fd;
 
+	if (!relay && watch.fd >= 0) /* a standby that has lost the name again prepares twice */
+		return 0;
 	if (!relay && !has_manager && !lifecycle_needs_notify()) {
 		unsetenv("NOTIFY_SOCKET");
 		return 0;

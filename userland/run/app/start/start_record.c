@@ -197,6 +197,19 @@ void start_record_set_environment(void)
 	set_or_unset("NOTIFY_SOCKET", notify);
 }
 
+const char *start_record_getenv(const char *name)
+{
+	const size_t len = strlen(name);
+	const char *value = NULL;
+
+	for_each_value(variable, "env")
+	{
+		if (!strncmp(variable, name, len) && variable[len] == '=')
+			value = variable + len + 1;
+	}
+	return value;
+}
+
 void start_record_pass_sandbox(void)
 {
 	set_or_unset(INIT_MOUNTS, app_sandbox.text);

@@ -43,6 +43,8 @@ int start_record_import(const char *dir, struct run_opts *o);
 
 /* Replaces this process's environment. The variables that lead to the supervisor's sockets are kept. */
 void start_record_set_environment(void);
+/* Returns the value that the program gets, or NULL. */
+const char *start_record_getenv(const char *name);
 /*
  * Applies everything but the environment, the directory and --user to this process. With `warn`, limits that
  * this node cannot grant are reported on stderr.

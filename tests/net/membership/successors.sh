@@ -1,0 +1,54 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# timeout: 120
+# runs in: check-full
+# Only a successor that executes ends a suspension, and a returning node reports the exits that it has seen.
+# shellcheck disable=SC2016
+. "${TEST_TOP:?}/tests/net/support/shadow.sh"
+tmpdir
+LEASE_MS=4000
+cluster_up
+cluster_vip
+
+n3_is() { wait_get n1 nodes '.[] | select(.node == "n3").state' "$1" 30; }
+pids() { get n1 apps 'map(select(.node == "n3" and (.app | IN("db", "typo", "local", "guarded", "saved"))) | "\(.app):\(.pid)") | join(" ")'; }
+last_event() { wait_get n1 "history $1" '.[-1].event' "$2" 20; }
+
+step "applications whose successors cannot run"
+on n3 mkdir /srv/db
+on n3 install /bin/sleep /srv/sleep
+for node in n1 n2 n3; do on $node touch /srv/input; done
+on n3 ssi-run --detach --name db --data /srv/db sleep 1d
+on n3 ssi-run --detach --name typo sleep 1d
+on n1 netctl service add local --node n3 -- /srv/sleep 1d
+on n1 ssi-run --job --detach --name guarded --node n3 --shadow 1s sh -c 'exec sleep 1d 3</srv/input'
+on n3 ssi-run --detach --name saved sh -c 'exec sleep 1d 3</srv/input'
+on n3 netctl checkpoint saved /share/saved --leave-running
+on n3 ssi-run --detach --name replaced sleep 2d
+shadow_usable n1 guarded
+before=$(pids)
+
+cluster cut n3
+for node in n1 n2; do on $node sh -c 'echo changed >/srv/input'; done
+n3_is dead
+
+step "a start waits for the data, a command is missing, and a takeover and a restore fail"
+on n1 ssi-run --name db --data /srv/db touch /share/ran 2>"$TMP/db" </dev/null &
+waiting=$!
+wait_for "the message" 10 grep -q 'n3 is lost for good' "$TMP/db"
+assert_command 127 "cannot run 'slepe'" n1 ssi-run --name typo slepe 1d
+wait_get n1 'history local' 'any(.event == "failed")' true
+wait_get n1 'history guarded' 'tojson | test("shadow was not used")' true 20
+assert_command 1 'input' n2 netctl restore /share/saved
+on n2 ssi-run --name replaced true
+
+step "the originals continue, except the one that was replaced"
+cluster heal n3
+n3_is up
+wait_for "the same processes" 20 eval '[ "$(pids)" = "$before" ]'
+status=0
+wait $waiting || status=$?
+assert_eq $status 124
+assert test ! -e "$NETDIR/share/ran"
+wait_for "the end of the replaced program" 10 on n3 sh -c "! pgrep -fx 'sleep 2d'"
+wait_get n1 'service show local' '.[0] | "\(.state) \(.nodes)"' 'running ["n3"]'

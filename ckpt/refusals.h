@@ -46,6 +46,7 @@ const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
  *       "owner"    [uid, gid]; omitted for logs opened by root
  *       "own"      the process's user owns the file
  *       "inode", "written" (mtime in ns)
+ *       "unchanged" a takeover requires exactly that mtime
  *       "log"      the target may create it: [mode, uid, gid] for a log; a lock file, a PID file
  *                  or their directory also has its content and the owner of its parent
  *       "locks"    locks held on the file; see lib/appfiles/file_lock.h
@@ -67,6 +68,11 @@ const char *ckpt_format_first_refusal(json_t *list, char *out, size_t size);
  *   ?PATH          a path that only has to exist: {"reason", "remedy"}, and "inode" if it must be the same
  */
 json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data, bool shadow);
+/*
+ * Returns only the entries of files, for the frozen processes of a round. Also adds the logs that were opened or rotated
+ * just before the freeze to the list in `images`. Returns NULL if that list cannot be written.
+ */
+json_t *ckpt_list_files_of_round(const pid_t *pids, char *const *data, const char *images);
 
 /*
  * Checks that are repeated during the freeze.

@@ -19,6 +19,7 @@
 #include "ckpt/events/events.h"
 #include "ckpt/external/home_names.h"
 #include "ckpt/fastpath/fastpath.h"
+#include "ckpt/files/round_files.h"
 #include "ckpt/files/written.h"
 #include "ckpt/images/images.h"
 #include "ckpt/job.h"
@@ -110,9 +111,11 @@ static int place_directories(struct ckpt_job *j, pid_t *syncs)
 /* After this step, no user can redirect CRIU to other files. */
 static int fix_names(struct ckpt_job *j)
 {
-	int err = ckpt_resolve_file_paths_in_images(j->dir, migrated_dirs(j), j->program, j->error);
+	json_auto_t *of_round = round_files_load(j->dir);
+	json_t *program = of_round ?: j->program;
+	int err = ckpt_resolve_file_paths_in_images(j->dir, migrated_dirs(j), program, j->error);
 
-	err = err ?: workers_resolve_target_file_paths(j->dir, migrated_dirs(j), j->program, j->error);
+	err = err ?: workers_resolve_target_file_paths(j->dir, migrated_dirs(j), program, j->error);
 	if (!err && j->streams &&
 	    (err = unix_listeners_mark_external_in_images(j->dir, j->streams)
 			   ?: external_pipes_patch_images(j->dir)) < 0)

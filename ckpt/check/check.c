@@ -652,7 +652,7 @@ json_t *ckpt_find_blockers(const pid_t *pids, const uint64_t pipes[3], char *con
 	check_files_can_be_reopened(&c);
 	if (shadow)
 		written_files_check(&c);
-	if (notes)
+	if (notes || shadow)
 		json_decref(runtime_files_list_migratable_closed_files(&c));
 	if (pids && *pids) {
 		check_refuse_mounts_below_data_dirs(&c, *pids, data);

@@ -27,7 +27,7 @@ int ckpt_save_log_pid_and_lock_file_list(const pid_t *pids, char *const *data, c
  * that a user can tamper with.
  */
 int ckpt_save_file_owners_and_runtime_files(const pid_t *pids, char *const *data, const char *images,
-					    char error[CKPT_ERROR_MAX]);
+					    bool shadow, char error[CKPT_ERROR_MAX]);
 /*
  * Removes link_remap.N files below `data`. CRIU creates these temporary hard links for open files that were
  * unlinked but have other links. If CRIU is killed they remain and make the next dump fail.

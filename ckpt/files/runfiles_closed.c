@@ -2,7 +2,8 @@
 /*
  * Selects the runtime files that migrate because the application created them (created.h), although it may
  * not have them open. Files that exceed the limits stay on the source and are reported. They do not block
- * the migration, because a large closed file is more often a result than an input.
+ * the migration, because a large closed file is more often a result than an input. They do block a round of
+ * a shadow, because the files are gone with their node when the application misses them.
  */
 #include <stdio.h>
 #include <string.h>
@@ -120,7 +121,9 @@ void runtime_files_for_each_unsaved_created_file(struct runtime_files_save_state
 			why = why_it_stays(b, &f.st, files) ?: fn(b, &f, fd, &in);
 		else
 			why = "this temporary file is not migrated, because another user owns it";
-		if (why)
+		if (why && c->shadow)
+			migration_check_add_refusal(c, KIND_FILE_TOO_LARGE, 0, -1, path, why, USE_DATA);
+		else if (why)
 			migration_check_add_note(c, 0, -1, path, why, USE_DATA);
 		else
 			files++;

@@ -83,11 +83,11 @@ void written_files_check(struct migration_check *c)
 
 /* ---- dump and restore ---- */
 
-static FILE *open_list(const struct ckpt_job *j, const char *mode)
+static FILE *open_list(const char *images, const char *mode)
 {
 	char path[PATH_MAX];
 
-	snprintf(path, sizeof(path), "%s/" WRITTEN_FILE, j->dir);
+	snprintf(path, sizeof(path), "%s/" WRITTEN_FILE, images);
 	return fopen(path, mode);
 }
 
@@ -115,11 +115,22 @@ static void save_open(void *saving, const struct ckpt_process_fd *f)
 
 int written_files_save(struct ckpt_job *j, const pid_t *pids)
 {
-	_fclose_ FILE *list = open_list(j, "we");
+	_fclose_ FILE *list = open_list(j->dir, "we");
 
 	if (list)
 		fds_for_each(pids, save_open, &(struct saving){data_dirs_resolve_symlinks(j->data), list});
 	return report(j, !list || fflush(list) ? -errno : 0);
+}
+
+void written_files_mark_requirements(const char *images, json_t *files)
+{
+	_fclose_ FILE *list = open_list(images, "re");
+	_free_ char *path = NULL;
+	long long modified;
+	size_t room = 0;
+
+	while (list && fscanf(list, "%lld ", &modified) == 1 && getdelim(&path, &room, 0, list) > 0)
+		json_object_set_new(json_object_get(files, path), "unchanged", json_true());
 }
 
 /* CRIU itself accepts another size only with O_WRONLY. */
@@ -137,7 +148,7 @@ static enum entry_field allow_any_size(void *arg, struct protobuf_reader entry, 
 int written_files_verify(struct ckpt_job *j)
 {
 	_close_ int dir = open(j->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	_fclose_ FILE *list = open_list(j, "re");
+	_fclose_ FILE *list = open_list(j->dir, "re");
 	_free_ char *path = NULL;
 	long long modified;
 	size_t room = 0;

@@ -17,5 +17,7 @@ void written_files_check(struct migration_check *c);
 /* Both return 0, or -errno with a message in j->error. The second one also patches the images. */
 int written_files_save(struct ckpt_job *j, const pid_t *pids);
 int written_files_verify(struct ckpt_job *j);
+/* Sets "unchanged" for the saved files in a ckpt_list_target_requirements() list. */
+void written_files_mark_requirements(const char *images, json_t *files);
 
 #endif

@@ -22,6 +22,7 @@
 #include "ckpt/proc/fds.h"
 #include "userland/lib/proto/supervisor/fastpath_probe.h"
 #include "userland/lib/proto/options/service.h"
+#include "userland/lib/proto/shadow_wait.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -262,6 +263,15 @@ static void prepare(void *arg)
 
 /* ---- Run modes: foreground, --detach and --keeper ---- */
 
+/* netd tells the user of an attached application of a blocker instead. */
+static void await_shadow(void)
+{
+	if (!field_int(run.opts.settings, "shadow") || run.opts.supervisor || run.opts.service)
+		return;
+	fflush(stdout);
+	shadow_wait_for_first_check(run.opts.name);
+}
+
 /*
  * Forks. The child returns and becomes the supervisor. The parent exits when the child is ready or has
  * failed.
@@ -289,6 +299,7 @@ static void daemonise(void)
 	if (read(p[0], &c, 1) == 1) {
 		if (!run.opts.supervisor)
 			printf("%s " LOGFILE_DIR "/%s.log\n", run.opts.name, run.opts.name);
+		await_shadow();
 		_exit(print_finish(0, RUN_EXIT));
 	}
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
@@ -408,7 +419,11 @@ static int supervise(void)
 /* A detached application on another node needs no supervisor here. */
 static int run_elsewhere(void)
 {
-	return submit_begin() ?: run_loop();
+	const int code = submit_begin() ?: run_loop();
+
+	if (!code)
+		await_shadow();
+	return code;
 }
 
 static int run_command(void)

@@ -44,13 +44,14 @@ static int report_first_refusal(json_t *refusals, char error[CKPT_ERROR_MAX])
 }
 
 int ckpt_save_file_owners_and_runtime_files(const pid_t *pids, char *const *data, const char *images,
-					    char error[CKPT_ERROR_MAX])
+					    bool shadow, char error[CKPT_ERROR_MAX])
 {
-	struct still s = {.check = {.refusals = json_array(), .notes = json_array(), .pids = pids},
-			  .runfiles = {.data = data,
-				       .images = images,
-				       .created = created_files_query_list(pids),
-				       .contents = -1}};
+	struct still s = {
+		.check = {.refusals = json_array(), .notes = json_array(), .pids = pids, .shadow = shadow},
+		.runfiles = {.data = data,
+			     .images = images,
+			     .created = created_files_query_list(pids),
+			     .contents = -1}};
 	char path[PATH_MAX];
 	int err, late;
 
@@ -66,6 +67,7 @@ int ckpt_save_file_owners_and_runtime_files(const pid_t *pids, char *const *data
 	}
 	if (!err)
 		runtime_files_add_closed_files(&s.runfiles, &s.check);
+	err = err ?: report_first_refusal(s.check.refusals, error);
 	late = runtime_files_finish_saving(&s.runfiles, err ? NULL : error);
 	snprintf(path, sizeof(path), "%s/" NOTES_FILE, images);
 	if (json_array_size(s.check.notes))

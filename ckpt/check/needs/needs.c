@@ -29,6 +29,7 @@
 #include "ckpt/check/check.h"
 #include "ckpt/sockets/inet/multicast.h"
 #include "ckpt/files/paths.h"
+#include "ckpt/files/written.h"
 #include "ckpt/proc/mqueue_fd.h"
 #include "ckpt/refusals.h"
 #include "userland/lib/kernel/procfs.h"
@@ -817,22 +818,35 @@ json_t *ckpt_list_target_requirements(const pid_t *pids, char *const *data, bool
 
 /* ---- logs ------------------------------------------------------------------------------------- */
 
-int ckpt_save_log_pid_and_lock_file_list(const pid_t *pids, char *const *data, const char *dir)
+/* Adds to the list in the image directory, if there is one. */
+static int save_logs(json_t *files, const char *dir)
 {
-	json_t *files = list(pids, data, false), *logs = json_object(), *file, *log;
+	json_auto_t *logs = NULL;
 	char path[PATH_MAX];
 	const char *name;
-	int err;
+	json_t *file;
 
+	snprintf(path, sizeof(path), "%s/" CKPT_LOGS_FILE, dir);
+	logs = json_load_file(path, 0, NULL) ?: json_object();
 	json_object_foreach(files, name, file)
 	{
-		log = json_object_get(file, "log");
-		if (log)
-			json_object_set(logs, name, log);
+		if (json_object_get(file, "log"))
+			json_object_set(logs, name, json_object_get(file, "log"));
 	}
-	snprintf(path, sizeof(path), "%s/" CKPT_LOGS_FILE, dir);
-	err = json_dump_file(logs, path, JSON_COMPACT) < 0 ? -EIO : 0;
-	json_decref(logs);
-	json_decref(files);
-	return err;
+	return json_dump_file(logs, path, JSON_COMPACT) < 0 ? -EIO : 0;
+}
+
+int ckpt_save_log_pid_and_lock_file_list(const pid_t *pids, char *const *data, const char *dir)
+{
+	json_auto_t *files = list(pids, data, false);
+
+	return save_logs(files, dir);
+}
+
+json_t *ckpt_list_files_of_round(const pid_t *pids, char *const *data, const char *images)
+{
+	json_auto_t *files = list(pids, data, false);
+
+	written_files_mark_requirements(images, files);
+	return save_logs(files, images) ? NULL : json_incref(files);
 }

@@ -22,6 +22,7 @@ extern "C" {
 #include "ckpt/tracker.h"
 #include "ckpt/criu/fixups.h"
 #include "ckpt/files/paths.h"
+#include "ckpt/files/round_files.h"
 #include "ckpt/processes.h"
 #include "ckpt/proc/namespaces.h"
 #include "ckpt/sockets/inet/windows.h"
@@ -91,7 +92,8 @@ int criu_finish_or_roll_back(struct criu_process *, int err)
 	done.push_back(err ? "CRIU undoes" : "CRIU ends");
 	return err ? -ECANCELED : 0;
 }
-int ckpt_save_file_owners_and_runtime_files(const pid_t *, char *const *, const char *, char[CKPT_ERROR_MAX])
+int ckpt_save_file_owners_and_runtime_files(const pid_t *, char *const *, const char *, bool,
+					    char[CKPT_ERROR_MAX])
 {
 	return step("files");
 }
@@ -306,6 +308,10 @@ int inner_sockets_save(const pid_t *, void *, const char *, char *)
 int written_files_save(ckpt_job *, const pid_t *)
 {
 	return 0;
+}
+json_t *round_files_load(const char *)
+{
+	return nullptr;
 }
 int written_files_verify(ckpt_job *)
 {

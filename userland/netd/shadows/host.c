@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
+#include "report.h"
 #include "takeover.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
@@ -456,6 +457,8 @@ static void on_inserted(void *n, const struct kddm_object *obj)
 static void on_updated(void *n, const struct kddm_object *old, const struct kddm_object *obj)
 {
 	shadow_host_wake();
+	if (apps_initial_reconcile_is_done(n))
+		shadow_warn_caller(n, old->value, obj);
 }
 
 static void on_removed(void *n, const struct kddm_object *old)

@@ -34,9 +34,11 @@
 #define PATIENCE_MS    30000 /* with a node that cannot be connected; this covers a restart of its netd */
 #define REPORT_MS      3000  /* a shorter problem is not published */
 #define REWRITE_MS     30000 /* between log entries that only reword the problem or reduce the size */
+#define RECHECK_MS     2000  /* between two checks of the same round */
 #define LATE_INTERVALS 3
 #define SIZE_STEP      (16u << 20)
 #define NOTES_MAX      8
+#define RUN_NOTES_MAX  32 /* in the history; the names of temporary files can vary without end */
 #define PROBLEM_SIZE   sizeof(((struct shadow_record *)0)->problem)
 #define NO_NODE \
 	"no other node can keep the shadow; start or resume a node that the application's rules permit"
@@ -69,6 +71,16 @@ struct primary {
 		bool is_refused;
 		char failure[PROBLEM_SIZE];
 	} to;
+	unsigned int notes;
+	struct round_checks {
+		uint64_t id, rounds; /* of the supervisor's status */
+		uint64_t round;	     /* the new round that was checked last, or 0 for the confirmed one */
+		uint64_t answered;   /* the last round that was approved or refused */
+		uint64_t recheck_ms;
+		struct backoff retry;
+		uint64_t blocked_id; /* the shadow whose confirmed round has failed its check, or 0 */
+		char blocker[PROBLEM_SIZE];
+	} checks;
 	struct search {
 		struct backoff retry;
 		json_t *refused; /* the set of the names of nodes */
@@ -213,7 +225,7 @@ static bool names(const struct shadow_record *v, uint64_t id)
 }
 
 /* The IDs keep a note from being repeated in one run of the application. */
-static void publish_notes(const struct primary *p, const struct app_record *app, json_t *notes)
+static void publish_notes(struct primary *p, const struct app_record *app, json_t *notes)
 {
 	for (size_t i = 0; i < MIN(json_array_size(notes), NOTES_MAX); i++) {
 		json_t *note = json_array_get(notes, i);
@@ -223,8 +235,9 @@ static void publish_notes(const struct primary *p, const struct app_record *app,
 		const char *cause = json_string_value(text) ?: "";
 		const uint64_t id = event_id(cause, p->app, p->run);
 
-		if (history_find(id))
+		if (p->notes == RUN_NOTES_MAX || history_find(id))
 			continue;
+		p->notes++;
 		log_notice("the shadow of %s: %s", p->app, cause);
 		history_record(&(struct event){.id = id,
 					       .group = EVENTS_ROUTINE,
@@ -299,6 +312,75 @@ static void follow_place(struct primary *p, const struct shadow_record *v, const
 	p->to.troubled_ms = *why_no_round(p, v, status) ? p->to.troubled_ms ?: now_ms() : 0;
 }
 
+/* ---- the checks of the rounds ---- */
+
+static void on_round_checked(void *arg, enum connect_outcome outcome, const char *why, json_t *notes)
+{
+	struct primary *p = arg;
+	struct round_checks *c = &p->checks;
+	char text[2 * PROBLEM_SIZE];
+
+	p->awaits_reply = false;
+	if (outcome == CONNECT_OBSOLETE || !record_of(p))
+		return;
+	if (!c->round)
+		c->recheck_ms = now_ms() + RECHECK_MS;
+	if (outcome == CONNECT_DELAYED) {
+		back_off(&c->retry, RECHECK_MS);
+		return;
+	}
+	c->retry = (struct backoff){0};
+	if (c->round) {
+		c->answered = c->round;
+		publish_notes(p, &record_of(p)->app, outcome == CONNECT_DONE ? notes : NULL);
+		return;
+	}
+	c->blocked_id = outcome == CONNECT_DONE ? 0 : c->id;
+	snprintf(text, sizeof(text), SHADOW_FAILS "%s", why);
+	set_text(c->blocker, text);
+	shadow_primary_wake();
+}
+
+/* A newly confirmed round has passed its check. A restarted netd keeps the recorded result until its own check. */
+static void follow_rounds(struct round_checks *c, const struct shadow_record *v,
+			  const struct shadow_status *status)
+{
+	if (!c->id && shadow_has_failed_check(v)) {
+		c->blocked_id = v->usable.id;
+		set_text(c->blocker, v->problem);
+	}
+	if (status->id == c->id && status->rounds != c->rounds) {
+		c->blocked_id = c->blocked_id == c->id ? 0 : c->blocked_id;
+		c->recheck_ms = now_ms() + RECHECK_MS;
+	}
+	c->id = status->id;
+	c->rounds = status->rounds;
+}
+
+static bool has_unchecked_round(const struct primary *p, const struct shadow_status *status)
+{
+	return status->unchecked && status->unchecked != p->checks.answered &&
+	       now_ms() >= p->checks.retry.due_ms;
+}
+
+static bool needs_recheck(const struct primary *p, struct supervisor *k)
+{
+	return supervisor_can(k)->checks_rounds && supervisor_get_status(k)->shadow.usable &&
+	       now_ms() >= p->checks.recheck_ms;
+}
+
+static void check_round(struct primary *p, const struct shadow_record *v, uint64_t round)
+{
+	p->checks.round = round;
+	move_shadow_check_round(primaries.netd, p->app, p->checks.id == v->usable.id ? v->usable : v->filling,
+				round, on_round_checked, p);
+}
+
+static bool is_blocked(const struct primary *p, const struct shadow_record *v)
+{
+	return v->usable.node && p->checks.blocked_id == v->usable.id;
+}
+
 /* ---- the record ---- */
 
 /* The interval is judged too, so that the warning lasts while the shadow is too old for a part of each interval. */
@@ -318,6 +400,8 @@ static const char *find_problem(const struct primary *p, const struct shadow_rec
 {
 	const char *why = why_no_round(p, v, status);
 
+	if (is_blocked(p, v))
+		return p->checks.blocker;
 	if (*p->search.failure)
 		return p->search.failure;
 	if (needs_node(p, v)) /* a drain takes any problem as the end of the search */
@@ -352,7 +436,8 @@ static void revise(struct primary *p, struct shadow_record *v, const struct shad
 	if (!v->filling.node && !needs_node(p, v) && status->usable && !needs_stream(p, status))
 		reset_search(p);
 	problem = find_problem(p, v, status);
-	if (!*problem || !*v->problem || may_rewrite || *p->search.failure)
+	if (!*problem || !*v->problem || may_rewrite || *p->search.failure ||
+	    is_blocked(p, v) != shadow_has_failed_check(v))
 		set_text(v->problem, problem);
 }
 
@@ -376,8 +461,12 @@ static void take_step(struct primary *p, const struct shadow_record *v, struct s
 		supervisor_send_request(k, REQUEST(shadow_stop), -1, SUPERVISOR_MS, on_stopped, p);
 	else if (needs_node(p, v) && now_ms() >= p->search.retry.due_ms)
 		load_survey_request_samples(n, PLACE_START_AGE_MS, SURVEY_RECENT_MS, on_samples, p);
+	else if (has_unchecked_round(p, status))
+		check_round(p, v, status->unchecked);
 	else if (needs_stream(p, status) && now_ms() >= p->to.retry.due_ms && !(v->app.flags & APP_FROZEN))
 		move_shadow_connect(n, p->app, p->to.place, on_connected, p);
+	else if (needs_recheck(p, k))
+		check_round(p, v, 0);
 	else
 		p->awaits_reply = false;
 }
@@ -413,6 +502,7 @@ static bool examine(struct primary *p)
 	if (old)
 		memcpy(&v, old, sizeof(v));
 	follow_place(p, &v, status);
+	follow_rounds(&p->checks, &v, status);
 	revise(p, &v, status);
 	if (!old || memcmp(&v, old, sizeof(v)))
 		write_record(p, &v);

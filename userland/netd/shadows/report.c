@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "report.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -8,6 +9,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/netd/apps/commands/app_shadow.h"
 #include "userland/netd/apps/apps.h"
+#include "userland/netd/apps/failure/shadow_verdict.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
@@ -96,6 +98,20 @@ void shadow_add_to_status(struct netd *n, json_t *status, json_t *problems)
 	}
 	if (json_array_size(rows))
 		json_object_set(status, "shadows", rows);
+}
+
+void shadow_warn_caller(struct netd *n, const struct shadow_record *old, const struct kddm_object *obj)
+{
+	const struct shadow_record *v = obj->value;
+	char app[APP_NAME_MAX], text[sizeof(v->problem) + APP_NAME_MAX + 64];
+
+	if (*old->problem || !*v->problem || v->state != SHADOW_FOLLOWS || v->app.flags & APP_DETACHED ||
+	    v->app.origin != member_own_node_number(n->member) ||
+	    shadow_judge(n, v, (int64_t)v->interval_ms).fitness == SHADOW_USABLE)
+		return;
+	tables_key_to_app_name(obj, app);
+	snprintf(text, sizeof(text), "warning: the shadow of %s has a problem: %s", app, v->problem);
+	apps_show_message_to_user(n, app, text);
 }
 
 int shadow_report_start(struct netd *n)

@@ -95,14 +95,23 @@ static void keep_lasting(json_t *refusals, const struct migration_plan *plan, js
 		set_checkpoint_remedies(refusals);
 }
 
+static json_t *round_notes;
+
+json_t *migrate_round_notes(void)
+{
+	return round_notes;
+}
+
 json_t *migrate_refusals(const struct migration_plan *plan)
 {
 	json_auto_t *split_conns = plan->streams ? json_array() : NULL;
 	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
 	json_t *refusals;
 
+	json_decref(round_notes);
+	round_notes = plan->shadow ? json_array() : NULL;
 	inner_spare_connections(plan->shadow);
-	refusals = scan_blockers(pids, plan, split_conns, NULL);
+	refusals = scan_blockers(pids, plan, split_conns, round_notes);
 	keep_lasting(refusals, plan, split_conns);
 	inner_spare_connections(false);
 	return refusals;

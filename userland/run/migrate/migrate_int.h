@@ -194,6 +194,8 @@ void migrate_rt_priority(bool on);
  * Returns the blockers of the migration, checkpoint or round that `plan` describes; see ckpt_find_blockers().
  */
 json_t *migrate_refusals(const struct migration_plan *plan);
+/* Returns the borrowed notes of the last such call, if that was for a shadow. */
+json_t *migrate_round_notes(void);
 /*
  * migrate_cpu() returns the CPU features that the application may use. migrate_cpu_import() records the
  * features received with a migration (borrowed; NULL if unknown). `programs` comes from the source's

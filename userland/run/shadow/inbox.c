@@ -14,6 +14,7 @@
 #include "userland/lib/util/json/remedy.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/lib/kernel/free_memory.h"
+#include "userland/run/shadow/held.h"
 #include "userland/run/system/cgroup.h"
 
 #define SPARE_MEMORY	(192 << 20) /* more than the amount at which netd discards a shadow */
@@ -126,25 +127,6 @@ static void publish(struct shadow_status now)
 	supervisor_event(message_encode_call(&shadow_event_call, &now));
 }
 
-/* netd does not sweep a stored program file that is open. */
-static void hold_program_files(json_t *program)
-{
-	static json_t *held;
-	json_auto_t *earlier = held;
-	const char *name;
-	json_t *item;
-	size_t i;
-
-	held = json_array();
-	json_object_foreach(program, name, item)
-	{
-		if (json_is_string(item))
-			json_array_append_new(
-				held, json_integer(open(json_string_value(item), O_RDONLY | O_CLOEXEC)));
-	}
-	json_array_foreach(earlier, i, item) close((int)json_integer_value(item));
-}
-
 static void stop(enum inbox_state state, const char *why)
 {
 	if (inbox.state == INBOX_COMPLETES)
@@ -152,7 +134,7 @@ static void stop(enum inbox_state state, const char *why)
 	snprintf(inbox.problem, sizeof(inbox.problem), "%s", why);
 	worker_dismiss(&inbox.worker);
 	close(take_fd(inbox.images));
-	hold_program_files(NULL);
+	held_release_all();
 	inbox.state = state;
 	if (state == INBOX_NONE)
 		publish((struct shadow_status){0});
@@ -218,6 +200,8 @@ static void on_message(const struct worker_report *report)
 		migrate_data_then(receive_images);
 	} else if (link.confirmed) {
 		inbox.frozen_boot_ms = link.frozen_boot_ms;
+		held_add(DECODE(shadow_request, inbox.order).program);
+		held_count_round();
 		publish(status());
 	} else {
 		json_decref(inbox.epoch);
@@ -248,12 +232,20 @@ void op_shadow_recv(struct supervisor_request rq, const struct shadow_request *a
 		supervisor_refuse(rq, KIND_BUSY, "try again", "cannot keep the shadow: %s", strerror(-err));
 		return;
 	}
-	hold_program_files(args->program);
+	held_add(args->program);
 	json_decref(inbox.order);
 	inbox.order = json_incref(args->json);
 	inbox.frozen_boot_ms = is_free ? 0 : inbox.frozen_boot_ms;
 	inbox.state = INBOX_KEEPS;
 	publish(status());
+	supervisor_ok(rq, NULL);
+}
+
+void op_shadow_hold(struct supervisor_request rq, const struct held_files *args, int fd)
+{
+	close_fd(&fd);
+	if (inbox.state == INBOX_KEEPS)
+		held_add(args->paths);
 	supervisor_ok(rq, NULL);
 }
 

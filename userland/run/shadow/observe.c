@@ -10,6 +10,7 @@
 #include "ckpt/root/cache.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/system/dirs.h"
 #include "userland/run/app/health/health.h"
 #include "userland/run/app/lifecycle/lifecycle.h"
@@ -48,11 +49,14 @@ const char *observe_obstacle(void)
 const char *observe_blocker(const struct migration_plan *plan)
 {
 	json_auto_t *blockers = migrate_refusals(plan);
+	json_t *first = json_array_get(blockers, 0);
+	const char *path = field_text(first, "path");
 	static char text[CKPT_ERROR_MAX];
 
-	if (!json_array_size(blockers))
+	if (!first)
 		return NULL;
-	ckpt_format_first_refusal(blockers, text, sizeof(text));
+	snprintf(text, sizeof(text), "%.400s%s%s; %s", path, *path ? ": " : "", field_text(first, "reason"),
+		 field_text(first, "remedy"));
 	return text;
 }
 

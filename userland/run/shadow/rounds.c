@@ -14,6 +14,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/shadow/inbox.h"
+#include "userland/run/shadow/needs.h"
 #include "userland/run/shadow/observe.h"
 #include "userland/run/shadow/outbox.h"
 
@@ -38,6 +39,7 @@ enum step {
 	STEP_DUMPS,
 	STEP_AWAITS_DATA,
 	STEP_THAWS,
+	STEP_AWAITS_APPROVAL, /* netd checks that the round can resume on the shadow's node */
 	STEP_AWAITS_CONFIRMATION,
 };
 
@@ -64,6 +66,7 @@ static struct attempt {
 	uint64_t first_bytes, memory_left; /* of the memory, in the first pass and after the last */
 	bool absorbs;
 	uint64_t sent, left; /* in the last pass */
+	uint64_t image_bytes;
 	char error[CKPT_ERROR_MAX];
 	bool ends_epoch;
 	uint64_t work;
@@ -71,6 +74,7 @@ static struct attempt {
 } attempt;
 
 static int64_t yields_until_ms;
+static uint64_t dumps; /* numbers the rounds for their checks */
 
 static void on_due(struct timer *t);
 static void on_tick(struct timer *t);
@@ -100,6 +104,8 @@ json_t *rounds_status(void)
 	if (kept || !wanted_ms())
 		return kept;
 	status.id = shadow.order.id;
+	status.unchecked = attempt.step == STEP_AWAITS_APPROVAL ? dumps : 0;
+	status.notes = json_incref(needs_notes());
 	status.problem = *shadow.problem ? shadow.problem : NULL;
 	status.wanted_ms = (uint64_t)wanted_ms();
 	status.max_age_ms = (uint64_t)MAX(field_int(run.opts.settings, "shadow-max-age"), 0);
@@ -161,6 +167,8 @@ void rounds_take_reply(json_t *line)
 		attempt.first_bytes = attempt.first_bytes ?: pass.bytes;
 		attempt.memory_left = pass.left;
 	}
+	if (what == AWAITS_DUMP)
+		attempt.image_bytes = pass.bytes; /* dump_reply has that field too */
 	if (!what || !error.text)
 		return;
 	fail(error.text);
@@ -183,7 +191,7 @@ static void restore_limits(void)
 
 static void become_idle(int wait_ms)
 {
-	if (attempt.step == STEP_AWAITS_CONFIRMATION)
+	if (attempt.step == STEP_AWAITS_APPROVAL || attempt.step == STEP_AWAITS_CONFIRMATION)
 		migrate_drop_images();
 	attempt = (struct attempt){.began_ms = attempt.began_ms};
 	supervisor_hold_requests(false);
@@ -197,6 +205,7 @@ static void on_confirmed(uint64_t bytes)
 	shadow.status.bytes = bytes;
 	shadow.status.frozen_boot_ms = (uint64_t)migration.frozen_ns / 1000000;
 	shadow.status.memory = observe_memory();
+	needs_confirm();
 	become_idle(GAP_MS);
 	set_problem("");
 }
@@ -250,6 +259,7 @@ static void stop_rounds(void)
 	close_fd(&shadow.stream);
 	json_decref(shadow.order.json);
 	json_decref(shadow.files);
+	needs_forget();
 	shadow = (struct shadow){.stream = -1};
 	loop_timer(&due, -1);
 }
@@ -360,6 +370,9 @@ static void on_data_complete(void)
 static void await_data(void)
 {
 	attempt.step = STEP_AWAITS_DATA;
+	/* Until the first round is complete, the shadow's node reserves the memory itself. */
+	if (shadow.order.checks_rounds && !*attempt.error)
+		fail(needs_begin_round(shadow.status.usable ? attempt.image_bytes : 0));
 	if (!epoch.plan.data_stream || *attempt.error)
 		return;
 	attempt.awaited = AWAITS_DATA;
@@ -382,10 +395,17 @@ static void note_freeze(void)
 	shadow.least_ms = MIN(us / 10 / (shadow.order.freeze_percent ?: FREEZE_PERCENT), 2LL * interval_ms());
 }
 
-static void commit_or_abort(void)
+static void commit(void)
 {
-	int err;
+	const int err = *attempt.error ? 0 : outbox_commit(migration.frozen_ns / 1000000);
 
+	if (err)
+		fail_epoch(strerror(-err));
+	attempt.step = STEP_AWAITS_CONFIRMATION;
+}
+
+static void end_dump(void)
+{
 	if (migration.frozen_ns)
 		note_freeze();
 	fail(migration.phase == SOURCE_KEPT ? observe_obstacle() : migrate_why_criu_ended());
@@ -393,12 +413,14 @@ static void commit_or_abort(void)
 		fail_epoch("the application uses PIDs or pipes for which the shadow was not prepared");
 	/* The application may have run during the last pass over its files. */
 	attempt.ends_epoch |= migration.phase != SOURCE_KEPT && !*migrate_data_error();
-	if (!*attempt.error && (err = outbox_commit(migration.frozen_ns / 1000000)))
-		fail_epoch(strerror(-err));
+	attempt.step = STEP_AWAITS_APPROVAL;
+	dumps++;
+	if (*attempt.error || !shadow.order.checks_rounds)
+		commit();
 	migrate_data_next_round();
 	migrate_set_phase(MIGRATE_NONE);
 	supervisor_hold_requests(false);
-	attempt.step = STEP_AWAITS_CONFIRMATION;
+	rounds_report();
 }
 
 static bool is_worth_another_pass(void)
@@ -445,7 +467,7 @@ static bool take_step(void)
 	else if (attempt.step == STEP_AWAITS_DATA)
 		thaw();
 	else if (attempt.step == STEP_THAWS)
-		commit_or_abort();
+		end_dump();
 	else
 		return false;
 	return true;
@@ -531,7 +553,9 @@ void rounds_yield(void)
 
 static bool fits_epoch(const struct shadow_request *now, const struct shadow_request *before)
 {
-	return (now->program == before->program || json_equal(now->program, before->program)) &&
+	return (now->carries_program || now->program == before->program ||
+		json_equal(now->program, before->program)) &&
+	       now->checks_rounds == before->checks_rounds &&
 	       now->plan.memory_stream == before->plan.memory_stream &&
 	       now->plan.workers == before->plan.workers && now->plan.verify == before->plan.verify &&
 	       now->plan.overcommits == before->plan.overcommits;
@@ -564,6 +588,39 @@ void op_shadow_send(struct supervisor_request rq, const struct shadow_request *a
 	if (epoch.json)
 		outbox_connect(take_fd(shadow.stream));
 	rounds_report();
+	supervisor_ok(rq, NULL);
+}
+
+static bool awaits_approval(uint64_t round)
+{
+	return attempt.step == STEP_AWAITS_APPROVAL && round == dumps;
+}
+
+void op_shadow_needs(struct supervisor_request rq, const struct round_number *args, int fd)
+{
+	json_t *needs = !args->round		       ? needs_of_confirmed()
+			: awaits_approval(args->round) ? needs_of_newest()
+						       : NULL;
+
+	close_fd(&fd);
+	if (needs)
+		supervisor_ok(rq, needs);
+	else
+		supervisor_refuse(rq, KIND_BUSY, "try again", "there is no such round");
+}
+
+/* After a refusal, netd repeats all checks, and looks for another node if they keep failing. */
+void op_shadow_approve(struct supervisor_request rq, const struct round_approval *args, int fd)
+{
+	bool is_outdated;
+
+	close_fd(&fd);
+	if (awaits_approval(args->round)) {
+		fail(needs_approve(args, &shadow.order, &is_outdated));
+		shadow.status.needs_stream |= is_outdated;
+		commit();
+		rounds_report();
+	}
 	supervisor_ok(rq, NULL);
 }
 

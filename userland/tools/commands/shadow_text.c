@@ -29,6 +29,19 @@ char *shadow_text(json_t *row)
 	return json_array_size(parts) ? table_text(parts, 0) : NULL;
 }
 
+void shadow_print_notes(json_t *row, const char *prefix)
+{
+	json_t *note;
+	char text[512];
+	size_t i;
+
+	json_array_foreach(json_object_get(json_object_get(row, "shadow"), "notes"), i, note)
+	{
+		snprintf(text, sizeof(text), "%s", json_string_value(note) ?: "");
+		printf("%s%s\n", prefix, print_plain(text, ""));
+	}
+}
+
 void shadow_print_details(json_t *row)
 {
 	json_t *shadow = json_object_get(row, "shadow");
@@ -45,4 +58,5 @@ void shadow_print_details(json_t *row)
 		       field_number(shadow, "freeze_ms"));
 	field_copy(shadow, "problem", problem, sizeof(problem));
 	printf("%s%s\n", *problem ? "\n  problem: " : "", print_plain(problem, ""));
+	shadow_print_notes(row, "  note: ");
 }

@@ -9,7 +9,9 @@
 
 /* Returns a new string such as "n2 (3s old)", or NULL. A shared service has a part for each instance. */
 char *shadow_text(json_t *row);
-/* Prints the rounds and the problem, if the row has a shadow. */
+/* Prints a line for each thing that a takeover would not restore. */
+void shadow_print_notes(json_t *row, const char *prefix);
+/* Prints the rounds, the problem and the notes, if the row has a shadow. */
 void shadow_print_details(json_t *row);
 
 #endif

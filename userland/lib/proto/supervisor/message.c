@@ -61,6 +61,7 @@ const struct supervisor_features current_features = {
 	.program = true,
 	.record = true,
 	.spares_checks = true,
+	.checks_rounds = true,
 	.streams = true,
 	.throttle = true,
 	.unix_peers = true,

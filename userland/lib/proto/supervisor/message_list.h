@@ -36,6 +36,7 @@ MESSAGE(error_reply, /* can replace any reply; error_new() builds it */
 
 MESSAGE(supervisor_features,
 	FIELD(bool, without_init, "alone", 1, "It can restore images that omit ssi-init.")
+	FIELD(bool, checks_rounds, "checks_rounds", 6, "It has shadow-needs, shadow-approve and shadow-hold.")
 	FIELD(bool, data_stream, "data_stream", 3, "It has the requests data-send, data-round and data-recv.")
 	FIELD(bool, fastpath, "fastpath", 1, "It can restore the images of the fast path.")
 	FIELD(bool, groups, "groups", 1, "It can restore multicast group memberships.")
@@ -464,6 +465,8 @@ MESSAGE(shadow_status,
 	FIELD(u64, max_age_ms, "max_age_ms", 5, "The value of --shadow-max-age, or 0.")
 	FIELD(u64, interval_ms, "interval_ms", 5, "The actual interval, which long freezes extend.")
 	FIELD(bool, needs_stream, "needs_stream", 5, "netd must check the shadow's node again, and repeat shadow-send.")
+	FIELD(u64, unchecked, "unchecked", 6, "The number of a round that awaits shadow-approve, or 0.")
+	FIELD(json, notes, "notes", 6, "What the last confirmed round does not restore; as in check_reply.")
 	FIELD(u64, rounds, "rounds", 5, "The confirmed rounds.")
 	FIELD(u64, skipped, "skipped", 5, "The skipped rounds.")
 	FIELD(u64, freeze_us, "freeze_us", 5, "The duration of the last freeze.")
@@ -474,10 +477,37 @@ MESSAGE(shadow_request,
 	FIELD(u64, id, "shadow_id", 5, "The ID in the table shadows.")
 	PART(migration_plan, plan)
 	FIELD(json, program, "program", 5, "As for recv.")
+	FIELD(bool, checks_rounds, "checks_rounds", 6, "Each round awaits shadow-approve.")
+	FIELD(bool, carries_program, "carries_program", 6, "The shadow takes the paths of the program files from each round.")
 	FIELD(u32, freeze_percent, "freeze_percent", 5, "The setting shadow_freeze_percent."))
 SUPERVISOR_OP(shadow_send, "shadow-send", shadow_request, empty,
 	NEEDS_RESIDENT, OP_AVOIDS_ROUND,
 	"With an fd: Makes rounds until shadow-stop. The same ID continues on the new stream, and another one begins again.")
+MESSAGE(round_number, FIELD(u64, round, "round", 6, "As in unchecked, or 0 for the last confirmed round."))
+MESSAGE(round_needs,
+	FIELD(json, files, "files", 6, "As in check_reply.")
+	FIELD(json, cpu, "cpu", 6, "As in check_reply.")
+	FIELD(json, notes, "notes", 6, "As in check_reply.")
+	FIELD(json, listed, "listed", 6, "For a confirmed round: as in round_approval.")
+	FIELD(u64, bytes, "bytes", 6, "The memory that a takeover needs in addition to the shadow."))
+SUPERVISOR_OP(shadow_needs, "shadow-needs", round_number, round_needs,
+	NEEDS_ANY, 0,
+	"Lists what a round requires of the shadow's node.")
+MESSAGE(round_approval,
+	FIELD(u64, round, "round", 6, "As in unchecked.")
+	FIELD(prose, refusal, "refusal", 6, "Why the round cannot resume. It is then skipped.")
+	FIELD(json, program, "program", 6, "As for recv.")
+	FIELD(json, spares, "spares", 6, "The copies of the other program files; see ckpt/files/round_files.h.")
+	FIELD(json, listed, "listed", 6, "The program files, as in a dry run of move-prepare.")
+	FIELD(json, contents, "contents", 6, "The entries of files that have got a digest.")
+	FIELD(json, notes, "notes", 6, "The notes of both nodes."))
+SUPERVISOR_OP(shadow_approve, "shadow-approve", round_approval, empty,
+	NEEDS_ANY, 0,
+	"Commits or skips the round that awaits its check.")
+MESSAGE(held_files, FIELD(json, paths, "paths", 6, "An array of files in the file store."))
+SUPERVISOR_OP(shadow_hold, "shadow-hold", held_files, empty,
+	NEEDS_ANY, 0,
+	"Keeps the sweep away from these files, until later rounds have replaced the one that needs them.")
 SUPERVISOR_OP(shadow_stop, "shadow-stop", empty, empty,
 	NEEDS_ANY, OP_AVOIDS_ROUND,
 	"Ends the rounds and the tracking.")
@@ -562,6 +592,7 @@ MESSAGE(prepare_request,
 	FIELD(json, cpu, "cpu", 1, "Dry run: as in check_reply.")
 	FIELD(json, files, "files", 1, "Dry run: as in check_reply.")
 	FIELD(bool, shadow, "shadow", 5, "Dry run: the check is for a shadow.")
+	FIELD(bool, for_round, "for_round", 6, "With shadow: the target also stores the program files that it has.")
 	FIELD(bool, from_home, "from_home", 1, "Dry run: the source is the application's home node."))
 MESSAGE(prepare_reply,
 	FIELD(bool, queues, "queues", 1, "The target can restore connections that wait for accept().")
@@ -574,6 +605,7 @@ MESSAGE(prepare_reply,
 	FIELD(u64, tmpfs_data, "tmpfs_data", 5, "The bytes of the data directories that it would keep in memory.")
 	FIELD(json, speed, "speed", 1, "The speeds of its CPU and its link.")
 	FIELD(int, conns, "conns", 1, "The format that its ssi_core can import, or 0.")
+	FIELD(bool, checks_rounds, "checks_rounds", 6, "As in supervisor_features.")
 	FIELD(bool, groups, "groups", 1, "As in supervisor_features.")
 	FIELD(bool, streams, "streams", 1, "As in supervisor_features.")
 	FIELD(bool, memory_stream, "memory_stream", 3, "As in supervisor_features.")

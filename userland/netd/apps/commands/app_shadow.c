@@ -45,6 +45,23 @@ json_t *app_shadow_to_json(struct netd *n, const char *app)
 	return shadow;
 }
 
+/* Returns NULL if there are none. */
+static json_t *notes_to_json(json_t *notes)
+{
+	json_t *list = json_array_size(notes) ? json_array() : NULL, *note;
+	size_t i;
+
+	json_array_foreach(notes, i, note)
+	{
+		const char *path = field_text(note, "path");
+
+		json_array_append_new(list,
+				      json_sprintf("%s%s%s; %s", path, *path ? ": " : "",
+						   field_text(note, "reason"), field_text(note, "remedy")));
+	}
+	return list;
+}
+
 void app_shadow_merge(struct netd *n, const char *app, json_t *shadow, json_t *entry)
 {
 	const struct shadow_status s = DECODE(shadow_status, entry);
@@ -63,6 +80,7 @@ void app_shadow_merge(struct netd *n, const char *app, json_t *shadow, json_t *e
 						 "rounds", (json_int_t)s.rounds, "skipped",
 						 (json_int_t)s.skipped, "freeze_ms",
 						 (double)s.freeze_us / 1000, "bytes", (json_int_t)s.bytes));
+	json_object_set_new(shadow, "notes", notes_to_json(s.notes));
 	if (s.problem && !json_object_get(shadow, "problem"))
 		json_object_set_new(shadow, "problem", json_string(s.problem));
 }

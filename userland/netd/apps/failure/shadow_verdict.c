@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 #include "shadow_verdict.h"
 
-#include <string.h>
-
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/records/shadow_table.h"
@@ -34,7 +32,7 @@ struct shadow_verdict shadow_judge(struct netd *n, const struct shadow_record *v
 		return (struct shadow_verdict){SHADOW_TOO_OLD, why};
 	if (v->generation != cluster.generation)
 		return (struct shadow_verdict){SHADOW_OBSOLETE, "the shadow is from before `netctl recover`"};
-	if (!strncmp(v->problem, SHADOW_FAILS, strlen(SHADOW_FAILS)))
+	if (shadow_has_failed_check(v))
 		return (struct shadow_verdict){SHADOW_BLOCKED, v->problem};
 	return (struct shadow_verdict){SHADOW_USABLE};
 }

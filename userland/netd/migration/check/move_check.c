@@ -166,7 +166,7 @@ struct check_job {
 	json_t *cpu, *files, *data, *image, *program, *there, *refusals,
 		*notes; /* private copies for the worker thread */
 	char app[APP_NAME_MAX], source[64];
-	bool data_there;
+	bool data_there, makes_spares;
 	json_t *data_recorded;
 	uint64_t tmpfs_data;
 	struct memory_need *memory; /* this and the next are only for the event loop thread */
@@ -186,6 +186,8 @@ static void check_work(uv_work_t *work)
 	if (job->program)
 		job->there = move_program_locate_files_on_target(job->program, job->files, job->refusals,
 								 job->notes);
+	if (job->there && job->makes_spares)
+		move_program_add_spares(job->program, job->there, job->notes);
 	move_check_container_image(job->refusals, job->image);
 	move_locks_omit_leased_from_requirements(job->files, job->notes);
 	json_object_foreach(job->files, path, file)
@@ -277,6 +279,7 @@ void move_check_requirements_on_target(struct netd *n, const struct move_require
 		job->done = done;
 		job->arg = arg;
 		job->memory = needs->memory;
+		job->makes_spares = needs->makes_spares;
 		job->desc = json_incref(needs->desc);
 		job->cpu = json_deep_copy(needs->cpu);
 		job->files = json_deep_copy(needs->files);

@@ -30,6 +30,7 @@ struct move_requirements {
 	 */
 	json_t *desc;
 	json_t *program;    /* see move_program_locate_files_on_target() */
+	bool makes_spares;  /* see move_program_add_spares() */
 	const char *source; /* the node that the application comes from */
 	/* Must stay valid until the check is done, which adds the data directories in a tmpfs to it. */
 	struct memory_need *memory;

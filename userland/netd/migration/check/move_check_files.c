@@ -121,6 +121,11 @@ static void check_owner(json_t *refusals, const char *path, json_t *file, const 
 			 reason);
 }
 
+static json_int_t modified_ns(const struct stat *st)
+{
+	return (json_int_t)st->st_mtim.tv_sec * 1000000000 + st->st_mtim.tv_nsec;
+}
+
 /*
  * Check that a file that the application writes is the same on this node. On shared storage it has the same
  * inode and may have been written since. A copy must have the same mtime. An older or unrelated file would
@@ -130,7 +135,7 @@ static bool is_same_file(json_t *file, const struct stat *st)
 {
 	json_int_t inode = field_int(file, "inode");
 	json_int_t written = field_int(file, "written");
-	json_int_t here = (json_int_t)st->st_mtim.tv_sec * 1000000000 + st->st_mtim.tv_nsec;
+	json_int_t here = modified_ns(st);
 
 	return inode == (json_int_t)st->st_ino ? here >= written : here == written || !written;
 }
@@ -240,6 +245,8 @@ static void check_existing_file(json_t *refusals, const char *app, const char *p
 	} else if (grows && size > 0 && !is_same_file(file, st)) {
 		refuse_file(refusals, path, file,
 			    "a file that the application writes differs on the target node");
+	} else if (field_true(file, "unchanged") && modified_ns(st) != field_int(file, "written")) {
+		refuse_file(refusals, path, file, "this file has changed since the round");
 	} else {
 		check_owner(refusals, path, file, st);
 		check_mount_flags(refusals, path, file);

@@ -88,6 +88,13 @@ void move_program_get_distro_name(char out[PROGRAM_RELEASE]);
  * which a key "^PATH" names the executable of a process.
  */
 json_t *move_program_locate_files_on_target(json_t *program, json_t *files, json_t *refusals, json_t *notes);
+/*
+ * Runs in a worker thread. Copies the files that this node has itself into the file store, and adds the array "spares" to
+ * `located`, which is the result of the previous function.
+ */
+void move_program_add_spares(json_t *program, json_t *located, json_t *notes);
+/* Returns the array of the paths in the file store that `located` names. */
+json_t *move_program_list_stored_files(json_t *located);
 /* Receive the "program-files" stream. Closes `fd`. */
 void move_program_receive_files(void *netd, uint32_t from, json_t *hello, int fd);
 

@@ -119,6 +119,77 @@ json_t *move_program_locate_files_on_target(json_t *program, json_t *files, json
 	return json_pack("{so so ss}", "there", there, "send", send, "release", release);
 }
 
+/* ---- spare copies for a shadow ---- */
+
+static int store_own_file(const struct program_file *f, int fd, const char *digest)
+{
+	const struct file_store_new copy = {digest, f->path, f->mode, f->size, f->closed};
+	char why[FILE_STORE_ERROR], remedy[FILE_STORE_ERROR];
+
+	return file_store_refuse(NETD_FILES_DIR, f->size, why, remedy)
+		       ?: file_store_put(NETD_FILES_DIR, &copy, fd);
+}
+
+/* Returns the entry for ckpt/files/round_files.h, or NULL. */
+static json_t *make_spare(const char *path, const char *digest)
+{
+	_cleanup_(program_files_free) struct program_files own = {0};
+	_close_ int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	char stored[PATH_MAX], here[DIGEST_SIZE];
+	struct stat st;
+
+	if (fstat(fd, &st) < 0 || digest_of(fd, here) < 0 || strcmp(here, digest) != 0 ||
+	    file_store_path(NETD_FILES_DIR, digest, path, stored) < 0)
+		return NULL;
+	if (!file_store_has(NETD_FILES_DIR, digest, path)) {
+		program_files_add(&own, NETD_FILES_DIR, path, st.st_ino);
+		if (!own.n || store_own_file(own.list, fd, digest) < 0)
+			return NULL;
+	}
+	return json_pack("[ssII]", path, stored, (json_int_t)st.st_ino,
+			 (json_int_t)st.st_ctim.tv_sec * 1000000000 + st.st_ctim.tv_nsec);
+}
+
+void move_program_add_spares(json_t *program, json_t *located, json_t *notes)
+{
+	json_t *spares = json_array(), *file;
+	const char *path, *digest;
+	bool is_complete = true;
+	size_t i;
+
+	json_array_foreach(program, i, file)
+	{
+		const bool is_own = json_unpack(file, "[ss]", &path, &digest) == 0 &&
+				    json_equal(json_array_get(file, 0),
+					       json_array_get(json_object_get(located, "there"), i));
+		json_t *spare = is_own ? make_spare(path, digest) : NULL;
+
+		is_complete &= spare || !is_own;
+		json_array_append_new(spares, spare ?: json_null());
+	}
+	json_object_set_new(located, "spares", spares);
+	if (!is_complete)
+		move_add_note(notes, NETD_FILES_DIR, "free some space there, and mount it without noexec",
+			      "the shadow's node cannot copy all executables and libraries, so a package "
+			      "update there can make the shadow unusable");
+}
+
+json_t *move_program_list_stored_files(json_t *located)
+{
+	json_t *paths = json_array(), *place;
+	size_t i;
+
+	json_array_foreach(json_object_get(located, "there"), i, place)
+	{
+		json_t *path = json_array_get(json_array_get(json_object_get(located, "spares"), i), 1)
+				       ?: place;
+
+		if (!strncmp(json_string_value(path) ?: "", NETD_FILES_DIR "/", strlen(NETD_FILES_DIR "/")))
+			json_array_append(paths, path);
+	}
+	return paths;
+}
+
 /* ---- receiving files ---- */
 
 struct taking {

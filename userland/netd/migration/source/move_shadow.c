@@ -45,6 +45,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 	move_source_take_target_check(s, &reply);
 	s->plan.memory_stream = move_memory_permits_stream(s) && reply.memory_stream;
 	move_worker_procs_permit(s, &reply);
+	s->shadow.carries_program = reply.checks_rounds;
 	return passes(s, CONNECT_REFUSED);
 }
 
@@ -99,10 +100,11 @@ static bool pass_stream(void *arg)
 
 	s->plan.verify = member_get_setting_uint(s->netd->member, "verify");
 	s->plan.external = move_program_list_unlinked_files(s->program);
-	return step_runner_call_supervisor_with_fd(&s->steps,
-						   REQUEST(shadow_send, .id = s->id, .plan = s->plan,
-							   .program = program, .freeze_percent = percent),
-						   s->stream, SUPERVISOR_MS);
+	return step_runner_call_supervisor_with_fd(
+		&s->steps,
+		REQUEST(shadow_send, .id = s->id, .plan = s->plan, .program = program, .checks_rounds = true,
+			.carries_program = s->shadow.carries_program, .freeze_percent = percent),
+		s->stream, SUPERVISOR_MS);
 }
 
 static const struct operation_step start_rounds = {.begin = pass_stream, .what = "cannot start the rounds"};

@@ -20,6 +20,7 @@
 #include "userland/netd/migration/check/move_groups.h"
 #include "userland/netd/migration/check/move_service.h"
 #include "userland/netd/migration/source/methods/move_workers.h"
+#include "userland/netd/migration/program/move_program.h"
 #include "move_target.h"
 #include "userland/netd/migration/check/move_placement.h"
 #include "userland/netd/datapath/datapath.h"
@@ -126,8 +127,21 @@ struct prepare_check {
 	struct peer_call *call;
 	struct supervisor_features can;
 	struct memory_need memory;
-	uint64_t images; /* memory.staged before the check */
+	uint64_t images;	   /* memory.staged before the check */
+	char shadow[APP_NAME_MAX]; /* the application whose round is checked, or "" */
 };
+
+static void hold_program_files(const struct prepare_check *check, json_t *located)
+{
+	json_auto_t *paths = move_program_list_stored_files(located);
+	struct netd *n = check->netd;
+
+	if (n->apps)
+		supervisor_send_request(supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps),
+								     check->shadow),
+					REQUEST(shadow_hold, .paths = paths), -1, SUPERVISOR_MS,
+					supervisor_ignore_reply, NULL);
+}
 
 static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *program)
 {
@@ -139,6 +153,7 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 		.online = move_affinity_list_online_cpus_numa(),
 		.speed = move_estimate_local_speed_json(check->netd),
 		.conns = move_conns_importable_format_version(check->netd),
+		.checks_rounds = check->can.checks_rounds,
 		.groups = check->can.groups,
 		.streams = check->can.streams,
 		.memory_stream = check->can.memory_stream,
@@ -147,6 +162,8 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 		.tmpfs_data = check->memory.staged - check->images,
 	};
 
+	if (*check->shadow)
+		hold_program_files(check, program);
 	if (!check->can.unix_peers)
 		json_object_del(reply.online, "unix_peers");
 	peer_call_send_reply(check->call, ENCODE_NEW(prepare_reply, reply));
@@ -163,6 +180,7 @@ static void prepare_check(struct netd *n, uint32_t from, const struct prepare_re
 		.files = request->files,
 		.desc = request->desc,
 		.memory = &check->memory,
+		.makes_spares = request->for_round && can->checks_rounds,
 		.source = member_node_name(n->member, from),
 		/* An older supervisor can open files only by their original paths. */
 		.program = can->program ? request->program : NULL,
@@ -174,6 +192,8 @@ static void prepare_check(struct netd *n, uint32_t from, const struct prepare_re
 	if (has_shadow(n, request->move.app)) /* that memory is reused or freed */
 		check->memory.app -= MIN(check->memory.app, app_cgroup_anonymous_bytes(request->move.app));
 	check->images = check->memory.staged;
+	if (needs.makes_spares)
+		snprintf(check->shadow, sizeof(check->shadow), "%s", request->move.app);
 	move_check_requirements_on_target(n, &needs, prepare_checked, check);
 }
 

@@ -56,6 +56,11 @@ static inline const struct shadow_record *shadow_record_of(const struct replicat
 	return obj ? (const struct shadow_record *)obj->value : NULL;
 }
 
+static inline bool shadow_has_failed_check(const struct shadow_record *v)
+{
+	return !__builtin_strncmp(v->problem, SHADOW_FAILS, sizeof(SHADOW_FAILS) - 1);
+}
+
 /* Returns the place that gets the rounds. */
 static inline struct shadow_place shadow_newest_place(const struct shadow_record *v)
 {

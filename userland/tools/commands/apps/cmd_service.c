@@ -8,6 +8,7 @@
 #include "userland/lib/proto/options/option_words.h"
 #include "userland/lib/proto/options/service.h"
 #include "userland/lib/proto/options/unit.h"
+#include "userland/lib/proto/shadow_wait.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/text/print.h"
@@ -368,6 +369,9 @@ static int add(struct netctl *c, json_t *args, json_t *old)
 	r = change(c, "service-add", json_incref(args), difference);
 	if (r == EXIT_OK && !c->take_args && !field_true(args, "no_wait"))
 		volume_warn_of_outside(field_string(json_object_get(args, "definition"), "volume"));
+	if (r == EXIT_OK && !c->take_args && !field_true(args, "no_wait") &&
+	    option_value(json_object_get(args, "definition"), "shadow"))
+		shadow_wait_for_first_check(c->arg[0]);
 	if (r == EXIT_OK && c->take && !c->take_args)
 		json_object_set(json_array_get(*c->take, 0), "request", args);
 	return r;

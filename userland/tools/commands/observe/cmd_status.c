@@ -84,6 +84,7 @@ static void print_shadows(json_t *rows)
 		_free_ char *text = shadow_text(json_array_get(rows, i));
 
 		printf("  shadow     %s: %s\n", field_text(json_array_get(rows, i), "app"), text ?: "-");
+		shadow_print_notes(json_array_get(rows, i), "             note: ");
 	}
 }
 

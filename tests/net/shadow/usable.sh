@@ -1,0 +1,146 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# parts
+# A shadow that is shown as usable resumes, whatever changes on either node. Otherwise the commands name the cause.
+# shellcheck disable=SC2016
+. "${TEST_TOP:?}/tests/net/support/shadow.sh"
+parts updates rounds reports
+tmpdir
+cluster_up
+cluster_vip
+on n1 netctl set shadow_freeze_percent 50
+SHARE=$NETDIR/share
+
+# The program runs each line that appears in /share/NAME.in, and appends the result to /share/NAME.out.
+cat >"$SHARE/obey.py" <<'END'
+import ctypes, mmap, os, sys, time
+name, done = "/share/" + sys.argv[1], 0
+while True:
+    for line in open(name + ".in").readlines()[done:]:
+        done, result = done + 1, "done"
+        exec(line)
+        with open(name + ".out", "a") as out:
+            print(done, result, file=out)
+    time.sleep(0.1)
+END
+add()
+{
+	: >"$SHARE/$1.in"
+	: >"$SHARE/$1.out"
+	on n3 netctl service add "$1" --node n1 --nodes n1,n2 "${@:2}" -- python3 /share/obey.py "$1"
+}
+tell()
+{
+	echo "$2" >>"$SHARE/$1.in"
+	wait_for "the result of $2" 20 grep -q "^$(wc -l <"$SHARE/$1.in") " "$SHARE/$1.out"
+}
+result() { tell "$1" "result = $2" && tail -n 1 "$SHARE/$1.out" | cut -d' ' -f2-; }
+shows() { wait_get n3 "apps $1" ".[0].shadow | .state + \" \" + (.problem // \"\") | test(\"$2\")" true 20; }
+resumed() { wait_get n3 "history $1" 'map(select(.event == "failover"))[-1].detail // "" | test("resumed from")' true 30; }
+install_library() { on "$1" sh -ec 'cd /usr/lib; cp /usr/lib/*/libz.so.1 new; echo $1 >>new; mv new $0' "$2" "$3"; }
+finish()
+{
+	local app
+	for app; do on n3 netctl service del "$app"; done
+	[ "$part" != "${PARTS[-1]}" ] || return 0
+	cluster start n1
+	wait_get n1 status '.[0].state' up 20
+}
+
+part_updates()
+{
+	local name
+	for name in libfirst.so libsecond.so libgone.so; do
+		install_library n1 $name 1
+		install_library n2 $name 1
+	done
+	add app --shadow 500ms
+	assert_eq "$(get n3 'apps app' '.[0].shadow.state')" usable "the state after service add"
+
+	step "libraries are loaded later, and one is replaced on the application's node"
+	tell app 'libs = [ctypes.CDLL(f"/usr/lib/lib{n}.so") for n in ("first", "second", "gone")]; mark = os.urandom(8).hex()'
+	tell app 'log = open("/var/log/usable.log", "a")'
+	MARK=$(result app mark)
+	install_library n1 libfirst.so 2
+	on n1 mv /var/log/usable.log /var/log/usable.log.1
+	shadow_current n3 app
+	shadow_current n3 app
+
+	step "the shadow's node replaces and removes libraries after the last round, and holds their copies"
+	on n3 netctl service set app --shadow 1h
+	on n3 netctl freeze app
+	install_library n2 libfirst.so 2
+	install_library n2 libsecond.so 2
+	on n2 rm /usr/lib/libgone.so
+	assert on n2 sh -c 'grep -q "/netssi-files/.*/libgone.so" /proc/$(pgrep -ox ssi-run)/maps'
+	shows app '^usable'
+	cluster kill n1
+	resumed app
+	assert_eq "$(result app mark)" "$MARK"
+	assert_eq "$(result app '[lib.zlibCompileFlags() > 0 for lib in libs]')" '[True, True, True]'
+	assert_match "$(result app 'os.readlink("/proc/self/exe")')" '^/usr/bin/python'
+	finish app
+}
+
+part_rounds()
+{
+	on n1 mkdir -p /srv/local
+	add writer --shadow 500ms
+	add spiller --shadow 500ms
+	tell writer 'mark = "before"'
+	tell spiller 'open("/tmp/small", "w").write("kept")'
+	shadow_current n3 writer
+	shadow_current n3 spiller
+
+	step "rounds that lack a file do not replace the complete ones"
+	tell writer 'file = open("/srv/local/file", "w"); mark = "after"'
+	tell spiller 'open("/tmp/large", "w").truncate(20 << 20); mark = "after"'
+	shows writer '^usable .*/srv/local/file.*missing'
+	shows spiller '^usable .*/tmp/large.*exceed 16 MB'
+	sed -i '$d' "$SHARE"/{writer,spiller}.{in,out}
+	cluster kill n1
+	resumed writer
+	resumed spiller
+	assert_eq "$(result writer mark)" before
+	assert_eq "$(result spiller 'open("/tmp/small").read(), "mark" in globals()')" "('kept', False)"
+	finish writer spiller
+}
+
+part_reports()
+{
+	local holder
+	step "a change on the shadow's node shows between two rounds, and so does its end"
+	on n1 mkdir /srv/work
+	on n2 mkdir /srv/work
+	on n1 ssi-run --detach --name slow --nodes n1,n2 --shadow 1h sh -c 'cd /srv/work; exec nc -lu 7100'
+	shows slow '^usable $'
+	on n2 rmdir /srv/work
+	shows slow '^unusable .*/srv/work'
+	wait_get n3 status '.[0].problems | any(.problem | test("slow has no usable shadow.*/srv/work"))' true
+	assert_command 0 'slow .*n2 \(unusable' n3 netctl apps
+	on n2 mkdir /srv/work
+	shows slow '^usable $'
+	on n3 netctl signal slow KILL
+
+	step "a loss is reported for as long as it is true"
+	add app --shadow 500ms
+	tell app 'file = open("/share/appended", "a")'
+	wait_get n3 'apps app' '.[0].shadow.notes // [] | any(test("/share/appended"))' true
+	assert_command 0 'note: /share/appended' n3 netctl service show app
+	tell app 'file.close()'
+	wait_get n3 'apps app' '.[0].shadow.notes // [] | any(test("/share/appended"))' false
+
+	step "the commands warn of a blocker, and succeed"
+	assert_command 0 'warning: .*shadow-max-age' n3 netctl service set app --shadow-max-age 1s
+	shows app '^unusable .*shadow-max-age'
+	head -c 4096 /dev/zero >"$SHARE/mapped"
+	holder=(python3 -c 'import mmap, time; f = open("/share/mapped", "r+"); m = mmap.mmap(f.fileno(), 0); time.sleep(999)')
+	assert_command 0 'warning: the shadow of mapper .*/share/mapped' n3 \
+		netctl service add mapper --shadow 1s --health 'pgrep -f time.sleep' -- "${holder[@]}"
+	on n1 ssi-run --name attached --shadow 1s --shadow-max-age 1100ms sleep 1d </dev/null 2>"$TMP/attached" &
+	wait_for "the warning" 20 grep -q 'warning: the shadow of attached .*shadow-max-age' "$TMP/attached"
+}
+
+for part in "${PARTS[@]}"; do
+	"part_$part"
+done

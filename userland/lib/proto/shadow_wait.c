@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "userland/lib/proto/shadow_wait.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "userland/lib/proto/netdclient.h"
+#include "userland/lib/util/clock.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/lib/util/text/print.h"
+
+#define POLL_MS	   100
+#define START_MS   500	/* for a job to be admitted */
+#define LASTING_MS 1500 /* a program that has just started often blocks one round */
+#define WAIT_MS	   15000
+
+/* The worst state of all instances counts. */
+enum progress { NOT_RUNNING, USABLE, FILLING, BLOCKED };
+
+static bool belongs_to(const char *app, const char *name)
+{
+	return !strncmp(app, name, strlen(name)) && strchr("@", app[strlen(name)]);
+}
+
+static enum progress read_progress(const char *name, char *problem, size_t size)
+{
+	enum progress progress = NOT_RUNNING;
+	json_auto_t *answer = NULL;
+	json_t *row;
+	size_t i;
+
+	netdclient_call("apps", NULL, NULL, NULL, &answer);
+	json_array_foreach(json_object_get(answer, "result"), i, row)
+	{
+		json_t *shadow = json_object_get(row, "shadow");
+
+		if (!belongs_to(field_text(row, "app"), name) || field_equals(row, "state", "waiting"))
+			continue;
+		if (field_string(shadow, "problem")) {
+			field_copy(shadow, "problem", problem, size);
+			return BLOCKED;
+		}
+		if (progress != FILLING)
+			progress = field_equals(shadow, "state", "usable") ? USABLE : FILLING;
+	}
+	return progress;
+}
+
+void shadow_wait_for_first_check(const char *name)
+{
+	const int64_t began_ms = monotonic_ms();
+	int64_t unblocked_ms = began_ms;
+	enum progress progress;
+	char problem[512];
+
+	while ((progress = read_progress(name, problem, sizeof(problem))) != USABLE) {
+		const int64_t now_ms = monotonic_ms();
+
+		if (progress != BLOCKED)
+			unblocked_ms = now_ms;
+		if (now_ms >= unblocked_ms + LASTING_MS ||
+		    now_ms >= began_ms + (progress == NOT_RUNNING ? START_MS : WAIT_MS))
+			break;
+		poll(NULL, 0, POLL_MS);
+	}
+	if (progress == BLOCKED)
+		fprintf(stderr, "warning: the shadow of %s has a problem: %s\n", name,
+			print_plain(problem, ""));
+	else if (progress == FILLING)
+		fprintf(stderr,
+			"note: the shadow of %s is not complete yet; `netctl status` shows its state\n",
+			name);
+}

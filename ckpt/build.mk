@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0
 $(call lib,ckpt,$(filter-out ckpt/preload/%,$(call under,ckpt,*.c)))
 
+# This code is copied into applications, so the compiler must add no calls, tables or vector instructions.
+%/ckpt/events/rest_code.o: override CFLAGS += -Os -fno-builtin -fno-jump-tables -fno-stack-protector -fno-sanitize=all \
+	-fno-lto -mgeneral-regs-only
+
 # This library is preloaded into CRIU. It needs only libc, because CRIU may also load it as a plugin where symbolic
 # links, such as those of shared libraries, are not followed.
 ADOPT := $(O)/bin/ssi-adopt.so
@@ -11,6 +15,7 @@ ADOPT_OBJS := $(patsubst %.c,$(O)/pic/%.o,$(call under,ckpt/preload,*.c) \
 	userland/lib/proto/relay/local_services.c userland/lib/proto/relay/streams.c)
 ADOPT_OBJS += $(O)/pic/ckpt/fastpath/image.o $(O)/pic/userland/lib/kernel/nested_pids.o
 ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,events/blocked_calls events/blocked_calls_find events/tracee events/vectors \
+	$(addprefix events/,rest_code rest_plan rest_start seccomp) \
 	datadir/preallocated images/compress memory/format/mm_image $(addprefix memory/target/,layout plan received_segment receiver))
 ADOPT_OBJS += $(patsubst %,$(O)/pic/ckpt/%.o,images/crc32c $(addprefix workers/,image state thread) \
 	$(addprefix workers/target/,compare filling fork opening script))

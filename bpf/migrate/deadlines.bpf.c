@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Reports how long the system call of a stopped thread would still have waited. Sleeps, futex waits and
- * poll() keep their deadline in the thread's restart block. Calls such as epoll_wait() keep it only in a
- * timer on the kernel stack, so a tracepoint records that timer when the thread cancels it on its way to the
- * stop.
+ * poll() keep their deadline in the thread's restart block. epoll_wait(), socket calls and others keep it
+ * only in a timer on the kernel stack, so tracepoints record that timer when the thread cancels it on its way
+ * to the stop.
  */
 #include "vmlinux.h"
 
@@ -19,6 +19,7 @@
 #define JOBCTL_TRAP_STOP   (1UL << 19)
 #define JOBCTL_TRAP_FREEZE (1UL << 23)
 #define STACK_MAX	   32768
+#define STOPS_MAX	   2 /* a thread may stop for a signal or the freezer before it stops for its tracer */
 #define THREADS		   32768
 
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
@@ -36,6 +37,10 @@ struct bpf_iter__task {
 
 struct hrtimer {
 	__s64 _softexpires;
+};
+
+struct timer_list {
+	unsigned long expires;
 };
 
 struct restart_block {
@@ -65,34 +70,60 @@ struct restart_block___timespec {
 struct task_struct___waiting {
 	int pid;
 	void *stack;
-	unsigned long jobctl;
+	unsigned long jobctl, nvcsw;
 	struct restart_block restart_block;
 };
 
 #pragma clang attribute pop
 
+struct cancelled {
+	__s64 deadline; /* CLOCK_MONOTONIC in ns, or jiffies */
+	__u32 switches; /* the thread's voluntary context switches, which tell an earlier stop from this one */
+	__u32 in_ticks;
+};
+
 struct {
 	__uint(type, BPF_MAP_TYPE_HASH);
 	__uint(max_entries, THREADS);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__type(key, __s32);   /* thread ID */
-	__type(value, __s64); /* CLOCK_MONOTONIC, ns */
+	__type(key, __s32); /* thread ID */
+	__type(value, struct cancelled);
 } interrupted SEC(".maps");
+
+static __always_inline int is_on_stopping_stack(const void *timer)
+{
+	struct task_struct___waiting *task = (void *)bpf_get_current_task();
+
+	return BPF_CORE_READ(task, jobctl) & (JOBCTL_TRAP_STOP | JOBCTL_TRAP_FREEZE) &&
+	       (__u64)timer - (__u64)BPF_CORE_READ(task, stack) < STACK_MAX;
+}
+
+static __always_inline void note(__s64 deadline, __u32 in_ticks)
+{
+	struct task_struct___waiting *task = (void *)bpf_get_current_task();
+	const struct cancelled timer = {deadline, BPF_CORE_READ(task, nvcsw), in_ticks};
+	const __s32 tid = BPF_CORE_READ(task, pid);
+
+	bpf_map_update_elem(&interrupted, &tid, &timer, BPF_ANY);
+}
 
 SEC("raw_tp/hrtimer_cancel")
 int note_deadline(struct bpf_raw_tracepoint_args *ctx)
 {
-	struct task_struct___waiting *task = (void *)bpf_get_current_task();
 	struct hrtimer *timer = (void *)ctx->args[0];
-	__s64 deadline;
-	__s32 tid;
 
-	if (!(BPF_CORE_READ(task, jobctl) & (JOBCTL_TRAP_STOP | JOBCTL_TRAP_FREEZE)) ||
-	    (__u64)timer - (__u64)BPF_CORE_READ(task, stack) >= STACK_MAX)
-		return 0;
-	tid = BPF_CORE_READ(task, pid);
-	deadline = BPF_CORE_READ(timer, _softexpires);
-	bpf_map_update_elem(&interrupted, &tid, &deadline, BPF_ANY);
+	if (is_on_stopping_stack(timer))
+		note(BPF_CORE_READ(timer, _softexpires), 0);
+	return 0;
+}
+
+SEC("raw_tp/timer_cancel")
+int note_ticks(struct bpf_raw_tracepoint_args *ctx)
+{
+	struct timer_list *timer = (void *)ctx->args[0];
+
+	if (is_on_stopping_stack(timer))
+		note(BPF_CORE_READ(timer, expires), 1);
 	return 0;
 }
 
@@ -169,7 +200,8 @@ int deadline_of(struct bpf_iter__task *ctx)
 {
 	struct task_struct___waiting *task = (void *)ctx->task;
 	struct deadline out = {.sleep_ns = DEADLINE_UNKNOWN};
-	__s64 now = bpf_ktime_get_ns(), *noted;
+	__s64 now = bpf_ktime_get_ns();
+	struct cancelled *noted;
 	struct restart_block *block;
 	__u64 function;
 	__s32 tid;
@@ -184,11 +216,19 @@ int deadline_of(struct bpf_iter__task *ctx)
 		out.sleep_ns = until(BPF_CORE_READ(block, nanosleep.expires), now);
 	else if (out.sleep_clock == CLOCK_BOOTTIME)
 		out.sleep_ns = until(BPF_CORE_READ(block, nanosleep.expires), bpf_ktime_get_boot_ns());
+	else if (out.sleep_clock == DEADLINE_OWN_CPU_CLOCK)
+		out.sleep_ns = BPF_CORE_READ(block, nanosleep.expires);
 	out.futex_ns = until(BPF_CORE_READ(block, futex.time), now);
 	out.poll_ns = until(poll_deadline(block), now);
 	tid = BPF_CORE_READ(task, pid);
 	noted = bpf_map_lookup_elem(&interrupted, &tid);
-	out.interrupted_ns = noted ? until(*noted, now) : DEADLINE_UNKNOWN;
+	out.interrupted_ns = out.interrupted_ticks = DEADLINE_UNKNOWN;
+	if (noted && (__u32)BPF_CORE_READ(task, nvcsw) - noted->switches <= STOPS_MAX) {
+		if (noted->in_ticks)
+			out.interrupted_ticks = until(noted->deadline, bpf_jiffies64());
+		else
+			out.interrupted_ns = until(noted->deadline, now);
+	}
 	add_call(&out, tid);
 	bpf_seq_write(ctx->meta->seq, &out, sizeof(out));
 	return 0;

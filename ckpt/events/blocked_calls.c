@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
  * Runs in the tracer, usually CRIU, so that blocked system calls continue after a restore, a pre-copy iteration
- * or an aborted dump. Without it, three things go wrong:
+ * or an aborted dump. Without it, four things go wrong:
  *
  * - Sleeps, timed futex waits and poll() continue from the thread's restart block. CRIU cannot save that
  *   block and makes them fail with EINTR.
@@ -9,6 +9,7 @@
  *   any stop.
  * - CRIU rewinds all other calls to their syscall instruction. A signal that arrives during the freeze then
  *   runs its handler without interrupting the call, and pause() never returns.
+ * - A transfer returns the count that it has reached, and a socket's timeout starts again; see rest.h.
  *
  * Each call is noted before CRIU changes the thread. Just before CRIU detaches, the thread is put back into
  * the state of an interrupted call. The kernel then continues it, or fails it if a signal handler runs.
@@ -20,28 +21,25 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/pidfd.h>
 #include <sys/ptrace.h>
 #include <sys/socket.h>
 #include <time.h>
 
 #include "ckpt/events/blocked_calls.h"
 #include "ckpt/events/preload.h"
+#include "ckpt/events/rest.h"
 #include "ckpt/events/tracee.h"
 #include "ckpt/task/remote.h"
-#include "userland/lib/kernel/procfs.h"
 #include "userland/lib/kernel/nested_pids.h"
 #include "userland/lib/util/cleanup.h"
 #include "userland/lib/util/clock.h"
 
-#define RED_ZONE  128
-#define NS_PER_S  1000000000LL
 #define NS_PER_MS 1000000LL
 
 /* ---- the noted calls ---- */
 
 struct noted {
-	struct blocked_syscall call;
+	struct call_rest rest;
 	int64_t at_ns; /* when left_ns was measured */
 };
 
@@ -51,60 +49,70 @@ static int by_thread(const void *a, const void *b)
 {
 	const struct noted *x = a, *y = b;
 
-	return (x->call.tid > y->call.tid) - (x->call.tid < y->call.tid);
+	return (x->rest.call.tid > y->rest.call.tid) - (x->rest.call.tid < y->rest.call.tid);
 }
 
 static struct noted *lookup(pid_t tid)
 {
-	struct noted **found = tfind(&(struct noted){.call.tid = tid}, &noted, by_thread);
+	struct noted **found = tfind(&(struct noted){.rest.call.tid = tid}, &noted, by_thread);
 
 	return found ? *found : NULL;
 }
 
-static void remember(const struct blocked_syscall *call)
+static void remember(const struct call_rest *rest)
 {
 	struct noted *n = malloc(sizeof(*n));
 
 	if (!n)
 		return;
-	*n = (struct noted){*call, monotonic_ns()};
+	*n = (struct noted){*rest, monotonic_ns()};
 	tsearch(n, &noted, by_thread);
 }
 
 void blocked_syscall_save_for_thread(pid_t tid)
 {
 	struct user_regs_struct regs;
-	struct blocked_syscall call;
+	struct call_rest rest;
 
 	if (!getenv(EVENTS_DEADLINES_ENV) || lookup(tid) || registers_get(tid, &regs) < 0)
 		return;
-	call = blocked_syscall_read_from_stopped_thread(tid, regs);
-	remember(&call);
-	call.tid = nested_pid_inner(tid);
-	if (call.method != RESUME_NOTHING)
-		tracee_append_image_record_if_dumping(BLOCKED_CALLS_FILE, &call, sizeof(call));
+	blocked_syscall_read_from_stopped_thread(tid, regs, &rest);
+	remember(&rest);
+	rest.call.tid = nested_pid_inner(tid);
+	if (rest.call.method != RESUME_NOTHING)
+		tracee_append_image_record_if_dumping(BLOCKED_CALLS_FILE, &rest.call, sizeof(rest.call));
+	if (rest.plan.kind != REST_NONE)
+		tracee_append_image_record_if_dumping(CALL_RESTS_FILE, &rest, sizeof(rest));
+}
+
+static void load_records(const char *dir, const char *file, size_t size)
+{
+	struct call_rest rest = {0};
+	char path[PATH_MAX];
+	FILE *f;
+
+	snprintf(path, sizeof(path), "%s/%s", dir, file);
+	f = fopen(path, "re");
+	while (f && fread(&rest, size, 1, f) == 1) {
+		rest.call.tid = nested_pid_outer(rest.call.tid);
+		if (!lookup(rest.call.tid))
+			remember(&rest);
+	}
+	if (f)
+		fclose(f);
 }
 
 /* The application's monotonic clock does not count the freeze, so the remaining times do not either. */
 static void load_saved_calls(void)
 {
 	const char *dir = getenv(EVENTS_LOAD_ENV);
-	struct blocked_syscall call;
-	char path[PATH_MAX];
 	static bool loaded;
-	FILE *f;
 
 	if (!dir || loaded)
 		return;
 	loaded = true;
-	snprintf(path, sizeof(path), "%s/" BLOCKED_CALLS_FILE, dir);
-	f = fopen(path, "re");
-	while (f && fread(&call, sizeof(call), 1, f) == 1) {
-		call.tid = nested_pid_outer(call.tid);
-		remember(&call);
-	}
-	if (f)
-		fclose(f);
+	load_records(dir, CALL_RESTS_FILE, sizeof(struct call_rest));
+	load_records(dir, BLOCKED_CALLS_FILE, sizeof(struct blocked_syscall));
 }
 
 /* ---- timeout arguments ---- */
@@ -222,8 +230,7 @@ static void set_result(const struct blocked_syscall *call, long long result, str
  */
 static bool has_connected(pid_t tid, int fd)
 {
-	_close_ int process = pidfd_open((pid_t)procfs_status(tid, "Tgid", 0, tid), 0);
-	_close_ int sock = process < 0 ? -1 : pidfd_getfd(process, fd, 0);
+	_close_ int sock = tracee_duplicate_fd(tid, fd);
 	struct sockaddr_storage peer;
 
 	return sock >= 0 && getpeername(sock, (struct sockaddr *)&peer, &(socklen_t){sizeof(peer)}) == 0;
@@ -231,22 +238,37 @@ static bool has_connected(pid_t tid, int fd)
 
 static void resume(const struct noted *n, struct user_regs_struct regs)
 {
-	const struct blocked_syscall *call = &n->call;
+	const struct blocked_syscall *call = &n->rest.call;
 	int64_t ns = call->left_ns - (monotonic_ns() - n->at_ns);
 	long long result = call->result;
+	bool is_connected;
 
-	if (call->method == RESUME_NOTHING || REG_SP(&regs) != call->sp ||
+	if ((call->method == RESUME_NOTHING && n->rest.plan.kind == REST_NONE) || REG_SP(&regs) != call->sp ||
 	    (REG_IP(&regs) != call->ip && REG_IP(&regs) != call->ip - SYSCALL_BYTES))
 		return;
-	ns = ns > 0 ? ns : 0;
+	/* A stopped process uses no CPU time, and the IDs of such clocks are negative. */
+	ns = call->clock < 0 ? call->left_ns : ns > 0 ? ns : 0;
 	rewind_call(call, &regs);
+	is_connected = call->number == SYS_connect && has_connected(call->tid, (int)REG_ARG1(&regs));
+	if (n->rest.plan.kind != REST_NONE && !is_connected && rest_start(&n->rest, ns, regs))
+		return;
+	if (call->method == RESUME_NOTHING)
+		return;
 	if (call->method == RESUME_SHORTER && !shorten(call, ns, &regs))
 		return;
 	if (call->method == RESUME_RESTART_BLOCK)
 		result = make_restart_block(call, ns, regs);
-	if (call->number == SYS_connect && has_connected(call->tid, (int)REG_ARG1(&regs)))
-		result = 0;
-	set_result(call, result, regs);
+	set_result(call, is_connected ? 0 : result, regs);
+}
+
+/* The registers of an arm64 thread show only a call that has failed. */
+static bool is_in_call(const struct user_regs_struct *regs)
+{
+#ifdef __x86_64__
+	return (long long)regs->orig_rax >= 0;
+#else
+	return (long long)REG_RESULT(regs) == -EINTR;
+#endif
 }
 
 void blocked_syscall_prepare_restart(pid_t tid)
@@ -259,7 +281,7 @@ void blocked_syscall_prepare_restart(pid_t tid)
 	if (registers_get(tid, &regs) < 0)
 		return;
 	/* A pre-copy iteration only stops most threads, and their restart blocks are intact. */
-	if (!lookup(tid) && (long long)REG_RESULT(&regs) == -EINTR)
+	if (!lookup(tid) && (long long)REG_RESULT(&regs) != -ERESTART_RESTARTBLOCK && is_in_call(&regs))
 		blocked_syscall_save_for_thread(tid);
 	n = lookup(tid);
 	if (n)

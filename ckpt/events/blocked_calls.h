@@ -14,6 +14,9 @@
 #define ERESTARTNOHAND	      514
 #define ERESTART_RESTARTBLOCK 516
 
+#define RED_ZONE 128 /* bytes below the stack pointer that the program may use */
+#define NS_PER_S 1000000000LL
+
 enum resume_method {
 	RESUME_NOTHING,	      /* the thread is not in a call that can continue */
 	RESUME_REPEAT,	      /* the kernel repeats the call with the same arguments */
@@ -26,7 +29,7 @@ struct blocked_syscall {
 	int32_t tid;
 	int32_t method;	 /* enum resume_method */
 	int32_t number;	 /* of the system call */
-	int32_t result;	 /* one of the internal results above, negated */
+	int32_t result;	 /* one of the internal results above, negated, or a count */
 	uint64_t ip, sp; /* `ip` follows the syscall instruction */
 	int64_t left_ns; /* remaining time */
 	int32_t clock;	 /* of a sleep */
@@ -42,8 +45,12 @@ struct blocked_syscall {
 #define SYS_epoll_wait (-3)
 #endif
 
+/* The arguments of a call, as an initialiser. */
+#define REG_ARGS(r) {REG_ARG1(r), REG_ARG2(r), REG_ARG3(r), REG_ARG4(r), REG_ARG5(r), REG_ARG6(r)}
+
 /* blocked_calls_find.c: describes the call of a stopped thread that CRIU has not changed yet. */
-struct blocked_syscall blocked_syscall_read_from_stopped_thread(pid_t tid, struct user_regs_struct regs);
+struct call_rest;
+void blocked_syscall_read_from_stopped_thread(pid_t tid, struct user_regs_struct regs, struct call_rest *out);
 /* Returns the register with the relative timeout of a call that has no restart block, or NULL. */
 unsigned long long *blocked_syscall_get_timeout_register(int number, struct user_regs_struct *regs);
 

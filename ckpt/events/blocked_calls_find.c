@@ -11,12 +11,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "bpf/migrate/deadline.h"
 #include "ckpt/events/blocked_calls.h"
 #include "ckpt/events/preload.h"
+#include "ckpt/events/rest.h"
 #include "userland/lib/kernel/procfs.h"
 #include "userland/lib/util/cleanup.h"
 
@@ -46,6 +48,16 @@ static bool read_deadline(pid_t tid, struct deadline *out)
 	return iterator >= 0 && read(iterator, out, sizeof(*out)) == sizeof(*out);
 }
 
+/* The current tick has partly passed, so one is added, and no timeout ends early. */
+static int64_t interrupted_ns(const struct deadline *d)
+{
+	struct timespec tick;
+
+	if (d->interrupted_ticks == DEADLINE_UNKNOWN || clock_getres(CLOCK_MONOTONIC_COARSE, &tick) < 0)
+		return d->interrupted_ns;
+	return (d->interrupted_ticks + 1) * tick.tv_nsec;
+}
+
 /* ---- calls with a restart block ---- */
 
 static void continue_for(struct blocked_syscall *call, int64_t left_ns)
@@ -73,7 +85,22 @@ static int original_call(const struct deadline *d, const struct user_regs_struct
 	if (strcmp(d->restart, "hrtimer_nanosleep_restart") == 0)
 		return REG_ARG1(regs) < (unsigned long long)getpagesize() ? SYS_clock_nanosleep
 									  : SYS_nanosleep;
+	if (strcmp(d->restart, "posix_cpu_nsleep_restart") == 0)
+		return SYS_clock_nanosleep;
 	return SYS_restart_syscall;
+}
+
+static int64_t sleep_left_ns(pid_t tid, const struct deadline *d)
+{
+	struct timespec used;
+	clockid_t clock;
+
+	if (d->sleep_clock != DEADLINE_OWN_CPU_CLOCK)
+		return d->sleep_ns;
+	if (clock_getcpuclockid((pid_t)procfs_status(tid, "Tgid", 0, tid), &clock) ||
+	    clock_gettime(clock, &used) < 0)
+		return DEADLINE_UNKNOWN;
+	return MAX(d->sleep_ns - (used.tv_sec * NS_PER_S + used.tv_nsec), 0);
 }
 
 static void find_restart_block(struct blocked_syscall *call, const struct user_regs_struct *regs)
@@ -92,8 +119,9 @@ static void find_restart_block(struct blocked_syscall *call, const struct user_r
 	else
 		continue_for(call, call->number == SYS_poll    ? d.poll_ns
 				   : call->number == SYS_futex ? d.futex_ns
-							       : d.sleep_ns);
-	call->clock = known ? d.sleep_clock : 0;
+							       : sleep_left_ns(call->tid, &d));
+	if (known && (call->number == SYS_nanosleep || call->number == SYS_clock_nanosleep))
+		call->clock = d.sleep_clock;
 }
 
 /* ---- calls that fail with EINTR after any stop; see signal(7) ---- */
@@ -107,26 +135,13 @@ unsigned long long *blocked_syscall_get_timeout_register(int number, struct user
 	case SYS_semtimedop:
 		return &REG_ARG4(regs);
 	case SYS_io_getevents:
+	case SYS_io_pgetevents:
 		return &REG_ARG5(regs);
 	case SYS_rt_sigtimedwait:
 		return &REG_ARG3(regs);
 	default:
 		return NULL;
 	}
-}
-
-/* These calls have no timeout argument, and they have had no effect if they fail with EINTR. */
-static bool can_repeat(int number)
-{
-	static const int numbers[] = {SYS_semop,   SYS_read,	 SYS_readv,    SYS_preadv2,  SYS_recvfrom,
-				      SYS_recvmsg, SYS_recvmmsg, SYS_write,    SYS_writev,   SYS_pwritev2,
-				      SYS_sendto,  SYS_sendmsg,	 SYS_sendmmsg, SYS_sendfile, SYS_splice,
-				      SYS_accept,  SYS_accept4,	 SYS_connect};
-
-	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
-		if (numbers[i] == number)
-			return true;
-	return false;
 }
 
 static bool is_libc(const char *path)
@@ -156,20 +171,38 @@ static bool called_by_libc(pid_t tid, uint64_t ip)
 	return false;
 }
 
-static void find_failed_call(struct blocked_syscall *call, struct user_regs_struct regs)
+/* A call whose timer is unknown had not begun to wait, or its process was stopped before. Its timeout starts again. */
+static void find_timed_call(struct call_rest *rest, struct user_regs_struct regs)
 {
+	struct blocked_syscall *call = &rest->call;
 	const unsigned long long *timeout = blocked_syscall_get_timeout_register(call->number, &regs);
 	bool in_ms = call->number == SYS_epoll_wait || call->number == SYS_epoll_pwait;
 	struct deadline d;
 
-	if (timeout ? (in_ms ? (int)*timeout < 0 : !*timeout) : can_repeat(call->number)) {
-		repeat(call);
-	} else if (timeout && read_deadline(call->tid, &d) && d.interrupted_ns != DEADLINE_UNKNOWN &&
-		   called_by_libc(call->tid, call->ip)) {
+	repeat(call);
+	if ((in_ms ? (int)*timeout < 0 : !*timeout) || !read_deadline(call->tid, &d) ||
+	    (call->left_ns = interrupted_ns(&d)) == DEADLINE_UNKNOWN)
+		return;
+	if (called_by_libc(call->tid, call->ip))
 		call->method = RESUME_SHORTER;
-		call->result = -ERESTARTNOHAND;
-		call->left_ns = d.interrupted_ns;
-	}
+	else
+		rest_plan_timeout(rest, &regs);
+}
+
+/* A transfer that has failed with EINTR has had no effect. */
+static void find_transfer(struct call_rest *rest, const struct user_regs_struct *regs)
+{
+	struct blocked_syscall *call = &rest->call;
+	struct deadline d;
+	int64_t left_ns;
+
+	if (call->result == -EINTR)
+		repeat(call);
+	rest_plan_transfer(rest, regs);
+	if (rest->plan.kind == REST_NONE || !rest->plan.timeout_ns)
+		return;
+	left_ns = read_deadline(call->tid, &d) ? interrupted_ns(&d) : DEADLINE_UNKNOWN;
+	call->left_ns = left_ns == DEADLINE_UNKNOWN ? rest->plan.timeout_ns : left_ns;
 }
 
 /* ---- the interrupted call ---- */
@@ -205,26 +238,25 @@ static long long interrupted_call(struct blocked_syscall *call, struct user_regs
 
 #endif
 
-struct blocked_syscall blocked_syscall_read_from_stopped_thread(pid_t tid, struct user_regs_struct regs)
+void blocked_syscall_read_from_stopped_thread(pid_t tid, struct user_regs_struct regs, struct call_rest *out)
 {
-	struct blocked_syscall call = {.tid = tid, .ip = REG_IP(&regs), .sp = REG_SP(&regs)};
-	const long long result = interrupted_call(&call, &regs);
+	struct blocked_syscall *call = &out->call;
+	long long result;
 
-	call.result = (int32_t)result;
-	if (!registers_are_64_bit(&regs) || call.number < 0)
-		return call;
-	switch (-result) {
-	case ERESTARTSYS:
-	case ERESTARTNOINTR:
-	case ERESTARTNOHAND:
-		call.method = RESUME_REPEAT;
-		break;
-	case ERESTART_RESTARTBLOCK:
-		find_restart_block(&call, &regs);
-		break;
-	case EINTR:
-		find_failed_call(&call, regs);
-		break;
-	}
-	return call;
+	*out = (struct call_rest){.call = {.tid = tid, .ip = REG_IP(&regs), .sp = REG_SP(&regs)}};
+	result = interrupted_call(call, &regs);
+	call->result = (int32_t)result;
+	if (!registers_are_64_bit(&regs) || call->number < 0)
+		return;
+	if (result == -ERESTART_RESTARTBLOCK)
+		find_restart_block(call, &regs);
+	else if ((result == -EINTR || result == -ERESTARTNOHAND) &&
+		 blocked_syscall_get_timeout_register(call->number, &regs))
+		find_timed_call(out, regs);
+	else if ((result == -EINTR || result > 0) && rest_is_transfer(call->number))
+		find_transfer(out, &regs);
+	else if (result == -EINTR && call->number == SYS_semop)
+		repeat(call);
+	else if (result <= -ERESTARTSYS && result >= -ERESTARTNOHAND)
+		call->method = RESUME_REPEAT;
 }

@@ -6,8 +6,18 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/pidfd.h>
 
 #include "ckpt/events/preload.h"
+#include "userland/lib/kernel/procfs.h"
+#include "userland/lib/util/cleanup.h"
+
+int tracee_duplicate_fd(pid_t tid, int fd)
+{
+	_close_ int process = pidfd_open((pid_t)procfs_status(tid, "Tgid", 0, tid), 0);
+
+	return process < 0 ? -1 : pidfd_getfd(process, fd, 0);
+}
 
 void tracee_append_image_record_if_dumping(const char *file, const void *record, size_t size)
 {

@@ -12,6 +12,9 @@
 /* Appends a record to a file in the image directory. Does nothing unless CRIU is writing a dump. */
 void tracee_append_image_record_if_dumping(const char *file, const void *record, size_t size);
 
+/* Returns a duplicate of the thread's descriptor, or -1. */
+int tracee_duplicate_fd(pid_t tid, int fd);
+
 /* blocked_calls.c. blocked_syscall_prepare_restart() is the last change before a detach, and includes vector_registers_restore(). */
 void blocked_syscall_save_for_thread(pid_t tid);
 void blocked_syscall_prepare_restart(pid_t tid);

@@ -49,6 +49,11 @@ static bool copy(pid_t tid, bool write, unsigned long address, void *data, size_
 	return (write ? process_vm_writev : process_vm_readv)(tid, &here, 1, &there, 1, 0) == (ssize_t)size;
 }
 
+bool tracee_read(pid_t tid, unsigned long address, void *data, size_t size)
+{
+	return copy(tid, false, address, data, size);
+}
+
 /* Every process has a vDSO, and every vDSO falls back to system calls. Returns 0 on failure. */
 static unsigned long find_instruction(pid_t tid)
 {

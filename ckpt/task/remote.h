@@ -22,6 +22,9 @@ struct tracee_syscall_context {
 	struct remote_saved *saved; /* NULL before the first call */
 };
 
+/* Returns false unless all of the thread's memory in that range was read. */
+bool tracee_read(pid_t tid, unsigned long address, void *data, size_t size);
+
 /* Returns the call's result or -errno. Omitted arguments are 0. */
 #define remote_call(r, number, ...) tracee_inject_syscall(r, number, (const unsigned long[6]){__VA_ARGS__})
 long tracee_inject_syscall(struct tracee_syscall_context *r, long number, const unsigned long args[6]);

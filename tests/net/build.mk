@@ -9,12 +9,13 @@ $(call prog_static,held,tests/net/support/clients/held.c,)
 $(call prog,changing-memory,tests/net/support/memory/changing_memory.c,)
 $(call prog_static,ledger,tests/net/support/memory/ledger.c,)
 $(call prog,aio-load,tests/net/support/state/aio_load.c,)
+$(call prog,blocking-calls,tests/net/support/state/blocking_calls.c,)
 $(call prog,split-memory,tests/net/support/memory/split_memory.c,)
 $(call prog_static,socket-calls,tests/net/support/state/socket_calls.c,)
 $(call prog,filter_hold,tests/net/support/harness/filter_hold.c,$(O)/lib/kddm.a $(O)/lib/ssi.a $(KDDM_LIBS))
 $(call prog,shadow-sweep,tests/net/support/memory/shadow_sweep.c,$(O)/lib/ssi.a -ljansson)
 $(call prog,supervisor-call,tests/net/support/harness/supervisor_call.c,$(O)/lib/ssi.a -ljansson)
-CLUSTER_PROGRAMS += $(addprefix $(O)/bin/,nsrun count-client count-server count-udp rawsend held ledger changing-memory aio-load split-memory supervisor-call)
+CLUSTER_PROGRAMS += $(addprefix $(O)/bin/,nsrun count-client count-server count-udp rawsend held ledger changing-memory aio-load blocking-calls split-memory supervisor-call)
 include $(sort $(wildcard tests/net/support/*/*.mk)) tests/linear/linear.mk
 
 # netd with the protocol versions of the next release and of the one after it.

@@ -44,10 +44,8 @@ static bool create_in(pid_t tid, int process, int *fds, int n)
 	bool created = vector_registers_save(tid) &&
 		       trace(PTRACE_SETOPTIONS, tid, 0, REMOTE_OPTIONS | PTRACE_O_EXITKILL) == 0;
 
-#ifdef __aarch64__
-	blocked_syscall_save_for_thread(
-		tid); /* tracee_restore_saved_state() cannot put back a call that the registers do not show */
-#endif
+	/* The injected calls hide the thread's timer, and on arm64 also its call. */
+	blocked_syscall_save_for_thread(tid);
 	for (int i = 0; created && i < n; i++) {
 		/* This kind of userfaultfd needs no privilege. */
 		long theirs = remote_call(&r, SYS_userfaultfd, O_CLOEXEC | O_NONBLOCK | UFFD_USER_MODE_ONLY);

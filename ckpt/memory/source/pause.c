@@ -113,12 +113,14 @@ static bool stop_all(struct paused_process *all)
 }
 
 /* The first thread is released last; see seize(). */
-static void resume_all(const struct paused_process *all)
+static void resume_all(const struct paused_process *all, pause_freeze_fn *freeze)
 {
-	for (size_t i = all->n; i--;) {
+	for (size_t i = all->n; i--;)
 		blocked_syscall_prepare_restart(all->tid[i]);
+	if (freeze)
+		freeze(all->pid);
+	for (size_t i = all->n; i--;)
 		trace(PTRACE_DETACH, all->tid[i], 0, 0);
-	}
 }
 
 /* ---- the child ---- */
@@ -156,13 +158,14 @@ static void mask_deaths(int how)
 static bool work_unless_killed(const struct paused_process *all, pause_work_fn *work, int *fds, int n)
 {
 	mask_deaths(SIG_UNBLOCK);
-	return work(all, fds, n);
+	return !work || work(all, fds, n);
 }
 
 struct order {
 	pid_t pid;
 	pause_work_fn *work;
 	int n;
+	pause_freeze_fn *freeze;
 };
 
 /* Returns true if the child can take another order. Only its exit releases a thread that has not stopped or has died. */
@@ -173,7 +176,7 @@ static bool serve_order(int parent, const struct order *order)
 	const bool done = stop_all(&all) && work_unless_killed(&all, order->work, fds, order->n);
 	bool is_free;
 
-	resume_all(&all);
+	resume_all(&all, order->freeze);
 	is_free = !is_late && waitpid(-1, NULL, WNOHANG | __WALL) < 0;
 	mask_deaths(SIG_BLOCK);
 	if (!done || fdpass_send(parent, &is_free, sizeof(is_free), fds, order->n, 0) < 0)
@@ -241,9 +244,9 @@ void pause_share_tracer(bool is_shared)
 	end_child();
 }
 
-bool pause_process_and_run_as_tracer(pid_t pid, pause_work_fn *work, int *fds, int n)
+static bool give_order(struct order order, int *fds)
 {
-	const struct order order = {pid, work, n};
+	const pid_t pid = order.pid;
 	bool done, is_free = false;
 
 	if (pid == child.last) /* the child remembers the calls that the last stop has interrupted */
@@ -252,8 +255,18 @@ bool pause_process_and_run_as_tracer(pid_t pid, pause_work_fn *work, int *fds, i
 		return false;
 	child.last = pid;
 	done = send(child.socket, &order, sizeof(order), MSG_NOSIGNAL) == sizeof(order) &&
-	       fdpass_recv(child.socket, &is_free, sizeof(is_free), fds, n, 0) == sizeof(is_free);
+	       fdpass_recv(child.socket, &is_free, sizeof(is_free), fds, order.n, 0) == sizeof(is_free);
 	if (!is_free || !child.is_shared)
 		end_child();
 	return done;
+}
+
+bool pause_process_and_run_as_tracer(pid_t pid, pause_work_fn *work, int *fds, int n)
+{
+	return give_order((struct order){pid, work, n}, fds);
+}
+
+bool pause_process_to_freeze(pid_t pid, pause_freeze_fn *freeze)
+{
+	return give_order((struct order){pid, .freeze = freeze}, NULL);
 }

@@ -19,6 +19,12 @@ struct paused_process {
 typedef bool pause_work_fn(const struct paused_process *process, int *fds, int n);
 bool pause_process_and_run_as_tracer(pid_t pid, pause_work_fn *work, int *fds, int n);
 /*
+ * Stops the process, and calls `freeze` in the tracer just before the threads are released. A freezer alone would cut their
+ * calls short, like a signal.
+ */
+typedef void pause_freeze_fn(pid_t pid);
+bool pause_process_to_freeze(pid_t pid, pause_freeze_fn *freeze);
+/*
  * Forking the child takes longer than its work. While `is_shared` is set, one child serves consecutive calls. The caller
  * must not return to a process after it has paused another.
  */

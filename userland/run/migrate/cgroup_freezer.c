@@ -13,19 +13,23 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include "ckpt/memory/source/pause.h"
 #include "ckpt/processes.h"
 #include "userland/lib/kernel/cgroup_files.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/log.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/system/cgroup.h"
 #include "userland/run/app/run.h"
 
 #define STEP_US	   5000
-#define GATHER_MAX 200 /* maximum scans for newly forked processes */
-#define STILL_MAX  400 /* maximum polls until all processes are frozen (2 s) */
+#define GATHER_MAX 200		/* maximum scans for newly forked processes */
+#define STILL_MAX  400		/* maximum polls until all processes are frozen (2 s) */
+#define GENTLE_NS  2000000000LL /* after this time, the remaining processes are frozen without a tracer */
 #define SEIZE_US   500
 #define SEIZE_MAX  4000 /* maximum polls until CRIU has seized all processes (2 s) */
 
@@ -116,6 +120,37 @@ void freeze_namespace(void)
 		await_frozen(run.ns.cgroup);
 }
 
+static const char *frozen_cgroup(void)
+{
+	static char cgroup[256];
+
+	snprintf(cgroup, sizeof(cgroup), "%s/" SUPERVISOR_FROZEN_GROUP, run.ns.cgroup);
+	return cgroup;
+}
+
+static void move_to_frozen(pid_t pid)
+{
+	move_to(frozen_cgroup(), pid);
+}
+
+/* A child does this, because the BPF programs that report the calls' deadlines stay attached until their loader exits. */
+static void freeze_keeping_calls(void)
+{
+	_free_ pid_t *pids = app_ns_list_pids(&run.ns);
+	const int64_t end_ns = monotonic_ns() + GENTLE_NS;
+	const pid_t child = fork();
+
+	if (child > 0)
+		TEMP_FAILURE_RETRY(waitpid(child, NULL, 0));
+	if (child)
+		return;
+	pause_share_tracer(true);
+	for (const pid_t *p = pids; p && *p && monotonic_ns() < end_ns; p++)
+		pause_process_to_freeze(*p, move_to_frozen);
+	pause_share_tracer(false);
+	_exit(0);
+}
+
 static int freeze_all(const char *cgroup)
 {
 	char path[1400];
@@ -124,18 +159,13 @@ static int freeze_all(const char *cgroup)
 	snprintf(path, sizeof(path), "%s/%s", cgroup_mount(), cgroup);
 	if (mkdir(path, 0755) < 0 && errno != EEXIST)
 		return -errno;
-	err = write_to(cgroup, "cgroup.freeze", "1") ?: move_all_into(cgroup) ?: await_frozen(cgroup);
+	err = write_to(cgroup, "cgroup.freeze", "1");
+	if (!err)
+		freeze_keeping_calls();
+	err = err ?: move_all_into(cgroup) ?: await_frozen(cgroup);
 	if (err < 0)
 		thaw_cgroup(cgroup);
 	return err;
-}
-
-static const char *frozen_cgroup(void)
-{
-	static char cgroup[256];
-
-	snprintf(cgroup, sizeof(cgroup), "%s/" SUPERVISOR_FROZEN_GROUP, run.ns.cgroup);
-	return cgroup;
 }
 
 void op_pause(struct supervisor_request rq, const struct empty *args, int fd)

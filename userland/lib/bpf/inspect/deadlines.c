@@ -19,9 +19,11 @@ unsigned int deadlines_watch(void)
 	loaded = loaded ?: light_skeleton_load(deadlines);
 	if (!loaded)
 		return 0;
-	/* Without the tracepoint, the iterator still reports restart blocks. */
+	/* Without the tracepoints, the iterator still reports restart blocks. */
 	if (!loaded->links.note_deadline_fd)
 		deadlines__note_deadline__attach(loaded);
+	if (!loaded->links.note_ticks_fd)
+		deadlines__note_ticks__attach(loaded);
 #ifdef __aarch64__
 	if (!loaded->links.note_call_fd)
 		deadlines__note_call__attach(loaded);

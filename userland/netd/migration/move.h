@@ -72,6 +72,9 @@ int move_batch_transfer_ports(struct kddm_batch *b, struct netd *n, const char *
  * True if the application has a local port that is not on hold, because it was opened after the hold began.
  */
 bool move_app_has_ports_not_on_hold(struct netd *n, const char *app);
+/* Add the update that gives the name in `old` to `v->node`. A shadow on a third node stays usable. */
+int move_batch_transfer_name(struct kddm_batch *b, struct netd *n, const struct kddm_object *old,
+			     const struct app_record *v);
 /*
  * Add updates that take back the ports and the name that the switchover gave to `from`. The copy on that
  * node must never have run.

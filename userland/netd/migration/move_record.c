@@ -16,6 +16,7 @@
 #include "userland/netd/membership/member.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/engine/kddm_note.h"
+#include "userland/netd/tables/records/shadow_table.h"
 
 json_t *move_build_app_advance_notice_request(struct netd *n, const char *what, uint32_t node,
 					      unsigned int *timeout_ms)
@@ -121,6 +122,28 @@ int move_batch_transfer_ports(struct kddm_batch *b, struct netd *n, const char *
 	return err;
 }
 
+/*
+ * The state machine clears the places of the shadow when the name changes its node, and must do so in all releases. The
+ * first write is therefore only a condition, and the last one puts the complete shadow back.
+ */
+int move_batch_transfer_name(struct kddm_batch *b, struct netd *n, const struct kddm_object *old,
+			     const struct app_record *v)
+{
+	const struct kddm_object *obj = kddm_find_object(n->sets.shadows, old->key, old->key_len);
+	struct shadow_record shadow = obj ? *(const struct shadow_record *)obj->value : (struct shadow_record){0};
+	const bool stays = shadow.usable.node && shadow.usable.node != v->node;
+	int err = stays ? kddm_put(b, n->sets.shadows, obj->key, obj->key_len, obj->value, obj->value_len,
+				   obj->version)
+			: 0;
+
+	err = err ?: kddm_put_and_take_ownership(b, n->sets.apps, old->key, old->key_len, v, sizeof(*v), old->version, v->node);
+	if (err || !stays)
+		return err;
+	shadow.app = *v;
+	shadow.filling = (struct shadow_place){0};
+	return kddm_put(b, n->sets.shadows, obj->key, obj->key_len, &shadow, sizeof(shadow), KDDM_ANY);
+}
+
 int move_batch_return_app_to_source(struct kddm_batch *b, struct netd *n, const char *app, uint32_t from,
 				    uint32_t pid)
 {
@@ -143,8 +166,7 @@ int move_batch_return_app_to_source(struct kddm_batch *b, struct netd *n, const 
 	a.node = self;
 	a.pid = pid;
 	a.state = APP_RUNNING;
-	return kddm_put_and_take_ownership(b, n->sets.apps, app, strlen(app), &a, sizeof(a), obj->version,
-					   self);
+	return move_batch_transfer_name(b, n, obj, &a);
 }
 
 int move_batch_set_app_state(struct kddm_batch *b, struct netd *n, const char *app, uint32_t node,

@@ -26,6 +26,7 @@
 #define CHECK_MS  200
 #define RELIEF_MS 1000		/* for the memory of a discarded shadow to become free */
 #define RESERVE	  (32ULL << 20) /* a shadow is discarded if an application of this size would not fit */
+#define STAGING_RESERVE (8 * RESERVE) /* covers the memory that the inbox leaves free */
 
 enum keep_state {
 	KEEP_AWAITS, /* an earlier supervisor of this name may have to exit first */
@@ -39,6 +40,7 @@ struct kept_shadow {
 	LIST_ENTRY(kept_shadow) link;
 	char app[APP_NAME_MAX];
 	uint64_t id;
+	uint32_t primary; /* the node that has sent the last shadow-prepare, or 0 */
 	enum keep_state state;
 	struct supervisor *supervisor; /* in KEEP_READY and KEEP_RECEIVES */
 	json_t *order;		       /* the last shadow-prepare, or NULL */
@@ -356,6 +358,17 @@ static json_t *refuse_new(struct netd *n, const struct shadow_order *order, stru
 	return why ? answer_error_of(KIND_BUSY, REMEDY_BY_CALLER, "%s", why) : capacity_refuse(need);
 }
 
+/* After a migration, the first round from the new node is staged beside the old copy. Without that room, the old copy must go. */
+static void follow_primary(struct kept_shadow *s, uint32_t from, struct memory_need need)
+{
+	json_auto_t *refusal = NULL;
+
+	need.app += STAGING_RESERVE;
+	if (s->state == KEEP_RECEIVES && s->primary && s->primary != from && (refusal = capacity_refuse(need)))
+		lose(s, "the shadow's node lacks the memory to keep the old copy until a new one is complete");
+	s->primary = from;
+}
+
 /* Returns an error, or NULL if find() now has the shadow of this order. */
 static json_t *admit(struct netd *n, uint32_t from, const struct shadow_order *order)
 {
@@ -371,8 +384,10 @@ static json_t *admit(struct netd *n, uint32_t from, const struct shadow_order *o
 				       "the node has not caught up with the cluster");
 	adopt_or_discard(n, order->app);
 	s = find(order->app);
-	if (s && s->id == order->id)
+	if (s && s->id == order->id) {
+		follow_primary(s, from, need);
 		return s->state == KEEP_LOST ? answer_error(REMEDY_BY_CALLER, "%s", s->problem) : NULL;
+	}
 	if (s) {
 		discard(s->supervisor);
 		forget(s);
@@ -381,6 +396,7 @@ static json_t *admit(struct netd *n, uint32_t from, const struct shadow_order *o
 	if (refusal)
 		return refusal;
 	s = add(order->app, order->id, KEEP_AWAITS);
+	s->primary = from;
 	s->arrival = (struct arrival){s->app, need, on_memory_short, s};
 	capacity_begin_arrival(n->loop, &s->arrival);
 	return NULL;

@@ -406,8 +406,7 @@ static int target_take_name(struct kddm_batch *b, struct move_target *t)
 	v.state = APP_RUNNING;
 	v.pid = t->pid;
 	v.moved_ms = datapath_unix_time_ms();
-	return kddm_put_and_take_ownership(b, n->sets.apps, t->app, strlen(t->app), &v, sizeof(v),
-					   obj->version, v.node);
+	return move_batch_transfer_name(b, n, obj, &v);
 }
 
 static int target_flip_fill(void *arg, struct kddm_batch *b)

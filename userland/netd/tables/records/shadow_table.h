@@ -4,7 +4,7 @@
  * entry. The primary node writes the record of a running application. The state machine maintains these invariants:
  *
  *   A record exists only for the run of the application that it names. An exit and a stop remove it, so a crash is never
- *   undone. The switchover of a migration clears both places, and the record then shows that a shadow is missing.
+ *   undone. A migration clears both places, but its switchover puts one on a third node back (move_batch_transfer_name()).
  *   The death of a node clears the places on that node. The death of the primary node makes the record an orphan.
  *   An orphan follows again if its suspended application resumes. It enters SHADOW_RESUMES if the node of `usable` takes
  *   the name for the same run, and is removed if anybody else takes the name. The application can resume in that state too.

@@ -21,6 +21,8 @@ enum link_frame_type {
 	LINK_REFUSAL, /* value: an errno; payload: why the inbox takes no more of this stream, with a NUL */
 	/* From the outbox; see delta.h. */
 	LINK_REPEAT, /* value: a position in the images of the previous round; payload: a uint32_t length */
+	/* From the outbox, instead of a commit: the round is the dump of a migration, and ends the epoch. */
+	LINK_HAND_OVER,
 };
 
 struct link_ack {

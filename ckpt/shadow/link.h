@@ -38,6 +38,8 @@ void link_outbox_absorb(struct link_outbox *o);
 /* `dir` has the images, CKPT_MEMORY_END and CKPT_DATA_END. */
 int link_outbox_commit(struct link_outbox *o, const char *dir, int64_t frozen_boot_ms,
 		       char error[CKPT_ERROR_MAX]);
+/* Likewise, for the dump of a migration. The confirmation means only that the inbox has staged it. */
+int link_outbox_hand_over(struct link_outbox *o, const char *dir, char error[CKPT_ERROR_MAX]);
 /* Fails if the aborted rounds have staged so much that a new epoch is smaller. */
 int link_outbox_abort(struct link_outbox *o, char error[CKPT_ERROR_MAX]);
 int link_outbox_run(struct link_outbox *o, int control, char error[CKPT_ERROR_MAX]);
@@ -50,6 +52,7 @@ struct link_inbox_hooks {
 	void (*committed)(int64_t frozen_boot_ms);
 	void (*memory_complete)(void); /* follows link_inbox_take() */
 	bool (*has_memory)(void);      /* returns true if a few more MB may be staged */
+	void (*offered)(void);	       /* the dump of a migration is staged, and the last round is still intact */
 };
 
 /* The changes of the data directories are staged in the empty file `journal`, or in memory if that is -1. */
@@ -58,6 +61,8 @@ void link_inbox_free(struct link_inbox *in);
 void link_inbox_connect(struct link_inbox *in, int stream);
 /* Discards an incomplete round, and ends the receivers' streams with the last complete one. */
 int link_inbox_take(struct link_inbox *in, char error[CKPT_ERROR_MAX]);
+/* Follows the hook `offered`, and ends the streams with that dump instead. link_inbox_take() never uses it. */
+int link_inbox_accept(struct link_inbox *in, char error[CKPT_ERROR_MAX]);
 int link_inbox_run(struct link_inbox *in, int control, char error[CKPT_ERROR_MAX]);
 
 #endif

@@ -22,6 +22,7 @@ enum copy_state {
 	COPY_FILLS,   /* there is no round to protect, so nothing is staged */
 	COPY_APPLIES, /* the receivers are getting a committed round */
 	COPY_RESTS,
+	COPY_OFFERED, /* likewise, and the dump of a migration is staged */
 	COPY_ENDS,
 };
 
@@ -70,6 +71,8 @@ void link_inbox_connect(struct link_inbox *in, int stream)
 	link_stream_set(&in->stream, stream);
 	link_queue_clear(&in->replies);
 	in->state = STREAM_NEW;
+	if (stream >= 0 && in->copy == COPY_OFFERED)
+		in->copy = COPY_RESTS;
 }
 
 static void drop_staged(struct link_inbox *in)
@@ -196,10 +199,8 @@ static void on_hello(struct link_inbox *in, struct link_frame *f)
 	acknowledge(in);
 }
 
-static void on_commit(struct link_inbox *in, int64_t frozen_boot_ms)
+static void apply_staged(struct link_inbox *in)
 {
-	if (!in->rounds && in->copy != COPY_FILLS)
-		start_receivers(in);
 	for_each_channel(in, c)
 	{
 		link_queue_move(&c->due, &c->staged);
@@ -209,9 +210,31 @@ static void on_commit(struct link_inbox *in, int64_t frozen_boot_ms)
 	delta_stream_clear(&in->images);
 	in->images = in->staged_images;
 	in->staged_images = (struct delta_stream){0};
-	in->frames++;
 	in->copy = COPY_APPLIES;
+}
+
+static void on_commit(struct link_inbox *in, int64_t frozen_boot_ms)
+{
+	if (!in->rounds && in->copy != COPY_FILLS)
+		start_receivers(in);
+	apply_staged(in);
+	in->frames++;
 	in->hooks->committed(frozen_boot_ms);
+}
+
+/* Without its hello, the epoch cannot continue, so no later commit includes the dump. */
+static void on_hand_over(struct link_inbox *in)
+{
+	if (!in->rounds) {
+		refuse(in, "accept a migration before the first round", EPROTO);
+		return;
+	}
+	in->frames++;
+	in->rounds++;
+	acknowledge(in);
+	free(take_ptr(in->hello));
+	in->copy = COPY_OFFERED;
+	in->hooks->offered();
 }
 
 static void count_frame(struct link_inbox *in, uint32_t bytes)
@@ -264,6 +287,8 @@ static void read_frame(struct link_inbox *in)
 		refuse(in, "read the stream's beginning", EPROTO);
 	else if (f->head.type == LINK_COMMIT)
 		on_commit(in, (int64_t)f->head.value);
+	else if (f->head.type == LINK_HAND_OVER)
+		on_hand_over(in);
 	else if (in->copy != COPY_FILLS && !in->unacked_bytes && !in->hooks->has_memory())
 		refuse(in, "stage the round", ENOMEM);
 	else if (f->head.channel == CHANNEL_IMAGES)
@@ -368,7 +393,7 @@ int link_inbox_take(struct link_inbox *in, char error[CKPT_ERROR_MAX])
 		return fail(error, "the shadow has no complete round", CKPT_ERROR_MAX);
 	link_inbox_connect(in, -1);
 	drop_staged(in);
-	if (in->copy == COPY_RESTS) /* the application may need the space */
+	if (in->copy == COPY_RESTS || in->copy == COPY_OFFERED) /* the application may need the space */
 		empty_journal(in);
 	for_each_channel(in, c) link_queue_move(&c->due, &c->ending);
 	delta_stream_move(&in->channel[CHANNEL_IMAGES].due, &in->images);
@@ -376,6 +401,14 @@ int link_inbox_take(struct link_inbox *in, char error[CKPT_ERROR_MAX])
 	if (in->channel[CHANNEL_MEMORY].fd < 0)
 		in->hooks->memory_complete();
 	return 0;
+}
+
+int link_inbox_accept(struct link_inbox *in, char error[CKPT_ERROR_MAX])
+{
+	if (in->copy != COPY_OFFERED)
+		return fail(error, "the dump of the migration is incomplete", CKPT_ERROR_MAX);
+	apply_staged(in);
+	return link_inbox_take(in, error);
 }
 
 static void end_applied_round(struct link_inbox *in)

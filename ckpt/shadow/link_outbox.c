@@ -117,8 +117,8 @@ void link_outbox_absorb(struct link_outbox *o)
 	o->absorbs = true;
 }
 
-int link_outbox_commit(struct link_outbox *o, const char *dir, int64_t frozen_boot_ms,
-		       char error[CKPT_ERROR_MAX])
+static int end_round(struct link_outbox *o, const char *dir, enum link_frame_type last,
+		     char error[CKPT_ERROR_MAX])
 {
 	static const char *const endings[SENDERS] = {CKPT_MEMORY_END, CKPT_DATA_END};
 	_close_ int images = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -131,14 +131,25 @@ int link_outbox_commit(struct link_outbox *o, const char *dir, int64_t frozen_bo
 	}
 	if (collect_images(o, dir, error))
 		return -EIO;
-	enqueue(o, link_frame_new((struct link_header){LINK_COMMIT}, NULL));
+	enqueue(o, link_frame_new((struct link_header){last}, NULL));
 	o->committed++;
-	o->frozen_boot_ms = frozen_boot_ms;
 	o->largest_round_bytes = MAX(o->largest_round_bytes, o->round_bytes);
 	o->last_round_bytes = o->round_bytes;
 	o->round_bytes = 0;
 	o->absorbs = false;
 	return 0;
+}
+
+int link_outbox_commit(struct link_outbox *o, const char *dir, int64_t frozen_boot_ms,
+		       char error[CKPT_ERROR_MAX])
+{
+	o->frozen_boot_ms = frozen_boot_ms;
+	return end_round(o, dir, LINK_COMMIT, error);
+}
+
+int link_outbox_hand_over(struct link_outbox *o, const char *dir, char error[CKPT_ERROR_MAX])
+{
+	return end_round(o, dir, LINK_HAND_OVER, error);
 }
 
 /* The first aborted round of an epoch stands for the application's size. */

@@ -26,6 +26,7 @@
 #include "userland/run/remote.h"
 #include "userland/run/request_rules.h"
 #include "userland/run/shadow/inbox.h"
+#include "userland/run/shadow/loan.h"
 #include "userland/run/shadow/rounds.h"
 #include "userland/run/stdio/relay.h"
 #include "userland/run/enter.h"
@@ -265,6 +266,8 @@ static bool admit(struct supervisor_request rq, const struct request_rules *rule
 	const char *obstacle =
 		rules->effects & OP_NEEDS_PROGRAM ? lifecycle_obstacle(rules->effects & OP_FREEZES) : NULL;
 
+	if (rules->effects & OP_ABORTS)
+		loan_withdraw();
 	if (obstacle)
 		supervisor_refuse(rq, KIND_INTERRUPTED, "try again when it has finished", "%s", obstacle);
 	else if (rules->effects & OP_ABORTS && rounds_have_tracking())
@@ -315,6 +318,8 @@ static void dispatch(struct supervisor_request rq, json_t *line, int fd)
 
 static void on_closed(unsigned int conn)
 {
+	loan_requester_gone(conn);
+	inbox_requester_gone(conn);
 	migrate_requester_gone(conn);
 	submit_netd_gone();
 }

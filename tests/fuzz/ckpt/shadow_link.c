@@ -32,6 +32,10 @@ static void committed(int64_t frozen_boot_ms)
 {
 }
 
+static void offered(void)
+{
+}
+
 static bool has_memory(void)
 {
 	return true;
@@ -44,7 +48,7 @@ static void broken(const char *why)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static const struct link_inbox_hooks in_hooks = {start, committed, NULL, has_memory};
+	static const struct link_inbox_hooks in_hooks = {start, committed, NULL, has_memory, offered};
 	static const struct link_outbox_hooks out_hooks = {NULL, broken};
 	_close_ int always = open("/dev/null", O_RDONLY), journal = memfd_create("journal", 0), to_in = -1,
 		    to_out = -1;

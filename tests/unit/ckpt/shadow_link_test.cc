@@ -42,7 +42,7 @@ const link_inbox_hooks in_hooks = {[](const char *, int *streams) {
 					   for (int i = 0; i < CHANNELS; i++)
 						   streams[i] = connect_to(receivers[i]);
 				   },
-				   [](int64_t) {}, [] {}, [] { return !is_full; }};
+				   [](int64_t) {}, [] {}, [] { return !is_full; }, [] {}};
 const link_outbox_hooks out_hooks = {[](uint64_t bytes) {
 					     round_bytes = bytes;
 					     valid.erase(valid.begin(), valid.end() - 1);

@@ -110,6 +110,7 @@ struct move_attempt_params {
 	uint64_t until_ns;     /* uv_hrtime() at which retrying ends; valid after the first attempt */
 	bool avoids_library;   /* see struct move_source */
 	bool avoids_module;    /* see struct move_tcp_conns_method */
+	unsigned int shadow_failures; /* see struct move_onto_shadow */
 };
 
 /* move_begin.c */
@@ -137,6 +138,8 @@ int move_target_register_handlers(struct netd *n);
 void move_target_on_record_changed(struct netd *n, const char *app, const struct migration_record *m);
 void move_target_on_record_removed(struct netd *n, const char *app, const struct migration_record *m);
 void move_target_reconcile_with_record(struct netd *n, const char *app, const struct migration_record *m);
+/* Returns true until an incoming migration has let go of the supervisor and the held packets. */
+bool move_target_is_active(struct netd *n, const char *app);
 /* Removes the resume tokens of the migrations that were aborted while netd was not running. */
 void move_target_remove_stale_resume_tokens(struct netd *n);
 /* Finish all incoming migrations whose records were removed without a notification. */

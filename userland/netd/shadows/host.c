@@ -281,6 +281,8 @@ static void examine_record(const struct kddm_object *obj)
 		takeover_watch(host.netd, app);
 	if (!is_ours || !app_operation_is_admitted(host.netd, app, APP_OP_TAKEOVER) || awaits_hello(app))
 		return;
+	if (v->state != SHADOW_FOLLOWS && move_target_is_active(host.netd, app))
+		return;
 	if (v->state != SHADOW_FOLLOWS) {
 		if (s)
 			forget(s);

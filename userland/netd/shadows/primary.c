@@ -452,12 +452,15 @@ static void take_step(struct primary *p, const struct shadow_record *v, struct s
 {
 	const struct shadow_status *status = &supervisor_get_status(k)->shadow;
 	struct netd *n = primaries.netd;
+	const bool may_set_up = app_operation_is_admitted(n, p->app, APP_OP_SHADOW_SETUP);
 
-	if (p->awaits_reply || !app_operation_is_admitted(n, p->app, APP_OP_SHADOW_SETUP))
+	if (p->awaits_reply || (!may_set_up && !has_unchecked_round(p, status)))
 		return;
 	p->awaits_reply = true;
 	p->generation = field_int(supervisor_get_status_json(k), "generation");
-	if (status->id && !names(v, status->id))
+	if (!may_set_up) /* a migration to the shadow's node waits for this round */
+		check_round(p, v, status->unchecked);
+	else if (status->id && !names(v, status->id))
 		supervisor_send_request(k, REQUEST(shadow_stop), -1, SUPERVISOR_MS, on_stopped, p);
 	else if (needs_node(p, v) && now_ms() >= p->search.retry.due_ms)
 		load_survey_request_samples(n, PLACE_START_AGE_MS, SURVEY_RECENT_MS, on_samples, p);

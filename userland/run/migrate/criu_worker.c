@@ -38,6 +38,7 @@ static int await_any_reply(struct ckpt_job *j)
 		return -ECANCELED;
 	command = DECODE(worker_command, line);
 	j->rounds = command.rounds ?: j->rounds;
+	j->shadow &= !command.without_shadow;
 	if (command.sandbox)
 		sandbox_select(command.sandbox);
 	return 0;

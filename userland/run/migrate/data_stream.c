@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <sched.h>
 #include <string.h>
 #include <sys/prctl.h>
 
@@ -257,8 +256,7 @@ static int receive_worker(json_t *order, int fd)
 
 void migrate_data_hurry(void)
 {
-	if (data.worker.busy)
-		sched_setscheduler(data.worker.pid, SCHED_RR, &(struct sched_param){CKPT_RT_PRIORITY});
+	migrate_worker_rt_priority(&data.worker, true);
 }
 
 static void answer_round(json_t *fields)
@@ -431,7 +429,7 @@ void migrate_data_next_round(void)
 	data.then = NULL;
 	if (!can_send_rounds())
 		return;
-	sched_setscheduler(data.worker.pid, SCHED_OTHER, &(struct sched_param){0});
+	migrate_worker_rt_priority(&data.worker, false);
 	if (data.state != TRANSFER_COMPLETE || !data.stays_frozen)
 		worker_tell(&data.worker, "abort");
 	data.stays_frozen = false;

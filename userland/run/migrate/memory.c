@@ -4,7 +4,6 @@
  * end of the migration. Its requests are independent of the others, so they can overlap with `round`.
  */
 #include <errno.h>
-#include <sched.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -303,9 +302,7 @@ void migrate_memory_wake(void)
 
 void migrate_memory_hurry(bool on)
 {
-	if (tracker.worker.busy)
-		sched_setscheduler(tracker.worker.pid, on ? SCHED_RR : SCHED_OTHER,
-				   &(struct sched_param){.sched_priority = on ? CKPT_RT_PRIORITY : 0});
+	migrate_worker_rt_priority(&tracker.worker, on);
 }
 
 json_t *migrate_memory_count(const struct worker_report *held, const pid_t *pids, struct dump_reply reply)

@@ -149,12 +149,23 @@ struct ckpt_supervisor_context migrate_outside(void)
 						.lost = run_loss};
 }
 
-void migrate_rt_priority(bool on)
+static void set_rt_priority(pid_t pid, bool on)
 {
 	const struct sched_param param = {.sched_priority = on ? CKPT_RT_PRIORITY : 0};
 
 	/* Ignore errors: without permission, the migration is only slower. */
-	sched_setscheduler(0, on ? SCHED_RR : SCHED_OTHER, &param);
+	sched_setscheduler(pid, on ? SCHED_RR : SCHED_OTHER, &param);
+}
+
+void migrate_rt_priority(bool on)
+{
+	set_rt_priority(0, on);
+}
+
+void migrate_worker_rt_priority(const struct worker *w, bool on)
+{
+	if (w->busy)
+		set_rt_priority(w->pid, on);
 }
 
 bool migrate_refuses_step(struct supervisor_request rq)

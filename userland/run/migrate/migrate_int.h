@@ -83,6 +83,7 @@ struct migration {
 	uint64_t *data;		  /* identities of the data directories at the freeze */
 	bool keep_images;	  /* set by `thaw`: keep the images for `seal` */
 	enum migrate_locks locks; /* set by `send` */
+	void (*sender)(void);	  /* answers `send` while a shadow's link replaces the stream, and is NULL otherwise */
 	/* Target only. */
 	struct restore_hints hints;			 /* holds a reference to its `json` */
 	bool from_checkpoint;				 /* the images come from a checkpoint */
@@ -187,6 +188,8 @@ void migrate_perf_close(void);
  * application is frozen.
  */
 void migrate_rt_priority(bool on);
+/* The same for a worker, if it is running. */
+void migrate_worker_rt_priority(const struct worker *w, bool on);
 
 /* ---- check.c, cpu.c ---- */
 

@@ -270,7 +270,7 @@ static void begin_restore(void)
 	err = err ?: loopback_conns_queue_packets_on_target(run.opts.name, migration.dir, error) ?: lo_block_set(lo_block_fd(), LO_BLOCK_IN);
 	err = err
 		      ?: worker_tell(&migration.holder, "go", .rounds = migration.rounds,
-				     .sandbox = app_sandbox.text);
+				     .sandbox = app_sandbox.text, .without_shadow = !migration.plan.shadow);
 	if (err == 0)
 		return;
 	migrate_restore_undone();

@@ -176,6 +176,8 @@ static void end_early_send(void)
 {
 	if (migration.plan.data_stream && *migrate_data_error())
 		migrate_refuse(migrate_data_error_kind(), MIGRATE_UNHARMED, migrate_data_error());
+	else if (migration.sender)
+		migration.sender();
 	else if (migration.sent)
 		on_transfer_message(&DECODE(worker_report, migration.sent));
 	else

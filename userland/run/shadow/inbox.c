@@ -22,8 +22,12 @@
 
 enum inbox_state { INBOX_NONE, INBOX_KEEPS, INBOX_COMPLETES, INBOX_TAKEN, INBOX_LOST };
 
+/* A migration that continues the shadow. The last round is intact until its dump is accepted. */
+enum inbox_dump { DUMP_UNWANTED, DUMP_AWAITED, DUMP_ACCEPTED };
+
 static struct {
 	enum inbox_state state;
+	enum inbox_dump dump;
 	struct worker worker;
 	json_t *order, *epoch; /* the last shadow-recv, and the recv_request of the receivers */
 	int images;	       /* the stream for the final recv */
@@ -65,6 +69,11 @@ static void tell_complete(void)
 	REPORT(.complete = true);
 }
 
+static void tell_offered(void)
+{
+	worker_reply(ENCODE(link_report, .offered = true));
+}
+
 static bool has_memory(void)
 {
 	return free_memory_of_node("/proc").ram > SPARE_MEMORY &&
@@ -84,7 +93,7 @@ static int open_journal(void)
 
 static int work(json_t *unused, int stream)
 {
-	static const struct link_inbox_hooks hooks = {tell_epoch, tell_committed, tell_complete, has_memory};
+	static const struct link_inbox_hooks hooks = {tell_epoch, tell_committed, tell_complete, has_memory, tell_offered};
 	struct link_inbox *in = link_inbox_new(open_journal(), &hooks);
 	char error[CKPT_ERROR_MAX] = "";
 	json_t *line;
@@ -97,6 +106,8 @@ static int work(json_t *unused, int stream)
 	       jsonline_recv(&worker_line, &line) > 0) {
 		if (!strcmp(DECODE(worker_command, line).what, "connect"))
 			link_inbox_connect(in, jsonline_take_fd(&worker_line));
+		else if (!strcmp(DECODE(worker_command, line).what, "accept"))
+			err = link_inbox_accept(in, error);
 		else
 			err = link_inbox_take(in, error);
 		json_decref(line);
@@ -108,6 +119,8 @@ static int work(json_t *unused, int stream)
 
 static struct shadow_status status(void)
 {
+	if (inbox.dump == DUMP_ACCEPTED)
+		return (struct shadow_status){0};
 	return (struct shadow_status){.id = DECODE(shadow_request, inbox.order).id,
 				      .keeps = true,
 				      .usable = inbox.frozen_boot_ms && inbox.state != INBOX_LOST,
@@ -127,8 +140,18 @@ static void publish(struct shadow_status now)
 	supervisor_event(message_encode_call(&shadow_event_call, &now));
 }
 
+static void refuse_dump(const char *why)
+{
+	if (inbox.dump != DUMP_AWAITED)
+		return;
+	inbox.dump = DUMP_UNWANTED;
+	migrate_worker_rt_priority(&inbox.worker, false);
+	supervisor_error(inbox.take, REMEDY_BY_CALLER, "%s", why);
+}
+
 static void stop(enum inbox_state state, const char *why)
 {
+	refuse_dump(why);
 	if (inbox.state == INBOX_COMPLETES)
 		supervisor_error(inbox.take, REMEDY_BY_CALLER, "%s", why);
 	snprintf(inbox.problem, sizeof(inbox.problem), "%s", why);
@@ -156,6 +179,8 @@ static struct recv_request receivers_request(json_t **json)
 
 	request.plan.dir = order.plan.dir;
 	request.plan.criu = order.plan.criu;
+	if (inbox.dump == DUMP_ACCEPTED)
+		request.plan.shadow = request.plan.closed = false;
 	request.program = order.program;
 	*json = message_encode(recv_request_fields, &request);
 	return DECODE(recv_request, *json);
@@ -190,6 +215,18 @@ static void receive_images(void)
 	op_recv(inbox.take, &request, take_fd(inbox.images));
 }
 
+static void accept_dump(void)
+{
+	if (inbox.dump != DUMP_AWAITED)
+		return;
+	inbox.dump = DUMP_ACCEPTED;
+	inbox.state = INBOX_COMPLETES;
+	migrate_rt_priority(true);
+	migrate_data_hurry();
+	worker_tell(&inbox.worker, "accept");
+	publish(status());
+}
+
 static void on_message(const struct worker_report *report)
 {
 	const struct link_report link = DECODE(link_report, report->json);
@@ -198,6 +235,8 @@ static void on_message(const struct worker_report *report)
 		stop(INBOX_LOST, report->error.text);
 	} else if (report->complete) {
 		migrate_data_then(receive_images);
+	} else if (link.offered) {
+		accept_dump();
 	} else if (link.confirmed) {
 		inbox.frozen_boot_ms = link.frozen_boot_ms;
 		held_add(DECODE(shadow_request, inbox.order).program);
@@ -236,6 +275,8 @@ void op_shadow_recv(struct supervisor_request rq, const struct shadow_request *a
 	json_decref(inbox.order);
 	inbox.order = json_incref(args->json);
 	inbox.frozen_boot_ms = is_free ? 0 : inbox.frozen_boot_ms;
+	refuse_dump("the shadow has another stream");
+	inbox.dump = DUMP_UNWANTED;
 	inbox.state = INBOX_KEEPS;
 	publish(status());
 	supervisor_ok(rq, NULL);
@@ -252,6 +293,11 @@ void op_shadow_hold(struct supervisor_request rq, const struct held_files *args,
 void op_shadow_take(struct supervisor_request rq, const struct empty *args, int fd)
 {
 	close_fd(&fd);
+	refuse_dump("the shadow takes over");
+	if (inbox.dump == DUMP_ACCEPTED) {
+		supervisor_error(rq, REMEDY_BY_CALLER, "an unfinished migration has used the shadow");
+		return;
+	}
 	if (inbox.state == INBOX_COMPLETES) { /* repeated by a restarted netd */
 		inbox.take = rq;
 		return;
@@ -268,4 +314,35 @@ void op_shadow_take(struct supervisor_request rq, const struct empty *args, int 
 	inbox.state = INBOX_COMPLETES;
 	inbox.take = rq;
 	worker_tell(&inbox.worker, "take");
+}
+
+void op_shadow_await(struct supervisor_request rq, const struct shadow_id *args, int fd)
+{
+	_close_ int stream = fd;
+
+	refuse_dump("superseded by another migration");
+	if (stream < 0 || inbox.state != INBOX_KEEPS || args->id != status().id) {
+		supervisor_error(rq, REMEDY_BY_CALLER, "the shadow is gone");
+		return;
+	}
+	inbox.dump = DUMP_AWAITED;
+	inbox.take = rq;
+	migrate_worker_rt_priority(&inbox.worker, true);
+	worker_pass(&inbox.worker, "connect", take_fd(stream));
+}
+
+void op_shadow_keep(struct supervisor_request rq, const struct empty *args, int fd)
+{
+	close_fd(&fd);
+	refuse_dump("the operation was aborted");
+	if (status().keeps && inbox.state != INBOX_NONE)
+		supervisor_ok(rq, NULL);
+	else
+		supervisor_error(rq, REMEDY_BY_CALLER, "the shadow is gone");
+}
+
+void inbox_requester_gone(unsigned int conn)
+{
+	if (inbox.take.conn == conn)
+		refuse_dump("netd has disconnected");
 }

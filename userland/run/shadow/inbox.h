@@ -9,5 +9,6 @@
 json_t *inbox_status(void);
 /* Stops keeping the shadow, if there is one. */
 void inbox_end(void);
+void inbox_requester_gone(unsigned int conn);
 
 #endif

@@ -19,6 +19,7 @@
 static struct {
 	struct worker worker;
 	const struct outbox_hooks *hooks;
+	unsigned int streams; /* counted by the supervisor and by the worker */
 	char dir[PATH_MAX], committed_dir[PATH_MAX + 8];
 } outbox;
 
@@ -31,7 +32,7 @@ static void tell_confirmed(uint64_t bytes)
 
 static void tell_broken(const char *why)
 {
-	worker_reply(ENCODE(link_report, .broken = why));
+	worker_reply(ENCODE(link_report, .broken = why, .stream = outbox.streams));
 }
 
 static int obey(struct link_outbox *o, struct worker_command command, char error[CKPT_ERROR_MAX])
@@ -39,7 +40,10 @@ static int obey(struct link_outbox *o, struct worker_command command, char error
 	int err = 0;
 
 	if (!strcmp(command.what, "connect")) {
+		outbox.streams++;
 		link_outbox_connect(o, jsonline_take_fd(&worker_line));
+	} else if (!strcmp(command.what, "hand-over")) {
+		err = link_outbox_hand_over(o, outbox.dir, error);
 	} else if (!strcmp(command.what, "absorb")) {
 		link_outbox_absorb(o);
 	} else if (!strcmp(command.what, "abort")) {
@@ -103,7 +107,7 @@ static void on_message(const struct worker_report *report)
 		limits_cover_round(false);
 	else if (link.confirmed)
 		outbox.hooks->confirmed(link.bytes);
-	else
+	else if (link.stream == outbox.streams) /* the inbox ends a stream as soon as it has the next one */
 		outbox.hooks->broken(link.broken);
 }
 
@@ -149,6 +153,7 @@ int outbox_start(const struct recv_request *epoch, const struct outbox_hooks *ho
 
 void outbox_connect(int fd)
 {
+	outbox.streams++;
 	worker_pass(&outbox.worker, "connect", fd);
 }
 
@@ -164,6 +169,16 @@ int outbox_commit(int64_t frozen_boot_ms)
 		return -errno;
 	limits_cover_round(true);
 	return worker_tell(&outbox.worker, "commit", .frozen_boot_ms = (uint64_t)frozen_boot_ms);
+}
+
+int outbox_hand_over(void)
+{
+	return worker_tell(&outbox.worker, "hand-over");
+}
+
+void outbox_hurry(void)
+{
+	migrate_worker_rt_priority(&outbox.worker, true);
 }
 
 bool outbox_has_images(void)

@@ -27,6 +27,10 @@ void outbox_absorb(void);
  * silent until `confirmed`. Returns 0 or -errno.
  */
 int outbox_commit(int64_t frozen_boot_ms);
+/* Ends the epoch with the dump of a migration, which stays in the image directory. Returns 0 or -errno. */
+int outbox_hand_over(void);
+/* Gives the worker real-time priority. */
+void outbox_hurry(void);
 /* Returns true until the worker has read and removed the committed images. */
 bool outbox_has_images(void);
 /* What the senders have written so far becomes a part of the next round. */

@@ -14,6 +14,7 @@
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/run/shadow/inbox.h"
+#include "userland/run/shadow/loan.h"
 #include "userland/run/shadow/needs.h"
 #include "userland/run/shadow/observe.h"
 #include "userland/run/shadow/outbox.h"
@@ -200,6 +201,10 @@ static void become_idle(int wait_ms)
 
 static void on_confirmed(uint64_t bytes)
 {
+	if (loan_is_granted()) {
+		loan_on_confirmed(bytes);
+		return;
+	}
 	shadow.status.usable = true;
 	shadow.status.rounds++;
 	shadow.status.bytes = bytes;
@@ -208,10 +213,13 @@ static void on_confirmed(uint64_t bytes)
 	needs_confirm();
 	become_idle(GAP_MS);
 	set_problem("");
+	loan_on_confirmed(bytes);
 }
 
 static void on_broken(const char *why)
 {
+	if (loan_on_broken(why))
+		fail_epoch(why);
 	shadow.is_connected = false;
 	shadow.status.needs_stream = true;
 	set_problem(why);
@@ -240,6 +248,7 @@ static void begin_epoch(void)
 
 static void end_epoch(void)
 {
+	loan_end(*attempt.error ? attempt.error : "the rounds of the shadow have ended");
 	if (!epoch.json)
 		return;
 	migrate_memory_stop();
@@ -274,7 +283,8 @@ static void skip_round(void)
 	if (attempt.ends_epoch)
 		end_epoch();
 	outbox_abort();
-	become_idle((int)MAX(shadow.least_ms, MIN(interval_ms(), RETRY_MS)));
+	loan_on_obstacle(shadow.problem);
+	become_idle(loan_is_wanted() ? TICK_MS : (int)MAX(shadow.least_ms, MIN(interval_ms(), RETRY_MS)));
 	rounds_report();
 }
 
@@ -313,6 +323,7 @@ static void begin_round(void)
 
 	if (obstacle) {
 		set_problem(obstacle);
+		loan_on_obstacle(obstacle);
 		become_idle(TICK_MS);
 		return;
 	}
@@ -451,9 +462,9 @@ static bool take_step(void)
 		skip_round();
 	if (attempt.step == STEP_AWAITS_WORKERS && !observe_has_worker())
 		loop_timer(&delay, -1); /* the next health check may follow within GAP_MS */
-	if (attempt.awaited || delay.at_ms)
+	if (attempt.awaited || delay.at_ms || loan_is_granted())
 		return false;
-	if (attempt.step == STEP_IDLE && shadow.is_due && shadow.is_connected)
+	if (attempt.step == STEP_IDLE && (shadow.is_due || loan_is_wanted()) && shadow.is_connected)
 		begin_round();
 	else if (attempt.step == STEP_COPIES && is_worth_another_pass())
 		copy_changes();
@@ -534,7 +545,7 @@ void rounds_wake_workers(void)
 {
 	siginfo_t child;
 
-	while (epoch.json && waitid(P_ALL, 0, &child, WSTOPPED | WNOHANG) == 0 && child.si_pid)
+	while (rounds_have_tracking() && waitid(P_ALL, 0, &child, WSTOPPED | WNOHANG) == 0 && child.si_pid)
 		kill(child.si_pid, SIGCONT);
 }
 
@@ -542,13 +553,42 @@ void rounds_wake_workers(void)
 
 bool rounds_have_tracking(void)
 {
-	return epoch.json;
+	return epoch.json && !loan_is_granted();
+}
+
+const struct recv_request *rounds_epoch(void)
+{
+	return &epoch;
 }
 
 void rounds_yield(void)
 {
 	yields_until_ms = loop_now_ms() + YIELD_MS;
-	end_epoch();
+	if (!loan_is_granted())
+		end_epoch();
+}
+
+static void use_stream(int stream)
+{
+	shadow.is_connected = true;
+	close_fd(&shadow.stream);
+	shadow.stream = stream;
+	if (epoch.json)
+		outbox_connect(take_fd(shadow.stream));
+}
+
+/* The stream belongs to a migration, so netd must replace it if the application stays. */
+bool rounds_use_stream(uint64_t id, int stream)
+{
+	if (!id || id != shadow.order.id) {
+		close(stream);
+		return false;
+	}
+	use_stream(stream);
+	shadow.status.needs_stream = true;
+	if (attempt.step == STEP_IDLE)
+		loop_timer(&delay, -1);
+	return true;
 }
 
 static bool fits_epoch(const struct shadow_request *now, const struct shadow_request *before)
@@ -581,12 +621,8 @@ void op_shadow_send(struct supervisor_request rq, const struct shadow_request *a
 	shadow.order = DECODE(shadow_request, json_incref(args->json));
 	json_decref(shadow.files);
 	shadow.files = observe_program_files();
-	shadow.is_connected = true;
 	shadow.status.needs_stream = false;
-	close_fd(&shadow.stream);
-	shadow.stream = take_fd(stream);
-	if (epoch.json)
-		outbox_connect(take_fd(shadow.stream));
+	use_stream(take_fd(stream));
 	rounds_report();
 	supervisor_ok(rq, NULL);
 }

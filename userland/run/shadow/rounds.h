@@ -3,6 +3,7 @@
 #ifndef SSI_RUN_ROUNDS_H
 #define SSI_RUN_ROUNDS_H
 
+#include "userland/lib/proto/supervisor/message.h"
 #include "userland/run/app/control.h"
 
 /* Returns the shadow_status for the hello, or NULL. */
@@ -13,6 +14,9 @@ bool rounds_are_dumping(void);
 bool rounds_have_tracking(void);
 /* Leaves the tracking to a migration or checkpoint. Call only between two dumps. */
 void rounds_yield(void);
+/* For loan.c: takes `stream`, and returns false unless the rounds go to the shadow `id`. */
+bool rounds_use_stream(uint64_t id, int stream);
+const struct recv_request *rounds_epoch(void);
 void rounds_take_reply(json_t *line);
 /* Call before each poll. */
 void rounds_advance(void);

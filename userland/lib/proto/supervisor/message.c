@@ -55,6 +55,7 @@ const struct supervisor_features current_features = {
 	.data_stream = true,
 	.fastpath = true,
 	.shadows = true,
+	.shadow_loans = true,
 	.groups = true,
 	.memory_stream = true,
 	.permits = true,

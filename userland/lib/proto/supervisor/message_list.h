@@ -45,6 +45,7 @@ MESSAGE(supervisor_features,
 	FIELD(bool, program, "program", 1, "It takes program files at other paths, and two fds in a request.")
 	FIELD(bool, record, "record", 1, "Its images have the start record. It has weight and refuse.")
 	FIELD(bool, shadows, "shadows", 5, "It has the requests for shadows.")
+	FIELD(bool, shadow_loans, "shadow_loans", 6, "It has the requests shadow-lend, shadow-await and shadow-keep.")
 	FIELD(bool, spares_checks, "spares_checks", 6, "The request volume does not interrupt its health check.")
 	FIELD(bool, streams, "streams", 1, "It reports the application's state changes to ssi-streams.")
 	FIELD(bool, throttle, "throttle", 3, "It has the request throttle.")
@@ -517,6 +518,23 @@ SUPERVISOR_OP(shadow_recv, "shadow-recv", shadow_request, empty,
 SUPERVISOR_OP(shadow_take, "shadow-take", empty, bytes_reply,
 	NEEDS_ANY, 0,
 	"Completes the last confirmed round like a final recv, so that restore can follow.")
+MESSAGE(shadow_id, FIELD(u64, id, "shadow_id", 6, "The ID in the table shadows."))
+MESSAGE(loan_request,
+	FIELD(u64, id, "shadow_id", 6, "The ID in the table shadows.")
+	FIELD(json, program, "program", 6, "As for recv. The dump carries it, like a round."))
+MESSAGE(shadow_loan,
+	FIELD(json, plan, "plan", 6, "The plan of the epoch, whose methods the migration must use.")
+	FIELD(u64, bytes, "bytes", 6, "The size of the rounds since the request."))
+SUPERVISOR_OP(shadow_lend, "shadow-lend", loan_request, shadow_loan,
+	NEEDS_RUNNING_HERE, 0,
+	"With an fd: Makes a round on this stream. A migration then continues the epoch, as if it had started the tracker "
+	"and the data stream. The request send completes its dump on the same stream, and thaw ends the epoch.")
+SUPERVISOR_OP(shadow_await, "shadow-await", shadow_id, bytes_reply,
+	NEEDS_ANY, 0,
+	"With an fd: Replaces the stream, and receives the dump of a migration on it like a final recv.")
+SUPERVISOR_OP(shadow_keep, "shadow-keep", empty, empty,
+	NEEDS_ANY, 0,
+	"Withdraws shadow-await. Fails unless the supervisor still keeps the shadow.")
 MESSAGE(shadow_order,
 	FIELD(name, app, "app", 5, "The application.")
 	FIELD(u64, id, "id", 5, "The ID in the table shadows.")
@@ -593,6 +611,7 @@ MESSAGE(prepare_request,
 	FIELD(json, files, "files", 1, "Dry run: as in check_reply.")
 	FIELD(bool, shadow, "shadow", 5, "Dry run: the check is for a shadow.")
 	FIELD(bool, for_round, "for_round", 6, "With shadow: the target also stores the program files that it has.")
+	FIELD(u64, shadow_id, "shadow_id", 6, "The shadow on the target that the migration continues, or 0.")
 	FIELD(bool, from_home, "from_home", 1, "Dry run: the source is the application's home node."))
 MESSAGE(prepare_reply,
 	FIELD(bool, queues, "queues", 1, "The target can restore connections that wait for accept().")
@@ -610,6 +629,7 @@ MESSAGE(prepare_reply,
 	FIELD(bool, streams, "streams", 1, "As in supervisor_features.")
 	FIELD(bool, memory_stream, "memory_stream", 3, "As in supervisor_features.")
 	FIELD(bool, data_stream, "data_stream", 3, "As in supervisor_features.")
+	FIELD(u64, shadow_id, "shadow_id", 6, "The shadow that it keeps, if a migration can continue that shadow.")
 	FIELD(json, workers, "workers", 4, "Its format for worker processes, and its kernel build."))
 PEER_OP(move_prepare, "move-prepare", prepare_request, prepare_reply,
 	"To the target: provides a supervisor that waits for the images.")
@@ -681,12 +701,14 @@ MESSAGE(move_stream,
 	FIELD(u32, round, "round", 1, "The number of the pre-copy iteration, or 0.")
 	FIELD(bool, conns_apart, "conns", 1, "As in the plan.")
 	FIELD(bool, without_init, "alone", 1, "As in the plan.")
+	FIELD(u64, shadow_id, "shadow_id", 6, "For move-shadow: as in prepare_request.")
 	FIELD(bool, ahead, "ahead", 1, "See peer_stream_open().")
 	FIELD(u64, group, "group", 3, "See peer_stream_open().")
 	FIELD(bool, patient, "patient", 3, "See peer_stream_open()."))
 PEER_OP(move_image, "move-image", move_stream, empty, "A stream to the target, for recv.")
 PEER_OP(move_memory, "move-memory", move_stream, empty, "A stream to the target, for memory-recv.")
 PEER_OP(move_data, "move-data", move_stream, empty, "A stream to the target, for data-recv.")
+PEER_OP(move_shadow, "move-shadow", move_stream, empty, "A stream to the target, for shadow-await.")
 PEER_OP(move_round, "move-round", move_stream, empty, "To the target: waits for the iteration.")
 PEER_OP(move_await, "move-await", move_id, empty, "To the target: waits for the event restorer.")
 MESSAGE(connstate_request,
@@ -745,6 +767,7 @@ MESSAGE(worker_command,
 	FIELD(name, what, "do", 1, "The next step. CRIU's worker knows go, undo and, in a held dump, unlock.")
 	FIELD(u32, rounds, "rounds", 1, "Restore, after ready: the iterations, which may have followed the order.")
 	FIELD(text, sandbox, "sandbox", 4, "Restore, after ready: the rules from the images.")
+	FIELD(bool, without_shadow, "without_shadow", 6, "Restore, after ready: the images are not those of a round.")
 	FIELD(text, token, "permit", 1, "Restore, after held: as for resume.")
 	FIELD(u64, frozen_boot_ms, "frozen_boot_ms", 5, "Outbox, commit: as in shadow_status.")
 	FIELD(bool, follow, "follow", 3, "Data round: as in the request.")
@@ -755,6 +778,8 @@ MESSAGE(link_report, /* from the two ends of a shadow's link */
 	FIELD(bool, confirmed, "confirmed", 5, "A round is complete on the shadow's node.")
 	FIELD(u64, frozen_boot_ms, "frozen_boot_ms", 5, "Inbox, with confirmed: as in shadow_status.")
 	FIELD(u64, bytes, "bytes", 5, "Outbox, with confirmed: the size of the round.")
+	FIELD(bool, offered, "offered", 6, "Inbox: the dump of a migration is staged.")
+	FIELD(u32, stream, "stream", 6, "Outbox, with broken: the number of the stream.")
 	FIELD(prose, broken, "broken", 5, "Outbox: why the stream has ended."))
 MESSAGE(worker_report, /* a line that sets none of these fields is the reply to the current request */
 	PART(error_reply, error)

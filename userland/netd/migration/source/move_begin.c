@@ -198,6 +198,7 @@ static json_t *dry_run_answer(struct move_source *s)
 				    json_integer((json_int_t)json_array_size(s->checked.parted)));
 	move_conns_add_method_to_result(s, answer);
 	move_worker_procs_add_to_result(s, answer);
+	move_onto_shadow_add_to_result(s, answer);
 	move_estimate_add_to_result(s, answer);
 	return answer;
 }
@@ -244,6 +245,7 @@ static bool on_target_checked(void *arg, json_t *answer)
 	move_data_dir_stream_decide_use(s, &reply);
 	move_memory_stream_decide_use(s, &reply);
 	move_worker_procs_decide_criu_bypass(s, &reply);
+	move_onto_shadow_decide_use(s, &reply);
 	move_conns_choose_method(s, &reply);
 	move_estimate_set_target_speed_from_reply(s, reply.speed);
 	if (answer) /* a target that has rejected the request has not named its features */
@@ -339,6 +341,7 @@ static bool prepare(void *arg)
 	struct move_source *s = arg;
 	json_auto_t *program = move_program_target_path_map(s->program);
 	json_t *request = ENCODE(prepare_request, .move = {s->app, s->id}, .program = program,
+				 .shadow_id = s->onto.id,
 				 .footprint = move_footprint(s, s->plan.memory_stream),
 				 .desc = supervisor_get_status_json(move_source_find_supervisor(s)));
 
@@ -408,6 +411,11 @@ static bool rounds_done(void *arg, json_t *answer)
 
 	if (is_untracked(s))
 		s->sent.end = "untracked";
+	if (s->onto.id) {
+		s->sent.end = "shadow";
+		s->sent.left += s->sent.bytes; /* the shadow's node applies them only in the freeze */
+		s->sent.bytes += s->onto.bytes;
+	}
 	return true;
 }
 
@@ -536,7 +544,7 @@ static bool stream(void *arg)
 {
 	struct move_source *s = arg;
 
-	return move_steps_open_stream_to_target(s, "move-image",
+	return !s->onto.id && move_steps_open_stream_to_target(s, "move-image",
 						move_source_build_restore_hello(s, s->pipes, false));
 }
 
@@ -633,6 +641,7 @@ void move_source_begin_migration(struct netd *n, const char *app, const struct m
 	s->until_ns = order->until_ns;
 	s->avoids_library = order->avoids_library;
 	s->conns.avoided = order->avoids_module;
+	s->onto.failures = order->shadow_failures;
 	s->call = call;
 	s->operation = op;
 	if (s->how != MOVE_DRY_RUN)

@@ -116,6 +116,7 @@ static json_t *source_summary(struct move_source *s)
 
 	move_conns_add_method_to_result(s, o);
 	move_worker_procs_add_to_result(s, o);
+	move_onto_shadow_add_to_result(s, o);
 	move_estimate_add_to_result(s, o);
 	if (s->program) /* NULL if netd was restarted during the migration */
 		json_object_set_new(o, "program", move_program_totals_to_send_json(s->program));

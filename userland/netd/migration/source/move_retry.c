@@ -9,6 +9,7 @@
  * - A burst of changes that made the freeze exceed --max-pause. The next attempt pre-copies them.
  * - A port that the application opened between the hold and the freeze, as a proxy constantly does. The next
  *   attempt freezes the application before the hold, which adds the hold to the freeze.
+ * - Any failure of an attempt that continues a shadow. At the latest, the third attempt copies everything.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -113,6 +114,11 @@ bool move_source_schedule_retry_if_allowed(struct move_source *s)
 					    .avoids_library = s->avoids_library,
 					    .avoids_module = s->conns.avoided};
 
+	if (move_onto_shadow_count_failure(s)) {
+		s->again = s->again ?: AGAIN_RAN;
+		order.until_ns = uv_hrtime() + LIMIT_NS;
+	}
+	order.shadow_failures = s->onto.failures;
 	if (s->again == AGAIN_OPENED && s->how != MOVE_STILL) {
 		order.how = MOVE_STILL;
 		order.retries = 0; /* this attempt differs from the earlier ones, so it is always made */

@@ -319,6 +319,8 @@ static void rounds_next(struct move_rounds *r)
 	if (!record_of(r, &m)) {
 		snprintf(r->here, sizeof(r->here), "the migration was aborted");
 		rounds_end(r, ENOUGH_LIMIT);
+	} else if (s->onto.id && r->n) { /* the shadow's node would only stage further iterations */
+		rounds_end(r, ENOUGH_LIMIT);
 	} else if (e != ENOUGH_SMALL && r->n && is_at_floor(r, r->sent[r->n - 1] - r->memory_sent)) {
 		rounds_end(r, ENOUGH_STEADY);
 	} else if (e == ENOUGH_NOT) {

@@ -17,6 +17,7 @@
 #include "userland/netd/migration/source/methods/move_data_stream.h"
 #include "userland/netd/migration/move_decide.h"
 #include "userland/netd/migration/source/methods/move_localhost.h"
+#include "userland/netd/migration/source/methods/move_onto_shadow.h"
 #include "userland/netd/migration/estimate/move_estimate.h"
 #include "userland/netd/migration/program/move_program.h"
 #include "move_footprint.h"
@@ -75,6 +76,7 @@ struct move_source {
 	struct move_data_dir_stream_stats data;
 	struct move_progress progress;
 	struct move_tcp_conns_method conns;
+	struct move_onto_shadow onto;
 	struct move_connstate connstate;
 	struct check_reply checked; /* holds a reference to its `json` */
 	struct move_localhost_server_replies localhost;

@@ -200,12 +200,29 @@ static void copy_discarded(void *arg, int status, json_t *ok, json_t *error)
 	move_target_unref(t);
 }
 
+/* The shadow may have accepted the dump in the meantime, and is then a copy like any other. */
+static void on_shadow_kept(void *arg, int status, json_t *ok, json_t *error)
+{
+	struct move_target *t = arg;
+
+	if (status < 0 || error)
+		move_target_ask_supervisor(t, REQUEST(discard), -1, SUPERVISOR_MS, copy_discarded);
+	else
+		move_target_finish_and_reply(t, answer_error_of(t->kind, REMEDY_BY_CALLER, "%s", t->why));
+	move_target_unref(t);
+}
+
 void move_target_discard_restored_app(struct move_target *t)
 {
+	const struct supervisor_status *status = supervisor_get_status(move_target_find_supervisor(t));
+
 	if (!move_target_state_expects_app_to_run(t->state))
 		return;
 	move_target_set_state(t, move_target_state_after_abandon(t->state));
-	move_target_ask_supervisor(t, REQUEST(discard), -1, SUPERVISOR_MS, copy_discarded);
+	if (status->shadow.keeps && status->can.shadow_loans && t->step != MOVE_FLIPPED)
+		move_target_ask_supervisor(t, REQUEST(shadow_keep), -1, SUPERVISOR_MS, on_shadow_kept);
+	else
+		move_target_ask_supervisor(t, REQUEST(discard), -1, SUPERVISOR_MS, copy_discarded);
 }
 
 void move_copy_fail_as(struct move_target *t, enum error_kind kind, const char *fmt, ...)

@@ -74,6 +74,21 @@ static bool has_shadow(struct netd *n, const char *app)
 	       (supervisor_get_lifecycle_state(k) == SUPERVISOR_WAITING && !move_target_find(n, app));
 }
 
+/* Returns the ID of a shadow that a migration can continue, or 0. */
+static uint64_t shadow_to_continue(struct netd *n, const char *app)
+{
+	const struct supervisor_status *status = supervisor_get_status(
+		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app));
+
+	return status->can.shadow_loans && status->shadow.keeps && status->shadow.usable ? status->shadow.id : 0;
+}
+
+/* A migration that continues a shadow begins with a round, which is checked like any other. */
+static bool meets_migration(struct netd *n, const struct prepare_request *request)
+{
+	return move_target_find(n, request->move.app) && !(request->for_round && shadow_to_continue(n, request->move.app));
+}
+
 /*
  * Only a change of the record ends a copy on the target. The source commits the record first, but this node may lag
  * behind, and a stalled source may send its request after the record is gone.
@@ -89,7 +104,7 @@ static bool is_recorded(struct netd *n, const struct prepare_request *request)
 static json_t *prepare_refuse(struct netd *n, const struct prepare_request *request)
 {
 	const char *app = request->move.app;
-	const bool meets_shadow = request->dry_run && has_shadow(n, app);
+	const bool meets_shadow = (request->dry_run || request->shadow_id) && has_shadow(n, app);
 	struct supervisor *k = supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app);
 	const enum serve_fault fault = serve_reason_for_giving_up(
 		n->datapath, member_own_node_number(n->member), vip_mask_used_by_app(n->datapath, app));
@@ -102,7 +117,9 @@ static json_t *prepare_refuse(struct netd *n, const struct prepare_request *requ
 	if (!request->dry_run && !is_recorded(n, request))
 		return answer_error_of(KIND_BUSY, "try again in a moment",
 				       "the node has no record of the migration");
-	if (move_target_find(n, app))
+	if (request->shadow_id && request->shadow_id != shadow_to_continue(n, app))
+		return answer_error("try again", "the node has lost the shadow");
+	if (meets_migration(n, request))
 		return answer_error_of(KIND_BUSY, "try again in a moment",
 				       "an earlier migration is still being cleaned up");
 	if (k && !meets_shadow &&
@@ -129,6 +146,7 @@ struct prepare_check {
 	struct memory_need memory;
 	uint64_t images;	   /* memory.staged before the check */
 	char shadow[APP_NAME_MAX]; /* the application whose round is checked, or "" */
+	uint64_t shadow_id;
 };
 
 static void hold_program_files(const struct prepare_check *check, json_t *located)
@@ -159,6 +177,7 @@ static void prepare_checked(void *arg, json_t *refusals, json_t *notes, json_t *
 		.memory_stream = check->can.memory_stream,
 		.data_stream = check->can.data_stream,
 		.workers = move_worker_procs_target_support_json(check->can.workers),
+		.shadow_id = check->shadow_id,
 		.tmpfs_data = check->memory.staged - check->images,
 	};
 
@@ -194,6 +213,7 @@ static void prepare_check(struct netd *n, uint32_t from, const struct prepare_re
 	check->images = check->memory.staged;
 	if (needs.makes_spares)
 		snprintf(check->shadow, sizeof(check->shadow), "%s", request->move.app);
+	check->shadow_id = shadow_to_continue(n, request->move.app);
 	move_check_requirements_on_target(n, &needs, prepare_checked, check);
 }
 
@@ -230,7 +250,7 @@ static void prepare(struct netd *n, uint32_t from, const struct prepare_request 
 	struct move_target *t;
 	int err;
 
-	if (!refused && !request->dry_run)
+	if (!refused && !request->dry_run && !request->shadow_id)
 		refused =
 			capacity_refuse(need); /* another migration may have been admitted since the check */
 	if (refused) {
@@ -250,14 +270,15 @@ static void prepare(struct netd *n, uint32_t from, const struct prepare_request 
 		streams_wake(n);
 	t->prepare = call;
 	t->arrival = (struct arrival){t->app, need, on_memory_short, t};
-	capacity_begin_arrival(n->loop, &t->arrival);
+	if (!request->shadow_id) /* otherwise the memory has arrived, and shadows/host.c watches it */
+		capacity_begin_arrival(n->loop, &t->arrival);
 	t->program = json_incref(request->program);
 	/*
 	 * However the ports come to this node, including through a source failure, packets must stay queued
 	 * until the copy runs.
 	 */
 	datapath_hold_defer_release(n->datapath, app);
-	if (move_target_find_supervisor(t)) { /* the application returns to the supervisor that started it */
+	if (move_target_find_supervisor(t)) { /* the application returns to its first supervisor, or meets its shadow */
 		move_target_on_supervisor_ready(n, app);
 		return;
 	}
@@ -294,7 +315,7 @@ static bool must_wait(struct prepare_later *l)
 
 	if (!l->request.dry_run && !is_recorded(l->netd, &l->request))
 		return l->ready++ < READY_STEPS;
-	if (!l->request.dry_run && has_shadow(l->netd, app) &&
+	if (!l->request.dry_run && !l->request.shadow_id && has_shadow(l->netd, app) &&
 	    app_successor(l->netd, app) != SUCCESSOR_SHADOW) {
 		if (!l->evicts)
 			supervisor_send_request(k, REQUEST(discard), -1, SUPERVISOR_MS,
@@ -302,7 +323,7 @@ static bool must_wait(struct prepare_later *l)
 		l->evicts = true;
 		return l->ready++ < READY_STEPS;
 	}
-	if (move_target_find(l->netd, app) || ephemeral_ports_is_first_lease_pending(dp) ||
+	if (meets_migration(l->netd, &l->request) || ephemeral_ports_is_first_lease_pending(dp) ||
 	    (datapath_is_bringing_up_vips(dp) && !datapath_is_ready(dp, app)))
 		return l->ready++ < READY_STEPS;
 	return (supervisor_get_lifecycle_state(k) == SUPERVISOR_EXITED ||

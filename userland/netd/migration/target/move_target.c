@@ -37,6 +37,11 @@ struct move_target *move_target_find(struct netd *n, const char *app)
 	return NULL;
 }
 
+bool move_target_is_active(struct netd *n, const char *app)
+{
+	return n->moves && move_target_find(n, app);
+}
+
 struct move_target *move_target_new(struct netd *n, const char *app, uint64_t id, uint32_t src,
 				    enum target_state state)
 {
@@ -173,6 +178,20 @@ static void peer_image(void *arg, uint32_t from, json_t *hello, int fd)
 	move_target_set_state(t, round ? TARGET_ROUND : TARGET_RECEIVES);
 	move_target_ask_supervisor(t, recv_request(t, &recv_call, hello), stream, MOVE_ROUND_MS,
 				   round ? target_round_received : target_received);
+}
+
+/* Accept the only stream of a migration that continues a shadow, whose CRIU is waiting already. */
+static void peer_shadow(void *arg, uint32_t from, json_t *hello, int fd)
+{
+	_close_ int stream = fd;
+	struct move_target *t = target_of(arg, from, hello);
+
+	if (!t || t->state != TARGET_AWAITS)
+		return;
+	move_target_set_state(t, TARGET_RECEIVES);
+	move_target_on_criu_awaiting_images(arg, t->app);
+	move_target_ask_supervisor(t, REQUEST(shadow_await, .id = DECODE(move_stream, hello).shadow_id), stream,
+				   MOVE_ROUND_MS, target_received);
 }
 
 static void target_data_begun(void *arg, int status, json_t *ok, json_t *error)
@@ -544,5 +563,6 @@ int move_target_register_handlers(struct netd *n)
 	err = err ?: peer_register_stream_handler(p, move_data_call.name, peer_data, n);
 	err = err ?: peer_register_stream_handler(p, move_image_call.name, peer_image, n);
 	err = err ?: peer_register_stream_handler(p, move_memory_call.name, peer_memory, n);
+	err = err ?: peer_register_stream_handler(p, move_shadow_call.name, peer_shadow, n);
 	return err ?: peer_register_stream_handler(p, program_files_call.name, move_program_receive_files, n);
 }

@@ -263,6 +263,12 @@ static void print_network(json_t *o)
 		printf(" by %s on the bulk network", field_string(o, "transport") ?: "?");
 }
 
+static void print_shadow_use(json_t *o)
+{
+	if (field_true(o, "uses_shadow"))
+		printf(" using its shadow");
+}
+
 static void print_summary(json_t *o, const char *target)
 {
 	json_t *bytes = json_object_get(o, "bytes");
@@ -271,6 +277,7 @@ static void print_summary(json_t *o, const char *target)
 
 	printf("%s migrated to %s", field_string(o, "app") ?: "the application",
 	       field_string(o, "node") ?: target);
+	print_shadow_use(o);
 	print_ms(o, "frozen_ms", "freeze", &separator);
 	print_ms(o, "total_ms", "total", &separator);
 	print_count(o, "sockets", "socket", "sockets", &separator);
@@ -323,6 +330,7 @@ static int print_refusals(json_t *o, const char *target)
 
 	if (!n) {
 		printf("%s can be migrated to %s", app, target);
+		print_shadow_use(o);
 		print_connections_by(o, "; any TCP connections will be migrated by ");
 		printf("%s%s", *why ? ": " : "", why);
 		print_program(o, "; ", "will be copied");

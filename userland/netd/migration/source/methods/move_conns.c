@@ -28,13 +28,15 @@ void move_conns_choose_method(struct move_source *s, const struct prepare_reply 
 
 	/* The module needs the restored processes before the workers exist. */
 	s->plan.conns_apart = writes && writes == reads && !switched_off(n) && !c->avoided &&
-			      !s->plan.workers;
+			      !s->plan.workers && !s->onto.id;
 	if (s->plan.conns_apart)
 		c->why[0] = '\0';
 	else if (switched_off(n))
 		snprintf(c->why, sizeof(c->why), "netd.conf selects CRIU");
 	else if (!writes)
 		snprintf(c->why, sizeof(c->why), "%s", why);
+	else if (s->onto.id)
+		snprintf(c->why, sizeof(c->why), "the CRIU that keeps the shadow restores them");
 	else if (s->plan.workers)
 		snprintf(c->why, sizeof(c->why),
 			 "the fast path migrates the connections of worker processes");

@@ -30,12 +30,17 @@ void move_data_dir_stream_add_to_result(const struct move_source *s, json_t *res
 						 "data_examined", s->data.frozen.examined));
 }
 
+static bool needs_stream(const struct move_source *s)
+{
+	return s->plan.data_stream && !s->onto.id;
+}
+
 /* The target's disk can keep the receiver busy for a long time. */
 static bool open_stream(void *arg)
 {
 	struct move_source *s = arg;
 
-	return s->plan.data_stream &&
+	return needs_stream(s) &&
 	       move_steps_open_stream_to_target(s, "move-data",
 						ENCODE(move_stream, .move = {s->app, s->id}, .group = s->id,
 						       .patient = true));
@@ -46,10 +51,10 @@ const struct operation_step source_data_stream = {.begin = open_stream, .what = 
 static bool hand_over(void *arg)
 {
 	struct move_source *s = arg;
-	_close_ int stream = s->plan.data_stream ? take_fd(s->stream) : -1;
+	_close_ int stream = needs_stream(s) ? take_fd(s->stream) : -1;
 
 	s->to_undo |= s->plan.data_stream;
-	return s->plan.data_stream &&
+	return needs_stream(s) &&
 	       step_runner_call_supervisor_with_fd(&s->steps, REQUEST(data_send, .plan = s->plan), stream,
 						   SUPERVISOR_MS);
 }

@@ -40,7 +40,7 @@ static bool open_stream(void *arg)
 	struct move_source *s = arg;
 	const struct ready_reply offer = DECODE(memory_offer, s->checked.memory_stream).ready;
 
-	if (!s->plan.memory_stream)
+	if (!s->plan.memory_stream || s->onto.id)
 		return false;
 	s->plan.without_init &= offer.without_init;
 	return move_steps_open_stream_to_target(s, "move-memory",
@@ -55,7 +55,7 @@ static bool track(void *arg)
 	struct move_source *s = arg;
 	_close_ int stream = take_fd(s->stream);
 
-	if (!s->plan.memory_stream)
+	if (!s->plan.memory_stream || s->onto.id)
 		return false;
 	s->to_undo = true;
 	return step_runner_call_supervisor_with_fd(&s->steps, REQUEST(memory_track, .plan = s->plan), stream,

@@ -68,24 +68,28 @@ static const char *why_none(const struct choice *c, enum plan_outcome outcome)
 	return c->app->node ? "no other node can take the application" : "no node can take the application";
 }
 
-/* Any other node would first need a copy of the application's volume. */
-static bool choose_mirror(struct choice *c)
+static bool choose_node(struct choice *c, uint32_t node)
 {
-	const struct volume_table_record *v =
-		volume_record_of_object(volume_find_by_app(&c->netd->sets, c->wanted.name));
 	struct placement_snapshot *p = &c->survey.plan;
 	bool closed[NODES_MAX + 1], found;
 
-	if (!v || c->query.occasion == RULES_START || v->mirror.report.failed)
-		return false;
 	for (size_t i = 0; i < p->n_nodes; i++) {
 		closed[i] = p->nodes[i].closed;
-		p->nodes[i].closed |= p->nodes[i].number != v->mirror.node;
+		p->nodes[i].closed |= p->nodes[i].number != node;
 	}
 	found = placement_compute_best_node(p, c->app, c->query.occasion, &c->best.to) == PLAN_FOUND;
 	for (size_t i = 0; i < p->n_nodes; i++)
 		p->nodes[i].closed = closed[i];
 	return found;
+}
+
+/* Any other node would first need a copy of the application's volume. */
+static bool choose_mirror(struct choice *c)
+{
+	const struct volume_table_record *v =
+		volume_record_of_object(volume_find_by_app(&c->netd->sets, c->wanted.name));
+
+	return v && c->query.occasion != RULES_START && !v->mirror.report.failed && choose_node(c, v->mirror.node);
 }
 
 static void on_choice_samples(void *arg, json_t *samples)
@@ -112,6 +116,10 @@ static void on_choice_samples(void *arg, json_t *samples)
 		c->query.adjust(c->query.arg, p);
 	if (choose_mirror(c)) {
 		choice_end(c, PLAN_FOUND, "it has the mirror of the application's volume");
+		return;
+	}
+	if (c->query.preferred && choose_node(c, c->query.preferred)) {
+		choice_end(c, PLAN_FOUND, "it is the preferred node");
 		return;
 	}
 	outcome = placement_compute_best_node(p, c->app, c->query.occasion, &c->best.to);

@@ -19,6 +19,7 @@ struct placement_query {
 	/* `node` is 0 unless the outcome is PLAN_FOUND. `reason` explains the outcome and is borrowed. */
 	void (*done)(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason);
 	void *arg;
+	uint32_t preferred; /* Optional: is chosen whatever its load, if it can take the application. */
 };
 
 /*

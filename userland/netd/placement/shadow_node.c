@@ -3,6 +3,7 @@
 
 #include "userland/netd/placement/load/survey.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/membership/state/member_drain.h"
 
@@ -19,7 +20,7 @@ static uint32_t best_node(const struct placement_snapshot *p, const struct place
 	return placement_compute_best_node(p, app, RULES_START, &to) == PLAN_FOUND ? to->number : 0;
 }
 
-uint32_t shadow_node_choose(struct netd *n, const char *name, json_t *samples, json_t *excluded,
+static uint32_t choose_node(struct netd *n, const char *name, json_t *samples, json_t *excluded,
 			    uint64_t *bytes)
 {
 	_cleanup_(load_survey_free) struct load_survey survey = {0};
@@ -43,4 +44,12 @@ uint32_t shadow_node_choose(struct netd *n, const char *name, json_t *samples, j
 	/* On that node, the user's own ssi-run would keep the shadow, and it may be suspended or ended. */
 	placement_find_node_by_number(p, best)->closed = true;
 	return best_node(p, app) ?: best;
+}
+
+bool shadow_node_choose(struct netd *n, const char *app, json_t *samples, json_t *excluded,
+			struct shadow_record *v)
+{
+	v->filling.node = choose_node(n, app, samples, excluded, &v->bytes);
+	v->filling.id = ((uint64_t)clock_read_ns(CLOCK_REALTIME) << 10 | v->app.node) & INT64_MAX;
+	return v->filling.node;
 }

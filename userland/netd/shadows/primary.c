@@ -203,9 +203,7 @@ static void on_samples(void *arg, json_t *samples)
 	v = *record_of(p);
 	if (v.usable.node)
 		exclude_node(p, v.usable.node);
-	v.filling.node = shadow_node_choose(primaries.netd, p->app, samples, p->search.refused, &v.bytes);
-	v.filling.id = ((uint64_t)clock_read_ns(CLOCK_REALTIME) << 10 | v.app.node) & INT64_MAX;
-	if (v.filling.node) {
+	if (shadow_node_choose(primaries.netd, p->app, samples, p->search.refused, &v)) {
 		write_record(p, &v);
 		return;
 	}

@@ -15,6 +15,7 @@
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/placement/place.h"
 #include "return.h"
+#include "second_shadow.h"
 #include "userland/lib/util/json/json_fields.h"
 #include "userland/lib/util/log.h"
 #include "userland/lib/util/json/remedy.h"
@@ -61,6 +62,7 @@ struct drain {
 	json_t *timed_out;	 /* {APP: APP}: backends that stay, with clients after --drain-timeout */
 	json_t *awaited;	 /* {APP: true}: backends for whose clients the drain has waited */
 	json_t *shadows;	 /* {APP: the last notice about its shadow} */
+	json_t *second_shadows;	 /* see second_shadow.h */
 	int64_t timeout_s;	 /* --drain-timeout, or -1 */
 	bool is_shutdown;	 /* systemd limits the time, so the timeouts of the services do not apply */
 	uint64_t share_until_ms; /* uv_now() deadline for SHARE_MS, 0 until first needed */
@@ -94,6 +96,7 @@ static void drain_free(struct drain *d)
 	json_decref(d->timed_out);
 	json_decref(d->awaited);
 	json_decref(d->shadows);
+	json_decref(d->second_shadows);
 	json_decref(d->busy);
 	json_decref(d->told);
 	json_decref(d->unconfirmed);
@@ -356,13 +359,26 @@ static bool drain_fronts(struct drain *d)
 	return is == HANDOVER_UNDER_WAY;
 }
 
+static bool may_wait_for_shadows(struct drain *d)
+{
+	return !d->is_shutdown || uv_now(d->netd->loop) - d->since_ms <= SHADOWS_MS;
+}
+
+/* Steals `notice`, and omits a repetition. */
+static void tell_about_shadow(struct drain *d, const char *app, json_t *notice)
+{
+	if (!json_equal(notice, json_object_get(d->shadows, app)))
+		ctl_send_event_to_client(d->request, json_pack("{ss ss sO*}", "what", "shadow", "app", app, "notice", notice));
+	json_object_set_new(d->shadows, app, notice);
+}
+
 /* Returns "" if the primary node can be expected to replace the shadow. */
 static const char *why_shadow_stays(struct drain *d, const struct shadow_record *v)
 {
 	const struct node_info *primary =
 		nodes_find_by_number(kddm_find_set_by_id(d->netd->kddm, NODES_TYPE_ID), v->app.node);
 
-	if (d->is_shutdown && uv_now(d->netd->loop) - d->since_ms > SHADOWS_MS)
+	if (!may_wait_for_shadows(d))
 		return "the shutdown cannot wait any longer";
 	if (v->state != SHADOW_FOLLOWS) /* the drain migrates the application after its takeover */
 		return "";
@@ -390,10 +406,7 @@ static bool drain_shadows(struct drain *d)
 		notice = *why ? json_sprintf("the shadow of %s stays, and is lost if the node stops: %s", app,
 					     why)
 			      : json_sprintf("waiting until %s has a shadow on another node", app);
-		if (!json_equal(notice, json_object_get(d->shadows, app)))
-			ctl_send_event_to_client(d->request, json_pack("{ss ss sO*}", "what", "shadow", "app",
-								       app, "notice", notice));
-		json_object_set_new(d->shadows, app, notice);
+		tell_about_shadow(d, app, notice);
 	}
 	return waits;
 }
@@ -501,6 +514,11 @@ static void drain_close_tried(void *arg, struct placement_snapshot *p)
 		p->nodes[i].closed |= !!json_object_get(d->tried, drain_tried_key(d, p->nodes[i].name));
 }
 
+static void on_shadow_ordered(void *drain)
+{
+	drain_postpone(drain);
+}
+
 static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, const char *reason)
 {
 	struct drain *d = arg;
@@ -511,6 +529,9 @@ static void drain_chosen(void *arg, uint32_t node, enum plan_outcome outcome, co
 	    !tables_read_app_record(&d->netd->sets, d->app, &v, NULL) || v.node != d->node) {
 		drain_next(d);
 	} else if (node) {
+		if (may_wait_for_shadows(d) &&
+		    second_shadow_order(d->netd, d->second_shadows, d->app, node, on_shadow_ordered, d))
+			return;
 		d->target = node;
 		d->origin = drain_origin(d);
 		drain_move(d);
@@ -536,7 +557,8 @@ static void drain_choose(struct drain *d)
 					  .age_ms = age_ms < SAMPLE_MS ? (unsigned int)age_ms : SAMPLE_MS,
 					  .adjust = drain_close_tried,
 					  .done = drain_chosen,
-					  .arg = d});
+					  .arg = d,
+					  .preferred = second_shadow_preferred_node(d->netd, d->second_shadows, d->app)});
 }
 
 static void drain_next(struct drain *d)
@@ -576,6 +598,11 @@ static void drain_next(struct drain *d)
 	}
 	if (status.state == APP_IS_FROZEN) {
 		drain_skip(d, "the application is frozen", "run `netctl thaw` first");
+		return;
+	}
+	if (may_wait_for_shadows(d) && second_shadow_is_filling(d->netd, d->app)) {
+		tell_about_shadow(d, d->app, json_sprintf("waiting until %s has a second shadow", d->app));
+		drain_postpone(d);
 		return;
 	}
 	drain_choose(d);
@@ -670,6 +697,7 @@ static void ctl_drain(void *arg, struct ctl_request *r, json_t *args)
 			    .timeout_s = ctl_arg_int(args, "drain_timeout_s", -1, 0, INT32_MAX, &bad),
 			    .is_shutdown = until_boot && !field_true(args, "rolling"),
 			    .shadows = json_object(),
+			    .second_shadows = json_object(),
 			    .busy = json_object(),
 			    .told = json_object(),
 			    .unconfirmed = json_object()};

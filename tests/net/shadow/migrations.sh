@@ -1,0 +1,180 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0
+# parts
+# A shadow protects an application during and after migrations and drains, and a migration to its node uses it.
+. "${TEST_TOP:?}/tests/net/support/shadow.sh"
+parts onto third source-cut target-cut drain
+if [ ${#PARTS[@]} -gt 1 ]; then # each part needs a cluster of its own
+	for part in "${PARTS[@]}"; do PART=$part "$0"; done
+	exit
+fi
+LEASE_MS=5000
+tmpdir
+cluster_up
+cluster_vip
+
+DATA=/srv/cache
+shadow_on() { wait_get "$1" 'apps cache' '.[0].shadow | "\(.state) \(.node) \(.rounds > 0)"' "usable $2 true" 30; }
+events() { get "$1" 'history cache' "map(select(.event == \"$2\")) | length"; }
+change() { head -c "$1" /dev/urandom | cli -x SET changed; }
+result() { jq -c ".[0] | $1" "$TMP/result"; }
+migrate() { on n3 netctl -j migrate cache "$@" >"$TMP/result"; }
+
+# The interval is so long that only migrations make rounds. The application runs on n1, and its shadow is on n2.
+start()
+{
+	on n1 mkdir -p $DATA
+	on n1 netctl service add cache --node n1 --data $DATA -- redis-server --protected-mode no --save '' --dir $DATA
+	wait_for "an answer" 20 answers
+	head -c 30M /dev/urandom | cli -x SET large
+	cli SET state old
+	on n1 sh -c "echo old >$DATA/state"
+	on n1 netctl drain n3
+	on n1 netctl service set cache --shadow 1h
+	shadow_on n1 n2
+	on n1 netctl resume n3
+	cli SET state new
+	on n1 sh -c "echo new >$DATA/state"
+}
+
+# runs_on NODE STATE
+runs_on()
+{
+	wait_get "$1" 'apps cache' '.[0] | "\(.node) \(.state)"' "$1 running" 30
+	wait_for "an answer" 20 answers
+	assert_eq "$(cli GET state) $(on "$1" cat $DATA/state) $(cli STRLEN large)" "$2 $2 $((30 << 20))"
+}
+
+# The first CRIU makes the last round, and the second one is that of the migration.
+gate_dump() { gate_criu n1 "$IN_DUMP && [ -e /run/shut ] && ! mkdir /run/first 2>/dev/null"; }
+migrate_until_dump()
+{
+	on n1 sh -c 'rm -rf /run/first /run/at-gate; touch /run/shut'
+	migrate n2 &
+	wait_for "the dump of the migration" 30 on n1 test -e /run/at-gate
+}
+
+part_onto()
+{
+	start
+	count_begin
+	step "a dry run and --max-pause leave the shadow alone"
+	migrate n2 --dry-run
+	assert_eq "$(result .uses_shadow)" true
+	! migrate n2 --max-pause 1ms || fail "--max-pause was ignored"
+
+	step "a cancelled migration shows its progress, and leaves the shadow usable"
+	change 3M
+	migrate n2 --bandwidth 200k &
+	wait_get n1 moves '.[0].sent_bytes > 0' true
+	on n1 netctl cancel cache
+	! wait $! || fail "the migration was not cancelled"
+	assert_eq "$(events n1 shadow-lost)" 0
+
+	step "the migration sends only the changes, and keeps the connections"
+	migrate n2
+	assert_eq "$(result '[.uses_shadow, .bytes < 15e6, .sockets > 0]')" '[true,true,true]' "$(result .)"
+	runs_on n2 new
+	assert_empty on n2 sh -c "find /srv -maxdepth 1 -name '*shadow*'"
+
+	step "a shadow that is lost during the migration is replaced by a full copy"
+	wait_get n1 'apps cache' '.[0].shadow.state' usable 30
+	second=$(shadow_node n1 cache)
+	change 3M
+	migrate "$second" --bandwidth 8M &
+	wait_get n1 moves length 1
+	on "$second" pkill -KILL -x ssi-inbox
+	wait $! || fail "$(cat "$TMP/result")"
+	assert_eq "$(result '[.uses_shadow, .bytes > 30e6]')" '[null,true]'
+	runs_on "$second" new
+
+	step "so is a shadow whose restore fails after the switchover"
+	wait_get n1 'apps cache' '.[0].shadow.state' usable 30
+	second=$(shadow_node n1 cache)
+	on "$second" sh -c 'mkdir /run/netssi/faults; touch /run/netssi/faults/completion'
+	migrate "$second"
+	assert_eq "$(result .uses_shadow) $(on "$second" ls /run/netssi/faults)" "null trace"
+	runs_on "$second" new
+	count_end
+}
+
+part_third()
+{
+	start
+	step "the last round survives a migration, and a power cut of the new node"
+	cluster netd n2 stop # no further round can arrive
+	migrate n3
+	cluster kill n3
+	cluster netd n2 start
+	runs_on n2 old
+
+	step "a round from the new node replaces the old one"
+	cluster start n3
+	wait_get n3 vips 'map(.state) | join(" ")' up 20
+	wait_get n1 'apps cache' '.[0].shadow.state' usable 30
+	second=$(shadow_node n1 cache) lost=$(events n1 shadow-lost)
+	third=$([ "$second" = n1 ] && echo n3 || echo n1)
+	cli SET state newer
+	on n2 sh -c "echo newer >$DATA/state"
+	migrate "$third"
+	shadow_on n2 "$second"
+	assert_eq "$(events n1 shadow-lost)" "$lost"
+	cluster kill "$third"
+	runs_on "$second" newer
+}
+
+part_source-cut()
+{
+	gate_dump
+	start
+	step "a migration that is cancelled before its dump keeps the shadow"
+	migrate_until_dump
+	on n1 netctl cancel cache &
+	wait_get n1 moves '.[0].step == "aborted" or length == 0' true
+	on n1 rm /run/shut
+	wait
+	runs_on n1 new
+	wait_get n1 'apps cache' '.[0].shadow.rounds >= 3' true 30
+	assert_eq "$(events n1 shadow-lost)" 0
+
+	step "a power cut of the source resumes the last round, without the changes that the migration has sent since"
+	migrate_until_dump
+	cli SET state newer
+	on n1 sh -c "echo newer >$DATA/state"
+	cluster kill n1
+	runs_on n2 new
+}
+
+part_target-cut()
+{
+	gate_dump
+	start
+	count_begin
+	step "the application stays after a power cut of the target, and gets another shadow"
+	migrate_until_dump
+	cluster kill n2
+	on n1 rm /run/shut
+	! wait $! || fail "the migration has succeeded"
+	runs_on n1 new
+	wait_get n1 'apps cache' '.[0].shadow | "\(.state) \(.node)"' "usable n3" 30
+	count_end
+}
+
+part_drain()
+{
+	start
+	count_begin
+	step "a drain fills a second shadow, and then migrates to the node of the first"
+	on n1 netctl drain n1 2>&1 | has 'waiting until cache has a second shadow'
+	runs_on n2 new
+	assert_eq "$(events n1 shadow-lost)" 0
+	shadow_on n1 n3
+
+	step "without a third node, the drain uses the shadow"
+	on n1 netctl -j drain n2 >"$TMP/result"
+	assert_eq "$(result '.moved[0].uses_shadow')" true
+	runs_on n3 new
+	count_end
+}
+
+"part_${PARTS[0]}"

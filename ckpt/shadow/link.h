@@ -52,7 +52,7 @@ struct link_inbox_hooks {
 	void (*committed)(int64_t frozen_boot_ms);
 	void (*memory_complete)(void); /* follows link_inbox_take() */
 	bool (*has_memory)(void);      /* returns true if a few more MB may be staged */
-	void (*offered)(void);	       /* the dump of a migration is staged, and the last round is still intact */
+	void (*offered)(void); /* the dump of a migration is staged, and the last round is still intact */
 };
 
 /* The changes of the data directories are staged in the empty file `journal`, or in memory if that is -1. */

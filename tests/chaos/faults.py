@@ -109,7 +109,7 @@ def inject(world, rng, fault, name, lease):
     app = rng.choice(databases) if fault is disk_full and databases else world.some_app(rng, running)
     target = world.other_node(rng, app)
     node = rng.choice([running.get(app, target), target])
-    # A migration leaves the application without a shadow, so takeovers would otherwise be rare.
+    # A migration to the shadow's node ends the shadow, so takeovers would otherwise be rare.
     protected = [row["node"] for row in world.get("apps") if row.get("shadow", {}).get("state") == "usable"]
     if protected and fault in (power_cut, partition, pause) and rng.random() < TAKEOVER_SHARE:
         node = protected[0]

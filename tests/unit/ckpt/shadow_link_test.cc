@@ -35,14 +35,14 @@ int receivers[CHANNELS] = {-1, -1, -1}, senders[CHANNEL_IMAGES] = {-1, -1};
 Streams written, received;
 std::vector<Streams> valid; // the last confirmed round, and those committed since
 uint64_t round_bytes;
-bool awaits, has_confirmed, is_full;
+bool awaits, has_confirmed, is_full, is_offered;
 
 const link_inbox_hooks in_hooks = {[](const char *, int *streams) {
 					   received = {};
 					   for (int i = 0; i < CHANNELS; i++)
 						   streams[i] = connect_to(receivers[i]);
 				   },
-				   [](int64_t) {}, [] {}, [] { return !is_full; }, [] {}};
+				   [](int64_t) {}, [] {}, [] { return !is_full; }, [] { is_offered = true; }};
 const link_outbox_hooks out_hooks = {[](uint64_t bytes) {
 					     round_bytes = bytes;
 					     valid.erase(valid.begin(), valid.end() - 1);
@@ -123,14 +123,19 @@ struct ShadowLink : testing::TestWithParam<int> {
 		return stream;
 	}
 
-	void commit()
+	Streams write_round()
 	{
 		const std::string ending = std::to_string(random());
 
 		std::filesystem::create_directory(dir);
 		for (const char *name : {CKPT_MEMORY_END, CKPT_DATA_END, "core-1.img"})
 			std::ofstream(dir + "/" + name) << ending;
-		valid.push_back({written[0] + ending, written[1] + ending, write_images()});
+		return {written[0] + ending, written[1] + ending, write_images()};
+	}
+
+	void commit()
+	{
+		valid.push_back(write_round());
 		ASSERT_EQ(link_outbox_commit(out, dir.c_str(), 1, error), 0) << error;
 		awaits = true;
 	}
@@ -143,6 +148,35 @@ struct ShadowLink : testing::TestWithParam<int> {
 		for (int i = 0; i < CHANNELS; i++)
 			received[i].append(bytes,
 					   std::max<ssize_t>(read(receivers[i], bytes, sizeof(bytes)), 0));
+	}
+
+	template <typename Condition> void run_until(Condition is_done)
+	{
+		for (int i = 0; i < 5000 && !is_done(); i++) {
+			ASSERT_EQ(link_outbox_run(out, always, error), 0) << error;
+			receive();
+		}
+		ASSERT_TRUE(is_done());
+	}
+
+	// Returns what the receivers must get if the inbox accepts the dump.
+	Streams offer_dump()
+	{
+		valid.clear();
+		is_full = is_offered = false;
+		begin_epoch();
+		change(0);
+		commit();
+		run_until([] { return !awaits; });
+		change(0);
+		change(1);
+
+		const Streams dump = write_round();
+
+		EXPECT_EQ(link_outbox_hand_over(out, dir.c_str(), error), 0) << error;
+		EXPECT_LT(link_inbox_accept(in, error), 0);
+		run_until([] { return is_offered; });
+		return dump;
 	}
 
 	void take_over()
@@ -215,6 +249,22 @@ TEST_P(ShadowLink, TakesOverExactlyOneRecentRound)
 	for (unsigned left = random() % 400; left; left--)
 		step();
 	take_over();
+}
+
+TEST_P(ShadowLink, TakeoverIgnoresTheDumpOfAMigration)
+{
+	offer_dump();
+	take_over();
+}
+
+TEST_P(ShadowLink, AcceptedDumpEndsTheStreams)
+{
+	const Streams dump = offer_dump();
+
+	ASSERT_EQ(link_inbox_accept(in, error), 0) << error;
+	for (int i = 0; i < 200; i++)
+		receive();
+	EXPECT_TRUE(received == dump);
 }
 
 TEST_P(ShadowLink, SendsOnlyTheChangedPagesOfTheImages)

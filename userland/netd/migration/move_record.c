@@ -130,13 +130,16 @@ int move_batch_transfer_name(struct kddm_batch *b, struct netd *n, const struct 
 			     const struct app_record *v)
 {
 	const struct kddm_object *obj = kddm_find_object(n->sets.shadows, old->key, old->key_len);
-	struct shadow_record shadow = obj ? *(const struct shadow_record *)obj->value : (struct shadow_record){0};
+	struct shadow_record shadow = obj ? *(const struct shadow_record *)obj->value
+					  : (struct shadow_record){0};
 	const bool stays = shadow.usable.node && shadow.usable.node != v->node;
 	int err = stays ? kddm_put(b, n->sets.shadows, obj->key, obj->key_len, obj->value, obj->value_len,
 				   obj->version)
 			: 0;
 
-	err = err ?: kddm_put_and_take_ownership(b, n->sets.apps, old->key, old->key_len, v, sizeof(*v), old->version, v->node);
+	err = err
+		      ?: kddm_put_and_take_ownership(b, n->sets.apps, old->key, old->key_len, v, sizeof(*v),
+						     old->version, v->node);
 	if (err || !stays)
 		return err;
 	shadow.app = *v;

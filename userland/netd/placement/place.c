@@ -89,7 +89,8 @@ static bool choose_mirror(struct choice *c)
 	const struct volume_table_record *v =
 		volume_record_of_object(volume_find_by_app(&c->netd->sets, c->wanted.name));
 
-	return v && c->query.occasion != RULES_START && !v->mirror.report.failed && choose_node(c, v->mirror.node);
+	return v && c->query.occasion != RULES_START && !v->mirror.report.failed &&
+	       choose_node(c, v->mirror.node);
 }
 
 static void on_choice_samples(void *arg, json_t *samples)

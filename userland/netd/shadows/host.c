@@ -23,9 +23,9 @@
 #include "userland/netd/migration/move.h"
 #include "userland/netd/streams/streams.h"
 
-#define CHECK_MS  200
-#define RELIEF_MS 1000		/* for the memory of a discarded shadow to become free */
-#define RESERVE	  (32ULL << 20) /* a shadow is discarded if an application of this size would not fit */
+#define CHECK_MS	200
+#define RELIEF_MS	1000	      /* for the memory of a discarded shadow to become free */
+#define RESERVE		(32ULL << 20) /* a shadow is discarded if an application of this size would not fit */
 #define STAGING_RESERVE (8 * RESERVE) /* covers the memory that the inbox leaves free */
 
 enum keep_state {
@@ -366,8 +366,10 @@ static void follow_primary(struct kept_shadow *s, uint32_t from, struct memory_n
 	json_auto_t *refusal = NULL;
 
 	need.app += STAGING_RESERVE;
-	if (s->state == KEEP_RECEIVES && s->primary && s->primary != from && (refusal = capacity_refuse(need)))
-		lose(s, "the shadow's node lacks the memory to keep the old copy until a new one is complete");
+	if (s->state == KEEP_RECEIVES && s->primary && s->primary != from &&
+	    (refusal = capacity_refuse(need)))
+		lose(s,
+		     "the shadow's node lacks the memory to keep the old copy until a new one is complete");
 	s->primary = from;
 }
 

@@ -83,7 +83,8 @@ struct migration {
 	uint64_t *data;		  /* identities of the data directories at the freeze */
 	bool keep_images;	  /* set by `thaw`: keep the images for `seal` */
 	enum migrate_locks locks; /* set by `send` */
-	void (*sender)(void);	  /* answers `send` while a shadow's link replaces the stream, and is NULL otherwise */
+	void (*sender)(
+		void); /* answers `send` while a shadow's link replaces the stream, and is NULL otherwise */
 	/* Target only. */
 	struct restore_hints hints;			 /* holds a reference to its `json` */
 	bool from_checkpoint;				 /* the images come from a checkpoint */

@@ -93,7 +93,8 @@ static int open_journal(void)
 
 static int work(json_t *unused, int stream)
 {
-	static const struct link_inbox_hooks hooks = {tell_epoch, tell_committed, tell_complete, has_memory, tell_offered};
+	static const struct link_inbox_hooks hooks = {tell_epoch, tell_committed, tell_complete, has_memory,
+						      tell_offered};
 	struct link_inbox *in = link_inbox_new(open_journal(), &hooks);
 	char error[CKPT_ERROR_MAX] = "";
 	json_t *line;

@@ -11,9 +11,10 @@
 #include "userland/run/shadow/outbox.h"
 #include "userland/run/shadow/rounds.h"
 
-#define PATIENCE_MS 3000 /* with an obstacle; this exceeds the pause of the rounds after an aborted migration */
-#define RECENT_MS   1000 /* a round that was confirmed later has left too many changes behind */
-#define ROUNDS_MAX  3
+#define PATIENCE_MS \
+	3000 /* with an obstacle; this exceeds the pause of the rounds after an aborted migration */
+#define RECENT_MS  1000 /* a round that was confirmed later has left too many changes behind */
+#define ROUNDS_MAX 3
 
 enum loan_state { LOAN_NONE, LOAN_WANTED, LOAN_GRANTED, LOAN_SENDS, LOAN_DELIVERED };
 
@@ -86,7 +87,9 @@ static const char *find_mismatch(const struct recv_request *epoch)
 
 	if (!epoch->plan.memory_stream)
 		return "the shadow does not track the application's memory";
-	return json_equal(pipes, epoch->hints.pipes) ? NULL : "the application uses the pipes of its caller directly";
+	return json_equal(pipes, epoch->hints.pipes)
+		       ? NULL
+		       : "the application uses the pipes of its caller directly";
 }
 
 static void grant(void)
@@ -140,5 +143,8 @@ void op_shadow_lend(struct supervisor_request rq, const struct loan_request *arg
 		supervisor_error(rq, MIGRATE_UNHARMED, "the shadow no longer gets rounds");
 		return;
 	}
-	loan = (struct loan){.state = LOAN_WANTED, .rq = rq, .program = json_incref(args->program) ?: json_object(), .asked_ms = loop_now_ms()};
+	loan = (struct loan){.state = LOAN_WANTED,
+			     .rq = rq,
+			     .program = json_incref(args->program) ?: json_object(),
+			     .asked_ms = loop_now_ms()};
 }

@@ -544,8 +544,8 @@ static bool stream(void *arg)
 {
 	struct move_source *s = arg;
 
-	return !s->onto.id && move_steps_open_stream_to_target(s, "move-image",
-						move_source_build_restore_hello(s, s->pipes, false));
+	return !s->onto.id && move_steps_open_stream_to_target(
+				      s, "move-image", move_source_build_restore_hello(s, s->pipes, false));
 }
 
 const struct operation_step source_stream = {.begin = stream,

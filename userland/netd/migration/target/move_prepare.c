@@ -80,13 +80,15 @@ static uint64_t shadow_to_continue(struct netd *n, const char *app)
 	const struct supervisor_status *status = supervisor_get_status(
 		supervisors_find_by_app_name(apps_get_supervisor_connections(n->apps), app));
 
-	return status->can.shadow_loans && status->shadow.keeps && status->shadow.usable ? status->shadow.id : 0;
+	return status->can.shadow_loans && status->shadow.keeps && status->shadow.usable ? status->shadow.id
+											 : 0;
 }
 
 /* A migration that continues a shadow begins with a round, which is checked like any other. */
 static bool meets_migration(struct netd *n, const struct prepare_request *request)
 {
-	return move_target_find(n, request->move.app) && !(request->for_round && shadow_to_continue(n, request->move.app));
+	return move_target_find(n, request->move.app) &&
+	       !(request->for_round && shadow_to_continue(n, request->move.app));
 }
 
 /*
@@ -278,7 +280,8 @@ static void prepare(struct netd *n, uint32_t from, const struct prepare_request 
 	 * until the copy runs.
 	 */
 	datapath_hold_defer_release(n->datapath, app);
-	if (move_target_find_supervisor(t)) { /* the application returns to its first supervisor, or meets its shadow */
+	if (move_target_find_supervisor(
+		    t)) { /* the application returns to its first supervisor, or meets its shadow */
 		move_target_on_supervisor_ready(n, app);
 		return;
 	}

@@ -190,8 +190,8 @@ static void peer_shadow(void *arg, uint32_t from, json_t *hello, int fd)
 		return;
 	move_target_set_state(t, TARGET_RECEIVES);
 	move_target_on_criu_awaiting_images(arg, t->app);
-	move_target_ask_supervisor(t, REQUEST(shadow_await, .id = DECODE(move_stream, hello).shadow_id), stream,
-				   MOVE_ROUND_MS, target_received);
+	move_target_ask_supervisor(t, REQUEST(shadow_await, .id = DECODE(move_stream, hello).shadow_id),
+				   stream, MOVE_ROUND_MS, target_received);
 }
 
 static void target_data_begun(void *arg, int status, json_t *ok, json_t *error)

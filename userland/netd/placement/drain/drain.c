@@ -368,7 +368,8 @@ static bool may_wait_for_shadows(struct drain *d)
 static void tell_about_shadow(struct drain *d, const char *app, json_t *notice)
 {
 	if (!json_equal(notice, json_object_get(d->shadows, app)))
-		ctl_send_event_to_client(d->request, json_pack("{ss ss sO*}", "what", "shadow", "app", app, "notice", notice));
+		ctl_send_event_to_client(d->request, json_pack("{ss ss sO*}", "what", "shadow", "app", app,
+							       "notice", notice));
 	json_object_set_new(d->shadows, app, notice);
 }
 
@@ -552,13 +553,14 @@ static void drain_choose(struct drain *d)
 
 	placement_choose_node_by_policy_or_planner(
 		d->netd,
-		&(struct placement_query){.app = d->app,
-					  .occasion = RULES_DRAIN,
-					  .age_ms = age_ms < SAMPLE_MS ? (unsigned int)age_ms : SAMPLE_MS,
-					  .adjust = drain_close_tried,
-					  .done = drain_chosen,
-					  .arg = d,
-					  .preferred = second_shadow_preferred_node(d->netd, d->second_shadows, d->app)});
+		&(struct placement_query){
+			.app = d->app,
+			.occasion = RULES_DRAIN,
+			.age_ms = age_ms < SAMPLE_MS ? (unsigned int)age_ms : SAMPLE_MS,
+			.adjust = drain_close_tried,
+			.done = drain_chosen,
+			.arg = d,
+			.preferred = second_shadow_preferred_node(d->netd, d->second_shadows, d->app)});
 }
 
 static void drain_next(struct drain *d)

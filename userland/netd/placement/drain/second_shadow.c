@@ -93,7 +93,8 @@ static void on_samples(void *arg, json_t *samples)
 	}
 	o->node = v.filling.node;
 	b = must(kddm_batch_new(n->kddm, true));
-	kddm_put(b, n->sets.shadows, o->app, strlen(o->app), &v, sizeof(v), shadow_find(&n->sets, o->app)->version);
+	kddm_put(b, n->sets.shadows, o->app, strlen(o->app), &v, sizeof(v),
+		 shadow_find(&n->sets, o->app)->version);
 	kddm_batch_submit(b, on_written, o);
 }
 
@@ -103,7 +104,8 @@ bool second_shadow_order(struct netd *n, json_t *notes, const char *app, uint32_
 	const struct shadow_record *v = working_shadow(n, app);
 	struct order *o;
 
-	if (!v || v->usable.node != target || v->filling.node || field_true(json_object_get(notes, app), "exhausted"))
+	if (!v || v->usable.node != target || v->filling.node ||
+	    field_true(json_object_get(notes, app), "exhausted"))
 		return false;
 	if (!json_object_get(notes, app))
 		json_object_set_new(notes, app, json_pack("{si s{}}", "first", (int)target, "tried"));

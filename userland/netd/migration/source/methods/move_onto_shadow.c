@@ -15,8 +15,9 @@ void move_onto_shadow_decide_use(struct move_source *s, const struct prepare_rep
 	const struct supervisor_status *here = supervisor_get_status(move_source_find_supervisor(s));
 	const struct shadow_record *v = shadow_record_of(&s->netd->sets, s->app);
 
-	if (!v || !target->shadow_id || v->usable.id != target->shadow_id || here->shadow.id != v->usable.id ||
-	    !here->can.shadow_loans || s->onto.failures >= FAILURES_MAX || !move_memory_permits_stream(s))
+	if (!v || !target->shadow_id || v->usable.id != target->shadow_id ||
+	    here->shadow.id != v->usable.id || !here->can.shadow_loans || s->onto.failures >= FAILURES_MAX ||
+	    !move_memory_permits_stream(s))
 		return;
 	s->onto.id = v->usable.id;
 	s->plan.memory_stream = true;
@@ -72,8 +73,8 @@ static bool borrow(void *arg)
 		return false;
 	s->to_undo = true;
 	program = move_program_target_path_map(s->program);
-	return step_runner_call_supervisor_with_fd(&s->steps, REQUEST(shadow_lend, .id = s->onto.id, .program = program), stream,
-						   MOVE_ROUND_MS);
+	return step_runner_call_supervisor_with_fd(
+		&s->steps, REQUEST(shadow_lend, .id = s->onto.id, .program = program), stream, MOVE_ROUND_MS);
 }
 
 /* The tracker and the target's CRIU were started with the plan of the epoch. */

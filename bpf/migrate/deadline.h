@@ -17,16 +17,17 @@ struct interrupted_call {
 
 /* Times are the nanoseconds that remain, 0 after the deadline, or DEADLINE_UNKNOWN. */
 struct deadline {
-	char restart[32];	 /* name of the kernel function in the thread's restart block */
-	__s64 sleep_ns;		 /* the restart block, read as that of a sleep */
-	__s64 futex_ns;		 /* read as that of a futex wait */
-	__s64 poll_ns;		 /* read as that of a poll() */
-	__s64 interrupted_ns;	 /* the timer that the thread cancelled in order to stop */
-	__s64 interrupted_ticks; /* the same for a timer that counts jiffies, as those of sockets do */
+	char restart[32];     /* name of the kernel function in the thread's restart block */
+	__s64 sleep_ns;	      /* the restart block, read as that of a sleep */
+	__s64 futex_ns;	      /* read as that of a futex wait */
+	__s64 poll_ns;	      /* read as that of a poll() */
+	__s64 interrupted_ns; /* the timer that the thread cancelled in order to stop */
 	__s32 sleep_clock, pad;
 #if defined(__aarch64__) || defined(__TARGET_ARCH_arm64)
 	struct interrupted_call call;
 #endif
+	/* Like interrupted_ns, for a socket's timer in jiffies. The iterator of a supervisor before 0.6 omits this field. */
+	__s64 interrupted_ticks;
 };
 
 #endif

@@ -7,6 +7,7 @@
 #include <linux/fs.h>
 #include <linux/futex.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -45,7 +46,9 @@ static bool read_deadline(pid_t tid, struct deadline *out)
 	memset(&attr, 0, sizeof(attr));
 	attr.iter_create.link_fd = (__u32)link;
 	iterator = link < 0 ? -1 : bpf(BPF_ITER_CREATE, &attr);
-	return iterator >= 0 && read(iterator, out, sizeof(*out)) == sizeof(*out);
+	out->interrupted_ticks = DEADLINE_UNKNOWN;
+	return iterator >= 0 &&
+	       read(iterator, out, sizeof(*out)) >= (ssize_t)offsetof(struct deadline, interrupted_ticks);
 }
 
 /* The current tick has partly passed, so one is added, and no timeout ends early. */
@@ -95,7 +98,7 @@ static int64_t sleep_left_ns(pid_t tid, const struct deadline *d)
 	struct timespec used;
 	clockid_t clock;
 
-	if (d->sleep_clock != DEADLINE_OWN_CPU_CLOCK)
+	if (d->sleep_clock != DEADLINE_OWN_CPU_CLOCK || d->sleep_ns == DEADLINE_UNKNOWN)
 		return d->sleep_ns;
 	if (clock_getcpuclockid((pid_t)procfs_status(tid, "Tgid", 0, tid), &clock) ||
 	    clock_gettime(clock, &used) < 0)
@@ -180,10 +183,15 @@ static void find_timed_call(struct call_rest *rest, struct user_regs_struct regs
 	struct deadline d;
 
 	repeat(call);
-	if ((in_ms ? (int)*timeout < 0 : !*timeout) || !read_deadline(call->tid, &d) ||
-	    (call->left_ns = interrupted_ns(&d)) == DEADLINE_UNKNOWN)
+	if (in_ms ? (int)*timeout < 0 : !*timeout)
 		return;
-	if (called_by_libc(call->tid, call->ip))
+	call->method = RESUME_NOTHING; /* EINTR is better than a timeout that each round starts again */
+	if (!read_deadline(call->tid, &d))
+		return;
+	call->left_ns = interrupted_ns(&d);
+	if (call->left_ns == DEADLINE_UNKNOWN)
+		call->method = RESUME_REPEAT;
+	else if (called_by_libc(call->tid, call->ip))
 		call->method = RESUME_SHORTER;
 	else
 		rest_plan_timeout(rest, &regs);

@@ -9,6 +9,9 @@
 
 #include "ckpt/job.h"
 
+/* Returns true if a thread now waits in a transfer that could not continue after a freeze. */
+bool ckpt_events_would_cut_transfer(const pid_t *pids);
+
 /* Pre-copy iteration, before CRIU starts. */
 void ckpt_events_before_round(void);
 

@@ -65,6 +65,24 @@ on n1 netctl restart /share/saved
 await n1 saved expired
 results n1 saved | grep -v ' TCP ' | diff <(grep -v ' TCP ' "$TMP/alone") - # A restore closes the connections.
 
+if [ "$(uname -m)" = x86_64 ]; then
+	step "rounds wait for a write of a 32-bit program, which could not continue"
+	# The program writes 1 MB with one call, and exits.
+	gcc -m32 -nostdlib -static -x assembler -o "$NETDIR/share/write32" - <<'END'
+	.globl _start
+_start:	mov $4, %eax; mov $1, %ebx; mov $data, %ecx; mov $1 << 20, %edx; int $0x80
+	mov $0, %ebx; mov $1, %eax; int $0x80
+	.lcomm data, 1 << 20
+END
+	on n1 netctl service add narrow --node n1 --shadow 300ms -- sh -c \
+		'/share/write32 | { until [ -e /share/go ]; do sleep 0.1; done; wc -c; }; sleep inf'
+	wait_get n1 "apps narrow" '.[0].shadow.problem // "" | test("would cut short")' true 20
+	touch "$NETDIR/share/go"
+	await n1 narrow 1048576
+	shadow_usable n1 narrow
+	on n1 netctl service del narrow
+fi
+
 step "a takeover"
 on n1 netctl set lease_ms 3000
 on n1 netctl service add taken --nodes n2,n3 --node n3 --shadow 300ms -- blocking-calls

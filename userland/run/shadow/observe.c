@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "ckpt/events/events.h"
 #include "ckpt/memory/source/sharing.h"
 #include "ckpt/proc/fds.h"
 #include "ckpt/processes.h"
@@ -44,6 +45,15 @@ const char *observe_obstacle(void)
 		if (run.ns.session[i])
 			return "a session of `netctl enter` is open";
 	return lifecycle_transition() ?: health_doubt() ?: program_obstacle();
+}
+
+const char *observe_harm(void)
+{
+	_free_ pid_t *pids = must(app_ns_list_pids(&run.ns));
+
+	return ckpt_events_would_cut_transfer(pids)
+		       ? "a 32-bit or arm64 process waits in a transfer, which a round would cut short"
+		       : NULL;
 }
 
 const char *observe_blocker(const struct migration_plan *plan)

@@ -8,6 +8,8 @@
 /* These return the reason to skip a round, or NULL. The first is cheap, and the second is a full check. */
 const char *observe_obstacle(void);
 const char *observe_blocker(const struct migration_plan *plan);
+/* Returns the reason not to freeze the application at this moment, or NULL. */
+const char *observe_harm(void);
 /* Returns true if a health check or another worker runs in the application's namespaces. */
 bool observe_has_worker(void);
 /* Returns the recv_request for a new epoch, and removes from `plan` what cannot be used. */

@@ -305,7 +305,7 @@ static const char *find_obstacle(void)
 	if (!epoch.json && (loop_now_ms() < yields_until_ms || migration.busy || *migration.dir ||
 			    !migrate_memory_error() || migrate_data_streams()))
 		return "a migration or checkpoint is in progress";
-	return observe_obstacle();
+	return observe_obstacle() ?: observe_harm();
 }
 
 static void check_program_files(void)
@@ -353,7 +353,7 @@ static void begin_dump(void)
 	json_auto_t *request = NULL;
 
 	attempt.step = STEP_AWAITS_WORKERS;
-	fail(observe_obstacle());
+	fail(observe_obstacle() ?: observe_harm());
 	if (*attempt.error)
 		return;
 	if (observe_has_worker()) {

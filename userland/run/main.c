@@ -227,7 +227,7 @@ static struct timer image = {.fn = on_image_timeout}, again = {.fn = on_stream_r
 /*
  * Handles a lost stream to the user's supervisor, whose node may be temporarily unreachable. Repeats the
  * "stdio-lost" event until netd provides a stream or reports that the user's supervisor is gone. After the
- * application has exited, this wait times out. There is no timeout while a connected user is slow to read
+ * application has exited, this wait times out, except for a job, whose caller outlasts an outage. There is no timeout while a connected user is slow to read
  * the remaining output. The user's supervisor repeats the event too, because its netd may have missed it.
  */
 static void update_stdio_timers(void)
@@ -239,7 +239,7 @@ static void update_stdio_timers(void)
 		loop_timer(&again, -1);
 	else if (!again.at_ms)
 		loop_timer(&again, STREAM_RETRY_MS);
-	if (!lost || !ended)
+	if (!lost || !ended || run.opts.job)
 		loop_timer(&stdio_timeout, -1);
 	else if (!stdio_timeout.at_ms)
 		loop_timer(&stdio_timeout, STDIO_TIMEOUT_MS);

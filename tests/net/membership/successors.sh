@@ -12,6 +12,7 @@ cluster_vip
 
 n3_is() { wait_get n1 nodes '.[] | select(.node == "n3").state' "$1" 30; }
 pids() { get n1 apps 'map(select(.node == "n3" and (.app | IN("db", "typo", "local", "guarded", "saved"))) | "\(.app):\(.pid)") | join(" ")'; }
+exits_with() { local status=0; wait "$2" || status=$?; assert_eq $status "$1"; }
 last_event() { wait_get n1 "history $1" '.[-1].event' "$2" 20; }
 
 step "applications whose successors cannot run"
@@ -25,10 +26,19 @@ on n1 ssi-run --job --detach --name guarded --node n3 --shadow 1s sh -c 'exec sl
 on n3 ssi-run --detach --name saved sh -c 'exec sleep 1d 3</srv/input'
 on n3 netctl checkpoint saved /share/saved --leave-running
 on n3 ssi-run --detach --name replaced sleep 2d
+ending='echo begun; until [ -e /share/end ]; do sleep 0.05; done; echo last words; touch /share/$1; exit $0'
+on n1 ssi-run --job --detach --name detached --node n3 sh -c "$ending" 0 detached
+on n1 ssi-run --job --detach --name abandoned --node n3 sh -c "$ending" 0 abandoned
+on n1 ssi-run --job --name attached --node n3 sh -c "$ending" 7 attached >"$TMP/attached" 2>&1 </dev/null &
+attached=$!
+wait_for "the job" 10 grep -q begun "$TMP/attached"
+wait_get n1 jobs 'all(.state == "running")' true
 shadow_usable n1 guarded
 before=$(pids)
 
 cluster cut n3
+touch "$NETDIR/share/end"
+for job in detached abandoned attached; do wait_for "the end of the job" 2 test -e "$NETDIR/share/$job"; done
 for node in n1 n2; do on $node sh -c 'echo changed >/srv/input'; done
 n3_is dead
 
@@ -41,14 +51,22 @@ wait_get n1 'history local' 'any(.event == "failed")' true
 wait_get n1 'history guarded' 'tojson | test("shadow was not used")' true 20
 assert_command 1 'input' n2 netctl restore /share/saved
 on n2 ssi-run --name replaced true
+on n1 netctl signal abandoned KILL
+last_event abandoned lost
 
 step "the originals continue, except the one that was replaced"
 cluster heal n3
 n3_is up
 wait_for "the same processes" 20 eval '[ "$(pids)" = "$before" ]'
-status=0
-wait $waiting || status=$?
-assert_eq $status 124
+exits_with 124 $waiting
 assert test ! -e "$NETDIR/share/ran"
 wait_for "the end of the replaced program" 10 on n3 sh -c "! pgrep -fx 'sleep 2d'"
 wait_get n1 'service show local' '.[0] | "\(.state) \(.nodes)"' 'running ["n3"]'
+
+step "the jobs that ended before the freeze have their results"
+last_event detached finished
+assert_eq "$(get n1 'history detached' 'any(.event == "lost")')" false
+last_event abandoned finished
+last_event attached failed
+exits_with 7 $attached
+assert has -x 'last words' "$TMP/attached"

@@ -8,11 +8,11 @@
 
 #include "userland/netd/claims/claims.h"
 #include "userland/netd/apps/app_status.h"
+#include "userland/netd/apps/failure/exits.h"
 #include "userland/netd/membership/member.h"
 #include "userland/netd/netd.h"
 #include "userland/netd/tables/kddm_write.h"
 #include "userland/netd/tables/engine/kddm_note.h"
-#include "userland/lib/util/json/json_fields.h"
 
 /* One run of an application. A later run under the same name has a different epoch. */
 struct app_run {
@@ -22,48 +22,6 @@ struct app_run {
 	struct app_record value; /* the record to publish */
 	char name[APP_NAME_MAX];
 };
-
-/* {NAME: the supervisor's event `exited`, with the epoch of the run}, until the name is released */
-static json_t *exits;
-/* {NAME: event} from the time before the table was current, when the epoch was unknown */
-static json_t *early_exits;
-
-static void note_exit(struct netd *n, const char *name, json_t *event)
-{
-	const struct kddm_object *obj;
-
-	if (!tables_read_app_record(&n->sets, name, NULL, &obj) ||
-	    obj->owner != member_own_node_number(n->member))
-		return;
-	exits = exits ?: json_object();
-	json_object_set_new(exits, name,
-			    json_pack("{sO sI}", "event", event, "epoch", (json_int_t)obj->epoch));
-}
-
-void apps_note_exit(struct netd *n, const char *name, json_t *event)
-{
-	note_exit(n, name, event);
-	if (apps_initial_reconcile_is_done(n))
-		return;
-	early_exits = early_exits ?: json_object();
-	json_object_set(early_exits, name, event);
-}
-
-void apps_note_early_exits(struct netd *n)
-{
-	const char *name;
-	json_t *event;
-
-	json_object_foreach(early_exits, name, event) note_exit(n, name, event);
-	json_object_clear(early_exits);
-}
-
-static json_t *exit_of(const struct app_run *l)
-{
-	json_t *noted = json_object_get(exits, l->name);
-
-	return (uint64_t)field_int(noted, "epoch") == l->epoch ? json_object_get(noted, "event") : NULL;
-}
 
 /* Identify the run that the table currently lists under this name. Returns NULL if out of memory. */
 static struct app_run *run_new(struct netd *n, const char *name, const struct kddm_object *obj)
@@ -88,8 +46,8 @@ static void on_run_written(void *arg, int status, uint64_t index)
 {
 	struct app_run *l = arg;
 
-	if (exit_of(l) && !run_is_current(l, NULL, &(const struct kddm_object *){NULL}))
-		json_object_del(exits, l->name);
+	if (index && l->tried)
+		exits_forget(l->name, l->epoch);
 	free(l);
 }
 
@@ -108,7 +66,7 @@ static int release_fill(void *arg, struct kddm_batch *b)
 	    (l->tried && tables_read_migration_record(&n->sets, l->name, NULL, NULL)))
 		return KDDM_NO_CHANGE;
 	l->tried = true;
-	kddm_batch_set_note(b, exit_of(l));
+	kddm_batch_set_note(b, exits_find(l->name, l->epoch));
 	return kddm_remove(b, n->sets.apps, l->name, strlen(l->name), obj->version)
 		       ?: claims_add_app_port_releases_to_batch(n->claims, b, l->name);
 }

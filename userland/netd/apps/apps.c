@@ -18,6 +18,7 @@
 #include "userland/netd/apps/options/constraints.h"
 #include "userland/netd/apps/commands/freeze_cmd.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
+#include "userland/netd/apps/failure/exits.h"
 #include "userland/netd/apps/failure/suspension.h"
 #include "userland/netd/apps/operations/app_operation.h"
 #include "userland/lib/util/cleanup.h"
@@ -152,7 +153,7 @@ static void supervisor_event(void *arg, struct supervisor *k, enum supervisor_ev
 		json_t *publish = json_copy(event);
 
 		log_exit(supervisor_get_app_name(k), event);
-		apps_note_exit(n, supervisor_get_app_name(k), event);
+		exits_note(n, supervisor_get_app_name(k), event);
 		json_object_set_new(publish, "app", json_string(supervisor_get_app_name(k)));
 		ctl_publish_event_to_watchers(n->ctl, "app-exited", publish);
 		if (decide_name_action(n, supervisor_get_app_name(k), NAME_EXITED) == NAME_ENDS)
@@ -351,7 +352,7 @@ void apps_reconcile_with_supervisors(struct netd *n)
 	const struct kddm_object *obj;
 	struct app_record v;
 
-	apps_note_early_exits(n);
+	exits_reconcile(n);
 	kddm_for_each(n->sets.apps, obj)
 	{
 		char name[APP_NAME_MAX];

@@ -57,9 +57,4 @@ json_t *app_basic_fields_to_json(struct netd *n, const char *name, const struct 
 /* Format an application for the `apps` command and its events. */
 json_t *app_record_to_json(struct netd *n, const struct kddm_object *obj);
 
-/* Keeps the supervisor's event `exited` for the history. */
-void apps_note_exit(struct netd *n, const char *name, json_t *event);
-/* Assigns the exits that were noted before the table was current to their runs. */
-void apps_note_early_exits(struct netd *n);
-
 #endif

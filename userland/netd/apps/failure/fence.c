@@ -198,9 +198,12 @@ void fence_terminate_all_local_apps(struct netd *n)
 		supervisors_for_each_app_name(n->apps->supervisors, n, discard);
 }
 
+/* The supervisor of an application that has exited still has output and a status for its caller. */
 static void discard_unless_running(struct netd *n, const char *name)
 {
-	if (!supervisor_runs_app(supervisors_find_by_app_name(n->apps->supervisors, name)))
+	const struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, name);
+
+	if (!supervisor_runs_app(k) && supervisor_get_lifecycle_state(k) != SUPERVISOR_EXITED)
 		discard(n, name);
 }
 
@@ -215,10 +218,15 @@ bool fence_has_suspended_apps(void)
 	return fence.file.record->is_suspended;
 }
 
+/* If another run has the name, the caller follows that one, and the remaining output goes to the log. */
 static void discard_if_marked(struct netd *n, const char *name)
 {
+	struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, name);
+
 	if (fence_app_is_being_terminated(name))
 		discard(n, name);
+	else if (supervisor_get_lifecycle_state(k) == SUPERVISOR_EXITED && new_owner_name(n, name))
+		supervisor_send_request(k, REQUEST(stdio), -1, SUPERVISOR_MS, supervisor_ignore_reply, NULL);
 }
 
 /* The slice stays frozen. A start that has claimed the name of a marked application cannot have got further. */

@@ -8,6 +8,7 @@
 #include "userland/netd/apps/supervisor/app_cgroup.h"
 #include "userland/netd/apps/app_status.h"
 #include "userland/netd/apps/apps_int.h"
+#include "exits.h"
 #include "fence.h"
 #include "userland/netd/apps/supervisor/supervisors.h"
 #include "userland/lib/util/cleanup.h"
@@ -106,13 +107,26 @@ static void on_inserted(void *n, const struct kddm_object *obj)
 	on_reset(n);
 }
 
+/* The release of the name then records the exit, and the caller gets the output. A service is simply started again. */
+static bool has_result(struct netd *n, const char *name, const struct supervisor *k)
+{
+	struct app_record app;
+
+	return suspended_find_app(&n->sets, name, &app) && !(app.flags & APP_SERVICE) &&
+	       (exits_include(name, app.since_ms) || supervisor_get_lifecycle_state(k) == SUPERVISOR_EXITED);
+}
+
 static enum verdict decide_own(struct netd *n, const struct suspended_record *v)
 {
 	const struct supervisor *k = supervisors_find_by_app_name(n->apps->supervisors, v->app);
 
 	if (v->node != member_own_node_number(n->member))
 		return VERDICT_NONE;
-	if (!fence_has_suspended_apps() || predates_recovery(n, v) || !app_cgroup_is_frozen(v->app))
+	if (!fence_has_suspended_apps() || predates_recovery(n, v))
+		return VERDICT_RELEASE;
+	if (has_result(n, v->app, k))
+		return VERDICT_RESUME;
+	if (!app_cgroup_is_frozen(v->app))
 		return VERDICT_RELEASE;
 	if (!k && uv_now(n->loop) - suspension.started_ms < HELLO_MS)
 		return VERDICT_WAIT;

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: GPL-2.0
+#include "exits.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/queue.h>
+
+#include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/json/json_fields.h"
+#include "userland/netd/apps/apps.h"
+#include "userland/netd/history/history.h"
+#include "userland/netd/membership/member.h"
+
+struct noted_exit {
+	LIST_ENTRY(noted_exit) link;
+	char name[APP_NAME_MAX];
+	json_t *event;
+	uint64_t epoch;
+	uint64_t since_ms; /* of the run; 0 if the tables were not current */
+	bool is_job;
+};
+
+static LIST_HEAD(, noted_exit) exits;
+
+static struct noted_exit *find(const char *name)
+{
+	struct noted_exit *x = LIST_FIRST(&exits);
+
+	while (x && strcmp(x->name, name))
+		x = LIST_NEXT(x, link);
+	return x;
+}
+
+static void forget(struct noted_exit *x)
+{
+	LIST_REMOVE(x, link);
+	json_decref(x->event);
+	free(x);
+}
+
+static bool is_of_run(const struct noted_exit *x, uint64_t since_ms)
+{
+	return !x->since_ms || x->since_ms == since_ms;
+}
+
+/* Returns false unless this node owns the name for the run of the exit. */
+static bool assign_to_run(struct netd *n, struct noted_exit *x)
+{
+	const struct kddm_object *obj;
+	struct app_record v;
+
+	if (!tables_read_app_record(&n->sets, x->name, &v, &obj) ||
+	    obj->owner != member_own_node_number(n->member) || !is_of_run(x, v.since_ms))
+		return false;
+	x->epoch = obj->epoch;
+	x->since_ms = apps_initial_reconcile_is_done(n) ? v.since_ms : x->since_ms;
+	x->is_job = v.rules.job;
+	return true;
+}
+
+void exits_note(struct netd *n, const char *name, json_t *event)
+{
+	struct noted_exit *x = find(name);
+
+	if (x)
+		forget(x);
+	x = must(calloc(1, sizeof(*x)));
+	snprintf(x->name, sizeof(x->name), "%s", name);
+	x->event = json_incref(event);
+	LIST_INSERT_HEAD(&exits, x, link);
+	if (!assign_to_run(n, x) && apps_initial_reconcile_is_done(n))
+		forget(x);
+}
+
+json_t *exits_find(const char *name, uint64_t epoch)
+{
+	const struct noted_exit *x = find(name);
+
+	return x && x->epoch == epoch ? x->event : NULL;
+}
+
+void exits_forget(const char *name, uint64_t epoch)
+{
+	if (exits_find(name, epoch))
+		forget(find(name));
+}
+
+bool exits_include(const char *name, uint64_t since_ms)
+{
+	const struct noted_exit *x = find(name);
+
+	return x && is_of_run(x, since_ms);
+}
+
+static void correct_loss(struct netd *n, const struct noted_exit *x)
+{
+	const struct event *loss = history_find(event_id("lost", x->name, x->since_ms));
+	const int sig = (int)field_int(x->event, "signal"), status = (int)field_int(x->event, "status");
+	char cause[64];
+
+	if (!loss)
+		return;
+	if (sig)
+		snprintf(cause, sizeof(cause), "signal %d (%s)", sig, strsignal(sig));
+	else
+		snprintf(cause, sizeof(cause), "exit status %d", status);
+	history_record(&(struct event){
+		.id = event_id("exited", x->name, x->since_ms),
+		.group = loss->group,
+		.important = true,
+		.type = x->is_job ? "job" : "app",
+		.object = x->name,
+		.event = sig || status ? "failed" : x->is_job ? "finished" : "exited",
+		.node = member_own_node_name(n->member),
+		.cause = cause,
+		.detail = "the program was not lost, but ended while its node was unreachable"});
+}
+
+void exits_reconcile(struct netd *n)
+{
+	for (struct noted_exit *x = LIST_FIRST(&exits), *next; x; x = next) {
+		next = LIST_NEXT(x, link);
+		if (assign_to_run(n, x))
+			continue;
+		correct_loss(n, x);
+		forget(x);
+	}
+}

@@ -22,13 +22,13 @@ for node in n1 n2 n3; do on $node touch /srv/input; done
 on n3 ssi-run --detach --name db --data /srv/db sleep 1d
 on n3 ssi-run --detach --name typo sleep 1d
 on n1 netctl service add local --node n3 -- /srv/sleep 1d
-on n1 ssi-run --job --detach --name guarded --node n3 --shadow 1s sh -c 'exec sleep 1d 3</srv/input'
+on n3 ssi-run --detach --name guarded --shadow 1s sh -c 'exec sleep 1d 3</srv/input'
 on n3 ssi-run --detach --name saved sh -c 'exec sleep 1d 3</srv/input'
 on n3 netctl checkpoint saved /share/saved --leave-running
 on n3 ssi-run --detach --name replaced sleep 2d
 ending='echo begun; until [ -e /share/end ]; do sleep 0.05; done; echo last words; touch /share/$1; exit $0'
 on n1 ssi-run --job --detach --name detached --node n3 sh -c "$ending" 0 detached
-on n1 ssi-run --job --detach --name abandoned --node n3 sh -c "$ending" 0 abandoned
+on n3 ssi-run --detach --name abandoned sh -c "$ending" 0 abandoned
 on n1 ssi-run --job --name attached --node n3 sh -c "$ending" 7 attached >"$TMP/attached" 2>&1 </dev/null &
 attached=$!
 wait_for "the job" 10 grep -q begun "$TMP/attached"
@@ -46,13 +46,13 @@ step "a start waits for the data, a command is missing, and a takeover and a res
 on n1 ssi-run --name db --data /srv/db touch /share/ran 2>"$TMP/db" </dev/null &
 waiting=$!
 wait_for "the message" 10 grep -q 'n3 is lost for good' "$TMP/db"
-assert_command 127 "cannot run 'slepe'" n1 ssi-run --name typo slepe 1d
+assert_command 127 "cannot run 'slepe'" n1 ssi-run --node n2 --name typo slepe 1d
 wait_get n1 'history local' 'any(.event == "failed")' true
 wait_get n1 'history guarded' 'tojson | test("shadow was not used")' true 20
 assert_command 1 'input' n2 netctl restore /share/saved
 on n2 ssi-run --name replaced true
 on n1 netctl signal abandoned KILL
-last_event abandoned lost
+wait_get n1 'history abandoned' 'any(.event == "lost")' true
 
 step "the originals continue, except the one that was replaced"
 cluster heal n3
@@ -66,7 +66,7 @@ wait_get n1 'service show local' '.[0] | "\(.state) \(.nodes)"' 'running ["n3"]'
 step "the jobs that ended before the freeze have their results"
 last_event detached finished
 assert_eq "$(get n1 'history detached' 'any(.event == "lost")')" false
-last_event abandoned finished
+last_event abandoned exited
 last_event attached failed
 exits_with 7 $attached
 assert has -x 'last words' "$TMP/attached"

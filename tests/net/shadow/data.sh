@@ -2,11 +2,11 @@
 # SPDX-License-Identifier: GPL-2.0
 # parts
 # The data directories of an application with a shadow: each kind of change, the copies that a takeover leaves, a full
-# disk, a directory that cannot be replaced, a failed restore, and the writable layer of an image.
+# disk, a directory that cannot be replaced, a failed restore, the last copy, and the writable layer of an image.
 # shellcheck disable=SC2016
 . "${TEST_TOP:?}/tests/net/support/ledger.sh"
 . "$TEST_TOP/tests/net/support/data_stream.sh"
-parts changes mapping copies full-disk obstacles failed-restore image
+parts changes mapping copies full-disk obstacles failed-restore last-copy image
 if [ ${#PARTS[@]} -gt 1 ]; then # each part needs a cluster of its own
 	for part in "${PARTS[@]}"; do PART=$part "$0"; done
 	exit
@@ -144,6 +144,8 @@ part_obstacles()
 	wait_for "the own file" 10 on n2 test -e $D.before/own
 }
 
+wait_kept() { wait_get n2 data 'map("\(.node) \(.state) \(.generation)") | join(", ")' 'n1 unreachable 1, n2 old 1' 30; }
+
 part_failed-restore()
 {
 	step "the old node's copy stays current"
@@ -151,10 +153,33 @@ part_failed-restore()
 	cluster kill n1
 	rm "$TRACE"
 	wait_get n2 'history ledger' 'tojson | test("trace")' true
-	wait_for "the rollback" 10 prints_nothing on n2 ls /srv
-	wait_get n2 data 'map("\(.node) \(.state) \(.generation)") | join(", ")' 'n1 unreachable 1'
+	wait_kept
+	wait_for "the rollback" 10 eval '[ "$(on n2 sh -c "echo $D*")" = $D.moved ]'
 	ledger_boot n1
 	wait_for "a new start with the old files" 10 grep -qs '^wrong: .* at step 0' "$TRACE"
+}
+
+part_last-copy()
+{
+	step "the data survives a shadow that is too old, and a supervisor that is killed before the node's death"
+	provide /mnt/ext4
+	on n1 mkdir -p "$D"
+	on n1 netctl service add killed --shadow 500ms --data "$D" -- sh -c 'hostname >>$0/hosts; exec sleep 1d' "$D"
+	shadow_current n1 killed
+	on n1 netctl service add old --shadow 500ms --shadow-max-age 3s --data /mnt/ext4 -- \
+		sh -c 'hostname >>/mnt/ext4/hosts; exec sleep 1d'
+	wait_get n1 'apps old' '.[0].shadow.rounds >= 3' true 20
+	cluster kill n1
+	on n2 pkill -KILL --oldest -f '^ssi-run --keeper'
+	wait_get n2 data 'map(select(.node == "n2") | "\(.app) \(.state)") | join(", ")' 'killed old, old old' 30
+	on n2 netctl data | has 'last round of a shadow'
+
+	step "one command starts each service from that data"
+	on n2 netctl data revert old
+	on n2 netctl data revert killed
+	for dir in /mnt/ext4 "$D"; do
+		wait_for "the start" 15 eval '[ "$(on n2 cat "$dir/hosts" | xargs)" = "n1 n2" ]'
+	done
 }
 
 part_image()

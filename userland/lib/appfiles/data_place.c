@@ -7,6 +7,7 @@
  *   DIR.netssi/spare      incoming entries in the middle of a rename
  *   DIR.netssi/exchanged  symlink with the identity of the incoming content, made before the swap
  *   DIR.netssi/restored   exists if the incoming content is from a checkpoint
+ *   DIR.netssi/tag        symlink with the TAG of the shadow whose staging directory this was
  *   DIR.netssi-N          content that is being removed
  *   DIR.netssi-TAG        staging directory of a shadow
  *   DIR.moved             content of DIR when the application left
@@ -47,6 +48,7 @@
 #define SPARE	       "spare"
 #define EXCHANGED      "exchanged"
 #define RESTORED       "restored"
+#define TAG	       "tag"
 #define PROTECTED \
 	"trusted.netssi.given-up" /* xattr of a DIR.moved that has changes which no other copy has */
 #define PACKAGED  "trusted.netssi.packaged" /* xattr of a DIR that leaves a placeholder */
@@ -271,12 +273,23 @@ static int keep_old(const struct place *p)
 	return keep(p, p->own, COPY);
 }
 
+/* The unused copy of a shadow may be the only one that has survived. Returns false for any other copy. */
+static bool return_to_shadow(const struct place *p)
+{
+	char tag[NAME_MAX + 1] = "", name[2 * NAME_MAX + 2];
+
+	if (readlinkat(p->own, TAG, tag, NAME_MAX) < 0)
+		return false;
+	snprintf(name, sizeof(name), "%s-%s", p->holder, tag);
+	return renameat2(p->above, p->holder, p->above, name, RENAME_NOREPLACE) == 0;
+}
+
 /* Drops DIR.netssi. If the swap has happened, it becomes final. */
 static int drop_staging(const struct place *p)
 {
-	int err = is_exchanged(p) ? keep_old(p) : 0;
-
-	return err ?: set_aside(p, p->holder);
+	if (is_exchanged(p))
+		return keep_old(p) ?: set_aside(p, p->holder);
+	return return_to_shadow(p) ? 0 : set_aside(p, p->holder);
 }
 
 /* Runs `step` for each directory that has a DIR.netssi. */
@@ -452,10 +465,44 @@ int data_copy_untag(const char *dir, const char *tag)
 	const int err = place_open_tagged(&from, dir, tag, false);
 
 	place_vacate(&to, dir);
+	if (!err && !image_is_layer(dir) && symlinkat(tag, from.own, TAG) < 0 && errno != EEXIST &&
+	    errno != ENOSPC) /* a full disk must not prevent the takeover */
+		return -errno;
 	return err
 		       ?: renameat2(from.above, from.holder, to.above, to.holder, RENAME_NOREPLACE) < 0
 			  ? -errno
 			  : 0;
+}
+
+bool data_copy_has_tagged(const char *dir, const char *tag)
+{
+	_place_ p;
+
+	return place_open_tagged(&p, dir, tag, false) == 0 && type_at(p.own, COPY) == S_IFDIR;
+}
+
+int data_copy_keep_tagged(const char *dir, const char *tag)
+{
+	_close_ int lock = lock_path(dir);
+	_close_ int copy = -1;
+	_place_ from;
+	_place_ to;
+	int err = place_open_tagged(&from, dir, tag, false);
+
+	if (err < 0)
+		return err;
+	copy = openat(from.own, COPY, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (copy < 0)
+		return -errno;
+	fremovexattr(copy, DATA_UNSETTLED);
+	place_open(&to, dir, false);
+	err = (from.top < 0 ? 0 : data_mount_new_copy_id(copy))
+		      ?: syncfs(copy) < 0 ? -errno
+					  : drop_moved(&to);
+	if (err < 0)
+		return err;
+	return renameat2(from.own, COPY, to.above, to.moved, RENAME_NOREPLACE) < 0 ? -errno
+										   : sync_parent(&to, dir);
 }
 
 int data_copy_remove_tagged(const char *dir, const char *tag)

@@ -52,7 +52,10 @@ int data_copy_open_old(const char *dir);
  * cannot be renamed, because a takeover cannot be rolled back like a migration. A mount point's entries are not examined.
  */
 int data_copy_make_tagged(const char *dir, const char *tag, int *copy, int *spare);
-int data_copy_untag(const char *dir, const char *tag); /* renames that directory to DIR.netssi */
+/* Renames that directory to DIR.netssi. A rollback reverses this. */
+int data_copy_untag(const char *dir, const char *tag);
+bool data_copy_has_tagged(const char *dir, const char *tag);
+int data_copy_keep_tagged(const char *dir, const char *tag); /* renames the copy to DIR.moved */
 int data_copy_remove_tagged(const char *dir, const char *tag);
 int data_place_sync(const char *dir); /* makes such a rename or removal durable */
 

@@ -207,7 +207,8 @@ static int open_target(struct data_receiver_target_dir *t, int i, char error[CKP
 	int err;
 
 	*t = (struct data_receiver_target_dir){.name = dir, .old = -1};
-	err = shadow_copies ? shadow_copy_make(&shadow_copies[i], dir, &t->copy, &t->spare) : make_copy(t);
+	err = shadow_copies ? shadow_copy_make(&shadow_copies[i], run.opts.name, dir, &t->copy, &t->spare)
+			    : make_copy(t);
 	if (err)
 		snprintf(error, CKPT_ERROR_MAX, "cannot create the target node's copy of %.800s: %s%s", dir,
 			 strerror(-err), data_place_remedy(err));
@@ -239,6 +240,7 @@ static int receive_worker(json_t *order, int fd)
 
 	prctl(PR_SET_NAME, "ssi-data");
 	oom_score_volunteer();
+	shadow_copies_release(run.opts.name);
 	shadow_copies_sweep(); /* frees disk space for the new copy */
 	if (data.role == KEEPS_SHADOW)
 		shadow_copies = must(calloc((size_t)run.opts.n_data, sizeof(*shadow_copies)));

@@ -10,7 +10,9 @@
 
 #include "ckpt/criu/oom_score.h"
 #include "ckpt/shadow/link.h"
+#include "userland/lib/appfiles/shadow_copy.h"
 #include "userland/lib/util/cleanup.h"
+#include "userland/lib/util/clock.h"
 #include "userland/lib/util/json/remedy.h"
 #include "userland/run/migrate/migrate_int.h"
 #include "userland/lib/kernel/free_memory.h"
@@ -150,11 +152,21 @@ static void refuse_dump(const char *why)
 	supervisor_error(inbox.take, REMEDY_BY_CALLER, "%s", why);
 }
 
+static void spare_data(void)
+{
+	const int64_t age_ms = clock_read_ns(CLOCK_BOOTTIME) / 1000000 - (int64_t)inbox.frozen_boot_ms;
+
+	if (run.opts.n_data && inbox.frozen_boot_ms)
+		shadow_copies_spare(run.opts.name, (uint64_t)(realtime_ms() - age_ms));
+}
+
 static void stop(enum inbox_state state, const char *why)
 {
 	refuse_dump(why);
 	if (inbox.state == INBOX_COMPLETES)
 		supervisor_error(inbox.take, REMEDY_BY_CALLER, "%s", why);
+	if (inbox.state == INBOX_KEEPS)
+		spare_data();
 	snprintf(inbox.problem, sizeof(inbox.problem), "%s", why);
 	worker_dismiss(&inbox.worker);
 	close(take_fd(inbox.images));
@@ -242,6 +254,7 @@ static void on_message(const struct worker_report *report)
 		inbox.frozen_boot_ms = link.frozen_boot_ms;
 		held_add(DECODE(shadow_request, inbox.order).program);
 		held_count_round();
+		spare_data();
 		publish(status());
 	} else {
 		json_decref(inbox.epoch);
@@ -312,6 +325,7 @@ void op_shadow_take(struct supervisor_request rq, const struct empty *args, int 
 				 status().problem ?: "the shadow is gone, or netd has restarted");
 		return;
 	}
+	spare_data();
 	inbox.state = INBOX_COMPLETES;
 	inbox.take = rq;
 	worker_tell(&inbox.worker, "take");

@@ -183,7 +183,7 @@ const struct field_list field_lists[] = {
 		{"app dir node path state generation bytes since",
 		 "when the copy became current, or was superseded"},
 		{"earlier_apps", "up to three other names under which the directory was used"},
-		{"note", "set for an old copy that a takeover, restore or revert has given up"})},
+		{"note", "set for an old copy that a takeover, restore or revert has given up, or that a shadow has left"})},
 	{&cmd_data_revert, NULL, FIELDS(
 		{"*", "those of data"},
 		{"from from_generation", "these two name the copy that is given up"})},

@@ -84,6 +84,7 @@ bool data_dirs_are_local(struct netd *n, const char *app, json_t *desc);
  *   4. data_dirs_commit_switchover() with `restored` follows the end of the suspension, and precedes the request `resume`.
  *
  * After a failure before step 4, this node rolls its copy back, and the old node's copy stays current.
+ * data_shadows.c then keeps the shadow's copy as an old one.
  */
 
 #endif

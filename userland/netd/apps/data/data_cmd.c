@@ -79,6 +79,8 @@ static json_t *old_row(const struct command *c, const struct data_dir_record *v,
 
 	if (e->given_up)
 		json_object_set_new(o, "note", json_string("may have writes that the current copy lacks"));
+	else if (e->old_generation == v->generation)
+		json_object_set_new(o, "note", json_string("the last round of a shadow that was not used"));
 	return o;
 }
 
@@ -186,7 +188,8 @@ static const char *choose_copy(struct command *c, const struct data_dir_record *
 	{
 		if (has_old_copy(c, v, e) &&
 		    (c->node ? !strcmp(e->node, c->node) : is_up(c->netd, e->node)) &&
-		    (!best || e->old_generation > best->old_generation))
+		    (!best || e->old_generation > best->old_generation ||
+		     (e->old_generation == best->old_generation && e->old_ms > best->old_ms)))
 			best = e;
 	}
 	if (!best)

@@ -66,6 +66,9 @@ static inline json_t *data_dirs_survey_get_result(json_t *seen, const char *node
 	return json_object_get(json_object_get(seen, node), dir);
 }
 
+/* data_shadows.c */
+int data_shadow_copies_start(struct netd *n);
+
 /* data_cmd.c */
 void data_dirs_commands_register(struct netd *n);
 

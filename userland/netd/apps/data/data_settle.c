@@ -3,13 +3,9 @@
  * Does the tasks that the table `data` has for this node, and records that they are done. Also has the
  * directories of running applications recorded that were started before the table was in use.
  */
-#include <pthread.h>
-#include <stdatomic.h>
-
 #include "data_int.h"
 #include "data_task.h"
 #include "userland/lib/appfiles/data_place.h"
-#include "userland/lib/appfiles/shadow_copy.h"
 #include "userland/lib/util/log.h"
 #include "userland/netd/apps/operations/app_operation.h"
 #include "userland/netd/system/loop/spawn.h"
@@ -17,7 +13,6 @@
 
 #define BLOCKED_MS 50
 #define RETRY_MS   1000
-#define SWEEP_MS   10000
 
 /* A task in progress, or one that has failed and awaits its next attempt. */
 struct task {
@@ -35,7 +30,7 @@ struct task {
 };
 
 static struct task *tasks;
-static uv_timer_t timer, sweep_timer;
+static uv_timer_t timer;
 static bool adoption_due;
 
 static void settle(uv_timer_t *t);
@@ -296,42 +291,17 @@ static void on_new_shadow(void *arg, const struct kddm_object *obj)
 	data_dirs_reconcile_with_table();
 }
 
-static atomic_bool sweeps;
-
-static void *sweep(void *unused)
-{
-	shadow_copies_sweep();
-	sweeps = false;
-	return NULL;
-}
-
-/* A power cut or a killed supervisor leaves a copy behind. The exit of netd would wait for a thread of libuv. */
-static void start_sweep(uv_timer_t *t)
-{
-	pthread_t thread;
-
-	if (access(SHADOW_COPIES, F_OK) < 0 || atomic_exchange(&sweeps, true))
-		return;
-	if (pthread_create(&thread, NULL, sweep, NULL) == 0)
-		pthread_detach(thread);
-	else
-		sweeps = false;
-}
-
 int data_dirs_subsystem_start(struct netd *n)
 {
 	static const struct kddm_observer_ops linker = {
 		.insert = on_insert, .update = on_update, .reset = on_reset};
 	static const struct kddm_observer_ops shadows = {.insert = on_new_shadow};
 
-	uv_timer_init(n->loop, &sweep_timer);
-	uv_unref((uv_handle_t *)&sweep_timer);
-	uv_timer_start(&sweep_timer, start_sweep, 0, SWEEP_MS);
 	uv_timer_init(n->loop, &timer);
 	uv_unref((uv_handle_t *)&timer);
 	timer.data = n;
 	data_dirs_commands_register(n);
-	return data_dirs_survey_register_handler(n) ?: kddm_add_observer(n->sets.data, &linker, n) ?: kddm_add_observer(n->sets.shadows, &shadows, n);
+	return data_dirs_survey_register_handler(n) ?: data_shadow_copies_start(n) ?: kddm_add_observer(n->sets.data, &linker, n) ?: kddm_add_observer(n->sets.shadows, &shadows, n);
 }
 
 void data_dirs_subsystem_stop(void)

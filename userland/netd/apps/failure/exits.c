@@ -110,7 +110,9 @@ static void correct_loss(struct netd *n, const struct noted_exit *x)
 		.important = true,
 		.type = x->is_job ? "job" : "app",
 		.object = x->name,
-		.event = sig || status ? "failed" : x->is_job ? "finished" : "exited",
+		.event = sig || status ? "failed"
+			 : x->is_job   ? "finished"
+				       : "exited",
 		.node = member_own_node_name(n->member),
 		.cause = cause,
 		.detail = "the program was not lost, but ended while its node was unreachable"});

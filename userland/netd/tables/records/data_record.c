@@ -150,6 +150,21 @@ void data_record_revert_to_old_copy(struct data_dir_record *v, const char *node,
 	supersede(v, node, DATA_RETURNING, true, now_ms);
 }
 
+/* Only such an old copy has the generation of the current one. */
+bool data_record_add_shadow_copy(struct data_dir_record *v, const char *node, uint64_t round_ms)
+{
+	struct data_dir_node_entry *e = data_record_find_or_add_node_entry(v, node);
+
+	if (!e)
+		return false;
+	e->old = OLD_KEPT;
+	e->given_up = false;
+	e->identity = 0;
+	e->old_generation = v->generation;
+	e->old_ms = round_ms;
+	return true;
+}
+
 void data_record_adopt_unknown_dir_as_current(struct data_dir_record *v, uint64_t identity, uint64_t now_ms)
 {
 	struct data_dir_node_entry *e = (struct data_dir_node_entry *)data_record_find_current_copy(v);

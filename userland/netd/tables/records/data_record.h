@@ -49,6 +49,8 @@ void data_record_switch_over_to_node(struct data_dir_record *v, const char *node
 void data_record_undo_switchover(struct data_dir_record *v, const char *node);
 /* Makes the old copy on `node` the current one. The node must have no task. */
 void data_record_revert_to_old_copy(struct data_dir_record *v, const char *node, uint64_t now_ms);
+/* Records the last round of a shadow as the old copy on `node`. Returns false if no entry is available. */
+bool data_record_add_shadow_copy(struct data_dir_record *v, const char *node, uint64_t round_ms);
 /* Makes the foreign directory `identity` on the current node the current copy. */
 void data_record_adopt_unknown_dir_as_current(struct data_dir_record *v, uint64_t identity, uint64_t now_ms);
 

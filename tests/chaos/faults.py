@@ -3,6 +3,9 @@
 import contextlib
 import time
 
+from journal import until
+from world import World
+
 SHORT_SHARE = 0.6  # of the faults; the others last longer than the lease
 DURING_MIGRATION_SHARE = 0.85
 TAKEOVER_SHARE = 0.3
@@ -50,6 +53,23 @@ def quorum_loss(world, rng, node):
     world.journal.together((world.cluster.must, "heal", other) for other in world.nodes)
 
 
+def last_heartbeat(world: World, app: str) -> list[str]:
+    """Return the identity, the number and the node."""
+    with open(f"{world.cluster.share}/beats/{app}") as file:
+        return file.read().split("\n")[-2].split()
+
+
+def check_memory_survives(world: World, row: dict) -> None:
+    """The node stays off until the application runs elsewhere, so that no later fault can excuse a loss."""
+    app, node = row["app"], row["node"]
+    has_resumed = until(2 * world.patience, lambda: last_heartbeat(world, app)[-1] != node)
+    with open(f"{world.cluster.share}/beats/{app}") as file:
+        before = [line.split()[0] for line in file if line.split()[-1] == node]
+    if not has_resumed or last_heartbeat(world, app)[0] not in before[-1:]:
+        world.journal.violation(f"usable shadow lost the memory ({app})", row["shadow"])
+    world.journal.count("promised-takeovers")
+
+
 @contextlib.contextmanager
 def power_cut(world, rng, node):
     """Namespaces share the host's page cache, so the data disk must discard its unsynced writes itself."""
@@ -58,10 +78,13 @@ def power_cut(world, rng, node):
     is_first = not any(entry.object == node and entry.kind in ("up", "left") for entry in ledger.entries)
     ledger.expect("up", node, time.monotonic(), is_first, late=True)
     world.cluster.must("cut", node)
+    promised = [row for row in world.get("apps") if row["node"] == node and row.get("shadow", {}).get("state") == "usable"]
     world.cluster.disk(node, "crash")
     world.cluster.must("kill", node)
     world.cluster.call("heal", node)  # a namespace has lost its link, and gets a new one
     yield
+    for row in promised:
+        check_memory_survives(world, row)
     world.cluster.boot(node)
 
 

@@ -13,7 +13,7 @@ import time
 import faults
 import partitions
 import plants
-from actions import ACTIONS
+from actions import ACTIONS, STORM_ACTIONS
 from cluster import Cluster
 from history import HistoryCheck
 from invariants import Auditor
@@ -112,9 +112,9 @@ class Run:
         rng = random.Random(seed)
         action(self.world, rng, rng.choice(self.world.available()))
 
-    def deal_actions(self):
+    def deal_actions(self, table: dict) -> list:
         """Each action has its own seed, so its choices do not depend on which operator takes it."""
-        return [(action, self.rng.random()) for action in shuffled(self.rng, self.options, ACTIONS)]
+        return [(action, self.rng.random()) for action in shuffled(self.rng, self.options, table)]
 
     def calm_round(self):
         def operator():
@@ -122,7 +122,7 @@ class Run:
                 if self.options.goals and self.is_over():
                     break
                 self.perform(action, seed)
-        deck = iter(self.deal_actions())
+        deck = iter(self.deal_actions(ACTIONS))
         self.journal.together([(operator,)] * OPERATORS)
 
     def storm_round(self):
@@ -131,7 +131,7 @@ class Run:
                 if over.wait(0.3):
                     break
                 self.perform(action, seed)
-        deck, over = self.deal_actions(), threading.Event()
+        deck, over = self.deal_actions(STORM_ACTIONS), threading.Event()
         threads = [self.journal.thread(operator)]
         for _ in range(FAULTS_PER_ROUND):
             self.fault_deck = self.fault_deck or shuffled(self.rng, self.options, faults.FAULTS)

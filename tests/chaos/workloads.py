@@ -8,7 +8,7 @@ from cluster import REMOTE
 from journal import until
 from observer import VIP
 from remote import servers
-from world import HOME
+from world import HOME, World
 
 DATA, STORE = "/srv/db", "/srv/store"
 REDIS = ["redis-server", "--protected-mode", "no", "--save", "", "--appendonly", "yes", "--hz", "2"]
@@ -147,6 +147,12 @@ class Service(Workload):
 
 class Shadowed(Service):
     """Must have a usable shadow at every audit. A takeover returns it to its last round."""
+
+    def prepare(self, world: World) -> None:
+        super().prepare(world)
+        for node in world.nodes:
+            world.cluster.must_on(node, "sh", "-c", 'install -d -o "$0" "$1" && sync -f "$1"', world.user,
+                                  os.path.dirname(servers.SHADOWED_LOG))
 
     def maintain(self, world):
         def shadow():

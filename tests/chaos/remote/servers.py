@@ -13,7 +13,7 @@ import time
 
 BACK_PORT, UDP_PORT, STANDBY_PORT, POOL_PORT, ECHO_PORT, FRONT_PORT = 7001, 7002, 7003, 7004, 7005, 8081
 LARGE_PORT, PACKAGED_PORT, SHADOWED_PORT = 7006, 7007, 7008
-SHADOWED_DATA = "/srv/shadowed"
+SHADOWED_DATA, SHADOWED_LOG = "/srv/shadowed", "/var/log/shadowed/log"
 BACK_SOCKET, FRONT_SOCKET = "/run/back/back.sock", "/run/front/front.sock"
 SLOWDOWN = 10 if os.path.exists("/usr/local/lib/netssi-guest") else 1  # wakeups are expensive in an emulated guest
 HEARTBEAT_SECONDS = 0.1 * SLOWDOWN
@@ -168,6 +168,24 @@ def change_file():
             report_mixture()
 
 
+def use_local_files() -> None:
+    """Keep a log open, and always have a closed temporary file that is read later."""
+    earlier = ""
+    while True:
+        with open(SHADOWED_LOG, "a") as log:
+            path = "/tmp/shadowed-" + os.urandom(8).hex()
+            with open(path, "w") as file:
+                file.write(path)
+            print(path, file=log, flush=True)
+            time.sleep(0.7 * SLOWDOWN)
+        try:
+            if earlier:
+                os.unlink(earlier)
+        except FileNotFoundError:
+            report_mixture()
+        earlier = path
+
+
 def submit_requests():
     """Keep writing, syncing and reading a file with Linux AIO, and exit if a request is lost or wrong."""
     import ctypes
@@ -211,6 +229,7 @@ def main(role, name):
     elif role == "shadowed":
         spawn(change_memory, report_mixture)
         spawn(change_file)
+        spawn(use_local_files)
         listen(("", SHADOWED_PORT), b"\n", stamp)
     else:
         ports = {"standby": STANDBY_PORT, "pool": POOL_PORT, "echo": ECHO_PORT, "packaged": PACKAGED_PORT}

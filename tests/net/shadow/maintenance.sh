@@ -109,7 +109,7 @@ fi
 
 if part placement; then
 	step "the shadow's memory is reserved"
-	wait_get n1 load ".[] | select(.node == \"$(second)\").reserved_memory > 30000000" true
+	wait_get n1 load ".[] | select(.node == \"$(second)\").reserved_memory > 18000000" true # the record grows in steps of 16 MB
 
 	step "the shadow obeys a new rule"
 	THIRD=$(third)

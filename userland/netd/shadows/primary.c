@@ -35,6 +35,7 @@
 #define REPORT_MS      3000  /* a shorter problem is not published */
 #define REWRITE_MS     30000 /* between log entries that only reword the problem or reduce the size */
 #define RECHECK_MS     2000  /* between two checks of the same round */
+#define STARTUP_MS     1000  /* the first check is to see the files and mappings that the program opens */
 #define LATE_INTERVALS 3
 #define SIZE_STEP      (16u << 20)
 #define NOTES_MAX      8
@@ -58,7 +59,7 @@ struct primary {
 	char app[APP_NAME_MAX];
 	uint64_t run; /* since_ms of the application */
 	bool is_writing, awaits_reply, has_noted;
-	uint64_t written_ms;
+	uint64_t found_ms, written_ms;
 	json_int_t generation; /* of the options, when the pending request began */
 	struct connection {
 		struct shadow_place place;
@@ -477,6 +478,7 @@ static bool may_create_record(const struct primary *p, const struct app_record *
 	struct netd *n = primaries.netd;
 
 	return app->state == APP_RUNNING && !shadow_find(&n->sets, p->app) &&
+	       (app->moved_ms || has_lasted(p->found_ms, STARTUP_MS)) &&
 	       !field_true(supervisor_get_status_json(k), "starting") &&
 	       !*supervisor_get_status(k)->data_node && !app_is_being_restored(p->app) &&
 	       member_all_have_feature_level(n->member, LEVEL_0_5);
@@ -528,7 +530,7 @@ static void discover(const struct kddm_object *obj)
 		if (p->run == app.since_ms && !strcmp(p->app, name))
 			return;
 	p = must(malloc(sizeof(*p)));
-	*p = (struct primary){.run = app.since_ms, .search.refused = json_object()};
+	*p = (struct primary){.run = app.since_ms, .found_ms = now_ms(), .search.refused = json_object()};
 	strcpy(p->app, name);
 	LIST_INSERT_HEAD(&primaries.all, p, link);
 }

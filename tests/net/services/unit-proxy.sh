@@ -15,6 +15,8 @@ signals = {signal.SIGUSR1, signal.SIGTERM}
 signal.pthread_sigmask(signal.SIG_BLOCK, signals)
 if "forks" in sys.argv and os.fork():
     sys.exit()
+if "drops" in sys.argv:
+    os.setresuid(1, 0, 2)
 log("started")
 print(os.getpid(), file=open("/run/demo/pid", "w"), flush=True)
 if "notifies" in sys.argv:
@@ -226,6 +228,14 @@ pid-file()
 	check_pid_file '' PIDFile=/run/demo/pid
 	check_pid_file forks Type=forking PIDFile=/run/demo/pid
 	check_pid_file notifies Type=notify ProtectSystem=full PrivateTmp=yes
+
+	step "the real and the saved user of a server that changes its user itself may send signals"
+	write_demo drops PIDFile=/run/demo/pid
+	on n1 netctl service add demo --unit demo --node n1
+	wait_for "the permission" 5 on n1 setpriv --reuid bin sh -c 'kill -0 $(cat /run/demo/pid)'
+	signal_by_file n1 daemon
+	assert_fails 1 on n1 setpriv --reuid nobody sh -c 'kill -USR1 $(cat /run/demo/pid)'
+	remove_service demo
 
 	step "only root and the server's user may send signals"
 	write_demo notifies Type=notify User=daemon
